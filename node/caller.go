@@ -3,11 +3,11 @@ package node
 import (
 	"context"
 	"encoding/binary"
-	"errors"
 	"math/rand/v2"
 	"sync/atomic"
 	"time"
 
+	"raftlab/node/driver"
 	"raftlab/raft"
 )
 
@@ -18,9 +18,6 @@ import (
 //
 // For a command from a follower, the leader cannot see the caller. The follower looks, and sends the time until which the leader may
 // rely on this look. The clocks of two machines can differ, so the follower expresses this time on the leader's clock; see leaderClock.
-
-// ErrAbandoned means that the command did not enter the log, because its caller has gone, or has waited longer than its timeout.
-var ErrAbandoned = errors.New("node: the caller has gone or waited longer than its timeout, so the command was not proposed")
 
 type callerKey struct{}
 
@@ -114,8 +111,8 @@ func (c *leaderClocks) get(ctx context.Context, to Requester, leader raft.ID) (*
 func (c *leaderClocks) forget() { c.latest.Store(nil) }
 
 // unlessAbandoned returns a function that calls f, or answers ErrAbandoned if the caller no longer waits.
-func unlessAbandoned[T any](left func() time.Duration, f func(*Driver, func(T, error))) func(*Driver, func(T, error)) {
-	return func(d *Driver, answer func(T, error)) {
+func unlessAbandoned[T any](left func() time.Duration, f func(*driver.Driver, func(T, error))) func(*driver.Driver, func(T, error)) {
+	return func(d *driver.Driver, answer func(T, error)) {
 		if left != nil && left() <= 0 {
 			var none T
 			answer(none, ErrAbandoned)

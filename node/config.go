@@ -35,9 +35,16 @@ type Config struct {
 	DiskReserve DiskReserve // disk space that the node reserves [none]
 
 	Logger  *slog.Logger // [slog.Default]
-	Clock   clock.Clock  // [the system clock]
+	Clock   Clock        // [the system clock]
 	Timings Timings
 }
+
+type (
+	// Clock gives a Node its ticks and the times of its events. It has the methods Now, NewTicker and WithTimeout.
+	Clock = clock.Clock
+	// Ticker is the result of Clock.NewTicker. It has the methods C, Due and Stop.
+	Ticker = clock.Ticker
+)
 
 func (c *Config) setDefaults() {
 	c.TickEvery = cmp.Or(c.TickEvery, 10*time.Millisecond)

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"raftlab/node/driver"
 	"raftlab/node/storage/snapshot"
 	"raftlab/node/storage/vfs"
 	"raftlab/raft"
@@ -160,7 +161,7 @@ func (s *diskSpace) isShort(short bool) {
 		return
 	}
 	began := time.Now()
-	s.node.post(func(d *Driver) {
+	s.node.post(func(d *driver.Driver) {
 		d.Compact(func() {
 			s.compacted.Store(true)
 			time.AfterFunc(max(compactRest, 4*time.Since(began)), func() { s.compacting.Store(false) })
@@ -209,7 +210,7 @@ func (s *diskSpace) refusesData() bool {
 }
 
 // await waits with a command that adds data.
-func (s *diskSpace) await(p Proposal) {
+func (s *diskSpace) await(p driver.Proposal) {
 	timeout := time.NewTimer(diskSpaceTimeout)
 	defer timeout.Stop()
 	poll := time.NewTicker(20 * time.Millisecond)

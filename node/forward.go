@@ -11,11 +11,9 @@ import (
 	"strings"
 	"time"
 
+	"raftlab/node/driver"
 	"raftlab/raft"
 )
-
-// ErrLeaderUnreachable means that a follower could not send a request to the leader. The request had no effect.
-var ErrLeaderUnreachable = errors.New("node: cannot reach the leader, the request was not sent")
 
 // mustForward reports whether this node refused a request because it does not lead. For ErrUnknown, mustForward returns false,
 // because a retry could execute the command twice.
@@ -85,7 +83,7 @@ func (n *Node) Serve(message []byte, reply func([]byte)) {
 	case r.kind == requestPropose && !n.understands(r.command):
 		answer(Applied{}, errBadRequest)
 	case r.kind == requestPropose:
-		n.enqueue(Proposal{Command: r.command, Answer: answer, Left: r.left})
+		n.enqueue(driver.Proposal{Command: r.command, Answer: answer, Left: r.left})
 	default:
 		go func() { answer(n.execute(context.Background(), r)) }()
 	}

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"raftlab/node/internal/nodetest"
 	"raftlab/raft"
 	"raftlab/raft/rafttest"
 )
@@ -206,7 +207,7 @@ func TestAForwardedRequestIsNotForwardedAgain(t *testing.T) {
 }
 
 func TestErrorsOfTheLeaderReachTheFollowerUnchanged(t *testing.T) {
-	n := &Node{machine: &machine{}, logger: slog.New(slog.DiscardHandler)}
+	n := &Node{machine: &nodetest.Machine{}, logger: slog.New(slog.DiscardHandler)}
 	for _, want := range replyErrors[1:] {
 		_, err := n.decodeReply(requestChange, n.encodeReply(requestChange, Applied{}, fmt.Errorf("wrapped: %w", want)))
 		if !errors.Is(err, want) || errors.Is(err, ErrUnknown) != (want == ErrUnknown) {
@@ -226,35 +227,11 @@ func TestErrorsOfTheLeaderReachTheFollowerUnchanged(t *testing.T) {
 }
 
 func TestResultsOfBasicTypesNeedNoResultCodec(t *testing.T) {
-	n := &Node{machine: &machine{}, logger: slog.New(slog.DiscardHandler)}
+	n := &Node{machine: &nodetest.Machine{}, logger: slog.New(slog.DiscardHandler)}
 	for _, result := range []any{nil, 7, "text", true} {
 		applied, err := n.decodeReply(requestPropose, n.encodeReply(requestPropose, Applied{Index: 5, Term: 2, Result: result}, nil))
 		if err != nil || applied != (Applied{Index: 5, Term: 2, Result: result}) {
 			t.Errorf("the result %v arrives at the follower as %+v with error %v, want the same result", result, applied, err)
 		}
-	}
-}
-
-func TestTransferReturnsWhenAnotherMemberLeads(t *testing.T) {
-	cl := newCluster(t, 3)
-	cl.elect(1)
-	cl.propose(1, "x")
-	cl.settle()
-	var to raft.ID
-	var failed error
-	answer := func(id raft.ID, err error) { to, failed = id, err }
-	cl.drivers[1].Transfer(0, answer)
-	cl.settle()
-	if failed != nil || to == 0 || to == 1 || cl.drivers[to].raft.Role() != raft.Leader {
-		t.Fatalf("Transfer returned the new leader %v and the error %v, want another leader than n1 and no error", to, failed)
-	}
-	leader := to
-	cl.Isolate(leader)
-	cl.drivers[leader].Transfer(1, answer)
-	for range 12 {
-		cl.drivers[leader].Tick()
-	}
-	if !errors.Is(failed, ErrTransferFailed) && !errors.Is(failed, ErrNotLeader) {
-		t.Fatalf("the transfer to an unreachable node returned %v, want ErrTransferFailed or ErrNotLeader", failed)
 	}
 }

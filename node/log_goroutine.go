@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"raftlab/node/driver"
 	"raftlab/node/storage/wal"
 	"raftlab/raft"
 )
@@ -12,9 +13,11 @@ import (
 // logQueue passes the log writes of the Driver to Node.write. logQueue implements Disk.
 type logQueue struct{ *Node }
 
-func (q logQueue) Save(s raft.Save) { q.disk.put(func(queue *Queue) { queue.Save(s) }) }
+func (q logQueue) Save(s raft.Save) { q.disk.put(func(queue *driver.Queue) { queue.Save(s) }) }
 
-func (q logQueue) DropPrefix(to raft.Index) { q.disk.put(func(queue *Queue) { queue.DropPrefix(to) }) }
+func (q logQueue) DropPrefix(to raft.Index) {
+	q.disk.put(func(queue *driver.Queue) { queue.DropPrefix(to) })
+}
 
 // Timings receives the duration of disk operations. Every function in Timings may be nil.
 type Timings struct {
@@ -40,7 +43,7 @@ const syncMarkDelay = time.Second
 // write is the goroutine that owns the log. One fsync makes all queued Saves durable.
 func (n *Node) write() {
 	defer n.done.Done()
-	w := Writer{Log: n.storage, Publish: n.snapshots.publish}
+	w := driver.Writer{Log: n.storage, Publish: n.snapshots.publish}
 	pause := time.NewTimer(syncMarkDelay)
 	defer pause.Stop()
 	for {
@@ -63,7 +66,7 @@ func (n *Node) write() {
 			return
 		}
 		if len(saved) > 0 {
-			n.inbox.put(func(in *Inbox) { in.Saved = append(in.Saved, saved...) })
+			n.inbox.put(func(in *driver.Inbox) { in.Saved = append(in.Saved, saved...) })
 		}
 		if stopped {
 			return
@@ -71,7 +74,7 @@ func (n *Node) write() {
 	}
 }
 
-func (n *Node) writeBatch(w *Writer, batch Queue) ([]raft.Save, error) {
+func (n *Node) writeBatch(w *driver.Writer, batch driver.Queue) ([]raft.Save, error) {
 	began := time.Now()
 	dirty, err := w.Append(batch)
 	if err != nil {
@@ -87,12 +90,9 @@ func (n *Node) writeBatch(w *Writer, batch Queue) ([]raft.Save, error) {
 	return w.Finish()
 }
 
-// FullDiskRetryDelay is the delay between two attempts to write to a full disk.
-const FullDiskRetryDelay = 200 * time.Millisecond
-
 // syncOrWaitForSpace repeats a sync that fails because the disk is full. Meanwhile the node acknowledges no writes, and a leader
 // steps down.
-func (n *Node) syncOrWaitForSpace(w *Writer) error {
+func (n *Node) syncOrWaitForSpace(w *driver.Writer) error {
 	for waiting := false; ; waiting = true {
 		err := w.Sync()
 		if !errors.Is(err, wal.ErrFull) {
@@ -110,7 +110,7 @@ func (n *Node) syncOrWaitForSpace(w *Writer) error {
 		if !waiting {
 			continue
 		}
-		again := time.NewTimer(FullDiskRetryDelay)
+		again := time.NewTimer(driver.FullDiskRetryDelay)
 		select {
 		case <-again.C:
 		case <-n.stop:

@@ -12,6 +12,7 @@ import (
 
 	"go.uber.org/goleak"
 
+	"raftlab/node/internal/nodetest"
 	"raftlab/node/storage/snapshot"
 	"raftlab/node/storage/vfs"
 	"raftlab/node/storage/wal"
@@ -88,7 +89,7 @@ func start(t *testing.T, change func(*Config, *testStorage)) *Node {
 	}
 	s := &testStorage{Log: &gatedLog{}, Store: snapshots, state: rafttest.InitialState(1)}
 	config := Config{
-		ID: 1, Address: "n1:8000", Transport: nowhere{}, StateMachine: &machine{},
+		ID: 1, Address: "n1:8000", Transport: nowhere{}, StateMachine: &nodetest.Machine{},
 		TickEvery: time.Millisecond, Raft: raft.Config{ElectionTicks: 5}, SnapshotEntries: -1, SnapshotBytes: -1, SnapshotBytesMin: -1,
 		Logger: slog.New(slog.DiscardHandler),
 	}
@@ -280,52 +281,6 @@ func TestStoppedNodeRefusesEveryCall(t *testing.T) {
 	}
 	if _, err := n.ChangeMembership(within(t), raft.Change{}); !errors.Is(err, ErrStopped) {
 		t.Errorf("after Stop, ChangeMembership returned %v, want ErrStopped", err)
-	}
-}
-
-// If the commands of a batch together exceed MaxUncommittedBytes, the node accepts the first ones and refuses only the rest.
-func TestOnlyTheCommandsAboveTheBatchLimitAreRefused(t *testing.T) {
-	for _, c := range []struct{ waiting, taken int }{{60, 1}, {0, 3}, {100, 0}} {
-		var queue Queue
-		d, err := NewDriver(DriverConfig{
-			Raft:            raft.Config{ID: 1, MaxUncommittedBytes: 100},
-			PersistentState: rafttest.InitialState(2),
-			Address:         "n1:8000", TickEvery: time.Millisecond, Disk: &queue, Transport: nowhere{}, Apply: func(Work) {},
-		})
-		if err != nil {
-			t.Fatal(err)
-		}
-		for d.Raft().Role() != raft.PreCandidate {
-			d.Tick()
-		}
-		d.Deliver([]raft.Message{{Type: raft.MsgPreVoteReply, Cluster: 7, From: 2, To: 1, Term: d.Raft().Term() + 1}})
-		d.Deliver([]raft.Message{{Type: raft.MsgVoteReply, Cluster: 7, From: 2, To: 1, Term: d.Raft().Term()}})
-		finish := func() {
-			for !queue.Empty() {
-				(&Inbox{Saved: queue.Take().saves}).GiveTo(d)
-			}
-		}
-		finish()
-		d.Deliver([]raft.Message{{Type: raft.MsgAppendReply, Cluster: 7, From: 2, To: 1, Term: d.Raft().Term(), Index: d.Raft().LastIndex()}})
-		if d.Raft().Role() != raft.Leader || d.Raft().Committed() != d.Raft().LastIndex() {
-			t.Fatalf("the node has the role %v and the commit index %d, want a leader that has committed all entries", d.Raft().Role(), d.Raft().Committed())
-		}
-		refused := 0
-		answer := func(_ Applied, err error) {
-			if !errors.Is(err, ErrOverloaded) {
-				t.Errorf("a proposer got %v, want ErrOverloaded", err)
-			}
-			refused++
-		}
-		if c.waiting > 0 {
-			d.Propose([]Proposal{{Command: make([]byte, c.waiting), Answer: answer}})
-		}
-		before := d.Raft().LastIndex()
-		d.Propose([]Proposal{{Command: make([]byte, 30), Answer: answer}, {Command: make([]byte, 30), Answer: answer}, {Command: make([]byte, 30), Answer: answer}, {Command: make([]byte, 30), Answer: answer}})
-		d.Tick()
-		if taken := int(d.Raft().LastIndex() - before); taken != c.taken || refused != 4-c.taken {
-			t.Errorf("with %d of 100 bytes in use, %d of 4 commands of 30 bytes were accepted and %d refused; want %d accepted", c.waiting, taken, refused, c.taken)
-		}
 	}
 }
 

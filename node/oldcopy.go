@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"raftlab/node/driver"
 	"raftlab/node/storage/lineage"
 	"raftlab/raft"
 )
@@ -13,66 +14,6 @@ import (
 // This file protects the cluster from a node that runs on an older copy of its data directory. A node with a copied data
 // directory starts unconfirmed: its vote counts only if all voters vote for the same candidate (raft/unconfirmed.go). If another
 // member finds that the copy is too old, the node stops exchanging Raft messages, but remains a member until an operator removes it.
-
-// confirmation tracks whether an unconfirmed node has caught up with the leader.
-type confirmation struct {
-	asked bool // a ReadIndex request is pending
-	done  bool // a ReadIndex request has succeeded, so this node has applied all entries committed before the request
-}
-
-// MemberStarted tells Raft that a member has restarted. MemberStarted returns lineage.ErrOutdated if the member's data directory lacks
-// entries that the member has acknowledged to this node. This node may have lost leadership since.
-func (d *Driver) MemberStarted(id raft.ID, directory lineage.Announcement) error {
-	d.noteAcknowledged()
-	err := directory.CheckAcknowledged(d.acknowledged[id])
-	d.step(raft.MemberRestarted{ID: id})
-	d.processReady()
-	return err
-}
-
-// noteAcknowledged records on the leader which entries the other members have stored. A new leader does not know this.
-func (d *Driver) noteAcknowledged() {
-	term := d.raft.Term()
-	for _, m := range d.members.Members {
-		if p, leads := d.raft.Progress(m.ID); leads && p.Match > 0 {
-			if known := d.acknowledged[m.ID]; known.Term < term || known.Last < p.Match {
-				d.acknowledged[m.ID] = lineage.LogEnd{Term: term, Last: p.Match}
-			}
-		}
-	}
-}
-
-// confirm makes an unconfirmed node a normal voter again, once the node has caught up with a leader.
-func (d *Driver) confirm() {
-	switch c := &d.confirmation; {
-	case !d.raft.Unconfirmed():
-	case c.done:
-		if d.raft.Step(raft.Confirm{}) == nil && d.config.OnConfirmed != nil {
-			now := lineage.LogEnd{Term: d.raft.Term(), Last: d.raft.LastIndex()}
-			if d.raft.Configuration().Voters() == 1 {
-				now = lineage.LogEnd{} // no other member has confirmed the read, so it proves nothing to them
-			}
-			d.config.OnConfirmed(now)
-		}
-	case !c.asked && d.raft.Leader() != 0:
-		c.asked = true
-		d.read([]func(raft.Index, error){func(_ raft.Index, err error) { c.asked, c.done = false, err == nil }})
-	}
-}
-
-// Exclude makes this node leave the cluster until it restarts, because its data directory is outdated. The node then never leads,
-// and serves neither reads nor writes.
-func (d *Driver) Exclude() {
-	d.config.Transport = noTransport{}
-	d.step(raft.Exclude{})
-	d.processReady()
-}
-
-// noTransport is a transport that drops every message.
-type noTransport struct{}
-
-func (noTransport) Send([]raft.Message)      {}
-func (noTransport) SetMembers([]raft.Member) {}
 
 // OutdatedAdvice tells an operator how a node with an outdated data directory can rejoin.
 const OutdatedAdvice = "this node runs on an older copy of its data directory, or its cluster was replaced, so the cluster excludes it; " +
@@ -104,9 +45,8 @@ func (n *Node) Announceable() error {
 func (n *Node) AdmitUnannounced(id raft.ID) error {
 	ctx, cancel := context.WithTimeout(context.Background(), admitTimeout)
 	defer cancel()
-	return n.callOnce(ctx, func(d *Driver) error {
-		d.step(raft.MemberRestarted{ID: id})
-		d.processReady()
+	return n.callOnce(ctx, func(d *driver.Driver) error {
+		d.MemberRestarted(id)
 		return nil
 	})
 }
@@ -120,7 +60,7 @@ func (n *Node) Admit(id raft.ID, directory lineage.Announcement) error {
 	ctx, cancel := context.WithTimeout(context.Background(), admitTimeout)
 	defer cancel()
 	err := n.lineage.Admit(id, directory, func() error {
-		return n.callOnce(ctx, func(d *Driver) error { return d.MemberStarted(id, directory) })
+		return n.callOnce(ctx, func(d *driver.Driver) error { return d.MemberStarted(id, directory) })
 	})
 	if errors.Is(err, lineage.ErrOutdated) {
 		n.events.publish(fmt.Sprintf("refuse %v: %v", id, err))
@@ -137,7 +77,7 @@ func (n *Node) StepIf(m raft.Message, wanted func() bool) {
 	if n.outdated.Load() != nil {
 		return
 	}
-	n.inbox.put(func(in *Inbox) {
+	n.inbox.put(func(in *driver.Inbox) {
 		if wanted() && len(in.Messages) < inboxMessagesMax {
 			in.Messages = append(in.Messages, m)
 		}
@@ -162,11 +102,11 @@ func (n *Node) exclude(reason, by string) {
 	}
 	n.events.publish("outdated data directory: " + reason)
 	n.logger.Error(OutdatedAdvice, "reason", reason, "reported_by", by)
-	n.post((*Driver).Exclude)
+	n.post((*driver.Driver).Exclude)
 }
 
 // startLineage makes this node unconfirmed if its data directory was copied since the last start.
-func (n *Node) startLineage(config *DriverConfig) {
+func (n *Node) startLineage(config *driver.Config) {
 	if n.lineage == nil {
 		return
 	}

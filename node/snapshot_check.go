@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"raftlab/node/driver"
 	"raftlab/node/storage/snapshot"
 	"raftlab/raft"
 )
@@ -40,7 +41,7 @@ func (m *snapshotManager) replaceIfLost(s raft.Snapshot, err error) bool {
 		return false
 	}
 	m.node.logger.Warn("the latest snapshot is damaged; taking it again from memory", "index", s.Index, "error", err)
-	m.node.post((*Driver).SnapshotLost)
+	m.node.post((*driver.Driver).SnapshotLost)
 	return true
 }
 

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"raftlab/node/driver"
 	"raftlab/node/storage/lineage"
 	"raftlab/node/storage/snapshot"
 	"raftlab/raft"
@@ -29,11 +30,11 @@ type snapshotManager struct {
 	mu      sync.Mutex
 	taken   time.Time // when the latest snapshot was written or received
 	size    int64     // file size of the latest snapshot in bytes
-	sending SnapshotQueue
+	sending driver.SnapshotQueue
 }
 
 func newSnapshotManager(n *Node, config *Config) *snapshotManager {
-	m := &snapshotManager{node: n, store: config.Storage, send: config.Transport.SendSnapshot, sending: SnapshotQueue{}}
+	m := &snapshotManager{node: n, store: config.Storage, send: config.Transport.SendSnapshot, sending: driver.SnapshotQueue{}}
 	m.context, m.cancel = context.WithCancel(context.Background())
 	return m
 }
@@ -51,7 +52,7 @@ func (m *snapshotManager) Take(s raft.Snapshot, write func(io.Writer) error) {
 		default:
 			m.node.logger.Info("snapshot taken", "index", s.Index, "bytes", m.recordSize(s), "took", time.Since(began))
 		}
-		m.node.post(func(d *Driver) { d.SnapshotDone(s, err) })
+		m.node.post(func(d *driver.Driver) { d.SnapshotDone(s, err) })
 	})
 }
 
@@ -104,7 +105,7 @@ func (m *snapshotManager) Send(message raft.Message) {
 	m.node.done.Go(func() {
 		for next := &message; next != nil; next = m.nextFor(message.To) {
 			err := m.sendOne(*next)
-			m.node.post(func(d *Driver) { d.SnapshotSent(message.To, err) })
+			m.node.post(func(d *driver.Driver) { d.SnapshotSent(message.To, err) })
 		}
 	})
 }
@@ -133,7 +134,7 @@ func (m *snapshotManager) sendOne(message raft.Message) error {
 		return err // the node is stopping, or a newer snapshot has replaced the file
 	}
 	m.node.logger.Warn("cannot send snapshot", "peer", message.To, "index", message.Index, "error", err)
-	wait := time.NewTimer(SendRetryDelay)
+	wait := time.NewTimer(driver.SendRetryDelay)
 	defer wait.Stop()
 	select {
 	case <-wait.C:
@@ -143,7 +144,7 @@ func (m *snapshotManager) sendOne(message raft.Message) error {
 }
 
 func (m *snapshotManager) sendFile(message raft.Message) (int64, error) {
-	s, err := DescribedSnapshot(message)
+	s, err := driver.DescribedSnapshot(message)
 	if err != nil {
 		return 0, err
 	}
@@ -174,14 +175,14 @@ func (n *Node) ReceiveSnapshot(ctx context.Context, m raft.Message, file io.Read
 	if n.outdated.Load() != nil {
 		return lineage.ErrOutdated
 	}
-	_, err := ask(ctx, n, nil, func(d *Driver, answer func(struct{}, error)) { answer(struct{}{}, d.raft.CheckSnapshot(m)) })
+	_, err := ask(ctx, n, nil, func(d *driver.Driver, answer func(struct{}, error)) { answer(struct{}{}, d.Raft().CheckSnapshot(m)) })
 	if err != nil {
 		return err
 	}
-	if err := StageSnapshot(n.snapshots.store, m, n.machine, file); err != nil {
+	if err := driver.StageSnapshot(n.snapshots.store, m, n.machine, file); err != nil {
 		return err
 	}
-	_, err = ask(ctx, n, nil, func(d *Driver, answer func(raft.Index, error)) {
+	_, err = ask(ctx, n, nil, func(d *driver.Driver, answer func(raft.Index, error)) {
 		if d.DeliverSnapshot(m) {
 			d.WaitApplied(m.Index, func() bool { return ctx.Err() != nil }, answer)
 			return
@@ -202,7 +203,7 @@ func (n *Node) SnapshotStat() (sizeBytes int64, taken time.Time, ok bool) {
 // TakeSnapshot takes a snapshot now and returns the index of its last entry. If the latest snapshot already covers all applied
 // entries, TakeSnapshot returns the last index of that snapshot and ErrNothingNew.
 func (n *Node) TakeSnapshot(ctx context.Context) (raft.Index, error) {
-	return ask(ctx, n, nil, func(d *Driver, answer func(raft.Index, error)) { d.TakeSnapshot(answer) })
+	return ask(ctx, n, nil, func(d *driver.Driver, answer func(raft.Index, error)) { d.TakeSnapshot(answer) })
 }
 
 // Backup returns the file of a durable snapshot. The backup contains every write that any node acknowledged before the call of

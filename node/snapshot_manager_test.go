@@ -10,8 +10,10 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
+	"raftlab/node/driver"
 	"raftlab/node/storage/snapshot"
 	"raftlab/node/storage/vfs"
 	"raftlab/raft"
@@ -42,8 +44,8 @@ func TestSnapshotRequestedDuringATransferIsSentNext(t *testing.T) {
 			t.Fatal(err)
 		}
 		asked := make(chan struct{})
-		n.post(func(d *Driver) {
-			s := d.raft.Snapshot()
+		n.post(func(d *driver.Driver) {
+			s := d.Raft().Snapshot()
 			n.snapshots.Send(raft.Message{Type: raft.MsgSnapshot, To: to, Index: s.Index, LogTerm: s.Term,
 				Entries: []raft.Entry{{Type: raft.EntryConfiguration, Index: s.ConfigurationIndex, Data: data}}})
 			close(asked)
@@ -87,16 +89,16 @@ func TestAFollowerGetsTheSnapshotThatReplacedTheRequestedOne(t *testing.T) {
 	if _, err := n.ChangeMembership(within(t), learner); err != nil {
 		t.Fatal(err)
 	}
-	for _, afterSnapshot := range []func(*Driver){
-		func(d *Driver) { // n2 has an empty log and refuses an append, so Raft requests the first snapshot
-			p, _ := d.raft.Progress(2)
-			d.Deliver([]raft.Message{{Type: raft.MsgAppendReply, Cluster: 7, From: 2, To: 1, Term: d.raft.Term(), Index: p.Next - 1, Reject: true}})
+	for _, afterSnapshot := range []func(*driver.Driver){
+		func(d *driver.Driver) { // n2 has an empty log and refuses an append, so Raft requests the first snapshot
+			p, _ := d.Raft().Progress(2)
+			d.Deliver([]raft.Message{{Type: raft.MsgAppendReply, Cluster: 7, From: 2, To: 1, Term: d.Raft().Term(), Index: p.Next - 1, Reject: true}})
 		},
-		func(d *Driver) { d.SnapshotSent(2, errors.New("broken")) }, // Raft requests the second snapshot during the first transfer
-		func(*Driver) {}, // the third snapshot replaces the second
+		func(d *driver.Driver) { d.SnapshotSent(2, errors.New("broken")) }, // Raft requests the second snapshot during the first transfer
+		func(*driver.Driver) {}, // the third snapshot replaces the second
 	} {
 		_, err := n.Propose(within(t), []byte("x"))
-		_, stopped := ask(within(t), n, nil, func(d *Driver, answer func(struct{}, error)) {
+		_, stopped := ask(within(t), n, nil, func(d *driver.Driver, answer func(struct{}, error)) {
 			d.Compact(func() { afterSnapshot(d); answer(struct{}{}, nil) })
 		})
 		if err := errors.Join(err, stopped); err != nil {
@@ -131,7 +133,7 @@ func receiveSnapshot(ctx context.Context, t *testing.T, n *Node, from raft.ID, t
 	t.Helper()
 	m := raft.Message{Type: raft.MsgSnapshot, Cluster: 7, From: from, To: 1, Term: term, Index: index, LogTerm: 4,
 		Entries: []raft.Entry{{Type: raft.EntryConfiguration, Index: 1, Data: rafttest.InitialState(3).Entries[0].Data}}}
-	s, err := DescribedSnapshot(m)
+	s, err := driver.DescribedSnapshot(m)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -190,7 +192,7 @@ func TestAReceivedSnapshotIsInstalledAfterItsSenderDies(t *testing.T) {
 	release := make(chan struct{})
 	n, store := startFollower(t, vfs.Hook{FS: vfs.NewMem(), Before: func(op vfs.Op, _ string) error {
 		if op == vfs.OpCreate { // the node has begun to store the snapshot
-			n.post(func(*Driver) { <-release }) // delays the delivery to Raft
+			n.post(func(*driver.Driver) { <-release }) // delays the delivery to Raft
 			cancel()
 		}
 		return nil
@@ -214,7 +216,7 @@ func TestAFollowerThatFailsBeforeItInstallsASnapshotGetsTheSnapshotAgain(t *test
 	if _, err := leader.ChangeMembership(within(t), learner); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := ask(within(t), leader, nil, func(d *Driver, answer func(struct{}, error)) {
+	if _, err := ask(within(t), leader, nil, func(d *driver.Driver, answer func(struct{}, error)) {
 		d.Compact(func() { answer(struct{}{}, nil) })
 	}); err != nil {
 		t.Fatal(err)
@@ -305,58 +307,57 @@ func (l *lines) count(what string) int {
 }
 
 func TestBackupContainsAllWritesAcknowledgedBeforeTheRequest(t *testing.T) {
-	writing, release := make(chan struct{}), make(chan struct{})
-	first := true
-	store, err := snapshot.Open(vfs.Hook{FS: vfs.NewMem(), Before: func(op vfs.Op, _ string) error {
-		if op == vfs.OpWrite && first {
-			first = false
-			close(writing)
-			<-release
-		}
-		return nil
-	}}, "snapshots")
-	if err != nil {
-		t.Fatal(err)
-	}
-	n := start(t, func(_ *Config, s *testStorage) { s.Store = store })
-	defer n.Stop()
-	await(t, "the node leads", leads(n))
-	propose := func(value string) {
-		t.Helper()
-		if _, err := n.Propose(within(t), []byte(value)); err != nil {
+	synctest.Test(t, func(t *testing.T) {
+		writing, release := make(chan struct{}), make(chan struct{})
+		first := true
+		store, err := snapshot.Open(vfs.Hook{FS: vfs.NewMem(), Before: func(op vfs.Op, _ string) error {
+			if op == vfs.OpWrite && first {
+				first = false
+				close(writing)
+				<-release
+			}
+			return nil
+		}}, "snapshots")
+		if err != nil {
 			t.Fatal(err)
 		}
-	}
-	propose("early")
-	taken := make(chan error, 1)
-	go func() { _, err := n.TakeSnapshot(within(t)); taken <- err }()
-	<-writing
-	propose("late") // acknowledged, but not in the snapshot that is being written
-	var file io.ReadCloser
-	saved := make(chan error, 1)
-	go func() {
-		var err error
-		_, file, _, err = n.Backup(within(t), within(t))
-		saved <- err
-	}()
-	await(t, "TakeSnapshot and Backup wait for the snapshot", func() bool {
-		waiting, err := ask(within(t), n, nil, func(d *Driver, answer func(int, error)) { answer(len(d.snapshots.waiters), nil) })
-		return err == nil && waiting == 2
-	})
-	close(release)
-	if err := errors.Join(<-taken, <-saved); err != nil {
-		t.Fatal(err)
-	}
-	defer file.Close()
-	if _, err := snapshot.Decode(file, func(_ raft.Snapshot, state io.Reader) error {
-		text, err := io.ReadAll(state)
-		if !strings.Contains(string(text), "late") {
-			t.Errorf("the backup lacks an acknowledged write: %s", text)
+		n := start(t, func(_ *Config, s *testStorage) { s.Store = store })
+		defer n.Stop()
+		await(t, "the node leads", leads(n))
+		propose := func(value string) {
+			t.Helper()
+			if _, err := n.Propose(within(t), []byte(value)); err != nil {
+				t.Fatal(err)
+			}
 		}
-		return err
-	}); err != nil {
-		t.Error(err)
-	}
+		propose("early")
+		taken := make(chan error, 1)
+		go func() { _, err := n.TakeSnapshot(within(t)); taken <- err }()
+		<-writing
+		propose("late") // acknowledged, but not in the snapshot that is being written
+		var file io.ReadCloser
+		saved := make(chan error, 1)
+		go func() {
+			var err error
+			_, file, _, err = n.Backup(within(t), within(t))
+			saved <- err
+		}()
+		synctest.Wait() // until TakeSnapshot and Backup wait for the snapshot
+		close(release)
+		if err := errors.Join(<-taken, <-saved); err != nil {
+			t.Fatal(err)
+		}
+		defer file.Close()
+		if _, err := snapshot.Decode(file, func(_ raft.Snapshot, state io.Reader) error {
+			text, err := io.ReadAll(state)
+			if !strings.Contains(string(text), "late") {
+				t.Errorf("the backup lacks an acknowledged write: %s", text)
+			}
+			return err
+		}); err != nil {
+			t.Error(err)
+		}
+	})
 }
 
 func TestALargeSnapshotMayTakeHoursOnASlowLink(t *testing.T) {

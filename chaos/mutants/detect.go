@@ -120,16 +120,11 @@ func Layers() []string {
 
 func (m Mutant) inCore() bool { return m.Kind != Checker && slices.Contains(m.Packages(), "./raft") }
 
-// notSimulated lists the files of package node that the simulator does not run, because they contain goroutines.
-var notSimulated = []string{
-	"node/node.go", "node/log_goroutine.go", "node/forward.go", "node/snapshot_manager.go", "node/disk_space.go", "node/events.go",
-}
-
 // inNode reports whether the simulator runs the code that the patch changes.
 func (m Mutant) inNode() bool {
 	return m.Kind != Checker && slices.ContainsFunc(m.Patch, func(f FilePatch) bool {
-		return !slices.Contains(notSimulated, f.Path) && slices.Contains([]string{
-			"raft", "node", "node/storage/wal", "node/storage/snapshot", "node/storage/lineage", "node/kv",
+		return slices.Contains([]string{
+			"raft", "node/driver", "node/storage/wal", "node/storage/snapshot", "node/storage/lineage", "node/kv",
 		}, path.Dir(f.Path))
 	})
 }
@@ -252,7 +247,7 @@ func (m *Suite) scripts(ctx context.Context, mutant Mutant, overlay, dir string)
 // users lists pairs of a package and a package that imports it. The tests of the importing package can find bugs in the imported
 // package.
 var users = [][2]string{
-	{"./raft", "./node"}, {"./node/storage/wal", "./node"}, {"./node/storage/snapshot", "./node"},
+	{"./raft", "./node/driver"}, {"./node/driver", "./node"}, {"./node/storage/wal", "./node"}, {"./node/storage/snapshot", "./node"},
 	{"./node/kv", "./node/server"}, {"./node", "./node/server"}, {"./node/transport", "./node/server"},
 }
 

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"raftlab/node"
+	"raftlab/node/driver"
 	"raftlab/node/format"
 	"raftlab/raft"
 )
@@ -192,7 +192,7 @@ func (w *world) snapshotDue(m *simNode) bool {
 	if p.Snapshot > 0 && r.Applied() >= latest.Index+raft.Index(p.Snapshot) {
 		return true
 	}
-	if p.SnapshotBytes == 0 || slices.ContainsFunc(m.driver.Peers(), func(other node.PeerStatus) bool { return other.State == raft.StateSnapshot }) {
+	if p.SnapshotBytes == 0 || slices.ContainsFunc(m.driver.Peers(), func(other driver.PeerStatus) bool { return other.State == raft.StateSnapshot }) {
 		return false
 	}
 	added, before := 0, int64(0)

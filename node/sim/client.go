@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"raftlab/linearizability"
-	"raftlab/node"
+	"raftlab/node/driver"
 	"raftlab/node/kv"
 	"raftlab/raft"
 )
@@ -246,7 +246,7 @@ func (c *client) returned(x *call, k *keyUse, a answer) {
 	switch {
 	case a.err == nil:
 		c.ok(x, k, a)
-	case errors.Is(a.err, node.ErrUnknown):
+	case errors.Is(a.err, driver.ErrUnknown):
 		x.doubt = true
 		c.outcomeUnknown(x, k)
 	case errors.Is(a.err, errNotHere) && w.byID[a.toward] != nil && x.hops < 3:
@@ -255,7 +255,7 @@ func (c *client) returned(x *call, k *keyUse, a answer) {
 		x.asked = c.leader
 		c.try(x, k)
 	default:
-		if errors.Is(a.err, node.ErrMemberTooOld) {
+		if errors.Is(a.err, driver.ErrMemberTooOld) {
 			w.mark("command-refused-member-too-old")
 		}
 		if errors.Is(a.err, raft.ErrOverloaded) {

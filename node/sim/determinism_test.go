@@ -48,12 +48,11 @@ func packagesOfSimulator(t *testing.T) (all []sourcePackage) {
 // notSimulated lists files that use real time, goroutines or the operating system. The simulator must not run code in these
 // files. These files must therefore not contain methods of the types in usedBySimulator.
 var notSimulated = []string{
-	"node/node.go", "node/config.go", "node/log_goroutine.go", "node/disk_space.go", "node/events.go", "node/forward.go", "node/snapshot_manager.go", "node/snapshot_check.go", "node/internal/clock/clock.go",
-	"node/storage/vfs/os.go", "node/storage/vfs/space_linux.go", "node/storage/vfs/shortage.go", "node/caller.go", "node/predecessor.go",
+	"node/storage/vfs/os.go", "node/storage/vfs/space_linux.go", "node/storage/vfs/shortage.go",
 	"harness/plaintext/plaintext.go", "linearizability/jepsen/file.go",
 }
 
-var usedBySimulator = []string{"Driver", "Applier", "Writer", "Queue", "Inbox", "SnapshotQueue", "Mem", "Checker"}
+var usedBySimulator = []string{"Mem", "Checker"}
 
 // harmless lists code that may use random numbers or iterate over a map, because it cannot change a run. The values are the
 // reasons.
@@ -70,7 +69,7 @@ var harmless = map[string]string{
 	"raft/clone.go: iterates in random order over the map r.lead.progress":        "the order of the elements does not matter",
 	"raft/invariants.go: iterates in random order over the map r.lead.progress":   "the loop only checks each element, and a violation ends the run",
 	"raft/replication.go: iterates in random order over the map r.lead.progress":  "the order of the elements does not matter",
-	"node/propose.go: iterates in random order over the map d.proposed":           "the loop only finds out whether the map has an element",
+	"node/driver/propose.go: iterates in random order over the map d.proposed":    "the loop only finds out whether the map has an element",
 }
 
 // TestSimulatedCodeIsDeterministic checks the source of every package that the simulator runs. This code must not use a clock,

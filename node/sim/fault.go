@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"raftlab/node"
+	"raftlab/node/driver"
 	"raftlab/node/kv"
 	"raftlab/raft"
 )
@@ -266,7 +266,7 @@ func (w *world) memberFault(f Fault, m *simNode) bool {
 		}
 	case Transfer:
 		to := w.members[int(f.N)%len(w.members)].id
-		w.callDriver(m, func(d *node.Driver) {
+		w.callDriver(m, func(d *driver.Driver) {
 			d.Transfer(to, once(w, m, func(leader raft.ID, err error) {
 				if err == nil && leader == to {
 					w.mark("transfer-done")
@@ -274,7 +274,7 @@ func (w *world) memberFault(f Fault, m *simNode) bool {
 			}))
 		})
 	case Snapshot:
-		w.callDriver(m, func(d *node.Driver) { d.TakeSnapshot(once(w, m, func(raft.Index, error) {})) })
+		w.callDriver(m, func(d *driver.Driver) { d.TakeSnapshot(once(w, m, func(raft.Index, error) {})) })
 	case Stray:
 		return w.sendForeignMessages(f, m)
 	}

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"raftlab/node"
+	"raftlab/node/driver"
 	"raftlab/node/kv"
 	"raftlab/raft"
 )
@@ -158,7 +158,7 @@ func (w *world) addWrites(m *simNode, writes int) {
 	for range writes {
 		w.load.values++
 		data := encoded(kv.Command{Op: kv.Put, Key: "pile", Value: fmt.Appendf(nil, "pile %d", w.load.values)})
-		w.propose(m, data, func(node.Applied, error) {})
+		w.propose(m, data, func(driver.Applied, error) {})
 	}
 }
 

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"raftlab/node"
+	"raftlab/node/driver"
 	"raftlab/node/format"
 	"raftlab/node/kv"
 	"raftlab/node/storage/snapshot"
@@ -89,7 +89,7 @@ type peer struct {
 	address string
 }
 
-// PeerLevel implements node.LeveledTransport.
+// PeerLevel implements driver.LeveledTransport.
 func (t *transport) PeerLevel(id raft.ID) format.Level {
 	if other := t.w.byID[id]; other != nil && other.id == id {
 		return t.m.peers[other.slot].level
@@ -97,13 +97,13 @@ func (t *transport) PeerLevel(id raft.ID) format.Level {
 	return 0
 }
 
-// RequireLevel implements node.LeveledTransport.
+// RequireLevel implements driver.LeveledTransport.
 func (t *transport) RequireLevel(level format.Level) { t.m.required = max(t.m.required, level) }
 
 // tooOld reports whether two nodes cannot connect, because one of them requires a newer release than the other node has.
 func tooOld(a, b *simNode) bool { return a.level < b.required || b.level < a.required }
 
-// Reached implements node.AddressFinder.
+// Reached implements driver.AddressFinder.
 func (t *transport) Reached(id raft.ID) string {
 	other := t.w.byID[id]
 	switch {
@@ -179,7 +179,7 @@ func (w *world) reserveSpace(m *simNode) {
 	if m.full = full; full {
 		m.driver.Compact(func() {})
 	}
-	w.laterFor(m, node.FullDiskRetryDelay, func() { w.reserveSpace(m) })
+	w.laterFor(m, driver.FullDiskRetryDelay, func() { w.reserveSpace(m) })
 }
 
 // releaseLogSpace releases the reserved space when the log has filled the disk, so that the log can grow further.

@@ -3,7 +3,7 @@ package sim
 import (
 	"time"
 
-	"raftlab/node"
+	"raftlab/node/driver"
 	"raftlab/raft"
 )
 
@@ -120,7 +120,7 @@ func (w *world) stop(m *simNode, downFor time.Duration) {
 		w.laterFor(m, 0, end)
 		return
 	}
-	w.callDriver(m, func(d *node.Driver) { d.Transfer(0, once(w, m, func(raft.ID, error) {})) })
+	w.callDriver(m, func(d *driver.Driver) { d.Transfer(0, once(w, m, func(raft.ID, error) {})) })
 	w.laterFor(m, 300*time.Millisecond, end)
 }
 

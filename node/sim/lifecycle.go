@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"raftlab/node"
+	"raftlab/node/driver"
 	"raftlab/node/kv"
 	"raftlab/node/storage"
 	"raftlab/node/storage/lineage"
@@ -22,16 +22,16 @@ func (w *world) start(m *simNode) {
 	m.life++
 	m.fs.dead, m.fs.refused, m.starting = false, false, true
 	m.up = true // set before the recovery, because only a running node can have a power failure
-	m.inbox, m.queue, m.writing, m.wakeScheduled, m.outbox = node.Inbox{}, node.Queue{}, false, false, node.SnapshotQueue{}
+	m.inbox, m.queue, m.writing, m.wakeScheduled, m.outbox = driver.Inbox{}, driver.Queue{}, false, false, driver.SnapshotQueue{}
 	m.unanswered, m.work, m.peers, m.required, m.agreed = 0, nil, [slotsMax]peer{}, 0, struct{ members, snapshot raft.Index }{}
 	m.paused, m.heldEvents, m.heldMessages = false, nil, nil
 	m.role, m.term, m.driver, m.failure, m.excluded = raft.Follower, 0, nil, nil, false
 	stored, err := w.open(m)
 	if err == nil {
 		m.store = kv.NewRemembering(w.remembered())
-		m.writer = node.Writer{Log: modelledLog{m.log, &m.logModel}, Publish: func(s raft.Snapshot) error { return w.publish(m, s) }}
-		if m.applier, err = node.NewApplier(machine{m.store, w, m}, &snapshots{w, m}, stored.Snapshot); err == nil {
-			m.driver, err = node.NewDriver(w.driverConfig(m, stored))
+		m.writer = driver.Writer{Log: modelledLog{m.log, &m.logModel}, Publish: func(s raft.Snapshot) error { return w.publish(m, s) }}
+		if m.applier, err = driver.NewApplier(machine{m.store, w, m}, &snapshots{w, m}, stored.Snapshot); err == nil {
+			m.driver, err = driver.New(w.driverConfig(m, stored))
 		}
 	}
 	m.starting = false
@@ -95,10 +95,10 @@ func (w *world) open(m *simNode) (raft.PersistentState, error) {
 	return disk, nil
 }
 
-func (w *world) driverConfig(m *simNode, stored raft.PersistentState) node.DriverConfig {
+func (w *world) driverConfig(m *simNode, stored raft.PersistentState) driver.Config {
 	m.others = nil
 	p := &w.plan
-	config := node.DriverConfig{
+	config := driver.Config{
 		Raft: raft.Config{
 			ID: m.id, Seed: mix(p.Seed, uint64(m.id), uint64(m.life), 9),
 			HeartbeatTicks: p.Heartbeat, ElectionTicks: p.Election, MaxAppendBytes: p.AppendBytes, MaxInflightAppends: p.Inflight,
@@ -106,7 +106,7 @@ func (w *world) driverConfig(m *simNode, stored raft.PersistentState) node.Drive
 			Trace: w.raftTrace, TraceDetail: w.story.on(),
 		},
 		PersistentState: stored, Applied: m.applier.Progress(), Address: m.address, TickEvery: p.Tick, Disk: &m.queue,
-		Transport: &transport{w, m}, Machine: release{m.store, m.level}, Apply: func(work node.Work) { w.apply(m, work) },
+		Transport: &transport{w, m}, Machine: release{m.store, m.level}, Apply: func(work driver.Work) { w.apply(m, work) },
 		Snapshots: &snapshots{w, m}, SnapshotEntries: p.Snapshot, SnapshotBytesMin: p.SnapshotBytes,
 		OnConfirmed: func(now lineage.LogEnd) { w.confirmed(m, now) },
 	}
@@ -176,7 +176,7 @@ func (w *world) crash(m *simNode, powerFails bool) {
 	m.up, m.writing, m.starting = false, false, false
 	m.fs.cutAt, m.fs.failing, m.cutSend, m.cutInstall, m.endAtWrite = 0, false, 0, false, nil
 	m.driver, m.applier, m.log, m.snaps, m.store = nil, nil, nil, nil, nil
-	m.inbox, m.queue, m.spare = node.Inbox{}, node.Queue{}, nil
+	m.inbox, m.queue, m.spare = driver.Inbox{}, driver.Queue{}, nil
 	if powerFails {
 		m.fs.Crash(w.chance.disk)
 	} else {

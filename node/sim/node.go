@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"raftlab/node"
+	"raftlab/node/driver"
 	"raftlab/node/format"
 	"raftlab/node/kv"
 	"raftlab/node/storage/lineage"
@@ -51,21 +51,21 @@ type simNode struct {
 	log           *wal.Log
 	snaps         *snapshot.Store
 	store         *kv.Store
-	driver        *node.Driver
-	applier       *node.Applier
+	driver        *driver.Driver
+	applier       *driver.Applier
 	failure       error // the error that stopped the state machine
-	queue         node.Queue
-	writer        node.Writer
-	writing       bool        // an fsync is in progress
-	syncing       int32       // number of the current fsync; the end of an earlier fsync is ignored
-	work          []node.Work // work that waits for the state machine
+	queue         driver.Queue
+	writer        driver.Writer
+	writing       bool          // an fsync is in progress
+	syncing       int32         // number of the current fsync; the end of an earlier fsync is ignored
+	work          []driver.Work // work that waits for the state machine
 	peers         [slotsMax]peer
 	required      format.Level // the node refuses connections from nodes with a lower format level
-	inbox         node.Inbox
+	inbox         driver.Inbox
 	spare         []raft.Message // memory that the next inbox reuses
 	wakeScheduled bool           // an event evWake is scheduled
 	unanswered    int            // requests that the node got before the faults ended, and has not answered
-	outbox        node.SnapshotQueue
+	outbox        driver.SnapshotQueue
 	role          raft.Role
 	term          raft.Term
 	members       raft.Configuration // the node's configuration after its last event
@@ -105,7 +105,7 @@ func (w *world) newMember() *simNode {
 
 // newDisk gives a node an empty disk and, as raftd does, a new id.
 func (w *world) newDisk(m *simNode) {
-	m.id = node.NewIdentity(m.address, func() uint64 { w.ids++; return w.ids }).ID
+	m.id = driver.NewIdentity(m.address, func() uint64 { w.ids++; return w.ids }).ID
 	w.byID[m.id] = m
 	m.fs = &disk{Mem: vfs.NewMem(), mark: w.mark, chance: w.chance.disk}
 	m.logLost = false
@@ -155,7 +155,7 @@ func (w *world) scheduleWake(m *simNode) {
 }
 
 // callDriver schedules a function call: the node calls `do` with its driver when it next reads its inbox.
-func (w *world) callDriver(m *simNode, do func(*node.Driver)) {
+func (w *world) callDriver(m *simNode, do func(*driver.Driver)) {
 	m.inbox.Other = append(m.inbox.Other, do)
 	w.scheduleWake(m)
 }
@@ -164,7 +164,7 @@ func (w *world) wake(m *simNode) {
 	m.wakeScheduled = false
 	w.acting = m
 	in := m.inbox
-	m.inbox = node.Inbox{Messages: m.spare[:0]}
+	m.inbox = driver.Inbox{Messages: m.spare[:0]}
 	in.GiveTo(m.driver)
 	clear(in.Messages)
 	m.spare = in.Messages
@@ -301,7 +301,7 @@ func (w *world) synced(m *simNode) {
 		if m.smallTill > 0 {
 			w.releaseLogSpace(m)
 		}
-		w.syncAt(m, w.now+node.FullDiskRetryDelay)
+		w.syncAt(m, w.now+driver.FullDiskRetryDelay)
 		return
 	}
 	if err != nil {
@@ -329,12 +329,12 @@ func (w *world) finish(m *simNode) {
 
 // apply gives committed entries to the state machine of a node. The state machine waits for a random time up to Plan.Apply,
 // and then applies all entries that have arrived, like the apply goroutine of a real node.
-func (w *world) apply(m *simNode, work node.Work) {
+func (w *world) apply(m *simNode, work driver.Work) {
 	if m.failure != nil {
 		return
 	}
 	if w.plan.Apply == 0 || m.starting {
-		if m.failure = m.applier.Do([]node.Work{work}); m.failure == nil {
+		if m.failure = m.applier.Do([]driver.Work{work}); m.failure == nil {
 			m.driver.Applied(m.applier.Progress())
 		}
 		return

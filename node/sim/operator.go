@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"raftlab/node"
+	"raftlab/node/driver"
 	"raftlab/raft"
 )
 
@@ -85,8 +85,8 @@ func (w *world) operate() {
 
 // ask requests a membership change from a leader, and checks the change when the leader reports it as done.
 func (w *world) ask(leader *simNode, change raft.Change, done func(error)) {
-	w.callDriver(leader, func(d *node.Driver) {
-		d.Change(change, once(w, leader, func(applied node.Applied, err error) {
+	w.callDriver(leader, func(d *driver.Driver) {
+		d.Change(change, once(w, leader, func(applied driver.Applied, err error) {
 			if err == nil {
 				life := leader.life
 				var check func()
@@ -116,7 +116,7 @@ func (w *world) changed(j job, err error) {
 		w.mark("promotion-refused-not-caught-up")
 	case errors.Is(err, raft.ErrChangePending):
 		w.mark("change-refused-another-is-pending")
-	case errors.Is(err, node.ErrNoMajority):
+	case errors.Is(err, driver.ErrNoMajority):
 		w.mark("removal-refused-no-majority")
 	case errors.Is(err, raft.ErrRemoved):
 		w.mark("removed-id-refused")

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"raftlab/linearizability"
-	"raftlab/node"
+	"raftlab/node/driver"
 	"raftlab/node/kv"
 	"raftlab/raft"
 )
@@ -80,11 +80,11 @@ func (w *world) request(m *simNode, x *call, back func(answer)) {
 	if m.store.AddsData(x.data) {
 		w.checkAddsData(m, x)
 		if m.full {
-			back(answer{err: node.ErrDiskFull})
+			back(answer{err: driver.ErrDiskFull})
 			return
 		}
 	}
-	w.propose(m, x.data, func(a node.Applied, err error) {
+	w.propose(m, x.data, func(a driver.Applied, err error) {
 		if err != nil {
 			back(answer{err: err})
 			return
@@ -95,10 +95,10 @@ func (w *world) request(m *simNode, x *call, back func(answer)) {
 
 // propose passes a command to the driver of a node. If the driver reports that the command certainly failed, no node may
 // commit it later. The simulator checks this even if the client no longer waits for the answer.
-func (w *world) propose(m *simNode, command []byte, answer func(node.Applied, error)) {
+func (w *world) propose(m *simNode, command []byte, answer func(driver.Applied, error)) {
 	w.ledger.proposed[string(command)]++
-	m.inbox.Proposals = append(m.inbox.Proposals, node.Proposal{Command: command, Answer: once(w, m, func(a node.Applied, err error) {
-		if err != nil && !errors.Is(err, node.ErrUnknown) {
+	m.inbox.Proposals = append(m.inbox.Proposals, driver.Proposal{Command: command, Answer: once(w, m, func(a driver.Applied, err error) {
+		if err != nil && !errors.Is(err, driver.ErrUnknown) {
 			w.endProposal(command)
 			w.laterFor(m, 0, func() { w.checkRefused(m, command) }) // after this event, the simulator knows the new commit index
 		}

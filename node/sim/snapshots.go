@@ -6,18 +6,18 @@ import (
 	"io"
 	"time"
 
-	"raftlab/node"
+	"raftlab/node/driver"
 	"raftlab/raft"
 )
 
-// snapshots implements node.Snapshots: it takes, reads and sends the snapshots of a node.
+// snapshots implements driver.Snapshots: it takes, reads and sends the snapshots of a node.
 type snapshots struct {
 	w *world
 	m *simNode
 }
 
 // tell calls `do` with the driver of the node, after a delay in virtual time.
-func (c *snapshots) tell(after time.Duration, do func(*node.Driver)) {
+func (c *snapshots) tell(after time.Duration, do func(*driver.Driver)) {
 	c.w.laterFor(c.m, after, func() { c.w.callDriver(c.m, do) })
 }
 
@@ -33,7 +33,7 @@ func (c *snapshots) Take(s raft.Snapshot, write func(io.Writer) error) {
 		} else {
 			w.checkSnapshotTaken(m, s)
 		}
-		c.tell(0, func(d *node.Driver) { d.SnapshotDone(s, err) })
+		c.tell(0, func(d *driver.Driver) { d.SnapshotDone(s, err) })
 	})
 }
 
@@ -62,9 +62,9 @@ func (c *snapshots) Send(message raft.Message) {
 func (c *snapshots) sent(to raft.ID, err error) {
 	after := time.Duration(0)
 	if err != nil {
-		after = node.SendRetryDelay
+		after = driver.SendRetryDelay
 	}
-	c.tell(after, func(d *node.Driver) {
+	c.tell(after, func(d *driver.Driver) {
 		d.SnapshotSent(to, err)
 		if next := c.m.outbox.Next(to); next != nil {
 			c.sendOne(*next)
@@ -86,7 +86,7 @@ var errNotArrived = errors.New("sim: the connection broke")
 // sendOne reads the snapshot from the sender's disk at once, and offers it to the receiver after a delay.
 func (c *snapshots) sendOne(message raft.Message) {
 	w, m := c.w, c.m
-	s, err := node.DescribedSnapshot(message)
+	s, err := driver.DescribedSnapshot(message)
 	var body []byte
 	if err == nil {
 		var from io.ReadCloser
@@ -166,7 +166,7 @@ func (t *transfer) offer(body []byte, travel time.Duration) {
 // arrive stages a complete snapshot at the receiver and gives it to Raft.
 func (t *transfer) arrive(body []byte) {
 	w, from, to, message := t.w, t.from, t.to, t.message
-	if err := node.StageSnapshot(to.snaps, message, to.store, bytes.NewReader(body)); err != nil {
+	if err := driver.StageSnapshot(to.snaps, message, to.store, bytes.NewReader(body)); err != nil {
 		w.tell("%v cannot store the snapshot of entries up to %d: %v", to.id, message.Index, err)
 		t.answer(err)
 		return
@@ -179,7 +179,7 @@ func (t *transfer) arrive(body []byte) {
 		w.mark("healed-by-a-snapshot")
 	}
 	w.laterFor(to, w.snapshotSyncTime(to), func() { // the snapshot is staged on the disk, but Raft has not accepted it yet
-		w.callDriver(to, func(d *node.Driver) {
+		w.callDriver(to, func(d *driver.Driver) {
 			if message.Index <= to.raft().Committed() {
 				w.mark("snapshot-arrived-behind-the-commit-index")
 				if message.Term == to.raft().Term() && message.Entries[0].Index < to.raft().ConfigurationIndex() {

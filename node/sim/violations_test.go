@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"raftlab/linearizability"
-	"raftlab/node"
+	"raftlab/node/driver"
 	"raftlab/node/format"
 	"raftlab/node/kv"
 	"raftlab/raft"
@@ -181,7 +181,7 @@ var ledgerViolations = []violation{
 	}},
 	{"a node reports that a committed command certainly failed", "ledger", "certainly failed", func(w *world) {
 		command := put(2, "two", "").Data
-		w.propose(w.members[0], command, func(node.Applied, error) {})
+		w.propose(w.members[0], command, func(driver.Applied, error) {})
 		w.machine(0).Store.Apply(put(1, "one", ""))
 		w.checkApplied(w.members[0], put(2, "two", ""), kv.Result{Index: 2, Term: 1, Done: true, Existed: true, Current: 2}, 1)
 		w.endProposal(command)

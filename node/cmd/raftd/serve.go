@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"raftlab/node"
+	"raftlab/node/driver"
 	"raftlab/node/format"
 	"raftlab/node/internal/clock"
 	"raftlab/node/kv"
@@ -166,7 +167,7 @@ func createLog(o options, findCluster func() (bool, error), logger *slog.Logger)
 			return nil, wal.Recovered{}, err
 		}
 	}
-	id, cluster := node.NewIdentity(o.advertise, randomID), raft.ClusterID(randomID())
+	id, cluster := driver.NewIdentity(o.advertise, randomID), raft.ClusterID(randomID())
 	if !joins {
 		id.Cluster = cluster // in the first write, so that a data directory without a cluster always belongs to a node that joins one
 	}

@@ -1,4 +1,4 @@
-package node
+package driver
 
 import (
 	"errors"
@@ -231,38 +231,4 @@ func (a *Applier) Stop(undone []Work) {
 		w.answer(0, ErrStopped)
 	}
 	a.waiters = nil
-}
-
-func (n *Node) giveWork(w Work) { n.work.put(func(queue *[]Work) { *queue = append(*queue, w) }) }
-
-// apply is the goroutine that owns the state machine.
-func (n *Node) apply(a *Applier) {
-	defer n.done.Done()
-	failed := false // after an error, the goroutine answers callers but applies no entries
-	for range n.work.wake {
-		work, stopped := n.work.take()
-		if stopped || failed {
-			a.Stop(work)
-			if stopped {
-				return
-			}
-			continue
-		}
-		if err := a.Do(work); err != nil {
-			failed = true
-			a.Stop(nil)
-			if !errors.Is(err, ErrStopped) {
-				n.fail(err)
-			}
-			continue
-		}
-		n.applied(a)
-	}
-}
-
-// The method applied stores the progress of the state machine, so that Node.run can read it.
-func (n *Node) applied(a *Applier) Progress {
-	p := a.Progress()
-	n.progress.Store(&p)
-	return p
 }

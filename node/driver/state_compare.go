@@ -1,7 +1,6 @@
-package node
+package driver
 
 import (
-	"log/slog"
 	"time"
 
 	"raftlab/raft"
@@ -189,30 +188,6 @@ func (c *comparison) compareWithLeader(d *Driver, m *raft.Message) {
 		difference.Replace = d.raft.ID()
 	}
 	c.differences = []Difference{difference}
-}
-
-// reportDifferences logs each difference between two nodes once. If the two states become equal and then differ again,
-// reportDifferences logs the new difference.
-func (n *Node) reportDifferences(s *Status) {
-	for _, d := range s.Differences {
-		if n.reported[d.Peer.ID] {
-			continue
-		}
-		advice := "no majority has the same data; compare backups of all nodes to find the wrong node, then "
-		replace := ""
-		if m, ok := s.Configuration.Find(d.Replace); ok {
-			advice, replace = "replace the wrong node: ", m.Address
-		}
-		n.logger.Error("two nodes have different data", "index", d.Index, "this", s.Address, "peer", d.Peer.Address, slog.String("wrong", replace),
-			"advice", advice+"remove it from the cluster, stop it, empty its data directory and start it with --join")
-	}
-	if len(s.Differences) == 0 && len(n.reported) == 0 {
-		return
-	}
-	n.reported = map[raft.ID]bool{}
-	for _, d := range s.Differences {
-		n.reported[d.Peer.ID] = true
-	}
 }
 
 func (d *Driver) Differences() []Difference { return d.comparison.differences }

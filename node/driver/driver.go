@@ -1,4 +1,4 @@
-package node
+package driver
 
 import (
 	"maps"
@@ -17,8 +17,8 @@ type Disk interface {
 	DropPrefix(raft.Index)
 }
 
-// DriverConfig describes a Driver.
-type DriverConfig struct {
+// Config describes a Driver.
+type Config struct {
 	Raft            raft.Config
 	PersistentState raft.PersistentState // state that was read from the data directory
 	Applied         Progress             // progress of the state machine after it has loaded PersistentState.Snapshot
@@ -37,7 +37,7 @@ type DriverConfig struct {
 	Snapshots        Snapshots
 	SnapshotEntries  int // the Driver takes a snapshot after this number of entries; 0: no limit
 	SnapshotBytes    int // the Driver takes a snapshot after this number of bytes of commands; 0: no limit
-	SnapshotBytesMin int // see Config.SnapshotBytesMin; 0: no snapshot before the limits above
+	SnapshotBytesMin int // see node.Config.SnapshotBytesMin; 0: no snapshot before the limits above
 
 	// If Raft.Unconfirmed is set, the data directory may be an older copy. The Driver calls OnConfirmed, if not nil, when the
 	// node has caught up; see oldcopy.go.
@@ -48,7 +48,7 @@ type DriverConfig struct {
 // Node.run, in the simulator the event loop. processReady carries out each raft.Ready. Driver.saved sends the replies that had to
 // wait for the disk.
 type Driver struct {
-	config DriverConfig
+	config Config
 	raft   *raft.Raft
 
 	proposed map[raft.Index][]waitingProposal // callbacks of unanswered proposals, by log index; see Driver.wait
@@ -88,8 +88,8 @@ type Driver struct {
 	acknowledged map[raft.ID]lineage.LogEnd
 }
 
-// NewDriver returns a Driver that continues from the persistent state in config.PersistentState.
-func NewDriver(config DriverConfig) (*Driver, error) {
+// New returns a Driver that continues from the persistent state in config.PersistentState.
+func New(config Config) (*Driver, error) {
 	var formats formats
 	if err := formats.init(&config); err != nil {
 		return nil, err

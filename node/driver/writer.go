@@ -1,7 +1,8 @@
-package node
+package driver
 
 import (
 	"errors"
+	"time"
 
 	"raftlab/node/storage/wal"
 	"raftlab/raft"
@@ -104,3 +105,6 @@ func (w *Writer) Finish() ([]raft.Save, error) {
 	w.drop = 0
 	return saved, err
 }
+
+// FullDiskRetryDelay is the delay between two attempts to write to a full disk.
+const FullDiskRetryDelay = 200 * time.Millisecond

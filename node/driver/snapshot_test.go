@@ -1,4 +1,4 @@
-package node
+package driver
 
 import (
 	"bytes"
@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"raftlab/node/internal/nodetest"
 	"raftlab/raft"
 )
 
@@ -68,7 +69,9 @@ func (k *memorySnapshots) work() bool {
 	return len(todo) > 0
 }
 
-func values(cl *cluster, id raft.ID) []string { return cl.appliers[id].machine.(*machine).values }
+func values(cl *cluster, id raft.ID) []string {
+	return cl.appliers[id].machine.(*nodetest.Machine).Values
+}
 
 func TestSnapshotIsTakenAfterEnoughAppliedEntries(t *testing.T) {
 	cl := newCluster(t, 1)
@@ -165,13 +168,13 @@ func TestWritesContinueDuringASnapshot(t *testing.T) {
 		t.Fatal("TakeSnapshot returned before the snapshot was written")
 	}
 	cl.settle()
-	restored := &machine{}
+	restored := &nodetest.Machine{}
 	if err := restored.Restore(bytes.NewReader(cl.snapshots[1].states[taken])); err != nil {
 		t.Fatal(err)
 	}
-	if fmt.Sprint(restored.values) != "[before]" || restored.applied != taken {
+	if fmt.Sprint(restored.Values) != "[before]" || restored.Last != taken {
 		t.Fatalf("the snapshot up to entry %d contains the commands %v up to entry %d; want only the command before the snapshot",
-			taken, restored.values, restored.applied)
+			taken, restored.Values, restored.Last)
 	}
 }
 
@@ -289,15 +292,15 @@ func TestProposalCoveredByAnInstalledSnapshotIsUnknown(t *testing.T) {
 func TestAStateMachineDoesNotStartFromADamagedSnapshot(t *testing.T) {
 	kept := &memorySnapshots{states: map[raft.Index][]byte{}}
 	latest := raft.Snapshot{Index: 9, Term: 2}
-	if _, err := NewApplier(&machine{}, kept, latest); err == nil {
+	if _, err := NewApplier(&nodetest.Machine{}, kept, latest); err == nil {
 		t.Error("NewApplier returned no error, although the snapshot is missing")
 	}
 	kept.states[9] = []byte("{")
-	if _, err := NewApplier(&machine{}, kept, latest); err == nil {
+	if _, err := NewApplier(&nodetest.Machine{}, kept, latest); err == nil {
 		t.Error("NewApplier returned no error for a truncated snapshot")
 	}
 	kept.states[9] = []byte(`{"Applied": 8}`)
-	if _, err := NewApplier(&machine{}, kept, latest); err == nil {
+	if _, err := NewApplier(&nodetest.Machine{}, kept, latest); err == nil {
 		t.Error("NewApplier returned no error for a state that ends at entry 8 instead of 9")
 	}
 }

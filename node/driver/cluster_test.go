@@ -1,13 +1,12 @@
-package node
+package driver
 
 import (
-	"encoding/json"
 	"fmt"
-	"io"
 	"slices"
 	"testing"
 	"time"
 
+	"raftlab/node/internal/nodetest"
 	"raftlab/raft"
 	"raftlab/raft/rafttest"
 )
@@ -21,7 +20,7 @@ type cluster struct {
 	disks     map[raft.ID]*heldDisk
 	snapshots map[raft.ID]*memorySnapshots
 	appliers  map[raft.ID]*Applier
-	change    []func(*DriverConfig) // applied to the DriverConfig of each new Driver
+	change    []func(*Config) // applied to the Config of each new Driver
 }
 
 // heldDisk queues Saves until the test calls release.
@@ -42,53 +41,7 @@ type heldTransport struct {
 func (t *heldTransport) Send(m []raft.Message)       { t.cluster.Network.Send(m) }
 func (t *heldTransport) SetMembers(ms []raft.Member) { t.members = ms }
 
-// machine is a state machine that stores the commands.
-type machine struct {
-	applied raft.Index
-	values  []string
-}
-
-func (m *machine) Apply(e raft.Entry) any {
-	m.applied = e.Index
-	if e.Type == raft.EntryCommand {
-		m.values = append(m.values, string(e.Data))
-	}
-	return "result of " + string(e.Data)
-}
-func (m *machine) Applied() raft.Index { return m.applied }
-func (m *machine) Hash() uint64        { return uint64(len(m.values)) }
-
-func (m *machine) Freeze() func(io.Writer) error {
-	applied, values := m.applied, slices.Clone(m.values)
-	return func(w io.Writer) error { return json.NewEncoder(w).Encode(frozen{applied, values}) }
-}
-
-func (m *machine) Restore(r io.Reader) error {
-	var f frozen
-	if err := json.NewDecoder(r).Decode(&f); err != nil {
-		return err
-	}
-	m.applied, m.values = f.Applied, f.Values
-	return nil
-}
-
-func (m *machine) Check(state io.Reader, index raft.Index) error {
-	var scratch machine
-	if err := scratch.Restore(state); err != nil {
-		return err
-	}
-	if scratch.applied != index {
-		return fmt.Errorf("the last applied entry in the snapshot is %d", scratch.applied)
-	}
-	return nil
-}
-
-type frozen struct {
-	Applied raft.Index
-	Values  []string
-}
-
-func newCluster(t *testing.T, voters int, change ...func(*DriverConfig)) *cluster {
+func newCluster(t *testing.T, voters int, change ...func(*Config)) *cluster {
 	t.Helper()
 	cl := &cluster{t: t, drivers: map[raft.ID]*Driver{}, disks: map[raft.ID]*heldDisk{}, snapshots: map[raft.ID]*memorySnapshots{}, appliers: map[raft.ID]*Applier{}, change: change}
 	for i := range voters {
@@ -102,7 +55,7 @@ func (cl *cluster) add(id raft.ID, cluster raft.ClusterID, hard raft.HardState, 
 	cl.disks[id] = &heldDisk{}
 	cl.snapshots[id] = &memorySnapshots{cluster: cl, self: id, states: map[raft.Index][]byte{}}
 	hard.Cluster = cluster
-	cl.start(id, DriverConfig{
+	cl.start(id, Config{
 		Raft: raft.Config{ID: id, Seed: uint64(id), TailEntries: 2}, Snapshots: cl.snapshots[id],
 		PersistentState: raft.PersistentState{HardState: hard, Entries: entries}, Address: fmt.Sprintf("%v:8000", id), TickEvery: 10 * time.Millisecond,
 		Disk: cl.disks[id], Transport: &heldTransport{cluster: cl},
@@ -110,9 +63,9 @@ func (cl *cluster) add(id raft.ID, cluster raft.ClusterID, hard raft.HardState, 
 }
 
 // start creates a Driver for a node. The state machine applies entries in the goroutine of the test.
-func (cl *cluster) start(id raft.ID, config DriverConfig) {
+func (cl *cluster) start(id raft.ID, config Config) {
 	cl.t.Helper()
-	config.Machine = &machine{}
+	config.Machine = &nodetest.Machine{}
 	for _, change := range cl.change {
 		change(&config)
 	}
@@ -128,7 +81,7 @@ func (cl *cluster) start(id raft.ID, config DriverConfig) {
 		}
 		d.Applied(applier.Progress())
 	}
-	if d, err = NewDriver(config); err != nil {
+	if d, err = New(config); err != nil {
 		cl.t.Fatal(err)
 	}
 	cl.drivers[id] = d

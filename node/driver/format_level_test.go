@@ -1,4 +1,4 @@
-package node
+package driver
 
 import (
 	"errors"
@@ -7,12 +7,13 @@ import (
 	"testing"
 
 	"raftlab/node/format"
+	"raftlab/node/internal/nodetest"
 	"raftlab/raft"
 )
 
 // leveledMachine applies commands up to its own format level. The first character of a command is its format level.
 type leveledMachine struct {
-	*machine
+	*nodetest.Machine
 	own format.Level
 }
 
@@ -20,7 +21,7 @@ func (m leveledMachine) FormatLevel() format.Level          { return m.own }
 func (m leveledMachine) CommandLevel(c []byte) format.Level { return format.Level(c[0] - '0') }
 
 func (m leveledMachine) StateLevel() (level format.Level) {
-	for _, v := range m.values {
+	for _, v := range m.Values {
 		level = max(level, m.CommandLevel([]byte(v)))
 	}
 	return level
@@ -30,7 +31,7 @@ func (m leveledMachine) Apply(e raft.Entry) any {
 	if e.Type == raft.EntryCommand && m.CommandLevel(e.Data) > m.own {
 		return errors.New("not understood")
 	}
-	return m.machine.Apply(e)
+	return m.Machine.Apply(e)
 }
 
 type leveledTransport struct {
@@ -42,9 +43,9 @@ type leveledTransport struct {
 func (t leveledTransport) PeerLevel(id raft.ID) format.Level { return t.peers[id] }
 func (t leveledTransport) RequireLevel(l format.Level)       { *t.required = max(*t.required, l) }
 
-func leveled(own format.Level, peers map[raft.ID]format.Level, required *format.Level) func(*DriverConfig) {
-	return func(c *DriverConfig) {
-		c.Machine = leveledMachine{&machine{}, own}
+func leveled(own format.Level, peers map[raft.ID]format.Level, required *format.Level) func(*Config) {
+	return func(c *Config) {
+		c.Machine = leveledMachine{&nodetest.Machine{}, own}
 		c.Transport = leveledTransport{c.Transport, peers, required}
 	}
 }
@@ -79,9 +80,9 @@ func TestCommandIsRefusedUntilEveryMemberUnderstandsIt(t *testing.T) {
 // During a rolling upgrade, the leader is upgraded last. A follower with the new release forwards a command of the new format level.
 func TestALeaderRefusesACommandThatItCannotApply(t *testing.T) {
 	required := format.Level(0)
-	for name, change := range map[string]func(*DriverConfig){
+	for name, change := range map[string]func(*Config){
 		"all other members have the new release": leveled(2, map[raft.ID]format.Level{2: 3, 3: 3}, &required),
-		"the transport reports no levels":        func(c *DriverConfig) { c.Machine = leveledMachine{&machine{}, 2} },
+		"the transport reports no levels":        func(c *Config) { c.Machine = leveledMachine{&nodetest.Machine{}, 2} },
 	} {
 		cl := newCluster(t, 3, change)
 		cl.elect(1)
@@ -136,7 +137,7 @@ func TestCommandsOfTheLastReleaseAreAcceptedWhileAMemberIsDown(t *testing.T) {
 }
 
 func TestANodeStopsBeforeACommandThatItDoesNotUnderstand(t *testing.T) {
-	applier, err := NewApplier(leveledMachine{&machine{}, 2}, nil, raft.Snapshot{})
+	applier, err := NewApplier(leveledMachine{&nodetest.Machine{}, 2}, nil, raft.Snapshot{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -147,7 +148,7 @@ func TestANodeStopsBeforeACommandThatItDoesNotUnderstand(t *testing.T) {
 	if err == nil || !strings.Contains(err.Error(), "not understood") {
 		t.Errorf("Do returned the error %v, want an error that contains \"not understood\"", err)
 	}
-	if values := applier.machine.(leveledMachine).values; fmt.Sprint(values) != "[1a]" {
+	if values := applier.machine.(leveledMachine).Values; fmt.Sprint(values) != "[1a]" {
 		t.Errorf("the node applied %v, want only the command before the one that it does not understand", values)
 	}
 	if len(errs) != 3 || errs[0] != nil || !errors.Is(errs[1], ErrUnknown) || !errors.Is(errs[2], ErrUnknown) {
@@ -158,11 +159,11 @@ func TestANodeStopsBeforeACommandThatItDoesNotUnderstand(t *testing.T) {
 // After a restart, the log no longer contains the commands that the snapshot covers.
 func TestANodeRequiresTheFormatLevelOfItsSnapshot(t *testing.T) {
 	required := format.Level(0)
-	config := DriverConfig{Raft: raft.Config{ID: 1}, Disk: &heldDisk{}, Transport: &heldTransport{}, Apply: func(Work) {},
+	config := Config{Raft: raft.Config{ID: 1}, Disk: &heldDisk{}, Transport: &heldTransport{}, Apply: func(Work) {},
 		PersistentState: raft.PersistentState{HardState: raft.HardState{Term: 1, Cluster: 7}, Snapshot: raft.Snapshot{Index: 1, Term: 1}}}
 	leveled(3, nil, &required)(&config)
-	config.Machine = leveledMachine{&machine{applied: 1, values: []string{"3b"}}, 3}
-	d, err := NewDriver(config)
+	config.Machine = leveledMachine{&nodetest.Machine{Last: 1, Values: []string{"3b"}}, 3}
+	d, err := New(config)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -172,15 +173,15 @@ func TestANodeRequiresTheFormatLevelOfItsSnapshot(t *testing.T) {
 }
 
 func TestANodeDoesNotStartOnALogThatItDoesNotUnderstand(t *testing.T) {
-	config := DriverConfig{Raft: raft.Config{ID: 1}, Disk: &heldDisk{}, Transport: &heldTransport{}, Apply: func(Work) {},
+	config := Config{Raft: raft.Config{ID: 1}, Disk: &heldDisk{}, Transport: &heldTransport{}, Apply: func(Work) {},
 		PersistentState: raft.PersistentState{HardState: raft.HardState{Term: 1, Cluster: 7}, Entries: []raft.Entry{{Term: 1, Index: 1, Data: []byte("3b")}}}}
-	config.Machine = leveledMachine{&machine{}, 2}
+	config.Machine = leveledMachine{&nodetest.Machine{}, 2}
 	var newer *format.NewerError
-	if _, err := NewDriver(config); !errors.As(err, &newer) || newer.Needs != 3 {
-		t.Errorf("NewDriver returned %v, want a NewerError with Needs 3", err)
+	if _, err := New(config); !errors.As(err, &newer) || newer.Needs != 3 {
+		t.Errorf("New returned %v, want a NewerError with Needs 3", err)
 	}
-	config.Machine = leveledMachine{&machine{}, 3}
-	if _, err := NewDriver(config); err != nil {
-		t.Errorf("NewDriver with a state machine of level 3 returned the error %v", err)
+	config.Machine = leveledMachine{&nodetest.Machine{}, 3}
+	if _, err := New(config); err != nil {
+		t.Errorf("New with a state machine of level 3 returned the error %v", err)
 	}
 }

@@ -1,4 +1,4 @@
-package node
+package driver
 
 import (
 	"errors"
@@ -24,7 +24,7 @@ type formats struct {
 	used      format.Level     // the highest format level of the log and the snapshot
 }
 
-func (f *formats) init(config *DriverConfig) error {
+func (f *formats) init(config *Config) error {
 	f.machine, _ = config.Machine.(LeveledMachine)
 	f.transport, _ = config.Transport.(LeveledTransport)
 	f.noteLevels(config.PersistentState.Entries)

@@ -1,4 +1,4 @@
-package node
+package driver
 
 import (
 	"errors"
@@ -6,9 +6,12 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
+	"raftlab/node/internal/nodetest"
 	"raftlab/node/storage/lineage"
 	"raftlab/raft"
+	"raftlab/raft/rafttest"
 )
 
 func TestProposerGetsTheResultAfterTheCommandIsApplied(t *testing.T) {
@@ -32,12 +35,12 @@ func TestReadWaitsUntilTheEntryIsApplied(t *testing.T) {
 	cl.elect(1)
 	cl.settle()
 	d, answered := cl.drivers[1], false
-	m := cl.appliers[1].machine.(*machine)
-	next := m.applied + 1
+	m := cl.appliers[1].machine.(*nodetest.Machine)
+	next := m.Last + 1
 	d.WaitApplied(next, nil, func(index raft.Index, err error) {
-		if answered = true; err != nil || m.applied < next {
+		if answered = true; err != nil || m.Last < next {
 			t.Errorf("a read got index %d and error %v, but the state machine had applied only the entries up to %d",
-				index, err, m.applied)
+				index, err, m.Last)
 		}
 	})
 	cl.propose(1, "x")
@@ -407,6 +410,76 @@ func TestAFormerLeaderRefusesARestartedMemberThatLostAcknowledgedEntries(t *test
 		}
 		if err := cl.drivers[1].MemberStarted(2, lineage.Announcement{LogEnd: older, CaughtUp: lineage.LogEnd{Term: end.Term + 1, Last: 1}}); err != nil {
 			t.Errorf("n2 has caught up since, and MemberStarted returned %v", err)
+		}
+	}
+}
+
+func TestTransferReturnsWhenAnotherMemberLeads(t *testing.T) {
+	cl := newCluster(t, 3)
+	cl.elect(1)
+	cl.propose(1, "x")
+	cl.settle()
+	var to raft.ID
+	var failed error
+	answer := func(id raft.ID, err error) { to, failed = id, err }
+	cl.drivers[1].Transfer(0, answer)
+	cl.settle()
+	if failed != nil || to == 0 || to == 1 || cl.drivers[to].raft.Role() != raft.Leader {
+		t.Fatalf("Transfer returned the new leader %v and the error %v, want another leader than n1 and no error", to, failed)
+	}
+	leader := to
+	cl.Isolate(leader)
+	cl.drivers[leader].Transfer(1, answer)
+	for range 12 {
+		cl.drivers[leader].Tick()
+	}
+	if !errors.Is(failed, ErrTransferFailed) && !errors.Is(failed, ErrNotLeader) {
+		t.Fatalf("the transfer to an unreachable node returned %v, want ErrTransferFailed or ErrNotLeader", failed)
+	}
+}
+
+// If the commands of a batch together exceed MaxUncommittedBytes, the node accepts the first ones and refuses only the rest.
+func TestOnlyTheCommandsAboveTheBatchLimitAreRefused(t *testing.T) {
+	for _, c := range []struct{ waiting, taken int }{{60, 1}, {0, 3}, {100, 0}} {
+		var queue Queue
+		d, err := New(Config{
+			Raft:            raft.Config{ID: 1, MaxUncommittedBytes: 100},
+			PersistentState: rafttest.InitialState(2),
+			Address:         "n1:8000", TickEvery: time.Millisecond, Disk: &queue, Transport: noTransport{}, Apply: func(Work) {},
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		for d.Raft().Role() != raft.PreCandidate {
+			d.Tick()
+		}
+		d.Deliver([]raft.Message{{Type: raft.MsgPreVoteReply, Cluster: 7, From: 2, To: 1, Term: d.Raft().Term() + 1}})
+		d.Deliver([]raft.Message{{Type: raft.MsgVoteReply, Cluster: 7, From: 2, To: 1, Term: d.Raft().Term()}})
+		finish := func() {
+			for !queue.Empty() {
+				(&Inbox{Saved: queue.Take().saves}).GiveTo(d)
+			}
+		}
+		finish()
+		d.Deliver([]raft.Message{{Type: raft.MsgAppendReply, Cluster: 7, From: 2, To: 1, Term: d.Raft().Term(), Index: d.Raft().LastIndex()}})
+		if d.Raft().Role() != raft.Leader || d.Raft().Committed() != d.Raft().LastIndex() {
+			t.Fatalf("the node has the role %v and the commit index %d, want a leader that has committed all entries", d.Raft().Role(), d.Raft().Committed())
+		}
+		refused := 0
+		answer := func(_ Applied, err error) {
+			if !errors.Is(err, ErrOverloaded) {
+				t.Errorf("a proposer got %v, want ErrOverloaded", err)
+			}
+			refused++
+		}
+		if c.waiting > 0 {
+			d.Propose([]Proposal{{Command: make([]byte, c.waiting), Answer: answer}})
+		}
+		before := d.Raft().LastIndex()
+		d.Propose([]Proposal{{Command: make([]byte, 30), Answer: answer}, {Command: make([]byte, 30), Answer: answer}, {Command: make([]byte, 30), Answer: answer}, {Command: make([]byte, 30), Answer: answer}})
+		d.Tick()
+		if taken := int(d.Raft().LastIndex() - before); taken != c.taken || refused != 4-c.taken {
+			t.Errorf("with %d of 100 bytes in use, %d of 4 commands of 30 bytes were accepted and %d refused; want %d accepted", c.waiting, taken, refused, c.taken)
 		}
 	}
 }

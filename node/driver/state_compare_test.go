@@ -1,21 +1,22 @@
-package node
+package driver
 
 import (
 	"fmt"
 	"testing"
 
+	"raftlab/node/internal/nodetest"
 	"raftlab/raft"
 )
 
 // comparedMachine stores the hash after each entry. If *wrong is true, these hashes differ from the hashes of other nodes.
 type comparedMachine struct {
-	*machine
+	*nodetest.Machine
 	hashes map[raft.Index]uint64
 	wrong  *bool
 }
 
 func (m comparedMachine) Apply(e raft.Entry) any {
-	result := m.machine.Apply(e)
+	result := m.Machine.Apply(e)
 	m.hashes[e.Index] = 1000 + m.Hash()
 	if *m.wrong {
 		m.hashes[e.Index] = 7
@@ -30,10 +31,10 @@ func (m comparedMachine) HashAfter(i raft.Index) (uint64, bool) {
 
 // compared returns a function that configures a node to compare its state with other nodes. To give a node a different state, the
 // test sets *wrong[id] to true.
-func compared(wrong map[raft.ID]*bool) func(*DriverConfig) {
-	return func(c *DriverConfig) {
+func compared(wrong map[raft.ID]*bool) func(*Config) {
+	return func(c *Config) {
 		wrong[c.Raft.ID] = new(bool)
-		c.Machine = comparedMachine{&machine{}, map[raft.Index]uint64{}, wrong[c.Raft.ID]}
+		c.Machine = comparedMachine{&nodetest.Machine{}, map[raft.Index]uint64{}, wrong[c.Raft.ID]}
 	}
 }
 

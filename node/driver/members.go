@@ -1,4 +1,4 @@
-package node
+package driver
 
 import (
 	"errors"
@@ -25,10 +25,10 @@ type waitingRemoval struct {
 
 // Change proposes a membership change. A removal waits until a majority of the remaining voters has replied to this leader after
 // the request. If they do not reply within an election timeout, the answer is ErrNoMajority.
-func (d *Driver) Change(c raft.Change, answer func(Applied, error)) { d.changeWhile(nil, c, answer) }
+func (d *Driver) Change(c raft.Change, answer func(Applied, error)) { d.ChangeWhile(nil, c, answer) }
 
-// changeWhile is like Change, but answers ErrAbandoned if the caller no longer waits when the removal would be proposed.
-func (d *Driver) changeWhile(left func() time.Duration, c raft.Change, answer func(Applied, error)) {
+// ChangeWhile is like Change, but answers ErrAbandoned if the caller no longer waits when the removal would be proposed.
+func (d *Driver) ChangeWhile(left func() time.Duration, c raft.Change, answer func(Applied, error)) {
 	if len(d.votersMissing(c, 0)) > 0 {
 		d.removals = append(d.removals, waitingRemoval{change: c, left: left, answer: answer})
 		return

@@ -1,4 +1,4 @@
-package node
+package driver
 
 import (
 	"errors"
@@ -188,8 +188,8 @@ func (d *Driver) Compact(done func()) {
 	})
 }
 
-// nextSnapshotBytes estimates the size of a snapshot taken now. Deleted data counts too, so the estimate can be too high.
-func (d *Driver) nextSnapshotBytes() int64 {
+// NextSnapshotBytes estimates the size of a snapshot taken now. Deleted data counts too, so the estimate can be too high.
+func (d *Driver) NextSnapshotBytes() int64 {
 	const perEntry, fixed = 64, 64 << 10
 	entries := max(0, int64(d.submitted)-int64(d.raft.Snapshot().Index)) // a received snapshot may not be installed yet
 	bytes := d.snapshots.stateBytes + int64(d.submittedBytes-d.snapshots.coveredBytes) + perEntry*entries

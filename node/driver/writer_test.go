@@ -1,4 +1,4 @@
-package node
+package driver
 
 import (
 	"errors"
@@ -11,10 +11,13 @@ import (
 
 // droppingLog records the calls of DropPrefix.
 type droppingLog struct {
-	gatedLog
+	Log
 	dropped []raft.Index
 	drop    error // returned by DropPrefix
 }
+
+func (l *droppingLog) Append(*raft.HardState, []raft.Entry) error { return nil }
+func (l *droppingLog) Sync() error                                { return nil }
 
 func (l *droppingLog) DropPrefix(to raft.Index) error {
 	l.dropped = append(l.dropped, to)
