@@ -1,6 +1,7 @@
 package promises
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -40,12 +41,12 @@ type difference struct {
 var changed = regexp.MustCompile(`^\./(\S+?)\.(\S+): changed from (.*) to (.*)$`)
 
 func (d *difference) incompatible() (lines []string) {
-	all := d.compare("-m", d.module, d.module)
+	all := d.compare("-m", d.module, d.module, "")
 	named := regexp.MustCompile(`^(?:` + regexp.QuoteMeta(d.module) + `/\S+\.)?([A-Z]\w*)$`)
 	for _, line := range all {
 		if m := changed.FindStringSubmatch(line); m != nil {
 			from, to := named.FindStringSubmatch(m[3]), named.FindStringSubmatch(m[4])
-			if from != nil && to != nil && from[1] == m[2] && to[1] == m[2] {
+			if from != nil && to != nil && from[1] == m[2] && (to[1] == m[2] || to[0] != to[1]) { // moved, and perhaps renamed
 				d.moved[d.module+"/"+m[1]+"."+m[2]] = m[4]
 			}
 		}
@@ -66,17 +67,17 @@ func (d *difference) incompatible() (lines []string) {
 	})
 }
 
-// compare runs apidiff for two modules or packages.
-func (d *difference) compare(module, old, new string) (lines []string) {
+// compare runs apidiff for two modules or packages. The new source is compiled with goflags.
+func (d *difference) compare(module, old, new, goflags string) (lines []string) {
 	file := filepath.Join(d.t.TempDir(), "api")
-	run := func(dir string, args ...string) string {
+	run := func(dir, goflags string, args ...string) string {
 		if module != "" {
 			args = append([]string{module}, args...)
 		}
-		return output(d.t, dir, "go", append([]string{"run", apidiff}, args...)...)
+		return output(d.t, dir, "env", append([]string{"GOFLAGS=" + os.Getenv("GOFLAGS") + " " + goflags, "go", "run", apidiff}, args...)...)
 	}
-	run(d.old, "-w", file, old)
-	for line := range strings.Lines(run(d.new, "-incompatible", file, new)) {
+	run(d.old, "", "-w", file, old)
+	for line := range strings.Lines(run(d.new, goflags, "-incompatible", file, new)) {
 		if text, found := strings.CutPrefix(strings.TrimSpace(line), "- "); found {
 			lines = append(lines, text)
 		}
@@ -115,7 +116,7 @@ func (d *difference) movedTypes() (lines []string) {
 	for pair, types := range packages {
 		from, to, _ := strings.Cut(pair, " ")
 		ofMoved := regexp.MustCompile(`^(\(\*)?(` + strings.Join(types, "|") + `)\b`)
-		for _, line := range d.compare("", from, to) {
+		for _, line := range d.compare("", from, to, d.withOldNames(from, to, types)) {
 			m := regexp.MustCompile(`: changed from (.*) to (.*)$`).FindStringSubmatch(line)
 			if ofMoved.MatchString(line) && (m == nil || d.full(from, m[1]) != d.full(to, m[2])) {
 				lines = append(lines, fmt.Sprintf("%s.%s", strings.TrimPrefix(from, d.module+"/"), line))
@@ -123,6 +124,24 @@ func (d *difference) movedTypes() (lines []string) {
 		}
 	}
 	return lines
+}
+
+// withOldNames returns a flag of the go command that adds the old names of renamed types to their new package, as aliases. apidiff
+// compares only types of the same name.
+func (d *difference) withOldNames(from, to string, types []string) string {
+	text := "package " + filepath.Base(to) + "\n"
+	for _, old := range types {
+		if new := strings.TrimPrefix(d.moved[from+"."+old], to+"."); new != old {
+			text += "type " + old + " = " + new + "\n"
+		}
+	}
+	dir := d.t.TempDir()
+	aliases, overlay := filepath.Join(dir, "aliases.go"), filepath.Join(dir, "overlay.json")
+	replace := fmt.Sprintf(`{"Replace": {%q: %q}}`, filepath.Join(strings.TrimPrefix(to, d.module+"/"), "old_names.go"), aliases)
+	if err := errors.Join(os.WriteFile(aliases, []byte(text), 0o600), os.WriteFile(overlay, []byte(replace), 0o600)); err != nil {
+		d.t.Fatal(err)
+	}
+	return "-overlay=" + overlay
 }
 
 // accepted returns the lines of .ci/accepted-differences, without the reasons behind #.
