@@ -8,7 +8,7 @@ type NamesError string
 func (e NamesError) Error() string { return string(e) }
 
 // enough returns nil if this process has found all nodes that start together. Without this check, each of several nodes behind one name
-// could find only itself, and found a cluster of its own.
+// could find only itself, and found a cluster of its own, or lead alone on an older copy of its directory.
 //
 // With --bootstrap-expect, the operator states the number of nodes. Otherwise the names in --join state it. A name is exact if it
 // is the address that the answering node advertises: it leads to this node only. Any other name may be shared. If --join has such a name,

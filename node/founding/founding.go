@@ -49,7 +49,7 @@ type Options struct {
 	Expect  int      // --bootstrap-expect, or 0
 	Before  []string // Nodes in the last Report of this node before it restarted; the caller must store each Report before it sends it
 	Repeat  int      // number of answers after which a name that has led to one node only is assumed to lead to this node always
-	// Cluster is set for a node on a copied directory whose configuration has no other voter. It must not start before all names have
+	// Cluster is set for a node on a copied directory whose configuration has no other voter. It must not start before all nodes have
 	// answered, because nodes that joined after the copy may form the majority now.
 	Cluster  string
 	Expelled []string // ids of the nodes that this cluster had removed before the copy; they cannot belong to its majority now
@@ -225,6 +225,9 @@ func (s *Search) decideReturn() (Verdict, error) {
 	}
 	if err := s.unanswered(); err != nil && s.fault != returnsAlone {
 		return Wait, fmt.Errorf("%w, and other nodes may have joined its cluster later, so all nodes in --join must answer first. If a node no longer exists, remove it from --join: %w", ErrCopied, err)
+	}
+	if err := s.enough(); err != nil && s.fault != returnsAlone {
+		return Wait, fmt.Errorf("%w, and other nodes may have joined its cluster later: %w", ErrCopied, err)
 	}
 	s.founded = true
 	return Found, nil

@@ -18,6 +18,7 @@ type scenario struct {
 	restarts int                 // how many processes end and start again
 	copied   bool                // the first node starts on a copy of its directory from before the others joined
 	moved    bool                // the first node starts on a copy of its directory, and no other node has ever joined
+	rollback bool                // at any time, the founder can restart on a copy of its directory from before the others joined
 	gone     string              // at any time, a process can learn that this name does not exist any more
 	refuses  bool                // no cluster may start at all
 }
@@ -46,6 +47,7 @@ type world struct {
 	processes [4]int32 // places in explorer.all
 	clusters  uint8    // number of clusters that were founded
 	restarts  uint8
+	founder   uint8 // with scenario.rollback: 1 + the node that has founded the cluster, until it restarts on the copy
 }
 
 // explorer visits every world of a scenario.
@@ -66,8 +68,8 @@ type step struct {
 
 var letters = []string{"a", "b", "c", "d"}
 
-// begin returns a process that starts without a cluster.
-func (e *explorer) begin(node int, life uint8, before []string) process {
+// begin returns a process that starts without a cluster, or on a copy of its directory in which it is the only voter.
+func (e *explorer) begin(node int, life uint8, before []string, onCopy bool) process {
 	o := e.nodes[node]
 	o.Before = before
 	o.Address = letters[node]
@@ -79,8 +81,8 @@ func (e *explorer) begin(node int, life uint8, before []string) process {
 	if e.copied && node > 0 {
 		return process{node: node, phase: stopped}
 	}
-	if e.copied || e.moved && node == 0 {
-		o.Cluster = "1"
+	if onCopy {
+		o.Cluster, o.Number = "1", ""
 	}
 	s := New(o)
 	s.fault = e.planted
@@ -104,7 +106,7 @@ func (p process) key() string {
 		return string(b)
 	}
 	s := p.search
-	b = append(append(append(b, p.life), s.choice...), strings.Join(s.group, "")...)
+	b = append(append(append(b, p.life), s.Cluster+s.choice...), strings.Join(s.group, "")...)
 	for _, n := range s.Names {
 		at := s.names[n]
 		b = append(append(b, ';', byte(min(at.answers, s.Repeat))), at.node...)
@@ -174,6 +176,19 @@ func (e *explorer) after(s step) int32 {
 	return e.steps[s]
 }
 
+// some reports whether a process is in this phase.
+func (e *explorer) some(w world, in phase) bool {
+	return slices.ContainsFunc(w.processes[:len(e.nodes)], func(at int32) bool { return e.all[at].phase == in })
+}
+
+// settled reports whether all nodes are members, except a node on a copy that the members have left behind.
+func (e *explorer) settled(w world) bool {
+	return e.some(w, member) && !slices.ContainsFunc(w.processes[:len(e.nodes)], func(at int32) bool {
+		p := e.all[at]
+		return p.phase != member && (p.phase != searching || p.search.Cluster == "")
+	})
+}
+
 // next returns all worlds that can follow a world.
 func (e *explorer) next(w world) (all []world) {
 	for i := range e.nodes {
@@ -186,17 +201,26 @@ func (e *explorer) next(w world) (all []world) {
 		if int(w.restarts) < e.restarts && (p.phase == searching || p.phase == founding) { // the others keep their data
 			n := w
 			n.restarts++
-			becomes(n, e.place(e.begin(i, p.life+1, p.search.Report().Nodes)))
+			becomes(n, e.place(e.begin(i, p.life+1, p.search.Report().Nodes, p.search.Cluster != "")))
+		}
+		if int(w.founder) == 1+i {
+			n := w
+			n.founder = 0
+			becomes(n, e.place(e.begin(i, 0, nil, true)))
 		}
 		switch p.phase {
 		case stopped, joining:
-			accepts := func(at int32) bool { return e.all[at].phase == member }
-			if p.phase == stopped || slices.ContainsFunc(w.processes[:len(e.nodes)], accepts) {
+			if p.phase == stopped || e.some(w, member) {
 				becomes(w, e.place(process{node: i, phase: member}))
 			}
-		case founding: // for a node on a copy: it leads alone, beside the cluster of the others
+		case founding:
 			n := w
-			n.clusters++
+			if p.search.Cluster == "" || e.some(w, member) || e.some(w, stopped) { // a node on a copy leads alone, beside the others
+				n.clusters++
+			}
+			if e.rollback && p.search.Cluster == "" {
+				n.founder = uint8(1 + i)
+			}
 			becomes(n, e.place(process{node: i, phase: member}))
 		case searching:
 			for _, ask := range p.search.Ask() {
@@ -226,9 +250,9 @@ func (c *scenario) explore(planted fault) (states int, broken string) {
 	e := &explorer{scenario: c, planted: planted, number: map[string]int32{}, steps: map[step]int32{}}
 	first := world{}
 	for i := range c.nodes {
-		first.processes[i] = e.place(e.begin(i, 0, nil))
+		first.processes[i] = e.place(e.begin(i, 0, nil, i == 0 && (c.copied || c.moved)))
 	}
-	if c.copied {
+	if c.copied || c.moved {
 		first.clusters = 1
 	}
 	number := map[world]int32{first: 0}
@@ -238,7 +262,7 @@ func (c *scenario) explore(planted fault) (states int, broken string) {
 		if w.clusters > 1 || c.refuses && w.clusters > 0 {
 			return len(queue), "a cluster too many was founded: " + e.path(queue, before, int32(at))
 		}
-		if !slices.ContainsFunc(w.processes[:len(c.nodes)], func(p int32) bool { return e.all[p].phase != member }) {
+		if e.settled(w) {
 			done = append(done, int32(at))
 		}
 		for _, n := range e.next(w) {
@@ -253,7 +277,7 @@ func (c *scenario) explore(planted fault) (states int, broken string) {
 			}
 		}
 	}
-	if c.refuses || c.copied {
+	if c.refuses {
 		return len(queue), ""
 	}
 	reaches := make([]bool, len(queue))
@@ -317,12 +341,17 @@ var scenarios = []scenario{
 	{name: "two nodes that only a third one can find, --bootstrap-expect 2", nodes: meetAtC, leads: oneName(2)},
 	{name: "one name for three nodes, no --bootstrap-expect", nodes: behindOneName(3, 0), leads: oneName(3), refuses: true},
 	{name: "one name for three nodes, --bootstrap-expect 1", nodes: behindOneName(3, 1), leads: oneName(3), refuses: true},
-	{name: "the first node returns on a copy from before the others joined", nodes: threeListed, copied: true},
+	{name: "the first node returns on a copy from before the others joined", nodes: threeListed, copied: true, restarts: 2},
+	{name: "the same behind one name", nodes: behindOneName(3, 0), leads: oneName(3), copied: true, restarts: 2},
+	{name: "the same behind one name, --bootstrap-expect 3", nodes: behindOneName(3, 3), leads: oneName(3), copied: true, restarts: 2},
+	{name: "three listed nodes, and the founder is rolled back at any time", nodes: threeListed, rollback: true},
 	{name: "the only node moves on a copy of its data, and two empty nodes join it", nodes: threeListed, moved: true, restarts: 1},
 	{name: "three listed nodes, and the third one is scaled away", nodes: threeListed, gone: "c"},
 }
 
 var longScenarios = []scenario{
+	{name: "three listed nodes, and the founder is rolled back at any time", nodes: threeListed, rollback: true, restarts: 1},
+	{name: "one name for three nodes, --bootstrap-expect 3, and the founder is rolled back", nodes: behindOneName(3, 3), leads: oneName(3), rollback: true},
 	{name: "each of three nodes lists the two others", nodes: withoutSelf, restarts: 1},
 	{name: "one name for three nodes, --bootstrap-expect 2", nodes: behindOneName(3, 2), leads: oneName(3)},
 	{name: "three listed nodes", nodes: threeListed, restarts: 2},
@@ -354,6 +383,8 @@ func TestTheSearchFindsPlantedFaults(t *testing.T) {
 	}{
 		{"one name that leads to this node is enough", countsNothing, scenario{nodes: behindOneName(2, 0), leads: oneName(2), refuses: true}},
 		{"a node on an old copy leads alone before the others have answered", returnsAlone, scenario{nodes: threeListed, copied: true}},
+		{"the same, if the founder is rolled back at any time", returnsAlone, scenario{nodes: threeListed, rollback: true}},
+		{"a node on an old copy trusts one name that leads to itself", countsNothing, scenario{nodes: behindOneName(3, 0), leads: oneName(3), copied: true}},
 		{"the lowest address founds a cluster without the agreement of the others", lowestFounds, scenario{nodes: meetAtC, leads: oneName(2)}},
 		{"a node on a copied directory waits for the nodes that want to join it", waitsForJoining, scenario{nodes: twoListed, moved: true}},
 		{"a process forgets what it had found before it restarted", forgets, scenario{nodes: meetAtC, leads: oneName(2), restarts: 1}},
