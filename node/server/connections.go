@@ -66,6 +66,18 @@ type connections struct {
 	open map[*connection]bool
 }
 
+func newConnections(most int, log *slog.Logger) *connections {
+	return &connections{max: most, log: log, open: map[*connection]bool{}}
+}
+
+// LimitConnections returns a listener with which another HTTP server than that of a Server keeps about `most` connections open. Further
+// connections replace idle ones, or wait. LimitConnections sets h.ConnState.
+func LimitConnections(h *http.Server, l net.Listener, most int) net.Listener {
+	all := newConnections(most, slog.New(slog.DiscardHandler))
+	h.ConnState = all.track
+	return countingListener{l, all}
+}
+
 type countingListener struct {
 	net.Listener
 	all *connections
@@ -85,6 +97,7 @@ func (l countingListener) Accept() (net.Conn, error) {
 			continue
 		}
 		if tcp, ok := conn.(*net.TCPConn); ok && err == nil {
+			l.all.hasRoom() // connections may have become idle while Accept waited
 			return l.all.add(tcp)
 		}
 		return conn, err

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"log/slog"
 	"net"
+	"net/http"
 	"net/http/httptest"
 	"runtime"
 	"strings"
@@ -76,6 +77,51 @@ func TestAShortageThatCanPassDoesNotEndTheServer(t *testing.T) {
 	}
 }
 
+// lateListener calls `waiting` when the server has begun to wait for the next connection.
+type lateListener struct {
+	net.Listener
+	waiting func()
+}
+
+func (l lateListener) Accept() (net.Conn, error) {
+	l.waiting()
+	return l.Listener.Accept()
+}
+
+func TestANewConnectionReplacesOneThatBecameIdleWhileNoClientConnected(t *testing.T) {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	all := newConnections(1, slog.New(slog.DiscardHandler))
+	accept := func(waiting func()) *connection {
+		client, err := net.Dial("tcp", l.Addr().String())
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { client.Close() })
+		accepted, err := countingListener{lateListener{l, waiting}, all}.Accept()
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { accepted.Close() })
+		return accepted.(*connection)
+	}
+	first := accept(func() {})
+	all.track(first, http.StateActive)
+	second := accept(func() {
+		all.track(first, http.StateIdle)
+		eventually(t, "the first connection is idle", func() bool {
+			first.used.Store(false) // shortens the wait to unusedMax
+			return first.isIdle(time.Now())
+		})
+	})
+	if second.over || all.open[first] {
+		t.Errorf("the new connection is above the limit: %t, and the idle one is open: %t, want neither", second.over, all.open[first])
+	}
+}
+
 func TestAConnectionWithANewRequestIsNotIdle(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		t.Skip("only Linux reports when the last bytes arrived")
@@ -90,7 +136,7 @@ func TestAConnectionWithANewRequestIsNotIdle(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer client.Close()
-	all := &connections{max: 1, log: slog.New(slog.DiscardHandler), open: map[*connection]bool{}}
+	all := newConnections(1, slog.New(slog.DiscardHandler))
 	accepted, err := countingListener{l, all}.Accept()
 	if err != nil {
 		t.Fatal(err)

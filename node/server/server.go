@@ -146,7 +146,7 @@ func New(c Config) (*Server, error) {
 	common.nodes = newNodeClient(c.Dial, c.Token)
 	s := &Server{
 		shared: common, stream: c.Stream, snapshot: c.Snapshot, lab: c.Lab, guard: newGuard(c, "/etc/hosts"), tls: c.TLS, origin: http.NewCrossOriginProtection(),
-		connections: &connections{max: c.ConnectionsMax, log: c.Logger, open: map[*connection]bool{}},
+		connections: newConnections(c.ConnectionsMax, c.Logger),
 		keys:        keyHandler{shared: common, inFlightMax: int64(c.InFlightMax), largeValues: semaphore.NewWeighted(int64(c.LargeValuesMax))},
 		admin:       adminHandler{shared: common, keepAlive: eventKeepAlive},
 		health:      healthHandler{shared: common},
