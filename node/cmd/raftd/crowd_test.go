@@ -19,7 +19,6 @@ func runWithFiles(t *testing.T, files int, args ...string) *member {
 	m.cmd = exec.Command("sh", append([]string{"-c", fmt.Sprintf(`ulimit -n %d; exec "$0" "$@"`, files)}, m.cmd.Args...)...)
 	m.cmd.Stderr = &m.stderr
 	m.run()
-	m.awaitReady()
 	return m
 }
 
@@ -28,8 +27,10 @@ func runWithFiles(t *testing.T, files int, args ...string) *member {
 func TestIdleClientsEndNoNode(t *testing.T) {
 	t.Parallel()
 	nodes := []*member{runWithFiles(t, 256)}
+	nodes[0].awaitReady()
 	for range 2 {
 		nodes = append(nodes, runWithFiles(t, 256, "--join", nodes[0].address))
+		nodes[len(nodes)-1].awaitReady()
 	}
 	early, err := net.Dial("tcp", nodes[0].address)
 	if err != nil {

@@ -42,10 +42,10 @@ func storeFound(data string, stored, nodes []string) error {
 	if text == "" {
 		return nil
 	}
-	err := os.MkdirAll(data, 0o755)
+	err := vfs.OS{}.MkdirAll(data)
 	if err == nil {
 		var file *os.File
-		if file, err = os.OpenFile(filepath.Join(data, wal.FoundName), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644); err == nil {
+		if file, err = os.OpenFile(filepath.Join(data, wal.FoundName), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600); err == nil {
 			_, err = file.WriteString(text)
 			err = errors.Join(err, file.Sync(), file.Close(), vfs.OS{}.SyncDir(data))
 		}

@@ -74,7 +74,10 @@ func (j *joiner) findCluster(ctx context.Context, s *startupServer, pods *statef
 // lead at once, although the others may have joined its cluster after the copy. With --statefulset, awaitOthers also waits for all other pods.
 func (j *joiner) awaitOthers(ctx context.Context, s *startupServer, pods *statefulSet, secure *server.TLS, directory *storage.Directory) error {
 	self, known := directory.Identity(), directory.Members()
-	if known.Voters() != 1 || !known.IsVoter(self.ID) || len(j.joins) == 0 && pods == nil || !directory.Lineage().Copied() {
+	if known.Voters() != 1 || !known.IsVoter(self.ID) || len(j.joins) == 0 && pods == nil {
+		return nil
+	}
+	if !directory.Lineage().Copied() && !j.findsLaterVoter(ctx, self.Cluster, known) {
 		return nil
 	}
 	search := j.searchFor(false, self.Cluster.String())
@@ -84,6 +87,25 @@ func (j *joiner) awaitOthers(ctx context.Context, s *startupServer, pods *statef
 	s.open(secure, search)
 	_, err := j.findCluster(ctx, s, pods)
 	return err
+}
+
+// findsLaterVoter reports whether a node in --join is a voter of this cluster that `known` does not mention. A volume that is rolled back
+// keeps the creation times of its files, so only such a node shows that the directory is an older copy. A learner shows nothing: it can
+// receive the entry that adds it before the leader has made this entry durable.
+func (j *joiner) findsLaterVoter(ctx context.Context, cluster raft.ClusterID, known raft.Configuration) bool {
+	for _, a := range j.askAll(ctx, j.joins, sameClusterTimeout) {
+		id, ok := parseID(a.ID)
+		if _, member := known.Find(id); a.err != nil || !ok || a.Cluster != cluster.String() || member || a.Removed || slices.Contains(known.Removed, id) {
+			continue
+		}
+		asking, cancel := context.WithTimeout(ctx, bootstrapTimeout)
+		peers, _ := j.askPeers(asking, a.Address) // a node that does not answer shows nothing
+		cancel()
+		if slices.ContainsFunc(peers, func(p peer) bool { return p.ID == a.ID && !p.Learner }) {
+			return true
+		}
+	}
+	return false
 }
 
 // membersFirst returns the addresses at which this node asks to join: first those that lead to a member of a cluster. An address that

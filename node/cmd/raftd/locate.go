@@ -2,8 +2,6 @@ package main
 
 import (
 	"context"
-	"net/http"
-	"strconv"
 	"time"
 
 	"raftlab/node"
@@ -66,8 +64,8 @@ func (j *joiner) findMembers(ctx context.Context, n *node.Node, t *transport.Tra
 func (j *joiner) askForMembers(ctx context.Context, addresses []string, cluster raft.ClusterID) []raft.Member {
 	var others, own []raft.Member
 	add := func(to *[]raft.Member, id, address string) {
-		if n, err := strconv.ParseUint(id, 16, 64); err == nil && address != "" {
-			*to = append(*to, raft.Member{ID: raft.ID(n), Address: address})
+		if n, ok := parseID(id); ok && address != "" {
+			*to = append(*to, raft.Member{ID: n, Address: address})
 		}
 	}
 	for _, a := range j.askAll(ctx, addresses, locateTimeout) {
@@ -75,16 +73,12 @@ func (j *joiner) askForMembers(ctx context.Context, addresses []string, cluster 
 			continue
 		}
 		add(&own, a.ID, a.Address)
-		var known struct {
-			Peers []struct{ ID, Address string }
-		}
 		ctx, cancel := context.WithTimeout(ctx, locateTimeout)
-		if j.request(ctx, http.MethodGet, a.address, "/__pyraft/peers", &known) == nil {
-			for _, p := range known.Peers {
-				add(&others, p.ID, p.Address)
-			}
-		}
+		peers, _ := j.askPeers(ctx, a.address) // the next search asks again
 		cancel()
+		for _, p := range peers {
+			add(&others, p.ID, p.Address)
+		}
 	}
 	return append(others, own...)
 }

@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"net/http/httptrace"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -195,4 +196,25 @@ func (j *joiner) askOne(ctx context.Context, address string) answer {
 		a.Address = normal // like the addresses in --join
 	}
 	return a
+}
+
+// peer is a member in the reply to GET /__pyraft/peers. Only the leader reports Active.
+type peer struct {
+	ID, Address             string
+	Leader, Learner, Active bool
+}
+
+// askPeers returns the members that the node at an address knows.
+func (j *joiner) askPeers(ctx context.Context, address string) ([]peer, error) {
+	var reply struct{ Peers []peer }
+	if err := j.request(ctx, http.MethodGet, address, "/__pyraft/peers", &reply); err != nil {
+		return nil, err
+	}
+	return reply.Peers, nil
+}
+
+// parseID reads the id of a node in a reply.
+func parseID(text string) (raft.ID, bool) {
+	id, err := strconv.ParseUint(text, 16, 64)
+	return raft.ID(id), err == nil
 }

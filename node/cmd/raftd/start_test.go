@@ -2,12 +2,15 @@ package main
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"io"
 	"log/slog"
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -15,6 +18,7 @@ import (
 	"time"
 
 	"raftlab/node/founding"
+	"raftlab/node/server"
 	"raftlab/node/storage/wal"
 	"raftlab/raft"
 )
@@ -130,6 +134,40 @@ func TestAFirstNodeOnAnOldCopyNeverLeadsAlone(t *testing.T) {
 	alone.awaitRefusal("no_leader", "older copy of its data directory")
 }
 
+// The name leads only to the node on the copy, because the other nodes are down.
+func TestANodeOnAnOldCopyDoesNotTrustOneNameThatLeadsToItself(t *testing.T) {
+	t.Parallel()
+	first := start(t, "", t.TempDir())
+	first.stop()
+	copied := launch(t, first.address, first.copyData(), "--join", "kv:8000", "--peer-proxy", oneName(t, []string{first.address}))
+	copied.awaitRefusal("starting", "kv:8000 may lead to several nodes")
+}
+
+// A volume that is rolled back keeps the creation times of its files, so the node cannot tell that it runs on a copy. The other node answers
+// questions, but has not connected to this node yet.
+func TestTheOnlyVoterOfARolledBackVolumeDoesNotLeadBesideALaterVoter(t *testing.T) {
+	t.Parallel()
+	first := start(t, "", t.TempDir())
+	var own founding.Report
+	if err := json.Unmarshal([]byte(first.ask(200, "GET", server.IdentityPath, "")), &own); err != nil {
+		t.Fatal(err)
+	}
+	first.stop()
+	for _, learner := range []bool{false, true} { // a crash of the leader can lose the entry that added a learner
+		other := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			fmt.Fprintf(w, `{"id":"0000000100000009","cluster":%q,"address":%q,"peers":[{"id":"0000000100000009","learner":%t}]}`, own.Cluster, r.Host, learner)
+		}))
+		defer other.Close()
+		again := launch(t, first.address, first.data, "--join", other.Listener.Addr().String())
+		if learner {
+			again.awaitReady()
+		} else {
+			again.awaitRefusal("starting", "belongs to the same cluster, but joined it later")
+		}
+		again.kill()
+	}
+}
+
 // Three new nodes start behind one name. The last node of the old cluster has the same name. It hangs, or it requires another token.
 func TestASilentNodeBehindTheSameNamePreventsANewCluster(t *testing.T) {
 	t.Parallel()
@@ -187,6 +225,20 @@ func TestARestartedNodeMustReachTheNodesThatItHadFound(t *testing.T) {
 		}
 		if verdict != founding.Wait || len(before) > 0 && (err == nil || !strings.Contains(err.Error(), "found n1:8000 before it restarted")) {
 			t.Errorf("after a restart with the nodes %q, the verdict is %v (%v), want %v", before, verdict, err, founding.Wait)
+		}
+	}
+}
+
+func TestOnlyItsUserCanReadADataDirectoryThatBeganWithTheFoundNodes(t *testing.T) {
+	data := filepath.Join(t.TempDir(), "n1")
+	if err := storeFound(data, nil, []string{"n2:8000"}); err != nil {
+		t.Fatal(err)
+	}
+	for _, name := range []string{data, filepath.Join(data, wal.FoundName)} {
+		if info, err := os.Stat(name); err != nil {
+			t.Error(err)
+		} else if info.Mode().Perm()&0o077 != 0 {
+			t.Errorf("%s has the mode %v, want no rights for other users", name, info.Mode())
 		}
 	}
 }

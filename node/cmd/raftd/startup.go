@@ -78,15 +78,16 @@ func (s *startupServer) open(secure *server.TLS, search *founding.Search) {
 	if s.served != nil {
 		return
 	}
-	server := &http.Server{Handler: s, ReadHeaderTimeout: bootstrapTimeout, ErrorLog: slog.NewLogLogger(slog.DiscardHandler, 0)}
+	answering := &http.Server{Handler: s, ReadHeaderTimeout: bootstrapTimeout, ErrorLog: slog.NewLogLogger(slog.DiscardHandler, 0)}
 	s.served = make(chan struct{})
-	var listener net.Listener = lent{s.TCPListener}
+	// Half of the limit, because these connections can still be open when the server of the node accepts its own.
+	listener := server.LimitConnections(answering, lent{s.TCPListener}, (connectionsMax()+1)/2)
 	if secure != nil {
 		listener = secure.Listener(listener)
 	}
 	go func() {
 		defer close(s.served)
-		server.Serve(listener) // returns when startupServer.Accept sets a deadline
+		answering.Serve(listener) // returns when startupServer.Accept sets a deadline
 	}()
 }
 

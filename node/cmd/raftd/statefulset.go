@@ -138,17 +138,11 @@ func (s *statefulSet) prepareStop(n *node.Node) {
 // otherVoters asks the leader for the addresses of the other voters that answer it.
 func (s *statefulSet) otherVoters(ctx context.Context, n *node.Node) (voters []string, err error) {
 	status := n.Status()
-	var known struct {
-		Peers []struct {
-			Leader, Learner, Active bool
-			ID, Address             string
-		}
-	}
 	if status.LeaderAddress == "" {
 		return nil, node.ErrNoLeader
 	}
-	err = s.request(ctx, http.MethodGet, status.LeaderAddress, "/__pyraft/peers", &known)
-	for _, p := range known.Peers {
+	peers, err := s.askPeers(ctx, status.LeaderAddress)
+	for _, p := range peers {
 		if (p.Active || p.Leader) && !p.Learner && p.ID != hexID(status.ID) {
 			voters = append(voters, p.Address)
 		}
