@@ -13,12 +13,15 @@ type clock struct {
 	mu    sync.Mutex
 	by    time.Duration
 	reads uint64 // since the last change
+
+	changed, used bool // at any time
 }
 
 func (c *clock) now() time.Time {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.reads++
+	c.used = true
 	return time.Now().Add(c.by).Round(0) // without the monotonic part, which would hide the difference
 }
 
@@ -32,7 +35,7 @@ func (c *Cluster) SetClock(_ context.Context, node string, by time.Duration) err
 	}
 	m.clock.mu.Lock()
 	defer m.clock.mu.Unlock()
-	m.clock.by, m.clock.reads = by, 0
+	m.clock.by, m.clock.reads, m.clock.changed = by, 0, true
 	return nil
 }
 

@@ -8,10 +8,9 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"os"
-	"strings"
 	"sync"
 	"sync/atomic"
+	"testing/synctest"
 	"time"
 
 	"raftlab/harness"
@@ -42,14 +41,6 @@ var _ = flag.Int("seeds", 1, "run each test in virtual time with this number of 
 func (b Backend) WithSeed(seed uint64) harness.Backend {
 	b.Seed, b.latest = seed, &atomic.Pointer[Cluster]{}
 	return b
-}
-
-// Explain returns the mistake in Run that probably kept the latest cluster from its work, or nil. It needs a Backend from WithSeed.
-func (b Backend) Explain() error {
-	if b.latest == nil || b.latest.Load() == nil {
-		return nil
-	}
-	return b.latest.Load().unconnected()
 }
 
 const (
@@ -87,6 +78,12 @@ func (b Backend) Start(ctx context.Context, system harness.System, nodes int, ru
 	if b.Run == nil {
 		return nil, fmt.Errorf("%w: virtual.Backend.Run is missing: set it to the function of a node", harness.ErrOption)
 	}
+	if b.Latency < 0 {
+		return nil, fmt.Errorf("%w: virtual.Backend.Latency is %v; it must not be negative", harness.ErrOption, b.Latency)
+	}
+	if !inBubble() {
+		return nil, fmt.Errorf("%w: virtual.Backend needs the clock of a synctest bubble; run the test with chaostest.Virtual", harness.ErrOption)
+	}
 	s, ok := harness.Capability[harness.Connectable](system)
 	if !ok {
 		return nil, fmt.Errorf("%w: %s opens its connections itself, so it cannot reach nodes in virtual time; embed harness.Connector in the System, and connect with its DialContext", harness.ErrOption, system.Name())
@@ -98,9 +95,7 @@ func (b Backend) Start(ctx context.Context, system harness.System, nodes int, ru
 		return c.clients.dial(ctx, network, address)
 	})
 	for range nodes {
-		if _, err := c.add(); err != nil {
-			return nil, err
-		}
+		c.add()
 	}
 	if err := cluster.StartAll(ctx, c, system, cluster.Grace); err != nil {
 		err = errors.Join(err, c.explain())
@@ -117,52 +112,29 @@ func (b Backend) cluster() *Cluster {
 	return &Cluster{network: newNetwork(b.Seed, cmp.Or(b.Latency, usualDelay)), backend: b, killing: make(chan struct{}, 1), members: map[string]member{}}
 }
 
-// explain returns the mistake that keeps most nodes from becoming ready, or nil.
-func (c *Cluster) explain() error {
-	var silent []string
-	for _, p := range c.processes() {
-		if !p.listened() {
-			silent = append(silent, p.host.name)
-		}
-	}
-	if len(silent) > 0 {
-		return fmt.Errorf("virtual: %s did not listen; listen with Node.Listen(\"tcp\", Node.Address) instead of net.Listen", strings.Join(silent, ", "))
-	}
-	return c.unconnected()
-}
-
-// unconnected returns an error if there are several nodes, and none of them has ever called Node.DialContext.
-func (c *Cluster) unconnected() error {
-	nodes := len(c.processes())
-	c.network.mu.Lock()
-	defer c.network.mu.Unlock()
-	if c.network.dials == 0 && nodes > 1 {
-		return errors.New("virtual: no node has connected to another; connect with Node.DialContext, for example in http.Transport.DialContext, instead of a net.Dialer or http.DefaultClient")
-	}
-	return nil
+// inBubble returns whether the caller runs in a synctest bubble. Package synctest tells this only by a panic.
+func inBubble() (inside bool) {
+	defer func() { inside = recover() == nil }()
+	synctest.Wait()
+	return true
 }
 
 // add creates the next node, without a process.
-func (c *Cluster) add() (m member, err error) {
+func (c *Cluster) add() member {
 	c.mu.Lock()
-	name := fmt.Sprintf("n%d", len(c.members)+1)
+	others := sorted(c.members)
 	c.mu.Unlock()
+	name := fmt.Sprintf("n%d", len(others)+1)
 	address := fmt.Sprintf("%s:%d", name, port)
-	m = member{node: harness.Node{Name: name, Address: address, Listen: address}, disk: newDisk(c.backend.Seed, name), clock: &clock{}, log: &nodeLog{}}
+	m := member{node: harness.Node{Name: name, Address: address, Listen: address}, disk: newDisk(c.backend.Seed, name), clock: &clock{}, log: &nodeLog{}}
 	c.network.start(name).kill() // other nodes can resolve the name before the node runs
-	err = c.renew(&m)
-	c.set(m)
-	return m, err
-}
-
-// renew gives a node the next empty data directory.
-func (c *Cluster) renew(m *member) error {
-	m.dirs++
-	m.node.Data = c.run.Path("data", m.node.Name, fmt.Sprint(m.dirs))
-	if err := os.MkdirAll(m.node.Data, 0o755); err != nil {
-		return fmt.Errorf("virtual: create the data directory: %w", err)
+	for _, other := range others {
+		if other.hold != nil {
+			other.hold.add(both(other.node.Name, name))
+		}
 	}
-	return nil
+	c.set(m)
+	return m
 }
 
 func (c *Cluster) set(m member) {
@@ -231,6 +203,7 @@ func (c *Cluster) Close(ctx context.Context) error {
 	defer cancel()
 	processes := c.processes()
 	for _, p := range processes {
+		p.last.Store(true)
 		p.cancel()
 	}
 	for _, p := range processes {
@@ -261,7 +234,7 @@ func (c *Cluster) Leftovers(context.Context) ([]string, error) {
 	var left []string
 	for _, p := range c.processes() {
 		if ended, _ := p.state(); !ended {
-			left = append(left, fmt.Sprintf("%s (its function did not return within %v after the end of its context)", p.host.name, closingTime))
+			left = append(left, fmt.Sprintf("%s (its function did not return within %v after the end of its context; close its servers and listeners then, for example with context.AfterFunc)", p.host.name, closingTime))
 		}
 	}
 	return left, nil

@@ -64,6 +64,7 @@ func (c *conn) send(k chunk) {
 	if !c.peer.closed {
 		c.transmit(k)
 	} else if k.over == nil {
+		c.peer.size += len(k.bytes) // a sender without a pause then waits for the reset, so that the clock can advance
 		c.peer.transmit(chunk{over: errReset})
 	}
 }
@@ -152,6 +153,23 @@ func (c *conn) resume() {
 		at = c.flying[i].at.Add(1)
 	}
 	c.await()
+}
+
+// hasten lets no chunk arrive later than if the peer sent it now.
+func (c *conn) hasten() {
+	for i := range c.flying {
+		k := &c.flying[i]
+		delay, _ := c.host.net.delay(c.peer.out, c.peer.random, 0)
+		if at := time.Now().Add(delay); at.Before(k.at) {
+			k.at, k.lost = at, false
+		}
+		if i > 0 && !k.at.After(c.flying[i-1].at) {
+			k.at = c.flying[i-1].at.Add(1)
+		}
+	}
+	if c.peer.out.cuts == 0 {
+		c.await()
+	}
 }
 
 func past(t time.Time) bool { return !t.IsZero() && !time.Now().Before(t) }

@@ -24,6 +24,8 @@ type disk struct {
 	faults  harness.Disk
 	counts  harness.DiskCounters
 	armed   *powerCut
+	hit     bool // by a fault, at any time
+	used    bool // for a write, at any time
 
 	heldSince time.Time // when the oldest fsync that a fault delays now began, if there is one
 }
@@ -55,9 +57,8 @@ func (d *disk) mount(p *process) vfs.FS {
 	return &mounted{d, p}
 }
 
-func (d *disk) kill() {
-	d.mu.Lock()
-	defer d.mu.Unlock()
+// unmount takes the disk from its process, and releases the lock files. The caller holds d.mu.
+func (d *disk) unmount() {
 	d.owner = nil
 	d.mem.Kill()
 	d.changed.Broadcast()
@@ -69,10 +70,11 @@ func (d *disk) wipe() {
 	d.mem = vfs.NewMem()
 }
 
-// cut removes unsynced data, and takes the disk from the process. The caller holds d.mu. It then unlocks d.mu and calls powerCut.end.
-func (d *disk) cut() *powerCut {
+// cut ends the process, and removes unsynced data. The caller holds d.mu.
+func (d *disk) cut() {
 	cut := d.armed
-	d.armed, d.owner = nil, nil
+	d.armed = nil
+	cut.process.endLocked(killedExit)
 	lost := d.mem.CutPower(vfs.PowerCut{Some: cut.Keep == "some", All: cut.Keep == "all", Flip: cut.Flip, In: cut.In}, d.random)
 	d.counts.Cuts++
 	d.counts.Lost += uint64(lost.Bytes)
@@ -83,8 +85,7 @@ func (d *disk) cut() *powerCut {
 		d.counts.Flipped++
 		d.counts.Flips = append(d.counts.Flips, harness.Flip(flip))
 	}
-	d.changed.Broadcast()
-	return cut
+	close(cut.ended)
 }
 
 // rareMax limits the wait for an fsync of several sectors, which most stores call rarely.
@@ -96,11 +97,6 @@ func (p *powerCut) patience() time.Duration {
 		return rareMax
 	}
 	return p.Gather + p.Hold
-}
-
-func (p *powerCut) end() {
-	p.process.kill()
-	close(p.ended)
 }
 
 // Disks returns nil if the nodes store their data on simulated disks.
@@ -124,7 +120,7 @@ func (c *Cluster) SetDisk(_ context.Context, node string, faults harness.Disk) e
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.faults = faults
+	d.faults, d.hit = faults, true
 	d.mem.Resize(0)
 	if faults.Full {
 		d.mem.Resize(max(1, d.mem.Used()))
@@ -168,15 +164,10 @@ func (c *Cluster) CutPower(ctx context.Context, nodes []string, cut harness.Powe
 		case <-ctx.Done():
 		}
 		m.disk.mu.Lock()
-		late := m.disk.armed == armed
-		if late {
+		defer m.disk.mu.Unlock()
+		if m.disk.armed == armed {
 			m.disk.cut()
 		}
-		m.disk.mu.Unlock()
-		if late {
-			armed.end()
-		}
-		<-armed.ended
 		return ctx.Err()
 	})
 }
@@ -188,11 +179,11 @@ func (d *disk) arm(cut *powerCut) {
 		d.counts.WrittenBack += uint64(d.mem.Unsynced())
 		d.mem.WriteBack()
 	}
-	d.armed = cut
+	d.armed, d.hit = cut, true
 	d.changed.Broadcast()
 }
 
-// mounted is the disk as one process sees it. After the end of the process, every call fails.
+// mounted is the disk as one process sees it. After the end of the process, reads fail, and changes have no effect.
 type mounted struct {
 	disk *disk
 	p    *process
@@ -209,16 +200,24 @@ func (m *mounted) use(do func(*disk) error) error {
 	return do(d)
 }
 
-// sync is use for a call that makes data durable, with the faults that affect such calls. The function fail is called before an injected
-// error.
+// change is use for a call that changes the disk. After the end of the process, the call succeeds and changes nothing. A real process
+// never sees an error here, so many programs answer one with a panic or log.Fatal, which would end the test program.
+func (m *mounted) change(do func(*disk) error) error {
+	if err := m.use(do); !errors.Is(err, vfs.ErrCrashed) {
+		return err
+	}
+	return nil
+}
+
+// sync is change for a call that makes data durable, with the faults that affect such calls. The function fail is called before an
+// injected error.
 func (m *mounted) sync(do func(*disk) error, fail func(*disk)) error {
-	var cut *powerCut
-	err := m.use(func(d *disk) error {
+	return m.change(func(d *disk) error {
 		if d.armed != nil && !d.armed.slow && d.mem.Unsynced() >= d.armed.sectors {
-			cut = d.cut()
-			return vfs.ErrCrashed
+			d.cut()
+		} else {
+			d.hold(m.p)
 		}
-		d.hold(m.p)
 		if d.owner != m.p {
 			return vfs.ErrCrashed
 		}
@@ -233,10 +232,6 @@ func (m *mounted) sync(do func(*disk) error, fail func(*disk)) error {
 		}
 		return err
 	})
-	if cut != nil {
-		cut.end()
-	}
-	return err
 }
 
 // held returns how much longer the disk holds back an fsync that began at the given time: zero if not at all, and a negative time if the
@@ -293,6 +288,9 @@ func errno(name string) error {
 
 func (m *mounted) Create(name string) (f vfs.File, err error) {
 	err = m.use(func(d *disk) error { f, err = d.mem.Create(name); return err })
+	if errors.Is(err, vfs.ErrCrashed) { // see change
+		f, err = vfs.NewMem().Create("lost")
+	}
 	return m.file(f, err)
 }
 
@@ -314,11 +312,11 @@ func (m *mounted) file(f vfs.File, err error) (vfs.File, error) {
 }
 
 func (m *mounted) Rename(oldName, newName string) error {
-	return m.use(func(d *disk) error { return d.mem.Rename(oldName, newName) })
+	return m.change(func(d *disk) error { return d.mem.Rename(oldName, newName) })
 }
 
 func (m *mounted) Remove(name string) error {
-	return m.use(func(d *disk) error { return d.mem.Remove(name) })
+	return m.change(func(d *disk) error { return d.mem.Remove(name) })
 }
 
 func (m *mounted) List(dir string) (names []string, err error) {
@@ -327,7 +325,7 @@ func (m *mounted) List(dir string) (names []string, err error) {
 }
 
 func (m *mounted) MkdirAll(dir string) error {
-	return m.use(func(d *disk) error { return d.mem.MkdirAll(dir) })
+	return m.change(func(d *disk) error { return d.mem.MkdirAll(dir) })
 }
 
 func (m *mounted) SyncDir(dir string) error {
@@ -357,8 +355,11 @@ type file struct {
 }
 
 func (f *file) WriteAt(b []byte, off int64) (n int, err error) {
-	err = f.m.use(func(d *disk) error {
+	n = len(b)
+	err = f.m.change(func(d *disk) error {
+		d.used = true
 		if d.faults.WriteError != "" {
+			n = 0
 			d.counts.Failed++
 			return errno(d.faults.WriteError)
 		}
@@ -372,7 +373,11 @@ func (f *file) WriteAt(b []byte, off int64) (n int, err error) {
 }
 
 func (f *file) Truncate(size int64) error {
-	return f.m.use(func(*disk) error { return f.File.Truncate(size) })
+	return f.m.change(func(*disk) error { return f.File.Truncate(size) })
+}
+
+func (f *file) Close() error {
+	return f.m.change(func(*disk) error { return f.File.Close() })
 }
 
 // Sync makes the file durable. After a simulated error, a random part of the data is durable, and no later Sync writes the rest.

@@ -20,7 +20,9 @@
 // clock therefore stands still forever. Package chaostest then ends the test, and prints the two stacks.
 //
 // Go code cannot be stopped from outside, so the fault pause stops only the network of a node. A killed node loses its network, and the
-// context of its function ends. What the function does after that has no effect, because the next start uses the disk as it was at the kill.
+// context of its function ends. What its goroutines do after that has no effect, because the next start uses the disk as it was at the kill.
+// Their connections and their reads of Node.FS fail. Their writes to Node.FS seem to succeed, and Accept waits until the listener is closed,
+// so a node may panic after an error of these calls. All nodes and all starts share the global variables of the test program.
 //
 // With one processor (GOMAXPROCS=1), the same seed gives the same run, if the nodes take their random numbers from Node.Rand.
 package virtual

@@ -17,24 +17,38 @@ type cut struct {
 }
 
 func (n *network) Cut(_ context.Context, links []harness.Link) (harness.Cut, error) {
+	return n.cut(links), nil
+}
+
+func (n *network) cut(links []harness.Link) *cut {
+	c := &cut{n, map[harness.Link]uint64{}}
+	c.add(links)
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	c := &cut{n, map[harness.Link]uint64{}}
+	n.cuts = append(n.cuts, c)
+	return c
+}
+
+func (c *cut) add(links []harness.Link) {
+	c.net.mu.Lock()
+	defer c.net.mu.Unlock()
 	for _, l := range links {
 		if _, twice := c.before[l]; !twice {
-			c.before[l] = n.link(l.From, l.To).held
-			n.link(l.From, l.To).cuts++
+			link := c.net.link(l.From, l.To)
+			c.before[l] = link.held
+			link.cuts++
 		}
 	}
-	n.cuts = append(n.cuts, c)
-	return c, nil
 }
+
+// both returns the two links between two hosts.
+func both(a, b string) []harness.Link { return []harness.Link{{From: a, To: b}, {From: b, To: a}} }
 
 // CutClients cuts the links between the clients and these nodes, in both directions.
 func (n *network) CutClients(ctx context.Context, nodes []string) (harness.Cut, error) {
 	var links []harness.Link
 	for _, node := range nodes {
-		links = append(links, harness.Link{From: harness.ClientSide, To: node}, harness.Link{From: node, To: harness.ClientSide})
+		links = append(links, both(harness.ClientSide, node)...)
 	}
 	return n.Cut(ctx, links)
 }
@@ -157,12 +171,26 @@ func (s *shaping) Passed(context.Context) (map[harness.Link]harness.Passed, erro
 	return all, nil
 }
 
+// Heal also ends the delays that were drawn for a link, unless another fault still slows the link down. These delays can be minutes, in
+// which the lab would expect a working network.
 func (s *shaping) Heal(context.Context) error {
 	s.net.mu.Lock()
 	defer s.net.mu.Unlock()
 	for link := range maps.Keys(s.passed) {
 		link.shapes = slices.DeleteFunc(link.shapes, func(other *shaping) bool { return other == s })
+		if len(link.shapes) == 0 {
+			link.heals++
+			link.free = time.Time{}
+		}
 	}
-	s.links = nil
+	for _, h := range sorted(s.net.hosts) {
+		for _, conn := range sorted(h.conns) {
+			if in := conn.peer.out; s.passed[in] != nil && len(in.shapes) == 0 {
+				conn.hasten()
+			}
+		}
+	}
+	s.net.dialed.Broadcast()
+	s.links, s.passed = nil, nil
 	return nil
 }

@@ -42,17 +42,19 @@ func (h *host) listen(network, address string) (net.Listener, error) {
 		return fail(os.NewSyscallError("bind", syscall.EADDRINUSE))
 	}
 	l := &listener{host: h, address: &net.TCPAddr{IP: h.ip, Port: port}, changed: sync.NewCond(&h.net.mu)}
-	h.listeners[port], h.listened = l, true
+	h.listeners[port], h.listened = l, append(h.listened, port)
 	return l, nil
 }
 
 func (l *listener) Addr() net.Addr { return l.address }
 
+// Accept continues to wait after the end of the process, until the process closes the listener. A real process never sees an error here,
+// so many programs answer one with a panic or log.Fatal, which would end the test program.
 func (l *listener) Accept() (net.Conn, error) {
 	l.host.net.mu.Lock()
 	defer l.host.net.mu.Unlock()
 	for {
-		if err := l.host.alive(); err != nil || l.closed {
+		if l.closed {
 			return nil, &net.OpError{Op: "accept", Net: "tcp", Addr: l.address, Err: net.ErrClosed}
 		}
 		if len(l.backlog) > 0 {
@@ -70,19 +72,19 @@ func (l *listener) Close() error {
 	if l.closed {
 		return &net.OpError{Op: "close", Net: "tcp", Addr: l.address, Err: net.ErrClosed}
 	}
+	l.closed = true
 	l.end()
+	l.changed.Broadcast()
 	return nil
 }
 
-// end closes the listener, and resets the connections that the process has not accepted.
+// end takes the listener from the network, and resets the connections that the process has not accepted.
 func (l *listener) end() {
-	l.closed = true
 	delete(l.host.listeners, l.address.Port)
 	for _, c := range l.backlog {
 		c.end(errReset)
 	}
 	l.backlog = nil
-	l.changed.Broadcast()
 }
 
 // connect opens a connection from a host to the listener. The links are the directions from the host to the listener, and back.

@@ -8,6 +8,7 @@ import (
 	"net"
 	"os"
 	"runtime"
+	"slices"
 	"strconv"
 	"sync"
 	"syscall"
@@ -38,7 +39,7 @@ func newNetwork(seed uint64, latency time.Duration) *network {
 	return n
 }
 
-// host is the network of one process. After the end of the process, every call fails.
+// host is the network of one process. After the end of the process, every call fails, except Accept.
 type host struct {
 	net       *network
 	name      string
@@ -48,7 +49,7 @@ type host struct {
 	listeners map[int]*listener
 	conns     map[uint64]*conn // by the order in which they were opened
 	port      int              // last port that the host has chosen itself
-	listened  bool             // whether the process has ever called listen
+	listened  []int            // ports at which the process has ever listened
 }
 
 // start returns the network of a new process. Processes with the same name have the same IP address.
@@ -86,6 +87,10 @@ func (h *host) alive() error {
 func (h *host) kill() {
 	h.net.mu.Lock()
 	defer h.net.mu.Unlock()
+	h.killLocked()
+}
+
+func (h *host) killLocked() {
 	if h.dead {
 		return
 	}
@@ -97,6 +102,13 @@ func (h *host) kill() {
 		c.end(errReset)
 	}
 	h.net.dialed.Broadcast()
+}
+
+// ports returns the ports at which the process has ever listened.
+func (h *host) ports() []int {
+	h.net.mu.Lock()
+	defer h.net.mu.Unlock()
+	return slices.Clone(h.listened)
 }
 
 func (h *host) freePort() int {
@@ -116,6 +128,7 @@ type link struct {
 	held   uint64 // number of chunks and connection requests that cuts have stopped
 	dials  int
 	shapes []*shaping
+	heals  int       // how often the link has lost its last shape
 	free   time.Time // when a link with limited bandwidth has sent everything
 }
 
@@ -205,12 +218,17 @@ func (h *host) dial(ctx context.Context, network, address string) (net.Conn, err
 	if err := wait(func() bool { return there.cuts == 0 && back.cuts == 0 }); err != nil {
 		return fail(err)
 	}
-	request, _ := n.delay(there, random, 0)
-	answer, _ := n.delay(back, random, 0)
-	arrived := time.Now().Add(request + answer)
-	time.AfterFunc(time.Until(arrived), n.wakeDials)
-	if err := wait(func() bool { return !time.Now().Before(arrived) }); err != nil {
-		return fail(err)
+	for arrived := (time.Time{}); !past(arrived); { // the heal of a slow link can bring the answer earlier
+		request, _ := n.delay(there, random, 0)
+		answer, _ := n.delay(back, random, 0)
+		if at := time.Now().Add(request + answer); arrived.IsZero() || at.Before(arrived) {
+			arrived = at
+			time.AfterFunc(time.Until(arrived), n.wakeDials)
+		}
+		heals := there.heals + back.heals
+		if err := wait(func() bool { return past(arrived) || there.heals+back.heals > heals }); err != nil {
+			return fail(err)
+		}
 	}
 	if err := h.alive(); err != nil {
 		return fail(err)

@@ -123,23 +123,45 @@ func TestAKilledProcessGivesNoEvidenceOfACut(t *testing.T) {
 
 func TestAKillEndsAPauseThatBeganMeanwhile(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := Backend{Run: func(ctx context.Context, _ *Node) error { <-ctx.Done(); return nil }}.cluster()
-		var err error
-		if c.run, err = harness.CreateRunDir(t.TempDir(), "pause", 1, time.Now()); err != nil {
-			t.Fatal(err)
-		}
-		if _, err = c.add(); err == nil {
-			err = c.Start(t.Context(), "n1")
-		}
-		if err != nil {
-			t.Fatal(err)
-		}
+		c := started(t, func(ctx context.Context, _ *Node) error { <-ctx.Done(); return nil })
 		go c.Pause(t.Context(), "n1")
 		if err := c.Kill(t.Context(), "n1", syscall.SIGKILL); err != nil {
 			t.Fatal(err)
 		}
 		if cuts := c.link(harness.ClientSide, "n1").cuts; cuts != 0 {
 			t.Error("the node is still cut off from the clients")
+		}
+	})
+}
+
+func TestASlowLinkIsFastAgainAfterItsHeal(t *testing.T) {
+	for name, shape := range map[string]harness.Shape{"delay": {Delay: time.Minute}, "loss": {Loss: 0.999}, "bandwidth": {Rate: 1}} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				n := newNetwork(1, time.Millisecond)
+				client, server := pair(t, n)
+				shaping, _ := n.Shape(t.Context(), []harness.Link{{From: "a", To: "b"}}, shape)
+				began := time.Now()
+				time.AfterFunc(time.Second, func() { shaping.Heal(context.Background()) })
+				client.Write(make([]byte, 100))
+				_, dialed := n.hosts["a"].dial(t.Context(), "tcp", "b:80")
+				connected := time.Since(began)
+				_, read := io.ReadFull(server, make([]byte, 100))
+				if took := time.Since(began); dialed != nil || read != nil || connected < time.Second || took > 1010*time.Millisecond {
+					t.Errorf("the fault lasted 1s; a connection was open after %v (error %v), and the data had arrived after %v (error %v)", connected, dialed, took, read)
+				}
+			})
+		})
+	}
+}
+
+// A write that never waits would stop the virtual clock, so that the reset would never arrive.
+func TestAStreamToAClosedConnectionEnds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		client, server := pair(t, newNetwork(1, time.Millisecond))
+		server.Close()
+		if n, err := client.Write(make([]byte, 2*window)); !errors.Is(err, syscall.EPIPE) {
+			t.Errorf("the write returned %d bytes and the error %v, want EPIPE", n, err)
 		}
 	})
 }

@@ -4,11 +4,11 @@ import (
 	"bytes"
 	"context"
 	"fmt"
-	"io"
 	"math/rand/v2"
 	"os"
 	"runtime/debug"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing/synctest"
 	"time"
@@ -19,38 +19,56 @@ import (
 // member is a node with everything that survives its processes.
 type member struct {
 	node  harness.Node
-	dirs  int // number of data directories so far
 	disk  *disk
 	clock *clock
 	log   *nodeLog
 	runs  int
-	proc  *process    // the latest process; nil before the first start
-	hold  harness.Cut // cuts the node off while it is paused; nil if it is not
+	proc  *process // the latest process; nil before the first start
+	hold  *cut     // cuts the node off while it is paused; nil if it is not
 }
 
 // process is one call of Backend.Run.
 type process struct {
-	number  int
-	started time.Time
-	cancel  context.CancelFunc // ends the context of the function
-	host    *host
-	done    chan struct{} // closed when the function has returned
+	number     int
+	started    time.Time
+	cancel     context.CancelFunc // ends the context of the function
+	host       *host
+	disk       *disk
+	data, next string        // the data directories of this process and of its successor
+	last       atomic.Bool   // the cluster is closing, so the process has no successor
+	done       chan struct{} // closed when the function has returned
 
-	mu     sync.Mutex
-	killed bool
-	exit   int // the exit code, once the process has ended
+	mu       sync.Mutex
+	ended    bool
+	exit     int   // the exit code, once the process has ended
+	uncopied error // why the successor has no complete copy of the data
 }
 
 const killedExit = 128 + int(syscall.SIGKILL)
 
-// kill ends the process as SIGKILL does. The function may still run for a moment, but has no network, no disk and no log.
-func (p *process) kill() {
+// end does what an operating system does at the end of a process, whatever its cause. Goroutines of the process may still run, but have no
+// network, no disk and no log. Only the first call has an effect.
+func (p *process) end(exit int) {
+	p.disk.mu.Lock()
+	defer p.disk.mu.Unlock()
+	p.endLocked(exit)
+}
+
+// endLocked is end for a caller that holds the mutex of the disk.
+func (p *process) endLocked(exit int) {
 	p.mu.Lock()
-	if !p.killed && !closed(p.done) {
-		p.killed, p.exit = true, killedExit
+	defer p.mu.Unlock()
+	if p.ended {
+		return
 	}
-	p.mu.Unlock()
-	p.host.kill()
+	p.ended, p.exit = true, exit
+	p.host.net.mu.Lock() // so that the process cannot acknowledge a write that the copy lacks
+	if !p.last.Load() {
+		p.uncopied = copyData(p.next, p.data)
+	}
+	p.host.killLocked()
+	p.host.net.mu.Unlock()
+	p.disk.unmount()
 	p.cancel()
 }
 
@@ -58,33 +76,33 @@ func (p *process) kill() {
 func (p *process) state() (ended bool, exit int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.killed || closed(p.done), p.exit
-}
-
-// listened returns whether the process has ever called Node.Listen.
-func (p *process) listened() bool {
-	p.host.net.mu.Lock()
-	defer p.host.net.mu.Unlock()
-	return p.host.listened
-}
-
-func closed(done <-chan struct{}) bool {
-	select {
-	case <-done:
-		return true
-	default:
-		return false
-	}
+	return p.ended, p.exit
 }
 
 // Start starts the next process of a node.
-func (c *Cluster) Start(_ context.Context, node string) error {
-	m, err := c.idle(node)
+func (c *Cluster) Start(ctx context.Context, node string) error {
+	if _, err := c.idle(node); err != nil {
+		return err
+	}
+	if err := c.Resume(ctx, node); err != nil { // the last process may have ended during a pause
+		return err
+	}
+	m, err := c.member(node)
 	if err != nil {
 		return err
 	}
+	if m.proc != nil && m.proc.uncopied != nil {
+		return fmt.Errorf("virtual: copy the data of %s: %w", node, m.proc.uncopied)
+	}
+	m.node.Data = c.data(node, m.runs+1)
+	if err := os.MkdirAll(m.node.Data, 0o755); err != nil {
+		return fmt.Errorf("virtual: create the data directory: %w", err)
+	}
 	ctx, cancel := context.WithCancel(context.Background())
-	p := &process{number: m.runs + 1, started: time.Now(), cancel: cancel, host: c.network.start(node), done: make(chan struct{})}
+	p := &process{
+		number: m.runs + 1, started: time.Now(), cancel: cancel, host: c.network.start(node), disk: m.disk,
+		data: m.node.Data, next: c.data(node, m.runs+2), done: make(chan struct{}),
+	}
 	self := &Node{
 		Name: node, Address: m.node.Address, Join: m.node.Join, Data: m.node.Data, FS: m.disk.mount(p), Log: &output{m.log, p}, host: p.host, clock: m.clock,
 		Rand: rand.New(rand.NewPCG(c.backend.Seed, hash(node, "start", p.number))),
@@ -104,14 +122,8 @@ func (c *Cluster) execute(ctx context.Context, p *process, self *Node) {
 		if v := recover(); v != nil {
 			fmt.Fprintf(self.Log, "panic: %v\n\n%s", v, debug.Stack())
 		}
-		p.mu.Lock()
-		if !p.killed {
-			p.exit = exit
-		}
+		p.end(exit)
 		close(p.done)
-		p.mu.Unlock()
-		p.cancel()
-		p.host.kill()
 	}()
 	err := c.backend.Run(ctx, self)
 	if exit = 0; err != nil && ctx.Err() == nil {
@@ -126,18 +138,15 @@ type nodeLog struct {
 	text bytes.Buffer
 }
 
-// output is the log of one process. What a killed process still writes is not part of the log.
+// output is the log of one process. What an ended process still writes is not part of the log.
 type output struct {
 	log *nodeLog
 	p   *process
 }
 
 func (o *output) Write(b []byte) (int, error) {
-	o.p.mu.Lock()
-	killed := o.p.killed
-	o.p.mu.Unlock()
-	if killed {
-		return 0, io.ErrClosedPipe
+	if ended, _ := o.p.state(); ended {
+		return len(b), nil
 	}
 	o.log.mu.Lock()
 	defer o.log.mu.Unlock()
@@ -162,7 +171,7 @@ func (c *Cluster) Probe(_ context.Context, node string) (harness.Probe, error) {
 
 // Pause stops the network of a node in both directions. No data is lost. The function of the node continues, and so do its timers,
 // because Go code cannot be stopped from outside.
-func (c *Cluster) Pause(ctx context.Context, node string) error {
+func (c *Cluster) Pause(_ context.Context, node string) error {
 	m, _, err := c.running(node)
 	if err != nil || m.hold != nil {
 		return err
@@ -170,12 +179,12 @@ func (c *Cluster) Pause(ctx context.Context, node string) error {
 	var links []harness.Link
 	for _, other := range append(harness.Names(c), harness.ClientSide) {
 		if other != node {
-			links = append(links, harness.Link{From: node, To: other}, harness.Link{From: other, To: node})
+			links = append(links, both(node, other)...)
 		}
 	}
-	m.hold, err = c.Cut(ctx, links)
+	m.hold = c.cut(links)
 	c.set(m)
-	return err
+	return nil
 }
 
 func (c *Cluster) Resume(ctx context.Context, node string) error {
@@ -195,7 +204,7 @@ func (c *Cluster) PausesOnlyNetwork() bool { return true }
 // Kill ends the context of the node's function. With SIGKILL, the process ends at once, and its successor gets a copy of the data
 // directory as it was at this moment.
 func (c *Cluster) Kill(ctx context.Context, node string, signal syscall.Signal) error {
-	m, p, err := c.running(node)
+	_, p, err := c.running(node)
 	if err != nil {
 		return err
 	}
@@ -210,28 +219,16 @@ func (c *Cluster) Kill(ctx context.Context, node string, signal syscall.Signal) 
 		return ctx.Err()
 	}
 	synctest.Wait()                              // now all other goroutines wait, so no file changes during the copy
-	if m, p, err = c.running(node); err != nil { // another fault may have changed the node meanwhile
+	if _, p, err = c.running(node); err != nil { // another fault may have changed the node meanwhile
 		return err
 	}
-	old := m.node.Data
-	if err := c.renew(&m); err != nil {
-		return err
-	}
-	if err := os.CopyFS(m.node.Data, os.DirFS(old)); err != nil {
-		return fmt.Errorf("virtual: copy the data of %s: %w", node, err)
-	}
-	c.set(m)
-	m.disk.kill()
-	p.kill()
+	p.end(killedExit)
 	return c.Resume(ctx, node)
 }
 
 // Add starts a node with a new name, which joins the running nodes.
 func (c *Cluster) Add(ctx context.Context) (harness.Node, error) {
-	m, err := c.add()
-	if err != nil {
-		return harness.Node{}, err
-	}
+	m := c.add()
 	m.node, _ = c.Joining(m.node)
 	c.set(m)
 	return m.node, c.Start(ctx, m.node.Name)
@@ -252,7 +249,7 @@ func (c *Cluster) Drop(ctx context.Context, node string) error {
 func (c *Cluster) Wipe(_ context.Context, node string) error {
 	m, err := c.idle(node)
 	if err == nil {
-		err = c.renew(&m)
+		err = os.RemoveAll(c.data(node, m.runs+1))
 	}
 	if err != nil {
 		return err
