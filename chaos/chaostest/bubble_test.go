@@ -12,7 +12,7 @@ func TestParallelRunsRestoreTheNumberOfProcessors(t *testing.T) {
 		for i := range 4 {
 			t.Run("", func(t *testing.T) {
 				t.Parallel()
-				inBubble(t.Context(), t, func(context.Context) {
+				inBubble(t.Context(), t, "", func(context.Context) {
 					for range (i + 1) * 10_000 { // so that the runs overlap if nothing prevents it
 						runtime.Gosched()
 					}

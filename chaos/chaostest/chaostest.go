@@ -31,7 +31,6 @@ import (
 	"os/exec"
 	"os/signal"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -104,15 +103,26 @@ func run(t *testing.T, test chaos.Test, want chaos.Verdict) chaos.Result {
 	if testing.Short() && !virtual {
 		t.Skip("skipped by -short: this test injects faults into a running cluster")
 	}
-	test.Out = cmp.Or(test.Out, outputDir(t))
+	test.Out = cmp.Or(os.Getenv(outVariable), test.Out, outputDir(t))
 	if err := replaceSchedule(&test); err != nil {
 		t.Fatal(err)
 	}
+	drawn := test.Schedule.Seed == 0 && os.Getenv(SeedVariable) == ""
 	test.Schedule.Seed = seed(t, test.Schedule.Seed)
+	if s := test.Schedule; s.Seed == 0 && len(s.Events) == 0 && s.End == 0 {
+		t.Fatalf("%s=0 cannot repeat a test without a Schedule, because the seed 0 stands for a random one; use another number", SeedVariable)
+	}
+	if virtual && seeds() < 1 {
+		t.Fatalf("-seeds is %d; it must be at least 1", seeds())
+	}
 	ctx := context.Background()
 	if deadline, limited := t.Deadline(); limited {
+		reserved := closingTime
+		if virtual { // closing takes virtual time
+			reserved = min(reserved, time.Until(deadline)/2)
+		}
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithDeadline(ctx, deadline.Add(-closingTime))
+		ctx, cancel = context.WithDeadline(ctx, deadline.Add(-reserved))
 		defer cancel()
 		test.Deadline = deadline
 	}
@@ -125,10 +135,15 @@ func run(t *testing.T, test chaos.Test, want chaos.Verdict) chaos.Result {
 			interrupt()
 		}
 		return result
+	} else if seeds() > 1 {
+		t.Log("-seeds affects only tests in virtual time, so this test runs once; use -count to repeat it")
 	}
 	prepareBackend(t, &test)
 	test.Say = func(line string) { t.Log(line) }
-	test.About.Again = again(t, test.Schedule.Seed)
+	test.About.Again = again(t, test.Schedule.Seed, os.Getenv(ScheduleVariable))
+	if virtual && drawn { // a panic in a goroutine of a node ends the test program, which then drops what t.Log has collected
+		fmt.Printf("%s runs with %s=%d\n", t.Name(), SeedVariable, test.Schedule.Seed)
+	}
 	result, err := execute(ctx, t, test)
 	if err != nil && result.Dir == "" { // the test is wrong, or this machine does not support it
 		t.Fatal(err)
@@ -205,20 +220,12 @@ func execute(ctx context.Context, t *testing.T, test chaos.Test) (result chaos.R
 	}
 	var recorded *chaos.Recorded
 	test.Began = time.Now()
-	inBubble(ctx, t, func(ctx context.Context) { recorded, err = test.Record(ctx) })
+	inBubble(ctx, t, test.About.Again, func(ctx context.Context) { recorded, err = test.Record(ctx) })
 	if recorded == nil {
 		return result, err
 	}
 	result, failed := recorded.Judge(ctx)
 	return result, errors.Join(err, failed)
-}
-
-// again returns the command that repeats the test with this seed.
-func again(t *testing.T, seed uint64) string {
-	if path := os.Getenv(ScheduleVariable); path != "" {
-		return fmt.Sprintf("%s=%s go test -count=1 -run '%s'", ScheduleVariable, path, pattern(t.Name()))
-	}
-	return fmt.Sprintf("%s=%d go test -count=1 -run '%s'", SeedVariable, seed, pattern(t.Name()))
 }
 
 // Seed returns the seed from SeedVariable, or a random one. A test needs it only to draw a schedule itself.
@@ -246,14 +253,6 @@ func outputDir(t *testing.T) string {
 		return t.ArtifactDir()
 	}
 	return filepath.Join(os.TempDir(), "raftlab-runs")
-}
-
-func pattern(name string) string {
-	parts := strings.Split(name, "/")
-	for i, part := range parts {
-		parts[i] = "^" + regexp.QuoteMeta(part) + "$"
-	}
-	return strings.Join(parts, "/")
 }
 
 // interrupt sends SIGINT to this process. The run has caught the first SIGINT, so the process needs a second one to end. If

@@ -12,7 +12,6 @@ import (
 	"regexp"
 	"runtime"
 	"strconv"
-	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -49,36 +48,58 @@ func replaceSchedule(test *chaos.Test) error {
 	return nil
 }
 
-// child runs this test program again, for one run of the test t. The process has one processor, so that the run is repeatable.
-func child(ctx context.Context, t *testing.T, variables ...string) (output []byte, failed bool, err error) {
+// outVariable is the environment variable that tells a child where to store its report.
+const outVariable = "RAFTLAB_CHILD_OUT"
+
+// child is one run of a test in another process of this test program.
+type child struct {
+	output []byte
+	failed bool
+	out    string // the directory that contains the report
+}
+
+// runChild runs the test t with a seed, and with the schedule in a file if the path is not empty. The process has one processor, so that
+// the run is repeatable. The caller removes child.out, a new directory below out.
+func runChild(ctx context.Context, t *testing.T, out string, seed uint64, schedule string) (c child, err error) {
 	self, err := os.Executable()
+	if err == nil {
+		err = os.MkdirAll(out, 0o755)
+	}
+	if err == nil {
+		c.out, err = os.MkdirTemp(out, fmt.Sprintf("seed-%d-", seed))
+	}
 	if err != nil {
-		return nil, false, err
+		return c, err
 	}
 	arguments := []string{"-test.run=" + pattern(t.Name()), "-test.count=1", "-test.v"}
 	cmd := exec.CommandContext(ctx, self, append(arguments, ownFlags()...)...)
-	cmd.Env = append(os.Environ(), append(variables, "GOMAXPROCS=1")...)
+	seeded := fmt.Sprintf("%s=%d", SeedVariable, seed)
+	cmd.Env = append(os.Environ(), seeded, ScheduleVariable+"="+schedule, outVariable+"="+c.out, "GOMAXPROCS=1")
 	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
 	cmd.WaitDelay = closingTime / 2
-	output, err = cmd.CombinedOutput()
+	c.output, err = cmd.CombinedOutput()
 	var exit *exec.ExitError
-	if errors.As(err, &exit) && ctx.Err() == nil {
-		return output, true, nil
-	}
-	if err == nil && !bytes.Contains(output, []byte("--- PASS: "+t.Name()+" ")) {
+	switch {
+	case errors.As(err, &exit) && ctx.Err() == nil:
+		c.failed, err = true, nil
+	case err != nil:
+	case !bytes.Contains(c.output, []byte("--- PASS: "+t.Name()+" ")):
 		err = errors.New("the test program has not run the test")
+	case !bytes.Contains(c.output, []byte(seeded+" ")): // in the command that repeats the run
+		err = fmt.Errorf("the test has used another seed; with -seeds, a test must not change %s", SeedVariable)
 	}
-	return output, false, err
+	return c, err
 }
 
-// ownFlags returns the flags that the test program has got besides those of `go test` and -seeds.
-func ownFlags() (own []string) {
-	flag.Visit(func(f *flag.Flag) {
-		if f.Name != "seeds" && !strings.HasPrefix(f.Name, "test.") {
-			own = append(own, "-"+f.Name+"="+f.Value.String())
-		}
-	})
-	return append(own, flag.Args()...)
+// A failed run prints its verdict, the check that failed, and its report.
+var violation = regexp.MustCompile(`want PASS, got FAIL: ([^:\n]*)(?s:.*?)report: (.*)report\.html`)
+
+// violated returns the check that has failed and the directory of the run. They are empty unless the verdict is an unexpected FAIL.
+func (c child) violated() (check, dir string) {
+	if found := violation.FindSubmatch(c.output); found != nil {
+		return string(found[1]), string(found[2])
+	}
+	return "", ""
 }
 
 // manySeeds runs the test with the seeds that follow its own one, each in a process. After the first failure, it searches for a smaller
@@ -90,11 +111,11 @@ func manySeeds(ctx context.Context, t *testing.T, test chaos.Test, want chaos.Ve
 	defer stop()
 	var mu sync.Mutex
 	next, passed := first, 0
-	var failure []byte
+	var failure child
 	var failing uint64
 	var broken error
 	var workers sync.WaitGroup
-	for range runtime.NumCPU() {
+	for range runtime.GOMAXPROCS(0) {
 		workers.Go(func() {
 			for running.Err() == nil {
 				mu.Lock()
@@ -104,17 +125,23 @@ func manySeeds(ctx context.Context, t *testing.T, test chaos.Test, want chaos.Ve
 				if seed >= first+count {
 					return
 				}
-				output, failed, err := child(running, t, fmt.Sprintf("%s=%d", SeedVariable, seed))
+				run, err := runChild(running, t, test.Out, seed, os.Getenv(ScheduleVariable))
 				mu.Lock()
 				switch {
 				case running.Err() != nil:
-				case failed || err != nil:
-					failure, failing, broken = output, seed, err
+				case run.failed || err != nil:
+					failure, failing, broken = run, seed, err
 					stop()
 				default:
 					passed++
 				}
+				keep := run.out == failure.out
 				mu.Unlock()
+				if !keep { // a run leaves more than 1 MB
+					if err := os.RemoveAll(run.out); err != nil {
+						t.Error(err)
+					}
+				}
 			}
 		})
 	}
@@ -122,10 +149,10 @@ func manySeeds(ctx context.Context, t *testing.T, test chaos.Test, want chaos.Ve
 	took := time.Since(began).Round(100 * time.Millisecond)
 	switch {
 	case broken != nil:
-		t.Fatalf("seed %d: %v\n%s", failing, broken, failure)
-	case failure != nil:
-		t.Errorf("seed %d failed, after %d seeds that passed in %v\n%s\n%s", failing, passed, took, failure, shrink(ctx, t, failure))
-		result.Verdict = chaos.Fail
+		t.Fatalf("seed %d: %v\n%s", failing, broken, failure.output)
+	case failure.failed:
+		t.Errorf("seed %d failed, after %d seeds that passed in %v\n%s\n%s", failing, passed, took, failure.output, shrink(ctx, t, failing, failure))
+		result.Verdict, result.Interrupted = chaos.Fail, errors.Is(ctx.Err(), context.Canceled)
 	case errors.Is(ctx.Err(), context.DeadlineExceeded):
 		t.Errorf("the -timeout of go test ended the run after %d of %d seeds, which passed in %v; set a longer one, such as -timeout 2h, before -args", passed, count, took)
 		result.Verdict = chaos.Unknown
@@ -142,20 +169,16 @@ func manySeeds(ctx context.Context, t *testing.T, test chaos.Test, want chaos.Ve
 // shrinkingMax limits the search for a smaller schedule.
 const shrinkingMax = 2 * time.Minute
 
-// The output of a failed run names its report.
-var reportLine = regexp.MustCompile(`report: (.*)report\.html`)
-
-// shrink returns the command for a smaller run that fails too, or why there is none. It begins with the schedule that the failed run has
-// executed.
-func shrink(ctx context.Context, t *testing.T, failure []byte) string {
+// shrink returns the command for a smaller run that fails the same check, or why there is none. It begins with the schedule that the failed
+// run has executed.
+func shrink(ctx context.Context, t *testing.T, seed uint64, failure child) string {
 	none := func(err error) string { return fmt.Sprintf("no smaller schedule: %v", err) }
-	found := reportLine.FindSubmatch(failure)
-	if found == nil {
-		return none(errors.New("the run has no report"))
+	check, dir := failure.violated()
+	if dir == "" {
+		return none(errors.New("the lab shrinks only a run with the verdict FAIL"))
 	}
 	ctx, cancel := context.WithTimeout(ctx, shrinkingMax)
 	defer cancel()
-	dir := string(found[1])
 	executed, err := os.ReadFile(filepath.Join(dir, chaos.ExecutedFile))
 	if err != nil {
 		return none(err)
@@ -176,8 +199,9 @@ func shrink(ctx context.Context, t *testing.T, failure []byte) string {
 			return false, err
 		}
 		defer os.Remove(candidate)
-		output, failed, err := child(ctx, t, ScheduleVariable+"="+candidate, SeedVariable+"=") // the candidate contains the seed
-		return failed && bytes.Contains(output, []byte("got "+string(chaos.Fail))), err
+		run, err := runChild(ctx, t, failure.out, seed, candidate)
+		failed, _ := run.violated()
+		return failed == check, errors.Join(err, os.RemoveAll(run.out))
 	}}
 	small, err := s.Shrink(ctx, schedule.Candidate{Schedule: begin, Clients: begin.Load.Or(schedule.DefaultLoad).Clients})
 	if errors.Is(err, schedule.ErrNotReproduced) {
@@ -189,5 +213,9 @@ func shrink(ctx context.Context, t *testing.T, failure []byte) string {
 	if err != nil {
 		return none(err)
 	}
-	return fmt.Sprintf("the smallest schedule that still fails has %s:\n%srepeat: %s=%s go test -count=1 -run '%s'", small, text(small), ScheduleVariable, path, pattern(t.Name()))
+	what := "the smallest schedule that still fails"
+	if ctx.Err() != nil {
+		what = "the search was not finished; so far, " + what
+	}
+	return fmt.Sprintf("%s has %s:\n%srepeat: %s", what, small, text(small), again(t, seed, path))
 }

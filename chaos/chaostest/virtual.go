@@ -20,8 +20,9 @@ import (
 //
 // With another Backend, Virtual does the same as Run. A test can therefore change between virtual time and real processes by its Backend.
 //
-// `go test -run TestMyStore -timeout 1h -args -seeds 1000` runs the test with 1,000 seeds on all processors. It stops at the first
-// failure, and searches for a shorter schedule that still fails. Without -timeout, `go test` allows 10 minutes.
+// `go test -run TestMyStore -timeout 1h -args -seeds 1000` runs the test with 1,000 seeds on all processors (GOMAXPROCS). It stops at
+// the first failure, keeps only its report, and searches for a shorter schedule that fails the same check. Without -timeout, `go test`
+// allows 10 minutes.
 func Virtual(t *testing.T, test chaos.Test) chaos.Result {
 	t.Helper()
 	return run(t, test, chaos.Pass)
@@ -42,32 +43,34 @@ const beat = 100 * time.Millisecond
 // oneBubble lets parallel tests enter their bubbles one after the other, because the number of processors belongs to the whole program.
 var oneBubble sync.Mutex
 
-// inBubble calls do in a synctest bubble. The context of do ends soon after ctx.
-func inBubble(ctx context.Context, t *testing.T, do func(context.Context)) {
+// inBubble calls do in a synctest bubble. The context of do ends soon after ctx. The command `again` repeats the run.
+func inBubble(ctx context.Context, t *testing.T, again string, do func(context.Context)) {
 	oneBubble.Lock()
 	defer oneBubble.Unlock()
 	// With one processor, the order of events depends only on the seed.
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 	var stop atomic.Bool
 	defer context.AfterFunc(ctx, func() { stop.Store(true) })()
-	var beats atomic.Uint64
-	defer watch(&beats)()
+	var b bubble
+	defer b.watch(ctx, again)()
 	defer func() {
 		v := recover()
 		if v != nil && strings.Contains(fmt.Sprint(v), "blocked goroutines remain") {
-			t.Logf("These goroutines of the nodes still wait, although their context has ended. A real process would end them:\n%s", strings.Join(bubbleStacks(), "\n\n"))
+			t.Logf("These goroutines of the nodes still wait, although their context has ended. They do not change the verdict, because they would end with a real process. "+
+				"Let them return when the context ends:\n%s", some(b.stacks(), 10))
 		} else if v != nil {
 			panic(v)
 		}
 	}()
 	synctest.Test(t, func(*testing.T) {
+		b.enter()
 		// No channel of ctx may be used here, because a goroutine that waits for a channel from outside stops the virtual clock.
 		inside, cancel := context.WithCancel(context.WithoutCancel(ctx))
 		ended := make(chan struct{})
 		go func() {
 			defer close(ended)
 			for inside.Err() == nil {
-				beats.Add(1)
+				b.beats.Add(1)
 				if stop.Load() {
 					cancel()
 				}

@@ -2,14 +2,17 @@ package chaostest_test
 
 import (
 	"context"
+	"flag"
 	"io"
 	"net"
 	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -24,18 +27,36 @@ import (
 // mistake selects what the store of TestStore does wrong. The other tests run this test program again with a mistake.
 const mistake = "RAFTLAB_TEST_MISTAKE"
 
-// honestSeed is the first seed of runs with many seeds. With this seed, the store does not have the mistake "lost".
+// honestSeed is the first seed of runs with many seeds. With this seed, the store with the mistake "default seed" loses no writes.
 const honestSeed = "100"
 
+var _ = flag.String("own", "", "stands for a flag of a user's test")
+
 func TestStore(t *testing.T) {
-	nodes := 1
-	if os.Getenv(mistake) == "unconnected" {
-		nodes = 2
-	}
-	chaostest.Virtual(t, chaos.Test{
-		System: &httpkv.System{}, Nodes: nodes, Backend: virtual.Backend{Run: store}, Out: os.Getenv("RAFTLAB_TEST_OUT"),
+	test := chaos.Test{
+		System: &httpkv.System{}, Nodes: 1, Backend: virtual.Backend{Run: store}, Out: os.Getenv("RAFTLAB_TEST_OUT"),
 		Schedule: chaostest.Schedule(t, "seed 7\nat 1s pause n1 for 500ms\nat 2s pause n1 for 500ms\nend 3s"),
-	})
+	}
+	switch os.Getenv(mistake) {
+	case "unconnected":
+		test.Nodes = 2
+	case "fixed seed":
+		t.Setenv(chaostest.SeedVariable, "7")
+	case "default seed": // as in package node/virtual
+		if os.Getenv(chaostest.SeedVariable) == "" {
+			t.Setenv(chaostest.SeedVariable, honestSeed)
+		}
+	case "seed 0":
+		t.Setenv(chaostest.SeedVariable, "0")
+		test.Schedule = schedule.Schedule{}
+	case "panic":
+		test.Schedule.Seed = 0
+	case "idle": // each of the many seeds waits for its interrupt, without a processor
+		if flag.Lookup("seeds").Value.String() == "1" {
+			time.Sleep(time.Minute)
+		}
+	}
+	chaostest.Virtual(t, test)
 }
 
 // The lab extends a fault if elections are slow. Clients must still use the store for the planned time after the fault.
@@ -60,6 +81,20 @@ func store(ctx context.Context, self *virtual.Node) error {
 	if err != nil {
 		return err
 	}
+	wrong := os.Getenv(mistake)
+	switch wrong {
+	case "panic":
+		go panic("a bug")
+	case "context":
+		for range 3 {
+			go ignoreTheContext()
+		}
+	case "lock":
+		for range 3 {
+			go func() { <-ctx.Done() }() // not the owner of the lock
+		}
+	}
+	loses := wrong == "default seed" && os.Getenv(chaostest.SeedVariable) != honestSeed
 	var mu sync.Mutex
 	values := map[string]string{}
 	server := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -68,11 +103,13 @@ func store(ctx context.Context, self *virtual.Node) error {
 		defer mu.Unlock()
 		switch {
 		case err != nil:
-		case os.Getenv(mistake) == "lock":
+		case wrong == "lock":
 			time.Sleep(time.Millisecond)
-		case os.Getenv(mistake) == "socket":
+		case wrong == "socket":
 			waitForRealSocket()
-		case os.Getenv(mistake) == "unconnected" && r.Method != http.MethodGet:
+		case wrong == "busy":
+			neverWait()
+		case wrong == "unconnected" && r.Method != http.MethodGet:
 			http.Error(w, "no majority has the write", http.StatusInternalServerError)
 			return
 		}
@@ -84,7 +121,7 @@ func store(ctx context.Context, self *virtual.Node) error {
 			io.WriteString(w, old)
 		case r.Method == http.MethodDelete:
 			delete(values, r.URL.Path)
-		case os.Getenv(mistake) != "lost" || os.Getenv(chaostest.SeedVariable) == honestSeed || len(values) < 5:
+		case !loses || len(values) < 5:
 			values[r.URL.Path] = string(value)
 		}
 	})}
@@ -100,52 +137,104 @@ func waitForRealSocket() {
 	}
 }
 
-// again runs TestStore in another process with a mistake, and returns its output. If schedule is not empty, it is the path of a schedule.
-func again(t *testing.T, wrong, schedule string, arguments ...string) string {
+func ignoreTheContext() {
+	for {
+		time.Sleep(time.Second)
+	}
+}
+
+// neverWait looks to the runtime like an endless loop, but needs no processor.
+func neverWait() {
+	var pipe [2]int
+	if syscall.Pipe(pipe[:]) == nil {
+		_, _ = syscall.Read(pipe[0], make([]byte, 1))
+	}
+}
+
+// again runs TestStore in another process with a mistake, and returns its output and the directory with its reports. An argument that does
+// not begin with a minus sign is an environment variable.
+func again(t *testing.T, wrong string, arguments ...string) (output, out string) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, os.Args[0], append([]string{"-test.run=^TestStore$", "-test.v"}, arguments...)...)
-	cmd.Env = append(os.Environ(), mistake+"="+wrong, "RAFTLAB_TEST_OUT="+t.TempDir(), chaostest.ScheduleVariable+"="+schedule)
-	if len(arguments) > 0 {
-		cmd.Env = append(cmd.Env, chaostest.SeedVariable+"="+honestSeed)
+	out = t.TempDir()
+	cmd := exec.CommandContext(ctx, os.Args[0], "-test.run=^TestStore$", "-test.v")
+	cmd.Env = append(os.Environ(), mistake+"="+wrong, "RAFTLAB_TEST_OUT="+out, chaostest.SeedVariable+"=")
+	for _, argument := range arguments {
+		if strings.HasPrefix(argument, "-") {
+			cmd.Args = append(cmd.Args, argument)
+		} else {
+			cmd.Env = append(cmd.Env, argument)
+		}
 	}
-	output, err := cmd.CombinedOutput()
-	if wrong != "" && err == nil {
-		t.Errorf("the test passed although the store has the mistake %q:\n%s", wrong, output)
+	text, err := cmd.CombinedOutput()
+	if wrong != "" && wrong != "context" && err == nil {
+		t.Errorf("the test passed although the store has the mistake %q:\n%s", wrong, text)
 	}
-	return string(output)
+	return string(text), out
 }
 
-func TestMistakesAreExplained(t *testing.T) {
-	for wrong, want := range map[string][]string{
-		"lock":   {"virtual time stands still", "Release the lock before the call", "time.Sleep"},
-		"socket": {"virtual time stands still", "real socket", "waitForRealSocket"},
+const honest = chaostest.SeedVariable + "=" + honestSeed
 
-		"unconnected": {"got UNKNOWN", "no node has connected to another; connect with Node.DialContext"},
+func TestMistakesAreExplained(t *testing.T) {
+	for name, c := range map[string]struct {
+		wrong     string
+		arguments []string
+		want      string // a regular expression, in which a dot also matches the end of a line
+	}{
+		"lock":        {"lock", nil, `virtual time stands still.*Release the lock before the call.*one of these goroutines:\s+goroutine \d+ \[sleep.*repeat: RAFTLAB_SEED=7 `},
+		"socket":      {"socket", nil, `virtual time stands still.*real socket.*waitForRealSocket`},
+		"busy":        {"busy", []string{"-test.timeout=10s"}, `virtual time stands still.*must return when its context ends:\s+goroutine \d+ \[syscall.*neverWait`},
+		"context":     {"context", nil, `Let them return when the context ends:\s+goroutine [^\n]*\s+time.Sleep[^\n]*\n[^\n]*\s+\S+ignoreTheContext.*and 2 more.*--- PASS`},
+		"panic":       {"panic", nil, `RAFTLAB_SEED=\d+\n.*panic: a bug`},
+		"unconnected": {"unconnected", nil, `got UNKNOWN.*no node has connected to another; connect with Node.DialContext`},
+
+		"unknown is not shrunk": {"unconnected", []string{"-seeds=2"}, `no smaller schedule: the lab shrinks only a run with the verdict FAIL`},
+		"fixed seed":            {"fixed seed", []string{"-seeds=2"}, `seed 8: the test has used another seed`},
+		"seed 0":                {"seed 0", nil, `RAFTLAB_SEED=0 cannot repeat`},
+		"no seeds":              {"none", []string{"-seeds=0"}, `-seeds is 0; it must be at least 1`},
 	} {
-		t.Run(wrong, func(t *testing.T) {
+		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			output := again(t, wrong, "")
-			for _, text := range want {
-				if !strings.Contains(output, text) {
-					t.Errorf("the output does not contain %q:\n%s", text, output)
-				}
+			if output, _ := again(t, c.wrong, c.arguments...); !regexp.MustCompile("(?s)" + c.want).MatchString(output) {
+				t.Errorf("the output does not match %s:\n%s", c.want, output)
 			}
 		})
 	}
 }
 
-func TestManySeedsPass(t *testing.T) {
+func TestSeedsThatPassLeaveNoFiles(t *testing.T) {
 	t.Parallel()
-	if output := again(t, "", "", "-seeds=4"); !strings.Contains(output, "4 seeds passed") {
-		t.Errorf("the output does not report 4 seeds:\n%s", output)
+	output, out := again(t, "", honest, "-seeds=3")
+	if left, _ := os.ReadDir(out); !strings.Contains(output, "3 seeds passed") || len(left) > 0 {
+		t.Errorf("want 3 seeds and no files, got the files %v and this output:\n%s", left, output)
+	}
+}
+
+// Some editors run tests with this timeout.
+func TestARunFitsIntoATimeoutOf30Seconds(t *testing.T) {
+	t.Parallel()
+	if output, _ := again(t, "", "-test.timeout=30s"); !strings.Contains(output, "--- PASS") {
+		t.Errorf("the test has not passed:\n%s", output)
+	}
+}
+
+func TestTheCommandThatRepeatsARunHasItsScheduleSeedPackageAndFlags(t *testing.T) {
+	t.Parallel()
+	path := filepath.Join(t.TempDir(), "my schedule")
+	if err := os.WriteFile(path, []byte("at 1s pause n1 for 500ms\nend 2s"), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	output, _ := again(t, "", honest, chaostest.ScheduleVariable+"="+path, "-own=it's")
+	want := "repeat: RAFTLAB_SCHEDULE='" + path + `' RAFTLAB_SEED=100 go test -count=1 -run '^TestStore$' raftlab/chaos/chaostest -args '-own=it'\''s'`
+	if !strings.Contains(output, want) {
+		t.Errorf("the output does not contain %s:\n%s", want, output)
 	}
 }
 
 func TestAShortTimeoutOfManySeedsIsExplained(t *testing.T) {
 	t.Parallel()
-	output := again(t, "", "", "-seeds=100000", "-test.timeout=31s")
+	output, _ := again(t, "idle", "-seeds=100000", "-test.timeout=6s")
 	if !strings.Contains(output, "the -timeout of go test ended the run") {
 		t.Errorf("the output does not name the timeout:\n%s", output)
 	}
@@ -153,12 +242,16 @@ func TestAShortTimeoutOfManySeedsIsExplained(t *testing.T) {
 
 func TestAFailingSeedIsShrunkAndRepeatable(t *testing.T) {
 	t.Parallel()
-	output := again(t, "lost", "", "-seeds=4")
+	output, out := again(t, "default seed", "-seeds=4")
 	_, command, found := strings.Cut(output, "repeat: RAFTLAB_SCHEDULE=")
 	if !found || !strings.Contains(output, "the smallest schedule that still fails has 1 fault") {
 		t.Fatalf("the output does not contain a smaller schedule:\n%s", output)
 	}
-	path, _, _ := strings.Cut(command, " ")
+	if reports, _ := filepath.Glob(filepath.Join(out, "*", "2*", "report.html")); len(reports) != 1 {
+		t.Errorf("want only the report of the failed seed, got %v", reports)
+	}
+	words := strings.Fields(command)
+	path, seed := strings.Trim(words[0], "'"), words[1]
 	text, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)
@@ -166,7 +259,7 @@ func TestAFailingSeedIsShrunkAndRepeatable(t *testing.T) {
 	if _, printed, _ := strings.Cut(output, "still fails has"); !strings.Contains(strings.ReplaceAll(printed, "    ", ""), strings.TrimSpace(string(text))) {
 		t.Errorf("the printed schedule is not the one in the file, which is:\n%s\nThe output is:\n%s", text, output)
 	}
-	if output := again(t, "lost", path); !strings.Contains(output, "got FAIL") {
+	if output, _ := again(t, "default seed", chaostest.ScheduleVariable+"="+path, seed); !strings.Contains(output, "got FAIL") {
 		t.Errorf("the smaller schedule does not fail:\n%s", output)
 	}
 }

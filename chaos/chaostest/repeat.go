@@ -1,0 +1,61 @@
+package chaostest
+
+import (
+	"flag"
+	"fmt"
+	"regexp"
+	"runtime/debug"
+	"strings"
+	"testing"
+)
+
+// again returns the command that repeats the test with this seed. If schedule is not empty, it is the path of a schedule. The command works
+// in every directory of the module.
+func again(t *testing.T, seed uint64, schedule string) string {
+	var words []string
+	if schedule != "" {
+		words = append(words, ScheduleVariable+"="+quote(schedule))
+	}
+	words = append(words, fmt.Sprintf("%s=%d go test -count=1 -run", SeedVariable, seed), quote(pattern(t.Name())))
+	if info, ok := debug.ReadBuildInfo(); ok {
+		if pkg, ok := strings.CutSuffix(info.Path, ".test"); ok && pkg != "command-line-arguments" { // the name of a list of files
+			words = append(words, pkg)
+		}
+	}
+	for i, own := range ownFlags() {
+		if i == 0 {
+			words = append(words, "-args")
+		}
+		words = append(words, quote(own))
+	}
+	return strings.Join(words, " ")
+}
+
+// pattern returns the value of -run that selects only the test with this name.
+func pattern(name string) string {
+	parts := strings.Split(name, "/")
+	for i, part := range parts {
+		parts[i] = "^" + regexp.QuoteMeta(part) + "$"
+	}
+	return strings.Join(parts, "/")
+}
+
+// ownFlags returns the flags that the test program has got besides those of `go test` and -seeds.
+func ownFlags() (own []string) {
+	flag.Visit(func(f *flag.Flag) {
+		if f.Name != "seeds" && !strings.HasPrefix(f.Name, "test.") {
+			own = append(own, "-"+f.Name+"="+f.Value.String())
+		}
+	})
+	return append(own, flag.Args()...)
+}
+
+var plainWord = regexp.MustCompile(`^[\w./=,:+-]+$`)
+
+// quote returns the text as one word for a shell.
+func quote(text string) string {
+	if plainWord.MatchString(text) {
+		return text
+	}
+	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
+}
