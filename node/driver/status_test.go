@@ -88,3 +88,22 @@ func TestARemovedLeaderCountsAsAMemberUntilItStepsDown(t *testing.T) {
 		t.Error("HasRemoved is false for a removed leader that has stepped down")
 	}
 }
+
+// A node of another cluster can have the same id as the leader.
+func TestAMessageOfAnotherClusterDoesNotChangeTheKnownCommitIndex(t *testing.T) {
+	cl := newCluster(t, 3)
+	cl.elect(1)
+	cl.settle()
+	cl.propose(1, "x")
+	stray := cl.Messages[0]
+	if stray.Type != raft.MsgAppend {
+		t.Fatalf("the leader has sent %v, want its new entry", stray)
+	}
+	follower := cl.drivers[stray.To]
+	before := follower.Status().LeaderCommit
+	stray.Cluster, stray.Commit = stray.Cluster+1, 1000
+	follower.Deliver([]raft.Message{stray})
+	if now := follower.Status().LeaderCommit; now != before {
+		t.Errorf("the follower takes %d for the commit index of its leader, want %d", now, before)
+	}
+}
