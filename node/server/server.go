@@ -53,7 +53,7 @@ type Config struct {
 	// timeouts. If Snapshot is nil, the route does not exist.
 	Snapshot http.Handler
 	// Clock measures the timeouts of requests; default: the system clock.
-	Clock clock.Clock
+	Clock node.Clock
 	// Lab serves the paths below /__pyraft/lab/ in raftd-lab, the build for tests. If Lab is nil, these paths do not exist.
 	Lab http.Handler
 	// Token, if not empty, is required from clients and other nodes, in the header Authorization: Bearer TOKEN.
