@@ -33,6 +33,14 @@ func TestInvalidArgumentsAreUsageErrors(t *testing.T) {
 	}
 }
 
+func TestServeAnswersALongCommand(t *testing.T) {
+	var output strings.Builder
+	err := serve(strings.NewReader(`["cut"`+strings.Repeat(`, "--peer", "10.0.0.1"`, 10_000)+`, "--peer", "n1"]`+"\n"), &output)
+	if err != nil || !strings.Contains(output.String(), "is not an IP address") {
+		t.Errorf("serve printed %q and returned %v, want a reply that refuses the last argument", output.String(), err)
+	}
+}
+
 func drop(peer netip.Addr, direction string) rules.Drop {
 	return rules.Drop{Peer: peer, Direction: direction}
 }

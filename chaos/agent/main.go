@@ -31,6 +31,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"os"
 	"os/signal"
 	"strings"
@@ -156,7 +157,9 @@ type Reply struct {
 // serve runs all commands of a fault in one process, because some container engines need 1 s to start a process.
 func serve(stdin io.Reader, stdout io.Writer) error {
 	fmt.Fprintln(stdout, `"ready"`)
-	for lines := bufio.NewScanner(stdin); lines.Scan(); {
+	lines := bufio.NewScanner(stdin)
+	lines.Buffer(nil, math.MaxInt) // the peers of many links need more than the default of 64 KiB
+	for lines.Scan() {
 		var (
 			args   []string
 			output strings.Builder

@@ -259,10 +259,10 @@ func (c *Containers) findAgents(ctx context.Context) error {
 		return fmt.Errorf("docker: list agents: %w", err)
 	}
 	for _, found := range list.Items {
-		if found.Labels[labelNode] == "" { // an agent that changes the clock of a node; see clockAgent
+		if found.Labels[labelNode] == "" { // an agent that changes the clock of a node; see processAgent
 			continue
 		}
-		if err := c.Adopt(ctx, found.Labels[labelNode], found.Labels[labelNamespace], &agent{c.engine, found.ID, c.agentPath}); err != nil {
+		if err := c.Adopt(ctx, found.Labels[labelNode], found.Labels[labelNamespace], c.engine.agent(found.ID, c.agentPath)); err != nil {
 			return err
 		}
 	}

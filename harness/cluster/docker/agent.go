@@ -1,13 +1,12 @@
 package docker
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"strings"
-	"time"
+	"sync"
 
 	"github.com/containerd/errdefs"
 	"github.com/moby/moby/api/pkg/stdcopy"
@@ -18,12 +17,24 @@ import (
 	"raftlab/harness/cluster/links"
 )
 
-// agent is a container that shares the network namespace of a node until the node restarts. The lab runs commands in this
-// container with docker exec. Between the commands, the container is idle.
+// agent is an idle container that shares a namespace of a node until the node restarts. The lab starts the agent's program in this
+// container with docker exec.
 type agent struct {
 	engine    *engine
 	container string
 	path      string // path of the agent's program in the container
+
+	mu       sync.Mutex
+	commands links.Commands
+}
+
+// The method `agent` returns the agent in a running container. The connection to the agent ends with that to the engine, or with Remove.
+func (e *engine) agent(container, path string) *agent {
+	a := &agent{engine: e, container: container, path: path}
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.agents = append(e.agents, a)
+	return a
 }
 
 // Namespace identifies the network namespace of a node by the start time of the node's process, because each start of a
@@ -51,7 +62,7 @@ func (c *Containers) Attach(ctx context.Context, node string) (links.Agent, erro
 	if err != nil {
 		return nil, fmt.Errorf("docker: start the agent of %s: %w", node, err)
 	}
-	return &agent{c.engine, id, c.agentPath}, nil
+	return c.engine.agent(id, c.agentPath), nil
 }
 
 func (c *Containers) startAgent(ctx context.Context, name string, labels map[string]string, args []string, hc *container.HostConfig) (id string, err error) {
@@ -65,68 +76,43 @@ func (c *Containers) startAgent(ctx context.Context, name string, labels map[str
 		return "", late(err)
 	}
 	if _, err := c.engine.api.ContainerStart(ctx, created.ID, client.ContainerStartOptions{}); err != nil {
-		return "", errors.Join(late(err), (&agent{c.engine, created.ID, ""}).Remove(ctx))
+		return "", errors.Join(late(err), c.engine.removeAgent(ctx, created.ID))
 	}
 	return created.ID, nil
 }
 
-func (a *agent) Remove(ctx context.Context) error {
-	_, err := a.engine.api.ContainerRemove(ctx, a.container, client.ContainerRemoveOptions{Force: true, RemoveVolumes: true})
+func (e *engine) removeAgent(ctx context.Context, container string) error {
+	_, err := e.api.ContainerRemove(ctx, container, client.ContainerRemoveOptions{Force: true, RemoveVolumes: true})
 	if err != nil && !errdefs.IsNotFound(err) {
 		return fmt.Errorf("docker: remove agent: %w", err)
 	}
 	return nil
 }
 
+func (a *agent) Remove(ctx context.Context) error {
+	a.disconnect()
+	return a.engine.removeAgent(ctx, a.container)
+}
+
+func (a *agent) disconnect() {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.commands.Close()
+}
+
 func (a *agent) Run(ctx context.Context, args ...string) ([]byte, error) {
-	return a.engine.exec(ctx, a.container, a.path, args...)
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	output, err := a.commands.Run(ctx, a, a.container, args...)
+	if err != nil {
+		return nil, fmt.Errorf("docker: agent command `%s`: %w", strings.Join(args, " "), err)
+	}
+	return output, nil
 }
 
 func (a *agent) Converse(ctx context.Context, args ...string) (*links.Session, error) {
-	return a.engine.converse(ctx, a.container, a.path, args...)
-}
-
-// exec runs the program `path` in a container, and returns its standard output. The program is the agent.
-func (e *engine) exec(ctx context.Context, container, path string, args ...string) ([]byte, error) {
-	fail := func(err error) error {
-		return fmt.Errorf("docker: agent command `%s`: %w", strings.Join(args, " "), late(err))
-	}
-	created, err := e.api.ExecCreate(ctx, container, client.ExecCreateOptions{
-		User: "0:0", AttachStdout: true, AttachStderr: true, Cmd: append([]string{path}, args...),
-	})
-	if err != nil {
-		return nil, fail(err)
-	}
-	attached, err := e.api.ExecAttach(ctx, created.ID, client.ExecAttachOptions{})
-	if err != nil {
-		return nil, fail(err)
-	}
-	defer attached.Close()
-	stop := context.AfterFunc(ctx, attached.Close) // the engine does not close the stream when ctx ends
-	defer stop()
-	var stdout, stderr bytes.Buffer
-	if _, err := stdcopy.StdCopy(&stdout, &stderr, attached.Reader); err != nil {
-		return nil, fail(err)
-	}
-	for {
-		// After the output of the command has ended, the engine may need a moment until it reports the exit code.
-		inspected, err := e.api.ExecInspect(ctx, created.ID, client.ExecInspectOptions{})
-		switch {
-		case err != nil:
-			return nil, fail(err)
-		case !inspected.Running && inspected.ExitCode == links.AgentUnsupported:
-			return nil, fail(fmt.Errorf("%w: %s", harness.ErrUnsupported, bytes.TrimSpace(stderr.Bytes())))
-		case !inspected.Running && inspected.ExitCode != 0:
-			return nil, fail(fmt.Errorf("exit code %d: %s", inspected.ExitCode, bytes.TrimSpace(stderr.Bytes())))
-		case !inspected.Running:
-			return stdout.Bytes(), nil
-		}
-		select {
-		case <-ctx.Done():
-			return nil, fail(context.Cause(ctx))
-		case <-time.After(time.Millisecond):
-		}
-	}
+	session, err := a.engine.converse(ctx, a.container, a.path, args...)
+	return session, late(err)
 }
 
 // stream is a connection to a command that the engine runs in a container.

@@ -51,7 +51,7 @@ func (c *Containers) processAgent(ctx context.Context, name, target string) (lin
 	id, err := c.startAgent(ctx, c.objectName(name), c.labels("agent", ""), []string{"wait"}, &container.HostConfig{
 		PidMode: container.PidMode("container:" + target), NetworkMode: "none", CapDrop: []string{"ALL"}, CapAdd: []string{"SYS_PTRACE", "DAC_OVERRIDE"},
 		SecurityOpt: security, ReadonlyRootfs: true})
-	return &agent{c.engine, id, c.agentPath}, err
+	return c.engine.agent(id, c.agentPath), err
 }
 
 func (c *Containers) ClockUse(ctx context.Context, name string) (harness.ClockUse, error) {

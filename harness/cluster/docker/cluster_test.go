@@ -6,6 +6,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"os"
 	"os/exec"
@@ -27,6 +28,32 @@ import (
 
 func TestContainersPassTheConformanceTest(t *testing.T) {
 	kvdtest.Conformance(t, func(t *testing.T, nodes int) (kvdtest.Cluster, *kvdtest.System) { return startKVD(t, nodes) })
+}
+
+func TestOneProcessOfTheAgentCutsCountsAndHeals(t *testing.T) {
+	c, _ := startKVD(t, 2)
+	ctx := kvdtest.Deadline(t, time.Minute)
+	cut, err := c.Cut(ctx, []harness.Link{{From: "n1", To: "n2"}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, err = cut.Dropped(ctx)
+	if err = errors.Join(err, cut.Heal(ctx)); err != nil {
+		t.Fatal(err)
+	}
+	found := c.engine.api.Events(ctx, client.EventsListOptions{Since: "1", Until: time.Now().Format(time.RFC3339Nano),
+		Filters: client.Filters{}.Add("label", labelRun+"="+c.runID).Add("event", "exec_start")})
+	var started []string
+	for err == nil {
+		select {
+		case event := <-found.Messages:
+			started = append(started, string(event.Action))
+		case err = <-found.Err:
+		}
+	}
+	if !errors.Is(err, io.EOF) || len(started) != 1 {
+		t.Errorf("the engine reports %q, and then %v; want the start of one process", started, err)
+	}
 }
 
 func TestSweepRemovesTheObjectsOfAKilledLab(t *testing.T) {

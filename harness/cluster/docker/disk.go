@@ -107,7 +107,7 @@ func (c *Cluster) prepareDisks(ctx context.Context) (err error) {
 	if err != nil {
 		return fail(err)
 	}
-	defer (&agent{engine: c.engine, container: holder.ID}).Remove(ctx)
+	defer c.engine.removeAgent(ctx, holder.ID)
 	if c.disks.agent, err = c.engine.readFile(ctx, holder.ID, c.agentPath); err != nil {
 		return fail(err)
 	}

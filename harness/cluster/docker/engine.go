@@ -11,6 +11,7 @@ import (
 	"runtime"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -74,6 +75,9 @@ type engine struct {
 	host  string
 	local bool // the connection uses a unix socket, so published ports are on this machine
 	api   *client.Client
+
+	mu     sync.Mutex
+	agents []*agent // see the method `agent`
 }
 
 // addressable reports whether this machine can connect to the IP addresses of containers. This is impossible if the engine is
@@ -91,7 +95,14 @@ func (e *engine) publishedHost() string {
 	return "127.0.0.1"
 }
 
-func (e *engine) close() error { return e.api.Close() }
+func (e *engine) close() error {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	for _, a := range e.agents {
+		a.disconnect()
+	}
+	return e.api.Close()
+}
 
 type endpoint struct {
 	name    string // for errors

@@ -185,7 +185,7 @@ func (e *engine) healLasting(ctx context.Context, runID string) error {
 		}
 		inspected, err := e.api.ContainerInspect(ctx, found.ID, client.ContainerInspectOptions{})
 		if err == nil {
-			err = links.RestoreAt(ctx, (&agent{e, found.ID, inspected.Container.Path}).Run)
+			err = links.RestoreAt(ctx, e.agent(found.ID, inspected.Container.Path).Run)
 		}
 		if err != nil {
 			errs = append(errs, fmt.Errorf("heal %s: %w", found.Labels[labelNode], late(err)))

@@ -19,15 +19,13 @@ const (
 	agentPath = "/raftlab-agent"
 )
 
-// agent runs commands in an ephemeral container of a node's pod. One `agent serve` process executes most commands, because
-// the start of a process in a pod takes up to a second.
+// agent runs commands in an ephemeral container of a node's pod.
 type agent struct {
 	cluster *Cluster
 	node    *node
 
-	mu      sync.Mutex
-	pod     string         // id of the pod that session belongs to
-	session *links.Session // nil if the lab is not connected to the agent
+	mu       sync.Mutex
+	commands links.Commands
 }
 
 // Namespace returns an identifier of the pod's network namespace, or an empty string if the node does not run.
@@ -82,68 +80,15 @@ func (b *bound) Remove(ctx context.Context) error {
 	return err
 }
 
-// Run runs one command of the agent. If an existing connection is lost, Run repeats the command once. This is safe, because
-// all commands of the agent are idempotent.
+// Run runs one command of the agent in the current pod.
 func (a *agent) Run(ctx context.Context, args ...string) ([]byte, error) {
-	fail := func(err error) error {
-		return fmt.Errorf("kubernetes: agent command `%s` on %s: %w", strings.Join(args, " "), a.node.name, err)
-	}
-	question, err := json.Marshal(args)
-	if err != nil {
-		return nil, fail(err)
-	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	var reply struct {
-		Output      string `json:"output"`
-		Error       string `json:"error"`
-		Unsupported bool   `json:"unsupported"`
-	}
-	for again := false; ; again = true {
-		existed := a.session != nil
-		if err := a.connect(ctx); err != nil {
-			return nil, fail(err)
-		}
-		if err = a.session.Ask(ctx, question, &reply); err == nil {
-			break
-		}
-		a.disconnect()
-		if ctx.Err() != nil {
-			return nil, fail(fmt.Errorf("%w: %w", harness.ErrEnvironment, context.Cause(ctx)))
-		}
-		if again || !existed {
-			return nil, fail(err)
-		}
-	}
-	switch {
-	case reply.Unsupported:
-		err = fmt.Errorf("%w: %s", harness.ErrUnsupported, reply.Error)
-	case reply.Error != "":
-		err = errors.New(reply.Error)
-	}
+	output, err := a.commands.Run(ctx, a, a.cluster.watch.pod(a.node.name).Metadata.UID, args...)
 	if err != nil {
-		return nil, fail(err)
+		return nil, fmt.Errorf("kubernetes: agent command `%s` on %s: %w", strings.Join(args, " "), a.node.name, err)
 	}
-	return []byte(reply.Output), nil
-}
-
-// connect starts `agent serve` in the current pod. The caller must hold a.mu.
-func (a *agent) connect(ctx context.Context) (err error) {
-	pod := a.cluster.watch.pod(a.node.name).Metadata.UID
-	if a.session != nil && a.pod == pod {
-		return nil
-	}
-	a.disconnect()
-	a.session, err = a.Converse(ctx, "serve")
-	a.pod = pod
-	return err
-}
-
-func (a *agent) disconnect() {
-	if a.session != nil {
-		a.session.Close()
-		a.session = nil
-	}
+	return output, nil
 }
 
 // Converse starts a command of the agent, and connects to the command's standard input and output. If the agent's container has
@@ -189,18 +134,19 @@ func (a *agent) Remove(context.Context) error { return nil }
 func (a *agent) quit(ctx context.Context) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.disconnect()
+	a.commands.Close()
 	// After a power cut, several agents may run in a pod, so this loop ends one after the other.
 	for {
 		left := len(running(a.cluster.watch.pod(a.node.name)))
 		if left == 0 {
 			return nil
 		}
-		if err := a.connect(ctx); err != nil {
+		session, err := a.Converse(ctx, "serve")
+		if err != nil {
 			return err
 		}
-		a.session.Ask(ctx, []byte(`["quit"]`), new(any)) // the answer may be lost, because the container ends
-		a.disconnect()
+		session.Ask(ctx, []byte(`["quit"]`), new(any)) // the answer may be lost, because the container ends
+		session.Close()
 		if _, err := a.cluster.watch.await(ctx, a.node.name, "free of agents", func(p pod) bool { return len(running(p)) < left }); err != nil {
 			return err
 		}

@@ -370,7 +370,7 @@ func (c *Cluster) detach() {
 	for _, n := range c.all() {
 		n.forward.close()
 		n.agent.mu.Lock()
-		n.agent.disconnect()
+		n.agent.commands.Close()
 		n.agent.mu.Unlock()
 	}
 	c.clients.Close()

@@ -30,8 +30,8 @@ type Engine interface {
 
 // Agent runs commands of chaos/agent in one network namespace.
 type Agent interface {
-	// Run returns the output of a command. The error wraps harness.ErrUnsupported if the exit code of the command is
-	// AgentUnsupported.
+	// Run returns the output of a command. The error wraps harness.ErrUnsupported if the kernel or the container lacks what
+	// the command needs.
 	Run(ctx context.Context, args ...string) ([]byte, error)
 	// Converse starts a command that reads requests from its standard input. The command ends when its standard input is
 	// closed.

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"strings"
 )
 
@@ -34,6 +35,7 @@ type Stream interface {
 func NewSession(ctx context.Context, stream Stream) (s *Session, stderr string, err error) {
 	stdout, write := io.Pipe()
 	s = &Session{stream: stream, stdout: stdout, lines: bufio.NewScanner(stdout), done: make(chan struct{})}
+	s.lines.Buffer(nil, math.MaxInt) // the counters of many links need more than the default of 64 KiB
 	go func() {
 		defer close(s.done)
 		write.CloseWithError(errors.Join(stream.Copy(write, &s.stderr), io.EOF))
