@@ -204,6 +204,7 @@ func TestACutFollowsNodesWhoseAddressesChange(t *testing.T) {
 	for _, node := range []string{"db3", "db2"} { // Docker may give db3 the former address of db2
 		do(c.Containers.Start(t.Context(), node))
 	}
+	do(harness.AwaitReady(kvdtest.Deadline(t, time.Minute), c, kvdtest.New(image, "")))
 	if code, body := kvdtest.Call(t, c, "db3", "PUT", "/k", "v", 5*time.Second); code != 200 {
 		t.Errorf("a put through db3, which is not cut off, returned status %d, want 200: %s", code, body)
 	}

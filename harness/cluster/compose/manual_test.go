@@ -2,6 +2,7 @@ package compose_test
 
 import (
 	"context"
+	"net/http"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -77,18 +78,26 @@ func TestFaultsByHandLastUntilTheyAreHealed(t *testing.T) {
 		}
 	}
 
-	// Several faults can be in force. The first put resets the connection of db2, so that the second one looks up db1 again.
+	// Several faults can be in force. Each put resets one idle connection of db2, and then db2 looks up db1 again. db2 has two
+	// such connections if one that it began to open during the loss succeeded after the heal.
 	for _, words := range [][]string{{"db2", "from=db1", "port=8000"}, {"db2", "answer=nxdomain"}} {
 		verb := map[bool]string{true: "dns", false: "reset"}[words[1] == "answer=nxdomain"]
 		do(func(ctx context.Context, p *manual.Project) error { return p.Inject(ctx, verb, words) })
 	}
-	put("db2")
-	if got := put("db2"); !strings.Contains(got, "no such host") {
+	got, resets := put("db2"), 0
+	for ; strings.Contains(got, "connection reset") && resets < http.DefaultMaxIdleConnsPerHost; resets++ {
+		got = put("db2")
+	}
+	if !strings.Contains(got, "no such host") {
 		t.Errorf("without the name of db1, a put through db2 returned %q", got)
 	}
 	status := do(func(ctx context.Context, p *manual.Project) error { return p.Status(ctx) })
-	if !strings.Contains(status, "disturbed name servers → db2: ") || !strings.Contains(status, "1 connection reset") {
-		t.Errorf("the status is\n%swant a reset connection, and disturbed answers of name servers", status)
+	want := "1 connection reset"
+	if resets == 2 {
+		want = "2 connections reset"
+	}
+	if !strings.Contains(status, "disturbed name servers → db2: ") || !strings.Contains(status, want) {
+		t.Errorf("the status is\n%swant %s, and disturbed answers of name servers", status, want)
 	}
 	do(func(ctx context.Context, p *manual.Project) error { return p.Heal(ctx) })
 	if got := put("db2"); got != "" {
