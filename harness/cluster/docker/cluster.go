@@ -20,6 +20,7 @@ import (
 	"github.com/moby/moby/api/types/network"
 	"github.com/moby/moby/client"
 	"github.com/testcontainers/testcontainers-go"
+	"golang.org/x/sync/errgroup"
 
 	"raftlab/harness"
 	"raftlab/harness/cluster"
@@ -160,16 +161,15 @@ func (c *Cluster) create(ctx context.Context) (err error) {
 		}
 		c.Put(place)
 	}
+	var creating errgroup.Group // the engine mounts each new container and starts a process to copy files into it
 	for _, place := range c.Nodes() {
-		m := c.known[place.Name]
+		m, spec := c.known[place.Name], c.system.Spec(place, c.Nodes())
 		if c.options.OldImage != "" {
 			m.build = harness.OldBuild
 		}
-		if err := c.prepare(ctx, m, place, c.Nodes()); err != nil {
-			return err
-		}
+		creating.Go(func() error { return c.prepare(ctx, m, spec) })
 	}
-	return nil
+	return creating.Wait()
 }
 
 // newNode chooses a name and an address that no earlier node of this run has used.
@@ -187,13 +187,14 @@ func (c *Cluster) newNode() (harness.Node, error) {
 		Data: c.options.Data}, nil
 }
 
-func (c *Cluster) prepare(ctx context.Context, m *node, place harness.Node, all []harness.Node) error {
-	m.spec, m.volume = c.system.Spec(place, all), c.objectName(place.Name)
+// prepare creates a new volume and a container for a node.
+func (c *Cluster) prepare(ctx context.Context, m *node, spec harness.Spec) error {
+	m.spec, m.volume = spec, c.objectName(m.name)
 	if n := len(m.earlier); n > 0 {
 		m.volume += fmt.Sprintf(".%d", n+1)
 	}
-	if err := c.createVolume(ctx, m.volume, place.Name); err != nil {
-		return fmt.Errorf("docker: create the volume of %s: %w", place.Name, err)
+	if err := c.createVolume(ctx, m.volume, m.name); err != nil {
+		return fmt.Errorf("docker: create the volume of %s: %w", m.name, err)
 	}
 	return c.createContainer(ctx, m)
 }
@@ -281,7 +282,7 @@ func (c *Cluster) Add(ctx context.Context) (harness.Node, error) {
 	place, all := c.Joining(place)
 	m, err := c.node(place.Name)
 	if err == nil {
-		err = c.prepare(ctx, m, place, all)
+		err = c.prepare(ctx, m, c.system.Spec(place, all))
 	}
 	if err == nil {
 		err = c.Start(ctx, place.Name)
@@ -321,7 +322,7 @@ func (c *Cluster) Wipe(ctx context.Context, node string) error {
 	if err := c.retire(ctx, m); err != nil {
 		return err
 	}
-	if err := c.prepare(ctx, m, fresh, all); err != nil {
+	if err := c.prepare(ctx, m, c.system.Spec(fresh, all)); err != nil {
 		return err
 	}
 	c.Put(fresh)
