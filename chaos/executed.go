@@ -76,12 +76,7 @@ func Executed(planned schedule.Schedule, initial []string, faults []fault.Record
 		s.End = max(s.End, e.When.Time+e.For)
 	}
 	s.End = max(s.End, rounded(ended-began))
-	lines := strings.Split(s.String(), "\n")
-	first := len(lines) - len(comments) - 2 // after the faults follow the line `end` and an empty string
-	for i, comment := range comments {
-		lines[first+i] += "  # " + comment
-	}
-	return strings.Join(lines, "\n")
+	return s.Commented(comments)
 }
 
 func rounded(d time.Duration) time.Duration { return max(d.Round(time.Millisecond), time.Millisecond) }

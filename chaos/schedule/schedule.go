@@ -48,14 +48,21 @@ var ErrSchedule = errors.New("schedule")
 
 func (e Event) String() string { return fmt.Sprintf("%s %s for %v", e.When, e.Fault, e.For) }
 
-func (s Schedule) String() string {
+func (s Schedule) String() string { return s.Commented(nil) }
+
+// Commented is like String, but ends the line of event i with the comment comments[i], if there is one.
+func (s Schedule) Commented(comments []string) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "seed %d\n", s.Seed)
 	if s.Load != (Load{}) {
 		fmt.Fprintln(&b, s.Load)
 	}
-	for _, e := range s.Events {
-		fmt.Fprintln(&b, e)
+	for i, e := range s.Events {
+		if i < len(comments) {
+			fmt.Fprintf(&b, "%s  # %s\n", e, comments[i])
+		} else {
+			fmt.Fprintln(&b, e)
+		}
 	}
 	fmt.Fprintf(&b, "end %v\n", s.End)
 	return b.String()
