@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"raftlab/chaos/fault"
+	"raftlab/harness/workload"
 	"raftlab/linearizability"
 )
 
@@ -31,6 +32,32 @@ func TestClientsMustReadFromAnIsolatedOrPausedLeader(t *testing.T) {
 		got := coverageOf(kinds, planned(t)[:1], []fault.Record{w}, []linearizability.Operation{op}, nil).Reason
 		if !strings.Contains(got, c.missing) || c.missing == "" && strings.Contains(got, "no client read") {
 			t.Errorf("%s: the coverage check reports %q as missing, want %q", name, got, c.missing)
+		}
+	}
+}
+
+func TestNoWorkloadCountsAWriteAsAReadFromTheIsolatedLeader(t *testing.T) {
+	isolated := fault.Record{Number: 1, Fault: fault.Fault{Kind: fault.Partition, Target: fault.Leader}, Nodes: []string{"n1"}, Leader: "n1", Term: 1,
+		From: 10 * time.Second, To: 20 * time.Second, Evidence: fault.Evidence{Outcome: fault.Verified}}
+	isolated.SetEffects(five, fault.Effect{})
+	for _, c := range []struct {
+		workload string
+		kind     linearizability.Kind
+		counts   bool
+	}{
+		{"registers", linearizability.CAS, false}, {"registers", linearizability.Get, true},
+		{"lists", workload.Append, false}, {"lists", workload.Read, true},
+		{"bank", workload.Transfer, false}, {"bank", workload.Read, true},
+		{"queue", workload.Enqueue, false}, {"queue", workload.Dequeue, true},
+	} {
+		w, err := workload.Find(c.workload)
+		if err != nil {
+			t.Fatal(err)
+		}
+		ops := []linearizability.Operation{{Node: "n1", Kind: c.kind, Call: 12 * time.Second}}
+		j := &judge{Record: Record{Summary: Summary{Faults: []fault.Record{isolated}}, Workload: w, History: linearizability.History{Operations: ops}}}
+		if got := j.checkCoverage().Reason; strings.Contains(got, "no client read") == c.counts {
+			t.Errorf("workload %s, only %s at the isolated leader: the coverage check misses %q; want that it counts as a read: %v", c.workload, c.kind, got, c.counts)
 		}
 	}
 }
