@@ -75,6 +75,9 @@ func stored(dir string) (string, error) {
 	return "", ErrNoHistory
 }
 
+// ErrEmpty means that the text is a list without elements. Unlike an empty file, it is a complete history.
+var ErrEmpty = errors.New("it has no operation")
+
 // Read reads the text of a history. Its beginning shows the format.
 func Read(text string) (History, error) {
 	all, torn, err := []Event(nil), "", error(nil)
@@ -88,6 +91,9 @@ func Read(text string) (History, error) {
 	}
 	if err == nil && len(all) == 0 {
 		err = errors.New("it has no operation; expected " + Formats)
+		if strings.Join(strings.Fields(text), "") == "[]" {
+			err = ErrEmpty
+		}
 	}
 	if err == nil {
 		err = order(all)

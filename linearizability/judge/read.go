@@ -2,6 +2,7 @@ package judge
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -41,7 +42,7 @@ func Read(path string) (r Recorded, err error) {
 	default:
 		r.Other, err = jepsen.Read(text)
 	}
-	if err != nil {
+	if err != nil && !errors.Is(err, jepsen.ErrEmpty) {
 		return r, fmt.Errorf("%s: %w", path, err)
 	}
 	return r, nil
@@ -49,7 +50,8 @@ func Read(path string) (r Recorded, err error) {
 
 // Judge judges the history.
 func (r Recorded) Judge(ctx context.Context, o Options) (Result, error) {
-	if r.Own == nil && Transactional(r.Other) {
+	// An empty history could have any model. Only the result for transactions has fields that programs read in addition to the verdict.
+	if r.Own == nil && (Transactional(r.Other) || len(r.Other.Events) == 0 && o.fitTransactions() == nil) {
 		return Transactions(ctx, r.Other, o)
 	}
 	h, err := r.Operations()

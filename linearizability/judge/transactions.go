@@ -166,6 +166,8 @@ func verdictOn(r *transactions.Report, level transactions.Level) Check {
 		}
 	case verdict == transactions.Undecided:
 		c.Verdict, c.Reason = linearizability.Undecided, "the search for an order of the writes reached its limit; use lists, or let each transaction read a register before it writes it"
+	case r.Transactions == 0:
+		c.Verdict, c.Reason = linearizability.Undecided, "the history has no operation, so the check could not find a violation"
 	case r.Reads == 0:
 		c.Verdict, c.Reason = linearizability.Undecided, "no committed transaction read anything, so the check could not find a violation"
 	default:
@@ -176,6 +178,9 @@ func verdictOn(r *transactions.Report, level transactions.Level) Check {
 
 // Lines says in words which levels hold, and what else was found.
 func (i *Isolation) Lines() (lines []string) {
+	if i.report.Reads == 0 { // every level holds, which says nothing about the database
+		return nil
+	}
 	var others []string
 	level, _ := transactions.ParseLevel(i.level) // Isolated has parsed it
 	told := map[string]bool{}                    // the same lost write can break several levels

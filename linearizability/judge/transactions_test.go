@@ -139,3 +139,30 @@ func TestTransactionsAreExportedForElle(t *testing.T) {
 		t.Errorf("the export is %v\n%s", err, b.String())
 	}
 }
+
+func TestAWholeNumberIsTheSameInEachSpelling(t *testing.T) {
+	for read, want := range map[string]string{
+		`[:r 1.0 nil] [:r 2 [5]]`:     "read skew",
+		`[:r 1 [5.0]] [:r 2N [5N]]`:   "",
+		`[:r 1 [5.5]] [:r 2 [5]]`:     "garbage-read",
+		`[:r 1 ["5.0"]] [:r 2 ["5"]]`: "garbage-read",
+	} {
+		r := judgeText(t, "history.edn", `{:type :invoke, :process 0, :f :txn, :value [[:append 1 5] [:append 2 5]]}
+{:type :invoke, :process 1, :f :txn, :value [[:r 1 nil] [:r 2 nil]]}
+{:type :ok, :process 0, :f :txn, :value [[:append 1 5.0] [:append 2 5]]}
+{:type :ok, :process 1, :f :txn, :value [`+read+`]}`, Options{})
+		if !strings.HasPrefix(r.Reason, want) || (want == "") != (r.Verdict == linearizability.Pass) {
+			t.Errorf("%s: the verdict is %s (%s), want the reason %q", read, r.Verdict, r.Reason, want)
+		}
+	}
+}
+
+func TestAnEmptyListOfOperationsBreaksNoLevelAndDoesNotPass(t *testing.T) {
+	r := judgeText(t, "history.json", "[ ]\n", Options{})
+	if r.Verdict != linearizability.Undecided || len(r.Breaks) != 0 || r.Holds.RealTime != "serializable" || !strings.Contains(r.Reason, "no operation") {
+		t.Errorf("the result is %+v", r)
+	}
+	if lines := r.Lines(); len(lines) != 0 {
+		t.Errorf("the output is %q, although the history shows nothing", lines)
+	}
+}

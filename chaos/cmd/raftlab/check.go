@@ -233,7 +233,9 @@ func (f *checkFlags) print(stdout io.Writer, result judge.Result) error {
 		fmt.Fprintf(stdout, "check %-26s  %-7s  %s\n", check.Name, check.Verdict, check.Reason)
 	}
 	if result.Isolation != nil {
-		fmt.Fprintln(stdout, strings.Join(result.Isolation.Lines(), "\n"))
+		for _, line := range result.Isolation.Lines() {
+			fmt.Fprintln(stdout, line)
+		}
 	}
 	fmt.Fprintf(stdout, "%s\n", result.Verdict)
 	return exit{code: chaos.ExitCode(chaos.Verdict(result.Verdict))}
