@@ -322,16 +322,7 @@ func TestBruteForceGivesTheSameVerdicts(t *testing.T) {
 	counts := map[string]int{}
 	for seed := range histories {
 		txns := smallHistory(rand.New(rand.NewPCG(seed, 1)), seed%2 == 0)
-		h := &History{}
-		for _, txn := range txns {
-			if err := h.Add(txn); err != nil {
-				t.Fatalf("seed %d: %v", seed, err)
-			}
-		}
-		r, err := Check(t.Context(), h)
-		if err != nil {
-			t.Fatalf("seed %d: %v", seed, err)
-		}
+		r := checked(t, seed, txns)
 		b := &brute{txns: txns}
 		for l := range allLevels {
 			want := Fail

@@ -41,10 +41,14 @@ func (r *Report) Strongest() string {
 			names[order] = held.String()
 		}
 	}
-	if names[Session] == names[Plain] && names[RealTime] == names[Plain] {
-		return names[Plain]
+	text := names[Plain]
+	if names[Session] != text || names[RealTime] != text {
+		text += "; with the order of each client: " + names[Session] + "; in real time: " + names[RealTime]
 	}
-	return names[Plain] + "; with the order of each client: " + names[Session] + "; in real time: " + names[RealTime]
+	if open := r.Undecided(); len(open) > 0 {
+		text += "; the search ended before it decided " + open[0].String()
+	}
+	return text
 }
 
 // Violation returns the first anomaly that the level forbids, and false if the history has none.
@@ -104,15 +108,23 @@ func Check(ctx context.Context, h *History) (*Report, error) {
 	for _, a := range v.found.list {
 		j.set(a.Breaks, Fail)
 	}
-	for _, lost := range v.found.updates { // whichever of the two is later did not see the other one
-		a, b, k := lost[0], lost[1], lost[2]
-		l := Level{Isolation: ConsistentView}
-		j.answers[l.Order][l.Isolation] = answer{verdict: Fail, cycle: []link{{b, edge{to: a, kind: rw, key: k}}, {a, edge{to: b, kind: ww, key: k}}}}
-		j.set(l, Fail)
+	for _, lost := range v.found.updates {
+		j.answers[Plain][ConsistentView] = v.lostUpdate(lost[0], lost[1], lost[2])
+		j.set(Level{Isolation: ConsistentView}, Fail)
 	}
 	j.judge(ctx)
 	j.explain(ctx)
 	return j.r, nil
+}
+
+// lostUpdate returns the cycle of two transactions that replaced the same version of a key. The later one did not see the other one.
+func (v *versions) lostUpdate(a, b, key int32) answer {
+	first, second := v.installed(a, key), v.installed(b, key)
+	mutual := v.free[first] && v.free[second]
+	if mutual && v.h.txns[a].end > v.h.txns[b].end || !mutual && first > second {
+		a, b = b, a
+	}
+	return answer{verdict: Fail, mutual: mutual, cycle: []link{{b, edge{to: a, kind: rw, key: key}}, {a, edge{to: b, kind: ww, key: key}}}}
 }
 
 // judge decides the levels one after another.
@@ -141,8 +153,10 @@ func (j *judge) decide(ctx context.Context, l Level) {
 	if a.verdict != Undecided {
 		j.set(l, a.verdict)
 	}
-	if a.proven {
-		j.set(j.h.weakest(a.cycle), Fail)
+	if a.proven { // the cycle is also the proof for the weakest level that forbids it
+		weakest := j.h.weakest(a.cycle)
+		j.answers[weakest.Order][weakest.Isolation] = a
+		j.set(weakest, Fail)
 	}
 }
 
@@ -164,7 +178,7 @@ func (j *judge) explain(ctx context.Context) {
 			continue
 		}
 		a := j.answers[l.Order][l.Isolation]
-		if a.verdict != Fail { // it followed from the cycle of a stronger level, and may have a shorter one
+		if a.verdict != Fail { // a single read has broken the level, and a cycle may break it too
 			a = decide(ctx, j.versions, j.clock, l)
 		}
 		if a.verdict == Fail {

@@ -12,6 +12,7 @@ type answer struct {
 	cycle   []link // for Fail, a short cycle
 	proven  bool   // the history proves the cycle; otherwise, it depends on an order of writes, and the other orders have other cycles
 	either  bool   // that order does not even follow from the weaker levels that the history keeps
+	mutual  bool   // the cycle is a lost update, and its two transactions could also be swapped
 }
 
 // Verdict says whether the history keeps an isolation level.

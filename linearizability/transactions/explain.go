@@ -23,11 +23,15 @@ func (j *judge) describe(l Level, a answer) Anomaly {
 		result.Transactions = append(result.Transactions, j.h.transaction(link.from))
 	}
 	result.Explanation = j.story(cycle) + " " + consequence(l, j.h.name(cycle[0].from), cycle[len(cycle)-1].kind)
-	if story := j.lostWrite(cycle); story != "" {
+	switch story := j.lostWrite(cycle); {
+	case a.mutual:
+		result.Explanation = fmt.Sprintf("%s and %s read the same state of %s, and both changed it. So the later one did not see the change of the other one.",
+			j.h.name(cycle[1].from), j.h.name(cycle[0].from), j.h.keyName(cycle[0].key))
+		result.Cycle[1].Text = "assume that " + result.Cycle[1].Text + "; the other order has the same contradiction"
+	case story != "":
 		result.Known, result.Explanation = "lost-write", story
-	}
-	if a.either {
-		result.Explanation += " The history does not show the order of all writes, but every order leads to such a contradiction."
+	case a.either:
+		result.Explanation = "The history does not show the order of all writes, but every order leads to a contradiction such as this one: " + result.Explanation
 	}
 	return result
 }
@@ -165,9 +169,11 @@ func (j *judge) missing(l link) bool { return j.shown(l.from, l.key) && !j.shown
 // shown reports whether a read of the list contains an element that the transaction appended.
 func (j *judge) shown(t, key int32) bool {
 	ops, _ := j.h.operations(t)
-	return slices.ContainsFunc(ops, func(o op) bool {
-		return o.key == key && o.kind == Append && slices.Contains(j.h.keys[key].longest, o.arg)
-	})
+	shows := func(list []int64) bool {
+		return slices.ContainsFunc(ops, func(o op) bool { return o.key == key && o.kind == Append && slices.Contains(list, o.arg) })
+	}
+	return shows(j.h.keys[key].longest) ||
+		len(j.h.odd) > 0 && slices.ContainsFunc(j.h.ops, func(o op) bool { return o.key == key && o.kind == readOdd && shows(j.h.list(o)) })
 }
 
 // consequence says what the level promises and the cycle breaks. The last step of the cycle leads to the first transaction.
@@ -231,7 +237,7 @@ func knownAs(cycle []link, l Level) string {
 		return "read-skew"
 	case l.Isolation == ConsistentView && count[wr] == len(cycle)-1:
 		return "causality-violation"
-	case l.Isolation == SnapshotIsolation:
+	case l.Isolation == SnapshotIsolation && count[ww] == 0:
 		return "long-fork"
 	case l.Isolation == Serializable && two && count[rw] == 2 && cycle[0].key == cycle[1].key:
 		return "lost-update"

@@ -2,6 +2,7 @@ package transactions
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 )
 
@@ -49,6 +50,7 @@ func (f *findings) add(name, known string, isolation Isolation, words string, k 
 		}
 	}
 	a := Anomaly{Name: name, Known: known, Breaks: Level{Isolation: isolation}, Count: 1}
+	txns = slices.Compact(txns)
 	for _, t := range txns {
 		a.Transactions = append(a.Transactions, f.h.transaction(t))
 	}
@@ -69,7 +71,11 @@ func (f *findings) duplicate(k, reader int32, value int64) {
 }
 
 func (f *findings) incompatible(k, a, b int32) {
-	f.add("incompatible-order", "", ReadUncommitted, "%[1]s and %[2]s read the list %[3]s, and neither result is the beginning of the other one. "+
+	reads := "%[1]s and %[2]s read the list %[3]s"
+	if a == b {
+		reads = "%[1]s read the list %[3]s twice"
+	}
+	f.add("incompatible-order", "", ReadUncommitted, reads+", and neither result is the beginning of the other one. "+
 		"A list that only grows cannot give both results.", k, 0, a, b)
 }
 

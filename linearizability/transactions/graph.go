@@ -102,13 +102,8 @@ func (g *graph) following(version int32) int32 {
 
 // installs reports whether the transaction wrote a free version of the key.
 func (g *graph) installs(t, key int32) bool {
-	ops, first := g.h.operations(t)
-	for i, o := range ops {
-		if v := g.of[first+int32(i)]; o.key == key && (o.kind == Append || o.kind == Write) && v != none && g.free[v] {
-			return true
-		}
-	}
-	return false
+	v := g.installed(t, key)
+	return v != none && g.free[v]
 }
 
 // eachFree yields the free versions of a key, of which `first` is the first one.
@@ -119,14 +114,14 @@ func (g *versions) eachFree(first int32, yield func(int32)) {
 }
 
 // toReaders yields the edges to the readers of a version. For read uncommitted, they count only if the reader then wrote the same
-// key, so that its version is the later one.
+// register, so that its version is the later one.
 func (g *graph) toReaders(t, version, key int32, yield func(edge)) {
 	for _, r := range g.readersOf(version) {
 		switch {
 		case r.txn() == t:
 		case g.level.Isolation > ReadUncommitted:
 			yield(edge{r.txn(), wr, key, version, version})
-		case r&writesNext != 0:
+		case r&writesNext != 0 && g.h.keys[key].register:
 			yield(edge{r.txn(), ww, key, version, version})
 		}
 	}

@@ -1,5 +1,7 @@
 package transactions
 
+import "slices"
+
 // matchElements finds the append of each element that was read, and stores its position in the list in v.of.
 func (v *versions) matchElements(k int32, accesses []access, writers *finder) {
 	h := v.h
@@ -23,22 +25,24 @@ func (v *versions) matchElements(k int32, accesses []access, writers *finder) {
 	}
 	for _, a := range accesses {
 		if h.ops[a.op].kind == readOdd {
-			v.matchOdd(k, a, writers)
+			v.matchOdd(k, a, accesses, writers)
 		}
 	}
 }
 
 // matchOdd says why a read is no prefix of the longest read.
-func (v *versions) matchOdd(k int32, a access, writers *finder) {
+func (v *versions) matchOdd(k int32, a access, accesses []access, writers *finder) {
 	seen := map[int64]bool{}
 	for _, element := range v.h.list(v.h.ops[a.op]) {
-		switch {
+		switch i := writers.find(element); {
 		case seen[element]:
 			v.found.duplicate(k, a.txn, element)
 			return
-		case writers.find(element) < 0:
+		case i < 0:
 			v.found.neverWritten(k, a.txn, element)
 			return
+		case v.h.txns[accesses[i].txn].outcome == Aborted:
+			v.found.abortedRead(k, a.txn, accesses[i].txn, element)
 		}
 		seen[element] = true
 	}
@@ -145,14 +149,18 @@ func (v *versions) readLists(k int32, mine []access, at []int32, dirty int, elem
 		if o.kind == Append {
 			if position := v.of[a.op]; position != none && int(position) < longest {
 				v.found.futureRead(k, t, o.arg)
+				before = len(readings) // this append does not follow what was read
 			}
 			own = a.op
 			for ; before < len(readings); before++ {
-				readings[before].by |= writes
+				readings[before].by |= writesNext
 			}
 			continue
 		}
 		if o.kind == readOdd {
+			if own != none && !slices.Contains(v.h.list(o), v.h.ops[own].arg) {
+				v.found.ownWriteMissing(k, t, v.h.ops[own].arg)
+			}
 			continue
 		}
 		length := int(o.arg)
@@ -167,15 +175,16 @@ func (v *versions) readLists(k int32, mine []access, at []int32, dirty int, elem
 		if v.writer[version] == t {
 			continue
 		}
+		end := length
+		if length >= dirty {
+			end, _ = slices.BinarySearch(at, version) // without the aborted elements at the end
+		}
+		if end > 0 && elements[end-1].cut && elements[end-1].txn == v.writer[version] {
+			v.found.intermediateRead(k, t, v.writer[version], v.h.keys[k].longest[end-1])
+			continue // the writer installed no such version, so the read has no dependencies
+		}
 		v.of[a.op] = version
-		by := reader(t)
-		if own != none {
-			by |= writes
-		}
-		readings = append(readings, reading{version, by})
-		if length > 0 && elements[length-1].cut && elements[length-1].txn == v.writer[version] {
-			v.found.intermediateRead(k, t, v.writer[version], v.h.keys[k].longest[length-1])
-		}
+		readings = append(readings, reading{version, reader(t)})
 	}
 	return readings
 }

@@ -82,12 +82,11 @@ func (v *versions) orderRegister(k int32, accesses []access) {
 	}
 	var readings []reading
 	ofOne(accesses, func(mine []access) {
-		own, before := false, len(readings)
+		before := len(readings)
 		for _, a := range mine {
 			if v.h.ops[a.op].kind == Write {
-				own = true
 				for ; before < len(readings); before++ {
-					readings[before].by |= writes | writesNext
+					readings[before].by |= writesNext
 				}
 				continue
 			}
@@ -99,14 +98,9 @@ func (v *versions) orderRegister(k int32, accesses []access) {
 			default:
 				v.of[a.op] = v.of[readsWrite-read] // none if the value was not the last one of its writer
 			}
-			if v.of[a.op] == none {
-				continue
+			if v.of[a.op] != none {
+				readings = append(readings, reading{v.of[a.op], reader(a.txn)})
 			}
-			by := reader(a.txn)
-			if own {
-				by |= writes
-			}
-			readings = append(readings, reading{v.of[a.op], by})
 		}
 	})
 	v.addReaders(k, first, readings)

@@ -21,15 +21,13 @@ type versions struct {
 	found     findings
 }
 
-// reader is a transaction that read a version. The two highest bits say whether it also wrote the key.
+// reader is a transaction that read a version.
 type reader uint32
 
-const (
-	writes     reader = 1 << 31
-	writesNext reader = 1 << 30 // it wrote the key after the read
-)
+// writesNext marks a reader that wrote the key after the read.
+const writesNext reader = 1 << 31
 
-func (r reader) txn() int32 { return int32(r &^ (writes | writesNext)) }
+func (r reader) txn() int32 { return int32(r &^ writesNext) }
 
 // access is an operation and its transaction.
 type access struct{ op, txn int32 }
@@ -125,7 +123,7 @@ func (v *versions) addReaders(k int32, first int32, readings []reading) {
 				continue
 			}
 			v.readers = append(v.readers, by)
-			if by&writes == 0 {
+			if by&writesNext == 0 {
 				continue
 			}
 			if updater != none {
@@ -134,6 +132,17 @@ func (v *versions) addReaders(k int32, first int32, readings []reading) {
 			updater = by.txn()
 		}
 	}
+}
+
+// installed returns the last version of the key that a transaction wrote, or none.
+func (v *versions) installed(t, key int32) int32 {
+	ops, first := v.h.operations(t)
+	for i, o := range slices.Backward(ops) {
+		if o.key == key && (o.kind == Append || o.kind == Write) {
+			return v.of[first+int32(i)]
+		}
+	}
+	return none
 }
 
 func (v *versions) readersOf(version int32) []reader {
