@@ -20,10 +20,28 @@ const Txn linearizability.Kind = "txn"
 
 // Transactions is a workload whose clients append to several lists and read them in one transaction. The lists show the isolation level
 // of the system most exactly.
-var Transactions = transactional("transactions", "append to several lists and read them in one transaction; the transactions are strictly serializable", "append")
+var Transactions = transactional("transactions", "append to several lists and read them in one transaction; the transactions are strictly serializable", mixed("append"))
 
 // RegisterTransactions is like Transactions, but writes and reads registers. Use it for systems that cannot append to a value.
-var RegisterTransactions = transactional("registers-txn", "write and read several registers in one transaction; the transactions are strictly serializable", "w")
+var RegisterTransactions = transactional("registers-txn", "write and read several registers in one transaction; the transactions are strictly serializable", mixed("w"))
+
+// LongFork is like Transactions, but each transaction appends to one list, or reads all lists. The writes do not conflict, so a system
+// can commit them independently. Two readers must still see them in the same order.
+var LongFork = transactional("long-fork", "append to one list, or read all lists; no two readers see two writes in opposite orders",
+	func(r *rand.Rand, value func() int) []step {
+		if r.IntN(2) == 0 {
+			return readAll()
+		}
+		return []step{{"append", txnKeys[r.IntN(len(txnKeys))], value()}}
+	})
+
+// WriteSkew is like Transactions, but each transaction reads two lists and appends to one of them. Snapshot isolation lets two such
+// transactions commit although neither saw the other one, and serializability does not.
+var WriteSkew = transactional("write-skew", "read two lists and append to one of them; no two transactions miss each other's write",
+	func(r *rand.Rand, value func() int) []step {
+		pair := txnKeys[2*r.IntN(len(txnKeys)/2):]
+		return []step{{"r", pair[0], nil}, {"r", pair[1], nil}, {"append", pair[r.IntN(2)], value()}}
+	})
 
 var (
 	txnKeys      = []string{"a", "b", "c", "d", "e"}
@@ -35,11 +53,32 @@ var (
 // step is one read or write of a transaction: its function, its key, and the value or result.
 type step [3]any
 
-func transactional(name, about, write string) Workload {
+// shape chooses the steps of a transaction. Each call of value returns a new number.
+type shape func(r *rand.Rand, value func() int) []step
+
+// mixed returns the shape of transactions with random reads and writes.
+func mixed(write string) shape {
+	return func(r *rand.Rand, value func() int) []step {
+		steps := make([]step, 1+r.IntN(txnStepsMax))
+		for i := range steps {
+			steps[i] = step{"r", txnKeys[r.IntN(len(txnKeys))], nil}
+			if r.IntN(2) == 0 {
+				steps[i][0], steps[i][2] = write, value()
+			}
+		}
+		return steps
+	}
+}
+
+func readAll() []step {
 	reads := make([]step, len(txnKeys))
 	for i, key := range txnKeys {
 		reads[i] = step{"r", key, nil}
 	}
+	return reads
+}
+
+func transactional(name, about string, steps shape) Workload {
 	return Workload{
 		Name: name, About: about, Functions: []linearizability.Kind{Txn},
 		New: func(c Config) (Generator, error) {
@@ -47,16 +86,10 @@ func transactional(name, about, write string) Workload {
 				c.Keys = txnGroups
 			}
 			values := 0
-			return c.generator(&generator{prefix: name + "-", limits: txnGroupSize, last: linearizability.Operation{Kind: Txn, Value: encode(reads)}, choose: func(r *rand.Rand, _ int, _ *key) linearizability.Operation {
-				steps := make([]step, 1+r.IntN(txnStepsMax))
-				for i := range steps {
-					steps[i] = step{"r", txnKeys[r.IntN(len(txnKeys))], nil}
-					if r.IntN(2) == 0 {
-						values++
-						steps[i][0], steps[i][2] = write, values
-					}
-				}
-				return linearizability.Operation{Kind: Txn, Value: encode(steps)}
+			value := func() int { values++; return values }
+			last := linearizability.Operation{Kind: Txn, Value: encode(readAll())}
+			return c.generator(&generator{prefix: name + "-", limits: txnGroupSize, last: last, choose: func(r *rand.Rand, _ int, _ *key) linearizability.Operation {
+				return linearizability.Operation{Kind: Txn, Value: encode(steps(r, value))}
 			}}, Txn)
 		},
 		Apply:    applyTransaction,
@@ -68,7 +101,8 @@ func transactional(name, about, write string) Workload {
 // Anomalies that the level allows are then no violations.
 func (w Workload) Promising(level string) (Workload, error) {
 	if !slices.Contains(w.Functions, Txn) {
-		return w, fmt.Errorf("the workload %s has no transactions; use %s or %s", w.Name, Transactions.Name, RegisterTransactions.Name)
+		return w, fmt.Errorf("the workload %s has no transactions of the function txn, so no level changes its checks; leave out the level, or use %s, %s, %s or %s",
+			w.Name, Transactions.Name, RegisterTransactions.Name, LongFork.Name, WriteSkew.Name)
 	}
 	promised, err := transactions.ParseLevel(level)
 	if err != nil || promised == transactions.StrictSerializable {

@@ -50,7 +50,7 @@ type Workload struct {
 
 // All returns every workload of raftlab. The first workload in the list is the default.
 func All() []Workload {
-	return []Workload{Registers, Sessions, Lists, Sets, Queues, Locks, IDs, Banks, Transactions, RegisterTransactions}
+	return []Workload{Registers, Sessions, Lists, Sets, Queues, Locks, IDs, Banks, Transactions, RegisterTransactions, LongFork, WriteSkew}
 }
 
 // Find returns the workload with that name.
