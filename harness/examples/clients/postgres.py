@@ -1,24 +1,15 @@
 #!/usr/bin/env python3
-"""A client for raftlab that executes the workloads transactions and bank in PostgreSQL."""
+"""A client for raftlab that executes the workloads with transactions, and the workload bank, in PostgreSQL."""
 import json
 import os
 import sys
 import psycopg2
 
-TABLES = """CREATE TABLE IF NOT EXISTS lists (key text PRIMARY KEY, elements int[] NOT NULL);
-CREATE TABLE IF NOT EXISTS accounts (bank text, id int, balance int NOT NULL, PRIMARY KEY (bank, id))"""
-APPEND = """INSERT INTO lists VALUES (%s, ARRAY[%s])
-ON CONFLICT (key) DO UPDATE SET elements = lists.elements || excluded.elements"""
-
-
-def connect(op):
-    host, port = op["endpoint"].rsplit(":", 1)
-    connection = psycopg2.connect(os.environ.get("DATABASE", "user=postgres"), host=host, port=port, connect_timeout=2)
-    connection.set_session(isolation_level=os.environ.get("ISOLATION", "SERIALIZABLE"))
-    with connection, connection.cursor() as sql:
-        sql.execute("SELECT pg_advisory_xact_lock(1)")  # two clients cannot create a table at the same time
-        sql.execute(TABLES)
-    return connection
+# One client at a time creates the tables. Without lock_timeout, a deadlock lasts a second (deadlock_timeout), longer than the lab waits.
+SETUP = """SELECT pg_advisory_xact_lock(1);
+CREATE TABLE IF NOT EXISTS items (key text PRIMARY KEY, value jsonb NOT NULL);
+CREATE TABLE IF NOT EXISTS accounts (bank text, id int, balance int NOT NULL, PRIMARY KEY (bank, id)); SET lock_timeout = '100ms'"""
+WRITE = "INSERT INTO items VALUES (%s, %s) ON CONFLICT (key) DO UPDATE SET value = "
 
 
 def execute(sql, op):
@@ -26,11 +17,15 @@ def execute(sql, op):
         for step in op["value"]:
             key = op["key"] + "/" + step[1]
             if step[0] == "append":
-                sql.execute(APPEND, (key, step[2]))
+                sql.execute(WRITE + "items.value || excluded.value", (key, json.dumps([step[2]])))
+            elif step[0] == "w":
+                sql.execute(WRITE + "excluded.value", (key, json.dumps(step[2])))
             else:
-                sql.execute("SELECT elements FROM lists WHERE key = %s", (key,))
+                sql.execute("SELECT value FROM items WHERE key = %s", (key,))
                 step[2] = (sql.fetchone() or [None])[0]
         return op["value"]
+    if op["function"] not in ("read", "transfer"):
+        raise psycopg2.NotSupportedError("this client has no function " + op["function"])
     sql.execute("INSERT INTO accounts SELECT %s, id, 100 FROM generate_series(0, 4) id ON CONFLICT DO NOTHING", (op["key"],))
     sql.execute("SELECT balance FROM accounts WHERE bank = %s ORDER BY id", (op["key"],))
     balances = [balance for balance, in sql]
@@ -47,14 +42,19 @@ connections = {}
 for line in sys.stdin:
     op, outcome, answer = json.loads(line), "failed", {}  # without a COMMIT, PostgreSQL undoes the transaction
     try:
-        connection = connections[op["endpoint"]] = connections.get(op["endpoint"]) or connect(op)
-        answer["value"] = execute(connection.cursor(), op)
+        if not (db := connections.pop(op["endpoint"], None)):
+            host, port = op["endpoint"].rsplit(":", 1)
+            db = psycopg2.connect(os.environ.get("DATABASE", "user=postgres"), host=host, port=port, connect_timeout=2)
+            db.set_session(isolation_level=os.environ.get("ISOLATION", "SERIALIZABLE"))
+            db.cursor().execute(SETUP)
+            db.commit()
+        answer["value"] = execute(db.cursor(), op)
         outcome = "unknown"  # from now on, the transaction may take effect even if the answer is lost
-        connection.commit()
-        outcome = "ok"
+        db.commit()
+        outcome, connections[op["endpoint"]] = "ok", db
     except psycopg2.Error as error:
         answer["error"] = str(error)
-        undone = (error.pgcode or "").startswith("40") and error.pgcode != "40003"  # a conflict or a deadlock
-        outcome = "failed" if undone else outcome
-        connections.pop(op["endpoint"], None)  # closes the connection
+        if error.pgcode in ("40001", "40P01", "55P03"):  # a conflict, a deadlock, or the timeout of a lock
+            db.rollback()
+            outcome, connections[op["endpoint"]] = "failed", db
     print(json.dumps({"id": op["id"], "outcome": outcome, **answer}), flush=True)
