@@ -12,7 +12,8 @@ import (
 // Txn is a transaction: all its operations take effect together, or none of them. If every check in If holds, the cluster executes Then.
 // Otherwise it executes Else. If Else is nil, the transaction then changes nothing and returns ErrCondition.
 //
-// Each list has at most 128 elements. An operation sees the writes of the operations before it.
+// Each list has at most 128 elements. The request has at most 1 MiB and contains the values in base64, so they can have about 750 KiB in
+// total. An operation sees the writes of the operations before it.
 type Txn struct {
 	If   []Check
 	Then []Op
@@ -64,7 +65,7 @@ func KeyIsAbsent(key string) Check {
 // OpGet reads a key.
 func OpGet(key string) Op { return Op{txnFields{Get: &key}} }
 
-// OpPut writes a key, with the same content types as Client.Put.
+// OpPut writes a key, with the content type application/octet-stream (the default), application/json or text/plain.
 func OpPut(key string, v Value) Op {
 	return Op{txnFields{Put: &key, Base64: inBase64(v.Data), ContentType: v.ContentType}}
 }

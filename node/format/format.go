@@ -26,7 +26,7 @@ const (
 	// Since is the level that added the field Since to kv.Command.
 	Since Level = 2
 	// Transactions is the level that added kv.Txn to the commands, and the results of transactions to the sessions of a snapshot. Its first
-	// commit is 961b9857.
+	// commit is c4b66b74.
 	Transactions Level = 3
 
 	// Latest is the level of this build.
