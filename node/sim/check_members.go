@@ -3,6 +3,7 @@ package sim
 import (
 	"slices"
 
+	"raftlab/node/driver"
 	"raftlab/raft"
 )
 
@@ -112,6 +113,22 @@ func (w *world) checkTransportMembers(m *simNode) {
 	}
 	if n < len(m.others) {
 		w.fail("members", "the transport of %v has the members %v, but Raft has the configuration %v", m.id, m.others, m.raft().Configuration().Members)
+	}
+}
+
+// checkStatus runs after each tick. The HTTP server decides by the status of the driver, for example whether a member exists and where the
+// leader is. The status must therefore say what Raft says.
+func (w *world) checkStatus(m *simNode, s driver.Status) {
+	r := m.raft()
+	c := r.Configuration()
+	self, _ := c.Find(m.id)
+	leader, _ := c.Find(r.Leader())
+	switch {
+	case s.ConfigurationIndex != r.ConfigurationIndex() || !slices.Equal(s.Configuration.Members, c.Members) || !slices.Equal(s.Configuration.Removed, c.Removed):
+		w.fail("members", "the status of %v has the configuration %v of entry %d, but Raft has %v of entry %d", m.id, s.Configuration, s.ConfigurationIndex, c, r.ConfigurationIndex())
+	case s.Role != r.Role() || s.Term != r.Term() || s.Leader != r.Leader() || s.LeaderAddress != leader.Address || s.Learner != self.Learner ||
+		s.Commit != r.Committed() || s.Last != r.LastIndex() || s.Applied > r.Committed():
+		w.fail("members", "the status of %v is %+v, but Raft is %v in term %d, follows %v, and has committed %d of %d entries", m.id, s, r.Role(), r.Term(), r.Leader(), r.Committed(), r.LastIndex())
 	}
 }
 

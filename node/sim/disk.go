@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"math/rand/v2"
 	"strings"
 	"syscall"
@@ -24,7 +25,7 @@ var (
 )
 
 // disk is the file system of a node. vfs.Mem simulates the loss of data that was not fsynced. The type disk adds all other
-// disk faults. Reads never fail.
+// disk faults.
 type disk struct {
 	*vfs.Mem
 	calls   uint64 // number of calls so far that changed the file system
@@ -36,7 +37,8 @@ type disk struct {
 	names   bool // a full disk still accepts new, empty files
 	short   bool // the last write to the log failed, because the disk was full
 	chance  *rand.Rand
-	failing bool // the next fsync fails
+	failing bool   // the next fsync fails
+	damage  damage // of each file that is opened for reading now
 	mark    func(string)
 	refused bool // the disk has returned an injected error since the start of the node
 }
@@ -83,6 +85,37 @@ func (d *disk) Create(name string) (vfs.File, error) {
 		d.mark("new-log-file-created")
 	}
 	return d.file(name)(d.Mem.Create(name))
+}
+
+func (d *disk) Open(name string) (vfs.File, error) {
+	if d.damage == missingFile {
+		return nil, &fs.PathError{Op: "open", Path: name, Err: fs.ErrNotExist}
+	}
+	f, err := d.Mem.Open(name)
+	if err != nil || d.damage == 0 {
+		return f, err
+	}
+	size, err := f.Size()
+	return damagedFile{f, d.damage, d.chance.Int64N(max(size, 1))}, err
+}
+
+// damagedFile is a file with one byte that reads wrongly, or cannot be read.
+type damagedFile struct {
+	vfs.File
+	how damage
+	at  int64
+}
+
+func (f damagedFile) ReadAt(b []byte, off int64) (int, error) {
+	n, err := f.File.ReadAt(b, off)
+	switch i := f.at - off; {
+	case i < 0 || i >= int64(n):
+	case f.how == readError:
+		return int(i), syscall.EIO
+	default:
+		b[i] ^= 1
+	}
+	return n, err
 }
 
 func (d *disk) OpenWrite(name string) (vfs.File, error) { return d.file(name)(d.Mem.OpenWrite(name)) }

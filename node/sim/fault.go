@@ -55,6 +55,7 @@ const (
 	Move                          // the node restarts at a new address, or exchanges its address with the node N slots later
 	Release                       // the node restarts with an older or newer release that supports format level N
 	SmallDisk                     // the disk has room only for the node's present data, its reserved space, and N kB more
+	Rot                           // the next snapshot file that the node sends cannot be read; fault_disk.go describes N
 
 	faultKinds
 )
@@ -64,7 +65,7 @@ var faultNames = [faultKinds]string{
 	ClientsCut: "clients-cut", Lossy: "lossy", Crash: "crash", Kill: "kill", CrashAll: "crash-all", CrashInstall: "crash-at-install", CrashCall: "crash-at-call", CrashSend: "crash-at-send",
 	Stop: "stop", Pause: "pause", Drift: "drift", Jump: "jump", SlowSync: "slow-sync", StuckSync: "stuck-sync", Full: "full",
 	SyncFails: "sync-fails", Flip: "flip", Restore: "restore", LoseLog: "lose-log", Wipe: "wipe", Add: "add", Remove: "remove", Churn: "churn", Topple: "topple", Transfer: "transfer", Snapshot: "snapshot", Stray: "stray",
-	Delay: "delay", Rest: "rest", Sleep: "sleep", Move: "move", Release: "release", SmallDisk: "small-disk",
+	Delay: "delay", Rest: "rest", Sleep: "sleep", Move: "move", Release: "release", SmallDisk: "small-disk", Rot: "rot",
 }
 
 func (k FaultKind) String() string { return faultNames[k] }
@@ -162,7 +163,7 @@ func (w *world) injectAt(f Fault, m *simNode) bool {
 		return true
 	case Pause, Drift, Jump:
 		return w.timeFault(f, m)
-	case SlowSync, StuckSync, Full, SyncFails, Flip, Restore, LoseLog:
+	case SlowSync, StuckSync, Full, SyncFails, Flip, Restore, LoseLog, Rot:
 		return w.diskFault(f, m)
 	}
 	return w.memberFault(f, m)

@@ -1,7 +1,11 @@
 package sim
 
 import (
+	"encoding/json"
 	"errors"
+	"fmt"
+	"io"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -46,8 +50,47 @@ func (w *world) diskFault(f Fault, m *simNode) bool {
 		return w.restoreFault(f, m)
 	case LoseLog:
 		return w.loseLog(f, m)
+	case Rot:
+		m.rot.next = 1 + damage(f.N%uint64(damages))
 	}
 	return true
+}
+
+// damage is the way in which reads of a file go wrong. Fault.N of the fault Rot selects it: 0 is flippedBit.
+type damage uint8
+
+const (
+	flippedBit damage = iota + 1
+	readError
+	missingFile
+
+	damages = missingFile
+)
+
+// rot is the state of the fault Rot. The damage does not end with the other faults: the node must notice it and write the snapshot again.
+// Only transfers meet the damage, and a restart ends it, as if it were in the page cache. The fault Flip damages the disk itself.
+type rot struct {
+	next  damage // for the next snapshot that the node sends
+	how   damage // of the snapshot that ends with the entry `index`
+	index raft.Index
+}
+
+// damageOf returns the damage that a transfer of the snapshot meets, or zero.
+func (r *rot) damageOf(s raft.Snapshot) damage {
+	if r.next != 0 {
+		*r = rot{how: r.next, index: s.Index}
+	}
+	if r.index != s.Index {
+		return 0
+	}
+	return r.how
+}
+
+// written ends the damage if the node has written the damaged snapshot again.
+func (r *rot) written(s raft.Snapshot) {
+	if r.index == s.Index {
+		r.how = 0
+	}
 }
 
 // loseLog deletes the log and keeps the snapshots, like an incomplete restore from a backup. The node must then refuse to
@@ -55,7 +98,8 @@ func (w *world) diskFault(f Fault, m *simNode) bool {
 func (w *world) loseLog(f Fault, m *simNode) bool {
 	snapshots, err := m.fs.List(dataDir + "/" + wal.SnapshotDir)
 	names, err2 := m.fs.List(dataDir)
-	if err != nil || err2 != nil || len(snapshots) == 0 || m.lost || !w.mayLoseDisk(m) {
+	isSnapshot := func(name string) bool { return strings.HasSuffix(name, ".snap") }
+	if err != nil || err2 != nil || !slices.ContainsFunc(snapshots, isSnapshot) || m.lost || !w.mayLoseDisk(m) {
 		return false
 	}
 	w.crash(m, false)
@@ -122,7 +166,6 @@ func (w *world) flip(m *simNode, where uint64) bool {
 type backup struct {
 	id       raft.ID
 	disk     *vfs.Mem
-	lineage  lineage.Lineage
 	newest   raft.Index
 	accepted raft.Index
 	since    raft.Index // index of the last configuration that was durable and applied
@@ -143,7 +186,7 @@ const (
 func (w *world) copyDisk(m *simNode) backup {
 	r := m.raft()
 	durable, _ := r.SnapshotAt(min(r.DurableIndex(), r.Applied())) // while the node installs a snapshot, durable is empty
-	return backup{m.id, m.fs.CrashClone(w.chance.disk), m.lineage.Clone(), m.newest, m.accepted, durable.ConfigurationIndex}
+	return backup{m.id, m.fs.CrashClone(w.chance.disk), m.newest, m.accepted, durable.ConfigurationIndex}
 }
 
 func (w *world) restoreFault(f Fault, m *simNode) bool {
@@ -198,12 +241,13 @@ func (w *world) restore(m *simNode, from backup) bool {
 	if w.hadFewVoters(from.since) || w.healing || m.id != from.id || m.lost || m.forgot || m.stopped || !w.mayForget(m) {
 		return false
 	}
+	if !w.options.trustCopies && markCopied(from.disk, 0) != nil {
+		return false // the disk was full at each start, so the copy has no lineage file
+	}
 	w.crash(m, false)
 	w.mark("restored-from-an-older-copy")
 	w.tell("%v is restored from an older copy of its disk", m.id)
 	m.fs.Mem, m.newest, m.accepted, m.logModel = from.disk, from.newest, from.accepted, logModel{}
-	m.lineage = from.lineage
-	m.lineage.Copied, m.lineage.FirstTerm = !w.options.trustCopies, 0
 	m.forgot, m.lastBeforeRestore = true, m.life
 	w.restartAfter(m, time.Millisecond)
 	return true
@@ -231,19 +275,50 @@ func (w *world) mayForget(m *simNode) bool {
 	return len(w.configurations()) > 0
 }
 
-// recordStart records a start of a node in its lineage; see package lineage.
-func (w *world) recordStart(m *simNode, held lineage.LogEnd) {
-	w.starts++
-	m.lineage.Begin(w.starts)
-	m.announced = m.lineage.Announce(held)
-	m.met = [slotsMax]uint32{}
+// markCopied changes the lineage file as lineage.Open does when it finds that the file is a copy. Open cannot find this out on a simulated
+// disk, whose files have no creation time.
+func markCopied(disk *vfs.Mem, firstTerm raft.Term) error {
+	f, err := disk.OpenWrite(dataDir + "/" + wal.SnapshotDir + "/lineage.json")
+	if err != nil {
+		return err
+	}
+	defer func() { _ = f.Close() }()
+	var record map[string]json.RawMessage
+	if err := json.NewDecoder(io.NewSectionReader(f, 0, math.MaxInt64)).Decode(&record); err != nil {
+		return err
+	}
+	record["copied"], record["first_term"] = []byte("true"), fmt.Append(nil, uint64(firstTerm))
+	text, err := json.Marshal(record)
+	if err == nil {
+		_, err = f.WriteAt(text, 0)
+	}
+	return errors.Join(err, f.Truncate(int64(len(text))), f.Sync())
 }
 
-// confirmed records that a node on an older copy of its disk has caught up. From then on, its vote counts like any other vote.
+// announce reports whether a node may connect to other nodes. As in package transport, the node must first write the id of its start.
+func (w *world) announce(m *simNode) bool {
+	if m.announced.Count > 0 {
+		return true
+	}
+	if m.lineage.Announceable() != nil {
+		w.mark("start-not-written")
+		return false
+	}
+	var err error
+	if m.announced, err = lineage.ParseAnnouncement(m.lineage.Announce()); err != nil {
+		w.fail("lineage", "the other nodes cannot read what %v announces: %v", m.id, err)
+	}
+	return err == nil
+}
+
+// confirmed records that a node on an older copy of its disk has caught up. From then on, its vote counts like any other vote. If the
+// node cannot write this to its disk, it must catch up again after its next start.
 func (w *world) confirmed(m *simNode, now lineage.LogEnd) {
 	w.mark("older-copy-caught-up")
-	m.lineage.Confirm(now)
-	m.announced, m.forgot = m.lineage.Announce(m.announced.LogEnd), false
+	if m.lineage.Confirm(now) == nil {
+		m.announced, m.forgot = lineage.Announcement{}, false
+		w.announce(m)
+	}
 }
 
 // handshake reports whether a node accepts a connection from the sender of a message. After a restart, the sender connects
@@ -259,7 +334,7 @@ func (w *world) handshake(m *simNode, f *flight) bool {
 	}
 	var err error
 	w.act(m, func() {
-		_, err = m.lineage.Admit(from.id, from.announced, func() error { return m.driver.MemberStarted(from.id, from.announced) })
+		err = m.lineage.Admit(from.id, from.announced, func() error { return m.driver.MemberStarted(from.id, from.announced) })
 	})
 	if !m.up || w.failure != nil {
 		return false

@@ -86,8 +86,12 @@ func (w *world) open(m *simNode) (raft.PersistentState, error) {
 	if err != nil {
 		return raft.PersistentState{}, err
 	}
-	m.log, m.snaps = log, directory.Store
-	w.recordStart(m, directory.LogEnd())
+	w.starts++
+	if err := directory.Begin(w.starts); err != nil {
+		return raft.PersistentState{}, err
+	}
+	m.log, m.snaps, m.lineage = log, directory.Store, directory.Lineage()
+	m.announced, m.met = lineage.Announcement{}, [slotsMax]uint32{}
 	disk := directory.PersistentState()
 	if is := imageOf(disk.HardState, found.Base, found.Entries); is.last() < disk.Snapshot.Index || is.term(disk.Snapshot.Index) != disk.Snapshot.Term {
 		w.mark("log-emptied-after-snapshot")
@@ -110,11 +114,9 @@ func (w *world) driverConfig(m *simNode, stored raft.PersistentState) driver.Con
 		Snapshots: &snapshots{w, m}, SnapshotEntries: p.Snapshot, SnapshotBytesMin: p.SnapshotBytes,
 		OnConfirmed: func(now lineage.LogEnd) { w.confirmed(m, now) },
 	}
-	if m.lineage.Copied {
-		if m.lineage.FirstTerm == 0 {
-			m.lineage.SetFirstTerm(stored.HardState.Term, time.Unix(int64(w.now/time.Millisecond), 0)) // simulated elections take milliseconds, not seconds
-		}
-		config.Raft.Unconfirmed, config.Raft.FirstTerm = true, m.lineage.FirstTerm
+	if m.lineage.Copied() {
+		now := time.Unix(int64(w.now/time.Millisecond), 0) // simulated elections take milliseconds, not seconds
+		config.Raft.Unconfirmed, config.Raft.FirstTerm = true, m.lineage.FirstTerm(now)
 	}
 	return config
 }
@@ -175,7 +177,8 @@ func (w *world) crash(m *simNode, powerFails bool) {
 	}
 	m.up, m.writing, m.starting = false, false, false
 	m.fs.cutAt, m.fs.failing, m.cutSend, m.cutInstall, m.endAtWrite = 0, false, 0, false, nil
-	m.driver, m.applier, m.log, m.snaps, m.store = nil, nil, nil, nil, nil
+	m.driver, m.applier, m.log, m.snaps, m.lineage, m.store = nil, nil, nil, nil, nil, nil
+	m.rot = rot{}
 	m.inbox, m.queue, m.spare = driver.Inbox{}, driver.Queue{}, nil
 	if powerFails {
 		m.fs.Crash(w.chance.disk)

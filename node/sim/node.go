@@ -28,7 +28,6 @@ type simNode struct {
 	fs   *disk
 	lost bool // the data on the disk is damaged or lost
 
-	lineage           lineage.Lineage
 	forgot            bool   // the node runs on an older copy of its disk, so other nodes may refuse it
 	lastBeforeRestore uint32 // value of `life` when an older copy replaced the disk
 
@@ -50,6 +49,7 @@ type simNode struct {
 	starting      bool
 	log           *wal.Log
 	snaps         *snapshot.Store
+	lineage       *lineage.Store
 	store         *kv.Store
 	driver        *driver.Driver
 	applier       *driver.Applier
@@ -66,6 +66,7 @@ type simNode struct {
 	wakeScheduled bool           // an event evWake is scheduled
 	unanswered    int            // requests that the node got before the faults ended, and has not answered
 	outbox        driver.SnapshotQueue
+	rot           rot
 	role          raft.Role
 	term          raft.Term
 	members       raft.Configuration // the node's configuration after its last event
@@ -76,7 +77,7 @@ type simNode struct {
 	committed     raft.Index
 	leadsUntil    raft.Index // a removed leader must step down after the commit of this entry; zero for other nodes
 
-	announced lineage.Announcement // what the node sends about its latest start when it connects to other nodes
+	announced lineage.Announcement // what the node sends when it connects to other nodes; empty before its first connection
 	met       [slotsMax]uint32     // by slot: the value of `life` of another node when this node last accepted a connection from it
 	excluded  bool                 // other nodes refuse this node, because its disk is an older copy
 
@@ -111,7 +112,7 @@ func (w *world) newDisk(m *simNode) {
 	m.logLost = false
 	m.lost, m.stopped, m.founders, m.members, m.since = false, false, nil, raft.Configuration{}, 0
 	m.logModel, m.newest, m.accepted = logModel{}, 0, 0
-	m.lineage, m.forgot, m.lastBeforeRestore = lineage.Lineage{}, false, m.life
+	m.forgot, m.lastBeforeRestore = false, m.life
 }
 
 func (m *simNode) raft() *raft.Raft { return m.driver.Raft() }
@@ -142,6 +143,7 @@ func (w *world) tick(m *simNode) {
 	if m.up && w.failure == nil {
 		w.checkLeaderIsMember(m)
 		w.checkTransportMembers(m)
+		w.checkStatus(m, m.driver.Status())
 	}
 }
 

@@ -244,11 +244,11 @@ pre-vote-refused vote-refused-log-behind vote-refused-already-voted vote-ignored
 leader-hears-no-majority leader-saw-newer-term leader-with-stalled-disk transfer-done transfer-given-up leader-removed
 log-cut configuration-truncated message-cut message-twice message-overtook message-held-by-clog message-to-an-earlier-id
 message-of-another-cluster snapshot-taken snapshot-failed snapshot-sent snapshot-installed snapshot-lost-and-sent-again
-snapshot-not-needed snapshot-of-a-deposed-leader snapshot-arrived-behind-the-commit-index
+damaged-snapshot-not-sent snapshot-not-needed snapshot-of-a-deposed-leader snapshot-arrived-behind-the-commit-index
 late-snapshot-with-older-members snapshot-replaced-conflicting-entries crash-at-a-file-system-call crash-in-recovery
 crash-between-two-sends crash-before-an-install crash-during-a-save torn-record-cut log-emptied-after-snapshot new-log-file-created
 log-files-dropped disk-full fsync-failed corruption-refused log-lost-refused restored-from-an-older-copy
-older-copy-refused older-copy-caught-up wiped-node-rejoined learner-promoted voter-removed removed-node-campaigns
+start-not-written older-copy-refused older-copy-caught-up wiped-node-rejoined learner-promoted voter-removed removed-node-campaigns
 change-refused-another-is-pending removal-refused-no-majority removed-id-refused promotion-refused-not-caught-up unknown-write-was-done
 unknown-write-was-not-done write-certainly-failed session-answered-a-retry key-used-for-another-request
 retry-refused-key-forgotten write-restarted-with-a-new-key condition-failed read-at-a-follower read-given-up overloaded

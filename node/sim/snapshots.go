@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"raftlab/node/driver"
+	"raftlab/node/storage/snapshot"
 	"raftlab/raft"
 )
 
@@ -31,6 +32,7 @@ func (c *snapshots) Take(s raft.Snapshot, write func(io.Writer) error) {
 			w.mark("snapshot-failed")
 			w.tell("%v could not write its snapshot of entries up to %d: %v", m.id, s.Index, err)
 		} else {
+			m.rot.written(s)
 			w.checkSnapshotTaken(m, s)
 		}
 		c.tell(0, func(d *driver.Driver) { d.SnapshotDone(s, err) })
@@ -89,11 +91,7 @@ func (c *snapshots) sendOne(message raft.Message) {
 	s, err := driver.DescribedSnapshot(message)
 	var body []byte
 	if err == nil {
-		var from io.ReadCloser
-		if from, _, err = m.snaps.Raw(s); err == nil {
-			body, err = io.ReadAll(from)
-			err = errors.Join(err, from.Close())
-		}
+		body, err = c.file(s)
 	}
 	if err != nil {
 		c.sent(message.To, err)
@@ -119,6 +117,25 @@ func (c *snapshots) sendOne(message raft.Message) {
 	}
 	t := &transfer{w, m, w.byID[message.To], message, answer}
 	w.later(offer, func() { t.reach(snapshotTries, func() { t.offer(body, travel) }) })
+}
+
+// file reads the file of a snapshot for a transfer.
+func (c *snapshots) file(s raft.Snapshot) (body []byte, err error) {
+	disk := c.m.fs
+	disk.damage = c.m.rot.damageOf(s)
+	defer func() {
+		if disk.damage != 0 && snapshot.IsLost(err) {
+			c.w.mark("damaged-snapshot-not-sent")
+			c.w.tell("%v cannot send its snapshot of entries up to %d: %v", c.m.id, s.Index, err)
+		}
+		disk.damage = 0
+	}()
+	from, _, err := c.m.snaps.Raw(s)
+	if err != nil {
+		return nil, err
+	}
+	body, err = io.ReadAll(from)
+	return body, errors.Join(err, from.Close())
 }
 
 type transfer struct {

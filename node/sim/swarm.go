@@ -102,7 +102,7 @@ func (d draw) slowTransfers(p *Plan) []Fault {
 	p.Snapshot, p.Tail, p.Stream = pick(d, 3, 5, 10, 30), pick(d, 1, 5), d.between(0, pick(d, 10*time.Millisecond, time.Second, time.Second))
 	p.Uneven = pick(d, 20, 200)
 	p.Ops = max(p.Ops, 200)
-	kinds := []FaultKind{Isolate, Deaf, Crash, Kill, CrashInstall, CrashInstall, Add, Add, Remove, Remove, Churn, Wipe, Transfer, Snapshot, Full, Clog}
+	kinds := []FaultKind{Isolate, Deaf, Crash, Kill, CrashInstall, CrashInstall, Add, Add, Remove, Remove, Churn, Wipe, Transfer, Snapshot, Full, Clog, Rot}
 	meanwhile := Fault{At: d.between(100*time.Millisecond, p.Until/2), Kind: Churn, Who: 1, For: p.Until, N: duringTransfers}
 	if d.IntN(2) > 0 { // leaders also fail, so a node that receives a snapshot may have entries that the new leader lacks
 		topple := Fault{At: d.between(100*time.Millisecond, p.Until/2), Kind: Topple, Who: 1, For: p.Until, N: withFollowers | duringSnapshots | pick(d, 0, uint64(withWrites))}
@@ -165,7 +165,7 @@ func (d draw) mixed(p *Plan) []Fault {
 // missing here, randomFaults chooses N in another way, or N has no meaning.
 var parameters = [faultKinds]struct{ least, most uint64 }{
 	Lossy: {5, 94}, Crash: {0, 7}, Kill: {0, 7}, Delay: {1, uint64(raft.MsgTimeoutNow)}, Sleep: {1, 600}, SmallDisk: {0, 29}, Churn: {0, 2},
-	Topple: {0, 1}, Full: {0, 3}, Restore: {0, 3}, Flip: {0, 2}, Stray: {1, 10}, Jump: {1, 60}, SlowSync: {1, 200}, Move: {0, 3},
+	Topple: {0, 1}, Full: {0, 3}, Restore: {0, 3}, Flip: {0, 2}, Stray: {1, 10}, Jump: {1, 60}, SlowSync: {1, 200}, Move: {0, 3}, Rot: {0, 2},
 }
 
 // randomFaults returns fewer than `most` faults of the types in `kinds`, in the order of their times.

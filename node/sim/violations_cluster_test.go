@@ -82,6 +82,16 @@ var membershipViolations = []violation{
 		m.others = m.others[1:]
 		w.checkTransportMembers(m)
 	})},
+	{"the status keeps a replaced configuration", "members", "has the configuration", duringRun(func(w *world, m *simNode) {
+		s := m.driver.Status()
+		s.Configuration.Members = s.Configuration.Members[1:]
+		w.checkStatus(m, s)
+	})},
+	{"the status keeps the address of an earlier leader", "members", "but Raft is leader", duringRun(func(w *world, m *simNode) {
+		s := m.driver.Status()
+		s.LeaderAddress = w.other(m).address
+		w.checkStatus(m, s)
+	})},
 	{"all nodes lose their disks and return with their old ids", "members", "too many nodes lost their disks", duringRun(func(w *world, _ *simNode) {
 		for _, m := range w.members {
 			old := m.id

@@ -297,7 +297,9 @@ var livenessViolations = []violation{
 		if m := w.leader(); m != nil {
 			restored := w.other(m)
 			w.crash(restored, false)
-			restored.lineage.Copied, restored.lineage.FirstTerm = true, 1 // a new term at each start would prevent a stable leader
+			if err := markCopied(restored.fs.Mem, 1); err != nil { // a new first term at each start would prevent a stable leader
+				panic(err)
+			}
 			w.act(restored, func() { w.start(restored) })
 		}
 	})},
