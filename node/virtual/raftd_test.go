@@ -123,6 +123,7 @@ func run(ctx context.Context, self *virtual.Node) (err error) {
 		return errors.Join(err, peers.Close())
 	}
 	web := handler.HTTPServer()
+	web.Handler = &cache{next: web.Handler, values: map[string]cached{}}
 	served := make(chan error, 1)
 	go func() { served <- web.Serve(listener) }()
 	select {
