@@ -98,6 +98,7 @@ var layers = []layer{
 	{"walks", Mutant.inCore, (*Suite).walks},
 	{"simulator", Mutant.inNode, (*Suite).simulator},
 	{"virtual", Mutant.inProgram, (*Suite).virtual},
+	{"raftd", func(m Mutant) bool { return m.Kind != Checker }, (*Suite).raftd},
 	{"processes", Mutant.inClusters, func(m *Suite, ctx context.Context, mutant Mutant, _, dir string) Finding {
 		return m.clusters(ctx, mutant, dir, "process")
 	}},
@@ -182,7 +183,7 @@ func (m *Suite) Fit(all []Mutant) error {
 // goTest compiles the tests of a package with the bug. Compiling is a separate step, because the measured time of
 // a layer must not include it.
 func (m *Suite) goTest(ctx context.Context, overlay, pkg, out string) error {
-	if _, err := os.Stat(out); err == nil {
+	if exists(out) {
 		return nil // another layer has compiled these tests
 	}
 	build := exec.CommandContext(ctx, "go", "test", "-c", "-overlay="+overlay, "-o", out, pkg)
@@ -202,6 +203,9 @@ func (m *Suite) run(ctx context.Context, pkg, binary string, limit time.Duration
 	test := exec.CommandContext(ctx, binary, args...)
 	test.Dir = filepath.Join(m.Root, filepath.FromSlash(pkg))
 	test.WaitDelay = time.Second
+	if overlay := filepath.Join(filepath.Dir(binary), overlayFile); exists(overlay) { // a test that compiles raftd must get the bug too
+		test.Env = append(test.Environ(), "GOFLAGS="+os.Getenv("GOFLAGS")+" -overlay="+overlay)
+	}
 	b, err := test.CombinedOutput()
 	if ctx.Err() != nil {
 		err = errHangs
@@ -210,6 +214,11 @@ func (m *Suite) run(ctx context.Context, pkg, binary string, limit time.Duration
 		took = s.UserTime() + s.SystemTime()
 	}
 	return string(b), took, err
+}
+
+func exists(file string) bool {
+	_, err := os.Stat(file)
+	return err == nil
 }
 
 var errHangs = errors.New("the test did not end")
@@ -268,6 +277,13 @@ func (m *Suite) tests(ctx context.Context, mutant Mutant, overlay, dir string) F
 		all.Tries, all.Seconds, all.Command = 1, all.Seconds+f.Seconds, f.Command
 	}
 	return all
+}
+
+// raftd runs the tests that start the program raftd.
+func (m *Suite) raftd(ctx context.Context, mutant Mutant, overlay, dir string) Finding {
+	f := m.test(ctx, mutant, overlay, dir, "./node/cmd/raftd", notTests)
+	f.Command = fmt.Sprintf("raftlab bugs %s --layers raftd", mutant.ID)
+	return f
 }
 
 // notTests are tests that the layer `tests` skips. Some of them belong to another layer, and the others only read the source.

@@ -114,6 +114,32 @@ func TestFlakyTestsAreNotFindings(t *testing.T) {
 	}
 }
 
+func TestATestThatCompilesRaftdGetsTheBugOnlyIfItHasTheBugItself(t *testing.T) {
+	root, err := ModuleRoot(".")
+	if err != nil {
+		t.Fatal(err)
+	}
+	planted, err := Find("local-read")
+	if err != nil {
+		t.Fatal(err)
+	}
+	patched, unpatched := t.TempDir(), t.TempDir()
+	overlay, err := planted.Overlay(root, patched)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for dir, want := range map[string]bool{patched: true, unpatched: false} {
+		test := filepath.Join(dir, "test")
+		if err := os.WriteFile(test, []byte("#!/bin/sh\ngo env GOFLAGS\n"), 0o755); err != nil {
+			t.Fatal(err)
+		}
+		flags, _, err := (&Suite{Root: root}).run(t.Context(), ".", test, time.Minute)
+		if err != nil || strings.Contains(flags, "-overlay="+overlay) != want {
+			t.Errorf("the go command of the test has the flags %q (error %v); want the overlay with the bug: %t", flags, err, want)
+		}
+	}
+}
+
 func TestEveryCanaryHasALayerThatRunsItsCode(t *testing.T) {
 	for id, layer := range Canaries {
 		m, err := Find(id)

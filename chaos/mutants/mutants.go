@@ -131,6 +131,8 @@ func (m Mutant) Build(ctx context.Context, root, out string) error {
 	return GoBuild(ctx, root, out, "./node/cmd/raftd", "-overlay", overlay)
 }
 
+const overlayFile = "overlay.json"
+
 // Overlay writes a patched copy of each changed source file to the directory `dir`. Overlay returns the path of the JSON file for
 // the flag -overlay of go build and go test.
 func (m Mutant) Overlay(root, dir string) (string, error) {
@@ -150,7 +152,7 @@ func (m Mutant) Overlay(root, dir string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	overlay := filepath.Join(dir, "overlay.json")
+	overlay := filepath.Join(dir, overlayFile)
 	return overlay, os.WriteFile(overlay, raw, 0o600)
 }
 

@@ -38,7 +38,7 @@ func bugsCommand(stdout io.Writer) *cobra.Command {
 		RunE:              func(_ *cobra.Command, ids []string) error { return o.run(stdout, ids) },
 	}
 	f := c.Flags()
-	f.StringSliceVar(&o.layers, "layers", mutants.Cheap(), "layers to run; only the layers named processes and containers start real clusters")
+	f.StringSliceVar(&o.layers, "layers", mutants.Cheap(), "layers to run; only the layers named raftd, processes and containers start real clusters")
 	f.IntVar(&o.seeds, "seeds", 1000, "number of seeds for each run of the simulator")
 	f.IntVar(&o.tries, "tries", 5, "how many times to run the simulator and the random walks of the model checker; each run uses new seeds")
 	f.StringVar(&o.explore, "explore", "", "run only the model checker (the layer explorer), and pass these flags to go test ./raft/modelcheck")
