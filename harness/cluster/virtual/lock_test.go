@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"net"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -23,12 +24,14 @@ import (
 	"raftlab/linearizability"
 )
 
-// lockService is a System with the functions acquire and release, over HTTP.
+// lockService is a System with the functions acquire, release and generate, over HTTP.
 type lockService struct{ harness.Connector }
 
 func (*lockService) Name() string                                   { return "locks" }
 func (*lockService) Spec(harness.Node, []harness.Node) harness.Spec { return harness.Spec{} }
-func (*lockService) Kinds() []linearizability.Kind                  { return workload.Locks.Functions }
+func (*lockService) Kinds() []linearizability.Kind {
+	return slices.Concat(workload.Locks.Functions, workload.IDs.Functions)
+}
 func (s *lockService) Ready(ctx context.Context, endpoint string) error {
 	conn, err := s.DialContext(ctx, "tcp", endpoint)
 	if err == nil {
@@ -65,13 +68,14 @@ func (c *lockClient) Do(ctx context.Context, op linearizability.Operation) linea
 	return linearizability.Result{Outcome: linearizability.OK}
 }
 
-// held is the state of one lock.
+// held is the state of one lock or counter.
 type held struct {
-	Token int
-	Until time.Time
+	Token   int
+	Until   time.Time
+	Counter bool
 }
 
-// locks serves locks with a lease. If it is forgetful, a restart forgets which locks are held.
+// locks serves locks with a lease, and counters. If it is forgetful, a restart forgets which locks are held, and resets the counters.
 func locks(forgetful bool) func(context.Context, *virtual.Node) error {
 	return func(ctx context.Context, self *virtual.Node) error {
 		listener, err := self.Listen("tcp", self.Address)
@@ -94,7 +98,9 @@ func locks(forgetful bool) func(context.Context, *virtual.Node) error {
 		}
 		if forgetful {
 			for name, lock := range all {
-				all[name] = held{Token: lock.Token}
+				if all[name] = (held{Token: lock.Token}); lock.Counter {
+					delete(all, name)
+				}
 			}
 		}
 		server := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -106,11 +112,14 @@ func locks(forgetful bool) func(context.Context, *virtual.Node) error {
 			switch {
 			case err != nil:
 				return
+			case action == "generate":
+				lock = held{Token: lock.Token + 1, Counter: true}
+				answer = strconv.Itoa(lock.Token)
 			case action == "release" && strconv.Itoa(lock.Token) == string(value):
 				lock.Until = time.Time{}
 			case action == "acquire" && !time.Now().Before(lock.Until):
 				lease, _ := strconv.Atoi(string(value))
-				lock = held{lock.Token + 1, time.Now().Add(time.Duration(lease) * time.Millisecond)}
+				lock = held{Token: lock.Token + 1, Until: time.Now().Add(time.Duration(lease) * time.Millisecond)}
 				answer = strconv.Itoa(lock.Token)
 			}
 			all[name] = lock
@@ -132,13 +141,25 @@ func locks(forgetful bool) func(context.Context, *virtual.Node) error {
 	}
 }
 
-func lockTest(t *testing.T, forgetful bool) chaos.Test {
+func lockTest(t *testing.T, w workload.Workload, forgetful bool) chaos.Test {
 	return chaos.Test{
-		System: &lockService{}, Workload: workload.Locks, Nodes: 1, Backend: virtual.Backend{Run: locks(forgetful)}, Out: t.TempDir(),
+		System: &lockService{}, Workload: w, Nodes: 1, Backend: virtual.Backend{Run: locks(forgetful)}, Out: t.TempDir(),
 		Schedule: chaostest.Schedule(t, "seed 7\nat 1s crash n1 for 200ms\nat 2s crash n1 for 200ms\nat 3s crash n1 for 200ms\nend 5s"),
 	}
 }
 
-func TestALockServiceKeepsItsPromise(t *testing.T) { chaostest.Virtual(t, lockTest(t, false)) }
+func TestALockServiceKeepsItsPromise(t *testing.T) {
+	chaostest.Virtual(t, lockTest(t, workload.Locks, false))
+}
 
-func TestALockThatARestartForgetsIsFound(t *testing.T) { chaostest.MustFail(t, lockTest(t, true)) }
+func TestALockThatARestartForgetsIsFound(t *testing.T) {
+	chaostest.MustFail(t, lockTest(t, workload.Locks, true))
+}
+
+func TestACounterKeepsItsPromise(t *testing.T) {
+	chaostest.Virtual(t, lockTest(t, workload.IDs, false))
+}
+
+func TestACounterThatARestartResetsIsFound(t *testing.T) {
+	chaostest.MustFail(t, lockTest(t, workload.IDs, true))
+}

@@ -23,7 +23,7 @@ import (
 	"raftlab/node/storage/vfs"
 )
 
-// Config is the place of one node. A main function would set it with net.Listen, net.Dialer and vfs.OS.
+// Config is the place of one node. The command in cmd/quorum sets it with net.Listen, net.Dialer and vfs.OS.
 type Config struct {
 	Self     string   // address of this node
 	Peers    []string // addresses of all nodes
@@ -69,7 +69,9 @@ func (n *Store) Serve(ctx context.Context) error {
 // unknown.
 func Open(c Config, fail func(error)) (*Store, error) {
 	stored, err := load(c.Disk, !c.NoSync, fail)
-	return &Store{Config: c, copies: stored, client: http.Client{Transport: &http.Transport{DialContext: c.Dial}}}, err
+	n := &Store{Config: c, copies: stored, client: http.Client{Transport: &http.Transport{DialContext: c.Dial}}}
+	n.writes.Store(uint64(time.Now().UnixNano())) // an earlier process may have left a write with the same Count at a minority
+	return n, err
 }
 
 func (n *Store) ServeHTTP(w http.ResponseWriter, r *http.Request) {
