@@ -132,7 +132,7 @@ func run(t *testing.T, test chaos.Test, want chaos.Verdict) chaos.Result {
 		result := manySeeds(ctx, t, test, want)
 		if result.Interrupted {
 			release()
-			interrupt()
+			interrupt(t, result.Reason)
 		}
 		return result
 	} else if seeds() > 1 {
@@ -163,7 +163,7 @@ func run(t *testing.T, test chaos.Test, want chaos.Verdict) chaos.Result {
 	}
 	if result.Interrupted && !timeout {
 		release()
-		interrupt()
+		interrupt(t, message)
 	}
 	return result
 }
@@ -256,8 +256,11 @@ func outputDir(t *testing.T) string {
 }
 
 // interrupt sends SIGINT to this process. The run has caught the first SIGINT, so the process needs a second one to end. If
-// another run is in progress, that run catches it.
-func interrupt() {
+// another run is in progress, that run catches it. Without -v, the log of t ends with the process, so interrupt prints the message.
+func interrupt(t *testing.T, message string) {
+	if !testing.Verbose() {
+		fmt.Printf("%s: %s\n", t.Name(), message)
+	}
 	if self, err := os.FindProcess(os.Getpid()); err == nil {
 		self.Signal(os.Interrupt)
 	}

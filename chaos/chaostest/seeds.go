@@ -151,18 +151,20 @@ func manySeeds(ctx context.Context, t *testing.T, test chaos.Test, want chaos.Ve
 	case broken != nil:
 		t.Fatalf("seed %d: %v\n%s", failing, broken, failure.output)
 	case failure.failed:
-		t.Errorf("seed %d failed, after %d seeds that passed in %v\n%s\n%s", failing, passed, took, failure.output, shrink(ctx, t, failing, failure))
+		result.Reason = fmt.Sprintf("seed %d failed, after %d seeds that passed in %v\n%s\n%s", failing, passed, took, failure.output, shrink(ctx, t, failing, failure))
 		result.Verdict, result.Interrupted = chaos.Fail, errors.Is(ctx.Err(), context.Canceled)
 	case errors.Is(ctx.Err(), context.DeadlineExceeded):
-		t.Errorf("the -timeout of go test ended the run after %d of %d seeds, which passed in %v; set a longer one, such as -timeout 2h, before -args", passed, count, took)
+		result.Reason = fmt.Sprintf("the -timeout of go test ended the run after %d of %d seeds, which passed in %v; set a longer one, such as -timeout 2h, before -args", passed, count, took)
 		result.Verdict = chaos.Unknown
 	case ctx.Err() != nil:
-		t.Errorf("interrupted after %d of %d seeds in %v; all of them passed", passed, count, took)
+		result.Reason = fmt.Sprintf("interrupted after %d of %d seeds in %v; all of them passed", passed, count, took)
 		result.Verdict, result.Interrupted = chaos.Unknown, true
 	default:
 		t.Logf("%d seeds passed, from %d to %d, in %v", passed, first, first+count-1, took)
 		result.Verdict = want
+		return result
 	}
+	t.Error(result.Reason)
 	return result
 }
 

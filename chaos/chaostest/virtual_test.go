@@ -51,12 +51,16 @@ func TestStore(t *testing.T) {
 		test.Schedule = schedule.Schedule{}
 	case "panic":
 		test.Schedule.Seed = 0
+	case "interrupt":
+		test.Schedule.End = 10 * time.Minute
 	case "idle": // each of the many seeds waits for its interrupt, without a processor
 		if flag.Lookup("seeds").Value.String() == "1" {
 			time.Sleep(time.Minute)
 		}
 	}
-	chaostest.Virtual(t, test)
+	if chaostest.Virtual(t, test).Interrupted {
+		time.Sleep(time.Minute) // the interrupt must end the program
+	}
 }
 
 // The lab extends a fault if elections are slow. Clients must still use the store for the planned time after the fault.
@@ -85,6 +89,8 @@ func store(ctx context.Context, self *virtual.Node) error {
 	switch wrong {
 	case "panic":
 		go panic("a bug")
+	case "interrupt":
+		time.AfterFunc(time.Second, func() { syscall.Kill(os.Getpid(), syscall.SIGINT) })
 	case "context":
 		for range 3 {
 			go ignoreTheContext()
@@ -187,6 +193,7 @@ func TestMistakesAreExplained(t *testing.T) {
 		"busy":        {"busy", []string{"-test.timeout=10s"}, `virtual time stands still.*must return when its context ends:\s+goroutine \d+ \[syscall.*neverWait`},
 		"context":     {"context", nil, `Let them return when the context ends:\s+goroutine [^\n]*\s+time.Sleep[^\n]*\n[^\n]*\s+\S+ignoreTheContext.*and 2 more.*--- PASS`},
 		"panic":       {"panic", nil, `RAFTLAB_SEED=\d+\n.*panic: a bug`},
+		"interrupt":   {"interrupt", []string{"-test.v=false"}, `UNKNOWN: interrupted.*report: `},
 		"unconnected": {"unconnected", nil, `got UNKNOWN.*no node has connected to another; connect with Node.DialContext`},
 
 		"unknown is not shrunk": {"unconnected", []string{"-seeds=2"}, `no smaller schedule: the lab shrinks only a run with the verdict FAIL`},

@@ -1,5 +1,5 @@
 // Package virtual runs a replicated system inside one test, in virtual time. Each node is a call of a Go function, the network is in
-// memory, and a run of 25 seconds takes less than one second of computing:
+// memory, and a run of 25 seconds takes about one second of computing:
 //
 //	chaostest.Virtual(t, chaos.Test{
 //		System: &httpkv.System{KeyPath: "/kv/{key}"},
@@ -24,5 +24,7 @@
 // Their connections and their reads of Node.FS fail. Their writes to Node.FS seem to succeed, and Accept waits until the listener is closed,
 // so a node may panic after an error of these calls. All nodes and all starts share the global variables of the test program.
 //
-// With one processor (GOMAXPROCS=1), the same seed gives the same run, if the nodes take their random numbers from Node.Rand.
+// Package chaostest runs the bubble on one processor. The same seed then gives the same run, if the nodes take their random numbers from
+// Node.Rand, and if they do not depend on what the Go runtime chooses at random: the order of a map, one of several ready cases of a select,
+// or the order of goroutines that wake at the same time.
 package virtual
