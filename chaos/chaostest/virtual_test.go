@@ -39,7 +39,7 @@ func TestStore(t *testing.T) {
 	}
 	switch os.Getenv(mistake) {
 	case "unconnected":
-		test.Nodes = 2
+		test.Nodes, test.StartTimeout = 2, 5*time.Second
 	case "fixed seed":
 		t.Setenv(chaostest.SeedVariable, "7")
 	case "default seed": // as in package node/virtual
