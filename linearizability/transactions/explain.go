@@ -126,9 +126,14 @@ func (j *judge) story(cycle []link) string {
 			return fmt.Sprintf("%s read an old state of %s: %s had changed it and ended before %s began.", first, j.h.keyName(a.key), second, first)
 		}
 	}
-	reasons := make([]string, len(cycle))
+	const told = 10 // Anomaly.Cycle has all steps
+	var reasons []string
 	for i, link := range cycle {
-		reasons[i] = j.reason(link)
+		if more := len(cycle) - i; i == told && more > 1 {
+			reasons = append(reasons, fmt.Sprintf("%d more such steps lead back to %s", more, j.h.name(cycle[0].from)))
+			break
+		}
+		reasons = append(reasons, j.reason(link))
 	}
 	last := len(reasons) - 1
 	return strings.Join(reasons[:last], ", ") + ", and " + reasons[last] + "."

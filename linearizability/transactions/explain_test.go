@@ -2,6 +2,7 @@ package transactions
 
 import (
 	"context"
+	"fmt"
 	"math"
 	"math/rand/v2"
 	"slices"
@@ -63,6 +64,21 @@ func TestExplanationsSayOnlyWhatTheHistoryShows(t *testing.T) {
 		if !strings.Contains(said, c.says) || strings.Contains(said, c.never) {
 			t.Errorf("%s: the report must say %q, and not %q:\n%s", c.about, c.says, c.never, said)
 		}
+	}
+}
+
+func TestALongCycleHasAShortExplanation(t *testing.T) {
+	const n = 300
+	var ring strings.Builder
+	for i := range n {
+		fmt.Fprintf(&ring, "%d 1-9 read k%[1]d nil, append k%d 1\n", i, (i+1)%n)
+	}
+	r, err := Check(t.Context(), parse(t, ring.String()))
+	if err != nil || len(r.Anomalies) != 1 {
+		t.Fatalf("%v, %+v", err, r)
+	}
+	if a := r.Anomalies[0]; len(a.Cycle) != n || !strings.Contains(a.Explanation, ", and 290 more such steps lead back to T1.") {
+		t.Errorf("the cycle has %d steps, and the explanation is %.600s", len(a.Cycle), a.Explanation)
 	}
 }
 
