@@ -79,7 +79,8 @@ func (r *Report) weakest(v Verdict) (levels []Level) {
 }
 
 // Check finds out which isolation levels the history keeps. It returns an error that wraps ErrHistory if the clients broke a rule of
-// the workload, such as writing a value twice. When ctx ends, the levels that need a search stay Undecided.
+// the workload, such as writing a value twice. When ctx ends, the levels that need a search stay Undecided, and a cycle
+// in the report may not be the shortest one.
 func Check(ctx context.Context, h *History) (*Report, error) {
 	v, err := readVersions(h)
 	if err != nil {
@@ -185,7 +186,7 @@ func (j *judge) explain(ctx context.Context) {
 			j.r.Anomalies = append(j.r.Anomalies, j.describe(l, a))
 		}
 	}
-	j.explainOthers()
+	j.explainOthers(ctx)
 	for i := range j.r.Anomalies {
 		a := &j.r.Anomalies[i]
 		a.Explanation += " " + j.r.contrast(a.Breaks)
@@ -196,7 +197,7 @@ func (j *judge) explain(ctx context.Context) {
 }
 
 // explainOthers adds a cycle for each stronger level that has one of its own, because mending the weakest level does not mend the others.
-func (j *judge) explainOthers() {
+func (j *judge) explainOthers(ctx context.Context) {
 	for isolation := ReadCommitted; isolation <= Serializable; isolation++ {
 		l := Level{Isolation: isolation}
 		if j.r.Verdict(l) != Fail || slices.ContainsFunc(j.r.Anomalies, func(a Anomaly) bool { return a.Breaks == l && a.Cycle != nil }) {
@@ -212,7 +213,7 @@ func (j *judge) explainOthers() {
 			continue
 		}
 		var best []link
-		newSearch(n, rest, searchWork/10).find(func(cycle []link) int {
+		newSearch(ctx, n, rest, searchWork/10).find(func(cycle []link) int {
 			if j.h.weakest(cycle) != l {
 				return len(j.h.txns)
 			}

@@ -1,6 +1,9 @@
 package transactions
 
-import "slices"
+import (
+	"context"
+	"slices"
+)
 
 // link is an edge with the transaction where it begins.
 type link struct {
@@ -18,6 +21,8 @@ type search struct {
 	hops      []hop
 	work      int // edges that the search may still follow
 	complete  bool
+	ctx       context.Context
+	found     bool // find has yielded a cycle
 }
 
 // hop is a step of a breadth-first search. The state after it is the transaction, and whether an anti-dependency led there.
@@ -27,9 +32,9 @@ type hop struct {
 	length int32
 }
 
-func newSearch(n *nodes, rest []bool, work int) *search {
+func newSearch(ctx context.Context, n *nodes, rest []bool, work int) *search {
 	component, count := n.components(rest)
-	s := &search{nodes: n, component: component, members: make([][]int32, count+1), seen: make([]int32, 2*len(n.h.txns)), work: work, complete: true}
+	s := &search{nodes: n, component: component, members: make([][]int32, count+1), seen: make([]int32, 2*len(n.h.txns)), work: work, complete: true, ctx: ctx}
 	for _, t := range n.byCall {
 		for _, c := range slices.Compact([]int32{component[t], component[n.commits+t]}) {
 			if c != 0 {
@@ -41,23 +46,36 @@ func newSearch(n *nodes, rest []bool, work int) *search {
 }
 
 // everything returns a search that is not limited to one component.
-func everything(n *nodes) *search {
-	return &search{nodes: n, component: make([]int32, n.total), members: [][]int32{n.byCall}, seen: make([]int32, 2*len(n.h.txns)), work: searchWork}
+func everything(ctx context.Context, n *nodes) *search {
+	return &search{nodes: n, component: make([]int32, n.total), members: [][]int32{n.byCall}, seen: make([]int32, 2*len(n.h.txns)), work: searchWork, ctx: ctx}
+}
+
+// continues reports whether the search may follow more edges. After the end of ctx, it stops as soon as it has a cycle, and has only a
+// little work left to find one. Up to read committed, the first cycle takes linear time, and the stronger levels rely on the answer.
+func (s *search) continues() bool {
+	switch {
+	case s.ctx.Err() == nil:
+	case s.found:
+		s.work = 0
+	case s.level.Isolation > ReadCommitted:
+		s.work = min(s.work, lateWork)
+	}
+	return s.work > 0
 }
 
 // find yields cycles. The caller returns the length that the next cycle may have at most, or zero to stop.
 func (s *search) find(yield func([]link) (longest int)) {
 	longest := len(s.h.txns)
+	defer func() { s.complete = s.complete && (longest < 2 || s.work > 0) }()
 	for c, members := range s.members {
 		for _, t := range members {
-			if longest < 2 || s.work <= 0 {
-				s.complete = s.complete && longest < 2
+			if longest < 2 || !s.continues() {
 				return
 			}
 			// What the history proves has no cycle without anti-dependencies here, because it keeps read committed.
 			if (s.level.Isolation != ConsistentView || s.tried) && s.component[s.commits+t] == int32(c) {
 				if cycle := s.path(t, t, int32(c), longest); cycle != nil {
-					longest = yield(cycle)
+					s.found, longest = true, yield(cycle)
 				}
 			}
 			if s.level.Isolation != ConsistentView {
@@ -69,7 +87,7 @@ func (s *search) find(yield func([]link) (longest int)) {
 					return
 				}
 				if rest := s.path(e.to, t, int32(c), longest-1); rest != nil {
-					longest = yield(append([]link{{t, e}}, rest...))
+					s.found, longest = true, yield(append([]link{{t, e}}, rest...))
 				}
 			})
 		}
@@ -113,7 +131,7 @@ func (s *search) path(from, to, c int32, longest int) []link {
 			end = int32(len(s.hops) - 1)
 		}
 	}
-	for at := int32(0); int(at) < len(s.hops) && end == none && int(s.hops[at].length) < longest && s.work > 0; at++ {
+	for at := int32(0); int(at) < len(s.hops) && end == none && int(s.hops[at].length) < longest && s.continues(); at++ {
 		h := s.hops[at]
 		t := h.to
 		committed := s.component[s.commits+t] == c // the cycle may continue after the commit

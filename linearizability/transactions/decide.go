@@ -28,6 +28,7 @@ func (v Verdict) String() string { return [...]string{"UNKNOWN", "PASS", "FAIL"}
 
 const (
 	searchWork = 100_000_000 // edges that the search for short cycles may follow
+	lateWork   = 1_000_000   // edges that it may still follow after the time limit, if it has no cycle yet
 	roundsMax  = 400         // orders of the free versions that are tried
 	cyclesMax  = 1000        // cycles that one order contributes
 )
@@ -40,7 +41,7 @@ func decide(ctx context.Context, v *versions, c *clock, level Level) answer {
 	proven := newNodes(&graph{versions: v, clock: c, level: level})
 	order, rest := proven.peel()
 	if rest != nil {
-		s := newSearch(proven, rest, searchWork)
+		s := newSearch(ctx, proven, rest, searchWork)
 		if cycle := s.shortest(); cycle != nil {
 			return answer{verdict: Fail, cycle: cycle, proven: true}
 		}
@@ -127,7 +128,7 @@ func (t *trial) decide(ctx context.Context, c *clock) answer {
 		if rest == nil {
 			return answer{verdict: Pass}
 		}
-		s := newSearch(n, rest, work)
+		s := newSearch(ctx, n, rest, work)
 		cycles, proven := 0, []link(nil)
 		s.find(func(cycle []link) int {
 			cycles++
@@ -153,7 +154,7 @@ func (t *trial) decide(ctx context.Context, c *clock) answer {
 			return answer{}
 		}
 		if !t.reorder() {
-			return answer{verdict: Fail, cycle: t.best, either: !t.implied(c, t.causes(t.best))}
+			return answer{verdict: Fail, cycle: t.best, either: !t.implied(ctx, c, t.causes(t.best))}
 		}
 	}
 	return answer{}
@@ -170,8 +171,8 @@ func (t *trial) causes(cycle []link) (pairs [][2]int32) {
 }
 
 // implied reports whether the order of each pair follows from what the transactions saw and when they ran.
-func (t *trial) implied(c *clock, pairs [][2]int32) bool {
-	s := everything(newNodes(&graph{versions: t.versions, clock: c, level: Level{ReadCommitted, t.level.Order}}))
+func (t *trial) implied(ctx context.Context, c *clock, pairs [][2]int32) bool {
+	s := everything(ctx, newNodes(&graph{versions: t.versions, clock: c, level: Level{ReadCommitted, t.level.Order}}))
 	return !slices.ContainsFunc(pairs, func(pair [2]int32) bool {
 		return s.path(t.writer[pair[0]], t.writer[pair[1]], 0, len(t.h.txns)) == nil
 	})

@@ -82,6 +82,51 @@ func TestALongCycleHasAShortExplanation(t *testing.T) {
 	}
 }
 
+// The ring is a long cycle, and the search begins there. The write skew of the last two transactions is the shortest one.
+func TestAtTheTimeLimitTheReportHasTheCycleThatWasFoundFirst(t *testing.T) {
+	const n = 50
+	var history strings.Builder
+	for i := range n {
+		fmt.Fprintf(&history, "%d 1-9 read k%[1]d nil, append k%d 1\n", i, (i+1)%n)
+	}
+	history.WriteString("50 2-9 read x nil, append y 1\n51 2-9 read y nil, append x 1")
+	ended, cancel := context.WithCancel(t.Context())
+	cancel()
+	for ctx, want := range map[context.Context]int{t.Context(): 2, ended: n} {
+		r, err := Check(ctx, parse(t, history.String()))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if a, _ := r.Violation(StrictSerializable); a.Name != "G2-item" || len(a.Cycle) != want {
+			t.Errorf("the context has the error %v: the anomaly is %q with %d steps, want G2-item with %d", ctx.Err(), a.Name, len(a.Cycle), want)
+		}
+	}
+}
+
+func TestATimeLimitChangesAVerdictOnlyToUndecided(t *testing.T) {
+	ended, cancel := context.WithCancel(t.Context())
+	cancel()
+	for seed := range uint64(1000) {
+		h := &History{}
+		txns := smallHistory(rand.New(rand.NewPCG(seed, 4)), seed%2 == 0)
+		for _, txn := range txns {
+			if err := h.Add(txn); err != nil {
+				t.Fatalf("seed %d: %v", seed, err)
+			}
+		}
+		early, err := Check(ended, h)
+		if err != nil {
+			t.Fatalf("seed %d: %v", seed, err)
+		}
+		full := checked(t, seed, txns)
+		for l := range allLevels {
+			if v := early.Verdict(l); v != Undecided && v != full.Verdict(l) {
+				t.Fatalf("seed %d: %v is %v at the time limit, and %v without one", seed, l, v, full.Verdict(l))
+			}
+		}
+	}
+}
+
 func TestTheStrongestLevelIsOnlyALowerBoundIfTheSearchEndedEarly(t *testing.T) {
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()

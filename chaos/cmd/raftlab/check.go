@@ -131,7 +131,7 @@ off, has changed since the run, or contains too little to find a violation.`,
 	c.Flags().StringVar(&flags.model, "model", "", "what the history must behave like (default: what its functions show)")
 	c.Flags().StringVar(&flags.initial, "initial", "", "value of each register or counter before its first write, or the total of a bank; nil if absent (default: what the first reads show)")
 	c.Flags().StringVar(&flags.level, "level", "", "isolation level that transactions must keep, such as snapshot-isolation (default strict-serializable)")
-	c.Flags().StringVar(&flags.memory, "memory", "1GiB", "most memory for the search")
+	c.Flags().StringVar(&flags.memory, "memory", "1GiB", "most memory for the search; does not apply to transactions")
 	c.Flags().DurationVar(&flags.timeout, "timeout", time.Minute, "longest time for the search")
 	c.Flags().BoolVar(&flags.json, "json", false, "print the verdict and its evidence as JSON")
 	return c

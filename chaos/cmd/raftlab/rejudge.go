@@ -24,6 +24,11 @@ func judgeRun(ctx context.Context, record verdict.Record, o judge.Options) (r ju
 			return linearizability.Check(ctx, history, o.Limits).Finding()
 		}
 	}
+	if slices.Contains(record.Workload.Functions, workload.Txn) && o.Limits.Timeout > 0 {
+		limited, cancel := context.WithTimeout(ctx, o.Limits.Timeout)
+		defer cancel()
+		ctx = limited
+	}
 	result := verdict.Judge(ctx, record)
 	r = judge.Result{Verdict: result.Verdict, Model: record.Workload.Name, Counts: result.Counts}
 	if r.Verdict != verdict.Pass {
