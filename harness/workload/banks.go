@@ -3,10 +3,12 @@ package workload
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"math/rand/v2"
 	"slices"
 
 	"raftlab/linearizability"
+	"raftlab/linearizability/transactions"
 )
 
 // Transfer moves money between two accounts. Its Value is JSON, such as {"from":0,"to":1,"amount":5}. If the balance is too low, the
@@ -37,7 +39,7 @@ var Banks = Workload{
 		}}, Transfer, Read)
 	},
 	Apply: applyTransfer,
-	Checkers: []Checker{perKey("money is conserved", bankKey, Read), {"linearizable", func(ctx context.Context, history []linearizability.Operation) linearizability.Finding {
+	Checkers: []Checker{conserved, {"linearizable", func(ctx context.Context, history []linearizability.Operation) linearizability.Finding {
 		history = slices.DeleteFunc(slices.Clone(history), func(op linearizability.Operation) bool {
 			return op.Kind == Read && op.Outcome != linearizability.OK // it has no result to check
 		})
@@ -50,6 +52,22 @@ var Banks = Workload{
 		}
 		return linearizability.CheckModel(ctx, history, Workload{Apply: applyTransfer}.Model(), linearizability.Options{})
 	}}},
+}
+
+var conserved = perKey("money is conserved", bankKey, Read)
+
+// bankPromising leaves out the check for linearizability if the level allows old reads. A transfer writes each account that its result
+// depends on, so no write skew is possible, and a bank with strong snapshot isolation is linearizable.
+func (w Workload) bankPromising(level transactions.Level) (Workload, error) {
+	if level.Isolation <= transactions.ReadCommitted {
+		return w, fmt.Errorf("%v allows wrong totals, so the workload %s has nothing to check; use snapshot-isolation or a stronger level, or the workload %s",
+			level, w.Name, Transactions.Name)
+	}
+	w.Level = level.String()
+	if !level.Includes(transactions.Level{Isolation: transactions.SnapshotIsolation, Order: transactions.RealTime}) {
+		w.Checkers = []Checker{conserved}
+	}
+	return w, nil
 }
 
 type transfer struct {

@@ -110,9 +110,36 @@ func TestTransactionsAreJudgedByThePromisedLevel(t *testing.T) {
 	if f := Transactions.Checkers[0].Check(t.Context(), skew[:1]); !strings.HasSuffix(f.Examined, "that holds: strict-serializable") {
 		t.Errorf("the checker returned %+v for a single transaction, want the strongest level", f)
 	}
-	for level, w := range map[string]Workload{"snapshot": Transactions, "serializable": Registers} {
+	for level, w := range map[string]Workload{"snapshot": Transactions, "serializable": Registers, "read-committed": Banks} {
 		if _, err := w.Promising(level); err == nil {
 			t.Errorf("the workload %s accepts the level %s", w.Name, level)
+		}
+	}
+}
+
+func TestABankIsJudgedByThePromisedLevel(t *testing.T) {
+	const move = `transfer {"from":0,"to":1,"amount":5}`
+	for level, allowsOld := range map[string]bool{
+		"snapshot-isolation": true, "serializable": true, "strong-session-serializable": true, "strong-snapshot-isolation": false, "strict-serializable": false,
+	} {
+		w, err := Banks.Promising(level)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, c := range []struct {
+			about, last string
+			passes      bool
+		}{
+			{"a current read", "read = [95,105,100,100,100]", true},
+			{"an old read", "read = [100,100,100,100,100]", allowsOld},
+			{"a refusal because of an old balance", `transfer {"from":1,"to":2,"amount":105} = refused`, allowsOld},
+			{"half of a transfer", "read = [95,100,100,100,100]", false},
+			{"a negative balance", "read = [-5,205,100,100,100]", false},
+		} {
+			want := map[bool]linearizability.Verdict{true: linearizability.Pass, false: linearizability.Fail}[c.passes]
+			if f := judge(t, w, script(move, "read = [95,105,100,100,100]", c.last)); f.Verdict != want {
+				t.Errorf("%s: the checkers returned %+v for %s, want %s", level, f, c.about, want)
+			}
 		}
 	}
 }

@@ -100,13 +100,16 @@ func transactional(name, about string, steps shape) Workload {
 // Promising returns the workload for a system that promises this isolation level to its transactions, such as "snapshot-isolation".
 // Anomalies that the level allows are then no violations.
 func (w Workload) Promising(level string) (Workload, error) {
-	if !slices.Contains(w.Functions, Txn) {
-		return w, fmt.Errorf("the workload %s has no transactions of the function txn, so no level changes its checks; leave out the level, or use %s, %s, %s or %s",
-			w.Name, Transactions.Name, RegisterTransactions.Name, LongFork.Name, WriteSkew.Name)
+	if !slices.Contains(w.Functions, Txn) && w.Name != Banks.Name {
+		return w, fmt.Errorf("the workload %s has no transactions, so no level changes its checks; leave out the level, or use %s, %s, %s, %s or %s",
+			w.Name, Transactions.Name, RegisterTransactions.Name, LongFork.Name, WriteSkew.Name, Banks.Name)
 	}
 	promised, err := transactions.ParseLevel(level)
 	if err != nil || promised == transactions.StrictSerializable {
 		return w, err
+	}
+	if w.Name == Banks.Name {
+		return w.bankPromising(promised)
 	}
 	w.Level, w.Checkers = promised.String(), []Checker{keeps(promised, promised.String())}
 	return w, nil

@@ -1,6 +1,7 @@
 package judge
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -11,11 +12,13 @@ import (
 )
 
 // banks checks that each read shows the same total, and unless credit is allowed, no negative balance. These are the rules of
-// jepsen.tests.bank. The banks of raftlab's own workload have known balances, so their whole history must be linearizable.
+// jepsen.tests.bank. The banks of raftlab's own workload have known balances, so their whole history must be linearizable,
+// unless the isolation level allows old reads.
 func banks(credit bool) func(context.Context, []linearizability.Operation, Options) Result {
 	return func(ctx context.Context, ops []linearizability.Operation, o Options) Result {
 		if !credit && o.Initial == nil && workload.IsBank(ops) {
-			return checkers(workload.Banks)(ctx, ops, o)
+			w, _ := workload.Banks.Promising(cmp.Or(o.Level, strictest)) // History has checked the level
+			return checkers(w)(ctx, ops, o)
 		}
 		var f findings
 		r := Result{}

@@ -85,10 +85,14 @@ func History(ctx context.Context, h linearizability.History, o Options) (Result,
 	if h.Operations[0].Kind == workload.Txn {
 		return recordedTransactions(ctx, h, o)
 	}
-	if o.Level != "" {
-		return Result{}, fmt.Errorf("the history has no transactions, so it cannot be judged by the isolation level %s", o.Level)
-	}
 	m, err := modelOf(h.Operations, o.Model)
+	switch {
+	case o.Level == "":
+	case err == nil && (m.name == "bank" || m.name == "credit-bank"):
+		_, err = workload.Banks.Promising(o.Level)
+	default:
+		err = fmt.Errorf("the history has no transactions, so it cannot be judged by the isolation level %s", o.Level)
+	}
 	if err == nil {
 		err = o.fit(m, h.Operations)
 	}

@@ -115,6 +115,20 @@ func TestACommittedTransactionMustHaveTheOperationsOfItsCall(t *testing.T) {
 	}
 }
 
+func TestTheLevelOfABankDecidesAboutOldReads(t *testing.T) {
+	ok := linearizability.Result{Outcome: linearizability.OK}
+	h := linearizability.History{Operations: []linearizability.Operation{
+		{ID: 1, Kind: "transfer", Key: "b", Value: `{"from":0,"to":1,"amount":5}`, Call: 1, Return: 2, Result: ok},
+		{ID: 2, Process: 1, Kind: "read", Key: "b", Call: 3, Return: 4, Result: ok},
+	}}
+	h.Operations[1].Got = linearizability.Value("[100,100,100,100,100]")
+	for level, want := range map[string]linearizability.Verdict{"": linearizability.Fail, "serializable": linearizability.Pass, "read-committed": ""} {
+		if r, err := History(t.Context(), h, Options{Level: level}); r.Verdict != want || (err != nil) != (want == "") {
+			t.Errorf("level %q: the verdict is %q with the error %v, want %q", level, r.Verdict, err, want)
+		}
+	}
+}
+
 func TestALevelNeedsTransactions(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "history.edn")
 	if err := os.WriteFile(path, []byte(history("0|write|1|ok|1", "1|read|nil|ok|1")), 0o600); err != nil {
