@@ -44,6 +44,9 @@ func (w *world) request(m *simNode, x *call, back func(answer)) {
 		back(answer{err: errRefused})
 		return
 	}
+	if w.options.handler != nil && w.options.handler(w, m, x, back) {
+		return
+	}
 	life := m.life
 	if x.kind == linearizability.Get {
 		floor := w.watch.Committed()

@@ -27,6 +27,8 @@ type Options struct {
 	Picture *Picture
 
 	trustCopies bool // a test plants this bug: a node does not notice that it runs on an older copy of its disk
+	// A test plants a bug in the handling of requests. The function returns false to leave a request to the correct code.
+	handler func(*world, *simNode, *call, func(answer)) bool
 }
 
 type Result struct {
