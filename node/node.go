@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"raftlab/node/driver"
+	"raftlab/node/founding"
 	"raftlab/node/internal/clock"
 	"raftlab/node/storage/lineage"
 	"raftlab/raft"
@@ -56,6 +57,8 @@ type Node struct {
 	lineage  *lineage.Store         // may be nil
 	outdated atomic.Pointer[string] // reason why another member refuses this data directory, or nil
 	waits    atomic.Bool            // this node must not lead yet; see awaitPredecessor
+
+	stranger atomic.Pointer[founding.Sighting] // the latest node of another cluster that has connected to this node, or nil
 
 	stop   chan struct{}
 	failed chan error // capacity 1: the first error that stops the node

@@ -8,6 +8,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"raftlab/node/founding"
+	"raftlab/node/storage/lineage"
 	"raftlab/raft"
 )
 
@@ -33,18 +35,21 @@ func TestARestoredClusterStartsOnlyIfNoNodeOfAnotherClusterCanAnswer(t *testing.
 	const ours = 7
 	for name, c := range map[string]struct {
 		oldMember
-		says string
+		stranger *founding.Sighting
+		says     string
 	}{
-		"another cluster":     {oldMember{cluster: 8}, "belongs to cluster"},
-		"a suspended node":    {oldMember{hangs: true, err: errors.New("timeout")}, "does not answer"},
-		"a node that joined":  {oldMember{cluster: ours}, ""},
-		"a node without data": {oldMember{}, ""},
-		"a stopped node":      {oldMember{err: errors.New("connection refused")}, ""},
+		"another cluster":      {oldMember{cluster: 8}, nil, "belongs to cluster"},
+		"a node that connects": {oldMember{}, &founding.Sighting{Address: "n3:8000", Cluster: 8}, "n3:8000 belongs to cluster"},
+		"a suspended node":     {oldMember{hangs: true, err: errors.New("timeout")}, nil, "does not answer"},
+		"a node that joined":   {oldMember{cluster: ours}, nil, ""},
+		"a node without data":  {oldMember{}, nil, ""},
+		"a stopped node":       {oldMember{err: errors.New("connection refused")}, nil, ""},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			ctx, cancel := context.WithTimeout(t.Context(), hangPatience)
-			defer cancel()
-			err := findOther(ctx, c, raft.Member{ID: 2, Address: "n2:8000"}, ours)
+			n := &Node{}
+			n.stranger.Store(c.stranger)
+			p := &lineage.Predecessor{Successor: ours, Members: []raft.Member{{ID: 2, Address: "n2:8000"}}}
+			err := n.lookForOldNodes(t.Context(), p, c, "n1:8000")
 			if (err == nil) != (c.says == "") || err != nil && !strings.Contains(err.Error(), c.says) {
 				t.Errorf("%s: the new cluster got the error %v, want %q", name, err, c.says)
 			}

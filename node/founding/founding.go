@@ -1,5 +1,6 @@
-// Package founding decides whether a node without data founds a new cluster or joins one, and whether a node on a copied data directory
-// may lead alone. A cluster must have one founder only: with two, each half of the clients would write to its own cluster.
+// Package founding decides how a node starts, so that clients never use two clusters. README.md has all states, messages and invariants.
+// Replace decides whether a restored or recovered node may lead, and Receiver.Greet which nodes may connect. The rest of this comment is about
+// Search. It decides whether a node without data founds a new cluster or joins one, and whether a node on a copied data directory may lead alone.
 //
 // A Search is a state machine without clock and network. raftd asks other nodes and passes their answers to it. The tests of this
 // package run the same code in every order of answers, suspensions and restarts.
@@ -156,13 +157,14 @@ func (s *Search) Hear(asked string, r Report, err error) {
 	}
 }
 
-// Verdict is the result of Decide.
+// Verdict is the result of Decide and of Replace.
 type Verdict int
 
 const (
 	Wait  Verdict = iota // ask again
 	Join                 // join the cluster of the nodes in Members
 	Found                // found a new cluster; with Options.Cluster: continue alone
+	Stop                 // end the process; only Replace returns it
 )
 
 // Members returns the addresses of the nodes that belong to a cluster.

@@ -71,7 +71,7 @@ func Recover(fsys vfs.FS, dir, address string, cluster raft.ClusterID, machine S
 			return r, err
 		}
 	}
-	if err := lineage.NewPredecessor(r.Old, cluster, address).Write(fsys, filepath.Join(dir, wal.SnapshotDir)); err != nil {
+	if err := lineage.Recover(fsys, filepath.Join(dir, wal.SnapshotDir), r.OldCluster, r.Old, cluster, address); err != nil {
 		return r, err
 	}
 	if err := log.MoveToCluster(cluster, raft.HardState{Term: term, Vote: r.ID}, []raft.Entry{next}); err != nil {

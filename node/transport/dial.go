@@ -47,7 +47,7 @@ var errNoCluster = errors.New("transport: this node belongs to no cluster yet")
 type refusedError struct {
 	status  int
 	reason  string
-	cluster string // cluster id of the peer; empty if the answer has none
+	cluster raft.ClusterID // of the peer; zero if it belongs to no cluster, or is not raftd
 }
 
 // refusal reads the reason from the answer of the peer, which is a JSON error or a line of text.
@@ -60,7 +60,8 @@ func refusal(response *http.Response) *refusedError {
 	if response.StatusCode == http.StatusBadRequest && strings.Contains(string(text), "HTTP request to an HTTPS server") { // from net/http
 		text = []byte("the peer requires TLS, and this node does not use it: to switch TLS on in a running cluster, start the nodes with --tls-optional first")
 	}
-	return &refusedError{response.StatusCode, strings.TrimSpace(string(text[:min(len(text), 512)])), response.Header.Get(headerCluster)}
+	cluster, _ := strconv.ParseUint(response.Header.Get(headerCluster), 16, 64) // zero without the header
+	return &refusedError{response.StatusCode, strings.TrimSpace(string(text[:min(len(text), 512)])), raft.ClusterID(cluster)}
 }
 
 func (e *refusedError) Error() string { return fmt.Sprintf("transport: %d %s", e.status, e.reason) }

@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"time"
 
+	"raftlab/node/founding"
 	"raftlab/node/storage/lineage"
 	"raftlab/raft"
 )
@@ -14,7 +15,7 @@ import (
 const headerLineage = "Raftlab-Lineage"
 
 // A node answers with statusOutdated if the peer runs on an older copy of its data directory.
-const statusOutdated = http.StatusPreconditionFailed
+const statusOutdated = founding.StatusOutdated
 
 // admit checks whether a peer runs on an older copy of its data directory. If the peer has restarted, admit first ends the old stream of
 // the peer, so that it delivers no more messages.

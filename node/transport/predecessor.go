@@ -4,23 +4,26 @@ import (
 	"context"
 	"errors"
 	"net"
-	"net/http"
-	"strconv"
 
+	"raftlab/node/founding"
+	"raftlab/node/storage/lineage"
 	"raftlab/raft"
 )
 
-// A node answers with statusReplaced if raftd restore or raftd recover has replaced the cluster of the peer with the cluster of this node.
-const statusReplaced = http.StatusMisdirectedRequest
+// replacer is a Node whose cluster may have replaced another one; see founding.Replace.
+type replacer interface {
+	Predecessor() *lineage.Predecessor
+	NotifyStranger(founding.Sighting)
+}
 
-// replacer is a Node that knows whether its cluster has replaced the cluster of another node; see node.Node.HasReplaced.
-type replacer interface{ HasReplaced(other raft.ID) bool }
-
-// hasReplaced reports whether the cluster of this node has replaced the cluster of the peer. The peer may have joined the old cluster after
-// the backup, but then it still asks for a node that the backup contains.
-func (t *Transport) hasReplaced(from, to raft.ID) bool {
-	n, ok := t.node.(replacer)
-	return ok && (n.HasReplaced(from) || n.HasReplaced(to))
+// greet returns the status and the reason with which this node refuses a peer, whatever data the peer has. The status is zero if there is none.
+func (t *Transport) greet(in *inbound, to raft.ID, own raft.ClusterID) (status int, reason string) {
+	self := founding.Receiver{ID: t.cfg.Self, Address: t.cfg.Address, Cluster: own, HasRemoved: t.node.Status().HasRemoved(in.from), Excluded: t.outdated()}
+	if n, ok := t.node.(replacer); ok && in.cluster != own {
+		self.Predecessor = n.Predecessor()
+		n.NotifyStranger(founding.Sighting{Address: in.address, Cluster: in.cluster})
+	}
+	return self.Greet(founding.Hello{From: in.from, To: to, Cluster: in.cluster})
 }
 
 // AskCluster returns the cluster of the node at the address of a member, or zero if this node belongs to no cluster. If no node answers there,
@@ -31,8 +34,7 @@ func (t *Transport) AskCluster(ctx context.Context, at raft.Member) (cluster raf
 	}
 	opened, err := t.open(ctx, at.ID, at.Address, Protocol)
 	if refused := (*refusedError)(nil); errors.As(err, &refused) {
-		id, _ := strconv.ParseUint(refused.cluster, 16, 64) // empty if the node belongs to no cluster, or is not raftd
-		return raft.ClusterID(id), false, nil
+		return refused.cluster, false, nil
 	}
 	if err != nil {
 		timeout, dial := net.Error(nil), (*net.OpError)(nil)

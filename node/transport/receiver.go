@@ -131,20 +131,10 @@ func (t *Transport) identify(r *http.Request, in *inbound) (status int, reason s
 	own := t.cluster()
 	in.level = format.Announced(r.Header)
 	tooOld := t.checkLevel(in.from, in.level)
-	switch {
-	case own != 0 && in.cluster != own && t.hasReplaced(in.from, raft.ID(to)):
-		return statusReplaced, fmt.Sprintf("transport: raftd restore or raftd recover has replaced cluster %v with cluster %v at %s", in.cluster, own, t.cfg.Address)
-	case raft.ID(to) != t.cfg.Self:
-		return http.StatusConflict, fmt.Sprintf("transport: this is node %v, not %v", t.cfg.Self, raft.ID(to))
-	case in.from == t.cfg.Self:
-		return http.StatusConflict, fmt.Sprintf("transport: sender and receiver have the same id %v: two processes use the same data", in.from)
-	case own != 0 && in.cluster != own:
-		return http.StatusConflict, fmt.Sprintf("transport: this node is in cluster %v, not in %v; if cluster %v was recovered or restored as cluster %v, stop the node of the old cluster, empty its data directory and start it with --join", own, in.cluster, in.cluster, own)
-	case own != 0 && t.node.Status().HasRemoved(in.from):
-		return http.StatusGone, fmt.Sprintf("transport: node %v was removed from this cluster and cannot return with the same id", in.from)
-	case t.outdated():
-		return http.StatusConflict, "transport: this node has left the cluster, because it runs on an older copy of its data directory"
-	case own != 0 && tooOld != nil:
+	if status, reason := t.greet(in, raft.ID(to), own); status != 0 {
+		return status, "transport: " + reason
+	}
+	if own != 0 && tooOld != nil {
 		return http.StatusConflict, "transport: " + tooOld.Error()
 	}
 	return t.admit(r, in)

@@ -141,7 +141,7 @@ func (t *Transport) openRequests(to raft.ID, address string) (*stream, error) {
 		return nil, ErrClosed
 	}
 	opened, err := t.open(t.context, to, address, RequestProtocol)
-	if refused := (*refusedError)(nil); errors.As(err, &refused) && refused.cluster != "" && refused.cluster != hexID(uint64(t.cluster())) {
+	if refused := (*refusedError)(nil); errors.As(err, &refused) && refused.cluster != 0 && refused.cluster != t.cluster() {
 		err = fmt.Errorf("%w: %w", ErrOtherCluster, err)
 	}
 	return opened, err

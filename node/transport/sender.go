@@ -8,12 +8,12 @@ import (
 	"io"
 	"math/rand/v2"
 	"net"
-	"net/http"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"raftlab/node/format"
+	"raftlab/node/founding"
 	"raftlab/node/storage/lineage"
 	"raftlab/node/transport/wire"
 	"raftlab/raft"
@@ -156,17 +156,11 @@ func (s *sender) streamLost(err error) {
 	case errors.Is(err, errNoCluster), errors.Is(err, lineage.ErrOutdated):
 	case errors.As(err, &refused):
 		s.t.cfg.Logger.Warn("peer refused the stream", "peer", s.id.String(), "address", address, "status", refused.status, "error", err)
-		if refused.status == statusReplaced && refused.cluster != "" {
+		switch own := s.t.cluster(); {
+		case founding.Excludes(refused.status, refused.cluster, own):
 			s.t.node.NotifyOutdated(s.id, refused.reason)
-		}
-		if refused.cluster != hexID(uint64(s.t.cluster())) {
-			return // only a node of this cluster can report a removal or an outdated directory
-		}
-		switch refused.status {
-		case http.StatusGone:
+		case refused.status == founding.StatusRemoved && refused.cluster == own: // only a node of this cluster can report a removal
 			s.t.node.NotifyRemoved(s.id)
-		case statusOutdated:
-			s.t.node.NotifyOutdated(s.id, refused.reason)
 		}
 	case errors.As(err, &old):
 		s.t.cfg.Logger.Warn("peer runs an older release, so this node sends it no messages", "peer", s.id.String(), "address", address, "error", err)

@@ -64,3 +64,72 @@ func TestOnlyOneOfTheNodesThatWereRestoredFromABackupStarts(t *testing.T) {
 		t.Errorf("the second restored node ended with %v, want an error that names the first one:\n%s", err, out)
 	}
 }
+
+// refusesToStart fails the test unless the node ends with an error that names the other cluster.
+func refusesToStart(t *testing.T, address, data string) {
+	t.Helper()
+	m := launch(t, address, data, "--join", address)
+	ended := make(chan struct{})
+	go func() { m.cmd.Wait(); close(ended) }()
+	defer func() { m.cmd.Process.Kill(); <-ended }()
+	await(t, func() string {
+		select {
+		case <-ended:
+			if !strings.Contains(m.stderr.String(), "clients must not use two clusters") {
+				t.Fatal("the node ended, but has not named the other cluster")
+			}
+			return ""
+		default:
+		}
+		if status, _ := m.request("PUT", "/k", "second cluster"); status == 200 {
+			t.Fatal("the node acknowledges a write beside the other cluster")
+		}
+		return "the node still runs"
+	})
+}
+
+// The backup lists only the first node, so the restored node cannot ask the others. They connect to it.
+func TestARestoredNodeDoesNotStartBesideNodesThatJoinedAfterTheBackup(t *testing.T) {
+	t.Parallel()
+	nodes := cluster(t, 1)
+	data := restored(t, nodes)
+	for range 2 {
+		nodes = append(nodes, start(t, "", t.TempDir(), "--join", nodes[0].address))
+	}
+	nodes[0].stop()
+	refusesToStart(t, nodes[0].address, data)
+	nodes[1].expect("k", "later")
+}
+
+// After raftd restore or raftd recover, the configuration has one member. A later raftd recover must not forget the old members.
+func TestNodesWithOldDataLeaveServiceIfTheRestoredNodeWasAlsoRecovered(t *testing.T) {
+	t.Parallel()
+	nodes := cluster(t, 3)
+	address, data := nodes[0].address, restored(t, nodes, nodes...)
+	mustRun(t, "recover", "--data", data, "--advertise", address)
+	start(t, address, data, "--join", address)
+	for i, old := range nodes[1:] {
+		nodes[1+i] = launch(t, old.address, old.data, "--join", address)
+	}
+	await(t, func() string {
+		status, reply := nodes[1].request("GET", "/k", "")
+		if status == 200 {
+			t.Fatalf("the old cluster serves the value %q beside the new one", reply)
+		} else if !strings.Contains(reply, "its cluster was replaced") {
+			return reply
+		}
+		return ""
+	})
+}
+
+func TestARepeatedRecoverDoesNotStartBesideTheOldCluster(t *testing.T) {
+	t.Parallel()
+	nodes := cluster(t, 3)
+	nodes[0].put("k", "v")
+	nodes[0].stop()
+	for range 2 {
+		mustRun(t, "recover", "--data", nodes[0].data, "--advertise", nodes[0].address)
+	}
+	refusesToStart(t, nodes[0].address, nodes[0].data)
+	nodes[1].expect("k", "v")
+}
