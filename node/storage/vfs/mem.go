@@ -20,6 +20,9 @@ var ErrCrashed = errors.New("vfs: the machine has crashed since this file or loc
 
 // Mem is a file system in memory that can simulate a power loss. A Mem is safe for concurrent use.
 type Mem struct {
+	// Volume is the Identity of all files. A test gives another Volume to a Mem that holds copies. Set it before the first use.
+	Volume string
+
 	mu    sync.Mutex
 	dirs  map[string]*memDir
 	locks map[string]bool
@@ -261,6 +264,7 @@ func (m *Mem) CrashClone(rng *rand.Rand) *Mem {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	after := NewMem()
+	after.Volume = m.Volume
 	crashed := map[*inode]*inode{}
 	for _, path := range slices.Sorted(maps.Keys(m.dirs)) {
 		old := m.dirs[path]

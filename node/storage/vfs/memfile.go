@@ -195,3 +195,5 @@ func (f *memFile) Close() error {
 	f.closed = true
 	return nil
 }
+
+func (f *memFile) identity() string { return f.m.Volume }
