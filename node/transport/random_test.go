@@ -2,10 +2,12 @@ package transport
 
 import (
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"strings"
 	"testing"
 
+	"raftlab/node/storage/lineage"
 	"raftlab/raft"
 )
 
@@ -13,7 +15,9 @@ import (
 func TestNodesReachEachOtherAfterAnyOrderOfStreams(t *testing.T) {
 	seed := rand.Uint64()
 	random := rand.New(rand.NewPCG(seed, 0))
-	leader, joiner := newNode(t, 1, nil), newNode(t, 2, nil)
+	// Without an announcement, the leader would count as an older release, whose streams are replaced in another way.
+	leader := newNode(t, 1, func(s *setup) { s.Announce = lineage.Announcement{Count: 1, Recent: []lineage.Start{7}}.String })
+	joiner := newNode(t, 2, nil)
 	there, back := newProxy(t, joiner.address), newProxy(t, leader.address)
 	reset := func(p *proxy) {
 		p.set(func() { p.cut = true })
@@ -23,7 +27,7 @@ func TestNodesReachEachOtherAfterAnyOrderOfStreams(t *testing.T) {
 	leader.connected(t, 2)
 	var events []string
 	for i := range 30 {
-		switch event := random.IntN(6); event {
+		switch event := random.IntN(7); event {
 		case 0:
 			events = append(events, "the leader opens a new stream")
 			leader.SetMembers(nil)
@@ -44,6 +48,23 @@ func TestNodesReachEachOtherAfterAnyOrderOfStreams(t *testing.T) {
 		case 5:
 			events = append(events, "the new node loses its configuration")
 			joiner.SetMembers(nil)
+		case 6:
+			events = append(events, "a new stream of the leader replaces one that is still open at the new node")
+			leader.SetMembers(nil)
+			eventually(t, fmt.Sprintf("with seed %d, the stream of the leader ends after these events: %s", seed, strings.Join(events, ", ")), func() bool {
+				joiner.mu.Lock()
+				defer joiner.mu.Unlock()
+				return joiner.inbound[1] == nil
+			})
+			var old *stream
+			eventually(t, fmt.Sprintf("with seed %d, a stream opens after these events: %s", seed, strings.Join(events, ", ")), func() bool {
+				opened, err := leader.open(t.Context(), 2, joiner.address, Protocol)
+				old = opened
+				return err == nil
+			})
+			leader.SetMembers([]raft.Member{leader.member(), {ID: 2, Address: there.address}})
+			_, _ = io.Copy(io.Discard, old.replies) // ends when the new node closes the old stream, at the latest after IdleTimeout
+			_ = old.conn.Close()
 		}
 		leader.SetMembers([]raft.Member{leader.member(), {ID: 2, Address: there.address}})
 		for _, way := range []struct{ from, to *testNode }{{leader, joiner}, {joiner, leader}} {
