@@ -11,9 +11,8 @@ import (
 // one, so a request cannot have waited longer than since that reply. A busy connection therefore needs no system call.
 const lookAfter = 500 * time.Millisecond
 
-// writeDeadline is like deadline, and also tells the node whether the client still waits. net/http alone notices too late that a client has
-// gone: it reads from the connection in another goroutine, which starts when the handler has read the body, and then cancels the context.
-// A process that was suspended, or is overloaded, often executes the request before that.
+// writeDeadline is like deadline, and also tells the node whether the client still waits. The context alone ends too late when a client has
+// gone, because another goroutine cancels it; see watch.go. A process that was suspended, or is overloaded, often executes the request before that.
 func (s *shared) writeDeadline(x *exchange, p parameters) (context.Context, context.CancelFunc) {
 	ctx, cancel := s.deadline(x, p)
 	conn, ok := ctx.Value(connectionKey{}).(*connection)

@@ -32,3 +32,15 @@ func stateOf(info *unix.TCPInfo) (silent time.Duration, gone bool) {
 	}
 	return silent, info.State != 0 && info.State != unix.BPF_TCP_ESTABLISHED
 }
+
+const canPeek = true
+
+// hasEnded reports whether a read from the connection would return EOF or an error. hasEnded neither waits nor removes data (recv(2)).
+func hasEnded(conn syscall.RawConn) bool {
+	var n int
+	var err error
+	if conn.Control(func(fd uintptr) { n, _, err = unix.Recvfrom(int(fd), make([]byte, 1), unix.MSG_PEEK|unix.MSG_DONTWAIT) }) != nil {
+		return true // this process has closed the connection
+	}
+	return n <= 0 && err != unix.EAGAIN && err != unix.EINTR
+}

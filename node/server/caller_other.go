@@ -9,3 +9,8 @@ import (
 
 // look returns nothing. On this system, only the context of a request tells that its client has gone.
 func look(syscall.RawConn) (silent time.Duration, gone bool) { return 0, false }
+
+// On this system, net/http watches the clients; see watch.go.
+const canPeek = false
+
+func hasEnded(syscall.RawConn) bool { return false }

@@ -40,6 +40,7 @@ type connection struct {
 	*net.TCPConn
 	raw     syscall.RawConn
 	replied atomic.Pointer[time.Time] // when the last write on this connection was answered; nil before that
+	watch   watch
 
 	all   *connections
 	over  bool         // accepted above the limit
@@ -195,9 +196,11 @@ func (c *connections) track(conn net.Conn, state http.ConnState) {
 	case http.StateActive:
 		client.used.Store(true)
 		client.quiet.Store(0)
+		client.watch.due.Store(true)
 	case http.StateIdle:
 		client.quiet.Store(time.Now().UnixNano())
 	case http.StateHijacked: // a stream of another node
+		client.quiet.Store(time.Now().UnixNano())
 		c.remove(client)
 	}
 }
@@ -221,7 +224,7 @@ type connectionKey struct{}
 // withConnection implements http.Server.ConnContext. It stores the connection of a client in the context of its requests.
 func withConnection(ctx context.Context, conn net.Conn) context.Context {
 	if client, ok := below(conn).(*connection); ok {
-		return context.WithValue(ctx, connectionKey{}, client)
+		return context.WithValue(client.watchClient(ctx), connectionKey{}, client)
 	}
 	return ctx
 }

@@ -15,6 +15,8 @@
 // server.go and routes.go connect the handlers. The handlers share these files:
 //
 //	guard.go, tls.go        authorizing callers, and certificates
+//	connections.go          the limit on connections
+//	caller.go, watch.go     noticing that a client has gone
 //	parameters.go           query parameters
 //	exchange.go, errors.go  replies, and the status code for each error of the Node
 //	nodes.go                addresses of other nodes, and requests to them
