@@ -76,10 +76,12 @@ lint: ## check the format, and run go vet and staticcheck
 	go vet -tags lab ./node/cmd/raftd
 	go run honnef.co/go/tools/cmd/staticcheck@v0.8.2 ./...
 
-test: ## run the short tests: at most 3 minutes on two cores
-	@echo "The short tests take at most 3 minutes on two cores."
+# Many tests wait for elections, so more of them run at a time than there are cores, and the slowest packages start first. Tests also
+# compile programs: -s halves the time of the linker, and GOGC saves a third of the CPU time of tests with much garbage.
+test: ## run the short tests: about 2 minutes on two cores
+	@echo "The short tests take about 2 minutes on two cores."
 	@echo "Left out: clusters under faults, containers, etcd, pages in a browser, the race detector. Run them with: make test-all"
-	go test -short -vet=off -timeout 20m -p 3 -parallel 4 ./...
+	GOGC=400 GOFLAGS="$(GOFLAGS) -ldflags=-s" go test -short -vet=off -timeout 20m -p 6 -parallel 8 ./chaos/cmd/raftlab ./node/cmd/raftd ./node/server ./...
 
 # The race detector needs a C compiler. It checks only the packages that use many goroutines.
 test-all: lint build image-if-docker ## run every test, then the short ones with the race detector: about 20 minutes

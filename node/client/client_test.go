@@ -77,12 +77,26 @@ func (c *cluster) run(t *testing.T, i int) {
 	c.processes[i] = p
 	t.Cleanup(func() { c.kill(i) })
 	ctx := within(t)
-	for exec.CommandContext(ctx, program, "health", "--ready", "--url", "http://"+c.addresses[i]).Run() != nil {
-		if ctx.Err() != nil {
+	again := time.NewTicker(20 * time.Millisecond)
+	defer again.Stop()
+	for !isReady(c.addresses[i]) {
+		select {
+		case <-again.C:
+		case <-ctx.Done():
 			c.kill(i)
 			t.Fatalf("%s is not ready:\n%s", c.addresses[i], log.String())
 		}
 	}
+}
+
+func isReady(address string) bool {
+	once := http.Client{Timeout: 2 * time.Second, Transport: &http.Transport{DisableKeepAlives: true}}
+	reply, err := once.Get("http://" + address + "/readyz")
+	if err != nil {
+		return false
+	}
+	defer reply.Body.Close()
+	return reply.StatusCode == http.StatusOK
 }
 
 func (c *cluster) kill(i int) {

@@ -134,6 +134,7 @@ func TestAnErrorNamesWhatTheFolderOfTheUserLacks(t *testing.T) {
 }
 
 func TestInitWaitsUntilAClusterIsFormed(t *testing.T) {
+	t.Parallel()
 	forming, broken := program.NotReady{Cause: errors.New("no node works"), Answer: "CLUSTERDOWN"}, errors.New("the client has no function put")
 	for name, c := range map[string]struct {
 		answers []error

@@ -31,6 +31,7 @@ func briefSchedule(t *testing.T) string {
 }
 
 func TestWithoutDockerTheBackendAutoUsesLocalProcesses(t *testing.T) {
+	t.Parallel()
 	got := invoke(t, []string{"DOCKER_HOST=unix:///nonexistent/docker.sock"}, "run", "--schedule", briefSchedule(t), "--nodes", "3")
 	first, rest, _ := strings.Cut(got.stdout, "\n")
 	if got.code != chaos.ExitPass || !strings.HasPrefix(first, "Docker is not running; using local processes.") || !strings.HasPrefix(rest, "run     schedule  seed=5") {

@@ -104,6 +104,7 @@ func TestARunThatCannotStartIsARowOfTheTable(t *testing.T) {
 
 // A leader election takes longer than --leader-within, so the first try fails. Then the test deletes the program of the nodes.
 func TestATryThatCannotStartDoesNotHideAnEarlierFailure(t *testing.T) {
+	t.Parallel()
 	binary := filepath.Join(t.TempDir(), "raftd")
 	if err := os.Link(filepath.Join(filepath.Dir(lab), "raftd-lab"), binary); err != nil {
 		t.Fatal(err)

@@ -118,13 +118,13 @@ func (m *member) url() string {
 
 func (m *member) awaitReady() {
 	m.t.Helper()
-	args := []string{"health", "--ready", "--url", m.url()}
+	args := []string{"--ready", "--url", m.url()}
 	if m.ca != "" {
 		args = append(args, "--tls-ca", m.ca)
 	}
 	await(m.t, func() string {
-		if out, err := exec.Command(program, args...).CombinedOutput(); err != nil {
-			return fmt.Sprintf("%s is not ready: %v %s", m.address, err, out)
+		if err := health(args, io.Discard); err != nil { // in this process: a new one for each try needs more CPU time than the nodes
+			return fmt.Sprintf("%s is not ready: %v", m.address, err)
 		}
 		return ""
 	})
