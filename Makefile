@@ -4,7 +4,7 @@ IMAGE   := raftlab/node
 BACKEND ?= auto
 SEED    ?=
 MUTANT  ?= local-read
-S       ?= default partition-minority pause-leader kill-all member-churn
+S       ?= default pause-leader member-churn partition-minority kill-all
 GOBUILD := go build -ldflags=-s
 QUIET   := > bin/docker.log 2>&1 || { cat bin/docker.log; exit 1; }
 KUBERNETES_IMAGES := $(IMAGE):dev $(IMAGE):lab $(IMAGE):local-read raftlab/lab:dev
@@ -76,17 +76,17 @@ lint: ## check the format, and run go vet and staticcheck
 	go vet -tags lab ./node/cmd/raftd
 	go run honnef.co/go/tools/cmd/staticcheck@v0.8.2 ./...
 
-# Many tests wait for elections, so more of them run at a time than there are cores, and the slowest packages start first. Tests also
-# compile programs: -s halves the time of the linker, and GOGC saves a third of the CPU time of tests with much garbage.
+# Many tests wait for elections, so more of them run at a time than there are cores, and the slowest packages start first. GOGC saves
+# a third of the CPU time of tests with much garbage. -count=1 is necessary because tests compile programs; see harness/testenv/build.go.
 test: ## run the short tests: about 2 minutes on two cores
 	@echo "The short tests take about 2 minutes on two cores."
 	@echo "Left out: clusters under faults, containers, etcd, pages in a browser, the race detector. Run them with: make test-all"
-	GOGC=400 GOFLAGS="$(GOFLAGS) -ldflags=-s" go test -short -vet=off -timeout 20m -p 6 -parallel 8 ./chaos/cmd/raftlab ./node/cmd/raftd ./node/server ./...
+	GOGC=400 go test -count=1 -short -vet=off -timeout 20m -p 6 -parallel 8 ./chaos/cmd/raftlab ./node/cmd/raftd ./node/server ./...
 
 # The race detector needs a C compiler. It checks only the packages that use many goroutines.
 test-all: lint build image-if-docker ## run every test, then the short ones with the race detector: about 20 minutes
-	go test -vet=off -timeout 20m ./...
-	CGO_ENABLED=1 go test -vet=off -race -short $$(go list ./node/... ./harness/... ./chaos/... | grep -v -e /node/sim -e /storage/wal -e /mutants)
+	go test -count=1 -vet=off -timeout 20m ./...
+	CGO_ENABLED=1 go test -count=1 -vet=off -race -short $$(go list ./node/... ./harness/... ./chaos/... | grep -v -e /node/sim -e /storage/wal -e /mutants)
 
 test-kubernetes: build ## test raftd and the lab on the Kubernetes cluster of the current context; TESTS=name runs some tests
 	@kubectl version >/dev/null 2>&1 || { echo "kubectl is not installed, or reaches no cluster. Start a cluster with kind, k3d or minikube,"; \
@@ -129,7 +129,7 @@ image-lab: image-campaign ## build the image raftlab/lab:dev, for `raftlab run -
 	@docker build -q -t raftlab/lab:dev bin/lab $(QUIET)
 
 chaos: build $(if $(filter process,$(BACKEND)),,image-if-docker) ## run a cluster under faults and check it: S=scenario SEED=n BACKEND=auto|docker|process
-	@bin/raftlab run $(S) $(if $(SEED),--seed $(SEED)) --backend $(BACKEND) --parallel 2
+	@bin/raftlab run $(S) $(if $(SEED),--seed $(SEED)) --backend $(BACKEND) --parallel 3
 
 upgrade: build ## upgrade a cluster from the previous release to this source and back, under load
 	@.ci/upgrade

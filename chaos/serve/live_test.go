@@ -24,6 +24,7 @@ import (
 	"raftlab/harness"
 	"raftlab/harness/cluster/process"
 	"raftlab/harness/systems/raftkv"
+	"raftlab/harness/testenv"
 )
 
 func TestMain(m *testing.M) { os.Exit(browser.Main(m)) }
@@ -32,7 +33,7 @@ func cluster(t *testing.T) (*process.Cluster, *raftkv.System) {
 	t.Helper()
 	dir := t.TempDir()
 	binary := filepath.Join(dir, "raftd")
-	if said, err := exec.Command("go", "build", "-tags", "lab", "-o", binary, "raftlab/node/cmd/raftd").CombinedOutput(); err != nil {
+	if said, err := testenv.Build(binary, "raftlab/node/cmd/raftd", "-tags", "lab").CombinedOutput(); err != nil {
 		t.Fatalf("go build: %v: %s", err, said)
 	}
 	system := raftkv.New(raftkv.Options{Binary: binary})

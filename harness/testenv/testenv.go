@@ -1,4 +1,5 @@
-// Package testenv skips tests that need something that the machine lacks, such as Docker or /dev/fuse.
+// Package testenv skips tests that need something that the machine lacks, such as Docker or /dev/fuse. It also compiles programs
+// for tests.
 package testenv
 
 import (

@@ -18,6 +18,7 @@ import (
 	"testing"
 	"time"
 
+	"raftlab/harness/testenv"
 	"raftlab/node/client"
 )
 
@@ -30,7 +31,7 @@ func buildAndRun(m *testing.M) int {
 	if err == nil {
 		defer func() { _ = os.RemoveAll(dir) }()
 		program = filepath.Join(dir, "raftd")
-		err = exec.Command("go", "build", "-o", program, "raftlab/node/cmd/raftd").Run()
+		err = testenv.Build(program, "raftlab/node/cmd/raftd").Run()
 	}
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)

@@ -10,7 +10,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -22,6 +21,7 @@ import (
 	"raftlab/harness/cluster/docker"
 	"raftlab/harness/cluster/process"
 	"raftlab/harness/systems/raftkv"
+	"raftlab/harness/testenv"
 	"raftlab/harness/workload"
 	"raftlab/linearizability"
 )
@@ -34,7 +34,7 @@ func TestMain(m *testing.M) {
 	flag.Parse()
 	if err == nil && !testing.Short() {
 		raftd = filepath.Join(dir, "raftd")
-		build := exec.Command("go", "build", "-tags", "lab", "-o", raftd, "raftlab/node/cmd/raftd") // `make build` builds raftd-lab with the same tag
+		build := testenv.Build(raftd, "raftlab/node/cmd/raftd", "-tags", "lab") // `make build` builds raftd-lab with the same tag
 		build.Env = append(os.Environ(), "CGO_ENABLED=0")
 		build.Stderr = os.Stderr
 		err = build.Run()

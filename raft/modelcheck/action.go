@@ -28,11 +28,11 @@ type action struct {
 	member uint8 // position of the node in state.members
 	// If the node crashes during this action, only the first `torn` parts of its unfinished saves become durable. A part is,
 	// for example, one log entry; see rafttest.Storage.SavePart. Without a crash, torn is equal to the constant `whole`.
-	torn int8
+	torn int16 // not int8, because a map hashes a key with padding field by field
 	arg  uint32
 }
 
-const whole int8 = -1
+const whole int16 = -1
 
 // bounded reports whether Bounds limits the number of actions of this kind directly. For timeouts, Bounds limits only
 // the terms.
@@ -67,7 +67,7 @@ func (w *world) actions(s *state, list []action) []action {
 			}
 		}
 		if int(s.spent[crash]) < w.bounds.Crashes {
-			for torn := range int8(parts(m) + 1) {
+			for torn := range int16(parts(m) + 1) {
 				list = append(list, action{kind: crash, member: uint8(i), torn: torn})
 			}
 		}

@@ -15,6 +15,7 @@ import (
 	"raftlab/chaos/agent/disk"
 	"raftlab/chaos/mutants"
 	"raftlab/chaos/schedule"
+	"raftlab/harness/testenv"
 )
 
 // lab is the path of the built program raftlab. The program raftd-lab is in the same directory.
@@ -42,7 +43,7 @@ func build(m *testing.M) (int, error) {
 	}
 	lab = filepath.Join(dir, "raftlab")
 	for path, pkg := range map[string]string{lab: "./chaos/cmd/raftlab", filepath.Join(dir, "raftd-lab"): raftdPackage} {
-		cmd := exec.Command("go", "build", "-tags", "lab", "-o", path, pkg)
+		cmd := testenv.Build(path, pkg, "-tags", "lab")
 		cmd.Dir = root
 		if said, err := cmd.CombinedOutput(); err != nil {
 			return 1, fmt.Errorf("go build %s: %w: %s", pkg, err, said)

@@ -9,7 +9,6 @@ import (
 	"io"
 	"net/http"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -18,6 +17,7 @@ import (
 
 	"raftlab/harness"
 	"raftlab/harness/systems/kvd"
+	"raftlab/harness/testenv"
 	"raftlab/linearizability"
 )
 
@@ -25,7 +25,7 @@ import (
 // lets raftlab change the clock of the node and read all writes.
 func Build(dir, pkg string) (string, error) {
 	binary := filepath.Join(dir, filepath.Base(pkg))
-	cmd := exec.Command("go", "build", "-tags", "lab", "-o", binary, pkg)
+	cmd := testenv.Build(binary, pkg, "-tags", "lab")
 	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("build %s: %w: %s", pkg, err, out)

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"raftlab/harness/testenv"
 )
 
 // dependencies lists the packages in a build of raftd with the given flags.
@@ -39,7 +41,7 @@ func TestBuildsForTheLabServeItsRoutesOnlyWithTheFlag(t *testing.T) {
 	release := program
 	defer func() { program = release }()
 	program = filepath.Join(t.TempDir(), "raftd-lab")
-	if out, err := exec.Command("go", "build", "-tags", "lab", "-o", program, ".").CombinedOutput(); err != nil {
+	if out, err := testenv.Build(program, ".", "-tags", "lab").CombinedOutput(); err != nil {
 		t.Fatalf("go build: %v\n%s", err, out)
 	}
 	start(t, "", t.TempDir()).ask(404, "GET", "/__pyraft/lab/clock", "")

@@ -17,6 +17,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"raftlab/harness/testenv"
 )
 
 // program is the path of the raftd binary that the tests run.
@@ -36,7 +38,7 @@ func buildAndRun(m *testing.M) int {
 	defer os.RemoveAll(dir)
 	lastPort.Store(12000 + rand.Int32N(15000))
 	program = filepath.Join(dir, "raftd")
-	if out, err := exec.Command("go", "build", "-o", program, ".").CombinedOutput(); err != nil {
+	if out, err := testenv.Build(program, ".").CombinedOutput(); err != nil {
 		fmt.Fprintf(os.Stderr, "go build: %v\n%s", err, out)
 		return 1
 	}
