@@ -78,8 +78,15 @@ func parseKind(s string) (FaultKind, error) {
 	return FaultKind(i), nil
 }
 
-// FaultCounts contains the number of injected faults of each type.
-type FaultCounts [faultKinds]int
+// FaultCounts contains the number of injected faults of each type. Its length is part of the released API, so Rot counts as Flip.
+type FaultCounts [Rot]int
+
+func (c *FaultCounts) count(k FaultKind) {
+	if k == Rot {
+		k = Flip
+	}
+	c[k]++
+}
 
 func (c *FaultCounts) Add(o FaultCounts) {
 	for k := range c {
@@ -124,7 +131,7 @@ func (w *world) inject(f Fault) {
 	if !w.injectAt(f, m) {
 		return
 	}
-	w.faults[f.Kind]++
+	w.faults.count(f.Kind)
 	w.tell("fault: %v (%v)", f, m.id)
 	w.options.Picture.fault(m.slot, w.now, f)
 	w.sum(uint64(f.Kind), uint64(m.slot))
