@@ -112,9 +112,10 @@ func (b Backend) cluster() *Cluster {
 	return &Cluster{network: newNetwork(b.Seed, cmp.Or(b.Latency, usualDelay)), backend: b, killing: make(chan struct{}, 1), members: map[string]member{}}
 }
 
-// inBubble returns whether the caller runs in a synctest bubble. Package synctest tells this only by a panic.
+// inBubble returns whether the caller runs in a synctest bubble. Package synctest tells this only by a panic. Inside a bubble,
+// Wait also panics if another goroutine waits (synctestWait in runtime/synctest.go).
 func inBubble() (inside bool) {
-	defer func() { inside = recover() == nil }()
+	defer func() { inside = recover() != "goroutine is not in a bubble" }()
 	synctest.Wait()
 	return true
 }

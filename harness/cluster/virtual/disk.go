@@ -38,7 +38,6 @@ type powerCut struct {
 	slow    bool          // fsyncs can take time
 	holds   time.Time     // with slow fsyncs: when the disk begins to hold them back; before, it delays each by half of Gather
 	sectors int           // unsynced sectors that the fsync must at least have
-	process *process      // the process that ends
 	ended   chan struct{} // closed when the process has ended
 }
 
@@ -74,7 +73,9 @@ func (d *disk) wipe() {
 func (d *disk) cut() {
 	cut := d.armed
 	d.armed = nil
-	cut.process.endLocked(killedExit)
+	if d.owner != nil { // may be the successor of the process that ran when the cut was armed
+		d.owner.endLocked(killedExit)
+	}
 	lost := d.mem.CutPower(vfs.PowerCut{Some: cut.Keep == "some", All: cut.Keep == "all", Flip: cut.Flip, In: cut.In}, d.random)
 	d.counts.Cuts++
 	d.counts.Lost += uint64(lost.Bytes)
@@ -148,11 +149,11 @@ func (c *Cluster) DiskCounters(_ context.Context, node string) (harness.DiskCoun
 // CutPower lets each node lose its power at its next fsync, or after the time that the lab allows if the node calls none.
 func (c *Cluster) CutPower(ctx context.Context, nodes []string, cut harness.PowerCut) error {
 	return harness.Parallel(nodes, func(node string) error {
-		m, p, err := c.running(node)
+		m, _, err := c.running(node)
 		if err != nil {
 			return err
 		}
-		armed := &powerCut{PowerCut: cut, slow: c.backend.SlowDisks, holds: time.Now().Add(cut.Gather), sectors: 1, process: p, ended: make(chan struct{})}
+		armed := &powerCut{PowerCut: cut, slow: c.backend.SlowDisks, holds: time.Now().Add(cut.Gather), sectors: 1, ended: make(chan struct{})}
 		if cut.Keep == "some" {
 			armed.sectors = 2 // one that is lost, and one that survives
 		}

@@ -272,3 +272,20 @@ func TestAFaultThatTheNodesCannotNoticeIsExplained(t *testing.T) {
 		}
 	}
 }
+
+// A process that survived the cut would write to files that store nothing.
+func TestALatePowerCutEndsTheProcessThatRunsThen(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var latest context.Context
+		c := started(t, func(ctx context.Context, _ *Node) error { latest = ctx; <-ctx.Done(); return nil })
+		cut := make(chan error)
+		go func() { cut <- c.CutPower(t.Context(), []string{"n1"}, harness.PowerCut{Keep: "some"}) }()
+		time.Sleep(moment)
+		must(t, c.Kill(t.Context(), "n1", syscall.SIGKILL))
+		must(t, c.Start(t.Context(), "n1"))
+		must(t, <-cut)
+		if latest.Err() == nil {
+			t.Error("the second process still runs after the power cut")
+		}
+	})
+}
