@@ -229,7 +229,7 @@ func (s *Search) decideReturn() (Verdict, error) {
 		return Wait, fmt.Errorf("%w, and other nodes may have joined its cluster later, so all nodes in --join must answer first. If a node no longer exists, remove it from --join: %w", ErrCopied, err)
 	}
 	if err := s.enough(); err != nil && s.fault != returnsAlone {
-		return Wait, fmt.Errorf("%w, and other nodes may have joined its cluster later: %w", ErrCopied, err)
+		return Wait, fmt.Errorf("%w, and other nodes may have joined its cluster later. If it is the only node, start it without --join and --bootstrap-expect: %w", ErrCopied, err)
 	}
 	s.founded = true
 	return Found, nil

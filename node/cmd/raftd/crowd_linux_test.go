@@ -26,3 +26,19 @@ func TestANodeThatWaitsForItsClusterKeepsDescriptorsFromIdleClients(t *testing.T
 		t.Errorf("the node has %d of %d files open (error %v), want %d in reserve", len(open), files, err, filesReserved)
 	}
 }
+
+func TestClientsThatNeverSendTheirBodyDoNotBlockANodeThatWaitsForItsCluster(t *testing.T) {
+	t.Parallel()
+	const files = 256
+	waiting := runWithFiles(t, files, "--join", freeAddress(t))
+	waiting.awaitRefusal("starting", "waits for a member")
+	for range files / 2 {
+		conn, err := net.Dial("tcp", waiting.address)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer conn.Close()
+		fmt.Fprint(conn, "PUT /k HTTP/1.1\r\nHost: localhost\r\nContent-Length: 9\r\n\r\n")
+	}
+	waiting.ask(200, "GET", "/livez", "")
+}

@@ -78,7 +78,8 @@ func (s *startupServer) open(secure *server.TLS, search *founding.Search) {
 	if s.served != nil {
 		return
 	}
-	answering := &http.Server{Handler: s, ReadHeaderTimeout: bootstrapTimeout, ErrorLog: slog.NewLogLogger(slog.DiscardHandler, 0)}
+	// ReadTimeout also covers the body, which net/http reads after the reply. A client that never sends it must not keep its connection.
+	answering := &http.Server{Handler: s, ReadTimeout: bootstrapTimeout, ErrorLog: slog.NewLogLogger(slog.DiscardHandler, 0)}
 	s.served = make(chan struct{})
 	// Half of the limit, because these connections can still be open when the server of the node accepts its own.
 	listener := server.LimitConnections(answering, lent{s.TCPListener}, (connectionsMax()+1)/2)
