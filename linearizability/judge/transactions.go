@@ -195,7 +195,7 @@ func (i *Isolation) Lines() (lines []string) {
 			}
 			// The names of the levels differ between databases: REPEATABLE READ of PostgreSQL is snapshot isolation.
 			if held, ok := i.report.Holds(transactions.RealTime); ok && held > transactions.ReadUncommitted && a.Breaks.Order == transactions.Plain {
-				others = append(others, fmt.Sprintf("if the database promises only %s, use --level strong-%[1]s; without strong-, lost writes can pass", held))
+				others = append(others, fmt.Sprintf("if the database promises only %s, use --level strong-%[1]s: strong- also demands the order of real time, without which lost writes can pass", held))
 			}
 		case told[story]:
 		case level.Includes(a.Breaks):
