@@ -19,7 +19,8 @@ import (
 
 // Package driver defines and describes the methods of the interfaces that it calls.
 type (
-	// StateMachine executes the commands of the log with Apply, writes its state with Freeze, and loads a state with Restore.
+	// StateMachine executes the commands of the log with Apply, writes its state with Freeze, and loads a state with Restore. If Apply
+	// returns an error, the node stops.
 	StateMachine = driver.StateMachine
 	// StateHasher is a StateMachine with a hash of its state, for Node.Status.
 	StateHasher = driver.StateHasher

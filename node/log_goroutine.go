@@ -10,7 +10,7 @@ import (
 	"raftlab/raft"
 )
 
-// logQueue passes the log writes of the Driver to Node.write. logQueue implements Disk.
+// logQueue passes the log writes of the Driver to Node.write. logQueue implements driver.Disk.
 type logQueue struct{ *Node }
 
 func (q logQueue) Save(s raft.Save) { q.disk.put(func(queue *driver.Queue) { queue.Save(s) }) }

@@ -19,7 +19,7 @@ func snapshotSendTimeout(size int64) time.Duration {
 	return 30*time.Minute + time.Duration(size)*(time.Second/10_000)
 }
 
-// snapshotManager implements Snapshots for a Node. Each write and each transfer of a snapshot has its own goroutine.
+// snapshotManager implements driver.Snapshots for a Node. Each write and each transfer of a snapshot has its own goroutine.
 type snapshotManager struct {
 	node    *Node
 	store   SnapshotStore
@@ -39,7 +39,7 @@ func newSnapshotManager(n *Node, config *Config) *snapshotManager {
 	return m
 }
 
-// Take implements Snapshots.
+// Take implements driver.Snapshots.
 func (m *snapshotManager) Take(s raft.Snapshot, write func(io.Writer) error) {
 	m.node.done.Go(func() {
 		began := time.Now()
@@ -95,7 +95,7 @@ func (m *snapshotManager) recordSize(s raft.Snapshot) int64 {
 	return size
 }
 
-// Send implements Snapshots. Send transfers one snapshot at a time to each member.
+// Send implements driver.Snapshots. Send transfers one snapshot at a time to each member.
 func (m *snapshotManager) Send(message raft.Message) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -157,7 +157,7 @@ func (m *snapshotManager) sendFile(message raft.Message) (int64, error) {
 	return size, errors.Join(m.send(ctx, message, size, file), file.Close())
 }
 
-// Read implements Snapshots.
+// Read implements driver.Snapshots.
 func (m *snapshotManager) Read(s raft.Snapshot) (io.ReadCloser, error) { return m.store.Read(s) }
 
 func (m *snapshotManager) publish(s raft.Snapshot) error {

@@ -8,7 +8,8 @@ import (
 	"raftlab/raft"
 )
 
-// Proposal is a command with the callback for its result. The Driver calls Answer once.
+// Proposal is a command with the callback for its result. Answer is called once: by the Applier if the command was committed, otherwise by
+// the Driver or its owner.
 type Proposal struct {
 	Command []byte
 	Answer  func(Applied, error)
