@@ -64,13 +64,17 @@ func TestAWriteThatMayHaveTakenEffectIsNeverReportedAsFailed(t *testing.T) {
 			t.Parallel()
 			answers := strings.Fields(c.answers)
 			var mu sync.Mutex
-			asked, keys := 0, map[string]bool{}
+			asked, keys, name := 0, map[string]bool{}, ""
 			timeout := 10 * time.Second
 			if c.asked == 0 {
 				timeout = 2 * time.Second
 			}
 			server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 				mu.Lock()
+				if !strings.HasSuffix(r.URL.Path, name) { // the last attempt of an earlier try can arrive after its timeout
+					mu.Unlock()
+					return
+				}
 				answer := answers[min(asked, len(answers)-1)]
 				asked++
 				keys[r.Header.Get("Idempotency-Key")+" "+r.Header.Get("Idempotency-Since")] = true
@@ -95,12 +99,12 @@ func TestAWriteThatMayHaveTakenEffectIsNeverReportedAsFailed(t *testing.T) {
 			}))
 			defer server.Close()
 			var err error
-			for range 5 {
+			for try := range 5 {
 				mu.Lock()
-				asked, keys = 0, map[string]bool{}
+				asked, keys, name = 0, map[string]bool{}, fmt.Sprint("k", try)
 				mu.Unlock()
 				ctx, cancel := context.WithTimeout(t.Context(), timeout)
-				_, err = connect(t, strings.TrimPrefix(server.URL, "http://")).Put(ctx, "k", client.Value{})
+				_, err = connect(t, strings.TrimPrefix(server.URL, "http://")).Put(ctx, name, client.Value{})
 				cancel()
 				if err == nil || strings.Count(err.Error(), context.DeadlineExceeded.Error()) < 2 {
 					break
