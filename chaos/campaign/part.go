@@ -6,6 +6,8 @@ import (
 	"maps"
 	"os"
 	"runtime/debug"
+	"slices"
+	"strings"
 
 	"golang.org/x/sys/unix"
 
@@ -32,17 +34,23 @@ type Result struct {
 type finding struct {
 	Verdict string `json:"verdict"`
 	Reason  string `json:"reason"`
-	Repeat  string `json:"repeat"` // arguments of raftlab that repeat the run
+	Repeat  string `json:"repeat"`           // arguments of raftlab that repeat the run
+	Report  string `json:"report,omitempty"` // path of the report, on the machine that ran the part
 }
 
 const (
 	findingsMax = 8    // largest number of findings in one Result
 	resultMax   = 4096 // Kubernetes stores at most so many bytes of a termination message
-	reasonMax   = 160  // largest number of bytes of the reason in a finding
+	reasonMin   = 160  // Write shortens a reason to about so many bytes, if the result does not fit otherwise
 )
 
 // Add adds the verdict of one run to the Result.
 func (r *Result) Add(verdict chaos.Verdict, reason, repeat string) {
+	r.AddReported(verdict, reason, repeat, "")
+}
+
+// AddReported is Add for a run that has a report.
+func (r *Result) AddReported(verdict chaos.Verdict, reason, repeat, report string) {
 	switch r.Runs++; verdict {
 	case chaos.Pass:
 		return
@@ -52,12 +60,12 @@ func (r *Result) Add(verdict chaos.Verdict, reason, repeat string) {
 		r.Unknown++
 	}
 	if len(r.Findings) < findingsMax {
-		r.Findings = append(r.Findings, finding{string(verdict), reason[:min(len(reason), reasonMax)], repeat})
+		r.Findings = append(r.Findings, finding{string(verdict), reason, repeat, report})
 	}
 }
 
-// Write writes the result to a file, with the CPU time of this process and its children. It omits findings that do not fit into
-// resultMax bytes.
+// Write writes the result to a file, with the CPU time of this process and its children. If the result does not fit into
+// resultMax bytes, Write first shortens reasons, and then omits findings.
 func (r Result) Write(path string) error {
 	for _, who := range []int{unix.RUSAGE_SELF, unix.RUSAGE_CHILDREN} {
 		var used unix.Rusage
@@ -67,6 +75,12 @@ func (r Result) Write(path string) error {
 		r.CPU += float64(used.Utime.Nano()+used.Stime.Nano()) / 1e9
 	}
 	text, err := json.Marshal(r)
+	r.Findings = slices.Clone(r.Findings)
+	for i := len(r.Findings) - 1; len(text) > resultMax && i >= 0; i-- {
+		f := &r.Findings[i]
+		f.Reason = shortened(f.Reason, max(reasonMin, len(f.Reason)-(len(text)-resultMax)))
+		text, err = json.Marshal(r)
+	}
 	for len(text) > resultMax && len(r.Findings) > 0 {
 		r.Findings = r.Findings[1:]
 		text, err = json.Marshal(r)
@@ -75,6 +89,16 @@ func (r Result) Write(path string) error {
 		return err
 	}
 	return os.WriteFile(path, text, 0o644)
+}
+
+// shortened returns at most `bytes` bytes of a text. It cuts between two words, and marks the cut.
+func shortened(text string, bytes int) string {
+	const mark = " ..."
+	if len(text) <= bytes {
+		return text
+	}
+	text = text[:bytes-len(mark)+1]
+	return text[:max(0, strings.LastIndexByte(text, ' '))] + mark
 }
 
 // GCPercent is the value of GOGC for the simulator. A simulated cluster needs only a few megabytes, so with the default value Go

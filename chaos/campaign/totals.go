@@ -58,7 +58,6 @@ func (t *totals) missing() (parts []int) {
 
 func (t *totals) report(stdout io.Writer) chaos.Verdict {
 	var all Result
-	findings := [][]string{{"VERDICT", "REASON", "REPEAT"}}
 	scenarios := []Result{}
 	for part := range t.c.parts() {
 		r, ok := t.results[part]
@@ -80,20 +79,23 @@ func (t *totals) report(stdout io.Writer) chaos.Verdict {
 		all.Uncounted = cmp.Or(all.Uncounted, r.Uncounted)
 		all.Marks = append(all.Marks, r.Marks...)
 		all.Faults.Add(r.Faults)
-		for _, f := range r.Findings {
-			findings = append(findings, []string{f.Verdict, f.Reason, t.c.Lab + " " + f.Repeat})
-		}
+		all.Findings = append(all.Findings, r.Findings...)
 	}
 	rows := [][]string{{"RUNS OF", "RUNS", "FAIL", "UNKNOWN"}}
 	for _, s := range scenarios {
 		rows = append(rows, []string{s.Scenario, fmt.Sprint(s.Runs), fmt.Sprint(s.Failed), fmt.Sprint(s.Unknown)})
 	}
-	for _, table := range [][][]string{rows, findings} {
-		if len(table) > 1 {
-			fmt.Fprintln(stdout, humanize.Table(table))
-		}
+	if len(rows) > 1 {
+		fmt.Fprintln(stdout, humanize.Table(rows))
 	}
-	if listed := len(findings) - 1; listed < all.Failed+all.Unknown {
+	for _, f := range all.Findings {
+		fmt.Fprintf(stdout, "%-11s %s\n", f.Verdict, f.Reason)
+		if f.Report != "" && t.c.Image == "" { // the files of a pod are gone
+			fmt.Fprintf(stdout, "report      %s\n", f.Report)
+		}
+		fmt.Fprintf(stdout, "repeat      %s %s\n\n", t.c.Lab, f.Repeat)
+	}
+	if listed := len(all.Findings); listed < all.Failed+all.Unknown {
 		fmt.Fprintf(stdout, "not listed  %s that did not pass\n", humanize.Count(all.Failed+all.Unknown-listed, "run"))
 	}
 	fmt.Fprintf(stdout, "seeds       from %d\n", t.c.First)
@@ -101,7 +103,7 @@ func (t *totals) report(stdout io.Writer) chaos.Verdict {
 		printCoverage(stdout, all)
 	}
 	if all.Runs > 0 {
-		printSpeed(stdout, all, t.c.Parallel)
+		printSpeed(stdout, all)
 	}
 	missing := len(t.missing())
 	if missing > 0 {
@@ -137,20 +139,20 @@ func printCoverage(stdout io.Writer, all Result) {
 	fmt.Fprintf(stdout, "\nfaults      %v\n", all.Faults.Most(6))
 }
 
-func printSpeed(stdout io.Writer, all Result, parallel int) {
+// printSpeed prints what a run costs. Only the simulator is fast enough for a million seeds.
+func printSpeed(stdout io.Writer, all Result) {
 	runs := float64(all.Runs)
-	million := func(seconds float64) string { // hours for a million runs of this duration
-		if hours := seconds * 1e6 / 3600; hours < 100 {
-			return fmt.Sprintf("%.3g", hours)
+	switch {
+	case all.Seconds == 0:
+		hours := all.CPU / runs * 1e6 / 3600
+		cost := fmt.Sprintf("%.3g", hours)
+		if hours >= 100 {
+			cost = humanize.Thousands(int(hours))
 		}
-		return humanize.Thousands(int(seconds * 1e6 / 3600))
-	}
-	if all.Uncounted == "" {
-		fmt.Fprintf(stdout, "speed       %.3g seeds per second and core; one million seeds cost %s core hours\n", runs/all.CPU, million(all.CPU/runs))
-	} else {
-		fmt.Fprintf(stdout, "speed       unknown, because the lab cannot measure the CPU time of nodes of the backend %s; use --backend process\n", all.Uncounted)
-	}
-	if all.Seconds > 0 {
-		fmt.Fprintf(stdout, "duration    %.3g s per run; one million runs take %s hours with --parallel %d\n", all.Seconds/runs, million(all.Seconds/runs/float64(parallel)), parallel)
+		fmt.Fprintf(stdout, "speed       %.3g seeds per second and core; one million seeds cost %s core hours\n", runs/all.CPU, cost)
+	case all.Uncounted == "":
+		fmt.Fprintf(stdout, "duration    %.1f s per run, with %.1f s of CPU time\n", all.Seconds/runs, all.CPU/runs)
+	default:
+		fmt.Fprintf(stdout, "duration    %.1f s per run\n", all.Seconds/runs)
 	}
 }

@@ -2,6 +2,8 @@ package campaign
 
 import (
 	"io"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -32,11 +34,11 @@ func TestACampaignCountsEachPartOnceAndNamesMissingParts(t *testing.T) {
 	}
 }
 
-func TestTheReportNamesTheCostOfAMillionSeeds(t *testing.T) {
+func TestTheReportNamesTheCostOfARun(t *testing.T) {
 	for part, says := range map[string][]string{
 		`{"runs":1,"cpu_seconds":0.02}`:             {"50 seeds per second and core; one million seeds cost 5.56 core hours"},
-		`{"runs":1,"cpu_seconds":2,"seconds":36}`:   {"one million seeds cost 555 core hours", "36 s per run; one million runs take 5,000 hours with --parallel 2"},
-		`{"runs":1,"seconds":9,"uncounted":"none"}`: {"unknown", "the backend none", "9 s per run"},
+		`{"runs":1,"cpu_seconds":2,"seconds":36}`:   {"36.0 s per run, with 2.0 s of CPU time\nPASS"},
+		`{"runs":1,"seconds":9,"uncounted":"none"}`: {"9.0 s per run\nPASS"},
 	} {
 		totals := totals{c: &Campaign{Runs: 1, Parallel: 2, Progress: io.Discard}, results: map[int]Result{}}
 		totals.add(0, part, nil)
@@ -47,5 +49,37 @@ func TestTheReportNamesTheCostOfAMillionSeeds(t *testing.T) {
 				t.Errorf("for the result %s, the report does not say %q:\n%s", part, text, said.String())
 			}
 		}
+	}
+}
+
+// reportOf returns the output of a campaign with one failed run.
+func reportOf(t *testing.T, image, reason string) string {
+	var r Result
+	r.AddReported(chaos.Fail, reason, "run default --seed 1", "runs/1/report.html")
+	path := filepath.Join(t.TempDir(), "result")
+	if err := r.Write(path); err != nil {
+		t.Fatal(err)
+	}
+	text, err := os.ReadFile(path)
+	if err != nil || len(text) > resultMax {
+		t.Fatalf("the result has %d bytes, want at most %d: %v", len(text), resultMax, err)
+	}
+	totals := totals{c: &Campaign{Scenarios: []string{"default"}, Runs: 1, Image: image, Progress: io.Discard}, results: map[int]Result{}}
+	totals.add(0, string(text), nil)
+	var said strings.Builder
+	totals.report(&said)
+	return said.String()
+}
+
+func TestAFailedRunIsListedWithItsWholeReasonAndItsReport(t *testing.T) {
+	reason := strings.Repeat("a stale read; ", 50) + "the end"
+	if said := reportOf(t, "", reason); !strings.Contains(said, reason+"\nreport      runs/1/report.html\n") {
+		t.Errorf("the reason or the report is missing:\n%s", said)
+	}
+}
+
+func TestAReasonThatDoesNotFitIntoTheStatusOfAPodIsCutBetweenWords(t *testing.T) {
+	if said := reportOf(t, "image", strings.Repeat("unbroken ", 1000)); !strings.Contains(said, " unbroken ...\nrepeat ") {
+		t.Errorf("want whole words, a mark, and no path in a pod:\n%s", said)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"io"
 	"math/rand/v2"
 	"os"
+	"path/filepath"
 	"runtime"
 	"slices"
 	"strconv"
@@ -18,6 +19,7 @@ import (
 
 	"raftlab/chaos"
 	"raftlab/chaos/campaign"
+	"raftlab/chaos/report"
 )
 
 // campaignOptions are the flags of `raftlab campaign`. The lab itself sets the hidden flags --part, --only and --result when it
@@ -58,12 +60,21 @@ func campaignCommand(stdout io.Writer) *cobra.Command {
 			if tests.Scenarios = words; len(words) == 0 {
 				return usage("name a scenario; `raftlab list` prints all scenarios")
 			}
+			if c.Flags().Changed("count") && c.Flags().Changed("repeat") {
+				return usage("give only one of --count and --repeat, which mean the same")
+			}
+			if c.Flags().Changed("count") {
+				if err := within("count", tests.Runs, 1, seedsMax); err != nil {
+					return err
+				}
+			}
 			return tests.do(stdout, c.ErrOrStderr())
 		},
 		ValidArgsFunction: scenarioWords,
 	}
 	tests.register(r.Flags(), 1)
-	r.Flags().IntVar(&tests.Runs, "repeat", 10, "number of runs of each scenario")
+	r.Flags().IntVar(&tests.Runs, "count", 10, "number of runs of each scenario")
+	r.Flags().IntVar(&tests.Runs, "repeat", 10, "the same as --count")
 	c.AddCommand(s, r)
 	return c
 }
@@ -197,6 +208,6 @@ func (c *campaignOptions) runTest(part int) (campaign.Result, error) {
 		return r, exit{chaos.ExitInterrupted, errors.New("interrupted")}
 	}
 	_, repeat, _ := strings.Cut(o.again(), " run ")
-	r.Add(end.Verdict, end.Reason, "run "+repeat)
+	r.AddReported(end.Verdict, end.Reason, "run "+repeat, filepath.Join(end.Dir, report.FileName))
 	return r, nil
 }

@@ -151,6 +151,8 @@ func TestEachErrorIsOneLineWithTheRightExitCode(t *testing.T) {
 		{"campaign sim --parallel 0 --kubernetes raftlab/campaign:dev", nil, chaos.ExitUsage, "--parallel 0 must be from 1"},
 		{"campaign run default --parallel 2 -- --backend kubernetes", nil, chaos.ExitUsage, "all runs use the same nodes; use --parallel 1"},
 		{"campaign run default --kubernetes raftlab/campaign:dev -- --backend kubernetes", nil, chaos.ExitUsage, "use --in-cluster after -- instead"},
+		{"campaign run default --count 0", nil, chaos.ExitUsage, "--count 0 must be from 1"},
+		{"campaign run default --count 2 --repeat 3", nil, chaos.ExitUsage, "give only one of --count and --repeat"},
 		{"clean --namespace shop", nil, chaos.ExitUsage, "--namespace and --power-on need --backend kubernetes"},
 		{"bugs --build raftd", nil, chaos.ExitUsage, "--build compiles one bug, not 0; name it"},
 		{"run --backend docker --binary /bin/true", nil, chaos.ExitUsage, "--binary needs --backend process"},
