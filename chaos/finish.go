@@ -159,11 +159,9 @@ func (p *run) close(ctx context.Context) *verdict.Closed {
 		c.Error = "close: " + humanize.Error(err)
 		return c
 	}
-	cluster, ok := p.Cluster.(interface {
-		Leftovers(context.Context) ([]string, error) // returns the names of processes and containers that remain after Close
-	})
+	cluster, ok := p.Cluster.(harness.Sweeper)
 	if !ok {
-		c.Error = "this backend cannot list what it leaves behind"
+		c.Unlisted = true
 		return c
 	}
 	ctx, cancel := context.WithTimeout(ctx, closeTimeout)

@@ -44,10 +44,10 @@ func TestAContainerThatRemainsAfterTheRunIsAFailure(t *testing.T) {
 		"a container is left":   {sweeping{left: []string{"container n1-agent"}}, Fail, "container n1-agent"},
 		"Close fails":           {sweeping{closing: closing{err: gone}}, Unknown, "engine gone"},
 		"Leftovers fails":       {sweeping{failed: gone}, Unknown, "engine gone"},
-		"there is no Leftovers": {closing{}, Unknown, "cannot list what it leaves behind"},
+		"there is no Leftovers": {closing{}, Nothing, "not checked: the backend cannot list what it leaves behind"},
 	} {
 		p := &run{Test: Test{Cluster: c.cluster}}
-		if got := check(verdict.Judge(t.Context(), verdict.Record{Closed: p.close(t.Context())}), "nothing left behind"); got.Verdict != c.want || !strings.Contains(got.Reason, c.says) {
+		if got := check(verdict.Judge(t.Context(), verdict.Record{Closed: p.close(t.Context())}), "nothing left behind"); got.Verdict != c.want || !strings.Contains(got.Reason+got.Looked, c.says) {
 			t.Errorf("%s: got %+v, want the verdict %s and a reason that contains %q", name, got, c.want, c.says)
 		}
 	}

@@ -167,7 +167,7 @@ func versions(ctx context.Context, c harness.Cluster, s harness.System) map[stri
 // earlier runs. The names of all keys then begin with a new prefix.
 func (p *run) freshKeys() workload.Workload {
 	w := p.Workload
-	if c, ok := p.Cluster.(interface{ Started() bool }); ok && !c.Started() {
+	if c, ok := p.Cluster.(harness.Adopter); ok && !c.Started() {
 		w.New = func(c workload.Config) (workload.Generator, error) {
 			c.Prefix = strconv.FormatInt(p.began.UnixMilli(), 36) + "-"
 			return p.Workload.New(c)

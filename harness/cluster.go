@@ -57,6 +57,18 @@ type Backend interface {
 	Start(ctx context.Context, system System, nodes int, run *RunDir) (Cluster, error)
 }
 
+// Sweeper is a Cluster that can search for what it has left behind. For other clusters, "nothing left behind" is not checked.
+type Sweeper interface {
+	// Leftovers returns the names of the processes, containers and files that remain after Close.
+	Leftovers(ctx context.Context) ([]string, error)
+}
+
+// Adopter is a Cluster whose nodes may have run before the test, so that they can contain the keys of earlier runs.
+type Adopter interface {
+	// Started reports whether the lab has started the nodes.
+	Started() bool
+}
+
 type Probe struct {
 	State   ProcessState
 	PID     int       // zero if there is no process

@@ -82,6 +82,9 @@ func checkFinalReads(f FinalReads) Check {
 }
 
 func checkClosed(e Closed) Check {
+	if e.Unlisted {
+		return Check{Verdict: Nothing, Looked: notChecked("the backend cannot list what it leaves behind (harness.Sweeper)")}
+	}
 	c := Check{Verdict: Pass, Looked: "search for remaining processes and containers of " + humanize.Count(e.Nodes, "node")}
 	if e.Error != "" {
 		c.Verdict, c.Reason = Unknown, e.Error

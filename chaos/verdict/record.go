@@ -110,6 +110,8 @@ type Closed struct {
 	Nodes int      `json:"nodes"`
 	Left  []string `json:"left,omitempty"`  // processes and containers that remain
 	Error string   `json:"error,omitempty"` // why it is not known what remains
+	// Unlisted is true if the cluster was closed, but is no harness.Sweeper.
+	Unlisted bool `json:"unlisted,omitempty"`
 }
 
 const recordFile = "record.json"
