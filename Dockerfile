@@ -12,7 +12,7 @@ COPY raft raft
 COPY node node
 COPY chaos/agent chaos/agent
 COPY harness/diskfault harness/diskfault
-COPY harness/plaintext harness/plaintext
+COPY internal/plaintext internal/plaintext
 COPY harness/wallclock harness/wallclock
 COPY harness/cluster/links/rules harness/cluster/links/rules
 # `go build` downloads only the modules that these two programs import.

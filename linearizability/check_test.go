@@ -376,7 +376,7 @@ func TestPackageImportsOnlyPorcupineAndTheReadersOfFiles(t *testing.T) {
 				t.Fatal(err)
 			}
 			standard := !strings.Contains(strings.Split(name, "/")[0], ".") && name != "raftlab" && !strings.HasPrefix(name, "raftlab/")
-			allowed := []string{"github.com/anishathalye/porcupine", "raftlab/linearizability/jepsen", "raftlab/harness/plaintext"}
+			allowed := []string{"github.com/anishathalye/porcupine", "raftlab/linearizability/jepsen", "raftlab/internal/plaintext"}
 			if !standard && !slices.Contains(allowed, name) {
 				t.Errorf("%s imports %s, but may import only the standard library and %v", path, name, allowed)
 			}

@@ -7,7 +7,7 @@ import (
 	"os"
 	"strings"
 
-	"raftlab/harness/plaintext"
+	"raftlab/internal/plaintext"
 	"raftlab/linearizability/jepsen"
 )
 

@@ -11,7 +11,7 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"raftlab/harness/plaintext"
+	"raftlab/internal/plaintext"
 )
 
 // formatVersion increases when a field is added, removed or changes its meaning. The reader refuses unknown fields, because

@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"raftlab/harness/plaintext"
+	"raftlab/internal/plaintext"
 )
 
 // Formats describes the files that Read accepts. Error messages contain this text.

@@ -8,7 +8,7 @@ import (
 	"os"
 	"strings"
 
-	"raftlab/harness/plaintext"
+	"raftlab/internal/plaintext"
 	"raftlab/linearizability"
 	"raftlab/linearizability/jepsen"
 	"raftlab/linearizability/transactions"

@@ -16,7 +16,7 @@ import (
 	"strings"
 	"time"
 
-	"raftlab/harness/plaintext"
+	"raftlab/internal/plaintext"
 	"raftlab/node/internal/loglimit"
 	"raftlab/node/server"
 )
