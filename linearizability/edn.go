@@ -11,6 +11,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"raftlab/linearizability/jepsen"
 )
 
 // WriteEDN writes a history in the format of Jepsen's history.edn, one map per line, so that Knossos or jepsen.checker can
@@ -100,7 +102,7 @@ func (op *Operation) edn(kind string, tuple bool) string {
 	if tuple {
 		value = "[" + ednValue(op.Key) + " " + value + "]"
 	}
-	text := fmt.Sprintf(":process %d, :type :%s, :f :%s, :value %s", op.Process, kind, f, value)
+	text := fmt.Sprintf(":process %d, :type :%s, :f %s, :value %s", op.Process, kind, jepsen.Keyword(f), value)
 	switch {
 	case kind == "fail" && op.Outcome == OK:
 		text += ", :error :refused"

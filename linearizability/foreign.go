@@ -186,6 +186,7 @@ var writers = []Kind{Put, CAS, "add", "append", "enqueue"}
 func (f *foreign) operations(c *call) ([]Operation, error) {
 	op := Operation{Key: "x", Node: c.Node, Call: c.Time, Return: c.Return, Origin: &Origin{Function: c.F, Untimed: f.untimed}}
 	op.Origin.Absent = c.Done != nil && c.Done.Absent
+	op.Origin.Final = c.Final || c.Done != nil && c.Done.Final
 	if f.lines {
 		op.Origin.Line = c.Line
 	}

@@ -61,6 +61,7 @@ type Origin struct {
 	Line     int    // line of the call; 0 if several calls share a line
 	Revision uint64 // number of writes to the key so far, as the store reported it; see checkRevisions
 	Absent   bool   // the file says that a read of nil found no value; see WriteEDN
+	Final    bool   // the file marks the operation with :final?
 	Untimed  bool   // the file has no times, so Call and Return show only the order
 }
 

@@ -32,6 +32,7 @@ type Event struct {
 	Error   string
 	Node    string
 	Absent  bool // only exports of raftlab have this field: a read of nil found no value
+	Final   bool // the field :final?, with which Maelstrom marks the reads after the system has settled
 
 	value string // as written in the file; it is valid
 	json  bool
@@ -189,7 +190,7 @@ func (p *parser) event(line int) (e Event, all []Event, err error) {
 }
 
 // fields are the names that set knows.
-var fields = []string{"process", "type", "f", "error", "absent", "node", "time", "index"}
+var fields = []string{"process", "type", "f", "error", "absent", "final?", "node", "time", "index"}
 
 func (e *Event) set(name, text string) error {
 	switch name {
@@ -203,6 +204,8 @@ func (e *Event) set(name, text string) error {
 		e.Error = text
 	case "absent":
 		e.Absent = text == "true"
+	case "final?":
+		e.Final = text == "true"
 	case "node":
 		e.Node = text
 	case "time", "index":

@@ -4,7 +4,19 @@ import (
 	"bufio"
 	"fmt"
 	"io"
+	"regexp"
 )
+
+// keywordName matches names that every reader of EDN accepts as a keyword; see "symbols" and "keywords" in github.com/edn-format/edn.
+var keywordName = regexp.MustCompile(`^[a-zA-Z*!_?][\w.*+!?-]*(/[a-zA-Z*!_?][\w.*+!?-]*)?$`)
+
+// Keyword returns a name as a keyword of EDN, such as :read. A name that cannot be a keyword becomes a string.
+func Keyword(name string) string {
+	if keywordName.MatchString(name) {
+		return ":" + name
+	}
+	return nested(name)
+}
 
 // WriteEDN writes the events in the format of Jepsen's history.edn, one map per line.
 func (h History) WriteEDN(w io.Writer) error {
@@ -18,11 +30,11 @@ func (h History) WriteEDN(w io.Writer) error {
 		if e.Process != "" {
 			process := e.Process
 			if !whole(process) {
-				process = ":" + process
+				process = Keyword(process)
 			}
 			fmt.Fprintf(out, ", :process %s", process)
 		}
-		fmt.Fprintf(out, ", :type :%s, :f :%s", e.Type, e.F)
+		fmt.Fprintf(out, ", :type :%s, :f %s", e.Type, Keyword(e.F))
 		if e.Key != nil {
 			fmt.Fprintf(out, ", :key %s", nested(e.Key))
 		}
@@ -35,6 +47,9 @@ func (h History) WriteEDN(w io.Writer) error {
 		}
 		if e.Absent {
 			out.WriteString(", :absent true")
+		}
+		if e.Final {
+			out.WriteString(", :final? true")
 		}
 		out.WriteString("}\n")
 	}
