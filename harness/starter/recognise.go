@@ -113,6 +113,8 @@ type Proposal struct {
 	// Known is false if the client only shows the protocol, because raftlab does not know the system.
 	Known      bool
 	NoFailover bool
+	// Doubts has a sentence for each setting that the files do not decide. It says what Propose assumes, and how to change it.
+	Doubts []string
 }
 
 // chooseNodes selects the nodes among the services, unless the user has named them. `failover` is true if another node can take over.

@@ -30,8 +30,8 @@ func initCommand(stdout io.Writer) *cobra.Command {
 		Use:   "init [FOLDER]",
 		Short: "Prepare the first test of a system with a compose file, and try it without faults",
 		Long: `Adds the section x-raftlab at the end of the compose file in FOLDER (default: the working directory), and writes a client program.
-The section names the services that are nodes. The client works with PostgreSQL, MySQL, MariaDB, Redis, Valkey, etcd and raftd. For other
-systems, it uses an HTTP API that you adapt.
+The section names the services that are nodes. The client works with PostgreSQL, MySQL, MariaDB, CockroachDB, Redis, Valkey, etcd and
+raftd. For other systems, it uses an HTTP API that you adapt. A line that begins with "unsure" names what the files do not show.
 
 Then init starts a copy of the project, tests the client, and runs it for 15 seconds without faults. If the project already runs, init uses it
 as it is, and writes only keys of its own. The last lines say what to run next.
@@ -109,6 +109,9 @@ func prepareFolder(stdout io.Writer, dir, nodes, language string) (adapt bool, e
 	if len(p.Others) > 0 {
 		fmt.Fprintf(stdout, "        not nodes, so an isolated node cannot reach them: %s\n", strings.Join(p.Others, ", "))
 	}
+	for _, doubt := range p.Doubts {
+		fmt.Fprintf(stdout, "unsure  %s\n", doubt)
+	}
 	client, err := writeClient(stdout, dir, p.Client)
 	if err != nil {
 		return false, err
@@ -163,9 +166,7 @@ func servicesOf(path string, text []byte) ([]starter.Service, error) {
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), resolveTimeout)
-	defer cancel()
-	config, err := compose.Config(ctx, compose.Options{File: path})
+	config, err := compose.Config(context.Background(), compose.Options{File: path})
 	if errors.Is(err, harness.ErrUnsupported) { // the run reports that docker compose is missing
 		return written, nil
 	} else if err != nil {

@@ -10,7 +10,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"raftlab/harness"
 	"raftlab/harness/cluster/compose"
@@ -103,18 +102,13 @@ func (o *options) composeOptions() compose.Options {
 	return c
 }
 
-// resolveTimeout is long enough for docker-compose 1, which needs a second on an idle machine.
-const resolveTimeout = 30 * time.Second
-
 // fitsProject returns an error if the compose project is not valid, or if it lacks a node or service that a flag or the schedule names.
 // Without docker compose, or without Docker, it checks nothing, because the run reports this.
 func (o *options) fitsProject(what string) error {
-	ctx, cancel := context.WithTimeout(context.Background(), resolveTimeout)
-	defer cancel()
 	project := o.composeOptions()
 	nodes := project.Nodes
 	project.Nodes = nil
-	services, err := compose.Services(ctx, project)
+	services, err := compose.Services(context.Background(), project)
 	if errors.Is(err, harness.ErrUnsupported) || errors.Is(err, docker.ErrUnavailable) {
 		return nil
 	}

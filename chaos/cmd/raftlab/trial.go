@@ -30,23 +30,28 @@ func (t trial) Start(ctx context.Context, system harness.System, nodes int, run 
 		t.say("your project runs, so the lab uses its containers, and faults will hit them; after docker compose down, the lab starts a copy instead")
 	}
 	if err := t.await(ctx, readyTimeout, func() error { return t.test(ctx, c) }); err != nil {
-		return nil, errors.Join(err, c.Close(ctx))
+		return nil, errors.Join(err, run.CollectLogs(ctx, c), c.Close(ctx))
 	}
 	return c, nil
 }
 
-// await repeats the test while no node accepts a write, because another container may still form the cluster.
+// remindEvery is the time between two messages about the same wait.
+const remindEvery = 20 * time.Second
+
+// await repeats the test while no node accepts a write, because the system may still start, or another container may still form the cluster.
 func (t trial) await(ctx context.Context, patience time.Duration, test func() error) error {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	for first := true; ; first = false {
+	var said time.Time
+	for began := time.Now(); ; {
 		err := test()
 		notReady := program.NotReady{}
 		if !errors.As(err, &notReady) {
 			return err
 		}
-		if first {
-			t.say(fmt.Sprintf("wait    no node accepts a write yet, so the lab tries again for at most %s; %s", humanize.Duration(patience), notReady.Answer))
+		if time.Since(said) >= remindEvery && ctx.Err() == nil {
+			said = time.Now()
+			t.say(fmt.Sprintf("wait    no node accepts a write yet, so the lab tries again for at most %s; %s", humanize.Duration((patience - time.Since(began)).Round(time.Second)), notReady.Answer))
 		}
 		select {
 		case <-ctx.Done():
@@ -56,32 +61,34 @@ func (t trial) await(ctx context.Context, patience time.Duration, test func() er
 	}
 }
 
-// test runs the client test with the first node on which the client can write, because the other nodes may be replicas.
+// test runs the client test with the first node on which the client can write, because the other nodes may be replicas. It blames the
+// client only if no node can be the cause.
 func (t trial) test(ctx context.Context, c harness.Cluster) error {
-	var refused []string
-	later, answer := true, "" // every node may accept writes later; the answer of the last one
+	var answers []string
+	later := false // a node may accept writes later
 	for _, node := range harness.Names(c) {
+		var claims []program.Claim
 		endpoint, err := c.Endpoint(ctx, node)
-		if err != nil {
-			return err
+		if err != nil { // the engine may restart the node
+			err = program.NotReady{Cause: err, Answer: err.Error()}
+		} else {
+			claims, err = program.Honesty{Options: t.client, Endpoint: endpoint}.Test(ctx)
 		}
-		claims, err := program.Honesty{Options: t.client, Endpoint: endpoint}.Test(ctx)
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
-		} else if err != nil {
-			refused = append(refused, fmt.Sprintf("%s: %s", node, oneLine(err)))
-			notReady := program.NotReady{}
-			later = later && errors.As(err, &notReady)
-			answer = node + ": " + notReady.Answer
-			continue
+		} else if err == nil {
+			return t.report(node, claims)
 		}
-		return t.report(node, claims)
+		if notReady := (program.NotReady{}); errors.As(err, &notReady) {
+			later, err = true, errors.New(notReady.Answer)
+		}
+		answers = append(answers, node+": "+oneLine(err))
 	}
-	err := fmt.Errorf("the client program %s works with no node; change it, and run the command again: %s", strings.Join(t.client.Command, " "), strings.Join(refused, "; "))
+	client, answer := strings.Join(t.client.Command, " "), strings.Join(answers, "; ")
 	if later {
-		return program.NotReady{Cause: err, Answer: answer}
+		return program.NotReady{Answer: answer, Cause: fmt.Errorf("no node accepted a write in time: either the system has not started (see nodes/*/log in the directory of the run), or the client program %s does not fit it: %s", client, answer)}
 	}
-	return err
+	return fmt.Errorf("the client program %s works with no node; change it, and run the command again: %s", client, answer)
 }
 
 // report prints the claims that do not hold, and returns an error if a run with this client would prove nothing.

@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"go.yaml.in/yaml/v3"
 
@@ -37,12 +38,14 @@ var DefaultFiles = []string{"compose.yaml", "compose.yml", "docker-compose.yml",
 // findCommand returns `docker compose` if it is installed, and otherwise docker-compose.
 func findCommand(ctx context.Context) (command, error) {
 	for _, words := range [][]string{{"docker", "compose"}, {"docker-compose"}} {
-		version, err := exec.CommandContext(ctx, words[0], append(words[1:], "version", "--short")...).Output()
-		if err != nil {
+		c := command{words: words}
+		version, err := c.run(ctx, "version", "--short")
+		if err != nil && ctx.Err() != nil { // a slow program is not a missing one
+			return command{}, err
+		} else if err != nil {
 			continue
 		}
-		c := command{words: words}
-		if text := strings.TrimSpace(string(version)); strings.HasPrefix(text, "1.") {
+		if text := strings.TrimSpace(version); strings.HasPrefix(text, "1.") {
 			c.old = text
 		}
 		return c, nil
@@ -101,10 +104,26 @@ func (c command) run(ctx context.Context, args ...string) (string, error) {
 	environment := slices.DeleteFunc(cmd.Environ(), func(pair string) bool { return strings.HasPrefix(pair, "COMPOSE_FILE=") })
 	cmd.Env = append(environment, c.env...)
 	cmd.Stdout, cmd.Stderr = &stdout, &stderr
-	if err := cmd.Run(); err != nil {
-		return "", fmt.Errorf("compose: %s %s: %w: %s", c.words[0], strings.Join(args, " "), errors.Join(err, context.Cause(ctx)), cluster.LastLines(stderr.String()))
+	cmd.WaitDelay = time.Second // a plugin of docker is a child process, which keeps the pipes open
+	err := cmd.Run()
+	if err == nil || errors.Is(err, exec.ErrWaitDelay) {
+		return stdout.String(), nil
 	}
-	return stdout.String(), nil
+	if ctx.Err() != nil { // the lab has killed the command
+		err = context.Cause(ctx)
+	}
+	if said := cluster.LastLines(stderr.String()); said != "" {
+		err = fmt.Errorf("%w: %s", err, said)
+	}
+	return "", fmt.Errorf("compose: %s %s: %w", c.words[0], strings.Join(args, " "), err)
+}
+
+// resolveTimeout limits Config and Services. It is long enough for docker-compose 1, which needs a second on an idle machine.
+var resolveTimeout = 30 * time.Second
+
+func resolving(ctx context.Context) (context.Context, context.CancelFunc) {
+	return context.WithTimeoutCause(ctx, resolveTimeout,
+		fmt.Errorf("no answer within the limit of %v; if the machine is busy, try again later (%w)", resolveTimeout, context.DeadlineExceeded))
 }
 
 // resolved is the part of the resolved project that the lab needs, in the format of `docker compose config`.
@@ -154,6 +173,8 @@ func (c command) resolve(ctx context.Context) (p resolved, err error) {
 
 // Config returns the project as compose resolves it, with override files and variables, in the format of a compose file.
 func Config(ctx context.Context, o Options) (string, error) {
+	ctx, cancel := resolving(ctx)
+	defer cancel()
 	c, err := open(ctx, o)
 	if err != nil {
 		return "", err
@@ -182,6 +203,8 @@ func (p resolved) checkMounts(ctx context.Context) error {
 // Services returns the names of the services of a project, without starting it. If a name in o.Nodes is not a service, Services returns
 // an error.
 func Services(ctx context.Context, o Options) (names []string, err error) {
+	ctx, cancel := resolving(ctx)
+	defer cancel()
 	selected := docker.Adoption{Project: o.Project, Services: o.Nodes}
 	if o.Project != "" {
 		names, err = docker.ProjectServices(ctx, o.Project)

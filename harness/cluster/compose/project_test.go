@@ -139,3 +139,16 @@ services:
 		t.Errorf("a put through db2 returned status %d, want 200: %s", code, body)
 	}
 }
+
+func TestAComposeThatHangsIsNotMissingAndTheErrorNamesTheLimit(t *testing.T) {
+	dir := write(t, "docker-compose.yml: "+service("db1"))
+	if err := os.WriteFile(filepath.Join(dir, "docker"), []byte("#!/bin/sh\nexec sleep 600\n"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv("PATH", dir+string(os.PathListSeparator)+os.Getenv("PATH"))
+	defer func(limit time.Duration) { resolveTimeout = limit }(resolveTimeout)
+	resolveTimeout = 20 * time.Millisecond
+	if _, err := Config(t.Context(), Options{File: dir}); err == nil || errors.Is(err, harness.ErrUnsupported) || !strings.Contains(err.Error(), "limit of 20ms") {
+		t.Errorf("Config returned %v, want an error that names the limit", err)
+	}
+}

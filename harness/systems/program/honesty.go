@@ -197,17 +197,18 @@ func (t *honestyTest) works(ctx context.Context) error {
 	}
 	switch {
 	case r.Outcome != linearizability.OK && t.store == nil && t.proxy.connections() > 0:
-		err := fmt.Errorf("the first put did not work: %s; if only one node accepts writes, give the address of that node", t.answered(r))
-		if r.Outcome == linearizability.Failed {
-			return NotReady{err, t.answered(r)}
-		}
-		return err // the client may not fit the server, so that it would never work
+		// A server that starts may refuse, hang or close the connection, so no outcome proves that the program is wrong.
+		return NotReady{fmt.Errorf("the first put did not work: %s; if only one node accepts writes, give the address of that node", t.answered(r)), t.answered(r)}
 	case r.Outcome != linearizability.OK:
 		return fmt.Errorf("the first put did not work: %s; this test needs the functions get, put, delete and cas", t.answered(r))
 	case t.proxy.connections() == 0:
 		return errors.New(`the program does not connect to the "endpoint" of the operation`)
-	case !t.holds(ctx, "first", "1"):
-		return errors.New("a put was reported as ok, but a get did not return the value afterwards")
+	}
+	err := errors.New("a put was reported as ok, but a get did not return the value afterwards")
+	if r = t.get(ctx, "first"); r.Outcome != linearizability.OK && t.store == nil {
+		return NotReady{fmt.Errorf("%w: %s", err, t.answered(r)), "after a put, a get did not work: " + t.answered(r)}
+	} else if r.Outcome != linearizability.OK || r.Got == nil || *r.Got != t.prefix+"1" {
+		return err
 	}
 	return nil
 }

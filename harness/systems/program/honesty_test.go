@@ -159,7 +159,7 @@ func TestTheClientTestLosesAnswersAlsoIfTheConnectionDoesNotContainTheValueAsTex
 
 func TestTheClientTestSaysThatABackupMayRefuseWrites(t *testing.T) {
 	needs(t, "python3")
-	for status, later := range map[int]bool{http.StatusMisdirectedRequest: false, http.StatusServiceUnavailable: true} { // client.py reports failed only for 503
+	for _, status := range []int{http.StatusMisdirectedRequest, http.StatusServiceUnavailable} { // for client.py, unknown and failed
 		backup := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(status) }))
 		defer backup.Close()
 		honesty := Honesty{Options: Options{Command: []string{examples + "client.py"}}, Endpoint: backup.Listener.Addr().String(), Timeout: 10 * time.Second}
@@ -167,8 +167,8 @@ func TestTheClientTestSaysThatABackupMayRefuseWrites(t *testing.T) {
 		if err == nil || !strings.Contains(err.Error(), "give the address of that node") {
 			t.Errorf("the server refused the first put, and the client test returned %v; want the advice to use another node", err)
 		}
-		if errors.As(err, new(NotReady)) != later {
-			t.Errorf("after status %d, the error %v says that the server may accept writes later: %v, want %v", status, err, !later, later)
+		if !errors.As(err, new(NotReady)) {
+			t.Errorf("after status %d, the error %v blames the client, but the server may still start", status, err)
 		}
 	}
 }

@@ -49,13 +49,15 @@ func newProxy(server string) (*proxy, error) {
 			if err != nil {
 				return
 			}
+			p.mu.Lock()
+			p.accepted++
+			p.mu.Unlock()
 			upstream, err := net.Dial("tcp", server)
 			if err != nil {
 				client.Close()
 				continue
 			}
 			p.mu.Lock()
-			p.accepted++
 			p.open = append(p.open, client, upstream)
 			p.mu.Unlock()
 			c := &connection{proxy: p, client: client, server: upstream}
