@@ -122,11 +122,7 @@ func (g *gate) receiver(conn *net.TCPConn, n int) {
 // errReceiver means that the receiver of a stream has closed the connection.
 var errReceiver = errors.New("proxy: the receiver has closed the connection")
 
-// The queue of a link corresponds to the send buffer of a socket: when the queue is full, the sender blocks.
-const (
-	queueChunks = 64
-	chunkBytes  = 32 << 10
-)
+const chunkBytes = 32 << 10
 
 // carry forwards data in both directions until both streams have ended, or one stream has failed. carry reads from client through
 // br, which may already contain data.
@@ -176,13 +172,13 @@ func pump(ctx context.Context, src io.Reader, dst *net.TCPConn, g *gate, readers
 	defer g.receiver(dst, -1)
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	queue := make(chan chunk, queueChunks)
+	queue := newQueue()
 	var readErr error // written before queue is closed
 	readers.Go(func() {
-		defer close(queue)
+		defer queue.close()
 		readErr = read(ctx, src, queue, g)
 	})
-	for c := range queue {
+	for c := range queue.all {
 		if err := c.wait(ctx); err != nil {
 			return err
 		}
@@ -201,7 +197,7 @@ func pump(ctx context.Context, src io.Reader, dst *net.TCPConn, g *gate, readers
 	})
 }
 
-func read(ctx context.Context, src io.Reader, queue chan<- chunk, g *gate) error {
+func read(ctx context.Context, src io.Reader, queue *queue, g *gate) error {
 	buffer := make([]byte, chunkBytes)
 	sent := map[*shaped]uint64{}
 	for {
@@ -212,10 +208,8 @@ func read(ctx context.Context, src io.Reader, queue chan<- chunk, g *gate) error
 			if errors.Is(broken, errReset) {
 				return broken
 			}
-			select {
-			case queue <- c:
-			case <-ctx.Done():
-				return ctx.Err()
+			if err := queue.add(ctx, c); err != nil {
+				return err
 			}
 			if broken != nil {
 				return broken
