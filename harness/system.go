@@ -16,6 +16,9 @@ type Node struct {
 	Address string
 	// Listen is host:port on which this node must listen.
 	Listen string
+	// SecondPort is a free port for a node that needs two, such as one for clients and one for other nodes. It is zero if the node has an
+	// IP address of its own, at which every port is free.
+	SecondPort int
 	// Data is the directory whose files survive a crash of the node.
 	Data string
 	// PeerProxy is host:port of an HTTP CONNECT proxy. The node must connect to other nodes through this proxy, so that the

@@ -10,6 +10,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"slices"
@@ -159,10 +160,7 @@ func (c *Cluster) newNode() (node harness.Node, err error) {
 	if c.own != nil {
 		node.Address, err = c.own.add(node.Name)
 	} else {
-		var port io.Closer
-		if node.Address, port, err = freeAddress(); err == nil {
-			c.ports = append(c.ports, port)
-		}
+		node.Address, node.SecondPort, err = c.reservePorts()
 	}
 	if err != nil {
 		return node, err
@@ -171,9 +169,22 @@ func (c *Cluster) newNode() (node harness.Node, err error) {
 	node.Data = filepath.Join(c.options.Dir, node.Name, "data")
 	c.members[node.Name] = &member{node: node, log: filepath.Join(c.options.Dir, node.Name, "log")}
 	if c.own == nil {
-		node.PeerProxy, err = c.relay.add(node.Name, node.Address)
+		node.PeerProxy, err = c.relay.add(node.Name, node.Address, node.SecondPort)
 	}
 	return node, err
+}
+
+// reservePorts reserves two local ports for a node, until the cluster is closed.
+func (c *Cluster) reservePorts() (address string, second int, err error) {
+	var addresses [2]string
+	for i := range addresses {
+		var port io.Closer
+		if addresses[i], port, err = freeAddress(); err != nil {
+			return "", 0, err
+		}
+		c.ports = append(c.ports, port)
+	}
+	return addresses[0], int(netip.MustParseAddrPort(addresses[1]).Port()), nil
 }
 
 // prepare creates the data directory of a node, and calls System.Spec for it.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"strconv"
 	"sync"
 
 	"raftlab/harness"
@@ -24,8 +25,8 @@ type target struct{ node, address string }
 
 func newRelay() *relay { return &relay{Network: proxy.NewNetwork(), nodes: map[string]target{}} }
 
-func (r *relay) add(node, address string) (string, error) {
-	_, port, err := net.SplitHostPort(address)
+func (r *relay) add(node, address string, secondPort int) (string, error) {
+	host, port, err := net.SplitHostPort(address)
 	if err != nil {
 		return "", fmt.Errorf("process: relay: %w", err)
 	}
@@ -36,7 +37,10 @@ func (r *relay) add(node, address string) (string, error) {
 	}
 	// Go's net/http never uses a proxy for a loopback address. A node that configures its proxy through net/http must
 	// therefore connect to name:port.
-	r.nodes[address], r.nodes[net.JoinHostPort(node, port)] = target{node, address}, target{node, address}
+	for _, port := range []string{port, strconv.Itoa(secondPort)} {
+		to := target{node, net.JoinHostPort(host, port)}
+		r.nodes[to.address], r.nodes[net.JoinHostPort(node, port)] = to, to
+	}
 	return r.Listen(func(client *net.TCPConn) { r.serve(node, client) })
 }
 

@@ -63,9 +63,9 @@ func newPair(t *testing.T) *pair {
 func relayOf(t *testing.T, n1, n2 string) (*relay, string) {
 	t.Helper()
 	r := newRelay()
-	proxy, err := r.add("n1", n1)
+	proxy, err := r.add("n1", n1, 0)
 	if err == nil {
-		_, err = r.add("n2", n2)
+		_, err = r.add("n2", n2, 0)
 	}
 	if err != nil {
 		t.Fatal(err)

@@ -46,6 +46,7 @@ type System struct {
 	//	{name}           n1, n2, ...
 	//	{listen}         host:port on which the node must listen
 	//	{address}        host:port at which the other nodes reach this node; {host} and {port} are its parts
+	//	{listen2}        like {listen}, with a second port, such as one for Raft; so are {address2} and {port2}
 	//	{data}           the directory that survives a crash
 	//	{peers}          the other nodes, separated by commas, each in the format of Peer
 	//	{nodes}          all nodes, separated by commas, each in the format of Peer
@@ -56,7 +57,7 @@ type System struct {
 	// gets no such argument and creates the cluster, and the others join it.
 	Args []string
 	Env  []string // KEY=value
-	Peer string   // format of a node in {peers} and {nodes}, such as "{name}=http://{address}"; default "{address}"
+	Peer string   // format of a node in {peers} and {nodes}, such as "{name}=http://{address}" or "{address2}"; default "{address}"
 
 	KeyPath string // path of a key in the URL, with the placeholder {key}; default "/{key}"
 	// ReadyPath is the path of a readiness check. A node is ready when it answers a GET of this path with a status below
@@ -116,9 +117,10 @@ func (s *System) Kinds() []linearizability.Kind {
 func (s *System) Spec(self harness.Node, all []harness.Node) harness.Spec {
 	s.addresses.Store(self.Address, self.Name)
 	host, port, _ := net.SplitHostPort(self.Address) // both are empty when a backend calls Spec only to get the image
+	_, port2, _ := net.SplitHostPort(second(self, self.Address))
 	var nodes, peers []string
 	for _, n := range all {
-		item := strings.NewReplacer("{name}", n.Name, "{address}", n.Address).Replace(cmp.Or(s.Peer, "{address}"))
+		item := strings.NewReplacer("{name}", n.Name, "{address}", n.Address, "{address2}", second(n, n.Address)).Replace(cmp.Or(s.Peer, "{address}"))
 		nodes = append(nodes, item)
 		if n.Name != self.Name {
 			peers = append(peers, item)
@@ -131,8 +133,19 @@ func (s *System) Spec(self harness.Node, all []harness.Node) harness.Spec {
 		first = all[0].Address
 	}
 	values := []string{"{name}", self.Name, "{listen}", self.Listen, "{address}", self.Address, "{host}", host, "{port}", port,
-		"{data}", self.Data, "{peers}", strings.Join(peers, ","), "{nodes}", strings.Join(nodes, ","), "{first}", first, "{proxy}", self.PeerProxy}
+		"{data}", self.Data, "{peers}", strings.Join(peers, ","), "{nodes}", strings.Join(nodes, ","), "{first}", first, "{proxy}", self.PeerProxy,
+		"{listen2}", second(self, self.Listen), "{address2}", second(self, self.Address), "{port2}", port2}
 	return harness.Spec{Image: s.Image, Binary: s.Binary, Args: expand(s.Args, values), Env: expand(s.Env, values)}
+}
+
+// second replaces the port in an address of the node by its second port. For a node with an IP address of its own, this is the next port.
+func second(n harness.Node, address string) string {
+	host, port, err := net.SplitHostPort(address)
+	first, _ := strconv.Atoi(port) // the lab sets only numbers
+	if err != nil {
+		return ""
+	}
+	return net.JoinHostPort(host, strconv.Itoa(cmp.Or(n.SecondPort, first+1)))
 }
 
 // UsesPeerProxy reports whether the arguments or the environment of a node contain the address of the proxy.
@@ -156,7 +169,7 @@ func expand(args, values []string) []string {
 }
 
 var (
-	placeholder = regexp.MustCompile(`\{[a-z]+\}`)
+	placeholder = regexp.MustCompile(`\{[a-z]+[0-9]?\}`)
 	listens     = regexp.MustCompile(`\{(listen|address|port|nodes)\}`) // the placeholders that contain the port of the node
 )
 
@@ -167,8 +180,8 @@ func (s *System) Validate() error {
 		texts []string
 		known string
 	}{
-		{slices.Concat(s.Args, s.Env), "{name} {listen} {address} {host} {port} {data} {peers} {nodes} {first} {proxy}"},
-		{[]string{s.Peer}, "{name} {address}"},
+		{slices.Concat(s.Args, s.Env), "{name} {listen} {address} {host} {port} {data} {peers} {nodes} {first} {proxy} {listen2} {address2} {port2}"},
+		{[]string{s.Peer}, "{name} {address} {address2}"},
 		{[]string{s.KeyPath}, "{key}"},
 	} {
 		known := strings.Fields(field.known)

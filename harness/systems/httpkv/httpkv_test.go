@@ -262,3 +262,14 @@ func TestTheErrorOfANodeThatDoesNotListenNamesThePlaceholder(t *testing.T) {
 		}
 	}
 }
+
+func TestANodeCanHaveASecondPort(t *testing.T) {
+	s := &httpkv.System{Args: []string{"{listen}", "{listen2}", "{address2}", "{port2}", "{peers}"}, Peer: "{address2}"}
+	if err := s.Validate(); err != nil {
+		t.Fatal(err)
+	}
+	all := []harness.Node{{Name: "n1", Address: "a:80", Listen: "0.0.0.0:80", SecondPort: 99}, {Name: "n2", Address: "b:80"}}
+	if got, want := strings.Join(s.Spec(all[0], all).Args, " "), "0.0.0.0:80 0.0.0.0:99 a:99 99 b:81"; got != want {
+		t.Errorf("the arguments are %q, want %q", got, want)
+	}
+}
