@@ -51,7 +51,7 @@ func init() {
 // linkParams select some of the links of the targets, and some of their packets.
 var linkParams = []Param{
 	{Name: fromParam.Name, Unit: Text, Default: "all",
-		Means: "the other ends of the links: all nodes and services, only the `nodes`, the `clients` of the lab, or names such as db2 or etcd*"},
+		Means: "the other ends of the links: all nodes and services, only the `nodes`, the `clients` of the lab, the `leader`, a `follower`, or names such as db2 or etcd*"},
 	{Name: "direction", Unit: Word, Default: "both", Words: []string{"both", "out", "in"}, Means: "out: only what the targets send; in: only what they receive"},
 	{Name: "port", Unit: Number, Default: "0", Min: "0", Max: "65535", Means: "only packets from or to this TCP or UDP port; 0 means all ports"},
 }

@@ -1,7 +1,10 @@
 package fault
 
 import (
+	"errors"
 	"fmt"
+	"maps"
+	"math/rand/v2"
 	"path"
 	"slices"
 	"strings"
@@ -14,17 +17,23 @@ import (
 
 // fromParam selects what a partition separates from its targets. Link faults have a parameter with the same name: see linkParams.
 var fromParam = Param{Name: "from", Unit: Text, Default: "all",
-	Means: "what the targets are cut off from: all other nodes and services, only the other `nodes`, or names such as db2 or etcd*"}
+	Means: "what the targets are cut off from: all other nodes and services, only the other `nodes`, the `leader`, a `follower`, or names such as db2 or etcd*"}
 
-// checkFrom refuses names that match nothing, such as from=leader.
+// checkFrom refuses names that match nothing, such as from=half.
 func checkFrom(f Fault) error {
 	from := f.Word(fromParam.Name)
 	if text, given := f.Params[fromParam.Name]; given {
 		from = text
 	}
+	if role := Target(from); role == Leader || role == Follower {
+		if role == Leader && f.Target == Leader {
+			return errors.New("the leader has no link to itself; use from=follower")
+		}
+		return nil
+	}
 	for _, name := range strings.Split(from, ",") {
 		if _, err := path.Match(name, ""); err != nil || !rolePattern.MatchString(name) || slices.Contains(Targets, Target(name)) && from != "all" {
-			known := "all, nodes"
+			known := "all, nodes, leader, follower"
 			if f.Kind.Type().Impact.BadLinks {
 				known += ", clients"
 			}
@@ -32,6 +41,28 @@ func checkFrom(f Fault) error {
 		}
 	}
 	return nil
+}
+
+// Aim selects the targets of f. In the returned fault, from=leader or from=follower is replaced by the name of a node.
+func (f Fault) Aim(v View, rng *rand.Rand) (aimed Fault, nodes []string, err error) {
+	role := Target(f.Params[fromParam.Name])
+	if role == Leader && !v.LeaderHidden { // a random target must be another node
+		v.Barred = maps.Collect(maps.All(v.Barred))
+		if f.Target.Names() == nil && f.Target != All && f.Target != LeaderMinority {
+			v.Barred[v.Leader] = "the other end of the link is"
+		}
+	}
+	if nodes, err = f.Target.Resolve(v, rng); err != nil || role != Leader && role != Follower {
+		return f, nodes, err
+	}
+	v.Lost, v.Barred = Union(v.Lost, nodes), nil
+	other, err := role.Resolve(v, rng)
+	if err != nil {
+		return f, nil, err
+	}
+	f.Params = maps.Clone(f.Params)
+	f.Params[fromParam.Name] = other[0]
+	return f, nodes, nil
 }
 
 // surroundings returns the targets, and everything from which the fault isolates them.

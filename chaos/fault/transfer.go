@@ -41,6 +41,10 @@ func (t *transfer) Apply(ctx context.Context, i *Injection) error {
 func (*transfer) Heal(context.Context, *Injection) error { return nil }
 
 func (t *transfer) Verify(i *Injection, f *Findings) {
-	f.Require(t.to != "" && t.to != i.Leader && t.now.Term > i.Term, "%s still leads in term %d", i.Leader, i.Term)
+	if t.to == "" {
+		f.Require(false, "no leader is known after the transfer from %s", i.Leader)
+		return
+	}
+	f.Require(t.to != i.Leader && t.now.Term > i.Term, "%s still leads in term %d", i.Leader, i.Term)
 	f.Say("%s led in term %d, and %s in term %d", i.Leader, i.Term, t.to, t.now.Term)
 }

@@ -113,7 +113,7 @@ func (b *Project) Inject(ctx context.Context, verb string, words []string) error
 			v.Lost = append(v.Lost, node)
 		}
 	}
-	if f.Target.NeedsLeader() || from.NeedsLeader() {
+	if f.Target.NeedsLeader() || from.NeedsLeader() || fault.Target(f.Params["from"]).NeedsLeader() {
 		limited, cancel := context.WithTimeout(ctx, leaderTimeout)
 		defer cancel()
 		if v.Leader, _, err = harness.AwaitLeader(limited, b.cluster, b.system); err != nil {
@@ -121,7 +121,7 @@ func (b *Project) Inject(ctx context.Context, verb string, words []string) error
 		}
 	}
 	random := schedule.Random(uint64(time.Now().UnixNano()), schedule.TargetStream)
-	nodes, err := f.Target.Resolve(v, random)
+	f, nodes, err := f.Aim(v, random)
 	if err == nil && from != "" {
 		var others []string
 		others, err = from.Resolve(v, random)

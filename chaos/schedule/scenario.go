@@ -5,12 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"slices"
 	"strings"
 	"time"
 
 	"raftlab/chaos/fault"
-	"raftlab/chaos/internal/humanize"
 	"raftlab/harness"
 	"raftlab/harness/suggest"
 )
@@ -207,7 +205,7 @@ func FindScenario(name string) (Scenario, error) {
 func (s Scenario) ScheduleOn(ctx context.Context, b harness.Able, system harness.System, seed uint64) (drawn Schedule, cannot []string) {
 	if s.total > 0 {
 		faults, cannot := drawable(func(f fault.Fault) error { return f.PossibleOn(ctx, b, system) })
-		return Compose(faults, s.total, seed), cannot
+		return composeWith(faults, staples(faults), s.total, seed), cannot
 	}
 	return s.draw(seed), nil
 }
@@ -216,7 +214,7 @@ func (s Scenario) ScheduleOn(ctx context.Context, b harness.Able, system harness
 func (s Scenario) Schedule(seed uint64, c harness.Cluster, system harness.System) (drawn Schedule, cannot []string) {
 	if s.total > 0 {
 		faults, cannot := Drawable(c, system)
-		return Compose(faults, s.total, seed), cannot
+		return composeWith(faults, staples(faults), s.total, seed), cannot
 	}
 	return s.draw(seed), nil
 }
@@ -262,132 +260,4 @@ const (
 
 func between(random *rand.Rand, shortest, longest time.Duration) time.Duration {
 	return (shortest + time.Duration(random.Int64N(int64(longest-shortest)))).Round(durationsRound)
-}
-
-// Drawable returns the faults that a cluster and its system support. `cannot` says which fault types are unsupported, and why.
-func Drawable(c harness.Cluster, system harness.System) (faults []fault.Fault, cannot []string) {
-	return drawable(func(f fault.Fault) error { return f.Supports(c, system) })
-}
-
-func drawable(supports func(fault.Fault) error) (faults []fault.Fault, cannot []string) {
-	left := map[string][]fault.Kind{} // by reason
-	for _, t := range fault.Types() {
-		for _, f := range draws(t) {
-			reason := humanize.Error(supports(f))
-			if reason == "" {
-				faults = append(faults, f)
-			} else if !slices.Contains(left[reason], t.Kind) {
-				left[reason] = append(left[reason], t.Kind)
-			}
-		}
-	}
-	for reason, kinds := range left {
-		cannot = append(cannot, fmt.Sprintf("%s: %s", humanize.List(kinds), reason))
-	}
-	slices.Sort(cannot)
-	return faults, cannot
-}
-
-func draws(t fault.Type) (faults []fault.Fault) {
-	for _, text := range t.Draws {
-		fault, err := fault.ParseFault(text)
-		if err != nil {
-			panic(fmt.Sprintf("chaos: fault type %s: %v", t.Kind, err))
-		}
-		faults = append(faults, fault)
-	}
-	return faults
-}
-
-// ParseFaults parses a list such as `partition,crash leader,delay all delay=80ms,pause n1,n2`. A fault type without a target,
-// such as `partition`, stands for all faults that fault.Type.Draws lists for this type.
-func ParseFaults(list string) (faults []fault.Fault, err error) {
-	var items []string
-	for _, item := range strings.Split(list, ",") {
-		if words := strings.Fields(item); len(words) > 0 && fault.NodeName.MatchString(words[0]) && len(items) > 0 {
-			items[len(items)-1] += "," + item // the name of a node continues the target list of the previous fault
-			continue
-		}
-		items = append(items, strings.TrimSpace(item))
-	}
-	for _, item := range items {
-		if slices.Contains(fault.Kinds(), fault.Kind(item)) && len(fault.Kind(item).Type().Draws) > 0 {
-			faults = append(faults, draws(fault.Kind(item).Type())...)
-			continue
-		}
-		fault, err := fault.ParseFault(item)
-		if err != nil {
-			return nil, err
-		}
-		faults = append(faults, fault)
-	}
-	return faults, nil
-}
-
-const (
-	drawnShortest = 2500 * time.Millisecond
-	drawnLongest  = 4 * time.Second
-	overlapping   = 4 // in 4 of 10 draws, a fault may begin before the previous fault has ended
-)
-
-// Compose draws a schedule of about the given duration from a list of faults. Every fault type occurs once before any type occurs
-// again.
-func Compose(faults []fault.Fault, total time.Duration, seed uint64) Schedule {
-	random := Random(seed, scheduleStream)
-	s := Schedule{Seed: seed}
-	at := between(random, quietShortest, quietLongest)
-	var left []fault.Fault // faults not yet drawn in this round; a round has one fault of each type
-	// At most two faults overlap, because a third fault might find no target. `paired` is true if the next fault must not
-	// overlap.
-	paired := true
-	for len(faults) > 0 {
-		if len(left) == 0 {
-			left = oneOfEach(faults, random)
-		}
-		lasts := between(random, drawnShortest, drawnLongest)
-		next := Event{For: lasts, Fault: left[0]}
-		begins := at
-		overlap := random.IntN(10) < overlapping
-		if n := len(s.Events); !paired && overlap && s.Events[n-1].goesWith(next) {
-			before := s.Events[n-1]
-			begins = before.When.Time + before.For/2
-			paired = true
-		} else {
-			paired = false
-		}
-		if begins+lasts+quietLongest > total && len(s.Events) > 0 {
-			break
-		}
-		left = left[1:]
-		next.When = At(begins)
-		s.Events = append(s.Events, next)
-		at = max(at, begins+lasts+between(random, quietShortest, quietLongest))
-	}
-	s.End = max(at, total)
-	return s
-}
-
-// goesWith reports whether `other` may overlap with e: the fault types are compatible, and `other` always finds a target.
-func (e Event) goesWith(other Event) bool {
-	second := other.Fault.Target
-	return !e.Fault.Kind.Excludes(other.Fault.Kind) && !(e.Fault.Target == fault.All && e.Fault.Kind.Type().Impact.StopsProcess()) &&
-		(second == fault.Leader || second == fault.Follower || second == fault.One || second == fault.All)
-}
-
-func oneOfEach(faults []fault.Fault, random *rand.Rand) []fault.Fault {
-	of := make(map[fault.Kind][]fault.Fault)
-	var kinds []fault.Kind
-	for _, f := range faults {
-		if of[f.Kind] == nil {
-			kinds = append(kinds, f.Kind)
-		}
-		of[f.Kind] = append(of[f.Kind], f)
-	}
-	slices.Sort(kinds)
-	random.Shuffle(len(kinds), func(i, j int) { kinds[i], kinds[j] = kinds[j], kinds[i] })
-	var drawn []fault.Fault
-	for _, k := range kinds {
-		drawn = append(drawn, of[k][random.IntN(len(of[k]))])
-	}
-	return drawn
 }

@@ -3,7 +3,7 @@
 package schedule
 
 import (
-	"bufio"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -35,6 +35,8 @@ type Schedule struct {
 	// End is the planned end of the schedule. On a slow machine, a fault with a planned time may begin after End. A fault that
 	// waits for an event, such as an election, never begins after End.
 	End time.Duration
+
+	composed bool // the faults were drawn at random, so FittedTo may leave some out
 }
 
 type Event struct {
@@ -123,16 +125,50 @@ func (s Schedule) Fits(members []string, services ...string) error {
 		return fmt.Errorf("%w: the cluster has no nodes", ErrSchedule)
 	}
 	for i, e := range s.Events {
-		nodes, err := e.Fault.Target.Resolve(fault.View{Members: members, Services: services, Leader: members[0]}, Random(s.Seed, TargetStream))
-		if err == nil {
-			err = e.Fault.Fits(nodes, members, services...)
-		}
-		if err != nil {
+		if err := s.fits(e.Fault, members, services); err != nil {
 			return fmt.Errorf("%w: event %d (%s): %w", ErrSchedule, i+1, e, err)
 		}
 	}
 	return nil
 }
+
+// fits returns nil if the fault is possible under at least one leader, because any node may lead when the fault begins.
+func (s Schedule) fits(f fault.Fault, members, services []string) (first error) {
+	random := Random(s.Seed, TargetStream)
+	for _, leader := range members {
+		aimed, nodes, err := f.Aim(fault.View{Members: members, Services: services, Leader: leader}, random)
+		if err == nil {
+			err = aimed.Fits(nodes, members, services...)
+		}
+		if err == nil {
+			return nil
+		}
+		first = cmp.Or(first, err)
+	}
+	return first
+}
+
+// FittedTo returns a schedule of random faults without those that are impossible in a cluster with these members, such as a ring of three
+// nodes. `cannot` names these faults, with the reason. FittedTo does not change other schedules, or one in which no fault is possible.
+func (s Schedule) FittedTo(members []string, services ...string) (fitted Schedule, cannot []string) {
+	if !s.composed {
+		return s, nil
+	}
+	fitted = s
+	fitted.Events = slices.DeleteFunc(slices.Clone(s.Events), func(e Event) bool {
+		err := s.fits(e.Fault, members, services)
+		if err != nil {
+			cannot = fault.Union(cannot, []string{fmt.Sprintf("%s: %v", e.Fault, err)})
+		}
+		return err != nil
+	})
+	if len(fitted.Events) == 0 {
+		return s, nil
+	}
+	return fitted, cannot
+}
+
+const lineMax = 64 << 10
 
 // ParseSchedule parses the format of Schedule.String. ParseSchedule ignores empty lines, and in each line everything after #.
 func ParseSchedule(r io.Reader) (Schedule, error) {
@@ -141,10 +177,13 @@ func ParseSchedule(r io.Reader) (Schedule, error) {
 	if err != nil {
 		return s, fmt.Errorf("%w: %w", ErrSchedule, err)
 	}
-	lines := bufio.NewScanner(strings.NewReader(text))
 	seen := make(map[string]int)
-	for number := 1; lines.Scan(); number++ {
-		line, _, _ := strings.Cut(lines.Text(), "#")
+	for i, line := range strings.Split(text, "\n") {
+		number := i + 1
+		line, _, _ = strings.Cut(line, "#")
+		if len(line) > lineMax {
+			return s, fmt.Errorf("%w: line %d has %d bytes without its comment; the limit is %d", ErrSchedule, number, len(line), lineMax)
+		}
 		words := strings.Fields(line)
 		if len(words) == 0 {
 			continue
@@ -157,9 +196,6 @@ func ParseSchedule(r io.Reader) (Schedule, error) {
 		if err := s.parseLine(words); err != nil {
 			return s, fmt.Errorf("%w: line %d: %w", ErrSchedule, number, err)
 		}
-	}
-	if err := lines.Err(); err != nil {
-		return s, fmt.Errorf("%w: %w", ErrSchedule, err)
 	}
 	if seen["end"] == 0 {
 		return s, fmt.Errorf("%w: no line begins with end, such as %q", ErrSchedule, "end 30s")
