@@ -64,7 +64,7 @@ func (j *judge) longest(exempt []harness.Interval) (l longest) {
 			}
 		}
 	}
-	l.served, l.client = longestUnserved(j.TryAll, j.History.Operations, exempt)
+	l.served, l.client = longestUnserved(j.TryAll, j.History.Operations, exempt, max(j.Interval, OperationMax))
 	return l
 }
 
@@ -233,13 +233,25 @@ func (j *judge) withoutFailover() (faults []harness.Interval) {
 }
 
 // longestUnserved returns the longest time that one client waited for a successful operation during the load. The start of a
-// client program does not count as waiting.
-func longestUnserved(clients []int, ops []linearizability.Operation, exempt []harness.Interval) (longest time.Duration, client int) {
-	since := map[int]time.Duration{} // by client: the start of the current wait
+// client program does not count as waiting. Of the time between two operations, only `pause` counts: a client keeps this pause after a
+// quick refusal, and is idle for longer only if the workload has no operation for it.
+func longestUnserved(clients []int, ops []linearizability.Operation, exempt []harness.Interval, pause time.Duration) (longest time.Duration, client int) {
+	type wait struct {
+		since, last time.Duration      // the start of the wait, and the end of the client's last operation
+		idle        []harness.Interval // times without work since the start of the wait
+	}
+	waits := map[int]*wait{}
 	var end time.Duration
+	idleUntil := func(w *wait, call time.Duration) {
+		if w.last+pause < call {
+			w.idle = append(w.idle, harness.Interval{From: w.last + pause, To: call})
+		}
+	}
 	measure := func(c int, to time.Duration) {
-		if gap := longestOutside(harness.Interval{From: since[c], To: to}, exempt); gap > longest {
-			longest, client = gap, c
+		for _, part := range outside(harness.Interval{From: waits[c].since, To: to}, exempt) {
+			if gap := total(outside(part, waits[c].idle)); gap > longest {
+				longest, client = gap, c
+			}
 		}
 	}
 	for _, op := range harness.LoadByReturn(ops) {
@@ -247,19 +259,24 @@ func longestUnserved(clients []int, ops []linearizability.Operation, exempt []ha
 		if !slices.Contains(clients, op.Client) {
 			continue
 		}
-		if _, began := since[op.Client]; !began {
-			since[op.Client] = op.Call
+		w := waits[op.Client]
+		if w == nil {
+			w = &wait{since: op.Call, last: op.Call}
+			waits[op.Client] = w
 		}
+		idleUntil(w, op.Call)
+		w.last = max(op.Call, op.Return)
 		if op.Starting { // the client waited for its own program to start, not for the system
 			measure(op.Client, op.Call)
-			since[op.Client] = op.Return
+			w.since, w.idle = op.Return, nil
 		} else if op.Outcome == linearizability.OK {
 			measure(op.Client, op.Return)
-			since[op.Client] = op.Return
+			w.since, w.idle = op.Return, nil
 		}
 	}
 	for _, c := range clients {
-		if _, began := since[c]; began {
+		if w := waits[c]; w != nil {
+			idleUntil(w, end)
 			measure(c, end)
 		}
 	}

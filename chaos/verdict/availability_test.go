@@ -320,3 +320,29 @@ func TestATimeWithoutALeaderIsNoFailureWhileClientsAreServed(t *testing.T) {
 		t.Errorf("only reads succeeded, which some stores execute without a leader, so want FAIL, got %+v", c)
 	}
 }
+
+func TestAClientDoesNotWaitWhileTheWorkloadHasNoOperationForIt(t *testing.T) {
+	for name, idleUntil := range map[string]int{"between two operations": 40, "until the end": 45} {
+		r, ops := lively()
+		ops[11].Outcome = linearizability.Unknown
+		for i := 12; i < idleUntil; i++ {
+			ops[i].Client = 2
+		}
+		if c := availabilityOf(Bounds{}.Or(3, harness.Pace{}), r, []int{1}, ops); c.Verdict != Pass {
+			t.Errorf("the client is idle %s: want PASS, got %+v", name, c)
+		}
+	}
+}
+
+func TestAClientThatIsRefusedAtOnceWaitsDuringItsUsualPauses(t *testing.T) {
+	r, ops := lively()
+	r.Interval = 5 * time.Second
+	for i := 11; i < 45; i++ {
+		if ops[i].Outcome = linearizability.Failed; i%5 != 0 {
+			ops[i].Client = 2
+		}
+	}
+	if c := availabilityOf(Bounds{}.Or(3, harness.Pace{}), r, []int{1}, ops); c.Verdict != Fail {
+		t.Errorf("the client is refused every 5 s for 34 s: want FAIL, got %+v", c)
+	}
+}

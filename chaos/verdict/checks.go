@@ -66,6 +66,17 @@ func checkConverged(c Converged) Check {
 	return k
 }
 
+// unlessUnreadable changes a FAIL of the check "converged" to UNKNOWN if the only cause is a status that the lab could not read from
+// nodes that work.
+func (j *judge) unlessUnreadable(c Check) Check {
+	nodes := strings.Fields(j.Converged.Unreadable)
+	if c.Verdict == Fail && len(nodes) > 0 && j.Final != nil && len(fault.Except(nodes, j.Final.Complete)) == 0 {
+		c.Verdict = Unknown
+		c.Reason = fmt.Sprintf("the lab could not read the status of %s, although the final reads succeeded there: %s", humanize.List(nodes), j.Converged.Error)
+	}
+	return c
+}
+
 func checkFinalReads(f FinalReads) Check {
 	c := Check{Verdict: Pass, Looked: fmt.Sprintf("%s ok on %s", humanize.Thousands(f.OK), humanize.Count(len(f.Nodes), "node"))}
 	unread := fault.Except(f.Nodes, f.Complete)

@@ -195,3 +195,21 @@ func TestTheVerdictSaysThatTheLeaderWasNotKnown(t *testing.T) {
 		t.Errorf("the leader was known, and the reason is %q; want %q", r.reason(), want)
 	}
 }
+
+func TestAStatusThatTheLabCannotReadFromAWorkingNodeIsNoFailure(t *testing.T) {
+	for want, complete := range map[Verdict][]string{Unknown: {"n1", "n2"}, Fail: {"n1"}} {
+		j := &judge{Record: Record{Converged: &Converged{Nodes: 2, Error: "n2: 404 Not Found", Unreadable: "n2"}, Final: &FinalReads{Complete: complete}}}
+		j.settled()
+		if c := j.result.Checks[0]; c.Name != convergedCheck || c.Verdict != want {
+			t.Errorf("the final reads succeeded on %v: want %s, got %+v", complete, want, c)
+		}
+	}
+}
+
+func TestTheReasonBeginsWithReplicasThatDiffer(t *testing.T) {
+	r := Result{Summary: Summary{Verdict: Fail}, Checks: []Check{
+		{Name: "linearizable", Verdict: Fail, Reason: "reads were old"}, {Name: string(harness.EqualStateHash), Verdict: Fail, Reason: "n1 and n2 differ"}}}
+	if got, want := r.reason(), string(harness.EqualStateHash)+": n1 and n2 differ · linearizable: reads were old"; got != want {
+		t.Errorf("the reason is %q, want %q", got, want)
+	}
+}

@@ -34,31 +34,41 @@ type coverage struct {
 //
 // If the system does not report its leader, the faults that target the leader must have hit every node.
 //
-// Faults that left no majority are exempt, because no store can serve clients then. If all faults are exempt, clients must have
+// Faults that left no majority are exempt, because no store can serve clients then. So are faults during which clients could not reach
+// the leader, and no other node served them. If all faults are exempt, clients must have
 // completed operations of each kind before the first fault and after the last one.
 func (j *judge) checkCoverage() Check {
 	load := harness.LoadByReturn(j.History.Operations)
 	v := &coverage{judge: j, load: load, calm: withoutFault(j.Faults, load), reads: j.readTimes(load), inForce: timeline(j.Faults, inForce)}
 	v.missing = append(neverInjected(j.Planned, j.Faults), missedLeader(j.Faults)...)
-	spans := timeline(j.Faults, injected)
+	spans, reached := timeline(j.Faults, injected), timeline(j.Faults, unreached)
+	var cutOff []string
 	for _, f := range j.Faults {
 		switch {
 		case f.Evidence.Outcome != fault.Verified: // faultsProven reports this fault
 		case !couldServe(f, spans):
-			v.exempt = append(v.exempt, fmt.Sprintf("#%d (%s)", f.Number, f.Fault))
+			v.exempt = append(v.exempt, fmt.Sprintf("#%d (%s)", f.Number, f.Name()))
+		case !couldServe(f, reached) && v.unserved(f) != "":
+			cutOff = append(cutOff, fmt.Sprintf("#%d (%s)", f.Number, f.Name()))
 		default:
 			for _, text := range v.lacks(f) {
-				v.missing = append(v.missing, fmt.Sprintf("%s during fault #%d (%s)", text, f.Number, f.Fault))
+				v.missing = append(v.missing, fmt.Sprintf("%s during fault #%d (%s)", text, f.Number, f.Name()))
 			}
 		}
 	}
-	c := Check{Verdict: Pass, Looked: fmt.Sprintf("%s, with %s and %s", humanize.Count(v.faults, "fault"),
-		humanize.Count(v.served, "successful operation"), humanize.Count(v.elected, "election"))}
+	elections := " and " + humanize.Count(v.elected, "election")
+	if j.NoMonitor != "" {
+		elections = "; elections are not known"
+	}
+	c := Check{Verdict: Pass, Looked: fmt.Sprintf("%s, with %s%s", humanize.Count(v.faults, "fault"), humanize.Count(v.served, "successful operation"), elections)}
 	if v.stale > 0 {
 		c.Looked += fmt.Sprintf(", and %s from isolated, paused or removed leaders", humanize.Count(v.stale, "read"))
 	}
 	if len(v.exempt) > 0 {
 		c.Looked += fmt.Sprintf("; exempt because no node could lead: %s", strings.Join(v.exempt, ", "))
+	}
+	if len(cutOff) > 0 {
+		c.Looked += fmt.Sprintf("; exempt because clients could not reach the leader: %s", strings.Join(cutOff, ", "))
 	}
 	if v.faults == 0 && len(j.Faults) > 0 {
 		looked, absent := aroundFaults(j.Functions, j.Faults, load)
@@ -77,7 +87,7 @@ func (j *judge) checkCoverage() Check {
 	if len(v.missing) > 0 {
 		c.Verdict, c.Reason = Unknown, strings.Join(append(v.missing, neverSucceeded(j.Functions, j.History.Operations)...), "; ")
 	}
-	if v.fixed {
+	if v.fixed && !j.NoFailover && !j.HasFailover {
 		c.Reason += "; if the system has a fixed leader, use --no-failover, or in Go the field Pace: harness.Pace{NoFailover: true} of the test"
 	}
 	return c
@@ -87,17 +97,23 @@ func (j *judge) checkCoverage() Check {
 // system works without faults.
 func (j *judge) calmRun() bool { return len(j.Planned) == 0 && len(j.Faults) == 0 }
 
+// unserved says which operations did not succeed often enough during a fault. It returns an empty string if clients were served.
+func (v *coverage) unserved(f fault.Record) string {
+	ok, absent := okBetween(v.Functions, max(f.From, f.InForce), f.To, v.load)
+	if len(absent) > 0 {
+		return "no successful " + humanize.List(absent)
+	}
+	return starved(f, v.Faults, ok, v.calm)
+}
+
 // lacks counts what happened during a fault, and returns what is missing.
 func (v *coverage) lacks(f fault.Record) (lacks []string) {
 	v.faults++
 	began := max(f.From, f.InForce)
-	ok, absent := okBetween(v.Functions, began, f.To, v.load)
+	ok, _ := okBetween(v.Functions, began, f.To, v.load)
 	v.served, v.fixed = v.served+ok, v.fixed || ok == 0
-	if len(absent) > 0 {
-		lacks = append(lacks, fmt.Sprintf("no successful %s", humanize.List(absent)))
-	}
-	if missed := starved(f, v.Faults, ok, v.calm); missed != "" && ok > 0 {
-		lacks = append(lacks, missed)
+	if text := v.unserved(f); text != "" {
+		lacks = append(lacks, text)
 	}
 	if !expectsElection(f, v.inForce) {
 		return lacks
@@ -262,7 +278,7 @@ func faultsProven(faults []fault.Record) Check {
 			skipped++
 		}
 		if f.Evidence.Outcome != fault.Verified {
-			missing = append(missing, fmt.Sprintf("fault #%d (%s) %s: %s", f.Number, f.Fault, f.Evidence.Outcome.Word(), f.Evidence.Says))
+			missing = append(missing, fmt.Sprintf("fault #%d (%s) %s: %s", f.Number, f.Name(), f.Evidence.Outcome.Word(), f.Evidence.Says))
 		}
 	}
 	c.Looked = "probes before, during and after " + humanize.Count(len(faults)-skipped, "fault")

@@ -395,3 +395,28 @@ func TestAFaultWithoutAnySuccessIsReportedOnceWithAHint(t *testing.T) {
 		t.Errorf("the reason for fault #2 is %q, want %q", reason, want)
 	}
 }
+
+func TestClientsThatCannotReachTheLeaderNeedNoAnswers(t *testing.T) {
+	for node, want := range map[string]Verdict{"n2": Pass, "n3": Unknown} {
+		faults, ops, elections := honest()
+		become(&faults[1], fault.ClientCut, fault.Target(node), node)
+		if c := coverageOf(kinds, nil, faults, ops[:len(kinds)], elections); c.Verdict != want {
+			t.Errorf("n2 leads, and no client is served while they are cut off from %s: want %s, got %+v", node, want, c)
+		}
+	}
+}
+
+func TestCoverageDoesNotRecommendASettingThatIsAlreadyOn(t *testing.T) {
+	faults, _, _ := honest()
+	j := &judge{Record: Record{Summary: Summary{Faults: faults}, Functions: kinds, NoFailover: true}}
+	if c := j.checkCoverage(); c.Verdict != Unknown || strings.Contains(c.Reason, "--no-failover") {
+		t.Errorf("want UNKNOWN without the advice --no-failover, got %+v", c)
+	}
+}
+
+func TestCoverageDoesNotCountElectionsThatItCannotSee(t *testing.T) {
+	j := &judge{Record: Record{NoMonitor: "no Inspect", Summary: Summary{Faults: []fault.Record{{Fault: fault.Fault{Kind: fault.Pause}}}}}}
+	if c := j.checkCoverage(); !strings.Contains(c.Looked, "elections are not known") {
+		t.Errorf("the check says %q", c.Looked)
+	}
+}

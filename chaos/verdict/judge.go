@@ -126,7 +126,7 @@ func (j *judge) settled() {
 		j.add(healedCheck, func() Check { return j.excused(remains, always, checkHealed(*j.Healed)) })
 	}
 	if c := j.Converged; c != nil {
-		j.add(convergedCheck, func() Check { return j.excused(converges, c.Interval, checkConverged(*c)) })
+		j.add(convergedCheck, func() Check { return j.excused(converges, c.Interval, j.unlessUnreadable(checkConverged(*c))) })
 	}
 	if f := j.Final; f != nil {
 		j.add(finalReadsCheck, func() Check { return j.excused(finals, f.Interval, checkFinalReads(*f)) })

@@ -38,6 +38,8 @@ type Record struct {
 	// election takes.
 	Recovery    time.Duration `json:"recovery_ns,omitempty"`
 	HasFailover bool          `json:"has_failover,omitempty"`
+	NoFailover  bool          `json:"no_failover,omitempty"` // the system declares that no other node can lead
+	Interval    time.Duration `json:"interval_ns,omitempty"` // between two calls of one client, as the rate demands
 
 	Observed      harness.Observed   `json:"observed"`
 	NoMonitor     string             `json:"no_monitor,omitempty"`    // why the leader is not known; empty if it is
@@ -88,6 +90,8 @@ type Converged struct {
 	Error       string        `json:"error,omitempty"` // why the nodes did not agree; empty if they did
 	Interrupted bool          `json:"interrupted,omitempty"`
 	Unreported  string        `json:"unreported,omitempty"` // why the lab could not compare the nodes; the other fields are then zero
+	// Unreadable names the nodes whose status the lab could not read, separated by spaces, if all other nodes agreed.
+	Unreadable string `json:"unreadable,omitempty"`
 }
 
 // FinalReads describes the final operations of the workload at each node.

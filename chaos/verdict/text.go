@@ -7,6 +7,7 @@ import (
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/humanize"
+	"raftlab/harness"
 )
 
 // failure returns "safety" if the system broke a guarantee about data, or "liveness" if clients only waited too long.
@@ -23,13 +24,22 @@ func failure(checks []Check) (kind string) {
 	return kind
 }
 
+// gravestFirst moves replicas that differ to the front. They differ for good, and often explain what the other checks found.
+func gravestFirst(checks []Check) []Check {
+	i := slices.IndexFunc(checks, func(c Check) bool { return c.Name == string(harness.EqualStateHash) && c.Verdict == Fail })
+	if i < 0 {
+		return checks
+	}
+	return slices.Concat(checks[i:i+1], checks[:i], checks[i+1:])
+}
+
 // reason explains the verdict of the run in one line.
 func (r Result) reason() string {
 	var why []string
 	if r.Interrupted {
 		why = append(why, "interrupted before the end")
 	}
-	for _, c := range r.Checks {
+	for _, c := range gravestFirst(r.Checks) {
 		if c.Verdict == Environment && r.Verdict == Environment {
 			why = append(why, c.Reason) // omit the name of the check, because this reason is a complete sentence
 		} else if c.Verdict == r.Verdict && c.Verdict != Pass {
@@ -62,6 +72,9 @@ func (r Result) Lines() []string {
 	leaders := fmt.Sprintf("%s; %v without a leader", humanize.Count(r.Elections, "election"), humanize.Duration(r.Leaderless))
 	if r.LeaderHidden {
 		leaders = "unknown, because the system does not report its leader"
+		if r.Interrupted && len(r.Faults) == 0 {
+			leaders = "unknown"
+		}
 	}
 	passed, applied, others := 0, len(r.Checks), []string{""}
 	for _, c := range r.Checks {
@@ -107,7 +120,7 @@ func (r Result) checkLines() []string {
 func (r Result) faultLines() []string {
 	var lines []string
 	for _, f := range r.Faults {
-		line := fmt.Sprintf("%6.1fs  fault #%d %s", f.From.Seconds(), f.Number, f.Fault)
+		line := fmt.Sprintf("%6.1fs  fault #%d %s", f.From.Seconds(), f.Number, f.Name())
 		if f.Evidence.Outcome != fault.Skipped {
 			line += fmt.Sprintf(": %s%s for %v", strings.Join(f.Nodes, " "), LeaderBefore(f), humanize.Duration(f.To-f.From))
 		}

@@ -27,6 +27,9 @@ type phase int
 const (
 	injected phase = iota // from the start of the injection to the start of the heal
 	inForce               // like injected, but without the time that the injection took
+	// unreached is like injected. In addition, nodes that clients could not reach count as down, and with the leader all nodes do, because
+	// the followers of many stores only redirect clients.
+	unreached
 	// possible lasts until the heal is complete, because a busy container engine can take seconds to start a killed node. Faults without
 	// evidence count too, because they may have taken effect.
 	possible
@@ -72,12 +75,15 @@ func lasting(faults []fault.Record, p phase) (all []fault.Record) {
 	}
 	for _, f := range faults {
 		switch p {
-		case injected, inForce:
+		case injected, inForce, unreached:
 			if f.Evidence.Outcome == fault.Skipped {
 				continue
 			}
 			if p == inForce {
 				f.From = max(f.From, f.InForce)
+			}
+			if p == unreached && f.Fault.HitsClients() {
+				f.Effect = f.AtWorst()
 			}
 		case atWorst:
 			f.Effect = f.AtWorst()
@@ -208,15 +214,28 @@ func total(gaps []harness.Interval) (sum time.Duration) {
 	return sum
 }
 
-// longestOutside returns the length of the longest part of gap that is outside all exempt intervals.
-func longestOutside(gap harness.Interval, exempt []harness.Interval) time.Duration {
-	var longest time.Duration
+// outside returns the parts of gap that are outside all exempt intervals, which must be in order and apart.
+func outside(gap harness.Interval, exempt []harness.Interval) (parts []harness.Interval) {
 	at := gap.From
 	for _, e := range exempt {
 		if e.To <= at || e.From >= gap.To {
 			continue
 		}
-		longest, at = max(longest, e.From-at), e.To
+		if at < e.From {
+			parts = append(parts, harness.Interval{From: at, To: e.From})
+		}
+		at = e.To
 	}
-	return max(longest, gap.To-at)
+	if at < gap.To {
+		parts = append(parts, harness.Interval{From: at, To: gap.To})
+	}
+	return parts
+}
+
+// longestOutside returns the length of the longest part of gap that is outside all exempt intervals.
+func longestOutside(gap harness.Interval, exempt []harness.Interval) (longest time.Duration) {
+	for _, part := range outside(gap, exempt) {
+		longest = max(longest, part.To-part.From)
+	}
+	return longest
 }
