@@ -201,7 +201,8 @@ func (a *activeFaults) activate(v fault.View, f *fault.Injection) (err error) {
 			}
 		}
 	}
-	if f.Nodes, err = f.Fault.Target.Resolve(v, f.Random); err == nil {
+	var aimed fault.Fault
+	if aimed, f.Nodes, err = f.Fault.Aim(v, f.Random); err == nil {
 		f.Nodes, err = v.WithNeighbors(f.Nodes)
 	}
 	if err != nil {
@@ -210,6 +211,11 @@ func (a *activeFaults) activate(v fault.View, f *fault.Injection) (err error) {
 		}
 		return err
 	}
+	f.Fault = aimed
+	if v.LeaderHidden && aimed.Target.NeedsLeader() { // the name of the fault must not claim that it hit the leader
+		aimed.Target = fault.Target(strings.Join(f.Nodes, ","))
+	}
+	f.Text = aimed.String()
 	f.SetEffects(all, others)
 	a.markAllDown(&f.Record, v.LeaderHidden)
 	if f.Fault.Kind.Type().Impact.Members != fault.Unchanged && !f.Quorum && len(a.inForce) > 0 {

@@ -64,6 +64,9 @@ func Executed(planned schedule.Schedule, initial []string, faults []fault.Record
 			continue
 		}
 		e := schedule.Event{When: schedule.At(rounded(f.From - began)), For: rounded(f.To - f.InForce), Fault: f.Fault}
+		if f.Leader != "" && f.Number > 0 && f.Number <= len(planned.Events) && planned.Events[f.Number-1].Fault.Kind == f.Fault.Kind {
+			e.Fault.Params = planned.Events[f.Number-1].Fault.Params // keeps from=leader
+		}
 		comment := strings.Join(f.Nodes, " ")
 		if (f.Leader == "" || !f.Fault.Target.NeedsLeader()) && f.Fault.Target != fault.All && len(fault.Except(f.Nodes, initial)) == 0 {
 			comment = string(f.Fault.Target)

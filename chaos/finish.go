@@ -81,7 +81,7 @@ func (p *run) describe() {
 		}
 	}
 	r.NoMonitor, r.NoState = unsupported(p.noMonitor), unsupported(harness.ReportsState(p.System))
-	r.HasFailover = p.pace.election.declared
+	r.HasFailover, r.NoFailover, r.Interval = p.pace.election.declared, p.pace.noFailover, p.interval()
 	if p.Cluster == nil {
 		return
 	}
@@ -153,6 +153,7 @@ func closeCluster(ctx context.Context, c harness.Cluster) error {
 // close closes the cluster, and searches for remaining processes and containers.
 func (p *run) close(ctx context.Context) *verdict.Closed {
 	c := &verdict.Closed{Nodes: len(p.Cluster.Nodes())}
+	defer p.waiting("the nodes to be removed", nil)()
 	err := inTime(ctx, func(ctx context.Context) error { return closeCluster(ctx, p.Cluster) })
 	if err != nil {
 		p.active.blameLab(err, "removing the nodes")

@@ -28,8 +28,12 @@ func (p *run) watch(ctx context.Context) error {
 
 // findLeader starts the monitor if the client program reports the leader.
 func (p *run) findLeader(ctx context.Context, finder harness.LeaderFinder) error {
+	found := p.waiting("the client program to report the leader", nil)
 	system, err := finder.FindLeader(ctx, p.Cluster)
-	if err != nil {
+	found()
+	if ctx.Err() != nil { // an interrupt says nothing about the client program
+		return nil
+	} else if err != nil {
 		p.noMonitor = err
 		p.say("the leader is not known: %s", strings.TrimPrefix(humanize.Error(err), harness.ErrUnsupported.Error()+": "))
 		return nil
@@ -82,7 +86,7 @@ func (p *run) progress(m *harness.Monitor) Progress {
 	now := Progress{At: p.recorder.Now(), OK: counts.OK, Total: counts.Operations, Leader: m.Led()}
 	for _, f := range p.active.now() {
 		if f.From > 0 {
-			now.Fault = fmt.Sprintf("fault #%d %s", f.Number, f.Fault)
+			now.Fault = fmt.Sprintf("fault #%d %s", f.Number, f.Name())
 		}
 	}
 	return now

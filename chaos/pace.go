@@ -11,6 +11,7 @@ import (
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/harness"
+	"raftlab/linearizability"
 )
 
 const (
@@ -95,10 +96,14 @@ func (p *run) boundsOr(set Bounds) Bounds {
 	members := len(harness.Names(p.Cluster))
 	b := p.pace.bounds(set, members)
 	if set.Client == 0 && p.Rate > 0 {
-		interval := time.Duration(float64(p.Clients) / p.Rate * float64(time.Second)) // between two operations of one client
-		b.Client += time.Duration(members) * max(0, interval-operationMax)
+		b.Client += time.Duration(members) * max(0, p.interval()-operationMax)
 	}
 	return b
+}
+
+// interval returns the time between two operations of one client.
+func (p *run) interval() time.Duration {
+	return time.Duration(float64(p.Clients) / p.Rate * float64(time.Second))
 }
 
 // bounds returns the bounds in `set`, and adds defaults for the others. A recovery time that the system declares raises the bound for the
@@ -147,9 +152,11 @@ func (p *run) awaitTakeover(ctx context.Context, t *scheduledFault) {
 	limited, cancel := context.WithTimeout(ctx, p.patience().Leader)
 	defer cancel()
 	phase := p.active.phase(t.Number)
+	served := p.waitingForClients(phase, p.patience().Leader)
 	p.awaitCondition(limited, func() bool {
 		return p.active.phase(t.Number) != phase || p.servedIn(phase) || !majority()
 	})
+	served()
 	if late := p.recorder.Now() - plannedEnd; late > slowerThanPlanned && majority() {
 		wait(ctx, max(t.event.For-usualElection, time.Second))
 	}
@@ -164,7 +171,9 @@ func (p *run) awaitRecovery(ctx context.Context) {
 	limited, cancel := context.WithTimeout(ctx, p.pace.limit(&p.pace.recovery, max(usualElection, 3*p.pace.now().Recovery)))
 	defer cancel()
 	began := time.Now()
-	err := harness.AwaitReady(limited, p.Cluster, p.System)
+	system := &startingSystem{System: p.System}
+	defer p.waiting("the nodes to recover", system.why)()
+	err := harness.AwaitReady(limited, p.Cluster, system)
 	if took := time.Since(began); alone() && p.pace.measured(&p.pace.recovery, took, err == nil) {
 		p.say("the nodes needed %v to recover, so the lab raises its time limits", humanize.Duration(took))
 	}
@@ -201,12 +210,10 @@ func (p *run) awaitReadyForFault(ctx context.Context, t *scheduledFault) error {
 
 // servedIn reports whether each function of the workload, such as get or put, has succeeded at least once in a phase. A phase is
 // a time in which the set of faults in force does not change.
-func (p *run) servedIn(phase string) bool {
+func (p *run) servedIn(phase string) bool { return len(p.unservedIn(phase)) == 0 }
+
+// unservedIn returns the functions of the workload that have not succeeded in a phase.
+func (p *run) unservedIn(phase string) []linearizability.Kind {
 	counts, _ := p.load.Counts().Phase(phase)
-	for _, kind := range p.clients.Functions {
-		if counts.Kinds[kind].OK == 0 {
-			return false
-		}
-	}
-	return true
+	return slices.DeleteFunc(slices.Clone(p.clients.Functions), func(kind linearizability.Kind) bool { return counts.Kinds[kind].OK > 0 })
 }

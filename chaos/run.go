@@ -27,7 +27,6 @@ const (
 	reportTime   = 5 * time.Second // time before Test.Deadline that is reserved for the report
 	operationMax = verdict.OperationMax
 	pollInterval = 10 * time.Millisecond
-	slowStart    = 30 * time.Second // if the cluster needs more time to start, the run prints a message
 )
 
 // warmUp is the phase of the load before the first fault.
@@ -57,15 +56,11 @@ type run struct {
 
 // startCluster starts the cluster if the test has none, and waits until every node is ready.
 func (p *run) startCluster(ctx context.Context) (err error) {
+	system := &startingSystem{System: p.System}
+	defer p.waiting("the nodes to be ready", system.why)()
 	if p.Cluster == nil {
 		starting, cancel := context.WithTimeout(ctx, p.StartTimeout)
 		defer cancel()
-		system := &startingSystem{System: p.System}
-		defer time.AfterFunc(slowStart, func() {
-			p.saying.Lock()
-			defer p.saying.Unlock()
-			p.Say(fmt.Sprintf("the nodes are not ready after %v%s; the lab continues to wait", slowStart, system.why()))
-		}).Stop()
 		if p.Cluster, err = p.Backend.Start(starting, system, p.Nodes, p.Dir); ctx.Err() != nil && err != nil {
 			return fmt.Errorf("interrupted while the cluster was starting: %w", err)
 		} else if err != nil {
@@ -75,12 +70,17 @@ func (p *run) startCluster(ctx context.Context) (err error) {
 			return err
 		}
 	}
+	var cannot []string
+	p.Schedule, cannot = p.Schedule.FittedTo(harness.Names(p.Cluster), harness.Services(p.Cluster)...)
+	for _, text := range cannot {
+		p.say("left out: %s", text)
+	}
 	if err := p.Schedule.Fits(harness.Names(p.Cluster), harness.Services(p.Cluster)...); err != nil {
 		return err
 	}
 	ready, cancel := context.WithTimeout(ctx, p.StartTimeout)
 	defer cancel()
-	if err := harness.AwaitReady(ready, p.Cluster, p.System); err != nil {
+	if err := harness.AwaitReady(ready, p.Cluster, system); err != nil {
 		return err
 	}
 	found, err := fault.Probe(ready, p.Cluster, harness.Names(p.Cluster))
@@ -124,21 +124,32 @@ func (p *run) startLoad(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
+	if err = p.warmUp(ctx); err != nil || ctx.Err() != nil {
+		return err
+	}
+	if finder, ok := harness.Capability[harness.LeaderFinder](p.System); ok && p.monitor == nil {
+		return p.findLeader(ctx, finder)
+	}
+	return p.awaitStatus(ctx)
+}
+
+// warmUp waits until clients have executed each function of the workload, and at least for the time WarmUp.
+func (p *run) warmUp(ctx context.Context) (err error) {
 	p.load.Phase(warmUp)
 	starting, cancel := context.WithTimeout(ctx, p.StartTimeout)
 	defer cancel()
+	started := p.waiting(fmt.Sprintf("the first answer to each client, at most %v", p.StartTimeout), p.lastErrors)
 	p.awaitCondition(starting, p.load.Started)
+	started()
 	wait(ctx, p.WarmUp)
 	serving, cancel := context.WithTimeout(ctx, p.StartTimeout)
 	defer cancel()
+	defer p.waitingForClients(warmUp, p.StartTimeout)()
 	began := time.Now()
 	p.awaitCondition(serving, func() bool { // the replies of the store may reveal an error of the adapter
 		err = cmp.Or(p.checkAdapter(), p.unserved(ctx, time.Since(began)))
 		return err != nil || p.servedIn(warmUp)
 	})
-	if finder, ok := harness.Capability[harness.LeaderFinder](p.System); ok && err == nil && p.monitor == nil {
-		return p.findLeader(ctx, finder)
-	}
 	return err
 }
 
@@ -219,10 +230,13 @@ func (p *run) converge(ctx context.Context) *verdict.Converged {
 	c.From = p.recorder.Now()
 	limited, cancel := context.WithTimeout(ctx, c.Bound)
 	defer cancel()
+	agreed := p.waiting(fmt.Sprintf("the nodes to agree, at most %v", c.Bound), p.lastStatuses)
 	statuses, err := harness.AwaitConverged(limited, p.Cluster, p.System)
+	agreed()
 	c.To = p.recorder.Now()
 	if err != nil {
 		c.Error, c.Interrupted = humanize.Error(err), ctx.Err() != nil
+		c.Unreadable = strings.Join(p.unreadable(ctx), " ")
 		return c
 	}
 	status, hash := statuses[nodes[0].Name], ""
@@ -245,6 +259,7 @@ func (p *run) readAll(ctx context.Context) *verdict.FinalReads {
 	limited, end := context.WithCancelCause(limited)
 	defer end(nil)
 	final := &finalOperations{Generator: p.clients.Generator, load: p.load, bound: f.Bound, end: end, executed: map[string]linearizability.Kind{}}
+	defer p.waiting("the final reads on every node", nil)()
 	counts, err := harness.ReadAll(limited, p.Cluster, p.clients.System, p.recorder, final, p.Clients, operationMax, f.Bound)
 	f.To = p.recorder.Now()
 	f.OK, f.Complete, f.Error = counts.Total.OK, final.complete, humanize.Error(err)
@@ -274,6 +289,9 @@ func (p *run) readLogs(ctx context.Context) {
 }
 
 func (p *run) say(format string, args ...any) {
+	if p.Say == nil {
+		return
+	}
 	p.saying.Lock()
 	defer p.saying.Unlock()
 	at := time.Duration(0)
@@ -281,34 +299,4 @@ func (p *run) say(format string, args ...any) {
 		at = p.recorder.Now()
 	}
 	p.Say(fmt.Sprintf("%6.1fs  %s", at.Seconds(), fmt.Sprintf(format, args...)))
-}
-
-// startingSystem keeps the last error of Ready, so that the run can print it while the cluster starts.
-type startingSystem struct {
-	harness.System
-	mu   sync.Mutex
-	last error
-}
-
-// Unwrap gives access to the optional interfaces of the system: see harness.Capability.
-func (s *startingSystem) Unwrap() harness.System { return s.System }
-
-func (s *startingSystem) Ready(ctx context.Context, endpoint string) error {
-	err := s.System.Ready(ctx, endpoint)
-	if err != nil && !errors.Is(err, context.Canceled) {
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		s.last = err
-	}
-	return err
-}
-
-// why returns ": " and the last error, or an empty string if there was no error.
-func (s *startingSystem) why() string {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.last == nil {
-		return ""
-	}
-	return ": " + humanize.Error(s.last)
 }

@@ -85,6 +85,7 @@ func (p *run) runSchedule(ctx context.Context) {
 func (p *run) awaitServed(ctx context.Context, phase string, timeout time.Duration) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
+	defer p.waitingForClients(phase, timeout)()
 	p.awaitCondition(ctx, func() bool { return p.servedIn(phase) })
 }
 
@@ -237,6 +238,7 @@ func (p *run) view(ctx context.Context, t *scheduledFault) (fault.View, error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
+	defer p.waiting(fmt.Sprintf("a leader before fault #%d, at most %v", t.Number, timeout), p.lastStatuses)()
 	node, status, err := harness.AwaitLeader(ctx, p.Cluster, p.System)
 	v.Leader, t.Leader, t.Term = node, node, status.Term
 	switch {
@@ -275,7 +277,7 @@ func (p *run) inject(ctx context.Context, t *scheduledFault) {
 	}
 	t.begin(p.term())
 	p.active.change(&t.Injection, func(f *fault.Record) { f.From = p.recorder.Now() })
-	p.say("fault #%d %s: %s%s", t.Number, t.Fault, strings.Join(t.Nodes, " "), verdict.LeaderBefore(t.Record))
+	p.say("fault #%d %s: %s%s", t.Number, t.Name(), strings.Join(t.Nodes, " "), verdict.LeaderBefore(t.Record))
 	injected := t.Inject(uncancelled)
 	p.active.change(&t.Injection, func(f *fault.Record) { f.InForce = p.recorder.Now() })
 	p.load.Phase(p.active.phase(t.Number))
@@ -320,7 +322,7 @@ func (p *run) inject(ctx context.Context, t *scheduledFault) {
 	}
 	t.Verify()
 	p.writeJournal(t, fault.Observed, observed)
-	p.say("healed #%d %s; %s: %s", t.Number, t.Fault, t.Evidence.Outcome.Word(), t.Evidence.Says)
+	p.say("healed #%d %s; %s: %s", t.Number, t.Name(), t.Evidence.Outcome.Word(), t.Evidence.Says)
 }
 
 // awaitElection waits for the election that follows a fault at the leader, and returns false if no node was elected. For other
@@ -331,6 +333,7 @@ func (p *run) awaitElection(ctx context.Context, f fault.Record) bool {
 	}
 	ctx, cancel := context.WithTimeout(ctx, p.electionMax())
 	defer cancel()
+	defer p.waiting(fmt.Sprintf("an election during fault #%d, at most %v", f.Number, p.electionMax()), p.lastStatuses)()
 	next := -1
 	var seen []harness.Election
 	p.awaitCondition(ctx, func() bool {

@@ -33,8 +33,8 @@ func TestTheMessageAboutASlowStartSaysWhyTheNodesAreNotReady(t *testing.T) {
 		if err := p.startCluster(t.Context()); err == nil {
 			t.Error("the cluster started, although its node refused connections")
 		}
-		if got, want := strings.Join(said, "\n"), "the nodes are not ready after 30s: connection refused; the lab continues to wait"; got != want {
-			t.Errorf("the run printed %q, want %q", got, want)
+		if want := "waiting since 5s for the nodes to be ready: db1:9: connection refused"; len(said) != 3 || !strings.HasSuffix(said[0], want) {
+			t.Errorf("in one minute, the run printed %q; want %q, and two more lines", said, want)
 		}
 	})
 }

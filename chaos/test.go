@@ -141,9 +141,6 @@ func (t *Test) prepare(ctx context.Context) (lock *scratch.Dir, err error) {
 	if t.Began.IsZero() {
 		t.Began = time.Now()
 	}
-	if t.Say == nil {
-		t.Say = func(string) {}
-	}
 	if t.Backend == nil {
 		t.Backend = process.Backend{}
 	}
@@ -239,7 +236,8 @@ func (t *Test) fits(ctx context.Context) error {
 		for n := range t.Nodes {
 			nodes = append(nodes, fmt.Sprintf("n%d", n+1))
 		}
-		if err := t.Schedule.Fits(nodes); err != nil {
+		fitted, _ := t.Schedule.FittedTo(nodes) // the run says what it leaves out
+		if err := fitted.Fits(nodes); err != nil {
 			return err
 		}
 	}

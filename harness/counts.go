@@ -53,7 +53,8 @@ type tally struct {
 	nodes   map[request]answers
 	started map[int]bool // clients that have completed an operation after their client program had started
 
-	lastError string // see Load.LastError
+	lastError  string            // see Load.LastError
+	lastErrors map[string]string // by node
 }
 
 func (t *tally) enter(name string) {
@@ -90,10 +91,10 @@ func (t *tally) add(op linearizability.Operation) {
 		t.started[op.Client] = true
 	}
 	if t.nodes == nil {
-		t.nodes = map[request]answers{}
+		t.nodes, t.lastErrors = map[request]answers{}, map[string]string{}
 	}
 	if op.Error != "" {
-		t.lastError = op.Node + ": " + op.Error
+		t.lastError, t.lastErrors[op.Node] = op.Node+": "+op.Error, op.Error
 	}
 	p := t.find(op.Phase)
 	p.Total.Add(op.Outcome)

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"sync"
@@ -100,6 +101,13 @@ func (l *Load) LastError() string {
 	l.tally.mu.Lock()
 	defer l.tally.mu.Unlock()
 	return l.tally.lastError
+}
+
+// LastErrors returns for each node the error of its last operation that did not succeed.
+func (l *Load) LastErrors() map[string]string {
+	l.tally.mu.Lock()
+	defer l.tally.mu.Unlock()
+	return maps.Clone(l.tally.lastErrors)
 }
 
 // Answers counts nodes by their answers to one kind of operation in one phase. `executed` counts nodes that executed an operation.

@@ -1,0 +1,78 @@
+package chaos
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"raftlab/chaos/fault"
+	"raftlab/harness"
+)
+
+// awaitStatus returns an error if the lab cannot use the status that the adapter reads from nodes that already serve clients. Without
+// this test, the faults would miss their targets, and the lab would blame the system for nodes that it cannot compare.
+func (p *run) awaitStatus(ctx context.Context) error {
+	if p.monitor == nil {
+		return nil
+	}
+	pace := p.pace.now()
+	limit := max(firstAnswerMax, 3*pace.Election)
+	limited, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	defer p.waiting(fmt.Sprintf("the status of the nodes, at most %v", limit), p.lastStatuses)()
+	statuses, why := map[string]harness.Status{}, ""
+	p.awaitCondition(limited, func() bool {
+		for node, s := range p.monitor.Observed().Last {
+			if s.Status != nil {
+				statuses[node] = *s.Status
+			}
+		}
+		why = p.unusable(statuses)
+		return why == ""
+	})
+	if why == "" || ctx.Err() != nil {
+		return nil
+	}
+	return fmt.Errorf("%s (%s)", why, p.lastStatuses())
+}
+
+// unusable says what is wrong with the statuses. It returns an empty string if the lab can work with them.
+func (p *run) unusable(statuses map[string]harness.Status) string {
+	nodes, compares := p.Cluster.Nodes(), harness.ReportsState(p.System) == nil
+	if len(statuses) == 0 || compares && len(statuses) < len(nodes) {
+		return "the adapter cannot read the status of every node, although no fault has begun"
+	}
+	for _, leader := range nodes {
+		led := statuses[leader.Name]
+		if !compares || led.Role != "leader" {
+			continue
+		}
+		followers, named := 0, ""
+		for _, node := range nodes {
+			if s := statuses[node.Name]; s.Role == "follower" && s.Term == led.Term {
+				if s.Leader == leader.Address {
+					return ""
+				}
+				followers, named = followers+1, s.Leader
+			}
+		}
+		if followers > 0 && followers >= len(nodes)/2 {
+			return fmt.Sprintf("Status.Leader of the followers is %q, but must be the address of their leader, %q; "+
+				"if the nodes report only their role and term, implement harness.LeaderReporter", named, leader.Address)
+		}
+	}
+	return ""
+}
+
+// unreadable returns the nodes that give no status now, if all other nodes have the same state.
+func (p *run) unreadable(ctx context.Context) []string {
+	statuses, _, _ := harness.InspectAll(ctx, p.Cluster, p.System) // a node with an error has no status
+	read := slices.Sorted(maps.Keys(statuses))
+	for _, s := range statuses {
+		if first := statuses[read[0]]; s.Applied != first.Applied || s.Hash != first.Hash {
+			return nil
+		}
+	}
+	return fault.Except(harness.Names(p.Cluster), read)
+}
