@@ -11,16 +11,15 @@ import (
 	"testing"
 )
 
-// Without the header Idempotency-Since, all commands in the log have format level 1.
 func TestDataDirectoriesOfEarlierReleasesOpenWhole(t *testing.T) {
 	t.Parallel()
-	for _, release := range []string{previous, oldest} {
-		for level, since := range map[int]string{1: "", 2: "1"} {
+	for release, levels := range map[string][]int{previous: {3}, earlier: {1, 2}, oldest: {1, 2}} {
+		for _, level := range levels {
 			t.Run(fmt.Sprintf("%s, level %d", release, level), func(t *testing.T) {
 				t.Parallel()
 				c := newCluster(t, 3)
 				c.start(release)
-				retries := c.fill(since)
+				retries := c.fill(level)
 				want, members := c.content(0), c.members(0)
 				acknowledged := c.writeUntilKilled()
 				c.start(today)
@@ -40,18 +39,23 @@ func TestDataDirectoriesOfEarlierReleasesOpenWhole(t *testing.T) {
 	}
 }
 
-func TestABackupOfThePreviousReleaseIsRestoredWhole(t *testing.T) {
+func TestBackupsOfEarlierReleasesAreRestoredWhole(t *testing.T) {
 	t.Parallel()
-	old, restored := newCluster(t, 1), newCluster(t, 1)
-	old.start(previous)
-	retries := old.fill("1")
-	want := old.content(0)
-	file := old.data(0) + ".backup"
-	output(t, "", path(previous, "raftd"), "backup", "--from", "http://"+old.addresses[0], "--out", file)
-	output(t, "", path(today, "raftd"), "restore", "--in", file, "--data", restored.data(0), "--advertise", restored.addresses[0])
-	restored.start(today)
-	restored.compare(previous, want, nil)
-	restored.retry(retries)
+	for release, level := range map[string]int{previous: 3, earlier: 2} {
+		t.Run(release, func(t *testing.T) {
+			t.Parallel()
+			old, restored := newCluster(t, 1), newCluster(t, 1)
+			old.start(release)
+			retries := old.fill(level)
+			want := old.content(0)
+			file := old.data(0) + ".backup"
+			output(t, "", path(release, "raftd"), "backup", "--from", "http://"+old.addresses[0], "--out", file)
+			output(t, "", path(today, "raftd"), "restore", "--in", file, "--data", restored.data(0), "--advertise", restored.addresses[0])
+			restored.start(today)
+			restored.compare(release, want, nil)
+			restored.retry(retries)
+		})
+	}
 }
 
 // A write is a request with an idempotency key, and the index of its log entry.
@@ -63,7 +67,8 @@ type write struct {
 }
 
 // fill writes values of all types and deletes some, which takes several snapshots. It returns the writes with idempotency keys.
-func (c *cluster) fill(since string) (retries []write) {
+// The header Idempotency-Since needs the format level 2, and a transaction the level 3.
+func (c *cluster) fill(level int) (retries []write) {
 	c.t.Helper()
 	types := []string{"text/plain", "application/json", "application/octet-stream"}
 	for i := range 180 {
@@ -74,13 +79,20 @@ func (c *cluster) fill(since string) (retries []write) {
 		}
 		if i%4 == 0 {
 			w.header["Idempotency-Key"] = fmt.Sprint("write-", i)
-			if since != "" {
-				w.header["Idempotency-Since"] = since
+			if level >= 2 {
+				w.header["Idempotency-Since"] = "1"
 			}
 		}
 		r, err := c.ask(i%len(c.addresses), http.MethodPut, w.path, w.header, w.body)
 		if err != nil || r.Status != http.StatusOK {
 			c.t.Fatalf("PUT %s: status %d, %s, %v", w.path, r.Status, r.Body, err)
+		}
+		if level >= 3 && i%20 == 19 { // some transactions end in a snapshot, and the last one in the log
+			body := fmt.Sprintf(`{"then":[{"put":"ada-%d","value":"7"},{"get":"ada-%[1]d"},{"put":"bob","value":"%[1]d"}]}`, i)
+			header := map[string]string{"Idempotency-Key": fmt.Sprint("transaction-", i)}
+			if r, err := c.ask(0, http.MethodPost, "/v1/txn", header, []byte(body)); err != nil || r.Status != http.StatusOK {
+				c.t.Fatalf("POST /v1/txn: status %d, %s, %v", r.Status, r.Body, err)
+			}
 		}
 		if w.index = r.Header.Get("Raft-Index"); i%4 == 0 {
 			retries = append(retries, w)

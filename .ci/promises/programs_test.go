@@ -15,6 +15,7 @@ import (
 const (
 	today    = "today"
 	previous = "previous"
+	earlier  = "earlier"
 	oldest   = "oldest"
 )
 
