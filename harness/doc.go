@@ -2,7 +2,7 @@
 // errors, prints nothing, and also works outside of tests.
 //
 //	System    says how to start a node, when it is ready, and how clients reach it
-//	Backend   starts the nodes as a Cluster, which injects faults (packages process, docker, compose, kubernetes)
+//	Backend   starts the nodes as a Cluster, which injects faults (packages process, docker, compose, kubernetes, virtual)
 //	Load      lets many clients execute the operations of a workload, and records each operation before it is sent
 //	Monitor   requests the status of the nodes and checks rules such as one leader per term
 //	RunDir    keeps the files of a run
