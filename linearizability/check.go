@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -63,6 +64,12 @@ func (o Options) withDefaults() Options {
 // same verdict on every machine. All searches together get half of MemoryBytes, because the heap can grow to twice its live size
 // before the garbage collector runs.
 func (o Options) shareBytes() int64 { return o.MemoryBytes / 2 / int64(o.Parallel) }
+
+// brief returns the limits of a search that the verdict does not depend on.
+func (o Options) brief() Options {
+	o.MemoryBytes = min(o.MemoryBytes, 2*int64(o.Parallel)*(8<<20))
+	return o
+}
 
 // Report is the result of Check for a history.
 type Report struct {
@@ -136,10 +143,10 @@ func (c checker) check(ctx context.Context, ops []Operation, options Options) (r
 		fmt.Errorf("the check reached its time limit of %v", options.Timeout))
 	defer cancel()
 
-	keys := ByKey(ops)
+	keys := positionsByKey(ops)
 	options.Parallel = min(options.Parallel, max(1, len(keys))) // a single key gets the whole memory
 	report.Keys = make([]KeyReport, len(keys))
-	inParallel(options.Parallel, len(keys), func(i int) { report.Keys[i] = c.checkKey(ctx, keys[i], options) })
+	inParallel(options.Parallel, len(keys), func(i int) { report.Keys[i] = c.checkKey(ctx, gather(ops, keys[i]), options) })
 	report.Verdict, report.Message = summarise(report.Keys, ops, options.Initial)
 	return report
 }
@@ -147,24 +154,22 @@ func (c checker) check(ctx context.Context, ops []Operation, options Options) (r
 // inParallel calls do(0) to do(n-1). It runs at most `parallel` calls at the same time, and at most one for each CPU.
 func inParallel(parallel, n int, do func(i int)) {
 	var all sync.WaitGroup
-	running := make(chan struct{}, min(parallel, runtime.GOMAXPROCS(0)))
-	for i := range n {
-		running <- struct{}{}
+	var taken atomic.Int64
+	for range min(parallel, runtime.GOMAXPROCS(0)) {
 		all.Go(func() {
-			defer func() { <-running }()
-			do(i)
+			for i := int(taken.Add(1)); i <= n; i = int(taken.Add(1)) {
+				do(i - 1)
+			}
 		})
 	}
 	all.Wait()
 }
 
-// checkKey checks the operations on one key in two ways. Porcupine searches for a correct order of all operations. A direct search
-// looks for a few operations that contradict each other. It can find a violation, but cannot prove that a history is correct.
+// checkKey decides whether the operations on one key have a correct order. If it finds none, a direct search looks for a few operations
+// that contradict each other. The direct search identifies a write by its value, so it needs unique values.
 //
-// If porcupine reaches a limit, a violation from the direct search is enough for the verdict FAIL. If porcupine finds a correct
-// order despite such a violation, the checker has a bug, and the verdict is UNKNOWN.
-//
-// If two operations write the same value, checkKey uses only porcupine, because the direct search identifies a write by its value.
+// If the search for an order reaches a limit, a violation from the direct search is enough for the verdict FAIL. If porcupine finds a
+// correct order despite a violation, the checker has a bug, and the verdict is UNKNOWN.
 func (c checker) checkKey(ctx context.Context, ops []Operation, options Options) (k KeyReport) {
 	start := time.Now()
 	k = KeyReport{Key: ops[0].Key, Verdict: Undecided, Counts: Count(ops)}
@@ -184,15 +189,34 @@ func (c checker) checkKey(ctx context.Context, ops []Operation, options Options)
 		ops = slices.Concat([]Operation{initial(k.Key, *options.Initial)}, ops)
 		h = newKeyHistory(k.Key, ops)
 	}
+	p := h.part(c.newRegister)
+	versions, numbered := h.revisions()
+	byVersions := Undecided
+	if numbered {
+		if byVersions, k.Steps = versions.construct(ctx, versions.ops); byVersions == Pass {
+			k.Verdict = Pass // an order that explains the values and the versions also explains the values
+			return k
+		}
+	}
+	verdict, steps := p.construct(ctx, p.ops)
 	var found *Explanation
-	if uniqueValues(ops) == nil {
+	if verdict != Pass && uniqueValues(ops) == nil {
 		if found = contradiction(ctx, ops); found != nil && found.Pattern != LostWrite {
 			k.Lost = newValueIndex(ops).lost(ctx)
 		}
 	}
-	p := h.part(c.newRegister)
-	verdict, steps, why := p.decide(ctx, p.ops, options)
-	k.Steps = steps
+	var why error
+	switch {
+	case verdict == Fail:
+		if p.refutes(ctx, options) {
+			verdict, found = Pass, cmp.Or(found, &Explanation{Pattern: Unordered, Sentence: "the writes have no order"})
+		}
+	case verdict == Undecided && byVersions == Fail: // the search can only improve the explanation
+		verdict, steps, why = p.search(ctx, p.ops, options.brief())
+	case verdict == Undecided:
+		verdict, steps, why = p.search(ctx, p.ops, options)
+	}
+	k.Steps += steps
 	switch {
 	case verdict == Fail && found == nil:
 		e := p.explain(ctx, options)
@@ -202,14 +226,21 @@ func (c checker) checkKey(ctx context.Context, ops []Operation, options Options)
 	case verdict == Undecided && found != nil:
 		k.Verdict, k.Explanation = Fail, found
 		k.Message = fmt.Sprintf("%s (the search for an order did not finish: %v)", found.Sentence, why)
-	case verdict == Undecided:
+	case verdict == Undecided && byVersions != Fail:
 		k.Message = fmt.Sprintf("not decided: %v; the key has %d operations, and up to %d were open at the same time",
 			why, k.Judged, k.InFlight)
 	case found != nil:
 		k.Explanation = found
 		k.Message = "the checker has a bug: porcupine found a correct order, but the direct search found this violation: " + found.Sentence
+	case !numbered:
+		k.Verdict = Pass
 	default:
-		f := checkRevisions(ctx, ops, options)
+		f := versions.judge(ctx, options)
+		if f.Verdict != Pass && verdict == Pass {
+			f.Reason = "the values are linearizable, but not together with their versions: " + f.Reason
+		} else if f.Verdict != Pass {
+			f.Reason = "the values are not linearizable together with their versions: " + f.Reason
+		}
 		if k.Verdict, k.Message = f.Verdict, f.Reason; f.Verdict == Fail {
 			k.Explanation = &Explanation{Pattern: Unordered, Sentence: f.Reason, Operations: f.Operations}
 		}

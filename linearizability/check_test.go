@@ -154,9 +154,10 @@ func rename(prefix, value string) string {
 }
 
 // hard returns a linearizable history that takes too long to check: 40 writes and a delete overlap. In every correct
-// order, the delete is last. But the search puts the delete first, and then tries 2^40 sets of writes in vain.
+// order, the delete is last. But the search puts the delete first, and then tries 2^40 sets of writes in vain. The search is needed,
+// because one value is written twice.
 func hard() []Operation {
-	ops := []Operation{ok(1, Put, "first", 1, 2), ok(100, Delete, "", 5, 2000)}
+	ops := []Operation{ok(1, Put, "v0", 1, 2), ok(100, Delete, "", 5, 2000)}
 	for i := range 40 {
 		ops = append(ops, ok(int64(i+2), Put, "v"+strconv.Itoa(i), time.Duration(10+i), time.Duration(1000+i)))
 	}

@@ -56,6 +56,8 @@ type valueIndex struct {
 	refusals []*Operation // refused cas
 	readers  []*Operation // reads that returned a value, and cas that replaced one
 	writes   []*Operation // operations that may have changed the key, including deletes
+	final    []*Operation // the readers and reads of an absent key that were called after the last write
+	single   bool         // all readers used the same node
 }
 
 // valueUse contains the operations that wrote, read or replaced one value.
@@ -115,6 +117,12 @@ func newValueIndex(ops []Operation) *valueIndex {
 			l.last = op
 		}
 	}
+	for _, op := range slices.Concat(r.readers, r.absent) {
+		if len(r.writes) > 0 && op.Call >= r.writes[len(r.writes)-1].Call {
+			r.final = append(r.final, op)
+		}
+	}
+	r.single = !slices.ContainsFunc(r.readers, func(op *Operation) bool { return op.Node != r.readers[0].Node })
 	return r
 }
 

@@ -12,11 +12,12 @@ type dice func(n int) int
 
 type shape struct {
 	operations int
-	spread     int // how many operations can take effect between the call and the effect of an operation, and again before its return
-	unknowns   int // how many of 100 writes have an unknown outcome
-	failures   int // how many of 100 operations fail
-	cas        int // how many of 100 operations are a cas
-	deletes    int // how many of 100 operations are deletes
+	spread     int  // how many operations can take effect between the call and the effect of an operation, and again before its return
+	unknowns   int  // how many of 100 writes have an unknown outcome
+	failures   int  // how many of 100 operations fail
+	cas        int  // how many of 100 operations are a cas
+	deletes    int  // how many of 100 operations are deletes
+	recent     bool // a cas expects one of the last values
 }
 
 // legal returns a linearizable history. Each operation takes effect at a time of its own, between its call and its return.
@@ -46,6 +47,9 @@ func legalLogged(roll dice, s shape) ([]Operation, []LogEntry) {
 		switch n := roll(100); {
 		case n < s.cas:
 			op.Kind, op.Value, op.Expect = CAS, fmt.Sprintf("v%d", i), fmt.Sprintf("v%d", roll(i+1)-1) // no operation writes the value v-1
+			if s.recent {
+				op.Expect = fmt.Sprintf("v%d", i-1-roll(3+s.spread))
+			}
 			if holds != nil && roll(2) == 0 {
 				op.Expect = *holds
 			}

@@ -59,7 +59,7 @@ type Operation struct {
 type Origin struct {
 	Function string // as in the file, such as "write" for a Put
 	Line     int    // line of the call; 0 if several calls share a line
-	Revision uint64 // number of writes to the key so far, as the store reported it; see checkRevisions
+	Revision uint64 // number of writes to the key so far, as the store reported it; see revisions.go
 	Absent   bool   // the file says that a read of nil found no value; see WriteEDN
 	Final    bool   // the file marks the operation with :final?
 	Untimed  bool   // the file has no times, so Call and Return show only the order
@@ -118,8 +118,8 @@ type Counts struct {
 
 // Count returns the number of operations by outcome. Operations that never returned count as Unknown.
 func Count(ops []Operation) (c Counts) {
-	for _, op := range ops {
-		c.Add(op.Outcome)
+	for i := range ops {
+		c.Add(ops[i].Outcome)
 	}
 	return c
 }
@@ -165,11 +165,20 @@ func (r Result) valid() error {
 
 // wellFormed checks the requirements that apply to the history of every workload.
 func wellFormed(ops []Operation) error {
-	ids := make(map[int64]bool, len(ops))
+	var ids map[int64]bool // nil while the ids increase
 	for i := range ops {
 		op := &ops[i]
 		if err := op.wellFormed(); err != nil {
 			return fmt.Errorf("operation %d: %w", op.ID, err)
+		}
+		if ids == nil && (i == 0 || ops[i-1].ID < op.ID) {
+			continue
+		}
+		if ids == nil {
+			ids = make(map[int64]bool, len(ops))
+			for j := range i {
+				ids[ops[j].ID] = true
+			}
 		}
 		if ids[op.ID] {
 			return fmt.Errorf("operation %d occurs twice", op.ID)
@@ -179,7 +188,7 @@ func wellFormed(ops []Operation) error {
 	return oneAtATime(ops)
 }
 
-func (op Operation) wellFormed() error {
+func (op *Operation) wellFormed() error {
 	if err := op.validCall(); err != nil {
 		return err
 	}
@@ -191,7 +200,7 @@ func (op Operation) wellFormed() error {
 	switch {
 	case op.Call <= 0:
 		return fmt.Errorf("the time of the call is %d ns, but must be above 0", op.Call)
-	case op.Return == 0 && !isUnknown(op):
+	case op.Return == 0 && !isUnknown(*op):
 		return fmt.Errorf("it has the outcome %s but never returned", op.Outcome)
 	case op.Return != 0 && op.Return < op.Call:
 		return fmt.Errorf("it returns %v before its call", op.Call-op.Return)
@@ -238,7 +247,7 @@ func (op Operation) onRegister() bool {
 	return op.Kind == Get || op.Kind == Put || op.Kind == Delete || op.Kind == CAS
 }
 
-func (op Operation) register() error {
+func (op *Operation) register() error {
 	switch {
 	case !op.onRegister():
 		return fmt.Errorf("the kind is %q, but must be get, put, delete or cas", op.Kind)
@@ -267,13 +276,13 @@ func oneAtATime(ops []Operation) error {
 	for i := range ops {
 		sorted[i] = &ops[i]
 	}
-	slices.SortStableFunc(sorted, func(a, b *Operation) int {
-		return cmp.Or(cmp.Compare(a.Process, b.Process), cmp.Compare(a.Call, b.Call))
-	})
-	for i := 1; i < len(sorted); i++ {
-		a, b := sorted[i-1], sorted[i]
+	slices.SortStableFunc(sorted, func(a, b *Operation) int { return cmp.Compare(a.Call, b.Call) })
+	last := map[int]*Operation{}
+	for _, b := range sorted {
+		a := last[b.Process]
+		last[b.Process] = b
 		switch {
-		case a.Process != b.Process:
+		case a == nil:
 		case isUnknown(*a):
 			return fmt.Errorf("process %d calls operation %d after the outcome of operation %d was unknown: the client must continue with a new process id", b.Process, b.ID, a.ID)
 		case b.Call < a.Return:
@@ -286,36 +295,63 @@ func oneAtATime(ops []Operation) error {
 // ByKey splits a history by key, because linearizability can be checked for each object separately (Herlihy and Wing, 1990). Keys
 // are sorted by name, operations by the time of their call.
 func ByKey(ops []Operation) [][]Operation {
-	split := map[string][]Operation{}
-	for _, op := range ops {
-		split[op.Key] = append(split[op.Key], op)
+	positions := positionsByKey(ops)
+	keys := make([][]Operation, len(positions))
+	for i := range keys {
+		keys[i] = copyAt(ops, positions[i])
 	}
-	keys := make([][]Operation, 0, len(split))
-	for _, list := range split {
-		slices.SortStableFunc(list, func(a, b Operation) int { return cmp.Compare(a.Call, b.Call) })
-		keys = append(keys, list)
-	}
-	slices.SortFunc(keys, func(a, b []Operation) int { return cmp.Compare(a[0].Key, b[0].Key) })
 	return keys
+}
+
+// positionsByKey is like ByKey, but returns positions in ops, because operations are large.
+func positionsByKey(ops []Operation) [][]int {
+	var keys [][]int
+	numbers := map[string]int{}
+	for i := range ops {
+		n, known := numbers[ops[i].Key]
+		if !known {
+			n, numbers[ops[i].Key], keys = len(keys), len(keys), append(keys, nil)
+		}
+		keys[n] = append(keys[n], i)
+	}
+	for _, list := range keys {
+		slices.SortStableFunc(list, func(a, b int) int { return cmp.Compare(ops[a].Call, ops[b].Call) })
+	}
+	slices.SortFunc(keys, func(a, b []int) int { return cmp.Compare(ops[a[0]].Key, ops[b[0]].Key) })
+	return keys
+}
+
+// gather returns the operations at the given positions. The result may be ops itself, so the caller must not change it.
+func gather(ops []Operation, positions []int) []Operation {
+	if len(positions) == len(ops) && slices.IsSorted(positions) {
+		return ops
+	}
+	return copyAt(ops, positions)
+}
+
+func copyAt(ops []Operation, positions []int) []Operation {
+	list := make([]Operation, len(positions))
+	for i, at := range positions {
+		list[i] = ops[at]
+	}
+	return list
 }
 
 // inFlight returns the highest number of operations that were open at the same time. The search time grows exponentially
 // with the number of open operations.
 func inFlight(h *keyHistory) int {
-	type edge struct {
-		at   time.Duration
-		open int
+	returns := make([]int64, len(h.search))
+	for i := range h.search {
+		returns[i] = h.search[i].Return
 	}
-	edges := make([]edge, 0, 2*len(h.search))
-	for _, op := range h.search {
-		edges = append(edges, edge{time.Duration(op.Call), 1}, edge{time.Duration(op.Return), -1})
-	}
-	// If a call and a return have equal times, the call comes first, as in porcupine, so that the two operations overlap.
-	slices.SortFunc(edges, func(a, b edge) int { return cmp.Or(cmp.Compare(a.at, b.at), cmp.Compare(b.open, a.open)) })
-	most, now := 0, 0
-	for _, e := range edges {
-		now += e.open
-		most = max(most, now)
+	slices.Sort(returns)
+	most, returned := 0, 0
+	for i := range h.search {
+		// If a call and a return have equal times, the two operations overlap, as in porcupine.
+		for returns[returned] < h.search[i].Call {
+			returned++
+		}
+		most = max(most, i+1-returned)
 	}
 	return most
 }

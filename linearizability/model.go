@@ -1,6 +1,7 @@
 package linearizability
 
 import (
+	"context"
 	"fmt"
 	"hash/maphash"
 	"math/bits"
@@ -12,7 +13,8 @@ import (
 // content is the state of a key. Equal values use the same *content, so that the search can compare pointers.
 type content struct {
 	text    string
-	present bool // false if the key is absent
+	present bool  // false if the key is absent
+	id      int32 // 0 if the key is absent; the values of a key count from 1
 	hash    uint64
 }
 
@@ -33,6 +35,8 @@ type step struct {
 	swapped bool     // true if a cas wrote its value
 	op      *Operation
 }
+
+func (s *step) refused() bool { return s.kind == CAS && !s.unknown && !s.swapped }
 
 // register is the sequential specification of one key. The first result says whether step s is possible while the key has the
 // content c. The second result is the content after the step.
@@ -78,6 +82,7 @@ func (r register) model(absent *content) porcupine.Model {
 type keyHistory struct {
 	key    string
 	absent *content
+	values int                   // number of different contents
 	all    []Operation           // all recorded operations, in the order of the calls
 	search []porcupine.Operation // the operations for which the search must find an order
 }
@@ -85,14 +90,16 @@ type keyHistory struct {
 // newKeyHistory leaves out failed operations, because they did not happen, and reads of unknown outcome, because they show
 // nothing.
 func newKeyHistory(key string, ops []Operation) *keyHistory {
-	h := &keyHistory{key: key, absent: &content{}, all: ops}
+	h := &keyHistory{key: key, absent: &content{}, values: 1, all: ops, search: make([]porcupine.Operation, 0, len(ops))}
+	steps := make([]step, len(ops))
 	seed := maphash.MakeSeed()
-	contents := map[string]*content{}
+	contents := make(map[string]*content, len(ops)/2)
 	intern := func(text string) *content {
 		c := contents[text]
 		if c == nil {
-			c = &content{text: text, present: true, hash: maphash.String(seed, text)}
+			c = &content{text: text, present: true, id: int32(h.values), hash: maphash.String(seed, text)}
 			contents[text] = c
+			h.values++
 		}
 		return c
 	}
@@ -103,11 +110,17 @@ func newKeyHistory(key string, ops []Operation) *keyHistory {
 		if op.Outcome == Failed || (unknown && op.Kind == Get) {
 			continue
 		}
-		s := &step{kind: op.Kind, unknown: unknown, swapped: op.Swapped, got: h.absent, op: op}
+		s := &steps[i]
+		*s = step{kind: op.Kind, unknown: unknown, swapped: op.Swapped, got: h.absent, op: op}
 		if op.Got != nil {
 			s.got = intern(*op.Got)
 		}
-		s.value, s.expect = intern(op.Value), intern(op.Expect)
+		if op.Kind == Put || op.Kind == CAS {
+			s.value = intern(op.Value)
+		}
+		if op.Kind == CAS {
+			s.expect = intern(op.Expect)
+		}
 		returned := op.Return
 		if unknown {
 			returned = end
@@ -120,12 +133,17 @@ func newKeyHistory(key string, ops []Operation) *keyHistory {
 }
 
 func (h *keyHistory) part(newRegister func(absent *content) register) part {
-	return part{model: newRegister(h.absent).model(h.absent), ops: h.search, open: func(op porcupine.Operation) (porcupine.Operation, bool) {
-		open := *op.Input.(*step)
-		open.unknown = true
-		op.Input = &open
-		return op, open.kind != Get
-	}}
+	return part{model: newRegister(h.absent).model(h.absent), ops: h.search, open: openStep,
+		order: func(ctx context.Context, ops []porcupine.Operation) (Verdict, []placed) {
+			return orderUnique(ctx, ops, h.values)
+		}}
+}
+
+func openStep(op porcupine.Operation) (porcupine.Operation, bool) {
+	open := *op.Input.(*step)
+	open.unknown = true
+	op.Input = &open
+	return op, open.kind != Get
 }
 
 // isUnknown reports whether the outcome of an operation is unknown. The outcome of an operation that never returned is also

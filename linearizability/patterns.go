@@ -1,9 +1,11 @@
 package linearizability
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
+	"sort"
 	"strings"
 	"time"
 )
@@ -69,7 +71,7 @@ func (r *valueIndex) gone(ctx context.Context) *Explanation {
 		if ctx.Err() != nil {
 			return nil
 		}
-		for i := len(r.values) - 1; i >= 0; i-- {
+		for i := sort.Search(len(r.values), func(i int) bool { return r.values[i].write.Call >= get.Call }) - 1; i >= 0; i-- {
 			l := r.values[i]
 			if l.first == nil || !l.first.Before(get) {
 				continue
@@ -96,11 +98,11 @@ func (r *valueIndex) gone(ctx context.Context) *Explanation {
 // removal searches for a delete that may have removed the value before the get returned. If only a failed delete is possible,
 // removal returns it as `failed`. A delete that was never sent cannot have removed anything.
 func (r *valueIndex) removal(l *valueUse, get *Operation) (removed bool, failed *Operation) {
-	for _, d := range r.deletes {
+	for _, d := range slices.Backward(calledUntil(r.deletes, get.Return)) {
 		switch {
 		case !mayFallBetween(d, l.write, get), d.Outcome == Failed && strings.HasPrefix(d.Error, NothingSent):
 		case d.Outcome == Failed:
-			failed = d
+			failed = cmp.Or(failed, d)
 		default:
 			return true, nil
 		}
@@ -119,7 +121,12 @@ func (r *valueIndex) refused(ctx context.Context) *Explanation {
 		if l == nil || l.first == nil || !l.first.Before(cas) {
 			continue
 		}
-		replaced := slices.ContainsFunc(r.writes, func(w *Operation) bool { return w != l.write && mayFallBetween(w, l.write, cas) })
+		replaced := false
+		for _, w := range slices.Backward(calledUntil(r.writes, cas.Return)) {
+			if replaced = w != l.write && mayFallBetween(w, l.write, cas); replaced {
+				break
+			}
+		}
 		if !replaced {
 			return explain(WrongRefusal, []*Operation{cas, l.write, l.first},
 				"%s although the key certainly held %s: %s %s before it began, and nothing else was written since",
@@ -134,8 +141,15 @@ func (r *valueIndex) refused(ctx context.Context) *Explanation {
 func (r *valueIndex) deletedAndBack(ctx context.Context) *Explanation {
 	var best *Explanation
 	var bestAt time.Duration
+	var absences []proof
+	for _, end := range slices.Concat(r.deletes, r.absent) {
+		if end.Outcome == OK {
+			absences = append(absences, proof{known: end.Return, called: end.Call})
+		}
+	}
+	index := newProofs(absences)
 	for _, l := range r.values {
-		if l.first == nil || len(l.seen) == 0 || ctx.Err() != nil {
+		if l.first == nil || len(l.seen) == 0 || best != nil && l.first.Return >= bestAt || !index.between(l) || ctx.Err() != nil {
 			continue
 		}
 		for _, ends := range [][]*Operation{r.deletes, r.absent} {
@@ -163,11 +177,22 @@ func (r *valueIndex) deletedAndBack(ctx context.Context) *Explanation {
 func (r *valueIndex) overwrittenAndBack(ctx context.Context) *Explanation {
 	var best *Explanation
 	var bestAt time.Duration
+	var held []proof
+	for _, l := range r.values {
+		if l.first != nil {
+			held = append(held, proof{known: l.first.Return, called: max(l.write.Call, l.last.Call), of: l})
+		}
+	}
+	index := newProofs(held)
 	for _, old := range r.values {
 		if ctx.Err() != nil {
 			return best // the search was interrupted, but its result is still a proof
 		}
-		if old.first == nil || len(old.seen) == 0 {
+		if old.first == nil || len(old.seen) == 0 || best != nil && old.first.Return >= bestAt {
+			continue
+		}
+		swapped := slices.ContainsFunc(old.taken, func(cas *Operation) bool { return r.byValue[cas.Value].first.Before(old.last) })
+		if !swapped && !index.between(old) {
 			continue
 		}
 		for _, newer := range r.values {
@@ -238,9 +263,8 @@ func (r *valueIndex) stale(old, newer *valueUse, op, later *Operation) *Explanat
 // The value of a concurrent write does not count as older, because the concurrent write may have taken effect last.
 func (r *valueIndex) missed(l *valueUse) bool {
 	nodes, reads := map[string]bool{}, 0
-	last := r.writes[len(r.writes)-1]
-	for _, op := range slices.Concat(r.readers, r.absent) {
-		if op.Call < last.Call || !l.write.Before(op) {
+	for _, op := range r.final {
+		if !l.write.Before(op) {
 			continue
 		}
 		if v, ok := sawValue(op); !ok || r.byValue[v] == nil || laterThan(r.byValue[v], l, op) == nil {
@@ -249,8 +273,7 @@ func (r *valueIndex) missed(l *valueUse) bool {
 		nodes[op.Node] = true
 		reads++
 	}
-	single := !slices.ContainsFunc(r.readers, func(op *Operation) bool { return op.Node != r.readers[0].Node })
-	return len(nodes) > 1 || single && reads > 1
+	return len(nodes) > 1 || r.single && reads > 1
 }
 
 // lost reports whether an acknowledged write is missing in all reads after the last write to the key.

@@ -2,49 +2,43 @@ package linearizability
 
 import (
 	"context"
+	"slices"
 
 	"github.com/anishathalye/porcupine"
 )
 
 // revision is the state of a register that counts its writes.
 type revision struct {
-	number  uint64
-	present bool
-	value   string
+	number uint64
+	holds  *content
 }
 
-// checkRevisions checks the numbers that a store such as etcd gives to the writes of a key: each write increases the number by one,
-// and a read returns the number of the value that it returns. The rules are those of VersionedRegister in jepsen-io/etcd. A history
-// without such numbers passes.
-func checkRevisions(ctx context.Context, ops []Operation, options Options) Finding {
-	numbered := false
-	for i := range ops {
-		numbered = numbered || revisionOf(&ops[i]) > 0
+// revisions prepares the check of the numbers that a store such as etcd gives to the writes of a key: each write increases the number by
+// one, and a read returns the number of the value that it returns. The rules are those of VersionedRegister in jepsen-io/etcd. The second
+// result is false if the history has no such numbers.
+func (h *keyHistory) revisions() (part, bool) {
+	if !slices.ContainsFunc(h.search, func(op porcupine.Operation) bool { return revisionOf(op.Input.(*step).op) > 0 }) {
+		return part{}, false
 	}
-	if !numbered {
-		return Finding{Verdict: Pass}
+	ops, start := h.search, h.absent
+	if first := ops[0].Input.(*step); first.op.Process < 0 {
+		ops, start = ops[1:], first.value
 	}
-	var known []Operation
-	for _, op := range ops {
-		if op.Process >= 0 && !(isUnknown(op) && op.Kind == Get) {
-			known = append(known, op)
-		}
-	}
-	options.Initial = nil
-	start := revision{}
-	if ops[0].Process < 0 {
-		start = revision{present: true, value: ops[0].Value}
-	}
-	f := CheckModel(ctx, known, porcupine.Model{
-		Init: func() any { return start },
-		Step: func(state, input, output any) (bool, any) {
-			return state.(revision).step(input.(Operation), output.(Result))
+	return part{ops: ops, open: openStep,
+		model: porcupine.Model{
+			Init: func() any { return revision{holds: start} },
+			Step: func(state, input, _ any) (bool, any) {
+				ok, next := state.(revision).step(input.(*step), h.absent)
+				if !ok || next == state {
+					return ok, state // saves an allocation
+				}
+				return true, next
+			},
 		},
-	}, options)
-	if f.Verdict != Pass {
-		f.Reason = "the values are linearizable, but not together with their versions: " + f.Reason
-	}
-	return f
+		order: func(_ context.Context, ops []porcupine.Operation) (Verdict, []placed) {
+			return orderNumbered(ops, start)
+		},
+	}, true
 }
 
 func revisionOf(op *Operation) uint64 {
@@ -54,23 +48,17 @@ func revisionOf(op *Operation) uint64 {
 	return op.Origin.Revision
 }
 
-func (r revision) step(op Operation, result Result) (bool, revision) {
-	open := result.Outcome != OK
-	next := revision{number: r.number + 1, present: true, value: op.Value}
-	reported := revisionOf(&op)
-	counted := open || reported == 0 || reported == next.number
-	switch op.Kind {
-	case Get:
-		same := r.present == (result.Got != nil) && (result.Got == nil || *result.Got == r.value)
-		return same && (reported == 0 || reported == r.number), r
-	case CAS:
-		holds := r.present && r.value == op.Expect
-		if !open && !result.Swapped {
-			return !holds, r
-		}
-		return holds && counted, next
-	case Delete:
-		return true, revision{} // etcd counts the versions of a deleted key from 1 again
+func (r revision) step(s *step, absent *content) (bool, revision) {
+	reported := revisionOf(s.op)
+	switch {
+	case s.kind == Get:
+		return r.holds == s.got && (reported == 0 || reported == r.number), r
+	case s.kind == Delete:
+		return true, revision{holds: absent} // etcd counts the versions of a deleted key from 1 again
+	case s.refused():
+		return r.holds != s.expect, r
+	case s.kind == CAS && r.holds != s.expect:
+		return s.unknown, r
 	}
-	return counted, next
+	return s.unknown || reported == 0 || reported == r.number+1, revision{r.number + 1, s.value}
 }

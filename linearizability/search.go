@@ -135,10 +135,12 @@ type part struct {
 	// The function `open` returns a copy of an operation with an unknown outcome, as if the operation had not returned. If the
 	// search can ignore this copy, the second result is false.
 	open func(porcupine.Operation) (porcupine.Operation, bool)
+	// If `order` is not nil, it tries to order the writes without a search. With the verdict Pass, it returns their order.
+	order func(context.Context, []porcupine.Operation) (Verdict, []placed)
 }
 
-// decide asks porcupine whether an order of ops exists.
-func (p part) decide(ctx context.Context, ops []porcupine.Operation, options Options) (Verdict, int64, error) {
+// search asks porcupine whether an order of ops exists.
+func (p part) search(ctx context.Context, ops []porcupine.Operation, options Options) (Verdict, int64, error) {
 	s := search{model: p.model, entriesMax: entryBudget(options.shareBytes(), len(p.ops))}
 	verdict, _, err := s.run(ctx, ops, false)
 	return verdict, s.steps, err
@@ -205,7 +207,7 @@ func (p part) culprit(ctx context.Context, options Options) (*Operation, error) 
 
 // The method until returns the history as it was at the given time. Operations that had not returned have an unknown outcome.
 func (p part) until(at time.Duration) []porcupine.Operation {
-	var known []porcupine.Operation
+	known := make([]porcupine.Operation, 0, len(p.ops))
 	for _, op := range p.ops {
 		if op.Call > int64(at) {
 			continue
