@@ -55,9 +55,12 @@ const forgotten = "idempotency_key_forgotten"
 // sendWrite sends a write with a new idempotency key, and the highest log index that the client has seen. If this index is old,
 // the cluster refuses the write, because it may have forgotten an earlier write with the same key. The refusal contains the
 // current index. sendWrite then sends the write again with this index and a new key.
-func (c *Client) sendWrite(ctx context.Context, w call) (*answer, error) {
+func (c *Client) sendWrite(ctx context.Context, w *call) (*answer, error) {
+	if len(w.conditions) > 1 || slices.Contains(w.conditions, Condition{}) {
+		return nil, &Error{Message: "a write accepts only one condition, from IfVersion or IfAbsent; for several conditions, use Txn"}
+	}
 	for {
-		w.key, w.since = rand.Text(), c.seen.Load()
+		w.key = rand.Text()
 		a, err := c.retry(ctx, w)
 		var e *Error
 		if !errors.As(err, &e) || e.Code != forgotten || e.Unknown || c.seen.Load() == w.since {
@@ -66,12 +69,32 @@ func (c *Client) sendWrite(ctx context.Context, w call) (*answer, error) {
 	}
 }
 
+// indexAgeMax is the age from which the client asks for a new index before a write. With an old index, the cluster refuses each attempt. If
+// the answer to one of them is lost, the client cannot tell that it was refused, and the outcome stays unknown.
+const indexAgeMax = time.Second
+
+// attemptWrite makes an attempt of a write that cannot have taken effect yet, so it may still choose its Idempotency-Since. If the index of
+// the client is old, attemptWrite first reads a new one. If the node fails to serve this read, it does not get the write.
+func (c *Client) attemptWrite(ctx context.Context, node string, w *call) (a *answer, sent int32, err error) {
+	if at := c.seenAt.Load(); at == nil || time.Since(*at) > indexAgeMax {
+		a, _, err = c.attempt(ctx, node, &call{method: http.MethodGet, path: "/v1/kv", query: url.Values{"limit": {"1"}}})
+		if err != nil || a.status >= 500 || a.status == http.StatusTemporaryRedirect {
+			return a, 0, err
+		}
+	}
+	w.since = c.seen.Load()
+	return c.attempt(ctx, node, w)
+}
+
 // retry sends a request, and repeats it until an answer is final or the context ends.
-func (c *Client) retry(ctx context.Context, w call) (*answer, error) {
+func (c *Client) retry(ctx context.Context, w *call) (*answer, error) {
 	unknown, wait := false, waitMin
 	for {
-		at := c.next.Load()
-		a, sent, err := c.attempt(ctx, c.nodes[at], w)
+		at, attempt := c.next.Load(), c.attempt
+		if w.key != "" && !unknown {
+			attempt = c.attemptWrite
+		}
+		a, sent, err := attempt(ctx, c.nodes[at], w)
 		unknown = unknown || w.key != "" && sent > 1
 		if err == nil {
 			err = a.err()
@@ -79,7 +102,7 @@ func (c *Client) retry(ctx context.Context, w call) (*answer, error) {
 		c.chooseNode(ctx, at, a)
 		unknown = unknown || w.key != "" && sent > 0 && (a == nil || a.mayTakeEffect())
 		if a != nil && a.isFinal(err) {
-			return a, withOutcome(err, unknown)
+			return a, withOutcome(err, unknown && !a.readsTooMuch())
 		}
 		timer := time.NewTimer(wait/2 + mathrand.N(wait/2))
 		select {
@@ -116,7 +139,7 @@ func gaveUp(ctx context.Context, a *answer, err error, unknown bool) error {
 // attempt sends the request to one node. sent is the number of connections that carried the request. It can exceed 1, because
 // http.Transport repeats a request with an idempotency key if the node closes the connection without a reply. The node may have
 // received the request on every connection, but attempt returns only the answer from the last one.
-func (c *Client) attempt(ctx context.Context, node string, w call) (a *answer, sent int32, err error) {
+func (c *Client) attempt(ctx context.Context, node string, w *call) (a *answer, sent int32, err error) {
 	ctx, cancel := context.WithTimeout(ctx, c.config.Attempt)
 	defer cancel()
 	var connected atomic.Int32 // the transport may call GotConn in another goroutine
@@ -152,14 +175,21 @@ func (c *Client) attempt(ctx context.Context, node string, w call) (a *answer, s
 	if err != nil {
 		return nil, connected.Load(), err
 	}
-	c.recordIndex(reply.Header.Get("Raft-Index"))
+	c.recordIndex(reply.Header.Get("Raft-Index"), reply.Header.Get("Idempotent-Replayed") != "")
 	return &answer{reply.StatusCode, reply.Header, body}, connected.Load(), nil
 }
 
-// recordIndex stores the index in c.seen if it is the highest so far.
-func (c *Client) recordIndex(index string) {
-	n, _ := strconv.ParseUint(index, 10, 64) // zero if the answer has no Raft-Index
+// recordIndex stores the index in c.seen if it is the highest so far. A replayed answer has the old index of the first attempt.
+func (c *Client) recordIndex(index string, replayed bool) {
+	n, err := strconv.ParseUint(index, 10, 64)
+	if err != nil { // the answer has no Raft-Index
+		return
+	}
 	for seen := c.seen.Load(); seen < n && !c.seen.CompareAndSwap(seen, n); seen = c.seen.Load() {
+	}
+	if !replayed {
+		now := time.Now()
+		c.seenAt.Store(&now)
 	}
 }
 
@@ -214,6 +244,11 @@ func (a *answer) isFinal(err error) bool {
 func (a *answer) lacksRoute(err error) bool {
 	var e *Error
 	return a.status == http.StatusNotFound && a.fromNode() && errors.As(err, &e) && e.Code == "not_found"
+}
+
+// readsTooMuch reports whether the state machine has refused a transaction for the size of its reads. It gives every attempt this answer.
+func (a *answer) readsTooMuch() bool {
+	return a.status == http.StatusRequestEntityTooLarge && a.fromNode() && a.header.Get("Raft-Index") != ""
 }
 
 const statusClientClosedRequest = 499 // of nginx

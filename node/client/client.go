@@ -34,14 +34,16 @@ type Error struct {
 	Code    string // error code in the last answer, such as "no_leader" or "overloaded"
 	Message string // what is wrong, and what to do
 	// Unknown is true if the write may have taken effect, or may still take effect, because a node received it and gave no
-	// clear answer. If Unknown is false, the write has not taken effect and never will.
+	// clear answer. If Unknown is false, the write has not taken effect and never will. OutcomeOf is more exact.
 	Unknown bool
 	cause   error
 }
 
 func (e *Error) Error() string {
 	outcome := "nothing was done"
-	if e.Unknown {
+	if e.Code == resultsForgotten {
+		outcome = "the write has taken effect"
+	} else if e.Unknown {
 		outcome = "the write may have taken effect"
 	}
 	return "client: " + e.Message + "; " + outcome
@@ -68,7 +70,9 @@ func OutcomeOf(err error) Outcome {
 	switch {
 	case err == nil:
 		return OK
-	case errors.As(err, &e) && e.Unknown:
+	case errors.As(err, &e) && e.Code == resultsForgotten:
+		return OK
+	case e != nil && e.Unknown:
 		return Unknown
 	}
 	return Failed
@@ -94,6 +98,7 @@ type Client struct {
 	nodes  []string
 	next   atomic.Uint32               // the next attempt goes to nodes[next]: the leader, if known
 	silent []atomic.Pointer[time.Time] // for each node: when an attempt got no answer; nil after an answer
+	seenAt atomic.Pointer[time.Time]   // when an answer last had a current index; nil before that
 	seen   atomic.Uint64               // highest value of the header Raft-Index in all answers; 1 before the first answer
 }
 
@@ -154,7 +159,7 @@ type Version uint64
 
 // Get reads a key. Get is linearizable: it sees every write that was acknowledged before the call.
 func (c *Client) Get(ctx context.Context, key string) (Value, error) {
-	a, err := c.retry(ctx, call{method: http.MethodGet, path: keyPath(key)})
+	a, err := c.retry(ctx, &call{method: http.MethodGet, path: keyPath(key)})
 	if err != nil {
 		return Value{}, err
 	}
@@ -177,7 +182,7 @@ func IfAbsent() Condition { return Condition{"If-None-Match", "*"} }
 // The default content type is application/octet-stream; with application/json the data must be valid JSON. After an error,
 // OutcomeOf tells whether the write took effect.
 func (c *Client) Put(ctx context.Context, key string, v Value, conditions ...Condition) (Version, error) {
-	w := call{method: http.MethodPut, path: keyPath(key), body: v.Data, contentType: v.ContentType, conditions: conditions}
+	w := &call{method: http.MethodPut, path: keyPath(key), body: v.Data, contentType: v.ContentType, conditions: conditions}
 	if w.contentType == "" {
 		w.contentType = "application/octet-stream"
 	}
@@ -194,7 +199,7 @@ func (c *Client) Put(ctx context.Context, key string, v Value, conditions ...Con
 // Delete removes a key, with at most one condition. A missing key is no error. After an error, OutcomeOf tells whether the
 // key was deleted.
 func (c *Client) Delete(ctx context.Context, key string, conditions ...Condition) error {
-	_, err := c.sendWrite(ctx, call{method: http.MethodDelete, path: keyPath(key), conditions: conditions})
+	_, err := c.sendWrite(ctx, &call{method: http.MethodDelete, path: keyPath(key), conditions: conditions})
 	return err
 }
 
@@ -220,7 +225,7 @@ func (c *Client) List(ctx context.Context, prefix, after string, limit int) (key
 	if limit > 0 {
 		query.Set("limit", strconv.Itoa(limit))
 	}
-	a, err := c.retry(ctx, call{method: http.MethodGet, path: "/v1/kv", query: query})
+	a, err := c.retry(ctx, &call{method: http.MethodGet, path: "/v1/kv", query: query})
 	if err != nil {
 		return nil, false, err
 	}
@@ -240,8 +245,11 @@ func (c *Client) List(ctx context.Context, prefix, after string, limit int) (key
 // keyPath returns a path that works for every key, also for a key with a slash or with the name of a route, such as metrics.
 func keyPath(key string) string { return "/v1/kv/" + url.PathEscape(key) }
 
+// versionOf also reads the ETag of a reply that a proxy has compressed. nginx makes it weak, W/"17" (ngx_http_weak_etag), and Apache appends
+// the coding, "17-gzip" (DeflateAlterETag).
 func versionOf(etag string) Version {
-	n, _ := strconv.ParseUint(strings.Trim(etag, `"`), 10, 64) // zero if the ETag is missing or not from raftd
+	number, _, _ := strings.Cut(strings.Trim(strings.TrimPrefix(etag, "W/"), `"`), "-")
+	n, _ := strconv.ParseUint(number, 10, 64) // zero if the ETag is missing or not from raftd
 	return Version(n)
 }
 

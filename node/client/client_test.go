@@ -234,6 +234,10 @@ func TestARetryAfterALostReplyHasNoSecondEffect(t *testing.T) {
 			panic(err)
 		}
 		_ = reply.Body.Close()
+		if r.Method == http.MethodGet { // the client asks for an index before its first write
+			w.Header().Set("Raft-Index", reply.Header.Get("Raft-Index"))
+			return
+		}
 		first <- reply.Header.Get("Etag")
 		panic(http.ErrAbortHandler)
 	}))

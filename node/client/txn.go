@@ -27,14 +27,14 @@ type Check struct{ fields txnFields }
 type Op struct{ fields txnFields }
 
 type txnFields struct {
-	Key         *string `json:"key,omitempty"`
-	Version     Version `json:"version,omitempty"`
-	Absent      *bool   `json:"absent,omitempty"`
-	Get         *string `json:"get,omitempty"`
-	Put         *string `json:"put,omitempty"`
-	Delete      *string `json:"delete,omitempty"`
-	Base64      *string `json:"base64,omitempty"`
-	ContentType string  `json:"content_type,omitempty"`
+	Key         *string  `json:"key,omitempty"`
+	Version     *Version `json:"version,omitempty"`
+	Absent      *bool    `json:"absent,omitempty"`
+	Get         *string  `json:"get,omitempty"`
+	Put         *string  `json:"put,omitempty"`
+	Delete      *string  `json:"delete,omitempty"`
+	Base64      *string  `json:"base64,omitempty"`
+	ContentType string   `json:"content_type,omitempty"`
 }
 
 func (c Check) MarshalJSON() ([]byte, error) { return json.Marshal(c.fields) }
@@ -45,8 +45,8 @@ func inBase64(value []byte) *string {
 	return &text
 }
 
-// KeyHasVersion requires that the key exists and has this version.
-func KeyHasVersion(key string, v Version) Check { return Check{txnFields{Key: &key, Version: v}} }
+// KeyHasVersion requires that the key exists and has this version. No key has the version zero: use KeyIsAbsent.
+func KeyHasVersion(key string, v Version) Check { return Check{txnFields{Key: &key, Version: &v}} }
 
 // KeyHasValue requires that the key exists and has this value.
 func KeyHasValue(key string, value []byte) Check {
@@ -87,8 +87,11 @@ type OpResult struct {
 	Value Value
 }
 
+const resultsForgotten = "results_forgotten"
+
 // Txn executes a transaction. After an error, OutcomeOf tells whether it took effect. With the code "results_forgotten", the transaction has
-// taken effect once, but the answer was lost and the cluster no longer has the values that the transaction read.
+// taken effect once, but the answer was lost and the cluster no longer has the values that the transaction read. The outcome is then OK,
+// and the TxnResult has the right value in Succeeded, but no Results.
 func (c *Client) Txn(ctx context.Context, t Txn) (TxnResult, error) {
 	body := map[string]any{}
 	writes := false
@@ -112,7 +115,7 @@ func (c *Client) Txn(ctx context.Context, t Txn) (TxnResult, error) {
 	if err != nil {
 		return TxnResult{}, &Error{Message: err.Error(), cause: err}
 	}
-	w := call{method: http.MethodPost, path: "/v1/txn", body: encoded, contentType: "application/json"}
+	w := &call{method: http.MethodPost, path: "/v1/txn", body: encoded, contentType: "application/json"}
 	send := c.retry // a read needs no idempotency key
 	if writes {
 		send = c.sendWrite
@@ -158,8 +161,8 @@ func (a *answer) txnResult(writes bool) (TxnResult, error) {
 		return TxnResult{}, &Error{Status: a.status, Unknown: writes, Message: "the reply is not a valid result of a transaction", cause: err}
 	}
 	if reply.Results == nil {
-		return TxnResult{}, &Error{Status: a.status, Unknown: true, Code: "results_forgotten",
-			Message: "the transaction took effect, but its first answer was lost, and the cluster no longer has its results; read the keys again"}
+		return TxnResult{Succeeded: reply.Succeeded}, &Error{Status: a.status, Unknown: true, Code: resultsForgotten,
+			Message: "the first answer to the transaction was lost, and the cluster no longer has the values that it read"}
 	}
 	t := TxnResult{Succeeded: reply.Succeeded, Results: make([]OpResult, len(reply.Results))}
 	for i, r := range reply.Results {
