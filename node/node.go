@@ -54,6 +54,7 @@ type Node struct {
 	timer        timer        // tells followers how long this leader accepts their requests
 	leaderClocks leaderClocks // the timer of the leader to which this node forwards requests
 
+	levels   driver.LevelKeeper     // may be nil
 	lineage  *lineage.Store         // may be nil
 	outdated atomic.Pointer[string] // reason why another member refuses this data directory, or nil
 	waits    atomic.Bool            // this node must not lead yet; see awaitPredecessor
@@ -105,6 +106,9 @@ func Start(config Config) (*Node, error) {
 
 // newDriver loads the persistent state into the state machine and Raft.
 func (n *Node) newDriver(config Config) (err error) {
+	if err := n.recallLevel(config.Transport); err != nil {
+		return err
+	}
 	disk := config.Storage.PersistentState()
 	if n.applier, err = driver.NewApplier(config.StateMachine, n.snapshots, disk.Snapshot); err != nil {
 		return err

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"raftlab/node/driver"
+	"raftlab/node/founding"
 	"raftlab/node/storage/lineage"
 	"raftlab/raft"
 )
@@ -19,6 +20,17 @@ import (
 const OutdatedAdvice = "this node runs on an older copy of its data directory, or its cluster was replaced, so the cluster excludes it; " +
 	"to return as a new node, stop it, remove it with DELETE /__pyraft/peer/ADDRESS at another node, empty its data directory and start it with --join; " +
 	"if the other nodes have no leader, first start all members; only if there is still no leader, run raftd recover on a node that is not excluded"
+
+const replacedAdvice = "this node serves nothing more, because its cluster was replaced by raftd restore or raftd recover; " +
+	"to return as a new node, stop it, empty its data directory and start it with --join and the address of a node of the new cluster"
+
+// ExclusionAdvice tells an operator how an excluded node can rejoin. The reason is Status.Outdated.
+func ExclusionAdvice(reason string) string {
+	if founding.IsReplaced(reason) {
+		return replacedAdvice
+	}
+	return OutdatedAdvice
+}
 
 // admitTimeout limits how long Admit waits for the goroutine of Node.run. After a timeout, Admit returns an error, and the other
 // member connects again later.
@@ -101,7 +113,7 @@ func (n *Node) exclude(reason, by string) {
 		return
 	}
 	n.events.publish("outdated data directory: " + reason)
-	n.logger.Error(OutdatedAdvice, "reason", reason, "reported_by", by)
+	n.logger.Error(ExclusionAdvice(reason), "reason", reason, "reported_by", by)
 	n.post((*driver.Driver).Exclude)
 }
 

@@ -42,6 +42,7 @@ func newSnapshotManager(n *Node, config *Config) *snapshotManager {
 // Take implements driver.Snapshots.
 func (m *snapshotManager) Take(s raft.Snapshot, write func(io.Writer) error) {
 	m.node.done.Go(func() {
+		m.node.rememberLevel()
 		began := time.Now()
 		err := m.store.Take(s, func(to io.Writer) error { return write(stoppableWriter{to, m.context}) })
 		switch {
@@ -179,6 +180,7 @@ func (n *Node) ReceiveSnapshot(ctx context.Context, m raft.Message, file io.Read
 	if err != nil {
 		return err
 	}
+	n.rememberLevel()
 	if err := driver.StageSnapshot(n.snapshots.store, m, n.machine, file); err != nil {
 		return err
 	}
@@ -234,11 +236,27 @@ func (n *Node) Backup(ctx, confirm context.Context) (s raft.Snapshot, file io.Re
 			continue
 		}
 		if err == nil {
-			file, size, err = n.snapshots.store.Raw(s)
+			file, size, err = n.openBackup(s)
 		}
 		if errors.Is(err, snapshot.ErrNotExist) {
 			continue // a newer snapshot has replaced this file
 		}
 		return s, file, size, err
 	}
+}
+
+// openBackup returns the file of a snapshot together with its origin, so that a restore knows which cluster it replaces.
+func (n *Node) openBackup(s raft.Snapshot) (io.ReadCloser, int64, error) {
+	file, size, err := n.snapshots.store.Raw(s)
+	if err != nil {
+		return nil, 0, err
+	}
+	backup, size, err := snapshot.WithOrigin(file, size, snapshot.Origin{Cluster: n.Status().Cluster, Level: n.usedLevel()})
+	if err != nil {
+		return nil, 0, errors.Join(err, file.Close())
+	}
+	return struct {
+		io.Reader
+		io.Closer
+	}{backup, file}, size, nil
 }

@@ -21,7 +21,7 @@ func memberTooOld(m raft.Member, has, needs format.Level) error {
 type formats struct {
 	machine   LeveledMachine   // nil if the command format has never changed
 	transport LeveledTransport // nil if all nodes run the same release
-	used      format.Level     // the highest format level of the log and the snapshot
+	used      format.Level     // the highest format level that the cluster has used
 }
 
 func (f *formats) init(config *Config) error {
@@ -52,6 +52,9 @@ func (f *formats) noteLevels(entries []raft.Entry) {
 	used := f.used
 	if f.machine != nil {
 		used = max(used, f.machine.StateLevel()) // after a restart, the log can lack the commands that the snapshot covers
+	}
+	if t, ok := f.transport.(LevelKeeper); ok {
+		used = max(used, t.RequiredLevel()) // the state can lack them too
 	}
 	for i := range entries {
 		used = max(used, f.level(entries[i]))

@@ -84,6 +84,13 @@ type LeveledTransport interface {
 	RequireLevel(format.Level)
 }
 
+// LevelKeeper is a LeveledTransport that also learns from its peers which format level the cluster has used.
+type LevelKeeper interface {
+	LeveledTransport
+	// RequiredLevel returns the highest level of RequireLevel, on this node or on a peer. It is safe for concurrent use.
+	RequiredLevel() format.Level
+}
+
 // Log stores the persistent state except for the snapshots. Append, SetCluster and Reset only fill a buffer. Sync makes the
 // whole buffer durable, or nothing of it. Sync may be called again after wal.ErrFull; after any other error, every later
 // call of the Log fails.

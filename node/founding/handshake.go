@@ -3,6 +3,7 @@ package founding
 import (
 	"fmt"
 	"net/http"
+	"strings"
 
 	"raftlab/node/storage/lineage"
 	"raftlab/raft"
@@ -12,6 +13,8 @@ import (
 type Hello struct {
 	From, To raft.ID
 	Cluster  raft.ClusterID
+	Last     raft.Index // an index that the log of the sender has reached, or zero
+	Dialled  string     // the address at which the sender expects the member
 }
 
 // These are the HTTP statuses with which a node refuses a Hello.
@@ -34,11 +37,10 @@ type Receiver struct {
 
 // Greet returns the status and the reason of a refusal. If the status is zero, the caller must check the data directory of the sender next.
 func (r Receiver) Greet(h Hello) (status int, reason string) {
-	other, p := r.Cluster != 0 && h.Cluster != r.Cluster, r.Predecessor
+	other := r.Cluster != 0 && h.Cluster != r.Cluster
 	switch {
-	// The sender may have joined the old cluster after the backup, but then it still asks for a node that the backup contains.
-	case other && p != nil && p.Ended && (p.Has(h.From) || p.Has(h.To)):
-		return StatusReplaced, fmt.Sprintf("raftd restore or raftd recover has replaced cluster %v with cluster %v at %s", h.Cluster, r.Cluster, r.Address)
+	case other && r.replaces(h):
+		return StatusReplaced, fmt.Sprintf(replacedWords+" %v with cluster %v at %s", h.Cluster, r.Cluster, r.Address)
 	case h.To != r.ID:
 		return StatusStranger, fmt.Sprintf("this is node %v, not %v", r.ID, h.To)
 	case h.From == r.ID:
@@ -48,10 +50,29 @@ func (r Receiver) Greet(h Hello) (status int, reason string) {
 	case r.Cluster != 0 && r.HasRemoved:
 		return StatusRemoved, fmt.Sprintf("node %v was removed from this cluster and cannot return with the same id", h.From)
 	case r.Excluded:
-		return StatusStranger, "this node has left the cluster, because it runs on an older copy of its data directory"
+		return StatusStranger, "this node has left the cluster, because the other nodes exclude its data directory"
 	}
 	return 0, ""
 }
+
+// replaces reports whether the cluster of the receiver has replaced that of the sender. The ids of members identify the old cluster only if
+// the backup does not name it, and only until these members are replaced.
+func (r Receiver) replaces(h Hello) bool {
+	p := r.Predecessor
+	if p == nil || !p.Ended {
+		return false
+	}
+	// A cluster at a new address may be a second one on purpose. A name that leads here by mistake must not end the first one.
+	if len(p.Members) == 0 && h.Dialled != r.Address {
+		return false
+	}
+	return p.Includes(h.Cluster, h.Last) || p.Has(h.From) || p.Has(h.To)
+}
+
+const replacedWords = "raftd restore or raftd recover has replaced cluster"
+
+// IsReplaced reports whether a reason for an exclusion comes with StatusReplaced. All releases store only the reason in the data directory.
+func IsReplaced(reason string) bool { return strings.Contains(reason, replacedWords) }
 
 // Excludes reports whether a refusal by a node of the cluster `theirs` excludes a node of the cluster `ours`. `theirs` is zero if the answer
 // names no cluster: a proxy may have sent it.

@@ -5,7 +5,6 @@ import (
 	"testing"
 )
 
-// README.md publishes these bounds with their numbers of states.
 var plans = []plan{
 	{name: "restarts", budget: budget{stops: 2}},
 	{name: "a copy returns", budget: oneCopy, reaches: excludes | staleServes},
@@ -15,6 +14,8 @@ var plans = []plan{
 	{name: "restore of an early backup", budget: budget{stops: 1, suspensions: 1, restores: 1}, earlyFile: true, reaches: refusesNew},
 	{name: "stopped, restore, old directory returns", budget: budget{restores: 1, joins: 1, returns: 1}, stopped: true, reaches: replaces},
 	{name: "stopped, restore of an early backup", budget: budget{restores: 1}, stopped: true, earlyFile: true, reaches: replaces},
+	{name: "all nodes replaced, stopped, restore", budget: budget{restores: 1}, allNew: true, stopped: true, reaches: replaces},
+	{name: "restored, stopped, restore again", budget: budget{restores: 1}, restored: true, stopped: true, reaches: replaces},
 	{name: "stopped, recover twice", budget: budget{recovers: 2}, stopped: true, reaches: replaces},
 	{name: "stopped, restore twice", budget: budget{restores: 2}, stopped: true, reaches: replaces},
 	{name: "stopped, restore and recover", budget: budget{restores: 1, recovers: 1}, stopped: true, reaches: replaces},
@@ -27,6 +28,7 @@ var plans = []plan{
 	{long: true, name: "a volume is rolled back without a witness", budget: budget{stops: 2, copies: 1, returns: 1}, keepsTimes: true, lifted: rollbackHasWitness, splits: true, reaches: excludes | staleServes},
 	{long: true, name: "a copy returns, then the original", budget: budget{stops: 2, copies: 1, returns: 2}, reaches: excludes | staleServes},
 	{long: true, name: "a copy returns, a node is suspended", budget: budget{stops: 1, suspensions: 1, writes: 1, copies: 1, returns: 1}, reaches: excludes | staleServes},
+	{long: true, name: "nodes are replaced, all stop, restore", budget: replaceAndRestore, reaches: replaces},
 	{long: true, name: "recover twice", budget: budget{stops: 1, suspensions: 2, recovers: 2}, reaches: refusesNew},
 	{long: true, name: "stopped, restore", budget: budget{stops: 1, suspensions: 1, restores: 1}, stopped: true, reaches: replaces},
 	{long: true, name: "stopped, restore, old directory returns", budget: budget{stops: 1, restores: 1, joins: 1, returns: 1}, stopped: true, reaches: replaces},
@@ -37,9 +39,10 @@ var plans = []plan{
 const replaces = excludes | refusesNew | newServes
 
 var (
-	oneCopy         = budget{stops: 1, writes: 1, copies: 1, returns: 1}
-	oneCopyTwoStops = budget{stops: 2, writes: 1, copies: 1, returns: 1}
-	oneRestore      = budget{stops: 1, restores: 1}
+	oneCopy           = budget{stops: 1, writes: 1, copies: 1, returns: 1}
+	oneCopyTwoStops   = budget{stops: 2, writes: 1, copies: 1, returns: 1}
+	replaceAndRestore = budget{replacements: 3, outages: 1, restores: 1}
+	oneRestore        = budget{stops: 1, restores: 1}
 )
 
 // chosen returns the plans that this run of the tests searches.
@@ -80,6 +83,9 @@ func TestTheSearchOverReturnsFindsPlantedFaults(t *testing.T) {
 			{name: "a new cluster ignores old nodes that connect", planted: ignoresStrangers, budget: oneRestore, earlyFile: true},
 			{name: "a new cluster leads as soon as it has asked", planted: hasNoPatience, budget: oneRestore, earlyFile: true},
 			{name: "a new cluster excludes no old node", planted: excludesNoOldNode, budget: budget{restores: 1}, stopped: true},
+			{name: "a backup does not name its cluster", planted: backupLacksCluster, budget: budget{restores: 1}, allNew: true, stopped: true},
+			{long: true, name: "the same, with each order of replacements", planted: backupLacksCluster, budget: replaceAndRestore},
+			{name: "a restore excludes only the cluster of the backup", planted: knowsOnlyItsOrigin, budget: budget{restores: 1}, restored: true, stopped: true},
 			{name: "recover forgets the cluster before the old one", planted: recoverForgets, budget: budget{restores: 1, recovers: 1}, stopped: true},
 		},
 		excludedServes: {

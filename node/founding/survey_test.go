@@ -17,9 +17,9 @@ const (
 	// No node of a replaced cluster is elected while the first node of the newest cluster is stopped or suspended, and no node of the old
 	// cluster is elected while that node is suspended in Replace.
 	firstNodeAnswers assumption = "the first node of the new cluster answers"
-	// Once the first node of a new cluster has started, a node of an earlier cluster starts only if the data of the new cluster came from its
-	// cluster, and if its configuration has the address of that first node.
-	oneLineOfClusters assumption = "only the cluster that the data came from returns"
+	// Once the first node of a new cluster has started, a node of another cluster starts only if its cluster was created earlier, and if
+	// its configuration has the address of that first node.
+	oneLineOfClusters assumption = "only older clusters return"
 	// A node that has lost something by a rollback of its volume, which keeps creation times, takes no part in Raft before a witness has
 	// answered it: a node that has admitted a lost start id, or a running leader to which it has acknowledged a lost entry.
 	rollbackHasWitness assumption = "a rollback has a witness"
@@ -41,6 +41,8 @@ const (
 	excludesNoOldNode
 	recoverForgets
 	recoversExcluded
+	backupLacksCluster
+	knowsOnlyItsOrigin
 )
 
 // plan is a scenario of the search over returns. Node a has founded a cluster, and b and c have joined it.
@@ -50,6 +52,8 @@ type plan struct {
 	stopped    bool // all nodes have stopped since
 	earlyCopy  bool // a has a copy of its directory from before the others joined
 	priorCopy  bool // b has a copy of its directory from before its last start
+	allNew     bool // each node was replaced after the backup
+	restored   bool // after the backup, a has restored it, and two empty nodes have joined
 	earlyFile  bool // the backup is from before the others joined
 	keepsTimes bool // a copy is a snapshot of the volume, so its files keep their creation times
 	long       bool // does not run with -short
@@ -112,12 +116,30 @@ func (s *survey) begin() site {
 	if !s.earlyFile {
 		s.backup = w.at[0].log
 	}
-	for i := range w.at {
-		if s.stopped {
-			s.stop(&w, i, down)
+	if s.allNew {
+		for i := range w.at {
+			s.replace(&w, i, i)
 		}
 	}
+	if s.restored {
+		s.stopAll(&w)
+		s.restore(&w, 0, s.backup)
+		s.start(&w, 0)
+		s.decide(&w, 0, Patience)
+		w.elect(0, 1)
+		s.join(&w, 1, 0, w.followers(0))
+		s.join(&w, 2, 0, w.followers(0))
+	}
+	if s.stopped {
+		s.stopAll(&w)
+	}
 	return w
+}
+
+func (s *survey) stopAll(w *site) {
+	for i := range w.at {
+		s.stop(w, i, down)
+	}
 }
 
 // steps calls `visit` with each site that can follow w.
@@ -129,6 +151,11 @@ func (s *survey) steps(w *site, visit func(move, *site)) {
 			visit(move{text, i, j}, n)
 			*n = *w
 		}
+	}
+	if w.left.outages > 0 {
+		n.left.outages, n.left.replacements = w.left.outages-1, 0
+		s.stopAll(n)
+		done("all nodes stop%.0[1]s", 0, 0)
 	}
 	for i := range w.at {
 		s.operate(w, n, i, done)
@@ -160,6 +187,13 @@ func (s *survey) operate(w, n *site, i int, done func(string, int, int)) {
 		n.at[i].suspended = true
 		done("%[1]s is suspended", i, i)
 	}
+	for leader := range w.at {
+		if w.left.replacements > 0 && w.followers(leader) == 7 && w.linked((i+1)%3, (i+2)%3) {
+			n.left.replacements--
+			s.replace(n, i, leader)
+			done("%[1]s is replaced", i, i)
+		}
+	}
 	if m.up() {
 		return
 	}
@@ -173,7 +207,7 @@ func (s *survey) operate(w, n *site, i int, done func(string, int, int)) {
 		n.at[i].unnoticed = s.assumes(rollbackHasWitness) && m.aside.stale && s.all[m.aside.store].kept.volume == s.all[0].kept.volume
 		done("%[1]s gets the directory that was aside", i, i)
 	}
-	if w.left.restores > 0 && s.backup.voters[i] != 0 { // at a new address, a second cluster is what the operator wants
+	if w.left.restores > 0 && w.left.outages == 0 && s.backup.voters[i] != 0 { // at a new address, a second cluster is what the operator wants
 		n.left.restores--
 		s.restore(n, i, s.backup)
 		done("the backup is restored at %[1]s", i, i)
@@ -197,7 +231,7 @@ func (s *survey) operate(w, n *site, i int, done func(string, int, int)) {
 func (s *survey) mayStart(w *site, i int) bool {
 	m := &w.at[i]
 	precedes := func(cluster uint8, first int) bool {
-		return w.origins[cluster].has(int(m.cluster)) && m.voters[first] != 0
+		return m.cluster < cluster && m.voters[first] != 0
 	}
 	if !s.assumes(oneLineOfClusters) || m.cluster != w.newest && !w.replaced.has(int(m.cluster)) { // its cluster has never led
 		return true

@@ -116,6 +116,8 @@ type budget struct {
 	returns                    uint8 // the directory of a stopped node changes places with the one that is aside
 	restores, recovers         uint8
 	joins                      uint8 // an empty node joins a leader, in place of a stopped node
+	replacements               uint8 // a running node is removed, and an empty one joins at its address
+	outages                    uint8 // all nodes stop; a plan with an outage replaces nodes only before it, and restores only after it
 }
 
 // site is one state of the search over returns.
@@ -136,7 +138,6 @@ type common struct {
 	replaced set    // truth: the clusters that were the newest one before
 	first    uint8  // truth: the address of its first node
 	written  [4]set // truth: the acknowledged writes of each cluster
-	origins  [4]set // truth: the clusters from whose data each cluster was made
 	listed   [4]set // truth: the addresses of the old members in this data, and in that of a cluster before it that has never led
 	wronged  bool   // truth: a refusal has excluded a healthy node
 }
@@ -258,7 +259,7 @@ func (s *survey) announce(w *site, i int) string {
 func (s *survey) hello(w *site, i, j int, to uint8) int {
 	from, m := &w.at[i], &w.at[j]
 	text := s.announce(w, i)
-	self := Receiver{ID: raft.ID(m.id), Cluster: raft.ClusterID(m.cluster), Predecessor: s.all[m.store].Predecessor(), Excluded: m.state == excluded}
+	self := Receiver{ID: raft.ID(m.id), Address: letters[j], Cluster: raft.ClusterID(m.cluster), Predecessor: s.all[m.store].Predecessor(), Excluded: m.state == excluded}
 	self.HasRemoved = m.voters[i] > from.id // a later node has taken its place
 	if m.state == replacing && from.cluster != m.cluster && s.planted != ignoresStrangers {
 		m.stranger = from.cluster
@@ -268,7 +269,8 @@ func (s *survey) hello(w *site, i, j int, to uint8) int {
 	} else if s.planted == excludesNoOldNode {
 		self.Predecessor = nil
 	}
-	if status := s.greet(self, Hello{From: raft.ID(from.id), To: raft.ID(to), Cluster: raft.ClusterID(from.cluster)}); status != 0 {
+	if status := s.greet(self, Hello{From: raft.ID(from.id), To: raft.ID(to), Cluster: raft.ClusterID(from.cluster),
+		Last: firstIndex(from.cluster), Dialled: letters[j]}); status != 0 {
 		return status
 	}
 	if from.state == excluded { // it opens no stream, and only asks whether it was removed
@@ -465,6 +467,29 @@ func (s *survey) join(w *site, i, leader int, followers set) {
 	w.commit(leader, followers|1<<i)
 }
 
+// replace does what the operator's guide says for a running node. A leader first hands over to the next node.
+func (s *survey) replace(w *site, i, leader int) {
+	others := set(7) &^ (1 << i)
+	s.stop(w, i, down)
+	if leader == i {
+		leader = (i + 1) % 3
+		w.elect(leader, others)
+	}
+	s.join(w, i, leader, others)
+	w.at[i].aside = directory{}
+	third := 3 - i - leader
+	s.connect(w, i, third, true)
+	s.connect(w, third, i, true)
+}
+
+// firstIndex stands for the index at which a cluster begins. Each cluster begins above all entries of the earlier ones.
+func firstIndex(cluster uint8) raft.Index { return raft.Index(cluster) << 8 }
+
+// succession describes the new cluster at address i. The small cluster ids of the search all belong to one family.
+func succession(old log, cluster uint8, i int) lineage.Succession {
+	return lineage.Succession{Old: raft.ClusterID(old.cluster), New: raft.ClusterID(cluster), Members: old.configuration(), Address: letters[i], First: firstIndex(cluster)}
+}
+
 // create makes node i the only voter of a new cluster with the entries of `from`.
 func (w *site) create(i int, from log) {
 	m := &w.at[i]
@@ -476,7 +501,7 @@ func (w *site) create(i int, from log) {
 	if w.listed[m.cluster] = from.members(); from.cluster != w.newest && !w.replaced.has(int(from.cluster)) {
 		w.listed[m.cluster] |= w.listed[from.cluster]
 	}
-	w.written[m.cluster], w.origins[m.cluster] = from.writes, w.origins[from.cluster]|1<<from.cluster
+	w.written[m.cluster] = from.writes
 }
 
 // restore does what raftd restore does.
@@ -484,9 +509,15 @@ func (s *survey) restore(w *site, i int, backup log) {
 	w.empty(i)
 	w.create(i, backup)
 	m := &w.at[i]
-	cluster := raft.ClusterID(m.cluster)
-	m.store, _ = s.do(call{0, "Restore", [2]uint64{backup.key(), uint64(cluster)}, letters[i]}, func(disk *vfs.Mem, _ *lineage.Store) any {
-		return lineage.NewPredecessor(backup.configuration(), cluster, letters[i]).Write(disk, snapshots)
+	next := succession(backup, m.cluster, i)
+	switch s.planted {
+	case backupLacksCluster:
+		next.Old = 0
+	case knowsOnlyItsOrigin:
+		next.First = 0
+	}
+	m.store, _ = s.do(call{0, "Restore", [2]uint64{backup.key(), uint64(m.cluster)}, letters[i]}, func(disk *vfs.Mem, _ *lineage.Store) any {
+		return next.Write(disk, snapshots)
 	})
 }
 
@@ -502,7 +533,7 @@ func (s *survey) recover(w *site, i int) {
 		case s.planted == recoverForgets:
 			must(lineage.NewPredecessor(old.configuration(), cluster, letters[i]).Write(disk, snapshots))
 		default:
-			must(lineage.Recover(disk, snapshots, raft.ClusterID(old.cluster), old.configuration(), cluster, letters[i]))
+			must(succession(old, uint8(cluster), i).Write(disk, snapshots))
 		}
 		return false
 	})

@@ -21,9 +21,11 @@ const (
 var wasRemoved = &failure{status: http.StatusServiceUnavailable, code: "removed",
 	message: "this node was removed from its cluster and serves nothing more; ask another node. To let it join again as a new member, stop it, empty its data directory and start it with --join"}
 
-// A node replies isOutdated if its data directory was replaced by an older copy. The cluster refuses this node, so it never finds
+// A node replies isOutdated if it runs on an older copy of its data directory, or if its cluster was replaced. It then never finds
 // a leader. The message explains how the node can join the cluster again.
-var isOutdated = &failure{status: http.StatusServiceUnavailable, code: noLeader, message: "ask another node: " + node.OutdatedAdvice}
+func isOutdated(reason string) *failure {
+	return &failure{status: http.StatusServiceUnavailable, code: noLeader, message: "ask another node: " + node.ExclusionAdvice(reason)}
+}
 
 // definiteErrors lists the errors that guarantee that the command is never committed.
 var definiteErrors = []struct {

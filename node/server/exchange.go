@@ -166,7 +166,7 @@ func (s *shared) fail(x *exchange, f *failure) {
 		f = wasRemoved
 	}
 	if f.code == noLeader && status.Outdated != "" {
-		f = isOutdated
+		f = isOutdated(status.Outdated)
 	}
 	reply := failureReply{Error: f.code, Message: f.message, Definite: !f.unknown, Term: status.Term, RequestID: x.id}
 	if f.status == http.StatusGatewayTimeout {

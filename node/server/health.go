@@ -58,7 +58,7 @@ func (s *shared) checks(status node.Status) []check {
 	state, same := sameState(status)
 	data := "no node has reported that this data is outdated"
 	if status.Outdated != "" {
-		data = status.Outdated + "; " + node.OutdatedAdvice
+		data = status.Outdated + "; " + node.ExclusionAdvice(status.Outdated)
 	}
 	return []check{
 		{name: "leader", ok: status.Leader != 0, detail: leader},

@@ -64,7 +64,7 @@ func (k *keyHandler) release(x *exchange) {
 // also have applied the entry at min_index. If `answered` is true, awaitRead has already replied with a redirect.
 func (k *keyHandler) awaitRead(x *exchange, p parameters) (answered bool, f *failure) {
 	if p.stale && k.node.Status().Outdated != "" {
-		return false, isOutdated
+		return false, isOutdated(k.node.Status().Outdated)
 	}
 	if !p.stale && k.redirects(x, p) {
 		return true, k.sendToLeader(x)

@@ -126,9 +126,11 @@ func checkValue(value []byte, contentType string, emptyAllowed bool) *failure {
 		return refuse(http.StatusBadRequest, "empty_body", "the body is empty; to store an empty value, send the request to /v1/kv/…")
 	case contentType != typeJSON:
 		return nil
-	case !utf8.Valid(value):
-		return refuse(http.StatusBadRequest, "bad_json", "the body is not valid JSON: it is not UTF-8")
-	case !json.Valid(value):
+	}
+	if wrong := wrongEncoding(value); wrong != "" {
+		return refuse(http.StatusBadRequest, "bad_json", "the body is not valid JSON: it is %s", wrong)
+	}
+	if !json.Valid(value) {
 		var any json.RawMessage
 		return refuse(http.StatusBadRequest, "bad_json", "the body is not valid JSON: %v", json.Unmarshal(value, &any))
 	}
@@ -169,6 +171,9 @@ func writeConditions(c *kv.Command, h http.Header) *failure {
 		c.IfExists = true
 	case hasMatch:
 		index, ok := parseETag(match)
+		if strings.HasPrefix(match, "W/") {
+			return refuse(http.StatusBadRequest, "bad_condition", "If-Match: %s: must be %s; a proxy that compresses replies makes their tags weak: remove W/, or switch compression off", match, etagRule)
+		}
 		if !ok {
 			return refuse(http.StatusBadRequest, "bad_condition", "If-Match: %s: must be %s", match, etagRule)
 		}

@@ -36,6 +36,9 @@ func (k *keyHandler) putKey(x *exchange, key string, emptyAllowed bool) *failure
 		return k.sendToLeader(x)
 	}
 	if c.Value, f = k.awaitValue(x, p); f == nil {
+		if contentType == typeJSON {
+			c.Value = withoutMark(c.Value)
+		}
 		f = checkValue(c.Value, contentType, emptyAllowed)
 	}
 	if f != nil {
@@ -59,8 +62,8 @@ func prepareWrite(x *exchange, c *kv.Command) (parameters, *failure) {
 	if f == nil {
 		f = writeConditions(c, x.r.Header)
 	}
-	if f == nil && p.stale {
-		f = refuse(http.StatusBadRequest, "bad_parameter", `consistency=stale is only for reads; a write is always linearizable`)
+	if f == nil && p.stale && x.r.Method != http.MethodPost { // a transaction may only read
+		f = staleWrite()
 	}
 	if f == nil {
 		c.IdempotencyKey, f = idempotencyKey(x.r.Header)
@@ -69,6 +72,10 @@ func prepareWrite(x *exchange, c *kv.Command) (parameters, *failure) {
 		c.Since, f = idempotencySince(x.r.Header, c.IdempotencyKey)
 	}
 	return p, f
+}
+
+func staleWrite() *failure {
+	return refuse(http.StatusBadRequest, "bad_parameter", "consistency=stale is only for reads, and for transactions that only read; a write is always linearizable")
 }
 
 // proposeWrite proposes the command and replies with its result. A follower forwards the command to the leader.

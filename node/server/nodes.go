@@ -27,17 +27,24 @@ func Address(text string) (string, error) {
 		if ip.IsUnspecified() || ip.IsMulticast() {
 			return "", errors.New("an unspecified or multicast address is not the address of a node")
 		}
+		if strings.ContainsFunc(ip.Zone(), notInName) {
+			return "", fmt.Errorf("the zone %q is not the name or number of a network interface", ip.Zone())
+		}
 		return net.JoinHostPort(ip.String(), port), nil
 	}
 	if host == "" || len(host) > 253 {
 		return "", errors.New("the host is missing or too long")
 	}
 	for _, c := range host {
-		if !(c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' || c >= '0' && c <= '9' || c == '.' || c == '-' || c == '_') {
+		if notInName(c) {
 			return "", fmt.Errorf("%q cannot be in a host name", c)
 		}
 	}
 	return net.JoinHostPort(strings.ToLower(host), port), nil
+}
+
+func notInName(c rune) bool {
+	return !(c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' || c >= '0' && c <= '9' || c == '.' || c == '-' || c == '_')
 }
 
 // peerAddress returns the canonical form of an address in a request, or a failure with status 400 if the address is invalid.

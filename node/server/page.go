@@ -9,6 +9,7 @@ import (
 	"regexp"
 	"strings"
 
+	"raftlab/node/founding"
 	"raftlab/node/server/live"
 	"raftlab/node/transport"
 )
@@ -104,6 +105,8 @@ func homeText(r homeReply) string {
 
 func (r statusReply) roleWords() string {
 	switch {
+	case founding.IsReplaced(r.Outdated):
+		return r.Role + " (refused: its cluster was replaced)"
 	case r.Outdated != "":
 		return r.Role + " (refused: its data directory is an older copy)"
 	case r.Removed:

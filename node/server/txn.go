@@ -16,7 +16,7 @@ import (
 const txnPath = "/v1/txn"
 
 // transact serves POST /v1/txn. A transaction that only reads needs no log entry: it reads one state of the store, which is at least as
-// new as every write that was acknowledged before the request.
+// new as every write that was acknowledged before the request, unless it has consistency=stale.
 func (k *keyHandler) transact(x *exchange) *failure {
 	if !k.admit(x) {
 		return nil
@@ -32,7 +32,7 @@ func (k *keyHandler) transact(x *exchange) *failure {
 		return f
 	case c.IfMatch != 0 || c.IfExists || c.IfNoneMatch:
 		return refuse(http.StatusBadRequest, "bad_condition", "a transaction does not accept If-Match and If-None-Match; write its conditions into the list \"if\" of the body")
-	case k.redirects(x, p):
+	case !p.stale && k.redirects(x, p):
 		return k.sendToLeader(x)
 	}
 	body, f := k.awaitValue(x, p)
@@ -43,6 +43,9 @@ func (k *keyHandler) transact(x *exchange) *failure {
 		return f
 	}
 	t, f := parseTxn(body)
+	if f == nil && p.stale && !t.ReadsOnly() {
+		f = staleWrite()
+	}
 	if f != nil {
 		return f
 	}

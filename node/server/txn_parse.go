@@ -31,8 +31,9 @@ func badTxn(format string, args ...any) *failure {
 }
 
 func parseTxn(body []byte) (*kv.Txn, *failure) {
-	if !utf8.Valid(body) {
-		return nil, badTxn("the body is not UTF-8; send other values in the field base64")
+	body = withoutMark(body)
+	if wrong := wrongEncoding(body); wrong != "" {
+		return nil, badTxn("the body is %s", wrong)
 	}
 	if hasHalfPair(body) {
 		return nil, badTxn(`the body has half of a surrogate pair, such as \ud83d, which is no character; send values that are not text in the field base64`)
@@ -47,18 +48,13 @@ func parseTxn(body []byte) (*kv.Txn, *failure) {
 	f := r.object("the body", func(name string) *failure {
 		switch name {
 		case "if":
-			return r.list(name, func(what string) *failure {
-				c, f := r.condition(what)
-				t.If = append(t.If, c)
-				return f
-			})
+			return readList(r, name, &t.If, r.condition)
 		case "then":
-			return r.steps(name, &t.Then)
+			return readList(r, name, &t.Then, r.step)
 		case "else":
-			t.Else = []kv.Step{}
-			return r.steps(name, &t.Else)
+			return readList(r, name, &t.Else, r.step)
 		}
-		return badTxn("the body has the unknown field %q; it may have: if, then, else", name)
+		return badTxn("the body has the unknown field %.64q; it may have: if, then, else", name)
 	})
 	if f != nil {
 		return nil, f
@@ -108,17 +104,6 @@ func escaped(b []byte) rune {
 	return rune(n)
 }
 
-// open reads the token that begins an object or a list.
-func (r txnReader) open(what string, want json.Delim, kind string) *failure {
-	switch token, err := r.Token(); {
-	case err != nil:
-		return notJSON(err)
-	case token != want:
-		return badTxn("%s must be %s", what, kind)
-	}
-	return nil
-}
-
 func notJSON(err error) *failure {
 	if err == io.EOF {
 		err = io.ErrUnexpectedEOF
@@ -128,8 +113,11 @@ func notJSON(err error) *failure {
 
 // object reads an object. It calls field for each name; field reads the value.
 func (r txnReader) object(what string, field func(name string) *failure) *failure {
-	if f := r.open(what, '{', "a JSON object"); f != nil {
-		return f
+	switch token, err := r.Token(); {
+	case err != nil:
+		return notJSON(err)
+	case token != json.Delim('{'):
+		return badTxn("%s must be a JSON object", what)
 	}
 	var seen []string
 	for r.More() {
@@ -156,36 +144,52 @@ func (r txnReader) end() *failure {
 	return nil
 }
 
-func (r txnReader) list(name string, element func(what string) *failure) *failure {
-	if f := r.open(name, '[', "a JSON list"); f != nil {
-		return f
+// readList reads a list into `to`, which stays nil if the list is null.
+func readList[T any](r txnReader, name string, to *[]T, element func(what string) (T, *failure)) *failure {
+	switch token, err := r.Token(); {
+	case err != nil:
+		return notJSON(err)
+	case token == nil:
+		return nil
+	case token != json.Delim('['):
+		return badTxn("%s must be a JSON list", name)
 	}
+	*to = []T{}
 	for i := 0; r.More(); i++ {
 		if i == kv.TxnStepsMax {
 			return badTxn("the list %q has more than %d elements", name, kv.TxnStepsMax)
 		}
-		if f := element(fmt.Sprintf("%s[%d]", name, i)); f != nil {
+		e, f := element(fmt.Sprintf("%s[%d]", name, i))
+		if f != nil {
 			return f
 		}
+		*to = append(*to, e)
 	}
 	return r.end()
 }
 
-// fields reads an object whose values are strings, except for the number "version" and the boolean "absent".
+// fields reads an object whose values are strings, except for the number "version" and the boolean "absent". A field that is null
+// counts as missing, because many serializers write every field of a type.
 func (r txnReader) fields(what string, allowed ...string) (map[string]any, *failure) {
 	fields := map[string]any{}
 	return fields, r.object(what, func(name string) *failure {
 		if !slices.Contains(allowed, name) {
-			return badTxn("%s has the unknown field %q; it may have: %s", what, name, strings.Join(allowed, ", "))
+			return badTxn("%s has the unknown field %.64q; it may have: %s", what, name, strings.Join(allowed, ", "))
 		}
 		value, err := r.Token()
 		if err != nil {
 			return notJSON(err)
 		}
+		if value == nil {
+			return nil
+		}
 		var ok bool
 		want := "a string"
 		switch name {
 		case "version":
+			if text, is := value.(string); is { // as in a list of keys, or from a language that has no large integers
+				value = json.Number(strings.Trim(text, `"`))
+			}
 			_, ok = value.(json.Number)
 			want = "a number"
 		case "absent":
@@ -234,20 +238,12 @@ func (r txnReader) condition(what string) (c kv.Condition, f *failure) {
 			c.Test = kv.Absent
 		}
 	case "":
-		return c, badTxn("%s must have exactly one of the fields version, absent, value and base64", what)
+		return c, badTxn("%s must have exactly one of the fields version, absent, value and base64, and it must not be null", what)
 	default:
 		c.Test = kv.HasValue
 		c.Value, f = valueOf(what, fields)
 	}
 	return c, f
-}
-
-func (r txnReader) steps(name string, to *[]kv.Step) *failure {
-	return r.list(name, func(what string) *failure {
-		s, f := r.step(what)
-		*to = append(*to, s)
-		return f
-	})
 }
 
 func (r txnReader) step(what string) (s kv.Step, f *failure) {
@@ -257,7 +253,7 @@ func (r txnReader) step(what string) (s kv.Step, f *failure) {
 	}
 	op := only(fields, "get", "put", "delete")
 	if op == "" {
-		return s, badTxn("%s must have exactly one of the fields get, put and delete, with a key", what)
+		return s, badTxn("%s must have exactly one of the fields get, put and delete, with a key that is not null", what)
 	}
 	if s.Key, f = keyOf(what, fields, op); f != nil {
 		return s, f
@@ -276,7 +272,7 @@ func (r txnReader) step(what string) (s kv.Step, f *failure) {
 	case "base64":
 		s.ContentType = typeBinary
 	default:
-		return s, badTxn("%s: a put must have exactly one of the fields value and base64", what)
+		return s, badTxn("%s: a put must have exactly one of the fields value and base64, and it must not be null", what)
 	}
 	if given, has := fields["content_type"].(string); has {
 		if s.ContentType = given; given != typeJSON && given != typeText && given != typeBinary {
@@ -284,6 +280,9 @@ func (r txnReader) step(what string) (s kv.Step, f *failure) {
 		}
 	}
 	if s.Value, f = valueOf(what, fields); f == nil {
+		if s.ContentType == typeJSON {
+			s.Value = withoutMark(s.Value)
+		}
 		f = at(what, checkValue(s.Value, s.ContentType, true))
 	}
 	return s, f

@@ -98,11 +98,15 @@ func Join(log *wal.Log, found wal.Recovered, fsys vfs.FS, dir string) (*Director
 // the directory (see package lineage).
 func (d *Directory) Begin(start lineage.Start) (err error) {
 	d.starts, err = lineage.Open(d.fs, filepath.Join(d.dir, wal.SnapshotDir), start, d.state.HardState.Cluster, d.logEnd)
-	if err == nil {
-		d.starts.Lend = d.Lend
-		_ = d.starts.SaveStart() // Undurable returns the error
+	if err != nil {
+		return err
 	}
-	return err
+	if p := d.starts.Predecessor(); p != nil && d.logEnd.Last < p.First {
+		return fmt.Errorf("%s: %w", d.dir, errUnfinishedRecover)
+	}
+	d.starts.Lend = d.Lend
+	_ = d.starts.SaveStart() // Undurable returns the error
+	return nil
 }
 
 // Lineage returns the lineage file of the directory, or nil before Begin.

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"time"
 
 	"raftlab/node/storage/lineage"
 	"raftlab/node/storage/snapshot"
@@ -23,13 +24,29 @@ type Recovered struct {
 	// Committed is the last entry that was certainly committed. Later entries may be writes that were never acknowledged to
 	// a client.
 	Committed raft.Index
+	Cluster   raft.ClusterID // the new cluster
 }
 
-// Recover makes the node of a data directory the only member of a new cluster. Recover keeps all entries of the log, although
-// some of them may not be committed. After a crash during Recover, the node belongs either to the old cluster or to the new one.
+// RecoverAhead makes the node of a data directory the only member of a new cluster, whose id it derives from a random number; see
+// lineage.SuccessorID. It keeps all entries of the log, although some of them may not be committed. The log of the new cluster continues at
+// an index above those of all earlier clusters; see indexAhead.
 //
-// If the cluster has excluded the directory as an older copy, Recover returns ErrExcluded, unless acceptOlderCopy is set.
+// After a crash during RecoverAhead, the node belongs to the old cluster, belongs to the new one, or refuses to start until RecoverAhead is
+// called again.
+//
+// If the cluster has excluded the directory as an older copy, RecoverAhead returns ErrExcluded, unless acceptOlderCopy is set.
+func RecoverAhead(fsys vfs.FS, dir, address string, random raft.ClusterID, machine Renumberer, acceptOlderCopy bool) (Recovered, error) {
+	return recoverDirectory(fsys, dir, address, random, machine, machine, acceptOlderCopy)
+}
+
+// Recover is like RecoverAhead, but the new cluster has exactly the given id, and uses indexes again that only the lost nodes had. Prefer
+// RecoverAhead if clients use versions.
 func Recover(fsys vfs.FS, dir, address string, cluster raft.ClusterID, machine StateMachine, acceptOlderCopy bool) (r Recovered, err error) {
+	return recoverDirectory(fsys, dir, address, cluster, machine, nil, acceptOlderCopy)
+}
+
+// recoverDirectory skips no index if `ahead` is nil. Otherwise `ahead` is the same as `machine`.
+func recoverDirectory(fsys vfs.FS, dir, address string, cluster raft.ClusterID, machine StateMachine, ahead Renumberer, acceptOlderCopy bool) (r Recovered, err error) {
 	log, found, err := wal.Open(fsys, dir, wal.Sizes{})
 	if err != nil {
 		return r, err
@@ -71,10 +88,28 @@ func Recover(fsys vfs.FS, dir, address string, cluster raft.ClusterID, machine S
 			return r, err
 		}
 	}
-	if err := lineage.Recover(fsys, filepath.Join(dir, wal.SnapshotDir), r.OldCluster, r.Old, cluster, address); err != nil {
+	succession := lineage.Succession{Old: r.OldCluster, New: cluster, Members: r.Old, Address: address}
+	if ahead != nil {
+		succession.New, succession.First = lineage.SuccessorID(r.OldCluster, cluster), indexAhead(next.Index, time.Now())
+	}
+	r.Cluster = succession.New
+	if err := succession.Write(fsys, filepath.Join(dir, wal.SnapshotDir)); err != nil {
 		return r, err
 	}
-	if err := log.MoveToCluster(cluster, raft.HardState{Term: term, Vote: r.ID}, []raft.Entry{next}); err != nil {
+	if err := log.MoveToCluster(r.Cluster, raft.HardState{Term: term, Vote: r.ID}, []raft.Entry{next}); err != nil {
+		return r, err
+	}
+	if err := log.Sync(); err != nil || ahead == nil {
+		return r, err
+	}
+	// The snapshot comes second, because it would let this node lead alone in the old cluster. Until it exists, Directory.Begin fails.
+	ahead.Apply(next)
+	ahead.SkipTo(succession.First)
+	first := raft.Snapshot{Index: succession.First, Term: term, Configuration: soleMember(r.ID, address), ConfigurationIndex: succession.First}
+	if err := store.Take(first, ahead.Freeze()); err != nil {
+		return r, fmt.Errorf("%w; remove the cause, and run raftd recover again", err)
+	}
+	if err := log.Reset(first.Index, first.Term); err != nil {
 		return r, err
 	}
 	return r, log.Sync()

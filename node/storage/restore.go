@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"raftlab/node/format"
 	"raftlab/node/storage/lineage"
 	"raftlab/node/storage/snapshot"
 	"raftlab/node/storage/vfs"
@@ -16,28 +17,48 @@ import (
 	"raftlab/raft"
 )
 
-// RestoreAhead creates the data directory of a new node from a backup, which is a snapshot file. The node becomes the only member of
-// the new cluster id.Cluster. RestoreAhead checks the whole backup before it writes any data. If this check fails, RestoreAhead leaves the
-// directory as it was.
+// RestoreBackup creates the data directory of a new node from a backup, which may be a pipe. The node becomes the only member of a new
+// cluster. RestoreBackup returns the id of this cluster, which it derives from the random number id.Cluster; see lineage.SuccessorID. It
+// checks the whole backup before it writes any data. If this check fails, RestoreBackup leaves the directory as it was.
 //
-// If a crash interrupts RestoreAhead, a node refuses to start on the directory, and RestoreAhead may be called again.
+// If a crash interrupts RestoreBackup, a node refuses to start on the directory, and RestoreBackup may be called again.
 //
 // The log of the new cluster continues at an index above those of all earlier clusters; see indexAhead.
-func RestoreAhead(fsys vfs.FS, dir string, id wal.Identity, backup io.ReadSeeker, machine Renumberer) (raft.Snapshot, error) {
-	return restore(fsys, dir, id, backup, machine, func(s *raft.Snapshot) func(io.Writer) error {
-		s.Index = indexAhead(s.Index, time.Now())
-		machine.SkipTo(s.Index)
-		return machine.Freeze()
+func RestoreBackup(fsys vfs.FS, dir string, id wal.Identity, backup io.Reader, machine Renumberer) (raft.Snapshot, raft.ClusterID, error) {
+	s, err := restore(fsys, dir, &id, backup, machine, func(s *raft.Snapshot) func(io.Writer) error {
+		id.Cluster = lineage.SuccessorID(snapshot.OriginOf(*s).Cluster, id.Cluster)
+		return skipAhead(s, machine)
 	})
+	return s, id.Cluster, err
 }
 
-// indexAhead returns the index at which a new cluster continues after a backup. The old cluster may have gone on after the backup, and its
-// clients still have the indexes of these entries, as ETags and in Idempotency-Since. If the new cluster used these indexes again, it would
-// take an old ETag for the version of another value. The same holds for a cluster that was restored from the same backup before. The index
+// RestoreAhead is like RestoreBackup, but the new cluster has exactly the id id.Cluster. A cluster that is restored later may therefore not
+// recognise its nodes.
+func RestoreAhead(fsys vfs.FS, dir string, id wal.Identity, backup io.ReadSeeker, machine Renumberer) (raft.Snapshot, error) {
+	return restore(fsys, dir, &id, backup, machine, func(s *raft.Snapshot) func(io.Writer) error { return skipAhead(s, machine) })
+}
+
+// skipAhead moves the snapshot and the machine to the first index of a new cluster, and returns a function that writes the state.
+func skipAhead(s *raft.Snapshot, machine Renumberer) func(io.Writer) error {
+	s.Index = indexAhead(s.Index, time.Now())
+	machine.SkipTo(s.Index)
+	return machine.Freeze()
+}
+
+// indexAhead returns the index at which a new cluster continues if its data ends at the index `last`. The old cluster may have gone on, and
+// its clients still have the indexes of these entries, as ETags and in Idempotency-Since. If the new cluster used these indexes again, it
+// would take an old ETag for the version of another value. The same holds for a cluster that was made from the same data before. The index
 // is therefore the time in microseconds, because no cluster writes a million entries per second. JSON numbers are exact up to 2^53, which
-// this time reaches in the year 2255. If the clock is behind the backup, the index is the next multiple of indexStep.
-func indexAhead(backup raft.Index, now time.Time) raft.Index {
-	return max((backup/indexStep+1)*indexStep, raft.Index(max(now.UnixMicro(), 0)))
+// this time reaches in the year 2255.
+//
+// If the clock is behind the data, or was never set, the index is at least indexStep above the data. It still advances with the clock, so
+// that two clusters from the same data begin at different indexes.
+func indexAhead(last raft.Index, now time.Time) raft.Index {
+	clock := raft.Index(max(now.UnixMicro(), 0))
+	if clock > max(last, indexStep) {
+		return clock
+	}
+	return (last/indexStep+2)*indexStep + clock%indexStep
 }
 
 const indexStep = 1_000_000_000_000
@@ -55,12 +76,12 @@ type Renumberer interface {
 //
 // Deprecated: Use RestoreAhead.
 func Restore(fsys vfs.FS, dir string, id wal.Identity, backup io.ReadSeeker, machine StateMachine) (raft.Snapshot, error) {
-	return restore(fsys, dir, id, backup, machine, func(s *raft.Snapshot) func(io.Writer) error { return copyState(backup, *s) })
+	return restore(fsys, dir, &id, backup, machine, func(s *raft.Snapshot) func(io.Writer) error { return copyState(backup, *s) })
 }
 
-// restore creates the data directory. The function `begin` may change the index of the first snapshot, and returns a function that writes
-// the state.
-func restore(fsys vfs.FS, dir string, id wal.Identity, backup io.ReadSeeker, machine StateMachine, begin func(*raft.Snapshot) func(io.Writer) error) (s raft.Snapshot, err error) {
+// restore creates the data directory. The function `begin` may change the cluster id and the index of the first snapshot, and returns a
+// function that writes the state.
+func restore(fsys vfs.FS, dir string, id *wal.Identity, backup io.Reader, machine StateMachine, begin func(*raft.Snapshot) func(io.Writer) error) (s raft.Snapshot, err error) {
 	if err := checkEmpty(fsys, dir); err != nil {
 		return s, err
 	}
@@ -69,26 +90,18 @@ func restore(fsys vfs.FS, dir string, id wal.Identity, backup io.ReadSeeker, mac
 		return s, err
 	}
 	defer func() { err = errors.Join(err, lock.Close()) }()
-	if s, err = check(backup, machine); err != nil {
+	if s, err = snapshot.Decode(backup, func(s raft.Snapshot, state io.Reader) error { return load(machine, s, state) }); err != nil {
 		for _, name := range created {
 			_ = fsys.Remove(name) // ignore the error: Remove fails if a starting node has created a file in the directory
 		}
 		return s, err
 	}
-	first, old := s, lineage.NewPredecessor(s.Configuration, id.Cluster, id.Address)
+	first, origin := s, snapshot.OriginOf(s)
 	write := begin(&first)
+	old := lineage.Succession{Old: origin.Cluster, New: id.Cluster, Members: s.Configuration, Address: id.Address, First: first.Index}
 	s.Configuration, s.ConfigurationIndex = soleMember(id.ID, id.Address), s.Index
 	first.Configuration, first.ConfigurationIndex = s.Configuration, first.Index
-	return s, create(fsys, dir, id, old, first, write)
-}
-
-// check loads the whole backup into the state machine, and then returns to the start of the backup.
-func check(backup io.ReadSeeker, machine StateMachine) (raft.Snapshot, error) {
-	s, err := snapshot.Decode(backup, func(s raft.Snapshot, state io.Reader) error { return load(machine, s, state) })
-	if err == nil {
-		_, err = backup.Seek(0, io.SeekStart)
-	}
-	return s, err
+	return s, create(fsys, dir, *id, old, origin.Level, first, write)
 }
 
 // reserve takes the lock that a running node holds, so that no node can start before the end of Restore. It also creates the file
@@ -175,10 +188,15 @@ func isUnfinished(fsys vfs.FS, dir string) (bool, error) {
 }
 
 // create writes the snapshot and then the log. At the end, create deletes the file wal.UnfinishedRestore, so that a node can start.
-func create(fsys vfs.FS, dir string, id wal.Identity, old *lineage.Predecessor, s raft.Snapshot, write func(io.Writer) error) error {
+func create(fsys vfs.FS, dir string, id wal.Identity, old lineage.Succession, level format.Level, s raft.Snapshot, write func(io.Writer) error) error {
 	snapshots := filepath.Join(dir, wal.SnapshotDir)
 	if err := removeOthers(fsys, snapshots); err != nil {
 		return err
+	}
+	if level > format.First {
+		if err := lineage.WriteLevel(fsys, snapshots, level); err != nil {
+			return err
+		}
 	}
 	if err := errors.Join(old.Write(fsys, snapshots), writeSnapshot(fsys, snapshots, s, write)); err != nil {
 		return err
@@ -218,8 +236,11 @@ func writeSnapshot(fsys vfs.FS, snapshots string, s raft.Snapshot, write func(io
 }
 
 // copyState returns a function that writes the state in the backup. The parameter s describes the backup when it was checked.
-func copyState(backup io.Reader, s raft.Snapshot) func(io.Writer) error {
+func copyState(backup io.ReadSeeker, s raft.Snapshot) func(io.Writer) error {
 	return func(w io.Writer) error {
+		if _, err := backup.Seek(0, io.SeekStart); err != nil {
+			return err
+		}
 		again, err := snapshot.Decode(backup, func(_ raft.Snapshot, state io.Reader) error {
 			_, err := io.Copy(w, state)
 			return err

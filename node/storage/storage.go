@@ -1,7 +1,7 @@
 // Package storage opens the data directory of a node, which contains the log and the snapshots.
 //
-// Two functions prepare the directory of a stopped node. Restore fills an empty directory from a backup. Recover is for a cluster that
-// has lost its majority: it keeps the data of one remaining node. In both cases, the node becomes the only member of a new cluster,
+// Two functions prepare the directory of a stopped node. RestoreBackup fills an empty directory from a backup. RecoverAhead is for a
+// cluster that has lost its majority: it keeps the data of one remaining node. In both cases, the node becomes the only member of a new cluster,
 // and ignores all messages of the old cluster.
 package storage
 
@@ -18,6 +18,8 @@ var (
 	ErrNeverJoined = errors.New("this node never joined a cluster, so its directory contains no data to recover; use the directory of another node, or restore a backup with raftd restore")
 	// ErrExcluded means that another member has refused the data directory as an older copy, so it lacks acknowledged writes or votes.
 	ErrExcluded = errors.New("the cluster has excluded this data directory")
+
+	errUnfinishedRecover = errors.New("raftd recover was interrupted, so this node would give versions a second time; run raftd recover again")
 )
 
 // StateMachine lets Restore and Recover check the data before they change the directory. They load all data into an empty

@@ -5,6 +5,7 @@ import (
 	"io"
 	"path/filepath"
 
+	"raftlab/node/founding"
 	"raftlab/node/storage/lineage"
 	"raftlab/node/storage/snapshot"
 	"raftlab/node/storage/vfs"
@@ -35,7 +36,9 @@ func Verify(fsys vfs.FS, dir string, w io.Writer) error {
 	if err != nil {
 		return err
 	}
-	if refusal != "" {
+	if founding.IsReplaced(refusal) {
+		fmt.Fprintf(w, "excluded     the cluster of this directory was replaced, so recover from a member of the new one; reason: %s\n", refusal)
+	} else if refusal != "" {
 		fmt.Fprintf(w, "excluded     the cluster refuses this directory as an older copy, so recover from another member; reason: %s\n", refusal)
 	}
 	_, err = fmt.Fprintf(w, "last entry   %d, of term %d\ncomplete     no durable data of the log is damaged or missing\n", last.Index, last.Term)

@@ -126,7 +126,8 @@ func (t *Transport) dial(ctx context.Context, address string) (net.Conn, error) 
 
 func (t *Transport) handshakeHeader(to raft.ID, cluster raft.ClusterID) http.Header {
 	h := http.Header{headerCluster: {hexID(uint64(cluster))}, headerFrom: {hexID(uint64(t.cfg.Self))}, headerTo: {hexID(uint64(to))},
-		format.Header: {format.Text()}}
+		format.Header: {format.Text()}, headerUsedLevel: {strconv.Itoa(int(t.RequiredLevel()))},
+		headerLast: {strconv.FormatUint(uint64(t.node.Status().Last), 10)}}
 	Authorize(h, t.cfg.Token)
 	if t.cfg.Address != "" {
 		h.Set(headerAddress, t.cfg.Address)

@@ -3,6 +3,7 @@ package transport
 import (
 	"fmt"
 	"net/http"
+	"strconv"
 	"sync"
 	"sync/atomic"
 
@@ -15,6 +16,7 @@ import (
 // entries. The transport then exchanges no messages with it.
 type levels struct {
 	required atomic.Uint32
+	heard    atomic.Uint32 // the highest headerUsedLevel of a peer; written with mu
 	mu       sync.Mutex
 	peers    map[raft.ID]format.Level // from the last handshake with each peer
 }
@@ -29,6 +31,24 @@ func (t *Transport) PeerLevel(id raft.ID) format.Level {
 // RequireLevel sets the format level that the log needs. After RequireLevel, the transport sends no message to a peer with a
 // lower level.
 func (t *Transport) RequireLevel(level format.Level) { t.levels.required.Store(uint32(level)) }
+
+// RequiredLevel returns the highest format level that the cluster has used, as far as RequireLevel or a peer has told.
+func (t *Transport) RequiredLevel() format.Level {
+	return format.Level(max(t.levels.required.Load(), t.levels.heard.Load()))
+}
+
+// headerUsedLevel is a header of the handshake, with the RequiredLevel of the sender. A node that gets a snapshot instead of the entries
+// learns the level in this way.
+const headerUsedLevel = "Raftlab-Format-Used"
+
+// noteUsedLevel reads headerUsedLevel of an admitted peer. A peer that uses a level above that of this build sends no messages.
+func (t *Transport) noteUsedLevel(h http.Header) {
+	if level, err := strconv.ParseUint(h.Get(headerUsedLevel), 10, 8); err == nil && format.Level(level) <= format.Latest {
+		t.levels.mu.Lock()
+		defer t.levels.mu.Unlock()
+		t.levels.heard.Store(max(t.levels.heard.Load(), uint32(level)))
+	}
+}
 
 // tooOldError means that the release of a peer does not understand all entries of the log.
 type tooOldError struct {

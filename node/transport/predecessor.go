@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"net"
+	"net/http"
+	"strconv"
 
 	"raftlab/node/founding"
 	"raftlab/node/storage/lineage"
@@ -17,13 +19,24 @@ type replacer interface {
 }
 
 // greet returns the status and the reason with which this node refuses a peer, whatever data the peer has. The status is zero if there is none.
-func (t *Transport) greet(in *inbound, to raft.ID, own raft.ClusterID) (status int, reason string) {
+func (t *Transport) greet(h http.Header, in *inbound, to raft.ID, own raft.ClusterID) (status int, reason string) {
 	self := founding.Receiver{ID: t.cfg.Self, Address: t.cfg.Address, Cluster: own, HasRemoved: t.node.Status().HasRemoved(in.from), Excluded: t.outdated()}
+	hello := founding.Hello{From: in.from, To: to, Cluster: in.cluster, Dialled: in.dialled}
 	if n, ok := t.node.(replacer); ok && in.cluster != own {
-		self.Predecessor = n.Predecessor()
+		self.Predecessor, hello.Last = n.Predecessor(), lastIndexOf(h)
 		n.NotifyStranger(founding.Sighting{Address: in.address, Cluster: in.cluster})
 	}
-	return self.Greet(founding.Hello{From: in.from, To: to, Cluster: in.cluster})
+	return self.Greet(hello)
+}
+
+// headerLast is a header of the handshake, with the index of the last entry of the sender.
+const headerLast = "Raftlab-Last-Index"
+
+// lastIndexOf returns an index that the log of the sender has reached, or zero. Earlier releases tell only the end of the log at their start.
+func lastIndexOf(h http.Header) raft.Index {
+	last, _ := strconv.ParseUint(h.Get(headerLast), 10, 64)
+	atStart, _ := lineage.ParseAnnouncement(h.Get(headerLineage))
+	return max(raft.Index(last), atStart.Last)
 }
 
 // AskCluster returns the cluster of the node at the address of a member, or zero if this node belongs to no cluster. If no node answers there,

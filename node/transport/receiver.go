@@ -131,13 +131,16 @@ func (t *Transport) identify(r *http.Request, in *inbound) (status int, reason s
 	own := t.cluster()
 	in.level = format.Announced(r.Header)
 	tooOld := t.checkLevel(in.from, in.level)
-	if status, reason := t.greet(in, raft.ID(to), own); status != 0 {
+	if status, reason := t.greet(r.Header, in, raft.ID(to), own); status != 0 {
 		return status, "transport: " + reason
 	}
 	if own != 0 && tooOld != nil {
 		return http.StatusConflict, "transport: " + tooOld.Error()
 	}
-	return t.admit(r, in)
+	if status, reason = t.admit(r, in); status == 0 {
+		t.noteUsedLevel(r.Header)
+	}
+	return status, reason
 }
 
 // refuse sends and logs the reason why this node refuses a stream or a snapshot.

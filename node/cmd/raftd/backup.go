@@ -6,7 +6,6 @@ import (
 	"flag"
 	"fmt"
 	"io"
-	"os"
 	"time"
 
 	"raftlab/node/kv"
@@ -18,14 +17,14 @@ import (
 )
 
 // backup executes raftd backup, which saves all data of a running cluster to a file.
-func backup(args []string, stdout io.Writer) error {
+func backup(args []string, stdout, stderr io.Writer) error {
 	flags := flag.NewFlagSet("raftd backup", flag.ContinueOnError)
-	out := flags.String("out", "", "`file` to create")
+	out := flags.String("out", "", "`file` to create, or a pipe; - is the standard output")
 	overwrite := flags.Bool("overwrite", false, "replace the file if it exists")
 	timeout := flags.Duration("timeout", time.Hour, "timeout of the whole backup")
 	var from remote
 	from.flags(flags, "from", "")
-	if err := parse(flags, args, stdout); err != nil {
+	if err := parseCommand(flags, args, stdout, stderr); err != nil {
 		return err
 	}
 	if err := required(flags, "from", "out"); err != nil {
@@ -34,8 +33,13 @@ func backup(args []string, stdout io.Writer) error {
 	if *timeout <= 0 {
 		return misused("--timeout %v must be above zero", *timeout)
 	}
-	if info, err := os.Stat(*out); err == nil && info.IsDir() {
-		return fmt.Errorf("backup: --out %s is a directory; add the name of a file", *out)
+	to, err := destinationOf(*out, stdout)
+	if err != nil {
+		return fmt.Errorf("backup: %w", err)
+	}
+	report, remains := stdout, "nothing was saved"
+	if to.isStream() {
+		report, remains = stderr, "discard what was written"
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), *timeout)
 	defer cancel()
@@ -44,17 +48,17 @@ func backup(args []string, stdout io.Writer) error {
 		return fmt.Errorf("backup: %w", err)
 	}
 	defer reply.Body.Close()
-	s, size, err := storage.SaveBackup(vfs.OS{}, *out, *overwrite, reply.Body)
+	s, size, err := to.save(ctx, *overwrite, reply.Body)
 	switch {
 	case errors.Is(err, storage.ErrExists):
 		return fmt.Errorf("backup: %w; choose another --out, or replace it with --overwrite", err)
 	case errors.Is(err, snapshot.ErrDamaged):
-		return fmt.Errorf("backup: the reply of %s is not a complete backup: %w; nothing was saved, try again", from.url, err)
+		return fmt.Errorf("backup: the reply of %s is not a complete backup: %w; %s, try again", from.url, err, remains)
 	case err != nil:
-		return fmt.Errorf("backup: %w; nothing was saved", err)
+		return fmt.Errorf("backup: %w; %s", err, remains)
 	}
-	fmt.Fprintf(stdout, "saved     %s, %d bytes\n", *out, size)
-	fmt.Fprintf(stdout, "contains  all writes up to entry %d of term %d\n", s.Index, s.Term)
+	fmt.Fprintf(report, "saved     %s, %d bytes\n", *out, size)
+	fmt.Fprintf(report, "contains  all writes up to entry %d of term %d\n", s.Index, s.Term)
 	return nil
 }
 
@@ -80,7 +84,9 @@ func (f *founder) check(flags *flag.FlagSet, more ...string) error {
 		return err
 	}
 	o := options{host: "127.0.0.1", port: 8000, advertise: f.advertise}
-	return o.addresses()
+	err := o.addresses()
+	f.advertise = o.advertise
+	return err
 }
 
 func (f *founder) next(stdout io.Writer) {
@@ -89,25 +95,25 @@ func (f *founder) next(stdout io.Writer) {
 }
 
 // restore executes raftd restore, which creates a cluster of one node from a backup.
-func restore(args []string, stdout io.Writer) error {
+func restore(args []string, stdout, stderr io.Writer) error {
 	flags := flag.NewFlagSet("raftd restore", flag.ContinueOnError)
-	in := flags.String("in", "", "`file` that raftd backup has saved")
+	in := flags.String("in", "", "`file` that raftd backup has saved, perhaps compressed with gzip; - is the standard input")
 	var to founder
 	to.flags(flags)
-	if err := parse(flags, args, stdout); err != nil {
+	if err := parseCommand(flags, args, stdout, stderr); err != nil {
 		return err
 	}
 	if err := to.check(flags, "in"); err != nil {
 		return err
 	}
-	file, err := os.Open(*in)
+	file, err := openBackup(*in)
 	if err != nil {
 		return fmt.Errorf("restore: --in: %w", err)
 	}
 	defer file.Close()
 	store := kv.New()
 	id := wal.Identity{ID: raft.ID(randomID()), Cluster: raft.ClusterID(randomID()), Address: to.advertise}
-	s, err := storage.RestoreAhead(vfs.OS{}, to.data, id, file, store)
+	s, cluster, err := storage.RestoreBackup(vfs.OS{}, to.data, id, file, store)
 	switch {
 	case errors.Is(err, snapshot.ErrDamaged):
 		return fmt.Errorf("restore: %s is not a complete backup: %w; use another backup", *in, err)
@@ -115,26 +121,26 @@ func restore(args []string, stdout io.Writer) error {
 		return fmt.Errorf("restore: %s: %w", to.data, err)
 	}
 	fmt.Fprintf(stdout, "restored  %d keys, all writes up to entry %d of term %d\n", store.Len(), s.Index, s.Term)
-	fmt.Fprintf(stdout, "cluster   %v, a new cluster\n", id.Cluster)
+	fmt.Fprintf(stdout, "cluster   %v, a new cluster\n", cluster)
 	to.next(stdout)
 	return nil
 }
 
 // recoverCluster executes raftd recover. After a cluster has lost its majority, this command creates a cluster of one node from the
 // data directory of a remaining node.
-func recoverCluster(args []string, stdout io.Writer) error {
+func recoverCluster(args []string, stdout, stderr io.Writer) error {
 	flags := flag.NewFlagSet("raftd recover", flag.ContinueOnError)
 	var of founder
 	of.flags(flags)
 	older := flags.Bool("accept-older-copy", false, "recover from a directory that the cluster has excluded as an older copy: the acknowledged writes that it lacks are lost")
-	if err := parse(flags, args, stdout); err != nil {
+	if err := parseCommand(flags, args, stdout, stderr); err != nil {
 		return err
 	}
 	if err := of.check(flags); err != nil {
 		return err
 	}
-	store, cluster := kv.New(), raft.ClusterID(randomID())
-	r, err := storage.Recover(vfs.OS{}, of.data, of.advertise, cluster, store, *older)
+	store := kv.New()
+	r, err := storage.RecoverAhead(vfs.OS{}, of.data, of.advertise, raft.ClusterID(randomID()), store, *older)
 	switch {
 	case errors.Is(err, wal.ErrCorrupt):
 		return fmt.Errorf("recover: %s is damaged; recover from the directory of another node, or restore a backup with raftd restore: %w", of.data, err)
@@ -149,7 +155,7 @@ func recoverCluster(args []string, stdout io.Writer) error {
 	if r.Committed > 0 {
 		fmt.Fprintf(stdout, "complete  no write up to entry %d is missing\n", r.Committed)
 	}
-	fmt.Fprintf(stdout, "cluster   %v, a new cluster that replaces %v\n", cluster, r.OldCluster)
+	fmt.Fprintf(stdout, "cluster   %v, a new cluster that replaces %v\n", r.Cluster, r.OldCluster)
 	for _, m := range r.Old.Members {
 		if m.ID != r.ID {
 			fmt.Fprintf(stdout, "member    %s of the old cluster: never start it again with its old data\n", m.Address)

@@ -267,3 +267,16 @@ func TestBackupCommandsExplainBadInput(t *testing.T) {
 		})
 	}
 }
+
+// The lost nodes had later entries, whose versions clients still use as fencing tokens.
+func TestNoETagOfTheOldClusterFitsAValueThatWasWrittenAfterARecover(t *testing.T) {
+	t.Parallel()
+	old := start(t, "", t.TempDir())
+	old.stop()
+	mustRun(t, "recover", "--data", old.data, "--advertise", old.address)
+	recovered := start(t, old.address, old.data)
+	recovered.put("x", "new")
+	for i := 1; i <= 20; i++ {
+		recovered.ask(412, "DELETE", "/x", "", "If-Match", fmt.Sprintf(`"%d"`, i))
+	}
+}

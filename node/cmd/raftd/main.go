@@ -47,7 +47,7 @@ func run(args []string, stdout, stderr io.Writer) int {
 	case "serve":
 		err = serve(args, stdout, stderr)
 	case "health":
-		err = health(args, stdout)
+		err = health(args, stdout, stderr)
 	case "version":
 		if len(args) > 0 {
 			err = misused("unexpected argument %q", args[0])
@@ -55,11 +55,11 @@ func run(args []string, stdout, stderr io.Writer) int {
 		}
 		fmt.Fprintln(stdout, version())
 	case "backup":
-		err = backup(args, stdout)
+		err = backup(args, stdout, stderr)
 	case "restore":
-		err = restore(args, stdout)
+		err = restore(args, stdout, stderr)
 	case "recover":
-		err = recoverCluster(args, stdout)
+		err = recoverCluster(args, stdout, stderr)
 	case "wal":
 		err = inspectLog(args, stdout)
 	case "help":
@@ -99,6 +99,9 @@ func serve(args []string, stdout, stderr io.Writer) error {
 	defer signal.Stop(hangups)
 	logger, lines := o.logger(stderr)
 	defer lines.Close()
+	for _, w := range o.warnings {
+		logger.Warn(w)
+	}
 	// The Go heap gets 80% of the memory of the container or the machine. The rest is for sockets and the page cache.
 	if _, err := memlimit.Set(memlimit.WithRatio(0.8), memlimit.WithProvider(memlimit.ApplyFallback(memlimit.FromCgroup, memlimit.FromSystem))); err != nil {
 		logger.Warn("cannot determine the memory of the container or machine; set GOMEMLIMIT", "error", err)
@@ -127,13 +130,13 @@ func inspectLog(args []string, stdout io.Writer) error {
 }
 
 // health checks whether a node is alive or ready. The container image uses raftd health as its health check.
-func health(args []string, stdout io.Writer) error {
+func health(args []string, stdout, stderr io.Writer) error {
 	flags := flag.NewFlagSet("raftd health", flag.ContinueOnError)
 	ready := flags.Bool("ready", false, "check whether the node can serve requests, not only whether it runs")
 	timeout := flags.Duration("timeout", 2*time.Second, "how long to wait for the answer")
 	var to remote
 	to.flags(flags, "url", "http://127.0.0.1:8000")
-	if err := parse(flags, args, stdout); err != nil {
+	if err := parseCommand(flags, args, stdout, stderr); err != nil {
 		return err
 	}
 	if *timeout <= 0 {

@@ -18,7 +18,9 @@ import (
 var (
 	shellBlocks = regexp.MustCompile("(?s)```sh\n(.*?)```")
 	guidePorts  = regexp.MustCompile(`\b80\d\d\b`)
-	metricNames = regexp.MustCompile(`\braftd?_[a-z_]+\b`)
+	// TestTheDocumentedCertificatesWork runs the commands of this section.
+	certificatesSection = regexp.MustCompile(`(?s)\n## Certificates\n.*?\n## `)
+	metricNames         = regexp.MustCompile(`\braftd?_[a-z_]+\b`)
 )
 
 // runPage runs all shell commands of a documentation page and then the commands in `more`. runPage replaces the ports in the
@@ -83,8 +85,8 @@ func TestTheCommandsOfTheREADMEWork(t *testing.T) {
 // The test also checks that every metric in OPERATIONS.md exists.
 func TestTheCommandsOfTheOperatorsGuideWork(t *testing.T) {
 	t.Parallel()
-	page := read(t, "../../OPERATIONS.md", 240)
-	dir := runPage(t, page, "for port in 8021 8023; do curl -f http://127.0.0.1:$port/metrics >>metrics; done\n")
+	page := read(t, "../../OPERATIONS.md", 290)
+	dir := runPage(t, certificatesSection.ReplaceAll(page, nil), "for port in 8021 8023; do curl -f http://127.0.0.1:$port/metrics >>metrics; done\n")
 	metrics, err := os.ReadFile(filepath.Join(dir, "metrics"))
 	if err != nil {
 		t.Fatal(err)
@@ -100,8 +102,8 @@ func TestTheCommandsOfTheOperatorsGuideWork(t *testing.T) {
 // Without --join, a node with an empty directory starts a new cluster. The directory can be empty because its volume is not mounted, or
 // because raftd restore was interrupted.
 func TestNoCommandOfTheOperatorsGuideStartsANodeWithoutJoin(t *testing.T) {
-	for line := range strings.Lines(string(read(t, "../../OPERATIONS.md", 240))) {
-		if strings.HasPrefix(line, "raftd --port") && !strings.Contains(line, "--join") {
+	for line := range strings.Lines(string(read(t, "../../OPERATIONS.md", 290))) {
+		if strings.HasPrefix(strings.TrimSpace(line), "raftd --port") && !strings.Contains(line, "--join") {
 			t.Errorf("this command of OPERATIONS.md lacks --join: %s", line)
 		}
 	}

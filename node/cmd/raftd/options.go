@@ -54,6 +54,8 @@ type options struct {
 	peerProxy string
 	logFormat string
 	logLevel  slog.Level
+
+	warnings []string // about settings that have no effect
 }
 
 const usage = `raftd runs one node of a replicated key-value store.
@@ -72,22 +74,23 @@ const usage = `raftd runs one node of a replicated key-value store.
 
 const tokenUsage = "the `token` itself; other users of this machine can see the command line, so prefer --token-file or RAFTD_TOKEN"
 
-// parse parses flags and prints the usage for --help. If the command line is invalid, parse returns a usageError.
-func parse(flags *flag.FlagSet, args []string, stdout io.Writer) error {
+// parse parses flags and prints the usage for --help. If the command line is invalid, parse returns a usageError. The warnings come
+// from settle.
+func parse(flags *flag.FlagSet, args []string, stdout io.Writer) (warnings []string, err error) {
 	flags.SetOutput(io.Discard) // the caller prints the error
-	err := flags.Parse(args)
+	err = flags.Parse(args)
 	switch {
 	case errors.Is(err, flag.ErrHelp):
 		fmt.Fprint(stdout, usage)
 		flags.SetOutput(stdout)
 		flags.PrintDefaults()
-		return err
+		return nil, err
 	case err != nil:
-		return usageError{errors.New(plainMessage(flags, err.Error()))}
+		return nil, usageError{errors.New(plainMessage(flags, err.Error()))}
 	case flags.NArg() > 0:
-		return usageError{fmt.Errorf("unexpected argument %q", flags.Arg(0))}
+		return nil, usageError{fmt.Errorf("unexpected argument %q", flags.Arg(0))}
 	}
-	return nil
+	return settle(flags, args)
 }
 
 var badValue = regexp.MustCompile(`^invalid (?:boolean )?value ("(?:[^"\\]|\\.)*") for (?:flag )?-([^:]+): `)
@@ -120,10 +123,10 @@ func parseOptions(args []string, stdout io.Writer) (options, error) {
 	flags.StringVar(&o.host, "host", "127.0.0.1", "`address` to listen on; other nodes use it to reach this node")
 	flags.IntVar(&o.port, "port", 8000, "`port` to listen on; other nodes use it to reach this node")
 	flags.StringVar(&o.listen, "listen", "", "`host:port` to listen on, instead of --host and --port")
-	flags.StringVar(&o.advertise, "advertise", "", "`host:port` at which other nodes reach this node (default --listen)")
+	flags.StringVar(&o.advertise, "advertise", "", "`host:port` at which other nodes reach this node; {hostname} stands for the name of the machine or container (default --listen)")
 	flags.StringVar(&o.data, "data", "", "`directory` of this node's log and snapshots (default raftd-data/HOST-PORT)")
 	flags.StringVar(&o.snapshot, "snapshot", "", "parent `directory` of the default data directory; only for compatibility with PyRaft")
-	flags.StringVar(&o.join, "join", "", "`host:port,...` of the cluster's nodes; the list may contain this node; without --join and without data the node starts a new cluster")
+	flags.StringVar(&o.join, "join", "", "`host:port,...` of the cluster's nodes; may be given several times, and may contain this node; without --join and without data the node starts a new cluster")
 	flags.BoolVar(&o.bootstrap, "bootstrap", false, "start a new cluster if all nodes at --join answer, and none of them belongs to a cluster; one node starts it, and the others join")
 	flags.IntVar(&o.expect, "bootstrap-expect", 0, "like --bootstrap, but start a new cluster only when this `number` of nodes has found each other; needed if --join is one name for all nodes")
 	flags.StringVar(&o.statefulSet, "statefulset", "", "`name` of the Kubernetes StatefulSet that runs the nodes; see node/deploy/kubernetes")
@@ -145,7 +148,8 @@ func parseOptions(args []string, stdout io.Writer) (options, error) {
 	flags.StringVar(&o.peerProxy, "peer-proxy", "", "`host:port` of an HTTP CONNECT proxy for connections to other nodes")
 	flags.StringVar(&o.logFormat, "log", "text", "`format` of the log: text or json")
 	flags.TextVar(&o.logLevel, "log-level", slog.LevelInfo, "lowest `level` that is logged: debug, info, warn or error")
-	if err := parse(flags, args, stdout); err != nil {
+	var err error
+	if o.warnings, err = parse(flags, args, stdout); err != nil {
 		return o, err
 	}
 	if name := emptyFlag(flags); name != "" {
@@ -214,6 +218,9 @@ func (o *options) validate() error {
 
 func misused(format string, args ...any) error { return usageError{fmt.Errorf(format, args...)} }
 
+// hostnameWord lets the replicas of a container share one command line. The image has no shell that could insert the name.
+const hostnameWord = "{hostname}"
+
 // addresses validates the options that contain addresses, and sets their defaults.
 func (o *options) addresses() error {
 	if o.port < 1 || o.port > 65535 {
@@ -233,6 +240,13 @@ func (o *options) addresses() error {
 	}
 	if o.advertise == "" {
 		o.advertise = o.listen
+	}
+	if strings.Contains(o.advertise, hostnameWord) {
+		name, err := os.Hostname()
+		if err != nil {
+			return fmt.Errorf("--advertise %s: %w", o.advertise, err)
+		}
+		o.advertise = strings.ReplaceAll(o.advertise, hostnameWord, strings.ToLower(name))
 	}
 	host, port, err := net.SplitHostPort(o.advertise)
 	if err != nil || port == "" {
@@ -321,7 +335,7 @@ func readToken(token, file string) (string, error) {
 			return "", fmt.Errorf("--token-file %s is empty", file)
 		}
 	case token == "":
-		token = os.Getenv("RAFTD_TOKEN")
+		token = os.Getenv(tokenVariable)
 	}
 	for _, c := range token {
 		if c <= ' ' || c > '~' {

@@ -133,3 +133,36 @@ func TestARepeatedRecoverDoesNotStartBesideTheOldCluster(t *testing.T) {
 	refusesToStart(t, nodes[0].address, nodes[0].data)
 	nodes[1].expect("k", "v")
 }
+
+// The backup knows none of the node ids that return.
+func TestARestoreExcludesNodesWhateverTheirIDs(t *testing.T) {
+	t.Parallel()
+	for name, restoreFirst := range map[string]bool{"nodes that joined after the backup": false, "nodes of an earlier restore": true} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			file := filepath.Join(t.TempDir(), "backup")
+			first := start(t, "", t.TempDir())
+			mustRun(t, "backup", "--from", first.url(), "--out", file)
+			restoreAt := func(m *member) *member {
+				data := filepath.Join(t.TempDir(), "new")
+				mustRun(t, "restore", "--in", file, "--data", data, "--advertise", m.address)
+				return start(t, m.address, data, "--join", m.address)
+			}
+			if restoreFirst {
+				first.stop()
+				first = restoreAt(first)
+			}
+			second := start(t, "", t.TempDir(), "--join", first.address)
+			third := start(t, "", t.TempDir(), "--join", first.address)
+			for _, m := range []*member{first, second, third} {
+				m.kill()
+			}
+			restoreAt(second)
+			old := launch(t, third.address, third.data, "--join", second.address)
+			old.awaitRefusal("no_leader", "its cluster was replaced")
+			if _, reply := old.request("GET", "/k?consistency=stale", ""); strings.Contains(reply, "older copy") {
+				t.Errorf("the node of a replaced cluster names a wrong cause: %s", reply)
+			}
+		})
+	}
+}

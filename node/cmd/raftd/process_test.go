@@ -123,7 +123,7 @@ func (m *member) awaitReady() {
 		args = append(args, "--tls-ca", m.ca)
 	}
 	await(m.t, func() string {
-		if err := health(args, io.Discard); err != nil { // in this process: a new one for each try needs more CPU time than the nodes
+		if err := health(args, io.Discard, io.Discard); err != nil { // in this process: a new one for each try needs more CPU time than the nodes
 			return fmt.Sprintf("%s is not ready: %v", m.address, err)
 		}
 		return ""

@@ -149,7 +149,7 @@ func TestSIGHUPReloadsTheCertificates(t *testing.T) {
 	})
 }
 
-// The test runs the commands in server/README.md: openssl creates the certificates of a cluster, and curl sends requests to the
+// The test runs the commands of the section on certificates in OPERATIONS.md: openssl creates the certificates of a cluster, and curl sends requests to the
 // cluster.
 func TestTheDocumentedCertificatesWork(t *testing.T) {
 	t.Parallel()
@@ -158,13 +158,17 @@ func TestTheDocumentedCertificatesWork(t *testing.T) {
 			testenv.Require(t, fmt.Errorf("%s is not installed", program))
 		}
 	}
-	page, err := os.ReadFile("../../server/README.md")
+	page, err := os.ReadFile("../../OPERATIONS.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	certificates, ask, ok := strings.Cut(string(shellBlocks.FindSubmatch(page)[1]), "curl ")
+	var commands strings.Builder
+	for _, block := range shellBlocks.FindAllSubmatch(certificatesSection.Find(page), -1) {
+		commands.Write(block[1])
+	}
+	certificates, ask, ok := strings.Cut(commands.String(), "curl ")
 	if !ok || !strings.Contains(certificates, "openssl x509") {
-		t.Fatalf("the README must contain openssl commands followed by a curl command:\n%s", page)
+		t.Fatalf("the section must contain openssl commands followed by a curl command:\n%s", page)
 	}
 	dir := t.TempDir()
 	sh := func(script string) string {

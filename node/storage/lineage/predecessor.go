@@ -18,30 +18,81 @@ const predecessorName = "predecessor.json"
 // and clients that know all addresses would then use two clusters.
 type Predecessor struct {
 	Successor raft.ClusterID `json:"successor"` // the new cluster
-	Members   []raft.Member  `json:"members"`
-	Ended     bool           `json:"ended,omitempty"` // no node of another cluster answered when the new cluster started
+	// Members is empty if none of them had the address of the first node of the new cluster. The old cluster may then continue, unless it
+	// has a member at this address by now: perhaps an operator only wants to look at the data of a backup.
+	Members []raft.Member `json:"members"`
+	Ended   bool          `json:"ended,omitempty"` // no node of another cluster answered when the new cluster started
 	// Earlier is the Predecessor of the old cluster, if raftd recover has made the new cluster from the directory of its first node.
 	Earlier *Predecessor `json:"earlier,omitempty"`
+	// Cluster is the id of the old cluster. It is zero if the backup does not name it.
+	Cluster raft.ClusterID `json:"cluster,omitempty"`
+	// First is the index at which the new cluster continues. It is zero if the new cluster has not skipped any index.
+	First raft.Index `json:"first,omitempty"`
 }
 
-// NewPredecessor returns nil if the first node of the new cluster uses a new address. The old cluster may then continue: perhaps an
-// operator only wants to look at the data of a backup.
+// familyBits are the bits of a cluster id that all clusters with a common origin share. Every node sends its cluster id when it connects,
+// so it also names its family, whatever its release, and also if it has joined long after the restore.
+const familyBits raft.ClusterID = 0xffffffff << 32
+
+// SuccessorID returns the id of a cluster that continues with the data of the cluster `old`, which is zero if it is unknown.
+func SuccessorID(old, random raft.ClusterID) raft.ClusterID {
+	if old == 0 {
+		return random
+	}
+	id := old&familyBits | random&^familyBits
+	for id == old || id == 0 {
+		id = id&familyBits | (id+1)&^familyBits
+	}
+	return id
+}
+
+// Includes reports whether the new cluster has replaced the cluster of a node whose log reaches the index `last`. That is the cluster from
+// which the data came, and each older cluster of its family, such as one that was restored from the same backup before. Indexes order these
+// clusters, because each one begins above all earlier ones. A node with an empty log shows no age.
+func (p *Predecessor) Includes(cluster raft.ClusterID, last raft.Index) bool {
+	if p == nil {
+		return false
+	}
+	older := (cluster^p.Cluster)&familyBits == 0 && last != 0 && last < p.First
+	return p.Cluster != 0 && (cluster == p.Cluster || older) || p.Earlier.Includes(cluster, last)
+}
+
+// Succession describes how raftd restore or raftd recover makes a new cluster.
+type Succession struct {
+	Old, New raft.ClusterID     // Old is zero if the backup does not name it
+	Members  raft.Configuration // of the old cluster
+	Address  string             // of the first node of the new cluster
+	First    raft.Index         // see Predecessor.First
+}
+
+// Write stores the Predecessor of the new cluster in the snapshot directory `dir`. If raftd restore or raftd recover has created the old
+// cluster in this directory too, its members are not the only old nodes: often it has just one.
+func (s Succession) Write(fsys vfs.FS, dir string) error {
+	earlier, err := readPredecessor(fsys, dir, s.Old)
+	if err != nil {
+		return err
+	}
+	p := &Predecessor{Successor: s.New, Members: s.Members.Members, Earlier: earlier, Cluster: s.Old, First: s.First}
+	if earlier != nil && !earlier.Ended { // otherwise, their addresses may long belong to another cluster
+		p.Members = slices.Concat(p.Members, earlier.Members)
+	}
+	if p.ifAt(s.Address) == nil {
+		if p.Members = nil; s.Old == 0 {
+			return nil // nothing identifies a node of the old cluster
+		}
+	}
+	return p.Write(fsys, dir)
+}
+
+// NewPredecessor returns a Predecessor that knows only the ids of the old members, or nil if the new cluster uses a new address.
+// Succession also records the old cluster.
 func NewPredecessor(old raft.Configuration, successor raft.ClusterID, address string) *Predecessor {
 	return (&Predecessor{Successor: successor, Members: old.Members}).ifAt(address)
 }
 
-// Recover writes the Predecessor of a cluster that raftd recover makes from a directory of the cluster `old`. If raftd restore or raftd recover
-// has created `old` in this directory too, its members are not the only old nodes: often it has just one.
+// Recover is Succession.Write for a new cluster that skips no index.
 func Recover(fsys vfs.FS, dir string, old raft.ClusterID, members raft.Configuration, successor raft.ClusterID, address string) error {
-	earlier, err := readPredecessor(fsys, dir, old)
-	if err != nil {
-		return err
-	}
-	p := &Predecessor{Successor: successor, Members: members.Members, Earlier: earlier}
-	if earlier != nil && !earlier.Ended { // otherwise, their addresses may long belong to another cluster
-		p.Members = slices.Concat(p.Members, earlier.Members)
-	}
-	return p.ifAt(address).Write(fsys, dir)
+	return Succession{Old: old, New: successor, Members: members, Address: address}.Write(fsys, dir)
 }
 
 // ifAt returns p if an old member had this address, otherwise nil.

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"raftlab/node/format"
 	"raftlab/node/storage/vfs"
 	"raftlab/raft"
 )
@@ -45,6 +46,7 @@ type Store struct {
 
 	mu     sync.Mutex
 	record record
+	level  format.Level // see levelName
 	// undurable is the reason why the newest start id could not be written to the file, or nil. The node must not announce a
 	// start id that is not in the file: the other members would store it, and refuse the node after its next restart.
 	undurable atomic.Pointer[error]
@@ -59,6 +61,9 @@ func Open(fsys vfs.FS, dir string, start Start, cluster raft.ClusterID, atStart 
 	s := &Store{fs: fsys, dir: dir, atStart: atStart, record: record{}}
 	found, identity, err := s.read()
 	if err != nil {
+		return nil, err
+	}
+	if s.level, err = readLevel(fsys, dir); err != nil {
 		return nil, err
 	}
 	old, err := readPredecessor(fsys, dir, cluster)
@@ -151,13 +156,19 @@ func (s *Store) write(r record) error {
 			return json.Marshal(r)
 		})
 	}
-	err := replace()
-	if vfs.IsFull(err) && s.Lend != nil && s.Lend() == nil {
-		err = replace()
-	}
+	err := s.withSpace(replace)
 	if err == nil {
 		s.record = r
 		s.undurable.Store(nil)
+	}
+	return err
+}
+
+// withSpace writes a small file. If the disk is full, it tries again with reserved space.
+func (s *Store) withSpace(write func() error) error {
+	err := write()
+	if vfs.IsFull(err) && s.Lend != nil && s.Lend() == nil {
+		err = write()
 	}
 	return err
 }

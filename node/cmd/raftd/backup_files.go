@@ -1,0 +1,149 @@
+package main
+
+import (
+	"bufio"
+	"bytes"
+	"compress/gzip"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"raftlab/node/storage"
+	"raftlab/node/storage/snapshot"
+	"raftlab/node/storage/vfs"
+	"raftlab/raft"
+)
+
+// destination is where raftd backup writes. Only a regular file is ever replaced. A link is followed, and everything else is a stream.
+type destination struct {
+	path    string
+	special bool      // the path is a pipe or a character device
+	stdout  io.Writer // nil unless the backup goes to the standard output
+}
+
+func (d destination) isStream() bool { return d.special || d.stdout != nil }
+
+func destinationOf(name string, stdout io.Writer) (destination, error) {
+	if name == "-" {
+		return destination{stdout: stdout}, nil
+	}
+	info, err := os.Stat(name)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+	case err != nil:
+		return destination{}, fmt.Errorf("--out: %w", err)
+	case isFileOf(stdout, info): // such as /dev/stdout
+		return destination{stdout: stdout}, nil
+	case info.IsDir():
+		return destination{}, fmt.Errorf("--out %s is a directory; add the name of a file", name)
+	case info.Mode()&(fs.ModeNamedPipe|fs.ModeCharDevice) != 0:
+		return destination{path: name, special: true}, nil
+	case !info.Mode().IsRegular():
+		return destination{}, fmt.Errorf("--out %s is a disk or a socket; name a file or a pipe, or - for the standard output", name)
+	}
+	for { // ends, because os.Stat has found no loop of links; the last target need not exist
+		target, err := os.Readlink(name)
+		if err != nil {
+			return destination{path: name}, nil
+		}
+		if dir, _ := filepath.Split(name); !filepath.IsAbs(target) {
+			target = dir + target // filepath.Join would resolve .. without following the links in dir
+		}
+		name = target
+	}
+}
+
+func isFileOf(w io.Writer, info fs.FileInfo) bool {
+	file, ok := w.(*os.File)
+	if !ok {
+		return false
+	}
+	own, err := file.Stat()
+	return err == nil && os.SameFile(own, info)
+}
+
+// save copies and checks a backup, and returns its size in bytes.
+func (d destination) save(ctx context.Context, overwrite bool, from io.Reader) (raft.Snapshot, int64, error) {
+	if !d.isStream() {
+		return storage.SaveBackup(vfs.OS{}, d.path, overwrite, from)
+	}
+	// Nothing interrupts the opening of a pipe without a reader, or a write to a full standard output. After a timeout, the end of the
+	// process therefore ends this goroutine.
+	var s raft.Snapshot
+	var size byteCount
+	done := make(chan error, 1)
+	go func() {
+		var err error
+		s, err = d.stream(io.TeeReader(from, &size))
+		done <- err
+	}()
+	select {
+	case err := <-done:
+		return s, int64(size), err
+	case <-ctx.Done():
+		return raft.Snapshot{}, 0, errors.New("--timeout is over: the node is too slow, or no program reads from --out")
+	}
+}
+
+func (d destination) stream(from io.Reader) (raft.Snapshot, error) {
+	if d.stdout != nil {
+		return snapshot.Decode(io.TeeReader(from, d.stdout), nil)
+	}
+	to, err := os.OpenFile(d.path, os.O_WRONLY, 0)
+	if err != nil {
+		return raft.Snapshot{}, err
+	}
+	s, err := snapshot.Decode(io.TeeReader(from, to), nil)
+	return s, errors.Join(err, to.Close())
+}
+
+type byteCount int64
+
+func (n *byteCount) Write(b []byte) (int, error) {
+	*n += byteCount(len(b))
+	return len(b), nil
+}
+
+// gzipMagic begins each gzip file (RFC 1952 §2.3.1).
+const gzipMagic = "\x1f\x8b"
+
+// packers has the first bytes of the formats that raftd does not unpack, and a command that does.
+var packers = map[string]string{"\x28\xb5\x2f\xfd": "zstd -dc", "\xfd7zXZ": "xz -dc", "BZh": "bzip2 -dc", "\x04\x22\x4d\x18": "lz4 -dc", "PK\x03\x04": "unzip -p"}
+
+// openBackup opens a file, a pipe or the standard input, and unpacks gzip.
+func openBackup(name string) (_ io.ReadCloser, err error) {
+	file := os.Stdin
+	if name != "-" {
+		if file, err = os.Open(name); err != nil {
+			return nil, err
+		}
+	}
+	backup, err := unpacked(bufio.NewReader(file))
+	if err != nil {
+		return nil, errors.Join(fmt.Errorf("%s: %w", name, err), file.Close())
+	}
+	return struct {
+		io.Reader
+		io.Closer
+	}{backup, file}, nil
+}
+
+func unpacked(from *bufio.Reader) (io.Reader, error) {
+	head, err := from.Peek(8)
+	if err != nil && err != io.EOF {
+		return nil, err
+	}
+	for magic, command := range packers {
+		if bytes.HasPrefix(head, []byte(magic)) {
+			return nil, fmt.Errorf("the file is compressed, but not with gzip; use %s FILE | raftd restore --in - …", command)
+		}
+	}
+	if bytes.HasPrefix(head, []byte(gzipMagic)) {
+		return gzip.NewReader(from)
+	}
+	return from, nil
+}

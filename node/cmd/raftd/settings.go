@@ -1,0 +1,89 @@
+package main
+
+import (
+	"flag"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"strings"
+)
+
+// This file keeps one rule for all commands: no setting is dropped silently. A list that is given twice is joined. Of any other flag, the
+// last value wins, and a warning says so. A setting that another one overrides gets a warning too.
+
+// listFlags are the flags whose value is a list with commas.
+var listFlags = []string{"join"}
+
+// overrides has the flags that have no effect beside another flag.
+var overrides = [][2]string{{"host", "listen"}, {"port", "listen"}}
+
+const tokenVariable = "RAFTD_TOKEN"
+
+// settle joins the lists in a command line that `flags` has parsed, and returns a warning for each setting that has no effect.
+func settle(flags *flag.FlagSet, args []string) (warnings []string, err error) {
+	given, err := givenValues(flags, args)
+	flags.VisitAll(func(f *flag.Flag) {
+		switch values := given[f.Name]; {
+		case len(values) < 2 || err != nil:
+		case slices.Contains(listFlags, f.Name):
+			err = flags.Set(f.Name, strings.Join(values, ","))
+		case f.Name == "token": // a secret
+			warnings = append(warnings, fmt.Sprintf("--token is given %d times; only the last value counts", len(values)))
+		default:
+			warnings = append(warnings, fmt.Sprintf("--%s is given %d times; only the last value counts: %s", f.Name, len(values), values[len(values)-1]))
+		}
+		if w := ignoredVariable(f.Name, given); w != "" {
+			warnings = append(warnings, w)
+		}
+	})
+	for _, o := range overrides {
+		if given[o[0]] != nil && given[o[1]] != nil {
+			warnings = append(warnings, fmt.Sprintf("--%s has no effect, because --%s is given", o[0], o[1]))
+		}
+	}
+	return warnings, err
+}
+
+// givenValues returns all values of each flag in a command line. Package flag keeps only the last one.
+func givenValues(flags *flag.FlagSet, args []string) (map[string][]string, error) {
+	given := map[string][]string{}
+	recorder := flag.NewFlagSet(flags.Name(), flag.ContinueOnError)
+	recorder.SetOutput(io.Discard)
+	flags.VisitAll(func(f *flag.Flag) {
+		define := recorder.Func
+		if b, ok := f.Value.(interface{ IsBoolFlag() bool }); ok && b.IsBoolFlag() {
+			define = recorder.BoolFunc
+		}
+		define(f.Name, "", func(value string) error {
+			given[f.Name] = append(given[f.Name], value)
+			return nil
+		})
+	})
+	return given, recorder.Parse(args)
+}
+
+// ignoredVariable returns a warning if the environment has a variable for this flag that has no effect, such as RAFTD_JOIN.
+func ignoredVariable(flagName string, given map[string][]string) string {
+	name := "RAFTD_" + strings.ToUpper(strings.ReplaceAll(flagName, "-", "_"))
+	switch value, set := os.LookupEnv(name); {
+	case !set, strings.HasPrefix(value, "tcp://"): // Kubernetes sets RAFTD_PORT=tcp://… for a Service with the name raftd
+		return ""
+	case name != tokenVariable:
+		return fmt.Sprintf("the variable %s has no effect; use the flag --%s", name, flagName)
+	case given["token"] != nil || given["token-file"] != nil:
+		return "the variable " + name + " has no effect, because --token or --token-file is given"
+	case value == "":
+		return "the variable " + name + " is empty, so no token is used"
+	}
+	return ""
+}
+
+// parseCommand is parse for a command without a log. It prints the warnings.
+func parseCommand(flags *flag.FlagSet, args []string, stdout, stderr io.Writer) error {
+	warnings, err := parse(flags, args, stdout)
+	for _, w := range warnings {
+		fmt.Fprintf(stderr, "raftd: warning: %s\n", w)
+	}
+	return err
+}

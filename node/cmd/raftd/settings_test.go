@@ -1,0 +1,48 @@
+package main
+
+import (
+	"io"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+)
+
+func TestRepeatedJoinFlagsAreOneList(t *testing.T) {
+	o, err := parseOptions(strings.Fields("--join a:1,b:1 --bootstrap -join=c:1 --join 127.0.0.1:8000"), io.Discard)
+	if err != nil || !slices.Equal(o.joins, []string{"a:1", "b:1", "c:1"}) || !o.listsItself {
+		t.Errorf("the node joins %v, and lists itself: %t; error %v", o.joins, o.listsItself, err)
+	}
+}
+
+func TestEachSettingWithoutEffectGetsAWarning(t *testing.T) {
+	for _, c := range []struct{ args, variable, says string }{
+		{"--data a --data b", "", "--data is given 2 times; only the last value counts: b"},
+		{"--join a:1 --bootstrap --bootstrap=false", "", "--bootstrap is given 2 times; only the last value counts: false"},
+		{"--token secret1 --token secret2", "", "--token is given 2 times; only the last value counts"},
+		{"--port 1 --listen 127.0.0.1:2", "", "--port has no effect, because --listen is given"},
+		{"--token secret1", "RAFTD_TOKEN=secret2", "the variable RAFTD_TOKEN has no effect, because --token or --token-file is given"},
+		{"", "RAFTD_TOKEN=", "the variable RAFTD_TOKEN is empty, so no token is used"},
+		{"", "RAFTD_JOIN=a:1", "the variable RAFTD_JOIN has no effect; use the flag --join"},
+		{"--join a:1 --join b:1", "RAFTD_PORT=tcp://10.0.0.1:8000", ""},
+	} {
+		t.Run(c.args+" "+c.variable, func(t *testing.T) {
+			if name, value, ok := strings.Cut(c.variable, "="); ok {
+				t.Setenv(name, value)
+			}
+			if o, err := parseOptions(strings.Fields(c.args), io.Discard); err != nil || strings.Join(o.warnings, "\n") != c.says {
+				t.Errorf("the warnings are %q, want %q; error %v", o.warnings, c.says, err)
+			}
+		})
+	}
+}
+
+func TestAdvertiseCanContainTheNameOfTheMachine(t *testing.T) {
+	name, err := os.Hostname()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if o, err := parseOptions(strings.Fields("--listen :8000 --advertise {hostname}:8000"), io.Discard); err != nil || !strings.EqualFold(o.advertise, name+":8000") {
+		t.Errorf("the node advertises %q, want %s:8000; error %v", o.advertise, name, err)
+	}
+}

@@ -1,0 +1,43 @@
+package node
+
+import (
+	"raftlab/node/driver"
+	"raftlab/node/format"
+)
+
+// This file lets a cluster remember the format level that it has used. Otherwise a leader would need an answer of every member before it
+// uses the level again, so one member that is down would stop a feature. The transport has the level while the node runs.
+
+// recallLevel passes the level in the data directory to the transport, where the Driver finds it.
+func (n *Node) recallLevel(transport Transport) error {
+	n.levels, _ = transport.(driver.LevelKeeper)
+	machine, leveled := n.machine.(driver.LeveledMachine)
+	if n.levels == nil || n.lineage == nil || !leveled {
+		return nil
+	}
+	used := n.lineage.Level()
+	if used > machine.FormatLevel() {
+		return &format.NewerError{What: "the cluster of this data directory", Needs: used, Has: machine.FormatLevel()}
+	}
+	n.levels.RequireLevel(used)
+	return nil
+}
+
+// usedLevel returns the highest format level that the cluster has used, or zero if it is unknown.
+func (n *Node) usedLevel() format.Level {
+	if n.levels == nil {
+		return 0
+	}
+	return n.levels.RequiredLevel()
+}
+
+// rememberLevel makes usedLevel durable. The node calls it before each snapshot, which may replace the last entry of this level. A failure
+// does not stop the snapshot, which frees disk space. The next snapshot tries again.
+func (n *Node) rememberLevel() {
+	if n.lineage == nil {
+		return
+	}
+	if err := n.lineage.RememberLevel(n.usedLevel()); err != nil {
+		n.logger.Warn("cannot write to the data directory which format level the cluster has used", "error", err)
+	}
+}
