@@ -23,6 +23,7 @@ type Service struct {
 	Hidden      []string // variables whose values are in other files, so that they are not in Environment
 	DependsOn   []string // names of services
 	Mounts      []string // files and directories of this machine
+	Aliases     []string // other host names: the fields hostname and container_name
 }
 
 // Services returns the services of a compose file, in the order of the file.
@@ -34,7 +35,8 @@ func Services(text []byte) (all []Service, err error) {
 	for i := 0; i+1 < len(file.Services.Content); i += 2 {
 		s := Service{Name: file.Services.Content[i].Value, Environment: map[string]string{}}
 		var found struct {
-			Image                string
+			Image, Hostname      string
+			ContainerName        string `yaml:"container_name"`
 			Command, Environment yaml.Node
 			Entrypoint           yaml.Node
 			Volumes              []yaml.Node
@@ -45,6 +47,7 @@ func Services(text []byte) (all []Service, err error) {
 			return nil, fmt.Errorf("service %s: %w", s.Name, err)
 		}
 		s.Image, s.Command, s.Entrypoint = found.Image, strings.Join(words(&found.Command), " "), strings.Join(words(&found.Entrypoint), " ")
+		s.Aliases = strings.Fields(found.Hostname + " " + found.ContainerName)
 		for _, volume := range found.Volumes {
 			source, _, _ := strings.Cut(volume.Value, ":")
 			if volume.Kind == yaml.MappingNode {

@@ -33,6 +33,8 @@ func (p Proposal) Section(client string) string {
 	line("nodes", strings.Join(p.Nodes, ","))
 	if p.Port != 0 {
 		fmt.Fprintf(&b, "  port: %d\n", p.Port)
+	} else if p.Ports != "" {
+		line("port", p.Ports)
 	}
 	if p.Slow {
 		b.WriteString("  clients: 4 # a shell script starts several programs for each operation\n  rate: 20\n")
@@ -44,7 +46,11 @@ func (p Proposal) Section(client string) string {
 		b.WriteString("  environment:\n")
 		for _, pair := range p.Missing {
 			name, variable, _ := strings.Cut(pair, "=")
-			fmt.Fprintf(&b, "    %s: \"\" # write the value of %s here, which is in another file\n", name, variable)
+			hint := "the value of " + variable + " here, which is in another file"
+			if strings.HasSuffix(variable, "_FILE") {
+				hint = "the content of the file here that " + variable + " names"
+			}
+			fmt.Fprintf(&b, "    %s: \"\" # write %s\n", name, hint)
 		}
 		if len(p.Environment) > 0 {
 			text, _ := yaml.Marshal(p.Environment) // cannot fail for strings

@@ -12,7 +12,7 @@ import (
 func (s Service) settings() string {
 	text := s.Entrypoint + " " + s.Command
 	for _, mount := range s.Mounts {
-		for _, ending := range []string{".sh", ".sql", ".conf"} {
+		for _, ending := range []string{".sh", ".sql", ".conf", ".cnf"} {
 			files, _ := filepath.Glob(filepath.Join(mount, "*"+ending)) // Glob fails only if the pattern is invalid
 			if filepath.Ext(mount) == ending {
 				files = append(files, mount)
@@ -27,6 +27,27 @@ func (s Service) settings() string {
 		}
 	}
 	return text
+}
+
+// allSettings also has the variables of the service, and the services on which it depends.
+func (s Service) allSettings() string {
+	text := s.settings() + "\n" + strings.Join(s.DependsOn, " ")
+	for name, value := range s.Environment {
+		text += "\n" + name + "=" + value
+	}
+	return text
+}
+
+// idleCommand matches a command that only keeps a container alive, so that the user can run tools in it.
+var idleCommand = regexp.MustCompile(`^(\S*sh -c )?["']?(\S*/)?(sleep \S+|tail -[fF] /dev/null)["']?$`)
+
+func (s Service) idle() bool {
+	return idleCommand.MatchString(strings.TrimSpace(s.Entrypoint + " " + s.Command))
+}
+
+// controller reports whether the service is a node of Kafka that serves no clients, according to its setting process.roles.
+func (s Service) controller() bool {
+	return s.Environment["KAFKA_PROCESS_ROLES"]+s.Environment["KAFKA_CFG_PROCESS_ROLES"] == "controller"
 }
 
 // clientTools are programs that only use a database. Next to one of the words in serverTools, they prepare a node before it starts.
@@ -49,16 +70,16 @@ func (s Service) job() bool {
 
 var comment = regexp.MustCompile(`(?m)^\s*(#|--).*$`)
 
-// clusterSetting matches the setting in redis.conf.
-var clusterSetting = regexp.MustCompile(`(?m)^\s*cluster-enabled\s+yes`)
+// clusterSetting matches a setting of Redis Cluster, Galera or Group Replication, and the programs that promote a standby of PostgreSQL.
+var clusterSetting = regexp.MustCompile(`(?i)cluster-enabled\s+yes|wsrep[-_]cluster[-_]address|gcomm://|group[-_]replication|patroni|repmgrd|pg_autoctl`)
 
 // passwordSetting matches the password in redis.conf.
 var passwordSetting = regexp.MustCompile(`(?m)^\s*requirepass\s+\S`)
 
 // clustered reports whether the services form a cluster by themselves or with another service, such as redis-cli --cluster create.
-func clustered(services []Service) bool {
-	return slices.ContainsFunc(services, func(s Service) bool {
-		return strings.Contains(s.Entrypoint+" "+s.Command, "cluster") || clusterSetting.MatchString(s.settings())
+func clustered(nodes, services []Service) bool {
+	return slices.ContainsFunc(nodes, func(s Service) bool { return clusterSetting.MatchString(s.allSettings()) }) || slices.ContainsFunc(services, func(s Service) bool {
+		return strings.Contains(s.Entrypoint+" "+s.Command, "cluster") || s.job() && clusterSetting.MatchString(s.settings())
 	})
 }
 

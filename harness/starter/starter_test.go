@@ -72,9 +72,10 @@ func TestWellKnownImagesGiveNodesPortAndClient(t *testing.T) {
   n1: {image: mykv, expose: ["7000", "7001"]}
   n2: {image: mykv, expose: ["7000", "7001"]}
   cache: {image: redis}
-`: {System: "an unknown system", Nodes: []string{"n1", "n2"}, Others: []string{"cache"}, Port: 7000, Client: "client.py", Environment: map[string]string{}},
+`: {System: "an unknown system", Nodes: []string{"n1", "n2"}, Others: []string{"cache"}, Client: "client.py", Environment: map[string]string{}},
 	} {
-		if got := propose(t, file); !reflect.DeepEqual(got, want) {
+		got := propose(t, file)
+		if got.Doubts = nil; !reflect.DeepEqual(got, want) {
 			t.Errorf("for\n%swant %+v\n got %+v", file, want, got)
 		}
 	}
@@ -96,7 +97,7 @@ func TestTheUserCanNameTheNodes(t *testing.T) {
 }
 
 func TestAnErrorNamesTheServicesThatCanBeNodes(t *testing.T) {
-	for nodes, want := range map[string]string{"": "--nodes proxy", "prox": "did you mean proxy?", "db": "use proxy", "db*": "matches no service"} {
+	for nodes, want := range map[string]string{"": "--nodes; the services are proxy", "prox": "did you mean proxy?", "db": "use proxy", "db*": "matches no service"} {
 		var named []string
 		if nodes != "" {
 			named = []string{nodes}

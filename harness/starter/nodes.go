@@ -1,0 +1,131 @@
+package starter
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+	"unicode"
+
+	"raftlab/harness/suggest"
+)
+
+func namesOf(services []Service) (names []string) {
+	for _, s := range services {
+		names = append(names, s.Name)
+	}
+	return names
+}
+
+// chooseNodes selects the nodes among the services, unless the user has named them. The doubt is empty if the files decide the choice.
+func chooseNodes(services []Service, named []string) (nodes []Service, doubt string, err error) {
+	names := namesOf(services)
+	if len(names) == 0 {
+		return nil, "", errors.New("the compose file has no services")
+	}
+	for _, pattern := range named {
+		if !slices.ContainsFunc(names, func(name string) bool { return matches(pattern, name) }) {
+			if strings.ContainsAny(pattern, "*?[") {
+				return nil, "", fmt.Errorf("the pattern %q matches no service; the services are %s", pattern, strings.Join(names, ", "))
+			}
+			return nil, "", fmt.Errorf("service %q is not in the compose file; %s", pattern, suggest.Hint(pattern, names, ""))
+		}
+	}
+	if len(named) > 0 {
+		return slices.DeleteFunc(slices.Clone(services), func(s Service) bool {
+			return !slices.ContainsFunc(named, func(pattern string) bool { return matches(pattern, s.Name) })
+		}), "", nil
+	}
+	groups := candidates(services, slices.Concat(helpers, coordinators))
+	if len(groups) == 0 {
+		groups = candidates(services, helpers)
+	}
+	if len(groups) == 0 {
+		return nil, "", fmt.Errorf("no service looks like a node; name the nodes with --nodes; the services are %s", strings.Join(names, ", "))
+	}
+	nodes = groups[0]
+	const advice = "; if this is wrong, change the field nodes"
+	all, separate := strings.Join(namesOf(nodes), ", "), len(nodes) > 1 && !linked(nodes, services) && !failsOver(nodes, services)
+	switch {
+	case separate && slices.Contains(withoutFailover, nodes[0].imageName()):
+		return nodes[:1], fmt.Sprintf("no setting connects %s, so init takes them for separate databases, and tests only the first%s", all, advice), nil
+	case len(groups) > 1 && kindOf(nodes[0]).name == unknown.name:
+		doubt = fmt.Sprintf("init does not know whether clients use %s, or some of %s%s", all, strings.Join(namesOf(slices.Concat(groups[1:]...)), ", "), advice)
+	}
+	return nodes, doubt, nil
+}
+
+// candidates returns the groups of services that may be the nodes of one system, the likeliest first.
+func candidates(services []Service, without []string) (groups [][]Service) {
+	index := map[string]int{}
+	for _, s := range services {
+		if s.is(without) || s.job() || s.idle() || s.controller() {
+			continue
+		}
+		group := kindOf(s).name
+		if group == unknown.name {
+			group = cmp.Or(s.Image, "built: "+strings.TrimRight(s.Name, "0123456789-_"))
+		}
+		if _, known := index[group]; !known {
+			index[group], groups = len(groups), append(groups, nil)
+		}
+		groups[index[group]] = append(groups[index[group]], s)
+	}
+	slices.SortStableFunc(groups, func(a, b []Service) int { return cmp.Compare(rank(a), rank(b)) })
+	return groups
+}
+
+// rank orders groups of services: first replicated systems, then databases before unknown services, and helpers such as etcd last.
+func rank(group []Service) int {
+	k, rank := kindOf(group[0]), 0
+	if len(group) == 1 {
+		rank += 100
+	}
+	if k.helper {
+		rank += 50
+	}
+	if i := slices.IndexFunc(kinds, func(other kind) bool { return other.name == k.name }); i >= 0 {
+		return rank + i
+	}
+	return rank + len(kinds)
+}
+
+// failsOver reports whether the project has a setting or a service with which another node can take over.
+func failsOver(nodes, services []Service) bool {
+	return clustered(nodes, services) || slices.ContainsFunc(services, func(s Service) bool {
+		return s.is(electors) || s.is(mayElect) && slices.ContainsFunc(nodes, func(node Service) bool { return mentions(node.allSettings(), s) })
+	})
+}
+
+// linked reports whether the settings of a node name another node, or those of another service name two nodes, for example to connect
+// them. Otherwise, these are probably separate databases.
+func linked(nodes, services []Service) bool {
+	for _, s := range services {
+		settings, least := s.settings(), 2
+		if slices.Contains(namesOf(nodes), s.Name) {
+			settings, least = s.allSettings(), 1
+		}
+		for _, other := range nodes {
+			if other.Name != s.Name && mentions(settings, other) {
+				least--
+			}
+		}
+		if least <= 0 {
+			return true
+		}
+	}
+	return false
+}
+
+// mentions reports whether a text contains one of the host names of a service.
+func mentions(text string, s Service) bool {
+	words := strings.FieldsFunc(text, func(r rune) bool { return !unicode.IsLetter(r) && !unicode.IsDigit(r) && r != '-' && r != '_' })
+	return slices.ContainsFunc(words, func(word string) bool { return word == s.Name || slices.Contains(s.Aliases, word) })
+}
+
+func matches(pattern, name string) bool {
+	ok, _ := path.Match(pattern, name) // an invalid pattern matches nothing
+	return ok
+}

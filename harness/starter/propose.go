@@ -1,0 +1,128 @@
+package starter
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+)
+
+// Proposal describes the first test of a system.
+type Proposal struct {
+	System string // such as PostgreSQL
+	Nodes  []string
+	Others []string // services that are no nodes, but that an isolated node cannot reach either
+	Port   int      // zero if the container has only one port, if the port is not known, or if the nodes have different ports
+	Ports  string   // the ports of nodes that differ, such as db1=7001,db2=7002
+	Client string   // name of the file in harness/examples/clients
+	// Prepare is the command that compiles the client, if it must be compiled.
+	Prepare string
+	Slow    bool // the client needs a low load
+	// Environment has the variables of the client. A value can refer to variables of the compose file, such as ${PASSWORD}.
+	Environment map[string]string
+	// Missing has variables of the client whose values are in other files, with the variables of the containers, such as
+	// SQL_PASSWORD=POSTGRES_PASSWORD.
+	Missing []string
+	// Known is false if the client only shows the protocol, because raftlab does not know the system.
+	Known      bool
+	NoFailover bool
+	// Doubts has a sentence for each setting that the files do not decide. It says what Propose assumes, and how to change it.
+	Doubts []string
+}
+
+// Propose returns the settings for a project. It selects the nodes among the services, unless the user has named them.
+func Propose(services []Service, named []string) (p Proposal, err error) {
+	nodes, doubt, err := chooseNodes(services, named)
+	if err != nil {
+		return p, err
+	}
+	k := kindOf(nodes[0])
+	p = Proposal{System: k.name, Nodes: namesOf(nodes), Client: k.client, Known: k.name != unknown.name, Environment: map[string]string{}}
+	for _, name := range namesOf(services) {
+		if !slices.Contains(p.Nodes, name) {
+			p.Others = append(p.Others, name)
+		}
+	}
+	if doubt != "" {
+		p.Doubts = append(p.Doubts, doubt)
+	}
+	maps.Copy(p.Environment, k.fixed)
+	p.chooseLogin(k, nodes)
+	p.choosePorts(k, nodes)
+	if slices.Contains(withoutFailover, nodes[0].imageName()) && !failsOver(nodes, services) {
+		p.NoFailover = true
+		if k.fixes != "" {
+			p.Environment[k.fixes] = "yes"
+		}
+		if len(nodes) > 1 {
+			p.Doubts = append(p.Doubts, "the files show no program that makes a replica the primary; if there is one, delete "+strings.TrimSuffix("no-failover and "+k.fixes, " and "))
+		}
+	}
+	return p, nil
+}
+
+// chooseLogin copies the first login whose password a node sets, or else the first of which a node sets anything. A replica may have
+// none of these variables.
+func (p *Proposal) chooseLogin(k kind, nodes []Service) {
+	var values map[string]string
+	for _, login := range k.logins {
+		found, missing := lookUp(login, nodes)
+		secret := found[k.secret] != "" || slices.ContainsFunc(missing, func(pair string) bool { return strings.HasPrefix(pair, k.secret+"=") })
+		if secret || len(values)+len(p.Missing) == 0 {
+			values, p.Missing = found, missing
+		}
+		if secret {
+			break
+		}
+	}
+	maps.Copy(p.Environment, values)
+	if k.name != "Redis" || p.Environment[k.secret] != "" {
+		return
+	}
+	if password := nodes[0].password(); password != "" {
+		p.Environment[k.secret], p.Missing = password, nil
+	} else if len(p.Missing) == 0 && (passwordSetting.MatchString(nodes[0].settings()) || strings.Contains(nodes[0].Command, "--requirepass")) {
+		p.Missing = []string{k.secret + "=requirepass"}
+	}
+}
+
+// lookUp returns the variables of a login that have a value in the compose file, and those whose value is in another file. The images
+// read the value of NAME from the file that NAME_FILE names.
+func lookUp(login map[string]string, nodes []Service) (values map[string]string, missing []string) {
+	values = map[string]string{}
+	for _, name := range slices.Sorted(maps.Keys(login)) {
+		variable, file := login[name], login[name]+"_FILE"
+		for _, node := range nodes {
+			if value := node.Environment[variable]; value != "" {
+				values[name] = value
+			} else if slices.Contains(node.Hidden, variable) {
+				missing = append(missing, name+"="+variable)
+			} else if node.Environment[file] != "" || slices.Contains(node.Hidden, file) {
+				missing = append(missing, name+"="+file)
+			} else {
+				continue
+			}
+			break
+		}
+	}
+	return values, missing
+}
+
+// Program is the name of the client program in the folder of the user. It is also the name of its source, without the ending, if Prepare
+// compiles it.
+const Program = "raftlab-client"
+
+// Write selects the language of the client: python, go or sh. In go and sh, there are only clients for the HTTP API of raftd.
+func (p *Proposal) Write(language string) error {
+	file, known := map[string]string{"python": p.Client, "go": "go/client.go", "sh": "client.sh"}[language]
+	if !known {
+		return fmt.Errorf("%q is not known; use python, go or sh", language)
+	}
+	if file != p.Client && p.Client != unknown.client {
+		p.Known = false
+	}
+	if p.Client, p.Slow = file, language == "sh"; language == "go" {
+		p.Prepare = fmt.Sprintf("go build -o %s %s.go", Program, Program)
+	}
+	return nil
+}
