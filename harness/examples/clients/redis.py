@@ -13,6 +13,7 @@ import sys
 import time
 
 CAS = "if redis.call('GET', KEYS[1]) == ARGV[1] then redis.call('SET', KEYS[1], ARGV[2]) return 1 end return 0"
+HELLO = "__sentinel__:hello"  # the channel to which each Sentinel subscribes on the nodes that it watches
 ELSEWHERE = ("READONLY", "MOVED", "CLUSTERDOWN", "LOADING", "MASTERDOWN", "ASK", "TRYAGAIN")  # another node may execute the command
 
 
@@ -27,7 +28,7 @@ def execute(node, op):
     elif function == "cas":  # write the new value if the key holds the expected value
         return {"swapped": on_primary(node, "EVAL", CAS, "1", key, op["expect"], op["value"]) == 1}
     elif function == "status":
-        return {"value": status(node)}
+        return {"value": status(node, op.get("endpoints", {}))}
     else:
         raise Refused("unknown function")
     return {}
@@ -46,21 +47,48 @@ def on_primary(node, *command):
     return result
 
 
-def status(node):
+def status(node, endpoints):
     """Returns the role of the node. The term is the epoch of Sentinel, which increases when a replica takes over."""
     role, cluster = node.call(["ROLE"], ["INFO", "cluster"])
     if "cluster_enabled:1" in cluster:
         raise Refused("a cluster has several primaries")
     leads, term = role[0] == "master", 1
-    if os.environ.get("REDIS_FIXED") != "yes":
-        client, = node.call(["CLIENT", "INFO"])  # since Redis 6.2
+    if os.environ.get("REDIS_FIXED") == "yes":
+        if node.call(["PUBSUB", "NUMSUB", HELLO])[0][1]:
+            raise Refused("a Sentinel watches this node, so delete no-failover and REDIS_FIXED from x-raftlab")
+    else:
         address, term = node.sentinel()
-        # After a partition, the old primary does not know yet that Sentinel has replaced it.
-        if leads and f"laddr={address} " not in client:
+        if address not in node.is_me:
+            node.is_me[address] = means(address, node, endpoints)
+        if leads and not node.is_me[address]:  # after a partition, the old primary does not know yet that Sentinel has replaced it
             return {"role": "unknown", "term": term}
         if leads and not role[2]:  # without a replica, Sentinel could not replace this node
             return {"role": "leader", "term": term, "ready": False}
     return {"role": "leader" if leads else "follower", "term": term}
+
+
+def means(address, node, endpoints):
+    """Reports whether an address that Sentinel announces means this node. With announce-hostnames, or behind NAT, it is not the address at
+    which the client reaches the node: https://redis.io/docs/latest/operate/oss_and_stack/management/sentinel/#ip-addresses-and-dns-names
+    """
+    me = node.describe(endpoints)
+    if address in me["addresses"]:
+        return True
+    described = [me]
+    for endpoint in sorted(set(endpoints.values()) - {node.endpoint}):
+        try:
+            other = Node(endpoint, time.monotonic() + (node.deadline - time.monotonic()) / 3)
+            with other.socket:
+                described.append(other.describe(endpoints))
+        except (OSError, Refused):  # this node is down or paused
+            continue
+        if address in described[-1]["addresses"]:
+            return False
+    # For any other name, such as that of the container: a replica that is connected to the address has the replication id of its owner.
+    for replica in described:
+        if replica.get("master_link_status") == "up" and f"{replica['master_host']}:{replica['master_port']}" == address:
+            return me["role"] == "master" and me["master_replid"] == replica["master_replid"]
+    raise Refused(f"Sentinel calls the primary {address}, but no node that answers has this address, and no replica is connected to it")
 
 
 class Refused(Exception):
@@ -78,6 +106,7 @@ class Node:
         host, port = endpoint.rsplit(":", 1)
         self.endpoint, self.received, self.deadline = endpoint, b"", deadline
         self.hello, self.announced = None, None
+        self.is_me = {}  # by address; the addresses of a node change only when it restarts, which ends this connection
         try:
             self.socket = socket.create_connection((host, port), max((deadline - time.monotonic()) / 3, 0.001))
             if os.environ.get("REDIS_PASSWORD"):
@@ -85,11 +114,24 @@ class Node:
         except OSError as error:
             raise Elsewhere(f"{endpoint}: {error}")
 
+    def describe(self, endpoints):
+        """Returns the fields of INFO replication, and in "addresses" those by which others may know this node."""
+        client, replication = self.call(["CLIENT", "INFO"], ["INFO", "replication"])  # CLIENT INFO exists since Redis 6.2
+        host, port = client.split("laddr=")[1].split()[0].rsplit(":", 1)
+        try:
+            pairs, = self.call(["CONFIG", "GET", "replica-announce-*"])
+        except Refused:  # the command may be forbidden
+            pairs = []
+        announce = {name.rsplit("-")[-1]: value for name, value in zip(pairs[::2], pairs[1::2]) if value not in ("", "0", None)}
+        addresses = {f"{host}:{port}", f"{announce.get('ip', host)}:{announce.get('port', port)}"}
+        addresses |= {f"{name}:{port}" for name, endpoint in endpoints.items() if endpoint == self.endpoint}
+        return {**dict(line.split(":", 1) for line in replication.splitlines() if ":" in line), "addresses": addresses}
+
     def sentinel(self):
         """Returns the address of the primary and the epoch, which every Sentinel announces to each node every two seconds."""
         if not self.hello:
             self.hello = Node(self.endpoint, self.deadline)
-            self.hello.call(["SUBSCRIBE", "__sentinel__:hello"])
+            self.hello.call(["SUBSCRIBE", HELLO])
         self.hello.deadline = self.deadline
         try:
             while not self.announced or self.hello.received or select.select([self.hello.socket], [], [], 0)[0]:

@@ -2,7 +2,8 @@
 """A client for raftlab that uses a table in PostgreSQL or MySQL, or in a database that speaks one of their protocols.
 
 Variables: SQL=mysql selects MySQL or MariaDB; SQL_USER, SQL_PASSWORD and SQL_DATABASE; SQL_FIXED=yes says that no replica of MySQL
-ever takes over from the primary. Adapt the statements below if your application uses others.
+ever takes over from the primary. The client asks the server what it is, and refuses `status` if it cannot know the leader.
+Adapt the statements below if your application uses others.
 """
 import json
 import os
@@ -32,19 +33,17 @@ REPLICA = "pg_is_in_recovery()"  # true if this node does not accept writes
 PUT = "INSERT INTO raftlab (name, value) VALUES (%s, %s) ON CONFLICT (name) DO UPDATE SET value = excluded.value"
 if MYSQL:
     CREATE = [f"CREATE DATABASE IF NOT EXISTS {DATABASE}", f"USE {DATABASE}"] + CREATE
-    REPLICA = "@@global.read_only"
+    REPLICA = "CAST(@@global.read_only AS CHAR) NOT IN ('0', 'OFF')"  # a number, but a word since MariaDB 12 (MDEV-36425)
     PUT = "INSERT INTO raftlab (name, value) VALUES (%s, %s) ON DUPLICATE KEY UPDATE value = VALUES(value)"
-else:  # two clients cannot create a table at the same time
-    CREATE = ["SELECT pg_advisory_lock(7261)"] + CREATE + ["SELECT pg_advisory_unlock(7261)"]
 GET = f"SELECT {REPLICA}, (SELECT value FROM raftlab WHERE name = %s)"
 DELETE = "DELETE FROM raftlab WHERE name = %s"
 CAS = "UPDATE raftlab SET value = %s WHERE name = %s AND value = %s"
 # The role of a node of PostgreSQL, and its timeline, which increases when a standby becomes the primary. A primary that lacks its synchronous
-# standby is not ready for the next fault. Users without the role pg_monitor cannot see which standby is synchronous.
+# standby is not ready for the next fault.
 STATUS = """SELECT pg_is_in_recovery(), CASE WHEN pg_is_in_recovery()
 THEN greatest((SELECT received_tli FROM pg_stat_wal_receiver), (SELECT timeline_id FROM pg_control_checkpoint()))
 ELSE ('x' || left(pg_walfile_name(pg_current_wal_lsn()), 8))::bit(32)::int END, pg_is_in_recovery()
-OR current_setting('synchronous_standby_names') = '' OR EXISTS (SELECT FROM pg_stat_replication WHERE coalesce(sync_state, 'sync') <> 'async')"""
+OR current_setting('synchronous_standby_names') = '' OR EXISTS (SELECT FROM pg_stat_replication WHERE sync_state <> 'async')"""
 
 
 def execute(sql, op):
@@ -64,15 +63,48 @@ def execute(sql, op):
     elif function == "cas":  # write the new value if the key holds the expected value
         sql.execute(CAS, (op["value"], key, op["expect"]))
         return {"swapped": sql.rowcount == 1}
-    elif function == "status" and os.environ.get("SQL_FIXED") == "yes":
-        return {"value": {"role": "follower" if replicates(sql) else "leader", "term": 1}}
-    elif function == "status" and not MYSQL:
-        sql.execute(STATUS)
-        replica, timeline, ready = sql.fetchone()
-        return {"value": {"role": "follower" if replica else "leader", "term": timeline, "ready": ready}}
+    elif function == "status":
+        return {"value": mysql_status(sql) if MYSQL else postgres_status(sql)}
     else:
         raise NotExecuted("unknown function")
     return {}
+
+
+def is_postgres(sql):
+    """Reports whether the server is PostgreSQL itself. CockroachDB and YugabyteDB only speak its protocol."""
+    sql.execute("SELECT version()")
+    version, = sql.fetchone()
+    return version.startswith("PostgreSQL") and "-YB-" not in version
+
+
+def postgres_status(sql):
+    if not is_postgres(sql):
+        raise NotExecuted("this database has no single primary")
+    # For other users, pg_stat_wal_receiver hides the timeline, so a standby would report an old one for minutes after a failover.
+    sql.execute("SELECT pg_has_role('pg_read_all_stats', 'usage')")
+    if not sql.fetchone()[0]:
+        raise NotExecuted(f"{USER} may not read the timeline of a standby; set SQL_USER to a superuser, or run GRANT pg_monitor TO {USER}")
+    sql.execute(STATUS)
+    replica, timeline, ready = sql.fetchone()
+    return {"role": "follower" if replica else "leader", "term": timeline, "ready": ready}
+
+
+def mysql_status(sql):
+    """Returns the role of a node whose primary never changes. MySQL has no term that would order two primaries."""
+    fixed = os.environ.get("SQL_FIXED") == "yes"
+    sql.execute("SHOW GLOBAL VARIABLES WHERE Variable_name IN ('wsrep_on', 'wsrep_provider', 'group_replication_group_name')")
+    settings = {name: (value or "").lower() for name, value in sql.fetchall()}
+    advice = "; other nodes take over, so delete no-failover and SQL_FIXED from x-raftlab" if fixed else ""
+    if settings.get("wsrep_on") == "on" and settings.get("wsrep_provider") != "none":
+        raise NotExecuted("every node of Galera accepts writes" + advice)
+    if "group_replication_group_name" in settings:  # the plugin is loaded, even if the group has not formed yet
+        raise NotExecuted("Group Replication has no term" + advice)
+    if not fixed:
+        raise NotExecuted("MySQL has no term; if no replica ever takes over, set SQL_FIXED=yes")
+    if replicates(sql):
+        return {"role": "follower", "term": 1}
+    sql.execute("SELECT " + REPLICA)
+    return {"role": "unknown" if sql.fetchone()[0] else "leader", "term": 1}
 
 
 class NotExecuted(Exception):
@@ -90,8 +122,10 @@ def accepts_writes(yes):
 
 def undone(error):
     """Reports whether the server says that the statement had no effect. A lost connection says nothing."""
-    if MYSQL:  # lock timeout, deadlock, a node that is not ready, a node that accepts only reads
-        return error.args and error.args[0] in (1205, 1213, 1047, 1290, 1836)
+    # A deadlock (1213) is not in the list: Galera also reports it if it loses the other nodes during a commit, which they may have
+    # received (transaction::certify_commit in wsrep-lib).
+    if MYSQL:  # lock timeout, a node that is not ready, a node that accepts only reads
+        return error.args and error.args[0] in (1205, 1047, 1290, 1836)
     code = getattr(error, "pgcode", None) or getattr(error, "sqlstate", None) or "08000"
     return code[:2] not in ("08", "57", "58", "XX") and code != "40003"  # lost connections, shutdowns, internal errors
 
@@ -106,7 +140,10 @@ def connect(endpoint):
     sql = connection.cursor()
     sql.execute("SELECT " + REPLICA)
     if not sql.fetchone()[0] and not (MYSQL and replicates(sql)):
-        for statement in CREATE:
+        statements = CREATE
+        if not MYSQL and is_postgres(sql):  # two clients cannot create a table at the same time
+            statements = ["SELECT pg_advisory_lock(7261)"] + CREATE + ["SELECT pg_advisory_unlock(7261)"]
+        for statement in statements:
             sql.execute(statement)
     return connection
 
