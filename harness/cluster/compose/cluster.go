@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"raftlab/harness"
-	"raftlab/harness/cluster"
 	"raftlab/harness/cluster/docker"
 )
 
@@ -42,13 +41,13 @@ type Options struct {
 	Port int
 	// Ports contains the ports of nodes with different ports, by name or pattern, such as db*. Port applies to the other nodes.
 	Ports map[string]int
-	// ReadyTimeout limits the time from the start of the containers until all nodes are ready; default 2 min.
+	// ReadyTimeout limits the time from the start of the containers until all nodes are ready and healthy; default 2 min.
 	ReadyTimeout time.Duration
 	// RunID (required) is a label of all containers, networks and volumes that Start creates, so that docker.Sweep finds them.
 	RunID string
 	// AgentImage (required) contains the agent that injects network faults.
 	AgentImage string
-	// If Start fails, it copies the logs of the nodes to the directory Run. Run may be nil.
+	// If Start fails, it copies the logs of all containers to the directory Run. Run may be nil.
 	Run *harness.RunDir
 }
 
@@ -71,6 +70,7 @@ type Cluster struct {
 	project string
 	runID   string
 	started bool // Start has started the project, so Close removes it
+	ran     bool // Start has told compose to start the containers, so they may have logs
 	ready   bool // Start has succeeded, so faults may be in force
 	command command
 }
@@ -99,7 +99,8 @@ var (
 // closeTimeout is the longest time that Close takes. Close ignores the deadline of its context.
 const closeTimeout = 60 * time.Second
 
-// Start starts the project, or attaches to it, and returns when every node is ready.
+// Start starts the project, or attaches to it, and returns when every node is ready and has passed its health check. If the project
+// already runs, the logs of the nodes begin at this moment.
 func Start(ctx context.Context, system harness.System, o Options) (*Cluster, error) {
 	if (o.File == "" && len(o.Files) == 0) == (o.Project == "") || o.RunID == "" || o.AgentImage == "" {
 		return nil, errors.New("compose: Start needs a file or a project, a run id and an agent image")
@@ -118,7 +119,7 @@ func Start(ctx context.Context, system harness.System, o Options) (*Cluster, err
 	nodes := docker.Adoption{Project: c.project, Services: o.Nodes, Port: o.Port, Ports: o.Ports, RunID: o.RunID, AgentImage: o.AgentImage}
 	var err error
 	if c.started {
-		err = c.startProject(ctx, o, nodes)
+		err = c.startProject(ctx, o, nodes, waitsFor(system))
 	} else {
 		err = errors.Join(docker.CheckUnused(ctx, c.project, c.runID), checkHealed(ctx, c.project))
 	}
@@ -126,23 +127,36 @@ func Start(ctx context.Context, system harness.System, o Options) (*Cluster, err
 		c.Containers, err = docker.Adopt(ctx, nodes)
 	}
 	if err == nil {
-		if err = c.awaitReady(ctx, system, o, cmp.Or(o.ReadyTimeout, 2*time.Minute)); err != nil {
-			err = errors.Join(err, o.Run.CollectLogs(ctx, c))
-		}
+		err = c.awaitReady(ctx, system, o, cmp.Or(o.ReadyTimeout, 2*time.Minute))
 	}
 	if err == nil && !c.started {
-		err = docker.Record(ctx, nodes)
+		err = cmp.Or(c.BeginLogs(ctx), docker.Record(ctx, nodes))
 	}
 	if err != nil {
-		return nil, errors.Join(err, c.Close(ctx))
+		return nil, errors.Join(err, c.keepLogs(ctx, o), c.Close(ctx))
 	}
 	c.ready = true
 	return c, nil
 }
 
+// keepLogs copies the logs of all containers after a start that failed. The cause may be in a service that is no node, such as the job
+// that forms the cluster, and `docker compose up` may fail before the lab knows the nodes.
+func (c *Cluster) keepLogs(ctx context.Context, o Options) error {
+	if o.Run == nil || !c.ran && c.Containers == nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), closeTimeout)
+	defer cancel()
+	all, err := docker.Adopt(ctx, docker.Adoption{Project: c.project, RunID: c.runID, AgentImage: o.AgentImage, Lasting: true}) // needs no ports
+	if err != nil {
+		return fmt.Errorf("compose: copy the logs: %w", err)
+	}
+	return errors.Join(o.Run.CollectLogs(ctx, &Cluster{Containers: all}), all.Detach())
+}
+
 // startProject starts a new copy of the project. It returns an error before any container runs if a node is not in the file, or if
 // the copy could change the user's data.
-func (c *Cluster) startProject(ctx context.Context, o Options, nodes docker.Adoption) error {
+func (c *Cluster) startProject(ctx context.Context, o Options, nodes docker.Adoption, waitsFor func(describe)) error {
 	config, err := c.command.resolve(ctx)
 	if err != nil {
 		return err
@@ -157,10 +171,12 @@ func (c *Cluster) startProject(ctx context.Context, o Options, nodes docker.Adop
 		return err
 	}
 	if o.Build { // without the name of the copy, so that the images belong to the user's project
+		waitsFor(fixed("docker compose builds the images"))
 		if _, err := c.command.run(ctx, "build"); err != nil {
 			return err
 		}
 	}
+	waitsFor(fixed("docker compose pulls the images and creates the containers"))
 	up := []string{"--project-name", c.project, "up"}
 	if _, err := c.command.run(ctx, append(up, "--no-start")...); err != nil {
 		if stopped, _ := c.command.run(ctx, "ps", "--all", "--quiet"); strings.TrimSpace(stopped) != "" {
@@ -171,36 +187,10 @@ func (c *Cluster) startProject(ctx context.Context, o Options, nodes docker.Adop
 	if err := docker.CheckProject(ctx, c.project); err != nil {
 		return err
 	}
+	c.ran = true
+	waitsFor(fixed("docker compose starts the containers, and waits for the conditions in depends_on"))
 	_, err = c.command.run(ctx, append(up, "--detach")...)
 	return err
-}
-
-// awaitReady waits until every node is ready. A container that ends with code 0 while the others start is no node, but a job, for example
-// one that initializes the cluster. A pattern such as mongo* may have selected it.
-func (c *Cluster) awaitReady(ctx context.Context, system harness.System, o Options, timeout time.Duration) error {
-	limited, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
-	err := cluster.AwaitReady(limited, c, system)
-	for ended := (cluster.EndedError{}); errors.As(err, &ended) && ended.Exit == 0 && !slices.Contains(o.Nodes, ended.Node); {
-		if !c.started { // the user may have stopped this node
-			return fmt.Errorf("%w; if %s is not a node, list the nodes with --nodes", err, ended.Node)
-		}
-		c.Remove(ended.Node)
-		c.SetAddresses(ended.Node, nil)
-		if len(c.Nodes()) == 0 {
-			return err
-		}
-		err = cluster.AwaitReady(limited, c, system)
-	}
-	if err == nil || ctx.Err() != nil || limited.Err() == nil {
-		return err
-	}
-	var addresses []string
-	for _, node := range c.Nodes() {
-		addresses = append(addresses, node.Address)
-	}
-	return fmt.Errorf("compose: at least one of the nodes %s was not ready within %v; use --port to select another port, or --recovery to allow more time: %w",
-		strings.Join(addresses, ", "), timeout, err)
 }
 
 // ourImage is the image of raftd, without its tag.

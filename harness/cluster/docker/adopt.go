@@ -168,7 +168,10 @@ func (c *Containers) adopt(ctx context.Context, id, name string, a Adoption, isN
 		return nil
 	}
 	if !a.partial {
-		if n.port, err = clientPort(found, a.portOf(name, found.Config.Labels[composeService])); err != nil && !a.Lasting {
+		if n.port, err = clientPort(found, a.portOf(name, found.Config.Labels[composeService])); err == nil && !c.addressable {
+			err = checkPublished(found, n.port)
+		}
+		if err != nil && !a.Lasting {
 			return fmt.Errorf("docker: %s: %w: %w", name, harness.ErrOption, err)
 		}
 	}
@@ -233,6 +236,17 @@ func clientPort(found container.InspectResponse, selected int) (int, error) {
 		}
 	}
 	return 0, errors.New("it neither publishes nor exposes a port; select the port for clients with --port")
+}
+
+// checkPublished returns an error if the container does not publish the port.
+func checkPublished(found container.InspectResponse, selected int) error {
+	for port, bindings := range found.HostConfig.PortBindings {
+		if int(port.Num()) == selected && port.Proto() == "tcp" && len(bindings) > 0 {
+			return nil
+		}
+	}
+	return fmt.Errorf("port %d is not published, and this machine cannot reach the addresses of containers, as with Docker Desktop, rootless Docker or a remote engine; "+
+		"add `ports: [\"%[1]d\"]` to each node in the compose file", selected)
 }
 
 // addressesOf returns the addresses of a container on all its networks. A stopped container has no addresses.

@@ -79,7 +79,7 @@ func (c *Cluster) runCheck(ctx context.Context, hc *container.HostConfig, args [
 	}
 	probe, err := c.engine.probe(ctx, id)
 	var output bytes.Buffer
-	if err = errors.Join(err, c.engine.log(ctx, id, &output)); err != nil {
+	if err = errors.Join(err, c.engine.log(ctx, id, "", &output)); err != nil {
 		return err
 	}
 	text := strings.TrimSpace(output.String())

@@ -55,6 +55,7 @@ type node struct {
 	endpoint  string    // address for clients; empty if Endpoint must ask the engine
 	asserted  []byte    // assertions of the processes that ended before the last start
 	old       []byte    // assertion output that was in the container before this run
+	since     string    // time of the engine at which the log of this run begins; empty for the whole log
 	started   time.Time // start time of the process at the last call of Probe
 	limited   string    // start time of the process that ran when LimitMemory last set a limit
 
@@ -226,22 +227,38 @@ func (c *Containers) Log(ctx context.Context, name string, w io.Writer) error {
 		return err
 	}
 	n.mu.Lock()
-	containers := append(slices.Clone(n.earlier), n.container)
+	containers, since := append(slices.Clone(n.earlier), n.container), n.since
 	n.mu.Unlock()
 	for _, id := range containers {
-		if err := c.engine.log(ctx, id, w); err != nil {
+		if err := c.engine.log(ctx, id, since, w); err != nil {
 			return fmt.Errorf("docker: read the log of %s: %w", name, err)
 		}
 	}
 	return nil
 }
 
-func (e *engine) log(ctx context.Context, id string, w io.Writer) error {
+// BeginLogs makes Log leave out all that the nodes have written so far. A run must not judge what a container did before it.
+func (c *Containers) BeginLogs(ctx context.Context) error {
+	machine, err := c.engine.api.Info(ctx, client.InfoOptions{}) // the engine stamps each line, and its clock may differ from ours
+	if err != nil {
+		return fmt.Errorf("docker: read the clock of the engine: %w", late(err))
+	}
+	c.mu.RLock()
+	defer c.mu.RUnlock()
+	for _, n := range c.known {
+		n.mu.Lock()
+		n.since = machine.Info.SystemTime
+		n.mu.Unlock()
+	}
+	return nil
+}
+
+func (e *engine) log(ctx context.Context, id, since string, w io.Writer) error {
 	inspected, err := e.api.ContainerInspect(ctx, id, client.ContainerInspectOptions{})
 	if err != nil {
 		return err
 	}
-	logs, err := e.api.ContainerLogs(ctx, id, client.ContainerLogsOptions{ShowStdout: true, ShowStderr: true})
+	logs, err := e.api.ContainerLogs(ctx, id, client.ContainerLogsOptions{ShowStdout: true, ShowStderr: true, Since: since})
 	if err != nil {
 		return err
 	}
