@@ -39,6 +39,26 @@ func TestTheMessageAboutASlowStartSaysWhyTheNodesAreNotReady(t *testing.T) {
 	})
 }
 
+// buildingBackend describes its own wait.
+type buildingBackend struct{ slowBackend }
+
+func (b buildingBackend) Start(ctx context.Context, s harness.System, nodes int, run *harness.RunDir) (harness.Cluster, error) {
+	s.(*startingSystem).WaitsFor(func(ctx context.Context) string {
+		return "db1: " + s.Ready(ctx, "db1:9").Error() + ", and is not healthy"
+	})
+	return b.slowBackend.Start(ctx, s, nodes, run)
+}
+
+func TestTheMessageAboutASlowStartHasTheWordsOfTheBackend(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var said []string
+		p := run{Test: Test{System: refusing{}, Backend: buildingBackend{}, StartTimeout: time.Hour, Say: func(line string) { said = append(said, line) }}}
+		if err := p.startCluster(t.Context()); err == nil || len(said) == 0 || !strings.HasSuffix(said[0], "db1: connection refused, and is not healthy") {
+			t.Errorf("the start returned %v and printed %q, want the description of the backend", err, said)
+		}
+	})
+}
+
 // demanding is a store that demands a token. Like raftd, it says that it is ready.
 type demanding struct {
 	store
@@ -73,6 +93,20 @@ func TestAStoreThatServesNoOperationIsRefusedBeforeTheFirstFault(t *testing.T) {
 			}
 		})
 	}
+}
+
+// lacking is a client program without the functions of the workload.
+type lacking struct{ demanding }
+
+func (lacking) Ended() (int, error) { return 0, nil }
+
+func TestTheAdviceForAClientProgramThatServesNothingNamesItsFunctions(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x := Test{System: lacking{demanding{reason: "unknown function"}}, Cluster: newSlowCluster(0, 0), Schedule: crashOfN1(t), Out: t.TempDir(), StartTimeout: time.Hour}
+		if result, _ := x.Run(t.Context()); !strings.Contains(result.Reason, "--functions get,put") || strings.Contains(result.Reason, "raftd") {
+			t.Errorf("the reason is %q, want the flag --functions, and nothing about raftd", result.Reason)
+		}
+	})
 }
 
 // withoutETag is a store without ETags, so every cas fails. Validate reports this only after ten other operations.

@@ -84,6 +84,14 @@ type startingSystem struct {
 	harness.System
 	mu   sync.Mutex
 	last map[string]string // by endpoint, because a backend calls Ready before the run knows the names of the nodes
+	told func(context.Context) string
+}
+
+// WaitsFor lets a backend that waits for more than Ready describe its wait, as compose does for images and health checks.
+func (s *startingSystem) WaitsFor(describe func(context.Context) string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.told = describe
 }
 
 // Unwrap gives access to the optional interfaces of the system: see harness.Capability.
@@ -106,6 +114,12 @@ func (s *startingSystem) Ready(ctx context.Context, endpoint string) error {
 
 func (s *startingSystem) why() string {
 	s.mu.Lock()
-	defer s.mu.Unlock()
-	return byNode(s.last)
+	told, last := s.told, byNode(s.last)
+	s.mu.Unlock()
+	if told == nil {
+		return last
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), operationMax)
+	defer cancel()
+	return told(ctx) // may call Ready
 }
