@@ -97,6 +97,9 @@ func (p *run) startCluster(ctx context.Context) (err error) {
 func (p *run) startLoad(ctx context.Context) (err error) {
 	header := linearizability.Header{Seed: int64(p.Schedule.Seed), Meta: map[string]string{
 		"scenario": p.Scenario, "system": p.System.Name(), "backend": p.Cluster.Backend()}}
+	if p.Workload.Level != "" {
+		header.Meta["level"] = p.Workload.Level
+	}
 	if p.recorder, err = linearizability.Create(p.Dir.Path(harness.HistoryFile), header); err != nil {
 		return err
 	}

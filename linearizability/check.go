@@ -320,6 +320,8 @@ type Finding struct {
 	Operations []int64 `json:"operations,omitempty"`
 	// Report contains the details for each key if the Finding comes from Check.
 	Report *Report `json:"-"`
+	// Evidence contains the details if the Finding comes from a checker of package judge; judge.Result.Found reads them.
+	Evidence any `json:"-"`
 }
 
 // Finding converts the report to a Finding. If keys failed, its Reason describes the key with the most serious violation.

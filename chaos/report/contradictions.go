@@ -4,12 +4,11 @@ import (
 	"context"
 	"encoding/base64"
 	"html/template"
-	"slices"
-	"strings"
 	"time"
 
 	"raftlab/harness/workload"
 	"raftlab/linearizability/judge"
+	"raftlab/linearizability/transactions"
 )
 
 // Contradiction is a drawing of the transactions that made a check fail.
@@ -21,44 +20,52 @@ type Contradiction struct {
 // drawWithin limits the time for a drawing, because a report without it is better than a report that is late.
 const drawWithin = 10 * time.Second
 
-// Contradictions judges the transactions of a failed run again, because its files contain the reason of the verdict only in words.
+// Contradictions returns the drawing of the anomaly that made the run fail.
 func (r Run) Contradictions() (drawn []Contradiction) {
-	if r.Verdict != Fail || len(r.History.Operations) == 0 || r.History.Operations[0].Kind != workload.Txn {
-		return nil
-	}
-	ctx, cancel := context.WithTimeout(context.Background(), drawWithin)
-	defer cancel()
-	result, err := judge.History(ctx, r.History, judge.Options{})
-	if err != nil || result.Isolation == nil {
-		return nil
-	}
-	images := embedded(result.Pictures())
-	for i, e := range result.Explanations {
-		story, _, _ := strings.Cut(e.Text, ". ") // the sentences after it can differ in an older run
-		if slices.ContainsFunc(r.Checks, func(c Check) bool { return c.Verdict == Fail && strings.Contains(c.Reason, story) }) {
-			drawn = append(drawn, Contradiction{e.Text, images[i]})
-		}
+	if cause := r.anomaly(); cause != nil {
+		drawn = append(drawn, Contradiction{cause.Text, embedded([][]byte{[]byte(cause.SVG)})[0]})
 	}
 	return drawn
 }
 
-// anomalies are the headlines for anomalies of transactions, by the name with which the reason of a check begins.
-var anomalies = map[string]string{
-	"aborted read":        "A transaction read a write that was aborted.",
-	"long fork":           "Two transactions saw two writes in opposite orders.",
-	"lost update":         "A transaction overwrote a change that it had not seen.",
-	"lost write":          "A committed write was lost.",
-	"non-repeatable read": "A transaction read a key twice, with different results.",
-	"read skew":           "A transaction saw only a part of another one.",
-	"read your writes":    "A client did not see its own write.",
-	"stale read":          "A transaction read an old value.",
-	"write skew":          "Transactions did not see each other's writes.",
+// anomaly returns the anomaly of transactions that made the first check fail, or nil. The check.json of an earlier release has it only in words,
+// so anomaly judges such a run again. The name of the check is its level, unless that is the strictest one.
+func (r Run) anomaly() *judge.Cause {
+	if len(r.Checks) == 0 || r.Checks[0].Verdict != Fail {
+		return nil
+	}
+	if r.violations.Violation != nil || len(r.History.Operations) == 0 || r.History.Operations[0].Kind != workload.Txn {
+		return r.cause
+	}
+	var o judge.Options
+	if _, err := transactions.ParseLevel(r.Checks[0].Name); err == nil {
+		o.Level = r.Checks[0].Name
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), drawWithin)
+	defer cancel()
+	result, _ := judge.History(ctx, r.History, o) // after an error, the result has no cause
+	return result.Cause()
 }
 
-// anomalyHeadline returns an empty string if the reason names no well-known anomaly, such as "write skew (G2-item): T1 read ...".
-func anomalyHeadline(reason string) string {
-	name, _, _ := strings.Cut(reason, " (")
-	return anomalies[name]
+// anomalies are the headlines for anomalies of transactions, by their common names.
+var anomalies = map[string]string{
+	"aborted-read":        "A transaction read a write that was aborted.",
+	"long-fork":           "Two transactions saw two writes in opposite orders.",
+	"lost-update":         "A transaction overwrote a change that it had not seen.",
+	"lost-write":          "A committed write was lost.",
+	"non-repeatable-read": "A transaction read a key twice, with different results.",
+	"read-skew":           "A transaction saw only a part of another one.",
+	"read-your-writes":    "A client did not see its own write.",
+	"stale-read":          "A transaction read an old value.",
+	"write-skew":          "Transactions did not see each other's writes.",
+}
+
+// anomalyHeadline returns an empty string if the cause is no well-known anomaly.
+func anomalyHeadline(cause *judge.Cause) string {
+	if cause == nil {
+		return ""
+	}
+	return anomalies[cause.KnownAs]
 }
 
 // embedded returns the addresses of SVG images that the page itself contains.

@@ -66,7 +66,7 @@ func (r Run) outcome(result judge.Result) string {
 	if result.Isolation != nil {
 		says = map[linearizability.Verdict]string{Pass: "The transactions keep the isolation level ", Fail: "The transactions break the isolation level "}[result.Verdict] + result.Checks[0].Name
 	}
-	if headline := anomalyHeadline(result.Reason); result.Isolation != nil && result.Verdict == Fail && headline != "" {
+	if headline := anomalyHeadline(result.Cause()); result.Verdict == Fail && headline != "" {
 		return headline
 	}
 	if result.Verdict != Pass && result.Verdict != Fail {

@@ -84,6 +84,7 @@ func (r *Run) missing(file string, err error) {
 // verdict PASS becomes UNKNOWN.
 func (r *Run) judged(dir string, result verdict.Result) {
 	r.Checks, r.Linearizable, r.Observed = result.Checks, result.Linearizable, result.Observed
+	r.violations, r.cause = result.Evidence, result.Cause
 	if r.Gaps == nil {
 		r.Gaps = r.Observed.Leaderless
 	}

@@ -16,6 +16,7 @@ import (
 	"raftlab/chaos/verdict"
 	"raftlab/harness"
 	"raftlab/linearizability"
+	"raftlab/linearizability/judge"
 )
 
 // Run is the content of a run directory.
@@ -30,6 +31,9 @@ type Run struct {
 	Files        []File
 	Missing      []string // a sentence for each file that is missing or damaged
 	Damaged      string   // why run.json cannot be read
+
+	violations judge.Result // what the checkers of the history found
+	cause      *judge.Cause
 }
 
 // These types and constants are defined in package verdict.

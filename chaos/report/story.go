@@ -175,7 +175,7 @@ func (r Run) violation() Story {
 
 // failed returns the story of a failed check other than "linearizable", such as "one leader per term".
 func (r Run) failed(c Check) Story {
-	s := Story{Headline: cmp.Or(anomalyHeadline(c.Reason), fmt.Sprintf("The check %q failed.", c.Name)), Lead: sentenced(c.Reason)}
+	s := Story{Headline: cmp.Or(anomalyHeadline(r.anomaly()), fmt.Sprintf("The check %q failed.", c.Name)), Lead: sentenced(c.Reason)}
 	for _, f := range r.Observed.Findings {
 		if string(f.Rule) == c.Name {
 			s.Facts = append(s.Facts, Fact{Label: "seen at", Text: clock(f.At) + ": " + f.Text}, r.faultsBetween(f.At, f.At), r.rolesAt(f.At))

@@ -5,6 +5,7 @@ import (
 	"math"
 	"slices"
 
+	"raftlab/chaos/internal/humanize"
 	"raftlab/harness"
 	"raftlab/linearizability"
 )
@@ -14,6 +15,7 @@ const (
 	healedCheck       = "everything healed"
 	convergedCheck    = "converged"
 	finalReadsCheck   = "final reads"
+	logOrderCheck     = "log order"
 	availabilityCheck = "availability"
 )
 
@@ -58,9 +60,13 @@ func (j *judge) add(name string, check func() Check) {
 	j.result.Checks = append(j.result.Checks, guarded(name, check))
 }
 
-// violation adds a check of the kind `wrong`.
+// violation adds a check of the kind `wrong`. Its reason quotes keys, values and logs, which can contain any character.
 func (j *judge) violation(name string, check func() Check) {
-	j.add(name, func() Check { return j.excused(wrong, always, check()) })
+	j.add(name, func() Check {
+		c := check()
+		c.Reason = humanize.Printable(c.Reason)
+		return j.excused(wrong, always, c)
+	})
 }
 
 func (j *judge) checkAll(ctx context.Context) {
@@ -77,6 +83,8 @@ func (j *judge) checkAll(ctx context.Context) {
 	for _, checker := range j.Workload.Checkers {
 		j.violation(checker.Name, func() Check {
 			f := checker.Check(ctx, ops)
+			j.result.Evidence.Found(ops, checker.Name, f)
+			j.result.Cause = j.result.Evidence.Cause()
 			if f.Report != nil {
 				j.result.Linearizable, j.result.Missed = *f.Report, MissedWrites(*f.Report, ops)
 				if text := j.result.Missed.String(); text != "" {
@@ -86,7 +94,7 @@ func (j *judge) checkAll(ctx context.Context) {
 			return Check{Verdict: f.Verdict, Looked: f.Examined, Reason: f.Reason}
 		})
 	}
-	j.violation("log order", func() Check {
+	j.violation(logOrderCheck, func() Check {
 		j.result.LogOrder = linearizability.CheckLogOrder(ops, j.RaftLogs)
 		return checkLogOrder(j.result.LogOrder, j.NoRaftLogs, j.result.Linearizable.Verdict)
 	})

@@ -9,6 +9,7 @@ import (
 	"raftlab/chaos/fault"
 	"raftlab/harness"
 	"raftlab/linearizability"
+	judging "raftlab/linearizability/judge"
 )
 
 // Result is a judged run. The run directory contains it as run.json (the Summary) and check.json (the other fields).
@@ -20,9 +21,11 @@ type Result struct {
 	LeaderHidden bool // true if the system does not report its leader
 	Linearizable linearizability.Report
 	LogOrder     linearizability.LogOrderReport
-	Missed       Missed   // what became of the acknowledged writes that reads have missed
-	Drawings     []string // for each failing key: the path of its drawing, or why the drawing failed
-	Undrawn      int      // number of failing keys without a drawing
+	Missed       Missed         // what became of the acknowledged writes that reads have missed
+	Evidence     judging.Result // of the checkers of the history; check.json contains only its violations
+	Cause        *judging.Cause // the anomaly of transactions that broke the isolation level
+	Drawings     []string       // for each failing key: the path of its drawing, or why the drawing failed
+	Undrawn      int            // number of failing keys without a drawing
 }
 
 // Summary is the content of run.json.
@@ -94,12 +97,16 @@ type checks struct {
 	LogOrder     linearizability.LogOrderReport `json:"log_order"`
 	Observed     harness.Observed               `json:"observed"`
 	Missed
+	Violation  *judging.Violation              `json:"violation,omitempty"`
+	Violations map[linearizability.Pattern]int `json:"violations,omitempty"`
+	Cause      *judging.Cause                  `json:"cause,omitempty"`
 }
 
 // Write writes run.json and check.json.
 func (r Result) Write(dir *harness.RunDir) error {
 	return errors.Join(dir.WriteJSON(summaryFile, r.Summary),
-		dir.WriteJSON(checksFile, checks{r.Verdict, r.Checks, r.Linearizable, r.LogOrder, r.Observed, r.Missed}))
+		dir.WriteJSON(checksFile, checks{r.Verdict, r.Checks, r.Linearizable, r.LogOrder, r.Observed, r.Missed,
+			r.Evidence.Violation, r.Evidence.Violations, r.Cause}))
 }
 
 // FileError is an error of ReadResult: the file cannot be read.
@@ -122,6 +129,7 @@ func ReadResult(dir string) (r Result, err error) {
 		err = FileError{checksFile, err}
 	}
 	r.Checks, r.Linearizable, r.LogOrder, r.Observed, r.Missed = c.Checks, c.Linearizable, c.LogOrder, c.Observed, c.Missed
+	r.Evidence.Violation, r.Evidence.Violations, r.Cause = c.Violation, c.Violations, c.Cause
 	r.LeaderHidden = c.Observed.Samples == 0
 	return r, err
 }

@@ -131,8 +131,12 @@ func (r Result) faultLines() []string {
 
 // Text returns the content of summary.md.
 func (r Result) Text() string {
-	return fmt.Sprintf("# %s: %s, seed %d\n\n%s\n\n```\n%s\n```\n\nRun again with `%s`.\n", r.Verdict, r.Scenario,
-		r.Seed, r.Reason, strings.Join(slices.Concat(r.faultLines(), r.Lines(), r.checkLines()), "\n"), r.Again)
+	lines := slices.Concat(r.faultLines(), r.Lines(), r.checkLines())
+	for i, line := range lines {
+		lines[i] = humanize.Printable(line) // a line break in a name could end the block of code
+	}
+	return fmt.Sprintf("# %s: %s, seed %d\n\n%s\n\n```\n%s\n```\n\nRun again with `%s`.\n", r.Verdict, humanize.Markdown(r.Scenario),
+		r.Seed, humanize.Markdown(r.Reason), strings.Join(lines, "\n"), r.Again)
 }
 
 // LeaderBefore says who led when the fault began, such as " (n1 led in term 2)". It returns an empty string if the leader is not known.

@@ -110,8 +110,8 @@ func (o object) run(t testing.TB, n, keys int, seed uint64) []linearizability.Op
 	return ops
 }
 
-// judge returns the worst finding of the workload's checkers.
-func judge(t testing.TB, w Workload, ops []linearizability.Operation) linearizability.Finding {
+// worstFinding returns the worst finding of the workload's checkers.
+func worstFinding(t testing.TB, w Workload, ops []linearizability.Operation) linearizability.Finding {
 	t.Helper()
 	worst := linearizability.Finding{Verdict: linearizability.Pass}
 	for _, c := range w.Checkers {
@@ -136,7 +136,7 @@ func TestCorrectHistoriesPass(t *testing.T) {
 				if n := linearizability.Count(ops).Unknown; n == 0 {
 					t.Fatal("the generated history contains no operation of unknown outcome")
 				}
-				if f := judge(t, w, ops); f.Verdict != linearizability.Pass {
+				if f := worstFinding(t, w, ops); f.Verdict != linearizability.Pass {
 					t.Fatalf("seed %d: the checkers returned %+v for a correct history, want PASS", seed, f)
 				}
 			}
@@ -163,7 +163,7 @@ func TestWorkloadsFindLostChangesAndOldStates(t *testing.T) {
 					}
 					return before, got
 				}}
-				f := judge(t, w, o.run(t, 4000, 2, 1))
+				f := worstFinding(t, w, o.run(t, 4000, 2, 1))
 				if f.Verdict != linearizability.Fail {
 					t.Errorf("the checkers returned %+v for a history with a planted violation, want FAIL", f)
 				}
@@ -195,7 +195,7 @@ func TestAHistoryHasTheSameVerdictAfterExportToEDN(t *testing.T) {
 				t.Errorf("%s: ReadJepsen cannot read the export: %v", w.Name, err)
 				continue
 			}
-			before, after := judge(t, w, ops), judge(t, w, again.Operations)
+			before, after := worstFinding(t, w, ops), worstFinding(t, w, again.Operations)
 			if before.Verdict != want || after.Verdict != want {
 				t.Errorf("%s: the verdict is %s, and after the export %s (%s); want %s", w.Name, before.Verdict, after.Verdict, after.Reason, want)
 			}
@@ -208,7 +208,7 @@ func BenchmarkCheckersOf100000Operations(b *testing.B) {
 		ops := object{workload: w}.run(b, 100_000, 10, 1)
 		b.Run(w.Name, func(b *testing.B) {
 			for b.Loop() {
-				if f := judge(b, w, ops); f.Verdict != linearizability.Pass {
+				if f := worstFinding(b, w, ops); f.Verdict != linearizability.Pass {
 					b.Fatalf("the checkers returned %+v for a correct history, want PASS", f)
 				}
 			}

@@ -26,19 +26,5 @@ var IDs = Workload{
 		id := strconv.Itoa(last + 1)
 		return id, &id
 	},
-	Checkers: []Checker{perKey("ids are unique", func(ops []linearizability.Operation, v *violations) {
-		first := map[string]*linearizability.Operation{}
-		for i := range ops {
-			op := &ops[i]
-			switch {
-			case op.Outcome != linearizability.OK:
-			case op.Got == nil:
-				v.add(op, "%s, but generate must return an id", op.Says())
-			case first[*op.Got] != nil:
-				v.add(op, "%s, and %s too, but ids must be unique", first[*op.Got].Says(), op.Says())
-			default:
-				first[*op.Got] = op
-			}
-		}
-	}, Generate)},
+	Checkers: checkersOf("ids"),
 }

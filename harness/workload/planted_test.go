@@ -76,15 +76,15 @@ func TestPlantedViolationsAreFoundAndNamed(t *testing.T) {
 		{Locks, "a later grant has a lower token", script("acquire 9 = 2", "acquire 9 = 1"), "fencing tokens must grow"},
 		{IDs, "two calls return the same id", script("generate = 7", "generate = 8", "generate = 7"), "generate (#1 at n1) returned 7, and generate (#3 at n1) returned 7 too"},
 		{Banks, "the balances contain spaces", script("read = [100, 100, 100, 100, 100]"), ""},
-		{Banks, "money is created", script("read = [100,100,100,100,101]"), "the sum of the balances is 501, but must always be 500"},
-		{Banks, "money is lost", script("read = [100,100,100,100,0]"), "the sum of the balances is 400"},
-		{Banks, "a balance is negative", script("read = [100,100,100,300,-100]"), "a balance is negative"},
+		{Banks, "money is created", script("read = [100,100,100,100,101]"), "the total is 501, but must be 500"},
+		{Banks, "money is lost", script("read = [100,100,100,100,0]"), "the total is 400"},
+		{Banks, "a balance is negative", script("read = [100,100,100,300,-100]"), "the balance of account 4 is -100"},
 		{Banks, "a transfer is lost", script(`transfer {"from":0,"to":1,"amount":5}`, "read = [100,100,100,100,100]"), "no order explains this result: read (#2 at n1)"},
 		{Banks, "a transfer takes effect twice", script(`transfer {"from":0,"to":1,"amount":5}`, "read = [90,110,100,100,100]"), "no order explains this result: read (#2 at n1)"},
 		{Banks, "a transfer of unknown outcome takes effect late", script(`?transfer {"from":0,"to":1,"amount":5}`, "read = [100,100,100,100,100]", "read = [95,105,100,100,100]"), ""},
 	} {
 		t.Run(c.workload.Name+"/"+c.name, func(t *testing.T) {
-			f := judge(t, c.workload, c.ops)
+			f := worstFinding(t, c.workload, c.ops)
 			if want := c.reason != ""; want != (f.Verdict == linearizability.Fail) || f.Verdict == linearizability.Undecided || !strings.Contains(f.Reason, c.reason) {
 				t.Errorf("the checkers returned %+v; want FAIL with the reason %q, or PASS if this reason is empty", f, c.reason)
 			}
@@ -137,7 +137,7 @@ func TestABankIsJudgedByThePromisedLevel(t *testing.T) {
 			{"a negative balance", "read = [-5,205,100,100,100]", false},
 		} {
 			want := map[bool]linearizability.Verdict{true: linearizability.Pass, false: linearizability.Fail}[c.passes]
-			if f := judge(t, w, script(move, "read = [95,105,100,100,100]", c.last)); f.Verdict != want {
+			if f := worstFinding(t, w, script(move, "read = [95,105,100,100,100]", c.last)); f.Verdict != want {
 				t.Errorf("%s: the checkers returned %+v for %s, want %s", level, f, c.about, want)
 			}
 		}
@@ -172,7 +172,7 @@ func TestInvalidHistoriesAreUndecided(t *testing.T) {
 		{Locks, script("acquire 9 = x"), "must be a whole number"},
 		{IDs, nil, "none of the operations [generate] succeeded"},
 	} {
-		if f := judge(t, c.workload, c.ops); f.Verdict != linearizability.Undecided || !strings.Contains(f.Reason, c.reason) {
+		if f := worstFinding(t, c.workload, c.ops); f.Verdict != linearizability.Undecided || !strings.Contains(f.Reason, c.reason) {
 			t.Errorf("%s: the checkers returned %+v for an invalid history, want the verdict undecided", c.workload.Name, f)
 		}
 	}
@@ -193,7 +193,7 @@ func TestFastCheckersAgreeWithPorcupine(t *testing.T) {
 			}}
 			ops := o.run(t, 12, 1, seed)
 			want := linearizability.CheckModel(t.Context(), ops, w.Model(), linearizability.Options{KeyTimeout: 100 * time.Millisecond})
-			got := judge(t, w, ops)
+			got := worstFinding(t, w, ops)
 			if got.Verdict == linearizability.Undecided || want.Verdict == linearizability.Undecided {
 				continue
 			}

@@ -1,8 +1,6 @@
 package workload
 
 import (
-	"context"
-	"fmt"
 	"math/rand/v2"
 	"slices"
 
@@ -19,7 +17,7 @@ var Registers = Workload{
 	Functions: registerFunctions,
 	Reads:     []linearizability.Kind{linearizability.Get},
 	New:       newRegisters(false),
-	Checkers:  []Checker{linearizable},
+	Checkers:  checkersOf("registers"),
 }
 
 // Sessions is like Registers, but a client that gets no answer to a write sends the write again. The store must execute such a
@@ -31,12 +29,8 @@ var Sessions = Workload{
 	Reads:     []linearizability.Kind{linearizability.Get},
 	Repeats:   true,
 	New:       newRegisters(true),
-	Checkers:  []Checker{linearizable, {"writes were repeated", repeated}},
+	Checkers:  checkersOf("sessions"),
 }
-
-var linearizable = Checker{"linearizable", func(ctx context.Context, history []linearizability.Operation) linearizability.Finding {
-	return linearizability.Check(ctx, history, linearizability.Options{}).Finding()
-}}
 
 // weights are the relative frequencies of the functions.
 var weights = map[linearizability.Kind]int{linearizability.Get: 4, linearizability.Put: 3, linearizability.Delete: 1, linearizability.CAS: 2}
@@ -91,22 +85,4 @@ func remember(k *key, op linearizability.Operation) {
 	}
 	k.values = append(slices.DeleteFunc(k.values, func(old string) bool { return old == value }), value)
 	k.values = k.values[max(0, len(k.values)-3):]
-}
-
-// The checker repeated returns Undecided, unless a client sent a write more than once and the write succeeded.
-func repeated(_ context.Context, history []linearizability.Operation) linearizability.Finding {
-	again, answered := 0, 0
-	for _, op := range history {
-		if op.Attempts > 1 {
-			again++
-			if op.Outcome == linearizability.OK {
-				answered++
-			}
-		}
-	}
-	f := linearizability.Finding{Verdict: linearizability.Pass, Examined: fmt.Sprintf("%d writes were sent more than once, and %d of them succeeded", again, answered)}
-	if answered == 0 {
-		f.Verdict, f.Reason = linearizability.Undecided, "no repeated write succeeded, so the run did not test repeated writes"
-	}
-	return f
 }

@@ -54,7 +54,7 @@ func TestTheClassicWorkloadsFindTheirAnomalies(t *testing.T) {
 		{LongFork, 4, "long fork", "consistent-view"},
 	} {
 		for seed := range uint64(10) {
-			f := judge(t, c.workload, sites(t, c.workload, c.perRound, seed))
+			f := worstFinding(t, c.workload, sites(t, c.workload, c.perRound, seed))
 			if !strings.HasPrefix(f.Reason, c.anomaly) || !strings.HasSuffix(f.Examined, "that holds: "+c.holds) {
 				t.Errorf("%s, seed %d: the checkers returned %+v, want a %s, and that %s holds", c.workload.Name, seed, f, c.anomaly, c.holds)
 			}

@@ -1,5 +1,5 @@
-// Package workload defines the operations that clients execute on a system under test, and the checkers for the recorded
-// history.
+// Package workload defines the operations that clients execute on a system under test, and names the checkers of package
+// linearizability/judge for the recorded history.
 //
 // A Workload contains the functions that clients call, a Generator that chooses the next call, and the checkers that decide
 // whether the answers were correct. Only the Workload interprets the input and output of an operation. To test a queue, a lock service or a database, write a Workload
@@ -15,11 +15,12 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/anishathalye/porcupine"
 
 	"raftlab/linearizability"
+	"raftlab/linearizability/judge"
+	"raftlab/linearizability/transactions"
 )
 
 // Workload describes the operations of clients and the checkers for their results. The fields Reads, Repeats and Apply are optional.
@@ -140,6 +141,47 @@ type Checker struct {
 	Check func(ctx context.Context, history []linearizability.Operation) linearizability.Finding
 }
 
+// checkersOf returns the checkers that package judge has for a workload, with the strictest level and the default limits.
+func checkersOf(name string) []Checker {
+	checkers, err := checkersWith(name, judge.Options{})
+	if err != nil {
+		panic(err) // cannot happen, because the names are constants
+	}
+	return checkers
+}
+
+func checkersWith(name string, o judge.Options) (checkers []Checker, err error) {
+	found, err := judge.Checkers(name, o)
+	for _, c := range found {
+		checkers = append(checkers, Checker(c))
+	}
+	return checkers, err
+}
+
+// JudgedBy returns the workload with the checkers of package judge for o.Level and o.Limits. Without o.Level, the level of the workload stays.
+// The workload must have transactions, or the name of one of All.
+func (w Workload) JudgedBy(o judge.Options) (Workload, error) {
+	if o.Level = cmp.Or(o.Level, w.Level); o.Level != "" && !w.transactional() {
+		return w, fmt.Errorf("the workload %s has no transactions, so no level changes its checks; leave out the level, or use %s, %s, %s, %s or %s",
+			w.Name, Transactions.Name, RegisterTransactions.Name, LongFork.Name, WriteSkew.Name, Banks.Name)
+	}
+	name := w.Name
+	if slices.Contains(w.Functions, Txn) {
+		name = Transactions.Name
+	}
+	checkers, err := checkersWith(name, o)
+	if err != nil {
+		return w, err
+	}
+	w.Level, w.Checkers = o.Level, checkers
+	if level, err := transactions.ParseLevel(o.Level); level == transactions.StrictSerializable {
+		w.Level = ""
+	} else if err == nil {
+		w.Level = level.String()
+	}
+	return w, nil
+}
+
 func (c Config) require(functions ...linearizability.Kind) error {
 	for _, function := range functions {
 		if c.Functions != nil && !slices.Contains(c.Functions, function) {
@@ -149,82 +191,12 @@ func (c Config) require(functions ...linearizability.Kind) error {
 	return nil
 }
 
-type violations struct {
-	found   []violation
-	unclear string // why the checker cannot decide; empty if it can
-}
-
-type violation struct {
-	by   int64         // id of the operation that shows the violation; 0 if several reads show it together
-	at   time.Duration // return time of the operation that shows the violation; the report starts with the earliest
-	text string
-}
-
-func (v *violations) add(shownBy *linearizability.Operation, format string, args ...any) {
-	v.found = append(v.found, violation{shownBy.ID, shownBy.Return, fmt.Sprintf(format, args...)})
-}
-
-// perKey returns a checker that calls `judge` once for each key, with the operations on this key. Only operations of the kinds in
-// `observers` can show a violation, such as reads. If none of them succeeded, the verdict is Undecided.
-func perKey(name string, judge func(ops []linearizability.Operation, v *violations), observers ...linearizability.Kind) Checker {
-	return Checker{name, func(ctx context.Context, history []linearizability.Operation) linearizability.Finding {
-		var v violations
-		observed := 0
-		for _, op := range history {
-			if op.Outcome == linearizability.OK && slices.Contains(observers, op.Kind) {
-				observed++
-			}
-		}
-		keys := linearizability.ByKey(history)
-		for i, ops := range keys {
-			if ctx.Err() != nil {
-				v.unclear = fmt.Sprintf("the check ended early, after %d of %d keys: %v", i, len(keys), context.Cause(ctx))
-				break
-			}
-			judge(ops, &v)
-		}
-		f := linearizability.Finding{Verdict: linearizability.Pass, Examined: fmt.Sprintf("%d operations on %d keys", len(history), len(keys))}
-		if len(keys) == 1 {
-			f.Examined = fmt.Sprintf("%d operations on 1 key", len(history))
-		}
-		switch {
-		case len(v.found) > 0:
-			first := slices.MinFunc(v.found, func(a, b violation) int { return cmp.Compare(a.at, b.at) })
-			f.Verdict, f.Reason = linearizability.Fail, first.text
-			if first.by != 0 {
-				f.Operations = []int64{first.by}
-			}
-			if len(v.found) > 1 {
-				f.Reason += fmt.Sprintf("; violations: %d", len(v.found))
-			}
-		case v.unclear != "":
-			f.Verdict, f.Reason = linearizability.Undecided, v.unclear
-		case observed == 0:
-			f.Verdict, f.Reason = linearizability.Undecided, fmt.Sprintf("none of the operations %v succeeded, so the checker could not find a violation", observers)
-		}
-		return f
-	}}
-}
-
 // decode reads JSON text. For an empty text, decode returns the zero value.
 func decode[T any](text string) (value T, err error) {
 	if text != "" {
 		err = json.Unmarshal([]byte(text), &value)
 	}
 	return value, err
-}
-
-// output decodes the JSON output of op. If that fails, output returns false and sets v.unclear.
-func output[T any](op *linearizability.Operation, want string, v *violations) (value T, ok bool) {
-	text := ""
-	if op.Got != nil {
-		text = *op.Got
-	}
-	value, err := decode[T](text)
-	if err != nil {
-		v.unclear = op.Name() + " must return " + want + ": " + err.Error()
-	}
-	return value, err == nil
 }
 
 func encode(value any) string {

@@ -1,90 +1,161 @@
 package judge
 
 import (
-	"cmp"
 	"context"
-	"encoding/json"
+	"errors"
 	"fmt"
+	"maps"
+	"regexp"
+	"slices"
 	"strconv"
 
-	"raftlab/harness/workload"
+	"github.com/anishathalye/porcupine"
+
+	"raftlab/internal/bank"
 	"raftlab/linearizability"
+	"raftlab/linearizability/transactions"
 )
 
+const conserved = "money is conserved"
+
 // banks checks that each read shows the same total, and unless credit is allowed, no negative balance. These are the rules of
-// jepsen.tests.bank. The banks of raftlab's own workload have known balances, so their whole history must be linearizable,
-// unless the isolation level allows old reads.
+// jepsen.tests.bank. The banks of raftlab's own workload have known balances, and therefore stricter checkers.
 func banks(credit bool) func(context.Context, []linearizability.Operation, Options) Result {
 	return func(ctx context.Context, ops []linearizability.Operation, o Options) Result {
-		if !credit && o.Initial == nil && workload.IsBank(ops) {
-			w, _ := workload.Banks.Promising(cmp.Or(o.Level, strictest)) // History has checked the level
-			return checkers(w)(ctx, ops, o)
+		if !credit && o.Initial == nil && bank.Recorded(ops) {
+			return checked("bank")(ctx, ops, o)
+		}
+		b := ledger{credit: credit, known: o.Initial != nil}
+		if b.known {
+			b.total, _ = strconv.ParseInt(*o.Initial, 10, 64) // Options.fit has checked the number
 		}
 		var f findings
-		r := Result{}
-		var total int64
-		if o.Initial != nil {
-			var err error
-			if total, err = strconv.ParseInt(*o.Initial, 10, 64); err != nil {
-				f.unclear = fmt.Sprintf("the total amount of a bank must be a whole number, not %q", *o.Initial)
-			}
-		}
-		var first *linearizability.Operation // the read that shows the total
-		for i := range ops {
-			op := &ops[i]
-			if op.Kind != "read" || op.Outcome != linearizability.OK || op.Got == nil || f.unclear != "" {
-				continue
-			}
-			balances, err := accounts(*op.Got)
-			if err != nil {
-				f.unclear = fmt.Sprintf("%s: %v", op.Says(), err)
-				continue
-			}
-			f.reads++
-			sum := int64(0)
-			for account, balance := range balances {
-				sum += balance
-				if balance < 0 && !credit {
-					f.add("negative-balance", op, nil, "%s: the balance of account %s is %d", op.Name(), account, balance)
-				}
-			}
-			switch {
-			case first == nil && o.Initial == nil:
-				first, total = op, sum
-			case sum != total && first != nil:
-				f.add("wrong-total", op, []*linearizability.Operation{first}, "%s: the total is %d, but in %s it was %d", op.Name(), sum, first.Name(), total)
-			case sum != total:
-				f.add("wrong-total", op, nil, "%s: the total is %d, but must be %d", op.Name(), sum, total)
-			}
-		}
-		r = f.result("money is conserved", fmt.Sprintf("%d reads show the total %d", f.reads, total))
-		if first != nil || o.Initial != nil {
-			text := strconv.FormatInt(total, 10)
+		b.check(ops, &f)
+		r := f.result(conserved, fmt.Sprintf("%d reads show the total %d", f.reads, b.total))
+		if b.known {
+			text := strconv.FormatInt(b.total, 10)
 			r.Initial, r.InitialGuessed = &text, o.Initial == nil
 		}
 		return r
 	}
 }
 
-// accounts reads the balances from a JSON object, or from an array whose positions are the names of the accounts.
-func accounts(text string) (map[string]int64, error) {
-	var named map[string]*int64
-	if err := json.Unmarshal([]byte(text), &named); err != nil {
-		var list []*int64
-		if json.Unmarshal([]byte(text), &list) != nil {
-			return nil, fmt.Errorf("the result must be a map of accounts and whole numbers: %w", err)
-		}
-		named = map[string]*int64{}
-		for i, balance := range list {
-			named[strconv.Itoa(i)] = balance
+// bankCheckers leaves out the check for linearizability if the level allows old reads. A transfer writes each account that its result
+// depends on, so no write skew is possible, and a bank with strong snapshot isolation is linearizable.
+func bankCheckers(o Options) ([]Checker, error) {
+	p, err := promised(o)
+	if err != nil {
+		return nil, err
+	}
+	if p.needs.Isolation <= transactions.ReadCommitted {
+		return nil, fmt.Errorf("%s allows wrong totals, so the workload bank has nothing to check; use snapshot-isolation or a stronger level, or the workload transactions", p.name)
+	}
+	checkers := []Checker{perKey(conserved, func(ops []linearizability.Operation, f *findings) {
+		b := ledger{known: true, total: bank.Accounts * bank.Balance, accounts: bank.Accounts}
+		b.check(ops, f)
+	}, "read")}
+	if p.needs.Includes(transactions.Level{Isolation: transactions.SnapshotIsolation, Order: transactions.RealTime}) {
+		checkers = append(checkers, Checker{"linearizable", func(ctx context.Context, ops []linearizability.Operation) linearizability.Finding {
+			return linearizableBanks(ctx, ops, o.Limits)
+		}})
+	}
+	return checkers, nil
+}
+
+func linearizableBanks(ctx context.Context, ops []linearizability.Operation, limits linearizability.Options) linearizability.Finding {
+	ops = slices.DeleteFunc(slices.Clone(ops), func(op linearizability.Operation) bool {
+		return op.Kind == "read" && op.Outcome != linearizability.OK // it has no result to check
+	})
+	for i := range ops {
+		if op := &ops[i]; op.Kind == "read" && op.Got != nil {
+			if balances, ok := bank.Decode(*op.Got); ok {
+				op.Got = linearizability.Value(bank.Encode(balances)) // the model compares text, and a client may write spaces
+			}
 		}
 	}
-	balances := make(map[string]int64, len(named))
-	for account, balance := range named {
-		if balance == nil {
-			return nil, fmt.Errorf("account %s has no balance", account)
+	return linearizability.CheckModel(ctx, ops, porcupine.Model{
+		Init: func() any { return "" },
+		Step: func(state, input, output any) (bool, any) {
+			next, want := bank.Apply(state.(string), input.(linearizability.Operation))
+			r := output.(linearizability.Result)
+			return r.Outcome != linearizability.OK || (want == nil) == (r.Got == nil) && (want == nil || *want == *r.Got), next
+		},
+	}, limits)
+}
+
+// ledger is what each read of a bank must show.
+type ledger struct {
+	credit   bool // a balance may be negative
+	accounts int  // 0 if the number is not known
+	known    bool // false until a read has shown the total
+	total    int64
+}
+
+// check goes on after a read that it cannot understand, because a later read can still prove a violation.
+func (b *ledger) check(ops []linearizability.Operation, f *findings) {
+	var first *linearizability.Operation // the read that showed the total
+	for i := range ops {
+		op := &ops[i]
+		if op.Kind != "read" || op.Outcome != linearizability.OK {
+			continue
 		}
-		balances[account] = *balance
+		balances, err := accounts(op.Got)
+		if err != nil {
+			f.unclear = fmt.Sprintf("%s: %v", op.Says(), err)
+			continue
+		}
+		f.reads++
+		sum, before := int64(0), len(f.found)
+		for _, account := range slices.Sorted(maps.Keys(balances)) {
+			if balances[account] == nil {
+				f.add("nil-balance", op, nil, "%s: account %s has no balance", op.Name(), account)
+				break
+			}
+			sum += *balances[account]
+		}
+		switch {
+		case len(f.found) > before:
+			continue
+		case b.accounts > 0 && len(balances) != b.accounts:
+			f.add("wrong-accounts", op, nil, "%s: the list must have %d balances, one for each account", op.Says(), b.accounts)
+		case !b.known:
+			first, b.known, b.total = op, true, sum
+		case sum != b.total && first != nil:
+			f.add("wrong-total", op, []*linearizability.Operation{first}, "%s: the total is %d, but in %s it was %d", op.Name(), sum, first.Name(), b.total)
+		case sum != b.total:
+			f.add("wrong-total", op, nil, "%s: the total is %d, but must be %d", op.Says(), sum, b.total)
+		}
+		for _, account := range slices.Sorted(maps.Keys(balances)) {
+			if balance := *balances[account]; balance < 0 && !b.credit {
+				f.add("negative-balance", op, nil, "%s: the balance of account %s is %d", op.Name(), account, balance)
+			}
+		}
 	}
-	return balances, nil
+}
+
+// absent matches a balance of nil, which the reader of other tools keeps as a word or as a string.
+var absent = regexp.MustCompile(`([:,\[])\s*("nil"|nil)(\s*[^:\s])`)
+
+// accounts reads the balances from a JSON object, or from an array whose positions are the names of the accounts. A read of nothing has no
+// accounts, so its total is 0.
+func accounts(got *string) (map[string]*int64, error) {
+	if got == nil {
+		return nil, nil
+	}
+	text := *got
+	for absent.MatchString(text) { // neighbours share a comma
+		text = absent.ReplaceAllString(text, "${1}null$3")
+	}
+	if named, ok := parse[map[string]*int64](text); ok {
+		return named, nil
+	}
+	list, ok := parse[[]*int64](text)
+	if !ok {
+		return nil, errors.New("the result must be a map of accounts and whole numbers, or a JSON array of whole numbers")
+	}
+	named := map[string]*int64{}
+	for i, balance := range list {
+		named[strconv.Itoa(i)] = balance
+	}
+	return named, nil
 }

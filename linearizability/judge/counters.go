@@ -15,21 +15,19 @@ import (
 // counters checks that each read lies between the sum of all additions that were acknowledged before the read, and the sum of all
 // additions that were called before its end. These are the bounds of jepsen.checker/counter, extended to negative additions.
 func counters(ctx context.Context, ops []linearizability.Operation, o Options) Result {
+	return countersBy(ctx, ops, o, counter, "%d reads lie between the acknowledged and the attempted additions")
+}
+
+// countersBy checks each counter with `check`. The sentence `passes` has a place for the number of reads.
+func countersBy(ctx context.Context, ops []linearizability.Operation, o Options, check func([]linearizability.Operation, int64, *findings), passes string) Result {
 	var f findings
 	begin, guessed, err := firstCount(ops, o.Initial)
 	if err != nil {
 		f.unclear = err.Error()
+	} else {
+		f.eachKey(ctx, ops, func(key []linearizability.Operation, f *findings) { check(key, begin, f) })
 	}
-	for _, key := range linearizability.ByKey(ops) {
-		if ctx.Err() != nil {
-			f.unclear = "the check ended early: " + context.Cause(ctx).Error()
-		}
-		if f.unclear != "" {
-			break
-		}
-		counter(key, begin, &f)
-	}
-	passed := fmt.Sprintf("%d reads lie between the acknowledged and the attempted additions", f.reads)
+	passed := fmt.Sprintf(passes, f.reads)
 	if guessed {
 		passed += fmt.Sprintf("; the first reads show the initial value %d", begin)
 	}
@@ -93,13 +91,9 @@ func counter(ops []linearizability.Operation, begin int64, f *findings) {
 	increased, decreased := addUp(upDone), addUp(downDone)
 	for i := range ops {
 		op := &ops[i]
-		if op.Kind != "read" || op.Outcome != linearizability.OK || op.Got == nil {
+		value, ok := countOf(op, f)
+		if !ok {
 			continue
-		}
-		value, err := strconv.ParseInt(*op.Got, 10, 64)
-		if err != nil {
-			f.unclear = op.Says() + ": a counter needs whole numbers"
-			return
 		}
 		f.reads++
 		sure := begin + acknowledged.before(op.Call)
@@ -112,6 +106,20 @@ func counter(ops []linearizability.Operation, begin int64, f *findings) {
 			f.add("extra-update", op, nil, "%s, but all additions so far give at most %d", op.Says(), high)
 		}
 	}
+}
+
+// countOf returns the result of a successful read. If the result is no whole number, countOf sets f.unclear.
+func countOf(op *linearizability.Operation, f *findings) (value int64, ok bool) {
+	if op.Kind != "read" || op.Outcome != linearizability.OK {
+		return 0, false
+	}
+	if op.Got != nil {
+		if value, err := strconv.ParseInt(*op.Got, 10, 64); err == nil {
+			return value, true
+		}
+	}
+	f.unclear = op.Says() + ": a counter needs whole numbers"
+	return 0, false
 }
 
 // firstCount returns the value with which all counters began. Unless it is given, it is the result of the reads that returned before

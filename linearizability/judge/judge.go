@@ -4,16 +4,16 @@
 //	fmt.Println(r.Verdict, r.Model, r.Reason)
 //
 // The functions and results in a history, such as enqueue and dequeue, show its model, and with it the checkers. Each model has a
-// file of its own; the models of raftlab's own workloads are in harness/workload.
+// file of its own. The workloads of raftlab get their checkers from Checkers, so a run and a later check of its history agree.
 package judge
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
 
-	"raftlab/harness/workload"
 	"raftlab/linearizability"
 )
 
@@ -25,6 +25,9 @@ type Options struct {
 	// first reads show it.
 	Initial *string
 	Limits  linearizability.Options // limits of time and memory
+	// Durable forbids that an acknowledged transaction is lost, also at a level that allows it. It is always on for a history that raftlab
+	// has recorded. It is off for the files of other tools, because the levels of Elle do not include it.
+	Durable bool
 }
 
 // Result is the verdict with its evidence, as `raftlab check --json` prints it.
@@ -37,7 +40,7 @@ type Result struct {
 	InitialGuessed bool                   `json:"initial_guessed,omitempty"`
 	Counts         linearizability.Counts `json:"counts"`
 	Violation      *Violation             `json:"violation,omitempty"`
-	// Violations is the number of keys with each pattern, such as "stale-read". Only the model `registers` has patterns.
+	// Violations is the number of violations with each pattern, such as "stale-read". For registers, it is the number of keys.
 	Violations map[linearizability.Pattern]int `json:"violations,omitempty"`
 	Checks     []Check                         `json:"checks,omitempty"`
 	// Keys are the keys with a violation, for a drawing.
@@ -82,14 +85,19 @@ func History(ctx context.Context, h linearizability.History, o Options) (Result,
 	if len(h.Operations) == 0 {
 		return Result{}, errors.New("the history is empty: there is nothing to check")
 	}
-	if h.Operations[0].Kind == workload.Txn {
+	_, ofRun := h.Header.Meta["system"]
+	if h.Operations[0].Kind == "txn" {
+		o.Level = cmp.Or(o.Level, h.Header.Meta["level"])
 		return recordedTransactions(ctx, h, o)
 	}
 	m, err := modelOf(h.Operations, o.Model)
+	if m.name == "bank" {
+		o.Level = cmp.Or(o.Level, h.Header.Meta["level"])
+	}
 	switch {
-	case o.Level == "":
-	case err == nil && (m.name == "bank" || m.name == "credit-bank"):
-		_, err = workload.Banks.Promising(o.Level)
+	case o.Level == "" || err != nil:
+	case m.name == "bank" || m.name == "credit-bank":
+		_, err = bankCheckers(o)
 	default:
 		err = fmt.Errorf("the history has no transactions, so it cannot be judged by the isolation level %s", o.Level)
 	}
@@ -98,6 +106,9 @@ func History(ctx context.Context, h linearizability.History, o Options) (Result,
 	}
 	if err != nil {
 		return Result{}, err
+	}
+	if ofRun && o.Initial == nil && slices.Contains(byFunctions, m.name) {
+		m.judge = checked(m.name) // the objects of a run begin in a known state, so nothing is guessed
 	}
 	var r Result
 	if observed(h.Operations) {
@@ -113,11 +124,16 @@ func History(ctx context.Context, h linearizability.History, o Options) (Result,
 		o.Model = weaker
 		if again, err := History(ctx, h, o); err == nil && again.Verdict == linearizability.Pass {
 			r.Reason += fmt.Sprintf("; the history is correct as the model %s: if the system promises no more, use --model %[1]s", weaker)
-			r.Checks[len(r.Checks)-1].Reason = r.Reason
+			if slices.ContainsFunc(h.Operations, markedFinal) && weaker == "g-counter" { // the marks suggest that the system promises no more
+				r.Verdict, r.Violation, r.Violations, r.Keys = linearizability.Undecided, nil, nil, nil
+				r.Reason += "; if each read must be current, use --model " + m.name
+			}
+			last := &r.Checks[len(r.Checks)-1]
+			last.Verdict, last.Reason = r.Verdict, r.Reason
 		}
 	}
-	if r.Verdict == linearizability.Pass && !effective(h.Operations) {
-		r.Include(Check{"changes", linearizability.Undecided, "no operation changed anything, so the checks could not find a violation"})
+	if r.Verdict == linearizability.Pass && !effective(h.Operations, m, r.Initial) {
+		r.Include(Check{"changes", linearizability.Undecided, unchanged})
 	}
 	if h.Torn != "" {
 		r.Include(Check{"complete", linearizability.Undecided, "the history is cut off, and the missing part could contain a violation: " + h.Torn})
@@ -126,7 +142,7 @@ func History(ctx context.Context, h linearizability.History, o Options) (Result,
 }
 
 // weaker names the model that a system may promise instead, because the functions are the same.
-var weaker = map[string]string{"queue": "unordered-queue", "sets": "eventual-set"}
+var weaker = map[string]string{"queue": "unordered-queue", "sets": "eventual-set", "counter": "g-counter"}
 
 // observed reports whether the result of any operation shows the state of an object.
 func observed(ops []linearizability.Operation) bool {
@@ -140,16 +156,3 @@ func observed(ops []linearizability.Operation) bool {
 }
 
 var observers = []linearizability.Kind{linearizability.Get, linearizability.CAS, "read", "dequeue", "acquire", "generate"}
-
-// effective reports whether any operation other than a read succeeded. An operation of unknown outcome counts, because the reads may
-// show its effect; the checkers of registers look more closely.
-func effective(ops []linearizability.Operation) bool {
-	for i := range ops {
-		op := &ops[i]
-		reads := op.Kind == linearizability.Get || op.Kind == "read"
-		if op.Process >= 0 && op.Outcome != linearizability.Failed && !reads && !(op.Kind == linearizability.CAS && op.Outcome == linearizability.OK && !op.Swapped) {
-			return true
-		}
-	}
-	return false
-}

@@ -5,10 +5,10 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
-	"raftlab/harness/workload"
 	"raftlab/linearizability"
 )
 
@@ -28,14 +28,16 @@ func models() []model {
 		{"mutex", "one holder at a time", registers, kinds{linearizability.CAS}, nothing},
 		{"strings", "registers with put, append and get, as in porcupine's tests", texts, kinds{linearizability.Put, "append"}, anyValue},
 		{"counter", "each read lies between the acknowledged and the attempted additions", counters, kinds{"add"}, wholeNumber},
-		{"sets", "each set is linearizable", checkers(workload.Sets), kinds{"add"}, nothing},
+		{"g-counter", "the final reads show the sum of the additions; other reads may be stale", eventualCounters, kinds{"add"}, wholeNumber},
+		{"lists", "each list is linearizable", checked("lists"), kinds{"append"}, nothing},
+		{"sets", "each set is linearizable", checked("sets"), kinds{"add"}, nothing},
 		{"eventual-set", "an added element appears in the end and stays; reads may be stale", eventualSets, kinds{"add"}, nothing},
-		{"lists", "each list is linearizable", checkers(workload.Lists), kinds{"append"}, nothing},
-		{"queue", "first in, first out, each element once", checkers(workload.Queues), kinds{"enqueue", "dequeue"}, nothing},
+		{"final-set", "the last read shows each added element; other reads do not count", finalSets, kinds{"add"}, nothing},
+		{"queue", "first in, first out, each element once", checked("queue"), kinds{"enqueue", "dequeue"}, nothing},
 		{"unordered-queue", "each element once, in any order", unorderedQueues(false), kinds{"enqueue", "dequeue"}, nothing},
 		{"at-least-once-queue", "each element once or more, in any order", unorderedQueues(true), kinds{"enqueue", "dequeue"}, nothing},
-		{"lock", "locks with leases and fencing tokens", checkers(workload.Locks), kinds{"acquire", "release"}, nothing},
-		{"ids", "each id is unique", checkers(workload.IDs), kinds{"generate"}, nothing},
+		{"lock", "locks with leases and fencing tokens", checked("lock"), kinds{"acquire", "release"}, nothing},
+		{"ids", "each id is unique", checked("ids"), kinds{"generate"}, nothing},
 		{"bank", "transfers keep the total, and no balance is negative", banks(false), kinds{"transfer"}, wholeNumber},
 		{"credit-bank", "transfers keep the total; balances may be negative", banks(true), kinds{"transfer"}, wholeNumber},
 	}
@@ -43,8 +45,8 @@ func models() []model {
 
 // aliases are the names that Jepsen, Knossos and elle-cli use.
 var aliases = map[string]string{
-	"register": "registers", "cas-register": "registers", "set": "sets", "set-full": "eventual-set", "fifo-queue": "queue",
-	"total-queue": "at-least-once-queue", "unique-ids": "ids",
+	"register": "registers", "cas-register": "registers", "set": "final-set", "set-full": "eventual-set", "fifo-queue": "queue",
+	"total-queue": "at-least-once-queue", "unique-ids": "ids", "pn-counter": "g-counter", "g-set": "eventual-set",
 }
 
 // Models describes each model in a line.
@@ -104,31 +106,34 @@ func shown(ops []linearizability.Operation) (string, error) {
 	case slices.ContainsFunc(ops, func(op linearizability.Operation) bool { return op.Origin != nil && op.Origin.Function == "broadcast" }):
 		return "eventual-set", nil // a message needs time to reach all nodes
 	}
-	w, err := workload.Of(ops)
-	if err != nil {
-		return "", err
+	var known []string
+	for _, m := range models() {
+		if !slices.Contains(byFunctions, m.name) {
+			continue
+		}
+		functions := m.functions()
+		if !slices.ContainsFunc(ops, func(op linearizability.Operation) bool { return !slices.Contains(functions, op.Kind) }) {
+			return m.name, nil
+		}
+		known = append(known, fmt.Sprintf("%s %v", m.name, functions))
 	}
-	return cmp.Or(map[string]string{"sessions": "registers"}[w.Name], w.Name), nil
+	return "", fmt.Errorf("no workload has all of the functions %v; the workloads are %s", slices.Sorted(maps.Keys(uses)), strings.Join(known, ", "))
+}
+
+// byFunctions are the models that the functions of a history can show without its results.
+var byFunctions = []string{"registers", "lists", "sets", "queue", "lock", "ids", "bank"}
+
+// functions returns the functions of one of the models byFunctions.
+func (m model) functions() kinds {
+	switch m.name {
+	case "registers":
+		return append(kinds{linearizability.Get}, m.changes...)
+	case "lists", "sets", "bank":
+		return append(kinds{"read"}, m.changes...)
+	}
+	return m.changes
 }
 
 func parse[T any](text string) (value T, ok bool) {
 	return value, json.Unmarshal([]byte(text), &value) == nil
-}
-
-// checkers judges a history with the checkers of one of raftlab's workloads.
-func checkers(w workload.Workload) func(context.Context, []linearizability.Operation, Options) Result {
-	return func(ctx context.Context, ops []linearizability.Operation, _ Options) Result {
-		var r Result
-		for _, c := range w.Checkers {
-			r.found(ops, c.Name, c.Check(ctx, ops))
-		}
-		return r
-	}
-}
-
-func (r *Result) found(ops []linearizability.Operation, name string, f linearizability.Finding) {
-	if f.Verdict == linearizability.Fail && r.Violation == nil {
-		r.Violation = proved(ops, "", f.Reason, f.Operations)
-	}
-	r.Include(Check{Name: name, Verdict: f.Verdict, Reason: cmp.Or(f.Reason, f.Examined)})
 }

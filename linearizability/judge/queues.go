@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 
 	"raftlab/linearizability"
 )
@@ -11,16 +12,18 @@ import (
 // unorderedQueues checks queues that promise no order. Each dequeued element was enqueued, and at most as often as it was dequeued,
 // as in the model unordered-queue of Knossos. With `repeats`, a queue may deliver an element again, as jepsen.checker/total-queue allows.
 //
-// An acknowledged element is lost if the queue was found empty later, and no dequeue returned the element.
+// An acknowledged element is lost if the queue was found empty later, and no dequeue returned the element. For total-queue, each
+// acknowledged element must leave, so with `repeats` an element that may still be in the queue makes the verdict UNKNOWN.
 func unorderedQueues(repeats bool) func(context.Context, []linearizability.Operation, Options) Result {
-	return func(_ context.Context, ops []linearizability.Operation, _ Options) Result {
+	return func(ctx context.Context, ops []linearizability.Operation, _ Options) Result {
 		var f findings
-		for _, key := range linearizability.ByKey(ops) {
-			unorderedQueue(key, repeats, &f)
-		}
+		f.eachKey(ctx, ops, func(key []linearizability.Operation, f *findings) { unorderedQueue(key, repeats, f) })
 		return f.result("no element is lost or invented", fmt.Sprintf("%d dequeues returned enqueued elements", f.reads))
 	}
 }
+
+// emptyErrors are the errors with which clients of Jepsen fail a dequeue that found the queue empty.
+var emptyErrors = []string{"empty", "exhausted"}
 
 func unorderedQueue(ops []linearizability.Operation, repeats bool, f *findings) {
 	enqueued, dequeued := map[string][]*linearizability.Operation{}, map[string][]*linearizability.Operation{}
@@ -29,6 +32,8 @@ func unorderedQueue(ops []linearizability.Operation, repeats bool, f *findings) 
 	for i := range ops {
 		op := &ops[i]
 		switch {
+		case op.Kind == "dequeue" && op.Outcome == linearizability.Failed && slices.Contains(emptyErrors, strings.ToLower(strings.TrimPrefix(op.Error, ":"))):
+			empty = op
 		case op.Outcome == linearizability.Failed:
 		case op.Kind == "enqueue":
 			enqueued[op.Value] = append(enqueued[op.Value], op)
@@ -45,8 +50,14 @@ func unorderedQueue(ops []linearizability.Operation, repeats bool, f *findings) 
 	var missing []*linearizability.Operation
 	for i := range ops {
 		op := &ops[i]
-		if op.Kind == "enqueue" && op.Outcome == linearizability.OK && empty != nil && op.Before(empty) && len(dequeued[op.Value]) == 0 {
-			missing = append(missing, op)
+		if op.Kind == "enqueue" && op.Outcome == linearizability.OK && len(dequeued[op.Value]) == 0 {
+			if empty != nil && op.Before(empty) {
+				missing = append(missing, op)
+			}
+			if repeats && f.unclear == "" {
+				f.unclear = fmt.Sprintf("%s was acknowledged, but no operation returned %s; it is lost, unless it is still in the queue or a dequeue of unknown outcome "+
+					"removed it; end the test with a drain", op.Name(), op.Value)
+			}
 		}
 		if op.Kind != "dequeue" || op.Outcome != linearizability.OK || op.Got == nil {
 			continue

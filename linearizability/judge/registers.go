@@ -40,20 +40,7 @@ func registers(ctx context.Context, ops []linearizability.Operation, o Options) 
 			r.Reason = "only reads of nil contradict the history, and Knossos accepts each of them; if nil means that the register was empty, say so with --initial nil: " + r.Reason
 		}
 	}
-	r.Keys = report.Failing()
-	for _, k := range r.Keys {
-		if k.Explanation == nil {
-			continue
-		}
-		if r.Violations == nil {
-			r.Violations = map[linearizability.Pattern]int{}
-			r.Violation = proved(ops, k.Explanation.Pattern, k.Explanation.Sentence, k.Explanation.Operations)
-		}
-		r.Violations[k.Explanation.Pattern]++
-		if k.Lost {
-			r.Violations[linearizability.LostWrite]++
-		}
-	}
+	r.failingKeys(ops, report)
 	if len(r.Violations) > 1 {
 		r.Reason += "; violations: " + counted(r.Violations)
 	}

@@ -2,7 +2,6 @@ package judge
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"slices"
 
@@ -14,14 +13,36 @@ import (
 // and no later read shows it. A read must not show an element that no operation added.
 func eventualSets(ctx context.Context, ops []linearizability.Operation, _ Options) Result {
 	var f findings
-	for _, key := range linearizability.ByKey(ops) {
-		if ctx.Err() != nil {
-			f.unclear = "the check ended early: " + context.Cause(ctx).Error()
-			break
-		}
-		eventualSet(key, &f)
-	}
+	f.eachKey(ctx, ops, eventualSet)
 	return f.result("no element is lost", fmt.Sprintf("%d reads show no lost element", f.reads))
+}
+
+// finalSets checks only the last read of each set, as jepsen.checker/set does.
+func finalSets(ctx context.Context, ops []linearizability.Operation, _ Options) Result {
+	var f findings
+	f.eachKey(ctx, ops, func(ops []linearizability.Operation, f *findings) {
+		var last *linearizability.Operation
+		var kept []linearizability.Operation
+		for i := range ops {
+			if op := &ops[i]; op.Kind != "read" {
+				kept = append(kept, *op)
+			} else if op.Outcome == linearizability.OK {
+				last = op
+			}
+		}
+		if last == nil {
+			f.unclear = fmt.Sprintf("no read of the set %s succeeded", ops[0].Key)
+			return
+		}
+		eventualSet(append(kept, *last), f)
+		shown, _ := elementsOf(last, f)
+		for i := range kept {
+			if op := &kept[i]; op.Outcome == linearizability.OK && !op.Before(last) && !slices.Contains(shown, op.Value) {
+				f.unclear = fmt.Sprintf("no read began after %s was acknowledged; end the test with a read", op.Name())
+			}
+		}
+	})
+	return f.result("no element is lost", "the last read of each set shows no lost element")
 }
 
 type member struct {
@@ -37,7 +58,7 @@ func eventualSet(ops []linearizability.Operation, f *findings) {
 	for i := range ops {
 		op := &ops[i]
 		switch {
-		case op.Kind == "read" && op.Outcome == linearizability.OK && op.Got != nil:
+		case op.Kind == "read" && op.Outcome == linearizability.OK:
 			reads = append(reads, op)
 		case op.Kind != "read":
 			m := members[op.Value]
@@ -55,9 +76,8 @@ func eventualSet(ops []linearizability.Operation, f *findings) {
 	}
 	f.reads += len(reads)
 	for _, read := range reads {
-		var elements []string
-		if err := json.Unmarshal([]byte(*read.Got), &elements); err != nil {
-			f.unclear = read.Name() + " must return a set: " + err.Error()
+		elements, ok := elementsOf(read, f)
+		if !ok {
 			return
 		}
 		for _, element := range elements {

@@ -36,6 +36,6 @@ func texts(ctx context.Context, ops []linearizability.Operation, o Options) Resu
 		},
 	}, o.Limits)
 	var r Result
-	r.found(ops, "linearizable", f)
+	r.Found(ops, "linearizable", f)
 	return r
 }

@@ -5,10 +5,9 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"regexp"
+	"slices"
 	"strings"
 
-	"raftlab/harness/workload"
 	"raftlab/linearizability"
 	"raftlab/linearizability/jepsen"
 	"raftlab/linearizability/transactions"
@@ -53,8 +52,8 @@ type Isolation struct {
 	Explanations []Explanation `json:"explanations,omitempty"`
 
 	report *transactions.Report
-	level  string // that the verdict is about
-	reason string // of the verdict
+	level  promise               // that the verdict is about
+	cause  *transactions.Anomaly // of a FAIL
 }
 
 // Explanation describes one anomaly.
@@ -76,6 +75,50 @@ func (i *Isolation) Pictures() (images [][]byte) {
 	return images
 }
 
+// Cause is the anomaly that made the verdict FAIL.
+type Cause struct {
+	KnownAs string `json:"known_as,omitempty"` // such as "write-skew"
+	Text    string `json:"text"`
+	SVG     string `json:"svg"` // a drawing of its transactions
+}
+
+// Cause returns nil if the transactions keep the level, or if i is nil.
+func (i *Isolation) Cause() *Cause {
+	if i == nil || i.cause == nil {
+		return nil
+	}
+	var b strings.Builder
+	_ = i.report.Draw(&b, *i.cause) // a builder returns no error
+	return &Cause{i.cause.Known, i.cause.Explanation, b.String()}
+}
+
+// transactionCheckers returns the checker for the transactions of a run. It also names the strongest isolation level that holds.
+func transactionCheckers(o Options) ([]Checker, error) {
+	p, err := promised(o)
+	if err != nil {
+		return nil, err
+	}
+	if p.needs == transactions.StrictSerializable {
+		p.name = "strictly serializable"
+	}
+	return []Checker{{p.name, func(ctx context.Context, ops []linearizability.Operation) linearizability.Finding {
+		r, err := recordedTransactions(ctx, linearizability.History{Operations: ops}, o)
+		if err != nil {
+			return linearizability.Finding{Verdict: linearizability.Undecided, Reason: err.Error()}
+		}
+		f := linearizability.Finding{Verdict: r.Verdict, Reason: r.Reason,
+			Examined: fmt.Sprintf("%d transactions with %d reads; strongest isolation level that holds: %s", r.report.Transactions, r.report.Reads, r.report.Strongest())}
+		if a := r.cause; a != nil {
+			for _, t := range a.Transactions {
+				f.Operations = append(f.Operations, t.ID)
+			}
+			r.Violation = proved(ops, linearizability.Pattern(cmp.Or(a.Known, a.Name)), f.Reason, f.Operations)
+		}
+		f.Evidence = r
+		return f
+	}}}, nil
+}
+
 // Transactions judges the transactions of a Jepsen test.
 func Transactions(ctx context.Context, recorded jepsen.History, o Options) (Result, error) {
 	h, err := transactions.FromJepsen(recorded)
@@ -88,10 +131,11 @@ func Transactions(ctx context.Context, recorded jepsen.History, o Options) (Resu
 
 // recordedTransactions judges the transactions of a run of raftlab.
 func recordedTransactions(ctx context.Context, recorded linearizability.History, o Options) (Result, error) {
-	h, err := workload.TransactionHistory(recorded.Operations)
+	h, err := TransactionHistory(recorded.Operations)
 	if err != nil {
 		return Result{}, err
 	}
+	o.Durable = o.Durable || len(recorded.Operations) > 0 && recorded.Operations[0].Origin == nil
 	result, err := Isolated(ctx, h, o)
 	return result.cutOff(recorded.Torn), err
 }
@@ -109,7 +153,7 @@ func Isolated(ctx context.Context, h *transactions.History, o Options) (Result, 
 	if err := o.fitTransactions(); err != nil {
 		return Result{}, err
 	}
-	level, err := transactions.ParseLevel(cmp.Or(o.Level, strictest))
+	level, err := promised(o)
 	if err != nil {
 		return Result{}, err
 	}
@@ -124,9 +168,12 @@ func Isolated(ctx context.Context, h *transactions.History, o Options) (Result, 
 	}
 	result := Result{Model: "transactions", Isolation: isolation(r), Counts: linearizability.Counts{
 		Operations: r.Transactions, OK: r.Committed, Failed: r.Aborted, Unknown: r.Transactions - r.Committed - r.Aborted}}
-	verdict := verdictOn(r, level)
+	result.Isolation.level = level
+	verdict := result.Isolation.verdict()
+	if verdict.Verdict == linearizability.Pass && !h.Changed() {
+		verdict.Verdict, verdict.Reason = linearizability.Undecided, unchanged
+	}
 	verdict.Name = cmp.Or(o.Level, strictest)
-	result.Isolation.level, result.Isolation.reason = verdict.Name, verdict.Reason
 	result.Include(verdict)
 	return result, nil
 }
@@ -156,16 +203,27 @@ func isolation(r *transactions.Report) *Isolation {
 	return i
 }
 
-func verdictOn(r *transactions.Report, level transactions.Level) Check {
-	var c Check
-	switch verdict := r.Verdict(level); {
-	case verdict == transactions.Fail:
-		c.Verdict = linearizability.Fail
-		if a, found := r.Violation(level); found {
-			c.Reason = a.String()
+// verdict decides whether the transactions keep the level, and keeps the cause of a FAIL.
+func (i *Isolation) verdict() Check {
+	r, undecided := i.report, false
+	for _, level := range i.level.demanded() {
+		verdict := r.Verdict(level)
+		if verdict == transactions.Fail {
+			c := Check{Verdict: linearizability.Fail}
+			if a, found := r.Violation(level); found {
+				i.cause, c.Reason = &a, a.String()
+			}
+			return c
 		}
-	case verdict == transactions.Undecided:
+		undecided = undecided || verdict == transactions.Undecided
+	}
+	var c Check
+	switch enough := r.Verdict(i.level.enough); {
+	case undecided || enough == transactions.Undecided:
 		c.Verdict, c.Reason = linearizability.Undecided, "the search for an order of the writes reached its limit; use lists, or let each transaction read a register before it writes it"
+	case enough == transactions.Fail:
+		c.Verdict, c.Reason = linearizability.Undecided, fmt.Sprintf("%[2]v holds and %[3]v does not, and raftlab cannot decide %[1]s, which lies between them; "+
+			"use --level %[2]v, or --level %[3]v", i.level.name, i.level.needs, i.level.enough)
 	case r.Transactions == 0:
 		c.Verdict, c.Reason = linearizability.Undecided, "the history has no operation, so the check could not find a violation"
 	case r.Reads == 0:
@@ -182,14 +240,13 @@ func (i *Isolation) Lines() (lines []string) {
 		return nil
 	}
 	var others []string
-	level, _ := transactions.ParseLevel(i.level) // Isolated has parsed it
-	told := map[string]bool{}                    // the same lost write can break several levels
+	told := map[string]bool{} // the same lost write can break several levels
 	for _, a := range i.report.Anomalies {
-		story, _, _ := strings.Cut(a.Explanation, ". ")
+		story := fmt.Sprint(cmp.Or(a.Known, a.Name), a.Subjects)
 		switch {
-		case a.String() == i.reason:
+		case i.cause != nil && a.Name == i.cause.Name && a.Breaks == i.cause.Breaks:
 			for _, t := range a.Transactions {
-				if regexp.MustCompile(fmt.Sprintf(`\bT%d\b`, t.ID)).MatchString(story) {
+				if slices.Contains(a.Subjects, t.ID) {
 					lines = append(lines, "  "+i.report.Summary(t, a))
 				}
 			}
@@ -198,10 +255,12 @@ func (i *Isolation) Lines() (lines []string) {
 				others = append(others, fmt.Sprintf("if the database promises only %s, use --level strong-%[1]s: strong- also demands the order of real time, without which lost writes can pass", held))
 			}
 		case told[story]:
-		case level.Includes(a.Breaks):
+		case slices.ContainsFunc(i.level.demanded(), func(l transactions.Level) bool { return l.Includes(a.Breaks) }):
 			others = append(others, "also found: "+a.String())
+		case i.level.enough.Includes(a.Breaks):
+			others = append(others, "found, and "+i.level.name+" may forbid it: "+a.String())
 		default:
-			others = append(others, "found, but "+i.level+" allows it: "+a.String())
+			others = append(others, "found, but "+i.level.name+" allows it: "+a.String())
 		}
 		told[story] = true
 	}

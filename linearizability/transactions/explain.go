@@ -10,6 +10,9 @@ import (
 // cycleNames are the names of Adya, and of Cerone and Gotsman, by the weakest level that forbids the cycle.
 var cycleNames = [isolations]string{"G0", "G1c", "G-single", "G-nonadjacent", "G2-item"}
 
+// stepsTold limits the steps in a story. Anomaly.Cycle has all of them.
+const stepsTold = 10
+
 // describe explains the cycle that breaks a level.
 func (j *judge) describe(l Level, a answer) Anomaly {
 	cycle := beginWithRead(a.cycle)
@@ -21,15 +24,18 @@ func (j *judge) describe(l Level, a answer) Anomaly {
 		}
 		result.Cycle = append(result.Cycle, step)
 		result.Transactions = append(result.Transactions, j.h.transaction(link.from))
+		if len(result.Subjects) <= stepsTold {
+			result.Subjects = append(result.Subjects, step.From)
+		}
 	}
 	result.Explanation = j.story(cycle) + " " + consequence(l, j.h.name(cycle[0].from), cycle[len(cycle)-1].kind)
-	switch story := j.lostWrite(cycle); {
+	switch story, subjects := j.lostWrite(cycle); {
 	case a.mutual:
 		result.Explanation = fmt.Sprintf("%s and %s read the same state of %s, and both changed it. So the later one did not see the change of the other one.",
 			j.h.name(cycle[1].from), j.h.name(cycle[0].from), j.h.keyName(cycle[0].key))
 		result.Cycle[1].Text = "assume that " + result.Cycle[1].Text + "; the other order has the same contradiction"
 	case story != "":
-		result.Known, result.Explanation = "lost-write", story
+		result.Known, result.Explanation, result.Subjects = "lost-write", story, subjects
 	case a.either:
 		result.Explanation = "The history does not show the order of all writes, but every order leads to a contradiction such as this one: " + result.Explanation
 	}
@@ -126,10 +132,9 @@ func (j *judge) story(cycle []link) string {
 			return fmt.Sprintf("%s read an old state of %s: %s had changed it and ended before %s began.", first, j.h.keyName(a.key), second, first)
 		}
 	}
-	const told = 10 // Anomaly.Cycle has all steps
 	var reasons []string
 	for i, link := range cycle {
-		if more := len(cycle) - i; i == told && more > 1 {
+		if more := len(cycle) - i; i == stepsTold && more > 1 {
 			reasons = append(reasons, fmt.Sprintf("%d more such steps lead back to %s", more, j.h.name(cycle[0].from)))
 			break
 		}
@@ -141,17 +146,17 @@ func (j *judge) story(cycle []link) string {
 
 // lostWrite tells the story of a committed append that no read shows, although a transaction read the list later. It returns an empty string
 // if the cycle has none. A cycle of writes is the proof, but what a client sees is that its write is lost.
-func (j *judge) lostWrite(cycle []link) string {
+func (j *judge) lostWrite(cycle []link) (story string, subjects []int64) {
 	for _, l := range cycle {
 		if l.kind != ww || j.h.txns[l.to].outcome != Committed || !j.h.keys[l.key].list || j.shown(l.to, l.key) {
 			continue
 		}
 		if reader := j.h.readerAfter(l.to, l.key); reader != none {
 			return fmt.Sprintf("%s appended to %s and committed, but no read shows it, not even that of %s, which began after %[1]s had ended.",
-				j.h.name(l.to), j.h.keyName(l.key), j.h.name(reader))
+				j.h.name(l.to), j.h.keyName(l.key), j.h.name(reader)), []int64{j.h.txns[l.to].id, j.h.txns[reader].id}
 		}
 	}
-	return ""
+	return "", nil
 }
 
 // readerAfter returns a committed transaction that began after t had ended and read the key, or none.

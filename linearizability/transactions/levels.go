@@ -44,11 +44,11 @@ var (
 )
 
 // otherNames are the common names of some levels. Repeatable read and serializable differ only for predicate reads, which these
-// histories do not have.
+// histories do not have. Serializable includes parallel snapshot isolation, as in Elle's consistency_model.clj, so it has no order of time.
 var otherNames = map[string]Level{
 	"strict-serializable":         StrictSerializable,
 	"repeatable-read":             {Serializable, Plain},
-	"parallel-snapshot-isolation": {ConsistentView, Session},
+	"parallel-snapshot-isolation": {ConsistentView, Plain},
 }
 
 func (i Isolation) String() string { return isolationNames[i] }

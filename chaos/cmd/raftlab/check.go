@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -10,6 +11,7 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -17,6 +19,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"raftlab/chaos"
+	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/report"
 	"raftlab/chaos/verdict"
 	"raftlab/harness"
@@ -105,8 +108,8 @@ func checkCommand(stdout io.Writer) *cobra.Command {
 
 The functions and results in the history show its model, and with it the checks. --model sets another one:
 ` + judge.Models() + `
-For a run directory without --model and --initial, the command repeats all checks of the run. Otherwise, or if the directory has no
-record.json, the verdict covers only the history, not the faults, the logs and the state of the nodes. It is UNKNOWN if the history is cut
+For a run directory without --model and --initial, the command repeats all checks of the run, also with --level. Otherwise, or if the
+directory has no record.json, the verdict covers only the history, not the faults, the logs and the state of the nodes. It is UNKNOWN if the history is cut
 off, has changed since the run, or contains too little to find a violation.`,
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) != 1 {
@@ -130,7 +133,7 @@ off, has changed since the run, or contains too little to find a violation.`,
 	}
 	c.Flags().StringVar(&flags.model, "model", "", "what the history must behave like (default: what its functions show)")
 	c.Flags().StringVar(&flags.initial, "initial", "", "value of each register or counter before its first write, or the total of a bank; nil if absent (default: what the first reads show)")
-	c.Flags().StringVar(&flags.level, "level", "", "isolation level that transactions must keep, such as snapshot-isolation (default strict-serializable)")
+	c.Flags().StringVar(&flags.level, "level", "", "isolation level that transactions must keep, such as snapshot-isolation (default: that of the run, or strict-serializable)")
 	c.Flags().StringVar(&flags.memory, "memory", "1GiB", "most memory for the search; does not apply to transactions")
 	c.Flags().DurationVar(&flags.timeout, "timeout", time.Minute, "longest time for the search")
 	c.Flags().BoolVar(&flags.json, "json", false, "print the verdict and its evidence as JSON")
@@ -157,6 +160,14 @@ func (f *checkFlags) options(initial bool) (judge.Options, error) {
 
 // judged judges a run, or only a history. For a history of raftlab, it also checks that the records are complete, and the log positions.
 func judged(ctx context.Context, args []string, o judge.Options) (judge.Result, error) {
+	if o.Model == "" && o.Initial == nil && args[0] != standardInput {
+		record, err := verdict.ReadRecord(directory(args))
+		if err == nil && len(record.History.Operations) > 0 {
+			return judgedRun(ctx, record, directory(args), o)
+		} else if err != nil && !errors.Is(err, verdict.ErrNoRecord) {
+			return judge.Result{}, usage("%w", err)
+		}
+	}
 	if foreign(args) {
 		history, err := judge.Read(args[0])
 		if err != nil {
@@ -175,14 +186,6 @@ func judged(ctx context.Context, args []string, o judge.Options) (judge.Result, 
 	if err != nil {
 		return judge.Result{}, err
 	}
-	if o.Model == "" && o.Initial == nil && o.Level == "" {
-		record, err := verdict.ReadRecord(directory(args))
-		if err == nil {
-			return judgeRun(ctx, record, o)
-		} else if !errors.Is(err, verdict.ErrNoRecord) {
-			return judge.Result{}, usage("%w", err)
-		}
-	}
 	result, err := judge.History(ctx, run.History, o)
 	if err != nil {
 		return result, usage("check: %w", err)
@@ -191,6 +194,26 @@ func judged(ctx context.Context, args []string, o judge.Options) (judge.Result, 
 	result.Include(judge.Check{Name: "records", Verdict: linearizability.Verdict(records.Verdict), Reason: records.Reason})
 	result.Include(logOrder(run.History))
 	return result, nil
+}
+
+// judgedRun repeats all checks of a run: of the history, the faults, and the states and logs of the nodes.
+func judgedRun(ctx context.Context, record verdict.Record, dir string, o judge.Options) (judge.Result, error) {
+	run, err := verdict.JudgeAgain(ctx, record, dir, o)
+	if err != nil {
+		return judge.Result{}, usage("check: %w", err)
+	}
+	r := run.Evidence
+	r.Verdict, r.Reason, r.Model, r.Counts, r.Checks = run.Verdict, run.Reason, record.WorkloadName, run.Counts, nil
+	if r.Verdict == verdict.Pass {
+		r.Reason = ""
+	}
+	if r.Verdict != verdict.Fail { // a failure of the lab excuses them
+		r.Violation, r.Violations = nil, nil
+	}
+	for _, c := range run.Checks {
+		r.Checks = append(r.Checks, judge.Check{Name: c.Name, Verdict: c.Verdict, Reason: cmp.Or(c.Reason, c.Looked)})
+	}
+	return r, nil
 }
 
 func logOrder(history linearizability.History) judge.Check {
@@ -216,8 +239,10 @@ func foreign(args []string) bool {
 	if !info.IsDir() {
 		return !linearizability.RecordedFile(args[0])
 	}
-	_, err = report.Read(args[0])
-	return errors.Is(err, report.ErrNoRun)
+	return !slices.ContainsFunc([]string{"run.json", harness.HistoryFile}, func(name string) bool {
+		_, err := os.Stat(filepath.Join(args[0], name))
+		return !errors.Is(err, fs.ErrNotExist)
+	})
 }
 
 func (f *checkFlags) print(stdout io.Writer, result judge.Result) error {
@@ -230,11 +255,11 @@ func (f *checkFlags) print(stdout io.Writer, result judge.Result) error {
 		return exit{code: chaos.ExitCode(chaos.Verdict(result.Verdict))}
 	}
 	for _, check := range result.Checks {
-		fmt.Fprintf(stdout, "check %-26s  %-7s  %s\n", check.Name, check.Verdict, check.Reason)
+		fmt.Fprintf(stdout, "check %-26s  %-7s  %s\n", check.Name, check.Verdict, humanize.Printable(check.Reason))
 	}
 	if result.Isolation != nil {
 		for _, line := range result.Isolation.Lines() {
-			fmt.Fprintln(stdout, line)
+			fmt.Fprintln(stdout, humanize.Printable(line))
 		}
 	}
 	fmt.Fprintf(stdout, "%s\n", result.Verdict)

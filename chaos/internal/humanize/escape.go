@@ -1,0 +1,25 @@
+package humanize
+
+import (
+	"strconv"
+	"strings"
+	"unicode"
+)
+
+// Printable returns the text on one line, without characters that a terminal would execute. They are written as in Go, such as \n or \x1b.
+func Printable(text string) string {
+	var b strings.Builder
+	for _, r := range text {
+		if unicode.IsControl(r) || unicode.In(r, unicode.Zl, unicode.Zp, unicode.Bidi_Control) {
+			b.WriteString(strings.Trim(strconv.QuoteRune(r), "'"))
+		} else {
+			b.WriteRune(r)
+		}
+	}
+	return b.String()
+}
+
+var markup = strings.NewReplacer("<", "&lt;", ">", "&gt;", "&", "&amp;", `\`, `\\`, "`", "\\`", "*", `\*`, "_", `\_`, "[", `\[`, "]", `\]`, "|", `\|`, "~", `\~`)
+
+// Markdown returns one line of Markdown that shows the text as it is, so that a value of the tested system becomes no tag, link or image.
+func Markdown(text string) string { return markup.Replace(Printable(text)) }
