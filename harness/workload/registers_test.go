@@ -159,10 +159,10 @@ func TestSessionsNeedARepeatedWriteThatSucceeded(t *testing.T) {
 	op := func(attempts int, outcome linearizability.Outcome) linearizability.Operation {
 		return linearizability.Operation{Kind: linearizability.Put, Result: linearizability.Result{Outcome: outcome, Attempts: attempts}}
 	}
-	if f := repeated(t.Context(), []linearizability.Operation{op(0, linearizability.OK), op(3, linearizability.Unknown)}); f.Verdict != linearizability.Undecided {
+	if f := Sessions.Checkers[1].Check(t.Context(), []linearizability.Operation{op(0, linearizability.OK), op(3, linearizability.Unknown)}); f.Verdict != linearizability.Undecided {
 		t.Errorf("without a successful repeated write, the checker returned %+v, want the verdict undecided", f)
 	}
-	if f := repeated(t.Context(), []linearizability.Operation{op(2, linearizability.OK)}); f.Verdict != linearizability.Pass {
+	if f := Sessions.Checkers[1].Check(t.Context(), []linearizability.Operation{op(2, linearizability.OK)}); f.Verdict != linearizability.Pass {
 		t.Errorf("after a successful repeated write, the checker returned %+v, want PASS", f)
 	}
 }

@@ -1,0 +1,33 @@
+package internal
+
+import (
+	"os/exec"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// forbid fails the test if the packages import, directly or not, a package in one of the directories.
+func forbid(t *testing.T, packages string, directories ...string) {
+	t.Helper()
+	list := exec.CommandContext(t.Context(), "go", "list", "-deps", "-tags", "lab", "-f", "{{with .Module}}{{if .Main}}{{.Path}} {{$.ImportPath}}{{end}}{{end}}", packages)
+	out, err := list.Output()
+	lines := strings.Split(strings.TrimSpace(string(out)), "\n")
+	if err != nil || len(lines) < 2 {
+		t.Fatalf("%v lists %q: %v", list, out, err)
+	}
+	for _, line := range lines {
+		module, path, _ := strings.Cut(line, " ")
+		if top, _, _ := strings.Cut(strings.TrimPrefix(path, module+"/"), "/"); slices.Contains(directories, top) {
+			t.Errorf("%s depends on %s; move what both need to the directory internal", packages, path)
+		}
+	}
+}
+
+func TestTheCheckersImportNothingAboveThem(t *testing.T) {
+	forbid(t, "../linearizability/...", "harness", "chaos", "node", "raft")
+}
+
+func TestRaftdImportsNothingFromTheLab(t *testing.T) {
+	forbid(t, "../node/cmd/raftd", "harness", "chaos", "linearizability")
+}
