@@ -6,6 +6,7 @@ const finished = int32(1<<31 - 1)
 // tarjan finds strongly connected components with an explicit stack, because a path can be as long as the history.
 type tarjan struct {
 	*nodes
+	within      []bool  // by node: the search may enter it
 	number, low []int32 // by node; zero before the visit
 	visited     int32
 	frames      []frame
@@ -20,9 +21,9 @@ type frame struct {
 	at, end int // the successors that are left are pending[at:end]
 }
 
-// components returns the number of the component of each node, or zero for a node that is on no cycle.
+// components returns the number of the component of each node, or zero for a node that is on no cycle within `rest`.
 func (n *nodes) components(rest []bool) (component []int32, count int32) {
-	t := tarjan{nodes: n, number: make([]int32, n.total), low: make([]int32, n.total), component: make([]int32, n.total)}
+	t := tarjan{nodes: n, within: rest, number: make([]int32, n.total), low: make([]int32, n.total), component: make([]int32, n.total)}
 	for root := range n.total {
 		if rest[root] && t.number[root] == 0 {
 			t.visit(root)
@@ -36,7 +37,11 @@ func (t *tarjan) enter(node int32) {
 	t.number[node], t.low[node] = t.visited, t.visited
 	t.stack = append(t.stack, node)
 	at := len(t.pending)
-	t.successors(node, func(to int32) { t.pending = append(t.pending, to) })
+	t.successors(node, func(to int32) {
+		if t.within[to] {
+			t.pending = append(t.pending, to)
+		}
+	})
 	t.frames = append(t.frames, frame{node, at, len(t.pending)})
 }
 

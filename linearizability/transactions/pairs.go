@@ -6,90 +6,156 @@ import (
 	"github.com/crillab/gophersat/solver"
 )
 
-// pairs are pairs of free versions of one key. Each pair is a variable of the SAT solver.
+// pairs are pairs of free versions of one key. Each pair is a variable of the SAT solver. Pairs that no clauses connect belong to
+// different problems, and a long history has many small ones.
 type pairs struct {
-	variables map[[2]int32]int // the variable is false if the first version comes before the second one
-	all       [][2]int32       // by variable, from 1
-	clauses   [][]int
+	variables map[[2]int32]*variable // by the two versions, the lower one first
+	of        map[int32][]*variable  // by version
+	changed   []*problem             // the problems with new clauses
 }
 
-// literal returns the literal for "a comes before b". A new variable is false for the present order, because the solver prefers false
-// and so changes as little as possible.
-func (p *pairs) literal(a, b int32) int {
-	if x, ok := p.variables[[2]int32{a, b}]; ok {
-		return -x
-	}
-	if x, ok := p.variables[[2]int32{b, a}]; ok {
-		return x
-	}
-	p.all = append(p.all, [2]int32{a, b})
-	p.variables[[2]int32{a, b}] = len(p.all)
-	return -len(p.all)
+// variable is the order of two versions.
+type variable struct {
+	order   [2]int32 // the order that is tried now
+	problem *problem
+	number  int // for the solver
 }
 
-// forbid excludes all orders in which the first version of each pair comes before the second one. Without a pair, it returns false.
-func (p *pairs) forbid(order [][2]int32) bool {
-	var clause []int
-	for _, pair := range order {
-		if literal := -p.literal(pair[0], pair[1]); !slices.Contains(clause, literal) {
-			clause = append(clause, literal)
+// problem is a set of clauses that share variables.
+type problem struct {
+	variables []*variable
+	clauses   []clause
+	changed   bool
+}
+
+// clause excludes all orders in which the first version of each pair comes before the second one.
+type clause struct {
+	pairs [][2]int32
+	cycle []link // the cycle that such an order has; nil if the pairs themselves form a circle
+}
+
+func unordered(pair [2]int32) [2]int32 { return [2]int32{min(pair[0], pair[1]), max(pair[0], pair[1])} }
+
+// forbid adds a clause with at least one pair.
+func (p *pairs) forbid(c clause) {
+	var joint *problem
+	for _, pair := range c.pairs {
+		x := p.variables[unordered(pair)]
+		if x == nil {
+			x = &variable{order: pair}
+			x.problem = &problem{variables: []*variable{x}}
+			p.variables[unordered(pair)] = x
+			p.of[pair[0]], p.of[pair[1]] = append(p.of[pair[0]], x), append(p.of[pair[1]], x)
 		}
+		joint = join(joint, x.problem)
 	}
-	if len(clause) > 0 {
-		p.clauses = append(p.clauses, clause)
+	if joint.clauses = append(joint.clauses, c); !joint.changed {
+		joint.changed, p.changed = true, append(p.changed, joint)
 	}
-	return len(clause) > 0
 }
 
-// solve returns an order for each pair, or false if every order is excluded.
-func (p *pairs) solve() (chosen [][2]int32, ok bool) {
-	s := solver.New(solver.ParseSliceNb(p.clauses, len(p.all)))
-	if s.Solve() != solver.Sat {
-		return nil, false
+// forbidden reports whether one of the last clauses about these pairs has exactly these pairs. The search finds a cycle from each of its
+// transactions.
+func (p *pairs) forbidden(pairs [][2]int32) bool {
+	x := p.variables[unordered(pairs[0])]
+	return x != nil && slices.ContainsFunc(x.problem.clauses[max(0, len(x.problem.clauses)-16):], func(c clause) bool {
+		return len(c.pairs) == len(pairs) && !slices.ContainsFunc(pairs, func(pair [2]int32) bool { return !slices.Contains(c.pairs, pair) })
+	})
+}
+
+// join moves the smaller problem into the larger one, and returns the larger one.
+func join(a, b *problem) *problem {
+	if a == nil || a == b {
+		return b
 	}
-	for i, swapped := range s.Model() {
-		pair := p.all[i]
-		if swapped {
-			pair[0], pair[1] = pair[1], pair[0]
+	if len(a.variables) < len(b.variables) {
+		a, b = b, a
+	}
+	for _, x := range b.variables {
+		x.problem = a
+	}
+	a.variables, a.clauses = append(a.variables, b.variables...), append(a.clauses, b.clauses...)
+	*b = problem{}
+	return a
+}
+
+// solve chooses an order for the pairs of each changed problem, and returns a version of each pair that it has swapped. If every order of a
+// problem is excluded, solve returns this problem.
+func (p *pairs) solve() (swapped []int32, unsolvable *problem) {
+	for _, q := range p.changed {
+		if !q.changed {
+			continue // it has joined another problem
 		}
-		chosen = append(chosen, pair)
-	}
-	return chosen, true
-}
-
-// arrange changes an order as little as needed, so that the versions in earlier[v] come before v. If they form a circle, arrange
-// returns its pairs.
-func arrange(order []int32, earlier map[int32][]int32) (sorted []int32, circle [][2]int32) {
-	const open, done = 1, 2
-	state := map[int32]int{}
-	var path []int32
-	var visit func(int32) bool
-	visit = func(v int32) bool {
-		path = append(path, v)
-		state[v] = open
-		for _, before := range earlier[v] {
-			switch state[before] {
-			case open:
-				path = path[slices.Index(path, before):]
-				for i, version := range path {
-					circle = append(circle, [2]int32{path[(i+1)%len(path)], version})
+		q.changed = false
+		for i, x := range q.variables {
+			x.number = i + 1
+		}
+		// A variable is false for the present order, because the solver prefers false and so changes as little as possible.
+		clauses := make([][]int, len(q.clauses))
+		for i, c := range q.clauses {
+			for _, pair := range c.pairs {
+				x := p.variables[unordered(pair)]
+				literal := x.number
+				if x.order != pair {
+					literal = -literal
 				}
-				return false
-			case 0:
-				if !visit(before) {
-					return false
+				if !slices.Contains(clauses[i], literal) {
+					clauses[i] = append(clauses[i], literal)
 				}
 			}
 		}
-		path = path[:len(path)-1]
-		state[v] = done
-		sorted = append(sorted, v)
-		return true
-	}
-	for _, v := range order {
-		if state[v] == 0 && !visit(v) {
-			return nil, circle
+		s := solver.New(solver.ParseSliceNb(clauses, len(q.variables)))
+		if s.Solve() != solver.Sat {
+			return nil, q
+		}
+		for i, swap := range s.Model() {
+			if x := q.variables[i]; swap {
+				x.order[0], x.order[1] = x.order[1], x.order[0]
+				swapped = append(swapped, x.order[0])
+			}
 		}
 	}
-	return sorted, nil
+	p.changed = p.changed[:0]
+	return swapped, nil
+}
+
+// arrange changes the order of a group, whose first version is `first`, as little as needed to agree with the pairs. If pairs form
+// circles, arrange forbids them and returns false.
+func (p *pairs) arrange(order []int32, first int32) ([]int32, bool) {
+	const open, done = 1, 2
+	state := make([]uint8, len(order))
+	sorted := make([]int32, 0, len(order))
+	var path []int32
+	var circles []clause
+	var visit func(int32)
+	visit = func(v int32) {
+		path = append(path, v)
+		state[v-first] = open
+		for _, x := range p.of[v] {
+			switch before := x.order[0]; {
+			case before == v:
+			case state[before-first] == open:
+				var circle clause
+				members := path[slices.Index(path, before):]
+				for i, version := range members {
+					circle.pairs = append(circle.pairs, [2]int32{members[(i+1)%len(members)], version})
+				}
+				circles = append(circles, circle)
+			case state[before-first] == 0:
+				visit(before)
+			}
+		}
+		path = path[:len(path)-1]
+		state[v-first] = done
+		sorted = append(sorted, v)
+	}
+	for _, v := range order {
+		if state[v-first] == 0 {
+			visit(v)
+		}
+	}
+	for _, circle := range circles {
+		p.forbid(circle)
+	}
+	return sorted, circles == nil
 }

@@ -6,7 +6,7 @@ import (
 )
 
 // schedule sorts the nodes of a graph without cycles again, so that the order is close to the order of the calls. Most databases
-// commit in about this order, so it is a good first guess for the order of the free versions.
+// commit in about this order, so a reader expects this order of the free versions in an explanation.
 //
 // A transaction that must precede an early one is itself early: a late read of an old version belongs to the time of the old version.
 func (n *nodes) schedule(order []int32) []int32 {

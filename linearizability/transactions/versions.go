@@ -18,6 +18,7 @@ type versions struct {
 	readFrom  []int32 // by version: index of its first reader
 	groups    []int32 // the first free version of each key that has several
 	next      []int32 // by version: the next version in the order that is tried now; nil for the order of the numbers
+	replaced  []int32 // see replacements
 	found     findings
 }
 
