@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"raftlab/chaos"
+	"raftlab/chaos/internal/launch"
 	"raftlab/chaos/mutants"
 )
 
@@ -75,7 +76,7 @@ func (o *bugsOptions) run(stdout io.Writer, ids []string) error {
 	if o.build != "" {
 		return all[0].Build(ctx, m.Root, o.build)
 	}
-	if _, _, err := sweep(ctx, stdout, "runs"); err != nil {
+	if _, _, err := launch.Sweep(ctx, stdout, "runs"); err != nil {
 		return err
 	}
 	defer func() { _ = m.Close() }()
@@ -94,7 +95,7 @@ func (o *bugsOptions) validate() error {
 	if len(o.layers) == 0 {
 		return usage("--layers is empty; use %s", strings.Join(mutants.Layers(), ", "))
 	}
-	return cmp.Or(within("seeds", o.seeds, 1, seedsMax), within("tries", o.tries, 1, countMax))
+	return cmp.Or(within("seeds", o.seeds, 1, seedsMax), within("tries", o.tries, 1, launch.CountMax))
 }
 
 func (o *bugsOptions) layersFor(m mutants.Mutant) []string {

@@ -19,6 +19,7 @@ import (
 
 	"raftlab/chaos"
 	"raftlab/chaos/campaign"
+	"raftlab/chaos/internal/launch"
 	"raftlab/chaos/report"
 )
 
@@ -96,7 +97,7 @@ func (c *campaignOptions) do(stdout, progress io.Writer) error {
 	if len(c.Scenarios) > 0 {
 		runs = "repeat"
 	}
-	if err := cmp.Or(within(runs, c.Runs, 1, seedsMax), within("parallel", c.Parallel, 1, countMax)); err != nil {
+	if err := cmp.Or(within(runs, c.Runs, 1, seedsMax), within("parallel", c.Parallel, 1, launch.CountMax)); err != nil {
 		return err
 	}
 	c.First = rand.Uint64N(1 << 40)
@@ -110,20 +111,20 @@ func (c *campaignOptions) do(stdout, progress io.Writer) error {
 		return c.runPart()
 	}
 	for i := range c.Scenarios {
-		o, err := c.test(i * c.Runs)
+		p, err := c.plan(i * c.Runs)
 		if err != nil {
 			return err
 		}
 		switch {
-		case o.adopted() && c.Image != "":
+		case p.Adopted() && c.Image != "":
 			return usage("--kubernetes starts new nodes in the pods of the campaign; to test nodes that run already, use --in-cluster after -- instead")
-		case o.adopted() && c.Parallel > 1:
+		case p.Adopted() && c.Parallel > 1:
 			return usage("--parallel %d is not possible, because all runs use the same nodes; use --parallel 1", c.Parallel)
 		}
 	}
 	ctx, stop := interruptible()
 	defer stop()
-	c.Lab, c.Progress, c.Arguments = strings.Join(calledAs(os.Args[0]), " "), progress, c.arguments
+	c.Lab, c.Progress, c.Arguments = strings.Join(launch.CalledAs(os.Args[0]), " "), progress, c.arguments
 	return ended(ctx, c.Run(ctx, stdout))
 }
 
@@ -162,10 +163,10 @@ func (c *campaignOptions) runPart() error {
 // of each run, and how often it runs.
 var campaignSets = []string{"seed", "schedule", "faults", "for", "count", "until-fail", "parallel", "dry-run"}
 
-// The method test returns the options of `raftlab run` for one part of the campaign.
-func (c *campaignOptions) test(part int) (*options, error) {
-	var o options
-	flags := o.flags()
+// plan returns the run of one part of the campaign.
+func (c *campaignOptions) plan(part int) (*launch.Plan, error) {
+	f := launch.NewFlags()
+	flags := f.Set
 	if err := flags.Parse(c.runFlags); err != nil {
 		return nil, usage("the flags after -- are not valid for raftlab run: %w", err)
 	}
@@ -180,23 +181,23 @@ func (c *campaignOptions) test(part int) (*options, error) {
 	if err := flags.Set("seed", fmt.Sprint(c.First+uint64(part%c.Runs))); err != nil {
 		return nil, err
 	}
-	o.scenario = c.Scenarios[part/c.Runs]
-	if strings.Contains(o.System, ",") {
+	f.Scenario = c.Scenarios[part/c.Runs]
+	if strings.Contains(f.System, ",") {
 		return nil, usage("give one --system")
 	}
-	return &o, o.complete(flags)
+	return f.Plan()
 }
 
 func (c *campaignOptions) runTest(part int) (campaign.Result, error) {
 	r := campaign.Result{Scenario: c.Scenarios[part/c.Runs]}
-	o, err := c.test(part)
+	p, err := c.plan(part)
 	if err != nil {
 		return r, err
 	}
 	ctx, stop := interruptible()
 	defer stop()
 	began := time.Now()
-	end, err := o.run(ctx, os.Stderr)
+	end, err := execute(ctx, os.Stderr, p)
 	if err != nil {
 		return r, err
 	}
@@ -207,7 +208,7 @@ func (c *campaignOptions) runTest(part int) (campaign.Result, error) {
 	if end.ExitCode == chaos.ExitInterrupted {
 		return r, exit{chaos.ExitInterrupted, errors.New("interrupted")}
 	}
-	_, repeat, _ := strings.Cut(o.again(), " run ")
+	_, repeat, _ := strings.Cut(p.Command(), " run ")
 	r.AddReported(end.Verdict, end.Reason, "run "+repeat, filepath.Join(end.Dir, report.FileName))
 	return r, nil
 }

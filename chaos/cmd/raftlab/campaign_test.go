@@ -76,11 +76,11 @@ func TestACampaignRefusesFlagsThatReplaceItsScenarioOrSeeds(t *testing.T) {
 		"--count 3": "--count is not possible", "--dry-run": "--dry-run is not possible", "--nodes 3 kill-all": `"kill-all" is not possible after --`, "--nodes 3": "",
 	} {
 		c := campaignOptions{Campaign: campaign.Campaign{Scenarios: []string{"kill-leader"}, Runs: 2, First: 7}, runFlags: strings.Fields(flags)}
-		o, err := c.test(1)
+		o, err := c.plan(1)
 		if want != "" && (exitFor(err).code != chaos.ExitUsage || !strings.Contains(err.Error(), want)) {
 			t.Errorf("raftlab campaign run kill-leader -- %s: got the error %v, want %q", flags, err, want)
 		}
-		if want == "" && (err != nil || o.schedule.Seed != 8 || o.Nodes != 3) {
+		if want == "" && (err != nil || o.Schedule.Seed != 8 || o.Nodes != 3) {
 			t.Errorf("raftlab campaign run kill-leader -- %s: got %+v, %v; want seed 8 and 3 nodes", flags, o, err)
 		}
 	}

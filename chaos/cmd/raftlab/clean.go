@@ -7,21 +7,16 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"slices"
-	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/launch"
 	"raftlab/chaos/manual"
 	"raftlab/harness"
 	"raftlab/harness/cluster/docker"
-	"raftlab/harness/scratch"
 )
-
-const sweepTimeout = 60 * time.Second
 
 func cleanCommand(stdout io.Writer) *cobra.Command {
 	var out, run, backend, namespace, powerOn string
@@ -40,7 +35,7 @@ ended, name it with --run.
 If Docker does not answer, clean cannot heal faults in containers, and the exit code is 3.`,
 		Args: noWords,
 		RunE: func(*cobra.Command, []string) error {
-			ctx, cancel := context.WithTimeout(context.Background(), sweepTimeout)
+			ctx, cancel := context.WithTimeout(context.Background(), launch.SweepTimeout)
 			defer cancel()
 			id, known := runID(out, run)
 			switch backend {
@@ -49,7 +44,7 @@ If Docker does not answer, clean cannot heal faults in containers, and the exit 
 					return usage("--namespace and --power-on need --backend kubernetes")
 				}
 			case "kubernetes":
-				return cleanPods(ctx, stdout, out, namespace, powerOn, id)
+				return launch.CleanPods(ctx, stdout, out, namespace, powerOn, id)
 			default:
 				return usage("--backend %q must be kubernetes; to clean up on this machine, omit --backend", backend)
 			}
@@ -61,7 +56,7 @@ If Docker does not answer, clean cannot heal faults in containers, and the exit 
 			}
 			byHand, manually := manual.HealAll(ctx, stdout, out, id)
 			removed, err := docker.Sweep(ctx, id)
-			sayRemoved(stdout, removed, "")
+			launch.SayRemoved(stdout, removed, "")
 			if err == nil && !known && !byHand && len(removed) == 0 {
 				return usage("--run %s: there is no such run in %s, and Docker has no containers with this run id", run, out)
 			}
@@ -100,7 +95,7 @@ func runID(out, run string) (id string, found bool) {
 func clean(ctx context.Context, stdout io.Writer, out string) error {
 	// If HealAll fails, the agents of its faults remain, because sweep keeps containers that have no owner.
 	_, manually := manual.HealAll(ctx, stdout, out, "")
-	kept, open, err := sweep(ctx, stdout, out)
+	kept, open, err := launch.Sweep(ctx, stdout, out)
 	for _, run := range kept {
 		fmt.Fprintln(stdout, "containers not removed:", run)
 	}
@@ -108,91 +103,4 @@ func clean(ctx context.Context, stdout io.Writer, out string) error {
 		err = fmt.Errorf("%s in containers could not be healed, because Docker does not answer; start Docker and run raftlab clean again", humanize.Count(open, "fault"))
 	}
 	return errors.Join(manually, err)
-}
-
-// sweep removes the containers and files of killed runs, and marks their faults as healed in the journals. The directory `out`
-// contains the run directories. sweep returns a sentence about each run that may still be active, and the number of faults that are
-// not healed because Docker does not answer.
-func sweep(ctx context.Context, stdout io.Writer, out string) (kept []string, open int, err error) {
-	removed, kept, err := docker.SweepAbandoned(ctx)
-	noDocker := errors.Is(err, docker.ErrUnavailable)
-	if noDocker {
-		err = nil
-	}
-	errs := []error{err}
-	sayRemoved(stdout, removed, ownerEnded)
-	abandoned, err := scratch.Abandoned()
-	errs = append(errs, err)
-	for _, dir := range abandoned {
-		sayRemoved(stdout, []string{dir.Path()}, ownerEnded)
-		errs = append(errs, dir.Close())
-	}
-	var remaining []string // runs that may be active, and runs with faults that could not be healed
-	if !noDocker {
-		remaining, err = docker.Runs(ctx)
-		noDocker = err != nil
-		errs = append(errs, err)
-	}
-	journals, err := fault.Journals(out)
-	if err != nil {
-		return kept, 0, usage("--out %q: %w", out, err)
-	}
-	for _, path := range journals {
-		if slices.Contains(remaining, harness.RunID(filepath.Dir(path))) {
-			continue
-		}
-		left, err := closeJournal(stdout, path, func(backend string) bool {
-			return backend == "process" || backend != "kubernetes" && !noDocker
-		})
-		open += left
-		errs = append(errs, err)
-	}
-	return kept, open, errors.Join(errs...)
-}
-
-const ownerEnded = ": the process that created it has ended"
-
-func sayRemoved(stdout io.Writer, removed []string, why string) {
-	for _, what := range removed {
-		fmt.Fprintf(stdout, "removed %s%s\n", what, why)
-	}
-}
-
-// closeJournal marks the open faults in the journal of a killed run as healed, if `healed` returns true for their backend. The
-// result `left` is the number of faults that stay open because Docker does not answer.
-func closeJournal(stdout io.Writer, path string, healed func(backend string) bool) (left int, err error) {
-	run, err := scratch.Hold(filepath.Dir(path))
-	if errors.Is(err, scratch.ErrInUse) {
-		return 0, nil // the run is still active, and heals its faults itself
-	}
-	if err != nil {
-		return 0, err
-	}
-	defer run.Release()
-	open, err := fault.Unfinished(path)
-	if err != nil || len(open) == 0 {
-		return 0, err
-	}
-	var gone []fault.JournalEntry
-	for _, e := range open {
-		what := "its nodes no longer exist"
-		switch {
-		case healed(e.Backend):
-			gone = append(gone, e)
-			if e.Backend == "kubernetes" || e.Backend == "compose" {
-				what = "it is healed now"
-			}
-		case e.Backend == "kubernetes":
-			what = "raftlab clean --backend kubernetes heals it"
-		default:
-			left++
-			what = "Docker does not answer; start Docker and run raftlab clean again"
-		}
-		fmt.Fprintf(stdout, "%s: fault #%d %s on %s (%s) was not healed by the run; %s\n",
-			filepath.Dir(path), e.Number, e.Fault, strings.Join(e.Nodes, " "), e.Backend, what)
-	}
-	if len(gone) == 0 {
-		return left, nil
-	}
-	return left, fault.CloseIntents(path, gone)
 }

@@ -9,10 +9,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"sync/atomic"
 	"testing"
-
-	"golang.org/x/sync/errgroup"
 
 	"raftlab/chaos"
 	"raftlab/chaos/fault"
@@ -234,37 +231,5 @@ func TestARunWithAWrongProjectIsRefusedAndLeavesNoDirectory(t *testing.T) {
 	}
 	if got := invoke(t, docker, "fault", "status", "--project", "shop"); got.code != chaos.ExitPass || !strings.Contains(got.stdout, "web   running") {
 		t.Errorf("raftlab fault status: exit code %d, want %d and a row for web, although web has no port:\n%s%s", got.code, chaos.ExitPass, got.stdout, got.stderr)
-	}
-}
-
-func TestParallelRunsBuildAMissingImageOnce(t *testing.T) {
-	var built atomic.Int32
-	engine := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		w.Header().Set("Api-Version", "1.41")
-		w.Header().Set("Content-Type", "application/json")
-		switch path := r.URL.Path; {
-		case strings.HasSuffix(path, "/_ping"):
-		case strings.HasSuffix(path, "/build"):
-			built.Add(1)
-			fmt.Fprint(w, "{}")
-		case strings.HasSuffix(path, "/images/mine:1/json") && built.Load() > 0:
-			fmt.Fprint(w, `{"Id": "image"}`)
-		default:
-			w.WriteHeader(http.StatusNotFound)
-			fmt.Fprint(w, `{"message": "not found"}`)
-		}
-	}))
-	defer engine.Close()
-	t.Setenv("DOCKER_HOST", "tcp://"+engine.Listener.Addr().String())
-	var runs errgroup.Group
-	for range 2 {
-		o := &options{adapter: adapter{name: "mine", image: "mine:1", program: "mine", module: "harness", pkg: "./testdata/kvd"}}
-		runs.Go(func() error {
-			_, err := o.findImage(t.Context(), t.TempDir())
-			return err
-		})
-	}
-	if err := runs.Wait(); err != nil || built.Load() != 1 {
-		t.Errorf("two runs built the image %d times, want once; error %v", built.Load(), err)
 	}
 }

@@ -24,7 +24,7 @@ func clientTestCommand(stdout, stderr io.Writer) *cobra.Command {
 reported a lost answer as unknown, and not as a success or a failure. The program talks to a small server with the HTTP API
 of raftd, or with --endpoint to your own server, which must be running.
 
-harness/CLIENTS.md documents the protocol. Exit codes: 0 the program is honest, 1 it is not, 2 this is not known, because a test
+raftlab help client documents the protocol. Exit codes: 0 the program is honest, 1 it is not, 2 this is not known, because a test
 was not possible, 3 the program does not work at all.`,
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) != 1 {

@@ -12,6 +12,7 @@ import (
 	"raftlab/chaos"
 	"raftlab/chaos/doctor"
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/launch"
 )
 
 func doctorCommand(stdout io.Writer) *cobra.Command {
@@ -38,7 +39,7 @@ func doctorCommand(stdout io.Writer) *cobra.Command {
 			return nil
 		},
 	}
-	c.Flags().StringVar(&image, "image", nodeImage, "image of a node")
+	c.Flags().StringVar(&image, "image", launch.NodeImage, "image of a node")
 	c.Flags().StringVar(&out, "out", "runs", "directory that contains the run directories")
 	return c
 }

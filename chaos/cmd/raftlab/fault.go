@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/launch"
 	"raftlab/chaos/manual"
 	"raftlab/harness/cluster/docker"
 )
@@ -61,16 +62,16 @@ The faults are listed in runs/by-hand. raftlab clean heals them too.`,
 			ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 			defer cancel()
 			// Only `partition` needs the agent of this image, and says so if the image is missing.
-			if _, err := findOwnImage(ctx, nodeImage); err != nil && !errors.As(err, new(docker.ImageMissing)) {
+			if _, err := launch.FindOwnImage(ctx, launch.NodeImage); err != nil && !errors.As(err, new(docker.ImageMissing)) {
 				return err
 			}
-			p, err := manual.OpenWith(ctx, stdout, project, out, nodeImage)
+			p, err := manual.OpenWith(ctx, stdout, project, out, launch.NodeImage)
 			if err != nil {
 				return err
 			}
 			defer p.Close()
 			if tokenFile != "" {
-				token, err := tokenIn(tokenFile)
+				token, err := launch.TokenIn(tokenFile)
 				if err != nil {
 					return err
 				}

@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"raftlab/chaos"
+	"raftlab/chaos/internal/launch"
 	"raftlab/harness"
 	"raftlab/harness/cluster/compose"
 	"raftlab/harness/examples/clients"
@@ -46,7 +47,7 @@ What exists already stays as it is. After a change, run init again: it then only
 		RunE: func(_ *cobra.Command, args []string) error {
 			dir := "."
 			if len(args) > 0 {
-				if dir = args[0]; !isPath(dir) {
+				if dir = args[0]; !launch.IsPath(dir) {
 					dir = "." + string(filepath.Separator) + dir // without it, --system looks for a system of the gallery
 				}
 			}
@@ -55,7 +56,7 @@ What exists already stays as it is. After a change, run init again: it then only
 				return err
 			}
 			if writeOnly || adapt {
-				fmt.Fprintf(stdout, "next    raftlab init%s    # tests the client, and runs it without faults\n", strings.TrimSuffix(" "+quoted(dir), " ."))
+				fmt.Fprintf(stdout, "next    raftlab init%s    # tests the client, and runs it without faults\n", strings.TrimSuffix(" "+launch.Quoted(dir), " ."))
 				return nil
 			}
 			return tryFolder(stdout, dir)
@@ -217,33 +218,30 @@ func writeClient(stdout io.Writer, dir, example string) (name string, err error)
 
 // tryFolder tests the client with the nodes of the folder, and runs the scenario no-faults.
 func tryFolder(stdout io.Writer, dir string) error {
-	o := &options{scenario: "no-faults"}
-	flags := o.flags()
-	if err := flags.Set("system", dir); err != nil {
+	flags := launch.NewFlags()
+	flags.Scenario, flags.System = "no-faults", dir
+	p, err := flags.Plan()
+	if err != nil {
 		return err
 	}
-	if err := o.complete(flags); err != nil {
-		return err
-	}
-	o.testClient = true
 	ctx, stop := interruptible()
 	defer stop()
-	result, err := o.run(ctx, stdout)
+	result, err := execute(ctx, stdout, p, withTrial(p))
 	if err != nil {
 		return err
 	}
 	switch result.Verdict {
 	case chaos.Pass:
-		fmt.Fprintf(stdout, "next    raftlab run %s --system %s\n", o.firstFaults(), quoted(dir))
+		fmt.Fprintf(stdout, "next    raftlab run %s --system %s\n", firstFaults(p.Services), launch.Quoted(dir))
 	case chaos.Fail:
-		fmt.Fprintf(stdout, "check   the violation occurred without a fault. Do the nodes %s replicate the same data? If not, correct the nodes in x-raftlab. Does the client read from replicas that may be behind?\n", o.Services)
+		fmt.Fprintf(stdout, "check   the violation occurred without a fault. Do the nodes %s replicate the same data? If not, correct the nodes in x-raftlab. Does the client read from replicas that may be behind?\n", p.Services)
 	}
 	return exit{code: result.ExitCode}
 }
 
 // firstFaults returns the scenario to run after the one without faults.
-func (o *options) firstFaults() string {
-	if !strings.ContainsAny(o.Services, ",*") { // a single node has nobody to be isolated from
+func firstFaults(services string) string {
+	if !strings.ContainsAny(services, ",*") { // a single node has nobody to be isolated from
 		return "kill-all"
 	}
 	return "partition-leader"

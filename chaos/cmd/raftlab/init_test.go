@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"raftlab/chaos"
+	"raftlab/chaos/internal/launch"
 	"raftlab/harness/cluster/docker"
 	"raftlab/harness/systems/program"
 	"raftlab/harness/systems/raftkv"
@@ -128,8 +129,10 @@ func TestAnErrorNamesWhatTheFolderOfTheUserLacks(t *testing.T) {
 	if err := os.Mkdir("empty", 0o700); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := findAdapter("empty"); err == nil || !strings.Contains(err.Error(), "empty/docker-compose.yml: no such file") {
-		t.Errorf("findAdapter returned %v for an empty folder, want an error that names the missing file", err)
+	flags := launch.NewFlags()
+	flags.System = "empty"
+	if _, err := flags.Plan(); err == nil || !strings.Contains(err.Error(), "empty/docker-compose.yml: no such file") {
+		t.Errorf("Plan returned %v for an empty folder, want an error that names the missing file", err)
 	}
 }
 

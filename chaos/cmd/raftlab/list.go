@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"runtime"
-	"runtime/debug"
 	"slices"
 	"strings"
 
@@ -13,6 +12,7 @@ import (
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/launch"
 	"raftlab/chaos/mutants"
 	"raftlab/chaos/schedule"
 	"raftlab/harness/suggest"
@@ -44,7 +44,7 @@ func catalogs() ([]catalog, error) {
 	for _, w := range workload.All() {
 		workloads = append(workloads, []string{w.Name, w.About, strings.Trim(fmt.Sprint(w.Functions), "[]")})
 	}
-	systems := append([][]string{{"SYSTEM", "WHAT IT IS"}}, systemRows()...)
+	systems := append([][]string{{"SYSTEM", "WHAT IT IS"}}, launch.SystemRows()...)
 	bugs, err := mutants.All()
 	if err != nil {
 		return nil, err
@@ -57,7 +57,7 @@ func catalogs() ([]catalog, error) {
 		{"scenarios", "raftlab run NAME", scenarios},
 		{"faults", "raftlab run --faults NAME,NAME", faults},
 		{"workloads", "raftlab run --workload NAME", workloads},
-		{"systems", "raftlab run --system NAME, or your own system: harness/gallery/README.md", systems},
+		{"systems", "raftlab run --system NAME, or your own system: raftlab init", systems},
 		{"mutants", "planted bugs of raftd: raftlab run --mutant NAME", planted},
 	}, nil
 }
@@ -142,14 +142,6 @@ func describe(stdout io.Writer, lists []catalog, names []string) error {
 	return nil
 }
 
-func workloadNames() []string {
-	var names []string
-	for _, w := range workload.All() {
-		names = append(names, w.Name)
-	}
-	return names
-}
-
 func parameters(f fault.Type) string {
 	var all []string
 	for _, p := range f.Params {
@@ -191,29 +183,7 @@ func versionCommand(stdout io.Writer) *cobra.Command {
 }
 
 func version() string {
-	return fmt.Sprintf("raftlab %s, %s, %s/%s", revision(), runtime.Version(), runtime.GOOS, runtime.GOARCH)
-}
-
-// revision returns the commit from which this program was built. If the commit is not known, revision returns the version of the
-// module, or "unknown".
-func revision() string {
-	info, ok := debug.ReadBuildInfo()
-	if !ok {
-		return "unknown"
-	}
-	commit, dirty := "", ""
-	for _, setting := range info.Settings {
-		switch {
-		case setting.Key == "vcs.revision":
-			commit = setting.Value
-		case setting.Key == "vcs.modified" && setting.Value == "true":
-			dirty = "+changes"
-		}
-	}
-	if commit == "" {
-		return info.Main.Version
-	}
-	return commit[:min(len(commit), 12)] + dirty
+	return fmt.Sprintf("raftlab %s, %s, %s/%s", launch.Revision(), runtime.Version(), runtime.GOOS, runtime.GOARCH)
 }
 
 // completion adds the command `completion` of cobra, and makes it report an error for an unknown shell.

@@ -18,6 +18,8 @@ import (
 
 	"raftlab/chaos"
 	"raftlab/chaos/agent/disk"
+	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/launch"
 	"raftlab/harness"
 	"raftlab/harness/suggest"
 )
@@ -53,14 +55,6 @@ func exitFor(err error) exit {
 	return e
 }
 
-// The function within returns an error if the value of a flag is smaller than `least` or larger than `most`.
-func within[T cmp.Ordered](flag string, value, least, most T) error {
-	if value >= least && value <= most { // NaN is never in the range
-		return nil
-	}
-	return usage("--%s %v must be from %v to %v", flag, value, least, most)
-}
-
 func run(args []string, stdout, stderr io.Writer) int {
 	root := command(stdout, stderr)
 	root.SetArgs(args)
@@ -71,25 +65,6 @@ func run(args []string, stdout, stderr io.Writer) int {
 		fmt.Fprintf(stderr, "raftlab: %s\n", oneLine(e.err))
 	}
 	return e.code
-}
-
-// oneLine returns the first paragraph of an error as one line.
-func oneLine(err error) string {
-	text, _, _ := strings.Cut(strings.TrimSpace(err.Error()), "\n\n")
-	return strings.Join(strings.Fields(strings.ReplaceAll(text, "\n", "; ")), " ")
-}
-
-// The function plain turns an error of pflag into a message that says which value or flag is possible.
-func plain(c *cobra.Command, err error) error {
-	var invalid *pflag.InvalidValueError
-	if !errors.As(err, &invalid) {
-		return usage("%w; %s --help lists the flags", err, c.CommandPath())
-	}
-	want, known := map[string]string{"int": "a whole number", "float64": "a number", "bool": "true or false", "duration": "a time such as 10s"}[invalid.GetFlag().Value.Type()]
-	if !known {
-		return usage("%w", err)
-	}
-	return usage("--%s %q is not %s", invalid.GetFlag().Name, invalid.GetValue(), want)
 }
 
 func commandNames(root *cobra.Command) (names []string) {
@@ -119,6 +94,7 @@ func command(stdout, stderr io.Writer) *cobra.Command {
 	root := &cobra.Command{
 		Use:           "raftlab",
 		Short:         "Inject faults into a cluster, and check whether the results of client operations are correct",
+		Example:       rootExamples,
 		SilenceUsage:  true,
 		SilenceErrors: true,
 		Args: func(c *cobra.Command, args []string) error {
@@ -135,9 +111,29 @@ func command(stdout, stderr io.Writer) *cobra.Command {
 	root.AddCommand(bugsCommand(stdout))
 	root.Version = version()
 	root.SetVersionTemplate("{{.Version}}\n")
-	root.SetFlagErrorFunc(plain)
-	root.AddCommand(initCommand(stdout), runCommand(stdout, new(options)), clientTestCommand(stdout, stderr), replayCommand(stdout), shrinkCommand(stdout), reproduceCommand(stdout), faultCommand(stdout), listCommand(stdout), doctorCommand(stdout), cleanCommand(stdout), reportCommand(stdout), serveCommand(stdout), versionCommand(stdout))
+	root.SetFlagErrorFunc(func(c *cobra.Command, err error) error { return launch.FlagError(c.CommandPath(), err) })
+	root.AddCommand(initCommand(stdout), runCommand(stdout), clientTestCommand(stdout, stderr), replayCommand(stdout), shrinkCommand(stdout), reproduceCommand(stdout), faultCommand(stdout), listCommand(stdout), doctorCommand(stdout), cleanCommand(stdout), reportCommand(stdout), serveCommand(stdout), versionCommand(stdout))
 	root.AddCommand(simCommand(stdout), campaignCommand(stdout), checkCommand(stdout), exportCommand(stdout), manCommand())
+	root.AddCommand(clientTopic())
+	root.SetHelpFunc(func(c *cobra.Command, _ []string) { printHelp(c) })
 	completion(root)
 	return root
 }
+
+func oneLine(err error) string { return humanize.OneLine(err) }
+
+func within[T cmp.Ordered](flag string, value, least, most T) error {
+	return launch.Within(flag, value, least, most)
+}
+
+// notEmpty refuses an empty value such as --seed "". The usual cause of an empty value is a shell variable that is not set.
+func notEmpty(flags *pflag.FlagSet) (err error) {
+	flags.Visit(func(f *pflag.Flag) {
+		if f.Value.String() == "" && err == nil {
+			err = usage("--%s is empty; give it a value, or leave it out", f.Name)
+		}
+	})
+	return err
+}
+
+const seedsMax = 1_000_000_000

@@ -13,15 +13,20 @@ import (
 
 	"raftlab/chaos"
 	"raftlab/chaos/agent/disk"
+	"raftlab/chaos/internal/launch"
 	"raftlab/chaos/mutants"
 	"raftlab/chaos/schedule"
 	"raftlab/harness/testenv"
 )
 
-// lab is the path of the built program raftlab. The program raftd-lab is in the same directory.
+// lab is the path of the program raftlab, which is this test under another name, so that nothing is compiled and linked twice.
+// The program raftd-lab is in the same directory.
 var lab string
 
 func TestMain(m *testing.M) {
+	if filepath.Base(os.Args[0]) == "raftlab" {
+		main()
+	}
 	disk.RunCommand()
 	code, err := build(m)
 	if err != nil {
@@ -42,12 +47,19 @@ func build(m *testing.M) (int, error) {
 		return 1, err
 	}
 	lab = filepath.Join(dir, "raftlab")
-	for path, pkg := range map[string]string{lab: "./chaos/cmd/raftlab", filepath.Join(dir, "raftd-lab"): raftdPackage} {
-		cmd := testenv.Build(path, pkg, "-tags", "lab")
-		cmd.Dir = root
-		if said, err := cmd.CombinedOutput(); err != nil {
-			return 1, fmt.Errorf("go build %s: %w: %s", pkg, err, said)
+	self, err := os.Executable()
+	if err != nil {
+		return 1, err
+	}
+	if os.Link(self, lab) != nil { // another file system
+		if said, err := exec.Command("cp", self, lab).CombinedOutput(); err != nil {
+			return 1, fmt.Errorf("cp: %w: %s", err, said)
 		}
+	}
+	cmd := testenv.Build(filepath.Join(dir, "raftd-lab"), launch.RaftdPackage, "-tags", "lab")
+	cmd.Dir = root
+	if said, err := cmd.CombinedOutput(); err != nil {
+		return 1, fmt.Errorf("go build %s: %w: %s", launch.RaftdPackage, err, said)
 	}
 	return m.Run(), nil
 }
@@ -72,6 +84,14 @@ func invoke(t *testing.T, env []string, args ...string) invoked {
 		t.Fatal(err)
 	}
 	return invoked{cmd.ProcessState.ExitCode(), stdout.String(), stderr.String(), time.Since(began)}
+}
+
+// call is invoke without a process, for a command that needs neither another environment nor the programs beside raftlab.
+func call(t *testing.T, args ...string) invoked {
+	t.Chdir(t.TempDir())
+	var stdout, stderr bytes.Buffer
+	code := run(append([]string{}, args...), &stdout, &stderr) // for nil, cobra would read os.Args
+	return invoked{code: code, stdout: stdout.String(), stderr: stderr.String()}
 }
 
 func TestEachErrorIsOneLineWithTheRightExitCode(t *testing.T) {
@@ -193,7 +213,7 @@ func TestEachErrorIsOneLineWithTheRightExitCode(t *testing.T) {
 		{"completion tcsh", nil, chaos.ExitUsage, `shell "tcsh" is not supported; use bash, zsh, fish or powershell`},
 		{"run --workload nonsense", nil, chaos.ExitUsage, `--workload: workload "nonsense" is not known; use one of registers, `},
 		{"run --system etdc", nil, chaos.ExitUsage, `--system "etdc" is not known; did you mean etcd?`},
-		{"run --system mystore", nil, chaos.ExitUsage, `use raftkv, etcd, etcd-serializable, pyraft, or describe your own in a folder (harness/gallery/README.md)`},
+		{"run --system mystore", nil, chaos.ExitUsage, `use raftkv, etcd, etcd-serializable, pyraft, or a folder that raftlab init has prepared, such as --system .`},
 		{"run --system etcd --mutant local-read", nil, chaos.ExitUsage, "--mutant local-read changes raftd, but --system selects etcd"},
 		{"run --system pyraft --backend process", nil, chaos.ExitUsage, "--system pyraft needs --image or --binary"},
 		{"run --system etcd --backend process", nil, chaos.ExitEnvironment, "cannot compile etcd: "},
@@ -237,8 +257,13 @@ func TestEachErrorIsOneLineWithTheRightExitCode(t *testing.T) {
 		{"fault", nil, chaos.ExitUsage, "fault needs one of partition, kill, pause, heal, status"},
 	} {
 		t.Run(c.args, func(t *testing.T) {
-			t.Parallel()
-			got := invoke(t, c.env, strings.Fields(c.args)...)
+			var got invoked
+			if c.code == chaos.ExitUsage && c.env == nil {
+				got = call(t, strings.Fields(c.args)...)
+			} else {
+				t.Parallel()
+				got = invoke(t, c.env, strings.Fields(c.args)...)
+			}
 			if got.code != c.code || !strings.Contains(got.stderr, c.want) {
 				t.Errorf("exit %d, stderr %q; want exit %d with %q", got.code, got.stderr, c.code, c.want)
 			}
@@ -254,8 +279,8 @@ func TestEachErrorIsOneLineWithTheRightExitCode(t *testing.T) {
 
 func TestWithoutDockerARunInContainersEndsAtOnce(t *testing.T) {
 	got := invoke(t, []string{"DOCKER_HOST=unix:///nonexistent/docker.sock"}, "run", "--backend", "docker")
-	if got.code != chaos.ExitEnvironment || got.took > 10*time.Second {
-		t.Errorf("without Docker: exit code %d after %v, want %d within 10 s: %s", got.code, got.took, chaos.ExitEnvironment, got.stderr)
+	if got.code != chaos.ExitEnvironment || got.took >= time.Minute { // a run waits a minute for its nodes
+		t.Errorf("without Docker: exit code %d after %v, want %d without a wait: %s", got.code, got.took, chaos.ExitEnvironment, got.stderr)
 	}
 }
 
@@ -340,17 +365,6 @@ func TestADryRunNamesTheCommandThatRunsTheSchedule(t *testing.T) {
 	}
 }
 
-func TestPrintedCommandsStartWithThePathThatTheUserTyped(t *testing.T) {
-	for called, want := range map[string]string{
-		"bin/raftlab": "bin/raftlab", "raftlab": "raftlab",
-		"/var/cache/go-build123/b001/exe/raftlab": "go run raftlab/chaos/cmd/raftlab",
-	} {
-		if got := strings.Join(calledAs(called), " "); got != want {
-			t.Errorf("calledAs(%q) = %q, want %q", called, got, want)
-		}
-	}
-}
-
 func TestTheVersionFlagPrintsTheSameAsTheCommand(t *testing.T) {
 	flag, word := invoke(t, nil, "--version"), invoke(t, nil, "version")
 	if flag.code != 0 || flag.stdout != word.stdout || !strings.HasPrefix(flag.stdout, "raftlab ") {
@@ -378,7 +392,7 @@ func TestListDescribesTheNamesThatAreGiven(t *testing.T) {
 		"--all":             {"stale reads", "no such text"},
 		"faults local-read": {"loses some packets", "enqueue"},
 	} {
-		got := invoke(t, nil, append([]string{"list"}, strings.Fields(args)...)...)
+		got := call(t, append([]string{"list"}, strings.Fields(args)...)...)
 		if got.code != 0 || !strings.Contains(got.stdout, want[0]) || strings.Contains(got.stdout, want[1]) {
 			t.Errorf("list %s: exit %d, want %q and not %q in:\n%s%s", args, got.code, want[0], want[1], got.stdout, got.stderr)
 		}
@@ -390,7 +404,7 @@ func TestTheShellCompletesCommandsFlagsAndValues(t *testing.T) {
 		"run part": "partition-ring\tlet each node reach a different majority", "run default kill": "kill-leader\t", "run --system ": "etcd-serializable\n", "run --backend ": "process\n",
 		"run --workload ": "sessions\n", "run --mutant ": "local-read\t", "bugs loc": "local-read\t", "bugs --layers ": "explorer\n", "fault ": "partition\n", "comp": "completion\t",
 	} {
-		got := invoke(t, nil, append([]string{"__complete"}, strings.Split(line, " ")...)...)
+		got := call(t, append([]string{"__complete"}, strings.Split(line, " ")...)...)
 		if got.code != 0 || !strings.Contains(got.stdout, want) {
 			t.Errorf("the completions of %q do not contain %q: %s", line, want, got.stdout)
 		}

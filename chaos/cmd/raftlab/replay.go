@@ -3,7 +3,6 @@ package main
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -14,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"raftlab/chaos"
+	"raftlab/chaos/internal/launch"
 	"raftlab/chaos/schedule"
 	"raftlab/chaos/verdict"
 	"raftlab/harness"
@@ -26,14 +26,14 @@ type former struct {
 	verdict  string
 	failing  string // name of the first check with the verdict FAIL, or empty
 	schedule schedule.Schedule
-	settings settings
+	settings launch.Settings
 }
 
 func readFormer(dir string) (former, error) {
 	f := former{dir: dir}
 	judged, err := verdict.ReadResult(dir)
 	if err == nil {
-		err = f.settings.read(judged.Options)
+		err = f.settings.Read(judged.Options)
 	}
 	if errors.Is(err, harness.ErrNotFile) {
 		return f, usage("%w", err)
@@ -54,29 +54,19 @@ func readFormer(dir string) (former, error) {
 	}
 	defer file.Close()
 	if f.schedule, err = schedule.ParseSchedule(file); err != nil {
-		return f, usage("%s: %w", file.Name(), cited{err})
+		return f, usage("%s: %w", file.Name(), launch.WithoutPrefix(err))
 	}
 	return f, nil
 }
 
-// options returns the options for a run with the settings of `f`, but with the schedule in the file `schedule`.
-func (f former) options(schedule string, nodes, clients int, out string) *options {
-	o := &options{settings: f.settings, scheduleFile: schedule, out: out, count: 1, parallel: 1, anySchedule: true}
-	o.given = func(string) bool { return true } // if a flag counts as set, no default value replaces the setting
-	o.Nodes, o.Clients, o.AtLeader = nodes, clients, min(o.AtLeader, clients)
-	if o.Mutant != "" { // build raftd with the bug again, because the binary or image of the earlier run may be deleted
-		o.Binary, o.Image = "", ""
+// plan returns a run with the settings of `f`, but with the schedule in the file `schedule`.
+func (f former) plan(schedule string, nodes, clients int, out string) (*launch.Plan, error) {
+	r := launch.Request{Settings: f.settings, ExactAtLeader: true, ScheduleFile: schedule, Out: out, Reused: true}
+	r.Nodes, r.Clients, r.AtLeader = nodes, clients, min(r.AtLeader, clients)
+	if r.Mutant != "" { // build raftd with the bug again, because the binary or image of the earlier run may be deleted
+		r.Binary, r.Image = "", ""
 	}
-	return o
-}
-
-// read sets the settings from the options in run.json.
-func (s *settings) read(options map[string]any) error {
-	text, err := json.Marshal(options)
-	if err == nil {
-		err = json.Unmarshal(text, s)
-	}
-	return err
+	return launch.Resolve(r)
 }
 
 func replayCommand(stdout io.Writer) *cobra.Command {
@@ -95,17 +85,16 @@ need several tries.`,
 			if err != nil {
 				return err
 			}
-			if err := within("count", count, 1, countMax); err != nil {
+			if err := within("count", count, 1, launch.CountMax); err != nil {
 				return err
 			}
-			o := f.options(filepath.Join(f.dir, chaos.ExecutedFile), f.settings.Nodes, f.settings.Clients, out)
-			o.count, o.untilFail = count, untilFail
-			if err := o.prepare(); err != nil {
+			p, err := f.plan(filepath.Join(f.dir, chaos.ExecutedFile), f.settings.Nodes, f.settings.Clients, out)
+			if err != nil {
 				return err
 			}
 			ctx, stop := interruptible()
 			defer stop()
-			return o.repeat(ctx, stdout, io.Discard)
+			return repeat(ctx, stdout, io.Discard, p, count, untilFail)
 		},
 	}
 	c.Flags().IntVar(&count, "count", 1, "number of tries")
@@ -133,7 +122,7 @@ RUN/shrunk.txt. If no smaller schedule is accepted, this file does not change.`,
 			if f.failing == "" {
 				return usage("cannot shrink %s: its verdict is %s, and none of its checks failed", f.dir, f.verdict)
 			}
-			if err := cmp.Or(within("tries", tries, 1, countMax), within("runs", runs, 0, countMax), within("rate", rate, 0.01, 1)); err != nil {
+			if err := cmp.Or(within("tries", tries, 1, launch.CountMax), within("runs", runs, 0, launch.CountMax), within("rate", rate, 0.01, 1)); err != nil {
 				return err
 			}
 			ctx, stop := interruptible()
@@ -154,6 +143,13 @@ func shrink(ctx context.Context, stdout io.Writer, f former, s schedule.Shrinker
 		return err
 	}
 	defer temp.Close()
+	plan := func(c schedule.Candidate) (*launch.Plan, error) {
+		path := filepath.Join(temp.Path(), "candidate.txt")
+		if err := os.WriteFile(path, []byte(c.Schedule.String()), 0o600); err != nil {
+			return nil, err
+		}
+		return f.plan(path, c.Nodes, c.Clients, out)
+	}
 	n := 0
 	s.Say = func(line string) { fmt.Fprintf(stdout, "%4d  %s\n", n, line) }
 	s.Try = func(ctx context.Context, c schedule.Candidate) (bool, error) {
@@ -161,15 +157,11 @@ func shrink(ctx context.Context, stdout io.Writer, f former, s schedule.Shrinker
 			return false, exit{code: chaos.ExitInterrupted}
 		}
 		n++
-		path := filepath.Join(temp.Path(), "candidate.txt")
-		if err := os.WriteFile(path, []byte(c.Schedule.String()), 0o600); err != nil {
+		p, err := plan(c)
+		if err != nil {
 			return false, err
 		}
-		o := f.options(path, c.Nodes, c.Clients, out)
-		if err := o.prepare(); err != nil {
-			return false, err
-		}
-		result, err := o.run(ctx, io.Discard)
+		result, err := execute(ctx, io.Discard, p)
 		if result.ExitCode == chaos.ExitInterrupted {
 			err = exit{code: chaos.ExitInterrupted}
 		} else if result.Dir != "" {
@@ -190,10 +182,12 @@ func shrink(ctx context.Context, stdout io.Writer, f former, s schedule.Shrinker
 		return err
 	}
 	path := filepath.Join(f.dir, "shrunk.txt")
-	o := f.options(path, small.Nodes, small.Clients, out)
-	o.schedule = small.Schedule
-	small.Schedule = o.planned()
-	text := fmt.Sprintf("# %s\n# from %s to %s, which fails the same check: %s\n%s", o.again(), begin, small, f.failing, small.Schedule)
+	p, unplanned := plan(small)
+	if unplanned != nil {
+		return errors.Join(err, unplanned)
+	}
+	p.ScheduleFile, small.Schedule = path, p.LoadedSchedule()
+	text := fmt.Sprintf("# %s\n# from %s to %s, which fails the same check: %s\n%s", p.Command(), begin, small, f.failing, small.Schedule)
 	if written := harness.ReplaceFile(f.dir, "shrunk.txt", []byte(text)); written != nil {
 		return errors.Join(err, fmt.Errorf("%w", written))
 	}

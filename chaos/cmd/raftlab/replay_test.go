@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"raftlab/chaos"
+	"raftlab/chaos/internal/launch"
 	"raftlab/chaos/schedule"
 	"raftlab/harness/testenv"
 )
@@ -76,7 +77,7 @@ func TestReplayNeedsAVerdictAndShrinkNeedsAFailure(t *testing.T) {
 
 func TestAReplayHasTheTimeLimitsOfTheOriginalRun(t *testing.T) {
 	first := parsed(t, "default", "--leader-within", "1m", "--backend", "process", "--binary", "/bin/false")
-	about, err := json.Marshal(first.about())
+	about, err := json.Marshal(map[string]any{"options": first.Settings})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -90,12 +91,12 @@ func TestAReplayHasTheTimeLimitsOfTheOriginalRun(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	replay := f.options(filepath.Join(dir, chaos.ExecutedFile), 3, 1, "runs")
-	if again := replay.again(); !strings.Contains(again, "--leader-within 1m0s") {
-		t.Errorf("the command that replays a run with --leader-within 1m is %q, want the same flag", again)
+	replay, err := f.plan(filepath.Join(dir, chaos.ExecutedFile), 3, 1, "runs")
+	if err != nil {
+		t.Fatalf("the settings of the replay are refused: %v", err)
 	}
-	if err := replay.prepare(); err != nil {
-		t.Errorf("the options of the replay are refused: %v", err)
+	if again := replay.Command(); !strings.Contains(again, "--leader-within 1m0s") {
+		t.Errorf("the command that replays a run with --leader-within 1m is %q, want the same flag", again)
 	}
 }
 
@@ -112,7 +113,7 @@ func TestAnInterruptedShrinkKeepsTheResultOfAnEarlierOne(t *testing.T) {
 	ctx, interrupt := context.WithCancel(t.Context())
 	interrupt()
 	var said strings.Builder
-	err = shrink(ctx, &said, former{dir: dir, failing: "linearizable", schedule: s, settings: settings{Nodes: 3, Clients: 5}}, schedule.Shrinker{Tries: 1, Rate: 1}, dir)
+	err = shrink(ctx, &said, former{dir: dir, failing: "linearizable", schedule: s, settings: launch.Settings{Nodes: 3, Clients: 5}}, schedule.Shrinker{Tries: 1, Rate: 1}, dir)
 	if text, unread := os.ReadFile(file); exitFor(err).code != chaos.ExitInterrupted || string(text) != "earlier" {
 		t.Errorf("shrink returned the exit code %d, want %d; shrunk.txt contains %q, want the earlier text; %v", exitFor(err).code, chaos.ExitInterrupted, text, unread)
 	}

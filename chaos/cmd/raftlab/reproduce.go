@@ -13,6 +13,7 @@ import (
 
 	"raftlab/chaos"
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/launch"
 	"raftlab/chaos/mutants"
 	"raftlab/harness/scratch"
 	"raftlab/harness/suggest"
@@ -32,10 +33,10 @@ raftlab. Without a name, the command lists the findings. The exit code is 1 if a
 			return nil
 		},
 		RunE: func(_ *cobra.Command, args []string) error {
-			if err := within("count", count, 1, countMax); err != nil {
+			if err := within("count", count, 1, launch.CountMax); err != nil {
 				return err
 			}
-			gallery, err := galleryDir()
+			gallery, err := launch.GalleryDir()
 			if err != nil {
 				return err
 			}

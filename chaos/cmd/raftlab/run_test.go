@@ -202,8 +202,7 @@ func TestTheConsoleNamesProblemsOfTheClientProgram(t *testing.T) {
 	failed.Verdict = chaos.Fail
 	failed.Linearizable.Keys = []linearizability.KeyReport{{Key: "k1", Verdict: linearizability.Fail,
 		Explanation: &linearizability.Explanation{Pattern: linearizability.PhantomFailure}}}
-	o := options{settings: settings{Client: "./client.py"}}
-	got := strings.Join(o.clientProblems(endingClient{}, failed), "\n")
+	got := strings.Join(clientProblems("./client.py", endingClient{}, failed), "\n")
 	if want := "the client program ended by itself, 10 times; the last error: exit status 1: KeyError: 'leader'; see client.log\n" + report.FailureHint; got != want {
 		t.Errorf("the console names the problems %q, want %q", got, want)
 	}

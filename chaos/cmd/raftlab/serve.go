@@ -17,6 +17,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"raftlab/chaos/internal/launch"
 	"raftlab/chaos/mutants"
 	"raftlab/chaos/schedule"
 	"raftlab/chaos/serve"
@@ -53,7 +54,7 @@ If --addr lets other machines open the pages, no browser can start runs or fault
 				return usage("--binary needs --cluster")
 			}
 			if cluster != 0 {
-				if err := within("cluster", cluster, nodesMin, nodesMax); err != nil {
+				if err := within("cluster", cluster, launch.NodesMin, launch.NodesMax); err != nil {
 					return err
 				}
 			}
@@ -129,8 +130,8 @@ func newStarter(runs string) (*serve.Starter, error) {
 		}
 	}
 	return &serve.Starter{Command: []string{self, "run", "--out", runs}, Options: []serve.Option{
-		{Name: "scenario", Values: scenarios}, {Name: "system", Flag: "--system", Values: systemNames()},
-		{Name: "workload", Flag: "--workload", Values: workloadNames()}, {Name: "backend", Flag: "--backend", Values: []string{"auto", "docker", "process"}},
+		{Name: "scenario", Values: scenarios}, {Name: "system", Flag: "--system", Values: launch.SystemNames()},
+		{Name: "workload", Flag: "--workload", Values: launch.WorkloadNames()}, {Name: "backend", Flag: "--backend", Values: []string{"auto", "docker", "process"}},
 		{Name: "planted bug", Flag: "--mutant", Values: planted},
 	}}, nil
 }

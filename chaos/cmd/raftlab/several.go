@@ -16,26 +16,30 @@ import (
 
 	"raftlab/chaos"
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/launch"
 )
 
-func (o options) matrix(scenarios []string) ([]options, error) {
-	systems := strings.Split(o.System, ",")
-	if len(systems) > 1 && (o.Image != "" || o.Binary != "" || o.OldImage != "" || o.OldBinary != "" || o.Mutant != "" || o.composed()) {
-		return nil, usage("--system %s lists several systems, so --image, --binary, --image-old, --binary-old, --mutant and --compose are not possible", o.System)
+// planMatrix returns a plan for each scenario on each system. All have the seed of the first.
+func planMatrix(f launch.Flags, scenarios []string) ([]*launch.Plan, error) {
+	systems := strings.Split(f.System, ",")
+	if len(systems) > 1 && cmp.Or(f.Image, f.Binary, f.OldImage, f.OldBinary, f.Mutant, f.Compose, f.Project) != "" {
+		return nil, usage("--system %s lists several systems, so --image, --binary, --image-old, --binary-old, --mutant and --compose are not possible", f.System)
 	}
 	if len(scenarios) == 0 {
 		scenarios = []string{"default"}
 	}
-	var runs []options
-	for _, scenario := range scenarios {
-		for _, system := range systems {
-			run := o
-			run.scenario, run.System = scenario, system
-			run.anySchedule = len(scenarios) > 1 // allow --binary-old, although some scenarios may have no upgrade
-			runs = append(runs, run)
+	f.Reused = len(scenarios) > 1
+	var plans []*launch.Plan
+	for _, f.Scenario = range scenarios {
+		for _, f.System = range systems {
+			p, err := f.Plan()
+			if err != nil {
+				return nil, err
+			}
+			plans, f.Seed = append(plans, p), fmt.Sprint(p.Schedule.Seed)
 		}
 	}
-	return runs, nil
+	return plans, nil
 }
 
 type outcome struct {
@@ -45,24 +49,24 @@ type outcome struct {
 
 // runMatrix executes the runs, up to --parallel at the same time, and prints a table. A run that cannot start has the verdict
 // ENVIRONMENT. After an interrupt or a wrong option, no further run starts.
-func runMatrix(ctx context.Context, stdout io.Writer, runs []options) error {
+func runMatrix(ctx context.Context, stdout io.Writer, runs []*launch.Plan, parallel int) error {
 	all := make([]outcome, len(runs))
 	ordered := newOrderedOutput(stdout, len(runs))
 	var running errgroup.Group
-	running.SetLimit(runs[0].parallel)
+	running.SetLimit(parallel)
 	further, end := context.WithCancel(ctx)
 	defer end()
-	for i, o := range runs {
+	for i, p := range runs {
 		running.Go(func() error {
 			defer ordered.end(i)
 			if further.Err() != nil {
 				return nil
 			}
 			out := stdout // with --parallel 1, write directly to stdout, because the status line of a run needs a terminal
-			if o.parallel > 1 {
+			if parallel > 1 {
 				out = ordered.writer(i)
 			}
-			result, err := o.run(ctx, out)
+			result, err := execute(ctx, out, p)
 			if exitFor(err).code == chaos.ExitUsage {
 				end()
 				return err
@@ -70,7 +74,7 @@ func runMatrix(ctx context.Context, stdout io.Writer, runs []options) error {
 			if err != nil && result.Dir == "" {
 				result.Verdict, result.Reason = chaos.Environment, oneLine(err)
 			}
-			all[i] = outcome{o.scenario, o.subject(), result}
+			all[i] = outcome{p.Scenario, p.Subject(), result}
 			fmt.Fprintln(out)
 			return nil
 		})
@@ -84,7 +88,7 @@ func runMatrix(ctx context.Context, stdout io.Writer, runs []options) error {
 	for _, o := range all {
 		worst = chaos.Worst(worst, o.Verdict)
 	}
-	if err := printMatrix(stdout, runs[0].out, all); err != nil {
+	if err := printMatrix(stdout, runs[0].Out, all); err != nil {
 		return err
 	}
 	if wrong != nil && worst == chaos.Fail {
@@ -102,21 +106,22 @@ func ended(ctx context.Context, worst chaos.Verdict) error {
 	return exit{code: chaos.ExitCode(worst)}
 }
 
-// repeat executes up to o.count runs, and prints to `stdout` how many of them failed. The output of each run goes to `report`.
+// repeat executes a plan up to `count` times, and prints to `stdout` how many of them failed. The output of each run goes to `report`.
 // Each run has a new seed, unless the user has set one. After an interrupt, or if a run cannot start, no further run starts.
-func (o *options) repeat(ctx context.Context, stdout, report io.Writer) error {
+func repeat(ctx context.Context, stdout, report io.Writer, first *launch.Plan, count int, untilFail bool) error {
 	worst := chaos.Nothing
 	failed, tried := 0, 0
 	var notStarted error
-	for tried < o.count && ctx.Err() == nil && !(o.untilFail && failed > 0) {
-		run := *o
+	for tried < count && ctx.Err() == nil && !(untilFail && failed > 0) {
+		unbuilt := *first
+		p := &unbuilt
 		var result chaos.Result
 		var err error
-		if o.seedText == "" && tried > 0 {
-			err = run.prepare() // draws a new seed, unless the schedule file contains one
+		if first.Seed == "" && tried > 0 {
+			p, err = launch.Resolve(first.Request) // draws a new seed, unless the schedule file contains one
 		}
 		if err == nil {
-			result, err = run.run(ctx, report)
+			result, err = execute(ctx, report, p)
 		}
 		if err != nil && result.Dir == "" {
 			notStarted = err
@@ -127,7 +132,7 @@ func (o *options) repeat(ctx context.Context, stdout, report io.Writer) error {
 			failed++
 		}
 		worst = chaos.Worst(worst, result.Verdict)
-		fmt.Fprintf(stdout, "try %d of %d: %s  %s   %s\n", tried, o.count, result.Verdict, result.Reason, result.Dir)
+		fmt.Fprintf(stdout, "try %d of %d: %s  %s   %s\n", tried, count, result.Verdict, result.Reason, result.Dir)
 	}
 	if notStarted != nil && tried == 0 {
 		return notStarted

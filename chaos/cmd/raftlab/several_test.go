@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"raftlab/chaos"
+	"raftlab/chaos/internal/launch"
 	"raftlab/chaos/report"
 )
 
@@ -21,8 +22,8 @@ func TestEachTryOfAScheduleWithoutASeedHasANewSeed(t *testing.T) {
 		t.Fatal(err)
 	}
 	var said strings.Builder
-	o := parsed(t, "", "--schedule", file, "--backend", "process", "--nodes", "3", "--binary", "/bin/false", "--count", "3", "--out", out)
-	o.repeat(t.Context(), &said, &said)
+	o := parsed(t, "", "--schedule", file, "--backend", "process", "--nodes", "3", "--binary", "/bin/false", "--out", out)
+	repeat(t.Context(), &said, &said, o, 3, false)
 	seeds := map[string]bool{}
 	for _, found := range regexp.MustCompile(`seed=\d+`).FindAllString(said.String(), -1) {
 		seeds[found] = true
@@ -32,19 +33,19 @@ func TestEachTryOfAScheduleWithoutASeedHasANewSeed(t *testing.T) {
 	}
 }
 
-// parsed returns the options of `raftlab run` for these arguments.
-func parsed(t *testing.T, scenario string, args ...string) options {
+// parsed returns the plan of `raftlab run` for these arguments.
+func parsed(t *testing.T, scenario string, args ...string) *launch.Plan {
 	t.Helper()
-	o := options{scenario: scenario}
-	flags := o.flags()
-	err := flags.Parse(args)
-	if err == nil {
-		err = o.complete(flags)
+	flags := launch.NewFlags()
+	flags.Scenario = scenario
+	if err := flags.Set.Parse(args); err != nil {
+		t.Fatal(err)
 	}
+	p, err := flags.Plan()
 	if err != nil {
 		t.Fatal(err)
 	}
-	return o
+	return p
 }
 
 type writer func()
@@ -53,9 +54,9 @@ func (w writer) Write(text []byte) (int, error) { w(); return len(text), nil }
 
 func TestNoFurtherRunStartsAfterAnInterrupt(t *testing.T) {
 	ctx, interrupt := context.WithCancel(t.Context())
-	o := parsed(t, "default", "--backend", "process", "--binary", "/bin/false", "--count", "2", "--out", t.TempDir())
+	o := parsed(t, "default", "--backend", "process", "--binary", "/bin/false", "--out", t.TempDir())
 	var said strings.Builder
-	err := o.repeat(ctx, &said, writer(interrupt)) // the first line of output interrupts the first run
+	err := repeat(ctx, &said, writer(interrupt), o, 2, false) // the first line of output interrupts the first run
 	if exitFor(err).code != chaos.ExitInterrupted || strings.Count(said.String(), "try 1 of 2") != 1 || strings.Contains(said.String(), "try 2 of 2") {
 		t.Errorf("repeat returned the exit code %d, want %d after one try:\n%s", exitFor(err).code, chaos.ExitInterrupted, said.String())
 	}
@@ -90,13 +91,13 @@ func TestSeveralRunsEndAtTheFirstWrongOption(t *testing.T) {
 // The program of the first run does not exist, so this run has no directory. The second run must still start.
 func TestARunThatCannotStartIsARowOfTheTable(t *testing.T) {
 	out := filepath.Join(t.TempDir(), "runs")
-	var runs []options
+	var runs []*launch.Plan
 	for scenario, binary := range map[string]string{"default": "/no/such/program", "kill-leader": "/bin/false"} {
 		runs = append(runs, parsed(t, scenario, "--backend", "process", "--nodes", "3", "--binary", binary, "--out", out))
 	}
-	slices.SortFunc(runs, func(a, b options) int { return strings.Compare(a.scenario, b.scenario) })
+	slices.SortFunc(runs, func(a, b *launch.Plan) int { return strings.Compare(a.Scenario, b.Scenario) })
 	var said strings.Builder
-	err := runMatrix(t.Context(), &said, runs)
+	err := runMatrix(t.Context(), &said, runs, 1)
 	if exitFor(err).code != chaos.ExitEnvironment || !strings.Contains(said.String(), "default      ENVIRONMENT\nkill-leader  ENVIRONMENT\n") || !strings.Contains(said.String(), "/no/such/program") {
 		t.Errorf("runMatrix returned %v; want a table with ENVIRONMENT for both scenarios:\n%s", err, said.String())
 	}
@@ -109,14 +110,14 @@ func TestATryThatCannotStartDoesNotHideAnEarlierFailure(t *testing.T) {
 	if err := os.Link(filepath.Join(filepath.Dir(lab), "raftd-lab"), binary); err != nil {
 		t.Fatal(err)
 	}
-	o := parsed(t, "", "--schedule", briefSchedule(t), "--backend", "process", "--nodes", "3", "--binary", binary, "--leader-within", "1ms", "--count", "3", "--out", t.TempDir())
+	o := parsed(t, "", "--schedule", briefSchedule(t), "--backend", "process", "--nodes", "3", "--binary", binary, "--leader-within", "1ms", "--out", t.TempDir())
 	var said strings.Builder
 	deletes := writer(func() {
 		if strings.Contains(said.String(), "try 1 of 3") {
 			_ = os.Remove(binary)
 		}
 	})
-	err := o.repeat(t.Context(), io.MultiWriter(&said, deletes), io.Discard)
+	err := repeat(t.Context(), io.MultiWriter(&said, deletes), io.Discard, o, 3, false)
 	if e := exitFor(err); e.code != chaos.ExitFail || e.err == nil || !strings.Contains(said.String(), "failed 1 of 1 try") {
 		t.Errorf("repeat returned %v with exit code %d; want the error of the second try, and exit code %d:\n%s", e.err, e.code, chaos.ExitFail, said.String())
 	}

@@ -18,6 +18,7 @@ import (
 	"raftlab/chaos"
 	"raftlab/chaos/campaign"
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/launch"
 	"raftlab/harness/plaintext"
 	"raftlab/node/sim"
 )
@@ -58,7 +59,7 @@ repeats this run.`,
 			case c.Flags().Changed("for") && o.within <= 0:
 				return usage("--for %v must be above 0s", o.within)
 			}
-			if err := cmp.Or(within("seeds", o.seeds, 1, seedsMax), within("last", o.last, 0, countMax)); err != nil {
+			if err := cmp.Or(within("seeds", o.seeds, 1, seedsMax), within("last", o.last, 0, launch.CountMax)); err != nil {
 				return err
 			}
 			if c.Flags().Changed("plan") || given == 1 && c.Flags().Changed("seed") {
@@ -141,7 +142,7 @@ func (o simOptions) one(p sim.Plan, how string, first *sim.Result, stdout io.Wri
 			undrawn = fmt.Errorf("--html: %w", undrawn)
 		}
 	}
-	repeat := strings.Join(calledAs(os.Args[0]), " ") + " sim " + how
+	repeat := strings.Join(launch.CalledAs(os.Args[0]), " ") + " sim " + how
 	switch {
 	case first != nil && (r.TraceHash != first.TraceHash || r.Failure == nil):
 		again := "no failure"

@@ -10,6 +10,7 @@ import (
 
 	"raftlab/chaos"
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/launch"
 	"raftlab/harness"
 	"raftlab/harness/systems/program"
 )
@@ -26,10 +27,10 @@ func (t trial) Start(ctx context.Context, system harness.System, nodes int, run 
 	if err != nil {
 		return nil, err
 	}
-	if adopted, ok := c.(interface{ Started() bool }); ok && !adopted.Started() {
+	if adopted, ok := c.(harness.Adopter); ok && !adopted.Started() {
 		t.say("your project runs, so the lab uses its containers, and faults will hit them; after docker compose down, the lab starts a copy instead")
 	}
-	if err := t.await(ctx, readyTimeout, func() error { return t.test(ctx, c) }); err != nil {
+	if err := t.await(ctx, launch.ReadyTimeout, func() error { return t.test(ctx, c) }); err != nil {
 		return nil, errors.Join(err, run.CollectLogs(ctx, c), c.Close(ctx))
 	}
 	return c, nil
@@ -115,14 +116,11 @@ func (t trial) report(node string, claims []program.Claim) error {
 	return err
 }
 
-// tried adds the test of the client program to a backend, if `raftlab init` runs.
-func (o *options) tried(b harness.Backend, say func(string)) (harness.Backend, error) {
-	if !o.testClient {
-		return b, nil
+// withTrial adds the test of the client program to a run, for `raftlab init`.
+func withTrial(p *launch.Plan) func(*chaos.Test) error {
+	return func(t *chaos.Test) error {
+		client, err := p.ClientProgram()
+		t.Backend = trial{Backend: t.Backend, client: client, say: t.Say}
+		return err
 	}
-	command, err := o.clientCommand()
-	if err != nil {
-		return nil, err
-	}
-	return trial{Backend: b, client: program.Options{Command: command, Env: o.adapter.folder.Env()}, say: say}, nil
 }

@@ -1,0 +1,185 @@
+package launch
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/pflag"
+
+	"raftlab/chaos/internal/humanize"
+	"raftlab/harness"
+)
+
+// backend is all that differs between the places where nodes run. A new backend is one file, and one element of `backends`.
+type backend interface {
+	name() string  // in Settings.Backend
+	title() string // of its flags in the help text
+	// owner is empty if the lab creates the nodes. Otherwise it continues the sentence "--image is not possible with".
+	owner() string
+
+	register(f *Flags, s *pflag.FlagSet)
+	// accepts lists flags that only some backends accept.
+	accepts() []flagRule
+	// checkFlags returns an error if the flags do not say which nodes the lab tests, and how clients reach them. It reads --nodes.
+	checkFlags(f *Flags) error
+	// restoreFlags is the reverse of checkFlags. It adds to `usual` the values that a command need not name.
+	restoreFlags(f *Flags, usual map[string]string)
+
+	// resolve checks the settings, and returns what says which faults are possible. It starts no node.
+	resolve(p *Plan) (harness.Able, error)
+	// fits returns an error if the schedule or a setting names a node that will not exist.
+	fits(p *Plan) error
+	// describe names the nodes in the first line of a run.
+	describe(p *Plan) string
+	// build fills in the setup, and builds missing programs and images.
+	build(ctx context.Context, p *Plan, s *setup) error
+}
+
+// backends is in the order in which flags select a backend.
+var backends = []backend{composeBackend{}, kubernetesBackend{}, dockerBackend{}, processBackend{}}
+
+// auto is the backend docker, or process if Docker is not available.
+const auto = "auto"
+
+// BackendNames returns the values of --backend. A compose project is selected only by its own flags.
+func BackendNames() []string {
+	var creating, adopting []string
+	for _, b := range backends {
+		if b.owner() == "" {
+			creating = append(creating, b.name())
+		} else if b != (composeBackend{}) {
+			adopting = append(adopting, b.name())
+		}
+	}
+	return slices.Concat([]string{auto}, creating, adopting)
+}
+
+// findBackend returns docker for auto, which accepts the same flags.
+func findBackend(name string) (backend, error) {
+	if name == auto {
+		return dockerBackend{}, nil
+	}
+	if i := slices.IndexFunc(backends, func(b backend) bool { return b.name() == name }); i >= 0 {
+		return backends[i], nil
+	}
+	return nil, unknownBackend(name)
+}
+
+func unknownBackend(name string) error {
+	return usage("--backend %q is none of %s", name, strings.Join(BackendNames(), ", "))
+}
+
+// flagRule says how a flag combines with others.
+type flagRule struct {
+	flag       string
+	selects    bool   // without --backend, the flag selects the backend that accepts it
+	other      string // the flag for the same purpose with another backend
+	needs, why string
+}
+
+// commonRules apply with every backend.
+var commonRules = []flagRule{
+	{flag: "profile", needs: "compose"},
+	{flag: "functions", needs: "client"},
+	{flag: "for", needs: "faults", why: "; scenarios and schedule files contain their length"},
+	{flag: "until-fail", needs: "count", why: ", the largest number of runs"},
+}
+
+// chooseBackend sets the backend if --backend does not, and returns an error if a flag does not work with the backend.
+func (f *Flags) chooseBackend() (backend, error) {
+	switch {
+	case !slices.Contains(BackendNames(), f.Backend):
+		return nil, unknownBackend(f.Backend)
+	case f.given("backend") && f.selects(composeBackend{}):
+		return nil, usage("--backend is not possible with %s", composeBackend{}.owner())
+	case !f.given("backend"):
+		if i := slices.IndexFunc(backends, f.selects); i >= 0 {
+			f.Backend = backends[i].name()
+		}
+	}
+	chosen, err := findBackend(f.Backend)
+	if err != nil {
+		return nil, err
+	}
+	for _, b := range backends {
+		for _, rule := range b.accepts() {
+			if f.given(rule.flag) && !accepts(chosen, rule.flag) {
+				return nil, wrongBackend(rule, chosen, b)
+			}
+		}
+	}
+	for _, rule := range slices.Concat(chosen.accepts(), commonRules) {
+		if f.given(rule.flag) && rule.needs != "" && !f.given(rule.needs) {
+			return nil, usage("--%s needs --%s%s", rule.flag, rule.needs, rule.why)
+		}
+	}
+	return chosen, nil
+}
+
+func (f *Flags) selects(b backend) bool {
+	return slices.ContainsFunc(b.accepts(), func(r flagRule) bool { return r.selects && f.given(r.flag) })
+}
+
+func accepts(b backend, flag string) bool {
+	return slices.ContainsFunc(b.accepts(), func(r flagRule) bool { return r.flag == flag })
+}
+
+// wrongBackend returns the error for a flag that the backend `accepting` accepts, but not the chosen one.
+func wrongBackend(rule flagRule, chosen, accepting backend) error {
+	switch {
+	case accepting.owner() == "" && chosen.owner() != "": // the flag selects what the nodes run
+		return usage("--%s is not possible with %s", rule.flag, chosen.owner())
+	case rule.other != "":
+		return usage("--%s needs --backend %s; with --backend %s, use --%s", rule.flag, accepting.name(), chosen.name(), rule.other)
+	}
+	var ways []string
+	for _, b := range backends {
+		if accepts(b, rule.flag) {
+			ways = append(ways, strings.Replace("--backend "+b.name(), "--backend compose", "--compose, --project", 1))
+		}
+	}
+	return usage("--%s needs %s", rule.flag, strings.Join(ways, " or "))
+}
+
+// ownNodes is the part of a backend that is the same wherever the lab creates the nodes n1, n2, and so on.
+type ownNodes struct{}
+
+func (ownNodes) owner() string { return "" }
+
+func (ownNodes) checkFlags(f *Flags) (err error) {
+	if f.Nodes, err = strconv.Atoi(f.nodes); err != nil {
+		return usage("--nodes %q is not a whole number; names of services need --compose or --project", f.nodes)
+	}
+	return nil
+}
+
+func (ownNodes) restoreFlags(f *Flags, _ map[string]string) { f.nodes = strconv.Itoa(f.Nodes) }
+
+func (ownNodes) describe(p *Plan) string { return humanize.Count(p.Nodes, "node") }
+
+func (ownNodes) fits(p *Plan) error {
+	if p.Schedule.Upgrades() && p.oldBuild() == "" {
+		return usage("the fault upgrade needs an old build: give --binary-old PATH for processes, or --image-old IMAGE for containers")
+	}
+	var nodes []string
+	for i := range p.Nodes {
+		nodes = append(nodes, fmt.Sprintf("n%d", i+1))
+	}
+	if err := p.Schedule.Fits(nodes); err != nil {
+		return usage("%s: %w", p.origin, WithoutPrefix(err))
+	}
+	return nil
+}
+
+// oldBuild returns the program or image that the nodes run before the fault `upgrade`, or an empty string. With --mutant, this is raftd
+// without the planted bug.
+func (p *Plan) oldBuild() string {
+	if old := cmp.Or(p.OldBinary, p.OldImage); old != "" || p.planted == nil {
+		return old
+	}
+	return raftd.program
+}

@@ -1,0 +1,164 @@
+package launch
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"runtime"
+	"runtime/debug"
+	"time"
+
+	"raftlab/chaos"
+	"raftlab/chaos/internal/humanize"
+	"raftlab/harness"
+	"raftlab/harness/scratch"
+	"raftlab/harness/systems/program"
+)
+
+// setup is what a backend builds for one run.
+type setup struct {
+	stdout io.Writer
+	temp   *scratch.Dir // for programs that only this run needs
+
+	system       harness.System
+	backend      harness.Backend
+	tested       map[string]string // identifies the tested program for run.json, for example by its path and SHA-256
+	startTimeout time.Duration     // zero selects the default of chaos.Test
+	discard      func() error      // removes images that were built only for this run; nil if there are none
+}
+
+func (s *setup) close() {
+	if s.system != nil {
+		closeSystem(s.system)
+	}
+	var discarded error
+	if s.discard != nil {
+		discarded = s.discard()
+	}
+	if err := errors.Join(discarded, s.temp.Close()); err != nil {
+		fmt.Fprintf(s.stdout, "not removed: %s\n", humanize.OneLine(err))
+	}
+}
+
+// Build removes what killed runs have left, builds missing programs and images, and creates the run directory. Call `cleanup` after the
+// test. If the client program cannot work, the test calls `broken`, which should end its context.
+//
+// Build writes into the plan which backend `auto` stands for, and the path of a client that it has built. To execute a plan several times,
+// build copies of it.
+func (p *Plan) Build(ctx context.Context, stdout io.Writer, broken context.CancelCauseFunc) (test chaos.Test, cleanup func(), err error) {
+	if err := p.prepareFolder(); err != nil {
+		return test, nil, err
+	}
+	if p.Backend == auto && p.backend == (processBackend{}) {
+		fmt.Fprintln(stdout, "Docker is not running; using local processes. `raftlab doctor` says why.")
+	}
+	p.Backend = p.backend.name()
+	if _, _, err := Sweep(ctx, stdout, p.Out); err != nil {
+		fmt.Fprintf(stdout, "not removed: %s\n", humanize.OneLine(err))
+	}
+	s := &setup{stdout: stdout}
+	if s.temp, err = scratch.Make(); err != nil {
+		return test, nil, err
+	}
+	defer func() {
+		if err != nil {
+			s.close()
+		}
+	}()
+	if err := p.backend.build(ctx, p, s); err != nil {
+		return test, nil, err
+	}
+	if err := p.refuseImpossible(); err != nil { // after the build, because a probe may need the image
+		return test, nil, err
+	}
+	dir, err := harness.CreateRunDir(p.Out, p.Scenario, int64(p.Schedule.Seed), time.Now())
+	if err != nil {
+		return test, nil, err
+	}
+	system, disconnect, err := p.connect(s.system, dir, broken)
+	if err != nil {
+		return test, nil, err
+	}
+	return chaos.Test{
+		Scenario: p.Scenario, Schedule: p.LoadedSchedule(), System: system, Backend: probed{s.backend, p.able}, Nodes: p.Nodes,
+		StartTimeout: s.startTimeout, Dir: dir, About: p.about(s.tested), Workload: p.workload, Bounds: p.Bounds, Pace: p.Pace,
+	}, func() { disconnect(); s.close() }, nil
+}
+
+// probed is a backend with the answers that it has given already, so that the test does not repeat a probe of several seconds.
+type probed struct {
+	harness.Backend
+	harness.Able
+}
+
+// prepareFolder executes the command `prepare` of the system's folder, and then the checks that had to wait for its files.
+func (p *Plan) prepareFolder() error {
+	if !p.unprepared {
+		return nil
+	}
+	if err := p.adapter.folder.Build(); err != nil {
+		return fmt.Errorf("--system %s: %w", p.System, err)
+	}
+	if p.unprepared = false; p.folderClient {
+		p.Client = p.adapter.folder.Values()["client"] // only now it is known whether this is a file of the folder
+	}
+	if _, err := p.ClientProgram(); err != nil {
+		return err
+	}
+	return p.backend.fits(p)
+}
+
+// connect adds the client program in --client, if any, to the system. The program writes its standard error to client.log.
+func (p *Plan) connect(system harness.System, dir *harness.RunDir, broken context.CancelCauseFunc) (_ harness.System, disconnect func(), err error) {
+	if p.Client == "" {
+		return system, func() {}, nil
+	}
+	log, err := os.Create(dir.Path("client.log"))
+	if err != nil {
+		return nil, nil, err
+	}
+	if system, err = p.withClient(system, program.Options{Stderr: log, Broken: broken}); err != nil {
+		return nil, nil, errors.Join(err, log.Close())
+	}
+	return system, func() { closeSystem(system); log.Close() }, nil
+}
+
+func (p *Plan) about(tested map[string]string) chaos.About {
+	about := chaos.About{
+		Argv: os.Args, Again: p.Command(), Tested: tested,
+		Versions: map[string]string{"raftlab": Revision(), "go": runtime.Version(), "os": runtime.GOOS + "/" + runtime.GOARCH},
+	}
+	text, err := json.Marshal(p.Settings)
+	if err == nil {
+		err = json.Unmarshal(text, &about.Options)
+	}
+	if err != nil {
+		panic(err) // impossible: all settings can be encoded as JSON
+	}
+	return about
+}
+
+// Revision returns the commit from which this program was built. If the commit is not known, Revision returns the version of the
+// module, or "unknown".
+func Revision() string {
+	info, ok := debug.ReadBuildInfo()
+	if !ok {
+		return "unknown"
+	}
+	commit, dirty := "", ""
+	for _, setting := range info.Settings {
+		switch {
+		case setting.Key == "vcs.revision":
+			commit = setting.Value
+		case setting.Key == "vcs.modified" && setting.Value == "true":
+			dirty = "+changes"
+		}
+	}
+	if commit == "" {
+		return info.Main.Version
+	}
+	return commit[:min(len(commit), 12)] + dirty
+}

@@ -1,0 +1,73 @@
+package launch
+
+import (
+	"slices"
+	"strings"
+
+	"raftlab/harness"
+	"raftlab/harness/systems/program"
+	"raftlab/harness/workload"
+	"raftlab/linearizability"
+)
+
+// ClientProgram returns the command and the environment of --client, or an error if the program does not exist. It does not look for a
+// program that is in the image of --in-cluster, or that Build may still compile.
+func (p *Plan) ClientProgram() (client program.Options, err error) {
+	if p.adapter.folder != nil {
+		client.Env = p.adapter.folder.Env()
+	}
+	if p.Client == "" || p.AsJob() || p.unprepared {
+		client.Command = strings.Fields(p.Client)
+		return client, nil
+	}
+	client.Command, err = program.Command(p.Client)
+	switch {
+	case err == nil:
+		return client, nil
+	case p.folderClient:
+		return client, usage("--system %s: the client in %s: %w", p.System, p.Compose, err)
+	}
+	return client, usage("--client: %w", err)
+}
+
+// withClient lets the program in --client, if any, execute the operations of the system.
+func (p *Plan) withClient(system harness.System, options program.Options) (harness.System, error) {
+	if p.Client == "" {
+		return system, nil
+	}
+	client, err := p.ClientProgram()
+	if err != nil {
+		return nil, err
+	}
+	options.Command, options.Env = client.Command, client.Env
+	options.Functions = p.workload.Functions
+	reportsLeader := false
+	if p.Functions != "" {
+		options.Functions = nil
+		for _, name := range strings.Split(p.Functions, ",") {
+			function := linearizability.Kind(strings.TrimSpace(name))
+			if function == program.Status {
+				reportsLeader = true
+				continue
+			}
+			if !slices.Contains(p.workload.Functions, function) && !slices.Contains(workload.Registers.Functions, function) {
+				return nil, usage("--functions: workload %q has no function %q", p.Workload, function)
+			}
+			options.Functions = append(options.Functions, function)
+		}
+		if len(options.Functions) == 0 { // --functions status means all functions of the workload, and status
+			options.Functions = p.workload.Functions
+		}
+	}
+	s, err := program.New(system, options)
+	if err != nil || !reportsLeader {
+		return s, err
+	}
+	return &program.LeaderSystem{System: s}, nil
+}
+
+func closeSystem(s harness.System) {
+	if c, ok := s.(interface{ Close() }); ok {
+		c.Close()
+	}
+}

@@ -1,0 +1,208 @@
+package launch
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/pflag"
+
+	"raftlab/harness"
+	"raftlab/harness/cluster/compose"
+	"raftlab/harness/cluster/docker"
+	"raftlab/harness/suggest"
+)
+
+// composeBackend tests the services of a compose project of the user.
+type composeBackend struct{}
+
+func (composeBackend) name() string  { return "compose" }
+func (composeBackend) title() string { return "Compose projects" }
+func (composeBackend) owner() string {
+	return "a compose project, because the compose file determines what the nodes run"
+}
+
+func (composeBackend) register(f *Flags, s *pflag.FlagSet) {
+	s.VarP(&list{to: &f.Compose}, "compose", "f", "test the services of this compose `file`; can be repeated, like the option -f of docker compose")
+	s.Var(&list{to: &f.Profile}, "profile", "with --compose: enable this `profile` of the project")
+	s.StringVar(&f.Project, "project", "", "test a compose project that is running already")
+	s.Var(port{&f.Settings}, "port", "with --compose and --selector: the `port` of a node in its container; with --compose also a port for each node, such as db*=5432,etcd*=2379 (default: the only port of the container)")
+}
+
+func (composeBackend) accepts() []flagRule {
+	return []flagRule{
+		{flag: "compose", selects: true},
+		{flag: "project", selects: true},
+		{flag: "port"},
+	}
+}
+
+func (composeBackend) checkFlags(f *Flags) error {
+	switch n, notANumber := strconv.Atoi(f.nodes); {
+	case f.Compose != "" && f.Project != "":
+		return usage("give either --compose, to start a project, or --project, to test a running project")
+	case f.Client == "" && !f.given("system"):
+		return usage("a compose project needs a client for your system: --client PROGRAM (see raftlab help client)")
+	case !f.given("nodes"):
+	case notANumber == nil:
+		return usage("--nodes %d must be a list of services, such as db1,db2,db3, because the nodes belong to a compose project", n)
+	default:
+		f.Services = f.nodes
+	}
+	if !f.given("system") {
+		f.System = "" // the client program executes all operations
+	}
+	return nil
+}
+
+func (b composeBackend) restoreFlags(f *Flags, usual map[string]string) {
+	f.nodes = f.Services
+	usual["backend"], usual["system"], usual["nodes"] = b.name(), "", ""
+}
+
+func (composeBackend) resolve(*Plan) (harness.Able, error) { return compose.Backend{}, nil }
+
+func (composeBackend) describe(p *Plan) string {
+	if p.Services == "" {
+		return "all services"
+	}
+	return "nodes " + p.Services
+}
+
+// adoptTimeout is the timeout for starting the containers of a compose project, or the agents in the pods of a StatefulSet. It
+// includes the time for pulling images.
+const adoptTimeout = 5 * time.Minute
+
+// ReadyTimeout limits the time from the start of the containers of a compose project until all nodes are ready. The first start
+// of a node can take much longer than a restart, so a short --recovery does not shorten ReadyTimeout.
+const ReadyTimeout = 2 * time.Minute
+
+func (composeBackend) build(ctx context.Context, p *Plan, s *setup) error {
+	if _, err := FindOwnImage(ctx, p.agentImage()); err != nil {
+		return fmt.Errorf("raftlab needs its own image to inject faults: %w", err)
+	}
+	s.tested = map[string]string{"compose": cmp.Or(p.Compose, p.Project)}
+	ready := max(ReadyTimeout, 4*p.Pace.Recovery)
+	backend := compose.Backend{Options: p.composeOptions()}
+	backend.AgentImage, backend.ReadyTimeout = p.agentImage(), ready
+	s.system, s.backend, s.startTimeout = p.open("", ""), backend, adoptTimeout+ready
+	return nil
+}
+
+// composeOptions returns the options that select the compose project and its nodes.
+func (p *Plan) composeOptions() compose.Options {
+	c := compose.Options{Project: p.Project, Port: p.Port}
+	if p.Ports != "" {
+		c.Ports, _ = portsOf(p.Ports) // the flag has checked the text
+	}
+	if _, err := os.Stat(p.Compose); err == nil { // a path that contains a comma
+		c.File = p.Compose
+	} else if p.Compose != "" {
+		c.Files = strings.Split(p.Compose, ",")
+	}
+	if p.Profile != "" {
+		c.Profiles = strings.Split(p.Profile, ",")
+	}
+	if p.Services != "" {
+		c.Nodes = strings.Split(p.Services, ",")
+	}
+	if f := p.adapter.folder; f != nil {
+		c.Env, c.Build = f.Env(), true
+	}
+	return c
+}
+
+// fits returns an error if the compose project is not valid, or if it lacks a node or service that a flag or the schedule names.
+// Without docker compose, or without Docker, it checks nothing, because the run reports this.
+func (composeBackend) fits(p *Plan) error {
+	project := p.composeOptions()
+	nodes := project.Nodes
+	project.Nodes = nil
+	services, err := compose.Services(context.Background(), project)
+	if errors.Is(err, harness.ErrUnsupported) || errors.Is(err, docker.ErrUnavailable) {
+		return nil
+	}
+	if err != nil && p.unprepared { // the command `prepare` may write a file that the project needs; Build checks again
+		return nil
+	}
+	if err != nil {
+		return usage("%w", err)
+	}
+	for _, name := range nodes {
+		if _, err := (docker.Adoption{Services: []string{name}}).Select(services); errors.Is(err, harness.ErrOption) {
+			return usage("--nodes: service %q is not in the %s; %s", name, strings.TrimSpace("compose project "+project.Project), suggest.Hint(name, services, ""))
+		} else if err != nil {
+			return usage("--nodes: %w", err)
+		}
+	}
+	for name := range project.Ports {
+		if !names(name, services) {
+			return usage("--port: service %q is not in the compose project; %s", name, suggest.Hint(name, services, ""))
+		}
+	}
+	for _, event := range p.Schedule.Events {
+		for _, name := range event.Fault.Target.Names() {
+			if !names(name, services) {
+				return usage("%s: %s: service %q is not in the compose project; %s", p.origin, event, name, suggest.Hint(name, services, ""))
+			}
+		}
+	}
+	return nil
+}
+
+// names reports whether a name or pattern selects a service, or one container of a service, such as db-2.
+func names(name string, services []string) bool {
+	return slices.ContainsFunc(services, func(service string) bool {
+		match, _ := path.Match(name, service)
+		number, ofService := strings.CutPrefix(name, service+"-")
+		_, err := strconv.Atoi(number)
+		return match || ofService && err == nil
+	})
+}
+
+// port is the flag --port: one port for all nodes, or a port for each name or pattern, such as db*=5432,etcd*=2379.
+type port struct{ s *Settings }
+
+func (p port) String() string {
+	if p.s == nil { // pflag calls String on a zero value
+		return "0"
+	}
+	return cmp.Or(p.s.Ports, strconv.Itoa(p.s.Port))
+}
+
+func (port) Type() string { return "port" }
+
+func (p port) Set(text string) error {
+	n, err := strconv.Atoi(text)
+	if err == nil {
+		text = ""
+	} else if _, err := portsOf(text); err != nil {
+		return err
+	}
+	p.s.Port, p.s.Ports = n, text
+	return nil
+}
+
+// portsOf parses the ports of some nodes, such as db*=5432,etcd*=2379.
+func portsOf(text string) (map[string]int, error) {
+	ports := map[string]int{}
+	for _, pair := range strings.Split(text, ",") {
+		name, value, _ := strings.Cut(pair, "=")
+		n, err := strconv.ParseUint(value, 10, 16)
+		if _, invalid := path.Match(name, ""); err != nil || n == 0 || name == "" || invalid != nil {
+			return nil, fmt.Errorf("%q is neither a port nor a port for some nodes, such as db*=5432", pair)
+		}
+		if ports[name] != 0 {
+			return nil, fmt.Errorf("%s has two ports", name)
+		}
+		ports[name] = int(n)
+	}
+	return ports, nil
+}

@@ -1,0 +1,139 @@
+package launch
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"sync"
+
+	"github.com/spf13/pflag"
+
+	"raftlab/chaos/mutants"
+	"raftlab/harness"
+	"raftlab/harness/cluster/docker"
+	"raftlab/harness/scratch"
+)
+
+// dockerBackend runs the nodes in new containers.
+type dockerBackend struct{ ownNodes }
+
+func (dockerBackend) name() string  { return "docker" }
+func (dockerBackend) title() string { return "Containers" }
+
+func (dockerBackend) register(f *Flags, s *pflag.FlagSet) {
+	s.StringVar(&f.Image, "image", "", "image of a node, for --backend docker (default: the image of the system, such as "+raftd.image+")")
+	s.StringVar(&f.OldImage, "image-old", "", "an older image, for --backend docker: the nodes start with it, and the fault upgrade replaces it")
+}
+
+func (dockerBackend) accepts() []flagRule {
+	return []flagRule{
+		{flag: "image", selects: true, other: "binary"},
+		{flag: "image-old", selects: true, other: "binary-old"},
+		{flag: "mutant"},
+	}
+}
+
+func (dockerBackend) resolve(p *Plan) (harness.Able, error) {
+	return docker.Backend{Options: docker.Options{AgentImage: p.agentImage(), Disks: true, FuseDevice: p.fuse, OldImage: p.oldBuild()}}, nil
+}
+
+func (dockerBackend) build(ctx context.Context, p *Plan, s *setup) error {
+	base, err := p.findImage(ctx, s.temp.Path())
+	if err != nil {
+		return err
+	}
+	image := p.image()
+	if p.planted != nil {
+		if image, err = p.mutantImage(ctx, base, s.temp); err != nil {
+			return err
+		}
+		s.discard = func() error {
+			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), SweepTimeout)
+			defer cancel()
+			return docker.RemoveImage(ctx, image)
+		}
+		if base, err = docker.FindImage(ctx, image); err != nil {
+			return err
+		}
+	}
+	s.system = p.open(image, "")
+	s.tested = map[string]string{"image": image, "image_id": base.ID}
+	old, err := p.findOldImage(ctx, s)
+	s.backend = docker.Backend{Options: docker.Options{AgentImage: p.agentImage(), Disks: p.Schedule.BreaksDisks(), DiskSize: p.Schedule.DiskSize(), OldImage: old}}
+	return err
+}
+
+func (p *Plan) image() string { return cmp.Or(p.Image, p.adapter.image) }
+
+// building is locked while a run looks for a missing image and builds it, so that parallel runs do not build the same image.
+var building sync.Mutex
+
+// findImage returns the image of the nodes. Some systems, such as etcd, have a default image that raftlab can build. If this image
+// is missing, findImage builds it.
+func (p *Plan) findImage(ctx context.Context, dir string) (docker.Image, error) {
+	name, a := p.image(), p.adapter
+	if name == "" {
+		return docker.Image{}, usage("--system %s needs --image", a.name)
+	}
+	building.Lock()
+	defer building.Unlock()
+	image, err := FindOwnImage(ctx, name)
+	ours := a.module == "." // raftlab compiles no image of raftd; `make image` does
+	if err == nil || ours || name != a.image {
+		return image, err
+	}
+	program, err := a.compile(ctx, dir)
+	if err != nil {
+		return docker.Image{}, err
+	}
+	if err := docker.BuildImage(ctx, name, "/"+a.program, map[string]string{"/" + a.program: program}); err != nil {
+		return docker.Image{}, err
+	}
+	image, err = docker.FindImage(ctx, name)
+	return image, err
+}
+
+// mutantImage copies the base image, and replaces raftd in the copy by a raftd with the planted bug.
+func (p *Plan) mutantImage(ctx context.Context, base docker.Image, temp *scratch.Dir) (string, error) {
+	if len(base.EntryPoint) == 0 {
+		return "", fmt.Errorf("image %s has no entry point, so the lab cannot find raftd in this image; run `make image`", p.image())
+	}
+	root, err := mutants.ModuleRoot(".")
+	if err != nil {
+		return "", fmt.Errorf("--mutant %s: %w", p.Mutant, err)
+	}
+	built := filepath.Join(temp.Path(), "raftd")
+	if err := p.planted.Build(ctx, root, built); err != nil {
+		return "", err
+	}
+	program, err := os.ReadFile(built)
+	if err != nil {
+		return "", err
+	}
+	// The name is unique, so that one run cannot remove the image of another run.
+	tag := fmt.Sprintf("raftlab/node:mutant-%s-%s", p.Mutant, filepath.Base(temp.Path()))
+	if err := docker.ReplaceFile(ctx, p.image(), tag, base.EntryPoint[0], program); err != nil {
+		return "", err
+	}
+	return tag, nil
+}
+
+// findOldImage returns the image that the nodes run before the fault `upgrade`. With --mutant, this is the image without the
+// planted bug.
+func (p *Plan) findOldImage(ctx context.Context, s *setup) (string, error) {
+	if !p.Schedule.Upgrades() {
+		return "", nil
+	}
+	name := cmp.Or(p.OldImage, p.image())
+	image, err := docker.FindImage(ctx, name)
+	if err != nil {
+		return "", fmt.Errorf("the old build: %w", err)
+	}
+	if image.ID == s.tested["image_id"] {
+		return "", usage("--image-old %s is the same image as %s, but an upgrade needs two different images", name, p.image())
+	}
+	s.tested["image_old"], s.tested["image_old_id"] = name, image.ID
+	return name, nil
+}

@@ -1,0 +1,191 @@
+package launch
+
+import (
+	"cmp"
+	"strings"
+	"time"
+
+	"github.com/spf13/pflag"
+
+	"raftlab/harness/workload"
+)
+
+// Flags is the command line of `raftlab run`.
+type Flags struct {
+	Request
+	// These flags say how often the command executes a plan. A Plan does not contain them.
+	Count, Parallel   int
+	UntilFail, DryRun bool
+
+	Set      *pflag.FlagSet // writes to the value that NewFlags has returned, and not to copies
+	Sections []Section      // every flag is in one section
+	nodes    string         // value of --nodes: a number, or names of services
+}
+
+// Section is a part of the help text.
+type Section struct {
+	Title string
+	Flags *pflag.FlagSet
+}
+
+// NewFlags returns the flags with their default values.
+func NewFlags() *Flags {
+	f := &Flags{Set: newFlagSet()}
+	f.section("Common flags", f.registerCommon)
+	f.section("Clients", f.registerClients)
+	f.section("Several runs", f.registerRepeats)
+	f.section("Nodes", f.registerNodes)
+	for _, b := range backends {
+		f.section(b.title(), func(s *pflag.FlagSet) { b.register(f, s) })
+	}
+	f.section("Limits", f.registerLimits)
+	return f
+}
+
+func newFlagSet() *pflag.FlagSet {
+	s := pflag.NewFlagSet("raftlab run", pflag.ContinueOnError)
+	s.SortFlags = false
+	return s
+}
+
+func (f *Flags) section(title string, register func(*pflag.FlagSet)) {
+	s := newFlagSet()
+	register(s)
+	f.Set.AddFlagSet(s)
+	f.Sections = append(f.Sections, Section{title, s})
+}
+
+func (f *Flags) registerCommon(s *pflag.FlagSet) {
+	s.StringVar(&f.Seed, "seed", "", "number from which the lab derives the faults, their targets and the operations (default: a random number, which is printed)")
+	s.StringVar(&f.System, "system", raftd.name, "system to test: a folder that raftlab init has prepared, such as . for this one, or a name from raftlab list systems, such as raftd or etcd; several are separated by commas")
+	s.StringVar(&f.Workload, "workload", workload.All()[0].Name, "what clients do: "+strings.Join(WorkloadNames(), ", "))
+	s.StringVar(&f.nodes, "nodes", "5", "number of nodes; with --compose or --project: names of the services that are nodes, such as db1,db2,db3 or db*")
+	s.StringVar(&f.Faults, "faults", "", "run a random schedule of these faults instead of a scenario, for example 'partition,crash leader,delay all delay=80ms'")
+	s.DurationVar(&f.For, "for", time.Minute, "with --faults: length of the run")
+	s.StringVar(&f.ScheduleFile, "schedule", "", "run the schedule in this file instead of a scenario; to see an example of the format, use --dry-run")
+	s.IntVar(&f.Count, "count", 1, "number of runs; each run has a new seed, unless --seed is given")
+	s.StringVar(&f.Out, "out", "runs", "directory in which the run directory is made")
+	s.BoolVar(&f.DryRun, "dry-run", false, "print the schedule without building or running anything")
+}
+
+func (f *Flags) registerClients(s *pflag.FlagSet) {
+	s.StringVar(&f.Client, "client", "", "client program in any language: see raftlab help client")
+	s.StringVar(&f.Functions, "functions", "", "functions that the client program has, such as get,put (default: all functions of the workload)")
+	s.StringVar(&f.Level, "level", "", "isolation level that the system promises to transactions, such as snapshot-isolation (default strict-serializable)")
+	s.IntVar(&f.Clients, "clients", 0, "number of clients (default 10; some scenarios have other defaults for --clients, --keys and --rate, but not with --client)")
+	s.IntVar(&f.Keys, "keys", 0, "number of keys that the clients use at the same time (default 10)")
+	s.Float64Var(&f.Rate, "rate", 0, "operations per second of all clients together (default 100)")
+	s.IntVar(&f.AtLeader, "at-leader", 0, "number of clients that send every operation to the leader, even while it is isolated or paused (default: depends on the scenario)")
+}
+
+func (f *Flags) registerRepeats(s *pflag.FlagSet) {
+	s.BoolVar(&f.UntilFail, "until-fail", false, "with --count: stop at the first run that fails")
+	s.IntVar(&f.Parallel, "parallel", 1, "number of runs at the same time, if there are several scenarios or systems; each run starts its own nodes")
+}
+
+func (f *Flags) registerNodes(s *pflag.FlagSet) {
+	s.StringVar(&f.Backend, "backend", auto, "where the nodes run: "+strings.Join(BackendNames(), ", "))
+	s.StringVar(&f.Mutant, "mutant", "", "plant this bug in raftd, to see whether the run finds it; raftlab list mutants prints all bugs")
+	s.StringVar(&f.TokenFile, "token-file", "", "file with the token that the nodes of raftd demand (default: the variable RAFTLAB_TOKEN)")
+}
+
+func (f *Flags) registerLimits(s *pflag.FlagSet) {
+	s.DurationVar(&f.Bounds.Leader, "leader-within", 0, "FAIL if a majority of the nodes is connected, but has no leader for longer than this time; after a loss of the majority, --recovery is added (default 10s)")
+	s.DurationVar(&f.Bounds.Client, "served-within", 0, "FAIL if a majority of the nodes is available, but a client that tries every node has no success for longer than this time (default: --leader-within plus 2s for each node, but at least three times --recovery; longer if --rate makes each client pause for more than 1s between operations)")
+	s.DurationVar(&f.Bounds.Converge, "converge-within", 0, "FAIL if the nodes do not agree within this time after all faults are healed (default 30s)")
+	s.IntVar(&f.Bounds.Terms, "terms-max", 0, "FAIL if more new terms than this begin during a fault in which the leader can still reach a majority (default 5)")
+	s.DurationVar(&f.Pace.Election, "election", 0, "how long the system needs to elect a leader; the lab adapts faults and limits (default: declared by the system, or measured)")
+	s.DurationVar(&f.Pace.Recovery, "recovery", 0, "how long a restarted node needs until it is ready (default: declared by the system, or measured)")
+	s.BoolVar(&f.Pace.NoFailover, "no-failover", false, "the system has no failover, so the run does not FAIL if clients have to wait while the leader is down")
+}
+
+// given reports whether the user has set the flag, or the folder that --system names. A copy of the flag, such as that of cobra, counts too.
+func (f *Flags) given(flag string) bool { return f.Set.Changed(flag) }
+
+// Plan checks how the flags combine, and resolves them. If --system names a folder, the compose file there sets the flags that the user has
+// not set. Plan changes nothing, so a command can set Scenario or System in a copy of the flags for each of its runs.
+func (f Flags) Plan() (*Plan, error) {
+	a, err := findAdapter(f.System)
+	if err != nil {
+		return nil, err
+	}
+	if f.System = a.name; a.folder != nil {
+		if f, err = f.over(a.folder.Values()); err != nil {
+			return nil, err
+		}
+	}
+	b, err := f.chooseBackend()
+	if err == nil {
+		err = cmp.Or(f.checkValues(), f.checkParallel(b), b.checkFlags(&f))
+	}
+	if err != nil {
+		return nil, err
+	}
+	f.ExactAtLeader = f.given("at-leader")
+	return Resolve(f.Request)
+}
+
+// over returns the flags that result if the user's flags override the values of a folder.
+func (f Flags) over(values map[string]string) (Flags, error) {
+	f.Set.VisitAll(func(flag *pflag.Flag) {
+		if flag.Changed {
+			values[flag.Name] = flag.Value.String()
+		}
+	})
+	values["system"] = f.System
+	all := NewFlags()
+	for name, value := range values {
+		if err := all.Set.Set(name, value); err != nil {
+			return f, usage("--system %s: x-raftlab: %w", f.System, FlagError("raftlab run", err))
+		}
+	}
+	all.Scenario, all.Seed, all.Reused = f.Scenario, f.Seed, f.Reused
+	return *all, nil
+}
+
+// checkValues refuses the values that Settings would take for "not set", and wrong values of the flags that are no settings.
+func (f *Flags) checkValues() error {
+	for _, limit := range []struct {
+		flag string
+		time.Duration
+	}{
+		{"leader-within", f.Bounds.Leader}, {"served-within", f.Bounds.Client}, {"converge-within", f.Bounds.Converge},
+		{"election", f.Pace.Election}, {"recovery", f.Pace.Recovery},
+	} {
+		if f.given(limit.flag) {
+			if err := Within(limit.flag, limit.Duration, time.Millisecond, time.Hour); err != nil {
+				return err
+			}
+		}
+	}
+	return cmp.Or(f.checkLoad(f.given), Within("count", f.Count, 1, CountMax), Within("parallel", f.Parallel, 1, CountMax))
+}
+
+func (f *Flags) checkParallel(b backend) error {
+	if f.Parallel > 1 && b.owner() != "" {
+		return usage("--parallel %d is not possible, because all runs use the same nodes; use --parallel 1", f.Parallel)
+	}
+	return nil
+}
+
+// list is a flag that can be repeated. Its value is separated by commas.
+type list struct {
+	to  *string
+	set bool
+}
+
+func (l *list) String() string {
+	if l.to == nil { // pflag calls String on a zero value
+		return ""
+	}
+	return *l.to
+}
+func (*list) Type() string { return "string" }
+
+func (l *list) Set(text string) error {
+	if l.set && text != "" {
+		text = *l.to + "," + text
+	}
+	*l.to, l.set = text, true
+	return nil
+}

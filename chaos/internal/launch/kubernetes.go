@@ -1,0 +1,100 @@
+package launch
+
+import (
+	"context"
+	"sync"
+
+	"github.com/spf13/pflag"
+
+	"raftlab/harness"
+	"raftlab/harness/cluster/kubernetes"
+)
+
+// kubernetesBackend tests the pods of a StatefulSet of the user.
+type kubernetesBackend struct{}
+
+// raftdSelector selects the pods of the StatefulSet in node/deploy/kubernetes.
+const raftdSelector = "app=raftd"
+
+func (kubernetesBackend) name() string  { return "kubernetes" }
+func (kubernetesBackend) title() string { return "Kubernetes" }
+func (kubernetesBackend) owner() string {
+	return "Kubernetes, because the StatefulSet determines what the nodes run; change its image with kubectl set image"
+}
+
+func (kubernetesBackend) register(f *Flags, s *pflag.FlagSet) {
+	s.StringVar(&f.Selector, "selector", "", "test the Kubernetes pods with these labels, such as app=mydb")
+	s.StringVar(&f.Namespace, "namespace", "", "namespace of the pods that --selector selects (default: that of the current context of kubectl)")
+	s.StringVar(&f.PowerOff, "power-off", "", "shell command that turns off a Kubernetes node, for the fault power-off; raftlab appends the name of the node")
+	s.StringVar(&f.PowerOn, "power-on", "", "shell command that turns the Kubernetes node on again; raftlab appends the name of the node")
+	s.BoolVar(&f.DeleteVolumes, "delete-volumes", false, "allow the faults that delete volumes of Kubernetes pods: add, remove, replace and wipe")
+	s.StringVar(&f.InCluster, "in-cluster", "", "run the lab and its clients in the cluster, in a pod of this `image`")
+}
+
+func (kubernetesBackend) accepts() []flagRule {
+	return []flagRule{
+		{flag: "selector", selects: true},
+		{flag: "namespace", selects: true},
+		{flag: "in-cluster", selects: true},
+		{flag: "power-off", needs: "power-on", why: ", because the lab must turn each machine on again"},
+		{flag: "power-on", needs: "power-off"},
+		{flag: "delete-volumes"},
+		{flag: "port"},
+	}
+}
+
+func (kubernetesBackend) checkFlags(f *Flags) error {
+	switch {
+	case f.Selector != "" && f.Client == "" && !f.given("system"):
+		return usage("--selector needs a client for your system: --client PROGRAM (see raftlab help client)")
+	case f.Ports != "":
+		return usage("--port %s is not possible with Kubernetes; give one port for all pods", f.Ports)
+	case f.Selector == "" && f.Client != "":
+		return usage("--client needs --selector, which selects the pods of the nodes, such as --selector app=mydb")
+	case f.Selector == "" && f.System != raftd.name:
+		return usage("--system %s needs --selector, which selects the pods of the nodes", f.System)
+	case f.given("nodes"):
+		return usage("--nodes is not possible with Kubernetes; use --selector to select the pods of the nodes")
+	case f.Selector == "":
+		f.Selector = raftdSelector
+	case !f.given("system"):
+		f.System = "" // the client program executes all operations
+	}
+	return nil
+}
+
+func (kubernetesBackend) restoreFlags(f *Flags, usual map[string]string) {
+	if f.Selector == raftdSelector && f.System == raftd.name {
+		usual["selector"] = raftdSelector
+	} else {
+		usual["system"] = ""
+	}
+}
+
+func (kubernetesBackend) resolve(p *Plan) (harness.Able, error) {
+	options := p.podOptions()
+	p.lacksLab = sync.OnceValue(func() bool { return !kubernetes.New(options).HasArgument("--lab") })
+	return kubernetes.Backend{Options: options}, nil
+}
+
+// fits checks nothing, because the names of the pods are known only when the run starts.
+func (kubernetesBackend) fits(*Plan) error { return nil }
+
+func (kubernetesBackend) describe(p *Plan) string { return "pods " + p.Selector }
+
+func (kubernetesBackend) build(ctx context.Context, p *Plan, s *setup) error {
+	if err := p.refuseImpossible(); err != nil { // before CleanPods changes anything
+		return err
+	}
+	if err := CleanPods(ctx, s.stdout, p.Out, p.Namespace, p.PowerOn, ""); err != nil {
+		return err
+	}
+	s.tested = map[string]string{"pods": p.Selector}
+	s.system, s.backend, s.startTimeout = p.open("", ""), kubernetes.Backend{Options: p.podOptions()}, adoptTimeout
+	return nil
+}
+
+func (p *Plan) podOptions() kubernetes.Options {
+	return kubernetes.Options{Selector: p.Selector, Namespace: p.Namespace, Port: p.Port, AgentImage: p.agentImage(), PowerOff: p.PowerOff, PowerOn: p.PowerOn,
+		DeleteVolumes: p.DeleteVolumes}
+}

@@ -1,0 +1,153 @@
+// Package launch prepares a run for the commands of raftlab. A command fills in a Request, directly or through Flags:
+//
+//	plan, err := launch.Resolve(request)
+//	test, cleanup, err := plan.Build(ctx, stdout, cancel)
+//	defer cleanup()
+//	result, err := test.Run(ctx)
+//
+// Resolve finds the mistakes of the user and makes the schedule, and Build has all effects. Errors that wrap harness.ErrOption are
+// mistakes of the user. Each backend is one file: see the interface `backend`.
+package launch
+
+import (
+	"cmp"
+	"context"
+	"math/rand/v2"
+	"strconv"
+
+	"raftlab/chaos/mutants"
+	"raftlab/chaos/schedule"
+	"raftlab/harness"
+	"raftlab/harness/cluster/docker"
+	"raftlab/harness/systems/program"
+	"raftlab/harness/workload"
+)
+
+// Plan is a checked request, with its defaults filled in, and its schedule.
+type Plan struct {
+	Request
+	Schedule    schedule.Schedule
+	Unsupported []string // fault types that the scenario leaves out, with the reasons
+
+	origin   string // where the schedule comes from, for errors
+	backend  backend
+	able     harness.Able // says which faults are possible, and remembers the answers
+	adapter  adapter
+	workload workload.Workload
+	token    string // content of --token-file
+	planted  *mutants.Mutant
+	lacksLab func() bool // reports whether raftd runs without --lab; nil if the lab starts raftd
+
+	folderClient bool // the client is the one that the folder of the system names
+	unprepared   bool // the folder has a command `prepare`, which Build has not executed yet
+}
+
+// Resolve checks a request, and makes its schedule. It builds nothing, writes nothing, and executes no command of the user. It may ask
+// Docker, docker compose or kubectl which nodes exist and which faults are possible; for disk faults, this mounts a simulated disk.
+func Resolve(r Request) (*Plan, error) {
+	p := &Plan{Request: r}
+	if err := p.readSchedule(); err != nil {
+		return nil, err
+	}
+	p.completeLoad()
+	seed := rand.Uint64N(1_000_000)
+	if p.Seed != "" {
+		var err error
+		if seed, err = strconv.ParseUint(p.Seed, 10, 63); err != nil {
+			return nil, usage("--seed %q is not a whole number from 0 to 2^63-1", p.Seed)
+		}
+	}
+	for _, step := range []func() error{p.checkRanges, p.findWorkload, p.findSystem, p.readToken, p.findMutant, p.resolveBackend, p.checkClients} {
+		if err := step(); err != nil {
+			return nil, err
+		}
+	}
+	if err := p.makeSchedule(seed); err != nil {
+		return nil, err
+	}
+	return p, nil
+}
+
+func (p *Plan) checkRanges() error {
+	return cmp.Or(p.checkLoad(func(string) bool { return true }), Within("at-leader", p.AtLeader, 0, p.Clients),
+		Within("terms-max", p.Bounds.Terms, 0, CountMax), Within("port", p.Port, 0, 65535))
+}
+
+func (p *Plan) findWorkload() (err error) {
+	if p.workload, err = workload.Find(p.Workload); err != nil {
+		return usage("--workload: %w", err)
+	}
+	if p.Level != "" {
+		if p.workload, err = p.workload.Promising(p.Level); err != nil {
+			return usage("--level %s: %w", p.Level, err)
+		}
+	}
+	return nil
+}
+
+func (p *Plan) findSystem() (err error) {
+	if p.System == "" {
+		return nil
+	}
+	if p.adapter, err = findAdapter(p.System); err != nil {
+		return err
+	}
+	p.System = p.adapter.name
+	if f := p.adapter.folder; f != nil {
+		p.unprepared = f.Prepare != ""
+		p.folderClient = p.Client == f.Values()["client"]
+	}
+	return nil
+}
+
+func (p *Plan) findMutant() error {
+	if p.Mutant == "" {
+		return nil
+	}
+	if p.System != raftd.name {
+		return usage("--mutant %s changes raftd, but --system selects %s; omit --system", p.Mutant, p.System)
+	}
+	m, err := mutants.Find(p.Mutant)
+	if err != nil {
+		return usage("%w", err)
+	}
+	p.planted = &m
+	return nil
+}
+
+func (p *Plan) resolveBackend() (err error) {
+	p.Backend = cmp.Or(p.Backend, auto)
+	if p.backend, err = findBackend(p.Backend); err != nil {
+		return err
+	}
+	if !p.Adopted() {
+		if err := Within("nodes", p.Nodes, NodesMin, NodesMax); err != nil {
+			return err
+		}
+	}
+	if p.Backend == auto && docker.Available(context.Background()) != nil {
+		p.backend = processBackend{}
+	}
+	able, err := p.backend.resolve(p)
+	p.able = harness.Remember(able)
+	return err
+}
+
+// checkClients returns an error if the clients cannot execute the workload.
+func (p *Plan) checkClients() error {
+	system, err := p.withClient(p.open("", ""), program.Options{})
+	if err != nil {
+		return err
+	}
+	defer closeSystem(system)
+	if _, err := harness.Prepare(system, p.workload, p.Keys); err != nil {
+		return usage("--workload %s, --system %s: %w", p.Workload, system.Name(), err)
+	}
+	return nil
+}
+
+// Adopted reports whether the nodes belong to the user, as in a compose project. Otherwise, the lab creates the nodes.
+func (p *Plan) Adopted() bool { return p.backend.owner() != "" }
+
+// Subject returns the name of the system. If there is no --system, Subject returns the name of the project or of the pods.
+func (p *Plan) Subject() string { return cmp.Or(p.System, p.Project, p.Compose, p.Selector) }

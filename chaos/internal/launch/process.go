@@ -1,0 +1,147 @@
+package launch
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"runtime"
+
+	"github.com/spf13/pflag"
+
+	"raftlab/chaos/mutants"
+	"raftlab/harness"
+	"raftlab/harness/carried"
+	"raftlab/harness/cluster/process"
+)
+
+// processBackend runs the nodes as local processes.
+type processBackend struct{ ownNodes }
+
+func (processBackend) name() string  { return "process" }
+func (processBackend) title() string { return "Local processes" }
+
+func (processBackend) register(f *Flags, s *pflag.FlagSet) {
+	s.StringVar(&f.Binary, "binary", "", "program of a node, for --backend process")
+	s.StringVar(&f.OldBinary, "binary-old", "", "an older build of the program, for --backend process: the nodes start with it, and the fault upgrade replaces it")
+}
+
+func (processBackend) accepts() []flagRule {
+	return []flagRule{
+		{flag: "binary", selects: true, other: "image"},
+		{flag: "binary-old", selects: true, other: "image-old"},
+		{flag: "mutant"},
+	}
+}
+
+func (processBackend) resolve(p *Plan) (harness.Able, error) {
+	if p.planted != nil && p.Binary != "" {
+		return nil, usage("give only one of --mutant and --binary, because raftlab compiles the mutant from source")
+	}
+	return process.Backend{Options: process.Options{DiskAgent: diskAgent(), OldBinary: p.oldBuild()}}, nil
+}
+
+func (processBackend) build(ctx context.Context, p *Plan, s *setup) error {
+	binary, err := p.findBinary(ctx, s.temp.Path())
+	if err != nil {
+		return err
+	}
+	sum, err := process.HashFile(binary) // identifies the program even if a later build replaces the file
+	if err != nil {
+		return err
+	}
+	s.tested = map[string]string{"binary": binary, "sha256": sum}
+	old, err := p.findOldBinary(ctx, s)
+	if err != nil {
+		return err
+	}
+	options := process.Options{OldBinary: old}
+	if p.Schedule.BreaksDisks() {
+		options.DiskAgent = diskAgent()
+	}
+	s.system, s.backend = p.open("", binary), process.Backend{Options: options}
+	return nil
+}
+
+// findBinary returns the path of the node program. With --mutant, findBinary compiles raftd with the planted bug. Without
+// --binary, it uses the program beside raftlab, or compiles one. New builds are written to `scratch`.
+func (p *Plan) findBinary(ctx context.Context, scratch string) (string, error) {
+	built := filepath.Join(scratch, "raftd")
+	switch {
+	case p.planted != nil:
+		root, err := mutants.ModuleRoot(".")
+		if err != nil {
+			return "", fmt.Errorf("--mutant %s: %w", p.Mutant, err)
+		}
+		if err := p.planted.Build(ctx, root, built); err != nil {
+			return "", err
+		}
+		return built, nil
+	case p.Binary != "":
+		return p.Binary, executable("--binary", p.Binary)
+	}
+	return p.ownBinary(ctx, scratch)
+}
+
+func (p *Plan) ownBinary(ctx context.Context, scratch string) (string, error) {
+	if self, err := os.Executable(); err == nil && p.adapter.program != "" {
+		beside := filepath.Join(filepath.Dir(self), p.adapter.program)
+		if executable("", beside) == nil {
+			return beside, nil
+		}
+	}
+	if p.adapter.program == carried.Node && carried.Version() != "" {
+		return carried.Unpack(scratch, carried.Node, runtime.GOARCH)
+	}
+	return p.adapter.compile(ctx, scratch)
+}
+
+func executable(flag, path string) error {
+	info, err := os.Stat(path)
+	switch {
+	case errors.Is(err, fs.ErrNotExist) && flag == "--binary":
+		return fmt.Errorf("%s %s does not exist; run `make build`", flag, path)
+	case err != nil:
+		return fmt.Errorf("%s: %w", flag, err)
+	case info.IsDir() || info.Mode()&0o111 == 0:
+		return fmt.Errorf("%s %s is not a program", flag, path)
+	}
+	return nil
+}
+
+// findOldBinary returns the program that the nodes run before the fault `upgrade`, and adds it to s.tested. Without such a fault,
+// it returns an empty string.
+func (p *Plan) findOldBinary(ctx context.Context, s *setup) (string, error) {
+	if !p.Schedule.Upgrades() {
+		return "", nil
+	}
+	path := p.OldBinary
+	if path == "" {
+		var err error
+		if path, err = p.ownBinary(ctx, s.temp.Path()); err != nil {
+			return "", err
+		}
+	} else if err := executable("--binary-old", path); err != nil {
+		return "", err
+	}
+	sum, err := process.HashFile(path)
+	if err != nil {
+		return "", fmt.Errorf("the old build: %w", err)
+	}
+	if sum == s.tested["sha256"] {
+		return "", usage("--binary-old %s is the same program as %s, but an upgrade needs two different builds", path, s.tested["binary"])
+	}
+	s.tested["binary_old"], s.tested["sha256_old"] = path, sum
+	return path, nil
+}
+
+// diskAgent returns the command that simulates the disk of a node, which is a command of this program.
+func diskAgent() []string {
+	self, err := os.Executable()
+	if err != nil {
+		return nil
+	}
+	return []string{self}
+}

@@ -1,0 +1,151 @@
+package launch
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"time"
+
+	"raftlab/chaos/fault"
+	"raftlab/chaos/schedule"
+	"raftlab/harness"
+)
+
+// readSchedule reads the file that --schedule names, if any.
+func (p *Plan) readSchedule() error {
+	if p.ScheduleFile == "" {
+		return nil
+	}
+	file, err := os.Open(p.ScheduleFile)
+	if err != nil {
+		return usage("--schedule: %w", err)
+	}
+	defer file.Close()
+	if p.Schedule, err = schedule.ParseSchedule(file); err != nil {
+		return usage("--schedule %s: %w", p.ScheduleFile, WithoutPrefix(err))
+	}
+	return nil
+}
+
+// completeLoad takes from the schedule file or the scenario those values of the load that the request leaves open.
+func (p *Plan) completeLoad() {
+	load := p.standardLoad()
+	p.Clients, p.Keys, p.Rate = cmp.Or(p.Clients, load.Clients), cmp.Or(p.Keys, load.Keys), cmp.Or(p.Rate, load.Rate)
+	if p.AtLeader == 0 && !p.ExactAtLeader {
+		p.AtLeader = load.AtLeaderOf(p.Clients)
+	}
+}
+
+// checkLoad checks the values of those flags for which `set` is true.
+func (s Settings) checkLoad(set func(flag string) bool) error {
+	for _, c := range []struct {
+		flag string
+		err  error
+	}{
+		{"clients", Within("clients", s.Clients, 1, 200)}, {"keys", Within("keys", s.Keys, 1, 1000)}, {"rate", Within("rate", s.Rate, 0.01, 100_000)},
+	} {
+		if c.err != nil && set(c.flag) {
+			return c.err
+		}
+	}
+	return nil
+}
+
+// standardLoad returns the load of the schedule file or of the scenario. With --client, each client is a process, so a scenario
+// gets the smaller default load. The same share of the clients then queries only the leader.
+func (p *Plan) standardLoad() schedule.Load {
+	if p.ScheduleFile != "" || p.Faults != "" {
+		return p.Schedule.Load.Or(schedule.DefaultLoad)
+	}
+	scenario, _ := schedule.FindScenario(p.Scenario) // makeSchedule reports an unknown scenario
+	load := scenario.Load.Or(schedule.DefaultLoad)
+	if p.Client != "" {
+		share := load.AtLeaderOf(schedule.DefaultLoad.Clients)
+		load = schedule.DefaultLoad
+		load.AtLeader = share
+	}
+	return load
+}
+
+// LoadedSchedule returns the schedule with the load of this run. The field p.Schedule has the load of the schedule file, which flags can
+// override.
+func (p *Plan) LoadedSchedule() schedule.Schedule {
+	s := p.Schedule
+	s.Load = schedule.Load{Clients: p.Clients, Keys: p.Keys, Rate: p.Rate, AtLeader: p.AtLeader}
+	return s
+}
+
+// makeSchedule sets the schedule, and checks that it fits the nodes.
+func (p *Plan) makeSchedule(seed uint64) error {
+	switch {
+	case p.Faults != "":
+		return p.composeFaults(seed)
+	case p.ScheduleFile == "":
+		scenario, err := schedule.FindScenario(p.Scenario)
+		if err != nil {
+			return usage("%w", err)
+		}
+		p.Schedule, p.Unsupported = scenario.ScheduleOn(context.Background(), p.able, p.open("", ""), seed)
+		return p.fitsAs("scenario " + p.Scenario)
+	}
+	if p.Seed != "" {
+		p.Schedule.Seed = seed
+	}
+	p.Scenario = "schedule"
+	return p.fitsAs("--schedule " + p.ScheduleFile)
+}
+
+func (p *Plan) composeFaults(seed uint64) error {
+	faults, err := schedule.ParseFaults(p.Faults)
+	if err != nil {
+		return usage("--faults: %w", err)
+	}
+	if err := Within("for", p.For, 5*time.Second, 24*time.Hour); err != nil {
+		return err
+	}
+	p.Scenario, p.Schedule = "composed", schedule.Compose(faults, p.For, seed)
+	if err := p.fitsAs("--faults"); err != nil {
+		return err
+	}
+	for _, f := range faults {
+		if err := p.possible(f, p.open("", "")); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// fitsAs checks the new schedule. Errors call it `origin`.
+func (p *Plan) fitsAs(origin string) error {
+	p.origin = origin
+	if !p.Schedule.Upgrades() && (p.OldBinary != "" || p.OldImage != "") && !p.Reused {
+		return usage("--binary-old and --image-old need a schedule with the fault upgrade, but %s has none; use the scenario rolling-upgrade", p.Scenario)
+	}
+	return p.backend.fits(p)
+}
+
+// refuseImpossible returns an error if the schedule has a fault that the backend or the system does not support.
+func (p *Plan) refuseImpossible() error {
+	system := p.open("", "")
+	for _, e := range p.Schedule.Events {
+		if err := p.possible(e.Fault, system); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// possible returns an error if the backend or the system does not support the fault.
+func (p *Plan) possible(f fault.Fault, system harness.System) error {
+	ctx := context.Background()
+	hint, err := "; raftlab doctor says what each backend can do", f.PossibleOn(ctx, p.able, nil)
+	if err == nil {
+		hint, err = "", f.PossibleOn(ctx, p.able, system)
+	}
+	if errors.Is(err, harness.ErrUnsupported) {
+		return fmt.Errorf("the fault %s is not possible here: %w%s", f, err, hint)
+	}
+	return err
+}

@@ -1,0 +1,90 @@
+package launch
+
+import (
+	"encoding/json"
+	"time"
+
+	"raftlab/chaos"
+	"raftlab/harness"
+	"raftlab/harness/workload"
+)
+
+// Settings determine what a run tests. The lab stores the settings in run.json, from which `raftlab replay` reads them.
+type Settings struct {
+	System    string  `json:"system"`
+	Workload  string  `json:"workload"`
+	Level     string  `json:"level,omitempty"` // isolation level that the system promises; empty: strict-serializable
+	Backend   string  `json:"backend"`
+	Nodes     int     `json:"nodes"`
+	Clients   int     `json:"clients"` // zero in this and the next three fields: the load of the schedule
+	Keys      int     `json:"keys"`
+	Rate      float64 `json:"rate"`
+	AtLeader  int     `json:"at_leader"`
+	Image     string  `json:"image,omitempty"`
+	Binary    string  `json:"binary,omitempty"`
+	OldImage  string  `json:"image-old,omitempty"`
+	OldBinary string  `json:"binary-old,omitempty"`
+	Mutant    string  `json:"mutant,omitempty"`
+
+	Compose       string `json:"compose,omitempty"`
+	Project       string `json:"project,omitempty"`
+	Selector      string `json:"selector,omitempty"`
+	Namespace     string `json:"namespace,omitempty"`
+	PowerOff      string `json:"power-off,omitempty"`
+	PowerOn       string `json:"power-on,omitempty"`
+	InCluster     string `json:"in-cluster,omitempty"` // image of the pod that executes the run
+	DeleteVolumes bool   `json:"delete-volumes,omitempty"`
+	Services      string `json:"services,omitempty"` // separated by commas; empty: all services
+	Port          int    `json:"port,omitempty"`
+	Profile       string `json:"profile,omitempty"` // separated by commas
+	TokenFile     string `json:"token-file,omitempty"`
+	Client        string `json:"client,omitempty"`
+	Ports         string `json:"ports,omitempty"`     // ports of nodes with different ports, such as db*=5432,etcd*=2379
+	Functions     string `json:"functions,omitempty"` // separated by commas; empty: all functions of the workload
+
+	Pace   harness.Pace `json:"pace,omitzero"`
+	Bounds chaos.Bounds `json:"bounds,omitzero"`
+}
+
+// Read sets the settings from the options in run.json.
+func (s *Settings) Read(options map[string]any) error {
+	text, err := json.Marshal(options)
+	if err == nil {
+		err = json.Unmarshal(text, s)
+	}
+	return err
+}
+
+// Request is all that a command must say to get a run. NewFlags returns the defaults.
+type Request struct {
+	Settings
+	ExactAtLeader bool // Settings.AtLeader counts even if it is zero
+
+	// The schedule comes from Faults, or else from ScheduleFile, or else from Scenario.
+	Faults       string
+	For          time.Duration // length of a schedule of Faults
+	ScheduleFile string
+	Scenario     string
+	Seed         string // a number; empty: the seed in ScheduleFile, or a random one
+
+	Out string // directory in which the run directory is made
+	// Reused is true if the settings also serve other schedules. They may then name an old build that this schedule does not need.
+	Reused bool
+
+	fuse string // path of the FUSE device in tests; empty: /dev/fuse
+}
+
+// Limits of the settings.
+const (
+	NodesMin, NodesMax = 3, 9
+	CountMax           = 10_000
+)
+
+// WorkloadNames returns the values of --workload.
+func WorkloadNames() []string {
+	var names []string
+	for _, w := range workload.All() {
+		names = append(names, w.Name)
+	}
+	return names
+}

@@ -1,0 +1,233 @@
+package launch
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/spf13/pflag"
+
+	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/mutants"
+	"raftlab/harness"
+	"raftlab/harness/carried"
+	"raftlab/harness/plaintext"
+	"raftlab/harness/suggest"
+	"raftlab/harness/systems/etcd"
+	"raftlab/harness/systems/folder"
+	"raftlab/harness/systems/program"
+	"raftlab/harness/systems/pyraft"
+	"raftlab/harness/systems/raftkv"
+)
+
+// adapter describes a system that --system can select: its client, and the program or image of its nodes.
+type adapter struct {
+	name, about string
+	image       string // default of --image
+	program     string // file name of the node program; it is in the same directory as raftlab
+	module, pkg string // Go package to compile if `program` does not exist; if pkg is empty, the user must give --binary
+	open        func(image, binary string) harness.System
+	folder      *folder.Folder // folder that describes the system; nil for the built-in adapters
+}
+
+// raftd is the default system. Plan.open opens it, because it takes more settings than the others.
+var raftd = adapter{
+	name: "raftkv", about: "raftd, the node of this project; --system raftd means the same",
+	image: NodeImage, program: carried.Node, module: ".", pkg: RaftdPackage,
+}
+
+// adapters lists the systems for which raftlab has an adapter. Other systems are described by a folder, as in harness/gallery.
+var adapters = []adapter{raftd, {
+	name: "etcd", about: "etcd 3.7",
+	image: etcd.DefaultImage, program: "etcd", module: etcdModule, pkg: ".",
+	open: func(image, binary string) harness.System {
+		return etcd.New(etcd.Options{Image: image, Binary: binary})
+	},
+}, {
+	name: "etcd-serializable", about: "etcd with stale reads allowed; a run should FAIL",
+	image: etcd.DefaultImage, program: "etcd", module: etcdModule, pkg: ".",
+	open: func(image, binary string) harness.System {
+		return etcd.New(etcd.Options{Image: image, Binary: binary, Serializable: true})
+	},
+}, {
+	name: "pyraft", about: "your own store with the HTTP API of PyRaft; needs --binary or --image",
+	open: func(image, binary string) harness.System { return pyraft.New(image, binary) },
+}}
+
+const etcdModule = "harness/systems/etcd/server"
+
+// GalleryDir returns the path of harness/gallery. It looks for a clone of this project that contains the working directory, or
+// else the program raftlab.
+func GalleryDir() (string, error) {
+	root, err := mutants.ModuleRoot(".")
+	if err != nil {
+		self, missing := os.Executable()
+		if missing != nil {
+			return "", err
+		}
+		if root, err = mutants.ModuleRoot(filepath.Dir(self)); err != nil {
+			return "", err
+		}
+	}
+	return filepath.Join(root, "harness", "gallery"), nil
+}
+
+// SystemNames returns the names that --system knows.
+func SystemNames() []string {
+	var names []string
+	for _, a := range adapters {
+		names = append(names, a.name)
+	}
+	dir, err := GalleryDir()
+	if err != nil {
+		return names // without the source code of raftlab, there is no harness/gallery
+	}
+	found, _ := filepath.Glob(filepath.Join(dir, "*", folder.ComposeFile)) // Glob fails only if the pattern is invalid
+	for _, path := range found {
+		names = append(names, filepath.Base(filepath.Dir(path)))
+	}
+	return names
+}
+
+// SystemRows returns the rows of `raftlab list systems`: one for each system, and one for each variant, such as nats:sync.
+func SystemRows() (rows [][]string) {
+	for _, a := range adapters {
+		rows = append(rows, []string{a.name, a.about})
+	}
+	for _, name := range SystemNames()[len(adapters):] {
+		f, err := openFolder(name)
+		if err != nil {
+			rows = append(rows, []string{name, humanize.OneLine(err)})
+			continue
+		}
+		rows = append(rows, []string{name, f.About})
+		for _, variant := range slices.Sorted(maps.Keys(f.Variants)) {
+			rows = append(rows, []string{name + ":" + variant, f.Variants[variant].About})
+		}
+	}
+	return rows
+}
+
+// openFolder opens the folder of a system: a path such as ./mydb, or a name in harness/gallery. The name of a
+// variant can follow, as in nats:sync. A variant has the same nodes with other settings.
+func openFolder(name string) (*folder.Folder, error) {
+	dir, variant, _ := strings.Cut(name, ":")
+	if !IsPath(dir) {
+		gallery, err := GalleryDir()
+		if err != nil {
+			return nil, fs.ErrNotExist
+		}
+		dir = filepath.Join(gallery, dir)
+	}
+	var flags []string
+	NewFlags().Set.VisitAll(func(f *pflag.Flag) { flags = append(flags, f.Name) })
+	return folder.Open(dir, variant, flags)
+}
+
+// IsPath reports whether a name of --system is the path of a folder, such as . or ./mydb.
+func IsPath(name string) bool {
+	return strings.ContainsRune(name, filepath.Separator) || name == "." || name == ".."
+}
+
+// isDir reports whether a name of --system, without its variant, is a folder in the working directory.
+func isDir(name string) bool {
+	dir, _, _ := strings.Cut(name, ":")
+	info, err := os.Stat(dir)
+	return err == nil && info.IsDir()
+}
+
+// findAdapter reads the description of a system, and executes nothing.
+func findAdapter(name string) (adapter, error) {
+	if name == "raftd" {
+		if _, err := openFolder("./raftd"); err != nil { // a folder of the user with this name wins
+			return raftd, nil
+		}
+	}
+	if i := slices.IndexFunc(adapters, func(a adapter) bool { return a.name == name }); i >= 0 {
+		return adapters[i], nil
+	}
+	f, err := openFolder(name)
+	switch {
+	case errors.Is(err, fs.ErrNotExist) && IsPath(name):
+		return adapter{}, usage("--system %s: %w; --system needs a folder with a compose file, which raftlab init has prepared", name, err)
+	case errors.Is(err, fs.ErrNotExist) && isDir(name):
+		return findAdapter("." + string(filepath.Separator) + name)
+	case errors.Is(err, fs.ErrNotExist):
+		return adapter{}, usage("--system %q is not known; %s", name, suggest.Hint(name, SystemNames(),
+			"use "+strings.Join(SystemNames(), ", ")+", or a folder that raftlab init has prepared, such as --system ."))
+	case err != nil:
+		return adapter{}, usage("--system %s: %w", name, err)
+	}
+	title := name
+	if dir, variant, _ := strings.Cut(name, ":"); IsPath(dir) {
+		if whole, err := filepath.Abs(dir); err == nil {
+			title = strings.TrimSuffix(filepath.Base(whole)+":"+variant, ":")
+		}
+	}
+	return adapter{name: name, folder: f, open: func(_, _ string) harness.System { return program.Server{Title: title} }}, nil
+}
+
+func (a adapter) compile(ctx context.Context, dir string) (string, error) {
+	if a.pkg == "" {
+		return "", usage("--system %s needs --image or --binary", a.name)
+	}
+	root, err := mutants.ModuleRoot(".")
+	if err != nil {
+		return "", fmt.Errorf("cannot compile %s: %w, or give --binary", a.program, err)
+	}
+	built := filepath.Join(dir, a.program)
+	if err := mutants.GoBuild(ctx, filepath.Join(root, a.module), built, a.pkg); err != nil {
+		return "", err
+	}
+	return built, nil
+}
+
+// RaftdPackage is the source of raftd, relative to the root of the module.
+const RaftdPackage = "./node/cmd/raftd"
+
+// open returns the adapter for --system. If there is no --system, the adapter has only a name, because the client
+// program of the user executes all operations.
+func (p *Plan) open(image, binary string) harness.System {
+	if p.System == "" {
+		return program.Server{Title: p.Subject()}
+	}
+	if p.adapter.name == raftd.name {
+		return raftkv.New(raftkv.Options{Image: image, Binary: binary, NoLab: p.lacksLab != nil && p.lacksLab(), Token: p.token})
+	}
+	return p.adapter.open(image, binary)
+}
+
+// readToken reads the file that --token-file names, if any.
+func (p *Plan) readToken() error {
+	if p.TokenFile == "" {
+		return nil
+	}
+	if p.System != raftd.name {
+		return usage("--token-file is only for raftd; with --compose, --project or --selector, also give --system %s", raftd.name)
+	}
+	if p.AsJob() {
+		return usage("--token-file is not possible with --in-cluster, whose pod reads the token from the Secret %s, as raftd does", tokenSecret)
+	}
+	var err error
+	p.token, err = TokenIn(p.TokenFile)
+	return err
+}
+
+// TokenIn returns the token in the file that --token-file names.
+func TokenIn(file string) (string, error) {
+	text, err := plaintext.ReadFile(file)
+	token := strings.TrimSpace(text)
+	if err == nil && token == "" {
+		err = fmt.Errorf("%s is empty", file)
+	}
+	if err != nil {
+		return "", usage("--token-file: %w", err)
+	}
+	return token, nil
+}

@@ -1,0 +1,8 @@
+package harness
+
+import _ "embed"
+
+// ClientManual is the page CLIENTS.md, which `raftlab help client` prints on machines without the source.
+//
+//go:embed CLIENTS.md
+var ClientManual string
