@@ -145,8 +145,8 @@ func newNode(t *testing.T, id raft.ID, change func(*setup)) *testNode {
 	n.address = server.Listener.Addr().String()
 	s := setup{Config: Config{
 		Self: id, Address: n.address, Logger: slog.New(slog.NewTextHandler(n.log, nil)),
-		// These timeouts are short enough for fast tests, and long enough for a busy machine.
-		DialTimeout: 300 * time.Millisecond, KeepAlive: 50 * time.Millisecond, IdleTimeout: 500 * time.Millisecond, BackoffMax: 50 * time.Millisecond,
+		// No load of the machine reaches these timeouts. A test about a timeout sets a short one.
+		DialTimeout: time.Minute, KeepAlive: 50 * time.Millisecond, IdleTimeout: time.Minute, BackoffMax: 50 * time.Millisecond,
 	}}
 	if change != nil {
 		change(&s)
@@ -370,3 +370,6 @@ func (p *proxy) carry(in net.Conn, target string) {
 	delete(p.conns, out)
 	p.mu.Unlock()
 }
+
+// impatient sets short timeouts, for tests in which a timeout must pass.
+func impatient(c *setup) { c.DialTimeout, c.IdleTimeout = 300*time.Millisecond, 500*time.Millisecond }

@@ -66,7 +66,6 @@ func TestUnconfirmedVoteIsNotSentToAnOlderNode(t *testing.T) {
 func TestMessagesFromBeforeARestartAreNotDelivered(t *testing.T) {
 	var stream *inbound
 	b := newNode(t, 2, func(c *setup) {
-		c.IdleTimeout = time.Minute // so that only the restart of the peer can end its old stream
 		c.Admit = func(raft.ID, lineage.Announcement) error {
 			select {
 			case <-stream.ended:
@@ -95,8 +94,13 @@ func TestMessagesFromBeforeARestartAreNotDelivered(t *testing.T) {
 	}
 }
 
+// admitsCopiesSoon shortens DialTimeout, because a node waits twice this time for the original before it admits a copy.
+func admitsCopiesSoon(admit func(raft.ID, lineage.Announcement) error) func(*setup) {
+	return func(c *setup) { c.Admit, c.DialTimeout = admit, 300*time.Millisecond }
+}
+
 func TestCopiedNodeIsRefusedWhileTheOriginalRuns(t *testing.T) {
-	b := newNode(t, 2, func(c *setup) { c.Admit = func(raft.ID, lineage.Announcement) error { return nil } })
+	b := newNode(t, 2, admitsCopiesSoon(func(raft.ID, lineage.Announcement) error { return nil }))
 	original, twin := newNode(t, 1, announce(1, false)), newNode(t, 1, announce(2, true))
 	original.SetMembers([]raft.Member{b.member()})
 	original.connected(t, 2)
@@ -141,8 +145,8 @@ func TestACopyReplacesItsOriginalAfterAPeerHasRefusedTheOriginal(t *testing.T) {
 		}
 		return nil
 	}
-	b := newNode(t, 2, func(c *setup) { c.Admit = admit })
-	c := newNode(t, 3, func(c *setup) { c.Admit = func(raft.ID, lineage.Announcement) error { return nil } })
+	b := newNode(t, 2, admitsCopiesSoon(admit))
+	c := newNode(t, 3, admitsCopiesSoon(func(raft.ID, lineage.Announcement) error { return nil }))
 	var outdated atomic.Bool
 	original := newNode(t, 1, func(c *setup) {
 		c.Announce = func() string {

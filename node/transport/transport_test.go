@@ -175,7 +175,7 @@ func TestSlowPeerDoesNotDelayOthers(t *testing.T) {
 func TestMessagesArriveSoonAfterALinkIsHealed(t *testing.T) {
 	for _, stall := range []bool{false, true} {
 		t.Run(fmt.Sprint("stalled=", stall), func(t *testing.T) {
-			a, b := newNode(t, 1, nil), newNode(t, 2, nil)
+			a, b := newNode(t, 1, impatient), newNode(t, 2, impatient)
 			link := newProxy(t, b.address)
 			a.SetMembers([]raft.Member{{ID: 2, Address: link.address}})
 			a.connected(t, 2)
@@ -201,7 +201,7 @@ func TestMessagesArriveSoonAfterALinkIsHealed(t *testing.T) {
 }
 
 func TestSilentStreamStaysOpen(t *testing.T) {
-	a, b := newNode(t, 1, nil), newNode(t, 2, nil)
+	a, b := newNode(t, 1, impatient), newNode(t, 2, impatient)
 	link := newProxy(t, b.address)
 	a.SetMembers([]raft.Member{{ID: 2, Address: link.address}})
 	a.connected(t, 2)
@@ -235,7 +235,7 @@ func TestUnreachablePeerIsLoggedOnce(t *testing.T) {
 }
 
 func TestNewStreamReplacesTheOldOne(t *testing.T) {
-	n := newNode(t, 2, func(c *setup) { c.IdleTimeout = time.Minute }) // so that only the second stream can end the first
+	n := newNode(t, 2, nil)
 	first := shake(t, n, 1)
 	second := shake(t, n, 1)
 	if err := first.SetReadDeadline(time.Now().Add(10 * time.Second)); err != nil {
