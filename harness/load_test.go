@@ -68,7 +68,7 @@ func withDeadline(t *testing.T, d time.Duration) context.Context {
 
 func await(t *testing.T, what string, ok func() bool) {
 	t.Helper()
-	for deadline := time.Now().Add(10 * time.Second); !ok(); <-time.After(5 * time.Millisecond) {
+	for deadline := time.Now().Add(time.Minute); !ok(); <-time.After(5 * time.Millisecond) {
 		if time.Now().After(deadline) {
 			t.Fatalf("timeout while waiting for: %s", what)
 		}
@@ -147,7 +147,7 @@ func TestTheHistoryOfALoadWithAKilledNodeIsComplete(t *testing.T) {
 		t.Fatal(err)
 	}
 	counts := load.Counts()
-	statuses, err := harness.AwaitConverged(withDeadline(t, 5*time.Second), c, system)
+	statuses, err := harness.AwaitConverged(withDeadline(t, time.Minute), c, system)
 	if err != nil || len(statuses) != 3 {
 		t.Fatalf("AwaitConverged returned %v and the error %v, want three statuses", statuses, err)
 	}

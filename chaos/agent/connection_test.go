@@ -30,7 +30,7 @@ func connect(t *testing.T, address string) (client, server *net.TCPConn) {
 		t.Fatal(err)
 	}
 	for _, end := range []net.Conn{dialed, accepted} {
-		end.SetDeadline(time.Now().Add(5 * time.Second))
+		end.SetDeadline(time.Now().Add(time.Minute))
 		t.Cleanup(func() { end.Close() })
 	}
 	return dialed.(*net.TCPConn), accepted.(*net.TCPConn)

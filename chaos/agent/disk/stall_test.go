@@ -21,7 +21,7 @@ func TestAStalledDiskLosesDataWrittenAfterTheWriteback(t *testing.T) {
 		select {
 		case err := <-done:
 			must(t, err)
-		case <-time.After(5 * time.Second):
+		case <-time.After(time.Minute):
 			t.Fatal("an fsync did not return, although all data was durable already")
 		}
 	}

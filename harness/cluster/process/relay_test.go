@@ -306,7 +306,7 @@ func TestCutStopsAWriteToAReceiverThatDoesNotRead(t *testing.T) {
 	}
 	p.relay.Restore(t.Context())
 	p.n1.CloseWrite()
-	p.n2.SetReadDeadline(time.Now().Add(5 * time.Second))
+	p.n2.SetReadDeadline(time.Now().Add(time.Minute))
 	rest, err := io.Copy(io.Discard, p.n2)
 	if err != nil || got+rest != total {
 		t.Fatalf("n2 received %d bytes during the cut and %d after it; want %d bytes in total (error %v)", got, rest, total, err)
@@ -396,7 +396,7 @@ func TestTheRelayBreaksOnlyTheConnectionsOfALinkWithThisFault(t *testing.T) {
 		receives(t, p.n1, "hello") // the other direction works
 		io.WriteString(p.n1, "0123456789")
 		for _, conn := range []net.Conn{p.n1, p.n2} {
-			conn.SetReadDeadline(time.Now().Add(5 * time.Second))
+			conn.SetReadDeadline(time.Now().Add(time.Minute))
 		}
 		got, err := io.ReadAll(p.n2)
 		if ends := c.shape.EndAfter > 0; string(got) != c.want || ends != (err == nil) || !ends && !errors.Is(err, syscall.ECONNRESET) {

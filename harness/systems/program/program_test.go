@@ -32,7 +32,7 @@ func dial(t *testing.T, script string, stderr io.Writer) (*System, func(lineariz
 	}
 	t.Cleanup(func() { client.Close() })
 	return s, func(op linearizability.Operation) linearizability.Result {
-		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
 		return client.Do(ctx, op)
 	}
