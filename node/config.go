@@ -32,7 +32,8 @@ type Config struct {
 	// SnapshotBytesMin bytes and are at least as large as the state.
 	SnapshotBytesMin int // [a quarter of SnapshotBytes]
 
-	DiskReserve DiskReserve // disk space that the node reserves [none]
+	DiskReserve DiskReserve  // disk space that the node reserves [none]
+	Memory      MemoryBudget // [no limits, and a CatchUp of 64 MiB]
 
 	Logger  *slog.Logger // [slog.Default]
 	Clock   Clock        // [the system clock]
@@ -51,6 +52,7 @@ func (c *Config) setDefaults() {
 	c.SnapshotEntries = cmp.Or(c.SnapshotEntries, 100_000)
 	c.SnapshotBytes = cmp.Or(c.SnapshotBytes, 64<<20)
 	c.SnapshotBytesMin = cmp.Or(c.SnapshotBytesMin, c.SnapshotBytes/4)
+	c.Memory.CatchUp = cmp.Or(c.Memory.CatchUp, 64<<20)
 	c.Raft.ID = c.ID
 	c.Raft.Seed = cmp.Or(c.Raft.Seed, rand.Uint64())
 	c.Logger = loglimit.New(cmp.Or(c.Logger, slog.Default()))

@@ -20,6 +20,7 @@ var (
 	ErrTransferring  = driver.ErrTransferring
 	ErrRemoved       = driver.ErrRemoved
 	ErrDiskFull      = driver.ErrDiskFull     // the disk is full, and the command adds data
+	ErrMemoryFull    = driver.ErrMemoryFull   // the state has reached MemoryBudget.State, and the command adds data
 	ErrStopped       = driver.ErrStopped      // the node is shutting down
 	ErrAbandoned     = driver.ErrAbandoned    // the caller has gone, or has waited longer than its timeout; see WithCaller
 	ErrMemberTooOld  = driver.ErrMemberTooOld // a member does not understand the command

@@ -166,7 +166,7 @@ func decodeRequest(b []byte) (request, error) {
 var replyErrors = []error{
 	nil, ErrUnknown, ErrNotLeader, ErrNoLeader, ErrNotReady, ErrOverloaded, ErrChangePending, ErrTransferring, ErrRemoved,
 	raft.ErrUnknownMember, raft.ErrMemberExists, raft.ErrLastVoter, raft.ErrLearnerNotCaught, ErrTransferFailed, ErrNoTarget,
-	errBadRequest, ErrDiskFull, ErrMemberTooOld, ErrNoMajority, ErrAbandoned,
+	errBadRequest, ErrDiskFull, ErrMemberTooOld, ErrNoMajority, ErrAbandoned, ErrMemoryFull,
 }
 
 // A reply consists of the error code (1 byte), the index and the term (8 bytes each), and the result. A reply with an error

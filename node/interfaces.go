@@ -13,7 +13,7 @@ import (
 //
 //	required         ready-made                   optional extensions, found by a type assertion
 //	StateMachine     kv.Store                     StateHasher, StateComparer, StateChecker, PositionReporter, DataAdder,
-//	                                              CommandChecker, LeveledMachine, ResultCodec
+//	                                              CommandChecker, LeveledMachine, SizedMachine, ResultCodec
 //	Transport        transport.Transport          Requester, AddressFinder, LeveledTransport
 //	Storage          storage.Directory            LineageKeeper
 
@@ -32,6 +32,10 @@ type (
 	PositionReporter = driver.PositionReporter
 	// LeveledMachine is a StateMachine with a command format that has changed between releases.
 	LeveledMachine = driver.LeveledMachine
+	// SizedMachine is a StateMachine that knows its memory.
+	SizedMachine = driver.SizedMachine
+	// MemoryBudget limits the memory of the state and of the log.
+	MemoryBudget = driver.MemoryBudget
 
 	// Messenger is the part of a Transport that sends messages.
 	Messenger = driver.Messenger

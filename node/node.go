@@ -94,7 +94,10 @@ func Start(config Config) (*Node, error) {
 		n.diskSpace.check() // reserves disk space before the log can fill the disk
 		n.done.Go(n.diskSpace.run)
 	}
-	n.done.Go(n.snapshots.checkDaily)
+	n.done.Go(func() { n.snapshots.checkDaily(config.Raft.Seed) })
+	if sized, ok := config.StateMachine.(SizedMachine); ok && config.Memory.State > 0 {
+		n.done.Go(func() { n.watchMemory(sized, config.Memory.State) })
+	}
 	n.awaitPredecessor(config.Transport, config.Address)
 	n.done.Add(3)
 	go n.apply(n.applier)
@@ -113,10 +116,12 @@ func (n *Node) newDriver(config Config) (err error) {
 	if n.applier, err = driver.NewApplier(config.StateMachine, n.snapshots, disk.Snapshot); err != nil {
 		return err
 	}
+	n.applier.UnloadFirst(config.Memory)
 	c := driver.Config{
 		Raft: config.Raft, PersistentState: disk, Applied: n.applied(n.applier), Address: config.Address, TickEvery: config.TickEvery,
 		Disk: logQueue{n}, Transport: config.Transport, Machine: config.StateMachine, Apply: n.giveWork, Snapshots: n.snapshots,
 		SnapshotEntries: max(0, config.SnapshotEntries), SnapshotBytes: max(0, config.SnapshotBytes), SnapshotBytesMin: max(0, config.SnapshotBytesMin),
+		Memory: config.Memory,
 	}
 	c.Raft.Trace = func(sentence string) {
 		n.events.publish(sentence)

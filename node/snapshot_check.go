@@ -16,16 +16,16 @@ const snapshotCheckEvery = 24 * time.Hour
 
 // checkDaily reads the latest snapshot about once a day. If the file is damaged, the node takes the snapshot again while it still has the
 // state in memory. Otherwise the damage would show only at the next start, when it is too late.
-func (m *snapshotManager) checkDaily() {
+func (m *snapshotManager) checkDaily(seed uint64) {
+	random := rand.New(rand.NewPCG(seed, uint64(m.node.self))) // so that the nodes of a cluster do not read at the same time
 	for {
-		wait := time.NewTimer(snapshotCheckEvery/2 + rand.N(snapshotCheckEvery)) // so that the nodes of a cluster do not read at the same time
-		select {
-		case <-wait.C:
-			m.check()
-		case <-m.context.Done():
-			wait.Stop()
+		wait, cancel := m.node.clock.WithTimeout(m.context, snapshotCheckEvery/2+time.Duration(random.Int64N(int64(snapshotCheckEvery))))
+		<-wait.Done()
+		cancel()
+		if m.context.Err() != nil {
 			return
 		}
+		m.check()
 	}
 }
 

@@ -59,6 +59,9 @@ func (n *Node) publish() {
 		s.Outdated = *reason
 	}
 	s.Removed = s.Removed || s.Leader == 0 && n.removalReported.Load()
+	if before := n.status.Load(); before != nil && s.Outrun > before.Outrun {
+		n.logger.Warn("a follower needs another snapshot, because the writes during its last one did not fit into the memory: write less, give the nodes more memory, or make the link faster")
+	}
 	n.reportDifferences(&s)
 	n.status.Store(&s)
 }

@@ -41,6 +41,6 @@ func (r *Raft) Normalize(random uint64) {
 	}
 	r.elapsed, r.lead.stalledTicks, r.lead.transferTicks = 0, 0, 0
 	for _, p := range r.lead.progress {
-		p.silence, p.window, p.inflight, p.inflightLen = 1, 0, nil, 0
+		p.silence, p.window, p.inflight, p.inflightLen, p.catchingUp = 1, 0, nil, 0, false
 	}
 }

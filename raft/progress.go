@@ -23,6 +23,7 @@ type progress struct {
 	sentCommit Index // the commit index that the member will have when all sent appends have arrived
 	silence    int   // ticks since the last reply of the member, or since the leader began to track the member
 	diskFull   bool
+	catchingUp bool   // the leader has begun to send a snapshot, and the member has not caught up since
 	round      uint64 // last round of reads that the member has confirmed
 }
 
@@ -43,7 +44,7 @@ func (p *progress) probe(next Index) {
 
 func (p *progress) sendingSnapshot(index Index) {
 	p.probe(index + 1)
-	p.snapshot = index
+	p.snapshot, p.catchingUp = index, true
 }
 
 func (p *progress) replicate() {

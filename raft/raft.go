@@ -20,7 +20,8 @@ type Raft struct {
 
 	// The following fields are volatile state, which a restart loses (Figure 2).
 	role           Role
-	leader         ID // leader of the current term; zero if unknown
+	leader         ID     // leader of the current term; zero if unknown
+	outrun         uint64 // see Outrun
 	committed      Index
 	applied        Index
 	returned       Index             // last entry that Ready has returned in Committed
@@ -84,7 +85,7 @@ func New(config Config, disk PersistentState) (*Raft, error) {
 		return nil, err
 	}
 	r.resetTimeout()
-	r.compactBehind(s.Index) // the storage deletes only whole files, so the log may still hold compacted entries
+	r.compactBehind(s.Index, 0) // the storage deletes only whole files, so the log may still hold compacted entries
 	r.config.Trace = config.Trace
 	if r.log.last() > 0 {
 		r.tracef("started with entries up to %d; configuration: %v", r.log.last(), r.Configuration())

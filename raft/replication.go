@@ -338,6 +338,7 @@ func (r *Raft) handleAppendReply(m *Message) {
 	r.advanceCommit()
 	r.replicate(m.From, false)
 	r.continueTransfer(m.From)
+	p.catchingUp = p.catchingUp && p.match < r.committed
 }
 
 // backOff applies "the leader decrements nextIndex and retries" (§5.3), but skips a whole term at a time. Rejections that

@@ -13,7 +13,11 @@ type Snapshot struct {
 
 // SnapshotTaken reports that a snapshot of applied entries is durable. Raft then removes the covered entries from the
 // log, except for the tail (Config.TailEntries).
-type SnapshotTaken struct{ Snapshot Snapshot }
+type SnapshotTaken struct {
+	Snapshot Snapshot
+	// CatchUpBytes limits the further entries that a leader keeps for members that get an earlier snapshot; see catchup.go.
+	CatchUpBytes int64
+}
 
 // SnapshotFailed reports that the transfer of a snapshot to a member has failed. The leader then sends the snapshot again.
 type SnapshotFailed struct{ To ID }
@@ -45,7 +49,7 @@ func (in SnapshotTaken) step(r *Raft) error {
 	}
 	r.snapshot = s
 	r.tracef("took snapshot of entries up to %d", s.Index)
-	r.compactBehind(s.Index)
+	r.compactBehind(s.Index, in.CatchUpBytes)
 	return nil
 }
 
@@ -147,13 +151,13 @@ func (r *Raft) handleSnapshot(m *Message) {
 }
 
 // compactBehind removes the entries that a snapshot up to s covers, except for the tail (Config.TailEntries
-// and Config.TailBytes).
-func (r *Raft) compactBehind(s Index) {
+// and Config.TailBytes) and the entries for members that catch up.
+func (r *Raft) compactBehind(s Index, catchUpBytes int64) {
 	first, size := s, 0
 	for ; first > r.log.base && s-first < Index(r.config.TailEntries); first-- {
 		if size += len(r.log.entries[first-r.log.base-1].Data); size > r.config.TailBytes {
 			break
 		}
 	}
-	r.compact(first)
+	r.compact(r.keepForCatchUp(first, catchUpBytes))
 }

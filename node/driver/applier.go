@@ -59,6 +59,7 @@ type Applier struct {
 	waiters   []appliedWaiter // sorted by index
 	pruneAt   int             // when there are this many waiters, wait removes the abandoned ones
 	interrupt atomic.Bool
+	unloads   SizedMachine // see UnloadFirst; may be nil
 	// replaced is true if a received snapshot was deleted before the Applier loaded it. The Applier then skips all entries
 	// until it gets the newer snapshot that replaced the deleted one.
 	replaced bool
@@ -166,6 +167,9 @@ func (a *Applier) install(s raft.Snapshot) error {
 	from, err := a.snapshots.Read(s)
 	if err != nil {
 		return fmt.Errorf("node: open the snapshot at index %d: %w", s.Index, err)
+	}
+	if a.unloads != nil {
+		a.unloads.Unload()
 	}
 	a.progress.State = 0
 	err = errors.Join(a.machine.Restore(countingReader{from, &a.progress.State}), from.Close())

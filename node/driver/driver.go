@@ -27,8 +27,8 @@ type Config struct {
 	TickEvery time.Duration
 	Disk      Disk
 	Transport Messenger
-	// Machine is the state machine or nil. The Driver uses it only through the optional interfaces LeveledMachine and
-	// StateComparer.
+	// Machine is the state machine or nil. The Driver uses it only through the optional interfaces LeveledMachine,
+	// StateComparer and SizedMachine.
 	Machine any
 	// Apply queues work for an Applier and does not block. When the Applier has done the work, the owner of the Driver calls
 	// Driver.Applied.
@@ -38,6 +38,8 @@ type Config struct {
 	SnapshotEntries  int // the Driver takes a snapshot after this number of entries; 0: no limit
 	SnapshotBytes    int // the Driver takes a snapshot after this number of bytes of commands; 0: no limit
 	SnapshotBytesMin int // see node.Config.SnapshotBytesMin; 0: no snapshot before the limits above
+
+	Memory MemoryBudget
 
 	// If Raft.Unconfirmed is set, the data directory may be an older copy. The Driver calls OnConfirmed, if not nil, when the
 	// node has caught up; see oldcopy.go.
@@ -50,6 +52,7 @@ type Config struct {
 type Driver struct {
 	config Config
 	raft   *raft.Raft
+	sized  SizedMachine // nil if the state has no limit
 
 	proposed map[raft.Index][]waitingProposal // callbacks of unanswered proposals, by log index; see Driver.wait
 	waiting  int                              // number of callbacks in `proposed`
@@ -105,6 +108,7 @@ func New(config Config) (*Driver, error) {
 		formats: formats,
 	}
 	d.catchUp.appliedTerm = config.Applied.Term
+	d.sized = config.Memory.sizedMachine(config.Machine)
 	d.comparison.machine, _ = config.Machine.(StateComparer)
 	d.followMembers()
 	d.processReady()

@@ -92,7 +92,7 @@ func (d *Driver) proposeHeld() {
 			return
 		}
 	}
-	if proposals = d.refuseAbandoned(proposals); len(proposals) == 0 {
+	if proposals = d.refuseAbandoned(d.refuseBeyondMemory(proposals)); len(proposals) == 0 {
 		return
 	}
 	commands := make([][]byte, len(proposals))

@@ -121,7 +121,7 @@ func (d *Driver) DeliverSnapshot(m raft.Message) (installs bool) {
 // recordSnapshot tells Raft about a durable snapshot and lets the log delete the entries that the snapshot covers.
 func (d *Driver) recordSnapshot(s raft.Snapshot) {
 	d.snapshots.lost = 0
-	d.step(raft.SnapshotTaken{Snapshot: s})
+	d.step(raft.SnapshotTaken{Snapshot: s, CatchUpBytes: d.catchUpBytes()})
 	d.config.Disk.DropPrefix(d.raft.FirstIndex() - 1)
 }
 

@@ -22,6 +22,7 @@ type memorySnapshots struct {
 	takes   int
 	fail    error
 	hold    bool // sent snapshots are not delivered
+	held    []raft.Message
 }
 
 func (k *memorySnapshots) Take(s raft.Snapshot, write func(io.Writer) error) {
@@ -38,6 +39,7 @@ func (k *memorySnapshots) Take(s raft.Snapshot, write func(io.Writer) error) {
 
 func (k *memorySnapshots) Send(m raft.Message) {
 	if k.hold {
+		k.held = append(k.held, m)
 		return
 	}
 	k.todo = append(k.todo, func() {

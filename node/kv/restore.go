@@ -16,7 +16,7 @@ import (
 var ErrDamagedSnapshot = errors.New("kv: damaged snapshot")
 
 // Restore replaces the state of the store with the state in a snapshot. If Restore returns an error, the store keeps its old
-// state. Restore verifies the new state before it replaces the old one, so both states are in memory for a moment.
+// state. Restore verifies the new state before it replaces the old one, so both states are in memory for a moment; see Unload.
 //
 // Restore allocates memory only as bytes arrive, because a length in a damaged snapshot may be wrong.
 func (s *Store) Restore(from io.Reader) error {
@@ -51,13 +51,17 @@ func (s *Store) SkipTo(index raft.Index) {
 }
 
 // Check returns an error if Restore would refuse the snapshot, or if the last entry in the snapshot is not `index`. Check
-// restores the snapshot into a temporary store, which needs as much memory as the state.
+// keeps no item, because a second state may not fit into the memory.
 func (s *Store) Check(from io.Reader, index raft.Index) error {
-	scratch := New()
-	if err := scratch.Restore(from); err != nil {
+	r := &snapshotReader{from: bufio.NewReaderSize(from, 8<<10), onlyCheck: true}
+	checked, err := r.state()
+	if err == nil {
+		err = r.end(checked.hash())
+	}
+	if err != nil {
 		return err
 	}
-	if at := scratch.Applied(); at != index {
+	if at := checked.at.Index; at != index {
 		return fmt.Errorf("kv: the snapshot should end at entry %d, but ends at entry %d", index, at)
 	}
 	return nil
@@ -69,6 +73,9 @@ type snapshotReader struct {
 	crc    uint32
 	offset int64
 	buffer [1 << 10]byte
+
+	onlyCheck bool   // the state gets the hash of the items, but not the items
+	lastKey   string // of the previous item
 }
 
 func (r *snapshotReader) damaged(format string, args ...any) error {
@@ -146,9 +153,10 @@ func (r *snapshotReader) item(s *state) error {
 		return err
 	}
 	key, contentTypeBytes := string(b[:keyBytes]), int(b[keyBytes])
-	if last, _, ok := s.items.Max(); ok && key <= last {
-		return r.damaged("keys out of order: %q follows %q", key, last)
+	if key <= r.lastKey {
+		return r.damaged("keys out of order: %q follows %q", key, r.lastKey)
 	}
+	r.lastKey = key
 	if b, err = r.take(contentTypeBytes + 8 + 4); err != nil {
 		return err
 	}
@@ -165,8 +173,11 @@ func (r *snapshotReader) item(s *state) error {
 		return err
 	}
 	item.sum = itemSum(key, item)
-	s.items.Load(key, item)
 	s.itemsSum += item.sum
+	if !r.onlyCheck {
+		s.items.Load(key, item)
+		s.itemsBytes += item.memory(key)
+	}
 	return nil
 }
 

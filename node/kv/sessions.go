@@ -84,6 +84,8 @@ type sessions struct {
 	sum     setHash
 	max     int
 	txns    int // number of sessions of transactions
+
+	resultsBytes int64 // see Store.StateBytes
 }
 
 func newSessions(max int) sessions {
@@ -102,6 +104,7 @@ func (s *sessions) add(n *session) {
 	s.sum += n.sum()
 	if n.first.Txn != nil {
 		s.txns++
+		s.resultsBytes += n.first.Txn.memory()
 	}
 	for s.byIndex.Len() > s.max {
 		_, old, _ := s.byIndex.PopMin()
@@ -109,6 +112,7 @@ func (s *sessions) add(n *session) {
 		s.sum -= old.sum()
 		if old.first.Txn != nil {
 			s.txns--
+			s.resultsBytes -= old.first.Txn.memory()
 		}
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"github.com/tidwall/btree"
 
@@ -50,6 +51,8 @@ type Store struct {
 	mu sync.RWMutex
 	state
 	recent recentHashes
+
+	wasUnloaded atomic.Bool // Unload has emptied the store at least once
 }
 
 // state is the part of a Store that a snapshot contains.
@@ -59,6 +62,8 @@ type state struct {
 	sessions sessions
 	at       Position
 	chain    chain
+
+	itemsBytes int64 // see StateBytes
 }
 
 func newState(sessionsMax int) state {

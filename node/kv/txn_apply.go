@@ -112,11 +112,13 @@ func (s *state) replace(key string, item *Item) {
 	if item == nil {
 		old, _ = s.items.Delete(key)
 	} else {
+		s.itemsBytes += item.memory(key)
 		old, _ = s.items.Set(key, item)
 		s.itemsSum += item.sum
 	}
 	if old != nil {
 		s.itemsSum -= old.sum
+		s.itemsBytes -= old.memory(key)
 	}
 }
 

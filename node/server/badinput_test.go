@@ -110,9 +110,7 @@ func TestBadInputGetsOneClearError(t *testing.T) {
 
 // The size limit also applies to a chunked body, although the server does not know its length in advance.
 func TestALargeBodyIsRefused(t *testing.T) {
-	patient := newNetwork()
-	patient.electionTicks = 400 // prevents 504 replies: a leader steps down if a log write takes longer than the election timeout
-	m := startOneOn(t, patient, nil)
+	m := startOne(t, nil)
 	for _, extra := range []int{0, 1} {
 		// http.NewRequest sets no Content-Length for a body of this type, so the client sends a chunked body.
 		body := struct{ *strings.Reader }{strings.NewReader(strings.Repeat("v", kv.ValueBytesMax+extra))}

@@ -80,10 +80,8 @@ func TestSlowBodiesDoNotCountTowardTheLimit(t *testing.T) {
 }
 
 func TestOnlyLargeValuesWaitForMemory(t *testing.T) {
-	network := newNetwork()
-	network.electionTicks = 400 // a leader steps down if a disk write takes longer, for example for a large value on a busy machine
 	var fake *fakeNode
-	m := startOneOn(t, network, func(c *Config) {
+	m := startOne(t, func(c *Config) {
 		fake = newFake(c.Node)
 		c.Node, c.LargeValuesMax = fake, kv.ValueBytesMax
 	})

@@ -44,3 +44,9 @@ func hasEnded(conn syscall.RawConn) bool {
 	}
 	return n <= 0 && err != unix.EAGAIN && err != unix.EINTR
 }
+
+// limitUnsent keeps the kernel from buffering much more than this for a client that does not read. A control group counts these buffers
+// as memory of the node. TCP_NOTSENT_LOWAT does not limit the bytes in flight (tcp_notsent_lowat in Documentation/networking/ip-sysctl.rst).
+func limitUnsent(conn syscall.RawConn, bytes int) {
+	conn.Control(func(fd uintptr) { unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, bytes) }) // without it, the reply still works
+}

@@ -14,3 +14,5 @@ func look(syscall.RawConn) (silent time.Duration, gone bool) { return 0, false }
 const canPeek = false
 
 func hasEnded(syscall.RawConn) bool { return false }
+
+func limitUnsent(syscall.RawConn, int) {}

@@ -30,10 +30,11 @@ import (
 
 // network carries messages between the nodes of a test, except to and from partitioned nodes.
 type network struct {
-	electionTicks int // election timeout of the nodes, in ticks; zero selects 20
-	remembers     int // number of idempotency keys that a node remembers; zero selects kv.SessionsMax
+	ticking   sync.Once
+	remembers int // number of idempotency keys that a node remembers; zero selects kv.SessionsMax
 	sync.Mutex
 	nodes       map[raft.ID]*node.Node
+	clocks      map[*node.Node]ticks
 	cut         map[raft.ID]bool
 	stuck       bool                             // the messages arrive without their log entries, so that leaders stay in office but commit nothing
 	requests    map[raft.ID]*transport.Transport // send and receive forwarded requests over TCP
@@ -42,7 +43,7 @@ type network struct {
 }
 
 func newNetwork() *network {
-	return &network{nodes: map[raft.ID]*node.Node{}, cut: map[raft.ID]bool{},
+	return &network{nodes: map[raft.ID]*node.Node{}, cut: map[raft.ID]bool{}, clocks: map[*node.Node]ticks{},
 		requests: map[raft.ID]*transport.Transport{}, members: map[raft.ID][]raft.Member{}}
 }
 
@@ -182,15 +183,15 @@ func start(t testing.TB, network *network, id raft.ID, cluster raft.ClusterID, c
 	if err != nil {
 		t.Fatal(err)
 	}
-	quiet := slog.New(slog.DiscardHandler)
+	quiet, ticks := slog.New(slog.DiscardHandler), network.newClock(t)
 	if m.node, err = node.Start(node.Config{
 		ID: id, Address: m.address, Storage: directory, Transport: port{network, id}, StateMachine: m.store, Logger: quiet,
-		TickEvery: 5 * time.Millisecond, Raft: raft.Config{Seed: uint64(id), HeartbeatTicks: 2, ElectionTicks: cmp.Or(network.electionTicks, 20)},
+		Clock: ticks, TickEvery: tickEvery, Raft: raft.Config{Seed: uint64(id), HeartbeatTicks: 2, ElectionTicks: 20},
 	}); err != nil {
 		t.Fatal(err)
 	}
 	network.Lock()
-	network.nodes[id] = m.node
+	network.nodes[id], network.clocks[m.node] = m.node, ticks
 	network.Unlock()
 	api := Config{Node: m.node, Store: m.store, Logger: quiet, Version: "test"}
 	if change != nil {
@@ -291,9 +292,9 @@ func startThreeOn(t testing.TB, network *network, change func(*Config), headers 
 
 func eventually(t testing.TB, what string, is func() bool) {
 	t.Helper()
-	for deadline := time.Now().Add(20 * time.Second); !is(); {
+	for deadline := time.Now().Add(time.Minute); !is(); {
 		if time.Now().After(deadline) {
-			t.Fatalf("condition not met after 20 s: %s", what)
+			t.Fatalf("condition not met after a minute: %s", what)
 		}
 		<-time.After(2 * time.Millisecond)
 	}
@@ -400,5 +401,6 @@ func decode(t testing.TB, r reply, into any) {
 // TestMain fails if a goroutine is still running at the end. TestMain ignores the goroutine in which net/http waits half a
 // second before it closes a connection with unread data (rstAvoidanceDelay).
 func TestMain(m *testing.M) {
+	requestTimeout = timeoutMax // a test about timeouts sets its own
 	goleak.VerifyTestMain(m, goleak.IgnoreAnyFunction("net/http.(*conn).closeWriteAndWait"))
 }

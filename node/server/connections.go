@@ -42,10 +42,11 @@ type connection struct {
 	replied atomic.Pointer[time.Time] // when the last write on this connection was answered; nil before that
 	watch   watch
 
-	all   *connections
-	over  bool         // accepted above the limit
-	used  atomic.Bool  // a request has arrived
-	quiet atomic.Int64 // Unix time in nanoseconds since which no request is running; 0 while one is running
+	all     *connections
+	over    bool         // accepted above the limit
+	used    atomic.Bool  // a request has arrived
+	limited atomic.Bool  // limitUnsent was called
+	quiet   atomic.Int64 // Unix time in nanoseconds since which no request is running; 0 while one is running
 
 	// began is when the node noticed that the client sends a request, after the time quietThen; guarded by connections.mu.
 	began     time.Time
@@ -117,7 +118,7 @@ func (c *connections) add(tcp *net.TCPConn) (net.Conn, error) {
 	if c.max > 0 && len(c.open) >= c.max {
 		conn.over = true
 		c.crowded.Add(1)
-		c.log.Warn("too many connections: new clients are refused while no connection is idle; raise the limit of open files (ulimit -n)", "limit", c.max)
+		c.log.Warn("too many connections: new clients are refused while no connection is idle; raise the limit of open files (ulimit -n) or of memory", "limit", c.max)
 	}
 	c.open[conn] = true
 	return conn, nil

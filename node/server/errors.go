@@ -40,6 +40,7 @@ var definiteErrors = []struct {
 	{node.ErrTransferring, http.StatusServiceUnavailable, "transferring", "leadership is being transferred to another node; try again"},
 	{node.ErrStopped, http.StatusServiceUnavailable, "shutting_down", "this node is shutting down; ask another node"},
 	{node.ErrDiskFull, http.StatusServiceUnavailable, "disk_full", "the disk is full: delete keys, or enlarge the disk; if it has no free inode, remove other files from it; nothing was written"},
+	{node.ErrMemoryFull, http.StatusServiceUnavailable, "memory_full", "the memory for data is full: delete keys, or give all nodes more memory; nothing was written"},
 	{node.ErrAbandoned, http.StatusServiceUnavailable, "abandoned", "nothing was done, because the request has waited longer than its timeout, or its client has closed the connection before the reply; try again"},
 	{node.ErrOverloaded, http.StatusTooManyRequests, "overloaded", "too many commands wait to be committed; slow down and try again"},
 	{node.ErrChangePending, http.StatusConflict, "change_pending", "another membership change is not finished; try again"},

@@ -25,6 +25,7 @@ type exchange struct {
 	failed string // failure.code of an error reply, for the log line
 
 	reserved int64       // bytes that this request has acquired from keyHandler.largeValues
+	reply    reservation // memory for a large reply
 	written  *connection // connection of a write; otherwise nil
 }
 
@@ -191,11 +192,15 @@ func (s *shared) fail(x *exchange, f *failure) {
 }
 
 func (s *shared) json(x *exchange, status int, document any) {
+	s.sendBody(x, status, "application/json", jsonLine(document))
+}
+
+func jsonLine(document any) []byte {
 	body, err := json.Marshal(document)
 	if err != nil {
 		panic(fmt.Sprintf("server: marshal %T: %v", document, err)) // impossible for the types of this package
 	}
-	s.sendBody(x, status, "application/json", append(body, '\n'))
+	return append(body, '\n')
 }
 
 const requestIDBytesMax = 128

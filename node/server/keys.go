@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"net/http"
 	"strconv"
 	"sync/atomic"
@@ -18,6 +19,22 @@ type keyHandler struct {
 	inFlight    atomic.Int64 // running requests
 	inFlightMax int64
 	largeValues *semaphore.Weighted // limits the bytes of large values that requests hold in memory
+
+	waiting    atomic.Int64 // reads that wait for min_index
+	waitingMax int64
+
+	values, lists, results *replyBudget // for GET, for lists, and for writes and transactions; see replies.go
+}
+
+// newKeyHandler divides the connections, so that no kind of request can take all of them. Three sixteenths always remain for the
+// requests that do not wait for long.
+func newKeyHandler(common *shared, c Config) keyHandler {
+	connections := cmp.Or(c.ConnectionsMax, 1<<16)
+	replies := func() *replyBudget { return newReplyBudget(c.LargeValuesMax, connections/8) }
+	return keyHandler{
+		shared: common, inFlightMax: int64(c.InFlightMax), largeValues: semaphore.NewWeighted(int64(c.LargeValuesMax)),
+		waitingMax: max(1, int64(connections)*7/16), values: replies(), lists: replies(), results: replies(),
+	}
 }
 
 // keyMethod serves one method of a key.
@@ -52,13 +69,22 @@ func (k *keyHandler) admit(x *exchange) bool {
 	return true
 }
 
-// release ends a request that admit has counted, and releases its memory for a large value.
+// release ends a request that admit has counted, and releases its memory.
 func (k *keyHandler) release(x *exchange) {
 	k.inFlight.Add(-1)
+	k.releaseBody(x)
+	x.reply.release()
+}
+
+func (k *keyHandler) releaseBody(x *exchange) {
 	if x.reserved > 0 {
 		k.largeValues.Release(x.reserved)
+		x.reserved = 0
 	}
 }
+
+// isLoading is the reply to a read while the store is empty, because it loads a snapshot.
+var isLoading = unavailable("behind", "this node is loading a snapshot from the leader; try again, or ask another node")
 
 // awaitRead waits until this node may serve a read. Unless consistency=stale is set, the read must be linearizable. This node must
 // also have applied the entry at min_index. If `answered` is true, awaitRead has already replied with a redirect.
@@ -80,6 +106,14 @@ func (k *keyHandler) awaitRead(x *exchange, p parameters) (answered bool, f *fai
 		}
 	}
 	if p.minIndex > 0 {
+		if p.minIndex > k.store.Applied() { // the read must not keep out the write that it waits for
+			defer k.waiting.Add(-1)
+			if k.waiting.Add(1) > k.waitingMax {
+				return false, turnAway(x, "too many reads wait for min_index at this node; ask another node, or try again")
+			}
+			k.inFlight.Add(-1)
+			defer k.inFlight.Add(1)
+		}
 		if err := k.node.WaitApplied(ctx, p.minIndex); err != nil {
 			f := readFailed(err)
 			if f.code == "timeout" {
@@ -120,6 +154,15 @@ func (k *keyHandler) readKey(x *exchange, key string) *failure {
 		return f
 	}
 	item, ok, at := k.store.Get(key)
+	if len(item.Value) >= largeValue && x.r.Method != http.MethodHead && !notModified(x.r.Header, item.ModIndex) {
+		if f := k.reserveReply(x, p, k.values, 0); f != nil { // the store shares the value, so the reply needs only a place
+			return f
+		}
+		item, ok, at = k.store.Get(key) // a waiting request must not keep an old value in memory
+	}
+	if k.store.Unloaded(at) {
+		return isLoading
+	}
 	k.readPosition(x, p, at)
 	h := x.Header()
 	if ok {
@@ -134,12 +177,20 @@ func (k *keyHandler) readKey(x *exchange, key string) *failure {
 		x.WriteHeader(http.StatusNotModified)
 		return nil
 	}
-	if len(item.Value) >= largeValue { // a client that reads slowly must not keep others out; the store shares the value, so it needs no memory
-		k.inFlight.Add(-1)
-		defer k.inFlight.Add(1)
+	if x.reply.budget == nil {
+		k.sendBody(x, http.StatusOK, item.ContentType, item.Value)
+	} else {
+		k.sendValue(x, key, item)
 	}
-	k.sendBody(x, http.StatusOK, item.ContentType, item.Value)
 	return nil
+}
+
+// sendValue sends a large value. Once the key has another value, only the reply keeps the old one in memory, and must pay for it.
+func (k *keyHandler) sendValue(x *exchange, key string, item kv.Item) {
+	k.sendReply(x, item.ContentType, item.Value, func() bool {
+		now, _, _ := k.store.Get(key)
+		return now.ModIndex == item.ModIndex || x.reply.tryReserve(k.values, len(item.Value))
+	})
 }
 
 // conditionFailed returns the reply to a request if its If-Match or If-None-Match does not hold.
@@ -171,7 +222,7 @@ func (k *keyHandler) list(x *exchange) *failure {
 	if !k.admit(x) {
 		return nil
 	}
-	defer k.inFlight.Add(-1)
+	defer k.release(x)
 	p, f := parseParameters(x.r, listParameters...)
 	if f != nil {
 		return f
@@ -180,6 +231,15 @@ func (k *keyHandler) list(x *exchange) *failure {
 		return f
 	}
 	page, more, at := k.store.List(p.prefix, p.after, p.limit)
+	for size := listSize(page); !x.reply.covers(size); size = listSize(page) {
+		if f := k.reserveReply(x, p, k.lists, size); f != nil {
+			return f
+		}
+		page, more, at = k.store.List(p.prefix, p.after, p.limit) // a waiting request must not keep its page in memory
+	}
+	if k.store.Unloaded(at) {
+		return isLoading
+	}
 	reply := listReply{Keys: make([]listedKey, len(page)), Index: at.Index}
 	for i, e := range page {
 		reply.Keys[i] = listedKey{Key: e.Key, ETag: etag(e.Item.ModIndex), Size: len(e.Item.Value), ContentType: e.Item.ContentType}
@@ -188,6 +248,17 @@ func (k *keyHandler) list(x *exchange) *failure {
 		reply.Next = page[len(page)-1].Key
 	}
 	k.readPosition(x, p, at)
-	k.json(x, http.StatusOK, reply)
+	k.sendBuilt(x, k.lists, jsonLine(reply))
 	return nil
+}
+
+// listSize returns an upper bound of the size of the reply with this page.
+func listSize(page []kv.Entry) int {
+	const fields = len(`{"key":"","etag":"\"18446744073709551615\"","size":1048576,"content_type":""},`)
+	size, next := fields, 0
+	for i := range page {
+		next = quotedSize(page[i].Key)
+		size += fields + next + quotedSize(page[i].Item.ContentType)
+	}
+	return size + next
 }

@@ -129,6 +129,7 @@ func TestErrorsOfTheNodeGetTheRightStatus(t *testing.T) {
 		{node.ErrNotReady, 503, "not_ready", 503, "not_ready", true, true},
 		{node.ErrTransferring, 503, "transferring", 503, "transferring", true, true},
 		{node.ErrStopped, 503, "shutting_down", 503, "shutting_down", true, true},
+		{node.ErrMemoryFull, 503, "memory_full", 503, "memory_full", true, true},
 		{node.ErrDiskFull, 503, "disk_full", 503, "disk_full", true, true},
 		{node.ErrOverloaded, 429, "overloaded", 429, "overloaded", true, true},
 		{node.ErrUnknown, 504, "unknown", 503, "read_failed", true, false},
@@ -278,7 +279,7 @@ func TestARequestEndsAfterItsTimeout(t *testing.T) {
 		left = time.Until(deadline)
 		return node.Applied{}, node.ErrStopped
 	}
-	for path, want := range map[string]time.Duration{"/k": timeoutDefault, "/k?timeout=60s": timeoutMax, "/k?timeout=20s": 20 * time.Second} {
+	for path, want := range map[string]time.Duration{"/k": requestTimeout, "/k?timeout=60s": timeoutMax, "/k?timeout=20s": 20 * time.Second} {
 		callHandler(m.server, "PUT", path, "v")
 		if left > want || left < want-want/2 {
 			t.Errorf("%s: the node got a context with %v left, want at most the timeout %v and at least half of it", path, left, want)

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"time"
 	"unicode/utf8"
 
 	"raftlab/node"
@@ -166,16 +165,10 @@ func (k *keyHandler) replyWritten(x *exchange, c kv.Command, result kv.Result) *
 	case c.Op == kv.Delete:
 		k.sendBody(x, http.StatusOK, typeJSON, deleteReply)
 	default:
-		if x.reserved > 0 { // other large values wait for the memory of this one
-			http.NewResponseController(x).SetWriteDeadline(time.Now().Add(largeReplyTimeout)) // fails only in tests, as in limitRead
-		}
-		k.sendBody(x, http.StatusOK, typeJSON, putReply(c.Value, c.ContentType))
+		k.sendBuilt(x, k.results, putReply(c.Value, c.ContentType))
 	}
 	return nil
 }
-
-// largeReplyTimeout is how long a client may take to read the reply to a large value, which repeats the value.
-const largeReplyTimeout = 15 * time.Second
 
 var deleteReply = []byte("{\"status\":\"ok\",\"value\":null}\n")
 

@@ -145,6 +145,12 @@ func (c nodeCollector) Collect(to chan<- prometheus.Metric) {
 	gauge("raft_data_outdated", "1 if other members refuse the data directory as an older copy.", is(s.Outdated != ""))
 	gauge("raft_data_unconfirmed", "1 if this node runs on a copy of its data directory and has not caught up since.", is(s.Unconfirmed))
 	gauge("raftd_keys", "Keys in the store.", float64(c.store.Len()))
+	used, _ := c.store.StateBytes()
+	gauge("raftd_data_bytes", "Estimated memory of the keys, the values and the remembered results of transactions.", float64(used))
+	if s.StateBytesMax > 0 {
+		gauge("raftd_data_limit_bytes", "Value of raftd_data_bytes at which this node, as the leader, refuses writes that add data.", float64(s.StateBytesMax))
+	}
+	counter("raft_followers_outrun_total", "Times that a follower needed another snapshot, because this leader could not keep the writes during the last one.", float64(s.Outrun))
 	sessions, oldest := c.store.Sessions()
 	gauge("raftd_idempotency_keys", "Idempotency keys that the store remembers.", float64(sessions))
 	gauge("raftd_idempotency_oldest_index", "Log index of the oldest idempotency key that the store remembers; 0 if there is none.", float64(oldest))

@@ -60,7 +60,7 @@ const (
 
 // parseParameters parses the query. It refuses parameters that the route does not accept.
 func parseParameters(r *http.Request, allowed ...string) (parameters, *failure) {
-	p := parameters{timeout: timeoutDefault, limit: limitDefault}
+	p := parameters{timeout: requestTimeout, limit: limitDefault}
 	if r.URL.RawQuery == "" {
 		return p, nil
 	}

@@ -16,7 +16,6 @@ import (
 
 	"github.com/julienschmidt/httprouter"
 	"github.com/prometheus/client_golang/prometheus"
-	"golang.org/x/sync/semaphore"
 
 	"raftlab/node"
 	"raftlab/node/internal/clock"
@@ -62,10 +61,12 @@ type Config struct {
 	TLS *TLS
 	// NotLeader selects how a follower handles a request that needs the leader: "forward" (default) or "redirect".
 	NotLeader string
-	// InFlightMax bounds the number of concurrent requests for keys; default: 4096.
+	// InFlightMax bounds the number of concurrent requests for keys; default: 4096. Requests that wait for their client or
+	// for min_index do not count; they have shares of ConnectionsMax.
 	InFlightMax int
 	// LargeValuesMax limits the memory, in bytes, for request values above 16 KiB. At the limit, further requests with such
-	// values wait until other requests finish. LargeValuesMax is 8 MiB by default and at least 1 MiB.
+	// values wait until other requests finish. LargeValuesMax is 8 MiB by default and at least 1 MiB. Large values, lists and other
+	// replies on their way to clients each get the same amount.
 	LargeValuesMax int
 	// ConnectionsMax limits the connections to clients, so that file descriptors remain for the log and other nodes; 0 means no limit.
 	ConnectionsMax int
@@ -91,6 +92,9 @@ const (
 	bodyRestTimeout = time.Second
 	headerBytesMax  = 32 << 10 // larger headers get status 431
 )
+
+// requestTimeout is the timeout of a request that names none. Tests raise it, so that a busy machine does not decide them.
+var requestTimeout = timeoutDefault
 
 // Server answers the requests of clients and of other nodes.
 type Server struct {
@@ -147,7 +151,7 @@ func New(c Config) (*Server, error) {
 	s := &Server{
 		shared: common, stream: c.Stream, snapshot: c.Snapshot, lab: c.Lab, guard: newGuard(c, "/etc/hosts"), tls: c.TLS, origin: http.NewCrossOriginProtection(),
 		connections: newConnections(c.ConnectionsMax, c.Logger),
-		keys:        keyHandler{shared: common, inFlightMax: int64(c.InFlightMax), largeValues: semaphore.NewWeighted(int64(c.LargeValuesMax))},
+		keys:        newKeyHandler(common, c),
 		admin:       adminHandler{shared: common, keepAlive: eventKeepAlive},
 		health:      healthHandler{shared: common},
 		page:        pageHandler{shared: common, peerStats: c.PeerStats, needsToken: c.Token != ""},

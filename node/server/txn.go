@@ -6,7 +6,6 @@ import (
 	"net/http"
 	"slices"
 	"strings"
-	"time"
 	"unicode/utf8"
 
 	"raftlab/node/kv"
@@ -49,16 +48,22 @@ func (k *keyHandler) transact(x *exchange) *failure {
 	if f != nil {
 		return f
 	}
-	if f := k.reserveReads(x, p, t); f != nil {
-		return f
-	}
 	if t.ReadsOnly() {
 		if answered, f := k.awaitRead(x, p); f != nil || answered {
 			return f
 		}
+		if f := k.reserveReads(x, p, t); f != nil {
+			return f
+		}
 		result, at := k.store.Read(t)
+		if k.store.Unloaded(at) {
+			return isLoading
+		}
 		k.readPosition(x, p, at)
 		return k.replyTxn(x, t, result)
+	}
+	if f := k.reserveReads(x, p, t); f != nil {
+		return f
 	}
 	t.IdempotencyKey, t.Since = c.IdempotencyKey, c.Since
 	if k.redirects(x, p) { // this node may have lost leadership while it read the body
@@ -121,15 +126,11 @@ func (k *keyHandler) replyTxn(x *exchange, t *kv.Txn, result kv.Result) *failure
 			reply.Results[i].Base64 = &text
 		}
 	}
-	if x.reserved > 0 {
-		http.NewResponseController(x).SetWriteDeadline(time.Now().Add(largeReplyTimeout)) // fails only in tests, as in limitRead
-	}
-	k.json(x, http.StatusOK, reply)
+	k.sendBuilt(x, k.results, jsonLine(reply))
 	return nil
 }
 
-// reserveReads reserves memory for the values that a transaction will read. Their size is that in the current state of this node. The request
-// first gives back the memory of its body. If it kept it while it waits, large requests could wait for each other.
+// reserveReads reserves memory for the values that a transaction will read. Their size is that in the current state of this node.
 func (k *keyHandler) reserveReads(x *exchange, p parameters, t *kv.Txn) *failure {
 	size := 0
 	for _, steps := range [][]kv.Step{t.Then, t.Else} {
@@ -140,20 +141,12 @@ func (k *keyHandler) reserveReads(x *exchange, p parameters, t *kv.Txn) *failure
 		result, _ := k.store.Read(&kv.Txn{Then: reads})
 		sum := 0
 		for i := range result.Txn.Steps {
-			sum += len(result.Txn.Steps[i].Value)
+			sum += quotedSize(result.Txn.Steps[i].Value)
 		}
 		size = max(size, sum)
 	}
-	if size < largeValue || int64(size) <= x.reserved {
+	if x.reply.covers(size) {
 		return nil
 	}
-	k.largeValues.Release(x.reserved)
-	x.reserved = 0
-	ctx, cancel := k.deadline(x, p)
-	defer cancel()
-	if k.largeValues.Acquire(ctx, int64(size)) != nil {
-		return tooMany("nothing was done, because this node is sending too many large values; slow down and try again")
-	}
-	x.reserved = int64(size)
-	return nil
+	return k.reserveReply(x, p, k.results, size)
 }

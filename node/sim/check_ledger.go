@@ -24,6 +24,7 @@ func (s machine) Apply(e raft.Entry) any {
 	}
 	result := s.Store.Apply(e).(kv.Result)
 	s.w.checkApplied(s.m, e, result, s.Store.Hash())
+	s.w.checkMemory(s.m, e)
 	return result
 }
 

@@ -177,6 +177,7 @@ func (w *world) reserveSpace(m *simNode) {
 	full := err != nil && !errors.Is(err, snapshot.ErrReserveInUse)
 	m.driver.SetDiskFull(full, full && m.full)
 	if m.full = full; full {
+		m.droppedTail = true
 		m.driver.Compact(func() {})
 	}
 	w.laterFor(m, driver.FullDiskRetryDelay, func() { w.reserveSpace(m) })

@@ -24,6 +24,7 @@ func (w *world) start(m *simNode) {
 	m.up = true // set before the recovery, because only a running node can have a power failure
 	m.inbox, m.queue, m.writing, m.wakeScheduled, m.outbox = driver.Inbox{}, driver.Queue{}, false, false, driver.SnapshotQueue{}
 	m.unanswered, m.work, m.peers, m.required, m.agreed = 0, nil, [slotsMax]peer{}, 0, struct{ members, snapshot raft.Index }{}
+	m.droppedTail = false
 	m.paused, m.heldEvents, m.heldMessages = false, nil, nil
 	m.role, m.term, m.driver, m.failure, m.excluded = raft.Follower, 0, nil, nil, false
 	stored, err := w.open(m)
@@ -31,6 +32,7 @@ func (w *world) start(m *simNode) {
 		m.store = kv.NewRemembering(w.remembered())
 		m.writer = driver.Writer{Log: modelledLog{m.log, &m.logModel}, Publish: func(s raft.Snapshot) error { return w.publish(m, s) }}
 		if m.applier, err = driver.NewApplier(machine{m.store, w, m}, &snapshots{w, m}, stored.Snapshot); err == nil {
+			m.applier.UnloadFirst(w.plan.memoryBudget())
 			m.driver, err = driver.New(w.driverConfig(m, stored))
 		}
 	}
@@ -111,7 +113,7 @@ func (w *world) driverConfig(m *simNode, stored raft.PersistentState) driver.Con
 		},
 		PersistentState: stored, Applied: m.applier.Progress(), Address: m.address, TickEvery: p.Tick, Disk: &m.queue,
 		Transport: &transport{w, m}, Machine: release{m.store, m.level}, Apply: func(work driver.Work) { w.apply(m, work) },
-		Snapshots: &snapshots{w, m}, SnapshotEntries: p.Snapshot, SnapshotBytesMin: p.SnapshotBytes,
+		Snapshots: &snapshots{w, m}, SnapshotEntries: p.Snapshot, SnapshotBytesMin: p.SnapshotBytes, Memory: p.memoryBudget(),
 		OnConfirmed: func(now lineage.LogEnd) { w.confirmed(m, now) },
 	}
 	if m.lineage.Copied() {

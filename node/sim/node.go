@@ -47,6 +47,7 @@ type simNode struct {
 	life          uint32
 	up            bool
 	starting      bool
+	droppedTail   bool // the node has shortened its log because of a full disk
 	log           *wal.Log
 	snaps         *snapshot.Store
 	lineage       *lineage.Store
@@ -189,6 +190,7 @@ func (w *world) settle(m *simNode) {
 		return
 	}
 	w.checkDurable(m)
+	w.checkCatchUp(m)
 	if d := m.driver.Differences(); len(d) > 0 {
 		w.fail("ledger", "%v found that its state differs from the states of other nodes: %+v", m.id, d)
 		return

@@ -58,6 +58,8 @@ type Plan struct {
 	Old                    int           // number of nodes that start with the oldest release
 	Apply                  time.Duration // maximum delay before the state machine applies entries; zero: no delay
 	Uneven                 int           // number of entries that every second node keeps in its log in addition to Tail
+	Memory                 int           // memory for the data of a node in bytes; zero: no limit
+	CatchUp                bool          // a leader keeps the entries after a snapshot that it sends, as in raftd; otherwise it acts as if they did not fit
 
 	Faults []Fault
 }
@@ -262,6 +264,7 @@ start-checked leader-is-member-checked transport-members-checked change-checked 
 removed-stays-removed-checked answered-change-checked linearizability-checked same-members-checked
 transactions-checked transaction-chose-else transaction-result-forgotten
 confirmed-entries-checked refused-command-checked log-at-end-checked
+memory-full memory-checked snapshot-taken-during-a-transfer
 `)
 
 func (w *world) mark(name string) { w.marks[name] = true }

@@ -51,7 +51,7 @@ func (w *world) request(m *simNode, x *call, back func(answer)) {
 	if x.kind == linearizability.Get {
 		floor := w.watch.Committed()
 		m.inbox.Reads = append(m.inbox.Reads, once(w, m, func(granted raft.Index, err error) {
-			if m.life != life || !m.up {
+			if m.life != life || !m.up || m.store.Unloaded(kv.Position{Index: m.store.Applied()}) {
 				return
 			}
 			if err != nil {
@@ -89,6 +89,7 @@ func (w *world) request(m *simNode, x *call, back func(answer)) {
 	}
 	w.propose(m, x.data, func(a driver.Applied, err error) {
 		if err != nil {
+			w.checkMemoryRefusal(m, x, err)
 			back(answer{err: err})
 			return
 		}

@@ -72,6 +72,10 @@ func Draw(seed uint64) Plan {
 			f.N = uint64(format.Previous)
 		}
 	}
+	p.CatchUp = d.IntN(2) == 0
+	if d.IntN(8) == 0 {
+		p.Memory = (2 + d.IntN(4)) * (p.Value + 200)
+	}
 	return p
 }
 

@@ -106,6 +106,7 @@ var membershipViolations = []violation{
 }
 
 var messageViolations = []violation{
+	{"the data outgrows the memory", "memory", "but memory for only", duringRun(func(w *world, _ *simNode) { w.plan.Memory = 1 })},
 	{"leadership is transferred to a node that cannot win", "transfer", "transferred leadership", duringRun(func(w *world, m *simNode) {
 		other := w.other(m)
 		w.network.cutAll(func(_, to int) bool { return to == other.slot }, 1)

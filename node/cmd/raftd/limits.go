@@ -5,14 +5,13 @@ import (
 	"io/fs"
 	"math"
 	"path/filepath"
-	"runtime/debug"
 
 	"raftlab/node"
 	"raftlab/node/storage/vfs"
 	"raftlab/node/storage/wal"
 )
 
-// limits has sizes in bytes that depend on the size of the disk. Even the largest sizes suit a machine with 512 MB of memory.
+// limits has sizes in bytes that depend on the size of the disk and of the memory.
 type limits struct {
 	log         wal.Sizes
 	snapshot    int   // the node takes a snapshot after commands of this total size
@@ -20,6 +19,10 @@ type limits struct {
 	uncommitted int   // maximum total size of the uncommitted commands on the leader
 	bodies      int   // maximum total size of the large values in concurrent client requests
 	logReserve  int64 // disk space reserved for the log
+
+	entries  int // the node takes a snapshot after this number of entries
+	inflight int // maximum total size of the entries on their way to one follower
+	memory   node.MemoryBudget
 }
 
 func (o *options) limits(disk int64) limits {
@@ -31,6 +34,8 @@ func (o *options) limits(disk int64) limits {
 		uncommitted: part(16, 4, 64),
 	}
 	l.bodies = l.uncommitted / 8 // the leader also holds the large values that up to seven other nodes forward
+	l.entries, l.inflight = o.snapshotEntries, 16<<20
+	l.fitInto(o.heap)
 	l.logReserve = max(int64(l.uncommitted)+2*l.log.Segment, int64(part(8, 8, 20)))
 	return l
 }
@@ -71,10 +76,13 @@ const (
 	connectionBytes = 48 << 10
 )
 
-// connectionsMax returns the maximum number of connections to clients. They get at most half of the memory, and the file descriptors that
+// connectionsMax returns the maximum number of connections to clients. They get at most half of the memory beside the data, and the file descriptors that
 // are not reserved, but at least half of all.
-func connectionsMax() int {
-	most := debug.SetMemoryLimit(-1) / 2 / connectionBytes
+func connectionsMax(heap int64) int {
+	most := int64(math.MaxInt32)
+	if heap > 0 {
+		most = (heap - dataBytesMax(heap)) / 2 / connectionBytes
+	}
 	if files := openFilesMax(); files > 0 {
 		most = min(most, max(files-filesReserved, files/2))
 	}

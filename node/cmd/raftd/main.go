@@ -19,8 +19,6 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/KimMachineGun/automemlimit/memlimit"
-
 	"raftlab/node/storage"
 	"raftlab/node/storage/vfs"
 	"raftlab/node/storage/wal"
@@ -102,10 +100,7 @@ func serve(args []string, stdout, stderr io.Writer) error {
 	for _, w := range o.warnings {
 		logger.Warn(w)
 	}
-	// The Go heap gets 80% of the memory of the container or the machine. The rest is for sockets and the page cache.
-	if _, err := memlimit.Set(memlimit.WithRatio(0.8), memlimit.WithProvider(memlimit.ApplyFallback(memlimit.FromCgroup, memlimit.FromSystem))); err != nil {
-		logger.Warn("cannot determine the memory of the container or machine; set GOMEMLIMIT", "error", err)
-	}
+	o.heap = limitHeap(o.memory, logger)
 	if onLoopback(o.listen) && !onLoopback(o.advertise) {
 		logger.Warn("this node listens only on loopback, so other machines cannot reach it; add --listen :PORT", "listen", o.listen, "advertise", o.advertise)
 	}

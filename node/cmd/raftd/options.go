@@ -45,6 +45,9 @@ type options struct {
 	snapshotBytes   int
 	tailEntries     int
 
+	memory memorySize // 0 without --memory
+	heap   int64      // limit of the Go heap; 0 if there is none
+
 	token, tokenFile       string
 	tlsCert, tlsKey, tlsCA string
 	tlsOptional            bool
@@ -134,9 +137,10 @@ func parseOptions(args []string, stdout io.Writer) (options, error) {
 	flags.DurationVar(&o.joinTimeout, "join-timeout", 30*time.Second, "how long the node tries to join a cluster before it gives up; a node that a leader has contacted does not give up")
 	flags.DurationVar(&o.heartbeat, "heartbeat", 50*time.Millisecond, "time between a leader's heartbeats")
 	flags.DurationVar(&o.election, "election", 500*time.Millisecond, "shortest time without a heartbeat after which a node starts an election")
-	flags.IntVar(&o.snapshotEntries, "snapshot-entries", 100_000, "take a snapshot after this number of `entries`; 0 means no limit")
-	flags.IntVar(&o.snapshotBytes, "snapshot-bytes", 64<<20, "take a snapshot after this number of `bytes` of commands, or after a quarter of this number if the data is small; 0 means no limit")
+	flags.IntVar(&o.snapshotEntries, "snapshot-entries", 100_000, "take a snapshot after this number of `entries`; 0 means only when the memory requires it")
+	flags.IntVar(&o.snapshotBytes, "snapshot-bytes", 64<<20, "take a snapshot after this number of `bytes` of commands, or after a quarter of this number if the data is small; 0 means only when the memory requires it")
 	flags.IntVar(&o.tailEntries, "tail-entries", 0, "number of `entries` that the log keeps after a snapshot for slow followers (default a tenth of --snapshot-entries, at least 10)")
+	flags.Var(&o.memory, "memory", "`size` of the memory that this node may use, such as 512MiB or 2GiB, at least 64MiB (default the limit of the container, or the memory of the machine)")
 	flags.StringVar(&o.tokenFile, "token-file", "", "`file` with the token that clients and nodes must send as Authorization: Bearer")
 	flags.StringVar(&o.token, "token", "", tokenUsage)
 	flags.StringVar(&o.tlsCert, "tls-cert", "", "PEM `file` with this node's certificate, which turns TLS on; the node reloads changed TLS files")

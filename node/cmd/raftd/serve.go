@@ -231,10 +231,10 @@ func (o *options) nodeConfig(directory *storage.Directory, hooks hooks) node.Con
 		ID: directory.Identity().ID, Address: o.advertise, Storage: directory, StateMachine: hooks.machine, Clock: hooks.clock,
 		TickEvery: o.tick, Raft: raft.Config{
 			HeartbeatTicks: int(o.heartbeat / o.tick), ElectionTicks: int(o.election / o.tick),
-			TailEntries: o.tailEntries, TailBytes: limits.tail, MaxUncommittedBytes: limits.uncommitted,
+			TailEntries: o.tailEntries, TailBytes: limits.tail, MaxUncommittedBytes: limits.uncommitted, MaxInflightBytes: limits.inflight,
 		},
-		SnapshotEntries: orNone(o.snapshotEntries), SnapshotBytes: orNone(limits.snapshot), SnapshotBytesMin: orNone(limits.snapshot / 4),
-		DiskReserve: o.diskReserve(limits),
+		SnapshotEntries: orNone(limits.entries), SnapshotBytes: orNone(limits.snapshot), SnapshotBytesMin: orNone(limits.snapshot / 4),
+		DiskReserve: o.diskReserve(limits), Memory: limits.memory,
 	}
 }
 
@@ -261,7 +261,7 @@ func serveNode(ctx context.Context, join *joiner, pods *statefulSet, links links
 	}
 	metrics.stats = peers.Stats
 	handler, err = server.New(server.Config{
-		Node: node, Store: store, Dial: links.direct, Stream: peers, NotLeader: o.notLeader, LargeValuesMax: o.measuredLimits().bodies, ConnectionsMax: connectionsMax(),
+		Node: node, Store: store, Dial: links.direct, Stream: peers, NotLeader: o.notLeader, LargeValuesMax: o.measuredLimits().bodies, ConnectionsMax: connectionsMax(o.heap),
 		Snapshot: http.HandlerFunc(peers.ServeSnapshot), SnapshotStat: node.SnapshotStat,
 		Token: o.token, TLS: links.tls, Collectors: append(append(timings.collectors(), metrics), certificateExpiry(links.tls)...), Clock: hooks.clock, Lab: hooks.handler,
 		Logger: logger, Version: version(), PeerStats: peers.Stats,

@@ -23,6 +23,7 @@ type startupServer struct {
 	*net.TCPListener
 	address string
 	data    string
+	heap    int64
 	served  chan struct{} // closed when the startupServer accepts no more connections; nil if open was not called
 	once    sync.Once
 
@@ -50,7 +51,7 @@ func (l lent) Accept() (net.Conn, error) {
 }
 
 func newStartupServer(l *net.TCPListener, o options) *startupServer {
-	return &startupServer{TCPListener: l, address: o.advertise, data: o.data}
+	return &startupServer{TCPListener: l, address: o.advertise, data: o.data, heap: o.heap}
 }
 
 // searchFor returns the search of a new process. `founds` tells whether this node may start a cluster. `returns` is the cluster of a node
@@ -82,7 +83,7 @@ func (s *startupServer) open(secure *server.TLS, search *founding.Search) {
 	answering := &http.Server{Handler: s, ReadTimeout: bootstrapTimeout, ErrorLog: slog.NewLogLogger(slog.DiscardHandler, 0)}
 	s.served = make(chan struct{})
 	// Half of the limit, because these connections can still be open when the server of the node accepts its own.
-	listener := server.LimitConnections(answering, lent{s.TCPListener}, (connectionsMax()+1)/2)
+	listener := server.LimitConnections(answering, lent{s.TCPListener}, (connectionsMax(s.heap)+1)/2)
 	if secure != nil {
 		listener = secure.Listener(listener)
 	}

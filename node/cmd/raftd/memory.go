@@ -1,0 +1,85 @@
+package main
+
+import (
+	"fmt"
+	"log/slog"
+	"math"
+	"regexp"
+	"runtime/debug"
+	"strconv"
+
+	"github.com/KimMachineGun/automemlimit/memlimit"
+
+	"raftlab/node"
+)
+
+const (
+	// heapShare is the part of the memory for the Go heap. The rest is for the program, sockets and the page cache.
+	heapShare = 0.8
+	memoryMin = 64 << 20
+)
+
+// memorySize is the value of --memory, in bytes.
+type memorySize int64
+
+var sizeForm = regexp.MustCompile(`^([0-9]{1,6})([MG])(i?)B?$`)
+
+func (m *memorySize) String() string { return strconv.FormatInt(int64(*m), 10) }
+
+func (m *memorySize) Set(text string) error {
+	parts := sizeForm.FindStringSubmatch(text)
+	if parts == nil {
+		return fmt.Errorf("%q is not a size", text)
+	}
+	n, _ := strconv.ParseInt(parts[1], 10, 64) // sizeForm allows only numbers that fit
+	n *= map[string]int64{"M": 1e6, "G": 1e9, "Mi": 1 << 20, "Gi": 1 << 30}[parts[2]+parts[3]]
+	if n < memoryMin {
+		return fmt.Errorf("%q is too small", text)
+	}
+	*m = memorySize(n)
+	return nil
+}
+
+// limitHeap tells the Go runtime its limit and returns it, or 0 if the memory is unknown. The limit comes from --memory, else from
+// GOMEMLIMIT, else from the control group or the machine.
+func limitHeap(flag memorySize, logger *slog.Logger) int64 {
+	var err error
+	if flag > 0 {
+		debug.SetMemoryLimit(int64(float64(flag) * heapShare))
+	} else {
+		_, err = memlimit.Set(memlimit.WithRatio(heapShare), memlimit.WithProvider(memlimit.ApplyFallback(memlimit.FromCgroup, memlimit.FromSystem)))
+	}
+	heap := debug.SetMemoryLimit(-1)
+	if heap == math.MaxInt64 {
+		logger.Warn("the memory has no known limit, so data can grow until the node is killed; set --memory", "error", err)
+		return 0
+	}
+	logger.Info("memory", "heap_limit", heap, "data_limit", dataBytesMax(heap))
+	return heap
+}
+
+// dataBytesMax returns the part of the heap for keys and values. A million keys with values of 100 bytes fit into a node with 512 MiB.
+func dataBytesMax(heap int64) int64 { return max(heap/10*7-28<<20, heap/8) }
+
+// fitInto lowers the limits, so that the log, the requests and the replies fit into the part of the heap that the data leaves free.
+// Connections get a share too; see connectionsMax. A restart needs no more memory, because it loads only the data and the log.
+func (l *limits) fitInto(heap int64) {
+	if heap == 0 {
+		return
+	}
+	rest := heap - dataBytesMax(heap)
+	part := func(n int64) int { return int(min(max(rest/n, 1<<20), math.MaxInt32)) }
+	lower := func(limit *int, to int) {
+		if *limit == 0 || *limit > to { // 0 means no limit
+			*limit = to
+		}
+	}
+	lower(&l.snapshot, part(8))
+	lower(&l.entries, part(8)/128)
+	lower(&l.tail, part(32))
+	lower(&l.uncommitted, part(12))
+	lower(&l.inflight, part(32))
+	lower(&l.bodies, part(48))
+	l.log.Segment = min(l.log.Segment, int64(part(32))>>20<<20)
+	l.memory = node.MemoryBudget{State: dataBytesMax(heap), DuringSnapshot: int64(part(12)), CatchUp: int64(min(part(8), 64<<20))}
+}

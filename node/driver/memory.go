@@ -1,0 +1,108 @@
+package driver
+
+import (
+	"errors"
+
+	"raftlab/raft"
+)
+
+// Only the leader looks at the memory, and only before a command enters the log. Every node applies every committed command, so the
+// states of the nodes stay equal, whatever their budgets are.
+
+// ErrMemoryFull means that the command did not enter the log, because the state could outgrow MemoryBudget.State.
+var ErrMemoryFull = errors.New("node: the memory for data is full: only commands that add no data are accepted")
+
+// MemoryBudget limits the memory of a node, in bytes. A field that is zero sets no limit, except for CatchUp.
+type MemoryBudget struct {
+	// State limits the size of a SizedMachine. The leader refuses a command that could exceed it with ErrMemoryFull. With this limit, a
+	// node also unloads its state before it loads a snapshot of the leader.
+	State int64
+	// DuringSnapshot limits the commands that the leader accepts while it writes a snapshot. Until the snapshot is complete, the log
+	// cannot shrink, and replaced values stay in memory. Further commands get ErrOverloaded.
+	DuringSnapshot int64
+	// CatchUp is the size of the entries that the leader keeps at least for a member that gets a snapshot; see Driver.catchUpBytes.
+	// Zero keeps none.
+	CatchUp int64
+}
+
+// SizedMachine is a StateMachine that knows its memory. MemoryBudget.State needs one.
+type SizedMachine interface {
+	// StateBytes returns the memory of the state, and the last applied entry. It must be fast.
+	StateBytes() (bytes int64, applied raft.Index)
+	// GrowthMax returns an upper bound of what the command adds to StateBytes in any state. It must be fast.
+	GrowthMax(command []byte) int64
+	// Grows reports whether the command needs more memory than the data that it replaces in the current state.
+	Grows(command []byte) bool
+	// Unload frees the memory of the state. The next call of a method of StateMachine is Restore.
+	Unload()
+}
+
+// sizedMachine returns nil if the state has no limit.
+func (b MemoryBudget) sizedMachine(machine any) SizedMachine {
+	if sized, ok := machine.(SizedMachine); ok && b.State > 0 {
+		return sized
+	}
+	return nil
+}
+
+// refuseBeyondMemory refuses the proposals for which the budget has no room, and returns the remaining proposals.
+func (d *Driver) refuseBeyondMemory(proposals []Proposal) []Proposal {
+	budget := &d.config.Memory
+	if d.raft.Role() != raft.Leader {
+		return proposals // Raft refuses them
+	}
+	if budget.DuringSnapshot > 0 && d.snapshots.writing && int64(d.submittedBytes-d.snapshots.nextCoveredBytes) > budget.DuringSnapshot {
+		return refuseAll(proposals, ErrOverloaded)
+	}
+	if d.sized == nil {
+		return proposals
+	}
+	used, applied := d.sized.StateBytes()
+	if applied+1 < d.raft.FirstIndex() { // the state machine is loading a snapshot, so its size is unknown
+		return refuseAll(proposals, ErrNotReady)
+	}
+	// The entries that are not applied yet will need memory too, also those of earlier leaders.
+	for i := applied + 1; i <= d.raft.LastIndex(); i++ {
+		if e, _ := d.raft.EntryAt(i); e.Type == raft.EntryCommand {
+			used += d.sized.GrowthMax(e.Data)
+		}
+	}
+	kept := proposals[:0]
+	for _, p := range proposals {
+		growth := d.sized.GrowthMax(p.Command)
+		if used+growth > budget.State && d.sized.Grows(p.Command) {
+			p.Answer(Applied{}, ErrMemoryFull)
+			continue
+		}
+		used += growth
+		kept = append(kept, p)
+	}
+	return kept
+}
+
+func refuseAll(proposals []Proposal, err error) []Proposal {
+	for _, p := range proposals {
+		p.Answer(Applied{}, err)
+	}
+	return nil
+}
+
+// catchUpBytes returns how much of its log the leader keeps for members that get a snapshot. If a link can carry the writes, it carries
+// the snapshot before the writes reach the size of the snapshot. The leader keeps twice this size, as far as the state leaves room for
+// it in the budget.
+func (d *Driver) catchUpBytes() int64 {
+	budget := &d.config.Memory
+	if budget.CatchUp == 0 {
+		return 0
+	}
+	more := 2 * d.snapshots.stateBytes
+	if d.sized != nil {
+		used, _ := d.sized.StateBytes()
+		more = min(more, max(0, budget.State-used))
+	}
+	return budget.CatchUp + more
+}
+
+// UnloadFirst makes the Applier free the old state before it loads a snapshot, if the budget limits the state. Two states may not fit
+// into the memory. A snapshot was checked when it arrived, and the node stops if it cannot load it, so the old state is of no use.
+func (a *Applier) UnloadFirst(b MemoryBudget) { a.unloads = b.sizedMachine(a.machine) }

@@ -1,0 +1,126 @@
+package kv
+
+import (
+	"raftlab/node/format"
+	"raftlab/raft"
+)
+
+const (
+	// itemBytes is the memory of an Item and of its place in a half-full node of the tree.
+	itemBytes = 112
+	// stepResultBytes is the memory of a StepResult without its value, and of a TxnResult without its steps.
+	stepResultBytes = 64
+	// smallResultBytes is the size up to which a remembered result is no reason to refuse a transaction.
+	smallResultBytes = 512
+)
+
+// allocated estimates the memory that Go allocates for n bytes. Size classes waste up to an eighth, and objects above 32 KiB get whole
+// pages of 8 KiB (internal/runtime/gc/sizeclasses.go).
+func allocated(n int) int64 {
+	if n > 32<<10 {
+		return int64(n+8191) &^ 8191
+	}
+	return int64(n+n/8+15) &^ 15
+}
+
+// memoryOf estimates the memory of a key with its value. The common content types need no memory; see intern.
+func memoryOf(key string, value []byte, contentType string) int64 {
+	bytes := itemBytes + allocated(len(key)) + allocated(len(value))
+	if len(contentType) > len("application/octet-stream") {
+		bytes += allocated(len(contentType))
+	}
+	return bytes
+}
+
+func (i *Item) memory(key string) int64 { return memoryOf(key, i.Value, i.ContentType) }
+
+// memory estimates the memory of a remembered result.
+func (r *TxnResult) memory() int64 {
+	bytes := int64(1+len(r.Steps)) * stepResultBytes
+	for i := range r.Steps {
+		bytes += allocated(len(r.Steps[i].Value))
+	}
+	return bytes
+}
+
+// StateBytes estimates the memory of the keys, the values and the remembered results of transactions after the entry `applied`. All nodes
+// have the same estimate after the same entry. It leaves out the idempotency keys, because SessionsMax limits their memory.
+func (s *Store) StateBytes() (bytes int64, applied raft.Index) {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	return s.itemsBytes + s.sessions.resultsBytes, s.at.Index
+}
+
+// GrowthMax returns an upper bound of what a command adds to StateBytes in any state. It does not decode the command, because the leader
+// calls it for every write.
+func (s *Store) GrowthMax(command []byte) int64 {
+	const rounding = 3 * 16 // of the key, the value and the content type
+	size := int64(len(command))
+	if Level(command) != format.Transactions {
+		return itemBytes + rounding + size + size/4
+	}
+	steps := min(size/9, TxnStepsMax) // a step has at least nine bytes; see appendBody
+	return (1+steps)*(itemBytes+rounding+stepResultBytes) + (size+TxnRememberedBytesMax)*5/4
+}
+
+// Grows reports whether a command needs more memory than the data that it replaces now. Unlike AddsData, it returns false for a value
+// of the same size, such as the renewal of a lock.
+func (s *Store) Grows(command []byte) bool {
+	var t *Txn
+	if Level(command) == format.Transactions {
+		var err error
+		if t, err = DecodeTxn(command); err != nil {
+			return false
+		}
+	} else {
+		c, err := Decode(command)
+		if err != nil {
+			return false
+		}
+		t = &Txn{IdempotencyKey: c.IdempotencyKey, Then: []Step{{Op: c.Op, Key: c.Key, Value: c.Value, ContentType: c.ContentType}}}
+	}
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	if _, repeated := s.sessions.byKey.Get(t.IdempotencyKey); repeated {
+		return false
+	}
+	remembers := t.IdempotencyKey != ""
+	return s.grows(t.Then, remembers) || s.grows(t.Else, remembers)
+}
+
+// grows is Grows for one list of steps. A delete does not pay for a put of another key, because two waiting transactions may delete the
+// same key.
+func (s *state) grows(steps []Step, remembers bool) bool {
+	var result, freed int64
+	for i := range steps {
+		step := &steps[i]
+		old, exists := s.items.Get(step.Key)
+		result += stepResultBytes
+		switch {
+		case step.Op == Put && (!exists || memoryOf(step.Key, step.Value, step.ContentType) > old.memory(step.Key)):
+			return true
+		case step.Op == Get && exists && len(old.Value) <= TxnRememberedBytesMax:
+			result += allocated(len(old.Value))
+		case step.Op == Delete && exists:
+			freed += old.memory(step.Key)
+		}
+	}
+	return remembers && result > smallResultBytes+freed
+}
+
+// Unload frees the memory of the state before a Restore. Until Restore succeeds, the store is empty, and a read has no valid result;
+// see Unloaded.
+func (s *Store) Unload() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.at.Index == 0 {
+		return
+	}
+	txns := s.sessions.txns
+	s.state = newState(s.sessions.max)
+	s.sessions.txns = txns // StateLevel must not fall in between
+	s.wasUnloaded.Store(true)
+}
+
+// Unloaded reports whether a read that returned this position took place between Unload and Restore.
+func (s *Store) Unloaded(at Position) bool { return at.Index == 0 && s.wasUnloaded.Load() }

@@ -1,0 +1,27 @@
+package node
+
+import "time"
+
+const memoryCheckEvery = time.Second
+
+// watchMemory logs when the state comes near its limit, so that an operator can act before the leader refuses commands. The two
+// thresholds differ, so that a state near one of them does not fill the log.
+func (n *Node) watchMemory(machine SizedMachine, bytesMax int64) {
+	every := time.NewTicker(memoryCheckEvery)
+	defer every.Stop()
+	for warned := false; ; {
+		switch used, applied := machine.StateBytes(); {
+		case !warned && used >= bytesMax/10*8:
+			warned = true
+			n.logger.Warn("the data has used 80% of its memory; at 100%, commands that add data are refused: delete data, or give all nodes more memory", "bytes", used, "limit", bytesMax)
+		case warned && applied > 0 && used < bytesMax/10*7:
+			warned = false
+			n.logger.Info("the data has enough memory again", "bytes", used, "limit", bytesMax)
+		}
+		select {
+		case <-every.C:
+		case <-n.stop:
+			return
+		}
+	}
+}

@@ -1,0 +1,164 @@
+package server
+
+import (
+	"context"
+	"net/http"
+	"sync"
+	"sync/atomic"
+	"time"
+	"unicode/utf8"
+
+	"golang.org/x/sync/semaphore"
+)
+
+// A large reply needs memory and a connection until its client has read it. Each kind of large reply has a replyBudget, so that slow
+// clients keep neither writes nor other kinds of reads out. Within a kind, a slow client loses its connection when other clients wait.
+
+// readerPatience is how long a client may take to read a large reply while other replies wait for its memory.
+const readerPatience = 2 * time.Second
+
+// replyBudget limits the large replies of one kind.
+type replyBudget struct {
+	memory   *semaphore.Weighted
+	bytesMax int64
+	bytesMin int64 // every reply reserves at least this, so that a third of requestsMax remains for waiting requests
+
+	requests    atomic.Int64 // that have memory or wait for it
+	requestsMax int64
+	waiting     atomic.Int64
+}
+
+func newReplyBudget(bytes, requests int) *replyBudget {
+	b := &replyBudget{memory: semaphore.NewWeighted(int64(bytes)), bytesMax: int64(bytes), requestsMax: int64(max(requests, 3))}
+	b.bytesMin = b.bytesMax / (b.requestsMax * 2 / 3)
+	return b
+}
+
+// charge returns what a reply of this size reserves. A reply that is larger than the budget gets all of it.
+func (b *replyBudget) charge(size int) int64 { return min(max(int64(size), b.bytesMin), b.bytesMax) }
+
+// reservation is the part of a replyBudget that one request has.
+type reservation struct {
+	budget *replyBudget // nil if the request has none
+	bytes  int64
+}
+
+func (r *reservation) covers(size int) bool {
+	return size < largeValue || r.budget != nil && r.budget.charge(size) <= r.bytes
+}
+
+func (r *reservation) release() {
+	if r.budget != nil {
+		r.budget.memory.Release(r.bytes)
+		r.budget.requests.Add(-1)
+		*r = reservation{}
+	}
+}
+
+// tryReserve reserves memory for a reply, or enlarges the reservation, if that needs no wait.
+func (r *reservation) tryReserve(b *replyBudget, size int) bool {
+	more := max(0, b.charge(size)-r.bytes)
+	if more > 0 && !b.memory.TryAcquire(more) {
+		return false
+	}
+	if r.budget == nil {
+		b.requests.Add(1)
+	}
+	r.budget, r.bytes = b, r.bytes+more
+	return true
+}
+
+// reserveReply waits for the memory of a reply. The request first gives back what it has, or two requests could wait for each other.
+func (k *keyHandler) reserveReply(x *exchange, p parameters, b *replyBudget, size int) *failure {
+	x.reply.release()
+	if x.reply.tryReserve(b, size) {
+		return nil
+	}
+	k.inFlight.Add(-1)
+	defer k.inFlight.Add(1)
+	if b.requests.Add(1) <= b.requestsMax {
+		ctx, cancel := k.deadline(x, p)
+		defer cancel()
+		if b.await(ctx, b.charge(size)) {
+			x.reply = reservation{b, b.charge(size)}
+			return nil
+		}
+	}
+	b.requests.Add(-1)
+	return turnAway(x, "nothing was done, because this node is sending too many large replies; slow down and try again")
+}
+
+func (b *replyBudget) await(ctx context.Context, bytes int64) bool {
+	b.waiting.Add(1)
+	defer b.waiting.Add(-1)
+	return b.memory.Acquire(ctx, bytes) == nil
+}
+
+// turnAway refuses a request of a kind that has used up its share, and frees its connection for other kinds.
+func turnAway(x *exchange, message string) *failure {
+	x.Header()["Connection"] = []string{"close"}
+	return tooMany("%s", message)
+}
+
+// sendBuilt sends a reply that was built for this request. A large reply does not keep the memory for requests, unless the budget has no
+// room. The write is done by then, so the node cannot refuse it, and gives the client only readerPatience.
+func (k *keyHandler) sendBuilt(x *exchange, b *replyBudget, body []byte) {
+	if len(body) < largeValue {
+		k.sendBody(x, http.StatusOK, typeJSON, body)
+		return
+	}
+	fits := x.reply.tryReserve(b, len(body))
+	if fits {
+		k.releaseBody(x)
+	}
+	k.sendReply(x, typeJSON, body, func() bool { return fits })
+}
+
+// sendReply sends a large reply with the status 200. While the client reads it, the node closes the connection if other replies wait, or
+// if mayStay returns false.
+func (k *keyHandler) sendReply(x *exchange, contentType string, body []byte, mayStay func() bool) {
+	k.inFlight.Add(-1)
+	defer k.inFlight.Add(1)
+	if conn, ok := x.r.Context().Value(connectionKey{}).(*connection); ok && !conn.limited.Swap(true) {
+		limitUnsent(conn.raw, largeValue)
+	}
+	var (
+		mu    sync.Mutex
+		sent  bool
+		timer *time.Timer
+	)
+	mu.Lock()
+	timer = time.AfterFunc(readerPatience, func() {
+		mu.Lock()
+		defer mu.Unlock()
+		switch {
+		case sent:
+		case mayStay() && x.reply.budget.waiting.Load() == 0:
+			timer.Reset(readerPatience / 4)
+		default:
+			http.NewResponseController(x).SetWriteDeadline(time.Now()) // fails only in tests, as in limitRead
+		}
+	})
+	mu.Unlock()
+	k.sendBody(x, http.StatusOK, contentType, body)
+	mu.Lock()
+	defer mu.Unlock()
+	sent = true
+	timer.Stop()
+}
+
+// quotedSize returns about the length of a text in JSON, in which a control character takes six bytes. Other data is sent in base64.
+func quotedSize[T string | []byte](text T) int {
+	size := len(text)
+	for i := range len(text) {
+		switch c := text[i]; {
+		case c == '"', c == '\\', c == '\n':
+			size++
+		case c < ' ', c == '<', c == '>', c == '&':
+			size += 5
+		case c >= utf8.RuneSelf:
+			size += i % 2
+		}
+	}
+	return size
+}
