@@ -138,7 +138,7 @@ func (c checker) check(ctx context.Context, ops []Operation, options Options) (r
 		report.Message = "not checked, because the history is invalid: " + err.Error()
 		return report
 	}
-	options = options.withDefaults()
+	ops, options = absentAsValue(ops, options.withDefaults())
 	ctx, cancel := context.WithTimeoutCause(ctx, options.Timeout,
 		fmt.Errorf("the check reached its time limit of %v", options.Timeout))
 	defer cancel()

@@ -86,7 +86,14 @@ func (op *Operation) edn(kind string, tuple bool) string {
 	case Delete:
 		f, value = "write", "nil"
 	case CAS:
-		value = "[" + ednValue(op.Expect) + " " + ednValue(op.Value) + "]"
+		expect := ednValue(op.Expect)
+		if op.Origin != nil && op.Origin.FromNil {
+			expect = "nil"
+		}
+		if op.Origin != nil && op.Origin.ToNil {
+			value = "nil"
+		}
+		value = "[" + expect + " " + value + "]"
 	default:
 		switch {
 		case kind == "ok" && op.Got != nil && op.Kind == "read":

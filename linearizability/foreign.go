@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"raftlab/linearizability/internal/source"
 	"raftlab/linearizability/jepsen"
 )
 
@@ -20,32 +21,33 @@ import (
 // If an acquire has a lease in milliseconds, as in an export of raftlab, it keeps the kind "acquire". Otherwise a mutex becomes a
 // register with the initial value "free".
 func FromJepsen(recorded jepsen.History) (History, error) {
-	calls := make([]call, len(recorded.Calls))
-	for i := range calls {
-		c := &recorded.Calls[i]
-		calls[i] = call{Call: c, given: c.Value()}
-		if c.Done != nil {
-			calls[i].result = c.Done.Value()
-		}
+	if err := source.Room(int64(recorded.Len()) * operationBytes); err != nil {
+		return History{}, fmt.Errorf("%w: %w", ErrHistory, err)
 	}
-	f, err := newForeign(calls)
+	s, err := layoutOf(recorded)
 	if err != nil {
 		return History{}, fmt.Errorf("%w: %w", ErrHistory, err)
 	}
-	f.untimed = !slices.ContainsFunc(recorded.Events, func(e jepsen.Event) bool { return e.Time != 0 })
-	h := History{Torn: recorded.Torn, Faults: faults(recorded.Events)}
-	for i := range calls {
-		c := &calls[i]
-		ops, err := f.operations(c)
-		if err != nil {
+	f := &foreign{layout: s, untimed: true, processes: map[string]process{}, keys: map[string]string{}}
+	for e := range recorded.EachEvent() {
+		if f.untimed = e.Time == 0; !f.untimed {
+			break
+		}
+	}
+	h := History{Torn: recorded.Torn, Faults: faults(recorded.EachEvent()), Operations: slices.Grow([]Operation(nil), recorded.Len())}
+	for c := range calls(recorded) {
+		first := len(h.Operations)
+		if h.Operations, err = f.appendOperations(h.Operations, c); err != nil {
 			return History{}, fmt.Errorf("%w: line %d: %w", ErrHistory, c.Line, err)
 		}
-		for _, op := range ops {
-			op.ID = int64(len(h.Operations) + 1)
-			op.Process = f.process(c.Process, &op)
+		for i := first; i < len(h.Operations); i++ {
+			op := &h.Operations[i]
+			op.ID, op.Process = int64(i+1), f.process(c.Process, op)
 			op.Client = op.Process
-			h.Operations = append(h.Operations, op)
 		}
+	}
+	if f.versioned && casWithNil(h.Operations) && slices.ContainsFunc(h.Operations, func(op Operation) bool { return op.Origin.ToNil }) {
+		return History{}, fmt.Errorf("%w: versions cannot be checked in a history that has a cas with nil and deletes keys; record the values without versions", ErrHistory)
 	}
 	if f.mutex {
 		h.Operations = append(h.Operations, initially("free", h.Operations)...)
@@ -53,24 +55,27 @@ func FromJepsen(recorded jepsen.History) (History, error) {
 	return h, nil
 }
 
-// call is a call with the values of its two events.
-type call struct {
-	*jepsen.Call
-	given, result any
-}
+// operationBytes is the memory for an Operation with its Origin and its values, and for the least that a checker needs for it.
+const operationBytes = 400
 
-// foreign describes what all calls of a history have in common, because a single call does not show it.
+// foreign converts the calls of one history. It copies the texts that it keeps, so that the file need not stay in memory.
 type foreign struct {
-	tuples    bool // the values are tuples [key value] of jepsen.independent
-	versioned bool // the values of a register are pairs [version value], as in Jepsen's test of etcd
-	registers bool // a read returns the value of a register, not the elements of a set or list
-	banks     bool // a read that returns a list returns balances, which are numbers
-	mutex     bool // the locks are mutexes, without the leases and fencing tokens of raftlab
-	lines     bool // each call has a line of its own
-	untimed   bool
+	layout
+	untimed bool
 
+	keys      map[string]string
 	processes map[string]process
 	used      int // number of process ids given to operations so far
+}
+
+func (f *foreign) key(value any) string {
+	text := jepsen.Text(value)
+	key, known := f.keys[text]
+	if !known {
+		key = strings.Clone(text)
+		f.keys[key] = key
+	}
+	return key
 }
 
 type process struct {
@@ -93,109 +98,23 @@ func (f *foreign) process(name string, op *Operation) int {
 	return p.id
 }
 
-func newForeign(calls []call) (*foreign, error) {
-	f := &foreign{tuples: true, versioned: true, mutex: true, lines: true, processes: map[string]process{}}
-	keyless, leases := true, false
-	for i := range calls {
-		c := &calls[i]
-		f.tuples = f.tuples && tuple(c)
-		keyless = keyless && unversioned(c.given)
-		f.lines = f.lines && (i == 0 || c.Line != calls[i-1].Line)
-		f.registers = f.registers || slices.Contains([]string{"write", "cas", "put"}, c.F)
-		f.banks = f.banks || c.F == "transfer"
-		f.mutex = f.mutex && (c.F == "acquire" || c.F == "release")
-	}
-	f.tuples = f.tuples && !keyless // otherwise each pair is [nil value]
-	f.versioned = f.registers
-	for i := range calls {
-		value := f.value(calls[i].given)
-		f.versioned = f.versioned && unversioned(value)
-		_, err := strconv.Atoi(jepsen.Text(value))
-		leases = leases || calls[i].F == "acquire" && err == nil
-	}
-	f.mutex = f.mutex && !leases
-	return f, f.shapes(calls)
-}
-
-// shapes looks at the results of the reads. Without any write, they show whether the object is a register. In the history of
-// registers, a read that returns a collection belongs to another test with the same functions.
-func (f *foreign) shapes(calls []call) error {
-	only := !slices.ContainsFunc(calls, func(c call) bool { return c.F != "read" })
-	var read *call // the first read that returned a collection
-	for i := range calls {
-		c := &calls[i]
-		given := f.value(c.given)
-		switch {
-		case f.versioned:
-		case c.F == "read" && c.Outcome() == jepsen.OK && read == nil && collection(f.value(c.result)):
-			read = c
-		case c.F == "write" && collection(given):
-			return nil
-		}
-	}
-	if f.registers && read != nil {
-		return fmt.Errorf("line %d: a :read returns a collection, but each :write writes a single value; no model has such functions", read.Done.Line)
-	}
-	f.registers = f.registers || only && read == nil
-	return nil
-}
-
-func collection(value any) bool {
-	switch value.(type) {
-	case jepsen.List, jepsen.Set, jepsen.Map:
-		return true
-	}
-	return false
-}
-
-// tuple reports whether the values of a call can be tuples [key value]. In the tuple of a cas, the value is itself a pair:
-// [key [expected new]]. Some elements of a set or queue are pairs too, but a read then returns something else.
-func tuple(c *call) bool {
-	pair, _ := c.given.(jepsen.List)
-	if len(pair) != 2 || c.Key != nil {
-		return false
-	}
-	if _, nested := pair[1].(jepsen.List); c.F == "cas" && !nested {
-		return false
-	}
-	if c.Outcome() != jepsen.OK || c.result == nil {
-		return true
-	}
-	returned, _ := c.result.(jepsen.List)
-	return len(returned) == 2 && jepsen.Text(returned[0]) == jepsen.Text(pair[0])
-}
-
-// unversioned reports whether a value is [nil value]: the call of a client that learns the version only from the reply.
-func unversioned(value any) bool {
-	pair, _ := value.(jepsen.List)
-	return len(pair) == 2 && pair[0] == nil
-}
-
-// value returns the value without the key of a tuple.
-func (f *foreign) value(value any) any {
-	if pair, ok := value.(jepsen.List); f.tuples && ok && len(pair) == 2 {
-		return pair[1]
-	}
-	return value
-}
-
 // writers are the functions whose completion repeats the value of the call.
 var writers = []Kind{Put, CAS, "add", "append", "enqueue"}
 
-// operations returns the operation of a call. Only a drain has several: one dequeue for each element.
-func (f *foreign) operations(c *call) ([]Operation, error) {
+// appendOperations appends the operation of a call. Only a drain has several: one dequeue for each element.
+func (f *foreign) appendOperations(ops []Operation, c *call) ([]Operation, error) {
 	op := Operation{Key: "x", Node: c.Node, Call: c.Time, Return: c.Return, Origin: &Origin{Function: c.F, Untimed: f.untimed}}
 	op.Origin.Absent = c.Done != nil && c.Done.Absent
 	op.Origin.Final = c.Final || c.Done != nil && c.Done.Final
 	if f.lines {
 		op.Origin.Line = c.Line
 	}
+	given, result := c.given, c.result
 	if f.tuples {
-		op.Key = jepsen.Text(c.given.(jepsen.List)[0])
-	} else if c.Key != nil {
-		op.Key = jepsen.Text(c.Key)
+		op.Key, given, result = f.key(given.(jepsen.List)[0]), second(given), second(result)
+	} else if key := c.key(); key != nil {
+		op.Key = f.key(key)
 	}
-	given, result := f.value(c.given), f.value(c.result)
 	if f.versioned {
 		given = given.(jepsen.List)[1]
 		if pair, ok := result.(jepsen.List); ok && len(pair) == 2 && c.Outcome() == jepsen.OK {
@@ -210,15 +129,17 @@ func (f *foreign) operations(c *call) ([]Operation, error) {
 	if err := f.call(&op, c.F, chosen); err != nil {
 		return nil, err
 	}
-	if given != nil && result != nil && c.Outcome() == jepsen.OK && slices.Contains(writers, op.Kind) && jepsen.Text(given) != jepsen.Text(result) {
+	op.Value, op.Expect = strings.Clone(op.Value), strings.Clone(op.Expect)
+	if given != nil && result != nil && c.Outcome() == jepsen.OK && slices.Contains(writers, op.Kind) && !jepsen.Equal(given, result) {
 		return nil, fmt.Errorf("the %s was called with %s, but returned with %s in line %d; a completion must repeat the value that was written. Are the lines in the right order?",
 			c.F, jepsen.Text(given), jepsen.Text(result), c.Done.Line)
 	}
 	if c.F == "drain" && c.Outcome() != jepsen.Fail {
-		return drained(op, c.Outcome(), result)
+		dequeues, err := drained(op, c.Outcome(), result)
+		return append(ops, dequeues...), err
 	}
 	f.outcome(&op, c, result)
-	return []Operation{op}, nil
+	return append(ops, op), nil
 }
 
 func (f *foreign) outcome(op *Operation, c *call, result any) {
@@ -235,8 +156,9 @@ func (f *foreign) outcome(op *Operation, c *call, result any) {
 		}
 	default:
 		op.Outcome, op.Swapped = OK, op.Kind == CAS
-		if op.Got = f.output(op.Kind, result); op.Kind == "read" && op.Got == nil {
-			op.Outcome = Unknown // a set or counter is never nil, so the client did not get its value
+		op.Got = f.output(op.Kind, result)
+		if op.Origin.Nil = op.Got == nil && (op.Kind == Get || op.Kind == "read"); op.Origin.Nil && op.Kind == "read" {
+			op.Outcome = Unknown // the client may not have got the value; the package judge also tries the empty object
 		}
 	}
 }
@@ -279,7 +201,7 @@ func (f *foreign) output(kind Kind, result any) *string {
 	if result == nil {
 		return nil
 	}
-	return Value(jepsen.Text(result))
+	return Value(strings.Clone(jepsen.Text(result)))
 }
 
 func numbers(elements []any) string {
@@ -322,7 +244,11 @@ func initially(value string, ops []Operation) []Operation {
 }
 
 func (f *foreign) call(op *Operation, function string, value any) error {
-	switch text := jepsen.Text(value); function {
+	text := ""
+	if function != "cas" {
+		text = jepsen.Text(value)
+	}
+	switch function {
 	case "read":
 		op.Kind = "read"
 		if f.registers {
@@ -333,16 +259,17 @@ func (f *foreign) call(op *Operation, function string, value any) error {
 	case "write", "put":
 		op.Kind, op.Value = Put, text
 		if value == nil {
-			op.Kind, op.Value = Delete, ""
+			op.Kind, op.Value, op.Origin.ToNil = Delete, "", true
 		}
 	case "delete":
-		op.Kind = Delete
+		op.Kind, op.Origin.ToNil = Delete, true
 	case "cas":
 		pair, _ := value.(jepsen.List)
 		if len(pair) != 2 {
-			return fmt.Errorf("the value of a :cas must be [expected new], not %s", text)
+			return fmt.Errorf("the value of a :cas must be [expected new], not %s", jepsen.Text(value))
 		}
 		op.Kind, op.Expect, op.Value = CAS, jepsen.Text(pair[0]), jepsen.Text(pair[1])
+		op.Origin.FromNil, op.Origin.ToNil = pair[0] == nil, pair[1] == nil
 	case "acquire", "release":
 		switch {
 		case !f.mutex:
@@ -374,7 +301,7 @@ func (f *foreign) call(op *Operation, function string, value any) error {
 	case "generate":
 		op.Kind = "generate"
 	default:
-		return fmt.Errorf("the function :%s is not known; it must be one of %s", function, functions)
+		return fmt.Errorf("the function :%s is not known; it must be one of %s; if it changes nothing, use --ignore %[1]s", function, functions)
 	}
 	return nil
 }

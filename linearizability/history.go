@@ -62,7 +62,10 @@ type Origin struct {
 	Revision uint64 // number of writes to the key so far, as the store reported it; see revisions.go
 	Absent   bool   // the file says that a read of nil found no value; see WriteEDN
 	Final    bool   // the file marks the operation with :final?
-	Untimed  bool   // the file has no times, so Call and Return show only the order
+	Nil      bool   // a successful read returned nil; unless it read a register, its outcome is Unknown
+	// FromNil means that a cas expects an absent key, and ToNil that the operation deletes the key.
+	FromNil, ToNil bool
+	Untimed        bool // the file has no times, so Call and Return show only the order
 }
 
 // Result is what the client received.

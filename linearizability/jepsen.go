@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"raftlab/internal/plaintext"
+	"raftlab/linearizability/internal/source"
 	"raftlab/linearizability/jepsen"
 )
 
@@ -17,13 +18,13 @@ const Formats = "a history.jsonl of raftlab, or " + jepsen.Formats
 // ReadAny reads a history from a file that Formats describes, or from a store directory of Jepsen.
 func ReadAny(path string) (History, error) {
 	if info, err := os.Stat(path); err == nil && info.IsDir() {
-		recorded, err := jepsen.ReadFile(path)
+		recorded, err := jepsen.ScanFile(path)
 		if err != nil {
 			return History{}, fmt.Errorf("%w: %w", ErrHistory, err)
 		}
 		return FromJepsen(recorded)
 	}
-	text, err := plaintext.ReadFile(path)
+	text, err := source.File(path)
 	if err != nil {
 		return History{}, fmt.Errorf("linearizability: open history: %s: %w", path, err)
 	}
@@ -37,11 +38,7 @@ func ReadAny(path string) (History, error) {
 // ReadJepsen reads a history that another tool has recorded; the package jepsen lists the formats. FromJepsen describes the functions
 // that it supports.
 func ReadJepsen(r io.Reader) (History, error) {
-	data, err := io.ReadAll(r)
-	if err != nil {
-		return History{}, err
-	}
-	text, err := plaintext.Decode(data)
+	text, err := source.Read(r)
 	if err != nil {
 		return History{}, fmt.Errorf("%w: %w", ErrHistory, err)
 	}
@@ -56,7 +53,7 @@ func readText(text string) (History, error) {
 }
 
 func readForeign(text string) (History, error) {
-	recorded, err := jepsen.Read(text)
+	recorded, err := jepsen.Scan(text)
 	if err != nil {
 		return History{}, fmt.Errorf("%w: %w", ErrHistory, err)
 	}

@@ -23,39 +23,32 @@ import (
 const BytesMax = 1 << 30
 
 // ReadFile reads and decodes a file. The file may be a pipe, such as /dev/stdin.
-func ReadFile(path string) (string, error) {
+func ReadFile(path string) (string, error) { return Reader{}.File(path) }
+
+// Read reads and decodes a text. A text that needs no change is in memory only once.
+func Read(r io.Reader) (string, error) { return Reader{}.Read(r) }
+
+// ReadFileIn reads and decodes a regular file in a directory that may come from another person. It follows no link out of this
+// directory.
+func ReadFileIn(dir, name string) (string, error) { return Reader{}.FileIn(dir, name) }
+
+// Reader reads texts that may be too large for the memory.
+type Reader struct {
+	Admit func(bytes int64) error // if set, it is asked before the text gets this much memory
+}
+
+// File is ReadFile.
+func (r Reader) File(path string) (string, error) {
 	file, err := os.Open(path)
 	if err != nil {
 		return "", err
 	}
 	defer file.Close()
-	return Read(file)
+	return r.Read(file)
 }
 
-// Read reads and decodes a text. A text that needs no change is in memory only once.
-func Read(r io.Reader) (string, error) {
-	var b strings.Builder
-	if file, ok := r.(*os.File); ok {
-		if info, err := file.Stat(); err == nil && info.Mode().IsRegular() {
-			b.Grow(int(min(info.Size(), BytesMax)))
-		}
-	}
-	if _, err := io.Copy(&b, io.LimitReader(r, BytesMax+1)); err != nil {
-		return "", err
-	}
-	text := b.String()
-	switch {
-	case len(text) > BytesMax:
-		return "", tooLarge()
-	case utf8.ValidString(text) && !strings.HasPrefix(text, "\ufeff") && strings.IndexByte(text, '\r') < 0 && strings.IndexByte(text, 0) < 0:
-		return text, nil
-	}
-	return Decode([]byte(text))
-}
-
-// ReadFileIn reads and decodes a regular file in a directory that may come from another person. It follows no link out of this
-// directory.
-func ReadFileIn(dir, name string) (string, error) {
+// FileIn is ReadFileIn.
+func (r Reader) FileIn(dir, name string) (string, error) {
 	root, err := os.OpenRoot(dir)
 	if err != nil {
 		return "", err
@@ -73,7 +66,57 @@ func ReadFileIn(dir, name string) (string, error) {
 		return "", err
 	}
 	defer file.Close()
-	return Read(file)
+	return r.Read(file)
+}
+
+// Read refuses a file of more than BytesMax before it reads it.
+func (r Reader) Read(from io.Reader) (string, error) {
+	var size int64
+	if file, ok := from.(*os.File); ok {
+		if info, err := file.Stat(); err == nil && info.Mode().IsRegular() {
+			size = info.Size()
+		}
+	}
+	text, err := r.all(from, size)
+	if err != nil {
+		return "", err
+	}
+	return r.decode(text)
+}
+
+// all reads a stream that probably has the given size.
+func (r Reader) all(from io.Reader, size int64) (string, error) {
+	var b strings.Builder
+	if err := r.admit(size, size); err != nil {
+		return "", err
+	}
+	b.Grow(int(size))
+	part := make([]byte, 64<<10)
+	for {
+		n, err := from.Read(part)
+		if length := int64(b.Len() + n); length > min(int64(b.Cap()), BytesMax) {
+			if err := r.admit(length, 2*length); err != nil {
+				return "", err
+			}
+			b.Grow(n)
+		}
+		b.Write(part[:n])
+		if err == io.EOF {
+			return b.String(), nil
+		} else if err != nil {
+			return "", err
+		}
+	}
+}
+
+func (r Reader) admit(length, memory int64) error {
+	switch {
+	case length > BytesMax:
+		return fmt.Errorf("the text is larger than %d MiB, which is the limit", BytesMax>>20)
+	case r.Admit != nil:
+		return r.Admit(memory)
+	}
+	return nil
 }
 
 // startBytes is enough for the first line of a history.
@@ -108,46 +151,63 @@ func Start(path string) (string, error) {
 }
 
 // Decode returns the text with "\n" as line end. If the encoding is ambiguous, the error says where.
-func Decode(data []byte) (string, error) {
-	if bytes.HasPrefix(data, []byte{0x1f, 0x8b}) {
-		unpacked, err := unpack(data)
+func Decode(data []byte) (string, error) { return Reader{}.decode(string(data)) }
+
+func (r Reader) decode(text string) (_ string, err error) {
+	if strings.HasPrefix(text, "\x1f\x8b") {
+		if text, err = r.unpack(text); err != nil {
+			return "", err
+		}
+	}
+	size := int64(len(text))
+	if size <= BytesMax && utf8.ValidString(text) && strings.IndexByte(text, 0) < 0 {
+		text = strings.TrimPrefix(text, "\ufeff")
+	} else {
+		if err := r.admit(size, 3*size); err != nil {
+			return "", err
+		}
+		data, err := toUTF8([]byte(text))
 		if err != nil {
 			return "", err
 		}
-		data = unpacked
+		text = string(data)
 	}
-	if len(data) > BytesMax {
-		return "", tooLarge()
-	}
-	data, err := toUTF8(data)
-	if err != nil {
-		return "", err
-	}
-	text := string(data)
 	if !strings.Contains(text, "\r") {
 		return text, nil
 	}
-	text = strings.ReplaceAll(text, "\r\n", "\n")
+	if err := r.admit(size, size); err != nil {
+		return "", err
+	}
 	if !strings.Contains(text, "\n") { // old programs for the Mac end a line with "\r"
-		text = strings.ReplaceAll(text, "\r", "\n")
+		return strings.ReplaceAll(text, "\r", "\n"), nil
 	}
-	return text, nil
+	return strings.ReplaceAll(text, "\r\n", "\n"), nil
 }
 
-func unpack(data []byte) ([]byte, error) {
-	packed, err := gzip.NewReader(bytes.NewReader(data))
+// unpack reads the packed text twice, because only the first time shows its size.
+func (r Reader) unpack(packed string) (string, error) {
+	stream, err := gzip.NewReader(strings.NewReader(packed))
 	if err != nil {
-		return nil, fmt.Errorf("the file begins like gzip, but cannot be unpacked: %w", err)
+		return "", fmt.Errorf("the file begins like gzip, but cannot be unpacked: %w", err)
 	}
-	unpacked, err := io.ReadAll(io.LimitReader(packed, BytesMax+1))
+	size, err := io.Copy(io.Discard, io.LimitReader(stream, BytesMax+1))
+	if err == nil {
+		err = stream.Reset(strings.NewReader(packed))
+	}
 	if err != nil {
-		return nil, fmt.Errorf("the gzip file is damaged or cut off: %w", err)
+		return "", fmt.Errorf("the gzip file is damaged or cut off: %w", err)
 	}
-	return unpacked, nil
+	return r.all(stream, size)
 }
 
-func tooLarge() error {
-	return fmt.Errorf("the text is larger than %d MiB, which is the limit", BytesMax>>20)
+// MixedError means that a text is neither UTF-8 nor Windows-1252.
+type MixedError struct {
+	Text string // as it is in the file
+	at   int    // the first byte that is no UTF-8
+}
+
+func (e *MixedError) Error() string {
+	return fmt.Sprintf("line %d has the byte 0x%02X, which is not valid UTF-8; save the text as UTF-8", 1+strings.Count(e.Text[:e.at], "\n"), e.Text[e.at])
 }
 
 func toUTF8(data []byte) ([]byte, error) {
@@ -182,8 +242,7 @@ func fromWindows(data []byte) ([]byte, error) {
 		i += size
 	}
 	if mixed || bytes.IndexByte(data, 0) >= 0 || undefined(data) {
-		return nil, fmt.Errorf("line %d has the byte 0x%02X, which is not valid UTF-8; save the text as UTF-8",
-			1+bytes.Count(data[:invalid], []byte("\n")), data[invalid])
+		return nil, &MixedError{string(data), invalid}
 	}
 	return charmap.Windows1252.NewDecoder().Bytes(data)
 }

@@ -22,116 +22,120 @@ func (c *Call) Outcome() Type {
 	return c.Done.Type
 }
 
-// pair finds the completion of each call. The result contains the calls in their order. Their times strictly increase from
-// event to event, even if the file has no times.
+// pair finds the completion of each call.
 //
 // A successful completion without a call is an error, because the call could have begun at any time: the file has lost its beginning, or
-// is in reverse order. Other completions without a call show nothing, and are ignored.
-func pair(all []Event) (calls []Call, err error) {
-	waiting := map[string][]int{} // by process, indexes of open calls; only files without processes have several for one process
-	if err := processes(all); err != nil {
-		return nil, err
+// is in reverse order. Other completions without a call are strays.
+func (t *table) pair() error {
+	if err := t.processes(); err != nil {
+		return err
 	}
-	now := time.Duration(1) // leaves room for initial values
-	for i := range all {
-		e := &all[i]
-		if e.Nemesis() {
+	t.calls = make([]pairing, 0, len(t.rows)/2+len(t.rows)/16)
+	waiting := make([][]int, len(t.names)) // by process, indexes of open calls; only files without processes have several for one process
+	for i := range t.rows {
+		e := &t.rows[i]
+		if e.process == nemesis {
 			continue
 		}
-		now = max(now+1, e.Time)
-		open := waiting[e.Process]
-		if e.Type == Invoke {
-			if e.Process != "" && len(open) > 0 {
-				return nil, fmt.Errorf("line %d: process %s calls %s before its previous call has returned", e.Line, e.Process, e.F)
+		open := waiting[e.process]
+		if e.is(Invoke) {
+			if e.process != 0 && len(open) > 0 {
+				return fmt.Errorf("line %d: process %s calls %s before its previous call has returned", e.line, t.names[e.process], t.names[e.f])
 			}
-			waiting[e.Process] = append(open, len(calls))
-			calls = append(calls, Call{Event: e, Time: now})
+			waiting[e.process] = append(open, len(t.calls))
+			t.calls = append(t.calls, pairing{call: int32(i), done: -1})
 			continue
 		}
-		at, err := opened(e, open, calls)
-		if err != nil {
-			return nil, err
+		at, err := t.opened(e, open)
+		switch {
+		case err != nil:
+			return err
+		case at >= 0:
+			waiting[e.process] = slices.DeleteFunc(open, func(i int) bool { return i == at })
+			t.calls[at].done = int32(i)
+		case e.is(OK):
+			return t.orphan(e)
+		default:
+			t.strays = append(t.strays, int32(i))
 		}
-		if at < 0 {
-			if e.Type == OK {
-				return nil, orphan(e, all)
-			}
-			continue
-		}
-		waiting[e.Process] = slices.DeleteFunc(open, func(i int) bool { return i == at })
-		calls[at].Done, calls[at].Return = e, now
 	}
-	return calls, nil
+	return nil
 }
 
 // orphan says why a completion may have no call.
-func orphan(e *Event, all []Event) error {
-	if !slices.ContainsFunc(all, func(e Event) bool { return e.Type == Invoke }) {
-		return fmt.Errorf("line %d: no operation has the type :invoke, so it is not known which operations overlapped", e.Line)
+func (t *table) orphan(e *row) error {
+	if !slices.ContainsFunc(t.rows, func(e row) bool { return e.is(Invoke) }) {
+		return fmt.Errorf("line %d: no operation has the type :invoke, so it is not known which operations overlapped", e.line)
 	}
 	by := ""
-	if e.Process != "" {
-		by = " of process " + e.Process
+	if e.process != 0 {
+		by = " of process " + t.names[e.process]
 	}
-	return fmt.Errorf("line %d: the %s%s returns without a call; its line with :invoke is missing, or comes later because the file is in reverse order", e.Line, e.F, by)
+	return fmt.Errorf("line %d: the %s%s returns without a call; its line with :invoke is missing, or comes later because the file is in reverse order", e.line, t.names[e.f], by)
 }
 
 // processes refuses a history in which only some events have a process.
-func processes(all []Event) error {
-	some := slices.ContainsFunc(all, func(e Event) bool { return e.Process != "" && !e.Nemesis() })
-	if i := slices.IndexFunc(all, func(e Event) bool { return e.Process == "" }); some && i >= 0 {
-		return fmt.Errorf("line %d: the operation has no :process, although others have one", all[i].Line)
+func (t *table) processes() error {
+	some := slices.ContainsFunc(t.rows, func(e row) bool { return e.process > nemesis })
+	if i := slices.IndexFunc(t.rows, func(e row) bool { return e.process == 0 }); some && i >= 0 {
+		return fmt.Errorf("line %d: the operation has no :process, although others have one", t.rows[i].line)
 	}
 	return nil
 }
 
 // opened returns the index of the call that e completes, or -1.
-func opened(e *Event, open []int, calls []Call) (int, error) {
+func (t *table) opened(e *row, open []int) (int, error) {
 	if len(open) == 0 {
 		return -1, nil
 	}
-	if e.Process != "" {
-		if f := calls[open[0]].F; f != e.F {
-			return -1, fmt.Errorf("line %d: process %s called %s, but %s returns", e.Line, e.Process, f, e.F)
+	call := func(i int) *row { return &t.rows[t.calls[i].call] }
+	if e.process != 0 {
+		if f := call(open[0]).f; f != e.f {
+			return -1, fmt.Errorf("line %d: process %s called %s, but %s returns", e.line, t.names[e.process], t.names[f], t.names[e.f])
 		}
 		return open[0], nil
 	}
-	same := slices.DeleteFunc(slices.Clone(open), func(i int) bool { return calls[i].F != e.F })
+	content := func(r *row) [2]string {
+		e := t.event(r)
+		return [2]string{Text(e.Key), Text(e.Value())}
+	}
+	same := slices.DeleteFunc(slices.Clone(open), func(i int) bool { return call(i).f != e.f })
 	if len(same) > 1 {
-		same = slices.DeleteFunc(same, func(i int) bool { return Text(calls[i].Value()) != Text(e.Value()) })
+		same = slices.DeleteFunc(same, func(i int) bool { return content(call(i)) != content(e) })
 	}
 	if len(same) != 1 {
-		return -1, fmt.Errorf("line %d: several calls of %s are open, and the file has no :process that tells which one returns", e.Line, e.F)
+		return -1, fmt.Errorf("line %d: several calls of %s are open, and the file has no :process that tells which one returns", e.line, t.names[e.f])
 	}
 	return same[0], nil
 }
 
 // order sorts the events by their index, if each event has one. Otherwise the order of the file counts, and each event gets its
 // position as index.
-func order(all []Event) error {
-	if slices.ContainsFunc(all, func(e Event) bool { return e.Index < 0 }) {
+func (t *table) order() error {
+	all := t.rows
+	if slices.ContainsFunc(all, func(e row) bool { return e.index < 0 }) {
 		for i := range all {
-			all[i].Index = i
+			all[i].index = i
 		}
-		if untimed(all) {
-			return joined(all)
+		if t.untimed() {
+			return t.joined()
 		}
-		return timesGrow(all)
+		return t.timesGrow()
 	}
-	if byIndex := func(a, b Event) int { return cmp.Compare(a.Index, b.Index) }; !slices.IsSortedFunc(all, byIndex) {
+	if byIndex := func(a, b row) int { return cmp.Compare(a.index, b.index) }; !slices.IsSortedFunc(all, byIndex) {
 		slices.SortStableFunc(all, byIndex)
 	}
 	for i := 1; i < len(all); i++ {
-		if all[i].Index == all[i-1].Index { // as in the joined files of several clients that count their own operations
+		if all[i].index == all[i-1].index { // as in the joined files of several clients that count their own operations
 			return fmt.Errorf("lines %d and %d have the same :index %d, so their order is not known; give the operations of all clients one common :index",
-				all[i-1].Line, all[i].Line, all[i].Index)
+				all[i-1].line, all[i].line, all[i].index)
 		}
 	}
 	return nil
 }
 
-func untimed(all []Event) bool {
-	return !slices.ContainsFunc(all, func(e Event) bool { return e.Time != 0 })
+func (t *table) untimed() bool {
+	return !slices.ContainsFunc(t.rows, func(e row) bool { return e.time != 0 })
 }
 
 // callsMin is the number of calls that two processes must have before joined refuses the file. If two clients with five calls each run at
@@ -142,23 +146,24 @@ const orderless = "and no :time or :index shows which came first; add one of the
 
 // joined refuses a file without times that has the operations of one process after those of the other one, as in the joined files of
 // several clients. Nothing then shows which operations overlapped. After an unknown outcome, the next process can be the same client.
-func joined(all []Event) error {
-	ended := map[string]bool{}
-	var before, now *Event // the first events of two processes that have callsMin calls
-	var first, last *Event // of the present process
+func (t *table) joined() error {
+	all := t.rows
+	ended := map[name]bool{}
+	var before, now *row // the first events of two processes that have callsMin calls
+	var first, last *row // of the present process
 	calls := 0
 	for i := range all {
 		e := &all[i]
-		if e.Nemesis() {
+		if e.process == nemesis {
 			continue
 		}
-		if last == nil || e.Process != last.Process {
-			if ended[e.Process] || last != nil && last.Type != OK && last.Type != Fail {
+		if last == nil || e.process != last.process {
+			if ended[e.process] || last != nil && !last.is(OK) && !last.is(Fail) {
 				return nil
 			}
-			ended[e.Process], first, calls = true, e, 0
+			ended[e.process], first, calls = true, e, 0
 		}
-		if last = e; e.Type == Invoke {
+		if last = e; e.is(Invoke) {
 			calls++
 		}
 		if calls == callsMin && now != first {
@@ -168,7 +173,7 @@ func joined(all []Event) error {
 	if before == nil {
 		return nil
 	}
-	return fmt.Errorf("line %d: the operations of process %s come after all those of process %s, as in joined files, %s", now.Line, now.Process, before.Process, orderless)
+	return fmt.Errorf("line %d: the operations of process %s come after all those of process %s, as in joined files, %s", now.line, t.names[now.process], t.names[before.process], orderless)
 }
 
 // Two neighbouring events may have a small step back in time, because the threads of Jepsen read the clock shortly before they append an
@@ -178,21 +183,27 @@ const backMax = time.Second
 
 // timesGrow refuses events that are not in the order of their times, as in the joined files of several clients. Their order
 // would otherwise change the verdict.
-func timesGrow(all []Event) error {
-	var first, last time.Duration
-	for i := range all {
-		if t := all[i].Time; t != 0 {
-			first, last = min(cmp.Or(first, t), t), max(last, t)
-		}
-	}
+func (t *table) timesGrow() error {
+	all := t.rows
+	first, last := t.span()
 	most := min(backMax, (last-first)/10)
 	last = 0
 	for i := range all {
 		e := &all[i]
-		if e.Time != 0 && e.Time < last-most {
-			return fmt.Errorf("line %d: the time goes back from %d to %d; sort the operations by their time, or give each an :index", e.Line, last, e.Time)
+		if e.time != 0 && e.time < last-most {
+			return fmt.Errorf("line %d: the time goes back from %d to %d; sort the operations by their time", e.line, last, e.time)
 		}
-		last = max(last, e.Time)
+		last = max(last, e.time)
 	}
 	return nil
+}
+
+// span returns the earliest and the latest time.
+func (t *table) span() (first, last time.Duration) {
+	for i := range t.rows {
+		if at := t.rows[i].time; at != 0 {
+			first, last = min(cmp.Or(first, at), at), max(last, at)
+		}
+	}
+	return first, last
 }

@@ -4,11 +4,12 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"math"
 	"os"
 	"path/filepath"
 	"strings"
 
-	"raftlab/internal/plaintext"
+	"raftlab/linearizability/internal/source"
 )
 
 // Formats describes the files that Read accepts. Error messages contain this text.
@@ -21,6 +22,8 @@ type History struct {
 	// Torn describes the incomplete end of a file that was cut off. The other events are valid.
 	Torn string
 	File string // the file that ReadFile has read
+
+	table *table
 }
 
 // files are the files of Jepsen's store directory that contain the history. The first is the most exact: a jepsen.log has the
@@ -29,6 +32,12 @@ var files = []string{"history.edn", "history.edn.gz", "history.json", "history.t
 
 // ReadFile reads a file, or the store directory of a Jepsen test, such as store/latest.
 func ReadFile(path string) (History, error) {
+	h, err := ScanFile(path)
+	return h.Expanded(), err
+}
+
+// ScanFile is to ReadFile what Scan is to Read.
+func ScanFile(path string) (History, error) {
 	info, err := os.Stat(path)
 	if err != nil {
 		return History{}, err
@@ -38,14 +47,14 @@ func ReadFile(path string) (History, error) {
 		if name, err = stored(path); err != nil {
 			return History{}, fmt.Errorf("%s: %w", path, err)
 		}
-		text, err = plaintext.ReadFileIn(filepath.Dir(name), filepath.Base(name))
+		text, err = source.FileIn(filepath.Dir(name), filepath.Base(name))
 	} else {
-		text, err = plaintext.ReadFile(path)
+		text, err = source.File(path)
 	}
 	if err != nil {
 		return History{}, fmt.Errorf("%s: %w", name, err)
 	}
-	h, err := Read(text)
+	h, err := Scan(text)
 	if err != nil {
 		return History{}, fmt.Errorf("%s: %w", name, err)
 	}
@@ -80,29 +89,41 @@ var ErrEmpty = errors.New("it has no operation")
 
 // Read reads the text of a history. Its beginning shows the format.
 func Read(text string) (History, error) {
-	all, torn, err := []Event(nil), "", error(nil)
-	switch start := strings.TrimLeft(text, " \n\t\ufeff"); {
+	h, err := Scan(text)
+	return h.Expanded(), err
+}
+
+// Scan is Read for long histories. It leaves Events and Calls empty, which saves three quarters of the memory; use EachCall and EachEvent.
+func Scan(text string) (h History, err error) {
+	switch {
+	case uint64(len(text)) > math.MaxUint32:
+		err = errors.New("the text is larger than 4 GiB")
 	case isJSON(text):
-		all, torn, err = events(text, true, 1)
-	case start != "" && strings.ContainsRune("[({;#", rune(start[0])):
-		all, torn, err = events(text, false, 1)
+		h.table, h.Torn, err = readMaps(text, true)
+	case source.IsLog(text):
+		h.table, h.Torn, err = readLog(text)
 	default:
-		all, torn, err = logged(text)
+		h.table, h.Torn, err = readMaps(text, false)
 	}
-	if err == nil && len(all) == 0 {
+	if err == nil && len(h.table.rows) == 0 {
 		err = errors.New("it has no operation; expected " + Formats)
-		if strings.Join(strings.Fields(text), "") == "[]" {
+		if inner, ok := strings.CutPrefix(strings.TrimSpace(text), "["); ok && strings.TrimSpace(inner) == "]" {
 			err = ErrEmpty
+		} else if strings.Contains(text, "```") {
+			err = errors.New("it has no operation; if the history is inside Markdown, remove the lines with ``` and the text around them")
 		}
 	}
 	if err == nil {
-		err = order(all)
+		err = h.table.order()
+	}
+	if err == nil {
+		err = h.table.pair()
 	}
 	if err != nil {
 		return History{}, err
 	}
-	calls, err := pair(all)
-	return History{Events: all, Calls: calls, Torn: torn}, err
+	h.table.chooseOrder()
+	return h, nil
 }
 
 // isJSON reports whether the names of the first map are strings. In EDN they are keywords.

@@ -19,13 +19,20 @@ type parser struct {
 	text  string
 	at    int
 	json  bool
+	exact bool // see History.Exactly
 	depth int
 	dry   bool // check the text, and return no values
 	// The elements of lists that are not closed yet, and of those that are. Otherwise each list would need memory of its own.
 	open, closed []any
+	boxes        *boxes    // nil if the parser reads only one value
+	spellings    spellings // of the numbers that skip has seen
+	naming       bool      // the next value is the name of a field of a map
 }
 
-var errClosing = errors.New("a closing bracket has no opening bracket")
+var (
+	errClosing = errors.New("a closing bracket has no opening bracket")
+	errDeep    = fmt.Errorf("brackets or tags are nested deeper than %d levels, which is the limit", depthMax)
+)
 
 // next returns the next value, io.EOF at the end of the text, or errClosing before a closing bracket.
 func (p *parser) next() (any, error) {
@@ -36,16 +43,27 @@ func (p *parser) next() (any, error) {
 	switch c := p.text[p.at]; c {
 	case '"':
 		text, err := p.quoted()
+		numeric := (p.dry || p.exact) && !p.naming && numeral(text)
+		switch {
+		case p.dry && numeric:
+			p.spellings |= inQuotes
+			fallthrough
+		case p.dry || err != nil:
+			return nil, err
+		case numeric:
+			return `"` + text + `"`, nil
+		}
+		return text, nil
+	case '[', '(':
+		closing := byte(']')
+		if c == '(' {
+			closing = ')'
+		}
+		list, _, err := p.list(closing, false)
 		if p.dry || err != nil {
 			return nil, err
 		}
-		return text, nil
-	case '[':
-		list, _, err := p.list(']')
-		return list, err
-	case '(':
-		list, _, err := p.list(')')
-		return list, err
+		return p.boxes.list(list, len(p.closed)), nil
 	case '{':
 		return p.mapping()
 	case ']', ')', '}':
@@ -66,16 +84,32 @@ func (p *parser) skip() (string, error) {
 	return p.text[start:p.at], err
 }
 
+// spaces are the bytes with which a space or a comment can begin.
+var spaces = byteSet(" \n\t,\r\f:;#/\xef\xc2")
+
+func byteSet(members string) (all [256]bool) {
+	for _, c := range []byte(members) {
+		all[c] = true
+	}
+	return all
+}
+
 // space skips spaces and comments.
 func (p *parser) space() {
 	for p.at < len(p.text) {
 		c := p.text[p.at]
-		if c >= '0' && c <= '9' || c == '[' || c == '"' { // the usual characters
+		if c == ' ' || c == ',' {
+			p.at++
+			continue
+		}
+		if !spaces[c] {
 			return
 		}
 		rest := p.text[p.at:]
 		switch {
-		case c == ' ', c == '\n', c == '\t', c == ',', c == '\r', c == '\f', c == ':' && p.json:
+		case c == ':' && !p.json:
+			return
+		case c == '\n', c == '\t', c == '\r', c == '\f', c == ':':
 			p.at++
 		case c == ';' && !p.json, p.json && (c == '#' || strings.HasPrefix(rest, "//")):
 			end := strings.IndexByte(rest, '\n')
@@ -92,22 +126,33 @@ func (p *parser) space() {
 	}
 }
 
-// dispatch reads what follows a # in EDN.
+// dispatch reads what follows a # in EDN. A tag is a level of nesting, because it encloses the next value.
 func (p *parser) dispatch() (any, error) {
-	p.at++
-	switch {
-	case strings.HasPrefix(p.text[p.at:], "{"):
-		list, _, err := p.list('}')
-		return Set(list), err
-	case strings.HasPrefix(p.text[p.at:], "_"):
+	if strings.HasPrefix(p.text[p.at:], "#{") {
 		p.at++
-		if _, err := p.next(); err != nil { // #_ hides the next value
+		list, _, err := p.list('}', false)
+		if p.dry {
 			return nil, err
 		}
-	case strings.HasPrefix(p.text[p.at:], "#"): // ##Inf
-		p.at++
+		return Set(list), err
+	}
+	if p.depth++; p.depth > depthMax {
+		return nil, errDeep
+	}
+	defer func() { p.depth-- }()
+	switch rest := p.text[p.at:]; {
+	case strings.HasPrefix(rest, "#_"):
+		for ; strings.HasPrefix(p.text[p.at:], "#_"); p.space() {
+			p.at += 2
+			if _, err := p.next(); err != nil { // #_ hides the next value
+				return nil, err
+			}
+		}
+	case strings.HasPrefix(rest, "##"): // ##Inf
+		p.at += 2
 		return p.atom()
 	default:
+		p.at++
 		if _, err := p.atom(); err != nil { // the name of a tag, as in #jepsen.history.Op{...}
 			return nil, err
 		}
@@ -116,18 +161,20 @@ func (p *parser) dispatch() (any, error) {
 }
 
 // list returns the elements up to a closing bracket, and their number.
-func (p *parser) list(closing byte) (elements List, n int, err error) {
+func (p *parser) list(closing byte, named bool) (elements List, n int, err error) {
 	first := len(p.open)
 	p.at++
 	if p.depth++; p.depth > depthMax {
-		return nil, 0, fmt.Errorf("the brackets are nested deeper than %d levels, which is the limit", depthMax)
+		return nil, 0, errDeep
 	}
 	for ; ; n++ {
+		p.naming = named && n%2 == 0
 		element, err := p.next()
 		switch {
 		case err == errClosing && p.text[p.at] == closing:
 			p.at++
 			p.depth--
+			p.naming = false
 			if !p.dry {
 				p.closed = append(p.closed, p.open[first:]...)
 				elements = p.closed[len(p.closed)-n : len(p.closed) : len(p.closed)]
@@ -148,7 +195,7 @@ func (p *parser) list(closing byte) (elements List, n int, err error) {
 
 func (p *parser) mapping() (any, error) {
 	start := p.at
-	elements, n, err := p.list('}')
+	elements, n, err := p.list('}', true)
 	switch {
 	case err != nil:
 		return nil, err
@@ -165,24 +212,27 @@ func (p *parser) mapping() (any, error) {
 }
 
 // ends are the characters that end an atom. In JSON, a colon does too.
-var ends = func() (all [256]bool) {
-	for _, c := range []byte(" \n\t,\r\f[](){}\";") {
-		all[c] = true
-	}
-	return all
-}()
+var ends = byteSet(" \n\t,\r\f[](){}\";")
 
 func (p *parser) atom() (any, error) {
 	token, small, err := p.token()
 	switch {
+	case err != nil, token == "":
+		return nil, err
+	case p.dry:
+		if small > 0 || numeral(token) {
+			p.spellings |= bare
+		}
+		if small <= 0 && token[len(token)-1] == '0' && plainNumber(token) != token {
+			p.spellings |= withPoint
+		}
+		return nil, nil
 	case small > 0 && small < len(smallNumbers):
 		return smallNumbers[small], nil
-	case err != nil, p.dry, token == "":
-		return nil, err
-	case len(token) > 1 && token[len(token)-1] == 'N' && number(token[:len(token)-1]):
-		return Atom(token[:len(token)-1]), nil // Clojure writes a large whole number as 5N, and it equals 5
+	case small <= 0 && (!p.exact || token[len(token)-1] == 'N'):
+		token = plainNumber(token)
 	}
-	return Atom(token), nil
+	return p.boxes.atom(token), nil
 }
 
 // token returns the text of an atom, or no text for nil. If it has only digits, small is the number, or len(smallNumbers) for a larger one.
@@ -192,22 +242,21 @@ func (p *parser) token() (token string, small int, err error) {
 		_, size := utf8.DecodeRuneInString(p.text[start+1:])
 		p.at += 1 + size
 	}
-	for ; p.at < len(p.text); p.at++ {
-		c := p.text[p.at]
-		if ends[c] || p.json && c == ':' {
-			break
-		}
-		if c < '0' || c > '9' || small < 0 || c == '0' && small == 0 {
-			small = -1
-		} else {
-			small = min(10*small+int(c-'0'), len(smallNumbers))
-		}
+	text, at := p.text, p.at
+	for ; at < len(text) && text[at]-'0' <= 9; at++ {
+		small = min(10*small+int(text[at]-'0'), len(smallNumbers))
 	}
-	token = p.text[start:p.at]
+	digits := at
+	for at < len(text) && !ends[text[at]] && (text[at] != ':' || !p.json) {
+		at++
+	}
+	if p.at, token = at, text[start:at]; at > digits || token == "" || token[0] < '1' || token[0] > '9' {
+		small = -1
+	}
 	switch {
 	case token == "nil" && !p.json, token == "null" && p.json:
 		return "", 0, nil
-	case p.json && small <= 0 && token != "true" && token != "false" && !number(token):
+	case p.json && small <= 0 && token != "0" && token != "true" && token != "false" && !number(token):
 		return "", 0, fmt.Errorf("%s is not JSON: text needs double quotes", strconv.Quote(token))
 	}
 	return token, small, nil
@@ -238,11 +287,6 @@ var smallNumbers = func() (all [1000]any) {
 	}
 	return all
 }()
-
-func number(token string) bool {
-	_, err := strconv.ParseFloat(token, 64)
-	return (err == nil || errors.Is(err, strconv.ErrRange)) && strings.Trim(token, "0123456789+-.eE") == "" // not NaN
-}
 
 // quoted reads a string. EDN and JSON have the same escapes, except that JSON writes large characters as two \u escapes.
 func (p *parser) quoted() (string, error) {

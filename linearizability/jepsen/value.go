@@ -26,54 +26,73 @@ func Name(value any) string {
 	return ""
 }
 
-// Text returns a text that is equal for equal values. The order of the elements of a Set or a Map does not matter.
+// Text returns a text that is equal for equal values. The order of the elements of a Set or a Map does not matter, and a number in quotes
+// equals the number.
 func Text(value any) string {
 	switch v := value.(type) {
 	case string:
 		return v
 	case Atom:
 		return string(v)
+	case nil:
+		return "nil"
 	}
-	var b strings.Builder
-	write(&b, value)
-	return b.String()
+	return comparing.text(value)
 }
 
-func write(b *strings.Builder, value any) {
+// Equal reports whether two values have the same Text, and needs no memory for a list.
+func Equal(a, b any) bool {
+	first, isList := a.(List)
+	if second, both := b.(List); isList && both {
+		return slices.EqualFunc(first, second, func(a, b any) bool { return (a == nil) == (b == nil) && Equal(a, b) })
+	}
+	return Text(a) == Text(b)
+}
+
+// purpose says why a value is written.
+type purpose bool
+
+const comparing, exporting purpose = true, false
+
+func (p purpose) write(b *strings.Builder, value any) {
 	switch v := value.(type) {
 	case nil:
 		b.WriteString("nil")
 	case string:
+		if p == comparing && numeral(v) {
+			b.WriteString(v)
+			return
+		}
 		quoted, _ := json.Marshal(v) // cannot fail for a string
 		b.Write(quoted)
 	case Atom:
 		b.WriteString(string(v))
 	case List:
-		join(b, "[", texts(v), "]")
+		join(b, "[", p.texts(v), "]")
 	case Set:
-		elements := texts(v)
+		elements := p.texts(v)
 		slices.Sort(elements)
 		join(b, "#{", elements, "}")
 	case Map:
 		entries := make([]string, len(v))
 		for i, e := range v {
-			entries[i] = nested(e.Key) + " " + nested(e.Value)
+			entries[i] = p.text(e.Key) + " " + p.text(e.Value)
 		}
 		slices.Sort(entries)
 		join(b, "{", entries, "}")
 	}
 }
 
-func nested(value any) string {
+func (p purpose) text(value any) string {
 	var b strings.Builder
-	write(&b, value)
+	p.write(&b, value)
 	return b.String()
 }
 
-func texts(values []any) []string {
+func (p purpose) texts(values []any) []string {
 	all := make([]string, len(values))
 	for i, v := range values {
-		all[i] = nested(v)
+		all[i] = p.text(v)
 	}
 	return all
 }

@@ -15,14 +15,13 @@ func Keyword(name string) string {
 	if keywordName.MatchString(name) {
 		return ":" + name
 	}
-	return nested(name)
+	return exporting.text(name)
 }
 
 // WriteEDN writes the events in the format of Jepsen's history.edn, one map per line.
 func (h History) WriteEDN(w io.Writer) error {
 	out := bufio.NewWriter(w)
-	for i := range h.Events {
-		e := &h.Events[i]
+	for e := range h.EachEvent() {
 		fmt.Fprintf(out, "{:index %d", e.Index)
 		if e.Time != 0 {
 			fmt.Fprintf(out, ", :time %d", e.Time)
@@ -36,14 +35,14 @@ func (h History) WriteEDN(w io.Writer) error {
 		}
 		fmt.Fprintf(out, ", :type :%s, :f %s", e.Type, Keyword(e.F))
 		if e.Key != nil {
-			fmt.Fprintf(out, ", :key %s", nested(e.Key))
+			fmt.Fprintf(out, ", :key %s", exporting.text(e.Key))
 		}
-		fmt.Fprintf(out, ", :value %s", nested(e.Value()))
+		fmt.Fprintf(out, ", :value %s", exporting.text(e.Value()))
 		if e.Error != "" {
-			fmt.Fprintf(out, ", :error %s", nested(e.Error))
+			fmt.Fprintf(out, ", :error %s", exporting.text(e.Error))
 		}
 		if e.Node != "" {
-			fmt.Fprintf(out, ", :node %s", nested(e.Node))
+			fmt.Fprintf(out, ", :node %s", exporting.text(e.Node))
 		}
 		if e.Absent {
 			out.WriteString(", :absent true")

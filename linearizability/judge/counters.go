@@ -35,6 +35,7 @@ func countersBy(ctx context.Context, ops []linearizability.Operation, o Options,
 	if text := strconv.FormatInt(begin, 10); begin != 0 || o.Initial != nil {
 		r.Initial, r.InitialGuessed = &text, guessed
 	}
+	r.doubtGuess(ops, "0")
 	return r
 }
 

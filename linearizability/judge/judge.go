@@ -28,6 +28,10 @@ type Options struct {
 	// Durable forbids that an acknowledged transaction is lost, also at a level that allows it. It is always on for a history that raftlab
 	// has recorded. It is off for the files of other tools, because the levels of Elle do not include it.
 	Durable bool
+	// Assume says how to read the file of another tool where it has two readings, such as "time-order,nil-is-empty". If a verdict depends on
+	// a reading, its reason names the words.
+	Assume string
+	Ignore string // functions of another tool that change nothing and are left out, separated by commas
 }
 
 // Result is the verdict with its evidence, as `raftlab check --json` prints it.
@@ -73,7 +77,7 @@ func (r *Result) Include(c Check) {
 
 // File reads and judges a history file, or a store directory of Jepsen.
 func File(ctx context.Context, path string, o Options) (Result, error) {
-	r, err := Read(path)
+	r, err := Scan(path)
 	if err != nil {
 		return Result{}, err
 	}

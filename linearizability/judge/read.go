@@ -8,8 +8,8 @@ import (
 	"os"
 	"strings"
 
-	"raftlab/internal/plaintext"
 	"raftlab/linearizability"
+	"raftlab/linearizability/internal/source"
 	"raftlab/linearizability/jepsen"
 	"raftlab/linearizability/transactions"
 )
@@ -18,20 +18,33 @@ import (
 type Recorded struct {
 	Own   *linearizability.History // nil if another tool recorded the history
 	Other jepsen.History
+
+	scanned *jepsen.History // in the place of Other, after Scan
 }
 
 // Read reads a history file, or a store directory of Jepsen. The path "-" means standard input.
-func Read(path string) (r Recorded, err error) {
+func Read(path string) (Recorded, error) {
+	r, err := Scan(path)
+	if r.scanned != nil {
+		r.Other, r.scanned = r.scanned.Expanded(), nil
+	}
+	return r, err
+}
+
+// Scan is Read for a history that is only judged, and only once. Other stays empty, and Judge frees the text before the checkers need
+// their memory.
+func Scan(path string) (r Recorded, err error) {
+	r.scanned = new(jepsen.History)
 	if info, err := os.Stat(path); err == nil && info.IsDir() {
-		r.Other, err = jepsen.ReadFile(path)
+		*r.scanned, err = jepsen.ScanFile(path)
 		return r, err
 	}
 	var text string
 	if path == "-" {
 		path = "standard input"
-		text, err = plaintext.Read(os.Stdin)
+		text, err = source.Read(os.Stdin)
 	} else {
-		text, err = plaintext.ReadFile(path)
+		text, err = source.File(path)
 	}
 	switch {
 	case err != nil:
@@ -40,7 +53,7 @@ func Read(path string) (r Recorded, err error) {
 		own, err = linearizability.Read(strings.NewReader(text))
 		r.Own = &own
 	default:
-		r.Other, err = jepsen.Read(text)
+		*r.scanned, err = jepsen.Scan(text)
 	}
 	if err != nil && !errors.Is(err, jepsen.ErrEmpty) {
 		return r, fmt.Errorf("%s: %w", path, err)
@@ -48,17 +61,16 @@ func Read(path string) (r Recorded, err error) {
 	return r, nil
 }
 
-// Judge judges the history.
+// Judge judges the history. If another tool recorded it, and another reasonable reading of the file has another verdict, the verdict is
+// UNKNOWN or the file is refused; see Options.Assume.
 func (r Recorded) Judge(ctx context.Context, o Options) (Result, error) {
-	// An empty history could have any model. Only the result for transactions has fields that programs read in addition to the verdict.
-	if r.Own == nil && (Transactional(r.Other) || len(r.Other.Events) == 0 && o.fitTransactions() == nil) {
-		return Transactions(ctx, r.Other, o)
+	switch {
+	case r.Own != nil:
+		return History(ctx, *r.Own, o)
+	case r.scanned != nil:
+		return judgeReadings(ctx, r.scanned, o)
 	}
-	h, err := r.Operations()
-	if err != nil {
-		return Result{}, err
-	}
-	return History(ctx, h, o)
+	return judgeReadings(ctx, &r.Other, o)
 }
 
 // Operations returns the history in the form of this project. The result is empty if another tool recorded transactions.

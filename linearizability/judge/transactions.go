@@ -16,12 +16,12 @@ import (
 // Transactional reports whether a history consists of transactions: the value of each call is a list of reads and writes, such as
 // [[:r 1 nil] [:append 2 3]].
 func Transactional(h jepsen.History) bool {
-	for i := range h.Calls {
-		c := &h.Calls[i]
+	var values jepsen.Values
+	for _, c := range h.EachCall() {
 		if c.F == "txn" {
 			return true
 		}
-		steps, _ := c.Value().(jepsen.List)
+		steps, _ := values.Of(c.Event).(jepsen.List)
 		if len(steps) == 0 {
 			return false
 		}
@@ -31,7 +31,7 @@ func Transactional(h jepsen.History) bool {
 			}
 		}
 	}
-	return len(h.Calls) > 0
+	return h.Len() > 0
 }
 
 func digits(text string) bool { return text[0] >= '0' && text[0] <= '9' || text[0] == '-' }

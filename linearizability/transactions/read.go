@@ -16,8 +16,7 @@ func FromJepsen(recorded jepsen.History) (*History, error) {
 	processes := map[string]int64{}
 	var calls, completions jepsen.Values
 	var elements []int64 // of all reads of a transaction; Add copies them
-	for i := range recorded.Calls {
-		c := &recorded.Calls[i]
+	for i, c := range recorded.EachCall() {
 		t := Transaction{ID: int64(c.Index), Call: int64(c.Time), Return: int64(c.Return)}
 		process, known := processes[c.Process]
 		if !known || c.Process == "" { // without processes, no order of a client is known
@@ -70,24 +69,8 @@ func repeats(call, done any) bool {
 			return len(before) == len(after)
 		}
 		read := before[2] == nil || strings.HasPrefix(jepsen.Name(before[0]), "r")
-		return jepsen.Text(before[0]) == jepsen.Text(after[0]) && spelled(before[1]) == spelled(after[1]) && (read || spelled(before[2]) == spelled(after[2]))
+		return jepsen.Text(before[0]) == jepsen.Text(after[0]) && jepsen.Text(before[1]) == jepsen.Text(after[1]) && (read || jepsen.Text(before[2]) == jepsen.Text(after[2]))
 	})
-}
-
-// spelled returns the text of a key or value. A whole number has one text, although scripts write 5 as 5.0, and Clojure prints it as 5N if
-// a database driver has returned a BigInt.
-func spelled(value any) string {
-	text := jepsen.Text(value)
-	if _, bare := value.(jepsen.Atom); bare {
-		for _, suffix := range [...]string{".0", "N"} {
-			if number, found := strings.CutSuffix(text, suffix); found {
-				if _, ok := whole(number); ok {
-					return number
-				}
-			}
-		}
-	}
-	return text
 }
 
 func (h *History) operation(step any, into *[]int64) (Operation, error) {
@@ -95,7 +78,7 @@ func (h *History) operation(step any, into *[]int64) (Operation, error) {
 	if len(parts) != 3 {
 		return Operation{}, fmt.Errorf("an operation must have three parts, such as [:append x 1], not %s", jepsen.Text(step))
 	}
-	o := Operation{Key: strings.TrimPrefix(spelled(parts[1]), ":")}
+	o := Operation{Key: strings.TrimPrefix(jepsen.Text(parts[1]), ":")}
 	elements, several := parts[2].(jepsen.List)
 	switch f := jepsen.Name(parts[0]); {
 	case (f == "r" || f == "read") && parts[2] == nil:
@@ -103,17 +86,17 @@ func (h *History) operation(step any, into *[]int64) (Operation, error) {
 	case (f == "r" || f == "read") && several:
 		first := len(*into)
 		for _, element := range elements {
-			*into = append(*into, h.Value(spelled(element)))
+			*into = append(*into, h.Value(jepsen.Text(element)))
 		}
 		o.Kind, o.List = ReadList, (*into)[first:]
 	case f == "r" || f == "read":
-		o.Kind, o.Value = ReadValue, h.Value(spelled(parts[2]))
+		o.Kind, o.Value = ReadValue, h.Value(jepsen.Text(parts[2]))
 	case f != "append" && f != "w" && f != "write":
 		return o, fmt.Errorf("the operation %s is not known; a transaction has the operations :append, :r and :w", jepsen.Text(step))
 	case parts[2] == nil || several:
 		return o, fmt.Errorf("%s must write one value; a register cannot be emptied, because many reads could then have the same result", jepsen.Text(step))
 	default:
-		o.Kind, o.Value = Write, h.Value(spelled(parts[2]))
+		o.Kind, o.Value = Write, h.Value(jepsen.Text(parts[2]))
 		if f == "append" {
 			o.Kind = Append
 		}

@@ -94,6 +94,7 @@ func atMostOne(c *cobra.Command, args []string) error {
 // checkFlags are the flags of `raftlab check`.
 type checkFlags struct {
 	model, initial, memory, level string
+	assume, ignore                string
 	timeout                       time.Duration
 	json                          bool
 }
@@ -134,6 +135,8 @@ off, has changed since the run, or contains too little to find a violation.`,
 	c.Flags().StringVar(&flags.model, "model", "", "what the history must behave like (default: what its functions show)")
 	c.Flags().StringVar(&flags.initial, "initial", "", "value of each register or counter before its first write, or the total of a bank; nil if absent (default: what the first reads show)")
 	c.Flags().StringVar(&flags.level, "level", "", "isolation level that transactions must keep, such as snapshot-isolation (default: that of the run, or strict-serializable)")
+	c.Flags().StringVar(&flags.assume, "assume", "", "how to read a file that has two readings, such as time-order; a verdict that depends on one names the words")
+	c.Flags().StringVar(&flags.ignore, "ignore", "", "functions that change nothing and are left out, such as refresh")
 	c.Flags().StringVar(&flags.memory, "memory", "1GiB", "most memory for the search; does not apply to transactions")
 	c.Flags().DurationVar(&flags.timeout, "timeout", time.Minute, "longest time for the search")
 	c.Flags().BoolVar(&flags.json, "json", false, "print the verdict and its evidence as JSON")
@@ -151,7 +154,7 @@ func (f *checkFlags) options(initial bool) (judge.Options, error) {
 	if err := within("timeout", f.timeout, time.Millisecond, 24*time.Hour); err != nil {
 		return judge.Options{}, err
 	}
-	o := judge.Options{Model: f.model, Level: f.level, Limits: linearizability.Options{MemoryBytes: memory, Timeout: f.timeout, KeyTimeout: f.timeout}}
+	o := judge.Options{Model: f.model, Level: f.level, Assume: f.assume, Ignore: f.ignore, Limits: linearizability.Options{MemoryBytes: memory, Timeout: f.timeout, KeyTimeout: f.timeout}}
 	if initial {
 		o.Initial = &f.initial
 	}
@@ -160,7 +163,7 @@ func (f *checkFlags) options(initial bool) (judge.Options, error) {
 
 // judged judges a run, or only a history. For a history of raftlab, it also checks that the records are complete, and the log positions.
 func judged(ctx context.Context, args []string, o judge.Options) (judge.Result, error) {
-	if o.Model == "" && o.Initial == nil && args[0] != standardInput {
+	if o.Model == "" && o.Initial == nil && o.Assume+o.Ignore == "" && args[0] != standardInput {
 		record, err := verdict.ReadRecord(directory(args))
 		if err == nil && len(record.History.Operations) > 0 {
 			return judgedRun(ctx, record, directory(args), o)
@@ -169,7 +172,7 @@ func judged(ctx context.Context, args []string, o judge.Options) (judge.Result, 
 		}
 	}
 	if foreign(args) {
-		history, err := judge.Read(args[0])
+		history, err := judge.Scan(args[0])
 		if err != nil {
 			return judge.Result{}, usage("check: %w", err)
 		}

@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"runtime/debug"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -25,6 +26,8 @@ import (
 )
 
 func main() {
+	// If memory runs out, or after a panic, Go exits with the code 2, which means UNKNOWN here. With this setting it ends with SIGABRT.
+	debug.SetTraceback("crash")
 	disk.RunCommand()
 	os.Exit(run(os.Args[1:], os.Stdout, os.Stderr))
 }

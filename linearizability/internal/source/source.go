@@ -1,0 +1,36 @@
+// Package source reads the text of a history file, if there is room for it.
+package source
+
+import (
+	"errors"
+	"io"
+	"strings"
+
+	"raftlab/internal/plaintext"
+)
+
+var reader = plaintext.Reader{Admit: Room}
+
+// File reads a file, which may be a pipe.
+func File(path string) (string, error) { return tolerant(reader.File(path)) }
+
+// FileIn reads a regular file, and follows no link out of its directory.
+func FileIn(dir, name string) (string, error) { return tolerant(reader.FileIn(dir, name)) }
+
+// Read reads a stream.
+func Read(r io.Reader) (string, error) { return tolerant(reader.Read(r)) }
+
+// tolerant accepts a log with bytes that are no UTF-8, because it has the messages of many programs, each in its own encoding. The reader of
+// logs refuses such bytes in an operation.
+func tolerant(text string, err error) (string, error) {
+	if mixed, ok := errors.AsType[*plaintext.MixedError](err); ok && IsLog(mixed.Text) && strings.Contains(mixed.Text, ":invoke") {
+		return mixed.Text, nil
+	}
+	return text, err
+}
+
+// IsLog reports whether a text begins neither like EDN nor like JSON.
+func IsLog(text string) bool {
+	start := strings.TrimLeft(text, " \n\t\ufeff")
+	return start == "" || !strings.ContainsRune("[({;#", rune(start[0]))
+}

@@ -1,0 +1,144 @@
+package jepsen
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+)
+
+// Some files can be read in two ways. The methods in this file say where, and return the other reading, as Scan does.
+
+// with returns another reading of the same text. A history that no reader has made has only one.
+func (h History) with(change func(*table)) History {
+	if h.table == nil {
+		return h
+	}
+	t := *h.table
+	t.calls = slices.Clone(t.calls)
+	change(&t)
+	return History{Torn: h.Torn, File: h.File, table: &t}
+}
+
+// Disorder describes the first place where the times and the order of the lines disagree on whether two calls overlap. It is empty if there
+// is none. If the times do not contradict the lines, they are equal. Lines with an index count in the order of the indexes.
+func (h History) Disorder() (place string, contradicts bool) {
+	if h.table == nil {
+		return "", false
+	}
+	return h.table.disorder, h.table.contradicts
+}
+
+// ByLines returns the history in which the order of the lines counts. Read chooses it unless a time contradicts this order.
+func (h History) ByLines() History { return h.with((*table).byLines) }
+
+// ByTimes returns the history in which the times count. A call and a completion with the same time overlap, as in porcupine.
+func (h History) ByTimes() History { return h.with((*table).byTimes) }
+
+// Spellings reports whether the keys and values have numbers both with and without quotes, and whether they have a whole number with a
+// point, such as 5.0. Text makes no difference between 5, 5.0 and "5".
+func (h History) Spellings() (quotes, point bool) {
+	if h.table == nil {
+		return false, false
+	}
+	s := h.table.spellings
+	return s&bare != 0 && s&inQuotes != 0, s&withPoint != 0
+}
+
+// Exactly returns the history in which 5, 5.0 and "5" are three values, as in Clojure.
+func (h History) Exactly() History { return h.with(func(t *table) { t.exact = true }) }
+
+// Without returns the history without the calls of a function.
+func (h History) Without(f string) History {
+	return h.with(func(t *table) {
+		t.calls = slices.DeleteFunc(t.calls, func(p pairing) bool { return t.names[t.rows[p.call].f] == f })
+		t.strays = slices.DeleteFunc(slices.Clone(t.strays), func(i int32) bool { return t.names[t.rows[i].f] == f })
+	})
+}
+
+// Strays returns the events of clients that have the type Fail or Info, and complete no call.
+func (h History) Strays() (events []Event) {
+	if h.table != nil {
+		for _, i := range h.table.strays {
+			events = append(events, h.table.event(&h.table.rows[i]))
+		}
+	}
+	return events
+}
+
+// firstTime leaves room for initial values.
+const firstTime time.Duration = 2
+
+// byLines gives the calls times that strictly increase from event to event, even if the file has no times.
+func (t *table) byLines() {
+	times := make([]time.Duration, len(t.rows))
+	now := firstTime - 1
+	for i := range t.rows {
+		if r := &t.rows[i]; r.process != nemesis {
+			now = max(now+1, r.time)
+			times[i] = now
+		}
+	}
+	t.setTimes(times)
+}
+
+// byTimes gives the calls the times of the file. An event without a time has that of the line before it, and the time of a process never
+// goes back.
+func (t *table) byTimes() {
+	times := make([]time.Duration, len(t.rows))
+	latest := make([]time.Duration, len(t.names)) // by process
+	var now time.Duration
+	for i := range t.rows {
+		r := &t.rows[i]
+		now = cmp.Or(r.time, now)
+		times[i] = max(now, latest[r.process]) + firstTime
+		if r.process != 0 {
+			latest[r.process] = times[i] - firstTime
+		}
+	}
+	t.setTimes(times)
+}
+
+func (t *table) setTimes(times []time.Duration) {
+	for i := range t.calls {
+		p := &t.calls[i]
+		if p.from = times[p.call]; p.done >= 0 {
+			p.to = max(p.from, times[p.done])
+		}
+	}
+	slices.SortFunc(t.calls, func(a, b pairing) int { return cmp.Or(cmp.Compare(a.from, b.from), cmp.Compare(a.call, b.call)) })
+}
+
+// chooseOrder sets the times of the calls, and notes a disorder. A recorder that writes a call only when it returns makes lines that are not
+// in the order of the events. Equal times contradict no order, but do not confirm it either.
+func (t *table) chooseOrder() {
+	var call, done *row // those with the latest times so far
+	var tie string
+	for i := range t.rows {
+		r := &t.rows[i]
+		if r.process == nemesis || r.time == 0 {
+			continue
+		}
+		same, other := &call, done
+		if !r.is(Invoke) {
+			same, other = &done, call
+		}
+		switch {
+		case other == nil:
+		case r.time < other.time:
+			t.disorder = fmt.Sprintf("line %d comes after line %d, but has an earlier time", r.line, other.line)
+			t.contradicts = true
+			t.byTimes()
+			return
+		case r.time == other.time && r.is(Invoke) && tie == "" && (r.process != other.process || r.process == 0):
+			tie = fmt.Sprintf("line %d comes after line %d, but has the same time", r.line, other.line)
+		}
+		if *same == nil || r.time > (*same).time {
+			*same = r
+		}
+	}
+	if first, last := t.span(); first < last { // one time for all events says nothing
+		t.disorder = tie
+	}
+	t.byLines()
+}

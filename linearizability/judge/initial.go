@@ -1,0 +1,139 @@
+package judge
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"raftlab/linearizability"
+)
+
+// A file does not say with which value its registers and counters began. Tests begin them empty or with 0. Any other value that the first
+// reads show can be the initial value or a violation, and only Options.Initial can tell.
+
+// sighting is a value that an operation saw although no write to its key had been acknowledged before its call.
+type sighting struct {
+	key, value string
+	certain    bool // no write of this value had been called either, so it is the initial value or a violation
+}
+
+// sightings returns all values that can be initial ones, each once for a key. The operations are in the order of their calls.
+func sightings(ops []linearizability.Operation) []sighting {
+	type start struct {
+		acknowledged time.Duration
+		ops          []*linearizability.Operation // that were called before then, or while one of those was open
+		until        time.Duration
+	}
+	starts := map[string]*start{}
+	for i := range ops {
+		op := &ops[i]
+		s := starts[op.Key]
+		if s == nil {
+			s = &start{acknowledged: math.MaxInt64}
+			starts[op.Key] = s
+		}
+		if op.Call <= s.acknowledged && op.Outcome == linearizability.OK {
+			s.until = max(s.until, op.Return)
+		}
+		if op.Call <= max(s.acknowledged, s.until) {
+			s.ops = append(s.ops, op)
+		}
+		if op.Outcome == linearizability.OK && op.Kind != linearizability.Get && (op.Kind != linearizability.CAS || op.Swapped) {
+			s.acknowledged = min(s.acknowledged, op.Return)
+		}
+	}
+	var all []sighting
+	for _, key := range slices.Sorted(maps.Keys(starts)) {
+		s := starts[key]
+		written := map[string]time.Duration{} // when the first write of each value was called
+		for _, op := range slices.Backward(s.ops) {
+			// Most failed cas found another value, and wrote nothing.
+			if op.Kind != linearizability.Get && (op.Kind != linearizability.CAS || op.Outcome != linearizability.Failed) {
+				written[op.Value] = op.Call
+			}
+		}
+		seen := map[sighting]bool{}
+		for _, op := range s.ops {
+			value, saw := "nil", op.Outcome == linearizability.OK && op.Kind == linearizability.Get
+			if op.Got != nil {
+				value = *op.Got
+			}
+			if op.Kind == linearizability.CAS && op.Swapped {
+				value, saw = op.Expect, true
+			}
+			at, ever := written[value]
+			if next := (sighting{key, value, !ever || at > op.Return}); saw && op.Call <= s.acknowledged && !seen[next] {
+				seen[next], all = true, append(all, next)
+			}
+		}
+	}
+	return all
+}
+
+// firstValue returns the value with which the registers must have begun, if the first reads agree on one.
+func firstValue(ops []linearizability.Operation, seen []sighting) (value string, found bool) {
+	for _, s := range seen {
+		if !s.certain {
+			continue
+		}
+		if found && s.value != value {
+			return "", false
+		}
+		value, found = s.value, true
+	}
+	return value, found && credible(ops, value)
+}
+
+// credible reports whether a test may have begun its registers with the value: a number, or in the file of another tool, a text that no
+// client writes.
+func credible(ops []linearizability.Operation, value string) bool {
+	if _, err := strconv.ParseFloat(value, 64); err == nil {
+		return true
+	}
+	return value != "nil" && !slices.ContainsFunc(ops, func(op linearizability.Operation) bool {
+		return op.Origin == nil || op.Kind != linearizability.Get && op.Value == value
+	})
+}
+
+// doubtGuess withdraws a PASS that needs a guessed initial value, unless it is the usual 0 and nothing shows that keys began absent.
+func (r *Result) doubtGuess(ops []linearizability.Operation, otherwise string) {
+	if r.Verdict != linearizability.Pass || !r.InitialGuessed {
+		return
+	}
+	// Maelstrom's name for the error 20; see resources/errors.edn in jepsen-io/maelstrom.
+	absent := func(op linearizability.Operation) bool { return strings.Contains(op.Error, "key-does-not-exist") }
+	if *r.Initial != "0" || slices.ContainsFunc(ops, absent) {
+		r.withdraw(fmt.Sprintf("the first reads return %s before any client has written it: the verdict is PASS with --initial %[1]s, and FAIL with --initial %s", *r.Initial, otherwise))
+	}
+}
+
+// doubtEmptyStart withdraws a FAIL of registers that were taken to begin empty, if an initial value explains the history.
+func (r *Result) doubtEmptyStart(ctx context.Context, ops []linearizability.Operation, seen []sighting, limits linearizability.Options) {
+	if r.Verdict != linearizability.Fail || len(r.Keys) == 0 {
+		return
+	}
+	var failing []linearizability.Operation
+	for i := range ops {
+		if ops[i].Key == r.Keys[0].Key {
+			failing = append(failing, ops[i])
+		}
+	}
+	for _, s := range seen {
+		if s.key != r.Keys[0].Key || !credible(ops, s.value) {
+			continue
+		}
+		limits.Initial = &s.value
+		if linearizability.Check(ctx, failing, limits).Verdict == linearizability.Fail {
+			continue
+		}
+		if v := linearizability.Check(ctx, ops, limits).Verdict; v != linearizability.Fail {
+			r.withdraw(fmt.Sprintf("the first reads return %s: the verdict is %s with --initial %[1]s, and FAIL with --initial nil", s.value, v))
+			return
+		}
+	}
+}
