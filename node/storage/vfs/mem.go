@@ -6,7 +6,6 @@ import (
 	"io"
 	"io/fs"
 	"maps"
-	"math/rand/v2"
 	"path/filepath"
 	"slices"
 	"sync"
@@ -247,60 +246,4 @@ func (m *Mem) Kill() {
 	defer m.mu.Unlock()
 	m.locks = map[string]bool{}
 	m.epoch++
-}
-
-// Crash simulates a power loss. All synced bytes and names stay. The random numbers of rng decide which unsynced changes stay: none,
-// all, the oldest, the newest or a random choice. Open files become unusable and return ErrCrashed.
-func (m *Mem) Crash(rng *rand.Rand) {
-	after := m.CrashClone(rng)
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.dirs, m.locks = after.dirs, after.locks
-	m.epoch++
-}
-
-// CrashClone returns a new Mem with the content that m would have after a power loss now. m itself does not change.
-func (m *Mem) CrashClone(rng *rand.Rand) *Mem {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	after := NewMem()
-	after.Volume = m.Volume
-	crashed := map[*inode]*inode{}
-	for _, path := range slices.Sorted(maps.Keys(m.dirs)) {
-		old := m.dirs[path]
-		names := maps.Clone(old.synced)
-		keep := survivors(rng)
-		for i, s := range old.pending {
-			if keep(i, len(old.pending)) {
-				old.apply(s, names)
-			}
-		}
-		d := newMemDir()
-		for _, name := range slices.Sorted(maps.Keys(names)) {
-			file := names[name]
-			if crashed[file] == nil {
-				crashed[file] = file.crash(rng)
-			}
-			d.names[name] = crashed[file]
-		}
-		d.synced = maps.Clone(d.names)
-		after.dirs[path] = d
-	}
-	return after
-}
-
-// survivors chooses at random which unsynced changes survive a crash. The returned function reports this for change i of n.
-func survivors(rng *rand.Rand) func(i, n int) bool {
-	switch mode, part := rng.IntN(5), rng.Float64(); mode {
-	case 0:
-		return func(int, int) bool { return false }
-	case 1:
-		return func(int, int) bool { return true }
-	case 2:
-		return func(i, n int) bool { return float64(i) < part*float64(n) }
-	case 3: // the disk may write the newest changes first
-		return func(i, n int) bool { return float64(i) >= part*float64(n) }
-	default:
-		return func(int, int) bool { return rng.Float64() < part }
-	}
 }

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"io"
 	"io/fs"
-	"maps"
 	"math/rand/v2"
 	"slices"
 	"syscall"
@@ -56,35 +55,11 @@ func (n *inode) sync() {
 	n.dirty, n.cut = nil, int64(size)
 }
 
-func (n *inode) crash(rng *rand.Rand) *inode {
-	data := bytes.Clone(n.synced)
-	keep := survivors(rng)
-	if n.cut < int64(len(data)) && keep(0, 1) {
-		data = data[:n.cut]
-	}
-	sectors := slices.Sorted(maps.Keys(n.dirty))
-	for i, s := range sectors {
-		if !keep(i, len(sectors)) {
-			continue
-		}
-		versions := n.dirty[s]
-		v := versions[len(versions)-1]
-		if rng.IntN(4) == 0 {
-			v = versions[rng.IntN(len(versions))]
-		}
-		if end := int(s)*SectorSize + len(v); len(v) > 0 && end > len(data) {
-			data = append(data, make([]byte, end-len(data))...)
-		}
-		copy(data[min(int(s)*SectorSize, len(data)):], v)
-	}
-	return &inode{data: data, synced: bytes.Clone(data), cut: int64(len(data))}
-}
-
 // failSync simulates a failed fsync. Only a part of the data reaches the disk, but reads return all data from the page cache. A
 // later fsync does not write the missing part, because the kernel has marked these pages as clean ("Can applications recover from
 // fsync failures?", ATC 2020).
 func (n *inode) failSync(rng *rand.Rand) {
-	n.synced, n.dirty = n.crash(rng).data, nil
+	n.synced, n.dirty = n.after(byChance{rng}).data, nil
 	n.cut = int64(min(len(n.synced), len(n.data)))
 }
 

@@ -34,59 +34,85 @@ type Flip struct {
 func (m *Mem) CutPower(cut PowerCut, rng *rand.Rand) (lost Lost) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.locks = map[string]bool{}
-	m.epoch++
-	survives := func() bool { return cut.All || cut.Some && rng.IntN(2) == 0 }
-	crashed := map[*inode]bool{}
-	for _, path := range slices.Sorted(maps.Keys(m.dirs)) {
-		d := m.dirs[path]
-		names := maps.Clone(d.synced)
-		for _, s := range d.pending {
-			if survives() {
-				d.apply(s, names)
-			} else {
-				lost.Names++
-			}
+	var unsynced []sector
+	m.each(func(file *inode) {
+		for _, number := range slices.Sorted(maps.Keys(file.dirty)) {
+			unsynced = append(unsynced, sector{file, number})
 		}
-		d.names, d.synced, d.pending = names, maps.Clone(names), nil
-		for _, name := range slices.Sorted(maps.Keys(names)) {
-			if file := names[name]; !crashed[file] {
-				crashed[file] = true
-				file.cutPower(cut, survives, &lost)
-			}
+	})
+	choice := &onPurpose{some: cut.Some, rng: rng, kept: map[sector]bool{}, lost: &lost}
+	switch {
+	case cut.All:
+		lost.Kept, unsynced = len(unsynced), nil
+		m.writeBack()
+	case cut.Some:
+		choice.tear(unsynced)
+	}
+	for _, s := range unsynced {
+		if choice.kept[s] {
+			lost.Kept++
+		} else {
+			lost.Sectors++
+			lost.Bytes += len(s.newest())
 		}
 	}
+	m.losePower(choice)
 	m.flip(cut, rng, &lost)
 	return lost
 }
 
-// cutPower replaces the content by what a power cut leaves of it.
-func (n *inode) cutPower(cut PowerCut, survives func() bool, lost *Lost) {
-	data := slices.Clone(n.synced)
-	sectors := slices.Sorted(maps.Keys(n.dirty))
-	for i, s := range sectors {
-		versions := n.dirty[s]
-		newest := versions[len(versions)-1]
-		keep := survives()
-		if cut.Some && len(sectors) > 1 && i < 2 {
-			keep = i == 0 // at least one sector survives, and at least one is lost
-		}
-		if !keep {
-			lost.Sectors++
-			lost.Bytes += len(newest)
-			continue
-		}
-		lost.Kept++
-		from := int(s) * SectorSize
-		if end := from + len(newest); end > len(data) {
-			data = append(data, make([]byte, end-len(data))...)
-		}
-		copy(data[min(from, len(data)):], newest)
+// sector is an unsynced sector of a file.
+type sector struct {
+	file   *inode
+	number int64
+}
+
+func (s sector) newest() []byte {
+	versions := s.file.dirty[s.number]
+	return versions[len(versions)-1]
+}
+
+// onPurpose is the choice of CutPower.
+type onPurpose struct {
+	some bool // names and truncations survive at random
+	rng  *rand.Rand
+	kept map[sector]bool
+	lost *Lost
+}
+
+// tear keeps at least one of the sectors, and loses at least one, as the disk of package chaos/agent/disk does. A single sector is lost.
+func (c *onPurpose) tear(sectors []sector) {
+	if len(sectors) < 2 {
+		return
 	}
-	if cut.All {
-		data = data[:len(n.data)]
+	count, order := 1+c.rng.IntN(len(sectors)-1), c.rng.Perm(len(sectors))
+	if c.rng.IntN(2) == 0 {
+		slices.Sort(order) // as if the disk had written the sectors in order until the power failed
 	}
-	*n = inode{data: data, synced: slices.Clone(data), cut: int64(len(data))}
+	for _, i := range order[:count] {
+		c.kept[sectors[i]] = true
+	}
+}
+
+func (c *onPurpose) survives() bool { return c.some && c.rng.IntN(2) == 0 }
+
+func (c *onPurpose) names() func(i, n int) bool {
+	return func(int, int) bool {
+		survives := c.survives()
+		if !survives {
+			c.lost.Names++
+		}
+		return survives
+	}
+}
+
+func (c *onPurpose) content(file *inode) (bool, func(int64, int, int) []byte) {
+	return file.truncated() && c.survives(), func(number int64, _, _ int) []byte {
+		if s := (sector{file, number}); c.kept[s] {
+			return s.newest()
+		}
+		return nil
+	}
 }
 
 // flip inverts bits. It inverts no bit of a zero byte, because a file may end with unused zeros.
@@ -130,6 +156,10 @@ func (m *Mem) Unsynced() (sectors int) {
 func (m *Mem) WriteBack() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	m.writeBack()
+}
+
+func (m *Mem) writeBack() {
 	for _, d := range m.dirs {
 		d.synced, d.pending = maps.Clone(d.names), nil
 	}
@@ -143,10 +173,12 @@ func (m *Mem) Used() int64 {
 	return m.used()
 }
 
+// each visits the files in the order of their paths.
 func (m *Mem) each(do func(*inode)) {
-	for _, d := range m.dirs {
-		for _, file := range d.names {
-			do(file)
+	for _, path := range slices.Sorted(maps.Keys(m.dirs)) {
+		names := m.dirs[path].names
+		for _, name := range slices.Sorted(maps.Keys(names)) {
+			do(names[name])
 		}
 	}
 }
