@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"strconv"
 	"sync"
+	"sync/atomic"
 )
 
 // cache is an HTTP cache in front of a node. The clients of the lab send no conditional GET, which takes another path through the node
@@ -15,6 +16,9 @@ type cache struct {
 	mu     sync.Mutex
 	values map[string]cached // by path
 }
+
+// notModified counts the replies 304 of all nodes.
+var notModified atomic.Int64
 
 type cached struct {
 	etag, contentType string
@@ -61,6 +65,7 @@ func (r *cacheReply) WriteHeader(status int) {
 		r.ResponseWriter.WriteHeader(status)
 		return
 	}
+	notModified.Add(1)
 	r.Header().Set("ETag", r.old.etag)
 	r.Header().Set("Content-Type", r.old.contentType)
 	r.Header().Set("Content-Length", strconv.Itoa(len(r.old.body)))

@@ -35,21 +35,28 @@ var (
 	clients  = flag.String("workload", workload.Registers.Name, "the workload of the clients")
 )
 
-// scenarios contains all scenarios of raftlab except those that need several builds of the program, machines, packets instead of TCP
-// streams, or a snapshot that takes time. With -short, only the first ones run.
-var scenarios = []string{
-	"default", "lost-writes",
-	"partition-leader", "partition-minority", "halves", "partition-ring", "bridge", "one-way", "client-cut", "kill-leader", "transfer-leader", "kill-all", "stop-all",
-	"rolling-restart", "pause-leader", "pause-follower", "slow-link", "lossy-link", "late-follower", "overlap", "clock-jump", "clock-skew", "clock-rate",
-	"torn-write", "disk-full", "hung-disk", "slow-disk", "disk-error", "bit-flip", "member-churn", "replace-under-partition", "wipe-rejoin", "grow-shrink", "replace-all",
+// impossible contains the scenarios that virtual time cannot run, with what they need. All other scenarios run.
+var impossible = map[string]string{
+	"kill-in-snapshot":   "a snapshot that takes time",
+	"messy-link":         "packets instead of streams",
+	"broken-connections": "resets as a fault",
+	"disk-filled":        "a real file system",
+	"rolling-upgrade":    "two builds",
+	"drain":              "machines",
+	"machine-off":        "machines",
 }
 
 var backend = virtual.Backend{Run: run, Disks: true, SlowDisks: true}
 
 func TestRaftdKeepsItsPromise(t *testing.T) {
-	names := scenarios
+	var names []string
+	for _, s := range schedule.Scenarios {
+		if impossible[s.Name] == "" {
+			names = append(names, s.Name)
+		}
+	}
 	if testing.Short() {
-		names = names[:2]
+		names = []string{"default", "lost-writes"}
 	}
 	if *scenario != "" {
 		names = []string{*scenario}
@@ -62,7 +69,16 @@ func TestRaftdKeepsItsPromise(t *testing.T) {
 // The adapter executes these workloads with POST /v1/txn, at all nodes.
 func TestTransactionsAreStrictlySerializable(t *testing.T) {
 	for _, w := range []workload.Workload{workload.Transactions, workload.RegisterTransactions} {
-		t.Run(w.Name, func(t *testing.T) { keepsPromise(t, scenarios[0], w.Name) })
+		t.Run(w.Name, func(t *testing.T) { keepsPromise(t, "default", w.Name) })
+	}
+}
+
+// Without a reply 304, the cache would test nothing.
+func TestTheHistoryContainsConditionalReads(t *testing.T) {
+	before := notModified.Load()
+	result := chaostest.Virtual(t, chaos.Test{System: raftkv.New(raftkv.Options{}), Backend: backend, Nodes: 3, Schedule: chaostest.Schedule(t, "seed 1\nend 1s")})
+	if result.Dir != "" && notModified.Load() == before { // with -seeds, the runs and this check happen in other processes
+		t.Error("no node has answered a conditional GET with 304")
 	}
 }
 
