@@ -90,6 +90,9 @@ func (p *run) describe() {
 		r.Addresses[node.Name] = node.Address
 	}
 	r.Bounds, r.Recovery = p.bounds(), p.pace.declaredRecovery()
+	if c, ok := p.Cluster.(harness.Lenient); ok {
+		r.Limits = c.Limits()
+	}
 	if c, ok := p.Cluster.(harness.Forwarder); ok && p.recorder != nil {
 		r.Interruptions = c.Interruptions(time.Now().Add(-p.recorder.Now()))
 	}

@@ -1,6 +1,7 @@
 package chaos
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -20,6 +21,14 @@ type Recorded struct {
 	record verdict.Record
 	lock   *scratch.Dir // other processes see that the run is not finished
 	own    bool         // the run has started the cluster
+}
+
+// LeftBehind adds to the record what has remained of nodes that ended after Test.Record had returned, or why this is not known. Call
+// LeftBehind before Judge.
+func (r *Recorded) LeftBehind(left []string, unknown error) {
+	if c := r.record.Closed; c != nil {
+		c.Left, c.Error = append(c.Left, left...), cmp.Or(c.Error, humanize.Error(unknown))
+	}
 }
 
 // Judge checks what the run has recorded, and writes the results and the report into the run directory. Judge ignores the end of ctx, but

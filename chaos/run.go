@@ -212,6 +212,9 @@ func (p *run) settle(ctx context.Context) {
 		return
 	}
 	p.load.Phase("healed")
+	if left := p.backOff(); left > 0 {
+		wait(ctx, left)
+	}
 	p.stopLoad()
 	p.record.Converged, p.record.Final = p.converge(ctx), p.readAll(ctx)
 	p.record.Healed = p.survivors(ctx) // last, because a node may crash during the other steps

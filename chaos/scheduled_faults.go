@@ -300,7 +300,7 @@ func (p *run) inject(ctx context.Context, t *scheduledFault) {
 		p.load.ReadFirst(p.patience().Leader)
 	}
 	healed := t.Heal(uncancelled)
-	p.active.change(&t.Injection, func(f *fault.Record) { f.HealedAt = p.recorder.Now() })
+	p.active.change(&t.Injection, func(f *fault.Record) { f.HealedAt, f.ResentAt = p.recorder.Now(), p.resentAt(f.Fault) })
 	if mayLoseData {
 		p.load.ReadFirst(p.patience().Leader)
 	}

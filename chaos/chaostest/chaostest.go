@@ -40,7 +40,9 @@ import (
 	"raftlab/chaos"
 	"raftlab/chaos/agent/disk"
 	"raftlab/chaos/schedule"
+	"raftlab/chaos/verdict"
 	"raftlab/harness/cluster/process"
+	"raftlab/internal/bubble"
 )
 
 // To simulate a disk, the lab starts this test program again, with special arguments. In that process, RunCommand simulates the
@@ -103,7 +105,7 @@ func run(t *testing.T, test chaos.Test, want chaos.Verdict) chaos.Result {
 	if testing.Short() && !virtual {
 		t.Skip("skipped by -short: this test injects faults into a running cluster")
 	}
-	test.Out = cmp.Or(os.Getenv(outVariable), test.Out, outputDir(t))
+	test.Out = cmp.Or(os.Getenv(bubble.OutVariable), test.Out, outputDir(t))
 	if err := replaceSchedule(&test); err != nil {
 		t.Fatal(err)
 	}
@@ -174,6 +176,11 @@ func explain(test chaos.Test, result chaos.Result, err error, timeout bool) stri
 	if err != nil {
 		text = err.Error()
 	}
+	if open := slices.DeleteFunc(slices.Clone(result.Checks), func(c chaos.Check) bool {
+		return c.Verdict == chaos.Pass || c.Verdict == verdict.Nothing
+	}); len(open) == 1 && open[0].Name == leftBehind && !result.Interrupted {
+		text += "\nall other checks passed, including those of the data"
+	}
 	if timeout {
 		text = "the -timeout of go test is too short for this test: " + text
 	}
@@ -190,7 +197,19 @@ func meets(result chaos.Result, want chaos.Verdict) bool {
 	if want != chaos.Fail || result.Verdict != want {
 		return result.Verdict == want
 	}
-	return slices.ContainsFunc(result.Checks, func(c chaos.Check) bool { return c.Verdict == chaos.Fail && c.Name != "nothing left behind" })
+	return slices.ContainsFunc(failedChecks(result), func(name string) bool { return name != leftBehind })
+}
+
+// leftBehind is the name of the check that all nodes have ended.
+const leftBehind = "nothing left behind"
+
+func failedChecks(result chaos.Result) (names []string) {
+	for _, c := range result.Checks {
+		if c.Verdict == chaos.Fail {
+			names = append(names, c.Name)
+		}
+	}
+	return names
 }
 
 // prepareBackend sets what a Backend needs to know about this test program and about the schedule.
@@ -218,9 +237,8 @@ func execute(ctx context.Context, t *testing.T, test chaos.Test) (result chaos.R
 	if _, virtual := test.Backend.(bubbled); !virtual {
 		return test.Run(ctx)
 	}
-	var recorded *chaos.Recorded
 	test.Began = time.Now()
-	inBubble(ctx, t, test.About.Again, func(ctx context.Context) { recorded, err = test.Record(ctx) })
+	recorded, err := record(ctx, t, test)
 	if recorded == nil {
 		return result, err
 	}

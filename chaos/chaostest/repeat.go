@@ -7,6 +7,8 @@ import (
 	"runtime/debug"
 	"strings"
 	"testing"
+
+	"raftlab/internal/bubble"
 )
 
 // again returns the command that repeats the test with this seed. If schedule is not empty, it is the path of a schedule. The command works
@@ -42,8 +44,10 @@ func pattern(name string) string {
 
 // ownFlags returns the flags that the test program has got besides those of `go test` and -seeds.
 func ownFlags() (own []string) {
+	count := flag.Lookup(bubble.SeedsFlag)
 	flag.Visit(func(f *flag.Flag) {
-		if f.Name != "seeds" && !strings.HasPrefix(f.Name, "test.") {
+		ours := count != nil && (f == count || f.Name == "seeds" && f.Usage == count.Usage)
+		if !ours && !strings.HasPrefix(f.Name, "test.") {
 			own = append(own, "-"+f.Name+"="+f.Value.String())
 		}
 	})

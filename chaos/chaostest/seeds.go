@@ -7,22 +7,25 @@ import (
 	"flag"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
-	"regexp"
 	"runtime"
+	"slices"
 	"strconv"
+	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"raftlab/chaos"
+	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/schedule"
+	"raftlab/internal/bubble"
 )
 
 // seeds returns the value of the flag -seeds, which exists if the test program uses virtual time.
 func seeds() int {
-	if f := flag.Lookup("seeds"); f != nil {
+	if f := flag.Lookup(bubble.SeedsFlag); f != nil {
 		if n, err := strconv.Atoi(f.Value.String()); err == nil {
 			return n
 		}
@@ -48,124 +51,142 @@ func replaceSchedule(test *chaos.Test) error {
 	return nil
 }
 
-// outVariable is the environment variable that tells a child where to store its report.
-const outVariable = "RAFTLAB_CHILD_OUT"
-
-// child is one run of a test in another process of this test program.
-type child struct {
-	output []byte
-	failed bool
-	out    string // the directory that contains the report
+// search counts the runs of manySeeds.
+type search struct {
+	passed, unknown int
+	limits          []string // of the runs that passed
+	firstUnknown    child    // with the lowest seed
+	failure         child    // the run that ended the search
+	broken          error    // why this run could not be executed
 }
 
-// runChild runs the test t with a seed, and with the schedule in a file if the path is not empty. The process has one processor, so that
-// the run is repeatable. The caller removes child.out, a new directory below out.
-func runChild(ctx context.Context, t *testing.T, out string, seed uint64, schedule string) (c child, err error) {
-	self, err := os.Executable()
-	if err == nil {
-		err = os.MkdirAll(out, 0o755)
-	}
-	if err == nil {
-		c.out, err = os.MkdirTemp(out, fmt.Sprintf("seed-%d-", seed))
-	}
-	if err != nil {
-		return c, err
-	}
-	arguments := []string{"-test.run=" + pattern(t.Name()), "-test.count=1", "-test.v"}
-	cmd := exec.CommandContext(ctx, self, append(arguments, ownFlags()...)...)
-	seeded := fmt.Sprintf("%s=%d", SeedVariable, seed)
-	cmd.Env = append(os.Environ(), seeded, ScheduleVariable+"="+schedule, outVariable+"="+c.out, "GOMAXPROCS=1")
-	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
-	cmd.WaitDelay = closingTime / 2
-	c.output, err = cmd.CombinedOutput()
-	var exit *exec.ExitError
+// add counts a run, and returns the directory that is no longer needed, if there is one. A run leaves more than 1 MB.
+func (s *search) add(run child, err error) (needless string) {
 	switch {
-	case errors.As(err, &exit) && ctx.Err() == nil:
-		c.failed, err = true, nil
-	case err != nil:
-	case !bytes.Contains(c.output, []byte("--- PASS: "+t.Name()+" ")):
-		err = errors.New("the test program has not run the test")
-	case !bytes.Contains(c.output, []byte(seeded+" ")): // in the command that repeats the run
-		err = fmt.Errorf("the test has used another seed; with -seeds, a test must not change %s", SeedVariable)
+	case err != nil || run.failed && !run.unknown():
+		s.failure, s.broken = run, err
+		return ""
+	case run.failed:
+		if s.unknown++; s.unknown == 1 || run.seed < s.firstUnknown.seed {
+			run, s.firstUnknown = s.firstUnknown, run
+		}
+	default:
+		s.passed++
+		for _, r := range run.results {
+			s.limits = append(s.limits, r.Limits...)
+		}
+		s.limits = slices.Compact(slices.Sorted(slices.Values(s.limits)))
 	}
-	return c, err
+	return run.out
 }
 
-// A failed run prints its verdict, the check that failed, and its report.
-var violation = regexp.MustCompile(`want PASS, got FAIL: ([^:\n]*)(?s:.*?)report: (.*)report\.html`)
-
-// violated returns the check that has failed and the directory of the run. They are empty unless the verdict is an unexpected FAIL.
-func (c child) violated() (check, dir string) {
-	if found := violation.FindSubmatch(c.output); found != nil {
-		return string(found[1]), string(found[2])
+func (s *search) String() string {
+	text := humanize.Count(s.passed, "seed") + " passed"
+	if s.unknown > 0 {
+		text += fmt.Sprintf(" and %d had the verdict UNKNOWN", s.unknown)
 	}
-	return "", ""
+	return text
 }
 
-// manySeeds runs the test with the seeds that follow its own one, each in a process. After the first failure, it searches for a smaller
-// schedule that fails too.
-func manySeeds(ctx context.Context, t *testing.T, test chaos.Test, want chaos.Verdict) (result chaos.Result) {
-	t.Helper()
-	began, first, count := time.Now(), test.Schedule.Seed, uint64(seeds())
+// trySeeds runs the test with `count` seeds, each in a process, until one fails. An UNKNOWN run shows no bug, so the search continues.
+func trySeeds(ctx context.Context, t *testing.T, test chaos.Test, want chaos.Verdict, count uint64) *search {
 	running, stop := context.WithCancel(ctx)
 	defer stop()
-	var mu sync.Mutex
-	next, passed := first, 0
-	var failure child
-	var failing uint64
-	var broken error
-	var workers sync.WaitGroup
+	var (
+		mu      sync.Mutex
+		s       search
+		taken   atomic.Uint64
+		workers sync.WaitGroup
+	)
 	for range runtime.GOMAXPROCS(0) {
 		workers.Go(func() {
-			for running.Err() == nil {
+			for n := taken.Add(1); n <= count && running.Err() == nil; n = taken.Add(1) {
+				run, err := runChild(running, t, test.Out, want, test.Schedule.Seed+n-1, os.Getenv(ScheduleVariable))
 				mu.Lock()
-				seed := next
-				next++
-				mu.Unlock()
-				if seed >= first+count {
-					return
+				needless := run.out
+				if running.Err() == nil {
+					needless = s.add(run, err)
 				}
-				run, err := runChild(running, t, test.Out, seed, os.Getenv(ScheduleVariable))
-				mu.Lock()
-				switch {
-				case running.Err() != nil:
-				case run.failed || err != nil:
-					failure, failing, broken = run, seed, err
+				if s.failure.failed || s.broken != nil {
 					stop()
-				default:
-					passed++
 				}
-				keep := run.out == failure.out
 				mu.Unlock()
-				if !keep { // a run leaves more than 1 MB
-					if err := os.RemoveAll(run.out); err != nil {
-						t.Error(err)
-					}
+				if err := os.RemoveAll(needless); err != nil {
+					t.Error(err)
 				}
 			}
 		})
 	}
 	workers.Wait()
+	return &s
+}
+
+// manySeeds runs the test with the seeds that follow its own one. After the first failure, it searches for a smaller schedule that
+// fails too.
+func manySeeds(ctx context.Context, t *testing.T, test chaos.Test, want chaos.Verdict) (result chaos.Result) {
+	t.Helper()
+	began, first, count := time.Now(), test.Schedule.Seed, uint64(seeds())
+	s := trySeeds(ctx, t, test, want, count)
 	took := time.Since(began).Round(100 * time.Millisecond)
+	result.Verdict, result.Interrupted, result.Limits = chaos.Unknown, errors.Is(ctx.Err(), context.Canceled), s.limits
 	switch {
-	case broken != nil:
-		t.Fatalf("seed %d: %v\n%s", failing, broken, failure.output)
-	case failure.failed:
-		result.Reason = fmt.Sprintf("seed %d failed, after %d seeds that passed in %v\n%s\n%s", failing, passed, took, failure.output, shrink(ctx, t, failing, failure))
+	case s.broken != nil:
+		t.Fatalf("seed %d: %v\n%s", s.failure.seed, s.broken, s.failure.output)
+	case s.failure.failed:
+		result.Reason = fmt.Sprintf("seed %d failed, after %v in %v\n%s\n%s", s.failure.seed, s, took, s.failure.output, examine(ctx, t, s.failure))
 		result.Verdict, result.Interrupted = chaos.Fail, errors.Is(ctx.Err(), context.Canceled)
 	case errors.Is(ctx.Err(), context.DeadlineExceeded):
-		result.Reason = fmt.Sprintf("the -timeout of go test ended the run after %d of %d seeds, which passed in %v; set a longer one, such as -timeout 2h, before -args", passed, count, took)
-		result.Verdict = chaos.Unknown
+		result.Reason = fmt.Sprintf("the -timeout of go test ended the run before all %d seeds had run: %v in %v; set a longer one, such as -timeout 2h, before -args", count, s, took)
 	case ctx.Err() != nil:
-		result.Reason = fmt.Sprintf("interrupted after %d of %d seeds in %v; all of them passed", passed, count, took)
-		result.Verdict, result.Interrupted = chaos.Unknown, true
+		result.Reason = fmt.Sprintf("interrupted before all %d seeds had run: %v in %v", count, s, took)
 	default:
-		t.Logf("%d seeds passed, from %d to %d, in %v", passed, first, first+count-1, took)
-		result.Verdict = want
-		return result
+		result.Reason = fmt.Sprintf("%v, from %d to %d, in %v", s, first, first+count-1, took)
+		if len(s.limits) > 0 && want == chaos.Pass {
+			result.Reason += "; but " + strings.Join(s.limits, "; and ")
+		}
+		if s.unknown == 0 {
+			t.Log(result.Reason)
+			result.Verdict = want
+			return result
+		}
+	}
+	if s.unknown > 0 && !s.failure.failed {
+		result.Reason += fmt.Sprintf("\nthe first seed with the verdict UNKNOWN is %d:\n%s", s.firstUnknown.seed, s.firstUnknown.output)
+	} else if err := os.RemoveAll(s.firstUnknown.out); err != nil {
+		t.Error(err)
 	}
 	t.Error(result.Reason)
 	return result
+}
+
+// repetitions is how often a failed seed runs again.
+const repetitions = 3
+
+// examine says whether the seed of a failed run repeats its violation, and searches for a smaller schedule if it does.
+func examine(ctx context.Context, t *testing.T, failure child) string {
+	check, _ := failure.violated()
+	if check == "" {
+		return "no smaller schedule: the lab shrinks only a run with the verdict FAIL"
+	}
+	repeated := 0
+	for range repetitions {
+		run, err := runChild(ctx, t, failure.out, failure.want, failure.seed, os.Getenv(ScheduleVariable))
+		if err = errors.Join(err, ctx.Err(), os.RemoveAll(run.out)); err != nil {
+			return fmt.Sprintf("it is not known whether the seed repeats the failure: %v", err)
+		}
+		if again, _ := run.violated(); again == check {
+			repeated++
+		}
+	}
+	text := fmt.Sprintf("the seed failed in the same way in %d of %d repetitions", repeated, repetitions)
+	if repeated < repetitions {
+		text = "the seed does not repeat its run: " + text + ". The violation in the report is real. The nodes depend on something that the seed does " +
+			"not control, such as math/rand/v2, crypto/rand, the order of a map, or a select with several ready cases"
+	}
+	if repeated == 0 {
+		return text
+	}
+	return text + "\n" + shrink(ctx, t, failure)
 }
 
 // shrinkingMax limits the search for a smaller schedule.
@@ -173,12 +194,9 @@ const shrinkingMax = 2 * time.Minute
 
 // shrink returns the command for a smaller run that fails the same check, or why there is none. It begins with the schedule that the failed
 // run has executed.
-func shrink(ctx context.Context, t *testing.T, seed uint64, failure child) string {
+func shrink(ctx context.Context, t *testing.T, failure child) string {
 	none := func(err error) string { return fmt.Sprintf("no smaller schedule: %v", err) }
 	check, dir := failure.violated()
-	if dir == "" {
-		return none(errors.New("the lab shrinks only a run with the verdict FAIL"))
-	}
 	ctx, cancel := context.WithTimeout(ctx, shrinkingMax)
 	defer cancel()
 	executed, err := os.ReadFile(filepath.Join(dir, chaos.ExecutedFile))
@@ -201,7 +219,7 @@ func shrink(ctx context.Context, t *testing.T, seed uint64, failure child) strin
 			return false, err
 		}
 		defer os.Remove(candidate)
-		run, err := runChild(ctx, t, failure.out, seed, candidate)
+		run, err := runChild(ctx, t, failure.out, failure.want, failure.seed, candidate)
 		failed, _ := run.violated()
 		return failed == check, errors.Join(err, os.RemoveAll(run.out))
 	}}
@@ -219,5 +237,5 @@ func shrink(ctx context.Context, t *testing.T, seed uint64, failure child) strin
 	if ctx.Err() != nil {
 		what = "the search was not finished; so far, " + what
 	}
-	return fmt.Sprintf("%s has %s:\n%srepeat: %s", what, small, text(small), again(t, seed, path))
+	return fmt.Sprintf("%s has %s:\n%srepeat: %s", what, small, text(small), again(t, failure.seed, path))
 }

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"sync/atomic"
+	"syscall"
 	"time"
 )
 
@@ -18,12 +19,15 @@ const (
 	watchEvery = 500 * time.Millisecond // real time
 	// patience is the number of looks without progress before the watcher reads the stacks, which can change the order of goroutines.
 	patience = 4
-	// computingMax is how long the nodes may compute and use files before their clock must advance. The longest step of a usual run takes milliseconds.
-	computingMax = time.Minute
+	// The longest step of a usual run takes milliseconds. After noticeAfter without progress, the watcher says what the nodes do. It gives
+	// up when they have used computingMax of processor time, or after waitingMax, which allows for a slow disk and a busy machine.
+	noticeAfter  = 5 * time.Second
+	computingMax = 10 * time.Second
+	waitingMax   = time.Minute
 )
 
-// bubble is a synctest bubble as seen from outside.
-type bubble struct {
+// watcher looks at a synctest bubble from outside.
+type watcher struct {
 	beats atomic.Uint64          // grows while the clock advances
 	name  atomic.Pointer[string] // as in the first line of a stack; goroutines of earlier bubbles may still exist
 }
@@ -31,51 +35,57 @@ type bubble struct {
 var bubbleName = regexp.MustCompile(`synctest bubble \d+`)
 
 // enter must be called in the bubble.
-func (b *bubble) enter() {
+func (w *watcher) enter() {
 	name := bubbleName.FindString(string(debug.Stack()))
-	b.name.Store(&name)
+	w.name.Store(&name)
 }
 
-// watch ends the program if the virtual clock stands still, and says why. A bubble that stands still cannot be left in another way. After
-// the end of ctx, watch does not wait for a node that computes.
-func (b *bubble) watch(ctx context.Context, again string) (end func()) {
-	done := make(chan struct{})
-	go func() {
-		last, looks, suspected := uint64(0), 0, false
-		for {
-			select {
-			case <-done:
-				return
-			case <-time.After(watchEvery):
-			}
-			if now := b.beats.Load(); now != last {
-				last, looks, suspected = now, 0, false
-				continue
-			}
-			if looks++; looks < patience {
-				continue
-			}
-			stacks, still := b.stacks(), time.Duration(looks)*watchEvery
-			why := standstill(stacks)
-			if why == "" && (still >= computingMax || ctx.Err() != nil) {
-				busy := slices.DeleteFunc(stacks, durable)
-				why = fmt.Sprintf("for %v, a node has computed or waited for a system call. Each loop must wait for something, and must return when "+
-					"its context ends:\n\n%s", still, some(busy, 3))
-			}
-			// One look proves nothing: a goroutine also waits for a moment for the garbage collector, or for a lock of the log.
-			if why != "" && suspected && b.beats.Load() == last {
-				fmt.Fprintf(os.Stderr, "virtual time stands still: %s\n\nrepeat: %s\n", why, again)
-				os.Exit(1)
-			}
-			suspected = why != ""
+// watch returns an empty string when done is closed, or why the virtual clock stands still. After the end of ctx, watch does not wait for
+// a node that computes.
+func (w *watcher) watch(ctx context.Context, done <-chan struct{}) (why string) {
+	last, looks, suspected, used := uint64(0), 0, false, processorTime()
+	for {
+		select {
+		case <-done:
+			return ""
+		case <-time.After(watchEvery):
 		}
-	}()
-	return func() { close(done) }
+		if now := w.beats.Load(); now != last {
+			last, looks, suspected, used = now, 0, false, processorTime()
+			continue
+		}
+		if looks++; looks < patience {
+			continue
+		}
+		stacks, still := w.stacks(), time.Duration(looks)*watchEvery
+		why = standstill(stacks)
+		busy := slices.DeleteFunc(stacks, durable)
+		switch {
+		case why != "":
+		case len(busy) > 0 && processorTime()-used >= computingMax || still >= waitingMax || ctx.Err() != nil:
+			why = fmt.Sprintf("for %v, a node has computed or waited for a system call. Each loop must wait for something, and must return when "+
+				"its context ends:\n\n%s", still, some(busy, 3))
+		case still == noticeAfter:
+			fmt.Fprintf(os.Stderr, "virtual time has not advanced for %v; the lab waits for this code:\n\n%s\n\n", still, some(busy, 1))
+		}
+		// One look proves nothing: a goroutine also waits for a moment for the garbage collector, or for a lock of the log.
+		if why != "" && suspected && w.beats.Load() == last {
+			return why
+		}
+		suspected = why != ""
+	}
+}
+
+// processorTime returns how long this program has computed.
+func processorTime() time.Duration {
+	var usage syscall.Rusage
+	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &usage) // fails only for invalid arguments
+	return time.Duration(usage.Utime.Nano())
 }
 
 // stacks returns the stacks of all goroutines in the bubble.
-func (b *bubble) stacks() []string {
-	name := b.name.Load()
+func (w *watcher) stacks() []string {
+	name := w.name.Load()
 	if name == nil {
 		return nil
 	}
@@ -125,9 +135,14 @@ func standstill(stacks []string) string {
 		return "a goroutine waits for a real socket, pipe or process. Connect with Node.Listen and Node.DialContext, also in libraries, " +
 			"and use no http.DefaultClient:\n\n" + some(connected, 3)
 	case len(locked) > 0:
+		suspects, advice := owners(locked, stacks), "Release the lock before the call"
+		if slices.ContainsFunc(suspects, func(stack string) bool { return strings.Contains(stack, "/virtual.(*conn).Write(") }) {
+			advice = "A write blocks, because its connection is full. If the lock is in a library, such as net/rpc, raise virtual.Backend.Buffer, " +
+				"for example to 1 << 30. Otherwise, release the lock before the call"
+		}
 		return "a goroutine waits for a lock whose owner waits for the network or for time. The clock advances only while no goroutine waits " +
-			"for a lock (golang/go#77687). Release the lock before the call:\n\n" + some(locked, 1) +
-			"\n\nThe owner is probably one of these goroutines:\n\n" + some(owners(locked[0], stacks), 5)
+			"for a lock (golang/go#77687). " + advice + ":\n\n" + some(locked, 1) +
+			"\n\nThe owner is probably one of these goroutines:\n\n" + some(suspects, 6)
 	case len(other) > 0:
 		return "a goroutine waits for something outside of the bubble, such as a channel that was made before the test began. Make it in the " +
 			"function of the node:\n\n" + some(other, 3)
@@ -159,33 +174,52 @@ func some(stacks []string, limit int) string {
 	return strings.Join(shown, "\n\n")
 }
 
-// owners returns the stacks of waiting goroutines that are in the function that has asked for the lock. If there are none, it returns those
-// in a method of the same type, or else those in the same package.
-func owners(waiter string, stacks []string) (found []string) {
-	lines := strings.Split(waiter, "\n")[1:]
-	for i := 0; i < len(lines); i += 2 {
-		call := lines[i] // such as "example.com/store.(*Node).put(0xc000012345)"
-		if strings.HasPrefix(call, "sync.") || strings.HasPrefix(call, "internal/") || strings.HasPrefix(call, "runtime.") {
-			continue
-		}
-		function := call[:strings.LastIndex(call, "(")+1]
+// owners returns the stacks of the goroutines that may own a lock, the most probable ones first. The runtime does not know the owner, so
+// no goroutine in the package of a waiter is left out. Those in the function that has asked for the lock come first, and then those in
+// a method of the same type. A goroutine in the middle of a call of another package comes before one that only sleeps or selects.
+func owners(waiters, stacks []string) (found []string) {
+	rank := map[string]int{}
+	for _, function := range askers(waiters) {
 		slash := strings.LastIndex(function, "/") + 1
 		pkg := function[:slash+strings.Index(function[slash:], ".")+1]
-		prefixes := []string{function, pkg}
-		if receiver, _, method := strings.Cut(function, ")."); method {
-			prefixes = []string{function, receiver + ").", pkg}
-		}
-		for _, prefix := range prefixes {
-			for _, stack := range stacks {
-				if durable(stack) && strings.Contains(stack, "\n"+prefix) {
-					found = append(found, stack)
-				}
+		receiver, _, _ := strings.Cut(function, ").")
+		for _, stack := range stacks {
+			closeness := slices.IndexFunc([]string{function, receiver + ").", pkg}, func(prefix string) bool { return strings.Contains(stack, "\n"+prefix) })
+			if closeness < 0 || !durable(stack) {
+				continue
 			}
-			if len(found) > 0 {
-				break
+			if strings.HasPrefix(innermost(stack), pkg) || strings.Contains(stack, "/virtual.(*listener).Accept(") {
+				closeness += 2
+			}
+			if old, known := rank[stack]; !known {
+				found, rank[stack] = append(found, stack), closeness
+			} else {
+				rank[stack] = min(old, closeness)
 			}
 		}
-		return found
 	}
-	return nil
+	slices.SortStableFunc(found, func(a, b string) int { return rank[a] - rank[b] })
+	return found
+}
+
+// askers returns the different functions that wait for a lock.
+func askers(waiters []string) (functions []string) {
+	for _, waiter := range waiters {
+		if function := innermost(waiter); function != "" && !slices.Contains(functions, function) {
+			functions = append(functions, function)
+		}
+	}
+	return functions
+}
+
+// innermost returns the function that has begun to wait, such as "example.com/store.(*Node).put(".
+func innermost(stack string) string {
+	lines := strings.Split(stack, "\n")[1:]
+	for i := 0; i < len(lines); i += 2 {
+		call := lines[i]
+		if !slices.ContainsFunc([]string{"sync.", "internal/", "runtime.", "time.Sleep("}, func(p string) bool { return strings.HasPrefix(call, p) }) {
+			return call[:strings.LastIndex(call, "(")+1]
+		}
+	}
+	return ""
 }

@@ -2,7 +2,10 @@ package chaostest
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"math/rand"
+	"os"
 	"runtime"
 	"strings"
 	"sync"
@@ -13,6 +16,7 @@ import (
 
 	"raftlab/chaos"
 	"raftlab/harness"
+	"raftlab/internal/bubble"
 )
 
 // Virtual runs a test whose nodes are Go functions, in virtual time: see package raftlab/harness/cluster/virtual. A run takes about a
@@ -21,8 +25,9 @@ import (
 // With another Backend, Virtual does the same as Run. A test can therefore change between virtual time and real processes by its Backend.
 //
 // `go test -run TestMyStore -timeout 1h -args -seeds 1000` runs the test with 1,000 seeds on all processors (GOMAXPROCS). It stops at
-// the first failure, keeps only its report, and searches for a shorter schedule that fails the same check. Without -timeout, `go test`
-// allows 10 minutes.
+// the first failure, keeps only its report, runs the seed again, and searches for a shorter schedule that fails the same check. Seeds
+// with the verdict UNKNOWN are counted, and fail t at the end. Without -timeout, `go test` allows 10 minutes. If the test program has its
+// own flag -seeds, use -raftlab.seeds.
 func Virtual(t *testing.T, test chaos.Test) chaos.Result {
 	t.Helper()
 	return run(t, test, chaos.Pass)
@@ -43,42 +48,110 @@ const beat = 100 * time.Millisecond
 // oneBubble lets parallel tests enter their bubbles one after the other, because the number of processors belongs to the whole program.
 var oneBubble sync.Mutex
 
-// inBubble calls do in a synctest bubble. The context of do ends soon after ctx. The command `again` repeats the run.
-func inBubble(ctx context.Context, t *testing.T, again string, do func(context.Context)) {
+// record records the run in a bubble, and then ends its nodes.
+func record(ctx context.Context, t *testing.T, test chaos.Test) (*chaos.Recorded, error) {
+	var (
+		mu       sync.Mutex // a bubble that stands still does not return
+		recorded *chaos.Recorded
+		err      error
+		left     []string
+	)
+	waiting, stuck := inBubble(ctx, t, test.Schedule.Seed, test.About.Again, func(ctx context.Context, dispensable func()) {
+		var endings []bubble.Ending
+		r, failed := test.Record(bubble.WithEndings(ctx, &endings))
+		mu.Lock()
+		recorded, err = r, failed
+		mu.Unlock()
+		dispensable()
+		for _, end := range endings {
+			nodes := end()
+			mu.Lock()
+			left = append(left, nodes...)
+			mu.Unlock()
+		}
+	})
+	mu.Lock()
+	defer mu.Unlock()
+	var unknown error
+	switch {
+	case stuck != "":
+		unknown = errors.New("virtual time stood still while the nodes shut down, so it is not known whether they end")
+		t.Logf("At the end of the run, virtual time stands still: %s", stuck)
+	case len(left) > 0:
+		t.Logf("The function of a node has not returned, which fails the check %q. Either it does not close its servers and listeners when its "+
+			"context ends, or its shutdown waits for one of these goroutines forever:\n%s", leftBehind, waiting)
+	case waiting != "":
+		t.Logf("These goroutines of the nodes still wait, although their context has ended. They do not change the verdict, because they would end with a real process. "+
+			"Let them return when the context ends:\n%s", waiting)
+	}
+	if recorded != nil {
+		recorded.LeftBehind(left, unknown)
+	}
+	return recorded, err
+}
+
+// inBubble calls do in a synctest bubble, and returns the stacks of the goroutines that still wait after it. The context of do ends soon
+// after ctx. If the clock stands still, the program ends, and prints the command `again`. But after do has called `dispensable`, inBubble
+// abandons the bubble instead, and returns why it is stuck.
+func inBubble(ctx context.Context, t *testing.T, seed uint64, again string, do func(ctx context.Context, dispensable func())) (waiting, stuck string) {
 	oneBubble.Lock()
 	defer oneBubble.Unlock()
 	// With one processor, the order of events depends only on the seed.
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
-	var stop atomic.Bool
+	seedGlobalSource(int64(seed))
+	defer seedGlobalSource(time.Now().UnixNano())
+	var stop, dispensable atomic.Bool
 	defer context.AfterFunc(ctx, func() { stop.Store(true) })()
-	var b bubble
-	defer b.watch(ctx, again)()
-	defer func() {
-		v := recover()
-		if v != nil && strings.Contains(fmt.Sprint(v), "blocked goroutines remain") {
-			t.Logf("These goroutines of the nodes still wait, although their context has ended. They do not change the verdict, because they would end with a real process. "+
-				"Let them return when the context ends:\n%s", some(b.stacks(), 10))
-		} else if v != nil {
-			panic(v)
-		}
-	}()
-	synctest.Test(t, func(*testing.T) {
-		b.enter()
-		// No channel of ctx may be used here, because a goroutine that waits for a channel from outside stops the virtual clock.
-		inside, cancel := context.WithCancel(context.WithoutCancel(ctx))
-		ended := make(chan struct{})
-		go func() {
-			defer close(ended)
-			for inside.Err() == nil {
-				b.beats.Add(1)
-				if stop.Load() {
-					cancel()
-				}
-				time.Sleep(beat)
+	var w watcher
+	var remain bool
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		defer func() {
+			v := recover()
+			if remain = v != nil && strings.Contains(fmt.Sprint(v), "blocked goroutines remain"); v != nil && !remain {
+				panic(v)
 			}
 		}()
-		do(inside)
-		cancel()
-		<-ended
-	})
+		synctest.Test(t, func(*testing.T) {
+			w.enter()
+			// No channel of ctx may be used here, because a goroutine that waits for a channel from outside stops the virtual clock.
+			inside, cancel := context.WithCancel(context.WithoutCancel(ctx))
+			ended := make(chan struct{})
+			go func() {
+				defer close(ended)
+				for inside.Err() == nil {
+					w.beats.Add(1)
+					if stop.Load() {
+						cancel()
+					}
+					time.Sleep(beat)
+				}
+			}()
+			do(inside, func() { dispensable.Store(true) })
+			cancel()
+			<-ended
+		})
+	}()
+	switch stuck = w.watch(ctx, done); {
+	case stuck == "" && remain:
+		waiting = some(w.stacks(), 10)
+	case stuck != "" && !dispensable.Load():
+		fmt.Fprintf(os.Stderr, "virtual time stands still: %s\n\nrepeat: %s\n", stuck, again)
+		os.Exit(1)
+	}
+	return waiting, stuck
+}
+
+// seedGlobalSource seeds the functions of math/rand, from which libraries such as hashicorp/raft draw their timeouts. Since Go 1.24,
+// rand.Seed needs a setting in GODEBUG, which the runtime reads again when the variable changes. math/rand/v2 cannot be seeded.
+func seedGlobalSource(seed int64) {
+	const name = "GODEBUG"
+	old, set := os.LookupEnv(name)
+	_ = os.Setenv(name, strings.TrimPrefix(old+",randseednop=0", ",")) // fails only for an invalid name
+	//lint:ignore SA1019 libraries cannot be given a generator
+	rand.Seed(seed)
+	if _ = os.Unsetenv(name); set {
+		_ = os.Setenv(name, old)
+	}
 }

@@ -6,6 +6,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/rpc"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -40,6 +41,12 @@ func TestStore(t *testing.T) {
 	switch os.Getenv(mistake) {
 	case "unconnected":
 		test.Nodes, test.StartTimeout = 2, 5*time.Second
+	case "net/rpc":
+		test.Backend = virtual.Backend{Run: store, Buffer: 1 << 10}
+	case "once": // only the first run of the first seed loses writes
+		if os.Getenv(chaostest.SeedVariable) == "7" && os.Mkdir(filepath.Join(test.Out, "ran"), 0o755) == nil {
+			t.Setenv(mistake, "default seed")
+		}
 	case "fixed seed":
 		t.Setenv(chaostest.SeedVariable, "7")
 	case "default seed": // as in package node/virtual
@@ -91,6 +98,14 @@ func store(ctx context.Context, self *virtual.Node) error {
 		go panic("a bug")
 	case "interrupt":
 		time.AfterFunc(time.Second, func() { syscall.Kill(os.Getpid(), syscall.SIGINT) })
+	case "net/rpc":
+		if err := callWithoutAnswers(ctx, self); err != nil {
+			return err
+		}
+	case "shutdown waits":
+		defer ignoreTheContext()
+	case "shutdown locks":
+		defer lockedShutdown()
 	case "context":
 		for range 3 {
 			go ignoreTheContext()
@@ -141,6 +156,29 @@ func waitForRealSocket() {
 	if err == nil {
 		_, _ = listener.Accept()
 	}
+}
+
+// callWithoutAnswers sends calls to a port at which nothing reads. Package rpc holds a lock while it writes.
+func callWithoutAnswers(ctx context.Context, self *virtual.Node) error {
+	if _, err := self.Listen("tcp", ":1"); err != nil {
+		return err
+	}
+	conn, err := self.DialContext(ctx, "tcp", ":1")
+	if err != nil {
+		return err
+	}
+	client := rpc.NewClient(conn)
+	for range 2 {
+		go client.Call("Peer.Append", make([]byte, 2<<10), new(bool))
+	}
+	return nil
+}
+
+func lockedShutdown() {
+	var mu sync.Mutex
+	mu.Lock()
+	go func() { mu.Lock(); defer mu.Unlock(); ignoreTheContext() }()
+	time.Sleep(time.Second)
 }
 
 func ignoreTheContext() {
@@ -196,10 +234,16 @@ func TestMistakesAreExplained(t *testing.T) {
 		"interrupt":   {"interrupt", []string{"-test.v=false"}, `UNKNOWN: interrupted.*report: `},
 		"unconnected": {"unconnected", nil, `got UNKNOWN.*no node has connected to another; connect with Node.DialContext`},
 
-		"unknown is not shrunk": {"unconnected", []string{"-seeds=2"}, `no smaller schedule: the lab shrinks only a run with the verdict FAIL`},
-		"fixed seed":            {"fixed seed", []string{"-seeds=2"}, `seed 8: the test has used another seed`},
-		"seed 0":                {"seed 0", nil, `RAFTLAB_SEED=0 cannot repeat`},
-		"no seeds":              {"none", []string{"-seeds=0"}, `-seeds is 0; it must be at least 1`},
+		"full connection":      {"net/rpc", nil, `virtual time stands still.*raise virtual.Backend.Buffer.*one of these goroutines:.*\(\*conn\).Write`},
+		"endless shutdown":     {"shutdown waits", nil, `fails the check "nothing left behind".*got FAIL: nothing left behind.*all other checks passed, including those of the data`},
+		"shutdown with a lock": {"shutdown locks", nil, `one of these goroutines:\s+goroutine [^\n]*\s+time.Sleep[^\n]*\n[^\n]*\s+\S+lockedShutdown.*got UNKNOWN.*all other checks passed.*report: `},
+
+		"unknown seeds are counted": {"unconnected", []string{"-seeds=3"}, `0 seeds passed and 3 had the verdict UNKNOWN, from 7 to 9.*UNKNOWN is 7:.*no node has connected`},
+		"a panic is not shrunk":     {"panic", []string{"-seeds=2"}, `no smaller schedule: the lab shrinks only a run with the verdict FAIL`},
+		"seed does not repeat":      {"once", []string{"-seeds=2"}, `the seed does not repeat its run: the seed failed in the same way in 0 of 3 repetitions`},
+		"fixed seed":                {"fixed seed", []string{"-seeds=2"}, `seed 8: the test has used another seed`},
+		"seed 0":                    {"seed 0", nil, `RAFTLAB_SEED=0 cannot repeat`},
+		"no seeds":                  {"none", []string{"-seeds=0"}, `-seeds is 0; it must be at least 1`},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -251,7 +295,7 @@ func TestAFailingSeedIsShrunkAndRepeatable(t *testing.T) {
 	t.Parallel()
 	output, out := again(t, "default seed", "-seeds=4")
 	_, command, found := strings.Cut(output, "repeat: RAFTLAB_SCHEDULE=")
-	if !found || !strings.Contains(output, "the smallest schedule that still fails has 1 fault") {
+	if !found || !strings.Contains(output, "the smallest schedule that still fails has 1 fault") || !strings.Contains(output, "in 3 of 3 repetitions") {
 		t.Fatalf("the output does not contain a smaller schedule:\n%s", output)
 	}
 	if reports, _ := filepath.Glob(filepath.Join(out, "*", "2*", "report.html")); len(reports) != 1 {

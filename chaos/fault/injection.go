@@ -33,6 +33,8 @@ type Record struct {
 	InForce  time.Duration `json:"in_force_ns"`
 	To       time.Duration `json:"to_ns"`     // when the heal began
 	HealedAt time.Duration `json:"undone_ns"` // when the heal was complete or had failed
+	// ResentAt is the time by which TCP had sent again what the fault had dropped, if the backend knows it (harness.Retransmitter).
+	ResentAt time.Duration `json:"resent_ns,omitempty"`
 	// Killed contains the nodes that the kernel has killed during the fault `memory`. Each interval begins with the first kill, and
 	// ends with the last start of the node. The end is zero if the node did not start again.
 	Killed map[string]harness.Interval `json:"killed,omitempty"`

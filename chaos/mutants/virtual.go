@@ -3,11 +3,14 @@ package mutants
 import (
 	"context"
 	"fmt"
+	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
+
+	"raftlab/chaos/verdict"
+	"raftlab/internal/bubble"
 )
 
 // virtualRuns is the number of seeds in virtual time for one mutant.
@@ -20,9 +23,6 @@ const virtualTimeout = 5 * time.Minute
 const serializable = "strictly serializable"
 
 const virtualPackage = "./node/virtual"
-
-// The test of package node/virtual prints the verdict like this: `got FAIL: linearizable: k4: ...`.
-var virtualFailed = regexp.MustCompile(`want PASS, got FAIL: (.*)`)
 
 // virtual runs the whole node in virtual time, with the scenario of the mutant or with random faults, until a seed fails that passes
 // without the bug.
@@ -40,7 +40,7 @@ func (m *Suite) virtual(ctx context.Context, mutant Mutant, overlay, dir string)
 		return f
 	}
 	for seed := 1; seed <= virtualRuns && ctx.Err() == nil && !f.Found; seed++ {
-		check, took := m.virtualRun(ctx, binary, test, seed)
+		check, took := m.virtualRun(ctx, binary, filepath.Join(dir, "runs"), test, seed)
 		f.Tries, f.Seconds = seed, f.Seconds+took.Seconds()
 		if check == "" {
 			continue
@@ -50,7 +50,7 @@ func (m *Suite) virtual(ctx context.Context, mutant Mutant, overlay, dir string)
 			f.Trouble = err.Error()
 			return f
 		}
-		if control, _ := m.virtualRun(ctx, unpatched, test, seed); control != "" {
+		if control, _ := m.virtualRun(ctx, unpatched, filepath.Join(dir, "runs"), test, seed); control != "" {
 			f.Trouble = fmt.Sprintf("seed %d also fails without the bug: %s", seed, control)
 			return f
 		}
@@ -61,18 +61,23 @@ func (m *Suite) virtual(ctx context.Context, mutant Mutant, overlay, dir string)
 }
 
 // virtualRun returns the check that failed, or why the nodes or the test ended. An UNKNOWN verdict is no finding.
-func (m *Suite) virtualRun(ctx context.Context, binary string, test []string, seed int) (check string, took time.Duration) {
-	args := append([]string{"GOMAXPROCS=1", fmt.Sprintf("RAFTLAB_SEED=%d", seed), binary, "-test.v", "-test.run=^TestRaftdKeepsItsPromise$"}, test...)
+// The directory `out` exists only during the call.
+func (m *Suite) virtualRun(ctx context.Context, binary, out string, test []string, seed int) (check string, took time.Duration) {
+	defer os.RemoveAll(out)
+	args := append([]string{"GOMAXPROCS=1", fmt.Sprintf("RAFTLAB_SEED=%d", seed), bubble.OutVariable + "=" + out, binary, "-test.v", "-test.run=^TestRaftdKeepsItsPromise$"}, test...)
 	output, took, err := m.run(ctx, virtualPackage, "env", virtualTimeout, args...)
-	switch found := virtualFailed.FindStringSubmatch(output); {
+	result, _ := verdict.ReadResult(filepath.Join(out, "latest")) // a run that has ended the test program has no checks
+	switch failed := slices.IndexFunc(result.Checks, func(c verdict.Check) bool { return c.Verdict == verdict.Fail }); {
 	case err == nil, ctx.Err() != nil:
 		return "", took
-	case found != nil:
-		check, why, _ := strings.Cut(strings.TrimPrefix(found[1], "no data was lost, but clients waited too long: "), ": ")
-		if anomaly, _, _ := strings.Cut(why, ": "); check == serializable {
-			check += ": " + anomaly
+	case failed >= 0:
+		c := result.Checks[failed]
+		if anomaly, _, _ := strings.Cut(c.Reason, ": "); c.Name == serializable {
+			return c.Name + ": " + anomaly, took
 		}
-		return check, took
+		return c.Name, took
+	case result.Verdict != "":
+		return "", took
 	case strings.Contains(output, "virtual time stands still"):
 		return "virtual time stands still", took
 	}

@@ -55,6 +55,7 @@ type Summary struct {
 	Faults     []fault.Record         `json:"faults"`
 	Failure    string                 `json:"failure,omitempty"` // type of a FAIL: safety or liveness
 	Counts     linearizability.Counts `json:"operations"`
+	Limits     []string               `json:"limits,omitempty"` // how the backend was kinder than real machines: see harness.Lenient
 	About
 
 	// World contained the name of the backend in runs of December 2026 and earlier.

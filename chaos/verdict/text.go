@@ -62,6 +62,9 @@ func (r Result) reason() string {
 		if slices.ContainsFunc(r.Faults, aimedAtUnknownLeader) {
 			found += "; the leader was not known, so the faults that target the leader hit all nodes in turn"
 		}
+		if len(r.Limits) > 0 {
+			found += "; but " + strings.Join(r.Limits, "; and ")
+		}
 		return found
 	}
 	return "no check applied to this run"

@@ -30,8 +30,8 @@ const (
 	// unreached is like injected. In addition, nodes that clients could not reach count as down, and with the leader all nodes do, because
 	// the followers of many stores only redirect clients.
 	unreached
-	// possible lasts until the heal is complete, because a busy container engine can take seconds to start a killed node. Faults without
-	// evidence count too, because they may have taken effect.
+	// possible lasts until the heal is complete, because a busy container engine can take seconds to start a killed node. A cut lasts
+	// until TCP has noticed the heal. Faults without evidence count too, because they may have taken effect.
 	possible
 	// atWorst is like possible. In addition, nodes that were very slow or that clients could not reach count as down. If a fault made timers
 	// of nodes fire too early or too late, a wait can end long after the heal. This fault then lasts until the end of the run.
@@ -92,7 +92,7 @@ func lasting(faults []fault.Record, p phase) (all []fault.Record) {
 			}
 			fallthrough
 		case possible:
-			f.To = max(f.To, f.HealedAt)
+			f.To = max(f.To, f.HealedAt, f.ResentAt)
 		}
 		all = append(all, f)
 	}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"flag"
 	"fmt"
 	"io"
 	"net"
@@ -15,6 +14,7 @@ import (
 
 	"raftlab/harness"
 	"raftlab/harness/cluster"
+	"raftlab/internal/bubble"
 )
 
 // Backend starts each node as a call of Run, inside the synctest bubble of the caller.
@@ -28,14 +28,14 @@ type Backend struct {
 	// clock stands still while a goroutine waits for a lock.
 	SlowDisks bool
 	Latency   time.Duration // mean latency of the network in one direction; default 0.5 ms
+	// Buffer is the number of bytes that a connection holds in each direction before a write blocks; default 4 MiB, as on Linux. Raise it
+	// if the nodes hold a lock during a write, as net/rpc does: a write that blocks in a partition then stops the virtual clock.
+	Buffer int
 	// Seed determines all random numbers of the nodes and of the network. Package chaostest sets it to the seed of the schedule.
 	Seed uint64
 
 	latest *atomic.Pointer[Cluster] // the cluster whose nodes became ready; nil without WithSeed
 }
-
-// Package chaostest reads this flag of the test program.
-var _ = flag.Int("seeds", 1, "run each test in virtual time with this number of seeds, on all processors, until one fails")
 
 // WithSeed returns the Backend with another seed.
 func (b Backend) WithSeed(seed uint64) harness.Backend {
@@ -60,6 +60,8 @@ type Cluster struct {
 
 	mu      sync.Mutex
 	members map[string]member
+
+	postponed atomic.Bool // Close has left the end of the nodes to package chaostest
 }
 
 var (
@@ -70,6 +72,8 @@ var (
 	_ harness.Shaper           = (*Cluster)(nil)
 	_ harness.ClockChanger     = (*Cluster)(nil)
 	_ harness.ResizableCluster = (*Cluster)(nil)
+	_ harness.Lenient          = (*Cluster)(nil)
+	_ harness.Retransmitter    = (*Cluster)(nil)
 	_ harness.Disker           = (*Cluster)(nil)
 )
 
@@ -80,6 +84,9 @@ func (b Backend) Start(ctx context.Context, system harness.System, nodes int, ru
 	}
 	if b.Latency < 0 {
 		return nil, fmt.Errorf("%w: virtual.Backend.Latency is %v; it must not be negative", harness.ErrOption, b.Latency)
+	}
+	if b.Buffer < 0 {
+		return nil, fmt.Errorf("%w: virtual.Backend.Buffer is %d; it must not be negative", harness.ErrOption, b.Buffer)
 	}
 	if !inBubble() {
 		return nil, fmt.Errorf("%w: virtual.Backend needs the clock of a synctest bubble; run the test with chaostest.Virtual", harness.ErrOption)
@@ -109,7 +116,9 @@ func (b Backend) Start(ctx context.Context, system harness.System, nodes int, ru
 
 // cluster returns a Cluster without nodes.
 func (b Backend) cluster() *Cluster {
-	return &Cluster{network: newNetwork(b.Seed, cmp.Or(b.Latency, usualDelay)), backend: b, killing: make(chan struct{}, 1), members: map[string]member{}}
+	n := newNetwork(b.Seed, cmp.Or(b.Latency, usualDelay))
+	n.buffer = cmp.Or(b.Buffer, window)
+	return &Cluster{network: n, backend: b, killing: make(chan struct{}, 1), members: map[string]member{}}
 }
 
 // inBubble returns whether the caller runs in a synctest bubble. Package synctest tells this only by a panic. Inside a bubble,
@@ -200,6 +209,15 @@ func (c *Cluster) Log(_ context.Context, node string, w io.Writer) error {
 
 // Close ends the functions of all nodes.
 func (c *Cluster) Close(ctx context.Context) error {
+	if bubble.Postpone(ctx, func() []string { c.end(context.Background()); return c.unfinished() }) {
+		c.postponed.Store(true)
+	} else {
+		c.end(ctx)
+	}
+	return nil
+}
+
+func (c *Cluster) end(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, closingTime)
 	defer cancel()
 	processes := c.processes()
@@ -215,7 +233,6 @@ func (c *Cluster) Close(ctx context.Context) error {
 		p.host.kill()
 	}
 	c.clients.kill()
-	return nil
 }
 
 // processes returns the latest process of each node.
@@ -232,11 +249,17 @@ func (c *Cluster) processes() (all []*process) {
 
 // Leftovers returns the nodes whose function has not returned. Call Leftovers after Close.
 func (c *Cluster) Leftovers(context.Context) ([]string, error) {
-	var left []string
+	if c.postponed.Load() {
+		return nil, nil
+	}
+	return c.unfinished(), nil
+}
+
+func (c *Cluster) unfinished() (left []string) {
 	for _, p := range c.processes() {
 		if ended, _ := p.state(); !ended {
-			left = append(left, fmt.Sprintf("%s (its function did not return within %v after the end of its context; close its servers and listeners then, for example with context.AfterFunc)", p.host.name, closingTime))
+			left = append(left, fmt.Sprintf("%s (its function did not return within %v after the end of its context)", p.host.name, closingTime))
 		}
 	}
-	return left, nil
+	return left
 }

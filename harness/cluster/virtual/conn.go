@@ -1,23 +1,20 @@
 package virtual
 
 import (
-	"cmp"
 	"errors"
 	"io"
 	"math/rand/v2"
 	"net"
 	"os"
-	"slices"
 	"sync"
 	"syscall"
 	"time"
 )
 
-// window is the number of bytes that a connection holds in each direction before a write blocks. Linux holds up to 4 MiB at the
-// sender by default (tcp_wmem in tcp(7)). A smaller window would block a sender that holds a lock, which stops the virtual clock.
+// window is the default of Backend.Buffer. Linux holds up to 4 MiB at the sender by default (tcp_wmem in tcp(7)).
 const window = 4 << 20
 
-var errReset = os.NewSyscallError("read", syscall.ECONNRESET)
+const errReset = syscall.ECONNRESET
 
 // conn is one end of a TCP connection.
 type conn struct {
@@ -37,6 +34,12 @@ type conn struct {
 	over    error // what Read returns after unread: io.EOF or a reset
 	reset   bool  // the peer refuses what this end sends
 
+	// unacknowledged is the time at which the peer sent the oldest data that a cut has dropped, or whose acknowledgement a cut has
+	// dropped. It is zero if there is no such data.
+	unacknowledged time.Time
+	timeout        time.Duration // after which the peer first sends this data again
+
+	writing           bool // a call of Write is in progress
 	ended             bool // this end sends nothing more
 	closed            bool
 	readBy, writeBy   time.Time
@@ -49,6 +52,7 @@ type chunk struct {
 	at    time.Time // when the chunk arrives, unless a cut holds it back
 	over  error
 	lost  bool // TCP has to send the chunk again
+	waits bool // the sender keeps the chunk until earlier data is acknowledged
 }
 
 // newConn registers one end of a new connection at its host.
@@ -57,119 +61,6 @@ func newConn(h *host, local, remote *net.TCPAddr, out *link, random *rand.Rand) 
 	c := &conn{number: h.net.opened, host: h, local: local, remote: remote, out: out, random: random, changed: sync.NewCond(&h.net.mu)}
 	h.conns[c.number] = c
 	return c
-}
-
-// send sends data or the end of the data to the peer. If the process there has closed the connection, it answers with a reset.
-func (c *conn) send(k chunk) {
-	if !c.peer.closed {
-		c.transmit(k)
-	} else if k.over == nil {
-		c.peer.size += len(k.bytes) // a sender without a pause then waits for the reset, so that the clock can advance
-		c.peer.transmit(chunk{over: errReset})
-	}
-}
-
-// transmit puts a chunk on the way to the peer. Chunks arrive in the order in which they were sent.
-func (c *conn) transmit(k chunk) {
-	to := c.peer
-	if to.closed {
-		return
-	}
-	delay, lost := c.host.net.delay(c.out, c.random, len(k.bytes))
-	k.at, k.lost = time.Now().Add(delay), lost
-	if !lost {
-		to.recover(k.at.Add(2 * c.host.net.latency))
-	}
-	if n := len(to.flying); n > 0 && !k.at.After(to.flying[n-1].at) {
-		k.at = to.flying[n-1].at.Add(1)
-	}
-	to.flying = append(to.flying, k)
-	to.size += len(k.bytes)
-	if c.out.cuts > 0 {
-		c.out.held++
-	} else if len(to.flying) == 1 {
-		to.await()
-	}
-}
-
-// recover delivers lost chunks by a certain time, because the receiver has reported that a later chunk arrived. Without a later chunk, the
-// sender waits for its timer (Linux does both: see RACK in RFC 8985).
-func (c *conn) recover(by time.Time) {
-	first := slices.IndexFunc(c.flying, func(k chunk) bool { return k.lost })
-	if first < 0 || !c.flying[first].at.After(by) {
-		return
-	}
-	for i := first; i < len(c.flying); i++ {
-		c.flying[i].at, c.flying[i].lost = by.Add(time.Duration(i-first)), false
-	}
-	if first == 0 && c.peer.out.cuts == 0 {
-		c.await()
-	}
-}
-
-// await sets the timer for the first chunk that is on its way.
-func (c *conn) await() {
-	if len(c.flying) == 0 {
-		return
-	}
-	after := time.Until(c.flying[0].at)
-	if c.arrival == nil {
-		c.arrival = time.AfterFunc(after, func() {
-			c.host.net.mu.Lock()
-			defer c.host.net.mu.Unlock()
-			c.receive()
-		})
-		return
-	}
-	c.arrival.Reset(after)
-}
-
-// receive moves the chunks that have arrived to the buffer of Read. While the link is cut, nothing arrives.
-func (c *conn) receive() {
-	if c.peer.out.cuts > 0 || c.closed {
-		return
-	}
-	for now := time.Now(); len(c.flying) > 0 && !c.flying[0].at.After(now); c.flying = c.flying[1:] {
-		k := c.flying[0]
-		c.unread = append(c.unread, k.bytes...)
-		c.over = cmp.Or(c.over, k.over)
-		c.reset = c.reset || k.over != nil && !errors.Is(k.over, io.EOF)
-	}
-	c.await()
-	c.changed.Broadcast()
-}
-
-// resume continues the delivery after the heal of a cut. The data arrives after one more latency, like a TCP retransmission.
-func (c *conn) resume() {
-	if len(c.flying) == 0 || c.peer.out.cuts > 0 {
-		return
-	}
-	delay, _ := c.host.net.delay(c.peer.out, c.peer.random, 0)
-	at := time.Now().Add(delay)
-	for i := range c.flying {
-		if c.flying[i].at.Before(at) {
-			c.flying[i].at = at
-		}
-		at = c.flying[i].at.Add(1)
-	}
-	c.await()
-}
-
-// hasten lets no chunk arrive later than if the peer sent it now.
-func (c *conn) hasten() {
-	for i := range c.flying {
-		k := &c.flying[i]
-		delay, _ := c.host.net.delay(c.peer.out, c.peer.random, 0)
-		if at := time.Now().Add(delay); at.Before(k.at) {
-			k.at, k.lost = at, false
-		}
-		if i > 0 && !k.at.After(c.flying[i-1].at) {
-			k.at = c.flying[i-1].at.Add(1)
-		}
-	}
-	if c.peer.out.cuts == 0 {
-		c.await()
-	}
 }
 
 func past(t time.Time) bool { return !t.IsZero() && !time.Now().Before(t) }
@@ -196,33 +87,57 @@ func (c *conn) Read(b []byte) (int, error) {
 		case errors.Is(c.over, io.EOF):
 			return 0, io.EOF
 		case c.over != nil:
-			return 0, c.failed("read", c.over)
+			return 0, c.reportReset("read")
 		}
 		c.changed.Wait()
 	}
 }
 
+// reportReset returns the error for a reset. Linux reports a reset to one call only (sock_error in include/net/sock.h). Later reads
+// get EOF, and later writes get EPIPE.
+func (c *conn) reportReset(op string) error {
+	c.over = io.EOF
+	return c.failed(op, os.NewSyscallError(op, errReset))
+}
+
+// Write sends no byte while another Write is in progress, as in package net (FD.Write in internal/poll holds a lock).
 func (c *conn) Write(b []byte) (written int, err error) {
-	c.host.net.mu.Lock()
-	defer c.host.net.mu.Unlock()
-	for {
+	n := c.host.net
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for mine := false; ; c.changed.Wait() {
 		switch err := c.host.alive(); {
 		case err != nil || c.closed:
 			return written, c.failed("write", net.ErrClosed)
-		case c.ended || c.reset:
-			return written, c.failed("write", os.NewSyscallError("write", syscall.EPIPE))
 		case past(c.writeBy):
 			return written, c.failed("write", os.ErrDeadlineExceeded)
+		case c.over == errReset:
+			return written, c.reportReset("write")
+		case c.ended || c.reset:
+			return written, c.failed("write", os.NewSyscallError("write", syscall.EPIPE))
+		case c.writing && !mine:
+			continue
 		}
-		if n := min(window-c.peer.size, len(b)); n > 0 {
-			c.send(chunk{bytes: append([]byte(nil), b[:n]...)})
-			written, b = written+n, b[n:]
+		if size := min(n.buffer-c.peer.size, len(b)); size > 0 {
+			c.send(chunk{bytes: append([]byte(nil), b[:size]...)})
+			written, b = written+size, b[size:]
+			if c.peer.size > window {
+				n.limits.add(largeBuffer)
+			}
 		}
 		if len(b) == 0 {
 			return written, nil
 		}
-		c.changed.Wait()
+		if !mine {
+			mine, c.writing = true, true
+			defer c.endWrite()
+		}
 	}
+}
+
+func (c *conn) endWrite() {
+	c.writing = false
+	c.changed.Broadcast()
 }
 
 func (c *conn) failed(op string, err error) error {
@@ -238,6 +153,7 @@ func (c *conn) CloseWrite() error {
 	}
 	c.ended = true
 	c.send(chunk{over: io.EOF})
+	c.changed.Broadcast()
 	return nil
 }
 
@@ -258,6 +174,9 @@ func (c *conn) end(how error) {
 	}
 	if len(c.unread) > 0 {
 		how = errReset
+	}
+	if how == errReset && c.out.drops > 0 { // a reset discards what the sender would have to send again
+		c.peer.flying, c.peer.size = nil, len(c.peer.unread)
 	}
 	c.closed = true
 	delete(c.host.conns, c.number)

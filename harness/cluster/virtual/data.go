@@ -7,6 +7,10 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
 )
 
 // data returns the data directory of the process of a node with this number. Each process has its own directory, because nothing can keep
@@ -15,12 +19,24 @@ func (c *Cluster) data(node string, number int) string {
 	return c.run.Path("data", node, fmt.Sprint(number))
 }
 
-// copyData copies directories, files and symbolic links. Unlike os.CopyFS, copyData keeps the permissions, which some stores check, and
-// accepts that the process removes a file meanwhile.
+// hasFiles reports whether a directory contains anything but directories.
+func hasFiles(dir string) (found bool) {
+	_ = filepath.WalkDir(dir, func(_ string, entry fs.DirEntry, err error) error { // the copy reports errors
+		if found = err == nil && !entry.IsDir(); found {
+			return fs.SkipAll
+		}
+		return nil
+	})
+	return found
+}
+
+// copyData copies directories, files and symbolic links. Unlike os.CopyFS, copyData keeps what a crash keeps: permissions, times, holes
+// and hard links. It accepts that the process removes a file meanwhile.
 func copyData(to, from string) error {
+	copies := map[uint64]string{} // by the inode of the original
 	return filepath.WalkDir(from, func(path string, entry fs.DirEntry, err error) error {
 		if err == nil {
-			err = copyEntry(to+path[len(from):], path, entry)
+			err = copyEntry(to+path[len(from):], path, entry, copies)
 		}
 		if errors.Is(err, fs.ErrNotExist) {
 			return nil
@@ -29,7 +45,7 @@ func copyData(to, from string) error {
 	})
 }
 
-func copyEntry(to, from string, entry fs.DirEntry) error {
+func copyEntry(to, from string, entry fs.DirEntry, copies map[uint64]string) error {
 	info, err := entry.Info()
 	switch {
 	case err != nil:
@@ -45,6 +61,10 @@ func copyEntry(to, from string, entry fs.DirEntry) error {
 	case !info.Mode().IsRegular():
 		return nil
 	}
+	stat := info.Sys().(*syscall.Stat_t)
+	if first, linked := copies[stat.Ino]; linked && stat.Nlink > 1 {
+		return os.Link(first, to)
+	}
 	source, err := os.Open(from)
 	if err != nil {
 		return err
@@ -54,6 +74,25 @@ func copyEntry(to, from string, entry fs.DirEntry) error {
 	if err != nil {
 		return err
 	}
-	_, err = io.Copy(target, source)
-	return errors.Join(err, target.Close())
+	copies[stat.Ino] = to
+	return errors.Join(copyContent(target, source, info.Size()), target.Chmod(info.Mode().Perm()), target.Close(), os.Chtimes(to, time.Time{}, info.ModTime()))
+}
+
+// copyContent copies the parts of a file that are no holes (SEEK_DATA in lseek(2)).
+func copyContent(target, source *os.File, size int64) error {
+	for end := int64(0); end < size; {
+		start, err := source.Seek(end, unix.SEEK_DATA)
+		if err == nil {
+			end, err = source.Seek(start, unix.SEEK_HOLE)
+		}
+		if errors.Is(err, syscall.ENXIO) { // the rest is a hole
+			break
+		} else if err != nil { // the file system does not know holes
+			start, end = 0, size
+		}
+		if _, err := io.Copy(io.NewOffsetWriter(target, start), io.NewSectionReader(source, start, end-start)); err != nil {
+			return err
+		}
+	}
+	return target.Truncate(size)
 }

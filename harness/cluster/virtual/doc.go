@@ -19,12 +19,22 @@
 // them wait. A goroutine that waits for a sync.Mutex does not count as waiting. If the owner of that mutex waits for the network, the
 // clock therefore stands still forever. Package chaostest then ends the test, and prints the two stacks.
 //
-// Go code cannot be stopped from outside, so the fault pause stops only the network of a node. A killed node loses its network, and the
-// context of its function ends. What its goroutines do after that has no effect, because the next start uses the disk as it was at the kill.
-// Their connections and their reads of Node.FS fail. Their writes to Node.FS seem to succeed, and Accept waits until the listener is closed,
-// so a node may panic after an error of these calls. All nodes and all starts share the global variables of the test program.
+// Connections and Node.FS behave as on Linux, which a test compares. The peer of a killed node reads EOF. After a partition, each
+// connection waits for its retransmission timer, which can take as long as the partition did. A kill falls before, in or after a call
+// of Node.FS, and a power cut keeps any of the unsynced sectors.
+//
+// Virtual time is kinder than Linux in these ways, and a PASS names those on which its run depends:
+//   - A crash never interrupts a write of a node that has files in Node.Data.
+//   - Go code cannot be stopped from outside, so the fault pause stops only the network of a node, and its timers continue.
+//   - An open connection never times out in a partition.
+//   - With a large Backend.Buffer, a write does not block when it would on Linux.
+//
+// A killed node loses its network, and the context of its function ends. What its goroutines do after that has no effect, because the next
+// start uses the disk as it was at the kill. Their connections and their reads of Node.FS fail. Their writes to Node.FS seem to succeed,
+// and Accept waits until the listener is closed, so a node may panic after an error of these calls. All nodes and all starts share the
+// global variables of the test program.
 //
 // Package chaostest runs the bubble on one processor. The same seed then gives the same run, if the nodes take their random numbers from
-// Node.Rand, and if they do not depend on what the Go runtime chooses at random: the order of a map, one of several ready cases of a select,
-// or the order of goroutines that wake at the same time.
+// Node.Rand or from the functions of math/rand (not v2), and if they do not depend on what the Go runtime chooses at random: the order of
+// a map, one of several ready cases of a select, or the order of goroutines that wake at the same time.
 package virtual

@@ -14,14 +14,16 @@ import (
 type cut struct {
 	net    *network
 	before map[harness.Link]uint64 // link.held when the cut began
+	drops  int                     // 1 for a partition, which drops packets; 0 for a pause, which only holds them
+	began  time.Time
 }
 
 func (n *network) Cut(_ context.Context, links []harness.Link) (harness.Cut, error) {
-	return n.cut(links), nil
+	return n.cut(links, 1), nil
 }
 
-func (n *network) cut(links []harness.Link) *cut {
-	c := &cut{n, map[harness.Link]uint64{}}
+func (n *network) cut(links []harness.Link, drops int) *cut {
+	c := &cut{n, map[harness.Link]uint64{}, drops, time.Now()}
 	c.add(links)
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -37,8 +39,10 @@ func (c *cut) add(links []harness.Link) {
 			link := c.net.link(l.From, l.To)
 			c.before[l] = link.held
 			link.cuts++
+			link.drops += c.drops
 		}
 	}
+	c.net.dialed.Broadcast()
 }
 
 // both returns the two links between two hosts.
@@ -79,7 +83,12 @@ func (c *cut) Heal(context.Context) error {
 	c.net.mu.Lock()
 	defer c.net.mu.Unlock()
 	for l := range c.before {
-		c.net.link(l.From, l.To).cuts--
+		link := c.net.link(l.From, l.To)
+		link.cuts--
+		link.drops -= c.drops
+		if c.drops > 0 && time.Since(c.began) > keptAlive {
+			c.net.limits.add(longCut)
+		}
 	}
 	clear(c.before)
 	c.net.cuts = slices.DeleteFunc(c.net.cuts, func(other *cut) bool { return other == c })
@@ -90,6 +99,24 @@ func (c *cut) Heal(context.Context) error {
 	}
 	c.net.dialed.Broadcast()
 	return nil
+}
+
+// Retransmitted returns the time by which the nodes have sent again what the healed cuts have dropped.
+func (n *network) Retransmitted() time.Time {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for at, links := range n.dialing {
+		if links[0].drops+links[1].drops == 0 {
+			n.resendsBy(*at)
+		}
+	}
+	return n.resent
+}
+
+func (n *network) resendsBy(at time.Time) {
+	if at.After(n.resent) {
+		n.resent = at
+	}
 }
 
 // shaping delays the chunks on some links. As with real TCP, a lost packet only delays the data.

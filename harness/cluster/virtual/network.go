@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"hash/fnv"
+	"io"
 	"math/rand/v2"
 	"net"
 	"os"
@@ -22,6 +23,8 @@ import (
 type network struct {
 	seed    uint64
 	latency time.Duration // mean latency in one direction
+	buffer  int           // see Backend.Buffer
+	limits  limits
 
 	mu     sync.Mutex // guards everything below, and the fields of hosts, listeners, links and connections
 	hosts  map[string]*host
@@ -31,10 +34,14 @@ type network struct {
 	opened uint64     // number of connections so far
 	dials  int        // number of calls of Node.DialContext
 	dialed *sync.Cond // wakes every dial that waits
+	resent time.Time  // when the last connection between nodes sends again what a healed cut has dropped
+
+	dialing map[*time.Time][2]*link // when the dials of nodes send their request again, and over which links
 }
 
 func newNetwork(seed uint64, latency time.Duration) *network {
-	n := &network{seed: seed, latency: latency, hosts: map[string]*host{}, ips: map[string]string{}, links: map[harness.Link]*link{}}
+	n := &network{seed: seed, latency: latency, buffer: window, hosts: map[string]*host{}, ips: map[string]string{}, links: map[harness.Link]*link{}}
+	n.dialing = map[*time.Time][2]*link{}
 	n.dialed = sync.NewCond(&n.mu)
 	return n
 }
@@ -83,7 +90,7 @@ func (h *host) alive() error {
 	return net.ErrClosed
 }
 
-// kill ends all connections of the host. Its peers receive a reset, unless the link is cut.
+// kill closes all connections of the host, as Linux does at the end of a process.
 func (h *host) kill() {
 	h.net.mu.Lock()
 	defer h.net.mu.Unlock()
@@ -99,7 +106,7 @@ func (h *host) killLocked() {
 		l.end()
 	}
 	for _, c := range sorted(h.conns) {
-		c.end(errReset)
+		c.end(io.EOF)
 	}
 	h.net.dialed.Broadcast()
 }
@@ -124,7 +131,8 @@ func (h *host) freePort() int {
 
 // link is the connection between two hosts in one direction.
 type link struct {
-	cuts   int
+	cuts   int    // partitions and pauses that stop the link
+	drops  int    // the partitions among them
 	held   uint64 // number of chunks and connection requests that cuts have stopped
 	dials  int
 	shapes []*shaping
@@ -176,7 +184,11 @@ func (h *host) resolve(network, address string) (name string, port int, err erro
 	return name, port, nil
 }
 
-// dial connects to an address such as "n2:7000". While the link is cut, dial waits, like a TCP connect without an answer.
+// connectTimeouts contains the seconds that Linux waits after each request for a connection, before it gives up (tcp_syn_retries and
+// tcp_syn_linear_timeouts in Documentation/networking/ip-sysctl.rst).
+var connectTimeouts = [...]time.Duration{1, 1, 1, 1, 1, 2, 4, 8, 16, 32, 64}
+
+// dial connects to an address such as "n2:7000". If a cut drops the request or the answer, dial tries again after a timeout.
 func (h *host) dial(ctx context.Context, network, address string) (net.Conn, error) {
 	n := h.net
 	n.mu.Lock()
@@ -215,8 +227,23 @@ func (h *host) dial(ctx context.Context, network, address string) (net.Conn, err
 	} else if back.cuts > 0 {
 		back.held++
 	}
-	if err := wait(func() bool { return there.cuts == 0 && back.cuts == 0 }); err != nil {
-		return fail(err)
+	for try := 0; there.cuts+back.cuts > 0; {
+		again := func() bool { return there.cuts+back.cuts == 0 || there.drops+back.drops > 0 } // after a pause
+		if there.drops+back.drops > 0 {
+			if try == len(connectTimeouts) {
+				return fail(os.NewSyscallError("connect", syscall.ETIMEDOUT))
+			}
+			at := time.Now().Add(connectTimeouts[try]*time.Second + time.Duration(random.Int64N(int64(n.latency))))
+			time.AfterFunc(time.Until(at), n.wakeDials)
+			again = func() bool { return past(at) }
+			if try++; h.name != harness.ClientSide {
+				n.dialing[&at] = [2]*link{there, back}
+				defer delete(n.dialing, &at)
+			}
+		}
+		if err := wait(again); err != nil {
+			return fail(err)
+		}
 	}
 	for arrived := (time.Time{}); !past(arrived); { // the heal of a slow link can bring the answer earlier
 		request, _ := n.delay(there, random, 0)

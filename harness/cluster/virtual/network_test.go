@@ -40,7 +40,7 @@ func pair(t *testing.T, n *network) (client, server net.Conn) {
 	return client, server
 }
 
-func TestACutHoldsDataBackUntilItsHeal(t *testing.T) {
+func TestACutHoldsDataBackUntilTheFirstRetransmissionAfterItsHeal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNetwork(1, time.Millisecond)
 		client, server := pair(t, n)
@@ -56,8 +56,11 @@ func TestACutHoldsDataBackUntilItsHeal(t *testing.T) {
 		if _, err := io.ReadFull(server, text); err != nil || string(text) != "hello" {
 			t.Errorf("read %q and the error %v, want hello", text, err)
 		}
-		if took := time.Since(began); took < time.Minute || took > time.Minute+10*time.Millisecond {
-			t.Errorf("the data arrived after %v, want just after the heal, which was after 1m", took)
+		if took := time.Since(began); took < 102*time.Second || took > 110*time.Second {
+			t.Errorf("the data arrived after %v, want it with the ninth retransmission, the first one after the heal", took)
+		}
+		if late := time.Since(n.Retransmitted()); late < 0 || late > 10*time.Millisecond {
+			t.Errorf("the data arrived %v after the time that Retransmitted reports", late)
 		}
 		if dropped[link] != 1 {
 			t.Errorf("the cut has counted %d chunks, want 1", dropped[link])
@@ -71,10 +74,13 @@ func TestConnectWaitsDuringACutAndIsRefusedWithoutAListener(t *testing.T) {
 		a := n.start("a")
 		n.start("b")
 		cut, _ := n.Cut(t.Context(), []harness.Link{{From: "b", To: "a"}})
-		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
 		if _, err := a.dial(ctx, "tcp", "b:80"); !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("during the cut, dial returned %v, want the end of its context", err)
+		}
+		if _, err := a.dial(t.Context(), "tcp", "b:80"); !errors.Is(err, syscall.ETIMEDOUT) {
+			t.Errorf("during the cut, dial without a deadline returned %v, want a timeout", err)
 		}
 		cut.Heal(t.Context())
 		if _, err := a.dial(t.Context(), "tcp", "b:80"); !errors.Is(err, syscall.ECONNREFUSED) {
@@ -87,20 +93,39 @@ func TestConnectWaitsDuringACutAndIsRefusedWithoutAListener(t *testing.T) {
 	})
 }
 
-func TestTheEndOfAProcessResetsItsConnections(t *testing.T) {
+func TestConnectDoesNotNoticeAHealBeforeItsNextTry(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newNetwork(1, time.Millisecond)
+		pair(t, n)
+		cut, _ := n.Cut(t.Context(), both("a", "b"))
+		began := time.Now()
+		time.AfterFunc(8*time.Second, func() { cut.Heal(context.Background()) })
+		if _, err := n.hosts["a"].dial(t.Context(), "tcp", "b:80"); err != nil || time.Since(began).Round(time.Second) != 11*time.Second {
+			t.Errorf("dial returned %v after %v, want a connection after 11s", err, time.Since(began))
+		}
+	})
+}
+
+func TestDataArrivesAtOnceAfterAPause(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNetwork(1, time.Millisecond)
 		client, server := pair(t, n)
-		if _, err := server.Write([]byte("last words")); err != nil {
-			t.Fatal(err)
+		pause, began := n.cut(both("a", "b"), 0), time.Now()
+		time.AfterFunc(time.Minute, func() { pause.Heal(context.Background()) })
+		client.Write([]byte("x"))
+		if _, err := server.Read(make([]byte, 1)); err != nil || time.Since(began).Round(time.Second) != time.Minute {
+			t.Errorf("after a pause of 1m, the read returned %v at %v", err, time.Since(began))
 		}
+	})
+}
+
+func TestAKilledProcessCannotWrite(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newNetwork(1, time.Millisecond)
+		_, server := pair(t, n)
 		n.hosts["b"].kill()
-		text, err := io.ReadAll(client)
-		if string(text) != "last words" || !errors.Is(err, syscall.ECONNRESET) {
-			t.Errorf("read %q and the error %v, want the data that was sent, and then a reset", text, err)
-		}
 		if _, err := server.Write([]byte("after the end")); !errors.Is(err, net.ErrClosed) {
-			t.Errorf("a killed process can still write: %v", err)
+			t.Errorf("the write returned %v", err)
 		}
 	})
 }

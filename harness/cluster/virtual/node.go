@@ -19,7 +19,7 @@ type Node struct {
 	// Join contains the addresses of the running nodes if this node joins a running cluster. Otherwise, Join is empty.
 	Join []string
 	// Data is a directory on the real disk. Its files survive a crash, but each start gets them in a new directory, so the files must not
-	// contain this path. Disk faults and power cuts affect only FS.
+	// contain this path. A crash never interrupts a write to them. Disk faults and power cuts affect only FS.
 	Data string
 	// FS is a disk in memory. Its files survive a crash, and after a power cut only what was synced. See Backend.Disks.
 	FS   vfs.FS

@@ -10,7 +10,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"syscall"
-	"testing/synctest"
 	"time"
 
 	"raftlab/harness"
@@ -62,6 +61,9 @@ func (p *process) endLocked(exit int) {
 		return
 	}
 	p.ended, p.exit = true, exit
+	if exit == killedExit && hasFiles(p.data) {
+		p.host.net.limits.add(wholeWrites)
+	}
 	p.host.net.mu.Lock() // so that the process cannot acknowledge a write that the copy lacks
 	if !p.last.Load() {
 		p.uncopied = copyData(p.next, p.data)
@@ -182,7 +184,8 @@ func (c *Cluster) Pause(_ context.Context, node string) error {
 			links = append(links, both(node, other)...)
 		}
 	}
-	m.hold = c.cut(links)
+	m.hold = c.cut(links, 0)
+	c.limits.add(weakPause)
 	c.set(m)
 	return nil
 }
@@ -200,31 +203,6 @@ func (c *Cluster) Resume(ctx context.Context, node string) error {
 
 // PausesOnlyNetwork returns true: see Pause.
 func (c *Cluster) PausesOnlyNetwork() bool { return true }
-
-// Kill ends the context of the node's function. With SIGKILL, the process ends at once, and its successor gets a copy of the data
-// directory as it was at this moment.
-func (c *Cluster) Kill(ctx context.Context, node string, signal syscall.Signal) error {
-	_, p, err := c.running(node)
-	if err != nil {
-		return err
-	}
-	if signal != syscall.SIGKILL {
-		p.cancel()
-		return nil
-	}
-	select {
-	case c.killing <- struct{}{}:
-		defer func() { <-c.killing }()
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-	synctest.Wait()                              // now all other goroutines wait, so no file changes during the copy
-	if _, p, err = c.running(node); err != nil { // another fault may have changed the node meanwhile
-		return err
-	}
-	p.end(killedExit)
-	return c.Resume(ctx, node)
-}
 
 // Add starts a node with a new name, which joins the running nodes.
 func (c *Cluster) Add(ctx context.Context) (harness.Node, error) {

@@ -35,7 +35,11 @@ func runDir(t *testing.T) *harness.RunDir {
 
 // started returns a cluster with the running node n1. The test must be in a bubble.
 func started(t *testing.T, run func(context.Context, *Node) error) *Cluster {
-	c := Backend{Run: run, Disks: true}.cluster()
+	return startedWith(t, Backend{Run: run, Disks: true})
+}
+
+func startedWith(t *testing.T, b Backend) *Cluster {
+	c := b.cluster()
 	c.run, c.clients = runDir(t), c.network.start(harness.ClientSide)
 	c.add()
 	must(t, c.Start(t.Context(), "n1"))
@@ -220,6 +224,7 @@ func TestAClusterThatCannotStartNamesTheCause(t *testing.T) {
 	wait := func(ctx context.Context, _ *Node) error { <-ctx.Done(); return nil }
 	for want, b := range map[string]Backend{
 		"Latency is -1s; it must not be negative": {Run: wait, Latency: -time.Second},
+		"Buffer is -1; it must not be negative":   {Run: wait, Buffer: -1},
 		"n1 did not listen":                       {Run: wait},
 		"Run must not return before":              {Run: func(context.Context, *Node) error { return nil }},
 		"no configuration":                        {Run: func(context.Context, *Node) error { return errors.New("no configuration") }},
@@ -286,6 +291,20 @@ func TestALatePowerCutEndsTheProcessThatRunsThen(t *testing.T) {
 		must(t, <-cut)
 		if latest.Err() == nil {
 			t.Error("the second process still runs after the power cut")
+		}
+	})
+}
+
+func TestAnUnknownDiskFaultIsRefused(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := started(t, func(ctx context.Context, _ *Node) error { <-ctx.Done(); return nil })
+		for want, err := range map[string]error{
+			"none, some or all": c.CutPower(t.Context(), []string{"n1"}, harness.PowerCut{Keep: "nothing"}),
+			"EIO or ENOSPC":     c.SetDisk(t.Context(), "n1", harness.Disk{SyncError: "EWHAT"}),
+		} {
+			if err == nil || !strings.Contains(err.Error(), want) {
+				t.Errorf("want an error that names %s, got %v", want, err)
+			}
 		}
 	})
 }

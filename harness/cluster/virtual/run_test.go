@@ -99,6 +99,41 @@ func TestAPowerCutShowsAMissingSync(t *testing.T) {
 	chaostest.MustFail(t, test(t, register(func(vfs.File) error { return nil }), "at 1s power-cut n1 for 500ms\nend 3s"))
 }
 
+func TestAPassNamesWhatVirtualTimeCouldNotDo(t *testing.T) {
+	inMemory := register(vfs.File.Sync)
+	withData := func(ctx context.Context, self *virtual.Node) error {
+		return errors.Join(os.WriteFile(filepath.Join(self.Data, "state"), nil, 0o600), inMemory(ctx, self))
+	}
+	for _, c := range []struct {
+		run         func(context.Context, *virtual.Node) error
+		fault, want string
+	}{
+		{withData, "crash n1", "never interrupts a write"},
+		{inMemory, "pause n1", "timers continue"},
+		{withData, "crash n1 signal=TERM", ""},
+		{inMemory, "crash n1", ""},
+	} {
+		result := chaostest.Virtual(t, test(t, c.run, "at 100ms "+c.fault+" for 500ms\nend 1500ms"))
+		if !strings.Contains(result.Reason, c.want) || (c.want == "") != (len(result.Limits) == 0) {
+			t.Errorf("after %s, want the limit %q, got: %s", c.fault, c.want, result.Reason)
+		}
+	}
+}
+
+func TestACrashShowsThatAStoreRewritesItsFileInPlace(t *testing.T) {
+	rewrite := func(file vfs.File) error {
+		content, err := io.ReadAll(io.NewSectionReader(file, 0, 1<<30))
+		truncated := file.Truncate(0)
+		_, written := file.WriteAt(content, 0)
+		return errors.Join(err, truncated, written)
+	}
+	var crashes string
+	for i := range 12 {
+		crashes += fmt.Sprintf("at %dms crash n1 for 100ms\n", 100+500*i)
+	}
+	chaostest.MustFail(t, test(t, register(rewrite), crashes+"end 7s"))
+}
+
 func TestTheSameSeedGivesTheSameHistory(t *testing.T) {
 	t.Setenv(chaostest.SeedVariable, "7")
 	var histories []string
