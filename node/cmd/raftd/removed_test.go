@@ -30,6 +30,7 @@ func TestARemovedNodeLearnsThatItWasRemoved(t *testing.T) {
 	t.Parallel()
 	nodes := cluster(t, 2)
 	first, second := nodes[0], nodes[1]
+	first.put("k", "v") // commits the promotion of the second node, which a removal must follow
 	first.ask(200, "DELETE", "/__pyraft/peer/"+second.address, "")
 	second.awaitRefusal("removed", "this node was removed from its cluster and serves nothing more; ask another")
 	second.kill()
