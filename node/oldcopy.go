@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"raftlab/node/driver"
-	"raftlab/node/founding"
 	"raftlab/node/storage/lineage"
 	"raftlab/raft"
 )
@@ -26,7 +25,7 @@ const replacedAdvice = "this node serves nothing more, because its cluster was r
 
 // ExclusionAdvice tells an operator how an excluded node can rejoin. The reason is Status.Outdated.
 func ExclusionAdvice(reason string) string {
-	if founding.IsReplaced(reason) {
+	if lineage.IsReplaced(reason) {
 		return replacedAdvice
 	}
 	return OutdatedAdvice

@@ -3,7 +3,6 @@ package founding
 import (
 	"fmt"
 	"net/http"
-	"strings"
 
 	"raftlab/node/storage/lineage"
 	"raftlab/raft"
@@ -40,7 +39,7 @@ func (r Receiver) Greet(h Hello) (status int, reason string) {
 	other := r.Cluster != 0 && h.Cluster != r.Cluster
 	switch {
 	case other && r.replaces(h):
-		return StatusReplaced, fmt.Sprintf(replacedWords+" %v with cluster %v at %s", h.Cluster, r.Cluster, r.Address)
+		return StatusReplaced, lineage.ReplacedReason(h.Cluster, r.Cluster, r.Address)
 	case h.To != r.ID:
 		return StatusStranger, fmt.Sprintf("this is node %v, not %v", r.ID, h.To)
 	case h.From == r.ID:
@@ -68,11 +67,6 @@ func (r Receiver) replaces(h Hello) bool {
 	}
 	return p.Includes(h.Cluster, h.Last) || p.Has(h.From) || p.Has(h.To)
 }
-
-const replacedWords = "raftd restore or raftd recover has replaced cluster"
-
-// IsReplaced reports whether a reason for an exclusion comes with StatusReplaced. All releases store only the reason in the data directory.
-func IsReplaced(reason string) bool { return strings.Contains(reason, replacedWords) }
 
 // Excludes reports whether a refusal by a node of the cluster `theirs` excludes a node of the cluster `ours`. `theirs` is zero if the answer
 // names no cluster: a proxy may have sent it.

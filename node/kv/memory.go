@@ -63,7 +63,7 @@ func (s *Store) GrowthMax(command []byte) int64 {
 	return (1+steps)*(itemBytes+rounding+stepResultBytes) + (size+TxnRememberedBytesMax)*5/4
 }
 
-// Grows reports whether a command needs more memory than the data that it replaces now. Unlike AddsData, it returns false for a value
+// Grows reports whether a command needs more memory than the data that it replaces now. Unlike AddsData, it returns false for any value
 // of the same size, such as the renewal of a lock.
 func (s *Store) Grows(command []byte) bool {
 	var t *Txn

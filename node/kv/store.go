@@ -236,11 +236,11 @@ func (s *Store) HashAt() (uint64, raft.Index) {
 }
 
 // AddsData reports whether a command may make the state larger. AddsData returns false for a delete, for a repeated request,
-// and for a value that replaces a larger one.
+// and for a command that frees more than it adds; see needsSpace.
 func (s *Store) AddsData(command []byte) bool {
 	if Level(command) == format.Transactions {
 		t, err := DecodeTxn(command)
-		return err == nil && s.addsData(t)
+		return err == nil && s.addsData(t, command)
 	}
 	c, err := Decode(command)
 	if err != nil || c.Op == Delete {
@@ -252,5 +252,11 @@ func (s *Store) AddsData(command []byte) bool {
 		return false
 	}
 	old, exists := s.items.Get(c.Key)
-	return !exists || len(c.Value) >= len(old.Value)
+	return !exists || needsSpace(len(c.Value)-len(old.Value), command)
+}
+
+// needsSpace reports whether a full disk must refuse a command that changes the size of the state by `added` bytes. A command that keeps
+// the size can be repeated for ever, and fills the log. Only a small one passes, such as the renewal of a lock: it costs about as much as a delete.
+func needsSpace(added int, command []byte) bool {
+	return added > 0 || added == 0 && len(command) > 2*KeyBytesMax
 }

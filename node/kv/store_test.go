@@ -338,7 +338,8 @@ func TestOnlyCommandsThatMayMakeTheStateLargerAddData(t *testing.T) {
 		adds    bool
 	}{
 		{Command{Op: Put, Key: "new"}, true},
-		{Command{Op: Put, Key: "k", Value: []byte("same")}, true},
+		{Command{Op: Put, Key: "k", Value: []byte("same")}, false},
+		{Command{Op: Put, Key: "k", Value: []byte("longer")}, true},
 		{Command{Op: Put, Key: "k", Value: []byte("few")}, false},
 		{Command{Op: Delete, Key: "k"}, false},
 		{Command{Op: Delete, Key: "k", IdempotencyKey: "new"}, false},

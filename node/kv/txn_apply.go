@@ -1,6 +1,8 @@
 package kv
 
 import (
+	"slices"
+
 	"bytes"
 
 	"raftlab/raft"
@@ -88,22 +90,41 @@ func (c *Condition) holds(item *Item, exists bool) bool {
 	return !exists
 }
 
-// addsData is AddsData for a transaction. It returns true if any step may make the state larger, because the conditions can change before
+// addsData is AddsData for a transaction. It returns true if Then or Else makes the state larger, because the conditions can change before
 // the transaction is applied.
-func (s *Store) addsData(t *Txn) bool {
+func (s *Store) addsData(t *Txn, command []byte) bool {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	if _, repeated := s.sessions.byKey.Get(t.IdempotencyKey); repeated {
 		return false
 	}
+	puts := func(step Step) bool { return step.Op == Put }
 	for _, steps := range [][]Step{t.Then, t.Else} {
-		for i := range steps {
-			if old, exists := s.items.Get(steps[i].Key); steps[i].Op == Put && (!exists || len(steps[i].Value) >= len(old.Value)) {
-				return true
-			}
+		if slices.ContainsFunc(steps, puts) && needsSpace(s.addedBytes(steps), command) {
+			return true
 		}
 	}
 	return false
+}
+
+// addedBytes returns by how much the steps make a snapshot larger. Only the last write of each key counts.
+func (s *state) addedBytes(steps []Step) (added int) {
+	const fieldsBytes = 2 + 1 + 8 + 4 // of an item in a snapshot, without key, content type and value
+	written := map[string]bool{}
+	for i := len(steps) - 1; i >= 0; i-- {
+		step := &steps[i]
+		if step.Op == Get || written[step.Key] {
+			continue
+		}
+		written[step.Key] = true
+		if step.Op == Put {
+			added += fieldsBytes + len(step.Key) + len(step.Value)
+		}
+		if old, exists := s.items.Get(step.Key); exists {
+			added -= fieldsBytes + len(step.Key) + len(old.Value)
+		}
+	}
+	return added
 }
 
 // replace writes an item, or deletes the key if item is nil.

@@ -246,6 +246,8 @@ func TestOnlyTransactionsThatMayMakeTheStateLargerAddData(t *testing.T) {
 		{Txn{Then: []Step{{Op: Delete, Key: "k"}, {Op: Get, Key: "k"}}}, false},
 		{Txn{Then: []Step{{Op: Put, Key: "k", Value: []byte("few")}}}, false},
 		{Txn{Then: []Step{{Op: Delete, Key: "k"}}, Else: []Step{{Op: Put, Key: "other"}}}, true},
+		{Txn{Then: []Step{{Op: Delete, Key: "k"}, {Op: Put, Key: "l", Value: []byte("1")}}}, false},
+		{Txn{Then: []Step{{Op: Delete, Key: "k"}, {Op: Delete, Key: "k"}, {Op: Put, Key: "l", Value: []byte("longer")}}}, true},
 		{done, false},
 	} {
 		if got := s.AddsData(encodeTxn(t, c.txn)); got != c.adds {

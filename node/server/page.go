@@ -9,8 +9,8 @@ import (
 	"regexp"
 	"strings"
 
-	"raftlab/node/founding"
 	"raftlab/node/server/live"
+	"raftlab/node/storage/lineage"
 	"raftlab/node/transport"
 )
 
@@ -105,7 +105,7 @@ func homeText(r homeReply) string {
 
 func (r statusReply) roleWords() string {
 	switch {
-	case founding.IsReplaced(r.Outdated):
+	case lineage.IsReplaced(r.Outdated):
 		return r.Role + " (refused: its cluster was replaced)"
 	case r.Outdated != "":
 		return r.Role + " (refused: its data directory is an older copy)"

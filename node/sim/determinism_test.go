@@ -65,7 +65,7 @@ var harmless = map[string]string{
 	"node/storage/vfs/space.go: iterates in random order over the map d.names":    "the loop only computes a sum",
 	"node/storage/vfs/powercut.go: iterates in random order over the map m.dirs":  "the loops treat each directory and file independently of the others",
 	"node/storage/vfs/powercut.go: iterates in random order over the map d.names": "the loops treat each file independently of the others",
-	"node/storage/restore.go: calls time.Now":                                     "the call is in RestoreAhead, which the simulator does not use",
+	"node/storage/restore.go: calls time.Now":                                     "the call is for restore and recover, which the simulator does not use",
 	"raft/clone.go: iterates in random order over the map r.lead.progress":        "the order of the elements does not matter",
 	"raft/invariants.go: iterates in random order over the map r.lead.progress":   "the loop only checks each element, and a violation ends the run",
 	"raft/replication.go: iterates in random order over the map r.lead.progress":  "the order of the elements does not matter",

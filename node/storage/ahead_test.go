@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"io"
+	"path/filepath"
 	"testing"
 	"testing/iotest"
 	"time"
@@ -111,5 +112,19 @@ func TestARestoredNodeKnowsTheClusterAndTheLevelOfItsBackup(t *testing.T) {
 		if p.Includes(c.cluster, c.last) != c.replaced {
 			t.Errorf("%s counts as replaced: %t, want %t", name, !c.replaced, c.replaced)
 		}
+	}
+}
+
+func TestRecoverUsesTheReservedSpaceOfAFullDisk(t *testing.T) {
+	disk := survivor(t, 20)
+	store, err := snapshot.Open(disk, filepath.Join(dir, wal.SnapshotDir))
+	must(t, err)
+	must(t, store.Reserve(1<<20, 0))
+	disk.Resize(1 << 30)
+	space, err := disk.Space("")
+	must(t, err)
+	disk.Resize(space.Total - space.Free)
+	if _, err := RecoverAhead(disk, dir, "n2:9000", 901, kv.New(), false); err != nil {
+		t.Error(err)
 	}
 }

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
-	"time"
 
 	"raftlab/node/storage/lineage"
 	"raftlab/node/storage/snapshot"
@@ -88,9 +87,12 @@ func recoverDirectory(fsys vfs.FS, dir, address string, cluster raft.ClusterID, 
 			return r, err
 		}
 	}
+	if err := store.Reserve(0, 0); err != nil { // the disk may be full; the node reserves the space again when it starts
+		return r, err
+	}
 	succession := lineage.Succession{Old: r.OldCluster, New: cluster, Members: r.Old, Address: address}
 	if ahead != nil {
-		succession.New, succession.First = lineage.SuccessorID(r.OldCluster, cluster), indexAhead(next.Index, time.Now())
+		succession.New, succession.First = lineage.SuccessorID(r.OldCluster, cluster), firstIndex(next.Index)
 	}
 	r.Cluster = succession.New
 	if err := succession.Write(fsys, filepath.Join(dir, wal.SnapshotDir)); err != nil {

@@ -40,10 +40,13 @@ func RestoreAhead(fsys vfs.FS, dir string, id wal.Identity, backup io.ReadSeeker
 
 // skipAhead moves the snapshot and the machine to the first index of a new cluster, and returns a function that writes the state.
 func skipAhead(s *raft.Snapshot, machine Renumberer) func(io.Writer) error {
-	s.Index = indexAhead(s.Index, time.Now())
+	s.Index = firstIndex(s.Index)
 	machine.SkipTo(s.Index)
 	return machine.Freeze()
 }
+
+// firstIndex is indexAhead for the clock of this machine.
+func firstIndex(last raft.Index) raft.Index { return indexAhead(last, time.Now()) }
 
 // indexAhead returns the index at which a new cluster continues if its data ends at the index `last`. The old cluster may have gone on, and
 // its clients still have the indexes of these entries, as ETags and in Idempotency-Since. If the new cluster used these indexes again, it

@@ -5,7 +5,6 @@ import (
 	"io"
 	"path/filepath"
 
-	"raftlab/node/founding"
 	"raftlab/node/storage/lineage"
 	"raftlab/node/storage/snapshot"
 	"raftlab/node/storage/vfs"
@@ -36,7 +35,7 @@ func Verify(fsys vfs.FS, dir string, w io.Writer) error {
 	if err != nil {
 		return err
 	}
-	if founding.IsReplaced(refusal) {
+	if lineage.IsReplaced(refusal) {
 		fmt.Fprintf(w, "excluded     the cluster of this directory was replaced, so recover from a member of the new one; reason: %s\n", refusal)
 	} else if refusal != "" {
 		fmt.Fprintf(w, "excluded     the cluster refuses this directory as an older copy, so recover from another member; reason: %s\n", refusal)

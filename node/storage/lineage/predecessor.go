@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"raftlab/node/storage/vfs"
 	"raftlab/raft"
@@ -150,3 +151,13 @@ func (s *Store) EndPredecessor() error {
 	s.predecessor.Store(&next)
 	return next.Write(s.fs, s.dir)
 }
+
+const replacedWords = "raftd restore or raftd recover has replaced cluster"
+
+// ReplacedReason returns the reason with which the first node of a new cluster, at the given address, excludes a node of the old one.
+func ReplacedReason(old, successor raft.ClusterID, address string) string {
+	return fmt.Sprintf("%s %v with cluster %v at %s", replacedWords, old, successor, address)
+}
+
+// IsReplaced reports whether the reason for an exclusion is a ReplacedReason. All releases store only the reason in the data directory.
+func IsReplaced(reason string) bool { return strings.Contains(reason, replacedWords) }
