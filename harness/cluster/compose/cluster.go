@@ -111,6 +111,9 @@ func Start(ctx context.Context, system harness.System, o Options) (*Cluster, err
 		}
 	}
 	c := &Cluster{project: o.Project, runID: o.RunID}
+	tell := waitsFor(system)
+	defer tell(nil)
+	tell(fixed("docker compose reads the project"))
 	if o.Project == "" {
 		if err := c.find(ctx, o); err != nil {
 			return nil, err
@@ -119,7 +122,7 @@ func Start(ctx context.Context, system harness.System, o Options) (*Cluster, err
 	nodes := docker.Adoption{Project: c.project, Services: o.Nodes, Port: o.Port, Ports: o.Ports, RunID: o.RunID, AgentImage: o.AgentImage}
 	var err error
 	if c.started {
-		err = c.startProject(ctx, o, nodes, waitsFor(system))
+		err = c.startProject(ctx, o, nodes, tell)
 	} else {
 		err = errors.Join(docker.CheckUnused(ctx, c.project, c.runID), checkHealed(ctx, c.project))
 	}
@@ -156,7 +159,7 @@ func (c *Cluster) keepLogs(ctx context.Context, o Options) error {
 
 // startProject starts a new copy of the project. It returns an error before any container runs if a node is not in the file, or if
 // the copy could change the user's data.
-func (c *Cluster) startProject(ctx context.Context, o Options, nodes docker.Adoption, waitsFor func(describe)) error {
+func (c *Cluster) startProject(ctx context.Context, o Options, nodes docker.Adoption, tell func(describe)) error {
 	config, err := c.command.resolve(ctx)
 	if err != nil {
 		return err
@@ -171,12 +174,12 @@ func (c *Cluster) startProject(ctx context.Context, o Options, nodes docker.Adop
 		return err
 	}
 	if o.Build { // without the name of the copy, so that the images belong to the user's project
-		waitsFor(fixed("docker compose builds the images"))
+		tell(fixed("docker compose builds the images"))
 		if _, err := c.command.run(ctx, "build"); err != nil {
 			return err
 		}
 	}
-	waitsFor(fixed("docker compose pulls the images and creates the containers"))
+	tell(fixed("docker compose pulls the images and creates the containers"))
 	up := []string{"--project-name", c.project, "up"}
 	if _, err := c.command.run(ctx, append(up, "--no-start")...); err != nil {
 		if stopped, _ := c.command.run(ctx, "ps", "--all", "--quiet"); strings.TrimSpace(stopped) != "" {
@@ -188,7 +191,7 @@ func (c *Cluster) startProject(ctx context.Context, o Options, nodes docker.Adop
 		return err
 	}
 	c.ran = true
-	waitsFor(fixed("docker compose starts the containers, and waits for the conditions in depends_on"))
+	tell(fixed("docker compose starts the containers, and waits for the conditions in depends_on"))
 	_, err = c.command.run(ctx, append(up, "--detach")...)
 	return err
 }

@@ -36,9 +36,7 @@ const healthInterval = 250 * time.Millisecond
 func (c *Cluster) awaitReady(ctx context.Context, system harness.System, o Options, timeout time.Duration) error {
 	limited, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	tell := waitsFor(system)
-	defer tell(nil)
-	tell(func(ctx context.Context) string { return c.unready(ctx, system) })
+	waitsFor(system)(func(ctx context.Context) string { return c.unready(ctx, system) })
 	for h := (health{ended: true}); ; {
 		if h.ended {
 			if err := c.awaitPorts(limited, system, o); err != nil {

@@ -85,8 +85,10 @@ def means(address, node, endpoints):
         if address in described[-1]["addresses"]:
             return False
     # For any other name, such as that of the container: a replica that is connected to the address has the replication id of its owner.
+    # A replica that feeds another one passes on the id of its primary, so the id proves nothing then.
+    chained = any(other["role"] != "master" and other.get("connected_slaves", "0") != "0" for other in described)
     for replica in described:
-        if replica.get("master_link_status") == "up" and f"{replica['master_host']}:{replica['master_port']}" == address:
+        if not chained and replica.get("master_link_status") == "up" and f"{replica['master_host']}:{replica['master_port']}" == address:
             return me["role"] == "master" and me["master_replid"] == replica["master_replid"]
     raise Refused(f"Sentinel calls the primary {address}, but no node that answers has this address, and no replica is connected to it")
 
