@@ -40,6 +40,8 @@ func (r Run) anomaly() *judge.Cause {
 	var o judge.Options
 	if _, err := transactions.ParseLevel(r.Checks[0].Name); err == nil {
 		o.Level = r.Checks[0].Name
+	} else if r.Checks[0].Name != workload.Transactions.Checkers[0].Name {
+		return nil // the test has a checker of its own
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), drawWithin)
 	defer cancel()

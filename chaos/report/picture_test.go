@@ -19,17 +19,17 @@ func TestTheReportOfARunDrawsTheTransactionsThatFailedItsCheck(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for reason, drawings := range map[string]int{judged.Reason: 1, "no leader for 20 s": 0} {
-		r.Checks = []Check{{Name: "a check", Verdict: Fail, Reason: reason}}
+	for name, drawings := range map[string]int{"strictly serializable": 1, "strong-snapshot-isolation": 1, "availability": 0} {
+		r.Checks = []Check{{Name: name, Verdict: Fail, Reason: judged.Reason}}
 		var page bytes.Buffer
 		if err := r.HTML(&page); err != nil {
 			t.Fatal(err)
 		}
 		if headline := "<h1>A transaction read an old value.</h1>"; strings.Contains(page.String(), headline) != (drawings == 1) {
-			t.Errorf("a run that failed with %q must have the headline %s only if it is a stale read", reason, headline)
+			t.Errorf("a run that failed the check %q must have the headline %s only if it is a stale read", name, headline)
 		}
 		if n := strings.Count(page.String(), `src="data:image/svg&#43;xml;base64,`); n != drawings {
-			t.Errorf("a run that failed with %q has %d drawings of transactions, not %d", reason, n, drawings)
+			t.Errorf("a run that failed the check %q has %d drawings of transactions, not %d", name, n, drawings)
 		}
 	}
 }

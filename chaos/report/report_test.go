@@ -41,7 +41,7 @@ func TestTheReportNamesThePlantedBugAndTheChecksThatDidNotApply(t *testing.T) {
 	r := passing(t)
 	r.Options["mutant"] = "local-read"
 	r.Checks = append(r.Checks, Check{Name: "log order", Verdict: Nothing, Reason: "the system reports no log positions"})
-	contains(t, rendered(t, r), "planted bug: local-read", "<dt>not checked</dt><dd>Log order: the system reports no log positions.")
+	contains(t, rendered(t, r), "planted bug: local-read", "<dt>not checked</dt><dd>1 check did not apply to this run, which is no finding: “log order”.", "the system reports no log positions")
 }
 
 func TestThePageShowsOperationsOfAnyWorkload(t *testing.T) {

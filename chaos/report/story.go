@@ -103,13 +103,14 @@ func (r Run) Story() Story {
 	for _, c := range r.Checks {
 		switch {
 		case c.Verdict == Nothing:
-			unchecked = append(unchecked, strings.TrimSuffix(c.Name+": "+c.Reason, ": "))
+			unchecked = append(unchecked, "“"+c.Name+"”")
 		case c.Verdict != Pass && c.Reason != "" && c.Name != explained:
 			s.Facts = append(s.Facts, Fact{Label: c.Name, Text: sentenced(c.Reason)})
 		}
 	}
 	if len(unchecked) > 0 {
-		s.Facts = append(s.Facts, Fact{Label: "not checked", Text: sentenced(strings.Join(unchecked, "; "))})
+		s.Facts = append(s.Facts, Fact{Label: "not checked", Text: fmt.Sprintf("%s did not apply to this run, which is no finding: %s. The table of checks says why.",
+			humanize.Count(len(unchecked), "check"), strings.Join(unchecked, ", "))})
 	}
 	return s
 }
@@ -164,9 +165,7 @@ func (r Run) violation() Story {
 			s.Facts = append(s.Facts, Fact{Label: "client", Text: FailureHint})
 		}
 	}
-	if text := missed.String(); text != "" {
-		s.Facts = append(s.Facts, Fact{Label: "missed writes", Text: sentenced(text)})
-	}
+	s.Facts = slices.Insert(s.Facts, 0, r.lostRegisters(missed, s.Headline == lostWrite))
 	if more := len(failing) - 1; more > 0 {
 		s.Facts = append(s.Facts, Fact{Label: "more", Text: fmt.Sprintf("%s failed too. The report has a drawing of each key.", humanize.Count(more, "other key"))})
 	}
@@ -176,9 +175,12 @@ func (r Run) violation() Story {
 // failed returns the story of a failed check other than "linearizable", such as "one leader per term".
 func (r Run) failed(c Check) Story {
 	s := Story{Headline: cmp.Or(anomalyHeadline(r.anomaly()), fmt.Sprintf("The check %q failed.", c.Name)), Lead: sentenced(c.Reason)}
+	if c == r.Checks[0] {
+		s.Facts = r.lostObjects()
+	}
 	for _, f := range r.Observed.Findings {
 		if string(f.Rule) == c.Name {
-			s.Facts = append(s.Facts, Fact{Label: "seen at", Text: clock(f.At) + ": " + f.Text}, r.faultsBetween(f.At, f.At), r.rolesAt(f.At))
+			s.Facts = append(s.Facts, Fact{Label: "seen at", Text: clock(f.At) + ": " + f.Text}, r.faultsBetween(f.At, f.At, f.At, "this was seen"), r.rolesAt(f.At))
 			break
 		}
 	}
@@ -215,7 +217,7 @@ func (r Run) facts(key string, e linearizability.Explanation) []Fact {
 	if len(ops) > 1 && e.Pattern != linearizability.Unordered {
 		facts = append(facts, Fact{Label: "time between", Text: timeBetween(first, ops[1:])})
 	}
-	return append(facts, r.faultsBetween(from, to), r.rolesAt(first.Call))
+	return append(facts, r.faultsBetween(from, to, first.Call, "① began"), r.rolesAt(first.Call))
 }
 
 // timeBetween describes the time from the end of the last successful operation in `others` to the start of `wrong`.
@@ -232,13 +234,14 @@ func timeBetween(wrong linearizability.Operation, others []linearizability.Opera
 	return fmt.Sprintf("%s returned at %s, %s before %s began.", upper(request(last)), clock(last.Return), Short(wrong.Call-last.Return), request(wrong))
 }
 
-func (r Run) faultsBetween(from, to time.Duration) Fact {
+// faultsBetween names the faults between two times. If there is none, it says how long the last one had ended before the event at `at`.
+func (r Run) faultsBetween(from, to, at time.Duration, event string) Fact {
 	faults := r.faultsDuring(from, to)
 	if len(faults) == 0 {
 		text := "No fault was active."
 		for _, f := range r.Faults {
 			if end := max(f.To, f.HealedAt); f.Done() && end < from {
-				text = fmt.Sprintf("No fault was active; #%d %s had ended %s earlier.", f.Number, f.Name(), Short(from-end))
+				text = fmt.Sprintf("No fault was active; #%d %s had ended at %s, %s before %s.", f.Number, f.Name(), clock(end), Short(at-end), event)
 			}
 		}
 		return Fact{Label: "fault", Text: text}
@@ -362,6 +365,9 @@ func (r Run) sentence(op linearizability.Operation) string {
 		fmt.Fprintf(&b, ", returned %q after %s", reply(op), Short(op.Return-op.Call))
 	} else {
 		b.WriteString(", never returned")
+	}
+	if op.Error != "" {
+		fmt.Fprintf(&b, " with the error %.200q", op.Error)
 	}
 	if op.Attempts > 1 {
 		fmt.Fprintf(&b, ", sent %d times with one idempotency key", op.Attempts)

@@ -107,6 +107,31 @@ func TestAKeyThatDisappearsWhenAllNodesRestartIsNotBlamedOnAFailedDelete(t *test
 	}
 }
 
+func TestTheFirstScreenSaysWhetherWritesWereLostAndQuotesErrors(t *testing.T) {
+	read := func(value, phase string) linearizability.Operation {
+		return linearizability.Operation{Kind: linearizability.Get, Phase: phase, Result: linearizability.Result{Got: &value}}
+	}
+	put := func(value string) linearizability.Operation {
+		return linearizability.Operation{Kind: linearizability.Put, Value: value}
+	}
+	refused := put("v2")
+	refused.Outcome, refused.Error = linearizability.Failed, "disk is full"
+	for want, ops := range map[string][]linearizability.Operation{
+		"<dt>lost writes</dt><dd>Yes.":                {put("v1"), put("v2"), read("v1", harness.FinalReads)},
+		"<dt>lost writes</dt><dd>None found":          {put("v1"), put("v2"), read("v1", ""), read("v2", harness.FinalReads)},
+		"<dt>lost writes</dt><dd>Not known":           {put("v1"), put("v2"), read("v1", "")},
+		"with the error &#34;disk is full&#34;.</dd>": {put("v1"), refused, read("v2", "")},
+	} {
+		m := newMaker()
+		for i, op := range ops {
+			op.Process, op.Client, op.Node, op.Key, op.Call = i, i, "n1", "kx", time.Duration(i+1)*second
+			op.Return = op.Call + ms
+			m.add(op)
+		}
+		contains(t, rendered(t, m.run(t)), want)
+	}
+}
+
 func TestTheClientIsNotBlamedIfAnotherViolationProvesThatTheSystemIsFaulty(t *testing.T) {
 	for patterns, want := range map[[2]linearizability.Pattern]bool{
 		{linearizability.PhantomFailure, linearizability.WrongRefusal}: true,
@@ -142,7 +167,7 @@ func TestOperationsThatAreOnlyCloseInTimeAreNotCalledContradictions(t *testing.T
 	for _, f := range m.run(t).Story().Facts {
 		labels = append(labels, f.Label)
 	}
-	if got, want := strings.Join(labels, ", "), "① wrong reply, ② nearby, ③ nearby, ④ nearby, ⑤ nearby, fault, node roles"; got != want {
+	if got, want := strings.Join(labels, ", "), "lost writes, ① wrong reply, ② nearby, ③ nearby, ④ nearby, ⑤ nearby, fault, node roles"; got != want {
 		t.Errorf("the facts have the labels %s; want %s", got, want)
 	}
 }
@@ -150,10 +175,10 @@ func TestOperationsThatAreOnlyCloseInTimeAreNotCalledContradictions(t *testing.T
 func TestAFaultIsActiveUntilItsHealIsComplete(t *testing.T) {
 	r := violating(t)
 	r.Faults[0].To, r.Faults[0].HealedAt = 5*second, 7*second
-	if got, want := r.faultsBetween(6*second, 6*second).Text, "#1 partition leader (n1, the leader of term 2) from 4.000 s to 5.000 s, completely healed at 7.000 s; verified: "; !strings.HasPrefix(got, want) {
+	if got, want := r.faultsBetween(6*second, 6*second, 6*second, "").Text, "#1 partition leader (n1, the leader of term 2) from 4.000 s to 5.000 s, completely healed at 7.000 s; verified: "; !strings.HasPrefix(got, want) {
 		t.Errorf("at 6 s, the report says %q; want %q", got, want)
 	}
-	if got, want := r.faultsBetween(8*second, 8*second).Text, "No fault was active; #1 partition leader had ended 1.00 s earlier."; got != want {
+	if got, want := r.faultsBetween(8*second, 10*second, 9*second, "① began").Text, "No fault was active; #1 partition leader had ended at 7.000 s, 2.00 s before ① began."; got != want {
 		t.Errorf("at 8 s, the report says %q; want %q", got, want)
 	}
 }
