@@ -46,7 +46,13 @@ func (o object) run(t testing.TB, n, keys int, seed uint64) []linearizability.Op
 	states := map[string]string{}
 	apply := func(op *linearizability.Operation) *string {
 		before := states[op.Key]
-		after, got := o.workload.Apply(before, *op)
+		var after string
+		var got *string
+		if o.workload.Apply != nil {
+			after, got = o.workload.Apply(before, *op)
+		} else {
+			after, got = applyRegister(before, op)
+		}
 		if o.change != nil {
 			after, got = o.change(*op, before, after, got)
 		}
@@ -110,6 +116,18 @@ func (o object) run(t testing.TB, n, keys int, seed uint64) []linearizability.Op
 	return ops
 }
 
+// applyRegister is Apply for registers. It also sets op.Swapped.
+func applyRegister(state string, op *linearizability.Operation) (string, *string) {
+	switch {
+	case op.Kind == linearizability.Get && state != "":
+		return state, &state
+	case op.Kind == linearizability.Get, op.Kind == linearizability.CAS && state != op.Expect:
+		return state, nil
+	}
+	op.Swapped = op.Kind == linearizability.CAS
+	return op.Value, nil
+}
+
 // worstFinding returns the worst finding of the workload's checkers.
 func worstFinding(t testing.TB, w Workload, ops []linearizability.Operation) linearizability.Finding {
 	t.Helper()
@@ -138,6 +156,27 @@ func TestCorrectHistoriesPass(t *testing.T) {
 				}
 				if f := worstFinding(t, w, ops); f.Verdict != linearizability.Pass {
 					t.Fatalf("seed %d: the checkers returned %+v for a correct history, want PASS", seed, f)
+				}
+			}
+		})
+	}
+}
+
+func TestFiftyClientsShareOneKeyAndTheCheckersStillDecide(t *testing.T) {
+	for _, w := range slices.DeleteFunc(All(), func(w Workload) bool { return w.Name == Banks.Name || w.Repeats }) {
+		t.Run(w.Name, func(t *testing.T) {
+			g, err := w.New(Config{Keys: 1})
+			if err != nil {
+				t.Fatal(err)
+			}
+			for client := range 50 {
+				if _, ok := g.Next(rand.New(rand.NewPCG(1, 1)), client); !ok {
+					t.Fatalf("client %d gets no operation while the others have one", client)
+				}
+			}
+			for seed := range uint64(3) {
+				if f := worstFinding(t, w, object{workload: w, clients: 50}.run(t, 600, 1, seed)); f.Verdict != linearizability.Pass {
+					t.Errorf("seed %d: the checkers returned %+v for a correct history, want PASS", seed, f)
 				}
 			}
 		})

@@ -17,8 +17,12 @@ type limits struct {
 	unknown    int // number of writes of unknown outcome after which a key is replaced
 }
 
-// searched keeps the history of each key small, for checkers that search for an order of the operations. The search time grows
-// exponentially with the number of open operations. An operation of unknown outcome stays open until the end of the history.
+// short keeps the history of each key short, so that a report can show it, and later writes hide few lost ones. Any number of clients can use
+// a key at the same time, because the checkers find the order of unique values without a search.
+var short = limits{operations: 100, unknown: 5}
+
+// searched is for the bank, whose checker searches for an order of the transfers. The search time grows exponentially with the number of open
+// operations. An operation of unknown outcome stays open until the end of the history.
 var searched = limits{clients: 5, operations: 100, unknown: 5}
 
 // generator chooses the key of each operation. When a key has reached its limits, generator uses a new key instead.

@@ -48,7 +48,7 @@ func applyCollection(state string, op linearizability.Operation) (string, *strin
 // newCollections generates operations on lists or sets, and adds each element only once.
 func newCollections(prefix string, add linearizability.Kind) func(Config) (Generator, error) {
 	return func(c Config) (Generator, error) {
-		g := &generator{prefix: prefix, limits: searched, last: linearizability.Operation{Kind: Read}, reads: true}
+		g := &generator{prefix: prefix, limits: short, last: linearizability.Operation{Kind: Read}, reads: true}
 		g.choose = func(r *rand.Rand, client int, _ *key) linearizability.Operation {
 			if r.IntN(2) == 0 {
 				return g.last

@@ -40,7 +40,7 @@ var weights = map[linearizability.Kind]int{linearizability.Get: 4, linearizabili
 func newRegisters(once bool) func(Config) (Generator, error) {
 	return func(c Config) (Generator, error) {
 		functions := slices.DeleteFunc(slices.Clone(registerFunctions), func(f linearizability.Kind) bool { return c.require(f) != nil })
-		return c.generator(registers(searched, functions, once), linearizability.Put)
+		return c.generator(registers(short, functions, once), linearizability.Put)
 	}
 }
 

@@ -44,7 +44,7 @@ var (
 	txnKeys      = []string{"a", "b", "c", "d", "e"}
 	txnStepsMax  = 4
 	txnGroups    = 2 // few groups, so that many transactions use the same keys at the same time
-	txnGroupSize = limits{clients: 8, operations: 200, unknown: 20}
+	txnGroupSize = limits{operations: 200, unknown: 20}
 )
 
 // step is one read or write of a transaction: its function, its key, and the value or result.
