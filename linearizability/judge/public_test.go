@@ -18,7 +18,7 @@ import (
 )
 
 // TestPublicHistoriesGetTheVerdictOfTheirSource judges the histories in the directory RAFTLAB_HISTORIES, which has a subdirectory for
-// each source. The README of the package linearizability lists public sources. The right verdict is in results.edn, in the names of the
+// each source. The variable `published` lists public sources. The right verdict is in results.edn, in the names of the
 // directories (good and bad, as in Knossos), in the names of the files (-ok and -bad, as in porcupine), at the end of jepsen.log, or in
 // test.sh of elle-cli.
 func TestPublicHistoriesGetTheVerdictOfTheirSource(t *testing.T) {
@@ -55,7 +55,7 @@ func TestPublicHistoriesGetTheVerdictOfTheirSource(t *testing.T) {
 		case r.Verdict == want:
 			result = "right"
 		case strings.Contains(path, "/rw-register") && refutes(t, path, r.Verdict):
-			result = "right, the solver refutes the source"
+			result = refuted
 		}
 		if table[source] == nil {
 			table[source] = map[string]int{}
@@ -74,6 +74,52 @@ func TestPublicHistoriesGetTheVerdictOfTheirSource(t *testing.T) {
 	}
 	for _, source := range slices.Sorted(maps.Keys(table)) {
 		t.Log(source, fmt.Sprint(table[source]))
+		if err := enoughRight(source, table[source]); err != nil {
+			t.Error(err)
+		}
+	}
+}
+
+// published are the results of the public sources at these commits, without files of more than 4 MiB: how many verdicts are right, and how many
+// histories stay UNKNOWN or are refused. Those contain no successful read or write, are contradicted only by reads of nil, or have
+// functions of their own.
+var published = map[string]struct {
+	commit           string
+	right, undecided int
+}{
+	"anishathalye+porcupine":    {"v1.3.1", 108, 0},
+	"jepsen-io+knossos":         {"9b2c79e9", 117, 5},
+	"ligurio+elle-cli":          {"0e3fd6ea", 21, 4},
+	"jepsen-io+elle":            {"ccdee6fa", 3, 0},
+	"jepsen-io+postgres":        {"4b8eea42", 1, 0},
+	"jasonqiu98+GRAIL-artifact": {"9172e078", 276, 0},
+	"Howieboss02+CS4720_jepsen_linearizability_checking": {"4fd7c092", 17, 4},
+	"josehu07+jepsen.demo":                               {"fea5831b", 36, 8},
+	"sofastack+sofa-jraft-jepsen":                        {"c360d7f7", 44, 0},
+	"SungHoHong2+Jepsen-IO-Experiment":                   {"060e1a82", 36, 2},
+	"Doommius+Master_Thesis_Service_Fabric_Jepsen":       {"c0621e67", 2, 0},
+	"pankajads+maelstrom_test":                           {"5698ec4d", 3, 0},
+}
+
+// enoughRight returns an error if a source has fewer right verdicts or more undecided histories than published. A source that is not
+// published must have no undecided history.
+func enoughRight(source string, results map[string]int) error {
+	want := published[source]
+	right, undecided := results["right"]+results[refuted], results["unknown"]+results["refused"]
+	if right < want.right || undecided > want.undecided {
+		return fmt.Errorf("%s has %d right verdicts and %d undecided histories, want at least %d and at most %d (commit %q)",
+			source, right, undecided, want.right, want.undecided, want.commit)
+	}
+	return nil
+}
+
+const refuted = "right, the solver refutes the source"
+
+func TestThePublicHistoriesFailIfRightVerdictsBecomeUndecided(t *testing.T) {
+	for _, results := range []map[string]int{{"refused": 3}, {"unknown": 3}, {"source has no verdict": 3}, {"right": 3, "unknown": 1}} {
+		if enoughRight("jepsen-io+elle", results) == nil {
+			t.Errorf("the results %v are accepted for a source with three right verdicts", results)
+		}
 	}
 }
 
