@@ -21,6 +21,8 @@ import (
 	"raftlab/harness/testenv"
 )
 
+const memoryFull = `"error":"memory_full"`
+
 // limited is a cluster of three containers with a limit of memory and no swap. The nodes listen on loopback, because a proxy of Docker
 // would buffer the replies to slow readers.
 type limited struct {
@@ -72,7 +74,7 @@ func outgrow(c *limited, valueBytes int) {
 				done.Go(func() {
 					for !t.Failed() {
 						method, path, body := write(written.Add(1))
-						if strings.Contains(c.ask(node%3, method, path, body), "memory_full") {
+						if strings.Contains(c.ask(node%3, method, path, body), memoryFull) {
 							return
 						}
 					}
@@ -135,7 +137,7 @@ func startLimited(t *testing.T, megabytes int) *limited {
 	t.Cleanup(func() {
 		for node := range 3 {
 			if t.Failed() {
-				log, _ := exec.Command("docker", "logs", "--tail", "15", c.container(node)).CombinedOutput()
+				log, _ := exec.Command("docker", "logs", "--tail", "8", c.container(node)).CombinedOutput()
 				t.Logf("log of node %d:\n%s", node, log)
 			}
 			exec.Command("docker", "rm", "--force", "--volumes", c.container(node)).Run()
@@ -189,7 +191,7 @@ func (c *limited) ask(node int, method, path, body string) string {
 		}
 		reply, _ := io.ReadAll(response.Body)
 		response.Body.Close()
-		if last = string(reply); response.StatusCode == http.StatusOK || strings.Contains(last, "memory_full") {
+		if last = string(reply); response.StatusCode == http.StatusOK || strings.Contains(last, memoryFull) {
 			return last
 		}
 	}
@@ -200,7 +202,7 @@ func (c *limited) ask(node int, method, path, body string) string {
 func (c *limited) must(node int, method, path, body string) string {
 	c.t.Helper()
 	reply := c.ask(node, method, path, body)
-	if c.t.Failed() || strings.Contains(reply, `"memory_full"`) {
+	if c.t.Failed() || strings.Contains(reply, memoryFull) {
 		c.t.Fatalf("%s %s failed: %.300s", method, path, reply)
 	}
 	return reply

@@ -76,7 +76,7 @@ func (l *limits) fitInto(heap int64) {
 	}
 	lower(&l.snapshot, part(8))
 	lower(&l.entries, part(8)/128)
-	lower(&l.tail, part(32))
+	lower(&l.tail, part(16))
 	lower(&l.uncommitted, part(12))
 	lower(&l.inflight, part(32))
 	lower(&l.bodies, part(48))
