@@ -48,15 +48,15 @@ type Able interface {
 }
 
 // Restricted is a running Cluster that reports which actions it cannot perform, for example because the user lacks a permission. A
-// Backend that knows this before the start should implement Able instead.
+// Backend that knows this before the start should have a table of Abilities instead.
 type Restricted interface {
 	// Can(a) returns nil if the cluster can perform the action `a`, and otherwise an error that wraps ErrUnsupported. The
 	// call does not change the cluster, and is allowed before the cluster runs.
 	Can(a Ability) error
 }
 
-// offers says for each Ability which optional interface of a Cluster performs it. Some clusters have the interface, but also say that
-// their options or their machine prevent the action.
+// offers says for each Ability which optional interface of a Cluster performs it. It serves only clusters without a table of Abilities.
+// Some of them have the interface, but also say that their options or their machine prevent the action.
 var offers = map[Ability]func(Cluster) (offered bool, err error){
 	Kill: with[Killer](nil), KillInSnapshot: with[Killer](nil), Pause: with[Pauser](nil), Resize: with[ResizableCluster](nil),
 	Restart: func(c Cluster) (bool, error) {
@@ -95,8 +95,15 @@ func Relayed(c Cluster) bool {
 	return c.Backend() == "process" && !(ok && s.Separated())
 }
 
-// AbleOf says what a cluster can do that exists already.
-func AbleOf(c Cluster) Able { return running{c} }
+// AbleOf says what a cluster can do that exists already. A Declarer answers from its table, and another cluster by its optional interfaces.
+func AbleOf(c Cluster) Able {
+	if d, ok := c.(Declarer); ok {
+		if table := d.Abilities(); table.Cluster == c {
+			return table
+		}
+	}
+	return running{c}
+}
 
 type running struct{ Cluster }
 

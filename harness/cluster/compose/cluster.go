@@ -81,15 +81,6 @@ func (noDisks) Disks() error { return errNoDisks }
 
 var errNoDisks = fmt.Errorf("compose: %w: the containers of a compose project lack the simulated disk that disk faults need; use --backend docker with an image", harness.ErrUnsupported)
 
-// Can says whether the lab can perform an action on the containers of a project.
-func (Backend) Can(ctx context.Context, a harness.Ability) error {
-	switch a {
-	case harness.BreakDisks, harness.SimulateDisks, harness.DelaySyncs:
-		return errNoDisks
-	}
-	return docker.CanContainers(ctx, "compose", a)
-}
-
 var (
 	_ harness.Backend = Backend{}
 	_ harness.Able    = Backend{}

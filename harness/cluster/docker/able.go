@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"fmt"
+	"maps"
 	"time"
 
 	"raftlab/harness"
@@ -13,40 +14,59 @@ var _ harness.Able = Backend{}
 
 const diskCheckTimeout = 20 * time.Second
 
-// Can says whether clusters with these options can perform an action. For disk faults, it mounts a simulated disk in a new container, if
-// AgentImage is known.
-func (b Backend) Can(ctx context.Context, a harness.Ability) error {
-	switch a {
-	case harness.Resize:
-		return nil
-	case harness.ChangeBuild:
-		if b.OldImage == "" {
-			return fmt.Errorf("docker: there is no old build; set Options.OldImage (--image-old): %w", harness.ErrUnsupported)
-		}
-		return nil
-	case harness.BreakDisks, harness.SimulateDisks, harness.DelaySyncs, harness.FillDisks:
-		if !b.Disks {
-			return errNoDisks
-		}
-		if b.AgentImage == "" {
-			return nil
-		}
-		ctx, cancel := context.WithTimeout(ctx, diskCheckTimeout)
-		defer cancel()
-		b.RunID = "check-" + rand.Text() // a random name, because checks from other machines may use the same container engine
-		return CheckDisks(ctx, b.Options)
+// Can implements harness.Able.
+func (b Backend) Can(ctx context.Context, a harness.Ability) error { return b.Abilities().Can(ctx, a) }
+
+// Abilities says what clusters with these options can do. If AgentImage is known, the probe for disk faults mounts a simulated disk in a
+// new container.
+func (b Backend) Abilities() harness.Abilities {
+	if b.AgentImage == "" {
+		return b.abilities(nil)
 	}
-	return CanContainers(ctx, "docker", a)
+	return b.abilities(b.probeDisks)
 }
 
-// CanContainers says whether the lab can perform an action on containers that it did not create, for example those of a compose project.
-func CanContainers(ctx context.Context, backend string, a harness.Ability) error {
-	switch a {
-	case harness.Kill, harness.KillInSnapshot, harness.Restart, harness.Pause, harness.LimitCPU, harness.LimitMemory,
-		harness.CutLinks, harness.DirectLinks, harness.ShapeLinks, harness.MixPackets, harness.BreakLinks, harness.SelectPorts, harness.DisturbClients, harness.ChangeNames:
-		return nil
-	case harness.ChangeClocks:
-		return canChangeClocks(ctx)
+// Abilities is the table of the backend. The disks of a cluster need no probe, because its nodes have started on them.
+func (c *Cluster) Abilities() harness.Abilities {
+	table := Backend{c.options}.abilities(nil)
+	table.Cluster = c
+	return table
+}
+
+func (b Backend) abilities(probeDisks func(context.Context) error) harness.Abilities {
+	build, disks := harness.Offer{}, harness.Offer{Probe: probeDisks}
+	if b.OldImage == "" {
+		build.Unset = fmt.Errorf("docker: there is no old build; set Options.OldImage (--image-old): %w", harness.ErrUnsupported)
 	}
-	return harness.Cannot(backend, a)
+	if !b.Disks {
+		disks.Unset = errNoDisks
+	}
+	table := ContainerAbilities("docker")
+	maps.Copy(table.Offers, map[harness.Ability]harness.Offer{
+		harness.Resize: {}, harness.ChangeBuild: build,
+		harness.BreakDisks: disks, harness.SimulateDisks: disks, harness.DelaySyncs: disks, harness.FillDisks: disks,
+	})
+	return table
+}
+
+func (b Backend) probeDisks(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, diskCheckTimeout)
+	defer cancel()
+	b.RunID = "check-" + rand.Text() // a random name, because checks from other machines may use the same container engine
+	return CheckDisks(ctx, b.Options)
+}
+
+// ContainerAbilities says what the lab can do with containers that it did not create, for example those of a compose project.
+func ContainerAbilities(backend string) harness.Abilities {
+	return harness.Abilities{Backend: backend, Offers: map[harness.Ability]harness.Offer{
+		harness.Kill: {}, harness.KillInSnapshot: {}, harness.Restart: {}, harness.Pause: {}, harness.LimitCPU: {}, harness.LimitMemory: {},
+		harness.CutLinks: {}, harness.DirectLinks: {}, harness.ShapeLinks: {}, harness.MixPackets: {}, harness.BreakLinks: {},
+		harness.SelectPorts: {}, harness.DisturbClients: {}, harness.ChangeNames: {},
+		harness.ChangeClocks: {Probe: canChangeClocks},
+	}}
+}
+
+// CanContainers answers from ContainerAbilities.
+func CanContainers(ctx context.Context, backend string, a harness.Ability) error {
+	return ContainerAbilities(backend).Can(ctx, a)
 }

@@ -140,12 +140,7 @@ func (e *engine) give(ctx context.Context, id, directory string, files ...file) 
 	return nil
 }
 
-func (c *Cluster) Disks() error {
-	if !c.options.Disks {
-		return errNoDisks
-	}
-	return nil
-}
+func (c *Cluster) Disks() error { return c.Abilities().Can(context.Background(), harness.BreakDisks) }
 
 var errNoDisks = fmt.Errorf("docker: the nodes have no simulated disks, because Options.Disks is not set: %w", harness.ErrUnsupported)
 

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"raftlab/harness"
 )
@@ -57,62 +56,6 @@ func (k kubectl) may(ctx context.Context, permissions []string) error {
 		}
 		return err
 	})
-}
-
-const canTimeout = 30 * time.Second
-
-// Can is the answer of Backend.Can. It asks each question only once.
-func (c *Cluster) Can(a harness.Ability) error {
-	c.asking.Do(func() { c.able = harness.Remember(Backend{c.options}) })
-	return c.able.Can(context.Background(), a)
-}
-
-// Can says whether the lab can perform an action on the selected pods. For some actions, it asks the API server whether the user has the
-// permission.
-func (b Backend) Can(ctx context.Context, a harness.Ability) error {
-	ctx, cancel := context.WithTimeout(ctx, canTimeout)
-	defer cancel()
-	switch {
-	case a == harness.LimitCPU || a == harness.LimitMemory || a == harness.ChangeBuild || a == harness.FillDisks:
-		return harness.Cannot("kubernetes", a)
-	case a == harness.PowerOff && (b.PowerOff == "" || b.PowerOn == ""):
-		return fmt.Errorf("kubernetes: --power-off and --power-on must name the commands that turn a machine off and on: %w", harness.ErrUnsupported)
-	case a == harness.SimulateDisks:
-		return fmt.Errorf("kubernetes: this fault needs a simulated disk, on which the node must start; use --backend docker: %w", harness.ErrUnsupported)
-	case a == harness.Resize && !b.DeleteVolumes:
-		return fmt.Errorf("kubernetes: this fault deletes volumes of the pods; to allow this, set --delete-volumes: %w", harness.ErrUnsupported)
-	case a == harness.DelaySyncs:
-		a = harness.BreakDisks
-	}
-	amd64 := a == harness.BreakDisks || a == harness.ChangeClocks
-	if len(further[a]) == 0 && !amd64 {
-		return nil
-	}
-	k, err := connect(ctx, kubectl{context: b.Context, namespace: b.Namespace})
-	if err == nil {
-		err = k.may(ctx, further[a])
-	}
-	if err == nil && amd64 {
-		err = k.onAMD64(ctx)
-	}
-	if err != nil || a != harness.Kill && a != harness.Resize {
-		return err
-	}
-	found, err := k.pods(ctx, b.Selector)
-	for _, p := range found {
-		claims, err := p.claims()
-		if a == harness.Resize && err != nil {
-			return err
-		}
-		if a == harness.Resize && len(claims) == 0 {
-			return fmt.Errorf("kubernetes: pod %s has no PersistentVolumeClaim, so the lab cannot delete its data: %w", p.Metadata.Name, harness.ErrUnsupported)
-		}
-		if !p.keepsData() {
-			return fmt.Errorf("kubernetes: the fault crash would delete pod %s and its data, because the pod has no persistent volume; use the fault rolling, which keeps the pod: %w",
-				p.Metadata.Name, harness.ErrUnsupported)
-		}
-	}
-	return err
 }
 
 // onAMD64 returns an error if the API server runs on another type of processor. The other machines usually have the same type.

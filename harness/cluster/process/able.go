@@ -3,6 +3,7 @@ package process
 import (
 	"context"
 	"fmt"
+	"maps"
 
 	"raftlab/harness"
 	"raftlab/harness/cluster"
@@ -11,36 +12,46 @@ import (
 
 var _ harness.Able = Backend{}
 
-// Can says whether clusters with these options can perform an action. For disk faults, it mounts a simulated disk on this machine.
-func (b Backend) Can(ctx context.Context, a harness.Ability) error {
-	switch a {
-	case harness.Kill, harness.Restart, harness.Pause, harness.KillInSnapshot, harness.Resize, harness.CutLinks, harness.DisturbClients:
-		return nil
-	case harness.ChangeClocks:
-		return (*Cluster)(nil).CanChangeClocks()
-	case harness.ChangeBuild:
-		if b.OldBinary == "" {
-			return fmt.Errorf("process: there is no old build; set Options.OldBinary (--binary-old): %w", harness.ErrUnsupported)
-		}
-		return nil
-	case harness.BreakDisks, harness.SimulateDisks, harness.DelaySyncs:
-		if len(b.DiskAgent) == 0 {
-			return errNoDisks
-		}
-		return CheckDisks(ctx, b.DiskAgent)
-	case harness.DirectLinks:
-		if !b.Separate {
-			return fmt.Errorf("%w: the nodes do not connect to each other through the proxy of the lab; pass {proxy} to the nodes in Args or Env, or use containers, or in Go tests set process.Options.Separate, which needs root", harness.ErrUnsupported)
-		}
-		return nil
-	case harness.ShapeLinks, harness.MixPackets, harness.BreakLinks, harness.SelectPorts, harness.ChangeNames:
-		if b.Separate {
-			return errSlowLinks
-		}
-		needs := map[harness.Ability]harness.Shape{harness.MixPackets: {Reorder: 1}, harness.SelectPorts: {Port: 1}, harness.ChangeNames: {Names: "*"}}
-		return new(proxy.Network).CanShape(needs[a])
+// Can implements harness.Able.
+func (b Backend) Can(ctx context.Context, a harness.Ability) error { return b.Abilities().Can(ctx, a) }
+
+// Abilities says what clusters with these options can do. The probe for disk faults mounts a simulated disk on this machine.
+func (b Backend) Abilities() harness.Abilities {
+	return b.abilities(func(ctx context.Context) error { return CheckDisks(ctx, b.DiskAgent) })
+}
+
+// Abilities is the table of the backend. The disks of a cluster need no probe, because its nodes have started on them.
+func (c *Cluster) Abilities() harness.Abilities {
+	table := Backend{c.options}.abilities(nil)
+	table.Cluster = c
+	return table
+}
+
+func (b Backend) abilities(probeDisks func(context.Context) error) harness.Abilities {
+	var build, direct harness.Offer
+	disks := harness.Offer{Probe: probeDisks}
+	if b.OldBinary == "" {
+		build.Unset = fmt.Errorf("process: there is no old build; set Options.OldBinary (--binary-old): %w", harness.ErrUnsupported)
 	}
-	return harness.Cannot("process", a)
+	if len(b.DiskAgent) == 0 {
+		disks.Unset = errNoDisks
+	}
+	links := proxy.Abilities().Offers
+	if b.Separate {
+		for a := range links {
+			links[a] = harness.Offer{Unset: errSlowLinks}
+		}
+	} else {
+		direct.Unset = fmt.Errorf("%w: the nodes do not connect to each other through the proxy of the lab; pass {proxy} to the nodes in Args or Env, or use containers, or in Go tests set process.Options.Separate, which needs root", harness.ErrUnsupported)
+	}
+	offers := map[harness.Ability]harness.Offer{
+		harness.Kill: {}, harness.Restart: {}, harness.Pause: {}, harness.KillInSnapshot: {}, harness.Resize: {},
+		harness.ChangeBuild: build, harness.ChangeClocks: {Probe: probeClocks},
+		harness.CutLinks: {}, harness.DisturbClients: {}, harness.DirectLinks: direct,
+		harness.BreakDisks: disks, harness.SimulateDisks: disks, harness.DelaySyncs: disks,
+	}
+	maps.Copy(offers, links)
+	return harness.Abilities{Backend: "process", Offers: offers}
 }
 
 // Unstarted returns a cluster with the names of the nodes, but without processes.

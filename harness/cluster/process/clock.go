@@ -12,7 +12,9 @@ import (
 
 var _ harness.ClockChanger = (*Cluster)(nil)
 
-func (c *Cluster) CanChangeClocks() error {
+func (c *Cluster) CanChangeClocks() error { return probeClocks(context.Background()) }
+
+func probeClocks(context.Context) error {
 	if err := wallclock.Check(); err != nil {
 		return fmt.Errorf("%w: %w", harness.ErrUnsupported, err)
 	}

@@ -39,12 +39,7 @@ func (c *Cluster) onDisk(m *member, program harness.Spec) (harness.Spec, error) 
 // because Linux limits the path of a socket to 107 bytes.
 func (c *Cluster) socket(node string) string { return filepath.Join(c.sockets.Path(), node) }
 
-func (c *Cluster) Disks() error {
-	if len(c.options.DiskAgent) == 0 {
-		return errNoDisks
-	}
-	return nil
-}
+func (c *Cluster) Disks() error { return c.Abilities().Can(context.Background(), harness.BreakDisks) }
 
 var errNoDisks = fmt.Errorf("process: the nodes have no simulated disks, because Options.DiskAgent is not set: %w", harness.ErrUnsupported)
 

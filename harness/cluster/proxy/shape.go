@@ -38,20 +38,21 @@ func (n *Network) Shape(_ context.Context, links []harness.Link, s harness.Shape
 	return made, nil
 }
 
-// CanShape returns an error if s reorders or duplicates packets, because TCP hides such faults from the nodes. It also returns an error if s
-// selects a port, because the proxy forwards the connections to only one port of each node.
-func (n *Network) CanShape(s harness.Shape) error {
-	if s.Reorder > 0 || s.Duplicate > 0 {
-		return fmt.Errorf("proxy: TCP streams cannot be reordered or duplicated; use containers: %w", harness.ErrUnsupported)
+// Abilities says how a proxy can shape links, for the table of a backend.
+func Abilities() harness.Abilities {
+	never := func(why string) harness.Offer {
+		return harness.Offer{Never: fmt.Errorf("proxy: %s; use containers: %w", why, harness.ErrUnsupported)}
 	}
-	if s.Names != "" {
-		return fmt.Errorf("proxy: local processes ask the name server of this machine, which faults must not change; use containers: %w", harness.ErrUnsupported)
-	}
-	if s.Port != 0 {
-		return fmt.Errorf("proxy: the lab forwards the connections to only one port of each node, so faults cannot select a port; use containers: %w", harness.ErrUnsupported)
-	}
-	return nil
+	return harness.Abilities{Backend: "proxy", Offers: map[harness.Ability]harness.Offer{
+		harness.ShapeLinks: {}, harness.BreakLinks: {},
+		harness.MixPackets:  never("TCP streams cannot be reordered or duplicated"),
+		harness.ChangeNames: never("local processes ask the name server of this machine, which faults must not change"),
+		harness.SelectPorts: never("the lab forwards the connections to only one port of each node, so faults cannot select a port"),
+	}}
 }
+
+// CanShape answers from Abilities.
+func (n *Network) CanShape(s harness.Shape) error { return Abilities().CanShape(s) }
 
 func (s *shaping) Passed(context.Context) (map[harness.Link]harness.Passed, error) {
 	s.network.mu.Lock()

@@ -9,27 +9,36 @@ import (
 
 var _ harness.Able = Backend{}
 
-// Can refuses faults that need a real network, or disk calls that take time.
-func (b Backend) Can(_ context.Context, a harness.Ability) error {
-	switch a {
-	case harness.Kill, harness.Restart, harness.Pause, harness.Resize, harness.ChangeClocks, harness.CutLinks, harness.DirectLinks, harness.ShapeLinks:
-		return nil
-	case harness.MixPackets:
-		return new(network).CanShape(harness.Shape{Reorder: 1})
-	case harness.BreakLinks, harness.SelectPorts:
-		return new(network).CanShape(harness.Shape{Reset: 1})
-	case harness.ChangeNames:
-		return new(network).CanShape(harness.Shape{Names: "*"})
-	case harness.KillInSnapshot:
-		return fmt.Errorf("%w: in virtual time, writing a snapshot takes no time, so no kill can fall into it", harness.ErrUnsupported)
-	case harness.BreakDisks, harness.SimulateDisks, harness.DelaySyncs:
-		if !b.Disks {
-			return errNoDisks
-		}
-		if a == harness.DelaySyncs && !b.SlowDisks {
-			return fmt.Errorf("%w: in virtual time, an fsync can take time only if the node holds no lock meanwhile; if this is so, set virtual.Backend.SlowDisks", harness.ErrUnsupported)
-		}
-		return nil
+// Can implements harness.Able.
+func (b Backend) Can(ctx context.Context, a harness.Ability) error { return b.Abilities().Can(ctx, a) }
+
+// Abilities lacks faults that need a real network, or disk calls that take time.
+func (b Backend) Abilities() harness.Abilities {
+	var disks, syncs harness.Offer
+	switch {
+	case !b.Disks:
+		disks.Unset, syncs.Unset = errNoDisks, errNoDisks
+	case !b.SlowDisks:
+		syncs.Unset = fmt.Errorf("%w: in virtual time, an fsync can take time only if the node holds no lock meanwhile; if this is so, set virtual.Backend.SlowDisks", harness.ErrUnsupported)
 	}
-	return harness.Cannot("virtual", a)
+	never := func(why string) harness.Offer {
+		return harness.Offer{Never: fmt.Errorf("%s: %w", why, harness.ErrUnsupported)}
+	}
+	connections := never("in virtual time, faults cannot reset connections, end them after a number of bytes, or select a port; use processes or containers")
+	return harness.Abilities{Backend: "virtual", Offers: map[harness.Ability]harness.Offer{
+		harness.Kill: {}, harness.Restart: {}, harness.Pause: {}, harness.Resize: {}, harness.ChangeClocks: {},
+		harness.CutLinks: {}, harness.DirectLinks: {}, harness.ShapeLinks: {},
+		harness.BreakDisks: disks, harness.SimulateDisks: disks, harness.DelaySyncs: syncs,
+		harness.BreakLinks: connections, harness.SelectPorts: connections,
+		harness.MixPackets:     never("nodes in virtual time are connected by TCP streams, which never reorder or duplicate data"),
+		harness.ChangeNames:    never("in virtual time, nodes have no name servers; use containers"),
+		harness.KillInSnapshot: never("in virtual time, writing a snapshot takes no time, so no kill can fall into it"),
+	}}
+}
+
+// Abilities is the table of the backend.
+func (c *Cluster) Abilities() harness.Abilities {
+	table := c.backend.Abilities()
+	table.Cluster = c
+	return table
 }

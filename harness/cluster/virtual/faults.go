@@ -173,14 +173,8 @@ func (n *network) Shape(_ context.Context, links []harness.Link, shape harness.S
 }
 
 func (n *network) CanShape(s harness.Shape) error {
-	if s.Reorder+s.Duplicate > 0 {
-		return fmt.Errorf("nodes in virtual time are connected by TCP streams, which never reorder or duplicate data: %w", harness.ErrUnsupported)
-	}
-	if s.Names != "" {
-		return fmt.Errorf("in virtual time, nodes have no name servers; use containers: %w", harness.ErrUnsupported)
-	}
-	if s.Reset > 0 || s.EndAfter > 0 || s.Port != 0 {
-		return fmt.Errorf("in virtual time, faults cannot reset connections, end them after a number of bytes, or select a port; use processes or containers: %w", harness.ErrUnsupported)
+	if err := (Backend{}).Abilities().CanShape(s); err != nil { // no option changes what the network can do
+		return err
 	}
 	if s.Loss >= 1 {
 		return fmt.Errorf("a link that loses everything is a partition: %w", harness.ErrUnsupported)

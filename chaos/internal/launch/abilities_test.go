@@ -1,0 +1,142 @@
+package launch
+
+import (
+	"errors"
+	"flag"
+	"os"
+	"reflect"
+	"regexp"
+	"strings"
+	"testing"
+
+	"raftlab/chaos/fault"
+	"raftlab/harness"
+	"raftlab/harness/cluster/compose"
+	"raftlab/harness/cluster/docker"
+	"raftlab/harness/cluster/kubernetes"
+	"raftlab/harness/cluster/process"
+	"raftlab/harness/cluster/virtual"
+)
+
+var update = flag.Bool("update", false, "write the table of faults and backends into REFERENCE.md")
+
+// allBackends have no options set.
+var allBackends = []harness.Declarer{process.Backend{}, docker.Backend{}, compose.Backend{}, kubernetes.Backend{}, virtual.Backend{}}
+
+// cell says whether a backend can inject a fault with its default parameters.
+func cell(t *testing.T, table harness.Abilities, kind fault.Type) string {
+	if kind.Uses == nil {
+		return "yes"
+	}
+	needs, err := kind.Uses(fault.Fault{Kind: kind.Kind}, nil)
+	if err != nil {
+		t.Fatalf("%s: %v", kind.Kind, err)
+	}
+	answer := "yes"
+	for _, a := range needs {
+		switch offer, listed := table.Offers[a]; {
+		case !listed || offer.Never != nil:
+			return "no"
+		case offer.Unset != nil:
+			answer = "option"
+		}
+	}
+	return answer
+}
+
+func TestTheReferenceSaysWhichBackendHasWhichFault(t *testing.T) {
+	want := "| faults |"
+	for _, b := range allBackends {
+		want += " " + b.Abilities().Backend + " |"
+	}
+	head := want
+	want += "\n|---|" + strings.Repeat("---|", len(allBackends)) + "\n"
+	var rows []string
+	kinds := map[string][]string{} // by the cells of their row
+	for _, kind := range fault.Types() {
+		row := ""
+		for _, b := range allBackends {
+			row += " " + cell(t, b.Abilities(), kind) + " |"
+		}
+		if kinds[row] == nil {
+			rows = append(rows, row)
+		}
+		kinds[row] = append(kinds[row], "`"+string(kind.Kind)+"`")
+	}
+	for _, row := range rows {
+		want += "| " + strings.Join(kinds[row], ", ") + " |" + row + "\n"
+	}
+	const path = "../../REFERENCE.md"
+	page, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	got := regexp.MustCompile(`(?m)^\| faults \| process \|.*\n(\|.*\n)*`).FindString(string(page))
+	switch {
+	case got == "":
+		t.Fatalf("REFERENCE.md has no table that begins with %s", head)
+	case *update:
+		if err := os.WriteFile(path, []byte(strings.Replace(string(page), got, want, 1)), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	case got != want:
+		t.Errorf("run this test with -update; REFERENCE.md has\n%swant\n%s", got, want)
+	}
+}
+
+func TestEveryBackendRefusesAnAbilityThatItDoesNotList(t *testing.T) {
+	for _, b := range allBackends {
+		if err := b.(harness.Able).Can(t.Context(), "do something new"); !errors.Is(err, harness.ErrUnsupported) {
+			t.Errorf("%s answers %v, want a refusal", b.Abilities().Backend, err)
+		}
+	}
+}
+
+// Faults convert the cluster to the interface of an ability without a check.
+func TestEachClusterHasTheInterfacesOfTheAbilitiesInItsTable(t *testing.T) {
+	interfaces := map[reflect.Type][]harness.Ability{
+		reflect.TypeFor[harness.Killer]():           {harness.Kill, harness.KillInSnapshot, harness.Restart},
+		reflect.TypeFor[harness.Pauser]():           {harness.Pause},
+		reflect.TypeFor[harness.Upgrader]():         {harness.ChangeBuild},
+		reflect.TypeFor[harness.ClockChanger]():     {harness.ChangeClocks},
+		reflect.TypeFor[harness.Limiter]():          {harness.LimitCPU, harness.LimitMemory},
+		reflect.TypeFor[harness.ResizableCluster](): {harness.Resize},
+		reflect.TypeFor[harness.Machines]():         {harness.Drain, harness.PowerOff},
+		reflect.TypeFor[harness.Networker]():        {harness.CutLinks, harness.DirectLinks},
+		reflect.TypeFor[harness.Shaper]():           {harness.ShapeLinks, harness.MixPackets, harness.BreakLinks, harness.SelectPorts, harness.ChangeNames},
+		reflect.TypeFor[harness.Disker]():           {harness.BreakDisks, harness.SimulateDisks, harness.DelaySyncs},
+		reflect.TypeFor[harness.Filler]():           {harness.FillDisks},
+	}
+	for _, c := range []harness.Declarer{new(process.Cluster), new(docker.Cluster), new(compose.Cluster), new(kubernetes.Cluster), new(virtual.Cluster)} {
+		table := c.Abilities()
+		if _, own := harness.AbleOf(c.(harness.Cluster)).(harness.Abilities); !own {
+			t.Errorf("a cluster of %s does not answer from its table", table.Backend)
+		}
+		if _, sweeps := c.(harness.Sweeper); !sweeps {
+			t.Errorf("a cluster of %s cannot list what it leaves behind", table.Backend)
+		}
+		for needed, abilities := range interfaces {
+			for _, a := range abilities {
+				if offer, listed := table.Offers[a]; listed && offer.Never == nil && !reflect.TypeOf(c).Implements(needed) {
+					t.Errorf("%s offers to %s, but its cluster is no %v", table.Backend, a, needed)
+				}
+			}
+		}
+	}
+}
+
+// limited adds an ability to a cluster of the lab, as a user may do.
+type limited struct {
+	*process.Cluster
+	harness.Limiter
+}
+
+func TestATypeThatEmbedsAClusterCanAddAnAbility(t *testing.T) {
+	c := new(process.Cluster)
+	if err := harness.AbleOf(c).Can(t.Context(), harness.LimitCPU); !errors.Is(err, harness.ErrUnsupported) {
+		t.Errorf("local processes answer %v, want a refusal", err)
+	}
+	if err := harness.AbleOf(limited{Cluster: c}).Can(t.Context(), harness.LimitCPU); err != nil {
+		t.Errorf("the added ability is refused: %v", err)
+	}
+}
