@@ -11,6 +11,7 @@ import (
 )
 
 func TestACampaignRunsEverySeedOnce(t *testing.T) {
+	t.Parallel()
 	ran := invoke(t, nil, "campaign", "sim", "--seeds", "19", "--seed", "7", "--parallel", "1") // each part runs 2 seeds, except the last one, which runs 1
 	for _, says := range []string{"the simulator  19    0", "seeds       from 7", "never seen: ", "core hours", "PASS"} {
 		if ran.code != chaos.ExitPass || !strings.Contains(ran.stdout, says) {
@@ -34,6 +35,7 @@ esac
 `
 
 func TestACampaignRepeatsAPartThatFinishedInADeletedPod(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	if err := os.WriteFile(filepath.Join(dir, "kubectl"), []byte(losesAPart), 0o700); err != nil {
 		t.Fatal(err)
@@ -60,6 +62,7 @@ esac
 `
 
 func TestAnInterruptedCampaignWithAFailedRunExitsWithFail(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	if err := os.WriteFile(filepath.Join(dir, "kubectl"), []byte(interruptsACampaign), 0o700); err != nil {
 		t.Fatal(err)

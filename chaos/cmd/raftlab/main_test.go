@@ -285,7 +285,7 @@ func TestWithoutDockerARunInContainersEndsAtOnce(t *testing.T) {
 }
 
 func TestADryRunPrintsAScheduleThatParses(t *testing.T) {
-	first := invoke(t, nil, "run", "--seed", "7", "--dry-run")
+	first := call(t, "run", "--seed", "7", "--dry-run")
 	if first.code != 0 {
 		t.Fatal(first)
 	}
@@ -293,14 +293,14 @@ func TestADryRunPrintsAScheduleThatParses(t *testing.T) {
 	if err != nil || s.Seed != 7 || len(s.Events) != 3 {
 		t.Errorf("the parser read the printed schedule as %v (error %v); want seed 7 and 3 faults", s, err)
 	}
-	if again := invoke(t, nil, "run", "default", "--seed", "7", "--dry-run"); again.stdout != first.stdout {
+	if again := call(t, "run", "default", "--seed", "7", "--dry-run"); again.stdout != first.stdout {
 		t.Errorf("two dry runs with the same seed must print the same schedule, but printed\n%s\nand\n%s", first.stdout, again.stdout)
 	}
 }
 
 func TestASavedScheduleKeepsTheLoadOfItsScenario(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "mine.txt")
-	if err := os.WriteFile(file, []byte(invoke(t, nil, "run", "partition-leader", "--dry-run").stdout), 0o600); err != nil {
+	if err := os.WriteFile(file, []byte(call(t, "run", "partition-leader", "--dry-run").stdout), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	for flag, want := range map[string]string{
@@ -308,7 +308,7 @@ func TestASavedScheduleKeepsTheLoadOfItsScenario(t *testing.T) {
 		"--clients=16":  "load clients=16 keys=16 rate=600 at-leader=10\n",
 		"--at-leader=0": "load clients=32 keys=16 rate=600\n",
 	} {
-		if got := invoke(t, nil, "run", "--schedule", file, "--dry-run", flag); got.code != 0 || !strings.Contains(got.stdout, want) {
+		if got := call(t, "run", "--schedule", file, "--dry-run", flag); got.code != 0 || !strings.Contains(got.stdout, want) {
 			t.Errorf("the saved schedule with %s: exit code %d, want 0 and the line %q:\n%s%s", flag, got.code, want, got.stdout, got.stderr)
 		}
 	}
@@ -319,7 +319,7 @@ func TestAHandwrittenScheduleNeedsNoSeed(t *testing.T) {
 	if err := os.WriteFile(file, []byte("at 1s crash n1 for 2s\nend 5s\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	got := invoke(t, nil, "run", "--schedule", file, "--dry-run")
+	got := call(t, "run", "--schedule", file, "--dry-run")
 	command, saved, _ := strings.Cut(got.stdout, "\n")
 	s, err := schedule.ParseSchedule(strings.NewReader(saved))
 	if err != nil || !strings.HasPrefix(saved, "seed ") || !strings.Contains(command, fmt.Sprintf("--seed %d", s.Seed)) {
@@ -330,7 +330,7 @@ func TestAHandwrittenScheduleNeedsNoSeed(t *testing.T) {
 func TestADryRunSaysHowMuchLongerFaultsLastWithSlowElections(t *testing.T) {
 	const want = "\n# partitions, pauses and other faults at the leader last 18s longer, because an election takes 20s\nseed "
 	for flags, longer := range map[string]bool{"--election 20s": true, "--clients 9": false} {
-		said := invoke(t, nil, append([]string{"run", "partition-leader", "--backend", "process", "--dry-run"}, strings.Fields(flags)...)...)
+		said := call(t, append([]string{"run", "partition-leader", "--backend", "process", "--dry-run"}, strings.Fields(flags)...)...)
 		if said.code != chaos.ExitPass || strings.Contains(said.stdout, want) != longer {
 			t.Errorf("%s: exit code %d, want 0, and the line %q: %v\n%s%s", flags, said.code, want, longer, said.stdout, said.stderr)
 		}
@@ -338,6 +338,7 @@ func TestADryRunSaysHowMuchLongerFaultsLastWithSlowElections(t *testing.T) {
 }
 
 func TestADryRunWithAComposeFileCanDelayPackets(t *testing.T) {
+	t.Parallel()
 	file := filepath.Join(t.TempDir(), "docker-compose.yml")
 	if err := os.WriteFile(file, []byte("version: '2.4'\nservices: {n1: {image: none}}\n"), 0o600); err != nil {
 		t.Fatal(err)
@@ -373,7 +374,7 @@ func TestTheVersionFlagPrintsTheSameAsTheCommand(t *testing.T) {
 }
 
 func TestListPrintsEveryNameWithinTwoScreens(t *testing.T) {
-	got := invoke(t, nil, "list")
+	got := call(t, "list")
 	if lines := strings.Count(got.stdout, "\n"); got.code != 0 || lines > 65 {
 		t.Errorf("raftlab list: exit code %d, want 0; %d lines, want at most 65", got.code, lines)
 	}
@@ -414,7 +415,7 @@ func TestTheShellCompletesCommandsFlagsAndValues(t *testing.T) {
 // The test loads the completion script into a shell. When the user presses Tab, the script asks raftlab for possible completions.
 func TestBashAcceptsTheCompletionScript(t *testing.T) {
 	for _, shell := range []string{"bash", "zsh", "fish", "powershell"} {
-		got := invoke(t, nil, "completion", shell)
+		got := call(t, "completion", shell)
 		if got.code != 0 || !strings.Contains(got.stdout, "__complete") {
 			t.Errorf("raftlab completion %s: exit code %d, want 0 and a script that calls __complete: %.80s", shell, got.code, got.stdout)
 		}

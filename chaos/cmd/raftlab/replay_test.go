@@ -69,7 +69,7 @@ func TestReplayNeedsAVerdictAndShrinkNeedsAFailure(t *testing.T) {
 		{"shrink " + t.TempDir(), "is not the directory of a finished run"},
 		{"run --count 0", "--count 0 must be from 1"},
 	} {
-		if got := invoke(t, nil, strings.Fields(c.args)...); got.code != chaos.ExitUsage || !strings.Contains(got.stderr, c.want) {
+		if got := call(t, strings.Fields(c.args)...); got.code != chaos.ExitUsage || !strings.Contains(got.stderr, c.want) {
 			t.Errorf("%s: exit %d, %q; want %q", c.args, got.code, got.stderr, c.want)
 		}
 	}

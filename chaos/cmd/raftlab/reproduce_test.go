@@ -12,6 +12,7 @@ import (
 )
 
 func TestReproduceCountsTheTriesThatShowAViolation(t *testing.T) {
+	t.Parallel()
 	for ended, want := range map[int]struct {
 		said string
 		code int

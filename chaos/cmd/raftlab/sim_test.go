@@ -23,7 +23,7 @@ func TestEventsThatNoSeedCoversMakeTheResultUnknown(t *testing.T) {
 		{[]string{"sim", "--seed", "1", "--seeds", "1", "--html", "none"}, 0, "PASS"},
 		{[]string{"sim", "--seed", "1", "--seeds", "1", "--html", "none", "--marks"}, 2, "UNKNOWN: some rare events never occurred"},
 	} {
-		ran := invoke(t, nil, c.args...)
+		ran := call(t, c.args...)
 		if ran.code != c.code || !strings.Contains(ran.stdout, "never seen: ") || !strings.Contains(ran.stdout, c.says) {
 			t.Errorf("raftlab %s: exit code %d, want %d and %q:\n%s%s", strings.Join(c.args, " "), ran.code, c.code, c.says, ran.stdout, ran.stderr)
 		}
@@ -63,7 +63,7 @@ func TestSimulatorErrorsHaveTheirOwnMessageAndExitCode(t *testing.T) {
 		if !slices.Contains(args, "--html") {
 			args = append(args, "--html", "none")
 		}
-		ran := invoke(t, nil, args...)
+		ran := call(t, args...)
 		if ran.code != c.code || !strings.Contains(ran.stdout+ran.stderr, c.says) {
 			t.Errorf("raftlab %s: exit code %d, want %d and %q:\n%s%s", strings.Join(args, " "), ran.code, c.code, c.says, ran.stdout, ran.stderr)
 		}
