@@ -8,11 +8,10 @@ import (
 	"testing"
 
 	"raftlab/chaos/fault"
-	"raftlab/chaos/schedule"
 	"raftlab/harness/workload"
 )
 
-func TestTheReferenceDescribesEachFaultScenarioWorkloadAndCheck(t *testing.T) {
+func TestTheReferenceDescribesEachFaultWorkloadAndCheck(t *testing.T) {
 	page, err := os.ReadFile("../REFERENCE.md")
 	if err != nil {
 		t.Fatal(err)
@@ -20,9 +19,6 @@ func TestTheReferenceDescribesEachFaultScenarioWorkloadAndCheck(t *testing.T) {
 	var rows []string
 	for _, f := range fault.Types() {
 		rows = append(rows, "| `"+string(f.Kind)+"` | "+f.Does+" | ")
-	}
-	for _, s := range schedule.Scenarios {
-		rows = append(rows, "| `"+s.Name+"` | "+s.Shows+" |\n")
 	}
 	for _, w := range workload.All() {
 		rows = append(rows, "| `"+w.Name+"` | ")
