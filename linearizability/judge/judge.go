@@ -128,12 +128,10 @@ func History(ctx context.Context, h linearizability.History, o Options) (Result,
 		o.Model = weaker
 		if again, err := History(ctx, h, o); err == nil && again.Verdict == linearizability.Pass {
 			r.Reason += fmt.Sprintf("; the history is correct as the model %s: if the system promises no more, use --model %[1]s", weaker)
-			if slices.ContainsFunc(h.Operations, markedFinal) && weaker == "g-counter" { // the marks suggest that the system promises no more
-				r.Verdict, r.Violation, r.Violations, r.Keys = linearizability.Undecided, nil, nil, nil
-				r.Reason += "; if each read must be current, use --model " + m.name
+			r.Checks[len(r.Checks)-1].Reason = r.Reason
+			if weaker == "g-counter" && slices.ContainsFunc(h.Operations, markedFinal) {
+				r.withdraw("the file marks final reads, as for an eventual counter: the verdict is PASS with --model g-counter, and FAIL with --model counter")
 			}
-			last := &r.Checks[len(r.Checks)-1]
-			last.Verdict, last.Reason = r.Verdict, r.Reason
 		}
 	}
 	if r.Verdict == linearizability.Pass && !effective(h.Operations, m, r.Initial) {

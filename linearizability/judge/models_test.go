@@ -82,6 +82,16 @@ func TestATotalQueueWithAnElementThatNeverLeftDoesNotPass(t *testing.T) {
 	mustBe(t, pass, "", Options{Model: "unordered-queue"}, one, two, out)
 }
 
+func TestADequeueThatFailsAsEmptyHasTwoReadings(t *testing.T) {
+	lines := []string{"0|enqueue|1|ok|1", "0|enqueue|2|ok|2", "1|dequeue|nil|ok|1", "1|dequeue|nil|fail|nil, :error :empty"}
+	for _, model := range []string{"", "unordered-queue"} {
+		mustBe(t, unknown, "FAIL with --assume empty-is-result", Options{Model: model}, lines...)
+		mustBe(t, fail, "is lost", Options{Model: model, Assume: "empty-is-result"}, lines...)
+		mustBe(t, pass, "", Options{Model: model, Assume: "empty-is-failure"}, lines...)
+	}
+	mustBe(t, pass, "", Options{}, lines[0], lines[2], lines[3])
+}
+
 func TestTheSetOfJepsenIsJudgedByItsLastRead(t *testing.T) {
 	const add, empty, full = "0|add|1|ok|1", "1|read|nil|ok|#{}", "1|read|nil|ok|#{1}"
 	set := Options{Model: "set"}

@@ -22,8 +22,10 @@ func unorderedQueues(repeats bool) func(context.Context, []linearizability.Opera
 	}
 }
 
-// emptyErrors are the errors with which clients of Jepsen fail a dequeue that found the queue empty.
-var emptyErrors = []string{"empty", "exhausted"}
+// failedAsEmpty reports whether a dequeue failed with an error that says that the queue had no element.
+func failedAsEmpty(op linearizability.Operation) bool {
+	return op.Kind == "dequeue" && op.Outcome == linearizability.Failed && slices.Contains([]string{"empty", "exhausted"}, strings.ToLower(strings.TrimPrefix(op.Error, ":")))
+}
 
 func unorderedQueue(ops []linearizability.Operation, repeats bool, f *findings) {
 	enqueued, dequeued := map[string][]*linearizability.Operation{}, map[string][]*linearizability.Operation{}
@@ -32,7 +34,7 @@ func unorderedQueue(ops []linearizability.Operation, repeats bool, f *findings) 
 	for i := range ops {
 		op := &ops[i]
 		switch {
-		case op.Kind == "dequeue" && op.Outcome == linearizability.Failed && slices.Contains(emptyErrors, strings.ToLower(strings.TrimPrefix(op.Error, ":"))):
+		case repeats && failedAsEmpty(*op): // total-queue demands that the element leaves, whatever the error means
 			empty = op
 		case op.Outcome == linearizability.Failed:
 		case op.Kind == "enqueue":

@@ -26,10 +26,13 @@ const (
 	keysInValues  = "keys-in-values"
 	straysMayHold = "strays-are-unknown"
 	straysFailed  = "strays-failed"
+	emptyFailed   = "empty-is-failure"
+	emptyFound    = "empty-is-result"
 )
 
 // opposites are the pairs of readings.
-var opposites = [][2]string{{timeOrder, lineOrder}, {looseNumbers, exactNumbers}, {nilUnknown, nilEmpty}, {oneRegister, keysInValues}, {straysMayHold, straysFailed}}
+var opposites = [][2]string{{timeOrder, lineOrder}, {looseNumbers, exactNumbers}, {nilUnknown, nilEmpty}, {oneRegister, keysInValues}, {straysMayHold, straysFailed},
+	{emptyFailed, emptyFound}}
 
 // assumptions is a set of readings.
 type assumptions map[string]bool
@@ -111,6 +114,14 @@ func (a assumptions) read(h jepsen.History, o Options) (r reading, err error) {
 	}
 	if op := a.readNil(r.history.Operations, o); op != nil {
 		note(doubt{place: op.Name() + " returned nil, which can mean that the client did not get the value, or that everything was lost", usual: nilUnknown, other: nilEmpty})
+	}
+	if i := slices.IndexFunc(r.history.Operations, failedAsEmpty); i >= 0 {
+		note(doubt{place: r.history.Operations[i].Name() + " failed with an error that may mean that it found the queue empty", usual: emptyFailed, other: emptyFound})
+		for i, op := range r.history.Operations {
+			if a[emptyFound] && failedAsEmpty(op) {
+				r.history.Operations[i].Result = linearizability.Result{Outcome: linearizability.OK}
+			}
+		}
 	}
 	if keys := keysWithin(h, r.history.Operations); keys != nil {
 		note(doubt{place: "each written value seems to contain a key, but the reads are not called with [key nil]", usual: oneRegister, other: keysInValues, weaker: true})
