@@ -61,8 +61,6 @@ func exitFor(err error) exit {
 func run(args []string, stdout, stderr io.Writer) int {
 	root := command(stdout, stderr)
 	root.SetArgs(args)
-	root.SetOut(stdout)
-	root.SetErr(stderr)
 	e := exitFor(root.Execute())
 	if e.err != nil {
 		fmt.Fprintf(stderr, "raftlab: %s\n", oneLine(e.err))
@@ -119,6 +117,8 @@ func command(stdout, stderr io.Writer) *cobra.Command {
 	root.AddCommand(simCommand(stdout), campaignCommand(stdout), checkCommand(stdout), exportCommand(stdout), manCommand())
 	root.AddCommand(clientTopic())
 	root.SetHelpFunc(func(c *cobra.Command, _ []string) { printHelp(c) })
+	root.SetOut(stdout) // before completion, which keeps the writer that is set now
+	root.SetErr(stderr)
 	completion(root)
 	return root
 }
