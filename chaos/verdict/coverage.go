@@ -42,11 +42,12 @@ func (j *judge) checkCoverage() Check {
 	v := &coverage{judge: j, load: load, calm: withoutFault(j.Faults, load), reads: j.readTimes(load), inForce: timeline(j.Faults, inForce)}
 	v.missing = append(neverInjected(j.Planned, j.Faults), missedLeader(j.Faults)...)
 	spans, reached := timeline(j.Faults, injected), timeline(j.Faults, unreached)
+	resent := timeline(j.Faults, backingOff)
 	var cutOff []string
 	for _, f := range j.Faults {
 		switch {
 		case f.Evidence.Outcome != fault.Verified: // faultsProven reports this fault
-		case !couldServe(f, spans):
+		case !couldServe(f, spans), !couldServe(f, resent) && v.unserved(f) != "":
 			v.exempt = append(v.exempt, fmt.Sprintf("#%d (%s)", f.Number, f.Name()))
 		case !couldServe(f, reached) && v.unserved(f) != "":
 			cutOff = append(cutOff, fmt.Sprintf("#%d (%s)", f.Number, f.Name()))

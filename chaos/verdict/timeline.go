@@ -30,6 +30,7 @@ const (
 	// unreached is like injected. In addition, nodes that clients could not reach count as down, and with the leader all nodes do, because
 	// the followers of many stores only redirect clients.
 	unreached
+	backingOff // like injected, but a cut lasts until TCP has noticed the heal
 	// possible lasts until the heal is complete, because a busy container engine can take seconds to start a killed node. A cut lasts
 	// until TCP has noticed the heal. Faults without evidence count too, because they may have taken effect.
 	possible
@@ -75,12 +76,15 @@ func lasting(faults []fault.Record, p phase) (all []fault.Record) {
 	}
 	for _, f := range faults {
 		switch p {
-		case injected, inForce, unreached:
+		case injected, inForce, unreached, backingOff:
 			if f.Evidence.Outcome == fault.Skipped {
 				continue
 			}
 			if p == inForce {
 				f.From = max(f.From, f.InForce)
+			}
+			if p == backingOff {
+				f.To = max(f.To, f.ResentAt)
 			}
 			if p == unreached && f.Fault.HitsClients() {
 				f.Effect = f.AtWorst()
