@@ -2,6 +2,7 @@ package driver
 
 import (
 	"errors"
+	"slices"
 
 	"raftlab/raft"
 )
@@ -18,7 +19,7 @@ type MemoryBudget struct {
 	// node also unloads its state before it loads a snapshot of the leader.
 	State int64
 	// DuringSnapshot limits the commands that the leader accepts while it writes a snapshot. Until the snapshot is complete, the log
-	// cannot shrink, and replaced values stay in memory. Further commands get ErrOverloaded.
+	// cannot shrink, and replaced values stay in memory. Further commands of the same total size wait, and the rest get ErrOverloaded.
 	DuringSnapshot int64
 	// CatchUp is the size of the entries that the leader keeps at least for a member that gets a snapshot; see Driver.catchUpBytes.
 	// Zero keeps none.
@@ -45,16 +46,22 @@ func (b MemoryBudget) sizedMachine(machine any) SizedMachine {
 	return nil
 }
 
+// holdForSnapshot reports whether the held commands must wait until the leader has written its snapshot.
+func (d *Driver) holdForSnapshot() bool {
+	most := d.config.Memory.DuringSnapshot
+	if most == 0 || !d.snapshots.writing || int64(d.submittedBytes-d.snapshots.nextCoveredBytes) <= most || d.raft.Role() != raft.Leader {
+		return false
+	}
+	n := fitting(d.held, int(most))
+	refuseAll(d.held[n:], ErrOverloaded)
+	d.held = slices.Delete(d.held, n, len(d.held))
+	return true
+}
+
 // refuseBeyondMemory refuses the proposals for which the budget has no room, and returns the remaining proposals.
 func (d *Driver) refuseBeyondMemory(proposals []Proposal) []Proposal {
 	budget := &d.config.Memory
-	if d.raft.Role() != raft.Leader {
-		return proposals // Raft refuses them
-	}
-	if budget.DuringSnapshot > 0 && d.snapshots.writing && int64(d.submittedBytes-d.snapshots.nextCoveredBytes) > budget.DuringSnapshot {
-		return refuseAll(proposals, ErrOverloaded)
-	}
-	if d.sized == nil {
+	if d.sized == nil || d.raft.Role() != raft.Leader {
 		return proposals
 	}
 	used, applied := d.sized.StateBytes()

@@ -63,16 +63,18 @@ func TestALeaderLimitsTheCommandsDuringItsSnapshot(t *testing.T) {
 	cl := newCluster(t, 1, withBudget(MemoryBudget{DuringSnapshot: 500}))
 	cl.elect(1)
 	cl.drivers[1].TakeSnapshot(func(raft.Index, error) {})
-	for _, want := range []error{nil, ErrOverloaded} {
-		got := cl.propose(1, command(t, "k", 1000))
-		if cl.release(1); !got.answered || !errors.Is(got.err, want) {
-			t.Errorf("a command during the snapshot got %+v, want the error %v", got, want)
-		}
+	var got []*answered
+	for range 4 {
+		got = append(got, cl.propose(1, command(t, "k", 300)))
+		cl.release(1)
+	}
+	if !got[1].answered || got[1].err != nil || got[2].answered || !errors.Is(got[3].err, ErrOverloaded) {
+		t.Errorf("the commands 2 to 4 got %+v, %+v and %+v, want success, no answer yet, and ErrOverloaded", got[1], got[2], got[3])
 	}
 	cl.settle()
-	got := cl.propose(1, command(t, "k", 1000))
-	if cl.settle(); !got.answered || got.err != nil {
-		t.Errorf("a command after the snapshot got %+v, want success", got)
+	cl.drivers[1].Tick()
+	if cl.settle(); !got[2].answered || got[2].err != nil {
+		t.Errorf("after the snapshot, the waiting command got %+v, want success", got[2])
 	}
 }
 

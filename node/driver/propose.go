@@ -63,7 +63,7 @@ func (d *Driver) proposeHeld() {
 	if !d.diskBusy() {
 		d.unsaved = 0
 	}
-	if len(d.held) == 0 {
+	if len(d.held) == 0 || d.holdForSnapshot() {
 		return
 	}
 	proposals := d.refuseTooNew(d.held)

@@ -70,10 +70,10 @@ func (r *reservation) tryReserve(b *replyBudget, size int) bool {
 
 // reserveReply waits for the memory of a reply. The request first gives back what it has, or two requests could wait for each other.
 func (k *keyHandler) reserveReply(x *exchange, p parameters, b *replyBudget, size int) *failure {
-	x.reply.release()
 	if x.reply.tryReserve(b, size) {
 		return nil
 	}
+	x.reply.release()
 	k.inFlight.Add(-1)
 	defer k.inFlight.Add(1)
 	if b.requests.Add(1) <= b.requestsMax {

@@ -132,21 +132,30 @@ func (k *keyHandler) replyTxn(x *exchange, t *kv.Txn, result kv.Result) *failure
 
 // reserveReads reserves memory for the values that a transaction will read. Their size is that in the current state of this node.
 func (k *keyHandler) reserveReads(x *exchange, p parameters, t *kv.Txn) *failure {
-	size := 0
-	for _, steps := range [][]kv.Step{t.Then, t.Else} {
-		reads := slices.DeleteFunc(slices.Clone(steps), func(s kv.Step) bool { return s.Op != kv.Get })
-		if len(reads) == 0 {
+	// The plain size comes first, so that a request that is turned away costs no look at each byte.
+	for _, measure := range []func([]byte) int{func(value []byte) int { return len(value) }, quotedSize[[]byte]} {
+		size := max(k.readSize(t.Then, measure), k.readSize(t.Else, measure))
+		if size == 0 {
+			break
+		}
+		if x.reply.covers(size) {
 			continue
 		}
-		result, _ := k.store.Read(&kv.Txn{Then: reads})
-		sum := 0
-		for i := range result.Txn.Steps {
-			sum += quotedSize(result.Txn.Steps[i].Value)
+		if f := k.reserveReply(x, p, k.results, size); f != nil {
+			return f
 		}
-		size = max(size, sum)
 	}
-	if x.reply.covers(size) {
-		return nil
+	return nil
+}
+
+func (k *keyHandler) readSize(steps []kv.Step, measure func([]byte) int) (size int) {
+	reads := slices.DeleteFunc(slices.Clone(steps), func(s kv.Step) bool { return s.Op != kv.Get })
+	if len(reads) == 0 {
+		return 0
 	}
-	return k.reserveReply(x, p, k.results, size)
+	result, _ := k.store.Read(&kv.Txn{Then: reads})
+	for i := range result.Txn.Steps {
+		size += measure(result.Txn.Steps[i].Value)
+	}
+	return size
 }
