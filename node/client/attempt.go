@@ -172,11 +172,13 @@ func (c *Client) attempt(ctx context.Context, node string, w *call) (a *answer, 
 	}
 	defer func() { _ = reply.Body.Close() }()
 	body, err := io.ReadAll(io.LimitReader(reply.Body, replyBytesMax))
-	if err != nil {
+	a = &answer{reply.StatusCode, reply.Header, body}
+	// The body of a successful PUT only repeats the value, and a busy node does not wait until a slow client has read it.
+	if stored := w.method == http.MethodPut && a.status == http.StatusOK && a.fromNode(); err != nil && !stored {
 		return nil, connected.Load(), err
 	}
 	c.recordIndex(reply.Header.Get("Raft-Index"), reply.Header.Get("Idempotent-Replayed") != "")
-	return &answer{reply.StatusCode, reply.Header, body}, connected.Load(), nil
+	return a, connected.Load(), nil
 }
 
 // recordIndex stores the index in c.seen if it is the highest so far. A replayed answer has the old index of the first attempt.

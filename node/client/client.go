@@ -179,8 +179,8 @@ func IfVersion(v Version) Condition {
 func IfAbsent() Condition { return Condition{"If-None-Match", "*"} }
 
 // Put writes a key, with at most one condition, and returns the new version. The cluster stores exactly the bytes of v.Data.
-// The default content type is application/octet-stream; with application/json the data must be valid JSON. After an error,
-// OutcomeOf tells whether the write took effect.
+// The default content type is application/octet-stream; with application/json the data must be valid JSON, and loses a byte order
+// mark. After an error, OutcomeOf tells whether the write took effect.
 func (c *Client) Put(ctx context.Context, key string, v Value, conditions ...Condition) (Version, error) {
 	w := &call{method: http.MethodPut, path: keyPath(key), body: v.Data, contentType: v.ContentType, conditions: conditions}
 	if w.contentType == "" {

@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"raftlab/node/client"
@@ -63,5 +64,20 @@ func TestAVersionSurvivesAProxyThatCompresses(t *testing.T) {
 		if v, err := c.Get(within(t), "k"); err != nil || v.Version != 17 {
 			t.Errorf("the ETag %s gives the version %d, want 17: %v", etag, v.Version, err)
 		}
+	}
+}
+
+// A busy node closes the connection of a client that reads a large reply slowly, and does the same to each retry.
+func TestAPutSucceedsIfItsReplyBreaksOffAfterTheHeader(t *testing.T) {
+	var puts atomic.Int32
+	c := connect(t, fakeNode(t, func(w http.ResponseWriter, r *http.Request) {
+		if r.Method == http.MethodPut && puts.Add(1) == 1 {
+			w.Header().Set("ETag", `"17"`)
+			w.Header().Set("Content-Length", "1000")
+			_, _ = io.WriteString(w, `{"status":"ok","value":"`)
+		}
+	}))
+	if version, err := c.Put(within(t), "k", client.Value{}); err != nil || version != 17 {
+		t.Errorf("the write returned the version %d after %d attempts, want 17 from the first one: %v", version, puts.Load(), err)
 	}
 }
