@@ -128,3 +128,22 @@ func TestRecoverUsesTheReservedSpaceOfAFullDisk(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestARecoveredNodeRemembersTheLevelOfTheEntriesThatItsSnapshotReplaces(t *testing.T) {
+	disk := survivor(t, 20)
+	command, err := (&kv.Txn{Then: []kv.Step{{Op: kv.Delete, Key: "k"}}}).AppendBinary(nil)
+	must(t, err)
+	log, found, err := wal.Open(disk, dir, wal.Sizes{})
+	must(t, err)
+	last := found.Entries[len(found.Entries)-1]
+	must(t, log.Append(nil, []raft.Entry{{Index: last.Index + 1, Term: last.Term, Type: raft.EntryCommand, Data: command}}))
+	must(t, errors.Join(log.Sync(), log.Close()))
+
+	_, err = RecoverAhead(disk, dir, "n2:9000", 901, kv.New(), false)
+	must(t, err)
+	d, err := begin(t, disk)
+	must(t, err)
+	if level := d.Lineage().Level(); level != format.Transactions {
+		t.Errorf("the recovered node remembers the format level %d, want %d", level, format.Transactions)
+	}
+}

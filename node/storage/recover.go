@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"path/filepath"
 
+	"raftlab/node/format"
 	"raftlab/node/storage/lineage"
 	"raftlab/node/storage/snapshot"
 	"raftlab/node/storage/vfs"
@@ -93,6 +94,9 @@ func recoverDirectory(fsys vfs.FS, dir, address string, cluster raft.ClusterID, 
 	succession := lineage.Succession{Old: r.OldCluster, New: cluster, Members: r.Old, Address: address}
 	if ahead != nil {
 		succession.New, succession.First = lineage.SuccessorID(r.OldCluster, cluster), firstIndex(next.Index)
+		if err := lineage.WriteLevel(fsys, filepath.Join(dir, wal.SnapshotDir), levelOf(found.Entries, machine)); err != nil {
+			return r, err
+		}
 	}
 	r.Cluster = succession.New
 	if err := succession.Write(fsys, filepath.Join(dir, wal.SnapshotDir)); err != nil {
@@ -115,6 +119,17 @@ func recoverDirectory(fsys vfs.FS, dir, address string, cluster raft.ClusterID, 
 		return r, err
 	}
 	return r, log.Sync()
+}
+
+// levelOf returns the highest format level of the commands, or zero if the machine has no levels.
+func levelOf(entries []raft.Entry, machine StateMachine) (level format.Level) {
+	leveled, ok := machine.(interface{ CommandLevel([]byte) format.Level })
+	for _, e := range entries {
+		if ok && e.Type == raft.EntryCommand {
+			level = max(level, leveled.CommandLevel(e.Data))
+		}
+	}
+	return level
 }
 
 // entriesAfter returns the entries that follow the snapshot. If the log lacks the last entry of the snapshot, the snapshot came

@@ -196,10 +196,8 @@ func create(fsys vfs.FS, dir string, id wal.Identity, old lineage.Succession, le
 	if err := removeOthers(fsys, snapshots); err != nil {
 		return err
 	}
-	if level > format.First {
-		if err := lineage.WriteLevel(fsys, snapshots, level); err != nil {
-			return err
-		}
+	if err := lineage.WriteLevel(fsys, snapshots, level); err != nil {
+		return err
 	}
 	if err := errors.Join(old.Write(fsys, snapshots), writeSnapshot(fsys, snapshots, s, write)); err != nil {
 		return err

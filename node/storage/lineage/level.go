@@ -15,8 +15,11 @@ import (
 // level is not part of a snapshot, because earlier releases refuse a snapshot with a higher level than its content needs.
 const levelName = "format-level"
 
-// WriteLevel stores the level in the snapshot directory `dir`.
+// WriteLevel stores the level in the snapshot directory `dir`, unless the directory already remembers this level or a higher one.
 func WriteLevel(fsys vfs.FS, dir string, level format.Level) error {
+	if known, err := readLevel(fsys, dir); err != nil || level <= max(known, format.First) {
+		return err
+	}
 	return replaceFile(fsys, dir, levelName, func(string) ([]byte, error) { return strconv.AppendUint(nil, uint64(level), 10), nil })
 }
 
