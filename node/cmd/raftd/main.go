@@ -97,10 +97,10 @@ func serve(args []string, stdout, stderr io.Writer) error {
 	defer signal.Stop(hangups)
 	logger, lines := o.logger(stderr)
 	defer lines.Close()
-	for _, w := range o.warnings {
+	o.heap = limitHeap(o.memory, logger)
+	for _, w := range append(o.warnings, o.loweredFlags(o.measuredLimits())...) {
 		logger.Warn(w)
 	}
-	o.heap = limitHeap(o.memory, logger)
 	if onLoopback(o.listen) && !onLoopback(o.advertise) {
 		logger.Warn("this node listens only on loopback, so other machines cannot reach it; add --listen :PORT", "listen", o.listen, "advertise", o.advertise)
 	}

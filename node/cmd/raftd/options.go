@@ -75,6 +75,11 @@ const usage = `raftd runs one node of a replicated key-value store.
 
 `
 
+const (
+	snapshotEntriesDefault = 100_000
+	snapshotBytesDefault   = 64 << 20
+)
+
 const tokenUsage = "the `token` itself; other users of this machine can see the command line, so prefer --token-file or RAFTD_TOKEN"
 
 // parse parses flags and prints the usage for --help. If the command line is invalid, parse returns a usageError. The warnings come
@@ -137,8 +142,8 @@ func parseOptions(args []string, stdout io.Writer) (options, error) {
 	flags.DurationVar(&o.joinTimeout, "join-timeout", 30*time.Second, "how long the node tries to join a cluster before it gives up; a node that a leader has contacted does not give up")
 	flags.DurationVar(&o.heartbeat, "heartbeat", 50*time.Millisecond, "time between a leader's heartbeats")
 	flags.DurationVar(&o.election, "election", 500*time.Millisecond, "shortest time without a heartbeat after which a node starts an election")
-	flags.IntVar(&o.snapshotEntries, "snapshot-entries", 100_000, "take a snapshot after this number of `entries`; 0 means only when the memory requires it")
-	flags.IntVar(&o.snapshotBytes, "snapshot-bytes", 64<<20, "take a snapshot after this number of `bytes` of commands, or after a quarter of this number if the data is small; 0 means only when the memory requires it")
+	flags.IntVar(&o.snapshotEntries, "snapshot-entries", snapshotEntriesDefault, "take a snapshot after this number of `entries`; 0 means only when the memory requires it")
+	flags.IntVar(&o.snapshotBytes, "snapshot-bytes", snapshotBytesDefault, "take a snapshot after this number of `bytes` of commands, or after a quarter of this number if the data is small; 0 means only when the memory requires it")
 	flags.IntVar(&o.tailEntries, "tail-entries", 0, "number of `entries` that the log keeps after a snapshot for slow followers (default a tenth of --snapshot-entries, at least 10)")
 	flags.Var(&o.memory, "memory", "`size` of the memory that this node may use, such as 512MiB or 2GiB, at least 64MiB (default the limit of the container, or the memory of the machine)")
 	flags.StringVar(&o.tokenFile, "token-file", "", "`file` with the token that clients and nodes must send as Authorization: Bearer")

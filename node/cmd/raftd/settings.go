@@ -42,7 +42,26 @@ func settle(flags *flag.FlagSet, args []string) (warnings []string, err error) {
 			warnings = append(warnings, fmt.Sprintf("--%s has no effect, because --%s is given", o[0], o[1]))
 		}
 	}
+	if given["memory"] != nil && os.Getenv("GOMEMLIMIT") != "" {
+		warnings = append(warnings, "the variable GOMEMLIMIT has no effect, because --memory is given")
+	}
 	return warnings, err
+}
+
+// loweredFlags returns a warning for each flag that asks for more than the limits allow. A default gets none, and neither does zero.
+func (o *options) loweredFlags(l limits) (warnings []string) {
+	for _, f := range []struct {
+		name                  string
+		value, standard, used int
+	}{
+		{"snapshot-entries", o.snapshotEntries, snapshotEntriesDefault, l.entries},
+		{"snapshot-bytes", o.snapshotBytes, snapshotBytesDefault, l.snapshot},
+	} {
+		if f.value != f.standard && f.used < f.value {
+			warnings = append(warnings, fmt.Sprintf("--%s %d is too large for the memory or the disk of this node, which uses %d", f.name, f.value, f.used))
+		}
+	}
+	return warnings
 }
 
 // givenValues returns all values of each flag in a command line. Package flag keeps only the last one.

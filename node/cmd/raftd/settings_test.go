@@ -24,6 +24,7 @@ func TestEachSettingWithoutEffectGetsAWarning(t *testing.T) {
 		{"--token secret1", "RAFTD_TOKEN=secret2", "the variable RAFTD_TOKEN has no effect, because --token or --token-file is given"},
 		{"", "RAFTD_TOKEN=", "the variable RAFTD_TOKEN is empty, so no token is used"},
 		{"", "RAFTD_JOIN=a:1", "the variable RAFTD_JOIN has no effect; use the flag --join"},
+		{"--memory 1GiB", "GOMEMLIMIT=100MiB", "the variable GOMEMLIMIT has no effect, because --memory is given"},
 		{"--join a:1 --join b:1", "RAFTD_PORT=tcp://10.0.0.1:8000", ""},
 	} {
 		t.Run(c.args+" "+c.variable, func(t *testing.T) {
@@ -34,6 +35,16 @@ func TestEachSettingWithoutEffectGetsAWarning(t *testing.T) {
 				t.Errorf("the warnings are %q, want %q; error %v", o.warnings, c.says, err)
 			}
 		})
+	}
+}
+
+func TestAFlagThatTheLimitsLowerGetsAWarning(t *testing.T) {
+	for args, want := range map[string]int{"": 0, "--snapshot-entries 0 --snapshot-bytes 1000": 0, "--snapshot-entries 9000000 --snapshot-bytes 900000000": 2} {
+		o, err := parseOptions(strings.Fields(args), io.Discard)
+		o.heap = 100 << 20
+		if warnings := o.loweredFlags(o.limits(1 << 40)); err != nil || len(warnings) != want {
+			t.Errorf("%q gives the warnings %q, want %d; error %v", args, warnings, want, err)
+		}
 	}
 }
 
