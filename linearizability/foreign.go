@@ -123,7 +123,7 @@ func (f *foreign) appendOperations(ops []Operation, c *call) ([]Operation, error
 		}
 	}
 	chosen := given
-	if given == nil && c.Outcome() == jepsen.OK {
+	if given == nil && (c.Outcome() == jepsen.OK || c.Outcome() == jepsen.Info && numeric(result)) { // other values may describe the error
 		chosen = result // some clients choose the value during the call, and Knossos takes it from the completion
 	}
 	if err := f.call(&op, c.F, chosen); err != nil {
@@ -140,6 +140,11 @@ func (f *foreign) appendOperations(ops []Operation, c *call) ([]Operation, error
 	}
 	f.outcome(&op, c, result)
 	return append(ops, op), nil
+}
+
+func numeric(value any) bool {
+	_, err := strconv.ParseFloat(jepsen.Text(value), 64)
+	return err == nil
 }
 
 func (f *foreign) outcome(op *Operation, c *call, result any) {

@@ -114,6 +114,12 @@ func (v *contents) note(c *call, given, result any) {
 	case "acquire":
 		_, err := strconv.Atoi(jepsen.Text(given))
 		v.leases = v.leases || err == nil
+	case "cas":
+		if len(pair) == 2 && pair[0] != nil && !collection(pair[0]) && v.argument == "" {
+			if inner, _ := pair[1].(jepsen.List); len(inner) == 2 { // [key [expected new]]
+				v.argument, v.argumentLine = fmt.Sprintf("the cas in line %d is called with %s", c.Line, jepsen.Text(given)), c.Line
+			}
+		}
 	case "write", "put":
 		v.collectionWritten = v.collectionWritten || collection(given)
 	case "read", "get", "dequeue", "drain", "delete":

@@ -14,7 +14,7 @@ func TestValuesOfEDNAndJSONAreReadWithoutLoss(t *testing.T) {
 		{`{:type :invoke :f :x :value "a\n\"\u00e9\ud83d\ude00\\"}`, "a\n\"é😀\\"},
 		{`{"type":"invoke","f":"x","value":"a\n\"\u00e9\ud83d\ude00\\\/"}`, "a\n\"é😀\\/"},
 		{`{:type :invoke, :f :x, :value #{3 1 #_4 2}}`, "#{1 2 3}"},
-		{`{:type :invoke, :f :x, :value {:b 1 :a [nil true \a 5N -1.5e3]}}`, `{:a [nil true \a 5 -1.5e3] :b 1}`},
+		{`{:type :invoke, :f :x, :value {:b 1 :a [nil true \a 5N -1.5e3]}}`, `{:a [nil true \a 5 -1500] :b 1}`},
 		{`{"type":"invoke","f":"x","value":{"b":1,"a":[null,true,"c d",5]}}`, `{"a" [nil true "c d" 5] "b" 1}`},
 		{`#jepsen.history.Op{:type :invoke, :f :x, :value #inst "2020"}`, "2020"},
 		{"0\t:invoke\t:x\t[:a \"b c\"]", `[:a "b c"]`},

@@ -17,6 +17,9 @@ type mapReader struct {
 	p             parser
 	line, counted int // the line of the byte with the position `counted`
 	lists         int // the lists of events so far
+
+	keyLike  map[string]string // the first value of each field that may name a key
+	otherKey error             // describes the first such field that has a second value
 }
 
 // errUnclosed means that the text ends between two events of a list.
@@ -27,7 +30,7 @@ func readMaps(text string, json bool) (t *table, torn string, err error) {
 	if t, err = newTable(text, "{"); err != nil {
 		return nil, "", err
 	}
-	r := mapReader{table: t, p: parser{text: text, json: json}, line: 1}
+	r := mapReader{table: t, p: parser{text: text, json: json}, line: 1, keyLike: map[string]string{}}
 	r.json = json
 	switch err := r.series(); {
 	case err == errUnclosed:
@@ -36,6 +39,9 @@ func readMaps(text string, json bool) (t *table, torn string, err error) {
 		torn = fmt.Sprintf("line %d is cut off and was dropped", r.line)
 	case err != nil:
 		return nil, "", fmt.Errorf("line %d: %w", r.line, unfinished(err))
+	}
+	if r.otherKey != nil && !slices.ContainsFunc(r.rows, func(e row) bool { return e.key != 0 }) {
+		return nil, "", r.otherKey
 	}
 	r.scale()
 	return r.table, torn, nil
@@ -186,6 +192,13 @@ func (r *mapReader) field(e *row, field string) (err error) {
 		if text, err = p.word(); err == nil && text != "" {
 			err = r.set(e, field, text)
 		}
+	case "k", "register", "reg", "object", "obj", "variable", "var": // without these fields, all keys would count as one
+		text, err = p.skip()
+		if first, known := r.keyLike[field]; !known {
+			r.keyLike[field] = text
+		} else if text != first && err == nil && r.otherKey == nil {
+			r.otherKey = fmt.Errorf("line %d: the field %s has several values, and may name a key; if it does, call it key, and otherwise remove it", r.line, field)
+		}
 	default:
 		_, err = p.skip()
 	}
@@ -220,7 +233,7 @@ func (r *mapReader) set(e *row, field, text string) error {
 		}
 	case "time": // Jepsen writes -1 for an unknown time
 		if n, err := strconv.Atoi(plainNumber(text)); err == nil {
-			e.time = time.Duration(max(n, 0))
+			e.time, e.atZero = time.Duration(max(n, 0)), n == 0
 			return nil
 		}
 		x, err := strconv.ParseFloat(text, 64)

@@ -2,6 +2,7 @@ package jepsen
 
 import (
 	"errors"
+	"math"
 	"strconv"
 	"strings"
 )
@@ -30,22 +31,28 @@ func numeral(text string) bool {
 	return whole(before) && (!point || whole(after))
 }
 
-// plainNumber gives a whole number one spelling. Scripts and spreadsheets write 5 as 5.0, and Clojure prints it as 5N if a database driver has
-// returned a BigInt. Any other token stays as it is.
+// plainNumber gives a number one spelling. Scripts and spreadsheets write 5 as 5.0, and ten million as 1.0E7. Clojure prints 5N or 5.00M if a
+// database driver has returned a BigInt or a BigDecimal. Any other token stays as it is.
 func plainNumber(token string) string {
+	if digits := strings.TrimPrefix(token, "-"); digits == "" || digits[0]-'0' > 9 || whole(digits) {
+		return token
+	}
 	plain := token
-	switch token[len(token)-1] {
-	case 'N':
-		plain = token[:len(token)-1]
-	case '0':
-		if before, after, _ := strings.Cut(token, "."); strings.Trim(after, "0") == "" {
-			plain = before
+	if last := len(token) - 1; token[last] == 'N' || token[last] == 'M' {
+		plain = token[:last]
+	}
+	if strings.ContainsAny(plain, "eE") && number(plain) {
+		if x, _ := strconv.ParseFloat(plain, 64); x != 0 && x == math.Trunc(x) && math.Abs(x) < 1<<53 {
+			return strconv.FormatInt(int64(x), 10)
 		}
 	}
-	if len(plain) < len(token) && numeral(plain) {
-		return plain
+	if !numeral(plain) {
+		return token
 	}
-	return token
+	if strings.Contains(plain, ".") {
+		plain = strings.TrimSuffix(strings.TrimRight(plain, "0"), ".")
+	}
+	return plain
 }
 
 func whole(text string) bool {

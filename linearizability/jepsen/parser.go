@@ -223,7 +223,7 @@ func (p *parser) atom() (any, error) {
 		if small > 0 || numeral(token) {
 			p.spellings |= bare
 		}
-		if small <= 0 && token[len(token)-1] == '0' && plainNumber(token) != token {
+		if small <= 0 && token[len(token)-1] != 'N' && plainNumber(token) != token {
 			p.spellings |= withPoint
 		}
 		return nil, nil

@@ -90,7 +90,9 @@ func (t *table) byTimes() {
 	var now time.Duration
 	for i := range t.rows {
 		r := &t.rows[i]
-		now = cmp.Or(r.time, now)
+		if r.timed() {
+			now = r.time
+		}
 		times[i] = max(now, latest[r.process]) + firstTime
 		if r.process != 0 {
 			latest[r.process] = times[i] - firstTime
@@ -116,7 +118,7 @@ func (t *table) chooseOrder() {
 	var tie string
 	for i := range t.rows {
 		r := &t.rows[i]
-		if r.process == nemesis || r.time == 0 {
+		if r.process == nemesis || !r.timed() {
 			continue
 		}
 		same, other := &call, done

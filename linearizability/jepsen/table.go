@@ -39,11 +39,15 @@ type row struct {
 	process, f, key, node, err name
 	kind                       uint8 // position in types
 	absent, final              bool
+	atZero                     bool // the file gives the time 0, as for the first call of a recorder that counts from there
 }
 
 var types = [...]Type{"", Invoke, OK, Fail, Info}
 
 func (r *row) is(t Type) bool { return types[r.kind] == t }
+
+// timed reports whether the event has a time. Only a call can happen at the time 0.
+func (r *row) timed() bool { return r.time != 0 || r.atZero && r.is(Invoke) }
 
 // pairing is a Call, with rows in the place of events.
 type pairing struct {

@@ -31,6 +31,9 @@ func banks(credit bool) func(context.Context, []linearizability.Operation, Optio
 		}
 		var f findings
 		b.check(ops, &f)
+		if o.Initial == nil && !credit && b.known && b.total == 0 && f.unclear == "" {
+			f.unclear = "no read shows any money, so it may all be lost; give the total with --initial"
+		}
 		r := f.result(conserved, fmt.Sprintf("%d reads show the total %d", f.reads, b.total))
 		if b.known {
 			text := strconv.FormatInt(b.total, 10)

@@ -98,8 +98,9 @@ func counter(ops []linearizability.Operation, begin int64, f *findings) {
 		}
 		f.reads++
 		sure := begin + acknowledged.before(op.Call)
-		low := sure + decreases.before(op.Return) - decreased.before(op.Call)
-		high := sure + increases.before(op.Return) - increased.before(op.Call)
+		// An addition that is called in the instant in which the read returns overlaps it.
+		low := sure + decreases.before(op.Return+1) - decreased.before(op.Call)
+		high := sure + increases.before(op.Return+1) - increased.before(op.Call)
 		switch {
 		case value < low:
 			f.add("lost-update", op, nil, "%s, but the acknowledged additions give at least %d", op.Says(), low)

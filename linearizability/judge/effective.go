@@ -1,6 +1,7 @@
 package judge
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -10,7 +11,7 @@ import (
 const unchanged = "no operation changed anything that a result could show, so the checks could not find a violation"
 
 // effective reports whether the checks had a change to examine: a result shows a change, or a change was acknowledged before a successful
-// read began. An operation of unknown outcome alone proves nothing, because a system that ignores every request can give the same history.
+// read of its key began. An operation of unknown outcome alone proves nothing, because a system that ignores every request can give the same history.
 func effective(ops []linearizability.Operation, m model, initial *string) bool {
 	empty := []string{"", "[]"} // results that show the state at the start
 	if m.name == "counter" || m.name == "g-counter" {
@@ -20,32 +21,42 @@ func effective(ops []linearizability.Operation, m model, initial *string) bool {
 		empty = []string{*initial}
 	}
 	banks := slices.Contains(m.changes, "transfer") // the balances at the start are not known
-	first := map[string]string{}                    // the result of the first read of each key
-	acknowledged, lastRead, attempted, shown := never, time.Duration(0), false, false
+	type object struct {
+		first                  *string // the result of the first read
+		acknowledged, lastRead time.Duration
+	}
+	objects := map[string]*object{}
+	attempted, shown := false, false
 	for i := range ops {
 		op := &ops[i]
+		o := objects[op.Key]
+		if o == nil {
+			o = &object{acknowledged: never}
+			objects[op.Key] = o
+		}
 		reads := op.Kind == linearizability.Get || op.Kind == "read" || op.Kind == "dequeue"
 		attempted = attempted || op.Process >= 0 && op.Outcome != linearizability.Failed && !reads
 		switch {
 		case op.Process < 0 || op.Outcome != linearizability.OK:
 		case op.Kind == linearizability.CAS:
 			shown = shown || op.Swapped
-			lastRead = max(lastRead, op.Call)
+			o.lastRead = max(o.lastRead, op.Call)
 		case op.Kind == "acquire" || op.Kind == "generate":
 			shown = shown || op.Got != nil
 		case !reads && op.Got == nil: // a refused transfer has a result
-			acknowledged = min(acknowledged, op.Return)
+			o.acknowledged = min(o.acknowledged, op.Return)
 		case reads:
-			lastRead = max(lastRead, op.Call)
+			o.lastRead = max(o.lastRead, op.Call)
 			got := ""
 			if op.Got != nil {
 				got = *op.Got
 			}
-			if _, known := first[op.Key]; !known {
-				first[op.Key] = got
-			}
-			shown = shown || got != first[op.Key] || !banks && op.Got != nil && !slices.Contains(empty, got)
+			o.first = cmp.Or(o.first, &got)
+			shown = shown || got != *o.first || !banks && op.Got != nil && !slices.Contains(empty, got)
+		}
+		if shown = shown || o.acknowledged < o.lastRead; attempted && shown {
+			return true
 		}
 	}
-	return attempted && (shown || acknowledged < lastRead)
+	return false
 }

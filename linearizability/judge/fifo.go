@@ -191,7 +191,7 @@ func lost(all []*element, empty, unknown []*linearizability.Operation, f *findin
 	}
 	slices.SortFunc(removed, func(a, b removal) int { return cmp.Compare(a.by.Return, b.by.Return) })
 	for i, r := range removed {
-		if i < len(unknown) && unknown[i].Call < r.by.Return {
+		if i < len(unknown) && unknown[i].Call <= r.by.Return {
 			continue
 		}
 		others := ""
