@@ -298,6 +298,17 @@ func TestADryRunPrintsAScheduleThatParses(t *testing.T) {
 	}
 }
 
+func TestRandomSchedulesFitThreeNodesOfEtcd(t *testing.T) {
+	for _, words := range [][]string{{"everything"}, {"--faults", "crash,ring"}} {
+		for seed := range 6 {
+			said := call(t, append([]string{"run", "--system", "etcd", "--backend", "process", "--nodes", "3", "--dry-run", "--seed", fmt.Sprint(seed)}, words...)...)
+			if said.code != chaos.ExitPass || strings.Contains(said.stdout, "s ring all") || strings.Contains(said.stdout, "during=snapshot for") {
+				t.Errorf("%s, seed %d: want exit code 0 and only possible faults, got %d:\n%s%s", words, seed, said.code, said.stdout, said.stderr)
+			}
+		}
+	}
+}
+
 func TestASavedScheduleKeepsTheLoadOfItsScenario(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "mine.txt")
 	if err := os.WriteFile(file, []byte(call(t, "run", "partition-leader", "--dry-run").stdout), 0o600); err != nil {

@@ -169,6 +169,9 @@ func (ownNodes) fits(p *Plan) error {
 	for i := range p.Nodes {
 		nodes = append(nodes, fmt.Sprintf("n%d", i+1))
 	}
+	var cannot []string
+	p.Schedule, cannot = p.Schedule.FittedTo(nodes)
+	p.Unsupported = append(p.Unsupported, cannot...)
 	if err := p.Schedule.Fits(nodes); err != nil {
 		return usage("%s: %w", p.origin, WithoutPrefix(err))
 	}

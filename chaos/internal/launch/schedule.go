@@ -98,7 +98,8 @@ func (p *Plan) makeSchedule(seed uint64) error {
 }
 
 func (p *Plan) composeFaults(seed uint64) error {
-	faults, err := schedule.ParseFaults(p.Faults)
+	system := p.open("", "")
+	faults, err := schedule.ParseSupportedFaults(p.Faults, func(f fault.Fault) error { return p.possible(f, system) })
 	if err != nil {
 		return usage("--faults: %w", err)
 	}
@@ -110,7 +111,7 @@ func (p *Plan) composeFaults(seed uint64) error {
 		return err
 	}
 	for _, f := range faults {
-		if err := p.possible(f, p.open("", "")); err != nil {
+		if err := p.possible(f, system); err != nil {
 			return err
 		}
 	}
