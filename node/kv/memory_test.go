@@ -104,3 +104,27 @@ func TestASnapshotIsCheckedAndLoadedWithoutASecondState(t *testing.T) {
 		t.Errorf("the restored state has %d bytes, want %d", got, size)
 	}
 }
+
+// OPERATIONS.md gives this way out of a memory that is full of results.
+func TestDeletesWithIdempotencyKeysFreeTheRememberedResults(t *testing.T) {
+	const remembered = 3
+	s := NewRemembering(remembered)
+	execute := func(command []byte, err error) (grows bool) {
+		if err != nil {
+			t.Fatal(err)
+		}
+		grows = s.Grows(command)
+		s.Apply(raft.Entry{Index: s.Applied() + 1, Term: 1, Type: raft.EntryCommand, Data: command})
+		return grows
+	}
+	execute((&Txn{IdempotencyKey: "first", Then: []Step{{Op: Get, Key: "k"}, {Op: Delete, Key: "k"}}}).AppendBinary(nil))
+	before, _ := s.StateBytes()
+	for i := range remembered {
+		if execute(Command{Op: Delete, Key: "missing", IdempotencyKey: string(rune('a' + i))}.AppendBinary(nil)) {
+			t.Fatal("a full memory would refuse the delete")
+		}
+	}
+	if after, _ := s.StateBytes(); before == 0 || after != 0 {
+		t.Errorf("the results take %d bytes before the deletes and %d after them, want some and none", before, after)
+	}
+}
