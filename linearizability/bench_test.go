@@ -4,73 +4,9 @@ import (
 	"bytes"
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"strconv"
 	"testing"
-	"time"
 )
-
-// keysOf returns a linearizable history with the given number of keys.
-func keysOf(keys int, s shape) []Operation {
-	var all []Operation
-	for key := range keys {
-		random := rand.New(rand.NewPCG(uint64(key), 5))
-		process := len(all)
-		for _, op := range legal(random.IntN, s) {
-			prefix := "k" + strconv.Itoa(key)
-			op.ID, op.Process, op.Key = int64(len(all)+1), op.Process+process, prefix
-			if op.Kind == Put || op.Kind == CAS {
-				op.Value = prefix + op.Value
-			}
-			if op.Kind == CAS {
-				op.Expect = prefix + op.Expect
-			}
-			if op.Got != nil {
-				op.Got = Value(prefix + *op.Got)
-			}
-			all = append(all, op)
-		}
-	}
-	return all
-}
-
-// BenchmarkCheck produces the numbers in README.md: go test -bench Check -benchtime 1x.
-func BenchmarkCheck(b *testing.B) {
-	for _, c := range []struct {
-		name     string
-		keys     int
-		perKey   int
-		spread   int // about 2*spread operations overlap
-		unknowns int
-	}{
-		{"recommended limits/100k", 1000, 100, 2, 2},
-		{"recommended limits/10k", 100, 100, 2, 2},
-		{"500 per key", 200, 500, 2, 2},
-		{"many unknowns", 1000, 100, 2, 20},
-		{"10 in flight", 100, 100, 5, 2},
-		{"20 in flight", 10, 100, 10, 2},
-		{"30 in flight", 10, 100, 15, 2},
-		{"one key/10k", 1, 10000, 2, 0},
-	} {
-		b.Run(c.name, func(b *testing.B) {
-			ops := keysOf(c.keys, shape{operations: c.perKey, spread: c.spread, unknowns: c.unknowns, cas: 20, deletes: 10})
-			var report Report
-			for b.Loop() {
-				report = Check(b.Context(), ops, Options{KeyTimeout: 2 * time.Second})
-			}
-			decided, flight := 0, 0
-			for _, k := range report.Keys {
-				if k.Verdict == Pass {
-					decided++
-				}
-				flight = max(flight, k.InFlight)
-			}
-			b.ReportMetric(float64(len(ops))/report.Took.Seconds(), "ops/s")
-			b.ReportMetric(100*float64(decided)/float64(len(report.Keys)), "%decided")
-			b.ReportMetric(float64(flight), "in-flight")
-		})
-	}
-}
 
 func BenchmarkRecord(b *testing.B) {
 	r, err := Create(b.TempDir()+"/history.jsonl", Header{})

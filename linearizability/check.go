@@ -146,7 +146,12 @@ func (c checker) check(ctx context.Context, ops []Operation, options Options) (r
 	keys := positionsByKey(ops)
 	options.Parallel = min(options.Parallel, max(1, len(keys))) // a single key gets the whole memory
 	report.Keys = make([]KeyReport, len(keys))
-	inParallel(options.Parallel, len(keys), func(i int) { report.Keys[i] = c.checkKey(ctx, gather(ops, keys[i]), options) })
+	buffers := sync.Pool{New: func() any { return new([]Operation) }}
+	inParallel(options.Parallel, len(keys), func(i int) {
+		buffer := buffers.Get().(*[]Operation)
+		defer buffers.Put(buffer)
+		report.Keys[i] = c.checkKey(ctx, gather(buffer, ops, keys[i]), options)
+	})
 	report.Verdict, report.Message = summarise(report.Keys, ops, options.Initial)
 	return report
 }

@@ -301,7 +301,7 @@ func ByKey(ops []Operation) [][]Operation {
 	positions := positionsByKey(ops)
 	keys := make([][]Operation, len(positions))
 	for i := range keys {
-		keys[i] = copyAt(ops, positions[i])
+		keys[i] = appendAt(nil, ops, positions[i])
 	}
 	return keys
 }
@@ -324,18 +324,19 @@ func positionsByKey(ops []Operation) [][]int {
 	return keys
 }
 
-// gather returns the operations at the given positions. The result may be ops itself, so the caller must not change it.
-func gather(ops []Operation, positions []int) []Operation {
-	if len(positions) == len(ops) && slices.IsSorted(positions) {
-		return ops
+// gather returns the operations at the given positions. The result is a part of ops or of the buffer, so the caller must not change it.
+func gather(buffer *[]Operation, ops []Operation, positions []int) []Operation {
+	if first, last := positions[0], positions[len(positions)-1]; last-first+1 == len(positions) && slices.IsSorted(positions) {
+		return ops[first : last+1]
 	}
-	return copyAt(ops, positions)
+	*buffer = appendAt((*buffer)[:0], ops, positions)
+	return *buffer
 }
 
-func copyAt(ops []Operation, positions []int) []Operation {
-	list := make([]Operation, len(positions))
-	for i, at := range positions {
-		list[i] = ops[at]
+func appendAt(list, ops []Operation, positions []int) []Operation {
+	list = slices.Grow(list, len(positions))
+	for _, at := range positions {
+		list = append(list, ops[at])
 	}
 	return list
 }

@@ -1,8 +1,10 @@
 package transactions
 
 import (
+	"context"
 	"fmt"
 	"math/rand/v2"
+	"runtime"
 	"testing"
 )
 
@@ -146,5 +148,42 @@ func TestCheckerNamesTheLevelThatAStoreKeeps(t *testing.T) {
 				}
 			}
 		}
+	}
+}
+
+func TestRealTimeProvesAStaleReadWithoutASearch(t *testing.T) {
+	h := store{}.history(t, 300, 1)
+	for i, o := range []Operation{{Kind: Write, Value: 1}, {Kind: Write, Value: 2}, {Kind: ReadValue, Value: 1}} {
+		o.Key = "x"
+		at := int64(1_000_000 + 10*i)
+		if err := h.Add(Transaction{ID: at, Process: at, Call: at, Return: at + 1, Outcome: Committed, Operations: []Operation{o}}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	noTime, cancel := context.WithCancel(t.Context())
+	cancel()
+	r, err := Check(noTime, h)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if a, _ := r.Violation(StrictSerializable); r.Verdict(StrictSerializable) != Fail || a.Name != "G-single-realtime" || len(a.Cycle) != 2 {
+		t.Errorf("the verdict is %s with the anomaly %+v, want FAIL because of the last read", r.Verdict(StrictSerializable), a)
+	}
+}
+
+// The allocated bytes stand for the time, because they do not depend on the machine.
+func TestTenTimesTheTransactionsOnRegistersCostAtMostFifteenTimesAsMuch(t *testing.T) {
+	allocated := func(transactions int) uint64 {
+		h := store{}.history(t, transactions, 1)
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		if r, err := Check(t.Context(), h); err != nil || r.Verdict(StrictSerializable) != Pass {
+			t.Fatalf("%d transactions do not pass: %v", transactions, err)
+		}
+		runtime.ReadMemStats(&after)
+		return after.TotalAlloc - before.TotalAlloc
+	}
+	if small, large := allocated(6000), allocated(60_000); large > 15*small {
+		t.Errorf("the check allocates %d bytes for 6,000 transactions, and %d for 60,000", small, large)
 	}
 }

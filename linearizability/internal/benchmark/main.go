@@ -114,13 +114,15 @@ func (s settings) table(ctx context.Context, out io.Writer) error {
 			if err != nil {
 				return err
 			}
-			line := fmt.Sprintf("| %s | %s | %.0f MB |", r.name, grouped(size), float64(bytes)/1e6)
-			for _, command := range commands {
+			line := fmt.Sprintf("| %s | %s | %.1f MB |", r.name, grouped(size), float64(bytes)/1e6)
+			for i, command := range commands {
 				cell, err := s.measure(ctx, command)
 				if err != nil {
 					return fmt.Errorf("%s, size %d: %w", r.name, size, err)
 				}
-				line += " " + cell + " |"
+				if line += " " + cell + " |"; strings.HasPrefix(cell, "stopped") {
+					commands[i] = nil // the larger history would take longer
+				}
 			}
 			fmt.Fprintln(out, line)
 			r.name = ""
