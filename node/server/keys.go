@@ -230,6 +230,11 @@ func (k *keyHandler) list(x *exchange) *failure {
 	if answered, f := k.awaitRead(x, p); f != nil || answered {
 		return f
 	}
+	if p.limit > limitDefault {
+		if f := k.lists.admitBuild(x); f != nil {
+			return f
+		}
+	}
 	page, more, at := k.store.List(p.prefix, p.after, p.limit)
 	for size := listSize(page); !x.reply.covers(size); size = listSize(page) {
 		if f := k.reserveReply(x, p, k.lists, size); f != nil {

@@ -9,6 +9,8 @@ import (
 	"unicode/utf8"
 
 	"golang.org/x/sync/semaphore"
+
+	"raftlab/node"
 )
 
 // A large reply needs memory and a connection until its client has read it. Each kind of large reply has a replyBudget, so that slow
@@ -85,7 +87,7 @@ func (k *keyHandler) reserveReply(x *exchange, p parameters, b *replyBudget, siz
 		}
 	}
 	b.requests.Add(-1)
-	return turnAway(x, "nothing was done, because this node is sending too many large replies; slow down and try again")
+	return turnAway(x, tooManyReplies)
 }
 
 func (b *replyBudget) await(ctx context.Context, bytes int64) bool {
@@ -93,6 +95,22 @@ func (b *replyBudget) await(ctx context.Context, bytes int64) bool {
 	defer b.waiting.Add(-1)
 	return b.memory.Acquire(ctx, bytes) == nil
 }
+
+// admitBuild refuses a request before the node spends time on its large reply, if the budget has no place or the client has given up. An
+// overloaded node finds many such requests in its backlog, and would never catch up if it built their replies.
+func (b *replyBudget) admitBuild(x *exchange) *failure {
+	if b.requests.Load() >= b.requestsMax {
+		return turnAway(x, tooManyReplies)
+	}
+	if conn, ok := x.r.Context().Value(connectionKey{}).(*connection); ok {
+		if silent, gone := look(conn.raw); gone && silent > slowMax {
+			return refusal(node.ErrAbandoned)
+		}
+	}
+	return nil
+}
+
+const tooManyReplies = "nothing was done, because this node is sending too many large replies; slow down and try again"
 
 // turnAway refuses a request of a kind that has used up its share, and frees its connection for other kinds.
 func turnAway(x *exchange, message string) *failure {

@@ -141,6 +141,11 @@ func (k *keyHandler) reserveReads(x *exchange, p parameters, t *kv.Txn) *failure
 		if x.reply.covers(size) {
 			continue
 		}
+		if x.reply.budget == nil {
+			if f := k.results.admitBuild(x); f != nil {
+				return f
+			}
+		}
 		if f := k.reserveReply(x, p, k.results, size); f != nil {
 			return f
 		}
