@@ -23,6 +23,7 @@ import (
 	"raftlab/harness"
 	"raftlab/harness/cluster/virtual"
 	"raftlab/harness/systems/httpkv"
+	"raftlab/harness/testenv"
 )
 
 // mistake selects what the store of TestStore does wrong. The other tests run this test program again with a mistake.
@@ -251,6 +252,15 @@ func TestMistakesAreExplained(t *testing.T) {
 				t.Errorf("the output does not match %s:\n%s", c.want, output)
 			}
 		})
+	}
+}
+
+func TestTheLabSaysWhatItWaitsForBeforeItGivesUp(t *testing.T) {
+	testenv.Long(t)
+	t.Parallel()
+	output, _ := again(t, "busy", "-test.timeout=40s")
+	if !regexp.MustCompile(`(?s)has not advanced for 5s.*neverWait.*virtual time stands still`).MatchString(output) {
+		t.Errorf("the output does not name the code after 5s:\n%s", output)
 	}
 }
 

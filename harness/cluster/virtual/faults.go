@@ -105,9 +105,11 @@ func (c *cut) Heal(context.Context) error {
 func (n *network) Retransmitted() time.Time {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	for at, links := range n.dialing {
-		if links[0].drops+links[1].drops == 0 {
-			n.resendsBy(*at)
+	for _, h := range n.hosts {
+		for _, r := range h.requests {
+			if h.name != harness.ClientSide && r.there.drops+r.back.drops == 0 {
+				n.resendsBy(r.at)
+			}
 		}
 	}
 	return n.resent

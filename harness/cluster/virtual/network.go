@@ -36,12 +36,11 @@ type network struct {
 	dialed *sync.Cond // wakes every dial that waits
 	resent time.Time  // when the last connection between nodes sends again what a healed cut has dropped
 
-	dialing map[*time.Time][2]*link // when the dials of nodes send their request again, and over which links
+	requests uint64 // number of dials so far
 }
 
 func newNetwork(seed uint64, latency time.Duration) *network {
 	n := &network{seed: seed, latency: latency, buffer: window, hosts: map[string]*host{}, ips: map[string]string{}, links: map[harness.Link]*link{}}
-	n.dialing = map[*time.Time][2]*link{}
 	n.dialed = sync.NewCond(&n.mu)
 	return n
 }
@@ -54,16 +53,17 @@ type host struct {
 	dead      bool
 	calls     uint64 // after the death
 	listeners map[int]*listener
-	conns     map[uint64]*conn // by the order in which they were opened
-	port      int              // last port that the host has chosen itself
-	listened  []int            // ports at which the process has ever listened
+	conns     map[uint64]*conn    // by the order in which they were opened
+	requests  map[uint64]*request // by the order in which they began
+	port      int                 // last port that the host has chosen itself
+	listened  []int               // ports at which the process has ever listened
 }
 
 // start returns the network of a new process. Processes with the same name have the same IP address.
 func (n *network) start(name string) *host {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	h := &host{net: n, name: name, listeners: map[int]*listener{}, conns: map[uint64]*conn{}, port: 32767}
+	h := &host{net: n, name: name, listeners: map[int]*listener{}, conns: map[uint64]*conn{}, requests: map[uint64]*request{}, port: 32767}
 	if old := n.hosts[name]; old != nil {
 		h.ip = old.ip
 	} else {
@@ -107,6 +107,9 @@ func (h *host) killLocked() {
 	}
 	for _, c := range sorted(h.conns) {
 		c.end(io.EOF)
+	}
+	for _, r := range sorted(h.requests) {
+		r.changed.Broadcast()
 	}
 	h.net.dialed.Broadcast()
 }
@@ -184,6 +187,19 @@ func (h *host) resolve(network, address string) (name string, port int, err erro
 	return name, port, nil
 }
 
+// request is a dial in progress. It has its own condition, because thousands of dials may wait for their next try in a long partition.
+type request struct {
+	there, back *link
+	at          time.Time // of the next try; zero before the first loss
+	changed     *sync.Cond
+}
+
+func (r *request) wake() {
+	r.changed.L.Lock()
+	defer r.changed.L.Unlock()
+	r.changed.Broadcast()
+}
+
 // connectTimeouts contains the seconds that Linux waits after each request for a connection, before it gives up (tcp_syn_retries and
 // tcp_syn_linear_timeouts in Documentation/networking/ip-sysctl.rst).
 var connectTimeouts = [...]time.Duration{1, 1, 1, 1, 1, 2, 4, 8, 16, 32, 64}
@@ -209,8 +225,12 @@ func (h *host) dial(ctx context.Context, network, address string) (net.Conn, err
 	there, back := n.link(h.name, name), n.link(name, h.name)
 	there.dials++
 	random := rand.New(rand.NewPCG(n.seed, hash(h.name, name, there.dials)))
-	defer context.AfterFunc(ctx, n.wakeDials)()
-	wait := func(done func() bool) error {
+	r := &request{there: there, back: back, changed: sync.NewCond(&n.mu)}
+	n.requests++
+	h.requests[n.requests] = r
+	defer delete(h.requests, n.requests)
+	defer context.AfterFunc(ctx, func() { r.wake(); n.wakeDials() })()
+	wait := func(changed *sync.Cond, done func() bool) error {
 		for !done() {
 			if err := ctx.Err(); err != nil {
 				return err
@@ -218,7 +238,7 @@ func (h *host) dial(ctx context.Context, network, address string) (net.Conn, err
 			if err := h.alive(); err != nil {
 				return err
 			}
-			n.dialed.Wait()
+			changed.Wait()
 		}
 		return nil
 	}
@@ -228,32 +248,31 @@ func (h *host) dial(ctx context.Context, network, address string) (net.Conn, err
 		back.held++
 	}
 	for try := 0; there.cuts+back.cuts > 0; {
-		again := func() bool { return there.cuts+back.cuts == 0 || there.drops+back.drops > 0 } // after a pause
-		if there.drops+back.drops > 0 {
-			if try == len(connectTimeouts) {
-				return fail(os.NewSyscallError("connect", syscall.ETIMEDOUT))
-			}
-			at := time.Now().Add(connectTimeouts[try]*time.Second + time.Duration(random.Int64N(int64(n.latency))))
-			time.AfterFunc(time.Until(at), n.wakeDials)
-			again = func() bool { return past(at) }
-			if try++; h.name != harness.ClientSide {
-				n.dialing[&at] = [2]*link{there, back}
-				defer delete(n.dialing, &at)
-			}
+		switch {
+		case there.drops+back.drops == 0: // a pause
+			err = wait(n.dialed, func() bool { return there.cuts+back.cuts == 0 || there.drops+back.drops > 0 })
+		case try == len(connectTimeouts):
+			err = os.NewSyscallError("connect", syscall.ETIMEDOUT)
+		default:
+			r.at = time.Now().Add(connectTimeouts[try]*time.Second + time.Duration(random.Int64N(int64(n.latency))))
+			timer := time.AfterFunc(time.Until(r.at), r.wake)
+			err = wait(r.changed, func() bool { return past(r.at) })
+			timer.Stop()
+			try++
 		}
-		if err := wait(again); err != nil {
+		if err != nil {
 			return fail(err)
 		}
 	}
 	for arrived := (time.Time{}); !past(arrived); { // the heal of a slow link can bring the answer earlier
-		request, _ := n.delay(there, random, 0)
+		question, _ := n.delay(there, random, 0)
 		answer, _ := n.delay(back, random, 0)
-		if at := time.Now().Add(request + answer); arrived.IsZero() || at.Before(arrived) {
+		if at := time.Now().Add(question + answer); arrived.IsZero() || at.Before(arrived) {
 			arrived = at
 			time.AfterFunc(time.Until(arrived), n.wakeDials)
 		}
 		heals := there.heals + back.heals
-		if err := wait(func() bool { return past(arrived) || there.heals+back.heals > heals }); err != nil {
+		if err := wait(n.dialed, func() bool { return past(arrived) || there.heals+back.heals > heals }); err != nil {
 			return fail(err)
 		}
 	}
