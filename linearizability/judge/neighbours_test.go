@@ -67,3 +67,16 @@ func TestEachSpellingOfANumberIsThatNumber(t *testing.T) {
 		"another":  {read("1", "10.0M"), Options{}, "FAIL", ""},
 	})
 }
+
+func TestNoVerdictRestsOnTheMeaningOfTheResultOfAnIncrement(t *testing.T) {
+	read := func(count string) string {
+		return history("0|increment|nil|ok|1", "0|increment|nil|ok|2", "0|read|nil|ok|"+count)
+	}
+	ask(t, map[string]question{
+		"counts":        {read("2"), Options{}, "UNKNOWN", "PASS with --assume steps-of-one"},
+		"amounts":       {read("3"), Options{}, "UNKNOWN", "FAIL with --assume steps-of-one"},
+		"assumed":       {read("2"), Options{Assume: "steps-of-one"}, "PASS", ""},
+		"wrong in both": {read("1"), Options{}, "FAIL", ""},
+		"given":         {history("0|increment|2|ok|2", "0|read|nil|ok|2"), Options{}, "PASS", ""},
+	})
+}

@@ -28,11 +28,13 @@ const (
 	straysFailed  = "strays-failed"
 	emptyFailed   = "empty-is-failure"
 	emptyFound    = "empty-is-result"
+	resultAmount  = "result-is-amount"
+	stepsOfOne    = "steps-of-one"
 )
 
 // opposites are the pairs of readings.
 var opposites = [][2]string{{timeOrder, lineOrder}, {looseNumbers, exactNumbers}, {nilUnknown, nilEmpty}, {oneRegister, keysInValues}, {straysMayHold, straysFailed},
-	{emptyFailed, emptyFound}}
+	{emptyFailed, emptyFound}, {resultAmount, stepsOfOne}}
 
 // assumptions is a set of readings.
 type assumptions map[string]bool
@@ -122,6 +124,9 @@ func (a assumptions) read(h jepsen.History, o Options) (r reading, err error) {
 				r.history.Operations[i].Result = linearizability.Result{Outcome: linearizability.OK}
 			}
 		}
+	}
+	if op := a.readSteps(h, r.history.Operations); op != nil {
+		note(doubt{place: op.Name() + " has a number only in its completion, which can be the amount or the new count", usual: resultAmount, other: stepsOfOne})
 	}
 	if keys := keysWithin(h, r.history.Operations); keys != nil {
 		note(doubt{place: "each written value seems to contain a key, but the reads are not called with [key nil]", usual: oneRegister, other: keysInValues, weaker: true})

@@ -1,6 +1,7 @@
 package judge
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -42,6 +43,32 @@ func (a assumptions) readNil(ops []linearizability.Operation, o Options) (first 
 		}
 		if a[nilEmpty] {
 			op.Outcome, op.Got = linearizability.OK, nothing
+		}
+	}
+	return first
+}
+
+// readSteps gives the assumed amount to each increment and decrement that is called without one, but returns a number other than 1. It
+// returns the first of them.
+func (a assumptions) readSteps(h jepsen.History, ops []linearizability.Operation) (first *linearizability.Operation) {
+	if len(ops) != h.Len() || !slices.ContainsFunc(ops, func(op linearizability.Operation) bool { return op.Kind == "add" }) {
+		return nil
+	}
+	steps := map[string]string{"increment": "1", "decrement": "-1"}
+	for i, c := range h.EachCall() {
+		step, op := steps[c.F], &ops[i]
+		if step == "" || op.Value == step {
+			continue
+		}
+		given := c.Value()
+		if tuple, _ := given.(jepsen.List); len(tuple) == 2 {
+			given = tuple[1]
+		}
+		if given != nil {
+			continue
+		}
+		if first = cmp.Or(first, op); a[stepsOfOne] {
+			op.Value = step
 		}
 	}
 	return first
