@@ -7,11 +7,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"strings"
 	"time"
 	"unicode/utf8"
 
 	"raftlab/internal/plaintext"
+	"raftlab/linearizability/internal/source"
 )
 
 // formatVersion increases when a field is added, removed or changes its meaning. The reader refuses unknown fields, because
@@ -54,7 +56,7 @@ type (
 // Unknown. Read ignores an incomplete last line, and describes it in History.Torn. If any other line is invalid, Read
 // returns an error. An editor may have changed the encoding, and may have added empty lines.
 func Read(r io.Reader) (History, error) {
-	p := reader{byID: map[int64]int{}}
+	p := reader{byID: map[int64]int{}, quick: quickLine{names: map[string]string{}}, size: sizeOf(r)}
 	br, err := decoded(bufio.NewReaderSize(r, 64<<10))
 	if err != nil {
 		return History{}, fmt.Errorf("%w: %w", ErrHistory, err)
@@ -67,7 +69,7 @@ func Read(r io.Reader) (History, error) {
 		if line == nil {
 			break
 		}
-		p.line++
+		p.line, p.bytes = p.line+1, p.bytes+int64(len(line))+1
 		if line = bytes.Trim(line, " \t\r,[]"); len(line) == 0 || line[0] == '#' || bytes.HasPrefix(line, []byte("//")) {
 			continue // an editor or a script added it; each record is an object in braces
 		}
@@ -109,10 +111,13 @@ func decoded(br *bufio.Reader) (*bufio.Reader, error) {
 }
 
 // readLine returns the next line without its newline. whole reports whether the line had a newline. At the end of the file,
-// line is nil.
+// line is nil. The line is valid until the next call.
 func readLine(br *bufio.Reader) (line []byte, whole bool, err error) {
 	for {
 		part, err := br.ReadSlice('\n')
+		if line == nil && err == nil {
+			return part[:len(part)-1], true, nil
+		}
 		line = append(line, part...)
 		switch {
 		case len(line) > lineBytesMax:
@@ -128,14 +133,60 @@ func readLine(br *bufio.Reader) (line []byte, whole bool, err error) {
 }
 
 type reader struct {
-	history History
-	line    int
-	begun   bool          // the header was read
-	byID    map[int64]int // index into history.Operations
-	last    time.Duration // timestamp of the previous line
+	history     History
+	line        int
+	begun       bool          // the header was read
+	byID        map[int64]int // index into history.Operations, unless it is the id minus one
+	last        time.Duration // timestamp of the previous line
+	quick       quickLine
+	bytes, size int64 // of the lines so far, and of the whole text if that is known
+}
+
+func sizeOf(r io.Reader) int64 {
+	switch r := r.(type) {
+	case *strings.Reader:
+		return int64(r.Len())
+	case *os.File:
+		if info, err := r.Stat(); err == nil {
+			return info.Size()
+		}
+	}
+	return 0
+}
+
+// find returns the index of an operation.
+func (p *reader) find(id int64) (int, bool) {
+	if ops := p.history.Operations; id > 0 && id <= int64(len(ops)) && ops[id-1].ID == id {
+		return int(id - 1), true
+	}
+	i, ok := p.byID[id]
+	return i, ok
+}
+
+// sampleOperations is the number of operations after which their mean length shows how many a text has.
+const sampleOperations = 10_000
+
+// grow makes room for the operations in the rest of the text, because growing step by step would take twice the memory.
+func (p *reader) grow() error {
+	ops := p.history.Operations
+	if len(ops) < cap(ops) || len(ops) < sampleOperations {
+		return nil
+	}
+	more := max(int(float64(len(ops))*float64(p.size-p.bytes)/float64(p.bytes)*1.05), len(ops)/4)
+	if err := source.Room(int64(len(ops)+more) * operationBytes); err != nil {
+		return err
+	}
+	p.history.Operations = append(make([]Operation, 0, len(ops)+more), ops...)
+	return nil
 }
 
 func (p *reader) take(line []byte) error {
+	switch op, kind := p.quick.read(line); {
+	case kind == "invoke" && p.begun:
+		return p.called(op)
+	case kind == "return" && p.begun:
+		return p.returned(op)
+	}
 	var kind struct {
 		Type string `json:"type"`
 	}
@@ -188,20 +239,29 @@ func (p *reader) takeInvoke(line []byte) error {
 	if err := decode(line, &l); err != nil {
 		return err
 	}
+	return p.called(l.Operation)
+}
+
+func (p *reader) called(l Operation) error {
 	if l.Return != 0 || l.Result != (Result{}) {
 		return errors.New("a call cannot have a result")
 	}
 	if err := l.validCall(); err != nil {
 		return err
 	}
-	if at, ok := p.byID[l.ID]; ok {
+	if at, ok := p.find(l.ID); ok {
 		return fmt.Errorf("operation %d is called a second time (first at %v)", l.ID, p.history.Operations[at].Call)
 	}
 	if err := p.advance(l.Call); err != nil {
 		return err
 	}
-	p.byID[l.ID] = len(p.history.Operations)
-	p.history.Operations = append(p.history.Operations, l.Operation)
+	if err := p.grow(); err != nil {
+		return err
+	}
+	if at := len(p.history.Operations); l.ID != int64(at+1) {
+		p.byID[l.ID] = at
+	}
+	p.history.Operations = append(p.history.Operations, l)
 	return nil
 }
 
@@ -210,7 +270,15 @@ func (p *reader) takeReturn(line []byte) error {
 	if err := decode(line, &l); err != nil {
 		return err
 	}
-	i, ok := p.byID[l.ID]
+	return p.returned(l.operation())
+}
+
+func (l returnLine) operation() Operation {
+	return Operation{ID: l.ID, Process: l.Process, Return: l.Return, Result: l.Result}
+}
+
+func (p *reader) returned(l Operation) error {
+	i, ok := p.find(l.ID)
 	if !ok {
 		return fmt.Errorf("operation %d returns but was never called", l.ID)
 	}
