@@ -67,6 +67,8 @@ of the file with .html at its end, unless --out gives another one. --model and -
 	c.Flags().BoolVar(&open, "open", false, "open the report in the browser")
 	c.Flags().StringVar(&out, "out", "", "file for the drawing of a history")
 	c.Flags().StringVar(&o.Model, "model", "", "what the history must behave like (default: what its functions show)")
+	c.Flags().StringVar(&o.Assume, "assume", "", "how to read a file that has two readings, as for check")
+	c.Flags().StringVar(&o.Ignore, "ignore", "", "functions that change nothing and are left out, as for check")
 	c.Flags().StringVar(&o.Level, "level", "", "isolation level that transactions must keep, such as snapshot-isolation (default strict-serializable)")
 	return c
 }
