@@ -24,6 +24,14 @@ func ReadAny(path string) (History, error) {
 		}
 		return FromJepsen(recorded)
 	}
+	if file := largeRecord(path); file != nil {
+		defer file.Close()
+		h, err := Read(file)
+		if err != nil {
+			return History{}, fmt.Errorf("%s: %w", path, err)
+		}
+		return h, nil
+	}
 	text, err := source.File(path)
 	if err != nil {
 		return History{}, fmt.Errorf("linearizability: open history: %s: %w", path, err)
@@ -33,6 +41,21 @@ func ReadAny(path string) (History, error) {
 		return History{}, fmt.Errorf("%s: %w", path, err)
 	}
 	return h, nil
+}
+
+// largeRecordBytes is the size from which the text of a history should not be in memory beside its operations.
+const largeRecordBytes = 16 << 20
+
+// largeRecord opens a large file that is as a Recorder wrote it, so that it can be read line by line. For any other file, it returns nil.
+func largeRecord(path string) *os.File {
+	if info, err := os.Stat(path); err != nil || info.Size() < largeRecordBytes || info.Size() > plaintext.BytesMax {
+		return nil
+	}
+	if start, _ := plaintext.Start(path); !strings.HasPrefix(start, `{"type":"history"`) || !strings.Contains(start, "}\n") {
+		return nil
+	}
+	file, _ := os.Open(path) // the other way of reading reports the error
+	return file
 }
 
 // ReadJepsen reads a history that another tool has recorded; the package jepsen lists the formats. FromJepsen describes the functions

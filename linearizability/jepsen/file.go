@@ -123,6 +123,7 @@ func Scan(text string) (h History, err error) {
 		return History{}, err
 	}
 	h.table.chooseOrder()
+	h.table.keepOnlyValues()
 	return h, nil
 }
 

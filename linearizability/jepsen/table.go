@@ -83,6 +83,25 @@ func (t *table) name(text string) name {
 	return id
 }
 
+// keepOnlyValues frees the text of a file whose values are a small part of it.
+func (t *table) keepOnlyValues() {
+	size := 0
+	for i := range t.rows {
+		size += int(t.rows[i].to - t.rows[i].from)
+	}
+	if size > len(t.text)/3 || source.Room(int64(size)) != nil {
+		return
+	}
+	var values strings.Builder
+	values.Grow(size)
+	for i := range t.rows {
+		r, from := &t.rows[i], uint32(values.Len())
+		values.WriteString(t.text[r.from:r.to])
+		r.from, r.to = from, uint32(values.Len())
+	}
+	t.text = values.String()
+}
+
 func (t *table) event(r *row) Event {
 	e := Event{
 		Line: int(r.line), Index: r.index, Process: t.names[r.process], Type: types[r.kind], F: t.names[r.f], Time: r.time,

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"runtime"
+	"runtime/debug"
 	"slices"
 	"strings"
 
@@ -158,13 +159,17 @@ func judgeReadings(ctx context.Context, h *jepsen.History, o Options) (Result, e
 		return Result{}, err
 	}
 	o.Assume, o.Ignore = "", "" // they are about the file, not about its operations
+	large := h.Len() >= largeCalls
+	if large {
+		debug.FreeOSMemory() // the operations do not fit into the place of the text
+	}
 	usual, err := a.read(*h, o)
 	if err != nil {
 		return Result{}, err
 	}
 	doubts := usual.doubts
-	if calls := h.Len(); len(doubts) == 0 {
-		if *h = (jepsen.History{}); calls >= largeCalls {
+	if len(doubts) == 0 {
+		if *h = (jepsen.History{}); large {
 			runtime.GC()
 		}
 	}

@@ -98,6 +98,7 @@ func (h *History) Value(text string) int64 {
 			h.numbers, h.texts = map[string]int64{}, map[int64]string{}
 		}
 		n = math.MinInt64 + int64(len(h.numbers))
+		text = strings.Clone(text)
 		h.numbers[text], h.texts[n] = n, text
 	}
 	return n
@@ -147,6 +148,7 @@ func (h *History) add(o Operation, committed bool) error {
 			h.keyIDs = map[string]int32{}
 		}
 		id = int32(len(h.keys))
+		o.Key = strings.Clone(o.Key) // a part of a file would keep the whole file in memory
 		h.keyIDs[o.Key] = id
 		h.keys = append(h.keys, key{name: o.Key})
 	}

@@ -6,18 +6,31 @@ import (
 	"strconv"
 	"strings"
 
+	"raftlab/linearizability/internal/source"
 	"raftlab/linearizability/jepsen"
+)
+
+const (
+	sampleTransactions = 10_000 // their mean length shows how many operations a history has
+	transactionBytes   = 100    // the least memory for a transaction with its operations
 )
 
 // FromJepsen converts the transactions of a Jepsen test or of elle-cli, such as [[:append x 1] [:r y nil]]. The ID of a transaction is
 // the index of its call in the history.
 func FromJepsen(recorded jepsen.History) (*History, error) {
-	h := &History{}
+	if err := source.Room(int64(recorded.Len()) * transactionBytes); err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrHistory, err)
+	}
+	h := &History{txns: slices.Grow([]txn(nil), recorded.Len())}
+	var operations []Operation
 	processes := map[string]int64{}
 	var calls, completions jepsen.Values
 	var elements []int64 // of all reads of a transaction; Add copies them
 	for i, c := range recorded.EachCall() {
-		t := Transaction{ID: int64(c.Index), Call: int64(c.Time), Return: int64(c.Return)}
+		t := Transaction{ID: int64(c.Index), Call: int64(c.Time), Return: int64(c.Return), Operations: operations[:0]}
+		if i == sampleTransactions { // growing step by step would take several times the memory
+			h.ops = slices.Grow(h.ops, recorded.Len()/i*len(h.ops)*11/10)
+		}
 		process, known := processes[c.Process]
 		if !known || c.Process == "" { // without processes, no order of a client is known
 			var err error
@@ -52,6 +65,7 @@ func FromJepsen(recorded jepsen.History) (*History, error) {
 			}
 			t.Operations = append(t.Operations, o)
 		}
+		operations = t.Operations
 		if err := h.Add(t); err != nil {
 			return nil, err
 		}

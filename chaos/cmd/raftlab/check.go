@@ -11,6 +11,7 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"time"
@@ -125,6 +126,9 @@ off, has changed since the run, or contains too little to find a violation.`,
 			}
 			ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 			defer stop()
+			if os.Getenv("GOGC") == "" { // the operations stay to the end, so by default their garbage would double the memory
+				defer debug.SetGCPercent(debug.SetGCPercent(50))
+			}
 			result, err := judged(ctx, args, o)
 			if err != nil {
 				return err

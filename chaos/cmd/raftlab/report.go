@@ -48,7 +48,7 @@ of the file with .html at its end, unless --out gives another one. --model and -
 				return usage("--out is only for the drawing of a history; the report of a run is in its directory")
 			}
 			if o != (judge.Options{}) {
-				return usage("--model and --level are only for the drawing of a history; to judge a run by them, use raftlab check")
+				return usage("--model, --level, --assume and --ignore are only for the drawing of a history; to judge a run by them, use raftlab check")
 			}
 			if err := report.Write(dir); err != nil {
 				if errors.Is(err, report.ErrNoRun) {
