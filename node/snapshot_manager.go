@@ -27,6 +27,9 @@ type snapshotManager struct {
 	context context.Context
 	cancel  context.CancelFunc
 
+	oneState bool           // the memory has room for only one state
+	frozen   sync.WaitGroup // writes of snapshots, each of which keeps a state in memory
+
 	mu      sync.Mutex
 	taken   time.Time // when the latest snapshot was written or received
 	size    int64     // file size of the latest snapshot in bytes
@@ -35,16 +38,20 @@ type snapshotManager struct {
 
 func newSnapshotManager(n *Node, config *Config) *snapshotManager {
 	m := &snapshotManager{node: n, store: config.Storage, send: config.Transport.SendSnapshot, sending: driver.SnapshotQueue{}}
+	m.oneState = config.Memory.State > 0
 	m.context, m.cancel = context.WithCancel(context.Background())
 	return m
 }
 
 // Take implements driver.Snapshots.
 func (m *snapshotManager) Take(s raft.Snapshot, write func(io.Writer) error) {
+	m.frozen.Add(1)
 	m.node.done.Go(func() {
 		m.node.rememberLevel()
 		began := time.Now()
 		err := m.store.Take(s, func(to io.Writer) error { return write(stoppableWriter{to, m.context}) })
+		write = nil // frees the frozen state
+		m.frozen.Done()
 		switch {
 		case errors.Is(err, ErrStopped):
 			m.node.logger.Info("snapshot abandoned: node is stopping", "index", s.Index)
@@ -158,8 +165,14 @@ func (m *snapshotManager) sendFile(message raft.Message) (int64, error) {
 	return size, errors.Join(m.send(ctx, message, size, file), file.Close())
 }
 
-// Read implements driver.Snapshots.
-func (m *snapshotManager) Read(s raft.Snapshot) (io.ReadCloser, error) { return m.store.Read(s) }
+// Read implements driver.Snapshots. SizedMachine.Unload cannot free a state that this node still writes to a snapshot, so Read waits for
+// that write. Only the Applier calls Take and Read, so no other write begins before the load.
+func (m *snapshotManager) Read(s raft.Snapshot) (io.ReadCloser, error) {
+	if m.oneState {
+		m.frozen.Wait()
+	}
+	return m.store.Read(s)
+}
 
 func (m *snapshotManager) publish(s raft.Snapshot) error {
 	err := m.store.Publish(s)
