@@ -107,16 +107,17 @@ func TestNilInACasMeansThatTheKeyIsAbsent(t *testing.T) {
 func TestNoVerdictRestsOnAGuessedInitialValue(t *testing.T) {
 	first := func(value string) string { return history("1|read|nil|ok|"+value, "0|write|3|ok|3", "1|read|nil|ok|3") }
 	ask(t, map[string]question{
-		"0":            {first("0"), Options{}, "PASS", "initial value 0"},
-		"3":            {first("3"), Options{}, "UNKNOWN", "PASS with --initial 3, and FAIL with --initial nil"},
-		"given":        {first("3"), Options{Initial: linearizability.Value("3")}, "PASS", ""},
-		"empty":        {first("3"), Options{Initial: linearizability.Value("nil")}, "FAIL", ""},
-		"text":         {first(`"new"`), Options{}, "UNKNOWN", "--initial new"},
-		"failed cas":   {history("0|cas|[1 5]|fail|[1 5]") + first("5"), Options{}, "UNKNOWN", "--initial 5"},
-		"failed write": {history("0|write|0|fail|0") + first("0"), Options{}, "UNKNOWN", "PASS with --initial 0"},
-		"absent keys":  {history("0|read|nil|fail|nil, :error [:key-does-not-exist]") + first("0"), Options{}, "UNKNOWN", "--initial 0"},
-		"two values":   {history("1|read|nil|ok|0") + first("5"), Options{}, "FAIL", ""},
-		"counter":      {history("1|read|nil|ok|5", "0|add|1|ok|1", "1|read|nil|ok|6"), Options{}, "UNKNOWN", "PASS with --initial 5, and FAIL with --initial 0"},
+		"0":                   {first("0"), Options{}, "PASS", "initial value 0"},
+		"3":                   {first("3"), Options{}, "UNKNOWN", "PASS with --initial 3, and FAIL with --initial nil"},
+		"given":               {first("3"), Options{Initial: linearizability.Value("3")}, "PASS", ""},
+		"empty":               {first("3"), Options{Initial: linearizability.Value("nil")}, "FAIL", ""},
+		"text":                {first(`"new"`), Options{}, "UNKNOWN", "--initial new"},
+		"failed cas":          {history("0|cas|[1 5]|fail|[1 5]") + first("5"), Options{}, "UNKNOWN", "--initial 5"},
+		"failed write":        {history("0|write|0|fail|0") + first("0"), Options{}, "UNKNOWN", "PASS with --initial 0"},
+		"only a failed write": {history("0|write|3|fail|3", "1|read|nil|ok|3"), Options{}, "FAIL", ""},
+		"absent keys":         {history("0|read|nil|fail|nil, :error [:key-does-not-exist]") + first("0"), Options{}, "UNKNOWN", "--initial 0"},
+		"two values":          {history("1|read|nil|ok|0") + first("5"), Options{}, "FAIL", ""},
+		"counter":             {history("1|read|nil|ok|5", "0|add|1|ok|1", "1|read|nil|ok|6"), Options{}, "UNKNOWN", "PASS with --initial 5, and FAIL with --initial 0"},
 	})
 }
 

@@ -105,7 +105,7 @@ func (r *Result) doubtGuess(ops []linearizability.Operation, otherwise string) {
 	if r.Verdict != linearizability.Pass || !r.InitialGuessed {
 		return
 	}
-	// Maelstrom's name for the error 20; see resources/errors.edn in jepsen-io/maelstrom.
+	// Maelstrom's name for the error 20 of its key-value workload, as its histories have it.
 	absent := func(op linearizability.Operation) bool { return strings.Contains(op.Error, "key-does-not-exist") }
 	if *r.Initial != "0" || slices.ContainsFunc(ops, absent) {
 		r.withdraw(fmt.Sprintf("the first reads return %s before any client has written it: the verdict is PASS with --initial %[1]s, and FAIL with --initial %s", *r.Initial, otherwise))
@@ -131,7 +131,8 @@ func (r *Result) doubtEmptyStart(ctx context.Context, ops []linearizability.Oper
 		if linearizability.Check(ctx, failing, limits).Verdict == linearizability.Fail {
 			continue
 		}
-		if v := linearizability.Check(ctx, ops, limits).Verdict; v != linearizability.Fail {
+		// A number that a client also wrote is an unlikely initial value, so it counts only if it makes the whole history pass.
+		if v := linearizability.Check(ctx, ops, limits).Verdict; v == linearizability.Pass || v != linearizability.Fail && (s.certain || s.value == "0") {
 			r.withdraw(fmt.Sprintf("the first reads return %s: the verdict is %s with --initial %[1]s, and FAIL with --initial nil", s.value, v))
 			return
 		}
