@@ -80,3 +80,13 @@ func TestNoVerdictRestsOnTheMeaningOfTheResultOfAnIncrement(t *testing.T) {
 		"given":         {history("0|increment|2|ok|2", "0|read|nil|ok|2"), Options{}, "PASS", ""},
 	})
 }
+
+func TestTheValueOfAnAcquireMayNameTheLock(t *testing.T) {
+	two := history("0|acquire|:a|ok|:a", "1|acquire|:b|ok|:b")
+	ask(t, map[string]question{
+		"two readings":   {two, Options{}, "UNKNOWN", "named-locks"},
+		"named locks":    {two, Options{Assume: "named-locks"}, "PASS", ""},
+		"one lock":       {two, Options{Assume: "one-lock"}, "FAIL", ""},
+		"wrong each way": {history("0|acquire|:a|ok|:a", "1|acquire|:b|ok|:b", "2|acquire|:b|ok|:b"), Options{}, "FAIL", ""},
+	})
+}

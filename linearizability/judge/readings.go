@@ -31,11 +31,13 @@ const (
 	emptyFound    = "empty-is-result"
 	resultAmount  = "result-is-amount"
 	stepsOfOne    = "steps-of-one"
+	oneLock       = "one-lock"
+	namedLocks    = "named-locks"
 )
 
 // opposites are the pairs of readings.
 var opposites = [][2]string{{timeOrder, lineOrder}, {looseNumbers, exactNumbers}, {nilUnknown, nilEmpty}, {oneRegister, keysInValues}, {straysMayHold, straysFailed},
-	{emptyFailed, emptyFound}, {resultAmount, stepsOfOne}}
+	{emptyFailed, emptyFound}, {resultAmount, stepsOfOne}, {oneLock, namedLocks}}
 
 // assumptions is a set of readings.
 type assumptions map[string]bool
@@ -128,6 +130,12 @@ func (a assumptions) read(h jepsen.History, o Options) (r reading, err error) {
 	}
 	if op := a.readSteps(h, r.history.Operations); op != nil {
 		note(doubt{place: op.Name() + " has a number only in its completion, which can be the amount or the new count", usual: resultAmount, other: stepsOfOne})
+	}
+	if locks := byLockName(h, r.history.Operations); locks != nil {
+		note(doubt{place: "the calls of acquire have different values, which can name the client or the lock", usual: oneLock, other: namedLocks})
+		if a[namedLocks] {
+			r.history.Operations = locks
+		}
 	}
 	if keys := keysWithin(h, r.history.Operations); keys != nil {
 		note(doubt{place: "each written value seems to contain a key, but the reads are not called with [key nil]", usual: oneRegister, other: keysInValues, weaker: true})
