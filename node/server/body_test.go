@@ -113,3 +113,27 @@ func TestOnlyLargeValuesWaitForMemory(t *testing.T) {
 		t.Errorf("the value has %d bytes, want %d", len(got), len(large))
 	}
 }
+
+func TestAStalledUploadGets408WhenAnotherWaitsForItsMemory(t *testing.T) {
+	t.Parallel()
+	m := startOne(t, func(c *Config) { c.LargeValuesMax = kv.ValueBytesMax })
+	conn, err := net.Dial("tcp", m.address)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	part := strings.Repeat("v", 2*largeValue)
+	fmt.Fprintf(conn, "PUT /slow?timeout=60s HTTP/1.1\r\nHost: localhost\r\nContent-Length: %d\r\n\r\n%s", kv.ValueBytesMax, part)
+	eventually(t, "the upload has all the memory", func() bool {
+		free := m.server.keys.largeValues.TryAcquire(1)
+		if free {
+			m.server.keys.largeValues.Release(1)
+		}
+		return !free
+	})
+	callHandler(m.server, "PUT", "/other?timeout=40s", part).want(t, http.StatusOK)
+	conn.SetReadDeadline(time.Now().Add(time.Minute))
+	if reply, err := io.ReadAll(conn); err != nil || !strings.HasPrefix(string(reply), "HTTP/1.1 408") {
+		t.Errorf("the stalled upload got %q (%v), want status 408 and a closed connection", reply, err)
+	}
+}

@@ -21,7 +21,11 @@ type stuckWriter struct {
 }
 
 func (w stuckWriter) Write(b []byte) (int, error) {
-	close(w.writing)
+	select {
+	case <-w.writing:
+	default:
+		close(w.writing)
+	}
 	<-w.release
 	return len(b), nil
 }

@@ -97,15 +97,20 @@ func (s *shared) finish(x *exchange, began time.Time) {
 
 // sendBody sends a reply. After a HEAD request, sendBody sends only the headers.
 func (s *shared) sendBody(x *exchange, status int, contentType string, body []byte) {
-	h := x.Header()
-	h["Content-Type"] = []string{contentType}
-	if x.r.Method == http.MethodHead || len(body) >= 2<<10 { // net/http adds the length of shorter bodies
-		h["Content-Length"] = []string{strconv.Itoa(len(body))}
-	}
-	x.WriteHeader(status)
-	if x.r.Method != http.MethodHead {
+	if sendHeader(x, status, contentType, len(body)) {
 		x.Write(body) // an error means that the client has disconnected
 	}
+}
+
+// sendHeader sends the headers of a reply, and reports whether the body must follow.
+func sendHeader(x *exchange, status int, contentType string, length int) bool {
+	h := x.Header()
+	h["Content-Type"] = []string{contentType}
+	if x.r.Method == http.MethodHead || length >= 2<<10 { // net/http adds the length of shorter bodies
+		h["Content-Length"] = []string{strconv.Itoa(length)}
+	}
+	x.WriteHeader(status)
+	return x.r.Method != http.MethodHead
 }
 
 func (s *shared) text(x *exchange, status int, lines string) {

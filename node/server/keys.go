@@ -19,6 +19,7 @@ type keyHandler struct {
 	inFlight    atomic.Int64 // running requests
 	inFlightMax int64
 	largeValues *semaphore.Weighted // limits the bytes of large values that requests hold in memory
+	bodiesWait  atomic.Int64        // requests that wait for largeValues
 
 	waiting    atomic.Int64 // reads that wait for min_index
 	waitingMax int64

@@ -80,7 +80,7 @@ func (k *keyHandler) readValue(x *exchange, p parameters) ([]byte, *failure) {
 			return nil, f
 		}
 		value.Grow(int(x.reserved-n) + bytes.MinRead)
-		n, err = value.ReadFrom(body)
+		n, err = k.readAtPace(x, value, body)
 		n += largeValue
 	}
 	if err == nil && length >= 0 && n != length {
@@ -91,6 +91,17 @@ func (k *keyHandler) readValue(x *exchange, p parameters) ([]byte, *failure) {
 		return nil, tooLarge()
 	}
 	return value.Bytes(), bodyFailure(err)
+}
+
+// readAtPace reads the rest of a large body. It gives up if the client falls behind while other requests wait for the memory.
+func (k *keyHandler) readAtPace(x *exchange, to *bytes.Buffer, body io.Reader) (int64, error) {
+	pace := watchPace(patience, func(behind bool) bool { return !behind || k.bodiesWait.Load() == 0 }, func() { limitRead(x, 0) })
+	n, err := to.ReadFrom(pacedReader{body, pace})
+	if pace.stop() { // even if the last byte has just arrived: after a failed read, net/http cancels the context of the connection
+		x.Header()["Connection"] = []string{"close"}
+		return n, os.ErrDeadlineExceeded
+	}
+	return n, err
 }
 
 // bodyFailure returns nil if err is nil.
@@ -270,10 +281,14 @@ func (k *keyHandler) reserveMemory(x *exchange, p parameters) *failure {
 	if bytes < 0 {
 		bytes = kv.ValueBytesMax
 	}
-	ctx, cancel := k.deadline(x, p)
-	defer cancel()
-	if k.largeValues.Acquire(ctx, bytes) != nil {
-		return tooMany("nothing was done, because this node is receiving too many large values; slow down and try again")
+	if !k.largeValues.TryAcquire(bytes) {
+		ctx, cancel := k.deadline(x, p)
+		defer cancel()
+		k.bodiesWait.Add(1)
+		defer k.bodiesWait.Add(-1)
+		if k.largeValues.Acquire(ctx, bytes) != nil {
+			return tooMany("nothing was done, because this node is receiving too many large values; slow down and try again")
+		}
 	}
 	x.reserved = bytes
 	limitRead(x, p.timeout) // a new deadline, because the client could not send the body while the request waited

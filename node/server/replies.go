@@ -2,8 +2,8 @@ package server
 
 import (
 	"context"
+	"math"
 	"net/http"
-	"sync"
 	"sync/atomic"
 	"time"
 	"unicode/utf8"
@@ -14,10 +14,7 @@ import (
 )
 
 // A large reply needs memory and a connection until its client has read it. Each kind of large reply has a replyBudget, so that slow
-// clients keep neither writes nor other kinds of reads out. Within a kind, a slow client loses its connection when other clients wait.
-
-// readerPatience is how long a client may take to read a large reply while other replies wait for its memory.
-const readerPatience = 2 * time.Second
+// clients keep neither writes nor other kinds of reads out. Within a kind, a slow client loses its connection when other clients wait; see pace.go.
 
 // replyBudget limits the large replies of one kind.
 type replyBudget struct {
@@ -119,50 +116,37 @@ func turnAway(x *exchange, message string) *failure {
 }
 
 // sendBuilt sends a reply that was built for this request. A large reply does not keep the memory for requests, unless the budget has no
-// room. The write is done by then, so the node cannot refuse it, and gives the client only readerPatience.
+// room. The write is done by then, so the node cannot refuse it, and gives the client only the time `patience`.
 func (k *keyHandler) sendBuilt(x *exchange, b *replyBudget, body []byte) {
 	if len(body) < largeValue {
 		k.sendBody(x, http.StatusOK, typeJSON, body)
 		return
 	}
-	fits := x.reply.tryReserve(b, len(body))
+	// A reservation is an estimate, without field names and perhaps without base64, and it cannot grow while other requests wait.
+	fits := x.reply.tryReserve(b, len(body)) || int64(len(body)) <= x.reply.bytes*3/2
 	if fits {
 		k.releaseBody(x)
 	}
 	k.sendReply(x, typeJSON, body, func() bool { return fits })
 }
 
-// sendReply sends a large reply with the status 200. While the client reads it, the node closes the connection if other replies wait, or
-// if mayStay returns false.
+// sendReply sends a large reply with the status 200. The node closes the connection if the client falls behind while other replies wait,
+// or if mayStay returns false.
 func (k *keyHandler) sendReply(x *exchange, contentType string, body []byte, mayStay func() bool) {
 	k.inFlight.Add(-1)
 	defer k.inFlight.Add(1)
 	if conn, ok := x.r.Context().Value(connectionKey{}).(*connection); ok && !conn.limited.Swap(true) {
 		limitUnsent(conn.raw, largeValue)
 	}
-	var (
-		mu    sync.Mutex
-		sent  bool
-		timer *time.Timer
+	// All progress counts: the receive buffer of a client can take most of a reply at once, and then nothing while the client reads it.
+	pace := watchPace(math.MaxInt64,
+		func(behind bool) bool { return mayStay() && (!behind || x.reply.budget.waiting.Load() == 0) },
+		func() { http.NewResponseController(x).SetWriteDeadline(time.Now()) }, // fails only in tests, as in limitRead
 	)
-	mu.Lock()
-	timer = time.AfterFunc(readerPatience, func() {
-		mu.Lock()
-		defer mu.Unlock()
-		switch {
-		case sent:
-		case mayStay() && x.reply.budget.waiting.Load() == 0:
-			timer.Reset(readerPatience / 4)
-		default:
-			http.NewResponseController(x).SetWriteDeadline(time.Now()) // fails only in tests, as in limitRead
-		}
-	})
-	mu.Unlock()
-	k.sendBody(x, http.StatusOK, contentType, body)
-	mu.Lock()
-	defer mu.Unlock()
-	sent = true
-	timer.Stop()
+	defer pace.stop()
+	if sendHeader(x, http.StatusOK, contentType, len(body)) {
+		pace.write(x, body)
+	}
 }
 
 // quotedSize returns about the length of a text in JSON, in which a control character takes six bytes. Other data is sent in base64.

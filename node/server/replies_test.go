@@ -20,7 +20,11 @@ type slowClient struct {
 }
 
 func (c slowClient) Write(b []byte) (int, error) {
-	close(c.writing)
+	select {
+	case <-c.writing:
+	default:
+		close(c.writing)
+	}
 	<-c.dropped
 	return len(b), nil
 }
