@@ -54,7 +54,6 @@ func limitHeap(flag memorySize, logger *slog.Logger) int64 {
 		logger.Warn("the memory has no known limit, so data can grow until the node is killed; set --memory", "error", err)
 		return 0
 	}
-	logger.Info("memory", "heap_limit", heap, "data_limit", dataBytesMax(heap))
 	return heap
 }
 

@@ -273,7 +273,7 @@ func serveNode(ctx context.Context, join *joiner, pods *statefulSet, links links
 	server := handler.HTTPServer()
 	served, joined := make(chan error, 1), make(chan error, 1)
 	go func() { served <- server.Serve(handler.Listener(listener)) }()
-	logger.Info("listening", "address", listener.Addr().String())
+	logger.Info("listening", "address", listener.Addr().String(), "heap_limit", o.heap)
 	joining, stopJoining := context.WithCancel(ctx)
 	go func() {
 		err := join.joinCluster(joining, node)
