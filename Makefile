@@ -70,7 +70,7 @@ image-if-docker:
 	@if docker version >/dev/null 2>&1; then $(MAKE) --no-print-directory image; fi
 
 lint: ## check the format, and run go vet and staticcheck
-	@unformatted=$$(gofmt -l chaos harness linearizability node raft); \
+	@unformatted=$$(gofmt -l chaos harness internal linearizability node raft); \
 	  if [ -n "$$unformatted" ]; then echo "run gofmt -w on:" $$unformatted; exit 1; fi
 	go vet ./...
 	go vet -tags lab ./node/cmd/raftd

@@ -60,8 +60,8 @@ func TestTheAnswersOfNameServersCanBeLostLateOrWrong(t *testing.T) {
 			return new(net.Dialer).DialContext(ctx, "udp", net.JoinHostPort(server, "53"))
 		}}
 		// lookup returns the address of a name, or the kind of the error.
-		lookup := func(name string) string {
-			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		lookup := func(name string, timeout time.Duration) string {
+			ctx, cancel := context.WithTimeout(t.Context(), timeout)
 			defer cancel()
 			found, err := resolver.LookupNetIP(ctx, "ip4", name+".")
 			var failed *net.DNSError
@@ -88,13 +88,17 @@ func TestTheAnswersOfNameServersCanBeLostLateOrWrong(t *testing.T) {
 		} {
 			s := shape(t, append(c.args, "--peer", "0.0.0.0/in", "--peer", "::/in", "--names", "db*,x", "--node", "10.0.0.1,::7", "--node", "10.0.0.2")...)
 			began := time.Now()
-			if got := lookup("db1"); got != c.want {
+			timeout := time.Minute
+			if c.want == "timeout" {
+				timeout = time.Second
+			}
+			if got := lookup("db1", timeout); got != c.want {
 				t.Errorf("with %v at %s, db1 has the address %s, want %s", c.args, server, got, c.want)
 			}
 			if took := time.Since(began); c.passed == "held" && took < 290*time.Millisecond {
 				t.Errorf("the answer was late by %v, want 300ms", took)
 			}
-			if got := lookup("app"); got != "10.0.0.3" { // the fault does not select this name
+			if got := lookup("app", time.Minute); got != "10.0.0.3" { // the fault does not select this name
 				t.Errorf("with %v at %s, app has the address %s, want 10.0.0.3", c.args, server, got)
 			}
 			var sum Passed
@@ -106,7 +110,7 @@ func TestTheAnswersOfNameServersCanBeLostLateOrWrong(t *testing.T) {
 				t.Errorf("with %v at %s, the counters are %+v, want answers that were %s", c.args, server, sum, c.passed)
 			}
 			s.stop()
-			if got := lookup("db1"); got != "10.0.0.1" {
+			if got := lookup("db1", time.Minute); got != "10.0.0.1" {
 				t.Errorf("after %v at %s, db1 has the address %s, want 10.0.0.1", c.args, server, got)
 			}
 		}

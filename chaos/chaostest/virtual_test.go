@@ -200,7 +200,7 @@ func neverWait() {
 // not begin with a minus sign is an environment variable.
 func again(t *testing.T, wrong string, arguments ...string) (output, out string) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
 	defer cancel()
 	out = t.TempDir()
 	cmd := exec.CommandContext(ctx, os.Args[0], "-test.run=^TestStore$", "-test.v")

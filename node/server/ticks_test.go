@@ -1,6 +1,7 @@
 package server
 
 import (
+	"context"
 	"maps"
 	"sync"
 	"testing"
@@ -29,13 +30,14 @@ func (ticks) Stop()                                 {}
 // newClock returns the clock for another node of the network.
 func (n *network) newClock(t testing.TB) ticks {
 	n.ticking.Do(func() {
+		ctx := t.Context() // a testing.F refuses this call while its target runs
 		var done sync.WaitGroup
 		done.Go(func() {
 			for {
 				select {
 				case <-time.After(tickEvery):
-					n.tick(t)
-				case <-t.Context().Done():
+					n.tick(ctx)
+				case <-ctx.Done():
 					return
 				}
 			}
@@ -45,12 +47,12 @@ func (n *network) newClock(t testing.TB) ticks {
 	return ticks{clock.Or(nil), make(chan time.Time, 1)}
 }
 
-func (n *network) tick(t testing.TB) {
+func (n *network) tick(ctx context.Context) {
 	n.Lock()
 	clocks := maps.Clone(n.clocks)
 	n.Unlock()
 	for one := range clocks {
-		if _, err := one.Tail(t.Context(), 0); err != nil { // Tail returns after the node has read its inbox
+		if _, err := one.Tail(ctx, 0); err != nil { // Tail returns after the node has read its inbox
 			delete(clocks, one) // the node has stopped
 		} else if s := one.Status(); s.Durable < s.Last || len(clocks[one].c) > 0 {
 			return
