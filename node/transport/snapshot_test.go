@@ -29,7 +29,7 @@ func newReceiver(t *testing.T, id raft.ID, change func(*setup)) (*testNode, chan
 	t.Helper()
 	got := make(chan taken, 100)
 	n := newNode(t, id, func(c *setup) {
-		c.SnapshotStall = 300 * time.Millisecond
+		c.SnapshotStall = time.Minute
 		c.ReceiveSnapshot = func(_ context.Context, m raft.Message, body io.Reader) error {
 			b, err := io.ReadAll(body)
 			got <- taken{m, b, err}
@@ -44,10 +44,13 @@ func newReceiver(t *testing.T, id raft.ID, change func(*setup)) (*testNode, chan
 
 func newSending(t *testing.T, id raft.ID, to ...raft.Member) *testNode {
 	t.Helper()
-	n := newNode(t, id, func(c *setup) { c.SnapshotStall, c.DialTimeout = 300*time.Millisecond, 10*time.Second })
+	n := newNode(t, id, func(c *setup) { c.SnapshotStall = time.Minute })
 	n.SetMembers(to)
 	return n
 }
+
+// shortStall is SnapshotStall for the tests in which it must pass.
+const shortStall = 300 * time.Millisecond
 
 func (n *testNode) snapshot(to raft.ID) raft.Message {
 	return raft.Message{Type: raft.MsgSnapshot, Cluster: ours, From: n.id, To: to, Term: 5, Index: 100, LogTerm: 4,
@@ -134,9 +137,10 @@ func TestBothSidesAbortASnapshotTransferWhenTheLinkBreaks(t *testing.T) {
 	for _, after := range []int64{0, 100, 70_000, 3 << 20} {
 		for _, stall := range []bool{false, true} {
 			t.Run(fmt.Sprint("after ", after, " bytes, stalled=", stall), func(t *testing.T) {
-				b, got := newReceiver(t, 2, nil)
+				b, got := newReceiver(t, 2, func(c *setup) { c.SnapshotStall = shortStall })
 				link := newProxy(t, b.address)
 				a := newSending(t, 1)
+				a.cfg.SnapshotStall = shortStall
 				a.SetMembers([]raft.Member{{ID: 2, Address: link.address}})
 				a.connected(t, 2)
 				before := link.bytes.Load()
@@ -175,6 +179,7 @@ func TestSnapshotSenderWaitsOnlyForABusyReceiver(t *testing.T) {
 	hang := make(chan struct{})
 	var working atomic.Bool
 	b, _ := newReceiver(t, 2, func(c *setup) {
+		c.SnapshotStall = shortStall
 		c.ReceiveSnapshot = func(ctx context.Context, _ raft.Message, body io.Reader) error {
 			if !working.Load() {
 				select {
@@ -197,6 +202,7 @@ func TestSnapshotSenderWaitsOnlyForABusyReceiver(t *testing.T) {
 		}
 	})
 	a := newSending(t, 1, b.member())
+	a.cfg.SnapshotStall = shortStall
 	started := time.Now()
 	if err := a.sendSnapshotTo(t, 2, state(20<<20)); err == nil || !strings.Contains(err.Error(), "timeout") || time.Since(started) > 30*time.Second {
 		t.Fatalf("with a receiver that hangs, SendSnapshot returned error %v after %v, want a timeout within 30 s", err, time.Since(started))
@@ -299,7 +305,6 @@ func TestSnapshotRequestIsChecked(t *testing.T) {
 func TestSnapshotOfANewLeaderReplacesAnOlderOne(t *testing.T) {
 	began, ended := make(chan raft.Term, 10), make(chan error, 10)
 	b, _ := newReceiver(t, 2, func(c *setup) {
-		c.SnapshotStall = 10 * time.Second
 		c.ReceiveSnapshot = func(_ context.Context, m raft.Message, body io.Reader) error {
 			began <- m.Term
 			_, err := io.Copy(io.Discard, body)
@@ -344,9 +349,8 @@ func TestEachSideCanEndASnapshotTransfer(t *testing.T) {
 		"short file": func(_ context.CancelCauseFunc, _, _ *testNode, feed *io.PipeWriter) { _ = feed.Close() },
 	} {
 		t.Run(what, func(t *testing.T) {
-			b, got := newReceiver(t, 2, func(c *setup) { c.SnapshotStall = 10 * time.Second })
+			b, got := newReceiver(t, 2, nil)
 			a := newSending(t, 1, b.member())
-			a.cfg.SnapshotStall = 10 * time.Second
 			ctx, cancel := context.WithCancelCause(t.Context())
 			defer cancel(nil)
 			feed, sent := a.sendPiped(ctx, 2, 10<<20)
