@@ -7,7 +7,7 @@ import (
 	"raftlab/harness"
 )
 
-// backOff returns how much longer connections between nodes stand still because of cuts that are healed.
+// backOff returns how much longer connections between nodes stand still because of cuts of links or of power that are healed.
 func (p *run) backOff() time.Duration {
 	if c, ok := p.Cluster.(harness.Retransmitter); ok {
 		return max(0, time.Until(c.Retransmitted()))
@@ -17,7 +17,7 @@ func (p *run) backOff() time.Duration {
 
 // resentAt returns fault.Record.ResentAt for a fault that has just been healed.
 func (p *run) resentAt(f fault.Fault) time.Duration {
-	if left := p.backOff(); left > 0 && f.Kind.Type().Impact.Cut != nil {
+	if left := p.backOff(); left > 0 && (f.Kind.Type().Impact.Cut != nil || f.Kind == fault.PowerCut || f.Kind == fault.BitFlip) {
 		return p.recorder.Now() + left
 	}
 	return 0

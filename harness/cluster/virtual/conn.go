@@ -39,6 +39,8 @@ type conn struct {
 	unacknowledged time.Time
 	timeout        time.Duration // after which the peer first sends this data again
 
+	orphan *orphan // set while this end does not know that the peer has lost its power
+
 	writing           bool // a call of Write is in progress
 	ended             bool // this end sends nothing more
 	closed            bool
@@ -93,11 +95,12 @@ func (c *conn) Read(b []byte) (int, error) {
 	}
 }
 
-// reportReset returns the error for a reset. Linux reports a reset to one call only (sock_error in include/net/sock.h). Later reads
+// reportReset returns the error for a reset or a timeout. Linux reports it to one call only (sock_error in include/net/sock.h). Later reads
 // get EOF, and later writes get EPIPE.
 func (c *conn) reportReset(op string) error {
+	err := c.failed(op, os.NewSyscallError(op, c.over))
 	c.over = io.EOF
-	return c.failed(op, os.NewSyscallError(op, errReset))
+	return err
 }
 
 // Write sends no byte while another Write is in progress, as in package net (FD.Write in internal/poll holds a lock).
@@ -111,7 +114,7 @@ func (c *conn) Write(b []byte) (written int, err error) {
 			return written, c.failed("write", net.ErrClosed)
 		case past(c.writeBy):
 			return written, c.failed("write", os.ErrDeadlineExceeded)
-		case c.over == errReset:
+		case c.over == errReset || c.over == syscall.ETIMEDOUT:
 			return written, c.reportReset("write")
 		case c.ended || c.reset:
 			return written, c.failed("write", os.NewSyscallError("write", syscall.EPIPE))

@@ -14,7 +14,11 @@ func (c *conn) send(k chunk) {
 		c.transmit(k)
 	} else if k.over == nil {
 		c.peer.size += len(k.bytes) // a sender without a pause then waits for the reset, so that the clock can advance
-		c.peer.transmit(chunk{over: errReset})
+		if c.orphan != nil {
+			c.sendToLostPeer()
+		} else {
+			c.peer.transmit(chunk{over: errReset})
+		}
 	}
 }
 

@@ -78,6 +78,7 @@ func (d *disk) cut() {
 	cut := d.armed
 	d.armed = nil
 	if d.owner != nil { // may be the successor of the process that ran when the cut was armed
+		d.owner.host.powerOff()
 		d.owner.endLocked(killedExit)
 	}
 	lost := d.mem.CutPower(vfs.PowerCut{Some: cut.Keep == "some", All: cut.Keep == "all", Flip: cut.Flip, In: cut.In}, d.random)
@@ -105,12 +106,7 @@ func (p *powerCut) patience() time.Duration {
 }
 
 // Disks returns nil if the nodes store their data on simulated disks.
-func (c *Cluster) Disks() error {
-	if c.backend.Disks {
-		return nil
-	}
-	return errNoDisks
-}
+func (c *Cluster) Disks() error { return c.Abilities().Can(context.Background(), harness.BreakDisks) }
 
 var errNoDisks = fmt.Errorf("%w: disk faults in virtual time affect only Node.FS; store the data there, and set virtual.Backend.Disks", harness.ErrUnsupported)
 

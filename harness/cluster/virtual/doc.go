@@ -21,7 +21,7 @@
 //
 // Connections and Node.FS behave as on Linux, which a test compares. The peer of a killed node reads EOF. After a partition, each
 // connection waits for its retransmission timer, which can take as long as the partition did. A kill falls before, in or after a call
-// of Node.FS, and a power cut keeps any of the unsynced sectors.
+// of Node.FS, and a power cut keeps any of the unsynced sectors. A machine without power sends and answers nothing.
 //
 // Virtual time is kinder than Linux in these ways, and a PASS names those on which its run depends:
 //   - A crash never interrupts a write of a node that has files in Node.Data.

@@ -112,6 +112,7 @@ func (n *network) Retransmitted() time.Time {
 			}
 		}
 	}
+	n.awaitResets()
 	return n.resent
 }
 

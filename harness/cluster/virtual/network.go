@@ -51,6 +51,7 @@ type host struct {
 	name      string
 	ip        net.IP
 	dead      bool
+	off       bool   // the machine has lost its power
 	calls     uint64 // after the death
 	listeners map[int]*listener
 	conns     map[uint64]*conn    // by the order in which they were opened
@@ -247,9 +248,9 @@ func (h *host) dial(ctx context.Context, network, address string) (net.Conn, err
 	} else if back.cuts > 0 {
 		back.held++
 	}
-	for try := 0; there.cuts+back.cuts > 0; {
+	for try := 0; there.cuts+back.cuts > 0 || n.hosts[name].off; {
 		switch {
-		case there.drops+back.drops == 0: // a pause
+		case there.drops+back.drops == 0 && !n.hosts[name].off: // a pause
 			err = wait(n.dialed, func() bool { return there.cuts+back.cuts == 0 || there.drops+back.drops > 0 })
 		case try == len(connectTimeouts):
 			err = os.NewSyscallError("connect", syscall.ETIMEDOUT)
