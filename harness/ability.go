@@ -47,8 +47,9 @@ type Able interface {
 	Can(ctx context.Context, a Ability) error
 }
 
-// Restricted is a running Cluster that reports which actions it cannot perform, for example because the user lacks a permission. A
-// Backend that knows this before the start should have a table of Abilities instead.
+// Restricted is a running Cluster that reports which actions it cannot perform, for example because the user lacks a permission.
+//
+// Deprecated: give the backend and its cluster a table of Abilities (see Declarer), which also answers before the start.
 type Restricted interface {
 	// Can(a) returns nil if the cluster can perform the action `a`, and otherwise an error that wraps ErrUnsupported. The
 	// call does not change the cluster, and is allowed before the cluster runs.
@@ -92,7 +93,7 @@ func with[C any](possible func(C) error) func(Cluster) (bool, error) {
 // Relayed reports whether the nodes are local processes that connect to each other through Node.PeerProxy.
 func Relayed(c Cluster) bool {
 	s, ok := c.(Separated)
-	return c.Backend() == "process" && !(ok && s.Separated())
+	return ok && !s.Separated()
 }
 
 // AbleOf says what a cluster can do that exists already. A Declarer answers from its table, and another cluster by its optional interfaces.

@@ -198,6 +198,8 @@ type Limiter interface {
 type ClockChanger interface {
 	// CanChangeClocks returns nil if the backend can change clocks, and otherwise an error that wraps ErrUnsupported.
 	// CanChangeClocks may be called before the cluster runs.
+	//
+	// Deprecated: ask AbleOf(cluster) for ChangeClocks. A backend with Abilities answers this method from its table.
 	CanChangeClocks() error
 	// SetClock sets the difference between the clock of a node and the correct time, in whole seconds. Zero corrects the clock.
 	SetClock(ctx context.Context, node string, by time.Duration) error
@@ -216,7 +218,7 @@ type Link struct{ From, To string }
 const ClientSide = "clients"
 
 // Separated is implemented by clusters of local processes. The method Separated returns true if each node has its own network
-// namespace.
+// namespace, and false if the nodes connect to each other through Node.PeerProxy.
 type Separated interface{ Separated() bool }
 
 // Networker can cut links between nodes. A cut does not stop the traffic between clients and nodes.
@@ -257,6 +259,8 @@ const (
 // it at the start of the cluster.
 type Upgrader interface {
 	// Upgrades returns nil if there is an old build, and otherwise an error that wraps ErrUnsupported.
+	//
+	// Deprecated: ask AbleOf(cluster) for ChangeBuild. A backend with Abilities answers this method from its table.
 	Upgrades() error
 	// SetBuild selects the build for all later starts of the node. The node must not be running.
 	SetBuild(ctx context.Context, node string, b Build) error
@@ -277,6 +281,8 @@ type (
 type Disker interface {
 	// Disks returns nil if disk faults are possible, and otherwise an error that wraps ErrUnsupported. Disks may be called
 	// before the cluster runs.
+	//
+	// Deprecated: ask AbleOf(cluster) for BreakDisks. A backend with Abilities answers this method from its table.
 	Disks() error
 	SetDisk(ctx context.Context, node string, d Disk) error
 	// CutPower simulates a power cut: it kills the nodes, and then removes from their disks the data that was not fsynced.
@@ -327,6 +333,8 @@ type Shaper interface {
 	// caller must then heal the returned Shaping.
 	Shape(ctx context.Context, links []Link, s Shape) (Shaping, error)
 	// CanShape returns nil if the backend supports s, and otherwise an error that wraps ErrUnsupported.
+	//
+	// Deprecated: ask AbleOf(cluster) for ShapeLinks and the like. A backend with Abilities answers this method from its table.
 	CanShape(s Shape) error
 }
 

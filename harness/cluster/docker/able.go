@@ -70,3 +70,8 @@ func ContainerAbilities(backend string) harness.Abilities {
 func CanContainers(ctx context.Context, backend string, a harness.Ability) error {
 	return ContainerAbilities(backend).Can(ctx, a)
 }
+
+// Upgrades answers from Abilities.
+func (c *Cluster) Upgrades() error {
+	return c.Abilities().Can(context.Background(), harness.ChangeBuild)
+}

@@ -15,7 +15,9 @@ import (
 
 var _ harness.ClockChanger = (*Containers)(nil)
 
-func (c *Containers) CanChangeClocks() error { return canChangeClocks(context.Background()) }
+func (c *Containers) CanChangeClocks() error {
+	return CanContainers(context.Background(), "docker", harness.ChangeClocks)
+}
 
 func canChangeClocks(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, pingTimeout)

@@ -85,7 +85,7 @@ type Cluster struct {
 var (
 	_ harness.Able             = Backend{}
 	_ harness.Cluster          = (*Cluster)(nil)
-	_ harness.Restricted       = (*Cluster)(nil)
+	_ harness.Declarer         = (*Cluster)(nil)
 	_ harness.Restarter        = (*Cluster)(nil)
 	_ harness.Killer           = (*Cluster)(nil)
 	_ harness.Pauser           = (*Cluster)(nil)

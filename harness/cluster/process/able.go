@@ -70,3 +70,8 @@ func (b Backend) Unstarted(nodes int) *Cluster {
 	}
 	return c
 }
+
+// Upgrades answers from Abilities.
+func (c *Cluster) Upgrades() error {
+	return c.Abilities().Can(context.Background(), harness.ChangeBuild)
+}

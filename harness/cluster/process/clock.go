@@ -12,7 +12,9 @@ import (
 
 var _ harness.ClockChanger = (*Cluster)(nil)
 
-func (c *Cluster) CanChangeClocks() error { return probeClocks(context.Background()) }
+func (c *Cluster) CanChangeClocks() error {
+	return c.Abilities().Can(context.Background(), harness.ChangeClocks)
+}
 
 func probeClocks(context.Context) error {
 	if err := wallclock.Check(); err != nil {

@@ -38,7 +38,7 @@ func changeClock(f fixture[Cluster]) {
 	if !ok {
 		return
 	}
-	f.must(c.CanChangeClocks())
+	f.must(harness.AbleOf(f.c).Can(f.Context(), harness.ChangeClocks))
 	for _, by := range []time.Duration{-time.Hour, 2 * time.Minute, 0} {
 		f.must(c.SetClock(f.Context(), "n1", by))
 		for node, want := range map[string]time.Duration{"n1": by, "n2": 0} {

@@ -50,7 +50,7 @@ func setDisk(f diskFixture, d harness.Disk) {
 }
 
 func cutPower(f diskFixture) {
-	f.must(f.c.Disks())
+	f.must(harness.AbleOf(f.c).Can(f.Context(), harness.BreakDisks))
 	f.put("n1", "durable")
 	setDisk(f, harness.Disk{SyncHang: true})
 	if code, body := Call(f.T, f.c, "n1", "PUT", "/k", "not fsynced", silence); code != -1 {
