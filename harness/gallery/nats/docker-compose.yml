@@ -1,7 +1,7 @@
 version: "2.4"
 
 x-raftlab:
-  about: "NATS JetStream 2.15.3: a key-value bucket with three replicas"
+  about: "NATS JetStream 2.15.3, or the release in NATS_RELEASE: a key-value bucket with three replicas"
   prepare: ./prepare
   client: bin/client
   nodes: n1,n2,n3
@@ -21,28 +21,22 @@ x-raftlab:
       environment: {CONFIRM: "true", SYNC: always}
 
 x-node: &node
-  build: .
-  image: raftlab-gallery/nats
+  image: raftlab-gallery/nats-server:${NATS_RELEASE:-2.15.3}
   expose: ["4222"]
+  environment: ["SYNC=${SYNC:-2m}"]
 
 services:
   n1:
     <<: *node
     command: [-n, n1, -c, /nats.conf]
-    networks: {default: {ipv4_address: 10.213.4.11}}
-    environment: ["SYNC=${SYNC:-2m}"]
+    volumes: ["n1:/data", "./nats.conf:/nats.conf:ro"]
   n2:
     <<: *node
     command: [-n, n2, -c, /nats.conf]
-    networks: {default: {ipv4_address: 10.213.4.12}}
-    environment: ["SYNC=${SYNC:-2m}"]
+    volumes: ["n2:/data", "./nats.conf:/nats.conf:ro"]
   n3:
     <<: *node
     command: [-n, n3, -c, /nats.conf]
-    networks: {default: {ipv4_address: 10.213.4.13}}
-    environment: ["SYNC=${SYNC:-2m}"]
+    volumes: ["n3:/data", "./nats.conf:/nats.conf:ro"]
 
-# Without fixed addresses, Docker could give the address of a stopped node to another node, and clients would reach the wrong node.
-networks:
-  default:
-    ipam: {config: [{subnet: 10.213.4.0/24}]}
+volumes: {n1: {}, n2: {}, n3: {}}

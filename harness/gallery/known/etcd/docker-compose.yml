@@ -1,0 +1,33 @@
+version: "2.4"
+
+x-raftlab:
+  about: "etcd with default settings; the variable ETCD_RELEASE selects the release"
+  prepare: ./prepare
+  client: bin/client
+  nodes: n1,n2,n3
+  port: 2379
+
+x-node: &node
+  image: raftlab-gallery/etcd:${ETCD_RELEASE:-3.7.3}
+  expose: ["2379", "2380"]
+  command:
+    - --data-dir=/data/etcd
+    - --listen-client-urls=http://0.0.0.0:2379
+    - --listen-peer-urls=http://0.0.0.0:2380
+    - --initial-cluster=n1=http://n1:2380,n2=http://n2:2380,n3=http://n3:2380
+
+services:
+  n1:
+    <<: *node
+    environment: {ETCD_NAME: n1, ETCD_ADVERTISE_CLIENT_URLS: "http://n1:2379", ETCD_INITIAL_ADVERTISE_PEER_URLS: "http://n1:2380"}
+    volumes: ["n1:/data"]
+  n2:
+    <<: *node
+    environment: {ETCD_NAME: n2, ETCD_ADVERTISE_CLIENT_URLS: "http://n2:2379", ETCD_INITIAL_ADVERTISE_PEER_URLS: "http://n2:2380"}
+    volumes: ["n2:/data"]
+  n3:
+    <<: *node
+    environment: {ETCD_NAME: n3, ETCD_ADVERTISE_CLIENT_URLS: "http://n3:2379", ETCD_INITIAL_ADVERTISE_PEER_URLS: "http://n3:2380"}
+    volumes: ["n3:/data"]
+
+volumes: {n1: {}, n2: {}, n3: {}}

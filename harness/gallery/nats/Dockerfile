@@ -1,4 +1,0 @@
-FROM scratch
-COPY bin/nats-server nats.conf /
-VOLUME /data
-ENTRYPOINT ["/nats-server"]
