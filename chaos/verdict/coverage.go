@@ -278,7 +278,7 @@ func faultsProven(faults []fault.Record) Check {
 		if f.Evidence.Outcome == fault.Skipped {
 			skipped++
 		}
-		if f.Evidence.Outcome != fault.Verified {
+		if f.Evidence.Outcome != fault.Verified && !f.MadeUpFor(faults) {
 			missing = append(missing, fmt.Sprintf("fault #%d (%s) %s: %s", f.Number, f.Name(), f.Evidence.Outcome.Word(), f.Evidence.Says))
 		}
 	}

@@ -86,7 +86,7 @@ func lasting(faults []fault.Record, p phase) (all []fault.Record) {
 			if p == backingOff {
 				f.To = max(f.To, f.ResentAt)
 			}
-			if p == unreached && f.Fault.HitsClients() {
+			if p == unreached && (f.Fault.HitsClients() || f.Fault.Kind == fault.Command) {
 				f.Effect = f.AtWorst()
 			}
 		case atWorst:

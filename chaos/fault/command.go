@@ -1,0 +1,187 @@
+package fault
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"raftlab/chaos/internal/humanize"
+	"raftlab/harness"
+	"raftlab/harness/suggest"
+)
+
+// Command repeats a command of an administrator at its targets, such as compact. It excludes no other fault, because a crash or a
+// partition during a command is the case that it is for.
+const Command Kind = "command"
+
+const allCommands = "all"
+
+const (
+	commandMax = 30 * time.Second // limits one execution
+	// commandPatience is how long the lab repeats a command that has never succeeded. Another fault may hold the node meanwhile.
+	commandPatience = 20 * time.Second
+	// commandGrace is the least time that the heal gives the last execution. A node that another fault has paused never completes it.
+	commandGrace = 3 * time.Second
+)
+
+func init() {
+	Register(Type{
+		Kind: Command, Does: "repeats a command of an administrator, such as compact", Target: One,
+		// A command may block a node that still sends heartbeats, as etcd's defragmentation does.
+		Impact: Impact{SlowClients: always}, Uses: usesCommand, Timeout: commandMax + ProbeTimeout,
+		Params: []Param{{Name: "name", Unit: Text, Default: allCommands, Means: "a command that the system offers, or `all` of them in turn"},
+			{Name: "pause", Unit: Duration, Default: "100ms", Min: "1ms", Max: "1h", Means: "time between two executions at one node"}},
+		Draws: []string{"command leader", "command follower", "command all"},
+		New:   func() Action { return &command{} },
+	})
+}
+
+func usesCommand(f Fault, s harness.System) ([]harness.Ability, error) {
+	if s == nil {
+		return nil, nil
+	}
+	switch name, offered := f.Word("name"), harness.Commands(s); {
+	case len(offered) == 0:
+		return nil, fmt.Errorf("%s has no commands (`commands` in x-raftlab, --client-commands, or harness.Commander): %w", s.Name(), harness.ErrUnsupported)
+	case name != allCommands && !slices.Contains(offered, name):
+		return nil, fmt.Errorf("%s has no command %q; %s: %w", s.Name(), name, suggest.Hint(name, offered, ""), harness.ErrUnsupported)
+	}
+	return nil, nil
+}
+
+// command executes the commands in the background, from Apply until Heal.
+type command struct {
+	names        []string
+	stop, cancel context.CancelFunc // stop lets the running executions complete, and cancel does not
+	ended        chan struct{}      // closed when nothing is executed any more
+
+	mu      sync.Mutex
+	results map[string]*executions // by name
+	longest time.Duration          // of the executions that succeeded
+}
+
+// executions counts the executions of one command at all targets.
+type executions struct {
+	at         []string // the nodes at which it succeeded
+	ok, failed int
+	lastError  error
+	hopeless   bool
+}
+
+func (c *command) Apply(ctx context.Context, i *Injection) error {
+	system, _ := harness.Capability[harness.Commander](i.System)
+	if c.names = []string{i.Fault.Word("name")}; c.names[0] == allCommands {
+		c.names = system.Commands()
+	}
+	c.results, c.ended = map[string]*executions{}, make(chan struct{})
+	for _, name := range c.names {
+		c.results[name] = &executions{}
+	}
+	var running, repeating context.Context
+	running, c.cancel = context.WithCancel(context.WithoutCancel(ctx))
+	repeating, c.stop = context.WithCancel(running)
+	cluster, pause, began := i.Cluster, i.Fault.Duration("pause"), time.Now()
+	var all sync.WaitGroup
+	for first, node := range i.Nodes {
+		all.Go(func() {
+			for n := first; repeating.Err() == nil; n++ {
+				name, from := c.names[n%len(c.names)], time.Now()
+				limited, cancel := context.WithTimeout(running, commandMax)
+				err := system.RunCommand(limited, cluster, node, name)
+				cancel()
+				c.count(node, name, time.Since(from), err, time.Since(began) > commandPatience)
+				if err != nil { // a long pause would use up the patience
+					pass(repeating, 200*time.Millisecond)
+				} else {
+					pass(repeating, pause)
+				}
+			}
+		})
+	}
+	go func() { all.Wait(); close(c.ended) }()
+	return nil
+}
+
+func (c *command) count(node, name string, took time.Duration, err error, late bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	e := c.results[name]
+	if err == nil {
+		e.ok, e.at, c.longest = e.ok+1, Union(e.at, []string{node}), max(c.longest, took)
+		return
+	}
+	if e.failed++; e.lastError == nil || !errors.Is(err, context.Canceled) { // the heal cancels, which says nothing about the cause
+		e.lastError = fmt.Errorf("%s: %w", node, err)
+	}
+	e.hopeless = e.hopeless || late || errors.Is(err, harness.ErrUnsupported)
+}
+
+// Act keeps the fault in force until a command has succeeded, or until none can be expected to.
+func (c *command) Act(ctx context.Context, _ *Injection) error {
+	_ = poll(ctx, "", func() (bool, error) { // no error, because Verify reports what is missing
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		hopeless := true
+		for _, e := range c.results {
+			if e.ok > 0 {
+				return true, nil
+			}
+			hopeless = hopeless && e.hopeless
+		}
+		return hopeless, nil
+	})
+	return nil
+}
+
+// Heal waits for the running executions, so that the time in which they stall a node belongs to the fault.
+func (c *command) Heal(ctx context.Context, _ *Injection) error {
+	c.stop()
+	c.mu.Lock()
+	grace := max(commandGrace, 2*c.longest)
+	c.mu.Unlock()
+	defer time.AfterFunc(grace, c.cancel).Stop()
+	defer c.cancel()
+	select {
+	case <-c.ended:
+		return nil
+	case <-ctx.Done():
+		return fmt.Errorf("a command did not end: %w", context.Cause(ctx))
+	}
+}
+
+// Verify needs one success. A failure proves nothing against the system, because another fault may have caused it.
+func (c *command) Verify(i *Injection, f *Findings) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	succeeded := false
+	for _, name := range c.names {
+		e := c.results[name]
+		if e.ok > 0 {
+			succeeded = true
+			f.Say("%s succeeded %s at %s", name, humanize.Count(e.ok, "time"), humanize.List(inOrder(i.Nodes, e.at)))
+		}
+		if e.failed > 0 {
+			f.Say("%s failed %s (last at %s)", name, humanize.Count(e.failed, "time"), humanize.Error(e.lastError))
+		}
+	}
+	if succeeded && i.Seen.HealError == "" {
+		// The states of the processes are no evidence here: other faults may end a target at any time. If a command has ended
+		// one, the check "healed" reports it.
+		f.missing, f.skipped = nil, nil
+	}
+	f.Require(succeeded, "no command succeeded")
+}
+
+// MadeUpFor reports whether the run can do without the evidence of r: r is a command that may have failed because of another fault,
+// and the same command succeeded at another time.
+func (r Record) MadeUpFor(all []Record) bool {
+	disturbed := slices.ContainsFunc(all, func(o Record) bool {
+		return o.Fault.Kind != Command && o.Evidence.Outcome != Skipped && o.From < r.To && r.From < max(o.To, o.HealedAt)
+	})
+	return r.Fault.Kind == Command && disturbed && slices.ContainsFunc(all, func(o Record) bool {
+		return o.Fault.Kind == Command && o.Evidence.Outcome == Verified && o.Fault.Word("name") == r.Fault.Word("name")
+	})
+}
