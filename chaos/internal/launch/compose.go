@@ -125,7 +125,11 @@ func (composeBackend) fits(p *Plan) error {
 	project := p.composeOptions()
 	nodes := project.Nodes
 	project.Nodes = nil
-	services, err := compose.Services(context.Background(), project)
+	var err error
+	if p.services == nil {
+		p.services, err = compose.Services(context.Background(), project)
+	}
+	services := p.services
 	if errors.Is(err, harness.ErrUnsupported) || errors.Is(err, docker.ErrUnavailable) {
 		return nil
 	}
@@ -155,6 +159,18 @@ func (composeBackend) fits(p *Plan) error {
 		}
 	}
 	return nil
+}
+
+// Exclusive says why two runs of the plan cannot run at the same time on this machine, or returns an empty string if they can. Call it
+// after the command `prepare` of the system's folder, if the project needs its files.
+func (p *Plan) Exclusive(ctx context.Context) (why string, err error) {
+	switch _, composed := p.backend.(composeBackend); {
+	case composed:
+		return compose.Exclusive(ctx, p.composeOptions())
+	case p.Adopted():
+		return "the nodes run already", nil
+	}
+	return "", nil
 }
 
 // names reports whether a name or pattern selects a service, or one container of a service, such as db-2.

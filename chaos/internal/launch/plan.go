@@ -37,6 +37,7 @@ type Plan struct {
 	token    string // content of --token-file
 	planted  *mutants.Mutant
 	lacksLab func() bool // reports whether raftd runs without --lab; nil if the lab starts raftd
+	services []string    // of the compose project; nil until compose has listed them, which can take a second
 
 	folderClient bool // the client is the one that the folder of the system names
 	unprepared   bool // the folder has a command `prepare`, which Build has not executed yet

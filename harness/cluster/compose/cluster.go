@@ -164,7 +164,7 @@ func (c *Cluster) startProject(ctx context.Context, o Options, nodes docker.Adop
 	if err := docker.Record(ctx, nodes); err != nil {
 		return err
 	}
-	if o.Build { // without the name of the copy, so that the images belong to the user's project
+	if o.Build && config.builds() { // without the name of the copy, so that the images belong to the user's project
 		tell(fixed("docker compose builds the images"))
 		if _, err := c.command.run(ctx, "build"); err != nil {
 			return err
@@ -269,14 +269,7 @@ func (c *Cluster) find(ctx context.Context, o Options) (err error) {
 	if c.command, err = open(ctx, o); err != nil {
 		return err
 	}
-	ids, err := c.command.run(ctx, "ps", "--quiet")
-	if err != nil {
-		if _, invalid := c.command.resolve(ctx); invalid != nil {
-			return invalid
-		}
-		return err
-	}
-	if c.project, err = docker.RunningProject(ctx, strings.Fields(ids)); err == nil && c.project == "" {
+	if c.project, err = c.command.running(ctx); err == nil && c.project == "" {
 		c.started, c.project = true, docker.ProjectName(c.runID)
 	}
 	return err

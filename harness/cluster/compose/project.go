@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"go.yaml.in/yaml/v3"
@@ -35,8 +36,14 @@ type command struct {
 // DefaultFiles are the names under which compose finds a file without the option --file. It prefers the first.
 var DefaultFiles = []string{"compose.yaml", "compose.yml", "docker-compose.yml", "docker-compose.yaml"}
 
+// installed has the command that findCommand has found for each value of PATH. Each call of docker-compose 1 starts Python.
+var installed sync.Map
+
 // findCommand returns `docker compose` if it is installed, and otherwise docker-compose.
 func findCommand(ctx context.Context) (command, error) {
+	if c, known := installed.Load(os.Getenv("PATH")); known {
+		return c.(command), nil
+	}
 	for _, words := range [][]string{{"docker", "compose"}, {"docker-compose"}} {
 		c := command{words: words}
 		version, err := c.run(ctx, "version", "--short")
@@ -48,6 +55,7 @@ func findCommand(ctx context.Context) (command, error) {
 		if text := strings.TrimSpace(version); strings.HasPrefix(text, "1.") {
 			c.old = text
 		}
+		installed.Store(os.Getenv("PATH"), c)
 		return c, nil
 	}
 	return command{}, fmt.Errorf("compose: neither `docker compose` nor `docker-compose` runs here; install one, or select a running project with --project: %w", harness.ErrUnsupported)
@@ -130,6 +138,7 @@ func resolving(ctx context.Context) (context.Context, context.CancelFunc) {
 type resolved struct {
 	Services map[string]struct {
 		Volumes []mount
+		Build   yaml.Node
 	}
 }
 
@@ -183,6 +192,11 @@ func Config(ctx context.Context, o Options) (string, error) {
 }
 
 func (p resolved) names() []string { return slices.Sorted(maps.Keys(p.Services)) }
+
+// builds reports whether the project describes how to build an image.
+func (p resolved) builds() bool {
+	return slices.ContainsFunc(p.names(), func(name string) bool { return p.Services[name].Build.Kind != 0 })
+}
 
 // checkMounts returns an error if Docker would create a missing directory of the host, which would then belong to root.
 func (p resolved) checkMounts(ctx context.Context) error {
