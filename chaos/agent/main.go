@@ -21,6 +21,7 @@
 //	agent clock CONTAINER OFFSET        change the wall clock of the processes of a container until stdin ends; see runClock
 //	agent memory                        print how often the container of process 1 has reached its memory limit
 //	agent disk FLAGS -- PROGRAM ...     run a node on a disk with faults, see package disk
+//	agent disk-as USER PROGRAM ...      become a program of this user, as Docker would start it
 //	agent disk-ask SOCKET               send requests from stdin to a disk of `agent disk`, and print the replies
 //	agent disk-check DIR                check whether `agent disk` can mount a disk below DIR
 package main

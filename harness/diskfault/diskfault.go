@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"syscall"
 	"time"
 )
 
@@ -122,6 +123,13 @@ func (r Reply) Err() error {
 	}
 	return errors.New(r.Error)
 }
+
+// KillSignal tells the agent to kill its program with SIGKILL. If the agent itself were killed, its counters would be lost, and so would the
+// changes that the program has made in a shared memory map, which survive a real crash.
+const KillSignal = syscall.SIGALRM
+
+// KillTime is how long a backend waits after KillSignal before it kills the agent.
+const KillTime = 3 * time.Second
 
 // ExitUnsupported is the exit code of the agent if it cannot mount a disk.
 const ExitUnsupported = 3

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hanwen/go-fuse/v2/fs"
 	"github.com/hanwen/go-fuse/v2/fuse"
+	"golang.org/x/sys/unix"
 )
 
 // node is a file or directory in the mounted file system. Its methods pass writes and changes of names to the Disk, so that a power
@@ -76,7 +77,7 @@ func (n *node) Create(ctx context.Context, name string, flags, mode uint32, out 
 
 // readable adds read access to the flags of open(2), because the disk reads a sector before it changes the sector.
 func readable(flags uint32) int {
-	flags &^= syscall.O_APPEND | syscall.O_TRUNC | fuse.FMODE_EXEC | syscall.O_DIRECT
+	flags &^= syscall.O_APPEND | syscall.O_TRUNC | fuse.FMODE_EXEC | syscall.O_DIRECT | syscall.O_SYNC // for O_SYNC and O_DSYNC, the kernel sends an fsync after each write
 	if flags&syscall.O_ACCMODE == syscall.O_WRONLY {
 		flags = flags&^syscall.O_ACCMODE | syscall.O_RDWR
 	}
@@ -97,15 +98,31 @@ func (n *node) Open(_ context.Context, flags uint32) (fs.FileHandle, uint32, sys
 	return &handle{f, n.disk}, 0, 0
 }
 
-func (n *node) Mkdir(ctx context.Context, name string, mode uint32, out *fuse.EntryOut) (child *fs.Inode, failed syscall.Errno) {
+// add calls a method of LoopbackNode that creates a name, so that a power cut can remove the name again.
+func (n *node) add(name string, create func() (*fs.Inode, syscall.Errno)) (child *fs.Inode, failed syscall.Errno) {
 	err := n.disk.Create(n.where(), name, func() error {
-		child, failed = n.LoopbackNode.Mkdir(ctx, name, mode, out)
-		if failed != 0 {
+		if child, failed = create(); failed != 0 {
 			return failed
 		}
 		return nil
 	})
 	return child, fs.ToErrno(err)
+}
+
+func (n *node) Mkdir(ctx context.Context, name string, mode uint32, out *fuse.EntryOut) (*fs.Inode, syscall.Errno) {
+	return n.add(name, func() (*fs.Inode, syscall.Errno) { return n.LoopbackNode.Mkdir(ctx, name, mode, out) })
+}
+
+func (n *node) Link(ctx context.Context, target fs.InodeEmbedder, name string, out *fuse.EntryOut) (*fs.Inode, syscall.Errno) {
+	return n.add(name, func() (*fs.Inode, syscall.Errno) { return n.LoopbackNode.Link(ctx, target, name, out) })
+}
+
+func (n *node) Symlink(ctx context.Context, target, name string, out *fuse.EntryOut) (*fs.Inode, syscall.Errno) {
+	return n.add(name, func() (*fs.Inode, syscall.Errno) { return n.LoopbackNode.Symlink(ctx, target, name, out) })
+}
+
+func (n *node) Mknod(ctx context.Context, name string, mode, device uint32, out *fuse.EntryOut) (*fs.Inode, syscall.Errno) {
+	return n.add(name, func() (*fs.Inode, syscall.Errno) { return n.LoopbackNode.Mknod(ctx, name, mode, device, out) })
 }
 
 func (n *node) Unlink(_ context.Context, name string) syscall.Errno {
@@ -151,19 +168,6 @@ func (n *node) opened(h fs.FileHandle) (*os.File, func(), error) {
 	return f, func() { f.Close() }, err
 }
 
-// The simulated disk supports neither links nor special files.
-func (n *node) Link(context.Context, fs.InodeEmbedder, string, *fuse.EntryOut) (*fs.Inode, syscall.Errno) {
-	return nil, syscall.ENOTSUP
-}
-
-func (n *node) Symlink(context.Context, string, string, *fuse.EntryOut) (*fs.Inode, syscall.Errno) {
-	return nil, syscall.ENOTSUP
-}
-
-func (n *node) Mknod(context.Context, string, uint32, uint32, *fuse.EntryOut) (*fs.Inode, syscall.Errno) {
-	return nil, syscall.ENOTSUP
-}
-
 func (n *node) OpendirHandle(ctx context.Context, flags uint32) (fs.FileHandle, uint32, syscall.Errno) {
 	stream, failed := fs.NewLoopbackDirStream(n.where())
 	if failed != 0 {
@@ -203,6 +207,17 @@ func (h *handle) Write(_ context.Context, data []byte, off int64) (uint32, sysca
 
 func (h *handle) Fsync(context.Context, uint32) syscall.Errno {
 	return fs.ToErrno(h.disk.Sync(h.file))
+}
+
+// Allocate refuses all modes that change data, such as holes. Programs must expect this answer (fallocate(2)).
+func (h *handle) Allocate(_ context.Context, off, size uint64, mode uint32) syscall.Errno {
+	switch mode {
+	case 0:
+		return fs.ToErrno(h.disk.Allocate(h.file, int64(off+size)))
+	case unix.FALLOC_FL_KEEP_SIZE:
+		return fs.ToErrno(h.disk.Allocate(h.file, 0))
+	}
+	return syscall.EOPNOTSUPP
 }
 
 func (h *handle) Flush(context.Context) syscall.Errno { return 0 }

@@ -132,11 +132,33 @@ func (d *Disk) Truncate(f *os.File, size int64) error {
 	if err != nil {
 		return err
 	}
-	if err := n.saveDurable(min(size, st.Size), max(size, st.Size), st.Size); err != nil {
-		return err
+	if size < st.Size { // a longer file has no new data, and n.size is enough to revert it
+		if err := n.saveDurable(size, st.Size, st.Size); err != nil {
+			return err
+		}
 	}
 	n.truncated = n.truncated || size < st.Size
 	delete(d.blocks, st.Ino)
+	return d.counted(n.file.Truncate(size))
+}
+
+// Allocate implements fallocate(2): it extends a file that is shorter than size. It reserves no block; see diskfault.Faults.Full.
+func (d *Disk) Allocate(f *os.File, size int64) error {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if err := d.admit(); err != nil {
+		return err
+	}
+	if d.faults.Full {
+		return d.counted(syscall.ENOSPC)
+	}
+	if st, err := stat(f); err != nil || size <= st.Size {
+		return err
+	}
+	n, _, err := d.inodeOf(f)
+	if err != nil {
+		return err
+	}
 	return d.counted(n.file.Truncate(size))
 }
 
@@ -147,21 +169,19 @@ const blockSize = 4096
 func (d *Disk) fitting(f *os.File, st syscall.Stat_t, data []byte, off int64) (int, error) {
 	used := d.blocks[st.Ino]
 	if used == nil {
-		all, err := io.ReadAll(io.NewSectionReader(f, 0, st.Size))
-		if err != nil {
-			return 0, err
-		}
 		used = map[int64]bool{}
-		for at := 0; at < len(all); at += blockSize {
-			if !zero(all[at:min(at+blockSize, len(all))]) {
-				used[int64(at/blockSize)] = true
-			}
-		}
 		d.blocks[st.Ino] = used
 	}
 	for at := 0; at < len(data); {
 		block := (off + int64(at)) / blockSize
 		next := min(len(data), int((block+1)*blockSize-off))
+		if !used[block] { // reads only this block: a preallocated log can be so large that the fault would end first
+			old := make([]byte, blockSize)
+			if _, err := f.ReadAt(old, block*blockSize); err != nil && !errors.Is(err, io.EOF) {
+				return 0, err
+			}
+			used[block] = !zero(old)
+		}
 		if !used[block] && !zero(data[at:next]) {
 			return at, nil
 		}

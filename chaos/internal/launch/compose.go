@@ -67,7 +67,11 @@ func (b composeBackend) restoreFlags(f *Flags, usual map[string]string) {
 	usual["backend"], usual["system"], usual["nodes"] = b.name(), "", ""
 }
 
-func (composeBackend) resolve(*Plan) (harness.Able, error) { return compose.Backend{}, nil }
+func (composeBackend) resolve(p *Plan) (harness.Able, error) {
+	backend := compose.Backend{Options: p.composeOptions()}
+	backend.AgentImage, backend.Disks = p.agentImage(), true
+	return backend, nil
+}
 
 func (composeBackend) describe(p *Plan) string {
 	if p.Services == "" {
@@ -91,7 +95,7 @@ func (composeBackend) build(ctx context.Context, p *Plan, s *setup) error {
 	s.tested = map[string]string{"compose": cmp.Or(p.Compose, p.Project)}
 	ready := max(ReadyTimeout, 4*p.Pace.Recovery)
 	backend := compose.Backend{Options: p.composeOptions()}
-	backend.AgentImage, backend.ReadyTimeout = p.agentImage(), ready
+	backend.AgentImage, backend.ReadyTimeout, backend.Disks = p.agentImage(), ready, p.Schedule.BreaksDisks()
 	s.system, s.backend, s.startTimeout = p.open("", ""), backend, adoptTimeout+ready
 	return nil
 }

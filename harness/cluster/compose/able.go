@@ -10,18 +10,27 @@ import (
 // Can implements harness.Able.
 func (b Backend) Can(ctx context.Context, a harness.Ability) error { return b.Abilities().Can(ctx, a) }
 
-// Abilities says what the lab can do with the containers of a project.
-func (Backend) Abilities() harness.Abilities {
-	table := docker.ContainerAbilities("compose")
-	for _, a := range []harness.Ability{harness.BreakDisks, harness.SimulateDisks, harness.DelaySyncs} {
-		table.Offers[a] = harness.Offer{Never: errNoDisks}
-	}
+// Abilities says what the lab can do with the containers of a project. The probe for disk faults reads the project, and mounts a simulated
+// disk in a new container.
+func (b Backend) Abilities() harness.Abilities { return b.abilities(b.probeDisks) }
+
+// Abilities is the table of the backend. The disks of a cluster need no probe, because its nodes have started on them.
+func (c *Cluster) Abilities() harness.Abilities {
+	table := Backend{c.options}.abilities(nil)
+	table.Cluster = c
 	return table
 }
 
-// Abilities is the table of the backend.
-func (c *Cluster) Abilities() harness.Abilities {
-	table := Backend{}.Abilities()
-	table.Cluster = c
+func (b Backend) abilities(probeDisks func(context.Context) error) harness.Abilities {
+	disks := harness.Offer{Probe: probeDisks}
+	if b.Project != "" {
+		disks.Unset = errRuns(b.Project)
+	} else if !b.Disks {
+		disks.Unset = errNoDisks
+	}
+	table := docker.ContainerAbilities("compose")
+	for _, a := range []harness.Ability{harness.BreakDisks, harness.SimulateDisks, harness.DelaySyncs} {
+		table.Offers[a] = disks
+	}
 	return table
 }

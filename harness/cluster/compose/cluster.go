@@ -47,6 +47,8 @@ type Options struct {
 	RunID string
 	// AgentImage (required) contains the agent that injects network faults.
 	AgentImage string
+	// If Disks is true, the volumes of each node are on a simulated disk: see docker.PutOnDisks. This needs a project that does not run yet.
+	Disks bool
 	// If Start fails, it copies the logs of all containers to the directory Run. Run may be nil.
 	Run *harness.RunDir
 }
@@ -66,25 +68,21 @@ func (b Backend) Start(ctx context.Context, system harness.System, _ int, run *h
 
 type Cluster struct {
 	*docker.Containers
-	noDisks
+	options Options
 	project string
 	runID   string
 	started bool // Start has started the project, so Close removes it
 	ran     bool // Start has told compose to start the containers, so they may have logs
 	ready   bool // Start has succeeded, so faults may be in force
+	copied  bool // a simulated disk began with a copy of the user's data
 	command command
 }
-
-type noDisks struct{ harness.Disker }
-
-func (noDisks) Disks() error { return errNoDisks }
-
-var errNoDisks = fmt.Errorf("compose: %w: the containers of a compose project lack the simulated disk that disk faults need; use --backend docker with an image", harness.ErrUnsupported)
 
 var (
 	_ harness.Backend = Backend{}
 	_ harness.Able    = Backend{}
 	_ harness.Cluster = (*Cluster)(nil)
+	_ harness.Disker  = (*Cluster)(nil)
 )
 
 // closeTimeout is the longest time that Close takes. Close ignores the deadline of its context.
@@ -101,7 +99,7 @@ func Start(ctx context.Context, system harness.System, o Options) (*Cluster, err
 			return nil, fmt.Errorf("compose: %w: --nodes %s names %s twice", harness.ErrOption, strings.Join(o.Nodes, ","), name)
 		}
 	}
-	c := &Cluster{project: o.Project, runID: o.RunID}
+	c := &Cluster{project: o.Project, runID: o.RunID, options: o}
 	tell := waitsFor(system)
 	defer tell(nil)
 	tell(fixed("docker compose reads the project"))
@@ -114,6 +112,8 @@ func Start(ctx context.Context, system harness.System, o Options) (*Cluster, err
 	var err error
 	if c.started {
 		err = c.startProject(ctx, o, nodes, tell)
+	} else if o.Disks {
+		return nil, errRuns(c.project)
 	} else {
 		err = errors.Join(docker.CheckUnused(ctx, c.project, c.runID), checkHealed(ctx, c.project))
 	}
@@ -178,6 +178,13 @@ func (c *Cluster) startProject(ctx context.Context, o Options, nodes docker.Adop
 		}
 		return err
 	}
+	if o.Disks {
+		tell(fixed("the lab puts the volumes of the nodes on simulated disks"))
+		if c.copied, err = docker.PutOnDisks(ctx, nodes); err != nil {
+			return err
+		}
+		up = append(up, "--no-recreate")
+	}
 	if err := docker.CheckProject(ctx, c.project); err != nil {
 		return err
 	}
@@ -240,8 +247,8 @@ func (c *Cluster) Backend() string { return "compose" }
 
 func (c *Cluster) Project() string { return c.project }
 
-// Started returns false if the project already ran before the call of Start.
-func (c *Cluster) Started() bool { return c.started }
+// Started returns false if the project already ran before the call of Start, or if a node began with a copy of the user's data.
+func (c *Cluster) Started() bool { return c.started && !c.copied }
 
 // Close removes the project and its volumes if Start has started the project. Otherwise, Close heals all faults and leaves
 // the project running. If this fails, the agents stay, because `raftlab clean` needs them to heal the faults.

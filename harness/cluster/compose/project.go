@@ -137,6 +137,7 @@ func resolving(ctx context.Context) (context.Context, context.CancelFunc) {
 // resolved is the part of the resolved project that the lab needs, in the format of `docker compose config`.
 type resolved struct {
 	Services map[string]struct {
+		Image   string
 		Volumes []mount
 		Build   yaml.Node
 	}
@@ -146,6 +147,7 @@ type resolved struct {
 type mount struct {
 	Type     string
 	Source   string
+	Target   string
 	ReadOnly bool `yaml:"read_only"`
 }
 
@@ -154,8 +156,12 @@ func (m *mount) UnmarshalYAML(node *yaml.Node) error {
 		type plain mount
 		return node.Decode((*plain)(m))
 	}
-	if parts := strings.Split(node.Value, ":"); len(parts) > 1 && filepath.IsAbs(parts[0]) {
-		m.Type, m.Source, m.ReadOnly = "bind", parts[0], len(parts) > 2 && slices.Contains(strings.Split(parts[2], ","), "ro")
+	parts := strings.Split(node.Value, ":")
+	if m.Type, m.Target = "volume", parts[0]; len(parts) > 1 {
+		m.Source, m.Target, m.ReadOnly = parts[0], parts[1], len(parts) > 2 && slices.Contains(strings.Split(parts[2], ","), "ro")
+	}
+	if filepath.IsAbs(m.Source) {
+		m.Type = "bind"
 	}
 	return nil
 }

@@ -181,6 +181,7 @@ func (c *Containers) adopt(ctx context.Context, id, name string, a Adoption, isN
 		}
 		n.old = n.old[:bytes.LastIndexByte(n.old, '\n')+1] // drop an incomplete last line, which the node may be writing
 	}
+	n.diskAgent, n.restarts = found.Config.Labels[labelDisk], !found.HostConfig.RestartPolicy.IsNone()
 	c.known[name] = n
 	c.SetAddresses(name, addressesOf(found))
 	host := name

@@ -81,7 +81,6 @@ type Cluster struct {
 	options        Options
 	provider       *testcontainers.DockerProvider
 	subnet         netip.Prefix
-	disks          disks
 }
 
 var (
@@ -181,6 +180,9 @@ func (c *Cluster) newNode() (harness.Node, error) {
 		return harness.Node{}, fmt.Errorf("docker: no address is left: this run has had %d nodes", nodesMax)
 	}
 	m := &node{name: fmt.Sprintf("n%d", n), port: c.options.Port, address: host(c.subnet, 10+n)}
+	if c.options.Disks {
+		m.diskAgent = diskAgent
+	}
 	c.known[m.name] = m
 	c.SetAddresses(m.name, []netip.Addr{m.address})
 	return harness.Node{Name: m.name, Address: fmt.Sprintf("%s:%d", m.address, m.port), Listen: fmt.Sprintf("0.0.0.0:%d", m.port),

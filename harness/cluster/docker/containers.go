@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/containerd/errdefs"
 	"github.com/moby/moby/api/pkg/stdcopy"
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/client"
@@ -20,6 +21,7 @@ import (
 	"raftlab/harness"
 	"raftlab/harness/cluster"
 	"raftlab/harness/cluster/links"
+	"raftlab/harness/diskfault"
 	"raftlab/harness/scratch"
 )
 
@@ -38,6 +40,7 @@ type Containers struct {
 	// recordKills means that the user has started the containers, so Kill must call recordKill.
 	recordKills bool
 	services    []string // adopted containers that are not nodes
+	disks       disks
 
 	mu    sync.RWMutex
 	known map[string]*node // by name, including dropped nodes and services
@@ -58,6 +61,9 @@ type node struct {
 	since     string    // time of the engine at which the log of this run begins; empty for the whole log
 	started   time.Time // start time of the process at the last call of Probe
 	limited   string    // start time of the process that ran when LimitMemory last set a limit
+
+	diskAgent string // path of the agent in a container with a simulated disk; otherwise empty
+	restarts  bool   // the container has a restart policy
 
 	clock  links.Clock
 	memory memoryAgent
@@ -283,7 +289,16 @@ func (c *Containers) Kill(ctx context.Context, name string, signal syscall.Signa
 			return fmt.Errorf("docker: record the kill of %s: %w", name, late(err))
 		}
 	}
-	if _, err := c.engine.api.ContainerKill(ctx, n.id(), client.ContainerKillOptions{Signal: unix.SignalName(signal)}); err != nil {
+	asked := signal == syscall.SIGKILL && c.askToKill(ctx, name)
+	if asked {
+		limited, cancel := context.WithTimeout(ctx, diskfault.KillTime)
+		defer cancel()
+		if c.engine.ended(limited, name, n.id()) == nil {
+			return nil
+		}
+	}
+	// A conflict means that the container has ended meanwhile.
+	if _, err := c.engine.api.ContainerKill(ctx, n.id(), client.ContainerKillOptions{Signal: unix.SignalName(signal)}); err != nil && !(asked && errdefs.IsConflict(err)) {
 		return fmt.Errorf("docker: kill %s: %w", name, late(err))
 	}
 	if signal != syscall.SIGKILL {

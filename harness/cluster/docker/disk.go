@@ -17,6 +17,7 @@ import (
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/client"
 	"github.com/testcontainers/testcontainers-go"
+	"golang.org/x/sys/unix"
 
 	"raftlab/harness"
 	"raftlab/harness/cluster/links"
@@ -93,7 +94,7 @@ func (e *engine) securityFor(ctx context.Context) ([]string, error) {
 }
 
 // prepareDisks sets c.disks. To read the program of the agent, it creates a container of the agent's image, and removes it again.
-func (c *Cluster) prepareDisks(ctx context.Context) (err error) {
+func (c *Containers) prepareDisks(ctx context.Context) (err error) {
 	if c.disks.security, err = c.engine.securityFor(ctx); err != nil {
 		return err
 	}
@@ -144,14 +145,14 @@ func (c *Cluster) Disks() error { return c.Abilities().Can(context.Background(),
 
 var errNoDisks = fmt.Errorf("docker: the nodes have no simulated disks, because Options.Disks is not set: %w", harness.ErrUnsupported)
 
-func (c *Cluster) SetDisk(ctx context.Context, node string, d harness.Disk) error {
+func (c *Containers) SetDisk(ctx context.Context, node string, d harness.Disk) error {
 	_, err := c.askDisk(ctx, node, diskfault.Request{Set: &d})
 	return err
 }
 
 // CutPower connects to every agent before it sends the first command, so that the nodes end almost at the same time. After
 // the power cut, each agent exits with code 137, which ends its container.
-func (c *Cluster) CutPower(ctx context.Context, nodes []string, cut harness.PowerCut) error {
+func (c *Containers) CutPower(ctx context.Context, nodes []string, cut harness.PowerCut) error {
 	question, err := json.Marshal(diskfault.Request{Cut: &cut})
 	if err != nil {
 		return fmt.Errorf("docker: encode the power cut: %w", err)
@@ -176,7 +177,7 @@ func (c *Cluster) CutPower(ctx context.Context, nodes []string, cut harness.Powe
 	return harness.Parallel(nodes, func(node string) error { return c.cutPower(ctx, node, open[node], question) })
 }
 
-func (c *Cluster) cutPower(ctx context.Context, node string, s *links.Session, question []byte) error {
+func (c *Containers) cutPower(ctx context.Context, node string, s *links.Session, question []byte) error {
 	m, err := c.node(node)
 	if err != nil {
 		return err
@@ -195,7 +196,7 @@ func (c *Cluster) cutPower(ctx context.Context, node string, s *links.Session, q
 
 // DiskCounters requests the counters from the simulated disk. If the container does not run, DiskCounters reads the saved
 // counters.
-func (c *Cluster) DiskCounters(ctx context.Context, node string) (harness.DiskCounters, error) {
+func (c *Containers) DiskCounters(ctx context.Context, node string) (harness.DiskCounters, error) {
 	probe, err := c.Probe(ctx, node)
 	if err != nil {
 		return harness.DiskCounters{}, err
@@ -217,24 +218,53 @@ func (c *Cluster) DiskCounters(ctx context.Context, node string) (harness.DiskCo
 	return diskfault.ReadSaved(bytes.NewReader(saved))
 }
 
-// openDisk starts the agent's command disk-ask, which controls the node's simulated disk. The command runs in the node's own
-// container, because the control socket of the disk is there.
-func (c *Cluster) openDisk(ctx context.Context, node string) (*links.Session, error) {
-	if err := c.Disks(); err != nil {
-		return nil, err
-	}
-	m, err := c.node(node)
+// withDisk returns a node that has a simulated disk. It also ends the restart policy of the container, because the engine would otherwise start
+// the node again after a power cut. The policy stays until the first fault, because some nodes need it while the project starts.
+func (c *Containers) withDisk(ctx context.Context, name string) (*node, error) {
+	n, err := c.node(name)
 	if err != nil {
 		return nil, err
 	}
-	s, err := c.engine.converse(ctx, m.id(), diskAgent, "disk-ask", path.Join(diskBack, diskfault.Socket))
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.diskAgent == "" {
+		return nil, fmt.Errorf("docker: %s has no simulated disk; only nodes get one, and only if Options.Disks is set: %w", name, harness.ErrUnsupported)
+	}
+	if n.restarts {
+		never := container.RestartPolicy{Name: container.RestartPolicyDisabled}
+		if _, err := c.engine.api.ContainerUpdate(ctx, n.container, client.ContainerUpdateOptions{RestartPolicy: &never}); err != nil {
+			return nil, fmt.Errorf("docker: end the restart policy of %s: %w", name, late(err))
+		}
+		n.restarts = false
+	}
+	return n, nil
+}
+
+// askToKill tells the agent of a simulated disk to kill the node, and reports whether there is such an agent. An agent that is paused or has just
+// started does not react.
+func (c *Containers) askToKill(ctx context.Context, name string) bool {
+	n, err := c.withDisk(ctx, name)
+	if err == nil {
+		_, err = c.engine.api.ContainerKill(ctx, n.id(), client.ContainerKillOptions{Signal: unix.SignalName(diskfault.KillSignal)})
+	}
+	return err == nil
+}
+
+// openDisk starts the agent's command disk-ask, which controls the node's simulated disk. The command runs in the node's own
+// container, because the control socket of the disk is there.
+func (c *Containers) openDisk(ctx context.Context, node string) (*links.Session, error) {
+	m, err := c.withDisk(ctx, node)
+	if err != nil {
+		return nil, err
+	}
+	s, err := c.engine.converse(ctx, m.id(), m.diskAgent, "disk-ask", path.Join(diskBack, diskfault.Socket))
 	if err != nil {
 		return nil, fmt.Errorf("docker: connect to the simulated disk of %s: %w", node, err)
 	}
 	return s, nil
 }
 
-func (c *Cluster) askDisk(ctx context.Context, node string, q diskfault.Request) (harness.DiskCounters, error) {
+func (c *Containers) askDisk(ctx context.Context, node string, q diskfault.Request) (harness.DiskCounters, error) {
 	var reply diskfault.Reply
 	s, err := c.openDisk(ctx, node)
 	if err != nil {

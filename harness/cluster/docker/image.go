@@ -33,7 +33,8 @@ type Image struct {
 	ID         string // sha256:...
 	EntryPoint []string
 	Cmd        []string
-	User       string // user of the program; empty for root
+	User       string   // user of the program; empty for root
+	Volumes    []string // directories for which each container gets a volume
 }
 
 // FindImage returns the settings of an image. The error is ImageMissing if the engine does not have the image.
@@ -52,6 +53,7 @@ func (e *engine) findImage(ctx context.Context, name string) (Image, error) {
 	found := Image{ID: inspected.ID}
 	if inspected.Config != nil {
 		found.EntryPoint, found.Cmd, found.User = inspected.Config.Entrypoint, inspected.Config.Cmd, inspected.Config.User
+		found.Volumes = slices.Sorted(maps.Keys(inspected.Config.Volumes))
 	}
 	return found, nil
 }

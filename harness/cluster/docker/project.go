@@ -84,25 +84,30 @@ func CheckProject(ctx context.Context, project string) error {
 		for _, found := range list.Items {
 			inspected, err := e.api.ContainerInspect(ctx, found.ID, client.ContainerInspectOptions{})
 			if err == nil {
-				err = checkNetwork(inspected.Container)
+				err = e.checkContainer(ctx, project, inspected.Container)
 			}
 			if err != nil {
 				return nil, fmt.Errorf("docker: %s: %w", found.Labels[composeService], late(err))
-			}
-			for _, m := range found.Mounts {
-				shared, err := e.shared(ctx, project, found.ID, m)
-				if err == nil && shared {
-					err = fmt.Errorf("%w: the test could change your data in %s; add :ro to this volume in the compose file, or replace it by a named volume. To test with the existing data, run `docker compose up` first",
-						harness.ErrOption, cmp.Or(m.Name, m.Source))
-				}
-				if err != nil {
-					return nil, fmt.Errorf("docker: %s: %w", found.Labels[composeService], late(err))
-				}
 			}
 		}
 		return nil, nil
 	})
 	return err
+}
+
+func (e *engine) checkContainer(ctx context.Context, project string, found container.InspectResponse) error {
+	if err := checkNetwork(found); err != nil {
+		return err
+	}
+	for _, m := range found.Mounts {
+		if shared, err := e.shared(ctx, project, found.ID, m); err != nil {
+			return err
+		} else if shared {
+			return fmt.Errorf("%w: the test could change your data in %s; add :ro to this volume in the compose file, or replace it by a named volume. To test with the existing data, run `docker compose up` first",
+				harness.ErrOption, cmp.Or(m.Name, m.Source))
+		}
+	}
+	return nil
 }
 
 func (e *engine) shared(ctx context.Context, project, id string, m container.MountPoint) (bool, error) {

@@ -320,6 +320,9 @@ func (c *Cluster) Assertions(_ context.Context, node string) (lines []byte, err 
 // Kill sends a signal to the node's process group. If the signal is SIGKILL, Kill returns when the process has ended.
 func (c *Cluster) Kill(ctx context.Context, node string, signal syscall.Signal) error {
 	proc, err := c.running(node)
+	if err == nil && signal == syscall.SIGKILL && len(c.options.DiskAgent) > 0 && killOnDisk(ctx, proc) {
+		return nil
+	}
 	if err == nil {
 		err = proc.signal(signal)
 	}

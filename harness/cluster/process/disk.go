@@ -35,6 +35,16 @@ func (c *Cluster) onDisk(m *member, program harness.Spec) (harness.Spec, error) 
 	return spec, nil
 }
 
+// killOnDisk lets the agent kill the node, and reports whether the node has ended.
+func killOnDisk(ctx context.Context, agent *process) bool {
+	ctx, cancel := context.WithTimeout(ctx, diskfault.KillTime)
+	defer cancel()
+	if syscall.Kill(agent.pid, diskfault.KillSignal) != nil || syscall.Kill(agent.pid, syscall.SIGCONT) != nil { // the node may be paused
+		return false
+	}
+	return agent.wait(ctx) == nil || agent.ended()
+}
+
 // socket returns the path of the socket that controls a node's simulated disk. The socket is not in the data directory,
 // because Linux limits the path of a socket to 107 bytes.
 func (c *Cluster) socket(node string) string { return filepath.Join(c.sockets.Path(), node) }

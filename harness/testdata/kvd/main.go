@@ -35,6 +35,7 @@ func main() {
 	primary := flag.String("primary", "", "host:port of the node that stores the data; empty: this node")
 	proxy := flag.String("peer-proxy", "", "host:port of a CONNECT proxy for connections to the primary")
 	async := flag.Bool("async", false, "answer reads from a copy of the primary's data")
+	lazy := flag.Bool("lazy", false, "acknowledge writes without an fsync")
 	flag.Parse()
 	client := dialer(*proxy)
 	handler := forward(*primary, client)
@@ -43,7 +44,7 @@ func main() {
 		if err != nil {
 			log.Fatalf("kvd: %v", err)
 		}
-		s.lazy = *async
+		s.lazy = *async || *lazy
 		if *primary == "" {
 			handler = s
 		} else {

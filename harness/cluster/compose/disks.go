@@ -1,0 +1,109 @@
+package compose
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path"
+	"slices"
+	"strings"
+	"sync"
+
+	"raftlab/harness"
+	"raftlab/harness/cluster/docker"
+)
+
+// Disks returns nil if the nodes run on simulated disks.
+func (c *Cluster) Disks() error { return c.Abilities().Can(context.Background(), harness.BreakDisks) }
+
+var errNoDisks = fmt.Errorf("compose: the nodes have no simulated disks, because Options.Disks is not set: %w", harness.ErrUnsupported)
+
+func errRuns(project string) error {
+	return fmt.Errorf("compose: %w: disk faults need nodes that the lab starts on simulated disks, but the project %s runs already; run `docker compose down`, which keeps named volumes, and give its file with --compose",
+		harness.ErrUnsupported, project)
+}
+
+// proven contains the options for which probeDisks has succeeded. The probe takes seconds, and a search asks before each run. If the project
+// changes meanwhile, Start reports what it lacks.
+var proven sync.Map
+
+// probeDisks returns nil if Start can put the nodes on simulated disks.
+func (b Backend) probeDisks(ctx context.Context) error {
+	key := fmt.Sprintf("%q", [][]string{{b.File, b.AgentImage}, b.Files, b.Profiles, b.Env, b.Nodes})
+	if _, done := proven.Load(key); done {
+		return nil
+	}
+	ctx, cancel := resolving(ctx)
+	defer cancel()
+	c, err := open(ctx, b.Options)
+	if err != nil {
+		return err
+	}
+	var runs, engine error
+	var probing sync.WaitGroup
+	probing.Go(func() {
+		var project string
+		if ids, err := c.run(ctx, "ps", "--quiet"); err == nil { // Start reports an error
+			project, runs = docker.RunningProject(ctx, strings.Fields(ids))
+		}
+		if project != "" {
+			runs = errRuns(project)
+		}
+	})
+	probing.Go(func() {
+		engine = docker.Backend{Options: docker.Options{AgentImage: b.AgentImage, Disks: true}}.Can(ctx, harness.SimulateDisks)
+	})
+	err = checkVolumes(ctx, c, b.Nodes)
+	probing.Wait()
+	for _, refusal := range []error{runs, err, engine} {
+		if refusal != nil {
+			return refusal
+		}
+	}
+	proven.Store(key, true)
+	return nil
+}
+
+// checkVolumes returns an error if a node has no volume for docker.PutOnDisks. It trusts an image that is not built or pulled yet.
+func checkVolumes(ctx context.Context, c command, nodes []string) error {
+	project, err := c.resolve(ctx)
+	if err != nil {
+		return err
+	}
+	chosen, err := docker.Adoption{Services: nodes}.Select(project.names())
+	if err != nil {
+		return err
+	}
+	names := slices.DeleteFunc(project.names(), func(name string) bool { return len(nodes) > 0 && !chosen[name] })
+	users := map[string]int{}
+	for _, name := range names {
+		for _, m := range project.Services[name].Volumes {
+			users[m.Source]++
+		}
+	}
+	own := func(m mount) bool {
+		if info, err := os.Stat(m.Source); m.Type == "bind" && err == nil && !info.IsDir() {
+			return false
+		}
+		return !m.ReadOnly && m.Type != "tmpfs" && (m.Source == "" || users[m.Source] == 1)
+	}
+	for _, name := range names {
+		service := project.Services[name]
+		if service.Image == "" || slices.ContainsFunc(service.Volumes, own) {
+			continue
+		}
+		image, err := docker.FindImage(ctx, service.Image)
+		if errors.As(err, &docker.ImageMissing{}) {
+			continue
+		} else if err != nil {
+			return err
+		}
+		if !slices.ContainsFunc(image.Volumes, func(dir string) bool {
+			return !slices.ContainsFunc(service.Volumes, func(m mount) bool { return path.Clean(m.Target) == path.Clean(dir) })
+		}) {
+			return fmt.Errorf("compose: %s: %w", name, docker.ErrNoVolume)
+		}
+	}
+	return nil
+}

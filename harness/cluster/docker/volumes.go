@@ -1,0 +1,218 @@
+package docker
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/moby/moby/api/types/container"
+	"github.com/moby/moby/api/types/mount"
+	"github.com/moby/moby/api/types/network"
+	"github.com/moby/moby/client"
+	"golang.org/x/sync/errgroup"
+
+	"raftlab/harness"
+	"raftlab/harness/diskfault"
+)
+
+const (
+	// labelDisk marks a container of a compose project that has a simulated disk. Its value is the path of the agent.
+	labelDisk = "raftlab.disk"
+	// volumeAgent is in the volume of the disk, because the root directory of the container may be read-only.
+	volumeAgent = diskBack + "/agent"
+)
+
+// PutOnDisks replaces the containers of the nodes, which compose has created but not started, by copies whose volumes are on a simulated disk.
+// The copies have the same names and labels, so that `docker compose up --no-recreate` starts them.
+//
+// The disk begins with a copy of the volumes, and never writes to them. The result is true if one of them is a directory of the host or a
+// volume that existed before.
+func PutOnDisks(ctx context.Context, a Adoption) (copied bool, err error) {
+	if a.Project != ProjectName(a.RunID) {
+		return false, fmt.Errorf("docker: the project %s does not belong to this run, so the lab does not replace its containers", a.Project)
+	}
+	return withEngine(ctx, func(e *engine) (copied bool, err error) {
+		c := &Containers{}
+		c.init(e, a.RunID, a.AgentImage, cmp.Or(a.AgentPath, defaultAgentPath))
+		nodes, others, err := e.created(ctx, a)
+		if err != nil {
+			return false, err
+		}
+		chosen := make([][]string, len(nodes))
+		for i, n := range nodes {
+			var foreign bool
+			if chosen[i], foreign, err = e.ownVolumes(ctx, a.Project, n, nodes, others); err != nil {
+				return false, fmt.Errorf("docker: %s: %w", n.Config.Labels[composeService], late(err))
+			}
+			copied = copied || foreign
+		}
+		if err := c.prepareDisks(ctx); err != nil {
+			return false, err
+		}
+		var replacing errgroup.Group
+		for _, o := range others {
+			if slices.ContainsFunc(nodes, func(n container.InspectResponse) bool { return refersTo(o.HostConfig, n.ID) }) {
+				replacing.Go(func() error { // compose creates it again, but only after CheckProject
+					if err := e.checkContainer(ctx, a.Project, o); err != nil {
+						return fmt.Errorf("docker: %s: %w", o.Config.Labels[composeService], late(err))
+					}
+					return e.removeAgent(ctx, o.ID)
+				})
+			}
+		}
+		for i, n := range nodes {
+			replacing.Go(func() error {
+				if err := c.replace(ctx, n, chosen[i]); err != nil {
+					return fmt.Errorf("docker: put %s on a simulated disk: %w", n.Config.Labels[composeService], late(err))
+				}
+				return nil
+			})
+		}
+		return copied, replacing.Wait()
+	})
+}
+
+// created returns the containers of a project.
+func (e *engine) created(ctx context.Context, a Adoption) (nodes, others []container.InspectResponse, err error) {
+	list, err := e.api.ContainerList(ctx, client.ContainerListOptions{All: true, Filters: client.Filters{}.Add("label", composeProject+"="+a.Project)})
+	if err != nil {
+		return nil, nil, fmt.Errorf("docker: list containers: %w", late(err))
+	}
+	a.partial = true // Adopt reports a wrong name
+	for _, found := range list.Items {
+		inspected, err := e.api.ContainerInspect(ctx, found.ID, client.ContainerInspectOptions{})
+		if err != nil {
+			return nil, nil, fmt.Errorf("docker: %s: %w", found.Labels[composeService], late(err))
+		}
+		service := found.Labels[composeService]
+		if chosen, _ := a.Select([]string{service}); chosen[service] || len(a.Services) == 0 {
+			nodes = append(nodes, inspected.Container)
+		} else {
+			others = append(others, inspected.Container)
+		}
+	}
+	return nodes, others, nil
+}
+
+// refersTo reports whether a container uses a namespace or the volumes of the container with this id.
+func refersTo(hc *container.HostConfig, id string) bool {
+	return slices.ContainsFunc(append([]string{string(hc.NetworkMode), string(hc.PidMode), string(hc.IpcMode)}, hc.VolumesFrom...),
+		func(text string) bool { return strings.Contains(text, id) })
+}
+
+// ErrNoVolume means that the lab does not know where a node of a compose project keeps its data.
+var ErrNoVolume = fmt.Errorf("%w: disk faults need a writable volume that no other node uses; add one for the data directory, such as `volumes: [/data]`, or list the nodes with --nodes",
+	harness.ErrUnsupported)
+
+// ownVolumes returns the directories of a node that go on its disk. No other container sees what the node writes there. So a volume that
+// another service uses, such as a job that prepares it, counts only if the node has no other.
+func (e *engine) ownVolumes(ctx context.Context, project string, n container.InspectResponse, nodes, others []container.InspectResponse) (dirs []string, foreign bool, err error) {
+	for _, rivals := range [][]container.InspectResponse{slices.Concat(nodes, others), nodes} {
+		for _, m := range n.Mounts {
+			if !m.RW || slices.ContainsFunc(rivals, func(o container.InspectResponse) bool {
+				return o.ID != n.ID && slices.ContainsFunc(o.Mounts, func(p container.MountPoint) bool { return p.Source == m.Source && p.Name == m.Name })
+			}) {
+				continue
+			}
+			users, err := e.shared(ctx, project, n.ID, m) // false for a single file of the host
+			if err != nil {
+				return nil, false, err
+			}
+			if users || m.Type == mount.TypeVolume {
+				dirs, foreign = append(dirs, m.Destination), foreign || users
+			}
+			if users {
+				protect(n.HostConfig, m.Destination)
+			}
+		}
+		if len(dirs) > 0 {
+			return dirs, foreign, nil
+		}
+	}
+	return nil, false, ErrNoVolume
+}
+
+// protect makes a mount read-only. CheckProject finds one that it misses.
+func protect(hc *container.HostConfig, dir string) {
+	for i, m := range hc.Mounts {
+		hc.Mounts[i].ReadOnly = m.ReadOnly || path.Clean(m.Target) == dir
+	}
+	for i, bind := range hc.Binds {
+		if parts := strings.Split(bind, ":"); len(parts) > 1 && path.Clean(parts[1]) == dir { // SOURCE:TARGET:OPTIONS
+			options := strings.FieldsFunc(strings.Join(parts[2:], ","), func(r rune) bool { return r == ',' })
+			options = append(slices.DeleteFunc(options, func(o string) bool { return o == "rw" }), "ro")
+			hc.Binds[i] = parts[0] + ":" + parts[1] + ":" + strings.Join(options, ",")
+		}
+	}
+}
+
+// replace creates a container like `old` in which the agent mounts a disk over the volumes, and then starts the program as its user.
+func (c *Containers) replace(ctx context.Context, old container.InspectResponse, volumes []string) error {
+	config, hc, name := old.Config, old.HostConfig, strings.TrimPrefix(old.Name, "/")
+	config.Entrypoint, config.Cmd = []string{volumeAgent}, diskCommand(old, volumes)
+	if h := config.Healthcheck; h != nil && len(h.Test) > 1 && config.User != "" { // a check that root runs can leave files that the node cannot read
+		check := h.Test[1:]
+		if h.Test[0] == "CMD-SHELL" {
+			if len(config.Shell) == 0 {
+				config.Shell = []string{"/bin/sh", "-c"}
+			}
+			check = slices.Concat(config.Shell, check)
+		}
+		h.Test = append([]string{"CMD", volumeAgent, "disk-as", config.User}, check...)
+	}
+	config.User, config.Labels[labelDisk] = "0:0", volumeAgent
+	if config.Hostname == old.ID[:12] {
+		config.Hostname = "" // the engine has chosen it
+	}
+	hc.Mounts = append(hc.Mounts, mount.Mount{Type: mount.TypeVolume, Target: diskBack}) // without a name, so it is removed with the container
+	c.disks.grant(hc, "/dev/fuse")
+	needed := []string{"CHOWN", "DAC_OVERRIDE", "FOWNER", "FSETID", "KILL", "SETGID", "SETUID"} // Docker grants them unless the file drops them
+	hc.CapAdd = append(hc.CapAdd, needed...)
+	if err := c.engine.removeAgent(ctx, old.ID); err != nil {
+		return err
+	}
+	first, more := map[string]*network.EndpointSettings{}, map[string]*network.EndpointSettings{}
+	for net, s := range old.NetworkSettings.Networks { // before API 1.44, a new container can have only one network
+		if s.NetworkID = ""; net == string(hc.NetworkMode) || len(old.NetworkSettings.Networks) == 1 {
+			first[net] = s
+		} else {
+			more[net] = s
+		}
+	}
+	created, err := c.engine.api.ContainerCreate(ctx, client.ContainerCreateOptions{Name: name, Config: config, HostConfig: hc,
+		NetworkingConfig: &network.NetworkingConfig{EndpointsConfig: first}})
+	if err != nil {
+		return err
+	}
+	for net, s := range more {
+		_, failed := c.engine.api.NetworkConnect(ctx, net, client.NetworkConnectOptions{Container: created.ID, EndpointConfig: s})
+		err = errors.Join(err, failed)
+	}
+	return errors.Join(err, c.engine.give(ctx, created.ID, diskBack, file{path.Base(volumeAgent), 0o755, c.disks.agent}))
+}
+
+// diskCommand returns the arguments of the agent for a container.
+func diskCommand(old container.InspectResponse, volumes []string) []string {
+	args := []string{"disk", "--back", diskBack, "--mount", path.Join(diskBack, "mount"), "--control", path.Join(diskBack, diskfault.Socket),
+		"--forward", "--user", old.Config.User}
+	mounts := map[string]bool{}
+	for dir := range old.HostConfig.Tmpfs {
+		mounts[path.Clean(dir)] = true
+	}
+	for _, m := range old.Mounts {
+		mounts[m.Destination] = true
+	}
+	for _, at := range slices.Sorted(maps.Keys(mounts)) {
+		if slices.Contains(volumes, at) {
+			args = append(args, "--volume", at)
+		} else if slices.ContainsFunc(volumes, func(dir string) bool { return strings.HasPrefix(at, dir+"/") }) {
+			args = append(args, "--spare", at)
+		}
+	}
+	return slices.Concat(args, []string{"--", old.Path}, old.Args)
+}
