@@ -53,7 +53,7 @@ func (d *disk) mount(p *process) vfs.FS {
 	defer d.mu.Unlock()
 	d.owner, d.faults = p, harness.Disk{}
 	d.mem.Resize(0)
-	return &mounted{d, p}
+	return &mounted{d, p, d.mem}
 }
 
 // unmount takes the disk from its process, and releases the lock files. The caller holds d.mu.
@@ -63,7 +63,9 @@ func (d *disk) unmount() {
 		close(d.kill.ended)
 		d.kill = nil
 	}
-	d.mem.Kill()
+	left := d.mem // see mounted
+	d.mem = left.Fork()
+	left.Resize(0)
 	d.changed.Broadcast()
 }
 

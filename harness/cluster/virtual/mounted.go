@@ -9,43 +9,43 @@ import (
 	"raftlab/node/storage/vfs"
 )
 
-// mounted is the disk as one process sees it. After the end of the process, reads fail, and changes have no effect.
+// mounted is the disk as one process sees it. Goroutines of an ended process may still run, which Linux would not allow. Many programs
+// answer an error of the disk with a panic or log.Fatal, which would end the test program. So the ended process keeps its files and
+// sees no error, and the disk goes on with a copy of them.
 type mounted struct {
 	disk *disk
 	p    *process
+	mem  *vfs.Mem
 }
 
-// use calls do if the process still has its disk.
+// use calls do with the disk, or after the end of the process, with a disk that nobody else sees.
 func (m *mounted) use(do func(*disk) error) error {
 	d := m.disk
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.owner != m.p {
-		return vfs.ErrCrashed
+		return do(&disk{mem: m.mem, owner: m.p})
 	}
 	return do(d)
 }
 
-// mortal is use for a call before or after which a kill can fall.
-func (m *mounted) mortal(do func(*disk) error) error {
-	return m.use(func(d *disk) (err error) {
+// change is use for a call that changes the disk. A kill can fall before or after it. If do returns vfs.ErrCrashed, the process has ended
+// or must end in the call.
+func (m *mounted) change(do func(*disk) error) error {
+	err := m.use(func(d *disk) error {
+		err := vfs.ErrCrashed
 		if !d.due() {
 			if err = do(d); d.owner != m.p || !d.due() {
 				return err
 			}
 		}
 		m.p.endLocked(killedExit)
-		return vfs.ErrCrashed
-	})
-}
-
-// change is mortal for a call that changes the disk. After the end of the process, the call succeeds and changes nothing. A real process
-// never sees an error here, so many programs answer one with a panic or log.Fatal, which would end the test program.
-func (m *mounted) change(do func(*disk) error) error {
-	if err := m.mortal(do); !errors.Is(err, vfs.ErrCrashed) {
 		return err
+	})
+	if errors.Is(err, vfs.ErrCrashed) {
+		return m.use(do)
 	}
-	return nil
+	return err
 }
 
 // sync is change for a call that makes data durable, with the faults that affect such calls. The function fail is called before an
@@ -74,10 +74,7 @@ func (m *mounted) sync(do func(*disk) error, fail func(*disk)) error {
 }
 
 func (m *mounted) Create(name string) (f vfs.File, err error) {
-	err = m.mortal(func(d *disk) error { f, err = d.mem.Create(name); return err })
-	if errors.Is(err, vfs.ErrCrashed) { // see change
-		f, err = vfs.NewMem().Create("lost")
-	}
+	err = m.change(func(d *disk) error { f, err = d.mem.Create(name); return err })
 	return m.file(f, err)
 }
 
@@ -158,9 +155,6 @@ func (f *file) WriteAt(b []byte, off int64) (n int, err error) {
 		d.counts.Written += uint64(n)
 		return err
 	})
-	if err == nil { // also if the process has ended after a failed write
-		n = len(b)
-	}
 	return n, err
 }
 

@@ -1,0 +1,40 @@
+package virtual
+
+import (
+	"errors"
+	"slices"
+	"testing"
+	"time"
+)
+
+// Linux would not run these calls. A store that answers an error with log.Fatal, or with a panic in a goroutine, would end the test program.
+func TestAnEndedProcessSeesNoDiskErrorAndChangesNothingForItsSuccessor(t *testing.T) {
+	for moments := range 16 {
+		d, n := newDisk(1, "a"), newNetwork(1, time.Millisecond)
+		p := &process{host: n.start("a"), disk: d, cancel: func() {}}
+		p.last.Store(true)
+		fs := d.mount(p)
+		d.kill = &pendingKill{moments: moments, ended: make(chan struct{})}
+		f, err := fs.Create("new")
+		must(t, err)
+		_, err = f.WriteAt(append(make([]byte, 2*pageSize), 'x'), 0)
+		must(t, errors.Join(err, f.Sync(), fs.Rename("new", "state"), fs.SyncDir(".")))
+		p.end(killedExit)
+
+		successor := d.mount(&process{})
+		before, err := successor.List(".")
+		must(t, errors.Join(err, fs.Rename("state", "late")))
+		again, err := fs.Open("late")
+		must(t, err)
+		last := make([]byte, 2)
+		_, old := f.ReadAt(last[:1], 2*pageSize)
+		_, opened := again.ReadAt(last[1:], 2*pageSize)
+		names, err := fs.List(".")
+		if err := errors.Join(old, opened, err, f.Close()); err != nil || string(last) != "xx" || !slices.Equal(names, []string{"late"}) {
+			t.Errorf("after a kill at moment %d, the process read %q, listed %q, and got the error %v", moments, last, names, err)
+		}
+		if after, _ := successor.List("."); !slices.Equal(before, after) || moments == 0 && len(after) > 0 {
+			t.Errorf("after a kill at moment %d, the files of the successor were %q and then %q", moments, before, after)
+		}
+	}
+}

@@ -1,0 +1,40 @@
+package vfs
+
+import (
+	"bytes"
+	"maps"
+	"slices"
+)
+
+// Fork returns a copy of the file system as Kill would leave it: with the same unsynced changes, but without locks. The open files of m
+// stay usable, and do not change the copy.
+func (m *Mem) Fork() *Mem {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	copies := map[*inode]*inode{} // a file can have a present name, a durable name and pending changes
+	file := func(n *inode) *inode {
+		if copies[n] == nil {
+			c := &inode{data: bytes.Clone(n.data), synced: bytes.Clone(n.synced), dirty: maps.Clone(n.dirty), cut: n.cut}
+			for sector, versions := range c.dirty {
+				c.dirty[sector] = slices.Clone(versions)
+			}
+			copies[n] = c
+		}
+		return copies[n]
+	}
+	fork := &Mem{Volume: m.Volume, dirs: map[string]*memDir{}, locks: map[string]bool{}, size: m.size}
+	for path, d := range m.dirs {
+		c := newMemDir()
+		for name, n := range d.names {
+			c.names[name] = file(n)
+		}
+		for name, n := range d.synced {
+			c.synced[name] = file(n)
+		}
+		for _, s := range d.pending {
+			c.pending = append(c.pending, dirStep{s.from, s.to, file(s.file)})
+		}
+		fork.dirs[path] = c
+	}
+	return fork
+}
