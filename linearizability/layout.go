@@ -87,7 +87,7 @@ func layoutOf(recorded jepsen.History) (layout, error) {
 		return s, fmt.Errorf("line %d: the operation has no :key, although that in line %d has one", keyless, keyed)
 	case s.versioned:
 	case values.argument != "" && keyed == 0:
-		return s, fmt.Errorf("line %d: %s, which may name a key; then the value of each call and each completion must have the form [key value], such as [0 nil] and [0 5] for a read, or each must have the field :key",
+		return s, fmt.Errorf("line %d: %s, which may name a key; then the value of each call and each completion must have the form [key value], such as [0 nil] and [0 5] for a read, or each must have the field :key beside :value",
 			cmp.Or(odd, values.argumentLine), values.argument)
 	case s.registers && values.collectionRead > 0 && !values.collectionWritten: // another test with the same functions
 		return s, fmt.Errorf("line %d: a :read returns a collection, but each :write writes a single value; no model has such functions", values.collectionRead)

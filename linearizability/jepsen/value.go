@@ -27,10 +27,13 @@ func Name(value any) string {
 }
 
 // Text returns a text that is equal for equal values. The order of the elements of a Set or a Map does not matter, and a number in quotes
-// equals the number.
+// equals the number. The strings "true" and "false" keep their quotes, because they are not the booleans.
 func Text(value any) string {
 	switch v := value.(type) {
 	case string:
+		if word := strings.Trim(v, `"`); word == "true" || word == "false" {
+			return `"` + v + `"`
+		}
 		return v
 	case Atom:
 		return string(v)

@@ -34,13 +34,31 @@ func banks(credit bool) func(context.Context, []linearizability.Operation, Optio
 		if o.Initial == nil && !credit && b.known && b.total == 0 && f.unclear == "" {
 			f.unclear = "no read shows any money, so it may all be lost; give the total with --initial"
 		}
-		r := f.result(conserved, fmt.Sprintf("%d reads show the total %d", f.reads, b.total))
+		r := f.result(conserved, fmt.Sprintf("the total is %d in %s", b.total, count(f.reads, "read")))
 		if b.known {
 			text := strconv.FormatInt(b.total, 10)
 			r.Initial, r.InitialGuessed = &text, o.Initial == nil
 		}
+		if r.Verdict == linearizability.Pass && r.InitialGuessed && !readAtStart(ops) {
+			r.withdraw(fmt.Sprintf("no read ended before the first transfer began, so money may have been lost or made before the first read: "+
+				"the verdict is PASS with --initial %d, and FAIL with any other total", b.total))
+		}
 		return r
 	}
+}
+
+// readAtStart reports whether a read has shown the total before any transfer was called. A failed transfer counts too, because a
+// faulty bank can apply half of it.
+func readAtStart(ops []linearizability.Operation) bool {
+	read, transfer := never, never
+	for i := range ops {
+		if op := &ops[i]; op.Kind != "read" {
+			transfer = min(transfer, op.Call)
+		} else if op.Outcome == linearizability.OK {
+			read = min(read, op.Return)
+		}
+	}
+	return read < transfer
 }
 
 // bankCheckers leaves out the check for linearizability if the level allows old reads. A transfer writes each account that its result

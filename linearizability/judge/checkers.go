@@ -108,10 +108,7 @@ func perKey(name string, check func(ops []linearizability.Operation, f *findings
 			f.unclear = fmt.Sprintf("none of the operations [%s] succeeded, so the checker could not find a violation", observer)
 		}
 		r := f.result(name, "")
-		finding := linearizability.Finding{Verdict: r.Verdict, Reason: r.Reason, Evidence: r, Examined: fmt.Sprintf("%d operations on %d keys", len(history), keys)}
-		if keys == 1 {
-			finding.Examined = fmt.Sprintf("%d operations on 1 key", len(history))
-		}
+		finding := linearizability.Finding{Verdict: r.Verdict, Reason: r.Reason, Evidence: r, Examined: count(len(history), "operation") + " on " + count(keys, "key")}
 		if r.Violation != nil {
 			for _, op := range r.Violation.Operations {
 				finding.Operations = append(finding.Operations, op.Number)

@@ -15,7 +15,7 @@ import (
 // counters checks that each read lies between the sum of all additions that were acknowledged before the read, and the sum of all
 // additions that were called before its end. These are the bounds of jepsen.checker/counter, extended to negative additions.
 func counters(ctx context.Context, ops []linearizability.Operation, o Options) Result {
-	return countersBy(ctx, ops, o, counter, "%d reads lie between the acknowledged and the attempted additions")
+	return countersBy(ctx, ops, o, counter, "the count lies between the acknowledged and the attempted additions in %s")
 }
 
 // countersBy checks each counter with `check`. The sentence `passes` has a place for the number of reads.
@@ -27,7 +27,7 @@ func countersBy(ctx context.Context, ops []linearizability.Operation, o Options,
 	} else {
 		f.eachKey(ctx, ops, func(key []linearizability.Operation, f *findings) { check(key, begin, f) })
 	}
-	passed := fmt.Sprintf(passes, f.reads)
+	passed := fmt.Sprintf(passes, count(f.reads, "read"))
 	if guessed {
 		passed += fmt.Sprintf("; the first reads show the initial value %d", begin)
 	}

@@ -14,7 +14,7 @@ import (
 // eventualCounters checks that each final read shows the sum of the acknowledged additions and of any additions of unknown outcome. This is
 // the checker of maelstrom.workload.pn-counter, which g-counter uses too.
 func eventualCounters(ctx context.Context, ops []linearizability.Operation, o Options) Result {
-	return countersBy(ctx, ops, o, eventualCounter, "%d final reads show the sum of the additions")
+	return countersBy(ctx, ops, o, eventualCounter, "the final count is the sum of the additions in %s")
 }
 
 func eventualCounter(ops []linearizability.Operation, begin int64, f *findings) {

@@ -162,7 +162,7 @@ func TestAnObjectThatIsReadAsNilMayBeLost(t *testing.T) {
 		"set":     history("0|add|1|ok|1", "1|read|nil|ok|#{1}"),
 		"list":    history("0|append|1|ok|1", "1|read|nil|ok|[1]"),
 		"counter": history("0|add|1|ok|1", "1|read|nil|ok|1"),
-		"bank":    history("0|transfer|{:from 1, :to 0, :amount 5}|ok|nil", "1|read|nil|ok|{0 15, 1 85}"),
+		"bank":    history("1|read|nil|ok|{0 10, 1 90}", "0|transfer|{:from 1, :to 0, :amount 5}|ok|nil", "1|read|nil|ok|{0 15, 1 85}"),
 	} {
 		text += history("1|read|nil|ok|nil")
 		ask(t, map[string]question{
@@ -204,4 +204,40 @@ func TestALogHasOneTestAndAnyEncodingOutsideItsOperations(t *testing.T) {
 		"a value":           {test + logged("0", "write", `"`+foreign+`"`), Options{}, "REFUSED", "line 5: the operation is not valid UTF-8"},
 		"EDN":               {history(`0|write|"` + foreign + `"|ok|nil`), Options{}, "REFUSED", "not valid UTF-8"},
 	})
+}
+
+func TestTheTotalOfABankIsNotGuessedFromAReadAfterATransfer(t *testing.T) {
+	start, late := history("1|read|nil|ok|{0 10, 1 85}"), history("0|transfer|{:from 1, :to 0, :amount 5}|ok|nil", "1|read|nil|ok|{0 15, 1 80}")
+	ask(t, map[string]question{
+		"guessed":           {late, Options{}, "UNKNOWN", "PASS with --initial 95"},
+		"right":             {late, Options{Initial: linearizability.Value("95")}, "PASS", "95 in 1 read}"},
+		"wrong":             {late, Options{Initial: linearizability.Value("100")}, "FAIL", "must be 100"},
+		"read at the start": {start + late, Options{}, "PASS", ""},
+		"two totals":        {late + history("1|read|nil|ok|{0 15, 1 85}"), Options{}, "FAIL", ""},
+	})
+}
+
+func TestTransactionsDoNotPassWithoutAReadAfterAWrite(t *testing.T) {
+	txn := func(steps string) string { return history("0|txn|" + steps + "|ok|" + steps) }
+	const none = "no read came after a write"
+	ask(t, map[string]question{
+		"before":       {txn("[[:r 0 nil]]") + txn("[[:append 0 1]]"), Options{}, "UNKNOWN", none},
+		"another key":  {txn("[[:append 0 1]]") + txn("[[:r 1 nil]]"), Options{}, "UNKNOWN", none},
+		"own list":     {txn("[[:append 0 1] [:r 0 [1]]]"), Options{}, "UNKNOWN", none},
+		"own register": {txn("[[:w 0 1]]") + txn("[[:w 0 2] [:r 0 2]]"), Options{}, "UNKNOWN", none},
+		"after":        {txn("[[:append 0 1]]") + txn("[[:append 0 2] [:r 0 [1 2]]]"), Options{}, "PASS", ""},
+		"an old read":  {txn("[[:w 0 1]]") + txn("[[:r 0 nil]]"), Options{Level: "serializable"}, "PASS", ""},
+	})
+}
+
+func TestABooleanIsNotItsNameInQuotes(t *testing.T) {
+	for _, text := range []string{history("0|write|W|ok|W", "1|read|nil|ok|R"), history("0|add|W|ok|W", "1|read|nil|ok|#{R}"),
+		history("0|txn|[[:w 0 W]]|ok|[[:w 0 W]]", "1|txn|[[:r 0 nil]]|ok|[[:r 0 R]]")} {
+		with := func(w, r string) string { return strings.NewReplacer("W", w, "R", r).Replace(text) }
+		ask(t, map[string]question{
+			text + "mixed":    {with("true", `"true"`), Options{}, "FAIL", ""},
+			text + "strings":  {with(`"false"`, `"false"`), Options{}, "PASS", ""},
+			text + "booleans": {with("true", "true"), Options{}, "PASS", ""},
+		})
+	}
 }

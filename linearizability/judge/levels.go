@@ -2,6 +2,7 @@ package judge
 
 import (
 	"cmp"
+	"strings"
 
 	"raftlab/linearizability/transactions"
 )
@@ -33,7 +34,11 @@ func promised(o Options) (promise, error) {
 		return promise{o.Level, transactions.Level{Isolation: bounds[0]}, transactions.Level{Isolation: bounds[1]}, o.Durable}, nil
 	}
 	level, err := transactions.ParseLevel(cmp.Or(o.Level, strictest))
-	return promise{level.String(), level, level, o.Durable}, err
+	name := level.String()
+	if level == (transactions.Level{Isolation: transactions.ConsistentView}) && strings.HasPrefix(strings.ToLower(o.Level), "parallel") {
+		name = "parallel-snapshot-isolation" // the user need not know that the two are the same
+	}
+	return promise{name, level, level, o.Durable}, err
 }
 
 // demanded returns the levels whose violation is a FAIL. The second one forbids that an acknowledged write takes effect after a later one,

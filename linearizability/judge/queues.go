@@ -18,7 +18,7 @@ func unorderedQueues(repeats bool) func(context.Context, []linearizability.Opera
 	return func(ctx context.Context, ops []linearizability.Operation, _ Options) Result {
 		var f findings
 		f.eachKey(ctx, ops, func(key []linearizability.Operation, f *findings) { unorderedQueue(key, repeats, f) })
-		return f.result("no element is lost or invented", fmt.Sprintf("%d dequeues returned enqueued elements", f.reads))
+		return f.result("no element is lost or invented", count(f.reads, "dequeue")+" returned only enqueued elements")
 	}
 }
 

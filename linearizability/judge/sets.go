@@ -14,7 +14,7 @@ import (
 func eventualSets(ctx context.Context, ops []linearizability.Operation, _ Options) Result {
 	var f findings
 	f.eachKey(ctx, ops, eventualSet)
-	return f.result("no element is lost", fmt.Sprintf("%d reads show no lost element", f.reads))
+	return f.result("no element is lost", "no element is missing in "+count(f.reads, "read"))
 }
 
 // finalSets checks only the last read of each set, as jepsen.checker/set does.

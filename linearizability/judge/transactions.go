@@ -172,6 +172,8 @@ func Isolated(ctx context.Context, h *transactions.History, o Options) (Result, 
 	verdict := result.Isolation.verdict()
 	if verdict.Verdict == linearizability.Pass && !h.Changed() {
 		verdict.Verdict, verdict.Reason = linearizability.Undecided, unchanged
+	} else if verdict.Verdict == linearizability.Pass && !h.Observed() {
+		verdict.Verdict, verdict.Reason = linearizability.Undecided, "no read came after a write of its key, so the check could not find a lost write"
 	}
 	verdict.Name = cmp.Or(o.Level, strictest)
 	result.Include(verdict)
@@ -229,7 +231,7 @@ func (i *Isolation) verdict() Check {
 	case r.Reads == 0:
 		c.Verdict, c.Reason = linearizability.Undecided, "no committed transaction read anything, so the check could not find a violation"
 	default:
-		c.Verdict, c.Reason = linearizability.Pass, fmt.Sprintf("an order of the %d committed transactions explains the results of all %d reads", r.Committed, r.Reads)
+		c.Verdict, c.Reason = linearizability.Pass, fmt.Sprintf("an order of the %s explains the results of %s", count(r.Committed, "committed transaction"), count(r.Reads, "read"))
 	}
 	return c
 }

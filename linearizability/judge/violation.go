@@ -113,3 +113,11 @@ func (f *findings) result(name, passed string) Result {
 	r.Include(c)
 	return r
 }
+
+// count returns a number with its noun, such as "1 read" or "2 reads".
+func count(n int, noun string) string {
+	if n == 1 {
+		return "1 " + noun
+	}
+	return fmt.Sprintf("%d %ss", n, noun)
+}
