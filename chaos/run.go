@@ -300,9 +300,9 @@ func (p *run) say(format string, args ...any) {
 	}
 	p.saying.Lock()
 	defer p.saying.Unlock()
-	at := time.Duration(0)
+	at := "" // the clock of the run starts with its history
 	if p.recorder != nil {
-		at = p.recorder.Now()
+		at = fmt.Sprintf("%.1fs", p.recorder.Now().Seconds())
 	}
-	p.Say(fmt.Sprintf("%6.1fs  %s", at.Seconds(), fmt.Sprintf(format, args...)))
+	p.Say(fmt.Sprintf("%7s  %s", at, fmt.Sprintf(format, args...)))
 }

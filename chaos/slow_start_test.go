@@ -33,7 +33,7 @@ func TestTheMessageAboutASlowStartSaysWhyTheNodesAreNotReady(t *testing.T) {
 		if err := p.startCluster(t.Context()); err == nil {
 			t.Error("the cluster started, although its node refused connections")
 		}
-		if want := "waiting since 5s for the nodes to be ready: db1:9: connection refused"; len(said) != 3 || !strings.HasSuffix(said[0], want) {
+		if want := "still waiting after 5s for the nodes to be ready: db1:9: connection refused"; len(said) != 3 || !strings.HasSuffix(said[0], want) {
 			t.Errorf("in one minute, the run printed %q; want %q, and two more lines", said, want)
 		}
 	})

@@ -31,7 +31,7 @@ func (p *run) waiting(what string, why func() string) (end func()) {
 				return
 			case <-time.After(silence):
 			}
-			line := fmt.Sprintf("waiting since %v for %s", time.Since(began).Round(time.Second), what)
+			line := fmt.Sprintf("still waiting after %v for %s", time.Since(began).Round(time.Second), what)
 			if why != nil {
 				line = strings.TrimSuffix(line+": "+why(), ": ")
 			}

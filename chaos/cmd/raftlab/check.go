@@ -137,7 +137,7 @@ off, has changed since the run, or contains too little to find a violation.`,
 		},
 	}
 	c.Flags().StringVar(&flags.model, "model", "", "what the history must behave like (default: what its functions show)")
-	c.Flags().StringVar(&flags.initial, "initial", "", "value of each register or counter before its first write, or the total of a bank; nil if absent (default: what the first reads show)")
+	c.Flags().StringVar(&flags.initial, "initial", "", "value of each register or counter before its first write, or the total of a bank; nil if absent (default: empty or 0; if the verdict depends on another value, it is UNKNOWN)")
 	c.Flags().StringVar(&flags.level, "level", "", "isolation level that transactions must keep, such as snapshot-isolation (default: that of the run, or strict-serializable)")
 	c.Flags().StringVar(&flags.assume, "assume", "", "how to read a file that has two readings, such as time-order; a verdict that depends on one names the words")
 	c.Flags().StringVar(&flags.ignore, "ignore", "", "functions that change nothing and are left out, such as refresh")
