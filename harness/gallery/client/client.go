@@ -23,6 +23,7 @@ type Operation struct {
 	Expect   Text // only for cas
 	Client   int
 	Node     string // such as n1; empty for status
+	Other    string // only for a command that concerns another node: its name
 	Endpoint string // host:port of the node
 	// Endpoints maps the name of each running node to its address.
 	Endpoints map[string]string

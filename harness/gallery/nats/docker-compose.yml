@@ -22,7 +22,7 @@ x-raftlab:
 
 x-node: &node
   image: raftlab-gallery/nats-server:${NATS_RELEASE:-2.15.3}
-  expose: ["4222"]
+  expose: ["4222", "8222"]
   environment: ["SYNC=${SYNC:-2m}"]
 
 services:

@@ -6,6 +6,8 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net"
+	"net/http"
 	"os"
 	"strings"
 
@@ -21,21 +23,19 @@ import (
 var confirm = os.Getenv("CONFIRM") == "true"
 
 type store struct {
-	endpoint     string
-	data, system *nats.Conn
-	bucket       jetstream.KeyValue
+	endpoint string
+	data     *nats.Conn
+	bucket   jetstream.KeyValue
 }
 
-func connect(endpoint string, options ...nats.Option) (*nats.Conn, error) {
-	return nats.Connect("nats://"+endpoint, append(options, nats.NoReconnect(), nats.IgnoreDiscoveredServers())...)
-}
+var monitoring http.Transport
 
 // open returns the bucket, and creates it if it does not exist.
 func (s *store) open(ctx context.Context) (jetstream.KeyValue, error) {
 	if s.data != nil && s.data.IsConnected() {
 		return s.bucket, nil
 	}
-	conn, err := connect(s.endpoint)
+	conn, err := nats.Connect("nats://"+s.endpoint, nats.NoReconnect(), nats.IgnoreDiscoveredServers())
 	if err != nil {
 		return nil, err
 	}
@@ -132,28 +132,26 @@ func written(ok client.Answer, err error) client.Answer {
 	return client.Unknown(err)
 }
 
-// status asks the server for the state of the Raft group of the bucket.
+// status asks the monitoring port of the server for the state of the Raft group of the bucket. Release 2.10.22 tells it only there.
 func (s *store) status(ctx context.Context) client.Answer {
-	if s.system == nil || !s.system.IsConnected() {
-		var err error
-		if s.system, err = connect(s.endpoint, nats.UserInfo("sys", "sys")); err != nil {
-			return client.Failed(err)
-		}
-	}
-	reply, err := s.system.RequestWithContext(ctx, "$SYS.REQ.SERVER."+s.system.ConnectedServerId()+".RAFTZ", []byte(`{"account":"$G"}`))
+	host, _, _ := net.SplitHostPort(s.endpoint)
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+net.JoinHostPort(host, "8222")+"/raftz?acc=$G", nil)
 	if err != nil {
 		return client.Failed(err)
 	}
-	var groups struct {
-		Data map[string]map[string]struct {
-			State string
-			Term  uint64
-		}
-	}
-	if err := json.Unmarshal(reply.Data, &groups); err != nil {
+	reply, err := monitoring.RoundTrip(request)
+	if err != nil {
 		return client.Failed(err)
 	}
-	for name, group := range groups.Data["$G"] {
+	defer reply.Body.Close()
+	var groups map[string]map[string]struct {
+		State string
+		Term  uint64
+	}
+	if err := json.NewDecoder(reply.Body).Decode(&groups); err != nil {
+		return client.Failed(fmt.Errorf("%s: %w", reply.Status, err))
+	}
+	for name, group := range groups["$G"] {
 		if strings.HasPrefix(name, "S-") { // the group of a stream; the names of consumer groups begin with C-
 			return client.Role(strings.ToLower(group.State), group.Term)
 		}

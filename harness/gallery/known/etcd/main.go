@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -21,19 +22,24 @@ import (
 type node struct {
 	conn        *grpc.ClientConn
 	kv          pb.KVClient
+	leases      pb.LeaseClient
 	maintenance pb.MaintenanceClient
+
+	revision int64     // in the last status
+	hashed   time.Time // when a status last had a hash
 }
 
-func open(endpoint string) client.Handler {
+func open(endpoint string) *node {
 	// By default, gRPC waits up to two minutes before it connects again, and a restarted node would get no requests.
 	again := grpc.ConnectParams{MinConnectTimeout: time.Second,
 		Backoff: backoff.Config{BaseDelay: 100 * time.Millisecond, Multiplier: 1.6, Jitter: 0.2, MaxDelay: 500 * time.Millisecond}}
 	conn, err := grpc.NewClient("passthrough:///"+endpoint, grpc.WithTransportCredentials(insecure.NewCredentials()),
-		grpc.WithConnectParams(again), grpc.WithDisableRetry(), grpc.WithNoProxy())
+		grpc.WithConnectParams(again), grpc.WithDisableRetry(), grpc.WithNoProxy(),
+		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(math.MaxInt32)))
 	if err != nil {
 		panic(err) // the endpoint is not a valid address
 	}
-	return (&node{conn: conn, kv: pb.NewKVClient(conn), maintenance: pb.NewMaintenanceClient(conn)}).do
+	return &node{conn: conn, kv: pb.NewKVClient(conn), leases: pb.NewLeaseClient(conn), maintenance: pb.NewMaintenanceClient(conn)}
 }
 
 // connect returns nil when the connection is open. Before that, the client certainly sends nothing.
@@ -47,45 +53,27 @@ func (n *node) connect(ctx context.Context) error {
 	return nil
 }
 
+var functions = map[string]func(*node, context.Context, client.Operation) client.Answer{
+	"get": (*node).get, "put": (*node).put, "delete": (*node).delete, "cas": (*node).cas,
+	"change": (*node).change, "change-many": (*node).change, "watch": (*node).watch,
+	"grant": (*node).grant, "refresh": (*node).refresh, "exists": (*node).exists,
+	"acquire": (*node).acquire, "release": (*node).release, "renew": (*node).renew, "fenced-write": (*node).fencedWrite,
+	"status": (*node).status, "command": (*node).command,
+}
+
 func (n *node) do(ctx context.Context, op client.Operation) client.Answer {
+	function := functions[op.Function]
+	if function == nil {
+		return client.Failed(fmt.Errorf("the client has no function %q", op.Function))
+	}
 	if err := n.connect(ctx); err != nil {
 		return client.Failed(err)
 	}
-	key, value := []byte(op.Key), []byte(op.Value)
-	switch op.Function {
-	case "get":
-		return n.get(ctx, key)
-	case "put":
-		_, err := n.kv.Put(ctx, &pb.PutRequest{Key: key, Value: value})
-		return written(client.OK(), err)
-	case "delete":
-		_, err := n.kv.DeleteRange(ctx, &pb.DeleteRangeRequest{Key: key})
-		return written(client.OK(), err)
-	case "cas":
-		reply, err := n.kv.Txn(ctx, &pb.TxnRequest{
-			Compare: []*pb.Compare{{Key: key, Target: pb.Compare_VALUE, TargetUnion: &pb.Compare_Value{Value: []byte(op.Expect)}}},
-			Success: []*pb.RequestOp{{Request: &pb.RequestOp_RequestPut{RequestPut: &pb.PutRequest{Key: key, Value: value}}}},
-		})
-		return written(client.Swapped(reply.GetSucceeded()), err)
-	case "status":
-		return n.status(ctx)
-	}
-	return client.Failed(fmt.Errorf("the client has no function %q", op.Function))
-}
-
-func (n *node) get(ctx context.Context, key []byte) client.Answer {
-	reply, err := n.kv.Range(ctx, &pb.RangeRequest{Key: key})
-	switch {
-	case err != nil:
-		return client.Failed(err)
-	case len(reply.Kvs) == 0:
-		return client.Value(nil)
-	}
-	return client.Value(string(reply.Kvs[0].Value))
+	return function(n, ctx, op)
 }
 
 // written returns the answer to a write that was sent. etcd's API guarantees call an operation complete only when the client has its
-// reply, and name no error after which a write certainly has no effect.
+// reply, so after any error the write may still take effect.
 func written(ok client.Answer, err error) client.Answer {
 	if err != nil {
 		return client.Unknown(err)
@@ -93,15 +81,4 @@ func written(ok client.Answer, err error) client.Answer {
 	return ok
 }
 
-func (n *node) status(ctx context.Context) client.Answer {
-	s, err := n.maintenance.Status(ctx, &pb.StatusRequest{})
-	switch {
-	case err != nil:
-		return client.Failed(err)
-	case s.Leader == s.Header.MemberId:
-		return client.Role("leader", s.RaftTerm)
-	}
-	return client.Role("follower", s.RaftTerm)
-}
-
-func main() { client.Serve(open) }
+func main() { client.Serve(func(endpoint string) client.Handler { return open(endpoint).do }) }

@@ -1,0 +1,168 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/mvccpb"
+
+	"raftlab/gallery/client"
+)
+
+// change writes keys of a feed, which are FEED/KEY in etcd.
+func (n *node) change(ctx context.Context, op client.Operation) client.Answer {
+	var changes map[string]*string
+	if err := json.Unmarshal([]byte(op.Value), &changes); err != nil {
+		return client.Failed(err)
+	}
+	var txn pb.TxnRequest
+	for _, key := range slices.Sorted(maps.Keys(changes)) {
+		if value := changes[key]; value != nil {
+			txn.Success = append(txn.Success, putOf(op.Key+"/"+key, *value, 0))
+		} else {
+			txn.Success = append(txn.Success, deleteOf(op.Key+"/"+key))
+		}
+	}
+	reply, err := n.kv.Txn(ctx, &txn)
+	changed := func(r *pb.ResponseOp) bool {
+		return r.GetResponsePut() != nil || r.GetResponseDeleteRange().GetDeleted() > 0
+	}
+	if err != nil || !slices.ContainsFunc(reply.Responses, changed) {
+		return written(client.OK(), err)
+	}
+	return client.Value(reply.Header.Revision)
+}
+
+// stream is a watch of one feed.
+type stream struct {
+	pb.Watch_WatchClient
+	node    *node
+	last    int64 // id of the last operation that has read the stream
+	created bool  // etcd has confirmed the watch
+	// replies has little room, so that etcd notices a client that does not read.
+	replies chan *pb.WatchResponse
+	err     error // set before replies is closed
+	cancel  func()
+}
+
+// watching is the only stream of this client, or nil.
+var watching *stream
+
+func endStream() {
+	if watching != nil {
+		watching.cancel()
+		watching = nil
+	}
+}
+
+type message struct {
+	Position int64              `json:"position"`
+	Changes  map[string]*string `json:"changes,omitempty"`
+	Gap      bool               `json:"gap,omitempty"`
+}
+
+func (n *node) watch(ctx context.Context, op client.Operation) client.Answer {
+	var call struct {
+		After, Continues, Wait int64
+		Progress               bool
+	}
+	err := json.Unmarshal([]byte(op.Value), &call)
+	if err == nil && (watching == nil || watching.node != n || watching.last != call.Continues) {
+		endStream()
+		watching, err = n.openStream(ctx, op.Key, call.After)
+	}
+	if err != nil {
+		return client.Failed(err)
+	}
+	watching.last = op.ID
+	if call.Progress && watching.created { // before that, the answer would not refer to this watch
+		_ = watching.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_ProgressRequest{ProgressRequest: &pb.WatchProgressRequest{}}}) // Recv gets the error
+	}
+	ctx, cancel := context.WithTimeout(ctx, time.Duration(call.Wait)*time.Millisecond)
+	defer cancel()
+	messages, err := watching.read(ctx, op.Key+"/")
+	if err != nil {
+		endStream()
+	}
+	if err != nil && len(messages) == 0 {
+		return client.Failed(err)
+	}
+	return client.Value(messages)
+}
+
+func (n *node) openStream(ctx context.Context, feed string, after int64) (*stream, error) {
+	lasting, cancel := context.WithCancel(context.Background())
+	defer context.AfterFunc(ctx, cancel)() // the stream outlives the operation, unless it opens too late
+	watch, err := pb.NewWatchClient(n.conn).Watch(lasting)
+	if err == nil {
+		create := &pb.WatchCreateRequest{Key: []byte(feed + "/"), RangeEnd: []byte(feed + "0"), StartRevision: after + 1} // 0 follows /
+		err = watch.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: create}})
+	}
+	if err != nil {
+		cancel()
+		return nil, err
+	}
+	s := &stream{Watch_WatchClient: watch, node: n, replies: make(chan *pb.WatchResponse, 64), cancel: cancel}
+	go func() {
+		defer close(s.replies)
+		for s.err == nil {
+			var reply *pb.WatchResponse
+			if reply, s.err = watch.Recv(); s.err == nil {
+				select {
+				case s.replies <- reply:
+				case <-lasting.Done():
+				}
+			}
+		}
+	}()
+	return s, nil
+}
+
+// read waits for a message until the context ends, and adds those that have arrived too. After an error, the stream is over.
+func (s *stream) read(ctx context.Context, prefix string) ([]message, error) {
+	messages := []message{}
+	for len(messages) == 0 || len(s.replies) > 0 && ctx.Err() == nil {
+		select {
+		case <-ctx.Done():
+			return messages, nil
+		case reply, open := <-s.replies:
+			switch {
+			case !open:
+				return messages, s.err
+			case reply.CompactRevision > 0: // a watch can begin at the compacted revision
+				return append(messages, message{Position: reply.CompactRevision - 1, Gap: true}), io.EOF
+			case reply.Canceled:
+				return messages, fmt.Errorf("etcd has cancelled the watch: %s", reply.CancelReason)
+			case reply.Created:
+				s.created = true
+			case len(reply.Events) == 0:
+				messages = append(messages, message{Position: reply.Header.Revision})
+			default:
+				messages = append(messages, byRevision(reply.Events, prefix)...)
+			}
+		}
+	}
+	return messages, nil
+}
+
+// byRevision joins the events of a transaction. etcd promises to send them in one reply.
+func byRevision(events []*mvccpb.Event, prefix string) (messages []message) {
+	for _, e := range events {
+		if len(messages) == 0 || messages[len(messages)-1].Position != e.Kv.ModRevision {
+			messages = append(messages, message{Position: e.Kv.ModRevision, Changes: map[string]*string{}})
+		}
+		var value *string
+		if e.Type == mvccpb.Event_PUT {
+			value = new(string(e.Kv.Value))
+		}
+		messages[len(messages)-1].Changes[strings.TrimPrefix(string(e.Kv.Key), prefix)] = value
+	}
+	return messages
+}
