@@ -28,11 +28,13 @@ const (
 	// Transactions is the level that added kv.Txn to the commands, and the results of transactions to the sessions of a snapshot. Its first
 	// commit is c4b66b74.
 	Transactions Level = 3
+	// Expiry is the level that added the TTL of a write, the step kv.Add, and the commands kv.Tick and kv.Forget.
+	Expiry Level = 4
 
 	// Latest is the level of this build.
-	Latest = Transactions
+	Latest = Expiry
 	// Previous is the level of the previous release. The leader assumes this level for a member that it cannot reach.
-	Previous = Since
+	Previous = Transactions
 )
 
 // Header is the HTTP header in which nodes tell each other their level.

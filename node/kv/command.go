@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"time"
 
 	"raftlab/node/format"
 	"raftlab/raft"
@@ -34,6 +35,8 @@ func (o Op) String() string {
 		return "delete"
 	case Get:
 		return "get"
+	case Add:
+		return "add"
 	}
 	return fmt.Sprintf("op %d", uint8(o))
 }
@@ -57,6 +60,10 @@ type Command struct {
 	// detects a retry even if it has forgotten the IdempotencyKey. A command with Since requires format level format.Since on
 	// every node.
 	Since raft.Index
+
+	// TTL is 0, or the time after which the key of a Put expires, from TTLMin to TTLMax. A command with a TTL requires format level
+	// format.Expiry on every node.
+	TTL time.Duration
 }
 
 // ErrMalformed means that this build cannot decode the bytes as a command.
@@ -74,6 +81,25 @@ const (
 	// byte.
 	flagsKnown = flagIfMatch | flagIfExists | flagIfNoneMatch | flagIdempotencyKey | flagSince
 )
+
+// The kind of a command is its second byte from format.Expiry on. Before, the first byte tells it.
+const (
+	kindCommand = iota + 1
+	kindTxn
+	kindTick
+	kindForget
+)
+
+// kindOf returns kindCommand also for bytes that are no command, which Decode then refuses.
+func kindOf(command []byte) byte {
+	switch {
+	case len(command) > 0 && command[0] == byte(format.Transactions):
+		return kindTxn
+	case len(command) > 1 && command[0] == byte(format.Expiry):
+		return command[1]
+	}
+	return kindCommand
+}
 
 // Valid returns an error if a field is too long, or if fields contradict each other.
 func (c Command) Valid() error {
@@ -98,6 +124,8 @@ func (c Command) Valid() error {
 		return fmt.Errorf("%w: idempotency key has %d bytes, must have at most %d", ErrMalformed, len(c.IdempotencyKey), IdempotencyKeyBytesMax)
 	case c.Since != 0 && c.IdempotencyKey == "":
 		return fmt.Errorf("%w: the field Since needs an idempotency key", ErrMalformed)
+	case !validTTL(c.TTL), c.TTL != 0 && c.Op != Put:
+		return fmt.Errorf("%w: the TTL %v must belong to a write, and be from %v to %v", ErrMalformed, c.TTL, TTLMin, TTLMax)
 	case conditions > 1:
 		return fmt.Errorf("%w: more than one condition", ErrMalformed)
 	}
@@ -116,11 +144,15 @@ func (c Command) Size() int {
 	if c.Since != 0 {
 		n += 8
 	}
+	if c.TTL != 0 {
+		n += 2 + 8
+	}
 	return n
 }
 
 // AppendBinary appends the encoding of the command. Each command has exactly one encoding. Numbers are big-endian:
 //
+//	format.Expiry, kind, TTL 1, 1 and 8 bytes, if TTL is not 0
 //	version, op, flags       1 byte each
 //	IfMatch                  8 bytes, if its flag is set
 //	length, idempotency key  length in 1 byte, if its flag is set
@@ -148,6 +180,9 @@ func (c Command) AppendBinary(b []byte) ([]byte, error) {
 	if c.Since != 0 {
 		flags |= flagSince
 	}
+	if c.TTL != 0 {
+		b = binary.BigEndian.AppendUint64(append(b, byte(format.Expiry), kindCommand), uint64(c.TTL))
+	}
 	b = append(b, version, byte(c.Op), flags)
 	if c.IfMatch != 0 {
 		b = binary.BigEndian.AppendUint64(b, uint64(c.IfMatch))
@@ -170,6 +205,12 @@ func (c Command) AppendBinary(b []byte) ([]byte, error) {
 // Decode decodes the encoding of AppendBinary. Decode copies the value, because a slice of `b` would keep the buffer of a whole
 // batch in memory.
 func Decode(b []byte) (Command, error) {
+	var ttl time.Duration
+	if len(b) >= 2+8 && b[0] == byte(format.Expiry) && b[1] == kindCommand {
+		if ttl, b = time.Duration(binary.BigEndian.Uint64(b[2:])), b[2+8:]; ttl == 0 {
+			return Command{}, fmt.Errorf("%w: the field TTL is 0", ErrMalformed)
+		}
+	}
 	if len(b) < 3 {
 		return Command{}, fmt.Errorf("%w: it has %d bytes, must have at least 3", ErrMalformed, len(b))
 	}
@@ -180,7 +221,7 @@ func Decode(b []byte) (Command, error) {
 	if flags&^flagsKnown != 0 {
 		return Command{}, fmt.Errorf("%w: unknown flags %08b", ErrMalformed, flags)
 	}
-	c := Command{Op: Op(b[1]), IfExists: flags&flagIfExists != 0, IfNoneMatch: flags&flagIfNoneMatch != 0}
+	c := Command{Op: Op(b[1]), IfExists: flags&flagIfExists != 0, IfNoneMatch: flags&flagIfNoneMatch != 0, TTL: ttl}
 	r := reader{rest: b[3:]}
 	if flags&flagIfMatch != 0 {
 		if c.IfMatch = raft.Index(r.number(8)); c.IfMatch == 0 {
@@ -272,7 +313,7 @@ func (s *Store) FormatLevel() format.Level { return format.Latest }
 func (s *Store) StateLevel() format.Level {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	return s.level()
+	return max(s.level(), s.unloadedLevel)
 }
 
 // CommandLevel returns Level(command).
@@ -283,11 +324,17 @@ func (s *Store) CheckCommand(command []byte) error {
 	if Level(command) > format.Latest {
 		return nil
 	}
-	if Level(command) == format.Transactions {
-		_, err := DecodeTxn(command)
-		return err
+	var err error
+	switch kindOf(command) {
+	case kindTxn:
+		_, err = DecodeTxn(command)
+	case kindTick:
+		_, err = decodeTick(command)
+	case kindForget:
+		_, err = decodeForget(command)
+	default:
+		_, err = Decode(command)
 	}
-	_, err := Decode(command)
 	return err
 }
 

@@ -12,21 +12,23 @@ import (
 
 // The snapshot of a store, all numbers big-endian:
 //
-//	magic     8  "raftlkv" and the version, 1 or 3
+//	magic     8  "raftlkv" and the version, 1, 3 or 4
 //	index     8  last applied entry
 //	term      8  of that entry
 //	chain     8  running hash over all applied entries
 //	items     8  number of items
 //	sessions  4  number of sessions, which are the remembered idempotency keys
+//	clock     8  only in version 4; see Tick
 //	item:     key length 2, key, content type length 1, content type, index of the last write 8, value length 4, value
-//	          in the order of the keys
+//	          in the order of the keys. In version 4, TTL 8 follows, and if it is not 0 also its end 8, which is 0 before its start
 //	session:  index 8, term 8, flags 1, ModIndex of the written key 8, fingerprint 16, idempotency key length 1,
-//	          idempotency key, in the order of the indexes. In version 3, length 4 and the TxnResult follow; the length is 0
+//	          idempotency key, in the order of the indexes. From version 3 on, length 4 and the TxnResult follow; the length is 0
 //	          if the request was no transaction
 //	hash      8  of the state; Restore computes the hash again and compares
 //	crc       4  CRC32C of everything before it
 //
-// The version is the format level that a node needs to read the snapshot. It is 3 only if the state has a session of a transaction.
+// The version is the format level that a node needs to read the snapshot. It is 3 only if the state has a session of a transaction,
+// and 4 only if it has a key that expires, or a session with TxnResult.NotANumber.
 // Each state has exactly one encoding, so all nodes write identical snapshots at the same index.
 const (
 	snapshotMagic = "raftlkv"
@@ -54,7 +56,10 @@ func (s *Store) freeze() *state {
 
 // level returns the lowest format level that can express the state.
 func (f *state) level() format.Level {
-	if f.sessions.txns > 0 {
+	switch {
+	case f.timers.count > 0, f.sessions.badAdds > 0:
+		return format.Expiry
+	case f.sessions.txns > 0:
 		return format.Transactions
 	}
 	return format.First
@@ -69,6 +74,9 @@ func (f *state) write(to io.Writer) error {
 	b = binary.BigEndian.AppendUint64(b, f.chain.sum)
 	b = binary.BigEndian.AppendUint64(b, uint64(f.items.Len()))
 	b = binary.BigEndian.AppendUint32(b, uint32(f.sessions.byIndex.Len()))
+	if f.level() >= format.Expiry {
+		b = binary.BigEndian.AppendUint64(b, uint64(f.timers.now))
+	}
 	w.write(b)
 	f.items.Scan(func(key string, item *Item) bool {
 		b = binary.BigEndian.AppendUint16(b[:0], uint16(len(key)))
@@ -79,6 +87,12 @@ func (f *state) write(to io.Writer) error {
 		b = binary.BigEndian.AppendUint32(b, uint32(len(item.Value)))
 		w.write(b)
 		w.write(item.Value)
+		if f.level() >= format.Expiry {
+			if b = binary.BigEndian.AppendUint64(b[:0], uint64(item.TTL())); item.timer != nil {
+				b = binary.BigEndian.AppendUint64(b, uint64(item.timer.ends))
+			}
+			w.write(b)
+		}
 		return w.err == nil
 	})
 	f.sessions.byIndex.Scan(func(_ raft.Index, s *session) bool {
@@ -89,7 +103,7 @@ func (f *state) write(to io.Writer) error {
 		b = append(b, s.fingerprint[:]...)
 		b = append(b, byte(len(s.key)))
 		b = append(b, s.key...)
-		if f.level() == format.Transactions {
+		if f.level() >= format.Transactions {
 			var txn []byte
 			if s.first.Txn != nil {
 				txn = s.first.Txn.append(nil)

@@ -8,6 +8,8 @@ import (
 const (
 	// itemBytes is the memory of an Item and of its place in a half-full node of the tree.
 	itemBytes = 112
+	// timerBytes is the same for a timer, without its key.
+	timerBytes = 64
 	// stepResultBytes is the memory of a StepResult without its value, and of a TxnResult without its steps.
 	stepResultBytes = 64
 	// smallResultBytes is the size up to which a remembered result is no reason to refuse a transaction.
@@ -24,15 +26,18 @@ func allocated(n int) int64 {
 }
 
 // memoryOf estimates the memory of a key with its value. The common content types need no memory; see intern.
-func memoryOf(key string, value []byte, contentType string) int64 {
+func memoryOf(key string, value []byte, contentType string, expires bool) int64 {
 	bytes := itemBytes + allocated(len(key)) + allocated(len(value))
 	if len(contentType) > len("application/octet-stream") {
 		bytes += allocated(len(contentType))
 	}
+	if expires {
+		bytes += timerBytes + allocated(len(key))
+	}
 	return bytes
 }
 
-func (i *Item) memory(key string) int64 { return memoryOf(key, i.Value, i.ContentType) }
+func (i *Item) memory(key string) int64 { return memoryOf(key, i.Value, i.ContentType, i.timer != nil) }
 
 // memory estimates the memory of a remembered result.
 func (r *TxnResult) memory() int64 {
@@ -55,19 +60,26 @@ func (s *Store) StateBytes() (bytes int64, applied raft.Index) {
 // calls it for every write.
 func (s *Store) GrowthMax(command []byte) int64 {
 	const rounding = 3 * 16 // of the key, the value and the content type
-	size := int64(len(command))
-	if Level(command) != format.Transactions {
-		return itemBytes + rounding + size + size/4
+	size, kind := int64(len(command)), kindOf(command)
+	if kind != kindCommand && kind != kindTxn {
+		return 0
 	}
-	steps := min(size/9, TxnStepsMax) // a step has at least nine bytes; see appendBody
-	return (1+steps)*(itemBytes+rounding+stepResultBytes) + (size+TxnRememberedBytesMax)*5/4
+	writes, bytes := int64(1), itemBytes+rounding+size+size/4
+	if kind == kindTxn {
+		writes = min(size/9, TxnStepsMax) // a step has at least nine bytes; see appendBody
+		bytes = (1+writes)*(itemBytes+rounding+stepResultBytes) + (size+TxnRememberedBytesMax)*5/4
+	}
+	if Level(command) >= format.Expiry { // a timer with a copy of the key, and a sum in the item and in the result
+		bytes += writes*(timerBytes+16+2*32) + min(size, writes*KeyBytesMax)*5/4
+	}
+	return bytes
 }
 
 // Grows reports whether a command needs more memory than the data that it replaces now. Unlike AddsData, it returns false for any value
 // of the same size, such as the renewal of a lock.
 func (s *Store) Grows(command []byte) bool {
 	var t *Txn
-	if Level(command) == format.Transactions {
+	if kindOf(command) == kindTxn {
 		var err error
 		if t, err = DecodeTxn(command); err != nil {
 			return false
@@ -77,7 +89,7 @@ func (s *Store) Grows(command []byte) bool {
 		if err != nil {
 			return false
 		}
-		t = &Txn{IdempotencyKey: c.IdempotencyKey, Then: []Step{{Op: c.Op, Key: c.Key, Value: c.Value, ContentType: c.ContentType}}}
+		t = &Txn{IdempotencyKey: c.IdempotencyKey, Then: []Step{{Op: c.Op, Key: c.Key, Value: c.Value, ContentType: c.ContentType, TTL: c.TTL}}}
 	}
 	s.mu.RLock()
 	defer s.mu.RUnlock()
@@ -97,7 +109,7 @@ func (s *state) grows(steps []Step, remembers bool) bool {
 		old, exists := s.items.Get(step.Key)
 		result += stepResultBytes
 		switch {
-		case step.Op == Put && (!exists || memoryOf(step.Key, step.Value, step.ContentType) > old.memory(step.Key)):
+		case step.stores() && (!exists || memoryOf(step.Key, step.valueAfter(old), step.ContentType, step.TTL != 0) > old.memory(step.Key)):
 			return true
 		case step.Op == Get && exists && len(old.Value) <= TxnRememberedBytesMax:
 			result += allocated(len(old.Value))
@@ -116,9 +128,9 @@ func (s *Store) Unload() {
 	if s.at.Index == 0 {
 		return
 	}
-	txns := s.sessions.txns
+	s.reportJump() // the observers free their part of the old state too
+	s.unloadedLevel = max(s.unloadedLevel, s.level())
 	s.state = newState(s.sessions.max)
-	s.sessions.txns = txns // StateLevel must not fall in between
 	s.wasUnloaded.Store(true)
 }
 

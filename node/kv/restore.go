@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
+	"time"
 
 	"raftlab/node/format"
 	"raftlab/raft"
@@ -37,6 +38,8 @@ func (s *Store) Restore(from io.Reader) error {
 	s.state = restored
 	s.recent = recentHashes{} // the old hashes belong to entries before the snapshot
 	s.recent.add(s.at.Index, s.hash())
+	s.unloadedLevel = 0
+	s.reportJump()
 	return nil
 }
 
@@ -48,6 +51,7 @@ func (s *Store) SkipTo(index raft.Index) {
 	s.at.Index = max(s.at.Index, index)
 	s.recent = recentHashes{}
 	s.recent.add(s.at.Index, s.hash())
+	s.reportJump()
 }
 
 // Check returns an error if Restore would refuse the snapshot, or if the last entry in the snapshot is not `index`. Check
@@ -114,7 +118,7 @@ func (r *snapshotReader) state() (state, error) {
 	switch {
 	case level > format.Latest:
 		return s, &format.NewerError{What: "the snapshot", Needs: level, Has: format.Latest}
-	case level != format.First && level != format.Transactions:
+	case level != format.First && level < format.Transactions:
 		return s, r.damaged("no release has written snapshots of version %d", level)
 	}
 	fields := reader{rest: head[len(snapshotMagic)+1:]}
@@ -124,8 +128,13 @@ func (r *snapshotReader) state() (state, error) {
 	if sessions > SessionsMax {
 		return s, r.damaged("the snapshot has %d sessions, must have at most %d", sessions, SessionsMax)
 	}
+	if level >= format.Expiry {
+		if s.timers.now, err = r.duration(); err != nil {
+			return s, err
+		}
+	}
 	for range items { // allocate no memory in advance, because the number of items may be wrong
-		if err := r.item(&s); err != nil {
+		if err := r.item(&s, level); err != nil {
 			return s, err
 		}
 	}
@@ -134,13 +143,16 @@ func (r *snapshotReader) state() (state, error) {
 			return s, err
 		}
 	}
+	if s.timers.count == 0 && s.timers.now != 0 {
+		return s, r.damaged("the snapshot has a clock, but no key that expires")
+	}
 	if s.level() != level {
 		return s, r.damaged("the snapshot has version %d, but its content needs version %d", level, s.level())
 	}
 	return s, nil
 }
 
-func (r *snapshotReader) item(s *state) error {
+func (r *snapshotReader) item(s *state, level format.Level) error {
 	b, err := r.take(2)
 	if err != nil {
 		return err
@@ -172,6 +184,11 @@ func (r *snapshotReader) item(s *state) error {
 	if err := r.fill(item.Value); err != nil {
 		return err
 	}
+	if level >= format.Expiry {
+		if item.timer, err = r.timer(s, key, item.ModIndex); err != nil {
+			return err
+		}
+	}
 	item.sum = itemSum(key, item)
 	s.itemsSum += item.sum
 	if !r.onlyCheck {
@@ -179,6 +196,36 @@ func (r *snapshotReader) item(s *state) error {
 		s.itemsBytes += item.memory(key)
 	}
 	return nil
+}
+
+// timer reads the timer of an item, and adds it to the state. It returns nil if the key does not expire.
+func (r *snapshotReader) timer(s *state, key string, written raft.Index) (*timer, error) {
+	ttl, err := r.duration()
+	if err != nil || ttl == 0 {
+		return nil, err
+	}
+	t := &timer{key: key, written: written, ttl: ttl}
+	if t.ends, err = r.duration(); err != nil {
+		return nil, err
+	}
+	if !validTTL(ttl) {
+		return nil, r.damaged("key %q has the TTL %v, must have %v to %v", key, ttl, TTLMin, TTLMax)
+	}
+	if r.onlyCheck {
+		s.timers.count++
+	} else {
+		s.timers.replace(nil, t)
+	}
+	return t, nil
+}
+
+func (r *snapshotReader) duration() (time.Duration, error) {
+	b, err := r.take(8)
+	d := time.Duration(binary.BigEndian.Uint64(b))
+	if err == nil && d < 0 {
+		err = r.damaged("the time %v is negative", d)
+	}
+	return d, err
 }
 
 func (r *snapshotReader) session(s *state, level format.Level) error {
@@ -210,7 +257,7 @@ func (r *snapshotReader) session(s *state, level format.Level) error {
 	if other, ok := s.sessions.byKey.Get(n.key); ok {
 		return r.damaged("idempotency key %q has two sessions, of entries %d and %d", n.key, other.first.Index, n.first.Index)
 	}
-	if level == format.Transactions {
+	if level >= format.Transactions {
 		if n.first.Txn, err = r.txnResult(); err != nil {
 			return err
 		}

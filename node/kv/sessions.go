@@ -84,6 +84,7 @@ type sessions struct {
 	sum     setHash
 	max     int
 	txns    int // number of sessions of transactions
+	badAdds int // number of sessions with TxnResult.NotANumber
 
 	resultsBytes int64 // see Store.StateBytes
 }
@@ -101,18 +102,22 @@ func (s *sessions) copy() sessions {
 func (s *sessions) add(n *session) {
 	s.byKey.Set(n.key, n)
 	s.byIndex.Set(n.first.Index, n)
-	s.sum += n.sum()
-	if n.first.Txn != nil {
-		s.txns++
-		s.resultsBytes += n.first.Txn.memory()
-	}
+	s.count(n, +1)
 	for s.byIndex.Len() > s.max {
 		_, old, _ := s.byIndex.PopMin()
 		s.byKey.Delete(old.key)
-		s.sum -= old.sum()
-		if old.first.Txn != nil {
-			s.txns--
-			s.resultsBytes -= old.first.Txn.memory()
+		s.count(old, -1)
+	}
+}
+
+// count adds a session to the sums, or subtracts it if sign is -1.
+func (s *sessions) count(n *session, sign int) {
+	s.sum += setHash(sign) * n.sum()
+	if txn := n.first.Txn; txn != nil {
+		s.txns += sign
+		s.resultsBytes += int64(sign) * txn.memory()
+		if txn.NotANumber > 0 {
+			s.badAdds += sign
 		}
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/tidwall/btree"
 
@@ -18,7 +19,18 @@ type Item struct {
 	ContentType string
 	ModIndex    raft.Index // index of the entry that last wrote the key
 
-	sum setHash // hash of the key and the item; see itemSum
+	sum   setHash // hash of the key and the item; see itemSum
+	timer *timer  // nil if the key does not expire
+}
+
+// newItem returns the item that the entry at `index` writes.
+func newItem(key string, value []byte, contentType string, ttl time.Duration, index raft.Index) *Item {
+	item := &Item{Value: value, ContentType: contentType, ModIndex: index}
+	if ttl != 0 {
+		item.timer = &timer{key: key, written: index, ttl: ttl}
+	}
+	item.sum = itemSum(key, item)
+	return item
 }
 
 // Result is the result of a command.
@@ -35,7 +47,7 @@ type Result struct {
 
 // ConditionFailed reports whether the command changed nothing because its condition did not hold.
 func (r Result) ConditionFailed() bool {
-	return !r.Done && r.Err == nil && (r.Txn == nil || !r.Txn.TooLarge)
+	return !r.Done && r.Err == nil && (r.Txn == nil || !r.Txn.TooLarge && r.Txn.NotANumber == 0)
 }
 
 // Position identifies the last entry that was applied before a read.
@@ -50,9 +62,11 @@ type Position struct {
 type Store struct {
 	mu sync.RWMutex
 	state
-	recent recentHashes
+	recent    recentHashes
+	observers []*Observer
 
-	wasUnloaded atomic.Bool // Unload has emptied the store at least once
+	wasUnloaded   atomic.Bool  // Unload has emptied the store at least once
+	unloadedLevel format.Level // of the state before Unload, until Restore: StateLevel must not fall in between
 }
 
 // state is the part of a Store that a snapshot contains.
@@ -62,12 +76,14 @@ type state struct {
 	sessions sessions
 	at       Position
 	chain    chain
+	timers   timers
 
-	itemsBytes int64 // see StateBytes
+	itemsBytes int64    // see StateBytes
+	changes    []Change // of the entry that is being applied
 }
 
 func newState(sessionsMax int) state {
-	return state{items: btree.NewMap[string, *Item](0), sessions: newSessions(sessionsMax)}
+	return state{items: btree.NewMap[string, *Item](0), sessions: newSessions(sessionsMax), timers: newTimers()}
 }
 
 // copy returns a copy that later changes of s do not affect. Both share the unchanged tree nodes. The caller must hold the
@@ -75,6 +91,7 @@ func newState(sessionsMax int) state {
 func (s *state) copy() state {
 	c := *s
 	c.items, c.sessions = s.items.Copy(), s.sessions.copy()
+	c.timers.byEnd = s.timers.byEnd.Copy()
 	return c
 }
 
@@ -113,6 +130,7 @@ func (s *Store) Apply(e raft.Entry) any {
 	s.at = Position{Index: e.Index, Term: e.Term}
 	s.chain.add(e, result)
 	s.recent.add(e.Index, s.hash())
+	s.reportChanges()
 	return result
 }
 
@@ -122,11 +140,20 @@ type write struct {
 	item        *Item       // Put only
 	fingerprint fingerprint // set only for a command with an idempotency key
 	txn         *Txn        // if not nil, the command has only the idempotency key and Since of this transaction
+	tick        *Tick       // if not nil, all other fields are empty
+	forget      *Forget     // likewise
 }
 
 func prepare(e raft.Entry) (write, error) {
-	if Level(e.Data) == format.Transactions {
+	switch kindOf(e.Data) {
+	case kindTxn:
 		return prepareTxn(e)
+	case kindTick:
+		tick, err := decodeTick(e.Data)
+		return write{tick: tick}, err
+	case kindForget:
+		forget, err := decodeForget(e.Data)
+		return write{forget: forget}, err
 	}
 	c, err := Decode(e.Data)
 	if err != nil {
@@ -134,8 +161,7 @@ func prepare(e raft.Entry) (write, error) {
 	}
 	w := write{command: c}
 	if c.Op == Put {
-		w.item = &Item{Value: c.Value, ContentType: c.ContentType, ModIndex: e.Index}
-		w.item.sum = itemSum(c.Key, w.item)
+		w.item = newItem(c.Key, c.Value, c.ContentType, c.TTL, e.Index)
 	}
 	if c.IdempotencyKey != "" {
 		w.fingerprint = fingerprintOf(c)
@@ -145,8 +171,15 @@ func prepare(e raft.Entry) (write, error) {
 
 // apply executes a command if its condition is true.
 func (s *state) apply(result Result, w write) Result {
-	if w.txn != nil {
+	switch {
+	case w.txn != nil:
 		return s.applyTxn(result, w.txn)
+	case w.tick != nil:
+		return s.applyTick(result, w.tick)
+	case w.forget != nil:
+		s.sessions.forgetResults(int64(w.forget.Keep))
+		result.Done = true
+		return result
 	}
 	c := &w.command
 	old, existed := s.items.Get(c.Key)
@@ -238,7 +271,7 @@ func (s *Store) HashAt() (uint64, raft.Index) {
 // AddsData reports whether a command may make the state larger. AddsData returns false for a delete, for a repeated request,
 // and for a command that frees more than it adds; see needsSpace.
 func (s *Store) AddsData(command []byte) bool {
-	if Level(command) == format.Transactions {
+	if kindOf(command) == kindTxn {
 		t, err := DecodeTxn(command)
 		return err == nil && s.addsData(t, command)
 	}

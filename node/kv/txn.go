@@ -4,6 +4,9 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"fmt"
+	"slices"
+	"strconv"
+	"time"
 
 	"raftlab/node/format"
 	"raftlab/raft"
@@ -19,12 +22,15 @@ const (
 // Get is the operation of a Step that reads a key. A Command cannot have this operation.
 const Get Op = 3
 
+// Add is the operation of a Step that adds Step.By to a decimal number. A missing key counts as 0. A Command cannot have this operation.
+const Add Op = 4
+
 // Txn is a transaction: all its steps take effect together, as one entry of the log. If every condition in If holds, Apply executes the
 // steps in Then. Otherwise it executes the steps in Else. If Else is nil, the transaction then changes nothing, and Result.ConditionFailed
 // returns true.
 //
 // The steps are executed in order, so a step sees the writes of the steps before it. A Txn requires format level format.Transactions on
-// every node.
+// every node, or format.Expiry if it has an Add or a TTL.
 type Txn struct {
 	If   []Condition
 	Then []Step
@@ -56,10 +62,42 @@ type Condition struct {
 type Step struct {
 	Op          Op
 	Key         string
-	Value       []byte // Put only
-	ContentType string // Put only
+	Value       []byte        // Put only
+	ContentType string        // Put only
+	TTL         time.Duration // Put and Add only; as in Command
+	By          int64         // Add only
 
-	item *Item // Put only; set by prepareTxn
+	item *Item // set by prepareTxn for a Put, and by decide for an Add
+}
+
+func (s *Step) stores() bool { return s.Op == Put || s.Op == Add }
+
+// valueAfter returns the value of the key after a Put or an Add. `old` may be nil. For an Add, the result is nil if the old value or the sum
+// is no integer of 64 bits.
+func (s *Step) valueAfter(old *Item) []byte {
+	if s.Op != Add {
+		return s.Value
+	}
+	var n int64
+	if old != nil {
+		var err error
+		if len(old.Value) > len("-9223372036854775808") { // ParseInt would copy it
+			return nil
+		}
+		if n, err = strconv.ParseInt(string(old.Value), 10, 64); err != nil || (n+s.By < n) != (s.By < 0) {
+			return nil
+		}
+	}
+	return strconv.AppendInt(nil, n+s.By, 10)
+}
+
+// head returns the first bytes of the encoding, which name the lowest format level that can express the transaction.
+func (t *Txn) head() []byte {
+	newer := func(s Step) bool { return s.Op == Add || s.TTL != 0 }
+	if slices.ContainsFunc(t.Then, newer) || slices.ContainsFunc(t.Else, newer) {
+		return []byte{byte(format.Expiry), kindTxn}
+	}
+	return []byte{byte(format.Transactions)}
 }
 
 // ReadsOnly reports whether the transaction has no write and no delete.
@@ -107,8 +145,13 @@ func (t *Txn) Valid() error {
 		for i := range steps {
 			s := &steps[i]
 			size += len(s.Key) + len(s.Value)
-			c := Command{Op: s.Op, Key: s.Key, Value: s.Value, ContentType: s.ContentType}
-			if s.Op == Get {
+			c := Command{Op: s.Op, Key: s.Key, Value: s.Value, ContentType: s.ContentType, TTL: s.TTL}
+			switch {
+			case s.Op == Add && (len(s.Value) > 0 || s.ContentType != ""), s.Op != Add && s.By != 0:
+				return fmt.Errorf("%w: the fields of a step contradict each other", ErrMalformed)
+			case s.Op == Add:
+				c.Op = Put
+			case s.Op == Get:
 				c.Op = Delete // neither has a value
 			}
 			if err := c.Valid(); err != nil {
@@ -124,19 +167,20 @@ func (t *Txn) Valid() error {
 
 // AppendBinary appends the encoding of the transaction. Each transaction has exactly one encoding. Numbers are big-endian:
 //
-//	format.Transactions      1 byte
+//	format.Transactions      1 byte; or format.Expiry and kindTxn, 1 byte each
 //	length, idempotency key  length in 1 byte
 //	Since                    8 bytes
 //	Else is not nil          1 byte, 0 or 1
 //	If, Then, Else           length of the list in 1 byte, then the elements
 //
 // A condition is its test (1 byte), the key, Version (8 bytes) and the value. A step is its operation (1 byte), the key, the content type
-// and the value. The length of a key has 2 bytes, of a content type 1 byte, and of a value 4 bytes.
+// and the value. The length of a key has 2 bytes, of a content type 1 byte, and of a value 4 bytes. With format.Expiry, each step
+// ends with TTL and By, 8 bytes each.
 func (t *Txn) AppendBinary(b []byte) ([]byte, error) {
 	if err := t.Valid(); err != nil {
 		return b, err
 	}
-	b = append(b, byte(format.Transactions), byte(len(t.IdempotencyKey)))
+	b = append(append(b, t.head()...), byte(len(t.IdempotencyKey)))
 	b = append(b, t.IdempotencyKey...)
 	b = binary.BigEndian.AppendUint64(b, uint64(t.Since))
 	return t.appendBody(b), nil
@@ -144,6 +188,7 @@ func (t *Txn) AppendBinary(b []byte) ([]byte, error) {
 
 // appendBody appends the part of the encoding that is equal for all attempts of the same request.
 func (t *Txn) appendBody(b []byte) []byte {
+	long := Level(t.head()) >= format.Expiry
 	if t.Else == nil {
 		b = append(b, 0)
 	} else {
@@ -163,7 +208,9 @@ func (t *Txn) appendBody(b []byte) []byte {
 			b = binary.BigEndian.AppendUint16(append(b, byte(s.Op)), uint16(len(s.Key)))
 			b = append(append(b, s.Key...), byte(len(s.ContentType)))
 			b = binary.BigEndian.AppendUint32(append(b, s.ContentType...), uint32(len(s.Value)))
-			b = append(b, s.Value...)
+			if b = append(b, s.Value...); long {
+				b = binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(b, uint64(s.TTL)), uint64(s.By))
+			}
 		}
 	}
 	return b
@@ -172,10 +219,13 @@ func (t *Txn) appendBody(b []byte) []byte {
 // DecodeTxn decodes the encoding of Txn.AppendBinary. It copies each value, because a slice of `b` would keep the whole transaction in
 // memory.
 func DecodeTxn(b []byte) (*Txn, error) {
-	if Level(b) != format.Transactions {
+	if kindOf(b) != kindTxn {
 		return nil, fmt.Errorf("%w: it is no transaction", ErrMalformed)
 	}
-	r := reader{rest: b[1:]}
+	r, long := reader{rest: b[1:]}, Level(b) >= format.Expiry
+	if long {
+		r.rest = b[2:]
+	}
 	t := &Txn{IdempotencyKey: string(r.bytes(r.number(1))), Since: raft.Index(r.number(8))}
 	hasElse := r.number(1)
 	value := func() []byte { return append([]byte(nil), r.bytes(r.number(4))...) }
@@ -187,6 +237,9 @@ func DecodeTxn(b []byte) (*Txn, error) {
 		steps := make([]Step, r.number(1))
 		for i := range steps {
 			steps[i] = Step{Op: Op(r.number(1)), Key: string(r.bytes(r.number(2))), ContentType: intern(r.bytes(r.number(1))), Value: value()}
+			if long {
+				steps[i].TTL, steps[i].By = time.Duration(r.number(8)), int64(r.number(8))
+			}
 		}
 		return steps
 	}
@@ -197,6 +250,9 @@ func DecodeTxn(b []byte) (*Txn, error) {
 	}
 	if hasElse == 0 {
 		t.Else = nil
+	}
+	if Level(t.head()) != Level(b) {
+		return nil, fmt.Errorf("%w: the transaction has a higher format level than it needs", ErrMalformed)
 	}
 	return t, t.Valid()
 }
@@ -210,15 +266,14 @@ func prepareTxn(e raft.Entry) (write, error) {
 	for _, steps := range [][]Step{t.Then, t.Else} {
 		for i := range steps {
 			if s := &steps[i]; s.Op == Put {
-				s.item = &Item{Value: s.Value, ContentType: s.ContentType, ModIndex: e.Index}
-				s.item.sum = itemSum(s.Key, s.item)
+				s.item = newItem(s.Key, s.Value, s.ContentType, s.TTL, e.Index)
 			}
 		}
 	}
 	w := write{txn: t, command: Command{IdempotencyKey: t.IdempotencyKey, Since: t.Since}}
 	if t.IdempotencyKey != "" {
-		// The first byte keeps this input different from that of fingerprintOf, which begins with 1.
-		sum := sha256.Sum256(t.appendBody([]byte{byte(format.Transactions)}))
+		// The head keeps this input different from that of fingerprintOf.
+		sum := sha256.Sum256(t.appendBody(t.head()))
 		w.fingerprint = fingerprint(sum[:len(fingerprint{})])
 	}
 	return w, nil

@@ -1,9 +1,8 @@
 package kv
 
 import (
-	"slices"
-
 	"bytes"
+	"slices"
 
 	"raftlab/raft"
 )
@@ -31,7 +30,7 @@ func (s *Store) Read(t *Txn) (Result, Position) {
 }
 
 // decide checks the conditions of a transaction, and computes the results of its steps. It changes nothing, because the transaction
-// has no effect if its reads return too many bytes. If result.Done is true, the transaction must now write the returned steps.
+// has no effect if its reads return too many bytes, or an Add fails. If result.Done is true, the transaction must now write the returned steps.
 func (s *state) decide(result Result, t *Txn) (Result, []Step) {
 	result.Txn = &TxnResult{}
 	steps := t.Then
@@ -60,6 +59,14 @@ func (s *state) decide(result Result, t *Txn) (Result, []Step) {
 		}
 		r.Existed = item != nil
 		switch {
+		case step.Op == Add:
+			if r.Value = step.valueAfter(item); r.Value == nil {
+				result.Txn.NotANumber = i + 1
+				return result, nil
+			}
+			r.ContentType, r.ModIndex = "text/plain", result.Index
+			step.item = newItem(step.Key, r.Value, r.ContentType, step.TTL, r.ModIndex)
+			written[step.Key] = step.item
 		case step.Op != Get:
 			written[step.Key] = step.item
 			if step.Op == Put {
@@ -98,7 +105,7 @@ func (s *Store) addsData(t *Txn, command []byte) bool {
 	if _, repeated := s.sessions.byKey.Get(t.IdempotencyKey); repeated {
 		return false
 	}
-	puts := func(step Step) bool { return step.Op == Put }
+	puts := func(step Step) bool { return step.stores() }
 	for _, steps := range [][]Step{t.Then, t.Else} {
 		if slices.ContainsFunc(steps, puts) && needsSpace(s.addedBytes(steps), command) {
 			return true
@@ -117,30 +124,42 @@ func (s *state) addedBytes(steps []Step) (added int) {
 			continue
 		}
 		written[step.Key] = true
-		if step.Op == Put {
-			added += fieldsBytes + len(step.Key) + len(step.Value)
+		old, exists := s.items.Get(step.Key)
+		if step.stores() {
+			added += fieldsBytes + len(step.Key) + len(step.valueAfter(old))
 		}
-		if old, exists := s.items.Get(step.Key); exists {
+		if exists {
 			added -= fieldsBytes + len(step.Key) + len(old.Value)
 		}
 	}
 	return added
 }
 
-// replace writes an item, or deletes the key if item is nil.
+// replace writes an item, or deletes the key if item is nil, and records the change.
 func (s *state) replace(key string, item *Item) {
-	var old *Item
+	if old := s.set(key, item); old != nil || item != nil {
+		s.changes = append(s.changes, Change{Key: key, Item: item})
+	}
+}
+
+// set is replace without the record. It returns the former item, or nil.
+func (s *state) set(key string, item *Item) (old *Item) {
+	var ends, starts *timer
 	if item == nil {
 		old, _ = s.items.Delete(key)
 	} else {
 		s.itemsBytes += item.memory(key)
 		old, _ = s.items.Set(key, item)
 		s.itemsSum += item.sum
+		starts = item.timer
 	}
 	if old != nil {
 		s.itemsSum -= old.sum
 		s.itemsBytes -= old.memory(key)
+		ends = old.timer
 	}
+	s.timers.replace(ends, starts)
+	return old
 }
 
 // TxnResult is the part of a Result that only a transaction has.
@@ -149,12 +168,15 @@ type TxnResult struct {
 	Steps     []StepResult // of the executed list, Then or Else
 	TooLarge  bool         // nothing was done, because the values to read have more than TxnReadBytesMax bytes
 	Forgotten bool         // the transaction took effect once, but the store no longer has the field Steps; see TxnRememberedBytesMax
+	// NotANumber is 0, or the position of an Add in the executed list, from 1. Nothing was done then, because the value or the sum is no
+	// integer of 64 bits.
+	NotANumber int
 }
 
 // StepResult is the result of a Step.
 type StepResult struct {
 	Existed     bool       // the key existed before the step
 	ModIndex    raft.Index // of the key after the step; 0 if the key does not exist
-	Value       []byte     // Get only
-	ContentType string     // Get only
+	Value       []byte     // Get and Add only
+	ContentType string     // Get and Add only
 }

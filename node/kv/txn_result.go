@@ -12,8 +12,9 @@ import (
 const TxnRememberedBytesMax = 4 << 10
 
 const (
-	txnTooLarge  = 1 << 0
-	txnForgotten = 1 << 1
+	txnTooLarge   = 1 << 0
+	txnForgotten  = 1 << 1
+	txnNotANumber = 1 << 2
 )
 
 var errTxnResult = errors.New("kv: malformed result of a transaction")
@@ -35,7 +36,7 @@ func (r *TxnResult) size() int {
 }
 
 // append appends the encoding of the result, for the reply to another node and for the sessions in a snapshot: flags, Failed and the number
-// of steps (1 byte each), and then the steps.
+// of steps (1 byte each), the steps, and NotANumber (1 byte) if its flag is set.
 func (r *TxnResult) append(b []byte) []byte {
 	var flags byte
 	if r.TooLarge {
@@ -43,6 +44,9 @@ func (r *TxnResult) append(b []byte) []byte {
 	}
 	if r.Forgotten {
 		flags |= txnForgotten
+	}
+	if r.NotANumber > 0 {
+		flags |= txnNotANumber
 	}
 	b = append(b, flags, byte(r.Failed), byte(len(r.Steps)))
 	for i := range r.Steps {
@@ -54,6 +58,9 @@ func (r *TxnResult) append(b []byte) []byte {
 		b = binary.BigEndian.AppendUint64(append(b, existed), uint64(s.ModIndex))
 		b = append(append(b, byte(len(s.ContentType))), s.ContentType...)
 		b = append(binary.BigEndian.AppendUint32(b, uint32(len(s.Value))), s.Value...)
+	}
+	if r.NotANumber > 0 {
+		b = append(b, byte(r.NotANumber))
 	}
 	return b
 }
@@ -71,7 +78,11 @@ func decodeTxnResult(b []byte) (*TxnResult, error) {
 			Value: append([]byte(nil), r.bytes(r.number(4))...)}
 		r.short = r.short || existed > 1
 	}
-	if r.short || len(r.rest) > 0 || flags > txnTooLarge|txnForgotten || t.Failed > TxnStepsMax || len(t.Steps) > TxnStepsMax {
+	if flags&txnNotANumber != 0 {
+		t.NotANumber = int(r.number(1))
+		r.short = r.short || t.NotANumber == 0 || t.NotANumber > TxnStepsMax
+	}
+	if r.short || len(r.rest) > 0 || flags > txnTooLarge|txnForgotten|txnNotANumber || t.Failed > TxnStepsMax || len(t.Steps) > TxnStepsMax {
 		return nil, errTxnResult
 	}
 	return t, nil

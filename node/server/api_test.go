@@ -63,7 +63,7 @@ func TestTheAPIPageNamesEveryRouteParameterAndError(t *testing.T) {
 	if len(m.server.routeNames) < 20 {
 		t.Errorf("only %d routes are registered, want at least 20", len(m.server.routeNames))
 	}
-	for _, name := range slices.Concat(listParameters, writeParameters, joinParameters, transferParameters, []string{"verbose"}) {
+	for _, name := range slices.Concat(listParameters, putParameters, watchParameters, joinParameters, transferParameters, []string{"verbose"}) {
 		if !strings.Contains(page, "`"+name+"`") {
 			t.Errorf("API.md does not name the parameter %s", name)
 		}

@@ -241,7 +241,7 @@ func (s *Server) refuseCrowd(x *exchange) *failure {
 	}
 	x.Header()["Connection"] = []string{"close"}
 	switch path := x.r.URL.Path; {
-	case path == "/__pyraft/events", path == backupPath, path == livePath: // these would keep the connection for long
+	case path == "/__pyraft/events", path == backupPath, path == livePath, path == watchPath: // these would keep the connection for long
 	case isReserved(path) && path != "/" && path != keysPath && path != txnPath && !strings.HasPrefix(path, keysPrefix):
 		return nil
 	}

@@ -7,7 +7,8 @@
 // A Server is an http.Handler, safe for concurrent use. It proposes writes to the Node and reads values from the kv.Store. Each
 // group of users has its own handler, in these files:
 //
-//	keys*.go                          clients: GET, PUT and DELETE of a key, and lists
+//	keys*.go                          clients: GET, PUT and DELETE of a key, lists, and watches
+//	upkeep.go                         the ticks that let keys expire, and the end of watches without a leader
 //	admin*.go                         operators: members, leadership, snapshots, backups, events
 //	health.go, status.go, metrics.go  probes and monitoring
 //	page*.go                          the web page

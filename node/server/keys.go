@@ -21,7 +21,7 @@ type keyHandler struct {
 	largeValues *semaphore.Weighted // limits the bytes of large values that requests hold in memory
 	bodiesWait  atomic.Int64        // requests that wait for largeValues
 
-	waiting    atomic.Int64 // reads that wait for min_index
+	waiting    atomic.Int64 // watches, and reads that wait for min_index
 	waitingMax int64
 
 	values, lists, results *replyBudget // for GET, for lists, and for writes and transactions; see replies.go
@@ -210,12 +210,13 @@ type listReply struct {
 	Index raft.Index `json:"index"`
 }
 
-// listedKey does not contain the value, because the values of one page could take a gigabyte.
 type listedKey struct {
 	Key         string `json:"key"`
 	ETag        string `json:"etag"`
 	Size        int    `json:"size"`
 	ContentType string `json:"content_type"`
+	TTL         int64  `json:"ttl_ms,omitempty"`
+	jsonValue          // only with the parameter values
 }
 
 // list serves GET /v1/kv: sorted keys, in pages. Each page is consistent, but the store may change between pages.
@@ -231,24 +232,27 @@ func (k *keyHandler) list(x *exchange) *failure {
 	if answered, f := k.awaitRead(x, p); f != nil || answered {
 		return f
 	}
-	if p.limit > limitDefault {
+	if p.limit > limitDefault || p.values {
 		if f := k.lists.admitBuild(x); f != nil {
 			return f
 		}
 	}
-	page, more, at := k.store.List(p.prefix, p.after, p.limit)
-	for size := listSize(page); !x.reply.covers(size); size = listSize(page) {
+	page, more, at := k.listPage(p)
+	for size := listSize(page, p.values); !x.reply.covers(size); size = listSize(page, p.values) {
 		if f := k.reserveReply(x, p, k.lists, size); f != nil {
 			return f
 		}
-		page, more, at = k.store.List(p.prefix, p.after, p.limit) // a waiting request must not keep its page in memory
+		page, more, at = k.listPage(p) // a waiting request must not keep its page in memory
 	}
 	if k.store.Unloaded(at) {
 		return isLoading
 	}
 	reply := listReply{Keys: make([]listedKey, len(page)), Index: at.Index}
 	for i, e := range page {
-		reply.Keys[i] = listedKey{Key: e.Key, ETag: etag(e.Item.ModIndex), Size: len(e.Item.Value), ContentType: e.Item.ContentType}
+		reply.Keys[i] = listedKey{Key: e.Key, ETag: etag(e.Item.ModIndex), Size: len(e.Item.Value), ContentType: e.Item.ContentType, TTL: e.Item.TTL().Milliseconds()}
+		if p.values {
+			reply.Keys[i].jsonValue = inJSON(e.Item.Value)
+		}
 	}
 	if more {
 		reply.Next = page[len(page)-1].Key
@@ -258,13 +262,31 @@ func (k *keyHandler) list(x *exchange) *failure {
 	return nil
 }
 
+// listPage reads a page. With values, it ends before they exceed the size of the largest value, or one page could take a gigabyte.
+func (k *keyHandler) listPage(p parameters) (page []kv.Entry, more bool, at kv.Position) {
+	page, more, at = k.store.List(p.prefix, p.after, p.limit)
+	for i, bytes := 0, 0; p.values && i < len(page); i++ {
+		if bytes += len(page[i].Item.Value); bytes > kv.ValueBytesMax {
+			clear(page[i:])
+			return page[:i], true, at
+		}
+	}
+	return page, more, at
+}
+
 // listSize returns an upper bound of the size of the reply with this page.
-func listSize(page []kv.Entry) int {
+func listSize(page []kv.Entry, values bool) int {
 	const fields = len(`{"key":"","etag":"\"18446744073709551615\"","size":1048576,"content_type":""},`)
 	size, next := fields, 0
 	for i := range page {
 		next = quotedSize(page[i].Key)
 		size += fields + next + quotedSize(page[i].Item.ContentType)
+		if page[i].Item.TTL() != 0 {
+			size += len(`,"ttl_ms":31536000000`)
+		}
+		if values {
+			size += len(`,"base64":"===="`) + max(quotedSize(page[i].Item.Value), len(page[i].Item.Value)*4/3)
+		}
 	}
 	return size + next
 }

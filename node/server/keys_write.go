@@ -55,10 +55,14 @@ func (k *keyHandler) deleteKey(x *exchange, key string) *failure {
 	return k.proposeWrite(x, c, p)
 }
 
-// prepareWrite parses the query parameters of a write, and copies its conditions and its Idempotency-Key into the command.
+// prepareWrite parses the query parameters of a write, and copies its TTL, its conditions and its Idempotency-Key into the command.
 func prepareWrite(x *exchange, c *kv.Command) (parameters, *failure) {
-	p, f := parseParameters(x.r, writeParameters...)
-	if f == nil {
+	allowed := writeParameters
+	if c.Op == kv.Put {
+		allowed = putParameters
+	}
+	p, f := parseParameters(x.r, allowed...)
+	if c.TTL = p.ttl; f == nil {
 		f = writeConditions(c, x.r.Header)
 	}
 	if f == nil && p.stale && x.r.Method != http.MethodPost { // a transaction may only read
@@ -124,6 +128,8 @@ func outcomeLabel(r kv.Result) string {
 		return "repeat"
 	case r.Txn != nil && r.Txn.TooLarge:
 		return "too_large"
+	case r.Txn != nil && r.Txn.NotANumber > 0:
+		return "not_a_number"
 	case r.ConditionFailed():
 		return "condition_failed"
 	}
@@ -147,7 +153,7 @@ func (k *keyHandler) replyHead(x *exchange, applied node.Applied, result kv.Resu
 	switch {
 	case errors.Is(result.Err, kv.ErrKeyReused):
 		return refuse(http.StatusUnprocessableEntity, "idempotency_key_reused",
-			"nothing was done, because an earlier request with this Idempotency-Key had another method, key, value, content type or condition; send a new Idempotency-Key with each new request")
+			"nothing was done, because an earlier request with this Idempotency-Key had another method, key, value, content type, ttl or condition; send a new Idempotency-Key with each new request")
 	case errors.Is(result.Err, kv.ErrKeyForgotten):
 		return refuse(http.StatusConflict, "idempotency_key_forgotten",
 			"this request had no effect, because the cluster may have forgotten its Idempotency-Key. You may have sent the same request before: read the stored value to see whether the earlier request took effect. If not, send the request again, with the Raft-Index of this reply as Idempotency-Since")

@@ -39,8 +39,10 @@ func newMetrics(s *Server, c Config) (*metrics, error) {
 		func() float64 { return float64(s.keys.inFlight.Load()) })
 	eventStreams := prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "raftd_event_streams", Help: "Clients that follow the events of this node."},
 		func() float64 { return float64(s.admin.eventStreams.Load()) })
+	watches := prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "raftd_watches", Help: "Open watches at this node."},
+		func() float64 { return float64(s.hub.Watchers()) })
 	registry := prometheus.NewRegistry()
-	all := append([]prometheus.Collector{m.requests, m.duration, m.proposal, inFlight, eventStreams, nodeCollector{c.Node, c.Store, c.SnapshotStat},
+	all := append([]prometheus.Collector{m.requests, m.duration, m.proposal, inFlight, eventStreams, watches, nodeCollector{c.Node, c.Store, c.SnapshotStat},
 		collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{})}, c.Collectors...)
 	for _, c := range all {
 		if err := registry.Register(c); err != nil {
@@ -145,6 +147,7 @@ func (c nodeCollector) Collect(to chan<- prometheus.Metric) {
 	gauge("raft_data_outdated", "1 if other members refuse the data directory as an older copy.", is(s.Outdated != ""))
 	gauge("raft_data_unconfirmed", "1 if this node runs on a copy of its data directory and has not caught up since.", is(s.Unconfirmed))
 	gauge("raftd_keys", "Keys in the store.", float64(c.store.Len()))
+	gauge("raftd_expiring_keys", "Keys with a ttl.", float64(c.store.Timers().Keys))
 	used, _ := c.store.StateBytes()
 	gauge("raftd_data_bytes", "Estimated memory of the keys, the values and the remembered results of transactions.", float64(used))
 	if s.StateBytesMax > 0 {

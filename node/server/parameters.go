@@ -32,22 +32,28 @@ func checkHeaders(r *http.Request) *failure {
 
 // parameters are the parsed query parameters of a request.
 type parameters struct {
-	timeout  time.Duration
-	stale    bool // consistency=stale
-	redirect bool
-	minIndex raft.Index
-	prefix   string
-	after    string
-	limit    int
-	verbose  bool
-	replace  bool
-	to       string // address or id of the member that should become leader
+	timeout     time.Duration
+	stale       bool // consistency=stale
+	redirect    bool
+	minIndex    raft.Index
+	prefix      string
+	after       string
+	limit       int
+	verbose     bool
+	replace     bool
+	to          string // address or id of the member that should become leader
+	ttl         time.Duration
+	values      bool
+	key, cursor string
+	progress    time.Duration
 }
 
 var (
 	readParameters     = []string{"timeout", "consistency", "redirect", "min_index"}
-	listParameters     = append([]string{"prefix", "after", "limit"}, readParameters...)
+	listParameters     = append([]string{"prefix", "after", "limit", "values"}, readParameters...)
 	writeParameters    = []string{"timeout", "consistency", "redirect"}
+	putParameters      = append([]string{"ttl"}, writeParameters...)
+	watchParameters    = []string{"prefix", "key", "cursor", "progress", "timeout"}
 	changeParameters   = []string{"timeout", "redirect"}
 	joinParameters     = append([]string{"replace"}, changeParameters...)
 	transferParameters = []string{"timeout", "redirect", "to"}
@@ -60,7 +66,7 @@ const (
 
 // parseParameters parses the query. It refuses parameters that the route does not accept.
 func parseParameters(r *http.Request, allowed ...string) (parameters, *failure) {
-	p := parameters{timeout: requestTimeout, limit: limitDefault}
+	p := parameters{timeout: requestTimeout, limit: limitDefault, progress: progressDefault}
 	if r.URL.RawQuery == "" {
 		return p, nil
 	}
@@ -121,6 +127,27 @@ func (p *parameters) set(name, value string) (rule string) {
 		return setKey(&p.prefix, value)
 	case "after":
 		return setKey(&p.after, value)
+	case "key":
+		if value == "" {
+			return "a key; leave it out to watch all keys"
+		}
+		return setKey(&p.key, value)
+	case "cursor":
+		p.cursor = value
+	case "values":
+		return setBool(&p.values, value)
+	case "ttl":
+		return setDuration(&p.ttl, value, kv.TTLMin, kv.TTLMax)
+	case "progress":
+		return setDuration(&p.progress, value, progressMin, timeoutMax)
+	}
+	return ""
+}
+
+func setDuration(to *time.Duration, value string, least, most time.Duration) (rule string) {
+	var err error
+	if *to, err = time.ParseDuration(value); err != nil || *to < least || *to > most {
+		return fmt.Sprintf("a duration with a unit, such as 10s, from %v to %v", least, most)
 	}
 	return ""
 }

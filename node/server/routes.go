@@ -121,6 +121,7 @@ func (s *Server) systemRoutes() *httprouter.Router {
 	get(livePath, s.page.serveLive)
 	get(keysPath, s.keys.list)
 	s.keyRoutes(router, keysPrefix+"*key", "/v1/kv/{key}", s.keys.putAnyValue, func(matched string) (string, error) { return matched[1:], nil })
+	register(http.MethodGet, watchPath, watchPath, s.keys.watchKeys)
 	register(http.MethodPost, txnPath, txnPath, s.keys.transact)
 	register(http.MethodPost, "/__pyraft/snapshot", "/__pyraft/snapshot", s.admin.takeSnapshot)
 	register(http.MethodPost, "/__pyraft/leader", "/__pyraft/leader", s.admin.transfer)

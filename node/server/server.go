@@ -11,6 +11,7 @@ import (
 	"net"
 	"net/http"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -20,6 +21,7 @@ import (
 	"raftlab/node"
 	"raftlab/node/internal/clock"
 	"raftlab/node/internal/loglimit"
+	changes "raftlab/node/internal/watch"
 	"raftlab/node/kv"
 	"raftlab/node/server/live"
 	"raftlab/node/transport"
@@ -66,7 +68,7 @@ type Config struct {
 	InFlightMax int
 	// LargeValuesMax limits the memory, in bytes, for request values above 16 KiB. At the limit, further requests with such
 	// values wait until other requests finish. LargeValuesMax is 8 MiB by default and at least 1 MiB. Large values, lists and other
-	// replies on their way to clients each get the same amount.
+	// replies on their way to clients each get the same amount, and so does the history for watches.
 	LargeValuesMax int
 	// ConnectionsMax limits the connections to clients, so that file descriptors remain for the log and other nodes; 0 means no limit.
 	ConnectionsMax int
@@ -116,12 +118,16 @@ type Server struct {
 	// routeNames lists the routes, such as "GET /livez". A test checks that API.md describes all of them.
 	routeNames []string
 	origin     *http.CrossOriginProtection
+
+	background     sync.WaitGroup // the goroutines of upkeep.go
+	stopBackground context.CancelFunc
 }
 
 // shared has the fields that all handlers need. Every handler embeds it.
 type shared struct {
 	node     Node
 	store    *kv.Store
+	hub      *changes.Hub
 	nodes    *nodeClient
 	metrics  *metrics
 	clock    clock.Clock
@@ -134,7 +140,8 @@ type shared struct {
 	drained  chan struct{} // closed by Drain
 }
 
-// New returns a Server, or an error that names the invalid field of the configuration.
+// New returns a Server, or an error that names the invalid field of the configuration. Until Close, the Server lets keys expire while its
+// node leads.
 func New(c Config) (*Server, error) {
 	if err := c.complete(); err != nil {
 		return nil, err
@@ -162,6 +169,11 @@ func New(c Config) (*Server, error) {
 		return nil, err
 	}
 	s.system, s.short = s.systemRoutes(), s.shortRoutes()
+	common.hub = changes.NewHub(c.Store, c.LargeValuesMax, func(do func()) { go do() })
+	ctx, stop := context.WithCancel(context.Background())
+	s.stopBackground = stop
+	s.every(ctx, s.keepUp(ctx))
+	s.every(ctx, s.guardWatches())
 	return s, nil
 }
 
@@ -217,16 +229,20 @@ func (s *Server) Listener(l net.Listener) net.Listener {
 }
 
 // Drain prepares the shutdown: the node reports that it is not ready, refuses new requests for keys with 503, and ends the
-// event streams. Call Drain before http.Server.Shutdown.
+// event streams and watches. Call Drain before http.Server.Shutdown.
 func (s *Server) Drain() {
 	if !s.draining.Swap(true) {
 		close(s.drained)
+		s.hub.End("shutting_down")
 	}
 }
 
-// Close waits for the last queries of the live page, and closes idle connections to other nodes. Call Close after
+// Close ends the goroutines of the Server and of the live page, and closes idle connections to other nodes. Call Close after
 // http.Server.Shutdown or http.Server.Close.
 func (s *Server) Close() {
+	s.stopBackground()
+	s.background.Wait()
+	s.hub.Close()
 	s.page.watcher.Close()
 	s.nodes.transport.CloseIdleConnections()
 }

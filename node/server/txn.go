@@ -94,14 +94,34 @@ type txnStepReply struct {
 	Existed     bool       `json:"existed"`           // before the step
 	Version     raft.Index `json:"version,omitempty"` // after the step; the ETag without quotes
 	ContentType string     `json:"content_type,omitempty"`
-	Value       *string    `json:"value,omitempty"`  // only for a read, if the value is valid UTF-8
-	Base64      *string    `json:"base64,omitempty"` // only for a read of any other value
+	jsonValue              // only for a read or an add
+}
+
+// jsonValue is a value in a reply.
+type jsonValue struct {
+	Value  *string `json:"value,omitempty"`  // if the value is valid UTF-8
+	Base64 *string `json:"base64,omitempty"` // for any other value
+}
+
+func inJSON(value []byte) jsonValue {
+	text := string(value)
+	if utf8.ValidString(text) {
+		return jsonValue{Value: &text}
+	}
+	text = base64.StdEncoding.EncodeToString(value)
+	return jsonValue{Base64: &text}
 }
 
 func (k *keyHandler) replyTxn(x *exchange, t *kv.Txn, result kv.Result) *failure {
 	switch {
 	case result.Txn.TooLarge:
 		return refuse(http.StatusRequestEntityTooLarge, "too_large", "nothing was done, because the transaction reads values of more than %d bytes in total; read fewer keys", kv.TxnReadBytesMax)
+	case result.Txn.NotANumber > 0:
+		name, steps, n := "then", t.Then, result.Txn.NotANumber-1
+		if result.Txn.Failed > 0 {
+			name, steps = "else", t.Else
+		}
+		return refuse(http.StatusConflict, "not_a_number", "nothing was done, because %s[%d] cannot add to the key %q: its value or the sum is not a decimal integer of 64 bits", name, n, steps[n].Key)
 	case result.ConditionFailed():
 		f := conditionFailed(result.Existed, result.Current)
 		_, found, _ := strings.Cut(f.message, ": ")
@@ -116,14 +136,8 @@ func (k *keyHandler) replyTxn(x *exchange, t *kv.Txn, result kv.Result) *failure
 	for i := range reply.Results {
 		r := &result.Txn.Steps[i]
 		reply.Results[i] = txnStepReply{Key: steps[i].Key, Existed: r.Existed, Version: r.ModIndex, ContentType: r.ContentType}
-		if steps[i].Op != kv.Get || !r.Existed {
-			continue
-		}
-		if text := string(r.Value); utf8.ValidString(text) {
-			reply.Results[i].Value = &text
-		} else {
-			text = base64.StdEncoding.EncodeToString(r.Value)
-			reply.Results[i].Base64 = &text
+		if steps[i].Op == kv.Add || steps[i].Op == kv.Get && r.Existed {
+			reply.Results[i].jsonValue = inJSON(r.Value)
 		}
 	}
 	k.sendBuilt(x, k.results, jsonLine(reply))

@@ -168,7 +168,7 @@ func readList[T any](r txnReader, name string, to *[]T, element func(what string
 	return r.end()
 }
 
-// fields reads an object whose values are strings, except for the number "version" and the boolean "absent". A field that is null
+// fields reads an object whose values are strings, except for the numbers "version" and "by", and the boolean "absent". A field that is null
 // counts as missing, because many serializers write every field of a type.
 func (r txnReader) fields(what string, allowed ...string) (map[string]any, *failure) {
 	fields := map[string]any{}
@@ -186,7 +186,7 @@ func (r txnReader) fields(what string, allowed ...string) (map[string]any, *fail
 		var ok bool
 		want := "a string"
 		switch name {
-		case "version":
+		case "version", "by":
 			if text, is := value.(string); is { // as in a list of keys, or from a language that has no large integers
 				value = json.Number(strings.Trim(text, `"`))
 			}
@@ -247,24 +247,49 @@ func (r txnReader) condition(what string) (c kv.Condition, f *failure) {
 }
 
 func (r txnReader) step(what string) (s kv.Step, f *failure) {
-	fields, f := r.fields(what, "get", "put", "delete", "value", "base64", "content_type")
+	fields, f := r.fields(what, "get", "put", "delete", "add", "value", "base64", "content_type", "by", "ttl")
 	if f != nil {
 		return s, f
 	}
-	op := only(fields, "get", "put", "delete")
+	op := only(fields, "get", "put", "delete", "add")
 	if op == "" {
-		return s, badTxn("%s must have exactly one of the fields get, put and delete, with a key that is not null", what)
+		return s, badTxn("%s must have exactly one of the fields get, put, delete and add, with a key that is not null", what)
 	}
 	if s.Key, f = keyOf(what, fields, op); f != nil {
 		return s, f
 	}
+	if ttl, has := fields["ttl"].(string); has && (op == "put" || op == "add") {
+		if rule := setDuration(&s.TTL, ttl, kv.TTLMin, kv.TTLMax); rule != "" {
+			return s, badTxn("%s: the ttl must be %s", what, rule)
+		}
+		delete(fields, "ttl")
+	}
+	by, hasBy := fields["by"].(json.Number)
+	if hasBy && op != "add" {
+		return s, badTxn("%s: only an add may have the field by", what)
+	}
+	delete(fields, "by")
 	if op != "put" {
 		if len(fields) > 1 {
-			return s, badTxn("%s: only a put may have a value or a content type", what)
+			return s, badTxn("%s: only a put may have a value or a content type, and only a put or an add a ttl", what)
 		}
-		s.Op = map[string]kv.Op{"get": kv.Get, "delete": kv.Delete}[op]
+		if op == "add" {
+			var err error
+			if s.By = 1; hasBy {
+				s.By, err = strconv.ParseInt(string(by), 10, 64)
+			}
+			if err != nil {
+				return s, badTxn("%s: the field by must be an integer of 64 bits", what)
+			}
+		}
+		s.Op = map[string]kv.Op{"get": kv.Get, "delete": kv.Delete, "add": kv.Add}[op]
 		return s, nil
 	}
+	return putStep(what, s, fields)
+}
+
+// putStep completes a step that has its key and its TTL.
+func putStep(what string, s kv.Step, fields map[string]any) (_ kv.Step, f *failure) {
 	s.Op = kv.Put
 	switch only(fields, "value", "base64") {
 	case "value":

@@ -22,6 +22,8 @@ type watch struct {
 	cancel context.CancelFunc
 	timer  *time.Timer // nil if net/http watches the client
 	due    atomic.Bool // a request has arrived, and net/http has not begun its read yet
+	// stream is set for a reply that may last for days, and after which the connection closes. A blocking read then waits for the client to go.
+	stream atomic.Bool
 }
 
 // watchClient returns the context for the requests of this connection.
@@ -46,6 +48,11 @@ func (c *connection) Read(b []byte) (int, error) {
 func (c *connection) lookForClient() {
 	switch {
 	case c.quiet.Load() != 0: // the request has ended
+	case c.watch.stream.Load():
+		for b, err := make([]byte, 64), error(nil); err == nil; { // ends when either side closes the connection
+			_, err = c.TCPConn.Read(b)
+		}
+		c.watch.cancel()
 	case hasEnded(c.raw):
 		c.watch.cancel()
 	default:

@@ -66,7 +66,7 @@ func (r *WriteRecorder) Apply(e raft.Entry) any {
 func writesOf(e raft.Entry, result kv.Result) (writes []Write) {
 	if result.Txn == nil {
 		c, err := kv.Decode(e.Data)
-		if err != nil { // a malformed command has no effect
+		if err != nil { // a tick of the leader is no write of a client
 			return nil
 		}
 		return []Write{{Index: e.Index, Term: e.Term, Op: c.Op, Key: c.Key, Value: slices.Clone(c.Value)}}
@@ -75,7 +75,10 @@ func writesOf(e raft.Entry, result kv.Result) (writes []Write) {
 	if err != nil {
 		return nil
 	}
-	for _, s := range t.Executed(result) {
+	for i, s := range t.Executed(result) {
+		if s.Op == kv.Add {
+			s.Op, s.Value = kv.Put, result.Txn.Steps[i].Value
+		}
 		if s.Op != kv.Get {
 			writes = append(writes, Write{Index: e.Index, Term: e.Term, Op: s.Op, Key: s.Key, Value: s.Value})
 		}

@@ -1,0 +1,255 @@
+package watch
+
+import (
+	"encoding/base64"
+	"fmt"
+	"strconv"
+	"strings"
+	"unicode/utf8"
+
+	"raftlab/node/kv"
+	"raftlab/raft"
+)
+
+const (
+	// fillBytes is the size from which Next adds no more to its buffer.
+	fillBytes = 16 << 10
+	// BufferBytes is a size for the buffer of Next that rarely needs to grow.
+	BufferBytes = 2 * fillBytes
+	// pieceBytes is the size of the pieces in which each watcher encodes a larger value by itself. An encoding of the whole value would
+	// stay in memory as long as the slowest reader needs. It is a multiple of 3, so that base64 has no padding in between.
+	pieceBytes = 6 << 10
+)
+
+// Cursor is a position in the log of a cluster.
+type Cursor struct {
+	Cluster raft.ClusterID
+	Index   raft.Index
+}
+
+// noCursor is the id of the server-sent event `reset`. After an empty id, a browser would go back to the cursor in its URL.
+const noCursor = "none"
+
+// ParseCursor reads a cursor of a stream. An empty text is the zero Cursor.
+func ParseCursor(text string) (c Cursor, ok bool) {
+	if text == "" || text == noCursor {
+		return Cursor{}, true
+	}
+	first, second, _ := strings.Cut(text, "-")
+	cluster, err1 := strconv.ParseUint(first, 16, 64)
+	index, err2 := strconv.ParseUint(second, 10, 64)
+	return Cursor{raft.ClusterID(cluster), raft.Index(index)}, err1 == nil && err2 == nil
+}
+
+// encoder writes the parts of a stream that depend on its form and cluster.
+type encoder struct {
+	cluster string // the beginning of each cursor
+	events  bool
+}
+
+func newEncoder(cluster raft.ClusterID, events bool) encoder {
+	return encoder{cluster: fmt.Sprintf("%016x-", uint64(cluster)), events: events}
+}
+
+func (e *encoder) appendCursor(b []byte, index raft.Index) []byte {
+	return strconv.AppendUint(append(b, e.cluster...), uint64(index), 10)
+}
+
+func (e *encoder) appendType(b []byte, name string) []byte {
+	if e.events {
+		b = append(b, "data: "...)
+	}
+	return append(append(append(b, `{"type":"`...), name...), '"')
+}
+
+func appendIndex(b []byte, index raft.Index) []byte {
+	return strconv.AppendUint(append(b, `,"index":`...), uint64(index), 10)
+}
+
+// appendResumable begins a line that has a cursor.
+func (e *encoder) appendResumable(b []byte, name string, index raft.Index) []byte {
+	if e.events {
+		b = append(e.appendCursor(append(b, "id: "...), index), '\n')
+	}
+	b = append(appendIndex(e.appendType(b, name), index), `,"cursor":"`...)
+	return append(e.appendCursor(b, index), '"')
+}
+
+func (e *encoder) appendTail(b []byte) []byte {
+	if e.events {
+		return append(b, "}\n\n"...)
+	}
+	return append(b, "}\n"...)
+}
+
+func (e *encoder) appendMark(b []byte, name string, index raft.Index) []byte {
+	return e.appendTail(e.appendResumable(b, name, index))
+}
+
+func (e *encoder) appendChangeHead(b []byte, index raft.Index) []byte {
+	return append(e.appendResumable(b, "change", index), `,"changes":[`...)
+}
+
+func (e *encoder) appendStateHead(b []byte, index raft.Index) []byte {
+	return append(appendIndex(e.appendType(b, "state"), index), `,"changes":[`...)
+}
+
+func (e *encoder) appendReset(b []byte, index raft.Index, reason string) []byte {
+	if e.events {
+		b = append(b, "id: "+noCursor+"\n"...)
+	}
+	return e.appendReason(appendIndex(e.appendType(b, "reset"), index), reason)
+}
+
+func (e *encoder) appendEnd(b []byte, reason string) []byte {
+	return e.appendReason(e.appendType(b, "end"), reason)
+}
+
+func (e *encoder) appendReason(b []byte, reason string) []byte {
+	return e.appendTail(append(appendEscaped(append(b, `,"reason":"`...), reason), '"'))
+}
+
+// encoding has the JSON objects of the changes of an entry. That of a change with a large value is empty.
+type encoding struct {
+	text []byte
+	ends []int32
+}
+
+func encode(changes []kv.Change) *encoding {
+	e, size := &encoding{ends: make([]int32, len(changes))}, 0
+	for _, c := range changes {
+		if !isLarge(c) {
+			if size += len(c.Key) + 96; c.Item != nil {
+				size += len(c.Item.Value)
+			}
+		}
+	}
+	e.text = make([]byte, 0, size)
+	for i, c := range changes {
+		if !isLarge(c) {
+			e.text = appendChange(e.text, c)
+		}
+		e.ends[i] = int32(len(e.text))
+	}
+	return e
+}
+
+func (e *encoding) of(i int) []byte {
+	if i == 0 {
+		return e.text[:e.ends[0]]
+	}
+	return e.text[e.ends[i-1]:e.ends[i]]
+}
+
+func isLarge(c kv.Change) bool { return c.Item != nil && len(c.Item.Value) > pieceBytes }
+
+// line is the list of changes in a line, as far as it is not sent yet.
+type line struct {
+	changes []kv.Change // nil when the line is complete
+	encoded *encoding   // may be nil
+	filter  Filter
+	next    int    // position in changes
+	rest    []byte // of the large value that is being sent
+	text    bool   // rest is sent as text, and not in base64
+}
+
+func (l *line) done() bool { return l.changes == nil }
+
+// skip goes to the next change that the filter selects, and reports whether there is one.
+func (l *line) skip() bool {
+	for l.next < len(l.changes) && !l.filter.selects(l.changes[l.next].Key) {
+		l.next++
+	}
+	return l.next < len(l.changes)
+}
+
+// appendSome continues the line, until it is complete or the buffer is full. The change at l.next must be selected.
+func (l *line) appendSome(b []byte, e *encoder) []byte {
+	for len(b) < fillBytes {
+		switch c := l.changes[l.next]; {
+		case l.rest != nil:
+			if b = l.appendPiece(b); l.rest != nil {
+				continue
+			}
+		case isLarge(c):
+			l.rest, l.text = c.Item.Value, utf8.Valid(c.Item.Value)
+			b = appendUpToValue(b, c, l.text)
+			continue
+		case l.encoded != nil:
+			b = append(b, l.encoded.of(l.next)...)
+		default:
+			b = appendChange(b, c)
+		}
+		if l.next++; !l.skip() {
+			*l = line{}
+			return e.appendTail(append(b, ']'))
+		}
+		b = append(b, ',')
+	}
+	return b
+}
+
+func (l *line) appendPiece(b []byte) []byte {
+	n := min(len(l.rest), pieceBytes)
+	b = appendValue(b, l.rest[:n], l.text)
+	if l.rest = l.rest[n:]; len(l.rest) > 0 {
+		return b
+	}
+	l.rest = nil
+	return append(b, `"}`...)
+}
+
+func appendChange(b []byte, c kv.Change) []byte {
+	if c.Item != nil {
+		text := utf8.Valid(c.Item.Value)
+		return append(appendValue(appendUpToValue(b, c, text), c.Item.Value, text), `"}`...)
+	}
+	b = append(appendEscaped(append(b, `{"key":"`...), c.Key), `","deleted":true`...)
+	if c.Expired {
+		b = append(b, `,"expired":true`...)
+	}
+	return append(b, '}')
+}
+
+func appendUpToValue(b []byte, c kv.Change, text bool) []byte {
+	b = append(appendEscaped(append(b, `{"key":"`...), c.Key), `","version":`...)
+	b = append(strconv.AppendUint(b, uint64(c.Item.ModIndex), 10), `,"content_type":"`...)
+	b = append(appendEscaped(b, c.Item.ContentType), '"')
+	if ttl := c.Item.TTL(); ttl != 0 {
+		b = strconv.AppendInt(append(b, `,"ttl_ms":`...), ttl.Milliseconds(), 10)
+	}
+	if text {
+		return append(b, `,"value":"`...)
+	}
+	return append(b, `,"base64":"`...)
+}
+
+func appendValue(b, value []byte, text bool) []byte {
+	if text {
+		return appendEscaped(b, value)
+	}
+	return base64.StdEncoding.AppendEncode(b, value)
+}
+
+// appendEscaped appends the content of a JSON string (RFC 8259 §7). Unlike package encoding/json, it takes a text in pieces that may end
+// inside a character.
+func appendEscaped[T string | []byte](b []byte, text T) []byte {
+	const digits = "0123456789abcdef"
+	from := 0
+	for i := range len(text) {
+		c := text[i]
+		if c >= ' ' && c != '"' && c != '\\' {
+			continue
+		}
+		b, from = append(b, text[from:i]...), i+1
+		switch c {
+		case '"', '\\':
+			b = append(b, '\\', c)
+		case '\n':
+			b = append(b, '\\', 'n')
+		default:
+			b = append(b, '\\', 'u', '0', '0', digits[c>>4], digits[c&15])
+		}
+	}
+	return append(b, text[from:]...)
+}

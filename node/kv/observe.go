@@ -1,0 +1,72 @@
+package kv
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/tidwall/btree"
+
+	"raftlab/raft"
+)
+
+// Change is a write or a delete that took effect.
+type Change struct {
+	Key     string
+	Item    *Item // nil for a delete; callers must not change the item
+	Expired bool  // the key was deleted because its TTL was over
+}
+
+// Observer follows the state of a Store. The Store holds its lock during each call, so the methods must be fast, and must not call the Store.
+type Observer interface {
+	// Applied reports an entry with its changes in their order. The slice is valid only during the call.
+	Applied(index raft.Index, changes []Change)
+	// Jumped reports that the state is now that after the entry at index, and that the changes up to it are unknown.
+	Jumped(index raft.Index)
+}
+
+// Observe calls o.Jumped with the last applied entry, and then reports each later entry or snapshot to o, until stop is called.
+func (s *Store) Observe(o Observer) (stop func()) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	o.Jumped(s.at.Index)
+	s.observers = append(s.observers, &o)
+	return func() {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.observers = slices.DeleteFunc(s.observers, func(other *Observer) bool { return other == &o })
+	}
+}
+
+func (s *Store) reportChanges() {
+	for _, o := range s.observers {
+		(*o).Applied(s.at.Index, s.changes)
+	}
+	clear(s.changes)
+	s.changes = s.changes[:0]
+}
+
+func (s *Store) reportJump() {
+	for _, o := range s.observers {
+		(*o).Jumped(s.at.Index)
+	}
+}
+
+// View is the keys after one entry. Later entries do not change it, so it keeps the values that they replace in memory.
+type View struct {
+	At    Position
+	items *btree.Map[string, *Item]
+}
+
+// View returns the current keys. It is fast for any number of keys; see Freeze.
+func (s *Store) View() View {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return View{At: s.at, items: s.items.Copy()}
+}
+
+// Ascend calls visit in order for the keys that begin with `prefix` and sort after the key `after`, until visit returns false.
+func (v View) Ascend(prefix, after string, visit func(key string, item *Item) bool) {
+	v.items.Ascend(max(prefix, after), func(key string, item *Item) bool {
+		return key == after || strings.HasPrefix(key, prefix) && visit(key, item)
+	})
+}

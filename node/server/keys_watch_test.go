@@ -1,0 +1,128 @@
+package server
+
+import (
+	"bufio"
+	"context"
+	"encoding/json"
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	"raftlab/node/kv"
+)
+
+type watchLine struct {
+	Type, Reason, Cursor string
+	Changes              []struct {
+		Key, Value string
+		Expired    bool
+	}
+}
+
+// openWatch returns a function that reads the next line, which must have the given type, and a function that closes the connection.
+func openWatch(t *testing.T, m *member, query string, headers ...string) (next func(kind string) watchLine, leave func()) {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	t.Cleanup(cancel)
+	request, _ := http.NewRequestWithContext(ctx, "GET", "http://"+m.address+watchPath+"?progress=60s&"+query, nil)
+	for i := 0; i < len(headers); i += 2 {
+		request.Header.Set(headers[i], headers[i+1])
+	}
+	response, err := client.Do(request)
+	if err != nil || response.StatusCode != 200 {
+		t.Fatalf("the watch got %+v and the error %v", response, err)
+	}
+	t.Cleanup(func() { response.Body.Close() })
+	lines := bufio.NewReader(response.Body)
+	return func(kind string) (line watchLine) {
+		t.Helper()
+		text, err := lines.ReadBytes('\n')
+		if err != nil || json.Unmarshal(text, &line) != nil || line.Type != kind {
+			t.Fatalf("the watch sent %q with the error %v, want a line of the type %s", text, err, kind)
+		}
+		return line
+	}, cancel
+}
+
+func TestAWatchContinuesAtAnotherNodeWithWholeTransactions(t *testing.T) {
+	members, _ := startThree(t, nil)
+	do(t, members[0], "PUT", "/v1/kv/svc/a", "1").want(t, 200)
+	next, leave := openWatch(t, members[1], "prefix=svc/")
+	next("reset")
+	next("state")
+	cursor := next("synced").Cursor
+	leave()
+	txn(t, members[0], `{"then":[{"add":"svc/a","by":2},{"put":"other","value":"x"},{"delete":"svc/none"},{"put":"svc/b","value":"y"}]}`).want(t, 200)
+	next, _ = openWatch(t, members[2], "prefix=svc/&cursor=none", "Last-Event-ID", cursor)
+	if c := next("change").Changes; len(c) != 2 || c[0].Value != "3" || c[1].Key != "svc/b" {
+		t.Errorf("got the changes %+v, want svc/a = 3 and svc/b", c)
+	}
+	next("progress")
+	eventually(t, "the first node notices that its watcher has gone", func() bool { return members[1].server.hub.Watchers() == 0 })
+}
+
+func TestAKeyExpiresAtEveryNodeButNotEarly(t *testing.T) {
+	members, _ := startThree(t, nil)
+	next, _ := openWatch(t, members[2], "key=k")
+	next("reset")
+	next("synced")
+	sent := time.Now()
+	do(t, members[1], "PUT", "/k?ttl=300ms", "v").want(t, 200)
+	next("change")
+	if c := next("change").Changes; !c[0].Expired || time.Since(sent) < 300*time.Millisecond {
+		t.Errorf("got %+v after %v, want an expiry after at least 300ms", c, time.Since(sent))
+	}
+	do(t, members[0], "GET", "/k", "").want(t, 404)
+}
+
+func TestAWatchSaysWhyItEnds(t *testing.T) {
+	members, network := startThree(t, nil)
+	for i, c := range []struct {
+		reason string
+		cause  func()
+	}{{"no_leader", func() { network.Cut(members[1].id, true) }}, {"shutting_down", members[2].server.Drain}} {
+		next, _ := openWatch(t, members[1+i], "")
+		next("reset")
+		next("synced")
+		c.cause()
+		if got := next("end").Reason; got != c.reason {
+			t.Errorf("the watch ended with %q, want %q", got, c.reason)
+		}
+	}
+}
+
+func TestWatchesNeedTheTokenAndHaveAShareOfTheConnections(t *testing.T) {
+	m := startOne(t, func(c *Config) { c.Token, c.ConnectionsMax = "secret", 4 })
+	do(t, m, "GET", watchPath, "").wantError(t, 401, "unauthorized")
+	openWatch(t, m, "", "Authorization", "Bearer secret")
+	do(t, m, "GET", watchPath, "", "Authorization", "Bearer secret").wantError(t, 429, "too_many_requests")
+	do(t, m, "PUT", "/k", "v", "Authorization", "Bearer secret").want(t, 200)
+}
+
+func TestABadTTLOrWatchGetsOneClearError(t *testing.T) {
+	m := startOne(t, nil)
+	for request, says := range map[string]string{
+		"PUT /k?ttl=10": "with a unit", "PUT /k?ttl=1ms": "from 100ms", "DELETE /k?ttl=1s": "unknown parameter", "GET /v1/kv?values=yes": "true or false",
+		"GET /v1/watch?key=a&prefix=b": "not both", "GET /v1/watch?key=": "leave it out", "GET /v1/watch?cursor=17": "the cursor of a line",
+		"GET /v1/watch?progress=0s": "from 100ms",
+	} {
+		method, path, _ := strings.Cut(request, " ")
+		if f := do(t, m, method, path, "v").wantError(t, 400, "bad_parameter"); !strings.Contains(f.Message, says) {
+			t.Errorf("%s: the error says %q, want %q", request, f.Message, says)
+		}
+	}
+	txn(t, m, `{"then":[{"put":"k","value":"five"},{"add":"k"}]}`).wantError(t, 409, "not_a_number")
+}
+
+func TestAPageWithValuesEndsBeforeOneMebibyte(t *testing.T) {
+	m := startOne(t, nil)
+	do(t, m, "PUT", "/a?ttl=1h", "\xff").want(t, 200)
+	do(t, m, "PUT", "/b", strings.Repeat("x", kv.ValueBytesMax)).want(t, 200)
+	var first, second listReply
+	decode(t, do(t, m, "GET", "/v1/kv?values", "").want(t, 200), &first)
+	decode(t, do(t, m, "GET", "/v1/kv?values&after="+first.Next, "").want(t, 200), &second)
+	if len(first.Keys) != 1 || *first.Keys[0].Base64 != "/w==" || first.Keys[0].TTL != 3_600_000 || len(*second.Keys[0].Value) != kv.ValueBytesMax {
+		t.Errorf("the first page is %+v; want one key on each page, with its value", first)
+	}
+}

@@ -1,0 +1,89 @@
+package server
+
+import (
+	"context"
+	"time"
+
+	"raftlab/node"
+	"raftlab/node/internal/upkeep"
+	"raftlab/raft"
+)
+
+// A node ends its watches if it has had no leader for leaderlessMax, or has not applied committed entries for stuckMax. Most elections are
+// shorter, and all watchers would come back at once.
+const (
+	leaderlessMax = time.Second
+	stuckMax      = 5 * time.Second
+)
+
+// every calls do after each upkeep.Every, until Close.
+func (s *Server) every(ctx context.Context, do func()) {
+	s.background.Go(func() {
+		ticker := time.NewTicker(upkeep.Every)
+		defer ticker.Stop()
+		for {
+			select {
+			case <-ctx.Done():
+				return
+			case <-ticker.C:
+				do()
+			}
+		}
+	})
+}
+
+// keepUp returns a function that proposes the commands that a leader owes. It uses the monotonic clock of the system and not Config.Clock,
+// which can jump.
+func (s *Server) keepUp(ctx context.Context) func() {
+	began := time.Now()
+	keeper := upkeep.Keeper{
+		Store: s.store, Now: func() time.Duration { return time.Since(began) },
+		Leadership: func() upkeep.Leadership {
+			if status := s.node.Status(); status.Role == raft.Leader {
+				return upkeep.Leadership{Term: status.Term, StateBytesMax: status.StateBytesMax}
+			}
+			return upkeep.Leadership{}
+		},
+	}
+	return func() {
+		for command, more := keeper.Next(); command != nil; command, more = keeper.Next() {
+			// The timeout is short, because this node may lead again while a command of its former term still waits.
+			limited, cancel := context.WithTimeout(ctx, time.Second)
+			_, err := s.node.Propose(limited, command)
+			if cancel(); err != nil || !more {
+				return // after an error, the next call decides anew
+			}
+		}
+	}
+}
+
+// guardWatches returns a function that ends all watches if this node no longer learns of changes.
+func (s *Server) guardWatches() func() {
+	var led, moved time.Time
+	var applied raft.Index
+	return func() {
+		now := time.Now()
+		if s.hub.Watchers() == 0 {
+			led, moved = now, now
+			return
+		}
+		status := s.node.Status()
+		if hasLeader(status) || led.IsZero() {
+			led = now
+		}
+		if status.Applied != applied || status.Applied >= max(status.Commit, status.LeaderCommit) || moved.IsZero() {
+			moved, applied = now, status.Applied
+		}
+		switch {
+		case now.Sub(led) >= leaderlessMax:
+			s.hub.End(noLeader)
+		case now.Sub(moved) >= stuckMax:
+			s.hub.End("behind")
+		}
+	}
+}
+
+// hasLeader does not trust a learner, which starts no election and may therefore remember its leader for ever.
+func hasLeader(s node.Status) bool {
+	return s.Leader != 0 && !(s.Learner && s.LeaderContact > stuckMax)
+}
