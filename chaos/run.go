@@ -246,6 +246,9 @@ func (p *run) converge(ctx context.Context) *verdict.Converged {
 		return c
 	}
 	status, hash := statuses[nodes[0].Name], ""
+	if c.Hashes {
+		p.awaitHashes(ctx, status.Applied)
+	}
 	if status.Hash != "" {
 		hash = " and state hash " + status.Hash
 	}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"raftlab/chaos/fault"
 	"raftlab/harness"
@@ -40,12 +41,13 @@ func (p *run) awaitStatus(ctx context.Context) error {
 // unusable says what is wrong with the statuses. It returns an empty string if the lab can work with them.
 func (p *run) unusable(statuses map[string]harness.Status) string {
 	nodes, compares := p.Cluster.Nodes(), harness.ReportsState(p.System) == nil
+	_, noAddress := harness.Capability[harness.LeaderReporter](p.System)
 	if len(statuses) == 0 || compares && len(statuses) < len(nodes) {
 		return "the adapter cannot read the status of every node, although no fault has begun"
 	}
 	for _, leader := range nodes {
 		led := statuses[leader.Name]
-		if !compares || led.Role != "leader" {
+		if noAddress || !compares || led.Role != "leader" {
 			continue
 		}
 		followers, named := 0, ""
@@ -63,6 +65,23 @@ func (p *run) unusable(statuses map[string]harness.Status) string {
 		}
 	}
 	return ""
+}
+
+// hashWait is the longest wait for the hashes of the final state.
+const hashWait = 3 * time.Second
+
+// awaitHashes waits until the monitor has the hash of each node at an applied index, so that it compares the final states. A node may omit
+// a hash that is costly, as long as its state changes.
+func (p *run) awaitHashes(ctx context.Context, applied uint64) {
+	ctx, cancel := context.WithTimeout(ctx, hashWait)
+	defer cancel()
+	p.awaitCondition(ctx, func() bool {
+		last := p.monitor.Observed().Last
+		return !slices.ContainsFunc(harness.Names(p.Cluster), func(node string) bool {
+			s := last[node].Status
+			return s == nil || s.Applied < applied || s.Hash == ""
+		})
+	})
 }
 
 // unreadable returns the nodes that give no status now, if all other nodes have the same state.

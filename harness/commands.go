@@ -19,3 +19,33 @@ func Commands(s System) []string {
 	}
 	return nil
 }
+
+// Task is a command of an administrator whose meaning the lab knows. It runs at one node, and concerns another one.
+type Task string
+
+const (
+	TransferTask Task = "transfer" // runs at the leader, and makes the other node the leader
+	RemoveTask   Task = "remove"   // removes the other node from the cluster, and succeeds too if it is no member
+	AddTask      Task = "add"      // adds the other node again, and succeeds too if it is a member
+)
+
+// Administrator is a System that performs some tasks, for the faults `transfer` and `leave`.
+type Administrator interface {
+	// Performs needs no running cluster.
+	Performs(t Task) bool
+	// Perform returns when the task is complete. Its errors are like those of Commander.RunCommand.
+	Perform(ctx context.Context, c Cluster, t Task, node, other string) error
+}
+
+// Performs reports whether a system performs a task: see Administrator.
+func Performs(s System, t Task) bool {
+	a, ok := Capability[Administrator](s)
+	return ok && a.Performs(t)
+}
+
+// Executor is a Cluster that can run a program beside a node, such as in its container.
+type Executor interface {
+	// Execute returns nil if the program ends with the exit code 0. Otherwise, the error contains the end of its output. If the program
+	// cannot be started, the error wraps ErrUnsupported. Each element of env is KEY=value.
+	Execute(ctx context.Context, node string, args, env []string) error
+}

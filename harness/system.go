@@ -89,6 +89,13 @@ type LeaderReporter interface {
 	ReportsOnlyLeader()
 }
 
+// AppliedReporter is a LeaderReporter whose nodes may also report Status.Applied and Status.Hash. The lab then compares their states.
+type AppliedReporter interface {
+	LeaderReporter
+	// ReportsApplied reports whether a node has done so.
+	ReportsApplied() bool
+}
+
 // LeaderFinder is a System that needs a running cluster to find out whether the nodes report their leader.
 type LeaderFinder interface {
 	// FindLeader returns a System that implements LeaderReporter. If the nodes do not report their leader, the error wraps
@@ -99,6 +106,9 @@ type LeaderFinder interface {
 // ReportsState returns nil if the nodes report their state, and otherwise an error that wraps ErrUnsupported.
 func ReportsState(s System) error {
 	_, err := inspectorOf(s)
+	if r, ok := Capability[AppliedReporter](s); ok && r.ReportsApplied() {
+		return err
+	}
 	if _, ok := Capability[LeaderReporter](s); ok {
 		err = fmt.Errorf("%w: the nodes report only which of them leads", ErrUnsupported)
 	}

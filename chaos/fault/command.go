@@ -17,7 +17,10 @@ import (
 // partition during a command is the case that it is for.
 const Command Kind = "command"
 
-const allCommands = "all"
+const (
+	allCommands     = "all"
+	declareCommands = "`commands` in x-raftlab, or --client-commands"
+)
 
 const (
 	commandMax = 30 * time.Second // limits one execution
@@ -25,6 +28,7 @@ const (
 	commandPatience = 20 * time.Second
 	// commandGrace is the least time that the heal gives the last execution. A node that another fault has paused never completes it.
 	commandGrace = 3 * time.Second
+	retryPause   = 200 * time.Millisecond // after a failure
 )
 
 func init() {
@@ -45,7 +49,7 @@ func usesCommand(f Fault, s harness.System) ([]harness.Ability, error) {
 	}
 	switch name, offered := f.Word("name"), harness.Commands(s); {
 	case len(offered) == 0:
-		return nil, fmt.Errorf("%s has no commands (`commands` in x-raftlab, --client-commands, or harness.Commander): %w", s.Name(), harness.ErrUnsupported)
+		return nil, fmt.Errorf("%s has no commands (%s; in Go harness.Commander): %w", s.Name(), declareCommands, harness.ErrUnsupported)
 	case name != allCommands && !slices.Contains(offered, name):
 		return nil, fmt.Errorf("%s has no command %q; %s: %w", s.Name(), name, suggest.Hint(name, offered, ""), harness.ErrUnsupported)
 	}
@@ -94,7 +98,7 @@ func (c *command) Apply(ctx context.Context, i *Injection) error {
 				cancel()
 				c.count(node, name, time.Since(from), err, time.Since(began) > commandPatience)
 				if err != nil { // a long pause would use up the patience
-					pass(repeating, 200*time.Millisecond)
+					pass(repeating, retryPause)
 				} else {
 					pass(repeating, pause)
 				}
@@ -161,7 +165,7 @@ func (c *command) Verify(i *Injection, f *Findings) {
 		e := c.results[name]
 		if e.ok > 0 {
 			succeeded = true
-			f.Say("%s succeeded %s at %s", name, humanize.Count(e.ok, "time"), humanize.List(inOrder(i.Nodes, e.at)))
+			f.Say("%s succeeded %s (sent to %s)", name, humanize.Count(e.ok, "time"), humanize.List(inOrder(i.Nodes, e.at)))
 		}
 		if e.failed > 0 {
 			f.Say("%s failed %s (last at %s)", name, humanize.Count(e.failed, "time"), humanize.Error(e.lastError))
@@ -175,13 +179,13 @@ func (c *command) Verify(i *Injection, f *Findings) {
 	f.Require(succeeded, "no command succeeded")
 }
 
-// MadeUpFor reports whether the run can do without the evidence of r: r is a command that may have failed because of another fault,
-// and the same command succeeded at another time.
+// MadeUpFor reports whether the run can do without the evidence of r: r is a command or a transfer that may have failed because of
+// another fault, and the same one succeeded at another time.
 func (r Record) MadeUpFor(all []Record) bool {
 	disturbed := slices.ContainsFunc(all, func(o Record) bool {
-		return o.Fault.Kind != Command && o.Evidence.Outcome != Skipped && o.From < r.To && r.From < max(o.To, o.HealedAt)
+		return o.Fault.Kind != r.Fault.Kind && o.Evidence.Outcome != Skipped && o.From < r.To && r.From < max(o.To, o.HealedAt)
 	})
-	return r.Fault.Kind == Command && disturbed && slices.ContainsFunc(all, func(o Record) bool {
-		return o.Fault.Kind == Command && o.Evidence.Outcome == Verified && o.Fault.Word("name") == r.Fault.Word("name")
+	return (r.Fault.Kind == Command || r.Fault.Kind == Transfer) && disturbed && slices.ContainsFunc(all, func(o Record) bool {
+		return o.Fault.Kind == r.Fault.Kind && o.Evidence.Outcome == Verified && o.Fault.Params["name"] == r.Fault.Params["name"]
 	})
 }

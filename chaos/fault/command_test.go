@@ -47,7 +47,7 @@ func TestACommandIsProvenByOneSuccess(t *testing.T) {
 				<-ctx.Done()
 			}
 			return ctx.Err()
-		}, Verified, "compact succeeded 1 time at n1", time.Second + commandGrace},
+		}, Verified, "compact succeeded 1 time (sent to n1)", time.Second + commandGrace},
 		"it never works": {func(context.Context, time.Duration) error { return refused }, Indeterminate, "connection refused", commandPatience + time.Second},
 		"it cannot work": {func(context.Context, time.Duration) error { return fmt.Errorf("no shell: %w", harness.ErrUnsupported) }, Indeterminate, "no shell", time.Second},
 	} {

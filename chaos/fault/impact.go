@@ -121,6 +121,9 @@ func (f Fault) Fits(nodes, members []string, services ...string) error {
 	if hit := Except(nodes, members); len(hit) > 0 && !f.Kind.Type().Services {
 		return fmt.Errorf("%w: %s is not possible at %s, which is a service, not a node", ErrTarget, f.Kind, strings.Join(hit, " "))
 	}
+	if f.Kind == Transfer && len(members) == 1 {
+		return fmt.Errorf("%w: a cluster of one node has no other node that could lead", ErrTarget)
+	}
 	if err := f.checkSurroundings(members, services); err != nil {
 		return err
 	}

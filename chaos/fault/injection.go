@@ -176,6 +176,9 @@ func (i *Injection) Verify() Evidence {
 // HealsAlone reports whether the lab can heal the fault without the help of a node. This depends on the fault type, except that
 // the lab can always reset a wall clock that it changed from outside the node.
 func (i *Injection) HealsAlone() bool {
+	if i.Fault.Kind == Leave { // the heal is a command of the user, so its failure proves nothing against the system
+		return true
+	}
 	if skewed, ok := i.action.(*skewedClock); ok {
 		_, ok = skewed.Action.(*wallClock)
 		return ok

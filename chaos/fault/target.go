@@ -102,13 +102,16 @@ func (v View) WithNeighbors(nodes []string) ([]string, error) {
 // the fewest Hits, so that such faults hit all nodes in turn.
 func (t Target) Resolve(v View, rng *rand.Rand) ([]string, error) {
 	n := len(v.Members)
+	if n == 1 && t == Follower || n <= 2 && t == Minority || n == 1 && t == Half {
+		return nil, fmt.Errorf("%w %s selects no node in a cluster of %s", ErrTarget, t, humanize.Count(n, "node"))
+	}
 	free := v.free()
 	if v.LeaderHidden && t.NeedsLeader() {
 		rng.Shuffle(len(free), func(i, j int) { free[i], free[j] = free[j], free[i] })
 		slices.SortStableFunc(free, func(a, b string) int { return v.Hits[a] - v.Hits[b] })
 		count := 1
 		if t == LeaderMinority {
-			count = (n-1)/2 - len(v.Lost)
+			count = max((n-1)/2, 1) - len(v.Lost)
 		}
 		if count < 1 || len(free) < count {
 			return nil, tooFew(t, free)

@@ -15,6 +15,7 @@ type kind struct {
 	port     int      // for clients, by default
 	portFrom []string // variables of the containers that change the port
 	client   string
+	commands string // commands of an administrator that the client executes
 	// logins has alternative sets of variables of the client, each with the variables of the containers from which they get their values.
 	// The user with the most rights comes first.
 	logins []map[string]string
@@ -28,7 +29,8 @@ type kind struct {
 // files in github.com/bitnami/containers and github.com/patroni/patroni, and of ENVIRONMENT.rst in github.com/zalando/spilo.
 var kinds = []kind{
 	{name: "PostgreSQL", port: 5432, portFrom: []string{"PGPORT", "POSTGRESQL_PORT_NUMBER"}, client: "sql.py", secret: "SQL_PASSWORD",
-		images: []string{"postgres", "postgresql", "postgresql-repmgr", "patroni", "spilo", "postgis", "timescaledb", "timescaledb-ha", "pgvector"},
+		commands: "checkpoint,vacuum",
+		images:   []string{"postgres", "postgresql", "postgresql-repmgr", "patroni", "spilo", "postgis", "timescaledb", "timescaledb-ha", "pgvector"},
 		logins: []map[string]string{
 			{"SQL_USER": "PATRONI_SUPERUSER_USERNAME", "SQL_PASSWORD": "PATRONI_SUPERUSER_PASSWORD"},
 			{"SQL_USER": "PGUSER_SUPERUSER", "SQL_PASSWORD": "PGPASSWORD_SUPERUSER"},
@@ -41,10 +43,11 @@ var kinds = []kind{
 		fixed:  map[string]string{"SQL": "mysql"}, fixes: "SQL_FIXED"},
 	{name: "CockroachDB", port: 26257, client: "sql.py", images: []string{"cockroach"}, fixed: map[string]string{"SQL_USER": "root", "SQL_DATABASE": "defaultdb"}},
 	{name: "Redis", port: 6379, portFrom: []string{"REDIS_PORT_NUMBER", "VALKEY_PORT_NUMBER"}, client: "redis.py", secret: "REDIS_PASSWORD",
-		images: []string{"redis", "valkey", "redis-cluster", "valkey-cluster", "keydb", "redis-stack-server"},
-		logins: []map[string]string{{"REDIS_PASSWORD": "REDIS_PASSWORD"}, {"REDIS_PASSWORD": "VALKEY_PASSWORD"}}, fixes: "REDIS_FIXED"},
+		commands: "snapshot,rewrite",
+		images:   []string{"redis", "valkey", "redis-cluster", "valkey-cluster", "keydb", "redis-stack-server"},
+		logins:   []map[string]string{{"REDIS_PASSWORD": "REDIS_PASSWORD"}, {"REDIS_PASSWORD": "VALKEY_PASSWORD"}}, fixes: "REDIS_FIXED"},
 	{name: "raftd", port: 8000, client: "client.py", images: []string{"node", "raftd"}},
-	{name: "etcd", port: 2379, client: "etcd.py", images: []string{"etcd"}, helper: true},
+	{name: "etcd", port: 2379, client: "etcd.py", commands: "compact,defragment,snapshot,transfer", images: []string{"etcd"}, helper: true},
 }
 
 // unknown is a system that answers HTTP requests, as far as raftlab knows.

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"reflect"
+	"slices"
 	"strings"
 
 	"go.yaml.in/yaml/v3"
@@ -30,6 +31,9 @@ func (p Proposal) Section(client string) string {
 		line("prepare", p.Prepare)
 	}
 	line("client", client)
+	if i := slices.IndexFunc(kinds, func(k kind) bool { return k.name == p.System && k.client == p.Client && k.commands != "" }); i >= 0 {
+		fmt.Fprintf(&b, "  client-commands: %s # for the faults `command` and `transfer`; they act on all data of a node\n", kinds[i].commands)
+	}
 	line("nodes", strings.Join(p.Nodes, ","))
 	if p.Port != 0 {
 		fmt.Fprintf(&b, "  port: %d\n", p.Port)

@@ -233,6 +233,7 @@ func tryFolder(stdout io.Writer, dir string) error {
 	switch result.Verdict {
 	case chaos.Pass:
 		fmt.Fprintf(stdout, "next    raftlab run %s --system %s\n", firstFaults(p.Services), launch.Quoted(dir))
+		fmt.Fprintf(stdout, "        raftlab hunt --system %s --for 10m    # tries every fault that fits\n", launch.Quoted(dir))
 	case chaos.Fail:
 		fmt.Fprintf(stdout, "check   the violation occurred without a fault. Do the nodes %s replicate the same data? If not, correct the nodes in x-raftlab. Does the client read from replicas that may be behind?\n", p.Services)
 	}

@@ -127,7 +127,7 @@ func TestEachErrorIsOneLineWithTheRightExitCode(t *testing.T) {
 		{"run --seed x", nil, chaos.ExitUsage, `--seed "x" is not a whole number`},
 		{"run --seed -1", nil, chaos.ExitUsage, `--seed "-1" is not a whole number`},
 		{"run --seed 99999999999999999999", nil, chaos.ExitUsage, "is not a whole number from 0 to 2^63-1"},
-		{"run --nodes 2", nil, chaos.ExitUsage, "--nodes 2 must be from 3 to 9"},
+		{"run --nodes 0", nil, chaos.ExitUsage, "--nodes 0 must be from 1 to 9"},
 		{"run --nodes many", nil, chaos.ExitUsage, `--nodes "many" is not a whole number; names of services need --compose or --project`},
 		{"run --clients 0", nil, chaos.ExitUsage, "--clients 0 must be from 1"},
 		{"run --keys 0", nil, chaos.ExitUsage, "--keys 0 must be from 1"},

@@ -54,7 +54,7 @@ If --addr lets other machines open the pages, no browser can start runs or fault
 				return usage("--binary needs --cluster")
 			}
 			if cluster != 0 {
-				if err := within("cluster", cluster, launch.NodesMin, launch.NodesMax); err != nil {
+				if err := within("cluster", cluster, 3, launch.NodesMax); err != nil {
 					return err
 				}
 			}

@@ -71,6 +71,7 @@ func (f *Flags) registerCommon(s *pflag.FlagSet) {
 func (f *Flags) registerClients(s *pflag.FlagSet) {
 	s.StringVar(&f.Client, "client", "", "client program in any language: see raftlab help client")
 	s.StringVar(&f.Functions, "functions", "", "functions that the client program has, such as get,put (default: all functions of the workload)")
+	s.StringVar(&f.ClientCommands, "client-commands", "", "commands of an administrator that the client program executes, such as compact,transfer")
 	s.StringVar(&f.Level, "level", "", "isolation level that the system promises to transactions, such as snapshot-isolation (default strict-serializable)")
 	s.IntVar(&f.Clients, "clients", 0, "number of clients (default 10; some scenarios have other defaults for --clients, --keys and --rate, but not with --client)")
 	s.IntVar(&f.Keys, "keys", 0, "number of keys that the clients use at the same time (default 10)")

@@ -58,7 +58,7 @@ func Resolve(r Request) (*Plan, error) {
 			return nil, usage("--seed %q is not a whole number from 0 to 2^63-1", p.Seed)
 		}
 	}
-	for _, step := range []func() error{p.checkRanges, p.findWorkload, p.findSystem, p.readToken, p.findMutant, p.resolveBackend, p.checkClients} {
+	for _, step := range []func() error{p.checkRanges, p.findWorkload, p.findSystem, p.readToken, p.findMutant, p.resolveBackend, p.checkCommands, p.checkClients} {
 		if err := step(); err != nil {
 			return nil, err
 		}

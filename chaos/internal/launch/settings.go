@@ -42,6 +42,8 @@ type Settings struct {
 	Ports         string `json:"ports,omitempty"`     // ports of nodes with different ports, such as db*=5432,etcd*=2379
 	Functions     string `json:"functions,omitempty"` // separated by commas; empty: all functions of the workload
 
+	ClientCommands string `json:"client-commands,omitempty"` // separated by commas
+
 	Pace   harness.Pace `json:"pace,omitzero"`
 	Bounds chaos.Bounds `json:"bounds,omitzero"`
 }
@@ -76,7 +78,7 @@ type Request struct {
 
 // Limits of the settings.
 const (
-	NodesMin, NodesMax = 3, 9
+	NodesMin, NodesMax = 1, 9
 	CountMax           = 10_000
 )
 

@@ -191,9 +191,9 @@ func (a adapter) compile(ctx context.Context, dir string) (string, error) {
 // RaftdPackage is the source of raftd, relative to the root of the module.
 const RaftdPackage = "./node/cmd/raftd"
 
-// open returns the adapter for --system. If there is no --system, the adapter has only a name, because the client
+// openAdapter returns the adapter for --system. If there is no --system, the adapter has only a name, because the client
 // program of the user executes all operations.
-func (p *Plan) open(image, binary string) harness.System {
+func (p *Plan) openAdapter(image, binary string) harness.System {
 	if p.System == "" {
 		return program.Server{Title: p.Subject()}
 	}

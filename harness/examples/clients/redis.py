@@ -15,6 +15,8 @@ import time
 CAS = "if redis.call('GET', KEYS[1]) == ARGV[1] then redis.call('SET', KEYS[1], ARGV[2]) return 1 end return 0"
 HELLO = "__sentinel__:hello"  # the channel to which each Sentinel subscribes on the nodes that it watches
 ELSEWHERE = ("READONLY", "MOVED", "CLUSTERDOWN", "LOADING", "MASTERDOWN", "ASK", "TRYAGAIN")  # another node may execute the command
+BACKGROUND = {"snapshot": ("BGSAVE", "rdb_bgsave_in_progress", "rdb_last_bgsave_status"),
+              "rewrite": ("BGREWRITEAOF", "aof_rewrite_in_progress", "aof_last_bgrewrite_status")}
 
 
 def execute(node, op):
@@ -29,9 +31,25 @@ def execute(node, op):
         return {"swapped": on_primary(node, "EVAL", CAS, "1", key, op["expect"], op["value"]) == 1}
     elif function == "status":
         return {"value": status(node, op.get("endpoints", {}))}
+    elif function == "command" and op["value"] in BACKGROUND:
+        in_background(node, *BACKGROUND[op["value"]])
     else:
         raise Refused("unknown function")
     return {}
+
+
+def in_background(node, command, running, result):
+    """Starts a command that returns at once, and waits for its result in INFO."""
+    node.call([command])
+    while True:
+        info = node.call(["INFO", "persistence"])[0].split()
+        if running + ":0" in info and "aof_rewrite_scheduled:0" in info:
+            break
+        if time.monotonic() > node.deadline:
+            raise Refused(command + " has not ended in time")
+        time.sleep(0.02)
+    if result + ":ok" not in info:
+        raise Refused(command + " has failed")
 
 
 def on_primary(node, *command):
@@ -199,7 +217,7 @@ nodes = {}  # one connection for each endpoint
 for line in sys.stdin:
     op = json.loads(line)
     deadline = time.monotonic() + op["timeout"]
-    others = [] if op["function"] == "status" else sorted(set(op["endpoints"].values()) - {op["endpoint"]})
+    others = [] if op["function"] in ("status", "command") else sorted(set(op["endpoints"].values()) - {op["endpoint"]})
     for endpoint in [op["endpoint"]] + others:
         try:
             nodes[endpoint] = nodes.get(endpoint) or Node(endpoint, deadline)

@@ -65,6 +65,12 @@ def execute(sql, op):
         return {"swapped": sql.rowcount == 1}
     elif function == "status":
         return {"value": mysql_status(sql) if MYSQL else postgres_status(sql)}
+    elif function == "command" and not MYSQL and op["value"] == "checkpoint":  # on a standby, this is a restartpoint
+        sql.execute("CHECKPOINT")
+    elif function == "command" and not MYSQL and op["value"] == "vacuum":  # writes the table to a new file, and locks it meanwhile
+        sql.execute("SELECT " + REPLICA)
+        accepts_writes(not sql.fetchone()[0])
+        sql.execute("VACUUM FULL raftlab")
     else:
         raise NotExecuted("unknown function")
     return {}

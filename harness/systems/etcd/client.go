@@ -119,22 +119,25 @@ func (r kvReply) result(op linearizability.Operation) linearizability.Result {
 	return result
 }
 
-// ReadLog watches all keys from the first revision to the current one. A node answers a watch from its own history of changes.
-// This history is complete, because the lab never compacts etcd.
+// ReadLog watches all keys up to the current revision. A node answers a watch from its own history of changes. After the command
+// compact, this history begins after the compacted revision.
 func (s *System) ReadLog(ctx context.Context, endpoint string) (linearizability.Log, error) {
 	now, err := s.status(ctx, endpoint)
 	if err != nil {
 		return linearizability.Log{}, err
 	}
-	log := linearizability.Log{From: 1, To: uint64(now.Header.Revision)}
-	if log.To <= 1 { // an empty store is at revision 1
+	return s.readLog(ctx, endpoint, linearizability.Log{From: 1, To: uint64(now.Header.Revision)})
+}
+
+func (s *System) readLog(ctx context.Context, endpoint string, log linearizability.Log) (linearizability.Log, error) {
+	if log.To <= 1 || log.To < log.From { // an empty store is at revision 1
 		return log, nil
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	// AA== is "\x00" in base64. In etcd, the range from "\x00" to "\x00" contains all keys.
 	resp, err := s.send(ctx, endpoint, "/v3/watch", map[string]any{"create_request": map[string]any{
-		"key": "AA==", "range_end": "AA==", "start_revision": "1"}})
+		"key": "AA==", "range_end": "AA==", "start_revision": log.From}})
 	if err != nil {
 		return linearizability.Log{}, err
 	}
@@ -147,6 +150,9 @@ func (s *System) ReadLog(ctx context.Context, endpoint string) (linearizability.
 		}
 		if message.Error != nil {
 			return linearizability.Log{}, fmt.Errorf("etcd: watch: %s", message.Error)
+		}
+		if compacted := uint64(message.Result.Compacted); compacted >= log.From {
+			return s.readLog(ctx, endpoint, linearizability.Log{From: compacted + 1, To: log.To})
 		}
 		if message.Result.Compacted != 0 { // etcd gives no reason in this case
 			return linearizability.Log{}, fmt.Errorf("etcd: the server cancelled the watch: its history was compacted at revision %d", message.Result.Compacted)

@@ -13,6 +13,7 @@ import (
 	"net/http"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"raftlab/harness"
@@ -34,6 +35,8 @@ type Options struct {
 type System struct {
 	options Options
 	ask     *attempt.Sender // sends requests that are not in the history, such as those of Ready
+
+	lacksHashKV atomic.Bool
 
 	mu    sync.Mutex
 	nodes map[string]harness.Node // by name
@@ -199,15 +202,12 @@ func (s *System) state(ctx context.Context, endpoint string) (applied uint64, ha
 	if err != nil || before.Commit != before.Applied {
 		return uint64(before.Applied), "", err
 	}
-	var reply struct {
-		Hash number `json:"hash"`
-	}
-	if err := s.call(ctx, endpoint, "/v3/maintenance/hashkv", map[string]any{}, &reply); err != nil {
+	if hash, err = s.hash(ctx, endpoint); err != nil {
 		return 0, "", err
 	}
 	after, err := s.status(ctx, endpoint)
-	if err == nil && after.Applied == before.Applied && after.Commit == before.Commit {
-		hash = fmt.Sprintf("%08x", uint64(reply.Hash))
+	if err != nil || after.Applied != before.Applied || after.Commit != before.Commit {
+		hash = ""
 	}
 	return uint64(after.Applied), hash, err
 }
@@ -280,6 +280,9 @@ func (s *System) send(ctx context.Context, endpoint, path string, body any) (*ht
 	if resp.StatusCode != http.StatusOK {
 		defer resp.Body.Close()
 		text, _ := io.ReadAll(io.LimitReader(resp.Body, 200))
+		if resp.StatusCode == http.StatusNotFound {
+			return nil, fmt.Errorf("etcd: %s returned %w: %s", path, errNoRoute, bytes.TrimSpace(text))
+		}
 		return nil, fmt.Errorf("etcd: %s returned %s: %s", path, resp.Status, bytes.TrimSpace(text))
 	}
 	return resp, nil

@@ -56,6 +56,8 @@ type Description struct {
 	About       string
 	Prepare     string            // shell command that builds the client and the files of the images
 	Environment map[string]string // environment variables of docker compose and of the client
+	// Commands are commands of an administrator, by name. They run in the container of a node.
+	Commands map[string]Command
 	// A variant runs the same nodes with other settings. The name nats:sync selects the variant sync of the folder nats.
 	Variants map[string]Description
 	// Flags contains default values for flags of `raftlab run`, by name.
@@ -97,6 +99,12 @@ func Open(dir, variant string, flags []string) (*Folder, error) {
 		}
 		f.About = cmp.Or(v.About, f.About)
 		f.Environment, f.Flags = merged(f.Environment, v.Environment), merged(f.Flags, v.Flags)
+		f.Commands = merged(f.Commands, v.Commands)
+	}
+	for name, command := range f.Commands {
+		if len(command) == 0 {
+			return nil, fmt.Errorf("%s: the command %s in x-raftlab is empty", path, name)
+		}
 	}
 	if err := f.interpolate(); err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
@@ -107,12 +115,12 @@ func Open(dir, variant string, flags []string) (*Folder, error) {
 // checkFields returns an error for the first invalid field of x-raftlab, including its variants. A field is invalid if its name
 // is unknown, or if it sets a flag to a list.
 func checkFields(fields *yaml.Node, flags []string) error {
-	known := append([]string{"about", "prepare", "environment", "variants", "<<"}, flags...) // the YAML key << merges another mapping
+	known := append([]string{"about", "prepare", "environment", "commands", "variants", "<<"}, flags...) // the YAML key << merges another mapping
 	for i := 0; i+1 < len(fields.Content); i += 2 {
 		name, value := fields.Content[i], fields.Content[i+1]
 		if !slices.Contains(known, name.Value) {
 			return fmt.Errorf("line %d: x-raftlab has the unknown field %q; %s", name.Line, name.Value, suggest.Hint(name.Value, known,
-				"as a field name, use about, prepare, environment, variants, or the name of a flag of `raftlab run`, such as client or nodes"))
+				"as a field name, use about, prepare, environment, commands, variants, or the name of a flag of `raftlab run`, such as client or nodes"))
 		}
 		if slices.Contains(flags, name.Value) && (value.Kind == yaml.SequenceNode || value.Kind == yaml.MappingNode) {
 			return fmt.Errorf("line %d: the field %s of x-raftlab must be a single value; write a list with commas, such as nodes: n1,n2,n3",
@@ -127,8 +135,8 @@ func checkFields(fields *yaml.Node, flags []string) error {
 	return nil
 }
 
-func merged(a, b map[string]string) map[string]string {
-	all := map[string]string{}
+func merged[V any](a, b map[string]V) map[string]V {
+	all := map[string]V{}
 	maps.Copy(all, a)
 	maps.Copy(all, b)
 	return all

@@ -14,10 +14,14 @@ import (
 	"raftlab/harness/plaintext"
 )
 
-// interpolate replaces the variables in the environment of x-raftlab, because docker-compose 1 does so only in the rest of the file. The
-// values come from the environment, or from the file .env in the folder. Both are read by the packages of docker compose.
+// interpolate replaces the variables in the environment and the commands of x-raftlab, because docker-compose 1 does so only in the rest
+// of the file. The values come from the environment, or from the file .env in the folder.
 func (f *Folder) interpolate() error {
-	if !slices.ContainsFunc(slices.Collect(maps.Values(f.Environment)), func(value string) bool { return strings.Contains(value, "$") }) {
+	texts := slices.Collect(maps.Values(f.Environment))
+	for _, command := range f.Commands {
+		texts = append(texts, command...)
+	}
+	if !slices.ContainsFunc(texts, func(value string) bool { return strings.Contains(value, "$") }) {
 		return nil // a file .env that compose does not need may have any form
 	}
 	path := filepath.Join(f.Dir, ".env")
@@ -40,5 +44,21 @@ func (f *Folder) interpolate() error {
 		}
 	}
 	f.Environment = values
+	inCommand := func(name string) (string, bool) {
+		if strings.HasPrefix(name, "RAFTLAB_NODE") || strings.HasPrefix(name, "RAFTLAB_OTHER") { // known only when the command runs
+			return "${" + name + "}", true
+		}
+		if value, set := values[name]; set {
+			return value, true
+		}
+		return lookup(name)
+	}
+	for _, name := range slices.Sorted(maps.Keys(f.Commands)) {
+		for i, word := range f.Commands[name] {
+			if f.Commands[name][i], err = template.SubstituteWithOptions(word, inCommand, template.WithoutLogging); err != nil {
+				return fmt.Errorf("the command %s in x-raftlab: %w", name, err)
+			}
+		}
+	}
 	return nil
 }

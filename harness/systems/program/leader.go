@@ -15,7 +15,7 @@ import (
 )
 
 // Status is the function with which a client program reports the role of a node. The value of the answer is an object such
-// as {"role":"leader","term":7}.
+// as {"role":"leader","term":7}. It may also have the applied index and the hash of the state.
 const Status linearizability.Kind = "status"
 
 // statusKey is the key in requests for the function Status. A program that does not know this function might execute a delete instead.
@@ -81,12 +81,16 @@ func (s *System) FindLeader(ctx context.Context, c harness.Cluster) (harness.Sys
 // LeaderSystem is a System whose program has the function Status. The lab can aim faults at the leader.
 type LeaderSystem struct {
 	*System
-	asked atomic.Int64
+	asked   atomic.Int64
+	applied atomic.Bool // a node has reported its applied index
 }
 
-var _ harness.LeaderReporter = (*LeaderSystem)(nil)
+var _ harness.AppliedReporter = (*LeaderSystem)(nil)
 
 func (*LeaderSystem) ReportsOnlyLeader() {}
+
+// ReportsApplied implements harness.AppliedReporter.
+func (s *LeaderSystem) ReportsApplied() bool { return s.applied.Load() }
 
 // Inspect asks one node for its status. It uses one process of the program for each node, so that a node that hangs delays no
 // other request. If the deadline of ctx leaves less than statusTimeout after earlier requests to this process, Inspect exceeds the
@@ -123,9 +127,11 @@ func (s *LeaderSystem) Inspect(ctx context.Context, endpoint string) (status har
 		return status, errors.New(cmp.Or(result.Error, "the outcome was "+string(result.Outcome)))
 	}
 	var reported struct {
-		Role  string
-		Term  *uint64
-		Ready *bool
+		Role    string
+		Term    *uint64
+		Ready   *bool
+		Applied number
+		Hash    json.RawMessage
 	}
 	if result.Got != nil {
 		err = json.Unmarshal([]byte(*result.Got), &reported)
@@ -133,5 +139,12 @@ func (s *LeaderSystem) Inspect(ctx context.Context, endpoint string) (status har
 	if err != nil || reported.Role == "" || reported.Term == nil {
 		return status, fmt.Errorf(`the client program did not answer %s with a value such as {"role":"leader","term":7}`, Status)
 	}
-	return harness.Status{Role: reported.Role, Term: *reported.Term, Unready: reported.Ready != nil && !*reported.Ready}, nil
+	status = harness.Status{Role: reported.Role, Term: *reported.Term, Applied: uint64(reported.Applied), Unready: reported.Ready != nil && !*reported.Ready}
+	if hash := fromJSON(reported.Hash); hash != nil {
+		status.Hash = *hash
+	}
+	if status.Applied > 0 || status.Hash != "" {
+		s.applied.Store(true)
+	}
+	return status, nil
 }

@@ -15,6 +15,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"raftlab/harness"
@@ -40,6 +41,7 @@ const invalidMax = 20
 type System struct {
 	harness.System // starts the nodes
 	options        Options
+	commands       atomic.Int64 // number of commands sent
 
 	mu        sync.Mutex
 	addresses map[string]*address // by node
@@ -243,7 +245,7 @@ func (c *client) Do(ctx context.Context, op linearizability.Operation) lineariza
 	w := c.system.worker(strconv.Itoa(op.Client))
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	result, err := w.do(ctx, c.system.options, op, server{c.node, endpoint, endpoints})
+	result, err := w.do(ctx, c.system.options, op, server{node: c.node, endpoint: endpoint, endpoints: endpoints})
 	c.system.note(err)
 	return result
 }

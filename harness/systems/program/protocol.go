@@ -22,6 +22,7 @@ type operation struct {
 	Expect   json.RawMessage      `json:"expect,omitempty"`
 	Client   int                  `json:"client"`
 	Node     string               `json:"node"`
+	Other    string               `json:"other,omitempty"` // the node that a command concerns
 	Endpoint string               `json:"endpoint"`
 	Timeout  float64              `json:"timeout"` // seconds
 	// Endpoints has the addresses of all running nodes. If only one node accepts writes, the client needs them to find that node.
@@ -31,6 +32,7 @@ type operation struct {
 // server is the node to which a client sends an operation.
 type server struct {
 	node, endpoint string
+	other          string            // see operation.Other
 	endpoints      map[string]string // endpoint of each running node, by name of the node
 }
 
@@ -41,14 +43,22 @@ type answer struct {
 	Value   json.RawMessage
 	Swapped *bool
 	Error   string
+	// Log is optional. It is an object, so that it takes no name that older programs may use for something else.
+	Log struct {
+		Index, Version number
+		NoEffect       bool `json:"no_effect"`
+	} `json:"log_position"`
 	// Endpoint is the address of the server that answered, if the program has not used the endpoint of the operation.
 	Endpoint string
 }
 
-// number is the id of an answer. Some clients write it as a string.
+// number is a number in an answer. Some clients write it as a string.
 type number int64
 
 func (n *number) UnmarshalJSON(text []byte) error {
+	if string(text) == "null" {
+		return nil
+	}
 	value, err := strconv.ParseInt(strings.Trim(string(text), `"`), 10, 64)
 	*n = number(value)
 	return err
@@ -65,7 +75,7 @@ func request(ctx context.Context, op linearizability.Operation, to server) []byt
 	}
 	line, err := json.Marshal(operation{
 		ID: op.ID, Function: op.Kind, Key: op.Key, Value: toJSON(op.Value), Expect: toJSON(op.Expect),
-		Client: op.Client, Node: to.node, Endpoint: to.endpoint, Endpoints: to.endpoints,
+		Client: op.Client, Node: to.node, Other: to.other, Endpoint: to.endpoint, Endpoints: to.endpoints,
 		Timeout: math.Round(timeout.Seconds()*timeoutShare*1000) / 1000,
 	})
 	if err != nil {
@@ -131,6 +141,7 @@ func parse(line string, op linearizability.Operation, to server) (result lineari
 	default:
 		return result, fmt.Errorf("the client program wrote the outcome %q; use ok, failed or unknown", a.Outcome)
 	}
+	result.Index, result.Version, result.NoEffect = uint64(a.Log.Index), uint64(a.Log.Version), a.Log.NoEffect
 	switch op.Kind {
 	case linearizability.Put, linearizability.Delete:
 	case linearizability.CAS:
