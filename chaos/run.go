@@ -95,18 +95,23 @@ func (p *run) startCluster(ctx context.Context) (err error) {
 
 // startLoad creates the files of the run, starts the monitor and the clients, and waits for the end of the warm-up.
 func (p *run) startLoad(ctx context.Context) (err error) {
+	if p.clients, err = harness.Prepare(p.System, p.freshKeys(), p.Keys); err != nil {
+		return err
+	}
 	header := linearizability.Header{Seed: int64(p.Schedule.Seed), Meta: map[string]string{
 		"scenario": p.Scenario, "system": p.System.Name(), "backend": p.Cluster.Backend()}}
 	if p.Workload.Level != "" {
 		header.Meta["level"] = p.Workload.Level
 	}
+	changesTimers := func(e schedule.Event) bool { return e.Fault.Kind == fault.ClockJump || e.Fault.Kind == fault.ClockRate }
+	// A lock that the lab builds from registers expires by the clock of the lab.
+	if slices.ContainsFunc(p.Schedule.Events, changesTimers) && (p.Workload.Apply == nil || slices.Contains(harness.Kinds(p.System), workload.Acquire)) {
+		header.Meta["timers"] = "changed" // see judge.WithHeader
+	}
 	if p.recorder, err = linearizability.Create(p.Dir.Path(harness.HistoryFile), header); err != nil {
 		return err
 	}
 	if p.journal, err = fault.CreateJournal(p.Dir.Path(fault.JournalName)); err != nil {
-		return err
-	}
-	if p.clients, err = harness.Prepare(p.System, p.freshKeys(), p.Keys); err != nil {
 		return err
 	}
 	// After an interrupt, clients and monitor continue until the faults are healed, so that pending operations can complete.

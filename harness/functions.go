@@ -53,7 +53,7 @@ func Prepare(s System, w workload.Workload, objects int) (Clients, error) {
 	if c.Generator, err = w.New(workload.Config{Keys: objects, Functions: supported}); err != nil {
 		return c, fmt.Errorf("%w: cannot run workload %q on %s: %w", ErrUnsupported, w.Name, s.Name(), err)
 	}
-	c.Functions = slices.DeleteFunc(slices.Clone(w.Functions), func(f linearizability.Kind) bool { return !slices.Contains(supported, f) })
+	c.Functions = slices.DeleteFunc(slices.Concat(w.Functions, w.Optional), func(f linearizability.Kind) bool { return !slices.Contains(supported, f) })
 	return c, nil
 }
 

@@ -29,7 +29,11 @@ type Marked struct {
 
 func (r Run) Keys() []Key {
 	var keys []Key
-	for _, report := range r.Linearizable.Failing() {
+	failing := r.Linearizable.Failing()
+	if len(failing) == 0 {
+		failing = r.violatedObject()
+	}
+	for _, report := range failing {
 		k := Key{KeyReport: report}
 		k.Operations = r.nearViolation(report)
 		page := linearizability.DrawingName(report.Key)
@@ -40,6 +44,15 @@ func (r Run) Keys() []Key {
 		keys = append(keys, k)
 	}
 	return keys
+}
+
+// violatedObject returns the object, such as a lock or a feed, in which a checker other than that of registers has found the first violation.
+func (r Run) violatedObject() []linearizability.KeyReport {
+	v := r.violations.Violation
+	if v == nil || v.Key == "" || len(v.Operations) == 0 || r.cause != nil || len(r.Checks) == 0 || r.Checks[0].Verdict != Fail {
+		return nil
+	}
+	return []linearizability.KeyReport{v.Report(r.History.Operations)}
 }
 
 // nearViolation returns the operations that show the violation, and the operations on the same key that are closest in time.

@@ -10,6 +10,7 @@ import (
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/verdict"
+	"raftlab/internal/calls"
 	"raftlab/linearizability"
 )
 
@@ -24,19 +25,6 @@ type Story struct {
 type Fact struct {
 	Label, Text string
 	Key         string // the fact has a link to the drawing of this key; empty for no link
-}
-
-// headlines maps each pattern of a violation to a headline, which says what a client saw.
-var headlines = map[linearizability.Pattern]string{
-	linearizability.NeverWritten:     "A read returned a value that was never written.",
-	linearizability.PhantomFailure:   "An operation that had failed took effect.",
-	linearizability.FutureRead:       "A read returned a value before it was written.",
-	linearizability.StaleRead:        "A stale read returned an old value.",
-	linearizability.LostWrite:        "A read missed an acknowledged write.",
-	linearizability.ResurrectedWrite: "A read returned a deleted value.",
-	linearizability.DoubleSwap:       "Two compare-and-set operations replaced the same value.",
-	linearizability.WrongRefusal:     "A compare-and-set was refused although the value matched.",
-	linearizability.Unordered:        "No order of the operations explains the replies.",
 }
 
 // FailureHint says how a wrong client can cause the violation linearizability.PhantomFailure.
@@ -177,6 +165,9 @@ func (r Run) failed(c Check) Story {
 	s := Story{Headline: cmp.Or(anomalyHeadline(r.anomaly()), fmt.Sprintf("The check %q failed.", c.Name)), Lead: sentenced(c.Reason)}
 	if c == r.Checks[0] {
 		s.Facts = r.lostObjects()
+		for _, k := range r.violatedObject() {
+			s.Headline, s.Facts = cmp.Or(headlines[k.Explanation.Pattern], s.Headline), append(s.Facts, r.facts(k.Key, *k.Explanation)...)
+		}
 	}
 	for _, f := range r.Observed.Findings {
 		if string(f.Rule) == c.Name {
@@ -330,7 +321,7 @@ func request(op linearizability.Operation) string {
 	case op.Kind == linearizability.CAS:
 		return "cas " + op.Expect + " to " + op.Value
 	case op.Value != "":
-		return kind + " " + op.Value
+		return cmp.Or(calls.Request(kind, op.Value), kind+" "+op.Value)
 	}
 	return kind
 }
@@ -342,7 +333,7 @@ func reply(op linearizability.Operation) string {
 	case op.Outcome != linearizability.OK:
 		return "unknown"
 	case op.Got != nil:
-		return *op.Got
+		return calls.Reply(string(op.Kind), *op.Got)
 	case op.Kind == linearizability.Get:
 		return "nothing"
 	case op.Kind == linearizability.CAS && op.Swapped:

@@ -8,6 +8,7 @@ import (
 	"raftlab/chaos/internal/humanize"
 	"raftlab/harness"
 	"raftlab/linearizability"
+	judging "raftlab/linearizability/judge"
 )
 
 // The names of checks that other code looks up.
@@ -82,7 +83,7 @@ func (j *judge) checkAll(ctx context.Context) {
 	}
 	for _, checker := range j.Workload.Checkers {
 		j.violation(checker.Name, func() Check {
-			f := checker.Check(ctx, ops)
+			f := checker.Check(judging.WithHeader(ctx, j.History.Header), ops)
 			j.result.Evidence.Found(ops, checker.Name, f)
 			j.result.Cause = j.result.Evidence.Cause()
 			if f.Report != nil {

@@ -19,6 +19,9 @@ type object struct {
 	// change is optional and can plant a violation. It receives the correct states before and after an operation, and the correct
 	// output. It returns the state and the output that the simulated system uses instead.
 	change func(op linearizability.Operation, before, after string, got *string) (string, *string)
+	// execute is optional, and takes the place of Apply for a system with a clock or with one state for all keys. Such a system has the
+	// optional functions too.
+	execute func(op linearizability.Operation, now time.Duration) *string
 }
 
 // run returns the history of n operations by some clients. Each operation takes effect at one moment between its call and
@@ -26,7 +29,11 @@ type object struct {
 // and the other half take effect at some later time.
 func (o object) run(t testing.TB, n, keys int, seed uint64) []linearizability.Operation {
 	t.Helper()
-	g, err := o.workload.New(Config{Keys: keys})
+	config := Config{Keys: keys}
+	if o.execute != nil {
+		config.Functions = slices.Concat(o.workload.Functions, o.workload.Optional)
+	}
+	g, err := o.workload.New(config)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -43,8 +50,11 @@ func (o object) run(t testing.TB, n, keys int, seed uint64) []linearizability.Op
 		i, _ := slices.BinarySearchFunc(queue, e, func(a, b event) int { return int(a.at - b.at) })
 		queue = slices.Insert(queue, i, e)
 	}
-	states := map[string]string{}
+	states, last := map[string]string{}, time.Duration(0)
 	apply := func(op *linearizability.Operation) *string {
+		if o.execute != nil {
+			return o.execute(*op, last)
+		}
 		before := states[op.Key]
 		var after string
 		var got *string
@@ -66,7 +76,6 @@ func (o object) run(t testing.TB, n, keys int, seed uint64) []linearizability.Op
 		process[i] = i
 		push(event{at: time.Duration(i + 1), client: i})
 	}
-	last := time.Duration(0)
 	for len(queue) > 0 {
 		e := queue[0]
 		queue = queue[1:]
@@ -163,7 +172,9 @@ func TestCorrectHistoriesPass(t *testing.T) {
 }
 
 func TestFiftyClientsShareOneKeyAndTheCheckersStillDecide(t *testing.T) {
-	for _, w := range slices.DeleteFunc(All(), func(w Workload) bool { return w.Name == Banks.Name || w.Repeats }) {
+	for _, w := range slices.DeleteFunc(All(), func(w Workload) bool {
+		return w.Name == Banks.Name || w.Name == Watches.Name || w.Name == Leases.Name || w.Repeats // the last three have no Apply
+	}) {
 		t.Run(w.Name, func(t *testing.T) {
 			g, err := w.New(Config{Keys: 1})
 			if err != nil {

@@ -1,6 +1,7 @@
 package workload
 
 import (
+	"cmp"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -58,16 +59,11 @@ type key struct {
 
 // generator applies the settings in c to g. If the system does not support one of `functions`, generator returns an error.
 func (c Config) generator(g *generator, functions ...linearizability.Kind) (Generator, error) {
-	if c.Keys < 0 {
-		return nil, fmt.Errorf("workload: Keys is %d, it must not be negative", c.Keys)
-	}
-	if err := c.require(functions...); err != nil {
+	keys, err := c.keys()
+	if err = cmp.Or(err, c.require(functions...)); err != nil {
 		return nil, err
 	}
-	g.prefix = c.Prefix + g.prefix
-	if g.keys = 10; c.Keys > 0 {
-		g.keys = c.Keys
-	}
+	g.prefix, g.keys = c.Prefix+g.prefix, keys
 	return g.start(), nil
 }
 

@@ -23,13 +23,15 @@ import (
 	"raftlab/linearizability/transactions"
 )
 
-// Workload describes the operations of clients and the checkers for their results. The fields Reads, Repeats and Apply are optional.
+// Workload describes the operations of clients and the checkers for their results. The fields Optional, Reads, Repeats and Apply are optional.
 type Workload struct {
 	Name  string // one word, as in `raftlab run --workload queue`
 	About string // one line for `raftlab list`
 	// Functions are the values of Operation.Kind that the generator uses. The clients of a system must support all
 	// functions of the workload. The coverage check requires a successful call of each function during the run.
 	Functions []linearizability.Kind
+	// Optional are further functions. The generator uses one only if Config.Functions names it, and then the coverage check requires it too.
+	Optional []linearizability.Kind
 	// Reads are the functions whose results can show that a node has missed earlier operations. The coverage check requires such calls at
 	// a leader that was isolated or paused. If Reads is nil, every function that returns a value counts.
 	Reads []linearizability.Kind
@@ -51,7 +53,7 @@ type Workload struct {
 
 // All returns every workload of raftlab. The first workload in the list is the default.
 func All() []Workload {
-	return []Workload{Registers, Sessions, Lists, Sets, Queues, Locks, IDs, Banks, Transactions, RegisterTransactions, LongFork, WriteSkew}
+	return []Workload{Registers, Sessions, Lists, Sets, Queues, Locks, IDs, Banks, Transactions, RegisterTransactions, LongFork, WriteSkew, Watches, Leases}
 }
 
 // Find returns the workload with that name.
@@ -75,7 +77,9 @@ func Of(history []linearizability.Operation) (Workload, error) {
 	var known []string
 	for _, w := range All() {
 		missing := maps.Clone(used)
-		maps.DeleteFunc(missing, func(function linearizability.Kind, _ bool) bool { return slices.Contains(w.Functions, function) })
+		maps.DeleteFunc(missing, func(function linearizability.Kind, _ bool) bool {
+			return slices.Contains(w.Functions, function) || slices.Contains(w.Optional, function)
+		})
 		if len(missing) == 0 {
 			return w, nil
 		}
@@ -189,6 +193,19 @@ func (c Config) require(functions ...linearizability.Kind) error {
 		}
 	}
 	return nil
+}
+
+// offers reports whether the system has an optional function.
+func (c Config) offers(function linearizability.Kind) bool {
+	return slices.Contains(c.Functions, function)
+}
+
+// keys returns c.Keys, or its default.
+func (c Config) keys() (int, error) {
+	if c.Keys < 0 {
+		return 0, fmt.Errorf("workload: Keys is %d, it must not be negative", c.Keys)
+	}
+	return cmp.Or(c.Keys, 10), nil
 }
 
 // decode reads JSON text. For an empty text, decode returns the zero value.

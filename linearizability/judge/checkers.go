@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 
+	"raftlab/internal/calls"
 	"raftlab/linearizability"
 )
 
@@ -35,6 +36,10 @@ func Checkers(workload string, o Options) ([]Checker, error) {
 		return []Checker{perKey("first in, first out, each element at most once", queueKey, "dequeue")}, nil
 	case "lock":
 		return []Checker{perKey("one holder at a time", lockKey, "acquire")}, nil
+	case "lease":
+		return []Checker{acrossKeys("keys expire on time", leases, calls.Exists)}, nil
+	case "watch":
+		return []Checker{acrossKeys("streams have all events in order", feeds, calls.Watch)}, nil
 	case "ids":
 		return []Checker{perKey("ids are unique", idKey, "generate")}, nil
 	case "bank":
@@ -95,9 +100,16 @@ func (r *Result) failingKeys(ops []linearizability.Operation, report linearizabi
 // perKey returns a checker that calls `check` once for each key, with the operations on this key. Only operations of the kind
 // `observer` can show a violation, such as reads. If none of them succeeded, the verdict is Undecided.
 func perKey(name string, check func(ops []linearizability.Operation, f *findings), observer linearizability.Kind) Checker {
+	return acrossKeys(name, func(ctx context.Context, history []linearizability.Operation, f *findings) int {
+		return f.eachKey(ctx, history, check)
+	}, observer)
+}
+
+// acrossKeys is perKey for a check of the whole history, which returns the number of keys.
+func acrossKeys(name string, check func(context.Context, []linearizability.Operation, *findings) int, observer linearizability.Kind) Checker {
 	return Checker{name, func(ctx context.Context, history []linearizability.Operation) linearizability.Finding {
-		var f findings
-		keys := f.eachKey(ctx, history, check)
+		f := findings{timersChanged: timersChanged(ctx)}
+		keys := check(ctx, history, &f)
 		f.reads = 0
 		for i := range history {
 			if history[i].Outcome == linearizability.OK && history[i].Kind == observer {
@@ -109,6 +121,9 @@ func perKey(name string, check func(ops []linearizability.Operation, f *findings
 		}
 		r := f.result(name, "")
 		finding := linearizability.Finding{Verdict: r.Verdict, Reason: r.Reason, Evidence: r, Examined: count(len(history), "operation") + " on " + count(keys, "key")}
+		if f.timersChanged && (observer == "acquire" || observer == calls.Exists) {
+			finding.Examined += "; not how long leases last, because faults changed the timers of nodes"
+		}
 		if r.Violation != nil {
 			for _, op := range r.Violation.Operations {
 				finding.Operations = append(finding.Operations, op.Number)

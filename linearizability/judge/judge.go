@@ -89,6 +89,7 @@ func History(ctx context.Context, h linearizability.History, o Options) (Result,
 	if len(h.Operations) == 0 {
 		return Result{}, errors.New("the history is empty: there is nothing to check")
 	}
+	ctx = WithHeader(ctx, h.Header)
 	_, ofRun := h.Header.Meta["system"]
 	if h.Operations[0].Kind == "txn" {
 		o.Level = cmp.Or(o.Level, h.Header.Meta["level"])
@@ -121,7 +122,7 @@ func History(ctx context.Context, h linearizability.History, o Options) (Result,
 		r.Include(Check{"reads", linearizability.Undecided, "no operation returned a result, so the checks could not find a violation"})
 	}
 	if r.Violation != nil && r.Keys == nil {
-		r.Keys = []linearizability.KeyReport{r.Violation.key(h.Operations)}
+		r.Keys = []linearizability.KeyReport{r.Violation.Report(h.Operations)}
 	}
 	r.Model, r.Counts = m.name, linearizability.Count(h.Operations)
 	if weaker := weaker[m.name]; r.Verdict == linearizability.Fail && o.Model == "" && weaker != "" {

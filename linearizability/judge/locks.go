@@ -7,62 +7,135 @@ import (
 	"strconv"
 	"time"
 
+	"raftlab/internal/calls"
 	"raftlab/linearizability"
 )
 
-// lockKey checks that two clients never hold the lock at the same time. A client holds the lock from the return of its acquire
-// until it calls release or the lease expires. The lease can start as early as the call of acquire, so lockKey counts from there.
-func lockKey(ops []linearizability.Operation, f *findings) {
-	type grant struct {
-		op    *linearizability.Operation
-		token int
-		until time.Duration
-	}
-	released := map[string]time.Duration{}
-	for _, op := range ops {
-		if at, known := released[op.Value]; op.Kind == "release" && op.Outcome != linearizability.Failed && (!known || op.Call < at) {
-			released[op.Value] = op.Call
-		}
-	}
-	var grants []grant
-	var order []linearizability.Placed
-	tokens := map[int]*linearizability.Operation{}
+// grant is a successful acquire or await. The client certainly holds the lock from its return until the client calls release or the lease
+// expires. A lease can start as early as the call that grants or renews it, so its time counts from there.
+type grant struct {
+	op      *operation
+	token   int
+	renewed *operation // the grant or the successful renewal whose lease ends last
+	lease   time.Duration
+	until   time.Duration
+}
+
+// lockKey checks that two clients never hold the lock at the same time, that a holder keeps it for its lease, and that a resource
+// accepts no token after a higher one.
+func lockKey(ops []operation, f *findings) {
+	grants, byToken := grantsOf(ops, f)
+	released := map[int]time.Duration{}
+	var refused, written []linearizability.Placed // with the token as the position
 	for i := range ops {
 		op := &ops[i]
-		if op.Kind != "acquire" || op.Outcome != linearizability.OK || op.Got == nil {
+		token, _ := strconv.Atoi(op.Value)
+		hold, _ := calls.Parse[calls.Hold](op.Value)
+		if op.Kind == calls.Renew {
+			token = int(hold.Token)
+		}
+		switch g := byToken[token]; {
+		case op.Kind == "release" && op.Outcome != linearizability.Failed:
+			released[token] = min(op.Call, cmp.Or(released[token], never))
+		case op.Outcome != linearizability.OK || op.Kind != calls.Renew && op.Kind != calls.FencedWrite:
+		case !f.agreed(op):
+			refused = append(refused, linearizability.Placed{Op: op, Position: token})
+		case op.Kind == calls.FencedWrite:
+			written = append(written, linearizability.Placed{Op: op, Position: token})
+		case g != nil && op.Call+milliseconds(hold.Lease) > g.renewed.Call+g.lease:
+			g.renewed, g.lease = op, milliseconds(hold.Lease)
+		}
+	}
+	if f.unclear != "" {
+		return
+	}
+	for _, g := range grants {
+		if g.until = g.renewed.Call + g.lease; f.timersChanged {
+			g.until = g.renewed.Call // the lock was still held when the renewal began
+		}
+		g.until = min(g.until, cmp.Or(released[g.token], never))
+	}
+	oneHolder(grants, f)
+	for _, p := range refused {
+		if g := byToken[p.Position]; g != nil && g.op.Before(p.Op) && p.Op.Return < min(g.until, g.renewed.Call+surely(g.lease)) {
+			f.add("early-expiry", p.Op, []*operation{g.renewed}, "a holder lost its lock early: %s was refused %v before the end of the %v that %s had promised",
+				brief(p.Op), (g.renewed.Call + g.lease - p.Op.Return).Round(time.Millisecond), g.lease, brief(g.renewed))
+		}
+	}
+	linearizability.OutOfOrder(written, func(earlier, later linearizability.Placed) {
+		f.add("unfenced-write", later.Op, []*operation{earlier.Op}, "the resource accepted an old token: %s succeeded, although %s had succeeded %s earlier",
+			later.Op.Name(), earlier.Op.Name(), earlier.Op.Gap(later.Op))
+	})
+}
+
+// grantsOf returns the grants in the order of their calls, and checks that their tokens are unique and grow.
+func grantsOf(ops []operation, f *findings) (grants []*grant, byToken map[int]*grant) {
+	byToken = map[int]*grant{}
+	var order []linearizability.Placed
+	for i := range ops {
+		op := &ops[i]
+		if op.Kind != "acquire" && op.Kind != calls.Await || op.Outcome != linearizability.OK || op.Got == nil {
 			continue
 		}
 		token, err := strconv.Atoi(*op.Got)
 		if err != nil {
 			f.unclear = fmt.Sprintf("%s: a fencing token must be a whole number", op.Says())
-			return
+			return nil, nil
 		}
-		if first := tokens[token]; first != nil {
-			f.add("duplicate-token", op, nil, "%s, and %s too: a fencing token must be unique", first.Says(), op.Says())
+		lease, _ := calls.Parse[calls.Number](op.Value)
+		if op.Kind == calls.Await {
+			hold, _ := calls.Parse[calls.Hold](op.Value)
+			lease = hold.Lease
 		}
-		tokens[token] = op
-		lease, _ := strconv.Atoi(op.Value)
-		until := op.Call + time.Duration(lease)*time.Millisecond
-		if at, known := released[*op.Got]; known {
-			until = min(until, at)
+		g := &grant{op: op, token: token, renewed: op, lease: milliseconds(lease)}
+		if first := byToken[token]; first != nil {
+			f.add("duplicate-token", op, []*operation{first.op}, "%s, and %s too: a fencing token must be unique", first.says(), g.says())
 		}
-		grants, order = append(grants, grant{op, token, until}), append(order, linearizability.Placed{Op: op, Position: token})
+		byToken[token], grants, order = g, append(grants, g), append(order, linearizability.Placed{Op: op, Position: token})
 	}
 	linearizability.OutOfOrder(order, func(earlier, later linearizability.Placed) {
-		f.add("falling-token", later.Op, nil, "%s, although %s (%s earlier): fencing tokens must grow", later.Op.Says(), earlier.Op.Says(), earlier.Op.Gap(later.Op))
+		f.add("falling-token", later.Op, []*operation{earlier.Op}, "%s returned %d, although %s returned %d (%s earlier): fencing tokens must grow",
+			brief(later.Op), later.Position, brief(earlier.Op), earlier.Position, earlier.Op.Gap(later.Op))
 	})
-	byReturn := slices.SortedFunc(slices.Values(grants), func(a, b grant) int { return cmp.Compare(a.op.Return, b.op.Return) })
-	var holder grant // has the lease that ends last, of all leases granted before g.op began
-	for _, g := range grants {
-		for len(byReturn) > 0 && byReturn[0].op.Return < g.op.Call {
-			if byReturn[0].until > holder.until {
-				holder = byReturn[0]
-			}
-			byReturn = byReturn[1:]
+	return grants, byToken
+}
+
+func (g *grant) says() string { return fmt.Sprintf("%s returned %d", brief(g.op), g.token) }
+
+// oneHolder finds grants during the lease of another client. If two calls overlap, as those of waiters do, the later return can belong to the
+// earlier grant. Then both leases must still run at this return.
+func oneHolder(grants []*grant, f *findings) {
+	report := func(g, holder *grant) {
+		when, others := "", []*operation{holder.op}
+		if holder.op.Before(g.op) {
+			when = " (" + holder.op.Gap(g.op) + " earlier)"
 		}
-		if g.op.Return < holder.until {
-			f.add("two-holders", g.op, nil, "two clients hold the lock: %s, although %s (%s earlier), and that lease was neither released nor expired",
-				g.op.Says(), holder.op.Says(), holder.op.Gap(g.op))
+		state := "that lease was neither released nor expired"
+		if holder.renewed != holder.op {
+			state, others = brief(holder.renewed)+" confirmed that lease", append(others, holder.renewed)
+		}
+		f.add("two-holders", g.op, others, "two clients hold the lock: %s, although %s%s, and %s", g.says(), holder.says(), when, state)
+	}
+	byReturn := slices.SortedFunc(slices.Values(grants), func(a, b *grant) int { return cmp.Compare(a.op.Return, b.op.Return) })
+	reported, holder := map[*grant]bool{}, &grant{} // the holder has the lease that ends last, of all leases granted before g.op began
+	earlier := byReturn
+	for _, g := range grants {
+		for ; len(earlier) > 0 && earlier[0].op.Before(g.op); earlier = earlier[1:] {
+			if earlier[0].until > holder.until {
+				holder = earlier[0]
+			}
+		}
+		if reported[g] = g.op.Return < holder.until; reported[g] {
+			report(g, holder)
+		}
+	}
+	holder = &grant{}
+	for _, g := range byReturn {
+		if !reported[g] && g.op.Return < min(holder.until, g.until) {
+			report(g, holder)
+		}
+		if g.until > holder.until {
+			holder = g
 		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"raftlab/internal/calls"
 	"raftlab/linearizability"
 )
 
@@ -36,7 +37,9 @@ func models() []model {
 		{"queue", "first in, first out, each element once", checked("queue"), kinds{"enqueue", "dequeue"}, nothing},
 		{"unordered-queue", "each element once, in any order", unorderedQueues(false), kinds{"enqueue", "dequeue"}, nothing},
 		{"at-least-once-queue", "each element once or more, in any order", unorderedQueues(true), kinds{"enqueue", "dequeue"}, nothing},
-		{"lock", "locks with leases and fencing tokens", checked("lock"), kinds{"acquire", "release"}, nothing},
+		{"lock", "locks with leases and fencing tokens", checked("lock"), kinds{"acquire", "release", calls.Await, calls.Renew, calls.FencedWrite}, nothing},
+		{"lease", "keys expire, not early and not much too late", checked("lease"), kinds{calls.Grant, calls.Refresh, calls.Exists}, nothing},
+		{"watch", "each stream has all events of its feed in order", checked("watch"), kinds{calls.Change, calls.ChangeMany, calls.Watch}, nothing},
 		{"ids", "each id is unique", checked("ids"), kinds{"generate"}, nothing},
 		{"bank", "transfers keep the total, and no balance is negative", banks(false), kinds{"transfer"}, wholeNumber},
 		{"credit-bank", "transfers keep the total; balances may be negative", banks(true), kinds{"transfer"}, wholeNumber},
@@ -121,7 +124,7 @@ func shown(ops []linearizability.Operation) (string, error) {
 }
 
 // byFunctions are the models that the functions of a history can show without its results.
-var byFunctions = []string{"registers", "lists", "sets", "queue", "lock", "ids", "bank"}
+var byFunctions = []string{"registers", "lists", "sets", "queue", "lock", "ids", "bank", "lease", "watch"}
 
 // functions returns the functions of one of the models byFunctions.
 func (m model) functions() kinds {

@@ -55,8 +55,8 @@ func proved(ops []linearizability.Operation, pattern linearizability.Pattern, se
 	return v
 }
 
-// key returns the violation as the report on its key.
-func (v *Violation) key(ops []linearizability.Operation) linearizability.KeyReport {
+// Report returns the violation as the report on its key, for a drawing.
+func (v *Violation) Report(ops []linearizability.Operation) linearizability.KeyReport {
 	k := linearizability.KeyReport{Key: v.Key, Verdict: linearizability.Fail, Message: v.Sentence,
 		Explanation: &linearizability.Explanation{Pattern: v.Pattern, Sentence: v.Sentence}}
 	for i := range ops {
@@ -75,6 +75,8 @@ type findings struct {
 	found   []found
 	reads   int    // successful operations that could have shown a violation
 	unclear string // why the check cannot decide
+
+	timersChanged bool // see WithHeader
 }
 
 type found struct {

@@ -17,6 +17,7 @@ import (
 	"raftlab/harness"
 	"raftlab/harness/cluster/virtual"
 	"raftlab/harness/workload"
+	"raftlab/internal/calls"
 	"raftlab/linearizability"
 	"raftlab/linearizability/judge"
 )
@@ -48,6 +49,10 @@ func (s *serialStore) Do(_ context.Context, op linearizability.Operation) linear
 	r, state := linearizability.Result{Outcome: linearizability.OK}, s.state[op.Key]
 	next := state
 	switch {
+	case s.workload.Name == workload.Watches.Name:
+		next, r.Got = applyFeed(state, op)
+	case s.workload.Name == workload.Leases.Name:
+		next, r.Got = applyLease(state, op)
 	case s.workload.Apply != nil:
 		next, r.Got = s.workload.Apply(state, op)
 	case op.Kind == linearizability.Get && state != "":
@@ -64,6 +69,30 @@ func (s *serialStore) Do(_ context.Context, op linearizability.Operation) linear
 	}
 	s.state[op.Key] = next
 	return r
+}
+
+// applyFeed keeps all events of a feed. The time of a change is its position.
+func applyFeed(state string, op linearizability.Operation) (string, *string) {
+	events, _ := calls.Parse[[]calls.Message](state)
+	if op.Kind == workload.Watch {
+		w, _ := calls.Parse[calls.Watching](op.Value)
+		return state, linearizability.Value(calls.Text(slices.DeleteFunc(events, func(m calls.Message) bool { return m.Position <= w.After })))
+	}
+	changes, _ := calls.Parse[calls.Changes](op.Value)
+	position := calls.Number(time.Now().UnixMicro())
+	return calls.Text(append(events, calls.Message{Position: position, Changes: changes})), linearizability.Value(calls.Text(position))
+}
+
+// applyLease keeps the end of a lease, and grants only 50 ms, so that leases end in a short run.
+func applyLease(state string, op linearizability.Operation) (string, *string) {
+	end, _ := time.ParseDuration(state)
+	if op.Kind == workload.Grant || op.Kind == workload.Refresh && op.Call < end {
+		state = (op.Call + 50*time.Millisecond).String()
+	}
+	if op.Kind == workload.Grant {
+		return state, linearizability.Value(`{"ttl":50}`)
+	}
+	return state, linearizability.Value(calls.Text(op.Call < end))
 }
 
 func serialRun(t *testing.T, w workload.Workload, lossy bool) chaos.Result {

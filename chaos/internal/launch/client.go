@@ -50,8 +50,11 @@ func (p *Plan) withClient(system harness.System, options program.Options) (harne
 				reportsLeader = true
 				continue
 			}
-			if !slices.Contains(p.workload.Functions, function) && !slices.Contains(workload.Registers.Functions, function) {
-				return nil, usage("--functions: workload %q has no function %q", p.Workload, function)
+			has := func(w workload.Workload) bool {
+				return slices.Contains(slices.Concat(w.Functions, w.Optional), function)
+			}
+			if !has(p.workload) && !slices.ContainsFunc(workload.All(), has) { // one list serves all workloads that the client can run
+				return nil, usage("--functions: workload %q has no function %q, nor has any other", p.Workload, function)
 			}
 			options.Functions = append(options.Functions, function)
 		}

@@ -1,0 +1,34 @@
+package report
+
+import "raftlab/linearizability"
+
+// headlines maps each pattern of a violation to a headline, which says what a client saw.
+var headlines = map[linearizability.Pattern]string{
+	linearizability.NeverWritten:     "A read returned a value that was never written.",
+	linearizability.PhantomFailure:   "An operation that had failed took effect.",
+	linearizability.FutureRead:       "A read returned a value before it was written.",
+	linearizability.StaleRead:        "A stale read returned an old value.",
+	linearizability.LostWrite:        "A read missed an acknowledged write.",
+	linearizability.ResurrectedWrite: "A read returned a deleted value.",
+	linearizability.DoubleSwap:       "Two compare-and-set operations replaced the same value.",
+	linearizability.WrongRefusal:     "A compare-and-set was refused although the value matched.",
+	linearizability.Unordered:        "No order of the operations explains the replies.",
+
+	"missed-event":     "A watcher missed an event.",
+	"repeated-event":   "A stream went back in time.",
+	"early-progress":   "A notice of progress overtook an event.",
+	"torn-event":       "A watcher saw only a part of a transaction.",
+	"moved-event":      "One change has two positions.",
+	"different-events": "Clients disagree about an event.",
+	"invented-event":   "A watcher saw a change that no client had made.",
+	"reordered-event":  "A later change has an earlier position.",
+	"wrong-state":      "A watcher received a wrong state.",
+	"silent-stream":    "A stream neither went on nor ended.",
+	"early-expiry":     "A lease ended early.",
+	"late-expiry":      "A key outlived its lease.",
+	"revived-lease":    "A lease came back after its end.",
+	"two-holders":      "Two clients held one lock.",
+	"duplicate-token":  "Two grants have one fencing token.",
+	"falling-token":    "A later grant has a lower fencing token.",
+	"unfenced-write":   "A resource accepted an old fencing token.",
+}

@@ -1,0 +1,148 @@
+package workload
+
+import (
+	"math/rand/v2"
+	"strconv"
+	"testing"
+	"time"
+
+	"raftlab/internal/calls"
+	"raftlab/linearizability"
+	"raftlab/linearizability/judge"
+)
+
+// timedStore simulates a store with leases and locks. `bug` names a planted bug. As in etcd, an election starts all leases anew.
+type timedStore struct {
+	r        *rand.Rand
+	bug      string
+	ends     map[string]time.Duration
+	holders  map[string]string
+	token    int
+	election time.Duration
+}
+
+func timedHistory(t *testing.T, w Workload, bug string, seed uint64) []linearizability.Operation {
+	s := &timedStore{r: rand.New(rand.NewPCG(seed, 2)), bug: bug, ends: map[string]time.Duration{}, holders: map[string]string{}}
+	return object{workload: w, clients: 3, execute: s.execute}.run(t, 4000, 3, seed)
+}
+
+func (s *timedStore) execute(op linearizability.Operation, now time.Duration) *string {
+	if now > s.election {
+		s.election = now + time.Duration(s.r.IntN(12))*time.Second
+		for key, end := range s.ends {
+			if end > now {
+				s.ends[key] = max(end, now+3*time.Second)
+			}
+		}
+	}
+	hold, _ := decode[calls.Hold](op.Value)
+	alive := s.ends[op.Key] > now
+	holds := alive && (s.holders[op.Key] == op.Value || s.holders[op.Key] == encode(hold.Token))
+	switch op.Kind {
+	case Grant:
+		if s.ends[op.Key] = now + leaseTTL*time.Millisecond; s.bug == "a key is forgotten" && s.r.IntN(10) == 0 {
+			s.ends[op.Key] = time.Hour
+		}
+		return nil
+	case Refresh:
+		if alive = alive || s.bug == "a refresh creates the key"; alive && s.bug != "a refresh has no effect" {
+			s.ends[op.Key] = max(s.ends[op.Key], now+leaseTTL*time.Millisecond)
+		}
+	case Acquire, Await:
+		if alive {
+			return nil
+		}
+		s.token++
+		s.ends[op.Key], s.holders[op.Key] = now+max(leaseOf(&op), time.Duration(hold.Lease)*time.Millisecond), strconv.Itoa(s.token)
+		return linearizability.Value(s.holders[op.Key])
+	case Release:
+		if holds || s.bug == "a release ignores the token" {
+			s.ends[op.Key] = 0
+		}
+		return nil
+	case Renew:
+		if alive = holds || s.bug == "a renewal ignores the token"; holds && s.bug != "a renewal has no effect" {
+			s.ends[op.Key] = now + time.Duration(hold.Lease)*time.Millisecond
+		}
+	case FencedWrite:
+		alive = holds || s.bug == "the resource ignores the token"
+	}
+	return linearizability.Value(strconv.FormatBool(alive))
+}
+
+func TestHonestLeasesAndLocksPass(t *testing.T) {
+	for _, w := range []Workload{Leases, Locks} {
+		for seed := range uint64(4) {
+			if r := judged(t, w, timedHistory(t, w, "", seed)); r.Verdict != linearizability.Pass {
+				t.Errorf("%s, seed %d: %s: %s", w.Name, seed, r.Verdict, r.Reason)
+			}
+		}
+	}
+}
+
+func TestTheWorkloadsLeaseAndLockFindPlantedBugs(t *testing.T) {
+	for _, c := range []struct {
+		workload Workload
+		bug      string
+		want     linearizability.Pattern
+	}{
+		{Leases, "a refresh has no effect", "early-expiry"},
+		{Leases, "a refresh creates the key", "revived-lease"},
+		{Leases, "a key is forgotten", "late-expiry"},
+		{Locks, "a release ignores the token", "two-holders"},
+		{Locks, "a renewal ignores the token", "two-holders"},
+		{Locks, "a renewal has no effect", "early-expiry"},
+		{Locks, "the resource ignores the token", "unfenced-write"},
+	} {
+		if r := judged(t, c.workload, timedHistory(t, c.workload, c.bug, 1)); r.Violations[c.want] == 0 {
+			t.Errorf("seed 1: %s: the violations are %v, want %s", c.bug, r.Violations, c.want)
+		}
+	}
+}
+
+func TestALateReleaseFindsALockThatIgnoresTheTokenWithoutOptionalFunctions(t *testing.T) {
+	careless := func(op linearizability.Operation, before, after string, got *string) (string, *string) {
+		if l, _ := decode[lease](before); op.Kind == Release && op.Outcome != linearizability.Unknown {
+			return encode(lease{Token: l.Token}), got
+		}
+		return after, got
+	}
+	scripted(t, Locks, "two clients hold the lock", object{workload: Locks, change: careless}.run(t, 1000, 3, 1))
+}
+
+func TestEachRuleOfLeasesAndLocksHasASentence(t *testing.T) {
+	const grant, refresh, renew = "grant 2000", `refresh {"ttl":2000}`, `renew {"token":1,"lease":2500}`
+	for _, c := range []struct {
+		workload Workload
+		step     time.Duration
+		want     string
+		lines    []string
+	}{
+		{Leases, time.Second, "exists (#2 at n1) found x gone 995ms before the end of the 2s that grant 2000 ms (#1 at n1) had promised", []string{grant, "exists = false"}},
+		{Leases, time.Second, "that refresh (#2 at n1) had promised", []string{grant, refresh + " = true", refresh + " = false"}},
+		{Leases, time.Second, "", []string{grant, "?" + refresh, "exists = false"}},
+		{Leases, 3 * time.Second, "the end of the 5s", []string{grant + ` = {"ttl":5000}`, "exists = false"}},
+		{Leases, 3 * time.Second, "a lease came back", []string{grant, "exists = false", "exists = true"}},
+		{Leases, 3 * time.Second, "", []string{grant, refresh + " = false", "exists = true", "exists = false"}},
+		{Leases, 7 * time.Second, "all operations had succeeded for 12s", []string{grant, "exists = true", "exists = true", "exists = false"}},
+		{Leases, 7 * time.Second, "", []string{grant, "!exists", "exists = true", "exists = false"}},
+		{Locks, time.Second, "renew 1 (#2 at n1) confirmed that lease", []string{"acquire 1500 = 1", renew + " = true", "acquire 1000 = 2"}},
+		{Locks, time.Second, "", []string{"acquire 1500 = 1", "?" + renew, "acquire 1000 = 2"}},
+		{Locks, time.Second, "a holder lost its lock early", []string{"acquire 1500 = 1", "fenced-write 1 = false"}},
+		{Locks, time.Second, "", []string{"acquire 5000 = 1", "?release 1", "fenced-write 1 = false"}},
+		{Locks, time.Second, "two clients hold the lock", []string{`await {"lease":1000} = 1`, `+await {"lease":1000} = 2`}},
+		{Locks, time.Second, "", []string{`await {"lease":2} = 1`, `+acquire 1000 = 2`}},
+		{Locks, time.Second, "the resource accepted an old token", []string{"acquire 9 = 1", "acquire 9 = 2", "fenced-write 2 = true", "fenced-write 1 = true"}},
+	} {
+		scripted(t, c.workload, c.want, spread(script(c.lines...), c.step))
+	}
+}
+
+func TestChangedTimersExcuseAnEarlyEndButNoRevival(t *testing.T) {
+	for last, want := range map[string]linearizability.Verdict{"exists = false": linearizability.Pass, "exists = true": linearizability.Fail} {
+		h := linearizability.History{Header: linearizability.Header{Meta: map[string]string{"timers": "changed"}}, Operations: script("grant 2000", "exists = false", last)}
+		if r, err := judge.History(t.Context(), h, judge.Options{}); err != nil || r.Verdict != want {
+			t.Errorf("%s: the verdict is %s (%s) with the error %v, want %s", last, r.Verdict, r.Reason, err, want)
+		}
+	}
+}
