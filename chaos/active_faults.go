@@ -50,14 +50,47 @@ func (a *activeFaults) atWorst() (e fault.Effect) {
 	return e
 }
 
-// stoppedNodes returns the nodes that the faults in force may have stopped. It ignores the fault with the number `except`.
-func (a *activeFaults) stoppedNodes(except int) (nodes []string) {
-	for _, f := range a.now() {
-		if f.Number != except && f.Fault.Kind.Type().Impact.StopsProcess() {
+// past returns the faults that have ended, in the order of their ends.
+func (a *activeFaults) past() []fault.Record {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return slices.Clone(a.over)
+}
+
+// since returns the faults that are in force, or whose heal was not complete before a time, without the fault with the number `except`.
+func (a *activeFaults) since(at time.Duration, except int) []fault.Record {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	lately := slices.DeleteFunc(slices.Clone(a.over), func(f fault.Record) bool { return f.HealedAt <= at })
+	return slices.DeleteFunc(append(lately, a.inForce...), func(f fault.Record) bool { return f.Number == except })
+}
+
+// stoppedNodes returns the nodes that the faults may have stopped.
+func stoppedNodes(faults []fault.Record) (nodes []string) {
+	for _, f := range faults {
+		if f.Fault.Kind.Type().Impact.StopsProcess() {
 			nodes = fault.Union(nodes, f.Nodes)
 		}
 	}
 	return nodes
+}
+
+// hushes reports whether a fault can stop the traffic that another fault needs as evidence.
+func hushes(f fault.Record) bool {
+	e := f.AtWorst()
+	return f.Fault.Kind == fault.Idle || len(e.Down)+len(e.Cut) > 0
+}
+
+// disturbed reports whether a fault is in force that may prevent a recovery. It ignores the fault with the number `except`. A short delay of
+// links or disks prevents nothing, and often lasts for a whole run.
+func (a *activeFaults) disturbed(except int) bool {
+	return slices.ContainsFunc(a.now(), func(f fault.Record) bool {
+		return f.Number != except && (f.Fault.Kind != fault.Delay && f.Fault.Kind != fault.DiskSlow || hushes(f))
+	})
+}
+
+func (a *activeFaults) idle() bool {
+	return slices.ContainsFunc(a.now(), func(f fault.Record) bool { return f.Fault.Kind == fault.Idle })
 }
 
 // phase returns the name of the current phase: "fault 2+3" if the faults 2 and 3 are in force, or "after fault 3" if `last` is 3 and
@@ -86,10 +119,16 @@ func (a *activeFaults) change(i *fault.Injection, change func(*fault.Record)) {
 
 // end moves fault f from inForce to over, and wakes the new faults that wait for a target.
 func (a *activeFaults) end(f fault.Record) {
+	defer a.wake()
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.inForce = slices.DeleteFunc(a.inForce, func(o fault.Record) bool { return o.Number == f.Number })
 	a.over = append(a.over, f)
+}
+
+func (a *activeFaults) wake() {
+	a.mu.Lock()
+	defer a.mu.Unlock()
 	if a.ended != nil {
 		close(a.ended)
 		a.ended = nil

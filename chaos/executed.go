@@ -55,8 +55,9 @@ const ExecutedFile = "executed.txt"
 // nodes that joined later. Targets that depend on a known leader, such as `follower`, do not change, because another node may lead
 // in a replay. A comment on each line contains the original target, or the nodes that were hit.
 func Executed(planned schedule.Schedule, initial []string, faults []fault.Record, began, ended time.Duration) string {
-	s := schedule.Schedule{Seed: planned.Seed, Load: planned.Load}
+	s := schedule.Schedule{Seed: planned.Seed, Load: planned.Load, Workload: planned.Workload, Nodes: planned.Nodes}
 	var comments []string
+	var healed []time.Duration // for each event: when its heal began
 	faults = slices.Clone(faults)
 	slices.SortStableFunc(faults, func(a, b fault.Record) int { return int(a.From - b.From) })
 	for _, f := range faults {
@@ -64,6 +65,14 @@ func Executed(planned schedule.Schedule, initial []string, faults []fault.Record
 			continue
 		}
 		e := schedule.Event{When: schedule.At(rounded(f.From - began)), For: rounded(f.To - f.InForce), Fault: f.Fault}
+		if f.Brief && f.Number > 0 && f.Number <= len(planned.Events) {
+			e.For = planned.Events[f.Number-1].For // a longer time could make the replay wait for an election
+		}
+		for i, before := range s.Events {
+			if healed[i] <= f.From { // rounding must not make the two overlap
+				e.When.Time = max(e.When.Time, before.When.Time+before.For)
+			}
+		}
 		if f.Leader != "" && f.Number > 0 && f.Number <= len(planned.Events) && planned.Events[f.Number-1].Fault.Kind == f.Fault.Kind {
 			e.Fault.Params = planned.Events[f.Number-1].Fault.Params // keeps from=leader
 		}
@@ -75,7 +84,7 @@ func Executed(planned schedule.Schedule, initial []string, faults []fault.Record
 		if f.Leader != "" {
 			comment += fmt.Sprintf("; %s led in term %d", f.Leader, f.Term)
 		}
-		s.Events, comments = append(s.Events, e), append(comments, comment)
+		s.Events, comments, healed = append(s.Events, e), append(comments, comment), append(healed, f.To)
 		s.End = max(s.End, e.When.Time+e.For)
 	}
 	s.End = max(s.End, rounded(ended-began))

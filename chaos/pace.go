@@ -134,7 +134,7 @@ func Extension(p harness.Pace) time.Duration { return max(p.Election-usualElecti
 // says.
 func (p *run) faultDuration(t *scheduledFault) time.Duration {
 	impact := t.Fault.Kind.Type().Impact
-	if t.HitLeader && t.Quorum || impact.Cut != nil || impact.Nodes == fault.Paused {
+	if !t.Brief && (t.HitLeader && t.Quorum || impact.Cut != nil || impact.Nodes == fault.Paused) {
 		return t.event.For + Extension(p.pace.now())
 	}
 	return t.event.For
@@ -146,7 +146,7 @@ func (p *run) faultDuration(t *scheduledFault) time.Duration {
 func (p *run) awaitTakeover(ctx context.Context, t *scheduledFault) {
 	plannedEnd := p.recorder.Now()
 	majority := func() bool { return p.active.atWorst().Quorum(t.Members) }
-	if !majority() || !p.awaitElection(ctx, t.Record) || !t.Quorum {
+	if !majority() || !p.awaitElection(ctx, t.Record) || !t.Quorum || p.active.idle() {
 		return
 	}
 	limited, cancel := context.WithTimeout(ctx, p.patience().Leader)
@@ -154,7 +154,7 @@ func (p *run) awaitTakeover(ctx context.Context, t *scheduledFault) {
 	phase := p.active.phase(t.Number)
 	served := p.waitingForClients(phase, p.patience().Leader)
 	p.awaitCondition(limited, func() bool {
-		return p.active.phase(t.Number) != phase || p.servedIn(phase) || !majority()
+		return p.active.phase(t.Number) != phase || p.servedIn(phase) || !majority() || p.active.idle()
 	})
 	served()
 	if late := p.recorder.Now() - plannedEnd; late > slowerThanPlanned && majority() {
@@ -163,16 +163,18 @@ func (p *run) awaitTakeover(ctx context.Context, t *scheduledFault) {
 }
 
 // awaitRecovery waits after a heal until every node is ready, so that the next fault does not hit a cluster without a majority.
-func (p *run) awaitRecovery(ctx context.Context) {
-	alone := func() bool { return len(p.active.now()) <= 1 }
-	if !alone() {
-		return // the other faults in force may prevent the recovery
-	}
+// It gives up as soon as a new fault may prevent the recovery.
+func (p *run) awaitRecovery(ctx context.Context, number int) {
+	alone := func() bool { return !p.active.disturbed(number) }
 	limited, cancel := context.WithTimeout(ctx, p.pace.limit(&p.pace.recovery, max(usualElection, 3*p.pace.now().Recovery)))
 	defer cancel()
 	began := time.Now()
 	system := &startingSystem{System: p.System}
 	defer p.waiting("the nodes to recover", system.why)()
+	go func() {
+		p.awaitCondition(limited, func() bool { return !alone() })
+		cancel()
+	}()
 	err := harness.AwaitReady(limited, p.Cluster, system)
 	if took := time.Since(began); alone() && p.pace.measured(&p.pace.recovery, took, err == nil) {
 		p.say("the nodes needed %v to recover, so the lab raises its time limits", humanize.Duration(took))
@@ -182,11 +184,14 @@ func (p *run) awaitRecovery(ctx context.Context) {
 // awaitReadyForFault waits until no node says that the system must do something before it can tolerate another fault. It returns an error
 // if this takes longer than the nodes may need to agree after a heal.
 func (p *run) awaitReadyForFault(ctx context.Context, t *scheduledFault) error {
-	if p.monitor == nil || len(p.active.now()) > 0 {
+	if p.monitor == nil || t.Fault.Kind == fault.Idle || p.active.disturbed(t.Number) {
 		return nil
 	}
 	bound, said := p.patience().Converge, false
 	for began := time.Now(); ctx.Err() == nil; wait(ctx, 10*pollInterval) {
+		if t.prompt() && !said && !anyUnready(p.monitor.Observed()) { // a node that is starting could delay the next request
+			return nil
+		}
 		var unready []string
 		statuses, _, _ := harness.InspectAll(ctx, p.Cluster, p.System) // without an answer, the fault waits for a leader if it needs one
 		for node, status := range statuses {
@@ -206,6 +211,15 @@ func (p *run) awaitReadyForFault(ctx context.Context, t *scheduledFault) error {
 		}
 	}
 	return nil
+}
+
+func anyUnready(seen harness.Observed) bool {
+	for _, sample := range seen.Last {
+		if sample.Status != nil && sample.Status.Unready {
+			return true
+		}
+	}
+	return false
 }
 
 // servedIn reports whether each function of the workload, such as get or put, has succeeded at least once in a phase. A phase is

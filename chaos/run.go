@@ -95,7 +95,7 @@ func (p *run) startCluster(ctx context.Context) (err error) {
 
 // startLoad creates the files of the run, starts the monitor and the clients, and waits for the end of the warm-up.
 func (p *run) startLoad(ctx context.Context) (err error) {
-	if p.clients, err = harness.Prepare(p.System, p.freshKeys(), p.Keys); err != nil {
+	if p.clients, err = harness.Prepare(p.clientSystem(), p.freshKeys(), p.Keys); err != nil {
 		return err
 	}
 	header := linearizability.Header{Seed: int64(p.Schedule.Seed), Meta: map[string]string{
@@ -288,6 +288,7 @@ func (p *run) readLogs(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, p.bounds().Converge)
 	defer cancel()
 	logs, failed, err := harness.ReadLogs(ctx, p.Cluster, p.System)
+	p.unpadLogs(logs)
 	p.record.RaftLogs = logs
 	if errors.Is(err, harness.ErrUnsupported) {
 		p.record.NoRaftLogs = "the system does not report its Raft logs"

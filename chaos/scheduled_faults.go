@@ -19,17 +19,30 @@ import (
 
 type scheduledFault struct {
 	fault.Injection
-	event schedule.Event
-	begun chan struct{} // closed when the injection begins or the fault is skipped
-	at    time.Time     // time at which `begun` was closed
-	term  uint64        // the highest term before the injection
-	once  sync.Once
-	done  chan struct{} // closed when the fault is healed or skipped
-	ended time.Time     // time at which `done` was closed
+	event  schedule.Event
+	begun  chan struct{} // closed when the injection begins or the fault is skipped
+	moment               // at which `begun` was closed
+	hit    []string      // the targets, when `begun` is closed
+	once   sync.Once
+	done   chan struct{} // closed when the fault is healed or skipped
+	ended  time.Time     // time at which `done` was closed
+
+	before, after []*scheduledFault // the other lines of the schedule
+	restarted     bool              // the fault has started a process again; set before the fault ends
+	untriggered   string            // says that the fault began without its event, or is empty
 }
 
-func (t *scheduledFault) begin(term uint64) {
-	t.once.Do(func() { t.term, t.at = term, time.Now(); close(t.begun) })
+// moment is the state of a run from which triggers with `when` count.
+type moment struct {
+	at   time.Time
+	term uint64 // the highest term
+	past int    // number of faults that have ended
+}
+
+func (p *run) moment() moment { return moment{time.Now(), p.term(), len(p.active.past())} }
+
+func (t *scheduledFault) begin(now moment) {
+	t.once.Do(func() { t.moment, t.hit = now, t.Nodes; close(t.begun) })
 }
 
 const lastPhase = "after the last fault"
@@ -43,20 +56,23 @@ func (p *run) runSchedule(ctx context.Context) {
 	random := schedule.Random(p.Schedule.Seed, schedule.TargetStream)
 	for i, event := range p.Schedule.Events {
 		all = append(all, &scheduledFault{event: event, begun: make(chan struct{}), done: make(chan struct{}), Injection: fault.Injection{
-			Record:  fault.Record{Number: i + 1, Fault: event.Fault, Text: event.Fault.String()},
-			Cluster: p.Cluster, System: p.System, Front: p.front,
+			Record:  fault.Record{Number: i + 1, Fault: event.Fault, Text: event.Fault.String(), Brief: event.For < briefBelow},
+			Cluster: p.Cluster, System: p.System, Front: p.front, Load: p.load,
 			// Each fault has its own random numbers, so that its targets do not depend on earlier faults.
 			Random: schedule.Random(random.Uint64(), schedule.TargetStream),
 		}})
 	}
+	for i, t := range all {
+		t.before, t.after = all[:i], all[i+1:]
+	}
 	var running sync.WaitGroup
 	for i, t := range all {
 		running.Go(func() {
-			defer func() { t.ended = time.Now(); close(t.done) }()
-			defer func() { t.begin(p.term()) }()
+			defer func() { t.ended = time.Now(); close(t.done); p.active.wake() }()
+			defer func() { t.begin(p.moment()) }()
 			until := ending
-			if t.event.When.On == schedule.AtTime {
-				until = ctx // on a slow machine, this fault may begin after the planned end of the schedule
+			if bounded(t.event.When) {
+				until = ctx // this fault may begin after the planned end of the schedule
 			}
 			if p.awaitTrigger(until, all[:i], t) {
 				p.runFault(ctx, t)
@@ -91,94 +107,6 @@ func (p *run) awaitServed(ctx context.Context, phase string, timeout time.Durati
 
 func (p *run) completedOperations() uint64 { return uint64(p.load.Counts().Total.Operations) }
 
-// awaitTrigger waits for the trigger of fault t, and returns false if t cannot begin. If an earlier fault is late, awaitTrigger also
-// delays t, so that faults overlap only as planned.
-func (p *run) awaitTrigger(ctx context.Context, before []*scheduledFault, t *scheduledFault) bool {
-	term := p.term()
-	if n := len(before); t.event.When.On == schedule.WhenLeader && n > 0 {
-		if !closed(ctx, before[n-1].begun) {
-			return false
-		}
-		term = before[n-1].term
-	}
-	switch when := t.event.When; {
-	case when.On == schedule.AtTime:
-		wait(ctx, time.Until(p.start.Add(when.Time)))
-	case when.On != schedule.AtOps && p.monitor == nil:
-		p.skip(t, fmt.Errorf("%w: %s: the system does not report its state", schedule.ErrSchedule, when))
-		return false
-	default:
-		p.awaitCondition(ctx, func() bool { return p.triggered(when, term) })
-	}
-	for _, other := range before {
-		if !t.follows(ctx, other) {
-			return false
-		}
-	}
-	return ctx.Err() == nil
-}
-
-// The function follows waits until t is due: if the earlier fault `other` began late, t begins later too, so that the planned time
-// between the two faults does not change. The function returns false if ctx ends first.
-func (t *scheduledFault) follows(ctx context.Context, other *scheduledFault) bool {
-	later := t.event.When.Time - other.event.When.Time
-	first, since := other.begun, &other.at
-	switch {
-	case t.event.When.On != schedule.AtTime || other.event.When.On != schedule.AtTime || later < 0:
-		return true
-	case later >= other.event.For:
-		first, since, later = other.done, &other.ended, later-other.event.For // keep the planned time from the end of `other` to the start of t
-	}
-	if !closed(ctx, first) {
-		return false
-	}
-	wait(ctx, time.Until(since.Add(later)))
-	return ctx.Err() == nil
-}
-
-func closed(ctx context.Context, c <-chan struct{}) bool {
-	select {
-	case <-c:
-		return true
-	case <-ctx.Done():
-		return false
-	}
-}
-
-func (p *run) term() uint64 {
-	if p.monitor == nil {
-		return 0
-	}
-	term, _ := highest(p.monitor.Observed())
-	return term
-}
-
-// triggered reports whether the condition of a trigger is met. The trigger `when leader` needs an election with a higher term
-// than `before`.
-func (p *run) triggered(t schedule.Trigger, before uint64) bool {
-	if t.On == schedule.AtOps {
-		return p.completedOperations()-p.opsBefore >= t.N
-	}
-	seen := p.monitor.Observed()
-	if t.On == schedule.WhenLeader {
-		return slices.ContainsFunc(seen.Elections, func(e harness.Election) bool { return e.Term > before && (t.Node == "" || e.Node == t.Node) })
-	}
-	term, commit := highest(seen)
-	return t.On == schedule.AtTerm && term >= t.N || t.On == schedule.AtCommit && commit >= t.N
-}
-
-func highest(seen harness.Observed) (term, commit uint64) {
-	for _, sample := range seen.Last {
-		if sample.Status != nil {
-			term, commit = max(term, sample.Status.Term), max(commit, sample.Status.Commit)
-		}
-	}
-	for _, e := range seen.Elections {
-		term = max(term, e.Term)
-	}
-	return term, commit
-}
-
 func (p *run) runFault(ctx context.Context, t *scheduledFault) {
 	if err := p.awaitTarget(ctx, t); err != nil {
 		p.skip(t, err)
@@ -198,10 +126,14 @@ func (p *run) awaitTarget(ctx context.Context, t *scheduledFault) error {
 	if err := p.awaitReadyForFault(ctx, t); err != nil {
 		return err
 	}
+	var previous []string
+	if t.Fault.Target.NeedsPrevious() {
+		previous = t.previousNodes(ctx)
+	}
 	for waited := false; ; waited = true {
 		end := p.active.nextEnd()
 		v, err := p.view(ctx, t)
-		if err == nil {
+		if v.Previous = previous; err == nil {
 			err = p.active.activate(v, &t.Injection)
 		}
 		if !errors.Is(err, errNotNow) {
@@ -232,8 +164,16 @@ func (p *run) view(ctx context.Context, t *scheduledFault) (fault.View, error) {
 	if p.monitor == nil {
 		return v, nil
 	}
+	from := fault.Target(t.Fault.Params["from"])
+	needsLeader := t.Fault.Target.NeedsLeader() || from.NeedsLeader()
+	// A prompt fault does not wait for a leader, unless it asks the leader to do something.
+	if !needsLeader && t.Fault.Kind.Type().Impact.Members == fault.Unchanged && t.Fault.Kind != fault.Transfer && (t.prompt() || t.Fault.Kind == fault.Idle) {
+		t.Leader, t.Term = lastLeader(p.monitor.Observed(), v.Members)
+		v.Leader = t.Leader
+		return v, nil
+	}
 	others, timeout := len(p.active.now()) > 0, p.electionMax()
-	if others && !t.Fault.Target.NeedsLeader() {
+	if others && !needsLeader {
 		timeout = besideTimeout
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
@@ -266,8 +206,9 @@ func skipped(why error) fault.Evidence {
 // inject injects one fault, heals it, and checks its evidence. If ctx ends, inject heals the fault at once.
 func (p *run) inject(ctx context.Context, t *scheduledFault) {
 	uncancelled := context.WithoutCancel(ctx)
-	t.Seen.HeldBefore = p.active.stoppedNodes(t.Number)
+	preparing := p.recorder.Now()
 	prepared := t.Prepare(uncancelled)
+	t.Seen.HeldBefore = stoppedNodes(p.active.since(preparing, t.Number))
 	if err := p.writeJournal(t, fault.Intent, prepared); err != nil {
 		t.Evidence = skipped(err) // without a journal entry, `raftlab clean` could not report the fault after a crash of the lab
 		return
@@ -275,7 +216,7 @@ func (p *run) inject(ctx context.Context, t *scheduledFault) {
 	if t.Fault.MayRestart() {
 		p.checkStarts(&t.Injection)
 	}
-	t.begin(p.term())
+	t.begin(p.moment())
 	p.active.change(&t.Injection, func(f *fault.Record) { f.From = p.recorder.Now() })
 	p.say("fault #%d %s: %s%s", t.Number, t.Name(), strings.Join(t.Nodes, " "), verdict.LeaderBefore(t.Record))
 	injected := t.Inject(uncancelled)
@@ -291,7 +232,9 @@ func (p *run) inject(ctx context.Context, t *scheduledFault) {
 			p.writeJournal(t, fault.Applied, t.Observe(uncancelled))
 			p.active.combine(&t.Injection, p.monitor == nil)
 		}
-		p.awaitTakeover(ctx, t)
+		if !t.Brief {
+			p.awaitTakeover(ctx, t)
+		}
 	}
 	observed := t.Observe(uncancelled)
 	p.active.change(&t.Injection, func(f *fault.Record) { f.To = p.recorder.Now() })
@@ -310,19 +253,31 @@ func (p *run) inject(ctx context.Context, t *scheduledFault) {
 	if t.Fault.MayRestart() {
 		p.active.recordStarts(t.Seen.After)
 	}
-	t.Seen.HeldAfter = p.active.stoppedNodes(t.Number)
+	t.Seen.HeldAfter = stoppedNodes(p.active.since(t.To, t.Number))
+	t.restarted = healed == nil && restarted(&t.Injection)
 	p.writeJournal(t, fault.Healed, healed)
-	if healed == nil {
-		p.awaitRecovery(ctx)
+	if t.Unsettled = t.awaited() || p.active.disturbed(t.Number); healed == nil && !t.Unsettled {
+		p.awaitRecovery(ctx, t.Number)
+		t.Unsettled = p.active.disturbed(t.Number)
 	}
 	if healed != nil && t.HealsAlone() {
 		p.active.mu.Lock()
 		p.active.unhealed = append(p.active.unhealed, fmt.Sprintf("fault #%d (%s) may still be in force: %s", t.Number, t.Fault, humanize.Error(healed)))
 		p.active.mu.Unlock()
 	}
-	t.Verify()
+	t.Seen.Hushed = slices.ContainsFunc(p.active.since(t.From-burstGap, t.Number), hushes)
+	if t.Verify(); t.untriggered != "" {
+		t.Evidence.Says += "; " + t.untriggered
+	}
 	p.writeJournal(t, fault.Observed, observed)
 	p.say("healed #%d %s; %s: %s", t.Number, t.Name(), t.Evidence.Outcome.Word(), t.Evidence.Says)
+}
+
+// restarted reports whether a fault that has been healed has started a process.
+func restarted(i *fault.Injection) bool {
+	return i.Fault.MayRestart() && slices.ContainsFunc(i.Nodes, func(node string) bool {
+		return i.Seen.During[node].State == harness.Exited || i.Fault.Kind.Type().Impact.Nodes == fault.Restarting
+	})
 }
 
 // awaitElection waits for the election that follows a fault at the leader, and returns false if no node was elected. For other
@@ -341,7 +296,7 @@ func (p *run) awaitElection(ctx context.Context, f fault.Record) bool {
 		next = slices.IndexFunc(seen, func(e harness.Election) bool { return e.Term > f.Term })
 		return next >= 0 || !p.active.electionDue(f)
 	})
-	alone := len(p.active.now()) == 1 && f.Quorum && !f.Fault.Kind.Type().Impact.Later // such a fault begins some time before the leader ends, so it cannot measure an election
+	alone := !p.active.disturbed(f.Number) && f.Quorum && !f.Fault.Kind.Type().Impact.Later // such a fault begins some time before the leader ends, so it cannot measure an election
 	if next >= 0 {
 		if took := seen[next].At - f.From; alone && p.pace.measured(&p.pace.election, took, true) {
 			p.say("the election took %v, so the lab extends the faults and the timeouts", humanize.Duration(took))

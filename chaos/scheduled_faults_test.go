@@ -125,7 +125,7 @@ func TestADelayedInjectionAlsoDelaysAnOverlappingInjection(t *testing.T) {
 			came <- time.Now()
 		}
 	}()
-	first.begin(0)
+	first.begin(moment{at: time.Now()})
 	if got := (<-came).Sub(first.at); got < later {
 		t.Errorf("the second fault began %v after the first, want at least %v", got, later)
 	}

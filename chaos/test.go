@@ -27,22 +27,24 @@ import (
 // Test configures a run. Only the field System is required.
 type Test struct {
 	System   harness.System
-	Workload workload.Workload // what clients do, and the checkers; default workload.Registers
+	Workload workload.Workload // what clients do, and the checkers; default Schedule.Workload, or workload.Registers
 	// Schedule lists the faults with their times. The default is the scenario "default". If the system does not
 	// implement harness.Inspector, it is "each-node", or "any-node" if the backend cannot cut links. If Schedule.Seed is zero, the default scenario gets a random seed.
 	Schedule schedule.Schedule
 	Backend  harness.Backend // starts the cluster; default process.Backend{}
-	Nodes    int             // default 5
+	Nodes    int             // default Schedule.Nodes, or 5
 	// Cluster is a cluster that already runs. If it is nil, Backend starts a cluster. Run closes the cluster in both cases.
 	Cluster harness.Cluster
 
-	// The defaults of the next four fields are the values in Schedule.Load or, if these are zero, in schedule.DefaultLoad.
+	// The defaults of the next five fields are the values in Schedule.Load or, if these are zero, in schedule.DefaultLoad.
 	Clients int
 	Keys    int
 	Rate    float64 // operations per second over all clients
 	// AtLeader is the number of clients that query only the leader. See schedule.Load.
 	AtLeader int
-	WarmUp   time.Duration // default 2 s
+	// ValueSize is the number of bytes to which clients pad the values of registers, at most 1 MiB. See schedule.Load.
+	ValueSize int
+	WarmUp    time.Duration // default 2 s
 	// StartTimeout limits the start of the cluster, and then again the wait until every node is ready. The default is 60 s, or
 	// three times the recovery time in Pace if that is longer.
 	StartTimeout time.Duration
@@ -129,14 +131,16 @@ func (t *Test) prepare(ctx context.Context) (lock *scratch.Dir, err error) {
 	if t.System == nil {
 		return nil, errors.New("chaos: Test.System is missing: set it to an adapter, such as httpkv.System")
 	}
-	load := schedule.Load{Clients: t.Clients, Keys: t.Keys, Rate: t.Rate}.Or(t.Schedule.Load).Or(schedule.DefaultLoad)
+	load := schedule.Load{Clients: t.Clients, Keys: t.Keys, Rate: t.Rate, ValueSize: t.ValueSize}.Or(t.Schedule.Load).Or(schedule.DefaultLoad)
 	load.AtLeader = cmp.Or(t.AtLeader, t.Schedule.Load.AtLeaderOf(load.Clients))
-	t.Clients, t.Keys, t.Rate, t.AtLeader = load.Clients, load.Keys, load.Rate, load.AtLeader
-	t.Nodes, t.WarmUp = cmp.Or(t.Nodes, 5), cmp.Or(t.WarmUp, 2*time.Second)
+	t.Clients, t.Keys, t.Rate, t.AtLeader, t.ValueSize = load.Clients, load.Keys, load.Rate, load.AtLeader, load.ValueSize
+	t.Nodes, t.WarmUp = cmp.Or(t.Nodes, t.Schedule.Nodes, 5), cmp.Or(t.WarmUp, 2*time.Second)
 	t.StartTimeout = cmp.Or(t.StartTimeout, max(time.Minute, 3*newPace(t.Pace, t.System).now().Recovery))
 	t.Scenario, t.Out = cmp.Or(t.Scenario, t.System.Name()), cmp.Or(t.Out, "runs")
 	if t.Workload.New == nil {
-		t.Workload = workload.Registers
+		if t.Workload, err = workload.Find(cmp.Or(t.Schedule.Workload, workload.Registers.Name)); err != nil {
+			return nil, fmt.Errorf("%w: %w", schedule.ErrSchedule, err)
+		}
 	}
 	if t.Began.IsZero() {
 		t.Began = time.Now()
@@ -155,6 +159,7 @@ func (t *Test) prepare(ctx context.Context) (lock *scratch.Dir, err error) {
 		t.Schedule, _ = scenario.Schedule(cmp.Or(t.Schedule.Seed, rand.Uint64N(1e6)), t.Cluster, t.System)
 	}
 	t.Schedule.Load = load
+	t.describeInSchedule()
 	if err := t.Schedule.Validate(); err != nil {
 		return nil, err
 	}
@@ -170,6 +175,17 @@ func (t *Test) prepare(ctx context.Context) (lock *scratch.Dir, err error) {
 		return nil, fmt.Errorf("chaos: %w", err)
 	}
 	return lock, nil
+}
+
+// describeInSchedule corrects the lines `workload` and `nodes` if the test overrides them, so that executed.txt repeats this run.
+func (t *Test) describeInSchedule() {
+	if t.Schedule.Nodes != 0 {
+		t.Schedule.Nodes = t.Nodes
+	}
+	if t.Schedule.Workload != "" {
+		builtIn, _ := workload.Find(t.Workload.Name) // without a name if the workload is the user's
+		t.Schedule.Workload = builtIn.Name
+	}
 }
 
 // defaultScenario returns the name of a scenario whose faults certainly hit the leader, if the backend can inject them.
@@ -196,6 +212,9 @@ func (t *Test) checkOptions() error {
 		notNegative("Bounds.Leader", t.Bounds.Leader), notNegative("Bounds.Client", t.Bounds.Client), notNegative("Bounds.Converge", t.Bounds.Converge), notNegative("Bounds.Terms", t.Bounds.Terms),
 	); err != nil {
 		return err
+	}
+	if t.ValueSize < 0 || t.ValueSize > valueSizeMax {
+		return fmt.Errorf("%w: ValueSize is %d; it must be from 0 to %d", harness.ErrOption, t.ValueSize, valueSizeMax)
 	}
 	if t.AtLeader > t.Clients {
 		return fmt.Errorf("%w: AtLeader is %d, but there are only %d clients", harness.ErrOption, t.AtLeader, t.Clients)

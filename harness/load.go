@@ -8,7 +8,6 @@ import (
 	"maps"
 	"math/rand/v2"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -67,6 +66,7 @@ type Load struct {
 	tally   *tally
 	homes   clientAssignment
 	read    atomic.Pointer[readKeys] // nil before the first call of ReadFirst
+	idle    idleness
 
 	stopping context.Context // ends when Stop is called, or when the context of StartLoad ends
 	stop     context.CancelFunc
@@ -140,7 +140,8 @@ type worker struct {
 	id      int
 	node    string
 	rand    *rand.Rand
-	clients map[string]Client // by node
+	clients map[string]Client         // by node
+	written linearizability.Operation // the last operation that was no read
 }
 
 // FailsOver reports whether a client fails over to the next node. The parameter `clients` is the number of clients of the load.
@@ -238,9 +239,17 @@ func (w *worker) run(ctx context.Context) error {
 }
 
 func (w *worker) once(ctx context.Context) error {
+	if idle, reads := w.load.idle.leaveOut(); idle && reads {
+		return w.readWritten(ctx)
+	} else if idle {
+		return nil
+	}
 	op, ok := w.load.config.Generator.Next(w.rand, w.id)
 	if !ok {
 		return nil
+	}
+	if op.Kind != linearizability.Get && op.Kind != workload.Read {
+		w.written = op
 	}
 	w.choose()
 	read, err := w.readFirst(ctx, op)
@@ -369,30 +378,4 @@ func (w *worker) pause() bool {
 	case <-time.After(repeatPause):
 		return true
 	}
-}
-
-// clientAssignment distributes the clients of a load evenly over the nodes, even after nodes were added or dropped.
-// Clients that fail over and clients that stay at their node are distributed separately, so that each node gets clients
-// of both types.
-type clientAssignment struct {
-	mu sync.Mutex
-	of map[int]string
-}
-
-// find returns the node of a client. The client keeps its node, unless the node was dropped or another node has fewer
-// clients.
-func (h *clientAssignment) find(client int, members []string) string {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	count := map[string]int{} // number of other clients of the same type, by node
-	for other, node := range h.of {
-		if other != client && other%2 == client%2 {
-			count[node]++
-		}
-	}
-	fewest := slices.MinFunc(members, func(a, b string) int { return count[a] - count[b] })
-	if now := h.of[client]; !slices.Contains(members, now) || count[now] > count[fewest] {
-		h.of[client] = fewest
-	}
-	return h.of[client]
 }

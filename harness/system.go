@@ -187,6 +187,8 @@ type Status struct {
 	Applied uint64   `json:"applied"`
 	Hash    string   `json:"hash,omitempty"` // hash of the state at the index Applied; nodes with equal Applied must have equal hashes
 	Voters  []string `json:"voters,omitempty"`
+	// Snapshot is the index of the node's latest snapshot, or zero if the node has none or does not report it.
+	Snapshot uint64 `json:"snapshot,omitempty"`
 	// Unready means that the system must do something before it can tolerate another fault, for example find a new synchronous
 	// standby. The lab then waits with the next fault.
 	Unready bool `json:"unready,omitempty"`

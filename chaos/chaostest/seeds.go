@@ -2,6 +2,7 @@ package chaostest
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -47,7 +48,11 @@ func replaceSchedule(test *chaos.Test) error {
 	if test.Schedule, err = schedule.ParseSchedule(file); err != nil {
 		return fmt.Errorf("%s=%s: %w", ScheduleVariable, path, err)
 	}
-	test.Clients, test.Keys, test.Rate, test.AtLeader = 0, 0, 0, 0
+	test.Clients, test.Keys, test.Rate, test.AtLeader, test.ValueSize = 0, 0, 0, 0, 0
+	test.Nodes = cmp.Or(test.Schedule.Nodes, test.Nodes)
+	if name := test.Schedule.Workload; name != "" && name != test.Workload.Name {
+		test.Workload.New = nil
+	}
 	return nil
 }
 

@@ -191,7 +191,7 @@ func (b *changedClock) verify(f *Findings, node string, change harness.ClockChan
 func verifyRate(f *Findings, node string, want float64, changed, during harness.ClockReading) {
 	rate, ok := clockRate(changed, during)
 	if !ok {
-		f.Require(false, "the fault was too short to measure the speed of the clock of %s", node)
+		f.Met(false, "the fault was too short to measure the speed of the clock of %s", node)
 		return
 	}
 	f.Require(rate > want*0.8 && rate < want*1.25, "the clock of %s ran at %.2f times the real speed, not at %.2f", node, rate, want)

@@ -184,20 +184,20 @@ func (b *brokenDisk) Verify(i *Injection, f *Findings) {
 			begun, seen := b.begun[node]
 			// A node that removes the incomplete record of a refused write frees a few pages.
 			f.Require(seen && begun.Room < before.Room/100, "the disk of %s was not full: %d bytes were free during the fault, and %d before it", node, begun.Room, before.Room)
-			f.Require(during.Refused > before.Refused, "the disk of %s refused no call", node)
+			f.Met(during.Refused > before.Refused, "the disk of %s refused no call", node)
 			f.Require(after.Room > 0, "the disk of %s is still full after the heal", node)
 			f.Say("%s had %d bytes free; its disk refused %s", node, begun.Room, humanize.Count(int(during.Refused-before.Refused), "call"))
 		case DiskFull:
-			f.Require(during.Refused > before.Refused, "the disk of %s refused no call", node)
+			f.Met(during.Refused > before.Refused, "the disk of %s refused no call", node)
 			f.Say("the disk of %s refused %s", node, humanize.Count(int(during.Refused-before.Refused), "call"))
 		case DiskHang:
-			f.Require(during.HeldNow > 0, "no fsync of %s was waiting at the end of the fault", node)
+			f.Met(during.HeldNow > 0, "no fsync of %s was waiting at the end of the fault", node)
 			f.Say("%s waited %v for an fsync", node, humanize.Duration(time.Duration(during.HeldMost)))
 		case DiskSlow:
-			f.Require(during.Held > before.Held, "no fsync of %s was delayed", node)
+			f.Met(during.Held > before.Held, "no fsync of %s was delayed", node)
 			f.Say("%s of %s delayed", humanize.Count(int(during.Held-before.Held), "fsync"), node)
 		case DiskError:
-			f.Require(during.Failed > before.Failed, "no disk call of %s failed", node)
+			f.Met(during.Failed > before.Failed, "no disk call of %s failed", node)
 			f.Say("%s of %s failed", humanize.Count(int(during.Failed-before.Failed), "disk call"), node)
 			if p := i.Seen.During[node]; p.State == harness.Exited {
 				f.Say("the node ended with exit code %d", p.Exit)

@@ -150,11 +150,6 @@ const (
 	Text     Unit = "text"     // any text without spaces
 )
 
-var byteUnits = []struct {
-	suffix string
-	bytes  uint64
-}{{"GiB", 1 << 30}, {"MiB", 1 << 20}, {"KiB", 1 << 10}, {"B", 1}, {"", 1}}
-
 // parse returns the value in two forms: as the number that Fault.Value returns, and as text for a schedule.
 func (p Param) parse(text string) (value float64, canonical string, err error) {
 	value, canonical, ok := p.read(text)
@@ -194,24 +189,13 @@ func (p Param) read(text string) (value float64, canonical string, ok bool) {
 		v, err := strconv.ParseFloat(text, 64)
 		return v, strconv.FormatFloat(v, 'f', -1, 64), err == nil && v > 0 && v < 1e9
 	case Bytes:
-		for _, u := range byteUnits {
-			if number, found := strings.CutSuffix(text, u.suffix); found {
-				v, err := strconv.ParseUint(number, 10, 32)
-				return float64(v * u.bytes), formatBytes(v * u.bytes), err == nil
-			}
-		}
+		v, ok := humanize.ParseSize(text)
+		return float64(v), formatBytes(v), ok
 	}
 	return 0, text, slices.Contains(p.Words, text)
 }
 
-func formatBytes(v uint64) string {
-	for _, u := range byteUnits {
-		if v >= u.bytes && v%u.bytes == 0 && u.suffix != "" {
-			return fmt.Sprint(v/u.bytes) + u.suffix
-		}
-	}
-	return "0B"
-}
+func formatBytes(v uint64) string { return humanize.Size(v) }
 
 // Word returns a parameter as text, or its default. Word panics if the fault type does not have the parameter.
 func (f Fault) Word(name string) string {

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"slices"
 	"strings"
 	"time"
 
@@ -45,6 +44,10 @@ type Record struct {
 	Quorum    bool     `json:"quorum"`               // a majority could still elect a leader after the fault had begun
 	HitLeader bool     `json:"hit_leader,omitempty"` // the leader lost its majority when the fault began, so an election must follow
 	Evidence  Evidence `json:"evidence"`
+	// Brief means that the fault was planned to end before a store can react. The lab then waits for no election and no client.
+	Brief bool `json:"brief,omitempty"`
+	// Unsettled means that the lab did not wait for the nodes to recover after the heal, because other faults were in force or due.
+	Unsettled bool `json:"unsettled,omitempty"`
 }
 
 // SetEffects computes the effects of the fault. It uses Services, so set this field first. The parameter `others` is the effect of all other faults in force.
@@ -80,6 +83,7 @@ type Injection struct {
 	Cluster harness.Cluster
 	System  harness.System
 	Front   *proxy.Clients // the proxy between clients and nodes; nil if no fault in the schedule needs it
+	Load    *harness.Load  // the clients; nil if the fault is injected by hand
 	Random  *rand.Rand     // seeded with the seed of the run and the number of the fault
 	Seen    Observations
 
@@ -169,6 +173,9 @@ func (i *Injection) Verify() Evidence {
 	if i.Leader == "" && i.Fault.Target.NeedsLeader() {
 		f.Say("the leader is not known, so faults with the target %s hit all nodes in turn", i.Fault.Target)
 	}
+	if short := i.Brief && i.Fault.Kind != PowerCut; !short && !i.Seen.Hushed { // the effect of a power cut does not depend on its length
+		f.missing, f.unmet = append(f.missing, f.unmet...), nil
+	}
 	i.Evidence = f.evidence()
 	return i.Evidence
 }
@@ -232,140 +239,4 @@ func pass(ctx context.Context, d time.Duration) {
 	case <-time.After(d):
 	case <-ctx.Done():
 	}
-}
-
-// Outcome says whether a fault took effect.
-type Outcome string
-
-const (
-	Verified      Outcome = "installed"     // the fault took effect and was healed
-	Skipped       Outcome = "skipped"       // the fault did not take effect
-	Indeterminate Outcome = "indeterminate" // the lab cannot tell whether the fault took effect
-)
-
-// Word returns the outcome as reports show it, such as "verified".
-func (o Outcome) Word() string {
-	switch o {
-	case Verified:
-		return "verified"
-	case Indeterminate:
-		return "not proven"
-	}
-	return string(o)
-}
-
-// Evidence shows whether a fault took effect. The check `every fault proven` gives the verdict UNKNOWN unless every fault has the
-// outcome Verified.
-type Evidence struct {
-	Outcome Outcome  `json:"outcome"`
-	Says    string   `json:"says,omitempty"`    // what was observed, or what is missing
-	Missing []string `json:"missing,omitempty"` // the reasons why the outcome is not Verified
-	Dropped uint64   `json:"dropped,omitempty"` // how many packets this fault dropped, or chunks of bytes if a proxy dropped them
-	Waits   bool     `json:"waits,omitempty"`   // the changed clock made nodes wait too long or too briefly; a clock that is really wrong would not
-}
-
-// Observations are the process states that every fault needs as evidence. The process states come from the kernel or the
-// container engine, never from a node. The Action of the fault stores all other readings, such as packet counters.
-type Observations struct {
-	Relayed               bool // the nodes connect to each other through a proxy of the lab
-	Before, During, After map[string]harness.Probe
-	// HeldBefore lists the nodes that may already be stopped by another fault when this fault begins. HeldAfter lists the nodes that
-	// may still be stopped by another fault when the heal of this fault is complete.
-	HeldBefore, HeldAfter []string
-	Gone                  []string // nodes that were removed from the cluster during the fault
-	ApplyError, HealError string
-	Unsupported           bool // the backend or the system does not support this fault
-}
-
-// DropUnit names what the cluster counts when a cut link drops traffic, for example "packets".
-func DropUnit(c harness.Cluster) string { return dropUnit(harness.Relayed(c)) }
-
-func dropUnit(relayed bool) string {
-	if relayed { // the proxy of the lab knows no packets
-		return "chunks of bytes and connections"
-	}
-	return "packets"
-}
-
-// Probe reads the process state of each node. If one node fails, Probe continues with the next node.
-func Probe(ctx context.Context, c harness.Cluster, nodes []string) (map[string]harness.Probe, error) {
-	read := make(map[string]harness.Probe, len(nodes))
-	return read, each(nodes, "probe", func(node string) error {
-		p, err := c.Probe(ctx, node)
-		if err == nil {
-			read[node] = p
-		}
-		return err
-	})
-}
-
-// Findings collects the observations of Verify, and the evidence that is missing.
-type Findings struct {
-	missing []string
-	skipped []string
-	seen    []string
-	dropped uint64
-	waits   bool
-}
-
-// Require records missing evidence if ok is false.
-func (f *Findings) Require(ok bool, format string, args ...any) {
-	if !ok {
-		f.missing = append(f.missing, fmt.Sprintf(format, args...))
-	}
-}
-
-// Skip records a reason why the lab counts the fault as skipped.
-func (f *Findings) Skip(format string, args ...any) {
-	f.skipped = append(f.skipped, fmt.Sprintf(format, args...))
-}
-
-// Say records an observation.
-func (f *Findings) Say(format string, args ...any) {
-	f.seen = append(f.seen, fmt.Sprintf(format, args...))
-}
-
-func (f *Findings) Dropped(n uint64) { f.dropped += n }
-
-// checkTargets requires that the injection and the heal returned no error. It also requires that each target ran before the fault
-// and runs after the heal, unless another fault has stopped the target.
-func checkTargets(nodes []string, o Observations) *Findings {
-	f := &Findings{}
-	for _, node := range nodes {
-		before, probed := o.Before[node]
-		f.Require(probed, "%s could not be probed before the fault", node)
-		if probed && before.State != harness.Running && !slices.Contains(o.HeldBefore, node) {
-			f.Skip("the process of %s was not running before the fault (state: %s)", node, before.State)
-		}
-		if slices.Contains(o.Gone, node) {
-			continue // the process ended when the node was removed
-		}
-		after, probed := o.After[node]
-		f.Require(probed, "%s could not be probed after the fault", node)
-		f.Require(!probed || after.State == harness.Running || slices.Contains(o.HeldAfter, node), "the process of %s was not running after the heal (state: %s)", node, after.State)
-	}
-	if o.Unsupported {
-		f.Skip("%s", o.ApplyError)
-		return f
-	}
-	f.Require(o.ApplyError == "", "injection failed: %s", o.ApplyError)
-	f.Require(o.HealError == "", "heal failed: %s", o.HealError)
-	return f
-}
-
-func (f *Findings) evidence() Evidence {
-	e := Evidence{Outcome: Verified, Says: strings.Join(f.seen, ", "), Dropped: f.dropped, Waits: f.waits}
-	switch {
-	case len(f.skipped) > 0:
-		e.Outcome, e.Missing = Skipped, f.skipped
-	case len(f.missing) > 0:
-		e.Outcome, e.Missing = Indeterminate, f.missing
-	}
-	if e.Outcome != Verified {
-		e.Says = strings.Join(e.Missing, "; ")
-	}
-	if e.Outcome == Indeterminate && len(f.seen) > 0 {
-		e.Says += "; observed: " + strings.Join(f.seen, ", ")
-	}
-	return e
 }

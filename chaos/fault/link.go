@@ -190,7 +190,7 @@ func (l *link) Verify(i *Injection, f *Findings) {
 		sum = sum.Add(passed)
 	}
 	f.Require(len(l.links) > 0 && len(without) == 0, "no rule that disturbs packets was found for %s", arrows(without))
-	f.Require(sum.Packets > 0, "no packets were sent on the links of the targets")
+	f.Met(sum.Packets > 0, "no packets were sent on the links of the targets")
 	f.Require(len(l.left) == 0, "%s still disturbed after the heal", humanize.Count(len(l.left), "link"))
 	asked := l.shape(i.Fault)
 	var did []string
@@ -198,7 +198,7 @@ func (l *link) Verify(i *Injection, f *Findings) {
 		if asked == 0 {
 			return
 		}
-		f.Require(of > 0, "no packets were %s", name)
+		f.Met(of > 0, "no packets were %s", name)
 		f.Require(float64(sum.Packets)*asked < expectedMin || float64(of) > float64(sum.Packets)*asked/2 || name == "reordered",
 			"only %s of %s packets were %s, not %.0f%%", humanize.Thousands(of), humanize.Thousands(sum.Packets), name, 100*asked)
 		did = append(did, fmt.Sprintf("%s %s", humanize.Thousands(of), name))
@@ -207,11 +207,11 @@ func (l *link) Verify(i *Injection, f *Findings) {
 	share("duplicated", asked.Duplicate, sum.Duplicated)
 	share("reordered", asked.Reorder, sum.Reordered)
 	if asked.Reset > 0 {
-		f.Require(sum.Reset > 0, "no connection was reset")
+		f.Met(sum.Reset > 0, "no connection was reset")
 		did = append(did, fmt.Sprintf("%s reset", humanize.Count(int(sum.Reset), "connection")))
 	}
 	if asked.EndAfter > 0 {
-		f.Require(sum.Ended > 0, "no connection carried %s in one direction, so none ended", formatBytes(asked.EndAfter))
+		f.Met(sum.Ended > 0, "no connection carried %s in one direction, so none ended", formatBytes(asked.EndAfter))
 		did = append(did, fmt.Sprintf("%s ended after %s", humanize.Count(int(sum.Ended), "connection"), formatBytes(asked.EndAfter)))
 	}
 	mean := time.Duration(0)

@@ -107,11 +107,11 @@ func (p *partition) Verify(i *Injection, f *Findings) {
 		for _, node := range i.Nodes {
 			dropping, silent := p.droppedPairs(node)
 			besideLeader := node != i.Leader && slices.Contains(i.Nodes, i.Leader)
-			f.Require(dropping > 0 || besideLeader, "the rules between %s and %s dropped nothing", node, others(node, silent))
+			f.Met(dropping > 0 || besideLeader, "the rules between %s and %s dropped nothing", node, others(node, silent))
 		}
 	} else {
 		dropping, silent := p.droppedPairs("")
-		f.Require(dropping > len(silent), "the rules for %s dropped nothing", arrows(silent))
+		f.Met(dropping > len(silent), "the rules for %s dropped nothing", arrows(silent))
 	}
 	f.Require(len(p.left) == 0, "%s not removed by the heal", humanize.Count(len(p.left), "rule"))
 	f.Dropped(total)

@@ -75,6 +75,6 @@ func (p *powerCut) Verify(i *Injection, f *Findings) {
 		}
 	}
 	// If the fault hits several nodes, only one of them must lose data: while no fsync returns, a store may write to only some nodes.
-	f.Require(!counted || lostBytes > 0, "no disk lost a written byte: all writes were fsynced")
-	f.Require(i.Fault.Word("keep") == "none" || torn, "no write was torn: no disk kept an unsynced sector")
+	f.Met(!counted || lostBytes > 0, "no disk lost a written byte: all writes were fsynced")
+	f.Met(i.Fault.Word("keep") == "none" || torn, "no write was torn: no disk kept an unsynced sector")
 }

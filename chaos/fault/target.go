@@ -27,10 +27,13 @@ const (
 	// LeaderMinority selects only the leader.
 	LeaderMinority Target = "leader-minority"
 	All            Target = "all" // all nodes
+
+	Same  Target = "same"  // the nodes that the previous fault of the schedule hit; Idle does not count
+	Other Target = "other" // a random node that the previous fault did not hit
 )
 
 // Targets lists the target words, which select nodes by their role or at random.
-var Targets = []Target{One, Minority, Half, Majority, Leader, Follower, LeaderMinority, All}
+var Targets = []Target{One, Minority, Half, Majority, Leader, Follower, LeaderMinority, All, Same, Other}
 
 // ErrTarget is wrapped by every error about a target.
 var ErrTarget = errors.New("target")
@@ -76,6 +79,8 @@ type View struct {
 	Hits map[string]int
 	// Machines contains the machine of each member if the new fault turns off whole machines. Otherwise Machines is nil.
 	Machines map[string]string
+	// Previous contains the nodes that the previous fault of the schedule hit.
+	Previous []string
 }
 
 // WithNeighbors adds the members that run on the machines of the given nodes, because the fault ends these members too.
@@ -118,7 +123,14 @@ func (t Target) Resolve(v View, rng *rand.Rand) ([]string, error) {
 		}
 		return inOrder(v.Members, free[:count]), nil
 	}
+	if t.NeedsPrevious() && len(v.Previous) == 0 {
+		return nil, fmt.Errorf("%w %s needs an earlier fault in the same schedule", ErrTarget, t)
+	}
 	switch t {
+	case Same:
+		return Target(strings.Join(v.Previous, ",")).Resolve(v, rng)
+	case Other:
+		return pick(t, Except(free, v.Previous), 1, rng)
 	case One:
 		return pick(t, free, 1, rng)
 	case Minority:
@@ -213,6 +225,9 @@ func tooFew(t Target, free []string) error {
 }
 
 func inOrder(members, chosen []string) []string { return Except(members, Except(members, chosen)) }
+
+// NeedsPrevious reports whether Resolve must know the nodes of the previous fault.
+func (t Target) NeedsPrevious() bool { return t == Same || t == Other }
 
 // NeedsLeader reports whether Resolve must know the leader.
 func (t Target) NeedsLeader() bool { return t == Leader || t == Follower || t == LeaderMinority }

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+
+	"raftlab/chaos/internal/humanize"
 )
 
 // Load describes the clients. Some bugs show only under high load, or only if clients continue to query an isolated leader.
@@ -15,6 +17,9 @@ type Load struct {
 	// AtLeader is the number of clients that query only the leader. While a fault affects the leader, they continue to query
 	// this node, even after the election of another leader.
 	AtLeader int `json:"at_leader"`
+	// ValueSize is the number of bytes to which clients pad the values that they write into registers. The history contains the values
+	// without the padding. Zero means no padding.
+	ValueSize int `json:"value_size,omitempty"`
 }
 
 var DefaultLoad = Load{Clients: 10, Keys: 10, Rate: 100}
@@ -23,6 +28,7 @@ var DefaultLoad = Load{Clients: 10, Keys: 10, Rate: 100}
 func (l Load) Or(other Load) Load {
 	l.Clients, l.Keys = cmp.Or(l.Clients, other.Clients), cmp.Or(l.Keys, other.Keys)
 	l.Rate, l.AtLeader = cmp.Or(l.Rate, other.Rate), cmp.Or(l.AtLeader, other.AtLeader)
+	l.ValueSize = cmp.Or(l.ValueSize, other.ValueSize)
 	return l
 }
 
@@ -42,6 +48,9 @@ func (l Load) String() string {
 			text += " " + field.name + "=" + strconv.FormatFloat(field.value, 'f', -1, 64)
 		}
 	}
+	if l.ValueSize != 0 {
+		text += " value-size=" + humanize.Size(uint64(l.ValueSize))
+	}
 	return text
 }
 
@@ -57,9 +66,12 @@ func parseLoad(words []string) (l Load, err error) {
 		} else if name == "rate" {
 			l.Rate, err = strconv.ParseFloat(text, 64)
 			valid = err == nil && l.Rate > 0
+		} else if name == "value-size" {
+			size, ok := humanize.ParseSize(text)
+			l.ValueSize, valid = int(size), ok && size > 0
 		}
 		if !valid {
-			return l, fmt.Errorf("%q is not a part of a load such as `load clients=32 keys=16 rate=600 at-leader=20`", word)
+			return l, fmt.Errorf("%q is not a part of a load such as `load clients=32 keys=16 rate=600 at-leader=20 value-size=4KiB`", word)
 		}
 	}
 	return l, nil

@@ -15,6 +15,7 @@ import (
 
 	"raftlab/chaos/fault"
 	"raftlab/harness/plaintext"
+	"raftlab/harness/workload"
 )
 
 // Schedule is a list of faults with their triggers. String formats a schedule as text, and ParseSchedule parses this text.
@@ -27,13 +28,17 @@ import (
 //	end 15s
 //
 // Times and numbers of operations count from the end of the warm-up. Faults may overlap. The seed determines the faults and their
-// targets, but not the timing inside the nodes. The line `load` is optional. Without a line `seed`, ParseSchedule chooses a random seed.
+// targets, but not the timing inside the nodes. The lines `load`, `workload` and `nodes` are optional.
+// Without a line `seed`, ParseSchedule chooses a random seed.
 type Schedule struct {
 	Seed   uint64 // also determines which node a target such as `follower` selects
 	Load   Load   // zero fields get the values of DefaultLoad
 	Events []Event
+	// Workload is the name of one of workload.All, and Nodes is the size of the cluster. If they are not zero, they are the defaults of a run.
+	Workload string
+	Nodes    int
 	// End is the planned end of the schedule. On a slow machine, a fault with a planned time may begin after End. A fault that
-	// waits for an event, such as an election, never begins after End.
+	// waits without a limit for something that the system does, such as an election, never begins after End.
 	End time.Duration
 
 	composed bool // the faults were drawn at random, so FittedTo may leave some out
@@ -56,6 +61,12 @@ func (s Schedule) String() string { return s.Commented(nil) }
 func (s Schedule) Commented(comments []string) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "seed %d\n", s.Seed)
+	if s.Nodes != 0 {
+		fmt.Fprintln(&b, "nodes", s.Nodes)
+	}
+	if s.Workload != "" {
+		fmt.Fprintln(&b, "workload", s.Workload)
+	}
 	if s.Load != (Load{}) {
 		fmt.Fprintln(&b, s.Load)
 	}
@@ -85,12 +96,17 @@ func (s Schedule) Validate() error {
 	return nil
 }
 
-// Quiet returns the planned time without faults at the end.
-func (s Schedule) Quiet() time.Duration { return s.End - lastEnd(s.Events) }
+// Quiet returns the planned time without faults at the end. If faults with `when` may last until End, it is a second at most.
+func (s Schedule) Quiet() time.Duration {
+	return max(s.End-plannedEnd(s.Events), min(s.End-lastEnd(s.Events), time.Second))
+}
 
 func (e Event) validate(before []Event) error {
-	if err := e.Fault.Validate(); err != nil {
+	if err := cmp.Or(e.Fault.Validate(), e.When.validate(before)); err != nil {
 		return err
+	}
+	if e.Fault.Target.NeedsPrevious() && !slices.ContainsFunc(before, func(e Event) bool { return e.Fault.Kind != fault.Idle }) {
+		return fmt.Errorf("the target %s needs an earlier fault", e.Fault.Target)
 	}
 	if e.For <= 0 {
 		return errors.New("the duration must be longer than 0s")
@@ -124,28 +140,33 @@ func (s Schedule) Fits(members []string, services ...string) error {
 	if len(members) == 0 {
 		return fmt.Errorf("%w: the cluster has no nodes", ErrSchedule)
 	}
+	var previous []string
 	for i, e := range s.Events {
-		if err := s.fits(e.Fault, members, services); err != nil {
+		nodes, err := s.fits(e.Fault, members, services, previous)
+		if err != nil {
 			return fmt.Errorf("%w: event %d (%s): %w", ErrSchedule, i+1, e, err)
+		}
+		if e.Fault.Kind != fault.Idle {
+			previous = nodes
 		}
 	}
 	return nil
 }
 
-// fits returns nil if the fault is possible under at least one leader, because any node may lead when the fault begins.
-func (s Schedule) fits(f fault.Fault, members, services []string) (first error) {
+// fits returns possible targets if the fault is possible under at least one leader, because any node may lead when the fault begins.
+func (s Schedule) fits(f fault.Fault, members, services, previous []string) (_ []string, first error) {
 	random := Random(s.Seed, TargetStream)
 	for _, leader := range members {
-		aimed, nodes, err := f.Aim(fault.View{Members: members, Services: services, Leader: leader}, random)
+		aimed, nodes, err := f.Aim(fault.View{Members: members, Services: services, Leader: leader, Previous: previous}, random)
 		if err == nil {
 			err = aimed.Fits(nodes, members, services...)
 		}
 		if err == nil {
-			return nil
+			return nodes, nil
 		}
 		first = cmp.Or(first, err)
 	}
-	return first
+	return nil, first
 }
 
 // FittedTo returns a schedule of random faults without those that are impossible in a cluster with these members, such as a ring of three
@@ -156,7 +177,7 @@ func (s Schedule) FittedTo(members []string, services ...string) (fitted Schedul
 	}
 	fitted = s
 	fitted.Events = slices.DeleteFunc(slices.Clone(s.Events), func(e Event) bool {
-		err := s.fits(e.Fault, members, services)
+		_, err := s.fits(e.Fault, members, services, members[:min(1, len(members))])
 		if err != nil {
 			cannot = fault.Union(cannot, []string{fmt.Sprintf("%s: %v", e.Fault, err)})
 		}
@@ -189,7 +210,7 @@ func ParseSchedule(r io.Reader) (Schedule, error) {
 			continue
 		}
 		words[0] = strings.ToLower(words[0])
-		if (words[0] == "seed" || words[0] == "load" || words[0] == "end") && seen[words[0]] > 0 {
+		if words[0] != "at" && words[0] != "when" && seen[words[0]] > 0 {
 			return s, fmt.Errorf("%w: line %d: line %d already sets the %s", ErrSchedule, number, seen[words[0]], words[0])
 		}
 		seen[words[0]] = number
@@ -215,6 +236,13 @@ func (s *Schedule) parseLine(words []string) (err error) {
 		}
 	case words[0] == "load" && len(words) > 1:
 		s.Load, err = parseLoad(words[1:])
+	case words[0] == "workload" && len(words) == 2:
+		s.Workload = words[1]
+		_, err = workload.Find(s.Workload)
+	case words[0] == "nodes" && len(words) == 2:
+		if s.Nodes, err = strconv.Atoi(words[1]); err != nil || s.Nodes < 1 || s.Nodes > 99 {
+			return fmt.Errorf("nodes %q is not a whole number from 1 to 99", words[1])
+		}
 	case words[0] == "end" && len(words) == 2:
 		s.End, err = offset(words[1])
 	case words[0] == "at" || words[0] == "when":
@@ -271,67 +299,4 @@ func (s Schedule) BreaksDisks() bool {
 // Upgrades reports whether the schedule changes the build of a node.
 func (s Schedule) Upgrades() bool {
 	return slices.ContainsFunc(s.Events, func(e Event) bool { return e.Fault.Kind == fault.Upgrade })
-}
-
-// Trigger is the condition for the start of an event: a time, or a state of the cluster or of the clients.
-type Trigger struct {
-	On   Signal
-	Time time.Duration // for AtTime: time since the end of the warm-up
-	N    uint64        // for AtOps, AtCommit and AtTerm: the number to reach
-	Node string        // for WhenLeader: the new leader; if empty, any node
-}
-
-type Signal string
-
-const (
-	AtTime     Signal = ""       // at 2.1s
-	AtOps      Signal = "ops"    // at ops 500: 500 operations have ended since the warm-up
-	AtCommit   Signal = "commit" // at commit 1200: a node reports this commit index
-	AtTerm     Signal = "term"   // at term 4: a node reports this term or a later one
-	WhenLeader Signal = "leader" // when leader: after the first election since the start of the previous event
-)
-
-const triggerForms = "at 2s, at ops 500, at commit 1200, at term 4, when leader, when leader n2"
-
-// At returns a trigger that starts a fault at the time d after the end of the warm-up.
-func At(d time.Duration) Trigger { return Trigger{Time: d} }
-
-func (t Trigger) String() string {
-	switch t.On {
-	case AtTime:
-		return fmt.Sprintf("at %v", t.Time)
-	case WhenLeader:
-		return strings.TrimSpace("when leader " + t.Node)
-	}
-	return fmt.Sprintf("at %s %d", t.On, t.N)
-}
-
-// parseTrigger parses the trigger at the start of a line, and returns the remaining words.
-func parseTrigger(line []string) (t Trigger, rest []string, err error) {
-	bad := fmt.Errorf("%q does not begin with a trigger, such as %s", strings.Join(line, " "), triggerForms)
-	if len(line) < 2 {
-		return t, nil, bad
-	}
-	switch {
-	case line[0] == "at" && (line[1] == string(AtOps) || line[1] == string(AtCommit) || line[1] == string(AtTerm)):
-		if len(line) < 3 {
-			return t, nil, bad
-		}
-		t.On = Signal(line[1])
-		if t.N, err = strconv.ParseUint(line[2], 10, 63); err != nil || t.N == 0 {
-			return t, nil, fmt.Errorf("at %s %q: want a whole number above 0", line[1], line[2])
-		}
-		return t, line[3:], nil
-	case line[0] == "at":
-		t.Time, err = offset(line[1])
-		return t, line[2:], err
-	case line[0] == "when" && line[1] == string(WhenLeader):
-		t.On = WhenLeader
-		if len(line) > 2 && fault.NodeName.MatchString(line[2]) {
-			t.Node = line[2]
-			return t, line[3:], nil
-		}
-		return t, line[2:], nil
-	}
-	return t, nil, bad
 }

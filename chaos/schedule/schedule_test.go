@@ -3,6 +3,7 @@ package schedule
 import (
 	"errors"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -17,7 +18,7 @@ import (
 // anyFault returns a random fault. It sets a random selection of the parameters to their default values.
 func anyFault(t *rapid.T) fault.Fault {
 	faultType := rapid.SampledFrom(fault.Types()).Draw(t, "type")
-	text := string(faultType.Kind) + " " + string(rapid.SampledFrom(append([]fault.Target{"n1", "n2,n5"}, fault.Targets...)).Draw(t, "target"))
+	text := string(faultType.Kind) + " " + string(rapid.SampledFrom(slices.DeleteFunc(append([]fault.Target{"n1", "n2,n5"}, fault.Targets...), fault.Target.NeedsPrevious)).Draw(t, "target"))
 	for _, p := range faultType.Params {
 		if p.Default != "" && rapid.Bool().Draw(t, p.Name) {
 			text += " " + p.Name + "=" + p.Default
@@ -33,7 +34,7 @@ func anyFault(t *rapid.T) fault.Fault {
 func anyTrigger(t *rapid.T, at time.Duration) Trigger {
 	n := rapid.Uint64Range(1, 1e6).Draw(t, "n")
 	return rapid.SampledFrom([]Trigger{At(at), {On: AtOps, N: n}, {On: AtCommit, N: n}, {On: AtTerm, N: n}, {On: WhenLeader},
-		{On: WhenLeader, Node: "n2"}}).Draw(t, "trigger")
+		{On: WhenLeader, Node: "n2", After: time.Millisecond}, {On: WhenSnapshot}, {On: WhenRestart, After: time.Second, Within: time.Minute}, {On: WhenHeal, Within: 1}}).Draw(t, "trigger")
 }
 
 func TestAPrintedScheduleParsesToTheSameSchedule(t *testing.T) {
@@ -42,7 +43,9 @@ func TestAPrintedScheduleParsesToTheSameSchedule(t *testing.T) {
 		s.Load = Load{
 			Clients: rapid.IntRange(0, 200).Draw(t, "clients"), Keys: rapid.IntRange(0, 1000).Draw(t, "keys"),
 			Rate: rapid.Float64Range(0, 1e5).Draw(t, "rate"), AtLeader: rapid.IntRange(0, 200).Draw(t, "at leader"),
+			ValueSize: rapid.IntRange(0, 1<<20).Draw(t, "value size"),
 		}
+		s.Nodes, s.Workload = rapid.IntRange(0, 9).Draw(t, "nodes"), rapid.SampledFrom([]string{"", "lists"}).Draw(t, "workload")
 		for range rapid.IntRange(1, 6).Draw(t, "events") {
 			at := s.End + time.Duration(rapid.Int64Range(0, 1e10).Draw(t, "gap"))
 			lasts := time.Duration(rapid.Int64Range(1, 1e10).Draw(t, "for"))

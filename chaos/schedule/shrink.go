@@ -156,7 +156,7 @@ func withoutFaults(c Candidate) (smaller []Candidate) {
 func (c Candidate) withEvents(events []Event) Candidate {
 	quiet := c.Schedule.Quiet()
 	c.Schedule.Events = slices.Clone(events)
-	c.Schedule.End = lastEnd(events) + quiet
+	c.Schedule.End = plannedEnd(events) + quiet
 	return c
 }
 
@@ -171,7 +171,9 @@ func lastEnd(events []Event) (last time.Duration) {
 
 func withoutNodesOrClients(c Candidate) (smaller []Candidate) {
 	for n := 3; n < c.Nodes; n++ {
-		smaller = append(smaller, Candidate{c.Schedule, n, c.Clients})
+		fewer := Candidate{c.Schedule, n, c.Clients}
+		fewer.Schedule.Nodes = min(fewer.Schedule.Nodes, n)
+		smaller = append(smaller, fewer)
 	}
 	for _, n := range []int{c.Clients / 4, c.Clients / 2, c.Clients * 3 / 4} {
 		if n > 0 && n < c.Clients {

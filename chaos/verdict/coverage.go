@@ -35,23 +35,28 @@ type coverage struct {
 // If the system does not report its leader, the faults that target the leader must have hit every node.
 //
 // Faults that left no majority are exempt, because no store can serve clients then. So are faults during which clients could not reach
-// the leader, and no other node served them. If all faults are exempt, clients must have
+// the leader, and no other node served them, and faults that gave the store no time. If all faults are exempt, clients must have
 // completed operations of each kind before the first fault and after the last one.
 func (j *judge) checkCoverage() Check {
 	load := harness.LoadByReturn(j.History.Operations)
 	v := &coverage{judge: j, load: load, calm: withoutFault(j.Faults, load), reads: j.readTimes(load), inForce: timeline(j.Faults, inForce)}
 	v.missing = append(neverInjected(j.Planned, j.Faults), missedLeader(j.Faults)...)
 	spans, reached := timeline(j.Faults, injected), timeline(j.Faults, unreached)
-	resent := timeline(j.Faults, backingOff)
-	var cutOff []string
+	resent, worst := timeline(j.Faults, backingOff), timeline(j.Faults, atWorst)
+	var cutOff, hurried []string
 	for _, f := range j.Faults {
 		switch {
-		case f.Evidence.Outcome != fault.Verified: // faultsProven reports this fault
+		case f.Evidence.Outcome != fault.Verified, isIdle(f): // faultsProven reports a fault without evidence
 		case !couldServe(f, spans), !couldServe(f, resent) && v.unserved(f) != "":
 			v.exempt = append(v.exempt, fmt.Sprintf("#%d (%s)", f.Number, f.Name()))
 		case !couldServe(f, reached) && v.unserved(f) != "":
 			cutOff = append(cutOff, fmt.Sprintf("#%d (%s)", f.Number, f.Name()))
 		default:
+			tried := *v
+			if len(tried.lacks(f)) > 0 && j.hurried(f, worst) {
+				hurried = append(hurried, fmt.Sprintf("#%d", f.Number))
+				continue
+			}
 			for _, text := range v.lacks(f) {
 				v.missing = append(v.missing, fmt.Sprintf("%s during fault #%d (%s)", text, f.Number, f.Name()))
 			}
@@ -70,6 +75,9 @@ func (j *judge) checkCoverage() Check {
 	}
 	if len(cutOff) > 0 {
 		c.Looked += fmt.Sprintf("; exempt because clients could not reach the leader: %s", strings.Join(cutOff, ", "))
+	}
+	if len(hurried) > 0 {
+		c.Looked += fmt.Sprintf("; exempt because they were brief, or other faults interfered: %s", strings.Join(hurried, ", "))
 	}
 	if v.faults == 0 && len(j.Faults) > 0 {
 		looked, absent := aroundFaults(j.Functions, j.Faults, load)

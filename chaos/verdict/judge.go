@@ -113,7 +113,7 @@ func (j *judge) checkAll(ctx context.Context) {
 		if j.calmRun() {
 			return Check{Verdict: Nothing, Looked: "the schedule has no faults"}
 		}
-		return faultsProven(j.Faults)
+		return proven(j.Faults)
 	})
 	j.add("coverage", func() Check { return j.checkCoverage() })
 	j.add(availabilityCheck, func() Check { return j.checkAvailability() })

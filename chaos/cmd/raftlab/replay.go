@@ -61,7 +61,7 @@ func readFormer(dir string) (former, error) {
 
 // plan returns a run with the settings of `f`, but with the schedule in the file `schedule`.
 func (f former) plan(schedule string, nodes, clients int, out string) (*launch.Plan, error) {
-	r := launch.Request{Settings: f.settings, ExactAtLeader: true, ScheduleFile: schedule, Out: out, Reused: true}
+	r := launch.Request{Settings: f.settings, ExactAtLeader: true, ExactNodes: true, ScheduleFile: schedule, Out: out, Reused: true}
 	r.Nodes, r.Clients, r.AtLeader = nodes, clients, min(r.AtLeader, clients)
 	if r.Mutant != "" { // build raftd with the bug again, because the binary or image of the earlier run may be deleted
 		r.Binary, r.Image = "", ""

@@ -83,6 +83,13 @@ func (p *Plan) words() []string {
 	standard := map[string]string{ // the defaults that depend on the scenario, the backend or the system
 		"clients": fmt.Sprint(load.Clients), "keys": fmt.Sprint(load.Keys), "rate": fmt.Sprint(load.Rate), "at-leader": fmt.Sprint(load.AtLeaderOf(p.Clients)),
 	}
+	standard["value-size"] = (*size)(&load.ValueSize).String()
+	if p.Schedule.Workload != "" {
+		standard["workload"] = p.Schedule.Workload
+	}
+	if p.Schedule.Nodes != 0 {
+		standard["nodes"] = fmt.Sprint(p.Schedule.Nodes)
+	}
 	run := NewFlags()
 	run.Request = p.Request
 	run.Seed = fmt.Sprint(p.Schedule.Seed)

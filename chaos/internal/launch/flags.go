@@ -2,11 +2,13 @@ package launch
 
 import (
 	"cmp"
+	"errors"
 	"strings"
 	"time"
 
 	"github.com/spf13/pflag"
 
+	"raftlab/chaos/internal/humanize"
 	"raftlab/harness/workload"
 )
 
@@ -77,6 +79,7 @@ func (f *Flags) registerClients(s *pflag.FlagSet) {
 	s.IntVar(&f.Keys, "keys", 0, "number of keys that the clients use at the same time (default 10)")
 	s.Float64Var(&f.Rate, "rate", 0, "operations per second of all clients together (default 100)")
 	s.IntVar(&f.AtLeader, "at-leader", 0, "number of clients that send every operation to the leader, even while it is isolated or paused (default: depends on the scenario)")
+	s.Var((*size)(&f.ValueSize), "value-size", "pad the values that clients write into registers to this size, such as 4KiB; the history contains them without the padding")
 }
 
 func (f *Flags) registerRepeats(s *pflag.FlagSet) {
@@ -123,6 +126,7 @@ func (f Flags) Plan() (*Plan, error) {
 		return nil, err
 	}
 	f.ExactAtLeader = f.given("at-leader")
+	f.ExactWorkload, f.ExactNodes = f.given("workload"), f.given("nodes")
 	return Resolve(f.Request)
 }
 
@@ -166,6 +170,26 @@ func (f *Flags) checkParallel(b backend) error {
 	if f.Parallel > 1 && b.owner() != "" {
 		return usage("--parallel %d is not possible, because all runs use the same nodes; use --parallel 1", f.Parallel)
 	}
+	return nil
+}
+
+// size is a flag for a number of bytes.
+type size int
+
+func (s *size) String() string {
+	if *s == 0 {
+		return "0"
+	}
+	return humanize.Size(uint64(*s))
+}
+func (*size) Type() string { return "size" }
+
+func (s *size) Set(text string) error {
+	bytes, ok := humanize.ParseSize(text)
+	if !ok {
+		return errors.New("not a size such as 4KiB")
+	}
+	*s = size(bytes)
 	return nil
 }
 

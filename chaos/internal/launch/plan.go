@@ -71,7 +71,7 @@ func Resolve(r Request) (*Plan, error) {
 
 func (p *Plan) checkRanges() error {
 	return cmp.Or(p.checkLoad(func(string) bool { return true }), Within("at-leader", p.AtLeader, 0, p.Clients),
-		Within("terms-max", p.Bounds.Terms, 0, CountMax), Within("port", p.Port, 0, 65535))
+		Within("value-size", p.ValueSize, 0, 1<<20), Within("terms-max", p.Bounds.Terms, 0, CountMax), Within("port", p.Port, 0, 65535))
 }
 
 func (p *Plan) findWorkload() (err error) {

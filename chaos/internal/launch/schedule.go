@@ -33,6 +33,13 @@ func (p *Plan) readSchedule() error {
 func (p *Plan) completeLoad() {
 	load := p.standardLoad()
 	p.Clients, p.Keys, p.Rate = cmp.Or(p.Clients, load.Clients), cmp.Or(p.Keys, load.Keys), cmp.Or(p.Rate, load.Rate)
+	p.ValueSize = cmp.Or(p.ValueSize, load.ValueSize)
+	if !p.ExactWorkload {
+		p.Workload = cmp.Or(p.Schedule.Workload, p.Workload)
+	}
+	if !p.ExactNodes && p.Nodes != 0 { // zero if the nodes belong to the user
+		p.Nodes = cmp.Or(p.Schedule.Nodes, p.Nodes)
+	}
 	if p.AtLeader == 0 && !p.ExactAtLeader {
 		p.AtLeader = load.AtLeaderOf(p.Clients)
 	}
@@ -73,7 +80,13 @@ func (p *Plan) standardLoad() schedule.Load {
 // override.
 func (p *Plan) LoadedSchedule() schedule.Schedule {
 	s := p.Schedule
-	s.Load = schedule.Load{Clients: p.Clients, Keys: p.Keys, Rate: p.Rate, AtLeader: p.AtLeader}
+	s.Load = schedule.Load{Clients: p.Clients, Keys: p.Keys, Rate: p.Rate, AtLeader: p.AtLeader, ValueSize: p.ValueSize}
+	if s.Workload != "" {
+		s.Workload = p.Workload
+	}
+	if s.Nodes != 0 {
+		s.Nodes = p.Nodes
+	}
 	return s
 }
 

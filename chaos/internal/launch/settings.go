@@ -16,10 +16,11 @@ type Settings struct {
 	Level     string  `json:"level,omitempty"` // isolation level that the system promises; empty: strict-serializable
 	Backend   string  `json:"backend"`
 	Nodes     int     `json:"nodes"`
-	Clients   int     `json:"clients"` // zero in this and the next three fields: the load of the schedule
+	Clients   int     `json:"clients"` // zero in this and the next four fields: the load of the schedule
 	Keys      int     `json:"keys"`
 	Rate      float64 `json:"rate"`
 	AtLeader  int     `json:"at_leader"`
+	ValueSize int     `json:"value_size,omitempty"`
 	Image     string  `json:"image,omitempty"`
 	Binary    string  `json:"binary,omitempty"`
 	OldImage  string  `json:"image-old,omitempty"`
@@ -61,6 +62,8 @@ func (s *Settings) Read(options map[string]any) error {
 type Request struct {
 	Settings
 	ExactAtLeader bool // Settings.AtLeader counts even if it is zero
+	// Without the next fields, the lines `workload` and `nodes` of ScheduleFile replace the values in Settings.
+	ExactWorkload, ExactNodes bool
 
 	// The schedule comes from Faults, or else from ScheduleFile, or else from Scenario.
 	Faults       string

@@ -127,11 +127,12 @@ func (s *LeaderSystem) Inspect(ctx context.Context, endpoint string) (status har
 		return status, errors.New(cmp.Or(result.Error, "the outcome was "+string(result.Outcome)))
 	}
 	var reported struct {
-		Role    string
-		Term    *uint64
-		Ready   *bool
-		Applied number
-		Hash    json.RawMessage
+		Role     string
+		Term     *uint64
+		Ready    *bool
+		Applied  number
+		Snapshot number
+		Hash     json.RawMessage
 	}
 	if result.Got != nil {
 		err = json.Unmarshal([]byte(*result.Got), &reported)
@@ -140,6 +141,7 @@ func (s *LeaderSystem) Inspect(ctx context.Context, endpoint string) (status har
 		return status, fmt.Errorf(`the client program did not answer %s with a value such as {"role":"leader","term":7}`, Status)
 	}
 	status = harness.Status{Role: reported.Role, Term: *reported.Term, Applied: uint64(reported.Applied), Unready: reported.Ready != nil && !*reported.Ready}
+	status.Snapshot = uint64(reported.Snapshot)
 	if hash := fromJSON(reported.Hash); hash != nil {
 		status.Hash = *hash
 	}

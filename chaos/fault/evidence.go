@@ -1,0 +1,162 @@
+package fault
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"raftlab/harness"
+)
+
+// Outcome says whether a fault took effect.
+type Outcome string
+
+const (
+	Verified      Outcome = "installed"     // the fault took effect and was healed
+	Skipped       Outcome = "skipped"       // the fault did not take effect
+	Indeterminate Outcome = "indeterminate" // the lab cannot tell whether the fault took effect
+	// Unmet means that the fault was in place and was healed, but met no packet or call. Only a brief fault can have this outcome, or one
+	// during which other faults stopped nodes, links or clients.
+	Unmet Outcome = "unmet"
+)
+
+// Word returns the outcome as reports show it, such as "verified".
+func (o Outcome) Word() string {
+	switch o {
+	case Verified:
+		return "verified"
+	case Indeterminate:
+		return "not proven"
+	case Unmet:
+		return "no effect seen"
+	}
+	return string(o)
+}
+
+// Evidence shows whether a fault took effect. The check `every fault proven` gives the verdict UNKNOWN unless every fault has the
+// outcome Verified or Unmet, and at least one is Verified.
+type Evidence struct {
+	Outcome Outcome  `json:"outcome"`
+	Says    string   `json:"says,omitempty"`    // what was observed, or what is missing
+	Missing []string `json:"missing,omitempty"` // the reasons why the outcome is not Verified
+	Dropped uint64   `json:"dropped,omitempty"` // how many packets this fault dropped, or chunks of bytes if a proxy dropped them
+	Waits   bool     `json:"waits,omitempty"`   // the changed clock made nodes wait too long or too briefly; a clock that is really wrong would not
+}
+
+// Observations are the process states that every fault needs as evidence. The process states come from the kernel or the
+// container engine, never from a node. The Action of the fault stores all other readings, such as packet counters.
+type Observations struct {
+	Relayed               bool // the nodes connect to each other through a proxy of the lab
+	Before, During, After map[string]harness.Probe
+	// HeldBefore lists the nodes that may already be stopped by another fault when this fault begins. HeldAfter lists the nodes that
+	// may still be stopped by another fault when the heal of this fault is complete.
+	HeldBefore, HeldAfter []string
+	Gone                  []string // nodes that were removed from the cluster during the fault
+	ApplyError, HealError string
+	Unsupported           bool // the backend or the system does not support this fault
+	Hushed                bool // other faults have stopped nodes, links or clients during this fault, or just before it
+}
+
+// DropUnit names what the cluster counts when a cut link drops traffic, for example "packets".
+func DropUnit(c harness.Cluster) string { return dropUnit(harness.Relayed(c)) }
+
+func dropUnit(relayed bool) string {
+	if relayed { // the proxy of the lab knows no packets
+		return "chunks of bytes and connections"
+	}
+	return "packets"
+}
+
+// Probe reads the process state of each node. If one node fails, Probe continues with the next node.
+func Probe(ctx context.Context, c harness.Cluster, nodes []string) (map[string]harness.Probe, error) {
+	read := make(map[string]harness.Probe, len(nodes))
+	return read, each(nodes, "probe", func(node string) error {
+		p, err := c.Probe(ctx, node)
+		if err == nil {
+			read[node] = p
+		}
+		return err
+	})
+}
+
+// Findings collects the observations of Verify, and the evidence that is missing.
+type Findings struct {
+	missing []string
+	unmet   []string
+	skipped []string
+	seen    []string
+	dropped uint64
+	waits   bool
+}
+
+// Require records missing evidence if ok is false.
+func (f *Findings) Require(ok bool, format string, args ...any) {
+	if !ok {
+		f.missing = append(f.missing, fmt.Sprintf(format, args...))
+	}
+}
+
+// Met is like Require, for evidence that needs traffic, such as a dropped packet or a refused call: see Unmet.
+func (f *Findings) Met(ok bool, format string, args ...any) {
+	if !ok {
+		f.unmet = append(f.unmet, fmt.Sprintf(format, args...))
+	}
+}
+
+// Skip records a reason why the lab counts the fault as skipped.
+func (f *Findings) Skip(format string, args ...any) {
+	f.skipped = append(f.skipped, fmt.Sprintf(format, args...))
+}
+
+// Say records an observation.
+func (f *Findings) Say(format string, args ...any) {
+	f.seen = append(f.seen, fmt.Sprintf(format, args...))
+}
+
+func (f *Findings) Dropped(n uint64) { f.dropped += n }
+
+// checkTargets requires that the injection and the heal returned no error. It also requires that each target ran before the fault
+// and runs after the heal, unless another fault has stopped the target.
+func checkTargets(nodes []string, o Observations) *Findings {
+	f := &Findings{}
+	for _, node := range nodes {
+		before, probed := o.Before[node]
+		f.Require(probed, "%s could not be probed before the fault", node)
+		if probed && before.State != harness.Running && !slices.Contains(o.HeldBefore, node) {
+			f.Skip("the process of %s was not running before the fault (state: %s)", node, before.State)
+		}
+		if slices.Contains(o.Gone, node) {
+			continue // the process ended when the node was removed
+		}
+		after, probed := o.After[node]
+		f.Require(probed, "%s could not be probed after the fault", node)
+		f.Require(!probed || after.State == harness.Running || slices.Contains(o.HeldAfter, node), "the process of %s was not running after the heal (state: %s)", node, after.State)
+	}
+	if o.Unsupported {
+		f.Skip("%s", o.ApplyError)
+		return f
+	}
+	f.Require(o.ApplyError == "", "injection failed: %s", o.ApplyError)
+	f.Require(o.HealError == "", "heal failed: %s", o.HealError)
+	return f
+}
+
+func (f *Findings) evidence() Evidence {
+	e := Evidence{Outcome: Verified, Says: strings.Join(f.seen, ", "), Dropped: f.dropped, Waits: f.waits}
+	switch {
+	case len(f.skipped) > 0:
+		e.Outcome, e.Missing = Skipped, f.skipped
+	case len(f.missing) > 0:
+		e.Outcome, e.Missing = Indeterminate, append(f.missing, f.unmet...)
+	case len(f.unmet) > 0:
+		e.Outcome, e.Missing = Unmet, f.unmet
+	}
+	if e.Outcome != Verified {
+		e.Says = strings.Join(e.Missing, "; ")
+	}
+	if (e.Outcome == Indeterminate || e.Outcome == Unmet) && len(f.seen) > 0 {
+		e.Says += "; observed: " + strings.Join(f.seen, ", ")
+	}
+	return e
+}

@@ -1,0 +1,70 @@
+package verdict
+
+import (
+	"fmt"
+	"slices"
+
+	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/humanize"
+	"raftlab/harness"
+)
+
+func isIdle(f fault.Record) bool {
+	return f.Fault.Kind == fault.Idle && f.Evidence.Outcome != fault.Skipped
+}
+
+// idle returns the times in which the schedule stopped the clients, or their writes.
+func (j *judge) idle() (times []harness.Interval) {
+	for _, f := range j.Faults {
+		if isIdle(f) {
+			times = append(times, harness.Interval{From: f.From, To: f.To})
+		}
+	}
+	return merged(times)
+}
+
+// disrupts reports whether a fault can make a correct store begin an election or a recovery anew.
+func disrupts(f fault.Record) bool {
+	e, impact := f.AtWorst(), f.Fault.Kind.Type().Impact
+	return f.Evidence.Outcome != fault.Skipped &&
+		(len(e.Down)+len(e.Cut) > 0 || impact.StopsProcess() || impact.Members != fault.Unchanged || f.Fault.Kind == fault.Transfer)
+}
+
+// bursts returns the moments at which a fault struck a store that had no time to recover from an earlier one. A wait begins anew at each of
+// them. A store that does not recover still exceeds its bounds after the last one.
+func (j *judge) bursts() (moments []harness.Interval) {
+	for _, f := range j.Faults {
+		early := func(o fault.Record) bool {
+			return (o.Unsettled || o.Brief) && o.Number != f.Number && o.To <= f.From && f.From < max(o.HealedAt, o.ResentAt)+j.Bounds.Leader && disrupts(o)
+		}
+		if disrupts(f) && slices.ContainsFunc(j.Faults, early) {
+			moments = append(moments, harness.Interval{From: f.From, To: max(f.From, f.InForce) + 1})
+		}
+	}
+	return merged(moments)
+}
+
+// hurried reports whether the schedule gave the store no chance to serve clients during a fault. The fault was brief, or other faults
+// began, ended, slowed a majority down or stopped the clients in every part of it that is long enough. The spans are the timeline of the
+// phase `atWorst`.
+func (j *judge) hurried(f fault.Record, spans []span) bool {
+	if f.Brief || !overlapped(f, j.Faults) {
+		return f.Brief
+	}
+	from, idle := max(f.From, f.InForce), j.idle()
+	return !slices.ContainsFunc(spans, func(s span) bool {
+		part := harness.Interval{From: max(s.From, from), To: min(s.To, f.To)}
+		return s.quorum() && longestOutside(part, idle) >= min(serviceMin, f.To-from)
+	})
+}
+
+// proven is the check "every fault proven". Faults that met no traffic do not count if another fault took effect.
+func proven(faults []fault.Record) Check {
+	met := slices.DeleteFunc(slices.Clone(faults), func(f fault.Record) bool { return f.Evidence.Outcome == fault.Unmet })
+	if len(met) == len(faults) || !slices.ContainsFunc(met, func(f fault.Record) bool { return !isIdle(f) }) {
+		return faultsProven(faults)
+	}
+	c := faultsProven(met)
+	c.Looked += fmt.Sprintf("; no effect seen of %s more, which met no traffic in a short time or beside other faults", humanize.Count(len(faults)-len(met), "fault"))
+	return c
+}
