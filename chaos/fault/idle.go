@@ -23,16 +23,16 @@ func init() {
 			}
 			return nil
 		},
-		New: func() Action { return &idle{} },
+		New: func() Action { return &idleClients{} },
 	})
 }
 
-type idle struct {
+type idleClients struct {
 	end     func() int // nil unless the clients are idle
 	leftOut int
 }
 
-func (d *idle) Apply(_ context.Context, i *Injection) error {
+func (d *idleClients) Apply(_ context.Context, i *Injection) error {
 	if i.Load == nil {
 		return fmt.Errorf("the lab runs no clients: %w", harness.ErrUnsupported)
 	}
@@ -40,14 +40,14 @@ func (d *idle) Apply(_ context.Context, i *Injection) error {
 	return nil
 }
 
-func (d *idle) Heal(context.Context, *Injection) error {
+func (d *idleClients) Heal(context.Context, *Injection) error {
 	if d.end != nil {
 		d.leftOut, d.end = d.end(), nil
 	}
 	return nil
 }
 
-func (d *idle) Verify(i *Injection, f *Findings) {
+func (d *idleClients) Verify(i *Injection, f *Findings) {
 	f.Met(d.leftOut > 0, "no operation was due")
 	f.Say("the clients left out %s", humanize.Count(d.leftOut, "operation"))
 }
