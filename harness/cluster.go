@@ -307,6 +307,10 @@ type Shape struct {
 	Delay     time.Duration
 	Jitter    time.Duration // maximum deviation from Delay; does not reorder packets
 	Rate      uint64        // bytes per second for each direction of each link; 0 means no limit
+	// Grow is the time in which the delay rises evenly from zero to its full length; 0 means at once.
+	Grow time.Duration
+	// Hold keeps all packets until the heal, and then delivers them in order.
+	Hold bool
 
 	// Reset is the probability that a packet with data resets its TCP connection, from 0 to 1. Both ends get the error ECONNRESET.
 	Reset float64
@@ -321,6 +325,14 @@ type Shape struct {
 	// Answer changes these answers: `nxdomain` and `servfail` are errors, `other` gives the address of another node, and an IP address replaces
 	// the right one. If Answer is empty, the answers stay as they are.
 	Answer string
+}
+
+// Grown returns the part of a delay that applies if the Shaping began `age` ago: see Grow.
+func (s Shape) Grown(delay, age time.Duration) time.Duration {
+	if age >= s.Grow {
+		return delay
+	}
+	return time.Duration(float64(delay) * float64(age) / float64(s.Grow))
 }
 
 // NameServers stands for the name servers of a node in a Link: Link{NameServers, "n2"} carries their answers to n2.
@@ -361,9 +373,11 @@ type Passed struct {
 	Reset      uint64        // number of connections that were reset
 	Ended      uint64        // number of connections that ended after Shape.EndAfter bytes
 	Changed    uint64        // number of answers of name servers that were changed
+	Longest    time.Duration // longest measured delay of a packet
 }
 
 func (p Passed) Add(q Passed) Passed {
 	return Passed{p.Packets + q.Packets, p.Bytes + q.Bytes, p.Overflowed + q.Overflowed, p.Lost + q.Lost, p.Reordered + q.Reordered,
-		p.Duplicated + q.Duplicated, p.Released + q.Released, p.Held + q.Held, p.Reset + q.Reset, p.Ended + q.Ended, p.Changed + q.Changed}
+		p.Duplicated + q.Duplicated, p.Released + q.Released, p.Held + q.Held, p.Reset + q.Reset, p.Ended + q.Ended, p.Changed + q.Changed,
+		max(p.Longest, q.Longest)}
 }

@@ -8,13 +8,11 @@ import (
 	"encoding/binary"
 	"encoding/json"
 	"errors"
-	"flag"
 	"fmt"
 	"io"
 	"math/rand/v2"
 	"net/netip"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -38,6 +36,9 @@ type Shape struct {
 	Duplicate float64      // fraction of packets to send twice, from 0 to 1; applies only to outgoing IPv4 packets
 	Delay     time.Duration
 	Jitter    time.Duration // added to or subtracted from the delay at random
+	Grow      time.Duration // time in which the delay rises from zero to its full length
+	Age       time.Duration // part of Grow that has passed before the start
+	Hold      bool          // packets wait until the end of stdin
 	Rate      uint64        // bytes per second in each direction; 0 means no limit
 	Reset     float64       // fraction of packets with data that reset their TCP connection, from 0 to 1
 	EndAfter  uint64        // bytes of data in one direction after which a TCP connection ends; 0 means no limit
@@ -56,59 +57,10 @@ type Passed struct {
 	Duplicated uint64        `json:"duplicated"`
 	Released   uint64        `json:"released"`
 	Held       time.Duration `json:"held_ns"` // total measured delay of all released packets, if the options delay packets
+	Longest    time.Duration `json:"longest"` // longest of these delays, in nanoseconds
 	Reset      uint64        `json:"reset"`   // connections that were reset
 	Ended      uint64        `json:"ended"`   // connections that ended after EndAfter bytes
 	Changed    uint64        `json:"changed"` // answers of name servers that the shaper has changed
-}
-
-func parseShape(args []string) (Shape, error) {
-	var s Shape
-	flags := flag.NewFlagSet("shape", flag.ContinueOnError)
-	flags.SetOutput(io.Discard)
-	flags.IntVar(&s.Number, "number", 1, "")
-	flags.Float64Var(&s.Loss, "loss", 0, "")
-	flags.Float64Var(&s.Reorder, "reorder", 0, "")
-	flags.Float64Var(&s.Duplicate, "duplicate", 0, "")
-	flags.DurationVar(&s.Delay, "delay", 0, "")
-	flags.DurationVar(&s.Jitter, "jitter", 0, "")
-	flags.Uint64Var(&s.Rate, "rate", 0, "")
-	flags.Float64Var(&s.Reset, "reset", 0, "")
-	flags.Uint64Var(&s.EndAfter, "end-after", 0, "")
-	flags.UintVar(&s.Port, "port", 0, "")
-	flags.Func("names", "", func(list string) error { s.names = strings.Split(list, ","); return nil })
-	flags.StringVar(&s.answer, "answer", "", "")
-	flags.Func("node", "", func(list string) error {
-		addresses, err := parseAddresses(list)
-		s.nodes = append(s.nodes, addresses)
-		return err
-	})
-	flags.Func("except", "", func(list string) error {
-		addresses, err := parseAddresses(list)
-		s.Except = append(s.Except, addresses...)
-		return err
-	})
-	peers := rules.PeerFlag(flags, &s.Drops)
-	if err := flags.Parse(args); err != nil {
-		return s, fmt.Errorf("shape: %w: %w", err, errUsage)
-	}
-	if err := s.resolver.check(); err != nil {
-		return s, fmt.Errorf("shape: %w: %w", err, errUsage)
-	}
-	if flags.NArg() > 0 || len(*peers) == 0 || s.Number < 1 || s.Number > 1<<15 || s.Port > 1<<16-1 {
-		return s, fmt.Errorf("shape needs --peer, a --number from 1 to 32768 and a --port below 65536, and accepts only flags: %w", errUsage)
-	}
-	return s, nil
-}
-
-func parseAddresses(list string) (all []netip.Addr, err error) {
-	for _, text := range strings.Split(list, ",") {
-		ip, err := netip.ParseAddr(text)
-		if err != nil {
-			return nil, err
-		}
-		all = append(all, ip)
-	}
-	return all, nil
 }
 
 // shaper delays packets in user space, so it also works on kernels without netem. When stdin is closed, `agent shape` removes its
@@ -117,6 +69,8 @@ type shaper struct {
 	Shape
 	queue *nfqueue.Nfqueue
 	raw   map[byte]int // by version of IP: socket for duplicates and resets
+	began time.Time
+	ended chan struct{} // closed at the end of stdin
 
 	mu     sync.Mutex
 	broken breaker
@@ -153,7 +107,8 @@ const (
 
 // runShape prints "ready" when its rules are active. Then it answers each line of stdin with the counters.
 func runShape(s Shape, stdin io.Reader, stdout io.Writer) (err error) {
-	sh := &shaper{Shape: s, raw: map[byte]int{}, passed: make([]Passed, len(s.Drops)), lanes: make([]lane, len(s.Drops))}
+	sh := &shaper{Shape: s, raw: map[byte]int{}, began: time.Now().Add(-s.Age), ended: make(chan struct{}),
+		passed: make([]Passed, len(s.Drops)), lanes: make([]lane, len(s.Drops))}
 	sh.broken = breaker{reset: s.Reset, endAfter: s.EndAfter, answer: sh.inject, streams: map[[2]netip.AddrPort]*stream{}}
 	if s.Duplicate > 0 || s.Reset > 0 || s.EndAfter > 0 {
 		for version, family := range map[byte]int{4: unix.AF_INET, 6: unix.AF_INET6} {
@@ -212,6 +167,7 @@ func runShape(s Shape, stdin io.Reader, stdout io.Writer) (err error) {
 	sh.mu.Lock()
 	sh.over = true // new packets pass without delay
 	sh.mu.Unlock()
+	close(sh.ended)
 	for i := range sh.lanes {
 		close(sh.lanes[i].waiting)
 	}
@@ -294,6 +250,9 @@ func (s *shaper) take(a nfqueue.Attribute) int {
 	if s.Jitter > 0 {
 		wait += time.Duration((2*rand.Float64() - 1) * float64(s.Jitter))
 	}
+	if age := now.Sub(s.began); age < s.Grow {
+		wait = time.Duration(float64(wait) * float64(age) / float64(s.Grow))
+	}
 	h.leaves = later(h.leaves.Add(max(wait, 0)), l.last)
 	l.last = h.leaves
 	l.held++
@@ -339,11 +298,13 @@ func addresses(packet []byte) (from, to netip.Addr) {
 // release lets each packet of a lane pass after its delay. After the end of stdin, the remaining packets pass at once.
 func (s *shaper) release(i int) {
 	for h := range s.lanes[i].waiting {
-		s.mu.Lock()
-		over := s.over
-		s.mu.Unlock()
-		if !over {
-			time.Sleep(time.Until(h.leaves))
+		var due <-chan time.Time
+		if !s.Hold {
+			due = time.After(time.Until(h.leaves))
+		}
+		select {
+		case <-due:
+		case <-s.ended:
 		}
 		s.mu.Lock()
 		s.send(h)
@@ -351,6 +312,7 @@ func (s *shaper) release(i int) {
 		s.passed[i].Released++
 		if s.Delay > 0 || s.Rate > 0 { // otherwise the packet waited only for the shaper itself
 			s.passed[i].Held += time.Since(h.came)
+			s.passed[i].Longest = max(s.passed[i].Longest, time.Since(h.came))
 		}
 		s.mu.Unlock()
 	}

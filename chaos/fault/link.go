@@ -20,6 +20,7 @@ const (
 	Reorder   Kind = "reorder"
 	Duplicate Kind = "duplicate"
 	Bandwidth Kind = "bandwidth"
+	Hold      Kind = "hold"
 )
 
 func init() {
@@ -32,10 +33,15 @@ func init() {
 	registerLink(Type{Kind: Loss, Does: "loses some packets", Params: []Param{share("loss", "20%", "99%")}}, harness.ShapeLinks,
 		func(f Fault) harness.Shape { return harness.Shape{Loss: f.Value("loss")} })
 	registerLink(Type{Kind: Delay, Does: "delays packets and keeps their order", Params: []Param{
-		wait("delay", "50ms", "0.1ms", "delay of each packet"), wait("jitter", "0s", "0s", "largest random change of each delay")}}, harness.ShapeLinks,
+		wait("delay", "50ms", "0.1ms", "delay of each packet"), wait("jitter", "0s", "0s", "largest random change of each delay"),
+		wait("grow", "0s", "0s", "time in which the delay rises evenly from zero to its full length")}}, harness.ShapeLinks,
 		func(f Fault) harness.Shape {
-			return harness.Shape{Delay: f.Duration("delay"), Jitter: f.Duration("jitter")}
+			return harness.Shape{Delay: f.Duration("delay"), Jitter: f.Duration("jitter"), Grow: f.Duration("grow")}
 		})
+	// For the nodes, held links are as good as cut, so the checks expect the same as during a partition.
+	held := func(f Fault, nodes, members []string) []harness.Link { return f.disturbs(nodes, members, nil) }
+	registerLink(Type{Kind: Hold, Does: "holds packets back, and delivers all of them in order at the heal", Draws: []string{}, Impact: Impact{Nodes: Isolated, Cut: held}},
+		harness.ShapeLinks, func(Fault) harness.Shape { return harness.Shape{Hold: true} })
 	registerLink(Type{Kind: Reorder, Does: "lets some packets overtake others", Params: []Param{
 		share("reorder", "25%", "100%"), wait("delay", "20ms", "0.1ms", "delay of the packets that are overtaken")}}, harness.MixPackets,
 		func(f Fault) harness.Shape {
@@ -71,7 +77,8 @@ func registerLink(t Type, ability harness.Ability, shape func(Fault) harness.Sha
 		s.Port = uint16(f.Value("port"))
 		return s
 	}
-	t.Impact = Impact{BadLinks: true, SlowClients: func(f Fault) bool { return tooBad(shape(f)) }}
+	t.Impact.BadLinks = true
+	t.Impact.SlowClients = func(f Fault) bool { return tooBad(shape(f)) || shape(f).Hold && f.HitsClients() }
 	t.Uses = func(f Fault, s harness.System) ([]harness.Ability, error) {
 		switch {
 		case f.HitsClients():
@@ -85,6 +92,9 @@ func registerLink(t Type, ability harness.Ability, shape func(Fault) harness.Sha
 		s := selected(f)
 		if s.Jitter > s.Delay {
 			return fmt.Errorf("jitter=%v must not be longer than delay=%v", s.Jitter, s.Delay)
+		}
+		if s.Hold && s.Port != 0 {
+			return errors.New("port is not possible, because the checks take held links as cut; use delay for one port")
 		}
 		if f.HitsClients() && (s.Port != 0 || s.Reorder > 0 || s.Duplicate > 0) {
 			return errors.New("from=clients is not possible: clients connect through a proxy of the lab, which forwards streams of bytes to one port")
@@ -214,6 +224,15 @@ func (l *link) Verify(i *Injection, f *Findings) {
 		f.Met(sum.Ended > 0, "no connection carried %s in one direction, so none ended", formatBytes(asked.EndAfter))
 		did = append(did, fmt.Sprintf("%s ended after %s", humanize.Count(int(sum.Ended), "connection"), formatBytes(asked.EndAfter)))
 	}
+	did = append(did, verifyDelay(f, asked, sum, i.To-i.InForce)...)
+	if sum.Overflowed > 0 {
+		did = append(did, fmt.Sprintf("%s more lost because the queue of the lab was full", humanize.Thousands(sum.Overflowed)))
+	}
+	f.Say("%s %s on %s: %s", humanize.Thousands(sum.Packets), carried(i.Seen.Relayed || i.Fault.HitsClients()), humanize.Count(len(l.passed), "link"), strings.Join(did, ", "))
+}
+
+// verifyDelay checks how long the packets have waited in a fault that has lasted so long, and describes it.
+func verifyDelay(f *Findings, asked harness.Shape, sum harness.Passed, lasted time.Duration) []string {
 	mean := time.Duration(0)
 	if sum.Released > 0 {
 		mean = sum.Held / time.Duration(sum.Released)
@@ -223,16 +242,24 @@ func (l *link) Verify(i *Injection, f *Findings) {
 	if asked.Rate > 0 && sum.Packets > 0 {
 		want = time.Duration(float64(sum.Bytes) / float64(sum.Packets) / float64(asked.Rate) * float64(time.Second))
 	}
-	if want > 0 && asked.Reorder == 0 {
-		f.Require(mean >= want*8/10, "packets were delayed by %v, not by %v", humanize.Duration(mean), humanize.Duration(want))
+	switch {
+	case asked.Hold:
+		f.Require(sum.Released == 0, "%s passed before the heal", humanize.Count(int(sum.Released), "packet"))
+		return []string{"held until the heal"}
+	case want == 0:
+		return nil
+	case asked.Grow > 0: // the last packet that has arrived was sent one delay before the end
+		want = min(want, time.Duration(float64(want)*float64(lasted)/float64(asked.Grow+want)))
+		f.Met(sum.Longest >= want/2, "the delay grew to %v, not to about %v", humanize.Duration(sum.Longest), humanize.Duration(want))
+		return []string{fmt.Sprintf("delayed by up to %v", humanize.Duration(sum.Longest))}
+	case asked.Reorder == 0:
+		check := f.Require
+		if sum.Released == 0 || asked.Rate > 0 { // the packets that still wait may be the large ones
+			check = f.Met
+		}
+		check(mean >= want*8/10, "packets were delayed by %v, not by %v", humanize.Duration(mean), humanize.Duration(want))
 	}
-	if want > 0 {
-		did = append(did, fmt.Sprintf("delayed by %v on average", humanize.Duration(mean)))
-	}
-	if sum.Overflowed > 0 {
-		did = append(did, fmt.Sprintf("%s more lost because the queue of the lab was full", humanize.Thousands(sum.Overflowed)))
-	}
-	f.Say("%s %s on %s: %s", humanize.Thousands(sum.Packets), carried(i.Seen.Relayed || i.Fault.HitsClients()), humanize.Count(len(l.passed), "link"), strings.Join(did, ", "))
+	return []string{fmt.Sprintf("delayed by %v on average", humanize.Duration(mean))}
 }
 
 // Effects lists what a link fault has done to the packets on a link, such as "120 packets, 31 lost".

@@ -19,6 +19,7 @@ type shaping struct {
 	network *Network
 	number  int
 	shape   harness.Shape
+	began   time.Time
 	plan    map[string][]harness.Link // links to shape, by the node that shapes them
 	shapers map[string]*shaper
 	carried map[harness.Link]harness.Passed // last counters of the shapers that have ended
@@ -41,7 +42,7 @@ func (n *Network) Shape(ctx context.Context, links []harness.Link, shape harness
 		return nil, err
 	}
 	n.shaped++
-	s := &shaping{network: n, number: n.shaped, shape: shape, plan: map[string][]harness.Link{},
+	s := &shaping{network: n, number: n.shaped, shape: shape, began: time.Now(), plan: map[string][]harness.Link{},
 		shapers: map[string]*shaper{}, carried: map[harness.Link]harness.Passed{}}
 	for _, link := range links {
 		at := link.To
@@ -75,6 +76,12 @@ func (s *shaping) begin(ctx context.Context, node string, mu *sync.Mutex) error 
 		fmt.Sprintf("--reorder=%g", s.shape.Reorder), fmt.Sprintf("--duplicate=%g", s.shape.Duplicate),
 		"--delay=" + s.shape.Delay.String(), "--jitter=" + s.shape.Jitter.String(), fmt.Sprintf("--rate=%d", s.shape.Rate),
 		fmt.Sprintf("--reset=%g", s.shape.Reset), fmt.Sprintf("--end-after=%d", s.shape.EndAfter), fmt.Sprintf("--port=%d", s.shape.Port)}
+	if s.shape.Hold {
+		args = append(args, "--hold")
+	}
+	if s.shape.Grow > 0 { // the shaper of a restarted node continues where the old one ended
+		args = append(args, "--grow="+s.shape.Grow.String(), "--age="+time.Since(s.began).String())
+	}
 	args = append(args, n.peers(node, s.plan[node])...)
 	for _, name := range n.names() {
 		addresses := strings.Join(texts(n.Addresses(name)), ",")

@@ -31,7 +31,7 @@ func (n *Network) Shape(_ context.Context, links []harness.Link, s harness.Shape
 	made := &shaping{network: n, links: map[harness.Link]*shaped{}}
 	for _, link := range links {
 		if made.links[link] == nil {
-			made.links[link] = &shaped{shape: s, healed: make(chan struct{})}
+			made.links[link] = &shaped{shape: s, began: time.Now(), healed: make(chan struct{})}
 			n.gates[link].setShapes(func(all []*shaped) []*shaped { return append(all, made.links[link]) })
 		}
 	}
@@ -82,6 +82,7 @@ func (s *shaping) Heal(context.Context) error {
 
 type shaped struct {
 	shape  harness.Shape
+	began  time.Time
 	healed chan struct{} // closed by Heal
 
 	mu     sync.Mutex
@@ -161,6 +162,7 @@ func (s *shaped) delay(came time.Time, size int) delay {
 	if s.shape.Jitter > 0 {
 		wait += time.Duration((2*rand.Float64() - 1) * float64(s.shape.Jitter))
 	}
+	wait = s.shape.Grown(wait, came.Sub(s.began))
 	if rand.Float64() < s.shape.Loss {
 		s.passed.Lost++
 		for wait += resendAfter; rand.Float64() < s.shape.Loss && wait < time.Minute; wait *= 2 { // a retransmission can be lost too
@@ -182,8 +184,12 @@ func (c chunk) wait(ctx context.Context) error {
 	now := c.came // end of the delays so far
 	for _, d := range c.delays {
 		end := later(now, d.from).Add(d.lasts)
+		var over <-chan time.Time
+		if !d.shape.Hold {
+			over = time.After(time.Until(end))
+		}
 		select {
-		case <-time.After(time.Until(end)):
+		case <-over:
 			now = end
 		case <-d.healed:
 		case <-ctx.Done():
@@ -194,6 +200,7 @@ func (c chunk) wait(ctx context.Context) error {
 		d.mu.Lock()
 		d.passed.Released++
 		d.passed.Held += time.Since(c.came)
+		d.passed.Longest = max(d.passed.Longest, time.Since(c.came))
 		d.mu.Unlock()
 	}
 	return nil

@@ -128,6 +128,7 @@ type shaping struct {
 	shape  harness.Shape
 	links  []harness.Link
 	passed map[*link]*harness.Passed
+	began  time.Time
 }
 
 // Linux sends a lost TCP segment again after 0.2 s at the earliest, and after twice the time with each further loss, up to 2 min
@@ -139,7 +140,8 @@ const (
 
 // draw returns how much later a chunk arrives, and whether it was lost at first. It also counts the chunk.
 func (s *shaping) draw(l *link, random *rand.Rand, bytes int) (d time.Duration, lost bool) {
-	d = s.shape.Delay
+	age := time.Since(s.began)
+	d = s.shape.Grown(s.shape.Delay, age)
 	if s.shape.Rate > 0 {
 		if now := time.Now(); l.free.Before(now) {
 			l.free = now
@@ -148,7 +150,7 @@ func (s *shaping) draw(l *link, random *rand.Rand, bytes int) (d time.Duration, 
 		d += time.Until(l.free)
 	}
 	if s.shape.Jitter > 0 {
-		d += time.Duration(random.Int64N(2*int64(s.shape.Jitter))) - s.shape.Jitter
+		d += s.shape.Grown(time.Duration(random.Int64N(2*int64(s.shape.Jitter)))-s.shape.Jitter, age)
 	}
 	p := s.passed[l]
 	for wait := retransmission; random.Float64() < s.shape.Loss && wait < retransmissionMax; wait *= 2 {
@@ -160,13 +162,29 @@ func (s *shaping) draw(l *link, random *rand.Rand, bytes int) (d time.Duration, 
 	p.Bytes += uint64(bytes)
 	p.Released++
 	p.Held += d
+	p.Longest = max(p.Longest, d)
 	return d, lost
 }
 
+// holding is a cut that drops nothing, so that the data arrives at the heal, without a retransmission.
+type holding struct{ *cut }
+
+func (h holding) Passed(ctx context.Context) (map[harness.Link]harness.Passed, error) {
+	held, err := h.Dropped(ctx)
+	all := map[harness.Link]harness.Passed{}
+	for l, chunks := range held {
+		all[l] = harness.Passed{Packets: chunks}
+	}
+	return all, err
+}
+
 func (n *network) Shape(_ context.Context, links []harness.Link, shape harness.Shape) (harness.Shaping, error) {
+	if shape.Hold {
+		return holding{n.cut(links, 0)}, nil
+	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	s := &shaping{n, shape, links, map[*link]*harness.Passed{}}
+	s := &shaping{n, shape, links, map[*link]*harness.Passed{}, time.Now()}
 	for _, l := range links {
 		link := n.link(l.From, l.To)
 		s.passed[link] = &harness.Passed{}
@@ -195,21 +213,26 @@ func (s *shaping) Passed(context.Context) (map[harness.Link]harness.Passed, erro
 	return all, nil
 }
 
-// Heal also ends the delays that were drawn for a link, unless another fault still slows the link down. These delays can be minutes, in
+// onlyDelayed reports whether the faults of a link only delay it, so that they are not the cause of a long wait.
+func (l *link) onlyDelayed() bool {
+	return !slices.ContainsFunc(l.shapes, func(other *shaping) bool { return other.shape.Loss > 0 || other.shape.Rate > 0 })
+}
+
+// Heal also ends the delays that were drawn for a link, unless another fault may have drawn them. These delays can be minutes, in
 // which the lab would expect a working network.
 func (s *shaping) Heal(context.Context) error {
 	s.net.mu.Lock()
 	defer s.net.mu.Unlock()
 	for link := range maps.Keys(s.passed) {
 		link.shapes = slices.DeleteFunc(link.shapes, func(other *shaping) bool { return other == s })
-		if len(link.shapes) == 0 {
+		if link.onlyDelayed() {
 			link.heals++
 			link.free = time.Time{}
 		}
 	}
 	for _, h := range sorted(s.net.hosts) {
 		for _, conn := range sorted(h.conns) {
-			if in := conn.peer.out; s.passed[in] != nil && len(in.shapes) == 0 {
+			if in := conn.peer.out; s.passed[in] != nil && in.onlyDelayed() {
 				conn.hasten()
 			}
 		}

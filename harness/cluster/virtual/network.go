@@ -140,7 +140,7 @@ type link struct {
 	held   uint64 // number of chunks and connection requests that cuts have stopped
 	dials  int
 	shapes []*shaping
-	heals  int       // how often the link has lost its last shape
+	heals  int       // how often the link has lost a shape that could delay it for long
 	free   time.Time // when a link with limited bandwidth has sent everything
 }
 
