@@ -19,6 +19,7 @@ type activeFaults struct {
 	inForce    []fault.Record // in the order in which their targets were selected; a fault stays until its heal is complete
 	over       []fault.Record // faults that have ended or were skipped
 	ended      chan struct{}  // closed when a fault ends, so that new faults without a target try again; nil if none waits
+	unshared   []int          // numbers of the faults for which awaitUnshared has returned
 	unwritten  error          // errors of writes to faults.jsonl
 	unhealed   []string       // a sentence for each fault that could not be healed
 	tooSlow    string         // a sentence about the first harness.EnvironmentError, or empty
@@ -224,7 +225,7 @@ func (a *activeFaults) activate(v fault.View, f *fault.Injection) (err error) {
 	v.Barred = map[string]string{}
 	for _, o := range a.inForce {
 		for _, node := range o.Nodes {
-			if f.Fault.Kind.Excludes(o.Fault.Kind) {
+			if o.Fault.Bars(f.Fault.Kind) || slices.Contains(a.unshared, o.Number) && f.Fault.Kind.Excludes(o.Fault.Kind) {
 				v.Barred[node] = fmt.Sprintf("fault #%d (%s) is in force", o.Number, o.Fault)
 			}
 		}

@@ -167,7 +167,7 @@ func (p *run) view(ctx context.Context, t *scheduledFault) (fault.View, error) {
 	from := fault.Target(t.Fault.Params["from"])
 	needsLeader := t.Fault.Target.NeedsLeader() || from.NeedsLeader()
 	// A prompt fault does not wait for a leader, unless it asks the leader to do something.
-	if !needsLeader && t.Fault.Kind.Type().Impact.Members == fault.Unchanged && t.Fault.Kind != fault.Transfer && (t.prompt() || t.Fault.Kind == fault.Idle) {
+	if (t.prompt() || t.Fault.Kind == fault.Idle) && !needsLeader && t.Fault.Kind != fault.Transfer && t.Fault.Kind.Type().Impact.Members == fault.Unchanged {
 		t.Leader, t.Term = lastLeader(p.monitor.Observed(), v.Members)
 		v.Leader = t.Leader
 		return v, nil
@@ -236,6 +236,15 @@ func (p *run) inject(ctx context.Context, t *scheduledFault) {
 			p.awaitTakeover(ctx, t)
 		}
 	}
+	if t.Fault.Kind == fault.DiskSlow {
+		p.active.awaitUnshared(ctx, t.Record)
+	}
+	p.heal(ctx, t)
+}
+
+// heal ends a fault, and checks its evidence.
+func (p *run) heal(ctx context.Context, t *scheduledFault) {
+	uncancelled, later := context.WithoutCancel(ctx), t.Fault.Kind.Type().Impact.Later
 	observed := t.Observe(uncancelled)
 	p.active.change(&t.Injection, func(f *fault.Record) { f.To = p.recorder.Now() })
 	mayLoseData := p.active.mayLoseData(t.Record)
@@ -256,6 +265,11 @@ func (p *run) inject(ctx context.Context, t *scheduledFault) {
 	t.Seen.HeldAfter = stoppedNodes(p.active.since(t.To, t.Number))
 	t.restarted = healed == nil && restarted(&t.Injection)
 	p.writeJournal(t, fault.Healed, healed)
+	if healed == nil {
+		if err := p.slowAgain(ctx, t.Record); err != nil && ctx.Err() == nil {
+			p.say("a disk is not slow any more after fault #%d: %s", t.Number, humanize.Error(err))
+		}
+	}
 	if t.Unsettled = t.awaited() || p.active.disturbed(t.Number); healed == nil && !t.Unsettled {
 		p.awaitRecovery(ctx, t.Number)
 		t.Unsettled = p.active.disturbed(t.Number)

@@ -214,7 +214,7 @@ func TestOnlyTheFirstFailedRecoveryDelaysTheRunForLong(t *testing.T) {
 		p := &run{Test: Test{Cluster: stuckNode{}}, pace: newPace(harness.Pace{}, unanswered{})}
 		for _, want := range []time.Duration{measureMax, usualElection, usualElection} {
 			began := time.Now()
-			p.awaitRecovery(t.Context())
+			p.awaitRecovery(t.Context(), 0)
 			if took := time.Since(began); took != want {
 				t.Errorf("the lab waited %v for the node, want %v", took, want)
 			}

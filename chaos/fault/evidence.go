@@ -88,6 +88,7 @@ type Findings struct {
 	seen    []string
 	dropped uint64
 	waits   bool
+	quiet   bool // there may have been no traffic
 }
 
 // Require records missing evidence if ok is false.
@@ -99,7 +100,9 @@ func (f *Findings) Require(ok bool, format string, args ...any) {
 
 // Met is like Require, for evidence that needs traffic, such as a dropped packet or a refused call: see Unmet.
 func (f *Findings) Met(ok bool, format string, args ...any) {
-	if !ok {
+	if !f.quiet {
+		f.Require(ok, format, args...)
+	} else if !ok {
 		f.unmet = append(f.unmet, fmt.Sprintf(format, args...))
 	}
 }

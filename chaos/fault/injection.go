@@ -169,12 +169,10 @@ func (i *Injection) Heal(ctx context.Context) error {
 // Heal.
 func (i *Injection) Verify() Evidence {
 	f := checkTargets(i.Nodes, i.Seen)
+	f.quiet = i.Seen.Hushed || i.Brief && i.Fault.Kind != PowerCut // the effect of a power cut does not depend on its length
 	i.action.Verify(i, f)
 	if i.Leader == "" && i.Fault.Target.NeedsLeader() {
 		f.Say("the leader is not known, so faults with the target %s hit all nodes in turn", i.Fault.Target)
-	}
-	if short := i.Brief && i.Fault.Kind != PowerCut; !short && !i.Seen.Hushed { // the effect of a power cut does not depend on its length
-		f.missing, f.unmet = append(f.missing, f.unmet...), nil
 	}
 	i.Evidence = f.evidence()
 	return i.Evidence

@@ -135,7 +135,7 @@ func TestTheErrorForAnUnknownFaultOrTargetListsTheKnownNames(t *testing.T) {
 		{"strobe_skews leader", "partition, pause"},
 		{"", `fault "" is not known`},
 		{"crash leadr", "did you mean leader?"},
-		{"crash who?", "one, minority, half, majority, leader, follower, leader-minority, all, nodes such as n1,n3"},
+		{"crash who?", "one, minority, half, majority, leader, follower, leader-minority, all, same, other, nodes such as n1,n3"},
 		{"crash", "fault crash: name a target, such as crash leader"},
 		{"crash n1,n1", "twice"},
 		{"crash n1, n2", "one, minority"},

@@ -112,7 +112,7 @@ func (e Event) validate(before []Event) error {
 		return errors.New("the duration must be longer than 0s")
 	}
 	for _, other := range before {
-		if !e.overlaps(other) || !e.Fault.Kind.Excludes(other.Fault.Kind) {
+		if !e.overlaps(other) || !other.Fault.Bars(e.Fault.Kind) {
 			continue
 		}
 		for _, node := range e.Fault.Target.Names() {
