@@ -21,7 +21,7 @@ func init() {
 	clocks := func(k Kind, does string, param Param, check func(Fault) error) {
 		t := Type{
 			Kind: k, Does: does, Params: []Param{param}, Check: check,
-			Excludes: []Kind{Crash, Pause, ClockJump, ClockSkew, ClockRate},
+			Excludes: []Kind{Crash, Pause, PowerCut, DiskError, ClockJump, ClockSkew, ClockRate},
 			Uses: func(_ Fault, s harness.System) ([]harness.Ability, error) {
 				if _, ok := clockOf(s); ok || s == nil {
 					return nil, nil
@@ -58,6 +58,8 @@ const (
 	clockStepMin = 300 * time.Millisecond // smallest change that the clock readings can show
 	// clockNoticed is the delay after which a node has noticed a change of its clock: a few ticks.
 	clockNoticed = 100 * time.Millisecond
+	// clockAnswersWithin is the time that a node gets to answer, because another fault may just have restarted it.
+	clockAnswersWithin = 2 * time.Second
 	// clockErrorMax is the allowed error of a clock reading, in addition to the round-trip time of the request.
 	clockErrorMax = 100 * time.Millisecond
 	// clockTicksAtOnce limits how many additional ticks the evidence requires after a jump forward.
@@ -81,7 +83,13 @@ type changedClock struct {
 
 func (b *changedClock) Apply(ctx context.Context, i *Injection) (err error) {
 	b.clocker, _ = clockOf(i.System)
-	if b.before, err = b.read(ctx, i); err != nil {
+	starting, cancel := context.WithTimeout(ctx, clockAnswersWithin)
+	defer cancel()
+	_ = poll(starting, "", func() (bool, error) { // after a timeout, err says why
+		b.before, err = b.read(ctx, i)
+		return err == nil, nil
+	})
+	if err != nil {
 		return err
 	}
 	b.changes = map[string]harness.ClockChange{}

@@ -134,6 +134,9 @@ func (f Fault) Fits(nodes, members []string, services ...string) error {
 	if impact.BadLinks && f.Params[fromParam.Name] != "" && len(f.disturbs(nodes, members, services)) == 0 {
 		return fmt.Errorf("%w: %s has no link to %s", ErrTarget, strings.Join(nodes, " "), f.Params[fromParam.Name])
 	}
+	if impact.BadLinks && f.Kind.Type().has(fromParam.Name) && len(f.disturbs(nodes, members, services)) == 0 {
+		return fmt.Errorf("%w: %s needs links, but the cluster has only one node; use from=clients", ErrTarget, f.Kind)
+	}
 	if (impact.Members == Leaves || impact.Members == Rejoins) && 2*len(nodes) >= len(members) {
 		return fmt.Errorf("%w: %s at %s leaves no majority of %s to commit the change", ErrTarget, f.Kind, strings.Join(nodes, " "), humanize.Count(len(members), "member"))
 	}

@@ -168,6 +168,10 @@ func (i *Injection) Heal(ctx context.Context) error {
 // Verify compares the observations with the expected effect of the fault, and stores the evidence in the record. Call Verify after
 // Heal.
 func (i *Injection) Verify() Evidence {
+	if i.Fault.Kind == Transfer && i.Seen.Hushed && i.Seen.ApplyError != "" && !i.Seen.Unsupported { // other faults can leave no node to take over
+		i.Evidence = (&Findings{unmet: []string{i.Seen.ApplyError}}).evidence()
+		return i.Evidence
+	}
 	f := checkTargets(i.Nodes, i.Seen)
 	f.quiet = i.Seen.Hushed || i.Brief && i.Fault.Kind != PowerCut // the effect of a power cut does not depend on its length
 	i.action.Verify(i, f)
