@@ -164,10 +164,6 @@ func TestKeepReplacesOldFindingsInTheResultsTable(t *testing.T) {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		t.Fatal(err)
 	}
-	results := filepath.Join(dir, "RESULTS.md")
-	if err := os.WriteFile(results, []byte("before\n"+tableBegins+"old table\n"+tableEnds+"after\n"), 0o644); err != nil {
-		t.Fatal(err)
-	}
 	for _, f := range []Finding{
 		{Layer: "tests", Tries: 1},
 		{Layer: "simulator", Tries: 5, Hits: 4, Found: true, Check: "a|b", States: 7, Seconds: 1.25, Command: "again"},
@@ -181,18 +177,16 @@ func TestKeepReplacesOldFindingsInTheResultsTable(t *testing.T) {
 	if err := Keep(root, map[string][]Finding{"commit-older-term": {scripts}}); err != nil {
 		t.Fatal(err)
 	}
-	text, err := os.ReadFile(results)
+	all, _ := All() // Keep has checked the error
+	text, err := Results(root, all)
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, want := range []string{"before\n", "after\n", "| `commit-older-term` | leader completeness: committed entries are lost | scripts in 0.0 s |  |",
+	for _, want := range []string{"| **`local-read`** |", "| `commit-older-term` | leader completeness: committed entries are lost | scripts in 0.0 s |  |",
 		"| `lazy-fsync` | durability: acknowledged writes are lost | tests in 0.5 s, simulator in 1.2 s |  |", "| **`no-log-check`** | leader completeness: committed entries are lost |  | tests |"} {
-		if !strings.Contains(string(text), want) {
+		if !strings.Contains(text, want) {
 			t.Errorf("%q is not in\n%s", want, text)
 		}
-	}
-	if strings.Contains(string(text), "old table") {
-		t.Error("RESULTS.md still contains the old table")
 	}
 }
 

@@ -2,7 +2,9 @@ package mutants
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
+	"io/fs"
 	"maps"
 	"os"
 	"path/filepath"
@@ -14,16 +16,36 @@ func Found(findings []Finding) bool {
 	return slices.ContainsFunc(findings, func(f Finding) bool { return f.Found })
 }
 
-// Keep saves findings in findings.json, and updates the table in RESULTS.md. A new finding replaces the older finding of the same
-// layer for the same mutant.
-func Keep(root string, findings map[string][]Finding) error {
-	dir := filepath.Join(root, "chaos", "mutants")
-	file := filepath.Join(dir, "findings.json")
+func findingsFile(root string) string {
+	return filepath.Join(root, "chaos", "mutants", "findings.json")
+}
+
+func readFindings(root string) (map[string][]Finding, error) {
 	kept := map[string][]Finding{}
-	if raw, err := os.ReadFile(file); err == nil {
-		if err := json.Unmarshal(raw, &kept); err != nil {
-			return fmt.Errorf("mutants: %s: %w", file, err)
-		}
+	raw, err := os.ReadFile(findingsFile(root))
+	if err == nil {
+		err = json.Unmarshal(raw, &kept)
+	}
+	if err != nil {
+		return kept, fmt.Errorf("mutants: %s: %w", findingsFile(root), err)
+	}
+	return kept, nil
+}
+
+// Results returns the Table of the findings that Keep has saved.
+func Results(root string, of []Mutant) (string, error) {
+	kept, err := readFindings(root)
+	if err != nil {
+		return "", err
+	}
+	return Table(of, kept), nil
+}
+
+// Keep saves findings in findings.json. A new finding replaces the older finding of the same layer for the same mutant.
+func Keep(root string, findings map[string][]Finding) error {
+	kept, err := readFindings(root)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
 	}
 	for id, new := range findings {
 		old := slices.DeleteFunc(kept[id], func(f Finding) bool {
@@ -42,28 +64,7 @@ func Keep(root string, findings map[string][]Finding) error {
 	if err != nil {
 		return err
 	}
-	if err := os.WriteFile(file, append(raw, '\n'), 0o644); err != nil {
-		return err
-	}
-	return rewrite(filepath.Join(dir, "RESULTS.md"), Table(all, kept))
-}
-
-const (
-	tableBegins = "<!-- raftlab bugs --write generates this table -->\n"
-	tableEnds   = "<!-- end of the generated table -->\n"
-)
-
-func rewrite(file, table string) error {
-	text, err := os.ReadFile(file)
-	if err != nil {
-		return err
-	}
-	before, rest, ok := strings.Cut(string(text), tableBegins)
-	_, after, ok2 := strings.Cut(rest, tableEnds)
-	if !ok || !ok2 {
-		return fmt.Errorf("mutants: %s does not contain the lines %q and %q around the table", file, strings.TrimSpace(tableBegins), strings.TrimSpace(tableEnds))
-	}
-	return os.WriteFile(file, []byte(before+tableBegins+table+tableEnds+after), 0o644)
+	return os.WriteFile(findingsFile(root), append(raw, '\n'), 0o644)
 }
 
 // Table returns the results as a Markdown table with a row for each mutant. If no layer found a mutant, its name is bold.
@@ -84,7 +85,7 @@ func Table(all []Mutant, kept map[string][]Finding) string {
 			}
 		}
 		name := "`" + m.ID + "`"
-		if len(missed) > 0 && len(found) == 0 && m.Kind != Trap {
+		if len(found) == 0 && m.Kind != Trap {
 			name = "**" + name + "**"
 		}
 		fmt.Fprintf(&b, "| %s | %s | %s | %s |\n", name, m.Breaks, strings.Join(found, ", "), strings.Join(missed, ", "))

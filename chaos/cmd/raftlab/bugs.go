@@ -23,6 +23,7 @@ type bugsOptions struct {
 	explore  string
 	canaries bool
 	write    bool
+	results  bool
 	build    string
 }
 
@@ -44,7 +45,8 @@ func bugsCommand(stdout io.Writer) *cobra.Command {
 	f.IntVar(&o.tries, "tries", 5, "how many times to run the simulator and the random walks of the model checker; each run uses new seeds")
 	f.StringVar(&o.explore, "explore", "", "run only the model checker (the layer explorer), and pass these flags to go test ./raft/modelcheck")
 	f.BoolVar(&o.canaries, "canaries", false, "run what CI runs: ten bugs and two harmless changes, each with one layer")
-	f.BoolVar(&o.write, "write", false, "save the results in chaos/mutants/RESULTS.md")
+	f.BoolVar(&o.write, "write", false, "save the results in chaos/mutants/findings.json")
+	f.BoolVar(&o.results, "results", false, "run nothing, and print the saved results: which layers found each bug, and which did not")
 	f.StringVar(&o.build, "build", "", "only compile raftd with the named bug, into this `file`")
 	completeFlags(c, map[string]cobra.CompletionFunc{"layers": words(mutants.Layers()...)})
 	return c
@@ -63,6 +65,11 @@ func (o *bugsOptions) run(stdout io.Writer, ids []string) error {
 	}
 	m := &mutants.Suite{Tries: o.tries, Seeds: o.seeds, Bound: o.explore}
 	if m.Root, err = mutants.ModuleRoot("."); err != nil {
+		return err
+	}
+	if o.results {
+		table, err := mutants.Results(m.Root, all)
+		fmt.Fprint(stdout, table)
 		return err
 	}
 	if m.Lab, err = os.Executable(); err != nil {
@@ -91,6 +98,9 @@ func (o *bugsOptions) validate() error {
 		if !slices.Contains(mutants.Layers(), l) {
 			return usage("unknown layer %s in --layers; use %s", l, strings.Join(mutants.Layers(), ", "))
 		}
+	}
+	if o.results && (o.write || o.build != "") {
+		return usage("--results runs nothing, so it cannot be combined with --write or --build")
 	}
 	if len(o.layers) == 0 {
 		return usage("--layers is empty; use %s", strings.Join(mutants.Layers(), ", "))
