@@ -240,17 +240,21 @@ func (c checker) checkKey(ctx context.Context, ops []Operation, options Options)
 	case !numbered:
 		k.Verdict = Pass
 	default:
-		f := versions.judge(ctx, options)
-		if f.Verdict != Pass && verdict == Pass {
-			f.Reason = "the values are linearizable, but not together with their versions: " + f.Reason
-		} else if f.Verdict != Pass {
-			f.Reason = "the values are not linearizable together with their versions: " + f.Reason
-		}
-		if k.Verdict, k.Message = f.Verdict, f.Reason; f.Verdict == Fail {
-			k.Explanation = &Explanation{Pattern: Unordered, Sentence: f.Reason, Operations: f.Operations}
-		}
+		k.byVersions(versions.judge(ctx, options), verdict)
 	}
 	return k
+}
+
+// byVersions enters the finding about the values together with their versions. The verdict `values` is about the values alone.
+func (k *KeyReport) byVersions(f Finding, values Verdict) {
+	if f.Verdict != Pass && values == Pass {
+		f.Reason = "the values are linearizable, but not together with their versions: " + f.Reason
+	} else if f.Verdict != Pass {
+		f.Reason = "the values are not linearizable together with their versions: " + f.Reason
+	}
+	if k.Verdict, k.Message = f.Verdict, f.Reason; f.Verdict == Fail {
+		k.Explanation = &Explanation{Pattern: Unordered, Sentence: f.Reason, Operations: f.Operations}
+	}
 }
 
 // initial returns the write of the initial value. It ends before all operations of the history begin.

@@ -108,17 +108,22 @@ func recoverDirectory(fsys vfs.FS, dir, address string, cluster raft.ClusterID, 
 	if err := log.Sync(); err != nil || ahead == nil {
 		return r, err
 	}
+	return r, continueAt(log, store, ahead, next, soleMember(r.ID, address), succession.First)
+}
+
+// continueAt applies the entry with the new configuration, and lets the log continue at `index`.
+func continueAt(log *wal.Log, store *snapshot.Store, ahead Renumberer, next raft.Entry, members raft.Configuration, index raft.Index) error {
 	// The snapshot comes second, because it would let this node lead alone in the old cluster. Until it exists, Directory.Begin fails.
 	ahead.Apply(next)
-	ahead.SkipTo(succession.First)
-	first := raft.Snapshot{Index: succession.First, Term: term, Configuration: soleMember(r.ID, address), ConfigurationIndex: succession.First}
+	ahead.SkipTo(index)
+	first := raft.Snapshot{Index: index, Term: next.Term, Configuration: members, ConfigurationIndex: index}
 	if err := store.Take(first, ahead.Freeze()); err != nil {
-		return r, fmt.Errorf("%w; remove the cause, and run raftd recover again", err)
+		return fmt.Errorf("%w; remove the cause, and run raftd recover again", err)
 	}
 	if err := log.Reset(first.Index, first.Term); err != nil {
-		return r, err
+		return err
 	}
-	return r, log.Sync()
+	return log.Sync()
 }
 
 // levelOf returns the highest format level of the commands, or zero if the machine has no levels.

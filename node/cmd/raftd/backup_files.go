@@ -122,7 +122,11 @@ func openBackup(name string) (_ io.ReadCloser, err error) {
 			return nil, err
 		}
 	}
-	backup, err := unpacked(bufio.NewReader(file))
+	content := bufio.NewReader(file)
+	if _, err := content.Peek(1); err == io.EOF && name == "-" {
+		return nil, errors.New("the standard input is empty; check the command that should write the backup into it")
+	}
+	backup, err := unpacked(content)
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("%s: %w", name, err), file.Close())
 	}
