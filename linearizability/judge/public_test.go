@@ -19,8 +19,8 @@ import (
 
 // TestPublicHistoriesGetTheVerdictOfTheirSource judges the histories in the directory RAFTLAB_HISTORIES, which has a subdirectory for
 // each source. The variable `published` lists public sources. The right verdict is in results.edn, in the names of the
-// directories (good and bad, as in Knossos), in the names of the files (-ok and -bad, as in porcupine), at the end of jepsen.log, or in
-// test.sh of elle-cli.
+// directories (good and bad, as in Knossos), in the names of the files (-ok and -bad, as in porcupine), at the end of jepsen.log, in
+// test.sh of elle-cli, or in the tests of porcupine.
 func TestPublicHistoriesGetTheVerdictOfTheirSource(t *testing.T) {
 	root := os.Getenv("RAFTLAB_HISTORIES")
 	if root == "" {
@@ -81,19 +81,20 @@ func TestPublicHistoriesGetTheVerdictOfTheirSource(t *testing.T) {
 }
 
 // published are the results of the public sources at these commits, without files of more than 4 MiB: how many verdicts are right, and how many
-// histories stay UNKNOWN or are refused. Those contain no successful read or write, are contradicted only by reads of nil, or have
-// functions of their own.
+// histories stay UNKNOWN or are refused. Those contain no successful read or write, are contradicted only by reads of nil, have
+// functions of their own, have a key in a call but not in its result (set_full of elle-cli), or do not say which of several calls
+// returns (three files of Howieboss02).
 var published = map[string]struct {
 	commit           string
 	right, undecided int
 }{
-	"anishathalye+porcupine":    {"v1.3.1", 108, 0},
+	"anishathalye+porcupine":    {"55508eb2", 108, 1},
 	"jepsen-io+knossos":         {"9b2c79e9", 117, 5},
-	"ligurio+elle-cli":          {"0e3fd6ea", 21, 4},
+	"ligurio+elle-cli":          {"0e3fd6ea", 19, 6},
 	"jepsen-io+elle":            {"ccdee6fa", 3, 0},
 	"jepsen-io+postgres":        {"4b8eea42", 1, 0},
 	"jasonqiu98+GRAIL-artifact": {"9172e078", 276, 0},
-	"Howieboss02+CS4720_jepsen_linearizability_checking": {"4fd7c092", 17, 4},
+	"Howieboss02+CS4720_jepsen_linearizability_checking": {"4fd7c092", 17, 7},
 	"josehu07+jepsen.demo":                               {"fea5831b", 36, 8},
 	"sofastack+sofa-jraft-jepsen":                        {"c360d7f7", 44, 0},
 	"SungHoHong2+Jepsen-IO-Experiment":                   {"060e1a82", 36, 2},
@@ -149,6 +150,13 @@ func expected(root, path string) (linearizability.Verdict, Options) {
 			return "", Options{}
 		}
 		return valid[string(m[1])], Options{Model: string(m[2])}
+	}
+	var number int
+	if _, err := fmt.Sscanf(filepath.Base(path), "etcd_%d.log", &number); err == nil {
+		tests, _ := os.ReadFile(filepath.Join(dir, "..", "..", "porcupine_test.go")) // without the file, the source has no verdict
+		if m := regexp.MustCompile(fmt.Sprintf(`checkJepsen\(t, %d, (\w+)\)`, number)).FindSubmatch(tests); m != nil {
+			return valid[string(m[1])], Options{}
+		}
 	}
 	if results, err := os.ReadFile(filepath.Join(dir, "results.edn")); err == nil {
 		if strings.Contains(string(results), "before read started it was already known") { // fast-jepsen has a rule of its own
