@@ -80,8 +80,8 @@ lint: ## check the format, and run go vet and staticcheck
 # a third of the CPU time of tests with much garbage. -count=1 is necessary because tests compile programs; see harness/testenv/build.go.
 test: ## run the short tests: about 2 minutes on two cores
 	@echo "The short tests take about 2 minutes on two cores. A first run also compiles them, and takes about 5."
-	@echo "Left out: clusters under faults, containers, etcd, pages in a browser, the race detector. Run them with: make test-all"
-	GOGC=400 go test -count=1 -short -vet=off -timeout 20m -p 6 -parallel 8 ./chaos/cmd/raftlab ./node/cmd/raftd ./node/server ./...
+	@echo "Left out: most tests with real clusters, containers, etcd, pages in a browser, the race detector. Run them with: make test-all"
+	GOGC=400 go test -count=1 -short -vet=off -timeout 20m -p 6 -parallel 8 ./chaos/cmd/raftlab ./harness/cluster/kubernetes ./node/cmd/raftd ./node/server ./...
 
 # The race detector needs a C compiler. It checks only the packages that use many goroutines.
 test-all: lint build image-if-docker ## run every test, then the short ones with the race detector: about 20 minutes

@@ -21,6 +21,7 @@ import (
 // Every patch must apply to the current source, and the result must compile. The test only checks the types, because this is much
 // faster than a build and finds the same errors.
 func TestEveryMutantAppliesAndCompiles(t *testing.T) {
+	testenv.Slow(t)
 	root, err := ModuleRoot(".")
 	if err != nil {
 		t.Fatal(err)
@@ -42,6 +43,17 @@ func TestEveryMutantAppliesAndCompiles(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+func TestEveryMutantApplies(t *testing.T) {
+	root, err := ModuleRoot(".")
+	all, unread := All()
+	if err = errors.Join(err, unread); err == nil {
+		err = (&Suite{Root: root}).Fit(all)
+	}
+	if err != nil {
+		t.Error(err)
 	}
 }
 

@@ -16,6 +16,15 @@ func Long(t testing.TB) {
 	}
 }
 
+// Slow marks a test that starts real clusters or compiles much, and that must still pass before each change lands. `make test` skips slow
+// tests, unless RAFTLAB_SLOW_TESTS is set, as in .ci/run. Without -short they always run.
+func Slow(t testing.TB) {
+	t.Helper()
+	if testing.Short() && os.Getenv("RAFTLAB_SLOW_TESTS") == "" {
+		t.Skip("skipped by -short; RAFTLAB_SLOW_TESTS=1 runs it")
+	}
+}
+
 // Require skips the test if err is not nil. The text of err says what the machine lacks. If RAFTLAB_REQUIRE_DOCKER is set,
 // as in .ci/run, Require fails the test instead of skipping it.
 func Require(t testing.TB, err error) {

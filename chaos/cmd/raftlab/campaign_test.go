@@ -8,6 +8,7 @@ import (
 
 	"raftlab/chaos"
 	"raftlab/chaos/campaign"
+	"raftlab/harness/testenv"
 )
 
 func TestACampaignRunsEverySeedOnce(t *testing.T) {
@@ -35,6 +36,7 @@ esac
 `
 
 func TestACampaignRepeatsAPartThatFinishedInADeletedPod(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	dir := t.TempDir()
 	if err := os.WriteFile(filepath.Join(dir, "kubectl"), []byte(losesAPart), 0o700); err != nil {
@@ -62,6 +64,7 @@ esac
 `
 
 func TestAnInterruptedCampaignWithAFailedRunExitsWithFail(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	dir := t.TempDir()
 	if err := os.WriteFile(filepath.Join(dir, "kubectl"), []byte(interruptsACampaign), 0o700); err != nil {

@@ -279,6 +279,7 @@ func killMidFault(t *testing.T, backend, temp, out string) (journal string) {
 // After an interrupt during a fault, no process may remain, faults.jsonl must list the fault as healed, and there must be a
 // report.
 func TestAnInterruptedRunHealsWritesAReportAndExits130(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	dir := t.TempDir()
 	cmd := exec.CommandContext(t.Context(), lab, "run", "pause-follower", "--backend", "process", "--nodes", "3", "--seed", "3")
@@ -340,6 +341,7 @@ func TestAnInterruptedRunHealsWritesAReportAndExits130(t *testing.T) {
 }
 
 func TestARunContinuesAfterItsOutputIsClosed(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	dir := t.TempDir()
 	cmd := exec.CommandContext(t.Context(), lab, "run", "--faults", "pause follower", "--for", "5s", "--backend", "process", "--nodes", "3")

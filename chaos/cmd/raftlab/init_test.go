@@ -67,6 +67,7 @@ func TestInitDescribesTheProjectAndChangesNothingTheSecondTime(t *testing.T) {
 
 // The client must not change the Go package of the user, and the run compiles it.
 func TestInitWritesAClientInGoBesideAPackageOfTheUser(t *testing.T) {
+	testenv.Slow(t)
 	_, err := exec.LookPath("go")
 	testenv.Require(t, err)
 	dir, _ := userFolder(t)

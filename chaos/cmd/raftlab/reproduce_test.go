@@ -9,9 +9,11 @@ import (
 	"testing"
 
 	"raftlab/chaos"
+	"raftlab/harness/testenv"
 )
 
 func TestReproduceCountsTheTriesThatShowAViolation(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	for ended, want := range map[int]struct {
 		said string

@@ -14,6 +14,7 @@ import (
 	"raftlab/chaos"
 	"raftlab/chaos/internal/launch"
 	"raftlab/chaos/report"
+	"raftlab/harness/testenv"
 )
 
 func TestEachTryOfAScheduleWithoutASeedHasANewSeed(t *testing.T) {
@@ -105,6 +106,7 @@ func TestARunThatCannotStartIsARowOfTheTable(t *testing.T) {
 
 // A leader election takes longer than --leader-within, so the first try fails. Then the test deletes the program of the nodes.
 func TestATryThatCannotStartDoesNotHideAnEarlierFailure(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	binary := filepath.Join(t.TempDir(), "raftd")
 	if err := os.Link(filepath.Join(filepath.Dir(lab), "raftd-lab"), binary); err != nil {

@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"raftlab/harness/testenv"
 	"raftlab/node/internal/testca"
 	"raftlab/node/storage/lineage"
 	"raftlab/node/storage/vfs"
@@ -30,6 +31,7 @@ func mustRun(t *testing.T, args ...string) string {
 }
 
 func TestABackupUnderLoadContainsEveryAcknowledgedWrite(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	nodes := cluster(t, 3)
 	var acknowledged atomic.Int64
@@ -76,6 +78,7 @@ func TestABackupUnderLoadContainsEveryAcknowledgedWrite(t *testing.T) {
 
 // A client may send a write to the old cluster and its retry to the new cluster. The retry must not take effect again.
 func TestIdempotencyKeysSurviveRestoreAndRecover(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	old := start(t, "", t.TempDir())
 	old.ask(200, "PUT", "/k", "first", "Idempotency-Key", "once")
@@ -95,6 +98,7 @@ func TestIdempotencyKeysSurviveRestoreAndRecover(t *testing.T) {
 
 // The old cluster goes on after the backup, and its clients keep the ETags of these writes.
 func TestNoETagOfTheOldClusterFitsAValueThatWasWrittenAfterARestore(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	old := start(t, "", t.TempDir())
 	file := filepath.Join(t.TempDir(), "backup")
@@ -152,6 +156,7 @@ func TestABackupOfAClusterWithTLSNeedsItsCAAndToken(t *testing.T) {
 
 // In this test two of three nodes are lost. After the recovery, one of the lost nodes starts again with its old data.
 func TestRecoverTurnsASurvivingNodeIntoANewCluster(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	nodes := cluster(t, 3)
 	for i := range 20 {
@@ -270,6 +275,7 @@ func TestBackupCommandsExplainBadInput(t *testing.T) {
 
 // The lost nodes had later entries, whose versions clients still use as fencing tokens.
 func TestNoETagOfTheOldClusterFitsAValueThatWasWrittenAfterARecover(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	old := start(t, "", t.TempDir())
 	old.stop()

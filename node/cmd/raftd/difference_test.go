@@ -7,11 +7,13 @@ import (
 	"strings"
 	"testing"
 
+	"raftlab/harness/testenv"
 	"raftlab/raft"
 )
 
 // The test changes a value in the log of one node. All checksums stay valid.
 func TestNodesReportANodeWithDifferentData(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	nodes := cluster(t, 3)
 	first, second, third := nodes[0], nodes[1], nodes[2]

@@ -84,6 +84,7 @@ func TestTheCommandsOfTheREADMEWork(t *testing.T) {
 
 // The test also checks that every metric in OPERATIONS.md exists.
 func TestTheCommandsOfTheOperatorsGuideWork(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	page := read(t, "../../OPERATIONS.md", 290)
 	dir := runPage(t, certificatesSection.ReplaceAll(page, nil), "for port in 8021 8023; do curl -f http://127.0.0.1:$port/metrics >>metrics; done\n")

@@ -76,6 +76,7 @@ func TestNodesUseMutualTLSAndClientsUseAToken(t *testing.T) {
 }
 
 func TestARefusedNodeReportsTheReason(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	ca := testca.New(t, time.Hour)
 	secure := issue(t, ca)
@@ -152,6 +153,7 @@ func TestSIGHUPReloadsTheCertificates(t *testing.T) {
 // The test runs the commands of the section on certificates in OPERATIONS.md: openssl creates the certificates of a cluster, and curl sends requests to the
 // cluster.
 func TestTheDocumentedCertificatesWork(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	for _, program := range []string{"openssl", "curl"} {
 		if _, err := exec.LookPath(program); err != nil {

@@ -17,6 +17,7 @@ import (
 	"testing"
 	"time"
 
+	"raftlab/harness/testenv"
 	"raftlab/node/founding"
 	"raftlab/node/server"
 	"raftlab/node/storage/wal"
@@ -56,6 +57,7 @@ func oneName(t *testing.T, nodes []string) string {
 }
 
 func TestNodesBehindOneNameStartOneCluster(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	addresses := []string{freeAddress(t), freeAddress(t), freeAddress(t)}
 	proxy := oneName(t, addresses)
@@ -71,6 +73,7 @@ func TestNodesBehindOneNameStartOneCluster(t *testing.T) {
 
 // Each node may reach only itself through the name. Two such nodes must not start two clusters.
 func TestOneNameWithoutANumberOfNodesStartsNoCluster(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	for _, others := range []int{0, 1} {
 		address := freeAddress(t)
@@ -89,6 +92,7 @@ func TestOneNameWithoutANumberOfNodesStartsNoCluster(t *testing.T) {
 
 // The first node returns on a copy of its data from before the others joined. In this copy, it is the only voter.
 func TestAFirstNodeOnAnOldCopyNeverLeadsAlone(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	first := start(t, "", t.TempDir())
 	first.put("x", "old")

@@ -6,6 +6,8 @@ import (
 	"os"
 	"strings"
 	"testing"
+
+	"raftlab/harness/testenv"
 )
 
 // renumber changes the number of the first pod, as `ordinals: {start: 1}` in the StatefulSet does. Kubernetes then stops pod 0 and
@@ -48,6 +50,7 @@ func TestARestartedPodKeepsItsDataIfAStatefulSetStartsAtOne(t *testing.T) {
 
 // The manifests of the first release permit a pod to read the number of replicas, but not the number of the first pod.
 func TestAPodWithTheOldRoleDeletesDataOnlyIfAllOtherPodsRun(t *testing.T) {
+	testenv.Slow(t)
 	p := newPods(t)
 	p.oldRole = true
 	p.scale(5)

@@ -10,11 +10,14 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"raftlab/harness/testenv"
 )
 
 // A proxy gives up on a node that hangs, and repeats the request at another node. The client goes on with newer writes. When the first
 // node continues, it finds the old requests in the buffers of closed connections.
 func TestASuspendedNodeDropsTheRequestsThatAProxyHasSentElsewhere(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	nodes := cluster(t, 3)
 	drop := func(hung *member, key string) {

@@ -6,12 +6,14 @@ import (
 	"testing"
 	"time"
 
+	"raftlab/harness/testenv"
 	"raftlab/node/internal/testca"
 )
 
 // The test follows the steps in OPERATIONS.md. After each restart, the restarted node must be ready, so the cluster always has a
 // majority.
 func TestTLSIsSwitchedOnAndOffNodeByNode(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	ca := testca.New(t, time.Hour)
 	secure := issue(t, ca)
