@@ -6,6 +6,7 @@ x-raftlab:
   client: ./../etcd/bin/client
   nodes: n1
   port: 2379
+  client-commands: compact,defragment,snapshot
 
 services:
   n1:

@@ -6,6 +6,7 @@ x-raftlab:
   client: bin/client
   nodes: n1,n2,n3
   port: 2379
+  client-commands: compact,defragment,snapshot,transfer
 
 x-node: &node
   image: raftlab-gallery/etcd:${ETCD_RELEASE:-3.7.3}

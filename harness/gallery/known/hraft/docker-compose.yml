@@ -6,6 +6,8 @@ x-raftlab:
   client: bin/client
   nodes: n1,n2,n3
   port: 8000
+  functions: get,put,delete,cas,status
+  client-commands: snapshot,transfer
 
 services:
   n1: {image: raftlab-gallery/hraft, command: [-self, "n1:8000"], volumes: ["n1:/data"]}
