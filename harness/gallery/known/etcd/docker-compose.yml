@@ -6,6 +6,7 @@ x-raftlab:
   client: bin/client
   nodes: n1,n2,n3
   port: 2379
+  functions: get,put,delete,cas,change,change-many,watch,grant,refresh,exists,acquire,release,renew,fenced-write,status
   client-commands: compact,defragment,snapshot,transfer
 
 x-node: &node
