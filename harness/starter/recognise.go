@@ -15,7 +15,9 @@ type kind struct {
 	port     int      // for clients, by default
 	portFrom []string // variables of the containers that change the port
 	client   string
-	commands string // commands of an administrator that the client executes
+	// functions are those that the client has, if it has more than those of registers and status.
+	functions string
+	commands  string // commands of an administrator that the client executes
 	// logins has alternative sets of variables of the client, each with the variables of the containers from which they get their values.
 	// The user with the most rights comes first.
 	logins []map[string]string
@@ -47,7 +49,8 @@ var kinds = []kind{
 		images:   []string{"redis", "valkey", "redis-cluster", "valkey-cluster", "keydb", "redis-stack-server"},
 		logins:   []map[string]string{{"REDIS_PASSWORD": "REDIS_PASSWORD"}, {"REDIS_PASSWORD": "VALKEY_PASSWORD"}}, fixes: "REDIS_FIXED"},
 	{name: "raftd", port: 8000, client: "client.py", images: []string{"node", "raftd"}},
-	{name: "etcd", port: 2379, client: "etcd.py", commands: "compact,defragment,snapshot,transfer", images: []string{"etcd"}, helper: true},
+	{name: "etcd", port: 2379, client: "etcd.py", commands: "compact,defragment,snapshot,transfer", images: []string{"etcd"}, helper: true,
+		functions: "get,put,delete,cas,change,change-many,watch,grant,refresh,exists,acquire,release,renew,fenced-write,status"},
 }
 
 // unknown is a system that answers HTTP requests, as far as raftlab knows.

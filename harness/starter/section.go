@@ -31,8 +31,15 @@ func (p Proposal) Section(client string) string {
 		line("prepare", p.Prepare)
 	}
 	line("client", client)
-	if i := slices.IndexFunc(kinds, func(k kind) bool { return k.name == p.System && k.client == p.Client && k.commands != "" }); i >= 0 {
-		fmt.Fprintf(&b, "  client-commands: %s # for the faults `command` and `transfer`; they act on all data of a node\n", kinds[i].commands)
+	var k kind
+	if i := slices.IndexFunc(kinds, func(k kind) bool { return k.name == p.System && k.client == p.Client }); i >= 0 {
+		k = kinds[i]
+	}
+	if k.functions != "" {
+		line("functions", k.functions)
+	}
+	if k.commands != "" {
+		fmt.Fprintf(&b, "  client-commands: %s # for the faults `command` and `transfer`; they act on all data of a node\n", k.commands)
 	}
 	line("nodes", strings.Join(p.Nodes, ","))
 	if p.Port != 0 {

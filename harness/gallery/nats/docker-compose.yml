@@ -6,18 +6,18 @@ x-raftlab:
   client: bin/client
   nodes: n1,n2,n3
   port: 4222
-  functions: get,put,delete,cas,status
+  functions: get,put,delete,cas,change,watch,status
   election: 9s           # so that faults last longer than an election
   leader-within: 60s     # after a long partition, TCP waits up to 30 seconds before it sends again
   served-within: 90s
   variants:
     confirmed:
       about: each get proves with a conditional write that its value is the latest
-      functions: get,put,cas,status
+      functions: get,put,cas,change,watch,status
       environment: {CONFIRM: "true"}
     sync:
       about: as nats:confirmed, with an fsync before each answer (sync_interval always)
-      functions: get,put,cas,status
+      functions: get,put,cas,change,watch,status
       environment: {CONFIRM: "true", SYNC: always}
 
 x-node: &node

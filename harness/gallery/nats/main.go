@@ -63,6 +63,10 @@ func (s *store) do(ctx context.Context, op client.Operation) client.Answer {
 		return client.Failed(fmt.Errorf("nothing was sent: %w", err))
 	}
 	switch op.Function {
+	case "change":
+		return change(ctx, kv, op)
+	case "watch":
+		return watch(ctx, kv, op)
 	case "put":
 		_, err := kv.PutString(ctx, op.Key, string(op.Value))
 		return written(client.OK(), err)

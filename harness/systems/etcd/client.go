@@ -9,6 +9,8 @@ import (
 
 	"raftlab/harness"
 	"raftlab/harness/attempt"
+	"raftlab/harness/internal/stream"
+	"raftlab/harness/workload"
 	"raftlab/linearizability"
 )
 
@@ -16,6 +18,7 @@ type client struct {
 	system   *System
 	endpoint func(context.Context) (string, error)
 	sender   *attempt.Sender
+	stream   stream.Reader
 }
 
 // Dial returns a client for one node. The client connects with its first operation.
@@ -24,18 +27,25 @@ func (s *System) Dial(_ string, endpoint func(context.Context) (string, error)) 
 }
 
 func (c *client) Close() error {
+	c.stream.Close()
 	c.sender.Close()
 	return nil
 }
 
-// Do sends one request. The outcome of a write that was sent but not acknowledged is unknown, even if the reply is an error. For
+// Do sends each request once. The outcome of a write that was sent but not acknowledged is unknown, even if the reply is an error. For
 // example, etcd can apply a write and then reply with status 429, because the store has reached its space quota.
 func (c *client) Do(ctx context.Context, op linearizability.Operation) linearizability.Result {
-	path, body, err := c.request(op)
+	if op.Kind == workload.Watch {
+		return c.stream.Watch(ctx, op, c.follow)
+	}
+	endpoint, err := c.endpoint(ctx)
 	if err != nil {
 		return attempt.Failed("%v", err)
 	}
-	endpoint, err := c.endpoint(ctx)
+	if function := composed[op.Kind]; function != nil {
+		return (&steps{ctx: ctx, sender: c.sender, url: "http://" + c.system.ClientAddress(endpoint) + "/v3", op: op}).execute(function)
+	}
+	path, body, err := c.request(op)
 	if err != nil {
 		return attempt.Failed("%v", err)
 	}
@@ -56,7 +66,6 @@ func (c *client) Do(ctx context.Context, op linearizability.Operation) lineariza
 // request returns the path and the body of a request to etcd's JSON gateway, which requires keys and values in base64.
 func (c *client) request(op linearizability.Operation) (path string, body []byte, err error) {
 	key, value := base64.StdEncoding.EncodeToString([]byte(op.Key)), base64.StdEncoding.EncodeToString([]byte(op.Value))
-	type object map[string]any
 	var call object
 	switch op.Kind {
 	case linearizability.Get:
@@ -80,9 +89,11 @@ func (c *client) request(op linearizability.Operation) (path string, body []byte
 }
 
 type pair struct {
-	Key   []byte `json:"key"`
-	Value []byte `json:"value"`
-	Mod   number `json:"mod_revision"`
+	Key     []byte `json:"key"`
+	Value   []byte `json:"value"`
+	Mod     number `json:"mod_revision"`
+	Created number `json:"create_revision"`
+	Lease   string `json:"lease"`
 }
 
 // kvReply contains the fields of the replies to all key-value requests: range, put, deleterange and txn.
@@ -176,6 +187,8 @@ func (s *System) readLog(ctx context.Context, endpoint string, log linearizabili
 type watchMessage struct {
 	Error  json.RawMessage `json:"error"`
 	Result struct {
+		Header    header `json:"header"`
+		Created   bool   `json:"created"`
 		Canceled  bool   `json:"canceled"`
 		Reason    string `json:"cancel_reason"`
 		Compacted number `json:"compact_revision"`

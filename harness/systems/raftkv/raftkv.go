@@ -7,10 +7,12 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"net/http"
 	"net/url"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -37,9 +39,10 @@ type Options struct {
 // System is the adapter for raftd. Call Close after the last use of a System.
 type System struct {
 	httpkv.System
-	args  []string
-	noLab bool
-	seen  atomic.Uint64 // the highest Raft-Index of all replies
+	args    []string
+	noLab   bool
+	seen    atomic.Uint64          // the highest Raft-Index of all replies
+	cluster atomic.Pointer[string] // the id in the cursors of watches
 	// located is true if Spec knows the addresses of the nodes. In other clusters, a redirect can name an address that only the nodes can
 	// reach.
 	located atomic.Bool
@@ -63,7 +66,7 @@ func New(o Options) *System {
 		Image:     cmp.Or(o.Image, os.Getenv("RAFTLAB_IMAGE"), DefaultImage),
 		Binary:    cmp.Or(o.Binary, os.Getenv("RAFTLAB_RAFTD")),
 		Token:     cmp.Or(o.Token, os.Getenv("RAFTLAB_TOKEN")),
-		Functions: []linearizability.Kind{linearizability.Get, linearizability.Put, linearizability.Delete, linearizability.CAS, workload.Txn},
+		Functions: slices.Concat(workload.Registers.Functions, []linearizability.Kind{workload.Txn, workload.Watch}, slices.Sorted(maps.Keys(composed))),
 		ReadyPath: "/readyz", // answers 200 if the node knows a leader, has caught up, is a voter, and can write to its disk
 		Outcome:   outcome,
 	}}

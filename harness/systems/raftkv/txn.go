@@ -8,6 +8,7 @@ import (
 
 	"raftlab/harness"
 	"raftlab/harness/attempt"
+	"raftlab/harness/internal/stream"
 	"raftlab/harness/systems/httpkv"
 	"raftlab/harness/workload"
 	"raftlab/linearizability"
@@ -16,13 +17,38 @@ import (
 // Dial returns a client for one node, which executes transactions with POST /v1/txn.
 func (s *System) Dial(node string, endpoint func(context.Context) (string, error)) (harness.Client, error) {
 	c, err := s.System.Dial(node, endpoint)
-	return client{c}, err
+	return &client{Client: c, system: s, endpoint: endpoint, streams: attempt.Through(s.DialContext)}, err
 }
 
-type client struct{ harness.Client }
+type client struct {
+	harness.Client
+	system   *System
+	endpoint func(context.Context) (string, error)
+	streams  *attempt.Sender // opens watches
+	stream   stream.Reader
+}
 
-func (c client) Do(ctx context.Context, op linearizability.Operation) linearizability.Result {
-	if op.Kind != workload.Txn {
+func (c *client) Close() error {
+	c.stream.Close()
+	c.streams.Close()
+	return c.Client.Close()
+}
+
+// composed are the functions of the workloads watch, lease and lock that the adapter composes of transactions.
+var composed = map[linearizability.Kind]func(*transaction, context.Context) linearizability.Result{
+	workload.Change: (*transaction).change, workload.ChangeMany: (*transaction).change,
+	workload.Grant: (*transaction).grant, workload.Refresh: (*transaction).refresh, workload.Exists: (*transaction).exists,
+	workload.Acquire: (*transaction).acquire, workload.Await: (*transaction).await, workload.Release: (*transaction).release,
+	workload.Renew: (*transaction).renew, workload.FencedWrite: (*transaction).fencedWrite,
+}
+
+func (c *client) Do(ctx context.Context, op linearizability.Operation) linearizability.Result {
+	switch {
+	case op.Kind == workload.Watch:
+		return c.stream.Watch(ctx, op, c.follow)
+	case composed[op.Kind] != nil:
+		return composed[op.Kind](&transaction{client: c, op: op}, ctx)
+	case op.Kind != workload.Txn:
 		return c.Client.Do(ctx, op)
 	}
 	if op.Once != "" {
@@ -38,7 +64,7 @@ func (c client) Do(ctx context.Context, op linearizability.Operation) linearizab
 // transaction is a list of steps such as ["r","a",null], ["w","a",5] or ["append","a",5]. Each key of the transaction is a key of raftd,
 // and its value is JSON.
 type transaction struct {
-	client client
+	client *client
 	op     linearizability.Operation
 	steps  [][3]json.RawMessage
 	lists  []txnStep // the lists to which the transaction appends, as a client last read them
@@ -52,7 +78,11 @@ type (
 		Value   *string `json:"value,omitempty"`
 		Key     string  `json:"key,omitempty"`
 		Version uint64  `json:"version,omitempty"`
-		Absent  bool    `json:"absent,omitempty"`
+		Absent  *bool   `json:"absent,omitempty"`
+		Delete  string  `json:"delete,omitempty"`
+		Add     string  `json:"add,omitempty"`
+		TTL     string  `json:"ttl,omitempty"`
+		Existed bool    `json:"existed,omitempty"`
 	}
 	txnBody struct {
 		If   []txnStep `json:"if,omitempty"`
@@ -110,7 +140,11 @@ func (t *transaction) body(reads []txnStep) txnBody {
 	b := txnBody{Else: reads}
 	lists := map[string][]json.RawMessage{}
 	for _, list := range t.lists {
-		b.If = append(b.If, txnStep{Key: list.Key, Version: list.Version, Absent: list.Version == 0})
+		unchanged := txnStep{Key: list.Key, Version: list.Version}
+		if list.Version == 0 {
+			unchanged.Absent = new(true)
+		}
+		b.If = append(b.If, unchanged)
 		if list.Value != nil {
 			var elements []json.RawMessage
 			json.Unmarshal([]byte(*list.Value), &elements) // the value is a list that this adapter has written
@@ -154,7 +188,7 @@ func (t *transaction) send(ctx context.Context, body txnBody) (reply txnReply, r
 		return reply, attempt.Failed("%v", err)
 	}
 	result = t.client.Client.Do(ctx, linearizability.Operation{ID: t.op.ID, Client: t.op.Client, Kind: httpkv.Post, Key: "/v1/txn", Value: string(encoded)})
-	writes := slices.ContainsFunc(body.Then, func(s txnStep) bool { return s.Put != "" })
+	writes := slices.ContainsFunc(body.Then, func(s txnStep) bool { return s.Get == "" })
 	switch {
 	case result.Outcome == linearizability.Unknown && !writes:
 		result.Outcome = linearizability.Failed
