@@ -123,3 +123,21 @@ func cutOff(t *testing.T, c *process.Cluster, client harness.Client, node string
 		t.Fatal(err)
 	}
 }
+
+func TestRaftdPassesTheWorkloadsWatchLeaseAndLock(t *testing.T) {
+	if testing.Short() {
+		t.Skip("this test waits for leases to end; `make test-all` runs it")
+	}
+	binary, err := kvdtest.Build(t.TempDir(), "raftlab/node/cmd/raftd")
+	if err != nil {
+		t.Fatal(err)
+	}
+	s := New(Options{Binary: binary})
+	defer s.Close()
+	c, err := process.Start(kvdtest.Deadline(t, 30*time.Second), s, process.Options{Nodes: 3, Dir: t.TempDir()})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close(context.Background())
+	kvdtest.Coordinates(t, c, func() harness.System { return s })
+}

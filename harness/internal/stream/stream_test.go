@@ -1,0 +1,49 @@
+package stream
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"raftlab/internal/calls"
+	"raftlab/linearizability"
+)
+
+func TestAStreamGoesOnOnlyAfterTheOperationThatLastReadIt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var opened []calls.Number
+		follow := func(ctx context.Context, _ string, from calls.Watching, deliver func(...calls.Message)) error {
+			opened = append(opened, from.After)
+			deliver(calls.Message{Position: from.After + 1})
+			select {
+			case <-ctx.Done():
+			case <-time.After(time.Second):
+			}
+			return errors.New("broken")
+		}
+		var r Reader
+		defer r.Close()
+		for i, c := range []struct{ input, want string }{
+			{`{"after":0,"wait":20}`, `[{"position":1}]`},
+			{`{"after":1,"continues":1,"wait":20}`, `[]`},
+			{`{"after":5,"continues":1,"wait":20}`, `[{"position":6}]`},
+			{`{"after":6,"continues":3,"wait":2000}`, "the stream has ended: broken"},
+			{`{"after":6,"continues":4,"wait":20}`, `[{"position":7}]`},
+		} {
+			result := r.Watch(t.Context(), linearizability.Operation{ID: int64(i + 1), Value: c.input}, follow)
+			got := result.Error
+			if result.Outcome == linearizability.OK {
+				got = *result.Got
+			}
+			if got != c.want {
+				t.Errorf("watch %s returned %s, want %s", c.input, got, c.want)
+			}
+		}
+		if want := []calls.Number{0, 5, 6}; !slices.Equal(opened, want) {
+			t.Errorf("the reader opened streams after %v, want %v", opened, want)
+		}
+	})
+}
