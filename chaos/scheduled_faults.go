@@ -34,12 +34,15 @@ type scheduledFault struct {
 
 // moment is the state of a run from which triggers with `when` count.
 type moment struct {
-	at   time.Time
-	term uint64 // the highest term
-	past int    // number of faults that have ended
+	at       time.Time
+	term     uint64        // the highest term
+	recorded time.Duration // `at` on the clock of the history
+	past     int           // number of faults that have ended
 }
 
-func (p *run) moment() moment { return moment{time.Now(), p.term(), len(p.active.past())} }
+func (p *run) moment() moment {
+	return moment{time.Now(), p.term(), p.recorder.Now(), len(p.active.past())}
+}
 
 func (t *scheduledFault) begin(now moment) {
 	t.once.Do(func() { t.moment, t.hit = now, t.Nodes; close(t.begun) })

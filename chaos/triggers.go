@@ -133,7 +133,8 @@ func (p *run) awaitHeal(ctx context.Context, before []*scheduledFault, restart b
 		end := p.active.nextEnd()
 		left := slices.ContainsFunc(before, func(t *scheduledFault) bool { return !isClosed(t.done) })
 		for i, f := range p.active.past() {
-			if f.Number <= len(before) && i >= since.past && f.Evidence.Outcome != fault.Skipped && (!restart || before[f.Number-1].restarted) {
+			later := i >= since.past && f.HealedAt >= since.recorded // a fault ends only when the nodes have recovered from it
+			if f.Number <= len(before) && later && f.Evidence.Outcome != fault.Skipped && (!restart || before[f.Number-1].restarted) {
 				return nil
 			}
 		}

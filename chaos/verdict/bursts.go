@@ -35,7 +35,7 @@ func disrupts(f fault.Record) bool {
 func (j *judge) bursts() (moments []harness.Interval) {
 	for _, f := range j.Faults {
 		early := func(o fault.Record) bool {
-			return (o.Unsettled || o.Brief) && o.Number != f.Number && o.To <= f.From && f.From < max(o.HealedAt, o.ResentAt)+j.Bounds.Leader && disrupts(o)
+			return (o.Unsettled || o.Brief) && o.Number != f.Number && o.To <= f.From && f.From < max(o.To, o.HealedAt, o.ResentAt)+j.Bounds.Leader && disrupts(o)
 		}
 		if disrupts(f) && slices.ContainsFunc(j.Faults, early) {
 			moments = append(moments, harness.Interval{From: f.From, To: max(f.From, f.InForce) + 1})
@@ -44,14 +44,14 @@ func (j *judge) bursts() (moments []harness.Interval) {
 	return merged(moments)
 }
 
-// hurried reports whether the schedule gave the store no chance to serve clients during a fault. The fault was brief, or other faults
-// began, ended, slowed a majority down or stopped the clients in every part of it that is long enough. The spans are the timeline of the
-// phase `atWorst`.
+// hurried reports whether the schedule gave the store no chance to serve clients during a fault. The fault was brief, or short and
+// too slow for a majority, or other faults began, ended, slowed a majority down or stopped the clients in every part of it that is long
+// enough. The spans are the timeline of the phase `atWorst`.
 func (j *judge) hurried(f fault.Record, spans []span) bool {
-	if f.Brief || !overlapped(f, j.Faults) {
+	from, idle := max(f.From, f.InForce), j.idle()
+	if f.Brief || f.To-from >= serviceMin && !overlapped(f, j.Faults) {
 		return f.Brief
 	}
-	from, idle := max(f.From, f.InForce), j.idle()
 	return !slices.ContainsFunc(spans, func(s span) bool {
 		part := harness.Interval{From: max(s.From, from), To: min(s.To, f.To)}
 		return s.quorum() && longestOutside(part, idle) >= min(serviceMin, f.To-from)

@@ -16,10 +16,17 @@ type span struct {
 	members []string     // nodes that were members of the cluster
 	leader  string       // at the start of the latest fault; may be empty
 	lost    fault.Effect // nodes that were down, and links that were cut
+	cuts    int          // number of faults that cut links
 }
 
 // quorum reports whether the cluster could have a leader. Before the first fault, and between faults, it can.
-func (s span) quorum() bool { return len(s.members) == 0 || s.lost.Electable(s.leader, s.members) }
+func (s span) quorum() bool {
+	if s.leader == "" && s.cuts > 1 { // together, the cuts may leave a majority only to a node that lacks entries, and no leader can send them
+		const nobody = "nobody"
+		return s.lost.And(fault.Effect{Down: []string{nobody}}).Electable(nobody, s.members)
+	}
+	return len(s.members) == 0 || s.lost.Electable(s.leader, s.members)
+}
 
 // phase selects the part of each fault that counts in a timeline.
 type phase int
@@ -57,7 +64,9 @@ func timeline(faults []fault.Record, p phase) (spans []span) {
 			if f.From >= to || f.To <= s.From {
 				continue
 			}
-			s.lost = s.lost.And(f.Effect)
+			if s.lost = s.lost.And(f.Effect); len(f.Effect.Cut) > 0 {
+				s.cuts++
+			}
 			if s.members == nil || f.From >= latest {
 				s.members, s.leader, latest = f.Members, f.Leader, f.From
 			}

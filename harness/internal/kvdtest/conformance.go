@@ -28,6 +28,8 @@ func Conformance(t *testing.T, start func(t *testing.T, nodes int) (Cluster, *Sy
 		{"a cut separates nodes from each other, but not from clients", 3, cutAndHeal},
 		{"a cut survives the restart of a node", 3, cutAndRestart},
 		{"a shaped link is slow, and its counters report the delay", 3, shapeAndHeal},
+		{"a held link delivers nothing before the heal", 2, holdAndRelease},
+		{"a growing delay begins short and becomes long", 2, growDelay},
 		{"nodes can be added, dropped and wiped", 2, changeNodes},
 		{"the wall clock of one node can be changed and corrected", 2, changeClock},
 	})
