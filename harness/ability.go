@@ -78,6 +78,7 @@ var offers = map[Ability]func(Cluster) (offered bool, err error){
 	},
 	DirectLinks: func(c Cluster) (bool, error) { return !Relayed(c), nil },
 	BreakDisks:  with(Disker.Disks), SimulateDisks: with(Disker.Disks), DelaySyncs: with(Disker.Disks), FillDisks: with(Filler.Disks),
+	StopAtCalls: with(CallStopper.Disks), DamageFiles: with(FileDamager.Disks),
 }
 
 func with[C any](possible func(C) error) func(Cluster) (bool, error) {

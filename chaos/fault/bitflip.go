@@ -5,7 +5,6 @@ import (
 	"errors"
 	"maps"
 	"slices"
-	"time"
 
 	"raftlab/harness"
 )
@@ -45,26 +44,14 @@ func (b *bitFlip) Apply(ctx context.Context, i *Injection) (err error) {
 	})
 }
 
-// flippedTime limits the wait for a node to become ready, or to refuse to start.
-const flippedTime = 10 * time.Second
-
 // await waits until a node is ready or has refused to start, and deletes the data of a node that has refused.
 func (b *bitFlip) await(ctx context.Context, i *Injection, node string) error {
-	limited, cancel := context.WithTimeout(ctx, flippedTime)
-	defer cancel()
-	err := poll(limited, "the node is not ready, and its process has not ended", func() (bool, error) {
-		p, err := i.Cluster.Probe(ctx, node)
-		if err == nil && p.State == harness.Exited {
-			b.refused[node] = p.Exit
-			return true, i.Cluster.(harness.ResizableCluster).Wipe(ctx, node)
-		}
-		endpoint, unknown := i.Cluster.Endpoint(ctx, node)
-		return unknown == nil && i.System.Ready(ctx, endpoint) == nil, err
-	})
-	if _, refused := b.refused[node]; !refused && limited.Err() != nil && ctx.Err() == nil {
-		return nil // the process still runs, so the node has not refused to start
+	p, _, err := awaitStart(ctx, i, node)
+	if err != nil || p.State != harness.Exited {
+		return err
 	}
-	return err
+	b.refused[node] = p.Exit
+	return i.Cluster.(harness.ResizableCluster).Wipe(ctx, node)
 }
 
 func (b *bitFlip) Heal(ctx context.Context, i *Injection) error {

@@ -25,21 +25,27 @@ func init() {
 	Register(Type{
 		Kind: Crash, Does: "ends the process, and starts it again with its data",
 		Impact: Impact{Nodes: Ended}, Timeout: restartMax, Services: true,
-		Params: []Param{signalParam, {Name: "during", Unit: Word, Default: "anything", Words: []string{"anything", "snapshot"},
-			Means: "snapshot: kill the node while it takes a snapshot"}},
+		Params: append([]Param{signalParam, {Name: "during", Unit: Word, Default: "anything", Words: []string{"anything", "snapshot"},
+			Means: "snapshot: kill the node while it takes a snapshot"}}, callParams...),
 		Check: func(f Fault) error {
 			if f.Word("during") == "snapshot" && f.Word("signal") == "TERM" {
 				return errors.New("during=snapshot needs signal=KILL: after SIGTERM a node may complete its snapshot")
 			}
-			return nil
+			if f.atCall() && (f.Word("during") == "snapshot" || f.Word("signal") == "TERM") {
+				return errors.New("before and after go neither with signal=TERM nor with during=snapshot")
+			}
+			return checkCall(f)
 		},
 		Uses: func(f Fault, s harness.System) ([]harness.Ability, error) {
 			if f.Word("during") == "snapshot" {
 				return usesSystem[harness.Snapshotter]("way to request a snapshot", harness.Kill, harness.KillInSnapshot)(f, s)
 			}
+			if f.atCall() {
+				return []harness.Ability{harness.Kill, harness.StopAtCalls}, nil
+			}
 			return []harness.Ability{harness.Kill}, nil
 		},
-		Draws: []string{"crash leader", "crash follower", "crash all", "crash leader signal=TERM", "crash follower during=snapshot"},
+		Draws: []string{"crash leader", "crash follower", "crash all", "crash leader signal=TERM", "crash follower during=snapshot", "crash one after=write"},
 		New:   func() Action { return &crash{} },
 	})
 	Register(Type{
@@ -60,9 +66,13 @@ type crash struct {
 	// For each node that was killed during a snapshot, died contains the time from the snapshot request to the end of the
 	// process.
 	died map[string]time.Duration
+	stop callStop
 }
 
 func (c *crash) Apply(ctx context.Context, i *Injection) error {
+	if i.Fault.atCall() {
+		return c.stop.apply(ctx, i, harness.PowerCut{Keep: "all"})
+	}
 	if i.Fault.Word("during") == "snapshot" {
 		return c.inSnapshot(ctx, i)
 	}
@@ -153,6 +163,9 @@ func (c *crash) Verify(i *Injection, f *Findings) {
 		f.Require(during.State != harness.Exited || i.Fault.explains(during.Exit), "%s ended with exit code %d, not by SIG%s", node, during.Exit, i.Fault.Word("signal"))
 		f.Require(another(before, after), "%s was not restarted", node)
 		f.Say("%s ended with exit code %d, %s", node, during.Exit, succession(before, after))
+	}
+	if i.Fault.atCall() {
+		c.stop.verify(i, f)
 	}
 	if i.Fault.Word("during") != "snapshot" {
 		return

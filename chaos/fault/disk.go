@@ -24,7 +24,7 @@ const (
 	BitFlip    Kind = "bit-flip"
 )
 
-var diskKinds = []Kind{PowerCut, DiskFull, DiskFilled, DiskHang, DiskSlow, DiskError, BitFlip}
+var diskKinds = []Kind{PowerCut, DiskFull, DiskFilled, DiskHang, DiskSlow, DiskError, BitFlip, CutTail, OldCopy}
 
 func init() {
 	// These faults can stop the writes of a node, and a disk fault without writes has no effect.
@@ -70,17 +70,19 @@ func init() {
 	})
 	Register(Type{
 		Kind: PowerCut, Does: "kills the process, and removes unsynced writes from its disk",
-		Impact: Impact{Nodes: Ended}, Uses: uses(harness.SimulateDisks), Timeout: diskTimeout, Params: powerCutParams,
+		Impact: Impact{Nodes: Ended}, Timeout: diskTimeout, Params: slices.Concat(powerCutParams, callParams), Check: checkCall,
+		Uses: func(f Fault, _ harness.System) ([]harness.Ability, error) {
+			if f.atCall() {
+				return []harness.Ability{harness.StopAtCalls}, nil
+			}
+			return []harness.Ability{harness.SimulateDisks}, nil
+		},
 		Excludes: append(slices.Clone(excludes), Loss), // with packet loss, a node may have written nothing that the power cut can lose
-		Draws:    []string{"power-cut follower", "power-cut leader", "power-cut all older=kept", "power-cut all keep=some older=kept"},
-		New:      func() Action { return &powerCut{} },
+		Draws: []string{"power-cut follower names=journal", "power-cut leader names=journal", "power-cut all older=kept", "power-cut all keep=some older=kept",
+			"power-cut leader older=kept before=fsync"},
+		New: func() Action { return &powerCut{} },
 	})
-	Register(Type{
-		Kind: BitFlip, Does: "flips one bit of the log of a stopped node; if the node refuses to start, it joins again as a new node",
-		Impact: Impact{Nodes: Ended, Members: Rejoins}, Uses: usesSystem[harness.Membership](changesMembers, harness.SimulateDisks), Timeout: diskTimeout,
-		Excludes: excludes, Target: Follower, Draws: []string{"bit-flip follower"},
-		New: func() Action { return &bitFlip{} },
-	})
+	registerDamage(excludes)
 }
 
 const diskTimeout = 30 * time.Second
@@ -89,7 +91,11 @@ const diskTimeout = 30 * time.Second
 const FilledSize = 64 << 20
 
 // BreaksDisk reports whether the fault needs nodes that run on simulated disks.
-func (f Fault) BreaksDisk() bool { return slices.Contains(diskKinds, f.Kind) }
+func (f Fault) BreaksDisk() bool { return slices.Contains(diskKinds, f.Kind) || f.atCall() }
+
+// background reports whether the fault only sets the time of an fsync. It may last a whole run, so its heal must not hide that a node has
+// ended by itself.
+func (f Fault) background() bool { return f.Kind == DiskSlow && f.Duration("delay") < slow }
 
 type disks map[string]harness.DiskCounters
 
@@ -161,7 +167,10 @@ func (b *brokenDisk) Heal(ctx context.Context, i *Injection) error {
 		}
 		return i.Cluster.(harness.Disker).SetDisk(ctx, node, harness.Disk{})
 	})
-	if err = errors.Join(err, startEnded(ctx, i)); err != nil {
+	if !i.Fault.background() {
+		err = errors.Join(err, startEnded(ctx, i))
+	}
+	if err != nil {
 		return err
 	}
 	b.after, err = settled(ctx, i)
@@ -194,6 +203,9 @@ func (b *brokenDisk) Verify(i *Injection, f *Findings) {
 			f.Met(during.HeldNow > 0, "no fsync of %s was waiting at the end of the fault", node)
 			f.Say("%s waited %v for an fsync", node, humanize.Duration(time.Duration(during.HeldMost)))
 		case DiskSlow:
+			if during.Held < before.Held { // another fault has given the node a new disk
+				before.Held = 0
+			}
 			f.Met(during.Held > before.Held, "no fsync of %s was delayed", node)
 			f.Say("%s of %s delayed", humanize.Count(int(during.Held-before.Held), "fsync"), node)
 		case DiskError:

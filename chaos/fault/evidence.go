@@ -42,6 +42,8 @@ type Evidence struct {
 	Missing []string `json:"missing,omitempty"` // the reasons why the outcome is not Verified
 	Dropped uint64   `json:"dropped,omitempty"` // how many packets this fault dropped, or chunks of bytes if a proxy dropped them
 	Waits   bool     `json:"waits,omitempty"`   // the changed clock made nodes wait too long or too briefly; a clock that is really wrong would not
+	// Unreached is true if the fault waited in vain for a file system call, and then ended the nodes anyway.
+	Unreached bool `json:"unreached,omitempty"`
 }
 
 // Observations are the process states that every fault needs as evidence. The process states come from the kernel or the
@@ -82,13 +84,14 @@ func Probe(ctx context.Context, c harness.Cluster, nodes []string) (map[string]h
 
 // Findings collects the observations of Verify, and the evidence that is missing.
 type Findings struct {
-	missing []string
-	unmet   []string
-	skipped []string
-	seen    []string
-	dropped uint64
-	waits   bool
-	quiet   bool // there may have been no traffic
+	missing   []string
+	unmet     []string
+	skipped   []string
+	seen      []string
+	dropped   uint64
+	waits     bool
+	unreached bool
+	quiet     bool // there may have been no traffic
 }
 
 // Require records missing evidence if ok is false.
@@ -146,7 +149,7 @@ func checkTargets(nodes []string, o Observations) *Findings {
 }
 
 func (f *Findings) evidence() Evidence {
-	e := Evidence{Outcome: Verified, Says: strings.Join(f.seen, ", "), Dropped: f.dropped, Waits: f.waits}
+	e := Evidence{Outcome: Verified, Says: strings.Join(f.seen, ", "), Dropped: f.dropped, Waits: f.waits, Unreached: f.unreached}
 	switch {
 	case len(f.skipped) > 0:
 		e.Outcome, e.Missing = Skipped, f.skipped

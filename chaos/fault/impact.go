@@ -23,6 +23,9 @@ type Impact struct {
 	Members  Change
 	// Later is true if target nodes may end at any time during the fault. Its Action then adds them to Record.Effect and Record.Killed.
 	Later bool
+	// Forgets is true if target nodes may lose data that they have fsynced, such as votes and entries. Raft does not tolerate this, so a correct
+	// system can fail. The scenario `everything` draws no such fault.
+	Forgets bool
 	// Timers is true if timers of the target nodes fire too early or too late, so that these nodes may start elections.
 	Timers bool
 	// SlowNodes reports whether the fault f can make its target nodes too slow for elections, or for the operations of clients. Nil
@@ -85,7 +88,7 @@ func (i Impact) HealsAlone() bool {
 // MayRestart reports whether the fault or its heal may restart the target nodes.
 func (f Fault) MayRestart() bool {
 	impact := f.Kind.Type().Impact
-	return impact.StopsProcess() && impact.Nodes != Paused || f.BreaksDisk() || impact.Later
+	return impact.StopsProcess() && impact.Nodes != Paused || f.BreaksDisk() && !f.background() || impact.Later
 }
 
 // Effect lists the nodes and links that do not work because of faults in force. An Effect does not contain nodes and links that

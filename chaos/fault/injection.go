@@ -37,6 +37,8 @@ type Record struct {
 	// Killed contains the nodes that the kernel has killed during the fault `memory`. Each interval begins with the first kill, and
 	// ends with the last start of the node. The end is zero if the node did not start again.
 	Killed map[string]harness.Interval `json:"killed,omitempty"`
+	// Refusals are the parts of logs that nodes wrote while they refused to run with damaged files.
+	Refusals []Refusal `json:"refusals,omitempty"`
 	// Effect is the effect of this fault alone. The field With is the combined effect of all faults in force when this fault
 	// began.
 	Effect    Effect   `json:"effect"`

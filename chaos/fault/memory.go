@@ -19,7 +19,7 @@ func init() {
 		Kind: Memory, Does: "limits the memory of the node to its current use plus spare; if the kernel kills the node, it is started again after the fault; Docker only",
 		Uses:     uses(harness.LimitMemory),
 		Params:   []Param{{Name: "spare", Unit: Bytes, Default: "64KiB", Min: "4KiB", Max: "1GiB", Means: "memory that the node may use in addition to its present use"}},
-		Excludes: []Kind{Crash, Rolling, Pause, PowerCut, DiskError, BitFlip, Upgrade, Wipe, Remove, Replace},
+		Excludes: []Kind{Crash, Rolling, Pause, PowerCut, DiskError, BitFlip, CutTail, OldCopy, Upgrade, Wipe, Remove, Replace},
 		Impact:   Impact{Limits: true, Later: true},
 		Timeout:  restartMax,
 		New: func() Action {

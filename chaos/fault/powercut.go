@@ -13,9 +13,14 @@ var powerCutParams = []Param{
 		Means: "none: the disk loses all unsynced writes; some: it keeps some of their sectors"},
 	{Name: "older", Unit: Word, Default: "lost", Words: []string{"lost", "kept"},
 		Means: "unsynced writes that are older than 0.4 s: lost like the newer ones, or kept, as if the kernel had written them back"},
+	{Name: "names", Unit: Word, Default: "auto", Words: []string{"auto", "posix", "journal"},
+		Means: "posix: a new file needs an fsync of its directory; journal: its own fsync suffices, as on ext4; auto: journal in a compose project, otherwise posix"},
 }
 
-type powerCut struct{ before, after disks }
+type powerCut struct {
+	before, after disks
+	stop          callStop
+}
 
 // heldFor is the time just before the power cut in which no fsync returns. A write that a node acknowledges during this time was
 // not fsynced, so the power cut loses it. heldFor is shorter than the time after which a leader without a working disk steps
@@ -27,11 +32,18 @@ const heldFor = 400 * time.Millisecond
 const gatherFor = 300 * time.Millisecond
 
 func (p *powerCut) Apply(ctx context.Context, i *Injection) (err error) {
+	cut := harness.PowerCut{Keep: i.Fault.Word("keep"), WriteBack: i.Fault.Word("older") == "kept", Seed: i.Random.Uint64()}
+	names := i.Fault.Word("names")
+	cut.Journal = names == "journal" || names == "auto" && i.Cluster.Backend() == "compose"
+	if i.Fault.atCall() {
+		err = p.stop.apply(ctx, i, cut)
+		p.before = p.stop.before
+		return err
+	}
 	if p.before, err = reachDisks(ctx, i); err != nil {
 		return err
 	}
-	cut := harness.PowerCut{Keep: i.Fault.Word("keep"), WriteBack: i.Fault.Word("older") == "kept", Hold: heldFor, Seed: i.Random.Uint64()}
-	if cut.Keep == "some" {
+	if cut.Hold = heldFor; cut.Keep == "some" {
 		cut.Gather = gatherFor
 	}
 	return i.Cluster.(harness.Disker).CutPower(ctx, i.Nodes, cut)
@@ -73,6 +85,10 @@ func (p *powerCut) Verify(i *Injection, f *Findings) {
 		if kept := after.KeptSec - before.KeptSec; kept > 0 {
 			f.Say("and kept %d", kept)
 		}
+	}
+	if i.Fault.atCall() { // the moment is the point of this fault: after an fsync, there may be nothing to lose
+		p.stop.verify(i, f)
+		return
 	}
 	// If the fault hits several nodes, only one of them must lose data: while no fsync returns, a store may write to only some nodes.
 	f.Met(!counted || lostBytes > 0, "no disk lost a written byte: all writes were fsynced")

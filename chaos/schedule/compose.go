@@ -20,6 +20,9 @@ func Drawable(c harness.Cluster, system harness.System) (faults []fault.Fault, c
 func drawable(supports func(fault.Fault) error) (faults []fault.Fault, cannot []string) {
 	left := map[string][]string{} // by reason: types, or single faults of a type that has others
 	for _, t := range fault.Types() {
+		if t.Impact.Forgets {
+			continue
+		}
 		possible, reasons := supported(t, supports)
 		faults = append(faults, possible...)
 		for _, f := range draws(t) {

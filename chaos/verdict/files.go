@@ -27,13 +27,25 @@ type NodeLog struct {
 	Error string // why the log cannot be read
 }
 
-func readNodeLogs(dir string, nodes []string) (logs []NodeLog) {
+func readNodeLogs(dir string, nodes []string, faults []fault.Record) (logs []NodeLog) {
 	for _, node := range nodes {
 		text, err := harness.ReadFile(dir, filepath.Join("nodes", node, "log"))
-		line := fault.ReportsBug.Find(text)
+		line := fault.ReportsBug.Find(withoutRefusals(text, node, faults))
 		logs = append(logs, NodeLog{Node: node, Bytes: len(text), Bug: string(line[:min(len(line), fault.QuotedMax)]), Error: humanize.Error(err)})
 	}
 	return logs
+}
+
+// withoutRefusals blanks the parts of a log in which the node refused to run with damaged files. A panic is a usual way to refuse.
+func withoutRefusals(log []byte, node string, faults []fault.Record) []byte {
+	for _, f := range faults {
+		for _, r := range f.Refusals {
+			for at := max(r.LogFrom, 0); r.Node == node && at < min(r.LogTo, len(log)); at++ {
+				log[at] = '\n'
+			}
+		}
+	}
+	return log
 }
 
 // raftLogFile contains the range of a node's Raft log that the lab has read after the last heal: first the range, then one line for each

@@ -160,5 +160,5 @@ func (r *Record) ReadFiles(dir string) {
 	} else {
 		r.Changed = HistoryChanged(dir, r.Digest)
 	}
-	r.NodeLogs, r.Asserted = readNodeLogs(dir, r.Logged), readAssertions(filepath.Clean(dir))
+	r.NodeLogs, r.Asserted = readNodeLogs(dir, r.Logged, r.Faults), readAssertions(filepath.Clean(dir))
 }

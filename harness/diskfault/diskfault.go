@@ -44,7 +44,10 @@ type PowerCut struct {
 	// survive. Creations, renames and removals of files that are not durable yet survive up to a random point. With Keep
 	// "all", a power cut has the same result as a process crash.
 	Keep string `json:"keep"`
-	Seed uint64 `json:"seed"`
+	// Journal makes names as durable as on ext4 and XFS, which promise more than POSIX: the fsync of a new file also saves its name, the new
+	// directories above it, and all earlier changes of names ("safe file flush" in Pillai et al., OSDI 2014). Disks in virtual time ignore it.
+	Journal bool   `json:"journal,omitempty"`
+	Seed    uint64 `json:"seed"`
 	// Flip is the number of bits that the power cut inverts. The disk inverts no bit of a zero byte, because a file may end
 	// with unused zeros.
 	Flip int    `json:"flip,omitempty"`
@@ -54,25 +57,27 @@ type PowerCut struct {
 // Counters count the operations and faults of a disk. The counters survive power cuts and restarts of the program. A
 // counter never decreases, unless its JSON name contains "now".
 type Counters struct {
-	Written     uint64 `json:"written_bytes"`
-	WrittenBack uint64 `json:"written_back_sectors"` // sectors made durable by PowerCut.WriteBack
-	Syncs       uint64 `json:"syncs"`                // successful fsyncs of files and directories
-	Unsynced    uint64 `json:"unsynced_bytes_now"`   // bytes in sectors that a power cut may remove
-	Held        uint64 `json:"held"`                 // number of fsyncs that a fault has delayed so far
-	HeldNow     uint64 `json:"held_now"`             // number of fsyncs that a fault delays now
-	HeldMost    int64  `json:"held_most_ns"`         // longest delay of an fsync in nanoseconds, including current fsyncs
-	Refused     uint64 `json:"refused"`              // number of calls that returned ENOSPC because the disk was full
-	Room        uint64 `json:"room_bytes_now"`       // free bytes of the real file system
-	Failed      uint64 `json:"failed"`               // number of calls that returned Faults.SyncError or Faults.WriteError
-	Unseen      bool   `json:"unseen_now"`           // a traced process writes files with io_uring, and no fault affects these writes
-	Unreadable  bool   `json:"unreadable_now"`       // a traced process uses io_uring, and the kernel does not show whether it writes files
-	Cuts        uint64 `json:"power_cuts"`
-	Lost        uint64 `json:"lost_bytes"` // written bytes that a power cut removed
-	LostSec     uint64 `json:"lost_sectors"`
-	KeptSec     uint64 `json:"kept_sectors"` // sectors that survived a power cut although they were not durable
-	LostNames   uint64 `json:"lost_names"`   // creations, renames and removals that a power cut reverted
-	Flipped     uint64 `json:"flipped_bits"`
-	Flips       []Flip `json:"flips,omitempty"` // every inverted bit
+	Written     uint64    `json:"written_bytes"`
+	WrittenBack uint64    `json:"written_back_sectors"` // sectors made durable by PowerCut.WriteBack
+	Syncs       uint64    `json:"syncs"`                // successful fsyncs of files and directories
+	Unsynced    uint64    `json:"unsynced_bytes_now"`   // bytes in sectors that a power cut may remove
+	Held        uint64    `json:"held"`                 // number of fsyncs that a fault has delayed so far
+	HeldNow     uint64    `json:"held_now"`             // number of fsyncs that a fault delays now
+	HeldMost    int64     `json:"held_most_ns"`         // longest delay of an fsync in nanoseconds, including current fsyncs
+	Refused     uint64    `json:"refused"`              // number of calls that returned ENOSPC because the disk was full
+	Room        uint64    `json:"room_bytes_now"`       // free bytes of the real file system
+	Failed      uint64    `json:"failed"`               // number of calls that returned Faults.SyncError or Faults.WriteError
+	Unseen      bool      `json:"unseen_now"`           // a traced process writes files with io_uring, and no fault affects these writes
+	Unreadable  bool      `json:"unreadable_now"`       // a traced process uses io_uring, and the kernel does not show whether it writes files
+	Cuts        uint64    `json:"power_cuts"`
+	Lost        uint64    `json:"lost_bytes"` // written bytes that a power cut removed
+	LostSec     uint64    `json:"lost_sectors"`
+	KeptSec     uint64    `json:"kept_sectors"` // sectors that survived a power cut although they were not durable
+	LostNames   uint64    `json:"lost_names"`   // creations, renames and removals that a power cut reverted
+	Flipped     uint64    `json:"flipped_bits"`
+	Flips       []Flip    `json:"flips,omitempty"`   // every inverted bit
+	Stops       []Stop    `json:"stops,omitempty"`   // one for each request with a Call
+	Damages     []Damaged `json:"damages,omitempty"` // one for each Damage
 }
 
 // Flip is the position of a bit that a power cut has inverted.
@@ -96,11 +101,14 @@ func ReadSaved(r io.Reader) (Counters, error) {
 	return c, nil
 }
 
-// Request is one line to the control socket. At most one field of a Request is set. An empty Request changes nothing, and
+// Request is one line to the control socket. At most one field of a Request is set, apart from At. An empty Request changes nothing, and
 // returns the counters.
 type Request struct {
-	Set *Faults   `json:"set,omitempty"`
-	Cut *PowerCut `json:"cut,omitempty"`
+	Set    *Faults   `json:"set,omitempty"`
+	Cut    *PowerCut `json:"cut,omitempty"`
+	At     *Call     `json:"at,omitempty"` // with Cut: the moment of the power cut
+	Damage *Damage   `json:"damage,omitempty"`
+	Repair bool      `json:"repair,omitempty"` // invert the bit of the last Damage again, if it is still there
 }
 
 // Reply contains the counters after a Request, or an error.

@@ -6,11 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"maps"
 	"math/rand/v2"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 
@@ -30,7 +27,7 @@ func (d *Disk) Cut(c diskfault.PowerCut) error {
 	rng := rand.New(rand.NewPCG(c.Seed, 0))
 	var err error
 	if c.Keep != "all" {
-		err = errors.Join(d.loseSectors(c.Keep == "some", rng), d.loseNames(c.Keep == "some", rng))
+		err = errors.Join(d.loseSectors(c.Keep == "some", rng), d.loseNames(c, rng))
 	}
 	for range c.Flip {
 		err = errors.Join(err, d.flip(c.In, rng))
@@ -134,10 +131,13 @@ func (d *Disk) resize(n *inode, kept []int64) error {
 
 // loseNames reverts unsynced changes of file names. If a change survives the power cut, all earlier changes survive too, as in the
 // journal of a file system.
-func (d *Disk) loseNames(some bool, rng *rand.Rand) error {
+func (d *Disk) loseNames(c diskfault.PowerCut, rng *rand.Rand) error {
 	keep := 0
-	if some {
+	if c.Keep == "some" {
 		keep = rng.IntN(len(d.names) + 1)
+	}
+	for c.Journal && keep < len(d.names) && d.names[keep].journaled {
+		keep++
 	}
 	var err error
 	for _, s := range slices.Backward(d.names[keep:]) {
@@ -150,41 +150,21 @@ func (d *Disk) loseNames(some bool, rng *rand.Rand) error {
 
 // flip inverts a bit in a random byte that is not zero.
 func (d *Disk) flip(suffix string, rng *rand.Rand) error {
-	type place struct {
-		name string
-		at   int64
-	}
-	var places []place
-	err := filepath.WalkDir(d.Files(), func(path string, entry fs.DirEntry, err error) error {
-		if err != nil || !entry.Type().IsRegular() || !strings.HasSuffix(path, suffix) {
-			return err
-		}
-		data, err := os.ReadFile(path)
-		for at, b := range data {
-			if b != 0 {
-				places = append(places, place{path, int64(at)})
-			}
-		}
-		return err
-	})
+	files, err := contents(d.Files(), func(name string) bool { return strings.HasSuffix("/"+name, suffix) })
 	if err != nil {
 		return err
 	}
-	if len(places) == 0 {
+	var total int64
+	for _, f := range files {
+		total += f.bytes
+	}
+	if total == 0 {
 		return fmt.Errorf("disk: cannot flip a bit, because no file %q contains data", "*"+suffix)
 	}
-	p := places[rng.IntN(len(places))]
-	data, err := os.ReadFile(p.name)
-	if err != nil {
-		return err
+	n := rng.Int64N(total)
+	for ; n >= files[0].bytes; files = files[1:] {
+		n -= files[0].bytes
 	}
-	bit := rng.IntN(8)
-	data[p.at] ^= 1 << bit
-	if err := os.WriteFile(p.name, data, 0); err != nil { // the mode 0 has no effect, because the file exists
-		return err
-	}
-	name, err := filepath.Rel(d.Files(), p.name)
-	d.counters.Flipped++
-	d.counters.Flips = append(d.counters.Flips, diskfault.Flip{File: name, Offset: p.at, Bit: bit})
+	_, err = d.flipIn(files[0].name, n, rng)
 	return err
 }

@@ -18,7 +18,9 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -33,6 +35,8 @@ const SectorSize = 512
 // Disk is the state of one mounted disk. A Disk is safe for concurrent use.
 type Disk struct {
 	back string // contains files/ (the visible files), limbo/ (removed files that a power cut restores) and counters.json
+
+	trap atomic.Pointer[trap] // nil unless a power cut waits for a call
 
 	mu       sync.Mutex
 	faults   diskfault.Faults
@@ -157,7 +161,7 @@ func (d *Disk) Counters() diskfault.Counters {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	c := d.counters
-	c.Flips = append([]diskfault.Flip(nil), c.Flips...)
+	c.Flips, c.Stops, c.Damages = slices.Clone(c.Flips), slices.Clone(c.Stops), slices.Clone(c.Damages)
 	c.HeldNow, c.Unsynced, c.Room = uint64(len(d.holds)), 0, d.room()
 	for h := range d.holds {
 		c.HeldMost = max(c.HeldMost, int64(time.Since(h.since)))

@@ -138,7 +138,7 @@ func (n *node) Rename(_ context.Context, name string, parent fs.InodeEmbedder, n
 	if !ok || flags != 0 {
 		return syscall.ENOTSUP
 	}
-	return fs.ToErrno(n.disk.Rename(n.where(), name, to.where(), newName))
+	return fs.ToErrno(n.disk.call("rename", nameIn(to.where(), newName), func() error { return n.disk.Rename(n.where(), name, to.where(), newName) }))
 }
 
 // Setattr changes the size of a file through the Disk, so that a power cut can restore the old size.
@@ -188,7 +188,8 @@ type dirHandle struct {
 }
 
 func (h *dirHandle) Fsyncdir(context.Context, uint32) syscall.Errno {
-	return fs.ToErrno(h.node.disk.SyncDir(h.node.where()))
+	d, dir := h.node.disk, h.node.where()
+	return fs.ToErrno(d.call("fsync", nameIn(dir, ""), func() error { return d.SyncDir(dir) }))
 }
 
 type handle struct {
@@ -201,12 +202,16 @@ func (h *handle) Read(_ context.Context, dest []byte, off int64) (fuse.ReadResul
 }
 
 func (h *handle) Write(_ context.Context, data []byte, off int64) (uint32, syscall.Errno) {
-	n, err := h.disk.Write(h.file, data, off)
+	var n int
+	err := h.disk.call("write", nameOf(h.file), func() (err error) {
+		n, err = h.disk.Write(h.file, data, off)
+		return err
+	})
 	return uint32(n), fs.ToErrno(err)
 }
 
 func (h *handle) Fsync(context.Context, uint32) syscall.Errno {
-	return fs.ToErrno(h.disk.Sync(h.file))
+	return fs.ToErrno(h.disk.call("fsync", nameOf(h.file), func() error { return h.disk.Sync(h.file) }))
 }
 
 // Allocate refuses all modes that change data, such as holes. Programs must expect this answer (fallocate(2)).

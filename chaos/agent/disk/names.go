@@ -17,12 +17,14 @@ import (
 // step is a change of a directory that is not durable yet: the creation, removal or rename of a file. A step keeps its
 // directories open, because the directories may be renamed before a power cut reverts the step.
 type step struct {
-	dir     *os.File // directory that contains name
-	name    string
-	newDir  *os.File // for a rename: directory that contains newName
-	newName string
-	limbo   string // path of the removed or replaced file until the step is durable
-	created bool
+	dir       *os.File // directory that contains name
+	name      string
+	newDir    *os.File // for a rename: directory that contains newName
+	newName   string
+	limbo     string // path of the removed or replaced file until the step is durable
+	created   bool
+	ino       uint64 // of the created file
+	journaled bool   // see diskfault.PowerCut.Journal
 }
 
 func (s *step) close() {
@@ -60,7 +62,7 @@ func (d *Disk) Create(dir, name string, make func() error) error {
 	if err != nil {
 		return err
 	}
-	d.names = append(d.names, &step{dir: at, name: name, created: true})
+	d.names = append(d.names, &step{dir: at, name: name, created: true, ino: inodeAt(filepath.Join(dir, name))})
 	return nil
 }
 
@@ -164,6 +166,7 @@ func (d *Disk) SyncDir(dir string) error {
 		return syscall.EIO
 	}
 	d.counters.Syncs++
+	d.journal(f, st.Ino)
 	var failed error
 	d.names = slices.DeleteFunc(d.names, func(s *step) bool {
 		if !slices.Contains(covered, s) || !s.changed(st.Ino) {
@@ -173,6 +176,25 @@ func (d *Disk) SyncDir(dir string) error {
 		return true
 	})
 	return failed
+}
+
+// journal marks the steps that a journaling file system commits with the fsync of a file or directory. The caller must hold d.mu.
+func (d *Disk) journal(f *os.File, ino uint64) {
+	if len(d.names) == 0 || d.names[len(d.names)-1].journaled {
+		return
+	}
+	var own []uint64
+	for path, root := nameOf(f)(), inodeAt(d.Files()); len(path) > 1 && !slices.Contains(own, root); path = filepath.Dir(path) {
+		own = append(own, inodeAt(path))
+	}
+	found := false
+	for _, s := range slices.Backward(d.names) {
+		if s.journaled {
+			return
+		}
+		found = found || slices.Contains(own, s.ino) && s.created || s.changed(ino)
+		s.journaled = found
+	}
 }
 
 func (s *step) makeDurable() error {

@@ -103,6 +103,8 @@ type layer struct {
 	ended   chan struct{} // closed when the program has ended
 	cutting sync.Mutex    // locked forever when a power cut begins or the program ends, so that no other power cut can begin
 	cut     chan struct{} // closed when the power cut is complete or has failed
+	// endedAlone is true if the program has ended by itself while a power cut waited for a call. Its exit code must then show.
+	endedAlone bool
 }
 
 // run mounts the disk, runs a program on it, and returns the exit code of the program, or 137 after a power cut.
@@ -116,6 +118,9 @@ func run(args []string) (exit int, err error) {
 	signal.Notify(signals, syscall.SIGTERM, syscall.SIGINT, syscall.SIGQUIT, syscall.SIGHUP, syscall.SIGUSR1, syscall.SIGUSR2, diskfault.KillSignal)
 
 	d, err := o.open()
+	if err == nil {
+		err = d.repairIfMarked()
+	}
 	if err != nil {
 		return 1, fmt.Errorf("disk: %w", err)
 	}
@@ -155,8 +160,10 @@ func run(args []string) (exit int, err error) {
 	exit = l.await()
 	close(l.ended)
 	if !l.cutting.TryLock() {
-		<-l.cut
-		return 137, nil
+		if <-l.cut; !l.endedAlone {
+			exit = 137
+		}
+		return exit, nil
 	}
 	d.release()
 	return exit, d.Save()
@@ -178,15 +185,22 @@ func (l *layer) answer(conn net.Conn) {
 	var q diskfault.Request
 	var reply diskfault.Reply
 	err := json.NewDecoder(conn).Decode(&q)
+	ends := q.Cut != nil || q.Damage != nil
 	switch {
 	case err != nil:
+	case q.Repair:
+		err = l.disk.repair(true)
 	case q.Set != nil:
 		err = l.disk.Set(*q.Set)
-	case q.Cut != nil && !l.cutting.TryLock():
+	case ends && !l.cutting.TryLock():
 		err = errors.New("disk: the program has ended already, or its power was cut")
-	case q.Cut != nil:
+	case ends:
 		defer close(l.cut) // even if cutPower fails, because run waits for the end of the power cut
-		err = l.cutPower(*q.Cut)
+		if q.Cut != nil {
+			err = l.cutPower(*q.Cut, q.At)
+		} else {
+			err = l.damage(*q.Damage)
+		}
 		reply.Broken = err != nil
 	}
 	reply.Counters = l.disk.Counters()
@@ -194,30 +208,50 @@ func (l *layer) answer(conn net.Conn) {
 		reply.Error = err.Error()
 	}
 	_ = json.NewEncoder(conn).Encode(reply)
-	if q.Cut != nil { // wait until the client has read the reply: the client may run in this container, which now ends
+	if ends { // wait until the client has read the reply: the client may run in this container, which now ends
 		_ = conn.SetDeadline(time.Now().Add(time.Second))
 		_, _ = conn.Read(make([]byte, 1))
 	}
 }
 
 // cutPower kills the program before it removes the unsynced data. A running program could notice that data is missing.
-func (l *layer) cutPower(c diskfault.PowerCut) error {
+func (l *layer) cutPower(c diskfault.PowerCut, at *diskfault.Call) error {
+	if at == nil {
+		return errors.Join(l.stall(c), l.cutAfterKill(c, nil))
+	}
+	killed, err := l.awaitCall(*at, c.WriteBack)
+	return errors.Join(err, l.cutAfterKill(c, killed))
+}
+
+// cutAfterKill calls `killed`, which releases a trapped call, unless it is nil.
+func (l *layer) cutAfterKill(c diskfault.PowerCut, killed func()) error {
+	if err := l.kill(); err != nil {
+		return err
+	}
+	if killed != nil && c.Keep == "all" { // in a crash, the kernel still writes what the program has changed in a memory map
+		l.crash()
+	} else {
+		l.disk.release()
+	}
+	if killed != nil {
+		killed()
+	}
+	<-l.ended
+	return errors.Join(l.disk.Cut(c), l.disk.Save())
+}
+
+// stall lets the program run on while its fsyncs are slow, and then while they hang.
+func (l *layer) stall(c diskfault.PowerCut) (err error) {
 	if c.Gather > 0 { // slow fsyncs let unsynced writes collect, so that the power cut can tear them
 		l.disk.Slow(c.Gather / 2)
 		l.wait(c.Gather)
 		l.disk.Slow(0)
 	}
-	var stalled error
 	if c.WriteBack || c.Hold > 0 {
-		stalled = l.disk.Stall(c.WriteBack)
+		err = l.disk.Stall(c.WriteBack)
 		l.wait(c.Hold)
 	}
-	if err := l.kill(); err != nil {
-		return err
-	}
-	l.disk.release()
-	<-l.ended
-	return errors.Join(stalled, l.disk.Cut(c), l.disk.Save())
+	return err
 }
 
 func (l *layer) wait(d time.Duration) {

@@ -106,6 +106,7 @@ func (d *Disk) Write(f *os.File, data []byte, off int64) (int, error) {
 	}
 	written, err := n.file.WriteAt(data, off)
 	d.counters.Written += uint64(written)
+	d.overwritten(st.Ino, off, off+int64(written))
 	return written, d.counted(err)
 }
 
@@ -139,6 +140,7 @@ func (d *Disk) Truncate(f *os.File, size int64) error {
 	}
 	n.truncated = n.truncated || size < st.Size
 	delete(d.blocks, st.Ino)
+	d.overwritten(st.Ino, size, st.Size)
 	return d.counted(n.file.Truncate(size))
 }
 
@@ -237,6 +239,7 @@ func (d *Disk) Sync(f *os.File) error {
 	}
 	n.syncing = nil
 	d.counters.Syncs++
+	d.journal(f, st.Ino)
 	if len(n.dirty) == 0 && n.wanting == 0 {
 		n.file.Close()
 		delete(d.inodes, st.Ino)
@@ -300,14 +303,20 @@ func (d *Disk) delay(clean func() bool) {
 // the kernel had written it back.
 func (d *Disk) Stall(writeBack bool) error {
 	d.mu.Lock()
-	defer d.mu.Unlock()
 	d.stalled = true
-	var err error
+	d.wake()
+	d.mu.Unlock()
 	if writeBack {
-		var sectors uint64
-		sectors, err = d.writeBackAll()
-		d.counters.WrittenBack += sectors
+		return d.writeBackNow()
 	}
+	return nil
+}
+
+func (d *Disk) writeBackNow() error {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	sectors, err := d.writeBackAll()
+	d.counters.WrittenBack += sectors
 	d.wake()
 	return err
 }

@@ -105,6 +105,8 @@ func TestEachClusterHasTheInterfacesOfTheAbilitiesInItsTable(t *testing.T) {
 		reflect.TypeFor[harness.Networker]():        {harness.CutLinks, harness.DirectLinks},
 		reflect.TypeFor[harness.Shaper]():           {harness.ShapeLinks, harness.MixPackets, harness.BreakLinks, harness.SelectPorts, harness.ChangeNames},
 		reflect.TypeFor[harness.Disker]():           {harness.BreakDisks, harness.SimulateDisks, harness.DelaySyncs},
+		reflect.TypeFor[harness.CallStopper]():      {harness.StopAtCalls},
+		reflect.TypeFor[harness.FileDamager]():      {harness.DamageFiles},
 		reflect.TypeFor[harness.Filler]():           {harness.FillDisks},
 	}
 	for _, c := range []harness.Declarer{new(process.Cluster), new(docker.Cluster), new(compose.Cluster), new(kubernetes.Cluster), new(virtual.Cluster)} {

@@ -29,7 +29,7 @@ func (b Backend) abilities(probeDisks func(context.Context) error) harness.Abili
 		disks.Unset = errNoDisks
 	}
 	table := docker.ContainerAbilities("compose")
-	for _, a := range []harness.Ability{harness.BreakDisks, harness.SimulateDisks, harness.DelaySyncs} {
+	for _, a := range []harness.Ability{harness.BreakDisks, harness.SimulateDisks, harness.DelaySyncs, harness.StopAtCalls, harness.DamageFiles} {
 		table.Offers[a] = disks
 	}
 	return table

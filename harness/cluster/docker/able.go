@@ -45,6 +45,7 @@ func (b Backend) abilities(probeDisks func(context.Context) error) harness.Abili
 	maps.Copy(table.Offers, map[harness.Ability]harness.Offer{
 		harness.Resize: {}, harness.ChangeBuild: build,
 		harness.BreakDisks: disks, harness.SimulateDisks: disks, harness.DelaySyncs: disks, harness.FillDisks: disks,
+		harness.StopAtCalls: disks, harness.DamageFiles: disks,
 	})
 	return table
 }

@@ -24,7 +24,10 @@ import (
 	"raftlab/harness/diskfault"
 )
 
-var _ harness.Disker = (*Cluster)(nil)
+var (
+	_ harness.CallStopper = (*Cluster)(nil)
+	_ harness.FileDamager = (*Cluster)(nil)
+)
 
 // These paths exist in the container of a node with a simulated disk.
 const (
@@ -150,17 +153,45 @@ func (c *Containers) SetDisk(ctx context.Context, node string, d harness.Disk) e
 	return err
 }
 
-// CutPower connects to every agent before it sends the first command, so that the nodes end almost at the same time. After
-// the power cut, each agent exits with code 137, which ends its container.
 func (c *Containers) CutPower(ctx context.Context, nodes []string, cut harness.PowerCut) error {
-	question, err := json.Marshal(diskfault.Request{Cut: &cut})
+	return c.endOnDisk(ctx, nodes, diskfault.Request{Cut: &cut})
+}
+
+func (c *Containers) StopAtCall(ctx context.Context, nodes []string, call diskfault.Call, cut harness.PowerCut) error {
+	return c.endOnDisk(ctx, nodes, diskfault.Request{Cut: &cut, At: &call})
+}
+
+func (c *Containers) DamageFiles(ctx context.Context, node string, d diskfault.Damage) error {
+	return c.endOnDisk(ctx, []string{node}, diskfault.Request{Damage: &d})
+}
+
+func (c *Containers) RepairFiles(ctx context.Context, node string) error {
+	n, err := c.withDisk(ctx, node)
 	if err != nil {
-		return fmt.Errorf("docker: encode the power cut: %w", err)
+		return err
+	}
+	probe, err := c.Probe(ctx, node)
+	if err != nil {
+		return err
+	}
+	if probe.State == harness.Exited {
+		return c.engine.give(ctx, n.id(), diskBack, file{diskfault.RepairMark, 0o644, nil})
+	}
+	_, err = c.askDisk(ctx, node, diskfault.Request{Repair: true})
+	return err
+}
+
+// endOnDisk sends a request after which each agent exits with code 137, which ends its container. It connects to every agent first, so that
+// the nodes end almost at the same time.
+func (c *Containers) endOnDisk(ctx context.Context, nodes []string, q diskfault.Request) error {
+	question, err := json.Marshal(q)
+	if err != nil {
+		return fmt.Errorf("docker: encode the request to the disks: %w", err)
 	}
 	var mu sync.Mutex
 	open := map[string]*links.Session{}
 	err = harness.Parallel(nodes, func(node string) error {
-		s, err := c.openDisk(ctx, node)
+		s, _, err := c.openDisk(ctx, node, diskfault.Request{}) // shows that a kept session still works
 		mu.Lock()
 		defer mu.Unlock()
 		open[node] = s
@@ -248,37 +279,4 @@ func (c *Containers) askToKill(ctx context.Context, name string) bool {
 		_, err = c.engine.api.ContainerKill(ctx, n.id(), client.ContainerKillOptions{Signal: unix.SignalName(diskfault.KillSignal)})
 	}
 	return err == nil
-}
-
-// openDisk starts the agent's command disk-ask, which controls the node's simulated disk. The command runs in the node's own
-// container, because the control socket of the disk is there.
-func (c *Containers) openDisk(ctx context.Context, node string) (*links.Session, error) {
-	m, err := c.withDisk(ctx, node)
-	if err != nil {
-		return nil, err
-	}
-	s, err := c.engine.converse(ctx, m.id(), m.diskAgent, "disk-ask", path.Join(diskBack, diskfault.Socket))
-	if err != nil {
-		return nil, fmt.Errorf("docker: connect to the simulated disk of %s: %w", node, err)
-	}
-	return s, nil
-}
-
-func (c *Containers) askDisk(ctx context.Context, node string, q diskfault.Request) (harness.DiskCounters, error) {
-	var reply diskfault.Reply
-	s, err := c.openDisk(ctx, node)
-	if err != nil {
-		return reply.Counters, err
-	}
-	question, err := json.Marshal(q)
-	if err == nil {
-		err = s.Ask(ctx, question, &reply)
-	}
-	if err == nil {
-		err = reply.Err()
-	}
-	if err = errors.Join(err, s.End(ctx)); err != nil {
-		err = fmt.Errorf("docker: control the simulated disk of %s: %w", node, err)
-	}
-	return reply.Counters, err
 }

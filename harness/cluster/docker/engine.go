@@ -23,6 +23,7 @@ import (
 	tclog "github.com/testcontainers/testcontainers-go/log"
 
 	"raftlab/harness"
+	"raftlab/harness/cluster/links"
 )
 
 // ErrUnavailable means that no Docker engine answered, or that its API is too old.
@@ -76,8 +77,9 @@ type engine struct {
 	local bool // the connection uses a unix socket, so published ports are on this machine
 	api   *client.Client
 
-	mu     sync.Mutex
-	agents []*agent // see the method `agent`
+	mu       sync.Mutex
+	agents   []*agent                  // see the method `agent`
+	sessions map[string]*links.Session // see keepSession
 }
 
 // addressable reports whether this machine can connect to the IP addresses of containers. This is impossible if the engine is
@@ -100,6 +102,11 @@ func (e *engine) close() error {
 	defer e.mu.Unlock()
 	for _, a := range e.agents {
 		a.disconnect()
+	}
+	for _, s := range e.sessions {
+		if s != nil {
+			s.Close()
+		}
 	}
 	return e.api.Close()
 }

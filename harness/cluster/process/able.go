@@ -48,7 +48,7 @@ func (b Backend) abilities(probeDisks func(context.Context) error) harness.Abili
 		harness.Kill: {}, harness.Restart: {}, harness.Pause: {}, harness.KillInSnapshot: {}, harness.Resize: {},
 		harness.ChangeBuild: build, harness.ChangeClocks: {Probe: probeClocks},
 		harness.CutLinks: {}, harness.DisturbClients: {}, harness.DirectLinks: direct,
-		harness.BreakDisks: disks, harness.SimulateDisks: disks, harness.DelaySyncs: disks,
+		harness.BreakDisks: disks, harness.SimulateDisks: disks, harness.DelaySyncs: disks, harness.StopAtCalls: disks, harness.DamageFiles: disks,
 	}
 	maps.Copy(offers, links)
 	return harness.Abilities{Backend: "process", Offers: offers}

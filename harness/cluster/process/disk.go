@@ -16,7 +16,10 @@ import (
 	"raftlab/harness/scratch"
 )
 
-var _ harness.Disker = (*Cluster)(nil)
+var (
+	_ harness.CallStopper = (*Cluster)(nil)
+	_ harness.FileDamager = (*Cluster)(nil)
+)
 
 // onDisk returns the command that starts a node on a simulated disk. The command runs the agent (chaos/agent), which mounts
 // the disk and then starts the node's program. The mount exists only in a new mount namespace, and disappears when all
@@ -92,12 +95,37 @@ func (c *Cluster) SetDisk(ctx context.Context, node string, d harness.Disk) erro
 
 // CutPower simulates a power cut of these nodes, and returns when their processes have ended.
 func (c *Cluster) CutPower(ctx context.Context, nodes []string, cut harness.PowerCut) error {
+	return c.endOnDisk(ctx, nodes, diskfault.Request{Cut: &cut})
+}
+
+func (c *Cluster) StopAtCall(ctx context.Context, nodes []string, call diskfault.Call, cut harness.PowerCut) error {
+	return c.endOnDisk(ctx, nodes, diskfault.Request{Cut: &cut, At: &call})
+}
+
+func (c *Cluster) DamageFiles(ctx context.Context, node string, d diskfault.Damage) error {
+	return c.endOnDisk(ctx, []string{node}, diskfault.Request{Damage: &d})
+}
+
+func (c *Cluster) RepairFiles(ctx context.Context, node string) error {
+	m, err := c.member(node)
+	if err != nil {
+		return err
+	}
+	if _, ended := c.running(node); ended != nil {
+		return os.WriteFile(filepath.Join(m.node.Data+".disk", diskfault.RepairMark), nil, 0o644)
+	}
+	_, err = c.askDisk(ctx, node, diskfault.Request{Repair: true})
+	return err
+}
+
+// endOnDisk sends a request that ends the nodes, and waits for their end.
+func (c *Cluster) endOnDisk(ctx context.Context, nodes []string, q diskfault.Request) error {
 	return harness.Parallel(nodes, func(node string) error {
 		proc, err := c.running(node)
 		if err != nil {
 			return err
 		}
-		if _, err := c.askDisk(ctx, node, diskfault.Request{Cut: &cut}); err != nil {
+		if _, err := c.askDisk(ctx, node, q); err != nil {
 			return err
 		}
 		return proc.wait(ctx)

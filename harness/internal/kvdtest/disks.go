@@ -9,12 +9,14 @@ import (
 	"time"
 
 	"raftlab/harness"
+	"raftlab/harness/diskfault"
 )
 
 // DiskCluster is a cluster whose nodes have simulated disks.
 type DiskCluster interface {
 	Cluster
-	harness.Disker
+	harness.CallStopper
+	harness.FileDamager
 }
 
 type diskFixture = fixture[DiskCluster]
@@ -27,6 +29,7 @@ func Disks(t *testing.T, start func(t *testing.T, nodes int) (DiskCluster, *Syst
 		{"a killed node keeps its data, and signals reach the node", 1, killAboveDisk},
 		{"a hanging fsync returns after the fault is healed", 1, hang},
 		{"the disk returns ENOSPC and EIO to the node, and counts these errors", 1, refuse},
+		{"a node ends if a call does not come, and gets its damaged files back", 1, damage},
 		{"the counters name the file of a flipped bit", 1, func(f diskFixture) {
 			f.put("n1", "v1")
 			f.must(f.c.CutPower(f.Context(), []string{"n1"}, harness.PowerCut{Keep: "all", Flip: 1}))
@@ -79,6 +82,22 @@ func cutPower(f diskFixture) {
 	f.ends("n1")
 	f.start("n1")
 	f.get("n1", "again")
+}
+
+func damage(f diskFixture) {
+	f.put("n1", "v1")
+	f.must(f.c.StopAtCall(f.Context(), []string{"n1"}, diskfault.Call{Name: "rename", Nth: 1, Within: time.Millisecond}, harness.PowerCut{Keep: "all"}))
+	if c := counters(f); len(c.Stops) != 1 || c.Stops[0].File != "" {
+		f.Errorf("the stops are %+v, want one without a call", c.Stops)
+	}
+	f.start("n1")
+	f.must(f.c.DamageFiles(f.Context(), "n1", diskfault.Damage{Kind: diskfault.CutTail, Bytes: 1 << 20}))
+	f.must(f.c.RepairFiles(f.Context(), "n1"))
+	f.start("n1")
+	f.get("n1", "v1")
+	if c := counters(f); len(c.Damages) != 1 || c.Damages[0].Bytes == 0 || !c.Damages[0].AllRestored {
+		f.Errorf("the damages are %+v, want a cut tail that was restored", c.Damages)
+	}
 }
 
 func killAboveDisk(f diskFixture) {

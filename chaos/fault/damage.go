@@ -1,0 +1,280 @@
+package fault
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"syscall"
+	"time"
+
+	"raftlab/chaos/internal/humanize"
+	"raftlab/harness"
+	"raftlab/harness/diskfault"
+)
+
+// These faults take data from a node that it has fsynced. See Impact.Forgets.
+const (
+	CutTail Kind = "cut-tail"
+	OldCopy Kind = "old-copy"
+)
+
+var fileParam = Param{Name: "file", Unit: Text, Default: anyFile, Means: "damage one of the files that match this pattern, such as *.wal or snap/db"}
+
+// registerDamage registers the faults that damage files.
+func registerDamage(excludes []Kind) {
+	register := func(t Type) {
+		t.Excludes, t.Timeout, t.Target, t.Check = excludes, restartMax, Follower, checkFiles
+		Register(t)
+	}
+	register(Type{
+		Kind: BitFlip, Does: "flips one bit in a file of a stopped node; a node that refuses to start gets its data back, or joins again as a new node",
+		Impact: Impact{Nodes: Ended, Members: Rejoins}, Params: []Param{fileParam}, Draws: []string{"bit-flip follower"},
+		Uses: func(f Fault, s harness.System) ([]harness.Ability, error) {
+			if f.files() == "" && (s == nil || hasMembership(s)) {
+				return []harness.Ability{harness.SimulateDisks}, nil
+			}
+			return []harness.Ability{harness.DamageFiles}, nil
+		},
+		New: func() Action { return &anyBitFlip{} },
+	})
+	register(Type{
+		Kind: CutTail, Does: "removes the end of a file of a stopped node; a node that refuses to start gets its data back",
+		Impact: Impact{Nodes: Ended, Forgets: true}, Uses: uses(harness.DamageFiles), Draws: []string{"cut-tail follower", "cut-tail leader"},
+		Params: []Param{fileParam, {Name: "up-to", Unit: Bytes, Default: "4KiB", Min: "1B", Max: "1GiB", Means: "the largest number of bytes to remove"}},
+		New:    func() Action { return &damage{} },
+	})
+	register(Type{
+		Kind: OldCopy, Does: "replaces the files of a stopped node by an older copy; a node that refuses to start gets its data back",
+		Impact: Impact{Nodes: Ended, Forgets: true}, Uses: uses(harness.DamageFiles), Draws: []string{"old-copy follower", "old-copy leader", "old-copy follower file=*"},
+		Params: []Param{{Name: "file", Unit: Text, Default: "all", Means: "replace only one of the changed files that match this pattern, such as * or *.wal"},
+			{Name: "age", Unit: Duration, Default: "1s", Min: "1ms", Max: "20s", Means: "how long the node runs on after the copy was made"}},
+		New: func() Action { return &damage{} },
+	})
+}
+
+func hasMembership(s harness.System) bool {
+	_, has := harness.Capability[harness.Membership](s)
+	return has
+}
+
+// anyBitFlip lets a node join again if the cluster can do that, and otherwise repairs the file.
+type anyBitFlip struct{ Action }
+
+func (b *anyBitFlip) Observe(ctx context.Context, i *Injection) error {
+	if o, ok := b.Action.(Observer); ok {
+		return o.Observe(ctx, i)
+	}
+	return nil
+}
+
+func (b *anyBitFlip) Prepare(ctx context.Context, i *Injection) error {
+	if _, resizes := i.Cluster.(harness.ResizableCluster); resizes && i.Fault.files() == "" && hasMembership(i.System) {
+		rejoining := &bitFlip{}
+		b.Action = rejoining
+		return rejoining.Prepare(ctx, i)
+	}
+	b.Action = &damage{}
+	return nil
+}
+
+// Refusal is a time in which a node refused to run with damaged files. This is right, so a panic in this part of its log is no bug.
+type Refusal struct {
+	Node    string `json:"node"`
+	LogFrom int    `json:"log_from"` // offsets in the log of the node
+	LogTo   int    `json:"log_to"`
+}
+
+// damage kills each node, damages its files, and starts it again. The heal repairs the files.
+type damage struct {
+	before, damaged, after disks
+	logged                 map[string]int    // length of the log before the start with damaged files
+	refused                map[string]string // how a node has refused
+}
+
+func (d *damage) Apply(ctx context.Context, i *Injection) (err error) {
+	damager, ok := i.Cluster.(harness.FileDamager)
+	if !ok {
+		return harness.Cannot(i.Cluster.Backend(), harness.DamageFiles)
+	}
+	if d.before, err = reachDisks(ctx, i); err != nil {
+		return err
+	}
+	d.damaged, d.logged, d.refused = disks{}, map[string]int{}, map[string]string{}
+	return each(i.Nodes, "damage the files of", func(node string) (err error) {
+		q := diskfault.Damage{Kind: diskfault.FlipBit, File: i.Fault.files(), Seed: i.Random.Uint64()}
+		switch i.Fault.Kind {
+		case CutTail:
+			q.Kind, q.Bytes = diskfault.CutTail, int64(i.Fault.Value("up-to"))
+		case OldCopy:
+			q.Kind, q.Age = diskfault.OldCopy, i.Fault.Duration("age")
+		}
+		if err := damager.DamageFiles(ctx, node, q); err != nil {
+			return err
+		}
+		if d.damaged[node], err = damager.DiskCounters(ctx, node); err != nil {
+			return err
+		}
+		if d.logged[node], err = logLength(ctx, i, node); err != nil {
+			return err
+		}
+		return i.Cluster.Start(ctx, node)
+	})
+}
+
+type length int
+
+func (n *length) Write(b []byte) (int, error) { *n += length(len(b)); return len(b), nil }
+
+func logLength(ctx context.Context, i *Injection, node string) (int, error) {
+	var n length
+	err := i.Cluster.Log(ctx, node, &n)
+	return int(n), err
+}
+
+// done returns what the disk of a node has damaged, according to one reading of the counters.
+func (d *damage) done(read disks, node string) diskfault.Damaged {
+	if all := read[node].Damages; len(all) == len(d.before[node].Damages)+1 {
+		return all[len(all)-1]
+	}
+	return diskfault.Damaged{}
+}
+
+func (d *damage) Heal(ctx context.Context, i *Injection) error {
+	err := each(i.Nodes, "repair the files of", func(node string) error {
+		if len(d.done(d.damaged, node).Files) == 0 {
+			return nil
+		}
+		return d.repair(ctx, i, node)
+	})
+	if err == nil {
+		err = startEnded(ctx, i)
+	}
+	if err == nil {
+		d.after, err = reachDisks(ctx, i)
+	}
+	return err
+}
+
+// repair leaves no damage that could end the node later. If a node still refuses after its bit is repaired, it has spread the damage, and
+// the second repair restores all files.
+func (d *damage) repair(ctx context.Context, i *Injection, node string) error {
+	damager := i.Cluster.(harness.FileDamager)
+	for first := true; ; first = false {
+		p, ready, err := awaitStart(ctx, i, node)
+		if ready {
+			awaitCatchUp(ctx, i, node)
+			if first {
+				err = damager.RepairFiles(ctx, node)
+			}
+			if p, _ = i.Cluster.Probe(ctx, node); p.State != harness.Exited {
+				return err
+			}
+			err = nil
+		}
+		switch {
+		case err != nil:
+			return err
+		case p.State == harness.Exited:
+			d.refused[node] = fmt.Sprintf("ended with exit code %d", p.Exit)
+		case !first:
+			return nil
+		default:
+			d.refused[node] = fmt.Sprintf("was not ready within %v", flippedTime)
+			if _, err := end(ctx, i, node, syscall.SIGKILL); err != nil {
+				return err
+			}
+		}
+		logged, err := logLength(ctx, i, node)
+		if err != nil {
+			return err
+		}
+		i.Refusals = append(i.Refusals, Refusal{node, d.logged[node], logged})
+		if err := damager.RepairFiles(ctx, node); err != nil {
+			return err
+		}
+		counted, err := damager.DiskCounters(ctx, node)
+		if err != nil {
+			return err
+		}
+		if err := i.Cluster.Start(ctx, node); err != nil || !first || d.done(disks{node: counted}, node).Inode == 0 {
+			return err
+		}
+	}
+}
+
+// flippedTime limits the wait for a node to become ready, or to refuse to start.
+const flippedTime = 10 * time.Second
+
+// awaitStart waits until a node is ready or has ended, but at most flippedTime.
+func awaitStart(ctx context.Context, i *Injection, node string) (p harness.Probe, ready bool, err error) {
+	limited, cancel := context.WithTimeout(ctx, flippedTime)
+	defer cancel()
+	for limited.Err() == nil {
+		if p, err = i.Cluster.Probe(ctx, node); err != nil || p.State == harness.Exited {
+			return p, false, err
+		}
+		if endpoint, unknown := i.Cluster.Endpoint(ctx, node); unknown == nil && i.System.Ready(limited, endpoint) == nil {
+			return p, true, nil
+		}
+		pass(limited, 20*time.Millisecond)
+	}
+	p, err = i.Cluster.Probe(ctx, node)
+	return p, false, err
+}
+
+// catchUpTime is how long a ready node with damaged files must run if the system reports no commit index.
+const catchUpTime = 2 * time.Second
+
+// awaitCatchUp waits until a node has the entries that the others have committed by now, or has ended. Some nodes notice only at a message
+// of the leader that entries are missing.
+func awaitCatchUp(ctx context.Context, i *Injection, node string) {
+	ctx, cancel := context.WithTimeout(ctx, flippedTime)
+	defer cancel()
+	var goal uint64
+	for began := time.Now(); ctx.Err() == nil; pass(ctx, 50*time.Millisecond) {
+		if p, err := i.Cluster.Probe(ctx, node); err != nil || p.State == harness.Exited {
+			return
+		}
+		statuses, _, _ := harness.InspectAll(ctx, i.Cluster, i.System)
+		if goal == 0 {
+			for _, other := range Except(slices.Collect(maps.Keys(statuses)), []string{node}) {
+				goal = max(goal, statuses[other].Commit)
+			}
+		}
+		if goal > 0 && statuses[node].Commit >= goal || goal == 0 && (time.Since(began) > catchUpTime || len(i.Members) < 2) {
+			return
+		}
+	}
+}
+
+func (d *damage) Verify(i *Injection, f *Findings) {
+	for _, node := range i.Nodes {
+		done, after := d.done(d.damaged, node), d.done(d.after, node)
+		switch {
+		case len(done.Files) == 0:
+			f.Require(false, "no file of %s was damaged: none that matches file=%s has content%s", node, i.Fault.Word("file"), map[Kind]string{OldCopy: " that has changed"}[i.Fault.Kind])
+			continue
+		case i.Fault.Kind == BitFlip:
+			f.Say("flipped bit %d of byte %d in the file %s of %s", done.Bit, done.Offset, done.Files[0], node)
+		case i.Fault.Kind == CutTail:
+			f.Say("cut the last %s off the file %s of %s", humanize.Count(int(done.Bytes), "byte"), done.Files[0], node)
+		case len(done.Files) == 1:
+			f.Say("set the file %s of %s back by %v", done.Files[0], node, i.Fault.Duration("age"))
+		default:
+			f.Say("set %s of %s back by %v, such as %s", humanize.Count(len(done.Files), "file"), node, i.Fault.Duration("age"), done.Files[0])
+		}
+		how, refused := d.refused[node]
+		f.Require(!refused || after.BitRepaired || after.AllRestored, "the files of %s were not repaired", node)
+		if refused {
+			f.Say("%s refused the damage and %s", node, how)
+		} else {
+			f.Say("%s started with the damage", node)
+		}
+		if after.AllRestored {
+			f.Say("the lab put back all its files as they were before")
+		} else if after.BitRepaired {
+			f.Say("the lab repaired the bit")
+		}
+	}
+}

@@ -1,0 +1,140 @@
+package fault
+
+import (
+	"context"
+	"io"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+
+	"raftlab/harness"
+	"raftlab/harness/diskfault"
+)
+
+// oneDisk is a cluster with the node n1. The node panics at each start until its files were repaired `needs` times.
+type oneDisk struct {
+	harness.Cluster
+	harness.Disker
+	process  harness.Probe
+	counters harness.DiskCounters
+	log      string
+	needs    int
+	repairs  int
+}
+
+func (*oneDisk) Backend() string                                  { return "test" }
+func (*oneDisk) Disks() error                                     { return nil }
+func (*oneDisk) Nodes() []harness.Node                            { return []harness.Node{{Name: "n1"}} }
+func (*oneDisk) Endpoint(context.Context, string) (string, error) { return "n1", nil }
+
+func (c *oneDisk) Probe(context.Context, string) (harness.Probe, error) { return c.process, nil }
+
+func (c *oneDisk) Log(_ context.Context, _ string, w io.Writer) error {
+	_, err := io.WriteString(w, c.log)
+	return err
+}
+
+func (c *oneDisk) Kill(context.Context, string, syscall.Signal) error {
+	c.process.State, c.process.Exit = harness.Exited, killedExit
+	return nil
+}
+
+func (c *oneDisk) Start(context.Context, string) error {
+	if c.process = (harness.Probe{State: harness.Running, PID: c.process.PID + 1}); c.repairs < c.needs {
+		c.process.State, c.process.Exit, c.log = harness.Exited, 2, c.log+"panic\n"
+	} else {
+		c.log += "ready\n"
+	}
+	return nil
+}
+
+func (*oneDisk) SetDisk(context.Context, string, harness.Disk) error { return nil }
+
+func (c *oneDisk) DiskCounters(context.Context, string) (harness.DiskCounters, error) {
+	read := c.counters
+	read.Damages = slices.Clone(read.Damages)
+	return read, nil
+}
+
+func (c *oneDisk) StopAtCall(ctx context.Context, _ []string, call diskfault.Call, _ harness.PowerCut) error {
+	c.counters.Stops = append(c.counters.Stops, map[string]diskfault.Stop{"fsync": {Calls: call.Nth, File: "1.wal"}}[call.Name])
+	return c.Kill(ctx, "", 0)
+}
+
+func (c *oneDisk) DamageFiles(ctx context.Context, _ string, _ diskfault.Damage) error {
+	c.counters.Damages = []diskfault.Damaged{{Files: []string{"1.wal"}, Inode: 1}}
+	return c.Kill(ctx, "", 0)
+}
+
+func (c *oneDisk) RepairFiles(context.Context, string) error {
+	c.repairs++
+	c.counters.Damages[0].BitRepaired, c.counters.Damages[0].AllRestored = true, c.repairs > 1
+	return nil
+}
+
+type alwaysReady struct{ nameless }
+
+func (alwaysReady) Ready(context.Context, string) error { return nil }
+
+func begin(t *testing.T, c *oneDisk, text string) *Injection {
+	t.Helper()
+	f, err := ParseFault(text)
+	if err != nil {
+		t.Fatal(err)
+	}
+	i := &Injection{Record: Record{Fault: f, Nodes: []string{"n1"}}, Cluster: c, System: alwaysReady{}, Random: rand.New(rand.NewPCG(1, 1))}
+	if i.Prepare(t.Context()) != nil || i.Inject(t.Context()) != nil {
+		t.Fatalf("%s: %s", text, i.Seen.ApplyError)
+	}
+	return i
+}
+
+func finish(t *testing.T, i *Injection) Evidence {
+	_, _ = i.Observe(t.Context()), i.Heal(t.Context()) // the evidence shows their errors
+	return i.Verify()
+}
+
+func TestANodeThatRefusesAFlippedBitGetsItsDataBackAndOnlyItsRefusalIsExcused(t *testing.T) {
+	for needs, says := range []string{"started with the damage, the lab repaired the bit", "ended with exit code 2, the lab repaired the bit", "put back all its files"} {
+		c := &oneDisk{process: running, log: "early\n", needs: needs}
+		i := begin(t, c, "bit-flip n1")
+		e, excused := finish(t, i), ""
+		for _, r := range i.Refusals {
+			excused = c.log[r.LogFrom:r.LogTo]
+		}
+		if e.Outcome != Verified || !strings.Contains(e.Says, says) || excused != strings.Repeat("panic\n", needs) {
+			t.Errorf("with %d refusals, the evidence is %+v, and %q is excused; want %q and only the panics", needs, e, excused, says)
+		}
+	}
+}
+
+func TestACallThatDoesNotComeIsNeitherUnprovenNorReached(t *testing.T) {
+	for text, says := range map[string]string{"crash n1 before=fsync nth=3": "stopped before fsync number 3, of 1.wal", "crash n1 after=rename": "did not reach rename number 1"} {
+		e := finish(t, begin(t, &oneDisk{process: running}, text))
+		if e.Outcome != Verified || !strings.Contains(e.Says, says) || e.Unreached != strings.Contains(text, "rename") {
+			t.Errorf("%s: the evidence is %+v, want %q", text, e, says)
+		}
+	}
+}
+
+func TestTheTimeOfAnFsyncDoesNotHideThatANodeHasEnded(t *testing.T) {
+	c := &oneDisk{process: running}
+	i := begin(t, c, "disk-slow n1 delay=3ms")
+	c.process = killed
+	if e := finish(t, i); c.process.State != harness.Exited || e.Outcome == Verified || i.Fault.MayRestart() {
+		t.Errorf("after the heal, the node is %s, and the evidence is %+v; want that it stays down", c.process.State, e)
+	}
+}
+
+func TestWrongParametersOfDiskFaultsAreNamed(t *testing.T) {
+	for text, want := range map[string]string{
+		"crash one before=write after=write": "either before or after", "crash one nth=2": "nth needs a call", "crash one before=fsync nth=0": "from 1",
+		"crash one before=fsync signal=TERM": "signal=TERM", "power-cut one after=open": "write, fsync, rename", "bit-flip one file=[": "not a pattern",
+	} {
+		if _, err := ParseFault(text); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: the error is %v, want %q", text, err, want)
+		}
+	}
+}

@@ -1,0 +1,17 @@
+package verdict
+
+import (
+	"testing"
+
+	"raftlab/chaos/fault"
+)
+
+func TestOnlyAPanicWithWhichANodeRefusesDamagedFilesIsNoBug(t *testing.T) {
+	const refusal = "panic: bad checksum\n"
+	faults := []fault.Record{{Refusals: []fault.Refusal{{Node: "n1", LogTo: len(refusal)}}}}
+	for _, c := range []struct{ node, log, bug string }{{"n1", refusal, ""}, {"n1", refusal + "panic: later\n", "panic: later"}, {"n2", refusal, "panic: bad checksum"}} {
+		if got := fault.ReportsBug.Find(withoutRefusals([]byte(c.log), c.node, faults)); string(got) != c.bug {
+			t.Errorf("the log %q of %s reports the bug %q, want %q", c.log, c.node, got, c.bug)
+		}
+	}
+}
