@@ -1,7 +1,7 @@
 version: "2.4"
 
 x-raftlab:
-  about: "NATS JetStream 2.15.3, or the release in NATS_RELEASE: a key-value bucket with three replicas"
+  about: "NATS JetStream 2.15.3: a key-value bucket with three replicas"
   prepare: ./prepare
   client: bin/client
   nodes: n1,n2,n3
@@ -19,6 +19,18 @@ x-raftlab:
       about: as nats:confirmed, with an fsync before each answer (sync_interval always)
       functions: get,put,cas,change,watch,status
       environment: {CONFIRM: "true", SYNC: always}
+    2.10.22:
+      about: as nats:confirmed, with release 2.10.22
+      functions: get,put,cas,status
+      environment: {CONFIRM: "true", NATS_RELEASE: 2.10.22}
+    2.10.23:
+      about: as nats:confirmed, with release 2.10.23
+      functions: get,put,cas,status
+      environment: {CONFIRM: "true", NATS_RELEASE: 2.10.23}
+    2.12.1:
+      about: as nats:confirmed, with release 2.12.1
+      functions: get,put,cas,status
+      environment: {CONFIRM: "true", NATS_RELEASE: 2.12.1}
 
 x-node: &node
   image: raftlab-gallery/nats-server:${NATS_RELEASE:-2.15.3}

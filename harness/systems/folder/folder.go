@@ -55,7 +55,7 @@ type Folder struct {
 type Description struct {
 	About       string
 	Prepare     string            // shell command that builds the client and the files of the images
-	Environment map[string]string // environment variables of docker compose and of the client
+	Environment map[string]string // environment variables of docker compose, of Prepare and of the client
 	// Commands are commands of an administrator, by name. They run in the container of a node.
 	Commands map[string]Command
 	// A variant runs the same nodes with other settings. The name nats:sync selects the variant sync of the folder nats.
@@ -165,17 +165,18 @@ func (f *Folder) Values() map[string]string {
 	return values
 }
 
-// built ensures that this process runs the command Prepare of each folder only once.
+// built ensures that this process runs the command Prepare of each folder and environment only once.
 var built sync.Map
 
-// Build runs the command Prepare. If the command takes longer than 2 s, Build prints the command on stderr.
+// Build runs the command Prepare with the variables of Env. If the command takes longer than 2 s, Build prints the command on stderr.
 func (f *Folder) Build() error {
 	if f.Prepare == "" {
 		return nil
 	}
-	once, _ := built.LoadOrStore(f.Dir, sync.OnceValue(func() error {
+	once, _ := built.LoadOrStore(fmt.Sprintf("%q %q", f.Dir, f.Env()), sync.OnceValue(func() error {
 		command := exec.Command("sh", "-c", f.Prepare)
 		command.Dir = f.Dir
+		command.Env = append(command.Environ(), f.Env()...)
 		defer time.AfterFunc(2*time.Second, func() {
 			fmt.Fprintf(os.Stderr, "running `%s` in %s; the first time can take minutes\n", f.Prepare, f.Dir)
 		}).Stop()

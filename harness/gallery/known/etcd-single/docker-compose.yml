@@ -1,13 +1,17 @@
 version: "2.4"
 
 x-raftlab:
-  about: "one node of etcd with default settings; the variable ETCD_RELEASE selects the release"
+  about: "one node of etcd with default settings; a variant selects the release"
   prepare: ../etcd/prepare
   client: ./../etcd/bin/client
   nodes: n1
   port: 2379
   functions: get,put,delete,cas,change,change-many,watch,grant,refresh,exists,acquire,release,renew,fenced-write,status
   client-commands: compact,defragment,snapshot
+  variants:
+    3.5.2: {environment: {ETCD_RELEASE: 3.5.2}}
+    3.5.5: {environment: {ETCD_RELEASE: 3.5.5}}
+    3.7.3: {environment: {ETCD_RELEASE: 3.7.3}}
 
 services:
   n1:

@@ -1,13 +1,20 @@
 version: "2.4"
 
 x-raftlab:
-  about: "etcd with default settings; the variable ETCD_RELEASE selects the release"
+  about: "etcd with default settings; a variant selects the release"
   prepare: ./prepare
   client: bin/client
   nodes: n1,n2,n3
   port: 2379
   functions: get,put,delete,cas,change,change-many,watch,grant,refresh,exists,acquire,release,renew,fenced-write,status
   client-commands: compact,defragment,snapshot,transfer
+  variants:
+    3.5.2: {environment: {ETCD_RELEASE: 3.5.2}}
+    3.5.5: {environment: {ETCD_RELEASE: 3.5.5}}
+    3.5.7: {environment: {ETCD_RELEASE: 3.5.7}}
+    3.5.12: {environment: {ETCD_RELEASE: 3.5.12}}
+    3.5.17: {environment: {ETCD_RELEASE: 3.5.17}}
+    3.7.3: {environment: {ETCD_RELEASE: 3.7.3}}
 
 x-node: &node
   image: raftlab-gallery/etcd:${ETCD_RELEASE:-3.7.3}
