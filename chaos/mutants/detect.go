@@ -203,7 +203,7 @@ func (m *Suite) run(ctx context.Context, pkg, binary string, limit time.Duration
 	test := exec.CommandContext(ctx, binary, args...)
 	test.Dir = filepath.Join(m.Root, filepath.FromSlash(pkg))
 	test.WaitDelay = time.Second
-	test.Env = append(test.Environ(), "RAPID_NOFAILFILE=true") // otherwise a property test saves its failure in the source
+	test.Env = append(test.Environ(), "RAPID_NOFAILFILE=true")                        // otherwise a property test saves its failure in the source
 	if overlay := filepath.Join(filepath.Dir(binary), overlayFile); exists(overlay) { // a test that compiles raftd must get the bug too
 		test.Env = append(test.Environ(), "GOFLAGS="+os.Getenv("GOFLAGS")+" -overlay="+overlay)
 	}

@@ -42,7 +42,7 @@ func TestPublicHistoriesGetTheVerdictOfTheirSource(t *testing.T) {
 		}
 		seen[content] = true
 		want, o := expected(root, path)
-		o.Limits = linearizability.Options{Timeout: time.Minute, KeyTimeout: time.Minute, MemoryBytes: 2 << 30}
+		o.Limits = linearizability.Options{Timeout: 10 * time.Minute, KeyTimeout: 10 * time.Minute, MemoryBytes: 2 << 30}
 		r, err := File(t.Context(), path, o)
 		result, why := "wrong", r.Reason
 		switch {
