@@ -28,7 +28,8 @@ const (
 	// Transactions is the level that added kv.Txn to the commands, and the results of transactions to the sessions of a snapshot. Its first
 	// commit is c4b66b74.
 	Transactions Level = 3
-	// Expiry is the level that added the TTL of a write, the step kv.Add, and the commands kv.Tick and kv.Forget.
+	// Expiry is the level that added the TTL of a write, the step kv.Add, and the commands kv.Tick and kv.Forget. Its first commit is
+	// b4eeddb1.
 	Expiry Level = 4
 
 	// Latest is the level of this build.
