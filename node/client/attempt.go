@@ -102,16 +102,22 @@ func (c *Client) retry(ctx context.Context, w *call) (*answer, error) {
 		c.chooseNode(ctx, at, a)
 		unknown = unknown || w.key != "" && sent > 0 && (a == nil || a.mayTakeEffect())
 		if a != nil && a.isFinal(err) {
-			return a, withOutcome(err, unknown && !a.readsTooMuch())
+			return a, withOutcome(err, unknown && !a.refusesTxn())
 		}
-		timer := time.NewTimer(wait/2 + mathrand.N(wait/2))
-		select {
-		case <-timer.C:
-			wait = min(2*wait, waitMax)
-		case <-ctx.Done():
-			timer.Stop()
+		if !pause(ctx, &wait) {
 			return nil, gaveUp(ctx, a, err, unknown)
 		}
+	}
+}
+
+// pause waits before the next attempt, and doubles the wait. It returns false if the context ends first.
+func pause(ctx context.Context, wait *time.Duration) bool {
+	select {
+	case <-time.After(*wait/2 + mathrand.N(*wait/2)):
+		*wait = min(2**wait, waitMax)
+		return true
+	case <-ctx.Done():
+		return false
 	}
 }
 
@@ -144,13 +150,33 @@ func (c *Client) attempt(ctx context.Context, node string, w *call) (a *answer, 
 	defer cancel()
 	var connected atomic.Int32 // the transport may call GotConn in another goroutine
 	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connected.Add(1) }})
+	request, err := c.newRequest(ctx, node, w)
+	if err != nil {
+		return nil, 0, err
+	}
+	reply, err := c.http.Do(request)
+	if err != nil {
+		return nil, connected.Load(), err
+	}
+	defer func() { _ = reply.Body.Close() }()
+	body, err := io.ReadAll(io.LimitReader(reply.Body, replyBytesMax))
+	a = &answer{reply.StatusCode, reply.Header, body}
+	// The body of a successful PUT only repeats the value, and a busy node does not wait until a slow client has read it.
+	if stored := w.method == http.MethodPut && a.status == http.StatusOK && a.fromNode(); err != nil && !stored {
+		return nil, connected.Load(), err
+	}
+	c.recordIndex(reply.Header.Get("Raft-Index"), reply.Header.Get("Idempotent-Replayed") != "")
+	return a, connected.Load(), nil
+}
+
+func (c *Client) newRequest(ctx context.Context, node string, w *call) (*http.Request, error) {
 	query := url.Values{"timeout": {c.config.Attempt.String()}}
 	for name, values := range w.query {
 		query[name] = values
 	}
 	request, err := http.NewRequestWithContext(ctx, w.method, c.scheme+"://"+node+w.path+"?"+query.Encode(), bytes.NewReader(w.body))
 	if err != nil {
-		return nil, 0, err
+		return nil, err
 	}
 	request.Header.Set("Sec-Raftlab", "1") // see transport.HeaderProgram
 	if c.config.Token != "" {
@@ -166,19 +192,7 @@ func (c *Client) attempt(ctx context.Context, node string, w *call) (a *answer, 
 	for _, condition := range w.conditions {
 		request.Header.Set(condition.header, condition.value)
 	}
-	reply, err := c.http.Do(request)
-	if err != nil {
-		return nil, connected.Load(), err
-	}
-	defer func() { _ = reply.Body.Close() }()
-	body, err := io.ReadAll(io.LimitReader(reply.Body, replyBytesMax))
-	a = &answer{reply.StatusCode, reply.Header, body}
-	// The body of a successful PUT only repeats the value, and a busy node does not wait until a slow client has read it.
-	if stored := w.method == http.MethodPut && a.status == http.StatusOK && a.fromNode(); err != nil && !stored {
-		return nil, connected.Load(), err
-	}
-	c.recordIndex(reply.Header.Get("Raft-Index"), reply.Header.Get("Idempotent-Replayed") != "")
-	return a, connected.Load(), nil
+	return request, nil
 }
 
 // recordIndex stores the index in c.seen if it is the highest so far. A replayed answer has the old index of the first attempt.
@@ -233,7 +247,7 @@ func (a *answer) isFinal(err error) bool {
 		return a.fromNode()
 	case http.StatusConflict:
 		var e *Error
-		return errors.As(err, &e) && e.Code == forgotten
+		return errors.As(err, &e) && e.Code == forgotten || a.refusesTxn()
 	case http.StatusNotFound:
 		return !a.lacksRoute(err)
 	case http.StatusRequestTimeout, http.StatusTooEarly, http.StatusTooManyRequests, statusClientClosedRequest:
@@ -248,9 +262,12 @@ func (a *answer) lacksRoute(err error) bool {
 	return a.status == http.StatusNotFound && a.fromNode() && errors.As(err, &e) && e.Code == "not_found"
 }
 
-// readsTooMuch reports whether the state machine has refused a transaction for the size of its reads. It gives every attempt this answer.
-func (a *answer) readsTooMuch() bool {
-	return a.status == http.StatusRequestEntityTooLarge && a.fromNode() && a.header.Get("Raft-Index") != ""
+// refusesTxn reports whether the state machine has refused a transaction, for the size of its reads or for an add. It gives every attempt this
+// answer.
+func (a *answer) refusesTxn() bool {
+	var e *Error
+	refused := a.status == http.StatusRequestEntityTooLarge || a.status == http.StatusConflict && errors.As(a.err(), &e) && e.Code == "not_a_number"
+	return refused && a.fromNode() && a.header.Get("Raft-Index") != ""
 }
 
 const statusClientClosedRequest = 499 // of nginx

@@ -4,6 +4,8 @@
 //
 // If a write returns an error, OutcomeOf says whether the write certainly failed, or may have taken effect. The client repeats a
 // write until it gets an answer or the context ends, so an unknown outcome is rare.
+//
+// The examples show configuration with Watch, service discovery with a TTL, Lock, Elect, and a counter.
 package client
 
 import (
@@ -151,6 +153,27 @@ type Value struct {
 	Data        []byte
 	ContentType string  // application/json, text/plain or application/octet-stream
 	Version     Version // set by Get; Put ignores this field
+	// TTL, if not zero, makes the key expire this long after the write: never earlier, and at most a second later while the cluster has a
+	// leader. Each write replaces the TTL. It is from 100 ms to a year. Watch and ListValues set this field, and Get does not.
+	TTL time.Duration
+}
+
+// storedValue is a key with its value in a reply.
+type storedValue struct {
+	Key         string
+	Version     Version
+	ContentType string `json:"content_type"`
+	TTL         int64  `json:"ttl_ms"`
+	Value       string
+	Base64      []byte
+}
+
+func (s *storedValue) value() Value {
+	v := Value{Data: s.Base64, ContentType: s.ContentType, Version: s.Version, TTL: time.Duration(s.TTL) * time.Millisecond}
+	if s.Base64 == nil && s.ContentType != "" {
+		v.Data = []byte(s.Value)
+	}
+	return v
 }
 
 // Version is the index of the log entry that last wrote a key. Each write gives a key a higher version. Version zero means
@@ -186,6 +209,9 @@ func (c *Client) Put(ctx context.Context, key string, v Value, conditions ...Con
 	if w.contentType == "" {
 		w.contentType = "application/octet-stream"
 	}
+	if v.TTL != 0 {
+		w.query = url.Values{"ttl": {v.TTL.String()}}
+	}
 	if !fitsHeader(w.contentType) {
 		return 0, &Error{Message: fmt.Sprintf("content type %q contains a control character", w.contentType)}
 	}
@@ -216,7 +242,34 @@ type Listed struct {
 // keys, or 100 if limit is 0. If further keys exist, `more` is true. For the first page, `after` must be empty. For the next
 // page, `after` must be the last key of this page.
 func (c *Client) List(ctx context.Context, prefix, after string, limit int) (keys []Listed, more bool, err error) {
-	query := url.Values{}
+	keys, more, err = list[Listed](ctx, c, url.Values{}, prefix, after, limit)
+	for i := range keys {
+		keys[i].Version = versionOf(keys[i].ETag)
+	}
+	return keys, more, err
+}
+
+// Entry is a key with its value.
+type Entry struct {
+	Key   string
+	Value Value
+}
+
+// ListValues is List with values. A page shows the keys at one moment, and ends before its values exceed 1 MiB. For more keys at one moment,
+// take the first event of a Watch.
+func (c *Client) ListValues(ctx context.Context, prefix, after string, limit int) (entries []Entry, more bool, err error) {
+	keys, more, err := list[struct {
+		storedValue
+		ETag string
+	}](ctx, c, url.Values{"values": {"true"}}, prefix, after, limit)
+	for _, k := range keys {
+		k.Version = versionOf(k.ETag)
+		entries = append(entries, Entry{k.Key, k.value()})
+	}
+	return entries, more, err
+}
+
+func list[Key any](ctx context.Context, c *Client, query url.Values, prefix, after string, limit int) (keys []Key, more bool, err error) {
 	for name, value := range map[string]string{"prefix": prefix, "after": after} {
 		if value != "" {
 			query.Set(name, value)
@@ -230,14 +283,11 @@ func (c *Client) List(ctx context.Context, prefix, after string, limit int) (key
 		return nil, false, err
 	}
 	var page struct {
-		Keys []Listed
+		Keys []Key
 		Next string
 	}
 	if err := json.Unmarshal(a.body, &page); err != nil {
 		return nil, false, &Error{Status: a.status, Message: "the reply is not a valid list of keys", cause: err}
-	}
-	for i := range page.Keys {
-		page.Keys[i].Version = versionOf(page.Keys[i].ETag)
 	}
 	return page.Keys, page.Next != "", nil
 }

@@ -37,7 +37,35 @@ func buildAndRun(m *testing.M) int {
 		fmt.Fprintln(os.Stderr, err)
 		return 1
 	}
+	defer func() { stopExampleNode() }()
 	return m.Run()
+}
+
+var stopExampleNode = func() {}
+
+// exampleNode starts one node for all examples, and returns its address.
+var exampleNode = sync.OnceValue(func() string {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		panic(err)
+	}
+	_ = l.Close()
+	p := exec.Command(program, "--listen", l.Addr().String(), "--data", program+"-data")
+	if err := p.Start(); err != nil {
+		panic(err)
+	}
+	stopExampleNode = func() { _, _ = p.Process.Kill(), p.Wait() }
+	return l.Addr().String() // the client repeats its requests until the node listens
+})
+
+// exampleClient is client.New for that node, and a context that ends after a minute.
+func exampleClient() (*client.Client, context.Context, context.CancelFunc) {
+	c, err := client.New(client.Config{Nodes: []string{exampleNode()}})
+	if err != nil {
+		panic(err)
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+	return c, ctx, func() { cancel(); c.Close() }
 }
 
 // cluster runs three raftd processes.

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"strconv"
 	"unicode/utf8"
 )
 
@@ -35,6 +36,9 @@ type txnFields struct {
 	Delete      *string  `json:"delete,omitempty"`
 	Base64      *string  `json:"base64,omitempty"`
 	ContentType string   `json:"content_type,omitempty"`
+	Add         *string  `json:"add,omitempty"`
+	By          *int64   `json:"by,omitempty"`
+	TTL         string   `json:"ttl,omitempty"`
 }
 
 func (c Check) MarshalJSON() ([]byte, error) { return json.Marshal(c.fields) }
@@ -67,7 +71,29 @@ func OpGet(key string) Op { return Op{txnFields{Get: &key}} }
 
 // OpPut writes a key, with the content type application/octet-stream (the default), application/json or text/plain.
 func OpPut(key string, v Value) Op {
-	return Op{txnFields{Put: &key, Base64: inBase64(v.Data), ContentType: v.ContentType}}
+	o := Op{txnFields{Put: &key, Base64: inBase64(v.Data), ContentType: v.ContentType}}
+	if v.TTL != 0 {
+		o.fields.TTL = v.TTL.String()
+	}
+	return o
+}
+
+// OpAdd adds to the decimal integer in a key, and reads the sum. A missing key counts as 0. If the value or the sum is no int64, the whole
+// transaction does nothing, and the Error has the code "not_a_number".
+func OpAdd(key string, by int64) Op { return Op{txnFields{Add: &key, By: &by}} }
+
+// Add executes OpAdd, and returns the sum. Like every write, it takes effect only once.
+func (c *Client) Add(ctx context.Context, key string, by int64) (int64, error) {
+	t, err := c.Txn(ctx, Txn{Then: []Op{OpAdd(key, by)}})
+	if err != nil {
+		return 0, err
+	}
+	if len(t.Results) == 1 {
+		if sum, err := strconv.ParseInt(string(t.Results[0].Value.Data), 10, 64); err == nil {
+			return sum, nil
+		}
+	}
+	return 0, &Error{Status: http.StatusOK, Unknown: true, Message: "the reply is not a valid sum"}
 }
 
 // OpDelete deletes a key. A missing key is no error.
@@ -83,7 +109,7 @@ type TxnResult struct {
 type OpResult struct {
 	Key     string
 	Existed bool // the key existed before the operation
-	// Value has the version of the key after the operation, or zero if the key does not exist. Its other fields are only for a read.
+	// Value has the version of the key after the operation, or zero if the key does not exist. Its other fields are only for a read or an add.
 	Value Value
 }
 
@@ -135,7 +161,7 @@ func (t *Txn) keys() (keys []string) {
 	}
 	for _, ops := range [][]Op{t.Then, t.Else} {
 		for _, o := range ops {
-			for _, key := range []*string{o.fields.Get, o.fields.Put, o.fields.Delete} {
+			for _, key := range []*string{o.fields.Get, o.fields.Put, o.fields.Delete, o.fields.Add} {
 				if key != nil {
 					keys = append(keys, *key)
 				}
@@ -149,12 +175,8 @@ func (a *answer) txnResult(writes bool) (TxnResult, error) {
 	var reply struct {
 		Succeeded bool
 		Results   []struct {
-			Key         string
-			Existed     bool
-			Version     Version
-			ContentType string `json:"content_type"`
-			Value       string
-			Base64      []byte
+			storedValue
+			Existed bool
 		}
 	}
 	if err := json.Unmarshal(a.body, &reply); err != nil {
@@ -166,11 +188,7 @@ func (a *answer) txnResult(writes bool) (TxnResult, error) {
 	}
 	t := TxnResult{Succeeded: reply.Succeeded, Results: make([]OpResult, len(reply.Results))}
 	for i, r := range reply.Results {
-		v := Value{Data: r.Base64, ContentType: r.ContentType, Version: r.Version}
-		if r.Base64 == nil && r.ContentType != "" {
-			v.Data = []byte(r.Value)
-		}
-		t.Results[i] = OpResult{Key: r.Key, Existed: r.Existed, Value: v}
+		t.Results[i] = OpResult{Key: r.Key, Existed: r.Existed, Value: r.value()}
 	}
 	return t, nil
 }

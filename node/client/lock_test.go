@@ -1,0 +1,169 @@
+package client_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"slices"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"raftlab/node/client"
+)
+
+// awaitChanges returns when the keys with the prefix have had n changes that `counts` accepts. Existing keys count too.
+func awaitChanges(t *testing.T, c *client.Client, prefix string, n int, counts func(client.Change) bool) {
+	t.Helper()
+	for event, err := range c.Watch(within(t), prefix) {
+		if err != nil {
+			t.Fatal(err)
+		}
+		if n -= len(slices.DeleteFunc(event.Changes, func(c client.Change) bool { return !counts(c) })); n <= 0 {
+			return
+		}
+	}
+}
+
+func TestWaitersGetTheLockInOrderAlsoIfOneGivesUp(t *testing.T) {
+	c, ctx := connect(t, exampleNode()), within(t)
+	holder, err := c.Lock(ctx, "order", time.Minute)
+	if err != nil {
+		t.Fatal(err)
+	}
+	impatient, giveUp := context.WithCancel(ctx)
+	defer giveUp()
+	turns := make(chan string)
+	for i, waits := range []context.Context{ctx, impatient, ctx, ctx} {
+		go func() {
+			lease, err := c.Lock(waits, "order", time.Minute)
+			turns <- fmt.Sprint(i, err == nil)
+			if err == nil {
+				_ = lease.Release(ctx)
+			}
+		}()
+		awaitChanges(t, c, "order/", 2+i, func(client.Change) bool { return true })
+	}
+	giveUp()
+	got := []string{<-turns}
+	if err := holder.Release(ctx); err != nil {
+		t.Fatal(err)
+	}
+	if got = append(got, <-turns, <-turns, <-turns); !slices.Equal(got, []string{"1 false", "0 true", "2 true", "3 true"}) {
+		t.Errorf("the waiters returned in the order %q", got)
+	}
+}
+
+// cutConn fails while its client is cut off.
+type cutConn struct {
+	net.Conn
+	cut *atomic.Bool
+}
+
+func (c cutConn) Write(b []byte) (int, error) {
+	if c.cut.Load() {
+		return 0, net.ErrClosed
+	}
+	return c.Conn.Write(b)
+}
+
+func TestAHolderKeepsItsTokenOverRenewalsAndStopsBeforeTheNextOneBegins(t *testing.T) {
+	var cut atomic.Bool
+	other, ctx := connect(t, exampleNode()), within(t)
+	c, _ := client.New(client.Config{Nodes: []string{exampleNode()}, Dial: func(ctx context.Context, network, address string) (net.Conn, error) {
+		conn, err := (&net.Dialer{}).DialContext(ctx, network, address)
+		return cutConn{conn, &cut}, err
+	}})
+	defer c.Close()
+	first, err := c.Lock(ctx, "cut", 3*time.Second)
+	if err != nil {
+		t.Fatal(err)
+	}
+	awaitChanges(t, other, "cut/", 1, func(c client.Change) bool { return c.Value.Version > first.Token() })
+	if _, token, err := other.Leader(ctx, "cut"); token != first.Token() {
+		t.Errorf("after a renewal, the holder has the token %d (error %v), want %d", token, err, first.Token())
+	}
+	cut.Store(true)
+	second, err := other.Lock(ctx, "cut", time.Minute)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if cause := context.Cause(first.Context()); cause != client.ErrLeaseLost || second.Token() <= first.Token() {
+		t.Errorf("the second holder has the token %d after %d, and the first context has the cause %v", second.Token(), first.Token(), cause)
+	}
+	_ = second.Release(ctx)
+}
+
+func TestAWaiterWhoseKeyIsGoneQueuesAgain(t *testing.T) {
+	c, ctx := connect(t, exampleNode()), within(t)
+	holder, err := c.Lock(ctx, "gone", time.Minute)
+	if err != nil {
+		t.Fatal(err)
+	}
+	granted := make(chan *client.Lease)
+	go func() { lease, _ := c.Lock(ctx, "gone", time.Minute); granted <- lease }()
+	awaitChanges(t, c, "gone/", 1, func(change client.Change) bool {
+		return change.Value.Version > holder.Token() && c.Delete(ctx, change.Key) == nil
+	})
+	_ = holder.Release(ctx)
+	lease := <-granted
+	if lease == nil {
+		t.Fatal("the waiter did not get the lock")
+	}
+	if _, err := c.Txn(ctx, client.Txn{If: []client.Check{lease.Check()}}); err != nil {
+		t.Errorf("the waiter got the lock without a key: %v", err)
+	}
+	_ = lease.Release(ctx)
+}
+
+func TestWatchContinuesAtItsCursorAndYieldsNoHalfState(t *testing.T) {
+	streams := []struct{ cursor, lines string }{
+		{"", `{"type":"reset"}` + "\n" + `{"type":"state","changes":[{"key":"half"}]}` + "\n"},
+		{"", `{"type":"reset"}` + "\n" + `{"type":"state","changes":[{"key":"a"}]}` + "\n" + `{"type":"synced","cursor":"c-1"}` + "\n" + `{"type":"change","cursor":"c-2"}`},
+		{"c-1", `{"type":"change","cursor":"c-2","changes":[{"key":"b"}]}` + "\n" + `{"type":"progress","cursor":"c-5"}` + "\n" + `{"type":"end"}` + "\n"},
+		{"c-5", ""},
+	}
+	var asked atomic.Int32
+	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		s := streams[asked.Add(1)-1]
+		if got := r.URL.Query().Get("cursor"); got != s.cursor {
+			t.Errorf("request %d has the cursor %q, want %q", asked.Load(), got, s.cursor)
+		}
+		if w.Header().Set("Raft-Served-By", "n1"); s.lines == "" {
+			w.WriteHeader(http.StatusUnauthorized)
+		}
+		fmt.Fprint(w, s.lines)
+	}))
+	defer node.Close()
+	c, _ := client.New(client.Config{Nodes: []string{node.Listener.Addr().String()}, Attempt: time.Minute})
+	var got []string
+	for event, err := range c.Watch(within(t), "") {
+		for _, change := range event.Changes {
+			got = append(got, fmt.Sprint(change.Key, " ", event.Reset))
+		}
+		if e := (*client.Error)(nil); errors.As(err, &e) {
+			got = append(got, e.Code)
+		}
+	}
+	if want := []string{"a true", "b false", "http_401"}; !slices.Equal(got, want) {
+		t.Errorf("Watch yielded %q, want %q", got, want)
+	}
+}
+
+func TestABadAddOrLockFailsAtOnce(t *testing.T) {
+	c, ctx := connect(t, exampleNode()), within(t)
+	if _, err := c.Put(ctx, "bad/text", client.Value{Data: []byte("five")}); err != nil {
+		t.Fatal(err)
+	}
+	_, add := c.Add(ctx, "bad/text", 1)
+	_, short := c.Lock(ctx, "short", time.Millisecond)
+	_, foreign := c.Lock(ctx, "bad", time.Minute)
+	for _, err := range []error{add, short, foreign} {
+		if client.OutcomeOf(err) != client.Failed || ctx.Err() != nil {
+			t.Errorf("got the error %v, want a definite one before the deadline", err)
+		}
+	}
+}
