@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"io"
 	"slices"
+	"time"
 
 	"raftlab/linearizability"
 	"raftlab/node/kv"
@@ -47,11 +48,16 @@ type ledger struct {
 	since    map[string]raft.Index // by idempotency key, only for commands with Idempotency-Since: the entry that executed the command; unlike the store, the ledger forgets no key
 
 	// The model of the store:
-	versions map[string][]version // by key
-	sessions map[string]session   // by idempotency key
-	keys     []string             // idempotency keys, the oldest first
-	keysMax  int                  // number of idempotency keys that the store remembers; a further key replaces the oldest
-	present  int                  // number of keys that exist
+	versions  map[string][]version    // by key
+	sessions  map[string]session      // by idempotency key
+	keys      []string                // idempotency keys, the oldest first
+	keysMax   int                     // number of idempotency keys that the store remembers; a further key replaces the oldest
+	present   int                     // number of keys that exist
+	changes   map[raft.Index][]change // by entry, in the order of its steps
+	lifetimes []lifetime              // of the keys with a TTL
+
+	ticks map[string]toldTime // by command
+	now   time.Duration       // when the last entry was first applied
 }
 
 // session is the first request with an idempotency key, and its result.
@@ -71,15 +77,18 @@ type agreed struct {
 
 // version is the state of a key after one write, until the next write of this key.
 type version struct {
-	index raft.Index // the entry that contains the write
-	here  bool       // the key exists
-	value string
+	index   raft.Index // the entry that contains the write
+	here    bool       // the key exists
+	value   string
+	ttl     time.Duration
+	expired bool
 }
 
 func newLedger(keysMax int) ledger {
 	return ledger{
 		agreed: make([]agreed, 1), versions: map[string][]version{}, sessions: map[string]session{}, writes: map[string]*call{},
 		proposed: map[string]int{}, since: map[string]raft.Index{}, keysMax: keysMax,
+		changes: map[raft.Index][]change{}, ticks: map[string]toldTime{},
 	}
 }
 
@@ -149,7 +158,12 @@ func (w *world) checkApplied(m *simNode, e raft.Entry, got kv.Result, hash uint6
 	}
 	a := agreed{term: e.Term, hash: hash, result: got}
 	want := kv.Result{Index: e.Index, Term: e.Term, Done: true}
-	if e.Type == raft.EntryCommand {
+	l.now = w.now
+	if tick, is := l.ticks[string(e.Data)]; is {
+		w.endProposal(e.Data)
+		w.checkTick(m, e, tick)
+		want.Done = got.Done // checkTick judges the effect
+	} else if e.Type == raft.EntryCommand {
 		c, t, err := decoded(e.Data)
 		if err != nil {
 			w.fail("ledger", "entry %d cannot be decoded: %v", e.Index, err)
@@ -276,13 +290,17 @@ func (l *ledger) execute(c kv.Command, t *kv.Txn, e raft.Entry) kv.Result {
 		if c.Op == kv.Put {
 			r.Current = e.Index
 		}
-		l.write(c.Key, version{e.Index, c.Op == kv.Put, string(c.Value)})
+		l.write(c.Key, version{index: e.Index, here: c.Op == kv.Put, value: string(c.Value), ttl: c.TTL})
 	}
 	return r
 }
 
 func (l *ledger) write(key string, v version) {
-	if was := l.valueAt(key, v.index).here; v.here && !was {
+	was := l.valueAt(key, v.index).here
+	if was || v.here {
+		l.changes[v.index] = append(l.changes[v.index], v.change(key))
+	}
+	if l.noteLifetime(key, v); v.here && !was {
 		l.present++
 	} else if was && !v.here {
 		l.present--

@@ -217,6 +217,9 @@ func (w *world) missing() string {
 	if !w.live.answered() {
 		return "clients got too few answers, or no answer to a write"
 	}
+	if len(w.ledger.lifetimes) > 0 {
+		return "a key with a TTL has not expired"
+	}
 	r := leader.raft()
 	if r.Committed() < w.history.acknowledged {
 		return "the leader has not committed an acknowledged entry"

@@ -57,18 +57,20 @@ var usedBySimulator = []string{"Mem", "Checker"}
 // harmless lists code that may use random numbers or iterate over a map, because it cannot change a run. The values are the
 // reasons.
 var harmless = map[string]string{
-	"node/storage/directory.go: calls math/rand/v2.Uint64":                       "the call is in Open, which the simulator does not use",
-	"node/storage/wal/wal.go: calls crypto/rand.Read":                            "the log draws a random salt only if it gets none, and the simulator sets a salt",
-	"node/storage/vfs/mem.go: iterates in random order over the map m.dirs":      "the function sorts the names after the loop",
-	"node/storage/vfs/memfile.go: iterates in random order over the map n.dirty": "the loop copies sectors that do not overlap",
-	"node/storage/vfs/space.go: iterates in random order over the map m.dirs":    "the loop only computes a sum",
-	"node/storage/vfs/space.go: iterates in random order over the map d.names":   "the loop only computes a sum",
-	"node/storage/vfs/powercut.go: iterates in random order over the map m.dirs": "the loops treat each directory and file independently of the others",
-	"node/storage/restore.go: calls time.Now":                                    "the call is for restore and recover, which the simulator does not use",
-	"raft/clone.go: iterates in random order over the map r.lead.progress":       "the order of the elements does not matter",
-	"raft/invariants.go: iterates in random order over the map r.lead.progress":  "the loop only checks each element, and a violation ends the run",
-	"raft/replication.go: iterates in random order over the map r.lead.progress": "the order of the elements does not matter",
-	"node/driver/propose.go: iterates in random order over the map d.proposed":   "the loop only finds out whether the map has an element",
+	"node/storage/directory.go: calls math/rand/v2.Uint64":                         "the call is in Open, which the simulator does not use",
+	"node/storage/wal/wal.go: calls crypto/rand.Read":                              "the log draws a random salt only if it gets none, and the simulator sets a salt",
+	"node/storage/vfs/mem.go: iterates in random order over the map m.dirs":        "the function sorts the names after the loop",
+	"node/storage/vfs/memfile.go: iterates in random order over the map n.dirty":   "the loop copies sectors that do not overlap",
+	"node/storage/vfs/space.go: iterates in random order over the map m.dirs":      "the loop only computes a sum",
+	"node/storage/vfs/space.go: iterates in random order over the map d.names":     "the loop only computes a sum",
+	"node/storage/vfs/powercut.go: iterates in random order over the map m.dirs":   "the loops treat each directory and file independently of the others",
+	"node/storage/restore.go: calls time.Now":                                      "the call is for restore and recover, which the simulator does not use",
+	"raft/clone.go: iterates in random order over the map r.lead.progress":         "the order of the elements does not matter",
+	"raft/invariants.go: iterates in random order over the map r.lead.progress":    "the loop only checks each element, and a violation ends the run",
+	"raft/replication.go: iterates in random order over the map r.lead.progress":   "the order of the elements does not matter",
+	"node/internal/watch/hub.go: iterates in random order over the map h.watchers": "the loop is in End, which treats each watcher independently of the others",
+	"node/internal/watch/hub.go: iterates in random order over the map h.holders":  "the loop treats each watcher independently of the others",
+	"node/driver/propose.go: iterates in random order over the map d.proposed":     "the loop only finds out whether the map has an element",
 }
 
 // TestSimulatedCodeIsDeterministic checks the source of every package that the simulator runs. This code must not use a clock,

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"raftlab/node/driver"
+	"raftlab/node/internal/watch"
 	"raftlab/node/kv"
 	"raftlab/node/storage"
 	"raftlab/node/storage/lineage"
@@ -53,6 +54,10 @@ func (w *world) start(m *simNode) {
 	w.options.Picture.state(m, w.now)
 	w.recordConfiguration(m)
 	w.ticks(m)
+	w.beginUpkeep(m)
+	if w.plan.Watchers > 0 {
+		m.hub = watch.NewHub(m.store, w.plan.History, func(do func()) { do() })
+	}
 	if m.smallTill > 0 {
 		w.reserveSpace(m)
 	}

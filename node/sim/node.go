@@ -8,6 +8,7 @@ import (
 
 	"raftlab/node/driver"
 	"raftlab/node/format"
+	"raftlab/node/internal/watch"
 	"raftlab/node/kv"
 	"raftlab/node/storage/lineage"
 	"raftlab/node/storage/snapshot"
@@ -52,6 +53,7 @@ type simNode struct {
 	snaps         *snapshot.Store
 	lineage       *lineage.Store
 	store         *kv.Store
+	hub           *watch.Hub // nil if the plan has no watchers
 	driver        *driver.Driver
 	applier       *driver.Applier
 	failure       error // the error that stopped the state machine

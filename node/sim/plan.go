@@ -60,6 +60,9 @@ type Plan struct {
 	Uneven                 int           // number of entries that every second node keeps in its log in addition to Tail
 	Memory                 int           // memory for the data of a node in bytes; zero: no limit
 	CatchUp                bool          // a leader keeps the entries after a snapshot that it sends, as in raftd; otherwise it acts as if they did not fit
+	Expiring               float64       // share of client calls that write with a TTL, or add to a counter
+	Watchers               int           // number of clients that follow a watch
+	History                int           // memory of a node for the history of watches, in bytes
 
 	Faults []Fault
 }
@@ -207,6 +210,8 @@ func (p *Plan) Validate() error {
 		return bad("members is %d, but must be from 1 to 9", p.Members)
 	case p.Clients < 1 || p.Clients > 64:
 		return bad("clients is %d, but must be from 1 to 64", p.Clients)
+	case p.Watchers > 64:
+		return bad("watchers is %d, but must be at most 64", p.Watchers)
 	case p.Keys < 1, p.Ops < 1, p.Value < 16, p.Keys > numberMax, p.Ops > numberMax, p.Value > numberMax:
 		return bad("keys is %d, ops is %d and value is %d; keys and ops must be at least 1, value at least 16, and all three at most %d", p.Keys, p.Ops, p.Value, numberMax)
 	case p.Tick <= 0, p.Heartbeat < 1, p.Election <= p.Heartbeat:
@@ -265,6 +270,8 @@ removed-stays-removed-checked answered-change-checked linearizability-checked sa
 transactions-checked transaction-chose-else transaction-result-forgotten
 confirmed-entries-checked refused-command-checked log-at-end-checked
 memory-full memory-checked snapshot-taken-during-a-transfer
+key-expired tick-of-a-deposed-leader time-of-a-key-went-on-after-an-election add-refused
+watch-reset-start watch-reset-history_gone watch-state-checked watch-change-checked watch-progress-checked
 `)
 
 func (w *world) mark(name string) { w.marks[name] = true }

@@ -67,14 +67,18 @@ func Draw(seed uint64) Plan {
 	p.Faults = d.faults(&p)
 	p.SnapshotBytes = pick(d, 0, 0, 100, 5000)
 	p.Txns = pick(d, 0.8, 0.2, 0)
-	for i := range p.Faults { // the previous release, which has no transactions
+	for i := range p.Faults { // the releases without transactions and without expiry
 		if f := &p.Faults[i]; f.Kind == Release && f.N == uint64(format.First) && d.IntN(2) == 0 {
-			f.N = uint64(format.Previous)
+			f.N = uint64(format.Since) + uint64(i%2)
 		}
 	}
 	p.CatchUp = d.IntN(2) == 0
 	if d.IntN(8) == 0 {
 		p.Memory = (2 + d.IntN(4)) * (p.Value + 200)
+	}
+	p.Expiring = pick(d, 0, 0, 0, 0, 0.1, 0.6)
+	if d.IntN(4) == 0 {
+		p.Watchers, p.History = 1+d.IntN(4), pick(d, 1000, 10_000, 1<<20)
 	}
 	return p
 }

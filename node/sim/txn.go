@@ -4,11 +4,12 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"slices"
+	"strconv"
 	"strings"
 
 	"raftlab/linearizability"
 	"raftlab/linearizability/transactions"
-	"raftlab/node/format"
 	"raftlab/node/kv"
 	"raftlab/raft"
 )
@@ -123,6 +124,8 @@ func (w *world) learn(x *call) {
 	switch {
 	case x.answer.Txn == nil: // the store refused the idempotency key
 		return
+	case x.answer.Txn.NotANumber > 0:
+		w.mark("add-refused")
 	case x.answer.Txn.Forgotten:
 		w.mark("transaction-result-forgotten")
 		return
@@ -157,13 +160,24 @@ func (l *ledger) transact(t *kv.Txn, at raft.Index, term raft.Term) kv.Result {
 		}
 		break
 	}
+	for i, s := range steps { // a client writes no number with a put, and adds too little for an overflow
+		overwritten := slices.ContainsFunc(steps[:i], func(before kv.Step) bool { return before.Op == kv.Put && before.Key == s.Key })
+		if s.Op == kv.Add && (overwritten || strings.HasPrefix(l.valueAt(s.Key, at).value, "v")) {
+			r.Txn.NotANumber = i + 1
+			return r
+		}
+	}
 	r.Done = true
 	for _, s := range steps {
 		old := l.valueAt(s.Key, at)
 		result := kv.StepResult{Existed: old.here}
 		switch {
+		case s.Op == kv.Add:
+			n, _ := strconv.ParseInt(old.value, 10, 64) // 0 for a missing key
+			result.ModIndex, result.Value, result.ContentType = at, fmt.Append(nil, n+s.By), "text/plain"
+			l.write(s.Key, version{index: at, here: true, value: string(result.Value), ttl: s.TTL})
 		case s.Op != kv.Get:
-			l.write(s.Key, version{at, s.Op == kv.Put, string(s.Value)})
+			l.write(s.Key, version{index: at, here: s.Op == kv.Put, value: string(s.Value), ttl: s.TTL})
 			if s.Op == kv.Put {
 				result.ModIndex = at
 			}
@@ -196,9 +210,8 @@ func encodedSize(r kv.Result) int {
 // decoded decodes a command or a transaction. The command of a transaction has the idempotency key, and the first write, which identifies the
 // call.
 func decoded(data []byte) (kv.Command, *kv.Txn, error) {
-	if kv.Level(data) != format.Transactions {
-		c, err := kv.Decode(data)
-		return c, nil, err
+	if c, err := kv.Decode(data); err == nil {
+		return c, nil, nil
 	}
 	t, err := kv.DecodeTxn(data)
 	if err != nil {

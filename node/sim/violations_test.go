@@ -329,7 +329,7 @@ func beforeEachProgressCheck(violate func(*world)) func(*world) {
 }
 
 func TestEachCheckFindsItsViolation(t *testing.T) {
-	for _, v := range slices.Concat(ledgerViolations, membershipViolations, messageViolations, diskViolations, historyViolations, livenessViolations) {
+	for _, v := range slices.Concat(ledgerViolations, membershipViolations, messageViolations, diskViolations, historyViolations, livenessViolations, keyViolations) {
 		t.Run(v.name, func(t *testing.T) {
 			w := smallWorld(t)
 			if v.check == "ledger" || v.check == "stale" {

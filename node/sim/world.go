@@ -123,7 +123,7 @@ type world struct {
 	toppleHow   uint64        // Fault.N of the fault Topple
 	restTill    time.Duration // end of the fault Rest
 
-	chance struct{ network, disk, clients, faults *rand.Rand }
+	chance struct{ network, disk, clients, faults, upkeep, watchers *rand.Rand }
 
 	watch   *rafttest.Checker
 	ledger  ledger
@@ -140,6 +140,7 @@ func newWorld(plan Plan, options Options) *world {
 	w.operator.agreed = map[raft.Index]raft.Configuration{}
 	stream := func(n uint64) *rand.Rand { return rand.New(rand.NewPCG(plan.Seed, n)) }
 	w.chance.network, w.chance.disk, w.chance.clients, w.chance.faults = stream(1), stream(2), stream(3), stream(4)
+	w.chance.upkeep, w.chance.watchers = stream(5), stream(6)
 	w.story = story{keep: options.Story, tell: options.Trace}
 	w.network.plan = &w.plan
 	return w
@@ -163,6 +164,7 @@ func (w *world) begin() {
 		w.act(m, func() { w.start(m) })
 	}
 	w.beginClients()
+	w.beginWatchers()
 	for _, f := range w.plan.Faults {
 		w.later(f.At, func() { w.inject(f) })
 	}

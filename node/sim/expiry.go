@@ -1,0 +1,164 @@
+package sim
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"raftlab/linearizability"
+	"raftlab/node/driver"
+	"raftlab/node/internal/upkeep"
+	"raftlab/node/kv"
+	"raftlab/raft"
+)
+
+// expiringKeys are the keys that clients write with a TTL. Only the ledger checks them.
+var expiringKeys = []string{"e0", "e1", "e2", "e3"}
+
+const (
+	ttlMax = 3 * time.Second
+	// tickPatience is how long a leader waits for the answer to a tick, as in the server.
+	tickPatience = time.Second
+	// quietLooksMax is how often a leader may look at keys with a TTL without a tick. Its successor loses this time.
+	quietLooksMax = int(600 * time.Millisecond / upkeep.Every)
+)
+
+// chooseExpiring makes a write with a TTL, a renewal, a write that makes a key permanent, or a transaction that also counts.
+func (c *client) chooseExpiring(x *call) {
+	w, d := c.w, draw{c.w.chance.clients}
+	x.kind, x.key, x.value, x.judged = linearizability.Put, pick(d, expiringKeys...), w.newValue(), false
+	w.ledger.writes[x.value] = x
+	ttl := d.between(kv.TTLMin, pick(d, 3*kv.TTLMin, ttlMax))
+	x.command = kv.Command{Op: kv.Put, Key: x.key, Value: []byte(x.value), ContentType: "text/plain", TTL: ttl}
+	switch d.IntN(8) {
+	case 0:
+		x.command.TTL = 0
+	case 1, 2:
+		x.command.IfExists = true
+	case 3, 4:
+		x.txn = &kv.Txn{Then: []kv.Step{
+			{Op: kv.Put, Key: x.key, Value: x.command.Value, ContentType: "text/plain", TTL: ttl},
+			{Op: kv.Add, Key: pick(d, "en", "en", "en", "e0"), By: d.Int64N(9) - 4, TTL: pick(d, 0, ttl)},
+		}}
+	case 5, 6, 7: // a key without renewals, so that a long time spans elections
+		x.key = fmt.Sprintf("e%d", len(expiringKeys)+d.IntN(20))
+		x.command.Key, x.command.IfNoneMatch = x.key, true
+	}
+	if d.Float64() < w.plan.Sessions {
+		c.openSession(x)
+	}
+	x.encode()
+}
+
+// beginUpkeep runs the Keeper of a node that has just started. Each process has a monotonic clock with its own origin.
+func (w *world) beginUpkeep(m *simNode) {
+	if w.plan.Expiring == 0 {
+		return
+	}
+	origin := time.Duration(mix(w.plan.Seed, uint64(m.slot), uint64(m.life)) % uint64(time.Hour))
+	keeper := &upkeep.Keeper{
+		Store: m.store, Now: func() time.Duration { return origin + w.now },
+		Leadership: func() (l upkeep.Leadership) {
+			if r := m.raft(); r.Role() == raft.Leader {
+				l.Term = r.Term()
+			}
+			return l
+		},
+	}
+	var waitsTill time.Duration
+	var quietLooks int
+	var look func()
+	look = func() {
+		w.laterFor(m, upkeep.Every, look)
+		if w.now < waitsTill {
+			return
+		}
+		command, _ := keeper.Next()
+		if timers := m.store.Timers(); command != nil || timers.Keys == 0 || timers.At.Term != keeper.Leadership().Term {
+			quietLooks = 0
+		} else if quietLooks++; quietLooks > quietLooksMax {
+			w.fail("expiry", "%v leads and has keys with a TTL, but has not told the time for %v", m.id, time.Duration(quietLooks)*upkeep.Every)
+		}
+		if command != nil {
+			waitsTill = w.now + tickPatience
+			w.sendTick(m, command, func() { waitsTill = 0 })
+		}
+	}
+	w.laterFor(m, upkeep.Every, look)
+}
+
+// toldTime is what the simulator knows about a tick without decoding it.
+type toldTime struct {
+	at      time.Duration
+	term    raft.Term
+	applied raft.Index
+}
+
+// sendTick proposes a tick. Like Node.Propose, it may be slow, and forwards the tick if another node leads by then.
+func (w *world) sendTick(m *simNode, command []byte, answered func()) {
+	w.ledger.ticks[string(command)] = toldTime{w.now, m.raft().Term(), m.store.Applied()}
+	d := draw{w.chance.upkeep}
+	delay := pick(d, 0, 0, d.between(0, 50*time.Millisecond), d.between(0, tickPatience/2))
+	w.later(delay, func() {
+		to := w.leader()
+		if to == nil || to.paused {
+			answered()
+			return
+		}
+		w.propose(to, command, func(driver.Applied, error) { answered() })
+	})
+}
+
+// lifetime is the time of a key with a TTL, as the simulator measures it.
+type lifetime struct {
+	key     string
+	index   raft.Index // of the write
+	written time.Duration
+	ttl     time.Duration
+	// counted is the time between the first and the last tick of each term since the write. A correct cluster loses only the rest.
+	counted time.Duration
+	last    toldTime
+}
+
+// noteLifetime records a write in the model. The caller is applying its entry for the first time.
+func (l *ledger) noteLifetime(key string, v version) {
+	l.lifetimes = slices.DeleteFunc(l.lifetimes, func(old lifetime) bool { return old.key == key })
+	if v.ttl != 0 {
+		l.lifetimes = append(l.lifetimes, lifetime{key: key, index: v.index, written: l.now, ttl: v.ttl})
+	}
+}
+
+// checkTick checks the keys that a tick has deleted and those that it has left, by the virtual time. It then deletes the same keys in the model.
+func (w *world) checkTick(m *simNode, e raft.Entry, tick toldTime) {
+	l := &w.ledger
+	if tick.term != e.Term {
+		w.mark("tick-of-a-deposed-leader")
+	}
+	var gone []lifetime
+	for i := range l.lifetimes {
+		t := &l.lifetimes[i]
+		if tick.term == e.Term && tick.applied >= t.index && tick.at > t.last.at {
+			if tick.term == t.last.term {
+				t.counted += tick.at - t.last.at
+			} else if t.counted > 0 {
+				w.mark("time-of-a-key-went-on-after-an-election")
+			}
+			t.last = tick
+		}
+		switch _, exists, _ := m.store.Get(t.key); {
+		case !exists && w.now-t.written < t.ttl:
+			w.fail("expiry", "entry %d has deleted the key %s only %v after its write in entry %d, but its TTL is %v", e.Index, t.key, w.now-t.written, t.index, t.ttl)
+		case !exists:
+			gone = append(gone, *t)
+		case t.counted >= t.ttl:
+			w.fail("expiry", "the key %s from entry %d has the TTL %v, but still exists after entry %d, when leaders have counted %v", t.key, t.index, t.ttl, e.Index, t.counted)
+		}
+	}
+	for _, t := range gone {
+		w.mark("key-expired")
+		l.write(t.key, version{index: e.Index, expired: true})
+	}
+	if m.store.Len() != l.present {
+		w.fail("expiry", "entry %d has deleted a key that has no TTL", e.Index)
+	}
+}

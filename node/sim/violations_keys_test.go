@@ -1,0 +1,40 @@
+package sim
+
+import (
+	"fmt"
+	"time"
+
+	"raftlab/raft"
+)
+
+// tickAfter checks a tick, while the model has the given lifetime for a key.
+func tickAfter(t func(w *world, existing string) lifetime) func(*world) {
+	return duringRun(func(w *world, m *simNode) {
+		w.ledger.lifetimes = []lifetime{t(w, m.list()[0].Key)}
+		w.checkTick(m, raft.Entry{Index: w.ledger.last() + 1}, toldTime{})
+	})
+}
+
+// watcherGets gives a line to a watcher of all keys that has the entries up to `at`. The line is about the last entry, unless `back` is set.
+func watcherGets(kind string, at raft.Index, back bool) func(*world) {
+	return duringRun(func(w *world, m *simNode) {
+		c, index := &watcher{w: w, node: m, at: at}, w.ledger.last()
+		if c.filter.Prefix = true; back {
+			index = at - 1
+		}
+		c.check(fmt.Appendf(nil, `{"type":%q,"index":%d}`, kind, index))
+	})
+}
+
+var keyViolations = []violation{
+	{"a key expires early", "expiry", "but its TTL is", tickAfter(func(w *world, _ string) lifetime {
+		return lifetime{key: "missing", written: w.now, ttl: time.Second}
+	})},
+	{"a key outlives its time", "expiry", "still exists", tickAfter(func(_ *world, key string) lifetime {
+		return lifetime{key: key, ttl: time.Second, counted: time.Second}
+	})},
+	{"a watch goes back", "watch", "back in time", watcherGets("progress", 5, true)},
+	{"a progress overtakes a change", "watch", "was told", watcherGets("progress", 1, false)},
+	{"a watch skips a change", "watch", "got a later change", watcherGets("change", 1, false)},
+	{"a state lacks a key", "watch", "in the state", watcherGets("synced", 1, false)},
+}
