@@ -70,6 +70,7 @@ var harmless = map[string]string{
 	"raft/replication.go: iterates in random order over the map r.lead.progress":   "the order of the elements does not matter",
 	"node/internal/watch/hub.go: iterates in random order over the map h.watchers": "the loop is in End, which treats each watcher independently of the others",
 	"node/internal/watch/hub.go: iterates in random order over the map h.holders":  "the loop treats each watcher independently of the others",
+	"node/internal/watch/hub.go: iterates in random order over the map h.groups":   "the loop treats each group independently of the others",
 	"node/driver/propose.go: iterates in random order over the map d.proposed":     "the loop only finds out whether the map has an element",
 }
 

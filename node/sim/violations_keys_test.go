@@ -7,9 +7,19 @@ import (
 	"raftlab/raft"
 )
 
+// withAKey is like duringRun, but also waits until a key exists.
+func withAKey(violate func(*world, *simNode)) func(*world) {
+	return func(w *world) {
+		ready := func() bool {
+			return w.leader() != nil && w.leader().store.Len() > 0 && w.ledger.present > 0 && w.ledger.last() > 10
+		}
+		w.laterWhen(0, ready, func() { violate(w, w.leader()) })
+	}
+}
+
 // tickAfter checks a tick, while the model has the given lifetime for a key.
 func tickAfter(t func(w *world, existing string) lifetime) func(*world) {
-	return duringRun(func(w *world, m *simNode) {
+	return withAKey(func(w *world, m *simNode) {
 		w.ledger.lifetimes = []lifetime{t(w, m.list()[0].Key)}
 		w.checkTick(m, raft.Entry{Index: w.ledger.last() + 1}, toldTime{})
 	})
@@ -17,7 +27,7 @@ func tickAfter(t func(w *world, existing string) lifetime) func(*world) {
 
 // watcherGets gives a line to a watcher of all keys that has the entries up to `at`. The line is about the last entry, unless `back` is set.
 func watcherGets(kind string, at raft.Index, back bool) func(*world) {
-	return duringRun(func(w *world, m *simNode) {
+	return withAKey(func(w *world, m *simNode) {
 		c, index := &watcher{w: w, node: m, at: at}, w.ledger.last()
 		if c.filter.Prefix = true; back {
 			index = at - 1
