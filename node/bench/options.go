@@ -34,6 +34,9 @@ type options struct {
 	disk        string
 	json        string
 	profile     string
+	watch       bool
+	expiring    int
+	lifetime    time.Duration
 	command     string // the command line that repeats this run
 }
 
@@ -41,6 +44,7 @@ const usage = `raftbench compares the speed of raftd with etcd, over HTTP and gR
 
   raftbench -raftd bin/raftd          everything, about ten minutes
   raftbench -raftd bin/raftd -quick   1 and 64 connections, about a minute
+  raftbench -raftd bin/raftd -watch   watches and expiry, under two minutes
   raftbench -raftd new=bin/raftd -raftd old=/somewhere/raftd -systems raftd -conns 64
                                       compares two builds: each repetition measures both
 
@@ -73,6 +77,9 @@ func parseOptions(args []string, stderr io.Writer) (options, error) {
 	f.DurationVar(&o.measure, "time", 3*time.Second, "duration of each measurement")
 	f.DurationVar(&o.warmup, "warmup", 500*time.Millisecond, "duration of the warm-up before each measurement")
 	f.BoolVar(&quick, "quick", false, "1 and 64 connections, 3 repetitions of 0.7 s; other flags override these values")
+	f.BoolVar(&o.watch, "watch", false, "measure watches and expiry in raftd and etcd-grpc instead; -conns is the number of watchers, by default 1000,10000, with 3 repetitions of 1 s")
+	f.IntVar(&o.expiring, "expiring", 100_000, "with -watch: number of keys that expire together")
+	f.DurationVar(&o.lifetime, "lifetime", 8*time.Second, "with -watch: time from the first write of these keys to their end")
 	f.IntVar(&o.keys, "keys", 10_000, "number of keys")
 	f.IntVar(&o.valueBytes, "value", 256, "size of each value in bytes")
 	f.IntVar(&o.verify, "verify", 200, "number of keys to read back after each measurement of PUTs")
@@ -88,8 +95,11 @@ func parseOptions(args []string, stderr io.Writer) (options, error) {
 	if f.NArg() > 0 {
 		return o, fmt.Errorf("bench: unexpected argument %q", f.Arg(0))
 	}
-	if quick {
+	if quick || o.watch {
 		values := map[string]string{"conns": "1,64", "reps": "3", "time": "700ms", "warmup": "200ms", "verify": "100"}
+		if o.watch {
+			values = map[string]string{"conns": "1000,10000", "reps": "3", "time": "1s", "systems": speakRaftd + "," + speakEtcdGRPC}
+		}
 		f.Visit(func(given *flag.Flag) { delete(values, given.Name) })
 		for name, value := range values {
 			if err := f.Set(name, value); err != nil {
@@ -118,6 +128,10 @@ func (o *options) complete(systems, ops, connections string) (err error) {
 	switch {
 	case slices.Contains(o.systems, speakRaftd) && len(o.raftd) == 0:
 		return errors.New("bench: the path of raftd is missing; use -raftd PATH, or remove raftd from -systems")
+	case o.watch && (slices.Contains(o.systems, speakEtcdHTTP) || slices.Contains(o.systems, speakBare)):
+		return errors.New("bench: -watch measures only the systems raftd and etcd-grpc")
+	case o.expiring < txnWrites || o.expiring%txnWrites != 0:
+		return fmt.Errorf("bench: -expiring %d must be a positive multiple of %d", o.expiring, txnWrites)
 	case o.reps < 1 || o.measure < 100*time.Millisecond || o.warmup < 0:
 		return errors.New("bench: -reps must be at least 1, -time at least 100ms, -warmup not negative")
 	case o.keys < slices.Max(o.connections):

@@ -73,7 +73,9 @@ func compare(ctx context.Context, o options, stdout, stderr io.Writer) (err erro
 		}
 	}()
 	err = c.start(ctx)
-	if err == nil {
+	if err == nil && o.watch {
+		err = c.watches(ctx, stdout)
+	} else if err == nil {
 		err = c.all(ctx)
 	}
 	if ctx.Err() != nil {
@@ -92,12 +94,19 @@ func (c *comparison) planned() int {
 			perRep += len(c.raftd) - 1
 		}
 	}
+	if c.watch { // etcd has two forms; one key, and separate keys
+		return (perRep + 1) * 2 * len(c.connections)
+	}
 	return perRep * len(c.ops) * len(c.connections) * c.reps
 }
 
 // estimate returns the expected duration of the run: 15 seconds for the start, and the duration of each load plus a
 // quarter of a second.
 func (c *comparison) estimate() time.Duration {
+	if c.watch { // a measurement with many watchers takes some seconds to connect them
+		each := c.warmup + time.Duration(c.reps)*c.measure + 2*time.Second
+		return time.Duration(c.planned())*each + time.Duration(len(c.options.systems))*(c.lifetime+2*time.Second) + 15*time.Second
+	}
 	return time.Duration(c.planned())*(c.warmup+c.measure+250*time.Millisecond) + 15*time.Second
 }
 
