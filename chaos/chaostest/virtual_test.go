@@ -75,7 +75,7 @@ func TestStore(t *testing.T) {
 func TestTheTimeAfterAnExtendedFaultIsAsLongAsPlanned(t *testing.T) {
 	result := chaostest.Virtual(t, chaos.Test{
 		System: &httpkv.System{}, Nodes: 1, Backend: virtual.Backend{Run: store}, Out: t.TempDir(), Pace: harness.Pace{Election: 6 * time.Second},
-		Schedule: chaostest.Schedule(t, "seed 7\nat 1s pause n1 for 500ms\nend 4500ms"),
+		Schedule: chaostest.Schedule(t, "seed 7\nat 1s pause n1 for 1s\nend 5s"),
 	})
 	text, err := os.Open(filepath.Join(result.Dir, chaos.ExecutedFile))
 	if err != nil {
