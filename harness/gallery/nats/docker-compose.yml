@@ -21,15 +21,15 @@ x-raftlab:
       environment: {CONFIRM: "true", SYNC: always}
     2.10.22:
       about: as nats:confirmed, with release 2.10.22
-      functions: get,put,cas,status
+      functions: get,put,cas,change,watch,status
       environment: {CONFIRM: "true", NATS_RELEASE: 2.10.22}
     2.10.23:
       about: as nats:confirmed, with release 2.10.23
-      functions: get,put,cas,status
+      functions: get,put,cas,change,watch,status
       environment: {CONFIRM: "true", NATS_RELEASE: 2.10.23}
     2.12.1:
       about: as nats:confirmed, with release 2.12.1
-      functions: get,put,cas,status
+      functions: get,put,cas,change,watch,status
       environment: {CONFIRM: "true", NATS_RELEASE: 2.12.1}
 
 x-node: &node
