@@ -10,11 +10,15 @@ import (
 
 	"raftlab/harness"
 	"raftlab/harness/workload"
+	"raftlab/internal/calls"
 	"raftlab/linearizability"
 )
 
 // valueSizeMax limits Test.ValueSize.
 const valueSizeMax = 1 << 20
+
+// eventSizeMax limits the values of the workload watch, because one answer of a client can have thousands of them.
+const eventSizeMax = 1 << 10
 
 // padded is a system whose clients write large values, and return them without the padding.
 type padded struct {
@@ -43,6 +47,9 @@ func (p *run) clientSystem() harness.System {
 	if p.ValueSize == 0 {
 		return p.System
 	}
+	if slices.Contains(p.Workload.Functions, workload.Watch) {
+		return padded{p.System, min(p.ValueSize, eventSizeMax)}
+	}
 	if !writesRegisters(p.System, p.Workload) {
 		p.say("values are not padded, because the workload %s does not write registers", p.Workload.Name)
 		return p.System
@@ -56,6 +63,9 @@ type paddedClient struct {
 }
 
 func (c paddedClient) Do(ctx context.Context, op linearizability.Operation) linearizability.Result {
+	if op.Kind == workload.Change || op.Kind == workload.ChangeMany || op.Kind == workload.Watch {
+		return c.onFeed(ctx, op)
+	}
 	if op.Kind == linearizability.Put || op.Kind == linearizability.CAS {
 		op.Value = pad(op.Value, c.size)
 	}
@@ -67,6 +77,37 @@ func (c paddedClient) Do(ctx context.Context, op linearizability.Operation) line
 		got := unpad(*result.Got, c.size)
 		result.Got = &got
 	}
+	return result
+}
+
+// onFeed executes an operation of the workload watch. Large events fill the buffers of a slow reader sooner.
+func (c paddedClient) onFeed(ctx context.Context, op linearizability.Operation) linearizability.Result {
+	convert := func(changes calls.Changes, to func(string, int) string) {
+		for _, value := range changes {
+			if value != nil {
+				*value = to(*value, c.size)
+			}
+		}
+	}
+	if changes, err := calls.Parse[calls.Changes](op.Value); op.Kind != workload.Watch && err == nil {
+		convert(changes, pad)
+		op.Value = calls.Text(changes)
+	}
+	result := c.Client.Do(ctx, op)
+	if op.Kind != workload.Watch || result.Got == nil {
+		return result
+	}
+	messages, err := calls.Parse[[]calls.Message](*result.Got)
+	if err != nil {
+		return result // the checker reports it
+	}
+	for _, m := range messages {
+		convert(m.Changes, unpad)
+		for key, value := range m.State {
+			m.State[key] = unpad(value, c.size)
+		}
+	}
+	result.Got = linearizability.Value(calls.Text(messages))
 	return result
 }
 

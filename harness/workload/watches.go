@@ -99,7 +99,7 @@ func (g *watches) Next(r *rand.Rand, client int) (linearizability.Operation, boo
 	case restless && r.IntN(4) == 0, r.IntN(500) == 0:
 		g.reopen(r, w)
 	case client%4 == 2 && r.IntN(30) == 0:
-		w.asleep = 10 << r.IntN(4)
+		w.asleep = 10 << r.IntN(6)
 	}
 	w.Wait, w.Progress = watchWait, r.IntN(3) == 0
 	return g.watch(w, client), true

@@ -79,7 +79,7 @@ func (f *Flags) registerClients(s *pflag.FlagSet) {
 	s.IntVar(&f.Keys, "keys", 0, "number of keys that the clients use at the same time (default 10)")
 	s.Float64Var(&f.Rate, "rate", 0, "operations per second of all clients together (default 100)")
 	s.IntVar(&f.AtLeader, "at-leader", 0, "number of clients that send every operation to the leader, even while it is isolated or paused (default: depends on the scenario)")
-	s.Var((*size)(&f.ValueSize), "value-size", "pad the values that clients write into registers to this size, such as 4KiB; the history contains them without the padding")
+	s.Var((*size)(&f.ValueSize), "value-size", "pad the values that clients write into registers or feeds to this size, such as 4KiB; the history contains them without the padding")
 }
 
 func (f *Flags) registerRepeats(s *pflag.FlagSet) {
