@@ -2,6 +2,7 @@ package workload
 
 import (
 	"math/rand/v2"
+	"slices"
 	"strconv"
 	"testing"
 	"time"
@@ -112,6 +113,7 @@ func TestALateReleaseFindsALockThatIgnoresTheTokenWithoutOptionalFunctions(t *te
 
 func TestEachRuleOfLeasesAndLocksHasASentence(t *testing.T) {
 	const grant, refresh, renew = "grant 2000", `refresh {"ttl":2000}`, `renew {"token":1,"lease":2500}`
+	stays := slices.Repeat([]string{"exists = true"}, 7)
 	for _, c := range []struct {
 		workload Workload
 		step     time.Duration
@@ -124,8 +126,9 @@ func TestEachRuleOfLeasesAndLocksHasASentence(t *testing.T) {
 		{Leases, 3 * time.Second, "the end of the 5s", []string{grant + ` = {"ttl":5000}`, "exists = false"}},
 		{Leases, 3 * time.Second, "a lease came back", []string{grant, "exists = false", "exists = true"}},
 		{Leases, 3 * time.Second, "", []string{grant, refresh + " = false", "exists = true", "exists = false"}},
-		{Leases, 7 * time.Second, "all operations had succeeded for 12s", []string{grant, "exists = true", "exists = true", "exists = false"}},
-		{Leases, 7 * time.Second, "", []string{grant, "!exists", "exists = true", "exists = false"}},
+		{Leases, time.Second, "all operations had succeeded for 12s", slices.Concat([]string{grant}, stays, stays)},
+		{Leases, time.Second, "", slices.Concat([]string{grant}, stays, []string{"!exists"}, stays, []string{"exists = false"})},
+		{Leases, 7 * time.Second, "", []string{grant, "exists = true", "exists = true", "exists = false"}}, // idle clients notice no fault
 		{Locks, time.Second, "renew 1 (#2 at n1) confirmed that lease", []string{"acquire 1500 = 1", renew + " = true", "acquire 1000 = 2"}},
 		{Locks, time.Second, "", []string{"acquire 1500 = 1", "?" + renew, "acquire 1000 = 2"}},
 		{Locks, time.Second, "a holder lost its lock early", []string{"acquire 1500 = 1", "fenced-write 1 = false"}},

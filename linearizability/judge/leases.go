@@ -134,12 +134,7 @@ const (
 func overdue(all []*lease, history []operation, f *findings) {
 	ended := slices.DeleteFunc(slices.Clone(all), func(l *lease) bool { return l.gone == nil })
 	slices.SortFunc(ended, func(a, b *lease) int { return cmp.Compare(a.grant.Call, b.grant.Call) })
-	var troubled []*operation // in the order of their calls
-	for i := range history {
-		if op := &history[i]; op.Outcome != linearizability.OK || strings.HasPrefix(op.Phase, "fault") {
-			troubled = append(troubled, op)
-		}
-	}
+	troubled := troubledTimes(history)
 	for _, l := range all {
 		allowed := time.Duration(1+l.unknown)*l.ttl + lateMax
 		if l.alive == nil || l.alive.Call < l.settled+allowed {
@@ -148,9 +143,7 @@ func overdue(all []*lease, history []operation, f *findings) {
 		var why string
 		if n := generations + l.unknown; l.outlived(ended, n) {
 			why = fmt.Sprintf("%d later leases had ended one after the other", n)
-		} else if !slices.ContainsFunc(troubled, func(op *operation) bool {
-			return op.Call < l.alive.Return && max(op.Call, op.Return) > l.alive.Call-allowed
-		}) {
+		} else if !slices.ContainsFunc(troubled, func(t [2]time.Duration) bool { return t[0] < l.alive.Return && t[1] > l.alive.Call-allowed }) {
 			why = fmt.Sprintf("all operations had succeeded for %v without a fault", allowed)
 		} else {
 			continue
@@ -158,6 +151,18 @@ func overdue(all []*lease, history []operation, f *findings) {
 		f.add("late-expiry", l.alive, []*operation{l.refreshed}, "a key outlived its lease of %v: %s found %s %s after %s, although %s",
 			l.ttl, brief(l.alive), l.grant.Key, l.refreshed.Gap(l.alive), brief(l.refreshed), why)
 	}
+}
+
+// troubledTimes returns the start and the end of each time in which the history does not show that the system worked without a fault. While
+// no client calls, a fault leaves no trace.
+func troubledTimes(history []operation) (times [][2]time.Duration) {
+	for i := range history {
+		op, before := &history[i], &history[max(i-1, 0)]
+		if op.Outcome != linearizability.OK || strings.HasPrefix(op.Phase, "fault") || op.Phase != before.Phase || op.Call-before.Call > time.Second {
+			times = append(times, [2]time.Duration{before.Call, max(op.Call, op.Return)})
+		}
+	}
+	return times
 }
 
 // outlived reports whether n leases began and ended, one after the other, between the last refresh and the last read that found the key.
