@@ -24,6 +24,7 @@ import (
 	"raftlab/harness/systems/program"
 	"raftlab/harness/systems/pyraft"
 	"raftlab/harness/systems/raftkv"
+	"raftlab/harness/workload"
 )
 
 // adapter describes a system that --system can select: its client, and the program or image of its nodes.
@@ -198,7 +199,11 @@ func (p *Plan) openAdapter(image, binary string) harness.System {
 		return program.Server{Title: p.Subject()}
 	}
 	if p.adapter.name == raftd.name {
-		return raftkv.New(raftkv.Options{Image: image, Binary: binary, NoLab: p.lacksLab != nil && p.lacksLab(), Token: p.token})
+		s := raftkv.New(raftkv.Options{Image: image, Binary: binary, NoLab: p.lacksLab != nil && p.lacksLab(), Token: p.token})
+		if p.OldBinary+p.OldImage != "" { // an older release has no watches, and its keys do not expire
+			s.Functions = append(slices.Clone(workload.Registers.Functions), workload.Txn)
+		}
+		return s
 	}
 	return p.adapter.open(image, binary)
 }

@@ -141,8 +141,9 @@ class Stream:
 
     def read(self, response):
         with contextlib.suppress(OSError, ValueError, KeyError, http.client.HTTPException), response, self.socket:
-            for line in response:
-                self.pass_on(self.messages(json.loads(line)["result"]))
+            replies = (json.loads(line)["result"] for line in response)
+            for reply in itertools.dropwhile(lambda reply: not reply.get("created"), replies):  # earlier progress does not refer to this watch
+                self.pass_on(self.messages(reply))
         self.pass_on(None)
 
     def pass_on(self, messages):

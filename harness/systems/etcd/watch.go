@@ -63,7 +63,7 @@ func (c *client) follow(ctx context.Context, feed string, from calls.Watching, d
 		return err
 	}
 	defer resp.Body.Close()
-	for decoder := json.NewDecoder(resp.Body); ; {
+	for decoder, created := json.NewDecoder(resp.Body), false; ; {
 		var m watchMessage
 		err := decoder.Decode(&m)
 		switch {
@@ -77,7 +77,9 @@ func (c *client) follow(ctx context.Context, feed string, from calls.Watching, d
 		case m.Result.Canceled:
 			return fmt.Errorf("the node cancelled the watch: %s", m.Result.Reason)
 		}
-		deliver(m.messages(string(key))...)
+		if created = created || m.Result.Created; created { // a notice of progress before the confirmation does not refer to this watch
+			deliver(m.messages(string(key))...)
+		}
 	}
 }
 

@@ -82,7 +82,7 @@ func (n *node) watch(ctx context.Context, op client.Operation) client.Answer {
 		return client.Failed(err)
 	}
 	watching.last = op.ID
-	if call.Progress && watching.created { // before that, the answer would not refer to this watch
+	if call.Progress { // also for a new watch, which still has old events to send
 		_ = watching.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_ProgressRequest{ProgressRequest: &pb.WatchProgressRequest{}}}) // Recv gets the error
 	}
 	ctx, cancel := context.WithTimeout(ctx, time.Duration(call.Wait)*time.Millisecond)
@@ -142,6 +142,7 @@ func (s *stream) read(ctx context.Context, prefix string) ([]message, error) {
 				return messages, fmt.Errorf("etcd has cancelled the watch: %s", reply.CancelReason)
 			case reply.Created:
 				s.created = true
+			case !s.created: // a notice of progress before the confirmation does not refer to this watch
 			case len(reply.Events) == 0:
 				messages = append(messages, message{Position: reply.Header.Revision})
 			default:
