@@ -2,6 +2,7 @@ package judge
 
 import (
 	"context"
+	"hash/maphash"
 
 	"github.com/anishathalye/porcupine"
 
@@ -21,8 +22,11 @@ func texts(ctx context.Context, ops []linearizability.Operation, o Options) Resu
 	if o.Initial != nil {
 		begin = *o.Initial
 	}
+	seed := maphash.MakeSeed()
 	f := linearizability.CheckModel(ctx, known, porcupine.Model{
 		Init: func() any { return begin },
+		// Each order of the same appends gives another state. Without a hash, porcupine compares a new state with all of them.
+		Hash: func(state any) uint64 { return maphash.String(seed, state.(string)) },
 		Step: func(state, input, output any) (bool, any) {
 			switch op := input.(linearizability.Operation); op.Kind {
 			case linearizability.Get:
