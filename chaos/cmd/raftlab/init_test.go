@@ -37,6 +37,7 @@ func userFolder(t *testing.T) (dir, file string) {
 }
 
 func TestInitDescribesTheProjectAndChangesNothingTheSecondTime(t *testing.T) {
+	testenv.Slow(t)
 	_, err := exec.LookPath("python3")
 	testenv.Require(t, err)
 	dir, file := userFolder(t)
@@ -117,6 +118,7 @@ func TestInitStartsNoRunWithAClientThatReportsWrongOutcomes(t *testing.T) {
 }
 
 func TestAnErrorNamesWhatTheFolderOfTheUserLacks(t *testing.T) {
+	testenv.Slow(t)
 	dir, file := userFolder(t)
 	text, _ := os.ReadFile(file)
 	if err := os.WriteFile(file, append(text, "x-raftlab: {client: 'true', nodes: 'db1,db2,db3', port: 8000}\n"...), 0o600); err != nil {
@@ -160,6 +162,7 @@ func TestInitWaitsUntilAClusterIsFormed(t *testing.T) {
 }
 
 func TestInitPrintsTheSectionThatItCannotAdd(t *testing.T) {
+	testenv.Slow(t)
 	for text, want := range map[string]string{
 		"{services: {db: {image: redis}}}\n": `"x-raftlab": {"about":"Redis"`, "services: {db: {image: redis}}\n...\n": "\nx-raftlab:\n",
 	} {

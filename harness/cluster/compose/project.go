@@ -126,8 +126,8 @@ func (c command) run(ctx context.Context, args ...string) (string, error) {
 	return "", fmt.Errorf("compose: %s %s: %w", c.words[0], strings.Join(args, " "), err)
 }
 
-// resolveTimeout limits Config and Services. It is long enough for docker-compose 1, which needs a second on an idle machine.
-var resolveTimeout = 30 * time.Second
+// resolveTimeout limits Config and Services. docker-compose 1 needs a second on an idle machine, and more than 30 on a very busy one.
+var resolveTimeout = 2 * time.Minute
 
 func resolving(ctx context.Context) (context.Context, context.CancelFunc) {
 	return context.WithTimeoutCause(ctx, resolveTimeout,
