@@ -24,6 +24,9 @@ func (p *run) finish(ctx context.Context, failed error) error {
 			failed, r.Interrupted = err, false
 		}
 	}
+	if c, ok := p.Cluster.(harness.Exact); ok && c.Broken() != nil {
+		failed = c.Broken()
+	}
 	ctx, cancel := p.untilDeadline(ctx)
 	defer cancel()
 	if p.load != nil {
@@ -92,6 +95,9 @@ func (p *run) describe() {
 	r.Bounds, r.Recovery = p.bounds(), p.pace.declaredRecovery()
 	if c, ok := p.Cluster.(harness.Lenient); ok {
 		r.Limits = c.Limits()
+	}
+	if c, ok := p.Cluster.(harness.Exact); ok {
+		r.Fingerprint = c.Fingerprint()
 	}
 	if c, ok := p.Cluster.(harness.Forwarder); ok && p.recorder != nil {
 		r.Interruptions = c.Interruptions(time.Now().Add(-p.recorder.Now()))

@@ -30,6 +30,7 @@ func ReadAll(ctx context.Context, c Cluster, s System, rec Recorder, generator w
 	var wg sync.WaitGroup
 	for i, node := range nodes {
 		wg.Go(func() {
+			apart(i)
 			client, err := s.Dial(node, endpointOf(c, node))
 			if err != nil {
 				errs[i] = fmt.Errorf("harness: final reads: create a client for %s: %w", node, err)

@@ -14,3 +14,15 @@ type Retransmitter interface {
 	// Retransmitted returns the time by which the nodes have sent again what the healed cuts have dropped. It may be in the past.
 	Retransmitted() time.Time
 }
+
+// Exact is a Cluster that controls all that its nodes can observe, so that a seed repeats a run.
+type Exact interface {
+	// Fingerprint is equal for two runs in which the nodes have done the same. Call it after Close.
+	Fingerprint() string
+	// Broken returns why the cluster could not continue a node, or nil. The run then says nothing about the system.
+	Broken() error
+}
+
+// apart delays goroutine i of several by some odd microseconds. In virtual time, it then never acts at the same time as another, or at the round
+// time of a fault. Go would order such goroutines at random, and a seed would not repeat.
+func apart(i int) { time.Sleep(time.Duration(i+1) * 1009 * time.Nanosecond) }

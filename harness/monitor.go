@@ -159,13 +159,14 @@ func (m *Monitor) follow(ctx context.Context, watched map[string]context.CancelF
 			delete(watched, node)
 		}
 	}
-	for _, node := range members {
+	for i, node := range members {
 		if watched[node] != nil {
 			continue
 		}
 		asking, leave := context.WithCancel(ctx)
 		watched[node] = leave
 		m.askers.Go(func() {
+			apart(i)
 			m.watch(asking, node)
 			if ctx.Err() == nil { // the node was dropped, and Stop was not called
 				m.lose(node)

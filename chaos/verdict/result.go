@@ -56,6 +56,8 @@ type Summary struct {
 	Failure    string                 `json:"failure,omitempty"` // type of a FAIL: safety or liveness
 	Counts     linearizability.Counts `json:"operations"`
 	Limits     []string               `json:"limits,omitempty"` // how the backend was kinder than real machines: see harness.Lenient
+	// Fingerprint is equal for two runs in which the nodes have done the same: see harness.Exact.
+	Fingerprint string `json:"fingerprint,omitempty"`
 	About
 
 	// World contained the name of the backend in runs of December 2026 and earlier.

@@ -15,8 +15,9 @@ import (
 
 // Names of the programs.
 const (
-	Node  = "raftd-lab"     // raftd with the hooks for raftlab
-	Agent = "raftlab-agent" // injects faults into containers and pods
+	Node        = "raftd-lab"     // raftd with the hooks for raftlab
+	VirtualNode = "raftd-virtual" // the same for virtual time; only for amd64
+	Agent       = "raftlab-agent" // injects faults into containers and pods
 )
 
 // Read returns a program for Linux on a processor such as amd64. The error is fs.ErrNotExist if raftlab does not carry it.

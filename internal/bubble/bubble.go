@@ -1,4 +1,4 @@
-// Package bubble contains what the packages virtual and chaostest agree on.
+// Package bubble contains what package virtual and those who run it agree on.
 package bubble
 
 import "context"

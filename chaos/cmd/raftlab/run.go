@@ -117,7 +117,7 @@ func execute(ctx context.Context, stdout io.Writer, p *launch.Plan, changes ...f
 	for _, what := range p.Unsupported {
 		fmt.Fprintf(stdout, "        unsupported: %s\n", what)
 	}
-	result, err = test.Run(ctx)
+	result, err = p.Run(ctx, test)
 	c.end()
 	if err != nil && result.Verdict == chaos.Environment { // there are no results to print, for example because the cluster did not start
 		if result.Dir != "" {
@@ -131,6 +131,9 @@ func execute(ctx context.Context, stdout io.Writer, p *launch.Plan, changes ...f
 	fmt.Fprint(stdout, c.verdict(result.Verdict), " ", paragraph(result.Reason)[len(indent):])
 	for _, text := range clientProblems(p.Client, test.System, result) {
 		fmt.Fprint(stdout, "client  ", paragraph(text)[len(indent):])
+	}
+	if p.Virtual() && result.Verdict == chaos.Fail && !p.Reused && !result.Interrupted {
+		fmt.Fprint(stdout, "again   ", paragraph(p.Repeats(ctx, result))[len(indent):])
 	}
 	conclude(stdout, p, test.Dir, err)
 	return result, nil

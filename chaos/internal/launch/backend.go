@@ -40,7 +40,7 @@ type backend interface {
 }
 
 // backends is in the order in which flags select a backend.
-var backends = []backend{composeBackend{}, kubernetesBackend{}, dockerBackend{}, processBackend{}}
+var backends = []backend{composeBackend{}, kubernetesBackend{}, dockerBackend{}, processBackend{}, virtualBackend{}}
 
 // auto is the backend docker, or process if Docker is not available.
 const auto = "auto"
@@ -169,6 +169,10 @@ func (ownNodes) fits(p *Plan) error {
 	for i := range p.Nodes {
 		nodes = append(nodes, fmt.Sprintf("n%d", i+1))
 	}
+	return p.fitsNodes(nodes)
+}
+
+func (p *Plan) fitsNodes(nodes []string) error {
 	var cannot []string
 	p.Schedule, cannot = p.Schedule.FittedTo(nodes)
 	p.Unsupported = append(p.Unsupported, cannot...)
@@ -181,7 +185,7 @@ func (ownNodes) fits(p *Plan) error {
 // oldBuild returns the program or image that the nodes run before the fault `upgrade`, or an empty string. With --mutant, this is raftd
 // without the planted bug.
 func (p *Plan) oldBuild() string {
-	if old := cmp.Or(p.OldBinary, p.OldImage); old != "" || p.planted == nil {
+	if old := cmp.Or(p.OldBinary, p.OldImage, p.OldGo); old != "" || p.planted == nil {
 		return old
 	}
 	return raftd.program

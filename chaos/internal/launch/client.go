@@ -16,7 +16,7 @@ func (p *Plan) ClientProgram() (client program.Options, err error) {
 	if p.adapter.folder != nil {
 		client.Env = p.adapter.folder.Env()
 	}
-	if p.Client == "" || p.AsJob() || p.unprepared {
+	if p.Client == "" || p.AsJob() || p.unprepared || p.Virtual() {
 		client.Command = strings.Fields(p.Client)
 		return client, nil
 	}
@@ -40,6 +40,9 @@ func (p *Plan) withClient(system harness.System, options program.Options) (harne
 		return nil, err
 	}
 	options.Command, options.Env = client.Command, client.Env
+	if p.Virtual() {
+		options.Spawn = p.spawn
+	}
 	options.Functions = p.workload.Functions
 	reportsLeader := false
 	if p.Functions != "" {

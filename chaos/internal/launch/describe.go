@@ -99,7 +99,9 @@ func (p *Plan) words() []string {
 		skip = append(skip, "for")
 	}
 	if p.adapter.folder != nil {
-		maps.Copy(standard, p.adapter.folder.Values())
+		values := p.adapter.folder.Values()
+		run.forBackend(values)
+		maps.Copy(standard, values)
 	}
 	run.Set.VisitAll(func(f *pflag.Flag) {
 		usual, set := standard[f.Name]

@@ -132,6 +132,7 @@ func (f Flags) Plan() (*Plan, error) {
 
 // over returns the flags that result if the user's flags override the values of a folder.
 func (f Flags) over(values map[string]string) (Flags, error) {
+	f.forBackend(values)
 	f.Set.VisitAll(func(flag *pflag.Flag) {
 		if flag.Changed {
 			values[flag.Name] = flag.Value.String()

@@ -3,7 +3,7 @@
 //	plan, err := launch.Resolve(request)
 //	test, cleanup, err := plan.Build(ctx, stdout, cancel)
 //	defer cleanup()
-//	result, err := test.Run(ctx)
+//	result, err := plan.Run(ctx, test)
 //
 // Resolve finds the mistakes of the user and makes the schedule, and Build has all effects. Errors that wrap harness.ErrOption are
 // mistakes of the user. Each backend is one file: see the interface `backend`.
@@ -21,6 +21,7 @@ import (
 	"raftlab/harness/cluster/docker"
 	"raftlab/harness/systems/program"
 	"raftlab/harness/workload"
+	"raftlab/internal/overlay"
 )
 
 // Plan is a checked request, with its defaults filled in, and its schedule.
@@ -36,8 +37,9 @@ type Plan struct {
 	workload workload.Workload
 	token    string // content of --token-file
 	planted  *mutants.Mutant
-	lacksLab func() bool // reports whether raftd runs without --lab; nil if the lab starts raftd
-	services []string    // of the compose project; nil until compose has listed them, which can take a second
+	lab      *overlay.Setup // nil unless the run is in virtual time
+	lacksLab func() bool    // reports whether raftd runs without --lab; nil if the lab starts raftd
+	services []string       // of the compose project; nil until compose has listed them, which can take a second
 
 	folderClient bool // the client is the one that the folder of the system names
 	unprepared   bool // the folder has a command `prepare`, which Build has not executed yet

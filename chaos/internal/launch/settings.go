@@ -27,6 +27,10 @@ type Settings struct {
 	OldBinary string  `json:"binary-old,omitempty"`
 	Mutant    string  `json:"mutant,omitempty"`
 
+	Go       string `json:"go,omitempty"`
+	OldGo    string `json:"go-old,omitempty"`
+	GoClient string `json:"go-client,omitempty"`
+
 	Compose       string `json:"compose,omitempty"`
 	Project       string `json:"project,omitempty"`
 	Selector      string `json:"selector,omitempty"`
@@ -71,6 +75,8 @@ type Request struct {
 	ScheduleFile string
 	Scenario     string
 	Seed         string // a number; empty: the seed in ScheduleFile, or a random one
+
+	StopAt time.Duration // in virtual time; zero: never
 
 	Out string // directory in which the run directory is made
 	// Reused is true if the settings also serve other schedules. They may then name an old build that this schedule does not need.

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"sync"
 	"sync/atomic"
 	"testing/synctest"
@@ -56,7 +55,8 @@ type Cluster struct {
 	backend Backend
 	run     *harness.RunDir
 	clients *host
-	killing chan struct{} // has the capacity 1, because only one goroutine at a time may call synctest.Wait
+	launch  func(context.Context, *process, *Node) // starts a program; nil if the nodes are functions
+	killing chan struct{}                          // has the capacity 1, because only one goroutine at a time may call synctest.Wait
 
 	mu      sync.Mutex
 	members map[string]member
@@ -88,19 +88,10 @@ func (b Backend) Start(ctx context.Context, system harness.System, nodes int, ru
 	if b.Buffer < 0 {
 		return nil, fmt.Errorf("%w: virtual.Backend.Buffer is %d; it must not be negative", harness.ErrOption, b.Buffer)
 	}
-	if !inBubble() {
-		return nil, fmt.Errorf("%w: virtual.Backend needs the clock of a synctest bubble; run the test with chaostest.Virtual", harness.ErrOption)
-	}
-	s, ok := harness.Capability[harness.Connectable](system)
-	if !ok {
-		return nil, fmt.Errorf("%w: %s opens its connections itself, so it cannot reach nodes in virtual time; embed harness.Connector in the System, and connect with its DialContext", harness.ErrOption, system.Name())
-	}
 	c := b.cluster()
-	c.run = run
-	c.clients = c.network.start(harness.ClientSide)
-	s.ConnectWith(func(ctx context.Context, network, address string) (net.Conn, error) {
-		return c.clients.dial(ctx, network, address)
-	})
+	if err := c.connect(system, run); err != nil {
+		return nil, err
+	}
 	for range nodes {
 		c.add()
 	}
@@ -112,6 +103,21 @@ func (b Backend) Start(ctx context.Context, system harness.System, nodes int, ru
 		b.latest.Store(c)
 	}
 	return c, nil
+}
+
+// connect lets the clients of the system use the network of the cluster.
+func (c *Cluster) connect(system harness.System, run *harness.RunDir) error {
+	if !inBubble() {
+		return fmt.Errorf("%w: virtual.Backend needs the clock of a synctest bubble; run the test with chaostest.Virtual", harness.ErrOption)
+	}
+	s, ok := harness.Capability[harness.Connectable](system)
+	if !ok {
+		return fmt.Errorf("%w: %s opens its connections itself, so it cannot reach nodes in virtual time; embed harness.Connector in the System, and connect with its DialContext", harness.ErrOption, system.Name())
+	}
+	c.run = run
+	c.clients = c.network.start(harness.ClientSide)
+	s.ConnectWith(c.clients.dial)
+	return nil
 }
 
 // cluster returns a Cluster without nodes.
@@ -132,9 +138,15 @@ func inBubble() (inside bool) {
 // add creates the next node, without a process.
 func (c *Cluster) add() member {
 	c.mu.Lock()
+	number := len(c.members) + 1
+	c.mu.Unlock()
+	return c.addAt(fmt.Sprintf("n%d", number), port)
+}
+
+func (c *Cluster) addAt(name string, port int) member {
+	c.mu.Lock()
 	others := sorted(c.members)
 	c.mu.Unlock()
-	name := fmt.Sprintf("n%d", len(others)+1)
 	address := fmt.Sprintf("%s:%d", name, port)
 	m := member{node: harness.Node{Name: name, Address: address, Listen: address}, disk: newDisk(c.backend.Seed, name), clock: &clock{}, log: &nodeLog{}}
 	c.network.start(name).kill() // other nodes can resolve the name before the node runs

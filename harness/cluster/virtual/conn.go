@@ -24,7 +24,7 @@ type conn struct {
 	local, remote *net.TCPAddr
 	out           *link // the direction from this end to the peer
 	random        *rand.Rand
-	changed       *sync.Cond // wakes Read and Write
+	changed       *signal // wakes Read and Write
 
 	// What this end receives.
 	flying  []chunk     // sent by the peer, in order
@@ -48,6 +48,20 @@ type conn struct {
 	readWake, outWake *time.Timer
 }
 
+// signal is a condition that the conductor can watch without a goroutine.
+type signal struct {
+	sync.Cond
+	watch func() // called with the lock; may be nil
+}
+
+func newSignal(l sync.Locker) *signal { return &signal{Cond: sync.Cond{L: l}} }
+
+func (s *signal) Broadcast() {
+	if s.Cond.Broadcast(); s.watch != nil {
+		s.watch()
+	}
+}
+
 // chunk contains the bytes of one write, or the end of the connection.
 type chunk struct {
 	bytes []byte
@@ -60,7 +74,7 @@ type chunk struct {
 // newConn registers one end of a new connection at its host.
 func newConn(h *host, local, remote *net.TCPAddr, out *link, random *rand.Rand) *conn {
 	h.net.opened++
-	c := &conn{number: h.net.opened, host: h, local: local, remote: remote, out: out, random: random, changed: sync.NewCond(&h.net.mu)}
+	c := &conn{number: h.net.opened, host: h, local: local, remote: remote, out: out, random: random, changed: newSignal(&h.net.mu)}
 	h.conns[c.number] = c
 	return c
 }

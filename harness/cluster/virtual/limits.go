@@ -11,6 +11,7 @@ const (
 	wholeWrites = "a crash in virtual time never interrupts a write of a node that has files in Node.Data (use only Node.FS, or real processes)"
 	weakPause   = "a pause in virtual time stops only the network, and timers continue, which hides bugs with leases (use real processes)"
 	largeBuffer = "a connection held more data than Linux would, because of Backend.Buffer, so a write did not block"
+	durableMove = "in virtual time, a rename between two directories makes both durable"
 	longCut     = "in virtual time, an open connection never times out in a long partition (use containers)"
 )
 

@@ -7,7 +7,6 @@ import (
 	"net"
 	"os"
 	"slices"
-	"sync"
 	"syscall"
 )
 
@@ -16,7 +15,7 @@ type listener struct {
 	address *net.TCPAddr
 	backlog []*conn
 	closed  bool
-	changed *sync.Cond
+	changed *signal
 }
 
 func (h *host) listen(network, address string) (net.Listener, error) {
@@ -41,7 +40,7 @@ func (h *host) listen(network, address string) (net.Listener, error) {
 	if h.listeners[port] != nil {
 		return fail(os.NewSyscallError("bind", syscall.EADDRINUSE))
 	}
-	l := &listener{host: h, address: &net.TCPAddr{IP: h.ip, Port: port}, changed: sync.NewCond(&h.net.mu)}
+	l := &listener{host: h, address: &net.TCPAddr{IP: h.ip, Port: port}, changed: newSignal(&h.net.mu)}
 	h.listeners[port], h.listened = l, append(h.listened, port)
 	return l, nil
 }

@@ -54,6 +54,7 @@ type host struct {
 	off       bool   // the machine has lost its power
 	calls     uint64 // after the death
 	listeners map[int]*listener
+	bound     map[int]*socket     // by the port of UDP
 	conns     map[uint64]*conn    // by the order in which they were opened
 	requests  map[uint64]*request // by the order in which they began
 	port      int                 // last port that the host has chosen itself

@@ -36,6 +36,8 @@ type process struct {
 	data, next string        // the data directories of this process and of its successor
 	last       atomic.Bool   // the cluster is closing, so the process has no successor
 	done       chan struct{} // closed when the function has returned
+	guest      *guest        // nil if the node is a function
+	ending     func()        // called with the mutex of the disk, before the process loses the disk; may be nil
 
 	mu       sync.Mutex
 	ended    bool
@@ -61,6 +63,9 @@ func (p *process) endLocked(exit int) {
 		return
 	}
 	p.ended, p.exit = true, exit
+	if p.ending != nil {
+		p.ending()
+	}
 	if exit == killedExit && hasFiles(p.data) {
 		p.host.net.limits.add(wholeWrites)
 	}
@@ -113,8 +118,12 @@ func (c *Cluster) Start(ctx context.Context, node string) error {
 		self.Peers = append(self.Peers, other.Address)
 	}
 	m.runs, m.proc = p.number, p
+	if c.launch != nil {
+		c.launch(ctx, p, self)
+	} else {
+		defer func() { go c.execute(ctx, p, self) }()
+	}
 	c.set(m)
-	go c.execute(ctx, p, self)
 	return nil
 }
 
@@ -150,9 +159,13 @@ func (o *output) Write(b []byte) (int, error) {
 	if ended, _ := o.p.state(); ended {
 		return len(b), nil
 	}
-	o.log.mu.Lock()
-	defer o.log.mu.Unlock()
-	return o.log.text.Write(b)
+	return o.log.Write(b)
+}
+
+func (l *nodeLog) Write(b []byte) (int, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.text.Write(b)
 }
 
 // Probe reports the number of the process as its PID.

@@ -23,7 +23,7 @@ type client struct {
 
 // Dial returns a client for one node. The client connects with its first operation.
 func (s *System) Dial(_ string, endpoint func(context.Context) (string, error)) (harness.Client, error) {
-	return &client{system: s, endpoint: endpoint, sender: attempt.New()}, nil
+	return &client{system: s, endpoint: endpoint, sender: attempt.Through(s.DialContext)}, nil
 }
 
 func (c *client) Close() error {

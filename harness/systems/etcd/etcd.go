@@ -33,6 +33,7 @@ type Options struct {
 
 // System is the adapter for etcd. Call Close after the last use of a System.
 type System struct {
+	harness.Connector
 	options Options
 	ask     *attempt.Sender // sends requests that are not in the history, such as those of Ready
 
@@ -52,7 +53,9 @@ var (
 
 func New(o Options) *System {
 	o.Image = cmp.Or(o.Image, DefaultImage)
-	return &System{options: o, nodes: map[string]harness.Node{}, names: map[string]string{}, ask: attempt.New()}
+	s := &System{options: o, nodes: map[string]harness.Node{}, names: map[string]string{}}
+	s.ask = attempt.Through(s.DialContext)
+	return s
 }
 
 // Close closes the idle connections of Ready, Inspect and ReadLog.

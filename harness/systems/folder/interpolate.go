@@ -18,6 +18,7 @@ import (
 // of the file. The values come from the environment, or from the file .env in the folder.
 func (f *Folder) interpolate() error {
 	texts := slices.Collect(maps.Values(f.Environment))
+	texts = append(texts, f.Flags["go"], f.Flags["go-old"])
 	for _, command := range f.Commands {
 		texts = append(texts, command...)
 	}
@@ -52,6 +53,13 @@ func (f *Folder) interpolate() error {
 			return value, true
 		}
 		return lookup(name)
+	}
+	for _, name := range []string{"go", "go-old"} { // a variable can select the release
+		if pkg, set := f.Flags[name]; set {
+			if f.Flags[name], err = template.SubstituteWithOptions(pkg, inCommand, template.WithoutLogging); err != nil {
+				return fmt.Errorf("the field %s in x-raftlab: %w", name, err)
+			}
+		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(f.Commands)) {
 		for i, word := range f.Commands[name] {

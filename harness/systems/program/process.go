@@ -40,7 +40,8 @@ var errEnded = errors.New("the client program ended")
 
 // process is one run of the program. Only one goroutine at a time may use a process.
 type process struct {
-	command  *exec.Cmd
+	kill     func() string
+	state    string // how the process has ended; empty before the call of kill
 	stdin    io.WriteCloser
 	lines    chan string // from standard output; closed at its end
 	ended    chan struct{}
@@ -51,26 +52,39 @@ type process struct {
 	owes     bool          // the program has received an operation, and has not answered yet
 }
 
-func start(o Options, starting time.Duration) (*process, error) {
-	p := &process{command: exec.Command(o.Command[0], o.Command[1:]...), lines: make(chan string), ended: make(chan struct{}),
-		stderr: &lastLine{to: o.Stderr}, started: time.Now(), starting: starting}
-	p.command.Env = append(os.Environ(), o.Env...)
-	p.command.Stderr = p.stderr
-	p.command.WaitDelay = endTimeout                            // otherwise Wait hangs while a child keeps standard error open
-	p.command.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // process.end kills this process group
-	stdin, err := p.command.StdinPipe()
-	if err != nil {
-		return nil, fmt.Errorf("program: %w", err)
+// spawn starts the command as a real process.
+func (o Options) spawn(_ string, stderr io.Writer) (stdin io.WriteCloser, stdout io.Reader, kill func() string, err error) {
+	command := exec.Command(o.Command[0], o.Command[1:]...)
+	command.Env = append(os.Environ(), o.Env...)
+	command.Stderr = stderr
+	command.WaitDelay = endTimeout                            // otherwise Wait hangs while a child keeps standard error open
+	command.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // kill ends this process group
+	if stdin, err = command.StdinPipe(); err == nil {
+		stdout, err = command.StdoutPipe()
 	}
-	stdout, err := p.command.StdoutPipe()
 	if err != nil {
-		return nil, fmt.Errorf("program: %w", err)
+		return nil, nil, nil, fmt.Errorf("program: %w", err)
 	}
-	p.stdin = stdin
-	if err := p.command.Start(); errors.Is(err, syscall.ENOEXEC) {
-		return nil, fmt.Errorf("%s cannot be executed: its first line must name the interpreter, such as #!/usr/bin/env python3", o.Command[0])
+	if err := command.Start(); errors.Is(err, syscall.ENOEXEC) {
+		return nil, nil, nil, fmt.Errorf("%s cannot be executed: its first line must name the interpreter, such as #!/usr/bin/env python3", o.Command[0])
 	} else if err != nil {
-		return nil, fmt.Errorf("the client program did not start: %w", err)
+		return nil, nil, nil, fmt.Errorf("the client program did not start: %w", err)
+	}
+	return stdin, stdout, func() string {
+		_ = syscall.Kill(-command.Process.Pid, syscall.SIGKILL) // safe, because the kernel reuses the process id only after Wait
+		_ = command.Wait()                                      // sets ProcessState
+		return command.ProcessState.String()
+	}, nil
+}
+
+func start(o Options, name string, starting time.Duration) (_ *process, err error) {
+	p := &process{lines: make(chan string), ended: make(chan struct{}), stderr: &lastLine{to: o.Stderr}, started: time.Now(), starting: starting}
+	if o.Spawn == nil {
+		o.Spawn = o.spawn
+	}
+	var stdout io.Reader
+	if p.stdin, stdout, p.kill, err = o.Spawn(name, p.stderr); err != nil {
+		return nil, err
 	}
 	go func() {
 		defer close(p.lines)
@@ -134,7 +148,7 @@ func (p *process) receive(ctx context.Context) (string, error) {
 // exited returns an error that describes how the process ended.
 func (p *process) exited() error {
 	p.end(endTimeout)
-	text := p.command.ProcessState.String()
+	text := p.state
 	if last := p.stderr.String(); last != "" {
 		text += ": " + last
 	}
@@ -144,7 +158,7 @@ func (p *process) exited() error {
 // end closes standard input, and kills the process and its children if they have not ended within the timeout. A second
 // call of end has no effect.
 func (p *process) end(timeout time.Duration) {
-	if p.command.ProcessState != nil {
+	if p.state != "" {
 		return
 	}
 	p.stdin.Close()
@@ -156,9 +170,8 @@ func (p *process) end(timeout time.Duration) {
 			open = false
 		}
 	}
-	_ = syscall.Kill(-p.command.Process.Pid, syscall.SIGKILL) // safe, because the kernel reuses the process id only after Wait
 	close(p.ended)
-	_ = p.command.Wait() // sets ProcessState
+	p.state = p.kill()
 }
 
 // lastLine keeps the last line that a process has written to standard error. If the process ends with a Python exception,

@@ -32,6 +32,9 @@ type Options struct {
 	Functions []linearizability.Kind
 	// Broken is optional and should end the run. The System calls it once, if the first invalidMax operations got no valid answer.
 	Broken func(error)
+	// Spawn, if set, starts a process of the program instead of Command. Virtual time uses it. The name tells the processes apart, and kill
+	// returns how the process has ended.
+	Spawn func(name string, stderr io.Writer) (stdin io.WriteCloser, stdout io.Reader, kill func() (state string), err error)
 }
 
 const invalidMax = 20
@@ -189,8 +192,15 @@ func (s *System) note(err error) {
 	}
 }
 
+// turn is a lock for which a goroutine can wait in virtual time. A wait for a sync.Mutex stops that clock.
+type turn chan struct{}
+
+func (t turn) Lock()   { t <- struct{}{} }
+func (t turn) Unlock() { <-t }
+
 type worker struct {
-	mu       sync.Mutex    // held during an operation
+	mu       turn // held during an operation
+	name     string
 	process  *process      // nil while the program does not run
 	starting time.Duration // the time that a new process may need to answer; the first valid answer shortens it
 	replaced int           // number of processes replaced since the last successful operation
@@ -199,7 +209,7 @@ type worker struct {
 // start starts the program. The program may start more slowly than before, for example because the machine is busy. Therefore each
 // replacement without a successful operation gets twice the time of the one before.
 func (w *worker) start(o Options) (err error) {
-	w.process, err = start(o, min(w.starting<<min(w.replaced, 5), startTimeout))
+	w.process, err = start(o, w.name, min(w.starting<<min(w.replaced, 5), startTimeout))
 	return err
 }
 
@@ -207,7 +217,7 @@ func (s *System) worker(name string) *worker {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.workers[name] == nil {
-		s.workers[name] = &worker{starting: startTimeout}
+		s.workers[name] = &worker{mu: make(turn, 1), name: name, starting: startTimeout}
 	}
 	return s.workers[name]
 }

@@ -422,7 +422,7 @@ func TestTheErrorSaysWhyACommandCannotRun(t *testing.T) {
 	if words, err := Command("sh -c true"); err != nil || fmt.Sprint(words) != "[sh -c true]" {
 		t.Errorf("Command returned %q, %v; want the words sh, -c and true", words, err)
 	}
-	if _, err := start(Options{Command: []string{bare}}, startTimeout); err == nil || !strings.Contains(err.Error(), "#!/usr/bin/env") {
+	if _, err := start(Options{Command: []string{bare}}, "", startTimeout); err == nil || !strings.Contains(err.Error(), "#!/usr/bin/env") {
 		t.Errorf("for a script without a #! line, start returned the error %v; want an error that recommends #!/usr/bin/env", err)
 	}
 }

@@ -42,10 +42,10 @@ func (m *Mem) after(s survivors) map[string]*memDir {
 
 // after returns what a power loss leaves of the file.
 func (n *inode) after(s survivors) *inode {
-	data := bytes.Clone(n.synced)
+	data, extent := bytes.Clone(n.synced), n.syncedExtent
 	truncation, survivor := s.content(n)
 	if truncation {
-		data = data[:n.cut]
+		data, extent = data[:n.cut], n.cut
 	}
 	sectors := slices.Sorted(maps.Keys(n.dirty))
 	for i, number := range sectors {
@@ -55,7 +55,7 @@ func (n *inode) after(s survivors) *inode {
 		}
 		copy(data[min(from, len(data)):], version)
 	}
-	return &inode{data: data, synced: bytes.Clone(data), cut: int64(len(data))}
+	return &inode{data: data, synced: bytes.Clone(data), cut: int64(len(data)), extent: extent, syncedExtent: extent}
 }
 
 // truncated reports whether the file has been shorter than its durable content since the last Sync.

@@ -16,6 +16,8 @@ type inode struct {
 	synced []byte             // content at the last Sync
 	dirty  map[int64][][]byte // versions of each sector since the last Sync
 	cut    int64              // smallest size since the last Sync
+
+	extent, syncedExtent int64 // see Extend
 }
 
 // touch records the present content of the sectors in [from, to). A crash may leave any recorded content.
@@ -52,7 +54,7 @@ func (n *inode) sync() {
 			copy(n.synced[from:to], n.data[from:to])
 		}
 	}
-	n.dirty, n.cut = nil, int64(size)
+	n.dirty, n.cut, n.syncedExtent = nil, int64(size), n.extent
 }
 
 // failSync simulates a failed fsync. Only a part of the data reaches the disk, but reads return all data from the page cache. A

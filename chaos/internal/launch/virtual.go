@@ -1,0 +1,232 @@
+package launch
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"runtime"
+	"time"
+
+	"github.com/spf13/pflag"
+
+	"raftlab/chaos/mutants"
+	"raftlab/harness"
+	"raftlab/harness/carried"
+	"raftlab/harness/cluster/process"
+	"raftlab/harness/cluster/virtual"
+	"raftlab/internal/overlay"
+)
+
+// virtualBackend builds the nodes from their Go source, and runs them in virtual time. The nodes are those of an adapter, or the services of
+// a folder.
+type virtualBackend struct{ ownNodes }
+
+func (virtualBackend) name() string  { return "virtual" }
+func (virtualBackend) title() string { return "Go programs in virtual time" }
+
+func (virtualBackend) register(f *Flags, s *pflag.FlagSet) {
+	s.StringVar(&f.Go, "go", "", "main `package` of a node, for --backend virtual: ./cmd/mydb, or a release such as example.com/mydb@v1.2.3")
+	s.StringVar(&f.OldGo, "go-old", "", "main `package` of an older build: the nodes start with it, and the fault upgrade replaces it")
+	s.StringVar(&f.GoClient, "go-client", "", "main `package` of the client program, which then runs in virtual time too")
+	s.DurationVar(&f.StopAt, "stop-at", 0, "end the run at this virtual time after the start of the cluster, and write the stacks of all nodes to their logs")
+}
+
+func (virtualBackend) accepts() []flagRule {
+	return []flagRule{{flag: "go", selects: true}, {flag: "go-old"}, {flag: "go-client"}, {flag: "stop-at"}, {flag: "mutant"}, {flag: "port"}}
+}
+
+// Virtual reports whether the run is in virtual time, where a seed repeats it exactly.
+func (s Settings) Virtual() bool { return s.Backend == virtualBackend{}.name() }
+
+// forBackend removes the values of a folder that are for another backend, so that one folder serves containers and virtual time.
+func (f Flags) forBackend(values map[string]string) {
+	if f.Virtual() || f.given("go") || !f.given("backend") && values["backend"] == (virtualBackend{}).name() {
+		delete(values, "compose")
+		return
+	}
+	for _, name := range []string{"go", "go-old", "go-client"} {
+		delete(values, name)
+	}
+}
+
+func (b virtualBackend) checkFlags(f *Flags) error {
+	if a, err := findAdapter(f.System); err != nil || a.folder == nil {
+		if f.given("port") {
+			return usage("--port needs a compose project, such as --system .")
+		}
+		return b.ownNodes.checkFlags(f)
+	}
+	if f.given("nodes") {
+		f.Services = f.nodes
+	}
+	return nil
+}
+
+func (b virtualBackend) restoreFlags(f *Flags, usual map[string]string) {
+	if a, err := findAdapter(f.System); err != nil || a.folder == nil {
+		b.ownNodes.restoreFlags(f, usual)
+		return
+	}
+	f.nodes, usual["nodes"] = f.Services, ""
+}
+
+func (virtualBackend) resolve(p *Plan) (_ harness.Able, err error) {
+	p.lab, p.unprepared = &overlay.Setup{StopAt: p.StopAt}, false // the command `prepare` builds for containers
+	switch f := p.adapter.folder; {
+	case overlay.Supported() != nil:
+		return nil, usage("--backend virtual: %w", overlay.Supported())
+	case p.StopAt < 0:
+		return nil, usage("--stop-at %v must not be negative", p.StopAt)
+	case p.planted != nil && p.Go != "":
+		return nil, usage("give only one of --mutant and --go, because raftlab compiles the mutant from source")
+	case p.Go == "" && p.adapter.pkg == "":
+		return nil, usage("--backend virtual builds the nodes from Go source: name their main package with --go, or in x-raftlab, such as go: ./cmd/mydb")
+	case p.Client != "" && p.GoClient == "":
+		return nil, usage("--backend virtual needs a client program in Go, because any other has real timers and threads: name the main package of %s with --go-client, or in x-raftlab, such as go-client: ./cmd/client", p.Client)
+	case p.Client == "" && p.GoClient != "":
+		return nil, usage("--go-client needs --client, which gives the program its name and its arguments")
+	case f != nil:
+		if p.lab.Machines, err = p.machines(); err != nil {
+			return nil, usage("--system %s --backend virtual: %w", p.System, err)
+		}
+		p.Nodes = len(p.lab.Machines)
+	}
+	return virtual.Programs{OldBinary: p.oldBuild(), Lab: p.lab}, nil
+}
+
+func (b virtualBackend) fits(p *Plan) error {
+	if p.Schedule.Upgrades() && p.oldBuild() == "" {
+		return usage("the fault upgrade needs an old build: give --go-old PACKAGE")
+	}
+	if p.adapter.folder == nil {
+		return b.ownNodes.fits(p)
+	}
+	var nodes []string
+	for _, m := range p.lab.Machines {
+		nodes = append(nodes, m.Name)
+	}
+	return p.fitsNodes(nodes)
+}
+
+func (virtualBackend) build(ctx context.Context, p *Plan, s *setup) (err error) {
+	defer time.AfterFunc(10*time.Second, func() {
+		fmt.Fprintln(os.Stderr, "compiling for virtual time; the first time takes minutes, because it includes the standard library")
+	}).Stop()
+	p.lab = &overlay.Setup{Machines: p.lab.Machines, StopAt: p.StopAt} // each run has its own trace
+	b := virtual.Programs{Seed: p.Schedule.Seed, Lab: p.lab}
+	s.tested = map[string]string{"go": cmp.Or(p.Go, p.adapter.program)}
+	if b.Binary, s.tested["sha256"], err = p.buildGo(ctx, s, "new", p.Go, p.planted); err != nil {
+		return err
+	}
+	if p.Schedule.Upgrades() {
+		if b.OldBinary, s.tested["sha256_old"], err = p.buildGo(ctx, s, "old", p.OldGo, nil); err != nil {
+			return err
+		} else if s.tested["sha256_old"] == s.tested["sha256"] {
+			return usage("--go-old %s is the same program as %s, but an upgrade needs two different builds", p.OldGo, s.tested["go"])
+		}
+	}
+	if p.GoClient != "" {
+		client, _ := p.ClientProgram() // looks for no file in virtual time
+		p.lab.Client = overlay.Machine{Args: append([]string{"client"}, clientArguments(client.Command)...), Env: client.Env}
+		if p.lab.Client.Program, s.tested["sha256_client"], err = p.buildGo(ctx, s, "client", p.GoClient, nil); err != nil {
+			return err
+		}
+	}
+	s.system, s.backend = p.open("", b.Binary), b
+	if p.adapter.folder != nil {
+		s.system, s.startTimeout = &services{System: s.system}, max(ReadyTimeout, 4*p.Pace.Recovery)
+	}
+	return nil
+}
+
+// clientArguments returns the arguments in the command of a client, which is a program or `go run PACKAGE`.
+func clientArguments(command []string) []string {
+	if len(command) > 2 && command[0] == "go" && command[1] == "run" {
+		return command[3:]
+	}
+	return command[min(1, len(command)):]
+}
+
+// buildGo builds a package for virtual time. Without a package, it builds the program of the adapter.
+func (p *Plan) buildGo(ctx context.Context, s *setup, role, pkg string, planted *mutants.Mutant) (path, sum string, err error) {
+	dir := filepath.Join(s.temp.Path(), role)
+	if err := os.Mkdir(dir, 0o700); err != nil {
+		return "", "", err
+	}
+	path = filepath.Join(dir, cmp.Or(p.adapter.program, "node"))
+	if pkg == "" && planted == nil && p.adapter.program == carried.Node && carried.Version() != "" {
+		path, err = carried.Unpack(dir, carried.VirtualNode, runtime.GOARCH)
+	} else {
+		err = p.compileGo(ctx, pkg, planted, path)
+	}
+	if err == nil {
+		sum, err = process.HashFile(path)
+	}
+	return path, sum, err
+}
+
+func (p *Plan) compileGo(ctx context.Context, pkg string, planted *mutants.Mutant, to string) error {
+	program := overlay.Program{Package: pkg}
+	if f := p.adapter.folder; f != nil {
+		program.Dir = f.Dir
+	}
+	if p.adapter.program == carried.Node {
+		program.Flags = []string{"-tags", "lab"}
+	}
+	if pkg == "" {
+		root, err := mutants.ModuleRoot(".")
+		if err != nil {
+			return fmt.Errorf("cannot compile %s: %w, or give --go", p.adapter.program, err)
+		}
+		program.Dir, program.Package = filepath.Join(root, p.adapter.module), p.adapter.pkg
+		if program.Replace, err = patched(planted, root, filepath.Dir(to)); err != nil {
+			return err
+		}
+	}
+	t, err := overlay.Open(ctx, program.Dir)
+	if err != nil {
+		return err
+	}
+	return t.Build(ctx, program, to)
+}
+
+// patched writes the files that a mutant changes to dir, and returns them by the paths of their originals.
+func patched(m *mutants.Mutant, root, dir string) (map[string]string, error) {
+	if m == nil {
+		return nil, nil
+	}
+	path, err := m.Overlay(root, dir)
+	if err != nil {
+		return nil, err
+	}
+	var list struct{ Replace map[string]string }
+	text, err := os.ReadFile(path)
+	if err == nil {
+		err = json.Unmarshal(text, &list)
+	}
+	return list.Replace, err
+}
+
+// spawn starts the client program in the cluster that runs now.
+func (p *Plan) spawn(name string, stderr io.Writer) (io.WriteCloser, io.Reader, func() string, error) {
+	return p.lab.Spawn(name, stderr)
+}
+
+// services is the system of a folder in virtual time.
+type services struct {
+	harness.System
+	harness.Connector
+}
+
+// Ready returns nil if the port accepts a connection.
+func (s *services) Ready(ctx context.Context, endpoint string) error {
+	conn, err := s.DialContext(ctx, "tcp", endpoint)
+	if err != nil {
+		return fmt.Errorf("%w (--port selects another port)", err)
+	}
+	return conn.Close()
+}

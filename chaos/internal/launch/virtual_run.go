@@ -1,0 +1,92 @@
+package launch
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"time"
+
+	"raftlab/chaos"
+	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/verdict"
+	"raftlab/harness"
+	"raftlab/harness/scratch"
+	"raftlab/internal/bubble"
+)
+
+// Run executes the test that Build has returned. In virtual time, it records the run in a bubble, and judges it outside.
+func (p *Plan) Run(ctx context.Context, test chaos.Test) (chaos.Result, error) {
+	if !p.Virtual() {
+		return test.Run(ctx)
+	}
+	recorded, err := record(ctx, test)
+	if recorded == nil {
+		result := chaos.Result{Summary: verdict.Summary{Verdict: chaos.Environment, ExitCode: chaos.ExitEnvironment}}
+		if errors.Is(err, harness.ErrOption) {
+			result.ExitCode = chaos.ExitUsage
+		}
+		return result, err
+	}
+	result, unjudged := recorded.Judge(ctx)
+	return result, errors.Join(err, unjudged)
+}
+
+func record(ctx context.Context, test chaos.Test) (recorded *chaos.Recorded, err error) {
+	test.Began, test.Progress = time.Now(), nil
+	bubble.Run(ctx, func(ctx context.Context) {
+		recorded, err = test.Record(ctx)
+		for s := test.System; s != nil; { // connections and processes of clients can be closed only in their bubble
+			closeSystem(s)
+			wrapper, wraps := s.(interface{ Unwrap() harness.System })
+			if s = nil; wraps {
+				s = wrapper.Unwrap()
+			}
+		}
+	})
+	return recorded, err
+}
+
+// Repeats executes a run in virtual time again, and says in a sentence whether the second was the same. The plan is that of the first run.
+func (p *Plan) Repeats(ctx context.Context, first chaos.Result) string {
+	difference, err := p.again(ctx, first)
+	switch {
+	case err != nil:
+		return "not known whether the seed repeats, because the second run has failed: " + humanize.OneLine(err)
+	case difference != "":
+		return "the seed does NOT repeat this run; the first difference of a second run: " + difference
+	}
+	return fmt.Sprintf("the seed repeats this run exactly: a second run had the same history, and the same fingerprint %s", first.Fingerprint)
+}
+
+func (p *Plan) again(ctx context.Context, first chaos.Result) (difference string, err error) {
+	temp, err := scratch.Make()
+	if err != nil {
+		return "", err
+	}
+	defer temp.Close()
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	second := *p
+	second.Out = temp.Path()
+	test, cleanup, err := second.Build(ctx, io.Discard, cancel)
+	if err != nil {
+		return "", err
+	}
+	defer cleanup()
+	if !maps.Equal(test.About.Tested, first.Tested) {
+		return "", errors.New("the source of the program has changed")
+	}
+	if _, err := record(ctx, test); err != nil || ctx.Err() != nil {
+		return "", errors.Join(err, context.Cause(ctx))
+	}
+	if difference = p.lab.Trace.Difference(second.lab.Trace); difference != "" {
+		return difference, nil
+	}
+	digest, err := verdict.HistoryDigest(test.Dir.Dir())
+	if digest != first.Digest {
+		difference = "the nodes did the same, but the lab's clients recorded another history"
+	}
+	return difference, err
+}

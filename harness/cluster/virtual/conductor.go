@@ -1,0 +1,165 @@
+package virtual
+
+import (
+	"cmp"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"syscall"
+	"testing/synctest"
+	"time"
+
+	"raftlab/harness/scratch"
+	"raftlab/internal/overlay"
+)
+
+// conductor gives the processes their turns. A turn begins only when all goroutines of the lab wait, and processes that are due at the same time
+// run in the order of their names. The order of the lab's own goroutines, which Go chooses, therefore does not reach a process.
+type conductor struct {
+	net    *network
+	setup  *overlay.Setup
+	temp   *scratch.Dir // contains the root directory of each process
+	began  time.Time
+	woken  chan struct{}
+	done   chan struct{}
+	hosts  string // the content of /etc/hosts in all processes
+	roots  int    // number of root directories so far
+	buffer []byte // for bytes that nobody needs
+
+	// mu also guards what other goroutines change in a guest. No other lock is taken while it is held.
+	mu     sync.Mutex
+	guests []*guest // by name
+	starts map[string]int
+	closed bool
+	broken error
+}
+
+func newConductor(n *network, setup *overlay.Setup) (*conductor, error) {
+	temp, err := scratch.Make()
+	if err != nil {
+		return nil, err
+	}
+	setup.Trace = nil
+	k := &conductor{net: n, setup: setup, temp: temp, began: time.Now(), woken: make(chan struct{}, 1), done: make(chan struct{}), starts: map[string]int{}}
+	go k.conduct()
+	return k, nil
+}
+
+func (k *conductor) wake() {
+	select {
+	case k.woken <- struct{}{}:
+	default:
+	}
+}
+
+// randomFor returns the random numbers of the next process with this name.
+func (k *conductor) randomFor(name string) *rand.Rand {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.starts[name]++
+	return rand.New(rand.NewPCG(k.net.seed, hash(name, "start", k.starts[name])))
+}
+
+// add reports whether the guest will run.
+func (k *conductor) add(g *guest) bool {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if k.closed {
+		return false
+	}
+	k.guests = append(slices.Clone(k.guests), g)
+	slices.SortStableFunc(k.guests, func(a, b *guest) int { return cmp.Compare(a.name, b.name) })
+	k.wake()
+	return true
+}
+
+func (k *conductor) remove(g *guest) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.guests = slices.DeleteFunc(slices.Clone(k.guests), func(other *guest) bool { return other == g })
+}
+
+func (k *conductor) conduct() {
+	defer close(k.done)
+	timer := time.NewTimer(time.Hour)
+	defer timer.Stop()
+	for {
+		synctest.Wait()
+		select {
+		case <-k.woken:
+		default:
+		}
+		next, closed := k.step()
+		if closed {
+			return
+		}
+		if wait := time.Until(next); wait > 0 {
+			timer.Reset(wait)
+			select {
+			case <-timer.C:
+			case <-k.woken:
+			}
+		}
+	}
+}
+
+// step attends to the first guest that needs it, and returns the time of the next step.
+func (k *conductor) step() (next time.Time, closed bool) {
+	k.mu.Lock()
+	guests, closed := k.guests, k.closed
+	k.mu.Unlock()
+	now := time.Now()
+	next = now.Add(time.Hour)
+	if stop := k.began.Add(k.setup.StopAt); k.setup.StopAt > 0 && k.failure() == nil {
+		if next = stop; !now.Before(stop) {
+			k.stop(guests)
+			return now, false
+		}
+	}
+	for _, g := range guests {
+		if closed || g.ended() {
+			g.finish(syscall.SIGKILL)
+			return now, false
+		}
+		if due := g.due(now); due.IsZero() {
+			continue
+		} else if !due.After(now) {
+			g.turn()
+			return now, false
+		} else if due.Before(next) {
+			next = due
+		}
+	}
+	return next, closed
+}
+
+// stop ends all processes with their stacks in their logs.
+func (k *conductor) stop(guests []*guest) {
+	k.fail(fmt.Errorf("the run was stopped %v after the start of the cluster, as requested; the logs of the nodes end with their stacks", k.setup.StopAt))
+	for _, g := range guests {
+		g.finish(syscall.SIGQUIT)
+	}
+}
+
+// fail notes that the lab could not continue a process. The run then says nothing about the system.
+func (k *conductor) fail(err error) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.broken = cmp.Or(k.broken, err)
+}
+
+func (k *conductor) failure() error {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return k.broken
+}
+
+func (k *conductor) close() error {
+	k.mu.Lock()
+	k.closed = true
+	k.mu.Unlock()
+	k.wake()
+	<-k.done
+	return k.temp.Close()
+}

@@ -1,0 +1,257 @@
+package virtual
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"syscall"
+
+	"raftlab/harness"
+	"raftlab/internal/overlay"
+)
+
+// Programs runs an unmodified Go program in virtual time, each node as a process with the command line of System.Spec:
+//
+//	binary := filepath.Join(t.TempDir(), "mydb")
+//	if err := virtual.Build(t.Context(), binary, "./cmd/mydb"); err != nil {
+//		t.Fatal(err)
+//	}
+//	chaostest.Virtual(t, chaos.Test{System: system, Backend: virtual.Programs{Binary: binary}})
+//
+// The network and the disks are those of Backend. harness/VIRTUAL.md says what a program sees. Programs needs Linux on amd64.
+type Programs struct {
+	Binary    string // from Build
+	OldBinary string // optional, from Build: the nodes start with it, and the fault upgrade replaces it
+	// Seed determines all random numbers and the order of goroutines. Package chaostest sets it to the seed of the schedule.
+	Seed uint64
+	// Lab is for the commands of raftlab. Leave it nil.
+	Lab *overlay.Setup
+}
+
+// Build compiles a main package for Programs, and writes it to the file `to`. The flags are those of go build. The first build compiles the
+// standard library again, which takes about a minute. The program refuses to start without the lab.
+func Build(ctx context.Context, to, pkg string, flags ...string) error {
+	t, err := overlay.Open(ctx, ".")
+	if err != nil {
+		return err
+	}
+	return t.Build(ctx, overlay.Program{Package: pkg, Flags: flags}, to)
+}
+
+// WithSeed returns the Backend with another seed.
+func (b Programs) WithSeed(seed uint64) harness.Backend {
+	b.Seed = seed
+	return b
+}
+
+// Explain returns nil, because a program needs no code for the lab in which it could make a mistake. Package chaostest calls it.
+func (b Programs) Explain() error { return nil }
+
+// Can implements harness.Able.
+func (b Programs) Can(ctx context.Context, a harness.Ability) error { return b.Abilities().Can(ctx, a) }
+
+// Abilities contains those of a Backend with slow disks, and upgrades.
+func (b Programs) Abilities() harness.Abilities {
+	table := b.functions().Abilities()
+	table.Offers[harness.KillInSnapshot] = harness.Offer{}
+	table.Offers[harness.ChangeBuild] = harness.Offer{}
+	if b.OldBinary == "" {
+		table.Offers[harness.ChangeBuild] = harness.Offer{Unset: fmt.Errorf("the cluster has no old build: %w", harness.ErrUnsupported)}
+	}
+	if b.Lab != nil && len(b.Lab.Machines) > 0 {
+		table.Offers[harness.Resize] = harness.Offer{Never: fmt.Errorf("the compose file determines the nodes: %w", harness.ErrUnsupported)}
+	}
+	return table
+}
+
+func (b Programs) functions() Backend { return Backend{Disks: true, SlowDisks: true, Seed: b.Seed} }
+
+// programs is a Cluster whose nodes are processes.
+type programs struct {
+	*Cluster
+	options   Programs
+	system    harness.System
+	conductor *conductor
+	builds    map[string]harness.Build // guarded by Cluster.mu; a node without an entry runs the first build
+}
+
+var (
+	_ harness.Upgrader = (*programs)(nil)
+	_ harness.Exact    = (*programs)(nil)
+)
+
+// Start starts the nodes. The system must be a harness.Connectable.
+func (b Programs) Start(ctx context.Context, system harness.System, nodes int, run *harness.RunDir) (harness.Cluster, error) {
+	if err := b.check(); err != nil {
+		return nil, err
+	}
+	c := &programs{Cluster: b.functions().cluster(), options: b, system: system, builds: map[string]harness.Build{}}
+	c.options.Lab = cmp.Or(b.Lab, &overlay.Setup{})
+	if err := c.connect(system, run); err != nil {
+		return nil, err
+	}
+	var err error
+	if c.conductor, err = newConductor(c.network, c.options.Lab); err != nil {
+		return nil, err
+	}
+	c.launch, c.options.Lab.Spawn = c.startNode, c.startClient
+	for _, m := range c.options.Lab.Machines {
+		c.addAt(m.Name, m.Port)
+	}
+	for range nodes - len(c.options.Lab.Machines) {
+		c.add()
+	}
+	if err := c.startAll(ctx); err != nil {
+		return nil, errors.Join(cmp.Or(c.Broken(), err), run.CollectLogs(context.WithoutCancel(ctx), c), c.Close(ctx))
+	}
+	return c, nil
+}
+
+func (b Programs) check() error {
+	if err := overlay.Supported(); err != nil {
+		return fmt.Errorf("%w: %w", harness.ErrUnsupported, err)
+	}
+	if b.Binary == "" {
+		return fmt.Errorf("%w: virtual.Programs.Binary is missing: set it to a program from virtual.Build", harness.ErrOption)
+	}
+	for _, binary := range []string{b.Binary, b.OldBinary} {
+		if binary == "" {
+			continue
+		}
+		if err := overlay.Check(binary); err != nil {
+			return fmt.Errorf("%w: %w; use virtual.Build", harness.ErrOption, err)
+		}
+	}
+	return nil
+}
+
+// Abilities is the table of the backend.
+func (c *programs) Abilities() harness.Abilities {
+	table := c.options.Abilities()
+	table.Cluster = c
+	return table
+}
+
+// Fingerprint implements harness.Exact.
+func (c *programs) Fingerprint() string { return c.options.Lab.Trace.Fingerprint() }
+
+// Broken implements harness.Exact.
+func (c *programs) Broken() error { return c.conductor.failure() }
+
+// Kill ends the process with SIGKILL, before, in or after one of its next calls that change a file. Other signals reach its handlers.
+func (c *programs) Kill(ctx context.Context, node string, signal syscall.Signal) error {
+	m, p, err := c.running(node)
+	switch {
+	case err != nil:
+		return err
+	case signal != syscall.SIGKILL:
+		p.guest.signal(signal)
+	case p.guest.isPaused() || !m.disk.killInCall(ctx, p):
+		p.end(killedExit)
+	}
+	return nil
+}
+
+// Drop kills the process and removes the node from the list.
+func (c *programs) Drop(ctx context.Context, node string) error {
+	if _, p, err := c.running(node); err == nil {
+		p.end(killedExit)
+	}
+	return c.Cluster.Drop(ctx, node)
+}
+
+// Pause gives the process no more turns. Its machine still accepts connections and data.
+func (c *programs) Pause(_ context.Context, node string) error {
+	_, p, err := c.running(node)
+	if err == nil {
+		p.guest.pause(true)
+	}
+	return err
+}
+
+func (c *programs) Resume(_ context.Context, node string) error {
+	m, err := c.member(node)
+	if err == nil && m.proc != nil {
+		m.proc.guest.pause(false)
+	}
+	return err
+}
+
+func (c *programs) PausesOnlyNetwork() bool { return false }
+
+// Probe counts the turns of the process in Ran.
+func (c *programs) Probe(ctx context.Context, node string) (harness.Probe, error) {
+	probe, err := c.Cluster.Probe(ctx, node)
+	if _, p, _ := c.running(node); p != nil {
+		if probe.Ran = p.guest.turns.Load(); p.guest.isPaused() {
+			probe.State = harness.Paused
+		}
+	}
+	return probe, err
+}
+
+func (c *programs) Upgrades() error { return c.options.Can(context.Background(), harness.ChangeBuild) }
+
+func (c *programs) SetBuild(_ context.Context, node string, b harness.Build) error {
+	if _, err := c.idle(node); err != nil {
+		return err
+	}
+	c.Cluster.mu.Lock()
+	defer c.Cluster.mu.Unlock()
+	c.builds[node] = b
+	return nil
+}
+
+// binary returns the program for the next start of a node.
+func (c *programs) binary(node string) string {
+	c.Cluster.mu.Lock()
+	defer c.Cluster.mu.Unlock()
+	path := c.options.Binary
+	if c.builds[node] != harness.NewBuild {
+		path = cmp.Or(c.options.OldBinary, path)
+	}
+	whole, _ := filepath.Abs(path) // Start has read the file, so the working directory exists
+	return whole
+}
+
+// RunningBuild asks the kernel which program the process runs.
+func (c *programs) RunningBuild(ctx context.Context, node string) (harness.Build, string, error) {
+	_, p, err := c.running(node)
+	if err != nil {
+		return "", "", err
+	}
+	path, err := p.guest.executable(ctx)
+	if err != nil {
+		return "", "", err
+	}
+	program, err := os.ReadFile(path)
+	build := harness.Build("")
+	switch {
+	case sameFile(path, c.options.Binary):
+		build = harness.NewBuild
+	case sameFile(path, c.options.OldBinary):
+		build = harness.OldBuild
+	}
+	return build, fmt.Sprintf("%x", sha256.Sum256(program)), err
+}
+
+func sameFile(a, b string) bool {
+	first, errA := os.Stat(a)
+	second, errB := os.Stat(b)
+	return errA == nil && errB == nil && os.SameFile(first, second)
+}
+
+// Close kills all processes.
+func (c *programs) Close(context.Context) error {
+	for _, p := range c.processes() {
+		p.last.Store(true)
+		p.end(killedExit)
+	}
+	err := c.conductor.close()
+	c.clients.kill()
+	return err
+}

@@ -1,0 +1,49 @@
+package bubble
+
+import (
+	"context"
+	"fmt"
+	"runtime"
+	"runtime/debug"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// one lets parallel runs enter their bubbles one after the other, because the number of processors belongs to the whole program.
+var one sync.Mutex
+
+// Run calls do in a synctest bubble, in a program that need not be a test. The context of do ends soon after ctx. Goroutines that still wait
+// when do returns never run again.
+func Run(ctx context.Context, do func(context.Context)) {
+	one.Lock()
+	defer one.Unlock()
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1)) // more processors would only look for work
+	var panicked string
+	defer func() {
+		if v := recover(); panicked != "" {
+			panic(panicked)
+		} else if v != nil && !strings.Contains(fmt.Sprint(v), "blocked goroutines remain") {
+			panic(v)
+		}
+	}()
+	// Package synctest has no other entry. It only passes the T on, and nothing here calls its methods.
+	synctest.Test(new(testing.T), func(*testing.T) {
+		defer func() {
+			if v := recover(); v != nil {
+				panicked = fmt.Sprintf("%v\n\n%s", v, debug.Stack())
+			}
+		}()
+		inside, cancel := context.WithCancelCause(context.WithoutCancel(ctx))
+		defer cancel(nil)
+		go func() { // polls, because a goroutine that waits for a channel from outside stops the clock
+			for inside.Err() == nil && ctx.Err() == nil {
+				time.Sleep(100 * time.Millisecond)
+			}
+			cancel(context.Cause(ctx))
+		}()
+		do(inside)
+	})
+}

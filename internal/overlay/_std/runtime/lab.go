@@ -1,0 +1,113 @@
+// This file runs the program in a synctest bubble whose clock only the lab moves. It contains no more than what needs the inside of package
+// runtime, because each change compiles everything again. The rest is in package labguest.
+
+package runtime
+
+import (
+	"internal/runtime/atomic"
+	"internal/runtime/maps"
+	_ "unsafe"
+)
+
+const labCPUs = 4 // what programs see
+
+// GOMAXPROCS is 1, so no field needs a lock.
+var lab struct {
+	bubble *synctestBubble // nil during the start of the runtime
+	idle   func(next int64)
+	skew   int64
+	stats  LabStats
+
+	order, program labStream // for the scheduler, and for everything else
+	preempt        uint32    // one of this number of calls of Mutex.Lock lets another goroutine run; 0: none
+
+	holder guintptr
+	n      int
+	queue  [1 << 20]guintptr
+
+	// Serial numbers.
+	goroutines, timers uint32
+	channels           atomic.Uint64
+	pointers           uint64
+}
+
+// LabStats describes what the program has done so far.
+type LabStats struct {
+	Hash       uint64 // over the goroutine and the number of random draws of each step
+	ClockReads uint64
+}
+
+// What package labguest shares with packages that it must not import, or that must not import it.
+var (
+	LabSignal  func(number int) (handled bool) // set by package os/signal
+	LabAddress uint32                          // IPv4 address of the machine
+)
+
+// labGuest calls LabRun, or ends the process.
+//
+//go:linkname labGuest labguest.start
+func labGuest()
+
+// LabRun calls program in the bubble, and never returns. It calls idle whenever all goroutines wait, with the time of the next timer or zero.
+// The function idle must not wait for a goroutine.
+func LabRun(seed uint64, preempt uint32, program func(), idle func(next int64)) {
+	if gomaxprocs != 1 {
+		throw("virtual time needs GOMAXPROCS=1")
+	}
+	maps.LabHash = labHash
+	lab.order, lab.program = labStream(labMix(seed)), labStream(labMix(^seed))
+	lab.preempt, lab.idle = preempt, idle
+	synctestRun(program)
+}
+
+func labBegin(root *g) {
+	lab.bubble = root.bubble
+	lab.holder.set(root)
+}
+
+// LabMain does the rest of runtime.main.
+func LabMain() {
+	doInit(firstmoduledata.inittasks)
+	close(main_init_done)
+	fn := main_main
+	fn()
+	runExitHooks(0)
+	exit(0)
+}
+
+func labIdle() {
+	b := lab.bubble
+	systemstack(func() { // a timer that was stopped or moved must not cost a turn
+		b.timers.lock()
+		b.timers.adjust(b.now, true)
+		b.timers.unlock()
+	})
+	if next := b.timers.wakeTime(); next == 0 || next > b.now {
+		lab.idle(next)
+	}
+}
+
+//go:nosplit
+func labInside() bool { return getg().bubble != nil }
+
+// LabSetClock sets the monotonic clock, and the difference of the wall clock from it.
+func LabSetClock(now, skew int64) { lab.bubble.now, lab.skew = now, skew }
+
+// LabNow returns the monotonic clock.
+func LabNow() int64 { return lab.bubble.now }
+
+func labWallClock() (sec int64, nsec int32, mono int64) {
+	lab.stats.ClockReads++
+	wall := lab.bubble.now + lab.skew
+	return wall / 1e9, int32(wall % 1e9), lab.bubble.now
+}
+
+func LabStatistics() LabStats { return lab.stats }
+
+// LabCounters returns the addresses of the counters that go build -cover adds.
+func LabCounters() (from, to uintptr) { return firstmoduledata.covctrs, firstmoduledata.ecovctrs }
+
+// LabStack returns the bounds of the caller's stack.
+//
+//go:nosplit
+func LabStack() (lo, hi uintptr) { return getg().stack.lo, getg().stack.hi }

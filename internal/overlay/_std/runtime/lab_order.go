@@ -1,0 +1,92 @@
+// Only one goroutine of the bubble, the holder, is known to Go's scheduler. The other runnable goroutines wait in lab.queue. The holder
+// changes only when it waits for a channel, a lock or a timer, or ends. The garbage collector may interrupt the holder, but cannot change the
+// order of events.
+
+package runtime
+
+// labWaits reports whether a goroutine waits for a lock of the program, and not for the runtime.
+func labWaits(w waitReason) bool {
+	switch w {
+	case waitReasonSyncMutexLock, waitReasonSyncRWMutexLock, waitReasonSyncRWMutexRLock, waitReasonSyncWaitGroupWait:
+		return true
+	}
+	return false
+}
+
+func labBorn(gp *g) {
+	if gp.labID = 0; gp.bubble != nil {
+		lab.goroutines++
+		gp.labID = lab.goroutines
+	}
+}
+
+// labStatus follows the changes of state of the bubble's goroutines.
+func labStatus(gp *g, status uint32) {
+	switch {
+	case gp.goid == 0: // a timer runs on the system stack
+	case status == _Grunning:
+		lab.holder.set(gp)
+	case gp == lab.holder.ptr() && (status == _Gdead || status == _Gwaiting && gp.waitreason.isIdleInSynctest()):
+		lab.holder = 0
+	}
+}
+
+// labEnqueue takes a runnable goroutine away from Go's scheduler.
+func labEnqueue(gp *g) bool {
+	if gp.bubble == nil || gp == lab.holder.ptr() {
+		return false
+	}
+	if lab.n == len(lab.queue) {
+		throw("too many runnable goroutines for virtual time")
+	}
+	lab.queue[lab.n].set(gp)
+	lab.n++
+	return true
+}
+
+// labDispatch gives the next holder to Go's scheduler.
+//
+//go:yeswritebarrierrec
+func labDispatch() {
+	if lab.holder != 0 || lab.n == 0 {
+		return
+	}
+	i := uint32(0)
+	if lab.n > 1 {
+		i = lab.order.below(uint32(lab.n))
+	}
+	gp := lab.queue[i].ptr()
+	lab.n--
+	lab.queue[i] = lab.queue[lab.n]
+	if gp != lab.bubble.root {
+		lab.stats.Hash = labMix(lab.stats.Hash^uint64(gp.labID)) + uint64(lab.program^lab.order)
+	}
+	lab.holder.set(gp)
+	runqput(getg().m.p.ptr(), gp, true)
+}
+
+// LabPreempt sometimes lets another goroutine run.
+func LabPreempt() {
+	if gp := getg(); lab.preempt != 0 && gp.labID != 0 && gp.bubble != nil && gp.m.locks == 0 && lab.order.below(lab.preempt) == 0 {
+		mcall(labYield)
+	}
+}
+
+func labYield(gp *g) {
+	casgstatus(gp, _Grunning, _Grunnable)
+	dropg()
+	lab.holder = 0
+	runqput(getg().m.p.ptr(), gp, false)
+	schedule()
+}
+
+//go:yeswritebarrierrec
+func labGosched() { timeSleep(1000) }
+
+func labTie(t *timer) uint32 {
+	if t.rand == 0 {
+		lab.timers++
+		return lab.timers
+	}
+	return t.rand
+}

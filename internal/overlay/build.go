@@ -1,0 +1,248 @@
+// Package overlay builds an unmodified Go program so that it runs in virtual time. It changes the standard library of the user's Go with
+// go build -overlay, and never writes to that Go. harness/VIRTUAL.md says how to move it to a new release.
+//
+// The file patches.go lists the changes, and the folder _std contains the added files. Among them, package labguest is the kernel that the
+// program sees. It talks to package harness/cluster/virtual through package wire.
+package overlay
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"go/version"
+	"maps"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+)
+
+// releases contains the releases of Go whose source a maintainer has compared with the patches.
+var releases = []string{"go1.26"}
+
+const guestPackage = "labguest"
+
+// Supported returns an error if programs cannot run in virtual time on this machine.
+func Supported() error {
+	if runtime.GOOS != "linux" || runtime.GOARCH != "amd64" {
+		return fmt.Errorf("programs run in virtual time only on linux/amd64, and this is %s/%s", runtime.GOOS, runtime.GOARCH)
+	}
+	return nil
+}
+
+// Program says what to build.
+type Program struct {
+	Dir     string            // in which the go command runs
+	Package string            // a main package, as the go command names it; @version selects a release
+	Flags   []string          // of go build
+	Replace map[string]string // further files to replace, as in the file of go build -overlay
+}
+
+func (p Program) failed(err error) error {
+	return fmt.Errorf("cannot build %s for virtual time, where cgo is off: %w", p.Package, err)
+}
+
+// Toolchain is the Go that builds the programs of a directory, with its overlay.
+type Toolchain struct {
+	root, modules string // GOROOT and GOMODCACHE
+	dir           string // contains the files of the overlay, and the latest build of each program
+}
+
+// Open finds the Go that the go command selects in dir, and writes its overlay to the user's cache, unless it is there.
+func Open(ctx context.Context, dir string) (*Toolchain, error) {
+	if err := Supported(); err != nil {
+		return nil, err
+	}
+	ask := exec.CommandContext(ctx, "go", "env", "GOVERSION", "GOROOT", "GOMODCACHE")
+	ask.Dir = dir
+	text, err := output(ask)
+	if err != nil {
+		return nil, fmt.Errorf("virtual time needs Go: %w", err)
+	}
+	values := append(strings.Split(text, "\n"), "", "")
+	if err := checkRelease(values[0]); err != nil {
+		return nil, err
+	}
+	cache, err := os.UserCacheDir()
+	if err != nil {
+		return nil, err
+	}
+	t := &Toolchain{root: values[1], modules: values[2]}
+	sum := sha256.New()
+	fmt.Fprintln(sum, values[0], t.root, patches)
+	if err := eachAdded(func(name string, text []byte) { fmt.Fprintf(sum, "%s %q\n", name, text) }); err != nil {
+		return nil, err
+	}
+	t.dir = filepath.Join(cache, "raftlab", "overlay", fmt.Sprintf("%s-%.6x", version.Lang(values[0]), sum.Sum(nil)))
+	if err := t.once(ctx, "files", t.write); err != nil {
+		return nil, err
+	}
+	return t, t.once(ctx, "check", func() error { return t.check(ctx) })
+}
+
+func checkRelease(name string) error {
+	release, _, _ := strings.Cut(name, " ")
+	if !slices.Contains(releases, version.Lang(release)) {
+		return fmt.Errorf("virtual time supports %s, but the go command is %s; GOTOOLCHAIN=%s.0 selects another", strings.Join(releases, " and "), name, releases[len(releases)-1])
+	}
+	return nil
+}
+
+// write stores the files of the overlay below src, with a suffix that keeps tools from taking them for a package.
+func (t *Toolchain) write() error {
+	files, err := generate(filepath.Join(t.root, "src"), patches)
+	if err != nil {
+		return fmt.Errorf("virtual time does not support the Go in %s: %w", t.root, err)
+	}
+	files["import"] = fmt.Appendf(nil, "package main\n\nimport _ %q\n", guestPackage)
+	for name, text := range files {
+		path := t.file(name)
+		if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o755), os.WriteFile(path, text, 0o644)); err != nil {
+			return err
+		}
+	}
+	names := slices.DeleteFunc(slices.Sorted(maps.Keys(files)), func(name string) bool { return !strings.HasSuffix(name, ".go") })
+	if err := os.WriteFile(t.file("names"), []byte(strings.Join(names, "\n")), 0o644); err != nil || !t.inModuleCache(t.root) {
+		return err
+	}
+	_ = os.Remove(t.goroot()) // from a call that was interrupted
+	return os.Symlink(t.root, t.goroot())
+}
+
+func (t *Toolchain) file(name string) string { return filepath.Join(t.dir, "src", name+".txt") }
+
+func (t *Toolchain) inModuleCache(path string) bool {
+	return strings.HasPrefix(path, t.modules+string(filepath.Separator))
+}
+
+// goroot returns the GOROOT for builds. The go command refuses to replace files in the module cache, where it also stores the toolchains
+// that it downloads. It compares only the paths (cmd/go/internal/modload), so such a toolchain is used through a link.
+func (t *Toolchain) goroot() string {
+	if t.inModuleCache(t.root) {
+		return filepath.Join(t.dir, "goroot")
+	}
+	return t.root
+}
+
+// once calls do, unless a call with this name has succeeded for this overlay before, in any process.
+func (t *Toolchain) once(ctx context.Context, name string, do func() error) error {
+	done := filepath.Join(t.dir, name+".done")
+	return locked(ctx, done, func() error {
+		if _, err := os.Stat(done); err == nil {
+			return nil
+		}
+		if err := do(); err != nil {
+			return err
+		}
+		return os.WriteFile(done, nil, 0o644)
+	})
+}
+
+// locked calls do while no other process does so for this path.
+func locked(ctx context.Context, path string, do func() error) error {
+	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
+		return err
+	}
+	lock, err := os.Create(path + ".lock")
+	if err != nil {
+		return err
+	}
+	defer lock.Close()
+	for {
+		if err := syscall.Flock(int(lock.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err == nil {
+			return do()
+		} else if err != syscall.EWOULDBLOCK {
+			return fmt.Errorf("lock %s: %w", lock.Name(), err)
+		}
+		select {
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		case <-time.After(20 * time.Millisecond):
+		}
+	}
+}
+
+// Build writes the program to the file `to`. The latest build of each program stays in the cache, so that an unchanged one is not linked again.
+func (t *Toolchain) Build(ctx context.Context, p Program, to string) (err error) {
+	if strings.Contains(p.Package, "@") {
+		if p, err = t.released(ctx, p); err != nil {
+			return p.failed(err)
+		}
+	}
+	text, err := output(t.command(ctx, p.Dir, slices.Concat([]string{"list", "-f", "{{.Name}} {{.Dir}}", "-find"}, p.Flags, []string{"--", p.Package})))
+	if err != nil {
+		return p.failed(err)
+	}
+	dir, isMain := strings.CutPrefix(text, "main ")
+	if !isMain || strings.Contains(dir, "\n") {
+		return fmt.Errorf("%s is not one main package", p.Package)
+	}
+	if t.inModuleCache(dir) {
+		return fmt.Errorf("%s belongs to another module, so name its release, such as %s@v1.2.3", p.Package, p.Package)
+	}
+	replace, err := t.replacements(dir)
+	if err != nil {
+		return err
+	}
+	maps.Copy(replace, p.Replace)
+	list, _ := json.Marshal(map[string]any{"Replace": replace}) // strings always have an encoding
+	key := sha256.Sum256(fmt.Append(nil, dir, p.Flags, slices.Sorted(maps.Keys(p.Replace))))
+	cached := filepath.Join(t.dir, "programs", fmt.Sprintf("%.8x", key))
+	return locked(ctx, cached, func() error {
+		if err := os.WriteFile(cached+".json", list, 0o644); err != nil {
+			return err
+		}
+		build := []string{"build", "-trimpath", "-buildvcs=false", "-ldflags=-s", "-overlay", cached + ".json", "-o", cached}
+		if _, err := output(t.command(ctx, p.Dir, slices.Concat(build, p.Flags, []string{"--", p.Package}))); err != nil {
+			return p.failed(err)
+		}
+		_ = os.Remove(to)               // it may be a link to an earlier build
+		if os.Link(cached, to) == nil { // the go command replaces the file in the cache, and does not write into it
+			return nil
+		}
+		program, err := os.ReadFile(cached)
+		if err != nil {
+			return err
+		}
+		return os.WriteFile(to, program, 0o755)
+	})
+}
+
+// replacements returns the overlay for the main package in dir. That package imports the guest, so a change of the guest compiles
+// nothing else again.
+func (t *Toolchain) replacements(dir string) (map[string]string, error) {
+	names, err := os.ReadFile(t.file("names"))
+	src := filepath.Join(t.goroot(), "src")
+	replace := map[string]string{filepath.Join(dir, "raftlab_guest.go"): t.file("import")}
+	for name := range strings.FieldsSeq(string(names)) {
+		replace[filepath.Join(src, name)] = t.file(name)
+	}
+	return replace, err
+}
+
+// command returns a go command. C code would have its own clock, files and sockets, so cgo is off.
+func (t *Toolchain) command(ctx context.Context, dir string, args []string) *exec.Cmd {
+	c := exec.CommandContext(ctx, filepath.Join(t.goroot(), "bin", "go"), args...)
+	c.Dir = dir
+	c.Env = append(c.Environ(), "GOROOT="+t.goroot(), "GOTOOLCHAIN=local", "CGO_ENABLED=0", "GOOS=linux", "GOARCH=amd64")
+	if strings.HasPrefix(dir, t.dir) { // a module of the lab, to which the user's settings do not apply
+		c.Env = append(c.Env, "GOFLAGS=", "GOWORK=off")
+	}
+	c.Cancel = func() error { return c.Process.Signal(os.Interrupt) } // so that it removes its work directory
+	c.WaitDelay = 20 * time.Second
+	return c
+}
+
+func output(c *exec.Cmd) (string, error) {
+	text, err := c.Output()
+	if exit := (*exec.ExitError)(nil); errors.As(err, &exit) && len(exit.Stderr) > 0 {
+		err = errors.New(strings.TrimSpace(string(exit.Stderr)))
+	}
+	return strings.TrimSpace(string(text)), err
+}

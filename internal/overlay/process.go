@@ -1,0 +1,51 @@
+package overlay
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"raftlab/internal/overlay/wire"
+)
+
+// patience is the real time that a program may need for one turn. A usual turn takes microseconds, but the machine may be busy.
+const patience = 40 * time.Second
+
+// Why a process has not passed the turn.
+var (
+	ErrEnded = errors.New("the process has ended")
+	ErrStuck = fmt.Errorf("it has computed for %v without a wait; in virtual time, such a loop stops the clock and all other goroutines", patience)
+)
+
+// Process is a program that was built with the overlay. It runs only while the lab waits in Await.
+type Process struct {
+	*wire.Page
+	pid, bell int
+	memory    []byte
+	crash     *os.File // receives what the runtime prints
+}
+
+// Check returns an error unless the program was built with the overlay. An ordinary build would use the real network and the real disk.
+func Check(path string) error {
+	program, err := os.ReadFile(path)
+	if err == nil && !bytes.Contains(program, []byte(wire.Mark)) {
+		err = fmt.Errorf("%s was not built for virtual time", path)
+	}
+	return err
+}
+
+// environment adds what the runtime needs: one processor, and the timers of Go 1.23, without which there is no bubble.
+func environment(env []string) []string {
+	debug := "GODEBUG="
+	env = slices.DeleteFunc(slices.Clone(env), func(v string) bool {
+		if strings.HasPrefix(v, "GODEBUG=") {
+			debug = v + ","
+		}
+		return strings.HasPrefix(v, "GODEBUG=") || strings.HasPrefix(v, "GOMAXPROCS=")
+	})
+	return append(env, "GOMAXPROCS=1", debug+"asynctimerchan=0")
+}
