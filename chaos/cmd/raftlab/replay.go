@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -27,6 +28,7 @@ type former struct {
 	failing  string // name of the first check with the verdict FAIL, or empty
 	schedule schedule.Schedule
 	settings launch.Settings
+	judged   chaos.Result
 }
 
 func readFormer(dir string) (former, error) {
@@ -41,9 +43,15 @@ func readFormer(dir string) (former, error) {
 	if err != nil {
 		return f, usage("%s is not the directory of a finished run: %w", dir, err)
 	}
-	f.verdict = string(judged.Verdict)
+	f.verdict, f.judged = string(judged.Verdict), judged
 	if i := slices.IndexFunc(judged.Checks, func(c chaos.Check) bool { return c.Verdict == chaos.Fail }); i >= 0 {
 		f.failing = judged.Checks[i].Name
+	}
+	if f.settings.Virtual() { // see plannedFile
+		if f.schedule, err = schedule.ParseSchedule(strings.NewReader(strings.Join(judged.Schedule, "\n"))); err != nil {
+			return f, usage("the schedule of %s: %w", dir, launch.WithoutPrefix(err))
+		}
+		return f, nil
 	}
 	file, err := harness.OpenFile(dir, chaos.ExecutedFile)
 	if errors.Is(err, harness.ErrNotFile) {
@@ -78,7 +86,7 @@ func replayCommand(stdout io.Writer) *cobra.Command {
 		Short: "Repeat a run with the same faults, and count how often it fails",
 		Long: `Repeats RUN with the schedule that it executed (executed.txt), and the same backend, nodes and clients. It prints how many tries
 failed. The faults, their targets and the operations are the same each time, but not their exact times. A failure may therefore
-need several tries.`,
+need several tries. A run with --backend virtual repeats exactly, so one try is enough.`,
 		Args: oneRun,
 		RunE: func(_ *cobra.Command, args []string) error {
 			f, err := readFormer(args[0])
@@ -88,12 +96,15 @@ need several tries.`,
 			if err := within("count", count, 1, launch.CountMax); err != nil {
 				return err
 			}
+			ctx, stop := interruptible()
+			defer stop()
+			if f.settings.Virtual() {
+				return replayExactly(ctx, stdout, f, out)
+			}
 			p, err := f.plan(filepath.Join(f.dir, chaos.ExecutedFile), f.settings.Nodes, f.settings.Clients, out)
 			if err != nil {
 				return err
 			}
-			ctx, stop := interruptible()
-			defer stop()
 			return repeat(ctx, stdout, io.Discard, p, count, untilFail)
 		},
 	}
@@ -127,6 +138,9 @@ RUN/shrunk.txt. If no smaller schedule is accepted, this file does not change.`,
 			}
 			ctx, stop := interruptible()
 			defer stop()
+			if f.settings.Virtual() { // each try would be the same
+				tries = 1
+			}
 			return shrink(ctx, stdout, f, schedule.Shrinker{Tries: tries, Rate: rate, Runs: runs}, out)
 		},
 	}

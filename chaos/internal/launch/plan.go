@@ -123,7 +123,7 @@ func (p *Plan) resolveBackend() (err error) {
 	if p.backend, err = findBackend(p.Backend); err != nil {
 		return err
 	}
-	if !p.Adopted() {
+	if !p.Adopted() && !(p.Virtual() && p.adapter.folder != nil) {
 		if err := Within("nodes", p.Nodes, NodesMin, NodesMax); err != nil {
 			return err
 		}

@@ -93,9 +93,15 @@ func (virtualBackend) resolve(p *Plan) (_ harness.Able, err error) {
 		if p.lab.Machines, err = p.machines(); err != nil {
 			return nil, usage("--system %s --backend virtual: %w", p.System, err)
 		}
-		p.Nodes = len(p.lab.Machines)
 	}
 	return virtual.Programs{OldBinary: p.oldBuild(), Lab: p.lab}, nil
+}
+
+func (b virtualBackend) describe(p *Plan) string {
+	if p.adapter.folder != nil {
+		return composeBackend{}.describe(p)
+	}
+	return b.ownNodes.describe(p)
 }
 
 func (b virtualBackend) fits(p *Plan) error {

@@ -101,8 +101,9 @@ func (b Programs) Start(ctx context.Context, system harness.System, nodes int, r
 	c.launch, c.options.Lab.Spawn = c.startNode, c.startClient
 	for _, m := range c.options.Lab.Machines {
 		c.addAt(m.Name, m.Port)
+		nodes = 0
 	}
-	for range nodes - len(c.options.Lab.Machines) {
+	for range nodes {
 		c.add()
 	}
 	if err := c.startAll(ctx); err != nil {

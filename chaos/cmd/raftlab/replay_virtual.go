@@ -1,0 +1,41 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"path/filepath"
+
+	"raftlab/chaos"
+	"raftlab/harness"
+)
+
+// plannedFile contains the schedule with which a run began. In virtual time it repeats the run, while executed.txt, which names the targets,
+// gives another.
+const plannedFile = "planned.txt"
+
+// replayExactly repeats a run in virtual time once, and says whether it was the same.
+func replayExactly(ctx context.Context, stdout io.Writer, f former, out string) error {
+	if err := harness.ReplaceFile(f.dir, plannedFile, []byte(f.schedule.String())); err != nil {
+		return err
+	}
+	p, err := f.plan(filepath.Join(f.dir, plannedFile), f.settings.Nodes, f.settings.Clients, out)
+	if err != nil {
+		return err
+	}
+	result, err := execute(ctx, io.Discard, p)
+	if result.Dir == "" {
+		return err
+	}
+	fmt.Fprintf(stdout, "%s  %s   %s\n", result.Verdict, result.Reason, result.Dir)
+	switch before := f.judged; {
+	case result.Interrupted || result.Verdict == chaos.Environment:
+	case result.Fingerprint == before.Fingerprint && result.Digest == before.Digest:
+		fmt.Fprintf(stdout, "the same run: the same history, and the same fingerprint %s\n", result.Fingerprint)
+	case result.Tested["sha256"] != before.Tested["sha256"] || result.Tested["sha256_client"] != before.Tested["sha256_client"]:
+		fmt.Fprintln(stdout, "another run, because the program has changed")
+	default:
+		fmt.Fprintln(stdout, "another run, although the program is the same; raftlab run names the first difference of a seed that fails")
+	}
+	return exit{code: result.ExitCode}
+}

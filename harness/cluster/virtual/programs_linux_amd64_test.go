@@ -1,0 +1,204 @@
+package virtual_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"raftlab/chaos"
+	"raftlab/chaos/chaostest"
+	"raftlab/harness"
+	"raftlab/harness/cluster/virtual"
+	"raftlab/harness/systems/httpkv"
+	"raftlab/harness/systems/kvd"
+	"raftlab/harness/testenv"
+	"raftlab/internal/bubble"
+	"raftlab/internal/overlay"
+)
+
+func built(t *testing.T, pkg string, flags ...string) string {
+	t.Helper()
+	testenv.Long(t) // the first build compiles the standard library
+	binary := filepath.Join(t.TempDir(), "program")
+	if err := virtual.Build(t.Context(), binary, pkg, flags...); err != nil {
+		t.Fatal(err)
+	}
+	return binary
+}
+
+// guest is the system of testdata/guest, which is always ready.
+type guest struct{ httpkv.System }
+
+func (*guest) Ready(context.Context, string) error { return nil }
+
+// guests runs testdata/guest on two nodes for a minute, calls do, and returns the log of n1 after another minute.
+func guests(t *testing.T, b virtual.Programs, do func(context.Context, harness.Cluster) error, args ...string) (log string, limits []string) {
+	t.Helper()
+	dir, err := harness.CreateRunDir(t.TempDir(), "guest", 1, time.Now())
+	if err != nil {
+		t.Fatal(err)
+	}
+	var text strings.Builder
+	bubble.Run(t.Context(), func(ctx context.Context) {
+		var c harness.Cluster
+		if c, err = b.Start(ctx, &guest{httpkv.System{Args: slices.Insert(args, 1, "{data}")}}, 2, dir); err != nil {
+			return
+		}
+		if time.Sleep(time.Minute); do != nil {
+			err = do(ctx, c)
+			time.Sleep(time.Minute)
+		}
+		limits = c.(harness.Lenient).Limits()
+		err = errors.Join(err, c.(harness.Exact).Broken(), c.Log(ctx, "n1", &text), c.Close(ctx))
+	})
+	if err != nil {
+		t.Fatalf("seed %d: %v\n%s", b.Seed, err, &text)
+	}
+	return text.String(), limits
+}
+
+func TestAProgramSeesWhatItSeesOnLinux(t *testing.T) {
+	binary, ordinary := built(t, "./testdata/guest"), filepath.Join(t.TempDir(), "guest")
+	if text, err := testenv.Build(ordinary, "./testdata/guest").CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, text)
+	}
+	onLinux := exec.CommandContext(t.Context(), ordinary, "linux", t.TempDir())
+	onLinux.Env = []string{"HOSTNAME=real"}
+	want, err := onLinux.CombinedOutput()
+	if err != nil {
+		t.Fatalf("%v: %s", err, want)
+	}
+	got, limits := guests(t, virtual.Programs{Binary: binary}, nil, "linux")
+	if diff := cmp.Diff(string(want), got); diff != "" || len(limits) > 0 {
+		t.Errorf("-Linux +virtual time:\n%s\nlimits: %q", diff, limits)
+	}
+}
+
+func TestAProgramRefusesToStartWithoutTheLab(t *testing.T) {
+	text, err := exec.CommandContext(t.Context(), built(t, "./testdata/guest"), "linux", t.TempDir()).CombinedOutput()
+	if err == nil || !strings.Contains(string(text), "does not run without the lab") {
+		t.Errorf("got %v: %s", err, text)
+	}
+}
+
+func TestAnOrdinaryBuildIsRefused(t *testing.T) {
+	_, err := virtual.Programs{Binary: "doc.go"}.Start(t.Context(), &guest{}, 1, nil)
+	if !errors.Is(err, harness.ErrOption) || !strings.Contains(err.Error(), "not built for virtual time") {
+		t.Errorf("got %v", err)
+	}
+}
+
+func TestWhatWouldLeaveTheSimulationFailsAndIsNamed(t *testing.T) {
+	binary, outside := built(t, "./testdata/guest"), filepath.Join(t.TempDir(), "outside")
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	log, limits := guests(t, virtual.Programs{Binary: binary}, nil, "bypass", l.Addr().String(), outside)
+	for _, want := range []string{"real port: , connection refused", "socket: , operation not permitted", "child: , function not implemented", "real file: , no such file"} {
+		if !strings.Contains(log, want) {
+			t.Errorf("the log lacks %q:\n%s", want, log)
+		}
+	}
+	if text := strings.Join(limits, "\n"); !strings.Contains(text, "a raw socket") || !strings.Contains(text, "a child process") {
+		t.Errorf("the limits are %q", limits)
+	}
+}
+
+func restart(ctx context.Context, c harness.Cluster) error {
+	return errors.Join(c.(harness.Killer).Kill(ctx, "n1", syscall.SIGKILL), c.Start(ctx, "n1"))
+}
+
+func cutPower(ctx context.Context, c harness.Cluster) error {
+	return errors.Join(c.(harness.Disker).CutPower(ctx, []string{"n1"}, harness.PowerCut{}), c.Start(ctx, "n1"))
+}
+
+func TestAKillKeepsAllFilesAndAPowerCutOnlyWhatWasSynced(t *testing.T) {
+	b := virtual.Programs{Binary: built(t, "./testdata/guest")}
+	for _, c := range []struct {
+		what  string
+		fault func(context.Context, harness.Cluster) error
+		want  string
+	}{
+		{"names", restart, "names: [entry kept unsynced], <nil>\nsize: 2147483648,"},
+		{"names", cutPower, "names: [kept], <nil>\nsize: 1073741824,"},
+		{"mapped", restart, "mapped: 1 2,"},
+		{"mapped", cutPower, "mapped: 1 0,"},
+	} {
+		if log, _ := guests(t, b, c.fault, c.what); !strings.Contains(log, c.want) {
+			t.Errorf("want %q, got:\n%s", c.want, log)
+		}
+	}
+}
+
+func TestTheSeedDecidesWhetherGoroutinesSwitchAtLocks(t *testing.T) {
+	binary, seen := built(t, "./testdata/guest"), map[string]bool{}
+	for seed := range uint64(12) {
+		log, _ := guests(t, virtual.Programs{Binary: binary, Seed: seed}, nil, "race")
+		seen[log] = true
+	}
+	if len(seen) != 2 {
+		t.Errorf("seeds 0 to 11 gave %v, and not both results", seen)
+	}
+}
+
+func TestAPartitionDropsDatagramsAndAPauseStopsTimers(t *testing.T) {
+	b := virtual.Programs{Binary: built(t, "./testdata/guest")}
+	for name, fault := range map[string]func(context.Context, harness.Cluster) error{
+		"partition": func(ctx context.Context, c harness.Cluster) error {
+			_, err := c.(harness.Networker).Cut(ctx, []harness.Link{{From: "n2", To: "n1"}})
+			return err
+		},
+		"pause": func(ctx context.Context, c harness.Cluster) error { return c.(harness.Pauser).Pause(ctx, "n2") },
+	} {
+		log, _ := guests(t, b, fault, "gossip")
+		if own, other := strings.Count(log, "got n1"), strings.Count(log, "got n2"); own != 119 || other != 59 {
+			t.Errorf("with a %s of n2 in the second minute, n1 got %d datagrams from itself and %d from n2", name, own, other)
+		}
+	}
+}
+
+func TestTheFirstDifferenceOfTwoRunsIsNamed(t *testing.T) {
+	binary := built(t, "./testdata/guest")
+	var runs [2]overlay.Setup
+	for i := range runs {
+		guests(t, virtual.Programs{Binary: binary, Lab: &runs[i]}, nil, "real-time")
+	}
+	if got := runs[0].Trace.Difference(runs[1].Trace); !strings.Contains(got, "sent or stored other bytes") {
+		t.Errorf("got %q", got)
+	}
+}
+
+func kvdTest(t *testing.T, b virtual.Programs, schedule string, args ...string) chaos.Test {
+	system := kvd.New("", "")
+	system.Args = append(system.Args, args...)
+	return chaos.Test{System: system, Nodes: 2, Backend: b, Clients: 4, Rate: 40, Schedule: chaostest.Schedule(t, "seed 7\n"+schedule), Out: t.TempDir()}
+}
+
+func TestAProgramKeepsItsPromiseUnderEachFaultAndRepeats(t *testing.T) {
+	b := virtual.Programs{Binary: built(t, "../../testdata/kvd"), OldBinary: built(t, "../../testdata/kvd", "-tags", "old")}
+	faults := []string{"crash n1", "crash n1 signal=TERM", "pause n1", "partition n2", "power-cut n1 keep=some", "disk-full n1", "disk-error n1", "disk-hang n1", "upgrade n2"}
+	var schedule string
+	for i, fault := range faults {
+		schedule += fmt.Sprintf("at %ds %s for 1s\n", 1+3*i, fault)
+	}
+	test := func() chaos.Result { return chaostest.Virtual(t, kvdTest(t, b, schedule+"end 28s")) }
+	if first, second := test(), test(); first.Fingerprint == "" || first.Fingerprint != second.Fingerprint || first.Digest != second.Digest {
+		t.Errorf("two runs with seed 7 have the fingerprints %q and %q, and the histories %s and %s", first.Fingerprint, second.Fingerprint, first.Digest, second.Digest)
+	}
+}
+
+func TestAPowerCutShowsThatAProgramDoesNotSync(t *testing.T) {
+	chaostest.MustFail(t, kvdTest(t, virtual.Programs{Binary: built(t, "../../testdata/kvd")}, "at 1s power-cut n1 for 500ms\nend 3s", "--lazy"))
+}

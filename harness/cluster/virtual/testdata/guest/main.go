@@ -1,0 +1,237 @@
+// Command guest does what its first argument names, prints the results, and then prints "done" and waits. Its second argument is an empty
+// directory. With "linux", it also runs as an ordinary program.
+package main
+
+import (
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rand"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"path/filepath"
+	"sync"
+	"syscall"
+	"time"
+)
+
+func main() {
+	must(0, os.Chdir(os.Args[2]))
+	map[string]func(){
+		"linux": func() { files(); streams(); datagrams(); secure() }, "bypass": bypass, "names": names, "mapped": mapped, "race": race,
+		"real-time": realTime, "gossip": gossip,
+	}[os.Args[1]]()
+	fmt.Println("done")
+	if os.Getenv("HOSTNAME") != "real" {
+		select {}
+	}
+}
+
+func must[T any](v T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return v
+}
+
+// say prints an error without the addresses and paths in it.
+func say(what string, v any, err error) {
+	for errors.Unwrap(err) != nil {
+		err = errors.Unwrap(err)
+	}
+	fmt.Printf("%s: %v, %v\n", what, v, err)
+}
+
+func show(name string) {
+	text, err := os.ReadFile(name)
+	say(name, fmt.Sprintf("%q", text), err)
+}
+
+func files() {
+	must(0, os.MkdirAll("a/b", 0o700))
+	f := must(os.OpenFile("a/b/f", os.O_CREATE|os.O_RDWR|os.O_APPEND, 0o600))
+	must(f.WriteString("one"))
+	say("rename an open directory", "", os.Rename("a", "c"))
+	must(f.WriteString("two"))
+	say("sync", "", f.Sync())
+	say("link", "", os.Link("c/b/f", "g"))
+	say("same file", os.SameFile(must(os.Stat("g")), must(f.Stat())), nil)
+	say("truncate", "", os.Truncate("g", 8))
+	show("c/b/../b/f")
+	say("remove a full directory", "", os.Remove("c"))
+	_, err := os.OpenFile("g", os.O_CREATE|os.O_EXCL, 0o600)
+	say("create again", "", err)
+	_, err = must(os.Open("g")).WriteString("x")
+	say("write without the right", "", err)
+	say("allocate", "", syscall.Fallocate(int(f.Fd()), 0, 0, 1<<20))
+	say("size", must(f.Stat()).Size(), nil)
+	n, err := io.Copy(must(os.Create("copy")), must(os.Open("g")))
+	say("copy", n, err)
+	say("lock", "", syscall.Flock(int(f.Fd()), syscall.LOCK_EX))
+	say("lock again", "", syscall.Flock(int(must(os.Open("g")).Fd()), syscall.LOCK_EX|syscall.LOCK_NB))
+	say("remove all", "", os.RemoveAll("c"))
+	say("list", must(filepath.Glob("*")), nil)
+}
+
+func pair() (client, server *net.TCPConn) {
+	l := must(net.Listen("tcp", "127.0.0.1:0"))
+	defer l.Close()
+	c := must(net.Dial("tcp", l.Addr().String()))
+	return c.(*net.TCPConn), must(l.Accept()).(*net.TCPConn)
+}
+
+func streams() {
+	b := make([]byte, 8)
+	l := must(net.Listen("tcp", "127.0.0.1:0")).(*net.TCPListener)
+	_, err := net.Listen("tcp", l.Addr().String())
+	say("listen twice", "", err)
+	l.SetDeadline(time.Now().Add(time.Millisecond))
+	_, err = l.Accept()
+	say("accept", "", err)
+	l.Close()
+	_, err = net.Dial("tcp", l.Addr().String())
+	say("dial without a listener", "", err)
+
+	c, s := pair()
+	go func() { must(c.Write(make([]byte, 20<<20))); c.CloseWrite() }()
+	all, err := io.Copy(io.Discard, s)
+	say("more than a window", all, err)
+	must(s.Write([]byte("back")))
+	n, err := c.Read(b)
+	say("read after a half close", n, err)
+	time.AfterFunc(time.Millisecond, func() { c.Close() })
+	_, err = c.Read(b)
+	say("read during a close", "", err)
+
+	c, s = pair()
+	must(c.Write([]byte("ab")))
+	must(s.Read(b[:1]))
+	s.Close()
+	_, err = c.Read(b)
+	say("read after a close with unread data", "", err)
+	_, err = c.Write(b)
+	say("write after that", "", err)
+
+	c, s = pair()
+	c.SetWriteDeadline(time.Now().Add(50 * time.Millisecond))
+	_, err = c.Write(make([]byte, 64<<20))
+	say("write without a reader", "", err)
+	c.SetLinger(0)
+	c.Close()
+	_, err = io.Copy(io.Discard, s)
+	say("read after an abort", "", err)
+}
+
+func datagrams() {
+	server := must(net.ListenPacket("udp", "127.0.0.1:0"))
+	client, b := must(net.Dial("udp", server.LocalAddr().String())), make([]byte, 4)
+	must(client.Write([]byte("too long")))
+	n, from, err := server.ReadFrom(b)
+	say("datagram", fmt.Sprint(n, from.String() == client.LocalAddr().String()), err)
+	must(server.WriteTo([]byte("ok"), from))
+	n, err = client.Read(b)
+	say("answer", n, err)
+	_, err = client.Write(make([]byte, 70000))
+	say("large datagram", "", err)
+}
+
+func secure() {
+	key := must(ecdsa.GenerateKey(elliptic.P256(), rand.Reader))
+	template := &x509.Certificate{DNSNames: []string{"db"}, NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour)}
+	der, roots := must(x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)), x509.NewCertPool()
+	roots.AddCert(must(x509.ParseCertificate(der)))
+	c, s := pair()
+	go func() {
+		server := tls.Server(s, &tls.Config{Certificates: []tls.Certificate{{Certificate: [][]byte{der}, PrivateKey: key}}})
+		must(server.Write([]byte("secret")))
+		server.Close()
+	}()
+	text, err := io.ReadAll(tls.Client(c, &tls.Config{RootCAs: roots, ServerName: "db"}))
+	say("TLS", string(text), err)
+}
+
+// bypass tries what could leave the simulation. Its third argument is the address of a real listener of the test.
+func bypass() {
+	_, err := net.Dial("tcp", os.Args[3])
+	say("real port", "", err)
+	_, err = syscall.Socket(syscall.AF_INET, syscall.SOCK_STREAM, 0)
+	say("socket", "", err)
+	_, err = syscall.ForkExec("/bin/true", nil, nil)
+	say("child", "", err)
+	say("real file", "", os.WriteFile("../../../.."+os.Args[4], nil, 0o600))
+}
+
+// names makes some changes durable at the first start, and shows what is there at the second.
+func names() {
+	if _, err := os.Stat("kept"); err == nil {
+		say("names", must(filepath.Glob("*")), nil)
+		say("size", must(os.Stat("kept/file")).Size(), nil)
+		return
+	}
+	must(0, os.Mkdir("new", 0o700))
+	f := must(os.Create("new/file"))
+	must(0, errors.Join(f.Truncate(1<<30), f.Sync(), must(os.Open("new")).Sync(), os.Rename("new", "kept"), must(os.Open(".")).Sync()))
+	must(0, errors.Join(os.Mkdir("unsynced", 0o700), must(os.Create("entry")).Sync(), f.Truncate(1<<31)))
+}
+
+// mapped writes through memory at the first start, once with an msync and once without.
+func mapped() {
+	if text, err := os.ReadFile("file"); err == nil {
+		say("mapped", fmt.Sprint(text[0], text[4096]), nil)
+		return
+	}
+	f := must(os.Create("file"))
+	must(0, errors.Join(f.Truncate(8192), must(os.Open(".")).Sync()))
+	memory := must(syscall.Mmap(int(f.Fd()), 0, 8192, syscall.PROT_READ|syscall.PROT_WRITE, syscall.MAP_SHARED))
+	memory[0] = 1
+	must(0, f.Sync())
+	memory[4096] = 2
+}
+
+// race loses an update if another goroutine runs between two locks. No goroutine ever waits.
+func race() {
+	var mu sync.Mutex
+	var all sync.WaitGroup
+	sum := 0
+	for range 2 {
+		all.Go(func() {
+			for range 1000 {
+				mu.Lock()
+				seen := sum
+				mu.Unlock()
+				mu.Lock()
+				sum = seen + 1
+				mu.Unlock()
+			}
+		})
+	}
+	all.Wait()
+	say("lost an update", sum != 2000, nil)
+}
+
+// realTime stores something that the seed does not determine.
+func realTime() {
+	var now syscall.Timeval
+	syscall.Gettimeofday(&now) // asks the vDSO, and makes no system call
+	must(0, os.WriteFile("real", fmt.Append(nil, now), 0o600))
+}
+
+// gossip sends a datagram to n1 each second, and n1 prints those that it gets.
+func gossip() {
+	c := must(net.ListenPacket("udp", ":9"))
+	go func() {
+		for b := make([]byte, 64); ; {
+			n, _, _ := c.ReadFrom(b)
+			fmt.Printf("got %s\n", b[:n])
+		}
+	}()
+	go func() {
+		for range time.Tick(time.Second) {
+			c.WriteTo([]byte(must(os.Hostname())), must(net.ResolveUDPAddr("udp", "n1:9")))
+		}
+	}()
+}
