@@ -40,6 +40,7 @@ func built(t *testing.T, pkg string, flags ...string) string {
 type guest struct{ httpkv.System }
 
 func (*guest) Ready(context.Context, string) error { return nil }
+func (*guest) Validate() error                     { return nil }
 
 // guests runs testdata/guest on two nodes for a minute, calls do, and returns the log of n1 after another minute.
 func guests(t *testing.T, b virtual.Programs, do func(context.Context, harness.Cluster) error, args ...string) (log string, limits []string) {
@@ -188,7 +189,7 @@ func kvdTest(t *testing.T, b virtual.Programs, schedule string, args ...string) 
 
 func TestAProgramKeepsItsPromiseUnderEachFaultAndRepeats(t *testing.T) {
 	b := virtual.Programs{Binary: built(t, "../../testdata/kvd"), OldBinary: built(t, "../../testdata/kvd", "-tags", "old")}
-	faults := []string{"crash n1", "crash n1 signal=TERM", "pause n1", "partition n2", "power-cut n1 keep=some", "disk-full n1", "disk-error n1", "disk-hang n1", "upgrade n2"}
+	faults := []string{"crash n1", "crash n1 signal=TERM", "pause n1", "partition n2", "power-cut n1", "disk-full n1", "disk-error n1", "disk-hang n1", "upgrade n2"}
 	var schedule string
 	for i, fault := range faults {
 		schedule += fmt.Sprintf("at %ds %s for 1s\n", 1+3*i, fault)
