@@ -34,7 +34,8 @@ const gatherFor = 300 * time.Millisecond
 func (p *powerCut) Apply(ctx context.Context, i *Injection) (err error) {
 	cut := harness.PowerCut{Keep: i.Fault.Word("keep"), WriteBack: i.Fault.Word("older") == "kept", Seed: i.Random.Uint64()}
 	names := i.Fault.Word("names")
-	cut.Journal = names == "journal" || names == "auto" && i.Cluster.Backend() == "compose"
+	c, virtual := i.Cluster.(interface{ FromCompose() bool })
+	cut.Journal = names == "journal" || names == "auto" && (i.Cluster.Backend() == "compose" || virtual && c.FromCompose())
 	if i.Fault.atCall() {
 		err = p.stop.apply(ctx, i, cut)
 		p.before = p.stop.before

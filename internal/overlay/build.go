@@ -6,11 +6,13 @@
 package overlay
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"go/build"
 	"go/version"
 	"maps"
 	"os"
@@ -42,20 +44,45 @@ type Program struct {
 	Package string            // a main package, as the go command names it; @version selects a release
 	Flags   []string          // of go build
 	Replace map[string]string // further files to replace, as in the file of go build -overlay
+	Cover   bool              // count which blocks of the program's own module run: see Process.Reached
+
+	name string // of the package in errors, if it is not Package
 }
 
 func (p Program) failed(err error) error {
-	return fmt.Errorf("cannot build %s for virtual time, where cgo is off: %w", p.Package, err)
+	return fmt.Errorf("cannot build %s for virtual time, where cgo is off: %w", cmp.Or(p.name, p.Package), err)
 }
 
-// Toolchain is the Go that builds the programs of a directory, with its overlay.
-type Toolchain struct {
+// Build writes the program to the file `to`.
+func Build(ctx context.Context, p Program, to string) error {
+	if p.Cover && len(p.Replace) > 0 {
+		return errors.New("go build -cover ignores replaced files, so it would build the program without their changes")
+	}
+	if build.IsLocalImport(p.Package) || filepath.IsAbs(p.Package) { // the directory may belong to another module, with another Go
+		dir := p.Package
+		if !filepath.IsAbs(dir) {
+			dir = filepath.Join(p.Dir, dir)
+		}
+		if info, err := os.Stat(dir); err != nil || !info.IsDir() {
+			return fmt.Errorf("cannot build %s for virtual time: %s is not a directory", p.Package, dir)
+		}
+		p.Dir, p.Package, p.name = dir, ".", p.Package
+	}
+	t, err := open(ctx, p.Dir)
+	if err != nil {
+		return err
+	}
+	return t.build(ctx, p, to)
+}
+
+// toolchain is the Go that builds the programs of a directory, with its overlay.
+type toolchain struct {
 	root, modules string // GOROOT and GOMODCACHE
 	dir           string // contains the files of the overlay, and the latest build of each program
 }
 
-// Open finds the Go that the go command selects in dir, and writes its overlay to the user's cache, unless it is there.
-func Open(ctx context.Context, dir string) (*Toolchain, error) {
+// open finds the Go that the go command selects in dir, and writes its overlay to the user's cache, unless it is there.
+func open(ctx context.Context, dir string) (*toolchain, error) {
 	if err := Supported(); err != nil {
 		return nil, err
 	}
@@ -73,7 +100,7 @@ func Open(ctx context.Context, dir string) (*Toolchain, error) {
 	if err != nil {
 		return nil, err
 	}
-	t := &Toolchain{root: values[1], modules: values[2]}
+	t := &toolchain{root: values[1], modules: values[2]}
 	sum := sha256.New()
 	fmt.Fprintln(sum, values[0], t.root, patches)
 	if err := eachAdded(func(name string, text []byte) { fmt.Fprintf(sum, "%s %q\n", name, text) }); err != nil {
@@ -95,12 +122,11 @@ func checkRelease(name string) error {
 }
 
 // write stores the files of the overlay below src, with a suffix that keeps tools from taking them for a package.
-func (t *Toolchain) write() error {
+func (t *toolchain) write() error {
 	files, err := generate(filepath.Join(t.root, "src"), patches)
 	if err != nil {
 		return fmt.Errorf("virtual time does not support the Go in %s: %w", t.root, err)
 	}
-	files["import"] = fmt.Appendf(nil, "package main\n\nimport _ %q\n", guestPackage)
 	for name, text := range files {
 		path := t.file(name)
 		if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o755), os.WriteFile(path, text, 0o644)); err != nil {
@@ -115,15 +141,15 @@ func (t *Toolchain) write() error {
 	return os.Symlink(t.root, t.goroot())
 }
 
-func (t *Toolchain) file(name string) string { return filepath.Join(t.dir, "src", name+".txt") }
+func (t *toolchain) file(name string) string { return filepath.Join(t.dir, "src", name+".txt") }
 
-func (t *Toolchain) inModuleCache(path string) bool {
+func (t *toolchain) inModuleCache(path string) bool {
 	return strings.HasPrefix(path, t.modules+string(filepath.Separator))
 }
 
 // goroot returns the GOROOT for builds. The go command refuses to replace files in the module cache, where it also stores the toolchains
 // that it downloads. It compares only the paths (cmd/go/internal/modload), so such a toolchain is used through a link.
-func (t *Toolchain) goroot() string {
+func (t *toolchain) goroot() string {
 	if t.inModuleCache(t.root) {
 		return filepath.Join(t.dir, "goroot")
 	}
@@ -131,7 +157,7 @@ func (t *Toolchain) goroot() string {
 }
 
 // once calls do, unless a call with this name has succeeded for this overlay before, in any process.
-func (t *Toolchain) once(ctx context.Context, name string, do func() error) error {
+func (t *toolchain) once(ctx context.Context, name string, do func() error) error {
 	done := filepath.Join(t.dir, name+".done")
 	return locked(ctx, done, func() error {
 		if _, err := os.Stat(done); err == nil {
@@ -168,29 +194,32 @@ func locked(ctx context.Context, path string, do func() error) error {
 	}
 }
 
-// Build writes the program to the file `to`. The latest build of each program stays in the cache, so that an unchanged one is not linked again.
-func (t *Toolchain) Build(ctx context.Context, p Program, to string) (err error) {
+// build keeps the latest build of each program in the cache, so that an unchanged one is not linked again.
+func (t *toolchain) build(ctx context.Context, p Program, to string) (err error) {
 	if strings.Contains(p.Package, "@") {
 		if p, err = t.released(ctx, p); err != nil {
 			return p.failed(err)
 		}
 	}
-	text, err := output(t.command(ctx, p.Dir, slices.Concat([]string{"list", "-f", "{{.Name}} {{.Dir}}", "-find"}, p.Flags, []string{"--", p.Package})))
+	text, err := output(t.command(ctx, p.Dir, slices.Concat([]string{"list", "-f", "{{.Name}} {{with .Module}}{{.Path}}{{end}} {{.Dir}}", "-find"}, p.Flags, []string{"--", p.Package})))
 	if err != nil {
 		return p.failed(err)
 	}
-	dir, isMain := strings.CutPrefix(text, "main ")
+	text, isMain := strings.CutPrefix(text, "main ")
+	module, dir, _ := strings.Cut(text, " ")
 	if !isMain || strings.Contains(dir, "\n") {
-		return fmt.Errorf("%s is not one main package", p.Package)
+		return fmt.Errorf("%s is not one main package", cmp.Or(p.name, p.Package))
 	}
 	if t.inModuleCache(dir) {
 		return fmt.Errorf("%s belongs to another module, so name its release, such as %s@v1.2.3", p.Package, p.Package)
 	}
-	replace, err := t.replacements(dir)
+	replace, err := t.replacements(dir, p.Cover)
 	if err != nil {
 		return err
 	}
-	maps.Copy(replace, p.Replace)
+	if maps.Copy(replace, p.Replace); p.Cover {
+		p.Flags = append([]string{"-cover", "-coverpkg", module + "/..."}, p.Flags...)
+	}
 	list, _ := json.Marshal(map[string]any{"Replace": replace}) // strings always have an encoding
 	key := sha256.Sum256(fmt.Append(nil, dir, p.Flags, slices.Sorted(maps.Keys(p.Replace))))
 	cached := filepath.Join(t.dir, "programs", fmt.Sprintf("%.8x", key))
@@ -198,8 +227,8 @@ func (t *Toolchain) Build(ctx context.Context, p Program, to string) (err error)
 		if err := os.WriteFile(cached+".json", list, 0o644); err != nil {
 			return err
 		}
-		build := []string{"build", "-trimpath", "-buildvcs=false", "-ldflags=-s", "-overlay", cached + ".json", "-o", cached}
-		if _, err := output(t.command(ctx, p.Dir, slices.Concat(build, p.Flags, []string{"--", p.Package}))); err != nil {
+		args := []string{"build", "-trimpath", "-buildvcs=false", "-ldflags=-s", "-overlay", cached + ".json", "-o", cached}
+		if _, err := output(t.command(ctx, p.Dir, slices.Concat(args, p.Flags, []string{"--", p.Package}))); err != nil {
 			return p.failed(err)
 		}
 		_ = os.Remove(to)               // it may be a link to an earlier build
@@ -216,10 +245,13 @@ func (t *Toolchain) Build(ctx context.Context, p Program, to string) (err error)
 
 // replacements returns the overlay for the main package in dir. That package imports the guest, so a change of the guest compiles
 // nothing else again.
-func (t *Toolchain) replacements(dir string) (map[string]string, error) {
+func (t *toolchain) replacements(dir string, cover bool) (map[string]string, error) {
 	names, err := os.ReadFile(t.file("names"))
 	src := filepath.Join(t.goroot(), "src")
-	replace := map[string]string{filepath.Join(dir, "raftlab_guest.go"): t.file("import")}
+	replace := map[string]string{filepath.Join(dir, "raftlab_guest.go"): t.file("import-in-main")}
+	if cover { // the tool cover cannot read an added file of the main package, which imports runtime/coverage in such a build
+		replace = map[string]string{filepath.Join(src, "runtime", "coverage", "raftlab_guest.go"): t.file("import-in-coverage")}
+	}
 	for name := range strings.FieldsSeq(string(names)) {
 		replace[filepath.Join(src, name)] = t.file(name)
 	}
@@ -227,7 +259,7 @@ func (t *Toolchain) replacements(dir string) (map[string]string, error) {
 }
 
 // command returns a go command. C code would have its own clock, files and sockets, so cgo is off.
-func (t *Toolchain) command(ctx context.Context, dir string, args []string) *exec.Cmd {
+func (t *toolchain) command(ctx context.Context, dir string, args []string) *exec.Cmd {
 	c := exec.CommandContext(ctx, filepath.Join(t.goroot(), "bin", "go"), args...)
 	c.Dir = dir
 	c.Env = append(c.Environ(), "GOROOT="+t.goroot(), "GOTOOLCHAIN=local", "CGO_ENABLED=0", "GOOS=linux", "GOARCH=amd64")

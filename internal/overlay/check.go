@@ -17,14 +17,14 @@ import (
 var checkSource []byte
 
 // check tests the overlay with this Go, because a patch can fit a new release and still miss a new source of randomness.
-func (t *Toolchain) check(ctx context.Context) error {
+func (t *toolchain) check(ctx context.Context) error {
 	dir := filepath.Join(t.dir, "check")
 	if err := errors.Join(os.MkdirAll(dir, 0o755), os.WriteFile(filepath.Join(dir, "main.go"), checkSource, 0o644),
 		os.WriteFile(filepath.Join(dir, "go.mod"), []byte("module check\n\ngo 1.26\n"), 0o644)); err != nil {
 		return err
 	}
 	program := filepath.Join(dir, "program")
-	if err := t.Build(ctx, Program{Dir: dir, Package: "."}, program); err != nil {
+	if err := t.build(ctx, Program{Dir: dir, Package: "."}, program); err != nil {
 		return err
 	}
 	first, errFirst := alone(program, 1, "GOGC=off")

@@ -13,7 +13,7 @@ import (
 // released returns the program for a package with a version, such as go.etcd.io/etcd/server/v3@v3.7.3. It makes a module that requires the
 // release. The overlay must add a file to the main package, which the go command refuses in the module cache, so the module replaces the release
 // by a link to it.
-func (t *Toolchain) released(ctx context.Context, p Program) (Program, error) {
+func (t *toolchain) released(ctx context.Context, p Program) (Program, error) {
 	wanted := p.Package
 	pkg, version, _ := strings.Cut(wanted, "@")
 	if !strings.HasPrefix(version, "v") || strings.Count(version, ".") < 2 {

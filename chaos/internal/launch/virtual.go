@@ -32,11 +32,12 @@ func (virtualBackend) register(f *Flags, s *pflag.FlagSet) {
 	s.StringVar(&f.Go, "go", "", "main `package` of a node, for --backend virtual: ./cmd/mydb, or a release such as example.com/mydb@v1.2.3")
 	s.StringVar(&f.OldGo, "go-old", "", "main `package` of an older build: the nodes start with it, and the fault upgrade replaces it")
 	s.StringVar(&f.GoClient, "go-client", "", "main `package` of the client program, which then runs in virtual time too")
+	s.BoolVar(&f.Cover, "cover", false, "write the blocks of code that the nodes have reached to coverage.txt, which guides raftlab hunt")
 	s.DurationVar(&f.StopAt, "stop-at", 0, "end the run at this virtual time after the start of the cluster, and write the stacks of all nodes to their logs")
 }
 
 func (virtualBackend) accepts() []flagRule {
-	return []flagRule{{flag: "go", selects: true}, {flag: "go-old"}, {flag: "go-client"}, {flag: "stop-at"}, {flag: "mutant"}, {flag: "port"}}
+	return []flagRule{{flag: "go", selects: true}, {flag: "go-old"}, {flag: "go-client"}, {flag: "cover"}, {flag: "stop-at"}, {flag: "mutant"}, {flag: "port"}}
 }
 
 // Virtual reports whether the run is in virtual time, where a seed repeats it exactly.
@@ -48,7 +49,7 @@ func (f Flags) forBackend(values map[string]string) {
 		delete(values, "compose")
 		return
 	}
-	for _, name := range []string{"go", "go-old", "go-client"} {
+	for _, name := range []string{"go", "go-old", "go-client", "cover"} {
 		delete(values, name)
 	}
 }
@@ -83,6 +84,8 @@ func (virtualBackend) resolve(p *Plan) (_ harness.Able, err error) {
 		return nil, usage("--stop-at %v must not be negative", p.StopAt)
 	case p.planted != nil && p.Go != "":
 		return nil, usage("give only one of --mutant and --go, because raftlab compiles the mutant from source")
+	case p.planted != nil && p.Cover:
+		return nil, usage("--cover is not possible with --mutant, because go build -cover would leave out the planted bug")
 	case p.Go == "" && p.adapter.pkg == "":
 		return nil, usage("--backend virtual builds the nodes from Go source: name their main package with --go, or in x-raftlab, such as go: ./cmd/mydb")
 	case p.Client != "" && p.GoClient == "":
@@ -125,11 +128,11 @@ func (virtualBackend) build(ctx context.Context, p *Plan, s *setup) (err error) 
 	p.lab = &overlay.Setup{Machines: p.lab.Machines, StopAt: p.StopAt} // each run has its own trace
 	b := virtual.Programs{Seed: p.Schedule.Seed, Lab: p.lab}
 	s.tested = map[string]string{"go": cmp.Or(p.Go, p.adapter.program)}
-	if b.Binary, s.tested["sha256"], err = p.buildGo(ctx, s, "new", p.Go, p.planted); err != nil {
+	if b.Binary, s.tested["sha256"], err = p.buildGo(ctx, s, "new", overlay.Program{Package: p.Go, Cover: p.Cover}, p.planted); err != nil {
 		return err
 	}
 	if p.Schedule.Upgrades() {
-		if b.OldBinary, s.tested["sha256_old"], err = p.buildGo(ctx, s, "old", p.OldGo, nil); err != nil {
+		if b.OldBinary, s.tested["sha256_old"], err = p.buildGo(ctx, s, "old", overlay.Program{Package: p.OldGo}, nil); err != nil {
 			return err
 		} else if s.tested["sha256_old"] == s.tested["sha256"] {
 			return usage("--go-old %s is the same program as %s, but an upgrade needs two different builds", p.OldGo, s.tested["go"])
@@ -138,7 +141,7 @@ func (virtualBackend) build(ctx context.Context, p *Plan, s *setup) (err error) 
 	if p.GoClient != "" {
 		client, _ := p.ClientProgram() // looks for no file in virtual time
 		p.lab.Client = overlay.Machine{Args: append([]string{"client"}, clientArguments(client.Command)...), Env: client.Env}
-		if p.lab.Client.Program, s.tested["sha256_client"], err = p.buildGo(ctx, s, "client", p.GoClient, nil); err != nil {
+		if p.lab.Client.Program, s.tested["sha256_client"], err = p.buildGo(ctx, s, "client", overlay.Program{Package: p.GoClient}, nil); err != nil {
 			return err
 		}
 	}
@@ -158,16 +161,16 @@ func clientArguments(command []string) []string {
 }
 
 // buildGo builds a package for virtual time. Without a package, it builds the program of the adapter.
-func (p *Plan) buildGo(ctx context.Context, s *setup, role, pkg string, planted *mutants.Mutant) (path, sum string, err error) {
+func (p *Plan) buildGo(ctx context.Context, s *setup, role string, program overlay.Program, planted *mutants.Mutant) (path, sum string, err error) {
 	dir := filepath.Join(s.temp.Path(), role)
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		return "", "", err
 	}
 	path = filepath.Join(dir, cmp.Or(p.adapter.program, "node"))
-	if pkg == "" && planted == nil && p.adapter.program == carried.Node && carried.Version() != "" {
+	if program.Package == "" && !program.Cover && planted == nil && p.adapter.program == carried.Node && carried.Version() != "" {
 		path, err = carried.Unpack(dir, carried.VirtualNode, runtime.GOARCH)
 	} else {
-		err = p.compileGo(ctx, pkg, planted, path)
+		err = p.compileGo(ctx, program, planted, path)
 	}
 	if err == nil {
 		sum, err = process.HashFile(path)
@@ -175,15 +178,14 @@ func (p *Plan) buildGo(ctx context.Context, s *setup, role, pkg string, planted 
 	return path, sum, err
 }
 
-func (p *Plan) compileGo(ctx context.Context, pkg string, planted *mutants.Mutant, to string) error {
-	program := overlay.Program{Package: pkg}
+func (p *Plan) compileGo(ctx context.Context, program overlay.Program, planted *mutants.Mutant, to string) error {
 	if f := p.adapter.folder; f != nil {
 		program.Dir = f.Dir
 	}
 	if p.adapter.program == carried.Node {
 		program.Flags = []string{"-tags", "lab"}
 	}
-	if pkg == "" {
+	if program.Package == "" {
 		root, err := mutants.ModuleRoot(".")
 		if err != nil {
 			return fmt.Errorf("cannot compile %s: %w, or give --go", p.adapter.program, err)
@@ -193,11 +195,7 @@ func (p *Plan) compileGo(ctx context.Context, pkg string, planted *mutants.Mutan
 			return err
 		}
 	}
-	t, err := overlay.Open(ctx, program.Dir)
-	if err != nil {
-		return err
-	}
-	return t.Build(ctx, program, to)
+	return overlay.Build(ctx, program, to)
 }
 
 // patched writes the files that a mutant changes to dir, and returns them by the paths of their originals.

@@ -17,15 +17,16 @@ import (
 // conductor gives the processes their turns. A turn begins only when all goroutines of the lab wait, and processes that are due at the same time
 // run in the order of their names. The order of the lab's own goroutines, which Go chooses, therefore does not reach a process.
 type conductor struct {
-	net    *network
-	setup  *overlay.Setup
-	temp   *scratch.Dir // contains the root directory of each process
-	began  time.Time
-	woken  chan struct{}
-	done   chan struct{}
-	hosts  string // the content of /etc/hosts in all processes
-	roots  int    // number of root directories so far
-	buffer []byte // for bytes that nobody needs
+	net     *network
+	setup   *overlay.Setup
+	temp    *scratch.Dir // contains the root directory of each process
+	began   time.Time
+	woken   chan struct{}
+	done    chan struct{}
+	hosts   string                 // the content of /etc/hosts in all processes
+	roots   int                    // number of root directories so far
+	reached map[overlay.Block]bool // by nodes
+	buffer  []byte                 // for bytes that nobody needs
 
 	// mu also guards what other goroutines change in a guest. No other lock is taken while it is held.
 	mu     sync.Mutex
@@ -42,6 +43,7 @@ func newConductor(n *network, setup *overlay.Setup) (*conductor, error) {
 	}
 	setup.Trace = nil
 	k := &conductor{net: n, setup: setup, temp: temp, began: time.Now(), woken: make(chan struct{}, 1), done: make(chan struct{}), starts: map[string]int{}}
+	k.reached = map[overlay.Block]bool{}
 	go k.conduct()
 	return k, nil
 }
@@ -107,18 +109,18 @@ func (k *conductor) conduct() {
 // step attends to the first guest that needs it, and returns the time of the next step.
 func (k *conductor) step() (next time.Time, closed bool) {
 	k.mu.Lock()
-	guests, closed := k.guests, k.closed
+	guests, closed, broken := k.guests, k.closed, k.broken != nil
 	k.mu.Unlock()
 	now := time.Now()
 	next = now.Add(time.Hour)
-	if stop := k.began.Add(k.setup.StopAt); k.setup.StopAt > 0 && k.failure() == nil {
-		if next = stop; !now.Before(stop) {
+	if stop := k.began.Add(k.setup.StopAt); k.setup.StopAt > 0 && !broken && !closed {
+		if next = stop; past(stop) {
 			k.stop(guests)
 			return now, false
 		}
 	}
 	for _, g := range guests {
-		if closed || g.ended() {
+		if closed || broken || g.ended() {
 			g.finish(syscall.SIGKILL)
 			return now, false
 		}

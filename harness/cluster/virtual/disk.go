@@ -24,6 +24,7 @@ type disk struct {
 	counts  harness.DiskCounters
 	armed   *powerCut
 	kill    *pendingKill
+	trap    *trap
 	hit     bool // by a fault, at any time
 	used    bool // for a write, at any time
 
@@ -83,7 +84,7 @@ func (d *disk) cut() {
 		d.owner.host.powerOff()
 		d.owner.endLocked(killedExit)
 	}
-	lost := d.mem.CutPower(vfs.PowerCut{Some: cut.Keep == "some", All: cut.Keep == "all", Flip: cut.Flip, In: cut.In}, d.random)
+	lost := d.mem.CutPower(vfs.PowerCut{Some: cut.Keep == "some", All: cut.Keep == "all", Flip: cut.Flip, In: cut.In, Journal: cut.Journal}, d.random)
 	d.counts.Cuts++
 	d.counts.Lost += uint64(lost.Bytes)
 	d.counts.LostSec += uint64(lost.Sectors)
@@ -186,12 +187,17 @@ func (c *Cluster) CutPower(ctx context.Context, nodes []string, cut harness.Powe
 func (d *disk) arm(cut *powerCut) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	d.writeBack(cut.PowerCut)
+	d.armed, d.hit = cut, true
+	d.changed.Broadcast()
+}
+
+// writeBack makes everything durable if the power cut spares older writes. The caller holds d.mu.
+func (d *disk) writeBack(cut harness.PowerCut) {
 	if cut.WriteBack {
 		d.counts.WrittenBack += uint64(d.mem.Unsynced())
 		d.mem.WriteBack()
 	}
-	d.armed, d.hit = cut, true
-	d.changed.Broadcast()
 }
 
 // held returns how much longer the disk holds back an fsync that began at the given time: zero if not at all, and a negative time if the

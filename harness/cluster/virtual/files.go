@@ -58,7 +58,7 @@ func (t *tree) call(g *guest, m wire.Message) (err error) {
 		return t.remove(string(m.Data))
 	case wire.Rename:
 		from, to, _ := strings.Cut(string(m.Data), "\x00")
-		return t.rename(from, to)
+		return t.disk.trapped("rename", to, func() error { return t.rename(from, to) })
 	case wire.Link:
 		from, to, _ := strings.Cut(string(m.Data), "\x00")
 		return t.change(func(*disk) error { return t.link(t.entry(from), t.entry(to)) })
@@ -68,7 +68,7 @@ func (t *tree) call(g *guest, m wire.Message) (err error) {
 	}
 	switch m.Op {
 	case wire.Write:
-		_, err = f.file.WriteAt(m.Data, m.A)
+		err = t.disk.trapped("write", f.name, func() error { _, err := f.file.WriteAt(m.Data, m.A); return err })
 	case wire.Truncate, wire.Allocate:
 		err = t.resize(f.file, m.A, m.Op == wire.Allocate)
 	case wire.Map:
@@ -144,12 +144,21 @@ func (t *tree) sync(fd int) error {
 	}
 	switch {
 	case f.dir != "":
-		return t.SyncDir(f.dir)
+		return t.disk.trapped("fsync", f.name, func() error { return t.syncDir(f) })
 	case f.file == nil:
 		return nil
 	}
 	_ = t.use(func(*disk) error { t.readMappings(); return nil }) // Sync notices the end of the process too
-	return f.file.Sync()
+	return t.disk.trapped("fsync", f.name, f.file.Sync)
+}
+
+// syncDir also syncs the file that stands for the name of the directory, because a journal then saves this name.
+func (t *tree) syncDir(f *openFile) error {
+	name, missing := t.mem.Open(t.entry(f.name).stored()) // the root and a removed directory have none
+	if err := t.SyncDir(f.dir); err != nil || missing != nil {
+		return err
+	}
+	return name.Sync()
 }
 
 // readMappings writes to the disk what the guest has changed through memory. The caller holds the mutex of the disk.

@@ -349,6 +349,8 @@ func (g *guest) record() {
 func (g *guest) finish(signal syscall.Signal) {
 	exit := killedExit
 	if g.process != nil {
+		// A process that has ended by itself has no memory any more. Its blocks are missing, which only makes the run look less new.
+		_ = g.process.Reached(func(b overlay.Block) { g.k.reached[b] = true })
 		var printed []byte
 		if exit, printed = g.process.End(signal); !g.ended() || signal == syscall.SIGQUIT {
 			_, _ = g.stderr.Write(printed)

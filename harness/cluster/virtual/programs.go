@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 	"syscall"
 
 	"raftlab/harness"
@@ -35,11 +37,7 @@ type Programs struct {
 // Build compiles a main package for Programs, and writes it to the file `to`. The flags are those of go build. The first build compiles the
 // standard library again, which takes about a minute. The program refuses to start without the lab.
 func Build(ctx context.Context, to, pkg string, flags ...string) error {
-	t, err := overlay.Open(ctx, ".")
-	if err != nil {
-		return err
-	}
-	return t.Build(ctx, overlay.Program{Package: pkg, Flags: flags}, to)
+	return overlay.Build(ctx, overlay.Program{Package: pkg, Flags: flags}, to)
 }
 
 // WithSeed returns the Backend with another seed.
@@ -54,11 +52,12 @@ func (b Programs) Explain() error { return nil }
 // Can implements harness.Able.
 func (b Programs) Can(ctx context.Context, a harness.Ability) error { return b.Abilities().Can(ctx, a) }
 
-// Abilities contains those of a Backend with slow disks, and upgrades.
+// Abilities contains those of a Backend with slow disks, and those that need a process.
 func (b Programs) Abilities() harness.Abilities {
 	table := b.functions().Abilities()
-	table.Offers[harness.KillInSnapshot] = harness.Offer{}
-	table.Offers[harness.ChangeBuild] = harness.Offer{}
+	for _, a := range []harness.Ability{harness.KillInSnapshot, harness.StopAtCalls, harness.ChangeBuild} {
+		table.Offers[a] = harness.Offer{}
+	}
 	if b.OldBinary == "" {
 		table.Offers[harness.ChangeBuild] = harness.Offer{Unset: fmt.Errorf("the cluster has no old build: %w", harness.ErrUnsupported)}
 	}
@@ -80,8 +79,9 @@ type programs struct {
 }
 
 var (
-	_ harness.Upgrader = (*programs)(nil)
-	_ harness.Exact    = (*programs)(nil)
+	_ harness.Upgrader    = (*programs)(nil)
+	_ harness.CallStopper = (*programs)(nil)
+	_ harness.Exact       = (*programs)(nil)
 )
 
 // Start starts the nodes. The system must be a harness.Connectable.
@@ -136,6 +136,9 @@ func (c *programs) Abilities() harness.Abilities {
 	table.Cluster = c
 	return table
 }
+
+// FromCompose reports whether the nodes are the services of a compose file. Faults then have the same defaults as in containers.
+func (c *programs) FromCompose() bool { return len(c.options.Lab.Machines) > 0 }
 
 // Fingerprint implements harness.Exact.
 func (c *programs) Fingerprint() string { return c.options.Lab.Trace.Fingerprint() }
@@ -254,5 +257,18 @@ func (c *programs) Close(context.Context) error {
 	}
 	err := c.conductor.close()
 	c.clients.kill()
-	return err
+	return errors.Join(err, c.writeCoverage())
+}
+
+// writeCoverage writes one line for each block of code that a node has reached, if the program counts them.
+func (c *programs) writeCoverage() error {
+	if len(c.conductor.reached) == 0 {
+		return nil
+	}
+	var lines []string
+	for b := range c.conductor.reached {
+		lines = append(lines, fmt.Sprintf("%d.%d.%d\n", b.Package, b.Function, b.Number))
+	}
+	slices.Sort(lines)
+	return os.WriteFile(c.run.Path("coverage.txt"), []byte(strings.Join(lines, "")), 0o644)
 }

@@ -121,8 +121,10 @@ func restart(ctx context.Context, c harness.Cluster) error {
 	return errors.Join(c.(harness.Killer).Kill(ctx, "n1", syscall.SIGKILL), c.Start(ctx, "n1"))
 }
 
-func cutPower(ctx context.Context, c harness.Cluster) error {
-	return errors.Join(c.(harness.Disker).CutPower(ctx, []string{"n1"}, harness.PowerCut{}), c.Start(ctx, "n1"))
+func cutPower(cut harness.PowerCut) func(context.Context, harness.Cluster) error {
+	return func(ctx context.Context, c harness.Cluster) error {
+		return errors.Join(c.(harness.Disker).CutPower(ctx, []string{"n1"}, cut), c.Start(ctx, "n1"))
+	}
 }
 
 func TestAKillKeepsAllFilesAndAPowerCutOnlyWhatWasSynced(t *testing.T) {
@@ -133,9 +135,10 @@ func TestAKillKeepsAllFilesAndAPowerCutOnlyWhatWasSynced(t *testing.T) {
 		want  string
 	}{
 		{"names", restart, "names: [entry kept unsynced], <nil>\nsize: 2147483648,"},
-		{"names", cutPower, "names: [kept], <nil>\nsize: 1073741824,"},
+		{"names", cutPower(harness.PowerCut{}), "names: [kept], <nil>\nsize: 1073741824,"},
+		{"names", cutPower(harness.PowerCut{Journal: true}), "names: [entry kept unsynced], <nil>\nsize: 1073741824,"},
 		{"mapped", restart, "mapped: 1 2,"},
-		{"mapped", cutPower, "mapped: 1 0,"},
+		{"mapped", cutPower(harness.PowerCut{}), "mapped: 1 0,"},
 	} {
 		if log, _ := guests(t, b, c.fault, c.what); !strings.Contains(log, c.want) {
 			t.Errorf("want %q, got:\n%s", c.want, log)
@@ -189,12 +192,12 @@ func kvdTest(t *testing.T, b virtual.Programs, schedule string, args ...string) 
 
 func TestAProgramKeepsItsPromiseUnderEachFaultAndRepeats(t *testing.T) {
 	b := virtual.Programs{Binary: built(t, "../../testdata/kvd"), OldBinary: built(t, "../../testdata/kvd", "-tags", "old")}
-	faults := []string{"crash n1", "crash n1 signal=TERM", "pause n1", "partition n2", "power-cut n1", "disk-full n1", "disk-error n1", "disk-hang n1", "upgrade n2"}
+	faults := []string{"crash n1", "crash n1 signal=TERM", "crash n1 after=write nth=2", "power-cut n1 before=fsync", "pause n1", "partition n2", "power-cut n1", "disk-full n1", "disk-error n1", "disk-hang n1", "upgrade n2"}
 	var schedule string
 	for i, fault := range faults {
 		schedule += fmt.Sprintf("at %ds %s for 1s\n", 1+3*i, fault)
 	}
-	test := func() chaos.Result { return chaostest.Virtual(t, kvdTest(t, b, schedule+"end 28s")) }
+	test := func() chaos.Result { return chaostest.Virtual(t, kvdTest(t, b, schedule+"end 34s")) }
 	if first, second := test(), test(); first.Fingerprint == "" || first.Fingerprint != second.Fingerprint || first.Digest != second.Digest {
 		t.Errorf("two runs with seed 7 have the fingerprints %q and %q, and the histories %s and %s", first.Fingerprint, second.Fingerprint, first.Digest, second.Digest)
 	}

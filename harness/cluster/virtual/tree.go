@@ -19,7 +19,6 @@ import (
 // top of the Mem. Its name is an empty file in its parent, such as "wal\x007", which behaves like the name of any other file.
 type tree struct {
 	*mounted
-	mem    *vfs.Mem
 	dirs   map[int]map[string]int // the subdirectories of each directory; the root has the number 0
 	last   int                    // number of the newest directory
 	open   map[int]*openFile      // by descriptor
@@ -45,7 +44,7 @@ func memSubdir(dir int, name string, sub int) string {
 func mountTree(m *mounted, root string, first []string) (*tree, error) {
 	m.disk.mu.Lock()
 	defer m.disk.mu.Unlock()
-	t := &tree{mounted: m, mem: m.disk.mem, dirs: map[int]map[string]int{0: {}}, open: map[int]*openFile{}}
+	t := &tree{mounted: m, dirs: map[int]map[string]int{0: {}}, open: map[int]*openFile{}}
 	m.p.ending = t.readMappings
 	all, err := t.mem.List("/")
 	if t.last = len(all) - 1; len(all) == 0 {
@@ -171,6 +170,11 @@ func (t *tree) rename(oldName, newName string) error {
 		return nil
 	}
 	from, to := t.entry(oldName), t.entry(newName)
+	for _, f := range t.open {
+		if rest, below := strings.CutPrefix(f.name+"/", oldName+"/"); below {
+			f.name = path.Join(newName, rest)
+		}
+	}
 	replaced := to
 	if to.sub = from.sub; from.sub != 0 {
 		delete(t.dirs[from.dir], from.name)

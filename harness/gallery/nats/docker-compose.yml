@@ -4,6 +4,8 @@ x-raftlab:
   about: "NATS JetStream 2.15.3: a key-value bucket with three replicas"
   prepare: ./prepare
   client: bin/client
+  go: github.com/nats-io/nats-server/v2@v${NATS_RELEASE:-2.15.3}
+  go-client: .
   nodes: n1,n2,n3
   port: 4222
   functions: get,put,delete,cas,change,watch,status

@@ -16,12 +16,7 @@ func main() {
 	if len(os.Args) < 3 {
 		log.Fatal("usage: build OUTPUT PACKAGE [FLAGS OF GO BUILD]")
 	}
-	ctx := context.Background()
-	t, err := overlay.Open(ctx, ".")
-	if err == nil {
-		err = t.Build(ctx, overlay.Program{Package: os.Args[2], Flags: os.Args[3:]}, os.Args[1])
-	}
-	if err != nil {
+	if err := overlay.Build(context.Background(), overlay.Program{Package: os.Args[2], Flags: os.Args[3:]}, os.Args[1]); err != nil {
 		log.Fatal(err)
 	}
 }

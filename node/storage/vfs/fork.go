@@ -14,7 +14,7 @@ func (m *Mem) Fork() *Mem {
 	copies := map[*inode]*inode{} // a file can have a present name, a durable name and pending changes
 	file := func(n *inode) *inode {
 		if copies[n] == nil {
-			c := &inode{data: bytes.Clone(n.data), synced: bytes.Clone(n.synced), dirty: maps.Clone(n.dirty), cut: n.cut, extent: n.extent, syncedExtent: n.syncedExtent}
+			c := &inode{data: bytes.Clone(n.data), synced: bytes.Clone(n.synced), dirty: maps.Clone(n.dirty), cut: n.cut, named: n.named, extent: n.extent, syncedExtent: n.syncedExtent}
 			for sector, versions := range c.dirty {
 				c.dirty[sector] = slices.Clone(versions)
 			}
@@ -22,7 +22,7 @@ func (m *Mem) Fork() *Mem {
 		}
 		return copies[n]
 	}
-	fork := &Mem{Volume: m.Volume, dirs: map[string]*memDir{}, locks: map[string]bool{}, size: m.size}
+	fork := &Mem{Volume: m.Volume, dirs: map[string]*memDir{}, locks: map[string]bool{}, size: m.size, steps: m.steps, journaled: m.journaled}
 	for path, d := range m.dirs {
 		c := newMemDir()
 		for name, n := range d.names {
@@ -32,7 +32,7 @@ func (m *Mem) Fork() *Mem {
 			c.synced[name] = file(n)
 		}
 		for _, s := range d.pending {
-			c.pending = append(c.pending, dirStep{s.from, s.to, file(s.file)})
+			c.pending = append(c.pending, dirStep{s.from, s.to, file(s.file), s.number})
 		}
 		fork.dirs[path] = c
 	}

@@ -27,6 +27,8 @@ type Mem struct {
 	locks map[string]bool
 	epoch int   // number of calls of Crash and Kill; files and locks of an earlier epoch return ErrCrashed
 	size  int64 // size of the disk in bytes; zero means no limit
+
+	steps, journaled int // the numbers of the last dirStep, and of the last one that survives with PowerCut.Journal
 }
 
 type memDir struct {
@@ -40,6 +42,8 @@ type dirStep struct {
 	from string // old name; empty for a creation
 	to   string // new name; empty for a removal
 	file *inode
+
+	number int // among the steps of all directories
 }
 
 func NewMem() *Mem {
@@ -77,7 +81,9 @@ func (d *memDir) apply(s dirStep, names map[string]*inode) {
 	}
 }
 
-func (d *memDir) do(s dirStep) {
+func (m *Mem) do(d *memDir, s dirStep) {
+	m.steps++
+	s.number, s.file.named = m.steps, m.steps
 	d.apply(s, d.names)
 	d.pending = append(d.pending, s)
 }
@@ -93,7 +99,7 @@ func (m *Mem) Create(name string) (File, error) {
 		return nil, pathError("create", name, err)
 	}
 	file = &inode{}
-	d.do(dirStep{to: base, file: file})
+	m.do(d, dirStep{to: base, file: file})
 	return &memFile{m: m, file: file, name: name, epoch: m.epoch, writable: true}, nil
 }
 
@@ -128,7 +134,7 @@ func (m *Mem) Rename(oldName, newName string) error {
 	if err != nil {
 		return pathError("rename", oldName, err)
 	}
-	d.do(dirStep{from: from, to: filepath.Base(newName), file: file})
+	m.do(d, dirStep{from: from, to: filepath.Base(newName), file: file})
 	return nil
 }
 
@@ -150,7 +156,7 @@ func (m *Mem) Remove(name string) error {
 	if err != nil {
 		return pathError("remove", name, err)
 	}
-	d.do(dirStep{from: base, file: file})
+	m.do(d, dirStep{from: base, file: file})
 	return nil
 }
 
@@ -195,6 +201,9 @@ func (m *Mem) SyncDir(dir string) error {
 	if d == nil {
 		return pathError("syncdir", dir, fs.ErrNotExist)
 	}
+	for _, s := range d.pending {
+		m.journaled = max(m.journaled, s.number)
+	}
 	d.synced, d.pending = maps.Clone(d.names), nil
 	return nil
 }
@@ -223,7 +232,7 @@ func (m *Mem) Lock(name string) (io.Closer, error) {
 		return nil, fmt.Errorf("%s: %w", name, ErrLocked)
 	}
 	if file == nil {
-		d.do(dirStep{to: base, file: &inode{}})
+		m.do(d, dirStep{to: base, file: &inode{}})
 	}
 	m.locks[name] = true
 	return &memLock{m, name, m.epoch}, nil

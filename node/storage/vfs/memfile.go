@@ -18,6 +18,7 @@ type inode struct {
 	cut    int64              // smallest size since the last Sync
 
 	extent, syncedExtent int64 // see Extend
+	named                int   // number of the last dirStep of the file
 }
 
 // touch records the present content of the sectors in [from, to). A crash may leave any recorded content.
@@ -135,6 +136,7 @@ func (f *memFile) Sync() error {
 	}
 	defer f.m.mu.Unlock()
 	f.file.sync()
+	f.m.journaled = max(f.m.journaled, f.file.named)
 	return nil
 }
 

@@ -13,6 +13,9 @@ type PowerCut struct {
 	All  bool   // everything survives, as after the end of a process
 	Flip int    // number of bits to invert in the remaining data
 	In   string // suffix of the names of the files in which Flip inverts bits
+	// Journal makes names as durable as on ext4 and XFS. Changes of names survive in their order, and an fsync of a file or directory also
+	// saves its own changes and all earlier ones.
+	Journal bool
 }
 
 // Lost describes the effect of a power cut.
@@ -34,6 +37,9 @@ type Flip struct {
 func (m *Mem) CutPower(cut PowerCut, rng *rand.Rand) (lost Lost) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	if cut.Journal && !cut.All {
+		lost.Names = m.replayJournal(cut.Some, rng)
+	}
 	var unsynced []sector
 	m.each(func(file *inode) {
 		for _, number := range slices.Sorted(maps.Keys(file.dirty)) {
@@ -58,6 +64,27 @@ func (m *Mem) CutPower(cut PowerCut, rng *rand.Rand) (lost Lost) {
 	}
 	m.losePower(choice)
 	m.flip(cut, rng, &lost)
+	return lost
+}
+
+// replayJournal decides which changes of names survive, and returns the number of the others. The present names stay, so that the unsynced
+// sectors of all files count.
+func (m *Mem) replayJournal(some bool, rng *rand.Rand) (lost int) {
+	last := m.journaled
+	if some {
+		last += rng.IntN(m.steps - last + 1)
+	}
+	for _, d := range m.dirs {
+		for _, s := range d.pending {
+			if s.number <= last {
+				d.apply(s, d.synced)
+			} else {
+				lost++
+			}
+		}
+		d.pending = nil
+	}
+	m.journaled = m.steps
 	return lost
 }
 
@@ -160,6 +187,7 @@ func (m *Mem) WriteBack() {
 }
 
 func (m *Mem) writeBack() {
+	m.journaled = m.steps
 	for _, d := range m.dirs {
 		d.synced, d.pending = maps.Clone(d.names), nil
 	}

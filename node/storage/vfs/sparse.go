@@ -26,6 +26,6 @@ func (f *memFile) Link(name string) error {
 	if err != nil {
 		return pathError("link", name, err)
 	}
-	d.do(dirStep{to: base, file: f.file})
+	f.m.do(d, dirStep{to: base, file: f.file})
 	return nil
 }

@@ -4,6 +4,8 @@ x-raftlab:
   about: "etcd with default settings; a variant selects the release"
   prepare: ./prepare
   client: bin/client
+  go: go.etcd.io/etcd/server/v3@v${ETCD_RELEASE:-3.7.3}
+  go-client: .
   nodes: n1,n2,n3
   port: 2379
   functions: get,put,delete,cas,change,change-many,watch,grant,refresh,exists,acquire,release,renew,fenced-write,status

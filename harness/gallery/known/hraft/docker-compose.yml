@@ -4,14 +4,20 @@ x-raftlab:
   about: "a small key-value store on hashicorp/raft 1.7.3 with default settings"
   prepare: ./prepare
   client: bin/client
+  go: ./server
+  go-client: .
   nodes: n1,n2,n3
   port: 8000
   functions: get,put,delete,cas,status
   client-commands: snapshot,transfer
 
+x-node: &node
+  image: raftlab-gallery/hraft
+  entrypoint: [/server, -data, /data, -nodes, "n1:8000=n1:7000,n2:8000=n2:7000,n3:8000=n3:7000"]
+
 services:
-  n1: {image: raftlab-gallery/hraft, command: [-self, "n1:8000"], volumes: ["n1:/data"]}
-  n2: {image: raftlab-gallery/hraft, command: [-self, "n2:8000"], volumes: ["n2:/data"]}
-  n3: {image: raftlab-gallery/hraft, command: [-self, "n3:8000"], volumes: ["n3:/data"]}
+  n1: {<<: *node, command: [-self, "n1:8000"], volumes: ["n1:/data"]}
+  n2: {<<: *node, command: [-self, "n2:8000"], volumes: ["n2:/data"]}
+  n3: {<<: *node, command: [-self, "n3:8000"], volumes: ["n3:/data"]}
 
 volumes: {n1: {}, n2: {}, n3: {}}

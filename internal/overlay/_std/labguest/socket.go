@@ -40,6 +40,8 @@ func newSocket(family, kind, protocol uintptr) (uintptr, errno) {
 		return 0, syscall.EAFNOSUPPORT
 	case family == syscall.AF_UNIX:
 		return refuse("a Unix socket", syscall.EAFNOSUPPORT)
+	case family == syscall.AF_NETLINK:
+		return refuse("a netlink socket", syscall.EAFNOSUPPORT)
 	case protocol == mptcp:
 		return 0, syscall.EPROTONOSUPPORT
 	case family != syscall.AF_INET || plain != syscall.SOCK_STREAM && plain != syscall.SOCK_DGRAM || kind&syscall.SOCK_NONBLOCK == 0,
