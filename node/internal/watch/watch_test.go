@@ -48,7 +48,9 @@ func (f fixture) read(w *Watcher) string {
 		if b, more, err = w.Next(nil); err != nil || len(b) > 4*fillBytes {
 			f.Fatalf("Next returned %d bytes and the error %v", len(b), err)
 		}
-		all = append(all, b...)
+		if all = append(all, b...); len(all) > 4<<20 {
+			f.Fatalf("the stream does not end: %.200s", all)
+		}
 	}
 	return string(all)
 }
