@@ -162,8 +162,8 @@ func (d *damage) repair(ctx context.Context, i *Injection, node string) error {
 	damager := i.Cluster.(harness.FileDamager)
 	for first := true; ; first = false {
 		p, ready, err := awaitStart(ctx, i, node)
-		if ready {
-			awaitCatchUp(ctx, i, node)
+		// A node may open its port long before it reads its files, and end after the heal. Only a flipped bit can be repaired while it runs.
+		if ready && (awaitCatchUp(ctx, i, node) || i.Fault.Kind == BitFlip) {
 			if first {
 				err = damager.RepairFiles(ctx, node)
 			}
@@ -171,6 +171,9 @@ func (d *damage) repair(ctx context.Context, i *Injection, node string) error {
 				return err
 			}
 			err = nil
+		}
+		if ready && p.State != harness.Exited {
+			p, err = i.Cluster.Probe(ctx, node)
 		}
 		switch {
 		case err != nil:
@@ -180,7 +183,7 @@ func (d *damage) repair(ctx context.Context, i *Injection, node string) error {
 		case !first:
 			return nil
 		default:
-			d.refused[node] = fmt.Sprintf("was not ready within %v", flippedTime)
+			d.refused[node] = fmt.Sprintf("was not ready, or had not caught up, within %v", flippedTime)
 			if _, err := end(ctx, i, node, syscall.SIGKILL); err != nil {
 				return err
 			}
@@ -227,14 +230,14 @@ func awaitStart(ctx context.Context, i *Injection, node string) (p harness.Probe
 const catchUpTime = 2 * time.Second
 
 // awaitCatchUp waits until a node has the entries that the others have committed by now, or has ended. Some nodes notice only at a message
-// of the leader that entries are missing.
-func awaitCatchUp(ctx context.Context, i *Injection, node string) {
+// of the leader that entries are missing. The result is false if the time is over first.
+func awaitCatchUp(ctx context.Context, i *Injection, node string) bool {
 	ctx, cancel := context.WithTimeout(ctx, flippedTime)
 	defer cancel()
 	var goal uint64
 	for began := time.Now(); ctx.Err() == nil; pass(ctx, 50*time.Millisecond) {
 		if p, err := i.Cluster.Probe(ctx, node); err != nil || p.State == harness.Exited {
-			return
+			return err == nil
 		}
 		statuses, _, _ := harness.InspectAll(ctx, i.Cluster, i.System)
 		if goal == 0 {
@@ -242,10 +245,12 @@ func awaitCatchUp(ctx context.Context, i *Injection, node string) {
 				goal = max(goal, statuses[other].Commit)
 			}
 		}
-		if goal > 0 && statuses[node].Commit >= goal || goal == 0 && (time.Since(began) > catchUpTime || len(i.Members) < 2) {
-			return
+		own, answers := statuses[node]
+		if goal > 0 && own.Commit >= goal || goal == 0 && (answers || len(statuses) == 0) && (time.Since(began) > catchUpTime || len(i.Members) < 2) {
+			return true
 		}
 	}
+	return false
 }
 
 func (d *damage) Verify(i *Injection, f *Findings) {
