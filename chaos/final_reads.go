@@ -3,9 +3,12 @@ package chaos
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"time"
 
+	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/verdict"
 	"raftlab/harness"
 	"raftlab/harness/workload"
 	"raftlab/linearizability"
@@ -24,6 +27,7 @@ type finalOperations struct {
 	end   context.CancelCauseFunc
 
 	mu       sync.Mutex
+	differ   differences
 	executed map[string]linearizability.Kind // by node: the last final operation that succeeded
 	complete []string                        // nodes that have executed all final operations
 	before   int                             // number of nodes that executed such operations during the warm-up; set when the first node is complete
@@ -40,6 +44,7 @@ func (f *finalOperations) Observe(op linearizability.Operation) {
 		f.mu.Lock()
 		defer f.mu.Unlock()
 		f.executed[op.Node] = op.Kind
+		f.differ.note(op)
 	}
 }
 
@@ -82,5 +87,79 @@ func (f *finalOperations) oneAtATime() bool {
 func (f *finalOperations) endIfComplete() {
 	if f.late && f.suffices() {
 		f.end(errOneNodeSuffices)
+	}
+}
+
+// differences finds the keys for which the final reads of two nodes returned different values. As a generator, it reads these keys once more on
+// each node.
+//
+// One difference proves nothing, because a write of unknown outcome may take effect between two reads. But a node that has skipped
+// such a write for good returns the old value again, after another node has returned the new one. The checkers refuse this.
+type differences struct {
+	workload.Generator // nil: ReadAll calls only Final and Observe
+
+	first map[string]*string // by key
+	reads []linearizability.Operation
+
+	mu   sync.Mutex
+	next map[string]int // for each node that reads again: its position in `reads`
+}
+
+// note compares the result of a final operation with the first result for its key. It must not be called concurrently.
+func (d *differences) note(op linearizability.Operation) {
+	if op.Kind != linearizability.Get && op.Kind != workload.Read { // other final operations change the object
+		return
+	}
+	first, known := d.first[op.Key]
+	if !known {
+		if d.first == nil {
+			d.first = map[string]*string{}
+		}
+		d.first[op.Key] = op.Got
+		return
+	}
+	same := first == op.Got || first != nil && op.Got != nil && *first == *op.Got
+	if !same && !slices.ContainsFunc(d.reads, func(read linearizability.Operation) bool { return read.Key == op.Key }) {
+		d.reads = append(d.reads, linearizability.Operation{Kind: op.Kind, Key: op.Key})
+	}
+}
+
+func (*differences) Observe(linearizability.Operation) {}
+
+func (d *differences) Final(node string) (linearizability.Operation, bool) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	n, reads := d.next[node]
+	if !reads || n == len(d.reads) {
+		return linearizability.Operation{}, false
+	}
+	d.next[node]++
+	return d.reads[n], true
+}
+
+// readDifferences reads the keys again whose values differed, on the nodes that have executed all final operations.
+func (p *run) readDifferences(ctx context.Context, final *finalOperations, f *verdict.FinalReads) {
+	d := &final.differ
+	if len(d.reads) == 0 || f.Error != "" && !f.Enough {
+		return
+	}
+	p.say("the nodes returned different values for %s, so the lab reads them again", humanize.Count(len(d.reads), "key"))
+	wait(ctx, time.Millisecond) // in virtual time, a call at the time of a return would count as concurrent with it
+	d.next = map[string]int{}
+	for _, node := range f.Complete {
+		d.next[node] = 0
+	}
+	counts, err := harness.ReadAll(ctx, p.Cluster, p.clients.System, p.recorder, d, p.Clients, operationMax, f.Bound)
+	f.To, f.OK = p.recorder.Now(), f.OK+counts.Total.OK
+	if err != nil {
+		f.Error, f.Enough, f.Late = humanize.Error(err), false, ctx.Err() == nil && errors.Is(err, harness.ErrNotInTime)
+	}
+}
+
+// preserveKeys keeps some of the last writes before a crash from being overwritten, unless hashes compare the nodes. A node that skips a write
+// when it restarts differs from the others only until the next write to that key.
+func (p *run) preserveKeys() {
+	if g, ok := p.clients.Generator.(interface{ Preserve() }); ok && (p.monitor == nil || p.monitor.Observed().Hashes == 0) {
+		g.Preserve()
 	}
 }

@@ -270,16 +270,17 @@ func (p *run) readAll(ctx context.Context) *verdict.FinalReads {
 	f.From = p.recorder.Now()
 	limited, cancel := context.WithTimeoutCause(ctx, finalReadsFactor*f.Bound, fmt.Errorf("the final operations took longer than %v", finalReadsFactor*f.Bound))
 	defer cancel()
-	limited, end := context.WithCancelCause(limited)
+	first, end := context.WithCancelCause(limited)
 	defer end(nil)
 	final := &finalOperations{Generator: p.clients.Generator, load: p.load, bound: f.Bound, end: end, executed: map[string]linearizability.Kind{}}
 	defer p.waiting("the final reads on every node", nil)()
-	counts, err := harness.ReadAll(limited, p.Cluster, p.clients.System, p.recorder, final, p.Clients, operationMax, f.Bound)
+	counts, err := harness.ReadAll(first, p.Cluster, p.clients.System, p.recorder, final, p.Clients, operationMax, f.Bound)
 	f.To = p.recorder.Now()
 	f.OK, f.Complete, f.Error = counts.Total.OK, final.complete, humanize.Error(err)
 	f.Late = ctx.Err() == nil && errors.Is(err, harness.ErrNotInTime)
 	f.Enough = errors.Is(err, errOneNodeSuffices) || errors.Is(err, harness.ErrNotInTime) && final.suffices()
 	f.OneAtATime = final.oneAtATime()
+	p.readDifferences(limited, final, f)
 	return f
 }
 

@@ -226,6 +226,9 @@ func (p *run) inject(ctx context.Context, t *scheduledFault) {
 	p.active.change(&t.Injection, func(f *fault.Record) { f.InForce = p.recorder.Now() })
 	p.load.Phase(p.active.phase(t.Number))
 	p.writeJournal(t, fault.Applied, injected)
+	if t.Fault.Kind.Type().Impact.Nodes == fault.Ended {
+		p.preserveKeys()
+	}
 	later := t.Fault.Kind.Type().Impact.Later // the kernel may end the leader at any time
 	if injected == nil {
 		if err := t.Hold(ctx, p.faultDuration(t)); err != nil {

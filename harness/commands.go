@@ -25,8 +25,9 @@ type Task string
 
 const (
 	TransferTask Task = "transfer" // runs at the leader, and makes the other node the leader
-	RemoveTask   Task = "remove"   // removes the other node from the cluster, and succeeds too if it is no member
-	AddTask      Task = "add"      // adds the other node again, and succeeds too if it is a member
+	RemoveTask   Task = "remove"   // removes the other node from the cluster
+	AddTask      Task = "add"      // adds the other node again
+	MemberTask   Task = "member"   // changes nothing, and succeeds only if the other node is a member; this may be the node itself
 )
 
 // Administrator is a System that performs some tasks, for the faults `transfer` and `leave`.

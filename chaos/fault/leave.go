@@ -1,9 +1,11 @@
 package fault
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"raftlab/harness"
@@ -16,10 +18,10 @@ const Leave Kind = "leave"
 func init() {
 	Register(Type{
 		Kind: Leave, Does: "removes a node from the cluster with a command of the system, and adds it again",
-		Impact: Impact{Nodes: Removed, Members: Rejoins}, Timeout: changeTimeout, Target: Follower,
+		Impact: Impact{Nodes: Removed, Members: Rejoins}, Timeout: changeTimeout + ProbeTimeout, Target: Follower,
 		Uses: func(_ Fault, s harness.System) ([]harness.Ability, error) {
-			if s != nil && !(harness.Performs(s, harness.RemoveTask) && harness.Performs(s, harness.AddTask)) {
-				return nil, fmt.Errorf("%s has no commands remove and add (%s): %w", s.Name(), declareCommands, harness.ErrUnsupported)
+			if s != nil && !(harness.Performs(s, harness.RemoveTask) && harness.Performs(s, harness.AddTask) && harness.Performs(s, harness.MemberTask)) {
+				return nil, fmt.Errorf("%s has no commands remove, add and member (%s): %w", s.Name(), declareCommands, harness.ErrUnsupported)
 			}
 			return nil, nil
 		},
@@ -28,24 +30,34 @@ func init() {
 	})
 }
 
-// leave records, for each target, the node at which a command succeeded.
-type leave struct{ removedAt, addedAt map[string]string }
+// leave records, for each target, the node that has confirmed a change.
+type leave struct {
+	removedAt, addedAt map[string]string
+	tried              []string // the targets for which the command remove has run
+}
 
 func (l *leave) Apply(ctx context.Context, i *Injection) error {
+	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
+	defer cancel()
 	return each(i.Nodes, "remove", func(node string) (err error) {
-		l.removedAt[node], err = performSomewhere(ctx, i, harness.RemoveTask, node)
+		l.removedAt[node], err = l.change(ctx, i, harness.RemoveTask, node)
 		return err
 	})
 }
 
 // Heal starts the targets before and after their addition, because some systems end a removed node, and some add only a node that runs.
 func (l *leave) Heal(ctx context.Context, i *Injection) error {
+	ctx, cancel := context.WithTimeout(ctx, changeTimeout) // leaves time to probe the nodes afterwards
+	defer cancel()
 	if err := startEnded(ctx, i); err != nil {
 		return err
 	}
-	return each(i.Nodes, "add", func(node string) (err error) {
-		if l.addedAt[node], err = performSomewhere(ctx, i, harness.AddTask, node); err != nil {
+	return each(l.tried, "add", func(node string) (err error) {
+		if l.addedAt[node], err = l.change(ctx, i, harness.AddTask, node); err != nil {
 			return err
+		}
+		if l.removedAt[node] == "" { // the removal may still take effect, or the command member may be wrong
+			return errors.New("the removal was not confirmed, so the lab cannot tell whether the node is a member")
 		}
 		return repeat(ctx, func(ctx context.Context, _ int) error {
 			if err := startEnded(ctx, i); err != nil {
@@ -62,27 +74,57 @@ func (l *leave) Verify(i *Injection, f *Findings) {
 	for _, node := range i.Nodes {
 		f.Require(l.removedAt[node] != "" && l.addedAt[node] != "", "%s was not removed and added again", node)
 		if l.removedAt[node] != "" && l.addedAt[node] != "" {
-			f.Say("the command remove for %s succeeded at %s, and add at %s", node, l.removedAt[node], l.addedAt[node])
+			f.Say("%s was no member according to %s, and is one again according to %s", node, l.removedAt[node], l.addedAt[node])
 		}
 	}
 }
 
-// performSomewhere tries a task at all nodes in turn, until it succeeds: some systems accept it only at the leader, and another fault may
-// hold a node. The task runs at a target only if it leads.
-func performSomewhere(ctx context.Context, i *Injection, t harness.Task, other string) (at string, err error) {
+// change removes or adds a node, and returns the node that confirms it. It tries all nodes in turn, because some systems accept a change
+// only at the leader, and another fault may hold a node. It asks before each try, because a command that failed may have taken effect.
+func (l *leave) change(ctx context.Context, i *Injection, t harness.Task, other string) (witness string, err error) {
 	system, _ := harness.Capability[harness.Administrator](i.System)
-	nodes := Except(i.Members, i.Nodes)
+	witnesses := Except(i.Members, i.Nodes)
+	nodes := witnesses
 	if t == harness.RemoveTask && other == i.Leader {
-		nodes = append(nodes, other)
+		nodes = append([]string{other}, witnesses...)
 	}
+	var failed error // of the last try; it explains more than a witness that is down
 	err = repeat(ctx, func(ctx context.Context, try int) error {
-		at = nodes[try%len(nodes)]
-		return system.Perform(ctx, i.Cluster, t, at, other)
+		witness = witnesses[try%len(witnesses)]
+		member, err := isMember(ctx, i, witness, other)
+		if err != nil || member == (t == harness.AddTask) {
+			return err
+		}
+		l.tried = Union(l.tried, []string{other})
+		failed = cmp.Or(system.Perform(ctx, i.Cluster, t, nodes[try/len(witnesses)%len(nodes)], other), fmt.Errorf("the command %s had no effect", t))
+		if member, err = isMember(ctx, i, witness, other); err == nil && member == (t == harness.AddTask) {
+			return nil
+		}
+		return failed
 	})
-	if err != nil {
-		return "", err
+	switch {
+	case err != nil:
+		return "", cmp.Or(failed, err)
+	case !slices.Contains(l.tried, other):
+		return "", fmt.Errorf("the command member at %s failed for %s before the fault", witness, other)
 	}
-	return at, nil
+	return witness, nil
+}
+
+// isMember asks the node `at`. A failure means "no member" only if the command works at this node before and after it.
+func isMember(ctx context.Context, i *Injection, at, other string) (bool, error) {
+	system, _ := harness.Capability[harness.Administrator](i.System)
+	ask := func(node string) error { return system.Perform(ctx, i.Cluster, harness.MemberTask, at, node) }
+	err := ask(at)
+	if err == nil && ask(other) == nil {
+		return true, nil
+	} else if err == nil {
+		err = ask(at)
+	}
+	if err != nil {
+		return false, fmt.Errorf("the command member failed at %s for this node itself: %w", at, err)
+	}
+	return false, nil
 }
 
 // taskMax limits one try of a task, so that a paused node leaves time to try the others.

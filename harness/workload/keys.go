@@ -47,14 +47,17 @@ type generator struct {
 	byName map[string]*key
 	values map[int]int    // number of values that each client has written
 	final  map[string]int // by node: how many keys of `all` have had their last operation
+
+	preserved int // number of calls of Preserve
 }
 
 type key struct {
-	name     string
-	used     int
-	inFlight int
-	unknown  int
-	values   []string // the last values of the key, oldest first; only for registers
+	name      string
+	used      int
+	inFlight  int
+	unknown   int
+	readsLeft int      // above zero if the key is preserved
+	values    []string // the last values of the key, oldest first; only for registers
 }
 
 // generator applies the settings in c to g. If the system does not support one of `functions`, generator returns an error.
@@ -96,7 +99,10 @@ func (g *generator) Next(r *rand.Rand, client int) (linearizability.Operation, b
 		return linearizability.Operation{}, false
 	}
 	k := free[r.IntN(len(free))]
-	op := g.choose(r, client, k)
+	op := g.last
+	if k.readsLeft == 0 {
+		op = g.choose(r, client, k)
+	}
 	if op.Key == "" {
 		op.Key = k.name
 	}
@@ -148,6 +154,7 @@ func (g *generator) Observe(op linearizability.Operation) {
 			g.retire(k)
 		}
 	}
+	g.observePreserved(k, op)
 	if g.observe != nil {
 		g.observe(k, op)
 	}

@@ -126,6 +126,9 @@ func checkFields(fields *yaml.Node, flags []string) error {
 			return fmt.Errorf("line %d: the field %s of x-raftlab must be a single value; write a list with commas, such as nodes: n1,n2,n3",
 				name.Line, name.Value)
 		}
+		if name.Value == "commands" && value.Kind != yaml.MappingNode && value.Kind != yaml.AliasNode {
+			return fmt.Errorf("line %d: commands must have a command for each name, such as {compact: dbctl compact}; the commands of the client are in client-commands", name.Line)
+		}
 		for v := 1; name.Value == "variants" && v < len(value.Content); v += 2 {
 			if err := checkFields(value.Content[v], flags); err != nil {
 				return err

@@ -20,7 +20,7 @@ const commandFunction linearizability.Kind = "command"
 // Commands adds commands of an administrator to the system that starts the nodes. Pass it to New. The names are declared, so that the lab
 // knows them before a node runs, and never sends a command to a program that might mistake it for something else.
 //
-// The commands transfer, remove and add are tasks: see harness.Task.
+// The commands transfer, remove, add and member are tasks: see harness.Task.
 type Commands struct {
 	harness.System
 	InContainer map[string][]string // by name: the program and its arguments; the cluster must be a harness.Executor
@@ -50,8 +50,8 @@ func (d *Commands) Check() error {
 			return fmt.Errorf("the command %s is declared twice", name)
 		}
 	}
-	if d.Performs(harness.RemoveTask) != d.Performs(harness.AddTask) {
-		return errors.New("the commands remove and add need each other, because the lab adds each node again that it has removed")
+	if removes := d.Performs(harness.RemoveTask); removes != d.Performs(harness.AddTask) || removes != d.Performs(harness.MemberTask) {
+		return errors.New("the commands remove, add and member need each other: the lab adds a removed node again, and proves both changes")
 	}
 	return nil
 }
@@ -63,7 +63,7 @@ func (d *Commands) names() []string {
 // Commands returns the names of the commands that are no tasks, including those of the wrapped system.
 func (d *Commands) Commands() []string {
 	names := slices.DeleteFunc(append(d.names(), harness.Commands(d.System)...), func(name string) bool {
-		return slices.Contains([]harness.Task{harness.TransferTask, harness.RemoveTask, harness.AddTask}, harness.Task(name))
+		return slices.Contains([]harness.Task{harness.TransferTask, harness.RemoveTask, harness.AddTask, harness.MemberTask}, harness.Task(name))
 	})
 	slices.Sort(names)
 	return slices.Compact(names)
@@ -87,6 +87,8 @@ func (d *Commands) Perform(ctx context.Context, c harness.Cluster, t harness.Tas
 	return perform(ctx, d.System, c, t, node, other)
 }
 
+var shell = regexp.MustCompile(`^(\S*/)?(a|ba|da|k|z)?sh$`)
+
 // execute runs a program in the container of a node. The names of the nodes reach a shell only as variables, so they stay text. Any other
 // program cannot expand variables, so execute replaces them inside each argument.
 func execute(ctx context.Context, c harness.Cluster, args []string, node, other string) error {
@@ -96,15 +98,17 @@ func execute(ctx context.Context, c harness.Cluster, args []string, node, other 
 	}
 	var env, pairs []string
 	for _, n := range c.Nodes() {
-		if variable := map[string]string{node: "RAFTLAB_NODE", other: "RAFTLAB_OTHER"}[n.Name]; variable != "" {
-			env = append(env, variable+"_ADDRESS="+n.Address, variable+"="+n.Name) // the longer name first, for the replacer
+		for variable, name := range map[string]string{"RAFTLAB_NODE": node, "RAFTLAB_OTHER": other} {
+			if name == n.Name {
+				env = append(env, variable+"_ADDRESS="+n.Address, variable+"="+n.Name) // the longer name first, for the replacer
+			}
 		}
 	}
 	for _, pair := range env {
 		name, value, _ := strings.Cut(pair, "=")
 		pairs = append(pairs, "${"+name+"}", value, "$"+name, value)
 	}
-	if len(args) < 3 || !strings.HasSuffix(args[0], "sh") || !strings.HasPrefix(args[1], "-") {
+	if !slices.ContainsFunc(args, shell.MatchString) {
 		args = slices.Clone(args)
 		for i := range args {
 			args[i] = strings.NewReplacer(pairs...).Replace(args[i])

@@ -44,7 +44,7 @@ func (s *System) FindLeader(ctx context.Context, c harness.Cluster) (harness.Sys
 	s.mu.Lock()
 	separate.addresses = maps.Clone(s.addresses)
 	s.mu.Unlock()
-	ctx, cancel := context.WithTimeout(ctx, findMax)
+	ctx, cancel := context.WithTimeout(ctx, findMax+time.Duration(s.slowestStart.Load()))
 	defer cancel()
 	asking, why := &LeaderSystem{System: separate}, errors.New("no answer in time")
 	for tries := 0; tries < findTries && ctx.Err() == nil; {

@@ -45,6 +45,7 @@ type System struct {
 	harness.System // starts the nodes
 	options        Options
 	commands       atomic.Int64 // number of commands sent
+	slowestStart   atomic.Int64 // the longest time from the start of a client's process to its first answer
 
 	mu        sync.Mutex
 	addresses map[string]*address // by node
@@ -256,6 +257,9 @@ func (c *client) Do(ctx context.Context, op linearizability.Operation) lineariza
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	result, err := w.do(ctx, c.system.options, op, server{node: c.node, endpoint: endpoint, endpoints: endpoints})
+	if err == nil && int64(w.process.took) > c.system.slowestStart.Load() {
+		c.system.slowestStart.Store(int64(w.process.took))
+	}
 	c.system.note(err)
 	return result
 }

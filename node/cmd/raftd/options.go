@@ -257,6 +257,9 @@ func (o *options) addresses() error {
 		}
 		o.advertise = strings.ReplaceAll(o.advertise, hostnameWord, strings.ToLower(name))
 	}
+	if strings.ContainsAny(o.advertise, "{}") {
+		return misused("--advertise %q has an unknown word in braces; the only one is %s", o.advertise, hostnameWord)
+	}
 	host, port, err := net.SplitHostPort(o.advertise)
 	if err != nil || port == "" {
 		return misused("--advertise %q must be host:port", o.advertise)
