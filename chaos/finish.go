@@ -25,7 +25,7 @@ func (p *run) finish(ctx context.Context, failed error) error {
 		}
 	}
 	if c, ok := p.Cluster.(harness.Exact); ok && c.Broken() != nil {
-		failed = c.Broken()
+		failed, r.Interrupted = c.Broken(), false
 	}
 	ctx, cancel := p.untilDeadline(ctx)
 	defer cancel()

@@ -50,7 +50,11 @@ type Program struct {
 }
 
 func (p Program) failed(err error) error {
-	return fmt.Errorf("cannot build %s for virtual time, where cgo is off: %w", cmp.Or(p.name, p.Package), err)
+	where := "for virtual time"
+	if text := err.Error(); strings.Contains(text, "build constraints exclude") || strings.Contains(text, "undefined: ") { // what a lack of cgo causes
+		where += ", which has no cgo"
+	}
+	return fmt.Errorf("cannot build %s %s: %w", cmp.Or(p.name, p.Package), where, err)
 }
 
 // Build writes the program to the file `to`.

@@ -24,9 +24,10 @@ var (
 // Process is a program that was built with the overlay. It runs only while the lab waits in Await.
 type Process struct {
 	*wire.Page
-	pid, bell int
-	memory    []byte
-	crash     *os.File // receives what the runtime prints
+	pid        int
+	bell, ring int // the lab waits at the first, and rings the process with the second
+	memory     []byte
+	crash      *os.File // receives what the runtime prints
 }
 
 // Check returns an error unless the program was built with the overlay. An ordinary build would use the real network and the real disk.

@@ -22,7 +22,7 @@ func Start(program string, args, env []string, prepare func(*wire.Page)) (_ *Pro
 		return nil, err
 	}
 	defer page.Close()
-	p := &Process{bell: -1}
+	p := &Process{bell: -1, ring: -1}
 	defer func() {
 		if err != nil {
 			p.release()
@@ -46,9 +46,15 @@ func Start(program string, args, env []string, prepare func(*wire.Page)) (_ *Pro
 	if err := syscall.SetsockoptTimeval(p.bell, syscall.SOL_SOCKET, syscall.SO_RCVTIMEO, &syscall.Timeval{Sec: 1}); err != nil {
 		return nil, os.NewSyscallError("setsockopt", err)
 	}
-	// The process has its own group, so that an interrupt at the terminal reaches only the lab. It ends when the bell is closed.
+	var pipe [2]int
+	if err := syscall.Pipe2(pipe[:], syscall.O_CLOEXEC); err != nil {
+		return nil, os.NewSyscallError("pipe2", err)
+	}
+	defer syscall.Close(pipe[0])
+	p.ring = pipe[1]
+	// The process has its own group, so that an interrupt at the terminal reaches only the lab. It ends when the pipe is closed.
 	p.pid, err = syscall.ForkExec(program, args, &syscall.ProcAttr{
-		Dir: "/", Env: environment(env), Files: []uintptr{p.crash.Fd(), p.crash.Fd(), p.crash.Fd(), uintptr(pair[1]), page.Fd()},
+		Dir: "/", Env: environment(env), Files: []uintptr{p.crash.Fd(), p.crash.Fd(), p.crash.Fd(), uintptr(pipe[0]), page.Fd(), uintptr(pair[1])},
 		Sys: &syscall.SysProcAttr{Setpgid: true},
 	})
 	if err != nil {
@@ -71,16 +77,19 @@ func memoryFile(size int) (*os.File, error) {
 
 // Await returns nil when the process has passed the turn to the lab, ErrEnded if it has ended, and ErrStuck if it does neither.
 func (p *Process) Await() error {
-	var bell [1]byte
-	for waited := time.Duration(0); waited < patience; { // counts the timeouts, because the caller's clock is virtual
-		switch n, err := syscall.Read(p.bell, bell[:]); {
+	var last, now syscall.Timeval // real, while package time is virtual for the caller
+	for waited := time.Duration(0); waited < patience; {
+		switch n, err := pass(syscall.SYS_READ, p.bell); {
 		case n == 1:
 			return nil
-		case err == syscall.EAGAIN:
-			waited += time.Second
-		case err != syscall.EINTR && p.Version == wire.Version:
+		case err == syscall.EAGAIN || err == syscall.EINTR:
+			if _ = syscall.Gettimeofday(&now); last.Sec != 0 { // fails only for an invalid address
+				waited += min(time.Duration(now.Nano()-last.Nano()), time.Second) // more means that the lab was suspended
+			}
+			last = now
+		case p.Version == wire.Version:
 			return errors.New("the program was built for another version of raftlab, or could not start")
-		case err != syscall.EINTR:
+		default:
 			return ErrEnded
 		}
 	}
@@ -89,8 +98,16 @@ func (p *Process) Await() error {
 
 // Continue gives the process the turn, and then does the same as Await.
 func (p *Process) Continue() error {
-	_ = syscall.Sendto(p.bell, []byte{0}, syscall.MSG_NOSIGNAL, nil) // Await notices the end of the process
+	pass(syscall.SYS_WRITE, p.ring) // Await notices the end of the process
 	return p.Await()
+}
+
+// pass reads or writes one byte. It does not tell the scheduler, which would start another thread during most turns. No other goroutine of
+// the run may use that time anyway, and the signal with which Go preempts a goroutine interrupts a long wait.
+func pass(trap uintptr, fd int) (uintptr, syscall.Errno) {
+	var b byte
+	n, _, err := syscall.RawSyscall(trap, uintptr(fd), uintptr(unsafe.Pointer(&b)), 1)
+	return n, err
 }
 
 // End sends a signal that ends the process, unless it has ended. It returns the exit code, and what the runtime has printed: a panic, or after
@@ -111,7 +128,7 @@ func (p *Process) End(signal syscall.Signal) (exit int, printed []byte) {
 
 func (p *Process) release() {
 	// Nothing was written that a failure could lose.
-	_, _, _ = p.crash.Close(), syscall.Close(p.bell), syscall.Munmap(p.memory)
+	_, _, _, _ = p.crash.Close(), syscall.Close(p.bell), syscall.Close(p.ring), syscall.Munmap(p.memory)
 	p.Page = nil
 }
 

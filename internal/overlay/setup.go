@@ -14,6 +14,9 @@ type Setup struct {
 	// StopAt, if not zero, is the time since the start of the cluster at which all nodes print their stacks, and end.
 	StopAt time.Duration
 
+	// Abort, if set, is called when the backend cannot continue the run.
+	Abort func()
+
 	// The backend sets these fields.
 	Spawn func(name string, stderr io.Writer) (stdin io.WriteCloser, stdout io.Reader, kill func() (state string), err error)
 	Trace Trace

@@ -79,7 +79,7 @@ func (f former) plan(schedule string, nodes, clients int, out string) (*launch.P
 
 func replayCommand(stdout io.Writer) *cobra.Command {
 	var count int
-	var untilFail bool
+	var untilFail, ordinary bool
 	var out string
 	c := &cobra.Command{
 		Use:   "replay RUN",
@@ -98,7 +98,11 @@ need several tries. A run with --backend virtual repeats exactly, so one try is 
 			}
 			ctx, stop := interruptible()
 			defer stop()
-			if f.settings.Virtual() {
+			if ordinary {
+				if f.settings, err = f.settings.Ordinary(); err != nil {
+					return err
+				}
+			} else if f.settings.Virtual() {
 				return replayExactly(ctx, stdout, f, out)
 			}
 			p, err := f.plan(filepath.Join(f.dir, chaos.ExecutedFile), f.settings.Nodes, f.settings.Clients, out)
@@ -109,6 +113,7 @@ need several tries. A run with --backend virtual repeats exactly, so one try is 
 		},
 	}
 	c.Flags().IntVar(&count, "count", 1, "number of tries")
+	c.Flags().BoolVar(&ordinary, "ordinary", false, "try a run from virtual time with ordinary builds, in containers or as local processes")
 	c.Flags().BoolVar(&untilFail, "until-fail", false, "stop at the first try that fails")
 	c.Flags().StringVar(&out, "out", "runs", "directory in which the run directories are made")
 	return c

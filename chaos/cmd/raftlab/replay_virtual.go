@@ -30,8 +30,8 @@ func replayExactly(ctx context.Context, stdout io.Writer, f former, out string) 
 	fmt.Fprintf(stdout, "%s  %s   %s\n", result.Verdict, result.Reason, result.Dir)
 	switch before := f.judged; {
 	case result.Interrupted || result.Verdict == chaos.Environment:
-	case result.Fingerprint == before.Fingerprint && result.Digest == before.Digest:
-		fmt.Fprintf(stdout, "the same run: the same history, and the same fingerprint %s\n", result.Fingerprint)
+	case result.Fingerprint == before.Fingerprint:
+		fmt.Fprintf(stdout, "the same run, with the fingerprint %s\n", result.Fingerprint)
 	case result.Tested["sha256"] != before.Tested["sha256"] || result.Tested["sha256_client"] != before.Tested["sha256_client"]:
 		fmt.Fprintln(stdout, "another run, because the program has changed")
 	default:

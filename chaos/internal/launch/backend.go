@@ -133,7 +133,7 @@ func wrongBackend(rule flagRule, chosen, accepting backend) error {
 	switch {
 	case accepting.owner() == "" && chosen.owner() != "": // the flag selects what the nodes run
 		return usage("--%s is not possible with %s", rule.flag, chosen.owner())
-	case rule.other != "":
+	case accepts(chosen, rule.other):
 		return usage("--%s needs --backend %s; with --backend %s, use --%s", rule.flag, accepting.name(), chosen.name(), rule.other)
 	}
 	var ways []string

@@ -43,6 +43,25 @@ func (virtualBackend) accepts() []flagRule {
 // Virtual reports whether the run is in virtual time, where a seed repeats it exactly.
 func (s Settings) Virtual() bool { return s.Backend == virtualBackend{}.name() }
 
+// Ordinary returns the settings that run ordinary builds of the same system: a folder in containers, and another system as local processes.
+func (s Settings) Ordinary() (Settings, error) {
+	a, err := findAdapter(s.System)
+	switch {
+	case !s.Virtual():
+		return s, usage("--ordinary is for a run with --backend virtual, but this one had --backend %s", s.Backend)
+	case err != nil:
+		return s, err
+	case a.folder != nil:
+		s.Backend, s.Compose = composeBackend{}.name(), a.folder.Values()["compose"]
+	case s.Go != "" || s.OldGo != "":
+		return s, usage("--ordinary does not build the package in --go; build it, and use raftlab run --binary with the schedule in executed.txt")
+	default:
+		s.Backend = processBackend{}.name()
+	}
+	s.Go, s.OldGo, s.GoClient, s.Cover = "", "", "", false
+	return s, nil
+}
+
 // forBackend removes the values of a folder that are for another backend, so that one folder serves containers and virtual time.
 func (f Flags) forBackend(values map[string]string) {
 	if f.Virtual() || f.given("go") || !f.given("backend") && values["backend"] == (virtualBackend{}).name() {
@@ -225,6 +244,8 @@ type services struct {
 	harness.System
 	harness.Connector
 }
+
+func (s *services) Unwrap() harness.System { return s.System }
 
 // Ready returns nil if the port accepts a connection.
 func (s *services) Ready(ctx context.Context, endpoint string) error {

@@ -21,7 +21,7 @@ func (p *Plan) Run(ctx context.Context, test chaos.Test) (chaos.Result, error) {
 	if !p.Virtual() {
 		return test.Run(ctx)
 	}
-	recorded, err := record(ctx, test)
+	recorded, err := p.record(ctx, test)
 	if recorded == nil {
 		result := chaos.Result{Summary: verdict.Summary{Verdict: chaos.Environment, ExitCode: chaos.ExitEnvironment}}
 		if errors.Is(err, harness.ErrOption) {
@@ -33,9 +33,10 @@ func (p *Plan) Run(ctx context.Context, test chaos.Test) (chaos.Result, error) {
 	return result, errors.Join(err, unjudged)
 }
 
-func record(ctx context.Context, test chaos.Test) (recorded *chaos.Recorded, err error) {
+func (p *Plan) record(ctx context.Context, test chaos.Test) (recorded *chaos.Recorded, err error) {
 	test.Began, test.Progress = time.Now(), nil
 	bubble.Run(ctx, func(ctx context.Context) {
+		ctx, p.lab.Abort = context.WithCancel(ctx)
 		recorded, err = test.Record(ctx)
 		for s := test.System; s != nil; { // connections and processes of clients can be closed only in their bubble
 			closeSystem(s)
@@ -78,7 +79,7 @@ func (p *Plan) again(ctx context.Context, first chaos.Result) (difference string
 	if !maps.Equal(test.About.Tested, first.Tested) {
 		return "", errors.New("the source of the program has changed")
 	}
-	if _, err := record(ctx, test); err != nil || ctx.Err() != nil {
+	if _, err := second.record(ctx, test); err != nil || ctx.Err() != nil {
 		return "", errors.Join(err, context.Cause(ctx))
 	}
 	if difference = p.lab.Trace.Difference(second.lab.Trace); difference != "" {

@@ -148,7 +148,9 @@ func (k *conductor) stop(guests []*guest) {
 func (k *conductor) fail(err error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	k.broken = cmp.Or(k.broken, err)
+	if k.broken = cmp.Or(k.broken, err); k.setup.Abort != nil {
+		k.setup.Abort()
+	}
 }
 
 func (k *conductor) failure() error {

@@ -1,14 +1,14 @@
 // Package wire is what the lab and a program in virtual time say to each other. Both compile this file, so it imports nothing.
 //
-// They share a Page, and only one of them runs at a time. Each passes the turn by writing a byte to a socket, the bell. The program's turn
+// They share a Page, and only one of them runs at a time. Each passes the turn by writing a byte to the other's bell. The program's turn
 // ends when all its goroutines wait, or when it asks a question. Its messages lie in the Page, so they survive its end.
 package wire
 
-// The file descriptors of the bell and of the Page in the program.
-const BellFD, PageFD = 3, 4
+// The file descriptors in the program. The bells are separate, because a read from a socket also wakes a process that waits at its other end.
+const OwnBellFD, PageFD, LabBellFD = 3, 4, 5
 
 // Version changes with the meaning of anything in this package.
-const Version = 0x7261_6674_6c61_0001
+const Version = 0x7261_6674_6c61_0002
 
 // Mark is a text in each program that was built with the overlay. The program prints it if the lab has not started it.
 const Mark = "this program was built for the virtual time of raftlab, and does not run without the lab\n"

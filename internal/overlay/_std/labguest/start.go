@@ -76,9 +76,9 @@ var bell byte
 
 // ring gives the lab the turn, and returns when the program has it again.
 func ring() {
-	syscall.LabReal(syscall.SYS_WRITE, wire.BellFD, uintptr(unsafe.Pointer(&bell)), 1, 0, 0, 0)
+	syscall.LabReal(syscall.SYS_WRITE, wire.LabBellFD, uintptr(unsafe.Pointer(&bell)), 1, 0, 0, 0)
 	for {
-		if n, err := syscall.LabReal(syscall.SYS_READ, wire.BellFD, uintptr(unsafe.Pointer(&bell)), 1, 0, 0, 0); n == 1 {
+		if n, err := syscall.LabReal(syscall.SYS_READ, wire.OwnBellFD, uintptr(unsafe.Pointer(&bell)), 1, 0, 0, 0); n == 1 {
 			return
 		} else if err != syscall.EINTR {
 			exit(1) // the lab has ended

@@ -1,0 +1,32 @@
+package main
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"raftlab/chaos"
+	"raftlab/harness/testenv"
+)
+
+func TestAFailureInVirtualTimeRepeatsExactly(t *testing.T) {
+	testenv.Long(t)
+	dir := t.TempDir()
+	schedule, out := filepath.Join(dir, "schedule"), filepath.Join(dir, "runs")
+	if err := os.WriteFile(schedule, []byte("seed 1\nat 0s power-cut all older=kept for 500ms\nend 3s\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for _, step := range []struct {
+		args []string
+		want string
+	}{
+		{[]string{"run", "--schedule", schedule, "--backend", "virtual", "--nodes", "3", "--mutant", "lazy-fsync"}, "the seed repeats this run exactly"},
+		{[]string{"replay", filepath.Join(out, "latest")}, "the same run"},
+	} {
+		var said strings.Builder
+		if code := run(append(step.args, "--out", out), &said, &said); code != chaos.ExitFail || !strings.Contains(said.String(), step.want) {
+			t.Fatalf("%s: want exit code 1 and %q, got %d:\n%s", step.args[0], step.want, code, &said)
+		}
+	}
+}

@@ -1,0 +1,77 @@
+package launch
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"raftlab/internal/overlay"
+)
+
+func goFolder(t *testing.T, lab, services string) string {
+	dir := t.TempDir()
+	for name, text := range map[string]string{"docker-compose.yml": "x-raftlab: {client: sh, " + lab + "}\nservices:\n" + services, "db.conf": "fast"} {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return dir
+}
+
+const inGo = "go: ./cmd/mydb, go-client: ./cmd/client"
+
+func TestTheServicesOfAFolderBecomeMachinesInVirtualTime(t *testing.T) {
+	dir := goFolder(t, inGo+", environment: {SIZE: large}", `
+  db1:
+    image: mydb
+    command: --name "db 1"
+    environment: {SIZE: "${SIZE}"}
+    expose: ["80"]
+    volumes: [/data, "./db.conf:/etc/db.conf:ro"]
+  db2: {image: mydb, command: [/bin/mydb, -v], ports: ["8081:81"], hostname: second, container_name: two, working_dir: /work}
+`)
+	want := []overlay.Machine{
+		{Name: "db1", Aliases: []string{""}, Port: 80, Args: []string{"mydb", "--name", "db 1"}, Env: []string{"SIZE=large"}, Dirs: []string{"/data"}, Files: map[string][]byte{"/etc/db.conf": []byte("fast")}},
+		{Name: "db2", Hostname: "second", Aliases: []string{"two"}, Port: 81, Args: []string{"/bin/mydb", "-v"}, WorkDir: "/work", Files: map[string][]byte{}},
+	}
+	p := planned(t, "no-faults --backend virtual --system "+dir)
+	if diff := cmp.Diff(want, p.lab.Machines); diff != "" {
+		t.Error(diff)
+	}
+	if again := p.Command(); !strings.HasSuffix(again, " --backend virtual") {
+		t.Errorf("the command repeats what the folder says: %s", again)
+	}
+}
+
+func TestVirtualTimeRefusesAFolderThatItCannotRun(t *testing.T) {
+	for _, c := range []struct{ lab, service, want string }{
+		{"port: 80", "", "name their main package"},
+		{"go: .", "", "needs a client program in Go"},
+		{inGo, "", "name the one for clients with --port"},
+		{inGo + ", port: 80", "command: sh -c mydb", "no shell"},
+		{inGo + ", port: 80", "tmpfs: /data", "does not have tmpfs"},
+		{inGo + ", port: 80", "scale: 3", "no replicas"},
+		{inGo + ", port: 80, nodes: db1", "", "service db2 is not a node"},
+	} {
+		dir := goFolder(t, c.lab, "  db1: {image: mydb, "+c.service+"}\n  db2: {image: mydb}\n")
+		if got := dryRun(t, "no-faults --backend virtual --system "+dir); !strings.Contains(got, c.want) {
+			t.Errorf("with %s and %q, want %q, got: %s", c.lab, c.service, c.want, got)
+		}
+	}
+}
+
+func TestAFolderForVirtualTimeStillRunsInContainers(t *testing.T) {
+	dir := goFolder(t, inGo+", port: 80", "  db1: {image: mydb}\n")
+	ordinary, err := planned(t, "no-faults --backend virtual --system "+dir).Ordinary()
+	if err != nil || ordinary.Backend != "compose" || ordinary.Go != "" || ordinary.Compose != filepath.Join(dir, "docker-compose.yml") {
+		t.Errorf("got %+v, %v", ordinary, err)
+	}
+	f := NewFlags()
+	values := map[string]string{"compose": "x", "go": "."}
+	if f.forBackend(values); values["compose"] == "" || values["go"] != "" {
+		t.Errorf("without --backend, the folder sets %v", values)
+	}
+}
