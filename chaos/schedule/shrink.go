@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/humanize"
 )
 
@@ -24,6 +25,13 @@ func (c Candidate) String() string {
 		nodes = humanize.Count(c.Nodes, "node") + ", "
 	}
 	return fmt.Sprintf("%s, %s%s, %v", humanize.Count(len(c.Schedule.Events), "fault"), nodes, humanize.Count(c.Clients, "client"), c.Schedule.End)
+}
+
+// Loaded returns the schedule with the clients of the candidate. The same share of them queries only the leader.
+func (c Candidate) Loaded() Schedule {
+	c.Schedule.Load.AtLeader = c.Schedule.Load.AtLeaderOf(c.Clients)
+	c.Schedule.Load.Clients = c.Clients
+	return c.Schedule
 }
 
 // Equal reports whether both candidates have the same schedule and the same numbers of nodes and clients.
@@ -52,7 +60,7 @@ var ErrNotReproduced = errors.New("chaos: shrink: the run does not fail often en
 
 var errRuns = errors.New("chaos: shrink: the limit of runs is reached")
 
-// Shrink returns the smallest candidate that still fails. Shrink removes faults (ddmin, Zeller and Hildebrandt 2002), then nodes,
+// Shrink returns the smallest candidate that still fails. Shrink removes types of faults, then faults (ddmin, Zeller and Hildebrandt 2002), then nodes,
 // clients and time, and repeats these steps until nothing more can be removed. After an error, Shrink returns the smallest
 // candidate that it has found.
 func (s *Shrinker) Shrink(ctx context.Context, c Candidate) (Candidate, error) {
@@ -65,7 +73,7 @@ func (s *Shrinker) Shrink(ctx context.Context, c Candidate) (Candidate, error) {
 	}
 	for {
 		before := c
-		for _, smaller := range []func(Candidate) []Candidate{withoutFaults, withoutNodesOrClients, withoutTime} {
+		for _, smaller := range []func(Candidate) []Candidate{withoutTypes, withoutFaults, withoutNodesOrClients, withoutTime} {
 			if c, err = s.descend(ctx, c, smaller); err != nil {
 				if errors.Is(err, errRuns) {
 					err = nil
@@ -139,6 +147,21 @@ func (s *Shrinker) say(format string, args ...any) {
 	if s.Say != nil {
 		s.Say(fmt.Sprintf(format, args...))
 	}
+}
+
+// withoutTypes returns candidates that lack all faults of one type, if the schedule has few types and many faults. Few runs then show what matters.
+func withoutTypes(c Candidate) (smaller []Candidate) {
+	var kinds []fault.Kind
+	for _, e := range c.Schedule.Events {
+		kinds = fault.Union(kinds, []fault.Kind{e.Fault.Kind})
+	}
+	if len(c.Schedule.Events) < 2*len(kinds) {
+		return nil
+	}
+	for _, kind := range kinds {
+		smaller = append(smaller, c.withEvents(slices.DeleteFunc(slices.Clone(c.Schedule.Events), func(e Event) bool { return e.Fault.Kind == kind })))
+	}
+	return smaller
 }
 
 // withoutFaults returns candidates that lack one half of the faults, then candidates that lack a quarter of them, and so on.

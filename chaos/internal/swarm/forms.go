@@ -1,0 +1,159 @@
+package swarm
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"raftlab/chaos/fault"
+)
+
+// drawing says how the search uses a type of faults.
+type drawing struct {
+	// leads lists the patterns of those runs of one round in which the type is the main one. A type that leads no run accompanies others.
+	leads []pattern
+	// forms are faults with alternatives: "crash {one|all}" stands for two faults. Without forms, the search uses fault.Type.Draws.
+	forms []string
+	// optional is why the search uses the type only if Subject.Only names it.
+	optional string
+	once     bool // a second injection would change nothing
+}
+
+const forgets = "a node that silently forgets durable data breaks Raft and Paxos, so a correct system may fail; name the fault in --faults if yours promises to survive it"
+
+// types has more runs for the faults that appear in more reports of bugs: restarts, lost writes, and links that work in part.
+var types = map[fault.Kind]drawing{
+	fault.Crash: {leads: []pattern{burst, chain, burst, relay, burst, chain, burst, overlap}, forms: []string{
+		"crash {all|all|all|all|majority|majority|leader|leader|follower|one}", "crash {all|leader} signal=TERM", "crash {follower|leader} during=snapshot",
+		"crash {one|leader} {before=fsync|after=fsync|before=rename|after=rename|after=write} nth={1|3}"}},
+	fault.PowerCut: {leads: []pattern{burst, relay, chain, relay}, forms: []string{
+		"power-cut {all|all|majority|leader|one} {older=kept|older=kept keep=some|names=journal}",
+		"power-cut {one|leader} {before=fsync|after=rename} nth=1 keep=some older=kept"}},
+	fault.Partition: {leads: []pattern{burst, chain, overlap, weaken}, forms: []string{
+		"partition {leader|leader|leader|leader-minority|half|follower|follower}", "partition leader from=follower"}},
+	fault.OneWay: {leads: []pattern{weaken, overlap, weaken}, forms: []string{
+		"one-way {leader|leader|follower} direction={out|in}", "one-way leader from=follower direction={out|in}"}},
+	fault.Pause: {leads: []pattern{burst, chain, weaken}, forms: []string{"pause {leader|leader|leader|follower|majority}"}},
+	fault.Delay: {leads: []pattern{weaken, weaken}, forms: []string{
+		"delay {leader|leader|follower} direction={in|out|both} delay={300ms|700ms|1.5s} grow=2s",
+		"delay leader from=follower delay={300ms|1.5s} grow=2s", "delay all delay={50ms jitter=40ms|150ms jitter=100ms}"}},
+	fault.Hold: {leads: []pattern{overlap, weaken}, forms: []string{
+		"hold {leader|leader|follower} direction={in|out|both}", "hold leader from=follower direction={in|out}"}},
+	fault.Command:    {leads: []pattern{weaken, overlap, weaken}, forms: []string{"command {one|leader|all} pause={10ms|300ms}"}},
+	fault.BitFlip:    {leads: []pattern{burst, chain}, forms: []string{"bit-flip {follower|leader|minority}"}},
+	fault.DiskHang:   {leads: []pattern{weaken}},
+	fault.DiskSlow:   {leads: []pattern{weaken}, forms: []string{"disk-slow {leader|follower|all} delay={50ms|300ms}"}},
+	fault.DiskError:  {leads: []pattern{overlap}},
+	fault.Transfer:   {leads: []pattern{overlap, weaken}},
+	fault.Loss:       {forms: []string{"loss {all|leader} loss={5%|20%}"}},
+	fault.ClockJump:  {forms: []string{"clock-jump {leader|minority} by={-3s|5s}"}},
+	fault.ClockSkew:  {forms: []string{"clock-skew {all|leader} up-to={5s|1h}"}},
+	fault.ClockRate:  {forms: []string{"clock-rate {leader|follower} rate={0.1|5}"}},
+	fault.CPU:        {forms: []string{"cpu {leader|follower} cpus=0.05"}},
+	fault.Memory:     {forms: []string{"memory {leader|follower}"}},
+	fault.DNS:        {forms: []string{"dns all answer={none|late|nxdomain}"}},
+	fault.DiskFilled: {optional: "needs a disk of 64 MiB, which is too small for many systems; name the fault in --faults", forms: []string{"disk-filled {follower|leader}"}},
+	fault.Remove:     {leads: []pattern{overlap}},
+	fault.Replace:    {leads: []pattern{overlap}},
+	fault.Upgrade:    {leads: []pattern{overlap}, forms: []string{"upgrade all"}, once: true},
+	fault.Rolling:    {forms: []string{"rolling all signal={KILL|TERM}"}},
+	fault.CutTail:    {optional: forgets},
+	fault.OldCopy:    {optional: forgets},
+}
+
+// wanted returns the faults that the search should draw, whether they are possible or not.
+func (s *Space) wanted() (map[fault.Kind][]fault.Fault, error) {
+	all := map[fault.Kind][]fault.Fault{}
+	only := s.Only
+	if len(only) == 0 {
+		for _, kind := range fault.Kinds() {
+			if types[kind].optional == "" && kind != fault.Idle { // any pattern can have idle times
+				only = append(only, string(kind))
+			}
+		}
+	}
+	for _, item := range only {
+		if kind := fault.Kind(item); slices.Contains(fault.Kinds(), kind) {
+			all[kind] = append(all[kind], s.formsOf(kind)...)
+			continue
+		}
+		f, err := fault.ParseFault(item)
+		if err != nil {
+			return nil, err
+		}
+		all[f.Kind] = append(all[f.Kind], f)
+	}
+	return all, nil
+}
+
+func (s *Space) formsOf(kind fault.Kind) (faults []fault.Fault) {
+	forms := types[kind].forms
+	if forms == nil {
+		forms = kind.Type().Draws
+	}
+	for _, form := range forms {
+		for _, text := range expand(form) {
+			f, err := fault.ParseFault(text)
+			if err != nil {
+				panic(fmt.Sprintf("swarm: %s: %v", text, err))
+			}
+			if f, aimed := s.aim(f); aimed {
+				faults = append(faults, f)
+			}
+		}
+		if kind.Type().Services && hard(kind) && form == forms[0] {
+			for _, service := range s.Services {
+				faults = append(faults, fault.Fault{Kind: kind, Target: fault.Target(service)})
+			}
+		}
+	}
+	return faults
+}
+
+// aim replaces a target that needs the leader by a random one, if the system does not report its leader.
+func (s *Space) aim(f fault.Fault) (_ fault.Fault, ok bool) {
+	if s.Leader {
+		return f, true
+	}
+	if f.Kind == fault.Transfer {
+		return f, false
+	} else if f.Target == fault.LeaderMinority {
+		f.Target = fault.Minority
+	} else if f.Target.NeedsLeader() {
+		f.Target = fault.One
+	}
+	return f, !fault.Target(f.Params["from"]).NeedsLeader()
+}
+
+// expand returns a text for each combination of the alternatives in braces.
+func expand(form string) (texts []string) {
+	before, rest, found := strings.Cut(form, "{")
+	if !found {
+		return []string{form}
+	}
+	alternatives, after, _ := strings.Cut(rest, "}")
+	for alternative := range strings.SplitSeq(alternatives, "|") {
+		texts = append(texts, expand(before+alternative+after)...)
+	}
+	return texts
+}
+
+// hard reports whether the fault takes its nodes out of the cluster at once.
+func hard(kind fault.Kind) bool {
+	return slices.Contains([]fault.Kind{fault.Crash, fault.PowerCut, fault.Pause, fault.Partition, fault.OneWay}, kind)
+}
+
+// kills reports whether the fault ends processes, and starts them again.
+func kills(kind fault.Kind) bool { return kind.Type().Impact.Nodes == fault.Ended }
+
+// SplitFaults splits a list such as `partition,crash leader,pause n1,n2` for Subject.Only.
+func SplitFaults(list string) (items []string) {
+	for item := range strings.SplitSeq(list, ",") {
+		if words := strings.Fields(item); len(words) > 0 && fault.NodeName.MatchString(words[0]) && len(items) > 0 {
+			items[len(items)-1] += "," + item // the name of a node continues the target list of the previous fault
+		} else {
+			items = append(items, strings.TrimSpace(item))
+		}
+	}
+	return items
+}

@@ -1,0 +1,132 @@
+package swarm
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"raftlab/chaos/fault"
+	"raftlab/chaos/schedule"
+	"raftlab/harness"
+)
+
+func anything(fault.Fault) error { return nil }
+
+func space(t *testing.T, s Subject) *Space {
+	t.Helper()
+	if s.Possible == nil {
+		s.Possible = anything
+	}
+	if s.Clusters == nil {
+		s.Clusters = [][]string{Names(3)}
+	}
+	space, err := New(s)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return space
+}
+
+// eachRun calls `check` with the runs of two rounds, and with a change of each.
+func eachRun(s *Space, check func(seed uint64, run schedule.Schedule)) {
+	for seed := range uint64(2 * s.Round()) {
+		run := s.Draw(seed)
+		check(seed, run.Schedule)
+		check(seed, s.Change(run, seed+1000).Schedule)
+	}
+}
+
+func TestEveryDrawnScheduleHasFaultsAndFitsItsCluster(t *testing.T) {
+	for _, subject := range []Subject{
+		{Leader: true, Clusters: [][]string{Names(3), Names(5), Names(1)}, Resizes: true, Workloads: []string{"registers", "lock"}},
+		{Clusters: [][]string{Names(1)}}, {Clusters: [][]string{Names(2)}, Leader: true}, {Virtual: true, Nameless: true},
+		{Leader: true, Clusters: [][]string{{"db1", "db2", "db3"}}, Services: []string{"etcd1"}},
+		{Only: []string{"pause n2"}}, {Only: []string{"rolling"}}, {Only: []string{"upgrade", "dns"}},
+	} {
+		s := space(t, subject)
+		eachRun(s, func(seed uint64, run schedule.Schedule) {
+			parsed, err := schedule.ParseSchedule(strings.NewReader(run.String()))
+			err = errors.Join(err, parsed.Fits(s.clusterOf(run).nodes, s.Services...))
+			if err != nil || !slices.ContainsFunc(run.Events, func(e schedule.Event) bool { return !Background(e) }) {
+				t.Fatalf("%v, seed %d: %v\n%s", subject.Clusters, seed, err, run)
+			}
+		})
+	}
+}
+
+func TestASeedAlwaysDrawsTheSameRun(t *testing.T) {
+	a, b := space(t, Subject{Leader: true}), space(t, Subject{Leader: true})
+	for seed := range uint64(a.Round()) {
+		if first, second := a.Draw(seed).Schedule.String(), b.Draw(seed).Schedule.String(); first != second {
+			t.Fatalf("seed %d:\n%s\n%s", seed, first, second)
+		}
+	}
+}
+
+func TestTwoRoundsHaveEveryTypeThatFits(t *testing.T) {
+	s := space(t, Subject{Leader: true, Clusters: [][]string{Names(5)}})
+	missing := s.Kinds()
+	for seed := range uint64(2 * s.Round()) {
+		for _, e := range s.Draw(seed).Schedule.Events {
+			missing = slices.DeleteFunc(missing, func(kind fault.Kind) bool { return kind == e.Fault.Kind })
+		}
+	}
+	if len(missing) > 0 || len(s.Kinds()) < 25 {
+		t.Errorf("the seeds 0 to %d lack %v, of %d types", 2*s.Round()-1, missing, len(s.Kinds()))
+	}
+}
+
+func TestNoRunHasAFaultThatTheSystemDoesNotPromiseToSurvive(t *testing.T) {
+	s := space(t, Subject{Leader: true, NotPromised: Exceptions{"durability", majorityRestarts, "damaged-files", "pause"}})
+	eachRun(s, func(seed uint64, run schedule.Schedule) {
+		for _, e := range run.Events {
+			f := e.Fault
+			if f.Kind == fault.PowerCut || f.Kind == fault.BitFlip || f.Kind == fault.Pause || f.Kind == fault.Crash && (f.Target == fault.All || f.Target == fault.Majority || len(f.Target.Names()) > 1) {
+				t.Fatalf("seed %d has %s", seed, e)
+			}
+		}
+	})
+	if gaps := fmt.Sprint(s.Gaps); !strings.Contains(gaps, "power-cut, power-off "+notPromised+"durability") {
+		t.Errorf("the gaps do not name the power cuts: %s", gaps)
+	}
+}
+
+func TestNoRunHasAFaultThatTheBackendRefusesAndTheGapSaysWhy(t *testing.T) {
+	s := space(t, Subject{Leader: true, Possible: func(f fault.Fault) error {
+		if f.BreaksDisk() {
+			return fmt.Errorf("%w: needs /dev/fuse", harness.ErrUnsupported)
+		}
+		return nil
+	}})
+	eachRun(s, func(seed uint64, run schedule.Schedule) {
+		if run.BreaksDisks() {
+			t.Fatalf("seed %d:\n%s", seed, run)
+		}
+	})
+	if !slices.ContainsFunc(s.Gaps, func(g Gap) bool { return strings.Contains(g.What, "power-cut") && g.Why == "needs /dev/fuse" }) {
+		t.Errorf("gaps: %v", s.Gaps)
+	}
+}
+
+func TestWithoutAKnownLeaderNoFaultAimsAtOne(t *testing.T) {
+	eachRun(space(t, Subject{}), func(seed uint64, run schedule.Schedule) {
+		if text := run.String(); strings.Contains(text, "leader") || strings.Contains(text, "follower") {
+			t.Fatalf("seed %d:\n%s", seed, text)
+		}
+	})
+}
+
+func TestASubjectWithoutPossibleFaultsIsRefusedWithTheReason(t *testing.T) {
+	_, err := New(Subject{Clusters: [][]string{Names(3)}, Only: []string{"power-cut"}, NotPromised: Exceptions{"durability"}, Possible: anything, Leader: true})
+	if !errors.Is(err, ErrNothing) || !strings.Contains(err.Error(), "durability") {
+		t.Error(err)
+	}
+}
+
+func TestAMisspeltPromiseIsRefusedWithTheRightWord(t *testing.T) {
+	if _, err := ParseExceptions("clocks,durabilty"); err == nil || !strings.Contains(err.Error(), "durability") {
+		t.Error(err)
+	}
+}
