@@ -30,6 +30,7 @@ type Test struct {
 	Workload workload.Workload // what clients do, and the checkers; default Schedule.Workload, or workload.Registers
 	// Schedule lists the faults with their times. The default is the scenario "default". If the system does not
 	// implement harness.Inspector, it is "each-node", or "any-node" if the backend cannot cut links. If Schedule.Seed is zero, the default scenario gets a random seed.
+	// Package chaostest draws a schedule from the seed instead.
 	Schedule schedule.Schedule
 	Backend  harness.Backend // starts the cluster; default process.Backend{}
 	Nodes    int             // default Schedule.Nodes, or 5
@@ -55,6 +56,9 @@ type Test struct {
 	// Pace says how long elections and recoveries take in this system. A zero field gets the value that the system declares as a
 	// harness.Pacer. If the system declares no value, the lab measures the time.
 	Pace harness.Pace
+	// NotPromised limits the faults that package chaostest draws for a test without a Schedule. It lists what the system does not promise:
+	// "durability", "restarts", "majority-restarts", "damaged-files", "disk-errors", "clocks", or types of faults such as "pause".
+	NotPromised []string
 
 	Scenario string          // title of the report; default: the name of the system
 	Out      string          // directory in which the run directory is created; default "runs"

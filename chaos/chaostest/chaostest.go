@@ -10,6 +10,10 @@
 // The test passes only if the verdict is PASS. FAIL (a violation), UNKNOWN (missing evidence) and ENVIRONMENT (the cluster did
 // not start) all fail the test. The failure message of the test contains the verdict and the reason.
 //
+// A test without a Schedule draws its faults and its load from the seed, as `raftlab hunt` does; see chaos.Test.NotPromised. Such a run has
+// many short faults. It also passes if some of them have no evidence or meet no client, or if a node in virtual time does not return at the
+// end. The log of the test then says so.
+//
 // Each run draws a new seed. The failure message contains the command that repeats the run with the same seed.
 //
 // Shortly before the -timeout of `go test`, and after an interrupt, the run heals its faults, stops the cluster and writes the
@@ -140,6 +144,15 @@ func run(t *testing.T, test chaos.Test, want chaos.Verdict) chaos.Result {
 	} else if seeds() > 1 {
 		t.Log("-seeds affects only tests in virtual time, so this test runs once; use -count to repeat it")
 	}
+	searches := draws(test, want)
+	if searches {
+		drawn, err := draw(ctx, test)
+		if err != nil {
+			t.Fatal(err)
+		}
+		test.Schedule = drawn.Schedule
+		t.Logf("the seed %d draws a %s", test.Schedule.Seed, drawn.About)
+	}
 	prepareBackend(t, &test)
 	test.Say = func(line string) { t.Log(line) }
 	test.About.Again = again(t, test.Schedule.Seed, os.Getenv(ScheduleVariable))
@@ -150,8 +163,18 @@ func run(t *testing.T, test chaos.Test, want chaos.Verdict) chaos.Result {
 	if err != nil && result.Dir == "" { // the test is wrong, or this machine does not support it
 		t.Fatal(err)
 	}
-	timeout := errors.Is(ctx.Err(), context.DeadlineExceeded)
+	if why := excused(result); searches && err == nil && why != "" {
+		result.Reason = fmt.Sprintf("no violation under the drawn faults, but %s; the report says %s: %s", why, result.Verdict, result.Reason)
+		result.Verdict, result.ExitCode = chaos.Pass, chaos.ExitPass
+	}
+	conclude(ctx, t, test, want, result, err, release)
+	return result
+}
 
+// conclude fails t unless the result is the wanted one. `release` ends the catching of interrupts.
+func conclude(ctx context.Context, t *testing.T, test chaos.Test, want chaos.Verdict, result chaos.Result, err error, release func()) {
+	t.Helper()
+	timeout := errors.Is(ctx.Err(), context.DeadlineExceeded)
 	message := fmt.Sprintf("%s: %s\nreport: %s\nrepeat: %s", result.Verdict, explain(test, result, err, timeout), filepath.Join(result.Dir, "report.html"), test.About.Again)
 	if err == nil && meets(result, want) {
 		t.Log(message)
@@ -167,7 +190,6 @@ func run(t *testing.T, test chaos.Test, want chaos.Verdict) chaos.Result {
 		release()
 		interrupt(t, message)
 	}
-	return result
 }
 
 // explain says why the run has its verdict.

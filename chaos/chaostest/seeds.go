@@ -7,6 +7,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -59,10 +60,11 @@ func replaceSchedule(test *chaos.Test) error {
 // search counts the runs of manySeeds.
 type search struct {
 	passed, unknown int
-	limits          []string // of the runs that passed
-	firstUnknown    child    // with the lowest seed
-	failure         child    // the run that ended the search
-	broken          error    // why this run could not be executed
+	excused         map[string]int // number of drawn runs that passed with another verdict than PASS, by the reason
+	limits          []string       // of the runs that passed
+	firstUnknown    child          // with the lowest seed
+	failure         child          // the run that ended the search
+	broken          error          // why this run could not be executed
 }
 
 // add counts a run, and returns the directory that is no longer needed, if there is one. A run leaves more than 1 MB.
@@ -79,6 +81,9 @@ func (s *search) add(run child, err error) (needless string) {
 		s.passed++
 		for _, r := range run.results {
 			s.limits = append(s.limits, r.Limits...)
+			if why := excused(r); why != "" && run.want == chaos.Pass {
+				s.excused[why]++
+			}
 		}
 		s.limits = slices.Compact(slices.Sorted(slices.Values(s.limits)))
 	}
@@ -87,6 +92,9 @@ func (s *search) add(run child, err error) (needless string) {
 
 func (s *search) String() string {
 	text := humanize.Count(s.passed, "seed") + " passed"
+	for _, why := range slices.Sorted(maps.Keys(s.excused)) {
+		text += fmt.Sprintf(" (in %d of them, %s)", s.excused[why], why)
+	}
 	if s.unknown > 0 {
 		text += fmt.Sprintf(" and %d had the verdict UNKNOWN", s.unknown)
 	}
@@ -99,7 +107,7 @@ func trySeeds(ctx context.Context, t *testing.T, test chaos.Test, want chaos.Ver
 	defer stop()
 	var (
 		mu      sync.Mutex
-		s       search
+		s       = search{excused: map[string]int{}}
 		taken   atomic.Uint64
 		workers sync.WaitGroup
 	)
@@ -213,14 +221,9 @@ func shrink(ctx context.Context, t *testing.T, failure child) string {
 		return none(err)
 	}
 	path := filepath.Join(dir, "shrunk.txt")
-	text := func(c schedule.Candidate) string { // of the schedule with the clients of the candidate
-		c.Schedule.Load.AtLeader = c.Schedule.Load.AtLeaderOf(c.Clients)
-		c.Schedule.Load.Clients = c.Clients
-		return c.Schedule.String()
-	}
 	s := schedule.Shrinker{Tries: 1, Rate: 1, Try: func(ctx context.Context, c schedule.Candidate) (bool, error) {
 		candidate := filepath.Join(dir, "candidate.txt")
-		if err := os.WriteFile(candidate, []byte(text(c)), 0o644); err != nil {
+		if err := os.WriteFile(candidate, []byte(c.Loaded().String()), 0o644); err != nil {
 			return false, err
 		}
 		defer os.Remove(candidate)
@@ -233,7 +236,7 @@ func shrink(ctx context.Context, t *testing.T, failure child) string {
 		return none(errors.New("the run fails only with its original schedule"))
 	}
 	if err == nil || ctx.Err() != nil {
-		err = os.WriteFile(path, []byte(text(small)), 0o644)
+		err = os.WriteFile(path, []byte(small.Loaded().String()), 0o644)
 	}
 	if err != nil {
 		return none(err)
@@ -242,5 +245,5 @@ func shrink(ctx context.Context, t *testing.T, failure child) string {
 	if ctx.Err() != nil {
 		what = "the search was not finished; so far, " + what
 	}
-	return fmt.Sprintf("%s has %s:\n%srepeat: %s", what, small, text(small), again(t, failure.seed, path))
+	return fmt.Sprintf("%s has %s:\n%srepeat: %s", what, small, small.Loaded(), again(t, failure.seed, path))
 }

@@ -78,7 +78,7 @@ func record(ctx context.Context, t *testing.T, test chaos.Test) (*chaos.Recorded
 		unknown = errors.New("virtual time stood still while the nodes shut down, so it is not known whether they end")
 		t.Logf("At the end of the run, virtual time stands still: %s", stuck)
 	case len(left) > 0:
-		t.Logf("The function of a node has not returned, which fails the check %q. Either it does not close its servers and listeners when its "+
+		t.Logf("The function of a node has not returned, which fails the check %q, and a test with its own Schedule. Either it does not close its servers and listeners when its "+
 			"context ends, or its shutdown waits for one of these goroutines forever:\n%s", leftBehind, waiting)
 	case waiting != "":
 		t.Logf("These goroutines of the nodes still wait, although their context has ended. They do not change the verdict, because they would end with a real process. "+

@@ -1,0 +1,82 @@
+package chaostest
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"raftlab/chaos"
+	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/swarm"
+	"raftlab/chaos/schedule"
+	"raftlab/harness"
+	"raftlab/harness/cluster/process"
+	"raftlab/harness/workload"
+)
+
+// draws reports whether the seed chooses the faults and the load of the test. MustFail keeps the fixed scenario of chaos.Test, because
+// it must fail with every seed. A backend that cannot say what it supports keeps it too.
+func draws(test chaos.Test, want chaos.Verdict) bool {
+	_, able := test.Backend.(harness.Able)
+	return len(test.Schedule.Events) == 0 && test.Schedule.End == 0 && want == chaos.Pass && test.System != nil && test.Cluster == nil &&
+		(able || test.Backend == nil)
+}
+
+// draw returns the run that a hunt would draw from the seed of the test.
+func draw(ctx context.Context, test chaos.Test) (run swarm.Run, err error) {
+	if test.Backend == nil {
+		test.Backend = process.Backend{}
+	}
+	able := harness.Remember(test.Backend.(harness.Able))
+	_, virtual := test.Backend.(bubbled)
+	_, local := test.Backend.(process.Backend)
+	s := swarm.Subject{
+		Clusters: [][]string{swarm.Names(max(1, cmp.Or(test.Nodes, test.Schedule.Nodes, 5)))}, Nameless: !virtual && !local, Virtual: virtual,
+		SmallValues: true, // an adapter may store values as numbers
+		Possible: func(f fault.Fault) error {
+			if virtual && (f.Kind == fault.DiskSlow || f.Kind == fault.DiskHang) {
+				return errors.New("a node that holds a mutex during a slow fsync stops the virtual clock")
+			}
+			return f.PossibleOn(ctx, able, test.System)
+		},
+	}
+	_, s.Leader = harness.Capability[harness.Inspector](test.System)
+	if w, err := workload.Find(cmp.Or(test.Workload.Name, test.Schedule.Workload)); err == nil {
+		s.Workloads = []string{w.Name}
+	}
+	if s.NotPromised, err = swarm.ParseExceptions(strings.Join(test.NotPromised, ",")); err != nil {
+		return run, fmt.Errorf("%w: NotPromised: %w", harness.ErrOption, err)
+	} else if slices.Contains(s.NotPromised, swarm.Availability) {
+		return run, errors.New("NotPromised: a test cannot leave out the availability; raise its limits in the field Bounds")
+	}
+	space, err := swarm.New(s)
+	if err != nil {
+		return run, err
+	}
+	run = space.Draw(test.Schedule.Seed)
+	load := schedule.Load{Clients: test.Clients, Keys: test.Keys, Rate: test.Rate}.Or(test.Schedule.Load)
+	load.AtLeader = cmp.Or(test.AtLeader, load.AtLeader, run.Schedule.Load.AtLeaderOf(cmp.Or(load.Clients, run.Schedule.Load.Clients)))
+	load.Clients = cmp.Or(load.Clients, max(run.Schedule.Load.Clients, load.AtLeader))
+	run.Schedule.Load.AtLeader = 0
+	run.Schedule.Load, run.Schedule.Nodes = load.Or(run.Schedule.Load), test.Schedule.Nodes
+	return run, nil
+}
+
+// excused returns why a drawn run passes the test although its verdict is not PASS, or an empty string. All checks of what the system has
+// done under the faults must have passed, and some of the faults must have tested it.
+func excused(result chaos.Result) (why string) {
+	// A search asks what clients see. A real process would be killed, and heavy faults leave a deadlock in the shutdown of many libraries.
+	if result.Backend == "virtual" && slices.Equal(failedChecks(result), []string{leftBehind}) {
+		result.Checks = slices.DeleteFunc(slices.Clone(result.Checks), func(c chaos.Check) bool { return c.Name == leftBehind })
+		result.Verdict, why = chaos.Unknown, "a node did not return at the end"
+	} else {
+		why = "some faults had no evidence or met no client"
+	}
+	if !swarm.Partly(result) || !slices.ContainsFunc(result.Faults, func(f fault.Record) bool { return f.Evidence.Outcome == fault.Verified && f.Fault.Kind != fault.Idle }) {
+		return ""
+	}
+	return why
+}
