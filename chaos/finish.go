@@ -89,6 +89,7 @@ func (p *run) describe() {
 		return
 	}
 	r.Backend, r.Nodes = p.Cluster.Backend(), harness.Names(p.Cluster)
+	r.Services = harness.Services(p.Cluster)
 	for _, node := range p.Cluster.Nodes() {
 		r.Addresses[node.Name] = node.Address
 	}

@@ -7,12 +7,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
-	"os/exec"
-	"strings"
+	"slices"
 	"sync"
 
 	"raftlab/chaos"
+	"raftlab/chaos/internal/child"
 )
 
 // Campaign describes all runs of a campaign. The number of a part determines its seeds, so another process can repeat the part.
@@ -51,13 +52,29 @@ func (c *Campaign) parts() int {
 
 // Run runs all parts, prints the results, and returns the worst verdict. If a part has no result, Run does not return PASS.
 func (c *Campaign) Run(ctx context.Context, stdout io.Writer) chaos.Verdict {
-	t := totals{c: c, results: map[int]Result{}}
+	return c.runParts(ctx).report(stdout)
+}
+
+// Results runs all parts, and returns the results in the order of the parts. If a part has no result, the error may say why.
+func (c *Campaign) Results(ctx context.Context) (results []Result, err error) {
+	t := c.runParts(ctx)
+	for _, part := range slices.Sorted(maps.Keys(t.results)) {
+		results = append(results, t.results[part])
+	}
+	if len(t.missing()) == 0 {
+		return results, nil
+	}
+	return results, t.failed
+}
+
+func (c *Campaign) runParts(ctx context.Context) *totals {
+	t := &totals{c: c, results: map[int]Result{}}
 	if c.Image == "" {
-		c.onThisMachine(ctx, &t)
-	} else if err := c.onKubernetes(ctx, &t); err != nil {
+		c.onThisMachine(ctx, t)
+	} else if err := c.onKubernetes(ctx, t); err != nil {
 		t.failed = errors.Join(err, t.failed)
 	}
-	return t.report(stdout)
+	return t
 }
 
 func (c *Campaign) onThisMachine(ctx context.Context, t *totals) {
@@ -82,21 +99,14 @@ func (c *Campaign) onThisMachine(ctx context.Context, t *totals) {
 }
 
 func (c *Campaign) inProcess(ctx context.Context, part int) (string, error) {
-	self, err := os.Executable()
-	if err != nil {
-		return "", err
-	}
 	file, err := os.CreateTemp("", "raftlab-part-")
 	if err != nil {
 		return "", err
 	}
 	defer os.Remove(file.Name())
 	defer file.Close()
-	command := exec.CommandContext(ctx, self, c.Arguments(nil, fmt.Sprint(part), file.Name())...)
-	command.Cancel = func() error { return command.Process.Signal(os.Interrupt) } // on SIGINT, raftlab heals all faults before it exits
-	if said, err := command.CombinedOutput(); err != nil {
-		lines := strings.Split(strings.TrimSpace(string(said)), "\n")
-		return "", fmt.Errorf("%w: %s", err, lines[len(lines)-1])
+	if last, err := child.Run(ctx, c.Arguments(nil, fmt.Sprint(part), file.Name())); err != nil {
+		return "", fmt.Errorf("%w: %s", err, last)
 	}
 	text, err := io.ReadAll(file)
 	return string(text), err

@@ -29,6 +29,7 @@ type Result struct {
 	Uncounted string          `json:"uncounted,omitempty"`
 	Marks     []int           `json:"marks"` // rare events that occurred, as indexes in sim.AllMarks
 	Faults    sim.FaultCounts `json:"faults"`
+	Hunt      []byte          `json:"hunt,omitempty"` // the summary of a part of `raftlab hunt`, in a format that may change
 }
 
 type finding struct {

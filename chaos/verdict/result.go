@@ -40,6 +40,7 @@ type Summary struct {
 	Backend     string            `json:"backend,omitempty"` // empty if the cluster did not start
 	System      string            `json:"system"`
 	Nodes       []string          `json:"members,omitempty"`         // nodes at the end of the run
+	Services    []string          `json:"services,omitempty"`        // of a compose project, which are not nodes
 	Addresses   map[string]string `json:"addresses,omitempty"`       // for each node, the address that other nodes use
 	Claims      map[string]string `json:"member_versions,omitempty"` // for each node, the version that it reports
 	Schedule    []string          `json:"schedule"`

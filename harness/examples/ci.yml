@@ -24,9 +24,9 @@ jobs:
       - run: make -C "$RAFTLAB" build image
       - run: docker compose build
       # The exit code is the verdict: 0 PASS, 1 FAIL, 2 UNKNOWN, 3 ENVIRONMENT (this machine could not run the test).
-      - run: $RAFTLAB/bin/raftlab run default --compose docker-compose.yml --nodes "$NODES" --client "$CLIENT"
+      - run: $RAFTLAB/bin/raftlab hunt --for 10m --compose docker-compose.yml --nodes "$NODES" --client "$CLIENT"
       - if: always()
-        run: cat runs/latest/summary.md >> "$GITHUB_STEP_SUMMARY"
-      - if: always() # report.html explains the verdict; the other files are its evidence
+        run: cat runs/latest-hunt/summary.md >> "$GITHUB_STEP_SUMMARY"
+      - if: always() # each finding has a report.html; the other files are its evidence
         uses: actions/upload-artifact@v4
         with: {name: raftlab, path: runs/}

@@ -18,6 +18,8 @@ type kind struct {
 	// functions are those that the client has, if it has more than those of registers and status.
 	functions string
 	commands  string // commands of an administrator that the client executes
+	// notPromised is what the documentation of the system does not promise, in the words of `raftlab hunt --not-promised`.
+	notPromised string
 	// logins has alternative sets of variables of the client, each with the variables of the containers from which they get their values.
 	// The user with the most rights comes first.
 	logins []map[string]string
@@ -31,8 +33,8 @@ type kind struct {
 // files in github.com/bitnami/containers and github.com/patroni/patroni, and of ENVIRONMENT.rst in github.com/zalando/spilo.
 var kinds = []kind{
 	{name: "PostgreSQL", port: 5432, portFrom: []string{"PGPORT", "POSTGRESQL_PORT_NUMBER"}, client: "sql.py", secret: "SQL_PASSWORD",
-		commands: "checkpoint,vacuum",
-		images:   []string{"postgres", "postgresql", "postgresql-repmgr", "patroni", "spilo", "postgis", "timescaledb", "timescaledb-ha", "pgvector"},
+		commands: "checkpoint,vacuum", notPromised: "damaged-files", // data checksums are optional (initdb --data-checksums)
+		images: []string{"postgres", "postgresql", "postgresql-repmgr", "patroni", "spilo", "postgis", "timescaledb", "timescaledb-ha", "pgvector"},
 		logins: []map[string]string{
 			{"SQL_USER": "PATRONI_SUPERUSER_USERNAME", "SQL_PASSWORD": "PATRONI_SUPERUSER_PASSWORD"},
 			{"SQL_USER": "PGUSER_SUPERUSER", "SQL_PASSWORD": "PGPASSWORD_SUPERUSER"},
@@ -42,15 +44,17 @@ var kinds = []kind{
 	{name: "MySQL", port: 3306, portFrom: []string{"MYSQL_TCP_PORT", "MYSQL_PORT_NUMBER", "MARIADB_PORT_NUMBER"}, client: "sql.py", secret: "SQL_PASSWORD",
 		images: []string{"mysql", "mysql-server", "mariadb", "mariadb-galera", "percona-server", "percona-xtradb-cluster"},
 		logins: []map[string]string{{"SQL_PASSWORD": "MYSQL_ROOT_PASSWORD"}, {"SQL_PASSWORD": "MARIADB_ROOT_PASSWORD"}},
-		fixed:  map[string]string{"SQL": "mysql"}, fixes: "SQL_FIXED"},
+		fixed:  map[string]string{"SQL": "mysql"}, fixes: "SQL_FIXED",
+		notPromised: "majority-restarts"}, // Galera and Group Replication then wait for an administrator (safe_to_bootstrap, rebootClusterFromCompleteOutage)
 	{name: "CockroachDB", port: 26257, client: "sql.py", images: []string{"cockroach"}, fixed: map[string]string{"SQL_USER": "root", "SQL_DATABASE": "defaultdb"}},
 	{name: "Redis", port: 6379, portFrom: []string{"REDIS_PORT_NUMBER", "VALKEY_PORT_NUMBER"}, client: "redis.py", secret: "REDIS_PASSWORD",
-		commands: "snapshot,rewrite",
-		images:   []string{"redis", "valkey", "redis-cluster", "valkey-cluster", "keydb", "redis-stack-server"},
-		logins:   []map[string]string{{"REDIS_PASSWORD": "REDIS_PASSWORD"}, {"REDIS_PASSWORD": "VALKEY_PASSWORD"}}, fixes: "REDIS_FIXED"},
+		commands: "snapshot,rewrite", notPromised: "durability,damaged-files", // by default, appendonly is no; and its file has no checksums
+		images: []string{"redis", "valkey", "redis-cluster", "valkey-cluster", "keydb", "redis-stack-server"},
+		logins: []map[string]string{{"REDIS_PASSWORD": "REDIS_PASSWORD"}, {"REDIS_PASSWORD": "VALKEY_PASSWORD"}}, fixes: "REDIS_FIXED"},
 	{name: "raftd", port: 8000, client: "client.py", images: []string{"node", "raftd"}},
 	{name: "etcd", port: 2379, client: "etcd.py", commands: "compact,defragment,snapshot,transfer", images: []string{"etcd"}, helper: true,
-		functions: "get,put,delete,cas,change,change-many,watch,grant,refresh,exists,acquire,release,renew,fenced-write,status"},
+		notPromised: "damaged-files", // bbolt has checksums only in its meta pages
+		functions:   "get,put,delete,cas,change,change-many,watch,grant,refresh,exists,acquire,release,renew,fenced-write,status"},
 }
 
 // unknown is a system that answers HTTP requests, as far as raftlab knows.

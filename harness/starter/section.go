@@ -41,6 +41,9 @@ func (p Proposal) Section(client string) string {
 	if k.commands != "" {
 		fmt.Fprintf(&b, "  client-commands: %s # for the faults `command` and `transfer`; they act on all data of a node\n", k.commands)
 	}
+	if k.notPromised != "" {
+		fmt.Fprintf(&b, "  not-promised: %s # raftlab hunt does not test this; delete what your settings do promise\n", k.notPromised)
+	}
 	line("nodes", strings.Join(p.Nodes, ","))
 	if p.Port != 0 {
 		fmt.Fprintf(&b, "  port: %d\n", p.Port)

@@ -17,7 +17,7 @@ import (
 
 // commandGroups is the order of the commands in `raftlab --help`. A command that is not listed is a tool.
 var commandGroups = []struct{ title, names string }{
-	{"Test a system", "init run list doctor"},
+	{"Test a system", "init hunt run list doctor"},
 	{"Study a result", "report check replay shrink serve export"},
 	{toolsTitle, ""},
 	{"Test raftd and the lab itself", "sim bugs reproduce"},
@@ -27,7 +27,7 @@ const toolsTitle = "Tools"
 
 const rootExamples = `  raftlab run partition-leader               # try it: five nodes of raftd, and an isolated leader
   raftlab init                               # prepare the compose project in this folder
-  raftlab run partition-leader --system .    # test that project`
+  raftlab hunt --system . --for 10m          # search for bugs in that project`
 
 // clientTopic is `raftlab help client`. Cobra treats a command that cannot run as a topic.
 func clientTopic() *cobra.Command {

@@ -113,7 +113,7 @@ func command(stdout, stderr io.Writer) *cobra.Command {
 	root.Version = version()
 	root.SetVersionTemplate("{{.Version}}\n")
 	root.SetFlagErrorFunc(func(c *cobra.Command, err error) error { return launch.FlagError(c.CommandPath(), err) })
-	root.AddCommand(initCommand(stdout), runCommand(stdout), clientTestCommand(stdout, stderr), replayCommand(stdout), shrinkCommand(stdout), reproduceCommand(stdout), faultCommand(stdout), listCommand(stdout), doctorCommand(stdout), cleanCommand(stdout), reportCommand(stdout), serveCommand(stdout), versionCommand(stdout))
+	root.AddCommand(initCommand(stdout), huntCommand(stdout), runCommand(stdout), clientTestCommand(stdout, stderr), replayCommand(stdout), shrinkCommand(stdout), reproduceCommand(stdout), faultCommand(stdout), listCommand(stdout), doctorCommand(stdout), cleanCommand(stdout), reportCommand(stdout), serveCommand(stdout), versionCommand(stdout))
 	root.AddCommand(simCommand(stdout), campaignCommand(stdout), checkCommand(stdout), exportCommand(stdout), manCommand())
 	root.AddCommand(clientTopic())
 	root.SetHelpFunc(func(c *cobra.Command, _ []string) { printHelp(c) })

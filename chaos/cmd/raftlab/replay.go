@@ -86,9 +86,14 @@ func replayCommand(stdout io.Writer) *cobra.Command {
 		Short: "Repeat a run with the same faults, and count how often it fails",
 		Long: `Repeats RUN with the schedule that it executed (executed.txt), and the same backend, nodes and clients. It prints how many tries
 failed. The faults, their targets and the operations are the same each time, but not their exact times. A failure may therefore
-need several tries. A run with --backend virtual repeats exactly, so one try is enough.`,
+need several tries. A run with --backend virtual repeats exactly, so one try is enough.
+
+With --system, --binary or --image, it also repeats RUN against this other system or build, and prints the counts of both. This shows
+whether a fix has helped. The exit code is then that of the other system, or 2 if the original one never failed.`,
+		Example: `  raftlab replay runs/latest-fail --count 10
+  raftlab replay runs/latest-fail --system ../fixed    # five tries of each`,
 		Args: oneRun,
-		RunE: func(_ *cobra.Command, args []string) error {
+		RunE: func(c *cobra.Command, args []string) error {
 			f, err := readFormer(args[0])
 			if err != nil {
 				return err
@@ -98,22 +103,32 @@ need several tries. A run with --backend virtual repeats exactly, so one try is 
 			}
 			ctx, stop := interruptible()
 			defer stop()
+			changes := otherSystem(c.Flags())
 			if ordinary {
 				if f.settings, err = f.settings.Ordinary(); err != nil {
 					return err
 				}
-			} else if f.settings.Virtual() {
+			} else if f.settings.Virtual() && len(changes) == 0 {
 				return replayExactly(ctx, stdout, f, out)
 			}
 			p, err := f.plan(filepath.Join(f.dir, chaos.ExecutedFile), f.settings.Nodes, f.settings.Clients, out)
 			if err != nil {
 				return err
 			}
-			return repeat(ctx, stdout, io.Discard, p, count, untilFail)
+			if len(changes) == 0 {
+				return repeat(ctx, stdout, io.Discard, p, count, untilFail)
+			}
+			if !c.Flags().Changed("count") {
+				count = comparedTries
+			}
+			return compare(ctx, stdout, p, changes, count, untilFail)
 		},
 	}
-	c.Flags().IntVar(&count, "count", 1, "number of tries")
+	c.Flags().IntVar(&count, "count", 1, fmt.Sprintf("number of tries; %d of each system if there are two", comparedTries))
 	c.Flags().BoolVar(&ordinary, "ordinary", false, "try a run from virtual time with ordinary builds, in containers or as local processes")
+	c.Flags().String("system", "", "compare with this system: a folder, a variant such as .:fixed, or a name from raftlab list systems")
+	c.Flags().String("binary", "", "compare with this program of a node")
+	c.Flags().String("image", "", "compare with this image of a node")
 	c.Flags().BoolVar(&untilFail, "until-fail", false, "stop at the first try that fails")
 	c.Flags().StringVar(&out, "out", "runs", "directory in which the run directories are made")
 	return c

@@ -3,7 +3,6 @@ package launch
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -11,6 +10,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/swarm"
 	"raftlab/harness"
 )
 
@@ -165,11 +165,7 @@ func (ownNodes) fits(p *Plan) error {
 	if p.Schedule.Upgrades() && p.oldBuild() == "" {
 		return usage("the fault upgrade needs an old build: give --binary-old PATH for processes, or --image-old IMAGE for containers")
 	}
-	var nodes []string
-	for i := range p.Nodes {
-		nodes = append(nodes, fmt.Sprintf("n%d", i+1))
-	}
-	return p.fitsNodes(nodes)
+	return p.fitsNodes(swarm.Names(p.Nodes))
 }
 
 func (p *Plan) fitsNodes(nodes []string) error {

@@ -118,7 +118,7 @@ func (p *Plan) composeOptions() compose.Options {
 		c.Nodes = strings.Split(p.Services, ",")
 	}
 	if f := p.adapter.folder; f != nil {
-		c.Env, c.Build = f.Env(), true
+		c.Env, c.Build = f.Env(), !prepared()
 	}
 	return c
 }

@@ -10,7 +10,6 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"raftlab/chaos/mutants"
 	"raftlab/harness"
 	"raftlab/harness/cluster/docker"
 	"raftlab/harness/scratch"
@@ -100,12 +99,8 @@ func (p *Plan) mutantImage(ctx context.Context, base docker.Image, temp *scratch
 	if len(base.EntryPoint) == 0 {
 		return "", fmt.Errorf("image %s has no entry point, so the lab cannot find raftd in this image; run `make image`", p.image())
 	}
-	root, err := mutants.ModuleRoot(".")
+	built, err := p.buildMutant(ctx, temp.Path())
 	if err != nil {
-		return "", fmt.Errorf("--mutant %s: %w", p.Mutant, err)
-	}
-	built := filepath.Join(temp.Path(), "raftd")
-	if err := p.planted.Build(ctx, root, built); err != nil {
 		return "", err
 	}
 	program, err := os.ReadFile(built)

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/swarm"
 	"raftlab/harness/workload"
 )
 
@@ -62,6 +63,7 @@ func (f *Flags) registerCommon(s *pflag.FlagSet) {
 	s.StringVar(&f.System, "system", raftd.name, "system to test: a folder that raftlab init has prepared, such as . for this one, or a name from raftlab list systems, such as raftd or etcd; several are separated by commas")
 	s.StringVar(&f.Workload, "workload", workload.All()[0].Name, "what clients do: "+strings.Join(WorkloadNames(), ", "))
 	s.StringVar(&f.nodes, "nodes", "5", "number of nodes; with --compose or --project: names of the services that are nodes, such as db1,db2,db3 or db*")
+	s.StringVar(&f.NotPromised, "not-promised", "", "what the system does not promise, so that a hunt does not test it: "+strings.Join(swarm.Promises(), ", ")+", or types of faults")
 	s.StringVar(&f.Faults, "faults", "", "run a random schedule of these faults instead of a scenario, for example 'partition,crash leader,delay all delay=80ms'")
 	s.DurationVar(&f.For, "for", time.Minute, "with --faults: length of the run")
 	s.StringVar(&f.ScheduleFile, "schedule", "", "run the schedule in this file instead of a scenario; to see an example of the format, use --dry-run")

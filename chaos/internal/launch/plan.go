@@ -15,6 +15,7 @@ import (
 	"math/rand/v2"
 	"strconv"
 
+	"raftlab/chaos/internal/swarm"
 	"raftlab/chaos/mutants"
 	"raftlab/chaos/schedule"
 	"raftlab/harness"
@@ -72,6 +73,9 @@ func Resolve(r Request) (*Plan, error) {
 }
 
 func (p *Plan) checkRanges() error {
+	if _, err := swarm.ParseExceptions(p.NotPromised); err != nil {
+		return usage("--not-promised: %w", err)
+	}
 	return cmp.Or(p.checkLoad(func(string) bool { return true }), Within("at-leader", p.AtLeader, 0, p.Clients),
 		Within("value-size", p.ValueSize, 0, 1<<20), Within("terms-max", p.Bounds.Terms, 0, CountMax), Within("port", p.Port, 0, 65535))
 }
@@ -97,7 +101,7 @@ func (p *Plan) findSystem() (err error) {
 	}
 	p.System = p.adapter.name
 	if f := p.adapter.folder; f != nil {
-		p.unprepared = f.Prepare != ""
+		p.unprepared = f.Prepare != "" && !prepared()
 		p.folderClient = p.Client == f.Values()["client"]
 	}
 	return nil

@@ -68,21 +68,21 @@ func (processBackend) build(ctx context.Context, p *Plan, s *setup) error {
 // findBinary returns the path of the node program. With --mutant, findBinary compiles raftd with the planted bug. Without
 // --binary, it uses the program beside raftlab, or compiles one. New builds are written to `scratch`.
 func (p *Plan) findBinary(ctx context.Context, scratch string) (string, error) {
-	built := filepath.Join(scratch, "raftd")
 	switch {
 	case p.planted != nil:
-		root, err := mutants.ModuleRoot(".")
-		if err != nil {
-			return "", fmt.Errorf("--mutant %s: %w", p.Mutant, err)
-		}
-		if err := p.planted.Build(ctx, root, built); err != nil {
-			return "", err
-		}
-		return built, nil
+		return p.buildMutant(ctx, scratch)
 	case p.Binary != "":
 		return p.Binary, executable("--binary", p.Binary)
 	}
 	return p.ownBinary(ctx, scratch)
+}
+
+func (p *Plan) buildMutant(ctx context.Context, scratch string) (string, error) {
+	root, err := mutants.ModuleRoot(".")
+	if err != nil {
+		return "", fmt.Errorf("--mutant %s: %w", p.Mutant, err)
+	}
+	return buildOnce(scratch, "raftd", func(path string) error { return p.planted.Build(ctx, root, path) })
 }
 
 func (p *Plan) ownBinary(ctx context.Context, scratch string) (string, error) {

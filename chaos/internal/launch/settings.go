@@ -50,6 +50,8 @@ type Settings struct {
 
 	ClientCommands string `json:"client-commands,omitempty"` // separated by commas
 
+	NotPromised string `json:"not-promised,omitempty"` // separated by commas; see swarm.Exceptions
+
 	Pace   harness.Pace `json:"pace,omitzero"`
 	Bounds chaos.Bounds `json:"bounds,omitzero"`
 }

@@ -34,6 +34,7 @@ type adapter struct {
 	program     string // file name of the node program; it is in the same directory as raftlab
 	module, pkg string // Go package to compile if `program` does not exist; if pkg is empty, the user must give --binary
 	open        func(image, binary string) harness.System
+	notPromised string         // default of --not-promised
 	folder      *folder.Folder // folder that describes the system; nil for the built-in adapters
 }
 
@@ -46,13 +47,13 @@ var raftd = adapter{
 // adapters lists the systems for which raftlab has an adapter. Other systems are described by a folder, as in harness/gallery.
 var adapters = []adapter{raftd, {
 	name: "etcd", about: "etcd 3.7",
-	image: etcd.DefaultImage, program: "etcd", module: etcdModule, pkg: ".",
+	image: etcd.DefaultImage, program: "etcd", module: etcdModule, pkg: ".", notPromised: etcdExceptions,
 	open: func(image, binary string) harness.System {
 		return etcd.New(etcd.Options{Image: image, Binary: binary})
 	},
 }, {
 	name: "etcd-serializable", about: "etcd with stale reads allowed; a run should FAIL",
-	image: etcd.DefaultImage, program: "etcd", module: etcdModule, pkg: ".",
+	image: etcd.DefaultImage, program: "etcd", module: etcdModule, pkg: ".", notPromised: etcdExceptions,
 	open: func(image, binary string) harness.System {
 		return etcd.New(etcd.Options{Image: image, Binary: binary, Serializable: true})
 	},
@@ -60,6 +61,9 @@ var adapters = []adapter{raftd, {
 	name: "pyraft", about: "your own store with the HTTP API of PyRaft; needs --binary or --image",
 	open: func(image, binary string) harness.System { return pyraft.New(image, binary) },
 }}
+
+// etcdExceptions has damaged files, because bbolt has checksums only in its meta pages (Meta.Sum64), and etcd serves what it reads there.
+const etcdExceptions = "damaged-files"
 
 const etcdModule = "harness/systems/etcd/server"
 
@@ -182,11 +186,7 @@ func (a adapter) compile(ctx context.Context, dir string) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("cannot compile %s: %w, or give --binary", a.program, err)
 	}
-	built := filepath.Join(dir, a.program)
-	if err := mutants.GoBuild(ctx, filepath.Join(root, a.module), built, a.pkg); err != nil {
-		return "", err
-	}
-	return built, nil
+	return buildOnce(dir, a.program, func(path string) error { return mutants.GoBuild(ctx, filepath.Join(root, a.module), path, a.pkg) })
 }
 
 // RaftdPackage is the source of raftd, relative to the root of the module.

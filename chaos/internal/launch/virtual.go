@@ -185,11 +185,10 @@ func (p *Plan) buildGo(ctx context.Context, s *setup, role string, program overl
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		return "", "", err
 	}
-	path = filepath.Join(dir, cmp.Or(p.adapter.program, "node"))
 	if program.Package == "" && !program.Cover && planted == nil && p.adapter.program == carried.Node && carried.Version() != "" {
 		path, err = carried.Unpack(dir, carried.VirtualNode, runtime.GOARCH)
 	} else {
-		err = p.compileGo(ctx, program, planted, path)
+		path, err = buildOnce(s.temp.Path(), filepath.Join(role, cmp.Or(p.adapter.program, "node")), func(to string) error { return p.compileGo(ctx, program, planted, to) })
 	}
 	if err == nil {
 		sum, err = process.HashFile(path)

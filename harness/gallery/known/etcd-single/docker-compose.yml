@@ -8,6 +8,7 @@ x-raftlab:
   port: 2379
   functions: get,put,delete,cas,change,change-many,watch,grant,refresh,exists,acquire,release,renew,fenced-write,status
   client-commands: compact,defragment,snapshot
+  not-promised: damaged-files # as raftlab init writes for etcd
   variants:
     3.5.2: {environment: {ETCD_RELEASE: 3.5.2}}
     3.5.5: {environment: {ETCD_RELEASE: 3.5.5}}

@@ -1,0 +1,106 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/pflag"
+
+	"raftlab/chaos/campaign"
+	"raftlab/chaos/internal/hunt"
+	"raftlab/chaos/internal/launch"
+	"raftlab/harness/scratch"
+)
+
+// huntParts are the flags of a hunt on Kubernetes. Such a hunt is a campaign whose parts are hunts. The lab itself sets the hidden flags.
+type huntParts struct {
+	image  string
+	part   int   // number of the part to run, or -1 for the whole hunt
+	only   []int // see campaignOptions
+	result string
+	until  int64 // Unix time at which the part must end, even if Kubernetes has started its pod late or again
+}
+
+func (h *huntParts) register(s *pflag.FlagSet) {
+	s.StringVar(&h.image, "kubernetes", "", "hunt in the pods of a Kubernetes Job with this `image`, in the current context and namespace of kubectl; `make image-campaign` builds the image")
+	s.IntVar(&h.part, "part", -1, "run only this part")
+	s.IntSliceVar(&h.only, "only", nil, "numbers of some parts; --part is then an index in this list")
+	s.StringVar(&h.result, "result", "", "file for the result of the part, as JSON")
+	s.Int64Var(&h.until, "until", 0, "Unix time at which the part ends")
+	for _, hidden := range []string{"part", "only", "result", "until"} {
+		s.Lookup(hidden).Hidden = true
+	}
+}
+
+const (
+	partSeeds = 1 << 24 // distance between the first seeds of two parts
+	// partShortest is the time that a part gets even after the deadline. A pod that replaces a lost one then still has a result.
+	partShortest = 45 * time.Second
+	// packedMax leaves room for base64 and for the other fields of a campaign.Result.
+	packedMax = 2900
+)
+
+// inParts runs the hunt as a campaign.
+func (h *huntOptions) inParts(ctx context.Context, stdout io.Writer, p *launch.Plan) (hunt.Summary, error) {
+	if p.Adopted() {
+		return hunt.Summary{}, usage("--kubernetes starts new nodes in the pods of the hunt, so it is not possible with a compose project or with --selector")
+	}
+	began, parts := time.Now(), cmp.Or(h.Parallel, 4)
+	c := campaign.Campaign{Scenarios: []string{"hunt"}, Runs: parts, Parallel: parts, Image: h.image, Progress: stdout, Arguments: h.partArguments}
+	results, err := c.Results(ctx)
+	if len(results) == 0 {
+		return hunt.Summary{}, cmp.Or(err, ctx.Err())
+	}
+	var packed [][]byte
+	for _, r := range results {
+		packed = append(packed, r.Hunt)
+	}
+	if err != nil {
+		fmt.Fprintf(stdout, "a part has no result: %s\n", oneLine(err))
+	}
+	return hunt.Join(packed, parts-len(results), time.Since(began), h.Dir, h.command)
+}
+
+// partArguments implements campaign.Campaign.Arguments.
+func (h *huntOptions) partArguments(only []int, part, result string) []string {
+	words := []string{"hunt", "--seed", fmt.Sprint(h.Seed), "--part", part, "--result", result, "--until", fmt.Sprint(h.Deadline.Unix()),
+		fmt.Sprintf("--until-fail=%t", h.UntilFail), fmt.Sprintf("--no-feedback=%t", h.Blind)}
+	if only != nil {
+		words = append(words, "--only", strings.Trim(strings.ReplaceAll(fmt.Sprint(only), " ", ","), "[]"))
+	}
+	if h.faults != "" {
+		words = append(words, "--faults", h.faults)
+	}
+	if h.Runs > 0 {
+		words = append(words, "--count", fmt.Sprint(h.Runs))
+	}
+	return slices.Concat(words, h.run)
+}
+
+func (h *huntOptions) runPart(ctx context.Context, p *launch.Plan) error {
+	if len(h.only) > 0 {
+		h.part = h.only[h.part]
+	}
+	dir, err := scratch.Make()
+	if err != nil {
+		return err
+	}
+	defer dir.Close()
+	h.Dir, h.Seed, h.Deadline = dir.Path(), h.Seed+uint64(h.part)*partSeeds, time.Now().Add(max(partShortest, time.Until(time.Unix(h.until, 0))))
+	h.Parallel = 2 // a pod sees all cores of its machine, but shares them with other pods
+	summary, err := h.here(ctx, os.Stderr, p)
+	if err = cmp.Or(ctx.Err(), err); err != nil { // Kubernetes then starts the part again
+		return err
+	}
+	var r campaign.Result
+	if r.Hunt, err = summary.Pack(packedMax); err != nil {
+		return err
+	}
+	return r.Write(h.result)
+}

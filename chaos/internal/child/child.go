@@ -1,0 +1,29 @@
+// Package child runs raftlab again, in another process. A run that crashes, or that uses all memory, then ends only itself.
+package child
+
+import (
+	"context"
+	"os"
+	"os/exec"
+	"strings"
+	"time"
+)
+
+// closingMax is the time that a run gets for healing its faults and removing its nodes after an interrupt.
+const closingMax = 2 * time.Minute
+
+// Run executes this program with the arguments and with additional variables, and returns the last line that it has printed. If ctx ends,
+// Run interrupts the program, which heals all faults before it exits.
+func Run(ctx context.Context, arguments []string, variables ...string) (last string, err error) {
+	self, err := os.Executable()
+	if err != nil {
+		return "", err
+	}
+	command := exec.CommandContext(ctx, self, arguments...)
+	command.Env = append(os.Environ(), variables...)
+	command.Cancel = func() error { return command.Process.Signal(os.Interrupt) }
+	command.WaitDelay = closingMax
+	said, err := command.CombinedOutput()
+	lines := strings.Split(strings.TrimSpace(string(said)), "\n")
+	return lines[len(lines)-1], err
+}

@@ -1,0 +1,264 @@
+package hunt
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/swarm"
+	"raftlab/chaos/schedule"
+	"raftlab/chaos/verdict"
+)
+
+// safety is the value of verdict.Summary.Failure for a wrong answer, a wrong state or a crash. Otherwise clients only waited too long.
+const safety = "safety"
+
+// violation is what has failed in a run.
+type violation struct {
+	Checks []string `json:"checks"` // their names; those of safety, if there are any
+	Safety bool     `json:"safety"`
+}
+
+// resembles reports whether two runs have failed in the same way. One bug fails different checks in different runs: a replica that has
+// lost a write may or may not be read.
+func (v violation) resembles(other violation) bool {
+	return v.Safety == other.Safety && (!v.Safety || slices.ContainsFunc(v.Checks, func(c string) bool { return slices.Contains(other.Checks, c) }))
+}
+
+// violation returns nil if the run has not broken a promise of the system.
+func (s *state) violation(o outcome) *violation {
+	if o.err != nil || o.Verdict != verdict.Fail {
+		return nil
+	}
+	v := violation{Safety: o.Failure == safety}
+	if !v.Safety && slices.Contains(s.space.NotPromised, swarm.Availability) {
+		return nil
+	}
+	for _, c := range o.Checks {
+		if c.Verdict == verdict.Fail && swarm.OfWaiting(c) != v.Safety {
+			v.Checks = append(v.Checks, c.Name)
+		}
+	}
+	return &v
+}
+
+// Finding is a group of runs that have failed in the same way, under the same faults.
+type Finding struct {
+	violation
+	Number   int           `json:"number"`
+	Reason   string        `json:"reason"`
+	After    time.Duration `json:"after_ns"`        // since the start of the hunt
+	Runs     int           `json:"runs"`            // of the search that showed it
+	Tries    int           `json:"tries"`           // repetitions of the first run
+	Repeated int           `json:"repeated"`        // those that failed in the same way
+	Exact    bool          `json:"exact,omitempty"` // a repetition in virtual time had the same fingerprint
+	Faults   []string      `json:"faults"`          // see faultsOf; of the smallest schedule
+	Promise  string        `json:"promise,omitempty"`
+	Schedule string        `json:"schedule"` // the smallest that failed
+	Shrunk   string        `json:"shrunk,omitempty"`
+	Dir      string        `json:"run,omitempty"` // of the run with this schedule
+	Repeat   string        `json:"repeat,omitempty"`
+
+	first       schedule.Schedule
+	fingerprint string // of the first run
+	nodes       int
+	same        *Finding // the finding into which this one was merged
+}
+
+// Confirmed reports whether the hunt fails because of the finding. The history of one run proves a wrong answer. A long wait can also come
+// from this machine, which executes several runs at a time, so it must happen again.
+func (f *Finding) Confirmed() bool { return f.Safety || f.Repeated > 0 }
+
+// faultsOf returns the types of the faults of a schedule, without latency and idle times. Stopping a majority counts as another type.
+func faultsOf(run schedule.Schedule) (names []string) {
+	var target fault.Target
+	for _, e := range run.Events {
+		if swarm.Background(e) {
+			continue
+		}
+		name := string(e.Fault.Kind)
+		if e.Fault.Target != fault.Same {
+			target = e.Fault.Target
+		}
+		if (target == fault.All || target == fault.Majority) && e.Fault.Kind.Type().Impact.StopsProcess() {
+			name += " of a majority"
+		}
+		names = fault.Union(names, []string{name})
+	}
+	slices.Sort(names)
+	return names
+}
+
+// explains reports whether the schedule has all types of faults that the finding is known to need.
+func (f *Finding) explains(faults []string) bool { return len(fault.Except(f.Faults, faults)) == 0 }
+
+// crowdsOut reports whether the search should skip a run, because it has seen this finding often enough.
+// Faults that break the usual workload probably break the others too.
+func (f *Finding) crowdsOut(run schedule.Schedule, workloads []string) bool {
+	usual := slices.Index(workloads, f.first.Workload) <= 0
+	return f.Confirmed() && f.Runs+f.Repeated >= 3 && f.explains(faultsOf(run)) && (run.Workload == f.first.Workload || usual && len(f.Faults) > 0)
+}
+
+// found adds a failed run to its finding, or begins a new one. It returns a line for the user, and whether the run must be kept.
+func (s *state) found(run swarm.Run, o outcome, v violation) (about string, keep bool) {
+	for _, f := range s.summary.Findings {
+		if f.resembles(v) && f.explains(faultsOf(run.Schedule)) {
+			f.Runs++
+			return fmt.Sprintf("like violation %d: %s", f.Number, shortened(o.Reason, lineMax)), f.Runs <= 3
+		}
+	}
+	s.summary.numbered++
+	f := &Finding{violation: v, Number: s.summary.numbered, After: time.Since(s.began), Runs: 1, first: run.Schedule, fingerprint: o.Fingerprint, nodes: len(o.Nodes)}
+	s.shownBy(f, run.Schedule, o)
+	s.summary.Findings, s.waiting = append(s.summary.Findings, f), append(s.waiting, f)
+	return fmt.Sprintf("violation %d: %s", f.Number, shortened(o.Reason, lineMax)), true
+}
+
+// shownBy makes a run the one that the finding shows to the user.
+func (s *state) shownBy(f *Finding, run schedule.Schedule, o outcome) {
+	f.Reason, f.Dir, f.Schedule, f.Faults = o.Reason, o.Dir, run.String(), faultsOf(run)
+	f.Repeat = s.Command(filepath.Join(o.parent, scheduleFile))
+	var faults []fault.Fault
+	for _, e := range run.Events {
+		faults = append(faults, e.Fault)
+	}
+	f.Promise = swarm.PromiseOf(faults, f.nodes)
+}
+
+// Limits of the runs that examine one finding. A run in virtual time is cheap, and repeats exactly.
+const (
+	repetitionsMax   = 3
+	shrinkingMax     = 8
+	virtualShrinking = 40
+)
+
+// calmShrunk is the length of the run that shows whether a finding needs no fault at all.
+const calmShrunk = 6 * time.Second
+
+// examine repeats the first run of a finding until it fails again, and then searches for a smaller run that fails too.
+func (s *state) examine(ctx context.Context, f *Finding) {
+	for f.Tries < repetitionsMax && f.Repeated == 0 && ctx.Err() == nil {
+		o := s.execute(ctx, f.first)
+		s.mu.Lock()
+		s.summary.Examining++
+		if v := s.violation(o); v != nil && f.resembles(*v) {
+			f.Tries, f.Repeated = f.Tries+1, f.Repeated+1
+			f.Exact = o.Fingerprint != "" && o.Fingerprint == f.fingerprint
+		} else if !o.Interrupted {
+			f.Tries++
+		}
+		s.mu.Unlock()
+		s.discard(o)
+	}
+	s.Say(fmt.Sprintf("        violation %d %s", f.Number, f.repetitions()))
+	if f.Repeated > 0 && len(f.first.Events) > 0 {
+		s.shrink(ctx, f)
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.busy--
+	s.merge()
+	if s.UntilFail && f.Confirmed() {
+		s.end()
+	}
+}
+
+func (f *Finding) repetitions() string {
+	switch {
+	case f.Tries == 0:
+		return "was not repeated, because the hunt ended"
+	case f.Exact:
+		return "repeats exactly: a second run had the same fingerprint"
+	case f.Repeated == 0:
+		return "did not appear again in " + humanize.Count(f.Tries, "repetition")
+	}
+	return fmt.Sprintf("appeared again in %d of %s", f.Repeated, humanize.Count(f.Tries, "repetition"))
+}
+
+func (s *state) shrink(ctx context.Context, f *Finding) {
+	begin := schedule.Candidate{Schedule: f.first, Clients: f.first.Load.Or(schedule.DefaultLoad).Clients}
+	shrinker := schedule.Shrinker{Tries: 1, Rate: 1, Runs: shrinkingMax}
+	if s.space.Virtual {
+		shrinker.Runs = virtualShrinking
+	}
+	shrinker.Try = func(ctx context.Context, c schedule.Candidate) (bool, error) {
+		if c.Equal(begin) || ctx.Err() != nil { // examine has repeated this run
+			return ctx.Err() == nil, ctx.Err()
+		}
+		run := c.Loaded()
+		o := s.execute(ctx, run)
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.summary.Examining++
+		if v := s.violation(o); v == nil || !f.resembles(*v) || f.same != nil {
+			s.discard(o)
+			return false, f.merged()
+		}
+		s.shownBy(f, run, o)
+		f.Shrunk = fmt.Sprintf("from %s to %s", begin, c)
+		s.merge()
+		return true, f.merged()
+	}
+	calm := begin // the Shrinker keeps at least one fault
+	calm.Schedule.Events, calm.Schedule.End = nil, min(f.first.End, calmShrunk)
+	failed, err := shrinker.Try(ctx, calm)
+	if !failed && err == nil {
+		_, err = shrinker.Shrink(ctx, begin)
+	}
+	if err != nil && ctx.Err() == nil && !errors.Is(err, errMerged) {
+		s.Say(fmt.Sprintf("        violation %d was not shrunk: %s", f.Number, humanize.OneLine(err)))
+	} else if f.Shrunk != "" {
+		s.Say(fmt.Sprintf("        violation %d was shrunk %s", f.Number, f.Shrunk))
+	}
+}
+
+var errMerged = errors.New("the finding is like another one")
+
+func (f *Finding) merged() error {
+	if f.same != nil {
+		return errMerged
+	}
+	return nil
+}
+
+// merge joins findings of which shrinking has shown that they need the same faults. The one that needs fewer types stays.
+func (s *state) merge() {
+	for _, f := range s.summary.Findings {
+		for _, other := range s.summary.Findings {
+			if other != f && f.same == nil && other.same == nil && f.resembles(other.violation) && f.explains(other.Faults) && (f.Confirmed() || !other.Confirmed()) {
+				other.same, f.Runs, f.After = f, f.Runs+other.Runs, min(f.After, other.After)
+				s.Say(fmt.Sprintf("        violation %d is like violation %d", other.Number, f.Number))
+			}
+		}
+	}
+	merged := func(f *Finding) bool { return f.same != nil }
+	s.summary.Findings, s.waiting = slices.DeleteFunc(s.summary.Findings, merged), slices.DeleteFunc(s.waiting, merged)
+}
+
+// keepSchedules writes the schedules of findings that come from another machine into dir.
+func (s *Summary) keepSchedules(dir string, command func(file string) string) error {
+	for _, f := range s.Findings {
+		file := filepath.Join(dir, fmt.Sprintf("finding-%d.txt", f.Number))
+		if err := os.WriteFile(file, []byte(f.Schedule), 0o644); err != nil {
+			return err
+		}
+		f.Repeat = command(file)
+	}
+	return nil
+}
+
+// lineMax limits a reason in the progress. The summary has all of it.
+const lineMax = 200
+
+func shortened(text string, most int) string {
+	if runes := []rune(text); len(runes) > most {
+		return string(runes[:most]) + "…"
+	}
+	return text
+}

@@ -1,0 +1,241 @@
+// Package hunt searches for violations. It executes runs that package swarm draws, several at a time. It repeats and shrinks each run that
+// fails, groups equal violations, and ends in time with a Summary.
+package hunt
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+	"time"
+
+	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/swarm"
+	"raftlab/chaos/schedule"
+	"raftlab/chaos/verdict"
+)
+
+// Hunt describes a search. All fields except Runs, UntilFail and Blind are required.
+type Hunt struct {
+	// Execute executes the schedule in a file, and makes the run directory below `out`. It returns an error if there is no verdict.
+	// After the end of ctx, it returns soon, with the verdict on the operations so far.
+	Execute func(ctx context.Context, file, out string) (verdict.Result, error)
+	// Space returns the runs that fit the system. It gets the result of a run without faults. If `exclusive` is not empty,
+	// it says why runs cannot execute at the same time.
+	Space func(calm verdict.Result) (space *swarm.Space, exclusive string, err error)
+	// Command returns the command with which a user executes the schedule in a file.
+	Command func(file string) string
+	Say     func(line string)
+
+	Dir       string // receives the summary, and the runs that are worth keeping
+	Seed      uint64 // of the first run
+	Parallel  int
+	Deadline  time.Time
+	Runs      int  // largest number of drawn runs; 0 means no limit
+	UntilFail bool // end after the first finding
+	Blind     bool // never change earlier runs; for measuring what the feedback is worth
+}
+
+// state is a hunt in progress.
+type state struct {
+	Hunt
+	space *swarm.Space
+	began time.Time
+	end   context.CancelFunc
+
+	mu      sync.Mutex
+	summary Summary
+	novelty novelty
+	drawn   int           // number of runs that the search has begun
+	fresh   int           // those that are no changes of earlier runs
+	named   int           // number of directories of runs
+	calm    time.Duration // duration of the run without faults
+	broken  int           // number of the latest runs that had no verdict
+	lanes   int           // number of runs that may execute at a time
+	waiting []*Finding    // not examined yet
+	busy    int           // number of lanes that examine a finding
+}
+
+// calmSchedule is the first run. It builds what the other runs need, and shows whether the system and its client work at all.
+var calmSchedule = schedule.Schedule{End: time.Second}
+
+// Run searches until the deadline or the end of ctx, and writes the summary. It returns an error if the search could not begin.
+func (h Hunt) Run(ctx context.Context) (Summary, error) {
+	s := &state{Hunt: h, began: time.Now(), lanes: h.Parallel}
+	s.summary = Summary{Seed: h.Seed, Parallel: h.Parallel}
+	searching, end := context.WithDeadline(ctx, h.Deadline.Add(-closingTime(time.Until(h.Deadline))))
+	defer end()
+	s.end = end
+	if err := s.begin(searching); err != nil {
+		return s.summary, err
+	}
+	var lanes sync.WaitGroup
+	for lane := range h.Parallel {
+		lanes.Go(func() {
+			for searching.Err() == nil && s.step(searching, lane) {
+			}
+		})
+	}
+	lanes.Wait()
+	s.summary.Interrupted, s.summary.Took = ctx.Err() != nil, time.Since(s.began)
+	s.summary.Signals, s.summary.Unreached = len(s.novelty.seen), s.novelty.unreached()
+	s.summary.conclude()
+	return s.summary, s.summary.Write(h.Dir)
+}
+
+// closingTime is the time that interrupted runs need to heal their faults and to judge their histories.
+func closingTime(total time.Duration) time.Duration { return min(10*time.Second, total/8) }
+
+// begin executes the run without faults, and finds out which runs fit the system.
+func (s *state) begin(ctx context.Context) (err error) {
+	s.Say("first a run without faults, to see whether the system and its clients work")
+	run := swarm.Run{Schedule: calmSchedule, About: "no faults"}
+	run.Schedule.Seed = s.Seed
+	o := s.execute(ctx, run.Schedule)
+	switch {
+	case o.err != nil:
+		return o.err
+	case o.Interrupted:
+		return errors.New("the hunt ended during its first run, which has no faults; if the system needs so long to build and start, give more time with --for")
+	case o.Verdict != verdict.Pass && o.Failure != safety:
+		return fmt.Errorf("the system does not work without faults: %s; see %s", o.Reason, o.Dir)
+	}
+	var exclusive string
+	if s.space, exclusive, err = s.Space(o.Result); err != nil {
+		return err
+	}
+	if exclusive != "" && s.lanes > 1 {
+		s.lanes, s.summary.Parallel = 1, 1
+		s.space.Gaps = append(s.space.Gaps, swarm.Gap{What: "several runs at a time", Why: exclusive})
+	}
+	s.calm = o.Took
+	s.summary.describe(s.space, o.Result)
+	s.count(run, o)
+	s.Say(fmt.Sprintf("%s of faults fit; %s at a time", humanize.Count(len(s.space.Kinds()), "type"), humanize.Count(s.lanes, "run")))
+	return nil
+}
+
+// step examines a finding or executes a new run. It returns false if this lane has nothing more to do.
+func (s *state) step(ctx context.Context, lane int) bool {
+	finding, run, ok := s.next(ctx, lane)
+	switch {
+	case finding != nil:
+		s.examine(ctx, finding)
+	case ok:
+		s.count(run, s.execute(ctx, run.Schedule))
+	}
+	return ok
+}
+
+// shortest is the shortest planned time of a run that is worth starting a cluster.
+const shortest = 3 * time.Second
+
+// next returns the next work of a lane. While new runs are left, at most half of the lanes examine findings.
+func (s *state) next(ctx context.Context, lane int) (*Finding, swarm.Run, bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if lane >= s.lanes {
+		return nil, swarm.Run{}, false
+	}
+	space := *s.space
+	if deadline, _ := ctx.Deadline(); !space.Virtual {
+		space.Length = min(space.Length, (time.Until(deadline)-s.calm)/2)
+	}
+	exhausted := s.Runs > 0 && s.drawn >= s.Runs || space.Length < shortest && s.drawn > 0
+	if len(s.waiting) > 0 && (exhausted || s.busy < max(1, s.lanes/2)) {
+		f := s.waiting[0]
+		s.waiting, s.busy = s.waiting[1:], s.busy+1
+		return f, swarm.Run{}, true
+	}
+	if exhausted {
+		return nil, swarm.Run{}, false
+	}
+	s.drawn++
+	// In the first round almost every run reaches something new, so the signals say nothing yet.
+	if earlier, ok := s.novelty.promising(); ok && !s.Blind && s.fresh >= space.Round() && s.drawn%2 == 0 {
+		s.summary.Changed++
+		return nil, space.Change(earlier, s.Seed+1<<32+uint64(s.drawn)), true
+	}
+	for skipped := 0; ; skipped++ {
+		run := space.Draw(s.Seed + uint64(s.fresh))
+		// A run with all faults of a finding would probably show that finding again, and hide others.
+		if s.fresh++; skipped == space.Round() || !slices.ContainsFunc(s.summary.Findings, func(f *Finding) bool { return f.crowdsOut(run.Schedule, space.Workloads) }) {
+			return nil, run, true
+		}
+	}
+}
+
+// outcome is the result of one run.
+type outcome struct {
+	verdict.Result
+	err    error  // why there is no verdict
+	parent string // contains the schedule and the run directory
+}
+
+const scheduleFile = "schedule.txt"
+
+func (s *state) execute(ctx context.Context, run schedule.Schedule) (o outcome) {
+	s.mu.Lock()
+	s.named++
+	o.parent = filepath.Join(s.Dir, "runs", fmt.Sprintf("%04d", s.named))
+	s.mu.Unlock()
+	file := filepath.Join(o.parent, scheduleFile)
+	if o.err = os.MkdirAll(o.parent, 0o755); o.err == nil {
+		o.err = os.WriteFile(file, []byte(run.String()), 0o644)
+	}
+	if o.err == nil {
+		o.Result, o.err = s.Execute(ctx, file, o.parent)
+	}
+	if ctx.Err() != nil && o.Verdict != verdict.Fail && o.Verdict != verdict.Pass {
+		o.Interrupted, o.err = true, nil
+	}
+	return o
+}
+
+// discard removes the files of a run. A run leaves some MB, and a long hunt has thousands.
+func (s *state) discard(o outcome) {
+	if err := os.RemoveAll(o.parent); err != nil {
+		s.Say("not removed: " + humanize.OneLine(err))
+	}
+}
+
+// brokenMax is the number of runs in a row without a verdict after which a hunt gives up.
+const brokenMax = 6
+
+// count adds a run to the summary, and prints it.
+func (s *state) count(run swarm.Run, o outcome) {
+	signals := readSignals(o.Result)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	novel := s.novelty.add(run, signals, o.Verdict != verdict.Fail && len(run.Schedule.Events) > 0)
+	v := s.violation(o)
+	word, keep := s.summary.add(run, o, v != nil)
+	line := fmt.Sprintf("%6s  %-11s %-52s %8s operations  %3d new", time.Since(s.began).Round(time.Second), word, run.About, humanize.Thousands(o.Counts.Operations), novel)
+	if v != nil {
+		var about string
+		about, keep = s.found(run, o, *v)
+		line += "\n        " + about
+	}
+	s.Say(line)
+	if !keep {
+		s.discard(o)
+	}
+	if run.Schedule.Load.ValueSize > 0 && !s.space.SmallValues && !o.Interrupted && len(o.Faults) == 0 { // the warm-up has failed
+		s.space.SmallValues = true
+		s.summary.Gaps = append(s.summary.Gaps, swarm.Gap{What: "large values", Why: "a run with them did not get past its warm-up; the client or the system may refuse them"})
+	}
+	if s.broken++; o.err == nil && o.Verdict != verdict.Environment {
+		s.broken = 0
+	}
+	switch {
+	case s.broken >= brokenMax:
+		s.summary.GaveUp = true
+		s.end()
+	case s.broken == brokenMax/2 && s.lanes > 1:
+		s.lanes = 1
+		s.Say("several runs could not be executed; from now on, one run at a time")
+	}
+}

@@ -1,0 +1,258 @@
+package hunt
+
+import (
+	"context"
+	"encoding/xml"
+	"errors"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/swarm"
+	"raftlab/chaos/schedule"
+	"raftlab/chaos/verdict"
+)
+
+// system returns the check that a run does not pass, or a check without a name.
+type system func(run schedule.Schedule) verdict.Check
+
+func healthy(schedule.Schedule) verdict.Check { return verdict.Check{} }
+
+func has(run schedule.Schedule, kind fault.Kind) bool {
+	return slices.ContainsFunc(run.Events, func(e schedule.Event) bool { return e.Fault.Kind == kind })
+}
+
+func failsUnder(kind fault.Kind, check string) system {
+	return func(run schedule.Schedule) verdict.Check {
+		if has(run, kind) {
+			return verdict.Check{Name: check, Verdict: verdict.Fail, Reason: "it broke under <" + string(kind) + ">"}
+		}
+		return verdict.Check{}
+	}
+}
+
+// hunted runs a hunt of ten minutes in virtual time, in which each run takes as long as its schedule.
+func hunted(t *testing.T, s system, changes ...func(*Hunt, *swarm.Subject, context.CancelFunc)) (summary Summary, dir string, err error) {
+	dir = t.TempDir()
+	synctest.Test(t, func(t *testing.T) {
+		subject := swarm.Subject{Clusters: [][]string{swarm.Names(3)}, Leader: true, Only: []string{"crash", "partition", "pause", "power-cut"},
+			Possible: func(fault.Fault) error { return nil }}
+		h := Hunt{Dir: dir, Seed: 1, Parallel: 2, Deadline: time.Now().Add(10 * time.Minute), Say: func(string) {}, Execute: s.execute,
+			Command: func(file string) string { return "raftlab run --schedule " + file },
+			Space: func(verdict.Result) (*swarm.Space, string, error) {
+				space, err := swarm.New(subject)
+				return space, "", err
+			}}
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		for _, change := range changes {
+			change(&h, &subject, cancel)
+		}
+		summary, err = h.Run(ctx)
+	})
+	return summary, dir, err
+}
+
+func (s system) execute(ctx context.Context, file, out string) (r verdict.Result, err error) {
+	text, err := os.ReadFile(file)
+	if err != nil {
+		return r, err
+	}
+	run, err := schedule.ParseSchedule(strings.NewReader(string(text)))
+	if err != nil {
+		return r, err
+	}
+	r.Dir, r.Verdict, r.Took, r.Counts.Operations, r.Counts.OK, r.Nodes = out, verdict.Pass, run.End, 100, 100, swarm.Names(3)
+	select {
+	case <-time.After(run.End):
+	case <-ctx.Done():
+		r.Verdict, r.Interrupted = verdict.Unknown, true
+		return r, nil
+	}
+	for i, e := range run.Events {
+		r.Faults = append(r.Faults, fault.Record{Number: i + 1, Fault: e.Fault, Evidence: fault.Evidence{Outcome: fault.Verified}})
+	}
+	if c := s(run); c.Name != "" {
+		r.Verdict, r.Reason, r.Checks = c.Verdict, c.Reason, []verdict.Check{c}
+		if c.Verdict == verdict.Fail && !swarm.OfWaiting(c) {
+			r.Failure = safety
+		}
+	}
+	return r, nil
+}
+
+func read(t *testing.T, dir, name string) string {
+	t.Helper()
+	text, err := os.ReadFile(filepath.Join(dir, name))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(text)
+}
+
+func TestAHuntInAHealthySystemPassesInTimeAndKeepsNoRuns(t *testing.T) {
+	s, dir, err := hunted(t, healthy)
+	kept, _ := os.ReadDir(filepath.Join(dir, "runs"))
+	if err != nil || s.Verdict != verdict.Pass || s.Took > 10*time.Minute || s.Took < 9*time.Minute || len(s.untried()) > 0 || len(kept) > 0 {
+		t.Errorf("%v: %s: %s, after %v, with %d runs left", err, s.Verdict, s.Reason, s.Took, len(kept))
+	}
+}
+
+func TestEqualViolationsBecomeOneConfirmedAndShrunkFinding(t *testing.T) {
+	s, _, err := hunted(t, failsUnder(fault.Pause, "linearizable"))
+	if err != nil || s.ExitCode() != verdict.ExitFail || len(s.Findings) != 1 {
+		t.Fatalf("%v: %s: %s", err, s.Verdict, s.Reason)
+	}
+	if f := s.Findings[0]; f.Repeated == 0 || f.Runs < 2 || len(f.Faults) != 1 || strings.Count(f.Schedule, " for ") > 2 {
+		t.Errorf("%s\n%s", f.evidence(), f.Schedule)
+	}
+}
+
+func TestTwoBugsThatFailTheSameCheckAreTwoFindings(t *testing.T) {
+	s, _, _ := hunted(t, func(run schedule.Schedule) verdict.Check {
+		if has(run, fault.Pause) {
+			return failsUnder(fault.Pause, "linearizable")(run)
+		}
+		return failsUnder(fault.Partition, "linearizable")(run)
+	})
+	if len(s.Findings) != 2 {
+		t.Errorf("%s\n%s", s.Reason, s.page())
+	}
+}
+
+// once fails only the first run with faults.
+func once(check string) system {
+	var failed atomic.Bool
+	return func(run schedule.Schedule) verdict.Check {
+		if len(run.Events) > 0 && !failed.Swap(true) {
+			return verdict.Check{Name: check, Verdict: verdict.Fail}
+		}
+		return verdict.Check{}
+	}
+}
+
+func TestAWrongAnswerIsAFindingEvenIfItNeverRepeats(t *testing.T) {
+	if s, _, _ := hunted(t, once("linearizable")); s.Verdict != verdict.Fail || s.Findings[0].Tries != repetitionsMax {
+		t.Error(s.page())
+	}
+}
+
+func TestALongWaitThatNeverRepeatsIsListedButIsNoFinding(t *testing.T) {
+	if s, _, _ := hunted(t, once("availability")); s.Verdict != verdict.Pass || !strings.Contains(s.page(), "Unconfirmed violation 1") {
+		t.Error(s.page())
+	}
+}
+
+func TestALongWaitThatRepeatsIsAFindingUnlessAvailabilityIsNotPromised(t *testing.T) {
+	slowSystem := failsUnder(fault.Pause, "availability")
+	promised, _, _ := hunted(t, slowSystem)
+	not, _, _ := hunted(t, slowSystem, func(_ *Hunt, s *swarm.Subject, _ context.CancelFunc) {
+		s.NotPromised = swarm.Exceptions{swarm.Availability}
+	})
+	if promised.Verdict != verdict.Fail || not.Verdict != verdict.Pass || !strings.Contains(not.page(), "does not promise: availability") {
+		t.Errorf("%s\n%s", promised.page(), not.page())
+	}
+}
+
+func TestUnknownRunsAreCountedAndPreventAPassOnlyIfTheyAreTheMost(t *testing.T) {
+	for every, want := range map[uint64]verdict.Verdict{5: verdict.Pass, 1: verdict.Unknown} {
+		s, _, _ := hunted(t, func(run schedule.Schedule) verdict.Check {
+			if len(run.Events) > 0 && run.Seed%every == 0 {
+				return verdict.Check{Name: "linearizable", Verdict: verdict.Unknown}
+			}
+			return verdict.Check{}
+		})
+		if s.Verdict != want || len(s.Undecided) != 1 || s.Undecided[0].Runs < 5 {
+			t.Errorf("one of %d is UNKNOWN: %s", every, s.page())
+		}
+	}
+}
+
+func TestAnInterruptGivesTheSummarySoFar(t *testing.T) {
+	s, dir, err := hunted(t, healthy, func(_ *Hunt, _ *swarm.Subject, interrupt context.CancelFunc) { time.AfterFunc(time.Minute, interrupt) })
+	if page := read(t, dir, PageFile); err != nil || s.ExitCode() != verdict.ExitInterrupted || s.Took != time.Minute || !strings.Contains(page, "interrupted") {
+		t.Errorf("%v, after %v: %s", err, s.Took, page)
+	}
+}
+
+func TestAHuntWhoseRunsCannotStartEndsEarlyWithTheError(t *testing.T) {
+	s, _, _ := hunted(t, healthy, func(h *Hunt, _ *swarm.Subject, _ context.CancelFunc) {
+		var runs atomic.Int64
+		h.Execute = func(ctx context.Context, file, out string) (verdict.Result, error) {
+			if runs.Add(1) > 1 {
+				return verdict.Result{}, errors.New("Docker does not answer")
+			}
+			return system(healthy).execute(ctx, file, out)
+		}
+	})
+	if s.Verdict != verdict.Environment || !strings.Contains(s.page(), "Docker does not answer") {
+		t.Error(s.page())
+	}
+}
+
+func TestAHuntDoesNotBeginIfTheSystemDoesNotWorkWithoutFaults(t *testing.T) {
+	_, _, err := hunted(t, func(schedule.Schedule) verdict.Check {
+		return verdict.Check{Name: "coverage", Verdict: verdict.Unknown, Reason: "no successful put"}
+	})
+	if err == nil || !strings.Contains(err.Error(), "no successful put") {
+		t.Error(err)
+	}
+}
+
+func TestTheTextOfAFindingStaysTextInThePageAndInJUnit(t *testing.T) {
+	_, dir, _ := hunted(t, failsUnder(fault.Pause, "linearizable"), func(h *Hunt, _ *swarm.Subject, _ context.CancelFunc) { h.UntilFail = true })
+	var suite struct {
+		Failures []struct {
+			Message string `xml:"message,attr"`
+		} `xml:"testcase>failure"`
+	}
+	err := xml.Unmarshal([]byte(read(t, dir, "junit.xml")), &suite)
+	if page := read(t, dir, PageFile); err != nil || len(suite.Failures) == 0 || suite.Failures[0].Message != "it broke under <pause>" || strings.Contains(page, "<pause>") {
+		t.Errorf("%v %v\n%s", err, suite, page)
+	}
+}
+
+func TestTheSumOfPartsHasTheirFindingOnceAndNoPassIfAPartIsLost(t *testing.T) {
+	pack := func(s system) []byte {
+		summary, _, _ := hunted(t, s)
+		packed, err := summary.Pack(2900)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return packed
+	}
+	bad, good, command := pack(failsUnder(fault.Pause, "linearizable")), pack(healthy), func(file string) string { return file }
+	sum, err := Join([][]byte{good, bad, bad}, 0, time.Minute, t.TempDir(), command)
+	if err != nil || len(sum.Findings) != 1 || read(t, "", sum.Findings[0].Repeat) != sum.Findings[0].Schedule {
+		t.Errorf("%v: %s", err, sum.page())
+	}
+	if sum, err = Join([][]byte{good}, 1, time.Minute, t.TempDir(), command); err != nil || sum.Verdict != verdict.Unknown {
+		t.Errorf("%v: %s", err, sum.page())
+	}
+}
+
+func TestLogLinesThatDifferOnlyInNumbersAreOneSignal(t *testing.T) {
+	a, b := template([]byte("12:00:01 raft: 8e9e05c5 became leader at term 2")), template([]byte("12:30:09 raft: deadbeef became leader at term 77"))
+	if c := template([]byte("12:00:01 raft: 8e9e05c5 became follower at term 2")); a != b || a == c {
+		t.Errorf("%q %q %q", a, b, c)
+	}
+}
+
+func TestTheRunWithTheRarestSignalIsChangedFirstButNotForEver(t *testing.T) {
+	var n novelty
+	n.add(swarm.Run{About: "common"}, signals{"a": true}, true)
+	n.add(swarm.Run{About: "rare"}, signals{"a": true, "b": true}, true)
+	var order []string
+	for run, ok := n.promising(); ok && len(order) < 100; run, ok = n.promising() {
+		order = append(order, run.About)
+	}
+	if len(order) == 0 || order[0] != "rare" || len(order) == 100 {
+		t.Error(order)
+	}
+}

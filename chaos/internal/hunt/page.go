@@ -1,0 +1,207 @@
+package hunt
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/report"
+	"raftlab/chaos/verdict"
+	"raftlab/harness"
+)
+
+// PageFile is the summary for people.
+const PageFile = "summary.md"
+
+// Write writes the summary into dir: for people, for CI, and for programs.
+func (s *Summary) Write(dir string) error {
+	var junit bytes.Buffer
+	data, err := json.MarshalIndent(s, "", "  ")
+	err = errors.Join(err, s.asRun(filepath.Base(dir)).JUnit(&junit))
+	return errors.Join(err, harness.ReplaceFile(dir, PageFile, []byte(s.page())), harness.ReplaceFile(dir, "junit.xml", junit.Bytes()),
+		harness.ReplaceFile(dir, "hunt.json", append(data, '\n')))
+}
+
+// asRun returns the hunt in the form of a run, with a check for each finding and for each gap.
+func (s *Summary) asRun(name string) (r report.Run) {
+	r.Name, r.Scenario, r.Verdict, r.Reason, r.System, r.Backend, r.Seed, r.Took = name, "hunt", s.Verdict, s.Reason, s.System, s.Backend, s.Seed, s.Took
+	for _, f := range s.Findings {
+		c := verdict.Check{Name: f.title(), Verdict: verdict.Fail, Reason: f.Reason, Looked: "repeat: " + f.Repeat + "\n" + f.Schedule}
+		if !f.Confirmed() {
+			c.Verdict = verdict.Nothing
+		}
+		r.Checks, r.Again = append(r.Checks, c), cmp.Or(r.Again, f.Repeat)
+	}
+	if s.Verdict == verdict.Pass {
+		r.Checks = append(r.Checks, verdict.Check{Name: "hunt", Verdict: verdict.Pass, Looked: s.Reason})
+	}
+	for _, gap := range s.Gaps {
+		r.Checks = append(r.Checks, verdict.Check{Name: gap.What, Verdict: verdict.Nothing, Reason: gap.Why})
+	}
+	return r
+}
+
+// Annotations returns the findings as commands of GitHub workflows.
+func (s *Summary) Annotations() []string { return s.asRun("hunt").Annotations() }
+
+func (f *Finding) title() string {
+	word, faults := "Finding", "without faults"
+	if !f.Confirmed() {
+		word = "Unconfirmed violation"
+	}
+	if len(f.Faults) > 0 {
+		faults = "under " + humanize.List(f.Faults)
+	}
+	return fmt.Sprintf("%s %d: %s, %s", word, f.Number, humanize.List(f.Checks), faults)
+}
+
+// evidence says how often the finding has appeared.
+func (f *Finding) evidence() string {
+	text := fmt.Sprintf("First seen after %v, and in %s of the search. It %s.", f.After.Round(time.Second), humanize.Count(f.Runs, "run"), f.repetitions())
+	switch {
+	case f.Repeated > 0:
+	case f.Safety:
+		text += " The record of the run proves the violation; it depends on timing."
+	default:
+		text += " A busy machine can make clients wait, so this is no finding."
+	}
+	if f.Shrunk != "" {
+		text += " Shrunk " + f.Shrunk + "."
+	}
+	if f.Promise != "" {
+		text += fmt.Sprintf(" If the system does not promise this, set not-promised: %s.", f.Promise)
+	}
+	return text
+}
+
+// outcomes explains the keys of Summary.Runs, in the order of the page.
+var outcomes = []struct{ word, means string }{
+	{string(verdict.Pass), "every check passed"},
+	{partly, "no violation, but some fault has no evidence or met no client; the run alone would be UNKNOWN"},
+	{slow, "no wrong answer, but clients waited too long"},
+	{string(verdict.Fail), "a violation"},
+	{string(verdict.Unknown), "a check could not decide"},
+	{string(verdict.Environment), "could not be executed"},
+	{stopped, "no violation until the hunt ended"},
+}
+
+func (s *Summary) page() string {
+	var b strings.Builder
+	text := humanize.Markdown
+	fmt.Fprintf(&b, "# %s: hunt in %s\n\n%s. The hunt took %v, with the backend %s, %s at a time, and the seed %d.\n", s.Verdict, text(s.System), text(s.Reason),
+		s.Took.Round(time.Second), s.Backend, humanize.Count(s.Parallel, "run"), s.Seed)
+	if s.Interrupted {
+		b.WriteString("It was interrupted.\n")
+	}
+	for _, f := range s.Findings {
+		fmt.Fprintf(&b, "\n## %s\n\n%s\n\n%s\n\n", text(f.title()), text(f.Reason), text(f.evidence()))
+		code := []string{"# repeat it", f.Repeat}
+		if f.Dir != "" {
+			code = append(code, "# read the report", filepath.Join(f.Dir, report.FileName), "# see whether a fix helps", "raftlab replay "+f.Dir+" --system OTHER")
+		}
+		for _, line := range slices.Concat(code, []string{"# the schedule"}, strings.Split(strings.TrimSpace(f.Schedule), "\n")) {
+			fmt.Fprintf(&b, "    %s\n", humanize.Printable(line))
+		}
+	}
+	b.WriteString("\n## What was tried\n\n| outcome | runs | meaning |\n|---|--:|---|\n")
+	for _, o := range outcomes {
+		if s.Runs[o.word] > 0 {
+			fmt.Fprintf(&b, "| %s | %d | %s |\n", o.word, s.Runs[o.word], o.means)
+		}
+	}
+	fmt.Fprintf(&b, "\n- Faults with evidence: %s.\n- Runs of each workload: %s.\n", s.faultCounts(), counted(s.Workloads))
+	fmt.Fprintf(&b, "- The runs reached %s, such as kinds of log lines, changes of roles and errors of clients. %s changed earlier runs that had reached rare ones.\n",
+		humanize.Count(s.Signals, "signal"), humanize.Count(s.Changed, "run"))
+	if s.Examining > 0 {
+		fmt.Fprintf(&b, "- %s repeated and shrank violations.\n", humanize.Count(s.Examining, "further run"))
+	}
+	for _, u := range s.Undecided {
+		fmt.Fprintf(&b, "- %s, %s: %s %s\n", u.Outcome, humanize.Count(u.Runs, "run"), text(shortened(u.Reason, 2*lineMax)), text(u.Dir))
+	}
+	b.WriteString("\n## What was not tried\n\n")
+	for _, line := range s.notTried() {
+		fmt.Fprintf(&b, "- %s\n", text(line))
+	}
+	return b.String()
+}
+
+func (s *Summary) faultCounts() string {
+	var parts []string
+	for _, kind := range slices.Sorted(maps.Keys(s.Faults)) {
+		if n := s.Faults[kind]; n.Unproven > 0 {
+			parts = append(parts, fmt.Sprintf("%s %d of %d", kind, n.Proven, n.Proven+n.Unproven))
+		} else if n.Proven > 0 {
+			parts = append(parts, fmt.Sprintf("%s %d", kind, n.Proven))
+		}
+	}
+	return cmp.Or(strings.Join(parts, ", "), "none")
+}
+
+func counted(counts map[string]int) string {
+	var parts []string
+	for _, name := range slices.Sorted(maps.Keys(counts)) {
+		if counts[name] > 0 {
+			parts = append(parts, fmt.Sprintf("%s %d", name, counts[name]))
+		}
+	}
+	return cmp.Or(strings.Join(parts, ", "), "none")
+}
+
+// notTried returns a sentence for each thing that a PASS of this hunt does not cover.
+func (s *Summary) notTried() (lines []string) {
+	list := func(title string, items []string, rest string) {
+		if len(items) > 0 {
+			lines = append(lines, title+": "+strings.Join(items, ", ")+rest)
+		}
+	}
+	list("The system does not promise", s.NotPromised, "")
+	list("Possible, but not reached or without evidence", s.untried(), "; a longer --for tries more")
+	for _, gap := range s.Gaps {
+		lines = append(lines, gap.What+": "+gap.Why)
+	}
+	for _, check := range s.NotChecked {
+		lines = append(lines, "Not checked: "+check)
+	}
+	for _, limit := range s.Limits {
+		lines = append(lines, "Kinder than real machines: "+limit)
+	}
+	list("Assertions that no run has reached", s.Unreached, "")
+	return append(lines, "A hunt tries a sample. It can miss bugs that need more time, more data, or functions that no workload calls.")
+}
+
+// Print prints the end of a hunt.
+func (s *Summary) Print(stdout io.Writer, dir string) {
+	paragraph := func(label, text string) {
+		fmt.Fprintf(stdout, "%-8s%s\n", label, strings.Join(humanize.Wrap(humanize.Printable(text), humanize.LineMax-8), "\n        "))
+	}
+	for _, f := range s.Findings {
+		fmt.Fprintf(stdout, "\n%s\n", f.title())
+		paragraph("", shortened(f.Reason, 3*lineMax))
+		paragraph("", f.evidence())
+		if f.Dir != "" {
+			fmt.Fprintf(stdout, "report  %s\n", filepath.Join(f.Dir, report.FileName))
+		}
+		fmt.Fprintf(stdout, "repeat  %s\n", f.Repeat)
+	}
+	fmt.Fprintln(stdout)
+	paragraph("runs", counted(s.Runs))
+	paragraph("faults", s.faultCounts())
+	var gaps []string
+	for _, gap := range s.Gaps {
+		gaps = append(gaps, gap.What)
+	}
+	if len(gaps) > 0 {
+		paragraph("not", strings.Join(gaps, ", ")+"; the summary says what each would take")
+	}
+	fmt.Fprintf(stdout, "summary %s\n", filepath.Join(dir, PageFile))
+	paragraph(string(s.Verdict)+" ", s.Reason)
+}

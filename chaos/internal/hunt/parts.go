@@ -1,0 +1,106 @@
+package hunt
+
+import (
+	"bytes"
+	"compress/flate"
+	"encoding/json"
+	"fmt"
+	"io"
+	"slices"
+	"time"
+
+	"raftlab/chaos/fault"
+)
+
+// A hunt on several machines consists of parts. Each is a hunt with seeds of its own, and returns its summary in few bytes.
+
+// Pack returns the summary in at most `most` bytes. The files of a part are lost, so it leaves out their paths. If the rest does not fit,
+// it shortens texts, then leaves out what other parts say too, and at last the lightest findings. The verdict always stays.
+func (s Summary) Pack(most int) ([]byte, error) {
+	s.Findings, s.Undecided = slices.Clone(s.Findings), slices.Clone(s.Undecided)
+	for i, f := range s.Findings {
+		short := *f
+		short.Dir, short.Repeat, short.Reason = "", "", shortened(f.Reason, 2*lineMax)
+		s.Findings[i] = &short
+	}
+	for i := range s.Undecided {
+		s.Undecided[i].Dir, s.Undecided[i].Reason = "", shortened(s.Undecided[i].Reason, lineMax)
+	}
+	for {
+		var packed bytes.Buffer
+		w, err := flate.NewWriter(&packed, flate.BestCompression)
+		if err == nil {
+			err = json.NewEncoder(w).Encode(s)
+		}
+		if err == nil {
+			err = w.Close()
+		}
+		switch {
+		case err != nil || packed.Len() <= most:
+			return packed.Bytes(), err
+		case len(s.Undecided) > 0:
+			s.Undecided = s.Undecided[:len(s.Undecided)-1]
+		case len(s.Gaps)+len(s.NotChecked)+len(s.Limits)+len(s.Unreached) > 0:
+			s.Gaps, s.NotChecked, s.Limits, s.Unreached = nil, nil, nil, nil
+		case len(s.Findings) > 1:
+			s.Findings = s.Findings[:len(s.Findings)-1]
+		default:
+			return nil, fmt.Errorf("the summary of the hunt needs %d bytes, but only %d fit", packed.Len(), most)
+		}
+	}
+}
+
+// Join adds up the packed summaries of parts, and writes the sum into dir. `lost` is the number of parts without a summary.
+func Join(packed [][]byte, lost int, took time.Duration, dir string, command func(file string) string) (Summary, error) {
+	sum := Summary{Lost: lost, Took: took, Runs: map[string]int{}, Faults: map[string]Injections{}, Workloads: map[string]int{}}
+	for i, data := range packed {
+		var part Summary
+		if err := json.NewDecoder(io.LimitReader(flate.NewReader(bytes.NewReader(data)), 1<<20)).Decode(&part); err != nil {
+			sum.Lost++
+			continue
+		}
+		if i == 0 {
+			sum.System, sum.Backend, sum.Seed, sum.NotPromised, sum.Unreached = part.System, part.Backend, part.Seed, part.NotPromised, part.Unreached
+		}
+		sum.join(part)
+	}
+	sum.conclude()
+	if err := sum.keepSchedules(dir, command); err != nil {
+		return sum, err
+	}
+	return sum, sum.Write(dir)
+}
+
+func (s *Summary) join(part Summary) {
+	s.Parallel, s.Examining, s.Changed, s.Operations = s.Parallel+part.Parallel, s.Examining+part.Examining, s.Changed+part.Changed, s.Operations+part.Operations
+	s.Signals, s.GaveUp, s.Interrupted = max(s.Signals, part.Signals), s.GaveUp || part.GaveUp, s.Interrupted || part.Interrupted
+	s.Gaps, s.NotChecked, s.Limits = fault.Union(s.Gaps, part.Gaps), fault.Union(s.NotChecked, part.NotChecked), fault.Union(s.Limits, part.Limits)
+	s.Unreached = fault.Except(s.Unreached, fault.Except(s.Unreached, part.Unreached))
+	for word, n := range part.Runs {
+		s.Runs[word] += n
+	}
+	for name, n := range part.Workloads {
+		s.Workloads[name] += n
+	}
+	for kind, n := range part.Faults {
+		s.Faults[kind] = Injections{s.Faults[kind].Proven + n.Proven, s.Faults[kind].Unproven + n.Unproven}
+	}
+	for _, u := range part.Undecided {
+		if i := slices.IndexFunc(s.Undecided, func(known Undecided) bool { return known.Check == u.Check }); i >= 0 {
+			s.Undecided[i].Runs += u.Runs
+		} else {
+			s.Undecided = append(s.Undecided, u)
+		}
+	}
+	for _, f := range part.Findings {
+		i := slices.IndexFunc(s.Findings, func(known *Finding) bool {
+			return known.resembles(f.violation) && known.explains(f.Faults) && known.Confirmed() == f.Confirmed()
+		})
+		if i >= 0 {
+			s.Findings[i].Runs, s.Findings[i].After = s.Findings[i].Runs+f.Runs, min(s.Findings[i].After, f.After)
+			continue
+		}
+		f.Number = len(s.Findings) + 1
+		s.Findings = append(s.Findings, f)
+	}
+}

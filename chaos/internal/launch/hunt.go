@@ -1,0 +1,174 @@
+package launch
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/spf13/pflag"
+
+	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/swarm"
+	"raftlab/chaos/verdict"
+	"raftlab/harness"
+	"raftlab/harness/systems/program"
+	"raftlab/harness/workload"
+	"raftlab/linearizability"
+)
+
+// BuiltVariable is the environment variable that names a directory in which the runs of one hunt share what the first of them has built.
+const BuiltVariable = "RAFTLAB_BUILT"
+
+// buildOnce returns the path of the file `name`, which `build` must write unless it exists. The file is in the
+// directory `own`, unless the run belongs to a hunt.
+func buildOnce(own, name string, build func(path string) error) (string, error) {
+	path := filepath.Join(cmp.Or(os.Getenv(BuiltVariable), own), name)
+	if _, err := os.Stat(path); !errors.Is(err, fs.ErrNotExist) {
+		return path, err
+	}
+	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+		return "", err
+	}
+	dir, err := os.MkdirTemp(filepath.Dir(path), "building-") // another run of the hunt may build the same file now
+	if err != nil {
+		return "", err
+	}
+	fresh := filepath.Join(dir, filepath.Base(name))
+	if err := build(fresh); err != nil {
+		return "", err
+	}
+	return path, os.Rename(fresh, path)
+}
+
+// preparedMark is the file in BuiltVariable that says that a run has executed the command `prepare`, and has built the images of the project.
+const preparedMark = "prepared"
+
+// Hunted reports whether this process executes a run of a hunt, which repeats failed runs itself.
+func Hunted() bool { return os.Getenv(BuiltVariable) != "" }
+
+func prepared() bool {
+	dir := os.Getenv(BuiltVariable)
+	_, err := os.Stat(filepath.Join(dir, preparedMark))
+	return dir != "" && err == nil
+}
+
+// MarkPrepared lets the later runs of a hunt skip the command `prepare` and the build of images. These would replace programs that other
+// runs are using.
+func MarkPrepared(dir string) error {
+	return os.WriteFile(filepath.Join(dir, preparedMark), nil, 0o644)
+}
+
+// Space returns the runs that a hunt can draw. `calm` is the result of a run of this plan without faults, or nil if none was executed; the
+// space then assumes three nodes and a known leader if the plan does not say. `only` is the value of --faults.
+func (p *Plan) Space(calm *verdict.Result, only string) (*swarm.Space, error) {
+	system, err := p.withClient(p.open("", ""), program.Options{})
+	if err != nil {
+		return nil, err
+	}
+	defer closeSystem(system)
+	s := swarm.Subject{Virtual: p.Virtual(), Resizes: !p.Adopted() && p.adapter.folder == nil && !p.ExactNodes, Workloads: p.workloads(),
+		Possible: func(f fault.Fault) error { return f.PossibleOn(context.Background(), p.able, system) }}
+	if s.NotPromised, err = swarm.ParseExceptions(p.notPromised()); err != nil {
+		return nil, usage("--not-promised: %w", err)
+	}
+	if only != "" {
+		s.Only = swarm.SplitFaults(only)
+	}
+	_, s.Leader = harness.Capability[harness.Inspector](system)
+	s.Leader = s.Leader || p.Client != "" // only a run shows whether the client program has the function status
+	switch {
+	case s.Resizes:
+		s.Clusters = [][]string{swarm.Names(3), swarm.Names(3), swarm.Names(5), swarm.Names(5), swarm.Names(1)}
+	case calm != nil:
+		s.Clusters = [][]string{calm.Nodes}
+	case p.Adopted() || p.adapter.folder != nil:
+		s.Clusters, s.Nameless = [][]string{swarm.Names(3)}, true
+	default:
+		s.Clusters = [][]string{swarm.Names(p.Nodes)}
+	}
+	if calm != nil {
+		s.Leader = len(calm.Observed.Elections) > 0
+		s.Services = calm.Services
+	}
+	space, err := swarm.New(s)
+	if errors.Is(err, swarm.ErrNothing) {
+		return nil, usage("%w", err)
+	} else if err != nil {
+		return nil, usage("--faults: %s", strings.TrimPrefix(err.Error(), harness.ErrOption.Error()+": "))
+	}
+	if others := fault.Except(WorkloadNames(), s.Workloads); len(others) > 0 {
+		why := "the clients lack their functions; a client program lists its functions with --functions"
+		if p.ExactWorkload {
+			why = "the settings name the workload " + p.Workload
+		}
+		space.Gaps = append(space.Gaps, swarm.Gap{What: "the workloads " + strings.Join(others, ", "), Why: why})
+	}
+	return space, nil
+}
+
+// notPromised returns the value of --not-promised, or else what the documentation of a built-in system says.
+func (p *Plan) notPromised() string {
+	if p.NotPromised != "" {
+		return p.NotPromised
+	}
+	return p.adapter.notPromised
+}
+
+// workloads returns the workloads whose functions the clients have. The lab can also run other workloads on registers, but these would
+// only test the registers again.
+func (p *Plan) workloads() []string {
+	fitting := []string{p.Workload}
+	if p.ExactWorkload || p.Client != "" && p.Functions == "" {
+		return fitting
+	}
+	for _, w := range workload.All() {
+		other := *p
+		if other.Workload = w.Name; w.Name == p.Workload || other.findWorkload() != nil || other.checkClients() != nil {
+			continue
+		}
+		system, err := other.withClient(other.open("", ""), program.Options{})
+		if err != nil {
+			continue
+		}
+		if w.Apply == nil || slices.ContainsFunc(harness.Kinds(system), func(f linearizability.Kind) bool { return slices.Contains(w.Functions, f) }) {
+			fitting = append(fitting, w.Name)
+		}
+		closeSystem(system)
+	}
+	return fitting
+}
+
+// With returns the plan of the same run against another system, program or image. The keys of `changes` are names of flags.
+func (p *Plan) With(changes map[string]string) (*Plan, error) {
+	before := NewFlags()
+	if err := before.Set.Parse(p.words()[1:]); err != nil {
+		return nil, err
+	}
+	built := []string{"mutant", "binary", "image"}
+	if changes["system"] != "" && changes["system"] != p.System {
+		built = append(built, "compose", "project", "client", "functions", "port", "profile", "go", "go-client", "client-commands")
+	}
+	if a, _ := findAdapter(changes["system"]); a.folder != nil && p.adapter.folder == nil && !p.Virtual() || changes["binary"]+changes["image"] != "" {
+		built = append(built, "backend")
+	}
+	f := NewFlags()
+	var err error
+	before.Set.Visit(func(flag *pflag.Flag) {
+		if !slices.Contains(built, flag.Name) {
+			err = errors.Join(err, f.Set.Set(flag.Name, flag.Value.String()))
+		}
+	})
+	for name, value := range changes {
+		err = errors.Join(err, f.Set.Set(name, value))
+	}
+	if err != nil {
+		return nil, err
+	}
+	f.Out, f.Reused = p.Out, true
+	return f.Plan()
+}
