@@ -52,7 +52,7 @@ func Sweep(ctx context.Context, stdout io.Writer, out string) (kept []string, op
 			continue
 		}
 		left, err := closeJournal(stdout, path, func(backend string) bool {
-			return backend == "process" || backend != "kubernetes" && !noDocker
+			return backend == "process" || backend == "virtual" || backend != "kubernetes" && !noDocker
 		})
 		open += left
 		errs = append(errs, err)

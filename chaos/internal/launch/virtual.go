@@ -4,8 +4,10 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -185,11 +187,7 @@ func (p *Plan) buildGo(ctx context.Context, s *setup, role string, program overl
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		return "", "", err
 	}
-	if program.Package == "" && !program.Cover && planted == nil && p.adapter.program == carried.Node && carried.Version() != "" {
-		path, err = carried.Unpack(dir, carried.VirtualNode, runtime.GOARCH)
-	} else {
-		path, err = buildOnce(s.temp.Path(), filepath.Join(role, cmp.Or(p.adapter.program, "node")), func(to string) error { return p.compileGo(ctx, program, planted, to) })
-	}
+	path, err = buildOnce(s.temp.Path(), filepath.Join(role, cmp.Or(p.adapter.program, "node")), func(to string) error { return p.compileGo(ctx, program, planted, to) })
 	if err == nil {
 		sum, err = process.HashFile(path)
 	}
@@ -197,6 +195,13 @@ func (p *Plan) buildGo(ctx context.Context, s *setup, role string, program overl
 }
 
 func (p *Plan) compileGo(ctx context.Context, program overlay.Program, planted *mutants.Mutant, to string) error {
+	if program.Package == "" && !program.Cover && planted == nil && p.adapter.program == carried.Node {
+		if content, err := carried.Read(carried.VirtualNode, runtime.GOARCH); err == nil {
+			return os.WriteFile(to, content, 0o755)
+		} else if !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+	}
 	if f := p.adapter.folder; f != nil {
 		program.Dir = f.Dir
 	}

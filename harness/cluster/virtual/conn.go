@@ -43,6 +43,7 @@ type conn struct {
 
 	writing           bool // a call of Write is in progress
 	ended             bool // this end sends nothing more
+	severed           bool // a fault has ended the connection
 	closed            bool
 	readBy, writeBy   time.Time
 	readWake, outWake *time.Timer

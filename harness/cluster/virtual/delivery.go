@@ -11,7 +11,9 @@ import (
 // send sends data or the end of the data to the peer. If the process there has closed the connection, it answers with a reset.
 func (c *conn) send(k chunk) {
 	if !c.peer.closed {
-		c.transmit(k)
+		if !c.sever(k) {
+			c.transmit(k)
+		}
 	} else if k.over == nil {
 		c.peer.size += len(k.bytes) // a sender without a pause then waits for the reset, so that the clock can advance
 		if c.orphan != nil {

@@ -129,6 +129,8 @@ type shaping struct {
 	links  []harness.Link
 	passed map[*link]*harness.Passed
 	began  time.Time
+
+	carried map[uint64]uint64 // bytes that each connection has sent, for Shape.EndAfter
 }
 
 // Linux sends a lost TCP segment again after 0.2 s at the earliest, and after twice the time with each further loss, up to 2 min
@@ -184,7 +186,7 @@ func (n *network) Shape(_ context.Context, links []harness.Link, shape harness.S
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	s := &shaping{n, shape, links, map[*link]*harness.Passed{}, time.Now()}
+	s := &shaping{n, shape, links, map[*link]*harness.Passed{}, time.Now(), map[uint64]uint64{}}
 	for _, l := range links {
 		link := n.link(l.From, l.To)
 		s.passed[link] = &harness.Passed{}
@@ -193,8 +195,10 @@ func (n *network) Shape(_ context.Context, links []harness.Link, shape harness.S
 	return s, nil
 }
 
-func (n *network) CanShape(s harness.Shape) error {
-	if err := (Backend{}).Abilities().CanShape(s); err != nil { // no option changes what the network can do
+func (n *network) CanShape(s harness.Shape) error { return canShape(Backend{}.Abilities(), s) } // no option changes what the network can do
+
+func canShape(table harness.Abilities, s harness.Shape) error {
+	if err := table.CanShape(s); err != nil {
 		return err
 	}
 	if s.Loss >= 1 {

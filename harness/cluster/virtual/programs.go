@@ -55,9 +55,11 @@ func (b Programs) Can(ctx context.Context, a harness.Ability) error { return b.A
 // Abilities contains those of a Backend with slow disks, and those that need a process.
 func (b Programs) Abilities() harness.Abilities {
 	table := b.functions().Abilities()
-	for _, a := range []harness.Ability{harness.KillInSnapshot, harness.StopAtCalls, harness.ChangeBuild} {
+	for _, a := range []harness.Ability{harness.KillInSnapshot, harness.StopAtCalls, harness.BreakLinks, harness.ChangeBuild} {
 		table.Offers[a] = harness.Offer{}
 	}
+	table.Offers[harness.SelectPorts] = harness.Offer{Never: fmt.Errorf("in virtual time, faults cannot select a port; use containers: %w", harness.ErrUnsupported)}
+	table.Offers[harness.MixPackets] = harness.Offer{Never: fmt.Errorf("in virtual time, faults cannot reorder or duplicate packets; use containers: %w", harness.ErrUnsupported)}
 	if b.OldBinary == "" {
 		table.Offers[harness.ChangeBuild] = harness.Offer{Unset: fmt.Errorf("the cluster has no old build: %w", harness.ErrUnsupported)}
 	}
@@ -136,6 +138,8 @@ func (c *programs) Abilities() harness.Abilities {
 	table.Cluster = c
 	return table
 }
+
+func (c *programs) CanShape(s harness.Shape) error { return canShape(c.Abilities(), s) }
 
 // FromCompose reports whether the nodes are the services of a compose file. Faults then have the same defaults as in containers.
 func (c *programs) FromCompose() bool { return len(c.options.Lab.Machines) > 0 }

@@ -173,6 +173,22 @@ func TestAPartitionDropsDatagramsAndAPauseStopsTimers(t *testing.T) {
 	}
 }
 
+func TestAFaultEndsAConnectionAtBothEnds(t *testing.T) {
+	b := virtual.Programs{Binary: built(t, "./testdata/guest")}
+	for want, shape := range map[string]harness.Shape{
+		"received: 0, connection reset by peer\n": {Reset: 1},
+		"received: 3, <nil>\n":                    {EndAfter: 3},
+	} {
+		log, _ := guests(t, b, func(ctx context.Context, c harness.Cluster) error {
+			_, err := c.(harness.Shaper).Shape(ctx, []harness.Link{{From: "n1", To: "n1"}}, shape)
+			return err
+		}, "later")
+		if !strings.Contains(log, want) || !strings.Contains(log, "sent: , connection reset by peer") {
+			t.Errorf("with %+v, want %q and a reset for the sender, got:\n%s", shape, want, log)
+		}
+	}
+}
+
 func TestTheFirstDifferenceOfTwoRunsIsNamed(t *testing.T) {
 	binary := built(t, "./testdata/guest")
 	var runs [2]overlay.Setup
@@ -192,12 +208,12 @@ func kvdTest(t *testing.T, b virtual.Programs, schedule string, args ...string) 
 
 func TestAProgramKeepsItsPromiseUnderEachFaultAndRepeats(t *testing.T) {
 	b := virtual.Programs{Binary: built(t, "../../testdata/kvd"), OldBinary: built(t, "../../testdata/kvd", "-tags", "old")}
-	faults := []string{"crash n1", "crash n1 signal=TERM", "crash n1 after=write nth=2", "power-cut n1 before=fsync", "pause n1", "partition n2", "power-cut n1", "disk-full n1", "disk-error n1", "disk-hang n1", "upgrade n2"}
+	faults := []string{"crash n1", "crash n1 signal=TERM", "crash n1 after=write nth=2", "power-cut n1 before=fsync", "pause n1", "partition n2", "reset n2", "truncate n2 after=500B", "power-cut n1", "disk-full n1", "disk-error n1", "disk-hang n1", "upgrade n2"}
 	var schedule string
 	for i, fault := range faults {
 		schedule += fmt.Sprintf("at %ds %s for 1s\n", 1+3*i, fault)
 	}
-	test := func() chaos.Result { return chaostest.Virtual(t, kvdTest(t, b, schedule+"end 34s")) }
+	test := func() chaos.Result { return chaostest.Virtual(t, kvdTest(t, b, schedule+"end 40s")) }
 	if first, second := test(), test(); first.Fingerprint == "" || first.Fingerprint != second.Fingerprint || first.Digest != second.Digest {
 		t.Errorf("two runs with seed 7 have the fingerprints %q and %q, and the histories %s and %s", first.Fingerprint, second.Fingerprint, first.Digest, second.Digest)
 	}

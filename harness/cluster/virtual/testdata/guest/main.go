@@ -23,7 +23,7 @@ func main() {
 	must(0, os.Chdir(os.Args[2]))
 	map[string]func(){
 		"linux": func() { files(); streams(); datagrams(); secure() }, "bypass": bypass, "names": names, "mapped": mapped, "race": race,
-		"real-time": realTime, "gossip": gossip,
+		"real-time": realTime, "gossip": gossip, "later": later,
 	}[os.Args[1]]()
 	fmt.Println("done")
 	if os.Getenv("HOSTNAME") != "real" {
@@ -218,6 +218,18 @@ func realTime() {
 	var now syscall.Timeval
 	syscall.Gettimeofday(&now) // asks the vDSO, and makes no system call
 	must(0, os.WriteFile("real", fmt.Append(nil, now), 0o600))
+}
+
+// later sends some bytes to the machine's own address after 90 seconds.
+func later() {
+	l := must(net.Listen("tcp", ":9"))
+	c, s := must(net.Dial("tcp", must(os.Hostname())+":9")), must(l.Accept())
+	time.Sleep(90 * time.Second)
+	must(c.Write([]byte("message")))
+	n, err := io.Copy(io.Discard, s)
+	say("received", n, err)
+	_, err = c.Read(make([]byte, 1))
+	say("sent", "", err)
 }
 
 // gossip sends a datagram to n1 each second, and n1 prints those that it gets.
