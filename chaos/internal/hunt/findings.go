@@ -33,7 +33,7 @@ func (v violation) resembles(other violation) bool {
 
 // violation returns nil if the run has not broken a promise of the system.
 func (s *state) violation(o outcome) *violation {
-	if o.err != nil || o.Verdict != verdict.Fail {
+	if o.err != nil || o.Verdict != verdict.Fail || o.busy {
 		return nil
 	}
 	v := violation{Safety: o.Failure == safety}
@@ -143,14 +143,14 @@ const calmShrunk = 6 * time.Second
 
 // examine repeats the first run of a finding until it fails again, and then searches for a smaller run that fails too.
 func (s *state) examine(ctx context.Context, f *Finding) {
-	for f.Tries < repetitionsMax && f.Repeated == 0 && ctx.Err() == nil {
+	for n := 0; n < 2*repetitionsMax && f.Tries < repetitionsMax && f.Repeated == 0 && ctx.Err() == nil; n++ {
 		o := s.execute(ctx, f.first)
 		s.mu.Lock()
 		s.summary.Examining++
 		if v := s.violation(o); v != nil && f.resembles(*v) {
 			f.Tries, f.Repeated = f.Tries+1, f.Repeated+1
 			f.Exact = o.Fingerprint != "" && o.Fingerprint == f.fingerprint
-		} else if !o.Interrupted {
+		} else if !o.Interrupted && !o.busy {
 			f.Tries++
 		}
 		s.mu.Unlock()
@@ -172,7 +172,7 @@ func (s *state) examine(ctx context.Context, f *Finding) {
 func (f *Finding) repetitions() string {
 	switch {
 	case f.Tries == 0:
-		return "was not repeated, because the hunt ended"
+		return "was not repeated, because the hunt ended or the machine was overloaded"
 	case f.Exact:
 		return "repeats exactly: a second run had the same fingerprint"
 	case f.Repeated == 0:

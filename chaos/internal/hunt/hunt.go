@@ -28,7 +28,9 @@ type Hunt struct {
 	Space func(calm verdict.Result) (space *swarm.Space, exclusive string, err error)
 	// Command returns the command with which a user executes the schedule in a file.
 	Command func(file string) string
-	Say     func(line string)
+	// Overloaded reports whether the machine is so busy that it makes clients wait.
+	Overloaded func() bool
+	Say        func(line string)
 
 	Dir       string // receives the summary, and the runs that are worth keeping
 	Seed      uint64 // of the first run
@@ -46,17 +48,18 @@ type state struct {
 	began time.Time
 	end   context.CancelFunc
 
-	mu      sync.Mutex
-	summary Summary
-	novelty novelty
-	drawn   int           // number of runs that the search has begun
-	fresh   int           // those that are no changes of earlier runs
-	named   int           // number of directories of runs
-	calm    time.Duration // duration of the run without faults
-	broken  int           // number of the latest runs that had no verdict
-	lanes   int           // number of runs that may execute at a time
-	waiting []*Finding    // not examined yet
-	busy    int           // number of lanes that examine a finding
+	mu       sync.Mutex
+	summary  Summary
+	novelty  novelty
+	restarts restartTimes
+	drawn    int           // number of runs that the search has begun
+	fresh    int           // those that are no changes of earlier runs
+	named    int           // number of directories of runs
+	calm     time.Duration // duration of the run without faults
+	broken   int           // number of the latest runs that had no verdict
+	lanes    int           // number of runs that may execute at a time
+	waiting  []*Finding    // not examined yet
+	busy     int           // number of lanes that examine a finding
 }
 
 // calmSchedule is the first run. It builds what the other runs need, and shows whether the system and its client work at all.
@@ -172,6 +175,7 @@ func (s *state) next(ctx context.Context, lane int) (*Finding, swarm.Run, bool) 
 type outcome struct {
 	verdict.Result
 	err    error  // why there is no verdict
+	busy   bool   // clients waited too long, but the machine was overloaded
 	parent string // contains the schedule and the run directory
 }
 
@@ -189,6 +193,7 @@ func (s *state) execute(ctx context.Context, run schedule.Schedule) (o outcome) 
 	if o.err == nil {
 		o.Result, o.err = s.Execute(ctx, file, o.parent)
 	}
+	o.busy = o.Verdict == verdict.Fail && o.Failure != safety && o.Backend != "virtual" && s.Overloaded()
 	if ctx.Err() != nil && o.Verdict != verdict.Fail && o.Verdict != verdict.Pass {
 		o.Interrupted, o.err = true, nil
 	}
@@ -211,6 +216,9 @@ func (s *state) count(run swarm.Run, o outcome) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	novel := s.novelty.add(run, signals, o.Verdict != verdict.Fail && len(run.Schedule.Events) > 0)
+	if s.restarts.add(o.Result); s.restarts.count > 0 && !s.space.Virtual {
+		s.space.Restart = s.restarts.mean()
+	}
 	v := s.violation(o)
 	word, keep := s.summary.add(run, o, v != nil)
 	line := fmt.Sprintf("%6s  %-11s %-52s %8s operations  %3d new", time.Since(s.began).Round(time.Second), word, run.About, humanize.Thousands(o.Counts.Operations), novel)
@@ -231,6 +239,9 @@ func (s *state) count(run swarm.Run, o outcome) {
 		s.broken = 0
 	}
 	switch {
+	case o.busy && s.lanes > 1:
+		s.lanes--
+		s.Say("the machine is overloaded; from now on, " + humanize.Count(s.lanes, "run") + " at a time")
 	case s.broken >= brokenMax:
 		s.summary.GaveUp = true
 		s.end()

@@ -44,7 +44,8 @@ func hunted(t *testing.T, s system, changes ...func(*Hunt, *swarm.Subject, conte
 		subject := swarm.Subject{Clusters: [][]string{swarm.Names(3)}, Leader: true, Only: []string{"crash", "partition", "pause", "power-cut"},
 			Possible: func(fault.Fault) error { return nil }}
 		h := Hunt{Dir: dir, Seed: 1, Parallel: 2, Deadline: time.Now().Add(10 * time.Minute), Say: func(string) {}, Execute: s.execute,
-			Command: func(file string) string { return "raftlab run --schedule " + file },
+			Overloaded: func() bool { return false },
+			Command:    func(file string) string { return "raftlab run --schedule " + file },
 			Space: func(verdict.Result) (*swarm.Space, string, error) {
 				space, err := swarm.New(subject)
 				return space, "", err
@@ -254,5 +255,14 @@ func TestTheRunWithTheRarestSignalIsChangedFirstButNotForEver(t *testing.T) {
 	}
 	if len(order) == 0 || order[0] != "rare" || len(order) == 100 {
 		t.Error(order)
+	}
+}
+
+func TestAnOverloadedMachineExcusesALongWaitButNoWrongAnswer(t *testing.T) {
+	overloaded := func(h *Hunt, _ *swarm.Subject, _ context.CancelFunc) { h.Overloaded = func() bool { return true } }
+	waited, _, _ := hunted(t, failsUnder(fault.Pause, "availability"), overloaded)
+	wrong, _, _ := hunted(t, failsUnder(fault.Pause, "linearizable"), overloaded)
+	if len(waited.Findings) > 0 || !strings.Contains(waited.page(), "overloaded") || wrong.Verdict != verdict.Fail {
+		t.Errorf("%s\n%s", waited.page(), wrong.page())
 	}
 }

@@ -94,6 +94,9 @@ func (s *Summary) add(run swarm.Run, o outcome, violated bool) (word string, kee
 		word = stopped
 	case o.err != nil:
 		word, o.Reason = string(verdict.Environment), humanize.OneLine(o.err)
+	case o.busy && !slices.Contains(s.NotPromised, swarm.Availability):
+		word, o.Checks = string(verdict.Unknown), nil
+		o.Reason = "clients waited too long, but the machine was overloaded; stop its other work, or lower --parallel"
 	case o.Verdict == verdict.Fail:
 		word = slow
 	case swarm.Partly(o.Result):

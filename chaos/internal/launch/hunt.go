@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/pflag"
 
@@ -63,6 +64,9 @@ func MarkPrepared(dir string) error {
 	return os.WriteFile(filepath.Join(dir, preparedMark), nil, 0o644)
 }
 
+// containerRestart is a first guess of swarm.Space.Restart. A hunt then measures it.
+const containerRestart = 2 * time.Second
+
 // Space returns the runs that a hunt can draw. `calm` is the result of a run of this plan without faults, or nil if none was executed; the
 // space then assumes three nodes and a known leader if the plan does not say. `only` is the value of --faults.
 func (p *Plan) Space(calm *verdict.Result, only string) (*swarm.Space, error) {
@@ -100,6 +104,9 @@ func (p *Plan) Space(calm *verdict.Result, only string) (*swarm.Space, error) {
 		return nil, usage("%w", err)
 	} else if err != nil {
 		return nil, usage("--faults: %s", strings.TrimPrefix(err.Error(), harness.ErrOption.Error()+": "))
+	}
+	if _, local := p.backend.(processBackend); !local && !p.Virtual() {
+		space.Restart = containerRestart
 	}
 	if others := fault.Except(WorkloadNames(), s.Workloads); len(others) > 0 {
 		why := "the clients lack their functions; a client program lists its functions with --functions"

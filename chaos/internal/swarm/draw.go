@@ -222,6 +222,8 @@ func (d *drawer) background() {
 	switch {
 	case d.Virtual:
 		add(70, fault.Delay, "5ms", "20ms", "20ms", "40ms")
+	case d.restartTime() > d.Length/4: // a container that restarts needs another container that delays its packets
+		add(15, fault.Delay, "20ms")
 	case d.s.Load.Rate < 1000: // latency would limit the rate
 		add(40, fault.Delay, "2ms", "10ms", "20ms", "40ms")
 	}

@@ -62,6 +62,8 @@ type Space struct {
 	Gaps []Gap
 	// Length is the planned time of the faults of a run. A run can take longer, because the lab waits for elections and restarts.
 	Length time.Duration
+	// Restart is the time that the backend needs to end a node and to start it again. A run has fewer restarts if they are slow.
+	Restart time.Duration
 
 	clusters []cluster
 }
