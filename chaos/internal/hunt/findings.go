@@ -33,7 +33,7 @@ func (v violation) resembles(other violation) bool {
 
 // violation returns nil if the run has not broken a promise of the system.
 func (s *state) violation(o outcome) *violation {
-	if o.err != nil || o.Verdict != verdict.Fail || o.busy {
+	if o.err != nil || o.Verdict != verdict.Fail || o.busy || o.Interrupted && o.Failure != safety {
 		return nil
 	}
 	v := violation{Safety: o.Failure == safety}

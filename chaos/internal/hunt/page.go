@@ -77,7 +77,7 @@ func (f *Finding) evidence() string {
 	if f.Shrunk != "" {
 		text += " Shrunk " + f.Shrunk + "."
 	}
-	if f.Promise != "" {
+	if f.Promise != "" && f.Confirmed() {
 		text += fmt.Sprintf(" If the system does not promise this, set not-promised: %s.", f.Promise)
 	}
 	return text
@@ -103,7 +103,11 @@ func (s *Summary) page() string {
 		b.WriteString("It was interrupted.\n")
 	}
 	for _, f := range s.Findings {
-		fmt.Fprintf(&b, "\n## %s\n\n%s\n\n%s\n\n", text(f.title()), text(f.Reason), text(f.evidence()))
+		fmt.Fprintf(&b, "\n## %s\n\n%s\n\n%s\n\n", text(f.title()), text(shortened(f.Reason, 4*lineMax)), text(f.evidence()))
+		if !f.Confirmed() {
+			fmt.Fprintf(&b, "    %s\n", humanize.Printable(f.Repeat))
+			continue
+		}
 		code := []string{"# repeat it", f.Repeat}
 		if f.Dir != "" {
 			code = append(code, "# read the report", filepath.Join(f.Dir, report.FileName), "# see whether a fix helps", "raftlab replay "+f.Dir+" --system OTHER")

@@ -80,7 +80,7 @@ func (s *Summary) describe(space *swarm.Space, calm verdict.Result) {
 	}
 	for _, c := range calm.Checks {
 		if c.Verdict == verdict.Nothing && !swarm.OfFaults(c) {
-			s.NotChecked = append(s.NotChecked, c.Name+": "+cmp.Or(c.Reason, c.Looked))
+			s.NotChecked = append(s.NotChecked, c.Name+": "+strings.TrimPrefix(cmp.Or(c.Reason, c.Looked), "not checked: "))
 		}
 	}
 }
