@@ -1,0 +1,69 @@
+package main
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"raftlab/chaos"
+	"raftlab/harness/testenv"
+)
+
+func TestAHuntRefusesWrongOptionsInOneLineBeforeItStarts(t *testing.T) {
+	for args, want := range map[string]string{
+		"default":                     "hunt takes no arguments",
+		"--for 1s":                    "--for 1s must be from 10s",
+		"--count 0":                   "--count 0 must be from 1",
+		"--parallel 0":                "--parallel 0 must be from 1",
+		"--seed x":                    `--seed "x" is not a whole number`,
+		"--faults crsh":               `--faults: fault "crsh" is not known; did you mean crash?`,
+		"--faults reorder":            "no fault is possible: reorder: ",
+		"--not-promised durabilty":    `--not-promised: "durabilty" is not a promise; did you mean durability?`,
+		"--system raftd,etcd":         "give one --system",
+		"--schedule mine.txt":         "unknown flag: --schedule",
+		"--faults pause --clients -1": "--clients -1 must be from 1",
+	} {
+		ran := call(t, append([]string{"hunt", "--backend", "process"}, strings.Fields(args)...)...)
+		if _, err := os.Stat("runs"); ran.code != chaos.ExitUsage || !strings.Contains(ran.stderr, want) || strings.Count(ran.stderr, "\n") != 1 || err == nil {
+			t.Errorf("hunt %s: exit code %d and %q, want 64 and %q, and no directory", args, ran.code, ran.stderr, want)
+		}
+	}
+}
+
+func TestTheDryRunOfAHuntPrintsAScheduleThatRunAccepts(t *testing.T) {
+	ran := call(t, "hunt", "--backend", "process", "--faults", "crash,partition,hold", "--not-promised", "restarts", "--dry-run", "--count", "1", "--seed", "7")
+	if err := os.WriteFile("drawn.txt", []byte(ran.stdout), 0o600); err != nil || !strings.Contains(ran.stdout, "# faults: hold, partition\n") {
+		t.Fatalf("%v: %s%s", err, ran.stdout, ran.stderr)
+	}
+	file, _ := filepath.Abs("drawn.txt")
+	if again := call(t, "run", "--backend", "process", "--schedule", file, "--dry-run"); again.code != chaos.ExitPass {
+		t.Errorf("%s\n%s", again.stderr, ran.stdout)
+	}
+}
+
+// losesAHunt is a script that replaces kubectl. Each pod returns the file `part`, but the first Job loses the pod of part 1.
+const losesAHunt = `#!/bin/sh
+cd "$(dirname "$0")"
+case "$*" in
+*" create "*) cat >>jobs; echo >>jobs; printf job;;
+*"get job"*) echo "Complete: all parts have finished";;
+*"get pods"*) echo "0 $(cat part)";;
+esac
+`
+
+func TestAHuntInPodsAddsUpItsPartsAndRepeatsALostOne(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	dir := t.TempDir()
+	flags := []string{"hunt", "--backend", "process", "--nodes", "3", "--workload", "registers", "--rate", "50", "--faults", "pause follower", "--seed", "1"}
+	part := invoke(t, nil, append(flags, "--part", "0", "--count", "1", "--until", "4000000000", "--result", filepath.Join(dir, "part"))...)
+	if err := os.WriteFile(filepath.Join(dir, "kubectl"), []byte(losesAHunt), 0o700); err != nil || part.code != chaos.ExitPass {
+		t.Fatalf("%v: %s", err, part.stderr)
+	}
+	ran := invoke(t, []string{"PATH=" + dir + ":" + os.Getenv("PATH")}, append(flags, "--kubernetes", "image", "--parallel", "2", "--out", dir)...)
+	page, err := os.ReadFile(filepath.Join(dir, "latest-hunt", "summary.md"))
+	if err != nil || ran.code != chaos.ExitPass || !strings.Contains(string(page), "no finding in 4 runs") || strings.Count(ran.stdout, "started job") != 2 {
+		t.Errorf("%v: exit code %d, want two Jobs, and twice the two runs of a part:\n%s%s\n%s", err, ran.code, ran.stdout, ran.stderr, part.stderr)
+	}
+}
