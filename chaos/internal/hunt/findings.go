@@ -75,6 +75,9 @@ type Finding struct {
 // from this machine, which executes several runs at a time, so it must happen again.
 func (f *Finding) Confirmed() bool { return f.Safety || f.Repeated > 0 }
 
+// dismissed reports whether a long wait has appeared in none of all its repetitions.
+func (f *Finding) dismissed() bool { return !f.Confirmed() && f.Tries >= repetitionsMax }
+
 // faultsOf returns the types of the faults of a schedule, without latency and idle times. Stopping a majority counts as another type.
 func faultsOf(run schedule.Schedule) (names []string) {
 	var target fault.Target
@@ -106,9 +109,10 @@ func (f *Finding) crowdsOut(run schedule.Schedule, workloads []string) bool {
 }
 
 // found adds a failed run to its finding, or begins a new one. It returns a line for the user, and whether the run must be kept.
+// A finding that is not confirmed takes no runs: it may come from this machine, and this run from a bug.
 func (s *state) found(run swarm.Run, o outcome, v violation) (about string, keep bool) {
 	for _, f := range s.summary.Findings {
-		if f.resembles(v) && f.explains(faultsOf(run.Schedule)) {
+		if f.Confirmed() && f.resembles(v) && f.explains(faultsOf(run.Schedule)) {
 			f.Runs++
 			return fmt.Sprintf("like violation %d: %s", f.Number, shortened(o.Reason, lineMax)), f.Runs <= 3
 		}
@@ -231,7 +235,7 @@ func (f *Finding) merged() error {
 func (s *state) merge() {
 	for _, f := range s.summary.Findings {
 		for _, other := range s.summary.Findings {
-			if other != f && f.same == nil && other.same == nil && f.resembles(other.violation) && f.explains(other.Faults) && (f.Confirmed() || !other.Confirmed()) {
+			if other != f && f.same == nil && other.same == nil && f.resembles(other.violation) && f.explains(other.Faults) && (f.Confirmed() || f.dismissed() && other.dismissed()) {
 				other.same, f.Runs, f.After = f, f.Runs+other.Runs, min(f.After, other.After)
 				s.Say(fmt.Sprintf("        violation %d is like violation %d", other.Number, f.Number))
 			}

@@ -266,3 +266,46 @@ func TestAnOverloadedMachineExcusesALongWaitButNoWrongAnswer(t *testing.T) {
 		t.Errorf("%s\n%s", waited.page(), wrong.page())
 	}
 }
+
+func TestALongWaitThatNeverRepeatsHidesNoLaterOneThatDoes(t *testing.T) {
+	stall := once("availability")
+	s, _, _ := hunted(t, func(run schedule.Schedule) verdict.Check {
+		if run.Seed > 3 {
+			return failsUnder(fault.Partition, "availability")(run)
+		}
+		return stall(run)
+	}, func(_ *Hunt, s *swarm.Subject, _ context.CancelFunc) { s.Only = []string{"partition"} })
+	if s.Verdict != verdict.Fail {
+		t.Error(s.page())
+	}
+}
+
+func TestTheSumOfPartsIsNoPassIfOneCouldNotRepeatALongWait(t *testing.T) {
+	var packed [][]byte
+	for _, tries := range []int{repetitionsMax, 0} {
+		part, err := Summary{Runs: map[string]int{"PASS": 9}, Faults: map[string]Injections{"pause": {Proven: 9}}, Findings: []*Finding{{Tries: tries}}}.Pack(2900)
+		if packed = append(packed, part); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if sum, err := Join(packed, 0, time.Minute, t.TempDir(), func(file string) string { return file }); err != nil || sum.Verdict != verdict.Unknown {
+		t.Errorf("%v: %s", err, sum.page())
+	}
+}
+
+func TestSlowRunsWhoseHistoriesWereNotJudgedAreNoPass(t *testing.T) {
+	s, _, _ := hunted(t, failsUnder(fault.Pause, "availability"), func(h *Hunt, s *swarm.Subject, _ context.CancelFunc) {
+		s.Only, s.NotPromised = []string{"pause"}, swarm.Exceptions{swarm.Availability}
+		execute := h.Execute
+		h.Execute = func(ctx context.Context, file, out string) (verdict.Result, error) {
+			r, err := execute(ctx, file, out)
+			if r.Verdict == verdict.Fail {
+				r.Checks = append(r.Checks, verdict.Check{Name: "linearizable", Verdict: verdict.Unknown})
+			}
+			return r, err
+		}
+	})
+	if s.Verdict != verdict.Unknown {
+		t.Error(s.page())
+	}
+}

@@ -97,6 +97,8 @@ func (s *Summary) add(run swarm.Run, o outcome, violated bool) (word string, kee
 	case o.busy && !slices.Contains(s.NotPromised, swarm.Availability):
 		word, o.Checks = string(verdict.Unknown), nil
 		o.Reason = "clients waited too long, but the machine was overloaded; stop its other work, or lower --parallel"
+	case o.Verdict == verdict.Fail && slices.ContainsFunc(o.Checks, func(c verdict.Check) bool { return undecided(c) && !swarm.OfWaiting(c) }):
+		word = string(verdict.Unknown)
 	case o.Verdict == verdict.Fail:
 		word = slow
 	case swarm.Partly(o.Result):
@@ -127,9 +129,12 @@ func (s *Summary) add(run swarm.Run, o outcome, violated bool) (word string, kee
 	return word, false
 }
 
+// undecided reports whether a check of the system has no result.
+func undecided(c verdict.Check) bool { return c.Verdict == verdict.Unknown && !swarm.OfFaults(c) }
+
 func (s *Summary) addUndecided(word string, o outcome) (first bool) {
 	check := template([]byte(o.Reason))
-	if i := slices.IndexFunc(o.Checks, func(c verdict.Check) bool { return c.Verdict == verdict.Unknown && !swarm.OfFaults(c) }); i >= 0 {
+	if i := slices.IndexFunc(o.Checks, undecided); i >= 0 {
 		check, o.Reason = o.Checks[i].Name, o.Checks[i].Name+": "+o.Checks[i].Reason
 	}
 	if i := slices.IndexFunc(s.Undecided, func(u Undecided) bool { return u.Check == check }); i >= 0 {
@@ -163,7 +168,7 @@ func (s *Summary) conclude() {
 		s.Verdict, s.Reason = verdict.Environment, fmt.Sprintf("the hunt ended early, because %d runs in a row could not be executed", brokenMax)
 	case s.Lost > 0:
 		s.Reason = fmt.Sprintf("%s of the hunt left no result; the others found nothing in %s", humanize.Count(s.Lost, "part"), tried)
-	case slices.ContainsFunc(s.Findings, func(f *Finding) bool { return f.Tries < repetitionsMax }):
+	case slices.ContainsFunc(s.Findings, func(f *Finding) bool { return !f.dismissed() }):
 		s.Reason = "clients waited too long in a run, and the hunt ended before it could repeat this run often enough"
 	case proven == 0:
 		s.Reason = "no run with a proven fault was judged; give the hunt more time with --for"
@@ -180,8 +185,10 @@ func (s *Summary) conclude() {
 func (f *Finding) weight() int {
 	switch {
 	case f.Safety:
-		return 2
+		return 3
 	case f.Confirmed():
+		return 2
+	case !f.dismissed(): // it prevents a PASS, so Pack must keep it
 		return 1
 	}
 	return 0
