@@ -106,7 +106,7 @@ func (d *drawer) others(round uint64, n int) []fault.Kind {
 		kinds = append(kinds, pick(d.r, strong))
 	}
 	if len(kinds) == 0 {
-		kinds = d.having(func(fault.Kind) bool { return true })[:1]
+		kinds = slices.Sorted(maps.Keys(d.forms))[:1] // even if it does not suit the workload: the checkers then ignore how long a lease lasts
 	}
 	return kinds
 }

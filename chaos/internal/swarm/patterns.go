@@ -54,7 +54,7 @@ func (d *drawer) fill(p pattern) {
 				at = d.s.End - quiet
 			}
 		}
-		at += between(d.r, 300, 1200)
+		at += between(d.r, 300, 1200) + d.recovery()
 	}
 }
 
@@ -153,7 +153,7 @@ func (d *drawer) weaken(at time.Duration) []schedule.Event {
 		second = d.aimed(second, fault.Same)
 	}
 	// A node that hears late and cannot answer acts on old messages. The cut must not drop these messages.
-	if opposite := map[string]string{"in": "out", "out": "in"}[first.Fault.Params["direction"]]; strike == fault.OneWay && opposite != "" {
+	if opposite := map[string]string{"in": "out", "out": "in"}[first.Fault.Params["direction"]]; strike == fault.OneWay && opposite != "" && !d.speltOut(strike) {
 		second.Fault.Params = map[string]string{"direction": opposite}
 	}
 	return []schedule.Event{first, second}
@@ -208,7 +208,7 @@ func (d *drawer) relay(at time.Duration) []schedule.Event {
 	hit.For = returns - hit.When.Time + between(d.r, 0, 200)
 	away := d.aimed(d.event(d.kinds[len(d.kinds)-1], hit.When.Time+between(d.r, 0, 300)), group(minority+1, len(d.nodes)))
 	away.For = between(d.r, 4000, 8000)
-	if len(d.forms[fault.Pause]) > 0 && d.r.IntN(2) == 0 {
+	if len(d.forms[fault.Pause]) > 0 && !d.speltOut(fault.Pause) && d.r.IntN(2) == 0 {
 		away.Fault = fault.Fault{Kind: fault.Pause, Target: away.Fault.Target}
 	}
 	return []schedule.Event{behind, hit, away}
@@ -218,7 +218,7 @@ func (d *drawer) relay(at time.Duration) []schedule.Event {
 // role of its other end may then select none, so the fault hits all links.
 func (d *drawer) aimed(e schedule.Event, target fault.Target) schedule.Event {
 	f := e.Fault
-	if f.Kind == fault.BitFlip || !hard(f.Kind) && f.Kind.Type().Impact.Nodes != fault.Working || f.Kind == fault.Transfer {
+	if f.Kind == fault.BitFlip || !hard(f.Kind) && f.Kind.Type().Impact.Nodes != fault.Working || f.Kind == fault.Transfer || d.speltOut(f.Kind) {
 		return e // such a fault is only right for the targets in its forms
 	}
 	if f.Params["from"] != "" {

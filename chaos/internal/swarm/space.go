@@ -192,6 +192,11 @@ func (s *Space) unwanted(kind fault.Kind) string {
 	return ""
 }
 
+// speltOut reports whether Only names whole faults of the type, and not the type. Runs must not change their targets or parameters.
+func (s *Space) speltOut(kind fault.Kind) bool {
+	return len(s.Only) > 0 && !slices.Contains(s.Only, string(kind))
+}
+
 // Kinds returns the types of faults that the runs can have, sorted.
 func (s *Space) Kinds() (kinds []fault.Kind) {
 	for _, c := range s.clusters {

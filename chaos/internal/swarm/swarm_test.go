@@ -130,3 +130,36 @@ func TestAMisspeltPromiseIsRefusedWithTheRightWord(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestFaultsOfClocksAloneCanBeDrawnForAWorkloadWithLeases(t *testing.T) {
+	eachRun(space(t, Subject{Leader: true, Only: []string{"clock-jump"}, Workloads: []string{"lease"}}), func(seed uint64, run schedule.Schedule) {
+		if !strings.Contains(run.String(), "clock-jump") {
+			t.Fatalf("seed %d:\n%s", seed, run)
+		}
+	})
+}
+
+func TestAFaultThatTheUserHasSpeltOutKeepsItsTarget(t *testing.T) {
+	only := []string{"crash follower", "pause follower", "delay follower direction=in", "one-way follower direction=in"}
+	s := space(t, Subject{Leader: true, Only: only})
+	eachRun(s, func(seed uint64, run schedule.Schedule) {
+		for _, e := range run.Events {
+			if !Background(e) && e.Fault.String() != s.clusters[0].forms[e.Fault.Kind][0].String() {
+				t.Fatalf("seed %d has %s", seed, e)
+			}
+		}
+	})
+}
+
+func TestWithoutMajorityRestartsANodeMayRecoverBeforeTheNextOneEnds(t *testing.T) {
+	s := space(t, Subject{Leader: true, NotPromised: Exceptions{majorityRestarts}})
+	for text, want := range map[string]bool{
+		"at 2.5s crash n2 for 1s": true, "at 2.3s crash n2 for 1s": false,
+		"at 2.1s pause n3 for 3s\nat 4s crash n2 for 1s": false, "at 3s pause n3 for 3s\nat 4s crash n2 for 1s": true,
+	} {
+		run, err := schedule.ParseSchedule(strings.NewReader("at 1s crash n1 for 1s\n" + text + "\nend 9s\n"))
+		if err != nil || s.blames(run, s.clusters[0]) != want {
+			t.Errorf("%v: want %v for\n%s", err, want, run)
+		}
+	}
+}
