@@ -9,6 +9,7 @@ import (
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/harness"
+	"raftlab/harness/workload"
 	"raftlab/linearizability"
 )
 
@@ -222,7 +223,7 @@ func (j *judge) withoutFailover() (faults []harness.Interval) {
 		idle := f.HitLeader && !slices.ContainsFunc(j.Observed.Terms, func(t harness.Term) bool { return t.Term > f.Term && t.At <= f.To })
 		if j.NoMonitor != "" { // the system reports no elections, but a successful operation shows that another node took over
 			idle = !slices.ContainsFunc(j.History.Operations, func(op linearizability.Operation) bool {
-				return op.Outcome == linearizability.OK && op.Call >= began && op.Return <= f.To
+				return op.Outcome == linearizability.OK && !listened(op) && op.Call >= began && op.Return <= f.To
 			})
 		}
 		if idle {
@@ -230,6 +231,12 @@ func (j *judge) withoutFailover() (faults []harness.Interval) {
 		}
 	}
 	return faults
+}
+
+// listened reports whether an operation is a successful watch. It shows neither that the store works nor that the client waits, because it
+// succeeds as long as its stream is open.
+func listened(op linearizability.Operation) bool {
+	return op.Outcome == linearizability.OK && op.Kind == workload.Watch
 }
 
 // longestUnserved returns the longest time that one client waited for a successful operation during the load. The start of a
@@ -256,7 +263,7 @@ func longestUnserved(clients []int, ops []linearizability.Operation, exempt []ha
 	}
 	for _, op := range harness.LoadByReturn(ops) {
 		end = max(end, op.Call, op.Return)
-		if !slices.Contains(clients, op.Client) {
+		if !slices.Contains(clients, op.Client) || listened(op) {
 			continue
 		}
 		w := waits[op.Client]

@@ -346,3 +346,20 @@ func TestAClientThatIsRefusedAtOnceWaitsDuringItsUsualPauses(t *testing.T) {
 		t.Errorf("the client is refused every 5 s for 34 s: want FAIL, got %+v", c)
 	}
 }
+
+func TestAnOpenStreamDoesNotShowThatTheStoreServes(t *testing.T) {
+	for failover, want := range map[bool]Verdict{true: Fail, false: Pass} {
+		r, ops := lively()
+		r.NoMonitor, r.HasFailover = "hidden", failover
+		for i := 10; i < 30; i++ { // during the fault, each change fails, and each watch returns no message
+			watch := ops[i]
+			watch.Kind, watch.Call, watch.Return = "watch", watch.Call+2, watch.Return+2
+			ops = append(ops, watch)
+			ops[i].Kind, ops[i].Outcome = "change", linearizability.Failed
+		}
+		r.Faults[0].Fault.Target, r.Faults[0].Nodes, r.Faults[0].Quorum = fault.One, []string{"n1"}, true
+		if got := availabilityOf(Bounds{}.Or(3, harness.Pace{}), r, []int{1}, ops); got.Verdict != want {
+			t.Errorf("with failover=%v: got %+v, want %s", failover, got, want)
+		}
+	}
+}
