@@ -1,6 +1,7 @@
 package chaos
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -80,6 +81,25 @@ func stoppedNodes(faults []fault.Record) (nodes []string) {
 func hushes(f fault.Record) bool {
 	e := f.AtWorst()
 	return f.Fault.Kind == fault.Idle || len(e.Down)+len(e.Cut) > 0
+}
+
+// undisturbedMin is the time without other faults in which a fault must meet traffic. It leaves restarted nodes the time to elect a leader.
+const undisturbedMin = 5 * time.Second
+
+// hushed reports whether other faults can explain that f has met no traffic. They cannot if f was long in force before, between or after them.
+func hushed(f fault.Record, others []fault.Record) bool {
+	others = slices.DeleteFunc(others, func(o fault.Record) bool { return !hushes(o) })
+	slices.SortFunc(others, func(a, b fault.Record) int { return cmp.Compare(a.From, b.From) })
+	free := f.InForce
+	for _, o := range others {
+		if min(o.From, f.To)-free >= undisturbedMin {
+			return false
+		} else if o.HealedAt == 0 { // still in force
+			return true
+		}
+		free = max(free, o.HealedAt, o.ResentAt)
+	}
+	return len(others) > 0 && f.To-free < undisturbedMin
 }
 
 // disturbed reports whether a fault is in force that may prevent a recovery. It ignores the fault with the number `except`. A short delay of

@@ -285,7 +285,7 @@ func (p *run) heal(ctx context.Context, t *scheduledFault) {
 		p.active.unhealed = append(p.active.unhealed, fmt.Sprintf("fault #%d (%s) may still be in force: %s", t.Number, t.Fault, humanize.Error(healed)))
 		p.active.mu.Unlock()
 	}
-	t.Seen.Hushed = slices.ContainsFunc(p.active.since(t.From-burstGap, t.Number), hushes)
+	t.Seen.Hushed = hushed(t.Record, p.active.since(t.From-burstGap, t.Number))
 	if t.Verify(); t.untriggered != "" {
 		t.Evidence.Says += "; " + t.untriggered
 	}

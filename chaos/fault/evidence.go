@@ -57,7 +57,7 @@ type Observations struct {
 	Gone                  []string // nodes that were removed from the cluster during the fault
 	ApplyError, HealError string
 	Unsupported           bool // the backend or the system does not support this fault
-	Hushed                bool // other faults have stopped nodes, links or clients during this fault, or just before it
+	Hushed                bool // other faults have stopped nodes, links or clients during this fault or just before it, and never left it alone for long
 }
 
 // DropUnit names what the cluster counts when a cut link drops traffic, for example "packets".
