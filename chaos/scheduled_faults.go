@@ -15,6 +15,7 @@ import (
 	"raftlab/chaos/schedule"
 	"raftlab/chaos/verdict"
 	"raftlab/harness"
+	"raftlab/internal/bubble"
 )
 
 type scheduledFault struct {
@@ -111,6 +112,7 @@ func (p *run) awaitServed(ctx context.Context, phase string, timeout time.Durati
 func (p *run) completedOperations() uint64 { return uint64(p.load.Counts().Total.Operations) }
 
 func (p *run) runFault(ctx context.Context, t *scheduledFault) {
+	bubble.Apart(p.Cluster, "trigger", t.Number)
 	if err := p.awaitTarget(ctx, t); err != nil {
 		p.skip(t, err)
 	} else {
@@ -134,6 +136,7 @@ func (p *run) awaitTarget(ctx context.Context, t *scheduledFault) error {
 		previous = t.previousNodes(ctx)
 	}
 	for waited := false; ; waited = true {
+		bubble.Apart(p.Cluster, "fault", t.Number)
 		end := p.active.nextEnd()
 		v, err := p.view(ctx, t)
 		if v.Previous = previous; err == nil {
@@ -250,6 +253,7 @@ func (p *run) inject(ctx context.Context, t *scheduledFault) {
 
 // heal ends a fault, and checks its evidence.
 func (p *run) heal(ctx context.Context, t *scheduledFault) {
+	bubble.Apart(p.Cluster, "heal", t.Number)
 	uncancelled, later := context.WithoutCancel(ctx), t.Fault.Kind.Type().Impact.Later
 	observed := t.Observe(uncancelled)
 	p.active.change(&t.Injection, func(f *fault.Record) { f.To = p.recorder.Now() })

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"raftlab/internal/bubble"
 	"raftlab/linearizability"
 )
 
@@ -167,6 +168,7 @@ func askAll[T any](ctx context.Context, c Cluster, nodes []string, ask func(ctx 
 	answers, failed = map[string]T{}, map[string]error{}
 	for _, node := range nodes {
 		wg.Go(func() {
+			bubble.Apart(c, "question", node)
 			var answer T
 			endpoint, err := c.Endpoint(ctx, node)
 			if err == nil {

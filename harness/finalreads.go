@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"raftlab/harness/workload"
+	"raftlab/internal/bubble"
 	"raftlab/linearizability"
 )
 
@@ -30,7 +31,7 @@ func ReadAll(ctx context.Context, c Cluster, s System, rec Recorder, generator w
 	var wg sync.WaitGroup
 	for i, node := range nodes {
 		wg.Go(func() {
-			apart(i)
+			bubble.Apart(c, "final reads", node)
 			client, err := s.Dial(node, endpointOf(c, node))
 			if err != nil {
 				errs[i] = fmt.Errorf("harness: final reads: create a client for %s: %w", node, err)

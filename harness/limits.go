@@ -22,7 +22,3 @@ type Exact interface {
 	// Broken returns why the cluster could not continue a node, or nil. The run then says nothing about the system.
 	Broken() error
 }
-
-// apart delays goroutine i of several by some odd microseconds. In virtual time, it then never acts at the same time as another, or at the round
-// time of a fault. Go would order such goroutines at random, and a seed would not repeat.
-func apart(i int) { time.Sleep(time.Duration(i+1) * 1009 * time.Nanosecond) }

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"raftlab/internal/bubble"
 )
 
 // MonitorConfig configures a Monitor. A field that is zero has its default value.
@@ -159,14 +161,14 @@ func (m *Monitor) follow(ctx context.Context, watched map[string]context.CancelF
 			delete(watched, node)
 		}
 	}
-	for i, node := range members {
+	for _, node := range members {
 		if watched[node] != nil {
 			continue
 		}
 		asking, leave := context.WithCancel(ctx)
 		watched[node] = leave
 		m.askers.Go(func() {
-			apart(i)
+			bubble.Apart(m.cluster, "monitor", node)
 			m.watch(asking, node)
 			if ctx.Err() == nil { // the node was dropped, and Stop was not called
 				m.lose(node)

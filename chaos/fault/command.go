@@ -11,6 +11,7 @@ import (
 	"raftlab/chaos/internal/humanize"
 	"raftlab/harness"
 	"raftlab/harness/suggest"
+	"raftlab/internal/bubble"
 )
 
 // Command repeats a command of an administrator at its targets, such as compact. It excludes no other fault, because a crash or a
@@ -91,6 +92,7 @@ func (c *command) Apply(ctx context.Context, i *Injection) error {
 	var all sync.WaitGroup
 	for first, node := range i.Nodes {
 		all.Go(func() {
+			bubble.Apart(cluster, "command", node)
 			for n := first; repeating.Err() == nil; n++ {
 				name, from := c.names[n%len(c.names)], time.Now()
 				limited, cancel := context.WithTimeout(running, commandMax)

@@ -11,6 +11,7 @@ import (
 	"raftlab/chaos/internal/humanize"
 	"raftlab/harness"
 	"raftlab/harness/attempt"
+	"raftlab/internal/bubble"
 )
 
 const (
@@ -119,6 +120,7 @@ func (c *crash) inSnapshot(ctx context.Context, i *Injection) error {
 		var all sync.WaitGroup
 		for n := range clients {
 			all.Go(func() {
+				bubble.Apart(i.Cluster, "snapshot", node, n)
 				for asking.Err() == nil {
 					asked := time.Now()
 					err := system.Snapshot(ctx, endpoint)

@@ -13,7 +13,7 @@ import (
 	"raftlab/chaos/verdict"
 	"raftlab/harness"
 	"raftlab/harness/scratch"
-	"raftlab/internal/bubble"
+	"raftlab/internal/bubble/enter"
 )
 
 // Run executes the test that Build has returned. In virtual time, it records the run in a bubble, and judges it outside.
@@ -35,7 +35,7 @@ func (p *Plan) Run(ctx context.Context, test chaos.Test) (chaos.Result, error) {
 
 func (p *Plan) record(ctx context.Context, test chaos.Test) (recorded *chaos.Recorded, err error) {
 	test.Began, test.Progress = time.Now(), nil
-	bubble.Run(ctx, func(ctx context.Context) {
+	enter.Bubble(ctx, func(ctx context.Context) {
 		ctx, p.lab.Abort = context.WithCancel(ctx)
 		recorded, err = test.Record(ctx)
 		for s := test.System; s != nil; { // connections and processes of clients can be closed only in their bubble

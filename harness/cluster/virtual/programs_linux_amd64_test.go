@@ -22,7 +22,7 @@ import (
 	"raftlab/harness/systems/httpkv"
 	"raftlab/harness/systems/kvd"
 	"raftlab/harness/testenv"
-	"raftlab/internal/bubble"
+	"raftlab/internal/bubble/enter"
 	"raftlab/internal/overlay"
 )
 
@@ -50,7 +50,7 @@ func guests(t *testing.T, b virtual.Programs, do func(context.Context, harness.C
 		t.Fatal(err)
 	}
 	var text strings.Builder
-	bubble.Run(t.Context(), func(ctx context.Context) {
+	enter.Bubble(t.Context(), func(ctx context.Context) {
 		var c harness.Cluster
 		if c, err = b.Start(ctx, &guest{httpkv.System{Args: slices.Insert(args, 1, "{data}")}}, 2, dir); err != nil {
 			return

@@ -1,4 +1,5 @@
-package bubble
+// Package enter runs a function in a synctest bubble. It is apart from package bubble, because it imports package testing.
+package enter
 
 import (
 	"context"
@@ -15,9 +16,9 @@ import (
 // one lets parallel runs enter their bubbles one after the other, because the number of processors belongs to the whole program.
 var one sync.Mutex
 
-// Run calls do in a synctest bubble, in a program that need not be a test. The context of do ends soon after ctx. Goroutines that still wait
+// Bubble calls do in a synctest bubble, in a program that need not be a test. The context of do ends soon after ctx. Goroutines that still wait
 // when do returns never run again.
-func Run(ctx context.Context, do func(context.Context)) {
+func Bubble(ctx context.Context, do func(context.Context)) {
 	one.Lock()
 	defer one.Unlock()
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1)) // more processors would only look for work
