@@ -110,7 +110,7 @@ func TestEachErrorIsOneLineWithTheRightExitCode(t *testing.T) {
 		code int
 		want string
 	}{
-		{"", nil, chaos.ExitUsage, "give a command: bugs, campaign, check, clean, client-test, completion, doctor, export, fault, init, list, replay, report, reproduce, run, serve, shrink, sim, version"},
+		{"", nil, chaos.ExitUsage, "give a command: bugs, campaign, check, clean, client-test, completion, doctor, export, fault, hunt, init, list, replay, report, reproduce, run, serve, shrink, sim, version"},
 		{"rnu", nil, chaos.ExitUsage, `command "rnu" is not known; did you mean run?`},
 		{"shrnk runs/latest", nil, chaos.ExitUsage, "did you mean shrink?"},
 		{"frobnicate", nil, chaos.ExitUsage, `command "frobnicate" is not known; use bugs, campaign, check, `},
