@@ -70,23 +70,48 @@ func (c cutConn) Write(b []byte) (int, error) {
 	return c.Conn.Write(b)
 }
 
+// renewedLock takes a lock, and returns it with the token that Leader reports after a renewal. A stall of the machine rightly ends a short
+// lease, so each further attempt has a longer TTL.
+func renewedLock(t *testing.T, c *client.Client, name string) (*client.Lease, client.Version) {
+	t.Helper()
+	for _, ttl := range []time.Duration{2 * time.Second, 8 * time.Second, 30 * time.Second} {
+		lease, err := c.Lock(within(t), name, ttl)
+		if err != nil {
+			t.Fatal(err)
+		}
+		ctx, cancel := context.WithTimeout(lease.Context(), time.Minute)
+		for event, err := range c.Watch(ctx, name+"/") {
+			if err != nil || slices.ContainsFunc(event.Changes, func(c client.Change) bool { return c.Value.Version > lease.Token() }) {
+				break
+			}
+		}
+		_, token, err := c.Leader(ctx, name)
+		cancel()
+		if err == nil && lease.Context().Err() == nil {
+			return lease, token
+		} else if context.Cause(lease.Context()) != client.ErrLeaseLost {
+			t.Fatalf("the lease with the TTL %v was neither renewed nor lost: %v", ttl, err)
+		}
+		_ = lease.Release(within(t))
+	}
+	t.Fatal("each lease was lost before its first renewal")
+	return nil, 0
+}
+
 func TestAHolderKeepsItsTokenOverRenewalsAndStopsBeforeTheNextOneBegins(t *testing.T) {
 	var cut atomic.Bool
-	other, ctx := connect(t, exampleNode()), within(t)
+	other := connect(t, exampleNode())
 	c, _ := client.New(client.Config{Nodes: []string{exampleNode()}, Dial: func(ctx context.Context, network, address string) (net.Conn, error) {
 		conn, err := (&net.Dialer{}).DialContext(ctx, network, address)
 		return cutConn{conn, &cut}, err
 	}})
 	defer c.Close()
-	first, err := c.Lock(ctx, "cut", 3*time.Second)
-	if err != nil {
-		t.Fatal(err)
-	}
-	awaitChanges(t, other, "cut/", 1, func(c client.Change) bool { return c.Value.Version > first.Token() })
-	if _, token, err := other.Leader(ctx, "cut"); token != first.Token() {
-		t.Errorf("after a renewal, the holder has the token %d (error %v), want %d", token, err, first.Token())
+	first, token := renewedLock(t, c, "cut")
+	if token != first.Token() {
+		t.Errorf("after a renewal, the holder has the token %d, want %d", token, first.Token())
 	}
 	cut.Store(true)
+	ctx := within(t)
 	second, err := other.Lock(ctx, "cut", time.Minute)
 	if err != nil {
 		t.Fatal(err)
