@@ -52,6 +52,19 @@ func TestRunDirectoriesOfEarlierReleasesOpenAndHaveTheSameFields(t *testing.T) {
 	}
 }
 
+// The previous raftd has no keys that expire, so today's raftlab must build its locks from registers, as that release did.
+func TestTheWorkloadLockRunsOnThePreviousRaftd(t *testing.T) {
+	t.Parallel()
+	dir := run(t, today, t.TempDir(), "run", "--faults", "crash leader", "--for", "5s", "--seed", "1", "--backend", "process", "--nodes", "3",
+		"--workload", "lock", "--binary", path(previous, "raftd-lab"))
+	var record struct {
+		Operations struct{ Kinds map[string]struct{ OK int } }
+	}
+	if readJSON(t, filepath.Join(dir, "run.json"), &record); record.Operations.Kinds["release"].OK == 0 {
+		t.Errorf("no client has held and released a lock: %+v", record.Operations.Kinds)
+	}
+}
+
 // compareOperations compares two exports of the same history. Each line is a map such as {:index 3, :type :ok}, and may have new fields.
 func compareOperations(t *testing.T, old, new string) {
 	t.Helper()

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"raftlab/node"
+	"raftlab/node/format"
 	"raftlab/raft"
 )
 
@@ -150,7 +151,9 @@ func (h *healthHandler) serveVersion(x *exchange) *failure {
 		Modified bool   `json:"modified,omitempty"`
 		Go       string `json:"go"`
 		Platform string `json:"platform"`
-	}{Version: h.version, Go: runtime.Version(), Platform: runtime.GOOS + "/" + runtime.GOARCH}
+
+		Understands format.Level `json:"latest_format_level"`
+	}{Version: h.version, Go: runtime.Version(), Platform: runtime.GOOS + "/" + runtime.GOARCH, Understands: format.Latest}
 	if build, ok := debug.ReadBuildInfo(); ok {
 		for _, setting := range build.Settings {
 			switch setting.Key {

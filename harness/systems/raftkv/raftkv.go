@@ -43,6 +43,7 @@ type System struct {
 	noLab   bool
 	seen    atomic.Uint64          // the highest Raft-Index of all replies
 	cluster atomic.Pointer[string] // the id in the cursors of watches
+	older   atomic.Bool            // a node has neither expiry nor watches
 	// located is true if Spec knows the addresses of the nodes. In other clusters, a redirect can name an address that only the nodes can
 	// reach.
 	located atomic.Bool
@@ -189,10 +190,24 @@ func (s *System) Transfer(ctx context.Context, endpoint string) error {
 	return err
 }
 
-// Version returns the reply of /version.
+// Version returns the reply of /version, and notes for Kinds whether the node is of an older release.
 func (s *System) Version(ctx context.Context, endpoint string) (string, error) {
 	body, err := s.Call(ctx, http.MethodGet, endpoint, "/version")
+	var reply struct {
+		Level int `json:"latest_format_level"` // missing before level 4, which added expiry and watches
+	}
+	if err == nil && json.Unmarshal(body, &reply) == nil && reply.Level == 0 {
+		s.older.Store(true)
+	}
 	return strings.TrimSpace(string(body)), err
+}
+
+// Kinds returns Functions. Once Version has met a release without expiry and watches, it leaves out the functions that need them, so that
+// the workload lock runs on registers. A run asks for the versions before it prepares its clients.
+func (s *System) Kinds() []linearizability.Kind {
+	return slices.DeleteFunc(slices.Clone(s.System.Kinds()), func(k linearizability.Kind) bool {
+		return s.older.Load() && (k == workload.Watch || composed[k] != nil)
+	})
 }
 
 func (s *System) get(ctx context.Context, endpoint, path string, reply any) error {
