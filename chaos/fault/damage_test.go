@@ -8,6 +8,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"testing/synctest"
 
 	"raftlab/harness"
 	"raftlab/harness/diskfault"
@@ -136,5 +137,37 @@ func TestWrongParametersOfDiskFaultsAreNamed(t *testing.T) {
 		if _, err := ParseFault(text); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: the error is %v, want %q", text, err, want)
 		}
+	}
+}
+
+// besideN2 adds a healthy node.
+type besideN2 struct{ *oneDisk }
+
+func (besideN2) Nodes() []harness.Node { return []harness.Node{{Name: "n1"}, {Name: "n2"}} }
+
+func (besideN2) Endpoint(_ context.Context, node string) (string, error) { return node, nil }
+
+// commits reports the commit index of each node.
+type commits struct {
+	alwaysReady
+	of map[string]uint64
+}
+
+func (c commits) Inspect(_ context.Context, node string) (harness.Status, error) {
+	return harness.Status{Commit: c.of[node]}, nil
+}
+
+func TestANodeWithACutFileGetsItsFilesBackOnlyIfItDoesNotCatchUp(t *testing.T) {
+	for commit, says := range map[uint64]string{7: "had not caught up", 9: "started with the damage"} {
+		synctest.Test(t, func(t *testing.T) {
+			c := &oneDisk{process: running}
+			i := begin(t, c, "cut-tail n1")
+			c.counters.Damages[0].Inode, c.repairs = 0, 1 // no bit was flipped, so a repair restores all files
+			i.Cluster, i.System = besideN2{c}, commits{of: map[string]uint64{"n1": commit, "n2": 9}}
+			e := finish(t, i)
+			if restarts := strings.Count(c.log, "ready") - 1; e.Outcome != Verified || !strings.Contains(e.Says, says) || restarts != len(i.Refusals) || (restarts == 1) != (commit < 9) {
+				t.Errorf("n1 has committed %d of 9 entries: the evidence is %+v, and the log %q", commit, e, c.log)
+			}
+		})
 	}
 }
