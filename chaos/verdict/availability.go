@@ -233,6 +233,15 @@ func (j *judge) withoutFailover() (faults []harness.Interval) {
 	return faults
 }
 
+// noTakeover returns Summary.NoTakeover. A leader that still runs does not count: its heartbeats may keep the others from an election.
+func (j *judge) noTakeover() bool {
+	noChance := merged(slices.Concat(j.slowed(), withoutMajority(j.Faults, possible), j.idle(), j.bursts()))
+	return slices.ContainsFunc(j.withoutFailover(), func(gone harness.Interval) bool {
+		stops := func(f fault.Record) bool { return f.From == gone.From && f.Fault.Kind.Type().Impact.StopsProcess() }
+		return slices.ContainsFunc(j.Faults, stops) && longestOutside(gone, noChance) >= j.Bounds.Leader
+	})
+}
+
 // listened reports whether an operation is a successful watch. It shows neither that the store works nor that the client waits, because it
 // succeeds as long as its stream is open.
 func listened(op linearizability.Operation) bool {

@@ -100,3 +100,22 @@ func TestForAStoreWithoutFailoverThatHidesItsLeaderWaitsCountFromTheHeal(t *test
 		}
 	}
 }
+
+func TestAMissingTakeoverIsNotedOnlyIfAMajorityHadTheTime(t *testing.T) {
+	for name, c := range map[string]struct {
+		change func(*Record)
+		want   bool
+	}{
+		"nothing happens":     {func(*Record) {}, true},
+		"no majority is left": {func(r *Record) { r.Faults[0].Effect.Down = five[:2] }, false},
+		"it still sends":      {func(r *Record) { r.Faults[0].Fault.Kind = fault.OneWay }, false},
+		"the fault is short":  {func(r *Record) { r.Faults[0].To = 14 * time.Second }, false},
+		"a new term begins":   {func(r *Record) { r.Observed.Terms[0] = harness.Term{At: 12 * time.Second, Term: 2} }, false},
+	} {
+		r, _ := failover(31 * time.Second)
+		r.Bounds = Bounds{}.Or(3, harness.Pace{})
+		if c.change(&r); (&judge{Record: r}).noTakeover() != c.want {
+			t.Errorf("a fault hits the leader, and %s: want %v", name, c.want)
+		}
+	}
+}

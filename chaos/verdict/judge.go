@@ -116,6 +116,7 @@ func (j *judge) checkAll(ctx context.Context) {
 		return proven(j.Faults)
 	})
 	j.add("coverage", func() Check { return j.checkCoverage() })
+	j.result.NoTakeover = j.noTakeover()
 	j.add(availabilityCheck, func() Check { return j.checkAvailability() })
 	for _, cause := range []string{j.Failed.Slow, j.Failed.Disk} {
 		if cause != "" {

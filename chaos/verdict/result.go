@@ -57,6 +57,8 @@ type Summary struct {
 	Failure    string                 `json:"failure,omitempty"` // type of a FAIL: safety or liveness
 	Counts     linearizability.Counts `json:"operations"`
 	Limits     []string               `json:"limits,omitempty"` // how the backend was kinder than real machines: see harness.Lenient
+	// NoTakeover is true if the leader was stopped for longer than Bounds.Leader, and the other nodes did nothing although they were a majority.
+	NoTakeover bool `json:"no_takeover,omitempty"`
 	// Fingerprint is equal for two runs in which the nodes have done the same: see harness.Exact.
 	Fingerprint string `json:"fingerprint,omitempty"`
 	About

@@ -309,3 +309,18 @@ func TestSlowRunsWhoseHistoriesWereNotJudgedAreNoPass(t *testing.T) {
 		t.Error(s.page())
 	}
 }
+
+func TestASystemInWhichNoNodeTakesOverDoesNotPass(t *testing.T) {
+	s, _, _ := hunted(t, healthy, func(h *Hunt, _ *swarm.Subject, _ context.CancelFunc) {
+		h.Runs, h.Execute = 6, func(ctx context.Context, file, out string) (verdict.Result, error) {
+			r, err := system(healthy).execute(ctx, file, out)
+			if len(r.Faults) > 0 {
+				r.Verdict, r.NoTakeover, r.Checks = verdict.Unknown, true, []verdict.Check{{Name: "coverage", Verdict: verdict.Unknown}}
+			}
+			return r, err
+		}
+	})
+	if s.Verdict != verdict.Unknown {
+		t.Error(s.page())
+	}
+}

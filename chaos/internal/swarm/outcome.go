@@ -15,9 +15,9 @@ func OfWaiting(c verdict.Check) bool {
 }
 
 // Partly reports whether a run is UNKNOWN only because some fault has no evidence, or has met no client. A drawn run has many short
-// faults, so this is usual. All checks of the system have passed.
+// faults, so this is usual. All checks of the system have passed. A leader that nobody replaces is not usual.
 func Partly(r verdict.Result) bool {
-	return r.Verdict == verdict.Unknown && !r.Interrupted && r.Counts.OK > 0 && slices.ContainsFunc(r.Checks, OfFaults) &&
+	return r.Verdict == verdict.Unknown && !r.Interrupted && !r.NoTakeover && r.Counts.OK > 0 && slices.ContainsFunc(r.Checks, OfFaults) &&
 		!slices.ContainsFunc(r.Checks, func(c verdict.Check) bool {
 			return c.Verdict != verdict.Pass && c.Verdict != verdict.Nothing && !OfFaults(c)
 		})
