@@ -4,7 +4,6 @@ import (
 	"context"
 	"time"
 
-	"raftlab/node"
 	"raftlab/node/internal/upkeep"
 	"raftlab/raft"
 )
@@ -17,7 +16,7 @@ const (
 )
 
 // every calls do after each upkeep.Every, until Close.
-func (s *Server) every(ctx context.Context, do func()) {
+func (s *Server) every(ctx context.Context, do func(now time.Time)) {
 	s.background.Go(func() {
 		ticker := time.NewTicker(upkeep.Every)
 		defer ticker.Stop()
@@ -26,7 +25,7 @@ func (s *Server) every(ctx context.Context, do func()) {
 			case <-ctx.Done():
 				return
 			case <-ticker.C:
-				do()
+				do(time.Now())
 			}
 		}
 	})
@@ -34,18 +33,18 @@ func (s *Server) every(ctx context.Context, do func()) {
 
 // keepUp returns a function that proposes the commands that a leader owes. It uses the monotonic clock of the system and not Config.Clock,
 // which can jump.
-func (s *Server) keepUp(ctx context.Context) func() {
+func (s *Server) keepUp(ctx context.Context) func(time.Time) {
 	began := time.Now()
 	keeper := upkeep.Keeper{
 		Store: s.store, Now: func() time.Duration { return time.Since(began) },
 		Leadership: func() upkeep.Leadership {
 			if status := s.node.Status(); status.Role == raft.Leader {
-				return upkeep.Leadership{Term: status.Term, StateBytesMax: status.StateBytesMax}
+				return upkeep.Leadership{Term: status.Term, StateBytesMax: status.StateBytesMax, Level: status.FormatLevel}
 			}
 			return upkeep.Leadership{}
 		},
 	}
-	return func() {
+	return func(time.Time) {
 		for command, more := keeper.Next(); command != nil; command, more = keeper.Next() {
 			// The timeout is short, because this node may lead again while a command of its former term still waits.
 			limited, cancel := context.WithTimeout(ctx, time.Second)
@@ -58,17 +57,16 @@ func (s *Server) keepUp(ctx context.Context) func() {
 }
 
 // guardWatches returns a function that ends all watches if this node no longer learns of changes.
-func (s *Server) guardWatches() func() {
+func (s *Server) guardWatches() func(now time.Time) {
 	var led, moved time.Time
 	var applied raft.Index
-	return func() {
-		now := time.Now()
+	return func(now time.Time) {
 		if s.hub.Watchers() == 0 {
 			led, moved = now, now
 			return
 		}
 		status := s.node.Status()
-		if hasLeader(status) || led.IsZero() {
+		if status.Leader != 0 || led.IsZero() {
 			led = now
 		}
 		if status.Applied != applied || status.Applied >= max(status.Commit, status.LeaderCommit) || moved.IsZero() {
@@ -81,9 +79,4 @@ func (s *Server) guardWatches() func() {
 			s.hub.End("behind")
 		}
 	}
-}
-
-// hasLeader does not trust a learner, which starts no election and may therefore remember its leader for ever.
-func hasLeader(s node.Status) bool {
-	return s.Leader != 0 && !(s.Learner && s.LeaderContact > stuckMax)
 }

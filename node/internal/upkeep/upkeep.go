@@ -6,6 +6,7 @@ import (
 	"math"
 	"time"
 
+	"raftlab/node/format"
 	"raftlab/node/kv"
 	"raftlab/raft"
 )
@@ -21,8 +22,9 @@ const (
 
 // Leadership describes the node of a Keeper.
 type Leadership struct {
-	Term          raft.Term // the term that the node leads; 0 if it is not the leader
-	StateBytesMax int64     // 0: no limit
+	Term          raft.Term    // the term that the node leads; 0 if it is not the leader
+	StateBytesMax int64        // 0: no limit
+	Level         format.Level // the highest that the cluster has used
 }
 
 // Keeper belongs to one running node.
@@ -34,14 +36,19 @@ type Keeper struct {
 
 	term   raft.Term     // for which offset is valid
 	offset time.Duration // the clock of the store is Now plus offset
+	forgot bool          // the last command was a kv.Forget
 }
 
 // Next returns the command that the node must propose now, or nil. If `more` is true, call Next again as soon as the command is applied.
 func (k *Keeper) Next() (command []byte, more bool) {
-	if command, more = k.tick(); command == nil {
+	// Under load, a tick is always due, and results keep coming. So they take turns.
+	if !k.forgot {
 		command = k.forget()
 	}
-	return command, more
+	if k.forgot = command != nil; k.forgot {
+		return command, true
+	}
+	return k.tick()
 }
 
 func (k *Keeper) tick() (command []byte, more bool) {
@@ -66,7 +73,8 @@ func (k *Keeper) tick() (command []byte, more bool) {
 	return command, over || timers.Backlog
 }
 
-// forget frees results only if they are about to keep out writes, because the command ends the way back to the previous release.
+// forget frees results only if they are about to keep out writes. It waits until a client has used the level of the command, because this
+// level ends the way back to the previous release.
 func (k *Keeper) forget() []byte {
 	results := k.Store.ResultsBytes()
 	if results <= resultsMin {
@@ -74,7 +82,7 @@ func (k *Keeper) forget() []byte {
 	}
 	l := k.Leadership()
 	used, _ := k.Store.StateBytes()
-	if l.Term == 0 || l.StateBytesMax == 0 || used < l.StateBytesMax/10*8 || results < l.StateBytesMax/4 {
+	if l.Term == 0 || l.Level < format.Expiry || l.StateBytesMax == 0 || used < l.StateBytesMax/10*8 || results < l.StateBytesMax/4 {
 		return nil
 	}
 	command, _ := kv.Forget{Keep: uint32(min(l.StateBytesMax/8, math.MaxUint32))}.AppendBinary(nil) // never fails
