@@ -50,6 +50,8 @@ type Store struct {
 	// undurable is the reason why the newest start id could not be written to the file, or nil. The node must not announce a
 	// start id that is not in the file: the other members would store it, and refuse the node after its next restart.
 	undurable atomic.Pointer[error]
+	// announced is nil until the node may connect, and then the text of Announce. A connection must not wait for mu, which every write holds.
+	announced atomic.Pointer[string]
 }
 
 // Open reads the lineage from the snapshot directory dir and adds the given start id. `cluster` and `atStart` are the cluster id
@@ -107,6 +109,9 @@ func (s *Store) SaveStart() error {
 
 // Announceable returns nil if this node may connect to other members. It first records in the file that they may know the newest start id.
 func (s *Store) Announceable() error {
+	if s.announced.Load() != nil {
+		return nil
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.announceable()
@@ -160,8 +165,17 @@ func (s *Store) write(r record) error {
 	if err == nil {
 		s.record = r
 		s.undurable.Store(nil)
+		s.publish()
 	}
 	return err
+}
+
+// publish updates `announced` after a change of the record.
+func (s *Store) publish() {
+	if !s.record.Unannounced && s.undurable.Load() == nil {
+		text := s.announcement()
+		s.announced.Store(&text)
+	}
 }
 
 // withSpace writes a small file. If the disk is full, it tries again with reserved space.
@@ -225,6 +239,7 @@ func (s *Store) Refuse(reason string) error {
 	next.Outdated = reason
 	if err := s.write(next); err != nil {
 		s.record.Outdated = reason // after a failed write, the reason is kept only in memory
+		s.publish()
 		return err
 	}
 	return nil
@@ -233,11 +248,18 @@ func (s *Store) Refuse(reason string) error {
 // Announce returns the text of the Announcement, or an empty string if Announceable returns an error. A directory that another
 // member has refused always has an Announcement, so that no other member admits the node.
 func (s *Store) Announce() string {
+	if text := s.announced.Load(); text != nil {
+		return *text
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.announceable() != nil && s.record.Outdated == "" {
 		return ""
 	}
+	return s.announcement()
+}
+
+func (s *Store) announcement() string {
 	a := s.record.Announce(s.atStart)
 	a.Outdated = s.record.Outdated != ""
 	return a.String()
