@@ -42,10 +42,13 @@ func (l *Lease) Context() context.Context { return l.ctx }
 // Check returns a condition that holds only as long as the lease. It fences transactions.
 func (l *Lease) Check() Check { return KeyExists(l.key) }
 
-// Release ends the context, and passes the lock to the next waiter. After an error, this happens when the TTL is over.
+// Release ends the context, and passes the lock to the next waiter. After an error, this happens at the latest when the TTL is over.
 func (l *Lease) Release(ctx context.Context) error {
 	l.cancel(context.Canceled)
 	_, err := l.client.retry(ctx, &call{method: http.MethodDelete, path: keyPath(l.key)})
+	if e := (*Error)(nil); errors.As(err, &e) {
+		e.Unknown = true // without an idempotency key, retry does not keep track of lost replies
+	}
 	return err
 }
 
@@ -171,13 +174,18 @@ func (l *Lease) acquire(ctx context.Context, name, candidate string, ttl time.Du
 	}
 }
 
+// awaitDelete reads the key as long as it gets no watch. Later waiters may have all watches of the nodes, and keep them until this one is done.
 func (c *Client) awaitDelete(ctx context.Context, key string) error {
-	for event, err := range c.WatchKey(ctx, key) {
+	gone := func() bool {
+		_, err := c.Get(ctx, key)
+		return errors.Is(err, ErrNotFound)
+	}
+	for event, err := range c.watch(ctx, "key", key, gone) {
 		if err != nil || len(event.Changes) == 0 || event.Changes[0].Deleted {
 			return err
 		}
 	}
-	return nil // never reached: a watch ends with an error
+	return nil
 }
 
 // trusted is how long a key certainly exists after its write was sent. The rest is for clocks that run at different rates, and for the

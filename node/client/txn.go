@@ -82,7 +82,8 @@ func OpPut(key string, v Value) Op {
 // transaction does nothing, and the Error has the code "not_a_number".
 func OpAdd(key string, by int64) Op { return Op{txnFields{Add: &key, By: &by}} }
 
-// Add executes OpAdd, and returns the sum. Like every write, it takes effect only once.
+// Add executes OpAdd, and returns the sum. Like every write, it takes effect only once. After an error with the outcome OK, only the sum is
+// lost; see Txn.
 func (c *Client) Add(ctx context.Context, key string, by int64) (int64, error) {
 	t, err := c.Txn(ctx, Txn{Then: []Op{OpAdd(key, by)}})
 	if err != nil {

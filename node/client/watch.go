@@ -35,18 +35,19 @@ type Change struct {
 // acknowledged before the loop began. If a node fails, Watch continues at another one, and waits for as long as the cluster is down. The
 // only error comes last: the context has ended, or the cluster has refused the request.
 func (c *Client) Watch(ctx context.Context, prefix string) iter.Seq2[Event, error] {
-	return c.watch(ctx, "prefix", prefix)
+	return c.watch(ctx, "prefix", prefix, nil)
 }
 
 // WatchKey is Watch for one key.
 func (c *Client) WatchKey(ctx context.Context, key string) iter.Seq2[Event, error] {
-	return c.watch(ctx, "key", key)
+	return c.watch(ctx, "key", key, nil)
 }
 
 // errLeft means that the caller has left its loop.
 var errLeft = errors.New("client: the loop has ended")
 
-func (c *Client) watch(ctx context.Context, parameter, value string) iter.Seq2[Event, error] {
+// watch calls `enough`, unless it is nil, after each connection that has failed. If the result is true, the loop ends without an error.
+func (c *Client) watch(ctx context.Context, parameter, value string, enough func() bool) iter.Seq2[Event, error] {
 	return func(yield func(Event, error) bool) {
 		s := &stream{yield: yield, query: url.Values{parameter: {value}}}
 		wait := waitMin
@@ -58,6 +59,8 @@ func (c *Client) watch(ctx context.Context, parameter, value string) iter.Seq2[E
 				return
 			case a != nil && a.isFinal(err):
 				yield(Event{}, err)
+				return
+			case enough != nil && enough():
 				return
 			case s.query.Get("cursor") != before:
 				wait = waitMin
