@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"net/http"
 	"strconv"
+	"strings"
 	"sync/atomic"
+	"time"
 
 	"golang.org/x/sync/semaphore"
 
@@ -24,6 +26,8 @@ type keyHandler struct {
 	waiting    atomic.Int64 // watches, and reads that wait for min_index
 	waitingMax int64
 
+	watchPatience time.Duration // how long a watcher may read nothing
+
 	values, lists, results *replyBudget // for GET, for lists, and for writes and transactions; see replies.go
 }
 
@@ -35,6 +39,7 @@ func newKeyHandler(common *shared, c Config) keyHandler {
 	return keyHandler{
 		shared: common, inFlightMax: int64(c.InFlightMax), largeValues: semaphore.NewWeighted(int64(c.LargeValuesMax)),
 		waitingMax: max(1, int64(connections)*7/16), values: replies(), lists: replies(), results: replies(),
+		watchPatience: 30 * time.Second,
 	}
 }
 
@@ -219,7 +224,7 @@ type listedKey struct {
 	jsonValue          // only with the parameter values
 }
 
-// list serves GET /v1/kv: sorted keys, in pages. Each page is consistent, but the store may change between pages.
+// list serves GET /v1/kv: sorted keys, in pages. Each page is consistent. The parameter `at` makes all pages consistent.
 func (k *keyHandler) list(x *exchange) *failure {
 	if !k.admit(x) {
 		return nil
@@ -229,6 +234,7 @@ func (k *keyHandler) list(x *exchange) *failure {
 	if f != nil {
 		return f
 	}
+	p.minIndex = max(p.minIndex, p.at)
 	if answered, f := k.awaitRead(x, p); f != nil || answered {
 		return f
 	}
@@ -247,7 +253,7 @@ func (k *keyHandler) list(x *exchange) *failure {
 	if k.store.Unloaded(at) {
 		return isLoading
 	}
-	reply := listReply{Keys: make([]listedKey, len(page)), Index: at.Index}
+	reply := listReply{Keys: make([]listedKey, len(page)), Index: cmp.Or(p.at, at.Index)}
 	for i, e := range page {
 		reply.Keys[i] = listedKey{Key: e.Key, ETag: etag(e.Item.ModIndex), Size: len(e.Item.Value), ContentType: e.Item.ContentType, TTL: e.Item.TTL().Milliseconds()}
 		if p.values {
@@ -256,6 +262,12 @@ func (k *keyHandler) list(x *exchange) *failure {
 	}
 	if more {
 		reply.Next = page[len(page)-1].Key
+	}
+	onPage := func(key string) bool {
+		return strings.HasPrefix(key, p.prefix) && key > p.after && (!more || key <= reply.Next)
+	}
+	if !k.hub.Unchanged(reply.Index, at.Index, onPage) {
+		return refuse(http.StatusConflict, "list_changed", "the keys of this page may have changed since index %d; list again from the first page, or read a watch up to synced", p.at)
 	}
 	k.readPosition(x, p, at)
 	k.sendBuilt(x, k.lists, jsonLine(reply))

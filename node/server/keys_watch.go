@@ -17,8 +17,8 @@ const (
 
 	progressDefault = 5 * time.Second
 	progressMin     = 100 * time.Millisecond
-	// watchWriteTimeout is how long a watcher may read nothing.
-	watchWriteTimeout = 30 * time.Second
+	// drainPatience is how long a watcher may read nothing during a shutdown.
+	drainPatience = time.Second
 )
 
 // watchBuffers has the buffers of the streams that are writing. An idle stream has none.
@@ -67,7 +67,7 @@ func (k *keyHandler) watchKeys(x *exchange) *failure {
 		conn.watch.stream.Store(true)
 		limitUnsent(conn.raw, largeValue)
 	}
-	streamChanges(x, w, ready, p.progress)
+	k.streamChanges(x, w, ready, p.progress)
 	return nil
 }
 
@@ -89,11 +89,14 @@ func parseWatch(r *http.Request) (parameters, changes.Request, *failure) {
 	if request.Cursor, ok = changes.ParseCursor(p.cursor); !ok {
 		return p, request, refuse(http.StatusBadRequest, "bad_parameter", "cursor %.64q: must be the cursor of a line of a watch, such as 9f2c41d07be3a655-7", p.cursor)
 	}
+	if r.ContentLength != 0 { // net/http would not notice that the client has gone, and would wait for the body after the stream
+		return p, request, refuse(http.StatusBadRequest, "bad_parameter", "a watch has no body; put its parameters into the query")
+	}
 	return p, request, nil
 }
 
 // streamChanges sends the stream until it ends or the client has gone.
-func streamChanges(x *exchange, w *changes.Watcher, ready <-chan struct{}, progress time.Duration) {
+func (k *keyHandler) streamChanges(x *exchange, w *changes.Watcher, ready <-chan struct{}, progress time.Duration) {
 	control := http.NewResponseController(x)
 	control.SetReadDeadline(time.Time{}) // fails only in tests, as in limitRead
 	defer context.AfterFunc(x.r.Context(), func() { w.End("client_gone") })()
@@ -105,8 +108,11 @@ func streamChanges(x *exchange, w *changes.Watcher, ready <-chan struct{}, progr
 		b, more, err := w.Next(buffer[:0])
 		if len(b) > 0 {
 			if time.Since(renewed) > time.Second {
-				renewed = time.Now()
-				control.SetWriteDeadline(renewed.Add(watchWriteTimeout + time.Second))
+				patience := k.watchPatience
+				if renewed = time.Now(); k.draining.Load() {
+					patience = drainPatience
+				}
+				control.SetWriteDeadline(renewed.Add(patience + time.Second))
 			}
 			if _, failed := x.Write(b); failed != nil || control.Flush() != nil {
 				err = io.EOF
@@ -119,6 +125,17 @@ func streamChanges(x *exchange, w *changes.Watcher, ready <-chan struct{}, progr
 		}
 		if !more {
 			<-ready
+		}
+	}
+}
+
+// hurryWatches ends the writes that wait for a watcher, which would otherwise hold up a shutdown.
+func (c *connections) hurryWatches() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for conn := range c.open {
+		if conn.watch.stream.Load() {
+			conn.SetWriteDeadline(time.Now().Add(drainPatience)) // fails only if the connection is closed
 		}
 	}
 }

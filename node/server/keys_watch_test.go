@@ -4,11 +4,13 @@ import (
 	"bufio"
 	"context"
 	"encoding/json"
+	"fmt"
 	"net/http"
 	"strings"
 	"testing"
 	"time"
 
+	"raftlab/node"
 	"raftlab/node/kv"
 )
 
@@ -92,6 +94,70 @@ func TestAWatchSaysWhyItEnds(t *testing.T) {
 	}
 }
 
+func TestAWatchEndsIfItsNodeAppliesNothingAlthoughItShould(t *testing.T) {
+	m, fake := startFake(t, nil)
+	m.server.stopBackground() // the test runs the guard with its own times
+	m.server.background.Wait()
+	guard, now := m.server.guardWatches(), time.Now()
+	next, _ := openWatch(t, m, "key=k")
+	next("reset")
+	next("synced")
+	look := func() { guard(now); now = now.Add(stuckMax) }
+	look()
+	look() // idle
+	fake.status = func(s node.Status) node.Status { s.LeaderCommit = s.Applied + 1; return s }
+	for range 2 {
+		applied := m.node.Status().Applied
+		do(t, m, "PUT", "/k", "v").want(t, 200)
+		next("change")
+		eventually(t, "the status has the write", func() bool { return m.node.Status().Applied > applied })
+		look() // behind, but it moves
+	}
+	do(t, m, "PUT", "/k", "v").want(t, 200)
+	next("change")
+	eventually(t, "the status has the write", func() bool { return m.node.Status().Applied == m.store.Applied() })
+	look()
+	look()
+	if got := next("end").Reason; got != "behind" {
+		t.Errorf("the watch ended with %q, want behind", got)
+	}
+}
+
+// stall opens a watch that stops reading inside a line of 3.6 MiB. The buffers of a socket grow that large only while it is read.
+func stall(t *testing.T, m *member) {
+	t.Helper()
+	txn(t, m, `{"then":[{"put":"k","base64":"`+strings.Repeat("AQEB", kv.ValueBytesMax/5)+`"}]}`).want(t, 200)
+	next, _ := openWatch(t, m, "")
+	next("reset")
+}
+
+// awaitNoWatcher gives up long before the client of openWatch does.
+func awaitNoWatcher(t *testing.T, m *member) {
+	t.Helper()
+	began := time.Now()
+	eventually(t, "the watch ends", func() bool { return m.server.hub.Watchers() == 0 || time.Since(began) > 40*time.Second })
+	if m.server.hub.Watchers() != 0 {
+		t.Error("the node still waits for the reader")
+	}
+}
+
+func TestAWatcherThatReadsNothingLosesItsConnection(t *testing.T) {
+	t.Parallel()
+	m := startOne(t, nil)
+	m.server.keys.watchPatience = 0
+	stall(t, m)
+	awaitNoWatcher(t, m)
+}
+
+func TestAWatcherThatReadsNothingDoesNotHoldUpAShutdown(t *testing.T) {
+	t.Parallel()
+	m := startOne(t, nil)
+	m.server.keys.watchPatience = time.Hour
+	stall(t, m)
+	m.server.Drain()
+	awaitNoWatcher(t, m)
+}
+
 func TestWatchesNeedTheTokenAndHaveAShareOfTheConnections(t *testing.T) {
 	m := startOne(t, func(c *Config) { c.Token, c.ConnectionsMax = "secret", 4 })
 	do(t, m, "GET", watchPath, "").wantError(t, 401, "unauthorized")
@@ -105,7 +171,7 @@ func TestABadTTLOrWatchGetsOneClearError(t *testing.T) {
 	for request, says := range map[string]string{
 		"PUT /k?ttl=10": "with a unit", "PUT /k?ttl=1ms": "from 100ms", "DELETE /k?ttl=1s": "unknown parameter", "GET /v1/kv?values=yes": "true or false",
 		"GET /v1/watch?key=a&prefix=b": "not both", "GET /v1/watch?key=": "leave it out", "GET /v1/watch?cursor=17": "the cursor of a line",
-		"GET /v1/watch?progress=0s": "from 100ms",
+		"GET /v1/watch?progress=0s": "from 100ms", "GET /v1/watch": "no body", "GET /v1/kv?at=0": "the index of the first page",
 	} {
 		method, path, _ := strings.Cut(request, " ")
 		if f := do(t, m, method, path, "v").wantError(t, 400, "bad_parameter"); !strings.Contains(f.Message, says) {
@@ -125,4 +191,35 @@ func TestAPageWithValuesEndsBeforeOneMebibyte(t *testing.T) {
 	if len(first.Keys) != 1 || *first.Keys[0].Base64 != "/w==" || first.Keys[0].TTL != 3_600_000 || len(*second.Keys[0].Value) != kv.ValueBytesMax {
 		t.Errorf("the first page is %+v; want one key on each page, with its value", first)
 	}
+}
+
+func TestALaterPageShowsTheIndexOfTheFirstOrIsRefused(t *testing.T) {
+	m := startOne(t, func(c *Config) { c.LargeValuesMax = 1 })
+	for _, c := range []struct {
+		steps  string // between the pages p/a, p/b and p/c, p/e
+		status int
+	}{
+		{`{"put":"p/b","value":"2"},{"put":"q","value":"2"},{"put":"p/f","value":"2"}`, 200},
+		{`{"put":"p/e","value":"2"}`, 409},
+		{`{"put":"p/d","value":"2"}`, 409},
+		{`{"delete":"p/c"}`, 409},
+		{`{"delete":"p/e"},{"delete":"p/f"}`, 409},
+	} {
+		txn(t, m, `{"then":[{"put":"p/a","value":"1"},{"put":"p/b","value":"1"},{"put":"p/c","value":"1"},{"delete":"p/d"},{"put":"p/e","value":"1"},{"put":"p/f","value":"1"}]}`).want(t, 200)
+		var first, second listReply
+		decode(t, do(t, m, "GET", "/v1/kv?prefix=p/&limit=2&values", "").want(t, 200), &first)
+		txn(t, m, `{"then":[`+c.steps+`]}`).want(t, 200)
+		r := do(t, m, "GET", fmt.Sprint("/v1/kv?prefix=p/&limit=2&values&after=", first.Next, "&at=", first.Index), "")
+		if r.code != c.status {
+			t.Fatalf("after %s, the second page is %d %s; want %d", c.steps, r.code, r.body, c.status)
+		}
+		if decode(t, r, &second); r.code == 200 && (second.Index != first.Index || second.Next != "p/e") {
+			t.Errorf("the second page is %s, want the index %d", r.body, first.Index)
+		}
+	}
+	at := m.store.Applied()
+	do(t, m, "DELETE", "/v1/kv/p/c", "").want(t, 200)
+	do(t, m, "PUT", "/q", strings.Repeat("x", kv.ValueBytesMax)).want(t, 200) // the history loses the delete
+	do(t, m, "GET", fmt.Sprint("/v1/kv?prefix=p/&at=", at), "").wantError(t, 409, "list_changed")
+	do(t, m, "GET", fmt.Sprint("/v1/kv?prefix=p/&timeout=1ms&consistency=stale&at=", at+9), "").wantError(t, 503, "behind")
 }

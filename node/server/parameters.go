@@ -36,6 +36,7 @@ type parameters struct {
 	stale       bool // consistency=stale
 	redirect    bool
 	minIndex    raft.Index
+	at          raft.Index // a list must show the state after this entry
 	prefix      string
 	after       string
 	limit       int
@@ -50,7 +51,7 @@ type parameters struct {
 
 var (
 	readParameters     = []string{"timeout", "consistency", "redirect", "min_index"}
-	listParameters     = append([]string{"prefix", "after", "limit", "values"}, readParameters...)
+	listParameters     = append([]string{"prefix", "after", "limit", "values", "at"}, readParameters...)
 	writeParameters    = []string{"timeout", "consistency", "redirect"}
 	putParameters      = append([]string{"ttl"}, writeParameters...)
 	watchParameters    = []string{"prefix", "key", "cursor", "progress", "timeout"}
@@ -114,6 +115,11 @@ func (p *parameters) set(name, value string) (rule string) {
 			return "a log index, such as the Raft-Index of a reply"
 		}
 		p.minIndex = raft.Index(n)
+	case "at":
+		n, err := strconv.ParseUint(value, 10, 64)
+		if p.at = raft.Index(n); err != nil || n == 0 {
+			return "the index of the first page of the list"
+		}
 	case "to":
 		if p.to = value; value == "" || len(value) > 260 {
 			return "the address or the id of a member, as GET /__pyraft/peers lists them"

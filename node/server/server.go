@@ -234,6 +234,7 @@ func (s *Server) Drain() {
 	if !s.draining.Swap(true) {
 		close(s.drained)
 		s.hub.End("shutting_down")
+		s.connections.hurryWatches()
 	}
 }
 

@@ -104,6 +104,19 @@ func (h *Hub) End(reason string) {
 	}
 }
 
+// Unchanged reports whether it is certain that no entry after `from` and up to `to` has changed a selected key. The store must have applied `to`.
+func (h *Hub) Unchanged(from, to raft.Index, selects func(key string) bool) bool {
+	if from == to {
+		return true
+	}
+	h.mu.Lock()
+	known, entries := from >= h.floor, slices.Clone(after(h.history, from)) // the state machine must not wait for the search
+	h.mu.Unlock()
+	return known && !slices.ContainsFunc(entries, func(e *entry) bool {
+		return e.index <= to && slices.ContainsFunc(e.changes, func(c kv.Change) bool { return selects(c.Key) })
+	})
+}
+
 // Applied implements kv.Observer.
 func (h *Hub) Applied(index raft.Index, changes []kv.Change) {
 	h.mu.Lock()
