@@ -127,7 +127,8 @@ func (d *drawer) companions(c card) []fault.Kind {
 	case c.pattern == weaken && hard(c.lead):
 		add(weakens)
 	case c.pattern == weaken && c.lead.Type().Impact.BadLinks:
-		add(func(kind fault.Kind) bool { return hard(kind) && !kills(kind) }) // a restart would drop the late messages
+		// A restart or a partition would drop the late messages.
+		add(func(kind fault.Kind) bool { return kind == fault.OneWay || kind == fault.Pause && d.r.IntN(2) == 0 })
 	case c.pattern == weaken:
 		add(func(kind fault.Kind) bool { return hard(kind) && (kills(kind) || c.lead != fault.Command) })
 	case c.pattern == burst:
@@ -183,7 +184,7 @@ func (d *drawer) load() schedule.Load {
 	var (
 		heavy    = schedule.Load{Clients: 48, Keys: 48, Rate: 4000}
 		atLeader = schedule.Load{Clients: 32, Keys: 16, Rate: 600, AtLeader: 20}
-		crowded  = schedule.Load{Clients: 12, Keys: 3, Rate: 300}
+		crowded  = schedule.Load{Clients: 20, Keys: 4, Rate: 200, AtLeader: 8}
 		usual    = schedule.Load{Clients: 16, Keys: 16, Rate: 300}
 		light    = schedule.Load{Clients: 6, Keys: 10, Rate: 60}
 	)

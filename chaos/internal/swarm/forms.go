@@ -34,9 +34,11 @@ var types = map[fault.Kind]drawing{
 	fault.OneWay: {leads: []pattern{weaken, overlap, weaken}, forms: []string{
 		"one-way {leader|leader|follower} direction={out|in}", "one-way leader from=follower direction={out|in}"}},
 	fault.Pause: {leads: []pattern{burst, chain, weaken}, forms: []string{"pause {leader|leader|leader|follower|majority}"}},
-	fault.Delay: {leads: []pattern{weaken, weaken}, forms: []string{
-		"delay {leader|leader|follower} direction={in|out|both} delay={300ms|700ms|1.5s} grow=2s",
-		"delay leader from=follower delay={300ms|1.5s} grow=2s", "delay all delay={50ms jitter=40ms|150ms jitter=100ms}"}},
+	// A message does most harm if it arrives after its receiver has lost its role, so most delays are longer than an election. They grow
+	// slowly, because TCP takes a sudden delay for a loss, and stalls.
+	fault.Delay: {leads: []pattern{weaken, weaken, weaken}, forms: []string{
+		"delay leader direction=in delay={700ms grow=1.5s|1.5s grow=3s|1.5s grow=3s|2s grow=4s|2s grow=4s|2.5s grow=5s}",
+		"delay {leader|follower} direction={out|both} delay=1s grow=2s", "delay leader from=follower delay=1.5s grow=3s", "delay all delay=100ms jitter=80ms"}},
 	fault.Hold: {leads: []pattern{overlap, weaken}, forms: []string{
 		"hold {leader|leader|follower} direction={in|out|both}", "hold leader from=follower direction={in|out}"}},
 	fault.Command:    {leads: []pattern{weaken, overlap, weaken}, forms: []string{"command {one|leader|all} pause={10ms|300ms}"}},

@@ -104,7 +104,7 @@ func (d *drawer) event(kind fault.Kind, at time.Duration) schedule.Event {
 		e.For = time.Duration(len(d.nodes)) * 1500 * time.Millisecond
 	}
 	if growing(f) {
-		e.For = f.Duration("grow") + between(d.r, 1500, 2500)
+		e.For = f.Duration("grow") + f.Duration("delay") + between(d.r, 0, 1500) // until late answers have caused late requests
 	}
 	return e
 }
@@ -144,6 +144,9 @@ func (d *drawer) weaken(at time.Duration) []schedule.Event {
 	}
 	first := d.event(soft, at)
 	second := d.event(strike, at+first.For-between(d.r, 0, int(min(first.For, 1500*time.Millisecond).Milliseconds())))
+	if growing(first.Fault) { // the strike lasts until the last late message has arrived
+		second.When.Time, second.For = at+first.For, max(second.For, first.Fault.Duration("delay"))
+	}
 	if soft == fault.Transfer { // takes milliseconds
 		second.When.Time = at + between(d.r, 0, 60)
 	} else if growing(first.Fault) || d.r.IntN(2) == 0 {
