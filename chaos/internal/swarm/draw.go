@@ -188,7 +188,7 @@ func (d *drawer) load() schedule.Load {
 		usual    = schedule.Load{Clients: 16, Keys: 16, Rate: 300}
 		light    = schedule.Load{Clients: 6, Keys: 10, Rate: 60}
 	)
-	loads := []schedule.Load{atLeader, atLeader, atLeader, atLeader, crowded, usual, light}
+	loads := []schedule.Load{atLeader, atLeader, atLeader, crowded, crowded, crowded, usual, light}
 	if kills(d.kinds[0]) {
 		loads = []schedule.Load{heavy, heavy, heavy, heavy, crowded, usual, usual, light}
 	}

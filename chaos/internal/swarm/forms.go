@@ -37,7 +37,7 @@ var types = map[fault.Kind]drawing{
 	// A message does most harm if it arrives after its receiver has lost its role, so most delays are longer than an election. They grow
 	// slowly, because TCP takes a sudden delay for a loss, and stalls.
 	fault.Delay: {leads: []pattern{weaken, weaken, weaken}, forms: []string{
-		"delay leader direction=in delay={700ms grow=1.5s|1.5s grow=3s|1.5s grow=3s|2s grow=4s|2s grow=4s|2.5s grow=5s}",
+		"delay leader direction=in delay={700ms grow=1.5s|1.5s grow=3s|2s grow=4s|2.5s grow=5s|2.5s grow=5s|3s grow=6s}",
 		"delay {leader|follower} direction={out|both} delay=1s grow=2s", "delay leader from=follower delay=1.5s grow=3s", "delay all delay=100ms jitter=80ms"}},
 	fault.Hold: {leads: []pattern{overlap, weaken}, forms: []string{
 		"hold {leader|leader|follower} direction={in|out|both}", "hold leader from=follower direction={in|out}"}},
