@@ -57,11 +57,8 @@ func TestTheWorkloadLockRunsOnThePreviousRaftd(t *testing.T) {
 	t.Parallel()
 	dir := run(t, today, t.TempDir(), "run", "--faults", "crash leader", "--for", "5s", "--seed", "1", "--backend", "process", "--nodes", "3",
 		"--workload", "lock", "--binary", path(previous, "raftd-lab"))
-	var record struct {
-		Operations struct{ Kinds map[string]struct{ OK int } }
-	}
-	if readJSON(t, filepath.Join(dir, "run.json"), &record); record.Operations.Kinds["release"].OK == 0 {
-		t.Errorf("no client has held and released a lock: %+v", record.Operations.Kinds)
+	if history, err := os.ReadFile(filepath.Join(dir, "history.jsonl")); !strings.Contains(string(history), `"kind":"release"`) {
+		t.Errorf("no client has got a lock and called release (error: %v):\n%.2000s", err, history)
 	}
 }
 
