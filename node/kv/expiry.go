@@ -167,7 +167,7 @@ func (s *state) applyTick(result Result, t *Tick) Result {
 	}
 	for _, over := range s.timers.first(1, tickDeletesMax, func(o *timer) bool { return o.ends <= now }) {
 		s.set(over.key, nil)
-		s.changes = append(s.changes, Change{Key: over.key, Expired: true})
+		*s.changes = append(*s.changes, Change{Key: over.key, Expired: true})
 	}
 	return result
 }

@@ -1,7 +1,6 @@
 package kv
 
 import (
-	"slices"
 	"strings"
 
 	"github.com/tidwall/btree"
@@ -29,25 +28,25 @@ func (s *Store) Observe(o Observer) (stop func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	o.Jumped(s.at.Index)
-	s.observers = append(s.observers, &o)
+	e := s.observers.PushBack(o)
 	return func() {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		s.observers = slices.DeleteFunc(s.observers, func(other *Observer) bool { return other == &o })
+		s.observers.Remove(e)
 	}
 }
 
 func (s *Store) reportChanges() {
-	for _, o := range s.observers {
-		(*o).Applied(s.at.Index, s.changes)
+	for e := s.observers.Front(); e != nil; e = e.Next() {
+		e.Value.(Observer).Applied(s.at.Index, *s.changes)
 	}
-	clear(s.changes)
-	s.changes = s.changes[:0]
+	clear(*s.changes)
+	*s.changes = (*s.changes)[:0]
 }
 
 func (s *Store) reportJump() {
-	for _, o := range s.observers {
-		(*o).Jumped(s.at.Index)
+	for e := s.observers.Front(); e != nil; e = e.Next() {
+		e.Value.(Observer).Jumped(s.at.Index)
 	}
 }
 

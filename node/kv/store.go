@@ -1,6 +1,7 @@
 package kv
 
 import (
+	"container/list"
 	"fmt"
 	"strings"
 	"sync"
@@ -63,7 +64,7 @@ type Store struct {
 	mu sync.RWMutex
 	state
 	recent    recentHashes
-	observers []*Observer
+	observers list.List // of Observer; this and state.changes are no slices, because the type Store must stay comparable
 
 	wasUnloaded   atomic.Bool  // Unload has emptied the store at least once
 	unloadedLevel format.Level // of the state before Unload, until Restore: StateLevel must not fall in between
@@ -78,18 +79,19 @@ type state struct {
 	chain    chain
 	timers   timers
 
-	itemsBytes int64    // see StateBytes
-	changes    []Change // of the entry that is being applied
+	itemsBytes int64     // see StateBytes
+	changes    *[]Change // of the entry that is being applied
 }
 
 func newState(sessionsMax int) state {
-	return state{items: btree.NewMap[string, *Item](0), sessions: newSessions(sessionsMax), timers: newTimers()}
+	return state{items: btree.NewMap[string, *Item](0), sessions: newSessions(sessionsMax), timers: newTimers(), changes: new([]Change)}
 }
 
 // copy returns a copy that later changes of s do not affect. Both share the unchanged tree nodes. The caller must hold the
 // write lock.
 func (s *state) copy() state {
 	c := *s
+	c.changes = new([]Change)
 	c.items, c.sessions = s.items.Copy(), s.sessions.copy()
 	c.timers.byEnd = s.timers.byEnd.Copy()
 	return c

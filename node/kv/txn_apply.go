@@ -138,7 +138,7 @@ func (s *state) addedBytes(steps []Step) (added int) {
 // replace writes an item, or deletes the key if item is nil, and records the change.
 func (s *state) replace(key string, item *Item) {
 	if old := s.set(key, item); old != nil || item != nil {
-		s.changes = append(s.changes, Change{Key: key, Item: item})
+		*s.changes = append(*s.changes, Change{Key: key, Item: item})
 	}
 }
 
