@@ -5,7 +5,7 @@ import "io"
 // sever reports whether a fault has broken the connection, now or earlier. The chunk is then not sent, or only its beginning.
 func (c *conn) sever(k chunk) bool {
 	if k.over == nil && !c.severed {
-		how, rest := c.breaks(k.bytes)
+		rest, how := c.breaks(k.bytes)
 		if how == nil {
 			return false
 		}
@@ -24,11 +24,11 @@ func (c *conn) sever(k chunk) bool {
 }
 
 // breaks returns how a fault ends the connection for the receiver of these bytes, or nil, and which of them still arrive.
-func (c *conn) breaks(bytes []byte) (how error, rest []byte) {
+func (c *conn) breaks(bytes []byte) (rest []byte, how error) {
 	for _, s := range c.out.shapes {
 		if s.shape.Reset > 0 && c.random.Float64() < s.shape.Reset {
 			s.passed[c.out].Reset++
-			return errReset, nil
+			return nil, errReset
 		}
 		if s.shape.EndAfter == 0 {
 			continue
@@ -36,7 +36,7 @@ func (c *conn) breaks(bytes []byte) (how error, rest []byte) {
 		left := s.shape.EndAfter - s.carried[c.number]
 		if s.carried[c.number] += uint64(len(bytes)); uint64(len(bytes)) >= left {
 			s.passed[c.out].Ended++
-			return io.EOF, bytes[:left]
+			return bytes[:left], io.EOF
 		}
 	}
 	return nil, nil
