@@ -185,7 +185,10 @@ func (f *Finding) repetitions() string {
 	return fmt.Sprintf("appeared again in %d of %s", f.Repeated, humanize.Count(f.Tries, "repetition"))
 }
 
+// shrink takes at most a sixth of the hunt, so that the search goes on. `raftlab shrink` can continue from the run that it has found.
 func (s *state) shrink(ctx context.Context, f *Finding) {
+	ctx, cancel := context.WithTimeout(ctx, s.Deadline.Sub(s.began)/6)
+	defer cancel()
 	begin := schedule.Candidate{Schedule: f.first, Clients: f.first.Load.Or(schedule.DefaultLoad).Clients}
 	shrinker := schedule.Shrinker{Tries: 1, Rate: 1, Runs: shrinkingMax}
 	if s.space.Virtual {

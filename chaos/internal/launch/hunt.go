@@ -13,6 +13,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"raftlab/chaos"
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/swarm"
 	"raftlab/chaos/verdict"
@@ -104,6 +105,9 @@ func (p *Plan) Space(calm *verdict.Result, only string) (*swarm.Space, error) {
 		return nil, usage("%w", err)
 	} else if err != nil {
 		return nil, usage("--faults: %s", strings.TrimPrefix(err.Error(), harness.ErrOption.Error()+": "))
+	}
+	if !p.Virtual() {
+		space.Extension = chaos.Extension(p.Pace)
 	}
 	if _, local := p.backend.(processBackend); !local && !p.Virtual() {
 		space.Restart = containerRestart

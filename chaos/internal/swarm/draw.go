@@ -67,9 +67,10 @@ func (s *Space) Draw(seed uint64) Run {
 		d.s.Nodes = len(c.nodes)
 	}
 	if len(s.Workloads) > 0 {
-		if d.s.Workload = s.Workloads[0]; r.IntN(5) < 2 {
-			d.s.Workload = pick(r, s.Workloads)
-		}
+		d.s.Workload = s.Workloads[0]
+	}
+	if others := uint64(len(s.Workloads) - 1); len(s.Workloads) > 1 && seed%3 == 0 { // the other workloads take turns
+		d.s.Workload = s.Workloads[1+seed/3%others]
 	}
 	if kind.lead == "" {
 		d.kinds = d.others(seed/cards, len(c.deck)-1-place)
@@ -83,6 +84,9 @@ func (s *Space) Draw(seed uint64) Run {
 	about := fmt.Sprintf("%s of %s", kind.pattern, d.kinds[0])
 	for _, companion := range d.kinds[1:] {
 		about += ", " + string(companion)
+	}
+	if len(s.Workloads) > 1 && d.s.Workload != s.Workloads[0] {
+		about += "; " + d.s.Workload
 	}
 	return Run{d.s, about}
 }

@@ -36,7 +36,7 @@ func (d *drawer) fill(p pattern) {
 	episode := map[pattern]func(at time.Duration) []schedule.Event{burst: d.burst, overlap: d.overlap, weaken: d.weaken, chain: d.chain, relay: d.relay}[p]
 	idles := d.r.IntN(5) == 0
 	at := between(d.r, 300, 1000)
-	for refused := 0; at+d.restartTime()/2 < d.Length || len(d.s.Events) == 0; {
+	for refused := 0; at+(d.restartTime()+d.extensions())/2 < d.Length || len(d.s.Events) == 0; {
 		events := episode(at)
 		if refused >= 20 { // the types of this run exclude each other
 			events = []schedule.Event{d.event(d.kinds[0], at)}
@@ -63,6 +63,15 @@ func (d *drawer) restartTime() (total time.Duration) {
 	for _, e := range d.s.Events {
 		if restarts(e.Fault) {
 			total += d.Restart
+		}
+	}
+	return total
+}
+
+func (d *drawer) extensions() (total time.Duration) {
+	for _, e := range d.s.Events {
+		if hard(e.Fault.Kind) && e.For >= time.Second {
+			total += d.Extension
 		}
 	}
 	return total

@@ -64,6 +64,8 @@ type Space struct {
 	Length time.Duration
 	// Restart is the time that the backend needs to end a node and to start it again. A run has fewer restarts if they are slow.
 	Restart time.Duration
+	// Extension is how much longer the lab keeps a cut or a pause in force, because the system elects slowly.
+	Extension time.Duration
 
 	clusters []cluster
 }
