@@ -44,7 +44,7 @@ type Program struct {
 	Package string            // a main package, as the go command names it; @version selects a release
 	Flags   []string          // of go build
 	Replace map[string]string // further files to replace, as in the file of go build -overlay
-	Cover   bool              // count which blocks of the program's own module run: see Process.Reached
+	Cover   bool              // count which blocks of the program's own module run: see Coverage
 
 	name string // of the package in errors, if it is not Package
 }
@@ -62,21 +62,47 @@ func Build(ctx context.Context, p Program, to string) error {
 	if p.Cover && len(p.Replace) > 0 {
 		return errors.New("go build -cover ignores replaced files, so it would build the program without their changes")
 	}
+	t, p, err := locate(ctx, p)
+	if err != nil {
+		return err
+	}
+	return t.build(ctx, p, to)
+}
+
+// Packages returns the directory of each package of the program, by its import path.
+func Packages(ctx context.Context, p Program) (map[string]string, error) {
+	t, p, err := locate(ctx, p)
+	if err != nil {
+		return nil, err
+	}
+	text, err := output(t.command(ctx, p.Dir, slices.Concat([]string{"list", "-deps", "-f", "{{.ImportPath}} {{.Dir}}"}, p.Flags, []string{"--", p.Package})))
+	dirs := map[string]string{}
+	for line := range strings.SplitSeq(text, "\n") {
+		pkg, dir, _ := strings.Cut(line, " ")
+		dirs[pkg] = dir
+	}
+	return dirs, err
+}
+
+// locate returns the Go for a program, and the program as that Go finds it.
+func locate(ctx context.Context, p Program) (*toolchain, Program, error) {
 	if build.IsLocalImport(p.Package) || filepath.IsAbs(p.Package) { // the directory may belong to another module, with another Go
 		dir := p.Package
 		if !filepath.IsAbs(dir) {
 			dir = filepath.Join(p.Dir, dir)
 		}
 		if info, err := os.Stat(dir); err != nil || !info.IsDir() {
-			return fmt.Errorf("cannot build %s for virtual time: %s is not a directory", p.Package, dir)
+			return nil, p, fmt.Errorf("cannot build %s for virtual time: %s is not a directory", p.Package, dir)
 		}
 		p.Dir, p.Package, p.name = dir, ".", p.Package
 	}
 	t, err := open(ctx, p.Dir)
-	if err != nil {
-		return err
+	if err == nil && strings.Contains(p.Package, "@") {
+		if p, err = t.released(ctx, p); err != nil {
+			err = p.failed(err)
+		}
 	}
-	return t.build(ctx, p, to)
+	return t, p, err
 }
 
 // toolchain is the Go that builds the programs of a directory, with its overlay.
@@ -199,12 +225,7 @@ func locked(ctx context.Context, path string, do func() error) error {
 }
 
 // build keeps the latest build of each program in the cache, so that an unchanged one is not linked again.
-func (t *toolchain) build(ctx context.Context, p Program, to string) (err error) {
-	if strings.Contains(p.Package, "@") {
-		if p, err = t.released(ctx, p); err != nil {
-			return p.failed(err)
-		}
-	}
+func (t *toolchain) build(ctx context.Context, p Program, to string) error {
 	text, err := output(t.command(ctx, p.Dir, slices.Concat([]string{"list", "-f", "{{.Name}} {{with .Module}}{{.Path}}{{end}} {{.Dir}}", "-find"}, p.Flags, []string{"--", p.Package})))
 	if err != nil {
 		return p.failed(err)
@@ -222,7 +243,7 @@ func (t *toolchain) build(ctx context.Context, p Program, to string) (err error)
 		return err
 	}
 	if maps.Copy(replace, p.Replace); p.Cover {
-		p.Flags = append([]string{"-cover", "-coverpkg", module + "/..."}, p.Flags...)
+		p.Flags = append([]string{"-cover", "-coverpkg", module + "/...", "-ldflags=-w"}, p.Flags...) // Coverage needs the symbols
 	}
 	list, _ := json.Marshal(map[string]any{"Replace": replace}) // strings always have an encoding
 	key := sha256.Sum256(fmt.Append(nil, dir, p.Flags, slices.Sorted(maps.Keys(p.Replace))))

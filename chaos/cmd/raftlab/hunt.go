@@ -204,7 +204,9 @@ func (h *huntOptions) here(ctx context.Context, stdout io.Writer, p *launch.Plan
 			h.Parallel += (h.Parallel + 1) / 2
 		}
 	}
-	h.Overloaded = hunt.Overloaded
+	if h.Overloaded = hunt.Overloaded; p.Cover {
+		h.Packages = p.GoPackages
+	}
 	h.Say = func(line string) { fmt.Fprintln(stdout, line) }
 	h.Execute = func(ctx context.Context, file, out string) (verdict.Result, error) {
 		return h.execute(ctx, file, out, built.Path())

@@ -18,7 +18,7 @@ import (
 	"raftlab/chaos/verdict"
 )
 
-// Hunt describes a search. All fields except Runs, UntilFail and Blind are required.
+// Hunt describes a search. All fields except Packages, Runs, UntilFail and Blind are required.
 type Hunt struct {
 	// Execute executes the schedule in a file, and makes the run directory below `out`. It returns an error if there is no verdict.
 	// After the end of ctx, it returns soon, with the verdict on the operations so far.
@@ -28,6 +28,8 @@ type Hunt struct {
 	Space func(calm verdict.Result) (space *swarm.Space, exclusive string, err error)
 	// Command returns the command with which a user executes the schedule in a file.
 	Command func(file string) string
+	// Packages returns the directory of each Go package of the program, by its import path. It is nil unless the runs write their coverage.
+	Packages func(context.Context) (map[string]string, error)
 	// Overloaded reports whether the machine is so busy that it makes clients wait.
 	Overloaded func() bool
 	Say        func(line string)
@@ -45,6 +47,7 @@ type Hunt struct {
 type state struct {
 	Hunt
 	space *swarm.Space
+	code  []function
 	began time.Time
 	end   context.CancelFunc
 
@@ -85,6 +88,7 @@ func (h Hunt) Run(ctx context.Context) (Summary, error) {
 	lanes.Wait()
 	s.summary.Interrupted, s.summary.Took = ctx.Err() != nil, time.Since(s.began)
 	s.summary.Signals, s.summary.Unreached = len(s.novelty.seen), s.novelty.unreached()
+	s.summary.Code = codeOf(s.code, s.novelty.seen)
 	s.summary.conclude()
 	return s.summary, s.summary.Write(h.Dir)
 }
@@ -114,11 +118,28 @@ func (s *state) begin(ctx context.Context) (err error) {
 		s.lanes, s.summary.Parallel = 1, 1
 		s.space.Gaps = append(s.space.Gaps, swarm.Gap{What: "several runs at a time", Why: exclusive})
 	}
+	if err := s.readCode(ctx, o.Dir); err != nil {
+		s.space.Gaps = append(s.space.Gaps, swarm.Gap{What: codeGap, Why: humanize.OneLine(err)})
+	}
 	s.calm = o.Took
 	s.summary.describe(s.space, o.Result)
 	s.count(run, o)
 	s.Say(fmt.Sprintf("%s of faults fit; %s at a time", humanize.Count(len(s.space.Kinds()), "type"), humanize.Count(s.lanes, "run")))
 	return nil
+}
+
+const codeGap = "a list of unreached code"
+
+// readCode reads the source at the start of the hunt, because the user may edit it later.
+func (s *state) readCode(ctx context.Context, run string) error {
+	if s.Packages == nil {
+		return errors.New("needs a program in Go, and --backend virtual --cover")
+	}
+	dirs, err := s.Packages(ctx)
+	if err == nil {
+		s.code, err = readFunctions(run, dirs)
+	}
+	return err
 }
 
 // step examines a finding or executes a new run. It returns false if this lane has nothing more to do.

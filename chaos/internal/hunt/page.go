@@ -135,6 +135,9 @@ func (s *Summary) page() string {
 	for _, line := range s.notTried() {
 		fmt.Fprintf(&b, "- %s\n", text(line))
 	}
+	if s.Code != nil {
+		b.WriteString(s.Code.section())
+	}
 	return b.String()
 }
 
@@ -199,6 +202,9 @@ func (s *Summary) Print(stdout io.Writer, dir string) {
 	fmt.Fprintln(stdout)
 	paragraph("runs", counted(s.Runs))
 	paragraph("faults", s.faultCounts())
+	if s.Code != nil {
+		paragraph("code", "reached "+s.Code.counts())
+	}
 	var gaps []string
 	for _, gap := range s.Gaps {
 		gaps = append(gaps, gap.What)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/swarm"
 )
 
 // A hunt on several machines consists of parts. Each is a hunt with seeds of its own, and returns its summary in few bytes.
@@ -17,6 +18,9 @@ import (
 // Pack returns the summary in at most `most` bytes. The files of a part are lost, so it leaves out their paths. If the rest does not fit,
 // it shortens texts, then leaves out what other parts say too, and at last the lightest findings. The verdict always stays.
 func (s Summary) Pack(most int) ([]byte, error) {
+	if s.Code != nil {
+		s.Code, s.Gaps = nil, append(slices.Clone(s.Gaps), swarm.Gap{What: codeGap, Why: "the parts of a hunt cannot send it; hunt on one machine"})
+	}
 	s.Findings, s.Undecided = slices.Clone(s.Findings), slices.Clone(s.Undecided)
 	for i, f := range s.Findings {
 		short := *f

@@ -2,6 +2,7 @@ package hunt
 
 import (
 	"bufio"
+	"bytes"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -23,6 +24,9 @@ type signals map[string]bool
 // declared begins the signal of an assertion that some run should reach, and reached the signal of an assertion that a run has reached.
 const declared, reached = "declared ", "assertion "
 
+// executed begins the signal of a block of code.
+const executed = "code "
+
 // readSignals returns the signals of a run. Files that cannot be read give none.
 func readSignals(run verdict.Result) signals {
 	s := signals{}
@@ -35,7 +39,11 @@ func readSignals(run verdict.Result) signals {
 		eachLine(filepath.Join(node, harness.AssertionsFile), s.addAssertion)
 		s.addRoles(filepath.Join(node, "status.jsonl"))
 	}
-	eachLine(filepath.Join(run.Dir, "coverage.txt"), func(line []byte) { s["code "+string(line)] = true })
+	eachLine(filepath.Join(run.Dir, coverageFile), func(line []byte) {
+		if block, ran := bytes.CutSuffix(line, []byte(" 1")); ran {
+			s[executed+string(block)] = true
+		}
+	})
 	eachLine(filepath.Join(run.Dir, harness.HistoryFile), func(line []byte) {
 		if found := errorField.FindSubmatch(line); found != nil {
 			s["error "+template(found[1])] = true

@@ -43,6 +43,7 @@ type Summary struct {
 	NotChecked  []string    `json:"not_checked,omitempty"`
 	Limits      []string    `json:"limits,omitempty"`    // see harness.Lenient
 	Unreached   []string    `json:"unreached,omitempty"` // assertions
+	Code        *Code       `json:"code,omitempty"`
 
 	numbered int // number of the latest finding
 }

@@ -34,7 +34,7 @@ func (virtualBackend) register(f *Flags, s *pflag.FlagSet) {
 	s.StringVar(&f.Go, "go", "", "main `package` of a node, for --backend virtual: ./cmd/mydb, or a release such as example.com/mydb@v1.2.3")
 	s.StringVar(&f.OldGo, "go-old", "", "main `package` of an older build: the nodes start with it, and the fault upgrade replaces it")
 	s.StringVar(&f.GoClient, "go-client", "", "main `package` of the client program, which then runs in virtual time too")
-	s.BoolVar(&f.Cover, "cover", false, "write the blocks of code that the nodes have reached to coverage.txt, which guides raftlab hunt")
+	s.BoolVar(&f.Cover, "cover", false, "write the code that the nodes have reached to coverage.txt; raftlab hunt follows it, and lists what no run has reached")
 	s.DurationVar(&f.StopAt, "stop-at", 0, "end the run at this virtual time after the start of the cluster, and write the stacks of all nodes to their logs")
 }
 
@@ -202,6 +202,27 @@ func (p *Plan) compileGo(ctx context.Context, program overlay.Program, planted *
 			return err
 		}
 	}
+	program, root, err := p.located(program)
+	if err != nil {
+		return err
+	}
+	if program.Replace, err = patched(planted, root, filepath.Dir(to)); err != nil {
+		return err
+	}
+	return overlay.Build(ctx, program, to)
+}
+
+// GoPackages returns the directory of each package of a node in virtual time, by its import path.
+func (p *Plan) GoPackages(ctx context.Context) (map[string]string, error) {
+	program, _, err := p.located(overlay.Program{Package: p.Go})
+	if err != nil {
+		return nil, err
+	}
+	return overlay.Packages(ctx, program)
+}
+
+// located adds where and how the go command finds a program. For the program of the adapter, it also returns the root of raftlab's source.
+func (p *Plan) located(program overlay.Program) (_ overlay.Program, root string, err error) {
 	if f := p.adapter.folder; f != nil {
 		program.Dir = f.Dir
 	}
@@ -209,16 +230,12 @@ func (p *Plan) compileGo(ctx context.Context, program overlay.Program, planted *
 		program.Flags = []string{"-tags", "lab"}
 	}
 	if program.Package == "" {
-		root, err := mutants.ModuleRoot(".")
-		if err != nil {
-			return fmt.Errorf("cannot compile %s: %w, or give --go", p.adapter.program, err)
+		if root, err = mutants.ModuleRoot("."); err != nil {
+			return program, "", fmt.Errorf("cannot compile %s: %w, or give --go", p.adapter.program, err)
 		}
 		program.Dir, program.Package = filepath.Join(root, p.adapter.module), p.adapter.pkg
-		if program.Replace, err = patched(planted, root, filepath.Dir(to)); err != nil {
-			return err
-		}
 	}
-	return overlay.Build(ctx, program, to)
+	return program, root, nil
 }
 
 // patched writes the files that a mutant changes to dir, and returns them by the paths of their originals.

@@ -23,10 +23,11 @@ type conductor struct {
 	began   time.Time
 	woken   chan struct{}
 	done    chan struct{}
-	hosts   string                 // the content of /etc/hosts in all processes
-	roots   int                    // number of root directories so far
-	reached map[overlay.Block]bool // by nodes
-	buffer  []byte                 // for bytes that nobody needs
+	hosts   string // the content of /etc/hosts in all processes
+	roots   int    // number of root directories so far
+	covered overlay.Coverage
+	unread  error  // why covered lacks a process
+	buffer  []byte // for bytes that nobody needs
 
 	// mu also guards what other goroutines change in a guest. No other lock is taken while it is held.
 	mu     sync.Mutex
@@ -43,7 +44,6 @@ func newConductor(n *network, setup *overlay.Setup) (*conductor, error) {
 	}
 	setup.Trace = nil
 	k := &conductor{net: n, setup: setup, temp: temp, began: time.Now(), woken: make(chan struct{}, 1), done: make(chan struct{}), starts: map[string]int{}}
-	k.reached = map[overlay.Block]bool{}
 	go k.conduct()
 	return k, nil
 }

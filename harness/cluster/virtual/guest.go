@@ -349,8 +349,7 @@ func (g *guest) record() {
 func (g *guest) finish(signal syscall.Signal) {
 	exit := killedExit
 	if g.process != nil {
-		// A process that has ended by itself has no memory any more. Its blocks are missing, which only makes the run look less new.
-		_ = g.process.Reached(func(b overlay.Block) { g.k.reached[b] = true })
+		g.k.unread = cmp.Or(g.k.unread, g.k.covered.Add(g.process))
 		var printed []byte
 		if exit, printed = g.process.End(signal); !g.ended() || signal == syscall.SIGQUIT {
 			_, _ = g.stderr.Write(printed)

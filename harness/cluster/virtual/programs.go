@@ -8,8 +8,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
-	"strings"
 	"syscall"
 
 	"raftlab/harness"
@@ -264,15 +262,11 @@ func (c *programs) Close(context.Context) error {
 	return errors.Join(err, c.writeCoverage())
 }
 
-// writeCoverage writes one line for each block of code that a node has reached, if the program counts them.
+// writeCoverage writes which blocks of code the nodes have reached, if the program counts them.
 func (c *programs) writeCoverage() error {
-	if len(c.conductor.reached) == 0 {
-		return nil
+	profile := c.conductor.covered.Profile()
+	if profile == nil || c.conductor.unread != nil {
+		return c.conductor.unread
 	}
-	var lines []string
-	for b := range c.conductor.reached {
-		lines = append(lines, fmt.Sprintf("%d.%d.%d\n", b.Package, b.Function, b.Number))
-	}
-	slices.Sort(lines)
-	return os.WriteFile(c.run.Path("coverage.txt"), []byte(strings.Join(lines, "")), 0o644)
+	return os.WriteFile(c.run.Path("coverage.txt"), profile, 0o644)
 }

@@ -7,6 +7,7 @@ import (
 	"net"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -197,6 +198,19 @@ func TestTheFirstDifferenceOfTwoRunsIsNamed(t *testing.T) {
 	}
 	if got := runs[0].Trace.Difference(runs[1].Trace); !strings.Contains(got, "sent or stored other bytes") {
 		t.Errorf("got %q", got)
+	}
+}
+
+func TestCoverageNamesTheLinesThatAKilledProgramHasReached(t *testing.T) {
+	testenv.Long(t)
+	binary := filepath.Join(t.TempDir(), "kvd")
+	if err := overlay.Build(t.Context(), overlay.Program{Package: "../../testdata/kvd", Cover: true}, binary); err != nil {
+		t.Fatal(err)
+	}
+	result := chaostest.Virtual(t, kvdTest(t, virtual.Programs{Binary: binary}, "at 1s crash n1 for 500ms\nend 3s"))
+	text, err := exec.CommandContext(t.Context(), "go", "tool", "cover", "-func", filepath.Join(result.Dir, "coverage.txt")).CombinedOutput()
+	if err != nil || !regexp.MustCompile(`\smain\s+[1-9]\d\.\d%`).Match(text) {
+		t.Errorf("want a part of the function main, got %v:\n%s", err, text)
 	}
 }
 

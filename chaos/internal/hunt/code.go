@@ -1,0 +1,226 @@
+package hunt
+
+import (
+	"cmp"
+	"fmt"
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"go/types"
+	"maps"
+	"path"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"raftlab/chaos/internal/humanize"
+)
+
+// Code says how much of a program's own module the runs have executed. It leaves out generated files.
+type Code struct {
+	Blocks    Share `json:"blocks"`
+	Functions Share `json:"functions"`
+	Handlers  Share `json:"error_handlers"` // without those that end the process, which then loses its counters
+	// Missed lists up to missedMax functions with code that no run has reached, the most telling first. More is the number of the others.
+	Missed []Missed `json:"missed,omitempty"`
+	More   int      `json:"more,omitempty"`
+}
+
+// Share is a number of things, and how many of them some run has reached.
+type Share struct {
+	Reached int `json:"reached"`
+	Of      int `json:"of"`
+}
+
+func (s Share) String() string {
+	return humanize.Thousands(s.Reached) + " of " + humanize.Thousands(s.Of)
+}
+
+func (s *Share) add(reached bool) {
+	if s.Of++; reached {
+		s.Reached++
+	}
+}
+
+// Missed is a function that no run has called, or that has handlers of errors that no run has entered.
+type Missed struct {
+	Place    string `json:"place"` // import path, file and line
+	Function string `json:"function"`
+	Handlers []int  `json:"handlers,omitempty"` // their lines; empty if no run has called the function
+
+	rank, size int
+}
+
+const missedMax = 25
+
+// The ranks of Missed. A handler that only returns its error has little room for a bug.
+const (
+	unusedRecovery = iota
+	workingHandler
+	returningHandler
+	unusedFunction
+)
+
+const coverageFile = "coverage.txt"
+
+// function is a function of the program, with the literals in it. Each block is the signal that a run has if it executes the block.
+type function struct {
+	place, name string
+	blocks      []string
+	handlers    []handler
+}
+
+type handler struct {
+	line    int
+	returns bool // and does nothing else
+	blocks  []string
+}
+
+type block struct {
+	line, column int
+	signal       string
+}
+
+// readFunctions returns the functions in the coverage of a run. `dirs` contains the directory of each package.
+func readFunctions(run string, dirs map[string]string) (all []function, err error) {
+	files := map[string][]block{}
+	eachLine(filepath.Join(run, coverageFile), func(line []byte) {
+		name, place, _ := strings.Cut(string(line), ":")
+		var b block
+		if _, err := fmt.Sscanf(place, "%d.%d,", &b.line, &b.column); err == nil {
+			b.signal = executed + string(line[:len(line)-len(" 0")])
+			files[name] = append(files[name], b)
+		}
+	})
+	if len(files) == 0 {
+		return nil, fmt.Errorf("the first run has written no %s", coverageFile)
+	}
+	for _, name := range slices.Sorted(maps.Keys(files)) {
+		if path.Ext(name) != ".go" { // a //line directive of a generator
+			continue
+		}
+		set := token.NewFileSet()
+		tree, err := parser.ParseFile(set, filepath.Join(dirs[path.Dir(name)], path.Base(name)), nil, parser.ParseComments|parser.SkipObjectResolution)
+		if err != nil {
+			return nil, err
+		}
+		for _, decl := range tree.Decls {
+			if decl, ok := decl.(*ast.FuncDecl); ok && decl.Body != nil && !ast.IsGenerated(tree) {
+				all = append(all, functionOf(name, set, decl, files[name]))
+			}
+		}
+	}
+	return all, nil
+}
+
+func functionOf(file string, set *token.FileSet, decl *ast.FuncDecl, blocks []block) function {
+	within := func(body *ast.BlockStmt) (signals []string) {
+		from, to := set.Position(body.Lbrace), set.Position(body.Rbrace)
+		for _, b := range blocks {
+			if cmp.Or(b.line-from.Line, b.column-from.Column) >= 0 && cmp.Or(b.line-to.Line, b.column-to.Column) <= 0 {
+				signals = append(signals, b.signal)
+			}
+		}
+		return signals
+	}
+	f := function{place: fmt.Sprintf("%s:%d", file, set.Position(decl.Pos()).Line), name: decl.Name.Name, blocks: within(decl.Body)}
+	if decl.Recv != nil && len(decl.Recv.List) > 0 {
+		f.name = strings.TrimPrefix(types.ExprString(decl.Recv.List[0].Type), "*") + "." + f.name
+	}
+	ast.Inspect(decl.Body, func(n ast.Node) bool {
+		if s, ok := n.(*ast.IfStmt); ok && len(s.Body.List) > 0 && handles(s) && !slices.ContainsFunc(s.Body.List, exits) {
+			_, returns := s.Body.List[0].(*ast.ReturnStmt)
+			f.handlers = append(f.handlers, handler{set.Position(s.Pos()).Line, returns, within(s.Body)})
+		}
+		return true
+	})
+	return f
+}
+
+// Without types, only names show what code is for.
+var (
+	failure  = regexp.MustCompile(`([eE]rr(or)?\d?|recover\(\)|Err\(\)) != nil|(^|[ (])errors\.(Is|As)`)
+	ending   = regexp.MustCompile(`^panic$|(^|\.)(Fatal|Panic|fatal)\w*(\(\)\..*)?$|^os\.Exit$`)
+	recovery = regexp.MustCompile(`(?i)recover|repair|restore|replay|retry|reconnect|rollback|resync|rebuild|truncat|corrupt|snapshot|catchup|stepdown|failover|abort`)
+)
+
+// handles reports whether the body of the statement handles an error or a panic.
+func handles(s *ast.IfStmt) bool {
+	condition := types.ExprString(s.Cond)
+	if first, ok := s.Init.(*ast.AssignStmt); ok && types.ExprString(first.Rhs[0]) == "recover()" {
+		return strings.Contains(condition, "!= nil")
+	}
+	return failure.MatchString(condition)
+}
+
+func exits(s ast.Stmt) bool {
+	if s, ok := s.(*ast.ExprStmt); ok {
+		call, ok := s.X.(*ast.CallExpr)
+		return ok && ending.MatchString(types.ExprString(call.Fun))
+	}
+	return false
+}
+
+// codeOf returns what the runs with these signals have left out, or nil if there are no functions.
+func codeOf(functions []function, seen map[string]int) *Code {
+	if len(functions) == 0 {
+		return nil
+	}
+	c, ran := &Code{}, func(signal string) bool { return seen[signal] > 0 }
+	for _, f := range functions {
+		if len(f.blocks) == 0 { // it has no counters, as a function with the name _
+			continue
+		}
+		for _, b := range f.blocks {
+			c.Blocks.add(ran(b))
+		}
+		m, called := Missed{Place: f.place, Function: f.name, rank: returningHandler}, slices.ContainsFunc(f.blocks, ran)
+		c.Functions.add(called)
+		for _, h := range f.handlers {
+			entered := slices.ContainsFunc(h.blocks, ran)
+			if c.Handlers.add(entered); !entered && called {
+				if m.Handlers, m.size = append(m.Handlers, h.line), m.size+len(h.blocks); !h.returns {
+					m.rank = workingHandler
+				}
+			}
+		}
+		if !called {
+			if m.rank, m.size = unusedFunction, len(f.blocks); recovery.MatchString(f.name[strings.LastIndex(f.name, ".")+1:]) {
+				m.rank = unusedRecovery
+			}
+		}
+		if m.size > 0 {
+			c.Missed = append(c.Missed, m)
+		}
+	}
+	slices.SortStableFunc(c.Missed, func(a, b Missed) int { return cmp.Or(a.rank-b.rank, b.size-a.size) })
+	c.More = max(0, len(c.Missed)-missedMax)
+	c.Missed = c.Missed[:len(c.Missed)-c.More]
+	return c
+}
+
+func (c *Code) counts() string {
+	return fmt.Sprintf("%s functions, %s blocks, and %s handlers of errors", c.Functions, c.Blocks, c.Handlers)
+}
+
+// section returns the part of the page about the code.
+func (c *Code) section() string {
+	var b strings.Builder
+	fmt.Fprintf(&b, "\n## Code that no run has reached\n\nThe runs reached %s. Generated files do not count. ", c.counts())
+	b.WriteString("A process that exits by itself loses its counters, so what only such processes have executed is listed too.\n")
+	if len(c.Missed) > 0 {
+		b.WriteString("\n| function | place | not reached |\n|---|---|---|\n")
+	}
+	for _, m := range c.Missed {
+		what := "all of it"
+		if len(m.Handlers) > 0 {
+			what = "the handling of errors at line " + strings.ReplaceAll(strings.Trim(fmt.Sprint(m.Handlers), "[]"), " ", ", ")
+		}
+		fmt.Fprintf(&b, "| %s | %s | %s |\n", humanize.Markdown(m.Function), humanize.Markdown(m.Place), what)
+	}
+	if c.More > 0 {
+		fmt.Fprintf(&b, "\nThe table begins with code for recovery and errors, and leaves out %s.\n", humanize.Count(c.More, "further function"))
+	}
+	return b.String()
+}
