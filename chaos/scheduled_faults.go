@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/child"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/schedule"
 	"raftlab/chaos/verdict"
@@ -54,7 +55,9 @@ const lastPhase = "after the last fault"
 func (p *run) runSchedule(ctx context.Context) {
 	p.start, p.opsBefore = time.Now(), p.completedOperations()
 	began, initial := p.recorder.Now(), harness.Names(p.Cluster)
-	ending, cancel := context.WithDeadline(ctx, p.start.Add(p.Schedule.End))
+	beginning, stop := child.WhileFaultsBegin(ctx)
+	defer stop()
+	ending, cancel := context.WithDeadline(beginning, p.start.Add(p.Schedule.End))
 	defer cancel()
 	var all []*scheduledFault
 	random := schedule.Random(p.Schedule.Seed, schedule.TargetStream)
@@ -76,7 +79,7 @@ func (p *run) runSchedule(ctx context.Context) {
 			defer func() { t.begin(p.moment()) }()
 			until := ending
 			if bounded(t.event.When) {
-				until = ctx // this fault may begin after the planned end of the schedule
+				until = beginning // this fault may begin after the planned end of the schedule
 			}
 			if p.awaitTrigger(until, all[:i], t) {
 				p.runFault(ctx, t)
@@ -91,7 +94,7 @@ func (p *run) runSchedule(ctx context.Context) {
 			end = quiet
 		}
 	}
-	wait(ctx, time.Until(end))
+	wait(beginning, time.Until(end))
 	p.awaitServed(ctx, lastPhase, p.patience().Client)
 	p.record.Faults = p.active.over
 	slices.SortFunc(p.record.Faults, func(a, b fault.Record) int { return cmp.Compare(a.Number, b.Number) })

@@ -208,8 +208,8 @@ func (h *huntOptions) here(ctx context.Context, stdout io.Writer, p *launch.Plan
 		h.Packages = p.GoPackages
 	}
 	h.Say = func(line string) { fmt.Fprintln(stdout, line) }
-	h.Execute = func(ctx context.Context, file, out string) (verdict.Result, error) {
-		return h.execute(ctx, file, out, built.Path())
+	h.Execute = func(ctx context.Context, file, out string, within time.Duration) (verdict.Result, error) {
+		return h.execute(ctx, file, out, launch.BuiltVariable+"="+built.Path(), child.FaultsVariable+"="+within.String())
 	}
 	h.Space = func(calm verdict.Result) (*swarm.Space, string, error) {
 		p, err := h.plan() // again, because the first run has built what the questions to the backend may need
@@ -227,8 +227,8 @@ func (h *huntOptions) here(ctx context.Context, stdout io.Writer, p *launch.Plan
 }
 
 // execute implements hunt.Hunt.Execute.
-func (h *huntOptions) execute(ctx context.Context, file, out, built string) (verdict.Result, error) {
-	last, err := child.Run(ctx, slices.Concat([]string{"run", "--schedule", file, "--out", out}, h.run), launch.BuiltVariable+"="+built)
+func (h *huntOptions) execute(ctx context.Context, file, out string, variables ...string) (verdict.Result, error) {
+	last, err := child.Run(ctx, slices.Concat([]string{"run", "--schedule", file, "--out", out}, h.run), variables...)
 	if name, missing := os.Readlink(filepath.Join(out, "latest")); missing == nil {
 		return verdict.ReadResult(filepath.Join(out, name))
 	}

@@ -55,12 +55,12 @@ func TestTheSummaryListsTheCodeThatNoRunHasReachedWithRecoveryFirst(t *testing.T
 			return map[string]string{"example.com/db": source}, nil
 		}
 		profiles := []string{profile(5, 11), profile(5, 6), profile(5)}
-		h.Execute = func(ctx context.Context, file, out string) (verdict.Result, error) {
+		h.Execute = func(ctx context.Context, file, out string, _ time.Duration) (verdict.Result, error) {
 			if err := os.WriteFile(filepath.Join(out, coverageFile), []byte(profiles[0]), 0o644); err != nil {
 				return verdict.Result{}, err
 			}
 			profiles = profiles[1:]
-			return system(healthy).execute(ctx, file, out)
+			return system(healthy).execute(ctx, file, out, 0)
 		}
 	})
 	if err != nil {

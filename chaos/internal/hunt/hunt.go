@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 	"sync"
 	"time"
 
@@ -21,8 +20,9 @@ import (
 // Hunt describes a search. All fields except Packages, Runs, UntilFail and Blind are required.
 type Hunt struct {
 	// Execute executes the schedule in a file, and makes the run directory below `out`. It returns an error if there is no verdict.
-	// After the end of ctx, it returns soon, with the verdict on the operations so far.
-	Execute func(ctx context.Context, file, out string) (verdict.Result, error)
+	// After the end of ctx, it returns soon, with the verdict on the operations so far. No fault begins later than `within` after the
+	// warm-up, unless this is zero.
+	Execute func(ctx context.Context, file, out string, within time.Duration) (verdict.Result, error)
 	// Space returns the runs that fit the system. It gets the result of a run without faults. If `exclusive` is not empty,
 	// it says why runs cannot execute at the same time.
 	Space func(calm verdict.Result) (space *swarm.Space, exclusive string, err error)
@@ -61,6 +61,8 @@ type state struct {
 	calm     time.Duration // duration of the run without faults
 	broken   int           // number of the latest runs that had no verdict
 	lanes    int           // number of runs that may execute at a time
+	heavy    int           // number of runs with a heavy load that execute now
+	deferred []swarm.Run   // with a heavy load, for which there was no room
 	waiting  []*Finding    // not examined yet
 	busy     int           // number of lanes that examine a finding
 }
@@ -150,46 +152,13 @@ func (s *state) step(ctx context.Context, lane int) bool {
 		s.examine(ctx, finding)
 	case ok:
 		s.count(run, s.execute(ctx, run.Schedule))
-	}
-	return ok
-}
-
-// shortest is the shortest planned time of a run that is worth starting a cluster.
-const shortest = 3 * time.Second
-
-// next returns the next work of a lane. While new runs are left, at most half of the lanes examine findings.
-func (s *state) next(ctx context.Context, lane int) (*Finding, swarm.Run, bool) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if lane >= s.lanes {
-		return nil, swarm.Run{}, false
-	}
-	space := *s.space
-	if deadline, _ := ctx.Deadline(); !space.Virtual {
-		space.Length = min(space.Length, (time.Until(deadline)-s.calm)/2)
-	}
-	exhausted := s.Runs > 0 && s.drawn >= s.Runs || space.Length < shortest && s.drawn > 0
-	if len(s.waiting) > 0 && (exhausted || s.busy < max(1, s.lanes/2)) {
-		f := s.waiting[0]
-		s.waiting, s.busy = s.waiting[1:], s.busy+1
-		return f, swarm.Run{}, true
-	}
-	if exhausted {
-		return nil, swarm.Run{}, false
-	}
-	s.drawn++
-	// In the first round almost every run reaches something new, so the signals say nothing yet.
-	if earlier, ok := s.novelty.promising(); ok && !s.Blind && s.fresh >= space.Round() && s.drawn%2 == 0 {
-		s.summary.Changed++
-		return nil, space.Change(earlier, s.Seed+1<<32+uint64(s.drawn)), true
-	}
-	for skipped := 0; ; skipped++ {
-		run := space.Draw(s.Seed + uint64(s.fresh))
-		// A run with all faults of a finding would probably show that finding again, and hide others.
-		if s.fresh++; skipped == space.Round() || !slices.ContainsFunc(s.summary.Findings, func(f *Finding) bool { return f.crowdsOut(run.Schedule, space.Workloads) }) {
-			return nil, run, true
+		if heavy(run) {
+			s.mu.Lock()
+			s.heavy--
+			s.mu.Unlock()
 		}
 	}
+	return ok
 }
 
 // outcome is the result of one run.
@@ -212,13 +181,25 @@ func (s *state) execute(ctx context.Context, run schedule.Schedule) (o outcome) 
 		o.err = os.WriteFile(file, []byte(run.String()), 0o644)
 	}
 	if o.err == nil {
-		o.Result, o.err = s.Execute(ctx, file, o.parent)
+		o.Result, o.err = s.Execute(ctx, file, o.parent, s.faultTime(ctx))
 	}
 	o.busy = o.Verdict == verdict.Fail && o.Failure != safety && o.Backend != "virtual" && s.Overloaded()
 	if ctx.Err() != nil && o.Verdict != verdict.Fail && o.Verdict != verdict.Pass {
 		o.Interrupted, o.err = true, nil
 	}
 	return o
+}
+
+// faultTimeMax ends a run whose faults take much longer than planned, so that the hunt tries other kinds of runs.
+const faultTimeMax = 50 * time.Second
+
+// faultTime returns the time in which the faults of a new run must begin. A run in virtual time has no limit, because it must repeat exactly.
+func (s *state) faultTime(ctx context.Context) time.Duration {
+	if s.space == nil || s.space.Virtual {
+		return 0
+	}
+	deadline, _ := ctx.Deadline()
+	return max(shortest, min(faultTimeMax, time.Until(deadline)-2*s.calm))
 }
 
 // discard removes the files of a run. A run leaves some MB, and a long hunt has thousands.

@@ -60,7 +60,7 @@ func hunted(t *testing.T, s system, changes ...func(*Hunt, *swarm.Subject, conte
 	return summary, dir, err
 }
 
-func (s system) execute(ctx context.Context, file, out string) (r verdict.Result, err error) {
+func (s system) execute(ctx context.Context, file, out string, _ time.Duration) (r verdict.Result, err error) {
 	text, err := os.ReadFile(file)
 	if err != nil {
 		return r, err
@@ -185,11 +185,11 @@ func TestAnInterruptGivesTheSummarySoFar(t *testing.T) {
 func TestAHuntWhoseRunsCannotStartEndsEarlyWithTheError(t *testing.T) {
 	s, _, _ := hunted(t, healthy, func(h *Hunt, _ *swarm.Subject, _ context.CancelFunc) {
 		var runs atomic.Int64
-		h.Execute = func(ctx context.Context, file, out string) (verdict.Result, error) {
+		h.Execute = func(ctx context.Context, file, out string, _ time.Duration) (verdict.Result, error) {
 			if runs.Add(1) > 1 {
 				return verdict.Result{}, errors.New("Docker does not answer")
 			}
-			return system(healthy).execute(ctx, file, out)
+			return system(healthy).execute(ctx, file, out, 0)
 		}
 	})
 	if s.Verdict != verdict.Environment || !strings.Contains(s.page(), "Docker does not answer") {
@@ -297,8 +297,8 @@ func TestSlowRunsWhoseHistoriesWereNotJudgedAreNoPass(t *testing.T) {
 	s, _, _ := hunted(t, failsUnder(fault.Pause, "availability"), func(h *Hunt, s *swarm.Subject, _ context.CancelFunc) {
 		s.Only, s.NotPromised = []string{"pause"}, swarm.Exceptions{swarm.Availability}
 		execute := h.Execute
-		h.Execute = func(ctx context.Context, file, out string) (verdict.Result, error) {
-			r, err := execute(ctx, file, out)
+		h.Execute = func(ctx context.Context, file, out string, _ time.Duration) (verdict.Result, error) {
+			r, err := execute(ctx, file, out, 0)
 			if r.Verdict == verdict.Fail {
 				r.Checks = append(r.Checks, verdict.Check{Name: "linearizable", Verdict: verdict.Unknown})
 			}
@@ -312,8 +312,8 @@ func TestSlowRunsWhoseHistoriesWereNotJudgedAreNoPass(t *testing.T) {
 
 func TestASystemInWhichNoNodeTakesOverDoesNotPass(t *testing.T) {
 	s, _, _ := hunted(t, healthy, func(h *Hunt, _ *swarm.Subject, _ context.CancelFunc) {
-		h.Runs, h.Execute = 6, func(ctx context.Context, file, out string) (verdict.Result, error) {
-			r, err := system(healthy).execute(ctx, file, out)
+		h.Runs, h.Execute = 6, func(ctx context.Context, file, out string, _ time.Duration) (verdict.Result, error) {
+			r, err := system(healthy).execute(ctx, file, out, 0)
 			if len(r.Faults) > 0 {
 				r.Verdict, r.NoTakeover, r.Checks = verdict.Unknown, true, []verdict.Check{{Name: "coverage", Verdict: verdict.Unknown}}
 			}

@@ -1,0 +1,67 @@
+package hunt
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"raftlab/chaos/internal/swarm"
+)
+
+// shortest is the shortest planned time of a run that is worth starting a cluster.
+const shortest = 3 * time.Second
+
+// next returns the next work of a lane. While new runs are left, at most half of the lanes examine findings.
+func (s *state) next(ctx context.Context, lane int) (*Finding, swarm.Run, bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if lane >= s.lanes {
+		return nil, swarm.Run{}, false
+	}
+	space := *s.space
+	if deadline, _ := ctx.Deadline(); !space.Virtual {
+		space.Length = min(space.Length, (time.Until(deadline)-s.calm)/2)
+	}
+	exhausted := s.Runs > 0 && s.drawn >= s.Runs || space.Length < shortest && s.drawn > 0
+	if len(s.waiting) > 0 && (exhausted || s.busy < max(1, s.lanes/2)) {
+		f := s.waiting[0]
+		s.waiting, s.busy = s.waiting[1:], s.busy+1
+		return f, swarm.Run{}, true
+	}
+	if exhausted {
+		return nil, swarm.Run{}, false
+	}
+	s.drawn++
+	// Several heavy loads would take the cores from each other, and none would be heavy.
+	room := s.heavy < max(1, s.Parallel/3)
+	var run swarm.Run
+	if room && len(s.deferred) > 0 {
+		run, s.deferred = s.deferred[0], s.deferred[1:]
+	} else {
+		for run = s.draw(space); !room && heavy(run) && len(s.deferred) < space.Round(); run = s.draw(space) {
+			s.deferred = append(s.deferred, run)
+		}
+	}
+	if heavy(run) {
+		s.heavy++
+	}
+	return nil, run, true
+}
+
+func heavy(run swarm.Run) bool { return run.Schedule.Load.Rate >= 1000 }
+
+// draw returns a new run, or a change of an earlier one.
+func (s *state) draw(space swarm.Space) swarm.Run {
+	// In the first round almost every run reaches something new, so the signals say nothing yet.
+	if earlier, ok := s.novelty.promising(); ok && !s.Blind && s.fresh-space.Round() >= s.summary.Changed {
+		s.summary.Changed++
+		return space.Change(earlier, s.Seed+1<<32+uint64(s.summary.Changed))
+	}
+	for skipped := 0; ; skipped++ {
+		run := space.Draw(s.Seed + uint64(s.fresh))
+		// A run with all faults of a finding would probably show that finding again, and hide others.
+		if s.fresh++; skipped == space.Round() || !slices.ContainsFunc(s.summary.Findings, func(f *Finding) bool { return f.crowdsOut(run.Schedule, space.Workloads) }) {
+			return run
+		}
+	}
+}
