@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"raftlab/chaos/internal/swarm"
 	"raftlab/chaos/verdict"
