@@ -78,6 +78,8 @@ func (f *Finding) Confirmed() bool { return f.Safety || f.Repeated > 0 }
 // dismissed reports whether a long wait has appeared in none of all its repetitions.
 func (f *Finding) dismissed() bool { return !f.Confirmed() && f.Tries >= repetitionsMax }
 
+const ofMajority = " of a majority"
+
 // faultsOf returns the types of the faults of a schedule, without latency and idle times. Stopping a majority counts as another type.
 func faultsOf(run schedule.Schedule) (names []string) {
 	var target fault.Target
@@ -90,7 +92,7 @@ func faultsOf(run schedule.Schedule) (names []string) {
 			target = e.Fault.Target
 		}
 		if (target == fault.All || target == fault.Majority) && e.Fault.Kind.Type().Impact.StopsProcess() {
-			name += " of a majority"
+			name += ofMajority
 		}
 		names = fault.Union(names, []string{name})
 	}
@@ -99,7 +101,11 @@ func faultsOf(run schedule.Schedule) (names []string) {
 }
 
 // explains reports whether the schedule has all types of faults that the finding is known to need.
-func (f *Finding) explains(faults []string) bool { return len(fault.Except(f.Faults, faults)) == 0 }
+func (f *Finding) explains(faults []string) bool {
+	return !slices.ContainsFunc(f.Faults, func(name string) bool {
+		return !slices.Contains(faults, name) && !slices.Contains(faults, name+ofMajority)
+	})
+}
 
 // crowdsOut reports whether the search should skip a run, because it has seen this finding often enough.
 // Faults that break the usual workload probably break the others too.

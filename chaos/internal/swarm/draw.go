@@ -1,6 +1,7 @@
 package swarm
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -40,6 +41,25 @@ func deckOf(forms map[fault.Kind][]fault.Fault) (deck []card) {
 	return deck
 }
 
+// spread returns an order of the deck in which the cards of each type are equally far apart. A hunt that ends within a round then has each
+// type about as often as its share says.
+func spread(deck []card, r *rand.Rand) []int {
+	order, places := make([]int, len(deck)), make([]float64, len(deck))
+	for first := 0; first < len(deck); {
+		n := 1
+		for first+n < len(deck) && deck[first+n].lead == deck[first].lead {
+			n++
+		}
+		offset := r.Float64()
+		for i := range n {
+			order[first+i], places[first+i] = first+i, (float64(i)+offset)/float64(n)
+		}
+		first += n
+	}
+	slices.SortStableFunc(order, func(a, b int) int { return cmp.Compare(places[a], places[b]) })
+	return order
+}
+
 // mixedKinds is the number of types in a run without a main type.
 const mixedKinds = 3
 
@@ -56,7 +76,7 @@ func (s *Space) Draw(seed uint64) Run {
 	r := schedule.Random(seed, runStream)
 	c := s.clusters[0]
 	cards := uint64(len(c.deck))
-	place := schedule.Random(seed/cards, deckStream).Perm(len(c.deck))[seed%cards]
+	place := spread(c.deck, schedule.Random(seed/cards, deckStream))[seed%cards]
 	kind := c.deck[place]
 	if other := pick(r, s.clusters); r.IntN(2) == 0 && len(other.forms[kind.lead]) > 0 {
 		c = other
