@@ -18,10 +18,15 @@ const (
 )
 
 func init() {
+	// The change of a clock and its evidence end with the process, so no fault may stop or restart the node.
+	excludes := []Kind{
+		Crash, Rolling, Upgrade, Pause, Memory, PowerCut, PowerOff, DrainMachine, DiskError, DiskFull, DiskFilled, DiskHang, BitFlip, CutTail, OldCopy,
+		Remove, Replace, Wipe, Leave, ClockJump, ClockSkew, ClockRate,
+	}
 	clocks := func(k Kind, does string, param Param, check func(Fault) error) {
 		t := Type{
 			Kind: k, Does: does, Params: []Param{param}, Check: check,
-			Excludes: []Kind{Crash, Pause, PowerCut, DiskError, ClockJump, ClockSkew, ClockRate},
+			Excludes: excludes,
 			Uses: func(_ Fault, s harness.System) ([]harness.Ability, error) {
 				if _, ok := clockOf(s); ok || s == nil {
 					return nil, nil

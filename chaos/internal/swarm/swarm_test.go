@@ -56,6 +56,21 @@ func TestEveryDrawnScheduleHasFaultsAndFitsItsCluster(t *testing.T) {
 	}
 }
 
+// A restart resets the clock of a system, so that the fault loses its evidence.
+func TestNoRunRestartsANodeWhileAllClocksAreWrong(t *testing.T) {
+	s := space(t, Subject{Leader: true, Only: []string{"clock-skew all", "clock-jump all", "rolling", "upgrade", "wipe", "replace", "bit-flip", "memory"}})
+	eachRun(s, func(seed uint64, run schedule.Schedule) {
+		for i, a := range run.Events {
+			for _, b := range run.Events[i+1:] {
+				during := a.When.On == schedule.AtTime && b.When.On == schedule.AtTime && b.When.Time >= a.When.Time && b.When.Time < a.When.Time+a.For
+				if during && strings.HasPrefix(string(a.Fault.Kind), "clock") && a.Fault.Target == fault.All && restarts(b.Fault) {
+					t.Fatalf("seed %d: `%s` during `%s`", seed, b, a)
+				}
+			}
+		}
+	})
+}
+
 func TestASeedAlwaysDrawsTheSameRun(t *testing.T) {
 	a, b := space(t, Subject{Leader: true}), space(t, Subject{Leader: true})
 	for seed := range uint64(a.Round()) {
