@@ -26,6 +26,7 @@ type Process struct {
 	*wire.Page
 	pid        int
 	bell, ring int // the lab waits at the first, and rings the process with the second
+	lifeline   int // the process is killed when this is closed
 	memory     []byte
 	crash      *os.File // receives what the runtime prints
 }

@@ -22,7 +22,7 @@ func Start(program string, args, env []string, prepare func(*wire.Page)) (_ *Pro
 		return nil, err
 	}
 	defer page.Close()
-	p := &Process{bell: -1, ring: -1}
+	p := &Process{bell: -1, ring: -1, lifeline: -1}
 	defer func() {
 		if err != nil {
 			p.release()
@@ -52,15 +52,32 @@ func Start(program string, args, env []string, prepare func(*wire.Page)) (_ *Pro
 	}
 	defer syscall.Close(pipe[0])
 	p.ring = pipe[1]
-	// The process has its own group, so that an interrupt at the terminal reaches only the lab. It ends when the pipe is closed.
+	var life [2]int
+	if err := syscall.Pipe2(life[:], syscall.O_CLOEXEC); err != nil {
+		return nil, os.NewSyscallError("pipe2", err)
+	}
+	defer syscall.Close(life[0])
+	p.lifeline = life[1]
+	// The process has its own group, so that an interrupt at the terminal reaches only the lab. It never reads its real standard input.
 	p.pid, err = syscall.ForkExec(program, args, &syscall.ProcAttr{
-		Dir: "/", Env: environment(env), Files: []uintptr{p.crash.Fd(), p.crash.Fd(), p.crash.Fd(), uintptr(pipe[0]), page.Fd(), uintptr(pair[1])},
+		Dir: "/", Env: environment(env), Files: []uintptr{uintptr(life[0]), p.crash.Fd(), p.crash.Fd(), uintptr(pipe[0]), page.Fd(), uintptr(pair[1])},
 		Sys: &syscall.SysProcAttr{Setpgid: true},
 	})
 	if err != nil {
 		return nil, fmt.Errorf("start %s: %w", program, err)
 	}
+	killAtClose(life[0], p.pid)
 	return p, nil
+}
+
+// killAtClose lets the kernel kill a process when the other end of a pipe is closed (fcntl(2), F_SETSIG). A process in an endless loop would
+// otherwise survive a killed lab. Pdeathsig cannot do this, because it also kills when the thread ends that has started the process.
+func killAtClose(pipe, pid int) {
+	for _, call := range [][2]int{{unix.F_SETOWN, pid}, {unix.F_SETSIG, int(syscall.SIGKILL)}, {unix.F_SETFL, unix.O_ASYNC}} {
+		if _, err := unix.FcntlInt(uintptr(pipe), call[0], call[1]); err != nil {
+			return // a process that waits for its turn still notices the end of the lab
+		}
+	}
 }
 
 func memoryFile(size int) (*os.File, error) {
@@ -128,7 +145,7 @@ func (p *Process) End(signal syscall.Signal) (exit int, printed []byte) {
 
 func (p *Process) release() {
 	// Nothing was written that a failure could lose.
-	_, _, _, _ = p.crash.Close(), syscall.Close(p.bell), syscall.Close(p.ring), syscall.Munmap(p.memory)
+	_, _, _, _, _ = p.crash.Close(), syscall.Close(p.lifeline), syscall.Close(p.bell), syscall.Close(p.ring), syscall.Munmap(p.memory)
 	p.Page = nil
 }
 
