@@ -30,6 +30,7 @@ type Settings struct {
 	Go       string `json:"go,omitempty"`
 	OldGo    string `json:"go-old,omitempty"`
 	GoClient string `json:"go-client,omitempty"`
+	Date     string `json:"date,omitempty"`
 	Cover    bool   `json:"cover,omitempty"`
 
 	Compose       string `json:"compose,omitempty"`

@@ -35,11 +35,12 @@ func (virtualBackend) register(f *Flags, s *pflag.FlagSet) {
 	s.StringVar(&f.OldGo, "go-old", "", "main `package` of an older build: the nodes start with it, and the fault upgrade replaces it")
 	s.StringVar(&f.GoClient, "go-client", "", "main `package` of the client program, which then runs in virtual time too")
 	s.BoolVar(&f.Cover, "cover", false, "write the code that the nodes have reached to coverage.txt; raftlab hunt follows it, and lists what no run has reached")
+	s.StringVar(&f.Date, "date", "", "`day` on which virtual time begins, such as 2027-01-31, so that your certificates are valid (default: 2000-01-01)")
 	s.DurationVar(&f.StopAt, "stop-at", 0, "end the run at this virtual time after the start of the cluster, and write the stacks of all nodes to their logs")
 }
 
 func (virtualBackend) accepts() []flagRule {
-	return []flagRule{{flag: "go", selects: true}, {flag: "go-old"}, {flag: "go-client"}, {flag: "cover"}, {flag: "stop-at"}, {flag: "mutant"}, {flag: "port"}}
+	return []flagRule{{flag: "go", selects: true}, {flag: "go-old"}, {flag: "go-client"}, {flag: "cover"}, {flag: "date"}, {flag: "stop-at"}, {flag: "mutant"}, {flag: "port"}}
 }
 
 // Virtual reports whether the run is in virtual time, where a seed repeats it exactly.
@@ -60,7 +61,7 @@ func (s Settings) Ordinary() (Settings, error) {
 	default:
 		s.Backend = processBackend{}.name()
 	}
-	s.Go, s.OldGo, s.GoClient, s.Cover = "", "", "", false
+	s.Go, s.OldGo, s.GoClient, s.Date, s.Cover = "", "", "", "", false
 	return s, nil
 }
 
@@ -70,7 +71,7 @@ func (f Flags) forBackend(values map[string]string) {
 		delete(values, "compose")
 		return
 	}
-	for _, name := range []string{"go", "go-old", "go-client", "cover"} {
+	for _, name := range []string{"go", "go-old", "go-client", "cover", "date"} {
 		delete(values, name)
 	}
 }
@@ -97,10 +98,13 @@ func (b virtualBackend) restoreFlags(f *Flags, usual map[string]string) {
 }
 
 func (virtualBackend) resolve(p *Plan) (_ harness.Able, err error) {
-	p.lab, p.unprepared = &overlay.Setup{StopAt: p.StopAt}, false // the command `prepare` builds for containers
+	p.lab, p.unprepared = &overlay.Setup{StopAt: p.StopAt}, false     // the command `prepare` builds for containers
+	day, _ := time.Parse(time.DateOnly, cmp.Or(p.Date, "2000-01-01")) // after an error, the year is 1
 	switch f := p.adapter.folder; {
 	case overlay.Supported() != nil:
 		return nil, usage("--backend virtual: %w", overlay.Supported())
+	case day.Year() < 2000 || day.Year() > 2099:
+		return nil, usage("--date %q is not a day of the years 2000 to 2099, such as 2027-01-31", p.Date)
 	case p.StopAt < 0:
 		return nil, usage("--stop-at %v must not be negative", p.StopAt)
 	case p.planted != nil && p.Go != "":

@@ -35,7 +35,8 @@ func (p *Plan) Run(ctx context.Context, test chaos.Test) (chaos.Result, error) {
 
 func (p *Plan) record(ctx context.Context, test chaos.Test) (recorded *chaos.Recorded, err error) {
 	test.Began, test.Progress = time.Now(), nil
-	enter.Bubble(ctx, func(ctx context.Context) {
+	start, _ := time.Parse(time.DateOnly, p.Date) // resolve has checked it; without a date, it is zero
+	enter.BubbleAt(ctx, start, func(ctx context.Context) {
 		ctx, p.lab.Abort = context.WithCancel(ctx)
 		recorded, err = test.Record(ctx)
 		for s := test.System; s != nil; { // connections and processes of clients can be closed only in their bubble

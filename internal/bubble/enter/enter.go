@@ -18,7 +18,10 @@ var one sync.Mutex
 
 // Bubble calls do in a synctest bubble, in a program that need not be a test. The context of do ends soon after ctx. Goroutines that still wait
 // when do returns never run again.
-func Bubble(ctx context.Context, do func(context.Context)) {
+func Bubble(ctx context.Context, do func(context.Context)) { BubbleAt(ctx, time.Time{}, do) }
+
+// BubbleAt is Bubble with a clock that begins at `start`, if that is later than 1 January 2000.
+func BubbleAt(ctx context.Context, start time.Time, do func(context.Context)) {
 	one.Lock()
 	defer one.Unlock()
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1)) // more processors would only look for work
@@ -37,6 +40,7 @@ func Bubble(ctx context.Context, do func(context.Context)) {
 				panicked = fmt.Sprintf("%v\n\n%s", v, debug.Stack())
 			}
 		}()
+		time.Sleep(time.Until(start))
 		inside, cancel := context.WithCancelCause(context.WithoutCancel(ctx))
 		defer cancel(nil)
 		go func() { // polls, because a goroutine that waits for a channel from outside stops the clock
