@@ -19,6 +19,7 @@ import (
 	"raftlab/harness/cluster/docker"
 	"raftlab/harness/cluster/process"
 	"raftlab/harness/scratch"
+	"raftlab/internal/overlay"
 )
 
 const (
@@ -38,7 +39,7 @@ type Finding struct {
 // Examine runs all checks. The directory `out` contains the run directories, and `image` names the container image of the nodes.
 func Examine(ctx context.Context, image, out string) []Finding {
 	inside := inContainer() // before engine(), which sets TESTCONTAINERS_HOST_OVERRIDE
-	return append(engine(ctx, image), netem(), nfqueue(), processDisks(ctx), inside, machine(), freeDisk(out), leftovers(ctx, out))
+	return append(engine(ctx, image), netem(), nfqueue(), processDisks(ctx), virtualTime(ctx), inside, machine(), freeDisk(out), leftovers(ctx, out))
 }
 
 // tried turns the error of a check into a finding. The effect of the finding is `works` if err is nil, and otherwise `fails`.
@@ -72,6 +73,15 @@ func engine(ctx context.Context, name string) []Finding {
 	return append(findings, Finding{Check: "image", Found: name + " " + id[:min(len(id), 12)], Effect: "nodes run this image"}, network,
 		tried("disks of containers", docker.CheckDisks(ctx, options), "disk faults work in containers", "with nodes in containers, a run with disk faults ends with exit code 3",
 			"run modprobe fuse on the machine of the engine; the engine must grant /dev/fuse and SYS_ADMIN to containers"))
+}
+
+func virtualTime(ctx context.Context) Finding {
+	release, err := overlay.Release(ctx)
+	f := tried("virtual time", err, "--backend virtual can build Go programs", "--backend virtual cannot build Go programs", "use "+overlay.Needs())
+	if err == nil {
+		f.Found = release + ", " + runtime.GOOS + "/" + runtime.GOARCH
+	}
+	return f
 }
 
 // netem looks for the kernel module that delays and reorders packets.

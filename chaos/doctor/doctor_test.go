@@ -45,3 +45,10 @@ func TestDoctorReportsTheFaultsOfKilledRunsOnly(t *testing.T) {
 		t.Errorf("for a directory without runs, leftovers returned %+v; want no faults", f)
 	}
 }
+
+func TestDoctorSaysWhatVirtualTimeNeeds(t *testing.T) {
+	t.Setenv("PATH", t.TempDir())
+	if f := virtualTime(t.Context()); !strings.Contains(f.Mend, "on linux/amd64") || f.Fatal {
+		t.Errorf("without Go, got %+v", f)
+	}
+}

@@ -16,6 +16,7 @@ import (
 type Service struct {
 	Name        string
 	Image       string // empty if the service has only a Dockerfile
+	Build       string // the context of its Dockerfile; empty if it has none
 	Command     string
 	Entrypoint  string
 	Ports       []int // inside the container, published or exposed
@@ -38,7 +39,7 @@ func Services(text []byte) (all []Service, err error) {
 			Image, Hostname      string
 			ContainerName        string `yaml:"container_name"`
 			Command, Environment yaml.Node
-			Entrypoint           yaml.Node
+			Entrypoint, Build    yaml.Node
 			Volumes              []yaml.Node
 			Ports, Expose        []yaml.Node
 			DependsOn            yaml.Node `yaml:"depends_on"`
@@ -47,6 +48,7 @@ func Services(text []byte) (all []Service, err error) {
 			return nil, fmt.Errorf("service %s: %w", s.Name, err)
 		}
 		s.Image, s.Command, s.Entrypoint = found.Image, strings.Join(words(&found.Command), " "), strings.Join(words(&found.Entrypoint), " ")
+		s.Build = buildContext(&found.Build)
 		s.Aliases = strings.Fields(found.Hostname + " " + found.ContainerName)
 		for _, volume := range found.Volumes {
 			source, _, _ := strings.Cut(volume.Value, ":")
@@ -101,6 +103,15 @@ func words(node *yaml.Node) (all []string) {
 		}
 	}
 	return all
+}
+
+// buildContext returns the directory in the field build, which is a path or a mapping.
+func buildContext(node *yaml.Node) (dir string) {
+	long := struct{ Context string }{"."}
+	if node.IsZero() || node.Decode(&dir) == nil || node.Decode(&long) != nil {
+		return dir
+	}
+	return long.Context
 }
 
 // containerPort returns the port inside the container of a port such as 127.0.0.1:8001:8000/tcp, or 0 for a range or a variable.

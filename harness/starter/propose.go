@@ -17,7 +17,9 @@ type Proposal struct {
 	Client string   // name of the file in harness/examples/clients
 	// Prepare is the command that compiles the client, if it must be compiled.
 	Prepare string
-	Slow    bool // the client needs a low load
+	// Go and GoClient name the source of the nodes and of the client for the backend virtual, if it is known.
+	Go, GoClient string
+	Slow         bool // the client needs a low load
 	// Environment has the variables of the client. A value can refer to variables of the compose file, such as ${PASSWORD}.
 	Environment map[string]string
 	// Missing has variables of the client whose values are in other files, with the variables of the containers, such as

@@ -31,6 +31,12 @@ func (p Proposal) Section(client string) string {
 		line("prepare", p.Prepare)
 	}
 	line("client", client)
+	if p.Go != "" {
+		line("go", p.Go)
+	}
+	if p.GoClient != "" {
+		line("go-client", p.GoClient)
+	}
 	var k kind
 	if i := slices.IndexFunc(kinds, func(k kind) bool { return k.name == p.System && k.client == p.Client }); i >= 0 {
 		k = kinds[i]

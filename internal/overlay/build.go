@@ -28,7 +28,7 @@ import (
 // releases contains the releases of Go whose source a maintainer has compared with the patches.
 var releases = []string{"go1.26"}
 
-const guestPackage = "labguest"
+const guestPackage, guestFile = "labguest", "raftlab_guest.go"
 
 // Supported returns an error if programs cannot run in virtual time on this machine.
 func Supported() error {
@@ -41,12 +41,13 @@ func Supported() error {
 // Program says what to build.
 type Program struct {
 	Dir     string            // in which the go command runs
-	Package string            // a main package, as the go command names it; @version selects a release
+	Package string            // a main package, as the go command names it, or the path of its only file; @version selects a release
 	Flags   []string          // of go build
 	Replace map[string]string // further files to replace, as in the file of go build -overlay
 	Cover   bool              // count which blocks of the program's own module run: see Coverage
 
 	name string // of the package in errors, if it is not Package
+	file bool   // Package is a file in Dir
 }
 
 func (p Program) failed(err error) error {
@@ -91,13 +92,17 @@ func locate(ctx context.Context, p Program) (*toolchain, Program, error) {
 		if !filepath.IsAbs(dir) {
 			dir = filepath.Join(p.Dir, dir)
 		}
-		if info, err := os.Stat(dir); err != nil || !info.IsDir() {
+		switch info, err := os.Stat(dir); {
+		case err == nil && info.IsDir():
+			p.Dir, p.Package, p.name = dir, ".", p.Package
+		case err == nil && filepath.Ext(dir) == ".go" && !p.Cover:
+			p.Dir, p.Package, p.name, p.file = filepath.Dir(dir), filepath.Base(dir), p.Package, true
+		default:
 			return nil, p, fmt.Errorf("cannot build %s for virtual time: %s is not a directory", p.Package, dir)
 		}
-		p.Dir, p.Package, p.name = dir, ".", p.Package
 	}
 	t, err := open(ctx, p.Dir)
-	if err == nil && strings.Contains(p.Package, "@") {
+	if err == nil && !p.file && strings.Contains(p.Package, "@") {
 		if p, err = t.released(ctx, p); err != nil {
 			err = p.failed(err)
 		}
@@ -113,17 +118,8 @@ type toolchain struct {
 
 // open finds the Go that the go command selects in dir, and writes its overlay to the user's cache, unless it is there.
 func open(ctx context.Context, dir string) (*toolchain, error) {
-	if err := Supported(); err != nil {
-		return nil, err
-	}
-	ask := exec.CommandContext(ctx, "go", "env", "GOVERSION", "GOROOT", "GOMODCACHE")
-	ask.Dir = dir
-	text, err := output(ask)
+	values, err := goIn(ctx, dir)
 	if err != nil {
-		return nil, fmt.Errorf("virtual time needs Go: %w", err)
-	}
-	values := append(strings.Split(text, "\n"), "", "")
-	if err := checkRelease(values[0]); err != nil {
 		return nil, err
 	}
 	cache, err := os.UserCacheDir()
@@ -142,6 +138,33 @@ func open(ctx context.Context, dir string) (*toolchain, error) {
 	}
 	return t, t.once(ctx, "check", func() error { return t.check(ctx) })
 }
+
+// goIn returns the release, GOROOT and GOMODCACHE of the go command in dir, or why it cannot build for virtual time.
+func goIn(ctx context.Context, dir string) ([]string, error) {
+	if err := Supported(); err != nil {
+		return nil, err
+	}
+	ask := exec.CommandContext(ctx, "go", "env", "GOVERSION", "GOROOT", "GOMODCACHE")
+	ask.Dir = dir
+	text, err := output(ask)
+	if err != nil {
+		return nil, fmt.Errorf("virtual time needs Go: %w", err)
+	}
+	values := append(strings.Split(text, "\n"), "", "")
+	return values, checkRelease(values[0])
+}
+
+// Release returns the release of Go in the working directory, or why it cannot build for virtual time. It builds nothing.
+func Release(ctx context.Context) (string, error) {
+	values, err := goIn(ctx, "")
+	if err != nil {
+		return "", err
+	}
+	return values[0], nil
+}
+
+// Needs names the platform and the releases of Go that virtual time supports.
+func Needs() string { return strings.Join(releases, " or ") + " on linux/amd64" }
 
 func checkRelease(name string) error {
 	release, _, _ := strings.Cut(name, " ")
@@ -246,6 +269,10 @@ func (t *toolchain) build(ctx context.Context, p Program, to string) error {
 		p.Flags = append([]string{"-cover", "-coverpkg", module + "/...", "-ldflags=-w"}, p.Flags...) // Coverage needs the symbols
 	}
 	list, _ := json.Marshal(map[string]any{"Replace": replace}) // strings always have an encoding
+	sources := []string{"--", p.Package}
+	if p.file {
+		sources, dir = append(sources, guestFile), filepath.Join(dir, p.Package)
+	}
 	key := sha256.Sum256(fmt.Append(nil, dir, p.Flags, slices.Sorted(maps.Keys(p.Replace))))
 	cached := filepath.Join(t.dir, "programs", fmt.Sprintf("%.8x", key))
 	return locked(ctx, cached, func() error {
@@ -253,7 +280,7 @@ func (t *toolchain) build(ctx context.Context, p Program, to string) error {
 			return err
 		}
 		args := []string{"build", "-trimpath", "-buildvcs=false", "-ldflags=-s", "-overlay", cached + ".json", "-o", cached}
-		if _, err := output(t.command(ctx, p.Dir, slices.Concat(args, p.Flags, []string{"--", p.Package}))); err != nil {
+		if _, err := output(t.command(ctx, p.Dir, slices.Concat(args, p.Flags, sources))); err != nil {
 			return p.failed(err)
 		}
 		_ = os.Remove(to)               // it may be a link to an earlier build
@@ -273,9 +300,9 @@ func (t *toolchain) build(ctx context.Context, p Program, to string) error {
 func (t *toolchain) replacements(dir string, cover bool) (map[string]string, error) {
 	names, err := os.ReadFile(t.file("names"))
 	src := filepath.Join(t.goroot(), "src")
-	replace := map[string]string{filepath.Join(dir, "raftlab_guest.go"): t.file("import-in-main")}
+	replace := map[string]string{filepath.Join(dir, guestFile): t.file("import-in-main")}
 	if cover { // the tool cover cannot read an added file of the main package, which imports runtime/coverage in such a build
-		replace = map[string]string{filepath.Join(src, "runtime", "coverage", "raftlab_guest.go"): t.file("import-in-coverage")}
+		replace = map[string]string{filepath.Join(src, "runtime", "coverage", guestFile): t.file("import-in-coverage")}
 	}
 	for name := range strings.FieldsSeq(string(names)) {
 		replace[filepath.Join(src, name)] = t.file(name)

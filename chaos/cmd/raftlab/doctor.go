@@ -20,7 +20,7 @@ func doctorCommand(stdout io.Writer) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "doctor",
 		Short: "Check whether this machine can run tests, and show how to fix problems",
-		Long:  "Checks Docker, the kernel, memory and disk, and prints the effects on runs. The exit code is 3 if nodes cannot run in containers.",
+		Long:  "Checks Docker, the kernel, Go, memory and disk, and prints the effects on runs. The exit code is 3 if nodes cannot run in containers.",
 		Args:  noWords,
 		RunE: func(*cobra.Command, []string) error {
 			ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)

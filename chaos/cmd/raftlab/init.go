@@ -33,6 +33,7 @@ func initCommand(stdout io.Writer) *cobra.Command {
 		Long: `Adds the section x-raftlab at the end of the compose file in FOLDER (default: the working directory), and writes a client program.
 The section names the services that are nodes. The client works with PostgreSQL, MySQL, MariaDB, CockroachDB, Redis, Valkey, etcd and
 raftd. For other systems, it uses an HTTP API that you adapt. A line that begins with "unsure" names what the files do not show.
+If the nodes are built from a Go module, the section also names their package for --backend virtual, which needs --language go.
 
 Then init starts a copy of the project, tests the client, and runs it for 15 seconds without faults. If the project already runs, init uses it
 as it is, and writes only keys of its own. The last lines say what to run next.
@@ -113,6 +114,7 @@ func prepareFolder(stdout io.Writer, dir, nodes, language string) (adapt bool, e
 	for _, doubt := range p.Doubts {
 		fmt.Fprintf(stdout, "unsure  %s\n", doubt)
 	}
+	proposeGo(stdout, dir, services, &p)
 	client, err := writeClient(stdout, dir, p.Client)
 	if err != nil {
 		return false, err
