@@ -2,7 +2,7 @@ package main
 
 import (
 	"fmt"
-	"go/build"
+	gobuild "go/build"
 	"io"
 	"io/fs"
 	"os"
@@ -64,7 +64,7 @@ func mainPackages(module string) (dirs []string) {
 		if dir == module && missing != nil || dir != module && (missing == nil || ignored) {
 			return fs.SkipDir
 		}
-		if p, err := build.ImportDir(dir, 0); err == nil && p.IsCommand() {
+		if p, err := gobuild.ImportDir(dir, 0); err == nil && p.IsCommand() {
 			dirs = append(dirs, dir)
 		}
 		return nil

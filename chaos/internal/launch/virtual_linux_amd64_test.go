@@ -54,6 +54,8 @@ func TestVirtualTimeRefusesAFolderThatItCannotRun(t *testing.T) {
 		{inGo + ", port: 80", "command: sh -c mydb", "no shell"},
 		{inGo + ", port: 80", "tmpfs: /data", "does not have tmpfs"},
 		{inGo + ", port: 80", "scale: 3", "no replicas"},
+		{inGo + ", port: 80", "working_dir: ../data", "must be an absolute path"},
+		{inGo + ", port: 80, date: tomorrow", "", "is not a day"},
 		{inGo + ", port: 80, nodes: db1", "", "service db2 is not a node"},
 	} {
 		dir := goFolder(t, c.lab, "  db1: {image: mydb, "+c.service+"}\n  db2: {image: mydb}\n")

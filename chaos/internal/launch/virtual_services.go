@@ -57,10 +57,12 @@ func (p *Plan) machine(s types.ServiceConfig) (m overlay.Machine, err error) {
 	switch {
 	case s.GetScale() != 1:
 		return m, errors.New("virtual time needs one service for each node, and no replicas")
+	case s.WorkingDir != "" && !path.IsAbs(s.WorkingDir):
+		return m, fmt.Errorf("working_dir %s must be an absolute path", s.WorkingDir)
 	case len(s.Tmpfs)+len(s.Configs)+len(s.Secrets)+len(s.VolumesFrom)+len(s.ExtraHosts) > 0:
 		return m, errors.New("virtual time does not have tmpfs, configs, secrets, volumes_from and extra_hosts")
 	}
-	m = overlay.Machine{Name: s.Name, Hostname: s.Hostname, WorkDir: path.Join("/", s.WorkingDir), Aliases: []string{s.ContainerName}, Files: map[string][]byte{}}
+	m = overlay.Machine{Name: s.Name, Hostname: s.Hostname, WorkDir: s.WorkingDir, Aliases: []string{s.ContainerName}, Files: map[string][]byte{}}
 	for _, name := range slices.Sorted(maps.Keys(s.Networks)) {
 		if network := s.Networks[name]; network != nil && network.Ipv4Address != "" {
 			return m, errors.New("virtual time chooses the addresses, so use names instead of ipv4_address")

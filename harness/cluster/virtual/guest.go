@@ -188,7 +188,7 @@ func (g *guest) furnish() (err error) {
 		return err
 	}
 	m := g.machine
-	dirs := append([]string{"/etc", "/tmp", "/root", cmp.Or(m.WorkDir, "/")}, m.Dirs...)
+	dirs := append([]string{"/etc", "/tmp", "/root", filepath.Join("/", m.WorkDir)}, m.Dirs...)
 	for name := range m.Files {
 		dirs = append(dirs, filepath.Dir(name))
 	}
