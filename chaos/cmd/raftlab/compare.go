@@ -12,6 +12,7 @@ import (
 	"raftlab/chaos"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/launch"
+	"raftlab/chaos/internal/swarm"
 )
 
 // comparedTries is the default number of tries of each system in a comparison.
@@ -40,7 +41,7 @@ func compare(ctx context.Context, stdout io.Writer, original *launch.Plan, chang
 		name += " --" + flag + " " + changes[flag]
 	}
 	plans, names := []*launch.Plan{original, other}, []string{"as in the run", name[1:]}
-	counts := []map[chaos.Verdict]int{{}, {}}
+	counts, partly := []map[chaos.Verdict]int{{}, {}}, 0
 	for try := 1; try <= count && ctx.Err() == nil && !(untilFail && counts[1][chaos.Fail] > 0); try++ {
 		for i, p := range plans {
 			unbuilt := *p
@@ -51,7 +52,9 @@ func compare(ctx context.Context, stdout io.Writer, original *launch.Plan, chang
 			if result.Interrupted && result.Verdict != chaos.Fail {
 				break
 			}
-			counts[i][result.Verdict]++
+			if counts[i][result.Verdict]++; p == other && swarm.Partly(result) {
+				partly++
+			}
 			fmt.Fprintf(stdout, "try %d of %d, %s: %s  %s   %s\n", try, count, names[i], result.Verdict, result.Reason, result.Dir)
 		}
 	}
@@ -63,8 +66,16 @@ func compare(ctx context.Context, stdout io.Writer, original *launch.Plan, chang
 	fmt.Fprint(stdout, humanize.Table(rows))
 	worst := chaos.Worst(slices.Collect(maps.Keys(counts[1]))...)
 	if worst != chaos.Fail && counts[0][chaos.Fail] == 0 {
-		fmt.Fprintln(stdout, "the original system never failed, so these tries do not show whether the other one is better; give a larger --count")
+		advice := "; give a larger --count"
+		if original.Virtual() {
+			advice = "; a seed repeats only with the programs of the run"
+		}
+		fmt.Fprintln(stdout, "the original system never failed, so these tries do not show whether the other one is better"+advice)
 		worst = chaos.Worst(worst, chaos.Unknown)
+	} else if worst == chaos.Unknown && partly == counts[1][chaos.Unknown] {
+		fmt.Fprintln(stdout, "the other system passed all checks of its answers, but a fault has no evidence. A fix can cause this: a system that syncs each write\nleaves a power cut little to destroy. raftlab hunt tries more")
+	} else if worst == chaos.Pass && other.Virtual() {
+		fmt.Fprintln(stdout, "another program makes another run of the same seed, so this PASS is one sample; raftlab hunt tries more")
 	}
 	return ended(ctx, worst)
 }

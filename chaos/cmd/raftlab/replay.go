@@ -108,23 +108,22 @@ whether a fix has helped. The exit code is then that of the other system, or 2 i
 				if f.settings, err = f.settings.Ordinary(); err != nil {
 					return err
 				}
-			} else if f.settings.Virtual() && len(changes) == 0 {
-				return replayExactly(ctx, stdout, f, out)
 			}
-			p, err := f.plan(filepath.Join(f.dir, chaos.ExecutedFile), f.settings.Nodes, f.settings.Clients, out)
-			if err != nil {
+			p, err := f.again(out)
+			switch {
+			case err != nil:
 				return err
-			}
-			if len(changes) == 0 {
+			case len(changes) == 0 && f.settings.Virtual():
+				return replayExactly(ctx, stdout, f, p)
+			case len(changes) == 0:
 				return repeat(ctx, stdout, io.Discard, p, count, untilFail)
-			}
-			if !c.Flags().Changed("count") {
+			case !c.Flags().Changed("count") && !f.settings.Virtual(): // in virtual time, each try would be the same
 				count = comparedTries
 			}
 			return compare(ctx, stdout, p, changes, count, untilFail)
 		},
 	}
-	c.Flags().IntVar(&count, "count", 1, fmt.Sprintf("number of tries; %d of each system if there are two", comparedTries))
+	c.Flags().IntVar(&count, "count", 1, fmt.Sprintf("number of tries; %d of each system if there are two, except in virtual time", comparedTries))
 	c.Flags().BoolVar(&ordinary, "ordinary", false, "try a run from virtual time with ordinary builds, in containers or as local processes")
 	c.Flags().String("system", "", "compare with this system: a folder, a variant such as .:fixed, or a name from raftlab list systems")
 	c.Flags().String("binary", "", "compare with this program of a node")

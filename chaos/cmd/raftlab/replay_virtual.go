@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 
 	"raftlab/chaos"
+	"raftlab/chaos/internal/launch"
 	"raftlab/harness"
 )
 
@@ -14,15 +15,20 @@ import (
 // gives another.
 const plannedFile = "planned.txt"
 
+// again returns the plan that comes closest to the run.
+func (f former) again(out string) (*launch.Plan, error) {
+	file := chaos.ExecutedFile
+	if f.settings.Virtual() {
+		file = plannedFile
+		if err := harness.ReplaceFile(f.dir, file, []byte(f.schedule.String())); err != nil {
+			return nil, err
+		}
+	}
+	return f.plan(filepath.Join(f.dir, file), f.settings.Nodes, f.settings.Clients, out)
+}
+
 // replayExactly repeats a run in virtual time once, and says whether it was the same.
-func replayExactly(ctx context.Context, stdout io.Writer, f former, out string) error {
-	if err := harness.ReplaceFile(f.dir, plannedFile, []byte(f.schedule.String())); err != nil {
-		return err
-	}
-	p, err := f.plan(filepath.Join(f.dir, plannedFile), f.settings.Nodes, f.settings.Clients, out)
-	if err != nil {
-		return err
-	}
+func replayExactly(ctx context.Context, stdout io.Writer, f former, p *launch.Plan) error {
 	result, err := execute(ctx, io.Discard, p)
 	if result.Dir == "" {
 		return err

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"raftlab/chaos"
+	"raftlab/chaos/verdict"
 	"raftlab/harness/testenv"
 )
 
@@ -28,5 +29,13 @@ func TestAFailureInVirtualTimeRepeatsExactly(t *testing.T) {
 		if code := run(append(step.args, "--out", out), &said, &said); code != chaos.ExitFail || !strings.Contains(said.String(), step.want) {
 			t.Fatalf("%s: want exit code 1 and %q, got %d:\n%s", step.args[0], step.want, code, &said)
 		}
+	}
+	var said strings.Builder
+	failed, compared := filepath.Join(out, "latest"), filepath.Join(dir, "compared")
+	run([]string{"replay", failed, "--system", "raftd", "--out", compared}, &said, &said)
+	before, err := verdict.ReadResult(failed)
+	again, _ := verdict.ReadResult(filepath.Join(compared, "latest-fail"))
+	if err != nil || again.Fingerprint != before.Fingerprint || !strings.Contains(said.String(), "try 1 of 1, --system raftd: PASS") {
+		t.Errorf("want one try of each system, with the fingerprint %s for the original, got %q (%v):\n%s", before.Fingerprint, again.Fingerprint, err, &said)
 	}
 }
