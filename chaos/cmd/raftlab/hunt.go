@@ -175,7 +175,11 @@ func (h *huntOptions) plan() (*launch.Plan, error) {
 		return nil, usage("give one --system")
 	}
 	f.Scenario, f.Reused = "no-faults", true
-	return f.Plan()
+	p, err := f.Plan()
+	if err == nil && f.Set.Changed("clients") {
+		h.Clients = p.Clients
+	}
+	return p, err
 }
 
 // makeDir creates the directory of the hunt, and lets the link latest-hunt point to it.
@@ -251,6 +255,9 @@ func (h *huntOptions) command(file string) string {
 }
 
 func printSpace(stdout io.Writer, space *swarm.Space, seed uint64, runs int) {
+	if space.Nameless {
+		fmt.Fprintln(stdout, "# This assumes three nodes. A hunt learns the real ones from its first run.")
+	}
 	fmt.Fprintf(stdout, "# faults: %s\n# workloads: %s\n", humanize.List(space.Kinds()), humanize.List(space.Workloads))
 	for _, gap := range space.Gaps {
 		fmt.Fprintf(stdout, "# not tried: %s: %s\n", gap.What, gap.Why)

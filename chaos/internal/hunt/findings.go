@@ -1,6 +1,7 @@
 package hunt
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -64,6 +65,7 @@ type Finding struct {
 	Shrunk   string        `json:"shrunk,omitempty"`
 	Dir      string        `json:"run,omitempty"` // of the run with this schedule
 	Repeat   string        `json:"repeat,omitempty"`
+	FirstDir string        `json:"first_run,omitempty"` // of the run before shrinking
 
 	first       schedule.Schedule
 	fingerprint string // of the first run
@@ -124,7 +126,7 @@ func (s *state) found(run swarm.Run, o outcome, v violation) (about string, keep
 		}
 	}
 	s.summary.numbered++
-	f := &Finding{violation: v, Number: s.summary.numbered, After: time.Since(s.began), Runs: 1, first: run.Schedule, fingerprint: o.Fingerprint, nodes: len(o.Nodes)}
+	f := &Finding{violation: v, Number: s.summary.numbered, After: time.Since(s.began), Runs: 1, FirstDir: o.Dir, first: run.Schedule, fingerprint: o.Fingerprint, nodes: len(o.Nodes)}
 	s.shownBy(f, run.Schedule, o)
 	s.summary.Findings, s.waiting = append(s.summary.Findings, f), append(s.waiting, f)
 	return fmt.Sprintf("violation %d: %s", f.Number, shortened(o.Reason, lineMax)), true
@@ -195,7 +197,7 @@ func (f *Finding) repetitions() string {
 func (s *state) shrink(ctx context.Context, f *Finding) {
 	ctx, cancel := context.WithTimeout(ctx, s.Deadline.Sub(s.began)/6)
 	defer cancel()
-	begin := schedule.Candidate{Schedule: f.first, Clients: f.first.Load.Or(schedule.DefaultLoad).Clients}
+	begin := schedule.Candidate{Schedule: f.first, Clients: cmp.Or(s.Clients, f.first.Load.Or(schedule.DefaultLoad).Clients)}
 	shrinker := schedule.Shrinker{Tries: 1, Rate: 1, Runs: shrinkingMax}
 	if s.space.Virtual {
 		shrinker.Runs = virtualShrinking
@@ -203,6 +205,9 @@ func (s *state) shrink(ctx context.Context, f *Finding) {
 	shrinker.Try = func(ctx context.Context, c schedule.Candidate) (bool, error) {
 		if c.Equal(begin) || ctx.Err() != nil { // examine has repeated this run
 			return ctx.Err() == nil, ctx.Err()
+		}
+		if s.Clients > 0 && c.Clients != s.Clients { // the run would have all clients, and the summary would name fewer
+			return false, nil
 		}
 		run := c.Loaded()
 		o := s.execute(ctx, run)

@@ -17,7 +17,7 @@ import (
 	"raftlab/chaos/verdict"
 )
 
-// Hunt describes a search. All fields except Packages, Runs, UntilFail and Blind are required.
+// Hunt describes a search. All fields except Packages, Clients, Runs, UntilFail and Blind are required.
 type Hunt struct {
 	// Execute executes the schedule in a file, and makes the run directory below `out`. It returns an error if there is no verdict.
 	// After the end of ctx, it returns soon, with the verdict on the operations so far. No fault begins later than `within` after the
@@ -38,6 +38,7 @@ type Hunt struct {
 	Seed      uint64 // of the first run
 	Parallel  int
 	Deadline  time.Time
+	Clients   int  // of every run, whatever its schedule says; 0 if the user has not fixed the number
 	Runs      int  // largest number of drawn runs; 0 means no limit
 	UntilFail bool // end after the first finding
 	Blind     bool // never change earlier runs; for measuring what the feedback is worth

@@ -115,6 +115,21 @@ func TestEqualViolationsBecomeOneConfirmedAndShrunkFinding(t *testing.T) {
 	}
 }
 
+func TestTheSummaryNamesTheRunBeforeShrinkingAndKeepsIt(t *testing.T) {
+	s, dir, _ := hunted(t, failsUnder(fault.Pause, "linearizable"))
+	f, page := s.Findings[0], read(t, dir, PageFile)
+	if f.FirstDir == f.Dir || !strings.Contains(page, "raftlab replay "+f.FirstDir+" ") || read(t, f.FirstDir, scheduleFile) != f.first.String() {
+		t.Errorf("the first run is %q:\n%s", f.FirstDir, page)
+	}
+}
+
+func TestShrinkingKeepsTheNumberOfClientsThatTheUserHasFixed(t *testing.T) {
+	s, _, _ := hunted(t, failsUnder(fault.Pause, "linearizable"), func(h *Hunt, _ *swarm.Subject, _ context.CancelFunc) { h.Clients = 7 })
+	if shrunk := s.Findings[0].Shrunk; strings.Count(shrunk, " 7 clients") != 2 {
+		t.Errorf("shrunk %s", shrunk)
+	}
+}
+
 func TestTwoBugsThatFailTheSameCheckAreTwoFindings(t *testing.T) {
 	s, _, _ := hunted(t, func(run schedule.Schedule) verdict.Check {
 		if has(run, fault.Pause) {

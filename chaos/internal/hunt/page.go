@@ -69,6 +69,8 @@ func (f *Finding) evidence() string {
 	text := fmt.Sprintf("First seen after %v, and in %s of the search. It %s.", f.After.Round(time.Second), humanize.Count(f.Runs, "run"), f.repetitions())
 	switch {
 	case f.Repeated > 0:
+	case f.Safety && f.Tries == 0:
+		text += " The record of the run proves the violation."
 	case f.Safety:
 		text += " The record of the run proves the violation; it depends on timing."
 	default:
@@ -111,6 +113,9 @@ func (s *Summary) page() string {
 		code := []string{"# repeat it", f.Repeat}
 		if f.Dir != "" {
 			code = append(code, "# read the report", filepath.Join(f.Dir, report.FileName), "# see whether a fix helps", "raftlab replay "+f.Dir+" --system OTHER")
+		}
+		if f.FirstDir != f.Dir {
+			code = append(code, "# try the fix with the run before shrinking too: it may have failed the same check because of another bug", "raftlab replay "+f.FirstDir+" --system OTHER")
 		}
 		for _, line := range slices.Concat(code, []string{"# the schedule"}, strings.Split(strings.TrimSpace(f.Schedule), "\n")) {
 			fmt.Fprintf(&b, "    %s\n", humanize.Printable(line))

@@ -24,7 +24,7 @@ func (s Summary) Pack(most int) ([]byte, error) {
 	s.Findings, s.Undecided = slices.Clone(s.Findings), slices.Clone(s.Undecided)
 	for i, f := range s.Findings {
 		short := *f
-		short.Dir, short.Repeat, short.Reason = "", "", shortened(f.Reason, 2*lineMax)
+		short.Dir, short.FirstDir, short.Repeat, short.Reason = "", "", "", shortened(f.Reason, 2*lineMax)
 		s.Findings[i] = &short
 	}
 	for i := range s.Undecided {

@@ -91,6 +91,8 @@ func (p *Plan) Space(calm *verdict.Result, only string) (*swarm.Space, error) {
 		s.Clusters = [][]string{swarm.Names(3), swarm.Names(3), swarm.Names(5), swarm.Names(5), swarm.Names(1)}
 	case calm != nil:
 		s.Clusters = [][]string{calm.Nodes}
+	case p.Virtual() && p.adapter.folder != nil:
+		s.Clusters = [][]string{p.machineNames()}
 	case p.Adopted() || p.adapter.folder != nil:
 		s.Clusters, s.Nameless = [][]string{swarm.Names(3)}, true
 	default:

@@ -114,7 +114,7 @@ func (virtualBackend) resolve(p *Plan) (_ harness.Able, err error) {
 	case p.Go == "" && p.adapter.pkg == "":
 		return nil, usage("--backend virtual builds the nodes from Go source: name their main package with --go, or in x-raftlab, such as go: ./cmd/mydb")
 	case p.Client != "" && p.GoClient == "":
-		return nil, usage("--backend virtual needs a client program in Go, because any other has real timers and threads: name the main package of %s with --go-client, or in x-raftlab, such as go-client: ./cmd/client", p.Client)
+		return nil, usage("--backend virtual needs a client program in Go, because any other has real timers and threads: name the main package of %s with --go-client, or in x-raftlab, such as go-client: ./cmd/client or ./raftlab-client.go", p.Client)
 	case p.Client == "" && p.GoClient != "":
 		return nil, usage("--go-client needs --client, which gives the program its name and its arguments")
 	case f != nil:
@@ -139,11 +139,15 @@ func (b virtualBackend) fits(p *Plan) error {
 	if p.adapter.folder == nil {
 		return b.ownNodes.fits(p)
 	}
-	var nodes []string
+	return p.fitsNodes(p.machineNames())
+}
+
+// machineNames returns the nodes of a folder in virtual time.
+func (p *Plan) machineNames() (nodes []string) {
 	for _, m := range p.lab.Machines {
 		nodes = append(nodes, m.Name)
 	}
-	return p.fitsNodes(nodes)
+	return nodes
 }
 
 func (virtualBackend) build(ctx context.Context, p *Plan, s *setup) (err error) {

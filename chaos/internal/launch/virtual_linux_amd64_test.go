@@ -46,6 +46,13 @@ func TestTheServicesOfAFolderBecomeMachinesInVirtualTime(t *testing.T) {
 	}
 }
 
+func TestAHuntKnowsTheNodesOfAFolderInVirtualTimeBeforeItsFirstRun(t *testing.T) {
+	dir := goFolder(t, inGo+", port: 80", "  db1: {image: mydb}\n")
+	if _, err := planned(t, "no-faults --backend virtual --system "+dir).Space(nil, "partition"); err == nil || !strings.Contains(err.Error(), "only 1 node") {
+		t.Errorf("got %v", err)
+	}
+}
+
 func TestVirtualTimeRefusesAFolderThatItCannotRun(t *testing.T) {
 	for _, c := range []struct{ lab, service, want string }{
 		{"port: 80", "", "name their main package"},
