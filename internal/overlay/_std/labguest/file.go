@@ -61,6 +61,10 @@ func (f *file) call(c *request) (uintptr, errno) {
 		}
 		tell(wire.Message{Op: wire.Truncate, ID: f.fd, A: int64(c.Arg(1))})
 		return 0, 0
+	case syscall.SYS_FCHMOD, syscall.SYS_FCHOWN:
+		if f.kind != stored { // the descriptor is the /dev/null of the real machine, or a log of the lab
+			return 0, 0
+		}
 	case syscall.SYS_FALLOCATE:
 		return 0, f.allocate(c.Arg(1), int64(c.Arg(2)+c.Arg(3)))
 	case syscall.SYS_CLOSE:
