@@ -127,7 +127,7 @@ func (s *state) begin(ctx context.Context) (err error) {
 	s.calm = o.Took
 	s.summary.describe(s.space, o.Result)
 	s.count(run, o)
-	s.Say(fmt.Sprintf("%s of faults fit; %s at a time", humanize.Count(len(s.space.Kinds()), "type"), humanize.Count(s.lanes, "run")))
+	s.Say(fmt.Sprintf("drawing from %s of faults; %s at a time", humanize.Count(len(s.space.Kinds()), "type"), humanize.Count(s.lanes, "run")))
 	return nil
 }
 

@@ -54,14 +54,14 @@ func (s *Summary) asRun(name string) (r report.Run) {
 func (s *Summary) Annotations() []string { return s.asRun("hunt").Annotations() }
 
 func (f *Finding) title() string {
-	word, faults := "Finding", "without faults"
+	word, faults := "Finding", "even without faults"
 	if !f.Confirmed() {
 		word = "Unconfirmed violation"
 	}
 	if len(f.Faults) > 0 {
 		faults = "under " + humanize.List(f.Faults)
 	}
-	return fmt.Sprintf("%s %d: %s, %s", word, f.Number, humanize.List(f.Checks), faults)
+	return fmt.Sprintf("%s %d: FAIL of %s, %s", word, f.Number, humanize.List(f.Checks), faults)
 }
 
 // evidence says how often the finding has appeared.
