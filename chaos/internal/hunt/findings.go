@@ -214,7 +214,7 @@ func (s *state) shrink(ctx context.Context, f *Finding) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		s.summary.Examining++
-		if v := s.violation(o); v == nil || !f.resembles(*v) || f.same != nil {
+		if v := s.violation(o); v == nil || !f.resembles(*v) || f.same != nil || o.Interrupted {
 			s.discard(o)
 			return false, f.merged()
 		}
