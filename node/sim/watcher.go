@@ -71,13 +71,13 @@ func (c *watcher) connect(m *simNode) {
 		return
 	}
 	life, floor, asked := m.life, c.w.watch.Committed(), c.asked
-	m.inbox.Reads = append(m.inbox.Reads, func(_ raft.Index, err error) {
+	m.inbox.Reads = append(m.inbox.Reads, once(c.w, m, func(_ raft.Index, err error) {
 		if err == nil && m.up && m.life == life && c.asked == asked {
 			c.asked++
 			c.node, c.life, c.floor, c.ready = m, life, floor, true
 			c.stream = m.hub.Watch(watch.Request{Filter: c.filter, Cluster: cluster, Cursor: c.cursor, Wake: func() { c.ready = true }})
 		}
-	})
+	}))
 	c.w.scheduleWake(m)
 }
 
