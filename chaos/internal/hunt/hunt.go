@@ -242,7 +242,7 @@ func (s *state) count(run swarm.Run, o outcome) {
 		s.broken = 0
 	}
 	switch {
-	case o.busy && s.lanes > 1:
+	case o.busy && s.lanes > (s.Parallel+1)/2:
 		s.lanes--
 		s.Say("the machine is overloaded; from now on, " + humanize.Count(s.lanes, "run") + " at a time")
 	case s.broken >= brokenMax:

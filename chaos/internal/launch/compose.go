@@ -88,11 +88,18 @@ const adoptTimeout = 5 * time.Minute
 // of a node can take much longer than a restart, so a short --recovery does not shorten ReadyTimeout.
 const ReadyTimeout = 2 * time.Minute
 
+// diskRecovery is the default of --recovery on simulated disks. A node that repairs a log of 64 MB there needs ten seconds and more to
+// start, which is the fault of the lab.
+const diskRecovery = 20 * time.Second
+
 func (composeBackend) build(ctx context.Context, p *Plan, s *setup) error {
 	if _, err := FindOwnImage(ctx, p.agentImage()); err != nil {
 		return fmt.Errorf("raftlab needs its own image to inject faults: %w", err)
 	}
 	s.tested = map[string]string{"compose": cmp.Or(p.Compose, p.Project)}
+	if p.Schedule.BreaksDisks() {
+		p.Pace.Recovery = cmp.Or(p.Pace.Recovery, diskRecovery)
+	}
 	ready := max(ReadyTimeout, 4*p.Pace.Recovery)
 	backend := compose.Backend{Options: p.composeOptions()}
 	backend.AgentImage, backend.ReadyTimeout, backend.Disks = p.agentImage(), ready, p.Schedule.BreaksDisks()
