@@ -83,6 +83,8 @@ type Refusal struct {
 	Node    string `json:"node"`
 	LogFrom int    `json:"log_from"` // offsets in the log of the node
 	LogTo   int    `json:"log_to"`
+	// Undone is true if the lab put back all files of a node that had been ready with the damage. The node may have forgotten votes and entries.
+	Undone bool `json:"undone,omitempty"`
 }
 
 // damage kills each node, damages its files, and starts it again. The heal repairs the files.
@@ -160,8 +162,9 @@ func (d *damage) Heal(ctx context.Context, i *Injection) error {
 // the second repair restores all files.
 func (d *damage) repair(ctx context.Context, i *Injection, node string) error {
 	damager := i.Cluster.(harness.FileDamager)
-	for first := true; ; first = false {
+	for first, ran := true, false; ; first = false {
 		p, ready, err := awaitStart(ctx, i, node)
+		ran = ran || ready
 		// A node may open its port long before it reads its files, and end after the heal. Only a flipped bit can be repaired while it runs.
 		if ready && (awaitCatchUp(ctx, i, node) || i.Fault.Kind == BitFlip) {
 			if first {
@@ -192,7 +195,7 @@ func (d *damage) repair(ctx context.Context, i *Injection, node string) error {
 		if err != nil {
 			return err
 		}
-		i.Refusals = append(i.Refusals, Refusal{node, d.logged[node], logged})
+		i.Refusals = append(i.Refusals, Refusal{Node: node, LogFrom: d.logged[node], LogTo: logged})
 		if err := damager.RepairFiles(ctx, node); err != nil {
 			return err
 		}
@@ -200,7 +203,9 @@ func (d *damage) repair(ctx context.Context, i *Injection, node string) error {
 		if err != nil {
 			return err
 		}
-		if err := i.Cluster.Start(ctx, node); err != nil || !first || d.done(disks{node: counted}, node).Inode == 0 {
+		repaired := d.done(disks{node: counted}, node)
+		i.Refusals[len(i.Refusals)-1].Undone = ran && repaired.AllRestored
+		if err := i.Cluster.Start(ctx, node); err != nil || !first || repaired.Inode == 0 {
 			return err
 		}
 	}

@@ -111,6 +111,31 @@ func TestANodeThatRefusesAFlippedBitGetsItsDataBackAndOnlyItsRefusalIsExcused(t 
 	}
 }
 
+// readyOnce ends the node after it has been ready for the first time.
+type readyOnce struct {
+	nameless
+	c *oneDisk
+}
+
+func (s readyOnce) Ready(context.Context, string) error {
+	if s.c.needs == 0 {
+		s.c.needs, s.c.process.State = 2, harness.Exited
+	}
+	return nil
+}
+
+func TestOnlyANodeThatWasReadyCanLoseWritesByARepair(t *testing.T) {
+	for _, wasReady := range []bool{false, true} {
+		c := &oneDisk{process: running, needs: map[bool]int{false: 2}[wasReady]}
+		i := begin(t, c, "bit-flip n1")
+		i.System = readyOnce{c: c}
+		finish(t, i)
+		if undone := slices.ContainsFunc(i.Refusals, func(r Refusal) bool { return r.Undone }); undone != wasReady || !c.counters.Damages[0].AllRestored {
+			t.Errorf("the node was ready: %v; the refusals are %+v, and the damage is %+v", wasReady, i.Refusals, c.counters.Damages)
+		}
+	}
+}
+
 func TestACallThatDoesNotComeIsNeitherUnprovenNorReached(t *testing.T) {
 	for text, says := range map[string]string{"crash n1 before=fsync nth=3": "stopped before fsync number 3, of 1.wal", "crash n1 after=rename": "did not reach rename number 1"} {
 		e := finish(t, begin(t, &oneDisk{process: running}, text))

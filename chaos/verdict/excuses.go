@@ -4,6 +4,7 @@ import (
 	"math"
 	"slices"
 
+	"raftlab/chaos/fault"
 	"raftlab/harness"
 )
 
@@ -51,7 +52,13 @@ func whole(present bool) []harness.Interval {
 	return []harness.Interval{{From: math.MinInt64 / 2, To: math.MaxInt64 / 2}}
 }
 
-func (j *judge) diskFailed() []harness.Interval   { return whole(j.Failed.Disk != "") }
+// diskFailed includes a repair that has taken writes from a node, unless the user has asked for a fault that does so.
+func (j *judge) diskFailed() []harness.Interval {
+	return whole(j.Failed.Disk != "" || slices.ContainsFunc(j.Faults, func(f fault.Record) bool {
+		return !f.Fault.Kind.Type().Impact.Forgets && slices.ContainsFunc(f.Refusals, func(r fault.Refusal) bool { return r.Undone })
+	}))
+}
+
 func (j *judge) platformSlow() []harness.Interval { return whole(j.Failed.Slow != "") }
 func (j *judge) notHealed() []harness.Interval    { return whole(j.healed == Unknown) }
 func (j *judge) oneAtATime() []harness.Interval {

@@ -81,6 +81,10 @@ func TestEachCauseExcusesOnlyTheFailuresThatItCanExplain(t *testing.T) {
 		}, [kindCount]Verdict{Fail, Pass, Fail, Environment, Environment, Fail}},
 		{"one node at a time executes reads", func(r *Record) { r.Final.OneAtATime = true }, [kindCount]Verdict{Fail, Fail, Fail, Fail, Unknown, Fail}},
 		{"a power cut failed", func(r *Record) { r.Failed.Disk = "no answer" }, [kindCount]Verdict{Unknown, Unknown, Unknown, Unknown, Unknown, Unknown}},
+		{"the repair of a flipped bit took writes from a node", func(r *Record) {
+			during(r, "bit-flip n3", true, "n3")
+			r.Faults[1].Refusals = []fault.Refusal{{Node: "n3", Undone: true}}
+		}, [kindCount]Verdict{Unknown, Unknown, Unknown, Unknown, Unknown, Unknown}},
 		{"the platform was slow", func(r *Record) { r.Failed.Slow = "no answer" }, [kindCount]Verdict{Fail, Unknown, Unknown, Unknown, Unknown, Unknown}},
 		{"a heal failed", func(r *Record) { r.Healed.Problems = []string{"n3 is paused"} }, [kindCount]Verdict{Fail, Unknown, Unknown, Unknown, Unknown, Fail}},
 		{"all nodes were slow", func(r *Record) { during(r, "cpu all", false, five...) }, [kindCount]Verdict{Fail, Unknown, Pass, Fail, Fail, Fail}},
