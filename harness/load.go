@@ -29,7 +29,7 @@ type Recorder interface {
 type LoadConfig struct {
 	Seed      uint64
 	Clients   int                // default 10
-	Rate      float64            // operations per second over all clients, default 100; a slow answer delays the client's next operation
+	Rate      float64            // operations per second over all clients, default 100; slow answers and repeated failures lower it
 	Timeout   time.Duration      // longest time for one operation, default 1 s
 	Generator workload.Generator // required
 	Recorder  Recorder           // required
@@ -142,6 +142,7 @@ type worker struct {
 	rand    *rand.Rand
 	clients map[string]Client         // by node
 	written linearizability.Operation // the last operation that was no read
+	failed  int                       // number of the latest operations that did not succeed
 }
 
 // FailsOver reports whether a client fails over to the next node. The parameter `clients` is the number of clients of the load.
@@ -234,8 +235,24 @@ func (w *worker) run(ctx context.Context) error {
 		if err := w.once(ctx); err != nil {
 			return err
 		}
-		timer.Reset(max(interval-time.Since(began), 0))
+		timer.Reset(max(interval, w.backOff()) - time.Since(began))
 	}
+}
+
+// After patientAfter operations in a row without a success, clients slow down to patientRate operations per second in all.
+const (
+	patientAfter = 3
+	patientRate  = 300
+	backOffMax   = 250 * time.Millisecond
+)
+
+// backOff returns the shortest time from the start of the last operation to the next one. An operation at a node that is down fails at once,
+// so a high rate would take the processor from the nodes just when they start again.
+func (w *worker) backOff() time.Duration {
+	if w.failed < patientAfter {
+		return 0
+	}
+	return min(backOffMax, time.Duration(w.load.config.Clients)*time.Second/patientRate)
 }
 
 func (w *worker) once(ctx context.Context) error {
@@ -262,7 +279,9 @@ func (w *worker) once(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if op.Outcome != linearizability.OK && w.failsOver() {
+	if w.failed++; op.Outcome == linearizability.OK {
+		w.failed = 0
+	} else if w.failsOver() {
 		w.next()
 	}
 	return w.reread(ctx, op)

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"go.uber.org/goleak"
@@ -289,6 +290,24 @@ func TestOperationsOnNodesWithoutAnAddressAreRecordedAsNotSent(t *testing.T) {
 			}
 		}
 	}
+}
+
+func TestClientsSlowDownWhileNoNodeAnswers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		rec, _ := record(t)
+		defer rec.Close()
+		load, err := harness.StartLoad(t.Context(), stopped{}, &httpkv.System{}, harness.LoadConfig{Clients: 30, Rate: 5000, Generator: registers(t), Recorder: rec})
+		if err != nil {
+			t.Fatal(err)
+		}
+		<-time.After(2 * time.Second)
+		if err := load.Stop(); err != nil {
+			t.Fatal(err)
+		}
+		if tried := load.Counts().Total.Operations; tried < 500 || tried > 1000 {
+			t.Errorf("the clients tried %d operations in two seconds, want about 600", tried)
+		}
+	})
 }
 
 // The end of the context aborts the operations in flight. An aborted read has the outcome failed, and an aborted write has

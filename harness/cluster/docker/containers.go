@@ -56,6 +56,7 @@ type node struct {
 	container string    // id of the container
 	earlier   []string  // ids of the node's earlier containers, which are kept for their logs
 	endpoint  string    // address for clients; empty if Endpoint must ask the engine
+	down      time.Time // when the engine last told Endpoint that the node does not run
 	asserted  []byte    // assertions of the processes that ended before the last start
 	old       []byte    // assertion output that was in the container before this run
 	since     string    // time of the engine at which the log of this run begins; empty for the whole log
@@ -116,8 +117,11 @@ func (n *node) id() string {
 func (n *node) forget() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.endpoint = ""
+	n.endpoint, n.down = "", time.Time{}
 }
+
+// downFor is how long Endpoint remembers that a node does not run. All clients ask before each operation, and would keep the engine busy.
+const downFor = 200 * time.Millisecond
 
 // Endpoint returns the published port of the node, or the node's own address if the node publishes no port. Endpoint asks
 // the engine again after each start of the node, because a start can change the port and the address.
@@ -130,12 +134,15 @@ func (c *Containers) Endpoint(ctx context.Context, name string) (string, error) 
 	defer n.mu.Unlock()
 	if n.endpoint != "" {
 		return n.endpoint, nil
+	} else if time.Since(n.down) < downFor {
+		return "", fmt.Errorf("docker: %s does not run", name)
 	}
 	inspected, err := c.engine.api.ContainerInspect(ctx, n.container, client.ContainerInspectOptions{})
 	if err != nil {
 		return "", fmt.Errorf("docker: find the address of %s for clients: %w", name, late(err))
 	}
 	if !inspected.Container.State.Running || inspected.Container.NetworkSettings == nil {
+		n.down = time.Now()
 		return "", fmt.Errorf("docker: %s does not run", name)
 	}
 	for port, bindings := range inspected.Container.NetworkSettings.Ports {
@@ -182,7 +189,8 @@ func (c *Containers) Start(ctx context.Context, name string) error {
 		return err
 	}
 	n.forget()
-	if _, err := c.engine.api.ContainerStart(ctx, n.id(), client.ContainerStartOptions{}); err != nil {
+	_, err = c.engine.api.ContainerStart(ctx, n.id(), client.ContainerStartOptions{})
+	if n.forget(); err != nil {
 		return fmt.Errorf("docker: start %s: %w", name, late(err))
 	}
 	inspected, err := c.engine.api.ContainerInspect(ctx, n.id(), client.ContainerInspectOptions{})
