@@ -181,6 +181,15 @@ func (p *run) awaitRecovery(ctx context.Context, number int) {
 	}
 }
 
+// awaitSuccess waits after a restart until an operation succeeds, but no longer than an election takes. A node is often ready before it
+// serves clients, and a kill shows little if no write is on its way.
+func (p *run) awaitSuccess(ctx context.Context, number int) {
+	ctx, cancel := context.WithTimeout(ctx, max(usualElection, p.pace.now().Election))
+	defer cancel()
+	before := p.load.Counts().Total.OK
+	p.awaitCondition(ctx, func() bool { return p.load.Counts().Total.OK > before || p.active.disturbed(number) || p.active.idle() })
+}
+
 // awaitReadyForFault waits until no node says that the system must do something before it can tolerate another fault. It returns an error
 // if this takes longer than the nodes may need to agree after a heal.
 func (p *run) awaitReadyForFault(ctx context.Context, t *scheduledFault) error {

@@ -285,6 +285,9 @@ func (p *run) heal(ctx context.Context, t *scheduledFault) {
 	}
 	if t.Unsettled = t.awaited() || p.active.disturbed(t.Number); healed == nil && !t.Unsettled {
 		p.awaitRecovery(ctx, t.Number)
+		if t.restarted && len(t.after) > 0 {
+			p.awaitSuccess(ctx, t.Number)
+		}
 		t.Unsettled = p.active.disturbed(t.Number)
 	}
 	if healed != nil && t.HealsAlone() {

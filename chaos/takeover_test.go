@@ -2,6 +2,7 @@ package chaos
 
 import (
 	"context"
+	"strings"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -95,6 +96,30 @@ func TestAFaultIsExtendedUntilClientsAreServedAfterItsInjection(t *testing.T) {
 		}
 		if err := p.load.Stop(); err != nil {
 			t.Error(err)
+		}
+	})
+}
+
+func TestTheTimeBetweenTwoKillsCountsFromTheFirstSuccess(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const recovery, gap = 1500 * time.Millisecond, 600 * time.Millisecond
+		c := newSlowCluster(0, 0)
+		system := store{answer: func() linearizability.Outcome {
+			if killed := c.killed.Load(); killed != nil && time.Since(*killed) < recovery {
+				return linearizability.Failed
+			}
+			return linearizability.OK
+		}}
+		s, err := schedule.ParseSchedule(strings.NewReader("seed 1\nat 100ms crash n1 for 100ms\nat 800ms crash n1 for 100ms\nend 2s"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		result, err := Test{System: system, Cluster: c, Schedule: s, Out: t.TempDir()}.Run(t.Context())
+		if len(result.Faults) != 2 {
+			t.Fatalf("the run had %d faults: %v", len(result.Faults), err)
+		}
+		if apart := result.Faults[1].From - result.Faults[0].From; apart < recovery+gap {
+			t.Errorf("the kills were %v apart, want %v for the recovery, and then %v with clients that are served", apart, recovery, gap)
 		}
 	})
 }
