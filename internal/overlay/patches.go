@@ -25,6 +25,7 @@ var patches = []patch{
 	{"runtime", "runqput", "", "if labEnqueue(gp) { return }"},
 	{"runtime", "schedule", "gp, inheritTime, tryWakeP :=", "labDispatch(); gp, inheritTime, tryWakeP :="},
 	{"sync", "Mutex.Lock", "", "labPreempt()"},
+	{"sync", "RWMutex.RLock", "", "labPreempt()"},
 	// A loop around Gosched would stop the clock, so each call takes a microsecond.
 	{"runtime", "Gosched", "", "if labInside() { labGosched(); return }"},
 

@@ -57,6 +57,10 @@ type guest struct {
 // A start takes some milliseconds. Many programs take a seed from the clock, so two of them must not start at the same time.
 const startMin, startMax = time.Millisecond, 10 * time.Millisecond
 
+// stallMax is the longest time that a goroutine loses before a lock. Go takes the core from a goroutine after 10 ms (forcePreemptNS in
+// runtime/proc.go), so this is a wait behind two busy goroutines.
+const stallMax = 20 * time.Millisecond
+
 func (k *conductor) newGuest(m overlay.Machine, name string, h *host, random *rand.Rand) *guest {
 	return &guest{
 		k: k, name: name, machine: m, random: random, host: h, loopback: newLoopback(random.Uint64()), sockets: map[int]*socket{},
@@ -168,6 +172,9 @@ func (g *guest) start() (err error) {
 	g.process, err = overlay.Start(m.Program, m.Args, environment(m), func(page *wire.Page) {
 		// Some processes switch goroutines at many locks. Others rarely do, as real ones.
 		page.Seed, page.Preempt = g.random.Int64(), []int64{0, 1000, 100, 10}[g.random.IntN(4)]
+		if g.disk != nil && g.random.IntN(3) == 0 { // a node on a busy machine; a late client would only blur the history
+			page.Preempt, page.Stall = 50, int64(stallMax)
+		}
 		page.Address, page.Buffer = addressOf(g.host.ip, 0)>>16, int64(g.host.net.buffer)
 		page.In.Put(wire.Message{Op: wire.Setup, Data: []byte(strings.Join([]string{g.root, cmp.Or(m.WorkDir, "/"), cmp.Or(m.Hostname, m.Name), filepath.Join("/", m.Args[0])}, "\x00"))})
 		g.prepare(page)

@@ -158,6 +158,17 @@ func TestTheSeedDecidesWhetherGoroutinesSwitchAtLocks(t *testing.T) {
 	}
 }
 
+func TestTheSeedDecidesWhetherTimePassesAtLocks(t *testing.T) {
+	binary, seen := built(t, "./testdata/guest"), map[string]bool{}
+	for seed := range uint64(12) {
+		log, _ := guests(t, virtual.Programs{Binary: binary, Seed: seed}, nil, "window")
+		seen[log] = true
+	}
+	if len(seen) != 2 {
+		t.Errorf("seeds 0 to 11 gave %v, and not both results", seen)
+	}
+}
+
 func TestAPartitionDropsDatagramsAndAPauseStopsTimers(t *testing.T) {
 	b := virtual.Programs{Binary: built(t, "./testdata/guest")}
 	for name, fault := range map[string]func(context.Context, harness.Cluster) error{

@@ -8,7 +8,7 @@ package wire
 const OwnBellFD, PageFD, LabBellFD = 3, 4, 5
 
 // Version changes with the meaning of anything in this package.
-const Version = 0x7261_6674_6c61_0002
+const Version = 0x7261_6674_6c61_0003
 
 // Mark is a text in each program that was built with the overlay. The program prints it if the lab has not started it.
 const Mark = "this program was built for the virtual time of raftlab, and does not run without the lab\n"
@@ -18,7 +18,8 @@ type Page struct {
 	Version int64 // written by the lab, and inverted by a program that has the same version
 
 	// From the lab.
-	Seed, Preempt int64 // one of Preempt calls of Mutex.Lock lets another goroutine run; 0: none
+	Seed, Preempt int64 // one of Preempt calls that take a lock lets another goroutine run; 0: none
+	Stall         int64 // the longest time that may pass at such a call
 	Address       int64 // IPv4 address of the machine
 	Buffer        int64 // bytes that a new connection accepts
 	Now, Skew     int64

@@ -36,7 +36,7 @@ func start() {
 	kernel(syscall.SYS_CLOSE, wire.PageFD)
 	from, to := runtime.LabCounters()
 	page.Version, page.Counters, page.CountersSize = ^wire.Version, uint64(from), uint64(to-from)
-	runtime.LabAddress = uint32(page.Address)
+	runtime.LabAddress, runtime.LabStall = uint32(page.Address), stall
 	syscall.LabHook, poll.Lab = call, poller{}
 	confine()
 	runtime.LabRun(uint64(page.Seed), uint32(page.Preempt), program, idle)

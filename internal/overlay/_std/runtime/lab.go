@@ -19,7 +19,7 @@ var lab struct {
 	stats  LabStats
 
 	order, program labStream // for the scheduler, and for everything else
-	preempt        uint32    // one of this number of calls of Mutex.Lock lets another goroutine run; 0: none
+	preempt        uint32    // one of this number of calls that take a lock lets another goroutine run; 0: none
 
 	holder guintptr
 	n      int
@@ -39,8 +39,9 @@ type LabStats struct {
 
 // What package labguest shares with packages that it must not import, or that must not import it.
 var (
-	LabSignal  func(number int) (handled bool) // set by package os/signal
-	LabAddress uint32                          // IPv4 address of the machine
+	LabSignal  func(number int) (handled bool)  // set by package os/signal
+	LabStall   func(random uint32) (slept bool) // may let the caller sleep before it takes a lock
+	LabAddress uint32                           // IPv4 address of the machine
 )
 
 // labGuest calls LabRun, or ends the process.

@@ -65,10 +65,12 @@ func labDispatch() {
 	runqput(getg().m.p.ptr(), gp, true)
 }
 
-// LabPreempt sometimes lets another goroutine run.
+// LabPreempt sometimes lets another goroutine run, or time pass.
 func LabPreempt() {
 	if gp := getg(); lab.preempt != 0 && gp.labID != 0 && gp.bubble != nil && gp.m.locks == 0 && lab.order.below(lab.preempt) == 0 {
-		mcall(labYield)
+		if !LabStall(uint32(lab.order.next())) {
+			mcall(labYield)
+		}
 	}
 }
 

@@ -15,6 +15,7 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 )
@@ -23,7 +24,7 @@ func main() {
 	must(0, os.Chdir(os.Args[2]))
 	map[string]func(){
 		"linux": func() { files(); streams(); datagrams(); secure() }, "bypass": bypass, "names": names, "mapped": mapped, "race": race,
-		"real-time": realTime, "gossip": gossip, "later": later,
+		"real-time": realTime, "gossip": gossip, "later": later, "window": window,
 	}[os.Args[1]]()
 	fmt.Println("done")
 	if os.Getenv("HOSTNAME") != "real" {
@@ -211,6 +212,28 @@ func race() {
 	}
 	all.Wait()
 	say("lost an update", sum != 2000, nil)
+}
+
+// window changes a value in two steps, between which it only takes a lock. Another goroutine looks at the value at other times.
+func window() {
+	var mu sync.Mutex
+	var half atomic.Bool
+	go func() {
+		for range time.Tick(time.Millisecond) {
+			half.Store(true)
+			mu.Lock()
+			half.Store(false)
+			mu.Unlock()
+		}
+	}()
+	time.Sleep(time.Microsecond)
+	seen := false
+	for range 500 {
+		time.Sleep(time.Millisecond)
+		seen = seen || half.Load()
+	}
+	say("saw half of a change", seen, nil)
+	os.Exit(0)
 }
 
 // realTime stores something that the seed does not determine.
