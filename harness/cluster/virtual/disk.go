@@ -28,6 +28,8 @@ type disk struct {
 	hit     bool // by a fault, at any time
 	used    bool // for a write, at any time
 
+	undamaged *vfs.Mem  // the files before the last damage
+	flipped   string    // name in the Mem of the file with the last flipped bit
 	heldSince time.Time // when the oldest fsync that a fault delays now began, if there is one
 }
 
@@ -147,6 +149,7 @@ func (c *Cluster) DiskCounters(_ context.Context, node string) (harness.DiskCoun
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	counts := d.counts
+	counts.Damages = slices.Clone(counts.Damages)
 	counts.Unsynced = uint64(d.mem.Unsynced() * vfs.SectorSize)
 	if counts.HeldNow > 0 {
 		counts.HeldMost = max(counts.HeldMost, int64(time.Since(d.heldSince)))

@@ -45,6 +45,7 @@ func (g *guest) fileCall(m wire.Message) error {
 
 func (t *tree) call(g *guest, m wire.Message) (err error) {
 	f := t.open[m.ID]
+	t.disk.overwritten(m, f)
 	switch m.Op {
 	case wire.Open:
 		t.open[m.ID], err = t.openFile(string(m.Data), m.A == 1)

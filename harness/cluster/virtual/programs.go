@@ -53,7 +53,7 @@ func (b Programs) Can(ctx context.Context, a harness.Ability) error { return b.A
 // Abilities contains those of a Backend with slow disks, and those that need a process.
 func (b Programs) Abilities() harness.Abilities {
 	table := b.functions().Abilities()
-	for _, a := range []harness.Ability{harness.KillInSnapshot, harness.StopAtCalls, harness.BreakLinks, harness.ChangeBuild} {
+	for _, a := range []harness.Ability{harness.KillInSnapshot, harness.StopAtCalls, harness.DamageFiles, harness.BreakLinks, harness.ChangeBuild} {
 		table.Offers[a] = harness.Offer{}
 	}
 	table.Offers[harness.SelectPorts] = harness.Offer{Never: fmt.Errorf("in virtual time, faults cannot select a port; use containers: %w", harness.ErrUnsupported)}
@@ -81,6 +81,7 @@ type programs struct {
 var (
 	_ harness.Upgrader    = (*programs)(nil)
 	_ harness.CallStopper = (*programs)(nil)
+	_ harness.FileDamager = (*programs)(nil)
 	_ harness.Exact       = (*programs)(nil)
 )
 

@@ -20,6 +20,7 @@ import (
 	"raftlab/chaos/chaostest"
 	"raftlab/harness"
 	"raftlab/harness/cluster/virtual"
+	"raftlab/harness/diskfault"
 	"raftlab/harness/systems/httpkv"
 	"raftlab/harness/systems/kvd"
 	"raftlab/harness/testenv"
@@ -143,6 +144,34 @@ func TestAKillKeepsAllFilesAndAPowerCutOnlyWhatWasSynced(t *testing.T) {
 	} {
 		if log, _ := guests(t, b, c.fault, c.what); !strings.Contains(log, c.want) {
 			t.Errorf("want %q, got:\n%s", c.want, log)
+		}
+	}
+}
+
+func TestAProgramReadsDamagedFilesAndARepairSpoilsNoNewData(t *testing.T) {
+	b := virtual.Programs{Binary: built(t, "./testdata/guest")}
+	for _, c := range []struct {
+		damage           diskfault.Damage
+		mode             string
+		stopped          bool // at the repair
+		before, repaired string
+	}{
+		{diskfault.Damage{Kind: diskfault.FlipBit}, "keep", false, `"[^a]"|"\\x.."`, `"a"`},
+		{diskfault.Damage{Kind: diskfault.FlipBit}, "rewrite", false, `"[^a]"|"\\x.."`, `"new"`},
+		{diskfault.Damage{Kind: diskfault.CutTail}, "keep", true, `""`, `"a"`},
+		{diskfault.Damage{Kind: diskfault.OldCopy, Age: 2 * time.Second}, "keep", true, `"a"`, `"ab"`},
+		{diskfault.Damage{Kind: diskfault.OldCopy, Age: 2 * time.Second, File: "dir/*"}, "keep", false, `"a"`, `"a"`},
+	} {
+		log, _ := guests(t, b, func(ctx context.Context, cluster harness.Cluster) error {
+			damager := cluster.(harness.FileDamager)
+			err := errors.Join(damager.DamageFiles(ctx, "n1", c.damage), cluster.Start(ctx, "n1"))
+			if time.Sleep(time.Second); c.stopped {
+				return errors.Join(err, cluster.(harness.Killer).Kill(ctx, "n1", syscall.SIGKILL), damager.RepairFiles(ctx, "n1"), cluster.Start(ctx, "n1"))
+			}
+			return errors.Join(err, damager.RepairFiles(ctx, "n1"))
+		}, "reread", c.mode)
+		if !regexp.MustCompile(`^(done\n)?file: (` + c.before + `)\n(file: ` + c.repaired + `\n)+done\n$`).MatchString(log) {
+			t.Errorf("with %+v and %s, want the content %s, and %s after the repair; got:\n%s", c.damage, c.mode, c.before, c.repaired, log)
 		}
 	}
 }

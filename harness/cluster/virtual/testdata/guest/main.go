@@ -24,7 +24,7 @@ func main() {
 	must(0, os.Chdir(os.Args[2]))
 	map[string]func(){
 		"linux": func() { files(); streams(); datagrams(); secure() }, "bypass": bypass, "names": names, "mapped": mapped, "race": race,
-		"real-time": realTime, "gossip": gossip, "later": later, "window": window,
+		"real-time": realTime, "gossip": gossip, "later": later, "window": window, "reread": reread,
 	}[os.Args[1]]()
 	fmt.Println("done")
 	if os.Getenv("HOSTNAME") != "real" {
@@ -177,6 +177,23 @@ func names() {
 	f := must(os.Create("new/file"))
 	must(0, errors.Join(f.Truncate(1<<30), f.Sync(), must(os.Open("new")).Sync(), os.Rename("new", "kept"), must(os.Open(".")).Sync()))
 	must(0, errors.Join(os.Mkdir("unsynced", 0o700), must(os.Create("entry")).Sync(), f.Truncate(1<<31)))
+}
+
+// reread writes "a" to a file, and "ab" after 61 seconds. A later process prints the file at its start, and 30 seconds later. With the
+// argument "rewrite", it writes the file anew in between.
+func reread() {
+	show := func() { fmt.Printf("file: %q\n", must(os.ReadFile("dir/file"))) }
+	if os.Mkdir("dir", 0o700) == nil {
+		must(0, os.WriteFile("dir/file", []byte("a"), 0o600))
+		time.Sleep(61 * time.Second)
+		must(0, os.WriteFile("dir/file", []byte("ab"), 0o600))
+		return
+	}
+	if show(); os.Args[len(os.Args)-1] == "rewrite" {
+		must(0, os.WriteFile("dir/file", []byte("new"), 0o600))
+	}
+	time.Sleep(30 * time.Second)
+	show()
 }
 
 // mapped writes through memory at the first start, once with an msync and once without.
