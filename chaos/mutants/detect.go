@@ -130,10 +130,10 @@ func (m Mutant) inNode() bool {
 	})
 }
 
-// inProgram reports whether the bug is in the node, including its transport and its HTTP server.
+// inProgram reports whether the bug is in the program raftd.
 func (m Mutant) inProgram() bool {
 	return m.Kind != Checker && slices.ContainsFunc(m.Patch, func(f FilePatch) bool {
-		return path.Dir(f.Path) == "raft" || strings.HasPrefix(f.Path, "node/") && !strings.HasPrefix(f.Path, "node/cmd/") && !strings.HasPrefix(f.Path, "node/client/")
+		return path.Dir(f.Path) == "raft" || strings.HasPrefix(f.Path, "node/") && !strings.HasPrefix(f.Path, "node/client/")
 	})
 }
 

@@ -19,7 +19,7 @@ import (
 // passes runs a schedule that raftd must pass, and returns its faults and its directory.
 func passes(t *testing.T, system harness.System, lines string) ([]fault.Record, string) {
 	t.Helper()
-	result := chaostest.Virtual(t, chaos.Test{System: system, Backend: backend, Schedule: chaostest.Schedule(t, "seed 1\nnodes 3\n"+lines), Out: t.TempDir()})
+	result := chaostest.Virtual(t, chaos.Test{System: system, Backend: raftd(t), Schedule: chaostest.Schedule(t, "seed 1\nnodes 3\n"+lines), Out: t.TempDir()})
 	if t.Failed() {
 		t.FailNow()
 	} else if result.Dir == "" {
@@ -34,6 +34,9 @@ type leaderless struct {
 	harness.Connectable
 }
 
+// about allows for bubble.Apart, which delays a trigger and its fault by up to 0.1 ms each.
+func about(gap, want time.Duration) bool { return gap >= want && gap <= want+200*time.Microsecond }
+
 func TestAFaultStrikesJustAfterARestartOrAHeal(t *testing.T) {
 	hidden := raftkv.New(raftkv.Options{})
 	for name, system := range map[string]harness.System{"raftd": raftkv.New(raftkv.Options{}), "without a status": leaderless{hidden, hidden}} {
@@ -45,13 +48,13 @@ when restart +50ms crash same for 200ms
 when heal pause other for 100ms
 when leader n9 within 300ms hold same for 100ms
 end 4s`)
-			if gap := f[2].From - f[1].HealedAt; gap != 50*time.Millisecond || !slices.Equal(f[2].Nodes, f[1].Nodes) {
+			if gap := f[2].From - f[1].HealedAt; !about(gap, 50*time.Millisecond) || !slices.Equal(f[2].Nodes, f[1].Nodes) {
 				t.Errorf("the second kill hit %v %v after the restart of %v, want the same node after 50ms", f[2].Nodes, gap, f[1].Nodes)
 			}
-			if gap := f[3].From - f[2].HealedAt; gap != 0 || slices.Equal(f[3].Nodes, f[2].Nodes) {
+			if gap := f[3].From - f[2].HealedAt; !about(gap, 0) || slices.Equal(f[3].Nodes, f[2].Nodes) {
 				t.Errorf("the pause hit %v %v after the heal of %v, want another node at once", f[3].Nodes, gap, f[2].Nodes)
 			}
-			if gap := f[4].From - f[3].From; gap != 300*time.Millisecond || !strings.Contains(f[4].Evidence.Says, "saw no leader within 300ms") {
+			if gap := f[4].From - f[3].From; !about(gap, 300*time.Millisecond) || !strings.Contains(f[4].Evidence.Says, "saw no leader within 300ms") {
 				t.Errorf("the last fault began %v after the pause, and its evidence says %q; want 300ms, and that its event did not happen", gap, f[4].Evidence.Says)
 			}
 		})

@@ -1,73 +1,92 @@
 package virtual
 
 import (
+	"context"
 	"net/http"
+	"net/url"
 	"strconv"
-	"sync"
 	"sync/atomic"
+	"testing"
+
+	"raftlab/harness"
+	"raftlab/harness/attempt"
+	"raftlab/harness/systems/raftkv"
+	"raftlab/linearizability"
 )
 
-// cache is an HTTP cache in front of a node. The clients of the lab send no conditional GET, which takes another path through the node
-// than a plain one. The cache therefore adds If-None-Match to a GET of a value that it has, and turns the reply 304 into
-// this value. The history then shows whether the node was right. The cache uses a value once, so that plain GETs occur too.
+// caching is the adapter of raftd with an HTTP cache in each client. The adapter sends no conditional GET, which takes another path through
+// the node than a plain one. A cache adds If-None-Match to a GET of a value that it has, and turns the reply 304 into this value. The
+// history then shows whether the node was right. A cache uses a value once, so that plain GETs occur too.
+type caching struct {
+	*raftkv.System
+	notModified atomic.Int64 // counts the replies 304
+}
+
+func withCaches() *caching { return &caching{System: raftkv.New(raftkv.Options{})} }
+
+func (s *caching) Dial(node string, endpoint func(context.Context) (string, error)) (harness.Client, error) {
+	c, err := s.System.Dial(node, endpoint)
+	return &cache{Client: c, system: s, endpoint: endpoint, sender: attempt.Through(s.DialContext), reads: map[string]linearizability.Result{}}, err
+}
+
 type cache struct {
-	next http.Handler
-
-	mu     sync.Mutex
-	values map[string]cached // by path
+	harness.Client
+	system   *caching
+	endpoint func(context.Context) (string, error)
+	sender   *attempt.Sender
+	reads    map[string]linearizability.Result // by key
 }
 
-// notModified counts the replies 304 of all nodes.
-var notModified atomic.Int64
-
-type cached struct {
-	etag, contentType string
-	body              []byte
+func (c *cache) Close() error {
+	c.sender.Close()
+	return c.Client.Close()
 }
 
-func (c *cache) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	if r.Method != http.MethodGet || r.Header.Get("Upgrade") != "" {
-		c.next.ServeHTTP(w, r)
-		return
+func (c *cache) Do(ctx context.Context, op linearizability.Operation) linearizability.Result {
+	if op.Kind != linearizability.Get {
+		return c.Client.Do(ctx, op)
 	}
-	c.mu.Lock()
-	reply := &cacheReply{ResponseWriter: w, old: c.values[r.URL.Path]}
-	delete(c.values, r.URL.Path)
-	c.mu.Unlock()
-	if reply.old.etag != "" {
-		r.Header.Set("If-None-Match", reply.old.etag)
+	if old, cached := c.reads[op.Key]; cached {
+		delete(c.reads, op.Key)
+		return c.revalidate(ctx, op, old)
 	}
-	c.next.ServeHTTP(reply, r)
-	if h := w.Header(); reply.status <= http.StatusOK && h.Get("ETag") != "" {
-		c.mu.Lock()
-		c.values[r.URL.Path] = cached{h.Get("ETag"), h.Get("Content-Type"), reply.body}
-		c.mu.Unlock()
+	result := c.Client.Do(ctx, op)
+	if result.Outcome == linearizability.OK && result.Got != nil {
+		c.reads[op.Key] = result
 	}
+	return result
 }
 
-// cacheReply records a reply, and replaces the reply 304.
-type cacheReply struct {
-	http.ResponseWriter
-	old    cached
-	status int // zero if the node has not called WriteHeader
-	body   []byte
-}
-
-func (r *cacheReply) Unwrap() http.ResponseWriter { return r.ResponseWriter }
-
-func (r *cacheReply) Write(b []byte) (int, error) {
-	r.body = append(r.body, b...)
-	return r.ResponseWriter.Write(b)
-}
-
-func (r *cacheReply) WriteHeader(status int) {
-	if r.status = status; status != http.StatusNotModified {
-		r.ResponseWriter.WriteHeader(status)
-		return
+func (c *cache) revalidate(ctx context.Context, op linearizability.Operation, old linearizability.Result) linearizability.Result {
+	endpoint, err := c.endpoint(ctx)
+	if err != nil {
+		return attempt.Failed("%v", err)
 	}
-	notModified.Add(1)
-	r.Header().Set("ETag", r.old.etag)
-	r.Header().Set("Content-Type", r.old.contentType)
-	r.Header().Set("Content-Length", strconv.Itoa(len(r.old.body)))
-	_, _ = r.ResponseWriter.Write(r.old.body) // the client may have gone
+	header := http.Header{"If-None-Match": {`"` + strconv.FormatUint(old.Version, 10) + `"`}}
+	reply, body, failure := c.sender.Send(ctx, op.Kind, http.MethodGet, "http://"+endpoint+"/"+url.PathEscape(op.Key), header, nil)
+	if reply == nil {
+		return failure
+	}
+	result := linearizability.Result{Outcome: linearizability.OK}
+	switch reply.StatusCode {
+	case http.StatusNotModified:
+		c.system.notModified.Add(1)
+		reply.Header.Set("ETag", header.Get("If-None-Match"))
+		result.Got = old.Got
+	case http.StatusOK:
+		result.Got = linearizability.Value(string(body))
+	case http.StatusNotFound:
+	default:
+		result = attempt.Failed("%s: %.200s", reply.Status, body)
+	}
+	c.system.Complete(op, reply, &result)
+	return result
+}
+
+// Without a reply 304, the caches would test nothing.
+func TestTheHistoryContainsConditionalReads(t *testing.T) {
+	system := withCaches()
+	if passes(t, system, "end 1s"); system.notModified.Load() == 0 {
+		t.Error("no node has answered a conditional GET with 304")
+	}
 }

@@ -1,15 +1,11 @@
-// Package virtual runs the complete node of this repository in virtual time: Raft, storage, transport and HTTP server, as in cmd/raftd but
-// without flags, TLS and joining through --join. Package node/sim is faster and reorders messages, but runs neither the transport nor the
-// server.
+// Package virtual tests the program raftd, with its real main, as processes in virtual time. Package node/sim is faster and reorders
+// messages, but runs neither the transport nor the server.
 package virtual
 
 import (
-	"context"
-	"errors"
 	"flag"
-	"log/slog"
-	"net/http"
 	"os"
+	"path/filepath"
 	"testing"
 
 	"raftlab/chaos"
@@ -17,171 +13,125 @@ import (
 	"raftlab/chaos/schedule"
 	"raftlab/harness/cluster/virtual"
 	"raftlab/harness/systems/raftkv"
+	"raftlab/harness/testenv"
 	"raftlab/harness/workload"
-	"raftlab/node"
-	"raftlab/node/internal/lab"
-	"raftlab/node/kv"
-	"raftlab/node/server"
-	"raftlab/node/storage"
-	"raftlab/node/storage/lineage"
-	"raftlab/node/storage/vfs"
-	"raftlab/node/storage/wal"
-	"raftlab/node/transport"
-	"raftlab/raft"
+	"raftlab/internal/overlay"
 )
 
 var (
-	scenario = flag.String("scenario", "", "run only this scenario of raftlab")
-	clients  = flag.String("workload", workload.Registers.Name, "the workload of the clients")
+	scenario = flag.String("scenario", "default", "the scenario of TestRaftdKeepsItsPromise")
+	clients  = flag.String("workload", workload.Registers.Name, "the workload of the clients in the scenarios")
+	program  = flag.String("program", "", "test this build of raftd for virtual time, instead of compiling one")
 )
 
-// impossible contains the scenarios that virtual time cannot run, with what they need. All other scenarios run.
-var impossible = map[string]string{
-	"kill-in-snapshot":   "a snapshot that takes time",
-	"messy-link":         "packets instead of streams",
-	"broken-connections": "resets as a fault",
-	"disk-filled":        "a real file system",
-	"rolling-upgrade":    "two builds",
-	"drain":              "machines",
-	"machine-off":        "machines",
+// built contains the programs that the tests have compiled, by their flags of the linker.
+var built = map[string]string{}
+
+func TestMain(m *testing.M) {
+	m.Run()
+	for _, binary := range built {
+		os.RemoveAll(filepath.Dir(binary))
+	}
 }
 
-var backend = virtual.Backend{Run: run, Disks: true, SlowDisks: true}
+func build(t *testing.T, linking string) string {
+	t.Helper()
+	testenv.Long(t) // the first build compiles the standard library
+	if err := overlay.Supported(); err != nil {
+		t.Skip(err)
+	}
+	if built[linking] == "" {
+		dir, err := os.MkdirTemp("", "raftd-virtual-")
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := virtual.Build(t.Context(), filepath.Join(dir, "raftd"), "../cmd/raftd", "-tags=lab", "-ldflags="+linking); err != nil {
+			os.RemoveAll(dir)
+			t.Fatal(err)
+		}
+		built[linking] = filepath.Join(dir, "raftd")
+	}
+	return built[linking]
+}
+
+func raftd(t *testing.T) virtual.Programs {
+	if *program != "" {
+		return virtual.Programs{Binary: *program}
+	}
+	return virtual.Programs{Binary: build(t, "-s")}
+}
+
+// twoBuilds links the same source twice, which saves a compilation. `.ci/upgrade virtual` begins with the previous release.
+func twoBuilds(t *testing.T) virtual.Programs {
+	b := raftd(t)
+	b.OldBinary = build(t, "-s -w")
+	return b
+}
+
+// impossible contains the scenarios that virtual time cannot run, with what they need.
+var impossible = map[string]string{
+	"messy-link":  "packets instead of streams",
+	"disk-filled": "a real file system",
+	"drain":       "machines",
+	"machine-off": "machines",
+}
 
 func TestRaftdKeepsItsPromise(t *testing.T) {
-	var names []string
+	keepsPromise(t, *scenario)
+}
+
+// .ci/run leaves this test to .ci/long.
+func TestRaftdPassesAllOtherScenarios(t *testing.T) {
 	for _, s := range schedule.Scenarios {
-		if impossible[s.Name] == "" {
-			names = append(names, s.Name)
+		if impossible[s.Name] == "" && s.Name != *scenario {
+			t.Run(s.Name, func(t *testing.T) { keepsPromise(t, s.Name) })
 		}
 	}
-	if testing.Short() {
-		names = []string{"default", "lost-writes"}
-	}
-	if *scenario != "" {
-		names = []string{*scenario}
-	}
-	for _, name := range names {
-		t.Run(name, func(t *testing.T) { keepsPromise(t, name, *clients) })
-	}
 }
 
-// The adapter executes these workloads with POST /v1/txn, at all nodes.
-func TestTransactionsAreStrictlySerializable(t *testing.T) {
-	for _, w := range []workload.Workload{workload.Transactions, workload.RegisterTransactions} {
-		t.Run(w.Name, func(t *testing.T) { keepsPromise(t, "default", w.Name) })
-	}
-}
-
-// Without a reply 304, the cache would test nothing.
-func TestTheHistoryContainsConditionalReads(t *testing.T) {
-	before := notModified.Load()
-	result := chaostest.Virtual(t, chaos.Test{System: raftkv.New(raftkv.Options{}), Backend: backend, Nodes: 3, Schedule: chaostest.Schedule(t, "seed 1\nend 1s")})
-	if result.Dir != "" && notModified.Load() == before { // with -seeds, the runs and this check happen in other processes
-		t.Error("no node has answered a conditional GET with 304")
-	}
-}
-
-func keepsPromise(t *testing.T, scenario, clients string) {
+// keepsPromise draws the schedule from a fixed seed, so that the test has the same result each time. RAFTLAB_SEED and -seeds select others.
+func keepsPromise(t *testing.T, scenario string) {
 	s, err := schedule.FindScenario(scenario)
 	if err != nil {
 		t.Fatal(err)
 	}
-	w, err := workload.Find(clients)
+	w, err := workload.Find(*clients)
 	if err != nil {
 		t.Fatal(err)
 	}
-	system := raftkv.New(raftkv.Options{})
-	chaostest.Virtual(t, chaos.Test{System: system, Backend: backend, Scenario: scenario, Schedule: plan(t, s, system), Workload: w})
-}
-
-// plan draws the schedule from a fixed seed, so that this test has the same result each time. RAFTLAB_SEED and -seeds select other seeds.
-func plan(t *testing.T, s schedule.Scenario, system *raftkv.System) schedule.Schedule {
 	if os.Getenv(chaostest.SeedVariable) == "" {
 		t.Setenv(chaostest.SeedVariable, "1")
 	}
+	system, backend := withCaches(), raftd(t)
 	planned, _ := s.ScheduleOn(t.Context(), backend, system, chaostest.Seed(t))
-	planned.Load = s.Load
-	return planned
+	if planned.Load = s.Load; planned.Upgrades() {
+		backend = twoBuilds(t)
+	}
+	chaostest.Virtual(t, chaos.Test{System: system, Backend: backend, Scenario: scenario, Schedule: planned, Workload: w})
 }
 
-func run(ctx context.Context, self *virtual.Node) (err error) {
-	listener, err := self.Listen("tcp", self.Address)
-	if err != nil {
-		return err
+func TestTransactionsWatchesExpiryAndLocksSurviveTheLossOfTheLeader(t *testing.T) {
+	for _, name := range []string{"transactions", "registers-txn", "watch", "lease", "lock"} {
+		t.Run(name, func(t *testing.T) {
+			passes(t, raftkv.New(raftkv.Options{}), "workload "+name+`
+				at 0s partition leader for 3s
+				at 4s power-cut leader for 2s
+				end 8s`)
+		})
 	}
-	directory, err := open(self)
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, directory.Close()) }()
-	logger := slog.New(slog.NewTextHandler(self.Log, nil))
-	peers := transport.New(transport.Config{Self: directory.Identity().ID, Address: self.Address, Dial: self.DialContext, Logger: logger, Seed: self.Rand.Uint64()})
-	store := kv.New()
-	disk := self.FS.(interface {
-		Space(dir string) (vfs.Space, error)
-	})
-	clock, writes := lab.NewClock(), lab.NewWriteRecorder(store)
-	n, err := node.Start(node.Config{
-		ID: directory.Identity().ID, Address: self.Address, Storage: directory, Transport: peers, StateMachine: writes, Clock: clock, Logger: logger,
-		Raft: raft.Config{Seed: self.Rand.Uint64(), TailEntries: 10}, SnapshotEntries: 50,
-		DiskReserve: node.DiskReserve{Space: func() (vfs.Space, error) { return disk.Space(dataDir) }, Log: 1 << 20},
-	})
-	if err != nil {
-		return errors.Join(err, peers.Close())
-	}
-	handler, err := server.New(server.Config{
-		Node: n, Store: store, Dial: self.DialContext, Stream: peers, Snapshot: http.HandlerFunc(peers.ServeSnapshot), SnapshotStat: n.SnapshotStat,
-		PeerStats: peers.Stats, Clock: clock, Lab: lab.Handler(clock, writes, logger), Logger: logger, Version: "virtual",
-	})
-	if err != nil {
-		n.Stop()
-		return errors.Join(err, peers.Close())
-	}
-	web := handler.HTTPServer()
-	web.Handler = &cache{next: web.Handler, values: map[string]cached{}}
-	served := make(chan error, 1)
-	go func() { served <- web.Serve(listener) }()
-	select {
-	case <-ctx.Done():
-	case err = <-n.Failed():
-	case err = <-served:
-	}
-	handler.Drain()
-	n.Stop()
-	err = errors.Join(err, web.Close())
-	handler.Close()
-	return errors.Join(err, peers.Close())
 }
 
-const dataDir = "data"
-
-// open opens the data of the node on its simulated disk. The first nodes form a cluster. A node that joins later waits until a member adds
-// it.
-func open(self *virtual.Node) (*storage.Directory, error) {
-	log, found, err := wal.Open(self.FS, dataDir, wal.Sizes{})
-	if errors.Is(err, wal.ErrNotExist) {
-		id := raft.ID(self.Rand.Uint64() | 1<<63)
-		var members []raft.Member
-		for i, peer := range self.Peers {
-			if members = append(members, raft.Member{ID: raft.ID(i + 1), Address: peer}); peer == self.Address && len(self.Join) == 0 {
-				id = raft.ID(i + 1)
-			}
-		}
-		if log, err = wal.Create(self.FS, dataDir, wal.Identity{ID: id, Address: self.Address}, wal.Sizes{}); err != nil {
-			return nil, err
-		}
-		found = wal.Recovered{Identity: log.Identity()}
-		if len(self.Join) == 0 {
-			found, err = storage.Bootstrap(log, 1, members...)
-		}
+func TestARunWithAnUpgradeAndAJoinPassesAndRepeats(t *testing.T) {
+	run := func() chaos.Result {
+		return chaostest.Virtual(t, chaos.Test{System: withCaches(), Backend: twoBuilds(t), Nodes: 3, Clients: 4, Rate: 40, Schedule: chaostest.Schedule(t, `
+			seed 1
+			at 0s upgrade follower for 1s
+			at 2s power-cut all for 1s
+			at 6s replace leader for 1s
+			at 9s upgrade leader for 1s
+			end 12s`)})
 	}
-	if err != nil {
-		return nil, err
+	if first, second := run(), run(); first.Fingerprint != second.Fingerprint || first.Digest != second.Digest {
+		t.Errorf("two runs with seed %d have the fingerprints %s and %s, and the histories %s and %s", first.Seed, first.Fingerprint, second.Fingerprint, first.Digest, second.Digest)
 	}
-	directory, err := storage.Join(log, found, self.FS, dataDir)
-	if err == nil {
-		err = directory.Begin(lineage.Start(self.Rand.Uint64()))
-	}
-	return directory, err
 }
