@@ -213,7 +213,12 @@ func (h *huntOptions) here(ctx context.Context, stdout io.Writer, p *launch.Plan
 	}
 	h.Say = func(line string) { fmt.Fprintln(stdout, line) }
 	h.Execute = func(ctx context.Context, file, out string, within time.Duration) (verdict.Result, error) {
-		return h.execute(ctx, file, out, launch.BuiltVariable+"="+built.Path(), child.FaultsVariable+"="+within.String())
+		return inChild(ctx, append([]string{"run", "--schedule", file}, h.run...), out, launch.BuiltVariable+"="+built.Path(), child.FaultsVariable+"="+within.String())
+	}
+	if p.Virtual() {
+		h.Replay = func(ctx context.Context, run, out string) (verdict.Result, error) {
+			return inChild(ctx, []string{"replay", run, "--ordinary"}, out)
+		}
 	}
 	h.Space = func(calm verdict.Result) (*swarm.Space, string, error) {
 		p, err := h.plan() // again, because the first run has built what the questions to the backend may need
@@ -230,9 +235,9 @@ func (h *huntOptions) here(ctx context.Context, stdout io.Writer, p *launch.Plan
 	return h.Run(ctx)
 }
 
-// execute implements hunt.Hunt.Execute.
-func (h *huntOptions) execute(ctx context.Context, file, out string, variables ...string) (verdict.Result, error) {
-	last, err := child.Run(ctx, slices.Concat([]string{"run", "--schedule", file, "--out", out}, h.run), variables...)
+// inChild executes a command of raftlab that makes one run below `out`, and returns the result of this run.
+func inChild(ctx context.Context, command []string, out string, variables ...string) (verdict.Result, error) {
+	last, err := child.Run(ctx, append(command, "--out", out), variables...)
 	if name, missing := os.Readlink(filepath.Join(out, "latest")); missing == nil {
 		return verdict.ReadResult(filepath.Join(out, name))
 	}

@@ -66,6 +66,7 @@ type Finding struct {
 	Dir      string        `json:"run,omitempty"` // of the run with this schedule
 	Repeat   string        `json:"repeat,omitempty"`
 	FirstDir string        `json:"first_run,omitempty"` // of the run before shrinking
+	Ordinary *Ordinary     `json:"ordinary,omitempty"`  // only in virtual time
 
 	first       schedule.Schedule
 	fingerprint string // of the first run
@@ -127,6 +128,9 @@ func (s *state) found(run swarm.Run, o outcome, v violation) (about string, keep
 	}
 	s.summary.numbered++
 	f := &Finding{violation: v, Number: s.summary.numbered, After: time.Since(s.began), Runs: 1, FirstDir: o.Dir, first: run.Schedule, fingerprint: o.Fingerprint, nodes: len(o.Nodes)}
+	if s.Replay != nil {
+		f.Ordinary = &Ordinary{}
+	}
 	s.shownBy(f, run.Schedule, o)
 	s.summary.Findings, s.waiting = append(s.summary.Findings, f), append(s.waiting, f)
 	return fmt.Sprintf("violation %d: %s", f.Number, shortened(o.Reason, lineMax)), true
@@ -172,6 +176,7 @@ func (s *state) examine(ctx context.Context, f *Finding) {
 	if f.Repeated > 0 && len(f.first.Events) > 0 {
 		s.shrink(ctx, f)
 	}
+	s.tryOrdinary(ctx, f)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.busy--

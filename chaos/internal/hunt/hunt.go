@@ -17,7 +17,7 @@ import (
 	"raftlab/chaos/verdict"
 )
 
-// Hunt describes a search. All fields except Packages, Clients, Runs, UntilFail and Blind are required.
+// Hunt describes a search. All fields except Packages, Replay, Clients, Runs, UntilFail and Blind are required.
 type Hunt struct {
 	// Execute executes the schedule in a file, and makes the run directory below `out`. It returns an error if there is no verdict.
 	// After the end of ctx, it returns soon, with the verdict on the operations so far. No fault begins later than `within` after the
@@ -30,6 +30,8 @@ type Hunt struct {
 	Command func(file string) string
 	// Packages returns the directory of each Go package of the program, by its import path. It is nil unless the runs write their coverage.
 	Packages func(context.Context) (map[string]string, error)
+	// Replay is like Execute, but repeats the run in a directory with ordinary builds. It is nil unless the hunt is in virtual time.
+	Replay func(ctx context.Context, run, out string) (verdict.Result, error)
 	// Overloaded reports whether the machine is so busy that it makes clients wait.
 	Overloaded func() bool
 	Say        func(line string)
@@ -51,6 +53,7 @@ type state struct {
 	code  []function
 	began time.Time
 	end   context.CancelFunc
+	real  chan struct{} // has an element while a lane uses Replay
 
 	mu       sync.Mutex
 	summary  Summary
@@ -73,7 +76,7 @@ var calmSchedule = schedule.Schedule{End: time.Second}
 
 // Run searches until the deadline or the end of ctx, and writes the summary. It returns an error if the search could not begin.
 func (h Hunt) Run(ctx context.Context) (Summary, error) {
-	s := &state{Hunt: h, began: time.Now(), lanes: h.Parallel}
+	s := &state{Hunt: h, began: time.Now(), lanes: h.Parallel, real: make(chan struct{}, 1)}
 	s.summary = Summary{Seed: h.Seed, Parallel: h.Parallel}
 	searching, end := context.WithDeadline(ctx, h.Deadline.Add(-closingTime(time.Until(h.Deadline))))
 	defer end()

@@ -79,6 +79,9 @@ func (f *Finding) evidence() string {
 	if f.Shrunk != "" {
 		text += " Shrunk " + f.Shrunk + "."
 	}
+	if f.Ordinary != nil && f.Confirmed() {
+		text += " It " + strings.TrimSuffix(f.Ordinary.String(), ".") + "."
+	}
 	if f.Promise != "" && f.Confirmed() {
 		text += fmt.Sprintf(" If the system does not promise this, set not-promised: %s.", f.Promise)
 	}
@@ -113,6 +116,12 @@ func (s *Summary) page() string {
 		code := []string{"# repeat it", f.Repeat}
 		if f.Dir != "" {
 			code = append(code, "# read the report", filepath.Join(f.Dir, report.FileName), "# see whether a fix helps", "raftlab replay "+f.Dir+" --system OTHER")
+		}
+		if f.Ordinary != nil && f.Ordinary.Dir != "" {
+			code = append(code, "# read the report of the try with ordinary builds", filepath.Join(f.Ordinary.Dir, report.FileName))
+		}
+		if f.Ordinary != nil && !f.Ordinary.Appeared && f.Dir != "" {
+			code = append(code, "# try it with ordinary builds", "raftlab replay "+f.Dir+" --ordinary --count 10 --until-fail")
 		}
 		if f.FirstDir != f.Dir {
 			code = append(code, "# try the fix with the run before shrinking too: it may have failed the same check because of another bug", "raftlab replay "+f.FirstDir+" --system OTHER")

@@ -25,6 +25,10 @@ func (s Summary) Pack(most int) ([]byte, error) {
 	for i, f := range s.Findings {
 		short := *f
 		short.Dir, short.FirstDir, short.Repeat, short.Reason = "", "", "", shortened(f.Reason, 2*lineMax)
+		if f.Ordinary != nil {
+			short.Ordinary = new(*f.Ordinary)
+			short.Ordinary.Dir = ""
+		}
 		s.Findings[i] = &short
 	}
 	for i := range s.Undecided {
