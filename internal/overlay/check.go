@@ -43,7 +43,7 @@ func (t *toolchain) check(ctx context.Context) error {
 // alone runs a program that uses neither files nor the network, and returns what it prints.
 func alone(program string, seed int64, variable string) (output string, err error) {
 	p, err := Start(program, []string{"check"}, []string{variable}, func(page *wire.Page) {
-		page.Seed, page.Preempt, page.Now = seed, 10, 1e18
+		page.Seed, page.Preempt, page.From, page.Now = seed, 10, 1e18, 1e18
 		page.In.Put(wire.Message{Op: wire.Setup, Data: []byte(filepath.Dir(program) + "\x00/\x00check\x00/check")})
 	})
 	if err != nil {
@@ -53,7 +53,7 @@ func alone(program string, seed int64, variable string) (output string, err erro
 		for m := range p.Out.Take {
 			output += string(m.Data)
 		}
-		if p.Now = p.Next; err != nil || p.Next == 0 {
+		if p.From, p.Now = p.Next, p.Next; err != nil || p.Next == 0 {
 			break
 		}
 	}

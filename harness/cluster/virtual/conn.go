@@ -24,7 +24,8 @@ type conn struct {
 	local, remote *net.TCPAddr
 	out           *link // the direction from this end to the peer
 	random        *rand.Rand
-	changed       *signal // wakes Read and Write
+	changed       *signal       // wakes Read and Write
+	late          time.Duration // how long ago a guest has sent what this end sends now
 
 	// What this end receives.
 	flying  []chunk     // sent by the peer, in order

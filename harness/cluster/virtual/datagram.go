@@ -39,7 +39,7 @@ func (s *socket) unbind() {
 }
 
 // sendDatagram sends a packet of UDP. Each has its own latency, so packets overtake each other. What a fault drops is lost.
-func (h *host) sendDatagram(port int, to *net.TCPAddr, data []byte, random *rand.Rand) {
+func (h *host) sendDatagram(port int, to *net.TCPAddr, data []byte, late time.Duration, random *rand.Rand) {
 	n := h.net
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -56,7 +56,7 @@ func (h *host) sendDatagram(port int, to *net.TCPAddr, data []byte, random *rand
 	if lost {
 		return
 	}
-	time.AfterFunc(delay, func() {
+	time.AfterFunc(delay-late, func() {
 		n.mu.Lock()
 		defer n.mu.Unlock()
 		if s := n.hosts[name].bound[to.Port]; s != nil && l.cuts == 0 {

@@ -31,7 +31,7 @@ func (c *conn) transmit(k chunk) {
 		return
 	}
 	delay, lost := c.host.net.delay(c.out, c.random, len(k.bytes))
-	k.at, k.lost = time.Now().Add(delay), lost
+	k.at, k.lost = time.Now().Add(max(0, delay-c.late)), lost
 	k.waits = to.miss()
 	if !lost && to.unacknowledged.IsZero() {
 		to.recover(k.at.Add(2 * c.host.net.latency))

@@ -124,7 +124,7 @@ func (t *tree) careful() (careful, full bool) {
 
 // sync begins an fsync. It makes durable what is written now, and the guest learns of it later.
 func (g *guest) sync(m wire.Message) {
-	takes := syncMin + time.Duration(g.random.Int64N(int64(syncMax-syncMin)))
+	takes := syncMin + time.Duration(g.random.Int64N(int64(syncMax-syncMin))) - age(m)
 	go func() {
 		answer := wire.Message{Op: wire.Synced, ID: m.ID}
 		if g.files != nil {

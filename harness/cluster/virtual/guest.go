@@ -30,7 +30,8 @@ type guest struct {
 	random         *rand.Rand
 	host, loopback *host
 	clock          *clock
-	disk           *mounted // nil for a client, whose files nobody records
+	disk           *mounted      // nil for a client, whose files nobody records
+	lag            time.Duration // see nodeLag
 	stdout, stderr io.Writer
 	ended          func() bool
 	end            func(exit int) // only its first call has an effect
@@ -50,6 +51,7 @@ type guest struct {
 
 	// Guarded by conductor.mu.
 	paused  bool
+	resumed time.Time
 	posted  []wire.Message
 	changed []*socket
 }
@@ -60,6 +62,10 @@ const startMin, startMax = time.Millisecond, 10 * time.Millisecond
 // stallMax is the longest time that a goroutine loses before a lock. Go takes the core from a goroutine after 10 ms (forcePreemptNS in
 // runtime/proc.go), so this is a wait behind two busy goroutines.
 const stallMax = 20 * time.Millisecond
+
+// nodeLag is how long the turn of a node waits for further messages and timers, because the switch to another process costs more than most
+// turns. The node still sees each of them at its own time, and the network deducts the wait from the latency, which is never shorter.
+const nodeLag = usualDelay / 2
 
 func (k *conductor) newGuest(m overlay.Machine, name string, h *host, random *rand.Rand) *guest {
 	return &guest{
@@ -81,6 +87,9 @@ func (g *guest) signal(s syscall.Signal) { g.post(wire.Message{Op: wire.Signal, 
 func (g *guest) pause(paused bool) {
 	g.k.mu.Lock()
 	defer g.k.mu.Unlock()
+	if g.paused && !paused {
+		g.resumed = time.Now()
+	}
 	g.paused = paused
 	g.k.wake()
 }
@@ -121,30 +130,54 @@ func (g *guest) executable(ctx context.Context) (string, error) {
 	}
 }
 
-// due returns the time of the next turn, or zero.
+// due returns when the conductor must next attend to the guest, or zero.
 func (g *guest) due(now time.Time) time.Time {
 	g.k.mu.Lock()
-	defer g.k.mu.Unlock()
+	paused, news := g.paused, len(g.posted)+len(g.changed) > 0
+	g.k.mu.Unlock()
 	switch {
-	case g.paused:
+	case paused:
 		return time.Time{}
-	case g.process != nil && len(g.posted)+len(g.changed) > 0:
+	case g.process == nil:
+		return g.next
+	case news:
 		return now
 	}
-	return g.next
+	_, to := g.span()
+	return to
 }
 
-// turn lets the process run until all its goroutines wait, unless nothing has happened that it would notice.
+// span returns the times that the next turn covers. They are zero if the process has neither a message nor a timer.
+func (g *guest) span() (from, to time.Time) {
+	from = g.next
+	if at, found := g.process.In.First(); found && (from.IsZero() || at < from.UnixNano()) {
+		from = time.Unix(0, at)
+	}
+	if from.IsZero() {
+		return from, from
+	}
+	g.k.mu.Lock()
+	defer g.k.mu.Unlock()
+	if from.Before(g.resumed) { // the clock jumps over a pause
+		from = g.resumed
+	}
+	return from, from.Add(g.lag)
+}
+
+// turn hands the process what is new. If its time has come, the process then runs until all its goroutines wait.
 func (g *guest) turn() {
-	g.now = overlay.Turn{At: time.Since(g.k.began), Process: g.name}
 	var err error
 	if g.process == nil {
 		err = g.start()
-	} else if g.gather(); g.process.In.Size > 0 || past(g.next) {
+	} else {
+		g.gather()
+		from, to := g.span()
+		if !past(to) && g.hasRoom() {
+			return
+		}
+		g.process.From = from.UnixNano()
 		g.prepare(g.process.Page)
 		err = g.process.Continue()
-	} else {
-		return
 	}
 	for g.process != nil && g.collect() && err == nil && g.process.Asks {
 		g.prepare(g.process.Page)
@@ -178,6 +211,7 @@ func (g *guest) start() (err error) {
 		page.Address, page.Buffer = addressOf(g.host.ip, 0)>>16, int64(g.host.net.buffer)
 		page.In.Put(wire.Message{Op: wire.Setup, Data: []byte(strings.Join([]string{g.root, cmp.Or(m.WorkDir, "/"), cmp.Or(m.Hostname, m.Name), filepath.Join("/", m.Args[0])}, "\x00"))})
 		g.prepare(page)
+		page.From = page.Now
 	})
 	if err != nil {
 		return err
@@ -270,12 +304,13 @@ func (g *guest) gather() {
 func (g *guest) hasRoom() bool { return g.process.In.Fits(wire.DataMax + 1024) }
 
 func (g *guest) tell(m wire.Message) {
+	m.At = time.Now().UnixNano()
 	g.process.In.Put(m)
 	g.now.In = mixed(g.now.In, m)
 }
 
 func mixed(hash uint64, m wire.Message) uint64 {
-	return overlay.Mix(hash, uint64(m.Op)+1, uint64(m.ID), uint64(m.A), uint64(m.B), xxhash.Sum64(m.Data))
+	return overlay.Mix(hash, uint64(m.Op)+1, uint64(m.ID), uint64(m.A), uint64(m.B), uint64(m.At), xxhash.Sum64(m.Data))
 }
 
 // collect executes the messages of the process, and reports whether it is still alive. After a kill in a call, the rest has never happened.
@@ -294,6 +329,9 @@ func (g *guest) collect() (alive bool) {
 	}
 	return !g.ended()
 }
+
+// age returns how long ago the process has sent a message, by its own clock.
+func age(m wire.Message) time.Duration { return time.Since(time.Unix(0, m.At)) }
 
 func (g *guest) execute(m wire.Message) (int64, error) {
 	switch {
@@ -342,8 +380,8 @@ func errnoOf(err error) syscall.Errno {
 func (g *guest) record() {
 	p := g.process
 	g.turns.Add(1)
-	g.now.Order = p.Hash
-	g.k.setup.Trace = append(g.k.setup.Trace, g.now)
+	g.now.At, g.now.Process, g.now.Order = time.Since(g.k.began), g.name, p.Hash
+	g.k.setup.Trace, g.now = append(g.k.setup.Trace, g.now), overlay.Turn{}
 	if g.next = (time.Time{}); p.Next != 0 {
 		g.next = time.Unix(0, p.Next)
 	}

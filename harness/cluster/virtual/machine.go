@@ -69,7 +69,7 @@ func (k *conductor) hostsFile() string {
 func (c *programs) startNode(ctx context.Context, p *process, self *Node) {
 	g := c.conductor.newGuest(c.machine(self.Name), self.Name, p.host, self.Rand)
 	log := self.Log.(*output).log
-	g.stdout, g.stderr, g.clock, g.disk = log, log, self.clock, self.FS.(*mounted)
+	g.stdout, g.stderr, g.clock, g.disk, g.lag = log, log, self.clock, self.FS.(*mounted), nodeLag
 	g.ended = func() bool { ended, _ := p.state(); return ended }
 	g.end, g.done, p.guest = p.end, p.done, g
 	context.AfterFunc(ctx, c.conductor.wake)

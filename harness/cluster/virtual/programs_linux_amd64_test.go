@@ -214,6 +214,12 @@ func TestAPartitionDropsDatagramsAndAPauseStopsTimers(t *testing.T) {
 	}
 }
 
+func TestTheWaitForATurnDoesNotChangeTheLatency(t *testing.T) {
+	if log, _ := guests(t, virtual.Programs{Binary: built(t, "./testdata/guest")}, nil, "latency"); !strings.HasPrefix(log, "tcp 3 7\nudp 3 7\n") {
+		t.Errorf("want 0.25 to 0.75 ms, got:\n%s", log)
+	}
+}
+
 func TestAFaultEndsAConnectionAtBothEnds(t *testing.T) {
 	b := virtual.Programs{Binary: built(t, "./testdata/guest")}
 	for want, shape := range map[string]harness.Shape{

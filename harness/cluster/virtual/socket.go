@@ -72,6 +72,10 @@ func (g *guest) socket(id int) *socket {
 
 func (g *guest) socketCall(m wire.Message) (int64, error) {
 	s := g.socket(m.ID)
+	if s.connected && m.Op != wire.Taken {
+		s.conn.backdate(age(m))
+		defer s.conn.backdate(0)
+	}
 	// The guest has learned of a failure of the connection before its turn, or does so before the next.
 	switch m.Op {
 	case wire.Listen:
@@ -91,11 +95,17 @@ func (g *guest) socketCall(m wire.Message) (int64, error) {
 		_ = s.conn.CloseWrite()
 	case wire.Datagram:
 		to := tcpAddress(m.A)
-		g.hostFor(to.IP).sendDatagram(s.port, to, slices.Clone(m.Data), g.random)
+		g.hostFor(to.IP).sendDatagram(s.port, to, slices.Clone(m.Data), age(m), g.random)
 	case wire.Close:
 		s.close(m.A == 1)
 	}
 	return 0, nil
+}
+
+func (c *conn) backdate(by time.Duration) {
+	c.host.net.mu.Lock()
+	defer c.host.net.mu.Unlock()
+	c.late = by
 }
 
 // change makes the conductor look at the socket. Any goroutine may call it.

@@ -1,14 +1,15 @@
 // Package wire is what the lab and a program in virtual time say to each other. Both compile this file, so it imports nothing.
 //
 // They share a Page, and only one of them runs at a time. Each passes the turn by writing a byte to the other's bell. The program's turn
-// ends when all its goroutines wait, or when it asks a question. Its messages lie in the Page, so they survive its end.
+// covers the time from Page.From to Page.Now, in which it gets each message and each timer at its own time. The turn ends when all goroutines
+// wait for something later, or when the program asks a question. Its messages lie in the Page, so they survive its end.
 package wire
 
 // The file descriptors in the program. The bells are separate, because a read from a socket also wakes a process that waits at its other end.
 const OwnBellFD, PageFD, LabBellFD = 3, 4, 5
 
 // Version changes with the meaning of anything in this package.
-const Version = 0x7261_6674_6c61_0003
+const Version = 0x7261_6674_6c61_0004
 
 // Mark is a text in each program that was built with the overlay. The program prints it if the lab has not started it.
 const Mark = "this program was built for the virtual time of raftlab, and does not run without the lab\n"
@@ -22,7 +23,8 @@ type Page struct {
 	Stall         int64 // the longest time that may pass at such a call
 	Address       int64 // IPv4 address of the machine
 	Buffer        int64 // bytes that a new connection accepts
-	Now, Skew     int64
+	From, Now     int64 // of the turn
+	Skew          int64
 	Careful       bool // the lab must see each disk call before the program continues
 	Full          bool
 	Answer        int64 // to a question: a result, or a negative error number
@@ -88,16 +90,18 @@ type Message struct {
 	Op   Op
 	ID   int
 	A, B int64
+	At   int64 // when it reaches or leaves the program
 	Data []byte
 }
 
 // Box contains messages in the order in which they were sent.
 type Box struct {
-	Size  int
+	Size  int // zero if the box is empty
+	taken int
 	Bytes [4 * DataMax]byte
 }
 
-const header = 1 + 4*8
+const header = 1 + 5*8
 
 // Fits reports whether a message with so many bytes of data fits into the box.
 func (b *Box) Fits(data int) bool { return b.Size+header+data <= len(b.Bytes) }
@@ -106,7 +110,7 @@ func (b *Box) Fits(data int) bool { return b.Size+header+data <= len(b.Bytes) }
 func (b *Box) Put(m Message) {
 	to := b.Bytes[b.Size:][:header+len(m.Data)]
 	to[0] = byte(m.Op)
-	for i, n := range [...]int64{int64(m.ID), m.A, m.B, int64(len(m.Data))} {
+	for i, n := range [...]int64{int64(m.ID), m.A, m.B, m.At, int64(len(m.Data))} {
 		w := to[1+8*i:][:8]
 		w[0], w[1], w[2], w[3], w[4], w[5], w[6], w[7] = byte(n), byte(n>>8), byte(n>>16), byte(n>>24), byte(n>>32), byte(n>>40), byte(n>>48), byte(n>>56)
 	}
@@ -114,15 +118,27 @@ func (b *Box) Put(m Message) {
 	b.Size += len(to)
 }
 
-// Take returns the messages, and empties the box. Their data is valid until the next Put.
+// First returns the time of the first message, if there is one.
+func (b *Box) First() (at int64, found bool) {
+	if b.Size == 0 {
+		return 0, false
+	}
+	return number(b.Bytes[b.taken+25:]), true
+}
+
+// Pop removes the first message, which must exist. Its data is valid until the next Put.
+func (b *Box) Pop() Message {
+	rest := b.Bytes[b.taken:b.Size]
+	end := header + int(number(rest[33:]))
+	if b.taken += end; b.taken == b.Size {
+		b.taken, b.Size = 0, 0
+	}
+	return Message{Op(rest[0]), int(number(rest[1:])), number(rest[9:]), number(rest[17:]), number(rest[25:]), rest[header:end]}
+}
+
+// Take pops all messages.
 func (b *Box) Take(yield func(Message) bool) {
-	rest := b.Bytes[:b.Size]
-	for b.Size = 0; len(rest) > 0; {
-		end := header + number(rest[25:])
-		if !yield(Message{Op(rest[0]), int(number(rest[1:])), number(rest[9:]), number(rest[17:]), rest[header:end]}) {
-			return
-		}
-		rest = rest[end:]
+	for b.Size > 0 && yield(b.Pop()) {
 	}
 }
 

@@ -57,6 +57,12 @@ func newSocket(family, kind, protocol uintptr) (uintptr, errno) {
 // deliver applies a message of the lab to its socket.
 func deliver(m wire.Message) {
 	s := sockets[m.ID]
+	if s == nil { // the program has closed it earlier in this turn
+		if m.Op == wire.Accepted {
+			tell(wire.Message{Op: wire.Close, ID: int(m.A), A: 1})
+		}
+		return
+	}
 	switch m.Op {
 	case wire.Connected:
 		s.local, s.remote, s.connected, s.room = m.A, m.B, true, page.Buffer

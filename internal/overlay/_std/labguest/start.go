@@ -60,16 +60,23 @@ func program() {
 	sockets, syncs = map[int]*socket{}, map[int]chan syscall.Errno{}
 	files, inodes = map[int]*file{0: {kind: input}, 1: {kind: output, stream: 1}, 2: {kind: output, stream: 2}}, map[uint64]uint64{}
 	stdin.arrived = make(chan struct{}, 1)
-	receive()
+	advance(page.From)
 	runtime.LabMain()
 }
 
-// idle ends the turn, and begins the next one.
+// idle goes on to the next message or timer of the turn. If there is none, it ends the turn, and begins the next one.
 func idle(next int64) {
+	if at, found := page.In.First(); found && (next == 0 || at < next) {
+		next = at
+	}
+	if next != 0 && next <= page.Now {
+		advance(next)
+		return
+	}
 	stats := runtime.LabStatistics()
 	page.Next, page.Hash, page.ClockReads = next, stats.Hash, stats.ClockReads
 	ring()
-	receive()
+	advance(page.From)
 }
 
 var bell byte
@@ -86,10 +93,11 @@ func ring() {
 	}
 }
 
-func receive() {
-	runtime.LabSetClock(page.Now, page.Skew)
-	for m := range page.In.Take {
-		switch m.Op {
+// advance sets the clock, and applies the messages that have arrived by then.
+func advance(now int64) {
+	runtime.LabSetClock(now, page.Skew)
+	for at, found := page.In.First(); found && at <= now; at, found = page.In.First() {
+		switch m := page.In.Pop(); m.Op {
 		case wire.Setup:
 			parts := strings.Split(string(m.Data), "\x00")
 			root, workDir, hostname, executable = parts[0], parts[1], parts[2], parts[3]
@@ -118,6 +126,7 @@ func tell(m wire.Message) {
 	if !page.Out.Fits(len(m.Data)) {
 		await()
 	}
+	m.At = runtime.LabNow()
 	page.Out.Put(m)
 }
 

@@ -8,12 +8,14 @@ import (
 	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -24,7 +26,7 @@ func main() {
 	must(0, os.Chdir(os.Args[2]))
 	map[string]func(){
 		"linux": func() { files(); streams(); datagrams(); secure() }, "bypass": bypass, "names": names, "mapped": mapped, "race": race,
-		"real-time": realTime, "gossip": gossip, "later": later, "window": window, "reread": reread,
+		"real-time": realTime, "gossip": gossip, "later": later, "window": window, "reread": reread, "latency": latency,
 	}[os.Args[1]]()
 	fmt.Println("done")
 	if os.Getenv("HOSTNAME") != "real" {
@@ -270,6 +272,20 @@ func later() {
 	say("received", n, err)
 	_, err = c.Read(make([]byte, 1))
 	say("sent", "", err)
+}
+
+// latency sends the time to the machine's own address, by TCP and by UDP, and shows the range of the delays in tenths of a millisecond.
+func latency() {
+	own, l, u := must(os.Hostname())+":9", must(net.Listen("tcp", ":9")), must(net.ListenUDP("udp", &net.UDPAddr{Port: 9}))
+	for _, ends := range [][2]net.Conn{{must(net.Dial("tcp", own)), must(l.Accept())}, {must(net.Dial("udp", own)), u}} {
+		var delays []int64
+		for b := make([]byte, 8); len(delays) < 200; time.Sleep(time.Duration(len(delays)) * 2 * time.Microsecond) {
+			must(ends[0].Write(binary.BigEndian.AppendUint64(nil, uint64(time.Now().UnixNano()))))
+			must(ends[1].Read(b))
+			delays = append(delays, (time.Now().UnixNano()-int64(binary.BigEndian.Uint64(b))+5e4)/1e5)
+		}
+		fmt.Println(ends[1].LocalAddr().Network(), slices.Min(delays), slices.Max(delays))
+	}
 }
 
 // gossip sends a datagram to n1 each second, and n1 prints those that it gets.
