@@ -1,6 +1,7 @@
 package diskfault
 
 import (
+	"math/rand/v2"
 	"path"
 	"strings"
 	"time"
@@ -45,6 +46,22 @@ type Damage struct {
 	Bytes int64         `json:"bytes,omitempty"`  // for CutTail: the largest number of bytes to remove
 	Age   time.Duration `json:"age_ns,omitempty"` // for OldCopy: how long the program runs on after the disk has made the copy
 	Seed  uint64        `json:"seed"`
+}
+
+// Choose returns the index of the file to damage, given the sizes of all files. In half of the cases each byte is as likely as any other, as
+// on a real disk. Otherwise each file is, so that small files with votes and positions are hit too.
+func (Damage) Choose(sizes []int64, random *rand.Rand) int {
+	if random.IntN(2) == 0 {
+		return random.IntN(len(sizes))
+	}
+	var chosen int
+	var total int64
+	for i, size := range sizes {
+		if total += size; size > 0 && random.Int64N(total) < size {
+			chosen = i
+		}
+	}
+	return chosen
 }
 
 // Damaged is the result of a Damage.

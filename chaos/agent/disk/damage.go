@@ -99,8 +99,7 @@ func invert(path string, at int64, bit int) error {
 	return errors.Join(err, f.Close())
 }
 
-// damage changes the files after the program has ended. Each file is as likely as any other, so that small files with votes and
-// positions are hit too.
+// damage changes the files after the program has ended.
 func (d *Disk) damage(q diskfault.Damage) error {
 	if err := d.copyFiles(undamaged); err != nil {
 		return err
@@ -114,7 +113,11 @@ func (d *Disk) damage(q diskfault.Damage) error {
 	if err != nil || len(files) == 0 {
 		return err
 	}
-	file := files[rng.IntN(len(files))]
+	var sizes []int64
+	for _, f := range files {
+		sizes = append(sizes, f.bytes)
+	}
+	file := files[q.Choose(sizes, rng)]
 	path := filepath.Join(d.Files(), file.name)
 	switch q.Kind {
 	case diskfault.FlipBit:

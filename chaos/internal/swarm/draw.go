@@ -159,6 +159,8 @@ func (d *drawer) companions(c card) []fault.Kind {
 		if d.r.IntN(4) == 0 {
 			add(func(fault.Kind) bool { return true })
 		}
+	case c.pattern == heir:
+		add(func(kind fault.Kind) bool { return kind == fault.Crash && !d.speltOut(kind) })
 	case c.pattern == overlap:
 		add(hard)
 		add(func(fault.Kind) bool { return true })
@@ -203,7 +205,8 @@ func (d *drawer) choose(p pattern) {
 	}
 }
 
-// load draws the clients. A restart shows most if many writes are on their way, and a cut if clients still ask the old leader.
+// load draws the clients. A restart shows most if many writes are on their way, and a cut if clients still ask the old leader. Damage
+// shows only in data that is old, but still in use.
 func (d *drawer) load() schedule.Load {
 	var (
 		heavy    = schedule.Load{Clients: 48, Keys: 48, Rate: 4000}
@@ -211,12 +214,18 @@ func (d *drawer) load() schedule.Load {
 		crowded  = schedule.Load{Clients: 20, Keys: 4, Rate: 200, AtLeader: 8}
 		usual    = schedule.Load{Clients: 16, Keys: 16, Rate: 300}
 		light    = schedule.Load{Clients: 6, Keys: 10, Rate: 60}
+		bulky    = schedule.Load{Clients: 8, Keys: 300, Rate: 80, ValueSize: 16 << 10} // fills several files
 	)
 	loads := []schedule.Load{atLeader, atLeader, atLeader, crowded, crowded, crowded, usual, light}
-	if kills(d.kinds[0]) {
+	if d.kinds[0] == fault.BitFlip {
+		loads = []schedule.Load{bulky, bulky, bulky, light}
+	} else if kills(d.kinds[0]) {
 		loads = []schedule.Load{heavy, heavy, heavy, heavy, crowded, usual, usual, light}
 	}
 	load := pick(d.r, loads)
+	if d.SmallValues {
+		load.ValueSize = 0
+	}
 	if d.Virtual {
 		load.Rate = min(load.Rate, 300)
 	}
@@ -224,7 +233,7 @@ func (d *drawer) load() schedule.Load {
 		load.AtLeader = 0
 	}
 	size := pick(d.r, []int{600, 5 << 10, 16 << 10}) // more than a sector, more than a page, and many packets
-	if d.r.IntN(5) == 0 && load != heavy && !d.SmallValues {
+	if d.r.IntN(5) == 0 && load != heavy && load != bulky && !d.SmallValues {
 		load.ValueSize = size
 	}
 	return load

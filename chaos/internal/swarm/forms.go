@@ -42,7 +42,7 @@ var types = map[fault.Kind]drawing{
 	fault.Hold: {leads: []pattern{overlap, weaken}, forms: []string{
 		"hold {leader|leader|follower} direction={in|out|both}", "hold leader from=follower direction={in|out}"}},
 	fault.Command:    {leads: []pattern{weaken, overlap, weaken}, forms: []string{"command {one|leader|all} pause={10ms|300ms}"}},
-	fault.BitFlip:    {leads: []pattern{burst, chain}, forms: []string{"bit-flip {follower|leader|minority}"}},
+	fault.BitFlip:    {leads: []pattern{heir, chain, heir}, forms: []string{"bit-flip {follower|leader|minority}"}},
 	fault.DiskHang:   {leads: []pattern{weaken}},
 	fault.DiskSlow:   {leads: []pattern{weaken}, forms: []string{"disk-slow {leader|follower|all} delay={50ms|300ms}"}},
 	fault.DiskError:  {leads: []pattern{overlap}},

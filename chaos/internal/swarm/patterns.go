@@ -3,6 +3,7 @@ package swarm
 import (
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"raftlab/chaos/fault"
@@ -23,6 +24,8 @@ const (
 	chain pattern = "chain"
 	// relay lets one node fall behind, and then takes away the other nodes, so that the next majority needs that node.
 	relay pattern = "relay"
+	// heir strikes one node again and again, and then restarts the other nodes, so that this node may lead with what it has left.
+	heir pattern = "heir"
 )
 
 // quiet is the time after the last fault. The run also waits until clients are served, and then reads every key.
@@ -30,10 +33,10 @@ const quiet = time.Second
 
 // fill repeats the pattern until the run is long enough.
 func (d *drawer) fill(p pattern) {
-	if p == relay && (d.Nameless || len(d.nodes) < 3) {
+	if p == relay && !d.named() || p == heir && (!d.named() || d.speltOut(d.kinds[0])) {
 		p = chain
 	}
-	episode := map[pattern]func(at time.Duration) []schedule.Event{burst: d.burst, overlap: d.overlap, weaken: d.weaken, chain: d.chain, relay: d.relay}[p]
+	episode := map[pattern]func(at time.Duration) []schedule.Event{burst: d.burst, overlap: d.overlap, weaken: d.weaken, chain: d.chain, relay: d.relay, heir: d.heir}[p]
 	idles := d.r.IntN(5) == 0
 	at := between(d.r, 300, 1000)
 	for refused := 0; at+(d.restartTime()+d.extensions())/2 < d.Length || len(d.s.Events) == 0; {
@@ -224,6 +227,30 @@ func (d *drawer) relay(at time.Duration) []schedule.Event {
 		away.Fault = fault.Fault{Kind: fault.Pause, Target: away.Fault.Target}
 	}
 	return []schedule.Event{behind, hit, away}
+}
+
+// named reports whether faults can name a minority and a majority of the nodes.
+func (d *drawer) named() bool { return !d.Nameless && len(d.nodes) >= 3 }
+
+func (d *drawer) heir(at time.Duration) (events []schedule.Event) {
+	one := d.nodes[d.s.Seed%uint64(len(d.nodes))] // the same in the whole run, so that a majority is never hit
+	add := func(f fault.Fault, nodes ...string) {
+		f.Target = fault.Target(strings.Join(nodes, ","))
+		if f.Kind == d.kinds[0] || slices.Contains(d.kinds, f.Kind) && d.refuses(f, d.nodes) == "" {
+			events = append(events, schedule.Event{When: schedule.At(at), Fault: f, For: between(d.r, 100, 400)})
+			at += events[len(events)-1].For + between(d.r, 500, 900)
+		}
+	}
+	if d.r.IntN(4) > 0 { // a clean stop writes snapshots and indexes, and leaves no log that would bring the data back
+		add(fault.Fault{Kind: fault.Crash, Params: map[string]string{"signal": "TERM"}}, one)
+	}
+	for range 1 + d.r.IntN(3) {
+		add(pick(d.r, d.chosen[d.kinds[0]]), one)
+	}
+	if !slices.Contains(d.NotPromised, majorityRestarts) {
+		add(fault.Fault{Kind: fault.Crash}, fault.Except(d.nodes, []string{one})...)
+	}
+	return events
 }
 
 // aimed returns the event with another target. A parameter that selects a link by the

@@ -178,3 +178,27 @@ func TestWithoutMajorityRestartsANodeMayRecoverBeforeTheNextOneEnds(t *testing.T
 		}
 	}
 }
+
+func TestAnHeirIsTheOnlyDamagedNodeOfItsRunAndOutlivesTheOthers(t *testing.T) {
+	s, heirs := space(t, Subject{Leader: true}), 0
+	for seed := range uint64(3 * s.Round()) {
+		run := s.Draw(seed)
+		if !strings.HasPrefix(run.About, string(heir)) {
+			continue
+		}
+		heirs++
+		var damaged []string
+		var last fault.Fault
+		for _, e := range slices.DeleteFunc(run.Schedule.Events, Background) {
+			if last = e.Fault; last.Kind == fault.BitFlip {
+				damaged = fault.Union(damaged, last.Target.Names())
+			}
+		}
+		if len(damaged) != 1 || last.Kind != fault.Crash || !slices.Equal(last.Target.Names(), fault.Except(Names(3), damaged)) {
+			t.Errorf("seed %d damages %v, and ends with %s", seed, damaged, last)
+		}
+	}
+	if heirs == 0 {
+		t.Error("three rounds have no such run")
+	}
+}

@@ -53,7 +53,7 @@ func (c *programs) DamageFiles(ctx context.Context, node string, q diskfault.Dam
 	return err
 }
 
-// damage changes the files of an ended process. Each file is as likely as any other, as on the disk of package chaos/agent/disk.
+// damage changes the files of an ended process.
 func (d *disk) damage(q diskfault.Damage, older *vfs.Mem) (done diskfault.Damaged, err error) {
 	files, err := storedFiles(d.mem, q.File)
 	if err != nil || len(files) == 0 {
@@ -63,7 +63,12 @@ func (d *disk) damage(q diskfault.Damage, older *vfs.Mem) (done diskfault.Damage
 	if q.Kind == diskfault.OldCopy {
 		return d.putBack(files, older, q.File, random)
 	}
-	name := slices.Sorted(maps.Keys(files))[random.IntN(len(files))]
+	var sizes []int64
+	names := slices.Sorted(maps.Keys(files))
+	for _, name := range names {
+		sizes = append(sizes, int64(len(files[name].content)))
+	}
+	name := names[q.Choose(sizes, random)]
 	f := files[name]
 	switch q.Kind {
 	case diskfault.FlipBit:
