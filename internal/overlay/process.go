@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"slices"
 	"strings"
@@ -33,11 +34,22 @@ type Process struct {
 
 // Check returns an error unless the program was built with the overlay. An ordinary build would use the real network and the real disk.
 func Check(path string) error {
-	program, err := os.ReadFile(path)
-	if err == nil && !bytes.Contains(program, []byte(wire.Mark)) {
-		err = fmt.Errorf("%s was not built for virtual time", path)
+	program, err := os.Open(path)
+	if err != nil {
+		return err
 	}
-	return err
+	defer program.Close()
+	part := make([]byte, 256<<10) // fresh memory for the whole program costs more than its start
+	for at := int64(0); ; at += int64(len(part) - len(wire.Mark)) {
+		switch n, err := program.ReadAt(part, at); {
+		case bytes.Contains(part[:n], []byte(wire.Mark)):
+			return nil
+		case err == io.EOF:
+			return fmt.Errorf("%s was not built for virtual time", path)
+		case err != nil:
+			return err
+		}
+	}
 }
 
 // environment adds what the runtime needs: one processor, and the timers of Go 1.23, without which there is no bubble.

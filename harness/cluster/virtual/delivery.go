@@ -92,7 +92,11 @@ func (c *conn) receive() {
 	}
 	for ; len(c.flying) > 0 && past(c.flying[0].at) && !c.flying[0].waits; c.flying = c.flying[1:] {
 		k := c.flying[0]
-		c.unread = append(c.unread, k.bytes...)
+		if len(c.unread) == 0 {
+			c.unread = k.bytes
+		} else {
+			c.unread = append(c.unread, k.bytes...)
+		}
 		c.over = cmp.Or(c.over, k.over)
 		c.reset = c.reset || k.over == errReset
 		if !c.dropping() {
