@@ -124,6 +124,14 @@ func (k *conductor) step() (next time.Time, closed bool) {
 			g.finish(syscall.SIGKILL)
 			return now, false
 		}
+		if len(g.syncs) > 0 { // the disk also works during a pause
+			if end := g.syncs[0].end; !end.After(now) {
+				g.executeSync(0)
+				return now, false
+			} else if end.Before(next) {
+				next = end
+			}
+		}
 		if due := g.due(now); due.IsZero() {
 			continue
 		} else if !due.After(now) {

@@ -30,6 +30,7 @@ type disk struct {
 
 	undamaged *vfs.Mem  // the files before the last damage
 	flipped   string    // name in the Mem of the file with the last flipped bit
+	early     time.Time // until then, a program may wait for an fsync whose data is already durable
 	heldSince time.Time // when the oldest fsync that a fault delays now began, if there is one
 }
 
@@ -83,6 +84,9 @@ func (d *disk) cut() {
 	cut := d.armed
 	d.armed = nil
 	if d.owner != nil { // may be the successor of the process that ran when the cut was armed
+		if time.Now().Before(d.early) {
+			d.owner.host.net.limits.add(earlySync)
+		}
 		d.owner.host.powerOff()
 		d.owner.endLocked(killedExit)
 	}

@@ -10,8 +10,6 @@ import (
 	"slices"
 	"strings"
 	"syscall"
-	"testing/synctest"
-	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -27,11 +25,9 @@ type openFile struct {
 	real *os.File // if the guest can change the file through memory
 }
 
-// An fsync of a fast disk takes up to a millisecond.
-const syncMin, syncMax = 100 * time.Microsecond, time.Millisecond
-
 // fileCall does on the disk what the guest has done, or is about to do, in its real directory. It returns the error of a fault.
 func (g *guest) fileCall(m wire.Message) error {
+	g.syncBefore(m)
 	err := g.files.call(g, m)
 	if number := syscall.Errno(0); err == nil || errors.As(err, &number) || g.ended() {
 		return err
@@ -120,46 +116,6 @@ func (t *tree) careful() (careful, full bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.faults.Full || d.faults.WriteError != "" || len(t.mapped) > 0, d.faults.Full
-}
-
-// sync begins an fsync. It makes durable what is written now, and the guest learns of it later.
-func (g *guest) sync(m wire.Message) {
-	takes := syncMin + time.Duration(g.random.Int64N(int64(syncMax-syncMin))) - age(m)
-	go func() {
-		answer := wire.Message{Op: wire.Synced, ID: m.ID}
-		if g.files != nil {
-			if err := g.files.sync(int(m.A)); err != nil {
-				answer.A = int64(errnoOf(err))
-			}
-		}
-		time.Sleep(takes)
-		g.post(answer)
-	}()
-	synctest.Wait() // until the fsync is done, or a fault delays it
-}
-
-func (t *tree) sync(fd int) error {
-	f := t.open[fd]
-	if fd < 0 {
-		f = t.mapped[-fd-1]
-	}
-	switch {
-	case f.dir != "":
-		return t.disk.trapped("fsync", f.name, func() error { return t.syncDir(f) })
-	case f.file == nil:
-		return nil
-	}
-	_ = t.use(func(*disk) error { t.readMappings(); return nil }) // Sync notices the end of the process too
-	return t.disk.trapped("fsync", f.name, f.file.Sync)
-}
-
-// syncDir also syncs the file that stands for the name of the directory, because a journal then saves this name.
-func (t *tree) syncDir(f *openFile) error {
-	name, missing := t.mem.Open(t.entry(f.name).stored()) // the root and a removed directory have none
-	if err := t.SyncDir(f.dir); err != nil || missing != nil {
-		return err
-	}
-	return name.Sync()
 }
 
 // readMappings writes to the disk what the guest has changed through memory. The caller holds the mutex of the disk.

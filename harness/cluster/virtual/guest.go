@@ -44,6 +44,7 @@ type guest struct {
 	sockets  map[int]*socket
 	accepted int
 	files    *tree
+	syncs    []fsync // by their ends
 	now      overlay.Turn
 	reads    uint64 // of the clock
 	refused  []string
@@ -344,7 +345,7 @@ func (g *guest) execute(m wire.Message) (int64, error) {
 	case m.Op == wire.Broken:
 		g.giveUp(errors.New(string(m.Data)))
 	case m.Op == wire.Sync:
-		g.sync(m)
+		g.beginSync(m)
 	case m.ID >= wire.FirstSocket:
 		return g.socketCall(m)
 	case g.files != nil:

@@ -176,6 +176,28 @@ func TestAProgramReadsDamagedFilesAndARepairSpoilsNoNewData(t *testing.T) {
 	}
 }
 
+func TestDataIsDurableOnlyAtTheEndOfItsFsync(t *testing.T) {
+	b := virtual.Programs{Binary: built(t, "./testdata/guest")}
+	cut := func(ctx context.Context, c harness.Cluster) error {
+		call := diskfault.Call{Name: "write", File: "answer", Nth: 1, Within: time.Minute}
+		return errors.Join(c.(harness.CallStopper).StopAtCall(ctx, []string{"n1"}, call, harness.PowerCut{}), c.Start(ctx, "n1"))
+	}
+	for _, c := range []struct {
+		writes []string
+		want   string
+		limits int
+	}{
+		{[]string{"50us answer"}, `log: ""`, 0},
+		{[]string{"2ms answer"}, `log: "before"`, 0},
+		{[]string{"20us log", "2ms answer"}, `log: "before"`, 0},
+		{[]string{"20us log", "20us answer"}, `log: "before"`, 1},
+	} {
+		if log, limits := guests(t, b, cut, append([]string{"unfinished"}, c.writes...)...); !strings.Contains(log, c.want) || len(limits) != c.limits {
+			t.Errorf("with the writes %q, want %s and %d limits, got %q and:\n%s", c.writes, c.want, c.limits, limits, log)
+		}
+	}
+}
+
 func TestTheSeedDecidesWhetherGoroutinesSwitchAtLocks(t *testing.T) {
 	binary, seen := built(t, "./testdata/guest"), map[string]bool{}
 	for seed := range uint64(12) {

@@ -16,6 +16,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -27,6 +28,7 @@ func main() {
 	map[string]func(){
 		"linux": func() { files(); streams(); datagrams(); secure() }, "bypass": bypass, "names": names, "mapped": mapped, "race": race,
 		"real-time": realTime, "gossip": gossip, "later": later, "window": window, "reread": reread, "latency": latency,
+		"unfinished": unfinished,
 	}[os.Args[1]]()
 	fmt.Println("done")
 	if os.Getenv("HOSTNAME") != "real" {
@@ -196,6 +198,24 @@ func reread() {
 	}
 	time.Sleep(30 * time.Second)
 	show()
+}
+
+// unfinished begins an fsync after 90 seconds, and then writes as its further arguments say. At the second start, it shows the synced file.
+func unfinished() {
+	if _, err := os.Stat("log"); err == nil {
+		show("log")
+		return
+	}
+	files := map[string]*os.File{"log": must(os.Create("log")), "answer": must(os.Create("answer"))}
+	must(0, must(os.Open(".")).Sync())
+	time.Sleep(90 * time.Second)
+	must(files["log"].WriteString("before"))
+	go files["log"].Sync()
+	for _, step := range os.Args[3:] {
+		delay, name, _ := strings.Cut(step, " ")
+		time.Sleep(must(time.ParseDuration(delay)))
+		must(files[name].WriteString(" after"))
+	}
 }
 
 // mapped writes through memory at the first start, once with an msync and once without.
