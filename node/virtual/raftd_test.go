@@ -70,10 +70,12 @@ func twoBuilds(t *testing.T) virtual.Programs {
 
 // impossible contains the scenarios that virtual time cannot run, with what they need.
 var impossible = map[string]string{
-	"messy-link":  "packets instead of streams",
-	"disk-filled": "a real file system",
-	"drain":       "machines",
-	"machine-off": "machines",
+	"kill-in-snapshot":   "a snapshot that takes long enough for each kill to fall into it",
+	"broken-connections": "resets of the connections of clients",
+	"messy-link":         "packets instead of streams",
+	"disk-filled":        "a real file system",
+	"drain":              "machines",
+	"machine-off":        "machines",
 }
 
 func TestRaftdKeepsItsPromise(t *testing.T) {
