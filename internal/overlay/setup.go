@@ -9,6 +9,8 @@ import (
 type Setup struct {
 	// Machines replaces the nodes n1, n2, ... and System.Spec, if it is not empty.
 	Machines []Machine
+	// Each node gets Args after its own arguments. Env replaces its variables of the same names.
+	Args, Env []string
 	// Client is the program that Spawn starts; its field Program is empty if there is none.
 	Client Machine
 	// StopAt, if not zero, is the time since the start of the cluster at which all nodes print their stacks, and end.

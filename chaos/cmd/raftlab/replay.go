@@ -29,6 +29,7 @@ type former struct {
 	schedule schedule.Schedule
 	settings launch.Settings
 	judged   chaos.Result
+	varied   bool // the nodes get further arguments or variables
 }
 
 func readFormer(dir string) (former, error) {
@@ -80,7 +81,7 @@ func (f former) plan(schedule string, nodes, clients int, out string) (*launch.P
 func replayCommand(stdout io.Writer) *cobra.Command {
 	var count int
 	var untilFail, ordinary bool
-	var out string
+	var out, nodeArgs, nodeEnv string
 	c := &cobra.Command{
 		Use:   "replay RUN",
 		Short: "Repeat a run with the same faults, and count how often it fails",
@@ -104,10 +105,8 @@ whether a fix has helped. The exit code is then that of the other system, or 2 i
 			ctx, stop := interruptible()
 			defer stop()
 			changes := otherSystem(c.Flags())
-			if ordinary {
-				if f.settings, err = f.settings.Ordinary(); err != nil {
-					return err
-				}
+			if err := f.vary(ordinary, nodeArgs, nodeEnv); err != nil {
+				return err
 			}
 			p, err := f.again(out)
 			switch {
@@ -125,6 +124,8 @@ whether a fix has helped. The exit code is then that of the other system, or 2 i
 	}
 	c.Flags().IntVar(&count, "count", 1, fmt.Sprintf("number of tries; %d of each system if there are two, except in virtual time", comparedTries))
 	c.Flags().BoolVar(&ordinary, "ordinary", false, "try a run from virtual time with ordinary builds, in containers or as local processes")
+	c.Flags().StringVar(&nodeArgs, "node-args", "", "in virtual time, add these `arguments` to each node, such as '--log-level debug'")
+	c.Flags().StringVar(&nodeEnv, "node-env", "", "in virtual time, add these `variables` to each node, such as LOG=debug")
 	c.Flags().String("system", "", "compare with this system: a folder, a variant such as .:fixed, or a name from raftlab list systems")
 	c.Flags().String("binary", "", "compare with this program of a node")
 	c.Flags().String("image", "", "compare with this image of a node")

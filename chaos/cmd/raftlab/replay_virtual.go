@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"path/filepath"
+	"strings"
 
 	"raftlab/chaos"
 	"raftlab/chaos/internal/launch"
@@ -14,6 +15,21 @@ import (
 // plannedFile contains the schedule with which a run began. In virtual time it repeats the run, while executed.txt, which names the targets,
 // gives another.
 const plannedFile = "planned.txt"
+
+// vary applies the flags of replay that are for a run in virtual time.
+func (f *former) vary(ordinary bool, args, env string) (err error) {
+	s := &f.settings
+	if f.varied = args+env != ""; f.varied && !s.Virtual() {
+		return usage("--node-args and --node-env are for a run with --backend virtual, but this one had --backend %s", s.Backend)
+	}
+	if f.varied {
+		s.NodeArgs, s.NodeEnv = strings.TrimSpace(s.NodeArgs+" "+args), strings.TrimSpace(env+" "+s.NodeEnv) // the first of two variables counts
+	}
+	if ordinary {
+		*s, err = s.Ordinary()
+	}
+	return err
+}
 
 // again returns the plan that comes closest to the run.
 func (f former) again(out string) (*launch.Plan, error) {
@@ -40,6 +56,10 @@ func replayExactly(ctx context.Context, stdout io.Writer, f former, p *launch.Pl
 		fmt.Fprintf(stdout, "the same run, with the fingerprint %s\n", result.Fingerprint)
 	case result.Tested["sha256"] != before.Tested["sha256"] || result.Tested["sha256_client"] != before.Tested["sha256_client"]:
 		fmt.Fprintln(stdout, "another run, because the program has changed")
+	case f.varied && result.Digest == before.Digest:
+		fmt.Fprintln(stdout, "the clients recorded the same history, but the further arguments or variables have changed what the nodes did")
+	case f.varied:
+		fmt.Fprintln(stdout, "another run, because of the further arguments or variables; if the failure is gone, search for it again with raftlab hunt and these flags")
 	default:
 		fmt.Fprintln(stdout, "another run, although the program is the same; raftlab run names the first difference of a seed that fails")
 	}

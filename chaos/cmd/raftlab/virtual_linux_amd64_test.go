@@ -39,3 +39,24 @@ func TestAFailureInVirtualTimeRepeatsExactly(t *testing.T) {
 		t.Errorf("want one try of each system, with the fingerprint %s for the original, got %q (%v):\n%s", before.Fingerprint, again.Fingerprint, err, &said)
 	}
 }
+
+func TestAReplayGivesTheNodesFurtherArgumentsAndVariables(t *testing.T) {
+	testenv.Long(t)
+	dir := t.TempDir()
+	schedule, latest := filepath.Join(dir, "schedule"), filepath.Join(dir, "latest")
+	if err := os.WriteFile(schedule, []byte("seed 1\nend 1s\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	var said strings.Builder
+	run([]string{"run", "--schedule", schedule, "--backend", "virtual", "--nodes", "1", "--out", dir}, &said, &said)
+	code := run([]string{"replay", latest, "--node-args", "--log-level debug", "--node-env", "RAFTD_JOIN=x", "--out", dir}, &said, &said)
+	if code != chaos.ExitPass || !strings.Contains(said.String(), "further arguments or variables") {
+		t.Fatalf("exit code %d:\n%s", code, &said)
+	}
+	log, err := os.ReadFile(filepath.Join(latest, "nodes", "n1", "log"))
+	for _, want := range []string{`"level":"DEBUG"`, "the variable RAFTD_JOIN has no effect"} {
+		if !strings.Contains(string(log), want) {
+			t.Errorf("the log lacks %s (%v):\n%.2000s", want, err, log)
+		}
+	}
+}

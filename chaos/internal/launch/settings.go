@@ -30,6 +30,8 @@ type Settings struct {
 	Go       string `json:"go,omitempty"`
 	OldGo    string `json:"go-old,omitempty"`
 	GoClient string `json:"go-client,omitempty"`
+	NodeArgs string `json:"node-args,omitempty"` // separated by spaces, like NodeEnv
+	NodeEnv  string `json:"node-env,omitempty"`
 	Date     string `json:"date,omitempty"`
 	Cover    bool   `json:"cover,omitempty"`
 

@@ -11,6 +11,8 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/pflag"
@@ -34,13 +36,15 @@ func (virtualBackend) register(f *Flags, s *pflag.FlagSet) {
 	s.StringVar(&f.Go, "go", "", "main `package` of a node, for --backend virtual: ./cmd/mydb, or a release such as example.com/mydb@v1.2.3")
 	s.StringVar(&f.OldGo, "go-old", "", "main `package` of an older build: the nodes start with it, and the fault upgrade replaces it")
 	s.StringVar(&f.GoClient, "go-client", "", "main `package` of the client program, which then runs in virtual time too")
+	s.StringVar(&f.NodeArgs, "node-args", "", "further `arguments` of each node, separated by spaces, such as '--log-level debug'")
+	s.StringVar(&f.NodeEnv, "node-env", "", "further `variables` of each node, separated by spaces, such as LOG=debug")
 	s.BoolVar(&f.Cover, "cover", false, "write the code that the nodes have reached to coverage.txt; raftlab hunt follows it, and lists what no run has reached")
 	s.StringVar(&f.Date, "date", "", "`day` on which virtual time begins, such as 2027-01-31, so that your certificates are valid (default: 2000-01-01)")
 	s.DurationVar(&f.StopAt, "stop-at", 0, "end the run at this virtual time after the start of the cluster, and write the stacks of all nodes to their logs")
 }
 
 func (virtualBackend) accepts() []flagRule {
-	return []flagRule{{flag: "go", selects: true}, {flag: "go-old"}, {flag: "go-client"}, {flag: "cover"}, {flag: "date"}, {flag: "stop-at"}, {flag: "mutant"}, {flag: "port"}}
+	return []flagRule{{flag: "go", selects: true}, {flag: "go-old"}, {flag: "go-client"}, {flag: "node-args"}, {flag: "node-env"}, {flag: "cover"}, {flag: "date"}, {flag: "stop-at"}, {flag: "mutant"}, {flag: "port"}}
 }
 
 // Virtual reports whether the run is in virtual time, where a seed repeats it exactly.
@@ -54,6 +58,8 @@ func (s Settings) Ordinary() (Settings, error) {
 		return s, usage("--ordinary is for a run with --backend virtual, but this one had --backend %s", s.Backend)
 	case err != nil:
 		return s, err
+	case s.NodeArgs+s.NodeEnv != "":
+		return s, usage("--ordinary cannot pass --node-args or --node-env to the nodes; use a run without them")
 	case a.folder != nil:
 		s.Backend, s.Compose = composeBackend{}.name(), a.folder.Values()["compose"]
 	case s.Go != "" || s.OldGo != "":
@@ -71,7 +77,7 @@ func (f Flags) forBackend(values map[string]string) {
 		delete(values, "compose")
 		return
 	}
-	for _, name := range []string{"go", "go-old", "go-client", "cover", "date"} {
+	for _, name := range []string{"go", "go-old", "go-client", "node-args", "node-env", "cover", "date"} {
 		delete(values, name)
 	}
 }
@@ -105,6 +111,8 @@ func (virtualBackend) resolve(p *Plan) (_ harness.Able, err error) {
 		return nil, usage("--backend virtual: %w", overlay.Supported())
 	case day.Year() < 2000 || day.Year() > 2099:
 		return nil, usage("--date %q is not a day of the years 2000 to 2099, such as 2027-01-31", p.Date)
+	case slices.ContainsFunc(strings.Fields(p.NodeEnv), func(v string) bool { return strings.Index(v, "=") < 1 }):
+		return nil, usage("--node-env %q must contain only words of the form NAME=value", p.NodeEnv)
 	case p.StopAt < 0:
 		return nil, usage("--stop-at %v must not be negative", p.StopAt)
 	case p.planted != nil && p.Go != "":
@@ -155,6 +163,7 @@ func (virtualBackend) build(ctx context.Context, p *Plan, s *setup) (err error) 
 		fmt.Fprintln(os.Stderr, "compiling for virtual time; the first time takes minutes, because it includes the standard library")
 	}).Stop()
 	p.lab = &overlay.Setup{Machines: p.lab.Machines, StopAt: p.StopAt} // each run has its own trace
+	p.lab.Args, p.lab.Env = strings.Fields(p.NodeArgs), strings.Fields(p.NodeEnv)
 	b := virtual.Programs{Seed: p.Schedule.Seed, Lab: p.lab}
 	s.tested = map[string]string{"go": cmp.Or(p.Go, p.adapter.program)}
 	if b.Binary, s.tested["sha256"], err = p.buildGo(ctx, s, "new", overlay.Program{Package: p.Go, Cover: p.Cover}, p.planted); err != nil {

@@ -67,7 +67,9 @@ func (k *conductor) hostsFile() string {
 }
 
 func (c *programs) startNode(ctx context.Context, p *process, self *Node) {
-	g := c.conductor.newGuest(c.machine(self.Name), self.Name, p.host, self.Rand)
+	m, lab := c.machine(self.Name), c.options.Lab
+	m.Args, m.Env = slices.Concat(m.Args, lab.Args), slices.Concat(lab.Env, m.Env) // Go uses the first of two variables: copyenv in package syscall
+	g := c.conductor.newGuest(m, self.Name, p.host, self.Rand)
 	log := self.Log.(*output).log
 	g.stdout, g.stderr, g.clock, g.disk, g.lag = log, log, self.clock, self.FS.(*mounted), nodeLag
 	g.ended = func() bool { ended, _ := p.state(); return ended }
