@@ -20,6 +20,7 @@
 //	agent trace CONTAINER               make disk calls of the processes of a container fail or wait until stdin ends; see runTrace
 //	agent clock CONTAINER OFFSET        change the wall clock of the processes of a container until stdin ends; see runClock
 //	agent memory                        print how often the container of process 1 has reached its memory limit
+//	agent ports                         print the TCP ports that accept connections from other hosts, as JSON
 //	agent disk FLAGS -- PROGRAM ...     run a node on a disk with faults, see package disk
 //	agent disk-as USER PROGRAM ...      become a program of this user, as Docker would start it
 //	agent disk-ask SOCKET               send requests from stdin to a disk of `agent disk`, and print the replies
@@ -119,6 +120,8 @@ func run(args []string, stdin io.Reader, stdout io.Writer) error {
 		return runClock(args[0], by, untilSIGTERM(stdin), stdout)
 	case "memory":
 		return runMemory("/proc", stdout)
+	case "ports":
+		return runPorts("/proc", stdout)
 	case "serve":
 		return serve(stdin, stdout)
 	case "wait":

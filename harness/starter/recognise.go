@@ -120,3 +120,8 @@ func (s Service) is(programs []string) bool {
 	}
 	return slices.ContainsFunc(words, func(word string) bool { return slices.Contains(programs, word) })
 }
+
+// Resembles reports whether the service may run the same server as a node: it has its image, and its command names no other program.
+func (s Service) Resembles(node Service) bool {
+	return s.Image == node.Image && s.Build == node.Build && kindOf(s).name == kindOf(node).name && !(Service{Command: s.Command}).is(helpers)
+}

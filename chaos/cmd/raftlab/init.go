@@ -17,6 +17,7 @@ import (
 
 	"raftlab/chaos"
 	"raftlab/chaos/internal/launch"
+	"raftlab/chaos/internal/survey"
 	"raftlab/harness"
 	"raftlab/harness/cluster/compose"
 	"raftlab/harness/examples/clients"
@@ -35,10 +36,10 @@ The section names the services that are nodes. The client works with PostgreSQL,
 raftd. For other systems, it uses an HTTP API that you adapt. A line that begins with "unsure" names what the files do not show.
 If the nodes are built from a Go module, the section also names their package for --backend virtual, which needs --language go.
 
-Then init starts a copy of the project, tests the client, and runs it for 15 seconds without faults. If the project already runs, init uses it
-as it is, and writes only keys of its own. The last lines say what to run next.
+Then init starts a copy of the project, asks its containers for their ports and roles, and corrects its own guesses. It tests the client, and
+runs it for 15 seconds without faults. If the project already runs, init uses it as it is, and writes only keys of its own.
 
-What exists already stays as it is. After a change, run init again: it then only tests.`,
+All else stays as it is. After a change, run init again: it then only tests. The last lines say what to run next.`,
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) > 1 {
 				return usage("init takes one folder, not %d", len(args))
@@ -60,7 +61,7 @@ What exists already stays as it is. After a change, run init again: it then only
 				fmt.Fprintf(stdout, "next    raftlab init%s    # tests the client, and runs it without faults\n", strings.TrimSuffix(" "+launch.Quoted(dir), " ."))
 				return nil
 			}
-			return tryFolder(stdout, dir)
+			return tryFolder(stdout, dir, nodes != "")
 		},
 	}
 	c.Flags().StringVar(&nodes, "nodes", "", "names of the services that are nodes, such as db1,db2,db3 or db* (default: init chooses them)")
@@ -115,6 +116,12 @@ func prepareFolder(stdout io.Writer, dir, nodes, language string) (adapt bool, e
 		fmt.Fprintf(stdout, "unsure  %s\n", doubt)
 	}
 	proposeGo(stdout, dir, services, &p)
+	return writeProposal(stdout, dir, path, text, p)
+}
+
+// writeProposal writes the client program, and adds the section to the compose file, whose content is `text`. It returns true if the user
+// must first adapt one of them.
+func writeProposal(stdout io.Writer, dir, path string, text []byte, p starter.Proposal) (adapt bool, err error) {
 	client, err := writeClient(stdout, dir, p.Client)
 	if err != nil {
 		return false, err
@@ -123,7 +130,7 @@ func prepareFolder(stdout io.Writer, dir, nodes, language string) (adapt bool, e
 	if p.Prepare != "" {
 		client = starter.Program
 	}
-	section := p.Section(client)
+	section := survey.Mark(p.Section(client))
 	if err := starter.Append(path, section); errors.Is(err, starter.ErrNotAppended) {
 		fmt.Fprintf(stdout, "add     this section to %s, and run raftlab init again:\n\n%s\n", path, starter.Inline(text, section))
 		return false, usage("%w", err)
@@ -218,17 +225,27 @@ func writeClient(stdout io.Writer, dir, example string) (name string, err error)
 	return name, err
 }
 
-// tryFolder tests the client with the nodes of the folder, and runs the scenario no-faults.
-func tryFolder(stdout io.Writer, dir string) error {
-	flags := launch.NewFlags()
-	flags.Scenario, flags.System = "no-faults", dir
-	p, err := flags.Plan()
+// tryFolder checks the section against the running project, tests the client, and runs the scenario no-faults. `named` means that the
+// user has given --nodes.
+func tryFolder(stdout io.Writer, dir string, named bool) error {
+	plan := func() (*launch.Plan, error) {
+		flags := launch.NewFlags()
+		flags.Scenario, flags.System = "no-faults", dir
+		return flags.Plan()
+	}
+	p, err := plan()
 	if err != nil {
 		return err
 	}
 	ctx, stop := interruptible()
 	defer stop()
-	result, err := execute(ctx, stdout, p, withTrial(p))
+	result, err := execute(ctx, stdout, p, withSurvey(p, named), withTrial(p))
+	if errors.Is(err, errCorrected) && ctx.Err() == nil {
+		_ = os.RemoveAll(result.Dir) // nothing was tested, and the next run removes containers that are left
+		if p, err = plan(); err == nil {
+			result, err = execute(ctx, stdout, p, withTrial(p))
+		}
+	}
 	if err != nil {
 		return err
 	}

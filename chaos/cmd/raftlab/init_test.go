@@ -182,8 +182,17 @@ func TestInitLeadsToAVerdictWithFaults(t *testing.T) {
 	testenv.Require(t, err)
 	_, err = docker.FindImage(t.Context(), raftkv.DefaultImage)
 	testenv.Require(t, err)
-	dir, _ := userFolder(t)
+	dir, file := userFolder(t)
+	text, _ := os.ReadFile(file)
+	// The name of the third node looks like that of a helper, and a second option overrules the port of the first node.
+	text = []byte(strings.NewReplacer("db3", "backup", `"--advertise", "db1:8000"`, `"--listen", ":8001", "--advertise", "db1:8001"`, "db1:8000", "db1:8001").Replace(string(text)))
+	if err := os.WriteFile(file, text, 0o600); err != nil {
+		t.Fatal(err)
+	}
 	got := invoke(t, nil, "init", dir)
+	if text, _ = os.ReadFile(file); !strings.HasSuffix(string(text), "  nodes: backup,db1,db2\n  port: backup=8000,db1=8001,db2=8000\n") {
+		t.Errorf("want the nodes and ports of the running project in\n%s\n%s%s", text, got.stdout, got.stderr)
+	}
 	next := regexp.MustCompile(`\nnext    raftlab (run .*)\n`).FindStringSubmatch(got.stdout)
 	if got.code != chaos.ExitPass || next == nil || !strings.Contains(got.stdout, "no fault was injected") {
 		t.Fatalf("exit code %d, want a PASS that says that no fault was injected, and the next command:\n%s%s", got.code, got.stdout, got.stderr)

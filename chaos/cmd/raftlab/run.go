@@ -120,7 +120,7 @@ func execute(ctx context.Context, stdout io.Writer, p *launch.Plan, changes ...f
 	result, err = p.Run(ctx, test)
 	c.end()
 	if err != nil && result.Verdict == chaos.Environment { // there are no results to print, for example because the cluster did not start
-		if result.Dir != "" {
+		if result.Dir != "" && !errors.Is(err, errCorrected) {
 			conclude(stdout, p, test.Dir, nil)
 		}
 		return result, exit{result.ExitCode, err}

@@ -120,6 +120,10 @@ func Start(ctx context.Context, system harness.System, o Options) (*Cluster, err
 	} else {
 		err = errors.Join(docker.CheckUnused(ctx, c.project, c.runID), checkHealed(ctx, c.project))
 	}
+	if s, ok := harness.Capability[surveyor](system); ok && err == nil {
+		tell(s.Waits)
+		err = c.survey(ctx, s, nodes)
+	}
 	if err == nil {
 		c.Containers, err = docker.Adopt(ctx, nodes)
 	}
@@ -134,6 +138,25 @@ func Start(ctx context.Context, system harness.System, o Options) (*Cluster, err
 	}
 	c.ready = true
 	return c, nil
+}
+
+// surveyor is a system that looks at all containers of the project before Start relies on the nodes and ports in its options, as for
+// `raftlab init`. `copied` means that Start has started the project.
+type surveyor interface {
+	SurveyProject(ctx context.Context, all *docker.Containers, copied bool) error
+	Waits(context.Context) string
+}
+
+func (c *Cluster) survey(ctx context.Context, s surveyor, a docker.Adoption) error {
+	a.Services, a.Portless = nil, true
+	all, err := docker.Adopt(ctx, a)
+	if err != nil {
+		return err
+	}
+	err = s.SurveyProject(ctx, all, c.started)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), closeTimeout)
+	defer cancel()
+	return errors.Join(err, all.HealAll(ctx), all.Detach())
 }
 
 // keepLogs copies the logs of all containers after a start that failed. The cause may be in a service that is no node, such as the job

@@ -48,6 +48,8 @@ type Adoption struct {
 	// If Lasting is true, faults stay active until a call of HealAll, even after the lab process has ended. A node then needs no port
 	// for clients.
 	Lasting bool
+	// If Portless is true, a node needs no port for clients either. Its address then has the port 0.
+	Portless bool
 	// If partial is true, an element of Services may match no container.
 	partial bool
 }
@@ -140,7 +142,7 @@ func (c *Containers) adoptAll(ctx context.Context, a Adoption) error {
 	})
 	for _, name := range names {
 		err := c.adopt(ctx, ids[name], name, a, isNode[name])
-		if errors.Is(err, harness.ErrOption) && len(a.Services) == 0 && !a.Lasting { // Lasting is true for raftlab fault, which has no flag --nodes
+		if errors.Is(err, harness.ErrOption) && len(a.Services) == 0 && !a.Lasting && !a.Portless { // Lasting is true for raftlab fault, which has no flag --nodes
 			err = fmt.Errorf("%w; if %s is not a node, list the nodes with --nodes", err, name)
 		}
 		if err != nil {
@@ -171,7 +173,7 @@ func (c *Containers) adopt(ctx context.Context, id, name string, a Adoption, isN
 		if n.port, err = clientPort(found, a.portOf(name, found.Config.Labels[composeService])); err == nil && !c.addressable {
 			err = checkPublished(found, n.port)
 		}
-		if err != nil && !a.Lasting {
+		if err != nil && !a.Lasting && !a.Portless {
 			return fmt.Errorf("docker: %s: %w: %w", name, harness.ErrOption, err)
 		}
 	}

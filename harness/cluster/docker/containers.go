@@ -132,9 +132,27 @@ func (c *Containers) Endpoint(ctx context.Context, name string) (string, error) 
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if n.endpoint != "" {
-		return n.endpoint, nil
-	} else if time.Since(n.down) < downFor {
+	if n.endpoint == "" {
+		n.endpoint, err = c.lookUp(ctx, n, n.port)
+	}
+	return n.endpoint, err
+}
+
+// EndpointOf is Endpoint for any port of the node.
+func (c *Containers) EndpointOf(ctx context.Context, name string, port int) (string, error) {
+	n, err := c.node(name)
+	if err != nil {
+		return "", err
+	}
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return c.lookUp(ctx, n, port)
+}
+
+// lookUp asks the engine for the endpoint of a port. The caller holds n.mu.
+func (c *Containers) lookUp(ctx context.Context, n *node, wanted int) (string, error) {
+	name := n.name
+	if time.Since(n.down) < downFor {
 		return "", fmt.Errorf("docker: %s does not run", name)
 	}
 	inspected, err := c.engine.api.ContainerInspect(ctx, n.container, client.ContainerInspectOptions{})
@@ -146,23 +164,18 @@ func (c *Containers) Endpoint(ctx context.Context, name string) (string, error) 
 		return "", fmt.Errorf("docker: %s does not run", name)
 	}
 	for port, bindings := range inspected.Container.NetworkSettings.Ports {
-		if int(port.Num()) != n.port {
-			continue
-		}
-		if len(bindings) > 0 {
+		if int(port.Num()) == wanted && len(bindings) > 0 {
 			b, host := bindings[0], c.engine.publishedHost()
 			if b.HostIP.IsValid() && !b.HostIP.IsUnspecified() && !b.HostIP.IsLoopback() {
 				host = b.HostIP.String()
 			}
-			n.endpoint = net.JoinHostPort(host, b.HostPort)
-			return n.endpoint, nil
+			return net.JoinHostPort(host, b.HostPort), nil
 		}
 	}
 	if addresses := c.Addresses(name); c.addressable && len(addresses) > 0 {
-		n.endpoint = netip.AddrPortFrom(addresses[0], uint16(n.port)).String()
-		return n.endpoint, nil
+		return netip.AddrPortFrom(addresses[0], uint16(wanted)).String(), nil
 	}
-	return "", fmt.Errorf("docker: %s runs, but port %d is not published", name, n.port)
+	return "", fmt.Errorf("docker: %s runs, but port %d is not published", name, wanted)
 }
 
 // ended returns the node with the given name, or an error if the process of this node still runs.

@@ -281,6 +281,34 @@ func (n *Network) Kept(ctx context.Context) (map[harness.Link]harness.Passed, er
 	return all, errors.Join(errs...)
 }
 
+// Listening returns the TCP ports on which each running node accepts connections from other hosts. After an error, it still has those of
+// the other nodes.
+func (n *Network) Listening(ctx context.Context) (map[string][]int, error) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	running, err := n.running(ctx)
+	if err != nil {
+		return nil, err
+	}
+	var mu sync.Mutex // guards n.agents and all
+	all := map[string][]int{}
+	return all, harness.Parallel(slices.DeleteFunc(n.names(), func(node string) bool { return !running[node] }), func(node string) error {
+		a, err := n.agentFor(ctx, node, &mu)
+		if err != nil {
+			return err
+		}
+		var ports []int
+		out, err := a.Run(ctx, "ports")
+		if err == nil {
+			err = json.Unmarshal(out, &ports)
+		}
+		mu.Lock()
+		defer mu.Unlock()
+		all[node] = ports
+		return err
+	})
+}
+
 // counters is the output of `agent counters`.
 type counters struct {
 	Rules []struct {

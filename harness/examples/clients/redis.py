@@ -69,7 +69,8 @@ def status(node, endpoints):
     """Returns the role of the node. The term is the epoch of Sentinel, which increases when a replica takes over."""
     role, cluster = node.call(["ROLE"], ["INFO", "cluster"])
     if "cluster_enabled:1" in cluster:
-        raise Refused("a cluster has several primaries")
+        advice = ", so delete no-failover and REDIS_FIXED from x-raftlab" if os.environ.get("REDIS_FIXED") == "yes" else ""
+        raise Refused("a cluster has several primaries" + advice)
     leads, term = role[0] == "master", 1
     if os.environ.get("REDIS_FIXED") == "yes":
         if node.call(["PUBSUB", "NUMSUB", HELLO])[0][1]:
