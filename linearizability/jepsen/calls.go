@@ -113,7 +113,7 @@ func (t *table) opened(e *row, open []int) (int, error) {
 // position as index.
 func (t *table) order() error {
 	all := t.rows
-	if slices.ContainsFunc(all, func(e row) bool { return e.index < 0 }) {
+	if slices.ContainsFunc(all, func(e row) bool { return !e.indexed() }) {
 		for i := range all {
 			all[i].index = i
 		}

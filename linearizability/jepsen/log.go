@@ -55,7 +55,7 @@ func readLog(text string) (t *table, torn string, err error) {
 			return nil, "", fmt.Errorf("line %d: the operation is not valid UTF-8; save the text as UTF-8", number)
 		}
 		cause := strings.ToValidUTF8(strings.TrimPrefix(strings.TrimSpace(p.text[p.at:]), ":"), "\ufffd")
-		t.add(row{line: int32(number), index: -1, process: t.name(process), kind: kind, f: t.name(f), err: t.name(cause),
+		t.add(row{line: int32(number), index: noIndex, process: t.name(process), kind: kind, f: t.name(f), err: t.name(cause),
 			from: uint32(p.at - len(value)), to: uint32(p.at)}, p.spellings)
 	}
 	return t, "", nil

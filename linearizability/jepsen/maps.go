@@ -79,7 +79,7 @@ func (r *mapReader) series() (err error) {
 }
 
 func (r *mapReader) beginList() error {
-	if r.lists++; r.lists > 1 && len(r.rows) > 0 && r.rows[0].index < 0 && r.untimed() {
+	if r.lists++; r.lists > 1 && len(r.rows) > 0 && !r.rows[0].indexed() && r.untimed() {
 		return errors.New("a second list of operations begins, as in joined files, " + orderless)
 	}
 	return nil
@@ -114,47 +114,59 @@ func unfinished(err error) error {
 	return err
 }
 
-// mapping reads an event, or the events in the field "history" of a map that is no event. The names of fields may be keywords or strings,
-// in any letter case.
+// mapping reads a map: an event, or a wrapper that has the events in its field "history".
 func (r *mapReader) mapping() error {
-	p, e := &r.p, row{index: -1, line: int32(r.line)}
-	var from, to int // of the field "history"
+	e := row{index: noIndex, line: int32(r.line)}
+	history, err := r.fields(&e)
+	switch {
+	case err != nil:
+		return err
+	case e.typed():
+		r.add(e, r.p.spellings)
+		return nil
+	case !history.found:
+		return errors.New("the operation has no :type; it must be :invoke, :ok, :fail or :info")
+	}
+	outer := r.p
+	r.p = parser{text: outer.text[:history.to], at: history.from, json: outer.json}
+	err = r.series()
+	r.p = outer
+	return err
+}
+
+// place is where the text has the value of a field.
+type place struct {
+	found    bool
+	from, to int
+}
+
+// fields reads the fields of a map into e, and skips its field "history". Their names may be keywords or strings, in any letter case.
+func (r *mapReader) fields(e *row) (history place, err error) {
+	p := &r.p
 	p.at++
 	p.spellings = 0
 	for {
 		field, err := p.word()
 		if err == errClosing && p.text[p.at] == '}' {
 			p.at++
-			break
+			return history, nil
 		}
 		if field = lower(field); err == nil && field == "history" {
 			var text string
 			text, err = p.skip()
-			from, to = p.at-len(text), p.at
+			history = place{found: true, from: p.at - len(text), to: p.at}
 		} else if err == nil {
-			err = r.field(&e, field)
+			err = r.field(e, field)
 		}
 		switch {
 		case err == io.EOF:
-			return io.ErrUnexpectedEOF
+			return history, io.ErrUnexpectedEOF
 		case err == errClosing:
-			return fmt.Errorf("%c closes the bracket of a map, after the field %s without a value", p.text[p.at], field)
+			return history, fmt.Errorf("%c closes the bracket of a map, after the field %s without a value", p.text[p.at], field)
 		case err != nil:
-			return err
+			return history, err
 		}
 	}
-	switch {
-	case e.kind != 0:
-		r.add(e, p.spellings)
-		return nil
-	case to == 0:
-		return errors.New("the operation has no :type; it must be :invoke, :ok, :fail or :info")
-	}
-	outer := *p
-	*p = parser{text: p.text[:to], at: from, json: p.json}
-	err := r.series()
-	*p = outer
-	return err
 }
 
 func (t *table) add(e row, seen spellings) {

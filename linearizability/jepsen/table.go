@@ -44,6 +44,13 @@ type row struct {
 
 var types = [...]Type{"", Invoke, OK, Fail, Info}
 
+// noIndex is the index of a row until table.order, if the file gives none.
+const noIndex = -1
+
+func (r *row) indexed() bool { return r.index >= 0 }
+
+func (r *row) typed() bool { return r.kind != 0 }
+
 func (r *row) is(t Type) bool { return types[r.kind] == t }
 
 // timed reports whether the event has a time. Only a call can happen at the time 0.
