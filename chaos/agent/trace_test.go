@@ -100,6 +100,9 @@ func TestTraceInjectsDiskFaultsIntoARunningProcess(t *testing.T) {
 	if path := os.Getenv(syncsTo); path != "" {
 		t.Fatal(writeAndSync(path))
 	}
+	if strings.HasPrefix(os.TempDir(), "/dev/") { // the agent takes no file below /dev for a file on a disk
+		t.Setenv("TMPDIR", "/tmp")
+	}
 	program := exec.Command(os.Args[0], "-test.run", t.Name())
 	program.Env = append(os.Environ(), syncsTo+"="+filepath.Join(t.TempDir(), "file"))
 	output, _ := program.StdoutPipe()
@@ -126,12 +129,13 @@ func TestTraceInjectsDiskFaultsIntoARunningProcess(t *testing.T) {
 	}
 	await := func(want string) string {
 		t.Helper()
+		defer time.AfterFunc(2*time.Minute, func() { program.Process.Kill() }).Stop()
 		for text := range said {
 			if strings.HasPrefix(text, want) {
 				return text
 			}
 		}
-		t.Fatalf("the process has ended, and never printed %q", want)
+		t.Fatalf("the process has ended, or has not printed %q within two minutes", want)
 		return ""
 	}
 	syncs := []string{"fsync", "msync", "pwrite with O_DSYNC", "pwritev2 with RWF_DSYNC", "io_submit"}
