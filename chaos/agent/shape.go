@@ -242,9 +242,18 @@ func (s *shaper) take(a nfqueue.Attribute) int {
 		s.send(h)
 		return 0
 	}
+	h.leaves = s.departure(l, now, size)
+	l.held++
+	l.waiting <- h
+	return 0
+}
+
+// departure reserves the time at which a packet of this size leaves its lane. It never leaves before an earlier packet.
+func (s *shaper) departure(l *lane, now time.Time, size int) time.Time {
+	sent := now
 	if s.Rate > 0 {
 		l.free = later(l.free, now).Add(time.Duration(float64(size) / float64(s.Rate) * float64(time.Second)))
-		h.leaves = l.free
+		sent = l.free
 	}
 	wait := s.Delay
 	if s.Jitter > 0 {
@@ -253,11 +262,8 @@ func (s *shaper) take(a nfqueue.Attribute) int {
 	if age := now.Sub(s.began); age < s.Grow {
 		wait = time.Duration(float64(wait) * float64(age) / float64(s.Grow))
 	}
-	h.leaves = later(h.leaves.Add(max(wait, 0)), l.last)
-	l.last = h.leaves
-	l.held++
-	l.waiting <- h
-	return 0
+	l.last = later(sent.Add(max(wait, 0)), l.last)
+	return l.last
 }
 
 func later(a, b time.Time) time.Time {

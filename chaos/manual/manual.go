@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"slices"
@@ -113,22 +114,8 @@ func (b *Project) Inject(ctx context.Context, verb string, words []string) error
 			v.Lost = append(v.Lost, node)
 		}
 	}
-	if f.Target.NeedsLeader() || from.NeedsLeader() || fault.Target(f.Params["from"]).NeedsLeader() {
-		limited, cancel := context.WithTimeout(ctx, leaderTimeout)
-		defer cancel()
-		if v.Leader, _, err = harness.AwaitLeader(limited, b.cluster, b.system); err != nil {
-			return fmt.Errorf("the leader is not known; only nodes of raftd report it, so name a node instead: %w", err)
-		}
-	}
 	random := schedule.Random(uint64(time.Now().UnixNano()), schedule.TargetStream)
-	f, nodes, err := f.Aim(v, random)
-	if err == nil && from != "" {
-		var others []string
-		others, err = from.Resolve(v, random)
-		if names := strings.Join(fault.Except(others, nodes), ","); err == nil {
-			f, err = fault.ParseFault(f.String() + " from=" + names)
-		}
-	}
+	f, nodes, err := b.aim(ctx, f, from, v, random)
 	if err != nil {
 		return err
 	}
@@ -164,6 +151,25 @@ func (b *Project) Inject(ctx context.Context, verb string, words []string) error
 	}
 	_, err = fmt.Fprintln(b.stdout, text)
 	return err
+}
+
+// aim chooses the nodes of the targets. It writes those of `from` into the fault.
+func (b *Project) aim(ctx context.Context, f fault.Fault, from fault.Target, v fault.View, random *rand.Rand) (_ fault.Fault, nodes []string, err error) {
+	if f.Target.NeedsLeader() || from.NeedsLeader() || fault.Target(f.Params["from"]).NeedsLeader() {
+		limited, cancel := context.WithTimeout(ctx, leaderTimeout)
+		defer cancel()
+		if v.Leader, _, err = harness.AwaitLeader(limited, b.cluster, b.system); err != nil {
+			return f, nil, fmt.Errorf("the leader is not known; only nodes of raftd report it, so name a node instead: %w", err)
+		}
+	}
+	if f, nodes, err = f.Aim(v, random); err != nil || from == "" {
+		return f, nodes, err
+	}
+	others, err := from.Resolve(v, random)
+	if err == nil {
+		f, err = fault.ParseFault(f.String() + " from=" + strings.Join(fault.Except(others, nodes), ","))
+	}
+	return f, nodes, err
 }
 
 // effective returns the nodes that a fault hits and, for a partition, those from which it separates them. For faults of links, both contain

@@ -36,27 +36,7 @@ Faults: ` + strings.Join(manual.Verbs(), ", ") + `. raftlab list FAULT shows the
 
 A target can also be a service that is not a node, such as coordinator or etcd*: raftlab fault partition db1 'etcd*' --project mydb.
 The faults are listed in runs/by-hand. raftlab clean heals them too.`,
-		Args: func(_ *cobra.Command, args []string) error {
-			others := strings.Join(manual.Verbs()[3:], ", ")
-			words := slices.DeleteFunc(slices.Clone(args), func(word string) bool { return strings.Contains(word, "=") })
-			switch {
-			case len(args) == 0:
-				return usage("fault needs one of partition, kill, pause, heal, status, %s", others)
-			case args[0] == "heal" || args[0] == "status":
-				if len(args) > 1 {
-					return usage("fault %s takes no nodes", args[0])
-				}
-				return nil
-			case !slices.Contains(manual.Verbs(), args[0]) && args[0] != string(fault.Crash):
-				return usage("fault %q is not known; use partition, kill, pause, heal or status, or one of %s", args[0], others)
-			case len(words) == 1 || len(words)-1 > manual.TargetsMax(args[0]):
-				return usage("fault %s needs a target, such as leader or n1,n2, and takes at most %d, not %d", args[0], manual.TargetsMax(args[0]), len(words)-1)
-			}
-			if _, _, err := manual.Parse(args[0], args[1:]); err != nil {
-				return usage("%w", err)
-			}
-			return nil
-		},
+		Args:              checkFaultArgs,
 		ValidArgsFunction: words(append(manual.Verbs(), "heal", "status")...),
 		RunE: func(_ *cobra.Command, args []string) error {
 			ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
@@ -94,4 +74,26 @@ The faults are listed in runs/by-hand. raftlab clean heals them too.`,
 	c.Flags().StringVar(&out, "out", "runs", "directory that contains the run directories")
 	c.Flags().StringVar(&tokenFile, "token-file", "", "file with the token that the nodes of raftd demand (default: the variable RAFTLAB_TOKEN)")
 	return c
+}
+
+func checkFaultArgs(_ *cobra.Command, args []string) error {
+	others := strings.Join(manual.Verbs()[3:], ", ")
+	words := slices.DeleteFunc(slices.Clone(args), func(word string) bool { return strings.Contains(word, "=") })
+	switch {
+	case len(args) == 0:
+		return usage("fault needs one of partition, kill, pause, heal, status, %s", others)
+	case args[0] == "heal" || args[0] == "status":
+		if len(args) > 1 {
+			return usage("fault %s takes no nodes", args[0])
+		}
+		return nil
+	case !slices.Contains(manual.Verbs(), args[0]) && args[0] != string(fault.Crash):
+		return usage("fault %q is not known; use partition, kill, pause, heal or status, or one of %s", args[0], others)
+	case len(words) == 1 || len(words)-1 > manual.TargetsMax(args[0]):
+		return usage("fault %s needs a target, such as leader or n1,n2, and takes at most %d, not %d", args[0], manual.TargetsMax(args[0]), len(words)-1)
+	}
+	if _, _, err := manual.Parse(args[0], args[1:]); err != nil {
+		return usage("%w", err)
+	}
+	return nil
 }
