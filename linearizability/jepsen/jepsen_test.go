@@ -7,6 +7,7 @@ import (
 	"runtime"
 	"strings"
 	"testing"
+	"time"
 )
 
 func TestValuesOfEDNAndJSONAreReadWithoutLoss(t *testing.T) {
@@ -38,6 +39,13 @@ func TestAHistoryMayBeAFieldOfAnObject(t *testing.T) {
 	}
 }
 
+func TestATimeWithAFractionIsInSeconds(t *testing.T) {
+	h, err := Read(`{"type": "invoke", "f": "read", "time": 1797957300.25} {"type": "ok", "f": "read", "time": 1797957301}`)
+	if err != nil || len(h.Events) != 2 || h.Events[1].Time-h.Events[0].Time != 750*time.Millisecond {
+		t.Errorf("Read returned %+v and the error %v, want events that are 750ms apart", h.Events, err)
+	}
+}
+
 func TestACallFindsItsCompletionWithoutProcesses(t *testing.T) {
 	h, err := Read(`{:type :invoke :f :read} {:type :invoke :f :write :value 1} {:type :invoke :f :write :value 2}
 		{:type :ok :f :write :value 2} {:type :ok :f :read :value 2} {:type :info :f :write :value 1}`)
@@ -57,6 +65,7 @@ func TestABrokenHistoryIsRefusedWithItsLineAndCause(t *testing.T) {
 	for text, want := range map[string]string{
 		"":                                 "no operation",
 		"hello":                            "no operation",
+		"```edn\n" + call + "```\n":        "inside Markdown",
 		call + "[1 2}":                     "line 2: 1 is not an operation",
 		call + "{:process 1, :type [}":     "line 2: } closes a bracket that needs ]",
 		call + "{:process 0, :type :done}": "line 2: the type is done, but must be :invoke",
