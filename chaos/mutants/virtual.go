@@ -2,9 +2,9 @@ package mutants
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -46,13 +46,15 @@ func (m *Suite) virtual(ctx context.Context, mutant Mutant, changes, dir string)
 		return f
 	}
 	for seed := 1; seed <= virtualRuns && ctx.Err() == nil && !f.Found; seed++ {
-		check, took := m.virtualRun(ctx, binary, filepath.Join(dir, "runs"), append(test, "-program="+planted), seed)
+		check, trouble, took := m.virtualRun(ctx, binary, filepath.Join(dir, "runs"), append(test, "-program="+planted), seed)
 		f.Tries, f.Seconds = seed, f.Seconds+took.Seconds()
-		if check == "" {
+		if f.Trouble = trouble; trouble != "" {
+			return f
+		} else if check == "" {
 			continue
 		}
-		if control, _ := m.virtualRun(ctx, binary, filepath.Join(dir, "runs"), test, seed); control != "" {
-			f.Trouble = fmt.Sprintf("seed %d also fails without the bug: %s", seed, control)
+		if control, trouble, _ := m.virtualRun(ctx, binary, filepath.Join(dir, "runs"), test, seed); control+trouble != "" {
+			f.Trouble = fmt.Sprintf("seed %d also fails without the bug: %s", seed, control+trouble)
 			return f
 		}
 		f.Found, f.Hits, f.Check = true, 1, check
@@ -61,37 +63,38 @@ func (m *Suite) virtual(ctx context.Context, mutant Mutant, changes, dir string)
 	return f
 }
 
-// buildVirtual compiles raftd for virtual time. `changes` is the file from Mutant.Overlay.
+// buildVirtual compiles raftd for virtual time. `changes` is the file from Mutant.Overlay. The program must fit the tests, so it gets the
+// overlay of the source, and not that of this raftlab, which may be older.
 func (m *Suite) buildVirtual(ctx context.Context, changes, to string) error {
-	var list struct{ Replace map[string]string }
-	text, err := os.ReadFile(changes)
-	if err == nil {
-		err = json.Unmarshal(text, &list)
+	build := exec.CommandContext(ctx, "go", "run", "./internal/overlay/build", to, "./node/cmd/raftd", "-tags=lab", "-overlay="+changes)
+	build.Dir = m.Root
+	interruptOnCancel(build)
+	if output, err := build.CombinedOutput(); err != nil {
+		return fmt.Errorf("%w: %s", err, strings.TrimSpace(string(output)))
 	}
-	if err != nil {
-		return err
-	}
-	return overlay.Build(ctx, overlay.Program{Dir: m.Root, Package: "./node/cmd/raftd", Flags: []string{"-tags", "lab"}, Replace: list.Replace}, to)
+	return nil
 }
 
-// virtualRun returns the check that failed, or that a node has stopped the clock. An UNKNOWN verdict is no finding.
+// virtualRun returns the check that failed, or that a node has stopped the clock. An UNKNOWN verdict is no finding, and no verdict is trouble.
 // The directory `out` exists only during the call.
-func (m *Suite) virtualRun(ctx context.Context, binary, out string, test []string, seed int) (check string, took time.Duration) {
+func (m *Suite) virtualRun(ctx context.Context, binary, out string, test []string, seed int) (check, trouble string, took time.Duration) {
 	defer os.RemoveAll(out)
 	args := append([]string{fmt.Sprintf("RAFTLAB_SEED=%d", seed), bubble.OutVariable + "=" + out, binary, "-test.v", "-test.run=^TestRaftdKeepsItsPromise$"}, test...)
 	output, took, err := m.run(ctx, virtualPackage, "env", virtualTimeout, args...)
-	result, _ := verdict.ReadResult(filepath.Join(out, "latest")) // a run that has ended the test program has no checks
+	result, _ := verdict.ReadResult(filepath.Join(out, "latest")) // a run that was refused has no verdict
 	switch failed := slices.IndexFunc(result.Checks, func(c verdict.Check) bool { return c.Verdict == verdict.Fail }); {
 	case err == nil, ctx.Err() != nil:
-		return "", took
+		return "", "", took
 	case failed >= 0:
 		c := result.Checks[failed]
 		if anomaly, _, _ := strings.Cut(c.Reason, ": "); c.Name == serializable {
-			return c.Name + ": " + anomaly, took
+			return c.Name + ": " + anomaly, "", took
 		}
-		return c.Name, took
+		return c.Name, "", took
 	case strings.Contains(output, overlay.ErrStuck.Error()):
-		return "virtual time stands still", took
+		return "virtual time stands still", "", took
+	case result.Verdict == "":
+		return "", fmt.Sprintf("seed %d has no verdict (%v): %.300s", seed, err, strings.Join(strings.Fields(output), " ")), took
 	}
-	return "", took
+	return "", "", took
 }
