@@ -205,6 +205,12 @@ func TestTheWaitForAWriteEndsWithTheAnswerOfEachNode(t *testing.T) {
 	}
 }
 
+func TestAnotherDatabaseDoesNotStandInForANodeThatRefuses(t *testing.T) {
+	if r, err := ask(t, &project{servers: map[string]server{"a": {port: 6379, refuses: "NOAUTH"}, "cache": another}}, true, nil); err == nil {
+		t.Errorf("Ask returned %+v, want an error, because no node takes a write", r)
+	}
+}
+
 func TestWithoutThePortsNothingCountsAsChecked(t *testing.T) {
 	r, err := ask(t, &project{servers: map[string]server{"a": primary}, blind: errors.New("an old agent")}, true, nil)
 	if err != nil || r.Checked || len(r.Unsure) != 1 || !strings.Contains(r.Unsure[0], "an old agent") {
