@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"strconv"
 	"syscall"
 	"time"
 	"unsafe"
@@ -58,6 +59,7 @@ func Start(program string, args, env []string, prepare func(*wire.Page)) (_ *Pro
 	}
 	defer syscall.Close(life[0])
 	p.lifeline = life[1]
+	keepInherited()
 	// The process has its own group, so that an interrupt at the terminal reaches only the lab. It never reads its real standard input.
 	p.pid, err = syscall.ForkExec(program, args, &syscall.ProcAttr{
 		Dir: "/", Env: environment(env), Files: []uintptr{uintptr(life[0]), p.crash.Fd(), p.crash.Fd(), uintptr(pipe[0]), page.Fd(), uintptr(pair[1])},
@@ -68,6 +70,17 @@ func Start(program string, args, env []string, prepare func(*wire.Page)) (_ *Pro
 	}
 	killAtClose(life[0], p.pid)
 	return p, nil
+}
+
+// keepInherited withholds from child processes the descriptors that the lab has got from its parent. They would shift the numbers of the
+// program's own files, and with them the fingerprint.
+func keepInherited() {
+	open, _ := os.ReadDir("/proc/self/fd") // a program cannot use its files without /proc either
+	for _, entry := range open {
+		if fd, _ := strconv.Atoi(entry.Name()); fd > 2 {
+			syscall.CloseOnExec(fd)
+		}
+	}
 }
 
 // killAtClose lets the kernel kill a process when the other end of a pipe is closed (fcntl(2), F_SETSIG). A process in an endless loop would

@@ -1,8 +1,11 @@
 package overlay
 
 import (
+	"fmt"
 	"syscall"
 	"testing"
+
+	"golang.org/x/sys/unix"
 
 	"raftlab/internal/overlay/wire"
 )
@@ -17,5 +20,20 @@ func TestAProcessThatNeverWaitsEndsWithTheLab(t *testing.T) {
 	p.lifeline = -1
 	if exit, _ := p.End(0); exit != 128+int(syscall.SIGKILL) {
 		t.Errorf("the process has ended with code %d", exit)
+	}
+}
+
+func TestAProcessGetsNoDescriptorThatTheLabHasInherited(t *testing.T) {
+	fd, err := unix.FcntlInt(2, unix.F_DUPFD, 100)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer syscall.Close(fd)
+	p, err := Start("/bin/sh", []string{"sh", "-c", fmt.Sprint("test ! -e /proc/self/fd/", fd)}, nil, func(*wire.Page) {})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if exit, printed := p.End(0); exit != 0 {
+		t.Errorf("the process has ended with code %d: %s", exit, printed)
 	}
 }
