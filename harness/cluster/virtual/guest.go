@@ -40,7 +40,7 @@ type guest struct {
 	process  *overlay.Process // nil before the first turn
 	running  chan struct{}    // closed after the first turn
 	root     string
-	next     time.Time // of its next timer; zero if it has none
+	next     time.Time // of its first message or timer, at which its next turn begins; zero if it has none
 	sockets  map[int]*socket
 	accepted int
 	files    *tree
@@ -134,35 +134,19 @@ func (g *guest) executable(ctx context.Context) (string, error) {
 // due returns when the conductor must next attend to the guest, or zero.
 func (g *guest) due(now time.Time) time.Time {
 	g.k.mu.Lock()
-	paused, news := g.paused, len(g.posted)+len(g.changed) > 0
-	g.k.mu.Unlock()
-	switch {
-	case paused:
-		return time.Time{}
-	case g.process == nil:
-		return g.next
-	case news:
-		return now
-	}
-	_, to := g.span()
-	return to
-}
-
-// span returns the times that the next turn covers. They are zero if the process has neither a message nor a timer.
-func (g *guest) span() (from, to time.Time) {
-	from = g.next
-	if at, found := g.process.In.First(); found && (from.IsZero() || at < from.UnixNano()) {
-		from = time.Unix(0, at)
-	}
-	if from.IsZero() {
-		return from, from
-	}
-	g.k.mu.Lock()
 	defer g.k.mu.Unlock()
-	if from.Before(g.resumed) { // the clock jumps over a pause
-		from = g.resumed
+	if !g.next.IsZero() && g.next.Before(g.resumed) { // the clock jumps over a pause
+		g.next = g.resumed
 	}
-	return from, from.Add(g.lag)
+	switch {
+	case g.paused:
+		return time.Time{}
+	case g.process != nil && len(g.posted)+len(g.changed) > 0:
+		return now
+	case g.process == nil || g.next.IsZero():
+		return g.next
+	}
+	return g.next.Add(g.lag)
 }
 
 // turn hands the process what is new. If its time has come, the process then runs until all its goroutines wait.
@@ -172,11 +156,10 @@ func (g *guest) turn() {
 		err = g.start()
 	} else {
 		g.gather()
-		from, to := g.span()
-		if !past(to) && g.hasRoom() {
+		if g.next.IsZero() || !past(g.next.Add(g.lag)) && g.hasRoom() {
 			return
 		}
-		g.process.From = from.UnixNano()
+		g.process.From = g.next.UnixNano()
 		g.prepare(g.process.Page)
 		err = g.process.Continue()
 	}
@@ -305,7 +288,10 @@ func (g *guest) gather() {
 func (g *guest) hasRoom() bool { return g.process.In.Fits(wire.DataMax + 1024) }
 
 func (g *guest) tell(m wire.Message) {
-	m.At = time.Now().UnixNano()
+	now := time.Now()
+	if m.At = now.UnixNano(); g.next.IsZero() || now.Before(g.next) {
+		g.next = now
+	}
 	g.process.In.Put(m)
 	g.now.In = mixed(g.now.In, m)
 }

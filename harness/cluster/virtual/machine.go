@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"raftlab/harness"
 	"raftlab/harness/cluster"
@@ -84,7 +85,7 @@ func (c *programs) startClient(name string, stderr io.Writer) (stdin io.WriteClo
 	g := k.newGuest(c.options.Lab.Client, "client "+name, c.clients, k.randomFor("client "+name))
 	out := &pipe{changed: sync.NewCond(&sync.Mutex{})}
 	g.machine.Name, g.stdout, g.stderr, g.clock, g.done = harness.ClientSide, out, stderr, &clock{}, make(chan struct{})
-	g.ended, g.end = out.isClosed, out.close
+	g.ended, g.end = out.closed.Load, out.close
 	if !k.add(g) {
 		return nil, nil, nil, net.ErrClosed
 	}
@@ -111,7 +112,7 @@ func environment(m overlay.Machine) []string {
 type pipe struct {
 	changed *sync.Cond
 	unread  []byte
-	closed  bool
+	closed  atomic.Bool
 	exit    int // of the process; does not change after the first close
 }
 
@@ -127,7 +128,7 @@ func (p *pipe) Read(b []byte) (int, error) {
 	p.changed.L.Lock()
 	defer p.changed.L.Unlock()
 	for len(p.unread) == 0 {
-		if p.closed {
+		if p.closed.Load() {
 			return 0, io.EOF
 		}
 		p.changed.Wait()
@@ -140,14 +141,9 @@ func (p *pipe) Read(b []byte) (int, error) {
 func (p *pipe) close(exit int) {
 	p.changed.L.Lock()
 	defer p.changed.L.Unlock()
-	if !p.closed {
-		p.closed, p.exit = true, exit
+	if !p.closed.Load() {
+		p.exit = exit
+		p.closed.Store(true)
 		p.changed.Broadcast()
 	}
-}
-
-func (p *pipe) isClosed() bool {
-	p.changed.L.Lock()
-	defer p.changed.L.Unlock()
-	return p.closed
 }
