@@ -115,8 +115,8 @@ func (s *Survey) judge(c *container) (member bool, seen, unsure string) {
 		return false, "", fmt.Sprintf("%s even after %v, so a run cannot use it; if it is a node, check its log and its port", is, s.Patience)
 	case c.asked && len(c.listens) > 0:
 		return false, "", is + "; if it is a node, add it to nodes"
-	case slices.Contains(c.listens, origin.port):
-		return false, "", fmt.Sprintf("%s listens on port %d too, but may be a proxy or hold other data, so init has not written to it; if it is a node, add it to nodes", c.name, origin.port)
+	case slices.ContainsFunc(s.containers, func(n *container) bool { return n.node && slices.Contains(c.listens, n.port) }):
+		return false, "", is + " like a node, but may be a proxy or hold other data, so init has not written to it; if it is a node, add it to nodes"
 	}
 	return false, "", ""
 }

@@ -181,9 +181,9 @@ func TestNodesThatTheUserHasNamedStay(t *testing.T) {
 
 func TestTheClientUsesNoServiceThatMayHoldOtherData(t *testing.T) {
 	for copied, other := range map[bool]server{true: {image: "-proxy", port: 6379}, false: primary} {
-		p := &project{servers: map[string]server{"a": primary, "other": other}}
+		p := &project{servers: map[string]server{"a": {port: 7001}, "b": {port: 6379}, "other": other}}
 		r, err := ask(t, p, copied, nil)
-		if _, used := p.written["other"]; used || err != nil || len(r.Unsure) != 1 || !strings.Contains(r.Unsure[0], "other listens on port 6379 too") {
+		if _, used := p.written["other"]; used || err != nil || len(r.Unsure) != 1 || !strings.Contains(r.Unsure[0], "other listens on [6379] like a node") {
 			t.Errorf("in a copy: %v; the client used the service: %v; Ask returned %+v and the error %v", copied, used, r, err)
 		}
 	}
