@@ -69,16 +69,23 @@ func (o *operator) do(ctx context.Context, node string, op linearizability.Opera
 // backedUp is more than the entries between two snapshots, so that a backup needs both a snapshot and the log.
 const backedUp = 70
 
-// restore writes keys, makes a backup, overwrites the first key, and restores the backup at the old addresses. It returns the lost write.
-func (o *operator) restore(ctx context.Context) (lost linearizability.Result, err error) {
-	err = o.stop(ctx, "n1")
+// write writes all keys, and returns the last result.
+func (o *operator) write(ctx context.Context, prefix string) (last linearizability.Result, err error) {
 	for i := 0; i < backedUp && err == nil; i++ {
-		_, err = o.do(ctx, "n2", linearizability.Operation{Kind: linearizability.Put, Key: fmt.Sprint("k", i), Value: fmt.Sprint(i)})
+		last, err = o.do(ctx, "n2", linearizability.Operation{Kind: linearizability.Put, Key: fmt.Sprint("k", i), Value: fmt.Sprint(prefix, i)})
+	}
+	return last, err
+}
+
+// restore writes keys, makes a backup, overwrites the keys, and restores the backup at the old addresses. It returns the last lost write.
+func (o *operator) restore(ctx context.Context) (lost linearizability.Result, err error) {
+	if err = o.stop(ctx, "n1"); err == nil {
+		_, err = o.write(ctx, "")
 	}
 	if err = errors.Join(err, o.command(ctx, "backup --from http://n3:7000 --out /data/monday.backup")); err != nil {
 		return lost, err
 	}
-	lost, err = o.do(ctx, "n2", linearizability.Operation{Kind: linearizability.Put, Key: "k0", Value: "after the backup"})
+	lost, err = o.write(ctx, "lost ")
 	err = errors.Join(err, o.stop(ctx, "n2"), o.stop(ctx, "n3"), o.command(ctx, "restore --in /data/monday.backup --data /data/r1 --advertise n1:7000"))
 	if err != nil {
 		return lost, err
