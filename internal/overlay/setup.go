@@ -35,5 +35,5 @@ type Machine struct {
 	Args, Env []string // Args begins with the name of the program
 	WorkDir   string
 	Dirs      []string          // exist at the first start
-	Files     map[string][]byte // by path; they are the same at each start
+	Files     map[string][]byte // by path; each start finds them, unless the program has renamed another file to the path
 }

@@ -224,7 +224,9 @@ func (g *guest) furnish() (err error) {
 		err = errors.Join(err, os.MkdirAll(filepath.Join(g.root, dir), 0o700))
 	}
 	for name, text := range m.Files {
-		err = errors.Join(err, os.WriteFile(filepath.Join(g.root, name), text, 0o600))
+		if _, missing := os.Lstat(filepath.Join(g.root, name)); missing != nil { // otherwise, the program has replaced it
+			err = errors.Join(err, os.WriteFile(filepath.Join(g.root, name), text, 0o600))
+		}
 	}
 	return errors.Join(err, os.WriteFile(filepath.Join(g.root, "/etc/nsswitch.conf"), []byte("hosts: files\n"), 0o644), g.writeHosts())
 }

@@ -198,6 +198,14 @@ func TestDataIsDurableOnlyAtTheEndOfItsFsync(t *testing.T) {
 	}
 }
 
+func TestAProvidedFileStaysReplacedAfterARestart(t *testing.T) {
+	n1 := overlay.Machine{Name: "n1", Args: []string{"guest", "replace", "/data"}, Files: map[string][]byte{"/data/given": []byte("first")}}
+	b := virtual.Programs{Binary: built(t, "./testdata/guest"), Lab: &overlay.Setup{Machines: []overlay.Machine{n1}}}
+	if log, _ := guests(t, b, restart, "replace"); !strings.Contains(log, `given: "first"`) || !strings.Contains(log, `given: "second"`) {
+		t.Errorf("want the provided file, and then its replacement, got:\n%s", log)
+	}
+}
+
 func TestTheSeedDecidesWhetherGoroutinesSwitchAtLocks(t *testing.T) {
 	binary, seen := built(t, "./testdata/guest"), map[string]bool{}
 	for seed := range uint64(12) {

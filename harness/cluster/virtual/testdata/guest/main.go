@@ -28,7 +28,7 @@ func main() {
 	map[string]func(){
 		"linux": func() { files(); streams(); datagrams(); secure() }, "bypass": bypass, "names": names, "mapped": mapped, "race": race,
 		"real-time": realTime, "gossip": gossip, "later": later, "window": window, "reread": reread, "latency": latency,
-		"unfinished": unfinished,
+		"unfinished": unfinished, "replace": replace,
 	}[os.Args[1]]()
 	fmt.Println("done")
 	if os.Getenv("HOSTNAME") != "real" {
@@ -54,6 +54,12 @@ func say(what string, v any, err error) {
 func show(name string) {
 	text, err := os.ReadFile(name)
 	say(name, fmt.Sprintf("%q", text), err)
+}
+
+func replace() {
+	show("given")
+	must(0, os.WriteFile("new", []byte("second"), 0o600))
+	must(0, os.Rename("new", "given"))
 }
 
 func files() {
