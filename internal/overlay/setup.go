@@ -15,6 +15,8 @@ type Setup struct {
 	Client Machine
 	// StopAt, if not zero, is the time since the start of the cluster at which all nodes print their stacks, and end.
 	StopAt time.Duration
+	// IgnoreFsync lets each fsync succeed without an effect on the disk.
+	IgnoreFsync bool
 
 	// Abort, if set, is called when the backend cannot continue the run.
 	Abort func()

@@ -35,6 +35,8 @@ type Settings struct {
 	Date     string `json:"date,omitempty"`
 	Cover    bool   `json:"cover,omitempty"`
 
+	IgnoreFsync bool `json:"ignore-fsync,omitempty"`
+
 	Compose       string `json:"compose,omitempty"`
 	Project       string `json:"project,omitempty"`
 	Selector      string `json:"selector,omitempty"`

@@ -40,11 +40,13 @@ func (virtualBackend) register(f *Flags, s *pflag.FlagSet) {
 	s.StringVar(&f.NodeEnv, "node-env", "", "further `variables` of each node, separated by spaces, such as LOG=debug")
 	s.BoolVar(&f.Cover, "cover", false, "write the code that the nodes have reached to coverage.txt; raftlab hunt follows it, and lists what no run has reached")
 	s.StringVar(&f.Date, "date", "", "`day` on which virtual time begins, such as 2027-01-31, so that your certificates are valid (default: 2000-01-01)")
+	s.BoolVar(&f.IgnoreFsync, "ignore-fsync", false, "let each fsync of the nodes return without an effect, to see whether a run with power-cut finds the lost writes")
 	s.DurationVar(&f.StopAt, "stop-at", 0, "end the run at this virtual time after the start of the cluster, and write the stacks of all nodes to their logs")
 }
 
 func (virtualBackend) accepts() []flagRule {
-	return []flagRule{{flag: "go", selects: true}, {flag: "go-old"}, {flag: "go-client"}, {flag: "node-args"}, {flag: "node-env"}, {flag: "cover"}, {flag: "date"}, {flag: "stop-at"}, {flag: "mutant"}, {flag: "port"}}
+	return []flagRule{{flag: "go", selects: true}, {flag: "go-old"}, {flag: "go-client"}, {flag: "node-args"}, {flag: "node-env"}, {flag: "cover"}, {flag: "date"}, {flag: "stop-at"},
+		{flag: "ignore-fsync"}, {flag: "mutant"}, {flag: "port"}}
 }
 
 // Virtual reports whether the run is in virtual time, where a seed repeats it exactly.
@@ -60,6 +62,8 @@ func (s Settings) Ordinary() (Settings, error) {
 		return s, err
 	case s.NodeArgs+s.NodeEnv != "":
 		return s, usage("--ordinary cannot pass --node-args or --node-env to the nodes; use a run without them")
+	case s.IgnoreFsync:
+		return s, usage("--ordinary is not possible for a run with --ignore-fsync, because only the disks in virtual time can ignore an fsync")
 	case a.folder != nil:
 		s.Backend, s.Compose = composeBackend{}.name(), a.folder.Values()["compose"]
 	case s.Go != "" || s.OldGo != "":
@@ -134,10 +138,14 @@ func (virtualBackend) resolve(p *Plan) (_ harness.Able, err error) {
 }
 
 func (b virtualBackend) describe(p *Plan) string {
+	nodes := b.ownNodes.describe(p)
 	if p.adapter.folder != nil {
-		return composeBackend{}.describe(p)
+		nodes = composeBackend{}.describe(p)
 	}
-	return b.ownNodes.describe(p)
+	if p.IgnoreFsync {
+		nodes += " with fsync ignored"
+	}
+	return nodes
 }
 
 func (b virtualBackend) fits(p *Plan) error {
@@ -162,7 +170,7 @@ func (virtualBackend) build(ctx context.Context, p *Plan, s *setup) (err error) 
 	defer time.AfterFunc(10*time.Second, func() {
 		fmt.Fprintln(os.Stderr, "compiling for virtual time; the first time takes minutes, because it includes the standard library")
 	}).Stop()
-	p.lab = &overlay.Setup{Machines: p.lab.Machines, StopAt: p.StopAt} // each run has its own trace
+	p.lab = &overlay.Setup{Machines: p.lab.Machines, StopAt: p.StopAt, IgnoreFsync: p.IgnoreFsync} // each run has its own trace
 	p.lab.Args, p.lab.Env = strings.Fields(p.NodeArgs), strings.Fields(p.NodeEnv)
 	b := virtual.Programs{Seed: p.Schedule.Seed, Lab: p.lab}
 	s.tested = map[string]string{"go": cmp.Or(p.Go, p.adapter.program)}

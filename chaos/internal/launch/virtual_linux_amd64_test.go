@@ -72,6 +72,16 @@ func TestVirtualTimeRefusesAFolderThatItCannotRun(t *testing.T) {
 	}
 }
 
+func TestARunWithoutFsyncIsNotRepeatedWithFsync(t *testing.T) {
+	p := planned(t, "no-faults --backend virtual --ignore-fsync")
+	if again := p.Command(); !strings.Contains(again, " --ignore-fsync") {
+		t.Errorf("the command is %s", again)
+	}
+	if _, err := p.Ordinary(); err == nil {
+		t.Error("ordinary builds are offered")
+	}
+}
+
 func TestAFolderForVirtualTimeStillRunsInContainers(t *testing.T) {
 	dir := goFolder(t, inGo+", port: 80", "  db1: {image: mydb}\n")
 	ordinary, err := planned(t, "no-faults --backend virtual --system "+dir).Ordinary()

@@ -66,7 +66,7 @@ func (g *guest) executeSync(i int) {
 	g.syncs = slices.Delete(g.syncs, i, i+1)
 	go func() {
 		answer := wire.Message{Op: wire.Synced, ID: s.id}
-		if g.files != nil {
+		if g.files != nil && !g.k.setup.IgnoreFsync {
 			if err := g.files.sync(s.file); err != nil {
 				answer.A = int64(errnoOf(err))
 			}

@@ -309,6 +309,13 @@ func TestAProgramKeepsItsPromiseUnderEachFaultAndRepeats(t *testing.T) {
 	}
 }
 
+func TestAPowerCutLosesWhatAnIgnoredFsyncHasConfirmed(t *testing.T) {
+	b := virtual.Programs{Binary: built(t, "./testdata/guest"), Lab: &overlay.Setup{IgnoreFsync: true}}
+	if log, _ := guests(t, b, cutPower(harness.PowerCut{Journal: true}), "names"); strings.Count(log, "done") != 2 || strings.Contains(log, "kept") {
+		t.Errorf("want two starts without the synced file, got:\n%s", log)
+	}
+}
+
 func TestAPowerCutShowsThatAProgramDoesNotSync(t *testing.T) {
 	chaostest.MustFail(t, kvdTest(t, virtual.Programs{Binary: built(t, "../../testdata/kvd")}, "at 1s power-cut n1 for 500ms\nend 3s", "--lazy"))
 }
