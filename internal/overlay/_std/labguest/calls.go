@@ -45,7 +45,7 @@ func call(c *request) (uintptr, errno) {
 		return 0, syscall.EBADF
 	case syscall.SYS_SOCKET:
 		return newSocket(c.Arg(0), c.Arg(1), c.Arg(2))
-	case syscall.SYS_MMAP, syscall.SYS_MUNMAP, syscall.SYS_MSYNC:
+	case syscall.SYS_MMAP, syscall.SYS_MREMAP, syscall.SYS_MUNMAP, syscall.SYS_MSYNC:
 		return memoryCall(c)
 	case syscall.SYS_MADVISE, syscall.SYS_MPROTECT, syscall.SYS_MLOCK, syscall.SYS_MUNLOCK, syscall.SYS_UMASK,
 		syscall.SYS_GETRLIMIT, syscall.SYS_SETRLIMIT, syscall.SYS_PRLIMIT64, syscall.SYS_GETGROUPS:

@@ -219,6 +219,10 @@ func memoryCall(c *request) (uintptr, errno) {
 	case err != 0:
 	case c.Trap == syscall.SYS_MUNMAP:
 		mappings = slices.DeleteFunc(mappings, overlaps)
+	case c.Trap == syscall.SYS_MREMAP:
+		if i := slices.IndexFunc(mappings, overlaps); i >= 0 {
+			mappings[i].from, mappings[i].to = address, address+c.Arg(2)
+		}
 	case f != nil && f.kind == stored && c.Arg(2)&syscall.PROT_WRITE != 0 && c.Arg(3)&(syscall.MAP_SHARED|syscall.MAP_ANON) == syscall.MAP_SHARED:
 		lastMapping++
 		mappings = append(mappings, mapping{address, address + c.Arg(1), lastMapping})

@@ -21,6 +21,8 @@ import (
 	"sync/atomic"
 	"syscall"
 	"time"
+
+	"golang.org/x/sys/unix"
 )
 
 func main() {
@@ -232,9 +234,10 @@ func mapped() {
 	}
 	f := must(os.Create("file"))
 	must(0, errors.Join(f.Truncate(8192), must(os.Open(".")).Sync()))
-	memory := must(syscall.Mmap(int(f.Fd()), 0, 8192, syscall.PROT_READ|syscall.PROT_WRITE, syscall.MAP_SHARED))
+	memory := must(unix.Mmap(int(f.Fd()), 0, 4096, syscall.PROT_READ|syscall.PROT_WRITE, syscall.MAP_SHARED))
+	memory = must(unix.Mremap(memory, 1<<30, unix.MREMAP_MAYMOVE)) // too large to stay at its address
 	memory[0] = 1
-	must(0, f.Sync())
+	must(0, unix.Msync(memory[:4096], unix.MS_SYNC))
 	memory[4096] = 2
 }
 
