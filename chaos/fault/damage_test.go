@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"raftlab/harness"
 	"raftlab/harness/diskfault"
@@ -151,6 +152,32 @@ func TestTheTimeOfAnFsyncDoesNotHideThatANodeHasEnded(t *testing.T) {
 	c.process = killed
 	if e := finish(t, i); c.process.State != harness.Exited || e.Outcome == Verified || i.Fault.MayRestart() {
 		t.Errorf("after the heal, the node is %s, and the evidence is %+v; want that it stays down", c.process.State, e)
+	}
+}
+
+// endsLate lets the node end at a certain time.
+type endsLate struct {
+	*oneDisk
+	at time.Time
+}
+
+func (c *endsLate) Probe(ctx context.Context, node string) (harness.Probe, error) {
+	if c.process.PID == running.PID && !time.Now().Before(c.at) {
+		c.process.State, c.process.Exit = harness.Exited, 1
+	}
+	return c.oneDisk.Probe(ctx, node)
+}
+
+func TestANodeThatEndsJustAfterAnErrorOfItsDiskIsStartedAgain(t *testing.T) {
+	for failed, restarted := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			c := &oneDisk{process: running}
+			i := begin(t, c, "disk-error n1")
+			c.counters.Failed, i.Cluster = uint64(failed), &endsLate{c, time.Now().Add(time.Second)}
+			if finish(t, i); (c.process.PID != running.PID) != restarted {
+				t.Errorf("%d calls failed, and the node ended a second after the heal; the process is now %+v", failed, c.process)
+			}
+		})
 	}
 }
 

@@ -168,6 +168,7 @@ func (b *brokenDisk) Heal(ctx context.Context, i *Injection) error {
 		return i.Cluster.(harness.Disker).SetDisk(ctx, node, harness.Disk{})
 	})
 	if !i.Fault.background() {
+		b.awaitEnd(ctx, i)
 		err = errors.Join(err, startEnded(ctx, i))
 	}
 	if err != nil {
@@ -175,6 +176,27 @@ func (b *brokenDisk) Heal(ctx context.Context, i *Injection) error {
 	}
 	b.after, err = settled(ctx, i)
 	return err
+}
+
+// endTime is how long a node may need to end after an error of its disk. It is right to end, even if the disk works again by then.
+const endTime = 2 * time.Second
+
+// awaitEnd waits until the nodes whose disks may have returned an error have ended, but at most endTime.
+func (b *brokenDisk) awaitEnd(ctx context.Context, i *Injection) {
+	if i.Fault.Kind == DiskHang || i.Fault.Kind == DiskSlow {
+		return
+	}
+	last, _ := readDisks(ctx, i) // a call may have failed since Observe
+	limited, cancel := context.WithTimeout(ctx, endTime)
+	defer cancel()
+	for _, node := range i.Nodes {
+		if now, read := last[node]; read && now.Failed+now.Refused == b.before[node].Failed+b.before[node].Refused {
+			continue
+		}
+		for p, err := i.Cluster.Probe(ctx, node); err == nil && p.State != harness.Exited && limited.Err() == nil; p, err = i.Cluster.Probe(ctx, node) {
+			pass(limited, 50*time.Millisecond)
+		}
+	}
 }
 
 func (b *brokenDisk) Verify(i *Injection, f *Findings) {
