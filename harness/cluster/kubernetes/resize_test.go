@@ -1,11 +1,9 @@
 package kubernetes
 
 import (
-	"context"
 	"errors"
 	"strings"
 	"testing"
-	"time"
 
 	"raftlab/harness"
 )
@@ -18,9 +16,7 @@ func TestRestoreSizeDeletesAPodOnlyIfTheSizeIsThatOfTheLab(t *testing.T) {
 		must(t, err)
 		defer c.detach()
 		c.notes = map[string]string{size: "0 1"}
-		ctx, cancel := context.WithTimeout(t.Context(), time.Second) // the fake keeps the pod, so restoreSize waits for its end
-		defer cancel()
-		err = c.restoreSize(ctx)
+		err = c.restoreSize(untilCalled(t, calls, "patch statefulset")) // the fake keeps the pod, so restoreSize would wait for its end
 		if scaled := strings.Contains(calls(), "patch statefulset"); err == nil || scaled != deletes {
 			t.Errorf("with %s replicas, restoreSize returned %v and called kubectl with\n%swant an error, and a new size only if the lab set the old one", replicas, err, calls())
 		}
