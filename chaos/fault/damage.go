@@ -83,7 +83,7 @@ type Refusal struct {
 	Node    string `json:"node"`
 	LogFrom int    `json:"log_from"` // offsets in the log of the node
 	LogTo   int    `json:"log_to"`
-	// Undone is true if the lab put back all files of a node that had been ready with the damage. The node may have forgotten votes and entries.
+	// Undone is true if the lab put back all files of a node that had been ready, or had called fsync, with the damage. The node may have forgotten votes and entries.
 	Undone bool `json:"undone,omitempty"`
 }
 
@@ -92,6 +92,7 @@ type damage struct {
 	before, damaged, after disks
 	logged                 map[string]int    // length of the log before the start with damaged files
 	refused                map[string]string // how a node has refused
+	worked                 map[string]bool   // a node has been ready, or has called fsync, with the damage
 }
 
 func (d *damage) Apply(ctx context.Context, i *Injection) (err error) {
@@ -102,7 +103,7 @@ func (d *damage) Apply(ctx context.Context, i *Injection) (err error) {
 	if d.before, err = reachDisks(ctx, i); err != nil {
 		return err
 	}
-	d.damaged, d.logged, d.refused = disks{}, map[string]int{}, map[string]string{}
+	d.damaged, d.logged, d.refused, d.worked = disks{}, map[string]int{}, map[string]string{}, map[string]bool{}
 	return each(i.Nodes, "damage the files of", func(node string) (err error) {
 		q := diskfault.Damage{Kind: diskfault.FlipBit, File: i.Fault.files(), Seed: i.Random.Uint64()}
 		switch i.Fault.Kind {
@@ -155,6 +156,10 @@ func (d *damage) Heal(ctx context.Context, i *Injection) error {
 	if err == nil {
 		d.after, err = reachDisks(ctx, i)
 	}
+	for n, r := range i.Refusals { // a repair is part of the next start, so only these counters show which kind it was
+		after := d.done(d.after, r.Node)
+		i.Refusals[n].Undone = d.worked[r.Node] && (after.AllRestored || !after.BitRepaired)
+	}
 	return err
 }
 
@@ -162,9 +167,9 @@ func (d *damage) Heal(ctx context.Context, i *Injection) error {
 // the second repair restores all files.
 func (d *damage) repair(ctx context.Context, i *Injection, node string) error {
 	damager := i.Cluster.(harness.FileDamager)
-	for first, ran := true, false; ; first = false {
+	for first := true; ; first = false {
 		p, ready, err := awaitStart(ctx, i, node)
-		ran = ran || ready
+		d.worked[node] = d.worked[node] || ready
 		// A node may open its port long before it reads its files, and end after the heal. Only a flipped bit can be repaired while it runs.
 		if ready && (awaitCatchUp(ctx, i, node) || i.Fault.Kind == BitFlip) {
 			if first {
@@ -203,9 +208,8 @@ func (d *damage) repair(ctx context.Context, i *Injection, node string) error {
 		if err != nil {
 			return err
 		}
-		repaired := d.done(disks{node: counted}, node)
-		i.Refusals[len(i.Refusals)-1].Undone = ran && repaired.AllRestored
-		if err := i.Cluster.Start(ctx, node); err != nil || !first || repaired.Inode == 0 {
+		d.worked[node] = d.worked[node] || counted.Syncs > d.damaged[node].Syncs // it may have ended before the heal
+		if err := i.Cluster.Start(ctx, node); err != nil || !first || d.done(disks{node: counted}, node).Inode == 0 {
 			return err
 		}
 	}

@@ -24,6 +24,7 @@ type oneDisk struct {
 	log      string
 	needs    int
 	repairs  int
+	marked   bool // the next start repairs
 }
 
 func (*oneDisk) Backend() string                                  { return "test" }
@@ -44,6 +45,9 @@ func (c *oneDisk) Kill(context.Context, string, syscall.Signal) error {
 }
 
 func (c *oneDisk) Start(context.Context, string) error {
+	if c.marked {
+		c.repair()
+	}
 	if c.process = (harness.Probe{State: harness.Running, PID: c.process.PID + 1}); c.repairs < c.needs {
 		c.process.State, c.process.Exit, c.log = harness.Exited, 2, c.log+"panic\n"
 	} else {
@@ -71,9 +75,16 @@ func (c *oneDisk) DamageFiles(ctx context.Context, _ string, _ diskfault.Damage)
 }
 
 func (c *oneDisk) RepairFiles(context.Context, string) error {
-	c.repairs++
-	c.counters.Damages[0].BitRepaired, c.counters.Damages[0].AllRestored = true, c.repairs > 1
+	if c.marked = c.process.State == harness.Exited; !c.marked {
+		c.repair()
+	}
 	return nil
+}
+
+func (c *oneDisk) repair() {
+	c.repairs, c.marked = c.repairs+1, false
+	last := &c.counters.Damages[0]
+	last.Inode, last.BitRepaired, last.AllRestored = 0, true, c.repairs > 1
 }
 
 type alwaysReady struct{ nameless }
@@ -133,6 +144,18 @@ func TestOnlyANodeThatWasReadyCanLoseWritesByARepair(t *testing.T) {
 		finish(t, i)
 		if undone := slices.ContainsFunc(i.Refusals, func(r Refusal) bool { return r.Undone }); undone != wasReady || !c.counters.Damages[0].AllRestored {
 			t.Errorf("the node was ready: %v; the refusals are %+v, and the damage is %+v", wasReady, i.Refusals, c.counters.Damages)
+		}
+	}
+}
+
+func TestANodeThatSyncedAndEndedBeforeTheHealCanLoseWritesByARepair(t *testing.T) {
+	for needs, want := range map[int]bool{1: false, 2: true} { // the first repair only inverts the bit
+		c := &oneDisk{process: running, needs: needs}
+		i := begin(t, c, "bit-flip n1")
+		c.counters.Syncs++
+		finish(t, i)
+		if undone := slices.ContainsFunc(i.Refusals, func(r Refusal) bool { return r.Undone }); undone != want {
+			t.Errorf("after %d repairs, the refusals are %+v", needs, i.Refusals)
 		}
 	}
 }
