@@ -117,29 +117,42 @@ func (c *programs) RepairFiles(_ context.Context, node string) error {
 	d := m.disk
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	if d.marked = p == nil; d.marked {
+		return nil
+	}
+	if p.guest.files != nil {
+		p.guest.files.readMappings()
+	}
 	last := d.lastDamage()
-	if last != nil && last.Inode != 0 {
-		last.Inode, last.BitRepaired = 0, true
-		return repairBit(d.mem, d.flipped, *last, p)
+	if last == nil || last.Inode == 0 {
+		return nil
 	}
-	if last != nil && p == nil && !last.AllRestored {
-		d.mem, last.Inode, last.AllRestored = d.undamaged, 0, true
-	}
-	return nil
-}
-
-// repairBit also changes the copy that a running process reads.
-func repairBit(mem *vfs.Mem, stored string, flip diskfault.Damaged, p *process) error {
-	repaired, err := invert(mem, stored, flip)
-	if err != nil || p == nil || p.guest.files == nil {
+	last.Inode, last.BitRepaired = 0, true
+	repaired, err := invert(d.mem, d.flipped, *last)
+	if err != nil || p.guest.files == nil {
 		return err
 	}
-	f, err := os.OpenFile(filepath.Join(p.guest.root, flip.Files[0]), os.O_WRONLY, 0)
+	f, err := os.OpenFile(filepath.Join(p.guest.root, last.Files[0]), os.O_WRONLY, 0) // the copy that the process reads
 	if err != nil {
 		return err
 	}
-	_, err = f.WriteAt(repaired, flip.Offset)
+	_, err = f.WriteAt(repaired, last.Offset)
 	return errors.Join(err, f.Close())
+}
+
+// repairIfMarked does before a start what diskfault.RepairMark describes. The caller holds d.mu.
+func (d *disk) repairIfMarked() {
+	last, marked := d.lastDamage(), d.marked
+	if d.marked = false; !marked || last == nil || last.AllRestored {
+		return
+	}
+	if last.Inode != 0 {
+		if _, err := invert(d.mem, d.flipped, *last); err == nil {
+			last.Inode, last.BitRepaired = 0, true
+			return
+		}
+	}
+	d.mem, last.Inode, last.AllRestored = d.undamaged, 0, true
 }
 
 func (d *disk) lastDamage() *diskfault.Damaged {
@@ -149,32 +162,26 @@ func (d *disk) lastDamage() *diskfault.Damaged {
 	return nil
 }
 
-// overwritten notes that a call may change the flipped bit, so that a repair spoils no new data. The open file of the call may be nil.
-func (d *disk) overwritten(m wire.Message, f *openFile) {
+// overwrittenBy is overwritten for a call of the guest. The open file of the call may be nil.
+func (d *disk) overwrittenBy(m wire.Message, f *openFile) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	switch {
+	case m.Op == wire.Write && f != nil:
+		d.overwritten(f.name, m.A, m.A+int64(len(m.Data)))
+	case m.Op == wire.Truncate && f != nil:
+		d.overwritten(f.name, m.A, math.MaxInt64)
+	case m.Op == wire.Remove, m.Op == wire.Rename, m.Op == wire.Link:
+		for name := range strings.SplitSeq(string(m.Data), "\x00") {
+			d.overwritten(name, 0, math.MaxInt64)
+		}
+	}
+}
+
+// overwritten notes a change of these bytes of a file, or of all files in a directory, so that a repair spoils no new data. The caller holds d.mu.
+func (d *disk) overwritten(name string, from, to int64) {
 	last := d.lastDamage()
-	if last == nil || last.Inode == 0 {
-		return
-	}
-	var names []string
-	if f != nil {
-		names = []string{f.name}
-	}
-	from, to := int64(0), int64(math.MaxInt64)
-	switch m.Op {
-	case wire.Write:
-		from, to = m.A, m.A+int64(len(m.Data))
-	case wire.Truncate:
-		from = m.A
-	case wire.Remove, wire.Rename, wire.Link:
-		names = strings.Split(string(m.Data), "\x00")
-	case wire.Map:
-	default:
-		return
-	}
-	contains := func(name string) bool { return strings.HasPrefix("/"+last.Files[0]+"/", name+"/") }
-	if from <= last.Offset && last.Offset < to && slices.ContainsFunc(names, contains) {
+	if last != nil && last.Inode != 0 && from <= last.Offset && last.Offset < to && strings.HasPrefix("/"+last.Files[0]+"/", name+"/") {
 		last.Inode = 0
 	}
 }

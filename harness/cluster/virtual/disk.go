@@ -30,6 +30,7 @@ type disk struct {
 
 	undamaged *vfs.Mem  // the files before the last damage
 	flipped   string    // name in the Mem of the file with the last flipped bit
+	marked    bool      // the next start repairs the last damage
 	early     time.Time // until then, a program may wait for an fsync whose data is already durable
 	heldSince time.Time // when the oldest fsync that a fault delays now began, if there is one
 }
@@ -57,6 +58,7 @@ func (d *disk) mount(p *process) vfs.FS {
 	defer d.mu.Unlock()
 	d.owner, d.faults = p, harness.Disk{}
 	d.mem.Resize(0)
+	d.repairIfMarked()
 	return &mounted{d, p, d.mem}
 }
 

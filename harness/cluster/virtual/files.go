@@ -41,7 +41,7 @@ func (g *guest) fileCall(m wire.Message) error {
 
 func (t *tree) call(g *guest, m wire.Message) (err error) {
 	f := t.open[m.ID]
-	t.disk.overwritten(m, f)
+	t.disk.overwrittenBy(m, f)
 	switch m.Op {
 	case wire.Open:
 		t.open[m.ID], err = t.openFile(string(m.Data), m.A == 1)
@@ -156,6 +156,7 @@ func (t *tree) readMapping(f *openFile) error {
 				if _, err := f.file.File.WriteAt(now[from:to], at+int64(from)); err != nil {
 					return err
 				}
+				t.disk.overwritten(f.name, at+int64(from), at+int64(to))
 				t.disk.used, t.disk.counts.Written = true, t.disk.counts.Written+uint64(to-from)
 			}
 		}

@@ -158,6 +158,8 @@ func TestAProgramReadsDamagedFilesAndARepairSpoilsNoNewData(t *testing.T) {
 	}{
 		{diskfault.Damage{Kind: diskfault.FlipBit}, "keep", false, `"[^a]"|"\\x.."`, `"a"`},
 		{diskfault.Damage{Kind: diskfault.FlipBit}, "rewrite", false, `"[^a]"|"\\x.."`, `"new"`},
+		{diskfault.Damage{Kind: diskfault.FlipBit}, "map", false, `"[^a]"|"\\x.."`, `"a"`},
+		{diskfault.Damage{Kind: diskfault.FlipBit}, "store", false, `"[^a]"|"\\x.."`, `"\\x00"`},
 		{diskfault.Damage{Kind: diskfault.CutTail}, "keep", true, `""`, `"a"`},
 		{diskfault.Damage{Kind: diskfault.OldCopy, Age: 2 * time.Second}, "keep", true, `"a"`, `"ab"`},
 		{diskfault.Damage{Kind: diskfault.OldCopy, Age: 2 * time.Second, File: "dir/*"}, "keep", false, `"a"`, `"a"`},

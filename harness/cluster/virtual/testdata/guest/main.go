@@ -192,7 +192,7 @@ func names() {
 }
 
 // reread writes "a" to a file, and "ab" after 61 seconds. A later process prints the file at its start, and 30 seconds later. With the
-// argument "rewrite", it writes the file anew in between.
+// argument "rewrite", it writes the file anew in between. With "map" it maps the file, and with "store" it also writes to this memory.
 func reread() {
 	show := func() { fmt.Printf("file: %q\n", must(os.ReadFile("dir/file"))) }
 	if os.Mkdir("dir", 0o700) == nil {
@@ -201,8 +201,15 @@ func reread() {
 		must(0, os.WriteFile("dir/file", []byte("ab"), 0o600))
 		return
 	}
-	if show(); os.Args[len(os.Args)-1] == "rewrite" {
+	show()
+	switch mode := os.Args[len(os.Args)-1]; mode {
+	case "rewrite":
 		must(0, os.WriteFile("dir/file", []byte("new"), 0o600))
+	case "map", "store":
+		f := must(os.OpenFile("dir/file", os.O_RDWR, 0))
+		if memory := must(unix.Mmap(int(f.Fd()), 0, 1, syscall.PROT_READ|syscall.PROT_WRITE, syscall.MAP_SHARED)); mode == "store" {
+			memory[0] = 0
+		}
 	}
 	time.Sleep(30 * time.Second)
 	show()
