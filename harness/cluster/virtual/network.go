@@ -232,39 +232,8 @@ func (h *host) dial(ctx context.Context, network, address string) (net.Conn, err
 	h.requests[n.requests] = r
 	defer delete(h.requests, n.requests)
 	defer context.AfterFunc(ctx, func() { r.wake(); n.wakeDials() })()
-	wait := func(changed *sync.Cond, done func() bool) error {
-		for !done() {
-			if err := ctx.Err(); err != nil {
-				return err
-			}
-			if err := h.alive(); err != nil {
-				return err
-			}
-			changed.Wait()
-		}
-		return nil
-	}
-	if there.cuts > 0 {
-		there.held++
-	} else if back.cuts > 0 {
-		back.held++
-	}
-	for try := 0; there.cuts+back.cuts > 0 || n.hosts[name].off; {
-		switch {
-		case there.drops+back.drops == 0 && !n.hosts[name].off: // a pause
-			err = wait(n.dialed, func() bool { return there.cuts+back.cuts == 0 || there.drops+back.drops > 0 })
-		case try == len(connectTimeouts):
-			err = os.NewSyscallError("connect", syscall.ETIMEDOUT)
-		default:
-			r.at = time.Now().Add(connectTimeouts[try]*time.Second + time.Duration(random.Int64N(int64(n.latency))))
-			timer := time.AfterFunc(time.Until(r.at), r.wake)
-			err = wait(r.changed, func() bool { return past(r.at) })
-			timer.Stop()
-			try++
-		}
-		if err != nil {
-			return fail(err)
-		}
+	if err := h.awaitPath(ctx, r, name, random); err != nil {
+		return fail(err)
 	}
 	for arrived := (time.Time{}); !past(arrived); { // the heal of a slow link can bring the answer earlier
 		question, _ := n.delay(there, random, 0)
@@ -274,7 +243,7 @@ func (h *host) dial(ctx context.Context, network, address string) (net.Conn, err
 			time.AfterFunc(time.Until(arrived), n.wakeDials)
 		}
 		heals := there.heals + back.heals
-		if err := wait(n.dialed, func() bool { return past(arrived) || there.heals+back.heals > heals }); err != nil {
+		if err := h.await(ctx, n.dialed, func() bool { return past(arrived) || there.heals+back.heals > heals }); err != nil {
 			return fail(err)
 		}
 	}
@@ -287,6 +256,45 @@ func (h *host) dial(ctx context.Context, network, address string) (net.Conn, err
 		return fail(os.NewSyscallError("connect", syscall.ECONNREFUSED))
 	}
 	return l.connect(h, there, back, random), nil
+}
+
+// awaitPath repeats a request until no cut stops it, and the machine with this name has power. The caller holds the mutex of the network.
+func (h *host) awaitPath(ctx context.Context, r *request, name string, random *rand.Rand) (err error) {
+	n, there, back := h.net, r.there, r.back
+	if there.cuts > 0 {
+		there.held++
+	} else if back.cuts > 0 {
+		back.held++
+	}
+	for try := 0; err == nil && (there.cuts+back.cuts > 0 || n.hosts[name].off); {
+		switch {
+		case there.drops+back.drops == 0 && !n.hosts[name].off: // a pause
+			err = h.await(ctx, n.dialed, func() bool { return there.cuts+back.cuts == 0 || there.drops+back.drops > 0 })
+		case try == len(connectTimeouts):
+			err = os.NewSyscallError("connect", syscall.ETIMEDOUT)
+		default:
+			r.at = time.Now().Add(connectTimeouts[try]*time.Second + time.Duration(random.Int64N(int64(n.latency))))
+			timer := time.AfterFunc(time.Until(r.at), r.wake)
+			err = h.await(ctx, r.changed, func() bool { return past(r.at) })
+			timer.Stop()
+			try++
+		}
+	}
+	return err
+}
+
+// await waits in a dial until done returns true. The caller holds the mutex of the network.
+func (h *host) await(ctx context.Context, changed *sync.Cond, done func() bool) error {
+	for !done() {
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		if err := h.alive(); err != nil {
+			return err
+		}
+		changed.Wait()
+	}
+	return nil
 }
 
 func (n *network) wakeDials() {
