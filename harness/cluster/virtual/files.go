@@ -58,7 +58,7 @@ func (t *tree) call(g *guest, m wire.Message) (err error) {
 		return t.disk.trapped("rename", to, func() error { return t.rename(from, to) })
 	case wire.Link:
 		from, to, _ := strings.Cut(string(m.Data), "\x00")
-		return t.change(func(*disk) error { return t.link(t.entry(from), t.entry(to)) })
+		return t.change(func(d *disk) error { return d.named(t.link(t.entry(from), t.entry(to))) })
 	}
 	if f == nil || f.file == nil {
 		return fs.ErrNotExist

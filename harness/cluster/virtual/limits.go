@@ -12,6 +12,7 @@ const (
 	weakPause   = "a pause in virtual time stops only the network, and timers continue, which hides bugs with leases (use real processes)"
 	largeBuffer = "a connection held more data than Linux would, because of Backend.Buffer, so a write did not block"
 	durableMove = "in virtual time, a rename between two directories makes both durable"
+	freeNames   = "a full disk accepted a new file or directory, because names need no space in virtual time (use real processes)"
 	earlySync   = "a power cut kept the data of an unfinished fsync, because virtual time makes it durable when the program changes the file or a name again (add disk-slow)"
 	longCut     = "in virtual time, an open connection never times out in a long partition (use containers)"
 )

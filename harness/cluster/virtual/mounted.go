@@ -73,8 +73,16 @@ func (m *mounted) sync(do func(*disk) error, fail func(*disk)) error {
 	})
 }
 
+// named returns the result of a call that adds a name, and notes if a full disk has accepted it. The caller holds d.mu.
+func (d *disk) named(err error) error {
+	if err == nil && d.faults.Full {
+		d.owner.host.net.limits.add(freeNames)
+	}
+	return err
+}
+
 func (m *mounted) Create(name string) (f vfs.File, err error) {
-	err = m.change(func(d *disk) error { f, err = d.mem.Create(name); return err })
+	err = m.change(func(d *disk) error { f, err = d.mem.Create(name); return d.named(err) })
 	return m.file(f, err)
 }
 
@@ -109,7 +117,12 @@ func (m *mounted) List(dir string) (names []string, err error) {
 }
 
 func (m *mounted) MkdirAll(dir string) error {
-	return m.change(func(d *disk) error { return d.mem.MkdirAll(dir) })
+	return m.change(func(d *disk) error {
+		if _, missing := d.mem.List(dir); missing == nil {
+			return nil
+		}
+		return d.named(d.mem.MkdirAll(dir))
+	})
 }
 
 func (m *mounted) SyncDir(dir string) error {

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"raftlab/node/storage/vfs"
 )
 
 // Linux would not run these calls. A store that answers an error with log.Fatal, or with a panic in a goroutine, would end the test program.
@@ -35,6 +37,26 @@ func TestAnEndedProcessSeesNoDiskErrorAndChangesNothingForItsSuccessor(t *testin
 		}
 		if after, _ := successor.List("."); !slices.Equal(before, after) || moments == 0 && len(after) > 0 {
 			t.Errorf("after a kill at moment %d, the files of the successor were %q and then %q", moments, before, after)
+		}
+	}
+}
+
+func TestANewNameOnAFullDiskIsNamedAsALimit(t *testing.T) {
+	for _, c := range []struct {
+		call string
+		do   func(vfs.FS) error
+		met  bool
+	}{
+		{"Create", func(fs vfs.FS) error { _, err := fs.Create("new"); return err }, true},
+		{"MkdirAll", func(fs vfs.FS) error { return fs.MkdirAll("new") }, true},
+		{"MkdirAll of an existing directory", func(fs vfs.FS) error { return fs.MkdirAll("old") }, false},
+	} {
+		d, n := newDisk(1, "a"), newNetwork(1, time.Millisecond)
+		fs := d.mount(&process{host: n.start("a"), disk: d})
+		must(t, fs.MkdirAll("old"))
+		d.faults.Full = true
+		if must(t, c.do(fs)); (len(n.limits.met) > 0) != c.met {
+			t.Errorf("after %s, the limits are %q", c.call, n.limits.met)
 		}
 	}
 }
