@@ -95,7 +95,7 @@ func (p *run) runSchedule(ctx context.Context) {
 		}
 	}
 	wait(beginning, time.Until(end))
-	p.awaitServed(ctx, lastPhase, p.patience().Client)
+	p.awaitServed(ctx, lastPhase, p.patience().Client+operationMax) // so that the history can show a wait above the bound
 	p.record.Faults = p.active.over
 	slices.SortFunc(p.record.Faults, func(a, b fault.Record) int { return cmp.Compare(a.Number, b.Number) })
 	executed := Executed(p.Schedule, initial, p.record.Faults, began, p.recorder.Now())

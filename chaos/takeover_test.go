@@ -2,6 +2,7 @@ package chaos
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -241,4 +242,35 @@ func TestClientsWaitLongerOnlyIfTheSystemDeclaresSlowRecoveries(t *testing.T) {
 	if short, long := measured.bounds(Bounds{}, 5).Client, declared.bounds(Bounds{}, 5).Client; short != 20*time.Second || long != 90*time.Second {
 		t.Errorf("with a recovery time of 30 s, the limit for clients is %v if the lab measured this time, and %v if the system declares it; want 20s and 1m30s", short, long)
 	}
+}
+
+// readOnlyStore is a store that serves reads, but no writes after its node was killed.
+type readOnlyStore struct {
+	store
+	c slowCluster
+}
+
+func (s readOnlyStore) Do(_ context.Context, op linearizability.Operation) linearizability.Result {
+	if op.Kind != linearizability.Get && s.c.killed.Load() != nil {
+		return linearizability.Result{Outcome: linearizability.Failed}
+	}
+	return linearizability.Result{Outcome: linearizability.OK}
+}
+
+func (s readOnlyStore) Dial(string, func(context.Context) (string, error)) (harness.Client, error) {
+	return s, nil
+}
+
+func TestAStoreThatRefusesAllWritesAfterTheLastFaultIsNotAvailable(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newSlowCluster(0, 0)
+		s, err := schedule.ParseSchedule(strings.NewReader("seed 1\nat 100ms crash n1 for 100ms\nend 200ms"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		result, err := Test{System: readOnlyStore{c: c}, Cluster: c, Schedule: s, Out: t.TempDir()}.Run(t.Context())
+		if !slices.ContainsFunc(result.Checks, func(c Check) bool { return c.Verdict == Fail && strings.Contains(c.Reason, "no put succeeded") }) {
+			t.Errorf("the checks are %+v (%v)", result.Checks, err)
+		}
+	})
 }

@@ -47,10 +47,13 @@ type longest struct {
 	reported time.Duration // without a leader, according to the nodes
 	served   time.Duration // without a successful operation, for one of the clients that try all nodes
 	client   int           // this client
+	put      time.Duration // without a successful put, from the last heal to the end of the load
 }
 
 // within reports whether no wait exceeds its bound.
-func (l longest) within(b Bounds) bool { return l.leader <= b.Leader && l.served <= b.Client }
+func (l longest) within(b Bounds) bool {
+	return l.leader <= b.Leader && max(l.served, l.put) <= b.Client
+}
 
 // longest returns the longest waits. The times `exempt` do not count.
 func (j *judge) longest(exempt []harness.Interval) (l longest) {
@@ -66,7 +69,35 @@ func (j *judge) longest(exempt []harness.Interval) (l longest) {
 		}
 	}
 	l.served, l.client = longestUnserved(j.TryAll, j.History.Operations, exempt, max(j.Interval, OperationMax))
+	l.put = longestOutside(j.withoutPuts(), exempt)
 	return l
+}
+
+// withoutPuts returns the time after the last heal in which a store that once took puts has taken none, until the end of the load. Its reads may
+// still succeed. The interval is empty unless a client has tried so often that it has asked every node.
+func (j *judge) withoutPuts() harness.Interval {
+	var healed time.Duration
+	members := 0
+	for _, f := range j.Faults {
+		healed, members = max(healed, f.To, f.HealedAt, f.ResentAt), max(members, len(f.Members))
+	}
+	var refused harness.Interval
+	tries, most, worked := map[int]int{}, 0, false
+	for _, op := range harness.LoadByReturn(j.History.Operations) {
+		switch {
+		case op.Kind != linearizability.Put || op.Starting:
+		case op.Outcome == linearizability.OK:
+			refused.From, most, worked = max(healed, op.Return), 0, true
+			clear(tries)
+		case op.Call >= healed && slices.Contains(j.TryAll, op.Client):
+			tries[op.Client]++
+			refused.To, most = max(op.Call, op.Return), max(most, tries[op.Client])
+		}
+	}
+	if !worked || members == 0 || most < 2*members {
+		return harness.Interval{}
+	}
+	return refused
 }
 
 // checkAvailability compares the longest waits with their bounds. The table of excuses says which times do not count, and which faults
@@ -81,6 +112,9 @@ func (j *judge) checkAvailability() Check {
 	}
 	l := j.longest(slices.Clone(uncounted))
 	c := Check{Verdict: Pass, Looked: j.lookedAt(l)}
+	if l.put > b.Client {
+		c.Verdict, c.Reason = Fail, fmt.Sprintf("no put succeeded in the last %v, although all faults were healed and a client tried all nodes; the bound is %v", humanize.Duration(l.put), b.Client)
+	}
 	if l.served > b.Client {
 		c.Verdict, c.Reason = Fail, fmt.Sprintf("client %d was not served for %v although it tried all nodes, and a majority of the nodes could reach each other; the bound is %v", l.client, humanize.Duration(l.served), b.Client)
 	}

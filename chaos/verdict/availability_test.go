@@ -363,3 +363,30 @@ func TestAnOpenStreamDoesNotShowThatTheStoreServes(t *testing.T) {
 		}
 	}
 }
+
+func TestPutsThatFailAfterTheLastFaultCountOnlyIfTheyOnceWorkedAndTriedAllNodes(t *testing.T) {
+	for _, c := range []struct {
+		name       string
+		okAt, step int // in seconds; the fault ends at 30, and the load at 45
+		want       Verdict
+	}{
+		{"refused since the heal", 5, 1, Fail},
+		{"never worked", -1, 1, Pass},
+		{"worked again", 40, 1, Pass},
+		{"too few tries", 5, 7, Pass},
+	} {
+		r, ops := lively()
+		for at := range 45 {
+			op := linearizability.Operation{Client: 1, Kind: linearizability.Put, Call: time.Duration(at)*time.Second + 3, Return: time.Duration(at)*time.Second + 4}
+			if op.Outcome = linearizability.Failed; at == c.okAt {
+				op.Outcome = linearizability.OK
+			} else if at < 30 || (at-30)%c.step != 0 {
+				continue
+			}
+			ops = append(ops, op)
+		}
+		if got := availabilityOf(Bounds{Leader: 10 * time.Second, Client: 12 * time.Second}, r, []int{1}, ops); got.Verdict != c.want {
+			t.Errorf("%s: want %s, got %+v", c.name, c.want, got)
+		}
+	}
+}
