@@ -217,6 +217,9 @@ func (h *huntOptions) here(ctx context.Context, stdout io.Writer, p *launch.Plan
 	}
 	if p.Virtual() {
 		h.Replay = func(ctx context.Context, run, out string) (verdict.Result, error) {
+			if err := p.OrdinaryCopy(ctx); err != nil {
+				return verdict.Result{}, err
+			}
 			return inChild(ctx, []string{"replay", run, "--ordinary"}, out)
 		}
 	}

@@ -184,6 +184,20 @@ func (p *Plan) Exclusive(ctx context.Context) (why string, err error) {
 	return "", nil
 }
 
+// OrdinaryCopy returns an error unless the ordinary builds of a run in virtual time would have nodes of their own. A user who has asked for
+// virtual time does not expect faults in the project that runs beside it.
+func (p *Plan) OrdinaryCopy(ctx context.Context) (err error) {
+	ordinary := *p
+	if ordinary.Settings, err = p.Ordinary(); err != nil || ordinary.Compose == "" {
+		return err
+	}
+	project, err := compose.Running(ctx, ordinary.composeOptions())
+	if project != "" {
+		return fmt.Errorf("the project %s runs, and would get the faults; stop it, and use raftlab replay --ordinary", project)
+	}
+	return err
+}
+
 // names reports whether a name or pattern selects a service, or one container of a service, such as db-2.
 func names(name string, services []string) bool {
 	return slices.ContainsFunc(services, func(service string) bool {

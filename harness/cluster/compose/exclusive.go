@@ -12,6 +12,20 @@ import (
 	"raftlab/harness/cluster/docker"
 )
 
+// Running returns the name of the project that Start would test as it is, or an empty string if Start would start a copy.
+func Running(ctx context.Context, o Options) (string, error) {
+	ctx, cancel := resolving(ctx)
+	defer cancel()
+	if o.Project != "" {
+		return o.Project, nil
+	}
+	c, err := open(ctx, o)
+	if err != nil {
+		return "", err
+	}
+	return c.running(ctx)
+}
+
 // Exclusive says why two runs cannot test the project at the same time, or returns an empty string if they can. Each run starts its own
 // copy under a new name, so only what the files fix for the whole machine is in the way, or a project that runs already.
 func Exclusive(ctx context.Context, o Options) (why string, err error) {
