@@ -26,8 +26,9 @@ type conductor struct {
 	hosts   string // the content of /etc/hosts in all processes
 	roots   int    // number of root directories so far
 	covered overlay.Coverage
-	unread  error  // why covered lacks a process
-	buffer  []byte // for bytes that nobody needs
+	unread  error    // why covered lacks a process
+	buffer  []byte   // for bytes that nobody needs
+	refused []string // the calls that some process has tried in vain
 
 	// mu also guards what other goroutines change in a guest. No other lock is taken while it is held.
 	mu     sync.Mutex

@@ -48,6 +48,7 @@ type guest struct {
 	now      overlay.Turn
 	reads    uint64 // of the clock
 	refused  []string
+	missed   time.Time // when it was the first process to try the last of these calls
 	turns    atomic.Uint64
 
 	// Guarded by conductor.mu.
@@ -350,7 +351,10 @@ func (g *guest) giveUp(err error) {
 // refuse names in the log and in the verdict what the program has tried in vain.
 func (g *guest) refuse(what string) {
 	if !slices.Contains(g.refused, what) {
-		g.refused = append(g.refused, what)
+		g.refused, g.missed = append(g.refused, what), time.Time{}
+		if !slices.Contains(g.k.refused, what) {
+			g.k.refused, g.missed = append(g.k.refused, what), time.Now()
+		}
 		fmt.Fprintf(g.stderr, "raftlab: virtual time does not have %s, so the call failed\n", what)
 		g.k.net.limits.add(fmt.Sprintf("the program asked for %s, which virtual time does not have (use containers)", what))
 	}
@@ -388,6 +392,10 @@ func (g *guest) finish(signal syscall.Signal) {
 		if exit, printed = g.process.End(signal); !g.ended() || signal == syscall.SIGQUIT {
 			_, _ = g.stderr.Write(printed)
 		}
+	}
+	// Many programs only probe for a call, so a call that an earlier process has done without is no excuse.
+	if !g.ended() && g.disk != nil && exit != 0 && time.Since(g.missed) < time.Second {
+		g.giveUp(fmt.Errorf("it ended after it had asked for %s; use containers", g.refused[len(g.refused)-1]))
 	}
 	g.end(exit)
 	for _, s := range sorted(g.sockets) {

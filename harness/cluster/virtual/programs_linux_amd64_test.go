@@ -119,6 +119,24 @@ func TestWhatWouldLeaveTheSimulationFailsAndIsNamed(t *testing.T) {
 	}
 }
 
+func TestANodeThatEndsForLackOfASystemCallIsNotToBlame(t *testing.T) {
+	b := virtual.Programs{Binary: built(t, "./testdata/guest")}
+	dir, err := harness.CreateRunDir(t.TempDir(), "guest", 1, time.Now())
+	if err != nil {
+		t.Fatal(err)
+	}
+	enter.Bubble(t.Context(), func(ctx context.Context) {
+		var c harness.Cluster
+		if c, err = b.Start(ctx, &guest{httpkv.System{Args: []string{"insist", "{data}"}}}, 1, dir); err == nil {
+			time.Sleep(time.Minute)
+			err = errors.Join(c.(harness.Exact).Broken(), c.Close(ctx))
+		}
+	})
+	if !strings.Contains(fmt.Sprint(err), "it ended after it had asked for a child process") {
+		t.Errorf("got %v", err)
+	}
+}
+
 func restart(ctx context.Context, c harness.Cluster) error {
 	return errors.Join(c.(harness.Killer).Kill(ctx, "n1", syscall.SIGKILL), c.Start(ctx, "n1"))
 }

@@ -29,7 +29,7 @@ func main() {
 	must(0, os.Chdir(os.Args[2]))
 	map[string]func(){
 		"linux": func() { files(); streams(); datagrams(); secure() }, "bypass": bypass, "names": names, "mapped": mapped, "race": race,
-		"real-time": realTime, "gossip": gossip, "later": later, "window": window, "reread": reread, "latency": latency,
+		"real-time": realTime, "gossip": gossip, "later": later, "window": window, "reread": reread, "insist": insist, "latency": latency,
 		"unfinished": unfinished, "replace": replace,
 	}[os.Args[1]]()
 	fmt.Println("done")
@@ -176,6 +176,12 @@ func bypass() {
 	_, err = syscall.ForkExec("/bin/true", nil, nil)
 	say("child", "", err)
 	say("real file", "", os.WriteFile("../../../.."+os.Args[4], nil, 0o600))
+}
+
+// insist ends after some seconds, because it cannot start a child process.
+func insist() {
+	time.Sleep(5 * time.Second)
+	must(syscall.ForkExec("/bin/true", nil, nil))
 }
 
 // names makes some changes durable at the first start, and shows what is there at the second.
