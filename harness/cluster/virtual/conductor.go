@@ -145,11 +145,14 @@ func (k *conductor) step() (next time.Time, closed bool) {
 	return next, closed
 }
 
-// stop ends all processes with their stacks in their logs.
+// stop ends all processes with their stacks in their logs. The stacks come first, because after fail the lab may save the logs at once.
 func (k *conductor) stop(guests []*guest) {
-	k.fail(fmt.Errorf("the run was stopped %v after the start of the cluster, as requested; the logs of the nodes end with their stacks", k.setup.StopAt))
 	for _, g := range guests {
-		g.finish(syscall.SIGQUIT)
+		g.endProcess(syscall.SIGQUIT)
+	}
+	k.fail(fmt.Errorf("the run was stopped %v after the start of the cluster, as requested; the log of each running node ends with its stacks", k.setup.StopAt))
+	for _, g := range guests {
+		g.finish(syscall.SIGKILL)
 	}
 }
 

@@ -175,8 +175,9 @@ func (g *guest) turn() {
 	case errors.Is(err, overlay.ErrEnded):
 		g.finish(syscall.SIGKILL)
 	case err != nil:
+		g.endProcess(syscall.SIGQUIT) // before fail; see conductor.stop
 		g.k.fail(fmt.Errorf("virtual time cannot run %s: %w", g.name, err))
-		g.finish(syscall.SIGQUIT)
+		g.finish(syscall.SIGKILL)
 	}
 }
 
@@ -385,14 +386,7 @@ func (g *guest) record() {
 
 // finish ends the real process, and releases all that it had.
 func (g *guest) finish(signal syscall.Signal) {
-	exit := killedExit
-	if g.process != nil {
-		g.k.unread = cmp.Or(g.k.unread, g.k.covered.Add(g.process))
-		var printed []byte
-		if exit, printed = g.process.End(signal); !g.ended() || signal == syscall.SIGQUIT {
-			_, _ = g.stderr.Write(printed)
-		}
-	}
+	exit := g.endProcess(signal)
 	// Many programs only probe for a call, so a call that an earlier process has done without is no excuse.
 	if !g.ended() && g.disk != nil && exit != 0 && time.Since(g.missed) < time.Second {
 		g.giveUp(fmt.Errorf("it ended after it had asked for %s; use containers", g.refused[len(g.refused)-1]))
@@ -408,4 +402,17 @@ func (g *guest) finish(signal syscall.Signal) {
 	_ = os.RemoveAll(g.root) // conductor.close tries again, and reports the error
 	g.k.remove(g)
 	close(g.done)
+}
+
+// endProcess ends the real process, and logs what its runtime has printed. It wakes no goroutine of the lab.
+func (g *guest) endProcess(signal syscall.Signal) (exit int) {
+	if g.process == nil {
+		return killedExit
+	}
+	g.k.unread = cmp.Or(g.k.unread, g.k.covered.Add(g.process))
+	exit, printed := g.process.End(signal)
+	if g.process = nil; !g.ended() || signal == syscall.SIGQUIT {
+		_, _ = g.stderr.Write(printed)
+	}
+	return exit
 }
