@@ -68,6 +68,8 @@ type Finding struct {
 	FirstDir string        `json:"first_run,omitempty"` // of the run before shrinking
 	Ordinary *Ordinary     `json:"ordinary,omitempty"`  // only in virtual time
 
+	ShrinkingCut bool `json:"shrinking_cut,omitempty"` // the time ended before the search for a smaller run
+
 	first       schedule.Schedule
 	fingerprint string // of the first run
 	nodes       int
@@ -234,6 +236,9 @@ func (s *state) shrink(ctx context.Context, f *Finding) {
 	if !failed && err == nil {
 		_, err = shrinker.Shrink(ctx, begin)
 	}
+	s.mu.Lock()
+	f.ShrinkingCut = ctx.Err() != nil
+	s.mu.Unlock()
 	if err != nil && ctx.Err() == nil && !errors.Is(err, errMerged) {
 		s.Say(fmt.Sprintf("        violation %d was not shrunk: %s", f.Number, humanize.OneLine(err)))
 	} else if f.Shrunk != "" {

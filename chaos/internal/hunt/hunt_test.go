@@ -130,6 +130,17 @@ func TestShrinkingKeepsTheNumberOfClientsThatTheUserHasFixed(t *testing.T) {
 	}
 }
 
+func TestTheSummarySaysWhenShrinkingHasRunOutOfTime(t *testing.T) {
+	for limit, want := range map[time.Duration]bool{2 * time.Minute: true, 10 * time.Hour: false} {
+		_, dir, _ := hunted(t, failsUnder(fault.Pause, "linearizable"), func(h *Hunt, subject *swarm.Subject, _ context.CancelFunc) {
+			h.Deadline, h.UntilFail, h.Parallel, subject.Only = time.Now().Add(limit), true, 1, []string{"pause"}
+		})
+		if page := read(t, dir, PageFile); strings.Contains(page, "time for shrinking ran out") != want {
+			t.Errorf("in a hunt of %v:\n%s", limit, page)
+		}
+	}
+}
+
 func TestTwoBugsThatFailTheSameCheckAreTwoFindings(t *testing.T) {
 	s, _, _ := hunted(t, func(run schedule.Schedule) verdict.Check {
 		if has(run, fault.Pause) {

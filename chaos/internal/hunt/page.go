@@ -19,8 +19,11 @@ import (
 	"raftlab/harness"
 )
 
-// PageFile is the summary for people.
-const PageFile = "summary.md"
+// The summary for people, and for programs.
+const (
+	PageFile = "summary.md"
+	DataFile = "hunt.json"
+)
 
 // Write writes the summary into dir: for people, for CI, and for programs.
 func (s *Summary) Write(dir string) error {
@@ -28,7 +31,7 @@ func (s *Summary) Write(dir string) error {
 	data, err := json.MarshalIndent(s, "", "  ")
 	err = errors.Join(err, s.asRun(filepath.Base(dir)).JUnit(&junit))
 	return errors.Join(err, harness.ReplaceFile(dir, PageFile, []byte(s.page())), harness.ReplaceFile(dir, "junit.xml", junit.Bytes()),
-		harness.ReplaceFile(dir, "hunt.json", append(data, '\n')))
+		harness.ReplaceFile(dir, DataFile, append(data, '\n')))
 }
 
 // asRun returns the hunt in the form of a run, with a check for each finding and for each gap.
@@ -78,6 +81,9 @@ func (f *Finding) evidence() string {
 	}
 	if f.Shrunk != "" {
 		text += " Shrunk " + f.Shrunk + "."
+	}
+	if f.ShrinkingCut {
+		text += " The time for shrinking ran out; raftlab shrink continues."
 	}
 	if f.Ordinary != nil && f.Confirmed() {
 		text += " It " + strings.TrimSuffix(f.Ordinary.String(), ".") + "."
@@ -143,7 +149,11 @@ func (s *Summary) page() string {
 		fmt.Fprintf(&b, "- %s repeated and shrank violations.\n", humanize.Count(s.Examining, "further run"))
 	}
 	for _, u := range s.Undecided {
-		fmt.Fprintf(&b, "- %s, %s: %s %s\n", u.Outcome, humanize.Count(u.Runs, "run"), text(shortened(u.Reason, 2*lineMax)), text(u.Dir))
+		example := ""
+		if u.Dir != "" {
+			example = "; see " + text(u.Dir)
+		}
+		fmt.Fprintf(&b, "- %s, %s: %s%s\n", u.Outcome, humanize.Count(u.Runs, "run"), text(shortened(u.Reason, 2*lineMax)), example)
 	}
 	b.WriteString("\n## What was not tried\n\n")
 	for _, line := range s.notTried() {
