@@ -10,10 +10,12 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"raftlab/chaos"
+	"raftlab/chaos/internal/hunt"
 	"raftlab/chaos/internal/launch"
 	"raftlab/chaos/schedule"
 	"raftlab/chaos/verdict"
@@ -29,7 +31,8 @@ type former struct {
 	schedule schedule.Schedule
 	settings launch.Settings
 	judged   chaos.Result
-	varied   bool // the nodes get further arguments or variables
+	varied   bool          // the nodes get further arguments or variables
+	stopAt   time.Duration // zero: never
 }
 
 func readFormer(dir string) (former, error) {
@@ -40,6 +43,9 @@ func readFormer(dir string) (former, error) {
 	}
 	if errors.Is(err, harness.ErrNotFile) {
 		return f, usage("%w", err)
+	}
+	if _, missing := os.Stat(filepath.Join(dir, hunt.DataFile)); err != nil && missing == nil {
+		return f, usage("%s is a hunt, not a run; %s names the run of each finding", dir, filepath.Join(dir, hunt.PageFile))
 	}
 	if err != nil {
 		return f, usage("%s is not the directory of a finished run: %w", dir, err)
@@ -70,7 +76,7 @@ func readFormer(dir string) (former, error) {
 
 // plan returns a run with the settings of `f`, but with the schedule in the file `schedule`.
 func (f former) plan(schedule string, nodes, clients int, out string) (*launch.Plan, error) {
-	r := launch.Request{Settings: f.settings, ExactAtLeader: true, ExactNodes: true, ScheduleFile: schedule, Out: out, Reused: true}
+	r := launch.Request{Settings: f.settings, ExactAtLeader: true, ExactNodes: true, ScheduleFile: schedule, StopAt: f.stopAt, Out: out, Reused: true}
 	r.Nodes, r.Clients, r.AtLeader = nodes, clients, min(r.AtLeader, clients)
 	if r.Mutant != "" { // build raftd with the bug again, because the binary or image of the earlier run may be deleted
 		r.Binary, r.Image = "", ""
@@ -82,6 +88,7 @@ func replayCommand(stdout io.Writer) *cobra.Command {
 	var count int
 	var untilFail, ordinary bool
 	var out, nodeArgs, nodeEnv string
+	var stopAt time.Duration
 	c := &cobra.Command{
 		Use:   "replay RUN",
 		Short: "Repeat a run with the same faults, and count how often it fails",
@@ -105,7 +112,7 @@ whether a fix has helped. The exit code is then that of the other system, or 2 i
 			ctx, stop := interruptible()
 			defer stop()
 			changes := otherSystem(c.Flags())
-			if err := f.vary(ordinary, nodeArgs, nodeEnv); err != nil {
+			if err := cmp.Or(f.vary(ordinary, nodeArgs, nodeEnv), f.stop(stopAt, len(changes) > 0)); err != nil {
 				return err
 			}
 			p, err := f.again(out)
@@ -126,6 +133,7 @@ whether a fix has helped. The exit code is then that of the other system, or 2 i
 	c.Flags().BoolVar(&ordinary, "ordinary", false, "try a run from virtual time with ordinary builds, in containers or as local processes")
 	c.Flags().StringVar(&nodeArgs, "node-args", "", "in virtual time, add these `arguments` to each node, such as '--log-level debug'")
 	c.Flags().StringVar(&nodeEnv, "node-env", "", "in virtual time, add these `variables` to each node, such as LOG=debug")
+	c.Flags().DurationVar(&stopAt, "stop-at", 0, "in virtual time, end the run at this time after the start of the cluster, and write the stacks of the running nodes to their logs")
 	c.Flags().String("system", "", "compare with this system: a folder, a variant such as .:fixed, or a name from raftlab list systems")
 	c.Flags().String("binary", "", "compare with this program of a node")
 	c.Flags().String("image", "", "compare with this image of a node")

@@ -62,9 +62,15 @@ func TestReplayNeedsAVerdictAndShrinkNeedsAFailure(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+	hunted := t.TempDir()
+	if err := os.WriteFile(filepath.Join(hunted, "hunt.json"), nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
 	for _, c := range []struct{ args, want string }{
 		{"replay " + t.TempDir(), "is not the directory of a finished run"},
 		{"replay " + dir + " --count 0", "--count 0 must be from 1"},
+		{"replay " + dir + " --stop-at 1s", "--stop-at is for a run with --backend virtual"},
+		{"replay " + hunted, "is a hunt, not a run"},
 		{"shrink " + dir, "none of its checks failed"},
 		{"shrink " + t.TempDir(), "is not the directory of a finished run"},
 		{"run --count 0", "--count 0 must be from 1"},

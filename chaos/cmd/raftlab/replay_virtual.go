@@ -6,6 +6,7 @@ import (
 	"io"
 	"path/filepath"
 	"strings"
+	"time"
 
 	"raftlab/chaos"
 	"raftlab/chaos/internal/launch"
@@ -29,6 +30,20 @@ func (f *former) vary(ordinary bool, args, env string) (err error) {
 		*s, err = s.Ordinary()
 	}
 	return err
+}
+
+// stop applies --stop-at. A run that is stopped has no verdict, so it cannot be compared with another system.
+func (f *former) stop(at time.Duration, compared bool) error {
+	switch {
+	case at == 0:
+	case !f.settings.Virtual():
+		return usage("--stop-at is for a run with --backend virtual, and not for --ordinary")
+	case compared:
+		return usage("--stop-at ends a run without a verdict, so it cannot be combined with --system, --binary or --image")
+	default:
+		f.stopAt = at
+	}
+	return nil
 }
 
 // again returns the plan that comes closest to the run.

@@ -40,6 +40,25 @@ func TestAFailureInVirtualTimeRepeatsExactly(t *testing.T) {
 	}
 }
 
+func TestAReplayStopsWithTheStacksOfTheNodes(t *testing.T) {
+	testenv.Long(t)
+	dir := t.TempDir()
+	schedule, latest := filepath.Join(dir, "schedule"), filepath.Join(dir, "latest")
+	if err := os.WriteFile(schedule, []byte("seed 1\nend 2s\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	var said strings.Builder
+	run([]string{"run", "--schedule", schedule, "--backend", "virtual", "--nodes", "1", "--out", dir}, &said, &said)
+	if code := run([]string{"replay", latest, "--stop-at", "1s", "--system", "raftd", "--out", dir}, &said, &said); code != chaos.ExitUsage {
+		t.Errorf("a comparison of stopped runs has the exit code %d:\n%s", code, &said)
+	}
+	run([]string{"replay", latest, "--stop-at", "1s", "--out", dir}, &said, &said)
+	log, err := os.ReadFile(filepath.Join(latest, "nodes", "n1", "log"))
+	if !strings.Contains(said.String(), "stopped 1s after the start") || !strings.Contains(string(log), "goroutine ") {
+		t.Errorf("want stacks in the log (%v):\n%s\n%.2000s", err, &said, log)
+	}
+}
+
 func TestAReplayGivesTheNodesFurtherArgumentsAndVariables(t *testing.T) {
 	testenv.Long(t)
 	dir := t.TempDir()
