@@ -63,6 +63,7 @@ func TestVirtualTimeRefusesAFolderThatItCannotRun(t *testing.T) {
 		{inGo, "", "name the one for clients with --port"},
 		{inGo + ", port: 80", "command: sh -c mydb", "no shell"},
 		{inGo + ", port: 80", "tmpfs: /data", "does not have tmpfs"},
+		{inGo + ", port: 80", "volumes: ['a:/data']", "a name of two letters"},
 		{inGo + ", port: 80", "scale: 3", "no replicas"},
 		{inGo + ", port: 80", "working_dir: ../data", "must be an absolute path"},
 		{inGo + ", port: 80, date: tomorrow", "", "is not a day"},

@@ -114,6 +114,8 @@ func mount(m *overlay.Machine, v types.ServiceVolumeConfig) error {
 	target := path.Join("/", v.Target)
 	info, err := os.Stat(v.Source)
 	switch {
+	case v.Source == "" && strings.Index(v.Target, ":/") == 1: // isWindowsDrive in format/volume.go of compose-go, on every system
+		return fmt.Errorf("the volume %s is read as a path on a drive of Windows; give it a name of two letters or more", v.Target)
 	case v.Type == types.VolumeTypeVolume, v.Type == types.VolumeTypeBind && !v.ReadOnly && (err != nil || info.IsDir()):
 		m.Dirs = append(m.Dirs, target)
 		return nil
