@@ -66,7 +66,7 @@ func candidates(services []Service, without []string) (groups [][]Service) {
 		}
 		group := kindOf(s).name
 		if group == unknown.name {
-			group = cmp.Or(s.Image, "built: "+strings.TrimRight(s.Name, "0123456789-_"))
+			group = cmp.Or(s.Image, "built: "+s.series())
 		}
 		if _, known := index[group]; !known {
 			index[group], groups = len(groups), append(groups, nil)
@@ -75,6 +75,14 @@ func candidates(services []Service, without []string) (groups [][]Service) {
 	}
 	slices.SortStableFunc(groups, func(a, b []Service) int { return cmp.Compare(rank(a), rank(b)) })
 	return groups
+}
+
+// series returns what numbered services have in common, such as db1 and db2. A letter, as in db-a, is a number only within one build.
+func (s Service) series() string {
+	if last := strings.LastIndexAny(s.Name, "-_") + 1; last == len(s.Name)-1 && unicode.IsLetter(rune(s.Name[last])) {
+		return s.Name[:last] + " in " + s.Build
+	}
+	return strings.TrimRight(s.Name, "0123456789-_")
 }
 
 // rank orders groups of services: first replicated systems, then databases before unknown services, and helpers such as etcd last.

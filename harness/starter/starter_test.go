@@ -198,6 +198,17 @@ func TestNodesThatAnotherServiceOrAFileConnectsAreOneSystem(t *testing.T) {
 	}
 }
 
+func TestServicesOfOneBuildThatDifferInALetterAreTheNodes(t *testing.T) {
+	for services, want := range map[string][]string{
+		`{a: &n {build: .}, b: *n, c: *n, d: {build: ./web}}`: {"a", "b", "c"},
+		`{front: &n {build: .}, kv-a: *n, kv-b: *n}`:          {"kv-a", "kv-b"},
+	} {
+		if p := propose(t, "services: "+services); !slices.Equal(p.Nodes, want) {
+			t.Errorf("the nodes of %s are %q, want %q", services, p.Nodes, want)
+		}
+	}
+}
+
 func TestThePasswordInRedisConfIsLeftToTheUser(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "redis.conf")
 	for text, want := range map[string][]string{"port 6379\nrequirepass word\n": {"REDIS_PASSWORD=requirepass"}, "# requirepass foobared\n": nil} {
