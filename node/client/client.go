@@ -48,6 +48,9 @@ func (e *Error) Error() string {
 	} else if e.Unknown {
 		outcome = "the write may have taken effect"
 	}
+	if strings.HasPrefix(e.Message, outcome) {
+		return "client: " + e.Message
+	}
 	return "client: " + e.Message + "; " + outcome
 }
 

@@ -162,6 +162,9 @@ func (l *Lease) acquire(ctx context.Context, name, candidate string, ttl time.Du
 		place := slices.IndexFunc(queue, func(c contender) bool { return c.key == l.key })
 		if place > 0 {
 			if err := l.client.awaitDelete(ctx, queue[place-1].key); err != nil {
+				if e := (*Error)(nil); ctx.Err() != nil && errors.As(err, &e) && e.Status == 0 {
+					e.Message = fmt.Sprintf("%v while waiting for the lock %q, whose last known holder has the token %d", ctx.Err(), name, queue[0].Token)
+				}
 				return err
 			}
 			continue

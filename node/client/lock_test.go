@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -54,6 +55,41 @@ func TestWaitersGetTheLockInOrderAlsoIfOneGivesUp(t *testing.T) {
 	}
 	if got = append(got, <-turns, <-turns, <-turns); !slices.Equal(got, []string{"1 false", "0 true", "2 true", "3 true"}) {
 		t.Errorf("the waiters returned in the order %q", got)
+	}
+}
+
+// watchingConn calls a function when its client begins a watch.
+type watchingConn struct {
+	net.Conn
+	watches func()
+}
+
+func (c watchingConn) Write(b []byte) (int, error) {
+	if strings.HasPrefix(string(b), "GET /v1/watch") {
+		c.watches()
+	}
+	return c.Conn.Write(b)
+}
+
+func TestAWaiterThatGivesUpNamesTheHolder(t *testing.T) {
+	holder, err := connect(t, exampleNode()).Lock(within(t), "held", time.Minute)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer holder.Release(within(t))
+	ctx, giveUp := context.WithCancel(within(t))
+	defer giveUp()
+	waiter, err := client.New(client.Config{Nodes: []string{exampleNode()}, Dial: func(ctx context.Context, network, address string) (net.Conn, error) {
+		conn, err := new(net.Dialer).DialContext(ctx, network, address)
+		return watchingConn{conn, giveUp}, err
+	}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer waiter.Close()
+	_, err = waiter.Lock(ctx, "held", time.Minute)
+	if !errors.Is(err, context.Canceled) || !strings.Contains(err.Error(), fmt.Sprint("holder has the token ", holder.Token())) {
+		t.Errorf("got the error %v", err)
 	}
 }
 
@@ -187,8 +223,8 @@ func TestABadAddOrLockFailsAtOnce(t *testing.T) {
 	_, short := c.Lock(ctx, "short", time.Millisecond)
 	_, foreign := c.Lock(ctx, "bad", time.Minute)
 	for _, err := range []error{add, short, foreign} {
-		if client.OutcomeOf(err) != client.Failed || ctx.Err() != nil {
-			t.Errorf("got the error %v, want a definite one before the deadline", err)
+		if client.OutcomeOf(err) != client.Failed || ctx.Err() != nil || strings.Count(err.Error(), "nothing was done") != 1 {
+			t.Errorf("got the error %v, want one before the deadline that says once that nothing was done", err)
 		}
 	}
 }
