@@ -66,7 +66,8 @@ type state struct {
 	broken   int           // number of the latest runs that had no verdict
 	lanes    int           // number of runs that may execute at a time
 	heavy    int           // number of runs with a heavy load that execute now
-	deferred []swarm.Run   // with a heavy load, for which there was no room
+	deferred []swarm.Run   // the opening, and runs with a heavy load for which there was no room
+	opening  []uint64      // seeds of the runs that open has put first
 	waiting  []*Finding    // not examined yet
 	busy     int           // number of lanes that examine a finding
 }
@@ -130,6 +131,7 @@ func (s *state) begin(ctx context.Context) (err error) {
 	s.calm = o.Took
 	s.summary.describe(s.space, o.Result)
 	s.count(run, o)
+	s.open()
 	s.Say(fmt.Sprintf("drawing from %s of faults; %s at a time", humanize.Count(len(s.space.Kinds()), "type"), humanize.Count(s.lanes, "run")))
 	return nil
 }

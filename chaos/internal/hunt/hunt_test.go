@@ -105,6 +105,20 @@ func TestAHuntInAHealthySystemPassesInTimeAndKeepsNoRuns(t *testing.T) {
 	}
 }
 
+func TestAHuntOfOneRunCutsThePowerOfAllNodes(t *testing.T) {
+	neverSyncs := func(run schedule.Schedule) (c verdict.Check) {
+		if slices.Contains(faultsOf(run), string(fault.PowerCut)+ofMajority) {
+			c = verdict.Check{Name: "linearizable", Verdict: verdict.Fail}
+		}
+		return c
+	}
+	for seed := range uint64(10) {
+		if s, _, err := hunted(t, neverSyncs, func(h *Hunt, _ *swarm.Subject, _ context.CancelFunc) { h.Seed, h.Runs = 100*seed, 1 }); s.Verdict != verdict.Fail {
+			t.Errorf("seed %d: %v: %s: %s", 100*seed, err, s.Verdict, s.Reason)
+		}
+	}
+}
+
 func TestEqualViolationsBecomeOneConfirmedAndShrunkFinding(t *testing.T) {
 	s, _, err := hunted(t, failsUnder(fault.Pause, "linearizable"))
 	if err != nil || s.ExitCode() != verdict.ExitFail || len(s.Findings) != 1 {

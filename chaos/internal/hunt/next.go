@@ -5,7 +5,9 @@ import (
 	"slices"
 	"time"
 
+	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/swarm"
+	"raftlab/chaos/schedule"
 )
 
 // shortest is the shortest planned time of a run that is worth starting a cluster.
@@ -50,6 +52,21 @@ func (s *state) next(ctx context.Context, lane int) (*Finding, swarm.Run, bool) 
 
 func heavy(run swarm.Run) bool { return run.Schedule.Load.Rate >= 1000 }
 
+// open puts two runs first that cut the power of all nodes, and kill them. These show the most frequent mistakes, which even a hunt of a few
+// runs must not miss.
+func (s *state) open() {
+	for _, kind := range []fault.Kind{fault.PowerCut, fault.Crash} {
+		for n := range uint64(2 * s.space.Round()) {
+			run := s.space.Draw(s.Seed + n)
+			everywhere := slices.DeleteFunc(slices.Clone(run.Schedule.Events), func(e schedule.Event) bool { return e.Fault.Kind != kind || e.Fault.Target != fault.All })
+			if len(everywhere) > 1 && slices.Index(s.space.Workloads, run.Schedule.Workload) <= 0 && !slices.Contains(s.opening, run.Schedule.Seed) {
+				s.deferred, s.opening = append(s.deferred, run), append(s.opening, run.Schedule.Seed)
+				break
+			}
+		}
+	}
+}
+
 // draw returns a new run, or a change of an earlier one.
 func (s *state) draw(space swarm.Space) swarm.Run {
 	// In the first round almost every run reaches something new, so the signals say nothing yet.
@@ -58,6 +75,9 @@ func (s *state) draw(space swarm.Space) swarm.Run {
 		return space.Change(earlier, s.Seed+1<<32+uint64(s.summary.Changed))
 	}
 	for skipped := 0; ; skipped++ {
+		for slices.Contains(s.opening, s.Seed+uint64(s.fresh)) {
+			s.fresh++
+		}
 		run := space.Draw(s.Seed + uint64(s.fresh))
 		// A run with all faults of a finding would probably show that finding again, and hide others.
 		if s.fresh++; skipped == space.Round() || !slices.ContainsFunc(s.summary.Findings, func(f *Finding) bool { return f.crowdsOut(run.Schedule, space.Workloads) }) {
