@@ -102,7 +102,6 @@ func (h *huntOptions) register() *pflag.FlagSet {
 	s.StringVar(&h.seedText, "seed", "", "seed of the first run (default: a random number, which is printed)")
 	s.StringVar(&h.out, "out", "runs", "directory in which the directory of the hunt is made")
 	s.BoolVar(&h.dryRun, "dry-run", false, "print what would be tried, and the first --count schedules, without building or running anything")
-	s.BoolVar(&h.Blind, "no-feedback", false, "never change earlier runs that have reached something rare; every run is drawn from its seed alone")
 	h.huntParts.register(s)
 	return s
 }

@@ -70,7 +70,7 @@ func (h *huntOptions) inParts(ctx context.Context, stdout io.Writer, p *launch.P
 // partArguments implements campaign.Campaign.Arguments.
 func (h *huntOptions) partArguments(only []int, part, result string) []string {
 	words := []string{"hunt", "--seed", fmt.Sprint(h.Seed), "--part", part, "--result", result, "--until", fmt.Sprint(h.Deadline.Unix()),
-		fmt.Sprintf("--until-fail=%t", h.UntilFail), fmt.Sprintf("--no-feedback=%t", h.Blind)}
+		fmt.Sprintf("--until-fail=%t", h.UntilFail)}
 	if only != nil {
 		words = append(words, "--only", strings.Trim(strings.ReplaceAll(fmt.Sprint(only), " ", ","), "[]"))
 	}

@@ -163,11 +163,11 @@ func exits(s ast.Stmt) bool {
 }
 
 // codeOf returns what the runs with these signals have left out, or nil if there are no functions.
-func codeOf(functions []function, seen map[string]int) *Code {
+func codeOf(functions []function, seen signals) *Code {
 	if len(functions) == 0 {
 		return nil
 	}
-	c, ran := &Code{}, func(signal string) bool { return seen[signal] > 0 }
+	c, ran := &Code{}, func(signal string) bool { return seen[signal] }
 	for _, f := range functions {
 		if len(f.blocks) == 0 { // it has no counters, as a function with the name _
 			continue

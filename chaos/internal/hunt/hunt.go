@@ -17,7 +17,7 @@ import (
 	"raftlab/chaos/verdict"
 )
 
-// Hunt describes a search. All fields except Packages, Replay, Clients, Runs, UntilFail and Blind are required.
+// Hunt describes a search. All fields except Packages, Replay, Clients, Runs and UntilFail are required.
 type Hunt struct {
 	// Execute executes the schedule in a file, and makes the run directory below `out`. It returns an error if there is no verdict.
 	// After the end of ctx, it returns soon, with the verdict on the operations so far. No fault begins later than `within` after the
@@ -43,7 +43,6 @@ type Hunt struct {
 	Clients   int  // of every run, whatever its schedule says; 0 if the user has not fixed the number
 	Runs      int  // largest number of drawn runs; 0 means no limit
 	UntilFail bool // end after the first finding
-	Blind     bool // never change earlier runs; for measuring what the feedback is worth
 }
 
 // state is a hunt in progress.
@@ -57,10 +56,10 @@ type state struct {
 
 	mu       sync.Mutex
 	summary  Summary
-	novelty  novelty
+	reached  signals // by any run
 	restarts restartTimes
 	drawn    int           // number of runs that the search has begun
-	fresh    int           // those that are no changes of earlier runs
+	fresh    int           // number of seeds that it has used or skipped
 	named    int           // number of directories of runs
 	calm     time.Duration // duration of the run without faults
 	broken   int           // number of the latest runs that had no verdict
@@ -77,7 +76,7 @@ var calmSchedule = schedule.Schedule{End: time.Second}
 
 // Run searches until the deadline or the end of ctx, and writes the summary. It returns an error if the search could not begin.
 func (h Hunt) Run(ctx context.Context) (Summary, error) {
-	s := &state{Hunt: h, began: time.Now(), lanes: h.Parallel, real: make(chan struct{}, 1)}
+	s := &state{Hunt: h, began: time.Now(), reached: signals{}, lanes: h.Parallel, real: make(chan struct{}, 1)}
 	s.summary = Summary{Seed: h.Seed, Parallel: h.Parallel}
 	searching, end := context.WithDeadline(ctx, h.Deadline.Add(-closingTime(time.Until(h.Deadline))))
 	defer end()
@@ -94,8 +93,8 @@ func (h Hunt) Run(ctx context.Context) (Summary, error) {
 	}
 	lanes.Wait()
 	s.summary.Interrupted, s.summary.Took = ctx.Err() != nil, time.Since(s.began)
-	s.summary.Signals, s.summary.Unreached = len(s.novelty.seen), s.novelty.unreached()
-	s.summary.Code = codeOf(s.code, s.novelty.seen)
+	s.summary.Signals, s.summary.Unreached = len(s.reached), s.reached.unreached()
+	s.summary.Code = codeOf(s.code, s.reached)
 	s.summary.conclude()
 	return s.summary, s.summary.Write(h.Dir)
 }
@@ -223,7 +222,7 @@ func (s *state) count(run swarm.Run, o outcome) {
 	signals := readSignals(o.Result)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	novel := s.novelty.add(run, signals, o.Verdict != verdict.Fail && len(run.Schedule.Events) > 0)
+	novel := s.reached.add(signals)
 	if s.restarts.add(o.Result); s.restarts.count > 0 && !s.space.Virtual {
 		s.space.Restart = s.restarts.mean()
 	}

@@ -285,19 +285,6 @@ func TestLogLinesThatDifferOnlyInNumbersAreOneSignal(t *testing.T) {
 	}
 }
 
-func TestTheRunWithTheRarestSignalIsChangedFirstButNotForEver(t *testing.T) {
-	var n novelty
-	n.add(swarm.Run{About: "common"}, signals{"a": true}, true)
-	n.add(swarm.Run{About: "rare"}, signals{"a": true, "b": true}, true)
-	var order []string
-	for run, ok := n.promising(); ok && len(order) < 100; run, ok = n.promising() {
-		order = append(order, run.About)
-	}
-	if len(order) == 0 || order[0] != "rare" || len(order) == 100 {
-		t.Error(order)
-	}
-}
-
 func TestAnOverloadedMachineExcusesALongWaitButNoWrongAnswer(t *testing.T) {
 	overloaded := func(h *Hunt, _ *swarm.Subject, _ context.CancelFunc) { h.Overloaded = func() bool { return true } }
 	waited, _, _ := hunted(t, failsUnder(fault.Pause, "availability"), overloaded)

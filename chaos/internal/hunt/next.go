@@ -67,13 +67,8 @@ func (s *state) open() {
 	}
 }
 
-// draw returns a new run, or a change of an earlier one.
+// draw returns the run of the next seed that is worth its time.
 func (s *state) draw(space swarm.Space) swarm.Run {
-	// In the first round almost every run reaches something new, so the signals say nothing yet.
-	if earlier, ok := s.novelty.promising(); ok && !s.Blind && s.fresh-space.Round() >= s.summary.Changed {
-		s.summary.Changed++
-		return space.Change(earlier, s.Seed+1<<32+uint64(s.summary.Changed))
-	}
 	for skipped := 0; ; skipped++ {
 		for slices.Contains(s.opening, s.Seed+uint64(s.fresh)) {
 			s.fresh++

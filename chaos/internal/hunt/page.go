@@ -143,8 +143,7 @@ func (s *Summary) page() string {
 		}
 	}
 	fmt.Fprintf(&b, "\n- Faults with evidence: %s.\n- Runs of each workload: %s.\n", s.faultCounts(), counted(s.Workloads))
-	fmt.Fprintf(&b, "- The runs reached %s, such as kinds of log lines, changes of roles and errors of clients. %s changed earlier runs that had reached rare ones.\n",
-		humanize.Count(s.Signals, "signal"), humanize.Count(s.Changed, "run"))
+	fmt.Fprintf(&b, "- The runs reached %s, such as kinds of log lines, changes of roles and errors of clients.\n", humanize.Count(s.Signals, "signal"))
 	if s.Examining > 0 {
 		fmt.Fprintf(&b, "- %s repeated and shrank violations.\n", humanize.Count(s.Examining, "further run"))
 	}

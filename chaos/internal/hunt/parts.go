@@ -80,7 +80,7 @@ func Join(packed [][]byte, lost int, took time.Duration, dir string, command fun
 }
 
 func (s *Summary) join(part Summary) {
-	s.Parallel, s.Examining, s.Changed, s.Operations = s.Parallel+part.Parallel, s.Examining+part.Examining, s.Changed+part.Changed, s.Operations+part.Operations
+	s.Parallel, s.Examining, s.Operations = s.Parallel+part.Parallel, s.Examining+part.Examining, s.Operations+part.Operations
 	s.Signals, s.GaveUp, s.Interrupted = max(s.Signals, part.Signals), s.GaveUp || part.GaveUp, s.Interrupted || part.Interrupted
 	s.Gaps, s.NotChecked, s.Limits = fault.Union(s.Gaps, part.Gaps), fault.Union(s.NotChecked, part.NotChecked), fault.Union(s.Limits, part.Limits)
 	s.Unreached = fault.Except(s.Unreached, fault.Except(s.Unreached, part.Unreached))

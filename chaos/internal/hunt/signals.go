@@ -12,7 +12,6 @@ import (
 	"slices"
 	"strings"
 
-	"raftlab/chaos/internal/swarm"
 	"raftlab/chaos/verdict"
 	"raftlab/harness"
 )
@@ -129,59 +128,17 @@ func (s signals) addAssertion(line []byte) {
 	}
 }
 
-// novelty remembers the signals of all runs, and the runs that have reached rare ones.
-type novelty struct {
-	seen map[string]int // number of runs
-	kept []*keptRun
-}
-
-type keptRun struct {
-	swarm.Run
-	first   []string // signals that no earlier run had
-	changes int      // number of runs that were made from this one
-}
-
-// add returns the number of signals that no earlier run had. If there are any, and `keep` is true, it remembers the run.
-func (n *novelty) add(run swarm.Run, s signals, keep bool) int {
-	if n.seen == nil {
-		n.seen = map[string]int{}
-	}
-	var first []string
-	for signal := range s {
-		if n.seen[signal]++; n.seen[signal] == 1 {
-			first = append(first, signal)
-		}
-	}
-	if keep && len(first) > 0 {
-		n.kept = append(n.kept, &keptRun{Run: run, first: first})
-	}
-	return len(first)
-}
-
-// promising returns the run whose signals are still the rarest, and that has been changed least often.
-func (n *novelty) promising() (run swarm.Run, ok bool) {
-	var best *keptRun
-	var most float64
-	for _, k := range n.kept {
-		rarity := 0.0
-		for _, signal := range k.first {
-			rarity += 1 / float64(n.seen[signal]*n.seen[signal])
-		}
-		if worth := min(rarity, 4) / float64(1+k.changes*k.changes); worth > most {
-			best, most = k, worth
-		}
-	}
-	if most < 0.1 {
-		return run, false
-	}
-	best.changes++
-	return best.Run, true
+// add adds the signals of a run, and returns the number of the new ones.
+func (s signals) add(run signals) int {
+	before := len(s)
+	maps.Copy(s, run)
+	return len(s) - before
 }
 
 // unreached returns the assertions that some run should have reached.
-func (n *novelty) unreached() (messages []string) {
-	for _, signal := range slices.Sorted(maps.Keys(n.seen)) {
-		if message, ok := strings.CutPrefix(signal, declared); ok && n.seen[reached+message] == 0 {
+func (s signals) unreached() (messages []string) {
+	for _, signal := range slices.Sorted(maps.Keys(s)) {
+		if message, ok := strings.CutPrefix(signal, declared); ok && !s[reached+message] {
 			messages = append(messages, message)
 		}
 	}

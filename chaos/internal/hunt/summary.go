@@ -30,7 +30,6 @@ type Summary struct {
 
 	Runs       map[string]int `json:"runs"`      // by outcome, such as PASS; with the run without faults
 	Examining  int            `json:"examining"` // further runs, which repeated and shrank findings
-	Changed    int            `json:"changed"`   // runs that were changes of earlier ones
 	Operations int            `json:"operations"`
 	Signals    int            `json:"signals"`
 	// Faults has an entry for each type that fits the system.

@@ -38,7 +38,7 @@ func (virtualBackend) register(f *Flags, s *pflag.FlagSet) {
 	s.StringVar(&f.GoClient, "go-client", "", "main `package` of the client program, which then runs in virtual time too")
 	s.StringVar(&f.NodeArgs, "node-args", "", "further `arguments` of each node, separated by spaces, such as '--log-level debug'")
 	s.StringVar(&f.NodeEnv, "node-env", "", "further `variables` of each node, separated by spaces, such as LOG=debug")
-	s.BoolVar(&f.Cover, "cover", false, "write the code that the nodes have reached to coverage.txt; raftlab hunt follows it, and lists what no run has reached")
+	s.BoolVar(&f.Cover, "cover", false, "write the code that the nodes have reached to coverage.txt; raftlab hunt lists what no run has reached")
 	s.StringVar(&f.Date, "date", "", "`day` on which virtual time begins, such as 2027-01-31, so that your certificates are valid (default: 2000-01-01)")
 	s.BoolVar(&f.IgnoreFsync, "ignore-fsync", false, "let each fsync of the nodes return without an effect, to see whether a run with power-cut finds the lost writes")
 	s.DurationVar(&f.StopAt, "stop-at", 0, "end the run at this virtual time after the start of the cluster, and write the stacks of all nodes to their logs")

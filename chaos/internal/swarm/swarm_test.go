@@ -29,12 +29,10 @@ func space(t *testing.T, s Subject) *Space {
 	return space
 }
 
-// eachRun calls `check` with the runs of two rounds, and with a change of each.
+// eachRun calls `check` with the runs of four rounds.
 func eachRun(s *Space, check func(seed uint64, run schedule.Schedule)) {
-	for seed := range uint64(2 * s.Round()) {
-		run := s.Draw(seed)
-		check(seed, run.Schedule)
-		check(seed, s.Change(run, seed+1000).Schedule)
+	for seed := range uint64(4 * s.Round()) {
+		check(seed, s.Draw(seed).Schedule)
 	}
 }
 
@@ -48,7 +46,7 @@ func TestEveryDrawnScheduleHasFaultsAndFitsItsCluster(t *testing.T) {
 		s := space(t, subject)
 		eachRun(s, func(seed uint64, run schedule.Schedule) {
 			parsed, err := schedule.ParseSchedule(strings.NewReader(run.String()))
-			err = errors.Join(err, parsed.Fits(s.clusterOf(run).nodes, s.Services...))
+			err = errors.Join(err, parsed.Fits(s.Clusters[max(0, slices.IndexFunc(s.Clusters, func(c []string) bool { return len(c) == run.Nodes }))], s.Services...))
 			if err != nil || !slices.ContainsFunc(run.Events, func(e schedule.Event) bool { return !Background(e) }) {
 				t.Fatalf("%v, seed %d: %v\n%s", subject.Clusters, seed, err, run)
 			}
