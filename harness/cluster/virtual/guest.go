@@ -387,8 +387,8 @@ func (g *guest) record() {
 // finish ends the real process, and releases all that it had.
 func (g *guest) finish(signal syscall.Signal) {
 	exit := g.endProcess(signal)
-	// Many programs only probe for a call, so a call that an earlier process has done without is no excuse.
-	if !g.ended() && g.disk != nil && exit != 0 && time.Since(g.missed) < time.Second {
+	// Many programs only probe for a call, so a call that an earlier process has done without is no excuse. Nor is an end by a signal.
+	if !g.ended() && g.disk != nil && exit != 0 && exit < 128 && time.Since(g.missed) < time.Second {
 		g.giveUp(fmt.Errorf("it ended after it had asked for %s; use containers", g.refused[len(g.refused)-1]))
 	}
 	g.end(exit)
