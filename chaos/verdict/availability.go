@@ -269,7 +269,13 @@ func (j *judge) withoutFailover() (faults []harness.Interval) {
 
 // noTakeover returns Summary.NoTakeover. A leader that still runs does not count: its heartbeats may keep the others from an election.
 func (j *judge) noTakeover() bool {
-	noChance := merged(slices.Concat(j.slowed(), withoutMajority(j.Faults, possible), j.idle(), j.bursts()))
+	noChance := slices.Concat(j.slowed(), withoutMajority(j.Faults, possible), j.idle(), j.bursts())
+	for _, f := range j.Faults {
+		if len(f.Effect.Cut) > 0 { // the only node that reaches a majority may lack entries
+			noChance = append(noChance, harness.Interval{From: f.From, To: f.To})
+		}
+	}
+	noChance = merged(noChance)
 	return slices.ContainsFunc(j.withoutFailover(), func(gone harness.Interval) bool {
 		stops := func(f fault.Record) bool { return f.From == gone.From && f.Fault.Kind.Type().Impact.StopsProcess() }
 		return slices.ContainsFunc(j.Faults, stops) && longestOutside(gone, noChance) >= j.Bounds.Leader

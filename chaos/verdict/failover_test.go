@@ -108,6 +108,7 @@ func TestAMissingTakeoverIsNotedOnlyIfAMajorityHadTheTime(t *testing.T) {
 	}{
 		"nothing happens":     {func(*Record) {}, true},
 		"no majority is left": {func(r *Record) { r.Faults[0].Effect.Down = five[:2] }, false},
+		"links are cut too":   {func(r *Record) { r.Faults[0].Effect.Cut = []harness.Link{{From: "n2", To: "n1"}} }, false},
 		"it still sends":      {func(r *Record) { r.Faults[0].Fault.Kind = fault.OneWay }, false},
 		"the fault is short":  {func(r *Record) { r.Faults[0].To = 14 * time.Second }, false},
 		"a new term begins":   {func(r *Record) { r.Observed.Terms[0] = harness.Term{At: 12 * time.Second, Term: 2} }, false},
