@@ -4,6 +4,8 @@ x-raftlab:
   about: "one node of etcd with default settings; a variant selects the release"
   prepare: ../etcd/prepare
   client: ./../etcd/bin/client
+  go: go.etcd.io/etcd/server/v3@v${ETCD_RELEASE:-3.7.3}
+  go-client: ../etcd
   nodes: n1
   port: 2379
   functions: get,put,delete,cas,change,change-many,watch,grant,refresh,exists,acquire,release,renew,fenced-write,status
