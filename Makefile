@@ -29,6 +29,7 @@ PREFIX  ?= /usr/local
 DESTDIR ?=
 CARRIED := harness/carried/linux
 
+# raftd-virtual is a hard link into a cache, which gzip refuses without -f.
 carried:
 	@rm -rf $(CARRIED) && mkdir -p $(CARRIED) bin
 	@sed -n '/^FROM scratch/,$$p' Dockerfile | sed 's,--from=build ,,; s, /out/, out/,g' > $(CARRIED)/Dockerfile
@@ -38,7 +39,7 @@ carried:
 	  GOOS=linux GOARCH=$$arch $(GOBUILD) -o $(CARRIED)/$$arch/raftlab-agent ./chaos/agent; \
 	  [ $$arch != amd64 ] || go run ./internal/overlay/build $(CARRIED)/$$arch/raftd-virtual ./node/cmd/raftd -tags lab || \
 	    echo "this raftlab will run raftd in virtual time only in a clone"; \
-	  gzip -9n $(CARRIED)/$$arch/*; \
+	  gzip -9nf $(CARRIED)/$$arch/*; \
 	done
 
 install: carried ## install raftlab and raftd, with man pages and shell completion, in PREFIX=/usr/local
