@@ -11,29 +11,44 @@ import (
 	"raftlab/harness/workload"
 )
 
-func TestTheReferenceDescribesEachFaultWorkloadAndCheck(t *testing.T) {
+// The page leaves the descriptions of faults and workloads to `raftlab list`.
+func TestTheReferenceHasEachCheckAndTheEvidenceOfEachFault(t *testing.T) {
 	page, err := os.ReadFile("../REFERENCE.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	var rows []string
+	evidence, checks := firstColumn(t, page, "| fault | evidence |"), firstColumn(t, page, "| check | FAIL if |")
 	for _, f := range fault.Types() {
-		rows = append(rows, "| `"+string(f.Kind)+"` | "+f.Does+" | ")
+		if !strings.Contains(evidence, "`"+string(f.Kind)+"`") {
+			t.Errorf("REFERENCE.md lacks the evidence of the fault %s", f.Kind)
+		}
 	}
+	names := checkNames(t)
 	for _, w := range workload.All() {
-		rows = append(rows, "| `"+w.Name+"` | ")
 		for _, c := range w.Checkers {
-			rows = append(rows, "| `"+c.Name+"` | ")
+			names = append(names, c.Name)
 		}
 	}
-	for _, name := range checkNames(t) {
-		rows = append(rows, "| `"+name+"` | ")
-	}
-	for _, row := range rows {
-		if !strings.Contains(string(page), "\n"+row) {
-			t.Errorf("REFERENCE.md lacks a row that begins with %q", row)
+	for _, name := range names {
+		if !strings.Contains(checks, "`"+name+"`") {
+			t.Errorf("REFERENCE.md lacks a row for the check %q", name)
 		}
 	}
+}
+
+// firstColumn returns the first cells of the table that has this head.
+func firstColumn(t *testing.T, page []byte, head string) (cells string) {
+	t.Helper()
+	_, table, found := strings.Cut(string(page), head+"\n")
+	if !found {
+		t.Fatalf("REFERENCE.md has no table that begins with %s", head)
+	}
+	table, _, _ = strings.Cut(table, "\n\n")
+	for row := range strings.Lines(table) {
+		cell, _, _ := strings.Cut(row, " | ")
+		cells += cell
+	}
+	return cells
 }
 
 // checkNames returns the names of the checks that do not depend on the workload. It finds them in the source, because only few runs

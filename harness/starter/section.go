@@ -13,7 +13,7 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// field is the field of a compose file that describes the test: see harness/gallery/README.md.
+// field is the field of a compose file that describes the test: see harness/CLIENTS.md.
 const field = "x-raftlab"
 
 // Section returns the text of the field x-raftlab.

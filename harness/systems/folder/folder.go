@@ -1,6 +1,6 @@
 // Package folder reads the description of a system from a folder, so that a new system needs no adapter in Go. The
 // docker-compose.yml in the folder starts the nodes, and its field x-raftlab names the client program. See
-// harness/gallery/README.md.
+// harness/CLIENTS.md.
 package folder
 
 import (
@@ -84,13 +84,13 @@ func Open(dir, variant string, flags []string) (*Folder, error) {
 		err = file.Lab.Decode(&f.Description)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w; harness/gallery/README.md lists the fields of x-raftlab", path, err)
+		return nil, fmt.Errorf("%s: %w; `raftlab help client` lists the fields of x-raftlab", path, err)
 	}
 	if file.Lab.IsZero() {
 		return nil, fmt.Errorf("%s has no section x-raftlab; `raftlab init` adds it", path)
 	}
 	if f.Flags["client"] == "" {
-		return nil, fmt.Errorf("%s does not name a client in x-raftlab: see harness/gallery/README.md", path)
+		return nil, fmt.Errorf("%s does not name a client in x-raftlab: see `raftlab help client`", path)
 	}
 	if variant != "" {
 		v, known := f.Variants[variant]
