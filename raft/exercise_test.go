@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -57,24 +58,22 @@ var exercises = []exercise{
 // name returns the name that README.md uses for the test: the last part of the path.
 func (e exercise) name() string { return e.test[strings.LastIndexByte(e.test, '/')+1:] }
 
-// TestTourHasAnExerciseForEachStep checks that each row of the tour in README.md has the text and the test of its exercise.
+// TestTourHasAnExerciseForEachStep checks that each step of the tour in README.md has the text and the test of its exercise.
 func TestTourHasAnExerciseForEachStep(t *testing.T) {
 	readme, err := os.ReadFile("README.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	rows := map[string]string{}
-	for line := range strings.Lines(string(readme)) {
-		if step, _, ok := strings.Cut(strings.TrimPrefix(line, "| "), " "); ok && strings.HasPrefix(line, "| ") && strings.HasSuffix(step, ".") {
-			rows[step] = line
-		}
+	steps := map[string]string{}
+	for _, step := range regexp.MustCompile(`(?m)^(\d+\.) .*(\n +.*)*`).FindAllStringSubmatch(string(readme), -1) {
+		steps[step[1]] = step[0]
 	}
-	if len(rows) != len(exercises) {
-		t.Errorf("the tour in README.md has %d steps, but this test has %d exercises", len(rows), len(exercises))
+	if len(steps) != len(exercises) {
+		t.Errorf("the tour in README.md has %d steps, but this test has %d exercises", len(steps), len(exercises))
 	}
 	for _, e := range exercises {
-		if !strings.Contains(rows[e.step], e.text+": `"+e.name()+"`") {
-			t.Errorf("the row of step %s in README.md must contain\n%s: `%s`\nbut the row is\n%s", e.step, e.text, e.name(), rows[e.step])
+		if !strings.Contains(steps[e.step], e.text+": `"+e.name()+"`") {
+			t.Errorf("step %s in README.md must contain\n%s: `%s`\nbut it is\n%s", e.step, e.text, e.name(), steps[e.step])
 		}
 		if source, err := os.ReadFile(e.file); err != nil || strings.Count(string(source), e.old) != 1 {
 			t.Errorf("step %s: %q must occur exactly once in %s (%v)", e.step, e.old, e.file, err)

@@ -196,7 +196,7 @@ func (m *Suite) simulate(ctx context.Context, binary string, from int, limit tim
 
 type swarmResult struct {
 	failed  int    // the first seed that failed
-	check   string // the failed check (see node/sim/README.md), the panic or the timeout; empty if all seeds passed
+	check   string // the failed check (see node/TESTING.md), the panic or the timeout; empty if all seeds passed
 	ended   bool   // the simulator panicked or hung, and did not run the remaining seeds
 	seconds float64
 	trouble string // why the simulator gave no result

@@ -1,5 +1,5 @@
-// Package mutants contains the mutation suite. Each mutant plants one bug in raftd or in the lab. Most of the planted bugs were
-// found in real consensus stores. The suite shows which checks of the lab find each bug.
+// Package mutants contains the mutation suite. Each mutant plants one bug in raftd or in the lab. Many of the planted bugs follow
+// bugs of real consensus stores. The suite shows which checks of the lab find each bug.
 //
 // A mutant is one file, ID.patch, with header lines (kind, breaks, seen, scenario), a description of the bug, and a unified
 // diff against this module. Patches are applied to copies; the source does not change.

@@ -1,6 +1,5 @@
 // Package endurance contains only tests. They run raftd as processes on real disks. While clients write, the tests kill nodes,
-// fill disks and replace nodes. At the end, checkers verify the history of all operations. README.md lists the commands and their
-// results.
+// fill disks and replace nodes. At the end, checkers verify the history of all operations. node/TESTING.md lists the commands.
 package endurance
 
 import (

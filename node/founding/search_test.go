@@ -330,7 +330,6 @@ var (
 	onlyOne     = []Options{{Names: []string{"b", "c"}, Number: "-"}, {Names: []string{"a", "c"}}, {Names: []string{"a", "b"}, Number: "-"}}
 )
 
-// README.md publishes these bounds with their numbers of states.
 var scenarios = []scenario{
 	{name: "two listed nodes", nodes: twoListed, restarts: 3},
 	{name: "three listed nodes", nodes: threeListed, restarts: 1},
