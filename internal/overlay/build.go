@@ -1,8 +1,22 @@
 // Package overlay builds an unmodified Go program so that it runs in virtual time. It changes the standard library of the user's Go with
-// go build -overlay, and never writes to that Go. harness/VIRTUAL.md says how to move it to a new release.
+// go build -overlay, and never writes to that Go. The lab itself is an ordinary build.
 //
 // The file patches.go lists the changes, and the folder _std contains the added files. Among them, package labguest is the kernel that the
-// program sees. It talks to package harness/cluster/virtual through package wire.
+// program sees. It talks to package harness/cluster/virtual through package wire. A change of _std/labguest only links the programs
+// again. Any other change compiles everything.
+//
+// A process gets its turn only when all goroutines of the lab wait. Two goroutines of the lab must therefore not use one node, or one
+// counter, at the same virtual time: see bubble.Apart.
+//
+// To move to a new release of Go:
+//
+//  1. Add it to `releases`, and run `go test ./internal/overlay` with that Go. The test names each patch that has lost its place.
+//  2. Read the reason beside that patch in patches.go, and find the new place. Remove the old release if a patch cannot fit both.
+//  3. Read the changes of runtime/{proc,synctest,time,select,rand,sema}.go, internal/runtime/maps, internal/poll and sync. Look for new
+//     random numbers, orders that depend on addresses, real clocks, and goroutines of the runtime that run code of the program.
+//  4. Run `go test ./harness/cluster/virtual ./node/virtual`. The first build checks the overlay with _check/main.go. A new system call of
+//     package os or net appears as a limit, and belongs into _std/labguest.
+//  5. Run one seed of `--system nats` and of `--system etcd` twice, with different values of GOGC, and compare the fingerprints.
 package overlay
 
 import (
