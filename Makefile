@@ -29,7 +29,6 @@ PREFIX  ?= /usr/local
 DESTDIR ?=
 CARRIED := harness/carried/linux
 
-# raftd-virtual is a hard link into a cache, which gzip refuses without -f.
 carried:
 	@rm -rf $(CARRIED) && mkdir -p $(CARRIED) bin
 	@sed -n '/^FROM scratch/,$$p' Dockerfile | sed 's,--from=build ,,; s, /out/, out/,g' > $(CARRIED)/Dockerfile
@@ -39,7 +38,7 @@ carried:
 	  GOOS=linux GOARCH=$$arch $(GOBUILD) -o $(CARRIED)/$$arch/raftlab-agent ./chaos/agent; \
 	  [ $$arch != amd64 ] || go run ./internal/overlay/build $(CARRIED)/$$arch/raftd-virtual ./node/cmd/raftd -tags lab || \
 	    echo "this raftlab will run raftd in virtual time only in a clone"; \
-	  gzip -9nf $(CARRIED)/$$arch/*; \
+	  go run ./harness/carried/internal/pack $(CARRIED)/$$arch; \
 	done
 
 install: carried ## install raftlab and raftd, with man pages and shell completion, in PREFIX=/usr/local

@@ -3,7 +3,7 @@
 package carried
 
 import (
-	"compress/gzip"
+	"archive/tar"
 	"crypto/sha256"
 	"fmt"
 	"io"
@@ -11,6 +11,8 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
+
+	"github.com/klauspost/compress/zstd"
 )
 
 // Names of the programs.
@@ -22,16 +24,34 @@ const (
 
 // Read returns a program for Linux on a processor such as amd64. The error is fs.ErrNotExist if raftlab does not carry it.
 func Read(name, arch string) ([]byte, error) {
-	file, err := files.Open("linux/" + arch + "/" + name + ".gz")
+	program, err := read(name, arch)
 	if err != nil {
 		return nil, fmt.Errorf("this raftlab carries no %s for linux/%s: %w", name, arch, err)
 	}
-	defer file.Close()
-	unpacked, err := gzip.NewReader(file)
+	return program, nil
+}
+
+func read(name, arch string) ([]byte, error) {
+	file, err := files.Open("linux/" + arch + ".tar.zst")
 	if err != nil {
-		return nil, fmt.Errorf("%s for linux/%s: %w", name, arch, err)
+		return nil, err
 	}
-	return io.ReadAll(unpacked)
+	defer file.Close()
+	unpacked, err := zstd.NewReader(file)
+	if err != nil {
+		return nil, err
+	}
+	defer unpacked.Close()
+	for archive := tar.NewReader(unpacked); ; {
+		switch header, err := archive.Next(); {
+		case err == io.EOF:
+			return nil, fs.ErrNotExist
+		case err != nil:
+			return nil, err
+		case header.Name == name:
+			return io.ReadAll(archive)
+		}
+	}
 }
 
 // Unpack writes a program into a directory, and returns its path.
