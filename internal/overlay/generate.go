@@ -153,6 +153,9 @@ func nameOf(f *ast.FuncDecl) string {
 	if star, ok := receiver.(*ast.StarExpr); ok {
 		receiver = star.X
 	}
+	if generic, ok := receiver.(*ast.IndexExpr); ok {
+		receiver = generic.X
+	}
 	return fmt.Sprint(receiver, ".", f.Name.Name)
 }
 

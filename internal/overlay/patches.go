@@ -18,7 +18,7 @@ var patches = []patch{
 	// The monitor thread would wake up all the time while the process waits for its turn. No system call blocks, so nothing needs it.
 	{"runtime", "main", "if haveSysmon {", "if false {"},
 
-	// The seed chooses which goroutine runs next: when one waits or ends, and sometimes before it takes a lock.
+	// The seed chooses which goroutine runs next: when one waits or ends, and sometimes before it takes a lock or after it has received.
 	{"runtime", "g", "", "labID uint32"},
 	{"runtime", "newproc1", "newg.trackingSeq = ", "labBorn(newg); newg.trackingSeq = "},
 	{"runtime", "synctestBubble.changegstatus", "", "labStatus(gp, newval)"},
@@ -26,6 +26,9 @@ var patches = []patch{
 	{"runtime", "schedule", "gp, inheritTime, tryWakeP :=", "labDispatch(); gp, inheritTime, tryWakeP :="},
 	{"sync", "Mutex.Lock", "", "labPreempt()"},
 	{"sync", "RWMutex.RLock", "", "labPreempt()"},
+	{"runtime", "selectgo", "return casi, recvOK", "LabPreempt(); return casi, recvOK"},
+	{"runtime", "chanrecv1", "chanrecv(c, elem, true)", "chanrecv(c, elem, true); LabPreempt()"},
+	{"runtime", "chanrecv2", "chanrecv(c, elem, true)", "chanrecv(c, elem, true); LabPreempt()"},
 	// A loop around Gosched would stop the clock, so each call takes a microsecond.
 	{"runtime", "Gosched", "", "if labInside() { labGosched(); return }"},
 
@@ -60,6 +63,8 @@ var patches = []patch{
 	{"sync", "Pool.Get", "", "return p.labGet()"},
 	{"runtime", "SetFinalizer", "", "if labInside() { return }"},
 	{"runtime", "AddCleanup", "", "if labInside() { return Cleanup{} }"},
+	{"weak", "Make", "runtime_registerWeakPointer(unsafe.Pointer(ptr))", "unsafe.Pointer(ptr)"},
+	{"weak", "Pointer.Value", "runtime_makeStrongFromWeak(p.u)", "p.u"},
 	{"runtime", "GC", "", "if labInside() { return }"},
 	{"runtime", "ReadMemStats", "", "if labInside() { *m = MemStats{}; return }"}, // package expvar sends them over the network
 

@@ -226,10 +226,12 @@ func TestAProvidedFileStaysReplacedAfterARestart(t *testing.T) {
 	}
 }
 
-func TestTheSeedDecidesWhetherGoroutinesSwitchAtLocks(t *testing.T) {
+// bothResults checks that some seeds let the guest print one result, and others another.
+func bothResults(t *testing.T, does string) {
+	t.Helper()
 	binary, seen := built(t, "./testdata/guest"), map[string]bool{}
 	for seed := range uint64(12) {
-		log, _ := guests(t, virtual.Programs{Binary: binary, Seed: seed}, nil, "race")
+		log, _ := guests(t, virtual.Programs{Binary: binary, Seed: seed}, nil, does)
 		seen[log] = true
 	}
 	if len(seen) != 2 {
@@ -237,16 +239,9 @@ func TestTheSeedDecidesWhetherGoroutinesSwitchAtLocks(t *testing.T) {
 	}
 }
 
-func TestTheSeedDecidesWhetherTimePassesAtLocks(t *testing.T) {
-	binary, seen := built(t, "./testdata/guest"), map[string]bool{}
-	for seed := range uint64(12) {
-		log, _ := guests(t, virtual.Programs{Binary: binary, Seed: seed}, nil, "window")
-		seen[log] = true
-	}
-	if len(seen) != 2 {
-		t.Errorf("seeds 0 to 11 gave %v, and not both results", seen)
-	}
-}
+func TestTheSeedDecidesWhetherGoroutinesSwitchAtLocks(t *testing.T) { bothResults(t, "race") }
+func TestTheSeedDecidesWhetherTimePassesAtLocks(t *testing.T)       { bothResults(t, "window") }
+func TestTheSeedDecidesWhetherTimePassesAfterAWait(t *testing.T)    { bothResults(t, "woken") }
 
 func TestAPartitionDropsDatagramsAndAPauseStopsTimers(t *testing.T) {
 	b := virtual.Programs{Binary: built(t, "./testdata/guest")}

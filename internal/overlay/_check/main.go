@@ -9,6 +9,7 @@ import (
 	mathrand "math/rand/v2"
 	"sync"
 	"time"
+	"weak"
 )
 
 func main() {
@@ -20,6 +21,7 @@ func main() {
 		pointers = map[*[]byte]int{}
 		boxed    = map[any]int{}
 		words    = map[string]int{}
+		cached   []weak.Pointer[[64]int]
 		a, b     = make(chan int, 1000), make(chan int, 1000)
 	)
 	began := time.Now()
@@ -45,7 +47,7 @@ func main() {
 				time.Sleep(time.Millisecond) // the clock must advance while others wait for the lock
 				pointers[&garbage], boxed[&garbage], words[rand.Text()] = worker, worker, worker
 				fmt.Fprint(seen, worker, chosen, *used)
-				garbage = nil
+				cached, garbage = append(cached, weak.Make(new([64]int))), nil
 				mu.Unlock()
 				pool.Put(used)
 			}
@@ -60,6 +62,9 @@ func main() {
 	}
 	for word := range words {
 		fmt.Fprint(seen, word)
+	}
+	for _, p := range cached {
+		fmt.Fprint(seen, p.Value() == nil)
 	}
 	fmt.Println(time.Since(began).Round(time.Minute), seen.Sum64())
 }

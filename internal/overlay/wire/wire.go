@@ -19,7 +19,7 @@ type Page struct {
 	Version int64 // written by the lab, and inverted by a program that has the same version
 
 	// From the lab.
-	Seed, Preempt int64 // one of Preempt calls that take a lock lets another goroutine run; 0: none
+	Seed, Preempt int64 // one of Preempt calls that take a lock or receive lets another goroutine run; 0: none
 	Stall         int64 // the longest time that may pass at such a call
 	Address       int64 // IPv4 address of the machine
 	Buffer        int64 // bytes that a new connection accepts

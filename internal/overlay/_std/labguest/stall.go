@@ -14,7 +14,7 @@ const (
 
 var nextStall int64 // the earliest time
 
-// stall lets the calling goroutine lose up to page.Stall before it takes a lock, and reports whether it has.
+// stall lets the calling goroutine lose up to page.Stall before it takes a lock or after it has received, and reports whether it has.
 func stall(random uint32) bool {
 	if page.Stall == 0 || runtime.LabNow() < nextStall {
 		return false

@@ -39,7 +39,8 @@ func start() {
 	runtime.LabAddress, runtime.LabStall = uint32(page.Address), stall
 	syscall.LabHook, poll.Lab = call, poller{}
 	confine()
-	runtime.LabRun(uint64(page.Seed), uint32(page.Preempt), program, idle)
+	runtime.LabSetPreempt(uint32(page.Preempt))
+	runtime.LabRun(uint64(page.Seed), program, idle)
 }
 
 func refuseToStart() {

@@ -19,7 +19,7 @@ var lab struct {
 	stats  LabStats
 
 	order, program labStream // for the scheduler, and for everything else
-	preempt        uint32    // one of this number of calls that take a lock lets another goroutine run; 0: none
+	preempt        uint32    // one of this number of calls of LabPreempt has an effect; 0: none
 
 	holder guintptr
 	n      int
@@ -40,7 +40,7 @@ type LabStats struct {
 // What package labguest shares with packages that it must not import, or that must not import it.
 var (
 	LabSignal  func(number int) (handled bool)  // set by package os/signal
-	LabStall   func(random uint32) (slept bool) // may let the caller sleep before it takes a lock
+	LabStall   func(random uint32) (slept bool) // may let the caller of LabPreempt sleep
 	LabAddress uint32                           // IPv4 address of the machine
 )
 
@@ -51,13 +51,13 @@ func labGuest()
 
 // LabRun calls program in the bubble, and never returns. It calls idle whenever all goroutines wait, with the time of the next timer or zero.
 // The function idle must not wait for a goroutine.
-func LabRun(seed uint64, preempt uint32, program func(), idle func(next int64)) {
+func LabRun(seed uint64, program func(), idle func(next int64)) {
 	if gomaxprocs != 1 {
 		throw("virtual time needs GOMAXPROCS=1")
 	}
 	maps.LabHash = labHash
 	lab.order, lab.program = labStream(labMix(seed)), labStream(labMix(^seed))
-	lab.preempt, lab.idle = preempt, idle
+	lab.idle = idle
 	synctestRun(program)
 }
 
@@ -93,6 +93,9 @@ func labInside() bool { return getg().bubble != nil }
 
 // LabSetClock sets the monotonic clock, and the difference of the wall clock from it.
 func LabSetClock(now, skew int64) { lab.bubble.now, lab.skew = now, skew }
+
+// LabSetPreempt lets one of n calls of LabPreempt have an effect, or none if n is zero.
+func LabSetPreempt(n uint32) { lab.preempt = n }
 
 // LabNow returns the monotonic clock.
 func LabNow() int64 { return lab.bubble.now }

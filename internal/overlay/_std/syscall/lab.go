@@ -34,7 +34,8 @@ func labCall(trap, a1, a2, a3, a4, a5, a6 uintptr) (r1, r2 uintptr, err Errno) {
 	if r1, err = LabHook((*LabCall)(abi.NoEscape(unsafe.Pointer(&c)))); err != 0 {
 		r1 = ^uintptr(0)
 	}
-	return r1, 0, err
+	// r2 is the register of the third argument, which the kernel leaves as it was. Ristretto takes it for the new size of an mremap.
+	return r1, a3, err
 }
 
 //go:nosplit

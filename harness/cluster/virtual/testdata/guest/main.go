@@ -30,7 +30,7 @@ func main() {
 	map[string]func(){
 		"linux": func() { files(); streams(); datagrams(); secure() }, "bypass": bypass, "names": names, "mapped": mapped, "race": race,
 		"real-time": realTime, "gossip": gossip, "later": later, "window": window, "reread": reread, "insist": insist, "latency": latency,
-		"unfinished": unfinished, "replace": replace,
+		"unfinished": unfinished, "woken": woken, "replace": replace,
 	}[os.Args[1]]()
 	fmt.Println("done")
 	if os.Getenv("HOSTNAME") != "real" {
@@ -295,6 +295,23 @@ func window() {
 	}
 	say("saw half of a change", seen, nil)
 	os.Exit(0)
+}
+
+// woken takes no lock. It reports whether time has passed between the end of a wait and the next step.
+func woken() {
+	sent := make(chan time.Time)
+	go func() {
+		for range 500 {
+			time.Sleep(30 * time.Millisecond)
+			sent <- time.Now()
+		}
+		close(sent)
+	}()
+	late := false
+	for at := range sent {
+		late = late || time.Since(at) > 0
+	}
+	say("woke late", late, nil)
 }
 
 // realTime stores something that the seed does not determine.
