@@ -211,8 +211,12 @@ func (h *huntOptions) here(ctx context.Context, stdout io.Writer, p *launch.Plan
 		h.Packages = p.GoPackages
 	}
 	h.Say = func(line string) { fmt.Fprintln(stdout, line) }
-	h.Execute = func(ctx context.Context, file, out string, within time.Duration) (verdict.Result, error) {
-		return inChild(ctx, append([]string{"run", "--schedule", file}, h.run...), out, launch.BuiltVariable+"="+built.Path(), child.FaultsVariable+"="+within.String())
+	place := func(do func()) { do() } // the first run compiles, on all cores
+	h.Execute = func(ctx context.Context, file, out string, within time.Duration) (r verdict.Result, err error) {
+		place(func() {
+			r, err = inChild(ctx, append([]string{"run", "--schedule", file}, h.run...), out, launch.BuiltVariable+"="+built.Path(), child.FaultsVariable+"="+within.String())
+		})
+		return r, err
 	}
 	if p.Virtual() {
 		h.Replay = func(ctx context.Context, run, out string) (verdict.Result, error) {
@@ -226,6 +230,9 @@ func (h *huntOptions) here(ctx context.Context, stdout io.Writer, p *launch.Plan
 		p, err := h.plan() // again, because the first run has built what the questions to the backend may need
 		if err != nil {
 			return nil, "", err
+		}
+		if p.Virtual() {
+			place = child.OnOneCore
 		}
 		space, err := p.Space(&calm, h.faults)
 		if err != nil {

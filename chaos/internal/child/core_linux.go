@@ -1,0 +1,56 @@
+package child
+
+import (
+	"math/rand/v2"
+	"runtime"
+	"sync"
+
+	"golang.org/x/sys/unix"
+)
+
+// users counts the calls of OnOneCore that use each core.
+var users = struct {
+	sync.Mutex
+	of map[int]int
+}{of: map[int]int{}}
+
+// OnOneCore calls do. The processes that it starts, and theirs, use only one core: the one that the fewest such calls use. The processes of a
+// run in virtual time take turns, and to wake a process on another core costs about as much as its turn.
+func OnOneCore(do func()) {
+	runtime.LockOSThread() // a child inherits the cores of the thread that starts it: sched_setaffinity(2)
+	defer runtime.UnlockOSThread()
+	var allowed, one unix.CPUSet
+	if unix.SchedGetaffinity(0, &allowed) == nil {
+		core := takeCore(&allowed)
+		defer releaseCore(core)
+		if one.Set(core); unix.SchedSetaffinity(0, &one) == nil {
+			defer unix.SchedSetaffinity(0, &allowed)
+		}
+	}
+	do()
+}
+
+func takeCore(allowed *unix.CPUSet) int {
+	var cores []int
+	for core := 0; len(cores) < allowed.Count(); core++ {
+		if allowed.IsSet(core) {
+			cores = append(cores, core)
+		}
+	}
+	users.Lock()
+	defer users.Unlock()
+	best := cores[rand.IntN(len(cores))] // so that several hunts do not crowd on the first cores
+	for _, i := range rand.Perm(len(cores)) {
+		if users.of[cores[i]] < users.of[best] {
+			best = cores[i]
+		}
+	}
+	users.of[best]++
+	return best
+}
+
+func releaseCore(core int) {
+	users.Lock()
+	defer users.Unlock()
+	users.of[core]--
+}

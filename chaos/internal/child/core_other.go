@@ -1,0 +1,6 @@
+//go:build !linux
+
+package child
+
+// OnOneCore calls do. Only Linux can keep a process on one core.
+func OnOneCore(do func()) { do() }
