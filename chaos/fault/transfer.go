@@ -1,12 +1,14 @@
 package fault
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
 	"time"
 
+	"raftlab/chaos/internal/humanize"
 	"raftlab/harness"
 )
 
@@ -16,9 +18,15 @@ const Transfer Kind = "transfer"
 func init() {
 	Register(Type{
 		Kind: Transfer, Does: "transfers the leadership to another node", Target: Leader,
+		// A leader may refuse writes while it waits for its successor (Ongaro's thesis, section 3.10).
+		Impact: Impact{SlowClients: triesLost},
+		Params: []Param{{Name: "first", Unit: Word, Default: "working", Words: []string{"working", lost},
+			Means: "with lost, a node that another fault has cut off or stopped gets the first three offers; needs a command transfer"}},
 		Uses: func(f Fault, s harness.System) ([]harness.Ability, error) {
 			if s != nil && harness.Performs(s, harness.TransferTask) {
 				return nil, nil
+			} else if s != nil && triesLost(f) {
+				return nil, fmt.Errorf("%s has no command transfer that names the next leader: %w", s.Name(), harness.ErrUnsupported)
 			}
 			return usesSystem[harness.Transferrer]("way to transfer the leadership, such as a command transfer")(f, s)
 		},
@@ -36,7 +44,20 @@ func init() {
 type transfer struct {
 	to  string         // the leader after the transfer
 	now harness.Status // status of this leader
+
+	lost    string // the node that got the first offers
+	offered int
 }
+
+const lost = "lost"
+
+func triesLost(f Fault) bool { return f.Word("first") == lost }
+
+// An operator's script repeats an offer that has failed, and does not wait long for an answer.
+const (
+	offersToLost = 3
+	offerMax     = 2 * time.Second
+)
 
 // transferMax leaves time to repeat a transfer that another fault has disturbed.
 const transferMax = 20 * time.Second
@@ -66,10 +87,25 @@ func (t *transfer) byCommand(ctx context.Context, i *Injection) error {
 		return errors.New("no other node can lead")
 	}
 	first := i.Random.IntN(len(others))
+	if away := Except(Except(i.Members, i.Nodes), others); triesLost(i.Fault) && len(away) > 0 {
+		t.lost = away[i.Random.IntN(len(away))]
+	}
+	var deposed error
 	err := repeat(ctx, func(ctx context.Context, try int) error {
+		if try > 0 {
+			if deposed = anotherLeads(ctx, i); deposed != nil {
+				return nil
+			}
+		}
+		if t.lost != "" && try < offersToLost {
+			ctx, cancel := context.WithTimeout(ctx, offerMax)
+			defer cancel()
+			t.offered++
+			return system.Perform(ctx, i.Cluster, harness.TransferTask, i.Leader, t.lost)
+		}
 		return system.Perform(ctx, i.Cluster, harness.TransferTask, i.Leader, others[(first+try)%len(others)])
 	})
-	if err != nil {
+	if err = cmp.Or(err, deposed); err != nil {
 		return fmt.Errorf("transfer the leadership of %s: %w", i.Leader, err)
 	}
 	_ = poll(ctx, "", func() (bool, error) { // no error, because Verify reports what is missing
@@ -81,9 +117,23 @@ func (t *transfer) byCommand(ctx context.Context, i *Injection) error {
 	return nil
 }
 
+// anotherLeads returns an error if another node leads by now, so that no further offer can succeed.
+func anotherLeads(ctx context.Context, i *Injection) error {
+	statuses, _, _ := harness.InspectAll(ctx, i.Cluster, i.System) // a node that does not answer is no reason to give up
+	for _, node := range Except(i.Members, i.Nodes) {
+		if s, found := statuses[node]; found && s.Role == "leader" && s.Term > i.Term {
+			return fmt.Errorf("each offer failed, and %s leads in term %d", node, s.Term)
+		}
+	}
+	return nil
+}
+
 func (*transfer) Heal(context.Context, *Injection) error { return nil }
 
 func (t *transfer) Verify(i *Injection, f *Findings) {
+	if t.offered > 0 {
+		f.Say("the leadership was offered %s to %s, which another fault had hit", humanize.Count(t.offered, "time"), t.lost)
+	}
 	if t.to == "" {
 		f.Require(false, "no leader is known after the transfer from %s", i.Leader)
 		return
