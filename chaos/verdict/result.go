@@ -103,16 +103,17 @@ type checks struct {
 	LogOrder     linearizability.LogOrderReport `json:"log_order"`
 	Observed     harness.Observed               `json:"observed"`
 	Missed
-	Violation  *judging.Violation              `json:"violation,omitempty"`
-	Violations map[linearizability.Pattern]int `json:"violations,omitempty"`
-	Cause      *judging.Cause                  `json:"cause,omitempty"`
+	Violation  *judging.Violation                 `json:"violation,omitempty"`
+	Violations map[linearizability.Pattern]int    `json:"violations,omitempty"`
+	Sentences  map[linearizability.Pattern]string `json:"sentences,omitempty"`
+	Cause      *judging.Cause                     `json:"cause,omitempty"`
 }
 
 // Write writes run.json and check.json.
 func (r Result) Write(dir *harness.RunDir) error {
 	return errors.Join(dir.WriteJSON(summaryFile, r.Summary),
 		dir.WriteJSON(checksFile, checks{r.Verdict, r.Checks, r.Linearizable, r.LogOrder, r.Observed, r.Missed,
-			r.Evidence.Violation, r.Evidence.Violations, r.Cause}))
+			r.Evidence.Violation, r.Evidence.Violations, r.Evidence.Sentences, r.Cause}))
 }
 
 // FileError is an error of ReadResult: the file cannot be read.
@@ -135,7 +136,7 @@ func ReadResult(dir string) (r Result, err error) {
 		err = FileError{checksFile, err}
 	}
 	r.Checks, r.Linearizable, r.LogOrder, r.Observed, r.Missed = c.Checks, c.Linearizable, c.LogOrder, c.Observed, c.Missed
-	r.Evidence.Violation, r.Evidence.Violations, r.Cause = c.Violation, c.Violations, c.Cause
+	r.Evidence.Violation, r.Evidence.Violations, r.Evidence.Sentences, r.Cause = c.Violation, c.Violations, c.Sentences, c.Cause
 	r.LeaderHidden = c.Observed.Samples == 0
 	return r, err
 }

@@ -68,7 +68,7 @@ func (r *Result) Found(ops []linearizability.Operation, name string, f lineariza
 	evidence, _ := f.Evidence.(Result)
 	r.Isolation = cmp.Or(r.Isolation, evidence.Isolation)
 	if f.Verdict == linearizability.Fail && r.Violation == nil {
-		r.Violation, r.Violations = evidence.Violation, evidence.Violations
+		r.Violation, r.Violations, r.Sentences = evidence.Violation, evidence.Violations, evidence.Sentences
 		if f.Report != nil {
 			r.failingKeys(ops, *f.Report)
 		}

@@ -46,7 +46,9 @@ type Result struct {
 	Violation      *Violation             `json:"violation,omitempty"`
 	// Violations is the number of violations with each pattern, such as "stale-read". For registers, it is the number of keys.
 	Violations map[linearizability.Pattern]int `json:"violations,omitempty"`
-	Checks     []Check                         `json:"checks,omitempty"`
+	// Sentences describes the first violation of each pattern, except for registers and transactions.
+	Sentences map[linearizability.Pattern]string `json:"sentences,omitempty"`
+	Checks    []Check                            `json:"checks,omitempty"`
 	// Keys are the keys with a violation, for a drawing.
 	Keys       []linearizability.KeyReport `json:"-"`
 	*Isolation                             // only for transactions

@@ -267,5 +267,5 @@ func (r *Result) withdraw(why string) {
 	if r.Reason != "" {
 		why += ": " + r.Reason
 	}
-	r.Verdict, r.Reason, r.Violation, r.Violations, r.Keys = linearizability.Undecided, why, nil, nil, nil
+	r.Verdict, r.Reason, r.Violation, r.Violations, r.Sentences, r.Keys = linearizability.Undecided, why, nil, nil, nil, nil
 }

@@ -98,14 +98,17 @@ func (f *findings) result(name, passed string) Result {
 	var r Result
 	switch {
 	case len(f.found) > 0:
-		first := slices.MinFunc(f.found, func(a, b found) int { return cmp.Compare(a.at, b.at) })
+		slices.SortStableFunc(f.found, func(a, b found) int { return cmp.Compare(a.at, b.at) })
+		first := f.found[0]
 		c.Verdict, c.Reason, r.Violation = linearizability.Fail, first.Sentence, &first.Violation
 		if more := len(f.found) - 1; more > 0 {
 			c.Reason += fmt.Sprintf("; violations: %d", more+1)
 		}
-		r.Violations = map[linearizability.Pattern]int{}
+		r.Violations, r.Sentences = map[linearizability.Pattern]int{}, map[linearizability.Pattern]string{}
 		for _, v := range f.found {
-			r.Violations[v.Pattern]++
+			if r.Violations[v.Pattern]++; r.Violations[v.Pattern] == 1 {
+				r.Sentences[v.Pattern] = v.Sentence
+			}
 		}
 	case f.unclear != "":
 		c.Verdict, c.Reason = linearizability.Undecided, f.unclear

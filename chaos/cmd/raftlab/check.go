@@ -215,7 +215,7 @@ func judgedRun(ctx context.Context, record verdict.Record, dir string, o judge.O
 		r.Reason = ""
 	}
 	if r.Verdict != verdict.Fail { // a failure of the lab excuses them
-		r.Violation, r.Violations = nil, nil
+		r.Violation, r.Violations, r.Sentences = nil, nil, nil
 	}
 	for _, c := range run.Checks {
 		r.Checks = append(r.Checks, judge.Check{Name: c.Name, Verdict: c.Verdict, Reason: cmp.Or(c.Reason, c.Looked)})

@@ -14,40 +14,7 @@ import (
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/swarm"
 	"raftlab/chaos/schedule"
-	"raftlab/chaos/verdict"
 )
-
-// safety is the value of verdict.Summary.Failure for a wrong answer, a wrong state or a crash. Otherwise clients only waited too long.
-const safety = "safety"
-
-// violation is what has failed in a run.
-type violation struct {
-	Checks []string `json:"checks"` // their names; those of safety, if there are any
-	Safety bool     `json:"safety"`
-}
-
-// resembles reports whether two runs have failed in the same way. One bug fails different checks in different runs: a replica that has
-// lost a write may or may not be read.
-func (v violation) resembles(other violation) bool {
-	return v.Safety == other.Safety && (!v.Safety || slices.ContainsFunc(v.Checks, func(c string) bool { return slices.Contains(other.Checks, c) }))
-}
-
-// violation returns nil if the run has not broken a promise of the system.
-func (s *state) violation(o outcome) *violation {
-	if o.err != nil || o.Verdict != verdict.Fail || o.busy || o.Interrupted && o.Failure != safety {
-		return nil
-	}
-	v := violation{Safety: o.Failure == safety}
-	if !v.Safety && slices.Contains(s.space.NotPromised, swarm.Availability) {
-		return nil
-	}
-	for _, c := range o.Checks {
-		if c.Verdict == verdict.Fail && swarm.OfWaiting(c) != v.Safety {
-			v.Checks = append(v.Checks, c.Name)
-		}
-	}
-	return &v
-}
 
 // Finding is a group of runs that have failed in the same way, under the same faults.
 type Finding struct {
@@ -85,7 +52,7 @@ func (f *Finding) dismissed() bool { return !f.Confirmed() && f.Tries >= repetit
 
 const ofMajority = " of a majority"
 
-// faultsOf returns the types of the faults of a schedule, without latency and idle times. Stopping a majority counts as another type.
+// faultsOf returns the types of the faults of a schedule, without latency and idle times. Stopping a majority, or aiming at certain files, counts as another type.
 func faultsOf(run schedule.Schedule) (names []string) {
 	var target fault.Target
 	for _, e := range run.Events {
@@ -93,6 +60,9 @@ func faultsOf(run schedule.Schedule) (names []string) {
 			continue
 		}
 		name := string(e.Fault.Kind)
+		if files := e.Fault.Params["file"]; files != "" {
+			name += " in " + files
+		}
 		if e.Fault.Target != fault.Same {
 			target = e.Fault.Target
 		}
@@ -116,16 +86,28 @@ func (f *Finding) explains(faults []string) bool {
 // Faults that break the usual workload probably break the others too.
 func (f *Finding) crowdsOut(run schedule.Schedule, workloads []string) bool {
 	usual := slices.Index(workloads, f.first.Workload) <= 0
-	return f.Confirmed() && f.Runs+f.Repeated >= 3 && f.explains(faultsOf(run)) && (run.Workload == f.first.Workload || usual && len(f.Faults) > 0)
+	return f.Confirmed() && f.Runs+f.Repeated >= 3 && f.explains(faultsOf(run)) && !f.everywhere() &&
+		(run.Workload == f.first.Workload || usual && len(f.Faults) > 0)
+}
+
+// everywhere reports whether the finding needs no fault, and leaves its checker able to see other patterns. Any run can show it, so it
+// explains only its own symptoms.
+func (f *Finding) everywhere() bool {
+	return f.Safety && len(f.Faults) == 0 && len(fault.Except(f.Symptoms, f.Checks)) > 0
 }
 
 // found adds a failed run to its finding, or begins a new one. It returns a line for the user, and whether the run must be kept.
 // A finding that is not confirmed takes no runs: it may come from this machine, and this run from a bug.
 func (s *state) found(run swarm.Run, o outcome, v violation) (about string, keep bool) {
 	for _, f := range s.summary.Findings {
+		if f.everywhere() {
+			v = v.only(fault.Except(v.Symptoms, f.Symptoms))
+		}
+	}
+	for _, f := range s.summary.Findings {
 		if f.Confirmed() && f.resembles(v) && f.explains(faultsOf(run.Schedule)) {
 			f.Runs++
-			return fmt.Sprintf("like violation %d: %s", f.Number, shortened(o.Reason, lineMax)), f.Runs <= 3
+			return fmt.Sprintf("like violation %d: %s", f.Number, shortened(v.reason, lineMax)), f.Runs <= 3
 		}
 	}
 	s.summary.numbered++
@@ -133,14 +115,14 @@ func (s *state) found(run swarm.Run, o outcome, v violation) (about string, keep
 	if s.Replay != nil {
 		f.Ordinary = &Ordinary{}
 	}
-	s.shownBy(f, run.Schedule, o)
+	s.shownBy(f, run.Schedule, o, v)
 	s.summary.Findings, s.waiting = append(s.summary.Findings, f), append(s.waiting, f)
-	return fmt.Sprintf("violation %d: %s", f.Number, shortened(o.Reason, lineMax)), true
+	return fmt.Sprintf("violation %d: %s", f.Number, shortened(v.reason, lineMax)), true
 }
 
 // shownBy makes a run the one that the finding shows to the user.
-func (s *state) shownBy(f *Finding, run schedule.Schedule, o outcome) {
-	f.Reason, f.Dir, f.Schedule, f.Faults = o.Reason, o.Dir, run.String(), faultsOf(run)
+func (s *state) shownBy(f *Finding, run schedule.Schedule, o outcome, v violation) {
+	f.violation, f.Reason, f.Dir, f.Schedule, f.Faults = v, v.reason, o.Dir, run.String(), faultsOf(run)
 	f.Repeat = s.Command(filepath.Join(o.parent, scheduleFile))
 	var faults []fault.Fault
 	for _, e := range run.Events {
@@ -221,11 +203,12 @@ func (s *state) shrink(ctx context.Context, f *Finding) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		s.summary.Examining++
-		if v := s.violation(o); v == nil || !f.resembles(*v) || f.same != nil || o.Interrupted {
+		v := s.violation(o)
+		if v == nil || !f.resembles(*v) || f.same != nil || o.Interrupted {
 			s.discard(o)
 			return false, f.merged()
 		}
-		s.shownBy(f, run, o)
+		s.shownBy(f, run, o, v.only(f.Symptoms))
 		f.Shrunk = fmt.Sprintf("from %s to %s", begin, c)
 		s.merge()
 		return true, f.merged()

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/xml"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -17,6 +18,7 @@ import (
 	"raftlab/chaos/internal/swarm"
 	"raftlab/chaos/schedule"
 	"raftlab/chaos/verdict"
+	"raftlab/linearizability"
 )
 
 // system returns the check that a run does not pass, or a check without a name.
@@ -164,6 +166,32 @@ func TestTwoBugsThatFailTheSameCheckAreTwoFindings(t *testing.T) {
 	})
 	if len(s.Findings) != 2 {
 		t.Errorf("%s\n%s", s.Reason, s.page())
+	}
+}
+
+// streaming lets each run of a hunt report progress too early, and lets a run with a pause also lose an event.
+func streaming(h *Hunt, _ *swarm.Subject, _ context.CancelFunc) {
+	h.Execute = func(ctx context.Context, file, out string, _ time.Duration) (verdict.Result, error) {
+		sentences := map[linearizability.Pattern]string{"early-progress": "progress overtook an event"}
+		r, err := system(func(run schedule.Schedule) verdict.Check {
+			if has(run, fault.Pause) {
+				sentences["missed-event"] = "an event is missing"
+			}
+			return verdict.Check{Name: "streams", Verdict: verdict.Fail, Reason: sentences["early-progress"]}
+		}).execute(ctx, file, out, 0)
+		r.Evidence.Sentences = sentences
+		return r, err
+	}
+}
+
+func TestABugThatNeedsNoFaultHidesNoOtherBugOfItsCheck(t *testing.T) {
+	s, _, _ := hunted(t, healthy, streaming)
+	var found []string
+	for _, f := range s.Findings {
+		found = append(found, fmt.Sprint(f.Reason, f.Faults))
+	}
+	if slices.Sort(found); !slices.Equal(found, []string{"an event is missing[pause]", "progress overtook an event[]"}) {
+		t.Errorf("%q\n%s", found, s.page())
 	}
 }
 
