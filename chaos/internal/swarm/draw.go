@@ -92,6 +92,17 @@ func (s *Space) Draw(seed uint64) Run {
 	if others := uint64(len(s.Workloads) - 1); len(s.Workloads) > 1 && seed%3 == 0 { // the other workloads take turns
 		d.s.Workload = s.Workloads[1+seed/3%others]
 	}
+	kind.pattern = d.possible(kind)
+	suits := types[kind.lead].suits
+	switch kind.pattern {
+	case absence: // a stream must go on after its node has skipped a part of the log
+		suits = []string{"watch"}
+	case tear: // only some workloads have large values
+		suits = []string{"registers"}
+	}
+	if suits = fault.Except(suits, fault.Except(suits, s.Workloads)); len(suits) > 0 && r.IntN(4) > 0 {
+		d.s.Workload = suits[0]
+	}
 	if kind.lead == "" {
 		d.kinds = d.others(seed/cards, len(c.deck)-1-place)
 	} else {
@@ -99,8 +110,8 @@ func (s *Space) Draw(seed uint64) Run {
 	}
 	d.choose(kind.pattern)
 	d.fill(kind.pattern)
-	d.s.Load = d.load()
-	d.background()
+	d.s.Load = d.load(kind.pattern)
+	d.background(kind.pattern)
 	about := fmt.Sprintf("%s of %s", kind.pattern, d.kinds[0])
 	for _, companion := range d.kinds[1:] {
 		about += ", " + string(companion)
@@ -161,6 +172,11 @@ func (d *drawer) companions(c card) []fault.Kind {
 		}
 	case c.pattern == heir:
 		add(func(kind fault.Kind) bool { return kind == fault.Crash && !d.speltOut(kind) })
+	case c.pattern == interrupt:
+		kinds = append(kinds, fault.Crash)
+	case c.pattern == handover:
+		add(d.keepsAway)
+	case c.pattern == absence, c.pattern == tear:
 	case c.pattern == overlap:
 		add(hard)
 		add(func(fault.Kind) bool { return true })
@@ -198,6 +214,9 @@ func (d *drawer) choose(p pattern) {
 			d.chosen[kind] = append(d.chosen[kind], f)
 		}
 	}
+	if p == heir { // one form, because the load depends on its files
+		d.chosen[d.kinds[0]] = []fault.Fault{pick(d.r, d.forms[d.kinds[0]])}
+	}
 	// A restart of all nodes is a chance at each of them, and leaves no replica that could hide a loss.
 	everywhere := slices.DeleteFunc(slices.Clone(d.forms[d.kinds[0]]), func(f fault.Fault) bool { return f.Target != fault.All })
 	if p == burst && kills(d.kinds[0]) && len(everywhere) > 0 && d.r.IntN(4) > 0 {
@@ -207,7 +226,7 @@ func (d *drawer) choose(p pattern) {
 
 // load draws the clients. A restart shows most if many writes are on their way, and a cut if clients still ask the old leader. Damage
 // shows only in data that is old, but still in use.
-func (d *drawer) load() schedule.Load {
+func (d *drawer) load(p pattern) schedule.Load {
 	var (
 		heavy    = schedule.Load{Clients: 48, Keys: 48, Rate: 4000}
 		atLeader = schedule.Load{Clients: 32, Keys: 16, Rate: 600, AtLeader: 20}
@@ -218,9 +237,16 @@ func (d *drawer) load() schedule.Load {
 	)
 	loads := []schedule.Load{atLeader, atLeader, atLeader, crowded, crowded, crowded, usual, light}
 	if d.kinds[0] == fault.BitFlip {
-		loads = []schedule.Load{bulky, bulky, bulky, light}
+		if loads = []schedule.Load{bulky, bulky, bulky, light}; d.chosen[fault.BitFlip][0].Params["file"] != "" {
+			loads = []schedule.Load{light}
+		}
+	} else if p == tear {
+		loads = []schedule.Load{{Clients: 12, Keys: 12, Rate: 150, ValueSize: 3 << 10}} // a write has several sectors
 	} else if kills(d.kinds[0]) {
 		loads = []schedule.Load{heavy, heavy, heavy, heavy, crowded, usual, usual, light}
+	}
+	if p == absence { // many systems keep some thousand entries for a node that is behind
+		return schedule.Load{Clients: 15, Keys: 30, Rate: 1000}
 	}
 	load := pick(d.r, loads)
 	if d.SmallValues {
@@ -233,7 +259,7 @@ func (d *drawer) load() schedule.Load {
 		load.AtLeader = 0
 	}
 	size := pick(d.r, []int{600, 5 << 10, 16 << 10}) // more than a sector, more than a page, and many packets
-	if d.r.IntN(5) == 0 && load != heavy && load != bulky && !d.SmallValues {
+	if d.r.IntN(5) == 0 && load != heavy && load.ValueSize == 0 && !d.SmallValues {
 		load.ValueSize = size
 	}
 	return load
@@ -241,7 +267,7 @@ func (d *drawer) load() schedule.Load {
 
 // background adds the latency of the network and the time of an fsync. They last for the whole run. On one machine both are almost zero,
 // so the moments between two steps of a protocol would be too short for a client or a fault to hit.
-func (d *drawer) background() {
+func (d *drawer) background(p pattern) {
 	add := func(share int, kind fault.Kind, delays ...string) {
 		f := fault.Fault{Kind: kind, Target: fault.All, Params: map[string]string{"delay": pick(d.r, delays)}}
 		if d.r.IntN(100) >= share || len(d.forms[kind]) == 0 || d.refuses(f, d.nodes) != "" {
@@ -254,6 +280,11 @@ func (d *drawer) background() {
 		}
 	}
 	switch {
+	case p == absence: // latency would limit the rate
+		return
+	case p == interrupt: // the command then spends most of its time between two of its steps on the disk
+		add(100, fault.DiskSlow, "5ms", "20ms")
+		return
 	case d.Virtual:
 		add(70, fault.Delay, "5ms", "20ms", "20ms", "40ms")
 	case d.restartTime() > d.Length/4: // a container that restarts needs another container that delays its packets

@@ -14,6 +14,8 @@ type drawing struct {
 	leads []pattern
 	// forms are faults with alternatives: "crash {one|all}" stands for two faults. Without forms, the search uses fault.Type.Draws.
 	forms []string
+	// suits lists the workloads that the type disturbs most. Most of the runs that it leads have the first one that the system has.
+	suits []string
 	// optional is why the search uses the type only if Subject.Only names it.
 	optional string
 	once     bool // a second injection would change nothing
@@ -26,14 +28,14 @@ var types = map[fault.Kind]drawing{
 	fault.Crash: {leads: []pattern{burst, chain, burst, relay, burst, chain, burst, overlap}, forms: []string{
 		"crash {all|all|all|all|majority|majority|leader|leader|follower|one}", "crash {all|leader} signal=TERM", "crash {follower|leader} during=snapshot",
 		"crash {one|leader} {before=fsync|after=fsync|before=rename|after=rename|after=write} nth={1|3}"}},
-	fault.PowerCut: {leads: []pattern{burst, relay, chain, relay}, forms: []string{
+	fault.PowerCut: {leads: []pattern{burst, relay, tear, chain, relay}, forms: []string{
 		"power-cut {all|all|majority|leader|one} {older=kept|older=kept keep=some|names=journal}",
 		"power-cut {one|leader} {before=fsync|after=rename} nth=1 keep=some older=kept"}},
-	fault.Partition: {leads: []pattern{burst, chain, overlap, weaken}, forms: []string{
+	fault.Partition: {leads: []pattern{burst, chain, absence, overlap, weaken}, forms: []string{
 		"partition {leader|leader|leader|leader-minority|half|follower|follower}", "partition leader from=follower"}},
 	fault.OneWay: {leads: []pattern{weaken, overlap, weaken}, forms: []string{
 		"one-way {leader|leader|follower} direction={out|in}", "one-way leader from=follower direction={out|in}"}},
-	fault.Pause: {leads: []pattern{burst, chain, weaken}, forms: []string{"pause {leader|leader|leader|follower|majority}"}},
+	fault.Pause: {leads: []pattern{burst, chain, burst, weaken}, forms: []string{"pause {leader|leader|leader|follower|majority}"}},
 	// A message does most harm if it arrives after its receiver has lost its role, so most delays are longer than an election. They grow
 	// slowly, because TCP takes a sudden delay for a loss, and stalls.
 	fault.Delay: {leads: []pattern{weaken, weaken, weaken}, forms: []string{
@@ -41,12 +43,15 @@ var types = map[fault.Kind]drawing{
 		"delay {leader|follower} direction={out|both} delay=1s grow=2s", "delay leader from=follower delay=1.5s grow=3s", "delay all delay=100ms jitter=80ms"}},
 	fault.Hold: {leads: []pattern{overlap, weaken}, forms: []string{
 		"hold {leader|leader|follower} direction={in|out|both}", "hold leader from=follower direction={in|out}"}},
-	fault.Command:    {leads: []pattern{weaken, overlap, weaken}, forms: []string{"command {one|leader|all} pause={10ms|300ms}"}},
-	fault.BitFlip:    {leads: []pattern{heir, chain, heir}, forms: []string{"bit-flip {follower|leader|minority}"}},
-	fault.DiskHang:   {leads: []pattern{weaken}},
+	// Most commands rewrite or drop old data, which streams still read.
+	fault.Command: {leads: []pattern{interrupt, overlap, interrupt, weaken, interrupt}, suits: []string{"watch"}, forms: []string{"command {one|leader|all} pause={10ms|300ms}"}},
+	// A snapshot is one file among many, and often small, but it stands for all older data. NATS, ZooKeeper and raftd name it so.
+	fault.BitFlip: {leads: []pattern{heir, chain, heir, heir}, forms: []string{"bit-flip {follower|leader|minority}", "bit-flip {follower|leader|minority} file=*snap*"}},
+	// The timers of a node go on while it waits for its disk.
+	fault.DiskHang:   {leads: []pattern{burst, weaken}, suits: []string{"lease", "lock"}, forms: []string{"disk-hang {leader|leader|leader|follower}"}},
 	fault.DiskSlow:   {leads: []pattern{weaken}, forms: []string{"disk-slow {leader|follower|all} delay={50ms|300ms}"}},
 	fault.DiskError:  {leads: []pattern{overlap}},
-	fault.Transfer:   {leads: []pattern{overlap, weaken}},
+	fault.Transfer:   {leads: []pattern{handover, weaken, handover}},
 	fault.Loss:       {forms: []string{"loss {all|leader} loss={5%|20%}"}},
 	fault.ClockJump:  {forms: []string{"clock-jump {leader|minority} by={-3s|5s}"}},
 	fault.ClockSkew:  {forms: []string{"clock-skew {all|leader} up-to={5s|1h}"}},

@@ -3,7 +3,6 @@ package swarm
 import (
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"raftlab/chaos/fault"
@@ -26,6 +25,14 @@ const (
 	relay pattern = "relay"
 	// heir strikes one node again and again, and then restarts the other nodes, so that this node may lead with what it has left.
 	heir pattern = "heir"
+	// interrupt ends a node in the middle of a command, and lets clients see what it has left before the next command repairs it.
+	interrupt pattern = "interrupt"
+	// tear cuts the power of one node in the middle of a write, again and again, so that its repaired files are torn too.
+	tear pattern = "tear"
+	// absence keeps one node away for so many writes that the others drop the log that it needs.
+	absence pattern = "absence"
+	// handover offers the leadership to a node that is away, and strikes the leader while it waits for that node.
+	handover pattern = "handover"
 )
 
 // quiet is the time after the last fault. The run also waits until clients are served, and then reads every key.
@@ -33,11 +40,9 @@ const quiet = time.Second
 
 // fill repeats the pattern until the run is long enough.
 func (d *drawer) fill(p pattern) {
-	if p == relay && !d.named() || p == heir && (!d.named() || d.speltOut(d.kinds[0])) {
-		p = chain
-	}
-	episode := map[pattern]func(at time.Duration) []schedule.Event{burst: d.burst, overlap: d.overlap, weaken: d.weaken, chain: d.chain, relay: d.relay, heir: d.heir}[p]
-	idles := d.r.IntN(5) == 0
+	episode := map[pattern]func(at time.Duration) []schedule.Event{burst: d.burst, overlap: d.overlap, weaken: d.weaken, chain: d.chain, relay: d.relay,
+		heir: d.heir, interrupt: d.interrupt, tear: d.tear, absence: d.absence, handover: d.handover}[p]
+	idles := d.r.IntN(5) == 0 && p != absence
 	at := between(d.r, 300, 1000)
 	for refused := 0; at+(d.restartTime()+d.extensions())/2 < d.Length || len(d.s.Events) == 0; {
 		events := episode(at)
@@ -112,6 +117,8 @@ func (d *drawer) event(kind fault.Kind, at time.Duration) schedule.Event {
 		e.For = between(d.r, 100, 400)
 	case kind == fault.Pause && f.Target == fault.Majority, hard(kind) && short == 0:
 		e.For = between(d.r, 500, 1500)
+	case kind == fault.DiskHang && short < 2: // the node gives no sign of its failure, so timeouts follow each other
+		e.For *= 2
 	case kind.Type().Impact.Nodes == fault.Restarting:
 		e.For = time.Duration(len(d.nodes)) * 1500 * time.Millisecond
 	}
@@ -202,53 +209,6 @@ func (d *drawer) chain(at time.Duration) []schedule.Event {
 			next.When.On = schedule.WhenRestart
 		}
 		events = append(events, d.aimed(next, target))
-	}
-	return events
-}
-
-func (d *drawer) relay(at time.Duration) []schedule.Event {
-	order := d.r.Perm(len(d.nodes))
-	group := func(from, to int) (names fault.Target) {
-		for _, i := range order[from:to] {
-			names += "," + fault.Target(d.nodes[i])
-		}
-		return names[1:]
-	}
-	minority := (len(d.nodes) - 1) / 2
-	behind := d.aimed(d.event(pick(d.r, d.kinds), at), group(0, minority))
-	behind.For = between(d.r, 3000, 4500)
-	returns := at + behind.For
-	// One node of the majority that has the new writes is hit, and the others are away when it returns.
-	hit := d.aimed(d.event(d.kinds[0], returns-between(d.r, 500, 900)), group(minority, minority+1))
-	hit.For = returns - hit.When.Time + between(d.r, 0, 200)
-	away := d.aimed(d.event(d.kinds[len(d.kinds)-1], hit.When.Time+between(d.r, 0, 300)), group(minority+1, len(d.nodes)))
-	away.For = between(d.r, 4000, 8000)
-	if len(d.forms[fault.Pause]) > 0 && !d.speltOut(fault.Pause) && d.r.IntN(2) == 0 {
-		away.Fault = fault.Fault{Kind: fault.Pause, Target: away.Fault.Target}
-	}
-	return []schedule.Event{behind, hit, away}
-}
-
-// named reports whether faults can name a minority and a majority of the nodes.
-func (d *drawer) named() bool { return !d.Nameless && len(d.nodes) >= 3 }
-
-func (d *drawer) heir(at time.Duration) (events []schedule.Event) {
-	one := d.nodes[d.s.Seed%uint64(len(d.nodes))] // the same in the whole run, so that a majority is never hit
-	add := func(f fault.Fault, nodes ...string) {
-		f.Target = fault.Target(strings.Join(nodes, ","))
-		if f.Kind == d.kinds[0] || slices.Contains(d.kinds, f.Kind) && d.refuses(f, d.nodes) == "" {
-			events = append(events, schedule.Event{When: schedule.At(at), Fault: f, For: between(d.r, 100, 400)})
-			at += events[len(events)-1].For + between(d.r, 500, 900)
-		}
-	}
-	if d.r.IntN(4) > 0 { // a clean stop writes snapshots and indexes, and leaves no log that would bring the data back
-		add(fault.Fault{Kind: fault.Crash, Params: map[string]string{"signal": "TERM"}}, one)
-	}
-	for range 1 + d.r.IntN(3) {
-		add(pick(d.r, d.chosen[d.kinds[0]]), one)
-	}
-	if !slices.Contains(d.NotPromised, majorityRestarts) {
-		add(fault.Fault{Kind: fault.Crash}, fault.Except(d.nodes, []string{one})...)
 	}
 	return events
 }

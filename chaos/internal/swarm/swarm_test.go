@@ -200,3 +200,66 @@ func TestAnHeirIsTheOnlyDamagedNodeOfItsRunAndOutlivesTheOthers(t *testing.T) {
 		t.Error("three rounds have no such run")
 	}
 }
+
+// eachRunOf calls `check` with the faults of each run of a pattern in ten rounds.
+func eachRunOf(t *testing.T, p pattern, check func(run schedule.Schedule, faults []schedule.Event) bool) {
+	t.Helper()
+	s, runs := space(t, Subject{Leader: true, Virtual: true}), 0
+	for seed := range uint64(10 * s.Round()) {
+		if run := s.Draw(seed); strings.HasPrefix(run.About, string(p)) {
+			if runs++; !check(run.Schedule, slices.DeleteFunc(slices.Clone(run.Schedule.Events), Background)) {
+				t.Fatalf("seed %d:\n%s", seed, run.Schedule)
+			}
+		}
+	}
+	if runs < 10 {
+		t.Errorf("ten rounds have %d runs of the pattern %s", runs, p)
+	}
+}
+
+// during reports whether the second event begins while the first is in force. Otherwise, the lab would wait for the end of the first.
+func during(first, second schedule.Event) bool {
+	return first.When.Time <= second.When.Time && second.When.Time < first.When.Time+first.For
+}
+
+func TestAnInterruptKillsANodeDuringItsCommandAndEndsTheCommandBeforeTheRestart(t *testing.T) {
+	eachRunOf(t, interrupt, func(_ schedule.Schedule, faults []schedule.Event) bool {
+		command, kill := faults[0], faults[1]
+		return command.Fault.Kind == fault.Command && kill.Fault.Target == fault.Same && kill.Fault.BreaksDisk() && during(command, kill) &&
+			command.When.Time+command.For < kill.When.Time+kill.For
+	})
+}
+
+func TestATearHitsOneNodeSeveralTimesWithWritesOfSeveralSectors(t *testing.T) {
+	eachRunOf(t, tear, func(run schedule.Schedule, faults []schedule.Event) bool {
+		other := func(e schedule.Event) bool {
+			return e.Fault.Target != faults[0].Fault.Target || e.Fault.Params["keep"] != "some"
+		}
+		return len(faults) > 4 && !slices.ContainsFunc(faults, other) && run.Load.ValueSize > 1024
+	})
+}
+
+func TestAnAbsenceLastsForMoreThanTenThousandOperations(t *testing.T) {
+	eachRunOf(t, absence, func(run schedule.Schedule, faults []schedule.Event) bool {
+		return len(faults) == 1 && faults[0].For.Seconds()*run.Load.Rate > 10_000
+	})
+}
+
+func TestAHandoverStrikesTheLeaderWhileItWaitsForANodeThatIsAway(t *testing.T) {
+	eachRunOf(t, handover, func(_ schedule.Schedule, faults []schedule.Event) bool {
+		away, offer, strike := faults[0], faults[1], faults[2]
+		return offer.Fault.String() == toLost.String() && during(away, offer) && during(offer, strike) && during(away, strike)
+	})
+}
+
+func TestMostRunsWithAHangingDiskHaveLeasesIfTheSystemHasThem(t *testing.T) {
+	s, runs := space(t, Subject{Leader: true, Workloads: []string{"registers", "lock", "watch", "lease"}}), map[bool]int{}
+	for seed := range uint64(20 * s.Round()) {
+		if run := s.Draw(seed); strings.Contains(run.About, "of disk-hang") {
+			runs[run.Schedule.Workload == "lease"]++
+		}
+	}
+	if runs[true] <= runs[false] {
+		t.Errorf("%d runs have leases, and %d have none", runs[true], runs[false])
+	}
+}

@@ -1,7 +1,7 @@
 version: "2.4"
 
 x-raftlab:
-  about: "etcd with default settings; a variant selects the release"
+  about: "etcd with frequent snapshots, and otherwise default settings; a variant selects the release"
   prepare: ./prepare
   client: bin/client
   go: go.etcd.io/etcd/server/v3@v${ETCD_RELEASE:-3.7.3}
@@ -24,6 +24,7 @@ x-node: &node
   expose: ["2379", "2380"]
   command:
     - --data-dir=/data/etcd
+    - --snapshot-count=1000 # by default 100,000 in 3.5, which no run reaches
     - --listen-client-urls=http://0.0.0.0:2379
     - --listen-peer-urls=http://0.0.0.0:2380
     - --initial-cluster=n1=http://n1:2380,n2=http://n2:2380,n3=http://n3:2380
