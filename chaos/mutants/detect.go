@@ -38,6 +38,8 @@ type Suite struct {
 	Seeds int    // seeds in one try of the simulator
 	Bound string // flags for the model checker that replace the default limits of its search
 	Lab   string // path of the program raftlab, for real clusters
+	// UntilFound ends the tries of a layer at the first one that finds the mutant.
+	UntilFound bool
 
 	unpatched map[string]string // for each package, the path of a test binary that was compiled without the bug
 	dir       *scratch.Dir      // contains these binaries
@@ -125,7 +127,7 @@ func (m Mutant) inCore() bool { return m.Kind != Checker && slices.Contains(m.Pa
 func (m Mutant) inNode() bool {
 	return m.Kind != Checker && slices.ContainsFunc(m.Patch, func(f FilePatch) bool {
 		return slices.Contains([]string{
-			"raft", "node/driver", "node/storage/wal", "node/storage/snapshot", "node/storage/lineage", "node/kv",
+			"raft", "node/driver", "node/storage/wal", "node/storage/snapshot", "node/storage/lineage", "node/kv", "node/internal/upkeep", "node/internal/watch",
 		}, path.Dir(f.Path))
 	})
 }
@@ -186,7 +188,7 @@ func (m *Suite) goTest(ctx context.Context, overlay, pkg, out string) error {
 	if exists(out) {
 		return nil // another layer has compiled these tests
 	}
-	build := exec.CommandContext(ctx, "go", "test", "-c", "-overlay="+overlay, "-o", out, pkg)
+	build := exec.CommandContext(ctx, "go", "test", "-c", "-vet=off", "-ldflags=-s", "-overlay="+overlay, "-o", out, pkg)
 	build.Dir = m.Root
 	interruptOnCancel(build)
 	if output, err := build.CombinedOutput(); err != nil {

@@ -86,7 +86,7 @@ func (m *Suite) exploreAll(ctx context.Context, mutant Mutant, overlay, dir stri
 // medians of these tries. Otherwise, they are the sums of all tries.
 func (m *Suite) repeat(ctx context.Context, try func(n int) Finding) (f Finding) {
 	var seconds, states []float64
-	for n := 1; n <= m.Tries && ctx.Err() == nil; n++ {
+	for n := 1; n <= m.Tries && ctx.Err() == nil && !(m.UntilFound && f.Found); n++ {
 		one := try(n)
 		f.Tries, f.Seconds, f.States, f.Trouble = n, f.Seconds+one.Seconds, f.States+one.States, cmp.Or(one.Trouble, f.Trouble)
 		if one.Found {

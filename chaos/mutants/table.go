@@ -41,6 +41,32 @@ func Results(root string, of []Mutant) (string, error) {
 	return Table(of, kept), nil
 }
 
+// Cheapest returns the layers that are enough to check each mutant, according to the findings that Keep has saved. For a bug, this is the
+// first of Layers that has found it. For a Trap, these are all layers that have checked it.
+func Cheapest(root string, of []Mutant) (map[string][]string, error) {
+	kept, err := readFindings(root)
+	if err != nil {
+		return nil, err
+	}
+	cheapest := map[string][]string{}
+	var unknown []string
+	for _, m := range of {
+		names := slices.DeleteFunc(Layers(), func(name string) bool {
+			return !slices.ContainsFunc(kept[m.ID], func(f Finding) bool { return f.Layer == name && (f.Found || m.Kind == Trap) })
+		})
+		if len(names) == 0 {
+			unknown = append(unknown, m.ID)
+		} else if m.Kind != Trap {
+			names = names[:1]
+		}
+		cheapest[m.ID] = names
+	}
+	if len(unknown) > 0 {
+		return nil, fmt.Errorf("findings.json names no layer that is enough for some mutants; run: raftlab bugs --write %s", strings.Join(unknown, " "))
+	}
+	return cheapest, nil
+}
+
 // Keep saves findings in findings.json. A new finding replaces the older finding of the same layer for the same mutant.
 func Keep(root string, findings map[string][]Finding) error {
 	kept, err := readFindings(root)

@@ -22,9 +22,12 @@ type bugsOptions struct {
 	tries    int
 	explore  string
 	canaries bool
+	cheapest bool
 	write    bool
 	results  bool
 	build    string
+
+	saved map[string][]string // with --cheapest: the layers for each mutant
 }
 
 func bugsCommand(stdout io.Writer) *cobra.Command {
@@ -45,6 +48,7 @@ func bugsCommand(stdout io.Writer) *cobra.Command {
 	f.IntVar(&o.tries, "tries", 5, "how many times to run the simulator and the random walks of the model checker; each run uses new seeds")
 	f.StringVar(&o.explore, "explore", "", "run only the model checker (the layer explorer), and pass these flags to go test ./raft/modelcheck")
 	f.BoolVar(&o.canaries, "canaries", false, "run what CI runs: ten bugs and two harmless changes, each with one layer")
+	f.BoolVar(&o.cheapest, "cheapest", false, "run each bug with only the cheapest layer that has found it, according to the saved results")
 	f.BoolVar(&o.write, "write", false, "save the results in chaos/mutants/findings.json")
 	f.BoolVar(&o.results, "results", false, "run nothing, and print the saved results: which layers found each bug, and which did not")
 	f.StringVar(&o.build, "build", "", "only compile raftd with the named bug, into this `file`")
@@ -63,7 +67,7 @@ func (o *bugsOptions) run(stdout io.Writer, ids []string) error {
 	if o.build != "" && len(ids) != 1 {
 		return usage("--build compiles one bug, not %d; name it, as in: raftlab bugs local-read --build raftd", len(ids))
 	}
-	m := &mutants.Suite{Tries: o.tries, Seeds: o.seeds, Bound: o.explore}
+	m := &mutants.Suite{Tries: o.tries, Seeds: o.seeds, Bound: o.explore, UntilFound: o.cheapest}
 	if m.Root, err = mutants.ModuleRoot("."); err != nil {
 		return err
 	}
@@ -77,6 +81,11 @@ func (o *bugsOptions) run(stdout io.Writer, ids []string) error {
 	}
 	if o.canaries {
 		m.Tries = 1
+	}
+	if o.cheapest {
+		if o.saved, err = mutants.Cheapest(m.Root, all); err != nil {
+			return err
+		}
 	}
 	ctx, stop := interruptible()
 	defer stop()
@@ -102,6 +111,9 @@ func (o *bugsOptions) validate() error {
 	if o.results && (o.write || o.build != "") {
 		return usage("--results runs nothing, so it cannot be combined with --write or --build")
 	}
+	if o.cheapest && (o.canaries || o.explore != "" || !slices.Equal(o.layers, mutants.Cheap())) {
+		return usage("--cheapest selects the layers, so it cannot be combined with --layers, --canaries or --explore")
+	}
 	if len(o.layers) == 0 {
 		return usage("--layers is empty; use %s", strings.Join(mutants.Layers(), ", "))
 	}
@@ -114,6 +126,8 @@ func (o *bugsOptions) layersFor(m mutants.Mutant) []string {
 		return []string{"explorer"}
 	case o.canaries:
 		return []string{mutants.Canaries[m.ID]}
+	case o.cheapest:
+		return o.saved[m.ID]
 	}
 	return o.layers
 }
