@@ -114,13 +114,14 @@ load-images:
 	$(MAKE) --no-print-directory image-mutant image-lab MUTANT=local-read; \
 	for image in $(KUBERNETES_IMAGES); do $$load $$image; done
 
-image-campaign: ## build the image raftlab/campaign:dev, for `raftlab campaign --kubernetes`
-	@mkdir -p bin/campaign
+image-campaign: $(if $(filter file,$(origin MUTANT)),,build) ## build the image raftlab/campaign:dev, for --kubernetes of `raftlab hunt` and `campaign`; MUTANT=ID adds a raftd with this bug
+	@rm -rf bin/campaign && mkdir -p bin/campaign
 	@set -e; arch=$$(docker version --format '{{.Server.Arch}}'); \
 	export GOOS=linux GOARCH=$$arch DOCKER_DEFAULT_PLATFORM=linux/$$arch; \
 	$(GOBUILD) -tags lab -o bin/campaign/raftd-lab ./node/cmd/raftd; \
 	$(GOBUILD) -o bin/campaign/raftlab ./chaos/cmd/raftlab; \
-	printf 'FROM scratch\nCOPY raftlab raftd-lab /usr/local/bin/\nENTRYPOINT ["raftlab"]\n' > bin/campaign/Dockerfile; \
+	$(if $(filter file,$(origin MUTANT)),,bin/raftlab bugs $(MUTANT) --build bin/campaign/raftd-$(MUTANT);) \
+	printf 'FROM scratch\nCOPY raftlab raftd-* /usr/local/bin/\nENTRYPOINT ["raftlab"]\n' > bin/campaign/Dockerfile; \
 	docker build -q -t raftlab/campaign:dev bin/campaign $(QUIET)
 
 image-lab: image-campaign ## build the image raftlab/lab:dev, for `raftlab run --in-cluster`; compiles kubectl

@@ -25,6 +25,7 @@ type Campaign struct {
 	Image     string   // image of the pods; empty: the parts are processes on this machine
 	Lab       string   // how the user starts raftlab, for example bin/raftlab; used to print the commands that repeat a run
 	Progress  io.Writer
+	UntilFail bool // with Image: end all pods as soon as one part has a failed run
 
 	// Arguments returns the command-line arguments with which raftlab runs one part, and writes its Result to the file `result`. If
 	// `only` is nil, `part` is the number of the part. Otherwise `part` is an index in `only`, which is a list of part numbers.
@@ -59,7 +60,9 @@ func (c *Campaign) Run(ctx context.Context, stdout io.Writer) chaos.Verdict {
 func (c *Campaign) Results(ctx context.Context) (results []Result, err error) {
 	t := c.runParts(ctx)
 	for _, part := range slices.Sorted(maps.Keys(t.results)) {
-		results = append(results, t.results[part])
+		r := t.results[part]
+		r.LostPods = t.lostPods(part)
+		results = append(results, r)
 	}
 	if len(t.missing()) == 0 {
 		return results, nil
@@ -68,7 +71,7 @@ func (c *Campaign) Results(ctx context.Context) (results []Result, err error) {
 }
 
 func (c *Campaign) runParts(ctx context.Context) *totals {
-	t := &totals{c: c, results: map[int]Result{}}
+	t := &totals{c: c, results: map[int]Result{}, pods: map[int][]string{}}
 	if c.Image == "" {
 		c.onThisMachine(ctx, t)
 	} else if err := c.onKubernetes(ctx, t); err != nil {

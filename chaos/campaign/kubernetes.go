@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"raftlab/chaos"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/harness/cluster/kubernetes"
 )
@@ -24,7 +25,7 @@ const (
 // Kubernetes does not repeat the part. onKubernetes therefore runs the parts without a result in another Job.
 func (c *Campaign) onKubernetes(ctx context.Context, t *totals) error {
 	jobs := 0 // number of Jobs since the last new result
-	for missing := t.missing(); len(missing) > 0 && ctx.Err() == nil; jobs++ {
+	for missing := t.missing(); len(missing) > 0 && ctx.Err() == nil && !t.enough(); jobs++ {
 		if jobs == emptyJobsMax {
 			return errors.New("the pods finish, but Kubernetes returns no results for their parts")
 		}
@@ -71,25 +72,41 @@ func (c *Campaign) runJob(ctx context.Context, t *totals, parts []int) error {
 		switch {
 		case err != nil && ctx.Err() == nil:
 			fmt.Fprintf(c.Progress, "cannot read the state of job %s, trying again: %s\n", j.Name, humanize.Error(err))
-		case strings.Contains(ended, "Complete: "):
+		case strings.Contains(ended, "Complete: "), t.enough():
 			return nil
 		case strings.Contains(ended, "Failed: "):
-			return errors.New(ended)
+			return whyFailed(ctx, j, ended)
 		}
 	}
 }
 
-// readPods adds the results of all pods that have finished. The pod with index i of the Job has run the part parts[i].
+// whyFailed returns the last line of a failed pod, because the Job is deleted with its logs. Without one, it returns the condition of the Job.
+func whyFailed(ctx context.Context, j kubernetes.Job, condition string) error {
+	said, err := j.Pods(ctx, `{range .items[?(@.status.phase=="Failed")]}{.status.containerStatuses[0].state.terminated.message}{"\n"}{end}`)
+	if err != nil || said == "" {
+		return errors.New(condition)
+	}
+	return errors.New("a pod has failed: " + strings.TrimPrefix(said[strings.LastIndexByte(said, '\n')+1:], "raftlab: "))
+}
+
+// readPods adds the results of all pods that have finished, and notes the pods that have begun. The pod with index i of the Job runs the
+// part parts[i]. The status of the Job cannot tell how many pods were lost, because it does not count evicted pods; see jobSpec.
 func (t *totals) readPods(ctx context.Context, j kubernetes.Job, parts []int) error {
-	out, err := j.Pods(ctx,
-		`{range .items[?(@.status.phase=="Succeeded")]}{.metadata.labels.batch\.kubernetes\.io/job-completion-index} `+
-			`{.status.containerStatuses[0].state.terminated.message}{"\n"}{end}`)
+	const index = `{.metadata.labels.batch\.kubernetes\.io/job-completion-index}`
+	out, err := j.Pods(ctx, `{range .items[?(@.status.phase!="Pending")]}`+index+` pod {.metadata.name}{"\n"}{end}`+
+		`{range .items[?(@.status.phase=="Succeeded")]}`+index+` {.status.containerStatuses[0].state.terminated.message}{"\n"}{end}`)
 	if err != nil {
 		return err
 	}
 	for line := range strings.Lines(out) {
 		index, text, _ := strings.Cut(strings.TrimSpace(line), " ")
-		if i, err := strconv.Atoi(index); err == nil {
+		i, err := strconv.Atoi(index)
+		if err != nil {
+			continue
+		}
+		if pod, found := strings.CutPrefix(text, "pod "); found {
+			t.began(parts[i], pod)
+		} else {
 			t.add(parts[i], text, nil)
 		}
 	}
@@ -101,13 +118,16 @@ func (c *Campaign) jobSpec(parts []int) kubernetes.Object {
 	if len(parts) == c.parts() {
 		only = nil
 	}
-	pod, _ := kubernetes.PodSpec(c.Image, c.Arguments(only, "$(JOB_COMPLETION_INDEX)", terminationLog))
+	pod, container := kubernetes.PodSpec(c.Image, c.Arguments(only, "$(JOB_COMPLETION_INDEX)", terminationLog))
+	container["terminationMessagePolicy"] = "FallbackToLogsOnError" // the message of a failed pod is the end of its log (core/v1, Container)
 	return kubernetes.Object{
 		"completionMode": "Indexed", "completions": len(parts), "parallelism": min(c.Parallel, len(parts)),
 		// Kubernetes repeats a failed part up to three times. The end of an evicted pod does not count as a failure.
+		// A wrong flag would be wrong again.
 		"backoffLimitPerIndex": 3,
 		"podFailurePolicy": kubernetes.Object{"rules": kubernetes.List{
 			kubernetes.Object{"action": "Ignore", "onPodConditions": kubernetes.List{kubernetes.Object{"type": "DisruptionTarget", "status": "True"}}},
+			kubernetes.Object{"action": "FailJob", "onExitCodes": kubernetes.Object{"operator": "In", "values": kubernetes.List{chaos.ExitUsage}}},
 		}},
 		"template": kubernetes.Object{"spec": pod},
 	}

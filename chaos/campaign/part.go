@@ -30,6 +30,8 @@ type Result struct {
 	Marks     []int           `json:"marks"` // rare events that occurred, as indexes in sim.AllMarks
 	Faults    sim.FaultCounts `json:"faults"`
 	Hunt      []byte          `json:"hunt,omitempty"` // the summary of a part of `raftlab hunt`, in a format that may change
+	// LostPods is the number of pods that had begun this part before, and have left no result. Campaign.Results sets it.
+	LostPods int `json:"-"`
 }
 
 type finding struct {

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -22,8 +23,26 @@ type totals struct {
 	c       *Campaign
 	mutex   sync.Mutex
 	results map[int]Result
-	failed  error     // the last error of a part without a result
-	said    time.Time // time of the last progress message
+	pods    map[int][]string // names of the pods that have begun each part
+	failed  error            // the last error of a part without a result
+	said    time.Time        // time of the last progress message
+}
+
+// began notes that a pod has begun a part.
+func (t *totals) began(part int, pod string) {
+	if slices.Contains(t.pods[part], pod) {
+		return
+	}
+	if t.pods[part] = append(t.pods[part], pod); t.lostPods(part) > 0 {
+		fmt.Fprintf(t.c.Progress, "a pod has left no result; part %d began again\n", part)
+	}
+}
+
+func (t *totals) lostPods(part int) int { return max(0, len(t.pods[part])-1) }
+
+// enough reports whether the parts without a result need not run.
+func (t *totals) enough() bool {
+	return t.c.UntilFail && slices.ContainsFunc(slices.Collect(maps.Values(t.results)), func(r Result) bool { return r.Failed > 0 })
 }
 
 func (t *totals) add(part int, text string, err error) {
@@ -74,6 +93,7 @@ func (t *totals) report(stdout io.Writer) chaos.Verdict {
 			sum.Failed += r.Failed
 			sum.Unknown += r.Unknown
 		}
+		all.LostPods += t.lostPods(part)
 		all.CPU += r.CPU
 		all.Seconds += r.Seconds
 		all.Uncounted = cmp.Or(all.Uncounted, r.Uncounted)
@@ -104,6 +124,9 @@ func (t *totals) report(stdout io.Writer) chaos.Verdict {
 	}
 	if all.Runs > 0 {
 		printSpeed(stdout, all)
+	}
+	if all.LostPods > 0 {
+		fmt.Fprintf(stdout, "repeated    the seeds of %s\n", humanize.Count(all.LostPods, "lost pod"))
 	}
 	missing := len(t.missing())
 	if missing > 0 {

@@ -153,7 +153,7 @@ func (h *huntOptions) do(stdout io.Writer, flags *pflag.FlagSet) (err error) {
 		summary, err = h.here(ctx, stdout, p)
 	}
 	if summary.Verdict == "" && ctx.Err() != nil {
-		return exit{chaos.ExitInterrupted, errors.New("interrupted before the first run had ended")}
+		return exit{chaos.ExitInterrupted, errors.New("interrupted before the first result")}
 	} else if summary.Verdict == "" {
 		return err
 	}

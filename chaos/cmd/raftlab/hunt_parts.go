@@ -6,12 +6,14 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"os/exec"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/spf13/pflag"
 
+	"raftlab/chaos"
 	"raftlab/chaos/campaign"
 	"raftlab/chaos/internal/hunt"
 	"raftlab/chaos/internal/launch"
@@ -42,6 +44,9 @@ const (
 	partSeeds = 1 << 24 // distance between the first seeds of two parts
 	// partShortest is the time that a part gets even after the deadline. A pod that replaces a lost one then still has a result.
 	partShortest = 45 * time.Second
+	// partLatest is the time after the deadline at which a part counts as lost. Kubernetes never replaces a pod on a machine that does not
+	// answer, because it waits until the pod has terminated (batch/v1, JobSpec.PodReplacementPolicy).
+	partLatest = 5 * time.Minute
 	// packedMax leaves room for base64 and for the other fields of a campaign.Result.
 	packedMax = 2900
 )
@@ -51,20 +56,32 @@ func (h *huntOptions) inParts(ctx context.Context, stdout io.Writer, p *launch.P
 	if p.Adopted() {
 		return hunt.Summary{}, usage("--kubernetes starts new nodes in the pods of the hunt, so it is not possible with a compose project or with --selector")
 	}
-	began, parts := time.Now(), cmp.Or(h.Parallel, 4)
-	c := campaign.Campaign{Scenarios: []string{"hunt"}, Runs: parts, Parallel: parts, Image: h.image, Progress: stdout, Arguments: h.partArguments}
-	results, err := c.Results(ctx)
+	if p.Backend == "auto" { // a pod has no Docker, and the command that repeats a finding must use the same backend
+		h.run = append(h.run, "--backend", "process")
+	}
+	if h.Parallel = cmp.Or(h.Parallel, 4); h.Runs > 0 {
+		h.Parallel = min(h.Parallel, h.Runs)
+	}
+	waiting, cancel := context.WithDeadline(ctx, h.Deadline.Add(partLatest))
+	defer cancel()
+	began := time.Now()
+	c := campaign.Campaign{Scenarios: []string{"hunt"}, Runs: h.Parallel, Parallel: h.Parallel, Image: h.image, Progress: stdout, UntilFail: h.UntilFail, Arguments: h.partArguments}
+	results, err := c.Results(waiting)
+	if ctx.Err() == nil && waiting.Err() != nil {
+		err = fmt.Errorf("pods have not ended %v after the end of the hunt; check that the cluster has room for them, and that its machines run", partLatest)
+	}
 	if len(results) == 0 {
 		return hunt.Summary{}, cmp.Or(err, ctx.Err())
-	}
-	var packed [][]byte
-	for _, r := range results {
-		packed = append(packed, r.Hunt)
 	}
 	if err != nil {
 		fmt.Fprintf(stdout, "a part has no result: %s\n", oneLine(err))
 	}
-	return hunt.Join(packed, parts-len(results), time.Since(began), h.Dir, h.command)
+	sum := hunt.Summary{Seed: h.Seed, Took: time.Since(began), Interrupted: ctx.Err() != nil, Lost: h.Parallel - len(results)}
+	var packed [][]byte
+	for _, r := range results {
+		packed, sum.LostPods = append(packed, r.Hunt), sum.LostPods+r.LostPods
+	}
+	return hunt.Join(sum, packed, h.Dir, h.command)
 }
 
 // partArguments implements campaign.Campaign.Arguments.
@@ -78,7 +95,7 @@ func (h *huntOptions) partArguments(only []int, part, result string) []string {
 		words = append(words, "--faults", h.faults)
 	}
 	if h.Runs > 0 {
-		words = append(words, "--count", fmt.Sprint(h.Runs))
+		words = append(words, "--count", fmt.Sprint(h.Runs), "--parallel", fmt.Sprint(h.Parallel))
 	}
 	return slices.Concat(words, h.run)
 }
@@ -86,6 +103,16 @@ func (h *huntOptions) partArguments(only []int, part, result string) []string {
 func (h *huntOptions) runPart(ctx context.Context, p *launch.Plan) error {
 	if len(h.only) > 0 {
 		h.part = h.only[h.part]
+	}
+	if h.Runs > 0 && h.Parallel > 0 { // --count is for the whole hunt, and --parallel is the number of its parts
+		h.Runs = (h.Runs + h.Parallel - 1 - h.part) / h.Parallel
+	}
+	if i := slices.Index(h.run, "--mutant"); i >= 0 && !p.Virtual() { // a pod has neither Go nor the source
+		planted, err := exec.LookPath("raftd-" + p.Mutant)
+		if err != nil {
+			return usage("the image has no raftd with the bug %s; build it with make image-campaign MUTANT=%[1]s", p.Mutant)
+		}
+		h.run[i], h.run[i+1] = "--binary", planted
 	}
 	dir, err := scratch.Make()
 	if err != nil {
@@ -99,6 +126,9 @@ func (h *huntOptions) runPart(ctx context.Context, p *launch.Plan) error {
 		return err
 	}
 	var r campaign.Result
+	if summary.Verdict == chaos.Fail {
+		r.Failed = 1
+	}
 	if r.Hunt, err = summary.Pack(packedMax); err != nil {
 		return err
 	}

@@ -297,11 +297,11 @@ func TestTheSumOfPartsHasTheirFindingOnceAndNoPassIfAPartIsLost(t *testing.T) {
 		return packed
 	}
 	bad, good, command := pack(failsUnder(fault.Pause, "linearizable")), pack(healthy), func(file string) string { return file }
-	sum, err := Join([][]byte{good, bad, bad}, 0, time.Minute, t.TempDir(), command)
+	sum, err := Join(Summary{}, [][]byte{good, bad, bad}, t.TempDir(), command)
 	if err != nil || len(sum.Findings) != 1 || read(t, "", sum.Findings[0].Repeat) != sum.Findings[0].Schedule {
 		t.Errorf("%v: %s", err, sum.page())
 	}
-	if sum, err = Join([][]byte{good}, 1, time.Minute, t.TempDir(), command); err != nil || sum.Verdict != verdict.Unknown {
+	if sum, err = Join(Summary{Lost: 1}, [][]byte{good}, t.TempDir(), command); err != nil || sum.Verdict != verdict.Unknown {
 		t.Errorf("%v: %s", err, sum.page())
 	}
 }
@@ -343,7 +343,7 @@ func TestTheSumOfPartsIsNoPassIfOneCouldNotRepeatALongWait(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if sum, err := Join(packed, 0, time.Minute, t.TempDir(), func(file string) string { return file }); err != nil || sum.Verdict != verdict.Unknown {
+	if sum, err := Join(Summary{}, packed, t.TempDir(), func(file string) string { return file }); err != nil || sum.Verdict != verdict.Unknown {
 		t.Errorf("%v: %s", err, sum.page())
 	}
 }

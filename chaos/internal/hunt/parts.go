@@ -7,10 +7,11 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"time"
 
 	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/swarm"
+	"raftlab/chaos/verdict"
 )
 
 // A hunt on several machines consists of parts. Each is a hunt with seeds of its own, and returns its summary in few bytes.
@@ -58,21 +59,27 @@ func (s Summary) Pack(most int) ([]byte, error) {
 	}
 }
 
-// Join adds up the packed summaries of parts, and writes the sum into dir. `lost` is the number of parts without a summary.
-func Join(packed [][]byte, lost int, took time.Duration, dir string, command func(file string) string) (Summary, error) {
-	sum := Summary{Lost: lost, Took: took, Runs: map[string]int{}, Faults: map[string]Injections{}, Workloads: map[string]int{}}
-	for i, data := range packed {
+// Join adds the packed summaries of parts to sum, and writes it into dir. sum has what no part knows: Seed, Took, Interrupted, Lost and LostPods.
+func Join(sum Summary, packed [][]byte, dir string, command func(file string) string) (Summary, error) {
+	sum.Runs, sum.Faults, sum.Workloads = map[string]int{}, map[string]Injections{}, map[string]int{}
+	for _, data := range packed {
 		var part Summary
 		if err := json.NewDecoder(io.LimitReader(flate.NewReader(bytes.NewReader(data)), 1<<20)).Decode(&part); err != nil {
 			sum.Lost++
 			continue
 		}
-		if i == 0 {
-			sum.System, sum.Backend, sum.Seed, sum.NotPromised, sum.Unreached = part.System, part.Backend, part.Seed, part.NotPromised, part.Unreached
+		if sum.System == "" {
+			sum.System, sum.Backend, sum.NotPromised, sum.Unreached = part.System, part.Backend, part.NotPromised, part.Unreached
 		}
 		sum.join(part)
 	}
 	sum.conclude()
+	if sum.Lost > 0 && sum.Verdict != verdict.Unknown { // the reason for UNKNOWN says it already
+		sum.Reason += fmt.Sprintf("; not counted: %s without a result", humanize.Count(sum.Lost, "part"))
+	}
+	if sum.LostPods > 0 {
+		sum.Reason += fmt.Sprintf("; not counted: the runs and any findings of %s, whose seeds began again for the time that was left", humanize.Count(sum.LostPods, "lost pod"))
+	}
 	if err := sum.keepSchedules(dir, command); err != nil {
 		return sum, err
 	}

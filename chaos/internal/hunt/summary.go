@@ -26,6 +26,7 @@ type Summary struct {
 	Interrupted bool            `json:"interrupted,omitempty"`
 	GaveUp      bool            `json:"gave_up,omitempty"` // too many runs in a row could not be executed
 	Lost        int             `json:"parts_lost,omitempty"`
+	LostPods    int             `json:"pods_lost,omitempty"` // whose parts began again
 	Findings    []*Finding      `json:"findings"`
 
 	Runs       map[string]int `json:"runs"`      // by outcome, such as PASS; with the run without faults
