@@ -160,6 +160,8 @@ func TestEachRuleOfStreamsHasASentence(t *testing.T) {
 	}{
 		{"an event is missing: watch after 0 (#3 at n1) went from position 0 to 2, although change a=1 (#1 at n1) was acknowledged with position 1", []string{a, b, from0 + "[" + eventB + "]"}},
 		{"the stream went back", []string{a, from0 + "[" + eventA + "," + eventA + "]"}},
+		{"the stream went back", []string{a, from0 + "[" + eventA + "]", `watch {"after":1,"continues":2} = [` + eventA + "]"}},
+		{"its stream had reported progress to position 1", []string{`?change {"a":"1"}`, `watch {"after":0} = []`, `watch {"after":1,"continues":2} = [` + eventA + "]"}},
 		{"began again at position 1", []string{a, b, `watch {"after":2} = [{"position":1,"gap":true}]`}},
 		{"progress from position 1 to 2", []string{a, b, from0 + "[" + eventA + `,{"position":2}]`}},
 		{"which no operation wrote", []string{b, from0 + "[" + eventA + "]"}},

@@ -59,22 +59,32 @@ func watchKey(ops []operation, found *findings) {
 		}
 	}
 	f.order()
+	delivered := map[int64]calls.Number{} // by the id of a call: the position of its stream, without notices of progress
 	for _, w := range watches {
-		f.follow(w)
+		at, continued := delivered[w.Continues]
+		if delete(delivered, w.Continues); !continued {
+			at = w.After
+		}
+		delivered[w.op.ID] = f.follow(w, at)
 	}
 	f.silence(watches)
 }
 
-// follow checks that the messages of a call are the next part of the feed. It reports only the first violation.
-func (f *feed) follow(w watched) {
+// follow checks that the messages of a call are the next part of the feed. It reports only the first violation. `delivered` is the position
+// of the last event or gap of the stream, before the call and after it.
+func (f *feed) follow(w watched, delivered calls.Number) calls.Number {
 	at, before := w.After, len(f.found)
 	for _, m := range w.messages {
 		event, next := len(m.Changes) > 0, f.next(at)
 		switch {
+		case len(f.found) > before:
 		case m.Gap && m.Position < at:
 			f.add("repeated-event", w.op, nil, "the stream went back: %s began again at position %d, although the watcher had reached position %d", brief(w.op), m.Position, at)
 		case m.Gap:
 			f.state(w.op, m)
+		case event && m.Position <= at && m.Position > delivered:
+			f.add("early-progress", w.op, nil, "a notice of progress overtook an event: %s delivered %s at position %d, although its stream had reported progress to position %d",
+				brief(w.op), m.Changes, m.Position, at)
 		case event && m.Position <= at:
 			f.repeated(w, m, at)
 		case next != nil && event && next.position < m.Position:
@@ -85,10 +95,11 @@ func (f *feed) follow(w watched) {
 		case event:
 			f.whole(w.op, m)
 		}
-		if at = max(at, m.Position); len(f.found) > before { // a node that lags may report an old position as its progress
-			return
+		if at = max(at, m.Position); event || m.Gap { // a node that lags may report an old position as its progress
+			delivered = max(delivered, m.Position)
 		}
 	}
+	return delivered
 }
 
 func (f *feed) repeated(w watched, m calls.Message, at calls.Number) {
