@@ -182,9 +182,12 @@ func (f *Finding) repetitions() string {
 	return fmt.Sprintf("appeared again in %d of %s", f.Repeated, humanize.Count(f.Tries, "repetition"))
 }
 
-// shrink takes at most a sixth of the hunt, so that the search goes on. `raftlab shrink` can continue from the run that it has found.
+// shrink takes at most a sixth of the hunt for the first finding, a twelfth for the second, and so on, so that the search goes on. `raftlab shrink` can continue from the run that it has found.
 func (s *state) shrink(ctx context.Context, f *Finding) {
-	ctx, cancel := context.WithTimeout(ctx, s.Deadline.Sub(s.began)/6)
+	s.mu.Lock()
+	place := max(0, slices.Index(s.summary.Findings, f)) + 1
+	s.mu.Unlock()
+	ctx, cancel := context.WithTimeout(ctx, s.Deadline.Sub(s.began)/time.Duration(6*place))
 	defer cancel()
 	begin := schedule.Candidate{Schedule: f.first, Clients: cmp.Or(s.Clients, f.first.Load.Or(schedule.DefaultLoad).Clients)}
 	shrinker := schedule.Shrinker{Tries: 1, Rate: 1, Runs: shrinkingMax}

@@ -122,7 +122,9 @@ func TestAHuntOfOneRunCutsThePowerOfAllNodes(t *testing.T) {
 }
 
 func TestEqualViolationsBecomeOneConfirmedAndShrunkFinding(t *testing.T) {
-	s, _, err := hunted(t, failsUnder(fault.Pause, "linearizable"))
+	s, _, err := hunted(t, failsUnder(fault.Pause, "linearizable"), func(h *Hunt, _ *swarm.Subject, _ context.CancelFunc) {
+		h.Deadline = time.Now().Add(time.Hour) // so that shrinking has the time for all its runs
+	})
 	if err != nil || s.ExitCode() != verdict.ExitFail || len(s.Findings) != 1 {
 		t.Fatalf("%v: %s: %s", err, s.Verdict, s.Reason)
 	}
