@@ -246,7 +246,7 @@ func (d *drawer) load(p pattern) schedule.Load {
 		loads = []schedule.Load{heavy, heavy, heavy, heavy, crowded, usual, usual, light}
 	}
 	if p == absence { // many systems keep some thousand entries for a node that is behind
-		return schedule.Load{Clients: 15, Keys: 30, Rate: 1000}
+		return schedule.Load{Clients: 18, Keys: 30, Rate: 1500}
 	}
 	load := pick(d.r, loads)
 	if d.SmallValues {

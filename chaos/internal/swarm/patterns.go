@@ -42,7 +42,7 @@ const quiet = time.Second
 func (d *drawer) fill(p pattern) {
 	episode := map[pattern]func(at time.Duration) []schedule.Event{burst: d.burst, overlap: d.overlap, weaken: d.weaken, chain: d.chain, relay: d.relay,
 		heir: d.heir, interrupt: d.interrupt, tear: d.tear, absence: d.absence, handover: d.handover}[p]
-	idles := d.r.IntN(5) == 0 && p != absence
+	idles := d.r.IntN(5) == 0
 	at := between(d.r, 300, 1000)
 	for refused := 0; at+(d.restartTime()+d.extensions())/2 < d.Length || len(d.s.Events) == 0; {
 		events := episode(at)
@@ -54,6 +54,9 @@ func (d *drawer) fill(p pattern) {
 				break
 			}
 			continue
+		}
+		if p == absence {
+			break
 		}
 		refused, at = 0, d.s.End-quiet
 		if idles && d.r.IntN(2) == 0 { // a node that is behind must catch up without the help of new writes

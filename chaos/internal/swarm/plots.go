@@ -111,9 +111,19 @@ func (d *drawer) tear(at time.Duration) []schedule.Event {
 	return []schedule.Event{{When: schedule.At(at), Fault: d.torn(), For: between(d.r, 100, 400)}}
 }
 
+// absence fills the whole run.
 func (d *drawer) absence(at time.Duration) []schedule.Event {
 	away, _ := d.aim(fault.Fault{Kind: d.kinds[0], Target: pick(d.r, []fault.Target{fault.Follower, fault.Follower, fault.Leader})})
-	return []schedule.Event{{When: schedule.At(at), Fault: away, For: d.Length - at}}
+	events := []schedule.Event{{When: schedule.At(at), Fault: away, For: d.Length * 2 / 3}} // 12 s; after 12.6 s, TCP would wait as long again
+	// On one machine, a snapshot arrives in no time, so no client could meet the node while it catches up.
+	late := d.idle(0)
+	for _, kind := range []fault.Kind{fault.Delay, fault.DiskSlow} {
+		if len(d.forms[kind]) > 0 && !d.speltOut(kind) {
+			late.Fault = fault.Fault{Kind: kind, Target: fault.Same, Params: map[string]string{"delay": "300ms"}}
+		}
+	}
+	late.When, late.For = schedule.At(at+events[0].For), d.Length/4
+	return append(events, late)
 }
 
 var toLost = fault.Fault{Kind: fault.Transfer, Target: fault.Leader, Params: map[string]string{"first": "lost"}}

@@ -239,9 +239,9 @@ func TestATearHitsOneNodeSeveralTimesWithWritesOfSeveralSectors(t *testing.T) {
 	})
 }
 
-func TestAnAbsenceLastsForMoreThanTenThousandOperations(t *testing.T) {
+func TestANodeMissesTenThousandOperationsInAnAbsenceAndThenCatchesUpSlowly(t *testing.T) {
 	eachRunOf(t, absence, func(run schedule.Schedule, faults []schedule.Event) bool {
-		return len(faults) == 1 && faults[0].For.Seconds()*run.Load.Rate > 10_000
+		return len(faults) == 2 && faults[0].For.Seconds()*run.Load.Rate > 10_000 && faults[1].Fault.Kind == fault.DiskSlow
 	})
 }
 
