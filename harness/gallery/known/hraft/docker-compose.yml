@@ -10,6 +10,7 @@ x-raftlab:
   port: 8000
   functions: get,put,delete,cas,status
   client-commands: snapshot,transfer
+  not-promised: damaged-files # bbolt has checksums only in its two meta pages
 
 x-node: &node
   image: raftlab-gallery/hraft
