@@ -194,8 +194,10 @@ func (p *Plan) OrdinaryCopy(ctx context.Context) (err error) {
 	project, err := compose.Running(ctx, ordinary.composeOptions())
 	if project != "" {
 		return fmt.Errorf("the project %s runs, and would get the faults; stop it, and use raftlab replay --ordinary", project)
+	} else if err != nil { // without an engine, docker-compose 1 prints a stack of Python
+		return cmp.Or(docker.Available(ctx), err)
 	}
-	return err
+	return nil
 }
 
 // names reports whether a name or pattern selects a service, or one container of a service, such as db-2.

@@ -117,3 +117,16 @@ func TestAHuntInVirtualTimeLeavesARunningProjectAlone(t *testing.T) {
 		}
 	}
 }
+
+func TestAHuntInVirtualTimeSaysThatOrdinaryBuildsLackAnEngine(t *testing.T) {
+	p := planned(t, "no-faults --backend virtual --system "+goFolder(t, inGo+", port: 80", "  db1: {image: mydb}\n"))
+	programs := t.TempDir()
+	if err := os.WriteFile(filepath.Join(programs, "docker"), []byte("#!/bin/sh\n[ \"$2\" = version ] || { echo Traceback >&2; exit 1; }\n"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv("PATH", programs)
+	t.Setenv("DOCKER_HOST", "unix://"+filepath.Join(programs, "missing.sock"))
+	if err := p.OrdinaryCopy(t.Context()); err == nil || strings.Contains(err.Error(), "Traceback") || !strings.Contains(err.Error(), "missing.sock") {
+		t.Errorf("got %v", err)
+	}
+}
