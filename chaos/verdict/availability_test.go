@@ -172,6 +172,22 @@ func TestALongWaitIsAFailureUnlessTheFaultCanExplainIt(t *testing.T) {
 	}
 }
 
+func TestASlowDiskExplainsALongWaitOnlyWhileItsNodeLeads(t *testing.T) {
+	for node, want := range map[string]Verdict{"n1": Unknown, "n2": Fail} {
+		r, ops := lively()
+		w := &r.Faults[0]
+		w.Fault, _ = fault.ParseFault("disk-slow one delay=300ms")
+		w.Nodes, w.Leader, w.To, r.Observed.Leaderless, r.Observed.Elections = []string{node}, "n1", 34*time.Second, nil, nil
+		w.SetEffects(five[:3], fault.Effect{})
+		for i := 10; i < 34; i++ {
+			ops[i].Outcome = linearizability.Unknown
+		}
+		if c := availabilityOf(Bounds{}.Or(3, harness.Pace{}), r, []int{1}, ops); c.Verdict != want {
+			t.Errorf("n1 led, and %s had the slow disk: want %s, got %+v", node, want, c)
+		}
+	}
+}
+
 func TestALongWaitDuringAPartitionIsAFailureUnlessASecondFaultCanExplainIt(t *testing.T) {
 	sec := time.Second
 	for _, row := range []struct {

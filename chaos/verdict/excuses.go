@@ -65,7 +65,36 @@ func (j *judge) oneAtATime() []harness.Interval {
 	return whole(j.Final != nil && j.Final.OneAtATime)
 }
 func (j *judge) interrupted() []harness.Interval { return merged(slices.Clone(j.Interruptions)) }
-func (j *judge) slowed() []harness.Interval      { return withoutMajority(j.Faults, atWorst) }
+
+func (j *judge) slowed() []harness.Interval {
+	return merged(slices.Concat(withoutMajority(j.Faults, atWorst), j.slowLeaders()))
+}
+
+// slowLeaders returns the times in which a node that a fault had made very slow still led. Raft does not replace a leader that sends
+// heartbeats, although each operation may then take longer than a client waits.
+func (j *judge) slowLeaders() (times []harness.Interval) {
+	for _, f := range j.Faults {
+		slow := f.Fault.Kind.Type().Impact.SlowNodes
+		if slow == nil || !slow(f.Fault) || f.Evidence.Outcome == fault.Skipped || !slices.Contains(f.Nodes, f.Leader) {
+			continue
+		}
+		led := harness.Interval{From: f.From, To: max(f.To, f.HealedAt)}
+		for _, gap := range j.result.Gaps {
+			if gap.To > led.From {
+				led.To = min(led.To, gap.From)
+			}
+		}
+		for _, e := range j.Observed.Elections {
+			if e.Term > f.Term {
+				led.To = min(led.To, e.At)
+			}
+		}
+		if led.To > led.From {
+			times = append(times, led)
+		}
+	}
+	return times
+}
 
 // leaderless returns the times in which no store could serve clients: no majority of the nodes could reach each other, or the leader was
 // down and the store has no failover.
