@@ -12,6 +12,8 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"regexp"
+	"slices"
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/humanize"
@@ -36,7 +38,11 @@ func readNodeLogs(dir string, nodes []string, faults []fault.Record) (logs []Nod
 	return logs
 }
 
-// withoutRefusals blanks the parts of a log in which the node refused to run with damaged files. A panic is a usual way to refuse.
+// stopsForDisk matches a panic of Go that names the error of a failing or full disk, up to the beginning of its stack.
+var stopsForDisk = regexp.MustCompile(`(?m)^panic: .*(input/output error|no space left on device).*\n+(goroutine \d+ \[running\])?`)
+
+// withoutRefusals blanks the parts of a log in which the node refused to run with damaged files, or with a disk that returned errors. A
+// panic is a usual way to refuse.
 func withoutRefusals(log []byte, node string, faults []fault.Record) []byte {
 	for _, f := range faults {
 		for _, r := range f.Refusals {
@@ -44,6 +50,11 @@ func withoutRefusals(log []byte, node string, faults []fault.Record) []byte {
 				log[at] = '\n'
 			}
 		}
+	}
+	if slices.ContainsFunc(faults, func(f fault.Record) bool {
+		return slices.Contains([]fault.Kind{fault.DiskError, fault.DiskFull, fault.DiskFilled}, f.Fault.Kind) && slices.Contains(f.Nodes, node)
+	}) {
+		return stopsForDisk.ReplaceAll(log, nil)
 	}
 	return log
 }
