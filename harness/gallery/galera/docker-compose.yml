@@ -7,10 +7,14 @@ x-raftlab:
   nodes: n1,n2,n3
   port: 3306
   functions: get,put,delete,cas
+  recovery: 20s # after a crash, a node recovers its position, starts again, and fetches what it lacks
   variants:
     sync:
       about: each statement first waits until the node has applied all earlier writes
       environment: {SETTINGS: wsrep_sync_wait = 15}
+    recommended: # https://mariadb.com/kb/en/configuring-mariadb-galera-cluster/ calls this "a safer, recommended option"
+      about: as galera:sync, but a commit does not wait for the disk (innodb_flush_log_at_trx_commit = 0)
+      environment: {SETTINGS: 'wsrep_sync_wait = 15\ninnodb_flush_log_at_trx_commit = 0'}
     repeatable-read:
       about: transactions at the level REPEATABLE READ, the default
       workload: transactions
