@@ -13,10 +13,13 @@ x-raftlab:
     v2:
       about: as patroni, but Patroni uses version 2 of etcd's protocol
       environment: {PROTOCOL: etcd}
+    trixie:
+      about: as patroni, with Patroni 4.0 of Debian 13
+      environment: {SUITE: trixie}
 
 x-node: &node
-  build: .
-  image: raftlab-gallery/patroni
+  build: {context: ., args: {SUITE: "${SUITE:-bookworm}"}}
+  image: raftlab-gallery/patroni:${SUITE:-bookworm}
   environment:
     PROTOCOL: ${PROTOCOL:-etcd3}
     # Two thirds of the defaults, for a faster failover. The documentation allows no shorter ttl.
