@@ -143,6 +143,7 @@ type worker struct {
 	clients map[string]Client         // by node
 	written linearizability.Operation // the last operation that was no read
 	failed  int                       // number of the latest operations that did not succeed
+	failing time.Time                 // end of the first of them
 }
 
 // FailsOver reports whether a client fails over to the next node. The parameter `clients` is the number of clients of the load.
@@ -239,11 +240,13 @@ func (w *worker) run(ctx context.Context) error {
 	}
 }
 
-// After patientAfter operations in a row without a success, clients slow down to patientRate operations per second in all.
+// After patientAfter operations in a row without a success, clients slow down to patientRate operations per second in all. In a long outage, each
+// pauses for a twentieth of its length so far. backOffMax is below the usual timeout, so a client tries all nodes as soon as if they did not answer.
 const (
 	patientAfter = 3
 	patientRate  = 300
-	backOffMax   = 250 * time.Millisecond
+	patientMax   = 250 * time.Millisecond
+	backOffMax   = 800 * time.Millisecond
 )
 
 // backOff returns the shortest time from the start of the last operation to the next one. An operation at a node that is down fails at once,
@@ -252,7 +255,7 @@ func (w *worker) backOff() time.Duration {
 	if w.failed < patientAfter {
 		return 0
 	}
-	return min(backOffMax, time.Duration(w.load.config.Clients)*time.Second/patientRate)
+	return max(min(patientMax, time.Duration(w.load.config.Clients)*time.Second/patientRate), min(backOffMax, time.Since(w.failing)/20))
 }
 
 func (w *worker) once(ctx context.Context) error {
@@ -279,7 +282,10 @@ func (w *worker) once(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if w.failed++; op.Outcome == linearizability.OK {
+	if w.failed++; w.failed == 1 {
+		w.failing = time.Now()
+	}
+	if op.Outcome == linearizability.OK {
 		w.failed = 0
 	} else if w.failsOver() {
 		w.next()

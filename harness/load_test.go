@@ -292,7 +292,8 @@ func TestOperationsOnNodesWithoutAnAddressAreRecordedAsNotSent(t *testing.T) {
 	}
 }
 
-func TestClientsSlowDownWhileNoNodeAnswers(t *testing.T) {
+// triedInOutage returns the number of operations that 30 fast clients try while no node runs.
+func triedInOutage(t *testing.T, length time.Duration) (tried int) {
 	synctest.Test(t, func(t *testing.T) {
 		rec, _ := record(t)
 		defer rec.Close()
@@ -300,14 +301,25 @@ func TestClientsSlowDownWhileNoNodeAnswers(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		<-time.After(2 * time.Second)
+		<-time.After(length)
 		if err := load.Stop(); err != nil {
 			t.Fatal(err)
 		}
-		if tried := load.Counts().Total.Operations; tried < 500 || tried > 1000 {
-			t.Errorf("the clients tried %d operations in two seconds, want about 600", tried)
-		}
+		tried = load.Counts().Total.Operations
 	})
+	return tried
+}
+
+func TestClientsSlowDownWhileNoNodeAnswers(t *testing.T) {
+	if tried := triedInOutage(t, 2*time.Second); tried < 500 || tried > 1000 {
+		t.Errorf("the clients tried %d operations in two seconds, want about 600", tried)
+	}
+}
+
+func TestClientsSlowDownFurtherInALongOutageButKeepTrying(t *testing.T) {
+	if tried := triedInOutage(t, time.Minute); tried < 3000 || tried > 4500 {
+		t.Errorf("the clients tried %d operations in a minute, want about 3,600", tried)
+	}
 }
 
 // The end of the context aborts the operations in flight. An aborted read has the outcome failed, and an aborted write has
