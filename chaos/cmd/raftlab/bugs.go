@@ -114,6 +114,9 @@ func (o *bugsOptions) validate() error {
 	if o.cheapest && (o.canaries || o.explore != "" || !slices.Equal(o.layers, mutants.Cheap())) {
 		return usage("--cheapest selects the layers, so it cannot be combined with --layers, --canaries or --explore")
 	}
+	if o.cheapest && o.write {
+		return usage("--cheapest stops at the first try that finds a bug, so --write would replace the saved results by shorter ones")
+	}
 	if len(o.layers) == 0 {
 		return usage("--layers is empty; use %s", strings.Join(mutants.Layers(), ", "))
 	}
