@@ -3,6 +3,7 @@ package verdict
 import (
 	"math"
 	"slices"
+	"time"
 
 	"raftlab/chaos/fault"
 	"raftlab/harness"
@@ -75,25 +76,34 @@ func (j *judge) slowed() []harness.Interval {
 func (j *judge) slowLeaders() (times []harness.Interval) {
 	for _, f := range j.Faults {
 		slow := f.Fault.Kind.Type().Impact.SlowNodes
-		if slow == nil || !slow(f.Fault) || f.Evidence.Outcome == fault.Skipped || !slices.Contains(f.Nodes, f.Leader) {
+		if slow == nil || !slow(f.Fault) || f.Evidence.Outcome == fault.Skipped {
 			continue
 		}
-		led := harness.Interval{From: f.From, To: max(f.To, f.HealedAt)}
-		for _, gap := range j.result.Gaps {
-			if gap.To > led.From {
-				led.To = min(led.To, gap.From)
-			}
+		if f.Leader == "" && !j.leaderKnown() || slices.Contains(f.Nodes, f.Leader) {
+			times = append(times, j.reign(f.From, max(f.To, f.HealedAt), f.Term))
 		}
 		for _, e := range j.Observed.Elections {
-			if e.Term > f.Term {
-				led.To = min(led.To, e.At)
+			if e.At >= f.From && slices.Contains(f.Nodes, e.Node) {
+				times = append(times, j.reign(e.At, max(f.To, f.HealedAt), e.Term))
 			}
 		}
-		if led.To > led.From {
-			times = append(times, led)
+	}
+	return slices.DeleteFunc(times, func(i harness.Interval) bool { return i.To <= i.From })
+}
+
+// reign returns the part of a time in which the leader of a term stayed in office.
+func (j *judge) reign(from, to time.Duration, term uint64) harness.Interval {
+	for _, gap := range j.result.Gaps {
+		if gap.To > from {
+			to = min(to, gap.From)
 		}
 	}
-	return times
+	for _, e := range j.Observed.Elections {
+		if e.Term > term {
+			to = min(to, e.At)
+		}
+	}
+	return harness.Interval{From: from, To: to}
 }
 
 // leaderless returns the times in which no store could serve clients: no majority of the nodes could reach each other, or the leader was

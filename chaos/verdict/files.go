@@ -38,8 +38,14 @@ func readNodeLogs(dir string, nodes []string, faults []fault.Record) (logs []Nod
 	return logs
 }
 
-// stopsForDisk matches a panic of Go that names the error of a failing or full disk, up to the beginning of its stack.
-var stopsForDisk = regexp.MustCompile(`(?m)^panic: .*(input/output error|no space left on device).*\n+(goroutine \d+ \[running\])?`)
+// stopsFor matches, for each fault that lets a disk return an error, a panic of Go that names this error, up to the beginning of its stack.
+var stopsFor = map[fault.Kind]*regexp.Regexp{
+	fault.DiskError: panicWith("input/output error"), fault.DiskFull: panicWith("no space left on device"), fault.DiskFilled: panicWith("no space left on device"),
+}
+
+func panicWith(text string) *regexp.Regexp {
+	return regexp.MustCompile(`(?m)^panic: .*` + text + `.*\n(\t.*\n|\n)*(goroutine \d+ \[running\])?`)
+}
 
 // withoutRefusals blanks the parts of a log in which the node refused to run with damaged files, or with a disk that returned errors. A
 // panic is a usual way to refuse.
@@ -51,10 +57,10 @@ func withoutRefusals(log []byte, node string, faults []fault.Record) []byte {
 			}
 		}
 	}
-	if slices.ContainsFunc(faults, func(f fault.Record) bool {
-		return slices.Contains([]fault.Kind{fault.DiskError, fault.DiskFull, fault.DiskFilled}, f.Fault.Kind) && slices.Contains(f.Nodes, node)
-	}) {
-		return stopsForDisk.ReplaceAll(log, nil)
+	for _, f := range faults { // only now, because this moves the rest of the log
+		if stop := stopsFor[f.Fault.Kind]; stop != nil && f.Evidence.Outcome != fault.Skipped && slices.Contains(f.Nodes, node) {
+			log = stop.ReplaceAll(log, nil)
+		}
 	}
 	return log
 }
