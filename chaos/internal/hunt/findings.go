@@ -37,10 +37,10 @@ type Finding struct {
 
 	ShrinkingCut bool `json:"shrinking_cut,omitempty"` // the time ended before the search for a smaller run
 
-	first       schedule.Schedule
-	fingerprint string // of the first run
-	nodes       int
-	same        *Finding // the finding into which this one was merged
+	first   schedule.Schedule
+	whole   violation // of the first run
+	outcome outcome   // of the first run
+	same    *Finding  // the finding into which this one was merged
 }
 
 // Confirmed reports whether the hunt fails because of the finding. The history of one run proves a wrong answer. A long wait can also come
@@ -96,6 +96,22 @@ func (f *Finding) everywhere() bool {
 	return f.Safety && len(f.Faults) == 0 && len(fault.Except(f.Symptoms, f.Checks)) > 0
 }
 
+// covers reports whether the finding explains all that another one has shown.
+func (f *Finding) covers(other *Finding) bool {
+	return f.resembles(other.violation) && f.explains(other.Faults) && (!f.everywhere() || len(fault.Except(other.Symptoms, f.Symptoms)) == 0)
+}
+
+// repeats reports whether a repetition has shown the finding. One bug has different symptoms in different runs, so the same check suffices,
+// unless another bug fails this check in any run.
+func (s *state) repeats(f *Finding, v *violation) bool {
+	if v == nil {
+		return false
+	}
+	shares := func(checks []string) bool { return len(fault.Except(f.Checks, checks)) < len(f.Checks) }
+	masks := func(other *Finding) bool { return other.everywhere() && shares(other.Checks) }
+	return f.resembles(*v) || shares(v.Checks) && !slices.ContainsFunc(s.summary.Findings, masks)
+}
+
 // found adds a failed run to its finding, or begins a new one. It returns a line for the user, and whether the run must be kept.
 // A finding that is not confirmed takes no runs: it may come from this machine, and this run from a bug.
 func (s *state) found(run swarm.Run, o outcome, v violation) (about string, keep bool) {
@@ -111,7 +127,7 @@ func (s *state) found(run swarm.Run, o outcome, v violation) (about string, keep
 		}
 	}
 	s.summary.numbered++
-	f := &Finding{violation: v, Number: s.summary.numbered, After: time.Since(s.began), Runs: 1, FirstDir: o.Dir, first: run.Schedule, fingerprint: o.Fingerprint, nodes: len(o.Nodes)}
+	f := &Finding{violation: v, Number: s.summary.numbered, After: time.Since(s.began), Runs: 1, FirstDir: o.Dir, first: run.Schedule, whole: v, outcome: o}
 	if s.Replay != nil {
 		f.Ordinary = &Ordinary{}
 	}
@@ -128,7 +144,7 @@ func (s *state) shownBy(f *Finding, run schedule.Schedule, o outcome, v violatio
 	for _, e := range run.Events {
 		faults = append(faults, e.Fault)
 	}
-	f.Promise = swarm.PromiseOf(faults, f.nodes)
+	f.Promise = swarm.PromiseOf(faults, len(f.outcome.Nodes))
 }
 
 // Limits of the runs that examine one finding. A run in virtual time is cheap, and repeats exactly.
@@ -143,13 +159,16 @@ const calmShrunk = 6 * time.Second
 
 // examine repeats the first run of a finding until it fails again, and then searches for a smaller run that fails too.
 func (s *state) examine(ctx context.Context, f *Finding) {
+	var took time.Duration
 	for n := 0; n < 2*repetitionsMax && f.Tries < repetitionsMax && f.Repeated == 0 && ctx.Err() == nil; n++ {
+		began := time.Now()
 		o := s.execute(ctx, f.first)
+		took = time.Since(began)
 		s.mu.Lock()
 		s.summary.Examining++
-		if v := s.violation(o); v != nil && f.resembles(*v) {
+		if s.repeats(f, s.violation(o)) {
 			f.Tries, f.Repeated = f.Tries+1, f.Repeated+1
-			f.Exact = o.Fingerprint != "" && o.Fingerprint == f.fingerprint
+			f.Exact = o.Fingerprint != "" && o.Fingerprint == f.outcome.Fingerprint
 		} else if !o.Interrupted && !o.busy {
 			f.Tries++
 		}
@@ -158,7 +177,7 @@ func (s *state) examine(ctx context.Context, f *Finding) {
 	}
 	s.Say(fmt.Sprintf("        violation %d %s", f.Number, f.repetitions()))
 	if f.Repeated > 0 && len(f.first.Events) > 0 {
-		s.shrink(ctx, f)
+		s.shrink(ctx, f, took)
 	}
 	s.tryOrdinary(ctx, f)
 	s.mu.Lock()
@@ -182,12 +201,14 @@ func (f *Finding) repetitions() string {
 	return fmt.Sprintf("appeared again in %d of %s", f.Repeated, humanize.Count(f.Tries, "repetition"))
 }
 
-// shrink takes at most a sixth of the hunt for the first finding, a twelfth for the second, and so on, so that the search goes on. `raftlab shrink` can continue from the run that it has found.
-func (s *state) shrink(ctx context.Context, f *Finding) {
+// shrink takes at most a sixth of the hunt for the first finding, a twelfth for the second, and so on, so that the search goes on. Each gets the
+// time of three runs, because a finding with all its faults explains few later runs. `raftlab shrink` can continue from the run that it has found.
+func (s *state) shrink(ctx context.Context, f *Finding, oneRun time.Duration) {
 	s.mu.Lock()
 	place := max(0, slices.Index(s.summary.Findings, f)) + 1
 	s.mu.Unlock()
-	ctx, cancel := context.WithTimeout(ctx, s.Deadline.Sub(s.began)/time.Duration(6*place))
+	most := s.Deadline.Sub(s.began) / 6
+	ctx, cancel := context.WithTimeout(ctx, min(most, max(most/time.Duration(place), 3*oneRun)))
 	defer cancel()
 	begin := schedule.Candidate{Schedule: f.first, Clients: cmp.Or(s.Clients, f.first.Load.Or(schedule.DefaultLoad).Clients)}
 	shrinker := schedule.Shrinker{Tries: 1, Rate: 1, Runs: shrinkingMax}
@@ -224,6 +245,10 @@ func (s *state) shrink(ctx context.Context, f *Finding) {
 	}
 	s.mu.Lock()
 	f.ShrinkingCut = ctx.Err() != nil
+	if rest := fault.Except(f.whole.Symptoms, f.Symptoms); f.everywhere() && len(rest) > 0 { // the faults of the first run may have shown another bug
+		about, _ := s.found(swarm.Run{Schedule: f.first}, f.outcome, f.whole.only(rest))
+		s.Say("        " + about)
+	}
 	s.mu.Unlock()
 	if err != nil && ctx.Err() == nil && !errors.Is(err, errMerged) {
 		s.Say(fmt.Sprintf("        violation %d was not shrunk: %s", f.Number, humanize.OneLine(err)))
@@ -245,7 +270,7 @@ func (f *Finding) merged() error {
 func (s *state) merge() {
 	for _, f := range s.summary.Findings {
 		for _, other := range s.summary.Findings {
-			if other != f && f.same == nil && other.same == nil && f.resembles(other.violation) && f.explains(other.Faults) && (f.Confirmed() || f.dismissed() && other.dismissed()) {
+			if other != f && f.same == nil && other.same == nil && f.covers(other) && (f.Confirmed() || f.dismissed() && other.dismissed()) {
 				other.same, f.Runs, f.After = f, f.Runs+other.Runs, min(f.After, other.After)
 				s.Say(fmt.Sprintf("        violation %d is like violation %d", other.Number, f.Number))
 			}

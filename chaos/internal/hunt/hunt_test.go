@@ -197,6 +197,24 @@ func TestABugThatNeedsNoFaultHidesNoOtherBugOfItsCheck(t *testing.T) {
 	}
 }
 
+func TestABugThatShowsOnceBesideOneThatNeedsNoFaultIsAFindingOfItsOwn(t *testing.T) {
+	s, _, _ := hunted(t, healthy, func(h *Hunt, subject *swarm.Subject, cancel context.CancelFunc) {
+		streaming(h, subject, cancel)
+		execute, calm := h.Execute, true
+		h.Runs, h.Parallel, subject.Only = 1, 1, []string{"pause"}
+		h.Execute = func(ctx context.Context, file, out string, within time.Duration) (verdict.Result, error) {
+			if calm { // the first run is too short for either bug
+				calm = false
+				return system(healthy).execute(ctx, file, out, within)
+			}
+			return execute(ctx, file, out, within)
+		}
+	})
+	if len(s.Findings) != 2 || !strings.Contains(s.page(), "an event is missing") {
+		t.Error(s.page())
+	}
+}
+
 // once fails only the first run with faults.
 func once(check string) system {
 	var failed atomic.Bool

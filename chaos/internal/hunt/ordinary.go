@@ -38,8 +38,11 @@ func (s *state) tryOrdinary(ctx context.Context, f *Finding) {
 		o := outcome{parent: filepath.Join(s.Dir, "runs", fmt.Sprintf("ordinary-%d-%d", f.Number, r.Tries+1))}
 		o.Result, o.err = s.Replay(ctx, f.Dir, o.parent)
 		o.busy = o.Verdict == verdict.Fail && o.Failure != safety && s.Overloaded()
-		switch v := s.violation(o); {
-		case v != nil && f.resembles(*v):
+		s.mu.Lock()
+		appeared := s.repeats(f, s.violation(o))
+		s.mu.Unlock()
+		switch {
+		case appeared:
 			r.Tries, r.Backend, r.Appeared, r.Dir = r.Tries+1, o.Backend, true, o.Dir
 		case ctx.Err() != nil:
 			s.discard(o)

@@ -109,7 +109,7 @@ func (s *Summary) join(part Summary) {
 	}
 	for _, f := range part.Findings {
 		i := slices.IndexFunc(s.Findings, func(known *Finding) bool {
-			return known.resembles(f.violation) && known.explains(f.Faults) && known.Confirmed() == f.Confirmed() && known.dismissed() == f.dismissed()
+			return known.covers(f) && known.Confirmed() == f.Confirmed() && known.dismissed() == f.dismissed()
 		})
 		if i >= 0 {
 			s.Findings[i].Runs, s.Findings[i].After = s.Findings[i].Runs+f.Runs, min(s.Findings[i].After, f.After)

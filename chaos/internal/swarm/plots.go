@@ -29,7 +29,7 @@ func (d *drawer) possible(c card) pattern {
 			return burst
 		}
 	case interrupt:
-		if !free || len(d.forms[fault.Crash]) == 0 || d.speltOut(fault.Crash) {
+		if !free || len(d.forms[fault.Crash]) == 0 || d.speltOut(fault.Crash) || slices.Contains(d.NotPromised, majorityRestarts) { // see blames
 			return weaken
 		}
 	case handover:
