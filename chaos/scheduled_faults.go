@@ -310,6 +310,10 @@ func restarted(i *fault.Injection) bool {
 	})
 }
 
+// carryOnMax limits the wait for an election while a leader with a broken disk still serves clients. A store that seldom calls fsync may never
+// notice the fault.
+const carryOnMax = 10 * time.Second
+
 // awaitElection waits for the election that follows a fault at the leader, and returns false if no node was elected. For other
 // faults, and for a system that reports no terms, it returns true at once.
 func (p *run) awaitElection(ctx context.Context, f fault.Record) bool {
@@ -319,12 +323,13 @@ func (p *run) awaitElection(ctx context.Context, f fault.Record) bool {
 	ctx, cancel := context.WithTimeout(ctx, p.electionMax())
 	defer cancel()
 	defer p.waiting(fmt.Sprintf("an election during fault #%d, at most %v", f.Number, p.electionMax()), p.lastStatuses)()
-	next := -1
+	next, began := -1, time.Now()
 	var seen []harness.Election
 	p.awaitCondition(ctx, func() bool {
 		seen = p.monitor.Observed().Elections
 		next = slices.IndexFunc(seen, func(e harness.Election) bool { return e.Term > f.Term })
-		return next >= 0 || !p.active.electionDue(f)
+		carriesOn := f.Fault.BreaksDisk() && time.Since(began) > carryOnMax && p.servedIn(p.active.phase(f.Number))
+		return next >= 0 || !p.active.electionDue(f) || carriesOn
 	})
 	alone := !p.active.disturbed(f.Number) && f.Quorum && !f.Fault.Kind.Type().Impact.Later // such a fault begins some time before the leader ends, so it cannot measure an election
 	if next >= 0 {
