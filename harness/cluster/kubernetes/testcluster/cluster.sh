@@ -16,11 +16,12 @@ build() {
   [ -x "$CNI/ptp" ] || { apt-get update -qq && apt-get -o DPkg::Lock::Timeout=300 install -y -qq containernetworking-plugins nftables; }
   cd "$source"
   export CGO_ENABLED=0
-  go build -trimpath -ldflags="-s -X k8s.io/component-base/version.gitVersion=v1.35.4" -o "$DIR/kube" .
+  local flags="-s -X k8s.io/component-base/version.gitVersion=v1.35.4"
+  go build -trimpath -ldflags="$flags" -o "$DIR/kube" .
   go build -trimpath -ldflags=-s -o "$DIR/pause" ./pause
-  mkdir -p "$DIR/bin"
-  printf '#!/bin/sh\nexec "%s/kube" kubectl "$@"\n' "$DIR" >"$DIR/bin/kubectl"
-  chmod +x "$DIR/bin/kubectl"
+  rm -f "$DIR/bin/kubectl" # go build does not replace the script of an earlier version
+  # Tests call kubectl hundreds of times, and `kube kubectl` would initialize the packages of all servers each time.
+  go build -trimpath -ldflags="$flags" -o "$DIR/bin/kubectl" k8s.io/kubernetes/cmd/kubectl
 }
 
 up() {
@@ -66,9 +67,10 @@ down() {
 }
 
 run() { # NETNS LOG COMMAND...: in the background. The command does not inherit open files of the caller, such as a lock
+  # Linux divides the CPU time among sessions (sched(7), "The autogroup feature"). In the session of the caller, its clients would starve the servers.
   (
     for file in /proc/self/fd/*; do [ "${file##*/}" -lt 3 ] || eval "exec ${file##*/}>&-"; done
-    exec nsenter --net="/run/netns/$1" "${@:3}" >"log/$2" 2>&1 </dev/null
+    exec setsid nsenter --net="/run/netns/$1" "${@:3}" >"log/$2" 2>&1 </dev/null
   ) &
   echo $! >>pids
 }
