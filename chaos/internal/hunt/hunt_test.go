@@ -121,6 +121,28 @@ func TestAHuntOfOneRunCutsThePowerOfAllNodes(t *testing.T) {
 	}
 }
 
+func TestAHuntOfOneRunIsolatesTheLeaderIfElectionsAreSlow(t *testing.T) {
+	splitBrain := func(run schedule.Schedule) (c verdict.Check) {
+		if strings.Contains(run.String(), " partition leader for ") {
+			c = verdict.Check{Name: "linearizable", Verdict: verdict.Fail}
+		}
+		return c
+	}
+	for seed := range uint64(10) {
+		s, _, err := hunted(t, splitBrain, func(h *Hunt, _ *swarm.Subject, _ context.CancelFunc) {
+			usual := h.Space
+			h.Seed, h.Runs, h.Space = 100*seed, 1, func(calm verdict.Result) (*swarm.Space, string, error) {
+				space, exclusive, err := usual(calm)
+				space.Extension = 30 * time.Second
+				return space, exclusive, err
+			}
+		})
+		if s.Verdict != verdict.Fail {
+			t.Errorf("seed %d: %v: %s: %s", 100*seed, err, s.Verdict, s.Reason)
+		}
+	}
+}
+
 func TestEqualViolationsBecomeOneConfirmedAndShrunkFinding(t *testing.T) {
 	s, _, err := hunted(t, failsUnder(fault.Pause, "linearizable"), func(h *Hunt, _ *swarm.Subject, _ context.CancelFunc) {
 		h.Deadline = time.Now().Add(time.Hour) // so that shrinking has the time for all its runs

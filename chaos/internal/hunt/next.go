@@ -52,14 +52,20 @@ func (s *state) next(ctx context.Context, lane int) (*Finding, swarm.Run, bool) 
 
 func heavy(run swarm.Run) bool { return run.Schedule.Load.Rate >= 1000 }
 
-// open puts two runs first that cut the power of all nodes, and kill them. These show the most frequent mistakes, which even a hunt of a few
-// runs must not miss.
+// open puts three runs first that cut the power of all nodes, kill them, and isolate the leader. These show the most frequent mistakes, which
+// even a hunt of a few runs must not miss.
 func (s *state) open() {
-	for _, kind := range []fault.Kind{fault.PowerCut, fault.Crash} {
+	opening := []fault.Fault{{Kind: fault.PowerCut, Target: fault.All}, {Kind: fault.Crash, Target: fault.All}, {Kind: fault.Partition, Target: fault.Leader}}
+	if s.space.Extension > 0 { // a system that elects slowly also starts slowly, so its restarts could take the whole hunt
+		slices.Reverse(opening)
+	}
+	for _, f := range opening {
 		for n := range uint64(2 * s.space.Round()) {
 			run := s.space.Draw(s.Seed + n)
-			everywhere := slices.DeleteFunc(slices.Clone(run.Schedule.Events), func(e schedule.Event) bool { return e.Fault.Kind != kind || e.Fault.Target != fault.All })
-			if len(everywhere) > 1 && slices.Index(s.space.Workloads, run.Schedule.Workload) <= 0 && !slices.Contains(s.opening, run.Schedule.Seed) {
+			hits := slices.DeleteFunc(slices.Clone(run.Schedule.Events), func(e schedule.Event) bool {
+				return e.Fault.Kind != f.Kind || e.Fault.Target != f.Target || e.Fault.Params["from"] != ""
+			})
+			if (len(hits) > 1 || len(hits) == 1 && s.space.Extension > 0) && slices.Index(s.space.Workloads, run.Schedule.Workload) <= 0 && !slices.Contains(s.opening, run.Schedule.Seed) {
 				s.deferred, s.opening = append(s.deferred, run), append(s.opening, run.Schedule.Seed)
 				break
 			}
