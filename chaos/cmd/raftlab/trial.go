@@ -120,6 +120,7 @@ func (t trial) report(node string, claims []program.Claim) error {
 func withTrial(p *launch.Plan) func(*chaos.Test) error {
 	return func(t *chaos.Test) error {
 		client, err := p.ClientProgram()
+		client.Functions = harness.Kinds(t.System)
 		t.Backend = trial{Backend: t.Backend, client: client, say: t.Say}
 		return err
 	}

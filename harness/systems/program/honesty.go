@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -82,18 +83,19 @@ func (h Honesty) Test(ctx context.Context) ([]Claim, error) {
 		return nil, err
 	}
 	const reportUnknown = "report unknown for every error after the request was sent, because the write may have happened"
+	const without = "; if the system cannot do this, name only its other functions in x-raftlab, such as `functions: get,put`"
 	var claims []Claim
 	for _, c := range []struct {
 		text, change string
 		test         func(ctx context.Context, c *Claim)
 	}{
 		{"reports null for a key that does not exist", `answer "outcome":"ok","value":null; a missing key is not an error`, t.readsNull},
-		{"deletes a key", "a get after the delete must return null", t.deletes},
-		{"cas writes only if the key holds the expected value", `compare and write in one atomic step, and report in "swapped" whether the value was written`, t.compares},
+		{"deletes a key", "a get after the delete must return null" + without, t.with(linearizability.Delete, t.deletes)},
+		{"cas writes only if the key holds the expected value", `compare and write in one atomic step, and report in "swapped" whether the value was written` + without, t.with(linearizability.CAS, t.compares)},
 		{"does not report ok if the connection is refused", "report failed if no connection can be made", t.reportsRefusal},
 		{"does not report ok if the request is lost", reportUnknown, t.reportsLostRequest},
 		{"reports unknown if the connection breaks before the answer", reportUnknown, t.reportsUnknown(linearizability.Put, lostAnswer)},
-		{"reports unknown if the connection breaks before the answer to a cas", reportUnknown, t.reportsUnknown(linearizability.CAS, lostAnswer)},
+		{"reports unknown if the connection breaks before the answer to a cas", reportUnknown, t.with(linearizability.CAS, t.reportsUnknown(linearizability.CAS, lostAnswer))},
 		{"reports unknown if there is no answer in time", reportUnknown, t.reportsUnknown(linearizability.Put, lateAnswer)},
 		{"does not report null if a read fails", "report failed; null means that the server has no such key", t.reportsLostRead},
 		{"reports errors of the server", "", t.reportsServerErrors},
@@ -216,6 +218,16 @@ func (t *honestyTest) works(ctx context.Context) error {
 func (t *honestyTest) readsNull(ctx context.Context, c *Claim) {
 	if r := t.get(ctx, "absent"); r.Outcome != linearizability.OK || r.Got != nil {
 		c.Wrong = t.answered(r)
+	}
+}
+
+// with returns a test that needs a function. It tests nothing if the user has listed the functions of registers, and this is not among them.
+func (t *honestyTest) with(function linearizability.Kind, test func(context.Context, *Claim)) func(context.Context, *Claim) {
+	if listed := t.system.options.Functions; !slices.Contains(listed, linearizability.Put) || slices.Contains(listed, function) {
+		return test
+	}
+	return func(_ context.Context, c *Claim) {
+		c.Untested, c.Required = "the client has no function "+string(function), false
 	}
 }
 

@@ -8,11 +8,13 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"raftlab/harness/testenv"
+	"raftlab/linearizability"
 )
 
 const examples = "../../examples/clients/"
@@ -99,6 +101,17 @@ func TestTheClientTestFindsClientsThatReportWrongOutcomes(t *testing.T) {
 }
 
 // The proxy cannot read the values in an encrypted connection. Many HTTP APIs encode values in base64.
+func TestTheClientTestLeavesOutFunctionsThatTheClientDoesNotList(t *testing.T) {
+	testenv.Long(t)
+	needs(t, "python3")
+	options := Options{Command: []string{examples + "client.py"}, Functions: []linearizability.Kind{linearizability.Get, linearizability.Put}}
+	claims, err := Honesty{Options: options, Timeout: 20 * time.Second}.Test(t.Context())
+	left := slices.DeleteFunc(claims, func(c Claim) bool { return !strings.Contains(c.Untested, "has no function") || c.Required })
+	if err != nil || len(left) != 3 {
+		t.Errorf("%v; want one claim about delete and two about cas to be left out, got %+v", err, left)
+	}
+}
+
 func TestTheClientTestLosesAnswersAlsoIfTheConnectionDoesNotContainTheValueAsText(t *testing.T) {
 	testenv.Long(t)
 	needs(t, "python3")

@@ -53,8 +53,9 @@ type System struct {
 	workers   map[string]*worker  // the key is Operation.Client, or the endpoint for the function Status
 	answered  bool                // a process has given a valid answer
 	lastError error
-	invalid   int // operations without a valid answer; counted until the first valid answer
-	ended     int // number of times that the program ended by itself
+	invalid   int   // operations without a valid answer; counted until the first valid answer
+	broke     error // with which Options.Broken was called
+	ended     int   // number of times that the program ended by itself
 	lastEnd   error
 }
 
@@ -153,11 +154,14 @@ func (s *System) Close() {
 	ending.Wait()
 }
 
-// Err returns nil if the program has given at least one valid answer, and otherwise an error that describes the last
+// Err returns nil if the program has given a valid answer before any call of Options.Broken, and otherwise an error that describes the last
 // failure.
 func (s *System) Err() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if s.broke != nil && s.answered { // too late, because Broken has ended the run
+		return fmt.Errorf("the client program gave no valid answer to its first %d operations: %v; if it starts slowly, use fewer --clients", invalidMax, s.broke)
+	}
 	if s.answered || s.lastError == nil {
 		return nil
 	}
@@ -189,6 +193,7 @@ func (s *System) note(err error) {
 		return
 	}
 	if s.invalid++; s.invalid == invalidMax && s.options.Broken != nil {
+		s.broke = err
 		s.options.Broken(err)
 	}
 }

@@ -240,6 +240,19 @@ func TestBrokenIsCalledOnceIfAProgramNeverAnswers(t *testing.T) {
 	}
 }
 
+func TestAnAnswerAfterTheCallOfBrokenDoesNotHideWhyTheRunHasEnded(t *testing.T) {
+	s, err := New(Server{"test"}, Options{Command: []string{"/bin/true"}, Broken: func(error) {}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for range invalidMax {
+		s.note(errEnded)
+	}
+	if s.note(nil); s.Err() == nil || !strings.Contains(s.Err().Error(), errEnded.Error()) {
+		t.Errorf("Err returns %v", s.Err())
+	}
+}
+
 func TestAProgramThatStopsAnsweringIsReplaced(t *testing.T) {
 	dir := t.TempDir()
 	once := filepath.Join(dir, "once")
