@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"sync"
 	"time"
 
@@ -104,7 +105,7 @@ func closingTime(total time.Duration) time.Duration { return min(10*time.Second,
 
 // begin executes the run without faults, and finds out which runs fit the system.
 func (s *state) begin(ctx context.Context) (err error) {
-	s.Say("first a run without faults, to see whether the system and its clients work")
+	s.Say("first a run without faults, to see whether the system and its clients work; it also builds them, which can take minutes")
 	run := swarm.Run{Schedule: calmSchedule, About: "no faults"}
 	run.Schedule.Seed = s.Seed
 	o := s.execute(ctx, run.Schedule)
@@ -238,7 +239,12 @@ func (s *state) count(run swarm.Run, o outcome) {
 	if !keep {
 		s.discard(o)
 	}
-	if run.Schedule.Load.ValueSize > 0 && !s.space.SmallValues && !o.Interrupted && len(o.Faults) == 0 { // the warm-up has failed
+	switch load := run.Schedule.Load; {
+	case o.Interrupted || len(o.Faults) > 0: // otherwise the warm-up has failed
+	case load.Clients > swarm.FewClients && !s.space.SlowClients && strings.Contains(fmt.Sprint(o.Reason, o.err), "the client program"):
+		s.space.SlowClients = true
+		s.summary.Gaps = append(s.summary.Gaps, swarm.Gap{What: "many clients", Why: "the client program did not answer in time when many of them started at once"})
+	case load.ValueSize > 0 && !s.space.SmallValues:
 		s.space.SmallValues = true
 		s.summary.Gaps = append(s.summary.Gaps, swarm.Gap{What: "large values", Why: "a run with them did not get past its warm-up; the client or the system may refuse them"})
 	}

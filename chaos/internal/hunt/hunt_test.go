@@ -307,6 +307,20 @@ func TestAHuntWhoseRunsCannotStartEndsEarlyWithTheError(t *testing.T) {
 	}
 }
 
+func TestAHuntGoesOnWithFewClientsIfManyDoNotStartInTime(t *testing.T) {
+	s, _, _ := hunted(t, healthy, func(h *Hunt, _ *swarm.Subject, _ context.CancelFunc) {
+		h.Execute = func(ctx context.Context, file, out string, _ time.Duration) (verdict.Result, error) {
+			if run, _ := schedule.ParseSchedule(strings.NewReader(read(t, "", file))); run.Load.Clients > swarm.FewClients {
+				return verdict.Result{}, errors.New("the client program gave no valid answer")
+			}
+			return system(healthy).execute(ctx, file, out, 0)
+		}
+	})
+	if s.Verdict != verdict.Pass || !strings.Contains(s.page(), "many clients") {
+		t.Error(s.page())
+	}
+}
+
 func TestAHuntDoesNotBeginIfTheSystemDoesNotWorkWithoutFaults(t *testing.T) {
 	_, _, err := hunted(t, func(schedule.Schedule) verdict.Check {
 		return verdict.Check{Name: "coverage", Verdict: verdict.Unknown, Reason: "no successful put"}

@@ -88,7 +88,9 @@ func (f *Finding) evidence() string {
 	if f.Ordinary != nil && f.Confirmed() {
 		text += " It " + strings.TrimSuffix(f.Ordinary.String(), ".") + "."
 	}
-	if f.Promise != "" && f.Confirmed() {
+	if f.Promise != "" && f.Confirmed() && len(f.Faults) > 1 && (f.Repeated == 0 || f.ShrinkingCut) {
+		text += fmt.Sprintf(" Some of these faults may be needless. One needs the promise %s; hunt with --not-promised %[1]s to see whether the others suffice.", f.Promise)
+	} else if f.Promise != "" && f.Confirmed() {
 		text += fmt.Sprintf(" If the system does not promise this, set not-promised: %s.", f.Promise)
 	}
 	return text

@@ -111,6 +111,9 @@ func (s *Space) Draw(seed uint64) Run {
 	d.choose(kind.pattern)
 	d.fill(kind.pattern)
 	d.s.Load = d.load(kind.pattern)
+	if s.SlowClients && d.s.Load.Clients > FewClients {
+		d.s.Load = schedule.Candidate{Schedule: d.s, Clients: FewClients}.Loaded().Load
+	}
 	d.background(kind.pattern)
 	about := fmt.Sprintf("%s of %s", kind.pattern, d.kinds[0])
 	for _, companion := range d.kinds[1:] {

@@ -38,9 +38,13 @@ type Subject struct {
 	// Workloads lists the workloads that runs may name. The first one is the usual one. If it is empty, runs name none.
 	Workloads   []string
 	SmallValues bool // runs must not pad their values
+	SlowClients bool // runs must have at most FewClients clients
 	// Virtual is true if time is virtual. An operation then costs the time of the search, and waiting does not.
 	Virtual bool
 }
+
+// FewClients is the number of clients of a run without a load of its own.
+var FewClients = schedule.DefaultLoad.Clients
 
 // Names returns the names that the lab gives to n nodes.
 func Names(n int) (nodes []string) {
