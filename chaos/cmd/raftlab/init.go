@@ -34,7 +34,8 @@ func initCommand(stdout io.Writer) *cobra.Command {
 		Long: `Adds the section x-raftlab at the end of the compose file in FOLDER (default: the working directory), and writes a client program.
 The section names the services that are nodes. The client works with PostgreSQL, MySQL, MariaDB, CockroachDB, Redis, Valkey, etcd and
 raftd. For other systems, it uses an HTTP API that you adapt. A line that begins with "unsure" names what the files do not show.
-If the nodes are built from a Go module, the section also names their package for --backend virtual, which needs --language go.
+If the nodes are built from a Go module, the section also names their package for --backend virtual, or init says what to add. That
+backend needs a client in Go: --language go.
 
 Then init starts a copy of the project, asks its containers for their ports and roles, and corrects its own guesses. It tests the client, and
 runs it for 15 seconds without faults. If the project already runs, init uses it as it is, and writes only keys of its own.
@@ -90,6 +91,9 @@ func prepareFolder(stdout io.Writer, dir, nodes, language string) (adapt bool, e
 		fmt.Fprintf(stdout, "kept    %s has the section x-raftlab already\n", path)
 		if nodes != "" {
 			return false, usage("--nodes: change the nodes in the section x-raftlab of %s", path)
+		}
+		if language == "go" {
+			sayMissingGo(stdout, dir, text)
 		}
 		return false, nil
 	}
@@ -253,6 +257,10 @@ func tryFolder(stdout io.Writer, dir string, named bool) error {
 	case chaos.Pass:
 		fmt.Fprintf(stdout, "next    raftlab run %s --system %s\n", firstFaults(p.Services), launch.Quoted(dir))
 		fmt.Fprintf(stdout, "        raftlab hunt --system %s --for 10m    # tries every fault that fits\n", launch.Quoted(dir))
+		text, _ := os.ReadFile(p.Compose) // the run has just read it
+		if has := goFieldsOf(text); has.Go != "" && has.GoClient != "" {
+			fmt.Fprintf(stdout, "        raftlab hunt --system %s --for 10m --backend virtual    # the same in virtual time\n", launch.Quoted(dir))
+		}
 	case chaos.Fail:
 		fmt.Fprintf(stdout, "check   the violation occurred without a fault. Do the nodes %s replicate the same data? If not, correct the nodes in x-raftlab. Does the client read from replicas that may be behind?\n", p.Services)
 	}

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	gobuild "go/build"
 	"io"
@@ -11,34 +12,27 @@ import (
 	"slices"
 	"strings"
 
+	"go.yaml.in/yaml/v3"
+
 	"raftlab/harness/starter"
 )
 
-// proposeGo adds the settings for virtual time to p, if its nodes are built from a Go module, and says what is missing.
+// anyGo is an example for the field `go` if init finds no source.
+const anyGo = "example.com/mydb@v1.2.3 or ../mydb/cmd/mydb"
+
+// proposeGo adds the settings for virtual time to p, as far as the files show them, and says what is missing.
 func proposeGo(stdout io.Writer, dir string, services []starter.Service, p *starter.Proposal) {
-	node := services[slices.IndexFunc(services, func(s starter.Service) bool { return s.Name == p.Nodes[0] })]
-	dir, _ = filepath.Abs(dir) // the compose file was read, so the working directory exists
-	module := node.Build
-	if !filepath.IsAbs(module) {
-		module = filepath.Join(dir, module)
-	}
-	mains := mainPackages(module)
-	if len(mains) == 0 {
-		return
-	}
-	if named := slices.DeleteFunc(slices.Clone(mains), func(main string) bool { return !startsProgram(node, filepath.Base(main)) }); len(named) == 1 {
-		mains = named
-	}
-	for i, main := range mains {
-		if mains[i], _ = filepath.Rel(dir, main); filepath.IsLocal(mains[i]) && mains[i] != "." { // both paths are absolute
-			mains[i] = "./" + mains[i]
-		}
-	}
-	if node.Build != "" && len(mains) == 1 {
+	mains, sure := goPackages(dir, services, p.Nodes[0])
+	switch {
+	case sure:
 		p.Go = mains[0]
 		fmt.Fprintf(stdout, "found   the Go package %s: --backend virtual runs it in virtual time, where a seed repeats a run exactly\n", p.Go)
-	} else {
-		fmt.Fprintf(stdout, "unsure  if the nodes run one of your Go packages, name it in x-raftlab for --backend virtual, such as go: %s\n", mains[0])
+	case len(mains) > 0:
+		fmt.Fprintf(stdout, "unsure  if the nodes run one of your Go packages, name it in x-raftlab for --backend virtual, such as go: %s\n", someOf(mains))
+	case p.Known && p.Prepare == "":
+		return
+	default:
+		fmt.Fprintf(stdout, "unsure  if the nodes run a Go program, name its main package in x-raftlab for --backend virtual, such as go: %s\n", anyGo)
 	}
 	if p.Prepare != "" {
 		p.GoClient = "./" + starter.Program + ".go"
@@ -47,24 +41,104 @@ func proposeGo(stdout io.Writer, dir string, services []starter.Service, p *star
 	}
 }
 
+// goFields contains the fields of x-raftlab for virtual time.
+type goFields struct {
+	Go       string
+	GoClient string `yaml:"go-client"`
+}
+
+func goFieldsOf(compose []byte) goFields {
+	var file struct {
+		Section goFields `yaml:"x-raftlab"`
+	}
+	_ = yaml.Unmarshal(compose, &file) // the run reports a wrong field
+	return file.Section
+}
+
+// sayMissingGo says which fields for virtual time the section of a compose file lacks.
+func sayMissingGo(stdout io.Writer, dir string, compose []byte) {
+	var missing []string
+	has := goFieldsOf(compose)
+	if has.Go == "" {
+		var mains []string
+		services, _ := starter.Services(compose) // without services, there is no guess
+		if guess, err := starter.Propose(services, nil); err == nil {
+			mains, _ = goPackages(dir, services, guess.Nodes[0])
+		}
+		missing = append(missing, "go: "+cmp.Or(someOf(mains), anyGo))
+	}
+	if has.GoClient == "" {
+		missing = append(missing, "go-client: the package or file of a client in Go; init writes one if you delete the section")
+	}
+	if len(missing) > 0 {
+		fmt.Fprintf(stdout, "add     for --backend virtual, the section lacks %s\n", strings.Join(missing, " and "))
+	}
+}
+
+func someOf(mains []string) string { return strings.Join(mains[:min(3, len(mains))], " or ") }
+
+// goPackages returns the main packages that a service may run, relative to dir. It looks in the context of its Dockerfile, then in dir, and
+// then in the module around dir. `sure` means that there is one package, and that the files show that the service runs it.
+func goPackages(dir string, services []starter.Service, name string) (mains []string, sure bool) {
+	node := services[slices.IndexFunc(services, func(s starter.Service) bool { return s.Name == name })]
+	dir, _ = filepath.Abs(dir) // the compose file was read, so the working directory exists
+	built := node.Build
+	if !filepath.IsAbs(built) {
+		built = filepath.Join(dir, built)
+	}
+	for _, root := range slices.Compact([]string{built, dir, moduleOf(dir)}) {
+		if root != "" && len(mains) == 0 {
+			mains = mainPackages(root)
+		}
+	}
+	named := slices.DeleteFunc(slices.Clone(mains), func(main string) bool { return !startsProgram(node, filepath.Base(main)) })
+	own := slices.DeleteFunc(slices.Clone(mains), func(main string) bool { return moduleOf(main) != built })
+	if len(named) == 1 {
+		mains, sure = named, node.Build != ""
+	} else if len(own) == 1 && node.Build != "" {
+		mains, sure = own, true
+	}
+	for i, main := range mains {
+		if mains[i], _ = filepath.Rel(dir, main); filepath.IsLocal(mains[i]) && mains[i] != "." { // both paths are absolute
+			mains[i] = "./" + mains[i]
+		}
+	}
+	return mains, sure
+}
+
 func startsProgram(s starter.Service, name string) bool {
 	words := strings.Fields(s.Entrypoint + " " + s.Command)
 	return len(words) > 0 && path.Base(words[0]) == name
 }
 
-// mainPackages returns the directories of the programs of a module, or nil if the directory has no go.mod.
-func mainPackages(module string) (dirs []string) {
-	_ = filepath.WalkDir(module, func(dir string, entry fs.DirEntry, err error) error { // what cannot be read has no program
+// moduleOf returns the nearest directory with a go.mod, from dir upwards, or "".
+func moduleOf(dir string) string {
+	for ; dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
+		if _, err := os.Stat(filepath.Join(dir, "go.mod")); err == nil {
+			return dir
+		}
+	}
+	return ""
+}
+
+// moduleDepth is the number of directories that mainPackages descends without a module. The folder of a project can contain much data.
+const moduleDepth = 3
+
+// mainPackages returns the directories of the programs below root that belong to a module.
+func mainPackages(root string) (dirs []string) {
+	_ = filepath.WalkDir(root, func(dir string, entry fs.DirEntry, err error) error { // what cannot be read has no program
 		if err != nil || !entry.IsDir() {
 			return nil
 		}
-		_, missing := os.Stat(filepath.Join(dir, "go.mod"))
 		name := entry.Name()
-		ignored := name == "vendor" || name == "testdata" || name == "node_modules" || name[0] == '.' || name[0] == '_'
-		if dir == module && missing != nil || dir != module && (missing == nil || ignored) {
+		if dir != root && (name == "vendor" || name == "testdata" || name == "node_modules" || name[0] == '.' || name[0] == '_') {
 			return fs.SkipDir
 		}
-		if p, err := gobuild.ImportDir(dir, 0); err == nil && p.IsCommand() {
+		if moduleOf(dir) == "" {
+			if strings.Count(dir[len(root):], string(filepath.Separator)) >= moduleDepth {
+				return fs.SkipDir
+			}
+		} else if p, err := gobuild.ImportDir(dir, 0); err == nil && p.IsCommand() {
 			dirs = append(dirs, dir)
 		}
 		return nil
