@@ -29,7 +29,7 @@ func otherSystem(flags *pflag.FlagSet) map[string]string {
 	return changes
 }
 
-// compare executes a plan against its own system and against another one, in turn, and prints the verdicts of both. The keys of `changes`
+// compare executes a plan against another system, and then against its own, and prints the verdicts of both. The keys of `changes`
 // are the flags that select the other system. With untilFail, it ends when the other system fails.
 func compare(ctx context.Context, stdout io.Writer, original *launch.Plan, changes map[string]string, count int, untilFail bool) error {
 	other, err := original.With(changes)
@@ -40,14 +40,17 @@ func compare(ctx context.Context, stdout io.Writer, original *launch.Plan, chang
 	for _, flag := range slices.Sorted(maps.Keys(changes)) {
 		name += " --" + flag + " " + changes[flag]
 	}
-	plans, names := []*launch.Plan{original, other}, []string{"as in the run", name[1:]}
-	counts, partly := []map[chaos.Verdict]int{{}, {}}, 0
-	for try := 1; try <= count && ctx.Err() == nil && !(untilFail && counts[1][chaos.Fail] > 0); try++ {
-		for i, p := range plans {
-			unbuilt := *p
-			result, err := execute(ctx, io.Discard, &unbuilt)
+	return comparePlans(ctx, stdout, original, other, name[1:], count, untilFail, func(p launch.Plan) (chaos.Result, error) { return execute(ctx, io.Discard, &p) })
+}
+
+// comparePlans does the work of compare. `name` is that of the other system, and `do` executes one try.
+func comparePlans(ctx context.Context, stdout io.Writer, original, other *launch.Plan, name string, count int, untilFail bool, do func(launch.Plan) (chaos.Result, error)) error {
+	names, counts, partly := []string{"as in the run", name}, []map[chaos.Verdict]int{{}, {}}, 0
+	tries := func(i int, p *launch.Plan) (done int, _ error) {
+		for done < count && ctx.Err() == nil && !(untilFail && counts[1][chaos.Fail] > 0) {
+			result, err := do(*p)
 			if err != nil && result.Dir == "" {
-				return err
+				return done, err
 			}
 			if result.Interrupted && result.Verdict != chaos.Fail {
 				break
@@ -55,8 +58,27 @@ func compare(ctx context.Context, stdout io.Writer, original *launch.Plan, chang
 			if counts[i][result.Verdict]++; p == other && swarm.Partly(result) {
 				partly++
 			}
-			fmt.Fprintf(stdout, "try %d of %d, %s: %s  %s   %s\n", try, count, names[i], result.Verdict, result.Reason, result.Dir)
+			done++
+			fmt.Fprintf(stdout, "try %d of %d, %s: %s  %s   %s\n", done, count, names[i], result.Verdict, result.Reason, result.Dir)
 		}
+		return done, nil
+	}
+	done, err := tries(1, other)
+	if err != nil {
+		return err
+	}
+	if counts[1][chaos.Environment] == count {
+		fmt.Fprintf(stdout, "%s could not be executed, so there is nothing to compare\n", name)
+		return ended(ctx, chaos.Environment)
+	}
+	failed := counts[1][chaos.Fail]
+	fmt.Fprintf(stdout, "%s failed %d of %s, and passed %d\n", name, failed, humanize.Count(done, "try"), counts[1][chaos.Pass])
+	if ctx.Err() != nil || untilFail && failed > 0 {
+		return ended(ctx, chaos.Worst(slices.Collect(maps.Keys(counts[1]))...))
+	}
+	fmt.Fprintln(stdout, "the original system follows, to show how often these faults make it fail; Ctrl-C skips this")
+	if _, err := tries(0, original); err != nil {
+		return err
 	}
 	verdicts := []chaos.Verdict{chaos.Fail, chaos.Pass, chaos.Unknown, chaos.Environment}
 	rows := [][]string{append([]string{"SYSTEM"}, humanize.Strings(verdicts)...), {names[0]}, {names[1]}}

@@ -1,0 +1,38 @@
+package main
+
+import (
+	"strings"
+	"testing"
+
+	"raftlab/chaos"
+	"raftlab/chaos/internal/launch"
+)
+
+func TestAComparisonAnswersForTheOtherSystemBeforeItTriesTheOriginal(t *testing.T) {
+	for _, c := range []struct {
+		old, fixed  chaos.Verdict
+		untilFail   bool
+		order, said string
+		code        int
+	}{
+		{chaos.Fail, chaos.Pass, false, "fixed fixed old old", "--system fixed failed 0 of 2 tries", chaos.ExitPass},
+		{chaos.Pass, chaos.Pass, false, "fixed fixed old old", "the original system never failed", chaos.ExitUnknown},
+		{chaos.Fail, chaos.Fail, false, "fixed fixed old old", "--system fixed failed 2 of 2 tries", chaos.ExitFail},
+		{chaos.Fail, chaos.Fail, true, "fixed", "--system fixed failed 1 of 1 try", chaos.ExitFail},
+		{chaos.Fail, chaos.Unknown, false, "fixed fixed old old", "failed 0 of 2 tries, and passed 0", chaos.ExitUnknown},
+		{chaos.Fail, chaos.Environment, false, "fixed fixed", "could not be executed", chaos.ExitEnvironment},
+	} {
+		var old, fixed launch.Plan
+		old.System, fixed.System = "old", "fixed"
+		var said strings.Builder
+		var order []string
+		err := comparePlans(t.Context(), &said, &old, &fixed, "--system fixed", 2, c.untilFail, func(p launch.Plan) (r chaos.Result, _ error) {
+			order = append(order, p.System)
+			r.Verdict = map[string]chaos.Verdict{"old": c.old, "fixed": c.fixed}[p.System]
+			return r, nil
+		})
+		if got := strings.Join(order, " "); got != c.order || exitFor(err).code != c.code || !strings.Contains(said.String(), c.said) {
+			t.Errorf("tried %s with exit code %d, want %s, %d and %q:\n%s", got, exitFor(err).code, c.order, c.code, c.said, &said)
+		}
+	}
+}
