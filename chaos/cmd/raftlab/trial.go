@@ -67,6 +67,7 @@ func (t trial) await(ctx context.Context, patience time.Duration, test func() er
 func (t trial) test(ctx context.Context, c harness.Cluster) error {
 	var answers []string
 	later := false // a node may accept writes later
+	var slow error // the client has not started in time
 	for _, node := range harness.Names(c) {
 		var claims []program.Claim
 		endpoint, err := c.Endpoint(ctx, node)
@@ -75,15 +76,25 @@ func (t trial) test(ctx context.Context, c harness.Cluster) error {
 		} else {
 			claims, err = program.Honesty{Options: t.client, Endpoint: endpoint}.Test(ctx)
 		}
-		if ctx.Err() != nil {
+		if slow != nil && len(answers) == 0 && errors.Is(ctx.Err(), context.DeadlineExceeded) {
+			return slow
+		} else if ctx.Err() != nil {
 			return context.Cause(ctx)
 		} else if err == nil {
 			return t.report(node, claims)
+		}
+		if errors.Is(err, harness.ErrStarting) { // the next start can be faster, because a compiler keeps a part of its work
+			slow = err
+			t.say("wait    " + oneLine(err))
+			continue
 		}
 		if notReady := (program.NotReady{}); errors.As(err, &notReady) {
 			later, err = true, errors.New(notReady.Answer)
 		}
 		answers = append(answers, node+": "+oneLine(err))
+	}
+	if slow != nil && len(answers) == 0 {
+		return slow
 	}
 	client, answer := strings.Join(t.client.Command, " "), strings.Join(answers, "; ")
 	if later {

@@ -59,3 +59,15 @@ func TestInitWaitsForANodeThatGivesNoAnswerAndKeepsItsLog(t *testing.T) {
 		t.Errorf("the log of db is %q (error %v), want what the node wrote", log, err)
 	}
 }
+
+func TestInitNamesTheSlowStartOfAClient(t *testing.T) {
+	testenv.Long(t) // waits for the whole limit of a start
+	t.Parallel()
+	server := httptest.NewServer(http.NotFoundHandler())
+	defer server.Close()
+	tried := trial{client: program.Options{Command: []string{"sh", "-c", "cat >/dev/null; exit"}}, say: func(string) {}}
+	err := tried.test(t.Context(), oneServer{endpoint: server.Listener.Addr().String()})
+	if err == nil || !strings.Contains(err.Error(), "no first answer within 30s") || strings.Contains(err.Error(), "functions") || strings.Contains(err.Error(), "no node") {
+		t.Errorf("the test returned %v, want the slow start as the only cause", err)
+	}
+}

@@ -44,6 +44,11 @@ func (e NotReady) Error() string { return e.Cause.Error() }
 
 func (e NotReady) Unwrap() error { return e.Cause }
 
+// slowStart is the error of Test if the program has neither answered nor connected in time. It is a harness.ErrStarting.
+type slowStart struct{ starting }
+
+func (slowStart) Error() string { return errSlowStart.Error() }
+
 // Test runs the program against the server, through a proxy that loses some requests and answers. If the program cannot
 // even write and read a value, Test returns an error.
 func (h Honesty) Test(ctx context.Context) ([]Claim, error) {
@@ -198,6 +203,8 @@ func (t *honestyTest) works(ctx context.Context) error {
 		r = t.put(ctx, "first", "1")
 	}
 	switch {
+	case errors.Is(t.system.Err(), errSlowStart) && t.proxy.connections() == 0:
+		return slowStart{}
 	case r.Outcome != linearizability.OK && t.store == nil && t.proxy.connections() > 0:
 		// A server that starts may refuse, hang or close the connection, so no outcome proves that the program is wrong.
 		return NotReady{fmt.Errorf("the first put did not work: %s; if only one node accepts writes, give the address of that node", t.answered(r)), t.answered(r)}

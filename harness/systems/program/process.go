@@ -35,6 +35,10 @@ func (starting) Error() string { return "the client program has not answered sin
 
 func (starting) Is(target error) bool { return target == harness.ErrStarting }
 
+// errSlowStart means that a program that has never answered has used up startTimeout.
+var errSlowStart = fmt.Errorf("the client program gave no first answer within %v of its start; if it compiles first, as `go run` does, "+
+	"build it with `prepare` in x-raftlab", startTimeout)
+
 // errEnded means that the program has ended by itself.
 var errEnded = errors.New("the client program ended")
 
@@ -49,6 +53,7 @@ type process struct {
 	started  time.Time
 	starting time.Duration // limit for the time until the first answer; afterwards, the lab replaces the process
 	took     time.Duration // time from the start to the first answer; zero before that answer
+	first    bool          // no earlier process of this client has given a valid answer
 	owes     bool          // the program has received an operation, and has not answered yet
 }
 
@@ -140,6 +145,9 @@ func (p *process) receive(ctx context.Context) (string, error) {
 	case <-ctx.Done():
 		if p.took == 0 && time.Since(p.started) < p.starting {
 			return "", errStarting
+		}
+		if p.took == 0 && p.first {
+			return "", errSlowStart
 		}
 		return "", errors.New("the client program did not answer in time")
 	}

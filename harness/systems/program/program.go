@@ -209,6 +209,7 @@ type worker struct {
 	name     string
 	process  *process      // nil while the program does not run
 	starting time.Duration // the time that a new process may need to answer; the first valid answer shortens it
+	answered bool          // a process has given a valid answer
 	replaced int           // number of processes replaced since the last successful operation
 }
 
@@ -216,6 +217,9 @@ type worker struct {
 // replacement without a successful operation gets twice the time of the one before.
 func (w *worker) start(o Options) (err error) {
 	w.process, err = start(o, w.name, min(w.starting<<min(w.replaced, 5), startTimeout))
+	if err == nil {
+		w.process.first = !w.answered
+	}
 	return err
 }
 
@@ -293,7 +297,7 @@ func (w *worker) do(ctx context.Context, o Options, op linearizability.Operation
 		if answer, err = w.process.exchange(ctx, request(ctx, op, to)); err == nil {
 			var valid linearizability.Result
 			if valid, err = parse(answer, op, to); err == nil {
-				w.starting = min(w.starting, 2*w.process.took+time.Second)
+				w.starting, w.answered = min(w.starting, 2*w.process.took+time.Second), true
 				if valid.Outcome == linearizability.OK {
 					w.replaced = 0
 				}

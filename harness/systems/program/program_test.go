@@ -12,6 +12,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"raftlab/harness"
@@ -438,4 +439,27 @@ func TestTheErrorSaysWhyACommandCannotRun(t *testing.T) {
 	if _, err := start(Options{Command: []string{bare}}, "", startTimeout); err == nil || !strings.Contains(err.Error(), "#!/usr/bin/env") {
 		t.Errorf("for a script without a #! line, start returned the error %v; want an error that recommends #!/usr/bin/env", err)
 	}
+}
+
+func TestTheErrorOfAProgramThatNeverGivesAFirstAnswerNamesTheSlowStart(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		silent := func(string, io.Writer) (io.WriteCloser, io.Reader, func() string, error) {
+			operations, stdin := io.Pipe()
+			stdout, answers := io.Pipe()
+			go func() { _, _ = io.Copy(io.Discard, operations) }()
+			return stdin, stdout, func() string { answers.Close(); return "killed" }, nil
+		}
+		s, err := New(Server{"db"}, Options{Command: []string{"client"}, Spawn: silent})
+		if err != nil {
+			t.Fatal(err)
+		}
+		client, _ := s.Dial("db1", func(context.Context) (string, error) { return "", nil })
+		defer client.Close()
+		ctx, cancel := context.WithTimeout(t.Context(), startTimeout)
+		defer cancel()
+		client.Do(ctx, linearizability.Operation{ID: 1, Kind: linearizability.Put, Key: "k"})
+		if err := s.Err(); err == nil || !strings.Contains(err.Error(), "no first answer within 30s") || !strings.Contains(err.Error(), "prepare") {
+			t.Errorf("Err returned %v, want the limit and what to do", err)
+		}
+	})
 }
