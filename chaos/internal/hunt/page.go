@@ -9,6 +9,7 @@ import (
 	"io"
 	"maps"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -107,9 +108,23 @@ var outcomes = []struct{ word, means string }{
 	{stopped, "no violation until the hunt ended"},
 }
 
+// codeSpan matches code in backticks. It has no character of a tag or a link, because the text may come from the tested system.
+var codeSpan = regexp.MustCompile("`[^`<>\\[\\]]+`")
+
+// markdown is like humanize.Markdown, but code in backticks stays code.
+func markdown(text string) string {
+	var b strings.Builder
+	end := 0
+	for _, span := range codeSpan.FindAllStringIndex(text, -1) {
+		b.WriteString(humanize.Markdown(text[end:span[0]]) + humanize.Printable(text[span[0]:span[1]]))
+		end = span[1]
+	}
+	return b.String() + humanize.Markdown(text[end:])
+}
+
 func (s *Summary) page() string {
 	var b strings.Builder
-	text := humanize.Markdown
+	text := markdown
 	fmt.Fprintf(&b, "# %s: hunt in %s\n\n%s. The hunt took %v, with the backend %s, %s at a time, and the seed %d.\n", s.Verdict, text(s.System), text(s.Reason),
 		s.Took.Round(time.Second), s.Backend, humanize.Count(s.Parallel, "run"), s.Seed)
 	if s.Interrupted {
@@ -197,6 +212,7 @@ func (s *Summary) notTried() (lines []string) {
 	}
 	list("The system does not promise", s.NotPromised, "")
 	list("Possible, but not reached or without evidence", s.untried(), "; a longer --for tries more")
+	list("Only as the background of whole runs, and not as an aimed fault", s.kinds(func(n Injections) bool { return n.Proven == 0 && n.Background > 0 }), "")
 	for _, gap := range s.Gaps {
 		lines = append(lines, gap.What+": "+gap.Why)
 	}

@@ -98,7 +98,8 @@ func (s *Summary) join(part Summary) {
 		s.Workloads[name] += n
 	}
 	for kind, n := range part.Faults {
-		s.Faults[kind] = Injections{s.Faults[kind].Proven + n.Proven, s.Faults[kind].Unproven + n.Unproven}
+		sum := s.Faults[kind]
+		s.Faults[kind] = Injections{sum.Proven + n.Proven, sum.Unproven + n.Unproven, sum.Background + n.Background}
 	}
 	for _, u := range part.Undecided {
 		if i := slices.IndexFunc(s.Undecided, func(known Undecided) bool { return known.Check == u.Check }); i >= 0 {

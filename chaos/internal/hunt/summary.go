@@ -52,6 +52,8 @@ type Summary struct {
 type Injections struct {
 	Proven   int `json:"proven"`
 	Unproven int `json:"unproven,omitempty"`
+	// Background counts those with evidence that lasted for a whole run: see swarm.Background. They are not in Proven.
+	Background int `json:"background,omitempty"`
 }
 
 // Undecided is a group of runs without PASS or FAIL, for one reason.
@@ -118,10 +120,13 @@ func (s *Summary) add(run swarm.Run, o outcome, violated bool) (word string, kee
 		s.Workloads[name]++
 	}
 	for _, f := range o.Faults {
-		if n, drawn := s.Faults[string(f.Fault.Kind)]; drawn && f.Number > 0 && f.Number <= len(run.Schedule.Events) && !swarm.Background(run.Schedule.Events[f.Number-1]) {
-			if f.Evidence.Outcome == fault.Verified {
+		if n, drawn := s.Faults[string(f.Fault.Kind)]; drawn && f.Number > 0 && f.Number <= len(run.Schedule.Events) {
+			switch background, verified := swarm.Background(run.Schedule.Events[f.Number-1]), f.Evidence.Outcome == fault.Verified; {
+			case background && verified:
+				n.Background++
+			case verified:
 				n.Proven++
-			} else {
+			case !background:
 				n.Unproven++
 			}
 			s.Faults[string(f.Fault.Kind)] = n
@@ -177,6 +182,12 @@ func (s *Summary) conclude() {
 		s.Reason = fmt.Sprintf("%s had no verdict, and only %d were judged", humanize.Count(unknown+broken, "run"), judged)
 	default:
 		s.Verdict, s.Reason = verdict.Pass, "no finding in "+tried
+		types := len(s.kinds(func(n Injections) bool { return n.Proven > 0 }))
+		if share := fmt.Sprintf("%d of %d possible types of faults proven", types, len(s.Faults)); 2*types < len(s.Faults) {
+			s.Reason = "weak evidence, with only " + share + ": " + s.Reason
+		} else if types < len(s.Faults) {
+			s.Reason += "; " + share
+		}
 		if untried := s.untried(); len(untried) > 0 {
 			s.Reason += "; not reached yet: " + strings.Join(untried, ", ")
 		}
@@ -195,13 +206,14 @@ func (f *Finding) weight() int {
 	return 0
 }
 
+// kinds returns the types of faults whose counts meet the condition, sorted.
+func (s *Summary) kinds(condition func(Injections) bool) []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(s.Faults)), func(kind string) bool { return !condition(s.Faults[kind]) })
+}
+
 // untried returns the types of faults and the workloads that fit the system, but that no judged run has had.
 func (s *Summary) untried() (names []string) {
-	for _, kind := range slices.Sorted(maps.Keys(s.Faults)) {
-		if s.Faults[kind].Proven == 0 {
-			names = append(names, kind)
-		}
-	}
+	names = s.kinds(func(n Injections) bool { return n.Proven+n.Background == 0 })
 	for _, name := range slices.Sorted(maps.Keys(s.Workloads)) {
 		if s.Workloads[name] == 0 {
 			names = append(names, "workload "+name)

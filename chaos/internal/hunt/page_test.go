@@ -1,0 +1,55 @@
+package hunt
+
+import (
+	"strings"
+	"testing"
+
+	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/swarm"
+	"raftlab/chaos/schedule"
+	"raftlab/chaos/verdict"
+)
+
+func TestThePageShowsCodeAsCodeAndOtherMarkupAsText(t *testing.T) {
+	for why, want := range map[string]string{
+		"add `is_leader` to my_client": "add `is_leader` to my\\_client",
+		"a lone ` and <b>":             "a lone \\` and &lt;b&gt;",
+		"`<img>`":                      "\\`&lt;img&gt;\\`",
+	} {
+		s := Summary{Gaps: []swarm.Gap{{What: "leader", Why: why}}}
+		if page := s.page(); !strings.Contains(page, "- leader: "+want+"\n") {
+			t.Errorf("want %s in\n%s", want, page)
+		}
+	}
+}
+
+func TestADelayThatLastedForAWholeRunIsReachedButIsNoProvenFault(t *testing.T) {
+	s := Summary{Runs: map[string]int{}, Faults: map[string]Injections{"delay": {}}}
+	delay := fault.Fault{Kind: fault.Delay, Target: fault.All}
+	var o outcome
+	o.Verdict, o.Faults = verdict.Pass, []fault.Record{{Number: 1, Fault: delay, Evidence: fault.Evidence{Outcome: fault.Verified}}}
+	s.add(swarm.Run{Schedule: schedule.Schedule{Events: []schedule.Event{{When: schedule.At(0), Fault: delay}}}}, o, false)
+	packed, err := s.Pack(2900)
+	if err == nil {
+		s, err = Join(Summary{}, [][]byte{packed}, t.TempDir(), nil)
+	}
+	if page := s.page(); err != nil || s.Verdict != verdict.Unknown || strings.Contains(page, "not reached") || !strings.Contains(page, "aimed fault: delay") {
+		t.Errorf("%v\n%s", err, page)
+	}
+}
+
+func TestAPassSaysHowFewTypesOfFaultsWereProven(t *testing.T) {
+	for proven, want := range map[string]string{
+		"crash":                 "weak evidence, with only 1 of 3 possible types of faults proven: no finding in 4 runs",
+		"crash pause":           "no finding in 4 runs with 2 proven faults and 0 operations; 2 of 3 possible types of faults proven; not reached yet: partition",
+		"crash partition pause": "no finding in 4 runs with 3 proven faults and 0 operations.",
+	} {
+		s := Summary{Runs: map[string]int{"PASS": 4}, Faults: map[string]Injections{"crash": {}, "partition": {Unproven: 1}, "pause": {}}}
+		for kind := range strings.FieldsSeq(proven) {
+			s.Faults[kind] = Injections{Proven: 1}
+		}
+		if s.conclude(); s.Verdict != verdict.Pass || !strings.HasPrefix(s.Reason+".", want) {
+			t.Errorf("%s: %s, want PASS: %s", s.Verdict, s.Reason, want)
+		}
+	}
+}
