@@ -41,11 +41,12 @@ carried:
 	  go run ./harness/carried/internal/pack $(CARRIED)/$$arch; \
 	done
 
-install: carried ## install raftlab and raftd, with man pages and shell completion, in PREFIX=/usr/local
+install: carried ## install raftlab and raftd, with the manual, man pages and shell completion, in PREFIX=/usr/local
 	@mkdir -p $(DESTDIR)$(PREFIX)/bin
 	$(GOBUILD) -tags carry -o $(DESTDIR)$(PREFIX)/bin/raftlab ./chaos/cmd/raftlab
 	$(GOBUILD) -o $(DESTDIR)$(PREFIX)/bin/raftd ./node/cmd/raftd
 	@$(DESTDIR)$(PREFIX)/bin/raftlab man $(DESTDIR)$(PREFIX)/share $(DESTDIR)$(PREFIX)/bin/raftd
+	@go run ./harness/carried/internal/manual $(DESTDIR)$(PREFIX)/share/doc/raftlab
 
 PLATFORMS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 package: carried ## make archives, .deb and .rpm packages and checksums in bin/package: PLATFORMS="linux/amd64 ..." VERSION=0.1.0
@@ -76,6 +77,7 @@ lint: ## check the format, and run go vet and staticcheck
 	  if [ -n "$$unformatted" ]; then echo "run gofmt -w on:" $$unformatted; exit 1; fi
 	go vet ./...
 	go vet -tags lab ./node/cmd/raftd
+	GOOS=linux GOARCH=arm64 go build -tags lab ./node/cmd/raftd ./chaos/agent # as make install does; with two packages, go writes no file
 	go run honnef.co/go/tools/cmd/staticcheck@v0.8.2 ./...
 
 # Many tests wait for elections, so more of them run at a time than there are cores, and the slowest packages start first. GOGC saves

@@ -1,0 +1,50 @@
+package carried
+
+import (
+	"encoding/json"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"testing"
+
+	"raftlab/harness/testenv"
+)
+
+// quickGo stands for the go command. It writes an empty script in place of each program, which would take minutes to compile, and passes
+// on all else. The real build for virtual time is a hard link too.
+const quickGo = `#!/bin/sh
+program() { printf '#!/bin/sh\n' > "$1" && chmod +x "$1"; }
+case "$1 $2" in
+build*) while [ "$1" != -o ]; do shift; done; program "$2" ;;
+"run ./internal/overlay/build") program "$0.cached" && ln "$0.cached" "$3" ;;
+*) PATH=${PATH#*:} exec go "$@" ;;
+esac
+`
+
+// .ci/install tests the real programs.
+func TestMakeInstallWritesTheManualAndWhatTheTagCarryNeeds(t *testing.T) {
+	_, err := exec.LookPath("make")
+	testenv.Require(t, err)
+	dir := t.TempDir()
+	packed, overlay := filepath.Join(dir, "linux"), filepath.Join(dir, "overlay.json")
+	if err := os.WriteFile(filepath.Join(dir, "go"), []byte(quickGo), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	install := exec.CommandContext(t.Context(), "make", "-C", "../..", "install", "DESTDIR=", "PREFIX="+dir, "CARRIED="+packed)
+	install.Env = append(os.Environ(), "PATH="+dir+":"+os.Getenv("PATH"))
+	if said, err := install.CombinedOutput(); err != nil {
+		t.Fatalf("make install: %v:\n%s", err, said)
+	}
+	for _, name := range []string{"bin/raftlab", "share/doc/raftlab/README.md", "linux/amd64.tar.zst", "linux/arm64.tar.zst"} {
+		if _, err := os.Stat(filepath.Join(dir, name)); err != nil {
+			t.Error(err)
+		}
+	}
+	list, _ := json.Marshal(map[string]any{"Replace": map[string]string{"linux/Dockerfile": filepath.Join(packed, "Dockerfile")}}) // strings always have an encoding
+	if err := os.WriteFile(overlay, list, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if said, err := exec.CommandContext(t.Context(), "go", "build", "-tags", "carry", "-overlay", overlay, ".").CombinedOutput(); err != nil {
+		t.Errorf("go build -tags carry: %v:\n%s", err, said)
+	}
+}
