@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -13,6 +15,7 @@ import (
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/launch"
 	"raftlab/harness"
+	"raftlab/harness/suggest"
 )
 
 // commandGroups is the order of the commands in `raftlab --help`. A command that is not listed is a tool.
@@ -63,7 +66,43 @@ func printHelp(c *cobra.Command, sections ...launch.Section) {
 	}
 	if !c.HasParent() {
 		fmt.Fprintln(out, "\nraftlab help COMMAND explains a command. raftlab help client explains how to write a client program.")
+		if page := installedManual(); page != "" {
+			fmt.Fprintln(out, "The manual begins in "+page)
+		}
 	}
+}
+
+// refuseUnknownTopics makes `raftlab help WORD` an error if WORD is no command and no topic. Cobra would print the general help.
+func refuseUnknownTopics(root *cobra.Command) {
+	root.InitDefaultHelpCmd()
+	help, _, _ := root.Find([]string{"help"}) // the line above has added it
+	help.Args = func(_ *cobra.Command, args []string) error {
+		if c, _, _ := root.Find(args); len(args) == 0 || c != root {
+			return nil
+		}
+		others := "raftlab help lists the commands and topics"
+		if page := installedManual(); page != "" {
+			others += ", and the manual begins in " + page
+		}
+		return usage("there is no help on %q; %s", args[0], suggest.Hint(args[0], append(commandNames(root), clientTopic().Name()), others))
+	}
+}
+
+// installedManual returns the first page of the manual that was installed with this raftlab, or "".
+func installedManual() string {
+	program, err := os.Executable()
+	if err != nil {
+		return ""
+	}
+	return manualOf(program)
+}
+
+func manualOf(program string) string {
+	page := filepath.Join(filepath.Dir(program), "..", "share", "doc", "raftlab", "README.md")
+	if _, err := os.Stat(page); err != nil {
+		return ""
+	}
+	return page
 }
 
 var (

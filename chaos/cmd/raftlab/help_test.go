@@ -1,8 +1,10 @@
 package main
 
 import (
+	"errors"
 	"io"
 	"os"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -10,6 +12,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"raftlab/chaos"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/launch"
 )
@@ -69,5 +72,28 @@ func TestHelpClientPrintsTheProtocol(t *testing.T) {
 	}
 	if got := helpOf(t, "client"); got != string(page) {
 		t.Errorf("raftlab help client does not print CLIENTS.md, but\n%.300s", got)
+	}
+}
+
+func TestHelpSaysThatATopicIsNotKnown(t *testing.T) {
+	for topic, want := range map[string]string{"virtual": `there is no help on "virtual"; raftlab help lists`, "clint": "did you mean client?"} {
+		if got := call(t, "help", topic); got.code != chaos.ExitUsage || got.stdout != "" || !strings.Contains(got.stderr, want) {
+			t.Errorf("raftlab help %s: exit code %d, want %d and %q: %s%.100s", topic, got.code, chaos.ExitUsage, want, got.stderr, got.stdout)
+		}
+	}
+}
+
+func TestTheHelpNamesTheManualOnlyIfItIsInstalled(t *testing.T) {
+	prefix, err := filepath.EvalSymlinks(t.TempDir())
+	if err != nil {
+		t.Fatal(err)
+	}
+	program, page := filepath.Join(prefix, "bin", "raftlab"), filepath.Join(prefix, "share", "doc", "raftlab", "README.md")
+	without := manualOf(program)
+	if err := errors.Join(os.MkdirAll(filepath.Dir(page), 0o700), os.WriteFile(page, nil, 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	if with := manualOf(program); without != "" || with != page {
+		t.Errorf("the manual is %q before its installation and %q after it, want none and %s", without, with, page)
 	}
 }

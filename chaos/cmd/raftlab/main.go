@@ -120,6 +120,7 @@ func command(stdout, stderr io.Writer) *cobra.Command {
 	root.SetOut(stdout) // before completion, which keeps the writer that is set now
 	root.SetErr(stderr)
 	completion(root)
+	refuseUnknownTopics(root)
 	return root
 }
 
