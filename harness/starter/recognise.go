@@ -54,7 +54,7 @@ var kinds = []kind{
 	{name: "raftd", port: 8000, client: "client.py", images: []string{"node", "raftd"}},
 	{name: "etcd", port: 2379, client: "etcd.py", commands: "compact,defragment,snapshot,transfer", images: []string{"etcd"}, helper: true,
 		notPromised: "damaged-files", // bbolt has checksums only in its meta pages
-		functions:   "get,put,delete,cas,change,change-many,watch,grant,refresh,exists,acquire,release,renew,fenced-write,status"},
+		functions:   "get,put,delete,cas,change,change-many,watch,read-at,change-at,grant,refresh,exists,acquire,release,renew,fenced-write,status"},
 }
 
 // unknown is a system that answers HTTP requests, as far as raftlab knows.

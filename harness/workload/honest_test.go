@@ -173,7 +173,7 @@ func TestCorrectHistoriesPass(t *testing.T) {
 
 func TestFiftyClientsShareOneKeyAndTheCheckersStillDecide(t *testing.T) {
 	for _, w := range slices.DeleteFunc(All(), func(w Workload) bool {
-		return w.Name == Banks.Name || w.Name == Watches.Name || w.Name == Leases.Name || w.Repeats // the last three have no Apply
+		return w.Name == Banks.Name || w.Name == Watches.Name || w.Name == Leases.Name || w.Name == Versions.Name || w.Repeats // the last four have no Apply
 	}) {
 		t.Run(w.Name, func(t *testing.T) {
 			g, err := w.New(Config{Keys: 1})

@@ -2,11 +2,7 @@ package workload
 
 import (
 	"cmp"
-	"fmt"
 	"math/rand/v2"
-	"slices"
-	"strconv"
-	"sync"
 
 	"raftlab/internal/calls"
 	"raftlab/linearizability"
@@ -31,7 +27,6 @@ var Watches = Workload{
 }
 
 const (
-	feedKeys  = "abcde"
 	watchWait = 20 // milliseconds
 	// A final watch waits longer. After finalSilence calls without a message, the checker has enough evidence that the stream hangs.
 	finalWait    = 500
@@ -43,26 +38,9 @@ const (
 // stream for long, so that the stream lives through faults. Sometimes it stops reading for a while. A client with an odd number often opens
 // a new stream, at an old position or at another node.
 type watches struct {
-	many bool // the system has ChangeMany
-
-	mu       sync.Mutex
-	feeds    []*feed
+	changer
 	watchers map[int]*watcher
 	finals   map[string]*watcher // by node
-	values   int
-}
-
-type feed struct {
-	name      string
-	positions []calls.Number // of the acknowledged changes, in order
-}
-
-// back returns the position before the last n acknowledged changes.
-func (f *feed) back(n int) calls.Number {
-	if n >= len(f.positions) {
-		return 0
-	}
-	return f.positions[len(f.positions)-1-n]
 }
 
 type watcher struct {
@@ -73,13 +51,9 @@ type watcher struct {
 }
 
 func newWatches(c Config) (Generator, error) {
-	keys, err := c.keys()
-	if err = cmp.Or(err, c.require(Change, Watch)); err != nil {
+	g := &watches{watchers: map[int]*watcher{}, finals: map[string]*watcher{}}
+	if err := cmp.Or(g.init(c, "w"), c.require(Change, Watch)); err != nil {
 		return nil, err
-	}
-	g := &watches{many: c.offers(ChangeMany), watchers: map[int]*watcher{}, finals: map[string]*watcher{}}
-	for i := 0; i*len(feedKeys) < keys; i++ {
-		g.feeds = append(g.feeds, &feed{name: fmt.Sprintf("%sw%d", c.Prefix, i)})
 	}
 	return g, nil
 }
@@ -112,30 +86,11 @@ func (g *watches) reopen(r *rand.Rand, w *watcher) {
 		return // the stream resumes where the last one ended
 	}
 	w.feed = r.IntN(len(g.feeds))
-	// The node may not have the newest position yet, and may have dropped an old one.
-	w.After = g.feeds[w.feed].back(r.IntN(1 << r.IntN(11)))
+	w.After = g.feeds[w.feed].earlier(r)
 }
 
 func (g *watches) watch(w *watcher, client int) linearizability.Operation {
 	return linearizability.Operation{Kind: Watch, Client: client, Key: g.feeds[w.feed].name, Value: encode(w.Watching)}
-}
-
-// change returns a put, a delete or a transaction. Each transaction has a put, because its unique value identifies the event.
-func (g *watches) change(r *rand.Rand, client int) linearizability.Operation {
-	op := linearizability.Operation{Kind: Change, Client: client, Key: g.feeds[r.IntN(len(g.feeds))].name}
-	keys := 1
-	if g.many && r.IntN(3) == 0 {
-		op.Kind, keys = ChangeMany, 2+r.IntN(2)
-	}
-	changes := calls.Changes{}
-	for i, k := range r.Perm(len(feedKeys))[:keys] {
-		if changes[feedKeys[k:k+1]] = nil; i == 0 && keys > 1 || r.IntN(4) > 0 {
-			g.values++
-			changes[feedKeys[k:k+1]] = linearizability.Value("v" + strconv.Itoa(g.values))
-		}
-	}
-	op.Value = encode(changes)
-	return op
 }
 
 // Reread lets a client with an odd number resume its stream at another node.
@@ -160,11 +115,7 @@ func (g *watches) Observe(op linearizability.Operation) {
 	defer g.mu.Unlock()
 	succeeded := op.Outcome == linearizability.OK && op.Got != nil
 	if op.Kind != Watch {
-		if i := slices.IndexFunc(g.feeds, func(f *feed) bool { return f.name == op.Key }); i >= 0 && succeeded {
-			position, _ := decode[calls.Number](*op.Got) // the checker reports an invalid output
-			at, _ := slices.BinarySearch(g.feeds[i].positions, position)
-			g.feeds[i].positions = slices.Insert(g.feeds[i].positions, at, position)
-		}
+		g.acknowledge(op)
 		return
 	}
 	w := cmp.Or(g.watchers[op.Client], g.finals[op.Node])

@@ -53,7 +53,7 @@ type Workload struct {
 
 // All returns every workload of raftlab. The first workload in the list is the default.
 func All() []Workload {
-	return []Workload{Registers, Sessions, Lists, Sets, Queues, Locks, IDs, Banks, Transactions, RegisterTransactions, LongFork, WriteSkew, Watches, Leases}
+	return []Workload{Registers, Sessions, Lists, Sets, Queues, Locks, IDs, Banks, Transactions, RegisterTransactions, LongFork, WriteSkew, Watches, Leases, Versions}
 }
 
 // Find returns the workload with that name.

@@ -1,4 +1,4 @@
-// Package calls has the inputs and outputs of the workloads watch, lease and lock. The generators, the checkers, the adapters and the
+// Package calls has the inputs and outputs of the workloads watch, versions, lease and lock. The generators, the checkers, the adapters and the
 // report share them. harness/CLIENTS.md describes them for the authors of clients.
 package calls
 
@@ -23,7 +23,9 @@ type Number uint64
 
 func (n *Number) UnmarshalJSON(text []byte) error {
 	value, err := strconv.ParseUint(strings.Trim(string(text), `"`), 10, 64)
-	*n = Number(value)
+	if err == nil {
+		*n = Number(value)
+	}
 	return err
 }
 

@@ -1,6 +1,7 @@
 package calls
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 )
@@ -15,6 +16,10 @@ func Request(function, input string) string {
 	case Watch:
 		if w, err := Parse[Watching](input); err == nil {
 			return fmt.Sprintf("watch after %d", w.After)
+		}
+	case ReadAt, ChangeAt:
+		if v, err := Parse[Version](input); err == nil {
+			return v.String()
 		}
 	case Grant:
 		return "grant " + input + " ms"
@@ -35,6 +40,14 @@ func Reply(function, output string) string {
 	switch function {
 	case Change, ChangeMany:
 		return "position " + output
+	case ReadAt, ChangeAt:
+		if m, err := Parse[Message](output); err == nil {
+			state := Changes{}
+			for key, value := range m.State {
+				state[key] = &value
+			}
+			return fmt.Sprintf("position %d; read %s", m.Position, cmp.Or(state.String(), "no key"))
+		}
 	case Grant:
 		return "ok"
 	case Watch:

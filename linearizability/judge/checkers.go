@@ -40,6 +40,8 @@ func Checkers(workload string, o Options) ([]Checker, error) {
 		return []Checker{acrossKeys("keys expire on time", leases, calls.Exists)}, nil
 	case "watch":
 		return []Checker{acrossKeys("streams have all events in order", feeds, calls.Watch)}, nil
+	case "versions":
+		return []Checker{acrossKeys("the past does not change", versions, calls.ReadAt)}, nil
 	case "ids":
 		return []Checker{perKey("ids are unique", idKey, "generate")}, nil
 	case "bank":

@@ -12,7 +12,7 @@ import (
 type operation = linearizability.Operation
 
 // feed is what a history proves about one change feed: which change has which position. The replies to changes and the events of all
-// streams are the evidence. watches.go compares each stream with it.
+// streams are the evidence. watches.go compares each stream with it, and versions.go each read.
 type feed struct {
 	*findings
 	changes   []*change
@@ -20,6 +20,10 @@ type feed struct {
 	entries   map[calls.Number]*entry
 	positions []calls.Number            // of all entries, in order
 	onKey     map[string][]calls.Number // of the entries that change each key, in order
+}
+
+func newFeed(found *findings) *feed {
+	return &feed{findings: found, byValue: map[string]*change{}, entries: map[calls.Number]*entry{}, onKey: map[string][]calls.Number{}}
 }
 
 type change struct {
@@ -64,7 +68,16 @@ func brief(op *operation) string {
 // addChange enters a change, and the position in its reply.
 func (f *feed) addChange(op *operation) {
 	changes, err := calls.Parse[calls.Changes](op.Value)
-	if err != nil || len(changes) == 0 {
+	if err != nil {
+		changes = nil
+	}
+	position, _ := calls.Parse[calls.Number](output(op)) // 0 after an error, which enter reports
+	f.enter(op, changes, position)
+}
+
+// enter adds a change. The position counts only if the operation has succeeded.
+func (f *feed) enter(op *operation, changes calls.Changes, position calls.Number) {
+	if len(changes) == 0 {
 		f.unclear = op.Name() + " must have a JSON object of keys and values"
 		return
 	}
@@ -82,8 +95,7 @@ func (f *feed) addChange(op *operation) {
 	if op.Outcome != linearizability.OK || op.Got == nil && !puts {
 		return
 	}
-	position, err := calls.Parse[calls.Number](output(op))
-	if err != nil || position == 0 {
+	if position == 0 {
 		f.unclear = brief(op) + " must return its position, a whole number above 0"
 	} else if e := f.entries[position]; e != nil {
 		f.add("different-events", op, []*operation{e.witness}, "two changes have one position: %s, and %s too", e.says(), brief(op))
@@ -223,4 +235,35 @@ func (f *feed) present(key string, at calls.Number, seen *operation) *entry {
 		}
 	}
 	return e
+}
+
+// state checks the keys at a position: a read has returned them, or a stream has sent them in the place of events that it no longer has.
+func (f *feed) state(watch *operation, m calls.Message) {
+	if m.State == nil {
+		return
+	}
+	for _, key := range slices.Sorted(maps.Keys(m.State)) {
+		value := m.State[key]
+		c := f.writer(watch, key, value)
+		if c == nil {
+			return
+		}
+		wrong := f.last(key, m.Position)
+		if c.entry != nil && c.entry.position > m.Position {
+			wrong = c.entry
+		} else if c.entry == nil || c.entry == wrong {
+			continue
+		}
+		f.add("wrong-state", watch, []*operation{wrong.witness}, "%s delivered %s as the state at position %d, although %s", brief(watch), calls.Changes{key: &value}, m.Position, wrong.says())
+		return
+	}
+	for _, key := range slices.Sorted(maps.Keys(f.onKey)) {
+		if _, sent := m.State[key]; sent {
+			continue
+		}
+		if e := f.present(key, m.Position, watch); e != nil {
+			f.add("wrong-state", watch, []*operation{e.witness}, "%s delivered a state without %s at position %d, although %s", brief(watch), key, m.Position, e.says())
+			return
+		}
+	}
 }

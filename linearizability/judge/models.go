@@ -40,6 +40,7 @@ func models() []model {
 		{"lock", "locks with leases and fencing tokens", checked("lock"), kinds{"acquire", "release", calls.Await, calls.Renew, calls.FencedWrite}, nothing},
 		{"lease", "keys expire, not early and not much too late", checked("lease"), kinds{calls.Grant, calls.Refresh, calls.Exists}, nothing},
 		{"watch", "each stream has all events of its feed in order", checked("watch"), kinds{calls.Change, calls.ChangeMany, calls.Watch}, nothing},
+		{"versions", "a read at a position shows the changes up to it", checked("versions"), kinds{calls.Change, calls.ChangeMany, calls.ChangeAt, calls.ReadAt}, nothing},
 		{"ids", "each id is unique", checked("ids"), kinds{"generate"}, nothing},
 		{"bank", "transfers keep the total, and no balance is negative", banks(false), kinds{"transfer"}, wholeNumber},
 		{"credit-bank", "transfers keep the total; balances may be negative", banks(true), kinds{"transfer"}, wholeNumber},
@@ -124,7 +125,7 @@ func shown(ops []linearizability.Operation) (string, error) {
 }
 
 // byFunctions are the models that the functions of a history can show without its results.
-var byFunctions = []string{"registers", "lists", "sets", "queue", "lock", "ids", "bank", "lease", "watch"}
+var byFunctions = []string{"registers", "lists", "sets", "queue", "lock", "ids", "bank", "lease", "watch", "versions"}
 
 // functions returns the functions of one of the models byFunctions.
 func (m model) functions() kinds {

@@ -3,7 +3,6 @@ package judge
 import (
 	"cmp"
 	"context"
-	"maps"
 	"slices"
 	"time"
 
@@ -31,7 +30,7 @@ func feeds(ctx context.Context, history []operation, f *findings) int {
 // ordered, unique, reliable, atomic, resumable and bookmarkable. Each call names the position up to which the watcher has all events,
 // so the rules are the same for a stream that goes on and for a new one.
 func watchKey(ops []operation, found *findings) {
-	f := &feed{findings: found, byValue: map[string]*change{}, entries: map[calls.Number]*entry{}, onKey: map[string][]calls.Number{}}
+	f := newFeed(found)
 	var watches []watched
 	for i := range ops {
 		switch op := &ops[i]; {
@@ -121,37 +120,6 @@ func (f *feed) whole(watch *operation, m calls.Message) {
 		_, seen := e.event[key]
 		if !delivered && (seen || e.change.Changes[key] != nil || f.present(key, m.Position-1, watch) != nil) {
 			f.add("torn-event", watch, []*operation{e.change.op}, "%s delivered only %s at position %d, which is a part of %s", brief(watch), m.Changes, m.Position, brief(e.change.op))
-			return
-		}
-	}
-}
-
-// state checks the keys that a stream has sent in the place of events that it no longer has.
-func (f *feed) state(watch *operation, m calls.Message) {
-	if m.State == nil {
-		return
-	}
-	for _, key := range slices.Sorted(maps.Keys(m.State)) {
-		value := m.State[key]
-		c := f.writer(watch, key, value)
-		if c == nil {
-			return
-		}
-		wrong := f.last(key, m.Position)
-		if c.entry != nil && c.entry.position > m.Position {
-			wrong = c.entry
-		} else if c.entry == nil || c.entry == wrong {
-			continue
-		}
-		f.add("wrong-state", watch, []*operation{wrong.witness}, "%s delivered %s as the state at position %d, although %s", brief(watch), calls.Changes{key: &value}, m.Position, wrong.says())
-		return
-	}
-	for _, key := range slices.Sorted(maps.Keys(f.onKey)) {
-		if _, sent := m.State[key]; sent {
-			continue
-		}
-		if e := f.present(key, m.Position, watch); e != nil {
-			f.add("wrong-state", watch, []*operation{e.witness}, "%s delivered a state without %s at position %d, although %s", brief(watch), key, m.Position, e.says())
 			return
 		}
 	}

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"path/filepath"
 	"slices"
@@ -49,7 +50,7 @@ func (s *serialStore) Do(_ context.Context, op linearizability.Operation) linear
 	r, state := linearizability.Result{Outcome: linearizability.OK}, s.state[op.Key]
 	next := state
 	switch {
-	case s.workload.Name == workload.Watches.Name:
+	case s.workload.Name == workload.Watches.Name, s.workload.Name == workload.Versions.Name:
 		next, r.Got = applyFeed(state, op)
 	case s.workload.Name == workload.Leases.Name:
 		next, r.Got = applyLease(state, op)
@@ -77,6 +78,18 @@ func applyFeed(state string, op linearizability.Operation) (string, *string) {
 	if op.Kind == workload.Watch {
 		w, _ := calls.Parse[calls.Watching](op.Value)
 		return state, linearizability.Value(calls.Text(slices.DeleteFunc(events, func(m calls.Message) bool { return m.Position <= w.After })))
+	}
+	if op.Kind == workload.ReadAt {
+		v, _ := calls.Parse[calls.Version](op.Value)
+		read := calls.Message{Position: cmp.Or(v.At, calls.Number(time.Now().UnixMicro())), State: map[string]string{}}
+		for _, m := range slices.DeleteFunc(events, func(m calls.Message) bool { return m.Position > read.Position }) {
+			for key, value := range m.Changes {
+				if delete(read.State, key); value != nil {
+					read.State[key] = *value
+				}
+			}
+		}
+		return state, linearizability.Value(calls.Text(read))
 	}
 	changes, _ := calls.Parse[calls.Changes](op.Value)
 	position := calls.Number(time.Now().UnixMicro())

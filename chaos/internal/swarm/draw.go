@@ -101,7 +101,9 @@ func (s *Space) Draw(seed uint64) Run {
 		suits = []string{"registers"}
 	}
 	if suits = fault.Except(suits, fault.Except(suits, s.Workloads)); len(suits) > 0 && r.IntN(4) > 0 {
-		d.s.Workload = suits[0]
+		if d.s.Workload = suits[0]; len(suits) > 1 && seed%3 == 0 {
+			d.s.Workload = suits[1]
+		}
 	}
 	if kind.lead == "" {
 		d.kinds = d.others(seed/cards, len(c.deck)-1-place)

@@ -14,7 +14,7 @@ type drawing struct {
 	leads []pattern
 	// forms are faults with alternatives: "crash {one|all}" stands for two faults. Without forms, the search uses fault.Type.Draws.
 	forms []string
-	// suits lists the workloads that the type disturbs most. Most of the runs that it leads have the first one that the system has.
+	// suits lists the workloads that the type disturbs most. Most of the runs that it leads have one that the system has, above all the first.
 	suits []string
 	// optional is why the search uses the type only if Subject.Only names it.
 	optional string
@@ -43,8 +43,8 @@ var types = map[fault.Kind]drawing{
 		"delay {leader|follower} direction={out|both} delay=1s grow=2s", "delay leader from=follower delay=1.5s grow=3s", "delay all delay=100ms jitter=80ms"}},
 	fault.Hold: {leads: []pattern{overlap, weaken}, forms: []string{
 		"hold {leader|leader|follower} direction={in|out|both}", "hold leader from=follower direction={in|out}"}},
-	// Most commands rewrite or drop old data, which streams still read.
-	fault.Command: {leads: []pattern{interrupt, overlap, interrupt, weaken, interrupt}, suits: []string{"watch"}, forms: []string{"command {one|leader|all} pause={10ms|300ms}"}},
+	// Most commands rewrite or drop old data, which streams and reads of old versions still need.
+	fault.Command: {leads: []pattern{interrupt, overlap, interrupt, weaken, interrupt}, suits: []string{"watch", "versions"}, forms: []string{"command {one|leader|all} pause={10ms|300ms}"}},
 	// A snapshot is one file among many, and often small, but it stands for all older data. NATS, ZooKeeper and raftd name it so.
 	fault.BitFlip: {leads: []pattern{heir, chain, heir, heir}, forms: []string{"bit-flip {follower|leader|minority}", "bit-flip {follower|leader|minority} file=*snap*"}},
 	// The timers of a node go on while it waits for its disk.

@@ -114,13 +114,27 @@ def command(op):
         raise NotSent("unknown command, or the other node is down")
 
 
+def writes(feed, changes):
+    return [{"requestDeleteRange": {"key": encode(f"{feed}/{key}")}} if value is None else
+            {"requestPut": {"key": encode(f"{feed}/{key}"), "value": encode(value)}} for key, value in changes.items()]
+
+
 def change(op):
     """Writes keys of a feed, and returns the revision, unless it has only deleted missing keys."""
-    steps = [{"requestDeleteRange": {"key": encode(f"{op['key']}/{key}")}} if value is None else
-             {"requestPut": {"key": encode(f"{op['key']}/{key}"), "value": encode(value)}} for key, value in op["value"].items()]
-    answer = post(op, "kv/txn", {"success": steps})
+    answer = post(op, "kv/txn", {"success": writes(op["key"], op["value"])})
     changed = any("response_put" in step or step["response_delete_range"].get("deleted") for step in answer["responses"])
     return answer["header"]["revision"] if changed else None
+
+
+def read_at(op):
+    """Reads a feed at a revision, and perhaps changes it in the same transaction."""
+    feed, at, steps = op["key"], op["value"]["at"], writes(op["key"], op["value"].get("changes", {}))
+    try:
+        answer = post(op, "kv/txn", {"success": [{"requestRange": {"key": encode(feed + "/"), "range_end": encode(feed + "0"), "revision": at}}] + steps})
+    except ConnectionError as error:  # etcd refuses the whole transaction before its first step
+        raise NotSent(error) if "required revision has been compacted" in str(error) else error
+    keys = {decode(found["key"])[len(feed) + 1:]: decode(found["value"]) for found in answer["responses"][0]["response_range"].get("kvs", [])}
+    return {"position": at if at and not steps else answer["header"]["revision"], "state": keys}
 
 
 class Stream:
@@ -219,8 +233,8 @@ def renew(op):
     return bool(held) and int(held["create_revision"]) == op["value"]["token"] and keep_alive(op, held["lease"])
 
 
-FUNCTIONS = {  # of the workloads watch, lease and lock
-    "change": change, "change-many": change, "watch": watch,
+FUNCTIONS = {  # of the workloads watch, versions, lease and lock
+    "change": change, "change-many": change, "watch": watch, "read-at": read_at, "change-at": read_at,
     "grant": grant, "refresh": lambda op: keep_alive(op, op["value"]["id"]), "exists": lambda op: read(op) is not None,
     "acquire": lambda op: None if read(op) else if_created(op, 0, {"requestPut": {"key": encode(op["key"]), "lease": new_lease(op)["id"]}}),
     "release": release, "renew": renew,

@@ -8,7 +8,7 @@ x-raftlab:
   go-client: ../etcd
   nodes: n1
   port: 2379
-  functions: get,put,delete,cas,change,change-many,watch,grant,refresh,exists,acquire,release,renew,fenced-write,status
+  functions: get,put,delete,cas,change,change-many,watch,read-at,change-at,grant,refresh,exists,acquire,release,renew,fenced-write,status
   client-commands: compact,defragment,snapshot
   not-promised: damaged-files # as raftlab init writes for etcd
   variants:

@@ -8,7 +8,7 @@ x-raftlab:
   go-client: .
   nodes: n1,n2,n3
   port: 2379
-  functions: get,put,delete,cas,change,change-many,watch,grant,refresh,exists,acquire,release,renew,fenced-write,status
+  functions: get,put,delete,cas,change,change-many,watch,read-at,change-at,grant,refresh,exists,acquire,release,renew,fenced-write,status
   client-commands: compact,defragment,snapshot,transfer
   not-promised: damaged-files # as raftlab init writes for etcd
   variants:

@@ -55,7 +55,7 @@ func (n *node) connect(ctx context.Context) error {
 
 var functions = map[string]func(*node, context.Context, client.Operation) client.Answer{
 	"get": (*node).get, "put": (*node).put, "delete": (*node).delete, "cas": (*node).cas,
-	"change": (*node).change, "change-many": (*node).change, "watch": (*node).watch,
+	"change": (*node).change, "change-many": (*node).change, "watch": (*node).watch, "read-at": (*node).readAt, "change-at": (*node).readAt,
 	"grant": (*node).grant, "refresh": (*node).refresh, "exists": (*node).exists,
 	"acquire": (*node).acquire, "release": (*node).release, "renew": (*node).renew, "fenced-write": (*node).fencedWrite,
 	"status": (*node).status, "command": (*node).command,

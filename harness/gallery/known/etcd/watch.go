@@ -5,8 +5,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"maps"
-	"slices"
 	"strings"
 	"time"
 
@@ -15,30 +13,6 @@ import (
 
 	"raftlab/gallery/client"
 )
-
-// change writes keys of a feed, which are FEED/KEY in etcd.
-func (n *node) change(ctx context.Context, op client.Operation) client.Answer {
-	var changes map[string]*string
-	if err := json.Unmarshal([]byte(op.Value), &changes); err != nil {
-		return client.Failed(err)
-	}
-	var txn pb.TxnRequest
-	for _, key := range slices.Sorted(maps.Keys(changes)) {
-		if value := changes[key]; value != nil {
-			txn.Success = append(txn.Success, putOf(op.Key+"/"+key, *value, 0))
-		} else {
-			txn.Success = append(txn.Success, deleteOf(op.Key+"/"+key))
-		}
-	}
-	reply, err := n.kv.Txn(ctx, &txn)
-	changed := func(r *pb.ResponseOp) bool {
-		return r.GetResponsePut() != nil || r.GetResponseDeleteRange().GetDeleted() > 0
-	}
-	if err != nil || !slices.ContainsFunc(reply.Responses, changed) {
-		return written(client.OK(), err)
-	}
-	return client.Value(reply.Header.Revision)
-}
 
 // stream is a watch of one feed.
 type stream struct {

@@ -1,0 +1,77 @@
+package workload
+
+import (
+	"cmp"
+	"math/rand/v2"
+
+	"raftlab/internal/calls"
+	"raftlab/linearizability"
+)
+
+// These are the functions of the workload `versions`, beside Change and ChangeMany. harness/CLIENTS.md has the details.
+const (
+	ReadAt   linearizability.Kind = calls.ReadAt   // Value: {"at":41}, or {"at":0} for now. Got: {"position":41,"state":{"a":"v3"}}
+	ChangeAt linearizability.Kind = calls.ChangeAt // optional: ReadAt and ChangeMany in one transaction. Got has the position of the change
+)
+
+// Versions is a workload for stores that keep old versions. Its clients change keys, and read them as they were at earlier positions.
+var Versions = Workload{
+	Name:      "versions",
+	About:     "change keys, and read them at old positions, also inside a transaction; the past never changes, and a refused transaction has no effect",
+	Functions: []linearizability.Kind{Change, ReadAt},
+	Optional:  []linearizability.Kind{ChangeMany, ChangeAt},
+	Reads:     []linearizability.Kind{ReadAt},
+	New:       newVersions,
+	Checkers:  checkersOf("versions"),
+}
+
+type versions struct {
+	changer
+	inside bool           // the system has ChangeAt
+	finals map[string]int // by node: the number of feeds that it has read at the end
+}
+
+func newVersions(c Config) (Generator, error) {
+	g := &versions{inside: c.offers(ChangeAt), finals: map[string]int{}}
+	if err := cmp.Or(g.init(c, "v"), c.require(Change, ReadAt)); err != nil {
+		return nil, err
+	}
+	return g, nil
+}
+
+func (g *versions) Next(r *rand.Rand, client int) (linearizability.Operation, bool) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if r.IntN(2) == 0 {
+		return g.change(r, client), true
+	}
+	f := g.feeds[r.IntN(len(g.feeds))]
+	op, input := linearizability.Operation{Kind: ReadAt, Client: client, Key: f.name}, calls.Version{}
+	if r.IntN(4) > 0 {
+		input.At = f.earlier(r)
+	}
+	if g.inside && input.At > 0 && r.IntN(3) == 0 {
+		op.Kind, input.Changes = ChangeAt, g.changes(r, 2)
+	}
+	op.Value = encode(input)
+	return op, true
+}
+
+func (g *versions) Observe(op linearizability.Operation) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if op.Kind != ReadAt && op.Kind != ChangeAt { // the positions of plain changes are enough to aim at
+		g.acknowledge(op)
+	}
+}
+
+// Final lets the node read each feed as it is now.
+func (g *versions) Final(node string) (linearizability.Operation, bool) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.finals[node] == len(g.feeds) {
+		return linearizability.Operation{}, false
+	}
+	g.finals[node]++
+	return linearizability.Operation{Kind: ReadAt, Key: g.feeds[g.finals[node]-1].name, Value: encode(calls.Version{})}, true
+}
