@@ -121,9 +121,9 @@ func TestAHuntOfOneRunCutsThePowerOfAllNodes(t *testing.T) {
 	}
 }
 
-func TestAHuntOfOneRunIsolatesTheLeaderIfElectionsAreSlow(t *testing.T) {
+func TestAHuntOfOneRunOnlyIsolatesTheLeaderIfElectionsAreSlow(t *testing.T) {
 	splitBrain := func(run schedule.Schedule) (c verdict.Check) {
-		if strings.Contains(run.String(), " partition leader for ") {
+		if strings.Contains(run.String(), " partition leader for ") && len(faultsOf(run)) == 1 {
 			c = verdict.Check{Name: "linearizable", Verdict: verdict.Fail}
 		}
 		return c

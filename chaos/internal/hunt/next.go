@@ -60,17 +60,29 @@ func (s *state) open() {
 		slices.Reverse(opening)
 	}
 	for _, f := range opening {
-		for n := range uint64(2 * s.space.Round()) {
-			run := s.space.Draw(s.Seed + n)
-			hits := slices.DeleteFunc(slices.Clone(run.Schedule.Events), func(e schedule.Event) bool {
-				return e.Fault.Kind != f.Kind || e.Fault.Target != f.Target || e.Fault.Params["from"] != ""
-			})
-			if (len(hits) > 1 || len(hits) == 1 && s.space.Extension > 0) && slices.Index(s.space.Workloads, run.Schedule.Workload) <= 0 && !slices.Contains(s.opening, run.Schedule.Seed) {
+		for n := range uint64(openingRounds * s.space.Round()) {
+			if run := s.space.Draw(s.Seed + n); s.opens(run.Schedule, f) {
 				s.deferred, s.opening = append(s.deferred, run), append(s.opening, run.Schedule.Seed)
 				break
 			}
 		}
 	}
+}
+
+// openingRounds limits the search for a run of the opening. If the system allows such a run, every second or third round has one.
+const openingRounds = 40
+
+// opens reports whether a run of the usual workload has this fault alone. Other faults could keep the system from the election or the
+// recovery in which it makes its mistake.
+func (s *state) opens(run schedule.Schedule, f fault.Fault) bool {
+	events := slices.DeleteFunc(slices.Clone(run.Events), swarm.Background)
+	other := func(e schedule.Event) bool {
+		return e.Fault.Kind != f.Kind || e.Fault.Target != f.Target || e.Fault.Params["from"] != "" || e.When.On != schedule.AtTime
+	}
+	if len(events) == 0 || slices.ContainsFunc(events, other) || slices.Index(s.space.Workloads, run.Workload) > 0 {
+		return false
+	}
+	return f.Kind != fault.Partition || events[0].For >= 2*time.Second // long enough for an election
 }
 
 // draw returns the run of the next seed that is worth its time.
