@@ -91,7 +91,7 @@ func (m *Suite) virtualRun(ctx context.Context, binary, out string, test []strin
 			return c.Name + ": " + anomaly, "", took
 		}
 		return c.Name, "", took
-	case strings.Contains(output, overlay.ErrStuck.Error()):
+	case strings.Contains(output, overlay.ErrStuck.Error()), strings.Contains(output, overlay.ErrCrawls.Error()):
 		return "virtual time stands still", "", took
 	case result.Verdict == "":
 		return "", fmt.Sprintf("seed %d has no verdict (%v): %.300s", seed, err, strings.Join(strings.Fields(output), " ")), took

@@ -20,6 +20,8 @@ const patience = 40 * time.Second
 var (
 	ErrEnded = errors.New("the process has ended")
 	ErrStuck = fmt.Errorf("it has computed for %v without a wait; in virtual time, such a loop stops the clock and all other goroutines", patience)
+	// ErrCrawls is for a loop with short waits. Real machines would give it all of a core too, but their clocks would go on.
+	ErrCrawls = fmt.Errorf("it has computed for %v within a second of virtual time; it probably repeats something without a pause", patience)
 )
 
 // Process is a program that was built with the overlay. It runs only while the lab waits in Await.
@@ -30,6 +32,10 @@ type Process struct {
 	lifeline   int // the process is killed when this is closed
 	memory     []byte
 	crash      *os.File // receives what the runtime prints
+
+	turns  int
+	second int64         // of virtual time
+	used   time.Duration // CPU time of the process when this second began
 }
 
 // Check returns an error unless the program was built with the overlay. An ordinary build would use the real network and the real disk.

@@ -126,10 +126,28 @@ func (p *Process) Await() error {
 	return ErrStuck
 }
 
-// Continue gives the process the turn, and then does the same as Await.
+// Continue gives the process the turn, and then does the same as Await. It returns ErrCrawls instead if the run would never end.
 func (p *Process) Continue() error {
+	if p.turns++; p.turns%turnsPerLook == 0 && p.computed() > patience {
+		return ErrCrawls
+	}
 	pass(syscall.SYS_WRITE, p.ring) // Await notices the end of the process
 	return p.Await()
+}
+
+// turnsPerLook keeps the cost of asking for the CPU time small.
+const turnsPerLook = 16
+
+// computed returns the CPU time that the process has used since the first call in the present second of virtual time.
+func (p *Process) computed() time.Duration {
+	var used unix.Timespec
+	if unix.ClockGettime(^int32(p.pid)<<3|2, &used) != nil { // the clock of clock_getcpuclockid(3), as glibc computes it
+		return 0 // Await notices the end of the process
+	}
+	if second := p.Now / int64(time.Second); second != p.second {
+		p.second, p.used = second, time.Duration(used.Nano())
+	}
+	return time.Duration(used.Nano()) - p.used
 }
 
 // pass reads or writes one byte. It does not tell the scheduler, which would start another thread during most turns. No other goroutine of

@@ -1,9 +1,11 @@
 package overlay
 
 import (
+	"errors"
 	"fmt"
 	"syscall"
 	"testing"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -35,5 +37,21 @@ func TestAProcessGetsNoDescriptorThatTheLabHasInherited(t *testing.T) {
 	}
 	if exit, printed := p.End(0); exit != 0 {
 		t.Errorf("the process has ended with code %d: %s", exit, printed)
+	}
+}
+
+func TestALoopWithShortWaitsIsEndedOnlyIfTheClockHardlyMoves(t *testing.T) {
+	p, err := Start("/bin/sleep", []string{"sleep", "20"}, nil, func(page *wire.Page) { page.Now = int64(time.Hour) })
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer p.End(syscall.SIGKILL)
+	p.computed()
+	p.used, p.turns = p.used-patience-time.Second, turnsPerLook-1 // as if it had computed for so long
+	if err := p.Continue(); !errors.Is(err, ErrCrawls) {
+		t.Errorf("within the same second: %v", err)
+	}
+	if p.Now += int64(time.Second); p.computed() != 0 {
+		t.Error("the CPU time of the last second counts in the next one")
 	}
 }
