@@ -205,7 +205,7 @@ func (s *state) faultTime(ctx context.Context) time.Duration {
 		return 0
 	}
 	deadline, _ := ctx.Deadline()
-	return max(shortest, min(faultTimeMax, time.Until(deadline)-2*s.calm))
+	return max(shortest, min(faultTimeMax+s.space.Extension, time.Until(deadline)-2*s.calm))
 }
 
 // discard removes the files of a run. A run leaves some MB, and a long hunt has thousands.

@@ -44,8 +44,9 @@ func (d *drawer) fill(p pattern) {
 		heir: d.heir, interrupt: d.interrupt, tear: d.tear, absence: d.absence, handover: d.handover}[p]
 	idles := d.r.IntN(5) == 0
 	at := between(d.r, 300, 1000)
-	for refused := 0; at+(d.restartTime()+d.extensions())/2 < d.Length || len(d.s.Events) == 0; {
-		events := episode(at)
+	// A run in a system that elects slowly has time for a second election, because its start takes as long.
+	for refused := 0; at+(d.restartTime()+d.extensions())/2 < d.Length+min(d.extensions(), d.Extension) || len(d.s.Events) == 0; {
+		events, extended := episode(at), d.extensions()
 		if refused >= 20 { // the types of this run exclude each other
 			events = []schedule.Event{d.event(d.kinds[0], at)}
 		}
@@ -54,6 +55,9 @@ func (d *drawer) fill(p pattern) {
 				break
 			}
 			continue
+		}
+		if d.extensions() > extended { // such a system also needs long to notice the heal, and makes its mistakes only then
+			d.s.End += d.Extension / 2
 		}
 		if p == absence {
 			break

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/schedule"
@@ -261,5 +262,18 @@ func TestMostRunsWithAHangingDiskHaveLeasesIfTheSystemHasThem(t *testing.T) {
 	}
 	if runs[true] <= runs[false] {
 		t.Errorf("%d runs have leases, and %d have none", runs[true], runs[false])
+	}
+}
+
+func TestASystemThatElectsSlowlyGetsTimeAfterItsLastCut(t *testing.T) {
+	s := space(t, Subject{Leader: true, Only: []string{"partition leader"}})
+	s.Extension = 30 * time.Second
+	for seed := range uint64(20) {
+		run := s.Draw(seed).Schedule
+		for _, e := range run.Events {
+			if after := run.End - e.When.Time - e.For; !Background(e) && e.For >= time.Second && after < s.Extension/2 {
+				t.Errorf("seed %d: the run ends %v after a cut:\n%s", seed, after, run)
+			}
+		}
 	}
 }
