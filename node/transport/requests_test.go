@@ -50,7 +50,7 @@ func TestRequestsGetTheirOwnReplies(t *testing.T) {
 	for i := range requests {
 		done.Go(func() {
 			text := fmt.Sprint("request ", i)
-			reply, sent, err := from.Request(t.Context(), to.id, []byte(text))
+			reply, sent, err := from.Request(limited(t), to.id, []byte(text))
 			if string(reply) != "re: "+text || !sent || err != nil {
 				t.Errorf("%s got the reply %q, sent = %v and error %v; want \"re: \" and the text of the request", text, reply, sent, err)
 			}
@@ -62,7 +62,7 @@ func TestRequestsGetTheirOwnReplies(t *testing.T) {
 func TestLargeRequestArrivesComplete(t *testing.T) {
 	from, to := pair(t, repeat, nil)
 	request := bytes.Repeat([]byte("0123456789abcdef"), 1<<16)
-	reply, _, err := from.Request(t.Context(), to.id, request)
+	reply, _, err := from.Request(limited(t), to.id, request)
 	if err != nil || !bytes.Equal(reply, append([]byte("re: "), request...)) {
 		t.Errorf("the reply has %d bytes for a request of %d bytes (error %v), want \"re: \" and the complete request", len(reply), len(request), err)
 	}
@@ -104,7 +104,7 @@ func TestBrokenStreamReportsWhetherTheRequestWasSent(t *testing.T) {
 				}
 			})
 			from.SetMembers([]raft.Member{{ID: 9, Address: fakeNode(t, RequestProtocol, "", c.serve)}})
-			if _, sent, err := from.Request(t.Context(), 9, []byte("request")); err == nil || sent != c.sent {
+			if _, sent, err := from.Request(limited(t), 9, []byte("request")); err == nil || sent != c.sent {
 				t.Errorf("Request returned sent = %v and error %v, want sent = %v and an error", sent, err, c.sent)
 			}
 		})
@@ -116,7 +116,7 @@ func TestTheErrorOfAClosedConnectionIsAPlainSentence(t *testing.T) {
 	for stage, protocol := range map[string]string{"during the handshake": "other", "after the request": RequestProtocol} {
 		from := newNode(t, 1, nil)
 		from.SetMembers([]raft.Member{{ID: 9, Address: fakeNode(t, protocol, "", func(_ net.Conn, r *bufio.Reader) { readFrame(r) })}})
-		_, _, err := from.Request(t.Context(), 9, []byte("request"))
+		_, _, err := from.Request(limited(t), 9, []byte("request"))
 		if want := "the connection was closed"; err == nil || err.Error() != want {
 			t.Errorf("if the peer closes the connection %s, Request returns the error %v, want %s", stage, err, want)
 		}
@@ -139,11 +139,11 @@ func (c *writesOnce) Write(b []byte) (int, error) {
 
 func TestRequestWithoutAConnectionIsReportedAsNotSent(t *testing.T) {
 	from := newNode(t, 1, nil)
-	if _, sent, err := from.Request(t.Context(), 2, nil); sent || err == nil {
+	if _, sent, err := from.Request(limited(t), 2, nil); sent || err == nil {
 		t.Errorf("a request to an unknown member returns sent = %v and the error %v, want false and an error", sent, err)
 	}
 	from.SetMembers([]raft.Member{{ID: 2, Address: "127.0.0.1:1"}})
-	if _, sent, err := from.Request(t.Context(), 2, nil); sent || err == nil {
+	if _, sent, err := from.Request(limited(t), 2, nil); sent || err == nil {
 		t.Errorf("a request to a closed port returns sent = %v and the error %v, want false and an error", sent, err)
 	}
 }
@@ -176,7 +176,7 @@ func TestWithdrawnRequestIsNeverSent(t *testing.T) {
 func TestRequestToAnotherClusterIsRefused(t *testing.T) {
 	from, to := pair(t, func([]byte, func([]byte)) { t.Error("the node of another cluster served the request, want a refusal") }, nil)
 	to.cluster.Store(0xbad)
-	if _, sent, err := from.Request(t.Context(), to.id, nil); sent || !errors.Is(err, ErrOtherCluster) {
+	if _, sent, err := from.Request(limited(t), to.id, nil); sent || !errors.Is(err, ErrOtherCluster) {
 		t.Errorf("a request to a node of another cluster returned sent = %v and error %v, want false and ErrOtherCluster", sent, err)
 	}
 }
@@ -195,7 +195,7 @@ func TestRequestIsNeverSentTwice(t *testing.T) {
 	answered := 0
 	for range 100 {
 		before := arrived.Load()
-		_, sent, err := from.Request(t.Context(), 9, []byte("x"))
+		_, sent, err := from.Request(limited(t), 9, []byte("x"))
 		if n := arrived.Load() - before; n > 1 || err == nil && n != 1 || !sent && n != 0 {
 			t.Fatalf("the request arrived %d times, and Request returned sent = %v and error %v; want 1 arrival without an error, at most 1 with an error, and 0 if sent is false", n, sent, err)
 		}
@@ -219,4 +219,11 @@ func TestRequestsWithdrawnInAnyOrderLeaveTheOthersInTheQueue(t *testing.T) {
 	if len(q.frames) != 2 || q.frames[0].number != 1 || q.frames[1].number != 4 {
 		t.Errorf("the queue contains %v, want the requests 1 and 4", q.frames)
 	}
+}
+
+// limited returns a context that ends a request for which no reply comes.
+func limited(t *testing.T) context.Context {
+	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+	t.Cleanup(cancel)
+	return ctx
 }
