@@ -38,7 +38,7 @@ type Suite struct {
 	Seeds int    // seeds in one try of the simulator
 	Bound string // flags for the model checker that replace the default limits of its search
 	Lab   string // path of the program raftlab, for real clusters
-	// UntilFound ends the tries of a layer at the first one that finds the mutant.
+	// UntilFound ends the tries of a layer at the first one that finds the mutant. The layer `tests` then begins with the test that findings.json names.
 	UntilFound bool
 
 	unpatched map[string]string // for each package, the path of a test binary that was compiled without the bug
@@ -265,6 +265,11 @@ var users = [][2]string{
 
 // tests runs the tests of the changed packages, and of the packages that use them, until a test fails.
 func (m *Suite) tests(ctx context.Context, mutant Mutant, overlay, dir string) Finding {
+	if pkg, test := m.savedTest(mutant); test != "" { // saves compiling and running the tests of other packages
+		if f := m.test(ctx, mutant, overlay, dir, pkg, notTests, "-test.run=^"+test+"$"); f.Found {
+			return f
+		}
+	}
 	packages := mutant.Packages()
 	for _, p := range users {
 		if mutant.Kind != Checker && slices.Contains(packages, p[0]) && !slices.Contains(packages, p[1]) {
@@ -281,6 +286,22 @@ func (m *Suite) tests(ctx context.Context, mutant Mutant, overlay, dir string) F
 	}
 	return all
 }
+
+// savedTest returns the test that has found the mutant before, if UntilFound is set. The test may no longer exist.
+func (m *Suite) savedTest(mutant Mutant) (pkg, test string) {
+	if !m.UntilFound {
+		return "", ""
+	}
+	kept, _ := readFindings(m.Root) // without the file, all tests run
+	for _, f := range kept[mutant.ID] {
+		if found := savedCheck.FindStringSubmatch(f.Check); f.Layer == "tests" && f.Found && found != nil {
+			return "./" + found[1], found[2]
+		}
+	}
+	return "", ""
+}
+
+var savedCheck = regexp.MustCompile(`^(\S+) (Test\w+)`)
 
 // raftd runs the tests that start the program raftd.
 func (m *Suite) raftd(ctx context.Context, mutant Mutant, overlay, dir string) Finding {

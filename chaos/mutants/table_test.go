@@ -46,3 +46,10 @@ func TestEveryMutantHasSavedResults(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestAQuickCheckBeginsWithTheTestThatHasFoundTheBug(t *testing.T) {
+	m := &Suite{UntilFound: true, Root: saved(t, `{"bug": [{"layer": "tests", "found": true, "check": "node/kv TestHash/empty: timeout"}]}`)}
+	if pkg, test := m.savedTest(Mutant{ID: "bug"}); pkg != "./node/kv" || test != "TestHash" {
+		t.Errorf("the first test is %q in %q", test, pkg)
+	}
+}
