@@ -21,12 +21,13 @@ type Finding struct {
 	violation
 	Number   int           `json:"number"`
 	Reason   string        `json:"reason"`
-	After    time.Duration `json:"after_ns"`        // since the start of the hunt
-	Runs     int           `json:"runs"`            // of the search that showed it
-	Tries    int           `json:"tries"`           // repetitions of the first run
-	Repeated int           `json:"repeated"`        // those that failed in the same way
-	Exact    bool          `json:"exact,omitempty"` // a repetition in virtual time had the same fingerprint
-	Faults   []string      `json:"faults"`          // see faultsOf; of the smallest schedule
+	After    time.Duration `json:"after_ns"`           // since the start of the hunt
+	Runs     int           `json:"runs"`               // of the search that showed it
+	Tries    int           `json:"tries"`              // repetitions of the first run
+	Repeated int           `json:"repeated"`           // those that failed in the same way
+	Exact    bool          `json:"exact,omitempty"`    // a repetition in virtual time had the same fingerprint
+	Faults   []string      `json:"faults"`             // see faultsOf; of the smallest schedule
+	Workload string        `json:"workload,omitempty"` // empty for the usual one
 	Promise  string        `json:"promise,omitempty"`
 	Schedule string        `json:"schedule"` // the smallest that failed
 	Shrunk   string        `json:"shrunk,omitempty"`
@@ -82,12 +83,23 @@ func (f *Finding) explains(faults []string) bool {
 	})
 }
 
+// reaches reports whether the finding can be the cause of a violation in a workload, which is empty for the usual one. Faults that break
+// the usual workload probably break the others too. A bug in another workload may need one of its functions.
+func (f *Finding) reaches(workload string) bool { return f.Workload == "" || f.Workload == workload }
+
+// unusual returns the workload of a run, unless it is the usual one.
+func unusual(run schedule.Schedule, workloads []string) string {
+	if slices.Index(workloads, run.Workload) <= 0 {
+		return ""
+	}
+	return run.Workload
+}
+
 // crowdsOut reports whether the search should skip a run, because it has seen this finding often enough.
-// Faults that break the usual workload probably break the others too.
 func (f *Finding) crowdsOut(run schedule.Schedule, workloads []string) bool {
-	usual := slices.Index(workloads, f.first.Workload) <= 0
+	workload := unusual(run, workloads)
 	return f.Confirmed() && f.Runs+f.Repeated >= 3 && f.explains(faultsOf(run)) && !f.everywhere() &&
-		(run.Workload == f.first.Workload || usual && len(f.Faults) > 0)
+		f.reaches(workload) && (workload == f.Workload || len(f.Faults) > 0)
 }
 
 // everywhere reports whether the finding needs no fault, and leaves its checker able to see other patterns. Any run can show it, so it
@@ -98,7 +110,8 @@ func (f *Finding) everywhere() bool {
 
 // covers reports whether the finding explains all that another one has shown.
 func (f *Finding) covers(other *Finding) bool {
-	return f.resembles(other.violation) && f.explains(other.Faults) && (!f.everywhere() || len(fault.Except(other.Symptoms, f.Symptoms)) == 0)
+	return f.resembles(other.violation) && f.explains(other.Faults) && f.reaches(other.Workload) &&
+		(!f.everywhere() || len(fault.Except(other.Symptoms, f.Symptoms)) == 0)
 }
 
 // repeats reports whether a repetition has shown the finding. One bug has different symptoms in different runs, so the same check suffices,
@@ -120,14 +133,15 @@ func (s *state) found(run swarm.Run, o outcome, v violation) (about string, keep
 			v = v.only(fault.Except(v.Symptoms, f.Symptoms))
 		}
 	}
+	workload := unusual(run.Schedule, s.space.Workloads)
 	for _, f := range s.summary.Findings {
-		if f.Confirmed() && f.resembles(v) && f.explains(faultsOf(run.Schedule)) {
+		if f.Confirmed() && f.resembles(v) && f.explains(faultsOf(run.Schedule)) && f.reaches(workload) {
 			f.Runs++
 			return fmt.Sprintf("like violation %d: %s", f.Number, shortened(v.reason, lineMax)), f.Runs <= 3
 		}
 	}
 	s.summary.numbered++
-	f := &Finding{violation: v, Number: s.summary.numbered, After: time.Since(s.began), Runs: 1, FirstDir: o.Dir, first: run.Schedule, whole: v, outcome: o}
+	f := &Finding{violation: v, Number: s.summary.numbered, After: time.Since(s.began), Runs: 1, Workload: workload, FirstDir: o.Dir, first: run.Schedule, whole: v, outcome: o}
 	if s.Replay != nil {
 		f.Ordinary = &Ordinary{}
 	}

@@ -435,3 +435,17 @@ func TestASystemInWhichNoNodeTakesOverDoesNotPass(t *testing.T) {
 		t.Error(s.page())
 	}
 }
+
+func TestABugOfOneFunctionHidesNoBugInOtherWorkloads(t *testing.T) {
+	s, _, _ := hunted(t, func(run schedule.Schedule) (c verdict.Check) {
+		if run.Workload == "versions" || run.Workload == "watch" {
+			c = verdict.Check{Name: "equal state hash", Verdict: verdict.Fail}
+		}
+		return c
+	}, func(_ *Hunt, subject *swarm.Subject, _ context.CancelFunc) {
+		subject.Workloads = []string{"registers", "watch", "versions"}
+	})
+	if len(s.Findings) != 2 {
+		t.Errorf("%s\n%s", s.Reason, s.page())
+	}
+}

@@ -79,7 +79,7 @@ func (s *state) opens(run schedule.Schedule, f fault.Fault) bool {
 	other := func(e schedule.Event) bool {
 		return e.Fault.Kind != f.Kind || e.Fault.Target != f.Target || e.Fault.Params["from"] != "" || e.When.On != schedule.AtTime
 	}
-	if len(events) == 0 || slices.ContainsFunc(events, other) || slices.Index(s.space.Workloads, run.Workload) > 0 {
+	if len(events) == 0 || slices.ContainsFunc(events, other) || unusual(run, s.space.Workloads) != "" {
 		return false
 	}
 	return f.Kind != fault.Partition || events[0].For >= 2*time.Second // long enough for an election
