@@ -68,6 +68,22 @@ func TestARunUsesTheClientThatTheCommandOfAFolderHasBuilt(t *testing.T) {
 	}
 }
 
+func TestASecondTryFindsTheClientThatTheFirstOneHasBuilt(t *testing.T) {
+	dir := writeFolder(t, described)
+	first := planned(t, "no-faults --system "+dir)
+	request := first.Request
+	if err := first.prepareFolder(); err != nil {
+		t.Fatal(err)
+	}
+	second, err := Resolve(request)
+	if err == nil {
+		err = second.prepareFolder()
+	}
+	if err != nil {
+		t.Error(err)
+	}
+}
+
 func TestARunIsRefusedIfTheCommandOfAFolderDoesNotBuildItsClient(t *testing.T) {
 	p := planned(t, "no-faults --out "+t.TempDir()+" --system "+writeFolder(t, "  client: ./none.py"))
 	if _, _, err := p.Build(t.Context(), io.Discard, nil); !errors.Is(err, harness.ErrOption) || !strings.HasSuffix(err.Error(), "/none.py does not exist") {

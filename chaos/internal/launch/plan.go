@@ -102,6 +102,9 @@ func (p *Plan) findSystem() (err error) {
 	p.System = p.adapter.name
 	if f := p.adapter.folder; f != nil {
 		p.unprepared = f.Prepare != "" && !prepared()
+		if _, missing := program.Command(p.Client); missing != nil && p.Client != "" && p.Client == f.Flags["client"] {
+			p.Client = f.Values()["client"] // the request is from before `prepare` has built the file
+		}
 		p.folderClient = p.Client == f.Values()["client"]
 	}
 	return nil
