@@ -83,6 +83,10 @@ func (c *crash) Apply(ctx context.Context, i *Injection) error {
 	})
 }
 
+// ErrIgnoresTerm means that a process has outlived SIGTERM, but not SIGKILL. Linux gives the first process of a container only the signals for
+// which it has a handler: pid_namespaces(7).
+var ErrIgnoresTerm = errors.New("the process did not end after SIGTERM; in a container, it needs a handler for this signal, or `init: true`")
+
 // The function end sends the signal to the process, waits until the process has ended, and returns its state. If the process does
 // not end before ctx, end kills it and returns an error. Otherwise, the process could end after the heal, and stay down.
 func end(ctx context.Context, i *Injection, node string, signal syscall.Signal) (p harness.Probe, err error) {
@@ -102,8 +106,11 @@ func end(ctx context.Context, i *Injection, node string, signal syscall.Signal) 
 	}
 	uncancelled, cancel := context.WithTimeout(context.WithoutCancel(ctx), ProbeTimeout)
 	defer cancel()
-	err = errors.Join(missed, killer.Kill(uncancelled, node, syscall.SIGKILL), ended(uncancelled))
-	return p, err
+	err = errors.Join(killer.Kill(uncancelled, node, syscall.SIGKILL), ended(uncancelled))
+	if err == nil && signal == syscall.SIGTERM && ctx.Err() == context.DeadlineExceeded {
+		return p, ErrIgnoresTerm // `missed` may blame the engine, because the deadline has cut off a probe
+	}
+	return p, errors.Join(missed, err)
 }
 
 // inSnapshot kills each target during a snapshot. For that, it requests snapshots from the node until the process has ended.

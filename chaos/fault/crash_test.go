@@ -2,6 +2,7 @@ package fault
 
 import (
 	"context"
+	"errors"
 	"syscall"
 	"testing"
 	"testing/synctest"
@@ -47,8 +48,8 @@ func TestANodeThatIgnoredSIGTERMForTooLongRunsAfterTheHeal(t *testing.T) {
 		if err := i.Prepare(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		if err := i.Inject(t.Context()); err == nil {
-			t.Error("Inject returned no error, although SIGTERM did not end the node in time")
+		if err := i.Inject(t.Context()); !errors.Is(err, ErrIgnoresTerm) {
+			t.Errorf("Inject returned %v, although SIGTERM did not end the node in time", err)
 		}
 		if err := i.Heal(t.Context()); err != nil {
 			t.Fatal(err)

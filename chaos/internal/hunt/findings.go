@@ -173,6 +173,7 @@ const calmShrunk = 6 * time.Second
 
 // examine repeats the first run of a finding until it fails again, and then searches for a smaller run that fails too.
 func (s *state) examine(ctx context.Context, f *Finding) {
+	s.Say(fmt.Sprintf("        violation %d is now repeated and shrunk; after Ctrl-C, the summary still has it", f.Number))
 	var took time.Duration
 	for n := 0; n < 2*repetitionsMax && f.Tries < repetitionsMax && f.Repeated == 0 && ctx.Err() == nil; n++ {
 		began := time.Now()

@@ -321,6 +321,23 @@ func TestAHuntGoesOnWithFewClientsIfManyDoNotStartInTime(t *testing.T) {
 	}
 }
 
+func TestAHuntSendsNoMoreSIGTERMToASystemThatIgnoresIt(t *testing.T) {
+	stops := 0
+	s, _, _ := hunted(t, healthy, func(h *Hunt, _ *swarm.Subject, _ context.CancelFunc) {
+		h.Parallel, h.Deadline = 1, time.Now().Add(time.Hour)
+		h.Execute = func(ctx context.Context, file, out string, _ time.Duration) (verdict.Result, error) {
+			r, err := system(healthy).execute(ctx, file, out, 0)
+			if strings.Contains(read(t, "", file), "TERM") && len(r.Faults) > 0 {
+				stops, r.Faults[0].Evidence.Says = stops+1, "injection failed: kill n1: "+fault.ErrIgnoresTerm.Error()
+			}
+			return r, err
+		}
+	})
+	if stops != 1 || !strings.Contains(s.page(), "clean stops") {
+		t.Errorf("%d runs sent SIGTERM\n%s", stops, s.page())
+	}
+}
+
 func TestAHuntDoesNotBeginIfTheSystemDoesNotWorkWithoutFaults(t *testing.T) {
 	_, _, err := hunted(t, func(schedule.Schedule) verdict.Check {
 		return verdict.Check{Name: "coverage", Verdict: verdict.Unknown, Reason: "no successful put"}

@@ -84,7 +84,7 @@ func (f *Finding) evidence() string {
 		text += " Shrunk " + f.Shrunk + "."
 	}
 	if f.ShrinkingCut {
-		text += " The time for shrinking ran out; raftlab shrink continues."
+		text += " The time for shrinking ran out; you can go on with raftlab shrink."
 	}
 	if f.Ordinary != nil && f.Confirmed() {
 		text += " It " + strings.TrimSuffix(f.Ordinary.String(), ".") + "."
@@ -169,7 +169,7 @@ func (s *Summary) page() string {
 		if u.Dir != "" {
 			example = "; see " + text(u.Dir)
 		}
-		fmt.Fprintf(&b, "- %s, %s: %s%s\n", u.Outcome, humanize.Count(u.Runs, "run"), text(shortened(u.Reason, 2*lineMax)), example)
+		fmt.Fprintf(&b, "- %s, %s: %s%s\n", u.Outcome, humanize.Count(u.Runs, "run"), text(strings.TrimSuffix(shortened(u.Reason, 2*lineMax), ".")), example)
 	}
 	b.WriteString("\n## What was not tried\n\n")
 	for _, line := range s.notTried() {

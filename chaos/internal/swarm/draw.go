@@ -112,6 +112,11 @@ func (s *Space) Draw(seed uint64) Run {
 	}
 	d.choose(kind.pattern)
 	d.fill(kind.pattern)
+	for i, e := range d.s.Events {
+		if s.OnlyKills && e.Fault.Params["signal"] == "TERM" {
+			d.s.Events[i].Fault.Params = nil // no other parameter goes with this signal
+		}
+	}
 	d.s.Load = d.load(kind.pattern)
 	if s.SlowClients && d.s.Load.Clients > FewClients {
 		d.s.Load = schedule.Candidate{Schedule: d.s, Clients: FewClients}.Loaded().Load

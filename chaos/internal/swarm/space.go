@@ -39,6 +39,7 @@ type Subject struct {
 	Workloads   []string
 	SmallValues bool // runs must not pad their values
 	SlowClients bool // runs must have at most FewClients clients
+	OnlyKills   bool // runs must not send SIGTERM
 	// Virtual is true if time is virtual. An operation then costs the time of the search, and waiting does not.
 	Virtual bool
 }
