@@ -321,6 +321,21 @@ func TestAHuntGoesOnWithFewClientsIfManyDoNotStartInTime(t *testing.T) {
 	}
 }
 
+func TestAHuntGoesOnWithSmallValuesIfLargeOnesUseUpTheWarmUp(t *testing.T) {
+	s, _, _ := hunted(t, healthy, func(h *Hunt, _ *swarm.Subject, _ context.CancelFunc) {
+		h.Execute = func(ctx context.Context, file, out string, _ time.Duration) (verdict.Result, error) {
+			r, err := system(healthy).execute(ctx, file, out, 0)
+			if strings.Contains(read(t, "", file), "value-size") && len(r.Faults) > 0 {
+				r.Faults[0].From = warmUpMax + time.Second
+			}
+			return r, err
+		}
+	})
+	if !strings.Contains(s.page(), "large values") {
+		t.Error(s.page())
+	}
+}
+
 func TestAHuntSendsNoMoreSIGTERMToASystemThatIgnoresIt(t *testing.T) {
 	stops := 0
 	s, _, _ := hunted(t, healthy, func(h *Hunt, _ *swarm.Subject, _ context.CancelFunc) {
