@@ -10,8 +10,8 @@ import (
 	"raftlab/chaos/internal/swarm"
 )
 
-// warmUpMax is the usual time for which a run waits until each function has succeeded. Then its faults begin anyway.
-const warmUpMax = 2 * time.Minute
+// warmUpMax is the default of Test.StartTimeout. If some function has not succeeded by then, the faults of a run begin anyway.
+const warmUpMax = time.Minute
 
 // learn takes out of the search what a run has shown to be impossible with this system.
 func (s *state) learn(run swarm.Run, o outcome) {
