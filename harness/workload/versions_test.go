@@ -73,15 +73,24 @@ func TestEachRuleOfVersionsHasASentence(t *testing.T) {
 		{"read now (#3 at n1) found the feed at position 1", []string{a, b, `read-at {"at":0} = ` + one}},
 		{"read at 1, and change a=2 (#2 at n1) had failed", []string{a, "!" + rewrite, `read-at {"at":0} = ` + two}},
 		{"delivered a=2 as the state at position 1", []string{a, rewrite + " = " + two, `read-at {"at":0} = ` + two}},
+		{"a state without a", []string{a, `change {"a":null} = 2`, `change {"a":null}`, `read-at {"at":1} = {"position":1,"state":{}}`}},
+		{"a state without a", []string{a, `?change {"a":null}`, `read-at {"at":1} = {"position":1,"state":{}}`}},
+		{"although read now (#3 at n1) had found position 2", []string{a, `?change {"a":"2"}`, `read-at {"at":0} = ` + two, `read-at {"at":0} = ` + one}},
+		{"", []string{a, `?change {"a":null}`, `read-at {"at":1} = ` + one, `read-at {"at":0} = {"position":2,"state":{}}`}},
 		{"", []string{a, "?" + rewrite, `read-at {"at":0} = ` + two, `read-at {"at":1} = ` + one}},
 	} {
 		scripted(t, Versions, c.want, script(c.lines...))
 	}
 }
 
-func TestAReadWithoutAStateDecidesNothing(t *testing.T) {
-	r := judged(t, Versions, script(`change {"a":"1"} = 1`, `read-at {"at":1} = {"position":1}`))
-	if r.Verdict != linearizability.Undecided || !strings.Contains(r.Reason, "`position` and `state`") {
-		t.Errorf("the verdict is %s: %s", r.Verdict, r.Reason)
+func TestIncompleteAnswersAndReadsOfOnlyThePresentDecideNothing(t *testing.T) {
+	for _, c := range [][2]string{
+		{`read-at {"at":1} = {"position":1}`, "`position` and `state`"},
+		{`read-at {"at":0} = {"state":{"a":"1"}}`, "`position` and `state`"},
+		{`read-at {"at":0} = {"position":1,"state":{"a":"1"}}`, "no read at an old position"},
+	} {
+		if r := judged(t, Versions, script(`change {"a":"1"} = 1`, c[0])); r.Verdict != linearizability.Undecided || !strings.Contains(r.Reason, c[1]) {
+			t.Errorf("%s: the verdict is %s: %s", c[0], r.Verdict, r.Reason)
+		}
 	}
 }

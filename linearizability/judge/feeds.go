@@ -20,6 +20,8 @@ type feed struct {
 	entries   map[calls.Number]*entry
 	positions []calls.Number            // of all entries, in order
 	onKey     map[string][]calls.Number // of the entries that change each key, in order
+	// deletesPlaced is true if an acknowledged delete without a position has changed nothing. A stream would show its position.
+	deletesPlaced bool
 }
 
 func newFeed(found *findings) *feed {
@@ -228,7 +230,11 @@ func (f *feed) present(key string, at calls.Number, seen *operation) *entry {
 	if e == nil || e.changes()[key] == nil {
 		return nil
 	}
+	reached := f.next(at - 1) // a change that begins after its acknowledgement has a position beyond `at`
 	for _, c := range f.changes {
+		if f.deletesPlaced && (c.op.Outcome == linearizability.OK || reached != nil && reached.witness.Before(c.op)) {
+			continue
+		}
 		value, touched := c.Changes[key]
 		if touched && value == nil && c.entry == nil && c.op.Outcome != linearizability.Failed && !c.op.Before(e.change.op) && !seen.Before(c.op) {
 			return nil // the position of this delete is not known

@@ -1,27 +1,36 @@
 package judge
 
 import (
+	"cmp"
 	"context"
+	"maps"
+	"slices"
+	"sort"
 
 	"raftlab/internal/calls"
 	"raftlab/linearizability"
 )
 
-// versions checks the reads of each feed at its positions.
+// versions checks the reads of each feed. Reads of the present alone prove nothing about the past.
 func versions(ctx context.Context, history []operation, f *findings) int {
-	return f.eachKey(ctx, history, versionsKey)
+	keys := f.eachKey(ctx, history, versionsKey)
+	if f.reads == 0 && f.unclear == "" {
+		f.unclear = "no read at an old position returned a key, so the checker could not find a violation"
+	}
+	return keys
 }
 
-// versionsKey requires that each read returns the keys as the changes up to its position have left them, and that a read of the present
-// has a position with all changes that were acknowledged before.
+// feedRead is a successful read of a feed.
+type feedRead struct {
+	op *operation
+	calls.Message
+}
+
+// versionsKey requires that each read returns the keys as the changes up to its position have left them.
 func versionsKey(ops []operation, found *findings) {
-	type read struct {
-		op *operation
-		calls.Message
-		now bool
-	}
 	f := newFeed(found)
-	var reads []read
+	f.deletesPlaced = true
+	var past, present []feedRead
 	for i := range ops {
 		op := &ops[i]
 		if op.Kind != calls.ReadAt && op.Kind != calls.ChangeAt {
@@ -29,35 +38,53 @@ func versionsKey(ops []operation, found *findings) {
 			continue
 		}
 		input, inputErr := calls.Parse[calls.Version](op.Value)
-		got, err := calls.Parse[calls.Message](output(op))
-		if inputErr != nil {
-			f.unclear = op.Name() + " must have a JSON object with the position `at`"
-			continue
-		}
+		got, err := calls.Parse[struct {
+			Position *calls.Number
+			State    map[string]string
+		}](output(op))
+		position := *cmp.Or(got.Position, new(calls.Number))
 		if op.Kind == calls.ChangeAt {
-			f.enter(op, input.Changes, got.Position)
+			f.enter(op, input.Changes, position)
 		}
-		if op.Outcome != linearizability.OK {
-			continue
-		}
-		if err != nil || got.State == nil {
+		switch {
+		case inputErr != nil:
+			f.unclear = op.Name() + " must have a JSON object with the position `at`"
+		case op.Outcome != linearizability.OK:
+		case err != nil || got.State == nil || got.Position == nil:
 			f.unclear = brief(op) + " must return a JSON object with `position` and `state`"
+		case input.At == 0:
+			present = append(present, feedRead{op, calls.Message{Position: position, State: got.State}})
+		default:
+			past = append(past, feedRead{op, calls.Message{Position: input.At, State: got.State}})
+			f.reads += min(1, len(got.State))
 		}
-		if input.At > 0 {
-			got.Position = input.At
-		}
-		reads = append(reads, read{op, got, input.At == 0})
 	}
 	if f.unclear != "" {
 		return // without all changes, a correct value could look invented
 	}
 	f.order()
-	for _, r := range reads {
-		if next := f.next(r.Position); r.now && next != nil && next.witness.Before(r.op) {
-			f.add("old-position", r.op, []*operation{next.witness}, "%s found the feed at position %d, although %s, %s before it began",
-				brief(r.op), r.Position, next.says(), next.witness.Gap(r.op))
-			continue
+	f.fresh(present)
+	for _, v := range slices.Concat(past, present) {
+		f.state(v.op, v.Message)
+	}
+}
+
+// fresh checks that each read of the present has the changes that were acknowledged, or read, before it began.
+func (f *feed) fresh(reads []feedRead) {
+	slices.SortStableFunc(reads, func(a, b feedRead) int { return cmp.Compare(a.op.Return, b.op.Return) })
+	newest := slices.Clone(reads) // of the reads up to this one
+	for i, v := range reads {
+		if i > 0 && newest[i-1].Position > v.Position {
+			newest[i] = newest[i-1]
 		}
-		f.state(r.op, r.Message)
+		before := sort.Search(i, func(j int) bool { return !reads[j].op.Before(v.op) })
+		if next := f.next(v.Position); next != nil && next.witness.Before(v.op) {
+			f.add("old-position", v.op, []*operation{next.witness}, "%s found the feed at position %d, although %s, %s before it began",
+				brief(v.op), v.Position, next.says(), next.witness.Gap(v.op))
+		} else if before > 0 && newest[before-1].Position > v.Position && !maps.Equal(newest[before-1].State, v.State) {
+			earlier := newest[before-1]
+			f.add("old-position", v.op, []*operation{earlier.op}, "%s found the feed at position %d, although %s had found position %d, %s before it began",
+				brief(v.op), v.Position, brief(earlier.op), earlier.Position, earlier.op.Gap(v.op))
+		}
 	}
 }
