@@ -87,7 +87,7 @@ func comparePlans(ctx context.Context, stdout io.Writer, original, other *launch
 	}
 	fmt.Fprint(stdout, humanize.Table(rows))
 	worst := chaos.Worst(slices.Collect(maps.Keys(counts[1]))...)
-	if worst != chaos.Fail && counts[0][chaos.Fail] == 0 {
+	if worst != chaos.Fail && counts[0][chaos.Fail] == 0 && ctx.Err() == nil {
 		advice := "; give a larger --count"
 		if original.Virtual() {
 			advice = "; a seed repeats only with the programs of the run"

@@ -25,7 +25,7 @@ func (s *state) learn(run swarm.Run, o outcome) {
 	case load.Clients > swarm.FewClients && !s.space.SlowClients && strings.Contains(fmt.Sprint(o.Reason, o.err), "the client program"):
 		s.space.SlowClients = true
 		s.summary.Gaps = append(s.summary.Gaps, swarm.Gap{What: "many clients", Why: "the client program did not answer in time when many of them started at once"})
-	case load.ValueSize > 0 && !s.space.SmallValues:
+	case load.ValueSize > 0 && !s.space.SmallValues && (len(o.Faults) == 0 || unusual(run.Schedule, s.space.Workloads) == ""): // others may not pad
 		s.space.SmallValues = true
 		s.summary.Gaps = append(s.summary.Gaps, swarm.Gap{What: "large values", Why: "a run with them did not get past its warm-up in time; the client or the system may refuse them"})
 	}
