@@ -1,11 +1,11 @@
 package chaos_test
 
 import (
-	"context"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -87,6 +87,24 @@ services:
     ports: ["8000"]
 `
 
+// startProject starts a copy of a project as a user does, and returns its name. The lab would refuse a project that one of its runs has started.
+func startProject(t *testing.T, file string) string {
+	t.Helper()
+	command := []string{"docker", "compose"}
+	if exec.Command("docker", "compose", "version").Run() != nil {
+		command = []string{"docker-compose"}
+	}
+	name := fmt.Sprintf("asserting-%d", os.Getpid())
+	run := func(args ...string) {
+		if said, err := exec.Command(command[0], slices.Concat(command[1:], []string{"-p", name, "-f", file}, args)...).CombinedOutput(); err != nil {
+			t.Fatalf("%v: %s", err, said)
+		}
+	}
+	t.Cleanup(func() { run("down", "--volumes", "--timeout", "0") })
+	run("up", "--detach")
+	return name
+}
+
 // Only the first process of n2 violates an assertion. The lab must keep this assertion after the restart of n2.
 func TestAssertionsOfContainersAreChecked(t *testing.T) {
 	testenv.Long(t)
@@ -100,11 +118,11 @@ func TestAssertionsOfContainersAreChecked(t *testing.T) {
 		t.Fatal(err)
 	}
 	system := asserting{kvd.New(image, "/kvd"), "", []string{"VIOLATED=/violated"}}
-	earlier, err := compose.Start(t.Context(), system, compose.Options{File: file, AgentImage: image, RunID: fmt.Sprintf("asserting-%d", os.Getpid())})
-	if err != nil {
+	copied := filepath.Join(t.TempDir(), "docker-compose.yml") // otherwise the run with `file` would test the running project
+	if err := os.Link(file, copied); err != nil {
 		t.Fatal(err)
 	}
-	defer earlier.Close(context.Background())
+	earlier := startProject(t, copied)
 	for name, c := range map[string]struct {
 		backend harness.Backend
 		want    chaos.Verdict
@@ -112,7 +130,7 @@ func TestAssertionsOfContainersAreChecked(t *testing.T) {
 	}{
 		"docker":                           {docker.Backend{Options: docker.Options{AgentImage: image}}, chaos.Fail, `violated "the node has a program"`},
 		"compose":                          {compose.Backend{Options: compose.Options{File: file, AgentImage: image}}, chaos.Fail, `violated "the node has a program"`},
-		"compose, violated before the run": {compose.Backend{Options: compose.Options{Project: earlier.Project(), AgentImage: image}}, chaos.Pass, ""},
+		"compose, violated before the run": {compose.Backend{Options: compose.Options{Project: earlier, AgentImage: image}}, chaos.Pass, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			result := judged(t, chaos.Test{System: system, Backend: c.backend, Schedule: faults, Nodes: 2, Out: t.TempDir()})

@@ -15,7 +15,14 @@ import (
 type withoutInspect struct{ harness.System }
 
 func TestASystemThatDoesNotReportItsLeaderCanPass(t *testing.T) {
-	x := start(t, raftd, "seed 1\nat 100ms pause leader for 1500ms\nend 2s")
+	// Any of the five nodes may lead, so a PASS needs a fault at each.
+	x := start(t, raftd, `seed 1
+at 100ms pause leader for 1500ms
+at 2s pause leader for 1500ms
+at 4s pause leader for 1500ms
+at 6s pause leader for 1500ms
+at 8s pause leader for 1500ms
+end 10s`)
 	x.System = withoutInspect{x.System}
 	result := judged(t, x)
 	if result.Verdict != chaos.Pass {

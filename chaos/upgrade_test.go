@@ -51,21 +51,16 @@ end 4s`))
 
 // The patched build writes snapshots of version 99, which the old build cannot read. The patched build reads both versions. It does not
 // tell the other nodes that its snapshots need a newer build.
-const newSnapshots = `--- a/node/kv/command.go
-+++ b/node/kv/command.go
-@@ -270 +270 @@
--func (s *Store) StateLevel() format.Level { return snapshotVersion }
-+func (s *Store) StateLevel() format.Level { return 1 }
---- a/node/kv/freeze.go
+const newSnapshots = `--- a/node/kv/freeze.go
 +++ b/node/kv/freeze.go
-@@ -30 +30 @@
--	snapshotVersion = 1
-+	snapshotVersion = 99
+@@ -71 +71 @@
+-	b = append(b, byte(f.level()))
++	b = append(b, 98+byte(f.level()))
 --- a/node/kv/restore.go
 +++ b/node/kv/restore.go
-@@ -95 +95 @@
--	if v := head[len(snapshotMagic)]; v != snapshotVersion {
-+	if v := head[len(snapshotMagic)]; v != snapshotVersion && v != 1 {
+@@ -117 +117 @@
+-	level := format.Level(head[len(snapshotMagic)])
++	level := format.Level(head[len(snapshotMagic)] % 98)
 `
 
 func TestANodeMayRefuseADowngradeIfItLogsAReason(t *testing.T) {
