@@ -42,6 +42,8 @@ var patches = []patch{
 
 	// The wall clock can be wrong while the monotonic clock is right.
 	{"runtime", "time_runtimeNow", "", "if labInside() { return labWallClock() }"},
+	// On a real machine, work takes some time. Programs divide by it, or pass it to Ticker.Reset, as syncWatchersLoop of etcd 3.7 does.
+	{"time", "Since", "return Now().Sub(t)", "if d := Now().Sub(t); d != 0 { return d }; return 1"},
 	// Timers of the same time fire in the order of their creation. The run queue then shuffles the goroutines.
 	{"runtime", "timer.maybeAdd", "cheaprand()", "labTie(t)"},
 

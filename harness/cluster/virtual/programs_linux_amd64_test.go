@@ -259,6 +259,12 @@ func TestAPartitionDropsDatagramsAndAPauseStopsTimers(t *testing.T) {
 	}
 }
 
+func TestWorkNeverSeemsToTakeNoTime(t *testing.T) {
+	if log, _ := guests(t, virtual.Programs{Binary: built(t, "./testdata/guest")}, nil, "elapsed"); !strings.HasPrefix(log, "1ns\n") {
+		t.Errorf("time.Since returned %s", log)
+	}
+}
+
 // A third of the processes lose time on purpose, so the test looks for another one.
 func TestTheWaitForATurnDoesNotChangeTheLatency(t *testing.T) {
 	binary, logs := built(t, "./testdata/guest"), ""

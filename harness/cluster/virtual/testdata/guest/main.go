@@ -31,6 +31,7 @@ func main() {
 		"linux": func() { files(); streams(); datagrams(); secure() }, "bypass": bypass, "names": names, "mapped": mapped, "race": race,
 		"real-time": realTime, "gossip": gossip, "later": later, "window": window, "reread": reread, "insist": insist, "latency": latency,
 		"unfinished": unfinished, "woken": woken, "replace": replace,
+		"elapsed": func() { fmt.Println(time.Since(time.Now())) },
 	}[os.Args[1]]()
 	fmt.Println("done")
 	if os.Getenv("HOSTNAME") != "real" {
@@ -309,7 +310,7 @@ func woken() {
 	}()
 	late := false
 	for at := range sent {
-		late = late || time.Since(at) > 0
+		late = late || time.Since(at) > time.Nanosecond
 	}
 	say("woke late", late, nil)
 }
