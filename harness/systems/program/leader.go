@@ -104,8 +104,9 @@ func (s *LeaderSystem) Inspect(ctx context.Context, endpoint string) (status har
 	if deadline, ok := ctx.Deadline(); ok && time.Until(deadline) < statusTimeout && !errors.Is(ctx.Err(), context.Canceled) {
 		limited, cancel := context.WithTimeout(context.WithoutCancel(ctx), statusTimeout)
 		defer cancel()
-		defer context.AfterFunc(ctx, func() {
-			if errors.Is(ctx.Err(), context.Canceled) {
+		caller := ctx
+		defer context.AfterFunc(caller, func() {
+			if errors.Is(caller.Err(), context.Canceled) {
 				cancel()
 			}
 		})()
