@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"testing/synctest"
@@ -79,9 +80,10 @@ func eachEnd(t *testing.T, first, second func(*testing.T, context.Context, *Node
 					must(t, c.CutPower(t.Context(), []string{"n1"}, harness.PowerCut{}))
 				}
 				time.Sleep(moment)
+				synctest.Wait()
 				must(t, c.Start(t.Context(), "n1"))
 				time.Sleep(moment)
-				if starts != 2 {
+				if synctest.Wait(); starts != 2 {
 					t.Errorf("the node has started %d times instead of twice", starts)
 				}
 			})
@@ -198,11 +200,11 @@ func TestAPauseEndsWithItsProcess(t *testing.T) {
 
 func TestAPausedNodeDoesNotAnswerANewNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		connected := false
+		var connected atomic.Bool
 		c := started(t, func(ctx context.Context, self *Node) error {
 			if self.Listen("tcp", self.Address); self.Name == "n2" {
 				_, err := self.DialContext(ctx, "tcp", self.Peers[0])
-				connected = err == nil
+				connected.Store(err == nil)
 			}
 			<-ctx.Done()
 			return nil
@@ -210,11 +212,11 @@ func TestAPausedNodeDoesNotAnswerANewNode(t *testing.T) {
 		must(t, c.Pause(t.Context(), "n1"))
 		_, err := c.Add(t.Context())
 		must(t, err)
-		if time.Sleep(moment); connected {
+		if time.Sleep(moment); connected.Load() {
 			t.Error("the new node has connected to the paused one")
 		}
 		must(t, c.Resume(t.Context(), "n1"))
-		if time.Sleep(moment); !connected {
+		if time.Sleep(moment); !connected.Load() {
 			t.Error("the new node has not connected after the pause")
 		}
 	})
