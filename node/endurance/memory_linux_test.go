@@ -99,12 +99,22 @@ func outgrow(c *limited, valueBytes int) {
 
 	c.must(0, "POST", "/__pyraft/leader?to="+c.addresses[0], "")
 	c.docker("stop", c.container(2))
+	stopped := c.metric(0, "raft_log_last_index")
 	for n := range written.Load() / 2 { // more than the log keeps
 		remove(n)
 	}
 	for before := written.Load(); written.Load() < before+before/3; {
 		method, path, body := write(written.Add(1))
 		c.must(0, method, path, body)
+	}
+	for node := range 2 { // the leader may keep the log for a member that was catching up when it stopped
+		for deadline := time.Now().Add(3 * time.Minute); c.metric(node, "raft_log_first_index") <= stopped+1; {
+			if time.Now().After(deadline) {
+				t.Fatalf("node %d still has the entries that the stopped follower lacks", node)
+			}
+			c.must(0, "PUT", "/large", strings.Repeat("v", 1_000_000))
+			c.must(node, "POST", "/__pyraft/snapshot", "")
+		}
 	}
 	c.docker("start", c.container(2))
 	c.report("a follower with old data has caught up")
@@ -275,6 +285,10 @@ func (c *limited) readSlowly(clients int) (stop func()) {
 		})
 	}
 	return func() {
+		// A reader that has met a restart tries again after 20 s. A fast machine is done sooner.
+		for deadline := time.Now().Add(time.Minute); connected.Load() < int64(clients) && time.Now().Before(deadline) && !c.t.Failed(); {
+			pause(100 * time.Millisecond)
+		}
 		close(stopped)
 		done.Wait()
 		if n := connected.Load(); n < int64(clients) {
