@@ -1,6 +1,7 @@
 package linearizability
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -26,7 +27,7 @@ func FromJepsen(recorded jepsen.History) (History, error) {
 	}
 	s, err := layoutOf(recorded)
 	if err != nil {
-		return History{}, fmt.Errorf("%w: %w", ErrHistory, err)
+		return History{}, fmt.Errorf("%w: %w", ErrHistory, cmp.Or(unknownFunctions(recorded), err))
 	}
 	f := &foreign{layout: s, untimed: true, processes: map[string]process{}, keys: map[string]string{}}
 	for e := range recorded.EachEvent() {
@@ -38,7 +39,7 @@ func FromJepsen(recorded jepsen.History) (History, error) {
 	for c := range calls(recorded) {
 		first := len(h.Operations)
 		if h.Operations, err = f.appendOperations(h.Operations, c); err != nil {
-			return History{}, fmt.Errorf("%w: line %d: %w", ErrHistory, c.Line, err)
+			return History{}, fmt.Errorf("%w: %w", ErrHistory, cmp.Or(unknownFunctions(recorded), fmt.Errorf("line %d: %w", c.Line, err)))
 		}
 		for i := first; i < len(h.Operations); i++ {
 			op := &h.Operations[i]
@@ -217,10 +218,12 @@ func numbers(elements []any) string {
 	return "[" + strings.Join(texts, ",") + "]"
 }
 
-// drained returns a dequeue for each element that a drain returned, and one that found the queue empty.
+// drained returns a dequeue for each element that a drain returned, and one that found the queue empty. All have the times of the
+// drain, so Origin.Part keeps the order of a list.
 func drained(drain Operation, outcome jepsen.Type, result any) ([]Operation, error) {
 	elements, ok := result.(jepsen.List)
-	if set, isSet := result.(jepsen.Set); isSet {
+	set, isSet := result.(jepsen.Set)
+	if isSet {
 		elements, ok = jepsen.List(set), true
 	}
 	if outcome != jepsen.OK || !ok && result != nil {
@@ -230,6 +233,11 @@ func drained(drain Operation, outcome jepsen.Type, result any) ([]Operation, err
 	ops := slices.Repeat([]Operation{drain}, len(elements)+1)
 	for i, element := range elements {
 		ops[i].Got = Value(jepsen.Text(element))
+		if !isSet {
+			origin := *drain.Origin
+			origin.Part = i + 1
+			ops[i].Origin = &origin
+		}
 	}
 	return ops, nil
 }
@@ -306,12 +314,37 @@ func (f *foreign) call(op *Operation, function string, value any) error {
 	case "generate":
 		op.Kind = "generate"
 	default:
-		return fmt.Errorf("the function :%s is not known; it must be one of %s; if it changes nothing, use --ignore %[1]s", function, functions)
+		return fmt.Errorf("the function :%s is not known", function)
 	}
 	return nil
 }
 
 const functions = ":read :write :cas :delete :get :put :append :add :broadcast :increment :decrement :enqueue :dequeue :drain :acquire :release :transfer :generate"
+
+// unknownFunctions returns an error if the history has functions that no model has. It advises to ignore them only if something is left.
+func unknownFunctions(recorded jepsen.History) error {
+	var names []string
+	line, known, left := 0, strings.Fields(functions), false
+	for _, c := range recorded.EachCall() {
+		if slices.Contains(known, ":"+c.F) {
+			left = true
+		} else if len(names) < unknownMax && !slices.Contains(names, c.F) {
+			names, line = append(names, c.F), cmp.Or(line, c.Line)
+		}
+	}
+	switch {
+	case len(names) == 0:
+		return nil
+	case !left:
+		return fmt.Errorf("line %d: the function :%s is not known, and raftlab has no model for this workload; its models have %s",
+			line, names[0], functions)
+	}
+	return fmt.Errorf("line %d: the function :%s is not known; it must be one of %s; if it changes nothing, use --ignore %s",
+		line, names[0], functions, strings.Join(names, ","))
+}
+
+// unknownMax limits the names in an error.
+const unknownMax = 20
 
 // object converts the flat map of a bank to JSON.
 func object(m jepsen.Map) string {

@@ -59,6 +59,7 @@ type Operation struct {
 type Origin struct {
 	Function string // as in the file, such as "write" for a Put
 	Line     int    // line of the call; 0 if several calls share a line
+	Part     int    // place of a dequeued element in the list that a drain returned, from 1; otherwise 0
 	Revision uint64 // number of writes to the key so far, as the store reported it; see revisions.go
 	Absent   bool   // the file says that a read of nil found no value; see WriteEDN
 	Final    bool   // the file marks the operation with :final?

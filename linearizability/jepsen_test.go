@@ -16,7 +16,7 @@ func TestEveryEtcdHistoryOfPorcupineGetsItsKnownVerdict(t *testing.T) {
 	out, err := exec.Command("go", "list", "-m", "-f", "{{.Dir}}", "github.com/anishathalye/porcupine").Output()
 	dir := strings.TrimSpace(string(out))
 	if err != nil || dir == "" {
-		t.Skipf("the source of porcupine is missing; run go mod download: %v", err)
+		t.Fatalf("the source of porcupine is missing; run go mod download: %v", err)
 	}
 	tests, err := os.ReadFile(filepath.Join(dir, "porcupine_test.go"))
 	if err != nil {
@@ -86,7 +86,7 @@ func TestReadJepsenReadsHistoriesInEDN(t *testing.T) {
 		}
 	}
 	for text, want := range map[string]string{
-		"":            "no operation; expected a history of Jepsen",
+		"":            "no operation, because it is empty",
 		"hello":       "no operation; expected a history of Jepsen",
 		"{:process 0": "not closed",
 		`{:process 0, :type :invoke, :f :txn, :value [[:r 1 nil]]}`:                                                 "the function :txn is not known",

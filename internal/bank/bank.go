@@ -4,8 +4,6 @@ package bank
 import (
 	"encoding/json"
 	"slices"
-
-	"raftlab/linearizability"
 )
 
 const (
@@ -21,17 +19,17 @@ type Transfer struct {
 }
 
 // Apply executes a read or a transfer. The state is a JSON array of the balances, or empty for a new bank.
-func Apply(state string, op linearizability.Operation) (next string, got *string) {
+func Apply(state, function, input string) (next string, got *string) {
 	if state == "" {
 		state = Encode(slices.Repeat([]int{Balance}, Accounts))
 	}
-	if op.Kind == "read" {
+	if function == "read" {
 		return state, &state
 	}
 	balances, _ := Decode(state)
 	var t Transfer
-	if json.Unmarshal([]byte(op.Value), &t) != nil || min(t.From, t.To) < 0 || max(t.From, t.To) >= len(balances) || balances[t.From] < t.Amount {
-		return state, linearizability.Value("refused")
+	if json.Unmarshal([]byte(input), &t) != nil || min(t.From, t.To) < 0 || max(t.From, t.To) >= len(balances) || balances[t.From] < t.Amount {
+		return state, new("refused")
 	}
 	balances[t.From] -= t.Amount
 	balances[t.To] += t.Amount
@@ -50,13 +48,8 @@ func Decode(text string) (balances []int, ok bool) {
 	return balances, err == nil
 }
 
-// Recorded reports whether a history comes from the workload: its reads return the balances of five accounts as an array.
-func Recorded(history []linearizability.Operation) bool {
-	for i := range history {
-		if op := &history[i]; op.Kind == "read" && op.Outcome == linearizability.OK && op.Got != nil {
-			balances, ok := Decode(*op.Got)
-			return ok && len(balances) == Accounts
-		}
-	}
-	return false
+// Own reports whether the result of a read comes from the workload: it has the balances of five accounts as an array.
+func Own(got string) bool {
+	balances, ok := Decode(got)
+	return ok && len(balances) == Accounts
 }

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"raftlab/linearizability/internal/source"
+	"raftlab/linearizability/internal/store"
 )
 
 // Formats describes the files that Read accepts. Error messages contain this text.
@@ -25,10 +26,6 @@ type History struct {
 
 	table *table
 }
-
-// files are the files of Jepsen's store directory that contain the history. The first is the most exact: a jepsen.log has the
-// order in which threads wrote their lines, and a history.txt has no times.
-var files = []string{"history.edn", "history.edn.gz", "history.json", "history.txt", "jepsen.log", "jepsen.log.gz"}
 
 // ReadFile reads a file, or the store directory of a Jepsen test, such as store/latest.
 func ReadFile(path string) (History, error) {
@@ -68,7 +65,7 @@ var ErrNoHistory = errors.New("the directory contains no history.edn, history.tx
 // stored returns the file with the history in a store directory. Jepsen links the last test as `latest`.
 func stored(dir string) (string, error) {
 	for _, dir := range []string{dir, filepath.Join(dir, "latest"), filepath.Join(dir, "current")} {
-		for _, name := range files {
+		for _, name := range store.Files {
 			if _, err := os.Stat(filepath.Join(dir, name)); err == nil {
 				return filepath.Join(dir, name), nil
 			} else if !errors.Is(err, fs.ErrNotExist) {
@@ -111,6 +108,10 @@ func Scan(text string) (h History, err error) {
 			err = ErrEmpty
 		} else if strings.Contains(text, "```") {
 			err = errors.New("it has no operation; if the history is inside Markdown, remove the lines with ``` and the text around them")
+		} else if strings.Contains(text, "jepsen.core") {
+			err = errors.New("the test has recorded no operation; the end of its log may say why it has ended early")
+		} else if strings.TrimSpace(text) == "" {
+			err = errors.New("it has no operation, because it is empty; the test may have ended before its first one")
 		}
 	}
 	if err == nil {

@@ -170,9 +170,16 @@ func (r *mapReader) fields(e *row) (history place, err error) {
 }
 
 func (t *table) add(e row, seen spellings) {
-	if t.rows = append(t.rows, e); e.process != nemesis {
-		t.spellings |= seen
+	t.rows = append(t.rows, e)
+	if e.process == nemesis || seen&^t.spellings == 0 {
+		return
 	}
+	for bit := range t.spelledIn {
+		if seen&^t.spellings&(1<<bit) != 0 {
+			t.spelledIn[bit] = e.line
+		}
+	}
+	t.spellings |= seen
 }
 
 // lower is strings.ToLower, and faster for a word that needs no change.

@@ -45,6 +45,14 @@ func (h History) Spellings() (quotes, point bool) {
 	return s&bare != 0 && s&inQuotes != 0, s&withPoint != 0
 }
 
+// SpellingLines returns the first line with a number such as 5, with one such as "5", and with one such as 5.0. Each is 0 if there is none.
+func (h History) SpellingLines() (bare, quoted, point int) {
+	if h.table == nil {
+		return 0, 0, 0
+	}
+	return int(h.table.spelledIn[0]), int(h.table.spelledIn[1]), int(h.table.spelledIn[2])
+}
+
 // Exactly returns the history in which 5, 5.0 and "5" are three values, as in Clojure.
 func (h History) Exactly() History { return h.with(func(t *table) { t.exact = true }) }
 

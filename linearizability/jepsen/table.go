@@ -19,6 +19,7 @@ type table struct {
 	ids   map[string]name
 
 	spellings   spellings // of the values of clients
+	spelledIn   [3]int32  // for each bit of spellings, the first line that has it
 	disorder    string    // see History.Disorder
 	contradicts bool
 	strays      []int32 // the rows that complete no call

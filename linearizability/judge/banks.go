@@ -22,12 +22,15 @@ const conserved = "money is conserved"
 // jepsen.tests.bank. The banks of raftlab's own workload have known balances, and therefore stricter checkers.
 func banks(credit bool) func(context.Context, []linearizability.Operation, Options) Result {
 	return func(ctx context.Context, ops []linearizability.Operation, o Options) Result {
-		if !credit && o.Initial == nil && bank.Recorded(ops) {
+		if !credit && o.Initial == nil && ownBank(ops) {
 			return checked("bank")(ctx, ops, o)
 		}
 		b := ledger{credit: credit, known: o.Initial != nil}
 		if b.known {
 			b.total, _ = strconv.ParseInt(*o.Initial, 10, 64) // Options.fit has checked the number
+		}
+		if o.beginsEmpty && ownBank(ops) && !b.known {
+			o.Initial, b.known, b.total = new(strconv.Itoa(bank.Accounts*bank.Balance)), true, bank.Accounts*bank.Balance
 		}
 		var f findings
 		b.check(ops, &f)
@@ -45,6 +48,12 @@ func banks(credit bool) func(context.Context, []linearizability.Operation, Optio
 		}
 		return r
 	}
+}
+
+// ownBank reports whether the first result of a read comes from the workload bank.
+func ownBank(ops []linearizability.Operation) bool {
+	i := slices.IndexFunc(ops, func(op operation) bool { return op.Kind == "read" && op.Outcome == linearizability.OK && op.Got != nil })
+	return i >= 0 && bank.Own(*ops[i].Got)
 }
 
 // readAtStart reports whether a read has shown the total before any transfer was called. A failed transfer counts too, because a
@@ -97,7 +106,8 @@ func linearizableBanks(ctx context.Context, ops []linearizability.Operation, lim
 	return linearizability.CheckModel(ctx, ops, porcupine.Model{
 		Init: func() any { return "" },
 		Step: func(state, input, output any) (bool, any) {
-			next, want := bank.Apply(state.(string), input.(linearizability.Operation))
+			op := input.(linearizability.Operation)
+			next, want := bank.Apply(state.(string), string(op.Kind), op.Value)
 			r := output.(linearizability.Result)
 			return r.Outcome != linearizability.OK || (want == nil) == (r.Got == nil) && (want == nil || *want == *r.Got), next
 		},

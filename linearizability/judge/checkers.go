@@ -8,6 +8,7 @@ import (
 	"fmt"
 
 	"raftlab/internal/calls"
+	"raftlab/internal/models"
 	"raftlab/linearizability"
 )
 
@@ -17,17 +18,27 @@ type Checker struct {
 	Check func(ctx context.Context, history []linearizability.Operation) linearizability.Finding
 }
 
-// Checkers returns the checkers for one of raftlab's workloads, with o.Level and o.Limits. All workloads with transactions have the name
-// "transactions". A run, `raftlab check` and History use these checkers, so they agree.
+// Checkers returns the checkers for one of raftlab's workloads, with o.Model, o.Level and o.Limits. All workloads with transactions have
+// the name "transactions". A run, `raftlab check` and History use these checkers, so they agree.
 func Checkers(workload string, o Options) ([]Checker, error) {
-	linearizable := Checker{"linearizable", func(ctx context.Context, ops []linearizability.Operation) linearizability.Finding {
+	first := Checker{"linearizable", func(ctx context.Context, ops []linearizability.Operation) linearizability.Finding {
 		return linearizability.Check(ctx, ops, o.Limits).Finding()
 	}}
+	model := cmp.Or(models.Name(o.Model), models.Usual(workload))
+	if !models.Fits(model, workload) {
+		return nil, fmt.Errorf("the model %s cannot judge the workload %s", o.Model, workload)
+	}
+	if name, special := modelChecks[model]; special {
+		first = modelChecker(name, model)
+		if workload != "sessions" {
+			return []Checker{first}, nil
+		}
+	}
 	switch workload {
 	case "registers":
-		return []Checker{linearizable}, nil
+		return []Checker{first}, nil
 	case "sessions":
-		return []Checker{linearizable, {"writes were repeated", repeated}}, nil
+		return []Checker{first, {"writes were repeated", repeated}}, nil
 	case "lists":
 		return []Checker{perKey("lists are linearizable", listKey, "read")}, nil
 	case "sets":
@@ -35,7 +46,7 @@ func Checkers(workload string, o Options) ([]Checker, error) {
 	case "queue":
 		return []Checker{perKey("first in, first out, each element at most once", queueKey, "dequeue")}, nil
 	case "lock":
-		return []Checker{perKey("one holder at a time", lockKey, "acquire")}, nil
+		return []Checker{acrossKeys("one holder at a time", locks, "acquire")}, nil
 	case "lease":
 		return []Checker{acrossKeys("keys expire on time", leases, calls.Exists)}, nil
 	case "watch":
@@ -54,9 +65,41 @@ func Checkers(workload string, o Options) ([]Checker, error) {
 
 var errNoCheckers = errors.New("raftlab has no checkers for the workload")
 
+// modelChecks are the names of the checks of those models that Checkers takes from the table of models.
+var modelChecks = map[string]string{
+	models.EventualRegisters: "no write is lost or invented", "eventual-set": "no element is lost", "final-set": "no element is lost",
+	"unordered-queue": "no element is lost or invented", "at-least-once-queue": "no element is lost or invented",
+	"counter": "counter", "g-counter": "counter", "credit-bank": conserved,
+}
+
+// modelChecker returns the checker of a model for a run, whose objects begin in a known state.
+func modelChecker(name, model string) Checker {
+	return Checker{name, func(ctx context.Context, ops []linearizability.Operation) linearizability.Finding {
+		m, _ := modelOf(ops, model) // the name is known
+		r := m.judge(ctx, ops, Options{beginsEmpty: true})
+		examined := count(len(ops), "operation")
+		if r.Verdict == linearizability.Pass {
+			examined = r.Checks[0].Reason
+		}
+		return r.finding(examined + "; model " + model)
+	}}
+}
+
+// finding returns the result as that of one checker.
+func (r Result) finding(examined string) linearizability.Finding {
+	f := linearizability.Finding{Verdict: r.Verdict, Reason: r.Reason, Evidence: r, Examined: examined}
+	if r.Violation != nil {
+		for _, op := range r.Violation.Operations {
+			f.Operations = append(f.Operations, op.Number)
+		}
+	}
+	return f
+}
+
 // checked judges a history with the checkers of a workload.
 func checked(workload string) func(context.Context, []linearizability.Operation, Options) Result {
 	return func(ctx context.Context, ops []linearizability.Operation, o Options) (r Result) {
+		o.Model = ""
 		checkers, _ := Checkers(workload, o) // History has checked the level
 		for _, c := range checkers {
 			r.Found(ops, c.Name, c.Check(ctx, ops))
@@ -68,7 +111,7 @@ func checked(workload string) func(context.Context, []linearizability.Operation,
 // Found adds the finding of a checker with its evidence. The result keeps the first violation.
 func (r *Result) Found(ops []linearizability.Operation, name string, f linearizability.Finding) {
 	evidence, _ := f.Evidence.(Result)
-	r.Isolation = cmp.Or(r.Isolation, evidence.Isolation)
+	r.Isolation, r.Unsettled = cmp.Or(r.Isolation, evidence.Isolation), append(r.Unsettled, evidence.Unsettled...)
 	if f.Verdict == linearizability.Fail && r.Violation == nil {
 		r.Violation, r.Violations, r.Sentences = evidence.Violation, evidence.Violations, evidence.Sentences
 		if f.Report != nil {
@@ -110,7 +153,7 @@ func perKey(name string, check func(ops []linearizability.Operation, f *findings
 // acrossKeys is perKey for a check of the whole history, which returns the number of keys.
 func acrossKeys(name string, check func(context.Context, []linearizability.Operation, *findings) int, observer linearizability.Kind) Checker {
 	return Checker{name, func(ctx context.Context, history []linearizability.Operation) linearizability.Finding {
-		f := findings{timersChanged: timersChanged(ctx)}
+		f := findings{notes: notesOf(ctx)}
 		keys := check(ctx, history, &f)
 		f.reads = 0
 		for i := range history {
@@ -121,15 +164,9 @@ func acrossKeys(name string, check func(context.Context, []linearizability.Opera
 		if f.reads == 0 && f.unclear == "" {
 			f.unclear = fmt.Sprintf("none of the operations [%s] succeeded, so the checker could not find a violation", observer)
 		}
-		r := f.result(name, "")
-		finding := linearizability.Finding{Verdict: r.Verdict, Reason: r.Reason, Evidence: r, Examined: count(len(history), "operation") + " on " + count(keys, "key")}
+		finding := f.result(name, "").finding(count(len(history), "operation") + " on " + count(keys, "key"))
 		if f.timersChanged && (observer == "acquire" || observer == calls.Exists) {
 			finding.Examined += "; not how long leases last, because faults changed the timers of nodes"
-		}
-		if r.Violation != nil {
-			for _, op := range r.Violation.Operations {
-				finding.Operations = append(finding.Operations, op.Number)
-			}
 		}
 		return finding
 	}}

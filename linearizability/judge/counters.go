@@ -20,7 +20,10 @@ func counters(ctx context.Context, ops []linearizability.Operation, o Options) R
 
 // countersBy checks each counter with `check`. The sentence `passes` has a place for the number of reads.
 func countersBy(ctx context.Context, ops []linearizability.Operation, o Options, check func([]linearizability.Operation, int64, *findings), passes string) Result {
-	var f findings
+	f := findings{notes: notesOf(ctx)}
+	if o.beginsEmpty {
+		o.Initial = cmp.Or(o.Initial, new("0"))
+	}
 	begin, guessed, err := firstCount(ops, o.Initial)
 	if err != nil {
 		f.unclear = err.Error()

@@ -22,10 +22,16 @@ type feed struct {
 	onKey     map[string][]calls.Number // of the entries that change each key, in order
 	// deletesPlaced is true if an acknowledged delete without a position has changed nothing. A stream would show its position.
 	deletesPlaced bool
+
+	claims   []mark               // all positions that streams and reads have returned
+	presents []mark               // those of the reads of the present
+	streamed []stretch            // the parts of the feed that a stream has delivered without a gap
+	held     map[string][]holding // by key: the values in the states that streams and reads have returned
 }
 
 func newFeed(found *findings) *feed {
-	return &feed{findings: found, byValue: map[string]*change{}, entries: map[calls.Number]*entry{}, onKey: map[string][]calls.Number{}}
+	return &feed{findings: found, byValue: map[string]*change{}, entries: map[calls.Number]*entry{}, onKey: map[string][]calls.Number{},
+		held: map[string][]holding{}}
 }
 
 type change struct {
@@ -254,6 +260,12 @@ func (f *feed) state(watch *operation, m calls.Message) {
 		if c == nil {
 			return
 		}
+		if watch.Before(c.op) {
+			f.add("invented-event", watch, []*operation{c.op}, "%s delivered %s, %s before %s began",
+				brief(watch), calls.Changes{key: &value}, watch.Gap(c.op), brief(c.op))
+			return
+		}
+		f.held[key] = append(f.held[key], holding{mark{watch, m.Position}, c})
 		wrong := f.last(key, m.Position)
 		if c.entry != nil && c.entry.position > m.Position {
 			wrong = c.entry

@@ -64,6 +64,7 @@ func queueKey(ops []linearizability.Operation, f *findings) {
 	}
 	if len(f.found) == broken {
 		overtaken(all, f)
+		overtakenInDrains(ops, elements, f)
 		slices.SortFunc(unknown, func(a, b *linearizability.Operation) int { return cmp.Compare(a.Call, b.Call) })
 		if !lost(all, empty, unknown, f) { // a lost element also makes the queue look empty
 			notEmpty(all, empty, unknown, f)
@@ -108,6 +109,25 @@ func overtaken(all []*element, f *findings) {
 		if last != nil && e.dequeue.Before(last.dequeue) {
 			f.add("wrong-order", last.dequeue, nil, "the order is wrong: %s before %s, although %s was in the queue before %s began",
 				e.dequeue.Says(), last.dequeue.Says(), last.enqueue.Value, e.enqueue.Name())
+		}
+	}
+}
+
+// overtakenInDrains is overtaken for the elements of one drain, whose list shows their order. They follow each other in ops.
+func overtakenInDrains(ops []linearizability.Operation, elements map[string]*element, f *findings) {
+	var youngest *element // was enqueued last, of the elements earlier in the list
+	for i := range ops {
+		op := &ops[i]
+		if op.Origin == nil || op.Origin.Part == 0 {
+			continue
+		}
+		e := elements[*op.Got]
+		if op.Origin.Part == 1 || e.enqueue.Call > youngest.enqueue.Call {
+			youngest = e
+		} else if e.enqueuedBy() < youngest.enqueue.Call {
+			f.add("wrong-order", op, []*operation{youngest.dequeue},
+				"the order is wrong: %s before %s, although %s was in the queue before %s began",
+				youngest.dequeue.Says(), e.enqueue.Value, e.enqueue.Value, youngest.enqueue.Name())
 		}
 	}
 }

@@ -18,8 +18,14 @@ func eventualCounters(ctx context.Context, ops []linearizability.Operation, o Op
 }
 
 func eventualCounter(ops []linearizability.Operation, begin int64, f *findings) {
-	before := f.reads
-	for _, read := range finalReads(ops) {
+	before, e := f.reads, endingOf(ops)
+	reads := e.reads
+	if len(reads) == 0 {
+		reads = finalReads(ops)
+	} else if f.disagree(e, reads) {
+		return
+	}
+	for _, read := range reads {
 		value, ok := countOf(read, f)
 		if !ok {
 			continue
@@ -45,9 +51,11 @@ func eventualCounter(ops []linearizability.Operation, begin int64, f *findings) 
 		case !decided:
 			f.unclear = fmt.Sprintf("%s: the %d additions of unknown outcome have too many different sums", read.Says(), len(open))
 		case !possible && len(open) == 0:
-			f.add("wrong-sum", read, nil, "the final %s, but the additions give %d", read.Says(), sure)
+			f.addAtEnd(e, "wrong-sum", read, nil, "the final %s, but the additions give %d", read.Says(), sure)
 		case !possible:
-			f.add("wrong-sum", read, nil, "the final %s, but the acknowledged additions give %d, and no choice of the %d others gives the difference", read.Says(), sure, len(open))
+			f.addAtEnd(e, "wrong-sum", read, nil,
+				"the final %s, but the acknowledged additions give %d, and no choice of the %d others gives the difference",
+				read.Says(), sure, len(open))
 		}
 	}
 	if f.reads == before && f.unclear == "" {
@@ -56,7 +64,7 @@ func eventualCounter(ops []linearizability.Operation, begin int64, f *findings) 
 }
 
 func markedFinal(op linearizability.Operation) bool {
-	return op.Kind == "read" && op.Origin != nil && op.Origin.Final
+	return (op.Kind == "read" || op.Kind == linearizability.Get) && op.Origin != nil && op.Origin.Final
 }
 
 // finalReads returns the reads that the file marks as final. Without marks, such as in a log, a read is final if it is the last operation

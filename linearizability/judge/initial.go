@@ -1,6 +1,7 @@
 package judge
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -43,7 +44,7 @@ func sightings(ops []linearizability.Operation) []sighting {
 		if op.Call <= max(s.acknowledged, s.until) {
 			s.ops = append(s.ops, op)
 		}
-		if op.Outcome == linearizability.OK && op.Kind != linearizability.Get && (op.Kind != linearizability.CAS || op.Swapped) {
+		if wrote(op) {
 			s.acknowledged = min(s.acknowledged, op.Return)
 		}
 	}
@@ -113,22 +114,34 @@ func (r *Result) doubtGuess(ops []linearizability.Operation, otherwise string) {
 }
 
 // doubtEmptyStart withdraws a FAIL of registers that were taken to begin empty, if an initial value explains the history.
-func (r *Result) doubtEmptyStart(ctx context.Context, ops []linearizability.Operation, seen []sighting, limits linearizability.Options) {
+//
+// An initial value that a client also writes needs the general search, even if the check itself needed none. So a value is tried only if
+// the violation vanishes without the results that can have shown it, and the search then gets little memory.
+func (r *Result) doubtEmptyStart(ctx context.Context, ops []operation, seen []sighting, limits linearizability.Options) {
 	if r.Verdict != linearizability.Fail || len(r.Keys) == 0 {
 		return
 	}
-	var failing []linearizability.Operation
-	for i := range ops {
-		if ops[i].Key == r.Keys[0].Key {
-			failing = append(failing, ops[i])
-		}
+	key := r.Keys[0].Key
+	seen = slices.DeleteFunc(slices.Clone(seen), func(s sighting) bool { return s.key != key || !credible(ops, s.value) })
+	if len(seen) == 0 {
+		return
+	}
+	failing := slices.DeleteFunc(slices.Clone(ops), func(op operation) bool { return op.Key != key })
+	sweep := limits
+	if writesOnce(failing) {
+		n := int64(len(failing))
+		sweep.MemoryBytes = 1 << 20
+		limits.MemoryBytes = min(cmp.Or(limits.MemoryBytes, math.MaxInt64), 16<<20+n*n/2+n<<11) // a search needs n*n/8 without any step back
+	}
+	fails := func(ops []operation, limits linearizability.Options) bool {
+		return linearizability.Check(ctx, ops, limits).Verdict == linearizability.Fail
+	}
+	if fails(blind(failing, nil), sweep) {
+		return
 	}
 	for _, s := range seen {
-		if s.key != r.Keys[0].Key || !credible(ops, s.value) {
-			continue
-		}
-		limits.Initial = &s.value
-		if linearizability.Check(ctx, failing, limits).Verdict == linearizability.Fail {
+		limits.Initial, sweep.Initial = &s.value, new("\x00the initial value")
+		if fails(blind(failing, &s.value), sweep) || fails(failing, limits) {
 			continue
 		}
 		// A number that a client also wrote is an unlikely initial value, so it counts only if it makes the whole history pass.
@@ -137,4 +150,48 @@ func (r *Result) doubtEmptyStart(ctx context.Context, ops []linearizability.Oper
 			return
 		}
 	}
+}
+
+// writesOnce reports whether no value is written twice. The checker then needs no search.
+func writesOnce(ops []operation) bool {
+	written := map[string]bool{}
+	for i := range ops {
+		if op := &ops[i]; op.Outcome != linearizability.Failed && (op.Kind == linearizability.Put || op.Kind == linearizability.CAS) {
+			if written[op.Value] {
+				return false
+			}
+			written[op.Value] = true
+		}
+	}
+	return true
+}
+
+// blind returns the operations on a key without the results that can have shown an initial value: this one, or any if it is nil. If what is
+// left is wrong, this value explains nothing.
+func blind(ops []operation, value *string) (left []operation) {
+	acknowledged := never
+	for i := range ops {
+		if wrote(&ops[i]) {
+			acknowledged = min(acknowledged, ops[i].Return)
+		}
+	}
+	for _, op := range ops {
+		cas := op.Kind == linearizability.CAS
+		switch {
+		case op.Call > acknowledged:
+		case cas && op.Outcome == linearizability.OK && !op.Swapped:
+			continue
+		case op.Kind == linearizability.Get && (value == nil || op.Got != nil && *op.Got == *value):
+			continue
+		case cas && (value == nil || op.Expect == *value):
+			op.Kind, op.Expect, op.Swapped = linearizability.Put, "", false
+		}
+		left = append(left, op)
+	}
+	return left
+}
+
+// wrote reports whether an operation on a register has certainly changed it.
+func wrote(op *operation) bool {
+	return op.Outcome == linearizability.OK && op.Kind != linearizability.Get && (op.Kind != linearizability.CAS || op.Swapped)
 }

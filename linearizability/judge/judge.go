@@ -14,6 +14,7 @@ import (
 	"fmt"
 	"slices"
 
+	"raftlab/internal/models"
 	"raftlab/linearizability"
 )
 
@@ -32,6 +33,11 @@ type Options struct {
 	// a reading, its reason names the words.
 	Assume string
 	Ignore string // functions of another tool that change nothing and are left out, separated by commas
+
+	// The store directory of the history says this; see stores.go.
+	test          string // the verdict in results.edn
+	beginsEmpty   bool   // no initial value may be guessed
+	unclearLevels string // the test names these levels, but none of them is Level
 }
 
 // Result is the verdict with its evidence, as `raftlab check --json` prints it.
@@ -48,7 +54,11 @@ type Result struct {
 	Violations map[linearizability.Pattern]int `json:"violations,omitempty"`
 	// Sentences describes the first violation of each pattern, except for registers and transactions.
 	Sentences map[linearizability.Pattern]string `json:"sentences,omitempty"`
-	Checks    []Check                            `json:"checks,omitempty"`
+	// Firsts are the violations that Sentences describes, the earliest first.
+	Firsts []Violation `json:"-"`
+	// Unsettled are the keys whose final reads ended too early for a model that gives the nodes time to agree.
+	Unsettled []string `json:"unsettled,omitempty"`
+	Checks    []Check  `json:"checks,omitempty"`
 	// Keys are the keys with a violation, for a drawing.
 	Keys       []linearizability.KeyReport `json:"-"`
 	*Isolation                             // only for transactions
@@ -97,6 +107,7 @@ func History(ctx context.Context, h linearizability.History, o Options) (Result,
 		o.Level = cmp.Or(o.Level, h.Header.Meta["level"])
 		return recordedTransactions(ctx, h, o)
 	}
+	o.Model = cmp.Or(o.Model, h.Header.Meta[models.ModelNote])
 	m, err := modelOf(h.Operations, o.Model)
 	if m.name == "bank" {
 		o.Level = cmp.Or(o.Level, h.Header.Meta["level"])
@@ -114,8 +125,11 @@ func History(ctx context.Context, h linearizability.History, o Options) (Result,
 	if err != nil {
 		return Result{}, err
 	}
-	if ofRun && o.Initial == nil && slices.Contains(byFunctions, m.name) {
-		m.judge = checked(m.name) // the objects of a run begin in a known state, so nothing is guessed
+	if ofRun && o.Initial == nil { // the objects of a run begin in a known state, so nothing is guessed
+		o.beginsEmpty = true
+		if slices.Contains(byFunctions, m.name) {
+			m.judge = checked(m.name)
+		}
 	}
 	var r Result
 	if observed(h.Operations) {
@@ -127,15 +141,8 @@ func History(ctx context.Context, h linearizability.History, o Options) (Result,
 		r.Keys = []linearizability.KeyReport{r.Violation.Report(h.Operations)}
 	}
 	r.Model, r.Counts = m.name, linearizability.Count(h.Operations)
-	if weaker := weaker[m.name]; r.Verdict == linearizability.Fail && o.Model == "" && weaker != "" {
-		o.Model = weaker
-		if again, err := History(ctx, h, o); err == nil && again.Verdict == linearizability.Pass {
-			r.Reason += fmt.Sprintf("; the history is correct as the model %s: if the system promises no more, use --model %[1]s", weaker)
-			r.Checks[len(r.Checks)-1].Reason = r.Reason
-			if weaker == "g-counter" && slices.ContainsFunc(h.Operations, markedFinal) {
-				r.withdraw("the file marks final reads, as for an eventual counter: the verdict is PASS with --model g-counter, and FAIL with --model counter")
-			}
-		}
+	if r.Verdict == linearizability.Fail && o.Model == "" {
+		r.tryWeaker(ctx, h, o)
 	}
 	if r.Verdict == linearizability.Pass && !effective(h.Operations, m, r.Initial) {
 		r.Include(Check{"changes", linearizability.Undecided, unchanged})
@@ -146,8 +153,40 @@ func History(ctx context.Context, h linearizability.History, o Options) (Result,
 	return r, nil
 }
 
-// weaker names the model that a system may promise instead, because the functions are the same.
-var weaker = map[string]string{"queue": "unordered-queue", "sets": "eventual-set", "counter": "g-counter"}
+// tryWeaker names the weaker model if it finds no violation.
+// If the file shows that its test promised no more, the FAIL would rest on a guess.
+func (r *Result) tryWeaker(ctx context.Context, h linearizability.History, o Options) {
+	weaker := models.Eventual(r.Model)
+	if len(weaker) == 0 || r.Model == "registers" { // the tests of other tools all demand that registers are linearizable
+		return
+	}
+	o.Model = weaker[0]
+	again, err := History(ctx, h, o)
+	if err != nil {
+		return
+	}
+	marked := slices.ContainsFunc(h.Operations, markedFinal)
+	both := fmt.Sprintf("the verdict is %s with --model %s, and FAIL with --model %s", again.Verdict, o.Model, r.Model)
+	switch {
+	case again.Verdict == linearizability.Fail && !marked:
+		return
+	case again.Verdict == linearizability.Fail:
+		r.Reason += fmt.Sprintf("; the history is wrong as the model %s too: %s", o.Model, again.Reason)
+	case again.Verdict == linearizability.Pass:
+		r.Reason += fmt.Sprintf("; the history is correct as the model %s: if the system promises no more, use --model %[1]s", o.Model)
+	default:
+		r.Reason += fmt.Sprintf("; the model %s finds no violation, but cannot decide: if the system promises no more, use --model %[1]s",
+			o.Model)
+	}
+	r.Checks[len(r.Checks)-1].Reason = r.Reason
+	switch {
+	case again.Verdict == linearizability.Fail:
+	case marked:
+		r.withdraw("the file marks final reads, as for a system whose other reads may be stale: " + both)
+	case o.test == testPassed:
+		r.withdraw("results.edn says that the test has passed, so it may promise less: " + both)
+	}
+}
 
 // observed reports whether the result of any operation shows the state of an object.
 func observed(ops []linearizability.Operation) bool {

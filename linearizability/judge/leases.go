@@ -101,8 +101,12 @@ func firstReturn(a, b *operation) *operation {
 	return a
 }
 
-// surely returns the part of a lease that has not passed on any clock. The clock of a node may run a hundredth faster than that of the lab.
-func surely(ttl time.Duration) time.Duration { return ttl - ttl/100 }
+// drift returns by how much a node may misjudge the time of a lease or a lock. Its clock may differ from that of the lab by a hundredth,
+// and it may count whole milliseconds.
+func drift(ttl time.Duration) time.Duration { return max(ttl/100, time.Millisecond) }
+
+// surely returns the part of a lease that has not passed on any clock.
+func surely(ttl time.Duration) time.Duration { return max(0, ttl-drift(ttl)) }
 
 // checkEnd checks that the lease has not ended early, and that its end is final. The time of a lease can begin as early as the call. A system may
 // refuse a refresh before it removes the key.
@@ -136,7 +140,8 @@ func overdue(all []*lease, history []operation, f *findings) {
 	slices.SortFunc(ended, func(a, b *lease) int { return cmp.Compare(a.grant.Call, b.grant.Call) })
 	troubled := troubledTimes(history)
 	for _, l := range all {
-		allowed := time.Duration(1+l.unknown)*l.ttl + lateMax
+		lasts := time.Duration(1+l.unknown) * l.ttl
+		allowed := lasts + max(lateMax, drift(lasts))
 		if l.alive == nil || l.alive.Call < l.settled+allowed {
 			continue
 		}

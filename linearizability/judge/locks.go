@@ -2,6 +2,7 @@ package judge
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"slices"
 	"strconv"
@@ -18,12 +19,25 @@ type grant struct {
 	token   int
 	renewed *operation // the grant or the successful renewal whose lease ends last
 	lease   time.Duration
-	until   time.Duration
+	until   time.Duration // the client holds the lock until then on each clock
+}
+
+// locks checks that each lock has at most one holder, and that clients get a lock that has none.
+func locks(ctx context.Context, history []operation, f *findings) int {
+	free := newFreeLocks(history)
+	keys := f.eachKey(ctx, history, func(ops []operation, f *findings) {
+		grants := lockKey(ops, f)
+		if f.unclear == "" {
+			free.check(ops, grants, f)
+		}
+	})
+	free.checkMissedTurns(history, f)
+	return keys
 }
 
 // lockKey checks that two clients never hold the lock at the same time, that a holder keeps it for its lease, and that a resource
 // accepts no token after a higher one.
-func lockKey(ops []operation, f *findings) {
+func lockKey(ops []operation, f *findings) []*grant {
 	grants, byToken := grantsOf(ops, f)
 	released := map[int]time.Duration{}
 	var refused, written []linearizability.Placed // with the token as the position
@@ -42,22 +56,23 @@ func lockKey(ops []operation, f *findings) {
 			refused = append(refused, linearizability.Placed{Op: op, Position: token})
 		case op.Kind == calls.FencedWrite:
 			written = append(written, linearizability.Placed{Op: op, Position: token})
-		case g != nil && op.Call+milliseconds(hold.Lease) > g.renewed.Call+g.lease:
+		case g != nil && op.Call+surely(milliseconds(hold.Lease)) > g.renewed.Call+surely(g.lease):
 			g.renewed, g.lease = op, milliseconds(hold.Lease)
 		}
 	}
 	if f.unclear != "" {
-		return
+		return nil
 	}
 	for _, g := range grants {
-		if g.until = g.renewed.Call + g.lease; f.timersChanged {
+		g.until = g.renewed.Call + surely(g.lease)
+		if f.timersChanged {
 			g.until = g.renewed.Call // the lock was still held when the renewal began
 		}
 		g.until = min(g.until, cmp.Or(released[g.token], never))
 	}
 	oneHolder(grants, f)
 	for _, p := range refused {
-		if g := byToken[p.Position]; g != nil && g.op.Before(p.Op) && p.Op.Return < min(g.until, g.renewed.Call+surely(g.lease)) {
+		if g := byToken[p.Position]; g != nil && g.op.Before(p.Op) && p.Op.Return < g.until {
 			f.add("early-expiry", p.Op, []*operation{g.renewed}, "a holder lost its lock early: %s was refused %v before the end of the %v that %s had promised",
 				brief(p.Op), (g.renewed.Call + g.lease - p.Op.Return).Round(time.Millisecond), g.lease, brief(g.renewed))
 		}
@@ -66,6 +81,7 @@ func lockKey(ops []operation, f *findings) {
 		f.add("unfenced-write", later.Op, []*operation{earlier.Op}, "the resource accepted an old token: %s succeeded, although %s had succeeded %s earlier",
 			later.Op.Name(), earlier.Op.Name(), earlier.Op.Gap(later.Op))
 	})
+	return grants
 }
 
 // grantsOf returns the grants in the order of their calls, and checks that their tokens are unique and grow.

@@ -1,7 +1,6 @@
 package judge
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -10,6 +9,7 @@ import (
 	"strings"
 
 	"raftlab/internal/calls"
+	"raftlab/internal/models"
 	"raftlab/linearizability"
 )
 
@@ -22,10 +22,12 @@ type model struct {
 	begins  beginning
 }
 
-// models returns the models that Options.Model can name.
-func models() []model {
+// allModels returns the models that Options.Model can name.
+func allModels() []model {
 	return []model{
 		{"registers", "each register is linearizable", registers, kinds{linearizability.Put, linearizability.CAS, linearizability.Delete}, anyValue},
+		{models.EventualRegisters, "reads may be stale, but no acknowledged write is lost and no value is invented", eventualRegisters,
+			kinds{linearizability.Put, linearizability.CAS, linearizability.Delete}, anyValue},
 		{"mutex", "one holder at a time", registers, kinds{linearizability.CAS}, nothing},
 		{"strings", "registers with put, append and get, as in porcupine's tests", texts, kinds{linearizability.Put, "append"}, anyValue},
 		{"counter", "each read lies between the acknowledged and the attempted additions", counters, kinds{"add"}, wholeNumber},
@@ -47,16 +49,10 @@ func models() []model {
 	}
 }
 
-// aliases are the names that Jepsen, Knossos and elle-cli use.
-var aliases = map[string]string{
-	"register": "registers", "cas-register": "registers", "set": "final-set", "set-full": "eventual-set", "fifo-queue": "queue",
-	"total-queue": "at-least-once-queue", "unique-ids": "ids", "pn-counter": "g-counter", "g-set": "eventual-set",
-}
-
 // Models describes each model in a line.
 func Models() string {
 	var b strings.Builder
-	for _, m := range models() {
+	for _, m := range allModels() {
 		fmt.Fprintf(&b, "  %-20s %s\n", m.name, m.about)
 	}
 	return b.String()
@@ -64,14 +60,14 @@ func Models() string {
 
 // modelOf returns the named model. Without a name, it returns the strictest model for the functions and results of the history.
 func modelOf(ops []linearizability.Operation, name string) (model, error) {
-	named := cmp.Or(aliases[name], name)
+	named := models.Name(name)
 	if name == "" {
 		var err error
 		if named, err = shown(ops); err != nil {
 			return model{}, err
 		}
 	}
-	all := models()
+	all := allModels()
 	i := slices.IndexFunc(all, func(m model) bool { return m.name == named })
 	if i < 0 {
 		var names []string
@@ -111,7 +107,7 @@ func shown(ops []linearizability.Operation) (string, error) {
 		return "eventual-set", nil // a message needs time to reach all nodes
 	}
 	var known []string
-	for _, m := range models() {
+	for _, m := range allModels() {
 		if !slices.Contains(byFunctions, m.name) {
 			continue
 		}

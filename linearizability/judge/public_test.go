@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"maps"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -13,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"raftlab/harness/testenv"
 	"raftlab/linearizability"
 	"raftlab/linearizability/jepsen"
 )
@@ -20,11 +22,11 @@ import (
 // TestPublicHistoriesGetTheVerdictOfTheirSource judges the histories in the directory RAFTLAB_HISTORIES, which has a subdirectory for
 // each source. The variable `published` lists public sources. The right verdict is in results.edn, in the names of the
 // directories (good and bad, as in Knossos), in the names of the files (-ok and -bad, as in porcupine), at the end of jepsen.log, in
-// test.sh of elle-cli, or in the tests of porcupine.
+// test.sh of elle-cli, or in the tests of porcupine. Without the variable, the only source is porcupine, from the module cache.
 func TestPublicHistoriesGetTheVerdictOfTheirSource(t *testing.T) {
 	root := os.Getenv("RAFTLAB_HISTORIES")
 	if root == "" {
-		t.Skip("RAFTLAB_HISTORIES is not set")
+		root = onlyPorcupine(t)
 	}
 	table, seen := map[string]map[string]int{}, map[[sha256.Size]byte]bool{}
 	err := filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
@@ -78,6 +80,20 @@ func TestPublicHistoriesGetTheVerdictOfTheirSource(t *testing.T) {
 			t.Error(err)
 		}
 	}
+}
+
+// onlyPorcupine returns a directory that has the tests of porcupine as its only source.
+func onlyPorcupine(t *testing.T) string {
+	testenv.Long(t)
+	out, err := exec.CommandContext(t.Context(), "go", "list", "-m", "-f", "{{.Dir}}", "github.com/anishathalye/porcupine").Output()
+	root := t.TempDir()
+	if err == nil {
+		err = os.CopyFS(filepath.Join(root, "anishathalye+porcupine"), os.DirFS(strings.TrimSpace(string(out))))
+	}
+	if err != nil {
+		t.Fatalf("the source of porcupine is missing; run go mod download: %v", err)
+	}
+	return root
 }
 
 // published are the results of the public sources at these commits, without files of more than 4 MiB: how many verdicts are right, and how many

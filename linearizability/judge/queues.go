@@ -16,7 +16,7 @@ import (
 // acknowledged element must leave, so with `repeats` an element that may still be in the queue makes the verdict UNKNOWN.
 func unorderedQueues(repeats bool) func(context.Context, []linearizability.Operation, Options) Result {
 	return func(ctx context.Context, ops []linearizability.Operation, _ Options) Result {
-		var f findings
+		f := findings{notes: notesOf(ctx)}
 		f.eachKey(ctx, ops, func(key []linearizability.Operation, f *findings) { unorderedQueue(key, repeats, f) })
 		return f.result("no element is lost or invented", count(f.reads, "dequeue")+" returned only enqueued elements")
 	}
@@ -56,7 +56,7 @@ func unorderedQueue(ops []linearizability.Operation, repeats bool, f *findings) 
 			if empty != nil && op.Before(empty) {
 				missing = append(missing, op)
 			}
-			if repeats && f.unclear == "" {
+			if repeats && f.unclear == "" && (empty == nil || empty.Phase != finalPhase) { // a run has the limit of the model queue
 				f.unclear = fmt.Sprintf("%s was acknowledged, but no operation returned %s; it is lost, unless it is still in the queue or a dequeue of unknown outcome "+
 					"removed it; end the test with a drain", op.Name(), op.Value)
 			}
@@ -76,6 +76,7 @@ func unorderedQueue(ops []linearizability.Operation, repeats bool, f *findings) 
 	}
 	if len(missing) > unknown { // a dequeue of unknown outcome can have removed one element
 		lost := slices.MinFunc(missing, func(a, b *linearizability.Operation) int { return int(a.Return - b.Return) })
-		f.add(linearizability.LostWrite, empty, []*linearizability.Operation{lost}, "%s is lost: %s showed that the queue was empty, and no operation returned %s", lost.Name(), empty.Name(), lost.Value)
+		f.addAtEnd(endingOf(ops), linearizability.LostWrite, empty, []*linearizability.Operation{lost},
+			"%s is lost: %s showed that the queue was empty, and no operation returned %s", lost.Name(), empty.Name(), lost.Value)
 	}
 }

@@ -1,6 +1,7 @@
 package judge
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,6 +11,7 @@ import (
 
 	"raftlab/linearizability"
 	"raftlab/linearizability/internal/source"
+	"raftlab/linearizability/internal/store"
 	"raftlab/linearizability/jepsen"
 	"raftlab/linearizability/transactions"
 )
@@ -20,6 +22,7 @@ type Recorded struct {
 	Other jepsen.History
 
 	scanned *jepsen.History // in the place of Other, after Scan
+	test    store.Test
 }
 
 // Read reads a history file, or a store directory of Jepsen. The path "-" means standard input.
@@ -37,6 +40,7 @@ func Scan(path string) (r Recorded, err error) {
 	r.scanned = new(jepsen.History)
 	if info, err := os.Stat(path); err == nil && info.IsDir() {
 		*r.scanned, err = jepsen.ScanFile(path)
+		r.test = store.Around(r.scanned.File)
 		return r, err
 	}
 	var text string
@@ -54,6 +58,11 @@ func Scan(path string) (r Recorded, err error) {
 		r.Own = &own
 	default:
 		*r.scanned, err = jepsen.Scan(text)
+		r.test = store.Around(path)
+		if r.test.Workload == "" && r.test.Levels == nil && source.IsLog(text) { // a log with another name, or from a pipe
+			logged := store.OfLog(text)
+			r.test.Workload, r.test.Levels = logged.Workload, logged.Levels
+		}
 	}
 	if err != nil && !errors.Is(err, jepsen.ErrEmpty) {
 		return r, fmt.Errorf("%s: %w", path, err)
@@ -64,13 +73,23 @@ func Scan(path string) (r Recorded, err error) {
 // Judge judges the history. If another tool recorded it, and another reasonable reading of the file has another verdict, the verdict is
 // UNKNOWN or the file is refused; see Options.Assume.
 func (r Recorded) Judge(ctx context.Context, o Options) (Result, error) {
-	switch {
-	case r.Own != nil:
+	if r.Own != nil {
 		return History(ctx, *r.Own, o)
-	case r.scanned != nil:
-		return judgeReadings(ctx, r.scanned, o)
 	}
-	return judgeReadings(ctx, &r.Other, o)
+	h := cmp.Or(r.scanned, &r.Other)
+	o, says, err := o.completed(r.test, *h)
+	if err != nil {
+		return Result{}, err
+	}
+	result, err := judgeReadings(ctx, h, o)
+	if err != nil {
+		return result, err
+	}
+	if says != "" {
+		result.Include(Check{Name: "store directory", Verdict: linearizability.Pass, Reason: says})
+	}
+	result.compareWithTest(o)
+	return result, nil
 }
 
 // Operations returns the history in the form of this project. The result is empty if another tool recorded transactions.
@@ -82,6 +101,22 @@ func (r Recorded) Operations() (linearizability.History, error) {
 		return linearizability.History{}, nil
 	}
 	return linearizability.FromJepsen(r.Other)
+}
+
+// OperationsAs is Operations for the history that Judge judges with these options.
+func (r Recorded) OperationsAs(o Options) (linearizability.History, error) {
+	if r.Own != nil {
+		return *r.Own, nil
+	}
+	a, err := assumed(o.Assume)
+	if err == nil {
+		_, err = leaveOut(&r.Other, o.Ignore)
+	}
+	if err != nil || Transactional(r.Other) {
+		return linearizability.History{}, err
+	}
+	read, err := a.read(r.Other, o)
+	return read.history, err
 }
 
 // WriteEDN writes the history of another tool as Jepsen's history.edn: transactions in the words of Elle, and everything else in the words

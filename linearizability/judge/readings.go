@@ -93,10 +93,12 @@ func (a assumptions) read(h jepsen.History, o Options) (r reading, err error) {
 	} else if place != "" {
 		note(doubt{place: place, usual: lineOrder, other: timeOrder, weaker: true})
 	}
-	if quotes, point := h.Spellings(); quotes {
-		note(doubt{place: `the file has numbers with and without quotes, such as "4" and 4`, usual: looseNumbers, other: exactNumbers})
-	} else if point {
-		note(doubt{place: "a number such as 4.0 counts as 4", usual: looseNumbers, other: exactNumbers, settled: true})
+	if bare, quoted, point := h.SpellingLines(); bare > 0 && quoted > 0 {
+		place := fmt.Sprintf(`the file has numbers with and without quotes, such as "4" and 4, first in the lines %d and %d`, quoted, bare)
+		note(doubt{place: place, usual: looseNumbers, other: exactNumbers})
+	} else if point > 0 {
+		place := fmt.Sprintf("a number such as 4.0 counts as 4, first in line %d", point)
+		note(doubt{place: place, usual: looseNumbers, other: exactNumbers, settled: o.test != testFailed})
 	}
 	switch {
 	case a[timeOrder]:
@@ -268,4 +270,5 @@ func (r *Result) withdraw(why string) {
 		why += ": " + r.Reason
 	}
 	r.Verdict, r.Reason, r.Violation, r.Violations, r.Sentences, r.Keys = linearizability.Undecided, why, nil, nil, nil, nil
+	r.Firsts = nil
 }

@@ -16,7 +16,7 @@ import (
 func registers(ctx context.Context, ops []linearizability.Operation, o Options) Result {
 	r := Result{Initial: o.Initial}
 	var seen []sighting
-	if r.Initial == nil {
+	if r.Initial == nil && !o.beginsEmpty {
 		seen = sightings(ops)
 		if value, found := firstValue(ops, seen); found {
 			r.Initial, r.InitialGuessed = &value, true
@@ -39,14 +39,16 @@ func registers(ctx context.Context, ops []linearizability.Operation, o Options) 
 			r.Verdict, r.Reason = f.Verdict, f.Reason
 		} else {
 			r.Verdict = linearizability.Undecided
-			r.Reason = "only reads of nil contradict the history, and Knossos accepts each of them; if nil means that the register was empty, say so with --initial nil: " + r.Reason
+			r.Reason = fmt.Sprintf("only reads of nil contradict the history, and Knossos accepts each of them: the verdict is %s with --assume "+
+				"%s, "+
+				"and FAIL with --assume %s or --initial nil: %s", again.Verdict, nilUnknown, nilEmpty, r.Reason)
 		}
 	}
 	r.failingKeys(ops, report)
 	if len(r.Violations) > 1 {
 		r.Reason += "; violations: " + counted(r.Violations)
 	}
-	if r.Verdict == linearizability.Fail && o.Initial == nil && r.Violations[linearizability.NeverWritten] > 0 {
+	if r.Verdict == linearizability.Fail && o.Initial == nil && !o.beginsEmpty && r.Violations[linearizability.NeverWritten] > 0 {
 		r.Reason += "; if the registers did not begin empty, give their first value with --initial"
 	}
 	about := cmp.Or(r.Reason, f.Examined)
@@ -54,7 +56,8 @@ func registers(ctx context.Context, ops []linearizability.Operation, o Options) 
 		about += fmt.Sprintf("; the first reads show the initial value %s", *r.Initial)
 	}
 	r.Checks = []Check{{Name: "linearizable", Verdict: r.Verdict, Reason: about}}
-	if r.doubtGuess(ops, "nil"); r.Initial == nil {
+	r.doubtGuess(ops, "nil")
+	if r.Initial == nil {
 		r.doubtEmptyStart(ctx, certain, seen, limits)
 	}
 	return r

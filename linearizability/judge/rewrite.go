@@ -18,6 +18,9 @@ func leaveOut(h *jepsen.History, list string) (string, error) {
 		if *h = h.Without(strings.TrimPrefix(f, ":")); h.Len() == before {
 			return "", fmt.Errorf("the history has no call of the function %s that could be ignored", f)
 		}
+		if h.Len() == 0 {
+			return "", fmt.Errorf("the history has only the ignored functions %s, so there is nothing to check", list)
+		}
 		parts = append(parts, fmt.Sprintf("calls of %s: %d", f, before-h.Len()))
 	}
 	return strings.Join(parts, "; "), nil
@@ -33,8 +36,9 @@ func (a assumptions) readNil(ops []linearizability.Operation, o Options) (first 
 			continue
 		}
 		if op.Kind == linearizability.Get {
-			if op.Origin.Absent = op.Origin.Absent || a[nilEmpty]; a[nilUnknown] && !op.Origin.Absent {
-				op.Outcome = linearizability.Unknown
+			op.Origin.Absent = op.Origin.Absent || a[nilEmpty]
+			if a[nilUnknown] && !op.Origin.Absent {
+				op.Outcome = linearizability.Failed // the checkers leave it out, and unlike after an unknown outcome, its process may go on
 			}
 			continue
 		}

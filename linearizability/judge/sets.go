@@ -12,15 +12,19 @@ import (
 // become visible for good: it is lost if a read that began after its acknowledgement, or after another read had shown it, misses it,
 // and no later read shows it. A read must not show an element that no operation added.
 func eventualSets(ctx context.Context, ops []linearizability.Operation, _ Options) Result {
-	var f findings
+	f := findings{notes: notesOf(ctx)}
 	f.eachKey(ctx, ops, eventualSet)
 	return f.result("no element is lost", "no element is missing in "+count(f.reads, "read"))
 }
 
 // finalSets checks only the last read of each set, as jepsen.checker/set does.
 func finalSets(ctx context.Context, ops []linearizability.Operation, _ Options) Result {
-	var f findings
+	f := findings{notes: notesOf(ctx)}
 	f.eachKey(ctx, ops, func(ops []linearizability.Operation, f *findings) {
+		if len(endingOf(ops).reads) > 0 {
+			eventualSet(slices.DeleteFunc(ops, func(op operation) bool { return op.Kind == "read" && op.Phase != finalPhase }), f)
+			return
+		}
 		var last *linearizability.Operation
 		var kept []linearizability.Operation
 		for i := range ops {
@@ -95,14 +99,50 @@ func eventualSet(ops []linearizability.Operation, f *findings) {
 			}
 		}
 	}
-	if len(reads) == 0 {
-		return
+	if e := endingOf(ops); len(e.reads) > 0 {
+		everywhere(order, e, f)
+	} else if len(reads) > 0 {
+		inLastRead(order, ops, reads, f)
 	}
+}
+
+// everywhere checks that the last read of each node shows each element that is known to be in the set.
+func everywhere(members []*member, e ending, f *findings) {
+	shown := make([]map[string]bool, len(e.reads))
+	for i, read := range e.reads {
+		shown[i] = map[string]bool{}
+		elements, _ := elementsOf(read, f)
+		for _, element := range elements {
+			shown[i][element] = true
+		}
+	}
+	for _, m := range members {
+		lacks := slices.IndexFunc(shown, func(set map[string]bool) bool { return !set[m.add.Value] })
+		has := slices.IndexFunc(shown, func(set map[string]bool) bool { return set[m.add.Value] })
+		switch {
+		case m.known == nil || lacks < 0:
+		case has < 0:
+			f.addAtEnd(e, linearizability.LostWrite, e.reads[0], []*operation{m.known}, "%s is lost: %s, but no node shows it in the end",
+				m.add.Value, proof(m))
+		default:
+			f.addAtEnd(e, diverged, e.reads[lacks], e.reads[has:has+1], "the nodes do not agree in the end: %s does not show %s, but %s does",
+				e.reads[lacks].Name(), m.add.Value, e.reads[has].Name())
+		}
+	}
+}
+
+// inLastRead is everywhere for a history without a final phase.
+func inLastRead(order []*member, ops []operation, reads []*operation, f *findings) {
 	last := slices.MaxFunc(reads, func(a, b *linearizability.Operation) int { return int(a.Call - b.Call) })
+	unsettled := slices.ContainsFunc(ops, markedFinal) && !slices.ContainsFunc(reads, func(op *operation) bool { return markedFinal(*op) })
 	for _, m := range order { // an element that is missing in any read after its last appearance is also missing in the last read
-		if m.known != nil && m.known.Before(last) && (m.lastShown == nil || m.lastShown.Call < last.Call) {
-			f.add(linearizability.LostWrite, last, []*linearizability.Operation{m.known}, "%s does not show %s, although %s %s before the read began; no later read shows it",
-				last.Name(), m.add.Value, proof(m), m.known.Gap(last))
+		missing := m.known != nil && m.known.Before(last) && (m.lastShown == nil || m.lastShown.Call < last.Call)
+		if missing && unsettled {
+			f.unclear = fmt.Sprintf("no final read succeeded, so %s may lack %s only because it is stale", last.Name(), m.add.Value)
+		} else if missing {
+			f.addAtEnd(ending{}, linearizability.LostWrite, last, []*linearizability.Operation{m.known},
+				"%s does not show %s, although %s %s before the read began; no later read shows it", last.Name(), m.add.Value, proof(m),
+				m.known.Gap(last))
 		}
 	}
 }

@@ -66,7 +66,13 @@ func versionsKey(ops []operation, found *findings) {
 	f.fresh(present)
 	for _, v := range slices.Concat(past, present) {
 		f.state(v.op, v.Message)
+		f.claims = append(f.claims, mark{v.op, v.Position})
 	}
+	for _, v := range present {
+		f.presents = append(f.presents, mark{v.op, v.Position})
+	}
+	f.checkClaims()
+	f.checkIdleDeletes()
 }
 
 // fresh checks that each read of the present has the changes that were acknowledged, or read, before it began.

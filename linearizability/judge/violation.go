@@ -76,7 +76,8 @@ type findings struct {
 	reads   int    // successful operations that could have shown a violation
 	unclear string // why the check cannot decide
 
-	timersChanged bool // see WithHeader
+	notes
+	unsettled []string // see Result.Unsettled
 }
 
 type found struct {
@@ -95,7 +96,7 @@ func (f *findings) add(pattern linearizability.Pattern, shownBy *linearizability
 // result returns the verdict of a check that can find a violation only in the result of a read.
 func (f *findings) result(name, passed string) Result {
 	c := Check{Name: name, Verdict: linearizability.Pass, Reason: passed}
-	var r Result
+	r := Result{Unsettled: f.unsettled}
 	switch {
 	case len(f.found) > 0:
 		slices.SortStableFunc(f.found, func(a, b found) int { return cmp.Compare(a.at, b.at) })
@@ -108,6 +109,7 @@ func (f *findings) result(name, passed string) Result {
 		for _, v := range f.found {
 			if r.Violations[v.Pattern]++; r.Violations[v.Pattern] == 1 {
 				r.Sentences[v.Pattern] = v.Sentence
+				r.Firsts = append(r.Firsts, v.Violation)
 			}
 		}
 	case f.unclear != "":

@@ -66,6 +66,8 @@ func watchKey(ops []operation, found *findings) {
 		}
 		delivered[w.op.ID] = f.follow(w, at)
 	}
+	f.checkClaims()
+	f.checkIdleDeletes()
 	f.silence(watches)
 }
 
@@ -94,7 +96,14 @@ func (f *feed) follow(w watched, delivered calls.Number) calls.Number {
 		case event:
 			f.whole(w.op, m)
 		}
-		if at = max(at, m.Position); event || m.Gap { // a node that lags may report an old position as its progress
+		if m.Position > at {
+			f.claims = append(f.claims, mark{w.op, m.Position})
+			if !m.Gap {
+				f.streamed = append(f.streamed, stretch{at, m.Position})
+			}
+			at = m.Position // a node that lags may report an old position as its progress
+		}
+		if event || m.Gap {
 			delivered = max(delivered, m.Position)
 		}
 	}

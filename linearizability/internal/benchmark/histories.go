@@ -19,6 +19,7 @@ type workload struct {
 	versions     bool   // replies have versions, and there are only five values; otherwise each value is written once
 	perKey       int    // operations after which the clients take a new key; 0 for a single key
 	transactions string // "w" for transactions on registers, "append" for transactions on lists
+	wrong        bool   // the history ends with a stale read
 }
 
 // call is an operation on a register, or a transaction.
@@ -71,8 +72,7 @@ func (w workload) write(out io.Writer, size int) {
 	for index := 0; index < 2*size; {
 		client := s.random.IntN(w.clients)
 		event := func(kind string, c *call, value string) {
-			fmt.Fprintf(out, "{:index %d, :time %d, :type :%s, :process %d, :f :%s, :value %s}\n",
-				index, 1000*(index+1), kind, client+processes[client]*w.clients, c.function, value)
+			fmt.Fprintf(out, eventFormat, index, 1000*(index+1), kind, client+processes[client]*w.clients, c.function, value)
 			index++
 		}
 		switch c := open[client]; {
@@ -94,7 +94,37 @@ func (w workload) write(out io.Writer, size int) {
 			}
 		}
 	}
+	if w.wrong {
+		s.staleRead(out, 2*size)
+	}
 }
+
+// staleRead writes two more writes, and then a read that returns the first of them.
+func (s *store) staleRead(out io.Writer, index int) {
+	key := 0
+	if s.perKey > 0 || s.transactions != "" {
+		key = s.calls + len(s.active) // a new one
+	}
+	var all [3]*call
+	for i, value := range []int{s.calls + 1, 0, s.calls + 2} {
+		c := &call{function: "write", key: key, value: value}
+		if s.transactions != "" {
+			c = &call{function: "txn", steps: []step{{key, value}}}
+		} else if value == 0 {
+			c.function = "read"
+		}
+		s.execute(c)
+		all[i] = c
+	}
+	for _, c := range []*call{all[0], all[2], all[1]} {
+		for _, event := range [][2]string{{"invoke", s.given(c)}, {"ok", c.result}} {
+			fmt.Fprintf(out, eventFormat, index, 1000*(index+1), event[0], 1<<30, c.function, event[1])
+			index++
+		}
+	}
+}
+
+const eventFormat = "{:index %d, :time %d, :type :%s, :process %d, :f :%s, :value %s}\n"
 
 func (s *store) cell(key int) *cell {
 	if s.cells[key] == nil {

@@ -2,8 +2,8 @@
 //
 //	go run ./linearizability/internal/benchmark [-old RAFTLAB] [-shrink N] [-only WORD]
 //
-// It writes correct histories to files, and measures the CPU time and the peak memory of the whole command `raftlab check`, at a tenth of
-// each size and at the full size. For registers, it also measures a program that gives the same file to porcupine.
+// It writes correct and wrong histories to files, and measures the CPU time and the peak memory of the whole command `raftlab check`, at a
+// tenth of each size and at the full size. For registers, it also measures a program that gives the same file to porcupine.
 package main
 
 import (
@@ -91,32 +91,35 @@ func (s settings) table(ctx context.Context, out io.Writer) error {
 			return fmt.Errorf("build raftlab: %w: %s", err, text)
 		}
 	}
-	head, rule := "| correct history | size | file | raftlab | plain porcupine |", "|---|--:|--:|---|---|"
+	head, rule := "| correct history | size | file | raftlab | with one stale read | plain porcupine |", "|---|--:|--:|---|---|---|"
 	if s.old != "" {
 		head, rule = head+" other raftlab |", rule+"---|"
 	}
 	fmt.Fprintf(out, "%s\n%s\n", head, rule)
-	path := filepath.Join(dir, "history.edn")
+	path, wrong := filepath.Join(dir, "history.edn"), filepath.Join(dir, "wrong.edn")
 	check := []string{"check", path, "--timeout", "1h"}
 	for _, r := range rows {
 		if !strings.Contains(r.name, s.only) {
 			continue
 		}
-		commands := [][]string{append([]string{s.lab}, check...), {self, "-porcupine", path}}
+		commands := [][]string{append([]string{s.lab}, check...), {s.lab, "check", wrong, "--timeout", "1h"}, {self, "-porcupine", path}}
 		if r.transactions != "" {
-			commands[1] = nil
+			commands[2] = nil
 		}
 		if s.old != "" {
 			commands = append(commands, append([]string{s.old}, check...))
 		}
 		for _, size := range []int{r.size / s.shrink / 10, r.size / s.shrink} {
+			stale := r.workload
+			stale.wrong = true
+			_, unwritten := stale.writeFile(wrong, size)
 			bytes, err := r.writeFile(path, size)
-			if err != nil {
+			if err := cmp.Or(err, unwritten); err != nil {
 				return err
 			}
 			line := fmt.Sprintf("| %s | %s | %.1f MB |", r.name, grouped(size), float64(bytes)/1e6)
 			for i, command := range commands {
-				cell, err := s.measure(ctx, command)
+				cell, err := s.measure(ctx, command, i == 1)
 				if err != nil {
 					return fmt.Errorf("%s, size %d: %w", r.name, size, err)
 				}
@@ -131,8 +134,8 @@ func (s settings) table(ctx context.Context, out io.Writer) error {
 	return nil
 }
 
-// measure runs a command that prints its verdict last, and returns a cell of the table. Any verdict but PASS and UNKNOWN is an error.
-func (s settings) measure(ctx context.Context, command []string) (string, error) {
+// measure runs a command that prints its verdict last, and returns a cell of the table. A false verdict is an error.
+func (s settings) measure(ctx context.Context, command []string, wrong bool) (string, error) {
 	if command == nil {
 		return "", nil
 	}
@@ -153,12 +156,12 @@ func (s settings) measure(ctx context.Context, command []string) (string, error)
 	switch verdict := output[strings.LastIndexByte(output, '\n')+1:]; {
 	case !cmd.ProcessState.Exited() && cpu > s.limit*9/10:
 		return "stopped: " + cost, nil
-	case err == nil && verdict == "PASS":
+	case !wrong && err == nil && verdict == "PASS", wrong && verdict == "FAIL":
 		return cost, nil
 	case strings.HasPrefix(verdict, "UNKNOWN"):
 		return "UNKNOWN: " + cost, nil
 	}
-	return "", fmt.Errorf("%s did not pass a correct history (%v): %s", command[0], err, output)
+	return "", fmt.Errorf("%s gave a false verdict (%v): %s", command[0], err, output)
 }
 
 // grouped returns a number such as 100,000.
