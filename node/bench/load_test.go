@@ -104,8 +104,9 @@ func TestLoadReportsNoErrorForACorrectStore(t *testing.T) {
 		t.Errorf("after every key was written once, the store has %d keys and the result is %+v; want 50 keys, 40 verified keys and no errors", len(store.values), m)
 	}
 	m := runAgainst(t, store, load{Op: opPut})
-	if m.Verified != 40 || m.Wrong+m.Errors != 0 || m.Ops == 0 || m.P50 <= 0 || m.P99 < m.P50 || m.Max < m.P99 || m.Seconds != 0.1 {
-		t.Errorf("the result of a measurement of PUTs is %+v; want operations, 40 verified keys and no errors", m)
+	// The speed of the machine decides how many keys the measurement writes.
+	if m.Verified == 0 || m.Verified > 40 || m.Wrong+m.Errors != 0 || m.Ops == 0 || m.P50 <= 0 || m.P99 < m.P50 || m.Max < m.P99 || m.Seconds != 0.1 {
+		t.Errorf("the result of a measurement of PUTs is %+v; want operations, 1 to 40 verified keys and no errors", m)
 	}
 	if m.Ops > store.writes || int(m.LastNumber) < store.writes-50 {
 		t.Errorf("the result has %d acknowledged writes and LastNumber %d, but the store received %d writes", m.Ops, m.LastNumber, store.writes)

@@ -38,6 +38,15 @@ type SizedMachine interface {
 	Unload()
 }
 
+// forgetfulMachine is a SizedMachine whose leader frees remembered results by itself. A command that adds only such a result may exceed
+// MemoryBudget.State for this moment, by a sixteenth or resultsSlackMin. Beyond that it is refused, because the leader does not keep up.
+type forgetfulMachine interface {
+	// GrowsData is like Grows, but leaves out the result of the command.
+	GrowsData(command []byte) bool
+}
+
+const resultsSlackMin = 3 << 20
+
 // sizedMachine returns nil if the state has no limit.
 func (b MemoryBudget) sizedMachine(machine any) SizedMachine {
 	if sized, ok := machine.(SizedMachine); ok && b.State > 0 {
@@ -68,6 +77,10 @@ func (d *Driver) refuseBeyondMemory(proposals []Proposal) []Proposal {
 	if applied+1 < d.raft.FirstIndex() { // the state machine is loading a snapshot, so its size is unknown
 		return refuseAll(proposals, ErrNotReady)
 	}
+	grows := d.sized.Grows
+	if f, ok := d.sized.(forgetfulMachine); ok && used < budget.State+max(budget.State/16, resultsSlackMin) {
+		grows = f.GrowsData
+	}
 	// The entries that are not applied yet will need memory too, also those of earlier leaders.
 	for i := applied + 1; i <= d.raft.LastIndex(); i++ {
 		if e, _ := d.raft.EntryAt(i); e.Type == raft.EntryCommand {
@@ -77,7 +90,7 @@ func (d *Driver) refuseBeyondMemory(proposals []Proposal) []Proposal {
 	kept := proposals[:0]
 	for _, p := range proposals {
 		growth := d.sized.GrowthMax(p.Command)
-		if used+growth > budget.State && d.sized.Grows(p.Command) {
+		if used+growth > budget.State && grows(p.Command) {
 			p.Answer(Applied{}, ErrMemoryFull)
 			continue
 		}

@@ -141,3 +141,23 @@ func TestAFollowerFreesItsOldStateBeforeItLoadsASnapshot(t *testing.T) {
 		t.Errorf("the follower had %d keys when it began to load the snapshot, want 0", follower.keysAtRestore)
 	}
 }
+
+func TestARememberedResultIsRefusedOnlyFarBeyondTheBudget(t *testing.T) {
+	cl := newCluster(t, 1, withBudget(MemoryBudget{State: 3000}))
+	cl.elect(1)
+	reads := make([]kv.Step, kv.TxnStepsMax)
+	for i := range reads {
+		reads[i] = kv.Step{Op: kv.Get, Key: "k"}
+	}
+	var refused error
+	for i := 0; refused == nil && i < 1000; i++ {
+		data, _ := (&kv.Txn{Then: reads, IdempotencyKey: fmt.Sprint(i)}).AppendBinary(nil)
+		got := cl.propose(1, string(data))
+		cl.settle()
+		refused = got.err
+	}
+	used, _ := cl.drivers[1].sized.StateBytes()
+	if !errors.Is(refused, ErrMemoryFull) || used < resultsSlackMin || used > resultsSlackMin+20_000 {
+		t.Errorf("got the error %v at %d bytes, want ErrMemoryFull at about %d", refused, used, resultsSlackMin)
+	}
+}

@@ -31,11 +31,13 @@ const (
 	// Expiry is the level that added the TTL of a write, the step kv.Add, and the commands kv.Tick and kv.Forget. Its first commit is
 	// b4eeddb1.
 	Expiry Level = 4
+	// Renewals is the level that added the step kv.Renew, and writes that keep the TTL of their key. Its first commit is 11aae52e.
+	Renewals Level = 5
 
 	// Latest is the level of this build.
-	Latest = Expiry
+	Latest = Renewals
 	// Previous is the level of the previous release. The leader assumes this level for a member that it cannot reach.
-	Previous = Transactions
+	Previous = Expiry
 )
 
 // Header is the HTTP header in which nodes tell each other their level.

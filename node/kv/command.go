@@ -37,6 +37,8 @@ func (o Op) String() string {
 		return "get"
 	case Add:
 		return "add"
+	case Renew:
+		return "renew"
 	}
 	return fmt.Sprintf("op %d", uint8(o))
 }
@@ -64,6 +66,9 @@ type Command struct {
 	// TTL is 0, or the time after which the key of a Put expires, from TTLMin to TTLMax. A command with a TTL requires format level
 	// format.Expiry on every node.
 	TTL time.Duration
+	// With KeepTTL, the time of a key that expires goes on, and TTL applies only to any other key. KeepTTL requires format level
+	// format.Renewals on every node.
+	KeepTTL bool
 }
 
 // ErrMalformed means that this build cannot decode the bytes as a command.
@@ -95,7 +100,7 @@ func kindOf(command []byte) byte {
 	switch {
 	case len(command) > 0 && command[0] == byte(format.Transactions):
 		return kindTxn
-	case len(command) > 1 && command[0] == byte(format.Expiry):
+	case len(command) > 1 && (command[0] == byte(format.Expiry) || command[0] == byte(format.Renewals)):
 		return command[1]
 	}
 	return kindCommand
@@ -126,6 +131,8 @@ func (c Command) Valid() error {
 		return fmt.Errorf("%w: the field Since needs an idempotency key", ErrMalformed)
 	case !validTTL(c.TTL), c.TTL != 0 && c.Op != Put:
 		return fmt.Errorf("%w: the TTL %v must belong to a write, and be from %v to %v", ErrMalformed, c.TTL, TTLMin, TTLMax)
+	case c.KeepTTL && c.Op != Put:
+		return fmt.Errorf("%w: only a write can keep the TTL", ErrMalformed)
 	case conditions > 1:
 		return fmt.Errorf("%w: more than one condition", ErrMalformed)
 	}
@@ -144,7 +151,7 @@ func (c Command) Size() int {
 	if c.Since != 0 {
 		n += 8
 	}
-	if c.TTL != 0 {
+	if c.TTL != 0 || c.KeepTTL {
 		n += 2 + 8
 	}
 	return n
@@ -152,7 +159,7 @@ func (c Command) Size() int {
 
 // AppendBinary appends the encoding of the command. Each command has exactly one encoding. Numbers are big-endian:
 //
-//	format.Expiry, kind, TTL 1, 1 and 8 bytes, if TTL is not 0
+//	format.Expiry, kind, TTL 1, 1 and 8 bytes, if TTL is not 0; with KeepTTL always, and with format.Renewals
 //	version, op, flags       1 byte each
 //	IfMatch                  8 bytes, if its flag is set
 //	length, idempotency key  length in 1 byte, if its flag is set
@@ -180,7 +187,10 @@ func (c Command) AppendBinary(b []byte) ([]byte, error) {
 	if c.Since != 0 {
 		flags |= flagSince
 	}
-	if c.TTL != 0 {
+	switch {
+	case c.KeepTTL:
+		b = binary.BigEndian.AppendUint64(append(b, byte(format.Renewals), kindCommand), uint64(c.TTL))
+	case c.TTL != 0:
 		b = binary.BigEndian.AppendUint64(append(b, byte(format.Expiry), kindCommand), uint64(c.TTL))
 	}
 	b = append(b, version, byte(c.Op), flags)
@@ -206,8 +216,10 @@ func (c Command) AppendBinary(b []byte) ([]byte, error) {
 // batch in memory.
 func Decode(b []byte) (Command, error) {
 	var ttl time.Duration
-	if len(b) >= 2+8 && b[0] == byte(format.Expiry) && b[1] == kindCommand {
-		if ttl, b = time.Duration(binary.BigEndian.Uint64(b[2:])), b[2+8:]; ttl == 0 {
+	keep := Level(b) == format.Renewals
+	if len(b) >= 2+8 && (keep || b[0] == byte(format.Expiry)) && b[1] == kindCommand {
+		ttl, b = time.Duration(binary.BigEndian.Uint64(b[2:])), b[2+8:]
+		if ttl == 0 && !keep {
 			return Command{}, fmt.Errorf("%w: the field TTL is 0", ErrMalformed)
 		}
 	}
@@ -221,7 +233,7 @@ func Decode(b []byte) (Command, error) {
 	if flags&^flagsKnown != 0 {
 		return Command{}, fmt.Errorf("%w: unknown flags %08b", ErrMalformed, flags)
 	}
-	c := Command{Op: Op(b[1]), IfExists: flags&flagIfExists != 0, IfNoneMatch: flags&flagIfNoneMatch != 0, TTL: ttl}
+	c := Command{Op: Op(b[1]), IfExists: flags&flagIfExists != 0, IfNoneMatch: flags&flagIfNoneMatch != 0, TTL: ttl, KeepTTL: keep}
 	r := reader{rest: b[3:]}
 	if flags&flagIfMatch != 0 {
 		if c.IfMatch = raft.Index(r.number(8)); c.IfMatch == 0 {

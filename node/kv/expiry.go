@@ -66,7 +66,7 @@ func validTTL(ttl time.Duration) bool { return ttl == 0 || ttl >= TTLMin && ttl 
 // timer is the time of one write with a TTL. A timer never changes.
 type timer struct {
 	key     string
-	written raft.Index
+	written raft.Index // the entry that made the timer; after a renewal or KeepTTL, it differs from Item.ModIndex
 	ttl     time.Duration
 	ends    time.Duration // on the clock of the store; 0 until a Tick has started the timer
 }
@@ -102,11 +102,60 @@ func (i Item) TTL() time.Duration {
 	return i.timer.ttl
 }
 
+// TimeLeft returns the time until an item expires, at least a millisecond, or 0 if it does not expire. The result is too high by the time
+// since the last Tick.
+func (s *Store) TimeLeft(item Item) time.Duration {
+	t := item.timer
+	if t == nil || t.ends == 0 {
+		return item.TTL()
+	}
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	return max(time.Millisecond, min(t.ends-s.timers.now, t.ttl)) // the clock is 0 again if the last such key has gone meanwhile
+}
+
+func (i *Item) withTimer(t *timer) *Item {
+	with := *i
+	with.timer, with.sum = t, i.sum-i.timer.sum()+t.sum()
+	return &with
+}
+
+// after returns the item as it replaces `old`, which may be nil; see Command.KeepTTL.
+func (i *Item) after(old *Item, keepTTL bool) *Item {
+	if !keepTTL || old == nil || old.timer == nil {
+		return i
+	}
+	return i.withTimer(old.timer)
+}
+
+// renewed returns the item after a Renew in the entry at `index`.
+func (i *Item) renewed(index raft.Index) *Item {
+	if i.timer == nil {
+		return i
+	}
+	return i.withTimer(&timer{key: i.timer.key, written: index, ttl: i.timer.ttl})
+}
+
+// timersApart returns 1 if the timer and the value come from different entries, which only format.Renewals can express. The item may
+// be nil.
+func (i *Item) timersApart() int {
+	return int(oneIf(i != nil && i.timer != nil && i.timer.written != i.ModIndex))
+}
+
+// renew stores the result of Item.renewed, which is nil for a missing key.
+func (s *state) renew(key string, item *Item) {
+	if item != nil && item.timer != nil {
+		old := s.set(key, item)
+		*s.changes = append(*s.changes, Change{Key: key, Item: item, Old: old, Renewed: true})
+	}
+}
+
 // timers has the timer of each key that expires. The timers that have not started come first.
 type timers struct {
 	byEnd   *btree.BTreeG[*timer]
 	count   int
 	waiting int           // timers that have not started
+	apart   int           // see Item.timersApart
 	now     time.Duration // the clock of the store; 0 without timers, so that such a state needs no newer format level
 }
 
@@ -160,14 +209,13 @@ func (s *state) applyTick(result Result, t *Tick) Result {
 	s.timers.now = now
 	for _, waiting := range s.timers.first(0, tickStartsMax, func(w *timer) bool { return w.ends == 0 && w.written <= t.Applied }) {
 		old, _ := s.items.Get(waiting.key)
-		item, started := *old, *waiting
+		started := *waiting
 		started.ends = now + started.ttl
-		item.timer, item.sum = &started, old.sum-waiting.sum()+started.sum()
-		s.set(waiting.key, &item)
+		s.set(waiting.key, old.withTimer(&started))
 	}
 	for _, over := range s.timers.first(1, tickDeletesMax, func(o *timer) bool { return o.ends <= now }) {
-		s.set(over.key, nil)
-		*s.changes = append(*s.changes, Change{Key: over.key, Expired: true})
+		old := s.set(over.key, nil)
+		*s.changes = append(*s.changes, Change{Key: over.key, Old: old, Expired: true})
 	}
 	return result
 }

@@ -112,7 +112,7 @@ func TestAddCountsAndAFailedAddUndoesItsTransaction(t *testing.T) {
 	}
 }
 
-func TestOnlyATTLOrAnAddNeedsTheLevelExpiry(t *testing.T) {
+func TestOnlyAWriteThatUsesAFeatureNeedsItsLevel(t *testing.T) {
 	for _, c := range []struct {
 		command encoding.BinaryAppender
 		level   format.Level
@@ -122,6 +122,9 @@ func TestOnlyATTLOrAnAddNeedsTheLevelExpiry(t *testing.T) {
 		{&Txn{Then: []Step{{Op: Put, Key: "k"}}}, format.Transactions},
 		{&Txn{Else: []Step{{Op: Put, Key: "k", TTL: time.Second}}}, format.Expiry},
 		{&Txn{Then: []Step{{Op: Add, Key: "k"}}}, format.Expiry},
+		{Command{Op: Put, Key: "k", KeepTTL: true}, format.Renewals},
+		{&Txn{Else: []Step{{Op: Add, Key: "k", KeepTTL: true}}}, format.Renewals},
+		{&Txn{Then: []Step{{Op: Renew, Key: "k"}}}, format.Renewals},
 	} {
 		if data, _ := c.command.AppendBinary(nil); Level(data) != c.level {
 			t.Errorf("%+v has the level %d, want %d", c.command, Level(data), c.level)
@@ -144,5 +147,48 @@ func TestForgetFreesTheOldestResultsAndARetryStillHasNoEffect(t *testing.T) {
 	oldest, newest := run(t, s, txn(0)), run(t, s, txn(9))
 	if n, _, _ := s.Get("n"); !oldest.Txn.Forgotten || newest.Txn.Forgotten || string(n.Value) != "10" {
 		t.Errorf("the retries got %+v and %+v, and the counter is %s; want only the first forgotten, and 10", oldest.Txn, newest.Txn, n.Value)
+	}
+}
+
+func tickAt(t *testing.T, s *Store, now time.Duration) {
+	t.Helper()
+	run(t, s, Tick{Term: 1, Now: now, Applied: s.Applied()})
+}
+
+func TestARenewalStartsTheTimeAnewAndKeepsTheVersion(t *testing.T) {
+	s := New()
+	run(t, s, expiring("k", time.Second))
+	run(t, s, put("permanent", "v"))
+	tickAt(t, s, 0)
+	r := run(t, s, &Txn{Then: []Step{{Op: Renew, Key: "k"}, {Op: Renew, Key: "permanent"}, {Op: Renew, Key: "missing"}}})
+	if got := r.Txn.Steps; got[0].ModIndex != 1 || got[1].ModIndex != 2 || got[2].Existed || s.StateLevel() != format.Renewals {
+		t.Errorf("got %+v and the level %d, want the old versions and the level of renewals", got, s.StateLevel())
+	}
+	tickAt(t, s, 900*time.Millisecond)
+	tickAt(t, s, 1800*time.Millisecond)
+	if item, _, _ := s.Get("k"); item.ModIndex != 1 || s.TimeLeft(item) != 100*time.Millisecond {
+		t.Errorf("the key has the version %d and %v left, want 1 and 100ms", item.ModIndex, s.TimeLeft(item))
+	}
+	tickAt(t, s, 1900*time.Millisecond)
+	if s.Len() != 1 || s.StateLevel() != format.First {
+		t.Errorf("%d keys remain with the level %d, want only the permanent one", s.Len(), s.StateLevel())
+	}
+}
+
+func TestAWriteThatKeepsTheTTLEndsWithTheFirstOne(t *testing.T) {
+	for _, write := range []encoding.BinaryAppender{
+		Command{Op: Put, Key: "k", TTL: time.Second, KeepTTL: true},
+		&Txn{Then: []Step{{Op: Put, Key: "k", TTL: time.Second, KeepTTL: true}}},
+		&Txn{Then: []Step{{Op: Add, Key: "k", By: 1, TTL: time.Second, KeepTTL: true}}},
+	} {
+		s := New()
+		run(t, s, put("k", "0")) // a permanent key gets the TTL
+		for now := time.Duration(0); now <= time.Second; now += 250 * time.Millisecond {
+			run(t, s, write)
+			tickAt(t, s, now)
+			if gone := s.Len() == 0; gone != (now == time.Second) {
+				t.Fatalf("%+v: after %v, the key is gone: %v", write, now, gone)
+			}
+		}
 	}
 }

@@ -12,15 +12,16 @@ import (
 
 // The snapshot of a store, all numbers big-endian:
 //
-//	magic     8  "raftlkv" and the version, 1, 3 or 4
+//	magic     8  "raftlkv" and the version, 1, 3, 4 or 5
 //	index     8  last applied entry
 //	term      8  of that entry
 //	chain     8  running hash over all applied entries
 //	items     8  number of items
 //	sessions  4  number of sessions, which are the remembered idempotency keys
-//	clock     8  only in version 4; see Tick
+//	clock     8  from version 4 on; see Tick
 //	item:     key length 2, key, content type length 1, content type, index of the last write 8, value length 4, value
-//	          in the order of the keys. In version 4, TTL 8 follows, and if it is not 0 also its end 8, which is 0 before its start
+//	          in the order of the keys. From version 4 on, TTL 8 follows, and if it is not 0 also its end 8, which is 0 before its start,
+//	          and in version 5 the index 8 of the entry that made the timer
 //	session:  index 8, term 8, flags 1, ModIndex of the written key 8, fingerprint 16, idempotency key length 1,
 //	          idempotency key, in the order of the indexes. From version 3 on, length 4 and the TxnResult follow; the length is 0
 //	          if the request was no transaction
@@ -28,7 +29,7 @@ import (
 //	crc       4  CRC32C of everything before it
 //
 // The version is the format level that a node needs to read the snapshot. It is 3 only if the state has a session of a transaction,
-// and 4 only if it has a key that expires, or a session with TxnResult.NotANumber.
+// 4 only if it has a key that expires, or a session with TxnResult.NotANumber, and 5 only if a key was renewed or has kept its TTL.
 // Each state has exactly one encoding, so all nodes write identical snapshots at the same index.
 const (
 	snapshotMagic = "raftlkv"
@@ -57,6 +58,8 @@ func (s *Store) freeze() *state {
 // level returns the lowest format level that can express the state.
 func (f *state) level() format.Level {
 	switch {
+	case f.timers.apart > 0:
+		return format.Renewals
 	case f.timers.count > 0, f.sessions.badAdds > 0:
 		return format.Expiry
 	case f.sessions.txns > 0:
@@ -90,6 +93,9 @@ func (f *state) write(to io.Writer) error {
 		if f.level() >= format.Expiry {
 			if b = binary.BigEndian.AppendUint64(b[:0], uint64(item.TTL())); item.timer != nil {
 				b = binary.BigEndian.AppendUint64(b, uint64(item.timer.ends))
+			}
+			if item.timer != nil && f.level() >= format.Renewals {
+				b = binary.BigEndian.AppendUint64(b, uint64(item.timer.written))
 			}
 			w.write(b)
 		}

@@ -77,7 +77,12 @@ func (s *Store) GrowthMax(command []byte) int64 {
 
 // Grows reports whether a command needs more memory than the data that it replaces now. Unlike AddsData, it returns false for any value
 // of the same size, such as the renewal of a lock.
-func (s *Store) Grows(command []byte) bool {
+func (s *Store) Grows(command []byte) bool { return s.commandGrows(command, true) }
+
+// GrowsData is like Grows, but leaves out the remembered result of a transaction, which a Forget can free.
+func (s *Store) GrowsData(command []byte) bool { return s.commandGrows(command, false) }
+
+func (s *Store) commandGrows(command []byte, withResult bool) bool {
 	var t *Txn
 	if kindOf(command) == kindTxn {
 		var err error
@@ -89,14 +94,15 @@ func (s *Store) Grows(command []byte) bool {
 		if err != nil {
 			return false
 		}
-		t = &Txn{IdempotencyKey: c.IdempotencyKey, Then: []Step{{Op: c.Op, Key: c.Key, Value: c.Value, ContentType: c.ContentType, TTL: c.TTL}}}
+		step := Step{Op: c.Op, Key: c.Key, Value: c.Value, ContentType: c.ContentType, TTL: c.TTL, KeepTTL: c.KeepTTL}
+		t = &Txn{IdempotencyKey: c.IdempotencyKey, Then: []Step{step}}
 	}
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	if _, repeated := s.sessions.byKey.Get(t.IdempotencyKey); repeated {
 		return false
 	}
-	remembers := t.IdempotencyKey != ""
+	remembers := withResult && t.IdempotencyKey != ""
 	return s.grows(t.Then, remembers) || s.grows(t.Else, remembers)
 }
 
@@ -107,9 +113,10 @@ func (s *state) grows(steps []Step, remembers bool) bool {
 	for i := range steps {
 		step := &steps[i]
 		old, exists := s.items.Get(step.Key)
+		expires := step.TTL != 0 || step.KeepTTL && exists && old.timer != nil
 		result += stepResultBytes
 		switch {
-		case step.stores() && (!exists || memoryOf(step.Key, step.valueAfter(old), step.ContentType, step.TTL != 0) > old.memory(step.Key)):
+		case step.stores() && (!exists || memoryOf(step.Key, step.valueAfter(old), step.ContentType, expires) > old.memory(step.Key)):
 			return true
 		case step.Op == Get && exists && len(old.Value) <= TxnRememberedBytesMax:
 			result += allocated(len(old.Value))

@@ -105,7 +105,6 @@ func TestASnapshotIsCheckedAndLoadedWithoutASecondState(t *testing.T) {
 	}
 }
 
-// OPERATIONS.md gives this way out of a memory that is full of results.
 func TestDeletesWithIdempotencyKeysFreeTheRememberedResults(t *testing.T) {
 	const remembered = 3
 	s := NewRemembering(remembered)

@@ -8,11 +8,13 @@ import (
 	"raftlab/raft"
 )
 
-// Change is a write or a delete that took effect.
+// Change is a write, a delete or a renewal that took effect.
 type Change struct {
 	Key     string
 	Item    *Item // nil for a delete; callers must not change the item
+	Old     *Item // the item before the change; nil if the key did not exist
 	Expired bool  // the key was deleted because its TTL was over
+	Renewed bool  // only the time of the key has changed; see Renew
 }
 
 // Observer follows the state of a Store. The Store holds its lock during each call, so the methods must be fast, and must not call the Store.

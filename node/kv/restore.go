@@ -185,7 +185,7 @@ func (r *snapshotReader) item(s *state, level format.Level) error {
 		return err
 	}
 	if level >= format.Expiry {
-		if item.timer, err = r.timer(s, key, item.ModIndex); err != nil {
+		if item.timer, err = r.timer(s, level, key, item.ModIndex); err != nil {
 			return err
 		}
 	}
@@ -195,11 +195,12 @@ func (r *snapshotReader) item(s *state, level format.Level) error {
 		s.items.Load(key, item)
 		s.itemsBytes += item.memory(key)
 	}
+	s.timers.apart += item.timersApart()
 	return nil
 }
 
 // timer reads the timer of an item, and adds it to the state. It returns nil if the key does not expire.
-func (r *snapshotReader) timer(s *state, key string, written raft.Index) (*timer, error) {
+func (r *snapshotReader) timer(s *state, level format.Level, key string, written raft.Index) (*timer, error) {
 	ttl, err := r.duration()
 	if err != nil || ttl == 0 {
 		return nil, err
@@ -207,6 +208,16 @@ func (r *snapshotReader) timer(s *state, key string, written raft.Index) (*timer
 	t := &timer{key: key, written: written, ttl: ttl}
 	if t.ends, err = r.duration(); err != nil {
 		return nil, err
+	}
+	if level >= format.Renewals {
+		b, err := r.take(8)
+		if err != nil {
+			return nil, err
+		}
+		t.written = raft.Index(binary.BigEndian.Uint64(b))
+	}
+	if t.written == 0 || t.written > s.at.Index {
+		return nil, r.damaged("the time of key %q began at entry %d, but the snapshot ends at entry %d", key, t.written, s.at.Index)
 	}
 	if !validTTL(ttl) {
 		return nil, r.damaged("key %q has the TTL %v, must have %v to %v", key, ttl, TTLMin, TTLMax)

@@ -25,12 +25,16 @@ const Get Op = 3
 // Add is the operation of a Step that adds Step.By to a decimal number. A missing key counts as 0. A Command cannot have this operation.
 const Add Op = 4
 
+// Renew is the operation of a Step that starts the TTL of a key anew. The value and Item.ModIndex stay. It does nothing to a key that is
+// missing or does not expire. A Command cannot have this operation.
+const Renew Op = 5
+
 // Txn is a transaction: all its steps take effect together, as one entry of the log. If every condition in If holds, Apply executes the
 // steps in Then. Otherwise it executes the steps in Else. If Else is nil, the transaction then changes nothing, and Result.ConditionFailed
 // returns true.
 //
 // The steps are executed in order, so a step sees the writes of the steps before it. A Txn requires format level format.Transactions on
-// every node, or format.Expiry if it has an Add or a TTL.
+// every node, format.Expiry if it has an Add or a TTL, and format.Renewals if it has a Renew or KeepTTL.
 type Txn struct {
 	If   []Condition
 	Then []Step
@@ -65,9 +69,10 @@ type Step struct {
 	Value       []byte        // Put only
 	ContentType string        // Put only
 	TTL         time.Duration // Put and Add only; as in Command
+	KeepTTL     bool          // Put and Add only; as in Command
 	By          int64         // Add only
 
-	item *Item // set by prepareTxn for a Put, and by decide for an Add
+	item *Item // set by prepareTxn for a Put, and by decide for an Add, a Renew and KeepTTL
 }
 
 func (s *Step) stores() bool { return s.Op == Put || s.Op == Add }
@@ -93,14 +98,19 @@ func (s *Step) valueAfter(old *Item) []byte {
 
 // head returns the first bytes of the encoding, which name the lowest format level that can express the transaction.
 func (t *Txn) head() []byte {
-	newer := func(s Step) bool { return s.Op == Add || s.TTL != 0 }
-	if slices.ContainsFunc(t.Then, newer) || slices.ContainsFunc(t.Else, newer) {
+	has := func(is func(Step) bool) bool {
+		return slices.ContainsFunc(t.Then, is) || slices.ContainsFunc(t.Else, is)
+	}
+	switch {
+	case has(func(s Step) bool { return s.Op == Renew || s.KeepTTL }):
+		return []byte{byte(format.Renewals), kindTxn}
+	case has(func(s Step) bool { return s.Op == Add || s.TTL != 0 }):
 		return []byte{byte(format.Expiry), kindTxn}
 	}
 	return []byte{byte(format.Transactions)}
 }
 
-// ReadsOnly reports whether the transaction has no write and no delete.
+// ReadsOnly reports whether the transaction has no write, delete or renewal.
 func (t *Txn) ReadsOnly() bool {
 	for _, steps := range [][]Step{t.Then, t.Else} {
 		for i := range steps {
@@ -145,14 +155,14 @@ func (t *Txn) Valid() error {
 		for i := range steps {
 			s := &steps[i]
 			size += len(s.Key) + len(s.Value)
-			c := Command{Op: s.Op, Key: s.Key, Value: s.Value, ContentType: s.ContentType, TTL: s.TTL}
+			c := Command{Op: s.Op, Key: s.Key, Value: s.Value, ContentType: s.ContentType, TTL: s.TTL, KeepTTL: s.KeepTTL}
 			switch {
 			case s.Op == Add && (len(s.Value) > 0 || s.ContentType != ""), s.Op != Add && s.By != 0:
 				return fmt.Errorf("%w: the fields of a step contradict each other", ErrMalformed)
 			case s.Op == Add:
 				c.Op = Put
-			case s.Op == Get:
-				c.Op = Delete // neither has a value
+			case s.Op == Get, s.Op == Renew:
+				c.Op = Delete // none of them has a value
 			}
 			if err := c.Valid(); err != nil {
 				return err
@@ -167,15 +177,15 @@ func (t *Txn) Valid() error {
 
 // AppendBinary appends the encoding of the transaction. Each transaction has exactly one encoding. Numbers are big-endian:
 //
-//	format.Transactions      1 byte; or format.Expiry and kindTxn, 1 byte each
+//	format.Transactions      1 byte; or a later level and kindTxn, 1 byte each
 //	length, idempotency key  length in 1 byte
 //	Since                    8 bytes
 //	Else is not nil          1 byte, 0 or 1
 //	If, Then, Else           length of the list in 1 byte, then the elements
 //
 // A condition is its test (1 byte), the key, Version (8 bytes) and the value. A step is its operation (1 byte), the key, the content type
-// and the value. The length of a key has 2 bytes, of a content type 1 byte, and of a value 4 bytes. With format.Expiry, each step
-// ends with TTL and By, 8 bytes each.
+// and the value. The length of a key has 2 bytes, of a content type 1 byte, and of a value 4 bytes. From format.Expiry on, TTL
+// and By follow in each step, 8 bytes each, and from format.Renewals on also KeepTTL (1 byte, 0 or 1).
 func (t *Txn) AppendBinary(b []byte) ([]byte, error) {
 	if err := t.Valid(); err != nil {
 		return b, err
@@ -188,13 +198,8 @@ func (t *Txn) AppendBinary(b []byte) ([]byte, error) {
 
 // appendBody appends the part of the encoding that is equal for all attempts of the same request.
 func (t *Txn) appendBody(b []byte) []byte {
-	long := Level(t.head()) >= format.Expiry
-	if t.Else == nil {
-		b = append(b, 0)
-	} else {
-		b = append(b, 1)
-	}
-	b = append(b, byte(len(t.If)))
+	level := Level(t.head())
+	b = append(b, oneIf(t.Else != nil), byte(len(t.If)))
 	for i := range t.If {
 		c := &t.If[i]
 		b = binary.BigEndian.AppendUint16(append(b, byte(c.Test)), uint16(len(c.Key)))
@@ -208,12 +213,23 @@ func (t *Txn) appendBody(b []byte) []byte {
 			b = binary.BigEndian.AppendUint16(append(b, byte(s.Op)), uint16(len(s.Key)))
 			b = append(append(b, s.Key...), byte(len(s.ContentType)))
 			b = binary.BigEndian.AppendUint32(append(b, s.ContentType...), uint32(len(s.Value)))
-			if b = append(b, s.Value...); long {
+			b = append(b, s.Value...)
+			if level >= format.Expiry {
 				b = binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(b, uint64(s.TTL)), uint64(s.By))
+			}
+			if level >= format.Renewals {
+				b = append(b, oneIf(s.KeepTTL))
 			}
 		}
 	}
 	return b
+}
+
+func oneIf(is bool) byte {
+	if is {
+		return 1
+	}
+	return 0
 }
 
 // DecodeTxn decodes the encoding of Txn.AppendBinary. It copies each value, because a slice of `b` would keep the whole transaction in
@@ -239,6 +255,10 @@ func DecodeTxn(b []byte) (*Txn, error) {
 			steps[i] = Step{Op: Op(r.number(1)), Key: string(r.bytes(r.number(2))), ContentType: intern(r.bytes(r.number(1))), Value: value()}
 			if long {
 				steps[i].TTL, steps[i].By = time.Duration(r.number(8)), int64(r.number(8))
+			}
+			if Level(b) >= format.Renewals {
+				keep := r.number(1)
+				steps[i].KeepTTL, r.short = keep == 1, r.short || keep > 1
 			}
 		}
 		return steps

@@ -14,8 +14,11 @@ func (s *state) applyTxn(result Result, t *Txn) Result {
 		return result
 	}
 	for i := range steps {
-		if steps[i].Op != Get {
-			s.replace(steps[i].Key, steps[i].item)
+		switch step := &steps[i]; {
+		case step.Op == Renew:
+			s.renew(step.Key, step.item)
+		case step.Op != Get:
+			s.replace(step.Key, step.item)
 		}
 	}
 	return result
@@ -65,9 +68,13 @@ func (s *state) decide(result Result, t *Txn) (Result, []Step) {
 				return result, nil
 			}
 			r.ContentType, r.ModIndex = "text/plain", result.Index
-			step.item = newItem(step.Key, r.Value, r.ContentType, step.TTL, r.ModIndex)
+			step.item = newItem(step.Key, r.Value, r.ContentType, step.TTL, r.ModIndex).after(item, step.KeepTTL)
 			written[step.Key] = step.item
-		case step.Op != Get:
+		case step.Op == Renew && item != nil:
+			r.ModIndex, step.item = item.ModIndex, item.renewed(result.Index)
+			written[step.Key] = step.item
+		case step.Op == Put, step.Op == Delete:
+			step.item = step.item.after(item, step.KeepTTL)
 			written[step.Key] = step.item
 			if step.Op == Put {
 				r.ModIndex = step.item.ModIndex
@@ -120,7 +127,7 @@ func (s *state) addedBytes(steps []Step) (added int) {
 	written := map[string]bool{}
 	for i := len(steps) - 1; i >= 0; i-- {
 		step := &steps[i]
-		if step.Op == Get || written[step.Key] {
+		if step.Op == Get || step.Op == Renew || written[step.Key] {
 			continue
 		}
 		written[step.Key] = true
@@ -136,10 +143,12 @@ func (s *state) addedBytes(steps []Step) (added int) {
 }
 
 // replace writes an item, or deletes the key if item is nil, and records the change.
-func (s *state) replace(key string, item *Item) {
-	if old := s.set(key, item); old != nil || item != nil {
-		*s.changes = append(*s.changes, Change{Key: key, Item: item})
+func (s *state) replace(key string, item *Item) (existed bool) {
+	old := s.set(key, item)
+	if old != nil || item != nil {
+		*s.changes = append(*s.changes, Change{Key: key, Item: item, Old: old})
 	}
+	return old != nil
 }
 
 // set is replace without the record. It returns the former item, or nil.
@@ -151,6 +160,7 @@ func (s *state) set(key string, item *Item) (old *Item) {
 		s.itemsBytes += item.memory(key)
 		old, _ = s.items.Set(key, item)
 		s.itemsSum += item.sum
+		s.timers.apart += item.timersApart()
 		starts = item.timer
 	}
 	if old != nil {
@@ -159,6 +169,7 @@ func (s *state) set(key string, item *Item) (old *Item) {
 		ends = old.timer
 	}
 	s.timers.replace(ends, starts)
+	s.timers.apart -= old.timersApart()
 	return old
 }
 

@@ -96,7 +96,7 @@ func (a *adminHandler) transfer(x *exchange) *failure {
 	if !ok {
 		return pending("timeout", fmt.Sprintf("%s became leader, but this node has not learned its address in time; another node may lead by now: see GET /__pyraft/status", hexID(leader)))
 	}
-	setPosition(x.Header(), now.Commit, now.Term, now.LeaderAddress)
+	setPosition(x, now.Commit, now.Term, now.LeaderAddress)
 	a.json(x, http.StatusOK, leaderReply{"ok", hexID(leader), now.LeaderAddress, now.Term, leader != before.Leader})
 	return nil
 }
@@ -206,7 +206,7 @@ func (a *adminHandler) serveBackup(x *exchange) *failure {
 	h := x.Header()
 	h["Content-Type"] = []string{"application/octet-stream"}
 	h["Content-Length"] = []string{strconv.FormatInt(size, 10)}
-	setPosition(h, snapshot.Index, snapshot.Term, a.node.Status().LeaderAddress)
+	setPosition(x, snapshot.Index, snapshot.Term, a.node.Status().LeaderAddress)
 	x.WriteHeader(http.StatusOK)
 	if x.r.Method == http.MethodHead {
 		return nil
@@ -274,7 +274,7 @@ func (a *adminHandler) serveEvents(x *exchange) *failure {
 		return tooMany("%d clients follow the events of this node already", eventStreamsMax)
 	}
 	defer a.eventStreams.Add(-1)
-	x.Header()["Content-Type"] = []string{"text/event-stream"}
+	x.Header()["Content-Type"] = []string{typeEvents}
 	if x.r.Method == http.MethodHead {
 		x.WriteHeader(http.StatusOK)
 		return nil

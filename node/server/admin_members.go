@@ -97,7 +97,7 @@ func (a *adminHandler) change(x *exchange, allowed []string,
 	if reply.Index == 0 {
 		reply.Term, reply.Index, reply.Voters = status.Term, status.ConfigurationIndex, status.Configuration.Voters()
 	}
-	setPosition(x.Header(), reply.Index, reply.Term, status.LeaderAddress)
+	setPosition(x, reply.Index, reply.Term, status.LeaderAddress)
 	a.json(x, http.StatusOK, reply)
 	return nil
 }
@@ -299,7 +299,7 @@ func (a *adminHandler) identify(ctx context.Context, address string, ours raft.C
 
 func (a *adminHandler) peers(x *exchange) *failure {
 	status := a.node.Status()
-	setPosition(x.Header(), status.ConfigurationIndex, status.Term, status.LeaderAddress)
+	setPosition(x, status.ConfigurationIndex, status.Term, status.LeaderAddress)
 	a.json(x, http.StatusOK, struct {
 		Index raft.Index  `json:"index"` // index of the latest configuration entry
 		Peers []peerReply `json:"peers"`

@@ -155,7 +155,7 @@ func follow(t *testing.T, m *member) sse {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { response.Body.Close() })
-	if response.StatusCode != 200 || response.Header.Get("Content-Type") != "text/event-stream" || response.Header.Get("Cache-Control") != "no-store" {
+	if response.StatusCode != 200 || response.Header.Get("Content-Type") != typeEvents || response.Header.Get("Cache-Control") != "no-store" {
 		t.Fatalf("GET /__pyraft/events replied %s with headers %v, want a stream of events", response.Status, response.Header)
 	}
 	return sse{response, bufio.NewScanner(response.Body)}

@@ -50,3 +50,16 @@ func hasEnded(conn syscall.RawConn) bool {
 func limitUnsent(conn syscall.RawConn, bytes int) {
 	conn.Control(func(fd uintptr) { unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, bytes) }) // without it, the reply still works
 }
+
+// awaitSent waits until the kernel has sent nearly all that was written to a connection with limitUnsent, or until the write deadline.
+// A write alone would not wait: tcp_sendmsg_locked (net/ipv4/tcp.c) fills a begun packet of up to 64 KiB without a look at the limit.
+func awaitSent(conn syscall.RawConn) error {
+	return conn.Write(func(fd uintptr) bool {
+		info, err := unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO)
+		if err != nil || info.Notsent_bytes == 0 { // also in a sandbox that does not count them
+			return true
+		}
+		n, err := unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLOUT}}, 0) // also makes the kernel wake the runtime (tcp_poll)
+		return n != 0 || err != nil
+	})
+}

@@ -38,9 +38,10 @@ const (
 // connection is the TCP connection of a client.
 type connection struct {
 	*net.TCPConn
-	raw     syscall.RawConn
-	replied atomic.Pointer[time.Time] // when the last write on this connection was answered; nil before that
-	watch   watch
+	raw          syscall.RawConn
+	replied      atomic.Pointer[time.Time] // when the last write on this connection was answered; nil before that
+	watch        watch
+	readDeadline readDeadline
 
 	all     *connections
 	over    bool         // accepted above the limit
@@ -66,10 +67,18 @@ type connections struct {
 
 	mu   sync.Mutex
 	open map[*connection]bool
+	// streams are the watches that have left net/http, and so are not in `open`. streamsPer of them count as one connection.
+	streams    map[*connection]bool
+	streamsPer int
+	streaming  sync.WaitGroup // one for each of streams
+	closed     bool           // no further stream may begin
 }
 
+// load returns the number that `max` limits. The caller must hold the lock.
+func (c *connections) load() int { return len(c.open) + (len(c.streams)+c.streamsPer-1)/c.streamsPer }
+
 func newConnections(most int, log *slog.Logger) *connections {
-	return &connections{max: most, log: log, open: map[*connection]bool{}}
+	return &connections{max: most, log: log, open: map[*connection]bool{}, streams: map[*connection]bool{}, streamsPer: 1}
 }
 
 // LimitConnections returns a listener with which another HTTP server than that of a Server keeps about `most` connections open. Further
@@ -115,7 +124,7 @@ func (c *connections) add(tcp *net.TCPConn) (net.Conn, error) {
 	conn.quiet.Store(time.Now().UnixNano())
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.max > 0 && len(c.open) >= c.max {
+	if c.max > 0 && c.load() >= c.max {
 		conn.over = true
 		c.crowded.Add(1)
 		c.log.Warn("too many connections: new clients are refused while no connection is idle; raise the limit of open files (ulimit -n) or of memory", "limit", c.max)
@@ -136,7 +145,7 @@ func (c *connections) remove(conn *connection) {
 // hasRoom closes idle connections if the limit is reached, and reports whether the node may accept another connection.
 func (c *connections) hasRoom() bool {
 	c.mu.Lock()
-	full := c.max > 0 && len(c.open) >= c.max
+	full := c.max > 0 && c.load() >= c.max
 	var idle []*connection
 	if now := time.Now(); full {
 		for conn := range c.open {
@@ -145,7 +154,7 @@ func (c *connections) hasRoom() bool {
 			}
 		}
 	}
-	n := len(c.open)
+	n := c.load()
 	c.mu.Unlock()
 	if !full {
 		return true
@@ -200,8 +209,9 @@ func (c *connections) track(conn net.Conn, state http.ConnState) {
 		client.watch.due.Store(true)
 	case http.StateIdle:
 		client.quiet.Store(time.Now().UnixNano())
-	case http.StateHijacked: // a stream of another node
+	case http.StateHijacked: // a stream of another node, or a watch
 		client.quiet.Store(time.Now().UnixNano())
+		client.countRead(+1) // for ever, so that each deadline takes effect at once: the new owner may also use TCPConn.WriteTo
 		c.remove(client)
 	}
 }
@@ -241,8 +251,8 @@ func (s *Server) refuseCrowd(x *exchange) *failure {
 	}
 	x.Header()["Connection"] = []string{"close"}
 	switch path := x.r.URL.Path; {
-	case path == "/__pyraft/events", path == backupPath, path == livePath, path == watchPath: // these would keep the connection for long
-	case isReserved(path) && path != "/" && path != keysPath && path != txnPath && !strings.HasPrefix(path, keysPrefix):
+	case path == eventsPath, path == backupPath, path == livePath, path == watchPath: // these would keep the connection for long
+	case isReserved(path) && path != "/" && !strings.HasPrefix(path, "/v1/"):
 		return nil
 	}
 	return unavailable("too_many_connections", "nothing was done, because this node has too many connections; ask another node, or try again")

@@ -7,7 +7,7 @@
 // A Server is an http.Handler, safe for concurrent use. It proposes writes to the Node and reads values from the kv.Store. Each
 // group of users has its own handler, in these files:
 //
-//	keys*.go                          clients: GET, PUT and DELETE of a key, lists, and watches
+//	keys*.go                          clients: GET, PUT and DELETE of a key, lists, renewals, and watches
 //	upkeep.go                         the ticks that let keys expire, and the end of watches without a leader
 //	admin*.go                         operators: members, leadership, snapshots, backups, events
 //	health.go, status.go, metrics.go  probes and monitoring
@@ -17,7 +17,8 @@
 //
 //	guard.go, tls.go        authorizing callers, and certificates
 //	connections.go          the limit on connections
-//	caller.go, watch.go     noticing that a client has gone
+//	caller.go, gone.go      noticing that a client has gone
+//	timeouts.go             the timeouts of requests and of reads
 //	parameters.go           query parameters
 //	exchange.go, errors.go  replies, and the status code for each error of the Node
 //	nodes.go                addresses of other nodes, and requests to them
@@ -27,8 +28,8 @@
 //
 // # Access
 //
-// With Config.Token, every route except openPaths requires the token. Nodes and clients use the same token. Without TLS the
-// token is sent unencrypted.
+// With Config.Token, every route except openPaths requires the token. Config.AppToken and Config.ReadToken open only the routes
+// for keys; see rightsOfRoutes. Without TLS a token is sent unencrypted.
 //
 // With a CA in Config.TLS, streams between nodes require a certificate that this CA signed, but no token. Clients need no
 // certificate. The CA must sign only the certificates of nodes, because every program with a certificate of this CA can act as a

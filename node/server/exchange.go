@@ -23,10 +23,17 @@ type exchange struct {
 	route  string // label "route" of the metrics, such as "/{key}" or "none"
 	code   int    // status code; 0 until the header is written
 	failed string // failure.code of an error reply, for the log line
+	rights rights // of the caller
+	behind bool   // this node has not applied the write of this request in time
 
 	reserved int64       // bytes that this request has acquired from keyHandler.largeValues
 	reply    reservation // memory for a large reply
-	written  *connection // connection of a write; otherwise nil
+	conn     *connection // nil if the request has not come through Server.Listener
+	writes   bool        // the request may propose a command
+	series   *series     // the metrics of the route; nil if there is none
+
+	values     [8]string // of headers, so that each needs no allocation; see setHeader
+	valuesUsed int
 }
 
 func (x *exchange) WriteHeader(code int) {
@@ -43,6 +50,17 @@ func (x *exchange) Write(b []byte) (int, error) {
 	return x.ResponseWriter.Write(b)
 }
 
+// setHeader sets a header of the reply. The name must have its canonical form.
+func (x *exchange) setHeader(name, value string) {
+	n := x.valuesUsed
+	if n == len(x.values) {
+		x.Header()[name] = []string{value}
+		return
+	}
+	x.values[n], x.valuesUsed = value, n+1
+	x.Header()[name] = x.values[n : n+1 : n+1]
+}
+
 // Unwrap lets http.ResponseController reach the connection.
 func (x *exchange) Unwrap() http.ResponseWriter { return x.ResponseWriter }
 
@@ -57,7 +75,8 @@ var (
 func (s *shared) newExchange(w http.ResponseWriter, r *http.Request) *exchange {
 	x := &exchange{ResponseWriter: w, r: r, id: requestID(r.Header), route: "none"}
 	h := w.Header()
-	h["X-Request-Id"] = []string{x.id}
+	x.conn, _ = r.Context().Value(connectionKey{}).(*connection)
+	x.setHeader("X-Request-Id", x.id)
 	h["X-Content-Type-Options"] = noSniff
 	h["Raft-Served-By"] = s.servedBy
 	if r.Method != http.MethodPut && r.Method != http.MethodDelete { // caches never store replies to these methods (RFC 9110 §9.3)
@@ -80,11 +99,11 @@ func (s *shared) finish(x *exchange, began time.Time) {
 			message: "raftd has a bug; it is unknown whether the request took effect"})
 	}
 	now := time.Now()
-	if x.written != nil {
-		x.written.replied.Store(&now)
+	if x.writes {
+		x.conn.replied.Store(new(now))
 	}
 	took := now.Sub(began)
-	s.metrics.observe(x.route, x.r.Method, x.code, took)
+	s.metrics.observe(x, took)
 	if strings.HasSuffix(x.route, "/{key}") && x.code < 500 {
 		s.metrics.served.Add(1)
 		s.metrics.servedMicros.Add(took.Microseconds())
@@ -104,10 +123,9 @@ func (s *shared) sendBody(x *exchange, status int, contentType string, body []by
 
 // sendHeader sends the headers of a reply, and reports whether the body must follow.
 func sendHeader(x *exchange, status int, contentType string, length int) bool {
-	h := x.Header()
-	h["Content-Type"] = []string{contentType}
+	x.setHeader("Content-Type", contentType)
 	if x.r.Method == http.MethodHead || length >= 2<<10 { // net/http adds the length of shorter bodies
-		h["Content-Length"] = []string{strconv.Itoa(length)}
+		x.setHeader("Content-Length", strconv.Itoa(length))
 	}
 	x.WriteHeader(status)
 	return x.r.Method != http.MethodHead
@@ -118,12 +136,11 @@ func (s *shared) text(x *exchange, status int, lines string) {
 }
 
 // setPosition sets the reply headers Raft-Index, Raft-Term and, if the leader is known, Raft-Leader.
-func setPosition(h http.Header, index raft.Index, term raft.Term, leader string) {
-	values := [2]string{strconv.FormatUint(uint64(index), 10), strconv.FormatUint(uint64(term), 10)}
-	h["Raft-Index"] = values[0:1:1]
-	h["Raft-Term"] = values[1:2:2]
+func setPosition(x *exchange, index raft.Index, term raft.Term, leader string) {
+	x.setHeader("Raft-Index", strconv.FormatUint(uint64(index), 10))
+	x.setHeader("Raft-Term", strconv.FormatUint(uint64(term), 10))
 	if leader != "" {
-		h["Raft-Leader"] = []string{leader}
+		x.setHeader("Raft-Leader", leader)
 	}
 }
 
@@ -193,7 +210,10 @@ func (s *shared) fail(x *exchange, f *failure) {
 	if x.r.ContentLength != 0 {
 		limitRead(x, bodyRestTimeout)
 	}
-	s.json(x, f.status, reply)
+	passing := f.status == http.StatusServiceUnavailable || f.status == http.StatusTooManyRequests
+	if !passing || !RefuseEvents(x, x.r, f.code) {
+		s.json(x, f.status, reply)
+	}
 }
 
 func (s *shared) json(x *exchange, status int, document any) {

@@ -15,15 +15,41 @@ import (
 
 // guard decides whether a caller may use a route.
 //
-//   - With a token, every route except openPaths requires the token. Other nodes must send the token too.
+//   - With a token, every route except openPaths requires a token with the rights for it. Other nodes send the one with all rights.
 //   - With a CA, streams between nodes require a certificate that the CA signed, but no token.
 //   - With neither, every caller may use every route, so the node should listen only on a loopback address. checkHost then refuses
 //     web pages of other sites.
 type guard struct {
-	token       *[sha256.Size]byte // hash of the token; nil without a token
-	certificate bool               // streams between nodes require a certificate
-	names       map[string]bool    // the host names of this node that checkHost accepts, in lower case
+	tokens      []knownToken    // empty without a token
+	certificate bool            // streams between nodes require a certificate
+	names       map[string]bool // the host names of this node that checkHost accepts, in lower case
 	log         *slog.Logger
+}
+
+// rights is what a caller may do. Each value includes the lower ones.
+type rights uint8
+
+const (
+	noRights  rights = iota // enough for openPaths
+	readKeys                // Config.ReadToken
+	writeKeys               // Config.AppToken
+	allRights               // Config.Token
+)
+
+type knownToken struct {
+	sum    [sha256.Size]byte
+	rights rights
+}
+
+// permit returns nil if a caller with these rights may do what needs the given ones.
+func (r rights) permit(needs rights) *failure {
+	switch {
+	case r >= needs:
+		return nil
+	case needs == allRights:
+		return refuse(http.StatusForbidden, "forbidden", "this token is only for keys; use the token of --token-file")
+	}
+	return refuse(http.StatusForbidden, "forbidden", "this token may only read; use the token of --app-token-file")
 }
 
 // newGuard returns a guard. The parameter `hosts` is the path of /etc/hosts. The guard accepts the names that this file gives to loopback
@@ -45,9 +71,10 @@ func newGuard(c Config, hosts string) *guard {
 		}
 	}
 	g := &guard{certificate: c.TLS != nil && c.TLS.Mutual(), names: names, log: c.Logger}
-	if c.Token != "" {
-		sum := sha256.Sum256([]byte(c.Token))
-		g.token = &sum
+	for i, token := range []string{readKeys: c.ReadToken, writeKeys: c.AppToken, allRights: c.Token} {
+		if token != "" {
+			g.tokens = append(g.tokens, knownToken{sha256.Sum256([]byte(token)), rights(i)})
+		}
 	}
 	return g
 }
@@ -55,32 +82,34 @@ func newGuard(c Config, hosts string) *guard {
 // openPaths need no token, because their replies tell only whether the node is running and ready.
 var openPaths = map[string]bool{"/livez": true, "/healthz": true, "/readyz": true, "/readyz/leader": true, "/robots.txt": true, "/favicon.ico": true}
 
-// authorize returns nil if the caller may use the route.
-func (g *guard) authorize(r *http.Request) *failure {
+// authorize returns the rights of the caller, or refuses a caller that it does not know. The routes check the rights.
+func (g *guard) authorize(r *http.Request) (rights, *failure) {
 	path := r.URL.Path
 	stream := path == transport.Path || path == transport.SnapshotPath
 	if g.certificate && stream {
 		if !hasNodeCertificate(r) {
 			g.log.Warn("refused a stream: the caller sent no certificate that the cluster's CA signed", "host", hostOf(r.RemoteAddr), "path", path)
-			return refuse(http.StatusForbidden, "certificate_required", "only nodes may use this route, with a certificate of the cluster's CA")
+			return noRights, refuse(http.StatusForbidden, "certificate_required", "only nodes may use this route, with a certificate of the cluster's CA")
 		}
-		return nil
+		return allRights, nil
 	}
 	if openPaths[path] {
-		return nil
+		return noRights, nil
 	}
-	if g.token == nil {
-		return g.checkHost(r)
+	if len(g.tokens) == 0 {
+		return allRights, g.checkHost(r)
 	}
 	scheme, token, _ := strings.Cut(r.Header.Get("Authorization"), " ")
 	sum := sha256.Sum256([]byte(strings.TrimSpace(token))) // hashes have equal lengths, so the duration of their comparison reveals nothing about the token
-	if subtle.ConstantTimeCompare(sum[:], g.token[:]) == 1 && strings.EqualFold(scheme, "Bearer") {
-		return nil
+	for _, known := range g.tokens {
+		if subtle.ConstantTimeCompare(sum[:], known.sum[:]) == 1 && strings.EqualFold(scheme, "Bearer") {
+			return known.rights, nil
+		}
 	}
 	if stream {
 		g.log.Warn("refused a stream: the caller's token is missing or wrong", "host", hostOf(r.RemoteAddr), "path", path)
 	}
-	return refuse(http.StatusUnauthorized, "unauthorized", "the token is missing or wrong; send it as Authorization: Bearer TOKEN")
+	return noRights, refuse(http.StatusUnauthorized, "unauthorized", "the token is missing or wrong; send it as Authorization: Bearer TOKEN")
 }
 
 // checkHost refuses a request to a loopback address if its URL has an unknown host name. A web site can let its host name resolve to

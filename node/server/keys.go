@@ -23,10 +23,12 @@ type keyHandler struct {
 	largeValues *semaphore.Weighted // limits the bytes of large values that requests hold in memory
 	bodiesWait  atomic.Int64        // requests that wait for largeValues
 
-	waiting    atomic.Int64 // watches, and reads that wait for min_index
+	waiting    atomic.Int64 // 1 for each watch, and readWeight for each read that waits for min_index
 	waitingMax int64
+	readWeight int64
 
-	watchPatience time.Duration // how long a watcher may read nothing
+	watchPatience time.Duration       // how long a watcher may read nothing
+	largePieces   *semaphore.Weighted // limits the watches that write with a large buffer
 
 	values, lists, results *replyBudget // for GET, for lists, and for writes and transactions; see replies.go
 }
@@ -38,9 +40,19 @@ func newKeyHandler(common *shared, c Config) keyHandler {
 	replies := func() *replyBudget { return newReplyBudget(c.LargeValuesMax, connections/8) }
 	return keyHandler{
 		shared: common, inFlightMax: int64(c.InFlightMax), largeValues: semaphore.NewWeighted(int64(c.LargeValuesMax)),
-		waitingMax: max(1, int64(connections)*7/16), values: replies(), lists: replies(), results: replies(),
-		watchPatience: 30 * time.Second,
+		waitingMax: max(1, int64(connections)*7/16) * int64(c.WatchesPerConnection), readWeight: int64(c.WatchesPerConnection),
+		values: replies(), lists: replies(), results: replies(),
+		watchPatience: 30 * time.Second, largePieces: semaphore.NewWeighted(int64(max(1, connections/16))),
 	}
+}
+
+// beginWaiting adds to `waiting` if there is room.
+func (k *keyHandler) beginWaiting(weight int64) bool {
+	if k.waiting.Add(weight) > k.waitingMax {
+		k.waiting.Add(-weight)
+		return false
+	}
+	return true
 }
 
 // keyMethod serves one method of a key.
@@ -113,10 +125,10 @@ func (k *keyHandler) awaitRead(x *exchange, p parameters) (answered bool, f *fai
 	}
 	if p.minIndex > 0 {
 		if p.minIndex > k.store.Applied() { // the read must not keep out the write that it waits for
-			defer k.waiting.Add(-1)
-			if k.waiting.Add(1) > k.waitingMax {
+			if !k.beginWaiting(k.readWeight) {
 				return false, turnAway(x, "too many reads wait for min_index at this node; ask another node, or try again")
 			}
+			defer k.waiting.Add(-k.readWeight)
 			k.inFlight.Add(-1)
 			defer k.inFlight.Add(1)
 		}
@@ -140,7 +152,7 @@ var (
 func (k *keyHandler) readPosition(x *exchange, p parameters, at kv.Position) {
 	status := k.node.Status()
 	h := x.Header()
-	setPosition(h, at.Index, at.Term, status.LeaderAddress)
+	setPosition(x, at.Index, at.Term, status.LeaderAddress)
 	h["Raft-Consistency"] = linearizable
 	if p.stale {
 		h["Raft-Consistency"] = stale
@@ -170,10 +182,10 @@ func (k *keyHandler) readKey(x *exchange, key string) *failure {
 		return isLoading
 	}
 	k.readPosition(x, p, at)
-	h := x.Header()
 	if ok {
-		h["Etag"] = []string{etag(item.ModIndex)}
+		x.setHeader("Etag", etag(item.ModIndex))
 	}
+	setTimeLeft(x, k.store.TimeLeft(item))
 	switch {
 	case matchFails(x.r.Header, ok, item.ModIndex):
 		return conditionFailed(ok, item.ModIndex)
@@ -221,6 +233,7 @@ type listedKey struct {
 	Size        int    `json:"size"`
 	ContentType string `json:"content_type"`
 	TTL         int64  `json:"ttl_ms,omitempty"`
+	ExpiresIn   int64  `json:"expires_in_ms,omitempty"`
 	jsonValue          // only with the parameter values
 }
 
@@ -256,6 +269,7 @@ func (k *keyHandler) list(x *exchange) *failure {
 	reply := listReply{Keys: make([]listedKey, len(page)), Index: cmp.Or(p.at, at.Index)}
 	for i, e := range page {
 		reply.Keys[i] = listedKey{Key: e.Key, ETag: etag(e.Item.ModIndex), Size: len(e.Item.Value), ContentType: e.Item.ContentType, TTL: e.Item.TTL().Milliseconds()}
+		reply.Keys[i].ExpiresIn = k.store.TimeLeft(e.Item).Milliseconds()
 		if p.values {
 			reply.Keys[i].jsonValue = inJSON(e.Item.Value)
 		}
@@ -294,7 +308,7 @@ func listSize(page []kv.Entry, values bool) int {
 		next = quotedSize(page[i].Key)
 		size += fields + next + quotedSize(page[i].Item.ContentType)
 		if page[i].Item.TTL() != 0 {
-			size += len(`,"ttl_ms":31536000000`)
+			size += len(`,"ttl_ms":31536000000,"expires_in_ms":31536000000`)
 		}
 		if values {
 			size += len(`,"base64":"===="`) + max(quotedSize(page[i].Item.Value), len(page[i].Item.Value)*4/3)

@@ -141,7 +141,7 @@ func checkValue(value []byte, contentType string, emptyAllowed bool) *failure {
 	if wrong := wrongEncoding(value); wrong != "" {
 		return refuse(http.StatusBadRequest, "bad_json", "the body is not valid JSON: it is %s", wrong)
 	}
-	if !json.Valid(value) {
+	if !validJSON(value) {
 		var any json.RawMessage
 		return refuse(http.StatusBadRequest, "bad_json", "the body is not valid JSON: %v", json.Unmarshal(value, &any))
 	}
@@ -151,7 +151,10 @@ func checkValue(value []byte, contentType string, emptyAllowed bool) *failure {
 const etagRule = `the strong entity tag of an earlier reply, such as "17" with the quotes, or *`
 
 // etag returns the entity tag of a value that was written by the log entry with the given index.
-func etag(index raft.Index) string { return `"` + strconv.FormatUint(uint64(index), 10) + `"` }
+func etag(index raft.Index) string {
+	var b [len(`"18446744073709551615"`)]byte
+	return string(append(strconv.AppendUint(append(b[:0], '"'), uint64(index), 10), '"'))
+}
 
 // parseETag returns the index in an entity tag. It accepts only tags that the function etag can return, so it refuses "017".
 func parseETag(tag string) (raft.Index, bool) {

@@ -5,7 +5,10 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"io"
+	"net"
 	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
 	"time"
@@ -17,8 +20,8 @@ import (
 type watchLine struct {
 	Type, Reason, Cursor string
 	Changes              []struct {
-		Key, Value string
-		Expired    bool
+		Key, Value       string
+		Expired, Renewed bool
 	}
 }
 
@@ -222,4 +225,62 @@ func TestALaterPageShowsTheIndexOfTheFirstOrIsRefused(t *testing.T) {
 	do(t, m, "PUT", "/q", strings.Repeat("x", kv.ValueBytesMax)).want(t, 200) // the history loses the delete
 	do(t, m, "GET", fmt.Sprint("/v1/kv?prefix=p/&at=", at), "").wantError(t, 409, "list_changed")
 	do(t, m, "GET", fmt.Sprint("/v1/kv?prefix=p/&timeout=1ms&consistency=stale&at=", at+9), "").wantError(t, 503, "behind")
+}
+
+func TestAnEventSourceGetsAPassingFailureAsAStreamThatEnds(t *testing.T) {
+	m := startOne(t, nil)
+	m.server.Drain()
+	events := []string{"Accept", "text/event-stream", "Last-Event-ID", "00000000000000c1-7"}
+	r := do(t, m, "GET", watchPath, "", events...).want(t, 200)
+	want := "retry: 1000\nid: 00000000000000c1-7\ndata: {\"type\":\"end\",\"reason\":\"shutting_down\"}\n\n"
+	if r.body != want || r.h.Get("Content-Type") != "text/event-stream; charset=utf-8" {
+		t.Errorf("got %q as %s, want %q in UTF-8", r.body, r.h.Get("Content-Type"), want)
+	}
+	do(t, m, "GET", watchPath, "").wantError(t, 503, "shutting_down")
+	do(t, m, "GET", "/k", "", events...).wantError(t, 503, "shutting_down")
+	do(t, startOne(t, nil), "GET", watchPath+"?key=", "", events...).wantError(t, 400, "bad_parameter")
+}
+
+func TestSeveralWatchesCountAsOneConnection(t *testing.T) {
+	m := startOne(t, func(c *Config) { c.ConnectionsMax, c.WatchesPerConnection = 16, 5 })
+	for range 7 * 5 {
+		next, _ := openWatch(t, m, "key=none")
+		next("reset")
+	}
+	do(t, m, "GET", watchPath, "").wantError(t, 429, "too_many_requests")
+	do(t, m, "PUT", "/k", "v").want(t, 200)
+	if got := do(t, m, "GET", "/metrics", "").body; !strings.Contains(got, "raftd_watches_refused_total 1\n") {
+		t.Error("the metrics do not count the refused watch")
+	}
+}
+
+// nginx speaks HTTP/1.0 by default, and a program may serve a Server without its Listener.
+func TestAWatchIsCompleteInEachVersionOfHTTPAndWithoutTheListener(t *testing.T) {
+	m := startOne(t, nil)
+	foreign := httptest.NewServer(m.server)
+	defer foreign.Close()
+	var bodies []io.Reader
+	for _, address := range []string{m.address, foreign.Listener.Addr().String()} {
+		for _, version := range []string{"1.0", "1.1"} {
+			conn, err := net.Dial("tcp", address)
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer conn.Close()
+			conn.SetDeadline(time.Now().Add(time.Minute))
+			fmt.Fprintf(conn, "GET /v1/watch HTTP/%s\r\nHost: localhost\r\n\r\n", version)
+			response, err := http.ReadResponse(bufio.NewReader(conn), nil)
+			if err != nil {
+				t.Fatal(err)
+			}
+			bodies = append(bodies, response.Body)
+		}
+	}
+	m.server.Drain()
+	for i, body := range bodies {
+		got, err := io.ReadAll(body)
+		if err != nil || !strings.HasPrefix(string(got), `{"type":`) || !strings.HasSuffix(string(got), `"shutting_down"}`+"\n") {
+			t.Errorf("stream %d is %q with the error %v, want only lines, up to the end", i, got, err)
+		}
+	}
 }

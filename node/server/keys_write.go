@@ -62,7 +62,8 @@ func prepareWrite(x *exchange, c *kv.Command) (parameters, *failure) {
 		allowed = putParameters
 	}
 	p, f := parseParameters(x.r, allowed...)
-	if c.TTL = p.ttl; f == nil {
+	c.TTL, c.KeepTTL = p.ttl, p.keepTTL
+	if f == nil {
 		f = writeConditions(c, x.r.Header)
 	}
 	if f == nil && p.stale && x.r.Method != http.MethodPost { // a transaction may only read
@@ -97,6 +98,9 @@ func (k *keyHandler) proposeWrite(x *exchange, c kv.Command, p parameters) *fail
 	if f != nil {
 		return f
 	}
+	if result.Done && (c.TTL != 0 || c.KeepTTL) {
+		setTimeLeft(x, k.timeLeft(x, p, &kv.Step{Op: c.Op, Key: c.Key, TTL: c.TTL, KeepTTL: c.KeepTTL}, result.Current, result))
+	}
 	return k.replyWritten(x, c, result)
 }
 
@@ -107,6 +111,7 @@ func (k *keyHandler) propose(x *exchange, operation string, command []byte, p pa
 	applied, err := k.node.Propose(ctx, command)
 	if err != nil {
 		f := writeFailed(ctx, err)
+		k.blameResults(f, err)
 		k.metrics.proposed(operation, f.code)
 		return applied, kv.Result{}, f
 	}
@@ -140,12 +145,12 @@ func outcomeLabel(r kv.Result) string {
 // the same Idempotency-Key gets the result and the log index of the first request.
 func (k *keyHandler) replyHead(x *exchange, applied node.Applied, result kv.Result) *failure {
 	h := x.Header()
-	setPosition(h, result.Index, result.Term, cmp.Or(applied.Leader, k.node.Status().LeaderAddress))
+	setPosition(x, result.Index, result.Term, cmp.Or(applied.Leader, k.node.Status().LeaderAddress))
 	if applied.Leader != "" {
 		h["Raft-Served-By"], h["Raft-Forwarded-By"] = []string{applied.Leader}, k.servedBy
 	}
 	if result.Current != 0 && result.Txn == nil {
-		h["Etag"] = []string{etag(result.Current)}
+		x.setHeader("Etag", etag(result.Current))
 	}
 	if result.Repeat {
 		h["Idempotent-Replayed"] = []string{"true"}

@@ -39,7 +39,7 @@ func TestTheLiveStreamOfANodeShowsAllNodes(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer response.Body.Close()
-	if got := response.Header.Get("Content-Type"); response.StatusCode != 200 || got != "text/event-stream" {
+	if got := response.Header.Get("Content-Type"); response.StatusCode != 200 || got != typeEvents {
 		t.Fatalf("GET of the live stream got status %d and content type %s, want 200 and text/event-stream", response.StatusCode, got)
 	}
 	frames := make(chan [2]string)

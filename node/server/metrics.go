@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/http"
 	"strconv"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -19,7 +20,10 @@ type metrics struct {
 	requests *prometheus.CounterVec
 	duration *prometheus.HistogramVec
 	proposal *prometheus.CounterVec
+	putsDone func() prometheus.Counter // the most frequent series of proposal
 	serve    http.Handler
+
+	watchesRefused, watchesCut prometheus.Counter
 
 	// For the live page: the number and the total duration of requests for keys, except those that got a status of 500 or more.
 	served, servedMicros atomic.Int64
@@ -34,15 +38,24 @@ func newMetrics(s *Server, c Config) (*metrics, error) {
 			Buckets: []float64{.0001, .00025, .0005, .001, .0025, .005, .01, .025, .05, .1, .25, .5, 1, 2.5, 5, 10, 60}}, []string{"route", "method"}),
 		proposal: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "raftd_proposals_total", Help: "Commands and membership changes that clients sent to this node, by operation and outcome."}, []string{"operation", "outcome"}),
+		watchesRefused: prometheus.NewCounter(prometheus.CounterOpts{
+			Name: "raftd_watches_refused_total", Help: "Watches that were refused, because this node had too many."}),
+		watchesCut: prometheus.NewCounter(prometheus.CounterOpts{
+			Name: "raftd_watches_cut_total", Help: "Watches that were ended inside a state or a change, because the node had to free it."}),
 	}
+	m.putsDone = sync.OnceValue(func() prometheus.Counter { return m.proposal.WithLabelValues("put", "done") })
 	inFlight := prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "raftd_http_in_flight", Help: "Requests for keys that this node is serving."},
 		func() float64 { return float64(s.keys.inFlight.Load()) })
 	eventStreams := prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "raftd_event_streams", Help: "Clients that follow the events of this node."},
 		func() float64 { return float64(s.admin.eventStreams.Load()) })
 	watches := prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "raftd_watches", Help: "Open watches at this node."},
 		func() float64 { return float64(s.hub.Watchers()) })
+	watchesMax := prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+		Name: "raftd_watches_limit", Help: "Value of raftd_watches at which this node refuses watches."},
+		func() float64 { return float64(s.keys.waitingMax) })
 	registry := prometheus.NewRegistry()
-	all := append([]prometheus.Collector{m.requests, m.duration, m.proposal, inFlight, eventStreams, watches, nodeCollector{c.Node, c.Store, c.SnapshotStat},
+	all := append([]prometheus.Collector{m.requests, m.duration, m.proposal, inFlight, eventStreams,
+		watches, watchesMax, m.watchesRefused, m.watchesCut, nodeCollector{c.Node, c.Store, c.SnapshotStat},
 		collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{})}, c.Collectors...)
 	for _, c := range all {
 		if err := registry.Register(c); err != nil {
@@ -58,10 +71,25 @@ func (h *healthHandler) serveMetrics(x *exchange) *failure {
 	return nil
 }
 
-func (m *metrics) observe(route, method string, code int, took time.Duration) {
-	method = methodLabel(method)
-	m.requests.WithLabelValues(route, method, codeLabel(code)).Inc()
-	m.duration.WithLabelValues(route, method).Observe(took.Seconds())
+// series has the metrics of the successful requests of one route and method, because a search by labels is slow. A series that no
+// request has used stays out of /metrics.
+type series struct {
+	found    sync.Once
+	requests prometheus.Counter
+	duration prometheus.Observer
+}
+
+func (m *metrics) observe(x *exchange, took time.Duration) {
+	s := x.series
+	if s == nil || x.code != http.StatusOK {
+		s = new(series)
+	}
+	s.found.Do(func() {
+		method := methodLabel(x.r.Method)
+		s.requests, s.duration = m.requests.WithLabelValues(x.route, method, codeLabel(x.code)), m.duration.WithLabelValues(x.route, method)
+	})
+	s.requests.Inc()
+	s.duration.Observe(took.Seconds())
 }
 
 // methodLabel returns "other" for unknown methods. Otherwise, clients could create any number of label values.
@@ -89,6 +117,10 @@ func codeLabel(code int) string {
 
 // proposed counts a write or a membership change that a client requested from this node.
 func (m *metrics) proposed(operation, outcome string) {
+	if operation == "put" && outcome == "done" {
+		m.putsDone().Inc()
+		return
+	}
 	m.proposal.WithLabelValues(operation, outcome).Inc()
 }
 
@@ -150,6 +182,7 @@ func (c nodeCollector) Collect(to chan<- prometheus.Metric) {
 	gauge("raftd_expiring_keys", "Keys with a ttl.", float64(c.store.Timers().Keys))
 	used, _ := c.store.StateBytes()
 	gauge("raftd_data_bytes", "Estimated memory of the keys, the values and the remembered results of transactions.", float64(used))
+	gauge("raftd_results_bytes", "Part of raftd_data_bytes for the remembered results of transactions.", float64(c.store.ResultsBytes()))
 	if s.StateBytesMax > 0 {
 		gauge("raftd_data_limit_bytes", "Value of raftd_data_bytes at which this node, as the leader, refuses writes that add data.", float64(s.StateBytesMax))
 	}

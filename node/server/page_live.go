@@ -91,7 +91,7 @@ func (p *pageHandler) serveLive(x *exchange) *failure {
 		return f
 	}
 	if x.r.Method == http.MethodHead {
-		x.Header()["Content-Type"] = []string{"text/event-stream"}
+		x.Header()["Content-Type"] = []string{typeEvents}
 		x.WriteHeader(http.StatusOK)
 		return nil
 	}
@@ -147,7 +147,7 @@ func (l liveSource) View(ctx context.Context, address string) (json.RawMessage, 
 
 func (l liveSource) Follow(ctx context.Context, address string, tell func(live.Event)) error {
 	if address != l.p.servedBy[0] {
-		body, err := l.get(ctx, address, "/__pyraft/events")
+		body, err := l.get(ctx, address, eventsPath)
 		if err != nil {
 			return err
 		}

@@ -2,7 +2,6 @@ package server
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -44,6 +43,8 @@ type parameters struct {
 	replace     bool
 	to          string // address or id of the member that should become leader
 	ttl         time.Duration
+	keepTTL     bool
+	renewals    bool
 	values      bool
 	key, cursor string
 	progress    time.Duration
@@ -53,8 +54,8 @@ var (
 	readParameters     = []string{"timeout", "consistency", "redirect", "min_index"}
 	listParameters     = append([]string{"prefix", "after", "limit", "values", "at"}, readParameters...)
 	writeParameters    = []string{"timeout", "consistency", "redirect"}
-	putParameters      = append([]string{"ttl"}, writeParameters...)
-	watchParameters    = []string{"prefix", "key", "cursor", "progress", "timeout"}
+	putParameters      = append([]string{"ttl", "keep_ttl"}, writeParameters...)
+	watchParameters    = []string{"prefix", "key", "cursor", "progress", "renewals", "timeout"}
 	changeParameters   = []string{"timeout", "redirect"}
 	joinParameters     = append([]string{"replace"}, changeParameters...)
 	transferParameters = []string{"timeout", "redirect", "to"}
@@ -142,6 +143,10 @@ func (p *parameters) set(name, value string) (rule string) {
 		p.cursor = value
 	case "values":
 		return setBool(&p.values, value)
+	case "keep_ttl":
+		return setBool(&p.keepTTL, value)
+	case "renewals":
+		return setBool(&p.renewals, value)
 	case "ttl":
 		return setDuration(&p.ttl, value, kv.TTLMin, kv.TTLMax)
 	case "progress":
@@ -171,10 +176,4 @@ func setKey(to *string, value string) (rule string) {
 		return fmt.Sprintf("at most %d bytes of UTF-8", kv.KeyBytesMax)
 	}
 	return ""
-}
-
-// deadline returns a context that ends when the timeout of the request expires or the client disconnects. The node's clock measures
-// the timeout.
-func (s *shared) deadline(x *exchange, p parameters) (context.Context, context.CancelFunc) {
-	return s.clock.WithTimeout(x.r.Context(), p.timeout)
 }

@@ -99,8 +99,8 @@ func (b *replyBudget) admitBuild(x *exchange) *failure {
 	if b.requests.Load() >= b.requestsMax {
 		return turnAway(x, tooManyReplies)
 	}
-	if conn, ok := x.r.Context().Value(connectionKey{}).(*connection); ok {
-		if silent, gone := look(conn.raw); gone && silent > slowMax {
+	if x.conn != nil {
+		if silent, gone := look(x.conn.raw); gone && silent > slowMax {
 			return refusal(node.ErrAbandoned)
 		}
 	}
@@ -135,8 +135,8 @@ func (k *keyHandler) sendBuilt(x *exchange, b *replyBudget, body []byte) {
 func (k *keyHandler) sendReply(x *exchange, contentType string, body []byte, mayStay func() bool) {
 	k.inFlight.Add(-1)
 	defer k.inFlight.Add(1)
-	if conn, ok := x.r.Context().Value(connectionKey{}).(*connection); ok && !conn.limited.Swap(true) {
-		limitUnsent(conn.raw, largeValue)
+	if x.conn != nil && !x.conn.limited.Swap(true) {
+		limitUnsent(x.conn.raw, largeValue)
 	}
 	// All progress counts: the receive buffer of a client can take most of a reply at once, and then nothing while the client reads it.
 	pace := watchPace(math.MaxInt64,

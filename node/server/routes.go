@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"net/http"
 	"net/url"
 	"strings"
@@ -10,11 +11,47 @@ import (
 
 const (
 	backupPath = "/__pyraft/snapshot/data"
+	eventsPath = "/__pyraft/events"
 	peerPrefix = "/__pyraft/peer/"
 	labPrefix  = "/__pyraft/lab/"
 	keysPath   = "/v1/kv"
 	keysPrefix = "/v1/kv/"
 )
+
+// rightsOfRoutes has the routes that need less than allRights, so a new route is closed to the other tokens. HEAD is like GET.
+var rightsOfRoutes = map[string]rights{
+	"GET /{key}": readKeys, "PUT /{key}": writeKeys, "DELETE /{key}": writeKeys,
+	"GET /v1/kv/{key}": readKeys, "PUT /v1/kv/{key}": writeKeys, "DELETE /v1/kv/{key}": writeKeys,
+	"GET /v1/kv": readKeys, "GET /v1/watch": readKeys, "POST /v1/renew/{key}": writeKeys,
+	"POST /v1/txn": readKeys, // keyHandler.transact checks a transaction that writes
+}
+
+// handle registers a route. `route` is its name in the metrics and in API.md.
+func (s *Server) handle(router *httprouter.Router, method, path, route string, serve func(*exchange, httprouter.Params) *failure) {
+	needs := cmp.Or(rightsOfRoutes[method+" "+route], allRights)
+	if openPaths[path] {
+		needs = noRights
+	}
+	methods := []string{method}
+	if method == http.MethodGet && path != watchPath {
+		methods = append(methods, http.MethodHead)
+	}
+	for _, method := range methods {
+		metrics := new(series)
+		router.Handle(method, path, func(w http.ResponseWriter, _ *http.Request, matched httprouter.Params) {
+			x := w.(*exchange)
+			x.route, x.series = route, metrics
+			f := x.rights.permit(needs)
+			if f == nil {
+				f = serve(x, matched)
+			}
+			if f != nil {
+				s.fail(x, f)
+			}
+		})
+	}
+	s.routeNames = append(s.routeNames, method+" "+route)
+}
 
 // isReserved reports whether a decoded path belongs to a system route and not to a key. /%5f_pyraft/peers is also reserved,
 // because it decodes to /__pyraft/peers.
@@ -32,11 +69,19 @@ func (s *Server) dispatch(x *exchange) {
 	switch path := x.r.URL.Path; {
 	case s.lab != nil && strings.HasPrefix(path, labPrefix):
 		x.route = labPrefix
+		if f := x.rights.permit(allRights); f != nil {
+			s.fail(x, f)
+			return
+		}
 		s.lab.ServeHTTP(x, x.r)
 	case isReserved(path):
 		s.system.ServeHTTP(x, x.r)
 	default:
-		s.short.ServeHTTP(x, &http.Request{Method: x.r.Method, URL: &url.URL{Path: x.r.URL.EscapedPath()}})
+		r := x.r
+		if escaped := r.URL.EscapedPath(); escaped != path {
+			r = &http.Request{Method: r.Method, URL: &url.URL{Path: escaped}}
+		}
+		s.short.ServeHTTP(x, r)
 	}
 }
 
@@ -64,46 +109,32 @@ func (s *Server) shortRoutes() *httprouter.Router {
 
 // keyRoutes registers the methods of a key. The function `decode` finds the key in the part of the path that the router matched.
 func (s *Server) keyRoutes(router *httprouter.Router, path, route string, put keyMethod, decode func(string) (string, error)) {
-	register := func(method string, serve keyMethod) {
-		router.Handle(method, path, func(w http.ResponseWriter, _ *http.Request, matched httprouter.Params) {
-			x := w.(*exchange)
-			x.route = route
-			key, err := decode(matched[0].Value)
-			if err != nil {
-				s.fail(x, refuse(http.StatusBadRequest, "bad_key", "the key cannot be decoded: %v", err))
-				return
-			}
-			s.keys.serve(x, key, serve)
-		})
-		if method != http.MethodHead {
-			s.routeNames = append(s.routeNames, method+" "+route)
-		}
-	}
-	register(http.MethodGet, s.keys.readKey)
-	register(http.MethodHead, s.keys.readKey)
-	register(http.MethodPut, put)
-	register(http.MethodDelete, s.keys.deleteKey)
+	s.handle(router, http.MethodGet, path, route, s.withKey(s.keys.readKey, decode))
+	s.handle(router, http.MethodPut, path, route, s.withKey(put, decode))
+	s.handle(router, http.MethodDelete, path, route, s.withKey(s.keys.deleteKey, decode))
 }
+
+func (s *Server) withKey(serve keyMethod, decode func(string) (string, error)) func(*exchange, httprouter.Params) *failure {
+	return func(x *exchange, matched httprouter.Params) *failure {
+		key, err := decode(matched[0].Value)
+		if err != nil {
+			return refuse(http.StatusBadRequest, "bad_key", "the key cannot be decoded: %v", err)
+		}
+		s.keys.serve(x, key, serve)
+		return nil
+	}
+}
+
+// withoutSlash finds the key in a match of *key.
+func withoutSlash(matched string) (string, error) { return matched[1:], nil }
 
 // systemRoutes returns a router for all reserved paths, and for the keys below /v1/kv/.
 func (s *Server) systemRoutes() *httprouter.Router {
 	router := s.newRouter(s.noSuchRoute)
 	register := func(method, path, route string, serve func(*exchange) *failure) {
-		router.HandlerFunc(method, path, func(w http.ResponseWriter, _ *http.Request) {
-			x := w.(*exchange)
-			x.route = route
-			if f := serve(x); f != nil {
-				s.fail(x, f)
-			}
-		})
-		if method != http.MethodHead {
-			s.routeNames = append(s.routeNames, method+" "+route)
-		}
+		s.handle(router, method, path, route, func(x *exchange, _ httprouter.Params) *failure { return serve(x) })
 	}
-	get := func(path string, serve func(*exchange) *failure) {
-		register(http.MethodGet, path, path, serve)
-		register(http.MethodHead, path, path, serve)
-	}
+	get := func(path string, serve func(*exchange) *failure) { register(http.MethodGet, path, path, serve) }
 	get("/", s.page.serveHome)
 	get("/livez", s.health.serveAlive)
 	get("/healthz", s.health.serveAlive)
@@ -115,12 +146,13 @@ func (s *Server) systemRoutes() *httprouter.Router {
 	get(IdentityPath, s.admin.identity)
 	get("/__pyraft/peers", s.admin.peers)
 	get("/__pyraft/status", s.health.status)
-	get("/__pyraft/events", s.admin.serveEvents)
+	get(eventsPath, s.admin.serveEvents)
 	get(backupPath, s.admin.serveBackup)
 	get(viewPath, s.page.view)
 	get(livePath, s.page.serveLive)
 	get(keysPath, s.keys.list)
-	s.keyRoutes(router, keysPrefix+"*key", "/v1/kv/{key}", s.keys.putAnyValue, func(matched string) (string, error) { return matched[1:], nil })
+	s.keyRoutes(router, keysPrefix+"*key", "/v1/kv/{key}", s.keys.putAnyValue, withoutSlash)
+	s.handle(router, http.MethodPost, renewPrefix+"*key", "/v1/renew/{key}", s.withKey(s.keys.renewKey, withoutSlash))
 	register(http.MethodGet, watchPath, watchPath, s.keys.watchKeys)
 	register(http.MethodPost, txnPath, txnPath, s.keys.transact)
 	register(http.MethodPost, "/__pyraft/snapshot", "/__pyraft/snapshot", s.admin.takeSnapshot)

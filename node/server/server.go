@@ -10,6 +10,7 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -59,6 +60,9 @@ type Config struct {
 	Lab http.Handler
 	// Token, if not empty, is required from clients and other nodes, in the header Authorization: Bearer TOKEN.
 	Token string
+	// AppToken and ReadToken are further tokens with fewer rights; each may be empty, and needs Token. With AppToken, a client may read,
+	// write and watch keys. With ReadToken, it may only read and watch them.
+	AppToken, ReadToken string
 	// If TLS is not nil, all connections with clients and other nodes use TLS, including the connections that Dial opens.
 	TLS *TLS
 	// NotLeader selects how a follower handles a request that needs the leader: "forward" (default) or "redirect".
@@ -72,8 +76,11 @@ type Config struct {
 	LargeValuesMax int
 	// ConnectionsMax limits the connections to clients, so that file descriptors remain for the log and other nodes; 0 means no limit.
 	ConnectionsMax int
-	Logger         *slog.Logger           // default: slog.Default()
-	Collectors     []prometheus.Collector // additional metrics for /metrics
+	// WatchesPerConnection is the number of open watches that count as one connection; default: 1. A watch needs a file descriptor, but
+	// only a fifth of the memory.
+	WatchesPerConnection int
+	Logger               *slog.Logger           // default: slog.Default()
+	Collectors           []prometheus.Collector // additional metrics for /metrics
 	// PeerStats returns statistics about the streams to other nodes, for the live page. It may be nil.
 	PeerStats func() transport.Stats
 	// SnapshotStat returns the size and the time of the latest snapshot, for /metrics. It may be nil.
@@ -125,16 +132,17 @@ type Server struct {
 
 // shared has the fields that all handlers need. Every handler embeds it.
 type shared struct {
-	node     Node
-	store    *kv.Store
-	hub      *changes.Hub
-	nodes    *nodeClient
-	metrics  *metrics
-	clock    clock.Clock
-	log      *slog.Logger
-	servedBy []string // the address of this node, for the headers Raft-Served-By and Raft-Forwarded-By
-	version  string
-	redirect bool // a follower redirects clients to the leader instead of forwarding their requests
+	node        Node
+	store       *kv.Store
+	hub         *changes.Hub
+	nodes       *nodeClient
+	metrics     *metrics
+	clock       clock.Clock
+	systemClock bool // Config.Clock is nil
+	log         *slog.Logger
+	servedBy    []string // the address of this node, for the headers Raft-Served-By and Raft-Forwarded-By
+	version     string
+	redirect    bool // a follower redirects clients to the leader instead of forwarding their requests
 
 	draining atomic.Bool
 	drained  chan struct{} // closed by Drain
@@ -147,7 +155,7 @@ func New(c Config) (*Server, error) {
 		return nil, err
 	}
 	common := &shared{
-		node: c.Node, store: c.Store, clock: clock.Or(c.Clock), log: c.Logger, version: c.Version,
+		node: c.Node, store: c.Store, clock: clock.Or(c.Clock), systemClock: c.Clock == nil, log: c.Logger, version: c.Version,
 		servedBy: []string{c.Node.Status().Address},
 		redirect: c.NotLeader == "redirect", drained: make(chan struct{}),
 	}
@@ -163,6 +171,7 @@ func New(c Config) (*Server, error) {
 		health:      healthHandler{shared: common},
 		page:        pageHandler{shared: common, peerStats: c.PeerStats, needsToken: c.Token != ""},
 	}
+	s.connections.streamsPer = c.WatchesPerConnection
 	s.page.watcher = live.Watch(liveSource{&s.page})
 	var err error
 	if common.metrics, err = newMetrics(s, c); err != nil {
@@ -186,9 +195,14 @@ func (c *Config) complete() error {
 		return fmt.Errorf("server: NotLeader %q must be forward or redirect", c.NotLeader)
 	case c.InFlightMax < 0, c.ConnectionsMax < 0:
 		return fmt.Errorf("server: InFlightMax %d and ConnectionsMax %d must not be negative", c.InFlightMax, c.ConnectionsMax)
-	case strings.ContainsFunc(c.Token, func(r rune) bool { return r < ' ' || r >= 0x7f }) || strings.TrimSpace(c.Token) != c.Token:
-		return errors.New("server: Token must be printable ASCII without spaces around it, because it is sent in a header")
+	case slices.ContainsFunc([]string{c.Token, c.AppToken, c.ReadToken}, unfitForHeader):
+		return errors.New("server: each Token must be printable ASCII without spaces around it, because it is sent in a header")
+	case c.Token == "" && c.AppToken+c.ReadToken != "":
+		return errors.New("server: AppToken and ReadToken need Token, because without it every caller has all rights")
+	case c.AppToken != "" && c.AppToken == c.Token, c.ReadToken != "" && (c.ReadToken == c.Token || c.ReadToken == c.AppToken):
+		return errors.New("server: Token, AppToken and ReadToken must differ")
 	}
+	c.WatchesPerConnection = max(c.WatchesPerConnection, 1)
 	if c.InFlightMax == 0 {
 		c.InFlightMax = 4096
 	}
@@ -201,6 +215,10 @@ func (c *Config) complete() error {
 		c.Dial = (&net.Dialer{}).DialContext
 	}
 	return nil
+}
+
+func unfitForHeader(token string) bool {
+	return strings.ContainsFunc(token, func(r rune) bool { return r < ' ' || r >= 0x7f }) || strings.TrimSpace(token) != token
 }
 
 // HTTPServer returns an http.Server with the timeouts and limits of a node. The timeouts do not apply to hijacked streams.
@@ -234,13 +252,15 @@ func (s *Server) Drain() {
 	if !s.draining.Swap(true) {
 		close(s.drained)
 		s.hub.End("shutting_down")
-		s.connections.hurryWatches()
+		s.connections.hurryStreams()
 	}
 }
 
-// Close ends the goroutines of the Server and of the live page, and closes idle connections to other nodes. Call Close after
-// http.Server.Shutdown or http.Server.Close.
+// Close ends the watches and the goroutines of the Server and of the live page, and closes idle connections to other nodes. Call Close
+// after http.Server.Shutdown or http.Server.Close.
 func (s *Server) Close() {
+	s.Drain()
+	s.connections.awaitStreams()
 	s.stopBackground()
 	s.background.Wait()
 	s.hub.Close()
@@ -250,16 +270,21 @@ func (s *Server) Close() {
 
 // ServeHTTP authorizes the caller, calls the handler, and records the reply in the log and the metrics.
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	refused := checkHeaders(r)
+	rights, refused := noRights, checkHeaders(r)
 	if refused == nil {
-		refused = s.guard.authorize(r)
+		rights, refused = s.guard.authorize(r)
 	}
-	if handler := s.streamHandler(r); handler != nil && refused == nil {
+	handler := s.streamHandler(r)
+	if handler != nil && refused == nil {
+		refused = rights.permit(allRights)
+	}
+	if handler != nil && refused == nil {
 		handler.ServeHTTP(w, r) // the handler needs the original writer to hijack the connection or set deadlines
 		return
 	}
 	began := time.Now()
 	x := s.newExchange(w, r)
+	x.rights = rights
 	defer s.finish(x, began)
 	if refused != nil {
 		if refused.status == http.StatusUnauthorized {

@@ -45,6 +45,9 @@ func (k *keyHandler) transact(x *exchange) *failure {
 	if f == nil && p.stale && !t.ReadsOnly() {
 		f = staleWrite()
 	}
+	if f == nil && !t.ReadsOnly() {
+		f = x.rights.permit(writeKeys)
+	}
 	if f != nil {
 		return f
 	}
@@ -60,7 +63,7 @@ func (k *keyHandler) transact(x *exchange) *failure {
 			return isLoading
 		}
 		k.readPosition(x, p, at)
-		return k.replyTxn(x, t, result)
+		return k.replyTxn(x, p, t, result)
 	}
 	if f := k.reserveReads(x, p, t); f != nil {
 		return f
@@ -80,7 +83,7 @@ func (k *keyHandler) transact(x *exchange) *failure {
 	if f != nil {
 		return f
 	}
-	return k.replyTxn(x, t, result)
+	return k.replyTxn(x, p, t, result)
 }
 
 type txnReply struct {
@@ -94,6 +97,7 @@ type txnStepReply struct {
 	Existed     bool       `json:"existed"`           // before the step
 	Version     raft.Index `json:"version,omitempty"` // after the step; the ETag without quotes
 	ContentType string     `json:"content_type,omitempty"`
+	ExpiresIn   int64      `json:"expires_in_ms,omitempty"`
 	jsonValue              // only for a read or an add
 }
 
@@ -112,7 +116,7 @@ func inJSON(value []byte) jsonValue {
 	return jsonValue{Base64: &text}
 }
 
-func (k *keyHandler) replyTxn(x *exchange, t *kv.Txn, result kv.Result) *failure {
+func (k *keyHandler) replyTxn(x *exchange, p parameters, t *kv.Txn, result kv.Result) *failure {
 	switch {
 	case result.Txn.TooLarge:
 		return refuse(http.StatusRequestEntityTooLarge, "too_large", "nothing was done, because the transaction reads values of more than %d bytes in total; read fewer keys", kv.TxnReadBytesMax)
@@ -136,6 +140,7 @@ func (k *keyHandler) replyTxn(x *exchange, t *kv.Txn, result kv.Result) *failure
 	for i := range reply.Results {
 		r := &result.Txn.Steps[i]
 		reply.Results[i] = txnStepReply{Key: steps[i].Key, Existed: r.Existed, Version: r.ModIndex, ContentType: r.ContentType}
+		reply.Results[i].ExpiresIn = k.timeLeft(x, p, &steps[i], r.ModIndex, result).Milliseconds()
 		if steps[i].Op == kv.Add || steps[i].Op == kv.Get && r.Existed {
 			reply.Results[i].jsonValue = inJSON(r.Value)
 		}

@@ -168,8 +168,8 @@ func readList[T any](r txnReader, name string, to *[]T, element func(what string
 	return r.end()
 }
 
-// fields reads an object whose values are strings, except for the numbers "version" and "by", and the boolean "absent". A field that is null
-// counts as missing, because many serializers write every field of a type.
+// fields reads an object whose values are strings, except for the numbers "version" and "by", and the booleans "absent" and
+// "keep_ttl". A field that is null counts as missing, because many serializers write every field of a type.
 func (r txnReader) fields(what string, allowed ...string) (map[string]any, *failure) {
 	fields := map[string]any{}
 	return fields, r.object(what, func(name string) *failure {
@@ -192,7 +192,7 @@ func (r txnReader) fields(what string, allowed ...string) (map[string]any, *fail
 			}
 			_, ok = value.(json.Number)
 			want = "a number"
-		case "absent":
+		case "absent", "keep_ttl":
 			_, ok = value.(bool)
 			want = "true or false"
 		default:
@@ -247,13 +247,13 @@ func (r txnReader) condition(what string) (c kv.Condition, f *failure) {
 }
 
 func (r txnReader) step(what string) (s kv.Step, f *failure) {
-	fields, f := r.fields(what, "get", "put", "delete", "add", "value", "base64", "content_type", "by", "ttl")
+	fields, f := r.fields(what, "get", "put", "delete", "add", "renew", "value", "base64", "content_type", "by", "ttl", "keep_ttl")
 	if f != nil {
 		return s, f
 	}
-	op := only(fields, "get", "put", "delete", "add")
+	op := only(fields, "get", "put", "delete", "add", "renew")
 	if op == "" {
-		return s, badTxn("%s must have exactly one of the fields get, put, delete and add, with a key that is not null", what)
+		return s, badTxn("%s must have exactly one of the fields get, put, delete, add and renew, with a key that is not null", what)
 	}
 	if s.Key, f = keyOf(what, fields, op); f != nil {
 		return s, f
@@ -264,6 +264,10 @@ func (r txnReader) step(what string) (s kv.Step, f *failure) {
 		}
 		delete(fields, "ttl")
 	}
+	if keep, has := fields["keep_ttl"].(bool); has && (op == "put" || op == "add" || !keep) {
+		s.KeepTTL = keep
+		delete(fields, "keep_ttl")
+	}
 	by, hasBy := fields["by"].(json.Number)
 	if hasBy && op != "add" {
 		return s, badTxn("%s: only an add may have the field by", what)
@@ -271,7 +275,7 @@ func (r txnReader) step(what string) (s kv.Step, f *failure) {
 	delete(fields, "by")
 	if op != "put" {
 		if len(fields) > 1 {
-			return s, badTxn("%s: only a put may have a value or a content type, and only a put or an add a ttl", what)
+			return s, badTxn("%s: only a put may have a value or a content type, and only a put or an add a ttl or keep_ttl", what)
 		}
 		if op == "add" {
 			var err error
@@ -282,7 +286,7 @@ func (r txnReader) step(what string) (s kv.Step, f *failure) {
 				return s, badTxn("%s: the field by must be an integer of 64 bits", what)
 			}
 		}
-		s.Op = map[string]kv.Op{"get": kv.Get, "delete": kv.Delete, "add": kv.Add}[op]
+		s.Op = map[string]kv.Op{"get": kv.Get, "delete": kv.Delete, "add": kv.Add, "renew": kv.Renew}[op]
 		return s, nil
 	}
 	return putStep(what, s, fields)

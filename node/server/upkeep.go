@@ -2,8 +2,11 @@ package server
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"time"
 
+	"raftlab/node"
 	"raftlab/node/internal/upkeep"
 	"raftlab/raft"
 )
@@ -39,7 +42,7 @@ func (s *Server) keepUp(ctx context.Context) func(time.Time) {
 		Store: s.store, Now: func() time.Duration { return time.Since(began) },
 		Leadership: func() upkeep.Leadership {
 			if status := s.node.Status(); status.Role == raft.Leader {
-				return upkeep.Leadership{Term: status.Term, StateBytesMax: status.StateBytesMax, Level: status.FormatLevel}
+				return upkeep.Leadership{Term: status.Term, StateBytesMax: status.StateBytesMax, DiskFull: status.DiskFull}
 			}
 			return upkeep.Leadership{}
 		},
@@ -49,10 +52,26 @@ func (s *Server) keepUp(ctx context.Context) func(time.Time) {
 			// The timeout is short, because this node may lead again while a command of its former term still waits.
 			limited, cancel := context.WithTimeout(ctx, time.Second)
 			_, err := s.node.Propose(limited, command)
-			if cancel(); err != nil || !more {
+			cancel()
+			if errors.Is(err, node.ErrMemberTooOld) {
+				s.log.Warn("cannot free the remembered results of transactions", "error", err)
+			}
+			if err != nil || !more {
 				return // after an error, the next call decides anew
 			}
 		}
+	}
+}
+
+// blameResults adds to the reply for a full memory or disk if deletes would not help, because remembered results have filled it.
+func (s *shared) blameResults(f *failure, err error) {
+	if !errors.Is(err, node.ErrMemoryFull) && !errors.Is(err, node.ErrDiskFull) {
+		return
+	}
+	l := upkeep.Leadership{StateBytesMax: s.node.Status().StateBytesMax, DiskFull: errors.Is(err, node.ErrDiskFull)}
+	if results := s.store.ResultsBytes(); results > upkeep.ResultsMax(s.store, l) {
+		f.message += fmt.Sprintf(". Remembered results of transactions use %d bytes of it, and the leader frees them by itself: "+
+			"try again; if this lasts, upgrade the member that the log of the leader names", results)
 	}
 }
 

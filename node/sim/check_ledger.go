@@ -56,8 +56,9 @@ type ledger struct {
 	changes   map[raft.Index][]change // by entry, in the order of its steps
 	lifetimes []lifetime              // of the keys with a TTL
 
-	ticks map[string]toldTime // by command
-	now   time.Duration       // when the last entry was first applied
+	ticks     map[string]toldTime // by command
+	ticksSent int
+	now       time.Duration // when the last entry was first applied
 }
 
 // session is the first request with an idempotency key, and its result.
@@ -81,6 +82,7 @@ type version struct {
 	here    bool       // the key exists
 	value   string
 	ttl     time.Duration
+	keepTTL bool
 	expired bool
 }
 
@@ -163,6 +165,9 @@ func (w *world) checkApplied(m *simNode, e raft.Entry, got kv.Result, hash uint6
 		w.endProposal(e.Data)
 		w.checkTick(m, e, tick)
 		want.Done = got.Done // checkTick judges the effect
+	} else if bytes.Equal(e.Data, forgetAll) {
+		w.endProposal(e.Data)
+		l.forgetResults()
 	} else if e.Type == raft.EntryCommand {
 		c, t, err := decoded(e.Data)
 		if err != nil {
@@ -290,7 +295,7 @@ func (l *ledger) execute(c kv.Command, t *kv.Txn, e raft.Entry) kv.Result {
 		if c.Op == kv.Put {
 			r.Current = e.Index
 		}
-		l.write(c.Key, version{index: e.Index, here: c.Op == kv.Put, value: string(c.Value), ttl: c.TTL})
+		l.write(c.Key, version{index: e.Index, here: c.Op == kv.Put, value: string(c.Value), ttl: c.TTL, keepTTL: c.KeepTTL})
 	}
 	return r
 }

@@ -23,7 +23,8 @@ const (
 	quietLooksMax = int(600 * time.Millisecond / upkeep.Every)
 )
 
-// chooseExpiring makes a write with a TTL, a renewal, a write that makes a key permanent, or a transaction that also counts.
+// chooseExpiring makes a write with a TTL, a renewal, a write that makes a key permanent, or a transaction that also counts
+// and renews. Some writes keep the TTL.
 func (c *client) chooseExpiring(x *call) {
 	w, d := c.w, draw{c.w.chance.clients}
 	x.kind, x.key, x.value, x.judged = linearizability.Put, pick(d, expiringKeys...), w.newValue(), false
@@ -43,6 +44,13 @@ func (c *client) chooseExpiring(x *call) {
 	case 5, 6, 7: // a key without renewals, so that a long time spans elections
 		x.key = fmt.Sprintf("e%d", len(expiringKeys)+d.IntN(20))
 		x.command.Key, x.command.IfNoneMatch = x.key, true
+	}
+	x.command.KeepTTL = x.txn == nil && d.IntN(4) == 0
+	if x.txn != nil {
+		x.txn.Then[1].KeepTTL = d.IntN(2) == 0
+		if d.IntN(2) == 0 {
+			x.txn.Then = append(x.txn.Then, kv.Step{Op: kv.Renew, Key: fmt.Sprintf("e%d", d.IntN(2*len(expiringKeys)))})
+		}
 	}
 	if d.Float64() < w.plan.Sessions {
 		c.openSession(x)
@@ -73,6 +81,9 @@ func (w *world) beginUpkeep(m *simNode) {
 		if w.now < waitsTill {
 			return
 		}
+		if keeper.Leadership().Term != 0 && w.chance.upkeep.IntN(50) == 0 { // the results of a run are too small for the keeper
+			w.propose(m, forgetAll, func(driver.Applied, error) {})
+		}
 		command, _ := keeper.Next()
 		if timers := m.store.Timers(); command != nil || timers.Keys == 0 || timers.At.Term != keeper.Leadership().Term {
 			quietLooks = 0
@@ -87,16 +98,32 @@ func (w *world) beginUpkeep(m *simNode) {
 	w.laterFor(m, upkeep.Every, look)
 }
 
+var forgetAll, _ = kv.Forget{}.AppendBinary(nil)
+
+// forgetResults applies forgetAll to the model.
+func (l *ledger) forgetResults() {
+	for _, key := range l.keys {
+		s := l.sessions[key]
+		if t := s.result.Txn; t != nil && len(t.Steps) > 0 {
+			s.result.Txn = &kv.TxnResult{Failed: t.Failed, Forgotten: true}
+			l.sessions[key] = s
+		}
+	}
+}
+
 // toldTime is what the simulator knows about a tick without decoding it.
 type toldTime struct {
 	at      time.Duration
 	term    raft.Term
 	applied raft.Index
+	number  int        // counts the ticks of all nodes
+	index   raft.Index // of its entry, once it is applied
 }
 
 // sendTick proposes a tick. Like Node.Propose, it may be slow, and forwards the tick if another node leads by then.
 func (w *world) sendTick(m *simNode, command []byte, answered func()) {
-	w.ledger.ticks[string(command)] = toldTime{w.now, m.raft().Term(), m.store.Applied()}
+	w.ledger.ticksSent++
+	w.ledger.ticks[string(command)] = toldTime{at: w.now, term: m.raft().Term(), applied: m.store.Applied(), number: w.ledger.ticksSent}
 	d := draw{w.chance.upkeep}
 	delay := pick(d, 0, 0, d.between(0, 50*time.Millisecond), d.between(0, tickPatience/2))
 	w.later(delay, func() {
@@ -115,16 +142,40 @@ type lifetime struct {
 	index   raft.Index // of the write
 	written time.Duration
 	ttl     time.Duration
-	// counted is the time between the first and the last tick of each term since the write. A correct cluster loses only the rest.
+	// counted is the time since the write between ticks that followed each other in one term, up to upkeep.StepMax for each. A correct
+	// cluster loses only the rest.
 	counted time.Duration
+	ticks   int // applied since the write
 	last    toldTime
 }
 
 // noteLifetime records a write in the model. The caller is applying its entry for the first time.
 func (l *ledger) noteLifetime(key string, v version) {
+	if v.keepTTL && l.ttlOf(key) != 0 {
+		return
+	}
 	l.lifetimes = slices.DeleteFunc(l.lifetimes, func(old lifetime) bool { return old.key == key })
 	if v.ttl != 0 {
 		l.lifetimes = append(l.lifetimes, lifetime{key: key, index: v.index, written: l.now, ttl: v.ttl})
+	}
+}
+
+func (l *ledger) ttlOf(key string) time.Duration {
+	for _, t := range l.lifetimes {
+		if t.key == key {
+			return t.ttl
+		}
+	}
+	return 0
+}
+
+// renew applies a kv.Renew to the model.
+func (l *ledger) renew(key string, at raft.Index) {
+	if ttl := l.ttlOf(key); ttl != 0 {
+		c := l.valueAt(key, at).change(key)
+		c.Renewed = true
+		l.changes[at] = append(l.changes[at], c)
+		l.noteLifetime(key, version{index: at, ttl: ttl})
 	}
 }
 
@@ -134,13 +185,15 @@ func (w *world) checkTick(m *simNode, e raft.Entry, tick toldTime) {
 	if tick.term != e.Term {
 		w.mark("tick-of-a-deposed-leader")
 	}
+	tick.index = e.Index
 	var gone []lifetime
 	for i := range l.lifetimes {
 		t := &l.lifetimes[i]
+		t.ticks++
 		if tick.term == e.Term && tick.applied >= t.index && tick.at > t.last.at {
-			if tick.term == t.last.term {
-				t.counted += tick.at - t.last.at
-			} else if t.counted > 0 {
+			if tick.term == t.last.term && tick.number == t.last.number+1 && tick.applied >= t.last.index {
+				t.counted += min(tick.at-t.last.at, upkeep.StepMax)
+			} else if tick.term != t.last.term && t.counted > 0 {
 				w.mark("time-of-a-key-went-on-after-an-election")
 			}
 			t.last = tick
@@ -148,6 +201,9 @@ func (w *world) checkTick(m *simNode, e raft.Entry, tick toldTime) {
 		switch _, exists, _ := m.store.Get(t.key); {
 		case !exists && w.now-t.written < t.ttl:
 			w.fail("expiry", "entry %d has deleted the key %s only %v after its write in entry %d, but its TTL is %v", e.Index, t.key, w.now-t.written, t.index, t.ttl)
+		case !exists && time.Duration(t.ticks-1)*upkeep.StepMax < t.ttl:
+			w.fail("expiry", "entry %d has deleted the key %s with the TTL %v after only %d ticks, so a pause was counted",
+				e.Index, t.key, t.ttl, t.ticks)
 		case !exists:
 			gone = append(gone, *t)
 		case t.counted >= t.ttl:

@@ -198,7 +198,7 @@ func (d draw) randomFaults(p *Plan, kinds []FaultKind, most int) []Fault {
 		case Drift:
 			f.N = pick(d, uint64(30), 70, 150, 300)
 		case Release:
-			f.N = uint64(pick(d, format.First, format.First, format.Latest))
+			f.N = uint64(pick(d, format.First, format.First, format.Previous, format.Latest))
 		default:
 			if r := parameters[f.Kind]; r.most > 0 {
 				f.N = r.least + d.Uint64N(r.most-r.least+1)

@@ -175,9 +175,14 @@ func (l *ledger) transact(t *kv.Txn, at raft.Index, term raft.Term) kv.Result {
 		case s.Op == kv.Add:
 			n, _ := strconv.ParseInt(old.value, 10, 64) // 0 for a missing key
 			result.ModIndex, result.Value, result.ContentType = at, fmt.Append(nil, n+s.By), "text/plain"
-			l.write(s.Key, version{index: at, here: true, value: string(result.Value), ttl: s.TTL})
+			l.write(s.Key, version{index: at, here: true, value: string(result.Value), ttl: s.TTL, keepTTL: s.KeepTTL})
+		case s.Op == kv.Renew:
+			if old.here {
+				result.ModIndex = old.index
+			}
+			l.renew(s.Key, at)
 		case s.Op != kv.Get:
-			l.write(s.Key, version{index: at, here: s.Op == kv.Put, value: string(s.Value), ttl: s.TTL})
+			l.write(s.Key, version{index: at, here: s.Op == kv.Put, value: string(s.Value), ttl: s.TTL, keepTTL: s.KeepTTL})
 			if s.Op == kv.Put {
 				result.ModIndex = at
 			}

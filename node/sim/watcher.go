@@ -18,6 +18,7 @@ type watcher struct {
 	w      *world
 	filter watch.Filter
 	pause  time.Duration // longest time between two reads
+	buffer int           // bytes; with a small one, keys change while the state is sent
 
 	// The connection:
 	node   *simNode // nil without a connection
@@ -38,6 +39,7 @@ type change struct {
 	Key, Value       string
 	Version          raft.Index
 	Deleted, Expired bool
+	Renewed          bool
 }
 
 func (w *world) beginWatchers() {
@@ -45,6 +47,8 @@ func (w *world) beginWatchers() {
 	for range w.plan.Watchers {
 		c := &watcher{w: w, pause: pick(d, 20*time.Millisecond, 100*time.Millisecond, time.Second)}
 		c.filter = pick(d, watch.Filter{Prefix: true}, watch.Filter{Prefix: true}, watch.Filter{Key: "t", Prefix: true}, watch.Filter{Key: "e", Prefix: true}, watch.Filter{Key: "k1"})
+		c.buffer = pick(d, 64, watch.BufferBytes)
+		c.filter.Renewals = d.IntN(3) == 0
 		w.later(d.between(0, c.pause), c.step)
 	}
 }
@@ -94,7 +98,7 @@ func (c *watcher) read() {
 		}
 		return
 	}
-	b, more, err := c.stream.Next(nil)
+	b, more, err := c.stream.Next(make([]byte, 0, c.buffer))
 	if c.text, c.ready = append(c.text, b...), more; err != nil {
 		c.disconnect()
 		return
@@ -155,7 +159,9 @@ func (c *watcher) follows(key string) bool {
 
 // expected returns the changes of an entry that concern the watcher.
 func (c *watcher) expected(index raft.Index) []change {
-	return slices.DeleteFunc(slices.Clone(c.w.ledger.changes[index]), func(other change) bool { return !c.follows(other.Key) })
+	return slices.DeleteFunc(slices.Clone(c.w.ledger.changes[index]), func(other change) bool {
+		return !c.follows(other.Key) || other.Renewed && !c.filter.Renewals
+	})
 }
 
 func (c *watcher) checkNothingUpTo(index raft.Index, claim string) {

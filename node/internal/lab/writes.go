@@ -79,7 +79,7 @@ func writesOf(e raft.Entry, result kv.Result) (writes []Write) {
 		if s.Op == kv.Add {
 			s.Op, s.Value = kv.Put, result.Txn.Steps[i].Value
 		}
-		if s.Op != kv.Get {
+		if s.Op == kv.Put || s.Op == kv.Delete {
 			writes = append(writes, Write{Index: e.Index, Term: e.Term, Op: s.Op, Key: s.Key, Value: s.Value})
 		}
 	}

@@ -6,7 +6,6 @@ import (
 	"math"
 	"time"
 
-	"raftlab/node/format"
 	"raftlab/node/kv"
 	"raftlab/raft"
 )
@@ -16,15 +15,19 @@ const (
 	Every = 100 * time.Millisecond
 	// recordEvery is the longest time without a tick while keys have a TTL. The next leader loses the time since the last tick.
 	recordEvery = 400 * time.Millisecond
-	// resultsMin is the memory of remembered results that is never worth a command.
+	// StepMax is how far the time may run ahead of the last applied tick. If ticks take longer, the leader, a majority or their disks are
+	// suspended. Clients cannot renew their keys then, so the time stands still.
+	StepMax = recordEvery + 2*Every
+	// resultsMin is the memory of remembered results that is never worth a command. A kv.Forget cannot free the last 64 bytes of each of
+	// kv.SessionsMax results, so they must fit into three quarters of it.
 	resultsMin = 1 << 20
 )
 
 // Leadership describes the node of a Keeper.
 type Leadership struct {
-	Term          raft.Term    // the term that the node leads; 0 if it is not the leader
-	StateBytesMax int64        // 0: no limit
-	Level         format.Level // the highest that the cluster has used
+	Term          raft.Term // the term that the node leads; 0 if it is not the leader
+	StateBytesMax int64     // 0: no limit
+	DiskFull      bool
 }
 
 // Keeper belongs to one running node.
@@ -34,8 +37,10 @@ type Keeper struct {
 	Now        func() time.Duration
 	Leadership func() Leadership
 
-	term   raft.Term     // for which offset is valid
-	offset time.Duration // the clock of the store is Now plus offset
+	term   raft.Term     // for which the next three fields are valid
+	clock  time.Duration // the time for the store; it never goes back, and never runs faster than Now
+	read   time.Duration // Now when clock was set
+	told   time.Duration // the latest time that the store has applied
 	forgot bool          // the last command was a kv.Forget
 }
 
@@ -60,11 +65,7 @@ func (k *Keeper) tick() (command []byte, more bool) {
 	if term := k.Leadership().Term; term == 0 || term != timers.At.Term {
 		return nil, false
 	}
-	now := k.Now() // after Timers, so that it is later than every write and tick in there
-	if k.term != timers.At.Term {
-		k.term, k.offset = timers.At.Term, timers.Now-now
-	}
-	now += k.offset
+	now := k.advance(timers)
 	over := timers.Next != 0 && timers.Next <= now
 	if !over && !timers.Waiting && now-timers.Now < recordEvery {
 		return nil, false
@@ -73,18 +74,42 @@ func (k *Keeper) tick() (command []byte, more bool) {
 	return command, over || timers.Backlog
 }
 
-// forget frees results only if they are about to keep out writes. It waits until a client has used the level of the command, because this
-// level ends the way back to the previous release.
+// advance returns the time for the next tick.
+func (k *Keeper) advance(timers kv.Timers) time.Duration {
+	read := k.Now() // after Timers, so that it is later than every write and tick in there
+	if k.term != timers.At.Term {
+		k.term, k.clock, k.read, k.told = timers.At.Term, timers.Now, read, 0
+	}
+	k.told = max(k.told, timers.Now) // the clock of the store returns to 0 when the last key with a TTL goes
+	k.clock, k.read = min(k.clock+read-k.read, k.told+StepMax), read
+	return k.clock
+}
+
+// ResultsMax returns the memory that remembered results may keep: a quarter of what the data leaves free. Snapshots contain the
+// results, so a full disk leaves nothing free.
+func ResultsMax(store *kv.Store, l Leadership) int64 {
+	switch {
+	case l.DiskFull:
+		return resultsMin
+	case l.StateBytesMax == 0:
+		return math.MaxInt64
+	}
+	used, _ := store.StateBytes()
+	free := l.StateBytesMax - (used - store.ResultsBytes())
+	return max(free/4, l.StateBytesMax/64, resultsMin)
+}
+
+// forget keeps the results within ResultsMax. The previous release understands the command, so the way back to it stays open.
 func (k *Keeper) forget() []byte {
 	results := k.Store.ResultsBytes()
 	if results <= resultsMin {
 		return nil
 	}
 	l := k.Leadership()
-	used, _ := k.Store.StateBytes()
-	if l.Term == 0 || l.Level < format.Expiry || l.StateBytesMax == 0 || used < l.StateBytesMax/10*8 || results < l.StateBytesMax/4 {
+	most := ResultsMax(k.Store, l)
+	if l.Term == 0 || results <= most {
 		return nil
 	}
-	command, _ := kv.Forget{Keep: uint32(min(l.StateBytesMax/8, math.MaxUint32))}.AppendBinary(nil) // never fails
+	command, _ := kv.Forget{Keep: uint32(min(most/4*3, math.MaxUint32))}.AppendBinary(nil) // never fails
 	return command
 }

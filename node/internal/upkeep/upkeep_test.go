@@ -11,7 +11,7 @@ import (
 	"raftlab/raft"
 )
 
-// The simulator checks the ticks. Its results of transactions are too small for a Forget.
+// The simulator checks the ticks. Its results of transactions are too small for the rule of ResultsMax.
 
 func apply(store *kv.Store, command []byte) {
 	store.Apply(raft.Entry{Term: 1, Index: store.Applied() + 1, Data: command})
@@ -37,36 +37,72 @@ func remember(t *testing.T, store *kv.Store) (used int64) {
 	return used
 }
 
-func TestOnlyALeaderWhoseMemoryIsShortFreesRememberedResults(t *testing.T) {
-	store := kv.New()
-	used := remember(t, store)
-	short := Leadership{1, used, format.Expiry}
-	for _, l := range []Leadership{{0, used, format.Expiry}, {1, 0, format.Expiry}, {1, 2 * used, format.Expiry}, short} {
+func TestOnlyALeaderWhoseResultsExceedTheirShareFreesThem(t *testing.T) {
+	for l, frees := range map[Leadership]bool{
+		{StateBytesMax: 4 << 20}: false, {Term: 1}: false, {Term: 1, StateBytesMax: 32 << 20}: false,
+		{Term: 1, StateBytesMax: 12 << 20}: true, {Term: 1, StateBytesMax: 1 << 30, DiskFull: true}: true,
+	} {
+		store := kv.New()
+		remember(t, store)
 		keeper := Keeper{Store: store, Leadership: func() Leadership { return l }}
 		command, _ := keeper.Next()
-		if (command != nil) != (l == short) {
-			t.Fatalf("with %+v and %d bytes of data, the keeper proposes %v", l, used, command)
+		if (command != nil) != frees {
+			t.Fatalf("with %+v and %d bytes of results, the keeper proposes %v", l, store.ResultsBytes(), command)
 		}
-		if command != nil {
-			apply(store, command)
+		if !frees {
+			continue
 		}
-	}
-	if now, _ := store.StateBytes(); now > used/4 {
-		t.Errorf("%d of %d bytes remain, want at most a quarter", now, used)
+		apply(store, command)
+		if left := store.ResultsBytes(); left == 0 || left > ResultsMax(store, l) || kv.Level(command) > format.Previous {
+			t.Errorf("with %+v, a command of level %d leaves %d bytes; want some, and an older level", l, kv.Level(command), left)
+		}
 	}
 }
 
-func TestALeaderNeverRaisesTheFormatLevelByItself(t *testing.T) {
+func TestTheKeeperRestsWhenAllResultsAreFreed(t *testing.T) {
 	store := kv.New()
-	l := Leadership{1, remember(t, store), format.Transactions}
-	keeper := Keeper{Store: store, Leadership: func() Leadership { return l }}
-	if command, _ := keeper.Next(); command != nil {
-		t.Errorf("in a cluster of level %d, the keeper proposes a command of level %d", l.Level, kv.Level(command))
+	for i := range kv.SessionsMax {
+		write(t, store, &kv.Txn{Then: []kv.Step{{Op: kv.Get, Key: "k"}}, IdempotencyKey: fmt.Sprint(i)})
+	}
+	keeper := Keeper{Store: store, Leadership: func() Leadership { return Leadership{Term: 1, StateBytesMax: 1} }}
+	apply(store, keeper.forget())
+	if keeper.forget() != nil {
+		t.Errorf("the keeper wants to free the remaining %d bytes again", store.ResultsBytes())
+	}
+}
+
+func TestTheTimeStandsStillWhileNoTickIsApplied(t *testing.T) {
+	for name, looks := range map[string]int{"the leader is suspended": 1, "its followers or its disk are": 50} {
+		store, now := kv.New(), time.Hour
+		keeper := Keeper{Store: store, Leadership: func() Leadership { return Leadership{Term: 1} }}
+		keeper.Now = func() time.Duration { return now }
+		pass := func(looks int, between time.Duration) {
+			var ticks [][]byte
+			for range looks {
+				now += between
+				if command, _ := keeper.Next(); command != nil {
+					ticks = append(ticks, command)
+				}
+			}
+			for _, command := range ticks {
+				apply(store, command)
+			}
+		}
+		write(t, store, kv.Command{Op: kv.Put, Key: "k", TTL: 2 * time.Second})
+		pass(1, Every)
+		pass(looks, 5*time.Second/time.Duration(looks))
+		resumed := now
+		for store.Len() > 0 && now-resumed < time.Minute {
+			pass(1, Every)
+		}
+		if got, want := now-resumed, 2*time.Second-StepMax; got != want {
+			t.Errorf("%s for 5s: a key with a TTL of 2s stayed for %v more, want %v", name, got, want)
+		}
 	}
 }
 
 func TestConstantRenewalsAndNewResultsDoNotKeepEachOtherWaiting(t *testing.T) {
-	store, l := kv.New(), Leadership{1, 4 << 20, format.Expiry}
+	store, l := kv.New(), Leadership{Term: 1, StateBytesMax: 4 << 20}
 	keeper := Keeper{Store: store, Now: func() time.Duration { return 0 }, Leadership: func() Leadership { return l }}
 	var freed, started bool
 	for range 2 {

@@ -12,14 +12,15 @@ import (
 )
 
 const (
-	// fillBytes is the size from which Next adds no more to its buffer.
-	fillBytes = 16 << 10
-	// BufferBytes is a size for the buffer of Next that rarely needs to grow.
+	// Next adds no more to a buffer that is half full, but fills at least fillBytesMin and at most fillBytes.
+	fillBytes, fillBytesMin = 16 << 10, 32
+	// BufferBytes is the largest useful size for the buffer of Next.
 	BufferBytes = 2 * fillBytes
-	// pieceBytes is the size of the pieces in which each watcher encodes a larger value by itself. An encoding of the whole value would
-	// stay in memory as long as the slowest reader needs. It is a multiple of 3, so that base64 has no padding in between.
-	pieceBytes = 6 << 10
 )
+
+// pieceBytes returns the size of the pieces in which each watcher encodes a larger value by itself. An encoding of the whole value would
+// stay in memory as long as the slowest reader needs. It is a multiple of 3, so that base64 has no padding in between.
+func pieceBytes(fill int) int { return fill / 8 * 3 }
 
 // Cursor is a position in the log of a cluster.
 type Cursor struct {
@@ -45,6 +46,7 @@ func ParseCursor(text string) (c Cursor, ok bool) {
 type encoder struct {
 	cluster string // the beginning of each cursor
 	events  bool
+	fill    int // the size from which the current call of Next adds no more
 }
 
 func newEncoder(cluster raft.ClusterID, events bool) encoder {
@@ -118,7 +120,7 @@ type encoding struct {
 func encode(changes []kv.Change) *encoding {
 	e, size := &encoding{ends: make([]int32, len(changes))}, 0
 	for _, c := range changes {
-		if !isLarge(c) {
+		if !isLarge(c, fillBytes) {
 			if size += len(c.Key) + 96; c.Item != nil {
 				size += len(c.Item.Value)
 			}
@@ -126,7 +128,7 @@ func encode(changes []kv.Change) *encoding {
 	}
 	e.text = make([]byte, 0, size)
 	for i, c := range changes {
-		if !isLarge(c) {
+		if !isLarge(c, fillBytes) {
 			e.text = appendChange(e.text, c)
 		}
 		e.ends[i] = int32(len(e.text))
@@ -141,7 +143,9 @@ func (e *encoding) of(i int) []byte {
 	return e.text[e.ends[i-1]:e.ends[i]]
 }
 
-func isLarge(c kv.Change) bool { return c.Item != nil && len(c.Item.Value) > pieceBytes }
+func isLarge(c kv.Change, fill int) bool {
+	return c.Item != nil && len(c.Item.Value) > pieceBytes(fill)
+}
 
 // line is the list of changes in a line, as far as it is not sent yet.
 type line struct {
@@ -157,7 +161,7 @@ func (l *line) done() bool { return l.changes == nil }
 
 // skip goes to the next change that the filter selects, and reports whether there is one.
 func (l *line) skip() bool {
-	for l.next < len(l.changes) && !l.filter.selects(l.changes[l.next].Key) {
+	for l.next < len(l.changes) && !l.filter.reports(&l.changes[l.next]) {
 		l.next++
 	}
 	return l.next < len(l.changes)
@@ -165,13 +169,14 @@ func (l *line) skip() bool {
 
 // appendSome continues the line, until it is complete or the buffer is full. The change at l.next must be selected.
 func (l *line) appendSome(b []byte, e *encoder) []byte {
-	for len(b) < fillBytes {
+	for len(b) < e.fill {
 		switch c := l.changes[l.next]; {
 		case l.rest != nil:
-			if b = l.appendPiece(b); l.rest != nil {
+			b = l.appendPiece(b, pieceBytes(e.fill))
+			if l.rest != nil {
 				continue
 			}
-		case isLarge(c):
+		case isLarge(c, e.fill):
 			l.rest, l.text = c.Item.Value, utf8.Valid(c.Item.Value)
 			b = appendUpToValue(b, c, l.text)
 			continue
@@ -189,8 +194,11 @@ func (l *line) appendSome(b []byte, e *encoder) []byte {
 	return b
 }
 
-func (l *line) appendPiece(b []byte) []byte {
-	n := min(len(l.rest), pieceBytes)
+func (l *line) appendPiece(b []byte, most int) []byte {
+	n := min(len(l.rest), most)
+	for l.text && n < len(l.rest) && !utf8.RuneStart(l.rest[n]) { // appendEscaped must see whole characters
+		n--
+	}
 	b = appendValue(b, l.rest[:n], l.text)
 	if l.rest = l.rest[n:]; len(l.rest) > 0 {
 		return b
@@ -218,6 +226,9 @@ func appendUpToValue(b []byte, c kv.Change, text bool) []byte {
 	if ttl := c.Item.TTL(); ttl != 0 {
 		b = strconv.AppendInt(append(b, `,"ttl_ms":`...), ttl.Milliseconds(), 10)
 	}
+	if c.Renewed {
+		b = append(b, `,"renewed":true`...)
+	}
 	if text {
 		return append(b, `,"value":"`...)
 	}
@@ -231,25 +242,40 @@ func appendValue(b, value []byte, text bool) []byte {
 	return base64.StdEncoding.AppendEncode(b, value)
 }
 
-// appendEscaped appends the content of a JSON string (RFC 8259 §7). Unlike package encoding/json, it takes a text in pieces that may end
-// inside a character.
+// appendEscaped appends the content of a JSON string (RFC 8259 §7). It also escapes U+0085, U+2028 and U+2029, at which many readers split
+// lines, such as str.splitlines in Python.
 func appendEscaped[T string | []byte](b []byte, text T) []byte {
 	const digits = "0123456789abcdef"
 	from := 0
 	for i := range len(text) {
 		c := text[i]
-		if c >= ' ' && c != '"' && c != '\\' {
+		if !mayEscape[c] {
 			continue
 		}
-		b, from = append(b, text[from:i]...), i+1
+		r, size := rune(c), 1
+		if c >= utf8.RuneSelf {
+			r, size = utf8.DecodeRuneInString(string(text[i:min(i+3, len(text))]))
+			if r != '\u0085' && r != '\u2028' && r != '\u2029' {
+				continue
+			}
+		}
+		b, from = append(b, text[from:i]...), i+size
 		switch c {
 		case '"', '\\':
 			b = append(b, '\\', c)
 		case '\n':
 			b = append(b, '\\', 'n')
 		default:
-			b = append(b, '\\', 'u', '0', '0', digits[c>>4], digits[c&15])
+			b = append(b, '\\', 'u', digits[r>>12], digits[r>>8&15], digits[r>>4&15], digits[r&15])
 		}
 	}
 	return append(b, text[from:]...)
 }
+
+// mayEscape has the first bytes of the characters that appendEscaped escapes.
+var mayEscape = func() (is [256]bool) {
+	for c := range is {
+		is[c] = c < ' ' || c == '"' || c == '\\' || c == 0xc2 || c == 0xe2
+	}
+	return is
+}()

@@ -17,8 +17,8 @@ import (
 const (
 	// changeBytes is the memory of a change in the history without its key and value: its item, its entry, and its place in a group.
 	changeBytes = 256
-	// heldMax is how many histories full of changes may pass while a watcher sends one state or one entry. All this time, the watcher keeps
-	// replaced values in memory.
+	// heldMax is how many histories full of changes may pass while a watcher sends one entry, which it keeps in memory all this time. The
+	// replaced values that states still need may take as many histories of memory.
 	heldMax = 3
 	// wakeDirectlyMax is the number of watchers that the state machine wakes by itself. More would delay the next entry.
 	wakeDirectlyMax = 32
@@ -35,13 +35,16 @@ type entry struct {
 
 // Filter selects the keys of a watch.
 type Filter struct {
-	Key    string
-	Prefix bool // select all keys that begin with Key
+	Key      string
+	Prefix   bool // select all keys that begin with Key
+	Renewals bool // also report renewals of these keys
 }
 
 func (f Filter) selects(key string) bool {
 	return key == f.Key || f.Prefix && len(key) > len(f.Key) && key[:len(f.Key)] == f.Key
 }
+
+func (f Filter) reports(c *kv.Change) bool { return (f.Renewals || !c.Renewed) && f.selects(c.Key) }
 
 // group is the watchers with the same filter. Its entries are those of the history that concern the filter, after the entry `since`.
 type group struct {
@@ -51,6 +54,7 @@ type group struct {
 	lost     raft.Index // the last entry that concerns the filter, or may do so, and has left the history
 	watchers int
 	idle     []*Watcher // wait for the next entry; see Watcher.place
+	states   []*state   // that these watchers are sending
 }
 
 // Hub serves the watchers of one node. It is safe for concurrent use.
@@ -70,8 +74,12 @@ type Hub struct {
 	lengths  []int // of the prefixes in groups, sorted, with repetitions removed
 	prefixes map[int]int
 	watchers map[*Watcher]bool
-	holders  map[*Watcher]int64 // watchers that hold data outside the history, with the value of `passed` when they began
+	holders  map[*Watcher]int64 // watchers that hold an entry outside the history, with the value of `passed` when they began
 	sweepAt  int64              // value of `passed` for the next look at the holders
+
+	states    []*state         // of all groups
+	kept      map[*kv.Item]int // replaced items, with the number of states that need each
+	keptBytes int64
 }
 
 // NewHub returns a Hub that keeps changes in about historyBytes of memory, but always the last entry. The function spawn runs a
@@ -80,6 +88,7 @@ func NewHub(store *kv.Store, historyBytes int, spawn func(func())) *Hub {
 	h := &Hub{
 		store: store, bytesMax: int64(historyBytes), spawn: spawn,
 		groups: map[Filter]*group{}, prefixes: map[int]int{}, watchers: map[*Watcher]bool{}, holders: map[*Watcher]int64{},
+		kept: map[*kv.Item]int{},
 	}
 	h.stop = store.Observe(h)
 	return h
@@ -113,7 +122,7 @@ func (h *Hub) Unchanged(from, to raft.Index, selects func(key string) bool) bool
 	known, entries := from >= h.floor, slices.Clone(after(h.history, from)) // the state machine must not wait for the search
 	h.mu.Unlock()
 	return known && !slices.ContainsFunc(entries, func(e *entry) bool {
-		return e.index <= to && slices.ContainsFunc(e.changes, func(c kv.Change) bool { return selects(c.Key) })
+		return e.index <= to && slices.ContainsFunc(e.changes, func(c kv.Change) bool { return !c.Renewed && selects(c.Key) })
 	})
 }
 
@@ -127,19 +136,22 @@ func (h *Hub) Applied(index raft.Index, changes []kv.Change) {
 	}
 	e := &entry{index: index}
 	e.changes = append(e.single[:0], changes...)
-	for _, c := range changes {
+	for i, c := range changes {
+		e.changes[i].Old = nil // the history must not keep it in memory
 		if e.bytes += changeBytes + int64(len(c.Key)); c.Item != nil {
 			e.bytes += int64(len(c.Item.Value))
 		}
 	}
 	h.history = append(h.history, e)
-	h.eachGroup(e, func(g *group) {
+	h.eachGroup(changes, func(g *group, c *kv.Change) {
+		h.keepReplaced(g, c)
 		if n := len(g.entries); n == 0 || g.entries[n-1] != e {
 			g.entries = append(g.entries, e)
 			h.wake(g)
 		}
 	})
 	h.charge(e.bytes)
+	h.limitKept()
 }
 
 // charge counts more memory of the history, and drops the oldest entries that no longer fit.
@@ -151,7 +163,7 @@ func (h *Hub) charge(bytes int64) {
 		h.history[0], h.history = nil, h.history[1:]
 		h.floor = old.index
 		h.bytes -= old.bytes
-		h.eachGroup(old, func(g *group) {
+		h.eachGroup(old.changes, func(g *group, _ *kv.Change) {
 			if g.lost = old.index; len(g.entries) > 0 && g.entries[0] == old {
 				g.entries[0], g.entries = nil, g.entries[1:]
 			}
@@ -183,25 +195,32 @@ func (h *Hub) Jumped(index raft.Index) {
 		g.since, g.lost, g.entries = index, index, nil
 		h.wake(g)
 	}
+	for len(h.states) > 0 {
+		h.dropState(h.states[0].watcher)
+	}
 }
 
-// eachGroup calls visit for each group that a change of the entry concerns, perhaps several times.
-func (h *Hub) eachGroup(e *entry, visit func(*group)) {
+// eachGroup calls visit for each change with each group that it concerns.
+func (h *Hub) eachGroup(changes []kv.Change, visit func(*group, *kv.Change)) {
 	if len(h.groups) == 0 {
 		return
 	}
-	for i := range e.changes {
-		key := e.changes[i].Key
-		if g := h.groups[Filter{Key: key}]; g != nil {
-			visit(g)
+	for i := range changes {
+		c := &changes[i]
+		visitBoth := func(key string, prefix bool) {
+			if g := h.groups[Filter{Key: key, Prefix: prefix}]; g != nil && !c.Renewed {
+				visit(g, c)
+			}
+			if g := h.groups[Filter{Key: key, Prefix: prefix, Renewals: true}]; g != nil {
+				visit(g, c)
+			}
 		}
+		visitBoth(c.Key, false)
 		for _, n := range h.lengths {
-			if n > len(key) {
+			if n > len(c.Key) {
 				break
 			}
-			if g := h.groups[Filter{Key: key[:n], Prefix: true}]; g != nil {
-				visit(g)
-			}
+			visitBoth(c.Key[:n], true)
 		}
 	}
 }
@@ -256,6 +275,7 @@ func (h *Hub) leave(w *Watcher) {
 		g.idle[w.place] = g.idle[last]
 		g.idle[last], g.idle = nil, g.idle[:last]
 	}
+	h.dropState(w)
 	delete(h.watchers, w)
 	delete(h.holders, w)
 	if g.watchers--; g.watchers == 0 {

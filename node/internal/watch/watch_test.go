@@ -5,8 +5,11 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
+	"math/rand/v2"
 	"strings"
 	"testing"
+	"time"
 
 	"raftlab/node/kv"
 	"raftlab/raft"
@@ -26,7 +29,11 @@ func newFixture(t *testing.T, historyBytes int) fixture {
 }
 
 func (f fixture) put(key, value string) {
-	data, err := kv.Command{Op: kv.Put, Key: key, Value: []byte(value)}.AppendBinary(nil)
+	f.apply(kv.Step{Op: kv.Put, Key: key, Value: []byte(value), TTL: time.Hour})
+}
+
+func (f fixture) apply(steps ...kv.Step) {
+	data, err := (&kv.Txn{Then: steps}).AppendBinary(nil)
 	if err != nil {
 		f.Fatal(err)
 	}
@@ -116,13 +123,16 @@ func TestAReaderThatStopsKeepsOnlyBoundedMemory(t *testing.T) {
 	f.read(between)
 	f.read(inChange)
 	f.put("k", large)
-	inState := f.watch(Request{Filter: everything})
 	inChange.Next(nil)
-	inState.Next(nil)
-	for range 10 {
-		f.put("k", large)
+	for i := range 10 {
+		f.put(fmt.Sprint(i), large)
 	}
-	if f.hub.bytes > history || len(between.group.entries) > 2 {
+	inState := f.watch(Request{Filter: everything})
+	inState.Next(nil)
+	for i := range 10 {
+		f.put(fmt.Sprint(i), large)
+	}
+	if f.hub.bytes > history || f.hub.keptBytes != 0 || len(between.group.entries) > 2 {
 		t.Errorf("the hub keeps %d bytes, and %d entries for the watchers", f.hub.bytes, len(between.group.entries))
 	}
 	for _, w := range []*Watcher{inChange, inState} {
@@ -130,7 +140,7 @@ func TestAReaderThatStopsKeepsOnlyBoundedMemory(t *testing.T) {
 			t.Errorf("a watcher that stopped inside a line got the error %v, want ErrSlow", err)
 		}
 	}
-	if got := f.read(between); !strings.HasPrefix(got, `{"type":"reset","index":11,"reason":"history_gone"}`) {
+	if got := f.read(between); !strings.HasPrefix(got, `{"type":"reset","index":21,"reason":"history_gone"}`) {
 		t.Errorf("a watcher that stopped between two lines got %.80s, want a reset", got)
 	}
 }
@@ -162,5 +172,74 @@ func TestClosedWatchersLeaveNothingBehind(t *testing.T) {
 	}
 	if h := f.hub; len(stays.group.idle)+len(h.holders) != 0 || len(h.groups) != 1 || len(h.lengths) != 1 || h.Watchers() != 1 {
 		t.Errorf("one watcher is open, but the hub has %+v", h)
+	}
+}
+
+func TestNoLineHasACharacterAtWhichOtherReadersSplitLines(t *testing.T) {
+	const breaks = "\u0085\u2028\u2029\v\f\x1c\r"
+	for shift := range 12 { // moves the characters across the end of a piece
+		f := newFixture(t, 1<<20)
+		f.put(breaks, strings.Repeat("x", shift)+strings.Repeat(breaks, 2000))
+		if got := f.read(f.watch(Request{Filter: everything})); strings.ContainsAny(got, breaks) || strings.Count(got, `\u2029`) != 2001 {
+			t.Fatalf("shift %d: the stream has such a character, or lacks its escape: %.200q", shift, got)
+		}
+	}
+}
+
+func TestOnlyAWatcherThatAsksLearnsOfARenewal(t *testing.T) {
+	f, woken := newFixture(t, 1<<20), 0
+	f.put("k", "v")
+	plain := f.watch(Request{Filter: everything, Wake: func() { woken++ }})
+	asks := f.watch(Request{Filter: Filter{Key: "k", Renewals: true}})
+	f.read(plain)
+	f.read(asks)
+	f.apply(kv.Step{Op: kv.Renew, Key: "k"})
+	if got := f.read(plain); woken != 0 || got != "" || !f.hub.Unchanged(1, 2, everything.selects) {
+		t.Errorf("a renewal woke a watcher %d times, and sent it %s; want nothing, and no change for lists", woken, got)
+	}
+	if got := f.read(asks); !strings.Contains(got, `"version":1,`) || !strings.Contains(got, `"renewed":true`) {
+		t.Errorf("the watcher that asks got %s, want a renewal with the old version", got)
+	}
+}
+
+func TestASlowReaderGetsItsExactStateWhateverIsWrittenMeanwhile(t *testing.T) {
+	for seed := range uint64(20) {
+		f, rng := newFixture(t, 100_000), rand.New(rand.NewPCG(seed, 0))
+		key := func() string { return fmt.Sprint("in/", rng.IntN(400)) }
+		want, got := map[string]string{}, map[string]string{}
+		for i := range 300 {
+			k := key()
+			want[k] = fmt.Sprint(i)
+			f.put(k, want[k])
+			f.put(fmt.Sprint("out/", i), strings.Repeat("x", 5000))
+		}
+		w, stream := f.watch(Request{Filter: Filter{Key: "in/", Prefix: true}}), ""
+		for i := 0; !strings.Contains(stream, "synced"); i++ {
+			b, _, err := w.Next(make([]byte, 0, 64<<rng.IntN(6)))
+			if err != nil {
+				t.Fatalf("seed %d: %v", seed, err)
+			}
+			stream += string(b)
+			f.put(fmt.Sprint("out/", i%300), strings.Repeat("y", 5000))
+			for range seed {
+				f.put(key(), "later")
+				f.apply(kv.Step{Op: kv.Delete, Key: key()}, kv.Step{Op: kv.Renew, Key: key()})
+			}
+		}
+		w.Close()
+		sent := 0
+		for line := range strings.Lines(stream[:strings.Index(stream, `{"type":"synced"`)]) {
+			var state struct{ Changes []struct{ Key, Value string } }
+			if err := json.Unmarshal([]byte(line), &state); err != nil {
+				t.Fatalf("seed %d: %s: %v", seed, line, err)
+			}
+			for _, c := range state.Changes {
+				got[c.Key] = c.Value
+				sent++
+			}
+		}
+		if !maps.Equal(got, want) || sent != len(want) || f.hub.keptBytes != 0 {
+			t.Fatalf("seed %d: got %d keys %v, want %v; the hub still keeps %d bytes", seed, sent, got, want, f.hub.keptBytes)
+		}
 	}
 }

@@ -1,11 +1,11 @@
 package watch
 
 import (
+	"cmp"
 	"errors"
 	"io"
 	"sync/atomic"
 
-	"raftlab/node/kv"
 	"raftlab/raft"
 )
 
@@ -35,7 +35,8 @@ type Request struct {
 type Watcher struct {
 	hub   *Hub
 	group *group
-	place int // position in group.idle, if the watcher is there; guarded by Hub.mu
+	place int    // position in group.idle, if the watcher is there; guarded by Hub.mu
+	state *state // nil unless the watcher is sending one; guarded by Hub.mu
 	out   encoder
 
 	at    raft.Index // the stream has all changes up to this entry, once `held` is sent
@@ -50,9 +51,9 @@ type Watcher struct {
 
 // held is a state or an entry that does not fit into one call of Next.
 type held struct {
-	line line
-	view *kv.View // if not nil, more lines of this state follow
-	last string   // the last key of the state in a line so far
+	line    line
+	inState bool   // the line belongs to a state; see state.go
+	last    string // the last key of the state in a line so far
 }
 
 // Watch opens a stream. The store must have applied every entry that was committed when the client asked: a cursor beyond the store is then
@@ -93,10 +94,11 @@ func (w *Watcher) End(reason string) {
 	w.wake()
 }
 
-// Next appends the next bytes of the stream, at most about BufferBytes. If `more` is false, the stream has nothing else now, and the caller
-// waits for Request.Wake. The error is io.EOF with the last bytes, or ErrSlow.
+// Next appends the next bytes of the stream, at most about the capacity of b, or BufferBytes if b is nil. If `more` is false, the
+// stream has nothing else now, and the caller waits for Request.Wake. The error is io.EOF with the last bytes, or ErrSlow.
 func (w *Watcher) Next(b []byte) (_ []byte, more bool, err error) {
-	for more = true; more && len(b) < fillBytes; {
+	w.out.fill = min(max(cmp.Or(cap(b), BufferBytes)/2, fillBytesMin), fillBytes)
+	for more = true; more && len(b) < w.out.fill; {
 		h := w.held.Load()
 		reason := w.end.Load()
 		switch {
@@ -115,7 +117,7 @@ func (w *Watcher) Next(b []byte) (_ []byte, more bool, err error) {
 	return b, more, nil
 }
 
-// hold keeps data for later calls of Next, or lets go of it if h is nil.
+// hold keeps an entry for later calls of Next, or lets go of it if h is nil.
 func (w *Watcher) hold(h *held) {
 	w.hub.mu.Lock()
 	defer w.hub.mu.Unlock()
@@ -127,46 +129,16 @@ func (w *Watcher) hold(h *held) {
 	}
 }
 
-func (w *Watcher) beginState(b []byte) (_ []byte, more bool) {
-	w.hub.mu.Lock()
-	w.group.await(w) // first, or the watcher could miss the end of the loading
-	w.hub.mu.Unlock()
-	view := w.hub.store.View()
-	if w.hub.store.Unloaded(view.At) {
-		return b, false
-	}
-	w.hold(&held{view: &view})
-	b = w.out.appendReset(b, view.At.Index, w.reset)
-	w.at, w.reset = view.At.Index, ""
-	return b, true
-}
-
 // sendHeld sends a part of the current line, or begins the next line of a state.
 func (w *Watcher) sendHeld(b []byte, h *held) []byte {
 	switch {
 	case !h.line.done():
 		return h.line.appendSome(b, &w.out)
-	case h.view == nil:
-		w.hold(nil)
-		return b
+	case h.inState:
+		return w.continueState(b, h)
 	}
-	var page []kv.Change
-	bytes, filter := 0, w.group.filter
-	h.view.Ascend(filter.Key, h.last, func(key string, item *kv.Item) bool {
-		if !filter.selects(key) {
-			return false
-		}
-		page, h.last = append(page, kv.Change{Key: key, Item: item}), key
-		bytes += changeBytes + len(key) + len(item.Value)
-		return bytes < fillBytes
-	})
-	if len(page) == 0 {
-		w.hold(nil)
-		w.report.Store(false)
-		return w.out.appendMark(b, "synced", w.at)
-	}
-	h.line = line{changes: page, filter: filter}
-	return w.out.appendStateHead(b, w.at)
+	w.hold(nil)
+	return b
 }
 
 // sendChanges sends entries of the history.
@@ -178,7 +150,7 @@ func (w *Watcher) sendChanges(b []byte) (_ []byte, more bool) {
 		return b, true
 	}
 	for _, e := range entries {
-		if len(b) >= fillBytes {
+		if len(b) >= w.out.fill {
 			return b, true
 		}
 		l := line{changes: e.changes, filter: w.group.filter}
@@ -235,4 +207,17 @@ func (h *Hub) encodingOf(e *entry) *encoding {
 		h.charge(bytes)
 	}
 	return e.encoded.Load()
+}
+
+// AppendRefusal appends a whole stream of server-sent events for a watch that cannot begin now. It repeats the cursor of the request,
+// because the HTML standard (§9.2.6) lets an event without an id clear the one that the browser has.
+func AppendRefusal(b []byte, reason string, cursor Cursor) []byte {
+	out := newEncoder(cursor.Cluster, true)
+	b = append(b, "retry: 1000\nid: "...)
+	if cursor == (Cursor{}) {
+		b = append(b, noCursor...)
+	} else {
+		b = out.appendCursor(b, cursor.Index)
+	}
+	return out.appendEnd(append(b, '\n'), reason)
 }

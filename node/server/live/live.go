@@ -131,7 +131,7 @@ func (w *Watcher) Serve(ctx context.Context, out http.ResponseWriter) {
 	}
 	defer leave()
 	header := out.Header()
-	header.Set("Content-Type", "text/event-stream")
+	header.Set("Content-Type", "text/event-stream; charset=utf-8")
 	header.Set("Cache-Control", "no-store")
 	control := http.NewResponseController(out)
 	_ = control.SetReadDeadline(time.Time{}) // no deadline, because the stream has no end

@@ -55,7 +55,7 @@ func (n *inode) after(s survivors) *inode {
 		}
 		copy(data[min(from, len(data)):], version)
 	}
-	return &inode{data: data, synced: bytes.Clone(data), cut: int64(len(data)), extent: extent, syncedExtent: extent}
+	return &inode{data: data, synced: bytes.Clone(data), cut: int64(len(data)), extent: extent, syncedExtent: extent, attached: n.attached}
 }
 
 // truncated reports whether the file has been shorter than its durable content since the last Sync.

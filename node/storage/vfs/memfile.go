@@ -19,6 +19,7 @@ type inode struct {
 
 	extent, syncedExtent int64 // see Extend
 	named                int   // number of the last dirStep of the file
+	attached             any   // see Attach
 }
 
 // touch records the present content of the sectors in [from, to). A crash may leave any recorded content.

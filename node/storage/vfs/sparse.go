@@ -1,5 +1,10 @@
 package vfs
 
+import (
+	"maps"
+	"slices"
+)
+
 // These methods of the files of a Mem let it store the files of any program in virtual time.
 
 // Extend sets the size up to which zeros follow the content, without memory for them. Only Extent reports them. The size is durable after Sync.
@@ -27,5 +32,43 @@ func (f *memFile) Link(name string) error {
 		return pathError("link", name, err)
 	}
 	f.m.do(d, dirStep{to: base, file: f.file})
+	return nil
+}
+
+// Attach stores with the file what a Mem does not know, such as its permissions. The value survives each crash that the file survives.
+func (f *memFile) Attach(value any) {
+	f.m.mu.Lock()
+	defer f.m.mu.Unlock()
+	f.file.attached = value
+}
+
+// Attached returns the value of Attach, or nil.
+func (f *memFile) Attached() any {
+	f.m.mu.Lock()
+	defer f.m.mu.Unlock()
+	return f.file.attached
+}
+
+// SyncRange is Sync for the sectors that begin between two offsets. A truncation and the size of Extend become durable too.
+func (f *memFile) SyncRange(from, to int64) error {
+	if err := f.lock("sync"); err != nil {
+		return err
+	}
+	defer f.m.mu.Unlock()
+	n := f.file
+	n.synced = n.synced[:min(int64(len(n.synced)), n.cut)]
+	for _, sector := range slices.Sorted(maps.Keys(n.dirty)) {
+		start, end := sector*SectorSize, min((sector+1)*SectorSize, int64(len(n.data)))
+		if start < from || start >= to {
+			continue
+		}
+		delete(n.dirty, sector)
+		if start < end {
+			n.synced = append(n.synced, make([]byte, max(0, end-int64(len(n.synced))))...)
+			copy(n.synced[start:], n.data[start:end])
+		}
+	}
+	n.cut, n.syncedExtent = int64(len(n.data)), n.extent
+	f.m.journaled = max(f.m.journaled, n.named)
 	return nil
 }

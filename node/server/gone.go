@@ -19,11 +19,10 @@ const watchEvery = 100 * time.Millisecond
 
 // watch ends the context of a connection if the client closes it during a request.
 type watch struct {
-	cancel context.CancelFunc
-	timer  *time.Timer // nil if net/http watches the client
-	due    atomic.Bool // a request has arrived, and net/http has not begun its read yet
-	// stream is set for a reply that may last for days, and after which the connection closes. A blocking read then waits for the client to go.
-	stream atomic.Bool
+	cancel  context.CancelFunc
+	timer   *time.Timer                 // nil if net/http watches the client
+	timeout atomic.Pointer[lateTimeout] // of the running request; may be nil
+	due     atomic.Bool                 // a request has arrived, and net/http has not begun its read yet
 }
 
 // watchClient returns the context for the requests of this connection.
@@ -42,17 +41,15 @@ func (c *connection) Read(b []byte) (int, error) {
 		c.watch.timer.Reset(watchEvery)
 		return 0, nil
 	}
-	return c.TCPConn.Read(b)
+	return c.readSocket(b)
 }
 
 func (c *connection) lookForClient() {
+	if t := c.watch.timeout.Load(); t != nil {
+		t.begin()
+	}
 	switch {
 	case c.quiet.Load() != 0: // the request has ended
-	case c.watch.stream.Load():
-		for b, err := make([]byte, 64), error(nil); err == nil; { // ends when either side closes the connection
-			_, err = c.TCPConn.Read(b)
-		}
-		c.watch.cancel()
 	case hasEnded(c.raw):
 		c.watch.cancel()
 	default:

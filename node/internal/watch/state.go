@@ -1,0 +1,166 @@
+package watch
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/tidwall/btree"
+
+	"raftlab/node/kv"
+	"raftlab/raft"
+)
+
+// A watcher sends its state page by page from the current store. If a write replaces a watched key that is not sent yet, the hub keeps the
+// old item for the watcher. A slow reader therefore costs only these items, and writes to other keys cannot end its stream.
+
+const (
+	// pageKeysMax is the number of keys that a watcher reads from the store at a time.
+	pageKeysMax = 64
+	// placeBytes is the memory of an element of state.replaced.
+	placeBytes = 64
+)
+
+// state is the progress of a watcher in the keys after one entry. Hub.mu guards it.
+type state struct {
+	watcher  *Watcher
+	at       raft.Index
+	sent     string                      // the keys up to this one are sent
+	replaced btree.Map[string, *kv.Item] // the later keys that have changed since, as they were
+	bytes    int64                       // of replaced
+}
+
+func itemBytes(key string, item *kv.Item) int64 { return changeBytes + int64(len(key)+len(item.Value)) }
+
+// keepReplaced keeps the old item of a change for each state of the group that needs it.
+func (h *Hub) keepReplaced(g *group, c *kv.Change) {
+	if c.Old == nil || c.Renewed { // a state does not show a renewal
+		return
+	}
+	for _, s := range g.states {
+		if c.Old.ModIndex > s.at || c.Key <= s.sent {
+			continue
+		}
+		s.replaced.Set(c.Key, c.Old)
+		s.bytes += itemBytes(c.Key, c.Old)
+		h.keptBytes += placeBytes
+		h.kept[c.Old]++
+		if h.kept[c.Old] == 1 {
+			h.keptBytes += itemBytes(c.Key, c.Old)
+		}
+	}
+}
+
+// release frees the replaced items of a state up to the key `last`.
+func (h *Hub) release(s *state, last string) {
+	for key, item, ok := s.replaced.Min(); ok && key <= last; key, item, ok = s.replaced.Min() {
+		s.replaced.Delete(key)
+		s.bytes -= itemBytes(key, item)
+		h.keptBytes -= placeBytes
+		h.kept[item]--
+		if h.kept[item] == 0 {
+			delete(h.kept, item)
+			h.keptBytes -= itemBytes(key, item)
+		}
+	}
+}
+
+// dropState frees the state that a watcher is sending, if there is one.
+func (h *Hub) dropState(w *Watcher) {
+	if s := w.state; s != nil {
+		last, _, _ := s.replaced.Max()
+		h.release(s, last)
+		is := func(other *state) bool { return other == s }
+		w.state, w.group.states, h.states = nil, slices.DeleteFunc(w.group.states, is), slices.DeleteFunc(h.states, is)
+		w.held.Store(nil)
+	}
+}
+
+// limitKept drops the states that need the most memory, until the rest fits.
+func (h *Hub) limitKept() {
+	for h.keptBytes > heldMax*h.bytesMax {
+		h.dropState(slices.MaxFunc(h.states, func(a, b *state) int { return cmp.Compare(a.bytes, b.bytes) }).watcher)
+	}
+}
+
+func (w *Watcher) beginState(b []byte) (_ []byte, more bool) {
+	h := w.hub
+	h.mu.Lock()
+	w.group.await(w) // first, or the watcher could miss the end of the loading
+	at := h.at
+	w.state = &state{watcher: w, at: at}
+	w.group.states, h.states = append(w.group.states, w.state), append(h.states, w.state)
+	w.held.Store(&held{inState: true})
+	h.mu.Unlock()
+	w.holds = true
+	// From here on, a snapshot drops the state. The store may have begun to load one before.
+	if h.store.Unloaded(kv.Position{Index: h.store.Applied()}) {
+		w.endState()
+		return b, false
+	}
+	b = w.out.appendReset(b, at, w.reset)
+	w.at, w.reset = at, ""
+	return b, true
+}
+
+func (w *Watcher) endState() {
+	w.hub.mu.Lock()
+	defer w.hub.mu.Unlock()
+	w.hub.dropState(w)
+	w.holds = false
+}
+
+// continueState begins the next line of the state. The previous line is complete.
+func (w *Watcher) continueState(b []byte, h *held) []byte {
+	page, complete := w.nextPage(h)
+	switch {
+	case len(page) > 0:
+		h.line = line{changes: page, filter: w.group.filter}
+		return w.out.appendStateHead(b, w.at)
+	case complete:
+		w.endState()
+		w.report.Store(false)
+		return w.out.appendMark(b, "synced", w.at)
+	}
+	return b
+}
+
+// nextPage returns keys of the state after h.last, and advances h.last. `complete` is true if no key was left. The page can also be empty
+// because the store had only newer keys there, or because the hub has dropped the state.
+func (w *Watcher) nextPage(h *held) (page []kv.Change, complete bool) {
+	filter := w.group.filter
+	// The list comes first, so that each key that it lacks is in state.replaced by then.
+	current, more, _ := w.hub.store.List(filter.Key, h.last, pageKeysMax)
+	w.hub.mu.Lock()
+	defer w.hub.mu.Unlock()
+	s := w.state
+	if s == nil {
+		return nil, false
+	}
+	s.sent = h.last
+	w.hub.release(s, s.sent)
+	if more {
+		h.last = current[len(current)-1].Key
+		more = filter.selects(h.last)
+	}
+	var found []kv.Change
+	s.replaced.Scan(func(key string, item *kv.Item) bool {
+		if !more || key <= h.last {
+			found = append(found, kv.Change{Key: key, Item: item})
+		}
+		return len(found) < pageKeysMax && (!more || key < h.last)
+	})
+	for i := range current {
+		e := &current[i]
+		if _, replaced := s.replaced.Get(e.Key); !replaced && e.Item.ModIndex <= s.at && filter.selects(e.Key) {
+			found = append(found, kv.Change{Key: e.Key, Item: &e.Item})
+		}
+	}
+	slices.SortFunc(found, func(a, b kv.Change) int { return strings.Compare(a.Key, b.Key) })
+	for i, bytes := 0, int64(0); i < min(len(found), pageKeysMax) && bytes < int64(w.out.fill); i++ {
+		item := *found[i].Item // a pointer into `current` would keep all of its values in memory
+		page, h.last = append(page, kv.Change{Key: found[i].Key, Item: &item}), found[i].Key
+		bytes += itemBytes(h.last, &item)
+	}
+	return page, len(page) == 0 && !more
+}
