@@ -2,13 +2,12 @@ package client
 
 import (
 	"bytes"
+	"compress/gzip"
 	"context"
-	"crypto/rand"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
-	mathrand "math/rand/v2"
 	"net/http"
 	"net/http/httptrace"
 	"net/url"
@@ -27,16 +26,22 @@ type call struct {
 	key          string // idempotency key of a write, the same for all attempts
 	since        uint64 // for Idempotency-Since: index of an entry that was applied before the first attempt
 	conditions   []Condition
+	level        int  // the format level from which nodes understand the request; 0 if all do
+	hurries      bool // the first attempts get only a part of Config.Attempt
 }
 
-// answer is a reply that the client has read completely.
-type answer struct {
-	status int
-	header http.Header
-	body   []byte
+func (w *call) checkConditions() error {
+	if len(w.conditions) > 1 || slices.Contains(w.conditions, Condition{}) {
+		return &Error{Message: "a write accepts only one condition, from IfVersion or IfAbsent; for several conditions, use Txn"}
+	}
+	return nil
 }
 
-func (a *answer) version() Version { return versionOf(a.header.Get("Etag")) }
+// These are the levels of package node/format that have added parameters or fields.
+const (
+	levelExpiry   = 4 // ttl, add, and values in lists
+	levelRenewals = 5 // renew, keep_ttl
+)
 
 // replyBytesMax is larger than every reply. The reply to a PUT of 1 MiB of text can have 6 MiB, because it contains the value as
 // an escaped JSON string.
@@ -52,15 +57,19 @@ const (
 // remembers only the last 10,000 idempotency keys.
 const forgotten = "idempotency_key_forgotten"
 
+// The cluster refuses a write with this error code if another write has used its idempotency key.
+const reused = "idempotency_key_reused"
+
 // sendWrite sends a write with a new idempotency key, and the highest log index that the client has seen. If this index is old,
 // the cluster refuses the write, because it may have forgotten an earlier write with the same key. The refusal contains the
 // current index. sendWrite then sends the write again with this index and a new key.
 func (c *Client) sendWrite(ctx context.Context, w *call) (*answer, error) {
-	if len(w.conditions) > 1 || slices.Contains(w.conditions, Condition{}) {
-		return nil, &Error{Message: "a write accepts only one condition, from IfVersion or IfAbsent; for several conditions, use Txn"}
+	err := w.checkConditions()
+	if err != nil {
+		return nil, err
 	}
 	for {
-		w.key = rand.Text()
+		w.key = c.random.name()
 		a, err := c.retry(ctx, w)
 		var e *Error
 		if !errors.As(err, &e) || e.Code != forgotten || e.Unknown || c.seen.Load() == w.since {
@@ -88,13 +97,19 @@ func (c *Client) attemptWrite(ctx context.Context, node string, w *call) (a *ans
 
 // retry sends a request, and repeats it until an answer is final or the context ends.
 func (c *Client) retry(ctx context.Context, w *call) (*answer, error) {
-	unknown, wait := false, waitMin
-	for {
+	unknown, wait, patience := false, waitMin, c.config.Attempt
+	if w.hurries {
+		patience /= 4
+	}
+	for ; ; patience = min(2*patience, c.config.Attempt) {
 		at, attempt := c.next.Load(), c.attempt
 		if w.key != "" && !unknown {
 			attempt = c.attemptWrite
 		}
-		a, sent, err := attempt(ctx, c.nodes[at], w)
+		limited, cancel := context.WithTimeout(ctx, patience)
+		a, sent, err := attempt(limited, c.nodes[at], w)
+		c.noteAge(limited, c.nodes[at], w, a)
+		cancel()
 		unknown = unknown || w.key != "" && sent > 1
 		if err == nil {
 			err = a.err()
@@ -104,16 +119,16 @@ func (c *Client) retry(ctx context.Context, w *call) (*answer, error) {
 		if a != nil && a.isFinal(err) {
 			return a, withOutcome(err, unknown && !a.refusesTxn())
 		}
-		if !pause(ctx, &wait) {
+		if !c.pause(ctx, &wait) {
 			return nil, gaveUp(ctx, a, err, unknown)
 		}
 	}
 }
 
 // pause waits before the next attempt, and doubles the wait. It returns false if the context ends first.
-func pause(ctx context.Context, wait *time.Duration) bool {
+func (c *Client) pause(ctx context.Context, wait *time.Duration) bool {
 	select {
-	case <-time.After(*wait/2 + mathrand.N(*wait/2)):
+	case <-time.After(*wait/2 + time.Duration(c.random.below(int64(*wait/2)))):
 		*wait = min(2**wait, waitMax)
 		return true
 	case <-ctx.Done():
@@ -132,6 +147,15 @@ func withOutcome(err error, unknown bool) error {
 	return err
 }
 
+// outcomeIs sets Error.Unknown for a call that consists of several requests.
+func outcomeIs(err error, unknown bool) error {
+	var e *Error
+	if errors.As(err, &e) {
+		e.Unknown = unknown
+	}
+	return err
+}
+
 func gaveUp(ctx context.Context, a *answer, err error, unknown bool) error {
 	e := &Error{Unknown: unknown, cause: ctx.Err(), Message: fmt.Sprintf("%v: no answer; last error: %v", ctx.Err(), err)}
 	var last *Error
@@ -146,8 +170,6 @@ func gaveUp(ctx context.Context, a *answer, err error, unknown bool) error {
 // http.Transport repeats a request with an idempotency key if the node closes the connection without a reply. The node may have
 // received the request on every connection, but attempt returns only the answer from the last one.
 func (c *Client) attempt(ctx context.Context, node string, w *call) (a *answer, sent int32, err error) {
-	ctx, cancel := context.WithTimeout(ctx, c.config.Attempt)
-	defer cancel()
 	var connected atomic.Int32 // the transport may call GotConn in another goroutine
 	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connected.Add(1) }})
 	request, err := c.newRequest(ctx, node, w)
@@ -159,14 +181,44 @@ func (c *Client) attempt(ctx context.Context, node string, w *call) (a *answer, 
 		return nil, connected.Load(), err
 	}
 	defer func() { _ = reply.Body.Close() }()
-	body, err := io.ReadAll(io.LimitReader(reply.Body, replyBytesMax))
-	a = &answer{reply.StatusCode, reply.Header, body}
+	a = &answer{status: reply.StatusCode, header: reply.Header}
+	body, err := decoded(reply)
+	if err == nil {
+		a.body, err = io.ReadAll(io.LimitReader(body, replyBytesMax))
+	}
 	// The body of a successful PUT only repeats the value, and a busy node does not wait until a slow client has read it.
 	if stored := w.method == http.MethodPut && a.status == http.StatusOK && a.fromNode(); err != nil && !stored {
 		return nil, connected.Load(), err
 	}
 	c.recordIndex(reply.Header.Get("Raft-Index"), reply.Header.Get("Idempotent-Replayed") != "")
 	return a, connected.Load(), nil
+}
+
+// decoded returns the body of a reply. The client asks for no compression, because proxies then change or remove the ETag.
+func decoded(reply *http.Response) (io.Reader, error) {
+	switch coding := reply.Header.Get("Content-Encoding"); coding {
+	case "", "identity":
+		return reply.Body, nil
+	case "gzip":
+		return gzip.NewReader(reply.Body)
+	default:
+		return nil, fmt.Errorf("a proxy has compressed the reply with %q, which the client has not asked for", coding)
+	}
+}
+
+// noteAge finds out whether a node has refused a request because it runs an older release. Such a node takes a new parameter for a
+// mistake. During an upgrade, another node can be newer. A node that refuses to tell its level has tokens with fewer rights, so it is new.
+func (c *Client) noteAge(ctx context.Context, node string, w *call, a *answer) {
+	if w.level == 0 || a == nil || a.status != http.StatusBadRequest || !a.fromNode() {
+		return
+	}
+	var version struct {
+		Level int `json:"latest_format_level"` // missing before levelExpiry
+	}
+	told, _, err := c.attempt(ctx, node, &call{method: http.MethodGet, path: "/version"})
+	if err != nil || told.status == http.StatusOK && json.Unmarshal(told.body, &version) == nil && version.Level < w.level {
+		a.tooOld = node
+	}
 }
 
 func (c *Client) newRequest(ctx context.Context, node string, w *call) (*http.Request, error) {
@@ -209,82 +261,12 @@ func (c *Client) recordIndex(index string, replayed bool) {
 	}
 }
 
-// fromNode reports whether raftd sent the answer. A status code from any other program proves nothing: a proxy may reply
-// 408 or 503 although it has forwarded the request.
-func (a *answer) fromNode() bool { return a.header.Get("Raft-Served-By") != "" }
-
-func (a *answer) err() error {
-	e := &Error{Status: a.status, Code: "http_" + strconv.Itoa(a.status)}
-	if !a.fromNode() {
-		e.Message = fmt.Sprintf("the reply is not from raftd: %d %s", a.status, http.StatusText(a.status))
-		return e
-	}
-	if a.status == http.StatusOK {
-		return nil
-	}
-	e.Message = http.StatusText(a.status)
-	if leader := a.header.Get("Raft-Leader"); a.status == http.StatusTemporaryRedirect {
-		e.Message = fmt.Sprintf("the node redirects clients to the leader, %s; add every node to Config.Nodes, with an address that this client can reach", leader)
-	}
-	var body struct{ Error, Message string }
-	if json.Unmarshal(a.body, &body) == nil && body.Error != "" {
-		e.Code, e.Message = body.Error, body.Message
-	}
-	switch {
-	case e.Code == "key_not_found":
-		e.cause = ErrNotFound
-	case a.status == http.StatusPreconditionFailed:
-		e.cause = ErrCondition
-	}
-	return e
-}
-
-// isFinal reports whether a retry is useless, because the request succeeded, is invalid, or was refused by the state machine. A proxy
-// replies 408, 425, 429 or 499 because of its own load, timeouts or connections, so the same request can succeed later.
-func (a *answer) isFinal(err error) bool {
-	switch a.status {
-	case http.StatusOK:
-		return a.fromNode()
-	case http.StatusConflict:
-		var e *Error
-		return errors.As(err, &e) && e.Code == forgotten || a.refusesTxn()
-	case http.StatusNotFound:
-		return !a.lacksRoute(err)
-	case http.StatusRequestTimeout, http.StatusTooEarly, http.StatusTooManyRequests, statusClientClosedRequest:
-		return false
-	}
-	return a.status >= 400 && a.status < 500
-}
-
-// lacksRoute reports whether the node runs an older release, which does not know the route. During an upgrade, another node can be newer.
-func (a *answer) lacksRoute(err error) bool {
-	var e *Error
-	return a.status == http.StatusNotFound && a.fromNode() && errors.As(err, &e) && e.Code == "not_found"
-}
-
-// refusesTxn reports whether the state machine has refused a transaction, for the size of its reads or for an add. It gives every attempt this
-// answer.
-func (a *answer) refusesTxn() bool {
-	var e *Error
-	refused := a.status == http.StatusRequestEntityTooLarge || a.status == http.StatusConflict && errors.As(a.err(), &e) && e.Code == "not_a_number"
-	return refused && a.fromNode() && a.header.Get("Raft-Index") != ""
-}
-
-const statusClientClosedRequest = 499 // of nginx
-
-// mayTakeEffect reports whether a write with this answer may have taken effect, or may still take effect. Only a node can say that it
-// has refused a write.
-func (a *answer) mayTakeEffect() bool {
-	refused := a.status >= 400 && a.status < 500 || a.status == http.StatusTemporaryRedirect || a.status == http.StatusServiceUnavailable
-	return !refused || !a.fromNode()
-}
-
 // chooseNode chooses the node for the next attempt: the leader that the answer names, or after a failure the next node in the
 // client's list. If several calls fail at the same node, they all continue with the same next node.
 //
 // chooseNode ignores a leader that is not in the list, because perhaps only the other nodes can reach its address. For this
 // client, the same address could even belong to another cluster. chooseNode also ignores a leader that has failed to answer this
-// client within the last silentTime.
+// client within the last silentTime, or was too old for a request.
 func (c *Client) chooseNode(ctx context.Context, asked uint32, a *answer) {
 	if errors.Is(ctx.Err(), context.Canceled) {
 		return // the caller has canceled the call, so a missing answer proves nothing
@@ -295,11 +277,15 @@ func (c *Client) chooseNode(ctx context.Context, asked uint32, a *answer) {
 	} else if a.fromNode() {
 		c.silent[asked].Store(nil)
 		leader := slices.Index(c.nodes, a.header.Get("Raft-Leader"))
-		if leader >= 0 && (uint32(leader) != asked || a.status == http.StatusOK) && !c.isSilent(leader) {
+		older := a.fromOlderRelease(a.err())
+		if older {
+			c.older[asked].Store(new(time.Now()))
+		}
+		if leader >= 0 && (uint32(leader) != asked || a.status == http.StatusOK) && !recent(&c.silent[leader]) && !recent(&c.older[leader]) {
 			c.next.Store(uint32(leader))
 			return
 		}
-		if a.status < 500 && a.status != http.StatusTemporaryRedirect && !a.lacksRoute(a.err()) {
+		if a.status < 500 && a.status != http.StatusTemporaryRedirect && !older {
 			return
 		}
 	}
@@ -308,7 +294,21 @@ func (c *Client) chooseNode(ctx context.Context, asked uint32, a *answer) {
 
 const silentTime = time.Minute
 
-func (c *Client) isSilent(node int) bool {
-	since := c.silent[node].Load()
-	return since != nil && time.Since(*since) < silentTime
+func recent(since *atomic.Pointer[time.Time]) bool {
+	t := since.Load()
+	return t != nil && time.Since(*t) < silentTime
+}
+
+// silentLast returns the indexes of all nodes, beginning at `from`. Nodes that have lately failed to answer come last.
+func (c *Client) silentLast(from int) []int {
+	var answering, silent []int
+	for i := range c.nodes {
+		node := (from + i) % len(c.nodes)
+		if recent(&c.silent[node]) {
+			silent = append(silent, node)
+		} else {
+			answering = append(answering, node)
+		}
+	}
+	return append(answering, silent...)
 }

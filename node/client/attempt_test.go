@@ -20,6 +20,12 @@ import (
 	"raftlab/node/client"
 )
 
+// answerAs sets the headers without which the client does not accept a reply.
+func answerAs(w http.ResponseWriter, node string) {
+	w.Header().Set("Raft-Served-By", node)
+	w.Header().Set("ETag", `"1"`)
+}
+
 // Each case is a sequence of answers, one for each attempt. The server repeats the last answer.
 func TestAWriteThatMayHaveTakenEffectIsNeverReportedAsFailed(t *testing.T) {
 	for _, c := range []struct {
@@ -83,7 +89,7 @@ func TestAWriteThatMayHaveTakenEffectIsNeverReportedAsFailed(t *testing.T) {
 				code, foreign := strings.CutPrefix(answer, "proxy")
 				status, err := strconv.Atoi(code)
 				if !foreign {
-					w.Header().Set("Raft-Served-By", "n1:8000")
+					answerAs(w, "n1:8000")
 				}
 				switch {
 				case answer == "lost":
@@ -155,7 +161,7 @@ func TestWriteThatReachedNoNodeHasFailed(t *testing.T) {
 // A node without a token refuses requests to a loopback address with an unknown host name, unless they have this header.
 func TestRequestsHaveAHeaderThatNoWebPageCanSet(t *testing.T) {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		w.Header().Set("Raft-Served-By", r.Host)
+		answerAs(w, r.Host)
 		if r.Header.Get("Sec-Raftlab") == "" {
 			t.Errorf("the client sent the headers %v; the header Sec-Raftlab is missing", r.Header)
 		}
@@ -175,7 +181,7 @@ func TestTheClientFollowsTheLeader(t *testing.T) {
 			mu.Lock()
 			defer mu.Unlock()
 			asked = append(asked, r.Host)
-			w.Header().Set("Raft-Served-By", r.Host)
+			answerAs(w, r.Host)
 			if r.Host != members[2] {
 				w.Header().Set("Raft-Leader", members[2])
 				w.WriteHeader(http.StatusServiceUnavailable)
@@ -201,7 +207,7 @@ func TestTheClientFollowsTheLeader(t *testing.T) {
 
 func TestACallThatIsOnlyRedirectedAsksForTheAddressesOfAllNodes(t *testing.T) {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		w.Header().Set("Raft-Served-By", r.Host)
+		answerAs(w, r.Host)
 		w.Header().Set("Raft-Leader", "leader.invalid:8000")
 		w.WriteHeader(http.StatusTemporaryRedirect)
 		_, _ = io.WriteString(w, "elsewhere")
@@ -221,7 +227,7 @@ func TestACallThatIsOnlyRedirectedAsksForTheAddressesOfAllNodes(t *testing.T) {
 func TestTheClientAvoidsALeaderThatDoesNotAnswer(t *testing.T) {
 	const leader = "leader.invalid:8000"
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		w.Header().Set("Raft-Served-By", r.Host)
+		answerAs(w, r.Host)
 		w.Header().Set("Raft-Leader", leader)
 	}))
 	defer server.Close()
@@ -258,7 +264,7 @@ func TestAWriteThatHTTPTransportRepeatsHasAnUnknownOutcome(t *testing.T) {
 		defer giveUp()
 		var writes atomic.Int64
 		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			w.Header().Set("Raft-Served-By", r.Host)
+			answerAs(w, r.Host)
 			if r.Method == http.MethodGet {
 				return
 			}
@@ -294,7 +300,7 @@ func TestCallsThatFailTogetherMoveToTheSameNode(t *testing.T) {
 		panic(http.ErrAbortHandler)
 	}))
 	defer bad.Close()
-	good := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { w.Header().Set("Raft-Served-By", r.Host) }))
+	good := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { answerAs(w, r.Host) }))
 	defer good.Close()
 	host := strings.TrimPrefix(good.URL, "http://")
 	c := connect(t, strings.TrimPrefix(bad.URL, "http://"), host, host)

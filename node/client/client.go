@@ -14,6 +14,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
 	"net/url"
@@ -23,65 +24,6 @@ import (
 	"sync/atomic"
 	"time"
 )
-
-// A call that returns one of these errors has changed nothing.
-var (
-	ErrNotFound  = errors.New("client: no such key")
-	ErrCondition = errors.New("client: the condition does not hold")
-)
-
-// Error describes a call that was refused or got no answer. Use errors.As to get the Error from a returned error.
-type Error struct {
-	Status  int    // HTTP status of the last answer; zero if there was no answer
-	Code    string // error code in the last answer, such as "no_leader" or "overloaded"
-	Message string // what is wrong, and what to do
-	// Unknown is true if the write may have taken effect, or may still take effect, because a node received it and gave no
-	// clear answer. If Unknown is false, the write has not taken effect and never will. OutcomeOf is more exact.
-	Unknown bool
-	cause   error
-}
-
-func (e *Error) Error() string {
-	outcome := "nothing was done"
-	if e.Code == resultsForgotten {
-		outcome = "the write has taken effect"
-	} else if e.Unknown {
-		outcome = "the write may have taken effect"
-	}
-	if strings.HasPrefix(e.Message, outcome) {
-		return "client: " + e.Message
-	}
-	return "client: " + e.Message + "; " + outcome
-}
-
-// Unwrap returns the cause of the Error, or nil. A cause is ErrNotFound, ErrCondition, the error of the context, or the JSON
-// error of an invalid list.
-func (e *Error) Unwrap() error { return e.cause }
-
-// Outcome says whether a write took effect.
-type Outcome int
-
-const (
-	OK      Outcome = iota // took effect once
-	Failed                 // has not taken effect and never will
-	Unknown                // may have taken effect, or may still take effect
-)
-
-func (o Outcome) String() string { return [...]string{"ok", "failed", "unknown"}[o] }
-
-// OutcomeOf returns the outcome of a write that returned err.
-func OutcomeOf(err error) Outcome {
-	var e *Error
-	switch {
-	case err == nil:
-		return OK
-	case errors.As(err, &e) && e.Code == resultsForgotten:
-		return OK
-	case e != nil && e.Unknown:
-		return Unknown
-	}
-	return Failed
-}
 
 // Config describes the cluster.
 type Config struct {
@@ -93,6 +35,9 @@ type Config struct {
 	Attempt time.Duration // timeout of one attempt, at most a minute; zero means 2 s
 	// Dial opens the connections to the nodes. If Dial is nil, the client uses DialContext of a net.Dialer.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
+	// Random is for simulations that must repeat. The client takes its idempotency keys, the keys of its locks and its waits from it, so no
+	// two clients may get the same bytes. If Random is nil, the client uses crypto/rand.
+	Random io.Reader
 }
 
 // Client sends requests to a cluster. Client is safe for concurrent use.
@@ -103,8 +48,12 @@ type Client struct {
 	nodes  []string
 	next   atomic.Uint32               // the next attempt goes to nodes[next]: the leader, if known
 	silent []atomic.Pointer[time.Time] // for each node: when an attempt got no answer; nil after an answer
+	older  []atomic.Pointer[time.Time] // for each node: when it last lacked a function
 	seenAt atomic.Pointer[time.Time]   // when an answer last had a current index; nil before that
 	seen   atomic.Uint64               // highest value of the header Raft-Index in all answers; 1 before the first answer
+
+	random     random
+	background background // removes keys of locks
 }
 
 // attemptMax is the longest timeout that a node accepts for a request.
@@ -137,19 +86,28 @@ func New(config Config) (*Client, error) {
 		config.Dial = (&net.Dialer{Timeout: time.Second}).DialContext
 	}
 	c := &Client{config: config, scheme: "http", nodes: slices.Clone(config.Nodes), silent: make([]atomic.Pointer[time.Time], len(config.Nodes))}
+	c.older = make([]atomic.Pointer[time.Time], len(config.Nodes))
+	c.background.ctx, c.background.cancel = context.WithCancel(context.Background())
+	c.random.source = config.Random
 	c.seen.Store(1)
 	if config.TLS != nil {
 		c.scheme = "https"
 	}
 	c.http = &http.Client{
-		Transport:     &http.Transport{DialContext: config.Dial, TLSClientConfig: config.TLS, MaxIdleConnsPerHost: 64, IdleConnTimeout: 30 * time.Second},
+		Transport: &http.Transport{
+			DialContext: config.Dial, TLSClientConfig: config.TLS, MaxIdleConnsPerHost: 64, IdleConnTimeout: 30 * time.Second,
+			DisableCompression: true, // see decoded
+		},
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
 	return c, nil
 }
 
-// Close ends the client's idle connections.
-func (c *Client) Close() { c.http.CloseIdleConnections() }
+// Close ends the client's idle connections, and its attempts to remove keys of locks that it has given up.
+func (c *Client) Close() {
+	c.background.stop()
+	c.http.CloseIdleConnections()
+}
 
 // Value is a stored value with its content type and version.
 type Value struct {
@@ -159,6 +117,11 @@ type Value struct {
 	// TTL, if not zero, makes the key expire this long after the write: never earlier, and at most a second later while the cluster has a
 	// leader. Each write replaces the TTL. It is from 100 ms to a year. Watch and ListValues set this field, and Get does not.
 	TTL time.Duration
+	// KeepTTL lets a write keep the time that the key has left. TTL then applies only if the key is new or permanent.
+	KeepTTL bool
+	// ExpiresIn is the time that the key has left, or up to half a second more. Get, ListValues and Txn set this field. It is zero if the key
+	// does not expire, or the node runs a release that does not tell.
+	ExpiresIn time.Duration
 }
 
 // storedValue is a key with its value in a reply.
@@ -167,12 +130,14 @@ type storedValue struct {
 	Version     Version
 	ContentType string `json:"content_type"`
 	TTL         int64  `json:"ttl_ms"`
+	ExpiresIn   int64  `json:"expires_in_ms"`
 	Value       string
 	Base64      []byte
 }
 
 func (s *storedValue) value() Value {
 	v := Value{Data: s.Base64, ContentType: s.ContentType, Version: s.Version, TTL: time.Duration(s.TTL) * time.Millisecond}
+	v.ExpiresIn = time.Duration(s.ExpiresIn) * time.Millisecond
 	if s.Base64 == nil && s.ContentType != "" {
 		v.Data = []byte(s.Value)
 	}
@@ -189,7 +154,13 @@ func (c *Client) Get(ctx context.Context, key string) (Value, error) {
 	if err != nil {
 		return Value{}, err
 	}
-	return Value{Data: a.body, ContentType: a.header.Get("Content-Type"), Version: a.version()}, nil
+	v := Value{Data: a.body, ContentType: a.header.Get("Content-Type"), Version: versionOf(a.header.Get("Etag"))}
+	if v.Version == 0 {
+		return Value{}, noVersion(key)
+	}
+	left, _ := strconv.ParseInt(a.header.Get("Raft-Expires-In-Ms"), 10, 64) // zero without the header
+	v.ExpiresIn = time.Duration(left) * time.Millisecond
+	return v, nil
 }
 
 // Condition is a requirement for a write. The cluster checks the condition when it applies the write. If the condition does
@@ -212,8 +183,14 @@ func (c *Client) Put(ctx context.Context, key string, v Value, conditions ...Con
 	if w.contentType == "" {
 		w.contentType = "application/octet-stream"
 	}
+	w.query = url.Values{}
 	if v.TTL != 0 {
-		w.query = url.Values{"ttl": {v.TTL.String()}}
+		w.query.Set("ttl", v.TTL.String())
+		w.level = levelExpiry
+	}
+	if v.KeepTTL {
+		w.query.Set("keep_ttl", "true")
+		w.level = levelRenewals
 	}
 	if !fitsHeader(w.contentType) {
 		return 0, &Error{Message: fmt.Sprintf("content type %q contains a control character", w.contentType)}
@@ -222,7 +199,22 @@ func (c *Client) Put(ctx context.Context, key string, v Value, conditions ...Con
 	if err != nil {
 		return 0, err
 	}
-	return a.version(), nil
+	return a.writtenVersion()
+}
+
+// Renew starts the TTL of the key's last write anew. The value and the version stay, and only watches that ask for renewals get an event.
+// If the key is gone, or does not have the version of IfVersion, the error is ErrCondition. Renew needs a cluster in which every member has
+// this function; until then, repeat the Put.
+func (c *Client) Renew(ctx context.Context, key string, conditions ...Condition) error {
+	w := &call{method: http.MethodPost, path: "/v1/renew/" + url.PathEscape(key), conditions: conditions}
+	err := w.checkConditions()
+	if err != nil {
+		return err
+	}
+	// With an idempotency key, the answer to a retry could be that of an attempt that is older than the TTL.
+	_, err = c.retry(ctx, w)
+	var e *Error
+	return outcomeIs(err, errors.As(err, &e) && ctx.Err() != nil && e.cause == ctx.Err())
 }
 
 // Delete removes a key, with at most one condition. A missing key is no error. After an error, OutcomeOf tells whether the
@@ -248,6 +240,9 @@ func (c *Client) List(ctx context.Context, prefix, after string, limit int) (key
 	keys, more, err = list[Listed](ctx, c, url.Values{}, prefix, after, limit)
 	for i := range keys {
 		keys[i].Version = versionOf(keys[i].ETag)
+		if keys[i].Version == 0 {
+			return nil, false, noVersion(keys[i].Key)
+		}
 	}
 	return keys, more, err
 }
@@ -267,6 +262,9 @@ func (c *Client) ListValues(ctx context.Context, prefix, after string, limit int
 	}](ctx, c, url.Values{"values": {"true"}}, prefix, after, limit)
 	for _, k := range keys {
 		k.Version = versionOf(k.ETag)
+		if k.Version == 0 {
+			return nil, false, noVersion(k.Key)
+		}
 		entries = append(entries, Entry{k.Key, k.value()})
 	}
 	return entries, more, err
@@ -281,7 +279,11 @@ func list[Key any](ctx context.Context, c *Client, query url.Values, prefix, aft
 	if limit > 0 {
 		query.Set("limit", strconv.Itoa(limit))
 	}
-	a, err := c.retry(ctx, &call{method: http.MethodGet, path: "/v1/kv", query: query})
+	w := &call{method: http.MethodGet, path: "/v1/kv", query: query}
+	if query.Has("values") {
+		w.level = levelExpiry
+	}
+	a, err := c.retry(ctx, w)
 	if err != nil {
 		return nil, false, err
 	}
@@ -289,7 +291,8 @@ func list[Key any](ctx context.Context, c *Client, query url.Values, prefix, aft
 		Keys []Key
 		Next string
 	}
-	if err := json.Unmarshal(a.body, &page); err != nil {
+	err = json.Unmarshal(a.body, &page)
+	if err != nil || page.Keys == nil {
 		return nil, false, &Error{Status: a.status, Message: "the reply is not a valid list of keys", cause: err}
 	}
 	return page.Keys, page.Next != "", nil
@@ -301,8 +304,11 @@ func keyPath(key string) string { return "/v1/kv/" + url.PathEscape(key) }
 // versionOf also reads the ETag of a reply that a proxy has compressed. nginx makes it weak, W/"17" (ngx_http_weak_etag), and Apache appends
 // the coding, "17-gzip" (DeflateAlterETag).
 func versionOf(etag string) Version {
-	number, _, _ := strings.Cut(strings.Trim(strings.TrimPrefix(etag, "W/"), `"`), "-")
-	n, _ := strconv.ParseUint(number, 10, 64) // zero if the ETag is missing or not from raftd
+	number, coding, _ := strings.Cut(strings.Trim(strings.TrimPrefix(etag, "W/"), `"`), "-")
+	n, err := strconv.ParseUint(number, 10, 64)
+	if err != nil || !slices.Contains([]string{"", "gzip", "deflate", "br", "zstd"}, coding) {
+		return 0 // the ETag is missing, or not from raftd
+	}
 	return Version(n)
 }
 

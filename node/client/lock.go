@@ -3,15 +3,11 @@ package client
 import (
 	"cmp"
 	"context"
-	"crypto/rand"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"net/http"
-	"net/url"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"time"
 	"unicode/utf8"
 )
@@ -19,77 +15,30 @@ import (
 // A lock is a queue. Each contender creates the key NAME/RANDOM with a TTL, and the version of this first write is its token. The contender
 // with the lowest token holds the lock, and each other one watches the key before its own. node/API.md describes the same for curl.
 
-// ErrLeaseLost is the cause with which the context of a Lease ends if it could not be renewed in time, or its key was deleted.
-var ErrLeaseLost = errors.New("client: the lease was lost")
-
-// Lease is a held lock or a won election. It renews itself until Release. A Lease is safe for concurrent use.
-type Lease struct {
-	client  *Client
-	key     string
-	token   Version
-	ctx     context.Context
-	cancel  context.CancelCauseFunc
-	written atomic.Pointer[time.Time] // when the last successful write was sent
-}
-
-// Token returns the fencing token. It stays the same over renewals, and every later holder has a higher one. A process can be suspended at
-// any time, so a resource outside the cluster must refuse a token that is lower than one it has seen.
-func (l *Lease) Token() Version { return l.token }
-
-// Context ends at Release, or a tenth of the TTL before the lease can expire. If another client deletes the key, it ends at the next renewal.
-func (l *Lease) Context() context.Context { return l.ctx }
-
-// Check returns a condition that holds only as long as the lease. It fences transactions.
-func (l *Lease) Check() Check { return KeyExists(l.key) }
-
-// Release ends the context, and passes the lock to the next waiter. After an error, this happens at the latest when the TTL is over.
-func (l *Lease) Release(ctx context.Context) error {
-	l.cancel(context.Canceled)
-	_, err := l.client.retry(ctx, &call{method: http.MethodDelete, path: keyPath(l.key)})
-	if e := (*Error)(nil); errors.As(err, &e) {
-		e.Unknown = true // without an idempotency key, retry does not keep track of lost replies
-	}
-	return err
-}
+// ErrLocked means that another contender holds the lock, or is next to get it. It is the error of TryLock. The error of Lock or Elect
+// matches it too if the context has ended behind such a contender.
+var ErrLocked = errors.New("client: the lock is taken")
 
 // Lock waits until this client holds the lock, or the context ends. The context does not limit the Lease. Waiters get the lock in the order
 // of their calls; one that cannot reach the cluster for its TTL queues again. If a holder dies, the lock is free after about the TTL. A TTL
 // of less than a few seconds does not outlast an election in the cluster.
 //
-// The lock uses the keys that begin with name and a slash, and have no further slash.
+// Before Lock returns an error, it leaves the queue, which takes at most Config.Attempt. If that fails, the outcome is Unknown, and the
+// client goes on trying until Close.
+//
+// The lock uses the keys that begin with name and a slash, and have no further slash. Any other key with such a name is an error.
 func (c *Client) Lock(ctx context.Context, name string, ttl time.Duration) (*Lease, error) {
-	return c.Elect(ctx, name, "", ttl)
+	return c.contend(ctx, bid{name: name, ttl: ttl, waits: true})
+}
+
+// TryLock is Lock, but returns ErrLocked instead of waiting for another contender.
+func (c *Client) TryLock(ctx context.Context, name string, ttl time.Duration) (*Lease, error) {
+	return c.contend(ctx, bid{name: name, ttl: ttl})
 }
 
 // Elect is Lock with a text that others can read with Leader, such as the address of this candidate.
 func (c *Client) Elect(ctx context.Context, name, candidate string, ttl time.Duration) (*Lease, error) {
-	switch {
-	case name == "" || ttl <= 0:
-		return nil, &Error{Message: fmt.Sprintf("a lock needs a name and a TTL above 0, but has %q and %v", name, ttl)}
-	case !utf8.ValidString(candidate):
-		return nil, &Error{Message: fmt.Sprintf("the candidate %q is not valid UTF-8", candidate)}
-	}
-	for {
-		l := &Lease{client: c, key: name + "/" + rand.Text()}
-		l.ctx, l.cancel = context.WithCancelCause(context.WithoutCancel(ctx))
-		err := l.acquire(ctx, name, candidate, ttl)
-		if err == nil {
-			return l, nil
-		}
-		lost := l.ctx.Err() != nil || errors.Is(err, ErrLeaseLost)
-		if l.token != 0 || OutcomeOf(err) == Unknown {
-			leaving, cancel := context.WithTimeout(context.WithoutCancel(ctx), c.config.Attempt)
-			_ = l.Release(leaving) // otherwise the key expires
-			cancel()
-		}
-		l.cancel(err)
-		switch {
-		case !lost:
-			return nil, err
-		case ctx.Err() != nil:
-			return nil, gaveUp(ctx, nil, ErrLeaseLost, false)
-		}
-	}
+	return c.contend(ctx, bid{name: name, candidate: candidate, ttl: ttl, waits: true})
 }
 
 // Leader returns the candidate that holds an election or a lock now, and its token. Without a candidate, the error is ErrNotFound. To
@@ -102,20 +51,87 @@ func (c *Client) Leader(ctx context.Context, name string) (candidate string, tok
 	case len(queue) == 0:
 		return "", 0, &Error{Message: fmt.Sprintf("%q has no candidate", name), cause: ErrNotFound}
 	}
-	return queue[0].Value, queue[0].Token, nil
+	return queue[0].candidate, queue[0].token, nil
+}
+
+// bid is what a caller asks of a lock.
+type bid struct {
+	name, candidate string
+	ttl             time.Duration
+	waits           bool
+}
+
+// contend queues until it holds the lock. Each place in the queue that does not lead there is given up.
+func (c *Client) contend(ctx context.Context, b bid) (*Lease, error) {
+	switch {
+	case b.name == "" || b.ttl <= 0:
+		return nil, &Error{Message: fmt.Sprintf("a lock needs a name and a TTL above 0, but has %q and %v", b.name, b.ttl)}
+	case !utf8.ValidString(b.candidate):
+		return nil, &Error{Message: fmt.Sprintf("the candidate %q is not valid UTF-8", b.candidate)}
+	}
+	if !b.waits { // a refusal needs no write, and so stands in the way of no other contender
+		queue, err := c.queue(ctx, b.name)
+		if err != nil {
+			return nil, err
+		}
+		if len(queue) > 0 {
+			return nil, b.refusal(nil, queue[0])
+		}
+	}
+	left := true
+	for {
+		l := newLease(ctx, c, b)
+		err := l.acquire(ctx)
+		if err == nil {
+			return l, nil
+		}
+		lost := l.ctx.Err() != nil || errors.Is(err, ErrLeaseLost) || hasCode(err, forgotten)
+		leaving, cancel := context.WithTimeout(context.WithoutCancel(ctx), c.config.Attempt)
+		left = l.Release(leaving) == nil && left
+		cancel()
+		switch {
+		case !lost:
+			return nil, outcomeIs(err, !left)
+		case ctx.Err() != nil:
+			return nil, gaveUp(ctx, nil, ErrLeaseLost, !left)
+		}
+	}
+}
+
+// refusal returns the error of a contender that is not the first. `ended` is the error of its context, or nil if it does not wait.
+func (b bid) refusal(ended error, holder contender) error {
+	e := &Error{locked: true, cause: ended, Message: fmt.Sprintf("the lock %q is taken; its holder has the token %d", b.name, holder.token)}
+	if ended != nil {
+		e.Message = fmt.Sprintf("%v while waiting for the lock %q, whose last known holder has the token %d", ended, b.name, holder.token)
+	}
+	return e
 }
 
 // contender is a key in the queue of a lock.
 type contender struct {
-	key   string
-	Token Version `json:"token"` // 0 in the first write, whose version is the token
-	Value string  `json:"value"`
+	key       string
+	token     Version // 0 in the first write, whose version is the token
+	candidate string
+	first     bool // the contender has seen that all earlier ones are gone; false proves nothing
 }
 
-// encode gives each token the same length, because a full disk or memory refuses a renewal that grows.
+// encode gives each value of a contender the same length, because a full disk or memory refuses a renewal that grows.
 func (c contender) encode() []byte {
-	value, _ := json.Marshal(c.Value) // a string never fails
-	return fmt.Appendf(nil, `{"token":%20d,"value":%s}`, c.Token, value)
+	value, _ := json.Marshal(c.candidate) // a string never fails
+	return fmt.Appendf(nil, `{"token":%20d,"value":%s,"first":%5t}`, c.token, value, c.first)
+}
+
+// contenderOf returns false for a key that Lock cannot have written. Such a key might never go, or claim a place that it never had.
+func contenderOf(key string, v Value) (contender, bool) {
+	var stored struct {
+		Token *Version
+		Value string
+		First bool
+	}
+	if json.Unmarshal(v.Data, &stored) != nil || stored.Token == nil || *stored.Token > v.Version || v.TTL == 0 {
+		return contender{}, false
+	}
+	return contender{key, cmp.Or(*stored.Token, v.Version), stored.Value, stored.First}, true
 }
 
 // queue returns the contenders, the holder first. It may need several pages. A page misses only keys that come or go meanwhile, and a new
@@ -123,104 +139,95 @@ func (c contender) encode() []byte {
 func (c *Client) queue(ctx context.Context, name string) (queue []contender, err error) {
 	for after, more := "", true; more; {
 		var page []Entry
-		if page, more, err = c.ListValues(ctx, name+"/", after, 1000); err != nil {
+		page, more, err = c.ListValues(ctx, name+"/", after, 1000)
+		if err != nil {
 			return nil, err
 		}
 		for _, e := range page {
-			if after = e.Key; strings.Contains(e.Key[len(name)+1:], "/") {
+			after = e.Key
+			if strings.Contains(strings.TrimPrefix(e.Key, name+"/"), "/") {
 				continue // of another lock
 			}
-			next := contender{key: e.Key}
-			if err := json.Unmarshal(e.Value.Data, &next); err != nil {
-				return nil, &Error{Message: fmt.Sprintf("the key %q is no contender for the lock %q; delete it, or choose another name", e.Key, name), cause: err}
+			next, ok := contenderOf(e.Key, e.Value)
+			if !ok {
+				return nil, &Error{Message: fmt.Sprintf(
+					"the key %q is no contender for the lock %q, because it lacks a TTL or a valid token; delete it, or choose another name",
+					e.Key, name)}
 			}
-			next.Token = cmp.Or(next.Token, e.Value.Version)
 			queue = append(queue, next)
 		}
 	}
-	slices.SortStableFunc(queue, func(a, b contender) int { return cmp.Compare(a.Token, b.Token) })
+	slices.SortStableFunc(queue, func(a, b contender) int { return cmp.Compare(a.token, b.token) })
 	return queue, nil
 }
 
+// queueLong is the length from which a list of the queue costs more than a write. In such a queue, a new holder writes that it is the
+// first. When its key goes, the next contender then knows without a list that it is the first.
+const queueLong = 32
+
 // acquire joins the queue, and waits until no contender is before this one.
-func (l *Lease) acquire(ctx context.Context, name, candidate string, ttl time.Duration) (err error) {
-	sent := time.Now()
-	first := Value{Data: contender{Value: candidate}.encode(), ContentType: "application/json", TTL: ttl}
-	if l.token, err = l.client.Put(ctx, l.key, first, IfAbsent()); err != nil {
+func (l *Lease) acquire(caller context.Context) error {
+	err := l.join(caller)
+	if err != nil {
 		return err
 	}
-	l.written.Store(&sent)
-	go l.renew(contender{Token: l.token, Value: candidate}.encode(), ttl, sent)
-	ctx, cancel := context.WithCancel(ctx)
+	ctx, cancel := context.WithCancel(caller)
 	defer cancel()
 	defer context.AfterFunc(l.ctx, cancel)()
 	for {
-		queue, err := l.client.queue(ctx, name)
+		queue, err := l.client.queue(ctx, l.name)
 		if err != nil {
 			return err
 		}
 		place := slices.IndexFunc(queue, func(c contender) bool { return c.key == l.key })
-		if place > 0 {
-			if err := l.client.awaitDelete(ctx, queue[place-1].key); err != nil {
-				if e := (*Error)(nil); ctx.Err() != nil && errors.As(err, &e) && e.Status == 0 {
-					e.Message = fmt.Sprintf("%v while waiting for the lock %q, whose last known holder has the token %d", ctx.Err(), name, queue[0].Token)
-				}
-				return err
-			}
-			continue
-		}
-		// The timer in renew may not have fired yet if this process was suspended after the list.
-		if place < 0 || time.Since(*l.written.Load()) >= trusted(ttl) || l.ctx.Err() != nil {
+		first := place == 0
+		switch {
+		case place < 0:
 			return ErrLeaseLost
+		case !first && !l.waits:
+			return l.refusal(nil, queue[0])
+		case !first:
+			first, err = l.client.awaitDelete(ctx, queue[place-1].key)
 		}
-		return nil
-	}
-}
-
-// awaitDelete reads the key as long as it gets no watch. Later waiters may have all watches of the nodes, and keep them until this one is done.
-func (c *Client) awaitDelete(ctx context.Context, key string) error {
-	gone := func() bool {
-		_, err := c.Get(ctx, key)
-		return errors.Is(err, ErrNotFound)
-	}
-	for event, err := range c.watch(ctx, "key", key, gone) {
-		if err != nil || len(event.Changes) == 0 || event.Changes[0].Deleted {
+		switch {
+		case err != nil && ctx.Err() != nil:
+			return l.refusal(ctx.Err(), queue[0])
+		case err != nil:
 			return err
+		case first && len(queue) >= queueLong:
+			l.first.Store(true)
+			return cmp.Or(l.rewrite(ctx), l.lost()) // the write also proves that this key still exists
+		case place == 0:
+			return l.lost() // this process may have been suspended after the list
 		}
 	}
-	return nil
 }
 
-// trusted is how long a key certainly exists after its write was sent. The rest is for clocks that run at different rates, and for the
-// holder to stop.
-func trusted(ttl time.Duration) time.Duration { return ttl - ttl/10 }
-
-// renew renews the key after each third of the TTL, until the lease ends.
-func (l *Lease) renew(value []byte, ttl time.Duration, created time.Time) {
-	expiry := time.AfterFunc(trusted(ttl)-time.Since(created), func() { l.cancel(ErrLeaseLost) })
-	defer expiry.Stop()
-	// A renewal needs no idempotency key: a repetition does no harm, and If-Match keeps it from bringing back a deleted key.
-	renewal := &call{
-		method: http.MethodPut, path: keyPath(l.key), query: url.Values{"ttl": {ttl.String()}}, body: value, contentType: "application/json",
-		conditions: []Condition{{"If-Match", "*"}},
-	}
-	for wait := ttl/3 - time.Since(created); ; {
-		select {
-		case <-l.ctx.Done():
-			return
-		case <-time.After(wait):
+// awaitDelete returns when the key of a contender is gone, and reports whether this contender was certainly the first.
+//
+// It reads the key as long as it gets no watch. Later waiters may have all watches of the nodes, and keep them until this one is done.
+func (c *Client) awaitDelete(ctx context.Context, key string) (first bool, err error) {
+	// The watch begins at the node that has just served the list. Any other node might hang.
+	for event, err := range c.watch(ctx, WatchOptions{Key: key}, int(c.next.Load())) {
+		if err != nil {
+			return false, err
 		}
-		sent := time.Now()
-		ctx, cancel := context.WithTimeout(l.ctx, ttl/4) // leaves time for other nodes if this one is silent
-		_, err := l.client.retry(ctx, renewal)
-		cancel()
-		switch wait = waitMin; {
-		case errors.Is(err, ErrCondition):
-			l.cancel(ErrLeaseLost)
-		case err == nil:
-			expiry.Reset(trusted(ttl) - time.Since(sent))
-			l.written.Store(&sent)
-			wait = ttl/3 - time.Since(sent)
+		if event.Down != nil {
+			_, err := c.Get(ctx, key)
+			if errors.Is(err, ErrNotFound) {
+				return false, nil
+			}
+		}
+		if event.Reset && len(event.Changes) == 0 {
+			return false, nil
+		}
+		for _, change := range event.Changes {
+			if change.Deleted {
+				return first, nil
+			}
+			now, _ := contenderOf(key, change.Value)
+			first = now.first
 		}
 	}
+	return false, nil
 }

@@ -1,11 +1,19 @@
 package client_test
 
 import (
+	"bytes"
 	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httputil"
 	"net/url"
+	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -62,4 +70,214 @@ func TestAReleaseWithoutAReplyDoesNotClaimThatNothingWasDone(t *testing.T) {
 	if err := lease.Release(releasing); client.OutcomeOf(err) != client.Unknown {
 		t.Errorf("the lock is free, but Release says: %v", err)
 	}
+}
+
+func queueOf(t *testing.T, name string) []client.Listed {
+	t.Helper()
+	keys, _, err := connect(t, exampleNode()).List(within(t), name+"/", "", 1000)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return keys
+}
+
+func TestACallerThatGivesUpLeavesNoKeyWhateverTheOrderOfItsRequests(t *testing.T) {
+	for _, order := range []string{"put-first", "put-last"} {
+		ctx, giveUp := context.WithCancel(within(t))
+		defer giveUp()
+		returned, arrived := make(chan struct{}), make(chan struct{})
+		c := through(t, func(w http.ResponseWriter, r *http.Request, node http.Handler) {
+			if r.Method != http.MethodPut {
+				node.ServeHTTP(w, r)
+				return
+			}
+			defer close(arrived)
+			body, _ := io.ReadAll(r.Body)
+			late := r.Clone(t.Context())
+			late.Body = io.NopCloser(bytes.NewReader(body))
+			if order == "put-last" {
+				giveUp()
+				<-returned
+			}
+			node.ServeHTTP(httptest.NewRecorder(), late)
+			giveUp()
+			<-returned
+		})
+		_, err := c.Lock(ctx, order, time.Hour)
+		close(returned)
+		<-arrived
+		if left := queueOf(t, order); !errors.Is(err, context.Canceled) || len(left) > 0 {
+			t.Errorf("%s: Lock returned %v, and left the keys %v", order, err, left)
+		}
+	}
+}
+
+func TestReleaseWorksWithAContextThatHasEnded(t *testing.T) {
+	c := connect(t, exampleNode())
+	lease, err := c.Lock(within(t), "ended", time.Hour)
+	if err != nil {
+		t.Fatal(err)
+	}
+	c.Close() // as at the end of a program, nothing happens after the call
+	_ = lease.Release(lease.Context())
+	awaitEmpty(t, "ended")
+}
+
+func awaitEmpty(t *testing.T, name string) {
+	t.Helper()
+	for event, err := range connect(t, exampleNode()).Watch(within(t), name+"/") {
+		if err != nil {
+			t.Fatalf("a key of the lock stays: %v", err)
+		}
+		if len(event.Changes) == 0 || event.Changes[0].Deleted {
+			return
+		}
+	}
+}
+
+func TestAKeyThatCouldNotBeDeletedGoesWhenTheClusterIsBack(t *testing.T) {
+	releasing, giveUp := context.WithCancel(within(t))
+	defer giveUp()
+	var refused atomic.Int32
+	c := through(t, func(w http.ResponseWriter, r *http.Request, node http.Handler) {
+		if r.Method == http.MethodDelete && refused.Add(1) <= 3 {
+			giveUp()
+			w.WriteHeader(http.StatusBadGateway)
+			return
+		}
+		node.ServeHTTP(w, r)
+	})
+	lease, err := c.Lock(within(t), "outage", time.Hour)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if lease.Release(releasing) == nil {
+		t.Fatal("the release has succeeded during the outage")
+	}
+	awaitEmpty(t, "outage")
+}
+
+func TestTryLockRefusesATakenLockAndLeavesNoKey(t *testing.T) {
+	c, ctx := connect(t, exampleNode()), within(t)
+	holder, err := c.TryLock(ctx, "try", time.Hour)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer holder.Release(ctx)
+	var lists atomic.Int32
+	racing := through(t, func(w http.ResponseWriter, r *http.Request, node http.Handler) {
+		if r.URL.Query().Has("values") && lists.Add(1) == 1 {
+			r.URL.RawQuery = "prefix=nothing" // the holder comes just after the first look
+		}
+		node.ServeHTTP(w, r)
+	})
+	for _, c := range []*client.Client{c, racing} {
+		_, err = c.TryLock(ctx, "try", time.Hour)
+		if keys := queueOf(t, "try"); !errors.Is(err, client.ErrLocked) || len(keys) != 1 {
+			t.Errorf("TryLock returned %v, and the queue is %v; want ErrLocked, and only the holder", err, keys)
+		}
+	}
+}
+
+func TestAKeyThatNoContenderHasWrittenIsAnError(t *testing.T) {
+	c, ctx := connect(t, exampleNode()), within(t)
+	for i, v := range []client.Value{
+		{Data: []byte(`{"name":"Ada"}`)}, {Data: []byte(`{"token":1}`)}, {Data: []byte(`null`), TTL: time.Hour},
+		{Data: []byte(`{"name":"Ada"}`), TTL: time.Hour}, {Data: []byte(`{"token":987654321}`), TTL: time.Hour},
+	} {
+		name := fmt.Sprint("users/", i)
+		if _, err := c.Put(ctx, name+"/profile", v); err != nil {
+			t.Fatal(err)
+		}
+		_, locking := c.Lock(ctx, name, time.Hour)
+		_, _, asking := c.Leader(ctx, name)
+		for _, err := range []error{locking, asking} {
+			if err == nil || !strings.Contains(err.Error(), name+`/profile" is no contender`) {
+				t.Errorf("beside %s with the TTL %v, the error is %v", v.Data, v.TTL, err)
+			}
+		}
+	}
+}
+
+func TestALockHasItsTokenBehindAProxyThatDropsTheETag(t *testing.T) {
+	c := through(t, func(w http.ResponseWriter, r *http.Request, node http.Handler) {
+		if coding := r.Header.Get("Accept-Encoding"); coding != "" {
+			t.Errorf("the client asks for the coding %s", coding)
+		}
+		reply := httptest.NewRecorder()
+		node.ServeHTTP(reply, r)
+		maps.Copy(w.Header(), reply.Header())
+		w.Header().Del("ETag")
+		w.WriteHeader(reply.Code)
+		_, _ = w.Write(reply.Body.Bytes())
+	})
+	lease, err := c.Lock(within(t), "untagged", time.Hour)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer lease.Release(within(t))
+	if key := queueOf(t, "untagged")[0]; lease.Token() != key.Version {
+		t.Errorf("the token is %d, want %d", lease.Token(), key.Version)
+	}
+}
+
+func TestInALongQueueATurnNeedsNoList(t *testing.T) {
+	const waiters = 80
+	var lists, watches, holding atomic.Int32
+	queued := make(chan struct{})
+	c, ctx := through(t, func(w http.ResponseWriter, r *http.Request, node http.Handler) {
+		if r.URL.Query().Has("values") {
+			lists.Add(1)
+		}
+		if r.URL.Path == "/v1/watch" {
+			w = onFirstLine{w, sync.OnceFunc(func() {
+				if watches.Add(1) == waiters {
+					close(queued)
+				}
+			})}
+		}
+		node.ServeHTTP(w, r)
+	}), within(t)
+	holder, err := c.Lock(ctx, "long", time.Hour)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var all sync.WaitGroup
+	for range waiters {
+		all.Go(func() {
+			lease, err := c.Lock(ctx, "long", time.Hour)
+			if err != nil || holding.Add(1) > 1 {
+				t.Errorf("a waiter is not the only holder: %v", err)
+				return
+			}
+			_, token, _ := connect(t, exampleNode()).Leader(ctx, "long")
+			if token != lease.Token() {
+				t.Errorf("the token %d got the lock before %d", lease.Token(), token)
+			}
+			holding.Add(-1)
+			_ = lease.Release(ctx)
+		})
+	}
+	select {
+	case <-queued:
+	case <-ctx.Done():
+	}
+	lists.Store(0)
+	_ = holder.Release(ctx)
+	all.Wait()
+	if lists.Load() > waiters/2 {
+		t.Errorf("%d turns needed %d lists; only the first 32 waiters need one", waiters, lists.Load())
+	}
+}
+
+type onFirstLine struct {
+	http.ResponseWriter
+	written func()
+}
+
+func (w onFirstLine) Unwrap() http.ResponseWriter { return w.ResponseWriter }
+
+func (w onFirstLine) Write(b []byte) (int, error) {
+	w.written()
+	return w.ResponseWriter.Write(b)
 }

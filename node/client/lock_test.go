@@ -182,9 +182,10 @@ func TestAWaiterWhoseKeyIsGoneQueuesAgain(t *testing.T) {
 
 func TestWatchContinuesAtItsCursorAndYieldsNoHalfState(t *testing.T) {
 	streams := []struct{ cursor, lines string }{
-		{"", `{"type":"reset"}` + "\n" + `{"type":"state","changes":[{"key":"half"}]}` + "\n"},
-		{"", `{"type":"reset"}` + "\n" + `{"type":"state","changes":[{"key":"a"}]}` + "\n" + `{"type":"synced","cursor":"c-1"}` + "\n" + `{"type":"change","cursor":"c-2"}`},
-		{"c-1", `{"type":"change","cursor":"c-2","changes":[{"key":"b"}]}` + "\n" + `{"type":"progress","cursor":"c-5"}` + "\n" + `{"type":"end"}` + "\n"},
+		{"", `{"type":"reset"}` + "\n" + `{"type":"state","changes":[{"key":"half","version":1}]}` + "\n"},
+		{"", `{"type":"reset"}` + "\n" + `{"type":"state","changes":[{"key":"a","version":1}]}` + "\n" + `{"type":"synced","cursor":"c-1"}` + "\n" + `{"type":"change","cursor":"c-2"}`},
+		{"c-1", `{"type":"change","cursor":"c-2","changes":[{"key":"b","version":2}]}` + "\n" +
+			`{"type":"progress","cursor":"c-5"}` + "\n" + `{"type":"end"}` + "\n"},
 		{"c-5", ""},
 	}
 	var asked atomic.Int32

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/http"
 	"strconv"
+	"time"
 	"unicode/utf8"
 )
 
@@ -39,6 +40,19 @@ type txnFields struct {
 	Add         *string  `json:"add,omitempty"`
 	By          *int64   `json:"by,omitempty"`
 	TTL         string   `json:"ttl,omitempty"`
+	KeepTTL     bool     `json:"keep_ttl,omitempty"`
+	Renew       *string  `json:"renew,omitempty"`
+}
+
+// level returns the format level from which nodes understand the operation.
+func (o Op) level() int {
+	switch {
+	case o.fields.KeepTTL || o.fields.Renew != nil:
+		return levelRenewals
+	case o.fields.TTL != "" || o.fields.Add != nil:
+		return levelExpiry
+	}
+	return 0
 }
 
 func (c Check) MarshalJSON() ([]byte, error) { return json.Marshal(c.fields) }
@@ -71,30 +85,57 @@ func OpGet(key string) Op { return Op{txnFields{Get: &key}} }
 
 // OpPut writes a key, with the content type application/octet-stream (the default), application/json or text/plain.
 func OpPut(key string, v Value) Op {
-	o := Op{txnFields{Put: &key, Base64: inBase64(v.Data), ContentType: v.ContentType}}
-	if v.TTL != 0 {
-		o.fields.TTL = v.TTL.String()
+	return Op{txnFields{Put: &key, Base64: inBase64(v.Data), ContentType: v.ContentType, KeepTTL: v.KeepTTL}}.WithTTL(v.TTL)
+}
+
+// OpRenew is Renew in a transaction. A missing key is no error.
+func OpRenew(key string) Op { return Op{txnFields{Renew: &key}} }
+
+// WithTTL returns an OpAdd or OpPut whose key expires; see Value.TTL.
+func (o Op) WithTTL(ttl time.Duration) Op {
+	o.fields.TTL = ""
+	if ttl != 0 {
+		o.fields.TTL = ttl.String()
 	}
 	return o
 }
 
+// KeepTTL returns an OpAdd or OpPut whose key keeps the time that it has left; see Value.KeepTTL.
+func (o Op) KeepTTL() Op {
+	o.fields.KeepTTL = true
+	return o
+}
+
 // OpAdd adds to the decimal integer in a key, and reads the sum. A missing key counts as 0. If the value or the sum is no int64, the whole
-// transaction does nothing, and the Error has the code "not_a_number".
+// transaction does nothing, and the Error has the code "not_a_number". Without WithTTL or KeepTTL, the key becomes permanent.
 func OpAdd(key string, by int64) Op { return Op{txnFields{Add: &key, By: &by}} }
 
 // Add executes OpAdd, and returns the sum. Like every write, it takes effect only once. After an error with the outcome OK, only the sum is
 // lost; see Txn.
 func (c *Client) Add(ctx context.Context, key string, by int64) (int64, error) {
-	t, err := c.Txn(ctx, Txn{Then: []Op{OpAdd(key, by)}})
+	sum, _, err := c.add(ctx, OpAdd(key, by))
+	return sum, err
+}
+
+// AddInWindow is Add for a rate limit. The first call creates the key and begins a window, and later calls do not prolong it. When the
+// window is over, the key expires, and the sum begins anew. `left` is the rest of the window.
+func (c *Client) AddInWindow(ctx context.Context, key string, by int64, window time.Duration) (sum int64, left time.Duration, err error) {
+	if window <= 0 {
+		return 0, 0, &Error{Message: fmt.Sprintf("the window %v must be above 0", window)}
+	}
+	return c.add(ctx, OpAdd(key, by).WithTTL(window).KeepTTL())
+}
+
+func (c *Client) add(ctx context.Context, add Op) (sum int64, left time.Duration, err error) {
+	t, err := c.Txn(ctx, Txn{Then: []Op{add}})
 	if err != nil {
-		return 0, err
+		return 0, 0, err
 	}
-	if len(t.Results) == 1 {
-		if sum, err := strconv.ParseInt(string(t.Results[0].Value.Data), 10, 64); err == nil {
-			return sum, nil
-		}
+	sum, err = strconv.ParseInt(string(t.Results[0].Value.Data), 10, 64)
+	if err != nil {
+		return 0, 0, &Error{Status: http.StatusOK, Unknown: true, Message: "the reply is not a valid sum"}
 	}
-	return 0, &Error{Status: http.StatusOK, Unknown: true, Message: "the reply is not a valid sum"}
+	return sum, t.Results[0].Value.ExpiresIn, nil
 }
 
 // OpDelete deletes a key. A missing key is no error.
@@ -121,13 +162,14 @@ const resultsForgotten = "results_forgotten"
 // and the TxnResult has the right value in Succeeded, but no Results.
 func (c *Client) Txn(ctx context.Context, t Txn) (TxnResult, error) {
 	body := map[string]any{}
-	writes := false
+	writes, level := false, 0
 	for name, ops := range map[string][]Op{"then": t.Then, "else": t.Else} {
 		if ops != nil {
 			body[name] = ops
 		}
 		for _, o := range ops {
 			writes = writes || o.fields.Get == nil
+			level = max(level, o.level())
 		}
 	}
 	if t.If != nil {
@@ -142,7 +184,7 @@ func (c *Client) Txn(ctx context.Context, t Txn) (TxnResult, error) {
 	if err != nil {
 		return TxnResult{}, &Error{Message: err.Error(), cause: err}
 	}
-	w := &call{method: http.MethodPost, path: "/v1/txn", body: encoded, contentType: "application/json"}
+	w := &call{method: http.MethodPost, path: "/v1/txn", body: encoded, contentType: "application/json", level: level}
 	send := c.retry // a read needs no idempotency key
 	if writes {
 		send = c.sendWrite
@@ -151,7 +193,7 @@ func (c *Client) Txn(ctx context.Context, t Txn) (TxnResult, error) {
 	if err != nil {
 		return TxnResult{}, err
 	}
-	return a.txnResult(writes)
+	return a.txnResult(t, writes)
 }
 
 func (t *Txn) keys() (keys []string) {
@@ -162,7 +204,7 @@ func (t *Txn) keys() (keys []string) {
 	}
 	for _, ops := range [][]Op{t.Then, t.Else} {
 		for _, o := range ops {
-			for _, key := range []*string{o.fields.Get, o.fields.Put, o.fields.Delete, o.fields.Add} {
+			for _, key := range []*string{o.fields.Get, o.fields.Put, o.fields.Delete, o.fields.Add, o.fields.Renew} {
 				if key != nil {
 					keys = append(keys, *key)
 				}
@@ -172,23 +214,37 @@ func (t *Txn) keys() (keys []string) {
 	return keys
 }
 
-func (a *answer) txnResult(writes bool) (TxnResult, error) {
+// txnResult accepts only a reply that has a result for each operation, and a version for each key that exists after it.
+func (a *answer) txnResult(asked Txn, writes bool) (TxnResult, error) {
 	var reply struct {
-		Succeeded bool
+		Succeeded *bool
 		Results   []struct {
 			storedValue
 			Existed bool
 		}
 	}
-	if err := json.Unmarshal(a.body, &reply); err != nil {
-		return TxnResult{}, &Error{Status: a.status, Unknown: writes, Message: "the reply is not a valid result of a transaction", cause: err}
+	invalid := &Error{Status: a.status, Unknown: writes, Message: "the reply is not a valid result of a transaction"}
+	invalid.cause = json.Unmarshal(a.body, &reply)
+	if invalid.cause != nil || reply.Succeeded == nil {
+		return TxnResult{}, invalid
+	}
+	t, ops := TxnResult{Succeeded: *reply.Succeeded}, asked.Else
+	if t.Succeeded {
+		ops = asked.Then
 	}
 	if reply.Results == nil {
-		return TxnResult{Succeeded: reply.Succeeded}, &Error{Status: a.status, Unknown: true, Code: resultsForgotten,
+		return t, &Error{Status: a.status, Unknown: true, Code: resultsForgotten,
 			Message: "the first answer to the transaction was lost, and the cluster no longer has the values that it read"}
 	}
-	t := TxnResult{Succeeded: reply.Succeeded, Results: make([]OpResult, len(reply.Results))}
+	if len(reply.Results) != len(ops) {
+		return TxnResult{}, invalid
+	}
+	t.Results = make([]OpResult, len(ops))
 	for i, r := range reply.Results {
+		op := ops[i].fields
+		if r.Version == 0 && (op.Put != nil || op.Add != nil || r.Existed && op.Delete == nil) {
+			return TxnResult{}, outcomeIs(noVersion(r.Key), writes)
+		}
 		t.Results[i] = OpResult{Key: r.Key, Existed: r.Existed, Value: r.value()}
 	}
 	return t, nil

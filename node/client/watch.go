@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io"
 	"iter"
-	mathrand "math/rand/v2"
 	"net/http"
 	"net/url"
 	"time"
@@ -21,6 +20,10 @@ type Event struct {
 	Reset   bool
 	Index   Version // the event describes the keys after this entry of the log
 	Changes []Change
+	Cursor  string // for WatchOptions.Cursor
+	// Down is set only by WatchWith, and is then the only field. It says why an attempt to watch has failed. The caller's keys may be stale
+	// until the next event without Down.
+	Down error
 }
 
 // Change is a write or a delete.
@@ -29,79 +32,176 @@ type Change struct {
 	Value   Value // empty for a delete
 	Deleted bool
 	Expired bool // the key was deleted because its TTL was over
+	Renewed bool // only the TTL has begun anew; see WatchOptions.Renewals
 }
 
 // Watch yields the keys that begin with prefix, and then each change of them, in order and once. The first event has every write that was
-// acknowledged before the loop began. If a node fails, Watch continues at another one, and waits for as long as the cluster is down. The
-// only error comes last: the context has ended, or the cluster has refused the request.
+// acknowledged before the loop began. If a node fails, Watch continues at another one, and waits for as long as the cluster is down; WatchWith
+// tells about this. The only error comes last: the context has ended, or the cluster has refused the request.
 func (c *Client) Watch(ctx context.Context, prefix string) iter.Seq2[Event, error] {
-	return c.watch(ctx, "prefix", prefix, nil)
+	return onlyChanges(c.WatchWith(ctx, WatchOptions{Prefix: prefix}))
 }
 
 // WatchKey is Watch for one key.
 func (c *Client) WatchKey(ctx context.Context, key string) iter.Seq2[Event, error] {
-	return c.watch(ctx, "key", key, nil)
+	if key == "" { // WatchWith would watch all keys
+		return func(yield func(Event, error) bool) { yield(Event{}, &Error{Message: "the key of a watch is empty"}) }
+	}
+	return onlyChanges(c.WatchWith(ctx, WatchOptions{Key: key}))
 }
 
-// errLeft means that the caller has left its loop.
-var errLeft = errors.New("client: the loop has ended")
-
-// watch calls `enough`, unless it is nil, after each connection that has failed. If the result is true, the loop ends without an error.
-func (c *Client) watch(ctx context.Context, parameter, value string, enough func() bool) iter.Seq2[Event, error] {
+func onlyChanges(events iter.Seq2[Event, error]) iter.Seq2[Event, error] {
 	return func(yield func(Event, error) bool) {
-		s := &stream{yield: yield, query: url.Values{parameter: {value}}}
-		wait := waitMin
-		for node := mathrand.N(len(c.nodes)); ; node = (node + 1) % len(c.nodes) { // watchers spread over all nodes
-			before := s.query.Get("cursor")
-			a, err := c.follow(ctx, c.nodes[node], s)
-			switch {
-			case err == errLeft:
-				return
-			case a != nil && a.isFinal(err):
-				yield(Event{}, err)
-				return
-			case enough != nil && enough():
-				return
-			case s.query.Get("cursor") != before:
-				wait = waitMin
-			}
-			if !pause(ctx, &wait) {
-				yield(Event{}, gaveUp(ctx, a, err, false))
+		for event, err := range events {
+			if (err != nil || event.Reset || len(event.Changes) > 0) && !yield(event, err) {
 				return
 			}
 		}
 	}
 }
 
-// stream is a watch, which can need several connections.
-type stream struct {
-	yield func(Event, error) bool
-	query url.Values // has the cursor of the last complete event
+// WatchOptions describe a watch. The zero value watches all keys.
+type WatchOptions struct {
+	Prefix, Key string // at most one of them
+	Cursor      string // continue after the event with this cursor, instead of beginning with the state
+	Renewals    bool   // also yield each Renew, as a change
+	// Progress, if not zero, asks for an event without changes after each such time of silence. It is from 100 ms to a minute.
+	Progress time.Duration
 }
 
+// WatchWith is Watch with options, and with two more kinds of events. An event with Down follows each connection that was refused, has
+// broken or has fallen silent; the loop goes on. If the next connection has no change to tell, an event without changes says that the
+// watch is up again.
+func (c *Client) WatchWith(ctx context.Context, o WatchOptions) iter.Seq2[Event, error] {
+	return c.watch(ctx, o, int(c.random.below(int64(len(c.nodes))))) // watchers spread over all nodes
+}
+
+// errLeft means that the caller has left its loop.
+var errLeft = errors.New("client: the loop has ended")
+
+// watch begins at the node with the index `from`.
+func (c *Client) watch(ctx context.Context, o WatchOptions, from int) iter.Seq2[Event, error] {
+	return func(yield func(Event, error) bool) {
+		s := newStream(o, c.config.Attempt, yield)
+		var round []int // the nodes that have not been tried since the watch last worked
+		for wait, from := waitMin, from; ; {
+			if len(round) == 0 {
+				round = c.silentLast(from)
+			}
+			node := round[0]
+			round = round[1:]
+			s.up = false
+			a, err := c.follow(ctx, node, s)
+			if s.up {
+				wait, round, from, s.down = waitMin, nil, node+1, nil
+			}
+			switch {
+			case err == errLeft:
+				return
+			case a != nil && a.isFinal(err):
+				yield(Event{}, err)
+				return
+			case ctx.Err() == nil:
+				s.down = downAt(c.nodes[node], err)
+				if !yield(Event{Down: s.down}, nil) {
+					return
+				}
+			}
+			if !c.pause(ctx, &wait) {
+				yield(Event{}, s.ended(ctx.Err()))
+				return
+			}
+		}
+	}
+}
+
+// downAt returns the value of Event.Down.
+func downAt(node string, err error) *Error {
+	down := &Error{cause: err, Message: err.Error(), watching: true}
+	var refusal *Error
+	if errors.As(err, &refusal) {
+		down.Status, down.Code, down.Message = refusal.Status, refusal.Code, refusal.Message
+	}
+	down.Message = fmt.Sprintf("the watch is down at %s: %s", node, down.Message)
+	return down
+}
+
+// stream is a watch, which can need several connections.
+type stream struct {
+	call     // its query has the cursor of the last complete event
+	yield    func(Event, error) bool
+	progress time.Duration // the longest silence of a node that works
+	reports  bool          // the caller wants each line "progress"
+	up       bool          // this connection has yielded an event
+	down     *Error        // why the last connection has failed
+}
+
+func newStream(o WatchOptions, attempt time.Duration, yield func(Event, error) bool) *stream {
+	s := &stream{yield: yield, progress: o.Progress, reports: o.Progress != 0}
+	if !s.reports {
+		s.progress = max(attempt, 100*time.Millisecond)
+	}
+	s.call = call{method: http.MethodGet, path: "/v1/watch", query: url.Values{"progress": {s.progress.String()}}}
+	for name, value := range map[string]string{"prefix": o.Prefix, "key": o.Key, "cursor": o.Cursor} {
+		if value != "" {
+			s.query.Set(name, value)
+		}
+	}
+	if o.Renewals {
+		s.query.Set("renewals", "true")
+		s.level = levelRenewals
+	}
+	return s
+}
+
+// ended returns the last error of a watch whose context has ended.
+func (s *stream) ended(cause error) error {
+	e := &Error{cause: cause, Message: fmt.Sprintf("%v: the watch has ended", cause), watching: true}
+	if s.down != nil {
+		e.Status, e.Code, e.Message = s.down.Status, s.down.Code, fmt.Sprintf("%v: %s", cause, s.down.Message)
+	}
+	return e
+}
+
+var errSilent = errors.New("the node has fallen silent")
+
 // follow reads from one node until the connection ends. It returns an answer only if the node has refused the watch.
-func (c *Client) follow(ctx context.Context, node string, s *stream) (*answer, error) {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	progress := max(c.config.Attempt, 100*time.Millisecond)
-	s.query.Set("progress", progress.String())
-	silence := time.AfterFunc(c.config.Attempt, cancel)
+func (c *Client) follow(caller context.Context, node int, s *stream) (a *answer, err error) {
+	ctx, cancel := context.WithCancelCause(caller)
+	defer cancel(nil)
+	silence := time.AfterFunc(c.config.Attempt, func() { cancel(errSilent) })
 	defer silence.Stop()
-	request, err := c.newRequest(ctx, node, &call{method: http.MethodGet, path: "/v1/watch", query: s.query})
+	defer func() {
+		if err != errLeft && context.Cause(ctx) == errSilent {
+			c.chooseNode(caller, uint32(node), nil)
+			err = errSilent
+		}
+	}()
+	request, err := c.newRequest(ctx, c.nodes[node], &s.call)
 	if err != nil {
 		return nil, err
 	}
 	reply, err := c.http.Do(request)
 	if err != nil {
+		if ctx.Err() == nil {
+			c.chooseNode(caller, uint32(node), nil)
+		}
 		return nil, err
 	}
 	defer func() { _ = reply.Body.Close() }()
-	if a := (&answer{status: reply.StatusCode, header: reply.Header}); a.status != http.StatusOK || !a.fromNode() {
-		a.body, _ = io.ReadAll(io.LimitReader(reply.Body, replyBytesMax)) // without the body, the status still tells enough
+	body, err := decoded(reply)
+	if err != nil {
+		return nil, err
+	}
+	a = &answer{status: reply.StatusCode, header: reply.Header}
+	if a.status != http.StatusOK || !a.fromNode() {
+		a.body, _ = io.ReadAll(io.LimitReader(body, replyBytesMax)) // without the body, the status still tells enough
+		c.noteAge(ctx, c.nodes[node], &s.call, a)
 		return a, a.err()
 	}
+	c.silent[node].Store(nil)
 	silence.Stop()
-	return nil, s.read(bufio.NewReader(impatientReader{reply.Body, silence, 2 * progress}))
+	return nil, s.read(bufio.NewReader(impatientReader{body, silence, s.progress + max(s.progress, c.config.Attempt)}))
 }
 
 // impatientReader runs a timer while it waits for bytes, and not while the caller handles an event.
@@ -117,40 +217,51 @@ func (r impatientReader) Read(b []byte) (int, error) {
 	return r.Reader.Read(b)
 }
 
+// watchLine is a line of GET /v1/watch.
+type watchLine struct {
+	Type, Cursor, Reason string
+	Index                Version
+	Changes              []struct {
+		storedValue
+		Deleted, Expired, Renewed bool
+	}
+}
+
 // read yields the events of one connection. If it breaks during a state, the former cursor stays valid, because the caller has seen nothing
 // of this state.
 func (s *stream) read(from *bufio.Reader) error {
 	var changes []Change
 	for {
 		text, err := from.ReadBytes('\n')
+		if err != nil && changes != nil {
+			return fmt.Errorf("the connection broke after %d keys of the state; a node ends a reader that is too slow: %w", len(changes), err)
+		} else if err != nil {
+			return fmt.Errorf("the connection broke: %w", err)
+		}
+		var line watchLine
+		err = json.Unmarshal(text, &line)
 		if err != nil {
-			return err
-		}
-		var line struct {
-			Type, Cursor, Reason string
-			Index                Version
-			Changes              []struct {
-				storedValue
-				Deleted, Expired bool
-			}
-		}
-		if err := json.Unmarshal(text, &line); err != nil {
 			return fmt.Errorf("a line of the watch is not valid: %w", err)
 		}
 		for _, c := range line.Changes {
-			changes = append(changes, Change{Key: c.Key, Value: c.value(), Deleted: c.Deleted, Expired: c.Expired})
+			if c.Version == 0 && !c.Deleted {
+				return noVersion(c.Key)
+			}
+			changes = append(changes, Change{Key: c.Key, Value: c.value(), Deleted: c.Deleted, Expired: c.Expired, Renewed: c.Renewed})
 		}
-		switch line.Type {
-		case "end":
-			return fmt.Errorf("the node has ended the watch: %s", line.Reason)
-		case "state":
+		switch {
+		case line.Type == "end":
+			return &Error{Code: line.Reason, Message: "the node has ended the watch: " + line.Reason}
+		case line.Type == "state":
 			continue
-		case "synced", "change":
-			if !s.yield(Event{Reset: line.Type == "synced", Index: line.Index, Changes: changes}, nil) {
+		case line.Type == "synced", line.Type == "change", line.Type == "progress" && (s.reports || !s.up):
+			s.up = true
+			if !s.yield(Event{Reset: line.Type == "synced", Index: line.Index, Changes: changes, Cursor: line.Cursor}, nil) {
 				return errLeft
 			}
 		}
-		if changes = nil; line.Cursor != "" {
+		changes = nil
+		if line.Cursor != "" {
 			s.query.Set("cursor", line.Cursor)
 		}
 	}

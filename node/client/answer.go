@@ -1,0 +1,101 @@
+package client
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"strconv"
+)
+
+// answer is a reply that the client has read completely.
+type answer struct {
+	status int
+	header http.Header
+	body   []byte
+	tooOld string // the address of the node, if it has refused the request only because it runs an older release
+}
+
+// writtenVersion returns the version that a PUT has given to its key. This is the index of its log entry, so the header Raft-Index has it
+// too. A proxy may remove the ETag, as Envoy does when it compresses a reply (envoy#35152).
+func (a *answer) writtenVersion() (Version, error) {
+	version := cmp.Or(versionOf(a.header.Get("Etag")), versionOf(a.header.Get("Raft-Index")))
+	if version == 0 {
+		return 0, &Error{Status: a.status, Code: versionLost, Unknown: true,
+			Message: "the reply has no version; let each proxy pass the headers ETag and Raft-Index"}
+	}
+	return version, nil
+}
+
+// fromNode reports whether raftd sent the answer. A status code from any other program proves nothing: a proxy may reply
+// 408 or 503 although it has forwarded the request.
+func (a *answer) fromNode() bool { return a.header.Get("Raft-Served-By") != "" }
+
+func (a *answer) err() error {
+	e := &Error{Status: a.status, Code: "http_" + strconv.Itoa(a.status)}
+	if !a.fromNode() {
+		e.Message = fmt.Sprintf("the reply is not from raftd: %d %s", a.status, http.StatusText(a.status))
+		return e
+	}
+	if a.status == http.StatusOK {
+		return nil
+	}
+	e.Message = http.StatusText(a.status)
+	if leader := a.header.Get("Raft-Leader"); a.status == http.StatusTemporaryRedirect {
+		e.Message = fmt.Sprintf("the node redirects clients to the leader, %s; add every node to Config.Nodes, with an address that this client can reach", leader)
+	}
+	var body struct{ Error, Message string }
+	if json.Unmarshal(a.body, &body) == nil && body.Error != "" {
+		e.Code, e.Message = body.Error, body.Message
+	}
+	switch {
+	case a.tooOld != "":
+		e.Code, e.Message = "member_too_old", fmt.Sprintf("%s may run a release without this function; upgrade it: %s", a.tooOld, e.Message)
+	case e.Code == "key_not_found":
+		e.cause = ErrNotFound
+	case a.status == http.StatusPreconditionFailed:
+		e.cause = ErrCondition
+	}
+	return e
+}
+
+// isFinal reports whether a retry is useless, because the request succeeded, is invalid, or was refused by the state machine. A proxy
+// replies 408, 425, 429 or 499 because of its own load, timeouts or connections, so the same request can succeed later.
+func (a *answer) isFinal(err error) bool {
+	switch a.status {
+	case http.StatusOK:
+		return a.fromNode()
+	case http.StatusConflict:
+		var e *Error
+		return errors.As(err, &e) && e.Code == forgotten || a.refusesTxn()
+	case http.StatusBadRequest, http.StatusNotFound:
+		return !a.fromOlderRelease(err)
+	case http.StatusRequestTimeout, http.StatusTooEarly, http.StatusTooManyRequests, statusClientClosedRequest:
+		return false
+	}
+	return a.status >= 400 && a.status < 500
+}
+
+// fromOlderRelease reports whether the node does not know the route or a parameter. During an upgrade, another node can be newer.
+func (a *answer) fromOlderRelease(err error) bool {
+	var e *Error
+	return a.tooOld != "" || a.status == http.StatusNotFound && a.fromNode() && errors.As(err, &e) && e.Code == "not_found"
+}
+
+// refusesTxn reports whether the state machine has refused a transaction, for the size of its reads or for an add. It gives every attempt this
+// answer.
+func (a *answer) refusesTxn() bool {
+	var e *Error
+	refused := a.status == http.StatusRequestEntityTooLarge || a.status == http.StatusConflict && errors.As(a.err(), &e) && e.Code == "not_a_number"
+	return refused && a.fromNode() && a.header.Get("Raft-Index") != ""
+}
+
+const statusClientClosedRequest = 499 // of nginx
+
+// mayTakeEffect reports whether a write with this answer may have taken effect, or may still take effect. Only a node can say that it
+// has refused a write.
+func (a *answer) mayTakeEffect() bool {
+	refused := a.status >= 400 && a.status < 500 || a.status == http.StatusTemporaryRedirect || a.status == http.StatusServiceUnavailable
+	return !refused || !a.fromNode()
+}

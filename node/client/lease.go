@@ -1,0 +1,232 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"net/url"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// ErrLeaseLost is the cause with which the context of a Lease ends if it could not be renewed in time, or its key was deleted.
+var ErrLeaseLost = errors.New("client: the lease was lost")
+
+// Lease is a held lock or a won election. It renews itself until Release. A Lease is safe for concurrent use.
+type Lease struct {
+	bid
+	client *Client
+	key    string
+	token  Version
+	ctx    context.Context
+	cancel context.CancelCauseFunc
+	// unsettled is the idempotency key of the first write, if this write may still be on its way to the cluster.
+	unsettled string
+	written   atomic.Pointer[time.Time] // when the last successful write was sent; nil before the first
+	first     atomic.Bool               // see contender.first
+	gone      atomic.Bool               // the key does not exist, and never will
+	removing  atomic.Bool               // Client.background removes the key
+}
+
+func newLease(ctx context.Context, c *Client, b bid) *Lease {
+	l := &Lease{bid: b, client: c, key: b.name + "/" + c.random.name()}
+	l.ctx, l.cancel = context.WithCancelCause(context.WithoutCancel(ctx))
+	return l
+}
+
+// Token returns the fencing token. It stays the same over renewals, and every later holder has a higher one. A process can be suspended at
+// any time, so a resource outside the cluster must refuse a token that is lower than one it has seen.
+func (l *Lease) Token() Version { return l.token }
+
+// Context ends at Release, or a tenth of the TTL before Expires. If another client deletes the key, it ends at the next renewal. Its
+// methods Err and Done read the clock, so they are right at once after the process was suspended. A context that was derived from it
+// earlier ends a moment later.
+func (l *Lease) Context() context.Context { return leaseContext{l.ctx, l} }
+
+type leaseContext struct {
+	context.Context
+	lease *Lease
+}
+
+func (c leaseContext) Err() error {
+	c.lease.endIfLate()
+	return c.Context.Err()
+}
+
+func (c leaseContext) Done() <-chan struct{} {
+	c.lease.endIfLate()
+	return c.Context.Done()
+}
+
+// Expires returns the earliest time at which the cluster can pass the lock on without Release. Each renewal moves it.
+func (l *Lease) Expires() time.Time { return time.Now().Add(l.ttl - l.age()) }
+
+// Check returns a condition that holds only as long as the lease. It fences transactions.
+func (l *Lease) Check() Check { return KeyExists(l.key) }
+
+// Release ends the context of the lease, and passes the lock to the next waiter. If ctx has already ended, as at a shutdown, Release still
+// tries for Config.Attempt. If the cluster does not answer in time, the client goes on trying until Close; after that, the key expires.
+func (l *Lease) Release(ctx context.Context) error {
+	l.cancel(context.Canceled)
+	if ctx.Err() != nil {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(context.WithoutCancel(ctx), l.client.config.Attempt)
+		defer cancel()
+	}
+	err := l.remove(ctx)
+	if err != nil && ctx.Err() != nil {
+		l.removeLater(time.Duration(l.client.random.below(int64(waitMin))))
+	}
+	return outcomeIs(err, true) // without an idempotency key, retry does not keep track of lost replies
+}
+
+// join creates the key, and begins to renew it.
+func (l *Lease) join(ctx context.Context) error {
+	sent := time.Now()
+	create := l.put(IfAbsent())
+	a, err := l.client.sendWrite(ctx, create)
+	switch OutcomeOf(err) {
+	case Failed:
+		l.gone.Store(true)
+	case Unknown:
+		l.unsettled = create.key
+	}
+	if err != nil {
+		return err
+	}
+	l.token, err = a.writtenVersion()
+	if err != nil {
+		return err
+	}
+	l.written.Store(&sent)
+	go l.renew()
+	return nil
+}
+
+func (l *Lease) put(condition Condition) *call {
+	return &call{
+		method: http.MethodPut, path: keyPath(l.key), query: url.Values{"ttl": {l.ttl.String()}}, level: levelExpiry,
+		body: contender{token: l.token, candidate: l.candidate, first: l.first.Load()}.encode(), contentType: "application/json",
+		conditions: []Condition{condition},
+	}
+}
+
+// remove deletes the key for good. A plain DELETE could overtake an unsettled first write, whose key would then block the lock for its
+// TTL. So the DELETE takes the idempotency key of that write. The cluster executes whichever of the two comes first, and always refuses
+// the other. If it refuses the DELETE, the write is settled, and a plain DELETE follows.
+func (l *Lease) remove(ctx context.Context) error {
+	if l.gone.Load() {
+		return nil
+	}
+	// A hung node must leave time for the others.
+	removal := &call{method: http.MethodDelete, path: keyPath(l.key), key: l.unsettled, hurries: true}
+	_, err := l.client.retry(ctx, removal)
+	if hasCode(err, reused) || hasCode(err, forgotten) {
+		removal.key = ""
+		_, err = l.client.retry(ctx, removal)
+	}
+	if err == nil {
+		l.gone.Store(true)
+	}
+	return err
+}
+
+// removeLater begins to remove the key after the given time. The time of a key stands still while the cluster is down, so a key that only
+// expired would block the lock when the cluster is back.
+func (l *Lease) removeLater(after time.Duration) {
+	l.client.background.start(func(ctx context.Context) {
+		select {
+		case <-ctx.Done():
+		case <-time.After(after):
+			if !l.removing.Swap(true) {
+				_ = l.remove(ctx) // after a refusal, the key expires
+			}
+		}
+	})
+}
+
+// age returns the time since the last successful write was sent. The monotonic clock may stand still while the machine sleeps (package
+// time), so the wall clock counts too.
+func (l *Lease) age() time.Duration {
+	written := l.written.Load()
+	return max(time.Since(*written), time.Since(written.Round(0)))
+}
+
+// trusted returns how much longer the key certainly exists. The last tenth of the TTL is for clocks that run at different rates, and for
+// the holder to stop.
+func (l *Lease) trusted() time.Duration { return l.ttl - l.ttl/10 - l.age() }
+
+func (l *Lease) endIfLate() {
+	if l.trusted() <= 0 {
+		l.cancel(ErrLeaseLost)
+	}
+}
+
+// lost returns ErrLeaseLost if the lease has ended.
+func (l *Lease) lost() error {
+	if l.Context().Err() != nil {
+		return ErrLeaseLost
+	}
+	return nil
+}
+
+// renew renews the key after each third of the TTL, until the lease ends. If the lease is lost, the holder has the rest of the TTL to stop.
+func (l *Lease) renew() {
+	expiry := time.AfterFunc(l.trusted(), func() { l.cancel(ErrLeaseLost) })
+	defer expiry.Stop()
+	for l.lost() == nil {
+		select {
+		case <-l.ctx.Done():
+			continue
+		case <-time.After(max(l.ttl/3-l.age(), waitMin)):
+		}
+		ctx, cancel := context.WithTimeout(l.Context(), l.ttl/4) // leaves time for other nodes if this one is silent
+		if l.rewrite(ctx) == nil {
+			expiry.Reset(l.trusted())
+		}
+		cancel()
+	}
+	if context.Cause(l.ctx) == ErrLeaseLost && !l.gone.Load() {
+		l.removeLater(l.ttl - l.age())
+	}
+}
+
+// rewrite starts the TTL anew. It needs no idempotency key: a repetition does no harm, and If-Match keeps it from bringing back a deleted
+// key. Unlike Client.Renew, a PUT works with every release that has expiry, and keeps the way back to these releases open.
+func (l *Lease) rewrite(ctx context.Context) error {
+	sent := time.Now()
+	_, err := l.client.retry(ctx, l.put(Condition{"If-Match", "*"}))
+	switch {
+	case errors.Is(err, ErrCondition):
+		l.gone.Store(true)
+		l.cancel(ErrLeaseLost)
+	case err == nil:
+		l.written.Store(&sent)
+	}
+	return err
+}
+
+// background owns the goroutines that outlive their calls.
+type background struct {
+	mu      sync.Mutex // orders start and stop
+	ctx     context.Context
+	cancel  context.CancelFunc
+	running sync.WaitGroup
+}
+
+// start does nothing after stop.
+func (b *background) start(work func(context.Context)) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.ctx.Err() == nil {
+		b.running.Go(func() { work(b.ctx) })
+	}
+}
+
+func (b *background) stop() {
+	b.mu.Lock()
+	b.cancel()
+	b.mu.Unlock()
+	b.running.Wait()
+}
