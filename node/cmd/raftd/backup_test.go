@@ -237,6 +237,7 @@ func TestBackupCommandsExplainBadInput(t *testing.T) {
 		"no node at --from":                 {[]string{"backup", "--from", "127.0.0.1:1", "--out", "x"}, 1, "connection refused"},
 		"a node of an old release":          {[]string{"backup", "--from", another.URL, "--out", "x"}, 1, "an older release without this function; upgrade it"},
 		"no token":                          {[]string{"backup", "--from", running.address, "--out", "x"}, 1, "set --token-file"},
+		"a wrong token":                     {[]string{"backup", "--from", running.address, "--token", "open-barley", "--out", "x"}, 1, "the node refused this token"},
 		"no TLS":                            {[]string{"backup", "--from", "https://" + running.address, "--out", "x"}, 1, "use http://"},
 		"backup to a directory":             {[]string{"backup", "--from", running.address, "--token", "open-sesame", "--out", dir, "--overwrite"}, 1, "is a directory; add the name of a file"},
 		"the file exists":                   {[]string{"backup", "--from", running.address, "--token", "open-sesame", "--out", file("good")}, 1, "replace it with --overwrite"},

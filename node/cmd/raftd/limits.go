@@ -88,3 +88,14 @@ func connectionsMax(heap int64) int {
 	}
 	return int(max(1, min(most, math.MaxInt32)))
 }
+
+// watchesPerConnection returns how many watches count as one connection. Five fit into connectionBytes, but each needs a file descriptor.
+// Watches may use 7/16 of the connections, and the other 9/16 keep their descriptors. `files` is 0 if the limit is unknown.
+func watchesPerConnection(connections int, files int64) int {
+	const most = 5
+	if files <= 0 {
+		return most
+	}
+	spare := min(files, math.MaxInt32) - filesReserved - int64(connections)
+	return int(min(1+max(spare, 0)*16/7/int64(connections), most))
+}

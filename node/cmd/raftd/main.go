@@ -1,5 +1,5 @@
 // Command raftd runs one node of a replicated key-value store. Clients, other nodes and browsers use the same port. raftd --help
-// lists the other commands, such as raftd backup.
+// lists the other commands, such as raftd backup, raftd get and raftd lock.
 //
 // The exit code is 0 after SIGTERM or SIGINT, 1 after an error, and 64 for an invalid command line. SIGHUP reloads the
 // certificates.
@@ -27,8 +27,24 @@ import (
 const (
 	exitOK      = 0
 	exitFailure = 1
+	exitNoKey   = 2 // raftd get has not found the key
+	exitUnknown = 3 // a write may have taken effect
 	exitUsage   = 64
+	exitLocked  = 75 // raftd lock has given up behind another holder
+	exitLost    = 76 // raftd lock has stopped its command
 )
+
+// exitError is an error with its own exit code. If err is nil, raftd prints nothing.
+type exitError struct {
+	code int
+	err  error
+}
+
+func (e exitError) Error() string { return fmt.Sprint(e.err) }
+func (e exitError) Unwrap() error { return e.err }
+
+// guardCommand starts the second process of raftd lock. It is not for users.
+const guardCommand = "lock-guard"
 
 func main() { os.Exit(run(os.Args[1:], os.Stdout, os.Stderr)) }
 
@@ -60,13 +76,37 @@ func run(args []string, stdout, stderr io.Writer) int {
 		err = recoverCluster(args, stdout, stderr)
 	case "wal":
 		err = inspectLog(args, stdout)
+	case "get":
+		err = getKey(newSession(command, args, stdout, stderr))
+	case "put":
+		err = putKey(newSession(command, args, stdout, stderr))
+	case "delete":
+		err = deleteKey(newSession(command, args, stdout, stderr))
+	case "list":
+		err = listKeys(newSession(command, args, stdout, stderr))
+	case "watch":
+		err = watchKeys(newSession(command, args, stdout, stderr))
+	case "lock":
+		err = lockAndRun(newSession(command, args, stdout, stderr))
+	case guardCommand:
+		err = runGuard(os.Stdin)
 	case "help":
 		err = serve([]string{"--help"}, stdout, stderr)
 	default:
-		err = misused("unknown command %q; the commands are serve, health, backup, restore, recover, wal and version", command)
+		err = misused("unknown command %q; the commands are serve, get, put, delete, list, watch, lock, "+
+			"health, backup, restore, recover, wal and version", command)
 	}
+	return report(err, stderr)
+}
+
+// report prints an error, and returns its exit code.
+func report(err error, stderr io.Writer) int {
 	if err == nil || errors.Is(err, flag.ErrHelp) {
 		return exitOK
+	}
+	exit := exitError{code: exitFailure}
+	if errors.As(err, &exit) && exit.err == nil {
+		return exit.code
 	}
 	lines := newLogWriter(stderr, slog.New(slog.DiscardHandler)) // a direct write to stderr would block on a full pipe
 	defer lines.Close()
@@ -75,7 +115,7 @@ func run(args []string, stdout, stderr io.Writer) int {
 		return exitUsage
 	}
 	fmt.Fprintf(lines, "raftd: %v\n", err)
-	return exitFailure
+	return exit.code
 }
 
 type usageError struct{ error }

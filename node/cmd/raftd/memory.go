@@ -41,13 +41,13 @@ func (m *memorySize) Set(text string) error {
 }
 
 // limitHeap tells the Go runtime its limit and returns it, or 0 if the memory is unknown. The limit comes from --memory, else from
-// GOMEMLIMIT, else from the control group or the machine.
+// GOMEMLIMIT, else from the control group or the machine, whichever has less.
 func limitHeap(flag memorySize, logger *slog.Logger) int64 {
 	var err error
 	if flag > 0 {
 		debug.SetMemoryLimit(int64(float64(flag) * heapShare))
 	} else {
-		_, err = memlimit.Set(memlimit.WithRatio(heapShare), memlimit.WithProvider(memlimit.ApplyFallback(memlimit.FromCgroup, memlimit.FromSystem)))
+		_, err = memlimit.Set(memlimit.WithRatio(heapShare), memlimit.WithProvider(smallerOf(memlimit.FromCgroup, memlimit.FromSystem)))
 	}
 	heap := debug.SetMemoryLimit(-1)
 	if heap == math.MaxInt64 {
@@ -55,6 +55,18 @@ func limitHeap(flag memorySize, logger *slog.Logger) int64 {
 		return 0
 	}
 	return heap
+}
+
+// smallerOf returns the smaller of the limits that are known. Docker accepts a limit above the memory of the machine.
+func smallerOf(group, machine memlimit.Provider) memlimit.Provider {
+	return func() (uint64, error) {
+		ofGroup, errGroup := group()
+		ofMachine, errMachine := machine()
+		if errGroup != nil || errMachine == nil && ofMachine < ofGroup {
+			return ofMachine, errMachine
+		}
+		return ofGroup, nil
+	}
 }
 
 // dataBytesMax returns the part of the heap for keys and values. A million keys with values of 100 bytes fit into a node with 512 MiB.

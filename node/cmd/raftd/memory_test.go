@@ -2,8 +2,11 @@ package main
 
 import (
 	"io"
+	"math"
 	"strings"
 	"testing"
+
+	"github.com/KimMachineGun/automemlimit/memlimit"
 
 	"raftlab/node/kv"
 	"raftlab/raft"
@@ -31,5 +34,30 @@ func TestAMillionSmallKeysFitInto512MiB(t *testing.T) {
 	one, _ := store.StateBytes()
 	if limit := dataBytesMax(512 << 20 / 10 * 8); 1e6*one > limit {
 		t.Errorf("a million keys need %d bytes, but the limit is %d", 1e6*one, limit)
+	}
+}
+
+func TestTheSmallerOfContainerAndMachineIsTheLimit(t *testing.T) {
+	limit := func(n uint64) memlimit.Provider {
+		return func() (uint64, error) {
+			if n == 0 {
+				return 0, memlimit.ErrNoLimit
+			}
+			return n, nil
+		}
+	}
+	for _, c := range [][3]uint64{{100, 23, 23}, {2, 23, 2}, {0, 23, 23}, {2, 0, 2}} {
+		if got, err := smallerOf(limit(c[0]), limit(c[1]))(); got != c[2] || err != nil {
+			t.Errorf("a container of %d on a machine of %d has the limit %d and the error %v, want %d", c[0], c[1], got, err, c[2])
+		}
+	}
+}
+
+func TestWatchesUseOnlyTheFilesThatAreSpare(t *testing.T) {
+	const connections = 1609 // with 512 MiB
+	for files, want := range map[int64]int{0: 5, 1024: 1, 2500: 2, 4096: 4, 1 << 20: 5, math.MaxInt64: 5} {
+		if got := watchesPerConnection(connections, files); got != want {
+			t.Errorf("with %d files, %d watches count as one connection, want %d", files, got, want)
+		}
 	}
 }

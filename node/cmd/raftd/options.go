@@ -16,7 +16,6 @@ import (
 	"strings"
 	"time"
 
-	"raftlab/internal/plaintext"
 	"raftlab/node/internal/loglimit"
 	"raftlab/node/server"
 )
@@ -48,9 +47,11 @@ type options struct {
 	memory memorySize // 0 without --memory
 	heap   int64      // limit of the Go heap; 0 if there is none
 
-	token, tokenFile       string
-	tlsCert, tlsKey, tlsCA string
-	tlsOptional            bool
+	token, tokenFile         string
+	appToken, appTokenFile   string
+	readToken, readTokenFile string
+	tlsCert, tlsKey, tlsCA   string
+	tlsOptional              bool
 
 	lab       bool
 	notLeader string
@@ -66,6 +67,12 @@ const usage = `raftd runs one node of a replicated key-value store.
   raftd --host 127.0.0.1 --port 8000                        start a cluster of one node
   raftd --host 127.0.0.1 --port 8001 --join 127.0.0.1:8000  add a node to this cluster
   raftd serve ...                                           the same as raftd ...
+  raftd get KEY [--json]                                    print a value
+  raftd put KEY VALUE [--ttl 10s]                           write a value; - is the standard input
+  raftd delete KEY [--json]                                 delete a key
+  raftd list PREFIX [--json]                                print the keys with a prefix; with --json also their values
+  raftd watch PREFIX [--json]                               print the keys with a prefix, and then each change
+  raftd lock NAME -- COMMAND ARGS...                        run a command under a lock, with the fencing token in RAFTD_LOCK_TOKEN
   raftd health [--ready] [--url URL]                        ask a node whether it is alive, or ready
   raftd backup --from URL --out FILE                        save all data of a running cluster
   raftd restore --in FILE --data DIR --advertise HOST:PORT  create a cluster of one node from a backup
@@ -148,6 +155,8 @@ func parseOptions(args []string, stdout io.Writer) (options, error) {
 	flags.Var(&o.memory, "memory", "`size` of the memory that this node may use, such as 512MiB or 2GiB, at least 64MiB (default the limit of the container, or the memory of the machine)")
 	flags.StringVar(&o.tokenFile, "token-file", "", "`file` with the token that clients and nodes must send as Authorization: Bearer")
 	flags.StringVar(&o.token, "token", "", tokenUsage)
+	flags.StringVar(&o.appTokenFile, "app-token-file", "", "`file` with a further token for applications, which may only use keys")
+	flags.StringVar(&o.readTokenFile, "read-token-file", "", "`file` with a further token that may only read and watch keys")
 	flags.StringVar(&o.tlsCert, "tls-cert", "", "PEM `file` with this node's certificate, which turns TLS on; the node reloads changed TLS files")
 	flags.StringVar(&o.tlsKey, "tls-key", "", "PEM `file` with the key of --tls-cert")
 	flags.StringVar(&o.tlsCA, "tls-ca", "", "PEM `file` with the CA of all nodes; turns on client certificates between nodes")
@@ -321,7 +330,11 @@ func (o *options) joinList() error {
 // secrets reads the token, and checks that the TLS flags are complete.
 func (o *options) secrets() error {
 	var err error
+	source := tokenSource(o.token, o.tokenFile)
 	if o.token, err = readToken(o.token, o.tokenFile); err != nil {
+		return err
+	}
+	if err := o.lesserTokens(source); err != nil {
 		return err
 	}
 	if (o.tlsCert == "") != (o.tlsKey == "") || o.tlsCA != "" && o.tlsCert == "" {
@@ -331,30 +344,6 @@ func (o *options) secrets() error {
 		return errors.New("--tls-optional needs --tls-cert and --tls-key")
 	}
 	return nil
-}
-
-// readToken returns the token from --token, --token-file or RAFTD_TOKEN, or an empty string.
-func readToken(token, file string) (string, error) {
-	switch {
-	case token != "" && file != "":
-		return "", errors.New("--token and --token-file exclude each other")
-	case file != "":
-		text, err := plaintext.ReadFile(file)
-		if err != nil {
-			return "", fmt.Errorf("--token-file: %w", err)
-		}
-		if token = strings.TrimSpace(text); token == "" {
-			return "", fmt.Errorf("--token-file %s is empty", file)
-		}
-	case token == "":
-		token = os.Getenv(tokenVariable)
-	}
-	for _, c := range token {
-		if c <= ' ' || c > '~' {
-			return "", errors.New("the token must consist of visible ASCII characters without spaces, because an HTTP header carries the token")
-		}
-	}
-	return token, nil
 }
 
 // logger returns the logger of the node. The caller must close the returned logWriter when the node has stopped.

@@ -2,6 +2,9 @@ package main
 
 import (
 	"io"
+	"os"
+	"path/filepath"
+	"strings"
 	"testing"
 )
 
@@ -18,6 +21,42 @@ func TestTheDefaultDataDirectoryIsBelowTheSnapshotDirectory(t *testing.T) {
 		o, err := parseOptions(args, io.Discard)
 		if err != nil || o.data != want {
 			t.Errorf("with the flags %v, the data directory is %q (error %v), want %q", args, o.data, err, want)
+		}
+	}
+}
+
+func TestATokenWithFewerRightsNeedsTheMainTokenAndMustDiffer(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "token")
+	if err := os.WriteFile(file, []byte("lesser\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for _, flag := range []string{"--app-token-file", "--read-token-file"} {
+		for main, says := range map[string]string{"--log=text": "need --token-file", "--token=lesser": "different tokens"} {
+			if _, err := parseOptions([]string{flag, file, main}, io.Discard); err == nil || !strings.Contains(err.Error(), says) {
+				t.Errorf("%s with %s gives the error %v, want %q", flag, main, err, says)
+			}
+		}
+	}
+	o, err := parseOptions([]string{"--read-token-file", file, "--token=all"}, io.Discard)
+	if err != nil || o.readToken != "lesser" || o.appToken != "" {
+		t.Errorf("got the read token %q, the app token %q and the error %v, want only the first", o.readToken, o.appToken, err)
+	}
+}
+
+func TestTheErrorAboutEqualTokensNamesTheirTwoSources(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "token")
+	if err := os.WriteFile(file, []byte("same\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv(tokenVariable, "same")
+	for want, args := range map[string][]string{
+		"the variable RAFTD_TOKEN and --app-token-file": {"--app-token-file", file},
+		"--token and --app-token-file":                  {"--token=same", "--app-token-file", file},
+		"--token-file and --read-token-file":            {"--token-file", file, "--read-token-file", file},
+		"--app-token-file and --read-token-file":        {"--token=all", "--app-token-file", file, "--read-token-file", file},
+	} {
+		if _, err := parseOptions(args, io.Discard); err == nil || !strings.HasPrefix(err.Error(), want+" have the same token") {
+			t.Errorf("%v gives the error %v, want one about %s", args, err, want)
 		}
 	}
 }

@@ -16,7 +16,7 @@ import (
 	"raftlab/harness/testenv"
 )
 
-// Each proxy must pass the largest value, survive the loss of a node, and never send a write to a second node.
+// Each proxy must pass the largest value, survive the loss of a node, never send a write to a second node, and keep an EventSource trying.
 func TestTheProxyConfigurationsWork(t *testing.T) {
 	testenv.Long(t)
 	t.Parallel()
@@ -72,6 +72,14 @@ func TestTheProxyConfigurationsWork(t *testing.T) {
 				write(fmt.Sprint("after", i))
 			}
 			nodes[0].expect("after5", value)
+			nodes[0].kill()
+			nodes[1].kill()
+			await(t, func() string {
+				if status, reply := proxy.request("GET", "/v1/watch", "", "Accept", "text/event-stream"); status != 200 || reply != "retry: 1000\n\n" {
+					return fmt.Sprintf("without nodes, an EventSource gets %d %q, and so gives up", status, reply)
+				}
+				return ""
+			})
 		})
 	}
 }

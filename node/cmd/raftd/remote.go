@@ -78,7 +78,7 @@ func (n *remote) send(ctx context.Context, path string, proxy func(*http.Request
 	}}
 	reply, err := client.Do(request)
 	if err != nil {
-		return nil, advise(err)
+		return nil, fmt.Errorf("%w%s", err, adviceFor(err))
 	}
 	if reply.StatusCode == http.StatusOK {
 		return reply, nil
@@ -116,13 +116,13 @@ func (n *remote) tls() (*tls.Config, error) {
 	return config, nil
 }
 
-func advise(err error) error {
-	var unknown x509.UnknownAuthorityError
+// adviceFor returns what to append to the error of a connection.
+func adviceFor(err error) string {
 	switch {
-	case errors.As(err, &unknown):
-		return fmt.Errorf("%w; name the CA of the cluster with --tls-ca", err)
-	case errors.Is(err, http.ErrSchemeMismatch):
-		return fmt.Errorf("%w; the node does not speak TLS, so use http://", err)
+	case errors.As(err, new(x509.UnknownAuthorityError)):
+		return "; name the CA of the cluster with --tls-ca"
+	case errors.Is(err, http.ErrSchemeMismatch), errors.As(err, new(tls.RecordHeaderError)):
+		return "; the node does not speak TLS, so use http://"
 	}
-	return err
+	return ""
 }

@@ -92,6 +92,14 @@ func (e *refusedError) Unwrap() error { return e.cause }
 
 var errNotRaftd = &refusedError{reason: "the program at this address is not raftd"}
 
+// tokenRefusal explains the status 401.
+func tokenRefusal(tokenSent bool) string {
+	if tokenSent {
+		return "the node refused this token; the node requires the token of its cluster"
+	}
+	return "the node requires the token of its cluster; set --token-file"
+}
+
 // refusal converts a reply with a status other than 200 to a refusedError. If the node requires TLS, the error ends with the
 // advice in `useTLS`.
 func refusal(reply *http.Response, useTLS string) *refusedError {
@@ -102,7 +110,9 @@ func refusal(reply *http.Response, useTLS string) *refusedError {
 	final := said && slices.Contains(decided, reply.StatusCode) && reply.Header.Get("Retry-After") == ""
 	switch {
 	case reply.StatusCode == http.StatusUnauthorized:
-		return &refusedError{reason: "the node requires the token of its cluster; set --token-file"}
+		return &refusedError{reason: tokenRefusal(reply.Request != nil && reply.Request.Header.Get("Authorization") != "")}
+	case body.Error == "forbidden":
+		return &refusedError{reason: "the node refused this token, because it has too few rights; use the token of the cluster"}
 	case reply.StatusCode == http.StatusBadRequest && strings.Contains(string(text), "HTTPS"):
 		return &refusedError{reason: "the node requires TLS; " + useTLS}
 	case said && reply.StatusCode == http.StatusGone:

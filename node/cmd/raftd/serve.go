@@ -263,6 +263,7 @@ func serveNode(ctx context.Context, join *joiner, pods *statefulSet, links links
 	handler, err = server.New(server.Config{
 		Node: node, Store: store, Dial: links.direct, Stream: peers, NotLeader: o.notLeader, LargeValuesMax: o.measuredLimits().bodies, ConnectionsMax: connectionsMax(o.heap),
 		Snapshot: http.HandlerFunc(peers.ServeSnapshot), SnapshotStat: node.SnapshotStat,
+		WatchesPerConnection: watchesPerConnection(connectionsMax(o.heap), openFilesMax()), AppToken: o.appToken, ReadToken: o.readToken,
 		Token: o.token, TLS: links.tls, Collectors: append(append(timings.collectors(), metrics), certificateExpiry(links.tls)...), Clock: hooks.clock, Lab: hooks.handler,
 		Logger: logger, Version: version(), PeerStats: peers.Stats,
 	})

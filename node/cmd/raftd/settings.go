@@ -13,7 +13,7 @@ import (
 // last value wins, and a warning says so. A setting that another one overrides gets a warning too.
 
 // listFlags are the flags whose value is a list with commas.
-var listFlags = []string{"join"}
+var listFlags = []string{"join", "nodes"}
 
 // overrides has the flags that have no effect beside another flag.
 var overrides = [][2]string{{"host", "listen"}, {"port", "listen"}}
@@ -33,7 +33,8 @@ func settle(flags *flag.FlagSet, args []string) (warnings []string, err error) {
 		default:
 			warnings = append(warnings, fmt.Sprintf("--%s is given %d times; only the last value counts: %s", f.Name, len(values), values[len(values)-1]))
 		}
-		if w := ignoredVariable(f.Name, given); w != "" {
+		read := slices.Contains(clientCommands, flags.Name()) && slices.Contains(variableFlags, f.Name)
+		if w := ignoredVariable(f.Name, given); w != "" && !read {
 			warnings = append(warnings, w)
 		}
 	})
@@ -71,7 +72,7 @@ func givenValues(flags *flag.FlagSet, args []string) (map[string][]string, error
 	recorder.SetOutput(io.Discard)
 	flags.VisitAll(func(f *flag.Flag) {
 		define := recorder.Func
-		if b, ok := f.Value.(interface{ IsBoolFlag() bool }); ok && b.IsBoolFlag() {
+		if isBool(f) {
 			define = recorder.BoolFunc
 		}
 		define(f.Name, "", func(value string) error {
@@ -82,9 +83,18 @@ func givenValues(flags *flag.FlagSet, args []string) (map[string][]string, error
 	return given, recorder.Parse(args)
 }
 
+func isBool(f *flag.Flag) bool {
+	b, ok := f.Value.(interface{ IsBoolFlag() bool })
+	return ok && b.IsBoolFlag()
+}
+
+func variableOf(flagName string) string {
+	return "RAFTD_" + strings.ToUpper(strings.ReplaceAll(flagName, "-", "_"))
+}
+
 // ignoredVariable returns a warning if the environment has a variable for this flag that has no effect, such as RAFTD_JOIN.
 func ignoredVariable(flagName string, given map[string][]string) string {
-	name := "RAFTD_" + strings.ToUpper(strings.ReplaceAll(flagName, "-", "_"))
+	name := variableOf(flagName)
 	switch value, set := os.LookupEnv(name); {
 	case !set, strings.HasPrefix(value, "tcp://"): // Kubernetes sets RAFTD_PORT=tcp://… for a Service with the name raftd
 		return ""

@@ -149,6 +149,9 @@ func (s *startupServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		io.WriteString(w, "ok\n")
 		return
 	}
+	if server.RefuseEvents(w, r, "starting") {
+		return
+	}
 	w.Header().Set("Content-Type", "application/json")
 	w.Header().Set(format.Header, format.Text())
 	s.mu.Lock()

@@ -1,0 +1,247 @@
+package main
+
+import (
+	"bufio"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/signal"
+	"strconv"
+	"strings"
+	"syscall"
+	"time"
+	"unicode/utf8"
+
+	"raftlab/node/client"
+	"raftlab/node/kv"
+)
+
+// This file has the commands get, put, delete, list and watch.
+
+// shown is a key in the output of --json. The fields have the names that they have in the HTTP API.
+type shown struct {
+	Key         string         `json:"key"`
+	Version     client.Version `json:"version,omitempty"`
+	ContentType string         `json:"content_type,omitempty"`
+	Value       *string        `json:"value,omitempty"`
+	Base64      []byte         `json:"base64,omitempty"`
+	TTL         int64          `json:"ttl_ms,omitempty"`
+	ExpiresIn   int64          `json:"expires_in_ms,omitempty"`
+	Deleted     bool           `json:"deleted,omitempty"`
+	Expired     bool           `json:"expired,omitempty"`
+}
+
+func show(key string, v client.Value) shown {
+	s := shown{Key: key, Version: v.Version, ContentType: v.ContentType, TTL: v.TTL.Milliseconds(), ExpiresIn: v.ExpiresIn.Milliseconds()}
+	if utf8.Valid(v.Data) {
+		s.Value = new(string(v.Data))
+	} else {
+		s.Base64 = v.Data
+	}
+	return s
+}
+
+func printJSON(w io.Writer, value any) error {
+	encoder := json.NewEncoder(w)
+	encoder.SetEscapeHTML(false)
+	return encoder.Encode(value)
+}
+
+// word quotes a text unless it is one plain word, so that no key or value can forge a line or control a terminal.
+func word(text string) string {
+	quoted := strconv.Quote(text)
+	if text == "" || quoted[1:len(quoted)-1] != text || strings.Contains(text, " ") {
+		return quoted
+	}
+	return text
+}
+
+func isTerminal(stream any) bool {
+	file, ok := stream.(*os.File)
+	if !ok {
+		return false
+	}
+	info, err := file.Stat()
+	null, _ := os.Stat(os.DevNull) // SameFile accepts nil
+	return err == nil && info.Mode()&os.ModeCharDevice != 0 && !os.SameFile(info, null)
+}
+
+func getKey(s *session) error {
+	s.printsJSON()
+	return s.request("KEY", 1, 1, func(ctx context.Context) error {
+		v, err := s.client.Get(ctx, s.operands[0])
+		switch {
+		case errors.Is(err, client.ErrNotFound):
+			return exitError{exitNoKey, fmt.Errorf("the key %q does not exist", s.operands[0])}
+		case err != nil:
+			return err
+		case s.json:
+			return printJSON(s.stdout, show(s.operands[0], v))
+		case isTerminal(s.stdout) && !strings.HasSuffix(string(v.Data), "\n"):
+			v.Data = append(v.Data, '\n')
+		}
+		_, err = s.stdout.Write(v.Data)
+		return err
+	})
+}
+
+func putKey(s *session) error {
+	s.printsJSON()
+	var v client.Value
+	s.flags.DurationVar(&v.TTL, "ttl", 0, "the key expires after this time (default never)")
+	s.flags.StringVar(&v.ContentType, "content-type", "", "`type` of the value, such as application/json (default text/plain for UTF-8)")
+	s.prepare = func() (err error) {
+		if s.isGiven("ttl") && (v.TTL < kv.TTLMin || v.TTL > kv.TTLMax) {
+			return misused("--ttl %v must be from %v to %gh; leave it out for a key that stays", v.TTL, kv.TTLMin, kv.TTLMax.Hours())
+		}
+		v.Data, err = valueOf(s.operands[1:], os.Stdin)
+		if v.ContentType == "" && utf8.Valid(v.Data) {
+			v.ContentType = "text/plain"
+		}
+		return err
+	}
+	return s.request("KEY VALUE", 1, 2, func(ctx context.Context) error {
+		version, err := s.client.Put(ctx, s.operands[0], v)
+		if err != nil || !s.json {
+			return err
+		}
+		return printJSON(s.stdout, shown{Key: s.operands[0], Version: version})
+	})
+}
+
+// valueOf reads the standard input if the value is - or is missing. A missing value may be a variable of the shell that is not set, so an
+// empty input is then an error.
+func valueOf(operands []string, stdin *os.File) ([]byte, error) {
+	missing := misused("raftd put needs a VALUE, or one on the standard input")
+	switch {
+	case len(operands) > 0 && operands[0] != "-":
+		return []byte(operands[0]), nil
+	case len(operands) == 0 && isTerminal(stdin):
+		return nil, missing
+	}
+	value, err := io.ReadAll(io.LimitReader(stdin, kv.ValueBytesMax+1))
+	switch {
+	case err != nil:
+		return nil, fmt.Errorf("read the standard input: %w", err)
+	case len(value) > kv.ValueBytesMax:
+		return nil, fmt.Errorf("the standard input has more than %d bytes, which is the limit of a value; nothing was done", kv.ValueBytesMax)
+	case len(value) == 0 && len(operands) == 0:
+		return nil, missing
+	}
+	return value, nil
+}
+
+func deleteKey(s *session) error {
+	s.printsJSON()
+	return s.request("KEY", 1, 1, func(ctx context.Context) error {
+		err := s.client.Delete(ctx, s.operands[0])
+		if err != nil || !s.json {
+			return err
+		}
+		return printJSON(s.stdout, shown{Key: s.operands[0], Deleted: true})
+	})
+}
+
+// listKeys gives each page its own timeout, because the reader of the output may be slow.
+func listKeys(s *session) error {
+	s.printsJSON()
+	return s.request("PREFIX", 0, 1, func(context.Context) error {
+		out := bufio.NewWriter(s.stdout)
+		for after, more := "", true; more; {
+			var page []client.Entry
+			var err error
+			page, more, err = s.page(after)
+			if err != nil {
+				return err
+			}
+			for _, e := range page {
+				after = e.Key
+				if s.json {
+					_ = printJSON(out, show(e.Key, e.Value)) // Flush returns the error
+				} else {
+					fmt.Fprintln(out, word(e.Key))
+				}
+			}
+			err = out.Flush()
+			if err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+func (s *session) page(after string) (page []client.Entry, more bool, err error) {
+	ctx, cancel := context.WithTimeout(s.ctx, s.timeout)
+	defer cancel()
+	if s.json {
+		return s.client.ListValues(ctx, s.prefix(), after, 1000)
+	}
+	keys, more, err := s.client.List(ctx, s.prefix(), after, 1000)
+	for _, k := range keys {
+		page = append(page, client.Entry{Key: k.Key})
+	}
+	return page, more, err
+}
+
+func (s *session) prefix() string { return strings.Join(s.operands, "") }
+
+// warnEvery limits the warnings while a watch stays down.
+const warnEvery = 10 * time.Second
+
+func watchKeys(s *session) error {
+	s.printsJSON()
+	return s.run("PREFIX", 0, 1, func() error {
+		ctx, stop := signal.NotifyContext(s.ctx, syscall.SIGINT, syscall.SIGTERM)
+		defer stop()
+		context.AfterFunc(ctx, stop) // a second signal also ends a write that blocks
+		var warned time.Time
+		for event, err := range s.client.WatchWith(ctx, client.WatchOptions{Prefix: s.prefix()}) {
+			switch {
+			case ctx.Err() != nil:
+				return nil
+			case err != nil:
+				return err
+			case event.Down != nil && time.Since(warned) >= warnEvery:
+				warned = time.Now()
+				s.warn(s.explain(event.Down))
+			case event.Down == nil && !warned.IsZero():
+				warned = time.Time{}
+				fmt.Fprintln(s.stderr, "raftd: the watch is up again")
+			}
+			err = s.printEvent(event)
+			if err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+func (s *session) printEvent(event client.Event) error {
+	if !event.Reset && len(event.Changes) == 0 {
+		return nil
+	}
+	var lines strings.Builder
+	if event.Reset {
+		lines.WriteString("reset\n")
+	}
+	changes := []shown{}
+	for _, c := range event.Changes {
+		if c.Deleted {
+			changes = append(changes, shown{Key: c.Key, Deleted: true, Expired: c.Expired})
+			fmt.Fprintln(&lines, "delete", word(c.Key))
+		} else {
+			changes = append(changes, show(c.Key, c.Value))
+			fmt.Fprintln(&lines, "put", word(c.Key), word(string(c.Value.Data)))
+		}
+	}
+	if s.json {
+		return printJSON(s.stdout, map[string]any{"index": event.Index, "reset": event.Reset, "changes": changes})
+	}
+	_, err := io.WriteString(s.stdout, lines.String())
+	return err
+}

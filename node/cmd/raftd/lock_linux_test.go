@@ -1,0 +1,88 @@
+package main
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"strings"
+	"syscall"
+	"testing"
+
+	"golang.org/x/sys/unix"
+)
+
+// atTerminal runs a script of sh in a session with a new terminal (pts(4)), and returns its keyboard. In the script, $0 is raftd. Its
+// standard output is a pipe, and the descriptor 0 is the terminal.
+func atTerminal(t *testing.T, nodes []*member, script string) (shell *exec.Cmd, keyboard *os.File, next func() string) {
+	t.Helper()
+	keyboard, err := os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { keyboard.Close() })
+	_ = unix.IoctlSetPointerInt(int(keyboard.Fd()), unix.TIOCSPTLCK, 0) // after an error of these two, the next call fails
+	number, _ := unix.IoctlGetUint32(int(keyboard.Fd()), unix.TIOCGPTN)
+	device, err := os.OpenFile(fmt.Sprint("/dev/pts/", number), os.O_RDWR|unix.O_NOCTTY, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer device.Close()
+	shell = exec.CommandContext(t.Context(), "sh", "-c", script, program)
+	shell.Env, shell.Stdin, shell.SysProcAttr = asClient(t, nodes).Env, device, &syscall.SysProcAttr{Setsid: true, Setctty: true}
+	return shell, keyboard, output(t, shell)
+}
+
+func TestTheCommandCanAskAtTheTerminalWhereverItsStreamsGo(t *testing.T) {
+	nodes := cluster(t, 1)
+	for _, script := range []string{
+		`"$0" lock job -- head -n 1 | cat`,
+		`true | "$0" lock job -- head -n 1 /dev/tty`,
+		`"$0" lock job -- sh -c 'stty -echo; head -n 1' | cat`,
+	} {
+		_, keyboard, next := atTerminal(t, nodes, script+`; head -n 1`)
+		fmt.Fprint(keyboard, "inside\nafter\n")
+		if inside, after := next(), next(); inside != "inside" || after != "after" {
+			t.Errorf("%s: the command has read %q, and the next one %q", script, inside, after)
+		}
+	}
+}
+
+func TestCtrlCEndsTheScriptAroundLockAndLeavesNoKey(t *testing.T) {
+	nodes := cluster(t, 1)
+	_, keyboard, next := atTerminal(t, nodes, `"$0" lock job -- sh -c 'echo ready >&3; exec sleep 600' 3>&1 >&0; echo went on`)
+	next()
+	fmt.Fprint(keyboard, "\x03")
+	if line, keys := next(), nodes[0].ask(200, "GET", "/v1/kv?prefix=job/", ""); line != "" || strings.Contains(keys, `"key"`) {
+		t.Errorf("after Ctrl-C, the script printed %q, and the lock has the keys %s", line, keys)
+	}
+}
+
+func TestASignalEndsACommandThatIsStopped(t *testing.T) {
+	cmd, group, _, next := holding(t, cluster(t, 1), "1h", `READY; kill -STOP $$`)
+	await(t, func() string {
+		stat, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", group))
+		if !strings.Contains(string(stat), ") T ") {
+			return fmt.Sprintf("the command is not stopped: %s", stat)
+		}
+		return ""
+	})
+	_ = cmd.Process.Signal(syscall.SIGTERM)
+	if end, code := next(), exitCode(cmd); end != "" || code != 128+int(syscall.SIGTERM) {
+		t.Errorf("got the line %q and the code %d, want the end and 143", end, code)
+	}
+}
+
+// As the first process of a container, raftd lock becomes the parent of what its command leaves behind.
+func TestAGroupHasEndedIfOnlyOwnZombiesAreLeft(t *testing.T) {
+	orphan := exec.Command("true")
+	orphan.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	if err := orphan.Start(); err != nil {
+		t.Fatal(err)
+	}
+	await(t, func() string {
+		if hasProcesses(orphan.Process.Pid) {
+			return "the group still has a process"
+		}
+		return ""
+	})
+}
