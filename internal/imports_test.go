@@ -24,6 +24,10 @@ func forbid(t *testing.T, packages string, directories ...string) {
 	}
 }
 
+func TestTheSharedPackagesImportNothingAboveThem(t *testing.T) {
+	forbid(t, "./...", "harness", "chaos", "node", "raft", "linearizability")
+}
+
 func TestTheCheckersImportNothingAboveThem(t *testing.T) {
 	forbid(t, "../linearizability/...", "harness", "chaos", "node", "raft")
 }

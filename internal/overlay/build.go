@@ -10,8 +10,8 @@
 //
 // To move to a new release of Go:
 //
-//  1. Add it to `releases`, and run `go test ./internal/overlay` with that Go. The test names each patch that has lost its place.
-//  2. Read the reason beside that patch in patches.go, and find the new place. Remove the old release if a patch cannot fit both.
+//  1. Add it to `releases` and to the test, and run `go test ./internal/overlay`. The test names each patch that has lost its place.
+//  2. Read the reason beside that patch in patches.go, and find the new place. `releases` has the patches for single releases.
 //  3. Read the changes of runtime/{proc,synctest,time,select,rand,sema}.go, internal/runtime/maps, internal/poll and sync. Look for new
 //     random numbers, orders that depend on addresses, real clocks, and goroutines of the runtime that run code of the program.
 //  4. Run `go test ./harness/cluster/virtual ./node/virtual`. The first build checks the overlay with _check/main.go. A new system call of
@@ -27,7 +27,6 @@ import (
 	"errors"
 	"fmt"
 	"go/build"
-	"go/version"
 	"maps"
 	"os"
 	"os/exec"
@@ -38,9 +37,6 @@ import (
 	"syscall"
 	"time"
 )
-
-// releases contains the releases of Go whose source a maintainer has compared with the patches.
-var releases = []string{"go1.26"}
 
 const guestPackage, guestFile = "labguest", "raftlab_guest.go"
 
@@ -127,6 +123,7 @@ func locate(ctx context.Context, p Program) (*toolchain, Program, error) {
 // toolchain is the Go that builds the programs of a directory, with its overlay.
 type toolchain struct {
 	root, modules string // GOROOT and GOMODCACHE
+	patches       []patch
 	dir           string // contains the files of the overlay, and the latest build of each program
 }
 
@@ -140,57 +137,22 @@ func open(ctx context.Context, dir string) (*toolchain, error) {
 	if err != nil {
 		return nil, err
 	}
-	t := &toolchain{root: values[1], modules: values[2]}
+	t := &toolchain{root: values[1], modules: values[2], patches: patchesFor(values[0])}
 	sum := sha256.New()
-	fmt.Fprintln(sum, values[0], t.root, patches)
+	fmt.Fprintln(sum, values[0], t.root, t.patches)
 	if err := eachAdded(func(name string, text []byte) { fmt.Fprintf(sum, "%s %q\n", name, text) }); err != nil {
 		return nil, err
 	}
-	t.dir = filepath.Join(cache, "raftlab", "overlay", fmt.Sprintf("%s-%.6x", version.Lang(values[0]), sum.Sum(nil)))
+	t.dir = filepath.Join(cache, "raftlab", "overlay", fmt.Sprintf("%s-%.6x", language(values[0]), sum.Sum(nil)))
 	if err := t.once(ctx, "files", t.write); err != nil {
 		return nil, err
 	}
 	return t, t.once(ctx, "check", func() error { return t.check(ctx) })
 }
 
-// goIn returns the release, GOROOT and GOMODCACHE of the go command in dir, or why it cannot build for virtual time.
-func goIn(ctx context.Context, dir string) ([]string, error) {
-	if err := Supported(); err != nil {
-		return nil, err
-	}
-	ask := exec.CommandContext(ctx, "go", "env", "GOVERSION", "GOROOT", "GOMODCACHE")
-	ask.Dir = dir
-	text, err := output(ask)
-	if err != nil {
-		return nil, fmt.Errorf("virtual time needs Go: %w", err)
-	}
-	values := append(strings.Split(text, "\n"), "", "")
-	return values, checkRelease(values[0])
-}
-
-// Release returns the release of Go in the working directory, or why it cannot build for virtual time. It builds nothing.
-func Release(ctx context.Context) (string, error) {
-	values, err := goIn(ctx, "")
-	if err != nil {
-		return "", err
-	}
-	return values[0], nil
-}
-
-// Needs names the platform and the releases of Go that virtual time supports.
-func Needs() string { return strings.Join(releases, " or ") + " on linux/amd64" }
-
-func checkRelease(name string) error {
-	release, _, _ := strings.Cut(name, " ")
-	if !slices.Contains(releases, version.Lang(release)) {
-		return fmt.Errorf("virtual time supports %s, but the go command is %s; GOTOOLCHAIN=%s.0 selects another", strings.Join(releases, " and "), name, releases[len(releases)-1])
-	}
-	return nil
-}
-
 // write stores the files of the overlay below src, with a suffix that keeps tools from taking them for a package.
 func (t *toolchain) write() error {
-	files, err := generate(filepath.Join(t.root, "src"), patches)
+	files, err := generate(filepath.Join(t.root, "src"), t.patches)
 	if err != nil {
 		return fmt.Errorf("virtual time does not support the Go in %s: %w", t.root, err)
 	}
@@ -200,7 +162,7 @@ func (t *toolchain) write() error {
 			return err
 		}
 	}
-	names := slices.DeleteFunc(slices.Sorted(maps.Keys(files)), func(name string) bool { return !strings.HasSuffix(name, ".go") })
+	names := slices.DeleteFunc(slices.Sorted(maps.Keys(files)), func(name string) bool { return filepath.Ext(name) == "" })
 	if err := os.WriteFile(t.file("names"), []byte(strings.Join(names, "\n")), 0o644); err != nil || !t.inModuleCache(t.root) {
 		return err
 	}
@@ -279,7 +241,8 @@ func (t *toolchain) build(ctx context.Context, p Program, to string) error {
 	if err != nil {
 		return err
 	}
-	if maps.Copy(replace, p.Replace); p.Cover {
+	maps.Copy(replace, p.Replace)
+	if p.Cover {
 		p.Flags = append([]string{"-cover", "-coverpkg", module + "/...", "-ldflags=-w"}, p.Flags...) // Coverage needs the symbols
 	}
 	list, _ := json.Marshal(map[string]any{"Replace": replace}) // strings always have an encoding
@@ -293,7 +256,7 @@ func (t *toolchain) build(ctx context.Context, p Program, to string) error {
 		if err := os.WriteFile(cached+".json", list, 0o644); err != nil {
 			return err
 		}
-		args := []string{"build", "-trimpath", "-buildvcs=false", "-ldflags=-s", "-overlay", cached + ".json", "-o", cached}
+		args := []string{"build", "-trimpath", "-buildvcs=false", "-ldflags=-s", unixFlags, "-overlay", cached + ".json", "-o", cached}
 		if _, err := output(t.command(ctx, p.Dir, slices.Concat(args, p.Flags, sources))); err != nil {
 			return p.failed(err)
 		}

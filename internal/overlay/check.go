@@ -44,7 +44,7 @@ func (t *toolchain) check(ctx context.Context) error {
 func alone(program string, seed int64, variable string) (output string, err error) {
 	p, err := Start(program, []string{"check"}, []string{variable}, func(page *wire.Page) {
 		page.Seed, page.Preempt, page.From, page.Now = seed, 10, 1e18, 1e18
-		page.In.Put(wire.Message{Op: wire.Setup, Data: []byte(filepath.Dir(program) + "\x00/\x00check\x00/check")})
+		page.In.Put(wire.Message{Op: wire.Setup, Data: []byte(filepath.Dir(program) + "\x00/\x00check\x00/check\x00")})
 	})
 	if err != nil {
 		return "", err
@@ -53,7 +53,8 @@ func alone(program string, seed int64, variable string) (output string, err erro
 		for m := range p.Out.Take {
 			output += string(m.Data)
 		}
-		if p.From, p.Now = p.Next, p.Next; err != nil || p.Next == 0 {
+		p.From, p.Now = p.Next, p.Next
+		if err != nil || p.Next == 0 {
 			break
 		}
 	}

@@ -73,7 +73,7 @@ func eachAdded(visit func(name string, text []byte)) error {
 type source struct {
 	name  string
 	text  []byte
-	tree  *ast.File
+	tree  *ast.File // nil for assembly
 	edits []edit
 }
 
@@ -90,15 +90,18 @@ func load(src, pkg string) (files []*source, err error) {
 	if err != nil {
 		return nil, err
 	}
-	for _, name := range found.GoFiles {
+	for _, name := range slices.Concat(found.GoFiles, found.SFiles) {
 		f := &source{name: path.Join(pkg, name)}
 		if f.text, err = os.ReadFile(filepath.Join(src, f.name)); err != nil {
 			return nil, err
 		}
+		files = append(files, f)
+		if path.Ext(name) != ".go" {
+			continue
+		}
 		if f.tree, err = parser.ParseFile(token.NewFileSet(), f.name, f.text, parser.SkipObjectResolution); err != nil {
 			return nil, err
 		}
-		files = append(files, f)
 	}
 	return files, nil
 }
@@ -106,6 +109,12 @@ func load(src, pkg string) (files []*source, err error) {
 // apply returns the number of places that the patch changes in this file.
 func (f *source) apply(p patch) int {
 	before := len(f.edits)
+	if f.tree == nil {
+		if path.Base(f.name) == p.decl {
+			f.replace(0, len(f.text), p)
+		}
+		return len(f.edits) - before
+	}
 	insert := func(at int, text string) { f.edits = append(f.edits, edit{at, at, text}) }
 	ast.Inspect(f.tree, func(n ast.Node) bool {
 		switch n := n.(type) {
@@ -115,7 +124,7 @@ func (f *source) apply(p patch) int {
 			case p.old == "":
 				insert(f.offset(n.Body.Lbrace)+1, " "+p.new+";")
 			default:
-				f.replace(n.Body, p)
+				f.replace(f.offset(n.Body.Pos()), f.offset(n.Body.End()), p)
 			}
 			return false
 		case *ast.TypeSpec:
@@ -124,7 +133,7 @@ func (f *source) apply(p patch) int {
 			}
 		case *ast.ValueSpec:
 			if n.Names[0].Name == p.decl && p.old != "" {
-				f.replace(n, p)
+				f.replace(f.offset(n.Pos()), f.offset(n.End()), p)
 			}
 		}
 		return true
@@ -134,8 +143,8 @@ func (f *source) apply(p patch) int {
 
 func (f *source) offset(pos token.Pos) int { return int(pos - f.tree.FileStart) }
 
-func (f *source) replace(in ast.Node, p patch) {
-	for at, end := f.offset(in.Pos()), f.offset(in.End()); ; at += len(p.old) {
+func (f *source) replace(at, end int, p patch) {
+	for ; ; at += len(p.old) {
 		i := bytes.Index(f.text[at:end], []byte(p.old))
 		if i < 0 {
 			return

@@ -4,7 +4,7 @@ package overlay
 // that patches call are in the folder _std.
 type patch struct {
 	pkg  string
-	decl string // Function, Type.Method, a struct, a constant, or * for each function of the package
+	decl string // Function, Type.Method, a struct, a constant, a file in assembly, or * for each function of the package
 	old  string // text to replace; if empty, new becomes the first statement or the last field
 	new  string
 }
@@ -40,10 +40,8 @@ var patches = []patch{
 	// A Mutex changes its order of waiters after a millisecond, which must be virtual too.
 	{"runtime", "internal_sync_nanotime", "", "if labInside() { return lab.bubble.now }"},
 
-	// The wall clock can be wrong while the monotonic clock is right.
+	// The wall clock can be wrong while the monotonic clock is right. Each reading takes a nanosecond.
 	{"runtime", "time_runtimeNow", "", "if labInside() { return labWallClock() }"},
-	// On a real machine, work takes some time. Programs divide by it, or pass it to Ticker.Reset, as syncWatchersLoop of etcd 3.7 does.
-	{"time", "Since", "return Now().Sub(t)", "if d := Now().Sub(t); d != 0 { return d }; return 1"},
 	// Timers of the same time fire in the order of their creation. The run queue then shuffles the goroutines.
 	{"runtime", "timer.maybeAdd", "cheaprand()", "labTie(t)"},
 
@@ -74,12 +72,15 @@ var patches = []patch{
 	{"runtime", "GOMAXPROCS", "", "if labInside() { return labCPUs }"},
 	{"runtime", "SetDefaultGOMAXPROCS", "", "if labInside() { return }"},
 	{"runtime", "NumCPU", "", "if labInside() { return labCPUs }"},
-	{"syscall", "Getpid", "", "return LabPID"},
 
 	// Package labguest answers all system calls. Those of golang.org/x/sys/unix arrive here too.
 	{"syscall", "Syscall", "", "return labCall(trap, a1, a2, a3, 0, 0, 0)"},
 	{"syscall", "Syscall6", "", "return labCall(trap, a1, a2, a3, a4, a5, a6)"},
 	{"syscall", "RawSyscall6", "", "return labCall(trap, a1, a2, a3, a4, a5, a6)"},
+	{"syscall", "AllThreadsSyscall", "", "return labCall(trap, a1, a2, a3, 0, 0, 0)"},
+	{"syscall", "AllThreadsSyscall6", "", "return labCall(trap, a1, a2, a3, a4, a5, a6)"},
+	{"syscall", "asm_linux_amd64.s", "rawSyscallNoError(SB),NOSPLIT,$0-48", "rawSyscallNoError(SB),NOSPLIT,$0-48; JMP ·labCallNoError(SB)"},
+	{"syscall", "asm_linux_amd64.s", "gettimeofday(SB),NOSPLIT,$0-16", "gettimeofday(SB),NOSPLIT|NOFRAME,$0-16; JMP ·labGettimeofday(SB)"},
 	// The fork is written in assembly. Package labguest refuses the execve that would follow it.
 	{"syscall", "forkExec", "", "_, _, refused := RawSyscall(SYS_EXECVE, 0, 0, 0); return 0, refused"},
 	// It also replaces epoll, and with it the deadlines of sockets.
@@ -101,3 +102,21 @@ var patches = []patch{
 	{"os/signal", "signalIgnored", "", "return labIgnored[sig]"},
 	{"os/signal", "Stop", "signalWaitUntilIdle()", ""},
 }
+
+// releases contains the releases of Go whose source a maintainer has compared with the patches, and the further patches that each needs.
+var releases = map[string][]patch{
+	"go1.26": nil,
+	// Keys of 64 bits no longer go through typ.Hasher, and pointers are such keys.
+	"go1.27": {
+		{"internal/runtime/maps", "runtime_mapaccess2_fast64", "if memHashAESImplemented", hashPointer + " else if memHashAESImplemented"},
+		{"internal/runtime/maps", "runtime_mapassign_fast64ptr", "if memHashAESImplemented", hashPointer + " else if memHashAESImplemented"},
+	},
+}
+
+const hashPointer = "if typ.Key.Pointers() { k := key; hash = labHasher(typ, abi.NoEscape(unsafe.Pointer(&k)), m.seed) }"
+
+// unixFlags sends the remaining calls of golang.org/x/sys/unix to package labguest. SyscallNoError and RawSyscallNoError, which serve
+// unix.Sync and unix.Getpid, ask the kernel in assembly code (asm_linux_amd64.s). No overlay may replace a file in the module cache, so
+// macros of the assembler turn the first call of the one, and the instruction SYSCALL of the other, into a jump.
+const unixFlags = "-asmflags=golang.org/x/sys/unix=" +
+	"-D=CALL=JMP -D=runtime·entersyscall=labguest·callNoError '-D=SYSCALL=JMP labguest·callNoError(SB)'"

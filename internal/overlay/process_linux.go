@@ -113,7 +113,8 @@ func (p *Process) Await() error {
 		case n == 1:
 			return nil
 		case err == syscall.EAGAIN || err == syscall.EINTR:
-			if _ = syscall.Gettimeofday(&now); last.Sec != 0 { // fails only for an invalid address
+			_ = syscall.Gettimeofday(&now) // fails only for an invalid address
+			if last.Sec != 0 {
 				waited += min(time.Duration(now.Nano()-last.Nano()), time.Second) // more means that the lab was suspended
 			}
 			last = now
@@ -128,7 +129,8 @@ func (p *Process) Await() error {
 
 // Continue gives the process the turn, and then does the same as Await. It returns ErrCrawls instead if the run would never end.
 func (p *Process) Continue() error {
-	if p.turns++; p.turns%turnsPerLook == 0 && p.computed() > patience {
+	p.turns++
+	if p.turns%turnsPerLook == 0 && p.computed() > patience {
 		return ErrCrawls
 	}
 	pass(syscall.SYS_WRITE, p.ring) // Await notices the end of the process
@@ -164,10 +166,13 @@ func (p *Process) End(signal syscall.Signal) (exit int, printed []byte) {
 	defer p.release()
 	_ = syscall.Kill(p.pid, signal) // the process exists until Wait4
 	var status syscall.WaitStatus
+	var usage syscall.Rusage
 	for err := error(syscall.EINTR); err == syscall.EINTR; {
-		_, err = syscall.Wait4(p.pid, &status, 0, nil)
+		_, err = syscall.Wait4(p.pid, &status, 0, &usage)
 	}
-	if exit = status.ExitStatus(); status.Signaled() {
+	p.CPU = time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
+	exit = status.ExitStatus()
+	if status.Signaled() {
 		exit = 128 + int(status.Signal())
 	}
 	printed, _ = io.ReadAll(io.NewSectionReader(p.crash, 0, 64<<20)) // a read of memory does not fail

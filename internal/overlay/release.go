@@ -3,10 +3,13 @@ package overlay
 import (
 	"context"
 	"crypto/sha256"
+	"encoding/json"
 	"errors"
 	"fmt"
+	"go/version"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 )
 
@@ -15,8 +18,8 @@ import (
 // by a link to it.
 func (t *toolchain) released(ctx context.Context, p Program) (Program, error) {
 	wanted := p.Package
-	pkg, version, _ := strings.Cut(wanted, "@")
-	if !strings.HasPrefix(version, "v") || strings.Count(version, ".") < 2 {
+	pkg, tag, _ := strings.Cut(wanted, "@")
+	if !strings.HasPrefix(tag, "v") || strings.Count(tag, ".") < 2 {
 		return p, fmt.Errorf("%s must name one release, such as @v1.2.3, so that a seed repeats", wanted)
 	}
 	name := fmt.Sprintf("release-%.8x", sha256.Sum256([]byte(wanted)))
@@ -29,15 +32,40 @@ func (t *toolchain) released(ctx context.Context, p Program) (Program, error) {
 		if _, err := run("get", "--", wanted); err != nil {
 			return err
 		}
-		found, err := run("list", "-find", "-f", "{{.Module.Path}} {{.Module.Dir}}", "--", pkg)
+		found, err := run("list", "-find", "-f", "{{.Module.Path}}\n{{.Module.Dir}}\n{{.Module.GoMod}}", "--", pkg)
 		if err != nil {
 			return err
 		}
-		module, dir, _ := strings.Cut(found, " ")
+		module, paths, _ := strings.Cut(found, "\n")
+		dir, goMod, _ := strings.Cut(paths, "\n")
 		if err := os.Symlink(dir, filepath.Join(p.Dir, "source")); err != nil {
 			return err
 		}
-		_, err = run("mod", "edit", "-replace", module+"=./source")
+		defaults, err := run("mod", "edit", "-json", goMod)
+		if err != nil {
+			return err
+		}
+		flags, err := debugFlags(defaults)
+		if err == nil {
+			_, err = run(append([]string{"mod", "edit", "-replace", module + "=./source"}, flags...)...)
+		}
 		return err
 	})
+}
+
+// debugFlags returns the flags of `go mod edit` that give a main module the defaults of GODEBUG that the release has in its own module. The
+// argument is the release's go.mod, as JSON. Releases of Go before 1.20 count as 1.20 (https://go.dev/doc/godebug#default).
+func debugFlags(goMod string) ([]string, error) {
+	var release struct {
+		Go      string
+		Godebug []struct{ Key, Value string }
+	}
+	if err := json.Unmarshal([]byte(goMod), &release); err != nil {
+		return nil, err
+	}
+	flags := []string{"-godebug=default=" + slices.MaxFunc([]string{"go1.20", version.Lang("go" + release.Go)}, version.Compare)}
+	for _, setting := range release.Godebug {
+		flags = append(flags, "-godebug="+setting.Key+"="+setting.Value)
+	}
+	return flags, nil
 }

@@ -2,6 +2,11 @@ package overlay
 
 import (
 	"io"
+	"io/fs"
+	"net/netip"
+	"os"
+	"slices"
+	"syscall"
 	"time"
 )
 
@@ -9,10 +14,22 @@ import (
 type Setup struct {
 	// Machines replaces the nodes n1, n2, ... and System.Spec, if it is not empty.
 	Machines []Machine
+	// Limits has a sentence for each part of the project that Machines lacks. The verdict names them.
+	Limits []string
 	// Each node gets Args after its own arguments. Env replaces its variables of the same names.
 	Args, Env []string
-	// Client is the program that Spawn starts; its field Program is empty if there is none.
+	// Client is the program that Spawn starts.
 	Client Machine
+	// Twins has, by service, a machine without a program, in which the load of an application runs.
+	Twins map[string]Machine
+	// Subnet, if it is valid, has the addresses that the lab chooses.
+	Subnet netip.Prefix
+	// Application says that all machines are nodes, and that the start does not wait until they are ready.
+	Application bool
+	// Disks names the machines with a Container whose own volumes are on their simulated disks. A Go program has all its files there.
+	Disks []string
+	// NoDisks, if set, says why no fault can hit the disks.
+	NoDisks error
 	// StopAt, if not zero, is the time since the start of the cluster at which all nodes print their stacks, and end.
 	StopAt time.Duration
 	// IgnoreFsync lets each fsync succeed without an effect on the disk.
@@ -26,6 +43,34 @@ type Setup struct {
 	Trace Trace
 }
 
+// CheckSupervisor returns nil if machines with a Container can run here, and otherwise what to do. Package virtual sets it.
+var CheckSupervisor func() error
+
+// HasImages reports whether a service or a load runs from an image.
+func (s *Setup) HasImages() bool {
+	return len(s.Twins) > 0 || slices.ContainsFunc(s.Machines, func(m Machine) bool { return m.Container != nil })
+}
+
+// Owner returns the only machine that has a volume, if that can write to it and it is a directory. Only then can it be on a simulated disk.
+func (s *Setup) Owner(volume Mount) (name string) {
+	for _, m := range s.Machines {
+		for _, other := range m.Volumes() {
+			if other.Name == volume.Name && (name != "" || other.ReadOnly) {
+				return ""
+			} else if other.Name == volume.Name {
+				name = m.Name
+			}
+		}
+	}
+	if info, err := os.Stat(volume.Source); err == nil && !info.IsDir() {
+		return ""
+	}
+	return name
+}
+
+// OnDisk reports whether a mount is on the simulated disk of its owner.
+func (s *Setup) OnDisk(m Mount) bool { return m.Kind == Volume && slices.Contains(s.Disks, s.Owner(m)) }
+
 // Machine is what a process finds at its start.
 type Machine struct {
 	Name     string
@@ -33,9 +78,89 @@ type Machine struct {
 	Aliases  []string // further names of the machine in the network
 	Port     int      // at which clients reach it
 
-	Program   string   // real path; the backend sets it for nodes
+	Service   string     // in the compose file
+	Beside    bool       // it is no node, so it has no clients, and gets faults only by its name
+	IP        netip.Addr // zero if the lab chooses it
+	Published []int      // TCP ports
+	Restart   Restart
+	Hosts     []string   // further lines of /etc/hosts
+	Container *Container // nil for a Go program with the overlay
+
+	// The first start waits until the machines in After have started, those in AfterHealthy are healthy, and those in AfterSuccess have
+	// ended with the exit code 0. There must be no cycle.
+	After, AfterHealthy, AfterSuccess []string
+	// HealthEvery is the interval of the health check of a Go program, which passes if the machine is ready. Without a check, a ready
+	// machine is healthy.
+	HealthEvery time.Duration
+
+	Program   string   // real path of the Go program; by default that of the backend
 	Args, Env []string // Args begins with the name of the program
 	WorkDir   string
 	Dirs      []string          // exist at the first start
 	Files     map[string][]byte // by path; each start finds them, unless the program has renamed another file to the path
+}
+
+// Volumes returns the mounts of this kind.
+func (m Machine) Volumes() []Mount {
+	if m.Container == nil {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(m.Container.Mounts), func(mount Mount) bool { return mount.Kind != Volume })
+}
+
+// Health returns the check that the machine executes, or nil.
+func (m Machine) Health() *Health {
+	if m.Container == nil {
+		return nil
+	}
+	return m.Container.Health
+}
+
+// Restart says when a machine starts again after its process has ended by itself.
+type Restart struct {
+	OnFailure, OnSuccess bool
+	Attempts             int // zero means no limit
+}
+
+// Container describes a machine that runs any program, under the supervisor. Such a machine has Mounts instead of Dirs and Files.
+type Container struct {
+	Root       string // real directory with the files of the image, which no run changes; "/" for a client from the user's folder
+	UID, GID   uint32
+	Groups     []uint32
+	Mounts     []Mount
+	Health     *Health // nil without a check
+	Init       bool    // the first process passes signals to the program, and collects orphans
+	StopSignal syscall.Signal
+	StopGrace  time.Duration
+}
+
+// Mount is a file or directory that hides what the image has at a path.
+type Mount struct {
+	Target   string
+	ReadOnly bool
+	Kind     MountKind
+	Source   string // real path of what it contains at first; empty for nothing
+	Name     string // of a Volume; mounts with the same name have the same files
+
+	// Of a Text.
+	Content []byte
+	Mode    fs.FileMode
+}
+
+// MountKind says where the content of a Mount lies.
+type MountKind int
+
+const (
+	Volume   MountKind = iota // begins as a copy of the source, and survives a restart
+	Provided                  // a copy of the source, whose files any user can execute
+	Bound                     // the source itself, which cannot change
+	Text                      // a file with the content
+	Tmpfs                     // a directory that each start finds empty
+)
+
+// Health is a health check: https://docs.docker.com/reference/dockerfile/#healthcheck
+type Health struct {
+	Args                                          []string
+	Interval, Timeout, StartPeriod, StartInterval time.Duration
+	Retries                                       int
 }

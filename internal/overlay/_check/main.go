@@ -54,7 +54,10 @@ func main() {
 		})
 	}
 	all.Wait()
-	for _, n := range pointers {
+	for key, n := range pointers {
+		if _, found := pointers[key]; !found {
+			panic("a map hashes a pointer in two ways")
+		}
 		fmt.Fprint(seen, n)
 	}
 	for _, n := range boxed {

@@ -9,7 +9,7 @@ package wire
 const OwnBellFD, PageFD, LabBellFD = 3, 4, 5
 
 // Version changes with the meaning of anything in this package.
-const Version = 0x7261_6674_6c61_0004
+const Version = 0x7261_6674_6c61_0005
 
 // Mark is a text in each program that was built with the overlay. The program prints it if the lab has not started it.
 const Mark = "this program was built for the virtual time of raftlab, and does not run without the lab\n"
@@ -43,41 +43,84 @@ type Op byte
 
 const (
 	// From the lab.
-	Setup     Op = iota // data: the real directory that is the root of the machine, the working directory, the host name and the program, separated by NUL
-	Signal              // A: number
-	Input               // data for standard input; none: its end
-	Connected           // ID: socket, A: local address, B: remote address
-	Accepted            // ID: listener, A: new socket, for which Connected follows
-	Failed              // ID: socket, A: error number
-	Room                // ID: socket, A: further bytes that it accepts
-	Synced              // ID: as in Sync, A: error number
+	// Data: the real directory that is the root of the machine, the working directory, the host name, the program, and the file of its
+	// assertions, separated by NUL.
+	Setup     Op = iota
+	Times        // data: path of a file that an earlier process has left, A: time of its creation, B: of its last change
+	Signal       // A: number
+	Input        // data for standard input; none: its end
+	Connected    // ID: socket, A: local address, B: remote address
+	Accepted     // ID: listener, A: new socket, for which Connected follows
+	Failed       // ID: socket, A: error number, B: for UDP, the address that has refused a datagram
+	Room         // ID: socket, A: further bytes that it accepts; negative if a buffer has shrunk
+	Synced       // ID: as in Sync, A: error number
 
 	// From both.
 	Data     // ID: socket
 	End      // ID: socket; no more data follows
-	Datagram // ID: socket, A: address of the other side
+	Datagram // ID: socket, A: address of the other side, B: from the program, its own address
 
 	// From the program.
-	Print   // ID: 1 or 2
-	Refused // data: what the program has tried, and virtual time does not have
+	Print   // ID: 1, 2 or Assertions
+	Refused // data: what the program has tried in vain, and the function that has, separated by NUL; A: 1 if most programs only probe
+	Ignored // the same for a call that has succeeded without the effect that it has on Linux
 	Broken  // data: why the program cannot continue, although it has made no mistake
-	Listen  // a question; ID: socket, A: address; the answer is the port
+	Port    // a question; ID: socket; the answer is a free port
+	Listen  // a question; ID: socket, A: address, B: 1 if other sockets may have it too
 	Bind    // the same for UDP
-	Dial    // ID: socket, A: address
+	Dial    // ID: socket, A: address, B: its own address, whose parts may be zero
+	Option  // ID: socket, A: one of the options below, B: value; for a buffer a question, whose answer is the room that the socket loses
 	Taken   // ID: socket, A: bytes that the program has read
 	Close   // ID: socket or file, A: 1 for a reset
 
-	Open     // ID: file, A: 1 if the call has created it, data: path
+	Open     // ID: file, A: 1 if the call has created it, B: then its permissions, data: path
 	Write    // a question if Page.Careful; ID: file, A: offset
+	Zero     // a question if Page.Careful; ID: file, whose bytes from A to B become zero
 	Truncate // ID: file, A: size
 	Allocate // a question if Page.Careful; ID: file, A: smallest size
-	Map      // a question; ID: file, which the program can now change through memory; A: number of this mapping
-	Sync     // a question if Page.Careful; ID: number of this call, A: file, or the negative number of a mapping
-	Mkdir    // data: path
+	Map      // a question; A: number of a shared mapping, ID: its file if it is new, B: 1 if the program can now change the file through it
+	Sync     // a question if Page.Careful; ID: number of this call, A: file, or the negative number of a mapping, data: none or a Span
+	SyncAll  // the same for all files
+	Mkdir    // data: path, B: permissions
 	Remove   // data: path
 	Rename   // data: two paths, separated by NUL
 	Link     // the same
+	Chmod    // data: path, or ID: file; A: permissions
+	Touch    // the same; A: time of the last change
 )
+
+// The options of a socket that the lab needs, with the units of socket(7) and tcp(7).
+const (
+	KeepAlive = iota
+	KeepIdle
+	KeepInterval
+	KeepCount
+	UserTimeout
+	UnsentMax // TCP_NOTSENT_LOWAT
+	SendBuffer
+	ReceiveBuffer
+)
+
+// Assertions is the stream of Print that contains the assertions of the program.
+const Assertions = 3
+
+// NameServer is the IPv4 address of the name server, as in a network of Docker.
+const NameServer = 127<<24 | 11
+
+// FileTime returns the time that a file gets at a time of the wall clock. Linux takes it from a clock that ticks 250 times a second
+// (current_time in fs/inode.c).
+func FileTime(wall int64) int64 { return wall - wall%4e6 }
+
+// Span encodes the offsets at which a part of a file begins and ends.
+func Span(from, to int64) []byte {
+	b := make([]byte, 16)
+	putNumber(b, from)
+	putNumber(b[8:], to)
+	return b
+}
+
+// SpanOf decodes a Span.
+func SpanOf(b []byte) (from, to int64) { return number(b), number(b[8:]) }
 
 // Numbers of sockets: the program counts from FirstSocket, and the lab from FirstAccepted. Smaller numbers are real file descriptors.
 const FirstSocket, FirstAccepted = 1 << 20, 1 << 30
@@ -111,8 +154,7 @@ func (b *Box) Put(m Message) {
 	to := b.Bytes[b.Size:][:header+len(m.Data)]
 	to[0] = byte(m.Op)
 	for i, n := range [...]int64{int64(m.ID), m.A, m.B, m.At, int64(len(m.Data))} {
-		w := to[1+8*i:][:8]
-		w[0], w[1], w[2], w[3], w[4], w[5], w[6], w[7] = byte(n), byte(n>>8), byte(n>>16), byte(n>>24), byte(n>>32), byte(n>>40), byte(n>>48), byte(n>>56)
+		putNumber(to[1+8*i:], n)
 	}
 	copy(to[header:], m.Data)
 	b.Size += len(to)
@@ -130,7 +172,8 @@ func (b *Box) First() (at int64, found bool) {
 func (b *Box) Pop() Message {
 	rest := b.Bytes[b.taken:b.Size]
 	end := header + int(number(rest[33:]))
-	if b.taken += end; b.taken == b.Size {
+	b.taken += end
+	if b.taken == b.Size {
 		b.taken, b.Size = 0, 0
 	}
 	return Message{Op(rest[0]), int(number(rest[1:])), number(rest[9:]), number(rest[17:]), number(rest[25:]), rest[header:end]}
@@ -144,5 +187,12 @@ func (b *Box) Take(yield func(Message) bool) {
 
 func number(b []byte) int64 {
 	_ = b[7]
-	return int64(b[0]) | int64(b[1])<<8 | int64(b[2])<<16 | int64(b[3])<<24 | int64(b[4])<<32 | int64(b[5])<<40 | int64(b[6])<<48 | int64(b[7])<<56
+	low := int64(b[0]) | int64(b[1])<<8 | int64(b[2])<<16 | int64(b[3])<<24
+	return low | int64(b[4])<<32 | int64(b[5])<<40 | int64(b[6])<<48 | int64(b[7])<<56
+}
+
+func putNumber(b []byte, n int64) {
+	_ = b[7]
+	b[0], b[1], b[2], b[3] = byte(n), byte(n>>8), byte(n>>16), byte(n>>24)
+	b[4], b[5], b[6], b[7] = byte(n>>32), byte(n>>40), byte(n>>48), byte(n>>56)
 }

@@ -1,6 +1,7 @@
 package labguest
 
 import (
+	"io"
 	"runtime"
 	"slices"
 	"syscall"
@@ -14,7 +15,8 @@ type file struct {
 	fd     int
 	kind   kind
 	flags  uintptr // of open
-	stream int     // of an output: 1 or 2
+	stream int     // of an output: see wire.Print
+	inode  *inode  // of a stored file
 
 	listed   bool     // all entries of the directory were read
 	unlisted [][]byte // those that the program has not got
@@ -25,6 +27,7 @@ type kind int
 const (
 	stored kind = iota
 	null
+	zeros
 	random
 	input
 	output
@@ -38,41 +41,37 @@ var stdin struct {
 	arrived chan struct{}
 }
 
-const seekCurrent, seekEnd = 1, 2
+// atPosition is the offset of a read or write that uses the position of the file, as in preadv2(2).
+const atPosition = -1
 
 func (f *file) call(c *request) (uintptr, errno) {
 	switch c.Trap {
-	case syscall.SYS_READ, syscall.SYS_PREAD64:
+	case syscall.SYS_READ, syscall.SYS_READV, syscall.SYS_PREAD64, syscall.SYS_PREADV, sysPreadv2:
 		return f.read(c)
-	case syscall.SYS_WRITE:
-		return f.write(bytesOf(c, 1), -1)
-	case syscall.SYS_WRITEV:
-		return f.write(gather(c.Pointer(1), c.Arg(2)), -1)
-	case syscall.SYS_PWRITE64:
-		return f.write(bytesOf(c, 1), int64(c.Arg(3)))
-	case syscall.SYS_FSYNC, syscall.SYS_FDATASYNC:
-		if f.kind != stored {
-			return 0, syscall.EINVAL
-		}
-		return 0, sync(f.fd)
+	case syscall.SYS_WRITE, syscall.SYS_WRITEV, syscall.SYS_PWRITE64, syscall.SYS_PWRITEV, sysPwritev2:
+		return f.write(c)
+	case syscall.SYS_FSYNC, syscall.SYS_FDATASYNC, sysSyncfs:
+		return 0, f.sync(c.Trap)
 	case syscall.SYS_FTRUNCATE:
-		if _, err := c.Do(); err != 0 || f.kind != stored {
-			return 0, err
-		}
-		tell(wire.Message{Op: wire.Truncate, ID: f.fd, A: int64(c.Arg(1))})
-		return 0, 0
-	case syscall.SYS_FCHMOD, syscall.SYS_FCHOWN:
+		return 0, f.truncate(c)
+	case syscall.SYS_FALLOCATE:
+		return f.allocate(c.Arg(1), int64(c.Arg(2)), int64(c.Arg(3)))
+	case syscall.SYS_FADVISE64, syscall.SYS_READAHEAD, syscall.SYS_SYNC_FILE_RANGE:
+		return 0, 0 // hints; sync_file_range(2) promises nothing either
+	case syscall.SYS_FCHOWN:
+		return 0, chown(c.Arg(1), c.Arg(2))
+	case syscall.SYS_FCHMOD:
 		if f.kind != stored { // the descriptor is the /dev/null of the real machine, or a log of the lab
 			return 0, 0
 		}
-	case syscall.SYS_FALLOCATE:
-		return 0, f.allocate(c.Arg(1), int64(c.Arg(2)+c.Arg(3)))
-	case syscall.SYS_CLOSE:
-		if delete(files, int(c.Arg(0))); f.kind == stored {
-			tell(wire.Message{Op: wire.Close, ID: f.fd})
-		} else if c.Arg(0) <= 2 { // the runtime prints a panic there
-			return 0, 0
+		return chmod(c, f.inode, wire.Message{ID: f.fd, A: int64(c.Arg(1))})
+	case syscall.SYS_FGETXATTR, syscall.SYS_FSETXATTR, syscall.SYS_FLISTXATTR, syscall.SYS_FREMOVEXATTR:
+		if f.kind != stored {
+			return 0, syscall.EOPNOTSUPP
 		}
+		return attributeCall(c)
+	case syscall.SYS_CLOSE:
+		return f.close(c)
 	case syscall.SYS_FSTAT:
 		return stat(c, 1)
 	case syscall.SYS_FSTATFS:
@@ -81,72 +80,202 @@ func (f *file) call(c *request) (uintptr, errno) {
 		return f.entries(bytesOf(c, 1))
 	case syscall.SYS_LSEEK:
 		f.listed, f.unlisted = false, nil
-	case syscall.SYS_FCHDIR:
-		workDir = pathOf(f.fd)
 	case syscall.SYS_IOCTL:
-		return 0, syscall.ENOTTY
-	case syscall.SYS_FCNTL:
-		if c.Arg(1) == syscall.F_DUPFD || c.Arg(1) == syscall.F_DUPFD_CLOEXEC {
-			return refuseDup()
+		if request := c.Arg(1); request != syscall.TCGETS && request != syscall.TIOCGWINSZ { // no file is a terminal
+			return refuseValue("the ioctl", request, syscall.ENOTTY)
 		}
+		return 0, syscall.ENOTTY
+	case syscall.SYS_FLOCK:
+		return flock(c)
+	case syscall.SYS_FCNTL:
+		return f.control(c)
 	}
 	return c.Do()
 }
 
+func (f *file) close(c *request) (uintptr, errno) {
+	delete(files, int(c.Arg(0)))
+	if f.kind == stored {
+		tell(wire.Message{Op: wire.Close, ID: f.fd})
+	} else if c.Arg(0) <= 2 { // the runtime prints a panic there
+		return 0, 0
+	}
+	defer unlocked()
+	return c.Do()
+}
+
+// simulated are the flags of a file that the real descriptor does not have, because the real disk need not store anything.
+const simulated = syscall.O_SYNC | syscall.O_DIRECT
+
+// control answers fcntl.
+func (f *file) control(c *request) (uintptr, errno) {
+	const changeable = syscall.O_APPEND | syscall.O_DIRECT
+	switch c.Arg(1) {
+	case syscall.F_GETFD, syscall.F_SETFD:
+		return c.Do()
+	case syscall.F_GETFL:
+		flags, err := c.Do()
+		return flags | f.flags&simulated, err
+	case syscall.F_SETFL:
+		f.flags = f.flags&^changeable | c.Arg(2)&changeable
+		c.Set(2, c.Arg(2)&^(simulated|syscall.O_ASYNC))
+		if f.kind == input { // the real descriptor ends the process with the lab
+			return 0, 0
+		}
+		return c.Do()
+	case syscall.F_GETLK, syscall.F_SETLK, syscall.F_SETLKW, getOwnLock, setOwnLock, awaitOwnLock:
+		return lockRange(c)
+	case syscall.F_DUPFD, syscall.F_DUPFD_CLOEXEC:
+		return refuseDup()
+	}
+	return refuseValue("the fcntl", c.Arg(1), syscall.EINVAL)
+}
+
+// place returns the offset of a read or write, and the flags of the file with those of the call.
+func (f *file) place(c *request) (offset int64, flags uintptr, err errno) {
+	const dataSync, fullSync, atEnd = 2, 4, 16 // RWF_DSYNC, RWF_SYNC, RWF_APPEND
+	offset, flags = int64(c.Arg(3)), f.flags
+	switch c.Trap {
+	case syscall.SYS_READ, syscall.SYS_READV, syscall.SYS_WRITE, syscall.SYS_WRITEV:
+		return atPosition, flags, 0
+	case sysPreadv2, sysPwritev2:
+		if unknown := c.Arg(5) &^ (dataSync | fullSync | atEnd); unknown != 0 {
+			_, err = refuseValue("preadv2 or pwritev2 with the flag", unknown, syscall.EOPNOTSUPP)
+		}
+		if c.Arg(5)&(dataSync|fullSync) != 0 {
+			flags |= syscall.O_DSYNC
+		}
+		if c.Arg(5)&atEnd != 0 {
+			flags |= syscall.O_APPEND
+		}
+		if offset == atPosition {
+			return offset, flags, err
+		}
+	}
+	if offset < 0 {
+		err = syscall.EINVAL
+	}
+	return offset, flags, err
+}
+
+// aligned reports whether a transfer is possible with O_DIRECT, on a disk with sectors of 512 bytes (open(2)).
+func aligned(v vector, offset int64) bool {
+	bits := uintptr(offset)
+	for _, part := range v {
+		bits |= uintptr(unsafe.Pointer(part.Base)) | uintptr(part.Len)
+	}
+	return bits%512 == 0
+}
+
 func (f *file) read(c *request) (uintptr, errno) {
+	offset, flags, err := f.place(c)
+	if err != 0 {
+		return 0, err
+	}
+	v, n := vectorOf(c), 0
 	switch f.kind {
-	case random:
-		runtime.LabRandom(bytesOf(c, 1))
-		return c.Arg(2), 0
+	case random, zeros:
+		for i := range v {
+			clear(v.part(i))
+			if f.kind == random {
+				runtime.LabRandom(v.part(i))
+			}
+			n += len(v.part(i))
+		}
+		return uintptr(n), 0
 	case input:
 		for len(stdin.unread) == 0 && !stdin.ended {
 			<-stdin.arrived
 		}
-		n := copy(bytesOf(c, 1), stdin.unread)
+		n = v.scatter(stdin.unread)
 		stdin.unread = stdin.unread[n:]
 		return uintptr(n), 0
+	}
+	if flags&syscall.O_DIRECT != 0 {
+		if offset == atPosition {
+			offset = f.position()
+		}
+		if offset < f.size() && !aligned(v, offset) {
+			return 0, syscall.EINVAL
+		}
 	}
 	return c.Do()
 }
 
 func (f *file) writable() bool { return f.flags&syscall.O_ACCMODE != syscall.O_RDONLY }
 
-// write writes at an offset, or at the position of the file if the offset is negative.
-func (f *file) write(b []byte, offset int64) (uintptr, errno) {
-	b = b[:min(len(b), wire.DataMax)]
+func (f *file) write(c *request) (uintptr, errno) {
+	offset, flags, err := f.place(c)
+	v := vectorOf(c)
+	b := v.gather()
 	switch {
+	case err != 0:
+		return 0, err
 	case f.kind == output:
-		tell(wire.Message{Op: wire.Print, ID: f.stream, Data: b})
+		for part := range slices.Chunk(b, wire.DataMax) {
+			tell(wire.Message{Op: wire.Print, ID: f.stream, Data: part})
+		}
 		return uintptr(len(b)), 0
 	case !f.writable():
 		return 0, syscall.EBADF
 	case f.kind != stored || len(b) == 0:
 		return uintptr(len(b)), 0
 	}
-	trap := uintptr(syscall.SYS_PWRITE64)
-	if f.flags&syscall.O_APPEND != 0 {
-		trap, offset = syscall.SYS_WRITE, f.seek(seekEnd)
-	} else if offset < 0 {
-		trap, offset = syscall.SYS_WRITE, f.seek(seekCurrent)
+	moves := offset == atPosition
+	if flags&syscall.O_APPEND != 0 {
+		offset = f.size()
+	} else if moves {
+		offset = f.position()
 	}
-	if err := try(wire.Message{Op: wire.Write, ID: f.fd, A: offset, Data: b}); err != 0 {
+	if flags&syscall.O_DIRECT != 0 && !aligned(v, offset) {
+		return 0, syscall.EINVAL
+	}
+	end, err := f.writeAt(b, offset)
+	if end == offset {
 		return 0, err
 	}
-	n, err := syscall.LabReal(trap, uintptr(f.fd), uintptr(unsafe.Pointer(&b[0])), uintptr(len(b)), uintptr(offset), 0, 0)
-	if err != 0 || int(n) != len(b) {
-		tell(wire.Message{Op: wire.Broken, Data: []byte("the real disk did not accept a write; it may be full")})
-		await()
+	if moves {
+		kernel(syscall.SYS_LSEEK, uintptr(f.fd), uintptr(end), io.SeekStart)
 	}
-	if f.flags&syscall.O_DSYNC != 0 { // also a part of O_SYNC
-		err = sync(f.fd)
+	if flags&syscall.O_DSYNC == 0 { // also a part of O_SYNC
+		return uintptr(end - offset), 0
 	}
-	return n, err
+	// Only the written pages become durable (generic_write_sync in include/linux/fs.h).
+	return uintptr(end - offset), sync(wire.Message{Op: wire.Sync, A: int64(f.fd), Data: wire.Span(offset, end)})
 }
 
-func (f *file) seek(whence uintptr) int64 {
-	offset, _ := kernel(syscall.SYS_LSEEK, uintptr(f.fd), 0, whence)
+// writeAt returns the offset after the bytes that it has written, and why it has not written more.
+func (f *file) writeAt(b []byte, offset int64) (int64, errno) {
+	for part := range slices.Chunk(b, wire.DataMax) {
+		if err := try(wire.Message{Op: wire.Write, ID: f.fd, A: offset, Data: part}); err != 0 {
+			return offset, err
+		}
+		f.store(part, offset)
+		offset += int64(len(part))
+	}
+	return offset, 0
+}
+
+// store writes to the real file what the lab has accepted.
+func (f *file) store(b []byte, offset int64) {
+	n, err := syscall.LabReal(syscall.SYS_PWRITE64, uintptr(f.fd), uintptr(unsafe.Pointer(&b[0])), uintptr(len(b)), uintptr(offset), 0, 0)
+	if err != 0 || int(n) != len(b) {
+		giveUp("the real disk did not accept a write; it may be full")
+	}
+	f.inode.touch()
+}
+
+func giveUp(why string) {
+	tell(wire.Message{Op: wire.Broken, Data: []byte(why)})
+	await()
+}
+
+func (f *file) position() int64 {
+	offset, _ := kernel(syscall.SYS_LSEEK, uintptr(f.fd), 0, io.SeekCurrent)
 	return int64(offset)
 }
+
+func (f *file) size() int64 { return statOf(f.fd).Size }
 
 // try tells the lab about a call that a fault of the disk can refuse.
 func try(m wire.Message) (err errno) {
@@ -158,26 +287,72 @@ func try(m wire.Message) (err errno) {
 	return err
 }
 
-// allocate answers fallocate. It leaves a hole in the real file.
-func (f *file) allocate(mode uintptr, size int64) errno {
-	const keepSize = 1
-	var s syscall.Stat_t
-	syscall.LabReal(syscall.SYS_FSTAT, uintptr(f.fd), uintptr(unsafe.Pointer(&s)), 0, 0, 0, 0)
-	switch {
-	case f.kind != stored || !f.writable():
-		return syscall.EBADF
-	case mode&^keepSize != 0:
-		return syscall.EOPNOTSUPP
-	case size <= s.Size:
+func (f *file) truncate(c *request) errno {
+	if f.stream == wire.Assertions { // the SDK empties its file at each start, and the lab keeps all lines
 		return 0
-	case mode == keepSize:
-		size = s.Size
 	}
-	err := try(wire.Message{Op: wire.Allocate, ID: f.fd, A: size})
+	if f.kind != stored {
+		return syscall.EINVAL
+	}
+	_, err := c.Do()
 	if err == 0 {
-		_, err = kernel(syscall.SYS_FTRUNCATE, uintptr(f.fd), uintptr(size))
+		f.inode.touch()
+		tell(wire.Message{Op: wire.Truncate, ID: f.fd, A: int64(c.Arg(1))})
 	}
 	return err
+}
+
+// allocate answers fallocate. It leaves a hole in the real file.
+func (f *file) allocate(mode uintptr, offset, length int64) (uintptr, errno) {
+	const keepSize, punchHole, zeroRange = 1, 2, 16
+	switch {
+	case offset < 0 || length <= 0:
+		return 0, syscall.EINVAL
+	case mode == punchHole: // is valid only with keepSize
+		return 0, syscall.EOPNOTSUPP
+	case f.kind != stored || !f.writable():
+		return 0, syscall.EBADF
+	case mode&^keepSize != 0 && mode&^keepSize != punchHole && mode&^keepSize != zeroRange:
+		return refuseValue("fallocate with the mode", mode, syscall.EOPNOTSUPP)
+	}
+	size, end := f.size(), offset+length
+	if end > size && mode&punchHole == 0 {
+		if mode&keepSize != 0 {
+			end = size
+		}
+		if err := try(wire.Message{Op: wire.Allocate, ID: f.fd, A: end}); err != 0 {
+			return 0, err
+		}
+		if _, err := kernel(syscall.SYS_FTRUNCATE, uintptr(f.fd), uintptr(end)); err != 0 {
+			return 0, err
+		}
+		f.inode.touch()
+	}
+	if mode&^keepSize == 0 || offset >= size {
+		return 0, 0
+	}
+	if err := try(wire.Message{Op: wire.Zero, ID: f.fd, A: offset, B: min(end, size)}); err != 0 {
+		return 0, err
+	}
+	if _, err := kernel(syscall.SYS_FALLOCATE, uintptr(f.fd), punchHole|keepSize, uintptr(offset), uintptr(min(end, size)-offset)); err != 0 {
+		giveUp("the real file system cannot punch a hole into a file")
+	}
+	f.inode.touch()
+	return 0, 0
+}
+
+func (f *file) sync(trap uintptr) errno {
+	switch {
+	case f.stream == wire.Assertions:
+		return 0
+	case f.kind != stored:
+		return syscall.EINVAL
+	case f.flags&openPath != 0:
+		return syscall.EBADF
+	case trap == sysSyncfs:
+		return sync(wire.Message{Op: wire.SyncAll})
+	}
+	return sync(wire.Message{Op: wire.Sync, A: int64(f.fd)})
 }
 
 var (
@@ -186,47 +361,12 @@ var (
 )
 
 // sync takes virtual time, in which other goroutines run.
-func sync(file int) errno {
+func sync(m wire.Message) errno {
 	lastSync++
-	id, done := lastSync, make(chan errno, 1)
-	syncs[id] = done
-	defer delete(syncs, id)
-	try(wire.Message{Op: wire.Sync, ID: id, A: int64(file)})
+	done := make(chan errno, 1)
+	m.ID = lastSync
+	syncs[m.ID] = done
+	defer delete(syncs, m.ID)
+	try(m)
 	return <-done
-}
-
-// mapping is memory through which the program can change a file.
-type mapping struct {
-	from, to uintptr
-	number   int
-}
-
-var (
-	mappings    []mapping
-	lastMapping int
-)
-
-func memoryCall(c *request) (uintptr, errno) {
-	overlaps := func(m mapping) bool { return c.Arg(0) < m.to && m.from < c.Arg(0)+c.Arg(1) }
-	if c.Trap == syscall.SYS_MSYNC {
-		if i := slices.IndexFunc(mappings, overlaps); i >= 0 && c.Arg(2)&syscall.MS_SYNC != 0 {
-			return 0, sync(-mappings[i].number)
-		}
-		return 0, 0
-	}
-	address, err := c.Do()
-	switch f := files[int(int32(c.Arg(4)))]; {
-	case err != 0:
-	case c.Trap == syscall.SYS_MUNMAP:
-		mappings = slices.DeleteFunc(mappings, overlaps)
-	case c.Trap == syscall.SYS_MREMAP:
-		if i := slices.IndexFunc(mappings, overlaps); i >= 0 {
-			mappings[i].from, mappings[i].to = address, address+c.Arg(2)
-		}
-	case f != nil && f.kind == stored && c.Arg(2)&syscall.PROT_WRITE != 0 && c.Arg(3)&(syscall.MAP_SHARED|syscall.MAP_ANON) == syscall.MAP_SHARED:
-		lastMapping++
-		mappings = append(mappings, mapping{address, address + c.Arg(1), lastMapping})
-		ask(wire.Message{Op: wire.Map, ID: f.fd, A: int64(lastMapping)})
-	}
-	return address, err
 }

@@ -1,5 +1,5 @@
 // Package labguest is the kernel that a program sees in virtual time. It answers system calls from what the lab has sent, and tells the lab
-// what the program does. It refuses each call that it does not know.
+// what the program does. Each call, flag and option behaves as on Linux, or the lab learns that it does not: see limits.go.
 //
 // The package works before the first init function, so no variable may need one. Only one goroutine runs at a time, and the package takes
 // no lock, so no other goroutine runs in the middle of a call unless the call waits.
@@ -7,9 +7,11 @@ package labguest
 
 import (
 	"internal/poll"
+	"math"
 	"runtime"
 	"strings"
 	"syscall"
+	"time/tzdata"
 	"unsafe"
 
 	"labguest/wire"
@@ -18,6 +20,7 @@ import (
 var (
 	page     *wire.Page
 	hostname string
+	realUser uintptr // the program takes itself for root
 )
 
 // start is called by runtime.main instead of the first init function.
@@ -30,7 +33,8 @@ func start() {
 		refuseToStart()
 	}
 	address, err := kernel(syscall.SYS_MMAP, 0, unsafe.Sizeof(*page), syscall.PROT_READ|syscall.PROT_WRITE, syscall.MAP_SHARED, wire.PageFD)
-	if page = (*wire.Page)(unsafe.Pointer(address)); err != 0 || page.Version != wire.Version {
+	page = (*wire.Page)(unsafe.Pointer(address))
+	if err != 0 || page.Version != wire.Version {
 		refuseToStart()
 	}
 	kernel(syscall.SYS_CLOSE, wire.PageFD)
@@ -38,6 +42,8 @@ func start() {
 	page.Version, page.Counters, page.CountersSize = ^wire.Version, uint64(from), uint64(to-from)
 	runtime.LabAddress, runtime.LabStall = uint32(page.Address), stall
 	syscall.LabHook, poll.Lab = call, poller{}
+	realUser, _ = kernel(syscall.SYS_GETEUID)
+	kernel(syscall.SYS_UMASK, 0o022)
 	confine()
 	runtime.LabSetPreempt(uint32(page.Preempt))
 	runtime.LabRun(uint64(page.Seed), program, idle)
@@ -59,14 +65,23 @@ func kernel(trap uintptr, args ...uintptr) (uintptr, syscall.Errno) {
 
 func program() {
 	sockets, syncs = map[int]*socket{}, map[int]chan syscall.Errno{}
-	files, inodes = map[int]*file{0: {kind: input}, 1: {kind: output, stream: 1}, 2: {kind: output, stream: 2}}, map[uint64]uint64{}
+	files = map[int]*file{0: {kind: input}, 1: {kind: output, stream: 1}, 2: {kind: output, stream: 2}}
+	inodes, named = map[uint64]*inode{}, map[string]bool{}
 	stdin.arrived = make(chan struct{}, 1)
+	tzdata.LabRegister()
 	advance(page.From)
 	runtime.LabMain()
 }
 
+// timerSlack is how late a timer fires. Timers that are due within this time fire together, so the seed decides the order of their
+// goroutines.
+const timerSlack = 1000
+
 // idle goes on to the next message or timer of the turn. If there is none, it ends the turn, and begins the next one.
 func idle(next int64) {
+	if next != 0 {
+		next = min(next, math.MaxInt64-timerSlack) + timerSlack
+	}
 	if at, found := page.In.First(); found && (next == 0 || at < next) {
 		next = at
 	}
@@ -101,7 +116,11 @@ func advance(now int64) {
 		switch m := page.In.Pop(); m.Op {
 		case wire.Setup:
 			parts := strings.Split(string(m.Data), "\x00")
-			root, workDir, hostname, executable = parts[0], parts[1], parts[2], parts[3]
+			root, hostname, executable, assertions = parts[0], parts[2], parts[3], parts[4]
+			syscall.LabReal(syscall.SYS_CHDIR, uintptr(realPath(parts[1])), 0, 0, 0, 0, 0) // the lab has made the directory
+		case wire.Times:
+			n := inodeAt(string(m.Data))
+			n.born, n.accessed, n.modified, n.changed = m.A, m.B, m.B, m.B
 		case wire.Signal:
 			raise(syscall.Signal(m.A))
 		case wire.Input:
@@ -134,7 +153,8 @@ func tell(m wire.Message) {
 // ask sends a message, and returns the answer. No time passes.
 func ask(m wire.Message) (int64, syscall.Errno) {
 	tell(m)
-	if await(); page.Answer < 0 {
+	await()
+	if page.Answer < 0 {
 		return 0, syscall.Errno(-page.Answer)
 	}
 	return page.Answer, 0
@@ -156,5 +176,7 @@ func raise(s syscall.Signal) {
 		exit(128 + int(s))
 	case syscall.SIGQUIT, syscall.SIGILL, syscall.SIGTRAP, syscall.SIGABRT, syscall.SIGSTKFLT, syscall.SIGSYS:
 		exit(2)
+	case syscall.SIGSTOP, syscall.SIGTSTP:
+		ignore("a signal that stops the process")
 	}
 }

@@ -66,10 +66,9 @@ func labBegin(root *g) {
 	lab.holder.set(root)
 }
 
-// LabMain does the rest of runtime.main.
+// LabMain does the rest of runtime.main, apart from what only cgo needs.
 func LabMain() {
 	doInit(firstmoduledata.inittasks)
-	close(main_init_done)
 	fn := main_main
 	fn()
 	runExitHooks(0)
@@ -91,8 +90,8 @@ func labIdle() {
 //go:nosplit
 func labInside() bool { return getg().bubble != nil }
 
-// LabSetClock sets the monotonic clock, and the difference of the wall clock from it.
-func LabSetClock(now, skew int64) { lab.bubble.now, lab.skew = now, skew }
+// LabSetClock sets the monotonic clock, unless readings have moved it further, and the difference of the wall clock from it.
+func LabSetClock(now, skew int64) { lab.bubble.now, lab.skew = max(now, lab.bubble.now), skew }
 
 // LabSetPreempt lets one of n calls of LabPreempt have an effect, or none if n is zero.
 func LabSetPreempt(n uint32) { lab.preempt = n }
@@ -100,8 +99,11 @@ func LabSetPreempt(n uint32) { lab.preempt = n }
 // LabNow returns the monotonic clock.
 func LabNow() int64 { return lab.bubble.now }
 
+// labWallClock moves the clock by a nanosecond, because two readings differ on a real machine. Programs use them as unique names, divide by
+// their difference, or pass it to Ticker.Reset, as syncWatchersLoop of etcd 3.7 does.
 func labWallClock() (sec int64, nsec int32, mono int64) {
 	lab.stats.ClockReads++
+	lab.bubble.now++
 	wall := lab.bubble.now + lab.skew
 	return wall / 1e9, int32(wall % 1e9), lab.bubble.now
 }

@@ -14,7 +14,8 @@ func labWaits(w waitReason) bool {
 }
 
 func labBorn(gp *g) {
-	if gp.labID = 0; gp.bubble != nil {
+	gp.labID = 0
+	if gp.bubble != nil {
 		lab.goroutines++
 		gp.labID = lab.goroutines
 	}

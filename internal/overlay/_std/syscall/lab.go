@@ -39,6 +39,18 @@ func labCall(trap, a1, a2, a3, a4, a5, a6 uintptr) (r1, r2 uintptr, err Errno) {
 }
 
 //go:nosplit
+func labCallNoError(trap, a1, a2, a3 uintptr) (r1, r2 uintptr) {
+	r1, r2, _ = labCall(trap, a1, a2, a3, 0, 0, 0)
+	return r1, r2
+}
+
+//go:nosplit
+func labGettimeofday(tv *Timeval) Errno {
+	_, _, err := labCall(SYS_GETTIMEOFDAY, uintptr(unsafe.Pointer(tv)), 0, 0, 0, 0, 0)
+	return err
+}
+
+//go:nosplit
 func (c *LabCall) Arg(i int) uintptr {
 	if c.pointers[i] != nil {
 		return uintptr(c.pointers[i])

@@ -1,0 +1,77 @@
+package overlay
+
+import (
+	"context"
+	"fmt"
+	"go/version"
+	"maps"
+	"os/exec"
+	"slices"
+	"strings"
+)
+
+// goIn returns the release, GOROOT and GOMODCACHE of the Go that builds the programs of dir, or why there is none for virtual time.
+func goIn(ctx context.Context, dir string) ([]string, error) {
+	if err := Supported(); err != nil {
+		return nil, err
+	}
+	ask := func(env []string, args ...string) ([]string, error) {
+		c := exec.CommandContext(ctx, "go", args...)
+		c.Dir = dir
+		c.Env = append(c.Environ(), env...)
+		text, err := output(c)
+		return append(strings.Split(text, "\n"), "", ""), err
+	}
+	settings, local := []string{"env", "GOVERSION", "GOROOT", "GOMODCACHE"}, []string{"GOTOOLCHAIN=local"}
+	values, err := ask(nil, settings...)
+	if err != nil {
+		return nil, fmt.Errorf("virtual time needs Go: %w", err)
+	}
+	unsupported := checkRelease(values[0])
+	if unsupported == nil {
+		return values, nil
+	}
+	// A line `toolchain` in go.mod only suggests a release, and the line `go` demands one (https://go.dev/doc/toolchain).
+	installed, err := ask(local, settings...)
+	chosen, _ := ask(nil, "env", "GOTOOLCHAIN") // the same command has just worked
+	if err == nil && strings.HasSuffix(chosen[0], "auto") && checkRelease(installed[0]) == nil {
+		if _, err := ask(local, "list", "-m"); err == nil {
+			return installed, nil
+		}
+	}
+	demanded, _ := ask(nil, "list", "-m", "-f", "go{{.GoVersion}}") // fails outside of a module, where nothing is demanded
+	newest := slices.Max(slices.Collect(maps.Keys(releases)))
+	if lang := version.Lang(slices.MaxFunc(demanded, version.Compare)); version.Compare(lang, newest) > 0 {
+		return nil, fmt.Errorf("%w, because go.mod demands %s; use containers", unsupported, lang)
+	}
+	return nil, fmt.Errorf("%w; GOTOOLCHAIN=%s.0 selects another", unsupported, newest)
+}
+
+// Release returns the release of Go in the working directory, or why it cannot build for virtual time. It builds nothing.
+func Release(ctx context.Context) (string, error) {
+	values, err := goIn(ctx, "")
+	if err != nil {
+		return "", err
+	}
+	return values[0], nil
+}
+
+// Needs names the platform and the releases of Go that virtual time supports.
+func Needs() string {
+	return strings.Join(slices.Sorted(maps.Keys(releases)), " or ") + " on linux/amd64"
+}
+
+// language returns go1.26 for a GOVERSION such as "go1.26.8 X:nodwarf5".
+func language(name string) string {
+	release, _, _ := strings.Cut(name, " ")
+	return version.Lang(release)
+}
+
+func patchesFor(name string) []patch { return slices.Concat(patches, releases[language(name)]) }
+
+func checkRelease(name string) error {
+	if _, supported := releases[language(name)]; !supported {
+		return fmt.Errorf("virtual time needs %s, but the go command is %s", Needs(), name)
+	}
+	return nil
+}
