@@ -42,3 +42,13 @@ func (c *Cluster) Abilities() harness.Abilities {
 	table.Cluster = c
 	return table
 }
+
+func canShape(table harness.Abilities, s harness.Shape) error {
+	if err := table.CanShape(s); err != nil {
+		return err
+	}
+	if s.Loss >= 1 {
+		return fmt.Errorf("a link that loses everything is a partition: %w", harness.ErrUnsupported)
+	}
+	return nil
+}

@@ -11,6 +11,9 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"raftlab/harness/cluster/virtual/internal/network"
+	"raftlab/harness/testenv"
 )
 
 // behaviours is what programs see on Linux. Each row runs on the real thing and in virtual time, so the table cannot be wrong about
@@ -90,6 +93,26 @@ var behaviours = []struct {
 			t.Errorf("after a cut of %v, the second write arrived at %v (error %v)", outage, took, err)
 		}
 	}},
+	{name: "a user timeout ends a connection whose data gets no answer", network: func(t *testing.T, c connection) {
+		c.setNear(network.Options{UserTimeout: 300 * time.Millisecond})
+		c.dropAt(c.far)
+		began := time.Now()
+		c.near.Write([]byte("x"))
+		if _, err := c.near.Read(make([]byte, 1)); !errors.Is(err, syscall.ETIMEDOUT) || time.Since(began) < 250*time.Millisecond {
+			t.Errorf("the read returned %v after %v", err, time.Since(began))
+		}
+	}},
+	{name: "probes end an idle connection, and its peer learns that by a reset", network: func(t *testing.T, c connection) {
+		testenv.Slow(t)
+		c.setNear(network.Options{KeepAlive: true, Idle: time.Second, Interval: time.Second, Probes: 1})
+		heal := c.dropAt(c.far)
+		_, near := c.near.Read(make([]byte, 1))
+		heal()
+		c.far.Write([]byte("x"))
+		if _, far := c.far.Read(make([]byte, 1)); !errors.Is(near, syscall.ETIMEDOUT) || !errors.Is(far, syscall.ECONNRESET) && far != io.EOF {
+			t.Errorf("the reads returned %v and %v", near, far)
+		}
+	}},
 	{name: "a torn write keeps any of its sectors, but neither all nor none", disk: func(t *testing.T, m machine) {
 		outcomes := []string{"x..", ".x.", "..x", "xx.", "x.x", ".xx"}
 		if testing.Short() { // each seed mounts a disk
@@ -135,6 +158,7 @@ type connection struct {
 	near, far net.Conn
 	killFar   func()                           // kills the process that has the far end
 	dropAt    func(end net.Conn) (heal func()) // drops all packets to this end
+	setNear   func(network.Options)            // sets the timeouts of the near end
 }
 
 // machine runs a program on a disk, ends it, and returns the content of its file.

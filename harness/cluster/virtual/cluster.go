@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing/synctest"
@@ -13,6 +15,9 @@ import (
 
 	"raftlab/harness"
 	"raftlab/harness/cluster"
+	"raftlab/harness/cluster/virtual/internal/disk"
+	"raftlab/harness/cluster/virtual/internal/limit"
+	"raftlab/harness/cluster/virtual/internal/network"
 	"raftlab/internal/bubble"
 )
 
@@ -51,10 +56,12 @@ const (
 // Cluster is a running cluster in virtual time. All calls must come from the bubble in which Backend.Start was called.
 type Cluster struct {
 	cluster.Roster
-	*network
+	linkFaults
+	network *network.Network
+	limits  *limit.Set
 	backend Backend
 	run     *harness.RunDir
-	clients *host
+	clients *network.Host
 	launch  func(context.Context, *process, *Node) // starts a program; nil if the nodes are functions
 	killing chan struct{}                          // has the capacity 1, because only one goroutine at a time may call synctest.Wait
 
@@ -63,6 +70,22 @@ type Cluster struct {
 
 	postponed atomic.Bool // Close has left the end of the nodes to package chaostest
 }
+
+// linkFaults are the methods of the network that a Cluster offers.
+type linkFaults interface {
+	Cut(ctx context.Context, links []harness.Link) (harness.Cut, error)
+	CutClients(ctx context.Context, nodes []string) (harness.Cut, error)
+	Restore(ctx context.Context) error
+	CanShape(s harness.Shape) error
+	Shape(ctx context.Context, links []harness.Link, shape harness.Shape) (harness.Shaping, error)
+	Retransmitted() time.Time
+}
+
+// links adds to the network what only the backend knows.
+type links struct{ *network.Network }
+
+// CanShape does not depend on the options of the backend.
+func (links) CanShape(s harness.Shape) error { return canShape(Backend{}.Abilities(), s) }
 
 var (
 	_ harness.Killer           = (*Cluster)(nil)
@@ -115,16 +138,18 @@ func (c *Cluster) connect(system harness.System, run *harness.RunDir) error {
 		return fmt.Errorf("%w: %s opens its connections itself, so it cannot reach nodes in virtual time; embed harness.Connector in the System, and connect with its DialContext", harness.ErrOption, system.Name())
 	}
 	c.run = run
-	c.clients = c.network.start(harness.ClientSide)
-	s.ConnectWith(c.clients.dial)
+	c.clients = c.network.Start(harness.ClientSide)
+	s.ConnectWith(c.clients.Dial)
 	return nil
 }
 
 // cluster returns a Cluster without nodes.
 func (b Backend) cluster() *Cluster {
-	n := newNetwork(b.Seed, cmp.Or(b.Latency, usualDelay))
-	n.buffer = cmp.Or(b.Buffer, window)
-	return &Cluster{network: n, backend: b, killing: make(chan struct{}, 1), members: map[string]member{}}
+	limits := &limit.Set{}
+	n := network.New(b.Seed, cmp.Or(b.Latency, usualDelay), cmp.Or(b.Buffer, network.Window), limits)
+	return &Cluster{
+		linkFaults: links{n}, network: n, limits: limits, backend: b, killing: make(chan struct{}, 1), members: map[string]member{},
+	}
 }
 
 // inBubble returns whether the caller runs in a synctest bubble. Package synctest tells this only by a panic. Inside a bubble,
@@ -140,19 +165,20 @@ func (c *Cluster) add() member {
 	c.mu.Lock()
 	number := len(c.members) + 1
 	c.mu.Unlock()
-	return c.addAt(fmt.Sprintf("n%d", number), port)
+	return c.addAt(fmt.Sprintf("n%d", number), port, false)
 }
 
-func (c *Cluster) addAt(name string, port int) member {
+func (c *Cluster) addAt(name string, port int, beside bool) member {
 	c.mu.Lock()
 	others := sorted(c.members)
 	c.mu.Unlock()
 	address := fmt.Sprintf("%s:%d", name, port)
-	m := member{node: harness.Node{Name: name, Address: address, Listen: address}, disk: newDisk(c.backend.Seed, name), clock: &clock{}, log: &nodeLog{}}
-	c.network.start(name).kill() // other nodes can resolve the name before the node runs
+	m := member{node: harness.Node{Name: name, Address: address, Listen: address}, clock: &clock{}, log: &nodeLog{}, beside: beside}
+	m.disk = disk.New(c.network.Random(name, "disk", 0), c.limits)
+	c.network.Start(name).Kill() // other nodes can resolve the name before the node runs
 	for _, other := range others {
 		if other.hold != nil {
-			other.hold.add(both(other.node.Name, name))
+			other.hold.Add(network.Both(other.node.Name, name))
 		}
 	}
 	c.set(m)
@@ -163,7 +189,9 @@ func (c *Cluster) set(m member) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.members[m.node.Name] = m
-	c.Put(m.node)
+	if !m.beside {
+		c.Put(m.node)
+	}
 }
 
 func (c *Cluster) member(node string) (member, error) {
@@ -201,6 +229,9 @@ func (c *Cluster) idle(node string) (member, error) {
 
 func (c *Cluster) Backend() string { return "virtual" }
 
+// Limits returns what virtual time has so far done differently from Linux.
+func (c *Cluster) Limits() []string { return c.limits.Met() }
+
 // Endpoint returns the node's address, which does not change.
 func (c *Cluster) Endpoint(_ context.Context, node string) (string, error) {
 	m, err := c.member(node)
@@ -217,6 +248,17 @@ func (c *Cluster) Log(_ context.Context, node string, w io.Writer) error {
 	defer m.log.mu.Unlock()
 	_, err = w.Write(m.log.text.Bytes())
 	return err
+}
+
+// LogTimes says when a node has written its log: the text from offsets[i] to the next offset at times[i].
+func (c *Cluster) LogTimes(node string) (offsets []int, times []time.Time) {
+	m, err := c.member(node)
+	if err != nil {
+		return nil, nil
+	}
+	m.log.mu.Lock()
+	defer m.log.mu.Unlock()
+	return slices.Clone(m.log.offsets), slices.Clone(m.log.times)
 }
 
 // Close ends the functions of all nodes.
@@ -242,9 +284,9 @@ func (c *Cluster) end(ctx context.Context) {
 		case <-p.done:
 		case <-ctx.Done():
 		}
-		p.host.kill()
+		p.host.Kill()
 	}
-	c.clients.kill()
+	c.clients.Kill()
 }
 
 // processes returns the latest process of each node.
@@ -270,8 +312,17 @@ func (c *Cluster) Leftovers(context.Context) ([]string, error) {
 func (c *Cluster) unfinished() (left []string) {
 	for _, p := range c.processes() {
 		if ended, _ := p.state(); !ended {
-			left = append(left, fmt.Sprintf("%s (its function did not return within %v after the end of its context)", p.host.name, closingTime))
+			left = append(left, fmt.Sprintf("%s (its function did not return within %v after the end of its context)", p.host.Name, closingTime))
 		}
 	}
 	return left
+}
+
+// sorted returns the values of a map in the order of their keys, because runs must be repeatable.
+func sorted[K cmp.Ordered, V any](m map[K]V) []V {
+	values := make([]V, 0, len(m))
+	for _, key := range slices.Sorted(maps.Keys(m)) {
+		values = append(values, m[key])
+	}
+	return values
 }

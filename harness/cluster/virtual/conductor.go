@@ -10,6 +10,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"raftlab/harness/cluster/virtual/internal/limit"
+	"raftlab/harness/cluster/virtual/internal/network"
 	"raftlab/harness/scratch"
 	"raftlab/internal/overlay"
 )
@@ -17,18 +19,23 @@ import (
 // conductor gives the processes their turns. A turn begins only when all goroutines of the lab wait, and processes that are due at the same time
 // run in the order of their names. The order of the lab's own goroutines, which Go chooses, therefore does not reach a process.
 type conductor struct {
-	net     *network
-	setup   *overlay.Setup
-	temp    *scratch.Dir // contains the root directory of each process
-	began   time.Time
-	woken   chan struct{}
-	done    chan struct{}
-	hosts   string // the content of /etc/hosts in all processes
-	roots   int    // number of root directories so far
-	covered overlay.Coverage
-	unread  error    // why covered lacks a process
-	buffer  []byte   // for bytes that nobody needs
-	refused []string // the calls that some process has tried in vain
+	net       *network.Network
+	limits    *limit.Set
+	setup     *overlay.Setup
+	temp      *scratch.Dir // contains the root directory of each process
+	storage   storage
+	began     time.Time
+	realBegin int64 // see service.Spec.Began
+	woken     chan struct{}
+	done      chan struct{}
+	hosts     int // number of hosts when /etc/hosts was last written for all processes
+	roots     int // number of root directories so far
+	covered   overlay.Coverage
+	unread    error           // why covered lacks a process
+	buffer    []byte          // for bytes that nobody needs
+	refused   []string        // the calls that some process has tried in vain
+	checked   map[string]bool // the programs and variables that checkTimers has seen
+	cost      cost
 
 	// mu also guards what other goroutines change in a guest. No other lock is taken while it is held.
 	mu     sync.Mutex
@@ -38,13 +45,16 @@ type conductor struct {
 	broken error
 }
 
-func newConductor(n *network, setup *overlay.Setup) (*conductor, error) {
+func newConductor(n *network.Network, limits *limit.Set, setup *overlay.Setup) (*conductor, error) {
 	temp, err := scratch.Make()
 	if err != nil {
 		return nil, err
 	}
 	setup.Trace = nil
-	k := &conductor{net: n, setup: setup, temp: temp, began: time.Now(), woken: make(chan struct{}, 1), done: make(chan struct{}), starts: map[string]int{}}
+	k := &conductor{net: n, limits: limits, setup: setup, temp: temp, began: time.Now(), starts: map[string]int{}}
+	k.storage, k.realBegin = storage(temp.Path()), realTime()-int64(time.Second) // the kernel gives files the time of its last tick
+	k.woken, k.done = make(chan struct{}, 1), make(chan struct{})
+	k.checked, k.cost = map[string]bool{}, cost{labBefore: labCPU(), sent: map[string]int{}}
 	go k.conduct()
 	return k, nil
 }
@@ -61,7 +71,21 @@ func (k *conductor) randomFor(name string) *rand.Rand {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.starts[name]++
-	return rand.New(rand.NewPCG(k.net.seed, hash(name, "start", k.starts[name])))
+	return k.net.Random(name, "start", k.starts[name])
+}
+
+// checkTimers names the limit of a program whose ordinary build has other timers.
+func (k *conductor) checkTimers(m overlay.Machine) error {
+	key := m.Program + " " + overlay.Variable(m.Env, "GODEBUG")
+	if k.checked[key] {
+		return nil
+	}
+	k.checked[key] = true
+	old, err := overlay.OldTimers(m.Program, m.Env)
+	if old {
+		k.limits.Add(limit.OldTimers)
+	}
+	return err
 }
 
 // add reports whether the guest will run.
@@ -115,7 +139,8 @@ func (k *conductor) step() (next time.Time, closed bool) {
 	now := time.Now()
 	next = now.Add(time.Hour)
 	if stop := k.began.Add(k.setup.StopAt); k.setup.StopAt > 0 && !broken && !closed {
-		if next = stop; past(stop) {
+		next = stop
+		if !stop.After(now) {
 			k.stop(guests)
 			return now, false
 		}
@@ -160,9 +185,16 @@ func (k *conductor) stop(guests []*guest) {
 func (k *conductor) fail(err error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if k.broken = cmp.Or(k.broken, err); k.setup.Abort != nil {
+	k.broken = cmp.Or(k.broken, err)
+	if k.setup.Abort != nil {
 		k.setup.Abort()
 	}
+}
+
+func (k *conductor) closing() bool {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return k.closed || k.broken != nil
 }
 
 func (k *conductor) failure() error {
@@ -177,5 +209,6 @@ func (k *conductor) close() error {
 	k.mu.Unlock()
 	k.wake()
 	<-k.done
+	k.cost.virtual, k.cost.lab = time.Since(k.began), labCPU()-k.cost.labBefore
 	return k.temp.Close()
 }

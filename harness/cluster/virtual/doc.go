@@ -24,11 +24,11 @@
 // Connections and Node.FS behave as on Linux, which a test compares. The peer of a killed node reads EOF. After a partition, each
 // connection waits for its retransmission timer, which can take as long as the partition did. A kill falls before, in or after a call
 // of Node.FS, and a power cut keeps any of the unsynced sectors. A machine without power sends and answers nothing.
+// Each connection sends the probes of package net, so an idle one ends after 150 seconds without an answer.
 //
 // Virtual time is kinder than Linux in these ways, and a PASS names those on which its run depends:
 //   - A crash never interrupts a write of a node that has files in Node.Data.
 //   - Go code cannot be stopped from outside, so the fault pause stops only the network of a node, and its timers continue.
-//   - An open connection never times out in a partition.
 //   - With a large Backend.Buffer, a write does not block when it would on Linux.
 //
 // A killed node loses its network, and the context of its function ends. What its goroutines do after that has no effect, because the next

@@ -21,15 +21,15 @@ func (c *Cluster) explain() error {
 	var silent, elsewhere []string
 	for _, p := range c.processes() {
 		ended, exit := p.state()
-		switch ports := p.host.ports(); {
+		switch ports := p.host.Ports(); {
 		case ended && exit == 0:
-			return fmt.Errorf("virtual: the function of %s returned nil; Backend.Run must not return before its context ends", p.host.name)
+			return fmt.Errorf("virtual: the function of %s returned nil; Backend.Run must not return before its context ends", p.host.Name)
 		case ended:
 			return nil // the log of the node has the cause
 		case len(ports) == 0:
-			silent = append(silent, p.host.name)
+			silent = append(silent, p.host.Name)
 		case !slices.Contains(ports, port):
-			elsewhere = append(elsewhere, p.host.name)
+			elsewhere = append(elsewhere, p.host.Name)
 		}
 	}
 	if len(silent) > 0 {
@@ -44,9 +44,7 @@ func (c *Cluster) explain() error {
 // unconnected returns an error if there are several nodes, and none of them has ever called Node.DialContext.
 func (c *Cluster) unconnected() error {
 	nodes := len(c.processes())
-	c.network.mu.Lock()
-	defer c.network.mu.Unlock()
-	if c.network.dials == 0 && nodes > 1 {
+	if c.network.Dials() == 0 && nodes > 1 {
 		return errors.New("virtual: no node has connected to another; connect with Node.DialContext, for example in http.Transport.DialContext, instead of a net.Dialer or http.DefaultClient")
 	}
 	return nil
@@ -62,9 +60,8 @@ func (c *Cluster) unaffected() (err error) {
 		m.clock.mu.Lock()
 		skewed, read = skewed || m.clock.changed, read || m.clock.used
 		m.clock.mu.Unlock()
-		m.disk.mu.Lock()
-		broken, written = broken || m.disk.hit, written || m.disk.used
-		m.disk.mu.Unlock()
+		hit, used := m.disk.Use()
+		broken, written = broken || hit, written || used
 	}
 	if skewed && !read {
 		err = errors.New("virtual: no node has called Node.Now; clock faults do not change time.Now")

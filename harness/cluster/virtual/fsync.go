@@ -5,6 +5,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"raftlab/harness/cluster/virtual/internal/disk"
 	"raftlab/internal/overlay/wire"
 )
 
@@ -14,49 +15,32 @@ const syncMin, syncMax = 100 * time.Microsecond, time.Millisecond
 // fsync is a call of a guest that has not yet made anything durable.
 type fsync struct {
 	id   int
-	file *openFile // nil for a client
+	sync disk.Sync // zero for a client
 	end  time.Time
 }
 
 // beginSync notes an fsync. At its end, it makes durable what is written now.
 func (g *guest) beginSync(m wire.Message) {
 	s := fsync{id: m.ID, end: time.Unix(0, m.At).Add(syncMin + time.Duration(g.random.Int64N(int64(syncMax-syncMin))))}
-	if t := g.files; t != nil {
-		if s.file = t.open[int(m.A)]; m.A < 0 {
-			s.file = t.mapped[-m.A-1]
-		}
-		if len(t.mapped) > 0 && s.file.file != nil {
-			g.syncBefore(m)
-			_ = t.use(func(*disk) error { t.readMappings(); return nil }) // Sync notices the end of the process too
-		}
+	if g.files != nil {
+		s.sync = g.files.BeginSync(m, func() { g.syncBefore(m) })
 	}
 	g.syncs = append(g.syncs, s)
 	slices.SortStableFunc(g.syncs, func(a, b fsync) int { return a.end.Compare(b.end) })
 }
 
-// syncBefore executes the fsyncs that would otherwise cover the change in m. Linux does not promise that an fsync covers what is written
-// after its start, and a vfs.Mem can only make all of a file durable.
+// syncBefore executes the fsyncs that would otherwise cover the change in m.
 func (g *guest) syncBefore(m wire.Message) {
-	if m.Op == wire.Close || m.Op == wire.Map || m.Op == wire.Open && m.A == 0 {
-		return
-	}
-	written := g.files.open[m.ID]
 	for i := 0; i < len(g.syncs); {
-		if s := g.syncs[i]; m.Op == wire.Write && written != nil && written.name != s.file.name {
+		s := g.syncs[i]
+		if !g.files.WouldCover(s.sync, m) {
 			i++
 			continue
-		} else if m.At < s.end.UnixNano() {
-			g.disk.disk.earlyUntil(s.end.Add(g.lag))
+		}
+		if m.At < s.end.UnixNano() {
+			g.files.EarlyUntil(s.end.Add(g.lag))
 		}
 		g.executeSync(i)
-	}
-}
-
-func (d *disk) earlyUntil(end time.Time) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if end.After(d.early) {
-		d.early = end
 	}
 }
 
@@ -67,7 +51,7 @@ func (g *guest) executeSync(i int) {
 	go func() {
 		answer := wire.Message{Op: wire.Synced, ID: s.id}
 		if g.files != nil && !g.k.setup.IgnoreFsync {
-			if err := g.files.sync(s.file); err != nil {
+			if err := g.files.EndSync(s.sync); err != nil {
 				answer.A = int64(errnoOf(err))
 			}
 		}
@@ -75,23 +59,4 @@ func (g *guest) executeSync(i int) {
 		g.post(answer)
 	}()
 	synctest.Wait() // until the fsync is done, or a fault delays it
-}
-
-func (t *tree) sync(f *openFile) error {
-	switch {
-	case f.dir != "":
-		return t.disk.trapped("fsync", f.name, func() error { return t.syncDir(f) })
-	case f.file == nil:
-		return nil
-	}
-	return t.disk.trapped("fsync", f.name, f.file.Sync)
-}
-
-// syncDir also syncs the file that stands for the name of the directory, because a journal then saves this name.
-func (t *tree) syncDir(f *openFile) error {
-	name, missing := t.mem.Open(t.entry(f.name).stored()) // the root and a removed directory have none
-	if err := t.SyncDir(f.dir); err != nil || missing != nil {
-		return err
-	}
-	return name.Sync()
 }

@@ -10,30 +10,23 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
 
 	"raftlab/harness"
-	"raftlab/harness/cluster"
 	"raftlab/internal/overlay"
 )
 
 // dataDir is Node.Data for System.Spec.
 const dataDir = "/data"
 
-// startAll starts the nodes. Docker compose starts its services together, so these do not wait for the first.
-func (c *programs) startAll(ctx context.Context) error {
-	if len(c.options.Lab.Machines) > 0 {
-		return cluster.StartAll(ctx, c, c.system, 0)
-	}
-	return cluster.StartAll(ctx, c, c.system, cluster.Grace)
-}
+// assertionsFile is the default of harness.AssertionsVariable.
+const assertionsFile = "/raftlab-assertions.jsonl"
 
 // machine returns what the next process of a node finds.
 func (c *programs) machine(node string) overlay.Machine {
 	program := c.binary(node)
 	for _, m := range c.options.Lab.Machines {
 		if m.Name == node {
-			m.Program = program
+			m.Program = cmp.Or(m.Program, program)
 			return m
 		}
 	}
@@ -50,48 +43,60 @@ func (c *programs) machine(node string) overlay.Machine {
 	return overlay.Machine{Name: node, Program: program, Args: append([]string{filepath.Base(program)}, spec.Args...), Env: spec.Env, Dirs: []string{dataDir}}
 }
 
-// hostsFile returns the content of /etc/hosts.
-func (k *conductor) hostsFile() string {
-	text := "127.0.0.1 localhost\n"
-	k.net.mu.Lock()
-	defer k.net.mu.Unlock()
-	for _, h := range sorted(k.net.hosts) {
-		names := []string{h.ip.String(), h.name}
-		for _, m := range k.setup.Machines {
-			if m.Name == h.name {
-				names = append(append(names, m.Hostname), m.Aliases...)
-			}
-		}
-		text += strings.Join(names, " ") + "\n"
-	}
-	return text
-}
-
 func (c *programs) startNode(ctx context.Context, p *process, self *Node) {
 	m, lab := c.machine(self.Name), c.options.Lab
-	m.Args, m.Env = slices.Concat(m.Args, lab.Args), slices.Concat(lab.Env, m.Env) // Go uses the first of two variables: copyenv in package syscall
+	if !m.Beside {
+		m.Args, m.Env = slices.Concat(m.Args, lab.Args), slices.Concat(lab.Env, m.Env) // see overlay.Variable
+	}
+	if m.Container == nil {
+		m.Env = slices.Concat(m.Env, []string{harness.AssertionsVariable + "=" + assertionsFile})
+	}
 	g := c.conductor.newGuest(m, self.Name, p.host, self.Rand)
 	log := self.Log.(*output).log
-	g.stdout, g.stderr, g.clock, g.disk, g.lag = log, log, self.clock, self.FS.(*mounted), nodeLag
+	g.stdout, g.stderr, g.clock, g.disk, g.lag = log, log, self.clock, p.disk, nodeLag
+	g.assertions, g.logEnd = &log.assertions, log.end
 	g.ended = func() bool { ended, _ := p.state(); return ended }
 	g.end, g.done, p.guest = p.end, p.done, g
 	context.AfterFunc(ctx, c.conductor.wake)
-	c.conductor.add(g)
+	if !c.conductor.add(g) {
+		close(p.done)
+	} else if k := c.keepers[m.Name]; k != nil {
+		go c.keep(ctx, k, p)
+	}
 }
 
 // startClient starts a process of the client program. All of them share the machine of the lab's own clients.
 func (c *programs) startClient(name string, stderr io.Writer) (stdin io.WriteCloser, stdout io.Reader, kill func() string, err error) {
-	k := c.conductor
+	k, out := c.conductor, &pipe{changed: sync.NewCond(&sync.Mutex{})}
+	if c.options.Lab.Client.Container != nil {
+		return c.startClientJob(name, out, stderr)
+	}
 	g := k.newGuest(c.options.Lab.Client, "client "+name, c.clients, k.randomFor("client "+name))
-	out := &pipe{changed: sync.NewCond(&sync.Mutex{})}
 	g.machine.Name, g.stdout, g.stderr, g.clock, g.done = harness.ClientSide, out, stderr, &clock{}, make(chan struct{})
 	g.ended, g.end = out.closed.Load, out.close
 	if !k.add(g) {
 		return nil, nil, nil, net.ErrClosed
 	}
-	return input{g}, out, func() string {
+	return input{g: g, ended: g.ended}, out, func() string {
 		out.close(killedExit)
 		k.wake()
+		return fmt.Sprintf("exit status %d", out.exit)
+	}, nil
+}
+
+// startClientJob starts a client program in any language. All its processes have one supervisor.
+func (c *programs) startClientJob(name string, out *pipe, stderr io.Writer) (io.WriteCloser, io.Reader, func() string, error) {
+	g := c.clientMachine()
+	j, command := &job{stdout: out, stderr: stderr, end: out.close}, g.command(c.options.Lab.Client.Args, nil)
+	command.Stdin = true
+	if !g.begin(name, command, j) {
+		return nil, nil, nil, net.ErrClosed
+	}
+	return input{g, j.number, out.closed.Load}, out, func() string {
+		if !out.closed.Load() {
+			out.close(killedExit)
+			g.killJob(j)
+		}
 		return fmt.Sprintf("exit status %d", out.exit)
 	}, nil
 }
@@ -106,44 +111,4 @@ func environment(m overlay.Machine) []string {
 		}
 	}
 	return env
-}
-
-// pipe is the standard output of a client. A write never waits, because the conductor must not.
-type pipe struct {
-	changed *sync.Cond
-	unread  []byte
-	closed  atomic.Bool
-	exit    int // of the process; does not change after the first close
-}
-
-func (p *pipe) Write(b []byte) (int, error) {
-	p.changed.L.Lock()
-	defer p.changed.L.Unlock()
-	p.unread = append(p.unread, b...)
-	p.changed.Broadcast()
-	return len(b), nil
-}
-
-func (p *pipe) Read(b []byte) (int, error) {
-	p.changed.L.Lock()
-	defer p.changed.L.Unlock()
-	for len(p.unread) == 0 {
-		if p.closed.Load() {
-			return 0, io.EOF
-		}
-		p.changed.Wait()
-	}
-	n := copy(b, p.unread)
-	p.unread = p.unread[n:]
-	return n, nil
-}
-
-func (p *pipe) close(exit int) {
-	p.changed.L.Lock()
-	defer p.changed.L.Unlock()
-	if !p.closed.Load() {
-		p.exit = exit
-		p.closed.Store(true)
-		p.changed.Broadcast()
-	}
 }

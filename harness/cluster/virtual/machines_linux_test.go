@@ -18,6 +18,9 @@ import (
 
 	agent "raftlab/chaos/agent/disk"
 	"raftlab/harness"
+	"raftlab/harness/cluster/virtual/internal/disk"
+	"raftlab/harness/cluster/virtual/internal/limit"
+	"raftlab/harness/cluster/virtual/internal/network"
 	"raftlab/harness/diskfault"
 	"raftlab/harness/testenv"
 	"raftlab/node/storage/vfs"
@@ -57,17 +60,33 @@ func sockets(t *testing.T) (c connection) {
 			raw.Control(func(fd uintptr) { unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_DETACH_FILTER, 0) })
 		}
 	}
+	c.setNear = func(o network.Options) {
+		near := c.near.(*net.TCPConn)
+		must(t, near.SetKeepAliveConfig(net.KeepAliveConfig{Enable: o.KeepAlive, Idle: o.Idle, Interval: o.Interval, Count: o.Probes}))
+		raw, err := near.SyscallConn()
+		must(t, err)
+		must(t, raw.Control(func(fd uintptr) {
+			must(t, unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, int(o.UserTimeout.Milliseconds())))
+		}))
+	}
 	return c
 }
 
 func inVirtualTime(t *testing.T, test func(*testing.T, connection)) {
 	synctest.Test(t, func(t *testing.T) {
-		n := newNetwork(1, time.Millisecond)
-		near, far := pair(t, n)
-		test(t, connection{near, far, n.hosts["b"].kill, func(end net.Conn) func() {
-			cut, _ := n.Cut(t.Context(), []harness.Link{{From: end.(*conn).peer.host.name, To: end.(*conn).host.name}})
+		n := network.New(1, time.Millisecond, network.Window, &limit.Set{})
+		a, b := n.Start("a"), n.Start("b")
+		listener, err := b.Listen("tcp", ":80")
+		must(t, err)
+		near, err := a.Dial(t.Context(), "tcp", "b:80")
+		must(t, err)
+		far, err := listener.Accept()
+		must(t, err)
+		to := map[net.Conn]harness.Link{near: {From: "b", To: "a"}, far: {From: "a", To: "b"}}
+		test(t, connection{near, far, b.Kill, func(end net.Conn) func() {
+			cut, _ := n.Cut(t.Context(), []harness.Link{to[end]})
 			return func() { cut.Heal(context.Background()) }
-		}})
+		}, near.(*network.Conn).SetOptions})
 	})
 }
 
@@ -157,8 +176,8 @@ func (m inMemory) killWhileRewriting(t *testing.T, seed uint64, text string) []b
 
 func TestAKillCanEndALongWriteBetweenTwoPages(t *testing.T) {
 	reaches(t, []string{"nothing", "one page", "all"}, func(seed uint64) string {
-		content := inMemory{}.killWhileRewriting(t, seed, string(make([]byte, pageSize+1)))
-		return map[int]string{0: "nothing", pageSize: "one page", pageSize + 1: "all"}[len(content)]
+		content := inMemory{}.killWhileRewriting(t, seed, string(make([]byte, disk.PageSize+1)))
+		return map[int]string{0: "nothing", disk.PageSize: "one page", disk.PageSize + 1: "all"}[len(content)]
 	})
 }
 

@@ -7,6 +7,7 @@ import (
 	"net"
 	"time"
 
+	"raftlab/harness/cluster/virtual/internal/network"
 	"raftlab/node/storage/vfs"
 )
 
@@ -26,18 +27,18 @@ type Node struct {
 	Log  io.Writer  // the log of the node, for the report
 	Rand *rand.Rand // depends only on the seed, the name of the node and the number of its start; not safe for concurrent use
 
-	host  *host
+	host  *network.Host
 	clock *clock
 }
 
 // Listen replaces net.Listen. The address is host:port or :port, and the port 0 stands for a free one. Only TCP exists.
 func (n *Node) Listen(network, address string) (net.Listener, error) {
-	return n.host.listen(network, address)
+	return n.host.Listen(network, address)
 }
 
 // DialContext replaces the method of net.Dialer. It fits http.Transport.DialContext.
 func (n *Node) DialContext(ctx context.Context, network, address string) (net.Conn, error) {
-	return n.host.dial(ctx, network, address)
+	return n.host.Dial(ctx, network, address)
 }
 
 // Dial replaces net.Dial. Prefer DialContext: while a fault cuts the connection, Dial waits until the node ends.

@@ -1,10 +1,8 @@
 package virtual
 
 import (
-	"bytes"
 	"context"
 	"fmt"
-	"math/rand/v2"
 	"os"
 	"runtime/debug"
 	"sync"
@@ -13,17 +11,21 @@ import (
 	"time"
 
 	"raftlab/harness"
+	"raftlab/harness/cluster/virtual/internal/disk"
+	"raftlab/harness/cluster/virtual/internal/limit"
+	"raftlab/harness/cluster/virtual/internal/network"
 )
 
 // member is a node with everything that survives its processes.
 type member struct {
-	node  harness.Node
-	disk  *disk
-	clock *clock
-	log   *nodeLog
-	runs  int
-	proc  *process // the latest process; nil before the first start
-	hold  *cut     // cuts the node off while it is paused; nil if it is not
+	node   harness.Node
+	disk   *disk.Disk
+	clock  *clock
+	log    *nodeLog
+	runs   int
+	beside bool         // it is a service that is no node
+	proc   *process     // the latest process; nil before the first start
+	hold   *network.Cut // cuts the node off while it is paused; nil if it is not
 }
 
 // process is one call of Backend.Run.
@@ -31,13 +33,13 @@ type process struct {
 	number     int
 	started    time.Time
 	cancel     context.CancelFunc // ends the context of the function
-	host       *host
-	disk       *disk
+	host       *network.Host
+	disk       *disk.Mount
+	limits     *limit.Set
 	data, next string        // the data directories of this process and of its successor
 	last       atomic.Bool   // the cluster is closing, so the process has no successor
 	done       chan struct{} // closed when the function has returned
 	guest      *guest        // nil if the node is a function
-	ending     func()        // called with the mutex of the disk, before the process loses the disk; may be nil
 
 	mu       sync.Mutex
 	ended    bool
@@ -49,33 +51,21 @@ const killedExit = 128 + int(syscall.SIGKILL)
 
 // end does what an operating system does at the end of a process, whatever its cause. Goroutines of the process may still run, but have no
 // network, no disk and no log. Only the first call has an effect.
-func (p *process) end(exit int) {
-	p.disk.mu.Lock()
-	defer p.disk.mu.Unlock()
-	p.endLocked(exit)
-}
+func (p *process) end(exit int) { p.disk.End(func() { p.endLocked(exit) }) }
 
-// endLocked is end for a caller that holds the mutex of the disk.
+// endLocked is called once, by the disk, which holds its mutex.
 func (p *process) endLocked(exit int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.ended {
-		return
-	}
 	p.ended, p.exit = true, exit
-	if p.ending != nil {
-		p.ending()
-	}
 	if exit == killedExit && hasFiles(p.data) {
-		p.host.net.limits.add(wholeWrites)
+		p.limits.Add(limit.WholeWrites)
 	}
-	p.host.net.mu.Lock() // so that the process cannot acknowledge a write that the copy lacks
-	if !p.last.Load() {
-		p.uncopied = copyData(p.next, p.data)
-	}
-	p.host.killLocked()
-	p.host.net.mu.Unlock()
-	p.disk.unmount()
+	p.host.KillAfter(func() { // so that the process cannot acknowledge a write that the copy lacks
+		if !p.last.Load() {
+			p.uncopied = copyData(p.next, p.data)
+		}
+	})
 	p.cancel()
 }
 
@@ -107,12 +97,14 @@ func (c *Cluster) Start(ctx context.Context, node string) error {
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	p := &process{
-		number: m.runs + 1, started: time.Now(), cancel: cancel, host: c.network.start(node), disk: m.disk,
+		number: m.runs + 1, started: time.Now(), cancel: cancel, host: c.network.Start(node), limits: c.limits,
 		data: m.node.Data, next: c.data(node, m.runs+2), done: make(chan struct{}),
 	}
+	p.disk = m.disk.Mount(disk.Owner{PowerOff: p.host.PowerOff, Kill: func() { p.endLocked(killedExit) }})
 	self := &Node{
-		Name: node, Address: m.node.Address, Join: m.node.Join, Data: m.node.Data, FS: m.disk.mount(p), Log: &output{m.log, p}, host: p.host, clock: m.clock,
-		Rand: rand.New(rand.NewPCG(c.backend.Seed, hash(node, "start", p.number))),
+		Name: node, Address: m.node.Address, Join: m.node.Join, Data: m.node.Data,
+		FS: p.disk, Log: &output{m.log, p}, host: p.host, clock: m.clock,
+		Rand: c.network.Random(node, "start", p.number),
 	}
 	for _, other := range c.Nodes() {
 		self.Peers = append(self.Peers, other.Address)
@@ -137,35 +129,11 @@ func (c *Cluster) execute(ctx context.Context, p *process, self *Node) {
 		close(p.done)
 	}()
 	err := c.backend.Run(ctx, self)
-	if exit = 0; err != nil && ctx.Err() == nil {
+	exit = 0
+	if err != nil && ctx.Err() == nil {
 		fmt.Fprintln(self.Log, err)
 		exit = 1
 	}
-}
-
-// nodeLog contains what all processes of a node have written.
-type nodeLog struct {
-	mu   sync.Mutex
-	text bytes.Buffer
-}
-
-// output is the log of one process. What an ended process still writes is not part of the log.
-type output struct {
-	log *nodeLog
-	p   *process
-}
-
-func (o *output) Write(b []byte) (int, error) {
-	if ended, _ := o.p.state(); ended {
-		return len(b), nil
-	}
-	return o.log.Write(b)
-}
-
-func (l *nodeLog) Write(b []byte) (int, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.text.Write(b)
 }
 
 // Probe reports the number of the process as its PID.
@@ -194,11 +162,11 @@ func (c *Cluster) Pause(_ context.Context, node string) error {
 	var links []harness.Link
 	for _, other := range append(harness.Names(c), harness.ClientSide) {
 		if other != node {
-			links = append(links, both(node, other)...)
+			links = append(links, network.Both(node, other)...)
 		}
 	}
-	m.hold = c.cut(links, 0)
-	c.limits.add(weakPause)
+	m.hold = c.network.Hold(links)
+	c.limits.Add(limit.WeakPause)
 	c.set(m)
 	return nil
 }
@@ -245,7 +213,7 @@ func (c *Cluster) Wipe(_ context.Context, node string) error {
 	if err != nil {
 		return err
 	}
-	m.disk.wipe()
+	m.disk.Wipe()
 	m.node, _ = c.Joining(m.node)
 	c.set(m)
 	return nil

@@ -41,7 +41,7 @@ func started(t *testing.T, run func(context.Context, *Node) error) *Cluster {
 
 func startedWith(t *testing.T, b Backend) *Cluster {
 	c := b.cluster()
-	c.run, c.clients = runDir(t), c.network.start(harness.ClientSide)
+	c.run, c.clients = runDir(t), c.network.Start(harness.ClientSide)
 	c.add()
 	must(t, c.Start(t.Context(), "n1"))
 	t.Cleanup(func() { c.Close(context.Background()) })
@@ -192,8 +192,8 @@ func TestAPauseEndsWithItsProcess(t *testing.T) {
 		must(t, c.Kill(t.Context(), "n1", syscall.SIGTERM))
 		time.Sleep(moment)
 		must(t, c.Start(t.Context(), "n1"))
-		if probe, _ := c.Probe(t.Context(), "n1"); probe.State != harness.Running || len(c.cuts) > 0 {
-			t.Errorf("the next process is %v, and the network has %d cuts", probe.State, len(c.cuts))
+		if probe, _ := c.Probe(t.Context(), "n1"); probe.State != harness.Running || !reachable(t, c) {
+			t.Errorf("the next process is %v, or its network is still cut", probe.State)
 		}
 	})
 }
@@ -307,6 +307,45 @@ func TestAnUnknownDiskFaultIsRefused(t *testing.T) {
 			if err == nil || !strings.Contains(err.Error(), want) {
 				t.Errorf("want an error that names %s, got %v", want, err)
 			}
+		}
+	})
+}
+
+// reachable reports whether the machine of n1 answers the clients.
+func reachable(t *testing.T, c *Cluster) bool {
+	ctx, cancel := context.WithTimeout(t.Context(), moment)
+	defer cancel()
+	_, err := c.clients.Dial(ctx, "tcp", "n1:1")
+	return errors.Is(err, syscall.ECONNREFUSED)
+}
+
+func TestAKillEndsAPauseThatBeganMeanwhile(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := started(t, func(ctx context.Context, _ *Node) error { <-ctx.Done(); return nil })
+		go c.Pause(t.Context(), "n1")
+		if err := c.Kill(t.Context(), "n1", syscall.SIGKILL); err != nil {
+			t.Fatal(err)
+		}
+		if !reachable(t, c) {
+			t.Error("the node is still cut off from the clients")
+		}
+	})
+}
+
+func TestAPowerCutOfTheDiskSilencesTheNetwork(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := started(t, func(ctx context.Context, self *Node) error {
+			_, err := self.Listen("tcp", self.Address)
+			<-ctx.Done()
+			return err
+		})
+		near, err := c.clients.Dial(t.Context(), "tcp", "n1:7000")
+		must(t, err)
+		must(t, c.CutPower(t.Context(), []string{"n1"}, harness.PowerCut{}))
+		near.SetReadDeadline(time.Now().Add(time.Second))
+		_, read := near.Read(make([]byte, 1))
+		if answers := reachable(t, c); answers || !errors.Is(read, os.ErrDeadlineExceeded) {
+			t.Errorf("the read returned %v, and the machine answers: %v", read, answers)
 		}
 	})
 }

@@ -6,8 +6,11 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"net/netip"
 	"os"
 	"path/filepath"
+	"slices"
+	"sync"
 	"syscall"
 
 	"raftlab/harness"
@@ -33,7 +36,7 @@ type Programs struct {
 }
 
 // Build compiles a main package for Programs, and writes it to the file `to`. The flags are those of go build. The first build compiles the
-// standard library again, which takes about a minute. The program refuses to start without the lab.
+// standard library again, which takes minutes. The program refuses to start without the lab.
 func Build(ctx context.Context, to, pkg string, flags ...string) error {
 	return overlay.Build(ctx, overlay.Program{Package: pkg, Flags: flags}, to)
 }
@@ -64,6 +67,15 @@ func (b Programs) Abilities() harness.Abilities {
 	if b.Lab != nil && len(b.Lab.Machines) > 0 {
 		table.Offers[harness.Resize] = harness.Offer{Never: fmt.Errorf("the compose file determines the nodes: %w", harness.ErrUnsupported)}
 	}
+	if b.Lab != nil && b.Lab.Application {
+		table.Offers[harness.ChangeAddresses] = harness.Offer{}
+	}
+	if b.Lab != nil && b.Lab.NoDisks != nil {
+		disks := []harness.Ability{harness.BreakDisks, harness.SimulateDisks, harness.DelaySyncs, harness.StopAtCalls, harness.DamageFiles}
+		for _, a := range disks {
+			table.Offers[a] = harness.Offer{Never: fmt.Errorf("%w: %w", b.Lab.NoDisks, harness.ErrUnsupported)}
+		}
+	}
 	return table
 }
 
@@ -76,12 +88,22 @@ type programs struct {
 	system    harness.System
 	conductor *conductor
 	builds    map[string]harness.Build // guarded by Cluster.mu; a node without an entry runs the first build
+
+	// Only for a compose project.
+	keepers       map[string]*keeper
+	services      []string
+	bystanders    map[string]harness.Bystander
+	clientMachine func() *guest   // starts the supervisor of the clients at its first call
+	open          context.Context // ends with Close
+	shut          context.CancelFunc
 }
 
 var (
 	_ harness.Upgrader    = (*programs)(nil)
 	_ harness.CallStopper = (*programs)(nil)
 	_ harness.FileDamager = (*programs)(nil)
+	_ harness.Asserter    = (*programs)(nil)
+	_ harness.Timed       = (*programs)(nil)
 	_ harness.Exact       = (*programs)(nil)
 )
 
@@ -92,32 +114,63 @@ func (b Programs) Start(ctx context.Context, system harness.System, nodes int, r
 	}
 	c := &programs{Cluster: b.functions().cluster(), options: b, system: system, builds: map[string]harness.Build{}}
 	c.options.Lab = cmp.Or(b.Lab, &overlay.Setup{})
+	c.planAddresses()
 	if err := c.connect(system, run); err != nil {
 		return nil, err
 	}
 	var err error
-	if c.conductor, err = newConductor(c.network, c.options.Lab); err != nil {
+	if c.conductor, err = newConductor(c.network, c.limits, c.options.Lab); err != nil {
 		return nil, err
 	}
 	c.launch, c.options.Lab.Spawn = c.startNode, c.startClient
-	for _, m := range c.options.Lab.Machines {
-		c.addAt(m.Name, m.Port)
+	if c.addMachines() {
 		nodes = 0
+	}
+	for _, text := range c.options.Lab.Limits {
+		c.limits.Add(text)
 	}
 	for range nodes {
 		c.add()
 	}
 	if err := c.startAll(ctx); err != nil {
+		c.sortServices() // for their logs
 		return nil, errors.Join(cmp.Or(c.Broken(), err), run.CollectLogs(context.WithoutCancel(ctx), c), c.Close(ctx))
 	}
 	return c, nil
+}
+
+func (c *programs) planAddresses() {
+	fixed := map[string]netip.Addr{}
+	for _, m := range c.options.Lab.Machines {
+		if m.IP.IsValid() {
+			fixed[m.Name] = m.IP
+		}
+	}
+	c.network.Plan(c.options.Lab.Subnet, fixed)
+}
+
+// addMachines reports whether the cluster is a compose project.
+func (c *programs) addMachines() bool {
+	lab := c.options.Lab
+	c.keepers, c.bystanders = map[string]*keeper{}, map[string]harness.Bystander{}
+	c.open, c.shut = context.WithCancel(context.Background())
+	c.clientMachine = sync.OnceValue(func() *guest {
+		m := lab.Client
+		m.Name = harness.ClientSide
+		return c.startIdle(m, &lines{})
+	})
+	for _, m := range lab.Machines {
+		c.addAt(m.Name, m.Port, m.Beside)
+		c.keepers[m.Name] = newKeeper(m)
+	}
+	return len(lab.Machines) > 0
 }
 
 func (b Programs) check() error {
 	if err := overlay.Supported(); err != nil {
 		return fmt.Errorf("%w: %w", harness.ErrUnsupported, err)
 	}
-	if b.Binary == "" {
+	if b.Binary == "" && (b.Lab == nil || len(b.Lab.Machines) == 0) {
 		return fmt.Errorf("%w: virtual.Programs.Binary is missing: set it to a program from virtual.Build", harness.ErrOption)
 	}
 	for _, binary := range []string{b.Binary, b.OldBinary} {
@@ -149,15 +202,29 @@ func (c *programs) Fingerprint() string { return c.options.Lab.Trace.Fingerprint
 // Broken implements harness.Exact.
 func (c *programs) Broken() error { return c.conductor.failure() }
 
+// Assertions implements harness.Asserter.
+func (c *programs) Assertions(_ context.Context, node string) ([]byte, error) {
+	m, err := c.member(node)
+	if err != nil {
+		return nil, err
+	}
+	m.log.assertions.mu.Lock()
+	defer m.log.assertions.mu.Unlock()
+	return slices.Clone(m.log.assertions.text.Bytes()), nil
+}
+
 // Kill ends the process with SIGKILL, before, in or after one of its next calls that change a file. Other signals reach its handlers.
 func (c *programs) Kill(ctx context.Context, node string, signal syscall.Signal) error {
 	m, p, err := c.running(node)
+	restarting := c.keepers[node].restarting(m.proc)
+	c.keepers[node].stop(m.proc)
 	switch {
+	case restarting:
 	case err != nil:
 		return err
 	case signal != syscall.SIGKILL:
 		p.guest.signal(signal)
-	case p.guest.isPaused() || !m.disk.killInCall(ctx, p):
+	case p.guest.isPaused() || !p.disk.KillInCall(ctx):
 		p.end(killedExit)
 	}
 	return nil
@@ -193,8 +260,11 @@ func (c *programs) PausesOnlyNetwork() bool { return false }
 // Probe counts the turns of the process in Ran.
 func (c *programs) Probe(ctx context.Context, node string) (harness.Probe, error) {
 	probe, err := c.Cluster.Probe(ctx, node)
-	if _, p, _ := c.running(node); p != nil {
-		if probe.Ran = p.guest.turns.Load(); p.guest.isPaused() {
+	if m, p, _ := c.running(node); c.keepers[node].restarting(m.proc) {
+		probe = harness.Probe{State: harness.Running, Started: m.proc.started} // as in Docker
+	} else if p != nil {
+		probe.Ran = p.guest.turns.Load()
+		if p.guest.isPaused() {
 			probe.State = harness.Paused
 		}
 	}
@@ -254,12 +324,13 @@ func sameFile(a, b string) bool {
 
 // Close kills all processes.
 func (c *programs) Close(context.Context) error {
+	c.shut()
 	for _, p := range c.processes() {
 		p.last.Store(true)
 		p.end(killedExit)
 	}
 	err := c.conductor.close()
-	c.clients.kill()
+	c.clients.Kill()
 	return errors.Join(err, c.writeCoverage())
 }
 

@@ -2,6 +2,7 @@ package virtual_test
 
 import (
 	"context"
+	"debug/buildinfo"
 	"errors"
 	"fmt"
 	"net"
@@ -13,8 +14,6 @@ import (
 	"syscall"
 	"testing"
 	"time"
-
-	"github.com/google/go-cmp/cmp"
 
 	"raftlab/chaos"
 	"raftlab/chaos/chaostest"
@@ -70,23 +69,6 @@ func guests(t *testing.T, b virtual.Programs, do func(context.Context, harness.C
 	return text.String(), limits
 }
 
-func TestAProgramSeesWhatItSeesOnLinux(t *testing.T) {
-	binary, ordinary := built(t, "./testdata/guest"), filepath.Join(t.TempDir(), "guest")
-	if text, err := testenv.Build(ordinary, "./testdata/guest").CombinedOutput(); err != nil {
-		t.Fatalf("%v: %s", err, text)
-	}
-	onLinux := exec.CommandContext(t.Context(), ordinary, "linux", t.TempDir())
-	onLinux.Env = []string{"HOSTNAME=real"}
-	want, err := onLinux.CombinedOutput()
-	if err != nil {
-		t.Fatalf("%v: %s", err, want)
-	}
-	got, limits := guests(t, virtual.Programs{Binary: binary}, nil, "linux")
-	if diff := cmp.Diff(string(want), got); diff != "" || len(limits) > 0 {
-		t.Errorf("-Linux +virtual time:\n%s\nlimits: %q", diff, limits)
-	}
-}
-
 func TestAProgramRefusesToStartWithoutTheLab(t *testing.T) {
 	text, err := exec.CommandContext(t.Context(), built(t, "./testdata/guest"), "linux", t.TempDir()).CombinedOutput()
 	if err == nil || !strings.Contains(string(text), "does not run without the lab") {
@@ -114,7 +96,7 @@ func TestWhatWouldLeaveTheSimulationFailsAndIsNamed(t *testing.T) {
 			t.Errorf("the log lacks %q:\n%s", want, log)
 		}
 	}
-	if text := strings.Join(limits, "\n"); !strings.Contains(text, "a raw socket") || !strings.Contains(text, "a child process") {
+	if text := strings.Join(limits, "\n"); !strings.Contains(text, "a socket that blocks") || !strings.Contains(text, "a child process") {
 		t.Errorf("the limits are %q", limits)
 	}
 }
@@ -132,8 +114,8 @@ func TestANodeThatEndsForLackOfASystemCallIsNotToBlame(t *testing.T) {
 			err = errors.Join(c.(harness.Exact).Broken(), c.Close(ctx))
 		}
 	})
-	if !strings.Contains(fmt.Sprint(err), "it ended after it had asked for a child process") {
-		t.Errorf("got %v", err)
+	if !regexp.MustCompile(`(?s)it ended after it had asked for a child process.*function not implemented`).MatchString(fmt.Sprint(err)) {
+		t.Errorf("want the refused call and the error of the node, got %v", err)
 	}
 }
 
@@ -298,7 +280,7 @@ func TestTheFirstDifferenceOfTwoRunsIsNamed(t *testing.T) {
 	binary := built(t, "./testdata/guest")
 	var runs [2]overlay.Setup
 	for i := range runs {
-		guests(t, virtual.Programs{Binary: binary, Lab: &runs[i]}, nil, "real-time")
+		guests(t, virtual.Programs{Binary: binary, Lab: &runs[i]}, nil, "unseeded")
 	}
 	if got := runs[0].Trace.Difference(runs[1].Trace); !strings.Contains(got, "sent or stored other bytes") {
 		t.Errorf("got %q", got)
@@ -324,7 +306,29 @@ func kvdTest(t *testing.T, b virtual.Programs, schedule string, args ...string) 
 	return chaos.Test{System: system, Nodes: 2, Backend: b, Clients: 4, Rate: 40, Schedule: chaostest.Schedule(t, "seed 7\n"+schedule), Out: t.TempDir()}
 }
 
-func TestAProgramKeepsItsPromiseUnderEachFaultAndRepeats(t *testing.T) {
+func TestAProgramKeepsItsPromiseUnderEachFaultAndRepeats(t *testing.T) { keepsItsPromiseAndRepeats(t) }
+
+func TestASeedRepeatsWithGo127(t *testing.T) {
+	testenv.Long(t)
+	t.Setenv("GOTOOLCHAIN", "go1.27.3") // the go command downloads it as a module
+	binary := built(t, "./testdata/guest")
+	if info, err := buildinfo.ReadFile(binary); err != nil || info.GoVersion != "go1.27.3" {
+		t.Fatalf("the program was built with %+v (%v)", info, err)
+	}
+	var runs [2]overlay.Setup
+	for i := range runs {
+		log, limits := guests(t, virtual.Programs{Binary: binary, Lab: &runs[i]}, nil, "linux")
+		if !strings.HasSuffix(log, "done\n") || len(limits) > 0 {
+			t.Fatalf("got the limits %q and:\n%s", limits, log)
+		}
+	}
+	if difference := runs[0].Trace.Difference(runs[1].Trace); difference != "" {
+		t.Errorf("with seed 0: %s", difference)
+	}
+	keepsItsPromiseAndRepeats(t)
+}
+
+func keepsItsPromiseAndRepeats(t *testing.T) {
 	b := virtual.Programs{Binary: built(t, "../../testdata/kvd"), OldBinary: built(t, "../../testdata/kvd", "-tags", "old")}
 	faults := []string{"crash n1", "crash n1 signal=TERM", "crash n1 after=write nth=2", "power-cut n1 before=fsync", "pause n1", "partition n2", "reset n2", "truncate n2 after=500B", "power-cut n1", "disk-full n1", "disk-error n1", "disk-hang n1", "upgrade n2"}
 	var schedule string

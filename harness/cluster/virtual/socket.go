@@ -10,7 +10,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"raftlab/harness/cluster/virtual/internal/network"
 	"raftlab/internal/overlay/wire"
+	"raftlab/internal/service"
 )
 
 // socket joins a socket of a guest to the network. The guest has a copy of the unread bytes, but they stay in the connection until the
@@ -18,8 +20,9 @@ import (
 type socket struct {
 	g         *guest
 	id        int
-	listeners []*listener
-	port      int                // of UDP
+	listeners []*network.Listener
+	binding   *network.Binding // of UDP
+	options   network.Options
 	cancel    context.CancelFunc // of a dial
 
 	// What the guest knows.
@@ -28,15 +31,8 @@ type socket struct {
 
 	// Guarded by conductor.mu.
 	changed, closed bool
-	conn            *conn
+	conn            *network.Conn
 	refusal         error // of a dial
-}
-
-// newLoopback returns the host 127.0.0.1 of a process. It has a network of its own, which no fault reaches.
-func newLoopback(seed uint64) *host {
-	h := newNetwork(seed, 20*time.Microsecond).start("localhost")
-	h.ip = net.IPv4(127, 0, 0, 1)
-	return h
 }
 
 func addressOf(ip net.IP, port int) int64 {
@@ -47,8 +43,13 @@ func tcpAddress(address int64) *net.TCPAddr {
 	return &net.TCPAddr{IP: binary.BigEndian.AppendUint32(nil, uint32(address>>16)), Port: int(address & 0xffff)}
 }
 
+func placeOf(address int64, shared bool) network.Place {
+	at := tcpAddress(address)
+	return network.Place{IP: at.IP, Port: at.Port, Shared: shared}
+}
+
 // hostFor returns the host from which the guest reaches an address.
-func (g *guest) hostFor(to net.IP) *host {
+func (g *guest) hostFor(to net.IP) *network.Host {
 	if to.IsLoopback() || to.IsUnspecified() {
 		return g.loopback
 	}
@@ -56,16 +57,16 @@ func (g *guest) hostFor(to net.IP) *host {
 }
 
 // hostsAt returns the hosts on which a socket with this local address receives.
-func (g *guest) hostsAt(local net.IP) []*host {
+func (g *guest) hostsAt(local net.IP) []*network.Host {
 	if local.IsUnspecified() {
-		return []*host{g.host, g.loopback}
+		return []*network.Host{g.host, g.loopback}
 	}
-	return []*host{g.hostFor(local)}
+	return []*network.Host{g.hostFor(local)}
 }
 
 func (g *guest) socket(id int) *socket {
 	if g.sockets[id] == nil {
-		g.sockets[id] = &socket{g: g, id: id}
+		g.sockets[id] = &socket{g: g, id: id, options: network.LinuxOptions}
 	}
 	return g.sockets[id]
 }
@@ -73,18 +74,23 @@ func (g *guest) socket(id int) *socket {
 func (g *guest) socketCall(m wire.Message) (int64, error) {
 	s := g.socket(m.ID)
 	if s.connected && m.Op != wire.Taken {
-		s.conn.backdate(age(m))
-		defer s.conn.backdate(0)
+		s.conn.Backdate(age(m))
+		defer s.conn.Backdate(0)
 	}
 	// The guest has learned of a failure of the connection before its turn, or does so before the next.
 	switch m.Op {
+	case wire.Port:
+		return int64(g.host.FreePort(g.loopback)), nil
 	case wire.Listen:
-		return s.listen(tcpAddress(m.A))
+		return 0, s.listen(placeOf(m.A, m.B == 1))
 	case wire.Bind:
-		return s.bind(tcpAddress(m.A))
+		return 0, s.bind(placeOf(m.A, m.B == 1))
 	case wire.Dial:
-		s.dial(tcpAddress(m.A))
+		s.dial(tcpAddress(m.A), placeOf(m.B, false))
+	case wire.Option:
+		return s.setOption(m.A, m.B), nil
 	case wire.Data:
+		g.sent++
 		s.room -= len(m.Data)
 		_, _ = s.conn.Write(m.Data) // does not wait, because the guest knows the room
 	case wire.Taken:
@@ -94,18 +100,12 @@ func (g *guest) socketCall(m wire.Message) (int64, error) {
 	case wire.End:
 		_ = s.conn.CloseWrite()
 	case wire.Datagram:
-		to := tcpAddress(m.A)
-		g.hostFor(to.IP).sendDatagram(s.port, to, slices.Clone(m.Data), age(m), g.random)
+		g.sent++
+		s.sendDatagram(m)
 	case wire.Close:
 		s.close(m.A == 1)
 	}
 	return 0, nil
-}
-
-func (c *conn) backdate(by time.Duration) {
-	c.host.net.mu.Lock()
-	defer c.host.net.mu.Unlock()
-	c.late = by
 }
 
 // change makes the conductor look at the socket. Any goroutine may call it.
@@ -119,32 +119,74 @@ func (s *socket) change() {
 	}
 }
 
-func (s *socket) listen(at *net.TCPAddr) (int64, error) {
+func (s *socket) listen(at network.Place) error {
 	for _, h := range s.g.hostsAt(at.IP) {
-		opened, err := h.listen("tcp", (&net.TCPAddr{Port: at.Port}).String())
+		l, err := h.ListenAt(at)
 		if err != nil {
-			return 0, err
+			s.unlisten()
+			return err
 		}
-		l := opened.(*listener)
-		h.net.mu.Lock()
-		l.changed.watch = s.change
-		h.net.mu.Unlock()
-		s.listeners, at.Port = append(s.listeners, l), l.address.Port
+		l.Watch(s.change)
+		s.listeners = append(s.listeners, l)
 	}
-	return int64(at.Port), nil
+	return nil
 }
 
-func (s *socket) dial(to *net.TCPAddr) {
+func (s *socket) unlisten() {
+	for _, l := range s.listeners {
+		l.Close()
+	}
+	s.listeners = nil
+}
+
+// setOption returns how much room the socket loses by the option.
+func (s *socket) setOption(option, value int64) (lost int64) {
+	switch o := &s.options; option {
+	case wire.KeepAlive:
+		o.KeepAlive = value != 0
+	case wire.KeepIdle:
+		o.Idle = time.Duration(value) * time.Second
+	case wire.KeepInterval:
+		o.Interval = time.Duration(value) * time.Second
+	case wire.KeepCount:
+		o.Probes = int(value)
+	case wire.UserTimeout:
+		o.UserTimeout = time.Duration(value) * time.Millisecond
+	case wire.UnsentMax:
+		o.UnsentMax = max(0, int(value))
+	case wire.SendBuffer:
+		o.SendBuffer = int(value)
+	case wire.ReceiveBuffer:
+		o.ReceiveBuffer = int(value)
+	}
+	if !s.connected {
+		return 0
+	}
+	s.conn.SetOptions(s.options)
+	if option != wire.SendBuffer && option != wire.UnsentMax {
+		return 0
+	}
+	c := s.conn.State()
+	lost = int64(s.room - (c.Capacity - c.Held))
+	s.room -= int(lost)
+	return lost
+}
+
+func (s *socket) dial(to *net.TCPAddr, from network.Place) {
 	ctx, cancel := context.WithCancel(context.Background())
 	s.cancel = cancel
+	if timeout := s.options.UserTimeout; timeout > 0 {
+		time.AfterFunc(timeout, cancel)
+	}
 	go func() {
-		opened, err := s.g.hostFor(to.IP).dial(ctx, "tcp", to.String())
+		opened, err := s.g.hostFor(to.IP).DialFrom(ctx, "tcp", to.String(), from)
 		s.g.k.mu.Lock()
-		s.conn, _ = opened.(*conn)
+		s.conn, _ = opened.(*network.Conn)
 		s.refusal = err
 		late := s.closed && err == nil
 		s.g.k.mu.Unlock()
-		if s.change(); late {
+		s.change()
+		if late {
 			opened.Close()
 		}
 	}()
@@ -155,10 +197,14 @@ func (s *socket) dial(to *net.TCPAddr) {
 func (s *socket) report() {
 	g := s.g
 	for _, l := range s.listeners {
-		for c := s.waiting(l); c != nil; c = s.waiting(l) {
+		for g.hasRoom() {
+			c := l.Take()
+			if c == nil {
+				break
+			}
 			accepted := g.socket(wire.FirstAccepted + g.accepted)
 			g.accepted++
-			accepted.conn = c
+			accepted.conn, accepted.options = c, s.options
 			g.tell(wire.Message{Op: wire.Accepted, ID: s.id, A: int64(accepted.id)})
 			accepted.reportConn()
 		}
@@ -176,38 +222,33 @@ func (s *socket) report() {
 	}
 }
 
-// waiting takes the next connection from the backlog, if there is one, and if the inbox has room for it.
-func (s *socket) waiting(l *listener) (c *conn) {
-	l.host.net.mu.Lock()
-	defer l.host.net.mu.Unlock()
-	if len(l.backlog) > 0 && s.g.hasRoom() {
-		c, l.backlog = l.backlog[0], l.backlog[1:]
-	}
-	return c
-}
-
 func (s *socket) reportConn() {
-	g, c, n := s.g, s.conn, s.conn.host.net
-	n.mu.Lock()
-	defer n.mu.Unlock()
+	g := s.g
 	if !s.connected {
-		s.connected, s.room, c.changed.watch = true, n.buffer, s.change
-		g.tell(wire.Message{Op: wire.Connected, ID: s.id, A: addressOf(c.local.IP, c.local.Port), B: addressOf(c.remote.IP, c.remote.Port)})
+		s.connected, s.room = true, network.Window
+		s.conn.SetOptions(s.options)
+		s.conn.Watch(s.change)
+		local, remote := s.conn.LocalAddr().(*net.TCPAddr), s.conn.RemoteAddr().(*net.TCPAddr)
+		g.k.mu.Lock()
+		g.peers[service.Connection{Peer: remote.AddrPort().Addr().Unmap(), Accepted: s.id >= wire.FirstAccepted}] = true
+		g.k.mu.Unlock()
+		g.tell(wire.Message{Op: wire.Connected, ID: s.id, A: addressOf(local.IP, local.Port), B: addressOf(remote.IP, remote.Port)})
 	}
-	if fresh := c.unread[s.told:]; len(fresh) > 0 { // no more than the window, which is wire.DataMax
+	c := s.conn.State()
+	if fresh := c.Unread[s.told:]; len(fresh) > 0 { // no more than the window, which is wire.DataMax
 		s.told += len(fresh)
 		g.tell(wire.Message{Op: wire.Data, ID: s.id, Data: fresh})
 	}
-	if c.over == io.EOF && !s.ended {
+	if c.Over == io.EOF && !s.ended {
 		s.ended = true
 		g.tell(wire.Message{Op: wire.End, ID: s.id})
 	}
-	if c.reset && !s.failed {
-		number, _ := c.over.(syscall.Errno) // zero after the end of the data: reads then get that end, and writes EPIPE
+	if c.Refused && !s.failed {
+		number, _ := c.Over.(syscall.Errno) // zero after the end of the data: reads then get that end, and writes EPIPE
 		s.failed, s.ended = true, true
 		g.tell(wire.Message{Op: wire.Failed, ID: s.id, A: int64(number)})
 	}
-	if more := n.buffer - c.peer.size - s.room; more >= n.buffer/4 || more > 0 && s.room == 0 {
+	if more := c.Capacity - c.Held - s.room; more < 0 || more >= c.Capacity/4 || more > 0 && s.room <= 0 {
 		s.room += more
 		g.tell(wire.Message{Op: wire.Room, ID: s.id, A: int64(more)})
 	}
@@ -223,18 +264,14 @@ func (s *socket) close(reset bool) {
 	if s.cancel != nil {
 		s.cancel()
 	}
-	for _, l := range s.listeners {
-		l.Close()
-	}
+	s.unlisten()
 	s.unbind()
 	if c == nil {
 		return
 	}
-	c.host.net.mu.Lock()
-	defer c.host.net.mu.Unlock()
 	if reset {
-		c.end(errReset)
+		c.Abort()
 	} else {
-		c.end(io.EOF)
+		c.Close()
 	}
 }

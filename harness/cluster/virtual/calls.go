@@ -1,0 +1,85 @@
+package virtual
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"raftlab/harness/cluster/virtual/internal/limit"
+	"raftlab/harness/cluster/virtual/internal/service"
+	"raftlab/internal/overlay/wire"
+)
+
+func (g *guest) execute(m wire.Message) (int64, error) {
+	switch {
+	case m.Op == service.Exited, m.Op == wire.Print && m.A != service.Main && m.ID != wire.Assertions:
+		g.jobCall(m)
+	case m.Op == wire.Print && m.ID == 1:
+		_, _ = g.stdout.Write(m.Data) // the process would not notice a failure either
+	case m.Op == wire.Print && m.ID == wire.Assertions:
+		_, _ = g.assertions.Write(m.Data)
+	case m.Op == wire.Print:
+		_, _ = g.stderr.Write(m.Data)
+	case m.Op == wire.Refused, m.Op == wire.Ignored:
+		g.noteLimit(m)
+	case m.Op == wire.Broken:
+		g.giveUp(errors.New(string(m.Data)))
+	case m.Op == wire.Sync, m.Op == wire.SyncAll:
+		g.beginSync(m)
+	case m.ID >= wire.FirstSocket:
+		return g.socketCall(m)
+	case g.files != nil:
+		return 0, g.fileCall(m)
+	}
+	return 0, nil
+}
+
+// fileCall passes a call to the disk. It returns the error of a fault.
+func (g *guest) fileCall(m wire.Message) error {
+	g.syncBefore(m)
+	err := g.files.Call(m, wire.FileTime(m.At+g.process.Skew), g.process.File)
+	if number := syscall.Errno(0); err == nil || errors.As(err, &number) || g.ended() {
+		return err
+	}
+	if errors.Is(err, fs.ErrNotExist) {
+		err = errors.New("it has changed a file that the lab provides, such as a bind mount; only its own files can change")
+	}
+	g.giveUp(err)
+	return err
+}
+
+// age returns how long ago the process has sent a message, by its own clock.
+func age(m wire.Message) time.Duration { return time.Since(time.Unix(0, m.At)) }
+
+// noteLimit names in the log and in the verdict a call that does not behave as on Linux.
+func (g *guest) noteLimit(m wire.Message) {
+	what, function, _ := strings.Cut(string(m.Data), "\x00")
+	text := limit.Ignored(what, function)
+	if m.Op == wire.Refused {
+		text = limit.Refused(what, function)
+		if m.A == 0 && !slices.Contains(g.k.refused, what) {
+			g.k.refused = append(g.k.refused, what)
+			g.missed, g.missedAt = what, time.Now()
+		}
+	}
+	fmt.Fprintln(g.stderr, "raftlab:", text)
+	g.k.limits.Add(text)
+}
+
+func errnoOf(err error) syscall.Errno {
+	number := syscall.EIO
+	if unknown := (*net.DNSError)(nil); errors.As(err, &unknown) { // no machine has the address
+		return syscall.EHOSTUNREACH
+	}
+	if errors.Is(err, context.Canceled) { // see socket.dial
+		return syscall.ETIMEDOUT
+	}
+	errors.As(err, &number)
+	return number
+}

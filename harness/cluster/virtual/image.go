@@ -1,0 +1,144 @@
+package virtual
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"raftlab/harness"
+	"raftlab/harness/cluster/virtual/internal/disk"
+	"raftlab/harness/cluster/virtual/internal/service"
+	"raftlab/harness/cluster/virtual/internal/supervisor"
+	"raftlab/internal/overlay"
+	"raftlab/internal/overlay/wire"
+)
+
+// This file starts a guest whose machine has a Container. Its process is a supervisor, which runs the programs of the image.
+
+func init() { overlay.CheckSupervisor = supervisor.Check }
+
+// startImage fills the root directory with what only this process has, and starts the supervisor.
+func (g *guest) startImage(prepare func(*wire.Page)) (*overlay.Process, error) {
+	m, c := g.machine, g.machine.Container
+	spec := service.Spec{
+		Image: c.Root, Hostname: cmp.Or(m.Hostname, m.Name), Main: g.command(m.Args, nil), Assertions: g.assertionsFile(),
+		Began: g.k.realBegin, Init: c.Init,
+	}
+	err := os.Mkdir(g.root, 0o700)
+	if c.Root != "/" {
+		spec.Layer = g.k.storage.path("layer", m.Name)
+		err = errors.Join(err, os.MkdirAll(spec.Layer, 0o755))
+	}
+	if err != nil {
+		return nil, err
+	}
+	if spec.Mounts, err = g.mounts(); err != nil {
+		return nil, err
+	}
+	return supervisor.Start(spec, prepare)
+}
+
+// command returns a program as the user of the machine starts it. The variables in `env` replace those of the machine.
+func (g *guest) command(args, env []string) service.Command {
+	m, c := g.machine, g.machine.Container
+	m.Env = slices.Concat(env, m.Env, []string{"PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"}) // that of Docker
+	command := service.Command{Args: args, Dir: m.WorkDir, UID: c.UID, GID: c.GID, Groups: c.Groups}
+	seen := map[string]bool{}
+	for _, variable := range environment(m) {
+		name, _, _ := strings.Cut(variable, "=")
+		if !seen[name] {
+			seen[name], command.Env = true, append(command.Env, variable)
+		}
+	}
+	return command
+}
+
+// mounts returns the mounts of the machine, with their real sources.
+func (g *guest) mounts() (all []service.Mount, err error) {
+	var recorded []disk.Seed
+	for i, m := range g.withNames(g.machine.Container.Mounts) {
+		mount := service.Mount{Source: m.Source, Target: m.Target, ReadOnly: m.ReadOnly}
+		switch own := filepath.Join(g.root, fmt.Sprint(i)); {
+		case m.Kind == overlay.Text:
+			mount.Source = own
+			err = errors.Join(os.WriteFile(own, m.Content, 0o600), os.Chmod(own, m.Mode|0o400), os.Chtimes(own, firstDay, firstDay))
+		case m.Kind == overlay.Provided:
+			mount.Source, err = own, provide(own, m.Source)
+		case g.k.setup.OnDisk(m) && g.disk != nil:
+			mount.Source, mount.Recorded = filepath.Join(g.root, "disk", m.Target), true
+			recorded = append(recorded, disk.Seed{Dir: m.Target, From: m.Source})
+		case g.k.setup.OnDisk(m): // only the owner of a simulated disk sees it
+			g.k.limits.Add("the load did not see the volume at " + m.Target + ", which was on a simulated disk")
+			mount.Source = ""
+		case m.Kind == overlay.Volume:
+			mount.Source, err = g.k.storage.volume(m.Name, g.k.setup.Machines)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("mount %s: %w", m.Target, err)
+		}
+		all = append(all, mount)
+	}
+	if len(recorded) > 0 {
+		g.files, err = g.disk.Volumes(filepath.Join(g.root, "disk"), recorded, g.fail)
+	}
+	return all, err
+}
+
+// firstDay is the time of the files that the lab writes for a machine.
+var firstDay = time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC)
+
+// withNames adds the files with which a machine finds the others, unless the project mounts its own.
+func (g *guest) withNames(mounts []overlay.Mount) []overlay.Mount {
+	files := [][2]string{
+		{"/etc/hosts", g.hostsFile()}, {"/etc/hostname", cmp.Or(g.machine.Hostname, g.machine.Name) + "\n"},
+		{"/etc/resolv.conf", string(usualFiles["/etc/resolv.conf"])},
+	}
+	own := g.machine.Container.Root == "/"
+	if own { // the user's machine may ask a daemon
+		files = append(files, [2]string{"/etc/nsswitch.conf", string(usualFiles["/etc/nsswitch.conf"])})
+	}
+	for _, f := range files {
+		target, missing := f[0], error(nil)
+		if own {
+			target, missing = filepath.EvalSymlinks(target)
+		}
+		if missing == nil && !slices.ContainsFunc(mounts, func(m overlay.Mount) bool { return m.Target == target }) {
+			mounts = append(slices.Clip(mounts), overlay.Mount{Target: target, Kind: overlay.Text, Content: []byte(f[1]), Mode: 0o644})
+		}
+	}
+	return mounts
+}
+
+// realTime returns the time of the real machine, also in a bubble.
+func realTime() int64 {
+	var now syscall.Timeval
+	_ = syscall.Gettimeofday(&now) // fails only for an invalid address
+	return now.Nano()
+}
+
+// startIdle starts a machine that is no member of the cluster, and that executes only jobs.
+func (c *programs) startIdle(m overlay.Machine, log *lines) *guest {
+	k, host := c.conductor, c.clients
+	if m.Name != harness.ClientSide {
+		host = c.network.Start(m.Name)
+	}
+	m.Args = nil
+	g := k.newGuest(m, m.Name, host, k.randomFor(m.Name))
+	g.stdout, g.stderr, g.clock, g.done = log, log, &clock{}, make(chan struct{})
+	g.ended = func() bool { return false }
+	g.end = func(int) {
+		if !k.closing() {
+			g.fail(fmt.Errorf("its supervisor has ended: %s", log.end()))
+		}
+	}
+	if !k.add(g) {
+		close(g.done)
+	}
+	return g
+}

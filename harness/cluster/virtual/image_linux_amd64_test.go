@@ -1,0 +1,122 @@
+package virtual_test
+
+import (
+	"context"
+	"errors"
+	"net/netip"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"raftlab/harness"
+	"raftlab/harness/cluster/virtual"
+	"raftlab/harness/testenv"
+	"raftlab/internal/bubble/enter"
+	"raftlab/internal/overlay"
+)
+
+// script returns a service whose image is this machine. It has a volume at /mnt.
+func script(name, volume, text string) overlay.Machine {
+	mounts := []overlay.Mount{{Target: "/mnt", Kind: overlay.Volume, Name: volume}}
+	container := &overlay.Container{Root: "/", Mounts: mounts}
+	return overlay.Machine{Name: name, Service: name, Args: []string{"sh", "-c", text}, Container: container}
+}
+
+// project runs an application for ten seconds, calls do, and returns the log of `db` after ten more seconds.
+func project(t *testing.T, lab *overlay.Setup, do func(context.Context, harness.Cluster) error) (log string, err error) {
+	t.Helper()
+	testenv.Slow(t)
+	testenv.Require(t, overlay.CheckSupervisor())
+	dir, err := harness.CreateRunDir(t.TempDir(), "project", 1, time.Now())
+	if err != nil {
+		t.Fatal(err)
+	}
+	var text strings.Builder
+	lab.Application = true
+	enter.Bubble(t.Context(), func(ctx context.Context) {
+		ctx, lab.Abort = context.WithTimeout(ctx, time.Hour)
+		var c harness.Cluster
+		if c, err = (virtual.Programs{Seed: 1, Lab: lab}).Start(ctx, &guest{}, 0, dir); err != nil {
+			return
+		}
+		time.Sleep(10 * time.Second)
+		if do != nil {
+			err = do(ctx, c)
+			time.Sleep(10 * time.Second)
+		}
+		err = errors.Join(err, c.(harness.Exact).Broken(), c.Log(ctx, "db", &text), c.Close(ctx))
+	})
+	return text.String(), err
+}
+
+func expectLog(t *testing.T, lab *overlay.Setup, do func(context.Context, harness.Cluster) error, want string) {
+	t.Helper()
+	if log, err := project(t, lab, do); err != nil || log != want {
+		t.Errorf("seed 1: the log is %q, and the error %v; want %q", log, err, want)
+	}
+}
+
+func TestAServiceStartsAfterItsJobAndAHealthyService(t *testing.T) {
+	job, slow := script("job", "shared", "sleep 3; echo job > /mnt/a"), script("slow", "shared", "sleep 5; echo slow > /mnt/b; sleep 99")
+	slow.Container.Health = &overlay.Health{Args: []string{"test", "-e", "/mnt/b"}, Interval: time.Second, Timeout: time.Second, Retries: 9}
+	db := script("db", "shared", "cat /mnt/a /mnt/b")
+	db.AfterSuccess, db.AfterHealthy = []string{"job"}, []string{"slow"}
+	expectLog(t, &overlay.Setup{Machines: []overlay.Machine{db, job, slow}}, nil, "job\nslow\n")
+}
+
+func TestAJobThatFailsEndsTheStartWithItsLog(t *testing.T) {
+	db := script("db", "a", "true")
+	db.AfterSuccess = []string{"job"}
+	_, err := project(t, &overlay.Setup{Machines: []overlay.Machine{db, script("job", "b", "echo no table; exit 3")}}, nil)
+	if err == nil || !strings.Contains(err.Error(), "job has ended with code 3: no table") {
+		t.Errorf("got %v", err)
+	}
+}
+
+func TestAPolicyRestartsAServiceAsOftenAsItSays(t *testing.T) {
+	db := script("db", "data", "echo up; exit 1")
+	db.Restart = overlay.Restart{OnFailure: true, Attempts: 2}
+	expectLog(t, &overlay.Setup{Machines: []overlay.Machine{db}}, nil, "up\nup\nup\n")
+}
+
+func kill(name string) func(context.Context, harness.Cluster) error {
+	return func(ctx context.Context, c harness.Cluster) error {
+		return c.(harness.Killer).Kill(ctx, name, syscall.SIGKILL)
+	}
+}
+
+func TestAPolicyDoesNotUndoAKill(t *testing.T) {
+	db := script("db", "data", "echo up; sleep 99")
+	db.Restart = overlay.Restart{OnFailure: true, OnSuccess: true}
+	expectLog(t, &overlay.Setup{Machines: []overlay.Machine{db}}, kill("db"), "up\n")
+}
+
+func TestAServiceHasItsNameOnlyWhileItRuns(t *testing.T) {
+	db := script("db", "a", `for s in 5 10; do sleep $s; set -- $(getent hosts peer); echo "${1:-unknown}"; done`)
+	peer := script("peer", "b", "sleep 99")
+	peer.IP = netip.MustParseAddr("10.9.0.7")
+	expectLog(t, &overlay.Setup{Machines: []overlay.Machine{db, peer}}, kill("peer"), "10.9.0.7\nunknown\n")
+}
+
+func TestAClientGetsTheAddressOfAnImageAsInContainers(t *testing.T) {
+	db := script("db", "data", "sleep 99")
+	db.IP, db.Port = netip.MustParseAddr("10.9.0.7"), 80
+	expectLog(t, &overlay.Setup{Machines: []overlay.Machine{db}}, func(ctx context.Context, c harness.Cluster) error {
+		endpoint, err := c.Endpoint(ctx, "db")
+		if endpoint != "10.9.0.7:80" {
+			t.Errorf("the endpoint is %s", endpoint)
+		}
+		return err
+	}, "")
+}
+
+func TestAPowerCutLeavesAnImageOnlyWhatItHasSynced(t *testing.T) {
+	const text = `cd /mnt; grep -s . link b; echo kept > a; ln -sf a link; : > b; sync a b .; echo lost > b; sleep 99`
+	for ignored, want := range map[bool]string{false: "link:kept\n", true: ""} {
+		lab := &overlay.Setup{Machines: []overlay.Machine{script("db", "data", text)}, Disks: []string{"db"}, IgnoreFsync: ignored}
+		expectLog(t, lab, func(ctx context.Context, c harness.Cluster) error {
+			return errors.Join(c.(harness.Disker).CutPower(ctx, []string{"db"}, harness.PowerCut{Keep: "none"}), c.Start(ctx, "db"))
+		}, want)
+	}
+}

@@ -1,0 +1,206 @@
+package disk
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"slices"
+	"strings"
+	"syscall"
+
+	"golang.org/x/sys/unix"
+
+	"raftlab/harness/cluster/virtual/internal/service"
+	"raftlab/internal/overlay/wire"
+	"raftlab/node/storage/vfs"
+)
+
+// openFile is a file or directory that a guest has opened.
+type openFile struct {
+	name string
+	file *file    // nil for a directory, and for a file that the lab has put into the machine
+	dir  string   // in the Mem
+	real *os.File // if the guest has mapped the file
+
+	attributes *attributes
+}
+
+// Call does on the disk what the guest has done, or is about to do, in its real directory. It returns the error of a fault as a
+// syscall.Errno. The call happens at the time `now` of wire.FileTime. The function reopen opens the real file of a descriptor of the guest.
+func (t *Tree) Call(m wire.Message, now int64, reopen func(fd int) (*os.File, error)) (err error) {
+	f := t.open[m.ID]
+	t.disk.overwrittenBy(m, f)
+	switch m.Op {
+	case wire.Close:
+		delete(t.open, m.ID)
+	case wire.Map:
+		err = t.mapFile(m, reopen)
+	case wire.Write, wire.Zero, wire.Truncate, wire.Allocate:
+		if f == nil || f.file == nil {
+			return fs.ErrNotExist
+		}
+		if err = t.changeContent(m, f); err == nil {
+			f.attributes.modified = now
+		}
+	default:
+		if err = t.changeName(m); err == nil {
+			t.noteAttributes(m, f, now)
+		}
+	}
+	return err
+}
+
+func (t *Tree) changeName(m wire.Message) (err error) {
+	name, to, _ := strings.Cut(string(m.Data), "\x00")
+	switch m.Op {
+	case wire.Open:
+		t.open[m.ID], err = t.openFile(name, m.A == 1)
+	case wire.Mkdir:
+		err = t.mkdir(t.Mount, name)
+	case service.MakeSpecial:
+		_, err = t.Create(t.entry(name).stored())
+	case wire.Remove:
+		err = t.remove(name)
+	case wire.Rename:
+		err = t.disk.trapped("rename", to, func() error { return t.rename(name, to) })
+	case wire.Link:
+		err = t.change(func(d *Disk) error { return d.named(t.link(t.entry(name), t.entry(to))) })
+	}
+	return err
+}
+
+func (t *Tree) changeContent(m wire.Message, f *openFile) error {
+	switch m.Op {
+	case wire.Write:
+		return t.disk.trapped("write", f.name, func() error {
+			_, err := f.file.WriteAt(m.Data, m.A)
+			return err
+		})
+	case wire.Zero:
+		written, err := f.file.Size() // only zeros follow
+		if end := min(m.B, written); err == nil && end > m.A {
+			_, err = f.file.WriteAt(make([]byte, end-m.A), m.A)
+		}
+		return err
+	}
+	return t.resize(f.file, m.A, m.Op == wire.Allocate)
+}
+
+// mapFile notes a new mapping, or that the guest can now write through one.
+func (t *Tree) mapFile(m wire.Message, reopen func(fd int) (*os.File, error)) (err error) {
+	if int(m.A) > len(t.mapped) {
+		t.mapped = append(t.mapped, t.open[m.ID])
+	}
+	f := t.mapped[m.A-1]
+	if t.volumes { // the ID is no descriptor
+		reopen = func(int) (*os.File, error) { return os.Open(t.root + f.name) }
+	}
+	if f.real == nil {
+		if f.real, err = reopen(m.ID); err != nil {
+			return fmt.Errorf("cannot read %s, which it has mapped: %s", f.name, err.Error())
+		}
+	}
+	switch {
+	case m.B == 0 || slices.Contains(t.shared, f):
+	case f.file == nil:
+		return fs.ErrNotExist
+	default:
+		t.shared = append(t.shared, f)
+	}
+	return nil
+}
+
+func (t *Tree) openFile(name string, created bool) (*openFile, error) {
+	if dir, found := t.dir(name); found {
+		return &openFile{name: name, dir: memDir(dir), attributes: t.attributesAt(name)}, nil
+	}
+	open := t.OpenWrite
+	if created {
+		open = t.Create
+	}
+	opened, err := open(t.entry(name).stored())
+	f := &openFile{name: name, attributes: t.attributesAt(name)}
+	f.file, _ = opened.(*file)
+	if !created && errors.Is(err, fs.ErrNotExist) {
+		err = nil
+	}
+	return f, err
+}
+
+// resize changes the size of a file. What it adds needs no memory, because servers allocate large files and use a small part.
+func (t *Tree) resize(f *file, size int64, allocate bool) error {
+	return t.change(func(d *Disk) error {
+		if allocate && d.faults.Full {
+			d.counts.Refused++
+			return syscall.ENOSPC
+		}
+		written, err := f.File.Size()
+		if size < written {
+			err = f.File.Truncate(size)
+		}
+		f.File.(sparse).Extend(size)
+		return err
+	})
+}
+
+// Careful reports whether the guest must wait for the lab at each call: because the call may fail, or because the lab reads the real files.
+func (t *Tree) Careful() (careful, full bool) {
+	d := t.disk
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	stops := t.volumes && (d.kill != nil || d.trap != nil) // the files outside of the volumes must not be ahead of the kill
+	return stops || d.faults.Full || d.faults.WriteError != "" || len(t.shared) > 0, d.faults.Full
+}
+
+// readMappings writes to the disk what the guest has changed through memory. The caller holds the mutex of the disk.
+func (t *Tree) readMappings() {
+	for _, f := range t.shared {
+		if err := t.readMapping(f); err != nil {
+			t.fail(fmt.Errorf("cannot read %s, which it has mapped: %w", f.name, err))
+		}
+	}
+}
+
+func (t *Tree) readMapping(f *openFile) error {
+	t.mem.Resize(0) // the guest has seen no error, so a full disk cannot refuse these bytes
+	if t.disk.faults.Full {
+		defer func() { t.mem.Resize(max(1, t.mem.Used())) }()
+	}
+	now, before := make([]byte, 64<<10), make([]byte, 64<<10)
+	for at := int64(0); ; {
+		start, err := f.real.Seek(at, unix.SEEK_DATA)
+		if errors.Is(err, syscall.ENXIO) { // the rest is a hole
+			return nil
+		} else if err == nil {
+			at = start
+		}
+		n, err := f.real.ReadAt(now, at)
+		if n == 0 && err == io.EOF {
+			return nil
+		} else if n == 0 {
+			return err
+		}
+		known, _ := f.file.File.ReadAt(before[:n], at) // the rest has never been written
+		clear(before[known:])
+		for from := 0; from < n; from += vfs.SectorSize {
+			if to := min(from+vfs.SectorSize, n); !bytes.Equal(now[from:to], before[from:to]) {
+				if _, err := f.file.File.WriteAt(now[from:to], at+int64(from)); err != nil {
+					return err
+				}
+				t.disk.overwritten(f.name, at+int64(from), at+int64(to))
+				t.disk.used, t.disk.counts.Written = true, t.disk.counts.Written+uint64(to-from)
+			}
+		}
+		at += int64(n)
+	}
+}
+
+// Close releases the real files.
+func (t *Tree) Close() {
+	for _, f := range t.mapped {
+		f.real.Close() // only the first call has an effect
+	}
+}

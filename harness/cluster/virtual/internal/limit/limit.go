@@ -1,0 +1,61 @@
+// Package limit names what virtual time does differently from Linux, and collects the differences that a run has met.
+package limit
+
+import (
+	"fmt"
+	"slices"
+	"sync"
+)
+
+// The verdict of a run contains these sentences.
+const (
+	WholeWrites = "a crash in virtual time never interrupts a write of a node that has files in Node.Data " +
+		"(use only Node.FS, or real processes)"
+	WeakPause   = "a pause in virtual time stops only the network, and timers continue, which hides bugs with leases (use real processes)"
+	LargeBuffer = "a connection held more data than Linux would, because of Backend.Buffer, so a write did not block"
+	DurableMove = "in virtual time, a rename between two directories makes both durable"
+	FreeNames   = "a full disk accepted a new file or directory, because names need no space in virtual time (use real processes)"
+	EarlySync   = "a power cut kept the data of an unfinished fsync, because virtual time makes it durable " +
+		"when the program changes the file or a name again (add disk-slow)"
+	OldTimers = "a timer never delivered an old value after Reset or Stop, although it can in an ordinary build of the program, " +
+		"which has asynctimerchan=1, as with go 1.22 or older in go.mod (use containers)"
+)
+
+// Refused is the limit for a call that has failed. The function that made the call may be unknown.
+func Refused(what, function string) string {
+	return fmt.Sprintf("the program asked for %s%s, which virtual time does not have (use containers)", what, in(function))
+}
+
+// Ignored is the limit for a call that has succeeded.
+func Ignored(what, function string) string {
+	return fmt.Sprintf("the program asked for %s%s, which has no effect in virtual time (use containers)", what, in(function))
+}
+
+func in(function string) string {
+	if function == "" {
+		return ""
+	}
+	return " in " + function
+}
+
+// Set is safe for concurrent use.
+type Set struct {
+	mu  sync.Mutex
+	met []string
+}
+
+// Add notes that the run has met a limit.
+func (l *Set) Add(limit string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if !slices.Contains(l.met, limit) {
+		l.met = append(l.met, limit)
+	}
+}
+
+// Met returns the limits in the order of the alphabet.
+func (l *Set) Met() []string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return slices.Sorted(slices.Values(l.met))
+}

@@ -1,0 +1,96 @@
+package network
+
+import (
+	"cmp"
+	"io"
+	"slices"
+	"time"
+
+	"raftlab/harness"
+)
+
+// orphan is the state of a connection whose peer has lost its power, or has given up the connection. Nobody tells this end. It learns of
+// the loss when it sends something to the machine, which answers with a reset (RFC 9293, section 3.5.1), or when it gives up.
+type orphan struct {
+	resends bool      // it has data without an acknowledgement; otherwise it sends at most probes
+	at      time.Time // when it next sends the data
+}
+
+// PowerOff ends the host without a packet. Until the next process starts, its address answers nothing.
+func (h *Host) PowerOff() {
+	h.net.mu.Lock()
+	defer h.net.mu.Unlock()
+	h.off = true
+	for _, c := range sorted(h.conns) {
+		c.vanish()
+		c.end(io.EOF)
+	}
+	h.killLocked()
+}
+
+// vanish lets the kernel forget this end.
+func (c *Conn) vanish() {
+	if c.gone {
+		return
+	}
+	peer := c.peer
+	// What is on the wire arrives, but nobody sends again what a fault has dropped.
+	if lost := slices.IndexFunc(peer.flying, func(k chunk) bool { return k.lost || k.waits || c.out.drops > 0 }); lost >= 0 {
+		peer.flying = peer.flying[:lost]
+	}
+	unacknowledged := len(c.flying) > 0
+	c.gone, c.ended, c.flying = true, true, nil
+	if peer.closed || peer.gone {
+		return
+	}
+	peer.orphan = &orphan{}
+	peer.startProbes()
+	if unacknowledged {
+		peer.sendToLostPeer()
+	}
+}
+
+// sendToLostPeer starts the retransmission timer for data, unless it runs already.
+func (c *Conn) sendToLostPeer() {
+	o := c.orphan
+	if o.resends || c.resetByPeer() {
+		return
+	}
+	o.resends = true
+	c.awaitAcknowledgement(cmp.Or(c.peer.unacknowledged, time.Now()), func() bool { return c.orphan == o })
+	c.retryAfter(retransmission)
+}
+
+func (c *Conn) peerAnswers() bool { return !c.host.net.hosts[c.peer.host.Name].off && !c.dropping() }
+
+func (c *Conn) resetByPeer() bool {
+	if !c.peerAnswers() {
+		return false
+	}
+	c.orphan = nil
+	c.peer.transmit(chunk{over: errReset})
+	return true
+}
+
+func (c *Conn) retryAfter(wait time.Duration) {
+	n, o := c.host.net, c.orphan
+	o.at = time.Now().Add(wait + time.Duration(c.random.Int64N(int64(n.latency))))
+	time.AfterFunc(time.Until(o.at), func() {
+		n.mu.Lock()
+		defer n.mu.Unlock()
+		if !c.closed && c.orphan == o && !c.resetByPeer() {
+			c.retryAfter(min(2*wait, retransmissionMax))
+		}
+	})
+}
+
+// awaitResets notes when the nodes next send their old data to machines that run again.
+func (n *Network) awaitResets() {
+	for _, h := range n.hosts {
+		for _, c := range h.conns {
+			if o := c.orphan; o != nil && o.resends && h.Name != harness.ClientSide && c.peerAnswers() {
+				n.resendsBy(o.at)
+			}
+		}
+	}
+}

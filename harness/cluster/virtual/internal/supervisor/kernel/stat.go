@@ -1,0 +1,218 @@
+//go:build linux && amd64
+
+package kernel
+
+import (
+	"encoding/binary"
+	"fmt"
+	"os"
+	"path"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/cespare/xxhash/v2"
+	"golang.org/x/sys/unix"
+
+	"raftlab/harness/cluster/virtual/internal/supervisor/procfs"
+	"raftlab/harness/cluster/virtual/internal/supervisor/sandbox"
+	"raftlab/harness/cluster/virtual/internal/supervisor/tracee"
+	"raftlab/internal/overlay/wire"
+)
+
+// inode names a real file.
+type inode struct{ device, number uint64 }
+
+func inodeOf(s *unix.Stat_t) inode { return inode{s.Dev, s.Ino} }
+
+// files replaces what the real kernel says about files, where that differs from run to run.
+type files struct {
+	procDevice, pipeDevice uint64
+	started                int64 // by the wall clock; the time of the files that an earlier process has left
+
+	numbers  map[inode]uint64 // in the order in which programs have seen them
+	removed  map[inode]uint64 // the same for files without a name, whose real numbers the kernel will use again
+	count    uint64
+	modified map[inode]int64
+
+	bound      map[inode]bool // Unix sockets
+	writers    map[inode]int  // how often a named pipe was opened for writing
+	assertions inode
+	syncs      int
+}
+
+func (k *kernel) openFiles() {
+	k.files = files{
+		started: wire.FileTime(k.wall()), numbers: map[inode]uint64{}, removed: map[inode]uint64{}, modified: map[inode]int64{},
+		bound: map[inode]bool{}, writers: map[inode]int{},
+	}
+	var s unix.Stat_t
+	tracee.Check("find /proc", unix.Fstatat(k.box.Root, "proc", &s, 0))
+	k.files.procDevice = s.Dev
+	tracee.Check("find the bell", unix.Fstat(wire.OwnBellFD, &s))
+	k.files.pipeDevice = s.Dev
+}
+
+func (f *files) number(s *unix.Stat_t) uint64 {
+	if s.Nlink == 0 {
+		return f.numberIn(f.removed, inodeOf(s))
+	}
+	return f.numberIn(f.numbers, inodeOf(s))
+}
+
+func (f *files) numberIn(known map[inode]uint64, key inode) uint64 {
+	if known[key] == 0 {
+		f.count++
+		known[key] = f.count
+	}
+	return known[key]
+}
+
+// forget follows the removal of a name, before which the file was as in s.
+func (f *files) forget(s *unix.Stat_t) {
+	if key := inodeOf(s); s.Nlink == 1 || s.Mode&unix.S_IFMT == unix.S_IFDIR {
+		f.removed[key] = f.numbers[key]
+		delete(f.numbers, key)
+		delete(f.modified, key)
+		delete(f.bound, key)
+	}
+}
+
+func (k *kernel) touch(s *unix.Stat_t) { k.files.modified[inodeOf(s)] = wire.FileTime(k.wall()) }
+
+// restoreTime takes the time of a file that the lab has copied from its disk.
+func (k *kernel) restoreTime(name string, modified int64) {
+	if s, err := k.lstat(name); err == nil {
+		k.files.modified[inodeOf(&s)] = modified
+	}
+}
+
+func (t *thread) clean(s *unix.Stat_t) {
+	f := &t.k.files
+	kind := s.Mode & unix.S_IFMT
+	const slack = second // the kernel takes the times of files from a coarse clock
+	isReal := s.Mtim.Nano() >= t.k.spec.Began-slack && s.Mtim.Nano() <= time.Now().UnixNano()
+	if modified, known := f.modified[inodeOf(s)]; isReal && known && s.Nlink > 0 {
+		s.Mtim = unix.NsecToTimespec(modified)
+	} else if isReal || s.Dev == f.procDevice || kind != unix.S_IFREG && kind != unix.S_IFDIR && kind != unix.S_IFLNK {
+		s.Mtim = unix.NsecToTimespec(f.started)
+	}
+	s.Atim, s.Ctim, s.Uid, s.Gid = s.Mtim, s.Mtim, t.ids[ofUser].effective, t.ids[ofGroup].effective
+	s.Ino, s.Dev = f.number(s), f.numberIn(f.numbers, inode{device: s.Dev})
+	if kind == unix.S_IFDIR {
+		s.Size, s.Nlink = 4096, min(s.Nlink, 1) // as on btrfs; that of /proc counts the processes of the real machine
+	}
+	s.Blksize, s.Blocks = 4096, (s.Size+4095)/4096*8
+}
+
+// stat returns the handler of a call that has the place of its result in this argument.
+func stat(place int) handler {
+	return func(t *thread, a args) outcome {
+		var s unix.Stat_t
+		byDescriptor := t.number == unix.SYS_NEWFSTATAT && a[3] == unix.AT_EMPTY_PATH && int32(a[0]) >= 0 && a[1] != 0 && t.Text(a[1]) == ""
+		if byDescriptor || t.number == unix.SYS_FSTAT { // this saves a stop
+			f := t.file(a[0])
+			f.close()
+			if f.fd < 0 {
+				return failure(unix.EBADF)
+			}
+			s = f.Stat_t
+		} else {
+			result := t.real()
+			if result != 0 {
+				return result
+			}
+			s = tracee.Get[unix.Stat_t](t, a[place])
+		}
+		t.clean(&s)
+		tracee.Put(t, a[place], s)
+		return 0
+	}
+}
+
+func statfs(t *thread, a args) outcome {
+	result := t.real()
+	if result == 0 {
+		const blocks = 100 << 30 / 4096
+		s := tracee.Get[unix.Statfs_t](t, a[1])
+		s.Fsid, s.Bsize, s.Frsize, s.Files, s.Ffree = unix.Fsid{}, 4096, 4096, blocks, blocks/10*9
+		s.Blocks, s.Bfree, s.Bavail = blocks, blocks/10*9, blocks/10*9
+		tracee.Put(t, a[1], s)
+	}
+	return result
+}
+
+// getdents replaces the real numbers of inodes. As on overlayfs, they need not be those of stat.
+func getdents(t *thread, a args) outcome {
+	result := t.real()
+	list := tracee.GetAll[byte](t, a[1], int(max(0, result)))
+	const sizeAt, nameAt = 16, 19 // in a struct linux_dirent64
+	for rest := list; len(rest) > 0; {
+		size := binary.NativeEndian.Uint16(rest[sizeAt:])
+		binary.NativeEndian.PutUint64(rest, xxhash.Sum64String(unix.ByteSliceToString(rest[nameAt:size]))>>33|1)
+		rest = rest[size:]
+	}
+	t.Write(a[1], list)
+	return result
+}
+
+// readlink returns the handler of a call that has the place of its result in this argument. It replaces the number in "pipe:[4026]".
+func readlink(place int) handler {
+	return func(t *thread, a args) outcome {
+		result := t.real()
+		if result <= 0 || result > 32 {
+			return result
+		}
+		text := string(tracee.GetAll[byte](t, a[place], int(result)))
+		kind, rest, _ := strings.Cut(text, ":[")
+		n, err := strconv.ParseUint(strings.TrimSuffix(rest, "]"), 10, 64)
+		if err != nil {
+			return result
+		}
+		var s unix.Stat_t
+		tracee.Check("find a socket", unix.Fstat(t.k.box.Door, &s))
+		if kind != "socket" {
+			s.Dev = t.k.files.pipeDevice
+		}
+		s.Ino = n
+		t.Write(a[place], make([]byte, len(text)))
+		text = fmt.Sprintf("%s:[%d]", kind, t.k.files.number(&s))
+		return outcome(t.scatter([]part{{a[place], a[place+1]}}, 0, []byte(text)))
+	}
+}
+
+func ownPath(fd int) string { return "/proc/self/fd/" + strconv.Itoa(fd) }
+
+// pathOf returns the path of a file in the service.
+func pathOf(fd int) string {
+	name, err := os.Readlink(ownPath(fd))
+	tracee.Check("find the path of a file", err)
+	return name
+}
+
+func (t *thread) readProc(f *file, m message) outcome {
+	k, name := t.k, procfs.Name(pathOf(f.fd))
+	if procfs.IsSteady(name) {
+		return pass
+	}
+	view := procfs.View{
+		Cores: sandbox.Cores, Uptime: k.now - k.spec.Boot, Boot: k.spec.Boot + k.skew, BootID: k.bootID, Random: k.randomID,
+		UID: t.ids[ofUser].effective, GID: t.ids[ofGroup].effective,
+		Sockets: func(udp bool) string { return k.network.Table(udp, t.ids[ofUser].effective) },
+		Real: func() string {
+			text, _ := tracee.ReadFile(ownPath(f.fd)) // the file of a process that has ended is empty
+			return string(text)
+		},
+	}
+	text, known := view.Text(name)
+	if !known {
+		k.Ignore("the content of " + path.Join("/proc", name))
+	}
+	at, err := unix.Seek(f.fd, 0, unix.SEEK_CUR)
+	if err != nil {
+		return resultOf(0, err)
+	}
+	n := t.scatter(m.parts, 0, []byte(text[min(int(at), len(text)):]))
+	_, err = unix.Seek(f.fd, at+int64(n), unix.SEEK_SET)
+	return resultOf(n, err)
+}

@@ -1,0 +1,366 @@
+//go:build linux && amd64
+
+package kernel
+
+import (
+	"unsafe"
+
+	"golang.org/x/sys/unix"
+
+	"raftlab/harness/cluster/virtual/internal/supervisor/mirror"
+	"raftlab/harness/cluster/virtual/internal/supervisor/tracee"
+)
+
+func isWall(clock int32) bool {
+	return clock == unix.CLOCK_REALTIME || clock == unix.CLOCK_REALTIME_COARSE || clock == unix.CLOCK_REALTIME_ALARM ||
+		clock == unix.CLOCK_TAI
+}
+
+func isCPU(clock int32) bool {
+	return clock < 0 || clock == unix.CLOCK_PROCESS_CPUTIME_ID || clock == unix.CLOCK_THREAD_CPUTIME_ID
+}
+
+// reading returns what a clock shows.
+func (t *thread) reading(clock int32) int64 {
+	switch {
+	case clock > unix.CLOCK_TAI:
+		panic(unix.EINVAL)
+	case isCPU(clock):
+		return t.p.used
+	case isWall(clock):
+		t.k.clock.WallReads++
+		return t.k.wall()
+	}
+	return t.k.now - t.k.spec.Boot
+}
+
+// duration reads a timespec, or with the unit of a microsecond a timeval. A null pointer means forever.
+func (t *thread) duration(address uint64, unit int64) timeout {
+	if address == 0 {
+		return forever
+	}
+	v := tracee.Get[[2]int64](t, address)
+	if v[0] < 0 || v[1] < 0 || unit == 1 && v[1] >= second {
+		panic(unix.EINVAL)
+	}
+	const secondsMax = 1 << 32 // keeps sums from overflowing
+	return timeout{length: min(v[0], secondsMax)*second + min(v[1], secondsMax)*unit}
+}
+
+func (t *thread) timespec(address uint64) timeout { return t.duration(address, 1) }
+
+// until turns a time of a clock into a timeout.
+func (t *thread) until(at timeout, clock int32) timeout {
+	if at == forever {
+		return forever
+	}
+	return timeout{length: max(1, at.length-t.reading(clock)), onWall: isWall(clock)}
+}
+
+func milliseconds(v uint64) timeout {
+	return timeout{length: max(forever.length, int64(int32(v))*millisecond)}
+}
+
+// A program asks the kernel for the time only if it has read the clock many times without a call, or does not use the vDSO.
+
+func clockGettime(t *thread, a args) outcome {
+	tracee.Put(t, a[1], unix.NsecToTimespec(t.reading(int32(a[0]))))
+	if isCPU(int32(a[0])) {
+		return 0
+	}
+	return t.inVain(0)
+}
+
+func gettimeofday(t *thread, a args) outcome {
+	tracee.Offer(t, a[0], unix.NsecToTimeval(t.reading(unix.CLOCK_REALTIME)/microsecond*microsecond))
+	tracee.Offer[uint64](t, a[1], 0)
+	return t.inVain(0)
+}
+
+func timeOfDay(t *thread, a args) outcome {
+	seconds := t.reading(unix.CLOCK_REALTIME) / second
+	tracee.Offer(t, a[0], seconds)
+	return t.inVain(outcome(seconds))
+}
+
+func yield(t *thread, _ args) outcome {
+	t.yields = true
+	return t.inVain(0)
+}
+
+// sleepMin is the shortest sleep, as on a busy machine. The runtime of Go, for one, would otherwise wake each 20 microseconds.
+const sleepMin = millisecond
+
+func (t *thread) sleep(d timeout, rest uint64) outcome {
+	if d == forever {
+		return failure(unix.EFAULT)
+	}
+	d.length = max(d.length, sleepMin)
+	switch {
+	case t.expired(d):
+		return 0
+	case t.interrupted():
+		tracee.Offer(t, rest, unix.NsecToTimespec(t.remaining()))
+		return failure(unix.EINTR)
+	}
+	return t.wait()
+}
+
+func clockNanosleep(t *thread, a args) outcome {
+	switch clock := int32(a[0]); {
+	case isCPU(clock):
+		return t.refuse("a sleep by CPU time", unix.EINVAL)
+	case a[1]&unix.TIMER_ABSTIME != 0:
+		return t.sleep(t.until(t.timespec(a[2]), clock), 0)
+	}
+	return t.sleep(t.timespec(a[2]), a[3])
+}
+
+// timer is one of setitimer, timer_create or timerfd_create.
+type timer struct {
+	k        *kernel
+	clock    int32
+	next     *event // nil if it is stopped
+	interval int64
+	fire     func(count int64)
+}
+
+// stop accepts nil.
+func (m *timer) stop() {
+	if m != nil {
+		m.k.cancel(m.next)
+		m.next = nil
+	}
+}
+
+func (m *timer) set(first timeout, interval int64) {
+	m.stop()
+	m.interval = interval
+	if first.length <= 0 {
+		return
+	}
+	m.next = m.k.after(first.length, func() {
+		count, late := int64(1), m.k.now-m.next.at
+		m.next = nil
+		if interval > 0 { // after a pause, it is late by many rounds
+			count += late / interval
+			m.set(timeout{length: interval - late%interval, onWall: first.onWall}, interval)
+		}
+		m.fire(count)
+	})
+	m.next.onWall = first.onWall
+}
+
+func (m *timer) remaining() int64 {
+	if m.next == nil {
+		return 0
+	}
+	return max(microsecond, m.next.at-m.k.now)
+}
+
+// setting returns a struct itimerspec, or with the unit of a microsecond a struct itimerval.
+func (m *timer) setting(unit int64) [4]int64 {
+	return [4]int64{m.interval / second, m.interval % second / unit, m.remaining() / second, m.remaining() % second / unit}
+}
+
+// reset is timer_settime and timerfd_settime.
+func (t *thread) reset(m *timer, a args) outcome {
+	if a[2] == 0 {
+		return failure(unix.EFAULT)
+	}
+	interval, first := t.timespec(a[2]), t.timespec(a[2]+16)
+	if a[1]&unix.TIMER_ABSTIME != 0 && first.length > 0 {
+		first = t.until(first, m.clock)
+	}
+	tracee.Offer(t, a[3], m.setting(1))
+	m.set(first, interval.length)
+	return 0
+}
+
+func (t *thread) alarm() *timer {
+	p := t.p
+	if p.alarm == nil {
+		p.alarm = &timer{k: t.k, fire: func(int64) {
+			tracee.Check("send SIGALRM", unix.Kill(p.pid, unix.SIGALRM))
+			p.noticeSignals()
+		}}
+	}
+	return p.alarm
+}
+
+func alarm(t *thread, a args) outcome {
+	left := t.alarm().remaining()
+	t.alarm().set(timeout{length: int64(uint32(a[0])) * second}, 0)
+	return outcome(max((left+second/2)/second, min(left, 1))) // alarm_setitimer in kernel/time/itimer.c
+}
+
+func setitimer(t *thread, a args) outcome {
+	var interval, first timeout
+	if a[1] != 0 {
+		interval, first = t.duration(a[1], microsecond), t.duration(a[1]+16, microsecond)
+	}
+	if int32(a[0]) != unix.ITIMER_REAL {
+		if first.length > 0 {
+			t.k.Ignore(cpuTimer)
+		}
+		tracee.Offer(t, a[2], unix.Itimerval{})
+		return 0
+	}
+	tracee.Offer(t, a[2], t.alarm().setting(microsecond))
+	t.alarm().set(first, interval.length)
+	return 0
+}
+
+func getitimer(t *thread, a args) outcome {
+	var setting [4]int64
+	if int32(a[0]) == unix.ITIMER_REAL {
+		setting = t.alarm().setting(microsecond)
+	}
+	tracee.Put(t, a[1], setting)
+	return 0
+}
+
+const cpuTimer = "a timer of CPU time"
+
+// sigevent is the beginning of that struct.
+type sigevent struct {
+	value                  uint64
+	signal, how, thread, _ int32
+}
+
+func timerCreate(t *thread, a args) outcome {
+	const never, toThread, fromTimer = 1, 4, -2 // SIGEV_NONE, SIGEV_THREAD_ID, SI_TIMER
+	p, id := t.p, t.p.timerIDs
+	e := sigevent{value: uint64(id), signal: int32(unix.SIGALRM)}
+	if a[1] != 0 {
+		e = tracee.Get[sigevent](t, a[1])
+	}
+	if isCPU(int32(a[0])) {
+		t.k.Ignore(cpuTimer)
+		e.how = never
+	}
+	if e.how != never && (e.signal < 1 || e.signal > 64) {
+		return failure(unix.EINVAL)
+	}
+	tracee.Put(t, a[2], id)
+	p.timerIDs++
+	p.timers[id] = &timer{k: t.k, clock: int32(a[0]), fire: func(int64) {
+		info, signal := tracee.Info{Signal: e.signal, Code: fromTimer, Sender: id, Value: e.value}, uintptr(e.signal)
+		for _, target := range p.threads {
+			// A timer has at most one signal in the queue (timer_getoverrun(2)). The calls fail only if the queue is full.
+			switch {
+			case e.how == never || e.how == toThread && target.id != int(e.thread):
+				continue
+			case target.Pending(e.how != toThread).Has(unix.Signal(signal)):
+			case e.how == toThread:
+				_, _, _ = unix.RawSyscall6(unix.SYS_RT_TGSIGQUEUEINFO, uintptr(p.pid), uintptr(target.TID), signal,
+					uintptr(unsafe.Pointer(&info)), 0, 0)
+				target.signalled()
+			default:
+				_, _, _ = unix.RawSyscall(unix.SYS_RT_SIGQUEUEINFO, uintptr(p.pid), signal, uintptr(unsafe.Pointer(&info)))
+				t.k.noticeSignals()
+			}
+			return
+		}
+	}}
+	return 0
+}
+
+func (t *thread) timer(id uint64) *timer {
+	m := t.p.timers[int32(id)]
+	if m == nil {
+		panic(unix.EINVAL)
+	}
+	return m
+}
+
+func timerGettime(t *thread, a args) outcome {
+	tracee.Put(t, a[1], t.timer(a[0]).setting(1))
+	return 0
+}
+
+func timerOverrun(t *thread, a args) outcome {
+	t.timer(a[0])
+	return 0
+}
+
+func timerDelete(t *thread, a args) outcome {
+	t.timer(a[0]).stop()
+	delete(t.p.timers, int32(a[0]))
+	return 0
+}
+
+func (p *process) deleteTimers() {
+	for _, m := range p.timers {
+		m.stop()
+	}
+	clear(p.timers)
+}
+
+type timerfd struct {
+	timer
+	mirror *mirror.Mirror
+	count  uint64
+}
+
+func timerfdCreate(t *thread, a args) outcome {
+	if isCPU(int32(a[0])) || a[1]&^(unix.TFD_NONBLOCK|unix.TFD_CLOEXEC) != 0 {
+		return failure(unix.EINVAL)
+	}
+	return t.newDescriptor(a[1], func(f *file) {
+		m, key := &timerfd{}, f.Ino
+		m.timer = timer{k: t.k, clock: int32(a[0]), fire: func(count int64) {
+			m.count += uint64(count)
+			m.mirror.Arrive()
+		}}
+		m.mirror = t.k.mirrors.Attach(f.fd, func() {
+			m.stop()
+			delete(t.k.timerfds, key)
+		})
+		m.mirror.Block(f.fd)
+		t.k.timerfds[key] = m
+	})
+}
+
+func (t *thread) timerfd(f *file) *timerfd {
+	if f.fd < 0 {
+		panic(unix.EBADF)
+	}
+	if !f.is(unix.S_IFSOCK) || t.k.timerfds[f.Ino] == nil {
+		panic(unix.EINVAL)
+	}
+	return t.k.timerfds[f.Ino]
+}
+
+func timerfdSettime(t *thread, a args) outcome {
+	f := t.file(a[0])
+	defer f.close()
+	m := t.timerfd(&f)
+	if a[1]&unix.TFD_TIMER_CANCEL_ON_SET != 0 {
+		t.k.Ignore("the notice that the clock was set (TFD_TIMER_CANCEL_ON_SET)")
+	}
+	m.count = 0
+	m.mirror.Drain(f.fd)
+	return t.reset(&m.timer, a)
+}
+
+func timerfdGettime(t *thread, a args) outcome {
+	f := t.file(a[0])
+	defer f.close()
+	tracee.Put(t, a[1], t.timerfd(&f).setting(1))
+	return 0
+}
+
+func (t *thread) readTimer(f *file, m message) outcome {
+	timer := t.timerfd(f)
+	switch {
+	case m.size() < 8:
+		return failure(unix.EINVAL)
+	case timer.count == 0:
+		return t.await(f, unix.POLLIN, 0)
+	}
+	t.scatter(m.parts, 0, tracee.Bytes(timer.count))
+	timer.count = 0
+	timer.mirror.Drain(f.fd)
+	return 8
+}

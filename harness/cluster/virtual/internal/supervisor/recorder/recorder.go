@@ -1,0 +1,191 @@
+// Package recorder tells the lab's disk what the programs of a service do to their files.
+//
+// It names each file by its present path, because the real numbers of descriptors and inodes differ from run to run.
+package recorder
+
+import (
+	"io/fs"
+	"slices"
+	"syscall"
+
+	"raftlab/harness/cluster/virtual/internal/service"
+	"raftlab/internal/overlay/wire"
+)
+
+type recorder struct {
+	lab     service.Lab
+	open    string         // the path that the ID `current` stands for; empty if a name has changed since
+	told    bool           // Before has told the disk about the call
+	mapping map[uint64]int // by inode, which the lab keeps in use
+}
+
+// current is the ID of the file of the latest call. The following IDs belong to mappings.
+const current = 3
+
+// The flags of fallocate(2).
+const keepSize, punchHole, zeroRange = 1, 2, 16
+
+// New returns the Recorder of a supervisor.
+func New(_ service.Spec, lab service.Lab) service.Recorder {
+	return &recorder{lab: lab, mapping: map[uint64]int{}}
+}
+
+// send waits for the disk if a fault may refuse the call, or end the service in it.
+func (r *recorder) send(m wire.Message) (refusal syscall.Errno) {
+	if r.lab.Page().Careful {
+		_, refusal = r.lab.Ask(m)
+	} else {
+		r.lab.Tell(m)
+	}
+	return refusal
+}
+
+// selects makes the file of a call the current one. It returns false for a file without a name, which no restart finds.
+func (r *recorder) selects(c *service.FileCall) bool {
+	if c.Unlinked {
+		var status syscall.Stat_t
+		if syscall.Fstat(c.FD, &status) == nil && status.Nlink > 0 {
+			r.giveUp("it uses " + c.Path + " after it has removed this name of the file, which has another")
+		}
+		return false
+	}
+	if r.open != c.Path {
+		r.open = c.Path
+		r.lab.Tell(wire.Message{Op: wire.Open, ID: current, Data: []byte(c.Path)})
+	}
+	return true
+}
+
+func (r *recorder) giveUp(why string) {
+	_, _ = r.lab.Ask(wire.Message{Op: wire.Broken, Data: []byte(why + "; the simulated disk cannot follow, so use containers")})
+}
+
+// Before asks the disk about a call that it may refuse.
+func (r *recorder) Before(c *service.FileCall) syscall.Errno {
+	r.told = r.lab.Page().Careful && (c.Kind == service.Write || c.Kind == service.Allocate)
+	if !r.told {
+		return 0
+	}
+	c.Data = c.Data[:min(len(c.Data), wire.DataMax)]
+	return r.change(c)
+}
+
+func (r *recorder) After(c *service.FileCall) {
+	told := r.told
+	r.told = false
+	switch c.Kind {
+	case service.Write, service.Allocate, service.Truncate, service.Map:
+		if !told {
+			_ = r.change(c) // no fault is in force
+		}
+	case service.Create:
+		if !c.Unlinked {
+			r.open = c.Path
+			_ = r.send(wire.Message{Op: wire.Open, ID: current, A: 1, B: int64(c.Mode), Data: []byte(c.Path)})
+		}
+	default:
+		r.name(c)
+	}
+}
+
+// change tells the disk about a call that concerns the content of a file.
+func (r *recorder) change(c *service.FileCall) (refusal syscall.Errno) {
+	if !r.selects(c) {
+		return 0
+	}
+	switch c.Kind {
+	case service.Write:
+		offset := c.Offset
+		for part := range slices.Chunk(c.Data, wire.DataMax) {
+			refusal = r.send(wire.Message{Op: wire.Write, ID: current, A: offset, Data: part})
+			offset += int64(len(part))
+		}
+	case service.Truncate:
+		refusal = r.send(wire.Message{Op: wire.Truncate, ID: current, A: c.Size})
+	case service.Allocate:
+		refusal = r.allocate(c)
+	case service.Map:
+		r.mapFile(c)
+	}
+	return refusal
+}
+
+func (r *recorder) allocate(c *service.FileCall) (refusal syscall.Errno) {
+	if c.Mode&^(keepSize|punchHole|zeroRange) != 0 {
+		r.giveUp("it moves a part of " + c.Path + " with fallocate")
+	}
+	if c.Mode&punchHole == 0 {
+		size := c.Offset + c.Size
+		var status syscall.Stat_t
+		if syscall.Fstat(c.FD, &status) == nil && (c.Mode&keepSize != 0 || status.Size > size) {
+			size = status.Size
+		}
+		refusal = r.send(wire.Message{Op: wire.Allocate, ID: current, A: size})
+	}
+	if refusal == 0 && c.Mode&(punchHole|zeroRange) != 0 {
+		refusal = r.send(wire.Message{Op: wire.Zero, ID: current, A: c.Offset, B: c.Offset + c.Size})
+	}
+	return refusal
+}
+
+// mapFile lets the disk read the real file from now on, because the program can change it without a call.
+func (r *recorder) mapFile(c *service.FileCall) {
+	if r.mapping[c.Inode] != 0 {
+		return
+	}
+	number := len(r.mapping) + 1
+	r.mapping[c.Inode] = number
+	r.lab.Tell(wire.Message{Op: wire.Open, ID: current + number, Data: []byte(c.Path)})
+	_, _ = r.lab.Ask(wire.Message{Op: wire.Map, ID: current + number, A: int64(number), B: 1})
+}
+
+// name tells the disk about a call that changes a name or an attribute.
+func (r *recorder) name(c *service.FileCall) {
+	if c.Unlinked {
+		if c.Kind == service.Link {
+			r.giveUp("it gives the name " + c.To + " to a file that had none")
+		}
+		return
+	}
+	one, two := []byte(c.Path), []byte(c.Path+"\x00"+c.To)
+	permissions := fs.FileMode(c.Mode).Perm()
+	var m wire.Message
+	switch c.Kind {
+	case service.Mkdir:
+		m = wire.Message{Op: wire.Mkdir, B: int64(permissions), Data: one}
+	case service.Remove:
+		m = wire.Message{Op: wire.Remove, Data: one}
+	case service.Rename:
+		m = wire.Message{Op: wire.Rename, Data: two}
+	case service.Link:
+		m = wire.Message{Op: wire.Link, Data: two}
+	case service.Symlink:
+		m = wire.Message{Op: service.MakeSpecial, B: int64(fs.ModeSymlink), Data: two}
+	case service.Special:
+		m = wire.Message{Op: service.MakeSpecial, B: int64(fs.ModeSocket | permissions), Data: one}
+		if c.Mode&syscall.S_IFMT == syscall.S_IFIFO {
+			m.B = int64(fs.ModeNamedPipe | permissions)
+		}
+	case service.Chmod:
+		m = wire.Message{Op: wire.Chmod, A: int64(permissions), Data: one}
+	case service.Touch:
+		m = wire.Message{Op: wire.Touch, A: c.Time, Data: one}
+	}
+	r.open = ""
+	_ = r.send(m) // no fault refuses these
+}
+
+func (r *recorder) Sync(id int, c *service.FileCall) (waits bool, err syscall.Errno) {
+	m := wire.Message{Op: wire.SyncAll, ID: id}
+	if c.Kind == service.Sync {
+		if !r.selects(c) {
+			return false, 0
+		}
+		m.Op, m.A = wire.Sync, current
+		if c.Size > 0 {
+			m.Data = wire.Span(c.Offset, c.Offset+c.Size)
+		}
+	}
+	err = r.send(m)
+	return err == 0, err
+}

@@ -1,0 +1,256 @@
+package supervisor
+
+import (
+	"bufio"
+	"context"
+	"fmt"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+	"golang.org/x/sys/unix"
+
+	"raftlab/harness/cluster/virtual/internal/service"
+	"raftlab/harness/cluster/virtual/internal/supervisor/kernel"
+	"raftlab/internal/overlay/wire"
+)
+
+// succeeded returns the output of a probe that has ended well.
+func (l *lab) succeeded(t *testing.T) string {
+	t.Helper()
+	if l.broken != "" || l.exits[service.Main] != 0 {
+		t.Fatalf("seed %d: exit code %d, %s\n%s%s", l.seed, l.exits[service.Main], l.broken, l.output[service.Main], l.output[-1])
+	}
+	return l.output[service.Main]
+}
+
+func TestProbeSeesWhatItSeesOnLinux(t *testing.T) {
+	spec := probe(t, "compare")
+	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
+	defer cancel()
+	onLinux := exec.CommandContext(ctx, filepath.Join(image, "probe"), "compare")
+	onLinux.Dir = t.TempDir()
+	want, err := onLinux.CombinedOutput()
+	if err != nil {
+		t.Fatalf("%v\n%s", err, want)
+	}
+	for seed := range int64(3) {
+		spec.Layer = probe(t).Layer
+		l := run(t, spec, seed)
+		diff := cmp.Diff(strings.Split(string(want), "\n"), strings.Split(l.succeeded(t), "\n"))
+		if diff != "" || !slices.Equal(l.limits, []string{"io_uring in probe"}) {
+			t.Fatalf("seed %d: limits %q; -Linux +supervisor:\n%s", seed, l.limits, diff)
+		}
+	}
+}
+
+func TestProbeHasEachEmulatedCall(t *testing.T) {
+	_, list, _ := strings.Cut(run(t, probe(t, "list"), 1).succeeded(t), "calls:")
+	for _, number := range kernel.Emulated() {
+		if !slices.Contains(strings.Fields(list), strconv.Itoa(number)) {
+			t.Errorf("the probe does not make the call %d", number)
+		}
+	}
+}
+
+func TestSeedDecidesAllThatProgramSees(t *testing.T) {
+	first, again, other := run(t, probe(t, "chance"), 1), run(t, probe(t, "chance"), 1), run(t, probe(t, "chance"), 2)
+	if diff := cmp.Diff(first.succeeded(t), again.succeeded(t)); diff != "" || first.hash != again.hash {
+		t.Errorf("seed 1 has the hashes %x and %x\n%s", first.hash, again.hash, diff)
+	}
+	for line := range strings.Lines(first.succeeded(t)) {
+		if strings.HasPrefix(line, "seeded") && strings.Contains(other.succeeded(t), line) {
+			t.Errorf("seeds 1 and 2 both have %s", line)
+		}
+	}
+}
+
+func TestUnknownCallIsNamedWithItsProgram(t *testing.T) {
+	l := run(t, probe(t, "unknown"), 1)
+	want := []string{"the system call mount in probe", "the system call 500 in probe"}
+	if got := l.succeeded(t); !slices.Equal(l.limits, want) || got != "ENOSYS\nENOSYS\n" {
+		t.Errorf("got %q and the limits %q, want %q", got, l.limits, want)
+	}
+}
+
+func TestSpinIsParkedUntilAnotherThreadEndsIt(t *testing.T) {
+	first, again := run(t, probe(t, "spin"), 1), run(t, probe(t, "spin"), 1)
+	if got := first.succeeded(t); got != again.succeeded(t) || first.hash != again.hash {
+		t.Errorf("seed 1 gave %q with the hash %x, and %q with %x", got, first.hash, again.succeeded(t), again.hash)
+	}
+}
+
+func TestWhatCannotGoOnEndsRunWithItsCause(t *testing.T) {
+	usual := environment
+	environment = append(slices.Clone(usual), patienceVariable+"=300ms")
+	defer func() { environment = usual }()
+	for mode, want := range map[string]string{
+		"count": "probe has computed for 300ms without a system call",
+		"stuck": "probe waits in the real kernel, in the system call read",
+	} {
+		if l := run(t, probe(t, mode), 1); !strings.Contains(l.broken, want) {
+			t.Errorf("%s: got %q, want %q", mode, l.broken, want)
+		}
+	}
+}
+
+func TestNothingReachesRealSocket(t *testing.T) {
+	shared := t.TempDir()
+	tcp, err := net.Listen("tcp4", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer tcp.Close()
+	local, err := net.Listen("unix", filepath.Join(shared, "s"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer local.Close()
+	spec := probe(t, "reach", strconv.Itoa(tcp.Addr().(*net.TCPAddr).Port), "/shared/s")
+	out, err := exec.Command(filepath.Join(image, "probe"), "reach", spec.Main.Args[2], local.Addr().String()).Output()
+	if string(out) != "0\n0\n" {
+		t.Fatalf("without a supervisor, the probe does not reach them either: %q, %v", out, err)
+	}
+	spec.Mounts = []service.Mount{{Source: shared, Target: "/shared", ReadOnly: true}}
+	l := run(t, spec, 1)
+	if got := l.succeeded(t); got != "ECONNREFUSED\nECONNREFUSED\n" || !slices.Contains(l.limits,
+		"a Unix socket of the real machine in probe") {
+		t.Errorf("got %q and the limits %q", got, l.limits)
+	}
+	spec.Main.Args[3] = "/proc/self/root/shared/s"
+	if got := run(t, spec, 1).succeeded(t); got != "ECONNREFUSED\nENOENT\n" {
+		t.Errorf("through /proc: got %q", got)
+	}
+}
+
+func TestNothingIsWrittenOutsideOfLayer(t *testing.T) {
+	shared := t.TempDir()
+	if err := os.Symlink(shared, filepath.Join(shared, "link")); err != nil {
+		t.Fatal(err)
+	}
+	spec := probe(t, "write", "/new", "/../up", "/shared/new", "/shared/link/new", "/proc/self/comm")
+	spec.Mounts = []service.Mount{{Source: shared, Target: "/shared", ReadOnly: true}}
+	if got, want := run(t, spec, 1).succeeded(t), "0\n0\nEROFS\nENOENT\nEROFS\n"; got != want {
+		t.Errorf("with a layer: got %q, want %q", got, want)
+	}
+	client := service.Spec{Image: "/", Main: service.Command{Args: []string{filepath.Join(image, "probe"), "write",
+		filepath.Join(shared, "new")}}}
+	if got := run(t, client, 1).succeeded(t); got != "EROFS\n" {
+		t.Errorf("on the files of the machine: got %q, want EROFS", got)
+	}
+	for dir, want := range map[string]int{image: 1, shared: 1} {
+		if names, err := os.ReadDir(dir); len(names) != want {
+			t.Errorf("%s has %v, %v", dir, names, err)
+		}
+	}
+	if _, err := os.Stat(filepath.Join(spec.Layer, "upper", "up")); err != nil {
+		t.Error(err)
+	}
+}
+
+// imageVariable makes the test binary a lab that waits to be killed.
+const imageVariable = "PROBE_IMAGE"
+
+func beLab() {
+	l, err := newLab(service.Spec{Image: "/", Main: service.Command{Args: []string{filepath.Join(image, "probe"), "stay"}}}, 1)
+	if err != nil {
+		panic(err)
+	}
+	l.settle()
+	fmt.Println(strings.TrimSpace(l.output[service.Main] + l.broken))
+	_, _ = os.Stdin.Read(make([]byte, 1))
+	os.Exit(1)
+}
+
+// descendants returns a pidfd for each process below one.
+func descendants(t *testing.T, pid int) (found []int) {
+	lists, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/children", pid))
+	for _, list := range lists {
+		text, _ := os.ReadFile(list)
+		for word := range strings.FieldsSeq(string(text)) {
+			child, _ := strconv.Atoi(word)
+			fd, err := unix.PidfdOpen(child, 0)
+			if err != nil {
+				t.Fatal(err)
+			}
+			t.Cleanup(func() { unix.Close(fd) })
+			found = append(append(found, fd), descendants(t, child)...)
+		}
+	}
+	return found
+}
+
+func TestNoProcessSurvivesKilledLab(t *testing.T) {
+	probe(t)
+	lab := exec.Command("/proc/self/exe")
+	lab.Env = []string{imageVariable + "=" + image}
+	_, _ = lab.StdinPipe()
+	out, _ := lab.StdoutPipe()
+	if err := lab.Start(); err != nil {
+		t.Fatal(err)
+	}
+	line, _ := bufio.NewReader(out).ReadString('\n')
+	processes := descendants(t, lab.Process.Pid)
+	_, _ = lab.Process.Kill(), lab.Wait()
+	if line != "a daemon runs\n" || len(processes) != 4 {
+		t.Fatalf("the lab said %q and had %d processes, want the supervisor, the spawner, the probe and its daemon", line, len(processes))
+	}
+	for _, fd := range processes {
+		n, err := 0, error(unix.EINTR)
+		for err == unix.EINTR {
+			n, err = unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}}, 60_000)
+		}
+		if n != 1 {
+			t.Errorf("a process lives a minute after the lab: %v", err)
+		}
+	}
+}
+
+func TestFurtherCommandsRunInService(t *testing.T) {
+	l := startLab(t, probe(t, "stay"), 1)
+	for i, c := range []service.Command{
+		{Args: []string{"probe", "echo"}, Env: []string{"PATH=/nowhere:/"}, Stdin: true, UID: 7},
+		{Args: []string{"missing"}}, {Args: []string{"/work"}}, {Args: []string{"/probe", "stay"}},
+	} {
+		l.tell(service.Run(i+1, c))
+	}
+	text := strings.Repeat("more than a pipe holds\n", 10_000)
+	l.tell(wire.Message{Op: wire.Input, ID: 1, Data: []byte(text)})
+	l.tell(wire.Message{Op: wire.Input, ID: 1})
+	l.settle()
+	l.tell(wire.Message{Op: wire.Signal, ID: 4, A: int64(syscall.SIGKILL)})
+	l.settle()
+	if diff := cmp.Diff(map[int]int{1: 7, 2: 127, 3: 126, 4: 137}, l.exits); diff != "" || l.output[1] != text {
+		t.Errorf("%d of %d bytes came back; %s\n%s", len(l.output[1]), len(text), l.broken, diff)
+	}
+}
+
+func TestCrashOfFirstProcessEndsService(t *testing.T) {
+	spec := probe(t, "crash")
+	spec.Init = false
+	if l := run(t, spec, 1); l.exits[service.Main] != 139 || l.broken != "" {
+		t.Errorf("exit code %d, want 139; %s", l.exits[service.Main], l.broken)
+	}
+}
+
+func TestMissingMountIsNamed(t *testing.T) {
+	spec := probe(t, "stay")
+	spec.Mounts = []service.Mount{{Source: filepath.Join(image, "missing"), Target: "/data"}}
+	if l := run(t, spec, 1); !strings.Contains(l.broken, "mount at /data") {
+		t.Errorf("got %q", l.broken)
+	}
+}
+
+func TestThisMachineCanRunSupervisor(t *testing.T) {
+	if err := Check(); err != nil {
+		t.Error(err)
+	}
+}

@@ -1,0 +1,75 @@
+package virtual
+
+import (
+	"bytes"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"raftlab/harness/cluster"
+	"raftlab/internal/service"
+)
+
+// nodeLog contains what all processes of a node have written.
+type nodeLog struct {
+	lines
+	assertions lines // only of programs
+}
+
+// lines is a buffer that is safe for concurrent use.
+type lines struct {
+	mu   sync.Mutex
+	text bytes.Buffer
+	// From the position offsets[i] on, the text was written at times[i] or later.
+	offsets []int
+	times   []time.Time
+}
+
+// output is the log of one process. What an ended process still writes is not part of the log.
+type output struct {
+	log *nodeLog
+	p   *process
+}
+
+func (o *output) Write(b []byte) (int, error) {
+	if ended, _ := o.p.state(); ended {
+		return len(b), nil
+	}
+	return o.log.Write(b)
+}
+
+func (l *lines) Write(b []byte) (int, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if now := time.Now(); len(l.times) == 0 || now.After(l.times[len(l.times)-1]) {
+		l.offsets, l.times = append(l.offsets, l.text.Len()), append(l.times, now)
+	}
+	return l.text.Write(b)
+}
+
+func (l *lines) end() string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return cluster.LastLines(l.text.String())
+}
+
+// after returns the lines that have ended after a time.
+func (l *lines) after(t time.Time) (all []service.Line) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	text := l.text.Bytes()
+	first, _ := slices.BinarySearchFunc(l.times, t.Add(1), time.Time.Compare)
+	for i := first; i < len(l.times); i++ {
+		from, to := bytes.LastIndexByte(text[:l.offsets[i]], '\n')+1, len(text)
+		if i+1 < len(l.times) {
+			to = l.offsets[i+1]
+		}
+		for line := range strings.Lines(string(text[from:to])) {
+			if strings.HasSuffix(line, "\n") {
+				all = append(all, service.Line{At: l.times[i], Text: strings.TrimRight(line, "\r\n")})
+			}
+		}
+	}
+	return all
+}

@@ -1,0 +1,132 @@
+package virtual
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"golang.org/x/net/dns/dnsmessage"
+
+	"raftlab/harness"
+	"raftlab/harness/cluster/virtual/internal/network"
+	"raftlab/internal/overlay/wire"
+)
+
+// A program finds the other machines at a name server. In a project with images, this forgets a machine that does not run, as Docker does.
+// Otherwise it knows all names, and so does /etc/hosts. A client always has all names there.
+
+var nameServer = tcpAddress(wire.NameServer << 16).IP
+
+// record contains the names of a machine. Several machines can have the same alias.
+type record struct {
+	ip    net.IP
+	names []string
+}
+
+// records returns the names of localhost and of the hosts that are known.
+func (k *conductor) records(known func(*network.Host) bool) []record {
+	all := []record{{net.IPv4(127, 0, 0, 1), []string{"localhost"}}}
+	for _, h := range k.net.Hosts() {
+		if !known(h) {
+			continue
+		}
+		names := []string{h.Name}
+		for _, m := range k.setup.Machines {
+			if m.Name == h.Name {
+				names = slices.Concat(names, []string{m.Hostname}, m.Aliases)
+			}
+		}
+		r := record{ip: h.IP}
+		for _, name := range names {
+			if name != "" && !slices.Contains(r.names, name) { // Go would return the address twice
+				r.names = append(r.names, name)
+			}
+		}
+		all = append(all, r)
+	}
+	return all
+}
+
+// served returns what the name server knows now.
+func (k *conductor) served() []record {
+	forgets := k.setup.HasImages()
+	return k.records(func(h *network.Host) bool { return !forgets || h.Runs() })
+}
+
+// hostsFile returns the content of /etc/hosts.
+func (g *guest) hostsFile() (text string) {
+	all := !g.k.setup.HasImages() || g.host.Name == harness.ClientSide
+	for _, r := range g.k.records(func(h *network.Host) bool { return all || h.Name == g.host.Name }) {
+		text += r.ip.String() + " " + strings.Join(r.names, " ") + "\n"
+	}
+	for _, line := range g.machine.Hosts {
+		text += line + "\n"
+	}
+	return text
+}
+
+// writeHosts writes /etc/hosts for this Go program, and for all others if there is a new node.
+func (g *guest) writeHosts() (err error) {
+	guests := []*guest{g}
+	if hosts := len(g.k.net.Hosts()); hosts != g.k.hosts {
+		g.k.mu.Lock()
+		guests, g.k.hosts = g.k.guests, hosts
+		g.k.mu.Unlock()
+	}
+	for _, other := range guests {
+		if other.root != "" && other.machine.Container == nil {
+			err = errors.Join(err, os.WriteFile(filepath.Join(other.root, "/etc/hosts"), []byte(other.hostsFile()), 0o644))
+		}
+	}
+	return err
+}
+
+// isNameServer reports whether the lab answers at this address. It also stands for each name server outside of the cluster, so that no
+// query waits for a timeout.
+func (g *guest) isNameServer(to *net.TCPAddr) bool {
+	cluster := net.IPNet{IP: g.host.IP, Mask: net.CIDRMask(16, 32)}
+	return to.Port == 53 && (to.IP.Equal(nameServer) || !to.IP.IsLoopback() && !cluster.Contains(to.IP))
+}
+
+// answer returns the reply to a query of DNS. A known name has records of the types A or PTR, and no others (RFC 2308, section 2.2).
+func answer(query []byte, records []record) ([]byte, error) {
+	var parser dnsmessage.Parser
+	header, err := parser.Start(query)
+	if err != nil {
+		return nil, err
+	}
+	q, err := parser.Question()
+	if err != nil {
+		return nil, err
+	}
+	header = dnsmessage.Header{ID: header.ID, Response: true, RecursionDesired: header.RecursionDesired, RecursionAvailable: true}
+	reply := dnsmessage.Message{Header: header, Questions: []dnsmessage.Question{q}}
+	reply.RCode = dnsmessage.RCodeNameError
+	asked := func(name string) bool { return strings.EqualFold(name+".", q.Name.String()) }
+	add := func(kind dnsmessage.Type, body dnsmessage.ResourceBody) {
+		const ttl = 600 // as in Docker
+		reply.RCode = dnsmessage.RCodeSuccess
+		if q.Type == kind || q.Type == dnsmessage.TypeALL {
+			head := dnsmessage.ResourceHeader{Name: q.Name, Class: dnsmessage.ClassINET, TTL: ttl}
+			reply.Answers = append(reply.Answers, dnsmessage.Resource{Header: head, Body: body})
+		}
+	}
+	for _, r := range records {
+		ip := [4]byte(r.ip.To4())
+		if slices.ContainsFunc(r.names, asked) {
+			add(dnsmessage.TypeA, &dnsmessage.AResource{A: ip})
+		}
+		if asked(fmt.Sprintf("%d.%d.%d.%d.in-addr.arpa", ip[3], ip[2], ip[1], ip[0])) {
+			name, err := dnsmessage.NewName(r.names[0] + ".")
+			if err != nil {
+				return nil, err
+			}
+			add(dnsmessage.TypePTR, &dnsmessage.PTRResource{PTR: name})
+		}
+	}
+	return reply.Pack()
+}

@@ -1,0 +1,46 @@
+package virtual
+
+import (
+	"maps"
+	"math"
+	"slices"
+	"syscall"
+	"time"
+
+	"raftlab/harness"
+)
+
+// cost is what a run has needed. It is complete when the conductor is closed.
+type cost struct {
+	virtual        time.Duration
+	programs       time.Duration // CPU time, as the next two
+	lab, labBefore time.Duration
+	sent           map[string]int // by node
+}
+
+// add counts a guest whose process has just ended.
+func (c *cost) add(g *guest) {
+	c.programs += g.process.CPU
+	if g.disk != nil {
+		c.sent[g.name] += g.sent
+	}
+}
+
+func labCPU() time.Duration {
+	var usage syscall.Rusage
+	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &usage) // fails only for invalid arguments
+	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
+}
+
+// Speed implements harness.Timed.
+func (c *programs) Speed() harness.Speed {
+	cost := &c.conductor.cost
+	speed, most := harness.Speed{Virtual: cost.virtual, CPU: cost.programs + cost.lab}, 0
+	for _, node := range slices.Sorted(maps.Keys(cost.sent)) {
+		if sent := cost.sent[node]; sent > most && cost.virtual > 0 {
+			most = sent
+			speed.Busiest, speed.MessagesPerSecond = node, math.Round(float64(sent)/cost.virtual.Seconds())
+		}
+	}
+	return speed
+}

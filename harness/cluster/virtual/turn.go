@@ -1,0 +1,152 @@
+package virtual
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+	"syscall"
+	"time"
+
+	"github.com/cespare/xxhash/v2"
+
+	"raftlab/internal/overlay"
+	"raftlab/internal/overlay/wire"
+)
+
+// due returns when the conductor must next attend to the guest, or zero.
+func (g *guest) due(now time.Time) time.Time {
+	g.k.mu.Lock()
+	defer g.k.mu.Unlock()
+	if !g.next.IsZero() && g.next.Before(g.resumed) { // the clock jumps over a pause
+		g.next = g.resumed
+	}
+	switch {
+	case g.paused:
+		return time.Time{}
+	case g.process != nil && len(g.posted)+len(g.changed) > 0:
+		return now
+	case g.process == nil || g.next.IsZero():
+		return g.next
+	}
+	return g.next.Add(g.lag)
+}
+
+// turn hands the process what is new. If its time has come, the process then runs until all its goroutines wait.
+func (g *guest) turn() {
+	var err error
+	if g.process == nil {
+		err = g.start()
+	} else {
+		g.gather()
+		if g.next.IsZero() || time.Until(g.next) > -g.lag && g.hasRoom() {
+			return
+		}
+		g.process.From = g.next.UnixNano()
+		g.prepare(g.process.Page)
+		err = g.process.Continue()
+	}
+	for g.process != nil && g.collect() && err == nil && g.process.Asks {
+		g.prepare(g.process.Page)
+		err = g.process.Continue()
+	}
+	if g.process != nil {
+		g.record()
+	}
+	switch {
+	case errors.Is(err, overlay.ErrEnded):
+		g.finish(syscall.SIGKILL)
+	case err != nil:
+		g.endProcess(syscall.SIGQUIT) // before fail; see conductor.stop
+		g.fail(err)
+		g.finish(syscall.SIGKILL)
+	}
+}
+
+// prepare writes what the process must know when it continues.
+func (g *guest) prepare(page *wire.Page) {
+	g.clock.mu.Lock()
+	page.Now, page.Skew = time.Now().UnixNano(), int64(g.clock.by)
+	g.clock.mu.Unlock()
+	if g.files != nil {
+		page.Careful, page.Full = g.files.Careful()
+	}
+}
+
+// gather fills the inbox in an order that does not depend on the order of the lab's goroutines. What does not fit waits for the next turn.
+func (g *guest) gather() {
+	g.k.mu.Lock()
+	posted, changed := g.posted, g.changed
+	g.posted, g.changed = nil, nil
+	for _, s := range changed {
+		s.changed = false
+	}
+	g.k.mu.Unlock()
+	slices.SortStableFunc(posted, func(a, b wire.Message) int { return cmp.Or(cmp.Compare(a.Op, b.Op), cmp.Compare(a.ID, b.ID)) })
+	for i, m := range posted {
+		if !g.hasRoom() {
+			g.k.mu.Lock()
+			g.posted = append(posted[i:], g.posted...)
+			g.k.mu.Unlock()
+			break
+		}
+		if m.Op != wire.Datagram || g.sockets[m.ID] != nil {
+			g.tell(m)
+		}
+	}
+	slices.SortFunc(changed, func(a, b *socket) int { return cmp.Compare(a.id, b.id) })
+	for _, s := range changed {
+		if g.sockets[s.id] == s {
+			s.report()
+		}
+	}
+}
+
+// hasRoom reports whether the inbox takes the largest message, and some without data.
+func (g *guest) hasRoom() bool { return g.process.In.Fits(wire.DataMax + 1024) }
+
+func (g *guest) tell(m wire.Message) {
+	now := time.Now()
+	m.At = now.UnixNano()
+	if g.next.IsZero() || now.Before(g.next) {
+		g.next = now
+	}
+	g.process.In.Put(m)
+	g.now.In = mixed(g.now.In, m)
+}
+
+func mixed(hash uint64, m wire.Message) uint64 {
+	return overlay.Mix(hash, uint64(m.Op)+1, uint64(m.ID), uint64(m.A), uint64(m.B), uint64(m.At), xxhash.Sum64(m.Data))
+}
+
+// collect executes the messages of the process, and reports whether it is still alive. After a kill in a call, the rest has never happened.
+func (g *guest) collect() (alive bool) {
+	for m := range g.process.Out.Take {
+		if g.ended() {
+			return false
+		}
+		if m.Op != wire.Print || m.ID == 1 && g.disk == nil { // the output of a client is its answer
+			g.now.Out = mixed(g.now.Out, m)
+		}
+		result, err := g.execute(m)
+		g.process.Answer = result
+		if err != nil {
+			g.process.Answer = -int64(errnoOf(err))
+		}
+	}
+	return !g.ended()
+}
+
+// record notes what the process has done in its turn.
+func (g *guest) record() {
+	p := g.process
+	g.turns.Add(1)
+	g.now.At, g.now.Process, g.now.Order = time.Since(g.k.began), g.name, p.Hash
+	g.k.setup.Trace, g.now = append(g.k.setup.Trace, g.now), overlay.Turn{}
+	g.next = time.Time{}
+	if p.Next != 0 {
+		g.next = time.Unix(0, p.Next)
+	}
+	g.clock.mu.Lock()
+	defer g.clock.mu.Unlock()
+	g.clock.reads, g.reads = g.clock.reads+p.ClockReads-g.reads, p.ClockReads
+}
