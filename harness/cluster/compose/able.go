@@ -2,6 +2,7 @@ package compose
 
 import (
 	"context"
+	"fmt"
 
 	"raftlab/harness"
 	"raftlab/harness/cluster/docker"
@@ -21,6 +22,9 @@ func (c *Cluster) Abilities() harness.Abilities {
 	return table
 }
 
+var errFixedAddresses = fmt.Errorf("compose: only the services of an application can get new addresses (Options.Application): %w",
+	harness.ErrUnsupported)
+
 func (b Backend) abilities(probeDisks func(context.Context) error) harness.Abilities {
 	disks := harness.Offer{Probe: probeDisks}
 	if b.Project != "" {
@@ -29,6 +33,10 @@ func (b Backend) abilities(probeDisks func(context.Context) error) harness.Abili
 		disks.Unset = errNoDisks
 	}
 	table := docker.ContainerAbilities("compose")
+	table.Offers[harness.ChangeAddresses] = harness.Offer{}
+	if !b.Application {
+		table.Offers[harness.ChangeAddresses] = harness.Offer{Unset: errFixedAddresses}
+	}
 	for _, a := range []harness.Ability{harness.BreakDisks, harness.SimulateDisks, harness.DelaySyncs, harness.StopAtCalls, harness.DamageFiles} {
 		table.Offers[a] = disks
 	}

@@ -8,12 +8,17 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"path"
 	"slices"
+	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"raftlab/harness"
 	"raftlab/harness/cluster/docker"
+	"raftlab/harness/scratch"
+	"raftlab/internal/service"
 )
 
 // Options select the project and its nodes. Either File, Files or Project is required.
@@ -49,6 +54,9 @@ type Options struct {
 	AgentImage string
 	// If Disks is true, the volumes of each node are on a simulated disk: see docker.PutOnDisks. This needs a project that does not run yet.
 	Disks bool
+	// If Application is true, all containers are nodes, with or without a port, and Start does not wait until they are ready. Nodes then
+	// selects only those with simulated disks. Start always starts a copy, which shares no name, port or writable file with the project.
+	Application bool
 	// If Start fails, it copies the logs of all containers to the directory Run. Run may be nil.
 	Run *harness.RunDir
 }
@@ -79,6 +87,9 @@ type Cluster struct {
 	ready   bool // Start has succeeded, so faults may be in force
 	copied  bool // a simulated disk began with a copy of the user's data
 	command command
+	private *scratch.Dir // has the compose file of the copy of an application
+	limits  []string     // how this copy differs from the project
+	moved   atomic.Bool  // a node has got another address
 }
 
 var (
@@ -124,10 +135,13 @@ func Start(ctx context.Context, system harness.System, o Options) (*Cluster, err
 		tell(s.Waits)
 		err = c.survey(ctx, s, nodes)
 	}
+	if o.Application {
+		nodes.Services, nodes.Portless = nil, true
+	}
 	if err == nil {
 		c.Containers, err = docker.Adopt(ctx, nodes)
 	}
-	if err == nil {
+	if err == nil && !o.Application {
 		err = c.awaitReady(ctx, system, o, cmp.Or(o.ReadyTimeout, 2*time.Minute))
 	}
 	if err == nil && !c.started {
@@ -177,20 +191,17 @@ func (c *Cluster) keepLogs(ctx context.Context, o Options) error {
 // startProject starts a new copy of the project. It returns an error before any container runs if a node is not in the file, or if
 // the copy could change the user's data.
 func (c *Cluster) startProject(ctx context.Context, o Options, nodes docker.Adoption, tell func(describe)) error {
-	config, err := c.command.resolve(ctx)
+	config, copies, err := c.read(ctx, o)
 	if err != nil {
 		return err
 	}
 	if _, err := nodes.Select(config.names()); err != nil {
 		return err
 	}
-	if err := config.checkMounts(ctx); err != nil {
-		return err
-	}
 	if err := docker.Record(ctx, nodes); err != nil {
 		return err
 	}
-	if o.Build && config.builds() { // without the name of the copy, so that the images belong to the user's project
+	if o.Build && config.builds() { // without the name of the copy, so that later runs find the images
 		tell(fixed("docker compose builds the images"))
 		if _, err := c.command.run(ctx, "build"); err != nil {
 			return err
@@ -198,11 +209,21 @@ func (c *Cluster) startProject(ctx context.Context, o Options, nodes docker.Adop
 	}
 	tell(fixed("docker compose pulls the images and creates the containers"))
 	up := []string{"--project-name", c.project, "up"}
-	if _, err := c.command.run(ctx, append(up, "--no-start")...); err != nil {
+	if err := c.create(ctx, config); err != nil && o.Application { // only a subnet of the user's project can be in the way
+		if err := c.createElsewhere(ctx, config, err); err != nil {
+			return err
+		}
+	} else if err != nil {
 		if stopped, _ := c.command.run(ctx, "ps", "--all", "--quiet"); strings.TrimSpace(stopped) != "" {
 			err = fmt.Errorf("%w: your project is stopped, but its containers still have their names and addresses; run `docker compose down`, which keeps named volumes, or start the project to test it as it is: %w", harness.ErrOption, err)
 		}
 		return err
+	}
+	if len(copies) > 0 {
+		tell(fixed("the lab copies the directories that the services can write to"))
+		if err := docker.FillVolumes(ctx, nodes, copies); err != nil {
+			return err
+		}
 	}
 	if o.Disks {
 		tell(fixed("the lab puts the volumes of the nodes on simulated disks"))
@@ -218,6 +239,18 @@ func (c *Cluster) startProject(ctx context.Context, o Options, nodes docker.Adop
 	tell(fixed("docker compose starts the containers, and waits for the conditions in depends_on"))
 	_, err = c.command.run(ctx, append(up, "--detach")...)
 	return err
+}
+
+// read returns the project to start, and the directories that must be copied into its volumes.
+func (c *Cluster) read(ctx context.Context, o Options) (resolved, []service.Copy, error) {
+	if o.Application {
+		return c.makePrivate(ctx, o)
+	}
+	config, err := c.command.accepted(ctx)
+	if err != nil {
+		return config, nil, err
+	}
+	return config, nil, config.checkMounts(ctx)
 }
 
 // ourImage is the image of raftd, without its tag.
@@ -273,6 +306,34 @@ func (c *Cluster) Backend() string { return "compose" }
 
 func (c *Cluster) Project() string { return c.project }
 
+// Limits names the selected nodes that have no port, because a forgotten `expose` must not shrink a cluster without a word.
+// It also says what the copy of an application lacks.
+func (c *Cluster) Limits() (limits []string) {
+	limits = slices.Clone(c.limits)
+	if c.Containers == nil {
+		return nil
+	}
+	if c.moved.Load() {
+		limits = append(limits, movedLimit)
+	}
+	for _, name := range c.Services() {
+		service := name[:max(strings.LastIndexByte(name, '-'), 0)] // of a replica
+		_, unnumbered := strconv.Atoi(strings.TrimPrefix(name, service+"-"))
+		chosen := func(pattern string) bool {
+			return selects(pattern, name) || unnumbered == nil && selects(pattern, service)
+		}
+		if slices.ContainsFunc(c.options.Nodes, chosen) {
+			limits = append(limits, name+" has no port, so it has no clients, and gets faults only by its name (--port selects one)")
+		}
+	}
+	return limits
+}
+
+func selects(pattern, service string) bool {
+	match, _ := path.Match(pattern, service) // Start has refused an invalid pattern
+	return match
+}
+
 // Started returns false if the project already ran before the call of Start, or if a node began with a copy of the user's data.
 func (c *Cluster) Started() bool { return c.started && !c.copied }
 
@@ -291,6 +352,9 @@ func (c *Cluster) Close(ctx context.Context) error {
 		errs = append(errs, c.Detach())
 	}
 	_, err := docker.Sweep(ctx, c.runID)
+	if c.private != nil {
+		errs = append(errs, c.private.Close())
+	}
 	return errors.Join(append(errs, err)...)
 }
 
@@ -302,7 +366,10 @@ func (c *Cluster) find(ctx context.Context, o Options) (err error) {
 	if c.command, err = open(ctx, o); err != nil {
 		return err
 	}
-	if c.project, err = c.command.running(ctx); err == nil && c.project == "" {
+	if !o.Application {
+		c.project, err = c.command.running(ctx)
+	}
+	if err == nil && c.project == "" {
 		c.started, c.project = true, docker.ProjectName(c.runID)
 	}
 	return err

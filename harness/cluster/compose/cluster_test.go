@@ -222,7 +222,7 @@ func up(t *testing.T, file string) (compose func(args ...string) string) {
 	t.Helper()
 	command, err := findCommand(t.Context())
 	testenv.Require(t, err)
-	command.files = []string{file}
+	command.source.Files = []string{file}
 	compose = func(args ...string) string {
 		t.Helper()
 		said, err := command.run(context.Background(), args...)

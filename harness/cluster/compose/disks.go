@@ -10,6 +10,8 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/compose-spec/compose-go/v2/types"
+
 	"raftlab/harness"
 	"raftlab/harness/cluster/docker"
 )
@@ -47,7 +49,7 @@ func (b Backend) probeDisks(ctx context.Context) error {
 		if ids, err := c.run(ctx, "ps", "--quiet"); err == nil { // Start reports an error
 			project, runs = docker.RunningProject(ctx, strings.Fields(ids))
 		}
-		if project != "" {
+		if project != "" && !b.Application {
 			runs = errRuns(project)
 		}
 	})
@@ -82,7 +84,7 @@ func checkVolumes(ctx context.Context, c command, nodes []string) error {
 			users[m.Source]++
 		}
 	}
-	own := func(m mount) bool {
+	own := func(m types.ServiceVolumeConfig) bool {
 		if info, err := os.Stat(m.Source); m.Type == "bind" && err == nil && !info.IsDir() {
 			return false
 		}
@@ -100,7 +102,7 @@ func checkVolumes(ctx context.Context, c command, nodes []string) error {
 			return err
 		}
 		if !slices.ContainsFunc(image.Volumes, func(dir string) bool {
-			return !slices.ContainsFunc(service.Volumes, func(m mount) bool { return path.Clean(m.Target) == path.Clean(dir) })
+			return !slices.ContainsFunc(service.Volumes, func(m types.ServiceVolumeConfig) bool { return m.Target == path.Clean(dir) })
 		}) {
 			return fmt.Errorf("compose: %s: %w", name, docker.ErrNoVolume)
 		}

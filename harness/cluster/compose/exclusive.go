@@ -3,11 +3,8 @@ package compose
 import (
 	"context"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
-
-	"go.yaml.in/yaml/v3"
 
 	"raftlab/harness/cluster/docker"
 )
@@ -33,7 +30,7 @@ func Exclusive(ctx context.Context, o Options) (why string, err error) {
 	defer cancel()
 	project, c := o.Project, command{}
 	if project == "" {
-		if c, err = open(ctx, o); err == nil {
+		if c, err = open(ctx, o); err == nil && !o.Application {
 			project, err = c.running(ctx)
 		}
 	}
@@ -42,74 +39,53 @@ func Exclusive(ctx context.Context, o Options) (why string, err error) {
 	} else if project != "" {
 		return fmt.Sprintf("the project %s runs already, so there is only one copy", project), nil
 	}
-	// Compose 2 prints the default names of networks and volumes too. They begin with the name of the project.
-	c.env = append(slices.Clone(c.env), "COMPOSE_PROJECT_NAME="+anyCopy)
-	text, err := c.config(ctx)
+	// The default names of networks and volumes begin with the name of the project.
+	c.source.Env = append(slices.Clone(c.source.Env), "COMPOSE_PROJECT_NAME="+anyCopy)
+	p, err := c.resolve(ctx)
 	if err != nil {
 		return "", err
 	}
-	return fixedIn(text)
+	if reader := engineReader(p.Project); o.Application && reader != "" {
+		return reader + " has the socket of the engine, so it would find the containers of another copy", nil
+	}
+	if subnets := fixedSubnets(p.Project); o.Application && len(subnets) > 0 { // files may have its addresses, so it moves only if it must
+		return fmt.Sprintf("the project has the fixed subnet %v", subnets[0]), nil
+	} else if o.Application {
+		return "", nil
+	}
+	return p.fixed(), nil
 }
 
 // anyCopy is a name of a project that no user's name for a network or volume begins with.
 const anyCopy = "raftlab-any-copy"
 
-// fixedIn names the first thing in the output of `docker compose config` that two copies of a project cannot both have.
-func fixedIn(config string) (string, error) {
-	type object struct {
-		Name     string
-		External any
-		IPAM     struct{ Config []struct{ Subnet string } }
-	}
-	var p struct {
-		Services map[string]struct {
-			ContainerName string `yaml:"container_name"`
-			Ports         []hostPort
-		}
-		Networks, Volumes map[string]object
-	}
-	if err := yaml.Unmarshal([]byte(config), &p); err != nil {
-		return "", fmt.Errorf("compose: read the project: %w", err)
-	}
-	var found []string
-	for _, name := range slices.Sorted(maps.Keys(p.Services)) {
+// fixed names the first thing that two copies of the project cannot both have, or returns an empty string.
+func (p resolved) fixed() string {
+	for _, name := range p.names() {
 		if p.Services[name].ContainerName != "" {
-			found = append(found, name+" has a container_name")
+			return name + " has a container_name"
 		}
 		for _, port := range p.Services[name].Ports {
-			if port != "" && port != "0" {
-				found = append(found, fmt.Sprintf("%s publishes the fixed port %s", name, port))
+			if port.Published != "" && port.Published != "0" {
+				return fmt.Sprintf("%s publishes the fixed port %s", name, port.Published)
 			}
 		}
 	}
-	for i, objects := range []map[string]object{p.Networks, p.Volumes} {
-		for _, name := range slices.Sorted(maps.Keys(objects)) {
-			o, title := objects[name], []string{"the network ", "the volume "}[i]+name
-			if o.External != nil && o.External != false || o.Name != "" && !strings.HasPrefix(o.Name, anyCopy) {
-				found = append(found, title+" has a fixed name")
-			} else if len(o.IPAM.Config) > 0 && o.IPAM.Config[0].Subnet != "" {
-				found = append(found, title+" has a fixed subnet")
-			}
+	used := p.WithoutUnnecessaryResources()
+	for _, name := range used.NetworkNames() {
+		network := used.Networks[name]
+		if bool(network.External) || !strings.HasPrefix(network.Name, anyCopy) {
+			return "the network " + name + " has a fixed name"
+		} else if len(network.Ipam.Config) > 0 && network.Ipam.Config[0].Subnet != "" {
+			return "the network " + name + " has a fixed subnet"
 		}
 	}
-	return append(found, "")[0], nil
-}
-
-// hostPort is the port of the machine at which a service publishes a port, or empty if the engine chooses it. Compose 1 prints a port as
-// [[IP:]HOST:]PORT/PROTOCOL or as a mapping, and newer versions as a mapping.
-type hostPort string
-
-func (p *hostPort) UnmarshalYAML(node *yaml.Node) error {
-	var long struct{ Published string }
-	if node.Kind != yaml.ScalarNode {
-		if err := node.Decode(&long); err != nil {
-			return err
+	for _, name := range p.VolumeNames() { // docker-compose 1 also creates volumes that no service uses
+		if volume := p.Volumes[name]; bool(volume.External) || !strings.HasPrefix(volume.Name, anyCopy) {
+			return "the volume " + name + " has a fixed name"
 		}
-	} else if parts := strings.Split(node.Value, ":"); len(parts) > 1 {
-		long.Published = parts[len(parts)-2]
 	}
-	*p = hostPort(long.Published)
-	return nil
+	return ""
 }
 
 // running returns the name of the project if one of its containers runs.
@@ -119,7 +95,7 @@ func (c command) running(ctx context.Context) (string, error) {
 	}
 	ids, err := c.run(ctx, "ps", "--quiet")
 	if err != nil {
-		if _, invalid := c.resolve(ctx); invalid != nil {
+		if _, invalid := c.accepted(ctx); invalid != nil {
 			return "", invalid
 		}
 		return "", err

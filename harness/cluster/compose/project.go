@@ -2,11 +2,11 @@ package compose
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io/fs"
-	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -15,26 +15,24 @@ import (
 	"sync"
 	"time"
 
-	"go.yaml.in/yaml/v3"
+	"github.com/compose-spec/compose-go/v2/types"
 
 	"raftlab/harness"
 	"raftlab/harness/cluster"
 	"raftlab/harness/cluster/docker"
+	"raftlab/internal/composefile"
 )
 
-// command runs docker compose on the files of the user. Compose itself resolves the project: override files, .env, profiles, `include`
-// and `extends`.
+// command runs docker compose on the files of the user. It names each file, so that compose runs the project that package
+// composefile reads.
 type command struct {
-	words []string // `docker compose`, or docker-compose
-	old   string   // version of docker-compose 1, which is written in Python; empty for newer versions
-	env   []string // KEY=value
-	// If files is empty, compose finds the files in the directory dir. Only then does it add an override file by itself.
-	files []string
-	dir   string
+	words  []string // `docker compose`, or docker-compose
+	old    string   // version of docker-compose 1, which is written in Python; empty for newer versions
+	source composefile.Source
 }
 
 // DefaultFiles are the names under which compose finds a file without the option --file. It prefers the first.
-var DefaultFiles = []string{"compose.yaml", "compose.yml", "docker-compose.yml", "docker-compose.yaml"}
+var DefaultFiles = slices.Clone(composefile.DefaultNames)
 
 // installed has the command that findCommand has found for each value of PATH. Each call of docker-compose 1 starts Python.
 var installed sync.Map
@@ -67,50 +65,33 @@ func open(ctx context.Context, o Options) (command, error) {
 	if o.File != "" {
 		files = append([]string{o.File}, files...)
 	}
-	for _, file := range files {
-		if _, err := os.Stat(file); err != nil {
-			return command{}, fmt.Errorf("compose: %w: %w", harness.ErrOption, err)
-		}
+	source, err := composefile.Locate(files, o.Profiles, o.Env)
+	if err != nil {
+		return command{}, fmt.Errorf("compose: %w: %w", harness.ErrOption, err)
 	}
 	c, err := findCommand(ctx)
-	if err != nil {
-		return c, err
-	}
-	c.env, c.files = o.Env, files
-	if len(o.Profiles) > 0 {
-		c.env = append(slices.Clone(o.Env), "COMPOSE_PROFILES="+strings.Join(o.Profiles, ","))
-	}
-	if len(files) == 1 {
-		if info, err := os.Stat(files[0]); err == nil && info.IsDir() {
-			c.files, c.dir = nil, files[0]
-		} else if found := defaultsIn(filepath.Dir(files[0])); len(found) == 1 && found[0] == filepath.Base(files[0]) {
-			c.files, c.dir = nil, filepath.Dir(files[0])
-		}
-	}
-	return c, nil
-}
-
-func defaultsIn(dir string) []string {
-	return slices.DeleteFunc(slices.Clone(DefaultFiles), func(name string) bool {
-		_, err := os.Stat(filepath.Join(dir, name))
-		return err != nil
-	})
+	c.source = source
+	return c, err
 }
 
 // run returns the standard output of a compose command. The error of run contains the end of the command's standard error
 // output.
 func (c command) run(ctx context.Context, args ...string) (string, error) {
 	var selected []string
-	for _, file := range c.files {
-		selected = append(selected, "--file", file)
+	for _, file := range c.source.Files {
+		whole, err := filepath.Abs(file)
+		if err != nil {
+			return "", err
+		}
+		selected = append(selected, "--file", whole)
 	}
 	args = slices.Concat(c.words[1:], selected, args)
 	var stdout, stderr bytes.Buffer
 	cmd := exec.CommandContext(ctx, c.words[0], args...)
-	cmd.Dir = c.dir
-	// The files that the user has named have precedence over those in this variable.
-	environment := slices.DeleteFunc(cmd.Environ(), func(pair string) bool { return strings.HasPrefix(pair, "COMPOSE_FILE=") })
-	cmd.Env = append(environment, c.env...)
+	if len(selected) > 0 {
+		cmd.Dir = c.source.Dir()
+	}
+	cmd.Env = append(cmd.Environ(), c.source.Environ()...)
 	cmd.Stdout, cmd.Stderr = &stdout, &stderr
 	cmd.WaitDelay = time.Second // a plugin of docker is a child process, which keeps the pipes open
 	err := cmd.Run()
@@ -134,37 +115,8 @@ func resolving(ctx context.Context) (context.Context, context.CancelFunc) {
 		fmt.Errorf("no answer within the limit of %v; if the machine is busy, try again later (%w)", resolveTimeout, context.DeadlineExceeded))
 }
 
-// resolved is the part of the resolved project that the lab needs, in the format of `docker compose config`.
-type resolved struct {
-	Services map[string]struct {
-		Image   string
-		Volumes []mount
-		Build   yaml.Node
-	}
-}
-
-// mount is a volume of a service. Compose 1 prints it as SOURCE:TARGET:MODE, and newer versions print a mapping.
-type mount struct {
-	Type     string
-	Source   string
-	Target   string
-	ReadOnly bool `yaml:"read_only"`
-}
-
-func (m *mount) UnmarshalYAML(node *yaml.Node) error {
-	if node.Kind != yaml.ScalarNode {
-		type plain mount
-		return node.Decode((*plain)(m))
-	}
-	parts := strings.Split(node.Value, ":")
-	if m.Type, m.Target = "volume", parts[0]; len(parts) > 1 {
-		m.Source, m.Target, m.ReadOnly = parts[0], parts[1], len(parts) > 2 && slices.Contains(strings.Split(parts[2], ","), "ro")
-	}
-	if filepath.IsAbs(m.Source) {
-		m.Type = "bind"
-	}
-	return nil
-}
+// resolved is the project that compose runs.
+type resolved struct{ *types.Project }
 
 // config returns the project as compose understands it, in the format of a compose file.
 func (c command) config(ctx context.Context) (string, error) {
@@ -178,12 +130,29 @@ func (c command) config(ctx context.Context) (string, error) {
 	return text, err
 }
 
-func (c command) resolve(ctx context.Context) (p resolved, err error) {
-	text, err := c.config(ctx)
-	if err == nil {
-		err = yaml.Unmarshal([]byte(text), &p)
+func (c command) resolve(ctx context.Context) (resolved, error) {
+	var refused error
+	project, err := c.source.LoadOr(ctx, func() (text string, _ error) {
+		text, refused = c.config(ctx)
+		return text, refused
+	})
+	if err != nil {
+		return resolved{}, cmp.Or(refused, fmt.Errorf("compose: %w: %w", harness.ErrOption, err))
 	}
-	return p, err
+	return resolved{project}, nil
+}
+
+// accepted is resolve, but also returns an error if the installed compose refuses the project.
+func (c command) accepted(ctx context.Context) (resolved, error) {
+	text, err := c.config(ctx)
+	if err != nil {
+		return resolved{}, err
+	}
+	project, err := c.source.LoadOr(ctx, func() (string, error) { return text, nil })
+	if err != nil {
+		return resolved{}, fmt.Errorf("compose: %w: %w", harness.ErrOption, err)
+	}
+	return resolved{project}, nil
 }
 
 // Config returns the project as compose resolves it, with override files and variables, in the format of a compose file.
@@ -197,11 +166,11 @@ func Config(ctx context.Context, o Options) (string, error) {
 	return c.config(ctx)
 }
 
-func (p resolved) names() []string { return slices.Sorted(maps.Keys(p.Services)) }
+func (p resolved) names() []string { return p.ServiceNames() }
 
 // builds reports whether the project describes how to build an image.
 func (p resolved) builds() bool {
-	return slices.ContainsFunc(p.names(), func(name string) bool { return p.Services[name].Build.Kind != 0 })
+	return slices.ContainsFunc(p.names(), func(name string) bool { return p.Services[name].Build != nil })
 }
 
 // checkMounts returns an error if Docker would create a missing directory of the host, which would then belong to root.
@@ -211,7 +180,7 @@ func (p resolved) checkMounts(ctx context.Context) error {
 	}
 	for _, name := range p.names() {
 		for _, m := range p.Services[name].Volumes {
-			if _, err := os.Stat(m.Source); m.Type == "bind" && errors.Is(err, fs.ErrNotExist) {
+			if _, err := os.Stat(m.Source); m.Type == types.VolumeTypeBind && filepath.IsAbs(m.Source) && errors.Is(err, fs.ErrNotExist) {
 				return fmt.Errorf("compose: %s: %w: the directory %s does not exist, so Docker would create it with the data of the test; replace it by a named volume, which is new for each test, or create it",
 					name, harness.ErrOption, m.Source)
 			}
@@ -234,7 +203,12 @@ func Services(ctx context.Context, o Options) (names []string, err error) {
 			return nil, err
 		}
 		var p resolved
-		p, err = c.resolve(ctx)
+		if p, err = c.accepted(ctx); err != nil {
+			return nil, err
+		}
+		if len(p.Services) == 0 && len(p.DisabledServices) > 0 {
+			return nil, fmt.Errorf("compose: %w: %s", harness.ErrOption, composefile.Inactive(p.Project))
+		}
 		names = p.names()
 	}
 	if err == nil {

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -30,7 +29,7 @@ func write(t *testing.T, files ...string) (dir string) {
 	return dir
 }
 
-func service(names ...string) string {
+func kvdService(names ...string) string {
 	text := "version: '2.4'\nservices:\n"
 	for _, name := range names {
 		text += "  " + name + ": {image: none}\n"
@@ -42,7 +41,7 @@ func TestTheProjectIsTheOneThatDockerComposeWouldRun(t *testing.T) {
 	testenv.Long(t)
 	command, err := findCommand(t.Context())
 	testenv.Require(t, err)
-	main, override := "docker-compose.yml: "+service("db1"), "docker-compose.override.yml: "+service("etcd1")
+	main, override := "docker-compose.yml: "+kvdService("db1"), "docker-compose.override.yml: "+kvdService("etcd1")
 	for name, c := range map[string]struct {
 		files    []string
 		selected string
@@ -52,11 +51,11 @@ func TestTheProjectIsTheOneThatDockerComposeWouldRun(t *testing.T) {
 		"a file":                         {[]string{main}, "docker-compose.yml", nil, "db1"},
 		"an override file":               {[]string{main, override}, "docker-compose.yml", nil, "db1 etcd1"},
 		"a directory":                    {[]string{main, override}, ".", nil, "db1 etcd1"},
-		"two files, without an override": {[]string{main, override, "more.yml: " + service("web")}, "docker-compose.yml more.yml", nil, "db1 web"},
-		"a file beside another default":  {[]string{main, "compose.yaml: " + service("other")}, "docker-compose.yml", nil, "db1"},
-		"a profile": {[]string{"docker-compose.yml: " + service("db1") + "  job: {image: none, profiles: [tools]}\n  web: {image: none, profiles: [other]}\n"},
+		"two files, without an override": {[]string{main, override, "more.yml: " + kvdService("web")}, "docker-compose.yml more.yml", nil, "db1 web"},
+		"a file beside another default":  {[]string{main, "compose.yaml: " + kvdService("other")}, "docker-compose.yml", nil, "db1"},
+		"a profile": {[]string{"docker-compose.yml: " + kvdService("db1") + "  job: {image: none, profiles: [tools]}\n  web: {image: none, profiles: [other]}\n"},
 			"docker-compose.yml", []string{"tools"}, "db1 job"},
-		"extends": {[]string{"base.yml: " + service("base"), "docker-compose.yml: version: '2.4'\nservices:\n  db1: {extends: {file: base.yml, service: base}}\n"},
+		"extends": {[]string{"base.yml: " + kvdService("base"), "docker-compose.yml: version: '2.4'\nservices:\n  db1: {extends: {file: base.yml, service: base}}\n"},
 			"docker-compose.yml", nil, "db1"},
 		"variables in .env": {[]string{".env: IMAGE=none", "docker-compose.yml: version: '2.4'\nservices:\n  db1: {image: \"${IMAGE:?missing}\"}\n"},
 			"docker-compose.yml", nil, "db1"},
@@ -74,9 +73,6 @@ func TestTheProjectIsTheOneThatDockerComposeWouldRun(t *testing.T) {
 				t.Errorf("%s: got the error %v, want one that says that this version does not know include", name, err)
 			}
 			continue
-		}
-		if command.old != "" { // it lists services of all profiles, but starts only those of the selected ones
-			got = slices.DeleteFunc(got, func(service string) bool { return name == "a profile" && service == "web" })
 		}
 		if err != nil || strings.Join(got, " ") != c.want {
 			t.Errorf("%s: the project has the services %v (error %v), want %s", name, got, err, c.want)
@@ -141,7 +137,7 @@ services:
 }
 
 func TestAComposeThatHangsIsNotMissingAndTheErrorNamesTheLimit(t *testing.T) {
-	dir := write(t, "docker-compose.yml: "+service("db1"))
+	dir := write(t, "docker-compose.yml: "+kvdService("db1"))
 	if err := os.WriteFile(filepath.Join(dir, "docker"), []byte("#!/bin/sh\nexec sleep 600\n"), 0o700); err != nil {
 		t.Fatal(err)
 	}

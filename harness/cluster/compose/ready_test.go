@@ -117,8 +117,8 @@ func TestTheLogOfAProjectThatRunsBeginsWithTheRun(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	compose.env = []string{fmt.Sprintf("COMPOSE_PROJECT_NAME=old-log-%d", os.Getpid())}
-	o.Env = compose.env
+	compose.source.Env = []string{fmt.Sprintf("COMPOSE_PROJECT_NAME=old-log-%d", os.Getpid())}
+	o.Env = compose.source.Env
 	t.Cleanup(func() { compose.run(context.Background(), "down", "--timeout", "0") })
 	if _, err := compose.run(ctx, "up", "--detach"); err != nil {
 		t.Fatal(err)

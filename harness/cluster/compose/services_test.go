@@ -1,14 +1,20 @@
 package compose
 
 import (
+	"errors"
+	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
+	"syscall"
 	"testing"
 	"time"
 
 	"raftlab/chaos/fault"
 	"raftlab/harness"
+	"raftlab/harness/cluster/docker"
 	"raftlab/harness/internal/kvdtest"
+	"raftlab/harness/testenv"
 )
 
 // inject injects a fault, and returns a function that heals it and checks its evidence.
@@ -72,6 +78,45 @@ func TestAnIsolatedNodeCannotContinueThroughAServiceThatIsNoNode(t *testing.T) {
 		}
 		if code != 200 {
 			t.Errorf("after %s, a put through db2 returned status %d, want 200", test.fault, code)
+		}
+	}
+}
+
+func TestASelectedServiceWithoutAPortGetsFaultsAndNoClients(t *testing.T) {
+	testenv.Long(t)
+	testenv.Require(t, docker.Available(t.Context()))
+	kvd := `{image: "` + image + `", command: [--listen, "0.0.0.0:8000", --data, /]`
+	dir := write(t, "docker-compose.yml: services:\n  db: "+kvd+", ports: ['127.0.0.1::8000']}\n  worker: "+kvd+"}\n")
+	o := Options{File: dir, Nodes: []string{"db", "worker"}, RunID: fmt.Sprintf("portless-%d", time.Now().UnixNano()), AgentImage: image}
+	c, err := Start(kvdtest.Deadline(t, 3*time.Minute), kvdtest.New(image, ""), o)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close(t.Context())
+	limits := strings.Join(c.Limits(), "; ")
+	if nodes := harness.Names(c); !slices.Equal(nodes, []string{"db"}) || !strings.Contains(limits, "worker has no port") {
+		t.Errorf("the nodes are %q, and the limits are %q", nodes, limits)
+	}
+	inject(t, c, "crash worker")()
+}
+
+func TestTheLimitsSayIfARestartHasChangedTheAddressOfANode(t *testing.T) {
+	c := start(t, writeProject(t))
+	before, moved := fmt.Sprint(c.Addresses("db3")), false                      // it has one network, so its addresses have one order
+	for _, order := range [][]string{{"db3"}, {"db2", "db3"}, {"db3", "db2"}} { // Docker swaps the addresses in one of these orders
+		var err error
+		for _, node := range order {
+			err = errors.Join(err, c.Kill(t.Context(), node, syscall.SIGKILL))
+		}
+		for _, node := range order {
+			err = errors.Join(err, c.Start(t.Context(), node))
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		moved = moved || fmt.Sprint(c.Addresses("db3")) != before
+		if slices.Contains(c.Limits(), movedLimit) != moved {
+			t.Fatalf("db3 had the addresses %s, and has %v, but the limits are %q", before, c.Addresses("db3"), c.Limits())
 		}
 	}
 }

@@ -25,7 +25,14 @@ const (
 	composeService = "com.docker.compose.service"
 	composeNumber  = "com.docker.compose.container-number"
 	composeOneOff  = "com.docker.compose.oneoff" // "True" for containers of `docker compose run`
+	// composeHook marks the container of a hook such as pre_start: HookLabel in pkg/api/labels.go of Compose 5.
+	composeHook = "com.docker.compose.hook"
 )
+
+// isReplica reports whether a container runs its service. Hooks and `docker compose run` have the label of the service too.
+func isReplica(labels map[string]string) bool {
+	return labels[composeOneOff] != "True" && labels[composeHook] == ""
+}
 
 // Adoption selects the containers of a compose project that become nodes. The other containers become services: see
 // harness.Accompanied.
@@ -111,7 +118,7 @@ func (c *Containers) adoptAll(ctx context.Context, a Adoption) error {
 	}
 	count := map[string]int{} // number of containers of each service
 	for _, found := range list.Items {
-		if found.Labels[composeOneOff] != "True" {
+		if isReplica(found.Labels) {
 			count[found.Labels[composeService]]++
 		}
 	}
@@ -128,7 +135,7 @@ func (c *Containers) adoptAll(ctx context.Context, a Adoption) error {
 	ids, isNode := map[string]string{}, map[string]bool{} // by name of the node or service
 	for _, found := range list.Items {
 		service := found.Labels[composeService]
-		if found.Labels[composeOneOff] == "True" {
+		if !isReplica(found.Labels) {
 			continue
 		}
 		name := service
@@ -140,8 +147,12 @@ func (c *Containers) adoptAll(ctx context.Context, a Adoption) error {
 	names := slices.SortedFunc(maps.Keys(ids), func(a, b string) int { // n2 comes before n10
 		return cmp.Or(cmp.Compare(len(a), len(b)), cmp.Compare(a, b))
 	})
+	var portless error
 	for _, name := range names {
 		err := c.adopt(ctx, ids[name], name, a, isNode[name])
+		if errors.Is(err, errNoPort) && len(a.Services) > 0 { // such as a worker: it gets faults, but no clients, and is no voter
+			portless, err = err, c.adopt(ctx, ids[name], name, a, false)
+		}
 		if errors.Is(err, harness.ErrOption) && len(a.Services) == 0 && !a.Lasting && !a.Portless { // Lasting is true for raftlab fault, which has no flag --nodes
 			err = fmt.Errorf("%w; if %s is not a node, list the nodes with --nodes", err, name)
 		}
@@ -149,8 +160,13 @@ func (c *Containers) adoptAll(ctx context.Context, a Adoption) error {
 			return err
 		}
 	}
+	if len(c.Nodes()) == 0 {
+		return portless
+	}
 	return nil
 }
+
+var errNoPort = errors.New("it neither publishes nor exposes a port; select the port for clients with --port")
 
 func (c *Containers) adopt(ctx context.Context, id, name string, a Adoption, isNode bool) error {
 	inspected, err := c.engine.api.ContainerInspect(ctx, id, client.ContainerInspectOptions{})
@@ -161,12 +177,14 @@ func (c *Containers) adopt(ctx context.Context, id, name string, a Adoption, isN
 	if err := checkNetwork(found); err != nil && !a.partial {
 		return fmt.Errorf("docker: %s: %w", name, err)
 	}
-	if !isNode {
-		c.known[name] = n
-		if addresses := addressesOf(found); len(addresses) > 0 || a.Lasting { // a finished job has no address, and gets no faults
-			c.SetAddresses(name, addresses)
-			c.services = append(c.services, name)
+	if found.Config.Labels[composeProject] != ProjectName(c.runID) { // this run did not start the project, so the assertions may be from an earlier run
+		if n.old, err = c.engine.assertions(ctx, id); err != nil {
+			return fmt.Errorf("docker: read the assertions of %s: %w", name, late(err))
 		}
+		n.old = n.old[:bytes.LastIndexByte(n.old, '\n')+1] // drop an incomplete last line, which the node may be writing
+	}
+	if !isNode {
+		c.adoptService(n, found, a.Lasting)
 		return nil
 	}
 	if !a.partial {
@@ -176,12 +194,6 @@ func (c *Containers) adopt(ctx context.Context, id, name string, a Adoption, isN
 		if err != nil && !a.Lasting && !a.Portless {
 			return fmt.Errorf("docker: %s: %w: %w", name, harness.ErrOption, err)
 		}
-	}
-	if found.Config.Labels[composeProject] != ProjectName(c.runID) { // this run did not start the project, so the assertions may be from an earlier run
-		if n.old, err = c.engine.assertions(ctx, id); err != nil {
-			return fmt.Errorf("docker: read the assertions of %s: %w", name, late(err))
-		}
-		n.old = n.old[:bytes.LastIndexByte(n.old, '\n')+1] // drop an incomplete last line, which the node may be writing
 	}
 	n.diskAgent, n.restarts = found.Config.Labels[labelDisk], !found.HostConfig.RestartPolicy.IsNone()
 	c.known[name] = n
@@ -193,6 +205,25 @@ func (c *Containers) adopt(ctx context.Context, id, name string, a Adoption, isN
 	c.Put(harness.Node{Name: name, Address: fmt.Sprintf("%s:%d", host, n.port)})
 	return nil
 }
+
+// adoptService adds a container that is no node. The faults of an earlier lab process may have stopped it if `lasting` is true.
+func (c *Containers) adoptService(n *node, found container.InspectResponse, lasting bool) {
+	c.known[n.name] = n
+	n.unlogged, n.restarts = found.HostConfig.LogConfig.Type == "none", !found.HostConfig.RestartPolicy.IsNone()
+	addresses := addressesOf(found)
+	switch {
+	case len(addresses) > 0 || lasting:
+		c.SetAddresses(n.name, addresses)
+		c.services = append(c.services, n.name)
+	case found.State.Running && !found.State.Restarting:
+		c.bystanders[n.name] = harness.Bystander{Why: "it has no network of its own (network_mode)", Ran: true}
+	default:
+		c.bystanders[n.name] = harness.Bystander{Why: "it did not run when the test began", Ran: found.State.Status != container.StateCreated}
+	}
+}
+
+// Bystanders returns the containers of the compose project that had no address when the lab adopted the project, such as finished jobs.
+func (c *Containers) Bystanders() map[string]harness.Bystander { return maps.Clone(c.bystanders) }
 
 // Services returns the containers of the compose project that are not nodes, but that ran when the lab adopted the project.
 func (c *Containers) Services() []string { return slices.Clone(c.services) }
@@ -238,7 +269,7 @@ func clientPort(found container.InspectResponse, selected int) (int, error) {
 			return 0, fmt.Errorf("it has several ports, %v; select the port for clients with --port", ports)
 		}
 	}
-	return 0, errors.New("it neither publishes nor exposes a port; select the port for clients with --port")
+	return 0, errNoPort
 }
 
 // checkPublished returns an error if the container does not publish the port.

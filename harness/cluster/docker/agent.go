@@ -128,8 +128,13 @@ func (s stream) Copy(stdout, stderr io.Writer) error {
 // converse starts the program `path` in a container, and returns when the program is ready for requests. The program is the
 // agent.
 func (e *engine) converse(ctx context.Context, container, path string, args ...string) (*links.Session, error) {
+	return e.converseAs(ctx, "0:0", container, path, args...)
+}
+
+// converseAs takes an empty user for that of the container.
+func (e *engine) converseAs(ctx context.Context, user, container, path string, args ...string) (*links.Session, error) {
 	created, err := e.api.ExecCreate(ctx, container, client.ExecCreateOptions{
-		User: "0:0", AttachStdin: true, AttachStdout: true, AttachStderr: true, Cmd: append([]string{path}, args...),
+		User: user, AttachStdin: true, AttachStdout: true, AttachStderr: true, Cmd: append([]string{path}, args...),
 	})
 	if err != nil {
 		return nil, err

@@ -50,6 +50,10 @@ func (c *Containers) processAgent(ctx context.Context, name, target string) (lin
 	if err != nil {
 		return nil, err
 	}
+	err = c.engine.removeAgent(ctx, c.objectName(name)) // the engine may have created it after the deadline of an earlier call
+	if err != nil {
+		return nil, err
+	}
 	id, err := c.startAgent(ctx, c.objectName(name), c.labels("agent", ""), []string{"wait"}, &container.HostConfig{
 		PidMode: container.PidMode("container:" + target), NetworkMode: "none", CapDrop: []string{"ALL"}, CapAdd: []string{"SYS_PTRACE", "DAC_OVERRIDE"},
 		SecurityOpt: security, ReadonlyRootfs: true})

@@ -16,7 +16,6 @@ import (
 	"github.com/moby/moby/api/pkg/stdcopy"
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/client"
-	"golang.org/x/sys/unix"
 
 	"raftlab/harness"
 	"raftlab/harness/cluster"
@@ -40,6 +39,7 @@ type Containers struct {
 	// recordKills means that the user has started the containers, so Kill must call recordKill.
 	recordKills bool
 	services    []string // adopted containers that are not nodes
+	bystanders  map[string]harness.Bystander
 	disks       disks
 
 	mu    sync.RWMutex
@@ -65,6 +65,7 @@ type node struct {
 
 	diskAgent string // path of the agent in a container with a simulated disk; otherwise empty
 	restarts  bool   // the container has a restart policy
+	unlogged  bool   // the container is no node, and the engine keeps no log of it
 
 	clock  links.Clock
 	memory memoryAgent
@@ -83,11 +84,13 @@ var (
 	_ links.Engine   = (*Containers)(nil)
 
 	_ harness.Accompanied = (*Containers)(nil)
+	_ harness.Attended    = (*Containers)(nil)
 )
 
 func (c *Containers) init(e *engine, runID, agentImage, agentPath string) {
 	c.engine, c.runID, c.agentImage, c.agentPath = e, runID, agentImage, agentPath
 	c.owner, c.known = scratch.Owner(), map[string]*node{}
+	c.bystanders = map[string]harness.Bystander{}
 	c.Network = links.New(c)
 }
 
@@ -253,6 +256,10 @@ func (c *Containers) Log(ctx context.Context, name string, w io.Writer) error {
 	if err != nil {
 		return err
 	}
+	if n.unlogged {
+		_, err = fmt.Fprintln(w, "raftlab: the engine keeps no log of this service, because its logging driver is none")
+		return err
+	}
 	n.mu.Lock()
 	containers, since := append(slices.Clone(n.earlier), n.container), n.since
 	n.mu.Unlock()
@@ -319,7 +326,7 @@ func (c *Containers) Kill(ctx context.Context, name string, signal syscall.Signa
 		}
 	}
 	// A conflict means that the container has ended meanwhile.
-	if _, err := c.engine.api.ContainerKill(ctx, n.id(), client.ContainerKillOptions{Signal: unix.SignalName(signal)}); err != nil && !(asked && errdefs.IsConflict(err)) {
+	if _, err := c.engine.api.ContainerKill(ctx, n.id(), client.ContainerKillOptions{Signal: signalText(signal)}); err != nil && !(asked && errdefs.IsConflict(err)) {
 		return fmt.Errorf("docker: kill %s: %w", name, late(err))
 	}
 	if signal != syscall.SIGKILL {
@@ -343,6 +350,9 @@ func (c *Containers) Pause(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
+	gate := c.engine.gate(n.id())
+	gate.Lock()
+	defer gate.Unlock()
 	if _, err := c.engine.api.ContainerPause(ctx, n.id(), client.ContainerPauseOptions{}); err != nil {
 		return fmt.Errorf("docker: pause %s: %w", name, late(err))
 	}

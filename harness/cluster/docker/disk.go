@@ -101,8 +101,14 @@ func (c *Containers) prepareDisks(ctx context.Context) (err error) {
 	if c.disks.security, err = c.engine.securityFor(ctx); err != nil {
 		return err
 	}
-	fail := func(err error) error {
-		return fmt.Errorf("docker: read %s from the image %s: %w", c.agentPath, c.agentImage, err)
+	c.disks.agent, err = c.readAgent(ctx)
+	return err
+}
+
+// readAgent returns the program of the agent, for a container of another image.
+func (c *Containers) readAgent(ctx context.Context) ([]byte, error) {
+	fail := func(err error) ([]byte, error) {
+		return nil, fmt.Errorf("docker: read %s from the image %s: %w", c.agentPath, c.agentImage, err)
 	}
 	holder, err := c.engine.api.ContainerCreate(ctx, client.ContainerCreateOptions{
 		Name:   c.objectName("agent"),
@@ -112,10 +118,11 @@ func (c *Containers) prepareDisks(ctx context.Context) (err error) {
 		return fail(err)
 	}
 	defer c.engine.removeAgent(ctx, holder.ID)
-	if c.disks.agent, err = c.engine.readFile(ctx, holder.ID, c.agentPath); err != nil {
+	agent, err := c.engine.readFile(ctx, holder.ID, c.agentPath)
+	if err != nil {
 		return fail(err)
 	}
-	return nil
+	return agent, nil
 }
 
 // readFile reads a file of a container, which may be stopped.

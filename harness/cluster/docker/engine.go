@@ -80,6 +80,7 @@ type engine struct {
 	mu       sync.Mutex
 	agents   []*agent                  // see the method `agent`
 	sessions map[string]*links.Session // see keepSession
+	gates    sync.Map                  // see the method `gate`
 }
 
 // addressable reports whether this machine can connect to the IP addresses of containers. This is impossible if the engine is

@@ -3,7 +3,9 @@ package docker
 import (
 	"context"
 	"fmt"
+	"io"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/moby/moby/api/pkg/stdcopy"
@@ -21,32 +23,66 @@ func (c *Containers) Execute(ctx context.Context, name string, args, env []strin
 	if err != nil {
 		return err
 	}
-	api := c.engine.api
-	created, err := api.ExecCreate(ctx, n.id(), client.ExecCreateOptions{AttachStdout: true, AttachStderr: true, Cmd: args, Env: env})
+	var said tail
+	exit, err := c.engine.execute(ctx, n.id(), args, env, &said, &said)
+	switch {
+	case err != nil || exit == 0:
+		return err
+	case (exit == 126 || exit == 127) && said.missing():
+		return fmt.Errorf("%w: exit code %d: %s", harness.ErrUnsupported, exit, &said)
+	}
+	return fmt.Errorf("exit code %d: %s", exit, &said)
+}
+
+// gate keeps the pause of a container apart from the start of a program in it. If the pause freezes `runc init`, Docker 20.10 can neither
+// resume, inspect nor remove the container any more.
+func (e *engine) gate(id string) *sync.RWMutex {
+	gate, _ := e.gates.LoadOrStore(id, new(sync.RWMutex))
+	return gate.(*sync.RWMutex)
+}
+
+// awaitStart returns when the engine knows the process of an execution, or when ctx ends.
+func (e *engine) awaitStart(ctx context.Context, execution string) {
+	for {
+		found, err := e.api.ExecInspect(ctx, execution, client.ExecInspectOptions{})
+		if err != nil || found.PID != 0 {
+			return
+		}
+		time.Sleep(20 * time.Millisecond)
+	}
+}
+
+func (e *engine) execute(ctx context.Context, id string, args, env []string, stdout, stderr io.Writer) (exit int, err error) {
+	api, gate := e.api, e.gate(id)
+	gate.RLock()
+	started := sync.OnceFunc(gate.RUnlock)
+	defer started()
+	created, err := api.ExecCreate(ctx, id, client.ExecCreateOptions{AttachStdout: true, AttachStderr: true, Cmd: args, Env: env})
 	if err != nil {
-		return fmt.Errorf("docker: %w", err)
+		return 0, fmt.Errorf("docker: %w", err)
 	}
 	attached, err := api.ExecAttach(ctx, created.ID, client.ExecAttachOptions{})
 	if err != nil {
-		return fmt.Errorf("docker: %w", err)
+		return 0, fmt.Errorf("docker: %w", err)
 	}
 	defer attached.Close()
 	defer context.AfterFunc(ctx, attached.Close)()
-	var said tail
-	_, _ = stdcopy.StdCopy(&said, &said, attached.Reader) // the exit code decides
+	running, ended := context.WithCancel(ctx)
+	defer ended()
+	go func() {
+		defer started()
+		e.awaitStart(running, created.ID)
+	}()
+	_, _ = stdcopy.StdCopy(stdout, stderr, attached.Reader) // the exit code decides
 	for {
 		found, err := api.ExecInspect(ctx, created.ID, client.ExecInspectOptions{})
 		switch {
 		case err != nil:
-			return fmt.Errorf("docker: wait for %s: %w", args[0], err)
+			return 0, fmt.Errorf("docker: wait for %s: %w", args[0], err)
 		case found.Running: // the output ends a moment before the engine knows the exit code
 			time.Sleep(20 * time.Millisecond)
-		case found.ExitCode == 0:
-			return nil
-		case (found.ExitCode == 126 || found.ExitCode == 127) && said.missing():
-			return fmt.Errorf("%w: exit code %d: %s", harness.ErrUnsupported, found.ExitCode, &said)
 		default:
-			return fmt.Errorf("exit code %d: %s", found.ExitCode, &said)
+			return found.ExitCode, nil
 		}
 	}
 }

@@ -35,7 +35,9 @@ func ProjectServices(ctx context.Context, project string) ([]string, error) {
 			return nil, missing(project)
 		}
 		for _, found := range list.Items {
-			names = append(names, found.Labels[composeService])
+			if isReplica(found.Labels) {
+				names = append(names, found.Labels[composeService])
+			}
 		}
 		slices.Sort(names)
 		return slices.Compact(names), nil
@@ -142,7 +144,7 @@ func RunningProject(ctx context.Context, ids []string) (string, error) {
 			if err != nil {
 				return "", fmt.Errorf("docker: inspect %s: %w", id, err)
 			}
-			if inspected.Container.State.Running {
+			if inspected.Container.State.Running && isReplica(inspected.Container.Config.Labels) {
 				return inspected.Container.Config.Labels[composeProject], nil
 			}
 		}

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/containerd/errdefs"
 	"github.com/moby/moby/client"
@@ -53,6 +54,9 @@ func CheckEnded(ctx context.Context, runID string) error {
 	return err
 }
 
+// abandonedTimeout limits the removal of one run. Each new run begins with it, so a container that hangs would hold up all of them.
+const abandonedTimeout = time.Minute
+
 // SweepAbandoned removes the objects of all runs with an ended lab process. `kept` has a sentence about each run that may still be
 // active, because its lab process is running or is on another machine.
 func SweepAbandoned(ctx context.Context) (removed, kept []string, err error) {
@@ -64,7 +68,9 @@ func SweepAbandoned(ctx context.Context) (removed, kept []string, err error) {
 	abandoned, owners, err := e.runs(ctx)
 	errs := []error{err}
 	for _, run := range abandoned {
-		swept, err := e.healAndSweep(ctx, run)
+		limited, cancel := context.WithTimeout(ctx, abandonedTimeout)
+		swept, err := e.healAndSweep(limited, run)
+		cancel()
 		removed, errs = append(removed, swept...), append(errs, err)
 	}
 	for _, run := range slices.Sorted(maps.Keys(owners)) {
@@ -114,34 +120,54 @@ func (e *engine) runs(ctx context.Context) (abandoned []string, owners map[strin
 func (e *engine) sweep(ctx context.Context, runID string) ([]string, error) {
 	own, err1 := e.objects(ctx, labelRun+"="+runID)
 	composed, err2 := e.objects(ctx, composeProject+"="+ProjectName(runID))
-	errs := []error{err1, err2}
-	var removed []string
-	var mu sync.Mutex
-	// Containers must be removed first, because the engine does not remove networks, volumes and images that a container
-	// uses.
-	for _, kind := range []string{"container", "network", "volume", "image"} {
-		var removing sync.WaitGroup
-		for _, o := range append(own, composed...) {
-			if o.kind != kind {
-				continue
-			}
-			removing.Go(func() {
-				err := o.remove()
-				mu.Lock()
-				defer mu.Unlock()
-				switch {
-				case err == nil:
-					removed = append(removed, kind+" "+o.name)
-				case errdefs.IsNotFound(err), errdefs.IsConflict(err) && strings.Contains(err.Error(), "already in progress"):
-				default:
-					errs = append(errs, fmt.Errorf("docker: remove %s %s: %w", kind, o.name, err))
-				}
-			})
+	removed, err := removeAll(append(own, composed...))
+	return removed, errors.Join(err1, err2, err)
+}
+
+// removeAll removes objects before those that they use. Docker removes a container whose namespaces another one shares, but Podman does
+// not ("has dependent containers"). So the agents go first. A sidecar of the user can share namespaces too, so containers that remain get
+// another try after each round that has removed one.
+func removeAll(all []object) (removed []string, err error) {
+	stages := map[string][]object{}
+	for _, o := range all {
+		stage := o.kind
+		if o.kind == "container" && o.labels[labelRole] == "agent" {
+			stage = "agent"
 		}
-		removing.Wait()
+		stages[stage] = append(stages[stage], o)
+	}
+	for _, stage := range []string{"agent", "container", "network", "volume", "image"} {
+		for todo := stages[stage]; len(todo) > 0; {
+			done, left, failed := removeAtOnce(todo)
+			removed = append(removed, done...)
+			if len(left) == len(todo) || stage != "container" {
+				err = errors.Join(err, failed)
+				break
+			}
+			todo = left
+		}
 	}
 	slices.Sort(removed)
-	return removed, errors.Join(errs...)
+	return removed, err
+}
+
+func removeAtOnce(all []object) (removed []string, left []object, failed error) {
+	errs := make([]error, len(all))
+	var removing sync.WaitGroup
+	for i, o := range all {
+		removing.Go(func() { errs[i] = o.remove() })
+	}
+	removing.Wait()
+	for i, o := range all {
+		switch err := errs[i]; {
+		case err == nil:
+			removed = append(removed, o.kind+" "+o.name)
+		case errdefs.IsNotFound(err), errdefs.IsConflict(err) && strings.Contains(err.Error(), "already in progress"):
+		default:
+			left, failed = append(left, o), errors.Join(failed, fmt.Errorf("docker: remove %s %s: %w", o.kind, o.name, err))
+		}
+	}
+	return removed, left, failed
 }
 
 type object struct {

@@ -90,7 +90,7 @@ func (e *engine) created(ctx context.Context, a Adoption) (nodes, others []conta
 			return nil, nil, fmt.Errorf("docker: %s: %w", found.Labels[composeService], late(err))
 		}
 		service := found.Labels[composeService]
-		if chosen, _ := a.Select([]string{service}); chosen[service] || len(a.Services) == 0 {
+		if chosen, _ := a.Select([]string{service}); isReplica(found.Labels) && (chosen[service] || len(a.Services) == 0) {
 			nodes = append(nodes, inspected.Container)
 		} else {
 			others = append(others, inspected.Container)
@@ -112,6 +112,8 @@ var ErrNoVolume = fmt.Errorf("%w: disk faults need a writable volume that no oth
 // ownVolumes returns the directories of a node that go on its disk. No other container sees what the node writes there. So a volume that
 // another service uses, such as a job that prepares it, counts only if the node has no other.
 func (e *engine) ownVolumes(ctx context.Context, project string, n container.InspectResponse, nodes, others []container.InspectResponse) (dirs []string, foreign bool, err error) {
+	// A hook has all volumes of its service.
+	others = slices.DeleteFunc(slices.Clone(others), func(o container.InspectResponse) bool { return !isReplica(o.Config.Labels) })
 	for _, rivals := range [][]container.InspectResponse{slices.Concat(nodes, others), nodes} {
 		for _, m := range n.Mounts {
 			if !m.RW || slices.ContainsFunc(rivals, func(o container.InspectResponse) bool {

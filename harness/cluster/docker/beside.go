@@ -1,0 +1,218 @@
+package docker
+
+import (
+	"archive/tar"
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/containerd/errdefs"
+	"github.com/moby/moby/api/types/container"
+	"github.com/moby/moby/client"
+
+	"raftlab/harness/cluster/links"
+	"raftlab/internal/service"
+)
+
+// This file has the containers that the lab starts beside the services of an application.
+
+func (in *inside) Connections(ctx context.Context, name string) (all []service.Connection, err error) {
+	c := in.c
+	n, err := c.node(name)
+	if err != nil {
+		return nil, err
+	}
+	id, err := c.startAgent(ctx, c.objectName(name+"-connections"), c.labels("agent", ""), []string{"connections"},
+		&container.HostConfig{NetworkMode: container.NetworkMode("container:" + n.id()), CapDrop: []string{"ALL"}})
+	if err != nil {
+		return nil, fmt.Errorf("docker: list the connections of %s: %w", name, err)
+	}
+	defer c.engine.removeAgent(ctx, id)
+	var said bytes.Buffer
+	if err := errors.Join(c.engine.ended(ctx, "the agent", id), c.engine.log(ctx, id, "", &said)); err != nil {
+		return nil, err
+	}
+	if json.Unmarshal(said.Bytes(), &all) != nil {
+		return nil, oldAgent(fmt.Errorf("docker: list the connections of %s: %s", name, strings.TrimSpace(said.String())))
+	}
+	return all, nil
+}
+
+func oldAgent(err error) error {
+	if err != nil && strings.Contains(err.Error(), "unknown command") {
+		return service.ErrOldAgent
+	}
+	return err
+}
+
+// displacersMax limits the containers that Displace starts in one network.
+const displacersMax = 8
+
+// Displace relies on the engine, which gives a new container the lowest free address. A user cannot ask for an address, unless the network
+// has a subnet in the compose file.
+func (in *inside) Displace(ctx context.Context, name string) error {
+	found, err := in.inspect(ctx, name)
+	if err != nil {
+		return err
+	}
+	c, old := in.c, in.c.Addresses(name)
+	for network := range found.NetworkSettings.Networks {
+		for range displacersMax {
+			id, err := c.startAgent(ctx, "", c.labels("agent", ""), []string{"wait"},
+				&container.HostConfig{NetworkMode: container.NetworkMode(network), CapDrop: []string{"ALL"}})
+			if err != nil {
+				return fmt.Errorf("docker: occupy the address of %s: %w", name, err)
+			}
+			holder, err := c.engine.api.ContainerInspect(ctx, id, client.ContainerInspectOptions{})
+			if err != nil {
+				return fmt.Errorf("docker: occupy the address of %s: %w", name, late(err))
+			}
+			if taken := addressesOf(holder.Container); len(taken) == 0 || slices.Contains(old, taken[0]) {
+				break
+			}
+		}
+	}
+	return nil
+}
+
+func (in *inside) Provide(ctx context.Context, name, dir string, paths []string) error {
+	found, err := in.inspect(ctx, name)
+	if err != nil {
+		return err
+	}
+	return in.c.engine.provide(ctx, found.ID, found.Config.WorkingDir, dir, paths)
+}
+
+func (e *engine) provide(ctx context.Context, id, workingDir, dir string, paths []string) error {
+	workingDir = cmp.Or(workingDir, "/")
+	for _, name := range paths {
+		_, err := e.api.ContainerStatPath(ctx, id, client.ContainerStatPathOptions{Path: path.Join(workingDir, name)})
+		if !errdefs.IsNotFound(err) {
+			continue // the command fails if the file is missing after all
+		}
+		content, err := archiveTree(os.DirFS(dir), name)
+		if err == nil {
+			_, err = e.api.CopyToContainer(ctx, id, client.CopyToContainerOptions{DestinationPath: workingDir, Content: content})
+		}
+		if err != nil {
+			return fmt.Errorf("docker: copy %s into the container: %w", name, late(err))
+		}
+	}
+	return nil
+}
+
+// archiveTree returns the regular files at and below a path. Any user of the container can read and execute them.
+func archiveTree(dir fs.FS, root string) (*bytes.Buffer, error) {
+	var content bytes.Buffer
+	w := tar.NewWriter(&content)
+	err := fs.WalkDir(dir, root, func(name string, d fs.DirEntry, err error) error {
+		if err != nil || !d.Type().IsRegular() {
+			return err
+		}
+		data, err := fs.ReadFile(dir, name)
+		if err == nil {
+			err = w.WriteHeader(&tar.Header{Name: name, Mode: 0o755, Size: int64(len(data))})
+		}
+		if err == nil {
+			_, err = w.Write(data)
+		}
+		return err
+	})
+	return &content, errors.Join(err, w.Close())
+}
+
+// twin is a container whose first process is the agent, so that it needs no program of its image to stay alive.
+type twin struct {
+	engine *engine
+	id     string
+}
+
+func (in *inside) Twin(ctx context.Context, name, dir string, paths []string) (service.Twin, error) {
+	c := in.c
+	found, err := in.inspect(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+	id, err := in.createTwin(ctx, name, found)
+	if err != nil {
+		return nil, fmt.Errorf("docker: create a container beside %s: %w", name, late(err))
+	}
+	agent, err := c.readAgent(ctx)
+	if err == nil {
+		err = c.engine.give(ctx, id, "/", file{path.Base(defaultAgentPath), 0o755, agent})
+	}
+	if err == nil {
+		err = c.engine.provide(ctx, id, found.Config.WorkingDir, dir, paths)
+	}
+	if err == nil {
+		_, err = c.engine.api.ContainerStart(ctx, id, client.ContainerStartOptions{})
+	}
+	if err != nil {
+		return nil, fmt.Errorf("docker: start a container beside %s: %w", name, late(err))
+	}
+	return twin{c.engine, id}, nil
+}
+
+// createTwin gives the twin an address of its own. In the network namespace of the service, it would lose its network with each restart.
+func (in *inside) createTwin(ctx context.Context, name string, found container.InspectResponse) (string, error) {
+	c, connected := in.c, found
+	if mode := found.HostConfig.NetworkMode; mode.IsContainer() {
+		other, err := c.engine.api.ContainerInspect(ctx, mode.ConnectedContainer(), client.ContainerInspectOptions{})
+		if err != nil {
+			return "", err
+		}
+		connected = other.Container
+	}
+	networks := slices.Sorted(maps.Keys(connected.NetworkSettings.Networks))
+	if len(networks) == 0 {
+		networks = []string{"none"}
+	}
+	created, err := c.engine.api.ContainerCreate(ctx, client.ContainerCreateOptions{
+		Name: c.objectName(fmt.Sprintf("%s-load-%d", name, in.twins.Add(1))),
+		Config: &container.Config{Image: found.Image, Env: found.Config.Env, User: found.Config.User, WorkingDir: found.Config.WorkingDir,
+			Entrypoint: []string{defaultAgentPath}, Cmd: []string{"wait"}, StopSignal: "SIGKILL",
+			Labels: twinLabels(c), Healthcheck: &container.HealthConfig{Test: []string{"NONE"}}},
+		HostConfig: &container.HostConfig{NetworkMode: container.NetworkMode(networks[0]), VolumesFrom: []string{found.ID},
+			ExtraHosts: connected.HostConfig.ExtraHosts, DNS: connected.HostConfig.DNS, DNSSearch: connected.HostConfig.DNSSearch},
+	})
+	for _, network := range networks[1:] {
+		if err == nil {
+			_, err = c.engine.api.NetworkConnect(ctx, network, client.NetworkConnectOptions{Container: created.ID})
+		}
+	}
+	return created.ID, err
+}
+
+// twinLabels hides the labels that Compose has given to the image, so that the twin belongs to no project.
+func twinLabels(c *Containers) map[string]string {
+	labels := c.labels("agent", "")
+	labels[composeOneOff], labels[composeProject] = "True", ProjectName(c.runID)
+	return labels
+}
+
+func (t twin) Open(ctx context.Context) (service.Shell, error) {
+	session, err := t.engine.converseAs(ctx, "", t.id, defaultAgentPath, "execute")
+	if err != nil {
+		return nil, oldAgent(late(err))
+	}
+	return shell{session}, nil
+}
+
+type shell struct{ *links.Session }
+
+func (s shell) Run(ctx context.Context, r service.Request) (out service.Output, err error) {
+	question, err := json.Marshal(r)
+	if err == nil {
+		err = s.Ask(ctx, question, &out)
+	}
+	return out, err
+}

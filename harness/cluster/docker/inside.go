@@ -1,0 +1,178 @@
+package docker
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"net/netip"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/moby/moby/api/pkg/stdcopy"
+	"github.com/moby/moby/api/types/container"
+	"github.com/moby/moby/client"
+
+	"raftlab/internal/service"
+)
+
+// Inside is for the lab's own tests of applications.
+func (c *Containers) Inside() service.Containers { return &inside{c: c} }
+
+type inside struct {
+	c *Containers
+
+	twins atomic.Int32 // numbers their names; a job can lend its image to several commands
+
+	measure sync.Once
+	ahead   time.Duration // of the clock of the engine
+}
+
+func (in *inside) Names() []string {
+	in.c.mu.RLock()
+	defer in.c.mu.RUnlock()
+	return slices.Sorted(maps.Keys(in.c.known))
+}
+
+// clockAhead returns how far the clock of the engine is ahead of ours. It is zero if the time of the request can explain the difference.
+func (in *inside) clockAhead(ctx context.Context) time.Duration {
+	in.measure.Do(func() {
+		asked := time.Now()
+		machine, _ := in.c.engine.api.Info(ctx, client.InfoOptions{})
+		now, err := time.Parse(time.RFC3339Nano, machine.Info.SystemTime)
+		if err == nil && (now.Before(asked) || now.After(time.Now())) {
+			in.ahead = now.Sub(asked) - time.Since(asked)/2
+		}
+	})
+	return in.ahead
+}
+
+func (in *inside) inspect(ctx context.Context, name string) (container.InspectResponse, error) {
+	n, err := in.c.node(name)
+	if err != nil {
+		return container.InspectResponse{}, err
+	}
+	inspected, err := in.c.engine.api.ContainerInspect(ctx, n.id(), client.ContainerInspectOptions{})
+	if err != nil {
+		return container.InspectResponse{}, fmt.Errorf("docker: inspect %s: %w", name, late(err))
+	}
+	return inspected.Container, nil
+}
+
+// healthTimeout is the default of HEALTHCHECK --timeout in the reference of Dockerfiles.
+const healthTimeout = 30 * time.Second
+
+// State also tells the network if the engine has restarted the container with other addresses, because the rules of faults contain them.
+func (in *inside) State(ctx context.Context, name string) (service.State, error) {
+	found, err := in.inspect(ctx, name)
+	if err != nil {
+		return service.State{}, err
+	}
+	now := found.State
+	started, _ := time.Parse(time.RFC3339Nano, now.StartedAt) // zero if it has never run
+	s := service.State{
+		Service: found.Config.Labels[composeService], Running: now.Running &&
+			!now.Restarting, Paused: now.Paused, Restarting: now.Restarting,
+		Policy: !found.HostConfig.RestartPolicy.IsNone(), Exit: now.ExitCode, Started: started.Add(-in.clockAhead(ctx)),
+		Addresses: addressesOf(found), Movable: movable(found), Healthy: now.Health != nil && now.Health.Status == container.Healthy,
+		Unhealthy: now.Health != nil && now.Health.Status == container.Unhealthy, Once: found.Config.Labels[service.OnceLabel] != "",
+	}
+	for port, bindings := range found.HostConfig.PortBindings {
+		if port.Proto() == "tcp" && len(bindings) > 0 {
+			s.Ports = append(s.Ports, int(port.Num()))
+		}
+	}
+	slices.Sort(s.Ports)
+	if check := found.Config.Healthcheck; check != nil && len(check.Test) > 1 {
+		s.HealthCheck, s.HealthTimeout = check.Test[1:], cmp.Or(check.Timeout, healthTimeout)
+		if check.Test[0] == "CMD-SHELL" {
+			s.HealthCheck = slices.Concat(shellOf(found), s.HealthCheck)
+		}
+	}
+	if s.Running && found.RestartCount > 0 && len(s.Addresses) > 0 && !slices.Equal(s.Addresses, in.c.Addresses(name)) {
+		err = in.c.Return(ctx, name, s.Addresses)
+	}
+	return s, err
+}
+
+func shellOf(found container.InspectResponse) []string {
+	if len(found.Config.Shell) > 0 {
+		return found.Config.Shell
+	}
+	return []string{"/bin/sh", "-c"}
+}
+
+func movable(found container.InspectResponse) bool {
+	if found.NetworkSettings == nil || found.HostConfig.NetworkMode.IsContainer() || found.HostConfig.NetworkMode.IsNone() {
+		return false
+	}
+	for _, n := range found.NetworkSettings.Networks {
+		if n.IPAMConfig != nil && n.IPAMConfig.IPv4Address.IsValid() {
+			return false
+		}
+	}
+	return true
+}
+
+// Endpoint prefers the address of the container, because the proxy of the engine accepts a connection even if the container does not.
+func (in *inside) Endpoint(ctx context.Context, name string, port int) (string, error) {
+	if addresses := in.c.Addresses(name); in.c.addressable && len(addresses) > 0 {
+		return netip.AddrPortFrom(addresses[0], uint16(port)).String(), nil
+	}
+	return in.c.EndpointOf(ctx, name, port)
+}
+
+func (in *inside) Run(ctx context.Context, name string, args []string) (service.Output, error) {
+	n, err := in.c.node(name)
+	if err != nil {
+		return service.Output{}, err
+	}
+	var stdout, stderr service.Kept
+	exit, err := in.c.engine.execute(ctx, n.id(), args, nil, &stdout, &stderr)
+	return service.Output{Exit: exit, Stdout: stdout.String(), Stderr: stderr.String()}, err
+}
+
+func (in *inside) Lines(ctx context.Context, name string, after time.Time, each func(service.Line)) error {
+	found, err := in.inspect(ctx, name)
+	if err != nil {
+		return err
+	}
+	ahead := in.clockAhead(ctx)
+	options := client.ContainerLogsOptions{ShowStdout: true, ShowStderr: true, Timestamps: true}
+	if !after.IsZero() {
+		options.Since = after.Add(ahead + 1).UTC().Format(time.RFC3339Nano)
+	}
+	logs, err := in.c.engine.api.ContainerLogs(ctx, found.ID, options)
+	if err != nil {
+		return fmt.Errorf("docker: read the log of %s: %w", name, late(err))
+	}
+	defer logs.Close()
+	text := io.Reader(logs)
+	if !found.Config.Tty { // with a TTY, stdout and stderr are one plain stream
+		joined, write := io.Pipe()
+		defer joined.Close()
+		go func() {
+			_, err := stdcopy.StdCopy(write, write, logs)
+			write.CloseWithError(err)
+		}()
+		text = joined
+	}
+	for lines := bufio.NewReader(text); ; {
+		line, err := lines.ReadString('\n')
+		stamp, rest, _ := strings.Cut(strings.TrimRight(line, "\r\n"), " ")
+		if at, invalid := time.Parse(time.RFC3339Nano, stamp); invalid == nil {
+			each(service.Line{At: at.Add(-ahead), Text: rest})
+		}
+		if errors.Is(err, io.EOF) {
+			return nil
+		} else if err != nil {
+			return fmt.Errorf("docker: read the log of %s: %w", name, late(err))
+		}
+	}
+}

@@ -1,0 +1,42 @@
+package docker
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"strconv"
+	"syscall"
+	"time"
+
+	"github.com/moby/moby/client"
+	"golang.org/x/sys/unix"
+
+	"raftlab/harness"
+	"raftlab/internal/service"
+)
+
+var _ harness.Stopper = (*Containers)(nil)
+
+// StopRule returns what `docker stop` does: the STOPSIGNAL of the image or stop_signal, and then SIGKILL after stop_grace_period.
+func (c *Containers) StopRule(ctx context.Context, name string) (rule harness.StopRule, err error) {
+	n, err := c.node(name)
+	if err != nil {
+		return rule, err
+	}
+	inspected, err := c.engine.api.ContainerInspect(ctx, n.id(), client.ContainerInspectOptions{})
+	if err != nil {
+		return rule, fmt.Errorf("docker: inspect %s: %w", name, late(err))
+	}
+	config := inspected.Container.Config
+	rule.Grace = service.UsualGrace
+	if config.StopTimeout != nil {
+		rule.Grace = time.Duration(*config.StopTimeout) * time.Second
+	}
+	rule.Signal, err = service.ParseSignal(cmp.Or(config.StopSignal, "SIGTERM"))
+	return rule, err
+}
+
+// signalText is the reverse of service.ParseSignal. It prefers the name, because the engine may run on a system with other numbers.
+func signalText(signal syscall.Signal) string {
+	return cmp.Or(unix.SignalName(signal), strconv.Itoa(int(signal)))
+}
