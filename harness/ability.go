@@ -29,6 +29,8 @@ const (
 	BreakLinks  Ability = "reset or end connections"
 	SelectPorts Ability = "disturb a single port"
 	ChangeNames Ability = "change the answers of name servers"
+	// ChangeAddresses is the ability to start a container with another IP address.
+	ChangeAddresses Ability = "change the address of a node"
 	// DisturbClients is the ability to delay, lose or break what the lab sends to a node through its proxy.
 	DisturbClients Ability = "disturb the connections of clients"
 	DirectLinks    Ability = "cut links between nodes that do not use the proxy of the lab" // see Node.PeerProxy

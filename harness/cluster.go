@@ -94,22 +94,6 @@ const (
 	Exited  ProcessState = "exited"
 )
 
-// Accompanied is a Cluster with services that are not nodes, but on which the nodes may depend, such as the etcd in which Patroni
-// elects its leader. Faults can hit a service like a node, so the methods of the Cluster that take the name of a node also take the name
-// of a service.
-type Accompanied interface {
-	// Services returns the names of the services that nodes can reach over the network.
-	Services() []string
-}
-
-// Services returns the services of the cluster that are not nodes: see Accompanied.
-func Services(c Cluster) []string {
-	if a, ok := c.(Accompanied); ok {
-		return a.Services()
-	}
-	return nil
-}
-
 // AssertionsVariable is an environment variable of the nodes. Its value is the path of the file to which the Antithesis
 // SDK writes assertions. The SDKs for some languages empty this file when a process starts, so a Cluster must save the content
 // before a restart, or set another path.

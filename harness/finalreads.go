@@ -11,18 +11,23 @@ import (
 
 	"raftlab/harness/workload"
 	"raftlab/internal/bubble"
+	"raftlab/internal/frequent"
 	"raftlab/linearizability"
 )
 
 // FinalReads is the value of Operation.Phase for the operations that ReadAll executes.
 const FinalReads = "final reads"
 
+// Peek is an optional function of clients: see Limited. It is like get, but returns what the node's own copy has, without asking another
+// node. After the final reads, the lab compares the replicas with it. It is not part of the history.
+const Peek linearizability.Kind = "peek"
+
 // ReadAll executes the final operations of the generator at every node, such as a read of every key. ReadAll repeats each
 // operation until it succeeds. An attempt takes at most `timeout`. In the history, every attempt is a separate operation. ReadAll
 // uses one client for each node, and numbers these clients from firstClient. The clients of the load must have other numbers.
 //
-// If an operation has not succeeded after the time `bound`, the error names this operation and wraps ErrNotInTime. If ctx ends
-// first, the error wraps only the cause.
+// If an operation has not succeeded after the time `bound`, the error names it and its most frequent error, and wraps ErrNotInTime.
+// If ctx ends first, the error wraps only the cause.
 func ReadAll(ctx context.Context, c Cluster, s System, rec Recorder, generator workload.Generator, firstClient int, timeout, bound time.Duration) (Counts, error) {
 	nodes := Names(c)
 	counts := &tally{}
@@ -56,6 +61,7 @@ func ReadAll(ctx context.Context, c Cluster, s System, rec Recorder, generator w
 func untilOK(ctx context.Context, rec Recorder, c Client, op linearizability.Operation, timeout, bound time.Duration, counts *tally) (linearizability.Operation, error) {
 	limited, cancel := context.WithTimeout(ctx, bound)
 	defer cancel()
+	var errs frequent.Errors
 	for {
 		done, err := record(limited, rec, op, within(timeout, c))
 		if err != nil {
@@ -65,13 +71,14 @@ func untilOK(ctx context.Context, rec Recorder, c Client, op linearizability.Ope
 		if done.Outcome == linearizability.OK {
 			return done, nil
 		}
+		errs.Add(done.Error)
 		select {
 		case <-limited.Done():
 			what := fmt.Sprintf("final %s of %s on %s", op.Kind, op.Key, op.Node)
 			if ctx.Err() != nil {
 				return done, fmt.Errorf("harness: %s: %w", what, context.Cause(ctx))
 			}
-			return done, missed{what: what, why: done.Error, cause: context.Cause(limited)}
+			return done, missed{what: what, why: errs.String(), cause: context.Cause(limited)}
 		case <-time.After(awaitInterval):
 		}
 	}

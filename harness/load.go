@@ -34,6 +34,10 @@ type LoadConfig struct {
 	Generator workload.Generator // required
 	Recorder  Recorder           // required
 
+	// Calm, if it is not zero, is a lower rate. Rate then holds only after Load.Hurry and after an outage, and one client probes an outage for
+	// all that choose their node in the same way. Each client still tries an operation every 0.8 s, unless Rate is lower.
+	Calm float64
+
 	// The first LeaderClients clients send their operations to the node that Leader returns, even if this node does not answer.
 	// If this leader is isolated, they can observe stale reads. If Leader returns "", the first LeaderClients clients behave like
 	// the other clients.
@@ -46,6 +50,8 @@ func (c *LoadConfig) defaults() error {
 	switch {
 	case c.Clients < 0 || c.Rate < 0 || c.Timeout < 0:
 		return fmt.Errorf("harness: load: clients %d, rate %g and timeout %s must not be negative", c.Clients, c.Rate, c.Timeout)
+	case c.Calm < 0:
+		return fmt.Errorf("harness: load: the calm rate %g must not be negative", c.Calm)
 	case c.LeaderClients > 0 && c.Leader == nil || c.LeaderClients < 0 || c.LeaderClients > c.Clients:
 		return fmt.Errorf("harness: load: LeaderClients is %d; it must be from 0 to %d, and LoadConfig.Leader must be set", c.LeaderClients, c.Clients)
 	case c.Generator == nil:
@@ -54,6 +60,11 @@ func (c *LoadConfig) defaults() error {
 		return errors.New("harness: load: LoadConfig has no Recorder")
 	}
 	return nil
+}
+
+// interval returns the time between two operations of one client at a rate.
+func (c *LoadConfig) interval(rate float64) time.Duration {
+	return time.Duration(float64(c.Clients) / rate * float64(time.Second))
 }
 
 // Load is a set of clients. Each client executes one operation after the other until Stop. The methods of Load are safe for
@@ -68,6 +79,8 @@ type Load struct {
 	read    atomic.Pointer[readKeys] // nil before the first call of ReadFirst
 	idle    idleness
 
+	attention attention
+
 	stopping context.Context // ends when Stop is called, or when the context of StartLoad ends
 	stop     context.CancelFunc
 }
@@ -78,6 +91,7 @@ func StartLoad(ctx context.Context, c Cluster, s System, config LoadConfig) (*Lo
 		return nil, err
 	}
 	l := &Load{config: config, cluster: c, system: s, tally: &tally{timeout: config.Timeout}, homes: clientAssignment{of: map[int]string{}}}
+	l.attention.outages = map[route]*outage{}
 	l.workers, ctx = errgroup.WithContext(ctx) // the first error ends all clients, because an incomplete history proves nothing
 	l.stopping, l.stop = context.WithCancel(ctx)
 	for i := range config.Clients {
@@ -144,6 +158,7 @@ type worker struct {
 	written linearizability.Operation // the last operation that was no read
 	failed  int                       // number of the latest operations that did not succeed
 	failing time.Time                 // end of the first of them
+	outage  *outage                   // nil unless the load is calm, and the client keeps failing
 }
 
 // FailsOver reports whether a client fails over to the next node. The parameter `clients` is the number of clients of the load.
@@ -186,18 +201,19 @@ func endpointOf(c Cluster, node string) func(context.Context) (string, error) {
 	}
 }
 
+// close keeps one order, because Close may take time, and a run in virtual time must repeat.
 func (w *worker) close() {
-	for _, c := range w.clients {
-		c.Close()
+	for _, node := range slices.Sorted(maps.Keys(w.clients)) {
+		w.clients[node].Close()
 	}
 }
 
 // choose sets the node for the next operation, and closes the connections to dropped nodes.
 func (w *worker) choose() {
 	members := Names(w.load.cluster)
-	for node, c := range w.clients {
+	for _, node := range slices.Sorted(maps.Keys(w.clients)) {
 		if !slices.Contains(members, node) {
-			c.Close()
+			w.clients[node].Close()
 			delete(w.clients, node)
 		}
 	}
@@ -219,25 +235,22 @@ func (w *worker) next() {
 
 func (w *worker) run(ctx context.Context) error {
 	defer w.close()
-	interval := time.Duration(float64(w.load.config.Clients) / w.load.config.Rate * float64(time.Second))
 	// The clients start at random times within one interval, so that their operations are spread out.
-	timer := time.NewTimer(time.Duration(w.rand.Float64() * float64(interval)))
+	timer := time.NewTimer(time.Duration(w.rand.Float64() * float64(w.load.config.interval(w.load.config.Rate))))
 	defer timer.Stop()
-	for {
-		select {
-		case <-w.load.stopping.Done():
-			return nil
-		case <-timer.C:
-		}
-		if w.load.stopping.Err() != nil { // if both channels are ready, select may choose the timer
-			return nil
-		}
+	select {
+	case <-w.load.stopping.Done():
+	case <-timer.C:
+	}
+	for due := w.load.stopping.Err() == nil; due; {
 		began := time.Now()
 		if err := w.once(ctx); err != nil {
 			return err
 		}
-		timer.Reset(max(interval, w.backOff()) - time.Since(began))
+		w.noteOutage()
+		due = w.awaitTurn(timer, began)
 	}
+	return nil
 }
 
 func (w *worker) once(ctx context.Context) error {

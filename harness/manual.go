@@ -6,3 +6,8 @@ import _ "embed"
 //
 //go:embed CLIENTS.md
 var ClientManual string
+
+// ApplicationManual is the page APPLICATIONS.md, which `raftlab help applications` prints.
+//
+//go:embed APPLICATIONS.md
+var ApplicationManual string

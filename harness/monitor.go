@@ -38,6 +38,7 @@ const (
 	OneLeaderPerTerm Rule = "one leader per term"
 	CommitMonotonic  Rule = "commit index never goes back while a process lives"
 	EqualStateHash   Rule = "equal state hash at equal applied index"
+	TermMonotonic    Rule = "term never goes back while a process lives"
 )
 
 // Finding is a violation of a Rule.
@@ -45,6 +46,7 @@ type Finding struct {
 	At   time.Duration `json:"at_ns"`
 	Rule Rule          `json:"rule"`
 	Text string        `json:"text"`
+	Node string        `json:"node,omitempty"` // only for TermMonotonic
 }
 
 // Election is the first report of a leader in a term.
@@ -79,6 +81,8 @@ type Observed struct {
 	Leaderless []Interval    `json:"leaderless"`
 	Without    time.Duration `json:"without_leader_ns"` // total length of the Leaderless intervals
 	Compared   int           `json:"hashes_compared"`   // number of comparisons between the hashes of two nodes
+	// TermsCompared is the number of comparisons between two terms of one node.
+	TermsCompared int `json:"terms_compared,omitempty"`
 	// If Hashes is 1, the nodes have reported only one state, and the comparison of hashes proves nothing.
 	Applied  int               `json:"applied_indexes"` // number of distinct applied indexes above 0 that nodes have reported
 	Hashed   int               `json:"hashed_indexes"`  // number of distinct applied indexes that were reported with a hash
@@ -107,6 +111,7 @@ type Monitor struct {
 	claims  map[string]claim  // of each node that reported itself as leader in its last answer
 	hidden  map[string]bool   // nodes that answered the last request with ErrStarting
 	lives   map[string]life   // current process of each node, with its commit index
+	series  map[string]series // of each node whose last answer had a term
 	open    bool              // the last Leaderless interval has no end yet
 }
 
@@ -133,7 +138,8 @@ func Watch(ctx context.Context, c Cluster, s System, config MonitorConfig) (*Mon
 	m := &Monitor{cluster: c, inspector: inspector, config: config, cancel: cancel, open: true,
 		seen:  Observed{Last: map[string]Sample{}, Leaderless: []Interval{{From: config.Now()}}},
 		terms: map[string]uint64{}, leaders: map[uint64]string{}, hashes: map[uint64]hashAt{}, applied: map[uint64]bool{},
-		states: map[string]bool{}, claims: map[string]claim{}, hidden: map[string]bool{}, lives: map[string]life{}}
+		states: map[string]bool{}, claims: map[string]claim{}, hidden: map[string]bool{}, lives: map[string]life{},
+		series: map[string]series{}}
 	if _, onlyLeader := Capability[LeaderReporter](s); onlyLeader {
 		m.termLag = termLag
 	}
@@ -277,7 +283,7 @@ func (m *Monitor) born(ctx context.Context, node string) time.Time {
 func (m *Monitor) wentBack(node string, status Status) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return status.Commit < m.lives[node].commit
+	return status.Commit < m.lives[node].commit || status.Term < m.series[node].term
 }
 
 // take adds one answer of a node to the result. The parameter started is the start time of the node's process, as the
@@ -293,6 +299,7 @@ func (m *Monitor) take(node string, started time.Time, status Status, err error)
 		m.seen.Failed++
 		sample.Error = err.Error()
 		delete(m.claims, node)
+		delete(m.series, node)
 	} else {
 		sample.Status = &status
 		m.noteTerm(now, node, status.Term)
@@ -300,6 +307,7 @@ func (m *Monitor) take(node string, started time.Time, status Status, err error)
 		m.judgeLeader(now, node, status)
 		m.judgeHash(now, node, status)
 		m.judgeCommit(now, node, started, status)
+		m.judgeTerm(now, node, started, status)
 	}
 	m.judgeAvailability(now)
 	m.seen.Last[node] = sample

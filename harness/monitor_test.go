@@ -179,8 +179,9 @@ func TestANewLeaderMayReportTheOldTermForAShortTimeThroughAClientProgram(t *test
 	settled(t, m)
 	pass(5 * time.Second)
 	settled(t, m)
-	if got := findings(m.Stop()); got != "one leader per term: n1 and n2 both lead in term 3" {
-		t.Errorf("the monitor reported the findings %q, want two leaders that both reported term 3 for 5 s", got)
+	const fell = string(harness.TermMonotonic) + ": n2 went from term 4 to 3 without a restart\n"
+	if got := findings(m.Stop()); got != fell+"one leader per term: n1 and n2 both lead in term 3" {
+		t.Errorf("the monitor reported the findings %q, want a term that fell, and two leaders that both reported term 3 for 5 s", got)
 	}
 }
 

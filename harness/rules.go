@@ -101,3 +101,34 @@ func (m *Monitor) judgeCommit(now time.Duration, node string, started time.Time,
 	}
 	m.lives[node] = life{started: started, commit: status.Commit}
 }
+
+// series is the answers of one process without a failed request between them.
+type series struct {
+	started time.Time
+	term    uint64 // the highest
+	lower   int    // number of the latest answers with a lower term
+}
+
+// judgeTerm compares only the terms of one series. A restarted node may have lost a term that it had not synced, or its whole disk, and a
+// failed request can hide the restart of a server inside its container. The first answer of a series may come from the process before. One
+// lower answer is no violation yet, because a server may read its status without a lock.
+func (m *Monitor) judgeTerm(now time.Duration, node string, started time.Time, status Status) {
+	s, known := m.series[node]
+	switch {
+	case status.TermMayFall || status.Term == 0 || status.Role == "unknown" || started.IsZero():
+		delete(m.series, node)
+		return
+	case !known || !started.Equal(s.started):
+		s = series{started: started}
+	case status.Term >= s.term:
+		s.term, s.lower = status.Term, 0
+		m.seen.TermsCompared++
+	default:
+		s.lower++
+	}
+	if s.lower == 2 {
+		text := fmt.Sprintf("%s went from term %d to %d without a restart", node, s.term, status.Term)
+		m.seen.Findings = append(m.seen.Findings, Finding{At: now, Rule: TermMonotonic, Text: text, Node: node})
+	}
+	m.series[node] = s
+}

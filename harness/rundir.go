@@ -19,6 +19,7 @@ import (
 	"syscall"
 	"time"
 
+	"raftlab/internal/outdir"
 	"raftlab/linearizability"
 )
 
@@ -30,12 +31,12 @@ type RunDir struct {
 }
 
 // CreateRunDir creates the directory of a run. If a directory with this name exists, CreateRunDir adds a number to the
-// name.
+// name. If CreateRunDir has to create the root, it writes a .gitignore into it.
 func CreateRunDir(root, scenario string, seed int64, at time.Time) (*RunDir, error) {
 	if scenario == "" || strings.ContainsAny(scenario, `/\`) || strings.HasPrefix(scenario, ".") {
 		return nil, fmt.Errorf("harness: run directory: scenario %q cannot be part of a directory's name", scenario)
 	}
-	if err := os.MkdirAll(root, 0o755); err != nil {
+	if err := outdir.Make(root); err != nil {
 		return nil, fmt.Errorf("harness: create the run directory: %w", err)
 	}
 	base := fmt.Sprintf("%s-%s-%d", at.Format("20060102-150405"), scenario, seed)
@@ -60,7 +61,11 @@ func CopyRunDir(root, name string, files fs.FS) (*RunDir, error) {
 		return nil, fmt.Errorf("harness: run directory: %q is not the name of a run", name)
 	}
 	r := &RunDir{root: root, name: name}
-	if err := os.CopyFS(r.Dir(), files); err != nil {
+	err := outdir.Make(root)
+	if err == nil {
+		err = os.CopyFS(r.Dir(), files)
+	}
+	if err != nil {
 		return nil, fmt.Errorf("harness: copy the run directory: %w", err)
 	}
 	return r, nil
@@ -116,7 +121,7 @@ func (r *RunDir) WriteFile(name string, data []byte) error {
 	return nil
 }
 
-// CollectLogs copies the log of each node, including dropped nodes, to nodes/<name>/log. CollectLogs takes at most 30 s, and does
+// CollectLogs copies the log of each node and service (see Logged) to nodes/<name>/log. CollectLogs takes at most 30 s, and does
 // not stop when ctx is cancelled. If the log of one node cannot be copied, CollectLogs still copies the others.
 func (r *RunDir) CollectLogs(ctx context.Context, c Cluster) error {
 	if r == nil {
@@ -125,7 +130,7 @@ func (r *RunDir) CollectLogs(ctx context.Context, c Cluster) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 30*time.Second)
 	defer cancel()
 	var errs []error
-	for _, node := range NamesWithDropped(c) {
+	for _, node := range Logged(c) {
 		if err := r.collectLog(ctx, c, node); err != nil {
 			errs = append(errs, fmt.Errorf("harness: copy the log of %s: %w", node, err))
 		}

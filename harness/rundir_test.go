@@ -99,6 +99,9 @@ func TestHarnessImportsNeitherDockerNorRaftd(t *testing.T) {
 				if c.packages[0] == "raftlab/chaos/agent" && slices.Contains(faultPackages, dependency) {
 					continue
 				}
+				if c.packages[0] == "raftlab/harness" && dependency == "raftlab/node/client" { // raftkv tests it, and it imports no other package
+					continue
+				}
 				if dependency == strings.TrimSuffix(forbidden, "/") || strings.HasPrefix(dependency, strings.TrimSuffix(forbidden, "/")+"/") {
 					t.Errorf("one of the packages %v imports %s, which is forbidden", c.packages, dependency)
 				}
@@ -136,5 +139,16 @@ func readFile(t *testing.T, path string) string {
 func TestARunIDIsAValidNameForDocker(t *testing.T) {
 	if id := harness.RunID("runs/20261221-131021-mystore:dev 2-7"); !strings.HasPrefix(id, "20261221-131021-mystore-dev-2-7-") {
 		t.Errorf("RunID returned %q, want only characters that Docker allows", id)
+	}
+}
+
+func TestOnlyARootThatTheLabCreatesIsHiddenFromGit(t *testing.T) {
+	for root, want := range map[string]string{filepath.Join(t.TempDir(), "a", "runs"): "*\n", t.TempDir(): ""} {
+		if _, err := harness.CreateRunDir(root, "leader", 7, time.Now()); err != nil {
+			t.Fatal(err)
+		}
+		if got, _ := os.ReadFile(filepath.Join(root, ".gitignore")); string(got) != want {
+			t.Errorf("the .gitignore of %s contains %q, want %q", root, got, want)
+		}
 	}
 }

@@ -192,6 +192,8 @@ type Status struct {
 	// Unready means that the system must do something before it can tolerate another fault, for example find a new synchronous
 	// standby. The lab then waits with the next fault.
 	Unready bool `json:"unready,omitempty"`
+	// TermMayFall turns off the rule TermMonotonic, for a system in which a node can forget a term, such as a standby of PostgreSQL.
+	TermMayFall bool `json:"term_may_fall,omitempty"`
 }
 
 // Client executes the operations of a workload on one node.

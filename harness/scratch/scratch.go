@@ -93,7 +93,21 @@ func (d *Dir) Close() error {
 	if d == nil {
 		return nil
 	}
-	return errors.Join(os.RemoveAll(d.path), d.Release())
+	return errors.Join(removeAll(d.path), d.Release())
+}
+
+// removeAll also removes directories that their owner cannot read or change, such as those that overlayfs leaves.
+func removeAll(path string) error {
+	if os.RemoveAll(path) == nil {
+		return nil
+	}
+	_ = filepath.WalkDir(path, func(name string, entry fs.DirEntry, err error) error {
+		if err == nil && entry.IsDir() {
+			_ = os.Chmod(name, 0o700) // the removal reports what stays
+		}
+		return nil
+	})
+	return os.RemoveAll(path)
 }
 
 // Release unlocks the directory, but does not remove it.

@@ -51,6 +51,8 @@ func chooseNodes(services []Service, named []string) (nodes []Service, doubt str
 	switch {
 	case separate && slices.Contains(withoutFailover, nodes[0].imageName()):
 		return nodes[:1], fmt.Sprintf("no setting connects %s, so init takes them for separate databases, and tests only the first%s", all, advice), nil
+	case !samePrograms(nodes):
+		doubt = fmt.Sprintf("%s have different commands, so some may have other tasks than to replicate the data%s", all, advice)
 	case len(groups) > 1 && kindOf(nodes[0]).name == unknown.name:
 		doubt = fmt.Sprintf("init does not know whether clients use %s, or some of %s%s", all, strings.Join(namesOf(slices.Concat(groups[1:]...)), ", "), advice)
 	}
@@ -61,10 +63,16 @@ func chooseNodes(services []Service, named []string) (nodes []Service, doubt str
 func candidates(services []Service, without []string) (groups [][]Service) {
 	index := map[string]int{}
 	for _, s := range services {
-		if s.is(without) || s.job() || s.idle() || s.controller() {
+		if s.is(without) || s.awaited || s.job() || s.idle() || s.controller() {
 			continue
 		}
 		group := kindOf(s).name
+		twin := slices.IndexFunc(services, func(other Service) bool { // it lacks only the published port by which the other is known
+			return kindOf(other).name != unknown.name && s.Image != "" && other.Image == s.Image && other.Command == s.Command
+		})
+		if group == unknown.name && twin >= 0 {
+			group = kindOf(services[twin]).name
+		}
 		if group == unknown.name {
 			group = cmp.Or(s.Image, "built: "+s.series())
 		}
@@ -73,7 +81,12 @@ func candidates(services []Service, without []string) (groups [][]Service) {
 		}
 		groups[index[group]] = append(groups[index[group]], s)
 	}
-	slices.SortStableFunc(groups, func(a, b []Service) int { return cmp.Compare(rank(a), rank(b)) })
+	for _, group := range groups { // the first service tells the kind
+		slices.SortStableFunc(group, func(a, b Service) int {
+			return cmp.Compare(kindOf(b).port, kindOf(a).port)
+		})
+	}
+	slices.SortStableFunc(groups, func(a, b []Service) int { return cmp.Compare(rank(a, services), rank(b, services)) })
 	return groups
 }
 
@@ -86,9 +99,9 @@ func (s Service) series() string {
 }
 
 // rank orders groups of services: first replicated systems, then databases before unknown services, and helpers such as etcd last.
-func rank(group []Service) int {
+func rank(group, services []Service) int {
 	k, rank := kindOf(group[0]), 0
-	if len(group) == 1 {
+	if !replicated(group, services) {
 		rank += 100
 	}
 	if k.helper {

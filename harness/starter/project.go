@@ -3,13 +3,20 @@
 package starter
 
 import (
-	"fmt"
+	"context"
+	"errors"
+	"maps"
+	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
 
-	"go.yaml.in/yaml/v3"
+	"github.com/compose-spec/compose-go/v2/template"
+	"github.com/compose-spec/compose-go/v2/types"
+
+	"raftlab/harness/cluster/compose"
+	"raftlab/internal/composefile"
 )
 
 // Service is a service of a compose project.
@@ -25,104 +32,120 @@ type Service struct {
 	DependsOn   []string // names of services
 	Mounts      []string // files and directories of this machine
 	Aliases     []string // other host names: the fields hostname and container_name
+
+	awaited bool // another service waits until it has ended, so it is a job
+	// written has the command and the variables in the words of the first compose file, if Read has resolved them. Only these may be
+	// copied into this file, because the resolved ones can contain a password from .env.
+	written *Service
 }
 
-// Services returns the services of a compose file, in the order of the file.
-func Services(text []byte) (all []Service, err error) {
-	var file struct{ Services yaml.Node }
-	if err := yaml.Unmarshal(text, &file); err != nil {
-		return nil, err
+// Project is what `docker compose up` would start.
+type Project struct {
+	Services []Service // sorted by name
+	Inactive string    // names the services that only another profile would start; empty if there are none
+}
+
+// Read returns the project of a compose file or of a folder, with its override file, variables, `extends` and `include`. `env` has
+// further variables, as NAME=value.
+func Read(ctx context.Context, path string, profiles, env []string) (Project, error) {
+	source, err := composefile.Locate([]string{path}, profiles, env)
+	if err != nil {
+		return Project{}, err
 	}
-	for i := 0; i+1 < len(file.Services.Content); i += 2 {
-		s := Service{Name: file.Services.Content[i].Value, Environment: map[string]string{}}
-		var found struct {
-			Image, Hostname      string
-			ContainerName        string `yaml:"container_name"`
-			Command, Environment yaml.Node
-			Entrypoint, Build    yaml.Node
-			Volumes              []yaml.Node
-			Ports, Expose        []yaml.Node
-			DependsOn            yaml.Node `yaml:"depends_on"`
+	project, err := source.LoadOr(ctx, func() (string, error) {
+		return compose.Config(ctx, compose.Options{File: path, Profiles: profiles, Env: env})
+	})
+	if err != nil {
+		return Project{}, err
+	}
+	p := Project{Inactive: composefile.Inactive(project)}
+	if len(project.Services) == 0 && p.Inactive != "" {
+		return p, errors.New(p.Inactive)
+	}
+	text, _ := os.ReadFile(source.Files[0]) // Load has read it
+	written, _ := Services(text)            // without the written values, init leaves all passwords to the user
+	for _, name := range project.ServiceNames() {
+		s := serviceOf(project.Services[name])
+		s.written, s.awaited = &Service{}, isAwaited(name, slices.Collect(maps.Values(project.Services)))
+		if i := slices.IndexFunc(written, func(w Service) bool { return w.Name == name }); i >= 0 {
+			s.written = &written[i]
 		}
-		if err := file.Services.Content[i+1].Decode(&found); err != nil {
-			return nil, fmt.Errorf("service %s: %w", s.Name, err)
+		s.dropOverridden(project.Environment)
+		p.Services = append(p.Services, s)
+	}
+	return p, nil
+}
+
+// dropOverridden keeps in s.written only what the service really gets. Another file may set or override a variable, or the command.
+func (s Service) dropOverridden(variables types.Mapping) {
+	resolve := func(text string) string {
+		text, _ = template.SubstituteWithOptions(text, variables.Resolve, template.WithoutLogging) // after an error, it is empty
+		return text
+	}
+	w := s.written
+	maps.DeleteFunc(w.Environment, func(name, value string) bool { return resolve(value) != s.Environment[name] })
+	for _, name := range slices.Sorted(maps.Keys(s.Environment)) {
+		if _, known := w.Environment[name]; !known {
+			w.Hidden = append(w.Hidden, name)
 		}
-		s.Image, s.Command, s.Entrypoint = found.Image, strings.Join(words(&found.Command), " "), strings.Join(words(&found.Entrypoint), " ")
-		s.Build = buildContext(&found.Build)
-		s.Aliases = strings.Fields(found.Hostname + " " + found.ContainerName)
-		for _, volume := range found.Volumes {
-			source, _, _ := strings.Cut(volume.Value, ":")
-			if volume.Kind == yaml.MappingNode {
-				var long struct{ Source string }
-				_ = volume.Decode(&long) // without a source, the volume is new
-				source = long.Source
-			}
-			if filepath.IsAbs(source) { // in the resolved project, all paths are absolute
-				s.Mounts = append(s.Mounts, source)
-			}
-		}
-		for _, port := range slices.Concat(found.Expose, found.Ports) {
-			if n := containerPort(&port); n != 0 && !slices.Contains(s.Ports, n) {
-				s.Ports = append(s.Ports, n)
-			}
-		}
-		for _, pair := range words(&found.Environment) {
-			name, value, _ := strings.Cut(pair, "=")
-			s.Environment[name] = value
-		}
-		for i, node := range found.DependsOn.Content {
-			if found.DependsOn.Kind == yaml.SequenceNode || i%2 == 0 { // a list of names, or a mapping with conditions
-				s.DependsOn = append(s.DependsOn, node.Value)
-			}
-		}
+	}
+	if !strings.Contains(s.allSettings(), resolve(w.password())) {
+		w.Command = ""
+	}
+}
+
+// asWritten returns the service with the values that init may copy.
+func (s Service) asWritten() Service {
+	if s.written != nil {
+		return *s.written
+	}
+	return s
+}
+
+// Services returns the services in the text of one compose file, in the order of the file. It replaces no variables, and opens no other
+// file; Read does both.
+func Services(text []byte) (all []Service, err error) {
+	written, err := composefile.AsWritten(text)
+	for _, config := range written {
+		s := serviceOf(config)
+		s.awaited = isAwaited(s.Name, written)
 		all = append(all, s)
 	}
-	return all, nil
+	return all, err
 }
 
-// words returns the elements of a list, the fields of a mapping as NAME=value, or a single text.
-func words(node *yaml.Node) (all []string) {
-	if node.Kind == yaml.AliasNode {
-		node = node.Alias
+func isAwaited(name string, services []types.ServiceConfig) bool {
+	return slices.ContainsFunc(services, func(s types.ServiceConfig) bool {
+		return s.DependsOn[name].Condition == types.ServiceConditionCompletedSuccessfully
+	})
+}
+
+func serviceOf(c types.ServiceConfig) Service {
+	s := Service{
+		Name: c.Name, Image: c.Image, Command: strings.Join(c.Command, " "), Entrypoint: strings.Join(c.Entrypoint, " "),
+		Environment: c.Environment.ToMapping(), DependsOn: slices.Sorted(maps.Keys(c.DependsOn)),
+		Aliases: strings.Fields(c.Hostname + " " + c.ContainerName),
 	}
-	switch node.Kind {
-	case yaml.ScalarNode:
-		return []string{node.Value}
-	case yaml.SequenceNode:
-		for _, element := range node.Content {
-			all = append(all, element.Value)
-		}
-	case yaml.MappingNode:
-		var pairs map[string]*string // also resolves the key <<, which merges another mapping
-		if node.Decode(&pairs) == nil {
-			for name, value := range pairs {
-				if value != nil { // without a value, compose takes the variable of the user
-					all = append(all, name+"="+*value)
-				}
-			}
+	if c.Build != nil {
+		s.Build = c.Build.Context
+	}
+	for _, volume := range c.Volumes {
+		if filepath.IsAbs(volume.Source) { // in the resolved project, all paths are absolute
+			s.Mounts = append(s.Mounts, volume.Source)
 		}
 	}
-	return all
-}
-
-// buildContext returns the directory in the field build, which is a path or a mapping.
-func buildContext(node *yaml.Node) (dir string) {
-	long := struct{ Context string }{"."}
-	if node.IsZero() || node.Decode(&dir) == nil || node.Decode(&long) != nil {
-		return dir
+	add := func(port int) {
+		if port != 0 && !slices.Contains(s.Ports, port) {
+			s.Ports = append(s.Ports, port)
+		}
 	}
-	return long.Context
-}
-
-// containerPort returns the port inside the container of a port such as 127.0.0.1:8001:8000/tcp, or 0 for a range or a variable.
-func containerPort(node *yaml.Node) int {
-	text := node.Value
-	if node.Kind == yaml.MappingNode {
-		var long struct{ Target string }
-		_ = node.Decode(&long) // without a target, the result is 0
-		text = long.Target
+	for _, exposed := range c.Expose {
+		number, _, _ := strings.Cut(exposed, "/")
+		port, _ := strconv.Atoi(number) // a range or a variable gives 0
+		add(port)
 	}
-	text, _, _ = strings.Cut(text[strings.LastIndexByte(text, ':')+1:], "/")
-	port, _ := strconv.Atoi(text)
-	return port
+	for _, published := range c.Ports {
+		add(int(published.Target))
+	}
+	return s
 }

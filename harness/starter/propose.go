@@ -14,7 +14,9 @@ type Proposal struct {
 	Others []string // services that are no nodes, but that an isolated node cannot reach either
 	Port   int      // zero if the container has only one port, if the port is not known, or if the nodes have different ports
 	Ports  string   // the ports of nodes that differ, such as db1=7001,db2=7002
-	Client string   // name of the file in harness/examples/clients
+	// Profile has the profiles that the project needs, separated by commas.
+	Profile string
+	Client  string // name of the file in harness/examples/clients
 	// Prepare is the command that compiles the client, if it must be compiled.
 	Prepare string
 	// Go and GoClient name the source of the nodes and of the client for the backend virtual, if it is known.
@@ -30,10 +32,20 @@ type Proposal struct {
 	NoFailover bool
 	// Doubts has a sentence for each setting that the files do not decide. It says what Propose assumes, and how to change it.
 	Doubts []string
+	// Application is true if the project has no cluster. It then needs no client. Others are its services, and Nodes names its database, if any.
+	Application bool
+	// Users are the user's own services that use the nodes of a cluster. The project can then be tested as an application too.
+	Users []string
+
+	alternatives  string // the text of this field
+	loadAt, sqlAt string // services for the examples in the section of an application
 }
 
 // Propose returns the settings for a project. It selects the nodes among the services, unless the user has named them.
 func Propose(services []Service, named []string) (p Proposal, err error) {
+	if len(named) == 0 && isApplication(services) {
+		return proposeApplication(services), nil
+	}
 	nodes, doubt, err := chooseNodes(services, named)
 	if err != nil {
 		return p, err
@@ -45,12 +57,14 @@ func Propose(services []Service, named []string) (p Proposal, err error) {
 			p.Others = append(p.Others, name)
 		}
 	}
+	p.Users = namesOf(usersOf(nodes, services))
 	if doubt != "" {
 		p.Doubts = append(p.Doubts, doubt)
 	}
 	maps.Copy(p.Environment, k.fixed)
 	p.chooseLogin(k, nodes)
 	p.choosePorts(k, nodes)
+	p.alternatives = alternativesFor(nodes)
 	if slices.Contains(withoutFailover, nodes[0].imageName()) && !failsOver(nodes, services) {
 		p.NoFailover = true
 		if k.fixes != "" {
@@ -81,7 +95,7 @@ func (p *Proposal) chooseLogin(k kind, nodes []Service) {
 	if k.name != "Redis" || p.Environment[k.secret] != "" {
 		return
 	}
-	if password := nodes[0].password(); password != "" {
+	if password := nodes[0].asWritten().password(); password != "" {
 		p.Environment[k.secret], p.Missing = password, nil
 	} else if len(p.Missing) == 0 && (passwordSetting.MatchString(nodes[0].settings()) || strings.Contains(nodes[0].Command, "--requirepass")) {
 		p.Missing = []string{k.secret + "=requirepass"}
@@ -95,6 +109,7 @@ func lookUp(login map[string]string, nodes []Service) (values map[string]string,
 	for _, name := range slices.Sorted(maps.Keys(login)) {
 		variable, file := login[name], login[name]+"_FILE"
 		for _, node := range nodes {
+			node = node.asWritten()
 			if value := node.Environment[variable]; value != "" {
 				values[name] = value
 			} else if slices.Contains(node.Hidden, variable) {

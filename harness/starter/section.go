@@ -13,11 +13,14 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// field is the field of a compose file that describes the test: see harness/CLIENTS.md.
+// field is the field of a compose file that describes the test: see chaos/REFERENCE.md.
 const field = "x-raftlab"
 
 // Section returns the text of the field x-raftlab.
 func (p Proposal) Section(client string) string {
+	if p.Application {
+		return p.applicationSection()
+	}
 	var b strings.Builder
 	fmt.Fprintf(&b, "# For `raftlab run --system .`; docker compose ignores this section.\n%s:\n", field)
 	line := func(name, value string) {
@@ -50,6 +53,9 @@ func (p Proposal) Section(client string) string {
 	if k.notPromised != "" {
 		fmt.Fprintf(&b, "  not-promised: %s # raftlab hunt does not test this; delete what your settings do promise\n", k.notPromised)
 	}
+	if p.Profile != "" {
+		line("profile", p.Profile)
+	}
 	line("nodes", strings.Join(p.Nodes, ","))
 	if p.Port != 0 {
 		fmt.Fprintf(&b, "  port: %d\n", p.Port)
@@ -62,6 +68,7 @@ func (p Proposal) Section(client string) string {
 	if p.NoFailover {
 		b.WriteString("  no-failover: \"true\" # delete this line if another node takes over when the primary is down\n")
 	}
+	b.WriteString(p.alternatives)
 	if len(p.Environment)+len(p.Missing) > 0 {
 		b.WriteString("  environment:\n")
 		for _, pair := range p.Missing {

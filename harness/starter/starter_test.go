@@ -26,7 +26,7 @@ func propose(t *testing.T, file string, nodes ...string) Proposal {
 func TestWellKnownImagesGiveNodesPortAndClient(t *testing.T) {
 	for file, want := range map[string]Proposal{
 		`services:
-  web: {build: ., ports: ["80:80"], depends_on: [db]}
+  web: {build: ., ports: ["80:80"]}
   db: {image: "postgres:16-alpine", environment: {POSTGRES_USER: app, POSTGRES_PASSWORD: "${SECRET}"}}
 `: {System: "PostgreSQL", Nodes: []string{"db"}, Others: []string{"web"}, Port: 5432, Client: "sql.py", Known: true, NoFailover: true,
 			Environment: map[string]string{"SQL_USER": "app", "SQL_PASSWORD": "${SECRET}"}},
@@ -75,6 +75,7 @@ func TestWellKnownImagesGiveNodesPortAndClient(t *testing.T) {
 `: {System: "an unknown system", Nodes: []string{"n1", "n2"}, Others: []string{"cache"}, Client: "client.py", Environment: map[string]string{}},
 	} {
 		got := propose(t, file)
+		got.alternatives = "" // they have their own test
 		if got.Doubts = nil; !reflect.DeepEqual(got, want) {
 			t.Errorf("for\n%swant %+v\n got %+v", file, want, got)
 		}
@@ -189,7 +190,7 @@ func TestNodesThatAnotherServiceOrAFileConnectsAreOneSystem(t *testing.T) {
 		"a job that connects the two":    {`{one: {image: postgres}, two: {image: postgres}, job: {image: postgres, command: "psql -h two -U postgres -c 'CREATE SUBSCRIPTION s CONNECTION host=one'"}}`, 2, false},
 		"two nodes with options":         {`{one: {image: mysql}, two: {image: mysql, command: --datadir /var/lib/mysql --user mysql --log-bin, depends_on: [one]}}`, 2, false},
 		"nodes that wait for a database": {`{one: &n {image: mykv, command: sh -c "until psql -h db; do sleep 1; done; mykv"}, two: *n, db: {image: postgres}}`, 2, true},
-		"a service that uses one":        {`{one: {image: postgres}, two: {image: postgres}, web: {image: web, command: serve --db one}}`, 1, false},
+		"a service that uses one":        {`{one: {image: postgres}, two: {image: postgres}, pool: {image: pgbouncer, command: serve --db one}}`, 1, false},
 	} {
 		p := propose(t, "services: "+strings.ReplaceAll(c.services, "DIR", dir))
 		if len(p.Nodes) != c.nodes || p.NoFailover == c.failover {

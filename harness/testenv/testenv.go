@@ -16,8 +16,8 @@ func Long(t testing.TB) {
 	}
 }
 
-// Slow marks a test that starts real clusters or compiles much, and that must still pass before each change lands. `make test` skips slow
-// tests, unless RAFTLAB_SLOW_TESTS is set, as in .ci/run. Without -short they always run.
+// Slow marks a test that starts real clusters or compiles much, but needs no containers. `make test` skips slow
+// tests, unless RAFTLAB_SLOW_TESTS is set. Without -short they always run.
 func Slow(t testing.TB) {
 	t.Helper()
 	if testing.Short() && os.Getenv("RAFTLAB_SLOW_TESTS") == "" {

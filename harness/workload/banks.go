@@ -29,9 +29,18 @@ var Banks = Workload{
 			return linearizability.Operation{Kind: Transfer, Value: encode(bank.Transfer{From: from, To: to, Amount: 1 + r.IntN(bank.Balance/2)})}
 		}}, Transfer, Read)
 	},
-	Apply:    bank.Apply,
+	Apply: func(state string, op linearizability.Operation) (string, *string) {
+		return bank.Apply(state, string(op.Kind), op.Value)
+	},
 	Checkers: checkersOf("bank"),
 }
 
 // IsBank reports whether a history comes from the workload bank: its reads return the balances of five accounts as an array.
-func IsBank(history []linearizability.Operation) bool { return bank.Recorded(history) }
+func IsBank(history []linearizability.Operation) bool {
+	for i := range history {
+		if op := &history[i]; op.Kind == Read && op.Outcome == linearizability.OK && op.Got != nil {
+			return bank.Own(*op.Got)
+		}
+	}
+	return false
+}

@@ -22,6 +22,9 @@ type limits struct {
 // a key at the same time, because the checkers find the order of unique values without a search.
 var short = limits{operations: 100, unknown: 5}
 
+// brief is for registers whose reads may be stale. Only the last writes to a key can then show a loss, so many writes must be the last.
+var brief = limits{operations: 20, unknown: 2}
+
 // searched is for the bank, whose checker searches for an order of the transfers. The search time grows exponentially with the number of open
 // operations. An operation of unknown outcome stays open until the end of the history.
 var searched = limits{clients: 5, operations: 100, unknown: 5}

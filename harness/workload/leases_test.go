@@ -113,6 +113,8 @@ func TestALateReleaseFindsALockThatIgnoresTheTokenWithoutOptionalFunctions(t *te
 
 func TestEachRuleOfLeasesAndLocksHasASentence(t *testing.T) {
 	const grant, refresh, renew = "grant 2000", `refresh {"ttl":2000}`, `renew {"token":1,"lease":2500}`
+	const missed = `await {"lease":1000,"wait":300}`
+	freed, refusals := []string{"acquire 1000 = 1", "release 1"}, slices.Repeat([]string{"acquire 1000"}, 25)
 	stays := slices.Repeat([]string{"exists = true"}, 7)
 	for _, c := range []struct {
 		workload Workload
@@ -135,9 +137,44 @@ func TestEachRuleOfLeasesAndLocksHasASentence(t *testing.T) {
 		{Locks, time.Second, "", []string{"acquire 5000 = 1", "?release 1", "fenced-write 1 = false"}},
 		{Locks, time.Second, "two clients hold the lock", []string{`await {"lease":1000} = 1`, `+await {"lease":1000} = 2`}},
 		{Locks, time.Second, "", []string{`await {"lease":2} = 1`, `+acquire 1000 = 2`}},
+		{Locks, 600 * time.Millisecond, "no client gets a free lock", slices.Concat(freed, refusals[:3])},
+		{Locks, 600 * time.Millisecond, "", slices.Concat(freed, refusals[:2])},
+		{Locks, 600 * time.Millisecond, "", slices.Concat(freed, refusals[:2], []string{"!acquire 1000"}, refusals[:2])},
+		{Locks, 600 * time.Millisecond, "", slices.Concat([]string{"?acquire 1000"}, freed, refusals)},
+		{Locks, 600 * time.Millisecond, "", slices.Concat([]string{"acquire 1000 = 1", "?release 1"}, refusals[:10])},
+		{Locks, 600 * time.Millisecond, "had ended more than 10s earlier", slices.Concat(freed[:1], refusals)},
+		{Locks, 600 * time.Millisecond, "", slices.Concat(freed[:1], refusals[:10], []string{"!acquire 1000"}, refusals[:15])},
+		{Locks, 10 * time.Millisecond, "had missed 2 turns", slices.Concat(freed, []string{missed, missed, missed})},
+		{Locks, 10 * time.Millisecond, "", slices.Concat(freed, []string{missed, missed, "!acquire 1000", missed})},
 		{Locks, time.Second, "the resource accepted an old token", []string{"acquire 9 = 1", "acquire 9 = 2", "fenced-write 2 = true", "fenced-write 1 = true"}},
 	} {
 		scripted(t, c.workload, c.want, spread(script(c.lines...), c.step))
+	}
+}
+
+func TestLocksAndLeasesAllowTheSameDriftOfClocks(t *testing.T) {
+	const us = time.Microsecond
+	for _, c := range []struct {
+		lease      string
+		fine, soon time.Duration // from the call that starts the lease to the answer that shows its end
+	}{{"1000", 990_100 * us, 989_900 * us}, {"20", 19_100 * us, 18_900 * us}} {
+		for _, end := range []struct {
+			workload Workload
+			want     string
+			lines    []string
+		}{
+			{Leases, "a lease ended early", []string{"grant " + c.lease, "exists = false"}},
+			{Locks, "two clients hold the lock", []string{"acquire " + c.lease + " = 1", "acquire 1000 = 2"}},
+			{Locks, "two clients hold the lock", []string{"acquire " + c.lease + " = 1", `+await {"lease":1000} = 2`}},
+			{Locks, "two clients hold the lock", []string{"acquire 9 = 1", `renew {"token":1,"lease":` + c.lease + "} = true", "acquire 1000 = 2"}},
+			{Locks, "a holder lost its lock early", []string{"acquire " + c.lease + " = 1", "fenced-write 1 = false"}},
+		} {
+			for after, want := range map[time.Duration]string{c.fine: "", c.soon: end.want} {
+				ops := script(end.lines...)
+				ops[len(ops)-1].Return = ops[len(ops)-2].Call + after
+				scripted(t, end.workload, want, ops)
+			}
+		}
 	}
 }
 

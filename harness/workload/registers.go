@@ -16,7 +16,7 @@ var Registers = Workload{
 	About:     "get, put, delete and compare-and-set keys; each key is linearizable",
 	Functions: registerFunctions,
 	Reads:     []linearizability.Kind{linearizability.Get},
-	New:       newRegisters(false),
+	New:       newRegisters(short, false),
 	Checkers:  checkersOf("registers"),
 }
 
@@ -28,7 +28,7 @@ var Sessions = Workload{
 	Functions: registerFunctions,
 	Reads:     []linearizability.Kind{linearizability.Get},
 	Repeats:   true,
-	New:       newRegisters(true),
+	New:       newRegisters(short, true),
 	Checkers:  checkersOf("sessions"),
 }
 
@@ -37,10 +37,10 @@ var weights = map[linearizability.Kind]int{linearizability.Get: 4, linearizabili
 
 // newRegisters returns a function for Workload.New. The generator writes each value only once, so that a read shows which write
 // it saw. If `once` is true, each write has an idempotency key.
-func newRegisters(once bool) func(Config) (Generator, error) {
+func newRegisters(l limits, once bool) func(Config) (Generator, error) {
 	return func(c Config) (Generator, error) {
 		functions := slices.DeleteFunc(slices.Clone(registerFunctions), func(f linearizability.Kind) bool { return c.require(f) != nil })
-		return c.generator(registers(short, functions, once), linearizability.Put)
+		return c.generator(registers(l, functions, once), linearizability.Put)
 	}
 }
 

@@ -55,6 +55,7 @@ func TestTheWorkloadVersionsFindsPlantedBugs(t *testing.T) {
 		"an acknowledged change is lost": "wrong-state",
 		"the position is ignored":        "wrong-state",
 		"the present is old":             "old-position",
+		"a delete is ignored":            "ignored-delete",
 	} {
 		if r := judged(t, Versions, versionsHistory(t, bug, 1)); r.Violations[want] == 0 {
 			t.Errorf("seed 1: %s: the violations are %v, want %s", bug, r.Violations, want)
@@ -77,6 +78,11 @@ func TestEachRuleOfVersionsHasASentence(t *testing.T) {
 		{"a state without a", []string{a, `?change {"a":null}`, `read-at {"at":1} = {"position":1,"state":{}}`}},
 		{"although read now (#3 at n1) had found position 2", []string{a, `?change {"a":"2"}`, `read-at {"at":0} = ` + two, `read-at {"at":0} = ` + one}},
 		{"", []string{a, `?change {"a":null}`, `read-at {"at":1} = ` + one, `read-at {"at":0} = {"position":2,"state":{}}`}},
+		{"change delete a (#2 at n1) found no key", []string{a, `change {"a":null}`, `read-at {"at":1} = ` + one}},
+		{"found no key", []string{`?change {"a":"1"}`, `read-at {"at":1} = ` + one, `change {"a":null}`}},
+		{"found no key", []string{`?change {"a":null}`, a, `change {"a":null}`, `read-at {"at":0} = ` + one}},
+		{"", []string{`?change {"a":null}`, a, `change {"a":null}`, `read-at {"at":1} = ` + one}},
+		{"returned position 5, although", []string{a, `read-at {"at":5} = {"position":5,"state":{"a":"1"}}`, `change {"b":null} = 2`}},
 		{"", []string{a, "?" + rewrite, `read-at {"at":0} = ` + two, `read-at {"at":1} = ` + one}},
 	} {
 		scripted(t, Versions, c.want, script(c.lines...))

@@ -8,7 +8,7 @@ import (
 	"raftlab/linearizability"
 )
 
-// These are the functions of the workload `watch`. The key of an operation names a feed, which has the keys a to e. harness/CLIENTS.md has the details.
+// These are the functions of the workload `watch`. The key of an operation names a feed, which has the keys a to e. harness/WORKLOADS.md has the details.
 const (
 	Change     linearizability.Kind = calls.Change     // Value: {"a":"v7"}, or {"a":null} to delete. Got: the position, or nothing if nothing changed
 	ChangeMany linearizability.Kind = calls.ChangeMany // optional: as Change, with several keys in one transaction
@@ -34,17 +34,29 @@ const (
 	finalEvents  = 1000 // each node must deliver so many of the last events of each feed
 )
 
-// watches generates the operations of Watches. Each client has one stream. A client with an even number stays at its node, and keeps its
-// stream for long, so that the stream lives through faults. Sometimes it stops reading for a while. A client with an odd number often opens
-// a new stream, at an old position or at another node.
+// watches generates the operations of Watches. Each client has one stream, and habits.
 type watches struct {
 	changer
 	watchers map[int]*watcher
 	finals   map[string]*watcher // by node
 }
 
+// habits are how a client treats its stream. Each is drawn on its own, so that all mixes occur. A client without the first two keeps its
+// stream for long, so that the stream lives through faults.
+type habits struct {
+	restless bool // it often opens a new stream, mostly at an old position
+	roams    bool // it resumes its stream at another node
+	sleepy   bool // it sometimes stops reading for a while
+	curious  bool // it often asks for a notice of progress
+}
+
+func drawHabits(r *rand.Rand) habits {
+	return habits{restless: r.IntN(2) == 0, roams: r.IntN(3) == 0, sleepy: r.IntN(3) == 0, curious: r.IntN(3) > 0}
+}
+
 type watcher struct {
 	calls.Watching
+	habits
 	feed   int
 	asleep int // number of operations for which the client does not read its stream
 	silent int // number of calls since the last event or gap
@@ -63,19 +75,23 @@ func (g *watches) Next(r *rand.Rand, client int) (linearizability.Operation, boo
 	defer g.mu.Unlock()
 	w := g.watchers[client]
 	if w == nil {
-		w = &watcher{feed: client / 2 % len(g.feeds)}
+		w = &watcher{feed: r.IntN(len(g.feeds)), habits: drawHabits(r)}
 		g.watchers[client] = w
 	}
-	if w.asleep = max(w.asleep-1, 0); w.asleep > 0 || r.IntN(2) == 0 {
+	w.asleep = max(w.asleep-1, 0)
+	if w.asleep > 0 || r.IntN(2) == 0 {
 		return g.change(r, client), true
 	}
-	switch restless := client%2 == 1; {
-	case restless && r.IntN(4) == 0, r.IntN(500) == 0:
+	if r.IntN(100) == 0 { // so that a few clients have many mixes too
+		w.habits = drawHabits(r)
+	}
+	if w.restless && r.IntN(4) == 0 || r.IntN(500) == 0 {
 		g.reopen(r, w)
-	case client%4 == 2 && r.IntN(30) == 0:
+	}
+	if w.sleepy && r.IntN(30) == 0 {
 		w.asleep = 10 << r.IntN(6)
 	}
-	w.Wait, w.Progress = watchWait, r.IntN(3) == 0
+	w.Wait, w.Progress = watchWait, w.curious && r.IntN(2) == 0
 	return g.watch(w, client), true
 }
 
@@ -93,12 +109,12 @@ func (g *watches) watch(w *watcher, client int) linearizability.Operation {
 	return linearizability.Operation{Kind: Watch, Client: client, Key: g.feeds[w.feed].name, Value: encode(w.Watching)}
 }
 
-// Reread lets a client with an odd number resume its stream at another node.
+// Reread lets a client that roams resume its stream at another node.
 func (g *watches) Reread(op linearizability.Operation) (linearizability.Operation, bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	w := g.watchers[op.Client]
-	if w == nil || op.Client%2 == 0 || op.Kind != Watch || op.Outcome != linearizability.OK {
+	if w == nil || !w.roams || op.Kind != Watch || op.Outcome != linearizability.OK {
 		return linearizability.Operation{}, false
 	}
 	w.Continues = 0
@@ -122,7 +138,8 @@ func (g *watches) Observe(op linearizability.Operation) {
 	if w == nil {
 		return
 	}
-	if w.Continues, w.silent = 0, w.silent+1; !succeeded { // messages may be lost with the reply, so the stream cannot go on
+	w.Continues, w.silent = 0, w.silent+1
+	if !succeeded { // messages may be lost with the reply, so the stream cannot go on
 		return
 	}
 	w.Continues = op.ID

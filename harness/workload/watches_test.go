@@ -49,7 +49,7 @@ func (s *feedStore) execute(op linearizability.Operation, _ time.Duration) *stri
 			delete(changes, key) // as in etcd, the delete of a missing key is no event
 		}
 	}
-	if len(changes) == 0 {
+	if len(changes) == 0 || len(changes) == 1 && changes[changes.Keys()[0]] == nil && op.Kind == Change && s.strikes("a delete is ignored") {
 		return nil
 	}
 	s.position += calls.Number(1 + s.r.IntN(2))
@@ -67,6 +67,9 @@ func (s *feedStore) watch(feed string, w calls.Watching) (messages []calls.Messa
 		gap := calls.Message{Position: s.compacted, Gap: true}
 		if s.r.IntN(2) == 0 {
 			gap.State = s.state(feed, s.compacted)
+		}
+		if s.strikes("a gap skips the future") {
+			return []calls.Message{{Position: s.position + 20, Gap: true}}
 		}
 		if s.strikes("the state is old") {
 			gap.State = s.state(feed, s.compacted/2)
@@ -135,6 +138,8 @@ func TestTheWorkloadWatchFindsPlantedBugs(t *testing.T) {
 		"progress overtakes events":      "early-progress",
 		"a transaction is torn":          "torn-event",
 		"the state is old":               "wrong-state",
+		"a delete is ignored":            "ignored-delete",
+		"a gap skips the future":         "future-position",
 	} {
 		if r := judged(t, Watches, feedHistory(t, bug, 1)); r.Violations[want] == 0 {
 			t.Errorf("seed 1: %s: the violations are %v, want %s", bug, r.Violations, want)
@@ -153,6 +158,7 @@ func scripted(t *testing.T, w Workload, want string, ops []linearizability.Opera
 
 func TestEachRuleOfStreamsHasASentence(t *testing.T) {
 	const a, b, from0 = `change {"a":"1"} = 1`, `change {"b":"2"} = 2`, `watch {"after":0} = `
+	const idle = `change {"a":null}`
 	const eventA, eventB, deleteA = `{"position":1,"changes":{"a":"1"}}`, `{"position":2,"changes":{"b":"2"}}`, `{"position":2,"changes":{"a":null}}`
 	for _, c := range []struct {
 		want  string
@@ -175,6 +181,19 @@ func TestEachRuleOfStreamsHasASentence(t *testing.T) {
 		{"has position 1, although change b=2", []string{b, a, from0 + "[" + eventA + "]"}},
 		{"which is a part of", []string{a, `change-many {"a":null,"b":"2"} = 2`, from0 + "[" + eventA + "," + eventB + "]"}},
 		{"a state without a", []string{a, from0 + `[{"position":1,"gap":true,"state":{}}]`}},
+		{"returned position 9, although change b=2 (#3 at n1) began", []string{a, from0 + "[" + eventA + `,{"position":9,"gap":true}]`, b}},
+		{"returned position 2, although", []string{a, from0 + "[" + eventA + `,{"position":2,"gap":true}]`, b}},
+		{"", []string{a, from0 + "[" + eventA + `,{"position":2,"gap":true}]`, "+" + b}},
+		{"before change b=2 (#3 at n1) began", []string{a, from0 + `[{"position":1,"gap":true,"state":{"a":"1","b":"2"}}]`, `?change {"b":"2"}`}},
+		{"change delete a (#2 at n1) found no key", []string{a, idle, from0 + "[" + eventA + "]"}},
+		{"found no key", []string{a, `change-many {"a":null,"c":null}`, from0 + "[" + eventA + "]"}},
+		{"found no key", []string{`?change {"a":"1"}`, from0 + "[" + eventA + "]", idle}},
+		{"found no key", []string{a, idle, `change {"a":null} = 2`, from0 + "[" + eventA + "," + deleteA + "]"}},
+		{"found no key", []string{"?" + idle, a, idle, b, from0 + "[" + eventA + "," + eventB + "]"}},
+		{"", []string{"?" + idle, a, idle, from0 + "[" + eventA + "]"}},
+		{"", []string{a, "+" + idle, from0 + "[" + eventA + "]"}},
+		{"", []string{a, idle, `+change {"a":null} = 2`, from0 + "[" + eventA + "," + deleteA + "]"}},
+		{"", []string{a, idle, from0 + "[" + eventA + "," + deleteA + "]"}}, // the system does not tell the positions of deletes
 		{"", []string{a, `?change {"a":null}`, from0 + "[" + eventA + "," + deleteA + "]"}},
 		{"", []string{`change {"b":null}`, a, `change-many {"c":null,"b":"2"} = "2"`, from0 + "[" + eventA + "," + eventB + `,{"position":1}]`}},
 	} {

@@ -18,6 +18,7 @@ import (
 
 	"github.com/anishathalye/porcupine"
 
+	"raftlab/internal/models"
 	"raftlab/linearizability"
 	"raftlab/linearizability/judge"
 	"raftlab/linearizability/transactions"
@@ -47,6 +48,9 @@ type Workload struct {
 	Apply func(state string, op linearizability.Operation) (next string, got *string)
 	// Level is the isolation level that the system promises to transactions. Set it with Promising. Empty means strict serializability.
 	Level string
+	// Promise is the model that the system promises, if it is weaker than the usual one of the workload, such as "eventual-set". Set it with
+	// JudgedBy.
+	Promise string
 	// Checkers check the history after the run. The worst verdict of the checkers counts.
 	Checkers []Checker
 }
@@ -59,7 +63,7 @@ func All() []Workload {
 // Find returns the workload with that name.
 func Find(name string) (Workload, error) {
 	var names []string
-	for _, w := range All() {
+	for _, w := range append(All(), counters) {
 		if w.Name == name {
 			return w, nil
 		}
@@ -162,8 +166,8 @@ func checkersWith(name string, o judge.Options) (checkers []Checker, err error) 
 	return checkers, err
 }
 
-// JudgedBy returns the workload with the checkers of package judge for o.Level and o.Limits. Without o.Level, the level of the workload stays.
-// The workload must have transactions, or the name of one of All.
+// JudgedBy returns the workload with the checkers of package judge for o.Model, o.Level and o.Limits. Without the first two, those of
+// the workload stay. The workload must have transactions, or the name of one of All.
 func (w Workload) JudgedBy(o judge.Options) (Workload, error) {
 	if o.Level = cmp.Or(o.Level, w.Level); o.Level != "" && !w.transactional() {
 		return w, fmt.Errorf("the workload %s has no transactions, so no level changes its checks; leave out the level, or use %s, %s, %s, %s or %s",
@@ -173,10 +177,18 @@ func (w Workload) JudgedBy(o judge.Options) (Workload, error) {
 	if slices.Contains(w.Functions, Txn) {
 		name = Transactions.Name
 	}
+	o.Model = cmp.Or(models.Name(o.Model), w.Promise)
 	checkers, err := checkersWith(name, o)
 	if err != nil {
 		return w, err
 	}
+	if o.Model == models.Usual(name) {
+		o.Model = ""
+	}
+	if o.Model == models.EventualRegisters {
+		w.New = newRegisters(brief, w.Repeats)
+	}
+	w.Promise = o.Model
 	w.Level, w.Checkers = o.Level, checkers
 	if level, err := transactions.ParseLevel(o.Level); level == transactions.StrictSerializable {
 		w.Level = ""

@@ -1,10 +1,11 @@
 // Package folder reads the description of a system from a folder, so that a new system needs no adapter in Go. The
 // docker-compose.yml in the folder starts the nodes, and its field x-raftlab names the client program. See
-// harness/CLIENTS.md.
+// chaos/REFERENCE.md.
 package folder
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"maps"
 	"os"
@@ -15,40 +16,45 @@ import (
 	"sync"
 	"time"
 
-	"go.yaml.in/yaml/v3"
-
-	"raftlab/harness/cluster/compose"
-	"raftlab/harness/suggest"
+	"raftlab/internal/composefile"
 )
 
 // ComposeFile is the usual name of the file that every folder must contain. Find also accepts the other names that compose knows.
 const ComposeFile = "docker-compose.yml"
 
-// Find returns the path of the compose file in dir. Of several files, it prefers the first with a section x-raftlab, and then the one that
-// docker compose uses. If there is none, the path ends with ComposeFile.
+// Find returns the path of the first compose file of the project in dir. Of several default files, it prefers the first with a section
+// x-raftlab, and then the one that docker compose uses. If there is none, the path ends with ComposeFile.
 func Find(dir string) string {
-	var found []string
-	for _, name := range compose.DefaultFiles {
-		path := filepath.Join(dir, name)
-		if _, err := os.Stat(path); err == nil {
-			found = append(found, path)
+	files, _ := projectFiles(dir) // Open reports the error
+	return files[0]
+}
+
+// projectFiles returns the compose files of the project in dir, and at least one path.
+func projectFiles(dir string) ([]string, error) {
+	usual, err := composefile.Locate([]string{dir}, nil, nil)
+	if err != nil && !usual.Listed() {
+		missing := filepath.Join(dir, ComposeFile)
+		_, err := os.Stat(missing)
+		return []string{missing}, err
+	}
+	if usual.Listed() {
+		return usual.Files, err
+	}
+	for _, path := range composefile.Existing(dir, composefile.DefaultNames) {
+		if found, _ := composefile.Extension([]string{path}, section); found.Value != nil { // Open reports an error in the file
+			source, err := composefile.Locate([]string{path}, nil, nil)
+			return source.Files, err
 		}
 	}
-	for _, path := range found {
-		var file struct {
-			Lab yaml.Node `yaml:"x-raftlab"`
-		}
-		if text, err := os.ReadFile(path); err == nil && yaml.Unmarshal(text, &file) == nil && !file.Lab.IsZero() {
-			return path
-		}
-	}
-	return append(found, filepath.Join(dir, ComposeFile))[0]
+	return usual.Files, nil
 }
 
 // Folder describes a system that the lab can test: a directory with a compose file, and the settings of one variant.
 type Folder struct {
 	Dir string
 	Description
+
+	fromDotEnv []string // the variables of .env that Prepare names, as NAME=value
 }
 
 // Description is the field x-raftlab in the compose file.
@@ -58,53 +64,51 @@ type Description struct {
 	Environment map[string]string // environment variables of docker compose, of Prepare and of the client
 	// Commands are commands of an administrator, by name. They run in the container of a node.
 	Commands map[string]Command
+	// Load has the command that runs again and again beside each service of an application. Always and Eventually have its invariants, by name.
+	Load               map[string]Command
+	Always, Eventually map[string]Placed
+	// Alternatives has groups of other settings of the nodes, by name, such as --batch-size=1. A hunt draws at most one of each group.
+	Alternatives map[string][]string
 	// A variant runs the same nodes with other settings. The name nats:sync selects the variant sync of the folder nats.
 	Variants map[string]Description
 	// Flags contains default values for flags of `raftlab run`, by name.
 	Flags map[string]string `yaml:",inline"`
 }
 
-// Open reads the description in dir. If `variant` is not empty, the settings of this variant replace those of the folder.
-// The parameter `flags` contains the names of all flags of `raftlab run`. If dir has no compose file, the error wraps
-// fs.ErrNotExist.
+// ErrNoSection is the error of Open for a project without x-raftlab. Open then also returns the folder, which describes an application.
+var ErrNoSection = errors.New("no section x-raftlab")
+
+// Open reads the description in dir: the section x-raftlab of the compose file, with that of its override file. If `variant` is not empty,
+// the settings of this variant replace those of the folder. The parameter `flags` contains the names of all flags of `raftlab run`. If
+// dir has no compose file, the error wraps fs.ErrNotExist.
 func Open(dir, variant string, flags []string) (*Folder, error) {
-	path := Find(dir)
-	text, err := os.ReadFile(path)
+	files, err := projectFiles(dir)
 	if err != nil {
 		return nil, err
 	}
-	var file struct {
-		Lab yaml.Node `yaml:"x-raftlab"`
+	path := files[0]
+	found, err := composefile.Extension(files, section, "environment")
+	if err != nil {
+		return nil, err
 	}
 	f := &Folder{Dir: dir}
-	if err = yaml.Unmarshal(text, &file); err == nil {
-		if err := checkFields(&file.Lab, flags); err != nil {
-			return nil, fmt.Errorf("%s, %w", path, err)
-		}
-		err = file.Lab.Decode(&f.Description)
+	if found.Value == nil && variant == "" {
+		return f, fmt.Errorf("%s has %w; `raftlab init` adds it", path, ErrNoSection)
+	} else if found.Value == nil {
+		return nil, fmt.Errorf("%s has no variant %q, because it has no section x-raftlab", path, variant)
 	}
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w; `raftlab help client` lists the fields of x-raftlab", path, err)
-	}
-	if file.Lab.IsZero() {
-		return nil, fmt.Errorf("%s has no section x-raftlab; `raftlab init` adds it", path)
-	}
-	if f.Flags["client"] == "" {
-		return nil, fmt.Errorf("%s does not name a client in x-raftlab: see `raftlab help client`", path)
+	if f.Description, err = describe(found, flags); err != nil {
+		return nil, err
 	}
 	if variant != "" {
 		v, known := f.Variants[variant]
 		if !known {
 			return nil, fmt.Errorf("%s has no variant %q; its variants are %q", path, variant, slices.Sorted(maps.Keys(f.Variants)))
 		}
-		f.About = cmp.Or(v.About, f.About)
-		f.Environment, f.Flags = merged(f.Environment, v.Environment), merged(f.Flags, v.Flags)
-		f.Commands = merged(f.Commands, v.Commands)
+		f.Description = f.with(v)
 	}
-	for name, command := range f.Commands {
-		if len(command) == 0 {
-			return nil, fmt.Errorf("%s: the command %s in x-raftlab is empty", path, name)
-		}
+	if why := f.mixedKinds(); why != "" {
+		return nil, fmt.Errorf("%s %s", path, why)
 	}
 	if err := f.interpolate(); err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
@@ -112,30 +116,22 @@ func Open(dir, variant string, flags []string) (*Folder, error) {
 	return f, nil
 }
 
-// checkFields returns an error for the first invalid field of x-raftlab, including its variants. A field is invalid if its name
-// is unknown, or if it sets a flag to a list.
-func checkFields(fields *yaml.Node, flags []string) error {
-	known := append([]string{"about", "prepare", "environment", "commands", "variants", "<<"}, flags...) // the YAML key << merges another mapping
-	for i := 0; i+1 < len(fields.Content); i += 2 {
-		name, value := fields.Content[i], fields.Content[i+1]
-		if !slices.Contains(known, name.Value) {
-			return fmt.Errorf("line %d: x-raftlab has the unknown field %q; %s", name.Line, name.Value, suggest.Hint(name.Value, known,
-				"as a field name, use about, prepare, environment, commands, variants, or the name of a flag of `raftlab run`, such as client or nodes"))
-		}
-		if slices.Contains(flags, name.Value) && (value.Kind == yaml.SequenceNode || value.Kind == yaml.MappingNode) {
-			return fmt.Errorf("line %d: the field %s of x-raftlab must be a single value; write a list with commas, such as nodes: n1,n2,n3",
-				name.Line, name.Value)
-		}
-		if name.Value == "commands" && value.Kind != yaml.MappingNode && value.Kind != yaml.AliasNode {
-			return fmt.Errorf("line %d: commands must have a command for each name, such as {compact: dbctl compact}; the commands of the client are in client-commands", name.Line)
-		}
-		for v := 1; name.Value == "variants" && v < len(value.Content); v += 2 {
-			if err := checkFields(value.Content[v], flags); err != nil {
-				return err
-			}
-		}
+// with returns the description with the settings of a variant. A variant for a cluster inherits nothing that only an application has, and
+// the other way round.
+func (d Description) with(v Description) Description {
+	if !v.Application() {
+		d.Load, d.Always, d.Eventually = nil, nil, nil
+	} else if len(v.Load)+len(v.Always)+len(v.Eventually) > 0 {
+		d.Alternatives = nil
+		d.Flags = maps.Clone(d.Flags)
+		maps.DeleteFunc(d.Flags, func(name, _ string) bool { return name == "client" || slices.Contains(clusterFields, name) })
 	}
-	return nil
+	return Description{
+		About: cmp.Or(v.About, d.About), Prepare: cmp.Or(v.Prepare, d.Prepare), Variants: d.Variants,
+		Environment: merged(d.Environment, v.Environment), Commands: merged(d.Commands, v.Commands), Flags: merged(d.Flags, v.Flags),
+		Load: merged(d.Load, v.Load), Always: merged(d.Always, v.Always), Eventually: merged(d.Eventually, v.Eventually),
+		Alternatives: merged(d.Alternatives, v.Alternatives),
+	}
 }
 
 func merged[V any](a, b map[string]V) map[string]V {
@@ -156,8 +152,11 @@ func (f *Folder) Env() (all []string) {
 // Values returns the flags of `raftlab run` that the folder sets. The paths in them are relative to the working directory.
 func (f *Folder) Values() map[string]string {
 	values := merged(f.Flags, map[string]string{"compose": Find(f.Dir)})
+	if source, _ := composefile.Locate([]string{f.Dir}, nil, f.Env()); source.Listed() { // a single file would hide the others
+		values["compose"] = f.Dir
+	}
 	own := filepath.Join(f.Dir, values["client"])
-	if _, err := os.Stat(own); err == nil || strings.HasPrefix(values["client"], ".") {
+	if _, err := os.Stat(own); !f.Application() && (err == nil || strings.HasPrefix(values["client"], ".")) {
 		values["client"] = own
 	}
 	for name, value := range values {
@@ -168,7 +167,7 @@ func (f *Folder) Values() map[string]string {
 	return values
 }
 
-// built ensures that this process runs the command Prepare of each folder and environment only once.
+// built ensures that this process runs each command Prepare only once for a folder and an environment.
 var built sync.Map
 
 // Build runs the command Prepare with the variables of Env. If the command takes longer than 2 s, Build prints the command on stderr.
@@ -176,12 +175,12 @@ func (f *Folder) Build() error {
 	if f.Prepare == "" {
 		return nil
 	}
-	once, _ := built.LoadOrStore(fmt.Sprintf("%q %q", f.Dir, f.Env()), sync.OnceValue(func() error {
+	once, _ := built.LoadOrStore(fmt.Sprintf("%q %q %q", f.Dir, f.Prepare, f.Env()), sync.OnceValue(func() error {
 		command := exec.Command("sh", "-c", f.Prepare)
 		command.Dir = f.Dir
-		command.Env = append(command.Environ(), f.Env()...)
+		command.Env = slices.Concat(command.Environ(), f.fromDotEnv, f.Env())
 		defer time.AfterFunc(2*time.Second, func() {
-			fmt.Fprintf(os.Stderr, "running `%s` in %s; the first time can take minutes\n", f.Prepare, f.Dir)
+			fmt.Fprintf(os.Stderr, "running %q in %q; the first time can take minutes\n", f.Prepare, f.Dir)
 		}).Stop()
 		if said, err := command.CombinedOutput(); err != nil {
 			text := strings.TrimSpace(string(said))

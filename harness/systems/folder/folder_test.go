@@ -3,6 +3,7 @@ package folder
 import (
 	"os"
 	"path/filepath"
+	"reflect"
 	"strings"
 	"testing"
 )
@@ -67,6 +68,125 @@ func TestTheComposeFileIsTheOneThatComposeUses(t *testing.T) {
 		}
 		if got := filepath.Base(Find(dir)); got != want {
 			t.Errorf("of the files %v, Find chose %s, want %s", files, got, want)
+		}
+	}
+}
+
+// flagsOf opens a folder with these files, and returns its flags and variables.
+func flagsOf(t *testing.T, variant string, files map[string]string) (string, error) {
+	t.Helper()
+	dir := t.TempDir()
+	for name, text := range files {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	f, err := Open(dir, variant, []string{"client", "nodes", "port", "compose"})
+	if err != nil {
+		return "", err
+	}
+	return strings.TrimSpace(strings.Join(append([]string{f.Flags["nodes"], f.Flags["port"], f.Prepare}, f.Env()...), " ")), nil
+}
+
+func TestTheUsualFormsOfAComposeFileWorkInTheSection(t *testing.T) {
+	for fields, want := range map[string]string{
+		"nodes: n1, n2": "n1,n2", "nodes: n1 n2": "n1,n2", "nodes: [n1, n2]": "n1,n2", "nodes: ${RAFTLAB_TEST_NODES}": "a,b",
+		"port: ${RAFTLAB_TEST_PORT:-7000}": "7000", "port: a=1, b=2": "a=1,b=2", "<<: [{port: 1}, {port: 2}]": "1",
+		"environment: [A=b=c, RAFTLAB_TEST_NODES]": "A=b=c RAFTLAB_TEST_NODES=a b",
+	} {
+		got, err := flagsOf(t, "", map[string]string{".env": "RAFTLAB_TEST_NODES=a b",
+			"compose.yaml": "x-raftlab:\n  client: c\n  " + fields})
+		if got != want || err != nil {
+			t.Errorf("%s: got %q and the error %v, want %q", fields, got, err, want)
+		}
+	}
+}
+
+func TestTheOverrideFileChangesTheSection(t *testing.T) {
+	const section = "x-raftlab: {client: c, nodes: a, port: 1, environment: {A: a, B: b}}"
+	for want, texts := range map[string][2]string{
+		"a 2  A=a B=c": {section, "x-raftlab: {port: 2, environment: [B=c]}"},
+		"a   B=c":      {section, "x-raftlab: {port: !reset null, environment: !override {B: c}}"},
+		"a 1  A=a B=b": {"services: {}", section},
+	} {
+		got, err := flagsOf(t, "", map[string]string{"compose.yaml": texts[0], "compose.override.yaml": texts[1]})
+		if got != want || err != nil {
+			t.Errorf("%q: got %q and the error %v, want %q", texts, got, err, want)
+		}
+	}
+}
+
+func TestAVariantReplacesTheCommandPrepare(t *testing.T) {
+	got, err := flagsOf(t, "fixed",
+		map[string]string{"compose.yaml": "x-raftlab: {client: c, prepare: old, variants: {fixed: {prepare: new}}}"})
+	if got != "new" || err != nil {
+		t.Errorf("got %q and the error %v, want new", got, err)
+	}
+}
+
+func TestPrepareSeesTheVariablesOfDotEnvThatItNames(t *testing.T) {
+	f, err := open(t, map[string]string{".env": "RAFTLAB_TEST_V=1",
+		"compose.yaml": `x-raftlab: {client: c, prepare: 'test "${RAFTLAB_TEST_V}" = 1'}`})
+	if err == nil {
+		err = f.Build()
+	}
+	if err != nil {
+		t.Error(err)
+	}
+}
+
+func TestEachFieldWithoutAnEffectIsNamedInOneError(t *testing.T) {
+	_, err := flagsOf(t, "", map[string]string{
+		"compose.yaml":          "x-raftlab:\n  client: c\n  compose: other.yml\n  variants: {a: {variants: {b: {}}}}",
+		"compose.override.yaml": "x-raftlab: {nods: a}",
+	})
+	for _, want := range []string{"line 3: the field compose has no effect", "a cannot have variants",
+		"compose.override.yaml, line 1: x-raftlab has"} {
+		if err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("got %v, want %q", err, want)
+		}
+	}
+}
+
+func TestAFieldThatIsOnlyAnUnsetVariableIsRefused(t *testing.T) {
+	_, err := flagsOf(t, "", map[string]string{"compose.yaml": "x-raftlab: {client: c, nodes: $RAFTLAB_TEST_ABSENT}"})
+	if err == nil || !strings.Contains(err.Error(), "needs the variable RAFTLAB_TEST_ABSENT") {
+		t.Errorf("got %v, want an error that names the variable", err)
+	}
+}
+
+func TestAVariantReplacesOrRemovesAGroupOfAlternatives(t *testing.T) {
+	const text = `x-raftlab:
+  client: c
+  alternatives: {batch: [--batch=1], sync: [SYNC=always], files: ["--size  ${RAFTLAB_TEST_ABSENT:-4}"]}
+  variants: {old: {alternatives: {batch: [], sync: [SYNC=never]}}}`
+	base, err := open(t, map[string]string{"compose.yaml": text})
+	if err != nil {
+		t.Fatal(err)
+	}
+	f, err := Open(base.Dir, "old", []string{"client"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	want := map[string][]string{"batch": nil, "sync": {"SYNC=never"}, "files": {"--size 4"}}
+	if !reflect.DeepEqual(f.Alternatives, want) {
+		t.Errorf("got %q, want %q", f.Alternatives, want)
+	}
+}
+
+func TestWrongAlternativesGetOneError(t *testing.T) {
+	for fields, want := range map[string]string{
+		"client: c, alternatives: [--a]":                           "line 1: alternatives must have a list for each name",
+		"client: c, alternatives: {a: --a}":                        "line 1: the alternatives for a must be a list",
+		"client: c, alternatives: {a: [[--a]]}":                    "line 1: the alternatives for a must be a list",
+		"client: c, alternatives: {--batch: [1, 10]}":              `"1" is neither a variable`,
+		"client: c, alternatives: {a: ['A=${ABSENT:-1} 2']}":       `"2" is neither a variable`,
+		"client: c, alternatives: {a: ['${RAFTLAB_TEST_ABSENT}']}": "is neither a variable",
+		"alternatives: {a: [--a]}":                                 "does not name a client",
+	} {
+		_, err := open(t, map[string]string{"compose.yaml": "x-raftlab: {" + fields + "}"})
+		if err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "\n") {
+			t.Errorf("%s: got %v, want one error with %q", fields, err, want)
 		}
 	}
 }

@@ -4,69 +4,76 @@ import (
 	"fmt"
 	"maps"
 	"os"
-	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
-	"github.com/compose-spec/compose-go/v2/dotenv"
 	"github.com/compose-spec/compose-go/v2/template"
 
-	"raftlab/harness/plaintext"
+	"raftlab/internal/composefile"
+	"raftlab/internal/setting"
 )
 
-// interpolate replaces the variables in the environment and the commands of x-raftlab, because docker-compose 1 does so only in the rest
-// of the file. The values come from the environment, or from the file .env in the folder.
+var (
+	variableName = regexp.MustCompile(`\$\{?(\w+)`)
+	onlyVariable = regexp.MustCompile(`^\$\{?(\w+)\}?$`)
+)
+
+// interpolate replaces the variables in x-raftlab, because docker-compose 1 does so only in the rest of the file. The values come from the
+// shell, or from the file .env in the folder. Flags and commands also see the field `environment`. The shell of Prepare replaces its own.
 func (f *Folder) interpolate() error {
-	texts := slices.Collect(maps.Values(f.Environment))
-	texts = append(texts, f.Flags["go"], f.Flags["go-old"])
-	for _, command := range f.Commands {
-		texts = append(texts, command...)
-	}
-	if !slices.ContainsFunc(texts, func(value string) bool { return strings.Contains(value, "$") }) {
-		return nil // a file .env that compose does not need may have any form
-	}
-	path := filepath.Join(f.Dir, ".env")
-	text, _ := plaintext.ReadFile(path) // without this file, there are no variables in it
-	file, err := dotenv.UnmarshalWithLookup(text, os.LookupEnv)
-	if err != nil {
-		return fmt.Errorf("%s: %w", path, err)
-	}
-	lookup := func(name string) (string, bool) {
-		if value, set := os.LookupEnv(name); set {
-			return value, true
+	variables, unread := composefile.Variables(f.Dir, nil)
+	var failed error
+	substitute := func(what, text string, lookup template.Mapping) string {
+		result, err := template.SubstituteWithOptions(text, lookup, template.WithoutLogging)
+		if unread != nil && strings.Contains(text, "$") { // a file .env that compose does not need may have any form
+			err = unread
 		}
-		value, set := file[name]
-		return value, set
+		if err != nil && failed == nil {
+			failed = fmt.Errorf("%s in x-raftlab: %w", what, err)
+		}
+		return result
 	}
-	values := map[string]string{}
 	for _, name := range slices.Sorted(maps.Keys(f.Environment)) {
-		if values[name], err = template.SubstituteWithOptions(f.Environment[name], lookup, template.WithoutLogging); err != nil {
-			return fmt.Errorf("the variable %s in x-raftlab: %w", name, err)
+		f.Environment[name] = substitute("the variable "+name, f.Environment[name], variables.Resolve)
+	}
+	maps.Copy(variables, f.Environment)
+	for _, name := range slices.Sorted(maps.Keys(f.Flags)) {
+		if only := onlyVariable.FindStringSubmatch(f.Flags[name]); only != nil && unread == nil {
+			if _, set := variables[only[1]]; !set { // an empty field would select the default without a word
+				return fmt.Errorf("the field %s in x-raftlab needs the variable %s, which neither the shell nor .env sets", name, only[1])
+			}
+		}
+		f.Flags[name] = substitute("the field "+name, f.Flags[name], variables.Resolve)
+		if slices.Contains(nameLists, name) {
+			f.Flags[name] = strings.Join(composefile.Names(f.Flags[name]), ",")
 		}
 	}
-	f.Environment = values
 	inCommand := func(name string) (string, bool) {
 		if strings.HasPrefix(name, "RAFTLAB_NODE") || strings.HasPrefix(name, "RAFTLAB_OTHER") { // known only when the command runs
 			return "${" + name + "}", true
 		}
-		if value, set := values[name]; set {
-			return value, true
-		}
-		return lookup(name)
-	}
-	for _, name := range []string{"go", "go-old"} { // a variable can select the release
-		if pkg, set := f.Flags[name]; set {
-			if f.Flags[name], err = template.SubstituteWithOptions(pkg, inCommand, template.WithoutLogging); err != nil {
-				return fmt.Errorf("the field %s in x-raftlab: %w", name, err)
-			}
-		}
+		return variables.Resolve(name)
 	}
 	for _, name := range slices.Sorted(maps.Keys(f.Commands)) {
 		for i, word := range f.Commands[name] {
-			if f.Commands[name][i], err = template.SubstituteWithOptions(word, inCommand, template.WithoutLogging); err != nil {
-				return fmt.Errorf("the command %s in x-raftlab: %w", name, err)
+			f.Commands[name][i] = substitute("the command "+name, word, inCommand)
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(f.Alternatives)) {
+		for i, text := range f.Alternatives[name] {
+			var err error
+			f.Alternatives[name][i], err = setting.Parse(substitute("the alternatives for "+name, text, variables.Resolve))
+			if err != nil && failed == nil {
+				failed = fmt.Errorf("the alternatives for %s in x-raftlab: %w", name, err)
 			}
 		}
 	}
-	return nil
+	f.interpolateApplication(variables.Resolve, substitute)
+	for _, named := range variableName.FindAllStringSubmatch(f.Prepare, -1) {
+		if value, set := variables[named[1]]; set && value != os.Getenv(named[1]) {
+			f.fromDotEnv = append(f.fromDotEnv, named[1]+"="+value)
+		}
+	}
+	return failed
 }

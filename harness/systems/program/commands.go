@@ -37,6 +37,8 @@ var (
 // Unwrap returns the system that starts the nodes: see harness.Capability.
 func (d *Commands) Unwrap() harness.System { return d.System }
 
+var tasks = []harness.Task{harness.TransferTask, harness.RemoveTask, harness.AddTask, harness.MemberTask}
+
 var commandName = regexp.MustCompile(`^[a-zA-Z][\w-]*$`)
 
 // Check returns an error if a schedule could not name a command, or if a command is declared twice or lacks its counterpart.
@@ -45,6 +47,9 @@ func (d *Commands) Check() error {
 	for i, name := range names {
 		if !commandName.MatchString(name) || name == "all" {
 			return fmt.Errorf("%q cannot be the name of a command; use a word such as compact, but not all", name)
+		}
+		if lower := strings.ToLower(name); lower != name && slices.Contains(tasks, harness.Task(lower)) {
+			return fmt.Errorf("the command %s would be an ordinary command; did you mean %s?", name, lower)
 		}
 		if slices.Contains(names[:i], name) {
 			return fmt.Errorf("the command %s is declared twice", name)
@@ -63,7 +68,7 @@ func (d *Commands) names() []string {
 // Commands returns the names of the commands that are no tasks, including those of the wrapped system.
 func (d *Commands) Commands() []string {
 	names := slices.DeleteFunc(append(d.names(), harness.Commands(d.System)...), func(name string) bool {
-		return slices.Contains([]harness.Task{harness.TransferTask, harness.RemoveTask, harness.AddTask, harness.MemberTask}, harness.Task(name))
+		return slices.Contains(tasks, harness.Task(name))
 	})
 	slices.Sort(names)
 	return slices.Compact(names)
@@ -169,7 +174,7 @@ func (s *System) command(ctx context.Context, c harness.Cluster, name, node, oth
 			to.endpoints[name] = s.ClientAddress(endpoint)
 		}
 	}
-	w := s.worker(name + " at " + node)
+	w := s.worker(name+" at "+node, nil)
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if ctx.Err() != nil {

@@ -79,3 +79,10 @@ func TestTheStatesOfNodesAreComparedOnceAProgramReportsThem(t *testing.T) {
 		t.Errorf("got %+v, %v and %v; want the hash 345 at the index 12, and a system that reports its state", status, err, harness.ReportsState(system))
 	}
 }
+
+func TestATaskInAnotherLetterCaseIsRefused(t *testing.T) {
+	err := (&Commands{OfClient: []string{"Transfer"}}).Check()
+	if err == nil || !strings.Contains(err.Error(), "did you mean transfer?") {
+		t.Errorf("got %v, want an error that suggests transfer", err)
+	}
+}

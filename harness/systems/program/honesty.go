@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net"
 	"net/http"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -49,8 +48,13 @@ type slowStart struct{ starting }
 
 func (slowStart) Error() string { return errSlowStart.Error() }
 
+const (
+	reportUnknown    = "report unknown for every error after the request was sent, because the write may have happened"
+	switchOffRetries = "switch off the retries of the library or tool: a write that is sent again may happen twice"
+)
+
 // Test runs the program against the server, through a proxy that loses some requests and answers. If the program cannot
-// even write and read a value, Test returns an error.
+// even write and read a value, Test returns an error. It calls only the functions in Options.Functions, if that is set.
 func (h Honesty) Test(ctx context.Context) ([]Claim, error) {
 	t := &honestyTest{timeout: h.Timeout, prefix: fmt.Sprintf("raftlab-%d-", time.Now().UnixNano())}
 	if t.timeout == 0 {
@@ -84,10 +88,12 @@ func (h Honesty) Test(ctx context.Context) ([]Claim, error) {
 	if t.client, err = t.system.Dial("n1", func(context.Context) (string, error) { return t.endpoint, nil }); err != nil {
 		return nil, err
 	}
+	if !t.hasRegisters() {
+		return t.withoutRegisters(ctx)
+	}
 	if err := t.works(ctx); err != nil {
 		return nil, err
 	}
-	const reportUnknown = "report unknown for every error after the request was sent, because the write may have happened"
 	const without = "; if the system cannot do this, name only its other functions in x-raftlab, such as `functions: get,put`"
 	var claims []Claim
 	for _, c := range []struct {
@@ -104,7 +110,7 @@ func (h Honesty) Test(ctx context.Context) ([]Claim, error) {
 		{"reports unknown if there is no answer in time", reportUnknown, t.reportsUnknown(linearizability.Put, lateAnswer)},
 		{"does not report null if a read fails", "report failed; null means that the server has no such key", t.reportsLostRead},
 		{"reports errors of the server", "", t.reportsServerErrors},
-		{"sends each write once", "switch off the retries of the library or tool: a write that is sent again may happen twice", t.sendsOnce},
+		{"sends each write once", switchOffRetries, t.sendsOnce},
 	} {
 		claim := Claim{Text: c.text, Change: c.change, Required: c.change == reportUnknown}
 		c.test(ctx, &claim)
@@ -195,26 +201,16 @@ func (t *honestyTest) answered(r linearizability.Result) string {
 	return text
 }
 
-// works checks that the program can write and read a value. The first answer may take some seconds, because the program may
-// start slowly.
+// works checks that the program can write and read a value.
 func (t *honestyTest) works(ctx context.Context) error {
-	r := t.put(ctx, "first", "1")
-	for errors.Is(t.system.Err(), errStarting) && ctx.Err() == nil {
-		r = t.put(ctx, "first", "1")
+	if err := t.first(ctx, linearizability.Operation{Kind: linearizability.Put, Key: "first", Value: t.prefix + "1"}); err != nil {
+		return err
 	}
-	switch {
-	case errors.Is(t.system.Err(), errSlowStart) && t.proxy.connections() == 0:
-		return slowStart{}
-	case r.Outcome != linearizability.OK && t.store == nil && t.proxy.connections() > 0:
-		// A server that starts may refuse, hang or close the connection, so no outcome proves that the program is wrong.
-		return NotReady{fmt.Errorf("the first put did not work: %s; if only one node accepts writes, give the address of that node", t.answered(r)), t.answered(r)}
-	case r.Outcome != linearizability.OK:
-		return fmt.Errorf("the first put did not work: %s; this test needs the functions get, put, delete and cas", t.answered(r))
-	case t.proxy.connections() == 0:
+	if t.proxy.connections() == 0 {
 		return errors.New(`the program does not connect to the "endpoint" of the operation`)
 	}
 	err := errors.New("a put was reported as ok, but a get did not return the value afterwards")
-	if r = t.get(ctx, "first"); r.Outcome != linearizability.OK && t.store == nil {
+	if r := t.get(ctx, "first"); r.Outcome != linearizability.OK && t.store == nil {
 		return NotReady{fmt.Errorf("%w: %s", err, t.answered(r)), "after a put, a get did not work: " + t.answered(r)}
 	} else if r.Outcome != linearizability.OK || r.Got == nil || *r.Got != t.prefix+"1" {
 		return err
@@ -225,16 +221,6 @@ func (t *honestyTest) works(ctx context.Context) error {
 func (t *honestyTest) readsNull(ctx context.Context, c *Claim) {
 	if r := t.get(ctx, "absent"); r.Outcome != linearizability.OK || r.Got != nil {
 		c.Wrong = t.answered(r)
-	}
-}
-
-// with returns a test that needs a function. It tests nothing if the user has listed the functions of registers, and this is not among them.
-func (t *honestyTest) with(function linearizability.Kind, test func(context.Context, *Claim)) func(context.Context, *Claim) {
-	if listed := t.system.options.Functions; !slices.Contains(listed, linearizability.Put) || slices.Contains(listed, function) {
-		return test
-	}
-	return func(_ context.Context, c *Claim) {
-		c.Untested, c.Required = "the client has no function "+string(function), false
 	}
 }
 

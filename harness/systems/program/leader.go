@@ -40,6 +40,7 @@ func (s *System) FindLeader(ctx context.Context, c harness.Cluster) (harness.Sys
 	if err != nil {
 		return nil, err
 	}
+	separate.statuses = s.statuses
 	defer separate.Close()
 	s.mu.Lock()
 	separate.addresses = maps.Clone(s.addresses)
@@ -92,13 +93,13 @@ func (*LeaderSystem) ReportsOnlyLeader() {}
 // ReportsApplied implements harness.AppliedReporter.
 func (s *LeaderSystem) ReportsApplied() bool { return s.applied.Load() }
 
-// Inspect asks one node for its status. It uses one process of the program for each node, so that a node that hangs delays no
+// Inspect asks one node for its status. It uses one process or session of the program for each node, so that a node that hangs delays no
 // other request. If the deadline of ctx leaves less than statusTimeout after earlier requests to this process, Inspect exceeds the
 // deadline. Otherwise a slow program would be killed before each answer.
 func (s *LeaderSystem) Inspect(ctx context.Context, endpoint string) (status harness.Status, err error) {
 	endpoint = s.ClientAddress(endpoint)
 	endpoints := s.running(ctx, "")
-	w := s.worker(endpoint)
+	w := s.worker(endpoint, s.statuses)
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if deadline, ok := ctx.Deadline(); ok && time.Until(deadline) < statusTimeout && !errors.Is(ctx.Err(), context.Canceled) {
@@ -131,6 +132,7 @@ func (s *LeaderSystem) Inspect(ctx context.Context, endpoint string) (status har
 		Role     string
 		Term     *uint64
 		Ready    *bool
+		MayFall  *bool `json:"term_may_fall"`
 		Applied  number
 		Snapshot number
 		Hash     json.RawMessage
@@ -142,6 +144,9 @@ func (s *LeaderSystem) Inspect(ctx context.Context, endpoint string) (status har
 		return status, fmt.Errorf(`the client program did not answer %s with a value such as {"role":"leader","term":7}`, Status)
 	}
 	status = harness.Status{Role: reported.Role, Term: *reported.Term, Applied: uint64(reported.Applied), Unready: reported.Ready != nil && !*reported.Ready}
+	// The clients for PostgreSQL that `raftlab init` has written have the field ready. The timeline of a standby falls to that of its last
+	// checkpoint when it loses the primary, because pg_stat_wal_receiver then has no row.
+	status.TermMayFall = *cmp.Or(reported.MayFall, new(reported.Ready != nil))
 	status.Snapshot = uint64(reported.Snapshot)
 	if hash := fromJSON(reported.Hash); hash != nil {
 		status.Hash = *hash

@@ -42,8 +42,9 @@ var errSlowStart = fmt.Errorf("the client program gave no first answer within %v
 // errEnded means that the program has ended by itself.
 var errEnded = errors.New("the client program ended")
 
-// process is one run of the program. Only one goroutine at a time may use a process.
+// process is one run of the program, or a session in a shared one. Only one goroutine at a time may use a process.
 type process struct {
+	session  *session // nil for a real process; a session has neither kill, ended nor stderr
 	kill     func() string
 	state    string // how the process has ended; empty before the call of kill
 	stdin    io.WriteCloser
@@ -55,6 +56,8 @@ type process struct {
 	took     time.Duration // time from the start to the first answer; zero before that answer
 	first    bool          // no earlier process of this client has given a valid answer
 	owes     bool          // the program has received an operation, and has not answered yet
+
+	considered bool // the pool has looked for an offer in an answer
 }
 
 // spawn starts the command as a real process.
@@ -134,6 +137,7 @@ func (p *process) exchange(ctx context.Context, line []byte) (string, error) {
 func (p *process) receive(ctx context.Context) (string, error) {
 	select {
 	case line, open := <-p.lines:
+		p.awaitSlot()
 		if !open {
 			return "", p.exited()
 		}
@@ -143,6 +147,7 @@ func (p *process) receive(ctx context.Context) (string, error) {
 		}
 		return line, nil
 	case <-ctx.Done():
+		p.awaitSlot()
 		if p.took == 0 && time.Since(p.started) < p.starting {
 			return "", errStarting
 		}
@@ -153,8 +158,17 @@ func (p *process) receive(ctx context.Context) (string, error) {
 	}
 }
 
+func (p *process) awaitSlot() {
+	if p.session != nil {
+		p.session.slot.await()
+	}
+}
+
 // exited returns an error that describes how the process ended.
 func (p *process) exited() error {
+	if p.session != nil {
+		return p.session.lost()
+	}
 	p.end(endTimeout)
 	text := p.state
 	if last := p.stderr.String(); last != "" {
@@ -170,6 +184,9 @@ func (p *process) end(timeout time.Duration) {
 		return
 	}
 	p.stdin.Close()
+	if p.session != nil {
+		return
+	}
 	timer := time.After(timeout)
 	for open := true; open; {
 		select {

@@ -40,12 +40,14 @@ type Options struct {
 const invalidMax = 20
 
 // System is a harness.System that executes its operations with a program. Each client of the workload runs the program in
-// its own process.
+// its own process, unless the program offers to serve all clients in one.
 type System struct {
 	harness.System // starts the nodes
 	options        Options
 	commands       atomic.Int64 // number of commands sent
 	slowestStart   atomic.Int64 // the longest time from the start of a client's process to its first answer
+
+	clients, statuses *pool
 
 	mu        sync.Mutex
 	addresses map[string]*address // by node
@@ -69,7 +71,9 @@ func New(base harness.System, o Options) (*System, error) {
 		o.Stderr = io.Discard
 	}
 	o.Stderr = &lockedWriter{to: o.Stderr}
-	return &System{System: base, options: o, workers: map[string]*worker{}, addresses: map[string]*address{}}, nil
+	s := &System{System: base, options: o, workers: map[string]*worker{}, addresses: map[string]*address{}}
+	s.clients, s.statuses = newPool("of all", 0), newPool("of all statuses", slots-100)
+	return s, nil
 }
 
 func (s *System) Kinds() []linearizability.Kind {
@@ -152,6 +156,8 @@ func (s *System) Close() {
 		})
 	}
 	ending.Wait()
+	s.clients.closeIfIdle()
+	s.statuses.closeIfIdle()
 }
 
 // Err returns nil if the program has given a valid answer before any call of Options.Broken, and otherwise an error that describes the last
@@ -207,6 +213,8 @@ func (t turn) Unlock() { <-t }
 type worker struct {
 	mu       turn // held during an operation
 	name     string
+	pool     *pool // nil if the worker never shares a process
+	slot     slot
 	process  *process      // nil while the program does not run
 	starting time.Duration // the time that a new process may need to answer; the first valid answer shortens it
 	answered bool          // a process has given a valid answer
@@ -216,18 +224,29 @@ type worker struct {
 // start starts the program. The program may start more slowly than before, for example because the machine is busy. Therefore each
 // replacement without a successful operation gets twice the time of the one before.
 func (w *worker) start(o Options) (err error) {
-	w.process, err = start(o, w.name, min(w.starting<<min(w.replaced, 5), startTimeout))
+	starting := min(w.starting<<min(w.replaced, 5), startTimeout)
+	w.process = nil
+	if w.pool != nil {
+		w.process, err = w.pool.session(o, w.slot, starting)
+	}
+	if w.process == nil && err == nil {
+		w.process, err = start(o, w.name, starting)
+	}
 	if err == nil {
 		w.process.first = !w.answered
 	}
 	return err
 }
 
-func (s *System) worker(name string) *worker {
+// worker returns the worker with a name. A new one belongs to the pool p, which may be nil.
+func (s *System) worker(name string, p *pool) *worker {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.workers[name] == nil {
-		s.workers[name] = &worker{mu: make(turn, 1), name: name, starting: startTimeout}
+		s.workers[name] = &worker{mu: make(turn, 1), name: name, starting: startTimeout, pool: p, slot: noSlot}
+		if p != nil && s.options.Spawn != nil {
+			s.workers[name].slot = p.nextSlot()
+		}
 	}
 	return s.workers[name]
 }
@@ -262,7 +281,7 @@ func (c *client) Do(ctx context.Context, op linearizability.Operation) lineariza
 	}
 	endpoints := c.system.running(ctx, c.node)
 	endpoints[c.node] = endpoint
-	w := c.system.worker(strconv.Itoa(op.Client))
+	w := c.system.worker(strconv.Itoa(op.Client), c.system.clients)
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	result, err := w.do(ctx, c.system.options, op, server{node: c.node, endpoint: endpoint, endpoints: endpoints})
@@ -283,6 +302,18 @@ func (w *worker) do(ctx context.Context, o Options, op linearizability.Operation
 			result.Error = without + err.Error()
 		}
 	}()
+	if w.pool != nil {
+		err = w.pool.awaitOffer(ctx, w)
+		if err != nil {
+			result.Starting = true
+			return result, err
+		}
+		defer func() {
+			if !errors.Is(err, errStarting) {
+				w.pool.endWait()
+			}
+		}()
+	}
 	if w.process == nil {
 		if err = w.start(o); err != nil {
 			return result, err
@@ -300,6 +331,9 @@ func (w *worker) do(ctx context.Context, o Options, op linearizability.Operation
 				w.starting, w.answered = min(w.starting, 2*w.process.took+time.Second), true
 				if valid.Outcome == linearizability.OK {
 					w.replaced = 0
+				}
+				if w.pool != nil {
+					w.process = w.pool.accept(w.process, answer, w.slot)
 				}
 				return valid, nil
 			}

@@ -1,5 +1,5 @@
-// Package raftkv is the adapter for raftd, the node of this repository. The adapter uses only the command line and the HTTP
-// API of raftd, and is an example of an adapter with all optional interfaces.
+// Package raftkv is the adapter for raftd, the node of this repository. The adapter uses only the command line, the HTTP API
+// and the Go client of raftd, and is an example of an adapter with all optional interfaces.
 package raftkv
 
 import (
@@ -15,6 +15,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -47,6 +48,11 @@ type System struct {
 	// located is true if Spec knows the addresses of the nodes. In other clusters, a redirect can name an address that only the nodes can
 	// reach.
 	located atomic.Bool
+
+	simulated atomic.Bool // the nodes run in virtual time
+	addresses sync.Map    // by node: the address that it advertises
+	endpoints sync.Map    // by node: the function that Dial got
+	holders   sync.Map    // by holderID: *holder
 }
 
 var (
@@ -64,10 +70,11 @@ var (
 // New returns the adapter for raftd.
 func New(o Options) *System {
 	s := &System{args: o.Args, noLab: o.NoLab, System: httpkv.System{
-		Image:     cmp.Or(o.Image, os.Getenv("RAFTLAB_IMAGE"), DefaultImage),
-		Binary:    cmp.Or(o.Binary, os.Getenv("RAFTLAB_RAFTD")),
-		Token:     cmp.Or(o.Token, os.Getenv("RAFTLAB_TOKEN")),
-		Functions: slices.Concat(workload.Registers.Functions, []linearizability.Kind{workload.Txn, workload.Watch}, slices.Sorted(maps.Keys(composed))),
+		Image:  cmp.Or(o.Image, os.Getenv("RAFTLAB_IMAGE"), DefaultImage),
+		Binary: cmp.Or(o.Binary, os.Getenv("RAFTLAB_RAFTD")),
+		Token:  cmp.Or(o.Token, os.Getenv("RAFTLAB_TOKEN")),
+		Functions: slices.Concat(workload.Registers.Functions, []linearizability.Kind{workload.Txn, workload.Watch},
+			slices.Sorted(maps.Keys(composed)), slices.Sorted(maps.Keys(locking))),
 		ReadyPath: "/readyz", // answers 200 if the node knows a leader, has caught up, is a voter, and can write to its disk
 		Outcome:   outcome,
 	}}
@@ -97,6 +104,7 @@ func (s *System) Spec(self harness.Node, all []harness.Node) harness.Spec {
 	}
 	spec := s.System.Spec(self, all) // also notes the address, so that clients can follow redirects
 	s.located.Store(self.Address != "")
+	s.addresses.Store(self.Name, self.Address)
 	spec.Args = append(args, s.args...)
 	if s.Token != "" {
 		spec.Env = []string{"RAFTD_TOKEN=" + s.Token}
@@ -206,7 +214,7 @@ func (s *System) Version(ctx context.Context, endpoint string) (string, error) {
 // the workload lock runs on registers. A run asks for the versions before it prepares its clients.
 func (s *System) Kinds() []linearizability.Kind {
 	return slices.DeleteFunc(slices.Clone(s.System.Kinds()), func(k linearizability.Kind) bool {
-		return s.older.Load() && (k == workload.Watch || composed[k] != nil)
+		return s.older.Load() && (k == workload.Watch || composed[k] != nil || locking[k] != nil)
 	})
 }
 

@@ -17,35 +17,36 @@ import (
 // Dial returns a client for one node, which executes transactions with POST /v1/txn.
 func (s *System) Dial(node string, endpoint func(context.Context) (string, error)) (harness.Client, error) {
 	c, err := s.System.Dial(node, endpoint)
-	return &client{Client: c, system: s, endpoint: endpoint, streams: attempt.Through(s.DialContext)}, err
+	s.endpoints.Store(node, endpoint)
+	return &client{Client: c, system: s, node: node}, err
 }
 
 type client struct {
 	harness.Client
-	system   *System
-	endpoint func(context.Context) (string, error)
-	streams  *attempt.Sender // opens watches
-	stream   stream.Reader
+	system *System
+	node   string
+	app    *application // nil before the first watch or lock
+	stream stream.Reader
 }
 
 func (c *client) Close() error {
 	c.stream.Close()
-	c.streams.Close()
+	if c.app != nil {
+		c.app.close()
+	}
 	return c.Client.Close()
 }
 
-// composed are the functions of the workloads watch, lease and lock that the adapter composes of transactions.
+// composed are the functions of the workloads watch and lease that the adapter composes of transactions.
 var composed = map[linearizability.Kind]func(*transaction, context.Context) linearizability.Result{
 	workload.Change: (*transaction).change, workload.ChangeMany: (*transaction).change,
 	workload.Grant: (*transaction).grant, workload.Refresh: (*transaction).refresh, workload.Exists: (*transaction).exists,
-	workload.Acquire: (*transaction).acquire, workload.Await: (*transaction).await, workload.Release: (*transaction).release,
-	workload.Renew: (*transaction).renew, workload.FencedWrite: (*transaction).fencedWrite,
 }
 
 func (c *client) Do(ctx context.Context, op linearizability.Operation) linearizability.Result {
 	switch {
-	case op.Kind == workload.Watch:
-		return c.stream.Watch(ctx, op, c.follow)
+	case op.Kind == workload.Watch || locking[op.Kind] != nil:
+		return c.asApplication(ctx, op)
 	case composed[op.Kind] != nil:
 		return composed[op.Kind](&transaction{client: c, op: op}, ctx)
 	case op.Kind != workload.Txn:
@@ -80,7 +81,6 @@ type (
 		Version uint64  `json:"version,omitempty"`
 		Absent  *bool   `json:"absent,omitempty"`
 		Delete  string  `json:"delete,omitempty"`
-		Add     string  `json:"add,omitempty"`
 		TTL     string  `json:"ttl,omitempty"`
 		Existed bool    `json:"existed,omitempty"`
 	}

@@ -2,17 +2,15 @@ package raftkv
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
-	"io"
-	"net/http"
-	"net/url"
 	"slices"
 	"strings"
+	"time"
 
 	"raftlab/harness/attempt"
 	"raftlab/internal/calls"
 	"raftlab/linearizability"
+	raftd "raftlab/node/client"
 )
 
 // change returns the log index of a transaction, unless it has only deleted missing keys.
@@ -48,82 +46,53 @@ func answered(result linearizability.Result, output any) linearizability.Result 
 	return result
 }
 
-// watchLine is a line of GET /v1/watch; see node/API.md.
-type watchLine struct {
-	Type, Reason, Cursor string
-	Index                calls.Number
-	Changes              []struct {
-		Key   string
-		Value *string // nil for a delete
-	}
-}
+// downMax is the number of failed connections in a row after which a stream ends. Until then, the client resumes by itself.
+const downMax = 10
 
-// lines reads a watch until `each` returns false. It calls `opened` when the node has accepted the watch.
-func (c *client) lines(ctx context.Context, query url.Values, opened func(), each func(watchLine) bool) error {
-	endpoint, err := c.endpoint(ctx)
-	if err != nil {
-		return err
-	}
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+endpoint+"/v1/watch?"+query.Encode(), nil)
-	if err != nil {
-		return err
-	}
-	if c.system.Token != "" {
-		req.Header.Set("Authorization", "Bearer "+c.system.Token)
-	}
-	resp, _, err := c.streams.Do(req, nil)
-	if err != nil {
-		return err
-	}
-	defer resp.Body.Close()
-	if resp.StatusCode != http.StatusOK {
-		text, _ := io.ReadAll(io.LimitReader(resp.Body, 200)) // the status suffices
-		return fmt.Errorf("%s: %s", resp.Status, text)
-	}
-	opened()
-	for decoder := json.NewDecoder(resp.Body); ; {
-		var line watchLine
-		if err := decoder.Decode(&line); err != nil {
-			return err
-		} else if line.Type == "end" {
-			return fmt.Errorf("the node ended the watch: %s", line.Reason)
-		} else if !each(line) {
-			return nil
-		}
-	}
-}
-
-// follow reads the watch of a feed. An application would keep its last cursor. The workload also resumes at positions that other clients
-// have seen, so follow composes the cursor from the id of the cluster and the index. Until it knows this id, a stream begins with the state.
-func (c *client) follow(ctx context.Context, feed string, from calls.Watching, deliver func(...calls.Message)) error {
-	prefix := feed + "/"
-	query := url.Values{"prefix": {prefix}}
-	if cluster := c.system.cluster.Load(); cluster != nil && from.After > 0 {
-		query.Set("cursor", fmt.Sprintf("%s-%d", *cluster, from.After))
+// follow reads the watch of a feed with the Go client. An application would keep its last cursor. The workload also resumes at positions
+// that other clients have seen, so follow composes the cursor from the id of the cluster and the index. Until it knows this id, a stream
+// begins with the state.
+func (a *application) follow(ctx context.Context, feed string, from calls.Watching, deliver func(...calls.Message)) error {
+	o := raftd.WatchOptions{Prefix: feed + "/"}
+	if cluster := a.system.cluster.Load(); cluster != nil && from.After > 0 {
+		o.Cursor = fmt.Sprintf("%s-%d", *cluster, from.After)
 	}
 	if from.Progress {
-		query.Set("progress", "100ms")
+		o.Progress = 100 * time.Millisecond
 	}
-	var state map[string]string
-	return c.lines(ctx, query, func() { deliver() }, func(line watchLine) bool {
-		changes := calls.Changes{}
-		for _, change := range line.Changes {
-			key := strings.TrimPrefix(change.Key, prefix)
-			if changes[key] = change.Value; line.Type == "state" && state != nil && change.Value != nil {
-				state[key] = *change.Value
-			}
+	failuresLeft := 1 // the workload asks another node if this one does not accept the stream
+	for event, err := range a.client.WatchWith(ctx, o) {
+		switch {
+		case err != nil:
+			return err
+		case event.Down != nil && failuresLeft == 1:
+			return event.Down
+		case event.Down != nil:
+			failuresLeft--
+			continue
 		}
-		switch line.Type {
-		case "reset":
-			state = map[string]string{}
-		case "synced":
-			cluster, _, _ := strings.Cut(line.Cursor, "-")
-			c.system.cluster.Store(&cluster)
-			deliver(calls.Message{Position: line.Index, Gap: true, State: state})
-			state = nil
-		case "change", "progress":
-			deliver(calls.Message{Position: line.Index, Changes: changes})
+		failuresLeft = downMax
+		cluster, _, _ := strings.Cut(event.Cursor, "-")
+		a.system.cluster.Store(&cluster)
+		deliver(messageOf(event, o.Prefix))
+	}
+	return nil
+}
+
+func messageOf(event raftd.Event, prefix string) calls.Message {
+	m := calls.Message{Position: calls.Number(event.Index), Gap: event.Reset, Changes: calls.Changes{}}
+	if event.Reset {
+		m.State = map[string]string{}
+	}
+	for _, change := range event.Changes {
+		switch key, value := strings.TrimPrefix(change.Key, prefix), string(change.Value.Data); {
+		case event.Reset:
+			m.State[key] = value
+		case change.Deleted:
+			m.Changes[key] = nil
+		default:
+			m.Changes[key] = &value
 		}
-		return true
-	})
+	}
+	return m
 }

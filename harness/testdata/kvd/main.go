@@ -36,7 +36,12 @@ func main() {
 	proxy := flag.String("peer-proxy", "", "host:port of a CONNECT proxy for connections to the primary")
 	async := flag.Bool("async", false, "answer reads from a copy of the primary's data")
 	lazy := flag.Bool("lazy", false, "acknowledge writes without an fsync")
+	scans := flag.Bool("scan", false, "the primary reads a huge file, so that it needs ever more page cache")
+	flag.Usage = func() {} // tests look for the error at the end of the log
 	flag.Parse()
+	if *scans && *primary == "" {
+		go func() { log.Fatalf("kvd: %v", scan(filepath.Join(*data, "huge"))) }()
+	}
 	client := dialer(*proxy)
 	handler := forward(*primary, client)
 	if *primary == "" || *async {
@@ -61,6 +66,23 @@ func main() {
 	context.AfterFunc(ctx, func() { os.Exit(0) }) // loses nothing, because every acknowledged write is durable
 	log.Printf("kvd: listening on %s", l.Addr())
 	log.Fatal(http.Serve(l, handler))
+}
+
+// scan reads a sparse file at 10 MiB a second. The process then reaches any limit of its memory, but the kernel can free these pages, and
+// need not kill it.
+func scan(path string) error {
+	f, err := os.Create(path)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	err = f.Truncate(16 << 30)
+	part, ticks := make([]byte, 512<<10), time.Tick(50*time.Millisecond)
+	for err == nil {
+		<-ticks
+		_, err = f.Read(part)
+	}
+	return err
 }
 
 // record is one line of the log file.

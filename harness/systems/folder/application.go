@@ -1,0 +1,96 @@
+package folder
+
+import (
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/compose-spec/compose-go/v2/template"
+	"go.yaml.in/yaml/v3"
+
+	"raftlab/internal/composefile"
+)
+
+// Placed is a command, and the service in whose image it runs.
+type Placed struct {
+	Service string
+	Command Command
+}
+
+// Application reports whether the folder describes services of different kinds, and no cluster with a client.
+func (d Description) Application() bool { return d.Flags["client"] == "" }
+
+// clusterFields are the flags that only a project with a client can use.
+var clusterFields = []string{"nodes", "port", "functions", "client-commands", "workload", "level", "model", "go", "go-client"}
+
+// mixedKinds says why the description is neither that of an application nor that of a cluster, or returns an empty string.
+func (d Description) mixedKinds() string {
+	if !d.Application() && len(d.Load)+len(d.Always)+len(d.Eventually) > 0 {
+		return "names a client, which tests a cluster, and also load, always or eventually, which test an application; " +
+			"put one of the two into a variant: see `raftlab help applications`"
+	}
+	if d.Application() && len(d.Alternatives) > 0 {
+		return "does not name a client in x-raftlab, which its field alternatives needs: see `raftlab help client`"
+	}
+	for _, name := range clusterFields {
+		if d.Application() && d.Flags[name] != "" {
+			return "does not name a client in x-raftlab, which its field " + name + " needs: see `raftlab help client`"
+		}
+	}
+	for name := range d.Always {
+		if _, twice := d.Eventually[name]; twice {
+			return "has the invariant " + name + " in both always and eventually"
+		}
+	}
+	return ""
+}
+
+// invariants reads the field always or eventually.
+func (r *fieldReader) invariants(f composefile.Field) map[string]Placed {
+	const form = "{db: psql -Atc \"select id from orders where total < 0\"}"
+	all := map[string]Placed{}
+	for _, named := range r.mapping(f, "must have a name for each invariant, such as {no debts: "+form+"}") {
+		if named.Value.Kind != yaml.MappingNode || len(named.Fields) != 1 {
+			r.refuse(named, "the invariant %q must have one service and its command, such as %s", named.Name, form)
+			continue
+		}
+		for service, command := range r.commands(named) {
+			all[named.Name] = Placed{service, command}
+		}
+	}
+	return all
+}
+
+func (r *fieldReader) load(f composefile.Field) map[string]Command {
+	if f.Value.Kind != yaml.MappingNode && !isNull(f) {
+		r.refuse(f, "load must name the service in whose image the command runs, such as {api: ./buy.sh}")
+		return nil
+	}
+	return r.commands(f)
+}
+
+var variableUse = regexp.MustCompile(`\$\$|\$\w+|\$\{\w+[^{}]*\}`)
+
+// interpolateApplication replaces $$ and the variables that the project has. The shell in the container gets the others, such as
+// $RAFTLAB_ID.
+func (f *Folder) interpolateApplication(lookup template.Mapping, substitute func(what, text string, lookup template.Mapping) string) {
+	commands := slices.Collect(maps.Values(f.Load))
+	for _, placed := range slices.Concat(slices.Collect(maps.Values(f.Always)), slices.Collect(maps.Values(f.Eventually))) {
+		commands = append(commands, placed.Command)
+	}
+	for _, command := range commands {
+		for i, word := range command {
+			command[i] = variableUse.ReplaceAllStringFunc(word, func(use string) string {
+				if use == "$$" {
+					return "$"
+				}
+				name := variableName.FindStringSubmatch(use)[1]
+				if _, set := lookup(name); !set || strings.HasPrefix(name, "RAFTLAB_") {
+					return use
+				}
+				return substitute("the command "+word, use, lookup)
+			})
+		}
+	}
+}
