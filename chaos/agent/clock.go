@@ -8,16 +8,16 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"runtime"
 	"time"
 
 	"raftlab/harness/wallclock"
 )
 
-// diskAgent is the path of the program that simulates the disk of a node. This program runs in the container of the node, but its
-// reads of the clock do not count.
-const diskAgent = "/raftlab-disk-agent"
+// diskAgents are the paths of the program that simulates the disk of a node, in our containers and in those of a compose project. It runs
+// in the container of the node, but keeps its clock. Its reads would be no evidence, and a thread that waits for the disk could not be
+// stopped after it.
+var diskAgents = []string{"/raftlab-disk-agent", "/raftlab-disk/agent"}
 
 const clockTimeout = 5 * time.Second
 
@@ -25,7 +25,7 @@ const clockTimeout = 5 * time.Second
 // wallclock.Use. When stdin is closed, runClock corrects the clock.
 func runClock(container string, by time.Duration, stdin io.Reader, stdout io.Writer) error {
 	runtime.LockOSThread() // only the thread that has stopped another thread with ptrace can continue it
-	h := &holder{container: container, signals: map[int]uintptr{}}
+	h := &holder{container: container, signals: map[int]uintptr{}, spared: diskAgents}
 	if err := h.setClocks(by); err != nil {
 		return errors.Join(err, h.setClocks(0))
 	}
@@ -33,9 +33,6 @@ func runClock(container string, by time.Duration, stdin io.Reader, stdout io.Wri
 	for lines := bufio.NewScanner(stdin); lines.Scan(); {
 		var used wallclock.Use
 		for _, pid := range h.processes() {
-			if program, _ := os.Readlink(fmt.Sprintf("/proc/%d/exe", pid)); program == diskAgent {
-				continue
-			}
 			if u, err := wallclock.Used(pid); err == nil { // ignore an error: the process has ended
 				used = used.Or(u)
 			}

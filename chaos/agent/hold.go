@@ -31,6 +31,7 @@ type Held struct {
 type holder struct {
 	container string          // id
 	signals   map[int]uintptr // for each stopped thread: the signal that release delivers to the thread, or 0
+	spared    []string        // paths of programs whose processes the holder leaves alone
 	killing   bool            // true after a call of kill: the kernel kills the threads when the agent ends
 }
 
@@ -71,7 +72,9 @@ func runHold(container string, stdin io.Reader, stdout io.Writer) error {
 func (h *holder) processes() (pids []int) {
 	all, _ := filepath.Glob("/proc/[0-9]*/cgroup")
 	for _, path := range all {
-		if groups, _ := os.ReadFile(path); strings.Contains(string(groups), h.container) {
+		groups, _ := os.ReadFile(path)
+		program, _ := os.Readlink(filepath.Join(filepath.Dir(path), "exe"))
+		if strings.Contains(string(groups), h.container) && !slices.Contains(h.spared, program) {
 			pid, _ := strconv.Atoi(filepath.Base(filepath.Dir(path)))
 			pids = append(pids, pid)
 		}

@@ -16,34 +16,77 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"raftlab/internal/service"
 )
 
-// runPorts prints the TCP ports on which the network namespace of the agent accepts connections from other hosts. The directory proc
-// is /proc, whose tables are described in Documentation/networking/proc_net_tcp.rst of Linux.
-func runPorts(proc string, stdout io.Writer) error {
+// socket is a row of the tables that Documentation/networking/proc_net_tcp.rst of Linux describes.
+type socket struct {
+	local, remote netip.AddrPort
+	listens       bool
+}
+
+// readSockets returns the TCP sockets of the network namespace of the agent that other hosts can reach. The directory proc is /proc.
+func readSockets(proc string) (all []socket, err error) {
 	const listening = "0A" // TCP_LISTEN
-	ports := []int{}
 	for _, name := range []string{"net/tcp", "net/tcp6"} {
 		table, err := os.ReadFile(filepath.Join(proc, name))
 		if err != nil && (name == "net/tcp" || !errors.Is(err, fs.ErrNotExist)) { // the kernel may lack IPv6
-			return err
+			return nil, err
 		}
 		for line := range strings.Lines(string(table)) {
 			fields := strings.Fields(line)
-			if len(fields) < 4 || fields[3] != listening {
+			if len(fields) < 4 || fields[0] == "sl" {
 				continue
 			}
 			local, err := socketAddress(fields[1])
-			if err != nil {
-				return fmt.Errorf("read %s: %w", name, err)
+			remote, invalid := socketAddress(fields[2])
+			if err != nil || invalid != nil {
+				return nil, fmt.Errorf("read %s: %w", name, errors.Join(err, invalid))
 			}
 			if !local.Addr().IsLoopback() { // such as the name server of Docker
-				ports = append(ports, int(local.Port()))
+				all = append(all, socket{local, remote, fields[3] == listening})
 			}
 		}
 	}
+	return all, nil
+}
+
+func listeningPorts(sockets []socket) []int {
+	ports := []int{}
+	for _, s := range sockets {
+		if s.listens {
+			ports = append(ports, int(s.local.Port()))
+		}
+	}
 	slices.Sort(ports)
-	return json.NewEncoder(stdout).Encode(slices.Compact(ports))
+	return slices.Compact(ports)
+}
+
+// runPorts prints the TCP ports that accept connections from other hosts.
+func runPorts(proc string, stdout io.Writer) error {
+	sockets, err := readSockets(proc)
+	if err != nil {
+		return err
+	}
+	return json.NewEncoder(stdout).Encode(listeningPorts(sockets))
+}
+
+// runConnections prints the other ends of the TCP connections. The end that closes a connection first keeps it in the table for a minute
+// (TIME_WAIT), so short connections appear too.
+func runConnections(proc string, stdout io.Writer) error {
+	sockets, err := readSockets(proc)
+	if err != nil {
+		return err
+	}
+	ports, all := listeningPorts(sockets), []service.Connection{}
+	for _, s := range sockets {
+		c := service.Connection{Peer: s.remote.Addr().Unmap(), Accepted: slices.Contains(ports, int(s.local.Port()))}
+		if !s.listens && !slices.Contains(all, c) {
+			all = append(all, c)
+		}
+	}
+	return json.NewEncoder(stdout).Encode(all)
 }
 
 // socketAddress reads a text such as 0100007F:1F40. The kernel prints each four bytes of the address as a number of this processor.

@@ -63,7 +63,7 @@ func (b *bitFlip) Heal(ctx context.Context, i *Injection) error {
 func (b *bitFlip) Verify(i *Injection, f *Findings) {
 	for _, node := range i.Nodes {
 		before, after := b.before[node], b.after[node]
-		f.Require(after.Flipped == before.Flipped+1, "no bit of %s was flipped", node)
+		f.At(node, after.Flipped == before.Flipped+1, "no bit of %s was flipped", node)
 		if len(after.Flips) > 0 {
 			last := after.Flips[len(after.Flips)-1]
 			f.Say("flipped bit %d of byte %d in the file %s of %s", last.Bit, last.Offset, last.File, node)

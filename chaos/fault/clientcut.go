@@ -46,7 +46,7 @@ func (c *clientCut) Verify(i *Injection, f *Findings) {
 	for _, node := range i.Nodes {
 		asked, held := c.dropped[harness.Link{From: harness.ClientSide, To: node}]
 		f.Require(held, "clients were not cut off from %s", node)
-		f.Met(!held || asked > 0, "no client sent a request to %s during the fault", node)
+		f.MetAt(node, asked > 0, "no client sent a request to %s during the fault", node)
 		total += asked + c.dropped[harness.Link{From: node, To: harness.ClientSide}]
 	}
 	f.Require(len(c.left) == 0, "clients are still cut off from a node after the heal")

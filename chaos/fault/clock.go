@@ -152,7 +152,9 @@ func (b *changedClock) read(ctx context.Context, i *Injection) (map[string]harne
 func (b *changedClock) Verify(i *Injection, f *Findings) {
 	f.Require(len(b.changes) > 0, "no clock was changed")
 	for _, node := range i.Nodes {
-		if change, changed := b.changes[node]; changed {
+		change, changed := b.changes[node]
+		f.At(node, changed, "the clock of %s was not changed", node)
+		if changed {
 			b.verify(f, node, change)
 		}
 	}

@@ -66,6 +66,16 @@ type command struct {
 	mu      sync.Mutex
 	results map[string]*executions // by name
 	longest time.Duration          // of the executions that succeeded
+	all     []Execution
+}
+
+// Execution is one execution of a command. Its times have the same zero point as those of the Record.
+type Execution struct {
+	Name  string        `json:"name"`
+	Node  string        `json:"node"`
+	From  time.Duration `json:"from_ns"`
+	To    time.Duration `json:"to_ns"`
+	Error string        `json:"error,omitempty"` // the answer, unless it was a success
 }
 
 // executions counts the executions of one command at all targets.
@@ -89,6 +99,7 @@ func (c *command) Apply(ctx context.Context, i *Injection) error {
 	running, c.cancel = context.WithCancel(context.WithoutCancel(ctx))
 	repeating, c.stop = context.WithCancel(running)
 	cluster, pause, began := i.Cluster, i.Fault.Duration("pause"), time.Now()
+	zero := began.Add(-i.From)
 	var all sync.WaitGroup
 	for first, node := range i.Nodes {
 		all.Go(func() {
@@ -98,7 +109,8 @@ func (c *command) Apply(ctx context.Context, i *Injection) error {
 				limited, cancel := context.WithTimeout(running, commandMax)
 				err := system.RunCommand(limited, cluster, node, name)
 				cancel()
-				c.count(node, name, time.Since(from), err, time.Since(began) > commandPatience)
+				done := Execution{Name: name, Node: node, From: from.Sub(zero), To: time.Since(zero), Error: humanize.Error(err)}
+				c.count(done, err, time.Since(began) > commandPatience)
 				if err != nil { // a long pause would use up the patience
 					pass(repeating, retryPause)
 				} else {
@@ -111,10 +123,11 @@ func (c *command) Apply(ctx context.Context, i *Injection) error {
 	return nil
 }
 
-func (c *command) count(node, name string, took time.Duration, err error, late bool) {
+func (c *command) count(done Execution, err error, late bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	e := c.results[name]
+	c.all = append(c.all, done)
+	e, node, took := c.results[done.Name], done.Node, done.To-done.From
 	if err == nil {
 		e.ok, e.at, c.longest = e.ok+1, Union(e.at, []string{node}), max(c.longest, took)
 		return
@@ -158,10 +171,11 @@ func (c *command) Heal(ctx context.Context, _ *Injection) error {
 	}
 }
 
-// Verify needs one success. A failure proves nothing against the system, because another fault may have caused it.
+// Verify needs one success at each target. A failure proves nothing against the system, because another fault may have caused it.
 func (c *command) Verify(i *Injection, f *Findings) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	i.Executions = slices.Clone(c.all)
 	succeeded := false
 	for _, name := range c.names {
 		e := c.results[name]
@@ -179,6 +193,12 @@ func (c *command) Verify(i *Injection, f *Findings) {
 		f.missing, f.skipped = nil, nil
 	}
 	f.Require(succeeded, "no command succeeded")
+	for _, node := range i.Nodes {
+		done := slices.ContainsFunc(c.names, func(name string) bool { return slices.Contains(c.results[name].at, node) })
+		if succeeded {
+			f.MetAt(node, done, "no command succeeded at %s", node)
+		}
+	}
 }
 
 // MadeUpFor reports whether the run can do without the evidence of r: r is a command or a transfer that may have failed because of

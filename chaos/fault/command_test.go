@@ -94,3 +94,22 @@ func TestOnlyADisturbedCommandIsMadeUpForByAnotherSuccess(t *testing.T) {
 		}
 	}
 }
+
+func TestEachExecutionOfACommandIsRecordedOnTheClockOfTheRun(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		answers := []error{nil, errors.New("busy")}
+		system := commanded{run: func(context.Context, string) (err error) {
+			<-time.After(time.Second)
+			err, answers = answers[0], answers[1:]
+			return err
+		}}
+		f := Fault{Kind: Command, Target: "n1", Params: map[string]string{"pause": "1s"}}
+		i := &Injection{Record: Record{Fault: f, Nodes: []string{"n1"}, From: time.Minute}, Cluster: system, System: system}
+		err := errors.Join(i.Prepare(t.Context()), i.Inject(t.Context()), i.Hold(t.Context(), 2500*time.Millisecond), i.Heal(t.Context()))
+		i.Verify()
+		const want = "[{compact n1 1m0s 1m1s } {defragment n1 1m2s 1m3s busy}]"
+		if got := fmt.Sprint(i.Executions); err != nil || got != want {
+			t.Errorf("got %s, want %s (error %v)", got, want, err)
+		}
+	})
+}

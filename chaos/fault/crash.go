@@ -19,9 +19,6 @@ const (
 	Rolling Kind = "rolling"
 )
 
-var signalParam = Param{Name: "signal", Unit: Word, Default: "KILL", Words: []string{"KILL", "TERM"},
-	Means: "KILL: the process ends at once; TERM: it can close its files first"}
-
 func init() {
 	Register(Type{
 		Kind: Crash, Does: "ends the process, and starts it again with its data",
@@ -56,13 +53,6 @@ func init() {
 	})
 }
 
-func (f Fault) signal() syscall.Signal {
-	if f.Word("signal") == "TERM" {
-		return syscall.SIGTERM
-	}
-	return syscall.SIGKILL
-}
-
 type crash struct {
 	// For each node that was killed during a snapshot, died contains the time from the snapshot request to the end of the
 	// process.
@@ -81,36 +71,6 @@ func (c *crash) Apply(ctx context.Context, i *Injection) error {
 		_, err := end(ctx, i, node, i.Fault.signal())
 		return err
 	})
-}
-
-// ErrIgnoresTerm means that a process has outlived SIGTERM, but not SIGKILL. Linux gives the first process of a container only the signals for
-// which it has a handler: pid_namespaces(7).
-var ErrIgnoresTerm = errors.New("the process did not end after SIGTERM; in a container, it needs a handler for this signal, or `init: true`")
-
-// The function end sends the signal to the process, waits until the process has ended, and returns its state. If the process does
-// not end before ctx, end kills it and returns an error. Otherwise, the process could end after the heal, and stay down.
-func end(ctx context.Context, i *Injection, node string, signal syscall.Signal) (p harness.Probe, err error) {
-	killer := i.Cluster.(harness.Killer)
-	if err := killer.Kill(ctx, node, signal); err != nil {
-		return p, err
-	}
-	ended := func(ctx context.Context) error {
-		return poll(ctx, "the process still runs", func() (_ bool, err error) {
-			p, err = i.Cluster.Probe(ctx, node)
-			return p.State == harness.Exited, err
-		})
-	}
-	missed := ended(ctx)
-	if missed == nil {
-		return p, nil
-	}
-	uncancelled, cancel := context.WithTimeout(context.WithoutCancel(ctx), ProbeTimeout)
-	defer cancel()
-	err = errors.Join(killer.Kill(uncancelled, node, syscall.SIGKILL), ended(uncancelled))
-	if err == nil && signal == syscall.SIGTERM && ctx.Err() == context.DeadlineExceeded {
-		return p, ErrIgnoresTerm // `missed` may blame the engine, because the deadline has cut off a probe
-	}
-	return p, errors.Join(missed, err)
 }
 
 // inSnapshot kills each target during a snapshot. For that, it requests snapshots from the node until the process has ended.
@@ -168,8 +128,10 @@ func startEnded(ctx context.Context, i *Injection) error {
 func (c *crash) Verify(i *Injection, f *Findings) {
 	for _, node := range i.Nodes {
 		before, during, after := i.Seen.Before[node], i.Seen.During[node], i.Seen.After[node]
-		f.Require(during.State == harness.Exited, "%s had not ended during the fault", node)
-		f.Require(during.State != harness.Exited || i.Fault.explains(during.Exit), "%s ended with exit code %d, not by SIG%s", node, during.Exit, i.Fault.Word("signal"))
+		f.At(node, during.State == harness.Exited, "%s had not ended during the fault", node)
+		if during.State == harness.Exited {
+			i.verifyExit(f, node, during.Exit)
+		}
 		f.Require(another(before, after), "%s was not restarted", node)
 		f.Say("%s ended with exit code %d, %s", node, during.Exit, succession(before, after))
 	}
@@ -186,14 +148,6 @@ func (c *crash) Verify(i *Injection, f *Findings) {
 	}
 }
 
-// The function explains reports whether the signal of the fault can lead to this exit code. After SIGTERM a process may also exit with 0.
-func (f Fault) explains(exit int) bool {
-	if f.signal() == syscall.SIGTERM {
-		return exit == 0 || exit == 128+int(syscall.SIGTERM)
-	}
-	return exit == killedExit
-}
-
 // The function another reports whether the node runs after the fault in a new process.
 func another(before, after harness.Probe) bool {
 	return after.State == harness.Running && !after.Same(before)
@@ -206,8 +160,6 @@ func succession(before, after harness.Probe) string {
 	}
 	return fmt.Sprintf("pid %d → %d", before.PID, after.PID)
 }
-
-const killedExit = 128 + int(syscall.SIGKILL)
 
 // The type rolling records the final state of each old process during a rolling restart.
 type rolling struct{ ended map[string]harness.Probe }
@@ -226,7 +178,7 @@ func (r *rolling) Act(ctx context.Context, i *Injection) error {
 		if ctx.Err() != nil {
 			return nil // no error, because Verify reports the nodes that were not restarted
 		}
-		limit := restartMax
+		limit := restartMax + i.stops.grace()
 		if c, ok := i.Cluster.(harness.Restarter); ok && i.Fault.signal() == syscall.SIGTERM {
 			limit += c.Grace(node)
 		}
@@ -269,8 +221,11 @@ func (*rolling) Heal(ctx context.Context, i *Injection) error { return startEnde
 func (r *rolling) Verify(i *Injection, f *Findings) {
 	for _, node := range i.Nodes {
 		ended, reached := r.ended[node]
-		f.Require(reached, "%s was not restarted in time", node)
-		f.Require(!reached || ended.State == harness.Exited && i.Fault.explains(ended.Exit), "%s ended with exit code %d, not by SIG%s", node, ended.Exit, i.Fault.Word("signal"))
+		f.At(node, reached, "%s was not restarted in time", node)
+		if reached {
+			f.Require(ended.State == harness.Exited, "%s had not ended, so not by SIG%s", node, i.Fault.Word("signal"))
+			i.verifyExit(f, node, ended.Exit)
+		}
 		f.Require(another(i.Seen.Before[node], i.Seen.After[node]), "%s was not restarted", node)
 	}
 	f.Say("%s restarted, one at a time", humanize.Count(len(r.ended), "node"))

@@ -3,6 +3,7 @@ package fault
 import (
 	"context"
 	"errors"
+	"strings"
 	"syscall"
 	"testing"
 	"testing/synctest"
@@ -54,11 +55,62 @@ func TestANodeThatIgnoredSIGTERMForTooLongRunsAfterTheHeal(t *testing.T) {
 		if err := i.Heal(t.Context()); err != nil {
 			t.Fatal(err)
 		}
+		if e := i.Verify(); !e.IgnoresTerm {
+			t.Errorf("the evidence does not say that the node ignores SIGTERM: %+v", e)
+		}
 		<-time.After(2 * time.Minute)
 		if p, _ := n.Probe(t.Context(), "n1"); p != reborn {
 			t.Errorf("two minutes after the heal, the state of n1 is %+v, want the new process %+v", p, reborn)
 		}
 	})
+}
+
+// ruled is a node that has a stop rule, and needs the time `needs` to end after its stop signal.
+type ruled struct {
+	slowToEnd
+	rule  harness.StopRule
+	needs time.Duration
+	exit  int
+}
+
+func (n *ruled) StopRule(context.Context, string) (harness.StopRule, error) { return n.rule, nil }
+
+func (n *ruled) Kill(_ context.Context, _ string, signal syscall.Signal) error {
+	switch signal {
+	case n.rule.Signal:
+		n.endsAt, n.exit = time.Now().Add(n.needs), 128+int(signal)
+	case syscall.SIGKILL:
+		n.endsAt, n.exit = time.Now(), killedExit
+	}
+	return nil
+}
+
+func (n *ruled) Probe(ctx context.Context, node string) (harness.Probe, error) {
+	p, err := n.slowToEnd.Probe(ctx, node)
+	p.Exit = n.exit
+	return p, err
+}
+
+func TestACleanStopFollowsTheStopRuleOfTheNode(t *testing.T) {
+	for _, c := range []struct {
+		grace, needs, takes time.Duration
+		says                string
+	}{
+		{10 * time.Second, time.Second, time.Second, "n1 got its stop signal SIGINT"},
+		{5 * time.Minute, 4 * time.Minute, 4 * time.Minute, "n1 ended with exit code 130"},
+		{-time.Second, 30 * time.Second, 30 * time.Second, "n1 ended with exit code 130"},
+		{2 * time.Second, time.Hour, 2 * time.Second, "n1 still ran 2s after SIGINT, so it was killed"},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			n := &ruled{slowToEnd: slowToEnd{now: running}, rule: harness.StopRule{Signal: syscall.SIGINT, Grace: c.grace}, needs: c.needs}
+			i, began := &Injection{Record: Record{Fault: parse(t, "crash n1 signal=TERM"), Nodes: []string{"n1"}}, Cluster: n}, time.Now()
+			err := errors.Join(i.Prepare(t.Context()), i.Inject(t.Context()), i.Observe(t.Context()), i.Heal(t.Context()))
+			e, took := i.Verify(), time.Since(began).Round(time.Second)
+			if err != nil || e.Outcome != Verified || !strings.Contains(e.Says, c.says) || took != c.takes || e.IgnoresTerm != (c.takes < c.needs) {
+				t.Errorf("with a grace of %v, the stop took %v and gave %+v (error %v); want %v and %q", c.grace, took, e, err, c.takes, c.says)
+			}
+		})
+	}
 }
 
 // restarter is a Kubernetes cluster with pods that have no persistent volumes.

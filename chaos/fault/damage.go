@@ -265,9 +265,10 @@ func awaitCatchUp(ctx context.Context, i *Injection, node string) bool {
 func (d *damage) Verify(i *Injection, f *Findings) {
 	for _, node := range i.Nodes {
 		done, after := d.done(d.damaged, node), d.done(d.after, node)
+		f.At(node, len(done.Files) > 0, "no file of %s was damaged: none that matches file=%s has content%s",
+			node, i.Fault.Word("file"), map[Kind]string{OldCopy: " that has changed"}[i.Fault.Kind])
 		switch {
 		case len(done.Files) == 0:
-			f.Require(false, "no file of %s was damaged: none that matches file=%s has content%s", node, i.Fault.Word("file"), map[Kind]string{OldCopy: " that has changed"}[i.Fault.Kind])
 			continue
 		case i.Fault.Kind == BitFlip:
 			f.Say("flipped bit %d of byte %d in the file %s of %s", done.Bit, done.Offset, done.Files[0], node)

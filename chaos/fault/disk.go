@@ -178,8 +178,14 @@ func (b *brokenDisk) Heal(ctx context.Context, i *Injection) error {
 	return err
 }
 
-// endTime is how long a node may need to end after an error of its disk. It is right to end, even if the disk works again by then.
-const endTime = 2 * time.Second
+// endTime returns how long a node may need to end after an error of its disk. It is right to end, even if the disk works again by then.
+// After EIO, a leader such as raftd's first spends some seconds on a transfer. Most nodes outlive a full disk, so that wait is shorter.
+func endTime(kind Kind) time.Duration {
+	if kind == DiskError {
+		return 5 * time.Second
+	}
+	return 2 * time.Second
+}
 
 // awaitEnd waits until the nodes whose disks may have returned an error have ended, but at most endTime.
 func (b *brokenDisk) awaitEnd(ctx context.Context, i *Injection) {
@@ -187,7 +193,7 @@ func (b *brokenDisk) awaitEnd(ctx context.Context, i *Injection) {
 		return
 	}
 	last, _ := readDisks(ctx, i) // a call may have failed since Observe
-	limited, cancel := context.WithTimeout(ctx, endTime)
+	limited, cancel := context.WithTimeout(ctx, endTime(i.Fault.Kind))
 	defer cancel()
 	for _, node := range i.Nodes {
 		if now, read := last[node]; read && now.Failed+now.Refused == b.before[node].Failed+b.before[node].Refused {
@@ -215,23 +221,23 @@ func (b *brokenDisk) Verify(i *Injection, f *Findings) {
 			begun, seen := b.begun[node]
 			// A node that removes the incomplete record of a refused write frees a few pages.
 			f.Require(seen && begun.Room < before.Room/100, "the disk of %s was not full: %d bytes were free during the fault, and %d before it", node, begun.Room, before.Room)
-			f.Met(during.Refused > before.Refused, "the disk of %s refused no call", node)
+			f.MetAt(node, during.Refused > before.Refused, "the disk of %s refused no call", node)
 			f.Require(after.Room > 0, "the disk of %s is still full after the heal", node)
 			f.Say("%s had %d bytes free; its disk refused %s", node, begun.Room, humanize.Count(int(during.Refused-before.Refused), "call"))
 		case DiskFull:
-			f.Met(during.Refused > before.Refused, "the disk of %s refused no call", node)
+			f.MetAt(node, during.Refused > before.Refused, "the disk of %s refused no call", node)
 			f.Say("the disk of %s refused %s", node, humanize.Count(int(during.Refused-before.Refused), "call"))
 		case DiskHang:
-			f.Met(during.HeldNow > 0, "no fsync of %s was waiting at the end of the fault", node)
+			f.MetAt(node, during.HeldNow > 0, "no fsync of %s was waiting at the end of the fault", node)
 			f.Say("%s waited %v for an fsync", node, humanize.Duration(time.Duration(during.HeldMost)))
 		case DiskSlow:
 			if during.Held < before.Held { // another fault has given the node a new disk
 				before.Held = 0
 			}
-			f.Met(during.Held > before.Held, "no fsync of %s was delayed", node)
+			f.MetAt(node, during.Held > before.Held, "no fsync of %s was delayed", node)
 			f.Say("%s of %s delayed", humanize.Count(int(during.Held-before.Held), "fsync"), node)
 		case DiskError:
-			f.Met(during.Failed > before.Failed, "no disk call of %s failed", node)
+			f.MetAt(node, during.Failed > before.Failed, "no disk call of %s failed", node)
 			f.Say("%s of %s failed", humanize.Count(int(during.Failed-before.Failed), "disk call"), node)
 			if p := i.Seen.During[node]; p.State == harness.Exited {
 				f.Say("the node ended with exit code %d", p.Exit)

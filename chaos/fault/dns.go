@@ -71,7 +71,7 @@ func (d *dns) Prepare(_ context.Context, i *Injection) error {
 	return nil
 }
 
-// Verify requires that at least one target has looked up a name. A program that keeps its connections, or that stores addresses, looks up none.
+// Verify requires that each target has looked up a name. A program that keeps its connections, or that stores addresses, looks up none.
 func (d *dns) Verify(i *Injection, f *Findings) {
 	var sum harness.Passed
 	for _, link := range d.links {
@@ -81,6 +81,11 @@ func (d *dns) Verify(i *Injection, f *Findings) {
 	}
 	f.Require(len(d.left) == 0, "the answers to %s are still disturbed after the heal", humanize.Count(len(d.left), "node"))
 	f.Require(sum.Packets > 0, "no name server answered the targets, because they looked up no name that matches %s", i.Fault.Word("name"))
+	for _, node := range i.Nodes {
+		if sum.Packets > 0 {
+			f.MetAt(node, d.passedAt(node).Packets > 0, "%s looked up no name that matches %s", node, i.Fault.Word("name"))
+		}
+	}
 	answers := humanize.Count(int(sum.Packets), "answer") + " of name servers"
 	switch asked := dnsShape(i.Fault); {
 	case asked.Loss > 0:

@@ -44,6 +44,10 @@ type Evidence struct {
 	Waits   bool     `json:"waits,omitempty"`   // the changed clock made nodes wait too long or too briefly; a clock that is really wrong would not
 	// Unreached is true if the fault waited in vain for a file system call, and then ended the nodes anyway.
 	Unreached bool `json:"unreached,omitempty"`
+	// At lists the targets at which the lab has observed the fault. Runs of db393ea3 and earlier lack it.
+	At []string `json:"observed_at,omitempty"`
+	// IgnoresTerm is true if a target did not end in time after its stop signal, so that the lab killed it.
+	IgnoresTerm bool `json:"ignores_term,omitempty"`
 }
 
 // Observations are the process states that every fault needs as evidence. The process states come from the kernel or the
@@ -82,8 +86,13 @@ func Probe(ctx context.Context, c harness.Cluster, nodes []string) (map[string]h
 	})
 }
 
-// Findings collects the observations of Verify, and the evidence that is missing.
+// Findings collects the observations of Verify, and the evidence that is missing. A fault is proven only if At or MetAt has recorded an
+// observation at each of its targets.
+//
+// If an Action calls neither of them, a Require or Met that holds counts as an observation at each target among its arguments.
 type Findings struct {
+	at        map[string]bool // for each target that At or MetAt has looked at: whether all of these observations held
+	named     []string        // the arguments of the calls of Require and Met that held
 	missing   []string
 	unmet     []string
 	skipped   []string
@@ -99,6 +108,58 @@ func (f *Findings) Require(ok bool, format string, args ...any) {
 	if !ok {
 		f.missing = append(f.missing, fmt.Sprintf(format, args...))
 	}
+	f.name(ok, args)
+}
+
+// At is Require for the observation that shows the fault at one target.
+func (f *Findings) At(target string, seen bool, format string, args ...any) {
+	f.look(target, seen)
+	f.Require(seen, format, args...)
+}
+
+// MetAt is Met for the observation that shows the fault at one target.
+func (f *Findings) MetAt(target string, seen bool, format string, args ...any) {
+	f.look(target, seen)
+	f.Met(seen, format, args...)
+}
+
+// ofCluster records an observation for a fault whose only possible target is the whole cluster. The caller says what is missing.
+func (f *Findings) ofCluster(nodes []string, seen bool) {
+	for _, node := range nodes {
+		f.look(node, seen)
+	}
+}
+
+func (f *Findings) look(target string, seen bool) {
+	if f.at == nil {
+		f.at = map[string]bool{}
+	}
+	held, looked := f.at[target]
+	f.at[target] = seen && (held || !looked)
+}
+
+func (f *Findings) name(held bool, args []any) {
+	for _, arg := range args {
+		name, isText := arg.(string)
+		if held && isText {
+			f.named = append(f.named, name)
+		}
+	}
+}
+
+// requireEach keeps the rule that evidence is an observation at each target. It returns the targets that have one.
+func (f *Findings) requireEach(targets []string) (observed []string) {
+	missing, unmet := len(f.missing) > 0, len(f.unmet) > 0
+	f.Require(len(targets) > 0, "the fault has no target")
+	for _, target := range targets {
+		seen, looked := f.at[target]
+		if seen || f.at == nil && slices.Contains(f.named, target) {
+			observed = append(observed, target)
+		} else if !missing && !(looked && unmet) { // otherwise the evidence already says what it lacks
+			f.Require(false, "nothing was observed at %s", target)
+		}
+	}
+	return observed
 }
 
 // Met is like Require, for evidence that needs traffic, such as a dropped packet or a refused call: see Unmet.
@@ -108,6 +169,7 @@ func (f *Findings) Met(ok bool, format string, args ...any) {
 	} else if !ok {
 		f.unmet = append(f.unmet, fmt.Sprintf(format, args...))
 	}
+	f.name(ok, args)
 }
 
 // Skip records a reason why the lab counts the fault as skipped.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"strconv"
 	"strings"
@@ -71,7 +72,7 @@ func (*failpoint) Heal(ctx context.Context, i *Injection) error {
 
 func (p *failpoint) Verify(i *Injection, f *Findings) {
 	for _, node := range i.Nodes {
-		f.Require(p.during[node] > p.before[node], "%s did not reach the failpoint", node)
+		f.At(node, p.during[node] > p.before[node], "%s did not reach the failpoint", node)
 		f.Say("%s reached the failpoint %d times", node, p.during[node]-p.before[node])
 	}
 }
@@ -84,8 +85,17 @@ func executed(ctx context.Context, i *Injection, endpoint string) (int, error) {
 	return strconv.Atoi(count)
 }
 
-// direct ignores HTTP_PROXY, because a proxy may not reach the addresses of containers.
-var direct = &http.Client{Transport: &http.Transport{}}
+// direct ignores HTTP_PROXY, because a proxy may not reach the addresses of containers. In virtual time, only the system can connect.
+func direct(s harness.System) *http.Client {
+	transport := &http.Transport{}
+	dialer, ok := harness.Capability[interface {
+		DialContext(ctx context.Context, network, address string) (net.Conn, error)
+	}](s)
+	if ok {
+		transport.DialContext = dialer.DialContext
+	}
+	return &http.Client{Transport: transport}
+}
 
 // gofail sends a request to the HTTP server that gofail starts in a node if $GOFAIL_HTTP is set.
 func gofail(ctx context.Context, i *Injection, method, endpoint, path, body string) (string, error) {
@@ -96,7 +106,7 @@ func gofail(ctx context.Context, i *Injection, method, endpoint, path, body stri
 		return "", err
 	}
 	request.Close = true
-	response, err := direct.Do(request)
+	response, err := direct(i.System).Do(request)
 	if err != nil {
 		return "", err
 	}

@@ -49,5 +49,6 @@ func (d *idleClients) Heal(context.Context, *Injection) error {
 
 func (d *idleClients) Verify(i *Injection, f *Findings) {
 	f.Met(d.leftOut > 0, "no operation was due")
+	f.ofCluster(i.Nodes, d.leftOut > 0)
 	f.Say("the clients left out %s", humanize.Count(d.leftOut, "operation"))
 }

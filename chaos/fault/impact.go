@@ -121,8 +121,9 @@ func (f Fault) effect(nodes, members, services []string) (e Effect) {
 // error if f removes so many members that the others cannot commit the new configuration, or if f cannot hit one of the services.
 func (f Fault) Fits(nodes, members []string, services ...string) error {
 	impact := f.Kind.Type().Impact
-	if hit := Except(nodes, members); len(hit) > 0 && !f.Kind.Type().Services {
-		return fmt.Errorf("%w: %s is not possible at %s, which is a service, not a node", ErrTarget, f.Kind, strings.Join(hit, " "))
+	err := f.reaches(nodes, members)
+	if err != nil {
+		return err
 	}
 	if f.Kind == Transfer && len(members) == 1 {
 		return fmt.Errorf("%w: a cluster of one node has no other node that could lead", ErrTarget)

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"time"
 
@@ -39,6 +40,8 @@ type Record struct {
 	Killed map[string]harness.Interval `json:"killed,omitempty"`
 	// Refusals are the parts of logs that nodes wrote while they refused to run with damaged files.
 	Refusals []Refusal `json:"refusals,omitempty"`
+	// Executions lists what the fault `command` has executed, in the order of the answers.
+	Executions []Execution `json:"executions,omitempty"`
 	// Effect is the effect of this fault alone. The field With is the combined effect of all faults in force when this fault
 	// began.
 	Effect    Effect   `json:"effect"`
@@ -90,7 +93,10 @@ type Injection struct {
 	Seen    Observations
 
 	action Action
+	stops  stops
 	tried  bool // Inject has begun to apply the fault
+
+	ignoresTerm bool // see Evidence.IgnoresTerm
 }
 
 // ProbeTimeout is the time limit of each probe. The same limit applies to each injection and heal of a fault type without its own
@@ -98,7 +104,9 @@ type Injection struct {
 const ProbeTimeout = 10 * time.Second
 
 // timeout returns the time limit for each call of Inject or Heal.
-func (i *Injection) timeout() time.Duration { return cmp.Or(i.Fault.Kind.Type().Timeout, ProbeTimeout) }
+func (i *Injection) timeout() time.Duration {
+	return cmp.Or(i.Fault.Kind.Type().Timeout, ProbeTimeout) + i.stops.grace()
+}
 
 // Prepare reads the state of the targets. Prepare must not change the cluster: the fault is not in the journal yet, so
 // `raftlab clean` could not report it after a crash of the lab.
@@ -107,8 +115,10 @@ func (i *Injection) Prepare(ctx context.Context) error {
 	defer cancel()
 	i.action = i.Fault.Kind.Type().New()
 	i.Seen.Relayed = harness.Relayed(i.Cluster)
-	var err error
+	var err, unread error
 	i.Seen.Before, err = Probe(ctx, i.Cluster, i.Nodes)
+	i.stops, unread = readStops(ctx, i)
+	err = errors.Join(err, unread)
 	if p, ok := i.action.(Preparer); ok {
 		err = errors.Join(err, p.Prepare(ctx, i))
 	}
@@ -119,12 +129,13 @@ func (i *Injection) Prepare(ctx context.Context) error {
 func (i *Injection) Inject(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, i.timeout())
 	defer cancel()
-	err := i.Fault.Supports(i.Cluster, i.System)
+	err := cmp.Or(i.Fault.reaches(i.Nodes, Except(i.Nodes, i.Services)), i.Fault.Supports(i.Cluster, i.System))
 	if err == nil {
 		i.tried = true
 		err = i.action.Apply(ctx, i)
 	}
 	i.Seen.ApplyError, i.Seen.Unsupported = humanize.Error(err), errors.Is(err, harness.ErrUnsupported)
+	i.ignoresTerm = errors.Is(err, ErrIgnoresTerm)
 	return err
 }
 
@@ -135,7 +146,7 @@ func (i *Injection) Hold(ctx context.Context, d time.Duration) error {
 	var err error
 	if a, ok := i.action.(Acting); ok {
 		err = a.Act(ctx, i)
-		i.Seen.ApplyError = humanize.Error(err)
+		i.Seen.ApplyError, i.ignoresTerm = humanize.Error(err), errors.Is(err, ErrIgnoresTerm)
 	}
 	pass(ctx, time.Until(until))
 	return err
@@ -176,11 +187,15 @@ func (i *Injection) Verify() Evidence {
 	}
 	f := checkTargets(i.Nodes, i.Seen)
 	f.quiet = i.Seen.Hushed || i.Brief && i.Fault.Kind != PowerCut // the effect of a power cut does not depend on its length
+	f.named = nil                                                  // checkTargets names each target, but does not look at the fault
 	i.action.Verify(i, f)
+	observed := f.requireEach(i.Nodes)
 	if i.Leader == "" && i.Fault.Target.NeedsLeader() {
 		f.Say("the leader is not known, so faults with the target %s hit all nodes in turn", i.Fault.Target)
 	}
 	i.Evidence = f.evidence()
+	i.Evidence.At = observed
+	i.Evidence.IgnoresTerm = i.ignoresTerm || slices.ContainsFunc(i.Nodes, i.stops.killed)
 	return i.Evidence
 }
 

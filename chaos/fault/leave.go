@@ -72,7 +72,7 @@ func (l *leave) Heal(ctx context.Context, i *Injection) error {
 
 func (l *leave) Verify(i *Injection, f *Findings) {
 	for _, node := range i.Nodes {
-		f.Require(l.removedAt[node] != "" && l.addedAt[node] != "", "%s was not removed and added again", node)
+		f.At(node, l.removedAt[node] != "" && l.addedAt[node] != "", "%s was not removed and added again", node)
 		if l.removedAt[node] != "" && l.addedAt[node] != "" {
 			f.Say("%s was no member according to %s, and is one again according to %s", node, l.removedAt[node], l.addedAt[node])
 		}

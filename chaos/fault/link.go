@@ -200,9 +200,11 @@ func (l *link) Verify(i *Injection, f *Findings) {
 		sum = sum.Add(passed)
 	}
 	f.Require(len(l.links) > 0 && len(without) == 0, "no rule that disturbs packets was found for %s", arrows(without))
-	f.Met(sum.Packets > 0, "no packets were sent on the links of the targets")
 	f.Require(len(l.left) == 0, "%s still disturbed after the heal", humanize.Count(len(l.left), "link"))
 	asked := l.shape(i.Fault)
+	for _, node := range i.Nodes {
+		l.verifyAt(i, f, node, sum)
+	}
 	var did []string
 	share := func(name string, asked float64, of uint64) {
 		if asked == 0 {
@@ -229,6 +231,41 @@ func (l *link) Verify(i *Injection, f *Findings) {
 		did = append(did, fmt.Sprintf("%s more lost because the queue of the lab was full", humanize.Thousands(sum.Overflowed)))
 	}
 	f.Say("%s %s on %s: %s", humanize.Thousands(sum.Packets), carried(i.Seen.Relayed || i.Fault.HitsClients()), humanize.Count(len(l.passed), "link"), strings.Join(did, ", "))
+}
+
+// passedAt sums up the links of one target.
+func (l *link) passedAt(node string) (sum harness.Passed) {
+	for _, link := range l.links {
+		if link.From == node || link.To == node {
+			sum = sum.Add(l.passed[link])
+		}
+	}
+	return sum
+}
+
+// verifyAt requires that packets of a target went through the fault. It also requires an effect on them, unless chance can explain that
+// there was none. Verify checks the amount of the effect for all targets together, whose traffic is `all`.
+func (l *link) verifyAt(i *Injection, f *Findings, node string, all harness.Passed) {
+	asked, own := l.shape(i.Fault), l.passedAt(node)
+	f.MetAt(node, own.Packets > 0, "no packets were sent on the links of %s", node)
+	if own.Packets == 0 || own == all {
+		return
+	}
+	for _, effect := range []struct {
+		due  bool
+		seen uint64
+	}{
+		{float64(own.Packets)*asked.Loss >= expectedMin, own.Lost},
+		{float64(own.Packets)*asked.Duplicate >= expectedMin, own.Duplicated},
+		{float64(own.Packets)*asked.Reorder >= expectedMin, own.Reordered},
+		{float64(own.Packets)*asked.Reset >= 2*expectedMin || asked.Reset == 1, own.Reset}, // half of the packets may have no data
+		{asked.EndAfter > 0, own.Ended},
+		{asked.Delay > 0 && asked.Reorder == 0 && own.Released > 0, uint64(own.Held)},
+	} {
+		if effect.due {
+			f.MetAt(node, effect.seen > 0, "the fault changed none of the %s of %s", humanize.Count(int(own.Packets), "packet"), node)
+		}
+	}
 }
 
 // verifyDelay checks how long the packets have waited in a fault that has lasted so long, and describes it.

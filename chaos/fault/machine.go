@@ -94,7 +94,7 @@ func (m *machineFault) Verify(i *Injection, f *Findings) {
 		for _, node := range nodes {
 			before, during, after := i.Seen.Before[node], i.Seen.During[node], i.Seen.After[node]
 			f.Require(i.Fault.Kind != DrainMachine || !during.Same(before), "%s still ran on %s during the fault", node, machine)
-			f.Require(another(before, after), "%s was not restarted", node)
+			f.At(node, another(before, after), "%s was not restarted", node)
 			f.Say("%s lost its machine %s, %s", node, machine, succession(before, after))
 		}
 	}

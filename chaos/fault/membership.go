@@ -96,6 +96,7 @@ func (a *adding) Verify(i *Injection, f *Findings) {
 		f.Require(!found, "%s is still a member after the heal", node.Name)
 	}
 	a.requireChange(f)
+	f.ofCluster(i.Nodes, len(a.joined) > 0)
 }
 
 type removing struct{ membershipFault }
@@ -386,7 +387,7 @@ func (r *membershipFault) requireGone(f *Findings, nodes []string, when string, 
 	for _, node := range nodes {
 		id := r.id(node)
 		f.Require(id != "", "%s was not a member before the fault", node)
-		f.Require(id == "" || !has(c, id), "%s with id %s is still a member in the configuration %s the fault", node, id, when)
+		f.At(node, id == "" || !has(c, id), "%s with id %s is still a member in the configuration %s the fault", node, id, when)
 	}
 }
 

@@ -41,14 +41,18 @@ type memory struct {
 // containers, and the health checks of a few containers fill them within a minute.
 const watchEvery = 2 * time.Second
 
-// watch observes the nodes until the heal.
+// watch observes the nodes until the heal. Each question has a time limit: Docker can leave the stream of an agent open for ever when the
+// kernel kills the node whose processes it shares (as in moby/moby#45120).
 func (m *memory) watch(ctx context.Context, i *Injection) {
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	var watching sync.WaitGroup
 	watching.Go(func() {
 		for pass(ctx, watchEvery); ctx.Err() == nil; pass(ctx, watchEvery) {
 			for _, node := range i.Nodes {
-				if now, err := i.Cluster.(harness.Limiter).Memory(ctx, node); err == nil { // Observe reports errors
+				limited, cancel := context.WithTimeout(ctx, ProbeTimeout/2) // Observe may wait behind this call
+				now, err := i.Cluster.(harness.Limiter).Memory(limited, node)
+				cancel()
+				if err == nil { // Observe reports errors
 					m.add(node, now)
 				}
 			}
@@ -80,11 +84,11 @@ func (m *memory) since(i *Injection, t time.Time) time.Duration {
 
 func (m *memory) Apply(ctx context.Context, i *Injection) error {
 	m.began = time.Now()
-	ctx, cancel := context.WithTimeout(ctx, ProbeTimeout) // restartMax, the longer timeout of this fault, is for the restarts during the heal
-	defer cancel()
 	limiter := i.Cluster.(harness.Limiter)
 	defer m.watch(ctx, i)
 	return each(i.Nodes, "limit", func(node string) error {
+		ctx, cancel := context.WithTimeout(ctx, ProbeTimeout) // for each node; the timeout of the fault is for all, and for restarts
+		defer cancel()
 		var refused error
 		missed := poll(ctx, "the node uses more memory than the limit", func() (limited bool, err error) {
 			if m.before[node], err = limiter.Memory(ctx, node); err != nil {
@@ -142,8 +146,11 @@ func (m *memory) Verify(i *Injection, f *Findings) {
 	for _, node := range i.Nodes {
 		before, during := m.before[node], m.during[node]
 		killed := !during.Killed.IsZero()
-		f.Require(killed || during.Scarce > before.Scarce, "%s never needed more memory than its limit", node)
-		f.Say("%s reached its limit of %s", node, formatBytes(before.Used+uint64(i.Fault.Value("spare"))))
+		reached := killed || during.Scarce > before.Scarce
+		f.At(node, reached, "%s never needed more memory than its limit", node)
+		if reached {
+			f.Say("%s reached its limit of %s", node, formatBytes(before.Used+uint64(i.Fault.Value("spare"))))
+		}
 		f.Require(killed || !another(i.Seen.Before[node], i.Seen.After[node]), "%s was restarted, but the kernel had not killed it", node)
 		if killed {
 			f.Say("the kernel killed %s", node)

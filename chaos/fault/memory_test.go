@@ -2,6 +2,7 @@ package fault
 
 import (
 	"context"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -46,6 +47,47 @@ func TestAKillByTheMemoryLimitIsEvidenceEvenIfTheEngineForgetsIt(t *testing.T) {
 		}
 		if !m.during["n1"].Killed.Equal(c.killed) {
 			t.Errorf("the kernel killed the node at %v, and after a minute the fault knows %v", c.killed, m.during["n1"].Killed)
+		}
+	})
+}
+
+// mute is a cluster that answers one question about memory at a time, and never answers the first one after the kill.
+type mute struct {
+	forgetful
+	turn chan struct{}
+	once sync.Once
+}
+
+func (c *mute) Memory(ctx context.Context, node string) (harness.Memory, error) {
+	c.turn <- struct{}{}
+	defer func() { <-c.turn }()
+	if time.Now().After(c.killed) {
+		c.once.Do(func() { <-ctx.Done() })
+	}
+	if ctx.Err() != nil {
+		return harness.Memory{}, ctx.Err()
+	}
+	return c.forgetful.Memory(ctx, node)
+}
+
+func TestAQuestionAboutMemoryWithoutAnAnswerDoesNotHoldUpTheHeal(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f, err := ParseFault("memory n1")
+		if err != nil {
+			t.Fatal(err)
+		}
+		c := &mute{forgetful: forgetful{killed: time.Now().Add(time.Second)}, turn: make(chan struct{}, 1)}
+		m := f.Kind.Type().New().(*memory)
+		i := &Injection{Record: Record{Fault: f, Nodes: []string{"n1"}}, Cluster: c, action: m, tried: true}
+		err = m.Apply(t.Context(), i)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer m.stop()
+		pass(t.Context(), watchEvery+time.Millisecond)
+		err = i.Observe(t.Context())
+		if err != nil || len(i.Effect.Down) != 1 {
+			t.Errorf("the observation before the heal finds %v down (error: %v), want n1", i.Effect.Down, err)
 		}
 	})
 }

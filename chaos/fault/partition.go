@@ -103,19 +103,35 @@ func (p *partition) Verify(i *Injection, f *Findings) {
 		}
 	}
 	f.Require(len(without) == 0, "no rule that drops packets was found for %s", arrows(without))
-	if i.Fault.Kind.Type().Impact.Nodes == Isolated {
-		for _, node := range i.Nodes {
-			dropping, silent := p.droppedPairs(node)
-			besideLeader := node != i.Leader && slices.Contains(i.Nodes, i.Leader)
-			f.Met(dropping > 0 || besideLeader, "the rules between %s and %s dropped nothing", node, others(node, silent))
-		}
-	} else {
+	for _, node := range i.Nodes {
+		p.verifyAt(i, f, node)
+	}
+	if i.Fault.Kind.Type().Impact.Nodes != Isolated {
 		dropping, silent := p.droppedPairs("")
 		f.Met(dropping > len(silent), "the rules for %s dropped nothing", arrows(silent))
 	}
 	f.Require(len(p.left) == 0, "%s not removed by the heal", humanize.Count(len(p.left), "rule"))
 	f.Dropped(total)
 	f.Say("%s %s dropped by %s", humanize.Thousands(total), dropUnit(i.Seen.Relayed), humanize.Count(len(p.dropped), "rule"))
+}
+
+func (p *partition) verifyAt(i *Injection, f *Findings, node string) {
+	dropping, silent := p.droppedPairs(node)
+	switch {
+	case i.Fault.Kind == Bridge: // the target is the node that keeps all its links
+		_, probed := i.Seen.During[node]
+		f.At(node, probed && dropping+len(silent) == 0, "%s was not seen to keep its links", node)
+	case dropping+len(silent) == 0:
+		f.At(node, false, "no link of %s was cut", node)
+	case i.Fault.Kind == Ring, node != i.Leader && slices.Contains(i.Nodes, i.Leader) && !slices.Contains(i.Services, node):
+		installed := !slices.ContainsFunc(silent, func(l harness.Link) bool {
+			_, found := p.dropped[l]
+			return !found
+		})
+		f.At(node, installed, "the rules at %s were not found", node)
+	default:
+		f.MetAt(node, dropping > 0, "the rules between %s and %s dropped nothing", node, others(node, silent))
+	}
 }
 
 // droppedPairs counts the pairs of nodes between which packets were dropped, and returns one link for each pair without dropped

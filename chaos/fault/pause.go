@@ -52,7 +52,7 @@ func (*pause) Heal(ctx context.Context, i *Injection) error {
 func (p *pause) Verify(i *Injection, f *Findings) {
 	for _, node := range i.Nodes {
 		before, during, after := i.Seen.Before[node], i.Seen.During[node], i.Seen.After[node]
-		f.Require(during.State == harness.Paused, "%s was not paused during the fault", node)
+		f.At(node, during.State == harness.Paused, "%s was not paused during the fault", node)
 		if stopped, known := p.stopped[node]; known && during.State == harness.Paused {
 			f.Require(during.Ran == stopped.Ran, "%s ran while it was paused: its threads got a CPU %d times", node, during.Ran-stopped.Ran)
 		}

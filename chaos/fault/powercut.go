@@ -73,7 +73,7 @@ func (p *powerCut) Verify(i *Injection, f *Findings) {
 			continue
 		}
 		lost := after.Lost - before.Lost
-		f.Require(after.Cuts == before.Cuts+1, "the disk of %s had %d power cuts, not one", node, after.Cuts-before.Cuts)
+		f.At(node, after.Cuts == before.Cuts+1, "the disk of %s had %d power cuts, not one", node, after.Cuts-before.Cuts)
 		counted, lostBytes = true, lostBytes+lost
 		torn = torn || after.KeptSec > before.KeptSec
 		names := after.LostNames - before.LostNames

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"math/rand/v2"
 	"path"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -61,7 +62,7 @@ func (f Fault) Aim(v View, rng *rand.Rand) (aimed Fault, nodes []string, err err
 		return f, nil, err
 	}
 	f.Params = maps.Clone(f.Params)
-	f.Params[fromParam.Name] = other[0]
+	f.Params[fromParam.Name] = string(Named(other))
 	return f, nodes, nil
 }
 
@@ -92,6 +93,48 @@ func matches(names []string, node string) bool {
 		match, _ := path.Match(name, node) // no error, because ParseTarget and checkFrom refuse invalid patterns
 		return match
 	})
+}
+
+// reaches returns an error if the fault has no target, or if it needs a node and one of the targets is a service.
+func (f Fault) reaches(targets, members []string) error {
+	services, why := Except(targets, members), ""
+	switch {
+	case len(targets) == 0:
+		return fmt.Errorf("%w: %s has no target", ErrTarget, f.Kind)
+	case len(services) == 0:
+		return nil
+	case !f.Kind.Type().Services:
+	case f.HitsClients():
+		why = "; the clients of the lab connect only to nodes"
+	case f.BreaksDisk():
+		why = "; only nodes have simulated disks"
+	case f.Kind == Crash && f.Word("during") == "snapshot":
+		why = "; the lab can request snapshots only from nodes"
+	default:
+		return nil
+	}
+	return fmt.Errorf("%w: %s is not possible at %s, which is a service, not a node%s", ErrTarget, f.Kind, strings.Join(services, " "), why)
+}
+
+var replicaSuffix = regexp.MustCompile(`-(\d+|\*)$`)
+
+// Avoids returns an error if the fault names a bystander, as a target or as the other end of its links. A pattern that also matches
+// something else does not count. The parameter `reachable` lists the nodes and services that faults can hit.
+func (f Fault) Avoids(bystanders map[string]harness.Bystander, reachable []string) error {
+	names := f.Target.Names()
+	if f.Kind.Type().has(fromParam.Name) && f.Word(fromParam.Name) != "nodes" && !f.HitsClients() {
+		names = append(names, Target(f.Word(fromParam.Name)).Names()...)
+	}
+	for _, name := range names {
+		selects := func(other string) bool { return matches([]string{name}, other) }
+		for _, bystander := range slices.Sorted(maps.Keys(bystanders)) {
+			// A bystander that does not run has only the name of its service, and not those of its replicas.
+			if (selects(bystander) || replicaSuffix.ReplaceAllString(name, "") == bystander) && !slices.ContainsFunc(reachable, selects) {
+				return fmt.Errorf("%w %s: no fault can hit the service %s, because %s", ErrTarget, name, bystander, bystanders[bystander].Why)
+			}
+		}
+	}
+	return nil
 }
 
 // checkSurroundings returns an error if the fault must cut its targets off from something that does not exist.

@@ -100,8 +100,29 @@ func TestOnlyNamesSelectServices(t *testing.T) {
 	}
 }
 
+func TestAServiceStaysATargetWhenNeighborsAreAdded(t *testing.T) {
+	got, err := View{Members: dbs, Services: etcds}.WithNeighbors([]string{"db2", "etcd1"})
+	if err != nil || !slices.Equal(got, []string{"db2", "etcd1"}) {
+		t.Errorf("the targets are %v (error %v), want db2 and etcd1", got, err)
+	}
+}
+
+func TestAFaultThatNamesABystanderIsRefusedWithTheCause(t *testing.T) {
+	bystanders := map[string]harness.Bystander{"db-setup": {Why: "it has ended"}}
+	for text, refused := range map[string]bool{
+		"crash db-setup": true, "crash db-setup-2": true, "crash db1,*setup": true, "partition db1 from=db2,db-s*": true, "delay all from=db-setup": true,
+		"crash db*": false, "crash all": false, "partition db1 from=db*": false, "partition db1": false,
+	} {
+		err := parse(t, text).Avoids(bystanders, dbs)
+		if (err != nil) != refused || refused && !strings.Contains(err.Error(), "db-setup, because it has ended") {
+			t.Errorf("%s returns the error %v; want a refusal with the cause: %v", text, err, refused)
+		}
+	}
+}
+
 func TestAFaultThatNeedsANodeIsRefusedAtAService(t *testing.T) {
-	for _, fault := range []string{"replace etcd1", "client-cut etcd1", "bridge etcd1"} {
+	for _, fault := range []string{"replace etcd1", "client-cut etcd1", "bridge etcd1",
+		"delay etcd1 from=clients", "crash etcd1 after=write", "crash etcd1 during=snapshot"} {
 		if err := parse(t, fault).Fits([]string{"etcd1"}, dbs, etcds...); !errors.Is(err, ErrTarget) || !strings.Contains(err.Error(), "a service, not a node") {
 			t.Errorf("%s returns the error %v, want one that says that etcd1 is a service", fault, err)
 		}

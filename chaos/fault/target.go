@@ -42,8 +42,21 @@ var ErrTarget = errors.New("target")
 // words do not match.
 var NodeName = regexp.MustCompile(`^[a-zA-Z][\w.-]*[0-9]$`)
 
-// rolePattern matches the name of a service of a compose project, or a pattern such as db*.
-var rolePattern = regexp.MustCompile(`^[a-zA-Z*][\w.*-]*$`)
+// rolePattern matches the name of a service of a compose project, or a pattern such as db* or [l]eader.
+var rolePattern = regexp.MustCompile(`^([a-zA-Z*]|\[[\w.]\])[\w.*-]*$`)
+
+// Named returns the target that selects exactly these nodes or services. A name that a schedule would read as a word, or refuse as a
+// misspelt one, becomes a pattern that matches only this name, such as [l]eader.
+func Named(nodes []string) Target {
+	names := slices.Clone(nodes)
+	for n, name := range names {
+		t, err := ParseTarget(name)
+		if name != "" && (err != nil || t.Names() == nil || name == "nodes" || name == ofClients) {
+			names[n] = "[" + name[:1] + "]" + name[1:]
+		}
+	}
+	return Target(strings.Join(names, ","))
+}
 
 // ParseTarget accepts a word of Targets, or a list of node names and patterns.
 func ParseTarget(s string) (Target, error) {
@@ -52,9 +65,13 @@ func ParseTarget(s string) (Target, error) {
 	}
 	names := strings.Split(s, ",")
 	for i, name := range names {
-		known := len(suggest.Words(name, humanize.Strings(Targets))) > 0
+		known := !strings.ContainsAny(name, "*[") && len(suggest.Words(name, humanize.Strings(Targets))) > 0
 		if !NodeName.MatchString(name) && (known || !rolePattern.MatchString(name)) {
-			return "", fmt.Errorf("%w %q is not known; %s", ErrTarget, s, suggest.Hint(s, humanize.Strings(Targets), "use "+humanize.List(Targets)+", nodes such as n1,n3, or services such as db*"))
+			hint := suggest.Hint(s, humanize.Strings(Targets), "use "+humanize.List(Targets)+", nodes such as n1,n3, or services such as db*")
+			if known && rolePattern.MatchString(name) {
+				hint += fmt.Sprintf(" (a service with this name is [%s]%s)", name[:1], name[1:])
+			}
+			return "", fmt.Errorf("%w %q is not known; %s", ErrTarget, s, hint)
 		}
 		if slices.Contains(names[:i], name) {
 			return "", fmt.Errorf("%w %q names %s twice", ErrTarget, s, name)
@@ -99,7 +116,7 @@ func (v View) WithNeighbors(nodes []string) ([]string, error) {
 		}
 		all = append(all, m)
 	}
-	return inOrder(v.Members, all), nil
+	return inOrder(Union(v.Members, v.Services), all), nil
 }
 
 // Resolve returns the nodes that t selects now, in the order of v.Members. Resolve returns an error if t selects no node, because
@@ -128,7 +145,7 @@ func (t Target) Resolve(v View, rng *rand.Rand) ([]string, error) {
 	}
 	switch t {
 	case Same:
-		return Target(strings.Join(v.Previous, ",")).Resolve(v, rng)
+		return Named(v.Previous).Resolve(v, rng)
 	case Other:
 		return pick(t, Except(free, v.Previous), 1, rng)
 	case One:

@@ -138,6 +138,6 @@ func (t *transfer) Verify(i *Injection, f *Findings) {
 		f.Require(false, "no leader is known after the transfer from %s", i.Leader)
 		return
 	}
-	f.Require(t.to != i.Leader && t.now.Term > i.Term, "%s still leads in term %d", i.Leader, i.Term)
+	f.At(i.Leader, t.to != i.Leader && t.now.Term > i.Term, "%s still leads in term %d", i.Leader, i.Term)
 	f.Say("%s led in term %d, and %s in term %d", i.Leader, i.Term, t.to, t.now.Term)
 }

@@ -44,7 +44,7 @@ type Action interface {
 	Apply(ctx context.Context, i *Injection) error
 	Heal(ctx context.Context, i *Injection) error
 	// Verify compares the observations with the expected effect of the fault. Verify reads nothing from the cluster, so a test can
-	// call Verify with invented observations.
+	// call Verify with invented observations. It must call Findings.At or Findings.MetAt for each target.
 	Verify(i *Injection, f *Findings)
 }
 

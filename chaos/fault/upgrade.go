@@ -84,7 +84,7 @@ func (u *upgrade) Act(ctx context.Context, i *Injection) error {
 			return nil // no error, because Verify reports the nodes that were not restarted
 		}
 		// An interrupt does not cancel a restart that has begun, so no node stays down.
-		uncancelled, cancel := context.WithTimeout(context.WithoutCancel(ctx), 3*restartMax)
+		uncancelled, cancel := context.WithTimeout(context.WithoutCancel(ctx), 3*(restartMax+i.stops.grace()))
 		if n > 0 && n == len(harness.Names(i.Cluster))-1 {
 			if err := depose(uncancelled, i, node); err != nil {
 				cancel()
@@ -263,7 +263,8 @@ func (u *upgrade) Verify(i *Injection, f *Findings) {
 	changed, refused := 0, false
 	var now program
 	for _, d := range u.done {
-		f.Require(d.ended.State == harness.Exited && i.Fault.explains(d.ended.Exit), "%s ended with exit code %d, not by SIG%s", d.node, d.ended.Exit, i.Fault.Word("signal"))
+		f.At(d.node, d.ended.State == harness.Exited, "%s had not ended", d.node)
+		i.verifyExit(f, d.node, d.ended.Exit)
 		f.Require(another(i.Seen.Before[d.node], i.Seen.After[d.node]), "%s was not restarted", d.node)
 		want := to
 		if d.refusal != "" {
@@ -278,8 +279,11 @@ func (u *upgrade) Verify(i *Injection, f *Findings) {
 			}
 		}
 	}
-	if len(u.done) < len(i.Nodes) && !refused {
-		f.Require(false, "only %d of %s were restarted", len(u.done), humanize.Count(len(i.Nodes), "node"))
+	for _, node := range i.Nodes[min(len(u.done), len(i.Nodes)):] { // after a refusal, the remaining nodes keep their build
+		f.At(node, refused, "only %d of %s were restarted, and %s was not", len(u.done), humanize.Count(len(i.Nodes), "node"), node)
+		if refused {
+			f.Say("%s kept its build", node)
+		}
 	}
 	if to == harness.OldBuild && changed == 0 && !refused && len(u.done) > 0 {
 		f.Skip("every node ran the old build already")

@@ -79,7 +79,7 @@ func (*wallClock) Heal(ctx context.Context, i *Injection) error {
 func (w *wallClock) Verify(i *Injection, f *Findings) {
 	for _, node := range i.Nodes {
 		used := w.used[node]
-		f.Require(used.Reads > 0, "the lab counted no read of the wall clock by %s during the fault; reads that bypass the vDSO are not counted", node)
+		f.At(node, used.Reads > 0, "the lab counted no read of the wall clock by %s during the fault; reads that bypass the vDSO are not counted", node)
 		f.Say("the wall clock of %s was off by %v, and %s read it %d times", node, w.by[node], node, used.Reads)
 		if used.Waits {
 			f.waits = true

@@ -3,6 +3,7 @@ package schedule
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"strconv"
 	"strings"
 
@@ -14,6 +15,9 @@ type Load struct {
 	Clients int     `json:"clients"`
 	Keys    int     `json:"keys"` // number of keys in use at the same time
 	Rate    float64 `json:"rate"` // operations per second over all clients
+	// Calm, if it is not zero, is the rate at which operations can see little. Rate then holds only around the start and the heal of a fault,
+	// during commands, after a change of leader or an outage, and while a trigger waits for operations. See harness.LoadConfig.Calm.
+	Calm float64 `json:"calm,omitempty"`
 	// AtLeader is the number of clients that query only the leader. While a fault affects the leader, they continue to query
 	// this node, even after the election of another leader.
 	AtLeader int `json:"at_leader"`
@@ -24,8 +28,12 @@ type Load struct {
 
 var DefaultLoad = Load{Clients: 10, Keys: 10, Rate: 100}
 
-// Or replaces each zero field of the load by the value from `other`.
+// Or replaces each zero field of the load by the value from `other`. A calm rate belongs to its rate, so a load with another rate
+// does not get it.
 func (l Load) Or(other Load) Load {
+	if l.Rate == 0 || l.Rate == other.Rate {
+		l.Calm = cmp.Or(l.Calm, other.Calm)
+	}
 	l.Clients, l.Keys = cmp.Or(l.Clients, other.Clients), cmp.Or(l.Keys, other.Keys)
 	l.Rate, l.AtLeader = cmp.Or(l.Rate, other.Rate), cmp.Or(l.AtLeader, other.AtLeader)
 	l.ValueSize = cmp.Or(l.ValueSize, other.ValueSize)
@@ -43,7 +51,7 @@ func (l Load) String() string {
 	for _, field := range []struct {
 		name  string
 		value float64
-	}{{"clients", float64(l.Clients)}, {"keys", float64(l.Keys)}, {"rate", l.Rate}, {"at-leader", float64(l.AtLeader)}} {
+	}{{"clients", float64(l.Clients)}, {"keys", float64(l.Keys)}, {"rate", l.Rate}, {"calm", l.Calm}, {"at-leader", float64(l.AtLeader)}} {
 		if field.value != 0 {
 			text += " " + field.name + "=" + strconv.FormatFloat(field.value, 'f', -1, 64)
 		}
@@ -66,12 +74,15 @@ func parseLoad(words []string) (l Load, err error) {
 		} else if name == "rate" {
 			l.Rate, err = strconv.ParseFloat(text, 64)
 			valid = err == nil && l.Rate > 0
+		} else if name == "calm" {
+			l.Calm, err = strconv.ParseFloat(text, 64)
+			valid = err == nil && l.Calm >= 0.01 && !math.IsInf(l.Calm, 0)
 		} else if name == "value-size" {
 			size, ok := humanize.ParseSize(text)
 			l.ValueSize, valid = int(size), ok && size > 0
 		}
 		if !valid {
-			return l, fmt.Errorf("%q is not a part of a load such as `load clients=32 keys=16 rate=600 at-leader=20 value-size=4KiB`", word)
+			return l, fmt.Errorf("%q is not a part of a load such as `load clients=32 keys=16 rate=600 calm=60 at-leader=20 value-size=4KiB`", word)
 		}
 	}
 	return l, nil

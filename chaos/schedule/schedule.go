@@ -14,8 +14,10 @@ import (
 	"time"
 
 	"raftlab/chaos/fault"
+	"raftlab/harness"
 	"raftlab/harness/plaintext"
 	"raftlab/harness/workload"
+	"raftlab/internal/setting"
 )
 
 // Schedule is a list of faults with their triggers. String formats a schedule as text, and ParseSchedule parses this text.
@@ -28,7 +30,7 @@ import (
 //	end 15s
 //
 // Times and numbers of operations count from the end of the warm-up. Faults may overlap. The seed determines the faults and their
-// targets, but not the timing inside the nodes. The lines `load`, `workload` and `nodes` are optional.
+// targets, but not the timing inside the nodes. The lines `load`, `workload`, `nodes` and `setting` are optional.
 // Without a line `seed`, ParseSchedule chooses a random seed.
 type Schedule struct {
 	Seed   uint64 // also determines which node a target such as `follower` selects
@@ -37,9 +39,14 @@ type Schedule struct {
 	// Workload is the name of one of workload.All, and Nodes is the size of the cluster. If they are not zero, they are the defaults of a run.
 	Workload string
 	Nodes    int
+	// Settings are added to the start of each node, such as "SYNC=always --batch-size=10": first variables, then arguments.
+	Settings []string
 	// End is the planned end of the schedule. On a slow machine, a fault with a planned time may begin after End. A fault that
 	// waits without a limit for something that the system does, such as an election, never begins after End.
 	End time.Duration
+	// Limit ends faults that take much longer than planned: at this time all are healed, and no further one begins. A run that reaches its
+	// limit has final reads and can fail, but it cannot pass. Zero means no limit.
+	Limit time.Duration
 
 	composed bool // the faults were drawn at random, so FittedTo may leave some out
 }
@@ -70,12 +77,18 @@ func (s Schedule) Commented(comments []string) string {
 	if s.Load != (Load{}) {
 		fmt.Fprintln(&b, s.Load)
 	}
+	for _, words := range s.Settings {
+		fmt.Fprintln(&b, "setting", words)
+	}
 	for i, e := range s.Events {
 		if i < len(comments) {
 			fmt.Fprintf(&b, "%s  # %s\n", e, comments[i])
 		} else {
 			fmt.Fprintln(&b, e)
 		}
+	}
+	if s.Limit != 0 {
+		fmt.Fprintln(&b, "limit", s.Limit)
 	}
 	fmt.Fprintf(&b, "end %v\n", s.End)
 	return b.String()
@@ -153,6 +166,17 @@ func (s Schedule) Fits(members []string, services ...string) error {
 	return nil
 }
 
+// Avoids returns an error if a fault names one of the bystanders: see fault.Fault.Avoids. Call it before Fits, which knows no cause.
+func (s Schedule) Avoids(bystanders map[string]harness.Bystander, reachable []string) error {
+	for i, e := range s.Events {
+		err := e.Fault.Avoids(bystanders, reachable)
+		if err != nil {
+			return fmt.Errorf("%w: event %d (%s): %w", ErrSchedule, i+1, e, err)
+		}
+	}
+	return nil
+}
+
 // fits returns possible targets if the fault is possible under at least one leader, because any node may lead when the fault begins.
 func (s Schedule) fits(f fault.Fault, members, services, previous []string) (_ []string, first error) {
 	random := Random(s.Seed, TargetStream)
@@ -210,7 +234,7 @@ func ParseSchedule(r io.Reader) (Schedule, error) {
 			continue
 		}
 		words[0] = strings.ToLower(words[0])
-		if words[0] != "at" && words[0] != "when" && seen[words[0]] > 0 {
+		if words[0] != "at" && words[0] != "when" && words[0] != "setting" && seen[words[0]] > 0 {
 			return s, fmt.Errorf("%w: line %d: line %d already sets the %s", ErrSchedule, number, seen[words[0]], words[0])
 		}
 		seen[words[0]] = number
@@ -242,6 +266,15 @@ func (s *Schedule) parseLine(words []string) (err error) {
 	case words[0] == "nodes" && len(words) == 2:
 		if s.Nodes, err = strconv.Atoi(words[1]); err != nil || s.Nodes < 1 || s.Nodes > 99 {
 			return fmt.Errorf("nodes %q is not a whole number from 1 to 99", words[1])
+		}
+	case words[0] == "setting":
+		var text string
+		text, err = setting.Parse(strings.Join(words[1:], " "))
+		s.Settings = append(s.Settings, text)
+	case words[0] == "limit" && len(words) == 2:
+		s.Limit, err = offset(words[1])
+		if err == nil && s.Limit == 0 {
+			return errors.New("the limit must be longer than 0s")
 		}
 	case words[0] == "end" && len(words) == 2:
 		s.End, err = offset(words[1])

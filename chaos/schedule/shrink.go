@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"math"
 	"slices"
-	"time"
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/humanize"
@@ -51,8 +50,14 @@ type Shrinker struct {
 	// Runs is the maximum number of runs of all candidates together; 0 means no limit.
 	Runs int
 	Say  func(line string) // may be nil
+	// Commands are the names that the Shrinker tries in the place of all commands, in this order.
+	Commands []string
+	// Quick limits the search to one pass of about ten candidates, which finds the types of faults that matter.
+	Quick bool
 
-	ran int
+	ran     int
+	tried   []Candidate
+	refused [][]Event // of the candidates that a step with a subset of the faults has tried in vain
 }
 
 // ErrNotReproduced means that the original run does not fail often enough.
@@ -60,10 +65,32 @@ var ErrNotReproduced = errors.New("chaos: shrink: the run does not fail often en
 
 var errRuns = errors.New("chaos: shrink: the limit of runs is reached")
 
-// Shrink returns the smallest candidate that still fails. Shrink removes types of faults, then faults (ddmin, Zeller and Hildebrandt 2002), then nodes,
-// clients and time, and repeats these steps until nothing more can be removed. After an error, Shrink returns the smallest
-// candidate that it has found.
+// reduction makes a candidate smaller in one respect.
+type reduction struct {
+	smaller func(Candidate) []Candidate
+	removes bool // it leaves out faults
+	single  bool // the step ends with its first success
+}
+
+// steps begins with time, because each later try is then cheaper.
+func (s *Shrinker) steps() []reduction {
+	first := []reduction{{smaller: withoutGaps}, {smaller: latestFaults, removes: true, single: true}, {smaller: earlierHalf},
+		{smaller: withoutTypes, removes: true}}
+	simpler := []reduction{{smaller: s.withOneCommand}, {smaller: withoutSettings}}
+	if s.Quick {
+		few := []reduction{{smaller: withoutOneOfFew, removes: true}}
+		return slices.Concat(first, few, simpler, []reduction{{smaller: withFewClients, single: true}})
+	}
+	last := []reduction{{smaller: withoutNodesOrClients}, {smaller: shorterFaults}}
+	return slices.Concat(first, []reduction{{smaller: withoutFaults}}, simpler, last)
+}
+
+// Shrink returns the smallest candidate that still fails. Shrink removes the time between the faults, then types of faults and faults
+// (ddmin, Zeller and Hildebrandt 2002), then commands, settings, nodes and clients, and at last shortens the faults. It repeats these
+// steps until nothing more can be removed, and tries no candidate twice. After an error, Shrink returns the smallest candidate that it
+// has found.
 func (s *Shrinker) Shrink(ctx context.Context, c Candidate) (Candidate, error) {
+	s.tried, s.refused = []Candidate{c}, nil
 	holds, err := s.fails(ctx, c)
 	if err != nil {
 		return c, err
@@ -73,42 +100,57 @@ func (s *Shrinker) Shrink(ctx context.Context, c Candidate) (Candidate, error) {
 	}
 	for {
 		before := c
-		for _, smaller := range []func(Candidate) []Candidate{withoutTypes, withoutFaults, withoutNodesOrClients, withoutTime} {
-			if c, err = s.descend(ctx, c, smaller); err != nil {
-				if errors.Is(err, errRuns) {
-					err = nil
-				}
+		for _, step := range s.steps() {
+			c, err = s.descend(ctx, c, step)
+			if errors.Is(err, errRuns) {
+				return c, nil
+			} else if err != nil {
 				return c, err
 			}
 		}
-		if c.Equal(before) {
+		if s.Quick || c.Equal(before) {
 			return c, nil
 		}
 	}
 }
 
 // descend replaces c by the first smaller candidate that still fails, again and again, until no smaller candidate fails.
-func (s *Shrinker) descend(ctx context.Context, c Candidate, smaller func(Candidate) []Candidate) (Candidate, error) {
-	for {
-		found := false
-		for _, next := range smaller(c) {
-			if !next.possible() {
-				continue
-			}
-			holds, err := s.fails(ctx, next)
-			if err != nil {
-				return c, err
-			}
-			s.say("%s: %s", next, map[bool]string{true: "still fails", false: "does not fail"}[holds])
-			if holds {
-				c, found = next, true
-				break
-			}
+func (s *Shrinker) descend(ctx context.Context, c Candidate, step reduction) (Candidate, error) {
+	for left := step.smaller(c); len(left) > 0; {
+		next := left[0]
+		left = left[1:]
+		if !next.possible() || slices.ContainsFunc(s.tried, next.Equal) || s.Quick && step.removes && s.hopeless(next) {
+			continue
 		}
-		if !found {
-			return c, nil
+		s.tried = append(s.tried, next)
+		holds, err := s.fails(ctx, next)
+		if err != nil {
+			return c, err
+		}
+		s.say("%s: %s", next, map[bool]string{true: "still fails", false: "does not fail"}[holds])
+		switch {
+		case holds && step.single:
+			return next, nil
+		case holds:
+			c, left = next, step.smaller(next)
+		case step.removes:
+			s.refused = append(s.refused, next.Schedule.Events)
 		}
 	}
+	return c, nil
+}
+
+// hopeless reports whether a candidate with all these faults has not failed.
+func (s *Shrinker) hopeless(c Candidate) bool {
+	return slices.ContainsFunc(s.refused, func(more []Event) bool {
+		left := c.Schedule.Events
+		for _, e := range more {
+			if len(left) > 0 && left[0].Fault.String() == e.Fault.String() && left[0].For <= e.For {
+				left = left[1:]
+			}
+		}
+		return len(left) == 0
+	})
 }
 
 // possible reports whether a run accepts the schedule. If the number of nodes is not known, only the run can check the targets.
@@ -117,7 +159,8 @@ func (c Candidate) possible() bool {
 	for i := range c.Nodes {
 		members = append(members, fmt.Sprintf("n%d", i+1))
 	}
-	return len(c.Schedule.Events) > 0 && c.Schedule.Validate() == nil && (c.Nodes == 0 || c.Schedule.Fits(members) == nil)
+	acts := slices.ContainsFunc(c.Schedule.Events, func(e Event) bool { return e.Fault.Kind != fault.Idle })
+	return acts && c.Schedule.Validate() == nil && (c.Nodes == 0 || c.Schedule.Fits(members) == nil)
 }
 
 // fails runs a candidate up to s.Tries times, and reports whether the share of failed runs is at least s.Rate.
@@ -147,96 +190,4 @@ func (s *Shrinker) say(format string, args ...any) {
 	if s.Say != nil {
 		s.Say(fmt.Sprintf(format, args...))
 	}
-}
-
-// withoutTypes returns candidates that lack all faults of one type, if the schedule has few types and many faults. Few runs then show what matters.
-func withoutTypes(c Candidate) (smaller []Candidate) {
-	var kinds []fault.Kind
-	for _, e := range c.Schedule.Events {
-		kinds = fault.Union(kinds, []fault.Kind{e.Fault.Kind})
-	}
-	if len(c.Schedule.Events) < 2*len(kinds) {
-		return nil
-	}
-	for _, kind := range kinds {
-		smaller = append(smaller, c.withEvents(slices.DeleteFunc(slices.Clone(c.Schedule.Events), func(e Event) bool { return e.Fault.Kind == kind })))
-	}
-	return smaller
-}
-
-// withoutFaults returns candidates that lack one half of the faults, then candidates that lack a quarter of them, and so on.
-func withoutFaults(c Candidate) (smaller []Candidate) {
-	all := c.Schedule.Events
-	for size := (len(all) + 1) / 2; size > 0 && size < len(all); size /= 2 {
-		for from := 0; from < len(all); from += size {
-			smaller = append(smaller, c.withEvents(slices.Concat(all[:from], all[min(from+size, len(all)):])))
-		}
-	}
-	return smaller
-}
-
-// withEvents returns a copy of the candidate with the given events. The time between the last fault and the end stays the same.
-func (c Candidate) withEvents(events []Event) Candidate {
-	quiet := c.Schedule.Quiet()
-	c.Schedule.Events = slices.Clone(events)
-	c.Schedule.End = plannedEnd(events) + quiet
-	return c
-}
-
-func lastEnd(events []Event) (last time.Duration) {
-	for _, e := range events {
-		if e.When.On == AtTime {
-			last = max(last, e.When.Time+e.For)
-		}
-	}
-	return last
-}
-
-func withoutNodesOrClients(c Candidate) (smaller []Candidate) {
-	for n := 3; n < c.Nodes; n++ {
-		fewer := Candidate{c.Schedule, n, c.Clients}
-		fewer.Schedule.Nodes = min(fewer.Schedule.Nodes, n)
-		smaller = append(smaller, fewer)
-	}
-	for _, n := range []int{c.Clients / 4, c.Clients / 2, c.Clients * 3 / 4} {
-		if n > 0 && n < c.Clients {
-			smaller = append(smaller, Candidate{c.Schedule, c.Nodes, n})
-		}
-	}
-	return smaller
-}
-
-const (
-	forMin   = 500 * time.Millisecond // shortest duration of a fault
-	quietMin = 500 * time.Millisecond // shortest time between faults
-)
-
-// withoutTime returns candidates with less time between the faults, and then candidates with shorter faults.
-func withoutTime(c Candidate) (smaller []Candidate) {
-	at := quietMin
-	next := c.withEvents(c.Schedule.Events)
-	for i, e := range next.Schedule.Events {
-		if e.When.On != AtTime {
-			continue
-		}
-		if i > 0 && c.Schedule.Events[i].overlaps(c.Schedule.Events[i-1]) {
-			at = next.Schedule.Events[i-1].When.Time + e.When.Time - c.Schedule.Events[i-1].When.Time // keeps the overlap
-		}
-		next.Schedule.Events[i].When = At(min(at, e.When.Time))
-		at = next.Schedule.Events[i].When.Time + e.For + quietMin
-	}
-	next.Schedule.End = max(lastEnd(next.Schedule.Events), next.Schedule.End-c.Schedule.End) + quietMin
-	if next.Schedule.End < c.Schedule.End {
-		smaller = append(smaller, next)
-	}
-	for i, e := range c.Schedule.Events {
-		if e.For/2 < forMin {
-			continue
-		}
-		shorter := c.withEvents(c.Schedule.Events)
-		shorter.Schedule.Events[i].For = (e.For / 2).Round(durationsRound)
-		shorter.Schedule.End = c.Schedule.End - (lastEnd(c.Schedule.Events) - lastEnd(shorter.Schedule.Events))
-		smaller = append(smaller, shorter)
-	}
-	return smaller
 }

@@ -86,9 +86,9 @@ func TestARunThatRarelyFailsIsNotShrunk(t *testing.T) {
 		t.Errorf("want the smallest candidate that was found before the interrupt, got %s, %v", got, err)
 	}
 	always := func(context.Context, Candidate) (bool, error) { return true, nil }
-	s := &Shrinker{Try: always, Tries: 1, Rate: 1, Runs: 2}
-	if got, err := s.Shrink(t.Context(), c); err != nil || s.ran != 2 || len(got.Schedule.Events) != 4 {
-		t.Errorf("after %d runs, Shrink returned %s, %v; want a candidate with 4 faults after 2 runs", s.ran, got, err)
+	s := &Shrinker{Try: always, Tries: 1, Rate: 1, Runs: 3}
+	if got, err := s.Shrink(t.Context(), c); err != nil || s.ran != 3 || len(got.Schedule.Events) != 1 {
+		t.Errorf("after %d runs, Shrink returned %s, %v; want a candidate with 1 fault after 3 runs", s.ran, got, err)
 	}
 }
 
@@ -102,7 +102,7 @@ func TestAScheduleShrinksEvenIfTheNumberOfNodesIsNotKnown(t *testing.T) {
 
 func TestShorteningAScheduleKeepsOverlapsAndTriggers(t *testing.T) {
 	c := candidate(t, "seed 1\nat 5s partition leader for 4s\nwhen leader pause follower for 1s\nat 12s crash leader for 3s\nat 13s delay all for 1s\nend 20s", 5, 10)
-	next := withoutTime(c)[0]
+	next := withoutGaps(c)[0]
 	const want = "seed 1\nat 500ms partition leader for 4s\nwhen leader pause follower for 1s\nat 5s crash leader for 3s\nat 6s delay all for 1s\nend 8.5s\n"
 	if got := next.Schedule.String(); got != want || !next.possible() {
 		t.Errorf("got\n%swant\n%s", got, want)

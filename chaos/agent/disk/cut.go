@@ -9,7 +9,6 @@ import (
 	"maps"
 	"math/rand/v2"
 	"slices"
-	"strings"
 
 	"raftlab/harness/diskfault"
 )
@@ -150,21 +149,16 @@ func (d *Disk) loseNames(c diskfault.PowerCut, rng *rand.Rand) error {
 
 // flip inverts a bit in a random byte that is not zero.
 func (d *Disk) flip(suffix string, rng *rand.Rand) error {
-	files, err := contents(d.Files(), func(name string) bool { return strings.HasSuffix("/"+name, suffix) })
+	files, err := filesIn(d.Files(), suffix)
 	if err != nil {
 		return err
 	}
-	var total int64
-	for _, f := range files {
-		total += f.bytes
+	flip, err := files.RandomBit(rng)
+	if err != nil {
+		return err
 	}
-	if total == 0 {
+	if flip.File == "" {
 		return fmt.Errorf("disk: cannot flip a bit, because no file %q contains data", "*"+suffix)
 	}
-	n := rng.Int64N(total)
-	for ; n >= files[0].bytes; files = files[1:] {
-		n -= files[0].bytes
-	}
-	_, err = d.flipIn(files[0].name, n, rng)
-	return err
+	return d.flipBit(flip)
 }

@@ -3,15 +3,11 @@
 package disk
 
 import (
-	"bytes"
-	"crypto/sha256"
 	"errors"
-	"fmt"
 	"io/fs"
-	"math/rand/v2"
 	"os"
 	"path/filepath"
-	"slices"
+	"strings"
 	"syscall"
 
 	"raftlab/harness/diskfault"
@@ -33,58 +29,29 @@ func (d *Disk) copyFiles(name string) error {
 	return copyTree(d.Files(), d.path(name), nil)
 }
 
-// content describes the bytes of a file that are not zero. A file may end with unused zeros.
-type content struct {
-	name       string // below the directory that was searched
-	bytes, end int64  // their number, and the offset after the last
-	sum        [sha256.Size]byte
-}
-
-// contents returns the files with content that `match` accepts, sorted by name.
-func contents(dir string, match func(name string) bool) (all []content, err error) {
-	err = filepath.WalkDir(dir, func(path string, entry fs.DirEntry, err error) error {
+// filesIn returns the regular files below a directory whose names end with a suffix.
+func filesIn(dir, suffix string) (diskfault.Files, error) {
+	files := diskfault.Files{}
+	return files, filepath.WalkDir(dir, func(path string, entry fs.DirEntry, err error) error {
 		if err != nil || !entry.Type().IsRegular() {
 			return err
 		}
-		c, sum := content{}, sha256.New()
-		if c.name, err = filepath.Rel(dir, path); err != nil || !match(c.name) {
-			return err
-		}
-		err = readData(path, func(at int64, data []byte) error {
-			if data = bytes.TrimRight(data, "\x00"); len(data) > 0 {
-				c.bytes, c.end = c.bytes+int64(len(data)-bytes.Count(data, []byte{0})), at+int64(len(data))
-				fmt.Fprint(sum, at, len(data))
-				sum.Write(data)
-			}
-			return nil
-		})
-		if sum.Sum(c.sum[:0]); c.bytes > 0 {
-			all = append(all, c)
+		name, err := filepath.Rel(dir, path)
+		if strings.HasSuffix("/"+name, suffix) {
+			files[name] = func(use func(int64, []byte) error) error { return readData(path, use) }
 		}
 		return err
 	})
-	return all, err
 }
 
-// flipIn inverts a random bit of the byte number n among those of a file that are not zero.
-func (d *Disk) flipIn(name string, n int64, rng *rand.Rand) (diskfault.Flip, error) {
-	flip, path := diskfault.Flip{File: name, Bit: rng.IntN(8)}, filepath.Join(d.Files(), name)
-	err := readData(path, func(at int64, data []byte) error {
-		for i := 0; i < len(data) && n >= 0; i++ {
-			if data[i] != 0 {
-				flip.Offset, n = at+int64(i), n-1
-			}
-		}
-		return nil
-	})
-	if err == nil {
-		err = invert(path, flip.Offset, flip.Bit)
-	}
+// flipBit inverts a bit, and counts it.
+func (d *Disk) flipBit(flip diskfault.Flip) error {
+	err := invert(filepath.Join(d.Files(), flip.File), flip.Offset, flip.Bit)
 	if err == nil {
 		d.counters.Flipped++
 		d.counters.Flips = append(d.counters.Flips, flip)
 	}
-	return flip, err
+	return err
 }
 
 func invert(path string, at int64, bit int) error {
@@ -108,51 +75,29 @@ func (d *Disk) damage(q diskfault.Damage) error {
 	defer d.mu.Unlock()
 	var done diskfault.Damaged
 	defer func() { d.counters.Damages = append(d.counters.Damages, done) }()
-	rng, match := rand.New(rand.NewPCG(q.Seed, 0)), func(name string) bool { return diskfault.Matches(q.File, name) }
-	files, err := contents(d.Files(), match)
-	if err != nil || len(files) == 0 {
+	files, err := filesIn(d.Files(), "")
+	var old diskfault.Files
+	if err == nil && q.Kind == diskfault.OldCopy {
+		defer os.RemoveAll(d.path(older)) // the next copy tries again, and reports the error
+		old, err = filesIn(d.path(older), "")
+	}
+	if err == nil {
+		done, err = q.Plan(files, old)
+	}
+	if err != nil || len(done.Files) == 0 {
 		return err
 	}
-	var sizes []int64
-	for _, f := range files {
-		sizes = append(sizes, f.bytes)
-	}
-	file := files[q.Choose(sizes, rng)]
-	path := filepath.Join(d.Files(), file.name)
-	switch q.Kind {
-	case diskfault.FlipBit:
-		flip, err := d.flipIn(file.name, rng.Int64N(file.bytes), rng)
-		done = diskfault.Damaged{Files: []string{file.name}, Offset: flip.Offset, Bit: flip.Bit, Inode: inodeAt(path)}
-		return err
-	case diskfault.CutTail:
-		cut := 1 + rng.Int64N(min(max(q.Bytes, 1), file.end))
-		done = diskfault.Damaged{Files: []string{file.name}, Offset: file.end - cut, Bytes: cut}
-		return os.Truncate(path, done.Offset)
-	case diskfault.OldCopy:
-		old, err := contents(d.path(older), match)
-		if err == nil {
-			done.Files, err = d.putBack(files, old, q.File == "", rng)
-		}
-		return errors.Join(err, os.RemoveAll(d.path(older)))
-	}
-	return fmt.Errorf("disk: the damage %q is unknown", q.Kind)
-}
-
-// putBack replaces all files by their older copies, or one file that has such a copy. It returns the files that differ.
-func (d *Disk) putBack(files, old []content, all bool, rng *rand.Rand) (changed []string, err error) {
-	for _, f := range files {
-		if _, err := os.Lstat(filepath.Join(d.path(older), f.name)); !slices.Contains(old, f) && (all || err == nil) {
-			changed = append(changed, f.name)
-		}
-	}
+	path := filepath.Join(d.Files(), done.Files[0])
 	switch {
-	case len(changed) == 0:
-		return nil, nil
-	case all:
-		return changed, d.replaceFiles(older)
+	case q.Kind == diskfault.FlipBit:
+		done.Inode = inodeAt(path)
+		return d.flipBit(diskfault.Flip{File: done.Files[0], Offset: done.Offset, Bit: done.Bit})
+	case q.Kind == diskfault.CutTail:
+		return os.Truncate(path, done.Offset)
+	case q.File == "":
+		return d.replaceFiles(older)
 	}
-	name := changed[rng.IntN(len(changed))]
-	return []string{name}, os.Rename(filepath.Join(d.path(older), name), filepath.Join(d.Files(), name))
+	return os.Rename(filepath.Join(d.path(older), done.Files[0]), path)
 }
 
 func (d *Disk) replaceFiles(by string) error {

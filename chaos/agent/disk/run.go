@@ -38,7 +38,8 @@ func command(args []string, stdout, stderr io.Writer) int {
 	case "disk-as":
 		exit, err = become(args[1:])
 	case "disk-check":
-		if exit, err = 64, errors.New("usage: disk-check DIR"); len(args) == 2 {
+		exit, err = 64, errors.New("usage: disk-check DIR")
+		if len(args) == 2 {
 			exit, err = 0, Check(args[1])
 			if errors.Is(err, ErrUnsupported) {
 				exit = diskfault.ExitUnsupported
@@ -116,6 +117,7 @@ func run(args []string) (exit int, err error) {
 	runtime.LockOSThread() // the kernel kills the program when the thread that started it ends (golang/go #27505)
 	signals := make(chan os.Signal, 8)
 	signal.Notify(signals, syscall.SIGTERM, syscall.SIGINT, syscall.SIGQUIT, syscall.SIGHUP, syscall.SIGUSR1, syscall.SIGUSR2, diskfault.KillSignal)
+	signal.Notify(signals, syscall.SIGWINCH, syscall.SIGABRT, syscall.Signal(37)) // stop signals of images: httpd has SIGWINCH, systemd SIGRTMIN+3
 
 	d, err := o.open()
 	if err == nil {
@@ -160,7 +162,8 @@ func run(args []string) (exit int, err error) {
 	exit = l.await()
 	close(l.ended)
 	if !l.cutting.TryLock() {
-		if <-l.cut; !l.endedAlone {
+		<-l.cut
+		if !l.endedAlone {
 			exit = 137
 		}
 		return exit, nil
