@@ -273,7 +273,7 @@ func (a *activeFaults) activate(v fault.View, f *fault.Injection) (err error) {
 	}
 	f.Fault = aimed
 	if v.LeaderHidden && aimed.Target.NeedsLeader() { // the name of the fault must not claim that it hit the leader
-		aimed.Target = fault.Target(strings.Join(f.Nodes, ","))
+		aimed.Target = fault.Named(f.Nodes)
 	}
 	f.Text = aimed.String()
 	f.SetEffects(all, others)

@@ -55,7 +55,7 @@ const ExecutedFile = "executed.txt"
 // nodes that joined later. Targets that depend on a known leader, such as `follower`, do not change, because another node may lead
 // in a replay. A comment on each line contains the original target, or the nodes that were hit.
 func Executed(planned schedule.Schedule, initial []string, faults []fault.Record, began, ended time.Duration) string {
-	s := schedule.Schedule{Seed: planned.Seed, Load: planned.Load, Workload: planned.Workload, Nodes: planned.Nodes}
+	s := schedule.Schedule{Seed: planned.Seed, Load: planned.Load, Workload: planned.Workload, Nodes: planned.Nodes, Settings: planned.Settings}
 	var comments []string
 	var healed []time.Duration // for each event: when its heal began
 	faults = slices.Clone(faults)
@@ -77,9 +77,11 @@ func Executed(planned schedule.Schedule, initial []string, faults []fault.Record
 			e.Fault.Params = planned.Events[f.Number-1].Fault.Params // keeps from=leader
 		}
 		comment := strings.Join(f.Nodes, " ")
-		if (f.Leader == "" || !f.Fault.Target.NeedsLeader()) && f.Fault.Target != fault.All && len(fault.Except(f.Nodes, initial)) == 0 {
-			comment = string(f.Fault.Target)
-			e.Fault.Target = fault.Target(strings.Join(f.Nodes, ","))
+		named := f.Fault // both ends of a link get names, because in a replay the target could be the leader
+		named.Target = fault.Named(f.Nodes)
+		known := len(fault.Except(f.Nodes, fault.Union(initial, f.Services))) == 0
+		if (f.Leader == "" || !f.Fault.Target.NeedsLeader()) && f.Fault.Target != fault.All && known && named.Validate() == nil {
+			comment, e.Fault = string(f.Fault.Target), named
 		}
 		if f.Leader != "" {
 			comment += fmt.Sprintf("; %s led in term %d", f.Leader, f.Term)

@@ -1,6 +1,7 @@
 package chaos
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -8,6 +9,41 @@ import (
 	"raftlab/chaos/fault"
 	"raftlab/chaos/schedule"
 )
+
+func TestAReplayOfTheExecutedScheduleHitsTheSameTargets(t *testing.T) {
+	nodes, services := []string{"leader", "follower", "1db", "n2"}, []string{"reader", "worker"}
+	for _, c := range []struct {
+		planned, aimed, leader string
+		hit                    []string
+		want                   string
+	}{
+		{"crash work*", "crash work*", "", []string{"worker"}, "crash worker"},
+		{"crash read*", "crash read*", "", []string{"reader"}, "crash [r]eader"},
+		{"pause half", "pause half", "", []string{"follower", "1db"}, "pause [f]ollower,[1]db"},
+		{"partition one from=leader", "partition one from=[l]eader", "leader", []string{"n2"}, "partition n2 from=[l]eader"},
+		{"partition follower from=leader", "partition follower from=n2", "n2", []string{"1db"}, "partition follower from=leader"},
+		{"transfer leader", "transfer leader", "", []string{"n2"}, "transfer leader"},
+	} {
+		planned, err1 := fault.ParseFault(c.planned)
+		aimed, err2 := fault.ParseFault(c.aimed)
+		if err1 != nil || err2 != nil {
+			t.Fatal(err1, err2)
+		}
+		record := fault.Record{Number: 1, Fault: aimed, Nodes: c.hit, Services: services, Leader: c.leader, To: time.Second}
+		text := Executed(schedule.Schedule{Seed: 7, Events: []schedule.Event{{Fault: planned}}}, nodes, []fault.Record{record}, 0, time.Second)
+		s, err := schedule.ParseSchedule(strings.NewReader(text))
+		if err != nil || s.Fits(nodes, services...) != nil || s.Events[0].Fault.String() != c.want {
+			t.Errorf("%s gives this schedule (error %v), want one with %s that fits:\n%s", c.planned, err, c.want, text)
+			continue
+		}
+		if target := s.Events[0].Fault.Target; target.Names() != nil {
+			hit, err := target.Resolve(fault.View{Members: nodes, Services: services}, nil)
+			if err != nil || !slices.Equal(hit, c.hit) {
+				t.Errorf("%s has hit %v, but its replay hits %v (error %v)", c.planned, c.hit, hit, err)
+			}
+		}
+	}
+}
 
 func TestTheExecutedScheduleNamesOnlyNodesThatAReplayHas(t *testing.T) {
 	initial := []string{"n1", "n2", "n3", "n4", "n5"}

@@ -11,6 +11,7 @@ import (
 	"raftlab/chaos/verdict"
 	"raftlab/harness"
 	"raftlab/harness/workload"
+	"raftlab/internal/models"
 	"raftlab/linearizability"
 )
 
@@ -90,19 +91,15 @@ func (f *finalOperations) endIfComplete() {
 	}
 }
 
-// differences finds the keys for which the final reads of two nodes returned different values. As a generator, it reads these keys once more on
-// each node.
+// differences finds the keys for which the final reads of two nodes returned different values.
 //
 // One difference proves nothing, because a write of unknown outcome may take effect between two reads. But a node that has skipped
 // such a write for good returns the old value again, after another node has returned the new one. The checkers refuse this.
 type differences struct {
-	workload.Generator // nil: ReadAll calls only Final and Observe
-
 	first map[string]*string // by key
 	reads []linearizability.Operation
-
-	mu   sync.Mutex
-	next map[string]int // for each node that reads again: its position in `reads`
+	// registers has all keys that were read with get.
+	registers []string
 }
 
 // note compares the result of a final operation with the first result for its key. It must not be called concurrently.
@@ -116,6 +113,9 @@ func (d *differences) note(op linearizability.Operation) {
 			d.first = map[string]*string{}
 		}
 		d.first[op.Key] = op.Got
+		if op.Kind == linearizability.Get {
+			d.registers = append(d.registers, op.Key)
+		}
 		return
 	}
 	same := first == op.Got || first != nil && op.Got != nil && *first == *op.Got
@@ -124,42 +124,59 @@ func (d *differences) note(op linearizability.Operation) {
 	}
 }
 
-func (*differences) Observe(linearizability.Operation) {}
+// repeater is the generator of final operations that some nodes execute once more. It repeats a dequeue until the queue is empty.
+type repeater struct {
+	workload.Generator // nil: ReadAll calls only Final and Observe
+	reads              []linearizability.Operation
 
-func (d *differences) Final(node string) (linearizability.Operation, bool) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	n, reads := d.next[node]
-	if !reads || n == len(d.reads) {
-		return linearizability.Operation{}, false
-	}
-	d.next[node]++
-	return d.reads[n], true
+	mu   sync.Mutex
+	next map[string]int // for each node that reads again: its position in `reads`
+	done []linearizability.Operation
 }
 
-// readDifferences reads the keys again whose values differed, on the nodes that have executed all final operations.
-func (p *run) readDifferences(ctx context.Context, final *finalOperations, f *verdict.FinalReads) {
-	d := &final.differ
-	if len(d.reads) == 0 || f.Error != "" && !f.Enough {
-		return
+func (r *repeater) Observe(op linearizability.Operation) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.done = append(r.done, op)
+	if op.Kind != workload.Dequeue || op.Got == nil {
+		r.next[op.Node]++
 	}
-	p.say("the nodes returned different values for %s, so the lab reads them again", humanize.Count(len(d.reads), "key"))
-	wait(ctx, time.Millisecond) // in virtual time, a call at the time of a return would count as concurrent with it
-	d.next = map[string]int{}
+}
+
+func (r *repeater) Final(node string) (linearizability.Operation, bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	n, reads := r.next[node]
+	if !reads || n == len(r.reads) {
+		return linearizability.Operation{}, false
+	}
+	return r.reads[n], true
+}
+
+// readAgain executes the reads after a pause, on the nodes that have executed all final operations. In virtual time, a call at the time of
+// a return would count as concurrent with it, so the pause must not be zero. It returns the successful reads, or nil after an error.
+func (p *run) readAgain(ctx context.Context, reads []linearizability.Operation, pause time.Duration,
+	f *verdict.FinalReads) []linearizability.Operation {
+	wait(ctx, pause)
+	r := &repeater{reads: reads, next: map[string]int{}}
 	for _, node := range f.Complete {
-		d.next[node] = 0
+		r.next[node] = 0
 	}
-	counts, err := harness.ReadAll(ctx, p.Cluster, p.clients.System, p.recorder, d, p.Clients, operationMax, f.Bound)
+	counts, err := harness.ReadAll(ctx, p.Cluster, p.clients.System, p.recorder, r, p.Clients, p.OperationTimeout, f.Bound)
 	f.To, f.OK = p.recorder.Now(), f.OK+counts.Total.OK
 	if err != nil {
 		f.Error, f.Enough, f.Late = humanize.Error(err), false, ctx.Err() == nil && errors.Is(err, harness.ErrNotInTime)
+		return nil
 	}
+	return r.done
 }
 
 // preserveKeys keeps some of the last writes before a crash from being overwritten, unless hashes compare the nodes. A node that skips a write
 // when it restarts differs from the others only until the next write to that key.
+// If reads may be stale, only the final reads can show a loss.
 func (p *run) preserveKeys() {
-	if g, ok := p.clients.Generator.(interface{ Preserve() }); ok && (p.monitor == nil || p.monitor.Observed().Hashes == 0) {
+	g, ok := p.clients.Generator.(interface{ Preserve() })
+	if ok && (p.monitor == nil || p.monitor.Observed().Hashes == 0 || models.IsEventual(p.Workload.Promise)) {
 		g.Preserve()
 	}
 }

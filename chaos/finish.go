@@ -21,14 +21,15 @@ func (p *run) finish(ctx context.Context, failed error) error {
 	if clients, ok := harness.Capability[interface{ Err() error }](p.System); ok {
 		// A client program that was still starting when the user interrupted the run may work.
 		if err := clients.Err(); err != nil && !(r.Interrupted && errors.Is(err, harness.ErrStarting)) {
-			failed, r.Interrupted = err, false
+			failed, r.Interrupted, r.Obstacle = err, false, verdict.ClientProgram
 		}
 	}
 	if c, ok := p.Cluster.(harness.Exact); ok && c.Broken() != nil {
-		failed, r.Interrupted = c.Broken(), false
+		failed, r.Interrupted, r.Obstacle = c.Broken(), false, ""
 	}
 	ctx, cancel := p.untilDeadline(ctx)
 	defer cancel()
+	p.stopApplication(ctx)
 	if p.load != nil {
 		p.stopLoad()
 	}
@@ -42,8 +43,9 @@ func (p *run) finish(ctx context.Context, failed error) error {
 		r.Observed = p.monitor.Stop()
 	}
 	if p.Cluster != nil {
-		r.Failed.NodeLogs = humanize.Error(inTime(ctx, func(ctx context.Context) error { return p.Dir.CollectLogs(ctx, p.Cluster) }))
-		r.Logged = harness.NamesWithDropped(p.Cluster)
+		uncollected := inTime(ctx, func(ctx context.Context) error { return p.Dir.CollectLogs(ctx, p.Cluster) })
+		r.Failed.NodeLogs = humanize.Error(errors.Join(uncollected, p.writeLogTimes()))
+		r.Logged = harness.Logged(p.Cluster)
 		r.Closed = p.close(ctx)
 		r.Unit = fault.DropUnit(p.Cluster)
 	}
@@ -72,9 +74,10 @@ func (p *run) describe() {
 	r.Started = p.Began.UTC().Truncate(time.Second)
 	r.Schedule = strings.Split(strings.TrimSpace(p.Schedule.String()), "\n")
 	r.Verdict, r.ExitCode, r.Reason = Unknown, ExitUnknown, "the run is not judged yet"
-	r.Addresses = map[string]string{}
+	r.Addresses, r.Limits = map[string]string{}, p.Limits
 	r.Digest, _ = verdict.HistoryDigest(p.Dir.Dir()) // the check "records" reports an unreadable history
 	r.Workload, r.WorkloadName, r.Level, r.Functions = p.Workload, p.Workload.Name, p.Workload.Level, p.clients.Functions
+	r.Model = p.Workload.Promise
 	for _, event := range p.Schedule.Events {
 		r.Planned = append(r.Planned, event.String())
 	}
@@ -85,6 +88,7 @@ func (p *run) describe() {
 	}
 	r.NoMonitor, r.NoState = unsupported(p.noMonitor), unsupported(harness.ReportsState(p.System))
 	r.HasFailover, r.NoFailover, r.Interval = p.pace.election.declared, p.pace.noFailover, p.interval()
+	r.OperationTimeout = p.OperationTimeout
 	if p.Cluster == nil {
 		return
 	}
@@ -95,10 +99,13 @@ func (p *run) describe() {
 	}
 	r.Bounds, r.Recovery = p.bounds(), p.pace.declaredRecovery()
 	if c, ok := p.Cluster.(harness.Lenient); ok {
-		r.Limits = c.Limits()
+		r.Limits = fault.Union(r.Limits, c.Limits())
 	}
 	if c, ok := p.Cluster.(harness.Exact); ok {
 		r.Fingerprint = c.Fingerprint()
+	}
+	if c, ok := p.Cluster.(harness.Timed); ok {
+		r.Speed = new(c.Speed())
 	}
 	if c, ok := p.Cluster.(harness.Forwarder); ok && p.recorder != nil {
 		r.Interruptions = c.Interruptions(time.Now().Add(-p.recorder.Now()))
@@ -163,6 +170,9 @@ func closeCluster(ctx context.Context, c harness.Cluster) error {
 // close closes the cluster, and searches for remaining processes and containers.
 func (p *run) close(ctx context.Context) *verdict.Closed {
 	c := &verdict.Closed{Nodes: len(p.Cluster.Nodes())}
+	if p.app != nil {
+		c.Nodes = 0 // it has services
+	}
 	defer p.waiting("the nodes to be removed", nil)()
 	err := inTime(ctx, func(ctx context.Context) error { return closeCluster(ctx, p.Cluster) })
 	if err != nil {

@@ -10,8 +10,10 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"raftlab/chaos"
+	"raftlab/chaos/fault"
 	"raftlab/chaos/mutants"
 	"raftlab/chaos/schedule"
 	"raftlab/harness"
@@ -44,9 +46,17 @@ func buildImage(t *testing.T, name, entryPoint, program string) (image string) {
 	return image
 }
 
-// judgeForeign runs the store kvd with faults and expects PASS. The nodes do not support the lab: they use no proxy, and have no
-// clock that the lab can set.
-func judgeForeign(t *testing.T, image, binary string, backend harness.Backend, text string) {
+// judgeForeign expects PASS of runForeign.
+func judgeForeign(t *testing.T, image, binary string, backend harness.Backend, text string, args ...string) {
+	t.Helper()
+	result := runForeign(t, image, binary, backend, text, args...)
+	if result.Verdict != chaos.Pass {
+		t.Errorf("the verdict is %s (%s), want PASS", result.Verdict, result.Reason)
+	}
+}
+
+// runForeign runs the store kvd with faults. The nodes do not support the lab: they use no proxy, and have no clock that the lab can set.
+func runForeign(t *testing.T, image, binary string, backend harness.Backend, text string, args ...string) chaos.Result {
 	t.Helper()
 	faults, err := schedule.ParseSchedule(strings.NewReader("seed 1\n" + text))
 	if err != nil {
@@ -54,13 +64,12 @@ func judgeForeign(t *testing.T, image, binary string, backend harness.Backend, t
 	}
 	system := kvd.New(image, binary)
 	system.Args = slices.DeleteFunc(system.Args, func(arg string) bool { return strings.Contains(arg, "{proxy}") })
+	system.Args = append(system.Args, args...)
 	result := judged(t, chaos.Test{System: system, Backend: backend, Schedule: faults, Nodes: 3, Out: t.TempDir()})
 	for _, f := range result.Faults {
 		t.Logf("%s: %s: %s", f.Name(), f.Evidence.Outcome, f.Evidence.Says)
 	}
-	if result.Verdict != chaos.Pass {
-		t.Errorf("the verdict is %s (%s), want PASS", result.Verdict, result.Reason)
-	}
+	return result
 }
 
 func TestProcessesThatKnowNothingOfTheLabGetWrongClocksAndPartitions(t *testing.T) {
@@ -75,7 +84,7 @@ func TestProcessesThatKnowNothingOfTheLabGetWrongClocksAndPartitions(t *testing.
 func TestContainersThatKnowNothingOfTheLabGetWrongClocksAndLittleMemory(t *testing.T) {
 	image := buildImage(t, "foreign", "/kvd", "")
 	judgeForeign(t, image, "", docker.Backend{Options: docker.Options{AgentImage: image}},
-		"at 100ms clock-skew all for 1s\nat 3s memory n1 for 2s\nend 6s")
+		"at 100ms clock-skew all for 1s\nat 3s memory n1 for 3s\nend 7s", "--scan")
 }
 
 const restartingProject = `
@@ -86,8 +95,8 @@ services:
   n3: {image: IMAGE, command: ["--listen=0.0.0.0:8000", "--primary=n1:8000"], ports: ["8000"], restart: unless-stopped}
 `
 
-// growing is a backend that fills the memory of n1: it starts a cluster, and stores large values until the process of n1 has
-// ended.
+// growing is a backend that fills the memory of n1: it starts a cluster, and stores large values from the first fault until the process of
+// n1 has ended. The kernel may never kill n1, so the values end at 16 MiB. They have one key, because each status encodes all keys.
 type growing struct{ harness.Backend }
 
 func (g growing) Start(ctx context.Context, system harness.System, nodes int, run *harness.RunDir) (harness.Cluster, error) {
@@ -99,8 +108,13 @@ func (g growing) Start(ctx context.Context, system harness.System, nodes int, ru
 	endpoint, unknown := c.Endpoint(ctx, "n1")
 	ctx = context.WithoutCancel(ctx) // the goroutine continues after Start, until the process of n1 has ended
 	go func() {
-		for i, now := 0, before; err == nil && now.Same(before); i++ {
-			put, _ := http.NewRequestWithContext(ctx, http.MethodPut, fmt.Sprintf("http://%s/large%d", endpoint, i), strings.NewReader(strings.Repeat("x", 1<<18)))
+		for limited := false; err == nil && !limited; <-time.After(100 * time.Millisecond) {
+			journal, _ := os.ReadFile(run.Path(fault.JournalName)) // it does not exist at first
+			limited = strings.Contains(string(journal), `"step":"applied"`)
+			_, err = c.Probe(ctx, "n1")
+		}
+		for i, now := 0, before; err == nil && now.Same(before) && i < 64; i++ {
+			put, _ := http.NewRequestWithContext(ctx, http.MethodPut, fmt.Sprintf("http://%s/large", endpoint), strings.NewReader(strings.Repeat("x", 1<<18)))
 			if answer, err := http.DefaultClient.Do(put); err == nil {
 				answer.Body.Close()
 			}
@@ -110,8 +124,9 @@ func (g growing) Start(ctx context.Context, system harness.System, nodes int, ru
 	return c, errors.Join(err, unknown)
 }
 
-// Only n1 can lead, so no node can serve clients while n1 is down.
-func TestTheAvailabilityCheckIgnoresTheTimeAfterTheKernelKilledTheOnlyLeader(t *testing.T) {
+// Only n1 can lead, so no node can serve clients while n1 stalls at its limit, or is down. The kernel decides how long each lasts, and
+// so whether the verdict is PASS or UNKNOWN. The tests of package verdict have both cases.
+func TestAStoreIsNotBlamedForTheTimeInWhichItsOnlyLeaderLackedMemory(t *testing.T) {
 	testenv.Long(t)
 	image := buildImage(t, "killed", "/kvd", "")
 	file := filepath.Join(t.TempDir(), "docker-compose.yml")
@@ -119,7 +134,16 @@ func TestTheAvailabilityCheckIgnoresTheTimeAfterTheKernelKilledTheOnlyLeader(t *
 		t.Fatal(err)
 	}
 	backend := growing{compose.Backend{Options: compose.Options{File: file, AgentImage: image}}}
-	judgeForeign(t, image, "", backend, "at 500ms memory n1 for 12s\nend 14s")
+	result := runForeign(t, image, "", backend, "at 500ms memory n1 for 12s\nend 14s")
+	if len(result.Faults) != 1 || result.Faults[0].Evidence.Outcome == fault.Skipped {
+		t.Fatalf("the records of the faults are %+v, want one limit of memory", result.Faults)
+	}
+	if c := verdictOf(t, result, "availability"); c.Verdict != chaos.Pass && !c.Excused {
+		t.Errorf("the availability is %s (%s), want PASS, or that the fault excuses the wait", c.Verdict, c.Reason)
+	}
+	if result.Verdict != chaos.Pass && result.Verdict != chaos.Unknown {
+		t.Errorf("the verdict is %s (%s), want PASS or UNKNOWN", result.Verdict, result.Reason)
+	}
 }
 
 // finder is a system that implements LeaderFinder.

@@ -14,7 +14,7 @@ import (
 
 // watch starts the monitor and prints elections, if the system reports its state.
 func (p *run) watch(ctx context.Context) error {
-	m, err := harness.Watch(context.WithoutCancel(ctx), p.Cluster, p.System, harness.MonitorConfig{Now: p.recorder.Now, Sample: p.samples.Write})
+	m, err := harness.Watch(context.WithoutCancel(ctx), p.Cluster, p.System, harness.MonitorConfig{Now: p.recorder.Now, Sample: p.watchRoles()})
 	if errors.Is(err, harness.ErrUnsupported) {
 		p.noMonitor = err
 		return nil

@@ -98,6 +98,9 @@ func (p *run) boundsOr(set Bounds) Bounds {
 	if set.Client == 0 && p.Rate > 0 {
 		b.Client += time.Duration(members) * max(0, p.interval()-operationMax)
 	}
+	if set.Client == 0 { // a client may wait so long at each node
+		b.Client += 2 * time.Duration(members) * max(0, p.OperationTimeout-operationMax)
+	}
 	return b
 }
 
@@ -149,10 +152,10 @@ func (p *run) awaitTakeover(ctx context.Context, t *scheduledFault) {
 	if !majority() || !p.awaitElection(ctx, t.Record) || !t.Quorum || p.active.idle() {
 		return
 	}
-	limited, cancel := context.WithTimeout(ctx, p.patience().Leader)
+	limited, cancel := context.WithTimeout(ctx, p.patience().Leader+max(0, p.OperationTimeout-operationMax))
 	defer cancel()
 	phase := p.active.phase(t.Number)
-	served := p.waitingForClients(phase, p.patience().Leader)
+	served := p.waitingForClients(phase, p.patience().Leader.String())
 	p.awaitCondition(limited, func() bool {
 		return p.active.phase(t.Number) != phase || p.servedIn(phase) || !majority() || p.active.idle()
 	})

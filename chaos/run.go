@@ -13,12 +13,14 @@ import (
 	"time"
 
 	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/application"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/schedule"
 	"raftlab/chaos/verdict"
 	"raftlab/harness"
 	"raftlab/harness/cluster/proxy"
 	"raftlab/harness/workload"
+	"raftlab/internal/models"
 	"raftlab/linearizability"
 )
 
@@ -38,9 +40,12 @@ type run struct {
 	began       time.Time
 	start       time.Time // start of the schedule, which is the end of the warm-up
 	opsBefore   uint64    // number of operations that ended during the warm-up
+	peeked      int64     // number of reads of the nodes' own copies
+	peekedValue bool      // one of them has returned a value
 	recorder    *linearizability.Recorder
 	journal     *fault.Journal
 	load        *harness.Load
+	calmLoad    atomic.Pointer[harness.Load] // the value of `load` if it has a calm rate, for the goroutines of the monitor
 	clients     harness.Clients
 	monitor     *harness.Monitor                // nil if the system does not report its state
 	noMonitor   error                           // why the system cannot be monitored; nil if it can
@@ -51,13 +56,16 @@ type run struct {
 	front       *proxy.Clients // proxy that can cut clients off from a node; nil if the schedule has no such fault
 	active      activeFaults
 	pace        *pace
+	app         *application.Watch // nil for a cluster
+	healthy     []string           // the services beside a cluster that passed a health check before the faults
 	record      verdict.Record
 }
 
 // startCluster starts the cluster if the test has none, and waits until every node is ready.
 func (p *run) startCluster(ctx context.Context) (err error) {
 	system := &startingSystem{System: p.System}
-	defer p.waiting("the nodes to be ready", system.why)()
+	started := sync.OnceFunc(p.waiting("the nodes to be ready", system.why))
+	defer started()
 	if p.Cluster == nil {
 		starting, cancel := context.WithTimeout(ctx, p.StartTimeout)
 		defer cancel()
@@ -70,13 +78,25 @@ func (p *run) startCluster(ctx context.Context) (err error) {
 			return err
 		}
 	}
+	if isApplication(p.System) {
+		started()
+		if err := p.awaitApplication(ctx); err != nil {
+			return err
+		}
+	}
 	var cannot []string
-	p.Schedule, cannot = p.Schedule.FittedTo(harness.Names(p.Cluster), harness.Services(p.Cluster)...)
+	nodes, services := harness.Names(p.Cluster), harness.Services(p.Cluster)
+	p.Schedule, cannot = p.Schedule.FittedTo(nodes, services...)
 	for _, text := range cannot {
 		p.say("left out: %s", text)
 	}
-	if err := p.Schedule.Fits(harness.Names(p.Cluster), harness.Services(p.Cluster)...); err != nil {
+	err = cmp.Or(p.Schedule.Avoids(harness.Bystanders(p.Cluster), slices.Concat(nodes, services)), p.Schedule.Fits(nodes, services...))
+	if err != nil {
 		return err
+	}
+	if p.app != nil {
+		p.active.started = map[string]time.Time{}
+		return nil
 	}
 	ready, cancel := context.WithTimeout(ctx, p.StartTimeout)
 	defer cancel()
@@ -95,14 +115,17 @@ func (p *run) startCluster(ctx context.Context) (err error) {
 
 // startLoad creates the files of the run, starts the monitor and the clients, and waits for the end of the warm-up.
 func (p *run) startLoad(ctx context.Context) (err error) {
-	if p.clients, err = harness.Prepare(p.clientSystem(), p.freshKeys(), p.Keys); err != nil {
-		return err
+	if p.app == nil {
+		if p.clients, err = harness.Prepare(p.clientSystem(), p.freshKeys(), p.Keys); err != nil {
+			return err
+		}
 	}
 	header := linearizability.Header{Seed: int64(p.Schedule.Seed), Meta: map[string]string{
 		"scenario": p.Scenario, "system": p.System.Name(), "backend": p.Cluster.Backend()}}
 	if p.Workload.Level != "" {
 		header.Meta["level"] = p.Workload.Level
 	}
+	p.noteModel(header)
 	changesTimers := func(e schedule.Event) bool { return e.Fault.Kind == fault.ClockJump || e.Fault.Kind == fault.ClockRate }
 	// A lock that the lab builds from registers expires by the clock of the lab.
 	if slices.ContainsFunc(p.Schedule.Events, changesTimers) && (p.Workload.Apply == nil || slices.Contains(harness.Kinds(p.System), workload.Acquire)) {
@@ -120,19 +143,30 @@ func (p *run) startLoad(ctx context.Context) (err error) {
 	if err = p.watch(uncancelled); err != nil {
 		return err
 	}
+	config := harness.LoadConfig{
+		Seed: schedule.Random(p.Schedule.Seed, schedule.WorkloadStream).Uint64(), Clients: p.Clients, Rate: p.Rate, Recorder: p.recorder,
+	}
+	if p.app != nil {
+		return p.startApplicationLoad(ctx, config)
+	}
+	config.Timeout, config.Generator, config.Leader, config.LeaderClients = p.OperationTimeout, p.clients.Generator, p.leaderTarget, p.AtLeader
 	reached := p.Cluster // clients connect to this cluster, which is a proxy if a fault cuts clients off from nodes
 	if _, cuts := p.Cluster.(harness.ClientCutter); !cuts && slices.ContainsFunc(p.Schedule.Events, func(e schedule.Event) bool { return e.Fault.HitsClients() }) {
 		p.front = proxy.NewClients(p.Cluster, p.System)
 		reached = p.front
 	}
-	p.load, err = harness.StartLoad(uncancelled, reached, p.clients.System, harness.LoadConfig{
-		Seed: schedule.Random(p.Schedule.Seed, schedule.WorkloadStream).Uint64(), Clients: p.Clients, Rate: p.Rate,
-		Timeout: operationMax, Generator: p.clients.Generator, Recorder: p.recorder, Leader: p.leaderTarget, LeaderClients: p.AtLeader,
-	})
+	config.Calm = p.Schedule.Load.Calm
+	p.load, err = harness.StartLoad(uncancelled, reached, p.clients.System, config)
 	if err != nil {
 		return err
 	}
+	if config.Calm > 0 {
+		p.calmLoad.Store(p.load)
+	}
 	if err = p.warmUp(ctx); err != nil || ctx.Err() != nil {
+		return err
+	}
+	if err := p.noteHealthy(ctx); err != nil {
 		return err
 	}
 	if finder, ok := harness.Capability[harness.LeaderFinder](p.System); ok && p.monitor == nil {
@@ -144,6 +178,7 @@ func (p *run) startLoad(ctx context.Context) (err error) {
 // warmUp waits until clients have executed each function of the workload, and at least for the time WarmUp.
 func (p *run) warmUp(ctx context.Context) (err error) {
 	p.load.Phase(warmUp)
+	defer p.hurryFor(true)()
 	starting, cancel := context.WithTimeout(ctx, p.StartTimeout)
 	defer cancel()
 	started := p.waiting(fmt.Sprintf("the first answer to each client, at most %v", p.StartTimeout), p.lastErrors)
@@ -152,7 +187,8 @@ func (p *run) warmUp(ctx context.Context) (err error) {
 	wait(ctx, p.WarmUp)
 	serving, cancel := context.WithTimeout(ctx, p.StartTimeout)
 	defer cancel()
-	defer p.waitingForClients(warmUp, p.StartTimeout)()
+	limits := fmt.Sprintf("%v, or %v if no operation succeeds", p.StartTimeout, min(p.StartTimeout, humanize.Duration(p.firstAnswerMax())))
+	defer p.waitingForClients(warmUp, limits)()
 	began := time.Now()
 	p.awaitCondition(serving, func() bool { // the replies of the store may reveal an error of the adapter
 		err = cmp.Or(p.checkAdapter(), p.unserved(ctx, time.Since(began)))
@@ -217,11 +253,16 @@ func (p *run) settle(ctx context.Context) {
 		return
 	}
 	p.load.Phase("healed")
+	if p.app != nil {
+		p.settleApplication(ctx)
+		return
+	}
 	if left := p.backOff(); left > 0 {
 		wait(ctx, left)
 	}
 	p.stopLoad()
 	p.record.Converged, p.record.Final = p.converge(ctx), p.readAll(ctx)
+	p.awaitHealthy(ctx)
 	p.record.Healed = p.survivors(ctx) // last, because a node may crash during the other steps
 	p.readLogs(ctx)
 	p.record.Interrupted = ctx.Err() != nil
@@ -242,9 +283,16 @@ func (p *run) converge(ctx context.Context) *verdict.Converged {
 	limited, cancel := context.WithTimeout(ctx, c.Bound)
 	defer cancel()
 	agreed := p.waiting(fmt.Sprintf("the nodes to agree, at most %v", c.Bound), p.lastStatuses)
+	go func() {
+		p.awaitCondition(limited, p.diverged)
+		cancel()
+	}()
 	statuses, err := harness.AwaitConverged(limited, p.Cluster, p.System)
 	agreed()
 	c.To = p.recorder.Now()
+	if err != nil && p.diverged() {
+		return &verdict.Converged{Nodes: c.Nodes, Unreported: "the nodes have different states at one applied index, which no wait mends"}
+	}
 	if err != nil {
 		c.Error, c.Interrupted = humanize.Error(err), ctx.Err() != nil
 		c.Unreadable = strings.Join(p.unreadable(ctx), " ")
@@ -261,6 +309,11 @@ func (p *run) converge(ctx context.Context) *verdict.Converged {
 	return c
 }
 
+// diverged reports whether two nodes have had different states at one applied index.
+func (p *run) diverged() bool {
+	return slices.ContainsFunc(p.monitor.Observed().Findings, func(f harness.Finding) bool { return f.Rule == harness.EqualStateHash })
+}
+
 // The final operations together may take finalReadsFactor times as long as the longest wait for one of them. A correct store can
 // need minutes if a long run has used many keys.
 const finalReadsFactor = 20
@@ -274,13 +327,23 @@ func (p *run) readAll(ctx context.Context) *verdict.FinalReads {
 	defer end(nil)
 	final := &finalOperations{Generator: p.clients.Generator, load: p.load, bound: f.Bound, end: end, executed: map[string]linearizability.Kind{}}
 	defer p.waiting("the final reads on every node", nil)()
-	counts, err := harness.ReadAll(first, p.Cluster, p.clients.System, p.recorder, final, p.Clients, operationMax, f.Bound)
+	counts, err := harness.ReadAll(first, p.Cluster, p.clients.System, p.recorder, final, p.Clients, p.OperationTimeout, f.Bound)
 	f.To = p.recorder.Now()
 	f.OK, f.Complete, f.Error = counts.Total.OK, final.complete, humanize.Error(err)
 	f.Late = ctx.Err() == nil && errors.Is(err, harness.ErrNotInTime)
 	f.Enough = errors.Is(err, errOneNodeSuffices) || errors.Is(err, harness.ErrNotInTime) && final.suffices()
 	f.OneAtATime = final.oneAtATime()
-	p.readDifferences(limited, final, f)
+	switch {
+	case f.Error != "" && !f.Enough:
+	case models.IsEventual(p.Workload.Promise):
+		p.awaitAgreement(limited, f)
+	case len(final.differ.reads) > 0:
+		p.say("the nodes returned different values for %s, so the lab reads them again", humanize.Count(len(final.differ.reads), "key"))
+		p.readAgain(limited, final.differ.reads, time.Millisecond, f)
+	}
+	if f.Error == "" || f.Enough {
+		p.record.Copies = p.compareCopies(ctx, final.differ.registers)
+	}
 	return f
 }
 

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/application"
 	"raftlab/chaos/internal/child"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/schedule"
@@ -55,8 +56,13 @@ const lastPhase = "after the last fault"
 func (p *run) runSchedule(ctx context.Context) {
 	p.start, p.opsBefore = time.Now(), p.completedOperations()
 	began, initial := p.recorder.Now(), harness.Names(p.Cluster)
-	beginning, stop := child.WhileFaultsBegin(ctx)
+	p.record.ScheduleFrom = began
+	limited, release := p.withinLimit(ctx)
+	defer release()
+	beginning, stop := child.WhileFaultsBegin(limited)
 	defer stop()
+	beginning, stopEarly := p.untilBroken(beginning)
+	defer stopEarly()
 	ending, cancel := context.WithDeadline(beginning, p.start.Add(p.Schedule.End))
 	defer cancel()
 	var all []*scheduledFault
@@ -95,10 +101,16 @@ func (p *run) runSchedule(ctx context.Context) {
 		}
 	}
 	wait(beginning, time.Until(end))
-	p.awaitServed(ctx, lastPhase, p.patience().Client+operationMax) // so that the history can show a wait above the bound
+	p.noteLimit(limited)
+	if p.app == nil {
+		p.awaitServed(ctx, lastPhase, p.patience().Client+p.OperationTimeout) // so that the history can show a wait above the bound
+	}
 	p.record.Faults = p.active.over
 	slices.SortFunc(p.record.Faults, func(a, b fault.Record) int { return cmp.Compare(a.Number, b.Number) })
 	executed := Executed(p.Schedule, initial, p.record.Faults, began, p.recorder.Now())
+	if p.app != nil {
+		executed = application.Begun(p.Schedule, p.record.Faults).String()
+	}
 	if err := p.Dir.WriteFile(ExecutedFile, []byte(executed)); err != nil {
 		p.say("%s was not written: %s", ExecutedFile, humanize.Error(err))
 	}
@@ -108,7 +120,7 @@ func (p *run) runSchedule(ctx context.Context) {
 func (p *run) awaitServed(ctx context.Context, phase string, timeout time.Duration) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	defer p.waitingForClients(phase, timeout)()
+	defer p.waitingForClients(phase, timeout.String())()
 	p.awaitCondition(ctx, func() bool { return p.servedIn(phase) })
 }
 
@@ -116,7 +128,9 @@ func (p *run) completedOperations() uint64 { return uint64(p.load.Counts().Total
 
 func (p *run) runFault(ctx context.Context, t *scheduledFault) {
 	bubble.Apart(p.Cluster, "trigger", t.Number)
-	if err := p.awaitTarget(ctx, t); err != nil {
+	limited, release := p.withinLimit(ctx)
+	defer release()
+	if err := p.awaitTarget(limited, t); err != nil {
 		p.skip(t, err)
 	} else {
 		p.inject(ctx, t)
@@ -222,13 +236,18 @@ func (p *run) inject(ctx context.Context, t *scheduledFault) {
 		t.Evidence = skipped(err) // without a journal entry, `raftlab clean` could not report the fault after a crash of the lab
 		return
 	}
-	if t.Fault.MayRestart() {
+	if t.Fault.MayRestart() && p.app == nil { // the services of an application may rely on their restart policies
 		p.checkStarts(&t.Injection)
 	}
+	p.tellStrike(t.Record)
 	t.begin(p.moment())
 	p.active.change(&t.Injection, func(f *fault.Record) { f.From = p.recorder.Now() })
 	p.say("fault #%d %s: %s%s", t.Number, t.Name(), strings.Join(t.Nodes, " "), verdict.LeaderBefore(t.Record))
+	calm := p.hurryFor(true)
 	injected := t.Inject(uncancelled)
+	if !keepsStriking(t.Fault) {
+		calm()
+	}
 	p.active.change(&t.Injection, func(f *fault.Record) { f.InForce = p.recorder.Now() })
 	p.load.Phase(p.active.phase(t.Number))
 	p.writeJournal(t, fault.Applied, injected)
@@ -237,20 +256,23 @@ func (p *run) inject(ctx context.Context, t *scheduledFault) {
 	}
 	later := t.Fault.Kind.Type().Impact.Later // the kernel may end the leader at any time
 	if injected == nil {
-		if err := t.Hold(ctx, p.faultDuration(t)); err != nil {
+		if err := t.Hold(ctx, p.untilLimit(p.faultDuration(t))); err != nil {
 			p.writeJournal(t, fault.Applied, err)
 		}
 		if later {
 			p.writeJournal(t, fault.Applied, t.Observe(uncancelled))
 			p.active.combine(&t.Injection, p.monitor == nil)
 		}
-		if !t.Brief {
-			p.awaitTakeover(ctx, t)
+		if !t.Brief && p.app == nil {
+			limited, release := p.withinLimit(ctx)
+			p.awaitTakeover(limited, t)
+			release()
 		}
 	}
 	if t.Fault.Kind == fault.DiskSlow {
 		p.active.awaitUnshared(ctx, t.Record)
 	}
+	calm()
 	p.heal(ctx, t)
 }
 
@@ -264,7 +286,12 @@ func (p *run) heal(ctx context.Context, t *scheduledFault) {
 	if mayLoseData {
 		p.load.ReadFirst(p.patience().Leader)
 	}
+	calm := p.hurryFor(true)
 	healed := t.Heal(uncancelled)
+	calm()
+	if p.app != nil {
+		p.app.Healed()
+	}
 	p.active.change(&t.Injection, func(f *fault.Record) { f.HealedAt, f.ResentAt = p.recorder.Now(), p.resentAt(f.Fault) })
 	if mayLoseData {
 		p.load.ReadFirst(p.patience().Leader)
@@ -283,14 +310,17 @@ func (p *run) heal(ctx context.Context, t *scheduledFault) {
 			p.say("a disk is not slow any more after fault #%d: %s", t.Number, humanize.Error(err))
 		}
 	}
-	if t.Unsettled = t.awaited() || p.active.disturbed(t.Number); healed == nil && !t.Unsettled {
+	t.Unsettled = t.awaited() || p.active.disturbed(t.Number)
+	if healed == nil && !t.Unsettled && p.app != nil {
+		p.awaitServices(ctx, t.Number)
+	} else if healed == nil && !t.Unsettled {
 		p.awaitRecovery(ctx, t.Number)
 		if t.restarted && len(t.after) > 0 {
 			p.awaitSuccess(ctx, t.Number)
 		}
 		t.Unsettled = p.active.disturbed(t.Number)
 	}
-	if healed != nil && t.HealsAlone() {
+	if healed != nil && (t.HealsAlone() || p.app != nil) {
 		p.active.mu.Lock()
 		p.active.unhealed = append(p.active.unhealed, fmt.Sprintf("fault #%d (%s) may still be in force: %s", t.Number, t.Fault, humanize.Error(healed)))
 		p.active.mu.Unlock()

@@ -19,11 +19,16 @@ const (
 	firstAnswerTries = 10
 )
 
+func (p *run) firstAnswerMax() time.Duration {
+	pace := p.pace.now()
+	return max(firstAnswerMax, 3*pace.Election, 3*pace.Recovery)
+}
+
 // unserved returns an error if no operation has succeeded after the time `waited`, for example because the nodes demand a token. Faults
 // at such a system would test nothing.
 func (p *run) unserved(ctx context.Context, waited time.Duration) error {
-	pace, tried := p.pace.now(), p.load.Counts().Total
-	if tried.OK > 0 || tried.Operations < firstAnswerTries || waited < max(firstAnswerMax, 3*pace.Election, 3*pace.Recovery) {
+	tried := p.load.Counts().Total
+	if tried.OK > 0 || tried.Operations < firstAnswerTries || waited < p.firstAnswerMax() {
 		return nil
 	}
 	advice := "if raftd demands a token, set --token-file"

@@ -269,7 +269,7 @@ func TestAStoreThatRefusesAllWritesAfterTheLastFaultIsNotAvailable(t *testing.T)
 			t.Fatal(err)
 		}
 		result, err := Test{System: readOnlyStore{c: c}, Cluster: c, Schedule: s, Out: t.TempDir()}.Run(t.Context())
-		if !slices.ContainsFunc(result.Checks, func(c Check) bool { return c.Verdict == Fail && strings.Contains(c.Reason, "no put succeeded") }) {
+		if !slices.ContainsFunc(result.Checks, func(c Check) bool { return c.Verdict == Fail && strings.Contains(c.Reason, "no write succeeded") }) {
 			t.Errorf("the checks are %+v (%v)", result.Checks, err)
 		}
 	})

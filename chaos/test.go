@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/application"
 	"raftlab/chaos/schedule"
 	"raftlab/chaos/verdict"
 	"raftlab/harness"
@@ -45,7 +46,9 @@ type Test struct {
 	AtLeader int
 	// ValueSize is the number of bytes to which clients pad the values of registers, at most 1 MiB. See schedule.Load.
 	ValueSize int
-	WarmUp    time.Duration // default 2 s
+	WarmUp    time.Duration // default 2 s, or 0.3 s with Schedule.Load.Calm
+	// OperationTimeout is the time that a client has for one operation; default 1 s. A longer one raises the default of Bounds.Client.
+	OperationTimeout time.Duration
 	// StartTimeout limits the start of the cluster, and then again the wait until every node is ready. The default is 60 s, or
 	// three times the recovery time in Pace if that is longer.
 	StartTimeout time.Duration
@@ -65,6 +68,7 @@ type Test struct {
 	Dir      *harness.RunDir // default: a new directory below Out
 	Began    time.Time       // date of the report; default: the time at which Run or Record was called
 	About    About           // how the run was started, for the report
+	Limits   []string        // a sentence for each setting that the run does not apply; the verdict names them
 
 	// Say, if set, receives the progress of the run as lines of text.
 	Say func(line string)
@@ -111,6 +115,7 @@ func (t Test) Record(ctx context.Context) (*Recorded, error) {
 	p.active.noFailover = p.pace.now().NoFailover
 	err = p.startCluster(ctx)
 	if err == nil {
+		p.markLogs(ctx)
 		err = p.startLoad(ctx)
 	}
 	if err == nil {
@@ -138,10 +143,16 @@ func (t *Test) prepare(ctx context.Context) (lock *scratch.Dir, err error) {
 	load := schedule.Load{Clients: t.Clients, Keys: t.Keys, Rate: t.Rate, ValueSize: t.ValueSize}.Or(t.Schedule.Load).Or(schedule.DefaultLoad)
 	load.AtLeader = cmp.Or(t.AtLeader, t.Schedule.Load.AtLeaderOf(load.Clients))
 	t.Clients, t.Keys, t.Rate, t.AtLeader, t.ValueSize = load.Clients, load.Keys, load.Rate, load.AtLeader, load.ValueSize
+	if load.Calm > 0 {
+		t.WarmUp = cmp.Or(t.WarmUp, calmWarmUp)
+	}
 	t.Nodes, t.WarmUp = cmp.Or(t.Nodes, t.Schedule.Nodes, 5), cmp.Or(t.WarmUp, 2*time.Second)
 	t.StartTimeout = cmp.Or(t.StartTimeout, max(time.Minute, 3*newPace(t.Pace, t.System).now().Recovery))
+	t.OperationTimeout = cmp.Or(t.OperationTimeout, operationMax)
 	t.Scenario, t.Out = cmp.Or(t.Scenario, t.System.Name()), cmp.Or(t.Out, "runs")
-	if t.Workload.New == nil {
+	if isApplication(t.System) {
+		t.Workload = application.Workload
+	} else if t.Workload.New == nil {
 		if t.Workload, err = workload.Find(cmp.Or(t.Schedule.Workload, workload.Registers.Name)); err != nil {
 			return nil, fmt.Errorf("%w: %w", schedule.ErrSchedule, err)
 		}
@@ -212,6 +223,7 @@ func (t *Test) checkOptions() error {
 	pace := newPace(t.Pace, t.System).now()
 	if err := cmp.Or(
 		notNegative("Nodes", t.Nodes), notNegative("Clients", t.Clients), notNegative("Keys", t.Keys), notNegative("Rate", t.Rate), notNegative("AtLeader", t.AtLeader),
+		notNegative("OperationTimeout", t.OperationTimeout),
 		notNegative("WarmUp", t.WarmUp), notNegative("StartTimeout", t.StartTimeout), notNegative("Pace.Election", pace.Election), notNegative("Pace.Recovery", pace.Recovery),
 		notNegative("Bounds.Leader", t.Bounds.Leader), notNegative("Bounds.Client", t.Bounds.Client), notNegative("Bounds.Converge", t.Bounds.Converge), notNegative("Bounds.Terms", t.Bounds.Terms),
 	); err != nil {
@@ -225,6 +237,9 @@ func (t *Test) checkOptions() error {
 	}
 	if err := t.checkAdapter(); err != nil {
 		return err
+	}
+	if isApplication(t.System) {
+		return nil
 	}
 	if _, err := harness.Prepare(t.System, t.Workload, t.Keys); err != nil {
 		return fmt.Errorf("%w: %w", harness.ErrOption, err)

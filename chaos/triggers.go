@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/application"
 	"raftlab/chaos/schedule"
 	"raftlab/harness"
 )
@@ -16,7 +17,7 @@ const (
 	// A fault that is planned to be shorter than briefBelow is brief: see fault.Record.Brief.
 	briefBelow = time.Second
 	// Faults that are planned less than burstGap apart are a burst, in which the lab does not wait for the nodes to recover.
-	burstGap = 500 * time.Millisecond
+	burstGap = application.Together
 )
 
 // afterHeal reports whether the trigger waits for something that the lab does itself.
@@ -71,13 +72,13 @@ func (t *scheduledFault) previousNodes(ctx context.Context) []string {
 // delays t, so that faults overlap only as planned.
 func (p *run) awaitTrigger(ctx context.Context, before []*scheduledFault, t *scheduledFault) bool {
 	if when := t.event.When; when.On == schedule.AtTime {
-		wait(ctx, time.Until(p.start.Add(when.Time)))
+		p.awaitPlanned(ctx, p.start.Add(when.Time))
 	} else if err := p.awaitEvent(ctx, before, t); err != nil {
 		p.skip(t, fmt.Errorf("%w: %s: %w", schedule.ErrSchedule, when, err))
 		return false
 	}
 	for _, other := range before {
-		if !t.follows(ctx, other) {
+		if !p.follows(ctx, t, other) {
 			return false
 		}
 	}
@@ -108,7 +109,9 @@ func (p *run) awaitEvent(ctx context.Context, before []*scheduledFault, t *sched
 		err = errors.New("the system does not report its state")
 	default:
 		happened := p.condition(when, since.term)
+		calm := p.hurryFor(needsOperations(when))
 		p.awaitCondition(limited, happened)
+		calm()
 		if !happened() {
 			err = limited.Err()
 		}
@@ -122,7 +125,7 @@ func (p *run) awaitEvent(ctx context.Context, before []*scheduledFault, t *sched
 		t.untriggered = fmt.Sprintf("the fault began although the lab saw no %s within %v", when.On, when.Within)
 	}
 	if when.After > 0 {
-		wait(ctx, when.After)
+		p.awaitPlanned(ctx, time.Now().Add(when.After))
 	}
 	return nil
 }
@@ -149,7 +152,7 @@ func (p *run) awaitHeal(ctx context.Context, before []*scheduledFault, restart b
 
 // The function follows waits until t is due: if the earlier fault `other` began late, t begins later too, so that the planned time
 // between the two faults does not change. The function returns false if ctx ends first.
-func (t *scheduledFault) follows(ctx context.Context, other *scheduledFault) bool {
+func (p *run) follows(ctx context.Context, t, other *scheduledFault) bool {
 	later := t.event.When.Time - other.event.When.Time
 	first, since := other.begun, &other.at
 	switch {
@@ -161,7 +164,7 @@ func (t *scheduledFault) follows(ctx context.Context, other *scheduledFault) boo
 	if !closed(ctx, first) {
 		return false
 	}
-	wait(ctx, time.Until(since.Add(later)))
+	p.awaitPlanned(ctx, since.Add(later))
 	return ctx.Err() == nil
 }
 

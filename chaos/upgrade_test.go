@@ -65,10 +65,11 @@ const newSnapshots = `--- a/node/kv/freeze.go
 
 func TestANodeMayRefuseADowngradeIfItLogsAReason(t *testing.T) {
 	testenv.Long(t)
+	// With a short log, a slow node that still has the old build would get such a snapshot during the upgrade, and could never catch up.
 	result := judged(t, start(t, variant(t, newSnapshots), `seed 1
 at 500ms upgrade all mixed=100ms for 1s
 at 4s upgrade follower to=old for 1s
-end 6s`))
+end 6s`, "--tail-entries", "100000"))
 	if result.Verdict != chaos.Pass {
 		t.Fatalf("the verdict is %s (%s), want PASS", result.Verdict, result.Reason)
 	}

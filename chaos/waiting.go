@@ -45,8 +45,8 @@ func (p *run) waiting(what string, why func() string) (end func()) {
 }
 
 // waitingForClients is `waiting` for a success of each function in a phase.
-func (p *run) waitingForClients(phase string, limit time.Duration) (end func()) {
-	return p.waiting(fmt.Sprintf("clients to be served, at most %v", limit), func() string {
+func (p *run) waitingForClients(phase, limit string) (end func()) {
+	return p.waiting(fmt.Sprintf("clients to be served, at most %s", limit), func() string {
 		return strings.TrimSuffix(fmt.Sprintf("no successful %s; %s", humanize.List(p.unservedIn(phase)), p.lastErrors()), "; ")
 	})
 }

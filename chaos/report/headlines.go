@@ -1,6 +1,34 @@
 package report
 
-import "raftlab/linearizability"
+import (
+	"cmp"
+	"fmt"
+
+	"raftlab/chaos/verdict"
+	"raftlab/harness"
+	"raftlab/linearizability"
+)
+
+// checkHeadlines has the headlines for checks that find no pattern.
+var checkHeadlines = map[string]string{
+	string(harness.OneLeaderPerTerm): "Two nodes led in one term.",
+	string(harness.CommitMonotonic):  "The commit index of a node went back.",
+	string(harness.TermMonotonic):    "The term of a node went back.",
+	string(harness.EqualStateHash):   "Two replicas have different data at one position.",
+	verdict.CopiesCheck:              "Two replicas have different data in the end.",
+	verdict.PanicsCheck:              "A node reported a bug in its log.",
+	verdict.ServerErrorsCheck:        "A node answered with an internal error.",
+	verdict.AssertionsCheck:          "A node violated one of its assertions.",
+
+	"log order":    "A reply contradicts the order of the log.",
+	"availability": "The system did not serve its clients in time.",
+	"converged":    "The healed nodes did not agree in time.",
+	"final reads":  "A healed node did not answer in time.",
+}
+
+func checkHeadline(name string) string {
+	return cmp.Or(checkHeadlines[name], fmt.Sprintf("The check %q failed.", name))
+}
 
 // headlines maps each pattern of a violation to a headline, which says what a client saw.
 var headlines = map[linearizability.Pattern]string{
@@ -14,6 +42,7 @@ var headlines = map[linearizability.Pattern]string{
 	linearizability.WrongRefusal:     "A compare-and-set was refused although the value matched.",
 	linearizability.Unordered:        "No order of the operations explains the replies.",
 
+	"diverged":         "The nodes did not agree in the end.",
 	"missed-event":     "A watcher missed an event.",
 	"repeated-event":   "A stream went back in time.",
 	"early-progress":   "A notice of progress overtook an event.",
@@ -24,8 +53,12 @@ var headlines = map[linearizability.Pattern]string{
 	"reordered-event":  "A later change has an earlier position.",
 	"wrong-state":      "A client received keys that do not fit their position.",
 	"old-position":     "A read of the present returned an old position.",
+	"future-position":  "A client received a position that the feed had not reached.",
+	"ignored-delete":   "A delete left its key in place.",
 	"silent-stream":    "A stream neither went on nor ended.",
 	"early-expiry":     "A lease ended early.",
+	"idle-lock":        "No client got a free lock.",
+	"missed-turn":      "A waiter did not get a free lock.",
 	"late-expiry":      "A key outlived its lease.",
 	"revived-lease":    "A lease came back after its end.",
 	"two-holders":      "Two clients held one lock.",

@@ -25,6 +25,8 @@ type Key struct {
 type Marked struct {
 	linearizability.Operation
 	Mark string // ①, ②, ... for the operations that show the violation; empty for all others
+
+	command string // describes the execution of a command, if this stands for one
 }
 
 func (r Run) Keys() []Key {
@@ -124,6 +126,7 @@ func (r Run) drawKey(k Key) template.HTML {
 		return ""
 	}
 	d := &keyDrawing{}
+	k.Operations = slices.Concat(k.Operations, r.commandsAmong(k.Operations))
 	ends := d.layOut(k.Operations)
 	d.height = keyTop + keyLane*float64(len(d.lanes)) + keyBottom
 	d.open("svg", "class", "chart key", "viewBox", fmt.Sprintf("0 0 %s %s", number(d.width), number(d.height)),
@@ -133,7 +136,7 @@ func (r Run) drawKey(k Key) template.HTML {
 	for i, process := range d.lanes {
 		y := keyTop + keyLane*float64(i)
 		d.el("line", "class", "rule", "x1", keyLeft, "x2", d.width, "y1", y+keyBar/2, "y2", y+keyBar/2)
-		d.text(keyLeft-10, y+keyBar/2+4, "name", fmt.Sprintf("client %d", clientOf(k.Operations, process)), "text-anchor", "end")
+		d.text(keyLeft-10, y+keyBar/2+4, "name", laneName(k.Operations, process), "text-anchor", "end")
 	}
 	for _, op := range k.Operations {
 		d.operation(r, op, ends[op.ID])
@@ -143,9 +146,12 @@ func (r Run) drawKey(k Key) template.HTML {
 	return d.html()
 }
 
-func clientOf(ops []Marked, process int) int {
+func laneName(ops []Marked, process int) string {
 	i := slices.IndexFunc(ops, func(op Marked) bool { return op.Process == process })
-	return ops[i].Client
+	if ops[i].command != "" {
+		return "command"
+	}
+	return fmt.Sprintf("client %d", ops[i].Client)
 }
 
 // layOut returns the x positions of the call and the return of each operation. It also adds a row for each Operation.Process.
@@ -230,7 +236,8 @@ func (d *keyDrawing) operation(r Run, op Marked, ends [2]float64) {
 		d.titled("path", sentenced(r.sentence(op.Operation)), "class", class, "d",
 			fmt.Sprintf("M%s %sH%sM%s %sH%sM%s %sV%s", number(ends[1]), number(y), number(ends[0]), number(ends[1]), number(y+keyBar), number(ends[0]), number(ends[0]), number(y), number(y+keyBar)))
 	} else {
-		d.titled("rect", sentenced(r.sentence(op.Operation)), "class", class, "x", ends[0], "width", ends[1]-ends[0], "y", y, "height", keyBar, "rx", 3)
+		title := cmp.Or(op.command, sentenced(r.sentence(op.Operation)))
+		d.titled("rect", title, "class", class, "x", ends[0], "width", ends[1]-ends[0], "y", y, "height", keyBar, "rx", 3)
 	}
 	class = "onbar"
 	if op.Mark != "" {

@@ -28,6 +28,9 @@ func (t *timeline) lanes() []track {
 
 func (t *timeline) lane(node string, y float64) {
 	t.open("g", "clip-path", "url(#plot)")
+	if t.run.Application != nil {
+		t.serviceLane(node, y)
+	}
 	labelled := uint64(0) // the term that the latest label shows
 	for _, s := range t.run.lane(node) {
 		t.stretch(node, s, y, s.Term != labelled)

@@ -56,6 +56,8 @@ type page struct {
 	Contradictions []Contradiction
 	Timeline       template.HTML
 	Available      []Availability
+	Logs           []logEnd
+	App            *servicePart // nil for a cluster
 	Details        []Fact
 	First          []linearizability.Operation
 	Total          int
@@ -88,12 +90,13 @@ func Write(dir string) error {
 func (r Run) HTML(w io.Writer) error {
 	ops := r.History.Operations
 	p := page{
-		Run: r, Story: r.Story(), Where: r.cluster(),
+		Run: r, Logs: r.logs, Story: r.Story(), Where: r.cluster(),
 		Figures: r.figures(), Keys: r.Keys(), Contradictions: r.Contradictions(), Timeline: r.Timeline(), Available: r.Availability(), Details: r.details(),
 		First: ops[:min(len(ops), firstMax)], Total: len(ops),
 		CSS: template.CSS(pageCSS), JS: template.JS(pageJS), Policy: policy,
 	}
-	if len(ops) > 0 || len(r.Samples) > 0 {
+	p.forApplication()
+	if len(p.First) > 0 || len(r.Samples) > 0 {
 		data, err := json.Marshal(r.data()) // Marshal escapes <, so the data cannot end the script element
 		if err != nil {
 			return fmt.Errorf("report: %w", err)
@@ -105,10 +108,10 @@ func (r Run) HTML(w io.Writer) error {
 		present bool
 	}{
 		{Part{"keys", "What clients saw"}, len(p.Keys) > 0}, {Part{"contradictions", "Transactions"}, len(p.Contradictions) > 0},
-		{Part{"chart", "Timeline"}, p.Timeline != ""},
+		{Part{"services", "Services"}, p.App != nil}, {Part{"chart", "Timeline"}, p.Timeline != ""},
 		{Part{"checks", "Checks"}, len(p.Checks) > 0}, {Part{"faults", "Faults"}, len(p.Faults) > 0},
 		{Part{"availability", "Availability"}, len(p.Available) > 0}, {Part{"options", "Options"}, true},
-		{Part{"operations", "Operations"}, len(p.First) > 0}, {Part{"files", "Files"}, true},
+		{Part{"operations", "Operations"}, len(p.First) > 0}, {Part{"logs", "Logs"}, len(p.Logs) > 0}, {Part{"files", "Files"}, true},
 	} {
 		if part.present {
 			p.Parts = append(p.Parts, part.Part)

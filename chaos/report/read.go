@@ -67,7 +67,8 @@ func Read(dir string) (Run, error) {
 	if r.Samples, err = harness.ReadSamples(dir); err != nil {
 		r.missing("node samples", err)
 	}
-	r.Files = list(dir)
+	r.Files, r.logs = list(dir), readLogs(dir)
+	r.readTimedLogs(dir)
 	return r, nil
 }
 
@@ -84,7 +85,7 @@ func (r *Run) missing(file string, err error) {
 // verdict PASS becomes UNKNOWN.
 func (r *Run) judged(dir string, result verdict.Result) {
 	r.Checks, r.Linearizable, r.Observed = result.Checks, result.Linearizable, result.Observed
-	r.violations, r.cause = result.Evidence, result.Cause
+	r.violations, r.cause, r.moments = result.Evidence, result.Cause, result.Moments
 	if r.Gaps == nil {
 		r.Gaps = r.Observed.Leaderless
 	}

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/records"
 	"raftlab/chaos/verdict"
 	"raftlab/harness"
 	"raftlab/linearizability"
@@ -34,6 +35,9 @@ type Run struct {
 
 	violations judge.Result // what the checkers of the history found
 	cause      *judge.Cause
+	logs       []logEnd
+	moments    []verdict.Moment
+	timedLogs  map[string][]records.LogLine // only of a failed run
 }
 
 // These types and constants are defined in package verdict.
@@ -97,7 +101,7 @@ func byNumber(a, b string) int {
 }
 
 func (r Run) lastTime() time.Duration {
-	last := r.lastSample()
+	last := max(r.lastSample(), r.lastLook())
 	for _, op := range r.History.Operations {
 		last = max(last, op.Call, op.Return)
 	}

@@ -19,6 +19,8 @@ type Story struct {
 	Headline string
 	Lead     string
 	Facts    []Fact
+	// Commands has a sentence for each of the last commands before the violation, and Log the last lines of the nodes until then.
+	Commands, Log []string
 }
 
 // Fact is a line below the headline, such as "fault: #1 partition leader".
@@ -77,11 +79,17 @@ func (r Run) Story() Story {
 	case Pass:
 		s.Headline = sentenced(r.Reason)
 	case Fail:
-		s = r.violation()
+		s = r.StoryOf(r.explained(), "")
+		s.Facts = append(s.Facts, r.earlier()...)
 	case Environment:
 		s.Headline, s.Lead = "The run could not be judged.", sentenced(r.Reason)
 	default:
 		s.Headline, s.Lead = "Evidence is missing, so the verdict is unknown.", sentenced(r.Reason)
+	}
+	if r.Verdict == Fail { // the other verdicts show the reason, which contains the limits
+		for _, limit := range r.Limits {
+			s.Facts = append(s.Facts, Fact{Label: "limit", Text: sentenced(limit)})
+		}
 	}
 	if r.Interrupted {
 		s.Facts = append(s.Facts, Fact{Label: "interrupted", Text: "The run was stopped early. The lab healed all faults and checked the recorded operations."})
@@ -162,8 +170,12 @@ func (r Run) violation() Story {
 
 // failed returns the story of a failed check other than "linearizable", such as "one leader per term".
 func (r Run) failed(c Check) Story {
-	s := Story{Headline: cmp.Or(anomalyHeadline(r.anomaly()), fmt.Sprintf("The check %q failed.", c.Name)), Lead: sentenced(c.Reason)}
+	if s, ok := r.applicationStory(c); ok {
+		return s
+	}
+	s := Story{Headline: checkHeadline(c.Name), Lead: sentenced(c.Reason)}
 	if c == r.Checks[0] {
+		s.Headline = cmp.Or(anomalyHeadline(r.anomaly()), s.Headline)
 		s.Facts = r.lostObjects()
 		for _, k := range r.violatedObject() {
 			s.Headline, s.Facts = cmp.Or(headlines[k.Explanation.Pattern], s.Headline), append(s.Facts, r.facts(k.Key, *k.Explanation)...)

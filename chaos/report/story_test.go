@@ -207,7 +207,7 @@ func TestEachVerdictIsExplained(t *testing.T) {
 			r.Verdict = Fail
 			r.Checks[1] = Check{Name: string(harness.OneLeaderPerTerm), Verdict: Fail, Reason: "at 5s: n1 and n2 both lead in term 3"}
 			r.Observed.Findings = []harness.Finding{{At: 5 * second, Rule: harness.OneLeaderPerTerm, Text: "n1 and n2 both lead in term 3"}}
-		}, `The check "one leader per term" failed. At 5s: n1 and n2 both lead in term 3. | seen at: 5.000 s: n1 and n2 both lead in term 3 | fault: #1 partition leader`},
+		}, `Two nodes led in one term. At 5s: n1 and n2 both lead in term 3. | seen at: 5.000 s: n1 and n2 both lead in term 3 | fault: #1 partition leader`},
 		"an interrupt": {func(r *Run) { r.Verdict, r.Reason, r.Interrupted = Unknown, "interrupted before the end", true }, "| interrupted: The run was stopped early."},
 	} {
 		t.Run(name, func(t *testing.T) {

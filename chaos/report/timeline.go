@@ -43,11 +43,16 @@ func (r Run) Timeline() template.HTML {
 	}
 	t := &timeline{run: r, axis: axis(end)}
 	tracks := []track{t.faults()}
+	if all := r.executions(0, end); len(all) > 0 {
+		tracks = append(tracks, t.commands(all))
+	}
 	tracks = append(tracks, t.lanes()...)
 	if r.LeaderKnown() {
 		tracks = append(tracks, t.gaps())
 	}
-	tracks = append(tracks, t.rates(), t.latencies())
+	if r.Application == nil || len(r.Application.Load) > 0 {
+		tracks = append(tracks, t.rates(), t.latencies())
+	}
 	height := 26.0
 	for _, track := range tracks {
 		height += track.height

@@ -10,11 +10,15 @@ import (
 	judging "raftlab/linearizability/judge"
 )
 
-// JudgeAgain judges the record of the run in dir with o.Level and o.Limits. Without o.Level, the level of the run counts.
+// JudgeAgain judges the record of the run in dir with o.Level and o.Limits. Without o.Level, the level of the run counts, and
+// its model always does.
 //
 // A test in Go can have checkers of its own, which only that test can execute. Their results in check.json stay in the verdict, and no other
 // checker takes their place.
 func JudgeAgain(ctx context.Context, r Record, dir string, o judging.Options) (Result, error) {
+	if r.Application != nil {
+		return Judge(ctx, r), nil
+	}
 	stored, _ := ReadResult(dir) // without check.json, the functions of the history choose the checkers
 	ran := stored.Checks[:max(0, slices.IndexFunc(stored.Checks, func(c Check) bool { return c.Name == logOrderCheck }))]
 	w, err := workload.Find(r.WorkloadName)
@@ -22,7 +26,7 @@ func JudgeAgain(ctx context.Context, r Record, dir string, o judging.Options) (R
 		w, err = workload.Of(r.History.Operations)
 	}
 	if err == nil {
-		w, err = w.JudgedBy(judging.Options{Level: r.Level, Limits: o.Limits})
+		w, err = w.JudgedBy(judging.Options{Model: r.Model, Level: r.Level, Limits: o.Limits})
 	}
 	if err != nil && (len(ran) == 0 || o.Level != "") && r.Failed.Run == "" {
 		return Result{}, err

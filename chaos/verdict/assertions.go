@@ -49,6 +49,8 @@ type Assertions struct {
 	Messages  int
 	Violated  string   // the first violation; empty if there is none
 	Unreached []string // assertions that at least one run must reach, and that no run of the same directory has reached
+	// Violations describes the first violation of each assertion, by its message.
+	Violations map[string]string
 }
 
 func readAssertions(dir string) (found Assertions) {
@@ -58,8 +60,12 @@ func readAssertions(dir string) (found Assertions) {
 		if a.MustHit {
 			missing[a.Message] = true
 		}
-		if a.violated() && found.Violated == "" {
-			found.Violated = fmt.Sprintf("%s violated %q (%s:%d) %s", node, a.Message, a.Location.File, a.Location.Line, a.Details)
+		if a.violated() && found.Violations[a.Message] == "" {
+			text := fmt.Sprintf("%s violated %q (%s:%d) %s", node, a.Message, a.Location.File, a.Location.Line, a.Details)
+			if found.Violated == "" {
+				found.Violated, found.Violations = text, map[string]string{}
+			}
+			found.Violations[a.Message] = text
 		}
 	})
 	eachAssertion(filepath.Join(filepath.Dir(dir), "2*", "nodes"), func(_ string, a assertion) {

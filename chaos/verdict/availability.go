@@ -10,6 +10,7 @@ import (
 	"raftlab/chaos/internal/humanize"
 	"raftlab/harness"
 	"raftlab/harness/workload"
+	"raftlab/internal/frequent"
 	"raftlab/linearizability"
 )
 
@@ -30,7 +31,7 @@ type Bounds struct {
 	Terms int `json:"terms,omitempty"`
 }
 
-// OperationMax is the timeout of one operation of a client.
+// OperationMax is the default timeout of one operation of a client.
 const OperationMax = time.Second
 
 // Or returns the bounds with the defaults for a cluster with so many members, and for a system with this pace.
@@ -68,12 +69,17 @@ func (j *judge) longest(exempt []harness.Interval) (l longest) {
 			}
 		}
 	}
-	l.served, l.client = longestUnserved(j.TryAll, j.History.Operations, exempt, max(j.Interval, OperationMax))
+	l.served, l.client = longestUnserved(j.TryAll, j.History.Operations, exempt, max(j.Interval, j.OperationTimeout, OperationMax))
 	l.put = longestOutside(j.withoutPuts(), exempt)
 	return l
 }
 
-// withoutPuts returns the time after the last heal in which a store that once took puts has taken none, until the end of the load. Its reads may
+// plainWrites are the functions that a working store has no reason to refuse.
+var plainWrites = []linearizability.Kind{
+	linearizability.Put, workload.Append, workload.Add, workload.Enqueue, workload.Change, workload.Grant,
+}
+
+// withoutPuts returns the time after the last heal in which a store that once took writes has taken none, until the end of the load. Its reads may
 // still succeed. The interval is empty unless a client has tried so often that it has asked every node.
 func (j *judge) withoutPuts() harness.Interval {
 	var healed time.Duration
@@ -85,7 +91,7 @@ func (j *judge) withoutPuts() harness.Interval {
 	tries, most, worked := map[int]int{}, 0, false
 	for _, op := range harness.LoadByReturn(j.History.Operations) {
 		switch {
-		case op.Kind != linearizability.Put || op.Starting:
+		case !slices.Contains(plainWrites, op.Kind) || op.Starting:
 		case op.Outcome == linearizability.OK:
 			refused.From, most, worked = max(healed, op.Return), 0, true
 			clear(tries)
@@ -113,13 +119,17 @@ func (j *judge) checkAvailability() Check {
 	l := j.longest(slices.Clone(uncounted))
 	c := Check{Verdict: Pass, Looked: j.lookedAt(l)}
 	if l.put > b.Client {
-		c.Verdict, c.Reason = Fail, fmt.Sprintf("no put succeeded in the last %v, although all faults were healed and a client tried all nodes; the bound is %v", humanize.Duration(l.put), b.Client)
+		c.Looked += fmt.Sprintf("; %v without a successful write", humanize.Duration(l.put))
+		c.Verdict, c.Reason = Fail, fmt.Sprintf("no write succeeded in the last %v, although all faults were healed and a client tried all nodes; the bound is %v", humanize.Duration(l.put), b.Client)
 	}
 	if l.served > b.Client {
 		c.Verdict, c.Reason = Fail, fmt.Sprintf("client %d was not served for %v although it tried all nodes, and a majority of the nodes could reach each other; the bound is %v", l.client, humanize.Duration(l.served), b.Client)
 	}
 	if l.leader > b.Leader {
 		c.Verdict, c.Reason = Fail, fmt.Sprintf("no leader for %v although a majority of the nodes could reach each other; the bound is %v", humanize.Duration(l.leader), b.Leader)
+	}
+	if c.Verdict == Fail {
+		c.Reason += j.complaints(uncounted)
 	}
 	for _, e := range excuses {
 		if c.Verdict == Fail && e.verdicts[waits] == Unknown && j.longest(slices.Concat(uncounted, e.during(j))).within(b) {
@@ -145,6 +155,21 @@ func (j *judge) checkAvailability() Check {
 		c.Verdict, c.Reason = Unknown, "no node ever reported its status, so the times without a leader are not known"
 	}
 	return c
+}
+
+// complaints names the most frequent error of the operations that began outside of the times that do not count.
+func (j *judge) complaints(uncounted []harness.Interval) string {
+	var errs frequent.Errors
+	for _, op := range j.History.Operations {
+		during := func(i harness.Interval) bool { return i.From <= op.Call && op.Call < i.To }
+		if op.Outcome != linearizability.OK && !op.Starting && !slices.ContainsFunc(uncounted, during) {
+			errs.Add(op.Error)
+		}
+	}
+	if errs.String() == "" {
+		return ""
+	}
+	return "; the most frequent error was: " + humanize.Printable(errs.String())
 }
 
 func (j *judge) lookedAt(l longest) string {

@@ -48,9 +48,16 @@ func silence(r Record, ops []linearizability.Operation) {
 // no leader from 10 s to 30 s.
 func limitMemory(r *Record, killed time.Duration) {
 	w := &r.Faults[0]
-	w.Fault.Kind, w.Effect.Down = fault.Memory, []string{"n1", "n2"}
+	w.Fault.Kind, w.Nodes, w.Effect.Down = fault.Memory, []string{"n1", "n2"}, []string{"n1", "n2"}
 	down := harness.Interval{From: killed, To: w.To}
 	w.Killed, r.Observed.Leaderless[0].To = map[string]harness.Interval{"n1": down, "n2": down}, w.To
+}
+
+// starve changes the fault of a run: one node lacks memory while n1 leads, and is not killed. There is no leader from 10 s to 22 s.
+func starve(r *Record, node string) {
+	w := &r.Faults[0]
+	w.Fault.Kind, w.Nodes, w.Leader, w.Effect.Down = fault.Memory, []string{node}, "n1", nil
+	r.Observed.Leaderless[0].To = 22 * time.Second
 }
 
 func TestExceedingAWaitLimitFailsTheAvailabilityCheck(t *testing.T) {
@@ -82,6 +89,12 @@ func TestExceedingAWaitLimitFailsTheAvailabilityCheck(t *testing.T) {
 		}, Pass, ""},
 		{"no leader until the kernel killed the majority at 22 s", func(r *Record, _ []linearizability.Operation) {
 			limitMemory(r, 22*time.Second)
+		}, Unknown, "no leader for 12s"},
+		{"no leader while the leader lacked memory", func(r *Record, _ []linearizability.Operation) { starve(r, "n1") }, Unknown, "no leader for 12s"},
+		{"no leader while a follower lacked memory", func(r *Record, _ []linearizability.Operation) { starve(r, "n2") }, Fail, "no leader for 12s"},
+		{"no leader while the leader of a store with failover lacked memory", func(r *Record, _ []linearizability.Operation) {
+			starve(r, "n1")
+			r.HasFailover = true
 		}, Fail, "no leader for 12s"},
 		{"no leader after the kernel killed the majority at 15 s", func(r *Record, _ []linearizability.Operation) {
 			limitMemory(r, 15*time.Second)
@@ -404,5 +417,20 @@ func TestPutsThatFailAfterTheLastFaultCountOnlyIfTheyOnceWorkedAndTriedAllNodes(
 		if got := availabilityOf(Bounds{Leader: 10 * time.Second, Client: 12 * time.Second}, r, []int{1}, ops); got.Verdict != c.want {
 			t.Errorf("%s: want %s, got %+v", c.name, c.want, got)
 		}
+	}
+}
+
+func TestASetThatTakesNoElementAfterTheLastFaultIsNotAvailable(t *testing.T) {
+	r, ops := lively()
+	for at := 29 * time.Second; at < 45*time.Second; at += time.Second {
+		op := linearizability.Operation{Client: 1, Kind: "add", Call: at + 3, Return: at + 4}
+		op.Outcome = linearizability.Failed
+		if at < 30*time.Second {
+			op.Outcome = linearizability.OK
+		}
+		ops = append(ops, op)
+	}
+	if got := availabilityOf(Bounds{Leader: 10 * time.Second, Client: 12 * time.Second}, r, []int{1}, ops); got.Verdict != Fail {
+		t.Errorf("want FAIL, got %+v", got)
 	}
 }

@@ -60,6 +60,12 @@ func (j *judge) hurried(f fault.Record, spans []span) bool {
 
 // proven is the check "every fault proven". Faults that met no traffic do not count if another fault took effect.
 func proven(faults []fault.Record) Check {
+	faults = slices.Clone(faults)
+	for n, f := range faults { // in runs from 17e18f77 to db393ea3, a fault at a service lost its target, and counted as verified
+		if f.Evidence.Outcome == fault.Verified && len(f.Nodes) == 0 {
+			faults[n].Evidence = fault.Evidence{Outcome: fault.Indeterminate, Says: "the fault has no target"}
+		}
+	}
 	met := slices.DeleteFunc(slices.Clone(faults), func(f fault.Record) bool { return f.Evidence.Outcome == fault.Unmet })
 	if len(met) == len(faults) || !slices.ContainsFunc(met, func(f fault.Record) bool { return !isIdle(f) }) {
 		return faultsProven(faults)

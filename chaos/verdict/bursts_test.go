@@ -71,7 +71,8 @@ func TestCoverageExpectsServiceUnlessTheScheduleLeftNoChance(t *testing.T) {
 
 func TestFaultsThatMetNoTrafficProveNothingAlone(t *testing.T) {
 	with := func(kind fault.Kind, o fault.Outcome) []fault.Record {
-		return []fault.Record{{Number: 1, Evidence: fault.Evidence{Outcome: fault.Unmet}}, {Number: 2, Fault: fault.Fault{Kind: kind}, Evidence: fault.Evidence{Outcome: o}}}
+		return []fault.Record{{Number: 1, Evidence: fault.Evidence{Outcome: fault.Unmet}},
+			{Number: 2, Fault: fault.Fault{Kind: kind}, Nodes: five, Evidence: fault.Evidence{Outcome: o}}}
 	}
 	if c := proven(with(fault.Crash, fault.Verified)); c.Verdict != Pass {
 		t.Errorf("another fault took effect, so want PASS, got %+v", c)

@@ -8,6 +8,7 @@ import (
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/records"
 	"raftlab/harness"
 	"raftlab/linearizability"
 )
@@ -16,6 +17,9 @@ import (
 // verdict is Fail. If a signal ended the process, or a heal failed, the store may not be to blame, so the verdict is Unknown.
 func checkHealed(h Healed) Check {
 	c := Check{Verdict: Pass, Looked: "processes of " + humanize.Count(len(h.Nodes), "node") + ", and the result of each heal"}
+	if len(h.Nodes) == 0 { // an application has a check for each service
+		c.Looked = "the result of each heal"
+	}
 	if len(h.Problems) > 0 {
 		c.Verdict = Unknown
 	}
@@ -97,6 +101,9 @@ func checkClosed(e Closed) Check {
 		return Check{Verdict: Nothing, Looked: notChecked("the backend cannot list what it leaves behind (harness.Sweeper)")}
 	}
 	c := Check{Verdict: Pass, Looked: "search for remaining processes and containers of " + humanize.Count(e.Nodes, "node")}
+	if e.Nodes == 0 {
+		c.Looked = "search for remaining containers"
+	}
 	if e.Error != "" {
 		c.Verdict, c.Reason = Unknown, e.Error
 	} else if len(e.Left) > 0 {
@@ -203,7 +210,7 @@ func checkLogOrder(r linearizability.LogOrderReport, noLogs string, clientsSaw V
 	return c
 }
 
-// checkPanics searches the logs of the nodes for reports of bugs, such as panics. The parameter `missing` says why logs are missing.
+// checkPanics searches the logs of the nodes and services for reports of bugs, such as panics. The parameter `missing` says why logs are missing.
 func checkPanics(logs []NodeLog, missing string) Check {
 	c := Check{Verdict: Pass}
 	bytes := 0
@@ -215,7 +222,7 @@ func checkPanics(logs []NodeLog, missing string) Check {
 			c.Verdict, c.Reason = Fail, fmt.Sprintf("%s: %s", log.Node, log.Bug)
 		}
 	}
-	c.Looked = fmt.Sprintf("logs of %s, %s", humanize.Count(len(logs), "node"), humanize.Count(bytes, "byte"))
+	c.Looked = fmt.Sprintf("%s, %s", humanize.Count(len(logs), "log"), humanize.Count(bytes, "byte"))
 	if missing != "" && c.Verdict == Pass {
 		c.Verdict, c.Reason = Unknown, missing
 	}
@@ -241,21 +248,11 @@ func checkServerErrors(ops []linearizability.Operation, served func(linearizabil
 	return c
 }
 
-// checkRecords checks that the history file is complete. An incomplete history proves nothing, because the missing part could
-// contain a violation.
+// checkRecords checks that the history file is complete.
 func checkRecords(history linearizability.History, written linearizability.Counts, failed, changed string) Check {
-	read := linearizability.Count(history.Operations)
-	written.Unknown = written.Operations - written.OK - written.Failed // also counts operations without a reply
-	c := Check{Verdict: Pass, Looked: fmt.Sprintf("%s of %s in history.jsonl", humanize.Thousands(read.Operations), humanize.Count(written.Operations, "operation"))}
-	switch {
-	case failed != "":
-		c.Verdict, c.Reason = Unknown, failed
-	case history.Torn != "":
-		c.Verdict, c.Reason = Unknown, "the history is cut off: "+history.Torn
-	case changed != "":
-		c.Verdict, c.Reason = Unknown, changed
-	case read != written:
-		c.Verdict, c.Reason = Unknown, fmt.Sprintf("the lab recorded %+v, but the file contains %+v", written, read)
+	doubt, compared := records.File{History: history, Written: &written, Failed: failed, Changed: changed}.Check()
+	if doubt != "" {
+		return Check{Verdict: Unknown, Reason: doubt, Looked: compared}
 	}
-	return c
+	return Check{Verdict: Pass, Looked: compared}
 }

@@ -116,10 +116,10 @@ func TestAPanicInTheLogOfOneNodeIsAFailure(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if got := checkPanics(readNodeLogs(dir.Dir(), []string{"n1", "n2"}, nil), c.collected); got.Verdict != c.want {
+		if got := checkPanics(readNodeLogs(dir.Dir(), []string{"n1", "n2"}, nil, nil), c.collected); got.Verdict != c.want {
 			t.Errorf("%s: got %+v, want %s", name, got, c.want)
 		}
-		if got := checkPanics(readNodeLogs(dir.Dir(), []string{"n1", "n2", "n3"}, nil), ""); c.want == Pass && got.Verdict != Unknown {
+		if got := checkPanics(readNodeLogs(dir.Dir(), []string{"n1", "n2", "n3"}, nil, nil), ""); c.want == Pass && got.Verdict != Unknown {
 			t.Errorf("%s: without the log of one node, checkPanics returned %+v, want UNKNOWN", name, got)
 		}
 	}
@@ -187,12 +187,12 @@ func TestTheVerdictSaysThatTheLeaderWasNotKnown(t *testing.T) {
 	r := Result{}
 	r.Verdict = Pass
 	r.Faults = []fault.Record{{Fault: fault.Fault{Kind: fault.Partition, Target: fault.Leader}, Nodes: []string{"n1"}}}
-	if want := "the leader was not known"; !strings.Contains(r.reason(), want) {
-		t.Errorf("the lab did not know the target of a fault at the leader, but the reason is %q; want %q", r.reason(), want)
+	if want := "the leader was not known"; !strings.Contains(r.reason(false), want) {
+		t.Errorf("the lab did not know the target of a fault at the leader, but the reason is %q; want %q", r.reason(false), want)
 	}
-	r.Faults[0].Leader = "n1"
-	if want := "no violation found in 0 operations and 1 fault"; r.reason() != want {
-		t.Errorf("the leader was known, and the reason is %q; want %q", r.reason(), want)
+	r.Faults[0].Leader, r.Faults[0].Evidence.Outcome = "n1", fault.Verified
+	if want := "no violation found in 0 operations and 1 fault"; r.reason(false) != want {
+		t.Errorf("the leader was known, and the reason is %q; want %q", r.reason(false), want)
 	}
 }
 
@@ -209,7 +209,7 @@ func TestAStatusThatTheLabCannotReadFromAWorkingNodeIsNoFailure(t *testing.T) {
 func TestTheReasonBeginsWithReplicasThatDiffer(t *testing.T) {
 	r := Result{Summary: Summary{Verdict: Fail}, Checks: []Check{
 		{Name: "linearizable", Verdict: Fail, Reason: "reads were old"}, {Name: string(harness.EqualStateHash), Verdict: Fail, Reason: "n1 and n2 differ"}}}
-	if got, want := r.reason(), string(harness.EqualStateHash)+": n1 and n2 differ · linearizable: reads were old"; got != want {
+	if got, want := r.reason(false), string(harness.EqualStateHash)+": n1 and n2 differ · linearizable: reads were old"; got != want {
 		t.Errorf("the reason is %q, want %q", got, want)
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/harness"
+	"raftlab/internal/frequent"
 	"raftlab/linearizability"
 )
 
@@ -143,17 +144,19 @@ func (v *coverage) lacks(f fault.Record) (lacks []string) {
 	return lacks
 }
 
-// neverSucceeded returns a text for each kind of operation that never succeeded during the run. The text contains the last error.
+// neverSucceeded returns a text for each kind of operation that never succeeded during the run. The text contains its most frequent error.
 func neverSucceeded(kinds []linearizability.Kind, ops []linearizability.Operation) (texts []string) {
 	for _, kind := range kinds {
-		last, ok := "", false
+		var errs frequent.Errors
+		ok := false
 		for i := range ops {
 			if ops[i].Kind == kind {
-				last, ok = cmp.Or(ops[i].Error, last), ok || ops[i].Outcome == linearizability.OK
+				errs.Add(ops[i].Error)
+				ok = ok || ops[i].Outcome == linearizability.OK
 			}
 		}
-		if !ok && last != "" {
-			texts = append(texts, fmt.Sprintf("no %s succeeded in the whole run; the last error was: %s", kind, last))
+		if !ok && errs.String() != "" {
+			texts = append(texts, fmt.Sprintf("no %s succeeded in the whole run; the most frequent error was: %s", kind, &errs))
 		}
 	}
 	return texts

@@ -104,7 +104,7 @@ func TestTheCoverageCheckNamesTheEvidenceThatARunLacks(t *testing.T) {
 					r.ops[i].Result = linearizability.Result{Outcome: linearizability.Failed, Error: "501 Not Implemented"}
 				}
 			}
-		}, "no cas succeeded in the whole run; the last error was: 501 Not Implemented"},
+		}, "no cas succeeded in the whole run; the most frequent error was: 501 Not Implemented"},
 		{"all operations returned after the second fault", func(r *run) {
 			for i := range r.ops {
 				r.ops[i].Return = 50 * time.Second

@@ -68,7 +68,30 @@ func (j *judge) oneAtATime() []harness.Interval {
 func (j *judge) interrupted() []harness.Interval { return merged(slices.Clone(j.Interruptions)) }
 
 func (j *judge) slowed() []harness.Interval {
-	return merged(slices.Concat(withoutMajority(j.Faults, atWorst), j.slowLeaders()))
+	return merged(slices.Concat(withoutMajority(j.Faults, atWorst), j.slowLeaders(), j.starved()))
+}
+
+// starved returns the times in which a majority had a limit of memory, or the leader of a store that may have no failover. Before the
+// kernel kills such a node, it frees the node's page cache again and again, and the node can stall for many seconds.
+func (j *judge) starved() (times []harness.Interval) {
+	for _, f := range j.Faults {
+		if f.Fault.Kind != fault.Memory || f.Evidence.Outcome == fault.Skipped {
+			continue
+		}
+		limited := harness.Interval{From: f.From, To: max(f.To, f.HealedAt)}
+		switch {
+		case 2*len(fault.Except(f.Members, f.Nodes)) <= len(f.Members):
+			times = append(times, limited)
+		case !j.HasFailover && (f.Leader == "" || slices.Contains(f.Nodes, f.Leader)):
+			for _, e := range j.Observed.Elections {
+				if e.At > f.From && !slices.Contains(f.Nodes, e.Node) {
+					limited.To = min(limited.To, e.At)
+				}
+			}
+			times = append(times, limited)
+		}
+	}
+	return times
 }
 
 // slowLeaders returns the times in which a node that a fault had made very slow still led. Raft does not replace a leader that sends
@@ -128,5 +151,6 @@ func (j *judge) excused(k kind, failed harness.Interval, c Check) Check {
 
 func (e excuse) apply(k kind, c Check) Check {
 	c.Verdict, c.Reason = e.verdicts[k], e.cause+", so the store may not be to blame: "+c.Reason
+	c.Excused = true
 	return c
 }

@@ -123,3 +123,12 @@ func TestTheREADMEShowsTheTableOfExcuses(t *testing.T) {
 		t.Errorf("chaos/README.md must contain this table:\n%s", table)
 	}
 }
+
+func TestACheckSaysThatItsFailureWasExcused(t *testing.T) {
+	for healed, want := range map[Verdict]bool{Pass: false, Unknown: true} {
+		j := &judge{healed: healed}
+		if c := j.excused(finals, always, Check{Verdict: Fail}); c.Excused != want {
+			t.Errorf("the check of the heals is %s: got %+v", healed, c)
+		}
+	}
+}

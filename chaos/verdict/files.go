@@ -14,9 +14,12 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strings"
+	"time"
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/records"
 	"raftlab/harness"
 	"raftlab/linearizability"
 )
@@ -27,15 +30,35 @@ type NodeLog struct {
 	Bytes int
 	Bug   string // the first line that reports a bug, such as a panic; empty if there is none
 	Error string // why the log cannot be read
+
+	reports bugReports
+	bugAt   time.Duration // when the node wrote the line Bug; zero if unknown
 }
 
-func readNodeLogs(dir string, nodes []string, faults []fault.Record) (logs []NodeLog) {
+func readNodeLogs(dir string, nodes []string, before map[string]int, faults []fault.Record) (logs []NodeLog) {
 	for _, node := range nodes {
 		text, err := harness.ReadFile(dir, filepath.Join("nodes", node, "log"))
-		line := fault.ReportsBug.Find(withoutRefusals(text, node, faults))
-		logs = append(logs, NodeLog{Node: node, Bytes: len(text), Bug: string(line[:min(len(line), fault.QuotedMax)]), Error: humanize.Error(err)})
+		for at := range min(before[node], len(text)) {
+			text[at] = '\n' // the offsets of refusals stay right
+		}
+		log, searched := NodeLog{Node: node, Bytes: len(text), Error: humanize.Error(err)}, withoutRefusals(text, node, faults)
+		if line := fault.ReportsBug.Find(searched); line != nil {
+			log.Bug, log.reports = string(line[:min(len(line), fault.QuotedMax)]), findBugs(searched)
+			log.bugAt = writtenAt(dir, node, strings.TrimSpace(log.Bug))
+		}
+		logs = append(logs, log)
 	}
 	return logs
+}
+
+// writtenAt returns the time of the first line with this text since the start of the load, if the lab has recorded it.
+func writtenAt(dir, node, text string) time.Duration {
+	for _, line := range records.TimedLog(dir, node, time.Time{}) {
+		if line.At > 0 && strings.Contains(line.Text, text) {
+			return line.At
+		}
+	}
+	return 0
 }
 
 // stopsFor matches, for each fault that lets a disk return an error, a panic of Go that names this error, up to the beginning of its stack.
@@ -43,8 +66,9 @@ var stopsFor = map[fault.Kind]*regexp.Regexp{
 	fault.DiskError: panicWith("input/output error"), fault.DiskFull: panicWith("no space left on device"), fault.DiskFilled: panicWith("no space left on device"),
 }
 
+// The method Panic of the logger zap writes the error only into its entry, and then panics with the bare message.
 func panicWith(text string) *regexp.Regexp {
-	return regexp.MustCompile(`(?m)^panic: .*` + text + `.*\n(\t.*\n|\n)*(goroutine \d+ \[running\])?`)
+	return regexp.MustCompile(`(?m)^(panic: .*` + text + `|\{"level":"panic".*` + text + `.*\npanic: ).*\n(\t.*\n|\n)*(goroutine \d+ \[running\])?`)
 }
 
 // withoutRefusals blanks the parts of a log in which the node refused to run with damaged files, or with a disk that returned errors. A

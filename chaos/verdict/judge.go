@@ -1,11 +1,14 @@
 package verdict
 
 import (
+	"cmp"
 	"context"
+	"fmt"
 	"math"
 	"slices"
 
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/records"
 	"raftlab/harness"
 	"raftlab/linearizability"
 	judging "raftlab/linearizability/judge"
@@ -18,7 +21,17 @@ const (
 	finalReadsCheck   = "final reads"
 	logOrderCheck     = "log order"
 	availabilityCheck = "availability"
+	limitCheck        = "whole schedule"
 )
+
+// AssertionsCheck is the name of the check whose failure Result.Violated describes.
+const AssertionsCheck = "assertions"
+
+// PanicsCheck is the name of the check whose failure Result.Bugs describes.
+const PanicsCheck = "no panic in any log"
+
+// ServerErrorsCheck is the name of the check whose failure Result.ServerErrors describes.
+const ServerErrorsCheck = "server errors"
 
 // judge is the state of one call of Judge.
 type judge struct {
@@ -30,8 +43,10 @@ type judge struct {
 // Judge returns the verdict of a run, with the result of each check. Judge changes no file, and reads none. If ctx ends, unfinished
 // checks of the history are UNKNOWN. Judge sets the fields of Summary that follow from the record.
 func Judge(ctx context.Context, r Record) Result {
+	r.Observed.Findings = withoutRejoined(r.Observed.Findings, r.Faults)
 	j := &judge{Record: r, result: Result{Summary: r.Summary, Observed: r.Observed, LeaderHidden: r.NoMonitor != ""}}
 	s := &j.result
+	s.Bugs = bugsOf(r.NodeLogs)
 	s.Gaps = timesWithoutLeader(r.Faults, r.Observed)
 	s.Leaderless, s.Elections = total(s.Gaps), len(r.Observed.Elections)
 	for _, f := range r.Faults {
@@ -40,14 +55,19 @@ func Judge(ctx context.Context, r Record) Result {
 	if r.Failed.Run != "" {
 		j.settled()
 		j.add("run", func() Check { return Check{Verdict: Environment, Reason: r.Failed.Run} })
+		j.checkBroken(ctx)
 		s.Verdict = Environment
 	} else {
 		s.Counts = linearizability.Count(r.History.Operations)
-		j.checkAll(ctx)
+		if r.Application != nil {
+			j.checkApplication()
+		} else {
+			j.checkAll(ctx)
+		}
 		s.Verdict = j.worst()
 	}
 	s.Failure = failure(s.Checks)
-	s.Reason, s.ExitCode = s.reason(), ExitCode(s.Verdict)
+	s.Reason, s.ExitCode = s.reason(j.dataIntact()), ExitCode(s.Verdict)
 	if s.Interrupted && s.Verdict != Fail {
 		s.ExitCode = ExitInterrupted
 	}
@@ -58,14 +78,16 @@ func Judge(ctx context.Context, r Record) Result {
 var always = harness.Interval{From: math.MinInt64, To: math.MaxInt64}
 
 func (j *judge) add(name string, check func() Check) {
-	j.result.Checks = append(j.result.Checks, guarded(name, check))
+	c := guarded(name, check)
+	c.Class = cmp.Or(c.Class, classes[name], Safety)
+	j.result.Checks = append(j.result.Checks, c)
 }
 
 // violation adds a check of the kind `wrong`. Its reason quotes keys, values and logs, which can contain any character.
 func (j *judge) violation(name string, check func() Check) {
 	j.add(name, func() Check {
 		c := check()
-		c.Reason = humanize.Printable(c.Reason)
+		c.Reason, c.Class = humanize.Printable(c.Reason), Safety // a checker of the user can have any name
 		return j.excused(wrong, always, c)
 	})
 }
@@ -85,6 +107,7 @@ func (j *judge) checkAll(ctx context.Context) {
 		j.violation(checker.Name, func() Check {
 			f := checker.Check(judging.WithHeader(ctx, j.History.Header), ops)
 			j.result.Evidence.Found(ops, checker.Name, f)
+			j.noteFinding(checker.Name, f)
 			j.result.Cause = j.result.Evidence.Cause()
 			if f.Report != nil {
 				j.result.Linearizable, j.result.Missed = *f.Report, MissedWrites(*f.Report, ops)
@@ -92,37 +115,98 @@ func (j *judge) checkAll(ctx context.Context) {
 					f.Reason += "; " + text
 				}
 			}
+			if f.Verdict == Fail && j.calmRun() && j.Model == "" && j.result.Weaker == "" {
+				j.result.Weaker = j.weakerModel(ctx)
+				f.Reason += weakerAdvice(j.result.Weaker)
+			}
 			return Check{Verdict: f.Verdict, Looked: f.Examined, Reason: f.Reason}
 		})
 	}
 	j.violation(logOrderCheck, func() Check {
-		j.result.LogOrder = linearizability.CheckLogOrder(ops, j.RaftLogs)
+		j.result.LogOrder = records.LogOrder(j.Model, ops, j.RaftLogs)
 		return checkLogOrder(j.result.LogOrder, j.NoRaftLogs, j.result.Linearizable.Verdict)
 	})
 	for _, rule := range []harness.Rule{harness.OneLeaderPerTerm, harness.CommitMonotonic, harness.EqualStateHash} {
 		j.violation(string(rule), func() Check { return checkInvariant(rule, j.Observed, j.Unreported(string(rule), j.Observed)) })
 	}
+	j.violation(string(harness.TermMonotonic), j.checkTerms)
 	j.settled()
 	j.add("records", func() Check { return checkRecords(j.History, j.Written, j.Failed.Files, j.Changed) })
-	j.violation("server errors", func() Check { return checkServerErrors(ops, j.answeredBy) })
-	j.violation("no panic in any log", func() Check { return checkPanics(j.NodeLogs, j.Failed.NodeLogs) })
+	j.result.ServerErrors = serverErrorsOf(ops, j.answeredBy)
+	j.violation(ServerErrorsCheck, func() Check { return checkServerErrors(ops, j.answeredBy) })
+	j.violation(PanicsCheck, func() Check { return checkPanics(j.NodeLogs, j.Failed.NodeLogs) })
+	j.checkAssertionsAndFaults()
+	j.add("coverage", func() Check { return j.checkCoverage() })
+	j.result.NoTakeover = j.noTakeover()
+	j.add(availabilityCheck, func() Check { return j.checkAvailability() })
+	j.checkEnvironment()
+	j.completeMoments()
+}
+
+// checkBroken names the violations of a run that the lab could not finish. They are excused, because what has broken the run, such as a
+// client program or a refused system call, may have caused them too.
+func (j *judge) checkBroken(ctx context.Context) {
+	checks := []Check{guarded(PanicsCheck, func() Check { return checkPanics(j.NodeLogs, "") })}
+	for _, checker := range j.Workload.Checkers {
+		checks = append(checks, guarded(checker.Name, func() Check {
+			f := checker.Check(judging.WithHeader(ctx, j.History.Header), j.History.Operations)
+			return Check{Verdict: f.Verdict, Looked: f.Examined, Reason: f.Reason}
+		}))
+	}
+	for _, c := range checks {
+		if c.Verdict == Fail {
+			c.Verdict, c.Class, c.Excused = Environment, Safety, true
+			c.Reason = fmt.Sprintf("the check %q had failed by then: %s", c.Name, humanize.Printable(c.Reason))
+			j.result.Checks = append(j.result.Checks, c)
+		}
+	}
+}
+
+func (j *judge) checkAssertionsAndFaults() {
+	if j.LimitReached > 0 {
+		j.add(limitCheck, func() Check {
+			return Check{Verdict: Unknown, Reason: "the faults had not ended at the limit of " + j.LimitReached.String()}
+		})
+	}
 	if j.Asserted.Messages > 0 {
-		j.violation("assertions", func() Check { return checkAssertions(j.Asserted) })
+		j.result.Violated = j.Asserted.Violations
+		j.violation(AssertionsCheck, func() Check { return checkAssertions(j.Asserted) })
 	}
 	j.add("every fault proven", func() Check {
 		if j.calmRun() {
 			return Check{Verdict: Nothing, Looked: "the schedule has no faults"}
 		}
-		return proven(j.Faults)
+		return j.unlessUnread(proven(j.Faults))
 	})
-	j.add("coverage", func() Check { return j.checkCoverage() })
-	j.result.NoTakeover = j.noTakeover()
-	j.add(availabilityCheck, func() Check { return j.checkAvailability() })
+}
+
+func (j *judge) checkEnvironment() {
 	for _, cause := range []string{j.Failed.Slow, j.Failed.Disk} {
 		if cause != "" {
 			j.add("environment", func() Check { return Check{Verdict: Environment, Reason: cause} })
 		}
 	}
+}
+
+// unlessUnread changes a PASS of the check "every fault proven" to UNKNOWN if the final reads have failed. Only they show what the
+// faults have done to the data.
+func (j *judge) unlessUnread(c Check) Check {
+	if c.Verdict == Pass && j.Final != nil && checkFinalReads(*j.Final).Verdict != Pass {
+		c.Verdict, c.Reason = Unknown, "the final reads did not succeed, so the run does not show that the data has survived any fault"
+		ofTheLab := func(other Check) bool { return other.Name == finalReadsCheck && other.Verdict == Environment }
+		if slices.ContainsFunc(j.result.Checks, ofTheLab) { // UNKNOWN would hide that the lab is to blame
+			c.Verdict = Environment
+		}
+	}
+	return c
+}
+
+// dataIntact reports whether the final reads have read data, and each checker of the history has passed.
+func (j *judge) dataIntact() bool {
+	if j.Final == nil || j.Final.OK == 0 || checkFinalReads(*j.Final).Verdict != Pass || j.Failed.Run != "" {
+		return false
+	}
+	return !slices.ContainsFunc(j.result.Checks[:len(j.Workload.Checkers)], func(c Check) bool { return c.Verdict != Pass })
 }
 
 // settled adds the checks of the load, of the healed cluster and of its end, if the run got so far.
@@ -140,6 +224,10 @@ func (j *judge) settled() {
 	}
 	if f := j.Final; f != nil {
 		j.add(finalReadsCheck, func() Check { return j.excused(finals, f.Interval, checkFinalReads(*f)) })
+	}
+	j.addCopies()
+	if j.Beside != nil {
+		j.checkServices(j.Beside)
 	}
 	if j.Closed != nil {
 		j.add("nothing left behind", func() Check { return j.excused(remains, always, checkClosed(*j.Closed)) })

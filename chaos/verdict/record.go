@@ -7,10 +7,12 @@ import (
 	"syscall"
 	"time"
 
+	"raftlab/chaos/internal/application"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/harness"
 	"raftlab/harness/workload"
 	"raftlab/linearizability"
+	judging "raftlab/linearizability/judge"
 )
 
 // Record is everything that a run has measured. Its times have the same zero point as those of the history. The run directory contains
@@ -24,13 +26,14 @@ type Record struct {
 	NodeLogs []NodeLog               `json:"-"` // from nodes/*/log
 	Asserted Assertions              `json:"-"` // from nodes/*/assertions.jsonl
 
-	// Workload contains the checkers of the history. record.json contains only its name and level.
+	// Workload contains the checkers of the history. record.json contains only its name, model and level.
 	Workload     workload.Workload      `json:"-"`
 	WorkloadName string                 `json:"workload"`
 	Level        string                 `json:"level,omitempty"` // the isolation level that the system promises
+	Model        string                 `json:"model,omitempty"` // see Workload.Promise
 	Functions    []linearizability.Kind `json:"functions"`       // functions of the workload that the clients called
 	TryAll       []int                  `json:"try_all"`         // clients that try all nodes; the other clients stay with one node
-	Logged       []string               `json:"logged"`          // nodes whose logs the lab collected
+	Logged       []string               `json:"logged"`          // nodes and services whose logs the lab collected
 
 	Planned []string `json:"planned"` // the faults in the schedule
 	Bounds  Bounds   `json:"bounds"`
@@ -40,6 +43,8 @@ type Record struct {
 	HasFailover bool          `json:"has_failover,omitempty"`
 	NoFailover  bool          `json:"no_failover,omitempty"` // the system declares that no other node can lead
 	Interval    time.Duration `json:"interval_ns,omitempty"` // between two calls of one client, as the rate demands
+	// OperationTimeout is zero in runs of db393ea3 and earlier, whose operations had OperationMax.
+	OperationTimeout time.Duration `json:"operation_timeout_ns,omitempty"`
 
 	Observed      harness.Observed   `json:"observed"`
 	NoMonitor     string             `json:"no_monitor,omitempty"`    // why the leader is not known; empty if it is
@@ -51,7 +56,13 @@ type Record struct {
 	Healed    *Healed     `json:"healed,omitempty"`
 	Converged *Converged  `json:"converged,omitempty"`
 	Final     *FinalReads `json:"final_reads,omitempty"`
+	Copies    *Copies     `json:"copies,omitempty"` // also nil if the clients cannot read them
 	Closed    *Closed     `json:"closed,omitempty"`
+	// Beside has the services beside a cluster that passed a health check before the faults.
+	Beside *application.Record `json:"beside,omitempty"`
+
+	// LoggedBefore has, for each service that is no node, the length of its log when the load began. No check searches this part.
+	LoggedBefore map[string]int `json:"logged_before,omitempty"`
 
 	Written linearizability.Counts `json:"written"` // operations that the recorder has counted
 	Failed  Failures               `json:"failed"`  // what went wrong in the lab
@@ -145,6 +156,11 @@ func ReadRecord(dir string) (r Record, err error) {
 			return r, FileError{recordFile, err}
 		}
 	}
+	if r.Model != "" {
+		if r.Workload, err = r.Workload.JudgedBy(judging.Options{Model: r.Model}); err != nil {
+			return r, FileError{recordFile, err}
+		}
+	}
 	if r.RaftLogs, err = readRaftLogs(dir); err != nil {
 		r.RaftLogs, r.NoRaftLogs = nil, humanize.Error(err)
 	}
@@ -160,5 +176,5 @@ func (r *Record) ReadFiles(dir string) {
 	} else {
 		r.Changed = HistoryChanged(dir, r.Digest)
 	}
-	r.NodeLogs, r.Asserted = readNodeLogs(dir, r.Logged, r.Faults), readAssertions(filepath.Clean(dir))
+	r.NodeLogs, r.Asserted = readNodeLogs(dir, r.Logged, r.LoggedBefore, r.Faults), readAssertions(filepath.Clean(dir))
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/application"
 	"raftlab/harness"
 	"raftlab/linearizability"
 	judging "raftlab/linearizability/judge"
@@ -21,34 +22,40 @@ type Result struct {
 	LeaderHidden bool // true if the system does not report its leader
 	Linearizable linearizability.Report
 	LogOrder     linearizability.LogOrderReport
-	Missed       Missed         // what became of the acknowledged writes that reads have missed
-	Evidence     judging.Result // of the checkers of the history; check.json contains only its violations
-	Cause        *judging.Cause // the anomaly of transactions that broke the isolation level
-	Drawings     []string       // for each failing key: the path of its drawing, or why the drawing failed
-	Undrawn      int            // number of failing keys without a drawing
+	Missed       Missed            // what became of the acknowledged writes that reads have missed
+	Evidence     judging.Result    // of the checkers of the history; check.json contains only its violations
+	Cause        *judging.Cause    // the anomaly of transactions that broke the isolation level
+	Violated     map[string]string // see Assertions.Violations
+	Bugs         map[string]string // the first line of the logs with each kind of panic, data race or other report of a bug
+	ServerErrors map[string]string // the first reply with each kind of internal error
+	Moments      []Moment          // the earliest first
+	Drawings     []string          // for each failing key: the path of its drawing, or why the drawing failed
+	Undrawn      int               // number of failing keys without a drawing
 }
 
 // Summary is the content of run.json.
 type Summary struct {
-	Verdict     Verdict           `json:"verdict"`
-	ExitCode    int               `json:"exit_code"`
-	Reason      string            `json:"reason"`
-	Interrupted bool              `json:"interrupted,omitempty"`
-	Scenario    string            `json:"scenario"`
-	Seed        uint64            `json:"seed"`
-	Started     time.Time         `json:"started"`
-	Backend     string            `json:"backend,omitempty"` // empty if the cluster did not start
-	System      string            `json:"system"`
-	Nodes       []string          `json:"members,omitempty"`         // nodes at the end of the run
-	Services    []string          `json:"services,omitempty"`        // of a compose project, which are not nodes
-	Addresses   map[string]string `json:"addresses,omitempty"`       // for each node, the address that other nodes use
-	Claims      map[string]string `json:"member_versions,omitempty"` // for each node, the version that it reports
-	Schedule    []string          `json:"schedule"`
-	Took        time.Duration     `json:"took_ns"`
-	Served      Served            `json:"served"`
-	Elections   int               `json:"elections"`
-	Dropped     uint64            `json:"packets_dropped"`
-	Unit        string            `json:"dropped_unit,omitempty"` // unit of Dropped, such as packets
+	Verdict     Verdict `json:"verdict"`
+	ExitCode    int     `json:"exit_code"`
+	Reason      string  `json:"reason"`
+	Interrupted bool    `json:"interrupted,omitempty"`
+	// Weaker is a model that accepts the violation of a run without faults, as far as its history shows.
+	Weaker    string            `json:"weaker_model,omitempty"`
+	Scenario  string            `json:"scenario"`
+	Seed      uint64            `json:"seed"`
+	Started   time.Time         `json:"started"`
+	Backend   string            `json:"backend,omitempty"` // empty if the cluster did not start
+	System    string            `json:"system"`
+	Nodes     []string          `json:"members,omitempty"`         // nodes at the end of the run
+	Services  []string          `json:"services,omitempty"`        // of a compose project, which are not nodes
+	Addresses map[string]string `json:"addresses,omitempty"`       // for each node, the address that other nodes use
+	Claims    map[string]string `json:"member_versions,omitempty"` // for each node, the version that it reports
+	Schedule  []string          `json:"schedule"`
+	Took      time.Duration     `json:"took_ns"`
+	Served    Served            `json:"served"`
+	Elections int               `json:"elections"`
+	Dropped   uint64            `json:"packets_dropped"`
+	Unit      string            `json:"dropped_unit,omitempty"` // unit of Dropped, such as packets
 
 	Leaderless time.Duration          `json:"without_leader_ns"`
 	Gaps       []harness.Interval     `json:"leaderless,omitempty"` // times without a leader
@@ -57,10 +64,20 @@ type Summary struct {
 	Failure    string                 `json:"failure,omitempty"` // type of a FAIL: safety or liveness
 	Counts     linearizability.Counts `json:"operations"`
 	Limits     []string               `json:"limits,omitempty"` // how the backend was kinder than real machines: see harness.Lenient
+	// ScheduleFrom is the end of the warm-up, from which the times of the schedule count.
+	ScheduleFrom time.Duration `json:"schedule_from_ns,omitempty"`
+	// LimitReached is the limit of the schedule if it has ended the faults, and otherwise zero.
+	LimitReached time.Duration `json:"limit_reached_ns,omitempty"`
+	// Obstacle is empty unless the lab knows what kept the run from a verdict.
+	Obstacle Obstacle `json:"obstacle,omitempty"`
+	// Application is nil for a cluster.
+	Application *application.Record `json:"application,omitempty"`
 	// NoTakeover is true if the leader was stopped for longer than Bounds.Leader, and the other nodes did nothing although they were a majority.
 	NoTakeover bool `json:"no_takeover,omitempty"`
 	// Fingerprint is equal for two runs in which the nodes have done the same: see harness.Exact.
 	Fingerprint string `json:"fingerprint,omitempty"`
+	// Speed is nil unless the nodes were programs in virtual time.
+	Speed *harness.Speed `json:"speed,omitempty"`
 	About
 
 	// World contained the name of the backend in runs of December 2026 and earlier.
@@ -107,13 +124,17 @@ type checks struct {
 	Violations map[linearizability.Pattern]int    `json:"violations,omitempty"`
 	Sentences  map[linearizability.Pattern]string `json:"sentences,omitempty"`
 	Cause      *judging.Cause                     `json:"cause,omitempty"`
+	Violated   map[string]string                  `json:"violated_assertions,omitempty"`
+	Bugs       map[string]string                  `json:"bugs_in_logs,omitempty"`
+	Errors     map[string]string                  `json:"server_errors,omitempty"`
+	Moments    []Moment                           `json:"moments,omitempty"`
 }
 
 // Write writes run.json and check.json.
 func (r Result) Write(dir *harness.RunDir) error {
 	return errors.Join(dir.WriteJSON(summaryFile, r.Summary),
 		dir.WriteJSON(checksFile, checks{r.Verdict, r.Checks, r.Linearizable, r.LogOrder, r.Observed, r.Missed,
-			r.Evidence.Violation, r.Evidence.Violations, r.Evidence.Sentences, r.Cause}))
+			r.Evidence.Violation, r.Evidence.Violations, r.Evidence.Sentences, r.Cause, r.Violated, r.Bugs, r.ServerErrors, r.Moments}))
 }
 
 // FileError is an error of ReadResult: the file cannot be read.
@@ -137,7 +158,8 @@ func ReadResult(dir string) (r Result, err error) {
 	}
 	r.Checks, r.Linearizable, r.LogOrder, r.Observed, r.Missed = c.Checks, c.Linearizable, c.LogOrder, c.Observed, c.Missed
 	r.Evidence.Violation, r.Evidence.Violations, r.Evidence.Sentences, r.Cause = c.Violation, c.Violations, c.Sentences, c.Cause
-	r.LeaderHidden = c.Observed.Samples == 0
+	r.Violated, r.Bugs, r.ServerErrors, r.LeaderHidden = c.Violated, c.Bugs, c.Errors, c.Observed.Samples == 0
+	r.Moments = c.Moments
 	return r, err
 }
 

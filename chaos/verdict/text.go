@@ -15,13 +15,18 @@ func failure(checks []Check) (kind string) {
 	for _, c := range checks {
 		switch {
 		case c.Verdict != Fail:
-		case c.Name != availabilityCheck && c.Name != convergedCheck && c.Name != finalReadsCheck:
+		case !c.Is(Waiting, Recovery):
 			return "safety"
 		default:
 			kind = "liveness"
 		}
 	}
 	return kind
+}
+
+// clientsWaited reports whether the only failure of the run is that the clients of a cluster waited too long.
+func (r Result) clientsWaited() bool {
+	return r.Failure == "liveness" && slices.ContainsFunc(r.Checks, func(c Check) bool { return c.Verdict == Fail && classes[c.Name] != "" })
 }
 
 // gravestFirst moves replicas that differ to the front. They differ for good, and often explain what the other checks found.
@@ -33,8 +38,20 @@ func gravestFirst(checks []Check) []Check {
 	return slices.Concat(checks[i:i+1], checks[:i], checks[i+1:])
 }
 
-// reason explains the verdict of the run in one line.
-func (r Result) reason() string {
+// reason explains the verdict of the run in one line, with the limits of the backend. A limit can hide a violation, and it can cause one.
+// The parameter `intact` says whether the run has shown that no data was lost.
+func (r Result) reason(intact bool) string {
+	found, limits := r.found(intact), strings.Join(r.Limits, "; and ")
+	switch {
+	case limits == "":
+		return found
+	case r.Verdict == Pass:
+		return found + "; but " + limits
+	}
+	return found + " · limits of this run: " + limits
+}
+
+func (r Result) found(intact bool) string {
 	var why []string
 	if r.Interrupted {
 		why = append(why, "interrupted before the end")
@@ -50,20 +67,28 @@ func (r Result) reason() string {
 		}
 	}
 	switch {
-	case len(why) > 0 && r.Failure == "liveness":
+	case len(why) > 0 && !r.clientsWaited():
+		return strings.Join(why, " · ")
+	case len(why) > 0 && intact:
 		return "no data was lost, but clients waited too long: " + strings.Join(why, " · ")
 	case len(why) > 0:
-		return strings.Join(why, " · ")
+		return "clients waited too long, and the run does not show whether the data is intact: " + strings.Join(why, " · ")
+	case r.Verdict == Pass && r.Application != nil:
+		return r.applicationPassed()
 	case r.Verdict == Pass && len(r.Faults) == 0:
 		return fmt.Sprintf("no violation found in %s, but no fault was injected: this shows only that the system works without faults",
 			humanize.Count(r.Counts.Operations, "operation"))
 	case r.Verdict == Pass:
-		found := fmt.Sprintf("no violation found in %s and %s", humanize.Count(r.Counts.Operations, "operation"), humanize.Count(len(r.Faults), "fault"))
+		proven := len(slices.DeleteFunc(slices.Clone(r.Faults), func(f fault.Record) bool { return f.Evidence.Outcome != fault.Verified }))
+		found := fmt.Sprintf("no violation found in %s and %s", humanize.Count(r.Counts.Operations, "operation"), humanize.Count(proven, "fault"))
+		if proven < len(r.Faults) {
+			found += fmt.Sprintf("; no effect was seen of %d more", len(r.Faults)-proven)
+		}
 		if slices.ContainsFunc(r.Faults, aimedAtUnknownLeader) {
 			found += "; the leader was not known, so the faults that target the leader hit all nodes in turn"
 		}
-		if len(r.Limits) > 0 {
-			found += "; but " + strings.Join(r.Limits, "; and ")
+		if slices.ContainsFunc(r.Checks, func(c Check) bool { return c.Name == CopiesCheck && c.Verdict == Nothing }) {
+			found += "; replicas were not compared"
 		}
 		return found
 	}
@@ -91,13 +116,21 @@ func (r Result) Lines() []string {
 			others = append(others, fmt.Sprintf("%s: %s", c.Name, c.Verdict))
 		}
 	}
+	checked := fmt.Sprintf("checks  %d of %d passed%s", passed, applied, strings.Join(others, "; "))
+	if r.Application != nil {
+		return append(r.applicationLines(), checked)
+	}
 	c := r.Counts
-	return []string{
+	lines := []string{
 		fmt.Sprintf("clients %s: %s ok, %s failed, %s unknown; median %v, p99 %v", humanize.Count(c.Operations, "operation"),
 			humanize.Thousands(c.OK), humanize.Thousands(c.Failed), humanize.Thousands(c.Unknown), humanize.Duration(r.Served.Median), humanize.Duration(r.Served.P99)),
 		"leaders " + leaders,
-		fmt.Sprintf("checks  %d of %d passed%s", passed, applied, strings.Join(others, "; ")),
+		checked,
 	}
+	if r.Speed != nil && r.Speed.Slow() {
+		lines = append(lines, "speed   "+r.Speed.String())
+	}
+	return lines
 }
 
 // checkLines returns what each check examined, and the paths of the drawings of violations.

@@ -33,6 +33,9 @@ type Check struct {
 	Verdict Verdict `json:"verdict"`
 	Looked  string  `json:"looked_at"`        // what the check examined, with counts
 	Reason  string  `json:"reason,omitempty"` // why the verdict is not PASS
+	Class   Class   `json:"class,omitempty"`  // empty in the runs of earlier releases, so ask Is
+	// Excused is true if the check has failed, but has another verdict, because the system may not be to blame.
+	Excused bool `json:"excused,omitempty"`
 }
 
 // Worst returns the worst verdict. Fail is the worst, then Unknown, Environment and Pass. The verdict Nothing does not count. If

@@ -132,8 +132,8 @@ func Wrap(text string, width int) []string {
 	return lines
 }
 
-// OneLine returns the first paragraph of an error as one line.
+// OneLine returns the first paragraph of an error as one printable line.
 func OneLine(err error) string {
 	text, _, _ := strings.Cut(strings.TrimSpace(err.Error()), "\n\n")
-	return strings.Join(strings.Fields(strings.ReplaceAll(text, "\n", "; ")), " ")
+	return Printable(strings.Join(strings.Fields(strings.ReplaceAll(text, "\n", "; ")), " "))
 }

@@ -1,0 +1,72 @@
+package chaos
+
+import (
+	"context"
+	"time"
+
+	"raftlab/chaos/fault"
+	"raftlab/chaos/schedule"
+	"raftlab/harness"
+)
+
+// This file tells a calm load where operations can see something: see schedule.Load.Calm.
+
+const (
+	// hurryBefore is how long before a planned fault the clients get their full rate, so that the fault meets operations on their way.
+	hurryBefore = 150 * time.Millisecond
+	// calmWarmUp is the default of Test.WarmUp for a calm load. The warm-up still lasts until each function has succeeded.
+	calmWarmUp = 300 * time.Millisecond
+)
+
+// hurryBriefly gives the clients their full rate for a moment. The monitor may call it before the load has started.
+func (p *run) hurryBriefly() {
+	if load := p.calmLoad.Load(); load != nil {
+		load.Hurry()()
+	}
+}
+
+// awaitPlanned waits until a fault is due.
+func (p *run) awaitPlanned(ctx context.Context, due time.Time) {
+	if p.calmLoad.Load() != nil && time.Until(due) > hurryBefore {
+		wait(ctx, time.Until(due)-hurryBefore)
+		p.hurryBriefly()
+	}
+	wait(ctx, time.Until(due))
+}
+
+// hurryFor keeps the full rate until the call of `end`, if `needed` is true.
+func (p *run) hurryFor(needed bool) (end func()) {
+	if load := p.calmLoad.Load(); load != nil && needed {
+		return load.Hurry()
+	}
+	return func() {}
+}
+
+// needsOperations reports whether operations bring a trigger about.
+func needsOperations(t schedule.Trigger) bool {
+	return t.On == schedule.AtOps || t.On == schedule.AtCommit || t.On == schedule.WhenSnapshot
+}
+
+// keepsStriking reports whether a fault acts again and again while it is in force, at times that the lab does not plan.
+func keepsStriking(f fault.Fault) bool {
+	return f.Kind == fault.Command || f.Kind.Type().Impact.Nodes == fault.Restarting
+}
+
+// watchRoles returns the function for the samples of the monitor. It stores each, and hurries when a node gains or loses the lead.
+func (p *run) watchRoles() func(harness.Sample) {
+	leads := map[string]uint64{} // by node: 1 plus the term in which it leads
+	return func(s harness.Sample) {
+		p.samples.Write(s)
+		if s.Status == nil {
+			return
+		}
+		var lead uint64
+		if s.Status.Role == "leader" {
+			lead = 1 + s.Status.Term
+		}
+		if leads[s.Node] != lead {
+			leads[s.Node] = lead
+			p.hurryBriefly()
+		}
+	}
+}

@@ -1,0 +1,110 @@
+// Package application judges a compose project whose services are no equal nodes, such as an API with a database and a worker.
+//
+// A Watch learns what works before the first fault: which containers run, which health checks pass, how published ports answer, and which
+// errors the services log anyway. After each heal, it waits until all of this works again. It also executes the user's load and invariants.
+// The run in package chaos injects the faults, and package verdict judges the Record.
+package application
+
+import (
+	"context"
+	"fmt"
+	"io/fs"
+	"os"
+	"path"
+	"slices"
+	"strings"
+
+	"raftlab/chaos/schedule"
+	"raftlab/harness"
+	"raftlab/harness/suggest"
+	"raftlab/harness/workload"
+)
+
+// System describes an application. A run recognises it with harness.Capability.
+type System struct {
+	Title string
+	Dir   string    // has the compose file, and the files that commands name
+	Load  []Command // at most one for each service
+	Rules []Rule
+}
+
+// Command is a program of the user, and the service in whose image it runs.
+type Command struct {
+	Service string   `json:"service"`
+	Args    []string `json:"args"`
+}
+
+func (c Command) String() string {
+	if len(c.Args) == 3 && c.Args[0] == "/bin/sh" && c.Args[1] == "-c" {
+		return c.Args[2]
+	}
+	return fmt.Sprintf("%q", c.Args)
+}
+
+// Rule is an invariant.
+type Rule struct {
+	Name       string `json:"name"`
+	Eventually bool   `json:"eventually,omitempty"` // it must hold only after the load has stopped
+	Command
+}
+
+func (s *System) Name() string { return s.Title }
+
+func (*System) Spec(harness.Node, []harness.Node) harness.Spec { return harness.Spec{} }
+
+// Ready accepts any node, because a Watch decides what works.
+func (*System) Ready(context.Context, string) error { return nil }
+
+func (s *System) Dial(string, func(context.Context) (string, error)) (harness.Client, error) {
+	return nil, fmt.Errorf("%w: %s is an application, which has no client", harness.ErrUnsupported, s.Title)
+}
+
+// Fits returns an error if a command names none of these services.
+func (s *System) Fits(services []string) error {
+	commands := slices.Clone(s.Load)
+	for _, rule := range s.Rules {
+		commands = append(commands, rule.Command)
+	}
+	for _, c := range commands {
+		if !slices.Contains(services, c.Service) {
+			return fmt.Errorf("%w: x-raftlab has a command for the service %q, which is not in the project; %s", harness.ErrOption,
+				c.Service,
+				suggest.Hint(c.Service, services, ""))
+		}
+	}
+	return nil
+}
+
+// Workload is the name under which a run records the load of an application.
+var Workload = workload.Workload{Name: "application"}
+
+// Load has the number of copies of the load, and their rate. It is lower than that of a cluster, because each operation starts programs.
+var Load = schedule.Load{Clients: 8, Keys: schedule.DefaultLoad.Keys, Rate: 12}
+
+// Files returns, by service, what Containers.Provide and Containers.Twin will be asked for.
+func (s *System) Files() map[string][]string {
+	all := map[string][]string{}
+	for _, c := range s.Load {
+		all[c.Service] = append(all[c.Service], c.files(s.Dir)...)
+	}
+	for _, rule := range s.Rules {
+		all[rule.Service] = append(all[rule.Service], rule.files(s.Dir)...)
+	}
+	return all
+}
+
+// files returns the words of the command that name a file or a directory below dir, such as ./buy.sh or tests/. A word without a dot or a
+// slash is more likely a program or a host.
+func (c Command) files(dir string) (paths []string) {
+	separates := func(r rune) bool { return strings.ContainsRune(" \t\n;&|<>()'\"=@", r) }
+	for _, word := range strings.FieldsFunc(strings.Join(c.Args, " "), separates) {
+		name := path.Clean(word)
+		if !strings.ContainsAny(word, "./") || name == "." || !fs.ValidPath(name) || slices.Contains(paths, name) {
+			continue
+		}
+		if _, err := fs.Stat(os.DirFS(dir), name); err == nil {
+			paths = append(paths, name)
+		}
+	}
+	return paths
+}

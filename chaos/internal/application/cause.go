@@ -1,0 +1,163 @@
+package application
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/humanize"
+	"raftlab/linearizability"
+)
+
+// cause returns the fault after which a trouble began. An error in a log may have begun long before the wait that has noticed it.
+func (r Recovery) cause(t Trouble, faults []fault.Record) (fault.Record, bool) {
+	i := slices.IndexFunc(faults, func(f fault.Record) bool { return f.Number == r.Fault })
+	if i >= 0 && (t.Symptom != Complains || t.Since >= faults[i].From) {
+		return faults[i], true
+	}
+	return LastBefore(t.Since, faults)
+}
+
+// Causes returns the cause of a trouble, and all other faults since the last recovery before it. The lab has not seen the application work
+// between them, so each of them may be to blame.
+func (r *Record) Causes(failed Recovery, t Trouble, faults []fault.Record) []fault.Record {
+	cause, found := failed.cause(t, faults)
+	if !found {
+		return nil
+	}
+	from, to := time.Duration(0), t.Since
+	if cause.Number == failed.Fault {
+		to = failed.From
+	}
+	for _, earlier := range r.Recoveries {
+		if len(earlier.Troubles) == 0 && earlier.From <= cause.From {
+			from = max(from, earlier.From)
+		}
+	}
+	return slices.DeleteFunc(slices.Clone(faults), func(f fault.Record) bool {
+		return f.Number != cause.Number && (!f.Done() || f.From < from || f.From > to)
+	})
+}
+
+// LastBefore returns the latest fault that had begun at a time.
+func LastBefore(at time.Duration, faults []fault.Record) (last fault.Record, found bool) {
+	for _, f := range faults {
+		if f.Done() && f.From <= at && f.From >= last.From {
+			last, found = f, true
+		}
+	}
+	return last, found
+}
+
+// Suspects returns the faults that may have caused a violation: those since the invariant last held, and one whose effect was not over
+// then.
+func (i Invariant) Suspects(faults []fault.Record) []fault.Record {
+	return slices.DeleteFunc(slices.Clone(faults), func(f fault.Record) bool {
+		return i.Output == "" || i.Faultless || !f.Done() || f.From > i.At || !i.Eventually && f.HealedAt < i.HeldAt-steady
+	})
+}
+
+// Blamed returns the faults that may have caused each failed check, by its name.
+func (r *Record) Blamed(faults []fault.Record) map[string][]fault.Record {
+	blamed := map[string][]fault.Record{}
+	for _, recovery := range r.Recoveries {
+		for _, t := range recovery.Troubles {
+			if t.Symptom != Unseen {
+				blamed[t.Check()] = r.Causes(recovery, t, faults)
+			}
+		}
+	}
+	for _, i := range r.Invariants {
+		if i.Output != "" {
+			blamed[i.Name] = i.Suspects(faults)
+		}
+	}
+	return blamed
+}
+
+// Struck returns the services at which the faults to blame for these checks have hit. A fault at a link counts for its server.
+func (r *Record) Struck(checks []string, faults []fault.Record) (services []string) {
+	blamed := r.Blamed(faults)
+	for _, name := range checks {
+		for _, f := range blamed[name] {
+			for _, c := range r.Containers {
+				if slices.Contains(f.Nodes, c.Name) {
+					services = fault.Union(services, []string{c.Service})
+				}
+			}
+		}
+	}
+	return services
+}
+
+// Failures returns the most frequent ways in which the load has failed.
+func Failures(ops []linearizability.Operation) []Error {
+	log := errorLog{kinds: map[string]*complaint{}}
+	for _, op := range ops {
+		if op.Error != "" {
+			c := log.of(wordsOf(op.Error))
+			c.example, c.lines = op.Error, c.lines+1
+		}
+	}
+	return log.frequent()
+}
+
+// lab stands for the lab in LogLine.Container. No service can have this name.
+const lab = "(fault)"
+
+// OfLab reports whether the line says that a fault begins or ends.
+func (l LogLine) OfLab() bool { return l.Container == lab }
+
+// Story returns the log lines about a violation, between the faults of their time.
+func (i Invariant) Story(faults []fault.Record) []LogLine {
+	if len(i.Lines) == 0 {
+		return nil
+	}
+	story := slices.Clone(i.Lines)
+	from, to := story[0].At, story[len(story)-1].At
+	if i.Eventually { // a later fault may have kept the application from finishing its work
+		to = i.At
+	}
+	for _, f := range faults {
+		if f.Done() && f.HealedAt >= from-steady && f.From <= to {
+			story = append(story, LogLine{f.From, lab, fmt.Sprintf("#%d %s begins", f.Number, f.Name())},
+				LogLine{f.To, lab, fmt.Sprintf("#%d %s ends", f.Number, f.Name())})
+		}
+	}
+	slices.SortStableFunc(story, func(a, b LogLine) int { return cmp.Compare(a.At, b.At) })
+	return story
+}
+
+// DataChecked says what a PASS shows about the data, and names the services for which "works as before" means little.
+func (r *Record) DataChecked() string {
+	text := r.invariantsHeld()
+	for _, c := range r.Containers {
+		if c.NeverHealthy != "" {
+			text += fmt.Sprintf("; even before the faults, %s %s", c.Name, humanize.Printable(c.NeverHealthy))
+		}
+		if c.UnderLoad != "" {
+			text += "; " + c.Doubt()
+		}
+		if len(c.Ports) > 0 && !slices.ContainsFunc(c.Ports, func(p Port) bool { return p.Answer.serves() }) {
+			text += fmt.Sprintf("; %s did not serve even before the faults (port %d %s)", c.Name, c.Ports[0].Number, c.Ports[0].Answer)
+		}
+	}
+	return text
+}
+
+// Doubt describes the field UnderLoad.
+func (c Container) Doubt() string {
+	return fmt.Sprintf("%s logged a new error until the load ended (%s)", c.Name, humanize.Printable(c.UnderLoad))
+}
+
+func (r *Record) invariantsHeld() string {
+	switch {
+	case len(r.Invariants) == 0:
+		return "no data was checked"
+	case len(r.Load) == 0:
+		return humanize.Count(len(r.Invariants), "invariant") + " held, but there was no load"
+	}
+	return humanize.Count(len(r.Invariants), "invariant") + " held"
+}

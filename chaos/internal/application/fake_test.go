@@ -1,0 +1,167 @@
+package application
+
+import (
+	"cmp"
+	"context"
+	"io"
+	"net/netip"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"raftlab/harness"
+	"raftlab/internal/service"
+	"raftlab/linearizability"
+)
+
+// project imitates the containers api, db and worker in virtual time. Each function that is not nil replaces the behaviour of a correct
+// application. It gets the time since the heal of the fault, which is negative before.
+type project struct {
+	service.Containers
+	began  time.Time
+	extra  string // the name of a fourth container
+	victim string // of the fault, instead of db
+
+	state  func(name string, since time.Duration, s *service.State)
+	health func(since time.Duration) service.Output // of api
+	answer func(since time.Duration) Answer         // of api
+	log    func(since time.Duration) string         // of worker, asked every 100 ms
+	check  func(since time.Duration) service.Output // of each invariant
+	load   func(ctx context.Context, since time.Duration) service.Output
+
+	mu   sync.Mutex
+	ids  []string
+	args [][]string
+
+	started atomic.Bool // the lab has started a container
+}
+
+// The fault begins and ends so long after the start.
+const faultAt, healAt = 20 * time.Second, 24 * time.Second
+
+func (p *project) since() time.Duration { return time.Since(p.began) - healAt }
+
+func (p *project) Names() []string { return strings.Fields("api db worker " + p.extra) }
+
+func addressOf(name string) netip.Addr { return netip.AddrFrom4([4]byte{10, 0, 0, name[0]}) }
+
+func (p *project) State(_ context.Context, name string) (service.State, error) {
+	s := service.State{Service: name, Running: true, Started: p.began, Addresses: []netip.Addr{addressOf(name)}}
+	if name == "api" {
+		s.Ports, s.HealthCheck, s.HealthTimeout = []int{80}, []string{"health"}, time.Second
+	}
+	if p.state != nil {
+		p.state(name, p.since(), &s)
+	}
+	return s, nil
+}
+
+func (*project) Endpoint(context.Context, string, int) (string, error)   { return "api:80", nil }
+func (*project) Provide(context.Context, string, string, []string) error { return nil }
+
+func (p *project) start(context.Context, string) error {
+	p.started.Store(true)
+	return nil
+}
+
+func (p *project) ask(context.Context, string, bool) Answer {
+	if p.answer == nil {
+		return 200
+	}
+	return p.answer(p.since())
+}
+
+func (p *project) Run(_ context.Context, _ string, args []string) (service.Output, error) {
+	do := p.check
+	if args[0] == "health" {
+		do = p.health
+	}
+	if do == nil {
+		return service.Output{}, nil
+	}
+	return do(p.since()), nil
+}
+
+func (p *project) Lines(_ context.Context, name string, after time.Time, each func(service.Line)) error {
+	for at := p.began; p.log != nil && name == "worker" && !at.After(time.Now()); at = at.Add(100 * time.Millisecond) {
+		if text := p.log(at.Sub(p.began) - healAt); text != "" && at.After(after) {
+			each(service.Line{At: at, Text: text})
+		}
+	}
+	return nil
+}
+
+func (*project) Connections(_ context.Context, name string) ([]service.Connection, error) {
+	return map[string][]service.Connection{
+		"db":     {{Peer: addressOf("api"), Accepted: true}, {Peer: netip.MustParseAddr("10.0.0.1"), Accepted: true}},
+		"worker": {{Peer: addressOf("db")}},
+	}[name], nil
+}
+
+func (p *project) Twin(context.Context, string, string, []string) (service.Twin, error) {
+	return shell{p}, nil
+}
+
+type shell struct{ *project }
+
+func (s shell) Open(context.Context) (service.Shell, error) { return s, nil }
+func (shell) Close()                                        {}
+
+func (s shell) Run(ctx context.Context, r service.Request) (service.Output, error) {
+	s.mu.Lock()
+	s.ids, s.args = append(s.ids, r.Env...), append(s.args, r.Args)
+	s.mu.Unlock()
+	pass(ctx, 50*time.Millisecond)
+	if s.load == nil {
+		return service.Output{}, nil
+	}
+	return s.load(ctx, s.since()), ctx.Err()
+}
+
+type oneNode struct{ harness.Cluster }
+
+func (oneNode) Nodes() []harness.Node { return []harness.Node{{Name: "api"}} }
+
+// run takes the project through a run with one fault at db. The times in the record count from the heal.
+func (p *project) run(t *testing.T, s System) (r *Record, err error) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx := t.Context()
+		p.began = time.Now()
+		w := newWatch(p, &s, p.Names(), 0, p.ask)
+		defer func() { r = w.Stop(ctx, p.began.Add(healAt)) }()
+		if err = w.AwaitStart(ctx, 2*time.Minute); err != nil {
+			return
+		}
+		recorder, _ := linearizability.NewRecorder(io.Discard, linearizability.Header{})
+		load, failed := w.StartLoad(ctx, oneNode{}, harness.LoadConfig{Clients: 4, Rate: 10, Recorder: recorder})
+		if failed != nil {
+			t.Fatal(failed)
+		}
+		stop := func() { load.Stop() }
+		defer w.KillLoad(stop)
+		if err = w.WarmUp(ctx, time.Minute); err != nil {
+			return
+		}
+		w.FindLinks(ctx)
+		time.Sleep(faultAt - time.Since(p.began))
+		w.Strike([]string{cmp.Or(p.victim, "db")})
+		time.Sleep(healAt - faultAt)
+		w.Healed()
+		w.Recover(ctx, 1)
+		w.Settle(ctx, stop, p.start)
+	})
+	return r, err
+}
+
+// symptoms returns each trouble as "container: symptom".
+func symptoms(r *Record) (all []string) {
+	for _, t := range r.Troubles() {
+		all = append(all, t.Container+": "+string(t.Symptom))
+	}
+	slices.Sort(all)
+	return all
+}

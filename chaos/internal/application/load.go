@@ -1,0 +1,289 @@
+package application
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"regexp"
+	"slices"
+	"strconv"
+	"time"
+
+	"raftlab/chaos/internal/humanize"
+	"raftlab/harness"
+	"raftlab/internal/service"
+	"raftlab/linearizability"
+)
+
+// IDVariable is the environment variable with a number that no other execution of a load has.
+const IDVariable = "RAFTLAB_ID"
+
+// load is the command that runs beside one service. Watch.mu guards the fields below `twin`.
+type load struct {
+	Command
+	twin service.Twin
+
+	running   map[int64]execution // by the id of the operation
+	successes []time.Time         // when the successes since the latest failure began
+	failed    time.Time           // when the latest failure ended
+	failures  int
+	problem   string        // of the latest failure
+	needed    int           // number of successes in a row that show that the load works; 0 before the first one
+	longest   time.Duration // of a success before the first fault
+	flaky     bool          // it has failed between successes before the first fault
+}
+
+type execution struct {
+	began time.Time
+	kill  context.CancelCauseFunc
+}
+
+// streak is the number of successes in a row after which a quick load works again. One success may come from the one replica that has
+// recovered.
+const streak = 8
+
+func (l *load) note(began time.Time, problem string, learning bool) {
+	if problem != "" {
+		l.successes, l.failed, l.problem = nil, time.Now(), problem
+		l.failures++
+		l.flaky = l.flaky || learning && l.needed > 0
+		return
+	}
+	l.successes = append(l.successes, began)
+	if learning {
+		l.needed, l.longest = min(l.needed+1, streak), max(l.longest, time.Since(began))
+		l.flaky = l.flaky && len(l.successes) < 2*streak // those failures were of the start
+	}
+}
+
+func (l *load) worksSince(t time.Time) bool {
+	needed := max(l.needed, 1)
+	if l.flaky {
+		needed = 1
+	}
+	for _, began := range l.successes {
+		if !began.Before(t) {
+			needed--
+		}
+	}
+	return needed <= 0
+}
+
+func (l *load) succeededAfter(t time.Time) time.Time {
+	return l.successes[slices.IndexFunc(l.successes, func(began time.Time) bool { return !began.Before(t) })]
+}
+
+func (l *load) trouble() Trouble {
+	t := Trouble{Service: l.Service, Container: l.Service, Symptom: LoadFails, Detail: "does not end"}
+	if l.problem != "" {
+		t.Detail = "fails with " + l.problem
+	}
+	return t
+}
+
+// grace is the time that a load gets beyond the limit: a copy that hangs gets twice its usual time, and then the next one runs.
+func (l *load) grace() time.Duration { return 4 * l.longest }
+
+var errAbandoned = errors.New("no result: the lab has killed the command, which did not end")
+
+// abandonRuns kills the executions that began before a time, if they have had `patience` since then beside their usual time. A client
+// without a timeout may wait for ever for an answer that a fault has swallowed, which is no mistake of the application.
+func (l *load) abandonRuns(t time.Time, patience time.Duration) {
+	for _, e := range l.running {
+		if !e.began.After(t) && time.Since(t) > patience+2*l.longest {
+			e.kill(errAbandoned)
+		}
+	}
+}
+
+// StartLoad starts the load and the invariants. Without a load, the clients do nothing. The caller sets the rate, the seed and the
+// recorder.
+func (w *Watch) StartLoad(ctx context.Context, c harness.Cluster, config harness.LoadConfig) (*harness.Load, error) {
+	if err := w.startInvariants(ctx); err != nil {
+		return nil, err
+	}
+	// Nine digits fit into any integer column, and no log has them by chance.
+	d := &driver{System: w.system, w: w, firstID: 1e8 + rand.New(rand.NewPCG(config.Seed, 0)).Int64N(800)*1e6}
+	places := places{Cluster: c}
+	for _, command := range w.system.Load {
+		w.mu.Lock()
+		hosts, err := w.containersOf(command)
+		w.mu.Unlock()
+		if err != nil {
+			return nil, err
+		}
+		twin, err := w.inside.Twin(ctx, hosts[0].name, w.system.Dir, command.files(w.system.Dir))
+		if err != nil {
+			return nil, err
+		}
+		w.mu.Lock()
+		w.loads = append(w.loads, &load{Command: command, twin: twin, running: map[int64]execution{}})
+		w.mu.Unlock()
+		places.nodes = append(places.nodes, harness.Node{Name: command.Service})
+	}
+	if len(places.nodes) == 0 {
+		places.nodes = c.Nodes()
+	}
+	config.Clients = max(config.Clients, 2*len(w.loads)-1) // each load needs a client that stays with it
+	config.Generator, config.Timeout = d, 24*time.Hour
+	return harness.StartLoad(context.WithoutCancel(ctx), places, d, config)
+}
+
+// places is a cluster whose nodes are the services that have a load.
+type places struct {
+	harness.Cluster
+	nodes []harness.Node
+}
+
+func (p places) Nodes() []harness.Node { return p.nodes }
+
+// driver is the system and the generator of the clients.
+type driver struct {
+	*System
+	w       *Watch
+	firstID int64
+}
+
+func (d *driver) Next(*rand.Rand, int) (linearizability.Operation, bool) {
+	if len(d.Load) == 0 {
+		return linearizability.Operation{}, false
+	}
+	d.w.mu.Lock()
+	defer d.w.mu.Unlock()
+	d.firstID++
+	return linearizability.Operation{Kind: "load", Key: strconv.FormatInt(d.firstID, 10)}, true
+}
+
+func (*driver) Observe(linearizability.Operation) {}
+
+func (*driver) Final(string) (linearizability.Operation, bool) {
+	return linearizability.Operation{}, false
+}
+
+func (d *driver) Dial(node string, _ func(context.Context) (string, error)) (harness.Client, error) {
+	c := &client{w: d.w}
+	if i := slices.IndexFunc(d.w.loads, func(l *load) bool { return l.Service == node }); i >= 0 {
+		c.load = d.w.loads[i]
+	}
+	return c, nil
+}
+
+// client is one copy of a load.
+type client struct {
+	w     *Watch
+	load  *load
+	shell service.Shell // nil before the first operation, and after one that was killed
+}
+
+// Do has the outcome Unknown for a command that fails, because it may have done a part of its work.
+func (c *client) Do(ctx context.Context, op linearizability.Operation) linearizability.Result {
+	ctx, kill := context.WithCancelCause(ctx)
+	defer kill(nil)
+	w, began := c.w, time.Now()
+	w.mu.Lock()
+	c.load.running[op.ID] = execution{began, kill}
+	w.mu.Unlock()
+	out, err := c.execute(ctx, op.Key)
+	problem := humanize.Error(cmp.Or(context.Cause(ctx), err))
+	if problem == "" && out.Exit != 0 {
+		problem = exitText(out)
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	delete(c.load.running, op.ID)
+	c.load.note(began, problem, w.learning())
+	if problem != "" {
+		return linearizability.Result{Outcome: linearizability.Unknown, Error: problem}
+	}
+	return linearizability.Result{Outcome: linearizability.OK}
+}
+
+func (c *client) execute(ctx context.Context, id string) (out service.Output, err error) {
+	if c.shell == nil {
+		if c.shell, err = c.load.twin.Open(ctx); err != nil {
+			return out, err
+		}
+	}
+	out, err = c.shell.Run(ctx, service.Request{Args: withID(c.load.Args, id), Env: []string{IDVariable + "=" + id}})
+	if err != nil || ctx.Err() != nil {
+		c.Close()
+	}
+	return out, err
+}
+
+var idUse = regexp.MustCompile(`\$` + IDVariable + `\b|\$\{` + IDVariable + `\}`)
+
+// withID puts the id into a command that has no shell to do so. Otherwise, all its executions would repeat one request.
+func withID(args []string, id string) (filled []string) {
+	if args[0] == "/bin/sh" {
+		return args
+	}
+	for _, arg := range args {
+		filled = append(filled, idUse.ReplaceAllLiteralString(arg, id))
+	}
+	return filled
+}
+
+func (c *client) Close() error {
+	if c.shell != nil {
+		c.shell.Close()
+		c.shell = nil
+	}
+	return nil
+}
+
+// awaitLoad waits for the first success of each load. A command that has failed for the time of a recovery is wrong, or the application is.
+func (w *Watch) awaitLoad(ctx context.Context, patience time.Duration) error {
+	began := time.Now()
+	var failing *load
+	w.until(ctx, func() bool {
+		i := slices.IndexFunc(w.loads, func(l *load) bool { return l.needed == 0 })
+		if i < 0 {
+			return true
+		}
+		if l := w.loads[i]; time.Since(began) > patience || l.failures >= streak && time.Since(began) > w.bound {
+			failing = l
+		}
+		return failing != nil
+	})
+	if failing == nil {
+		return context.Cause(ctx)
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return fmt.Errorf("%s, although no fault has begun; it runs in a container beside %s, so it reaches services by their "+
+		"names, and not as localhost",
+		failing.trouble(), failing.Service)
+}
+
+// KillLoad calls `stop`, which ends the clients, and kills the commands that run.
+func (w *Watch) KillLoad(stop func()) {
+	ended, end := context.WithCancel(context.Background())
+	end()
+	w.endLoad(ended, stop)
+}
+
+// endLoad is like KillLoad, but gives the commands time until the end of ctx.
+func (w *Watch) endLoad(ctx context.Context, stop func()) {
+	began := time.Now()
+	stopping, stopped := context.WithCancel(context.Background())
+	go func() {
+		defer stopped()
+		stop()
+	}()
+	w.until(stopping, func() bool {
+		for _, l := range w.loads {
+			for _, e := range l.running {
+				if ctx.Err() != nil || time.Since(began) > w.bound/3+2*l.longest {
+					e.kill(errAbandoned)
+				}
+			}
+		}
+		return false
+	})
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.loadEnded = true
+}

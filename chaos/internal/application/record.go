@@ -1,0 +1,210 @@
+package application
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"raftlab/chaos/internal/humanize"
+)
+
+// Record is what a Watch has seen. Its times have the same zero point as those of the history.
+type Record struct {
+	Containers []Container   `json:"containers"`
+	Jobs       []string      `json:"jobs,omitempty"`     // containers that had done their work before the first fault
+	Links      []Link        `json:"links,omitempty"`    // only in a run without faults
+	Unlinked   string        `json:"unlinked,omitempty"` // why links may be missing
+	Bound      time.Duration `json:"bound_ns"`           // for each recovery
+	Recoveries []Recovery    `json:"recoveries,omitempty"`
+	Load       []Command     `json:"load,omitempty"`
+	Invariants []Invariant   `json:"invariants,omitempty"`
+}
+
+// Container is a container that ran before the first fault.
+type Container struct {
+	Name        string  `json:"name"`
+	Service     string  `json:"service"`
+	Movable     bool    `json:"movable,omitempty"` // it can get another address
+	HealthCheck bool    `json:"health_check,omitempty"`
+	Ports       []Port  `json:"ports,omitempty"`
+	Restarts    int     `json:"restarts,omitempty"` // by its restart policy
+	Outages     []Span  `json:"outages,omitempty"`
+	Errors      []Error `json:"errors,omitempty"` // the most frequent ones since the first fault
+
+	NeverHealthy string `json:"never_healthy,omitempty"`    // how its health check has failed from the start, so that it does not count
+	UnderLoad    string `json:"error_under_load,omitempty"` // a new error that it logged until the load ended
+}
+
+// Port is a published port, and its answer before the first fault.
+type Port struct {
+	Number int    `json:"number"`
+	Answer Answer `json:"answer"`
+}
+
+// Span is a time in which a container had one symptom.
+type Span struct {
+	From    time.Duration `json:"from_ns"`
+	To      time.Duration `json:"to_ns"`
+	Symptom Symptom       `json:"symptom"`
+}
+
+// Error is a kind of log line.
+type Error struct {
+	Example string `json:"example"`
+	Count   int    `json:"count"`
+}
+
+// Link says that one service connects to another.
+type Link struct {
+	Client string `json:"client"`
+	Server string `json:"server"`
+}
+
+// Recovery is the wait until all worked again.
+type Recovery struct {
+	Fault    int           `json:"fault"` // whose heal began the wait; 0 for a look at the end of the run
+	From     time.Duration `json:"from_ns"`
+	Took     time.Duration `json:"took_ns"`
+	Troubles []Trouble     `json:"troubles,omitempty"` // what still did not work in the end
+}
+
+// Symptom says how something does not work.
+type Symptom string
+
+const (
+	Down      Symptom = "down"
+	Paused    Symptom = "paused"
+	Restarts  Symptom = "restarts"
+	Unhealthy Symptom = "unhealthy"
+	Refuses   Symptom = "wrong answer"
+	Complains Symptom = "logs errors"
+	LoadFails Symptom = "load fails"
+	Unseen    Symptom = "not seen" // the lab could not look, so the service may work
+	starting  Symptom = "starting"
+)
+
+// Trouble is a symptom of a service.
+type Trouble struct {
+	Service   string        `json:"service"`
+	Container string        `json:"container"`
+	Symptom   Symptom       `json:"symptom"`
+	Detail    string        `json:"detail"`
+	Since     time.Duration `json:"since_ns"`
+	Logged    *LogLine      `json:"logged,omitempty"` // the error that probably names the cause
+}
+
+func (t Trouble) String() string {
+	if t.Symptom == LoadFails {
+		return fmt.Sprintf("the load of %s %s", t.Service, t.Detail)
+	}
+	return t.Container + " " + t.Detail
+}
+
+// Check returns the name of the check that the trouble fails.
+func (t Trouble) Check() string {
+	if t.Symptom == LoadFails {
+		return "the load of " + t.Service + " succeeds"
+	}
+	return t.Service + " works again"
+}
+
+// Invariant is what became of a Rule.
+type Invariant struct {
+	Rule
+	Runs    int           `json:"runs"`              // those with a result
+	Final   bool          `json:"final,omitempty"`   // it had a result at the end of the run
+	Problem string        `json:"problem,omitempty"` // why its last try had no result
+	HeldAt  time.Duration `json:"held_ns,omitempty"` // when it last held
+
+	Output string        `json:"output,omitempty"` // the violation
+	At     time.Duration `json:"at_ns,omitempty"`
+	// Faultless means that it had this output before any fault, and Changing that the output still changed when the lab gave up.
+	Faultless bool      `json:"faultless,omitempty"`
+	Changing  bool      `json:"changing,omitempty"`
+	Lines     []LogLine `json:"lines,omitempty"` // that contain a part of the output
+}
+
+// LogLine is a line that a container has logged.
+type LogLine struct {
+	At        time.Duration `json:"at_ns"`
+	Container string        `json:"container"`
+	Text      string        `json:"text"`
+}
+
+// Services returns the names of the services that have containers.
+func (r *Record) Services() (names []string) {
+	for _, c := range r.Containers {
+		if !slices.Contains(names, c.Service) {
+			names = append(names, c.Service)
+		}
+	}
+	return names
+}
+
+// Of returns the containers of a service.
+func (r *Record) Of(service string) []Container {
+	return slices.DeleteFunc(slices.Clone(r.Containers), func(c Container) bool { return c.Service != service })
+}
+
+// Troubles returns what has not worked again.
+func (r *Record) Troubles() (all []Trouble) {
+	for _, recovery := range r.Recoveries {
+		all = append(all, recovery.Troubles...)
+	}
+	return all
+}
+
+// Finished reports whether the lab has looked at the services at the end of the run.
+func (r *Record) Finished() bool {
+	return slices.ContainsFunc(r.Recoveries, func(r Recovery) bool { return r.Fault == 0 })
+}
+
+// Watched says what the lab looks at, such as "runs, health check, port 80 answers with 2xx".
+func (c Container) Watched() string {
+	parts := []string{"runs"}
+	if c.HealthCheck {
+		parts = append(parts, "health check")
+	}
+	for _, p := range c.Ports {
+		parts = append(parts, fmt.Sprintf("port %d %s", p.Number, p.Answer.class()))
+	}
+	return strings.Join(parts, ", ")
+}
+
+// Brief returns the beginning of the output in one line.
+func (i Invariant) Brief() string {
+	const shown = 3
+	lines := strings.Split(i.Output, "\n")
+	text := shorten(strings.Join(lines[:min(len(lines), shown)], ", "))
+	if len(lines) > shown {
+		text += fmt.Sprintf(" (and %s)", humanize.Count(len(lines)-shown, "more line"))
+	}
+	return text
+}
+
+// shorten makes a text fit into a sentence.
+func shorten(text string) string {
+	const most = 240
+	runes := []rune(strings.Join(strings.Fields(text), " "))
+	if len(runes) > most {
+		return string(runes[:most]) + "…"
+	}
+	return string(runes)
+}
+
+// Advice tells how to check data. It begins each line of the example with `indent`.
+func Advice(indent string) string {
+	text := "To check it, add lines like these to the compose file:\n\n" + indent + "x-raftlab:\n"
+	for line := range strings.SplitSeq(Example, "\n") {
+		text += indent + "  " + line + "\n"
+	}
+	return text
+}
+
+// Example is the part of x-raftlab with which a user lets the lab check data.
+const Example = `load: {api: ./buy.sh}  # SERVICE: COMMAND, again and again; $RAFTLAB_ID is unique each time
+always:                # during the run and at its end; any output is a violation
+  charged once: {db: psql -Atc "select order_id from charges group by 1 having count(*) > 1"}
+eventually:            # after the heal, when the load has stopped
+  paid orders ship: {db: psql -Atc "select id from orders where state = 'paid'"}`

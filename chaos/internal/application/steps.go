@@ -1,0 +1,129 @@
+package application
+
+import (
+	"cmp"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"raftlab/chaos/fault"
+	"raftlab/chaos/schedule"
+)
+
+// Step is a group of faults in a schedule, after which the lab waits for a recovery.
+type Step struct {
+	Target      string // a service, or a link such as "api → db"; empty if the faults hit several
+	Link        bool
+	Name        string // such as "pause, kill"
+	First, Last int    // numbers of its faults
+}
+
+// Has reports whether a fault belongs to the step.
+func (s Step) Has(number int) bool { return s.First <= number && number <= s.Last }
+
+// Long is the length of a fault that outlasts the usual timeouts of 30 and 60 s.
+const Long = 65 * time.Second
+
+// Together is the gap below which a run does not wait for a recovery between two faults.
+const Together = 500 * time.Millisecond
+
+const arrow = " → "
+
+func (l Link) String() string { return l.Client + arrow + l.Server }
+
+// Steps divides a schedule whose faults begin at fixed times.
+func (r *Record) Steps(events []schedule.Event) (steps []Step) {
+	var end time.Duration
+	for i, e := range events {
+		if i == 0 || e.When.Time >= end+Together {
+			steps = append(steps, Step{First: i + 1})
+		}
+		steps[len(steps)-1].Last, end = i+1, max(end, e.When.Time+e.For)
+	}
+	for i := range steps {
+		steps[i].Target, steps[i].Name = r.describe(events[steps[i].First-1 : steps[i].Last])
+		steps[i].Link = strings.Contains(steps[i].Target, arrow)
+	}
+	return steps
+}
+
+func (r *Record) describe(events []schedule.Event) (target, name string) {
+	server := r.serviceOf(events[0].Fault.Target)
+	target = server
+	var names []string
+	for _, e := range events {
+		hit := r.serviceOf(e.Fault.Target)
+		switch from := e.Fault.Params["from"]; {
+		case hit != server && slices.Contains(r.Links, Link{Client: hit, Server: server}):
+			target, names = Link{Client: hit, Server: server}.String(), append(names, nameOf(e)+" client")
+		case hit != server || hit == "":
+			return "", ""
+		case from != "":
+			target, names = Link{Client: r.serviceOf(fault.Target(from)), Server: server}.String(), append(names, nameOf(e))
+		default:
+			names = append(names, nameOf(e))
+		}
+	}
+	if len(names) > 1 && len(slices.Compact(slices.Clone(names))) == 1 {
+		return target, names[0] + " often"
+	}
+	return target, strings.Join(slices.Compact(names), ", ")
+}
+
+func nameOf(e schedule.Event) string {
+	name := string(e.Fault.Kind)
+	switch {
+	case e.Fault.Kind == fault.Crash && e.Fault.Word("signal") == "TERM":
+		name = "stop"
+	case e.Fault.Kind == fault.Crash:
+		name = "kill"
+	case e.Fault.Kind == fault.Partition:
+		name = "cut"
+	}
+	if e.For >= time.Minute {
+		return "long " + name
+	}
+	return name
+}
+
+// serviceOf returns the service to which all containers in a target belong, or an empty string.
+func (r *Record) serviceOf(target fault.Target) (service string) {
+	for _, name := range target.Names() {
+		i := slices.IndexFunc(r.Containers, func(c Container) bool {
+			match, _ := path.Match(name, c.Name) // an invalid pattern matches nothing
+			return match
+		})
+		if i < 0 || service != "" && r.Containers[i].Service != service {
+			return ""
+		}
+		service = r.Containers[i].Service
+	}
+	return service
+}
+
+// LinksText lists the links.
+func (r *Record) LinksText() string {
+	var texts []string
+	for _, l := range r.Links {
+		texts = append(texts, l.String())
+	}
+	return cmp.Or(strings.Join(texts, ", "), "none seen")
+}
+
+// Begun returns the schedule without the faults that have not begun. It repeats the run of an application better than the measured times
+// do, because the lab waits for a recovery unless two faults are planned less than Together apart.
+func Begun(planned schedule.Schedule, faults []fault.Record) schedule.Schedule {
+	last := 0
+	for _, f := range faults {
+		last = max(last, f.Number)
+	}
+	if last > 0 && last < len(planned.Events) {
+		quiet := planned.Quiet()
+		planned.Events, planned.End = planned.Events[:last], 0
+		for _, e := range planned.Events {
+			planned.End = max(planned.End, e.When.Time+e.For+quiet)
+		}
+	}
+	return planned
+}

@@ -1,0 +1,274 @@
+package application
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"raftlab/internal/service"
+)
+
+const struck = faultAt - healAt
+
+// during returns `then` from the start of the fault until a time after the heal, and `usual` otherwise.
+func during[T any](until time.Duration, then, usual T) func(time.Duration) T {
+	return func(since time.Duration) T {
+		if since >= struck && since < until {
+			return then
+		}
+		return usual
+	}
+}
+
+// every returns a log with a line at a period, between two times.
+func every(period, from, until time.Duration, line string) func(time.Duration) string {
+	return func(since time.Duration) string {
+		if since >= from && since < until && (since-from)%period == 0 {
+			return fmt.Sprintf("%d %s", since.Milliseconds(), line)
+		}
+		return ""
+	}
+}
+
+func atWorker(change func(since time.Duration, s *service.State)) func(string, time.Duration, *service.State) {
+	return func(name string, since time.Duration, s *service.State) {
+		if name == "worker" && since >= struck {
+			change(since, s)
+		}
+	}
+}
+
+const never = time.Hour
+
+var (
+	fine   = service.Output{}
+	failed = service.Output{Exit: 2, Stderr: "no connection"}
+)
+
+func TestAServiceThatDoesNotWorkAgainIsNamed(t *testing.T) {
+	for want, p := range map[string]*project{
+		"api: unhealthy":      {health: during(never, failed, fine)},
+		"api: wrong answer":   {answer: during[Answer](never, 502, 404)},
+		"worker: logs errors": {log: every(500*time.Millisecond, struck, never, "will try again: InterfaceError")},
+		// even with the exit code 0
+		"worker: down": {state: atWorker(func(_ time.Duration, s *service.State) { s.Running = false })},
+		"worker: restarts": {state: atWorker(func(since time.Duration, s *service.State) {
+			s.Started = s.Started.Add(healAt + since.Truncate(4*time.Second))
+		})},
+	} {
+		r, err := p.run(t, System{})
+		if got := symptoms(r); err != nil || !slices.Equal(got, []string{want}) {
+			t.Errorf("the troubles are %q with the error %v, want %q", got, err, want)
+		}
+	}
+}
+
+func TestARecoveryWithinTheLimitIsMeasured(t *testing.T) {
+	const took = 12 * time.Second
+	for name, p := range map[string]*project{
+		"health": {health: during(took, failed, fine)},
+		"port":   {answer: during[Answer](took, closed, 200)},
+		"log":    {log: every(500*time.Millisecond, struck, took, "error: connection refused")},
+	} {
+		r, _ := p.run(t, System{})
+		if len(r.Troubles()) > 0 || !r.Finished() || (r.Recoveries[0].Took-took).Abs() > time.Second {
+			t.Errorf("%s: the recoveries are %+v, want one of %v", name, r.Recoveries, took)
+		}
+	}
+}
+
+func TestWhatIsUsualForAnApplicationIsNoTrouble(t *testing.T) {
+	for name, p := range map[string]*project{
+		"an error that it logs all the time": {log: every(time.Second, -healAt, never, "failed to send telemetry")},
+		"an error that is seldom":            {log: every(25*time.Second, -healAt, never, "failed to send telemetry")},
+		"a new line that is no error":        {log: every(time.Second, 0, never, "polled: errors=0")},
+		"a port that has always failed":      {answer: func(time.Duration) Answer { return 500 }},
+		"a limit of requests":                {answer: during[Answer](never, 429, 200)},
+		"a job": {state: func(name string, _ time.Duration,
+			s *service.State) {
+			s.Running = name != "worker"
+		}},
+		"the pause of the engine before a restart": {state: atWorker(func(since time.Duration, s *service.State) {
+			s.Running, s.Restarting = since > 50*time.Second, since <= 50*time.Second
+		})},
+	} {
+		r, err := p.run(t, System{})
+		if err != nil || len(r.Troubles()) > 0 || !r.Finished() {
+			t.Errorf("%s: the troubles are %v, and the error is %v", name, r.Troubles(), err)
+		}
+	}
+}
+
+func TestAnErrorOfTheStartIsNewIfItHadStopped(t *testing.T) {
+	p := &project{
+		health: func(since time.Duration) service.Output {
+			if since+healAt < 3*time.Second {
+				return failed
+			}
+			return fine
+		},
+		log: func(since time.Duration) string {
+			return every(time.Second, -healAt, 2*time.Second-healAt, "connection refused")(since) + every(time.Second, 0, never,
+				"connection refused")(since)
+		},
+	}
+	r, err := p.run(t, System{})
+	if got := symptoms(r); err != nil || !slices.Equal(got, []string{"worker: logs errors"}) {
+		t.Errorf("the troubles are %q, and the error is %v", got, err)
+	}
+}
+
+func TestAnApplicationThatIsBrokenFromTheStartIsRefused(t *testing.T) {
+	for want, p := range map[string]*project{
+		"api fails its health check with exit code 2: no connection": {health: func(time.Duration) service.Output { return failed }},
+		"db has ended with exit code 3": {state: func(name string, _ time.Duration,
+			s *service.State) {
+			s.Running, s.Exit = name != "db", 3
+		}},
+		"the load of api fails with exit code 2": {load: func(context.Context,
+			time.Duration) service.Output {
+			return failed
+		}},
+	} {
+		if _, err := p.run(t, loaded); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("the error is %v, want %q", err, want)
+		}
+	}
+}
+
+func TestLinksComeFromEitherEndOfAConnection(t *testing.T) {
+	r, _ := new(project).run(t, System{})
+	if got := r.LinksText(); got != "api → db, worker → db" {
+		t.Errorf("the links are %s", got)
+	}
+}
+
+var loaded = System{Load: []Command{{Service: "api", Args: []string{"buy"}}}}
+
+func TestTheLoadMustSucceedAgain(t *testing.T) {
+	for name, c := range map[string]struct {
+		load   func(ctx context.Context, since time.Duration) service.Output
+		broken bool
+	}{
+		"it fails for a while": {func(_ context.Context, since time.Duration) service.Output {
+			return during(9*time.Second, failed, fine)(since)
+		}, false},
+		"it fails for good": {func(_ context.Context, since time.Duration) service.Output { return during(never, failed, fine)(since) },
+			true},
+		"one of two replicas fails": {func(_ context.Context, since time.Duration) service.Output {
+			return during(never, []service.Output{fine, failed}[since.Abs()/(400*time.Millisecond)%2], fine)(since)
+		}, true},
+		"each copy hangs in the fault": {func(ctx context.Context, since time.Duration) service.Output {
+			pass(ctx, during(0, never, 0)(since))
+			return fine
+		}, false},
+		"it hangs for good": {func(ctx context.Context, since time.Duration) service.Output {
+			pass(ctx, during(never, never, 0)(since))
+			return fine
+		}, true},
+	} {
+		r, err := (&project{load: c.load}).run(t, loaded)
+		if got := symptoms(r); err != nil || slices.Equal(got, []string{"api: load fails"}) != c.broken || len(got) > 0 != c.broken {
+			t.Errorf("%s: the troubles are %q, and the error is %v", name, got, err)
+		}
+	}
+}
+
+func TestEachExecutionOfTheLoadHasItsOwnID(t *testing.T) {
+	p := new(project)
+	p.run(t, loaded)
+	if ids := slices.Compact(slices.Sorted(slices.Values(p.ids))); len(ids) != len(p.ids) || len(ids) < 100 ||
+		!strings.HasPrefix(ids[0], "RAFTLAB_ID=") {
+		t.Errorf("%d executions had %d ids", len(p.ids), len(ids))
+	}
+}
+
+func TestWithALoadOnlyErrorsThatOutlastItCount(t *testing.T) {
+	for until, want := range map[time.Duration]int{3 * time.Second: 0, never: 1} {
+		r, _ := (&project{log: every(500*time.Millisecond, struck, until, "error: sold out")}).run(t, loaded)
+		if got := symptoms(r); len(got) != want {
+			t.Errorf("an error that lasts for %v gives the troubles %q", until, got)
+		}
+	}
+}
+
+func TestTheResultOfACommandDecidesItsInvariant(t *testing.T) {
+	prints := service.Output{Stdout: "order-4711\n"}
+	constant := func(out service.Output) func(time.Duration) service.Output {
+		return func(time.Duration) service.Output { return out }
+	}
+	for name, c := range map[string]struct {
+		eventually bool
+		check      func(time.Duration) service.Output
+		want       string
+	}{
+		"it prints nothing":             {false, constant(service.Output{Stdout: "\n"}), "holds"},
+		"it cannot run for a while":     {false, during(2*time.Second, failed, fine), "holds"},
+		"it prints for a moment":        {false, during(3*time.Second, prints, fine), "violated"},
+		"it prints from the start":      {false, constant(prints), "violated without faults"},
+		"it exits with 1 in a recovery": {false, during(2*time.Second, service.Output{Exit: 1, Stdout: "refused"}, fine), "holds"},
+		"it exits with 1 and prints":    {false, during(never, service.Output{Exit: 1, Stdout: "order-4711"}, fine), "violated"},
+		"its query fails in a recovery": {false, during(2*time.Second, service.Output{Stdout: "wrong", Stderr: "refused"}, fine), "holds"},
+		"it exits with 1 at the start": {false, func(since time.Duration) service.Output {
+			if since+healAt < 3*time.Second {
+				return service.Output{Exit: 1, Stdout: "refused"}
+			}
+			return fine
+		}, "holds"},
+		"it never runs":                {false, constant(failed), "open"},
+		"it no longer runs":            {false, during(never, failed, fine), "open"},
+		"a pipeline hides its failure": {false, constant(service.Output{Stderr: "psql: not found"}), "open"},
+		"it holds late":                {true, during(25*time.Second, prints, fine), "holds"},
+		"it stays violated":            {true, during(never, prints, fine), "violated"},
+		"it has never held":            {true, constant(prints), "violated without faults"},
+		"it cannot run in the end":     {true, during(never, failed, fine), "open"},
+		"its backlog shrinks slowly": {true, func(since time.Duration) service.Output {
+			return during(80*time.Second, service.Output{Stdout: fmt.Sprint(since)}, fine)(since)
+		}, "holds"},
+	} {
+		rule := Rule{Name: "rule", Eventually: c.eventually, Command: Command{Service: "db", Args: []string{"check"}}}
+		r, _ := (&project{check: c.check}).run(t, System{Rules: []Rule{rule}})
+		got := "open"
+		switch i := r.Invariants[0]; {
+		case i.Faultless:
+			got = "violated without faults"
+		case i.Output != "":
+			got = "violated"
+		case i.Final:
+			got = "holds"
+		}
+		if got != c.want {
+			t.Errorf("%s: the invariant is %s, want %s: %+v", name, got, c.want, r.Invariants[0])
+		}
+	}
+}
+
+func TestAViolationComesWithTheLogLinesThatContainItsIDs(t *testing.T) {
+	p := &project{
+		check: during(never, service.Output{Stdout: "4711|2\n"}, fine),
+		log: func(since time.Duration) string {
+			return map[time.Duration]string{-time.Second: "paid /orders/4711/pay", 0: "paid 47110", time.Second: "paid 2"}[since]
+		},
+	}
+	r, _ := p.run(t, System{Rules: []Rule{{Name: "rule", Command: Command{Service: "db", Args: []string{"check"}}}}})
+	if got, want := r.Invariants[0].Lines, []LogLine{{-time.Second, "worker", "paid /orders/4711/pay"}}; !slices.Equal(got, want) {
+		t.Errorf("the lines are %v, want %v", got, want)
+	}
+}
+
+func TestACommandBringsOnlyTheFilesThatItNamesInItsFolder(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "project")
+	for _, name := range []string{"tests/a.py", "buy.sh", "db/init.sql", "../secret.txt"} {
+		os.MkdirAll(filepath.Dir(filepath.Join(dir, name)), 0o755)
+		os.WriteFile(filepath.Join(dir, name), nil, 0o644)
+	}
+	c := Command{Args: []string{"/bin/sh", "-c", `./buy.sh && pytest tests/ -h db . ../secret.txt /etc/passwd missing.py`}}
+	if got := c.files(dir); !slices.Equal(got, []string{"buy.sh", "tests"}) {
+		t.Errorf("the files are %q", got)
+	}
+}

@@ -1,0 +1,197 @@
+// Package failure says what has failed in a run, and whether another run has failed in the same way. A hunt, `raftlab shrink` and
+// -seeds all ask here:
+//
+//	first := failure.Of(result)
+//	if first.Recurs(failure.Of(repetition)) { ... }
+package failure
+
+import (
+	"cmp"
+	"maps"
+	"math"
+	"slices"
+	"time"
+
+	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/verdict"
+	"raftlab/linearizability"
+)
+
+// Symptom is a check that has failed. A check that tells kinds of violations apart has a symptom for each kind.
+type Symptom struct {
+	Check  verdict.Check
+	Kind   string // a pattern such as missed-event, or the message of an assertion; empty for the check as a whole
+	Reason string
+	Moment verdict.Moment // zero if the run does not show when it began
+}
+
+// Name is equal for the same symptom in two runs.
+func (s Symptom) Name() string {
+	if s.Kind == "" {
+		return s.Check.Name
+	}
+	return s.Check.Name + ": " + s.Kind
+}
+
+// Failure lists the symptoms of a run, the gravest first: those of safety come before long waits, and otherwise in the order of the checks.
+type Failure []Symptom
+
+// Of returns the symptoms of a run. It has at least one if the verdict is FAIL, and otherwise none.
+func Of(r verdict.Result) Failure {
+	if r.Verdict != verdict.Fail {
+		return nil
+	}
+	var all Failure
+	for _, c := range r.Checks {
+		if c.Verdict == verdict.Fail {
+			all = append(all, symptomsOf(c, r, len(all) == 0)...)
+		}
+	}
+	for i, s := range all {
+		first := slices.IndexFunc(r.Moments, func(m verdict.Moment) bool { return m.Check == s.Check.Name && m.Kind == s.Kind })
+		if first >= 0 {
+			all[i].Moment = r.Moments[first]
+		}
+	}
+	if len(all) == 0 { // only run.json could be read
+		c := verdict.Check{Name: "run", Verdict: verdict.Fail, Class: verdict.Recovery}
+		if r.Failure == string(verdict.Safety) {
+			c.Class = verdict.Safety
+		}
+		return Failure{{Check: c, Reason: r.Reason}}
+	}
+	return append(all.Of(verdict.Safety), all.Of(verdict.Waiting, verdict.Recovery, verdict.Testing)...)
+}
+
+// symptomsOf splits a failed check. The evidence of a result is that of the first one, because the checkers of the history come first.
+func symptomsOf(c verdict.Check, r verdict.Result, first bool) (symptoms Failure) {
+	whole := Symptom{Check: c, Reason: c.Name + ": " + c.Reason}
+	switch {
+	case c.Name == verdict.AssertionsCheck && len(r.Violated) > 0:
+		return kindsOf(c, r.Violated)
+	case c.Name == verdict.PanicsCheck || c.Name == verdict.ServerErrorsCheck:
+		// The whole check comes first, because a message may differ in a repetition.
+		kinds := kindsOf(c, r.Bugs)
+		if c.Name == verdict.ServerErrorsCheck {
+			kinds = kindsOf(c, r.ServerErrors)
+		}
+		for i := range kinds {
+			kinds[i].Reason = c.Name + ": " + kinds[i].Reason
+		}
+		return append(Failure{whole}, kinds...)
+	case first && len(r.Evidence.Sentences) > 0:
+		return earliestKindFirst(kindsOf(c, r.Evidence.Sentences), r.Moments)
+	case first && r.Cause != nil && r.Evidence.Violation != nil:
+		// The whole check comes first, because one bug of transactions shows as several anomalies. The cause is the gravest of a run.
+		return Failure{whole, {Check: c, Kind: string(r.Evidence.Violation.Pattern), Reason: whole.Reason}}
+	case first && len(r.Missed.Lost) > 0:
+		// One bug of registers has many patterns, so they are no kinds. But old reads must not hide that writes are gone.
+		return Failure{{Check: c, Kind: string(linearizability.LostWrite), Reason: whole.Reason}, whole}
+	}
+	return Failure{whole}
+}
+
+func kindsOf[K ~string](c verdict.Check, reasons map[K]string) (symptoms Failure) {
+	for _, kind := range slices.Sorted(maps.Keys(reasons)) {
+		symptoms = append(symptoms, Symptom{Check: c, Kind: humanize.Printable(string(kind)), Reason: humanize.Printable(reasons[kind])})
+	}
+	return symptoms
+}
+
+func earliestKindFirst(kinds Failure, moments []verdict.Moment) Failure {
+	place := func(s Symptom) int {
+		return slices.IndexFunc(moments, func(m verdict.Moment) bool { return m.Check == s.Check.Name && m.Kind == s.Kind })
+	}
+	slices.SortStableFunc(kinds, func(a, b Symptom) int { return place(a) - place(b) })
+	return kinds
+}
+
+// ByTime returns the symptoms in the order in which the run has shown them. Those without a moment come last.
+func (f Failure) ByTime() Failure {
+	at := func(s Symptom) time.Duration { return cmp.Or(s.Moment.At, math.MaxInt64) }
+	return slices.SortedStableFunc(slices.Values(f), func(a, b Symptom) int { return cmp.Compare(at(a), at(b)) })
+}
+
+// CutAt returns the time after which a run with these faults is not needed to show the first symptom, or zero if that is not known. It
+// includes the other symptoms that appear before a further fault begins.
+func (f Failure) CutAt(faults []fault.Record) (at time.Duration) {
+	if len(f) == 0 || f[0].Moment.At == 0 {
+		return 0
+	}
+	at = f[0].Moment.At
+	for _, s := range f.ByTime() {
+		between := func(r fault.Record) bool { return at < r.From && r.From <= s.Moment.At }
+		if !slices.ContainsFunc(faults, between) {
+			at = max(at, s.Moment.At)
+		}
+	}
+	return at
+}
+
+// Commands returns the names of the commands that a run has begun until a time, the latest first. Zero means the whole run.
+func Commands(faults []fault.Record, until time.Duration) (names []string) {
+	var all []fault.Execution
+	for _, f := range faults {
+		all = append(all, f.Executions...)
+	}
+	slices.SortStableFunc(all, func(a, b fault.Execution) int { return cmp.Compare(b.From, a.From) })
+	for _, e := range all {
+		if until == 0 || e.From <= until {
+			names = fault.Union(names, []string{e.Name})
+		}
+	}
+	return names
+}
+
+// Recurs reports whether another run has failed in the same way: it has the gravest symptom of f. The lesser symptoms of one bug differ
+// from run to run, because a replica that has lost a write may or may not be read.
+func (f Failure) Recurs(other Failure) bool {
+	return len(f) > 0 && slices.ContainsFunc(other, func(s Symptom) bool {
+		return s.Check.Name == f[0].Check.Name && (s.Kind == f[0].Kind || f[0].Kind == "") // runs of earlier releases have fewer kinds
+	})
+}
+
+// Excused returns the checks of a run that have failed, but whose verdict is not FAIL because the lab or a fault may be to blame.
+func Excused(r verdict.Result) (symptoms Failure) {
+	for _, c := range r.Checks {
+		if c.Excused {
+			symptoms = append(symptoms, Symptom{Check: c, Reason: c.Name + ": " + c.Reason})
+		}
+	}
+	return symptoms
+}
+
+// Of returns the symptoms whose checks have one of the classes.
+func (f Failure) Of(classes ...verdict.Class) Failure {
+	return slices.DeleteFunc(slices.Clone(f), func(s Symptom) bool { return !s.Check.Is(classes...) })
+}
+
+// OfKind returns the symptoms with a pattern.
+func (f Failure) OfKind(pattern linearizability.Pattern) Failure {
+	return slices.DeleteFunc(slices.Clone(f), func(s Symptom) bool { return s.Kind != string(pattern) })
+}
+
+// Without returns the symptoms that have none of the names.
+func (f Failure) Without(names []string) Failure {
+	return slices.DeleteFunc(slices.Clone(f), func(s Symptom) bool { return slices.Contains(names, s.Name()) })
+}
+
+// Only returns the symptoms that have one of the names.
+func (f Failure) Only(names []string) Failure { return f.Without(f.Without(names).Names()) }
+
+// Names returns the name of each symptom.
+func (f Failure) Names() (names []string) {
+	for _, s := range f {
+		names = append(names, s.Name())
+	}
+	return names
+}
+
+// Checks returns the names of the checks that have failed.
+func (f Failure) Checks() (names []string) {
+	for _, s := range f {
+		names = append(names, s.Check.Name)
+	}
+	return slices.Compact(names)
+}

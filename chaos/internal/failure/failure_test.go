@@ -1,0 +1,50 @@
+package failure
+
+import (
+	"slices"
+	"testing"
+
+	"raftlab/chaos/verdict"
+	"raftlab/linearizability"
+	"raftlab/linearizability/judge"
+)
+
+func failing(checks ...string) (r verdict.Result) {
+	r.Verdict = verdict.Fail
+	for _, name := range checks {
+		r.Checks = append(r.Checks, verdict.Check{Name: name, Verdict: verdict.Fail})
+	}
+	return r
+}
+
+func TestTheSymptomsOfARunTellKindsApartAndBeginWithTheGravest(t *testing.T) {
+	streams, lost, asserted := failing("streams", "server errors"), failing("linearizable"), failing("converged", "assertions")
+	streams.Evidence.Sentences = map[linearizability.Pattern]string{"missed-event": "", "early-progress": ""}
+	lost.Missed.Lost, asserted.Violated = []string{"k1"}, map[string]string{"one leader": "", "sorted log": ""}
+	skewed := failing("serializable")
+	skewed.Cause, skewed.Evidence.Violation = &judge.Cause{}, &judge.Violation{Pattern: "write-skew"}
+	unknown := failing("everything healed")
+	unknown.Verdict = verdict.Environment
+	for _, c := range []struct {
+		run  verdict.Result
+		want []string
+	}{
+		{streams, []string{"streams: early-progress", "streams: missed-event", "server errors"}},
+		{lost, []string{"linearizable: lost-write", "linearizable"}},
+		{skewed, []string{"serializable", "serializable: write-skew"}},
+		{asserted, []string{"assertions: one leader", "assertions: sorted log", "converged"}},
+		{failing(), []string{"run"}}, // check.json is missing
+		{unknown, nil},
+	} {
+		if got := Of(c.run).Names(); !slices.Equal(got, c.want) {
+			t.Errorf("the symptoms are %q, want %q", got, c.want)
+		}
+	}
+}
+
+func TestAFailureRecursOnlyWithItsGravestSymptom(t *testing.T) {
+	first := Of(failing("linearizable", "final reads", "no panic in any log"))
+	if !first.Recurs(Of(failing("linearizable"))) || first.Recurs(Of(failing("final reads", "no panic in any log"))) || first.Recurs(nil) {
+		t.Errorf("%q must recur in a run that is not linearizable, and in no other", first.Names())
+	}
+}

@@ -1,0 +1,80 @@
+package records
+
+import (
+	"bytes"
+	"fmt"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"time"
+
+	"raftlab/harness"
+)
+
+// timesFile lies beside the log of a node in virtual time. Each line has a position in the log, and the nanoseconds on the clock of the
+// history at which the text from there on was written.
+const timesFile = "log-times"
+
+// WriteLogTimes writes the times of a log. `zero` is the start of the history.
+func WriteLogTimes(run *harness.RunDir, node string, offsets []int, times []time.Time, zero time.Time) error {
+	dir, err := run.Node(node)
+	if err != nil || len(offsets) == 0 {
+		return err
+	}
+	var text []byte
+	for i, offset := range offsets {
+		text = fmt.Appendln(text, offset, times[i].Sub(zero).Nanoseconds())
+	}
+	return harness.ReplaceFile(dir, timesFile, text)
+}
+
+// LogLine is a line of a log, with its time on the clock of the history.
+type LogLine struct {
+	At   time.Duration
+	Text string
+}
+
+// TimedLog returns the lines of a log whose times are known. Without the times of the lab, it takes those that the lines show, and counts
+// them from `zero`, unless that is zero. A line without a time belongs to the line before it.
+func TimedLog(run, node string, zero time.Time) (lines []LogLine) {
+	log, _ := harness.ReadFile(run, filepath.Join("nodes", node, "log")) // the check of the logs reports an error
+	stored, unstored := harness.ReadFile(run, filepath.Join("nodes", node, timesFile))
+	marks := bytes.NewReader(stored)
+	var at, nextAt time.Duration
+	var known bool
+	var offset, next int
+	_, end := fmt.Fscanln(marks, &next, &nextAt)
+	for line := range bytes.Lines(log) {
+		for end == nil && next <= offset {
+			at, known = nextAt, true
+			_, end = fmt.Fscanln(marks, &next, &nextAt)
+		}
+		if unstored != nil && !zero.IsZero() {
+			if shown, ok := timeIn(line); ok {
+				at, known = shown.Sub(zero), true
+			}
+		}
+		if known {
+			lines = append(lines, LogLine{at, strings.TrimSpace(string(line))})
+		}
+		offset += len(line)
+	}
+	return lines
+}
+
+// stamp matches a time of RFC 3339, and the usual variants of it in logs. A time in whole seconds is too coarse.
+var stamp = regexp.MustCompile(`(\d{4})[-/](\d\d)[-/](\d\d)[T ](\d\d:\d\d:\d\d)[.,](\d+)(?:Z|([+-]\d\d):?(\d\d))?`)
+
+// timeIn returns the first time in a line. Without a zone it is UTC, as in most containers.
+func timeIn(line []byte) (time.Time, bool) {
+	m := stamp.FindSubmatch(line)
+	if m == nil {
+		return time.Time{}, false
+	}
+	zone := "Z"
+	if m[6] != nil {
+		zone = fmt.Sprintf("%s:%s", m[6], m[7])
+	}
+	t, err := time.Parse(time.RFC3339Nano, fmt.Sprintf("%s-%s-%sT%s.%s%s", m[1], m[2], m[3], m[4], m[5], zone))
+	return t, err == nil
+}

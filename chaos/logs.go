@@ -1,0 +1,43 @@
+package chaos
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"time"
+
+	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/records"
+	"raftlab/harness"
+)
+
+// markLogs records how much each service that is no node has logged before the load. Such a service often ends with a panic at its start,
+// and is restarted until the nodes answer. If a log cannot be read now, the check searches all of it.
+func (p *run) markLogs(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, closeTimeout)
+	defer cancel()
+	p.record.LoggedBefore = map[string]int{}
+	for _, name := range fault.Except(harness.Logged(p.Cluster), harness.NamesWithDropped(p.Cluster)) {
+		var log bytes.Buffer
+		err := p.Cluster.Log(ctx, name, &log)
+		if err == nil {
+			p.record.LoggedBefore[name] = log.Len()
+		}
+	}
+}
+
+// writeLogTimes stores when the lines of the logs were written, if the backend knows it.
+func (p *run) writeLogTimes() (err error) {
+	c, ok := p.Cluster.(interface {
+		LogTimes(node string) ([]int, []time.Time)
+	})
+	if !ok || p.recorder == nil {
+		return nil
+	}
+	zero := time.Now().Add(-p.recorder.Now())
+	for _, node := range harness.Logged(p.Cluster) {
+		offsets, times := c.LogTimes(node)
+		err = errors.Join(err, records.WriteLogTimes(p.Dir, node, offsets, times, zero))
+	}
+	return err
+}

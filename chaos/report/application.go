@@ -1,0 +1,142 @@
+package report
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/application"
+	"raftlab/chaos/internal/humanize"
+)
+
+// servicePart is what the page of an application has instead of keys, availability and operations.
+type servicePart struct {
+	*application.Record
+	Violations []violatedRule
+	Failures   []application.Error // of the load
+	Advice     string              // how to check data; empty if the run has
+}
+
+type violatedRule struct {
+	application.Invariant
+	Story []application.LogLine
+}
+
+// clusterOptions are the labels of details that mean nothing for an application.
+var clusterOptions = []string{"at leader", "keys", "nodes", "workload"}
+
+// forApplication changes the page of a run if it has tested an application.
+func (p *page) forApplication() {
+	a := p.Application
+	if a == nil {
+		return
+	}
+	p.App, p.Available, p.First = &servicePart{Record: a}, nil, nil
+	p.Where = fmt.Sprintf("%s of %s", humanize.Count(len(a.Services()), "service"), p.System)
+	p.Details = slices.DeleteFunc(p.Details, func(f Fact) bool { return slices.Contains(clusterOptions, f.Label) })
+	for _, i := range a.Invariants {
+		if i.Output != "" {
+			p.App.Violations = append(p.App.Violations, violatedRule{i, i.Story(p.Faults)})
+		}
+	}
+	if len(a.Invariants) == 0 {
+		p.App.Advice = application.Advice("")
+	}
+	p.App.Failures = application.Failures(p.History.Operations)
+}
+
+// applicationStory explains a failed check of an application. It returns false for the checks that clusters have too.
+func (r Run) applicationStory(c Check) (Story, bool) {
+	if r.Application == nil {
+		return Story{}, false
+	}
+	for _, i := range r.Application.Invariants {
+		if i.Name != c.Name || i.Output == "" {
+			continue
+		}
+		s := Story{Headline: i.Name + ": " + i.Brief(), Facts: []Fact{{Label: "command", Text: i.Service + ": " + i.Command.String()}}}
+		s.Lead = fmt.Sprintf("The invariant must print nothing, but at %s it printed: %s.", clock(i.At), c.Reason)
+		var names []string
+		for _, f := range i.Suspects(r.Faults) {
+			names = append(names, fmt.Sprintf("#%d %s", f.Number, f.Name()))
+		}
+		if len(names) > 0 {
+			s.Facts = append(s.Facts, Fact{Label: "since it held", Text: strings.Join(names, "; ")})
+		}
+		return s, true
+	}
+	for _, t := range r.Application.Troubles() {
+		if t.Check() == c.Name && t.Symptom == application.LoadFails {
+			return Story{Headline: "The load did not succeed again.", Lead: sentenced(c.Reason)}, true
+		} else if t.Check() == c.Name {
+			return Story{Headline: "The service " + t.Service + " did not work again.", Lead: sentenced(c.Reason)}, true
+		}
+	}
+	return Story{}, false
+}
+
+// Recovery says how long the application needed after a fault.
+func (s *servicePart) Recovery(f fault.Record) string {
+	i := slices.IndexFunc(s.Recoveries, func(r application.Recovery) bool { return r.Fault == f.Number })
+	switch {
+	case i < 0:
+		return ""
+	case len(s.Recoveries[i].Troubles) > 0:
+		return "Not all worked again."
+	}
+	return fmt.Sprintf("All worked again %.1f s after the heal.", s.Recoveries[i].Took.Seconds())
+}
+
+// End says how a container was at the end of the run.
+func (s *servicePart) End(c application.Container) string {
+	for _, t := range s.Troubles() {
+		if t.Container == c.Name && t.Symptom != application.LoadFails {
+			return t.Detail
+		}
+	}
+	return ""
+}
+
+// Outage returns the time in which a container did not work.
+func (*servicePart) Outage(c application.Container) (total time.Duration) {
+	for _, span := range c.Outages {
+		total += span.To - span.From
+	}
+	return total
+}
+
+// serviceLane draws the times in which a container worked, and its symptoms.
+func (t *timeline) serviceLane(name string, y float64) {
+	a := t.run.Application
+	i := slices.IndexFunc(a.Containers, func(c application.Container) bool { return c.Name == name })
+	if i < 0 {
+		return
+	}
+	var from time.Duration
+	for _, span := range append(slices.Clone(a.Containers[i].Outages), application.Span{From: t.run.lastTime()}) {
+		if from < span.From {
+			t.span("rect", from, span.From, "class", "follower t0", "y", y+4, "height", barHeight-8)
+		}
+		if span.Symptom != "" {
+			t.stretch(name, Stretch{From: span.From, To: span.To, Why: string(span.Symptom)}, y, true)
+		}
+		from = span.To
+	}
+}
+
+// lastLook returns when the lab last judged the services of an application.
+func (r Run) lastLook() (last time.Duration) {
+	if r.Application == nil {
+		return 0
+	}
+	for _, recovery := range r.Application.Recoveries {
+		last = max(last, recovery.From+recovery.Took)
+	}
+	for _, i := range r.Application.Invariants {
+		last = max(last, cmp.Or(i.At, i.HeldAt))
+	}
+	return last
+}

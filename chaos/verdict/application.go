@@ -1,0 +1,188 @@
+package verdict
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/application"
+	"raftlab/chaos/internal/humanize"
+	"raftlab/harness"
+)
+
+// checkApplication adds the checks that take the place of those of a cluster. It has none for panics, because a service may end when it
+// loses its database, and rely on its restart policy.
+func (j *judge) checkApplication() {
+	a := j.Application
+	if j.Healed != nil {
+		j.healed = checkHealed(*j.Healed).Verdict
+	}
+	for _, i := range a.Invariants {
+		j.add(i.Name, func() Check { return j.checkRule(i) })
+	}
+	if len(a.Invariants) == 0 {
+		j.add("data", func() Check {
+			return Check{Verdict: Nothing, Looked: notChecked("x-raftlab has neither `always` nor `eventually`")}
+		})
+	}
+	j.checkServices(a)
+	for _, load := range a.Load {
+		name := application.Trouble{Service: load.Service, Symptom: application.LoadFails}.Check()
+		j.add(name, func() Check {
+			ok := 0
+			for _, op := range j.History.Operations {
+				if op.Node == load.Service && op.Error == "" && op.Return > 0 {
+					ok++
+				}
+			}
+			return j.checkRecovery(a, name, humanize.Count(ok, "successful execution"))
+		})
+	}
+	j.settled()
+	j.add("records", func() Check { return checkRecords(j.History, j.Written, j.Failed.Files, j.Changed) })
+	j.checkAssertionsAndFaults()
+	j.add("coverage", j.checkInjected)
+	j.checkEnvironment()
+}
+
+// checkServices adds a check for each service that must work again.
+func (j *judge) checkServices(a *application.Record) {
+	for _, service := range a.Services() {
+		name := application.Trouble{Service: service}.Check()
+		j.add(name, func() Check { return j.checkRecovery(a, name, a.Of(service)[0].Watched()) })
+	}
+}
+
+func afterward(from time.Duration) harness.Interval {
+	return harness.Interval{From: from, To: math.MaxInt64}
+}
+
+// checkRecovery judges the troubles that concern one check. A run ends with its first trouble, so that the others have no final result.
+func (j *judge) checkRecovery(a *application.Record, name, looked string) Check {
+	for _, r := range a.Recoveries {
+		i := slices.IndexFunc(r.Troubles, func(t application.Trouble) bool { return t.Check() == name })
+		if i < 0 {
+			continue
+		}
+		t := r.Troubles[i]
+		c := Check{Verdict: Fail, Class: Recovery, Looked: looked}
+		c.Reason = afterFaults(a.Causes(r, t, j.Faults)) + humanize.Printable(t.String())
+		if t.Logged != nil {
+			c.Reason += humanize.Printable(fmt.Sprintf("; %s has logged: %s", t.Logged.Container, t.Logged.Text))
+		}
+		if t.Symptom == application.Down { // no time would have helped
+			c.Class = Safety
+		} else {
+			c.Reason += fmt.Sprintf("; it had %v to recover (--converge-within)", a.Bound)
+		}
+		if t.Symptom == application.Unseen || t.Symptom == application.Paused {
+			c.Verdict = Unknown
+		}
+		return j.excused(converges, afterward(r.From+r.Took), c)
+	}
+	c := Check{Verdict: Pass, Class: Recovery, Looked: looked}
+	if len(a.Troubles()) == 0 && (!a.Finished() || j.Interrupted) {
+		c.Verdict, c.Reason = Unknown, "the run ended before the last look at the services"
+	}
+	return c
+}
+
+// afterFaults begins the sentence about a trouble. Of many faults it gives only the numbers, so that a short line keeps the trouble.
+func afterFaults(faults []fault.Record) string {
+	const namedMax = 4
+	var names []string
+	for _, f := range faults {
+		name := fmt.Sprintf("#%d", f.Number)
+		if len(faults) <= namedMax {
+			name += " (" + f.Name() + ")"
+		}
+		names = append(names, name)
+	}
+	switch len(names) {
+	case 0:
+		return ""
+	case 1:
+		return "after fault " + names[0] + ", "
+	}
+	last := len(names) - 1
+	return "after faults " + humanize.List(names[:last]) + " and " + names[last] + ", "
+}
+
+func (j *judge) checkRule(i application.Invariant) Check {
+	c := Check{Verdict: Pass, Class: Safety, Looked: fmt.Sprintf("%s in %s", humanize.Count(i.Runs, "execution"), i.Service)}
+	switch {
+	case i.Output != "":
+		c.Verdict, c.Reason = Fail, i.Brief()
+	case !i.Final && len(j.Application.Troubles()) > 0:
+		c.Verdict, c.Looked = Nothing, notChecked("a service did not work again")
+	case i.Runs == 0:
+		c.Verdict, c.Reason = Unknown, "it never ran: "+cmp.Or(i.Problem, "the run ended early")
+	case !i.Final:
+		c.Verdict, c.Reason = Unknown, "it did not run at the end: "+cmp.Or(i.Problem, "the run ended early")
+	}
+	c.Reason = humanize.Printable(c.Reason)
+	switch {
+	case c.Verdict != Fail:
+		return c
+	case i.Faultless:
+		c.Reason += "; it was violated without any fault, so check the application and this command"
+		return c
+	case i.Changing:
+		c.Class = Recovery
+		c.Reason += "; the output still changed when the lab gave up, so the application may only be slow"
+	case i.Eventually:
+		c.Reason += fmt.Sprintf("; this stayed so for %v without faults and load (--converge-within)", j.Application.Bound)
+	default:
+		return j.excused(wrong, always, c)
+	}
+	return j.excused(converges, afterward(i.At), c)
+}
+
+// checkInjected is the check "coverage" of an application, which need not serve anybody during a fault.
+func (j *judge) checkInjected() Check {
+	c := Check{Verdict: Pass, Looked: fmt.Sprintf("%d of %s in the schedule", len(j.Faults), humanize.Count(len(j.Planned), "fault"))}
+	missing := neverInjected(j.Planned, j.Faults)
+	if len(missing) > 0 && j.worst() == Fail {
+		c.Verdict, c.Looked = Nothing, notChecked("no fault begins after a failure")
+	} else if len(missing) > 0 {
+		c.Verdict, c.Reason = Unknown, strings.Join(missing, "; ")
+	}
+	return c
+}
+
+// applicationPassed says what a PASS means.
+func (r Result) applicationPassed() string {
+	a := r.Application
+	proven := slices.DeleteFunc(slices.Clone(r.Faults), func(f fault.Record) bool { return f.Evidence.Outcome != fault.Verified })
+	text := fmt.Sprintf("%s worked again after %s", humanize.Count(len(a.Services()), "service"), humanize.Count(len(proven), "fault"))
+	if len(r.Faults) == 0 {
+		text = humanize.Count(len(a.Services()), "service") + " worked, but no fault was injected"
+	}
+	return text + "; " + a.DataChecked()
+}
+
+// applicationLines returns the lines of Result.Lines before that about the checks.
+func (r Result) applicationLines() (lines []string) {
+	a := r.Application
+	for _, i := range a.Invariants {
+		if i.Output == "" {
+			continue
+		}
+		lines = append(lines, fmt.Sprintf("broken  %s: %s", i.Name, i.Brief()))
+		for _, line := range i.Story(r.Faults) {
+			lines = append(lines, fmt.Sprintf("%6.1fs  %s: %s", line.At.Seconds(), line.Container, line.Text))
+		}
+	}
+	if c := r.Counts; len(a.Load) > 0 {
+		lines = append(lines, fmt.Sprintf("load    %s, of which %s succeeded; median %v, p99 %v", humanize.Count(c.Operations, "execution"),
+			humanize.Thousands(c.OK), humanize.Duration(r.Served.Median), humanize.Duration(r.Served.P99)))
+	}
+	if len(a.Invariants) == 0 && r.Verdict == Pass {
+		lines = append(lines, strings.Split("data    No data was checked. "+application.Advice("        "), "\n")...)
+	}
+	return lines
+}

@@ -1,0 +1,47 @@
+package verdict
+
+import (
+	"cmp"
+	"strings"
+)
+
+// Class says what a check asks.
+type Class string
+
+const (
+	// Safety asks whether answers, states and processes were right. The record of one run proves a failure.
+	Safety Class = "safety"
+	// Waiting asks whether clients were served in time during the faults.
+	Waiting Class = "waiting"
+	// Recovery asks whether the healed nodes agreed and answered the final reads in time. Without these reads, a lost write can stay unseen.
+	Recovery Class = "recovery"
+	// Testing asks whether the faults have tested anything, and not whether the system is correct.
+	Testing Class = "testing"
+)
+
+// classes has the checks of the lab whose class is not Safety.
+var classes = map[string]Class{
+	availabilityCheck: Waiting, convergedCheck: Recovery, finalReadsCheck: Recovery, "every fault proven": Testing, "coverage": Testing,
+	limitCheck: Testing,
+}
+
+// Is reports whether the check has one of the classes.
+func (c Check) Is(wanted ...Class) bool {
+	for _, class := range wanted {
+		if class == cmp.Or(c.Class, classes[c.Name], Safety) { // runs of db393ea3 and earlier have only names
+			return true
+		}
+	}
+	return false
+}
+
+// WhyUnchecked returns why a check with the verdict Nothing does not apply.
+func (c Check) WhyUnchecked() string {
+	return strings.TrimPrefix(cmp.Or(c.Reason, c.Looked), notChecked(""))
+}
+
+// Obstacle is the cause of the verdict ENVIRONMENT, for programs.
+type Obstacle string
+
+// ClientProgram means that the client program gave no valid answers in time.
+const ClientProgram Obstacle = "client-program"

@@ -1,0 +1,57 @@
+package verdict
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"raftlab/chaos/fault"
+	"raftlab/harness"
+)
+
+func TestAPassSaysIfNothingHasComparedTheReplicas(t *testing.T) {
+	for name, c := range map[string]struct {
+		hashes int
+		copies *Copies
+		says   bool
+	}{"nothing": {0, nil, true}, "hashes": {5, nil, false}, "copies": {0, &Copies{Keys: 1}, false}} {
+		j := &judge{Record: Record{Final: &FinalReads{}, Copies: c.copies, Observed: harness.Observed{Hashes: c.hashes}}}
+		j.Nodes, j.result.Verdict, j.result.Faults = []string{"n1", "n2"}, Pass, []fault.Record{{}}
+		j.addCopies()
+		if reason := j.result.reason(true); strings.Contains(reason, "replicas were not compared") != c.says {
+			t.Errorf("compared by %s: %s", name, reason)
+		}
+	}
+}
+
+func TestALowerTermFailsUnlessItsNodeHasLeftTheCluster(t *testing.T) {
+	for left, want := range map[string]Verdict{"n1": Pass, "n2": Fail} {
+		var r Record
+		r.Observed = harness.Observed{Samples: 9, TermsCompared: 5}
+		r.Observed.Findings = []harness.Finding{{At: 2 * time.Second, Rule: harness.TermMonotonic, Node: "n1"}}
+		r.Faults = []fault.Record{{Fault: fault.Fault{Kind: fault.Leave}, Nodes: []string{left}, From: time.Second}}
+		if c := verdictOf(Judge(t.Context(), r), string(harness.TermMonotonic)); c.Verdict != want {
+			t.Errorf("the term of n1 falls after %s has left: got %+v, want %s", left, c, want)
+		}
+	}
+}
+
+func TestALowerTermFailsLongAfterItsNodeHasJoinedAgain(t *testing.T) {
+	var r Record
+	r.Observed = harness.Observed{Samples: 9, TermsCompared: 5}
+	r.Observed.Findings = []harness.Finding{{At: time.Minute, Rule: harness.TermMonotonic, Node: "n1"}}
+	r.Faults = []fault.Record{{Fault: fault.Fault{Kind: fault.Leave}, Nodes: []string{"n1"}, From: time.Second, HealedAt: 2 * time.Second}}
+	if c := verdictOf(Judge(t.Context(), r), string(harness.TermMonotonic)); c.Verdict != Fail {
+		t.Errorf("got %+v, want FAIL", c)
+	}
+}
+
+func TestCopiesThatDifferAtOnePositionAreAWrongStateAndNoWait(t *testing.T) {
+	for converged, want := range map[Converged]Class{{Nodes: 2}: Safety, {Unreported: "no position"}: Recovery, {Error: "behind"}: Recovery} {
+		j := &judge{Record: Record{Converged: &converged, Copies: &Copies{Keys: 1, Differ: "for key a"}}}
+		j.addCopies()
+		if c := j.result.Checks[0]; c.Verdict != Fail || c.Class != want {
+			t.Errorf("after %+v: got %+v, want FAIL of the class %s", converged, c, want)
+		}
+	}
+}
