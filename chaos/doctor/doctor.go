@@ -18,6 +18,7 @@ import (
 	"raftlab/chaos/internal/humanize"
 	"raftlab/harness/cluster/docker"
 	"raftlab/harness/cluster/process"
+	_ "raftlab/harness/cluster/virtual" // sets overlay.CheckSupervisor
 	"raftlab/harness/scratch"
 	"raftlab/internal/overlay"
 )
@@ -39,7 +40,8 @@ type Finding struct {
 // Examine runs all checks. The directory `out` contains the run directories, and `image` names the container image of the nodes.
 func Examine(ctx context.Context, image, out string) []Finding {
 	inside := inContainer() // before engine(), which sets TESTCONTAINERS_HOST_OVERRIDE
-	return append(engine(ctx, image), netem(), nfqueue(), processDisks(ctx), virtualTime(ctx), inside, machine(), freeDisk(out), leftovers(ctx, out))
+	return append(engine(ctx, image), netem(), nfqueue(), processDisks(ctx), virtualTime(ctx), supervisor(),
+		inside, machine(), freeDisk(out), leftovers(ctx, out))
 }
 
 // tried turns the error of a check into a finding. The effect of the finding is `works` if err is nil, and otherwise `fails`.
@@ -82,6 +84,12 @@ func virtualTime(ctx context.Context) Finding {
 		f.Found = release + ", " + runtime.GOOS + "/" + runtime.GOARCH
 	}
 	return f
+}
+
+// supervisor checks the user namespaces and ptrace, with which virtual time runs images and clients in any language.
+func supervisor() Finding {
+	return tried("virtual time, images", overlay.CheckSupervisor(), "--backend virtual can run images, and clients in any language",
+		"--backend virtual runs only Go programs from their source", "see the cause, or use containers")
 }
 
 // netem looks for the kernel module that delays and reorders packets.

@@ -12,6 +12,14 @@ import (
 // closingMax is the time that a run gets for healing its faults and removing its nodes after an interrupt.
 const closingMax = 2 * time.Minute
 
+type meterKey struct{}
+
+// Metered returns a context with which Run adds the CPU time of the program to `meter`. This includes the processes for which the program
+// has waited (wait4(2)), but no containers.
+func Metered(ctx context.Context, meter *time.Duration) context.Context {
+	return context.WithValue(ctx, meterKey{}, meter)
+}
+
 // Run executes this program with the arguments and with additional variables, and returns the last line that it has printed. If ctx ends,
 // Run interrupts the program, which heals all faults before it exits.
 func Run(ctx context.Context, arguments []string, variables ...string) (last string, err error) {
@@ -24,6 +32,9 @@ func Run(ctx context.Context, arguments []string, variables ...string) (last str
 	command.Cancel = func() error { return command.Process.Signal(os.Interrupt) }
 	command.WaitDelay = closingMax
 	said, err := command.CombinedOutput()
+	if meter, ok := ctx.Value(meterKey{}).(*time.Duration); ok && command.ProcessState != nil {
+		*meter += command.ProcessState.UserTime() + command.ProcessState.SystemTime()
+	}
 	lines := strings.Split(strings.TrimSpace(string(said)), "\n")
 	return lines[len(lines)-1], err
 }

@@ -23,7 +23,8 @@ func OnOneCore(do func()) {
 	if unix.SchedGetaffinity(0, &allowed) == nil {
 		core := takeCore(&allowed)
 		defer releaseCore(core)
-		if one.Set(core); unix.SchedSetaffinity(0, &one) == nil {
+		one.Set(core)
+		if unix.SchedSetaffinity(0, &one) == nil {
 			defer unix.SchedSetaffinity(0, &allowed)
 		}
 	}

@@ -21,7 +21,10 @@ import (
 var update = flag.Bool("update", false, "write the table of faults and backends into REFERENCE.md")
 
 // allBackends have no options set.
-var allBackends = []harness.Declarer{process.Backend{}, docker.Backend{}, compose.Backend{}, kubernetes.Backend{}, virtual.Backend{}}
+var allBackends = []harness.Declarer{
+	process.Backend{}, docker.Backend{}, compose.Backend{}, kubernetes.Backend{},
+	virtual.Backend{}, virtual.Programs{},
+}
 
 // cell says whether a backend can inject a fault with its default parameters.
 func cell(t *testing.T, table harness.Abilities, kind fault.Type) string {
@@ -47,7 +50,14 @@ func cell(t *testing.T, table harness.Abilities, kind fault.Type) string {
 func TestTheReferenceSaysWhichBackendHasWhichFault(t *testing.T) {
 	want := "| faults |"
 	for _, b := range allBackends {
-		want += " " + b.Abilities().Backend + " |"
+		name := b.Abilities().Backend
+		switch b.(type) {
+		case virtual.Backend:
+			name = "Go functions"
+		case virtual.Programs:
+			name = "Go programs"
+		}
+		want += " " + name + " |"
 	}
 	head := want
 	want += "\n|---|" + strings.Repeat("---|", len(allBackends)) + "\n"

@@ -83,7 +83,7 @@ type flagRule struct {
 
 // commonRules apply with every backend.
 var commonRules = []flagRule{
-	{flag: "profile", needs: "compose"},
+	{flag: "profile", needs: "compose"}, // virtual time checks it itself
 	{flag: "functions", needs: "client"},
 	{flag: "for", needs: "faults", why: "; scenarios and schedule files contain their length"},
 	{flag: "until-fail", needs: "count", why: ", the largest number of runs"},
@@ -113,7 +113,7 @@ func (f *Flags) chooseBackend() (backend, error) {
 		}
 	}
 	for _, rule := range slices.Concat(chosen.accepts(), commonRules) {
-		if f.given(rule.flag) && rule.needs != "" && !f.given(rule.needs) {
+		if f.given(rule.flag) && rule.needs != "" && !f.given(rule.needs) && !(rule.flag == "profile" && f.Virtual()) {
 			return nil, usage("--%s needs --%s%s", rule.flag, rule.needs, rule.why)
 		}
 	}
@@ -168,11 +168,11 @@ func (ownNodes) fits(p *Plan) error {
 	return p.fitsNodes(swarm.Names(p.Nodes))
 }
 
-func (p *Plan) fitsNodes(nodes []string) error {
+func (p *Plan) fitsNodes(nodes []string, services ...string) error {
 	var cannot []string
-	p.Schedule, cannot = p.Schedule.FittedTo(nodes)
+	p.Schedule, cannot = p.Schedule.FittedTo(nodes, services...)
 	p.Unsupported = append(p.Unsupported, cannot...)
-	if err := p.Schedule.Fits(nodes); err != nil {
+	if err := p.Schedule.Fits(nodes, services...); err != nil {
 		return usage("%s: %w", p.origin, WithoutPrefix(err))
 	}
 	return nil

@@ -56,6 +56,9 @@ func (p *Plan) Build(ctx context.Context, stdout io.Writer, broken context.Cance
 		fmt.Fprintln(stdout, "Docker is not running; using local processes. `raftlab doctor` says why.")
 	}
 	p.Backend = p.backend.name()
+	if err := p.checkSettings(ctx); err != nil {
+		return test, nil, err
+	}
 	if _, _, err := Sweep(ctx, stdout, p.Out); err != nil {
 		fmt.Fprintf(stdout, "not removed: %s\n", humanize.OneLine(err))
 	}
@@ -85,6 +88,7 @@ func (p *Plan) Build(ctx context.Context, stdout io.Writer, broken context.Cance
 	return chaos.Test{
 		Scenario: p.Scenario, Schedule: p.LoadedSchedule(), System: system, Backend: probed{s.backend, p.able}, Nodes: p.Nodes,
 		StartTimeout: s.startTimeout, Dir: dir, About: p.about(s.tested), Workload: p.workload, Bounds: p.Bounds, Pace: p.Pace,
+		OperationTimeout: p.OperationTimeout,
 	}, func() { disconnect(); s.close() }, nil
 }
 

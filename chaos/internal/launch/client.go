@@ -7,6 +7,7 @@ import (
 	"raftlab/harness"
 	"raftlab/harness/systems/program"
 	"raftlab/harness/workload"
+	"raftlab/internal/setting"
 	"raftlab/linearizability"
 )
 
@@ -16,7 +17,9 @@ func (p *Plan) ClientProgram() (client program.Options, err error) {
 	if p.adapter.folder != nil {
 		client.Env = p.adapter.folder.Env()
 	}
-	if p.Client == "" || p.AsJob() || p.unprepared || p.Virtual() {
+	variables, _ := setting.Split(p.Schedule.Settings...) // a client may create the table or the bucket that a setting concerns
+	client.Env = setting.Replace(client.Env, variables...)
+	if p.Client == "" || p.AsJob() || p.unprepared || p.GoClient != "" {
 		client.Command = strings.Fields(p.Client)
 		return client, nil
 	}
@@ -56,13 +59,14 @@ func (p *Plan) withClient(system harness.System, options program.Options) (harne
 			has := func(w workload.Workload) bool {
 				return slices.Contains(slices.Concat(w.Functions, w.Optional), function)
 			}
-			if !has(p.workload) && !slices.ContainsFunc(workload.All(), has) { // one list serves all workloads that the client can run
+			if function != harness.Peek && !has(p.workload) && !slices.ContainsFunc(workload.All(), has) { // one list serves all workloads that the client can run
 				return nil, usage("--functions: workload %q has no function %q, nor has any other", p.Workload, function)
 			}
 			options.Functions = append(options.Functions, function)
 		}
-		if len(options.Functions) == 0 { // --functions status means all functions of the workload, and status
-			options.Functions = p.workload.Functions
+		if !slices.ContainsFunc(options.Functions, func(f linearizability.Kind) bool { return f != harness.Peek }) {
+			// --functions status means all functions of the workload, and status
+			options.Functions = slices.Concat(p.workload.Functions, options.Functions)
 		}
 	}
 	s, err := program.New(system, options)

@@ -18,6 +18,7 @@ import (
 	"raftlab/harness/cluster/compose"
 	"raftlab/harness/cluster/docker"
 	"raftlab/harness/suggest"
+	"raftlab/internal/composefile"
 )
 
 // composeBackend tests the services of a compose project of the user.
@@ -31,7 +32,7 @@ func (composeBackend) owner() string {
 
 func (composeBackend) register(f *Flags, s *pflag.FlagSet) {
 	s.VarP(&list{to: &f.Compose}, "compose", "f", "test the services of this compose `file`; can be repeated, like the option -f of docker compose")
-	s.Var(&list{to: &f.Profile}, "profile", "with --compose: enable this `profile` of the project")
+	s.Var(&list{to: &f.Profile}, "profile", "with --compose or a folder: enable this `profile` of the project")
 	s.StringVar(&f.Project, "project", "", "test a compose project that is running already")
 	s.Var(port{&f.Settings}, "port", "with --compose and --selector: the `port` of a node in its container; with --compose also a port for each node, such as db*=5432,etcd*=2379 (default: the only port of the container)")
 }
@@ -54,7 +55,7 @@ func (composeBackend) checkFlags(f *Flags) error {
 	case notANumber == nil:
 		return usage("--nodes %d must be a list of services, such as db1,db2,db3, because the nodes belong to a compose project", n)
 	default:
-		f.Services = f.nodes
+		f.Services = strings.Join(composefile.Names(f.nodes), ",")
 	}
 	if !f.given("system") {
 		f.System = "" // the client program executes all operations
@@ -103,6 +104,9 @@ func (composeBackend) build(ctx context.Context, p *Plan, s *setup) error {
 	ready := max(ReadyTimeout, 4*p.Pace.Recovery)
 	backend := compose.Backend{Options: p.composeOptions()}
 	backend.AgentImage, backend.ReadyTimeout, backend.Disks = p.agentImage(), ready, p.Schedule.BreaksDisks()
+	if err := p.addSettings(&backend.Options, s.temp.Path()); err != nil {
+		return err
+	}
 	s.system, s.backend, s.startTimeout = p.open("", ""), backend, adoptTimeout+ready
 	return nil
 }
@@ -119,13 +123,16 @@ func (p *Plan) composeOptions() compose.Options {
 		c.Files = strings.Split(p.Compose, ",")
 	}
 	if p.Profile != "" {
-		c.Profiles = strings.Split(p.Profile, ",")
+		c.Profiles = composefile.Names(p.Profile)
 	}
 	if p.Services != "" {
 		c.Nodes = strings.Split(p.Services, ",")
 	}
 	if f := p.adapter.folder; f != nil {
 		c.Env, c.Build = f.Env(), !prepared()
+	}
+	if p.Application() {
+		c.Application, c.Nodes = true, p.onDisks()
 	}
 	return c
 }
@@ -150,8 +157,18 @@ func (composeBackend) fits(p *Plan) error {
 	if err != nil {
 		return usage("%w", err)
 	}
+	if err := p.fitsApplication(services); err != nil {
+		return err
+	}
+	if disks := p.onDisks(); p.Application() && len(disks) > 0 { // only now the probe knows which services need volumes
+		able, _ := p.backend.resolve(p)
+		p.able = harness.Remember(able)
+	}
 	for _, name := range nodes {
 		if _, err := (docker.Adoption{Services: []string{name}}).Select(services); errors.Is(err, harness.ErrOption) {
+			if files, err := readProject(project); err == nil { // they show whether the service needs a profile
+				return usage("%w", notInProject("--nodes", name, files))
+			}
 			return usage("--nodes: service %q is not in the %s; %s", name, strings.TrimSpace("compose project "+project.Project), suggest.Hint(name, services, ""))
 		} else if err != nil {
 			return usage("--nodes: %w", err)
@@ -237,6 +254,7 @@ func (p port) Set(text string) error {
 func portsOf(text string) (map[string]int, error) {
 	ports := map[string]int{}
 	for _, pair := range strings.Split(text, ",") {
+		pair = strings.TrimSpace(pair)
 		name, value, _ := strings.Cut(pair, "=")
 		n, err := strconv.ParseUint(value, 10, 16)
 		if _, invalid := path.Match(name, ""); err != nil || n == 0 || name == "" || invalid != nil {

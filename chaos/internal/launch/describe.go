@@ -18,6 +18,13 @@ import (
 
 // Title returns the first line that a run prints.
 func (p *Plan) Title() string {
+	if p.Application() {
+		text := fmt.Sprintf("run     %s  seed=%d  application %s", p.Scenario, p.Schedule.Seed, p.open("", "").Name())
+		if p.Virtual() {
+			text += "  virtual"
+		}
+		return text
+	}
 	text := fmt.Sprintf("run     %s  seed=%d  %s  %s  %s  %s", p.Scenario, p.Schedule.Seed, p.backend.describe(p),
 		humanize.Count(p.Clients, "client"), humanize.Count(p.Keys, "key"), p.Backend)
 	if p.adapter.folder != nil {
@@ -35,6 +42,14 @@ func (p *Plan) Title() string {
 func (p *Plan) Print(stdout io.Writer) {
 	for _, what := range p.Unsupported {
 		fmt.Fprintf(stdout, "# unsupported: %s\n", what)
+	}
+	for _, limit := range p.ignoredFields() {
+		fmt.Fprintf(stdout, "# %s\n", limit)
+	}
+	if p.lab != nil {
+		for _, line := range slices.Concat(p.CommandLines(), p.lab.Limits) {
+			fmt.Fprintf(stdout, "# %s\n", strings.Join(strings.Fields(line), " "))
+		}
 	}
 	pace := p.Pace
 	if system, ok := harness.Capability[harness.Pacer](p.open("", "")); ok && pace.Election == 0 {
@@ -79,6 +94,25 @@ func (p *Plan) scheduleWords() []string {
 // words returns the arguments that repeat the run, without flags that have their default value.
 func (p *Plan) words() []string {
 	words := append([]string{"run"}, p.scheduleWords()...)
+	for _, f := range p.unusualFlags() {
+		words = append(words, FlagWords(f)...)
+	}
+	return words
+}
+
+// FlagWords returns a flag as it is written on a command line.
+func FlagWords(f *pflag.Flag) []string {
+	switch value := f.Value.String(); {
+	case f.Value.Type() != "bool":
+		return []string{"--" + f.Name, value}
+	case value == "true":
+		return []string{"--" + f.Name}
+	}
+	return []string{"--" + f.Name + "=false"}
+}
+
+// unusualFlags returns the flags that a command needs beside the schedule to repeat the run.
+func (p *Plan) unusualFlags() (flags []*pflag.Flag) {
 	load := p.standardLoad()
 	standard := map[string]string{ // the defaults that depend on the scenario, the backend or the system
 		"clients": fmt.Sprint(load.Clients), "keys": fmt.Sprint(load.Keys), "rate": fmt.Sprint(load.Rate), "at-leader": fmt.Sprint(load.AtLeaderOf(p.Clients)),
@@ -100,7 +134,7 @@ func (p *Plan) words() []string {
 	}
 	if p.adapter.folder != nil {
 		values := p.adapter.folder.Values()
-		run.forBackend(values)
+		run.forCommand(values)
 		maps.Copy(standard, values)
 	}
 	run.Set.VisitAll(func(f *pflag.Flag) {
@@ -108,17 +142,11 @@ func (p *Plan) words() []string {
 		if !set {
 			usual = f.DefValue
 		}
-		switch value := f.Value.String(); {
-		case value == usual || slices.Contains(skip, f.Name):
-		case f.Value.Type() != "bool":
-			words = append(words, "--"+f.Name, value)
-		case value == "true":
-			words = append(words, "--"+f.Name)
-		default: // the default is true, but the user has set the flag to false
-			words = append(words, "--"+f.Name+"="+value)
+		if f.Value.String() != usual && !slices.Contains(skip, f.Name) {
+			flags = append(flags, f)
 		}
 	})
-	return words
+	return flags
 }
 
 // CalledAs returns the command that starts raftlab again. `path` is the current program. If `go run` has compiled this program,

@@ -60,7 +60,7 @@ func (f *Flags) section(title string, register func(*pflag.FlagSet)) {
 
 func (f *Flags) registerCommon(s *pflag.FlagSet) {
 	s.StringVar(&f.Seed, "seed", "", "number from which the lab derives the faults, their targets and the operations (default: a random number, which is printed)")
-	s.StringVar(&f.System, "system", raftd.name, "system to test: a folder that raftlab init has prepared, such as . for this one, or a name from raftlab list systems, such as raftd or etcd; several are separated by commas")
+	s.StringVar(&f.System, "system", raftd.name, "system to test: a folder with a compose file, such as . for this one, or a name from raftlab list systems, such as raftd or etcd; several are separated by commas")
 	s.StringVar(&f.Workload, "workload", workload.All()[0].Name, "what clients do: "+strings.Join(WorkloadNames(), ", "))
 	s.StringVar(&f.nodes, "nodes", "5", "number of nodes; with --compose or --project: names of the services that are nodes, such as db1,db2,db3 or db*")
 	s.StringVar(&f.NotPromised, "not-promised", "", "what the system does not promise, so that a hunt does not test it: "+strings.Join(swarm.Promises(), ", ")+", or types of faults")
@@ -76,8 +76,11 @@ func (f *Flags) registerClients(s *pflag.FlagSet) {
 	s.StringVar(&f.Client, "client", "", "client program in any language: see raftlab help client")
 	s.StringVar(&f.Functions, "functions", "", "functions that the client program has, such as get,put (default: all functions of the workload)")
 	s.StringVar(&f.ClientCommands, "client-commands", "", "commands of an administrator that the client program executes, such as compact,transfer")
+	s.StringVar(&f.Model, "model", "", "what the system promises, if reads may be stale: eventual-registers, eventual-set, or another "+
+		"model of raftlab check; it also chooses the workload")
 	s.StringVar(&f.Level, "level", "", "isolation level that the system promises to transactions, such as snapshot-isolation (default strict-serializable)")
 	s.IntVar(&f.Clients, "clients", 0, "number of clients (default 10; some scenarios have other defaults for --clients, --keys and --rate, but not with --client)")
+	s.DurationVar(&f.OperationTimeout, "operation-timeout", 0, "time that a client has for one operation, with its own retries (default 1s)")
 	s.IntVar(&f.Keys, "keys", 0, "number of keys that the clients use at the same time (default 10)")
 	s.Float64Var(&f.Rate, "rate", 0, "operations per second of all clients together (default 100)")
 	s.IntVar(&f.AtLeader, "at-leader", 0, "number of clients that send every operation to the leader, even while it is isolated or paused (default: depends on the scenario)")
@@ -98,7 +101,8 @@ func (f *Flags) registerNodes(s *pflag.FlagSet) {
 func (f *Flags) registerLimits(s *pflag.FlagSet) {
 	s.DurationVar(&f.Bounds.Leader, "leader-within", 0, "FAIL if a majority of the nodes is connected, but has no leader for longer than this time; after a loss of the majority, --recovery is added (default 10s)")
 	s.DurationVar(&f.Bounds.Client, "served-within", 0, "FAIL if a majority of the nodes is available, but a client that tries every node has no success for longer than this time (default: --leader-within plus 2s for each node, but at least three times --recovery; longer if --rate makes each client pause for more than 1s between operations)")
-	s.DurationVar(&f.Bounds.Converge, "converge-within", 0, "FAIL if the nodes do not agree within this time after all faults are healed (default 30s)")
+	s.DurationVar(&f.Bounds.Converge, "converge-within", 0, "FAIL if the nodes do not agree within this time after all faults are healed "+
+		"(default 30s; with an eventual --model, 5m while their reads differ)")
 	s.IntVar(&f.Bounds.Terms, "terms-max", 0, "FAIL if more new terms than this begin during a fault in which the leader can still reach a majority (default 5)")
 	s.DurationVar(&f.Pace.Election, "election", 0, "how long the system needs to elect a leader; the lab adapts faults and limits (default: declared by the system, or measured)")
 	s.DurationVar(&f.Pace.Recovery, "recovery", 0, "how long a restarted node needs until it is ready (default: declared by the system, or measured)")
@@ -109,13 +113,15 @@ func (f *Flags) registerLimits(s *pflag.FlagSet) {
 func (f *Flags) given(flag string) bool { return f.Set.Changed(flag) }
 
 // Plan checks how the flags combine, and resolves them. If --system names a folder, the compose file there sets the flags that the user has
-// not set. Plan changes nothing, so a command can set Scenario or System in a copy of the flags for each of its runs.
+// not set. Plan changes nothing, so a command can set Scenario or System in a copy of the flags for each of its runs. Without a
+// Scenario, a ScheduleFile or Faults, the schedule is that of the folder, or else the scenario default.
 func (f Flags) Plan() (*Plan, error) {
 	a, err := findAdapter(f.System)
 	if err != nil {
 		return nil, err
 	}
-	if f.System = a.name; a.folder != nil {
+	f.System = a.name
+	if a.folder != nil {
 		if f, err = f.over(a.folder.Values()); err != nil {
 			return nil, err
 		}
@@ -127,28 +133,10 @@ func (f Flags) Plan() (*Plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	f.ExactAtLeader = f.given("at-leader")
+	f.Scenario = cmp.Or(f.Scenario, "default")
+	f.ExactAtLeader, f.ExactValueSize = f.given("at-leader"), f.given("value-size")
 	f.ExactWorkload, f.ExactNodes = f.given("workload"), f.given("nodes")
 	return Resolve(f.Request)
-}
-
-// over returns the flags that result if the user's flags override the values of a folder.
-func (f Flags) over(values map[string]string) (Flags, error) {
-	f.forBackend(values)
-	f.Set.VisitAll(func(flag *pflag.Flag) {
-		if flag.Changed {
-			values[flag.Name] = flag.Value.String()
-		}
-	})
-	values["system"] = f.System
-	all := NewFlags()
-	for name, value := range values {
-		if err := all.Set.Set(name, value); err != nil {
-			return f, usage("--system %s: x-raftlab: %w", f.System, FlagError("raftlab run", err))
-		}
-	}
-	all.Scenario, all.Seed, all.Reused = f.Scenario, f.Seed, f.Reused
-	return *all, nil
 }
 
 // checkValues refuses the values that Settings would take for "not set", and wrong values of the flags that are no settings.
@@ -158,7 +146,7 @@ func (f *Flags) checkValues() error {
 		time.Duration
 	}{
 		{"leader-within", f.Bounds.Leader}, {"served-within", f.Bounds.Client}, {"converge-within", f.Bounds.Converge},
-		{"election", f.Pace.Election}, {"recovery", f.Pace.Recovery},
+		{"election", f.Pace.Election}, {"recovery", f.Pace.Recovery}, {"operation-timeout", f.OperationTimeout},
 	} {
 		if f.given(limit.flag) {
 			if err := Within(limit.flag, limit.Duration, time.Millisecond, time.Hour); err != nil {

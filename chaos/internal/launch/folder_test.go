@@ -2,6 +2,7 @@ package launch
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"io"
 	"os"
@@ -10,8 +11,11 @@ import (
 	"strings"
 	"testing"
 
+	"raftlab/chaos"
 	"raftlab/harness"
+	"raftlab/harness/cluster/process"
 	"raftlab/harness/systems/folder"
+	"raftlab/harness/systems/raftkv"
 )
 
 // writeFolder creates a folder that describes a system for the flag --system. The command `prepare` in the description creates
@@ -137,9 +141,8 @@ func TestAMistakeInAFolderIsNamed(t *testing.T) {
 		"  client: client\n  ports: 5432":                         `unknown field "ports"; did you mean port?`,
 		"  client: client\n  enviroment: {A: b}":                  `docker-compose.yml, line 4: x-raftlab has the unknown field "enviroment"; did you mean environment?`,
 		"  client: client\n  varaints: {a: {keys: 4}}":            `unknown field "varaints"; did you mean variants?`,
-		"  client: client\n  settings: {}":                        "use about, prepare, environment, commands, variants, or the name of a flag of `raftlab run`, such as client or nodes",
+		"  client: client\n  settings: {}":                        "use about, prepare, environment, commands, load, always, eventually, alternatives, variants, or the name of a flag of `raftlab run`, such as client or nodes",
 		"  client: client\n  variants: {a: {enviroment: {A: b}}}": `unknown field "enviroment"; did you mean environment?`,
-		"  client: client\n  nodes: [db1, db2]":                   `line 4: the field nodes of x-raftlab must be a single value; write a list with commas`,
 		"  client: client\n  port: http":                          `"http" is neither a port nor a port for some nodes`,
 		"  client: client\n  workload: x":                         "--workload",
 		"  client: client\n  prepare: x\n":                        "prepare",
@@ -153,4 +156,19 @@ func TestAMistakeInAFolderIsNamed(t *testing.T) {
 	if _, err := parsed(t, "default --system "+writeFolder(t, described)+":fast").Plan(); !errors.Is(err, harness.ErrOption) || !strings.Contains(err.Error(), "slow") {
 		t.Errorf("for an unknown variant, want a mistake of the user that names the known variant `slow`; got %v", err)
 	}
+}
+
+func TestTheVerdictInContainersNamesTheFieldsThatOnlyVirtualTimeApplies(t *testing.T) {
+	p := planned(t, "no-faults --system "+writeFolder(t, described+"\n  node-env: SYNC=always"))
+	result, _ := p.Run(t.Context(), chaos.Test{System: raftkv.New(raftkv.Options{}), Backend: unstartable{}, Out: t.TempDir()})
+	if !strings.Contains(result.Reason, "did not get the field node-env") {
+		t.Errorf("the reason is %q", result.Reason)
+	}
+}
+
+// unstartable is a backend whose runs end at once.
+type unstartable struct{ process.Backend }
+
+func (unstartable) Start(context.Context, harness.System, int, *harness.RunDir) (harness.Cluster, error) {
+	return nil, errors.New("no engine")
 }

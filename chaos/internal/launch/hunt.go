@@ -5,17 +5,17 @@ import (
 	"context"
 	"errors"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"time"
 
-	"github.com/spf13/pflag"
-
 	"raftlab/chaos"
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/swarm"
+	"raftlab/chaos/schedule"
 	"raftlab/chaos/verdict"
 	"raftlab/harness"
 	"raftlab/harness/systems/program"
@@ -50,9 +50,6 @@ func buildOnce(own, name string, build func(path string) error) (string, error) 
 // preparedMark is the file in BuiltVariable that says that a run has executed the command `prepare`, and has built the images of the project.
 const preparedMark = "prepared"
 
-// Hunted reports whether this process executes a run of a hunt, which repeats failed runs itself.
-func Hunted() bool { return os.Getenv(BuiltVariable) != "" }
-
 func prepared() bool {
 	dir := os.Getenv(BuiltVariable)
 	_, err := os.Stat(filepath.Join(dir, preparedMark))
@@ -71,6 +68,11 @@ const containerRestart = 2 * time.Second
 // Space returns the runs that a hunt can draw. `calm` is the result of a run of this plan without faults, or nil if none was executed; the
 // space then assumes three nodes and a known leader if the plan does not say. `only` is the value of --faults.
 func (p *Plan) Space(calm *verdict.Result, only string) (*swarm.Space, error) {
+	if calm != nil && len(p.imaged) > 0 { // only the images show which services have volumes
+		if err := p.learnImages(); err != nil {
+			return nil, err
+		}
+	}
 	system, err := p.withClient(p.open("", ""), program.Options{})
 	if err != nil {
 		return nil, err
@@ -81,9 +83,13 @@ func (p *Plan) Space(calm *verdict.Result, only string) (*swarm.Space, error) {
 	if s.NotPromised, err = swarm.ParseExceptions(p.notPromised()); err != nil {
 		return nil, usage("--not-promised: %w", err)
 	}
+	fixed := p.Asked
+	s.Load = schedule.Load{Clients: fixed.Clients, Keys: fixed.Keys, Rate: fixed.Rate, AtLeader: fixed.AtLeader, ValueSize: fixed.ValueSize}
+	s.ExactAtLeader, s.SmallValues = fixed.ExactAtLeader, fixed.ExactValueSize && fixed.ValueSize == 0
 	if only != "" {
 		s.Only = swarm.SplitFaults(only)
 	}
+	s.Commands = harness.Commands(system)
 	_, s.Leader = harness.Capability[harness.Inspector](system)
 	s.Leader = s.Leader || p.Client != "" // only a run shows whether the client program has the function status
 	switch {
@@ -94,7 +100,7 @@ func (p *Plan) Space(calm *verdict.Result, only string) (*swarm.Space, error) {
 	case p.Virtual() && p.adapter.folder != nil:
 		s.Clusters = [][]string{p.machineNames()}
 	case p.Adopted() || p.adapter.folder != nil:
-		s.Clusters, s.Nameless = [][]string{swarm.Names(3)}, true
+		s.Clusters, s.Nameless = [][]string{swarm.Names(cmp.Or(len(p.NodeNames()), 3))}, true
 	default:
 		s.Clusters = [][]string{swarm.Names(p.Nodes)}
 	}
@@ -102,19 +108,30 @@ func (p *Plan) Space(calm *verdict.Result, only string) (*swarm.Space, error) {
 		s.Leader = len(calm.Observed.Elections) > 0
 		s.Services = calm.Services
 	}
+	if p.Application() {
+		s.Application, s.Workloads = p.shownBy(calm), nil
+	}
+	var gaps []swarm.Gap
+	s.Alternatives, gaps, err = p.alternatives()
+	if err != nil {
+		return nil, err
+	}
 	space, err := swarm.New(s)
 	if errors.Is(err, swarm.ErrNothing) {
 		return nil, usage("%w", err)
 	} else if err != nil {
-		return nil, usage("--faults: %s", strings.TrimPrefix(err.Error(), harness.ErrOption.Error()+": "))
+		return nil, usage("--faults: %w", err)
 	}
+	space.Gaps = append(space.Gaps, gaps...)
+	bounds := p.Bounds.Or(p.Nodes, p.Pace)
+	space.Bound = max(bounds.Leader, bounds.Client)
 	if !p.Virtual() {
 		space.Extension = chaos.Extension(p.Pace)
 	}
 	if _, local := p.backend.(processBackend); !local && !p.Virtual() {
 		space.Restart = containerRestart
 	}
-	if others := fault.Except(WorkloadNames(), s.Workloads); len(others) > 0 {
+	if others := fault.Except(WorkloadNames(), s.Workloads); len(others) > 0 && !p.Application() {
 		why := "the clients lack their functions; a client program lists its functions with --functions"
 		if p.ExactWorkload {
 			why = "the settings name the workload " + p.Workload
@@ -141,7 +158,8 @@ func (p *Plan) workloads() []string {
 	}
 	for _, w := range workload.All() {
 		other := *p
-		if other.Workload = w.Name; w.Name == p.Workload || other.findWorkload() != nil || other.checkClients() != nil {
+		other.Workload, other.ExactWorkload = w.Name, true
+		if w.Name == p.Workload || other.findWorkload() != nil || other.checkClients() != nil {
 			continue
 		}
 		system, err := other.withClient(other.open("", ""), program.Options{})
@@ -156,12 +174,8 @@ func (p *Plan) workloads() []string {
 	return fitting
 }
 
-// With returns the plan of the same run against another system, program or image. The keys of `changes` are names of flags.
+// With returns the plan of the same schedule file against another system, program or image. The keys of `changes` are names of flags.
 func (p *Plan) With(changes map[string]string) (*Plan, error) {
-	before := NewFlags()
-	if err := before.Set.Parse(p.words()[1:]); err != nil {
-		return nil, err
-	}
 	built := []string{"mutant", "binary", "image"}
 	if changes["system"] != "" && changes["system"] != p.System {
 		built = append(built, "compose", "project", "client", "functions", "port", "profile", "go", "go-client", "client-commands")
@@ -169,19 +183,17 @@ func (p *Plan) With(changes map[string]string) (*Plan, error) {
 	if a, _ := findAdapter(changes["system"]); a.folder != nil && p.adapter.folder == nil && !p.Virtual() || changes["binary"]+changes["image"] != "" {
 		built = append(built, "backend")
 	}
-	f := NewFlags()
-	var err error
-	before.Set.Visit(func(flag *pflag.Flag) {
+	values := map[string]string{"schedule": p.ScheduleFile, "out": p.Out}
+	for _, flag := range p.unusualFlags() {
 		if !slices.Contains(built, flag.Name) {
-			err = errors.Join(err, f.Set.Set(flag.Name, flag.Value.String()))
+			values[flag.Name] = flag.Value.String()
 		}
-	})
-	for name, value := range changes {
-		err = errors.Join(err, f.Set.Set(name, value))
 	}
-	if err != nil {
+	maps.Copy(values, changes)
+	f := NewFlags()
+	f.Reused = true
+	if err := setFields(f.Set, values, p.System); err != nil {
 		return nil, err
 	}
-	f.Out, f.Reused = p.Out, true
 	return f.Plan()
 }

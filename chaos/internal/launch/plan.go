@@ -13,7 +13,9 @@ import (
 	"cmp"
 	"context"
 	"math/rand/v2"
+	"slices"
 	"strconv"
+	"time"
 
 	"raftlab/chaos/internal/swarm"
 	"raftlab/chaos/mutants"
@@ -28,6 +30,7 @@ import (
 // Plan is a checked request, with its defaults filled in, and its schedule.
 type Plan struct {
 	Request
+	Asked       Request // without the defaults
 	Schedule    schedule.Schedule
 	Unsupported []string // fault types that the scenario leaves out, with the reasons
 
@@ -41,6 +44,9 @@ type Plan struct {
 	lab      *overlay.Setup // nil unless the run is in virtual time
 	lacksLab func() bool    // reports whether raftd runs without --lab; nil if the lab starts raftd
 	services []string       // of the compose project; nil until compose has listed them, which can take a second
+	leftOut  []string       // the services that virtual time does not run
+	imaged   []string       // the services whose images virtual time needs
+	start    time.Time      // of virtual time
 
 	folderClient bool // the client is the one that the folder of the system names
 	unprepared   bool // the folder has a command `prepare`, which Build has not executed yet
@@ -49,7 +55,7 @@ type Plan struct {
 // Resolve checks a request, and makes its schedule. It builds nothing, writes nothing, and executes no command of the user. It may ask
 // Docker, docker compose or kubectl which nodes exist and which faults are possible; for disk faults, this mounts a simulated disk.
 func Resolve(r Request) (*Plan, error) {
-	p := &Plan{Request: r}
+	p := &Plan{Request: r, Asked: r}
 	if err := p.readSchedule(); err != nil {
 		return nil, err
 	}
@@ -61,7 +67,7 @@ func Resolve(r Request) (*Plan, error) {
 			return nil, usage("--seed %q is not a whole number from 0 to 2^63-1", p.Seed)
 		}
 	}
-	for _, step := range []func() error{p.checkRanges, p.findWorkload, p.findSystem, p.readToken, p.findMutant, p.resolveBackend, p.checkCommands, p.checkClients} {
+	for _, step := range []func() error{p.checkRanges, p.findWorkload, p.findSystem, p.checkApplication, p.readToken, p.findMutant, p.resolveBackend, p.checkCommands, p.checkClients} {
 		if err := step(); err != nil {
 			return nil, err
 		}
@@ -83,6 +89,9 @@ func (p *Plan) checkRanges() error {
 func (p *Plan) findWorkload() (err error) {
 	if p.workload, err = workload.Find(p.Workload); err != nil {
 		return usage("--workload: %w", err)
+	}
+	if err := p.findModel(); err != nil {
+		return err
 	}
 	if p.Level != "" {
 		if p.workload, err = p.workload.Promising(p.Level); err != nil {
@@ -121,6 +130,9 @@ func (p *Plan) findMutant() error {
 	if err != nil {
 		return usage("%w", err)
 	}
+	if slices.Contains(m.Packages(), "./node/client") {
+		return usage("--mutant %s changes the Go client, which is a part of this program; run raftlab bugs %[1]s", p.Mutant)
+	}
 	p.planted = &m
 	return nil
 }
@@ -145,6 +157,9 @@ func (p *Plan) resolveBackend() (err error) {
 
 // checkClients returns an error if the clients cannot execute the workload.
 func (p *Plan) checkClients() error {
+	if p.Application() {
+		return nil
+	}
 	system, err := p.withClient(p.open("", ""), program.Options{})
 	if err != nil {
 		return err

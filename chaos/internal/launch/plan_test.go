@@ -110,6 +110,10 @@ func TestEveryMutantNamesAValidScenario(t *testing.T) {
 	}
 	checked := map[string]bool{}
 	for _, m := range all {
+		if slices.Contains(m.Packages(), "./node/client") { // --mutant builds only the nodes
+			planned(t, strings.Replace(m.Scenario, "--schedule ", "default --schedule ../../../", 1)+" --backend docker")
+			continue
+		}
 		if !checked[m.Scenario] {
 			planned(t, m.Scenario+" --backend docker --mutant "+m.ID)
 		}

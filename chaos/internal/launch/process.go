@@ -101,12 +101,12 @@ func (p *Plan) ownBinary(ctx context.Context, scratch string) (string, error) {
 func executable(flag, path string) error {
 	info, err := os.Stat(path)
 	switch {
-	case errors.Is(err, fs.ErrNotExist) && flag == "--binary":
-		return fmt.Errorf("%s %s does not exist; run `make build`", flag, path)
+	case errors.Is(err, fs.ErrNotExist):
+		return usage("%s %s does not exist; give the path of the program of a node", flag, path)
 	case err != nil:
-		return fmt.Errorf("%s: %w", flag, err)
+		return usage("%s: %w", flag, err)
 	case info.IsDir() || info.Mode()&0o111 == 0:
-		return fmt.Errorf("%s %s is not a program", flag, path)
+		return usage("%s %s is not a program", flag, path)
 	}
 	return nil
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/application"
 	"raftlab/chaos/schedule"
 	"raftlab/harness"
 )
@@ -63,6 +64,9 @@ func (s Settings) checkLoad(set func(flag string) bool) error {
 // standardLoad returns the load of the schedule file or of the scenario. With --client, each client is a process, so a scenario
 // gets the smaller default load. The same share of the clients then queries only the leader.
 func (p *Plan) standardLoad() schedule.Load {
+	if a, _ := findAdapter(p.System); a.isApplication() { // findSystem reports an error
+		return p.Schedule.Load.Or(application.Load)
+	}
 	if p.ScheduleFile != "" || p.Faults != "" {
 		return p.Schedule.Load.Or(schedule.DefaultLoad)
 	}
@@ -81,6 +85,7 @@ func (p *Plan) standardLoad() schedule.Load {
 func (p *Plan) LoadedSchedule() schedule.Schedule {
 	s := p.Schedule
 	s.Load = schedule.Load{Clients: p.Clients, Keys: p.Keys, Rate: p.Rate, AtLeader: p.AtLeader, ValueSize: p.ValueSize}
+	s.Load.Calm = s.Load.Or(p.standardLoad()).Calm
 	if s.Workload != "" {
 		s.Workload = p.Workload
 	}
@@ -95,6 +100,9 @@ func (p *Plan) makeSchedule(seed uint64) error {
 	switch {
 	case p.Faults != "":
 		return p.composeFaults(seed)
+	case p.ScheduleFile == "" && p.Scenario == "default" && p.Application():
+		p.Schedule = applicationSchedule(seed)
+		return p.fitsAs("scenario " + p.Scenario)
 	case p.ScheduleFile == "":
 		scenario, err := schedule.FindScenario(p.Scenario)
 		if err != nil {

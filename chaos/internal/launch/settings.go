@@ -14,6 +14,7 @@ type Settings struct {
 	System    string  `json:"system"`
 	Workload  string  `json:"workload"`
 	Level     string  `json:"level,omitempty"` // isolation level that the system promises; empty: strict-serializable
+	Model     string  `json:"model,omitempty"` // separated by commas; a workload has the first one that fits it
 	Backend   string  `json:"backend"`
 	Nodes     int     `json:"nodes"`
 	Clients   int     `json:"clients"` // zero in this and the next four fields: the load of the schedule
@@ -57,6 +58,8 @@ type Settings struct {
 
 	NotPromised string `json:"not-promised,omitempty"` // separated by commas; see swarm.Exceptions
 
+	OperationTimeout time.Duration `json:"operation_timeout_ns,omitempty"`
+
 	Pace   harness.Pace `json:"pace,omitzero"`
 	Bounds chaos.Bounds `json:"bounds,omitzero"`
 }
@@ -70,10 +73,11 @@ func (s *Settings) Read(options map[string]any) error {
 	return err
 }
 
-// Request is all that a command must say to get a run. NewFlags returns the defaults.
+// Request is all that a command must say to get a run. NewFlags returns the defaults. A hunt passes it to its runs as JSON.
 type Request struct {
 	Settings
-	ExactAtLeader bool // Settings.AtLeader counts even if it is zero
+	ExactAtLeader  bool // Settings.AtLeader counts even if it is zero
+	ExactValueSize bool // a hunt draws no other size, even if Settings.ValueSize is zero
 	// Without the next fields, the lines `workload` and `nodes` of ScheduleFile replace the values in Settings.
 	ExactWorkload, ExactNodes bool
 

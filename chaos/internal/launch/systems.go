@@ -130,6 +130,16 @@ func openFolder(name string) (*folder.Folder, error) {
 		}
 		dir = filepath.Join(gallery, dir)
 	}
+	return openVariant(dir, variant)
+}
+
+// OpenFolder reads the section x-raftlab of the project in dir.
+func OpenFolder(dir string) (*folder.Folder, error) { return openVariant(dir, "") }
+
+// Folder returns the folder that --system names, or nil.
+func (p *Plan) Folder() *folder.Folder { return p.adapter.folder }
+
+func openVariant(dir, variant string) (*folder.Folder, error) {
 	var flags []string
 	NewFlags().Set.VisitAll(func(f *pflag.Flag) { flags = append(flags, f.Name) })
 	return folder.Open(dir, variant, flags)
@@ -160,13 +170,13 @@ func findAdapter(name string) (adapter, error) {
 	f, err := openFolder(name)
 	switch {
 	case errors.Is(err, fs.ErrNotExist) && IsPath(name):
-		return adapter{}, usage("--system %s: %w; --system needs a folder with a compose file, which raftlab init has prepared", name, err)
+		return adapter{}, usage("--system %s: %w; --system needs a folder with a compose file", name, err)
 	case errors.Is(err, fs.ErrNotExist) && isDir(name):
 		return findAdapter("." + string(filepath.Separator) + name)
 	case errors.Is(err, fs.ErrNotExist):
 		return adapter{}, usage("--system %q is not known; %s", name, suggest.Hint(name, SystemNames(),
-			"use "+strings.Join(SystemNames(), ", ")+", or a folder that raftlab init has prepared, such as --system ."))
-	case err != nil:
+			"use "+strings.Join(SystemNames(), ", ")+", or a folder with a compose file, such as --system ."))
+	case err != nil && !errors.Is(err, folder.ErrNoSection):
 		return adapter{}, usage("--system %s: %w", name, err)
 	}
 	title := name
@@ -175,7 +185,11 @@ func findAdapter(name string) (adapter, error) {
 			title = strings.TrimSuffix(filepath.Base(whole)+":"+variant, ":")
 		}
 	}
-	return adapter{name: name, folder: f, open: func(_, _ string) harness.System { return program.Server{Title: title} }}, nil
+	var system harness.System = program.Server{Title: title}
+	if f.Application() {
+		system = applicationOf(title, f)
+	}
+	return adapter{name: name, folder: f, open: func(_, _ string) harness.System { return system }}, nil
 }
 
 func (a adapter) compile(ctx context.Context, dir string) (string, error) {

@@ -17,29 +17,34 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"raftlab/chaos/internal/application"
 	"raftlab/chaos/mutants"
 	"raftlab/harness"
 	"raftlab/harness/carried"
 	"raftlab/harness/cluster/process"
 	"raftlab/harness/cluster/virtual"
+	"raftlab/internal/composefile"
 	"raftlab/internal/overlay"
+	"raftlab/internal/setting"
 )
 
-// virtualBackend builds the nodes from their Go source, and runs them in virtual time. The nodes are those of an adapter, or the services of
-// a folder.
+// virtualBackend runs the nodes of an adapter, or the services of a folder, in virtual time. It builds a Go program from its source, and
+// runs any other service from its image.
 type virtualBackend struct{ ownNodes }
 
 func (virtualBackend) name() string  { return "virtual" }
 func (virtualBackend) title() string { return "Go programs in virtual time" }
 
 func (virtualBackend) register(f *Flags, s *pflag.FlagSet) {
-	s.StringVar(&f.Go, "go", "", "main `package` of a node, for --backend virtual: ./cmd/mydb, or a release such as example.com/mydb@v1.2.3")
+	s.StringVar(&f.Go, "go", "", "main `package` of a node, for --backend virtual: ./cmd/mydb, or a release such as "+
+		"example.com/mydb@v1.2.3; for some services of a folder: api=./cmd/api,db*=./cmd/db (default: each runs from its image)")
 	s.StringVar(&f.OldGo, "go-old", "", "main `package` of an older build: the nodes start with it, and the fault upgrade replaces it")
 	s.StringVar(&f.GoClient, "go-client", "", "main `package` of the client program, which then runs in virtual time too")
 	s.StringVar(&f.NodeArgs, "node-args", "", "further `arguments` of each node, separated by spaces, such as '--log-level debug'")
 	s.StringVar(&f.NodeEnv, "node-env", "", "further `variables` of each node, separated by spaces, such as LOG=debug")
 	s.BoolVar(&f.Cover, "cover", false, "write the code that the nodes have reached to coverage.txt; raftlab hunt lists what no run has reached")
-	s.StringVar(&f.Date, "date", "", "`day` on which virtual time begins, such as 2027-01-31, so that your certificates are valid (default: 2000-01-01)")
+	s.StringVar(&f.Date, "date", "", "`day` on which virtual time begins, such as 2027-01-31, so that your certificates are valid "+
+		"(default: the day after the images were built, or 2000-01-01)")
 	s.BoolVar(&f.IgnoreFsync, "ignore-fsync", false, "let each fsync of the nodes return without an effect, to see whether a run with power-cut finds the lost writes")
 	s.DurationVar(&f.StopAt, "stop-at", 0, "end the run at this virtual time after the start of the cluster, and write the stacks of all nodes to their logs")
 }
@@ -88,13 +93,15 @@ func (f Flags) forBackend(values map[string]string) {
 
 func (b virtualBackend) checkFlags(f *Flags) error {
 	if a, err := findAdapter(f.System); err != nil || a.folder == nil {
-		if f.given("port") {
-			return usage("--port needs a compose project, such as --system .")
+		for _, flag := range []string{"port", "profile"} {
+			if f.given(flag) {
+				return usage("--%s needs a compose project, such as --system .", flag)
+			}
 		}
 		return b.ownNodes.checkFlags(f)
 	}
 	if f.given("nodes") {
-		f.Services = f.nodes
+		f.Services = strings.Join(composefile.Names(f.nodes), ",")
 	}
 	return nil
 }
@@ -108,12 +115,13 @@ func (b virtualBackend) restoreFlags(f *Flags, usual map[string]string) {
 }
 
 func (virtualBackend) resolve(p *Plan) (_ harness.Able, err error) {
-	p.lab, p.unprepared = &overlay.Setup{StopAt: p.StopAt}, false     // the command `prepare` builds for containers
-	day, _ := time.Parse(time.DateOnly, cmp.Or(p.Date, "2000-01-01")) // after an error, the year is 1
+	p.lab = &overlay.Setup{StopAt: p.StopAt, Application: p.Application()}
+	p.start, _ = time.Parse(time.DateOnly, cmp.Or(p.Date, "2000-01-01")) // after an error, the year is 1
+	oneProgram := p.Go != "" && !strings.Contains(p.Go, "=") || p.Go == "" && p.adapter.pkg != ""
 	switch f := p.adapter.folder; {
 	case overlay.Supported() != nil:
 		return nil, usage("--backend virtual: %w", overlay.Supported())
-	case day.Year() < 2000 || day.Year() > 2099:
+	case p.start.Year() < 2000 || p.start.Year() > 2099:
 		return nil, usage("--date %q is not a day of the years 2000 to 2099, such as 2027-01-31", p.Date)
 	case slices.ContainsFunc(strings.Fields(p.NodeEnv), func(v string) bool { return strings.Index(v, "=") < 1 }):
 		return nil, usage("--node-env %q must contain only words of the form NAME=value", p.NodeEnv)
@@ -123,16 +131,24 @@ func (virtualBackend) resolve(p *Plan) (_ harness.Able, err error) {
 		return nil, usage("give only one of --mutant and --go, because raftlab compiles the mutant from source")
 	case p.planted != nil && p.Cover:
 		return nil, usage("--cover is not possible with --mutant, because go build -cover would leave out the planted bug")
-	case p.Go == "" && p.adapter.pkg == "":
-		return nil, usage("--backend virtual builds the nodes from Go source: name their main package with --go, or in x-raftlab, such as go: ./cmd/mydb")
-	case p.Client != "" && p.GoClient == "":
-		return nil, usage("--backend virtual needs a client program in Go, because any other has real timers and threads: name the main package of %s with --go-client, or in x-raftlab, such as go-client: ./cmd/client or ./raftlab-client.go", p.Client)
+	case !oneProgram && f == nil:
+		return nil, usage("without a compose project, --backend virtual builds the nodes from Go source: name their main package with --go")
+	case !oneProgram && (p.Cover || p.OldGo != ""):
+		return nil, usage("--cover and --go-old need one Go package for all nodes, such as go: ./cmd/mydb")
+	case strings.HasPrefix(p.Client, "go run ") && p.GoClient == "":
+		return nil, usage("--backend virtual would compile the client %q in each run: name its package with --go-client, or in x-raftlab, "+
+			"such as go-client: ./cmd/client", p.Client)
 	case p.Client == "" && p.GoClient != "":
 		return nil, usage("--go-client needs --client, which gives the program its name and its arguments")
 	case f != nil:
-		if p.lab.Machines, err = p.machines(); err != nil {
-			return nil, usage("--system %s --backend virtual: %w", p.System, err)
+		if err := p.resolveMachines(nil); err != nil {
+			return nil, err
 		}
+	}
+	if !p.supervised() {
+		p.unprepared = false // the command `prepare` builds for containers
+	} else if err := overlay.CheckSupervisor(); err != nil {
+		return nil, fmt.Errorf("--backend virtual: %w: %w", err, harness.ErrUnsupported)
 	}
 	return virtual.Programs{OldBinary: p.oldBuild(), Lab: p.lab}, nil
 }
@@ -149,32 +165,82 @@ func (b virtualBackend) describe(p *Plan) string {
 }
 
 func (b virtualBackend) fits(p *Plan) error {
+	if err := p.checkLeftOut(); err != nil {
+		return err
+	}
 	if p.Schedule.Upgrades() && p.oldBuild() == "" {
 		return usage("the fault upgrade needs an old build: give --go-old PACKAGE")
 	}
 	if p.adapter.folder == nil {
 		return b.ownNodes.fits(p)
 	}
-	return p.fitsNodes(p.machineNames())
+	if err := p.fitsApplication(p.services); err != nil {
+		return err
+	}
+	var beside []string
+	for _, m := range p.lab.Machines {
+		if m.Beside {
+			beside = append(beside, m.Name)
+		}
+	}
+	return p.fitsNodes(p.machineNames(), beside...)
 }
 
 // machineNames returns the nodes of a folder in virtual time.
 func (p *Plan) machineNames() (nodes []string) {
 	for _, m := range p.lab.Machines {
-		nodes = append(nodes, m.Name)
+		if !m.Beside {
+			nodes = append(nodes, m.Name)
+		}
 	}
 	return nodes
 }
 
-func (virtualBackend) build(ctx context.Context, p *Plan, s *setup) (err error) {
+func (virtualBackend) build(ctx context.Context, p *Plan, s *setup) error {
+	own := *p.lab // each run has its own trace
+	p.lab, own.Machines, own.IgnoreFsync = &own, slices.Clone(own.Machines), p.IgnoreFsync
+	variables, arguments := setting.Split(p.Schedule.Settings...)
+	p.lab.Args = append(arguments, strings.Fields(p.NodeArgs)...)
+	p.lab.Env = append(strings.Fields(p.NodeEnv), variables...) // the first of two values counts
+	s.tested = map[string]string{}
+	all, err := p.takeImages(ctx, s.temp.Path())
+	if err != nil {
+		return err
+	}
+	for service, image := range all {
+		s.tested["image_"+service] = image.ID
+	}
+	b := virtual.Programs{Seed: p.Schedule.Seed, Lab: p.lab}
+	if err := p.buildPrograms(ctx, s, &b); err != nil {
+		return err
+	}
+	s.system, s.backend = p.open("", b.Binary), b
+	if p.adapter.folder != nil {
+		s.system, s.startTimeout = &services{System: s.system}, max(ReadyTimeout, 4*p.Pace.Recovery)
+		for _, m := range p.lab.Machines { // each service may wait for the health check of the one before it
+			s.startTimeout += m.HealthEvery
+			if h := m.Health(); h != nil {
+				s.startTimeout += h.StartPeriod + h.Interval
+			}
+		}
+	}
+	return nil
+}
+
+// buildPrograms compiles the Go programs of the nodes, and prepares the client.
+func (p *Plan) buildPrograms(ctx context.Context, s *setup, b *virtual.Programs) (err error) {
 	defer time.AfterFunc(10*time.Second, func() {
 		fmt.Fprintln(os.Stderr, "compiling for virtual time; the first time takes minutes, because it includes the standard library")
 	}).Stop()
-	p.lab = &overlay.Setup{Machines: p.lab.Machines, StopAt: p.StopAt, IgnoreFsync: p.IgnoreFsync} // each run has its own trace
-	p.lab.Args, p.lab.Env = strings.Fields(p.NodeArgs), strings.Fields(p.NodeEnv)
-	b := virtual.Programs{Seed: p.Schedule.Seed, Lab: p.lab}
-	s.tested = map[string]string{"go": cmp.Or(p.Go, p.adapter.program)}
-	if b.Binary, s.tested["sha256"], err = p.buildGo(ctx, s, "new", overlay.Program{Package: p.Go, Cover: p.Cover}, p.planted); err != nil {
+	if pkg := cmp.Or(p.Go, p.adapter.program); pkg != "" {
+		s.tested["go"] = pkg
+	}
+	if strings.Contains(p.Go, "=") {
+		err = p.buildEach(ctx, s)
+	} else if s.tested["go"] != "" {
+		b.Binary, s.tested["sha256"], err = p.buildGo(ctx, s, "new", overlay.Program{Package: p.Go, Cover: p.Cover}, p.planted)
+	}
+	if err != nil {
 		return err
 	}
 	if p.Schedule.Upgrades() {
@@ -185,17 +251,26 @@ func (virtualBackend) build(ctx context.Context, p *Plan, s *setup) (err error) 
 		}
 	}
 	if p.GoClient != "" {
-		client, _ := p.ClientProgram() // looks for no file in virtual time
+		client, _ := p.ClientProgram() // looks for no file
 		p.lab.Client = overlay.Machine{Args: append([]string{"client"}, clientArguments(client.Command)...), Env: client.Env}
-		if p.lab.Client.Program, s.tested["sha256_client"], err = p.buildGo(ctx, s, "client", overlay.Program{Package: p.GoClient}, nil); err != nil {
-			return err
+		p.lab.Client.Program, s.tested["sha256_client"], err = p.buildGo(ctx, s, "client", overlay.Program{Package: p.GoClient}, nil)
+	} else if p.Client != "" {
+		p.lab.Client, s.tested["sha256_client"], err = p.clientMachine()
+	}
+	return err
+}
+
+// buildEach compiles the package of each service that --go names.
+func (p *Plan) buildEach(ctx context.Context, s *setup) (err error) {
+	all, _ := packagesOf(p.Go) // resolve has checked the text
+	for i := range p.lab.Machines {
+		m := &p.lab.Machines[i]
+		if pkg := all.of(m.Service); pkg != "" && err == nil {
+			role := fmt.Sprint("service", slices.IndexFunc(all, func(n namedPackage) bool { return n.pkg == pkg }))
+			m.Program, s.tested["sha256_"+m.Service], err = p.buildGo(ctx, s, role, overlay.Program{Package: pkg}, nil)
 		}
 	}
-	s.system, s.backend = p.open("", b.Binary), b
-	if p.adapter.folder != nil {
-		s.system, s.startTimeout = &services{System: s.system}, max(ReadyTimeout, 4*p.Pace.Recovery)
-	}
-	return nil
+	return err
 }
 
 // clientArguments returns the arguments in the command of a client, which is a program or `go run PACKAGE`.
@@ -209,7 +284,7 @@ func clientArguments(command []string) []string {
 // buildGo builds a package for virtual time. Without a package, it builds the program of the adapter.
 func (p *Plan) buildGo(ctx context.Context, s *setup, role string, program overlay.Program, planted *mutants.Mutant) (path, sum string, err error) {
 	dir := filepath.Join(s.temp.Path(), role)
-	if err := os.Mkdir(dir, 0o700); err != nil {
+	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return "", "", err
 	}
 	path, err = buildOnce(s.temp.Path(), filepath.Join(role, cmp.Or(p.adapter.program, "node")), func(to string) error { return p.compileGo(ctx, program, planted, to) })
@@ -293,8 +368,11 @@ type services struct {
 
 func (s *services) Unwrap() harness.System { return s.System }
 
-// Ready returns nil if the port accepts a connection.
+// Ready returns nil if the port accepts a connection. An application decides for itself.
 func (s *services) Ready(ctx context.Context, endpoint string) error {
+	if _, is := harness.Capability[*application.System](s.System); is {
+		return s.System.Ready(ctx, endpoint)
+	}
 	conn, err := s.DialContext(ctx, "tcp", endpoint)
 	if err != nil {
 		return fmt.Errorf("%w (--port selects another port)", err)

@@ -1,16 +1,25 @@
 package launch
 
 import (
+	"errors"
 	"fmt"
+	"maps"
 	"net/http"
 	"net/http/httptest"
+	"net/netip"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
 
+	"raftlab/harness"
+	"raftlab/harness/cluster/compose"
+	"raftlab/harness/testenv"
+	"raftlab/internal/composefile"
 	"raftlab/internal/overlay"
 )
 
@@ -37,15 +46,32 @@ func TestTheServicesOfAFolderBecomeMachinesInVirtualTime(t *testing.T) {
   db2: {image: mydb, command: [/bin/mydb, -v], ports: ["8081:81"], hostname: second, container_name: two, working_dir: /work}
 `)
 	want := []overlay.Machine{
-		{Name: "db1", Aliases: []string{""}, Port: 80, Args: []string{"mydb", "--name", "db 1"}, Env: []string{"SIZE=large"}, Dirs: []string{"/data"}, Files: map[string][]byte{"/etc/db.conf": []byte("fast")}},
-		{Name: "db2", Hostname: "second", Aliases: []string{"two"}, Port: 81, Args: []string{"/bin/mydb", "-v"}, WorkDir: "/work", Files: map[string][]byte{}},
+		{Name: "db1", Service: "db1", Port: 80, Args: []string{"mydb", "--name", "db 1"}, Env: []string{"SIZE=large"},
+			Dirs: []string{"/data"}, Files: map[string][]byte{"/etc/db.conf": []byte("fast")}},
+		{Name: "db2", Service: "db2", Published: []int{81}, Hostname: "second", Aliases: []string{"two"}, Port: 81,
+			Args: []string{"/bin/mydb", "-v"}, WorkDir: "/work", Files: map[string][]byte{}},
 	}
 	p := planned(t, "no-faults --backend virtual --system "+dir)
-	if diff := cmp.Diff(want, p.lab.Machines); diff != "" {
+	if diff := cmp.Diff(want, p.lab.Machines, cmpopts.EquateComparable(netip.Addr{})); diff != "" {
 		t.Error(diff)
 	}
 	if again := p.Command(); !strings.HasSuffix(again, " --backend virtual") {
 		t.Errorf("the command repeats what the folder says: %s", again)
+	}
+}
+
+func TestACommandPrepareThatBuildsAnotherProgramIsALimit(t *testing.T) {
+	for lab, named := range map[string]bool{
+		"prepare: go build -o mydb .":                              false,
+		"prepare: go build -tags fixed .":                          true,
+		"prepare: go build -ldflags '-X main.sync=no' .":           true,
+		"prepare: go build $OPTIONS .":                             true,
+		"prepare: go build ., environment: {GOFLAGS: -tags=fixed}": true,
+	} {
+		got := dryRun(t, "no-faults --backend virtual --system "+goFolder(t, inGo+", port: 80, "+lab, "  db1: {image: mydb}\n"))
+		if strings.Contains(got, "prepare did not run") != named {
+			t.Errorf("with %s, the dry run says:\n%s", lab, got)
+		}
 	}
 }
 
@@ -58,20 +84,119 @@ func TestAHuntKnowsTheNodesOfAFolderInVirtualTimeBeforeItsFirstRun(t *testing.T)
 
 func TestVirtualTimeRefusesAFolderThatItCannotRun(t *testing.T) {
 	for _, c := range []struct{ lab, service, want string }{
-		{"port: 80", "", "name their main package"},
-		{"go: .", "", "needs a client program in Go"},
+		{"port: 80", "network_mode: host", "does not have network_mode"},
+		{"port: 80, go: {db3: .}", "", `--go: service "db3" is not`},
+		{"port: 80, go: 'db1=.,db2'", "", `"db2" is no package for some services`},
+		{"port: 80, cover: true", "", "need one Go package for all nodes"},
 		{inGo, "", "name the one for clients with --port"},
-		{inGo + ", port: 80", "command: sh -c mydb", "no shell"},
+		{inGo + ", port: 80", "command: sh start", "no shell"},
 		{inGo + ", port: 80", "tmpfs: /data", "does not have tmpfs"},
 		{inGo + ", port: 80", "volumes: ['a:/data']", "a name of two letters"},
-		{inGo + ", port: 80", "scale: 3", "no replicas"},
 		{inGo + ", port: 80", "working_dir: ../data", "must be an absolute path"},
 		{inGo + ", port: 80, date: tomorrow", "", "is not a day"},
-		{inGo + ", port: 80, nodes: db1", "", "service db2 is not a node"},
+		{inGo + ", port: db3=80", "", `--port: service "db3" is not`},
+		{inGo + ", port: 80, nodes: db1", "profiles: [db]", "their profiles are db"},
+		{inGo + ", port: 80, profile: bd", "profiles: [db]", `no service has the profile "bd"`},
 	} {
 		dir := goFolder(t, c.lab, "  db1: {image: mydb, "+c.service+"}\n  db2: {image: mydb}\n")
 		if got := dryRun(t, "no-faults --backend virtual --system "+dir); !strings.Contains(got, c.want) {
 			t.Errorf("with %s and %q, want %q, got: %s", c.lab, c.service, c.want, got)
+		}
+	}
+}
+
+func TestAFaultAtAServiceThatVirtualTimeLeavesOutIsRefused(t *testing.T) {
+	dir := goFolder(t, inGo+", port: 80, nodes: db*", "  db: {image: mydb, scale: 2}\n  web: {image: web}\n")
+	const refused = "no fault can hit the service web, because virtual time leaves out"
+	for fault, want := range map[string]string{"crash web": refused, "partition db-1 from=web": refused, "crash db-2": "no nodes: web\n"} {
+		f := parsed(t, "default --backend virtual --system "+dir)
+		f.Scenario = ""
+		if err := f.Set.Set("faults", fault); err != nil {
+			t.Fatal(err)
+		}
+		p, err := f.Plan()
+		got := fmt.Sprint(err)
+		if err == nil {
+			got = printed(p)
+		}
+		if !strings.Contains(got, want) {
+			t.Errorf("%s: got %s, want %q", fault, got, want)
+		}
+	}
+}
+
+func TestGoSelectsTheServicesThatRunWithoutTheirImages(t *testing.T) {
+	f, err := OpenFolder(goFolder(t, "port: 80, go: {api: ./cmd/api, 'db*': ./cmd/db}", `
+  api: {image: api}
+  cache: {image: redis}
+  db1: {image: db}
+`))
+	if err != nil {
+		t.Fatal(err)
+	}
+	r, err := readMachines(f, Settings{Go: f.Flags["go"], Port: 80}, nil)
+	if err != nil || len(r.Obstacles) > 0 || !slices.Equal(r.Imaged, []string{"cache"}) {
+		t.Fatalf("the images are %q, the obstacles %q, and the error is %v", r.Imaged, r.Obstacles, err)
+	}
+	if got := r.Machines[0].Args[0] + " " + r.Machines[2].Args[0]; got != "api db" {
+		t.Errorf("the programs are %s", got)
+	}
+}
+
+func TestANodeOfAnotherProfileIsRefusedWithThatProfile(t *testing.T) {
+	testenv.Slow(t)
+	_, err := compose.Config(t.Context(), compose.Options{File: goFolder(t, "", "  db: {image: mydb}\n")})
+	testenv.Require(t, err)
+	dir := goFolder(t, "nodes: db", "  db: {image: mydb, profiles: [store]}\n  web: {image: web}\n")
+	if got := dryRun(t, "no-faults --system "+dir); !strings.Contains(got, "lacks db; their profiles are store") {
+		t.Errorf("got %s", got)
+	}
+}
+
+func TestBothBackendsGetTheProjectThatComposeWouldRun(t *testing.T) {
+	testenv.Long(t)
+	const lab = "x-raftlab: {client: sh, port: 80, " + inGo + "}\n"
+	const main = lab + `services:
+  n1: {image: mydb, environment: {A: "${FROM_ENV}", B: main}}
+  n2: {extends: {file: base.yml, service: base}}
+  n3: {image: mydb, profiles: [more]}
+  tool: {image: tool, profiles: [tools]}
+`
+	const override = "services: {n1: {environment: {B: override}}, n4: {image: mydb}}\n"
+	for name, files := range map[string]map[string]string{
+		"old names": {"docker-compose.yml": main, "docker-compose.override.yml": override, ".env": "COMPOSE_PROFILES=more\n"},
+		"new names": {"compose.yaml": main, "compose.override.yaml": override + "x-raftlab: {profile: more}\n",
+			"docker-compose.yml": "services: {}"},
+		"COMPOSE_FILE": {"a.yml": main, "b.yml": override, "compose.yaml": "services: {}",
+			".env": "COMPOSE_FILE=a.yml:b.yml\nCOMPOSE_PROFILES=more\n"},
+	} {
+		dir := t.TempDir()
+		files[".env"] += "FROM_ENV=file\n"
+		files["base.yml"] = "services: {base: {image: mydb, environment: {C: base}}}\n"
+		for file, text := range files {
+			if err := os.WriteFile(filepath.Join(dir, file), []byte(text), 0o600); err != nil {
+				t.Fatal(err)
+			}
+		}
+		want, inVirtual := map[string]string{"n1": "A=file B=override", "n2": "C=base", "n3": "", "n4": ""}, map[string]string{}
+		for _, m := range planned(t, "no-faults --backend virtual --system "+dir).lab.Machines {
+			inVirtual[m.Name] = strings.Join(m.Env, " ")
+		}
+		p := planned(t, "no-faults --system "+dir)
+		config, err := compose.Config(t.Context(), p.composeOptions()) // the words of the installed compose
+		if errors.Is(err, harness.ErrUnsupported) {
+			testenv.Require(t, err)
+		}
+		services, unread := composefile.AsWritten([]byte(config))
+		inContainers := map[string]string{}
+		for _, s := range services {
+			if slices.Contains(p.services, s.Name) { // docker-compose 1 prints the services of all profiles
+				inContainers[s.Name] = strings.Join(s.Environment.ToMapping().Values(), " ")
+			}
+		}
+		if err != nil || unread != nil || !maps.Equal(inVirtual, want) || !maps.Equal(inContainers, want) {
+			t.Errorf("%s: virtual time has %q, and compose has %q (errors %v, %v), want %q",
+				name, inVirtual, inContainers, err, unread, want)
 		}
 	}
 }

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"slices"
+	"strings"
 	"time"
 
 	"raftlab/chaos"
@@ -19,6 +21,7 @@ import (
 // Run executes the test that Build has returned. In virtual time, it records the run in a bubble, and judges it outside.
 func (p *Plan) Run(ctx context.Context, test chaos.Test) (chaos.Result, error) {
 	if !p.Virtual() {
+		test.Limits = p.ignoredFields()
 		return test.Run(ctx)
 	}
 	recorded, err := p.record(ctx, test)
@@ -27,16 +30,30 @@ func (p *Plan) Run(ctx context.Context, test chaos.Test) (chaos.Result, error) {
 		if errors.Is(err, harness.ErrOption) {
 			result.ExitCode = chaos.ExitUsage
 		}
-		return result, err
+		return result, p.withMachines(err)
 	}
 	result, unjudged := recorded.Judge(ctx)
+	if result.Verdict == chaos.Environment && err != nil {
+		err = p.withMachines(err)
+	} else if result.Verdict != chaos.Pass && len(result.Faults) == 0 && !result.Interrupted && test.Say != nil {
+		for _, line := range p.CommandLines() {
+			test.Say("node    " + line)
+		}
+	}
 	return result, errors.Join(err, unjudged)
+}
+
+// withMachines adds to the error of a start how the nodes of a folder were started, and what they lacked.
+func (p *Plan) withMachines(err error) error {
+	if err == nil || len(p.lab.Machines) == 0 {
+		return err
+	}
+	return fmt.Errorf("%w · %s", err, strings.Join(slices.Concat(p.CommandLines(), p.lab.Limits), " · "))
 }
 
 func (p *Plan) record(ctx context.Context, test chaos.Test) (recorded *chaos.Recorded, err error) {
 	test.Began, test.Progress = time.Now(), nil
-	start, _ := time.Parse(time.DateOnly, p.Date) // resolve has checked it; without a date, it is zero
-	enter.BubbleAt(ctx, start, func(ctx context.Context) {
+	enter.BubbleAt(ctx, p.start, func(ctx context.Context) {
 		ctx, p.lab.Abort = context.WithCancel(ctx)
 		recorded, err = test.Record(ctx)
 		for s := test.System; s != nil; { // connections and processes of clients can be closed only in their bubble
@@ -78,7 +95,7 @@ func (p *Plan) again(ctx context.Context, first chaos.Result) (difference string
 	}
 	defer cleanup()
 	if !maps.Equal(test.About.Tested, first.Tested) {
-		return "", errors.New("the source of the program has changed")
+		return "", errors.New("a program or an image has changed")
 	}
 	if _, err := second.record(ctx, test); err != nil || ctx.Err() != nil {
 		return "", errors.Join(err, context.Cause(ctx))

@@ -5,87 +5,285 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"maps"
 	"os"
 	"path"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
-	"github.com/compose-spec/compose-go/v2/cli"
 	"github.com/compose-spec/compose-go/v2/types"
-	"github.com/sirupsen/logrus"
 
+	"raftlab/chaos/internal/images"
+	"raftlab/chaos/internal/machines"
+	"raftlab/harness"
+	"raftlab/harness/cluster/compose"
+	"raftlab/harness/suggest"
 	"raftlab/harness/systems/folder"
-	"raftlab/internal/overlay"
+	"raftlab/internal/composefile"
+	"raftlab/internal/setting"
 )
 
-// machines reads the services of the folder, without Docker.
-func (p *Plan) machines() (all []overlay.Machine, err error) {
-	f := p.adapter.folder
-	logrus.SetLevel(logrus.ErrorLevel) // the loader warns about the field `version`
-	options, err := cli.NewProjectOptions([]string{folder.Find(f.Dir)}, cli.WithName("virtual"), cli.WithEnv(f.Env()), cli.WithOsEnv, cli.WithEnvFiles(), cli.WithDotEnv)
+// readProject reads a compose project, without Docker.
+func readProject(o compose.Options) (*types.Project, error) {
+	source, err := locateProject(o)
 	if err != nil {
 		return nil, err
 	}
-	project, err := options.LoadProject(context.Background())
-	if err != nil {
-		return nil, err
+	return source.Load(context.Background())
+}
+
+func locateProject(o compose.Options) (composefile.Source, error) {
+	if o.File != "" {
+		o.Files = []string{o.File}
 	}
-	services, nodes := project.ServiceNames(), strings.Split(cmp.Or(p.Services, "*"), ",")
-	for _, pattern := range nodes {
-		if !names(pattern, services) {
-			return nil, fmt.Errorf("--nodes: service %q is not in the compose project", pattern)
-		}
+	if len(o.Files) == 0 {
+		return composefile.Source{}, errors.New("the project has no file")
 	}
-	for _, name := range services {
-		if !slices.ContainsFunc(nodes, func(pattern string) bool { return names(pattern, []string{name}) }) {
-			return nil, fmt.Errorf("service %s is not a node, but in virtual time all services run the same program", name)
+	return composefile.Locate(o.Files, o.Profiles, o.Env)
+}
+
+// namedPackage is a Go package for the services that a name or a pattern selects.
+type namedPackage struct{ services, pkg string }
+
+type packages []namedPackage
+
+// packagesOf parses the value of --go: one package, whose field `services` is then empty, or a list such as api=./cmd/api,db*=./cmd/db.
+func packagesOf(text string) (all packages, err error) {
+	if text != "" && !strings.Contains(text, "=") {
+		return packages{{pkg: text}}, nil
+	}
+	for _, pair := range composefile.Names(text) {
+		services, pkg, _ := strings.Cut(pair, "=")
+		if _, invalid := path.Match(services, ""); services == "" || pkg == "" || invalid != nil {
+			return nil, fmt.Errorf("--go: %q is no package for some services, such as api=./cmd/api", pair)
 		}
-		m, err := p.machine(project.Services[name])
-		if err != nil {
-			return nil, fmt.Errorf("service %s: %w", name, err)
-		}
-		all = append(all, m)
+		all = append(all, namedPackage{services, pkg})
 	}
 	return all, nil
 }
 
-func (p *Plan) machine(s types.ServiceConfig) (m overlay.Machine, err error) {
-	switch {
-	case s.GetScale() != 1:
-		return m, errors.New("virtual time needs one service for each node, and no replicas")
-	case s.WorkingDir != "" && !path.IsAbs(s.WorkingDir):
-		return m, fmt.Errorf("working_dir %s must be an absolute path", s.WorkingDir)
-	case len(s.Tmpfs)+len(s.Configs)+len(s.Secrets)+len(s.VolumesFrom)+len(s.ExtraHosts) > 0:
-		return m, errors.New("virtual time does not have tmpfs, configs, secrets, volumes_from and extra_hosts")
-	}
-	m = overlay.Machine{Name: s.Name, Hostname: s.Hostname, WorkDir: s.WorkingDir, Aliases: []string{s.ContainerName}, Files: map[string][]byte{}}
-	for _, name := range slices.Sorted(maps.Keys(s.Networks)) {
-		if network := s.Networks[name]; network != nil && network.Ipv4Address != "" {
-			return m, errors.New("virtual time chooses the addresses, so use names instead of ipv4_address")
-		} else if network != nil {
-			m.Aliases = append(m.Aliases, network.Aliases...)
+// of returns the package of a service, or an empty string. Its name wins over a pattern.
+func (all packages) of(service string) (pkg string) {
+	for _, named := range all {
+		if match, _ := path.Match(named.services, service); named.services == service || match && pkg == "" {
+			pkg = named.pkg
 		}
 	}
-	for _, name := range slices.Sorted(maps.Keys(s.Environment)) {
-		if value := s.Environment[name]; value != nil {
-			m.Env = append(m.Env, name+"="+*value)
-		}
-	}
-	for _, v := range s.Volumes {
-		if err := mount(&m, v); err != nil {
-			return m, err
-		}
-	}
-	if m.Port, err = p.portOf(s); err != nil {
-		return m, err
-	}
-	m.Args, err = commandLine(s, programName(p.Go))
-	return m, err
+	return pkg
 }
+
+// readMachines returns the project of a folder in virtual time. Without `built`, the services that need an image are incomplete.
+func readMachines(f *folder.Folder, s Settings, built map[string]images.Image) (machines.Result, error) {
+	project, err := readProject(compose.Options{File: f.Values()["compose"], Profiles: composefile.Names(s.Profile), Env: f.Env()})
+	if err != nil {
+		return machines.Result{}, err
+	}
+	o, err := machineOptions(f, s, project)
+	if err != nil {
+		return machines.Result{}, err
+	}
+	// With one package for all nodes, a run needs neither Docker nor a supervisor.
+	o.Images, o.OnlyNodes = built, s.Go != "" && !strings.Contains(s.Go, "=")
+	result := machines.Read(project, o)
+	if f.Prepare != "" && s.Go != "" && !buildsUsualProgram(f) {
+		result.Limits = append(result.Limits, "the command prepare did not run for the programs in `go`")
+	}
+	if len(f.Commands) > 0 && s.Go != "" {
+		commands := strings.Join(slices.Sorted(maps.Keys(f.Commands)), ", ")
+		result.Limits = append(result.Limits, "these commands of x-raftlab cannot run in a service in `go`: "+commands)
+	}
+	return result, nil
+}
+
+func obstaclesOf(r machines.Result) error {
+	if len(r.Obstacles) == 0 {
+		return nil
+	}
+	return errors.New(strings.Join(r.Obstacles, " · "))
+}
+
+// machineOptions returns what the folder and the flags say about the services.
+func machineOptions(f *folder.Folder, s Settings, project *types.Project) (o machines.Options, err error) {
+	if o.Nodes, err = selectNodes(project, s.Services); err != nil {
+		return o, err
+	}
+	ports := map[string]int{}
+	if s.Ports != "" {
+		ports, _ = portsOf(s.Ports) // the flag has checked the text
+	}
+	for _, name := range slices.Sorted(maps.Keys(ports)) {
+		if !names(name, project.ServiceNames()) {
+			return o, notInProject("--port", name, project)
+		}
+	}
+	o.Port = func(node, service string) int {
+		return cmp.Or(ports[node], ports[service], portByPattern(ports, service), s.Port)
+	}
+	all, err := packagesOf(s.Go)
+	for _, named := range all {
+		if named.services == "" {
+			all = nil
+			for _, node := range o.Nodes {
+				all = append(all, namedPackage{node, named.pkg})
+			}
+		} else if !slices.ContainsFunc(project.ServiceNames(), func(name string) bool { return packages{named}.of(name) != "" }) {
+			return o, notInProject("--go", named.services, project)
+		}
+	}
+	o.Go = func(service string) (string, []string) { return all.of(service), programNames(f.Dir, all.of(service)) }
+	if !f.Application() || err != nil {
+		return o, err
+	}
+	system := applicationOf("", f)
+	o.Application, o.Provided, o.Loads = true, system.Files(), slices.Collect(maps.Keys(f.Load))
+	for _, rule := range system.Rules {
+		o.Executes = append(o.Executes, rule.Service)
+	}
+	o.Dir, err = filepath.Abs(f.Dir)
+	return o, err
+}
+
+// buildsUsualProgram reports whether virtual time does all the work of the command `prepare` itself.
+func buildsUsualProgram(f *folder.Folder) bool {
+	return onlyGoBuild.MatchString(f.Prepare) && !changesProgram.MatchString(f.Prepare) &&
+		f.Environment["GOFLAGS"]+f.Environment["GOEXPERIMENT"] == ""
+}
+
+var (
+	onlyGoBuild = regexp.MustCompile(`^go build [^;&|\n]*$`)
+	// changesProgram matches the options of go build that select other code or set variables, and what the shell may expand to them.
+	changesProgram = regexp.MustCompile("-(tags|overlay|modfile|race|X)\\b|[$`]")
+)
+
+func portByPattern(ports map[string]int, service string) int {
+	for _, pattern := range slices.Sorted(maps.Keys(ports)) {
+		if match, _ := path.Match(pattern, service); match {
+			return ports[pattern]
+		}
+	}
+	return 0
+}
+
+// selectNodes returns the services that the value of --nodes selects. An empty value selects all.
+func selectNodes(project *types.Project, patterns string) (nodes []string, err error) {
+	for _, pattern := range composefile.Names(cmp.Or(patterns, "*")) {
+		selected := slices.DeleteFunc(project.ServiceNames(), func(name string) bool {
+			match, _ := path.Match(pattern, name) // an invalid pattern matches nothing
+			return !match
+		})
+		if len(selected) == 0 {
+			return nil, notInProject("--nodes", pattern, project)
+		}
+		nodes = append(nodes, selected...)
+	}
+	return slices.Compact(slices.Sorted(slices.Values(nodes))), nil
+}
+
+func notInProject(flag, name string, project *types.Project) error {
+	hint := suggest.Hint(name, project.ServiceNames(), "")
+	if names(name, project.DisabledServiceNames()) {
+		hint = composefile.Inactive(project)
+	}
+	return fmt.Errorf("%s: service %q is not in the compose project; %s", flag, name, hint)
+}
+
+// resolveMachines gives the plan the machines of its folder. The error lists all obstacles.
+func (p *Plan) resolveMachines(built map[string]images.Image) error {
+	result, err := readMachines(p.adapter.folder, p.Settings, built)
+	if err = cmp.Or(err, obstaclesOf(result)); err != nil {
+		return usage("--system %s --backend virtual: %w", p.System, err)
+	}
+	p.lab.Machines, p.lab.Twins, p.lab.Subnet, p.lab.Limits = result.Machines, result.Twins, result.Subnet, result.Limits
+	p.leftOut, p.imaged, p.services = result.LeftOut, result.Imaged, nil
+	for _, m := range result.Machines {
+		p.services = append(p.services, m.Service)
+	}
+	p.services = slices.Compact(p.services)
+	return nil
+}
+
+// InVirtualTime says what --backend virtual would refuse in a folder, and what it would leave out.
+func InVirtualTime(f *folder.Folder) (obstacles, limits []string) {
+	s := Settings{Go: f.Flags["go"], Services: f.Flags["nodes"], Profile: f.Flags["profile"]}
+	if text := f.Flags["port"]; text != "" {
+		if err := (port{&s}).Set(text); err != nil {
+			return []string{err.Error()}, nil
+		}
+	}
+	result, err := readMachines(f, s, nil)
+	if err != nil {
+		return []string{err.Error()}, nil
+	}
+	return result.Obstacles, result.Limits
+}
+
+// checkLeftOut refuses a fault that is aimed at a service that virtual time does not run.
+func (p *Plan) checkLeftOut() error {
+	absent := map[string]harness.Bystander{}
+	for _, name := range p.leftOut {
+		absent[name] = harness.Bystander{Why: "virtual time leaves out all but the nodes if `go` is one package; write go: {SERVICE: PACKAGE}"}
+	}
+	if err := p.Schedule.Avoids(absent, p.machineNames()); err != nil {
+		return usage("%s: %w", p.origin, WithoutPrefix(err))
+	}
+	return nil
+}
+
+// CommandLines says with which arguments each Go program of a folder starts in virtual time. Without the image, they may be wrong.
+func (p *Plan) CommandLines() (lines []string) {
+	if p.lab == nil {
+		return nil
+	}
+	_, arguments := setting.Split(p.Schedule.Settings...)
+	for _, m := range p.lab.Machines {
+		if m.Container != nil { // as in a container
+			continue
+		}
+		line := m.Name + " runs:"
+		for _, word := range slices.Concat(m.Args, arguments, strings.Fields(p.NodeArgs)) {
+			line += " " + Quoted(word)
+		}
+		lines = append(lines, line)
+	}
+	return lines
+}
+
+// NodeNames returns the nodes of a compose project, such as db-1 and db-2 for a service with two replicas. It starts nothing, and returns
+// nil if the files do not show them.
+func (p *Plan) NodeNames() (nodes []string) {
+	if p.lab != nil {
+		return p.machineNames()
+	}
+	project, err := readProject(p.composeOptions())
+	if err != nil {
+		return nil
+	}
+	services, _ := selectNodes(project, p.Services) // Resolve has reported a wrong name
+	for _, name := range services {
+		nodes = append(nodes, machines.Containers(project.Services[name])...)
+	}
+	return nodes
+}
+
+// programNames returns the names that a command may give the program of a package: that from go install, and for a relative package also
+// that of its directory and of its module.
+func programNames(dir, pkg string) []string {
+	names := []string{programName(pkg)}
+	if strings.HasPrefix(pkg, ".") {
+		whole, _ := filepath.Abs(filepath.Join(dir, pkg))      // the folder was read, so the working directory exists
+		text, _ := os.ReadFile(filepath.Join(whole, "go.mod")) // most packages are not the root of their module
+		names = append(names, filepath.Base(whole))
+		if module := moduleLine.FindSubmatch(text); module != nil {
+			names = append(names, programName(string(module[1])))
+		}
+	}
+	return names
+}
+
+var moduleLine = regexp.MustCompile(`(?m)^module\s+"?([^\s"]+)`)
 
 // programName returns the name that go install gives to the program of a package.
 func programName(pkg string) string {
@@ -94,74 +292,4 @@ func programName(pkg string) string {
 		pkg = path.Dir(pkg)
 	}
 	return cmp.Or(strings.Trim(path.Base(pkg), "./"), "node")
-}
-
-// commandLine returns the words with which a service starts its program. The image is not known, so without an entrypoint in the service, a
-// command names the program only if it begins with an absolute path, or with the name of the program.
-func commandLine(s types.ServiceConfig, program string) ([]string, error) {
-	words := slices.Concat(s.Entrypoint, s.Command)
-	if len(words) > 0 && (path.Ext(words[0]) == ".sh" || slices.Contains([]string{"sh", "bash", "ash"}, path.Base(words[0]))) {
-		return nil, fmt.Errorf("virtual time has no shell for %s; let the command start the program itself", words[0])
-	}
-	if len(s.Entrypoint) == 0 && (len(words) == 0 || !path.IsAbs(words[0]) && path.Clean(words[0]) != program) {
-		words = append([]string{program}, words...)
-	}
-	return words, nil
-}
-
-// mount adds a volume. Each run begins with empty volumes, so only files and read-only directories of the host are copied.
-func mount(m *overlay.Machine, v types.ServiceVolumeConfig) error {
-	target := path.Join("/", v.Target)
-	info, err := os.Stat(v.Source)
-	switch {
-	case v.Source == "" && strings.Index(v.Target, ":/") == 1: // isWindowsDrive in format/volume.go of compose-go, on every system
-		return fmt.Errorf("the volume %s is read as a path on a drive of Windows; give it a name of two letters or more", v.Target)
-	case v.Type == types.VolumeTypeVolume, v.Type == types.VolumeTypeBind && !v.ReadOnly && (err != nil || info.IsDir()):
-		m.Dirs = append(m.Dirs, target)
-		return nil
-	case v.Type != types.VolumeTypeBind:
-		return fmt.Errorf("virtual time has no volume of the type %s", v.Type)
-	case err != nil:
-		return err
-	case info.Mode().IsRegular():
-		m.Files[target], err = os.ReadFile(v.Source)
-		return err
-	case !info.IsDir():
-		return fmt.Errorf("%s is neither a file nor a directory", v.Source)
-	}
-	m.Dirs = append(m.Dirs, target)
-	return fs.WalkDir(os.DirFS(v.Source), ".", func(name string, entry fs.DirEntry, err error) error {
-		if err != nil || entry.IsDir() {
-			return err
-		}
-		return mount(m, types.ServiceVolumeConfig{Type: v.Type, ReadOnly: true, Source: filepath.Join(v.Source, name), Target: path.Join(target, name)})
-	})
-}
-
-// portOf returns the port at which clients reach a service.
-func (p *Plan) portOf(s types.ServiceConfig) (int, error) {
-	if p.Ports != "" {
-		ports, _ := portsOf(p.Ports) // the flag has checked the text
-		for _, pattern := range slices.Sorted(maps.Keys(ports)) {
-			if names(pattern, []string{s.Name}) {
-				return ports[pattern], nil
-			}
-		}
-	}
-	if p.Port != 0 {
-		return p.Port, nil
-	}
-	var ports []int
-	for _, published := range s.Ports {
-		ports = append(ports, int(published.Target))
-	}
-	for _, exposed := range s.Expose {
-		if port, err := strconv.Atoi(strings.TrimSuffix(exposed, "/tcp")); err == nil {
-			ports = append(ports, port)
-		}
-	}
-	if slices.Sort(ports); len(slices.Compact(ports)) != 1 {
-		return 0, errors.New("it has no port or several, so name the one for clients with --port")
-	}
-	return ports[0], nil
 }

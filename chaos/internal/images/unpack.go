@@ -1,0 +1,156 @@
+package images
+
+import (
+	"archive/tar"
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"raftlab/harness/cluster"
+)
+
+// unusedMax is the time after which the next unpacking removes an image that no run has used.
+const unusedMax = 7 * 24 * time.Hour
+
+// unpacked returns the directory with the files of an image. Only the first call for an id on this machine asks Docker for them.
+func (d docker) unpacked(ctx context.Context, id string) (string, error) {
+	cache, err := os.UserCacheDir()
+	if err != nil {
+		return "", err
+	}
+	cache = filepath.Join(cache, "raftlab", "images")
+	if err := os.MkdirAll(cache, 0o700); err != nil {
+		return "", err
+	}
+	lock, err := os.Open(cache)
+	if err != nil {
+		return "", err
+	}
+	defer lock.Close()
+	if err := syscall.Flock(int(lock.Fd()), syscall.LOCK_EX); err != nil {
+		return "", fmt.Errorf("lock %s: %w", cache, err)
+	}
+	dir, fresh := filepath.Join(cache, strings.TrimPrefix(id, "sha256:")), filepath.Join(cache, "unpacking")
+	if os.Chtimes(dir, time.Now(), time.Now()) == nil {
+		return filepath.Join(dir, "root"), nil
+	}
+	removeUnused(cache)
+	err = errors.Join(os.RemoveAll(fresh), os.MkdirAll(filepath.Join(fresh, "root"), 0o755)) // a killed lab may have left it
+	if err == nil {
+		err = d.export(ctx, id, filepath.Join(fresh, "root"))
+	}
+	if err != nil {
+		return "", errors.Join(fmt.Errorf("unpack it in %s: %w", cache, err), os.RemoveAll(fresh))
+	}
+	return filepath.Join(dir, "root"), os.Rename(fresh, dir)
+}
+
+func removeUnused(cache string) {
+	entries, _ := os.ReadDir(cache) // what stays only takes space
+	for _, entry := range entries {
+		info, err := entry.Info()
+		old := filepath.Join(cache, "unpacking") // so that a part of an image never has its name
+		if err == nil && time.Since(info.ModTime()) > unusedMax && os.Rename(filepath.Join(cache, entry.Name()), old) == nil {
+			_ = os.RemoveAll(old)
+		}
+	}
+}
+
+// export lets Docker join the layers of an image, in a container that never starts.
+func (d docker) export(ctx context.Context, id, to string) (err error) {
+	container, err := d.run(ctx, "", "create", "--network=none", "--entrypoint=never", id)
+	if err != nil {
+		return err
+	}
+	container = strings.TrimSpace(container)
+	defer func() {
+		_, left := d.run(context.WithoutCancel(ctx), "", "rm", "--volumes", container)
+		err = errors.Join(err, left)
+	}()
+	var stderr bytes.Buffer
+	cmd := d.command(ctx, "export", container)
+	cmd.Stderr = &stderr
+	archive, err := cmd.StdoutPipe()
+	if err == nil {
+		err = cmd.Start()
+	}
+	if err != nil {
+		return err
+	}
+	err = unpack(archive, to)
+	_, _ = io.Copy(io.Discard, archive) // Wait reports a failure
+	if failed := cmd.Wait(); failed != nil {
+		return fmt.Errorf("docker export: %w: %s", failed, cluster.LastLines(stderr.String()))
+	}
+	return err
+}
+
+// unpack writes the directories, files and links of an archive, with their permissions and times. The user of the lab owns all of them, and
+// can read and remove them. No name and no link of the archive leads out of the directory.
+func unpack(archive io.Reader, to string) error {
+	root, err := os.OpenRoot(to)
+	if err != nil {
+		return err
+	}
+	defer root.Close()
+	times := map[string]time.Time{".": time.Unix(0, 0)} // of directories, which each new entry changes
+	for entries := tar.NewReader(archive); ; {
+		h, err := entries.Next()
+		if err == io.EOF {
+			break
+		} else if err != nil {
+			return err
+		}
+		h.Name = path.Clean(h.Name)
+		if err := unpackEntry(root, h, entries); err != nil {
+			return err
+		}
+		if h.Typeflag == tar.TypeDir {
+			times[h.Name] = h.ModTime
+		}
+	}
+	for name, at := range times {
+		err = errors.Join(err, root.Chtimes(name, at, at))
+	}
+	return err
+}
+
+func unpackEntry(root *os.Root, h *tar.Header, content io.Reader) error {
+	mode := h.FileInfo().Mode() & (fs.ModePerm | fs.ModeSticky)
+	switch h.Typeflag {
+	case tar.TypeDir:
+		return errors.Join(root.MkdirAll(h.Name, 0o700), root.Chmod(h.Name, mode|0o700))
+	case tar.TypeLink:
+		return root.Link(path.Clean(h.Linkname), h.Name)
+	case tar.TypeSymlink:
+		dir, err := root.Open(path.Dir(h.Name))
+		if err != nil {
+			return err
+		}
+		defer dir.Close()
+		at := unix.NsecToTimespec(h.ModTime.UnixNano())
+		if err := root.Symlink(h.Linkname, h.Name); err != nil {
+			return err
+		}
+		return unix.UtimesNanoAt(int(dir.Fd()), path.Base(h.Name), []unix.Timespec{at, at}, unix.AT_SYMLINK_NOFOLLOW)
+	case tar.TypeReg:
+		f, err := root.OpenFile(h.Name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+		if err != nil {
+			return err
+		}
+		_, err = io.Copy(f, content)
+		return errors.Join(err, f.Chmod(mode|0o400), f.Close(), root.Chtimes(h.Name, h.ModTime, h.ModTime))
+	}
+	return nil // a device or a named pipe; the supervisor provides /dev
+}

@@ -1,0 +1,116 @@
+package launch
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/application"
+	"raftlab/chaos/schedule"
+	"raftlab/chaos/verdict"
+	"raftlab/harness/systems/folder"
+)
+
+// Application reports whether the plan tests the services of a folder, and no cluster with a client.
+func (p *Plan) Application() bool { return p.adapter.isApplication() }
+
+// HasLoad reports whether the plan has the load of an application, whose programs keep about one core busy.
+func (p *Plan) HasLoad() bool { return p.Application() && len(p.adapter.folder.Load) > 0 }
+
+func (a adapter) isApplication() bool { return a.folder != nil && a.folder.Application() }
+
+func applicationOf(title string, f *folder.Folder) *application.System {
+	s := &application.System{Title: title, Dir: f.Dir}
+	for _, service := range slices.Sorted(maps.Keys(f.Load)) {
+		s.Load = append(s.Load, application.Command{Service: service, Args: f.Load[service]})
+	}
+	for i, rules := range []map[string]folder.Placed{f.Always, f.Eventually} {
+		for _, name := range slices.Sorted(maps.Keys(rules)) {
+			command := application.Command{Service: rules[name].Service, Args: rules[name].Command}
+			s.Rules = append(s.Rules, application.Rule{Name: name, Eventually: i == 1, Command: command})
+		}
+	}
+	return s
+}
+
+// checkApplication refuses the settings that only a cluster has.
+func (p *Plan) checkApplication() error {
+	if !p.Application() {
+		return nil
+	}
+	const why = "%s needs a cluster, but %s has no client in x-raftlab, so it is tested as an application; raftlab init " +
+		"--nodes NAMES prepares a cluster"
+	for _, setting := range []struct {
+		name string
+		set  bool
+	}{
+		{"--backend " + p.Backend, p.Backend != composeBackend{}.name() && !p.Virtual()},
+		{"--client", p.Client != ""}, {"--nodes", p.Services != ""},
+		{"--port", p.Port != 0 || p.Ports != ""}, {"--workload", p.ExactWorkload}, {"--level", p.Level != ""},
+		{"--model", p.Model != ""}, {"--operation-timeout", p.OperationTimeout != 0},
+	} {
+		if setting.set {
+			return usage(why, setting.name, p.System)
+		}
+	}
+	return nil
+}
+
+// applicationSchedule is the scenario default of an application.
+func applicationSchedule(seed uint64) schedule.Schedule {
+	s := schedule.Schedule{Seed: seed}
+	for _, kind := range []fault.Kind{fault.Crash, fault.Pause, fault.Crash, fault.Pause} {
+		e := schedule.Event{When: schedule.At(s.End + time.Second), For: 4 * time.Second, Fault: fault.Fault{Kind: kind, Target: fault.One}}
+		s.Events, s.End = append(s.Events, e), e.When.Time+e.For
+	}
+	s.End += time.Second
+	return s
+}
+
+// fitsApplication returns an error if the schedule needs a leader, or a command names a service that the project lacks.
+func (p *Plan) fitsApplication(services []string) error {
+	if !p.Application() {
+		return nil
+	}
+	for _, e := range p.Schedule.Events {
+		if e.Fault.Target.NeedsLeader() || fault.Target(e.Fault.Params["from"]).NeedsLeader() || e.Fault.HitsClients() {
+			return usage("%s: %s: an application has neither a leader nor clients of the lab; name its services, as in --faults 'crash %s'",
+				p.origin, e.Fault, services[0])
+		}
+	}
+	return applicationOf("", p.adapter.folder).Fits(services)
+}
+
+// onDisks returns the services of an application that the schedule needs on simulated disks. The others may have no volume.
+func (p *Plan) onDisks() (services []string) {
+	for _, e := range p.Schedule.Events {
+		for _, service := range p.services {
+			selects := func(name string) bool { return names(name, []string{service}) }
+			if e.Fault.BreaksDisk() && slices.ContainsFunc(e.Fault.Target.Names(), selects) && !slices.Contains(services, service) {
+				services = append(services, service)
+			}
+		}
+	}
+	return services
+}
+
+// shownBy returns what a run without faults has shown of the application. Before this run, it returns what the compose file says.
+func (p *Plan) shownBy(calm *verdict.Result) *application.Record {
+	if calm != nil && calm.Application != nil {
+		return calm.Application
+	}
+	r := &application.Record{Load: applicationOf("", p.adapter.folder).Load, Unlinked: "a hunt learns them from its first run"}
+	nodes := p.NodeNames()
+	if len(nodes) == 0 { // the command `prepare` may have to write a file of the project first
+		nodes = []string{"service"}
+	}
+	for _, name := range nodes {
+		c := application.Container{Name: name, Service: name, Movable: true}
+		if i := slices.IndexFunc(p.services, func(service string) bool { return names(name, []string{service}) }); i >= 0 {
+			c.Service = p.services[i]
+		}
+		r.Containers = append(r.Containers, c)
+	}
+	return r
+}

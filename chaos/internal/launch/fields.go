@@ -1,0 +1,88 @@
+package launch
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/spf13/pflag"
+)
+
+// A field of x-raftlab is the default of the flag with its name. It takes effect, or it is refused, and the command line wins.
+
+// commandOnly lists the flags that say how often a command executes its runs, and not what a run tests.
+var commandOnly = []string{"count", "until-fail", "parallel", "dry-run"}
+
+// huntFields lists the fields that a hunt takes as its own flags.
+var huntFields = []string{"faults", "for", "seed", "out"}
+
+// over returns the flags that result if the user's flags override the fields of a folder.
+func (f Flags) over(values map[string]string) (Flags, error) {
+	for _, name := range commandOnly {
+		if _, set := values[name]; set {
+			return f, usage("--system %s: the field %s of x-raftlab has no effect; remove it, and give --%[2]s on the command line", f.System, name)
+		}
+	}
+	if values["faults"] != "" && values["schedule"] != "" {
+		return f, usage("--system %s: x-raftlab must have only one of the fields faults and schedule", f.System)
+	}
+	f.forCommand(values)
+	f.Set.VisitAll(func(flag *pflag.Flag) {
+		if flag.Changed {
+			values[flag.Name] = flag.Value.String()
+		}
+	})
+	values["system"] = f.System
+	all := NewFlags()
+	if err := setFields(all.Set, values, f.System); err != nil {
+		return f, err
+	}
+	all.Scenario, all.Reused = f.Scenario, f.Reused
+	if f.Seed != "" { // a command can set it without the flag
+		all.Seed = f.Seed
+	}
+	return *all, nil
+}
+
+// forCommand removes the fields that are for another backend, or that would change the schedule that the command names.
+func (f Flags) forCommand(values map[string]string) {
+	f.forBackend(values)
+	if f.Scenario != "" || f.ScheduleFile != "" || f.Faults != "" {
+		delete(values, "faults")
+		delete(values, "schedule")
+	}
+	if f.ScheduleFile != "" { // the file has its seed
+		delete(values, "seed")
+	}
+	if f.Faults == "" && values["faults"] == "" {
+		delete(values, "for")
+	}
+}
+
+// ignoredFields returns a limit for each field that would change the nodes, but that containers do not get.
+func (p *Plan) ignoredFields() (limits []string) {
+	for _, field := range []string{"node-args", "node-env"} {
+		if f := p.adapter.folder; f != nil && f.Flags[field] != "" && !p.Virtual() {
+			limits = append(limits, "the nodes did not get the field "+field+" of x-raftlab, which is only for --backend virtual")
+		}
+	}
+	return limits
+}
+
+// SetHuntFields gives those flags of a hunt that the user has not set the values in x-raftlab.
+func (p *Plan) SetHuntFields(flags *pflag.FlagSet) error {
+	if p.adapter.folder == nil {
+		return nil
+	}
+	values := p.adapter.folder.Values()
+	maps.DeleteFunc(values, func(name, _ string) bool { return !slices.Contains(huntFields, name) || flags.Changed(name) })
+	return setFields(flags, values, p.System)
+}
+
+func setFields(flags *pflag.FlagSet, values map[string]string, system string) error {
+	for _, name := range slices.Sorted(maps.Keys(values)) {
+		if err := flags.Set(name, values[name]); err != nil {
+			return usage("--system %s: x-raftlab: %w", system, FlagError("raftlab run", err))
+		}
+	}
+	return nil
+}

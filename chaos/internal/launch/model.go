@@ -1,0 +1,47 @@
+package launch
+
+import (
+	"slices"
+	"strings"
+
+	"raftlab/harness/suggest"
+	"raftlab/harness/workload"
+	"raftlab/internal/models"
+	"raftlab/linearizability/judge"
+)
+
+// findModel gives the workload the first model of --model that fits it. Unless the user has chosen the workload, the first model does.
+func (p *Plan) findModel() (err error) {
+	names := strings.FieldsFunc(p.Model, func(r rune) bool { return r == ',' || r == ' ' })
+	if len(names) == 0 {
+		return nil
+	}
+	for _, name := range names {
+		if known := runModels(); !slices.Contains(known, models.Name(name)) {
+			return usage("--model: no workload has the model %q; %s", name, suggest.Hint(name, known, ""))
+		}
+	}
+	i := slices.IndexFunc(names, func(name string) bool { return models.Fits(name, p.Workload) })
+	if i < 0 && (p.ExactWorkload || p.Workload != workload.Registers.Name || p.Schedule.Workload != "") {
+		return usage("--model %s cannot judge the workload %s; use --workload %s", p.Model, p.Workload, models.Workload(names[0]))
+	}
+	if i < 0 {
+		i, p.Workload = 0, models.Workload(names[0])
+		p.workload, _ = workload.Find(p.Workload) // runModels has found it
+	}
+	if p.workload, err = p.workload.JudgedBy(judge.Options{Model: names[i]}); err != nil {
+		return usage("--model %s: %w", names[i], err)
+	}
+	return nil
+}
+
+// runModels returns the models of `raftlab check` that can judge a workload.
+func runModels() (names []string) {
+	for _, name := range append(WorkloadNames(), "counter") {
+		w, _ := workload.Find(name) // the name is known
+		if models.Usual(name) == name && !slices.Contains(w.Functions, workload.Txn) {
+			names = slices.Concat(names, []string{name}, models.Weaker(name))
+		}
+	}
+	return names
+}

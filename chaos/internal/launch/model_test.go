@@ -1,0 +1,38 @@
+package launch
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"raftlab/linearizability/judge"
+)
+
+func TestARunTakesEachModelOfCheckThatAWorkloadCanTest(t *testing.T) {
+	for line := range strings.Lines(judge.Models()) {
+		model := strings.Fields(line)[0]
+		p := &Plan{Request: NewFlags().Request}
+		p.Model = model
+		err := p.findWorkload()
+		if foreign := model == "mutex" || model == "strings"; (err != nil) != foreign || !foreign && len(p.workload.Checkers) == 0 {
+			t.Errorf("the model %s gets the workload %s with the error %v", model, p.workload.Name, err)
+		}
+	}
+}
+
+func TestAFolderNamesTheModelThatItsSystemPromises(t *testing.T) {
+	dir := writeFolder(t, strings.Replace(described, "get,put", "get,put,add,read,append", 1)+"\n  model: eventual-set")
+	for args, want := range map[string][]string{
+		"":                                     {"sets"},
+		"--model eventual-registers,final-set": {"registers", "sets"},
+	} {
+		if got := planned(t, "partition-leader --system "+dir+" "+args).workloads(); !slices.Equal(got, want) {
+			t.Errorf("%q: a hunt draws the workloads %v, want %v", args, got, want)
+		}
+	}
+	for args, want := range map[string]string{"--workload lists": "use --workload sets", "--model eventual-sets": "eventual-set?"} {
+		if got := dryRun(t, "partition-leader --system "+dir+" "+args); !strings.Contains(got, want) {
+			t.Errorf("%q: the output does not contain %q:\n%s", args, want, got)
+		}
+	}
+}

@@ -1,0 +1,221 @@
+package targets
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"raftlab/chaos"
+	"raftlab/harness"
+	"raftlab/harness/cluster/compose"
+	"raftlab/harness/cluster/docker"
+	"raftlab/harness/testenv"
+)
+
+const project = `
+services:
+  db: &node {image: IMAGE, command: [--peers, "db,api,hub", --data, /data], expose: ["8000"], volumes: [/data], dns: [127.0.0.1]}
+  api: {<<: *node, scale: 2}
+  hub: {<<: *node, scale: 2}
+  worker: {image: IMAGE, command: [--peers, hub], dns: [127.0.0.1]}
+`
+
+func built(t *testing.T, pkg string) string {
+	t.Helper()
+	path := filepath.Join(t.TempDir(), filepath.Base(pkg))
+	build := testenv.Build(path, pkg)
+	build.Env = append(os.Environ(), "CGO_ENABLED=0")
+	said, err := build.CombinedOutput()
+	if err != nil {
+		t.Fatalf("%v: %s", err, said)
+	}
+	return path
+}
+
+// optionsOf writes a compose file, in which IMAGE stands for a new image with the witness and the agent.
+func optionsOf(t *testing.T, text string, nodes ...string) compose.Options {
+	t.Helper()
+	testenv.Long(t)
+	testenv.Require(t, docker.Available(t.Context()))
+	id := fmt.Sprintf("targets-%d-%d", os.Getpid(), time.Now().UnixMilli()%1e6)
+	o := compose.Options{File: filepath.Join(t.TempDir(), "docker-compose.yml"), Nodes: nodes, RunID: id, AgentImage: "raftlab-test/witness:" + id}
+	programs := map[string]string{"/witness": built(t, "./testdata/witness"), "/raftlab-agent": built(t, "raftlab/chaos/agent")}
+	err := cmp.Or(docker.BuildImage(t.Context(), o.AgentImage, "/witness", programs),
+		os.WriteFile(o.File, []byte(strings.ReplaceAll(text, "IMAGE", o.AgentImage)), 0o600))
+	t.Cleanup(func() { docker.RemoveImage(context.Background(), o.AgentImage) })
+	if err != nil {
+		t.Fatal(err)
+	}
+	return o
+}
+
+// kept is a backend whose runs all use one project.
+type kept struct {
+	compose.Backend
+	cluster *compose.Cluster
+}
+
+func keep(t *testing.T, o compose.Options) kept {
+	t.Helper()
+	c, err := compose.Start(t.Context(), &witnesses{}, o)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		err := c.Close(context.Background())
+		if err != nil {
+			t.Error(err)
+		}
+	})
+	return kept{compose.Backend{Options: o}, c}
+}
+
+func (k kept) Start(context.Context, harness.System, int, *harness.RunDir) (harness.Cluster, error) {
+	return &open{k.cluster}, nil
+}
+
+func (k kept) Can(ctx context.Context, a harness.Ability) error {
+	return k.cluster.Abilities().Can(ctx, a)
+}
+
+// open is a cluster that stays after a run.
+type open struct{ *compose.Cluster }
+
+func (*open) Close(context.Context) error                 { return nil }
+func (*open) Leftovers(context.Context) ([]string, error) { return nil, nil }
+
+func (o *open) Abilities() harness.Abilities {
+	table := o.Cluster.Abilities()
+	table.Cluster = o
+	return table
+}
+
+// engine runs the command docker, so that the test does not look through the eyes of the lab.
+func engine(t *testing.T, args ...string) string {
+	t.Helper()
+	said, err := exec.CommandContext(t.Context(), "docker", args...).CombinedOutput()
+	if err != nil {
+		t.Fatalf("docker %v: %v: %s", args, err, said)
+	}
+	return string(said)
+}
+
+// containers maps the names of nodes and services to the ids of their containers.
+type containers map[string]string
+
+func (k kept) containers(t *testing.T) containers {
+	t.Helper()
+	ids := containers{}
+	format := `{{.ID}} {{.Label "com.docker.compose.service"}} {{.Label "com.docker.compose.container-number"}}`
+	for line := range strings.Lines(engine(t, "ps", "--all", "--filter", "label=com.docker.compose.project="+k.cluster.Project(), "--format", format)) {
+		words := strings.Fields(line)
+		ids[words[1]], ids[words[1]+"-"+words[2]] = words[0], words[0]
+	}
+	return ids
+}
+
+func (c containers) startTimes(t *testing.T, names []string) []string {
+	t.Helper()
+	args := []string{"inspect", "--format", "{{.State.StartedAt}}"}
+	for _, name := range names {
+		args = append(args, c[name])
+	}
+	return strings.Fields(engine(t, args...))
+}
+
+// logs reports whether a container logs the text between a time and a few seconds from now.
+func (c containers) logs(t *testing.T, name, text string, since time.Time) bool {
+	t.Helper()
+	deadline := time.After(5 * time.Second)
+	for !strings.Contains(engine(t, "logs", "--since", since.Format(time.RFC3339Nano), c[name]), "saw "+text) {
+		select {
+		case <-deadline:
+			return false
+		case <-time.After(200 * time.Millisecond):
+		}
+	}
+	return true
+}
+
+// try injects the fault of a row at all its targets at once, and returns what is missing. A busy machine stalls the witnesses too, so
+// only virtual time shows that the other nodes see nothing.
+func (k kept) try(t *testing.T, ids containers, r row, targets []string, lasts time.Duration) string {
+	t.Helper()
+	all := append(slices.Clone(targets), spared)
+	before := ids.startTimes(t, all)
+	run, began := test(t, k, r.at(targets...), lasts), time.Now()
+	run.WarmUp = 300 * time.Millisecond
+	run.Say = func(line string) {
+		if strings.Contains(line, "fault #1 "+string(r.kind())) {
+			began = time.Now()
+		}
+	}
+	result, err := run.Run(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	lacks := unproven(r, result, targets)
+	if lacks != "" {
+		defer k.cluster.Recover(t.Context(), all) // a heal that has failed must not fail the next rows too
+	}
+	for n, after := range ids.startTimes(t, all) {
+		if (after != before[n]) != (r.restarts && all[n] != spared) {
+			lacks += fmt.Sprintf("\nthe container of %s had started at %s, and now at %s", all[n], before[n], after)
+		}
+	}
+	see, _ := r.witnessesOf(targets)
+	for _, name := range see {
+		if !ids.logs(t, name, r.sees, began) {
+			lacks += fmt.Sprintf("\n%s did not see %s", name, r.sees)
+		}
+	}
+	return lacks
+}
+
+func TestInContainersEachFaultReachesEachKindOfTargetOrIsRefused(t *testing.T) {
+	o := optionsOf(t, project, "db", "api", "hub")
+	o.Disks = true
+	k := keep(t, o)
+	ids := k.containers(t)
+	for _, r := range table {
+		t.Run(r.fault, func(t *testing.T) {
+			refused := func(target, cause string) {
+				_, err := test(t, k, r.at(target), time.Second).Run(t.Context())
+				wantRefusal(t, r.at(target), err, cause)
+			}
+			targets := []string{node, replica, service}
+			if r.inContainers != "" {
+				for _, target := range targets {
+					refused(target, r.inContainers)
+				}
+				return
+			}
+			if r.atService != "" {
+				refused(service, r.atService)
+			}
+			if r.atService != "" || r.only != "" {
+				targets = targets[:2]
+			}
+			lacks := k.try(t, ids, r, targets, 1200*time.Millisecond)
+			for lasts := 3 * time.Second; lacks != "" && lasts <= 12*time.Second; lasts *= 2 {
+				t.Logf("the machine may have been too slow, so the fault is repeated for %v: %s", lasts, lacks)
+				lacks = k.try(t, ids, r, targets, lasts)
+			}
+			if lacks != "" {
+				t.Error(lacks)
+			}
+		})
+	}
+}
+
+// checkOf returns a check of a run by its name.
+func checkOf(r chaos.Result, name string) chaos.Check {
+	return r.Checks[slices.IndexFunc(r.Checks, func(c chaos.Check) bool { return c.Name == name })]
+}
