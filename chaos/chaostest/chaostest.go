@@ -151,7 +151,7 @@ func run(t *testing.T, test chaos.Test, want chaos.Verdict) chaos.Result {
 			t.Fatal(err)
 		}
 		test.Schedule = drawn.Schedule
-		t.Logf("the seed %d draws a %s", test.Schedule.Seed, drawn.About)
+		t.Logf("the seed %d draws the run %q", test.Schedule.Seed, drawn.About)
 	}
 	prepareBackend(t, &test)
 	test.Say = func(line string) { t.Log(line) }

@@ -1,6 +1,7 @@
 package chaostest
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 	"testing"
 
 	"raftlab/chaos"
+	"raftlab/chaos/internal/failure"
 	"raftlab/chaos/verdict"
 	"raftlab/internal/bubble"
 )
@@ -48,9 +50,8 @@ func runChild(ctx context.Context, t *testing.T, out string, want chaos.Verdict,
 	if exit := (*exec.ExitError)(nil); errors.As(err, &exit) && ctx.Err() == nil {
 		c.failed, err = true, nil
 	}
-	if err == nil {
-		c.results, err = readResults(c.out)
-	}
+	results, unread := readResults(c.out) // also those of an interrupted run, which may have a violation
+	c.results, err = results, cmp.Or(err, unread)
 	switch {
 	case err != nil || c.failed:
 	case len(c.results) == 0:
@@ -79,12 +80,36 @@ func (c child) unknown() bool {
 	return len(unexpected) > 0 && !slices.ContainsFunc(unexpected, func(r chaos.Result) bool { return r.Verdict != chaos.Unknown })
 }
 
-// violated returns the first check that has failed and the directory of the run. They are empty unless the verdict is an unexpected FAIL.
-func (c child) violated() (check, dir string) {
+// violated returns what has failed, and the directory of the run. They are empty unless the verdict is an unexpected FAIL.
+func (c child) violated() (_ failure.Failure, dir string) {
 	for _, r := range c.results {
-		if failed := failedChecks(r); c.want != chaos.Fail && r.Verdict == chaos.Fail && len(failed) > 0 {
-			return failed[0], r.Dir
+		all := failure.Of(r)
+		if c.want == chaos.Fail || len(all) == 0 {
+			continue
 		}
+		if rest := all.Without([]string{leftBehind}); len(rest) > 0 { // a node that does not return must not stand for a graver failure
+			all = rest
+		}
+		return all, r.Dir
 	}
-	return "", ""
+	return nil, ""
+}
+
+// sightings are the violations that the runs of one search have shown.
+type sightings struct {
+	names  []string // of their symptoms
+	others []string // a line for each run with a symptom that the first failure lacks
+}
+
+// add returns the directory of the run if it shows nothing new, and is no longer needed.
+func (s *sightings) add(run child) (needless string) {
+	all, dir := run.violated()
+	novel := all.Without(append([]string{leftBehind}, s.names...)) // see excused
+	if len(novel) == 0 {
+		return run.out
+	}
+	s.names = append(s.names, novel.Names()...)
+	s.others = append(s.others, fmt.Sprintf("a run with the seed %d has another violation: %s\nreport: %s", run.seed, novel[0].Reason,
+		filepath.Join(dir, "report.html")))
+	return ""
 }

@@ -43,6 +43,7 @@ func draw(ctx context.Context, test chaos.Test) (run swarm.Run, err error) {
 			return f.PossibleOn(ctx, able, test.System)
 		},
 	}
+	s.Commands = harness.Commands(test.System)
 	_, s.Leader = harness.Capability[harness.Inspector](test.System)
 	if w, err := workload.Find(cmp.Or(test.Workload.Name, test.Schedule.Workload)); err == nil {
 		s.Workloads = []string{w.Name}
@@ -52,16 +53,13 @@ func draw(ctx context.Context, test chaos.Test) (run swarm.Run, err error) {
 	} else if slices.Contains(s.NotPromised, swarm.Availability) {
 		return run, errors.New("NotPromised: a test cannot leave out the availability; raise its limits in the field Bounds")
 	}
+	s.Load = schedule.Load{Clients: test.Clients, Keys: test.Keys, Rate: test.Rate, AtLeader: test.AtLeader}.Or(test.Schedule.Load)
 	space, err := swarm.New(s)
 	if err != nil {
 		return run, err
 	}
 	run = space.Draw(test.Schedule.Seed)
-	load := schedule.Load{Clients: test.Clients, Keys: test.Keys, Rate: test.Rate}.Or(test.Schedule.Load)
-	load.AtLeader = cmp.Or(test.AtLeader, load.AtLeader, run.Schedule.Load.AtLeaderOf(cmp.Or(load.Clients, run.Schedule.Load.Clients)))
-	load.Clients = cmp.Or(load.Clients, max(run.Schedule.Load.Clients, load.AtLeader))
-	run.Schedule.Load.AtLeader = 0
-	run.Schedule.Load, run.Schedule.Nodes = load.Or(run.Schedule.Load), test.Schedule.Nodes
+	run.Schedule.Nodes = test.Schedule.Nodes
 	return run, nil
 }
 

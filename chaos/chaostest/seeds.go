@@ -65,16 +65,29 @@ type search struct {
 	firstUnknown    child          // with the lowest seed
 	failure         child          // the run that ended the search
 	broken          error          // why this run could not be executed
+	seen            sightings
+}
+
+// addLate takes a run that has ended after the search. It counts only if it has a violation.
+func (s *search) addLate(run child) (needless string) {
+	violated, _ := run.violated()
+	if s.failure.failed || len(violated.Without([]string{leftBehind})) == 0 {
+		return s.seen.add(run)
+	}
+	run.failed = true
+	return s.add(run, nil)
 }
 
 // add counts a run, and returns the directory that is no longer needed, if there is one. A run leaves more than 1 MB.
 func (s *search) add(run child, err error) (needless string) {
 	switch {
 	case err != nil || run.failed && !run.unknown():
-		s.failure, s.broken = run, err
+		violated, _ := run.violated()
+		s.failure, s.broken, s.seen.names = run, err, violated.Names()
 		return ""
 	case run.failed:
-		if s.unknown++; s.unknown == 1 || run.seed < s.firstUnknown.seed {
+		s.unknown++
+		if s.unknown == 1 || run.seed < s.firstUnknown.seed {
 			run, s.firstUnknown = s.firstUnknown, run
 		}
 	default:
@@ -116,9 +129,11 @@ func trySeeds(ctx context.Context, t *testing.T, test chaos.Test, want chaos.Ver
 			for n := taken.Add(1); n <= count && running.Err() == nil; n = taken.Add(1) {
 				run, err := runChild(running, t, test.Out, want, test.Schedule.Seed+n-1, os.Getenv(ScheduleVariable))
 				mu.Lock()
-				needless := run.out
+				var needless string
 				if running.Err() == nil {
 					needless = s.add(run, err)
+				} else {
+					needless = s.addLate(run)
 				}
 				if s.failure.failed || s.broken != nil {
 					stop()
@@ -146,7 +161,8 @@ func manySeeds(ctx context.Context, t *testing.T, test chaos.Test, want chaos.Ve
 	case s.broken != nil:
 		t.Fatalf("seed %d: %v\n%s", s.failure.seed, s.broken, s.failure.output)
 	case s.failure.failed:
-		result.Reason = fmt.Sprintf("seed %d failed, after %v in %v\n%s\n%s", s.failure.seed, s, took, s.failure.output, examine(ctx, t, s.failure))
+		result.Reason = fmt.Sprintf("seed %d failed, after %v in %v\n%s\n%s", s.failure.seed, s, took, s.failure.output, s.examine(ctx, t))
+		result.Reason = strings.Join(append([]string{result.Reason}, s.seen.others...), "\n")
 		result.Verdict, result.Interrupted = chaos.Fail, errors.Is(ctx.Err(), context.Canceled)
 	case errors.Is(ctx.Err(), context.DeadlineExceeded):
 		result.Reason = fmt.Sprintf("the -timeout of go test ended the run before all %d seeds had run: %v in %v; set a longer one, such as -timeout 2h, before -args", count, s, took)
@@ -176,18 +192,19 @@ func manySeeds(ctx context.Context, t *testing.T, test chaos.Test, want chaos.Ve
 const repetitions = 3
 
 // examine says whether the seed of a failed run repeats its violation, and searches for a smaller schedule if it does.
-func examine(ctx context.Context, t *testing.T, failure child) string {
-	check, _ := failure.violated()
-	if check == "" {
+func (s *search) examine(ctx context.Context, t *testing.T) string {
+	failure := s.failure
+	violated, _ := failure.violated()
+	if len(violated) == 0 {
 		return "no smaller schedule: the lab shrinks only a run with the verdict FAIL"
 	}
 	repeated := 0
 	for range repetitions {
 		run, err := runChild(ctx, t, failure.out, failure.want, failure.seed, os.Getenv(ScheduleVariable))
-		if err = errors.Join(err, ctx.Err(), os.RemoveAll(run.out)); err != nil {
+		if err = errors.Join(err, ctx.Err(), os.RemoveAll(s.seen.add(run))); err != nil {
 			return fmt.Sprintf("it is not known whether the seed repeats the failure: %v", err)
 		}
-		if again, _ := run.violated(); again == check {
+		if again, _ := run.violated(); violated.Recurs(again) {
 			repeated++
 		}
 	}
@@ -199,17 +216,18 @@ func examine(ctx context.Context, t *testing.T, failure child) string {
 	if repeated == 0 {
 		return text
 	}
-	return text + "\n" + shrink(ctx, t, failure)
+	return text + "\n" + s.shrink(ctx, t)
 }
 
 // shrinkingMax limits the search for a smaller schedule.
 const shrinkingMax = 2 * time.Minute
 
-// shrink returns the command for a smaller run that fails the same check, or why there is none. It begins with the schedule that the failed
-// run has executed.
-func shrink(ctx context.Context, t *testing.T, failure child) string {
+// shrink returns the command for a smaller run that fails in the same way, or why there is none. It begins with the schedule that the
+// failed run has executed.
+func (s *search) shrink(ctx context.Context, t *testing.T) string {
+	failure := s.failure
 	none := func(err error) string { return fmt.Sprintf("no smaller schedule: %v", err) }
-	check, dir := failure.violated()
+	violated, dir := failure.violated()
 	ctx, cancel := context.WithTimeout(ctx, shrinkingMax)
 	defer cancel()
 	executed, err := os.ReadFile(filepath.Join(dir, chaos.ExecutedFile))
@@ -221,7 +239,7 @@ func shrink(ctx context.Context, t *testing.T, failure child) string {
 		return none(err)
 	}
 	path := filepath.Join(dir, "shrunk.txt")
-	s := schedule.Shrinker{Tries: 1, Rate: 1, Try: func(ctx context.Context, c schedule.Candidate) (bool, error) {
+	shrinker := schedule.Shrinker{Tries: 1, Rate: 1, Try: func(ctx context.Context, c schedule.Candidate) (bool, error) {
 		candidate := filepath.Join(dir, "candidate.txt")
 		if err := os.WriteFile(candidate, []byte(c.Loaded().String()), 0o644); err != nil {
 			return false, err
@@ -229,9 +247,9 @@ func shrink(ctx context.Context, t *testing.T, failure child) string {
 		defer os.Remove(candidate)
 		run, err := runChild(ctx, t, failure.out, failure.want, failure.seed, candidate)
 		failed, _ := run.violated()
-		return failed == check, errors.Join(err, os.RemoveAll(run.out))
+		return violated.Recurs(failed), errors.Join(err, os.RemoveAll(s.seen.add(run)))
 	}}
-	small, err := s.Shrink(ctx, schedule.Candidate{Schedule: begin, Clients: begin.Load.Or(schedule.DefaultLoad).Clients})
+	small, err := shrinker.Shrink(ctx, schedule.Candidate{Schedule: begin, Clients: begin.Load.Or(schedule.DefaultLoad).Clients})
 	if errors.Is(err, schedule.ErrNotReproduced) {
 		return none(errors.New("the run fails only with its original schedule"))
 	}

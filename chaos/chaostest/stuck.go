@@ -136,7 +136,7 @@ func standstill(stacks []string) string {
 			"and use no http.DefaultClient:\n\n" + some(connected, 3)
 	case len(locked) > 0:
 		suspects, advice := owners(locked, stacks), "Release the lock before the call"
-		if slices.ContainsFunc(suspects, func(stack string) bool { return strings.Contains(stack, "/virtual.(*conn).Write(") }) {
+		if slices.ContainsFunc(suspects, func(stack string) bool { return strings.Contains(stack, "/network.(*Conn).Write(") }) {
 			advice = "A write blocks, because its connection is full. If the lock is in a library, such as net/rpc, raise virtual.Backend.Buffer, " +
 				"for example to 1 << 30. Otherwise, release the lock before the call"
 		}
@@ -188,7 +188,7 @@ func owners(waiters, stacks []string) (found []string) {
 			if closeness < 0 || !durable(stack) {
 				continue
 			}
-			if strings.HasPrefix(innermost(stack), pkg) || strings.Contains(stack, "/virtual.(*listener).Accept(") {
+			if strings.HasPrefix(innermost(stack), pkg) || strings.Contains(stack, "/network.(*Listener).Accept(") {
 				closeness += 2
 			}
 			if old, known := rank[stack]; !known {

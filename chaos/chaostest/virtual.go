@@ -151,7 +151,8 @@ func seedGlobalSource(seed int64) {
 	_ = os.Setenv(name, strings.TrimPrefix(old+",randseednop=0", ",")) // fails only for an invalid name
 	//lint:ignore SA1019 libraries cannot be given a generator
 	rand.Seed(seed)
-	if _ = os.Unsetenv(name); set {
+	_ = os.Unsetenv(name)
+	if set {
 		_ = os.Setenv(name, old)
 	}
 }

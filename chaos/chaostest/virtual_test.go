@@ -235,7 +235,7 @@ func TestMistakesAreExplained(t *testing.T) {
 		"interrupt":   {"interrupt", []string{"-test.v=false"}, `UNKNOWN: interrupted.*report: `},
 		"unconnected": {"unconnected", nil, `got UNKNOWN.*no node has connected to another; connect with Node.DialContext`},
 
-		"full connection":      {"net/rpc", nil, `virtual time stands still.*raise virtual.Backend.Buffer.*one of these goroutines:.*\(\*conn\).Write`},
+		"full connection":      {"net/rpc", nil, `virtual time stands still.*raise virtual.Backend.Buffer.*one of these goroutines:.*\(\*Conn\).Write`},
 		"endless shutdown":     {"shutdown waits", nil, `fails the check "nothing left behind".*got FAIL: nothing left behind.*all other checks passed, including those of the data`},
 		"shutdown with a lock": {"shutdown locks", nil, `one of these goroutines:\s+goroutine [^\n]*\s+time.Sleep[^\n]*\n[^\n]*\s+\S+lockedShutdown.*got UNKNOWN.*all other checks passed.*report: `},
 

@@ -21,6 +21,7 @@ import (
 	"raftlab/harness/cluster/compose"
 	"raftlab/harness/cluster/docker"
 	"raftlab/harness/systems/raftkv"
+	"raftlab/internal/outdir"
 )
 
 // Project is a running compose project of raftd.
@@ -76,7 +77,8 @@ func OpenWith(ctx context.Context, stdout io.Writer, name, out, agentImage strin
 		return nil, err
 	}
 	dir := filepath.Join(out, "by-hand")
-	return &Project{cluster, raftkv.New(raftkv.Options{}), filepath.Join(dir, cluster.Project()+".jsonl"), stdout}, os.MkdirAll(dir, 0o755)
+	err = errors.Join(outdir.Make(filepath.Dir(dir)), os.MkdirAll(dir, 0o755))
+	return &Project{cluster, raftkv.New(raftkv.Options{}), filepath.Join(dir, cluster.Project()+".jsonl"), stdout}, err
 }
 
 // UseToken sets the token that the nodes demand. They report their leader only to clients with the token.
@@ -129,7 +131,7 @@ func (b *Project) Inject(ctx context.Context, verb string, words []string) error
 		return err
 	}
 	ended := func(node string) bool { return processes[node].State == harness.Exited } // and has no address
-	record.Fault.Target, record.Nodes = fault.Target(strings.Join(nodes, ",")), nodes
+	record.Fault.Target, record.Nodes = fault.Named(nodes), nodes
 	record.Services = slices.DeleteFunc(slices.Clone(v.Services), ended)
 	record.SetEffects(slices.DeleteFunc(slices.Clone(v.Members), ended), fault.Effect{})
 	if err := errors.Join(record.Fault.Fits(nodes, record.Members, record.Services...), record.Fault.Supports(b.cluster, b.system)); err != nil {
@@ -167,7 +169,7 @@ func (b *Project) aim(ctx context.Context, f fault.Fault, from fault.Target, v f
 	}
 	others, err := from.Resolve(v, random)
 	if err == nil {
-		f, err = fault.ParseFault(f.String() + " from=" + strings.Join(fault.Except(others, nodes), ","))
+		f, err = fault.ParseFault(f.String() + " from=" + string(fault.Named(fault.Except(others, nodes))))
 	}
 	return f, nodes, err
 }

@@ -132,10 +132,13 @@ func (m Mutant) inNode() bool {
 	})
 }
 
-// inProgram reports whether the bug is in the program raftd.
+// inClient reports whether the bug is in the Go client of raftd. The lab itself contains this client, so it must be compiled with the bug.
+func (m Mutant) inClient() bool { return slices.Contains(m.Packages(), "./node/client") }
+
+// inProgram reports whether the bug is in the program raftd, or in a part of its client that a scenario runs.
 func (m Mutant) inProgram() bool {
 	return m.Kind != Checker && slices.ContainsFunc(m.Patch, func(f FilePatch) bool {
-		return path.Dir(f.Path) == "raft" || strings.HasPrefix(f.Path, "node/") && !strings.HasPrefix(f.Path, "node/client/")
+		return path.Dir(f.Path) == "raft" || strings.HasPrefix(f.Path, "node/") && (!m.inClient() || m.Scenario != "")
 	})
 }
 

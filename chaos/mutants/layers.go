@@ -223,7 +223,7 @@ func (m *Suite) seeds(ctx context.Context, binary string, from, count int, limit
 // If clusterRuns runs of real clusters find no error, the mutant counts as not found.
 const clusterRuns = 3
 
-func (m Mutant) inClusters() bool { return m.Scenario != "" }
+func (m Mutant) inClusters() bool { return m.Scenario != "" && !m.inClient() }
 
 // clusters runs the scenario of the mutant with different seeds until a run fails. For real clusters, Finding.Seconds is the
 // wall-clock time from the start of the cluster to the verdict.

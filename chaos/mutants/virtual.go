@@ -32,21 +32,28 @@ func (m *Suite) virtual(ctx context.Context, mutant Mutant, changes, dir string)
 	test := []string{"-scenario=everything"}
 	if words := strings.Fields(mutant.Scenario); len(words) > 0 {
 		test[0] = "-scenario=" + words[0]
+		if words[0] == "--schedule" && len(words) > 1 {
+			test[0] = "-schedule=" + filepath.Join(m.Root, words[1])
+		}
 		if i := slices.Index(words, "--workload"); i > 0 {
 			test = append(test, "-workload="+words[i+1])
 		}
 	}
 	binary, err := m.unpatchedTests(ctx, virtualPackage) // the tests contain no code of the node
-	planted := filepath.Join(dir, "raftd")
+	planted, lab := filepath.Join(dir, "raftd"), binary
 	if err == nil {
 		err = m.buildVirtual(ctx, changes, planted)
+	}
+	if err == nil && mutant.inClient() {
+		lab = filepath.Join(dir, "lab")
+		err = m.goTest(ctx, changes, virtualPackage, lab)
 	}
 	if err != nil {
 		f.Trouble = err.Error()
 		return f
 	}
 	for seed := 1; seed <= virtualRuns && ctx.Err() == nil && !f.Found; seed++ {
-		check, trouble, took := m.virtualRun(ctx, binary, filepath.Join(dir, "runs"), append(test, "-program="+planted), seed)
+		check, trouble, took := m.virtualRun(ctx, lab, filepath.Join(dir, "runs"), append(test, "-program="+planted), seed)
 		f.Tries, f.Seconds = seed, f.Seconds+took.Seconds()
 		if f.Trouble = trouble; trouble != "" {
 			return f

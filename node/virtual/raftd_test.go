@@ -21,6 +21,7 @@ import (
 var (
 	scenario = flag.String("scenario", "default", "the scenario of TestRaftdKeepsItsPromise")
 	clients  = flag.String("workload", workload.Registers.Name, "the workload of the clients in the scenarios")
+	file     = flag.String("schedule", "", "a file with the schedule of TestRaftdKeepsItsPromise, instead of a scenario")
 	program  = flag.String("program", "", "test this build of raftd for virtual time, instead of compiling one")
 )
 
@@ -82,7 +83,6 @@ func TestRaftdKeepsItsPromise(t *testing.T) {
 	keepsPromise(t, *scenario)
 }
 
-// .ci/run leaves this test to .ci/long.
 func TestRaftdPassesAllOtherScenarios(t *testing.T) {
 	for _, s := range schedule.Scenarios {
 		if impossible[s.Name] == "" && s.Name != *scenario {
@@ -106,7 +106,15 @@ func keepsPromise(t *testing.T, scenario string) {
 	}
 	system, backend := withCaches(), raftd(t)
 	planned, _ := s.ScheduleOn(t.Context(), backend, system, chaostest.Seed(t))
-	if planned.Load = s.Load; planned.Upgrades() {
+	planned.Load = s.Load
+	if *file != "" {
+		lines, err := os.ReadFile(*file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		planned, scenario = chaostest.Schedule(t, "seed "+os.Getenv(chaostest.SeedVariable)+"\n"+string(lines)), ""
+	}
+	if planned.Upgrades() {
 		backend = twoBuilds(t)
 	}
 	chaostest.Virtual(t, chaos.Test{System: system, Backend: backend, Scenario: scenario, Schedule: planned, Workload: w})
@@ -120,6 +128,30 @@ func TestTransactionsWatchesExpiryAndLocksSurviveTheLossOfTheLeader(t *testing.T
 				at 4s power-cut leader for 2s
 				end 8s`)
 		})
+	}
+}
+
+// The leader ends 2.5 s after the error, because it first tries a transfer, and no other node can be elected without its disk.
+func TestALeaderThatEndsLateAfterADiskErrorIsStartedAgain(t *testing.T) {
+	passes(t, raftkv.New(raftkv.Options{}), `
+		at 0s delay all delay=20ms for 600ms
+		at 310ms partition follower for 3s
+		at 310ms disk-error leader for 170ms
+		end 6s`)
+}
+
+// The Go client runs in the lab, whose random numbers and goroutines are real.
+func TestRunsWithTheGoClientRepeat(t *testing.T) {
+	for _, name := range []string{"lock", "watch"} {
+		run := func() chaos.Result {
+			lines := "seed 1\nnodes 3\nworkload " + name + "\nat 0s pause follower for 2s\nat 3s crash leader for 1s\nend 6s"
+			system := raftkv.New(raftkv.Options{})
+			return chaostest.Virtual(t, chaos.Test{System: system, Backend: raftd(t), Schedule: chaostest.Schedule(t, lines)})
+		}
+		if first, second := run(), run(); first.Fingerprint != second.Fingerprint || first.Digest != second.Digest {
+			t.Errorf("two runs of %s have the fingerprints %s and %s, and the histories %s and %s",
+				name, first.Fingerprint, second.Fingerprint, first.Digest, second.Digest)
+		}
 	}
 }
 

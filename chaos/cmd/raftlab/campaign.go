@@ -58,7 +58,8 @@ func campaignCommand(stdout io.Writer) *cobra.Command {
 			if n := c.ArgsLenAtDash(); n >= 0 {
 				words, tests.runFlags = words[:n], words[n:]
 			}
-			if tests.Scenarios = words; len(words) == 0 {
+			tests.Scenarios = words
+			if len(words) == 0 {
 				return usage("name a scenario; `raftlab list` prints all scenarios")
 			}
 			if c.Flags().Changed("count") && c.Flags().Changed("repeat") {
@@ -197,7 +198,7 @@ func (c *campaignOptions) runTest(part int) (campaign.Result, error) {
 	ctx, stop := interruptible()
 	defer stop()
 	began := time.Now()
-	end, err := execute(ctx, os.Stderr, p)
+	end, err := execute(ctx, standardError, p)
 	if err != nil {
 		return r, err
 	}

@@ -21,6 +21,7 @@ import (
 
 	"raftlab/chaos"
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/records"
 	"raftlab/chaos/report"
 	"raftlab/chaos/verdict"
 	"raftlab/harness"
@@ -66,23 +67,9 @@ func recorded(args []string) (report.Run, error) {
 	return r, err
 }
 
-// checkRecords checks that the history is complete and unchanged, because a missing part could contain a violation. It compares
-// the history with its checksum in run.json. The file run.json is missing after a killed run, and if another tool recorded the
-// history.
-func checkRecords(run report.Run, at string) chaos.Check {
-	c := chaos.Check{Verdict: chaos.Nothing, Reason: "there is no run.json to compare the history with"}
-	changed := run.HistoryChanged(at)
-	switch {
-	case run.History.Torn != "":
-		c.Verdict, c.Reason = chaos.Unknown, "the history is cut off: "+run.History.Torn
-	case changed != "":
-		c.Verdict, c.Reason = chaos.Unknown, changed
-	case run.Damaged != "":
-		c.Verdict, c.Reason = chaos.Unknown, "cannot compare the history with its checksum, because run.json cannot be read: "+run.Damaged
-	case run.Digest != "":
-		c.Verdict, c.Reason = chaos.Pass, "the history matches its checksum in run.json"
-	}
-	return c
+// recordsOf returns what a run directory knows about its history. The file run.json is missing after a killed run.
+func recordsOf(run report.Run, dir string) records.File {
+	return records.File{History: run.History, Summed: run.Digest != "", Changed: run.HistoryChanged(dir), Damaged: run.Damaged}
 }
 
 func atMostOne(c *cobra.Command, args []string) error {
@@ -136,15 +123,23 @@ off, has changed since the run, or contains too little to find a violation.`,
 			return flags.print(stdout, result)
 		},
 	}
-	c.Flags().StringVar(&flags.model, "model", "", "what the history must behave like (default: what its functions show)")
-	c.Flags().StringVar(&flags.initial, "initial", "", "value of each register or counter before its first write, or the total of a bank; nil if absent (default: empty or 0; if the verdict depends on another value, it is UNKNOWN)")
-	c.Flags().StringVar(&flags.level, "level", "", "isolation level that transactions must keep, such as snapshot-isolation (default: that of the run, or strict-serializable)")
-	c.Flags().StringVar(&flags.assume, "assume", "", "how to read a file that has two readings, such as time-order; a verdict that depends on one names the words")
-	c.Flags().StringVar(&flags.ignore, "ignore", "", "functions that change nothing and are left out, such as refresh")
-	c.Flags().StringVar(&flags.memory, "memory", "1GiB", "most memory for the search; does not apply to transactions")
-	c.Flags().DurationVar(&flags.timeout, "timeout", time.Minute, "longest time for the search")
+	flags.add(c)
 	c.Flags().BoolVar(&flags.json, "json", false, "print the verdict and its evidence as JSON")
 	return c
+}
+
+// add defines the flags that decide the verdict. The command report has them too, so that it can follow the advice of check.
+func (f *checkFlags) add(c *cobra.Command) {
+	c.Flags().StringVar(&f.model, "model", "", "what the history must behave like (default: that of the run, or what its functions show)")
+	c.Flags().StringVar(&f.initial, "initial", "", "value of each register or counter before its first write, or the total of a bank; nil "+
+		"if absent (default: empty or 0; if the verdict depends on another value, it is UNKNOWN)")
+	c.Flags().StringVar(&f.level, "level", "",
+		"isolation level that transactions must keep, such as snapshot-isolation (default: that of the run, or strict-serializable)")
+	c.Flags().StringVar(&f.assume, "assume", "",
+		"how to read a file that has two readings, such as time-order; a verdict that depends on one names the words")
+	c.Flags().StringVar(&f.ignore, "ignore", "", "functions that change nothing and are left out, such as refresh")
+	c.Flags().StringVar(&f.memory, "memory", "1GiB", "most memory for the search; does not apply to transactions")
+	c.Flags().DurationVar(&f.timeout, "timeout", time.Minute, "longest time for the search")
 }
 
 func (f *checkFlags) options(initial bool) (judge.Options, error) {
@@ -185,7 +180,7 @@ func judged(ctx context.Context, args []string, o judge.Options) (judge.Result, 
 			return result, usage("check: %w", err)
 		}
 		if history.Own != nil {
-			result.Include(logOrder(*history.Own))
+			result.Include(logOrder(result.Model, *history.Own))
 		}
 		return result, nil
 	}
@@ -197,9 +192,15 @@ func judged(ctx context.Context, args []string, o judge.Options) (judge.Result, 
 	if err != nil {
 		return result, usage("check: %w", err)
 	}
-	records := checkRecords(run, directory(args))
-	result.Include(judge.Check{Name: "records", Verdict: linearizability.Verdict(records.Verdict), Reason: records.Reason})
-	result.Include(logOrder(run.History))
+	switch doubt, compared := recordsOf(run, directory(args)).Check(); {
+	case doubt != "":
+		result.Include(judge.Check{Name: "records", Verdict: chaos.Unknown, Reason: doubt})
+	case compared != "":
+		result.Include(judge.Check{Name: "records", Verdict: chaos.Pass, Reason: compared})
+	default:
+		result.Include(judge.Check{Name: "records", Verdict: chaos.Nothing, Reason: "there is no run.json to compare the history with"})
+	}
+	result.Include(logOrder(result.Model, run.History))
 	return result, nil
 }
 
@@ -210,7 +211,7 @@ func judgedRun(ctx context.Context, record verdict.Record, dir string, o judge.O
 		return judge.Result{}, usage("check: %w", err)
 	}
 	r := run.Evidence
-	r.Verdict, r.Reason, r.Model, r.Counts, r.Checks = run.Verdict, run.Reason, record.WorkloadName, run.Counts, nil
+	r.Verdict, r.Reason, r.Model, r.Counts, r.Checks = run.Verdict, run.Reason, cmp.Or(record.Model, record.WorkloadName), run.Counts, nil
 	if r.Verdict == verdict.Pass {
 		r.Reason = ""
 	}
@@ -223,8 +224,8 @@ func judgedRun(ctx context.Context, record verdict.Record, dir string, o judge.O
 	return r, nil
 }
 
-func logOrder(history linearizability.History) judge.Check {
-	order := linearizability.CheckLogOrder(history.Operations, nil)
+func logOrder(model string, history linearizability.History) judge.Check {
+	order := records.LogOrder(model, history.Operations, nil)
 	if order.Nothing {
 		order.Verdict = chaos.Nothing
 	}

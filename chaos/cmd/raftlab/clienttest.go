@@ -5,18 +5,24 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"raftlab/chaos"
 	"raftlab/chaos/internal/humanize"
+	"raftlab/harness"
 	"raftlab/harness/systems/program"
+	"raftlab/harness/workload"
+	"raftlab/internal/composefile"
+	"raftlab/linearizability"
 )
 
 func clientTestCommand(stdout, stderr io.Writer) *cobra.Command {
 	var endpoint string
 	var timeout time.Duration
+	var functions string
 	c := &cobra.Command{
 		Use:   "client-test PROGRAM",
 		Short: "Test whether a client program reports the correct outcome of each operation",
@@ -46,6 +52,18 @@ was not possible, 3 the program does not work at all.`,
 			ctx, stop := interruptible()
 			defer stop()
 			test := program.Honesty{Options: program.Options{Command: command, Stderr: stderr}, Endpoint: endpoint, Timeout: timeout}
+			for _, name := range composefile.Names(functions) {
+				function := linearizability.Kind(name)
+				has := func(w workload.Workload) bool {
+					return slices.Contains(slices.Concat(w.Functions, w.Optional), function)
+				}
+				if function == program.Status || function == harness.Peek {
+					continue
+				} else if !slices.ContainsFunc(workload.All(), has) {
+					return usage("--functions: no workload has the function %q", name)
+				}
+				test.Functions = append(test.Functions, function)
+			}
 			claims, err := test.Test(ctx)
 			if ctx.Err() != nil {
 				return exit{code: chaos.ExitInterrupted}
@@ -57,6 +75,7 @@ was not possible, 3 the program does not work at all.`,
 		},
 	}
 	c.Flags().StringVar(&endpoint, "endpoint", "", "host:port of your own running server")
+	c.Flags().StringVar(&functions, "functions", "", "functions that the program has, such as add,read (default: get, put, delete, cas)")
 	c.Flags().DurationVar(&timeout, "timeout", 2*time.Second, "timeout of one operation")
 	return c
 }

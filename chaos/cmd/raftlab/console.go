@@ -28,7 +28,7 @@ type console struct {
 
 func newConsole(out io.Writer) *console {
 	c := &console{out: out, width: 80}
-	file, ok := out.(*os.File)
+	file, ok := humanize.Raw(out).(*os.File)
 	if !ok || os.Getenv("TERM") == "dumb" || os.Getenv("TERM") == "" {
 		return c
 	}
@@ -89,9 +89,15 @@ func (c *console) end() {
 
 func (c *console) clear() {
 	if c.shown {
-		io.WriteString(c.out, clearLine)
+		io.WriteString(humanize.Raw(c.out), clearLine)
 		c.shown = false
 	}
+}
+
+// result prints a verdict with its reason.
+func (c *console) result(v chaos.Verdict, reason string) {
+	io.WriteString(humanize.Raw(c.out), c.verdict(v))
+	fmt.Fprint(c.out, " ", paragraph(reason)[len(indent):])
 }
 
 func (c *console) verdict(v chaos.Verdict) string {

@@ -50,8 +50,8 @@ If the history is cut off, or has changed since the run, export still prints it,
 			if err := writeEDN(stdout, run.History.Operations, key, windows); err != nil {
 				return err
 			}
-			if records := checkRecords(run, directory(args)); records.Verdict == chaos.Unknown {
-				return incomplete(records.Reason)
+			if doubt, _ := recordsOf(run, directory(args)).Check(); doubt != "" {
+				return incomplete(doubt)
 			}
 			return nil
 		},

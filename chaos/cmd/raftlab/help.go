@@ -32,11 +32,17 @@ const rootExamples = `  raftlab run partition-leader               # try it: fiv
   raftlab init                               # prepare the compose project in this folder
   raftlab hunt --system . --for 10m          # search for bugs in that project`
 
-// clientTopic is `raftlab help client`. Cobra treats a command that cannot run as a topic.
-func clientTopic() *cobra.Command {
-	c := &cobra.Command{Use: "client", Short: "How to write a client program, in any language"}
-	c.SetHelpFunc(func(c *cobra.Command, _ []string) { fmt.Fprint(c.OutOrStdout(), harness.ClientManual) })
-	return c
+// topics are `raftlab help client` and the like. Cobra treats a command that cannot run as a topic.
+func topics() []*cobra.Command {
+	topic := func(name, about, page string) *cobra.Command {
+		c := &cobra.Command{Use: name, Short: about}
+		c.SetHelpFunc(func(c *cobra.Command, _ []string) { fmt.Fprint(c.OutOrStdout(), page) })
+		return c
+	}
+	return []*cobra.Command{
+		topic("applications", "How to test the services of any compose project, with or without a load", harness.ApplicationManual),
+		topic("client", "How to write a client program, in any language", harness.ClientManual),
+	}
 }
 
 // printHelp prints the help text of a command, wrapped at humanize.LineMax. Without `sections`, all flags are in one.
@@ -84,7 +90,7 @@ func refuseUnknownTopics(root *cobra.Command) {
 		if page := installedManual(); page != "" {
 			others += ", and the manual begins in " + page
 		}
-		return usage("there is no help on %q; %s", args[0], suggest.Hint(args[0], append(commandNames(root), clientTopic().Name()), others))
+		return usage("there is no help on %q; %s", args[0], suggest.Hint(args[0], append(commandNames(root), "applications", "client"), others))
 	}
 }
 

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -8,7 +9,6 @@ import (
 	"io"
 	"math/rand/v2"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"runtime"
 	"slices"
@@ -25,6 +25,7 @@ import (
 	"raftlab/chaos/internal/hunt"
 	"raftlab/chaos/internal/launch"
 	"raftlab/chaos/internal/swarm"
+	"raftlab/chaos/schedule"
 	"raftlab/chaos/verdict"
 	"raftlab/harness"
 	"raftlab/harness/scratch"
@@ -33,13 +34,26 @@ import (
 // huntOptions are the flags of `raftlab hunt`.
 type huntOptions struct {
 	hunt.Hunt
-	run      []string // flags for each `raftlab run`
+	request  launch.Request // of each run, without its schedule
+	given    []*pflag.Flag  // the user's flags of `raftlab run`, for the commands that the summary prints, and for those of pods
 	faults   string
 	lasts    time.Duration
 	seedText string
 	out      string
 	dryRun   bool
 	huntParts
+}
+
+// drawnFlags has the help of the flags of `raftlab run` whose values a hunt draws, or that mean something else in a hunt.
+var drawnFlags = map[string]string{
+	"system":     "system to test: a folder with a compose file, such as . for this one, or a name from raftlab list systems",
+	"workload":   "what clients do: " + strings.Join(launch.WorkloadNames(), ", ") + " (default: drawn from all that fit the clients)",
+	"nodes":      "number of nodes (default: drawn from 1, 3 and 5); in a compose project: the services that are nodes, such as db*",
+	"clients":    "number of clients (default: drawn for each run)",
+	"keys":       "number of keys that the clients use at the same time (default: drawn for each run)",
+	"rate":       "operations per second of all clients together (default: drawn for each run)",
+	"at-leader":  "number of clients that send every operation to the leader, even while it is isolated (default: drawn for each run)",
+	"value-size": "pad the values that clients write into registers or feeds to this size, such as 4KiB (default: drawn for each run)",
 }
 
 func huntCommand(stdout io.Writer) *cobra.Command {
@@ -65,6 +79,10 @@ what it could not try. The exit code is 1 if there is a finding. A flag such as 
 			if own.Lookup(f.Name) == nil && f.Name != "schedule" {
 				kept.AddFlag(f)
 			}
+			f.Usage = cmp.Or(drawnFlags[f.Name], f.Usage)
+			if f.Name == "workload" || f.Name == "nodes" {
+				f.DefValue = ""
+			}
 		})
 		c.Flags().AddFlagSet(kept)
 		sections = append(sections, launch.Section{Title: s.Title, Flags: kept})
@@ -72,23 +90,20 @@ what it could not try. The exit code is 1 if there is a finding. A flag such as 
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		c.Flags().Visit(func(f *pflag.Flag) {
 			if own.Lookup(f.Name) == nil {
-				h.run = append(h.run, flagWords(f)...)
+				h.given = append(h.given, f)
 			}
 		})
-		return h.do(stdout, c.Flags())
+		p, err := h.plan(*flags, own)
+		if err != nil {
+			return err
+		}
+		return h.do(stdout, p)
 	}
 	c.SetHelpFunc(func(c *cobra.Command, _ []string) { printHelp(c, sections...) })
 	completeFlags(c, map[string]cobra.CompletionFunc{
 		"backend": words(launch.BackendNames()...), "system": words(launch.SystemNames()...), "workload": words(launch.WorkloadNames()...), "mutant": mutantWords,
 	})
 	return c
-}
-
-func flagWords(f *pflag.Flag) []string {
-	if f.Value.Type() == "bool" {
-		return []string{"--" + f.Name + "=" + f.Value.String()}
-	}
-	return []string{"--" + f.Name, f.Value.String()}
 }
 
 func (h *huntOptions) register() *pflag.FlagSet {
@@ -98,6 +113,7 @@ func (h *huntOptions) register() *pflag.FlagSet {
 	s.StringVar(&h.faults, "faults", "", "draw only these types of faults, or these faults, for example 'crash,partition,pause leader' (default: all that fit)")
 	s.BoolVar(&h.UntilFail, "until-fail", false, "end when the first finding is confirmed and shrunk")
 	s.IntVar(&h.Runs, "count", 0, "end after this number of drawn runs (default: no limit)")
+	s.DurationVar(&h.CPU, "cpu", 0, "in virtual time: draw no run after the runs have used this CPU time, without the first one, which builds")
 	s.IntVar(&h.Parallel, "parallel", 0, "number of runs at a time, or of pods with --kubernetes (default: depends on the cores)")
 	s.StringVar(&h.seedText, "seed", "", "seed of the first run (default: a random number, which is printed)")
 	s.StringVar(&h.out, "out", "runs", "directory in which the directory of the hunt is made")
@@ -106,41 +122,56 @@ func (h *huntOptions) register() *pflag.FlagSet {
 	return s
 }
 
-func (h *huntOptions) do(stdout io.Writer, flags *pflag.FlagSet) (err error) {
-	began := time.Now()
-	h.Deadline, h.Seed = began.Add(h.lasts), rand.Uint64N(1_000_000)
+// plan checks the flags of the runs and the hunt's own flags, and returns a run without faults.
+func (h *huntOptions) plan(run launch.Flags, own *pflag.FlagSet) (*launch.Plan, error) {
+	if strings.Contains(run.System, ",") {
+		return nil, usage("give one --system")
+	}
+	run.Scenario, run.Reused = "no-faults", true
+	p, err := run.Plan()
+	if err != nil {
+		return nil, err
+	}
+	if err := p.SetHuntFields(own); err != nil {
+		return nil, err
+	}
+	h.request, h.Seed = p.Asked, rand.Uint64N(1_000_000)
 	if h.seedText != "" {
 		if h.Seed, err = strconv.ParseUint(h.seedText, 10, 62); err != nil {
-			return usage("--seed %q is not a whole number from 0 to 2^62-1", h.seedText)
+			return nil, usage("--seed %q is not a whole number from 0 to 2^62-1", h.seedText)
 		}
 	}
 	err = within("for", h.lasts, 10*time.Second, 30*24*time.Hour)
-	if flags.Changed("count") {
+	if own.Changed("count") {
 		err = cmp.Or(err, within("count", h.Runs, 1, seedsMax))
 	}
-	if flags.Changed("parallel") {
+	if own.Changed("cpu") {
+		err = cmp.Or(err, within("cpu", h.CPU, time.Second, 30*24*time.Hour))
+	}
+	if own.Changed("cpu") && !p.Virtual() {
+		return nil, usage("--cpu needs --backend virtual, because the lab cannot count the CPU time of other nodes")
+	}
+	if own.Changed("parallel") {
 		err = cmp.Or(err, within("parallel", h.Parallel, 1, launch.CountMax))
 	}
-	if err != nil {
-		return err
-	}
-	p, err := h.plan()
-	if err != nil {
-		return err
-	}
+	return p, err
+}
+
+func (h *huntOptions) do(stdout io.Writer, p *launch.Plan) error {
+	began := time.Now()
+	h.Deadline = began.Add(h.lasts)
 	space, err := p.Space(nil, h.faults) // finds mistakes before anything is built
 	if err != nil {
 		return err
 	}
-	if h.dryRun {
-		printSpace(stdout, space, h.Seed, cmp.Or(h.Runs, 3))
-		return nil
-	}
 	ctx, stop := interruptible()
 	defer stop()
+	if h.dryRun {
+		return h.print(ctx, stdout, p, space)
+	}
 	h.Command = h.command
 	if h.part >= 0 {
-		return h.runPart(ctx, p)
+		return h.runPart(ctx)
 	}
 	if h.Dir, err = h.makeDir(began); err != nil {
 		return err
@@ -162,23 +193,6 @@ func (h *huntOptions) do(stdout io.Writer, flags *pflag.FlagSet) (err error) {
 		fmt.Fprintln(stdout, strings.Join(summary.Annotations(), "\n"))
 	}
 	return exit{summary.ExitCode(), err}
-}
-
-// plan returns a run without faults, with the flags of the user.
-func (h *huntOptions) plan() (*launch.Plan, error) {
-	f := launch.NewFlags()
-	if err := f.Set.Parse(h.run); err != nil {
-		return nil, err
-	}
-	if strings.Contains(f.System, ",") {
-		return nil, usage("give one --system")
-	}
-	f.Scenario, f.Reused = "no-faults", true
-	p, err := f.Plan()
-	if err == nil && f.Set.Changed("clients") {
-		h.Clients = p.Clients
-	}
-	return p, err
 }
 
 // makeDir creates the directory of the hunt, and lets the link latest-hunt point to it.
@@ -203,34 +217,52 @@ func (h *huntOptions) here(ctx context.Context, stdout io.Writer, p *launch.Plan
 	defer built.Close()
 	if h.Parallel == 0 {
 		// In real time, a run waits for elections and timeouts most of the time.
-		if h.Parallel = runtime.GOMAXPROCS(0); !p.Virtual() {
+		h.Parallel = runtime.GOMAXPROCS(0)
+		if !p.Virtual() && !p.HasLoad() {
 			h.Parallel += (h.Parallel + 1) / 2
 		}
 	}
-	if h.Overloaded = hunt.Overloaded; p.Cover {
+	h.Overloaded = hunt.Overloaded
+	if p.Cover {
 		h.Packages = p.GoPackages
 	}
 	h.Say = func(line string) { fmt.Fprintln(stdout, line) }
+	first := true
 	place := func(do func()) { do() } // the first run compiles, on all cores
-	h.Execute = func(ctx context.Context, file, out string, within time.Duration) (r verdict.Result, err error) {
+	executeAs := func(ctx context.Context, model, file, out string, within time.Duration) (r verdict.Result, err error) {
+		request := h.request
+		request.Model = model
+		request.Scenario, request.Seed, request.ScheduleFile, request.Out = "", "", file, out
 		place(func() {
-			r, err = inChild(ctx, append([]string{"run", "--schedule", file}, h.run...), out, launch.BuiltVariable+"="+built.Path(), child.FaultsVariable+"="+within.String())
+			r, err = inChild(ctx, request, launch.BuiltVariable+"="+built.Path(), child.FaultsVariable+"="+within.String())
 		})
+		if first && r.Dir != "" && r.Verdict != chaos.Pass && !r.Interrupted { // the nodes may have the wrong arguments
+			for _, line := range p.CommandLines() {
+				h.Say("node    " + line)
+			}
+		}
 		return r, err
+	}
+	h.Execute = func(ctx context.Context, file, out string, within time.Duration) (verdict.Result, error) {
+		return executeAs(ctx, h.request.Model, file, out, within)
+	}
+	if h.request.Model == "" {
+		h.ExecuteAs = executeAs
 	}
 	if p.Virtual() {
 		h.Replay = func(ctx context.Context, run, out string) (verdict.Result, error) {
 			if err := p.OrdinaryCopy(ctx); err != nil {
 				return verdict.Result{}, err
 			}
-			return inChild(ctx, []string{"replay", run, "--ordinary"}, out)
+			return replayOrdinary(ctx, run, out)
 		}
 	}
 	h.Space = func(calm verdict.Result) (*swarm.Space, string, error) {
-		p, err := h.plan() // again, because the first run has built what the questions to the backend may need
+		p, err := launch.Resolve(h.request) // again, because the first run has built what the questions to the backend may need
 		if err != nil {
 			return nil, "", err
 		}
+		first = false
 		if p.Virtual() {
 			place = child.OnOneCore
 		}
@@ -244,40 +276,72 @@ func (h *huntOptions) here(ctx context.Context, stdout io.Writer, p *launch.Plan
 	return h.Run(ctx)
 }
 
-// inChild executes a command of raftlab that makes one run below `out`, and returns the result of this run.
-func inChild(ctx context.Context, command []string, out string, variables ...string) (verdict.Result, error) {
-	last, err := child.Run(ctx, append(command, "--out", out), variables...)
-	if name, missing := os.Readlink(filepath.Join(out, "latest")); missing == nil {
-		return verdict.ReadResult(filepath.Join(out, name))
+// replayOrdinary repeats a run from virtual time once, with ordinary builds.
+func replayOrdinary(ctx context.Context, run, out string) (verdict.Result, error) {
+	f, err := readFormer(run)
+	if err == nil {
+		err = f.vary(true, "", "")
 	}
-	code := chaos.ExitEnvironment
-	if ended := (*exec.ExitError)(nil); errors.As(err, &ended) && ended.ExitCode() == chaos.ExitUsage {
-		code = chaos.ExitUsage
+	if err != nil {
+		return verdict.Result{}, err
 	}
-	if message, own := strings.CutPrefix(last, "raftlab: "); own {
-		return verdict.Result{}, exit{code, errors.New(message)}
-	}
-	return verdict.Result{}, fmt.Errorf("the run ended without a verdict (%v): %s", err, last)
+	return inChild(ctx, f.request(filepath.Join(run, chaos.ExecutedFile), f.settings.Nodes, f.settings.Clients, out))
 }
 
+// givenWords returns the user's flags of `raftlab run`, except some.
+func (h *huntOptions) givenWords(except ...string) (words []string) {
+	for _, f := range h.given {
+		if !slices.Contains(except, f.Name) {
+			words = append(words, launch.FlagWords(f)...)
+		}
+	}
+	if h.image != "" && h.request.Backend == "auto" { // a pod has no Docker, and the command that repeats a finding must do the same
+		words = append(words, "--backend", "process")
+	}
+	return words
+}
+
+// command implements hunt.Hunt.Command.
 func (h *huntOptions) command(file string) string {
-	words := slices.Concat(launch.CalledAs(os.Args[0]), []string{"run", "--schedule", file}, h.run)
+	var needless []string
+	text, _ := os.ReadFile(file) // the command reports a missing file
+	if s, err := schedule.ParseSchedule(bytes.NewReader(text)); err == nil && !s.Upgrades() {
+		needless = []string{"binary-old", "image-old"} // raftlab run would refuse them
+	}
+	words := slices.Concat(launch.CalledAs(os.Args[0]), []string{"run", "--schedule", file}, h.givenWords(needless...))
 	for i, word := range words {
 		words[i] = launch.Quoted(word)
 	}
 	return strings.Join(words, " ")
 }
 
-func printSpace(stdout io.Writer, space *swarm.Space, seed uint64, runs int) {
-	if space.Nameless {
-		fmt.Fprintln(stdout, "# This assumes three nodes. A hunt learns the real ones from its first run.")
+// print is the dry run. It refuses what the first run of the hunt would refuse.
+func (h *huntOptions) print(ctx context.Context, stdout io.Writer, p *launch.Plan, space *swarm.Space) error {
+	err := launch.CheckOut(h.out)
+	if err == nil && h.image == "" { // the programs of pods are in their image
+		err = p.CheckPrograms(ctx)
 	}
-	fmt.Fprintf(stdout, "# faults: %s\n# workloads: %s\n", humanize.List(space.Kinds()), humanize.List(space.Workloads))
+	if err != nil {
+		return err
+	}
+	if space.Nameless && space.Application == nil {
+		nodes := humanize.Count(len(space.Clusters[0]), "node")
+		fmt.Fprintf(stdout, "# This assumes %s. A hunt learns the real ones from its first run.\n", nodes)
+	}
+	fmt.Fprintf(stdout, "# for: %v\n", h.lasts)
+	fmt.Fprintf(stdout, "# faults: %s\n", humanize.List(space.Kinds()))
+	if space.Application == nil {
+		fmt.Fprintf(stdout, "# workloads: %s\n", humanize.List(space.Workloads))
+	}
 	for _, gap := range space.Gaps {
 		fmt.Fprintf(stdout, "# not tried: %s: %s\n", gap.What, gap.Why)
 	}
-	for n := range uint64(runs) {
-		run := space.Draw(seed + n)
+	runs := space.List(h.Seed)
+	for n := range uint64(cmp.Or(h.Runs, 3)) {
+		runs = append(runs, space.Draw(h.Seed+n))
+	}
+	for _, run := range runs[:cmp.Or(h.Runs, len(runs))] {
 		fmt.Fprintf(stdout, "\n# %s\n%s", run.About, run.Schedule)
 	}
+	return nil
 }

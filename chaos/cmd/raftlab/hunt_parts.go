@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"os"
 	"os/exec"
 	"slices"
 	"strings"
@@ -56,10 +55,8 @@ func (h *huntOptions) inParts(ctx context.Context, stdout io.Writer, p *launch.P
 	if p.Adopted() {
 		return hunt.Summary{}, usage("--kubernetes starts new nodes in the pods of the hunt, so it is not possible with a compose project or with --selector")
 	}
-	if p.Backend == "auto" { // a pod has no Docker, and the command that repeats a finding must use the same backend
-		h.run = append(h.run, "--backend", "process")
-	}
-	if h.Parallel = cmp.Or(h.Parallel, 4); h.Runs > 0 {
+	h.Parallel = cmp.Or(h.Parallel, 4)
+	if h.Runs > 0 {
 		h.Parallel = min(h.Parallel, h.Runs)
 	}
 	waiting, cancel := context.WithDeadline(ctx, h.Deadline.Add(partLatest))
@@ -97,22 +94,26 @@ func (h *huntOptions) partArguments(only []int, part, result string) []string {
 	if h.Runs > 0 {
 		words = append(words, "--count", fmt.Sprint(h.Runs), "--parallel", fmt.Sprint(h.Parallel))
 	}
-	return slices.Concat(words, h.run)
+	return slices.Concat(words, h.givenWords())
 }
 
-func (h *huntOptions) runPart(ctx context.Context, p *launch.Plan) error {
+func (h *huntOptions) runPart(ctx context.Context) error {
 	if len(h.only) > 0 {
 		h.part = h.only[h.part]
 	}
 	if h.Runs > 0 && h.Parallel > 0 { // --count is for the whole hunt, and --parallel is the number of its parts
 		h.Runs = (h.Runs + h.Parallel - 1 - h.part) / h.Parallel
 	}
-	if i := slices.Index(h.run, "--mutant"); i >= 0 && !p.Virtual() { // a pod has neither Go nor the source
-		planted, err := exec.LookPath("raftd-" + p.Mutant)
+	if r := &h.request; r.Mutant != "" && !r.Virtual() { // a pod has neither Go nor the source
+		planted, err := exec.LookPath("raftd-" + r.Mutant)
 		if err != nil {
-			return usage("the image has no raftd with the bug %s; build it with make image-campaign MUTANT=%[1]s", p.Mutant)
+			return usage("the image has no raftd with the bug %s; build it with make image-campaign MUTANT=%[1]s", r.Mutant)
 		}
-		h.run[i], h.run[i+1] = "--binary", planted
+		r.Mutant, r.Binary = "", planted
+	}
+	p, err := launch.Resolve(h.request)
+	if err != nil {
+		return err
 	}
 	dir, err := scratch.Make()
 	if err != nil {
@@ -121,8 +122,9 @@ func (h *huntOptions) runPart(ctx context.Context, p *launch.Plan) error {
 	defer dir.Close()
 	h.Dir, h.Seed, h.Deadline = dir.Path(), h.Seed+uint64(h.part)*partSeeds, time.Now().Add(max(partShortest, time.Until(time.Unix(h.until, 0))))
 	h.Parallel = 2 // a pod sees all cores of its machine, but shares them with other pods
-	summary, err := h.here(ctx, os.Stderr, p)
-	if err = cmp.Or(ctx.Err(), err); err != nil { // Kubernetes then starts the part again
+	summary, err := h.here(ctx, standardError, p)
+	err = cmp.Or(ctx.Err(), err)
+	if err != nil && summary.Verdict != chaos.Fail { // Kubernetes then starts the part again, which would lose a finding
 		return err
 	}
 	var r campaign.Result

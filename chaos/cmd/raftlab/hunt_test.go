@@ -1,12 +1,17 @@
 package main
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
+	"github.com/spf13/pflag"
+
 	"raftlab/chaos"
+	"raftlab/chaos/internal/launch"
 	"raftlab/harness/testenv"
 )
 
@@ -23,6 +28,8 @@ func TestAHuntRefusesWrongOptionsInOneLineBeforeItStarts(t *testing.T) {
 		"--system raftd,etcd":         "give one --system",
 		"--schedule mine.txt":         "unknown flag: --schedule",
 		"--faults pause --clients -1": "--clients -1 must be from 1",
+		"--faults pause --dry-run --binary ./nope":      "--binary ./nope does not exist",
+		"--faults pause --dry-run --out /dev/null/runs": "/dev/null is not a directory",
 	} {
 		ran := call(t, append([]string{"hunt", "--backend", "process"}, strings.Fields(args)...)...)
 		if _, err := os.Stat("runs"); ran.code != chaos.ExitUsage || !strings.Contains(ran.stderr, want) || strings.Count(ran.stderr, "\n") != 1 || err == nil {
@@ -39,6 +46,54 @@ func TestTheDryRunOfAHuntPrintsAScheduleThatRunAccepts(t *testing.T) {
 	file, _ := filepath.Abs("drawn.txt")
 	if again := call(t, "run", "--backend", "process", "--schedule", file, "--dry-run"); again.code != chaos.ExitPass {
 		t.Errorf("%s\n%s", again.stderr, ran.stdout)
+	}
+}
+
+func TestTheDryRunOfAHuntShowsTheLoadThatTheFlagsHaveFixed(t *testing.T) {
+	ran := call(t, "hunt", "--backend", "process", "--faults", "crash,partition", "--clients", "20", "--rate", "200", "--count", "20", "--dry-run")
+	if n := len(regexp.MustCompile(`(?m)^load clients=20 keys=\d+ rate=200\b`).FindAllString(ran.stdout, -1)); n != 20 {
+		t.Errorf("%d of 20 runs have the fixed load:\n%s%s", n, ran.stdout, ran.stderr)
+	}
+}
+
+// huntWithFields returns the output of a dry run in a project with three services. A script stands in for docker compose.
+func huntWithFields(t *testing.T, fields string, args ...string) string {
+	dir := t.TempDir()
+	text := "services: {a: {image: x}, b: {image: x}, c: {image: x}}\nx-raftlab: {client: /bin/cat, not-promised: 'restarts,disk-errors', " + fields + "}"
+	err := errors.Join(os.WriteFile(filepath.Join(dir, "compose.yaml"), []byte(text), 0o600),
+		os.WriteFile(filepath.Join(dir, "docker"), []byte("#!/bin/sh\necho 'services: {a: {}, b: {}, c: {}}'\n"), 0o700))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv("PATH", dir+":"+os.Getenv("PATH"))
+	t.Setenv("DOCKER_HOST", "unix://"+filepath.Join(dir, "no-engine"))
+	ran := call(t, append([]string{"hunt", "--system", dir, "--dry-run"}, args...)...)
+	return ran.stdout + ran.stderr
+}
+
+func TestAHuntTakesTheFieldsOfItsOwnFlagsOrRefusesThem(t *testing.T) {
+	fields := map[string][2]string{ // the value, and what the dry run then says
+		"faults": {"pause", "# faults: pause\n"}, "for": {"77s", "# for: 1m17s\n"}, "seed": {"77", "\nseed 77\n"}, "out": {"/dev/null", "not a directory"},
+		"count": {"2", "no effect"}, "parallel": {"2", "no effect"}, "until-fail": {"true", "no effect"}, "dry-run": {"true", "no effect"},
+	}
+	new(huntOptions).register().VisitAll(func(flag *pflag.Flag) {
+		if launch.NewFlags().Set.Lookup(flag.Name) == nil { // then it is no field
+			return
+		}
+		field, listed := fields[flag.Name]
+		if said := huntWithFields(t, flag.Name+": "+field[0]); !listed || !strings.Contains(said, field[1]) {
+			t.Errorf("with the field %s, want %q in\n%s", flag.Name, field[1], said)
+		}
+	})
+	if said := huntWithFields(t, "faults: crash", "--faults", "pause"); !strings.Contains(said, "# faults: pause\n") {
+		t.Errorf("the flag must win over the field:\n%s", said)
+	}
+}
+
+func TestTheDryRunOfAHuntWithOneNodeHasNoPartition(t *testing.T) {
+	said := huntWithFields(t, "nodes: a", "--faults", "pause,partition")
+	if !strings.Contains(said, "assumes 1 node.") || !strings.Contains(said, "# faults: pause\n") {
+		t.Errorf("want one node and only pauses:\n%s", said)
 	}
 }
 

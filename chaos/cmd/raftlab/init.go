@@ -18,24 +18,31 @@ import (
 	"raftlab/chaos"
 	"raftlab/chaos/internal/launch"
 	"raftlab/chaos/internal/survey"
-	"raftlab/harness"
-	"raftlab/harness/cluster/compose"
 	"raftlab/harness/examples/clients"
 	"raftlab/harness/starter"
 	"raftlab/harness/systems/folder"
+	"raftlab/internal/composefile"
 )
 
+// initOptions are the flags that decide what init writes.
+type initOptions struct {
+	nodes, language string
+	profiles        []string
+}
+
 func initCommand(stdout io.Writer) *cobra.Command {
-	var nodes, language string
+	var o initOptions
 	var writeOnly bool
 	c := &cobra.Command{
 		Use:   "init [FOLDER]",
 		Short: "Prepare the first test of a system with a compose file, and try it without faults",
-		Long: `Adds the section x-raftlab at the end of the compose file in FOLDER (default: the working directory), and writes a client program.
-The section names the services that are nodes. The client works with PostgreSQL, MySQL, MariaDB, CockroachDB, Redis, Valkey, etcd and
+		Long: `Adds the section x-raftlab at the end of the compose file in FOLDER (default: the working directory). If your own services
+use a database or each other, and none is replicated, the project is an application: see raftlab help applications.
+
+For a cluster, or with --nodes, the section names the services that are nodes, and init writes a client program. The client works with PostgreSQL, MySQL, MariaDB, CockroachDB, Redis, Valkey, etcd and
 raftd. For other systems, it uses an HTTP API that you adapt. A line that begins with "unsure" names what the files do not show.
-If the nodes are built from a Go module, the section also names their package for --backend virtual, or init says what to add. That
-backend needs a client in Go: --language go.
+If the nodes are built from a Go module, the section also names their package for --backend virtual, or init says what to add. A client
+in Go is cheapest there: --language go.
 
 Then init starts a copy of the project, asks its containers for their ports and roles, and corrects its own guesses. It tests the client, and
 runs it for 15 seconds without faults. If the project already runs, init uses it as it is, and writes only keys of its own.
@@ -54,26 +61,28 @@ All else stays as it is. After a change, run init again: it then only tests. The
 					dir = "." + string(filepath.Separator) + dir // without it, --system looks for a system of the gallery
 				}
 			}
-			adapt, err := prepareFolder(stdout, dir, nodes, language)
+			adapt, err := prepareFolder(stdout, dir, o)
 			if err != nil {
 				return err
 			}
+			sayObstacles(stdout, dir)
 			if writeOnly || adapt {
-				fmt.Fprintf(stdout, "next    raftlab init%s    # tests the client, and runs it without faults\n", strings.TrimSuffix(" "+launch.Quoted(dir), " ."))
+				fmt.Fprintf(stdout, "next    raftlab init%s    # tries the section without faults\n", strings.TrimSuffix(" "+launch.Quoted(dir), " ."))
 				return nil
 			}
-			return tryFolder(stdout, dir, nodes != "")
+			return tryFolder(stdout, dir, o.nodes != "")
 		},
 	}
-	c.Flags().StringVar(&nodes, "nodes", "", "names of the services that are nodes, such as db1,db2,db3 or db* (default: init chooses them)")
-	c.Flags().StringVar(&language, "language", "python", "language of the client program: python, go or sh; in go and sh, it uses HTTP, and you adapt it to other protocols")
+	c.Flags().StringVar(&o.nodes, "nodes", "", "names of the services that are nodes, such as db1,db2,db3 or db* (default: init chooses them)")
+	c.Flags().StringSliceVar(&o.profiles, "profile", nil, "enable this profile of the project; can be repeated")
+	c.Flags().StringVar(&o.language, "language", "python", "language of the client program: python, go or sh; in go and sh, it uses HTTP, and you adapt it to other protocols")
 	c.Flags().BoolVar(&writeOnly, "write-only", false, "write the files, but start nothing")
 	return c
 }
 
 // prepareFolder adds the section and the client program, if the folder lacks them. It returns true if the user must first adapt the client.
-func prepareFolder(stdout io.Writer, dir, nodes, language string) (adapt bool, err error) {
-	if err := new(starter.Proposal).Write(language); err != nil { // also if the folder has a client already
+func prepareFolder(stdout io.Writer, dir string, o initOptions) (adapt bool, err error) {
+	if err := new(starter.Proposal).Write(o.language); err != nil { // also if the folder has a client already
 		return false, usage("--language: %w", err)
 	}
 	path := folder.Find(dir)
@@ -83,44 +92,64 @@ func prepareFolder(stdout io.Writer, dir, nodes, language string) (adapt bool, e
 	} else if err != nil {
 		return false, err
 	}
-	has, err := starter.HasSection(text)
+	f, err := launch.OpenFolder(dir)
+	if err == nil {
+		return false, keepSection(stdout, f, o)
+	} else if !errors.Is(err, folder.ErrNoSection) {
+		return false, usage("%w", err)
+	}
+	project, err := starter.Read(context.Background(), (&folder.Folder{Dir: dir}).Values()["compose"], o.profiles, nil)
 	if err != nil {
 		return false, usage("%s: %w", path, err)
 	}
-	if has {
-		fmt.Fprintf(stdout, "kept    %s has the section x-raftlab already\n", path)
-		if nodes != "" {
-			return false, usage("--nodes: change the nodes in the section x-raftlab of %s", path)
-		}
-		if language == "go" {
-			sayMissingGo(stdout, dir, text)
-		}
-		return false, nil
-	}
-	services, err := servicesOf(path, text)
+	services := project.Services
+	p, err := starter.Propose(services, composefile.Names(o.nodes))
 	if err != nil {
-		return false, usage("%s: %w", path, err)
+		return false, usage("%s: %w%s", path, err, strings.TrimSuffix("; "+project.Inactive, "; "))
 	}
-	var named []string
-	if nodes != "" {
-		named = strings.Split(nodes, ",")
-	}
-	p, err := starter.Propose(services, named)
-	if err != nil {
-		return false, usage("%s: %w", path, err)
-	}
-	if err := p.Write(language); err != nil {
+	if err := p.Write(o.language); err != nil {
 		return false, usage("--language: %w", err)
+	}
+	p.Profile = strings.Join(o.profiles, ",")
+	if project.Inactive != "" {
+		p.Doubts = append(p.Doubts, project.Inactive)
+	}
+	if p.Application {
+		return false, writeApplication(stdout, path, text, p)
 	}
 	fmt.Fprintf(stdout, "found   %s: %s\n", p.System, strings.Join(p.Nodes, ", "))
 	if len(p.Others) > 0 {
 		fmt.Fprintf(stdout, "        not nodes, so an isolated node cannot reach them: %s\n", strings.Join(p.Others, ", "))
+	}
+	if len(p.Users) > 0 || len(p.Nodes) == 1 && len(p.Others) > 0 && o.nodes == "" {
+		fmt.Fprintf(stdout, "choose  this section tests what the nodes promise; to test whether %s survive faults, delete it, and run raftlab hunt: see raftlab help applications\n",
+			cmp.Or(strings.Join(p.Users, ", "), "the other services"))
 	}
 	for _, doubt := range p.Doubts {
 		fmt.Fprintf(stdout, "unsure  %s\n", doubt)
 	}
 	proposeGo(stdout, dir, services, &p)
 	return writeProposal(stdout, dir, path, text, p)
+}
+
+// keepSection is prepareFolder for a project that has the section already.
+func keepSection(stdout io.Writer, f *folder.Folder, o initOptions) error {
+	fmt.Fprintf(stdout, "kept    %s has the section x-raftlab already\n", folder.Find(f.Dir))
+	switch {
+	case o.nodes != "":
+		return usage("--nodes: change the nodes in the section x-raftlab of %s", folder.Find(f.Dir))
+	case len(o.profiles) > 0 && strings.Join(o.profiles, ",") != f.Flags["profile"]:
+		return usage("--profile: change the field profile in the section x-raftlab of %s", folder.Find(f.Dir))
+	case o.language == "go":
+		sayMissingGo(stdout, f)
+	}
+	return nil
+}
+
+// servicesOf returns the services that a run of the folder starts.
+func servicesOf(f *folder.Folder) ([]starter.Service, error) {
+	project, err := starter.Read(context.Background(), f.Values()["compose"], composefile.Names(f.Flags["profile"]), f.Env())
+	return project.Services, err
 }
 
 // writeProposal writes the client program, and adds the section to the compose file, whose content is `text`. It returns true if the user
@@ -134,14 +163,9 @@ func writeProposal(stdout io.Writer, dir, path string, text []byte, p starter.Pr
 	if p.Prepare != "" {
 		client = starter.Program
 	}
-	section := survey.Mark(p.Section(client))
-	if err := starter.Append(path, section); errors.Is(err, starter.ErrNotAppended) {
-		fmt.Fprintf(stdout, "add     this section to %s, and run raftlab init again:\n\n%s\n", path, starter.Inline(text, section))
-		return false, usage("%w", err)
-	} else if err != nil {
+	if err := appendSection(stdout, path, text, survey.Mark(p.Section(client))); err != nil {
 		return false, err
 	}
-	fmt.Fprintf(stdout, "wrote   the section x-raftlab at the end of %s\n", path)
 	if !p.Known {
 		fmt.Fprintf(stdout, "adapt   %s: it uses the HTTP API of raftd; replace its requests by those of your system\n", program)
 		return true, nil
@@ -171,37 +195,6 @@ func starts(path, sql string) error {
 		return nil // a slow start is no error
 	}
 	return fmt.Errorf("%s does not start: %s; then run raftlab init again", path, cmp.Or(strings.TrimSpace(string(said)), err.Error()))
-}
-
-// servicesOf returns the services that docker compose would run, including those in other files. Their variables come from the text of
-// the compose file, so that init copies no password from .env into it.
-func servicesOf(path string, text []byte) ([]starter.Service, error) {
-	written, err := starter.Services(text)
-	if err != nil {
-		return nil, err
-	}
-	config, err := compose.Config(context.Background(), compose.Options{File: path})
-	if errors.Is(err, harness.ErrUnsupported) { // the run reports that docker compose is missing
-		return written, nil
-	} else if err != nil {
-		return nil, err
-	}
-	services, err := starter.Services([]byte(config))
-	for i := range services {
-		resolved := services[i].Environment
-		services[i].Environment = nil
-		for _, s := range written {
-			if s.Name == services[i].Name {
-				services[i].Environment, services[i].Command, services[i].Entrypoint = s.Environment, s.Command, s.Entrypoint
-			}
-		}
-		for name := range resolved {
-			if _, known := services[i].Environment[name]; !known {
-				services[i].Hidden = append(services[i].Hidden, name)
-			}
-		}
-	}
-	return services, err
 }
 
 // writeClient copies an example client into the folder, unless a file with its name exists.
@@ -241,6 +234,9 @@ func tryFolder(stdout io.Writer, dir string, named bool) error {
 	if err != nil {
 		return err
 	}
+	if p.Application() {
+		return tryApplication(stdout, dir, p)
+	}
 	ctx, stop := interruptible()
 	defer stop()
 	result, err := execute(ctx, stdout, p, withSurvey(p, named), withTrial(p))
@@ -257,8 +253,7 @@ func tryFolder(stdout io.Writer, dir string, named bool) error {
 	case chaos.Pass:
 		fmt.Fprintf(stdout, "next    raftlab run %s --system %s\n", firstFaults(p.Services), launch.Quoted(dir))
 		fmt.Fprintf(stdout, "        raftlab hunt --system %s --for 10m    # tries every fault that fits\n", launch.Quoted(dir))
-		text, _ := os.ReadFile(p.Compose) // the run has just read it
-		if has := goFieldsOf(text); has.Go != "" && has.GoClient != "" {
+		if f := p.Folder(); f.Flags["go"] != "" && f.Flags["go-client"] != "" {
 			fmt.Fprintf(stdout, "        raftlab hunt --system %s --for 10m --backend virtual    # the same in virtual time\n", launch.Quoted(dir))
 		}
 	case chaos.Fail:

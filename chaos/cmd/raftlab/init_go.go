@@ -12,9 +12,10 @@ import (
 	"slices"
 	"strings"
 
-	"go.yaml.in/yaml/v3"
-
+	"raftlab/chaos/internal/launch"
 	"raftlab/harness/starter"
+	"raftlab/harness/systems/folder"
+	"raftlab/internal/composefile"
 )
 
 // anyGo is an example for the field `go` if init finds no source.
@@ -37,41 +38,41 @@ func proposeGo(stdout io.Writer, dir string, services []starter.Service, p *star
 	if p.Prepare != "" {
 		p.GoClient = "./" + starter.Program + ".go"
 	} else {
-		fmt.Fprintln(stdout, "        virtual time also needs a client in Go, named in go-client; init --language go writes one if the file has no x-raftlab")
+		fmt.Fprintln(stdout, "        a client in Go, named in go-client, is cheaper there; init --language go writes one if the file has no x-raftlab")
 	}
-}
-
-// goFields contains the fields of x-raftlab for virtual time.
-type goFields struct {
-	Go       string
-	GoClient string `yaml:"go-client"`
-}
-
-func goFieldsOf(compose []byte) goFields {
-	var file struct {
-		Section goFields `yaml:"x-raftlab"`
-	}
-	_ = yaml.Unmarshal(compose, &file) // the run reports a wrong field
-	return file.Section
 }
 
 // sayMissingGo says which fields for virtual time the section of a compose file lacks.
-func sayMissingGo(stdout io.Writer, dir string, compose []byte) {
+func sayMissingGo(stdout io.Writer, f *folder.Folder) {
 	var missing []string
-	has := goFieldsOf(compose)
-	if has.Go == "" {
+	if f.Flags["go"] == "" {
 		var mains []string
-		services, _ := starter.Services(compose) // without services, there is no guess
-		if guess, err := starter.Propose(services, nil); err == nil {
-			mains, _ = goPackages(dir, services, guess.Nodes[0])
+		services, _ := servicesOf(f) // without services, there is no guess
+		if guess, err := starter.Propose(services, composefile.Names(f.Flags["nodes"])); err == nil {
+			mains, _ = goPackages(f.Dir, services, guess.Nodes[0])
 		}
 		missing = append(missing, "go: "+cmp.Or(someOf(mains), anyGo))
 	}
-	if has.GoClient == "" {
+	if f.Flags["go-client"] == "" {
 		missing = append(missing, "go-client: the package or file of a client in Go; init writes one if you delete the section")
 	}
 	if len(missing) > 0 {
-		fmt.Fprintf(stdout, "add     for --backend virtual, the section lacks %s\n", strings.Join(missing, " and "))
+		fmt.Fprintf(stdout, "add     to run Go source with --backend virtual, the section lacks %s\n", strings.Join(missing, " and "))
+	}
+}
+
+// sayObstacles lists all that --backend virtual would refuse or leave out, if the section has a field for this backend.
+func sayObstacles(stdout io.Writer, dir string) {
+	f, err := launch.OpenFolder(dir)
+	if err != nil || f.Flags["go"]+f.Flags["go-client"] == "" { // the run reports a wrong section
+		return
+	}
+	obstacles, limits := launch.InVirtualTime(f)
+	for _, obstacle := range obstacles {
+		fmt.Fprintf(stdout, "virtual --backend virtual will refuse %s\n", obstacle)
+	}
+	for _, limit := range limits {
+		fmt.Fprintf(stdout, "virtual its verdict will say: %s\n", limit)
 	}
 }
 

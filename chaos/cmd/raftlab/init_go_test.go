@@ -73,7 +73,7 @@ func TestInitInGoSaysWhatAnExistingSectionLacksForVirtualTime(t *testing.T) {
 			}
 		}
 		var said strings.Builder
-		if _, err := prepareFolder(&said, dir, "", "go"); err != nil || !strings.Contains(said.String(), want) || want == "" && strings.Contains(said.String(), "lacks") {
+		if _, err := prepareFolder(&said, dir, initOptions{language: "go"}); err != nil || !strings.Contains(said.String(), want) || want == "" && strings.Contains(said.String(), "lacks") {
 			t.Errorf("%s: init said %q (error %v), want %q", fields, &said, err, want)
 		}
 	}

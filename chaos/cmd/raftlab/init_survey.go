@@ -14,7 +14,9 @@ import (
 	"raftlab/harness"
 	"raftlab/harness/cluster/docker"
 	"raftlab/harness/starter"
+	"raftlab/harness/systems/folder"
 	"raftlab/harness/systems/program"
+	"raftlab/linearizability"
 )
 
 // errCorrected ends a start whose settings init has just corrected.
@@ -70,13 +72,17 @@ func (s surveyed) SurveyProject(ctx context.Context, all *docker.Containers, cop
 // withSurvey adds the survey to a run, for `raftlab init`. `named` means that the user has given --nodes.
 func withSurvey(p *launch.Plan, named bool) func(*chaos.Test) error {
 	return func(t *chaos.Test) error {
-		text, err := os.ReadFile(p.Compose)
+		file := folder.Find(p.Folder().Dir)
+		text, err := os.ReadFile(file)
 		if err != nil {
 			return err
 		}
-		services, err := servicesOf(p.Compose, text)
-		if err != nil || p.Profile != "" { // the project of the run may need a variable of the section, or have more services
-			t.Say("unsure  init does not check the nodes and their ports, because the project depends on settings in x-raftlab")
+		services, err := servicesOf(p.Folder())
+		if err != nil {
+			return err
+		}
+		if has := harness.Kinds(t.System); !slices.Contains(has, linearizability.Put) || !slices.Contains(has, linearizability.Get) {
+			t.Say("unsure  init does not check the nodes and their ports, because that needs a client with the functions put and get")
 			return nil
 		}
 		client, err := p.ClientProgram()
@@ -96,7 +102,7 @@ func withSurvey(p *launch.Plan, named bool) func(*chaos.Test) error {
 			}
 			return system.Dial(name, func(context.Context) (string, error) { return endpoint, nil })
 		}
-		t.Backend = surveyor{Backend: t.Backend, Survey: s, file: p.Compose, guessed: survey.Marked(text), say: t.Say}
+		t.Backend = surveyor{Backend: t.Backend, Survey: s, file: file, guessed: survey.Marked(text), say: t.Say}
 		return err
 	}
 }

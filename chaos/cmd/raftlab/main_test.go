@@ -24,7 +24,8 @@ import (
 var lab string
 
 func TestMain(m *testing.M) {
-	if filepath.Base(os.Args[0]) == "raftlab" {
+	// A hunt inside a test starts this program for each run, which must not execute all tests again.
+	if filepath.Base(os.Args[0]) == "raftlab" || len(os.Args) > 1 && os.Args[1] == "execute-request" {
 		main()
 	}
 	disk.RunCommand()
@@ -180,8 +181,8 @@ func TestEachErrorIsOneLineWithTheRightExitCode(t *testing.T) {
 		{"run --image x --binary /bin/true", nil, chaos.ExitUsage, "--binary needs --backend process; with --backend docker, use --image"},
 		{"run --image x", noDocker, chaos.ExitEnvironment, "no Docker engine answered"}, // --image needs Docker, so raftlab must not fall back to local processes
 		{"run default --schedule " + bad, nil, chaos.ExitUsage, "give only one of these"},
-		{"run --backend process --binary /nonexistent", nil, chaos.ExitEnvironment, "does not exist"},
-		{"run --backend process --binary /etc/passwd", nil, chaos.ExitEnvironment, "is not a program"},
+		{"run --backend process --binary /nonexistent", nil, chaos.ExitUsage, "does not exist; give the path"},
+		{"run --backend process --binary /etc/passwd", nil, chaos.ExitUsage, "is not a program"},
 		{"run --backend process --out /proc/runs", nil, chaos.ExitEnvironment, "run directory"},
 		{"run --backend process --binary /bin/false", nil, chaos.ExitEnvironment, "n1 ended with code 1"},
 		{"run --mutant local-read --backend process", nil, chaos.ExitEnvironment, "is not in the source of raftlab"},
@@ -189,6 +190,7 @@ func TestEachErrorIsOneLineWithTheRightExitCode(t *testing.T) {
 		{"run --served-within -1s", nil, chaos.ExitUsage, "--served-within -1s must be from 1ms to 1h0m0s"},
 		{"run --converge-within 0s", nil, chaos.ExitUsage, "--converge-within 0s must be from 1ms"},
 		{"run --election -1s", nil, chaos.ExitUsage, "--election -1s must be from 1ms"},
+		{"run --operation-timeout -1s", nil, chaos.ExitUsage, "--operation-timeout -1s must be from 1ms"},
 		{"run --election 10h", nil, chaos.ExitUsage, "--election 10h0m0s must be from 1ms to 1h0m0s"},
 		{"run --recovery 10h", nil, chaos.ExitUsage, "--recovery 10h0m0s must be from 1ms to 1h0m0s"},
 		{"run --backend kubernetes --power-off true", nil, chaos.ExitUsage, "--power-off needs --power-on"},
@@ -213,7 +215,7 @@ func TestEachErrorIsOneLineWithTheRightExitCode(t *testing.T) {
 		{"completion tcsh", nil, chaos.ExitUsage, `shell "tcsh" is not supported; use bash, zsh, fish or powershell`},
 		{"run --workload nonsense", nil, chaos.ExitUsage, `--workload: workload "nonsense" is not known; use one of registers, `},
 		{"run --system etdc", nil, chaos.ExitUsage, `--system "etdc" is not known; did you mean etcd?`},
-		{"run --system mystore", nil, chaos.ExitUsage, `use raftkv, etcd, etcd-serializable, pyraft, or a folder that raftlab init has prepared, such as --system .`},
+		{"run --system mystore", nil, chaos.ExitUsage, `use raftkv, etcd, etcd-serializable, pyraft, or a folder with a compose file, such as --system .`},
 		{"run --system etcd --mutant local-read", nil, chaos.ExitUsage, "--mutant local-read changes raftd, but --system selects etcd"},
 		{"run --system pyraft --backend process", nil, chaos.ExitUsage, "--system pyraft needs --image or --binary"},
 		{"run --system etcd --backend process", nil, chaos.ExitEnvironment, "cannot compile etcd: "},

@@ -1,11 +1,15 @@
 package main
 
 import (
+	"cmp"
+	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -13,7 +17,7 @@ import (
 )
 
 // manCommand writes the man pages and the scripts for shell completion into a directory such as /usr/share. `make install` calls it. With
-// the path of raftd as the second argument, it also writes the man page of raftd.
+// the path of raftd as the second argument, it also writes those of raftd.
 func manCommand() *cobra.Command {
 	return &cobra.Command{Use: "man DIRECTORY [RAFTD]", Hidden: true, Args: cobra.RangeArgs(1, 2), RunE: func(c *cobra.Command, args []string) error {
 		root := c.Root()
@@ -26,11 +30,8 @@ func manCommand() *cobra.Command {
 			return err
 		}
 		if len(args) == 2 {
-			page, err := nodePage(args[1])
+			err := describeNode(args[0], args[1])
 			if err != nil {
-				return err
-			}
-			if err := os.WriteFile(filepath.Join(pages, "raftd.1"), []byte(page), 0o644); err != nil {
 				return err
 			}
 		}
@@ -52,13 +53,47 @@ func manCommand() *cobra.Command {
 }
 
 var (
+	commandInHelp    = regexp.MustCompile(`(?m)^  raftd (\w+) `)
 	commandWithFlags = regexp.MustCompile(`(?m)^  raftd (\w+) .*--`)
 	flagInHelp       = regexp.MustCompile(`(?m)^  -(\S+)(?: (.+))?\n    \t(.+)$`) // the format of flag.PrintDefaults
 )
 
-// nodePage returns the man page of raftd. Its text is the help text of raftd, and of each command that has flags of its own.
-func nodePage(raftd string) (string, error) {
+// describeNode writes the man page and the completions of raftd.
+func describeNode(share, raftd string) error {
+	page, words, err := nodePage(raftd)
+	if err != nil {
+		return err
+	}
+	var bash, zsh, fish strings.Builder
+	for _, command := range slices.Backward(slices.Sorted(maps.Keys(words))) { // the pattern for no command comes last
+		list, pattern := strings.Join(words[command], " "), cmp.Or(command, "*")
+		fmt.Fprintf(&bash, "\t%s) words='%s' ;;\n", pattern, list)
+		fmt.Fprintf(&zsh, "%s) compadd -- %s ;;\n", pattern, list)
+		condition := "__fish_seen_subcommand_from " + command
+		if command == "" {
+			condition = "__fish_use_subcommand"
+		}
+		fmt.Fprintf(&fish, "complete -c raftd -n '%s' -a '%s'\n", condition, list)
+	}
+	for path, text := range map[string]string{
+		"man/man1/raftd.1": page,
+		"bash-completion/completions/raftd": "_raftd() {\n\tlocal words\n\tcase ${COMP_WORDS[1]} in\n" + bash.String() + "\tesac\n" +
+			"\t[[ $COMP_CWORD == 1 || $2 == -* ]] && COMPREPLY=($(compgen -W \"$words\" -- \"$2\"))\n}\ncomplete -o default -F _raftd raftd\n",
+		"zsh/site-functions/_raftd": "#compdef raftd\n[[ $CURRENT == 2 || $PREFIX == -* ]] || { _files; return }\n" +
+			"case $words[2] in\n" + zsh.String() + "esac\n",
+		"fish/vendor_completions.d/raftd.fish": fish.String(),
+	} {
+		path = filepath.Join(share, path)
+		err = errors.Join(err, os.MkdirAll(filepath.Dir(path), 0o755), os.WriteFile(path, []byte(text), 0o644))
+	}
+	return err
+}
+
+// nodePage returns the man page of raftd, and for each command the words that can follow it. The text is the help text of raftd, and of
+// each command that has flags of its own.
+func nodePage(raftd string) (string, map[string][]string, error) {
 	var page strings.Builder
+	words := map[string][]string{}
 	help := func(title string, command ...string) (string, error) {
 		text, err := exec.Command(raftd, append(command, "--help")...).Output()
 		if err != nil {
@@ -77,6 +112,7 @@ func nodePage(raftd string) (string, error) {
 		fmt.Fprintf(&page, ".SH %s\n", roff(title))
 		for _, f := range flags {
 			fmt.Fprintf(&page, ".TP\n\\fB%s\\fR %s\n%s\n", roff("--"+f[1]), roff(f[2]), roff(f[3]))
+			words[strings.Join(command, "")] = append(words[strings.Join(command, "")], "--"+f[1])
 		}
 		return usage, nil
 	}
@@ -86,7 +122,10 @@ func nodePage(raftd string) (string, error) {
 			_, err = help("OPTIONS OF raftd "+c[1], c[1])
 		}
 	}
-	return page.String(), err
+	for _, c := range commandInHelp.FindAllStringSubmatch(usage, -1) {
+		words[""] = append(words[""], c[1])
+	}
+	return page.String(), words, err
 }
 
 // roff escapes the characters that have a meaning in man pages: see groff_char(7) and groff(7).

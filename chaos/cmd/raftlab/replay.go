@@ -8,13 +8,13 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"raftlab/chaos"
+	"raftlab/chaos/internal/failure"
 	"raftlab/chaos/internal/hunt"
 	"raftlab/chaos/internal/launch"
 	"raftlab/chaos/schedule"
@@ -27,7 +27,7 @@ import (
 type former struct {
 	dir      string
 	verdict  string
-	failing  string // name of the first check with the verdict FAIL, or empty
+	failure  failure.Failure
 	schedule schedule.Schedule
 	settings launch.Settings
 	judged   chaos.Result
@@ -51,9 +51,7 @@ func readFormer(dir string) (former, error) {
 		return f, usage("%s is not the directory of a finished run: %w", dir, err)
 	}
 	f.verdict, f.judged = string(judged.Verdict), judged
-	if i := slices.IndexFunc(judged.Checks, func(c chaos.Check) bool { return c.Verdict == chaos.Fail }); i >= 0 {
-		f.failing = judged.Checks[i].Name
-	}
+	f.failure = failure.Of(judged)
 	if f.settings.Virtual() { // see plannedFile
 		if f.schedule, err = schedule.ParseSchedule(strings.NewReader(strings.Join(judged.Schedule, "\n"))); err != nil {
 			return f, usage("the schedule of %s: %w", dir, launch.WithoutPrefix(err))
@@ -74,14 +72,14 @@ func readFormer(dir string) (former, error) {
 	return f, nil
 }
 
-// plan returns a run with the settings of `f`, but with the schedule in the file `schedule`.
-func (f former) plan(schedule string, nodes, clients int, out string) (*launch.Plan, error) {
+// request asks for a run with the settings of `f`, but with the schedule in the file `schedule`.
+func (f former) request(schedule string, nodes, clients int, out string) launch.Request {
 	r := launch.Request{Settings: f.settings, ExactAtLeader: true, ExactNodes: true, ScheduleFile: schedule, StopAt: f.stopAt, Out: out, Reused: true}
 	r.Nodes, r.Clients, r.AtLeader = nodes, clients, min(r.AtLeader, clients)
 	if r.Mutant != "" { // build raftd with the bug again, because the binary or image of the earlier run may be deleted
 		r.Binary, r.Image = "", ""
 	}
-	return launch.Resolve(r)
+	return r
 }
 
 func replayCommand(stdout io.Writer) *cobra.Command {
@@ -150,7 +148,7 @@ func shrinkCommand(stdout io.Writer) *cobra.Command {
 		Use:   "shrink RUN",
 		Short: "Find a smaller schedule that makes a failed run fail again",
 		Long: `Repeats a failed run with fewer faults, nodes and clients, and in less time. Each smaller schedule runs up to --tries times. It
-is accepted if enough of these runs (--rate) fail the same check as RUN. The smallest accepted schedule is written to
+is accepted if enough of these runs (--rate) show the gravest violation of RUN. The smallest accepted schedule is written to
 RUN/shrunk.txt. If no smaller schedule is accepted, this file does not change.`,
 		Args: oneRun,
 		RunE: func(_ *cobra.Command, args []string) error {
@@ -158,7 +156,7 @@ RUN/shrunk.txt. If no smaller schedule is accepted, this file does not change.`,
 			if err != nil {
 				return err
 			}
-			if f.failing == "" {
+			if len(f.failure) == 0 {
 				return usage("cannot shrink %s: its verdict is %s, and none of its checks failed", f.dir, f.verdict)
 			}
 			if err := cmp.Or(within("tries", tries, 1, launch.CountMax), within("runs", runs, 0, launch.CountMax), within("rate", rate, 0.01, 1)); err != nil {
@@ -190,13 +188,18 @@ func shrink(ctx context.Context, stdout io.Writer, f former, s schedule.Shrinker
 		if err := os.WriteFile(path, []byte(c.Schedule.String()), 0o600); err != nil {
 			return nil, err
 		}
-		return f.plan(path, c.Nodes, c.Clients, out)
+		return launch.Resolve(f.request(path, c.Nodes, c.Clients, out))
 	}
-	n := 0
+	n, seen, gravest := 0, f.failure.Names(), f.failure[0].Name()
+	known := map[string]bool{}
 	s.Say = func(line string) { fmt.Fprintf(stdout, "%4d  %s\n", n, line) }
 	s.Try = func(ctx context.Context, c schedule.Candidate) (bool, error) {
 		if ctx.Err() != nil {
 			return false, exit{code: chaos.ExitInterrupted}
+		}
+		text := c.String() + c.Schedule.String()
+		if failed, tried := known[text]; tried && f.settings.Virtual() { // it would be the same run
+			return failed, nil
 		}
 		n++
 		p, err := plan(c)
@@ -209,11 +212,19 @@ func shrink(ctx context.Context, stdout io.Writer, f former, s schedule.Shrinker
 		} else if result.Dir != "" {
 			err = nil // the run has a directory, so the cluster did not start; then this schedule counts as not failed
 		}
-		return slices.ContainsFunc(result.Checks, func(c chaos.Check) bool { return c.Name == f.failing && c.Verdict == chaos.Fail }), err
+		shown := failure.Of(result)
+		if other := shown.Without(seen); len(other) > 0 {
+			seen = append(seen, other.Names()...)
+			fmt.Fprintf(stdout, "%4d  another violation: %s   %s\n", n, other[0].Reason, result.Dir)
+		}
+		known[text] = f.failure.Recurs(shown)
+		return known[text], err
 	}
 	begin := schedule.Candidate{Schedule: f.schedule, Nodes: f.settings.Nodes, Clients: f.settings.Clients}
-	fmt.Fprintf(stdout, "shrink %s: %s; %s\n", f.dir, f.failing, begin)
-	small, err := s.Shrink(ctx, begin)
+	fmt.Fprintf(stdout, "shrink %s: %s; %s\n", f.dir, gravest, begin)
+	at := f.failure.CutAt(f.judged.Faults)
+	s.Commands = failure.Commands(f.judged.Faults, at)
+	small, err := s.Shrink(ctx, f.cut(ctx, s, begin, at))
 	if errors.Is(err, schedule.ErrNotReproduced) {
 		return exit{chaos.ExitUnknown, err}
 	}
@@ -229,10 +240,25 @@ func shrink(ctx context.Context, stdout io.Writer, f former, s schedule.Shrinker
 		return errors.Join(err, unplanned)
 	}
 	p.ScheduleFile, small.Schedule = path, p.LoadedSchedule()
-	text := fmt.Sprintf("# %s\n# from %s to %s, which fails the same check: %s\n%s", p.Command(), begin, small, f.failing, small.Schedule)
+	text := fmt.Sprintf("# %s\n# from %s to %s, which fails the same check: %s\n%s", p.Command(), begin, small, gravest, small.Schedule)
 	if written := harness.ReplaceFile(f.dir, "shrunk.txt", []byte(text)); written != nil {
 		return errors.Join(err, fmt.Errorf("%w", written))
 	}
 	fmt.Fprintf(stdout, "from    %s\nto      %s\n%sfile    %s\n", begin, small, small.Schedule, path)
 	return err
+}
+
+// cut returns a run in virtual time without what follows its violation at this time, if it then still fails.
+func (f former) cut(ctx context.Context, s schedule.Shrinker, whole schedule.Candidate, at time.Duration) schedule.Candidate {
+	if at == 0 || !f.settings.Virtual() {
+		return whole
+	}
+	part := whole
+	part.Schedule = whole.Schedule.Cut(f.judged.Faults, f.judged.ScheduleFrom, at)
+	failed, _ := s.Try(ctx, part) // the next try has the same error
+	if !failed {
+		return whole
+	}
+	s.Say(fmt.Sprintf("%s: still fails", part))
+	return part
 }

@@ -9,14 +9,18 @@ import (
 	"testing"
 
 	"raftlab/chaos"
+	"raftlab/chaos/internal/failure"
 	"raftlab/chaos/internal/launch"
 	"raftlab/chaos/schedule"
 	"raftlab/harness/testenv"
+	"raftlab/internal/overlay"
 )
 
 // The test plants the bug local-read in raftd, so that every run fails.
+// In real time, the planted bug does not show in each short run, so the speed of the machine would decide what shrinking keeps.
 func TestAFailedRunCanBeReplayedAndShrunk(t *testing.T) {
 	testenv.Long(t)
+	testenv.Require(t, overlay.Supported())
 	root, err := filepath.Abs("../../..") // raftlab builds the mutant from the source in this directory
 	if err != nil {
 		t.Fatal(err)
@@ -37,12 +41,12 @@ func TestAFailedRunCanBeReplayedAndShrunk(t *testing.T) {
 		}
 		return said.String()
 	}
-	run(chaos.ExitFail, "run", "--schedule", schedule, "--backend", "process", "--mutant", "forgets-on-restart", "--out", out)
+	run(chaos.ExitFail, "run", "--schedule", schedule, "--backend", "virtual", "--mutant", "forgets-on-restart", "--out", out)
 	first, err := filepath.EvalSymlinks(filepath.Join(out, "latest"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	if text := run(chaos.ExitFail, "replay", first, "--out", out); !strings.Contains(text, "failed 1 of 1 try") {
+	if text := run(chaos.ExitFail, "replay", first, "--out", out); !strings.Contains(text, "the same run, with the fingerprint") {
 		t.Errorf("raftlab replay does not report that the run failed again:\n%s", text)
 	}
 	text2 := run(chaos.ExitPass, "shrink", first, "--tries", "1", "--rate", "1", "--out", out)
@@ -97,7 +101,7 @@ func TestAReplayHasTheTimeLimitsOfTheOriginalRun(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	replay, err := f.plan(filepath.Join(dir, chaos.ExecutedFile), 3, 1, "runs")
+	replay, err := launch.Resolve(f.request(filepath.Join(dir, chaos.ExecutedFile), 3, 1, "runs"))
 	if err != nil {
 		t.Fatalf("the settings of the replay are refused: %v", err)
 	}
@@ -119,7 +123,7 @@ func TestAnInterruptedShrinkKeepsTheResultOfAnEarlierOne(t *testing.T) {
 	ctx, interrupt := context.WithCancel(t.Context())
 	interrupt()
 	var said strings.Builder
-	err = shrink(ctx, &said, former{dir: dir, failing: "linearizable", schedule: s, settings: launch.Settings{Nodes: 3, Clients: 5}}, schedule.Shrinker{Tries: 1, Rate: 1}, dir)
+	err = shrink(ctx, &said, former{dir: dir, failure: failure.Failure{{Check: chaos.Check{Name: "linearizable"}}}, schedule: s, settings: launch.Settings{Nodes: 3, Clients: 5}}, schedule.Shrinker{Tries: 1, Rate: 1}, dir)
 	if text, unread := os.ReadFile(file); exitFor(err).code != chaos.ExitInterrupted || string(text) != "earlier" {
 		t.Errorf("shrink returned the exit code %d, want %d; shrunk.txt contains %q, want the earlier text; %v", exitFor(err).code, chaos.ExitInterrupted, text, unread)
 	}

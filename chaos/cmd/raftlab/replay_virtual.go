@@ -55,7 +55,7 @@ func (f former) again(out string) (*launch.Plan, error) {
 			return nil, err
 		}
 	}
-	return f.plan(filepath.Join(f.dir, file), f.settings.Nodes, f.settings.Clients, out)
+	return launch.Resolve(f.request(filepath.Join(f.dir, file), f.settings.Nodes, f.settings.Clients, out))
 }
 
 // replayExactly repeats a run in virtual time once, and says whether it was the same.

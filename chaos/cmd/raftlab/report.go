@@ -23,16 +23,20 @@ import (
 func reportCommand(stdout io.Writer) *cobra.Command {
 	var open bool
 	var out string
-	var o judge.Options
+	var flags checkFlags
 	c := &cobra.Command{
 		Use:   "report [RUN or HISTORY]",
 		Short: "Create the report of a run again, or draw a history",
 		Long: `Creates report.html and junit.xml from the other files of a run directory (default: runs/latest), and prints the path.
 
 For any other history that raftlab check reads, such as Jepsen's history.edn, report judges and draws the history. The page has the name
-of the file with .html at its end, unless --out gives another one. --model and --level are those of raftlab check.`,
+of the file with .html at its end, unless --out gives another one. The other flags are those of raftlab check.`,
 		Args: atMostOne,
-		RunE: func(_ *cobra.Command, args []string) error {
+		RunE: func(c *cobra.Command, args []string) error {
+			o, err := flags.options(c.Flags().Changed("initial"))
+			if err != nil {
+				return err
+			}
 			dir := directory(args)
 			if len(args) == 1 && drawable(dir) {
 				path, err := draw(dir, out, o)
@@ -47,8 +51,9 @@ of the file with .html at its end, unless --out gives another one. --model and -
 			if _, err := os.Stat(dir); err == nil && out != "" {
 				return usage("--out is only for the drawing of a history; the report of a run is in its directory")
 			}
-			if o != (judge.Options{}) {
-				return usage("--model, --level, --assume and --ignore are only for the drawing of a history; to judge a run by them, use raftlab check")
+			if o != (judge.Options{Limits: o.Limits}) || c.Flags().Changed("memory") || c.Flags().Changed("timeout") {
+				return usage("the options of check, such as --model and --level, are only for the drawing of a history; to judge a run by them, use " +
+					"raftlab check")
 			}
 			if err := report.Write(dir); err != nil {
 				if errors.Is(err, report.ErrNoRun) {
@@ -66,10 +71,7 @@ of the file with .html at its end, unless --out gives another one. --model and -
 	}
 	c.Flags().BoolVar(&open, "open", false, "open the report in the browser")
 	c.Flags().StringVar(&out, "out", "", "file for the drawing of a history")
-	c.Flags().StringVar(&o.Model, "model", "", "what the history must behave like (default: what its functions show)")
-	c.Flags().StringVar(&o.Assume, "assume", "", "how to read a file that has two readings, as for check")
-	c.Flags().StringVar(&o.Ignore, "ignore", "", "functions that change nothing and are left out, as for check")
-	c.Flags().StringVar(&o.Level, "level", "", "isolation level that transactions must keep, such as snapshot-isolation (default strict-serializable)")
+	flags.add(c)
 	return c
 }
 
@@ -134,7 +136,7 @@ func judgedForDrawing(ctx context.Context, path string, o judge.Options) (h line
 		r, err = recorded.Judge(ctx, o)
 	}
 	if err == nil {
-		h, err = recorded.Operations()
+		h, err = recorded.OperationsAs(o)
 	}
 	return h, r, err
 }

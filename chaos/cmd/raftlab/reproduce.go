@@ -70,14 +70,14 @@ func reproduce(stdout io.Writer, dir string, count int) error {
 	ctx, stop := interruptible()
 	defer stop()
 	program := filepath.Join(temp.Path(), "finding")
-	fmt.Fprintln(os.Stderr, "compiling the program of the finding; the first time can take a minute")
+	fmt.Fprintln(standardError, "compiling the program of the finding; the first time can take a minute")
 	if err := mutants.GoBuild(ctx, dir, program, "."); err != nil {
 		return err
 	}
 	shown := 0
 	for range count {
 		run := exec.CommandContext(ctx, program)
-		run.Stdout, run.Stderr = stdout, os.Stderr
+		run.Stdout, run.Stderr = stdout, standardError
 		run.Env = append(os.Environ(), "TMPDIR="+temp.Path()) // `temp` is deleted at the end, with all temporary files of the program
 		err := run.Run()
 		var ended *exec.ExitError

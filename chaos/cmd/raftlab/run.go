@@ -128,11 +128,11 @@ func execute(ctx context.Context, stdout io.Writer, p *launch.Plan, changes ...f
 	for _, line := range result.Lines() {
 		fmt.Fprintln(stdout, line)
 	}
-	fmt.Fprint(stdout, c.verdict(result.Verdict), " ", paragraph(result.Reason)[len(indent):])
+	c.result(result.Verdict, result.Reason)
 	for _, text := range clientProblems(p.Client, test.System, result) {
 		fmt.Fprint(stdout, "client  ", paragraph(text)[len(indent):])
 	}
-	if p.Virtual() && result.Verdict == chaos.Fail && !p.Reused && !launch.Hunted() && !result.Interrupted {
+	if p.Virtual() && result.Verdict == chaos.Fail && !p.Reused && !result.Interrupted {
 		fmt.Fprint(stdout, "again   ", paragraph(p.Repeats(ctx, result))[len(indent):])
 		fmt.Fprintf(stdout, "real    not tried with ordinary builds; %s replay %s --ordinary --count 5\n", strings.Join(launch.CalledAs(os.Args[0]), " "), launch.Quoted(result.Dir))
 	}

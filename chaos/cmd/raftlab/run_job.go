@@ -56,7 +56,8 @@ func executeAsJob(ctx context.Context, stdout io.Writer, p *launch.Plan) (result
 	} else if err != nil {
 		code = chaos.ExitEnvironment
 	}
-	if failed = errors.Join(failed, err); dir != nil {
+	failed = errors.Join(failed, err)
+	if dir != nil {
 		conclude(stdout, p, dir, nil)
 	} else if failed == nil {
 		failed = errors.New("the pod of the run has ended without a result; `raftlab clean --backend kubernetes` heals its faults")

@@ -17,6 +17,7 @@ import (
 	"raftlab/chaos"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/launch"
+	"raftlab/internal/outdir"
 )
 
 // planMatrix returns a plan for each scenario on each system. All have the seed of the first.
@@ -26,7 +27,7 @@ func planMatrix(f launch.Flags, scenarios []string) ([]*launch.Plan, error) {
 		return nil, usage("--system %s lists several systems, so --image, --binary, --image-old, --binary-old, --mutant and --compose are not possible", f.System)
 	}
 	if len(scenarios) == 0 {
-		scenarios = []string{"default"}
+		scenarios = []string{""} // see Flags.Plan
 	}
 	f.Reused = len(scenarios) > 1
 	var plans []*launch.Plan
@@ -181,7 +182,7 @@ func printMatrix(stdout io.Writer, out string, all []outcome) error {
 	md.WriteString("\n" + strings.ReplaceAll(reasons.String(), "\n", "\n\n"))
 	path := filepath.Join(out, "table.md")
 	fmt.Fprintf(stdout, "%stable   %s\n", reasons.String(), path)
-	if err := os.MkdirAll(out, 0o755); err != nil { // the directory does not exist if no run could start
+	if err := outdir.Make(out); err != nil { // the directory does not exist if no run could start
 		return err
 	}
 	return os.WriteFile(path, []byte(md.String()), 0o644)

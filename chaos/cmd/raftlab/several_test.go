@@ -7,7 +7,6 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 
@@ -89,17 +88,16 @@ func TestSeveralRunsEndAtTheFirstWrongOption(t *testing.T) {
 	}
 }
 
-// The program of the first run does not exist, so this run has no directory. The second run must still start.
+// The image of the first run does not exist, so this run has no directory. The second run must still start.
 func TestARunThatCannotStartIsARowOfTheTable(t *testing.T) {
 	out := filepath.Join(t.TempDir(), "runs")
-	var runs []*launch.Plan
-	for scenario, binary := range map[string]string{"default": "/no/such/program", "kill-leader": "/bin/false"} {
-		runs = append(runs, parsed(t, scenario, "--backend", "process", "--nodes", "3", "--binary", binary, "--out", out))
+	runs := []*launch.Plan{
+		parsed(t, "default", "--image", "raftlab/no-such-image", "--out", out),
+		parsed(t, "kill-leader", "--nodes", "3", "--binary", "/bin/false", "--out", out),
 	}
-	slices.SortFunc(runs, func(a, b *launch.Plan) int { return strings.Compare(a.Scenario, b.Scenario) })
 	var said strings.Builder
 	err := runMatrix(t.Context(), &said, runs, 1)
-	if exitFor(err).code != chaos.ExitEnvironment || !strings.Contains(said.String(), "default      ENVIRONMENT\nkill-leader  ENVIRONMENT\n") || !strings.Contains(said.String(), "/no/such/program") {
+	if exitFor(err).code != chaos.ExitEnvironment || !strings.Contains(said.String(), "default      ENVIRONMENT\nkill-leader  ENVIRONMENT\n") || !strings.Contains(said.String(), "default on raftkv: ENVIRONMENT  ") {
 		t.Errorf("runMatrix returned %v; want a table with ENVIRONMENT for both scenarios:\n%s", err, said.String())
 	}
 }

@@ -116,7 +116,7 @@ func (o simOptions) readPlan() (sim.Plan, string, error) {
 func (o simOptions) one(p sim.Plan, how string, first *sim.Result, stdout io.Writer) error {
 	plan := stdout
 	if o.shrink {
-		stdout = os.Stderr // with --shrink, the standard output of raftlab contains only the smallest plan
+		stdout = standardError // with --shrink, the standard output of raftlab contains only the smallest plan
 	}
 	options := sim.Options{Plan: &p, Story: o.last, Picture: &sim.Picture{}}
 	if o.trace {

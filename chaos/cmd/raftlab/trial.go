@@ -115,7 +115,11 @@ func (t trial) report(node string, claims []program.Claim) error {
 			passed++
 		}
 	}
-	t.say(fmt.Sprintf("client  %s passed with %s, while requests and answers were lost", humanize.Count(passed, "test"), node))
+	if passed > 0 {
+		t.say(fmt.Sprintf("client  %s passed with %s, while requests and answers were lost", humanize.Count(passed, "test"), node))
+	} else {
+		t.say("client  no test with lost answers has passed with " + node)
+	}
 	var text bytes.Buffer
 	err := printClaims(&text, failed)
 	for line := range strings.Lines(text.String()) {

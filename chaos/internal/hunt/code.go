@@ -38,7 +38,8 @@ func (s Share) String() string {
 }
 
 func (s *Share) add(reached bool) {
-	if s.Of++; reached {
+	s.Of++
+	if reached {
 		s.Reached++
 	}
 }
@@ -101,7 +102,8 @@ func readFunctions(run string, dirs map[string]string) (all []function, err erro
 			continue
 		}
 		set := token.NewFileSet()
-		tree, err := parser.ParseFile(set, filepath.Join(dirs[path.Dir(name)], path.Base(name)), nil, parser.ParseComments|parser.SkipObjectResolution)
+		tree, err := parser.ParseFile(set, filepath.Join(dirs[path.Dir(name)], path.Base(name)), nil,
+			parser.ParseComments|parser.SkipObjectResolution)
 		if err != nil {
 			return nil, err
 		}
@@ -140,9 +142,10 @@ func functionOf(file string, set *token.FileSet, decl *ast.FuncDecl, blocks []bl
 
 // Without types, only names show what code is for.
 var (
-	failure  = regexp.MustCompile(`([eE]rr(or)?\d?|recover\(\)|Err\(\)) != nil|(^|[ (])errors\.(Is|As)`)
-	ending   = regexp.MustCompile(`^panic$|(^|\.)(Fatal|Panic|fatal)\w*(\(\)\..*)?$|^os\.Exit$`)
-	recovery = regexp.MustCompile(`(?i)recover|repair|restore|replay|retry|reconnect|rollback|resync|rebuild|truncat|corrupt|snapshot|catchup|stepdown|failover|abort`)
+	testsError = regexp.MustCompile(`([eE]rr(or)?\d?|recover\(\)|Err\(\)) != nil|(^|[ (])errors\.(Is|As)`)
+	ending     = regexp.MustCompile(`^panic$|(^|\.)(Fatal|Panic|fatal)\w*(\(\)\..*)?$|^os\.Exit$`)
+	recovery   = regexp.MustCompile(`(?i)recover|repair|restore|replay|retry|reconnect|rollback|resync|rebuild|` +
+		`truncat|corrupt|snapshot|catchup|stepdown|failover|abort`)
 )
 
 // handles reports whether the body of the statement handles an error or a panic.
@@ -151,7 +154,7 @@ func handles(s *ast.IfStmt) bool {
 	if first, ok := s.Init.(*ast.AssignStmt); ok && types.ExprString(first.Rhs[0]) == "recover()" {
 		return strings.Contains(condition, "!= nil")
 	}
-	return failure.MatchString(condition)
+	return testsError.MatchString(condition)
 }
 
 func exits(s ast.Stmt) bool {
@@ -179,14 +182,17 @@ func codeOf(functions []function, seen signals) *Code {
 		c.Functions.add(called)
 		for _, h := range f.handlers {
 			entered := slices.ContainsFunc(h.blocks, ran)
-			if c.Handlers.add(entered); !entered && called {
-				if m.Handlers, m.size = append(m.Handlers, h.line), m.size+len(h.blocks); !h.returns {
+			c.Handlers.add(entered)
+			if !entered && called {
+				m.Handlers, m.size = append(m.Handlers, h.line), m.size+len(h.blocks)
+				if !h.returns {
 					m.rank = workingHandler
 				}
 			}
 		}
 		if !called {
-			if m.rank, m.size = unusedFunction, len(f.blocks); recovery.MatchString(f.name[strings.LastIndex(f.name, ".")+1:]) {
+			m.rank, m.size = unusedFunction, len(f.blocks)
+			if recovery.MatchString(f.name[strings.LastIndex(f.name, ".")+1:]) {
 				m.rank = unusedRecovery
 			}
 		}
@@ -220,7 +226,8 @@ func (c *Code) section() string {
 		fmt.Fprintf(&b, "| %s | %s | %s |\n", humanize.Markdown(m.Function), humanize.Markdown(m.Place), what)
 	}
 	if c.More > 0 {
-		fmt.Fprintf(&b, "\nThe table begins with code for recovery and errors, and leaves out %s.\n", humanize.Count(c.More, "further function"))
+		fmt.Fprintf(&b, "\nThe table begins with code for recovery and errors, and leaves out %s.\n",
+			humanize.Count(c.More, "further function"))
 	}
 	return b.String()
 }

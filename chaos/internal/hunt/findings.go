@@ -1,59 +1,119 @@
 package hunt
 
+// The rule for grouping. No failed run is ever lost, whether it comes from the search, a repetition, a shrink, a try with ordinary builds,
+// or was interrupted. Each goes through state.file.
+//
+//  1. A failed run has symptoms (package failure): its failed checks, and for some checks the kinds of violations.
+//  2. A finding explains a symptom of a run if it has this symptom, if the run has all its types of faults, and if it comes from the usual
+//     workload or from that of the run. A finding with a wrong answer explains no run that has only waited. In an application,
+//     the struck service takes the place of the types of faults.
+//  3. A run stands below the findings that explain its symptoms. The symptoms that none explains begin a new finding. So a frequent bug
+//     hides no other check and no other kind. If shrinking loses a symptom, this symptom begins a new finding too.
+//  4. A finding whose symptoms are all explained by others is merged into them.
+//  5. A wrong answer is confirmed at once, because the record of its run proves it. A long wait can come from this machine, so it is
+//     repeated alone, and is confirmed if it recurs. Until then it explains nothing. It is dismissed if it recurs in none of its tries, and
+//     only a repetition that was judged is a try. Replicas that have differed are never dismissed.
+//  6. A long wait has an excuse if the machine was overloaded, or if the system does not promise availability. An excused wait confirms
+//     nothing. If it recurs alone, it persists: it then explains other excused runs. Without the promise, only a system that has not
+//     recovered for the final reads has failed; a wait during the faults is no symptom. A failed recovery that the verdict of the run has
+//     excused is an excused wait too. A run with any other excused check is only tried again alone: see retryExcused.
+//  7. The hunt fails if a finding is confirmed, and passes only if all are dismissed. Its last line counts the failed runs that it has
+//     excused.
+
 import (
-	"cmp"
-	"context"
-	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"raftlab/chaos/fault"
-	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/failure"
+	"raftlab/chaos/internal/sets"
 	"raftlab/chaos/internal/swarm"
 	"raftlab/chaos/schedule"
+	"raftlab/chaos/verdict"
 )
 
 // Finding is a group of runs that have failed in the same way, under the same faults.
 type Finding struct {
-	violation
+	Checks   []string `json:"checks"`
+	Safety   bool     `json:"safety"`                // a wrong answer, a wrong state or a crash; otherwise clients only waited too long
+	Symptoms []string `json:"symptoms,omitempty"`    // see failure.Symptom.Name
+	Also     []string `json:"also_failed,omitempty"` // the other symptoms of its run, which other findings have
+
 	Number   int           `json:"number"`
 	Reason   string        `json:"reason"`
 	After    time.Duration `json:"after_ns"`           // since the start of the hunt
-	Runs     int           `json:"runs"`               // of the search that showed it
-	Tries    int           `json:"tries"`              // repetitions of the first run
-	Repeated int           `json:"repeated"`           // those that failed in the same way
-	Exact    bool          `json:"exact,omitempty"`    // a repetition in virtual time had the same fingerprint
+	CPU      time.Duration `json:"cpu_ns,omitempty"`   // of the hunt until then: see CPU.spent
+	Runs     int           `json:"runs"`               // that showed it, without its own repetitions and shrinking
+	Tries    int           `json:"tries"`              // judged repetitions of the first run
+	Repeated int           `json:"repeated"`           // those that failed in the same way, without an excuse
+	Persists int           `json:"persists,omitempty"` // those that failed in the same way, alone, but with an excuse
+	Excuse   excuse        `json:"excuse,omitempty"`   // of the first run
+	Exact    bool          `json:"exact,omitempty"`    // a repetition in virtual time was the same up to the violation
 	Faults   []string      `json:"faults"`             // see faultsOf; of the smallest schedule
 	Workload string        `json:"workload,omitempty"` // empty for the usual one
 	Promise  string        `json:"promise,omitempty"`
-	Schedule string        `json:"schedule"` // the smallest that failed
+	Model    string        `json:"model,omitempty"`     // the value of --model that accepts the finding
+	JudgedBy string        `json:"judged_by,omitempty"` // the model that the hunt has chosen for its run
+	Schedule string        `json:"schedule"`            // the smallest that failed
 	Shrunk   string        `json:"shrunk,omitempty"`
 	Dir      string        `json:"run,omitempty"` // of the run with this schedule
 	Repeat   string        `json:"repeat,omitempty"`
 	FirstDir string        `json:"first_run,omitempty"` // of the run before shrinking
+	Below    []Sighting    `json:"below,omitempty"`     // some of the other runs
 	Ordinary *Ordinary     `json:"ordinary,omitempty"`  // only in virtual time
 
+	// The next fields tell the earliest violation of the run as its report does: see report.Story.
+	Title    string   `json:"title,omitempty"`
+	Commands []string `json:"commands,omitempty"`
+	Log      []string `json:"log,omitempty"`
+	// With has the commands and the settings that the schedule names.
+	With []string `json:"with,omitempty"`
+
+	OnlyOrdinary bool `json:"only_ordinary,omitempty"` // a try with ordinary builds has shown it, and no run in virtual time
 	ShrinkingCut bool `json:"shrinking_cut,omitempty"` // the time ended before the search for a smaller run
 
-	first   schedule.Schedule
-	whole   violation // of the first run
-	outcome outcome   // of the first run
-	same    *Finding  // the finding into which this one was merged
+	failure failure.Failure // the part of the shown run that belongs to this finding
+	shown   schedule.Schedule
+	struck  []string // see meets
+	first   *outcome
+	merged  bool
 }
 
-// Confirmed reports whether the hunt fails because of the finding. The history of one run proves a wrong answer. A long wait can also come
-// from this machine, which executes several runs at a time, so it must happen again.
+// Sighting is a run that stands below a finding.
+type Sighting struct {
+	Reason string `json:"reason"`
+	Dir    string `json:"run"`
+}
+
+// belowMax is the number of further runs whose files a finding keeps.
+const belowMax = 2
+
+// Confirmed reports whether the hunt fails because of the finding.
 func (f *Finding) Confirmed() bool { return f.Safety || f.Repeated > 0 }
 
-// dismissed reports whether a long wait has appeared in none of all its repetitions.
-func (f *Finding) dismissed() bool { return !f.Confirmed() && f.Tries >= repetitionsMax }
+func (f *Finding) persists() bool { return !f.Confirmed() && f.Persists > 0 }
+
+func (f *Finding) dismissed() bool {
+	return !f.Confirmed() && f.Persists == 0 && f.Tries >= f.triesMax() && !f.ofCopies()
+}
+
+// ofCopies reports whether replicas have differed. One may have been behind, or wrong after a rare race, which no repetition rules out.
+func (f *Finding) ofCopies() bool { return slices.Contains(f.Checks, verdict.CopiesCheck) }
+
+// triesMax is smaller for an excused run, because a busy machine has many of them, and each try stops all other runs.
+func (f *Finding) triesMax() int {
+	if f.Excuse != "" {
+		return 1
+	}
+	return repetitionsMax
+}
 
 const ofMajority = " of a majority"
 
-// faultsOf returns the types of the faults of a schedule, without latency and idle times. Stopping a majority, or aiming at certain files, counts as another type.
+// faultsOf returns the types of the faults of a schedule, without latency and idle times. Stopping a majority, or aiming at certain files,
+// counts as another type.
 func faultsOf(run schedule.Schedule) (names []string) {
 	var target fault.Target
 	for _, e := range run.Events {
@@ -76,17 +136,6 @@ func faultsOf(run schedule.Schedule) (names []string) {
 	return names
 }
 
-// explains reports whether the schedule has all types of faults that the finding is known to need.
-func (f *Finding) explains(faults []string) bool {
-	return !slices.ContainsFunc(f.Faults, func(name string) bool {
-		return !slices.Contains(faults, name) && !slices.Contains(faults, name+ofMajority)
-	})
-}
-
-// reaches reports whether the finding can be the cause of a violation in a workload, which is empty for the usual one. Faults that break
-// the usual workload probably break the others too. A bug in another workload may need one of its functions.
-func (f *Finding) reaches(workload string) bool { return f.Workload == "" || f.Workload == workload }
-
 // unusual returns the workload of a run, unless it is the usual one.
 func unusual(run schedule.Schedule, workloads []string) string {
 	if slices.Index(workloads, run.Workload) <= 0 {
@@ -95,216 +144,174 @@ func unusual(run schedule.Schedule, workloads []string) string {
 	return run.Workload
 }
 
-// crowdsOut reports whether the search should skip a run, because it has seen this finding often enough.
-func (f *Finding) crowdsOut(run schedule.Schedule, workloads []string) bool {
-	workload := unusual(run, workloads)
-	return f.Confirmed() && f.Runs+f.Repeated >= 3 && f.explains(faultsOf(run)) && !f.everywhere() &&
-		f.reaches(workload) && (workload == f.Workload || len(f.Faults) > 0)
-}
-
-// everywhere reports whether the finding needs no fault, and leaves its checker able to see other patterns. Any run can show it, so it
-// explains only its own symptoms.
-func (f *Finding) everywhere() bool {
-	return f.Safety && len(f.Faults) == 0 && len(fault.Except(f.Symptoms, f.Checks)) > 0
-}
-
-// covers reports whether the finding explains all that another one has shown.
-func (f *Finding) covers(other *Finding) bool {
-	return f.resembles(other.violation) && f.explains(other.Faults) && f.reaches(other.Workload) &&
-		(!f.everywhere() || len(fault.Except(other.Symptoms, f.Symptoms)) == 0)
-}
-
-// repeats reports whether a repetition has shown the finding. One bug has different symptoms in different runs, so the same check suffices,
-// unless another bug fails this check in any run.
-func (s *state) repeats(f *Finding, v *violation) bool {
-	if v == nil {
-		return false
+// reaches reports whether the finding can occur in a run with these types of faults and this workload. Faults that break the usual workload
+// probably break the others too. A bug in another workload may need one of its functions.
+func (f *Finding) reaches(faults []string, workload string) bool {
+	lacks := func(name string) bool {
+		return !slices.Contains(faults, name) && !slices.Contains(faults, name+ofMajority)
 	}
-	shares := func(checks []string) bool { return len(fault.Except(f.Checks, checks)) < len(f.Checks) }
-	masks := func(other *Finding) bool { return other.everywhere() && shares(other.Checks) }
-	return f.resembles(*v) || shares(v.Checks) && !slices.ContainsFunc(s.summary.Findings, masks)
+	return !slices.ContainsFunc(f.Faults, lacks) && (f.Workload == "" || f.Workload == workload)
 }
 
-// found adds a failed run to its finding, or begins a new one. It returns a line for the user, and whether the run must be kept.
-// A finding that is not confirmed takes no runs: it may come from this machine, and this run from a bug.
-func (s *state) found(run swarm.Run, o outcome, v violation) (about string, keep bool) {
-	for _, f := range s.summary.Findings {
-		if f.everywhere() {
-			v = v.only(fault.Except(v.Symptoms, f.Symptoms))
+// explains returns those symptoms of another finding that f explains. A single run is a finding that has not been tried yet.
+func (f *Finding) explains(other *Finding) []string {
+	standing := f.Confirmed() || f.persists() && other.Excuse != "" && !other.Confirmed() || f.dismissed() && other.dismissed()
+	switch {
+	case !standing || f == other || f.merged || !f.meets(other):
+	case f.Safety && !other.Safety:
+	case f.OnlyOrdinary && !other.OnlyOrdinary: // a run in virtual time repeats exactly, so it is the better example
+	default:
+		return sets.Intersect(other.Symptoms, f.Symptoms)
+	}
+	return nil
+}
+
+// explaining returns the findings below which another one stands, and the symptoms that none of them explains.
+func (s *Summary) explaining(other *Finding) (above []*Finding, rest []string) {
+	rest = other.Symptoms
+	for _, f := range s.Findings {
+		shared := f.explains(other)
+		if len(shared) > 0 && len(shared) == len(other.Symptoms) {
+			return []*Finding{f}, nil
+		}
+		if len(sets.Intersect(rest, shared)) > 0 {
+			above, rest = append(above, f), fault.Except(rest, shared)
 		}
 	}
-	workload := unusual(run.Schedule, s.space.Workloads)
-	for _, f := range s.summary.Findings {
-		if f.Confirmed() && f.resembles(v) && f.explains(faultsOf(run.Schedule)) && f.reaches(workload) {
-			f.Runs++
-			return fmt.Sprintf("like violation %d: %s", f.Number, shortened(v.reason, lineMax)), f.Runs <= 3
+	return above, rest
+}
+
+// file puts these symptoms of a run below findings, or begins new ones, and returns lines for the user. `examined` is the finding whose
+// repetition or shrinking the run belongs to, or nil.
+func (s *state) file(o *outcome, symptoms failure.Failure, examined *Finding) (lines []string) {
+	if len(symptoms) == 0 {
+		return nil
+	}
+	above, names := s.summary.explaining(s.findingOf(o, symptoms))
+	for _, f := range above {
+		if f == examined {
+			continue
+		}
+		f.Runs++
+		reason := reasonOf(o, symptoms.Only(f.Symptoms))
+		if len(f.Below) < belowMax {
+			f.Below, o.kept = append(f.Below, Sighting{reason, o.Dir}), true
+		} else if examined != nil { // each of the runs that shrink a finding may show a frequent one too
+			continue
+		}
+		lines = append(lines, fmt.Sprintf("like violation %d: %s", f.Number, shortened(reason, lineMax)))
+	}
+	rest := symptoms.Only(names)
+	parts := []failure.Failure{rest}
+	if o.excuse != "" { // a wrong answer must not confirm the excused waits of its run
+		parts = []failure.Failure{rest.Of(verdict.Safety), rest.Of(verdict.Waiting, verdict.Recovery)}
+	}
+	for _, part := range parts {
+		if len(part) > 0 {
+			f := s.open(o, part)
+			lines = append(lines, fmt.Sprintf("violation %d: %s", f.Number, shortened(f.Reason, lineMax)))
 		}
 	}
+	return lines
+}
+
+// open begins a finding, which a lane will examine.
+func (s *state) open(o *outcome, symptoms failure.Failure) *Finding {
+	f := s.findingOf(o, symptoms)
 	s.summary.numbered++
-	f := &Finding{violation: v, Number: s.summary.numbered, After: time.Since(s.began), Runs: 1, Workload: workload, FirstDir: o.Dir, first: run.Schedule, whole: v, outcome: o}
-	if s.Replay != nil {
+	f.Number, o.kept = s.summary.numbered, true
+	f.narrate()
+	if f.Safety {
+		f.Excuse = ""
+	}
+	if s.Replay != nil && !f.OnlyOrdinary {
 		f.Ordinary = &Ordinary{}
 	}
-	s.shownBy(f, run.Schedule, o, v)
 	s.summary.Findings, s.waiting = append(s.summary.Findings, f), append(s.waiting, f)
-	return fmt.Sprintf("violation %d: %s", f.Number, shortened(v.reason, lineMax)), true
+	s.save()
+	return f
 }
 
-// shownBy makes a run the one that the finding shows to the user.
-func (s *state) shownBy(f *Finding, run schedule.Schedule, o outcome, v violation) {
-	f.violation, f.Reason, f.Dir, f.Schedule, f.Faults = v, v.reason, o.Dir, run.String(), faultsOf(run)
-	f.Repeat = s.Command(filepath.Join(o.parent, scheduleFile))
+// findingOf returns some symptoms of a run as a finding without a number.
+func (s *state) findingOf(o *outcome, symptoms failure.Failure) *Finding {
+	f := &Finding{After: time.Since(s.began), Runs: 1, Excuse: o.excuse, FirstDir: o.Dir, OnlyOrdinary: o.replayed != "", first: o}
+	f.Workload, f.CPU = unusual(o.run, s.space.Workloads), s.summary.CPU.spent()
+	s.show(f, o, symptoms)
+	return f
+}
+
+// ordered puts first the symptom that a smaller run must keep. In virtual time this is the earliest, at which a run can be cut.
+// In real time it is the gravest, because it is chance which one shows first.
+func (s *state) ordered(symptoms failure.Failure) failure.Failure {
+	if s.space.Virtual {
+		return symptoms.ByTime()
+	}
+	return symptoms
+}
+
+// show makes a run the one that the finding shows to the user.
+func (s *state) show(f *Finding, o *outcome, symptoms failure.Failure) {
+	f.failure, f.Symptoms, f.Checks = s.ordered(symptoms), symptoms.Names(), fault.Union(nil, symptoms.Checks())
+	f.Safety, f.Also = len(symptoms.Of(verdict.Safety)) > 0, o.failure.Without(f.Symptoms).Names()
+	f.Reason, f.Dir, f.Schedule, f.Faults = reasonOf(o, symptoms), o.Dir, o.run.String(), faultsOf(o.begun())
+	f.Model, f.JudgedBy = s.accepting(o, symptoms), o.model
+	f.shown, f.Repeat = o.run, s.Command(o.scheduleFile())+f.modelFlag()
+	if f.OnlyOrdinary {
+		f.Repeat = "raftlab replay " + o.Dir + " --count 10 --until-fail"
+	}
 	var faults []fault.Fault
-	for _, e := range run.Events {
+	for _, e := range o.begun().Events {
 		faults = append(faults, e.Fault)
 	}
-	f.Promise = swarm.PromiseOf(faults, len(f.outcome.Nodes))
+	f.Promise = swarm.PromiseOf(faults, len(o.Nodes))
+	if o.Application != nil {
+		f.struck = o.Application.Struck(f.Checks, o.Faults)
+	}
 }
 
-// Limits of the runs that examine one finding. A run in virtual time is cheap, and repeats exactly.
-const (
-	repetitionsMax   = 3
-	shrinkingMax     = 8
-	virtualShrinking = 40
-)
-
-// calmShrunk is the length of the run that shows whether a finding needs no fault at all.
-const calmShrunk = 6 * time.Second
-
-// examine repeats the first run of a finding until it fails again, and then searches for a smaller run that fails too.
-func (s *state) examine(ctx context.Context, f *Finding) {
-	s.Say(fmt.Sprintf("        violation %d is now repeated and shrunk; after Ctrl-C, the summary still has it", f.Number))
-	var took time.Duration
-	for n := 0; n < 2*repetitionsMax && f.Tries < repetitionsMax && f.Repeated == 0 && ctx.Err() == nil; n++ {
-		began := time.Now()
-		o := s.execute(ctx, f.first)
-		took = time.Since(began)
-		s.mu.Lock()
-		s.summary.Examining++
-		if s.repeats(f, s.violation(o)) {
-			f.Tries, f.Repeated = f.Tries+1, f.Repeated+1
-			f.Exact = o.Fingerprint != "" && o.Fingerprint == f.outcome.Fingerprint
-		} else if !o.Interrupted && !o.busy {
-			f.Tries++
+// reasonOf describes some symptoms of a run. A long reason of one symptom does not push the others out of the summary.
+func reasonOf(o *outcome, symptoms failure.Failure) string {
+	if len(failure.Of(o.Result)) == 1 && o.excuse != labsDoubt {
+		return o.Reason
+	}
+	var reasons []string
+	for _, symptom := range symptoms.ByTime() {
+		reasons = append(reasons, symptom.Reason)
+	}
+	reasons = fault.Union(nil, reasons)
+	if len(reasons) > 1 {
+		for i := range reasons {
+			reasons[i] = shortened(reasons[i], 2*lineMax)
 		}
-		s.mu.Unlock()
-		s.discard(o)
 	}
-	s.Say(fmt.Sprintf("        violation %d %s", f.Number, f.repetitions()))
-	if f.Repeated > 0 && len(f.first.Events) > 0 {
-		s.shrink(ctx, f, took)
-	}
-	s.tryOrdinary(ctx, f)
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.busy--
-	s.merge()
-	if s.UntilFail && f.Confirmed() {
-		s.end()
-	}
+	return strings.Join(reasons, " · ")
 }
 
-func (f *Finding) repetitions() string {
-	switch {
-	case f.Tries == 0:
-		return "was not repeated, because the hunt ended or the machine was overloaded"
-	case f.Exact:
-		return "repeats exactly: a second run had the same fingerprint"
-	case f.Repeated == 0:
-		return "did not appear again in " + humanize.Count(f.Tries, "repetition")
-	}
-	return fmt.Sprintf("appeared again in %d of %s", f.Repeated, humanize.Count(f.Tries, "repetition"))
-}
-
-// shrink takes at most a sixth of the hunt for the first finding, a twelfth for the second, and so on, so that the search goes on. Each gets the
-// time of three runs, because a finding with all its faults explains few later runs. `raftlab shrink` can continue from the run that it has found.
-func (s *state) shrink(ctx context.Context, f *Finding, oneRun time.Duration) {
-	s.mu.Lock()
-	place := max(0, slices.Index(s.summary.Findings, f)) + 1
-	s.mu.Unlock()
-	most := s.Deadline.Sub(s.began) / 6
-	ctx, cancel := context.WithTimeout(ctx, min(most, max(most/time.Duration(place), 3*oneRun)))
-	defer cancel()
-	begin := schedule.Candidate{Schedule: f.first, Clients: cmp.Or(s.Clients, f.first.Load.Or(schedule.DefaultLoad).Clients)}
-	shrinker := schedule.Shrinker{Tries: 1, Rate: 1, Runs: shrinkingMax}
-	if s.space.Virtual {
-		shrinker.Runs = virtualShrinking
-	}
-	shrinker.Try = func(ctx context.Context, c schedule.Candidate) (bool, error) {
-		if c.Equal(begin) || ctx.Err() != nil { // examine has repeated this run
-			return ctx.Err() == nil, ctx.Err()
+// merge removes each finding that others explain completely, and returns lines for the user. Of two equal findings, the earlier one stays.
+func (s *Summary) merge() (lines []string) {
+	for _, other := range slices.Backward(s.Findings) {
+		above, rest := s.explaining(other)
+		if len(above) == 0 || len(rest) > 0 {
+			continue
 		}
-		if s.Clients > 0 && c.Clients != s.Clients { // the run would have all clients, and the summary would name fewer
-			return false, nil
-		}
-		run := c.Loaded()
-		o := s.execute(ctx, run)
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		s.summary.Examining++
-		v := s.violation(o)
-		if v == nil || !f.resembles(*v) || f.same != nil || o.Interrupted {
-			s.discard(o)
-			return false, f.merged()
-		}
-		s.shownBy(f, run, o, v.only(f.Symptoms))
-		f.Shrunk = fmt.Sprintf("from %s to %s", begin, c)
-		s.merge()
-		return true, f.merged()
-	}
-	calm := begin // the Shrinker keeps at least one fault
-	calm.Schedule.Events, calm.Schedule.End = nil, min(f.first.End, calmShrunk)
-	failed, err := shrinker.Try(ctx, calm)
-	if !failed && err == nil {
-		_, err = shrinker.Shrink(ctx, begin)
-	}
-	s.mu.Lock()
-	f.ShrinkingCut = ctx.Err() != nil
-	if rest := fault.Except(f.whole.Symptoms, f.Symptoms); f.everywhere() && len(rest) > 0 { // the faults of the first run may have shown another bug
-		about, _ := s.found(swarm.Run{Schedule: f.first}, f.outcome, f.whole.only(rest))
-		s.Say("        " + about)
-	}
-	s.mu.Unlock()
-	if err != nil && ctx.Err() == nil && !errors.Is(err, errMerged) {
-		s.Say(fmt.Sprintf("        violation %d was not shrunk: %s", f.Number, humanize.OneLine(err)))
-	} else if f.Shrunk != "" {
-		s.Say(fmt.Sprintf("        violation %d was shrunk %s", f.Number, f.Shrunk))
-	}
-}
-
-var errMerged = errors.New("the finding is like another one")
-
-func (f *Finding) merged() error {
-	if f.same != nil {
-		return errMerged
-	}
-	return nil
-}
-
-// merge joins findings of which shrinking has shown that they need the same faults. The one that needs fewer types stays.
-func (s *state) merge() {
-	for _, f := range s.summary.Findings {
-		for _, other := range s.summary.Findings {
-			if other != f && f.same == nil && other.same == nil && f.covers(other) && (f.Confirmed() || f.dismissed() && other.dismissed()) {
-				other.same, f.Runs, f.After = f, f.Runs+other.Runs, min(f.After, other.After)
-				s.Say(fmt.Sprintf("        violation %d is like violation %d", other.Number, f.Number))
+		other.merged = true
+		for _, f := range above {
+			f.Runs, f.After, f.CPU = f.Runs+other.Runs, min(f.After, other.After), min(f.CPU, other.CPU)
+			if other.Dir != "" {
+				f.Below = append(f.Below, Sighting{other.Reason, other.Dir})
 			}
+			lines = append(lines, fmt.Sprintf("violation %d is like violation %d", other.Number, f.Number))
 		}
 	}
-	merged := func(f *Finding) bool { return f.same != nil }
-	s.summary.Findings, s.waiting = slices.DeleteFunc(s.summary.Findings, merged), slices.DeleteFunc(s.waiting, merged)
+	s.Findings = slices.DeleteFunc(s.Findings, func(f *Finding) bool { return f.merged })
+	return lines
 }
 
-// keepSchedules writes the schedules of findings that come from another machine into dir.
-func (s *Summary) keepSchedules(dir string, command func(file string) string) error {
-	for _, f := range s.Findings {
-		file := filepath.Join(dir, fmt.Sprintf("finding-%d.txt", f.Number))
-		if err := os.WriteFile(file, []byte(f.Schedule), 0o644); err != nil {
-			return err
-		}
-		f.Repeat = command(file)
-	}
-	return nil
+// crowdsOut reports whether a run would probably only show this finding again, which the search has seen often enough. A finding that any
+// run can show says nothing about which run is worth its time.
+func (f *Finding) crowdsOut(run schedule.Schedule, workloads []string) bool {
+	anywhere := len(f.Faults) == 0 && f.Workload == ""
+	return f.Confirmed() && f.Runs+f.Repeated >= 3 && !anywhere && f.reaches(faultsOf(run), unusual(run, workloads))
 }
 
 // lineMax limits a reason in the progress. The summary has all of it.

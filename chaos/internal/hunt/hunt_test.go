@@ -21,6 +21,9 @@ import (
 	"raftlab/linearizability"
 )
 
+// safety is the value of verdict.Summary.Failure for a wrong answer.
+const safety = string(verdict.Safety)
+
 // system returns the check that a run does not pass, or a check without a name.
 type system func(run schedule.Schedule) verdict.Check
 
@@ -83,7 +86,7 @@ func (s system) execute(ctx context.Context, file, out string, _ time.Duration) 
 	}
 	if c := s(run); c.Name != "" {
 		r.Verdict, r.Reason, r.Checks = c.Verdict, c.Reason, []verdict.Check{c}
-		if c.Verdict == verdict.Fail && !swarm.OfWaiting(c) {
+		if c.Verdict == verdict.Fail && c.Is(verdict.Safety) {
 			r.Failure = safety
 		}
 	}
@@ -158,20 +161,20 @@ func TestEqualViolationsBecomeOneConfirmedAndShrunkFinding(t *testing.T) {
 func TestTheSummaryNamesTheRunBeforeShrinkingAndKeepsIt(t *testing.T) {
 	s, dir, _ := hunted(t, failsUnder(fault.Pause, "linearizable"))
 	f, page := s.Findings[0], read(t, dir, PageFile)
-	if f.FirstDir == f.Dir || !strings.Contains(page, "raftlab replay "+f.FirstDir+" ") || read(t, f.FirstDir, scheduleFile) != f.first.String() {
+	if f.FirstDir == f.Dir || !strings.Contains(page, "raftlab replay "+f.FirstDir+" ") || read(t, f.FirstDir, scheduleFile) != f.first.run.String() {
 		t.Errorf("the first run is %q:\n%s", f.FirstDir, page)
 	}
 }
 
 func TestShrinkingKeepsTheNumberOfClientsThatTheUserHasFixed(t *testing.T) {
-	s, _, _ := hunted(t, failsUnder(fault.Pause, "linearizable"), func(h *Hunt, _ *swarm.Subject, _ context.CancelFunc) { h.Clients = 7 })
+	s, _, _ := hunted(t, failsUnder(fault.Pause, "linearizable"), func(_ *Hunt, s *swarm.Subject, _ context.CancelFunc) { s.Load.Clients = 7 })
 	if shrunk := s.Findings[0].Shrunk; strings.Count(shrunk, " 7 clients") != 2 {
 		t.Errorf("shrunk %s", shrunk)
 	}
 }
 
 func TestTheSummarySaysWhenShrinkingHasRunOutOfTime(t *testing.T) {
-	for limit, want := range map[time.Duration]bool{2 * time.Minute: true, 10 * time.Hour: false} {
+	for limit, want := range map[time.Duration]bool{time.Minute: true, 10 * time.Hour: false} {
 		_, dir, _ := hunted(t, failsUnder(fault.Pause, "linearizable"), func(h *Hunt, subject *swarm.Subject, _ context.CancelFunc) {
 			h.Deadline, h.UntilFail, h.Parallel, subject.Only = time.Now().Add(limit), true, 1, []string{"pause"}
 		})
@@ -311,7 +314,7 @@ func TestAHuntGoesOnWithFewClientsIfManyDoNotStartInTime(t *testing.T) {
 	s, _, _ := hunted(t, healthy, func(h *Hunt, _ *swarm.Subject, _ context.CancelFunc) {
 		h.Execute = func(ctx context.Context, file, out string, _ time.Duration) (verdict.Result, error) {
 			if run, _ := schedule.ParseSchedule(strings.NewReader(read(t, "", file))); run.Load.Clients > swarm.FewClients {
-				return verdict.Result{}, errors.New("the client program gave no valid answer")
+				return verdict.Result{Summary: verdict.Summary{Verdict: verdict.Environment, Obstacle: verdict.ClientProgram}}, nil
 			}
 			return system(healthy).execute(ctx, file, out, 0)
 		}
@@ -326,7 +329,7 @@ func TestAHuntGoesOnWithSmallValuesIfLargeOnesUseUpTheWarmUp(t *testing.T) {
 		h.Execute = func(ctx context.Context, file, out string, _ time.Duration) (verdict.Result, error) {
 			r, err := system(healthy).execute(ctx, file, out, 0)
 			if strings.Contains(read(t, "", file), "value-size") && len(r.Faults) > 0 {
-				r.Faults[0].From = warmUpMax + time.Second
+				r.Faults[0].From, r.Faults[0].InForce = warmUpMax+time.Second, warmUpMax+time.Second
 			}
 			return r, err
 		}
@@ -343,12 +346,16 @@ func TestAHuntSendsNoMoreSIGTERMToASystemThatIgnoresIt(t *testing.T) {
 		h.Execute = func(ctx context.Context, file, out string, _ time.Duration) (verdict.Result, error) {
 			r, err := system(healthy).execute(ctx, file, out, 0)
 			if strings.Contains(read(t, "", file), "TERM") && len(r.Faults) > 0 {
-				stops, r.Faults[0].Evidence.Says = stops+1, "injection failed: kill n1: "+fault.ErrIgnoresTerm.Error()
+				stops, r.Faults[0].Evidence.IgnoresTerm = stops+1, true
+				r.Services, r.Faults[0].Nodes = []string{"worker"}, []string{"n1"}
+				if stops == 1 { // only a service
+					r.Faults[0].Nodes = r.Services
+				}
 			}
 			return r, err
 		}
 	})
-	if stops != 1 || !strings.Contains(s.page(), "clean stops") {
+	if stops != 2 || !strings.Contains(s.page(), "clean stops") {
 		t.Errorf("%d runs sent SIGTERM\n%s", stops, s.page())
 	}
 }
@@ -394,18 +401,11 @@ func TestTheSumOfPartsHasTheirFindingOnceAndNoPassIfAPartIsLost(t *testing.T) {
 	}
 }
 
-func TestLogLinesThatDifferOnlyInNumbersAreOneSignal(t *testing.T) {
-	a, b := template([]byte("12:00:01 raft: 8e9e05c5 became leader at term 2")), template([]byte("12:30:09 raft: deadbeef became leader at term 77"))
-	if c := template([]byte("12:00:01 raft: 8e9e05c5 became follower at term 2")); a != b || a == c {
-		t.Errorf("%q %q %q", a, b, c)
-	}
-}
-
 func TestAnOverloadedMachineExcusesALongWaitButNoWrongAnswer(t *testing.T) {
 	overloaded := func(h *Hunt, _ *swarm.Subject, _ context.CancelFunc) { h.Overloaded = func() bool { return true } }
 	waited, _, _ := hunted(t, failsUnder(fault.Pause, "availability"), overloaded)
 	wrong, _, _ := hunted(t, failsUnder(fault.Pause, "linearizable"), overloaded)
-	if len(waited.Findings) > 0 || !strings.Contains(waited.page(), "overloaded") || wrong.Verdict != verdict.Fail {
+	if waited.Verdict != verdict.Unknown || !strings.Contains(waited.Reason, "overloaded") || wrong.Verdict != verdict.Fail {
 		t.Errorf("%s\n%s", waited.page(), wrong.page())
 	}
 }

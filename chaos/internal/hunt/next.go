@@ -2,12 +2,13 @@ package hunt
 
 import (
 	"context"
+	"os"
 	"slices"
 	"time"
 
-	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/application"
 	"raftlab/chaos/internal/swarm"
-	"raftlab/chaos/schedule"
+	"raftlab/chaos/verdict"
 )
 
 // shortest is the shortest planned time of a run that is worth starting a cluster.
@@ -17,20 +18,19 @@ const shortest = 3 * time.Second
 func (s *state) next(ctx context.Context, lane int) (*Finding, swarm.Run, bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if lane >= s.lanes {
-		return nil, swarm.Run{}, false
-	}
 	space := *s.space
 	if deadline, _ := ctx.Deadline(); !space.Virtual {
 		space.Length = min(space.Length, (time.Until(deadline)-s.calm)/2)
 	}
 	exhausted := s.Runs > 0 && s.drawn >= s.Runs || space.Length < shortest && s.drawn > 0
-	if len(s.waiting) > 0 && (exhausted || s.busy < max(1, s.lanes/2)) {
+	exhausted = exhausted || s.CPU > 0 && s.summary.CPU.spent() >= s.CPU
+	retired := lane >= s.lanes // it still examines what is left in the end, because the other lanes may have ended
+	if len(s.waiting) > 0 && (exhausted || !retired && s.busy < max(1, s.lanes/2)) {
 		f := s.waiting[0]
 		s.waiting, s.busy = s.waiting[1:], s.busy+1
 		return f, swarm.Run{}, true
 	}
-	if exhausted {
+	if exhausted || retired {
 		return nil, swarm.Run{}, false
 	}
 	s.drawn++
@@ -52,49 +52,56 @@ func (s *state) next(ctx context.Context, lane int) (*Finding, swarm.Run, bool) 
 
 func heavy(run swarm.Run) bool { return run.Schedule.Load.Rate >= 1000 }
 
-// open puts three runs first that cut the power of all nodes, kill them, and isolate the leader. These show the most frequent mistakes, which
-// even a hunt of a few runs must not miss.
-func (s *state) open() {
-	opening := []fault.Fault{{Kind: fault.PowerCut, Target: fault.All}, {Kind: fault.Crash, Target: fault.All}, {Kind: fault.Partition, Target: fault.Leader}}
-	if s.space.Extension > 0 { // a system that elects slowly also starts slowly, so its restarts could take the whole hunt
-		slices.Reverse(opening)
+// chooseOpening puts the runs first that even a short hunt must not miss.
+func (s *state) chooseOpening() {
+	if s.space.Application != nil {
+		s.deferred = s.space.List(s.Seed)
+		return
 	}
-	for _, f := range opening {
-		for n := range uint64(openingRounds * s.space.Round()) {
-			if run := s.space.Draw(s.Seed + n); s.opens(run.Schedule, f) {
-				s.deferred, s.opening = append(s.deferred, run), append(s.opening, run.Schedule.Seed)
-				break
-			}
-		}
+	s.deferred = s.space.Opening(s.Seed)
+	s.fresh = len(s.deferred)
+}
+
+// trim leaves out of a failed run of an application the faults that it has not reached. They are no cause, and a finding must not name them.
+func (o *outcome) trim() {
+	if o.Application == nil || o.Verdict != verdict.Fail {
+		return
+	}
+	begun := application.Begun(o.run, o.Faults)
+	if os.WriteFile(o.scheduleFile(), []byte(begun.String()), 0o644) == nil {
+		o.run = begun
 	}
 }
 
-// openingRounds limits the search for a run of the opening. If the system allows such a run, every second or third round has one.
-const openingRounds = 40
-
-// opens reports whether a run of the usual workload has this fault alone. Other faults could keep the system from the election or the
-// recovery in which it makes its mistake.
-func (s *state) opens(run schedule.Schedule, f fault.Fault) bool {
-	events := slices.DeleteFunc(slices.Clone(run.Events), swarm.Background)
-	other := func(e schedule.Event) bool {
-		return e.Fault.Kind != f.Kind || e.Fault.Target != f.Target || e.Fault.Params["from"] != "" || e.When.On != schedule.AtTime
+// resume puts back the part of the list that a run of an application has not reached, because the run has ended with its first failure.
+func (s *state) resume(run swarm.Run, o *outcome) {
+	if !run.Listed || o.Verdict != verdict.Fail {
+		return
 	}
-	if len(events) == 0 || slices.ContainsFunc(events, other) || unusual(run, s.space.Workloads) != "" {
-		return false
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if rest, left := s.space.Rest(run, len(o.Faults)); left {
+		s.deferred = slices.Insert(s.deferred, 0, rest)
 	}
-	return f.Kind != fault.Partition || events[0].For >= 2*time.Second // long enough for an election
 }
 
 // draw returns the run of the next seed that is worth its time.
 func (s *state) draw(space swarm.Space) swarm.Run {
+	space.Done = s.done
 	for skipped := 0; ; skipped++ {
-		for slices.Contains(s.opening, s.Seed+uint64(s.fresh)) {
-			s.fresh++
-		}
 		run := space.Draw(s.Seed + uint64(s.fresh))
-		// A run with all faults of a finding would probably show that finding again, and hide others.
-		if s.fresh++; skipped == space.Round() || !slices.ContainsFunc(s.summary.Findings, func(f *Finding) bool { return f.crowdsOut(run.Schedule, space.Workloads) }) {
+		s.fresh++
+		s.aimed[run.Aim]++
+		crowdsOut := func(f *Finding) bool { return f.crowdsOut(run.Schedule, space.Workloads) }
+		if skipped == space.Round() || !slices.ContainsFunc(s.summary.Findings, crowdsOut) {
+			return run
+		}
+		s.crowded++
+		if s.crowded%crowdedShare == 0 {
 			return run
 		}
 	}
 }
+
+// One of crowdedShare runs that a finding crowds out is still executed, because another bug may need the same faults.
+const crowdedShare = 3

@@ -3,7 +3,6 @@ package hunt
 import (
 	"context"
 	"fmt"
-	"path/filepath"
 
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/verdict"
@@ -24,44 +23,54 @@ const ordinaryMax = 3
 // tryOrdinary repeats the smallest run of a confirmed finding with ordinary builds, until the finding appears.
 func (s *state) tryOrdinary(ctx context.Context, f *Finding) {
 	s.mu.Lock()
-	due := f.Ordinary != nil && f.Confirmed() && f.same == nil
+	due := f.Ordinary != nil && f.Confirmed() && !f.merged
 	s.mu.Unlock()
 	if !due {
 		return
 	}
-	select { // the containers of a project may have fixed names or ports
-	case s.real <- struct{}{}:
-		defer func() { <-s.real }()
-	case <-ctx.Done():
-	}
-	for r := f.Ordinary; r.Tries < ordinaryMax && !r.Appeared && r.Problem == "" && ctx.Err() == nil; {
-		o := outcome{parent: filepath.Join(s.Dir, "runs", fmt.Sprintf("ordinary-%d-%d", f.Number, r.Tries+1))}
-		o.Result, o.err = s.Replay(ctx, f.Dir, o.parent)
-		o.busy = o.Verdict == verdict.Fail && o.Failure != safety && s.Overloaded()
+	r := f.Ordinary
+	for r.Tries < ordinaryMax && !r.Appeared && r.Problem == "" && ctx.Err() == nil {
+		o := s.again(ctx, outcome{run: f.shown, replayed: f.Dir})
 		s.mu.Lock()
-		appeared := s.repeats(f, s.violation(o))
+		r.add(o, f)
+		s.examined(o, f)
 		s.mu.Unlock()
-		switch {
-		case appeared:
-			r.Tries, r.Backend, r.Appeared, r.Dir = r.Tries+1, o.Backend, true, o.Dir
-		case ctx.Err() != nil:
-			s.discard(o)
-		case o.err != nil:
-			r.Problem = shortened(humanize.OneLine(o.err), lineMax)
-		case o.Verdict == verdict.Environment:
-			r.Problem = shortened(o.Reason, lineMax)
-		case o.Verdict == verdict.Pass:
-			r.Tries, r.Backend = r.Tries+1, o.Backend
-			s.discard(o)
-		default:
-			r.Tries, r.Backend, r.Dir = r.Tries+1, o.Backend, o.Dir
-			if r.Other = string(o.Verdict); o.busy {
-				r.Other += " on an overloaded machine"
-			}
-			r.Other += ": " + shortened(o.Reason, lineMax)
+	}
+	s.tell(fmt.Sprintf("violation %d %s", f.Number, r))
+}
+
+// again executes a run that examines a finding. Only one at a time has ordinary builds, because the containers of a project may have fixed
+// names or ports.
+func (s *state) again(ctx context.Context, o outcome) *outcome {
+	if o.replayed != "" {
+		select {
+		case s.real <- struct{}{}:
+			defer func() { <-s.real }()
+		case <-ctx.Done():
 		}
 	}
-	s.Say(fmt.Sprintf("        violation %d %s", f.Number, f.Ordinary))
+	return s.execute(ctx, o)
+}
+
+// add counts a try of the finding.
+func (r *Ordinary) add(o *outcome, f *Finding) {
+	switch {
+	case o.shows(f):
+		r.Tries, r.Backend, r.Appeared, r.Dir, o.kept = r.Tries+1, o.Backend, true, o.Dir, true
+	case o.Interrupted:
+	case o.err != nil:
+		r.Problem, o.kept = shortened(humanize.OneLine(o.err), lineMax), true
+	case o.Verdict == verdict.Environment:
+		r.Problem, o.kept = shortened(o.Reason, lineMax), true
+	case o.Verdict == verdict.Pass:
+		r.Tries, r.Backend = r.Tries+1, o.Backend
+	default:
+		r.Tries, r.Backend, r.Dir, r.Other, o.kept = r.Tries+1, o.Backend, o.Dir, string(o.Verdict), true
+		if o.busy {
+			r.Other += " on an overloaded machine"
+		}
+		r.Other += ": " + shortened(o.Reason, lineMax)
+	}
 }
 
 // String returns the rest of a sentence whose subject is the finding.
@@ -74,7 +83,8 @@ func (r *Ordinary) String() string {
 	case r.Tries == 0:
 		return "was not tried with ordinary builds, because the hunt ended before a try could finish"
 	}
-	text := fmt.Sprintf("did not appear in %s with ordinary builds (backend %s), where timing differs each time", humanize.Count(r.Tries, "try"), r.Backend)
+	text := fmt.Sprintf("did not appear in %s with ordinary builds (backend %s), where timing differs each time",
+		humanize.Count(r.Tries, "try"), r.Backend)
 	if r.Other != "" {
 		text += "; a try had the verdict " + r.Other
 	}

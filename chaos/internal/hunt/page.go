@@ -14,6 +14,7 @@ import (
 	"strings"
 	"time"
 
+	"raftlab/chaos/internal/application"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/report"
 	"raftlab/chaos/verdict"
@@ -37,16 +38,19 @@ func (s *Summary) Write(dir string) error {
 
 // asRun returns the hunt in the form of a run, with a check for each finding and for each gap.
 func (s *Summary) asRun(name string) (r report.Run) {
-	r.Name, r.Scenario, r.Verdict, r.Reason, r.System, r.Backend, r.Seed, r.Took = name, "hunt", s.Verdict, s.Reason, s.System, s.Backend, s.Seed, s.Took
+	r.Name, r.Scenario, r.Verdict, r.Reason = name, "hunt", s.Verdict, s.Reason
+	r.System, r.Backend, r.Seed, r.Took = s.System, s.Backend, s.Seed, s.Took
 	for _, f := range s.Findings {
 		c := verdict.Check{Name: f.title(), Verdict: verdict.Fail, Reason: f.Reason, Looked: "repeat: " + f.Repeat + "\n" + f.Schedule}
-		if !f.Confirmed() {
+		if f.dismissed() {
 			c.Verdict = verdict.Nothing
+		} else if !f.Confirmed() {
+			c.Verdict = verdict.Unknown
 		}
 		r.Checks, r.Again = append(r.Checks, c), cmp.Or(r.Again, f.Repeat)
 	}
-	if s.Verdict == verdict.Pass {
-		r.Checks = append(r.Checks, verdict.Check{Name: "hunt", Verdict: verdict.Pass, Looked: s.Reason})
+	if s.Verdict != verdict.Fail || len(s.LeftOut) > 0 {
+		r.Checks = append(r.Checks, verdict.Check{Name: "hunt", Verdict: s.Verdict, Looked: s.Reason, Reason: s.Reason})
 	}
 	for _, gap := range s.Gaps {
 		r.Checks = append(r.Checks, verdict.Check{Name: gap.What, Verdict: verdict.Nothing, Reason: gap.Why})
@@ -57,28 +61,28 @@ func (s *Summary) asRun(name string) (r report.Run) {
 // Annotations returns the findings as commands of GitHub workflows.
 func (s *Summary) Annotations() []string { return s.asRun("hunt").Annotations() }
 
-func (f *Finding) title() string {
-	word, faults := "Finding", "even without faults"
-	if !f.Confirmed() {
-		word = "Unconfirmed violation"
-	}
-	if len(f.Faults) > 0 {
-		faults = "under " + humanize.List(f.Faults)
-	}
-	return fmt.Sprintf("%s %d: FAIL of %s, %s", word, f.Number, humanize.List(f.Checks), faults)
-}
-
 // evidence says how often the finding has appeared.
 func (f *Finding) evidence() string {
-	text := fmt.Sprintf("First seen after %v, and in %s of the search. It %s.", f.After.Round(time.Second), humanize.Count(f.Runs, "run"), f.repetitions())
+	text := fmt.Sprintf("First seen after %v, and in %s. It %s.",
+		f.After.Round(time.Second), humanize.Count(f.Runs, "run"), f.repetitions())
 	switch {
 	case f.Repeated > 0:
 	case f.Safety && f.Tries == 0:
 		text += " The record of the run proves the violation."
 	case f.Safety:
 		text += " The record of the run proves the violation; it depends on timing."
-	default:
+	case f.persists():
+		text += " It is no finding, but it prevents a PASS: " + excuses[cmp.Or(f.Excuse, overloaded)] + "."
+	case f.dismissed():
 		text += " A busy machine can make clients wait, so this is no finding."
+	default:
+		text += " A long wait must repeat, so this is no finding yet, but it prevents a PASS."
+	}
+	if f.OnlyOrdinary {
+		text += " It comes from a try with ordinary builds."
+	}
+	if len(f.Also) > 0 {
+		text += " Its run also failed " + humanize.List(f.Also) + "; another finding has that, and both may have one cause."
 	}
 	if f.Shrunk != "" {
 		text += " Shrunk " + f.Shrunk + "."
@@ -89,8 +93,13 @@ func (f *Finding) evidence() string {
 	if f.Ordinary != nil && f.Confirmed() {
 		text += " It " + strings.TrimSuffix(f.Ordinary.String(), ".") + "."
 	}
+	if f.Model != "" {
+		text += fmt.Sprintf(" If the system promises less, set model: %s. Unless you name a model, the hunt goes on with this one.",
+			f.Model)
+	}
 	if f.Promise != "" && f.Confirmed() && len(f.Faults) > 1 && (f.Repeated == 0 || f.ShrinkingCut) {
-		text += fmt.Sprintf(" Some of these faults may be needless. One needs the promise %s; hunt with --not-promised %[1]s to see whether the others suffice.", f.Promise)
+		text += fmt.Sprintf(" Some of these faults may be needless. One needs the promise %s; "+
+			"hunt with --not-promised %[1]s to see whether the others suffice.", f.Promise)
 	} else if f.Promise != "" && f.Confirmed() {
 		text += fmt.Sprintf(" If the system does not promise this, set not-promised: %s.", f.Promise)
 	}
@@ -101,9 +110,9 @@ func (f *Finding) evidence() string {
 var outcomes = []struct{ word, means string }{
 	{string(verdict.Pass), "every check passed"},
 	{partly, "no violation, but some fault has no evidence or met no client; the run alone would be UNKNOWN"},
-	{slow, "no wrong answer, but clients waited too long"},
+	{slow, "no wrong answer, but clients waited too long, which the system does not promise to avoid"},
 	{string(verdict.Fail), "a violation"},
-	{string(verdict.Unknown), "a check could not decide"},
+	{string(verdict.Unknown), "a check could not decide, or a long wait has an excuse"},
 	{string(verdict.Environment), "could not be executed"},
 	{stopped, "no violation until the hunt ended"},
 }
@@ -125,33 +134,24 @@ func markdown(text string) string {
 func (s *Summary) page() string {
 	var b strings.Builder
 	text := markdown
-	fmt.Fprintf(&b, "# %s: hunt in %s\n\n%s. The hunt took %v, with the backend %s, %s at a time, and the seed %d.\n", s.Verdict, text(s.System), text(s.Reason),
+	fmt.Fprintf(&b, "# %s: hunt in %s\n\n%s. The hunt took %v, with the backend %s, %s at a time, and the seed %d.\n",
+		s.Verdict, text(s.System), text(s.Reason),
 		s.Took.Round(time.Second), s.Backend, humanize.Count(s.Parallel, "run"), s.Seed)
 	if s.Interrupted {
 		b.WriteString("It was interrupted.\n")
 	}
 	for _, f := range s.Findings {
-		fmt.Fprintf(&b, "\n## %s\n\n%s\n\n%s\n\n", text(f.title()), text(shortened(f.Reason, 4*lineMax)), text(f.evidence()))
-		if !f.Confirmed() {
-			fmt.Fprintf(&b, "    %s\n", humanize.Printable(f.Repeat))
-			continue
-		}
-		code := []string{"# repeat it", f.Repeat}
-		if f.Dir != "" {
-			code = append(code, "# read the report", filepath.Join(f.Dir, report.FileName), "# see whether a fix helps", "raftlab replay "+f.Dir+" --system OTHER")
-		}
-		if f.Ordinary != nil && f.Ordinary.Dir != "" {
-			code = append(code, "# read the report of the try with ordinary builds", filepath.Join(f.Ordinary.Dir, report.FileName))
-		}
-		if f.Ordinary != nil && !f.Ordinary.Appeared && f.Dir != "" {
-			code = append(code, "# try it with ordinary builds", "raftlab replay "+f.Dir+" --ordinary --count 10 --until-fail")
-		}
-		if f.FirstDir != f.Dir {
-			code = append(code, "# try the fix with the run before shrinking too: it may have failed the same check because of another bug", "raftlab replay "+f.FirstDir+" --system OTHER")
-		}
-		for _, line := range slices.Concat(code, []string{"# the schedule"}, strings.Split(strings.TrimSpace(f.Schedule), "\n")) {
+		reason := shortened(f.Reason, max(4, 3*len(f.Symptoms))*lineMax)
+		fmt.Fprintf(&b, "\n## %s\n\n%s\n\n%s%s\n\n", text(f.title()), text(reason), f.moment(), text(f.evidence()))
+		for _, line := range f.commands() {
 			fmt.Fprintf(&b, "    %s\n", humanize.Printable(line))
 		}
+		for _, run := range f.Below {
+			fmt.Fprintf(&b, "\nAnother run that counts as this finding is %s: %s\n", text(run.Dir), text(shortened(run.Reason, 2*lineMax)))
+		}
+	}
+	if s.Table != nil {
+		b.WriteString(s.Table.section(s.Findings))
 	}
 	b.WriteString("\n## What was tried\n\n| outcome | runs | meaning |\n|---|--:|---|\n")
 	for _, o := range outcomes {
@@ -159,18 +159,25 @@ func (s *Summary) page() string {
 			fmt.Fprintf(&b, "| %s | %d | %s |\n", o.word, s.Runs[o.word], o.means)
 		}
 	}
-	fmt.Fprintf(&b, "\n- Faults with evidence: %s.\n- Runs of each workload: %s.\n", s.faultCounts(), counted(s.Workloads))
-	fmt.Fprintf(&b, "- The runs reached %s, such as kinds of log lines, changes of roles and errors of clients.\n", humanize.Count(s.Signals, "signal"))
+	fmt.Fprintf(&b, "\n- Faults with evidence: %s.\n", s.faultCounts())
+	if s.Table == nil {
+		fmt.Fprintf(&b, "- Runs of each workload: %s.\n", counted(s.Workloads))
+	}
+	if pace := s.Pace.String(); pace != "" {
+		fmt.Fprintf(&b, "- Speed: %s.\n", text(pace))
+	}
 	if s.Examining > 0 {
-		fmt.Fprintf(&b, "- %s repeated and shrank violations.\n", humanize.Count(s.Examining, "further run"))
+		fmt.Fprintf(&b, "- %s\n", s.examiningText())
 	}
 	for _, u := range s.Undecided {
 		example := ""
 		if u.Dir != "" {
 			example = "; see " + text(u.Dir)
 		}
-		fmt.Fprintf(&b, "- %s, %s: %s%s\n", u.Outcome, humanize.Count(u.Runs, "run"), text(strings.TrimSuffix(shortened(u.Reason, 2*lineMax), ".")), example)
+		fmt.Fprintf(&b, "- %s, %s: %s%s\n", u.Outcome, humanize.Count(u.Runs, "run"),
+			text(strings.TrimSuffix(shortened(u.Reason, 2*lineMax), ".")), example)
 	}
+	b.WriteString(s.pairsSection())
 	b.WriteString("\n## What was not tried\n\n")
 	for _, line := range s.notTried() {
 		fmt.Fprintf(&b, "- %s\n", text(line))
@@ -179,6 +186,31 @@ func (s *Summary) page() string {
 		b.WriteString(s.Code.section())
 	}
 	return b.String()
+}
+
+// commands returns the lines of code below a finding.
+func (f *Finding) commands() []string {
+	code := []string{"# repeat it", f.Repeat}
+	if f.Dir != "" {
+		code = append(code, "# read the report", filepath.Join(f.Dir, report.FileName))
+	}
+	if !f.Confirmed() {
+		return code
+	}
+	if f.Dir != "" {
+		code = append(code, "# see whether a fix helps", "raftlab replay "+f.Dir+" --system OTHER")
+	}
+	if f.Ordinary != nil && f.Ordinary.Dir != "" {
+		code = append(code, "# read the report of the try with ordinary builds", filepath.Join(f.Ordinary.Dir, report.FileName))
+	}
+	if f.Ordinary != nil && !f.Ordinary.Appeared && f.Dir != "" {
+		code = append(code, "# try it with ordinary builds", "raftlab replay "+f.Dir+" --ordinary --count 10 --until-fail")
+	}
+	if f.FirstDir != f.Dir {
+		code = append(code, "# try the fix with the run before shrinking too: it may have failed the same check because of another bug",
+			"raftlab replay "+f.FirstDir+" --system OTHER")
+	}
+	return slices.Concat(code, []string{"# the schedule"}, strings.Split(strings.TrimSpace(f.Schedule), "\n"))
 }
 
 func (s *Summary) faultCounts() string {
@@ -211,8 +243,10 @@ func (s *Summary) notTried() (lines []string) {
 		}
 	}
 	list("The system does not promise", s.NotPromised, "")
-	list("Possible, but not reached or without evidence", s.untried(), "; a longer --for tries more")
-	list("Only as the background of whole runs, and not as an aimed fault", s.kinds(func(n Injections) bool { return n.Proven == 0 && n.Background > 0 }), "")
+	list("Possible, but not reached, without evidence or without final reads", s.untried(), "; a longer --for tries more")
+	list("Only as the background of whole runs, and not as an aimed fault",
+		s.kinds(func(n Injections) bool { return n.Proven == 0 && n.Background > 0 }), "")
+	list("No record shows a fault in these states", s.Pairs.unstruck(), "; some states show only if status reports indexes and snapshots")
 	for _, gap := range s.Gaps {
 		lines = append(lines, gap.What+": "+gap.Why)
 	}
@@ -220,7 +254,7 @@ func (s *Summary) notTried() (lines []string) {
 		lines = append(lines, "Not checked: "+check)
 	}
 	for _, limit := range s.Limits {
-		lines = append(lines, "Kinder than real machines: "+limit)
+		lines = append(lines, "A limit of the runs: "+limit)
 	}
 	list("Assertions that no run has reached", s.Unreached, "")
 	return append(lines, "A hunt tries a sample. It can miss bugs that need more time, more data, or functions that no workload calls.")
@@ -232,8 +266,11 @@ func (s *Summary) Print(stdout io.Writer, dir string) {
 		fmt.Fprintf(stdout, "%-8s%s\n", label, strings.Join(humanize.Wrap(humanize.Printable(text), humanize.LineMax-8), "\n        "))
 	}
 	for _, f := range s.Findings {
-		fmt.Fprintf(stdout, "\n%s\n", f.title())
+		fmt.Fprintf(stdout, "\n%s\n", humanize.Printable(f.title()))
 		paragraph("", shortened(f.Reason, 3*lineMax))
+		if len(f.Commands) > 0 {
+			paragraph("", f.Commands[len(f.Commands)-1])
+		}
 		paragraph("", f.evidence())
 		if f.Dir != "" {
 			fmt.Fprintf(stdout, "report  %s\n", filepath.Join(f.Dir, report.FileName))
@@ -241,6 +278,12 @@ func (s *Summary) Print(stdout io.Writer, dir string) {
 		fmt.Fprintf(stdout, "repeat  %s\n", f.Repeat)
 	}
 	fmt.Fprintln(stdout)
+	if s.Table != nil {
+		fmt.Fprintln(stdout, s.Table.text(s.Findings))
+	}
+	if s.Table != nil && s.Table.NoInvariant && s.Verdict == verdict.Pass {
+		fmt.Fprintln(stdout, "No data was checked. "+application.Advice("    "))
+	}
 	paragraph("runs", counted(s.Runs))
 	paragraph("faults", s.faultCounts())
 	if s.Code != nil {
@@ -253,6 +296,9 @@ func (s *Summary) Print(stdout io.Writer, dir string) {
 	if len(gaps) > 0 {
 		paragraph("not", strings.Join(gaps, ", ")+"; the summary says what each would take")
 	}
+	for _, limit := range s.Limits {
+		paragraph("limit", limit)
+	}
 	fmt.Fprintf(stdout, "summary %s\n", filepath.Join(dir, PageFile))
-	paragraph(string(s.Verdict)+" ", s.Reason)
+	fmt.Fprintf(stdout, "%-7s %s\n", s.Verdict, humanize.Printable(s.Reason)) // one line, because CI may show only the last
 }

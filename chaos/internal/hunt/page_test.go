@@ -1,13 +1,16 @@
 package hunt
 
 import (
+	"context"
 	"strings"
 	"testing"
+	"time"
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/swarm"
 	"raftlab/chaos/schedule"
 	"raftlab/chaos/verdict"
+	"raftlab/harness"
 )
 
 func TestThePageShowsCodeAsCodeAndOtherMarkupAsText(t *testing.T) {
@@ -28,7 +31,8 @@ func TestADelayThatLastedForAWholeRunIsReachedButIsNoProvenFault(t *testing.T) {
 	delay := fault.Fault{Kind: fault.Delay, Target: fault.All}
 	var o outcome
 	o.Verdict, o.Faults = verdict.Pass, []fault.Record{{Number: 1, Fault: delay, Evidence: fault.Evidence{Outcome: fault.Verified}}}
-	s.add(swarm.Run{Schedule: schedule.Schedule{Events: []schedule.Event{{When: schedule.At(0), Fault: delay}}}}, o, false)
+	o.run.Events = []schedule.Event{{When: schedule.At(0), Fault: delay}}
+	s.add(&o)
 	packed, err := s.Pack(2900)
 	if err == nil {
 		s, err = Join(Summary{}, [][]byte{packed}, t.TempDir(), nil)
@@ -51,5 +55,26 @@ func TestAPassSaysHowFewTypesOfFaultsWereProven(t *testing.T) {
 		if s.conclude(); s.Verdict != verdict.Pass || !strings.HasPrefix(s.Reason+".", want) {
 			t.Errorf("%s: %s, want PASS: %s", s.Verdict, s.Reason, want)
 		}
+	}
+}
+
+func TestAHuntThatJudgesFewRunsSaysWhy(t *testing.T) {
+	s, dir, _ := hunted(t, healthy, func(h *Hunt, subject *swarm.Subject, _ context.CancelFunc) {
+		h.Deadline, subject.Virtual = time.Now().Add(4*time.Second), true
+		h.Execute = func(ctx context.Context, file, out string, _ time.Duration) (verdict.Result, error) {
+			r, err := system(healthy).execute(ctx, file, out, 0)
+			r.Speed = &harness.Speed{Virtual: 11 * time.Second, CPU: 10 * time.Second, Busiest: "n1", MessagesPerSecond: 30}
+			if r.Interrupted {
+				r.Speed.Busiest, r.Speed.MessagesPerSecond = "n2", 9000
+			}
+			return r, err
+		}
+	})
+	var said strings.Builder
+	s.Print(&said, dir)
+	lines := strings.Split(strings.TrimSpace(said.String()), "\n")
+	last := lines[len(lines)-1]
+	if !strings.HasPrefix(last, "UNKNOWN") || !strings.Contains(last, "1.1 virtual seconds per CPU second; the busiest node, n2, sent 9000") {
+		t.Errorf("want the verdict, the speed and the busiest node in the last line:\n%s", said.String())
 	}
 }

@@ -2,13 +2,12 @@ package hunt
 
 import (
 	"cmp"
-	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/failure"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/swarm"
 	"raftlab/chaos/verdict"
@@ -28,33 +27,57 @@ type Summary struct {
 	Lost        int             `json:"parts_lost,omitempty"`
 	LostPods    int             `json:"pods_lost,omitempty"` // whose parts began again
 	Findings    []*Finding      `json:"findings"`
+	LeftOut     []string        `json:"left_out,omitempty"` // the checks of findings that did not fit into the result of their part
 
-	Runs       map[string]int `json:"runs"`      // by outcome, such as PASS; with the run without faults
-	Examining  int            `json:"examining"` // further runs, which repeated and shrank findings
+	Runs       map[string]int `json:"runs"`                 // by outcome, such as PASS; with the run without faults
+	Examining  int            `json:"examining"`            // further runs, which repeated and shrank findings
+	Excused    int            `json:"excused,omitempty"`    // runs without a verdict in which a check has failed: see verdict.Check.Excused
+	Unrepeated int            `json:"unrepeated,omitempty"` // runs with an excused check that could not be tried again alone
 	Operations int            `json:"operations"`
-	Signals    int            `json:"signals"`
+	Signals    int            `json:"signals"` // the assertions and blocks of code that the runs have reached or declared
 	// Faults has an entry for each type that fits the system.
 	Faults    map[string]Injections `json:"faults"`
 	Workloads map[string]int        `json:"workloads"` // number of judged runs, for each that fits
+	Pairs     Pairs                 `json:"states,omitempty"`
+	Pace      Pace                  `json:"pace,omitzero"`
 	Undecided []Undecided           `json:"undecided,omitempty"`
 
 	Gaps        []swarm.Gap `json:"not_possible,omitempty"`
 	NotPromised []string    `json:"not_promised,omitempty"`
 	NotChecked  []string    `json:"not_checked,omitempty"`
+	Uncompared  bool        `json:"replicas_not_compared,omitempty"`
 	Limits      []string    `json:"limits,omitempty"`    // see harness.Lenient
 	Unreached   []string    `json:"unreached,omitempty"` // assertions
 	Code        *Code       `json:"code,omitempty"`
+	Table       *Table      `json:"application,omitempty"`
 
-	numbered int // number of the latest finding
+	UncomparedRuns int `json:"uncompared_runs,omitempty"` // judged runs in which nothing has compared the replicas
+
+	CPU     CPU     `json:"cpu,omitzero"`
+	Proven  int     `json:"proven_faults"`
+	Shrinks Shrinks `json:"shrinks,omitzero"`
+
+	numbered      int           // number of the latest finding
+	examiningTook time.Duration // of the runs that CPU.Examining counts, in real time
 }
 
-// Injections counts the faults of one type in runs whose history was judged.
+// Injections counts the faults of one type in runs whose history was judged, with its final reads.
 type Injections struct {
 	Proven   int `json:"proven"`
 	Unproven int `json:"unproven,omitempty"`
 	// Background counts those with evidence that lasted for a whole run: see swarm.Background. They are not in Proven.
 	Background int `json:"background,omitempty"`
+	// Judged and Unjudged count the runs with this type, and not its faults. Unjudged leaves out the runs that a finding has.
+	Judged   int `json:"judged_runs,omitempty"`
+	Unjudged int `json:"unjudged_runs,omitempty"`
 }
+
+// unjudgedMax is the number of runs with one type of fault that may lack a verdict by chance.
+const unjudgedMax = 2
+
+// defeats reports whether this type usually leaves a run without a verdict, as when a node restarts for ever after each power cut. The runs
+// with other faults say nothing about it.
+func (n Injections) defeats() bool { return n.Unjudged > max(unjudgedMax, 2*n.Judged) }
 
 // Undecided is a group of runs without PASS or FAIL, for one reason.
 type Undecided struct {
@@ -75,6 +98,11 @@ const (
 func (s *Summary) describe(space *swarm.Space, calm verdict.Result) {
 	s.System, s.Backend, s.Gaps, s.NotPromised = calm.System, calm.Backend, space.Gaps, space.NotPromised
 	s.Runs, s.Faults, s.Workloads = map[string]int{}, map[string]Injections{}, map[string]int{}
+	if space.Application != nil {
+		s.Table = newTable(space)
+	} else {
+		s.Pairs = newPairs(space)
+	}
 	for _, kind := range space.Kinds() {
 		s.Faults[string(kind)] = Injections{}
 	}
@@ -82,128 +110,134 @@ func (s *Summary) describe(space *swarm.Space, calm verdict.Result) {
 		s.Workloads[name] = 0
 	}
 	for _, c := range calm.Checks {
-		if c.Verdict == verdict.Nothing && !swarm.OfFaults(c) {
-			s.NotChecked = append(s.NotChecked, c.Name+": "+strings.TrimPrefix(cmp.Or(c.Reason, c.Looked), "not checked: "))
+		if c.Verdict == verdict.Nothing && !c.Is(verdict.Testing) {
+			s.NotChecked = append(s.NotChecked, c.Name+": "+c.WhyUnchecked())
+			s.Uncompared = s.Uncompared || c.Name == verdict.CopiesCheck
 		}
 	}
 }
 
-// add counts a run. It returns its outcome, and whether the summary names its directory.
-func (s *Summary) add(run swarm.Run, o outcome, violated bool) (word string, keep bool) {
-	word = string(o.Verdict)
+// word returns the outcome of a run.
+func (o *outcome) word() string {
+	open := func(c verdict.Check) bool { return undecided(c) && !c.Is(verdict.Waiting) }
 	switch {
-	case violated:
+	case len(o.failure.Of(verdict.Safety)) > 0 || len(o.failure) > 0 && o.excuse == "":
+		return string(verdict.Fail)
+	case len(o.failure) > 0:
+		return string(verdict.Unknown)
 	case o.Interrupted:
-		word = stopped
+		return stopped
 	case o.err != nil:
-		word, o.Reason = string(verdict.Environment), humanize.OneLine(o.err)
-	case o.busy && !slices.Contains(s.NotPromised, swarm.Availability):
-		word, o.Checks = string(verdict.Unknown), nil
-		o.Reason = "clients waited too long, but the machine was overloaded; stop its other work, or lower --parallel"
-	case o.Verdict == verdict.Fail && slices.ContainsFunc(o.Checks, func(c verdict.Check) bool { return undecided(c) && !swarm.OfWaiting(c) }):
-		word = string(verdict.Unknown)
+		return string(verdict.Environment)
+	case o.Verdict == verdict.Fail && slices.ContainsFunc(o.Checks, open):
+		return string(verdict.Unknown)
 	case o.Verdict == verdict.Fail:
-		word = slow
+		return slow
 	case swarm.Partly(o.Result):
-		word = partly
+		return partly
 	}
+	return string(o.Verdict)
+}
+
+// add counts a run of the search, and returns its outcome.
+func (s *Summary) add(o *outcome) (word string) {
+	word = o.word()
 	s.Runs[word]++
+	s.Pace.add(o)
 	s.Limits = fault.Union(s.Limits, o.Limits)
-	if word == string(verdict.Unknown) || word == string(verdict.Environment) {
-		return word, s.addUndecided(word, o)
+	switch word {
+	case string(verdict.Unknown), string(verdict.Environment):
+		s.addUndecided(word, o)
+		if len(o.failure) == 0 {
+			s.countRun(o, Injections{Unjudged: 1})
+		}
+		if len(o.failure) == 0 && slices.ContainsFunc(o.Checks, func(c verdict.Check) bool { return c.Excused }) {
+			s.Excused++
+		}
+		return word
+	case stopped:
+		return word
 	}
-	if word == stopped {
-		return word, false
+	s.countRun(o, Injections{Judged: 1})
+	if slices.ContainsFunc(o.Checks, func(c verdict.Check) bool { return c.Name == verdict.CopiesCheck && c.Verdict == verdict.Nothing }) {
+		s.UncomparedRuns++
 	}
 	s.Operations += o.Counts.Operations
-	if name, _ := o.Options["workload"].(string); name != "" {
+	if name, _ := o.Options["workload"].(string); name != "" && s.Table == nil {
 		s.Workloads[name]++
 	}
 	for _, f := range o.Faults {
-		if n, drawn := s.Faults[string(f.Fault.Kind)]; drawn && f.Number > 0 && f.Number <= len(run.Schedule.Events) {
-			switch background, verified := swarm.Background(run.Schedule.Events[f.Number-1]), f.Evidence.Outcome == fault.Verified; {
-			case background && verified:
-				n.Background++
-			case verified:
-				n.Proven++
-			case !background:
-				n.Unproven++
-			}
-			s.Faults[string(f.Fault.Kind)] = n
+		n, drawn := s.Faults[string(f.Fault.Kind)]
+		if !drawn || f.Number < 1 || f.Number > len(o.run.Events) {
+			continue
 		}
+		switch background, proven := swarm.Background(o.run.Events[f.Number-1]), f.Evidence.Outcome == fault.Verified && o.recovered(); {
+		case background && proven:
+			n.Background++
+		case proven:
+			n.Proven++
+		case !background:
+			n.Unproven++
+		}
+		s.Faults[string(f.Fault.Kind)] = n
 	}
-	return word, false
+	return word
 }
 
-// undecided reports whether a check of the system has no result.
-func undecided(c verdict.Check) bool { return c.Verdict == verdict.Unknown && !swarm.OfFaults(c) }
-
-func (s *Summary) addUndecided(word string, o outcome) (first bool) {
-	check := template([]byte(o.Reason))
-	if i := slices.IndexFunc(o.Checks, undecided); i >= 0 {
-		check, o.Reason = o.Checks[i].Name, o.Checks[i].Name+": "+o.Checks[i].Reason
-	}
-	if i := slices.IndexFunc(s.Undecided, func(u Undecided) bool { return u.Check == check }); i >= 0 {
-		s.Undecided[i].Runs++
-		return false
-	}
-	s.Undecided = append(s.Undecided, Undecided{Outcome: word, Runs: 1, Reason: o.Reason, Dir: cmp.Or(o.Dir, o.parent), Check: check})
-	return true
-}
-
-// conclude sets the verdict. PASS needs faults with evidence, and more runs that were judged than runs that were not.
-func (s *Summary) conclude() {
-	judged := s.Runs[string(verdict.Pass)] + s.Runs[partly] + s.Runs[slow] + s.Runs[string(verdict.Fail)]
-	unknown, broken := s.Runs[string(verdict.Unknown)], s.Runs[string(verdict.Environment)]
-	proven, confirmed := 0, 0
-	for _, n := range s.Faults {
-		proven += n.Proven
-	}
-	slices.SortStableFunc(s.Findings, func(a, b *Finding) int { return cmp.Compare(b.weight(), a.weight()) })
-	for _, f := range s.Findings {
-		if f.Confirmed() {
-			confirmed++
-		}
-	}
-	tried := fmt.Sprintf("%s with %s and %s", humanize.Count(judged, "run"), humanize.Count(proven, "proven fault"), humanize.Count(s.Operations, "operation"))
-	s.Verdict = verdict.Unknown
-	switch {
-	case confirmed > 0:
-		s.Verdict, s.Reason = verdict.Fail, humanize.Count(confirmed, "finding")+" in "+tried
-	case s.GaveUp:
-		s.Verdict, s.Reason = verdict.Environment, fmt.Sprintf("the hunt ended early, because %d runs in a row could not be executed", brokenMax)
-	case s.Lost > 0:
-		s.Reason = fmt.Sprintf("%s of the hunt left no result; the others found nothing in %s", humanize.Count(s.Lost, "part"), tried)
-	case slices.ContainsFunc(s.Findings, func(f *Finding) bool { return !f.dismissed() }):
-		s.Reason = "clients waited too long in a run, and the hunt ended before it could repeat this run often enough"
-	case proven == 0:
-		s.Reason = "no run with a proven fault was judged; give the hunt more time with --for"
-	case unknown+broken >= judged:
-		s.Reason = fmt.Sprintf("%s had no verdict, and only %d were judged", humanize.Count(unknown+broken, "run"), judged)
-	default:
-		s.Verdict, s.Reason = verdict.Pass, "no finding in "+tried
-		types := len(s.kinds(func(n Injections) bool { return n.Proven > 0 }))
-		if share := fmt.Sprintf("%d of %d possible types of faults proven", types, len(s.Faults)); 2*types < len(s.Faults) {
-			s.Reason = "weak evidence, with only " + share + ": " + s.Reason
-		} else if types < len(s.Faults) {
-			s.Reason += "; " + share
-		}
-		if untried := s.untried(); len(untried) > 0 {
-			s.Reason += "; not reached yet: " + strings.Join(untried, ", ")
+// countRun adds `run` once to each type of fault that the run has injected.
+func (s *Summary) countRun(o *outcome, run Injections) {
+	for kind, n := range s.Faults {
+		injected := func(f fault.Record) bool { return string(f.Fault.Kind) == kind && f.Evidence.Outcome != fault.Skipped }
+		if slices.ContainsFunc(o.Faults, injected) {
+			s.Faults[kind] = n.plus(run)
 		}
 	}
 }
 
-func (f *Finding) weight() int {
-	switch {
-	case f.Safety:
-		return 3
-	case f.Confirmed():
-		return 2
-	case !f.dismissed(): // it prevents a PASS, so Pack must keep it
-		return 1
+func (n Injections) plus(m Injections) Injections {
+	return Injections{
+		Proven: n.Proven + m.Proven, Unproven: n.Unproven + m.Unproven, Background: n.Background + m.Background,
+		Judged: n.Judged + m.Judged, Unjudged: n.Unjudged + m.Unjudged,
 	}
-	return 0
+}
+
+// addUndecided groups a run by its cause, and keeps the first run of each group.
+func (s *Summary) addUndecided(word string, o *outcome) {
+	u := Undecided{Outcome: word, Runs: 1, Reason: o.Reason, Dir: cmp.Or(o.Dir, o.parent), Check: word}
+	wrong := failure.Excused(o.Result).Of(verdict.Safety)
+	switch i := slices.IndexFunc(o.Checks, undecided); {
+	case len(wrong) > 0:
+		u.Check, u.Reason = "excused: "+wrong[0].Name(), wrong[0].Reason
+	case o.err != nil:
+		u.Reason = humanize.OneLine(o.err)
+	case o.excuse != "":
+		u.Check, u.Reason = string(o.excuse), excuses[o.excuse]
+	case o.Obstacle != "":
+		u.Check = string(o.Obstacle)
+	case i >= 0:
+		u.Check, u.Reason = o.Checks[i].Name, o.Checks[i].Name+": "+o.Checks[i].Reason
+	}
+	if !s.joinUndecided(u) {
+		o.kept = true
+	}
+}
+
+func (s *Summary) joinUndecided(u Undecided) (known bool) {
+	i := slices.IndexFunc(s.Undecided, func(other Undecided) bool { return other.Check == u.Check })
+	if i < 0 {
+		s.Undecided = append(s.Undecided, u)
+	} else {
+		s.Undecided[i].Runs += u.Runs
+	}
+	return i >= 0
+}
+
+// excuses says what an excused run lacks, and what to do.
+var excuses = map[excuse]string{
+	overloaded: "clients waited too long, but the machine was overloaded; stop its other work, or lower --parallel",
+	labsDoubt:  "the system did not recover after the faults, but the lab or a fault may be to blame; the report of the run says why",
+	unpromised: "the system did not recover after the faults, so no final read could show a lost write; " +
+		"raise --converge-within, or add these faults to --not-promised",
 }
 
 // kinds returns the types of faults whose counts meet the condition, sorted.
@@ -220,12 +254,4 @@ func (s *Summary) untried() (names []string) {
 		}
 	}
 	return names
-}
-
-// ExitCode returns the exit code of raftlab.
-func (s *Summary) ExitCode() int {
-	if s.Interrupted && s.Verdict != verdict.Fail {
-		return verdict.ExitInterrupted
-	}
-	return verdict.ExitCode(s.Verdict)
 }

@@ -9,307 +9,241 @@ import (
 	"time"
 
 	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/schedule"
 )
 
 // Run is a drawn run.
 type Run struct {
 	Schedule schedule.Schedule
-	About    string // its kind in a few words, such as "burst of crash, with delay"
+	About    string // its kind in a few words, such as "catching up after pause: crash, command"
+	Listed   bool   // it is one of Space.List
+	Aim      Pair   // its state, and the strike that was drawn for no state; zero unless Draw has drawn it for a cluster
 }
-
-// card is the kind of a run.
-type card struct {
-	lead    fault.Kind
-	pattern pattern
-}
-
-// deckOf returns the kinds of the runs of one round. The types that lead no run of their own share a few cards.
-func deckOf(forms map[fault.Kind][]fault.Fault) (deck []card) {
-	var others int
-	for _, kind := range slices.Sorted(maps.Keys(forms)) {
-		for _, p := range types[kind].leads {
-			deck = append(deck, card{kind, p})
-		}
-		if len(types[kind].leads) == 0 {
-			others++
-		}
-	}
-	for range (others + mixedKinds - 1) / mixedKinds {
-		deck = append(deck, card{pattern: overlap})
-	}
-	return deck
-}
-
-// spread returns an order of the deck in which the cards of each type are equally far apart. A hunt that ends within a round then has each
-// type about as often as its share says.
-func spread(deck []card, r *rand.Rand) []int {
-	order, places := make([]int, len(deck)), make([]float64, len(deck))
-	for first := 0; first < len(deck); {
-		n := 1
-		for first+n < len(deck) && deck[first+n].lead == deck[first].lead {
-			n++
-		}
-		offset := r.Float64()
-		for i := range n {
-			order[first+i], places[first+i] = first+i, (float64(i)+offset)/float64(n)
-		}
-		first += n
-	}
-	slices.SortStableFunc(order, func(a, b int) int { return cmp.Compare(places[a], places[b]) })
-	return order
-}
-
-// mixedKinds is the number of types in a run without a main type.
-const mixedKinds = 3
 
 // Streams of schedule.Random. Those of package schedule have small numbers.
 const (
 	deckStream = 1000 + iota
-	othersStream
+	strikeStream
 	runStream
 )
 
-// Draw returns the run of a seed. Consecutive seeds go through a shuffled deck of the kinds of runs, so that a short hunt cannot miss a
-// kind by bad luck.
-func (s *Space) Draw(seed uint64) Run {
-	r := schedule.Random(seed, runStream)
-	c := s.clusters[0]
-	cards := uint64(len(c.deck))
-	place := spread(c.deck, schedule.Random(seed/cards, deckStream))[seed%cards]
-	kind := c.deck[place]
-	if other := pick(r, s.clusters); r.IntN(2) == 0 && len(other.forms[kind.lead]) > 0 {
-		c = other
+// deal sets the states and the strikes that are possible with the forms.
+func (c *cluster) deal() {
+	for _, kind := range slices.Sorted(maps.Keys(c.forms)) {
+		c.strikes = append(c.strikes, slices.Repeat([]fault.Kind{kind}, max(1, types[kind].share))...)
 	}
-	d := &drawer{Space: s, cluster: c, r: r}
-	d.s.Seed = seed
-	if s.Resizes {
-		d.s.Nodes = len(c.nodes)
-	}
-	if len(s.Workloads) > 0 {
-		d.s.Workload = s.Workloads[0]
-	}
-	if others := uint64(len(s.Workloads) - 1); len(s.Workloads) > 1 && seed%3 == 0 { // the other workloads take turns
-		d.s.Workload = s.Workloads[1+seed/3%others]
-	}
-	kind.pattern = d.possible(kind)
-	suits := types[kind.lead].suits
-	switch kind.pattern {
-	case absence: // a stream must go on after its node has skipped a part of the log
-		suits = []string{"watch"}
-	case tear: // only some workloads have large values
-		suits = []string{"registers"}
-	}
-	if suits = fault.Except(suits, fault.Except(suits, s.Workloads)); len(suits) > 0 && r.IntN(4) > 0 {
-		if d.s.Workload = suits[0]; len(suits) > 1 && seed%3 == 0 {
-			d.s.Workload = suits[1]
+	for _, card := range cards {
+		if len(c.strikes) > 0 && len(c.nodes) >= card.least && (card.opens == nil || len(c.opening(card)) > 0) {
+			c.deck = append(c.deck, card)
 		}
 	}
-	if kind.lead == "" {
-		d.kinds = d.others(seed/cards, len(c.deck)-1-place)
-	} else {
-		d.kinds = d.companions(kind)
+}
+
+// opening returns the types that can lead into a state, each as often as its share says.
+func (c *cluster) opening(state card) []fault.Kind {
+	return slices.DeleteFunc(slices.Clone(c.strikes), func(kind fault.Kind) bool { return !slices.ContainsFunc(c.forms[kind], state.opens) })
+}
+
+// round returns the index of each card of the deck, as often as its share says.
+func (c *cluster) round() (indexes []int) {
+	for i, card := range c.deck {
+		indexes = append(indexes, slices.Repeat([]int{i}, card.share)...)
 	}
-	d.choose(kind.pattern)
-	d.fill(kind.pattern)
-	for i, e := range d.s.Events {
-		if s.OnlyKills && e.Fault.Params["signal"] == "TERM" {
-			d.s.Events[i].Fault.Params = nil // no other parameter goes with this signal
+	return indexes
+}
+
+// dealt returns the elements of a sorted deck in the order for this seed and the following ones. Equal elements are equally far apart, so
+// that a hunt that ends within a round has each about as often as its share says.
+func dealt[T comparable](deck []T, seed, stream uint64) []T {
+	type placed struct {
+		element T
+		place   float64
+	}
+	size := uint64(len(deck))
+	r := schedule.Random(seed/size, stream)
+	var all []placed
+	for len(deck) > 0 {
+		n := 1
+		for n < len(deck) && deck[n] == deck[0] {
+			n++
 		}
+		offset := r.Float64()
+		for i := range n {
+			all = append(all, placed{deck[0], (float64(i) + offset) / float64(n)})
+		}
+		deck = deck[n:]
 	}
-	d.s.Load = d.load(kind.pattern)
-	if s.SlowClients && d.s.Load.Clients > FewClients {
-		d.s.Load = schedule.Candidate{Schedule: d.s, Clients: FewClients}.Loaded().Load
+	slices.SortStableFunc(all, func(a, b placed) int { return cmp.Compare(a.place, b.place) })
+	order := make([]T, size)
+	for i := range size {
+		order[i] = all[(seed+i)%size].element
 	}
-	d.background(kind.pattern)
-	about := fmt.Sprintf("%s of %s", kind.pattern, d.kinds[0])
-	for _, companion := range d.kinds[1:] {
-		about += ", " + string(companion)
-	}
-	if len(s.Workloads) > 1 && d.s.Workload != s.Workloads[0] {
-		about += "; " + d.s.Workload
-	}
-	return Run{d.s, about}
+	return order
 }
 
 // drawer is the state of one call of Draw.
 type drawer struct {
 	*Space
 	cluster
+	card
 	r      *rand.Rand
 	s      schedule.Schedule
-	kinds  []fault.Kind                 // the main type, and then its companions
-	chosen map[fault.Kind][]fault.Fault // the few forms that this run uses
+	length time.Duration
+	// The few forms that this run uses: those that lead into its state, those of one of the threats of the state, and those of the
+	// strike that was drawn for no state.
+	openers, threat, free []fault.Fault
+	victim                string // the subject of all episodes, so that harm adds up at one node; empty if each has its own
+	flood                 bool   // see episode.receiving
+	sure                  bool   // each cut is long enough for an election
 }
 
-// others returns the n-th group of the types that lead no run, and a hard fault, which gives them something to disturb.
-func (d *drawer) others(round uint64, n int) []fault.Kind {
-	all := d.having(func(kind fault.Kind) bool { return len(types[kind].leads) == 0 })
-	schedule.Random(round, othersStream).Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
-	kinds := slices.Clone(all[min(n*mixedKinds, len(all)):min((n+1)*mixedKinds, len(all))])
-	if strong := d.having(hard); len(strong) > 0 {
-		kinds = append(kinds, pick(d.r, strong))
+// Draw returns the run of a seed. Consecutive seeds go through two shuffled decks, one of states and one of strikes, so that a short hunt
+// cannot miss either by bad luck.
+func (s *Space) Draw(seed uint64) Run {
+	if s.Application != nil {
+		return s.drawSteps(seed)
 	}
-	if len(kinds) == 0 {
-		kinds = slices.Sorted(maps.Keys(d.forms))[:1] // even if it does not suit the workload: the checkers then ignore how long a lease lasts
+	c := s.clusters[0]
+	state := c.deck[dealt(c.round(), seed, deckStream)[0]]
+	d := s.drawer(seed, c, state)
+	other := pick(d.r, s.clusters)
+	if d.r.IntN(2) == 0 && slices.ContainsFunc(other.deck, func(c card) bool { return c.state == state.state }) {
+		d.cluster = other
+	}
+	strikes := dealt(d.strikes, seed, strikeStream)
+	open := slices.IndexFunc(strikes, func(kind fault.Kind) bool { return s.Done == nil || !s.Done(Pair{d.state, kind}) })
+	aim := Pair{d.state, strikes[max(0, open)]}
+	d.free = d.choose(d.forms[aim.Strike], false)
+	threats := slices.DeleteFunc(slices.Clone(d.threats), func(kind fault.Kind) bool { return len(d.forms[kind]) == 0 })
+	if len(threats) > 0 {
+		d.threat = d.choose(d.forms[pick(d.r, threats)], d.onDisk)
+	}
+	if d.opens != nil {
+		forms := slices.Clone(d.forms[pick(d.r, d.opening(state))])
+		d.openers = d.choose(slices.DeleteFunc(forms, func(f fault.Fault) bool { return !d.opens(f) }), false)
+	}
+	if d.state == Damaged { // one form, because the load depends on its files
+		d.openers = d.openers[:1]
+	}
+	d.flood = d.state == Receiving && d.r.IntN(4) == 0
+	accumulates := slices.ContainsFunc(d.kinds(), damages) || slices.ContainsFunc(slices.Concat(d.threat, d.free), tears)
+	if d.canName() && (accumulates || d.state != Slowed && d.r.IntN(5) == 0) {
+		d.victim = pick(d.r, d.nodes)
+	}
+	d.s.Workload = d.workload()
+	d.s.Settings = s.drawSettings(seed)
+	run := d.finish()
+	run.Aim = aim
+	return run
+}
+
+func (s *Space) drawer(seed uint64, c cluster, state card) *drawer {
+	return &drawer{Space: s, cluster: c, card: state, r: schedule.Random(seed, runStream), s: schedule.Schedule{Seed: seed}, length: s.Length}
+}
+
+// finish draws the episodes, the load and the background.
+func (d *drawer) finish() Run {
+	if d.Resizes {
+		d.s.Nodes = len(d.nodes)
+	}
+	d.fill()
+	d.s.Load = d.load()
+	d.background()
+	d.s.Load = d.fix(d.s.Load)
+	about := string(d.state)
+	if len(d.openers) > 0 && d.state != InCommand && d.state != InHandover {
+		about += fmt.Sprintf(" (%s)", d.openers[0].Kind)
+	}
+	about += ": " + humanize.List(kindsOf(slices.Concat(d.threat, d.free)))
+	if slices.Index(d.Workloads, d.s.Workload) > 0 {
+		about += "; " + d.s.Workload
+	}
+	return Run{Schedule: d.s, About: about}
+}
+
+// kinds returns the types of the run, and first that which leads into its state.
+func (d *drawer) kinds() []fault.Kind { return kindsOf(slices.Concat(d.openers, d.threat, d.free)) }
+
+func kindsOf(faults []fault.Fault) (kinds []fault.Kind) {
+	for _, f := range faults {
+		kinds = fault.Union(kinds, []fault.Kind{f.Kind})
 	}
 	return kinds
 }
 
-// companions returns the main type of a run, and the types that its pattern needs beside it.
-func (d *drawer) companions(c card) []fault.Kind {
-	kinds := []fault.Kind{c.lead}
-	add := func(wanted func(fault.Kind) bool) {
-		var weighted []fault.Kind
-		for _, kind := range d.having(wanted) {
-			weighted = append(weighted, slices.Repeat([]fault.Kind{kind}, max(1, len(types[kind].leads)))...)
-		}
-		if len(weighted) > 0 {
-			kinds = fault.Union(kinds, []fault.Kind{pick(d.r, weighted)})
+// choose selects one to three forms. If `onDisk` is true, most of them wait for a call of the file system.
+func (d *drawer) choose(forms []fault.Fault, onDisk bool) (chosen []fault.Fault) {
+	atCalls := slices.DeleteFunc(slices.Clone(forms), func(f fault.Fault) bool { return f.Params["before"]+f.Params["after"] == "" })
+	for range 1 + d.r.IntN(3) {
+		if onDisk && len(atCalls) > 0 && d.r.IntN(4) > 0 {
+			chosen = append(chosen, pick(d.r, atCalls))
+		} else {
+			chosen = append(chosen, pick(d.r, forms))
 		}
 	}
-	switch {
-	case c.pattern == weaken && hard(c.lead):
-		add(weakens)
-	case c.pattern == weaken && c.lead.Type().Impact.BadLinks:
-		// A restart or a partition would drop the late messages.
-		add(func(kind fault.Kind) bool { return kind == fault.OneWay || kind == fault.Pause && d.r.IntN(2) == 0 })
-	case c.pattern == weaken:
-		add(func(kind fault.Kind) bool { return hard(kind) && (kills(kind) || c.lead != fault.Command) })
-	case c.pattern == burst:
-		if d.r.IntN(4) == 0 {
-			add(func(fault.Kind) bool { return true })
-		}
-	case c.pattern == heir:
-		add(func(kind fault.Kind) bool { return kind == fault.Crash && !d.speltOut(kind) })
-	case c.pattern == interrupt:
-		kinds = append(kinds, fault.Crash)
-	case c.pattern == handover:
-		add(d.keepsAway)
-	case c.pattern == absence, c.pattern == tear:
-	case c.pattern == overlap:
-		add(hard)
-		add(func(fault.Kind) bool { return true })
-	default:
-		add(hard)
+	return chosen
+}
+
+// workload mostly returns one that the state or the faults disturb most. Otherwise, the usual one has two of three runs,
+// and the others take turns.
+func (d *drawer) workload() string {
+	if len(d.Workloads) == 0 {
+		return ""
 	}
-	return kinds
-}
-
-// weakens reports whether a fault leaves its nodes working, but late.
-func weakens(kind fault.Kind) bool {
-	return slices.Contains([]fault.Kind{fault.Delay, fault.Hold, fault.DiskSlow}, kind)
-}
-
-// having returns the possible types for which `wanted` is true, sorted.
-func (d *drawer) having(wanted func(fault.Kind) bool) []fault.Kind {
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(d.forms)), func(kind fault.Kind) bool { return !wanted(kind) || !d.suitsWorkload(kind) })
-}
-
-// suitsWorkload reports whether a correct system must keep the promises of the workload under the fault. A lease is measured with the
-// clocks of the nodes, so it needs clocks that run at the right speed.
-func (d *drawer) suitsWorkload(kind fault.Kind) bool {
-	return !kind.Type().Impact.Timers || d.s.Workload != "lock" && d.s.Workload != "lease"
-}
-
-// choose selects one to three forms of each type of the run. A form with few parameters is more likely, because it stands for more cases.
-func (d *drawer) choose(p pattern) {
-	d.chosen = map[fault.Kind][]fault.Fault{}
-	for _, kind := range d.kinds {
-		for range 1 + d.r.IntN(3) {
-			f, other := pick(d.r, d.forms[kind]), pick(d.r, d.forms[kind])
-			if kills(kind) && len(other.Params) < len(f.Params) {
-				f = other
-			}
-			d.chosen[kind] = append(d.chosen[kind], f)
+	// A lease is measured with the clocks of the nodes, so the checkers can say little about it if the clocks are wrong.
+	timers := slices.ContainsFunc(d.kinds(), func(kind fault.Kind) bool { return kind.Type().Impact.Timers })
+	unfit := func(name string) bool {
+		return !slices.Contains(d.Workloads, name) || timers && (name == "lock" || name == "lease")
+	}
+	wishes := [][]string{d.suits}
+	for _, f := range slices.Concat(d.openers, d.threat, d.free) {
+		wishes = append(wishes, types[f.Kind].suits)
+		if tears(f) { // only some workloads have large values
+			wishes = append(wishes, []string{"registers"})
 		}
 	}
-	if p == heir { // one form, because the load depends on its files
-		d.chosen[d.kinds[0]] = []fault.Fault{pick(d.r, d.forms[d.kinds[0]])}
-	}
-	// A restart of all nodes is a chance at each of them, and leaves no replica that could hide a loss.
-	everywhere := slices.DeleteFunc(slices.Clone(d.forms[d.kinds[0]]), func(f fault.Fault) bool { return f.Target != fault.All })
-	if p == burst && kills(d.kinds[0]) && len(everywhere) > 0 && d.r.IntN(4) > 0 {
-		d.chosen[d.kinds[0]] = []fault.Fault{pick(d.r, everywhere)}
-	}
-}
-
-// load draws the clients. A restart shows most if many writes are on their way, and a cut if clients still ask the old leader. Damage
-// shows only in data that is old, but still in use.
-func (d *drawer) load(p pattern) schedule.Load {
-	var (
-		heavy    = schedule.Load{Clients: 48, Keys: 48, Rate: 4000}
-		atLeader = schedule.Load{Clients: 32, Keys: 16, Rate: 600, AtLeader: 20}
-		crowded  = schedule.Load{Clients: 20, Keys: 4, Rate: 200, AtLeader: 8}
-		usual    = schedule.Load{Clients: 16, Keys: 16, Rate: 300}
-		light    = schedule.Load{Clients: 6, Keys: 10, Rate: 60}
-		bulky    = schedule.Load{Clients: 8, Keys: 300, Rate: 80, ValueSize: 16 << 10} // fills several files
-	)
-	loads := []schedule.Load{atLeader, atLeader, atLeader, crowded, crowded, crowded, usual, light}
-	if d.kinds[0] == fault.BitFlip {
-		if loads = []schedule.Load{bulky, bulky, bulky, light}; d.chosen[fault.BitFlip][0].Params["file"] != "" {
-			loads = []schedule.Load{light}
-		}
-	} else if p == tear {
-		loads = []schedule.Load{{Clients: 12, Keys: 12, Rate: 150, ValueSize: 3 << 10}} // a write has several sectors
-	} else if kills(d.kinds[0]) {
-		loads = []schedule.Load{heavy, heavy, heavy, heavy, crowded, usual, usual, light}
-	}
-	if p == absence { // many systems keep some thousand entries for a node that is behind
-		return schedule.Load{Clients: 18, Keys: 30, Rate: 1500}
-	}
-	load := pick(d.r, loads)
-	if d.SmallValues {
-		load.ValueSize = 0
-	}
-	if d.Virtual {
-		load.Rate = min(load.Rate, 300)
-	}
-	if !d.Leader {
-		load.AtLeader = 0
-	}
-	size := pick(d.r, []int{600, 5 << 10, 16 << 10}) // more than a sector, more than a page, and many packets
-	if d.r.IntN(5) == 0 && load != heavy && load.ValueSize == 0 && !d.SmallValues {
-		load.ValueSize = size
-	}
-	return load
-}
-
-// background adds the latency of the network and the time of an fsync. They last for the whole run. On one machine both are almost zero,
-// so the moments between two steps of a protocol would be too short for a client or a fault to hit.
-func (d *drawer) background(p pattern) {
-	add := func(share int, kind fault.Kind, delays ...string) {
-		f := fault.Fault{Kind: kind, Target: fault.All, Params: map[string]string{"delay": pick(d.r, delays)}}
-		if d.r.IntN(100) >= share || len(d.forms[kind]) == 0 || d.refuses(f, d.nodes) != "" {
-			return
-		}
-		with := d.s
-		with.Events = append([]schedule.Event{{For: d.s.End - quiet, Fault: f}}, d.s.Events...)
-		if with.Validate() == nil {
-			d.s = with
+	for _, wish := range wishes {
+		wish = slices.DeleteFunc(slices.Clone(wish), unfit)
+		if len(wish) > 0 && d.r.IntN(4) > 0 {
+			return pick(d.r, wish)
+		} else if len(wish) > 0 {
+			break
 		}
 	}
-	switch {
-	case p == absence: // latency would limit the rate
-		return
-	case p == interrupt: // the command then spends most of its time between two of its steps on the disk
-		add(100, fault.DiskSlow, "5ms", "20ms")
-		return
-	case d.Virtual:
-		add(70, fault.Delay, "5ms", "20ms", "20ms", "40ms")
-	case d.restartTime() > d.Length/4: // a container that restarts needs another container that delays its packets
-		add(15, fault.Delay, "20ms")
-	case d.s.Load.Rate < 1000: // latency would limit the rate
-		add(40, fault.Delay, "2ms", "10ms", "20ms", "40ms")
+	others := slices.DeleteFunc(slices.Clone(d.Workloads[1:]), unfit)
+	if len(others) > 0 && d.s.Seed%3 == 0 {
+		return others[d.s.Seed/3%uint64(len(others))]
 	}
-	if d.s.BreaksDisks() || d.r.IntN(3) == 0 {
-		add(40, fault.DiskSlow, "2ms", "5ms", "20ms")
-	}
+	return d.Workloads[0]
 }
 
-// Background reports whether an event is a property of the run, such as its latency, and no fault that the search has aimed.
-func Background(e schedule.Event) bool {
-	return e.Fault.Kind == fault.Idle || e.When == schedule.At(0) && (e.Fault.Kind == fault.Delay || e.Fault.Kind == fault.DiskSlow)
+// openingLength is the planned time of the faults in a run of the opening.
+const openingLength = 4 * time.Second
+
+// Opening returns short runs that only cut the power of all nodes, kill them, or isolate the leader. These show the most frequent mistakes,
+// which even a hunt of a few runs must not miss. Other faults could keep the system from the election in which it makes them.
+func (s *Space) Opening(seed uint64) (runs []Run) {
+	faults := []fault.Fault{
+		{Kind: fault.PowerCut, Target: fault.All}, {Kind: fault.Crash, Target: fault.All}, {Kind: fault.Partition, Target: fault.Leader},
+	}
+	if s.Extension > 0 { // a system that elects slowly also starts slowly, so its restarts could take the whole hunt
+		slices.Reverse(faults)
+	}
+	for i, wanted := range faults {
+		d := s.drawer(seed+uint64(i), s.clusters[0], cards[0])
+		d.length, d.sure = min(d.length, openingLength), true
+		d.threat = slices.DeleteFunc(slices.Clone(d.forms[wanted.Kind]), func(f fault.Fault) bool {
+			return f.Target != wanted.Target || f.Params["from"]+f.Params["signal"] != ""
+		})
+		if len(s.Workloads) > 0 {
+			d.s.Workload = s.Workloads[0]
+		}
+		if len(d.threat) > 0 {
+			runs = append(runs, d.finish())
+		}
+	}
+	return runs
 }
 
 func pick[T any](r *rand.Rand, from []T) T { return from[r.IntN(len(from))] }

@@ -10,11 +10,12 @@ import (
 
 // drawing says how the search uses a type of faults.
 type drawing struct {
-	// leads lists the patterns of those runs of one round in which the type is the main one. A type that leads no run accompanies others.
-	leads []pattern
+	// share is the number of runs in a round that strike with the type, if it is more than one.
+	// It also weighs the faults that lead into a state.
+	share int
 	// forms are faults with alternatives: "crash {one|all}" stands for two faults. Without forms, the search uses fault.Type.Draws.
 	forms []string
-	// suits lists the workloads that the type disturbs most. Most of the runs that it leads have one that the system has, above all the first.
+	// suits lists the workloads that the type disturbs most. Most of its runs have one of them.
 	suits []string
 	// optional is why the search uses the type only if Subject.Only names it.
 	optional string
@@ -25,33 +26,35 @@ const forgets = "a node that silently forgets durable data breaks Raft and Paxos
 
 // types has more runs for the faults that appear in more reports of bugs: restarts, lost writes, and links that work in part.
 var types = map[fault.Kind]drawing{
-	fault.Crash: {leads: []pattern{burst, chain, burst, relay, burst, chain, burst, overlap}, forms: []string{
-		"crash {all|all|all|all|majority|majority|leader|leader|follower|one}", "crash {all|leader} signal=TERM", "crash {follower|leader} during=snapshot",
-		"crash {one|leader} {before=fsync|after=fsync|before=rename|after=rename|after=write} nth={1|3}"}},
-	fault.PowerCut: {leads: []pattern{burst, relay, tear, chain, relay}, forms: []string{
+	fault.Crash: {share: 6, forms: []string{
+		"crash {all|all|all|all|all|all|all|all|all|all|majority|majority|leader|leader|leader|leader|follower|follower|one|one}",
+		"crash {all|leader} signal=TERM", "crash {follower|leader} during=snapshot",
+		"crash one {before|after}=fsync nth={1|2|3|4}", "crash one {before|after}=rename", "crash leader {before=fsync|after=write}"}},
+	fault.PowerCut: {share: 4, forms: []string{
 		"power-cut {all|all|majority|leader|one} {older=kept|older=kept keep=some|names=journal}",
-		"power-cut {one|leader} {before=fsync|after=rename} nth=1 keep=some older=kept"}},
-	fault.Partition: {leads: []pattern{burst, chain, absence, overlap, weaken}, forms: []string{
+		"power-cut {one|one|one|leader} before=fsync keep=some older=kept", "power-cut one after={fsync|rename} keep=some older=kept"}},
+	fault.Partition: {share: 5, forms: []string{
 		"partition {leader|leader|leader|leader-minority|half|follower|follower}", "partition leader from=follower"}},
-	fault.OneWay: {leads: []pattern{weaken, overlap, weaken}, forms: []string{
+	fault.OneWay: {share: 2, forms: []string{
 		"one-way {leader|leader|follower} direction={out|in}", "one-way leader from=follower direction={out|in}"}},
-	fault.Pause: {leads: []pattern{burst, chain, burst, weaken}, forms: []string{"pause {leader|leader|leader|follower|majority}"}},
+	fault.Pause: {share: 4, forms: []string{"pause {leader|leader|leader|follower|majority}"}},
 	// A message does most harm if it arrives after its receiver has lost its role, so most delays are longer than an election. They grow
 	// slowly, because TCP takes a sudden delay for a loss, and stalls.
-	fault.Delay: {leads: []pattern{weaken, weaken, weaken}, forms: []string{
+	fault.Delay: {share: 5, forms: []string{
 		"delay leader direction=in delay={700ms grow=1.5s|1.5s grow=3s|2s grow=4s|2.5s grow=5s|2.5s grow=5s|3s grow=6s}",
 		"delay {leader|follower} direction={out|both} delay=1s grow=2s", "delay leader from=follower delay=1.5s grow=3s", "delay all delay=100ms jitter=80ms"}},
-	fault.Hold: {leads: []pattern{overlap, weaken}, forms: []string{
+	fault.Hold: {forms: []string{
 		"hold {leader|leader|follower} direction={in|out|both}", "hold leader from=follower direction={in|out}"}},
 	// Most commands rewrite or drop old data, which streams and reads of old versions still need.
-	fault.Command: {leads: []pattern{interrupt, overlap, interrupt, weaken, interrupt}, suits: []string{"watch", "versions"}, forms: []string{"command {one|leader|all} pause={10ms|300ms}"}},
+	fault.Command: {share: 4, suits: []string{"watch", "versions"},
+		forms: []string{"command {one|one|leader} pause={1ms|10ms}", "command {leader|all} pause=300ms"}},
 	// A snapshot is one file among many, and often small, but it stands for all older data. NATS, ZooKeeper and raftd name it so.
-	fault.BitFlip: {leads: []pattern{heir, chain, heir, heir}, forms: []string{"bit-flip {follower|leader|minority}", "bit-flip {follower|leader|minority} file=*snap*"}},
+	fault.BitFlip: {share: 2, forms: []string{"bit-flip {follower|leader|minority}", "bit-flip {follower|leader|minority} file=*snap*"}},
 	// The timers of a node go on while it waits for its disk.
-	fault.DiskHang:   {leads: []pattern{burst, weaken}, suits: []string{"lease", "lock"}, forms: []string{"disk-hang {leader|leader|leader|follower}"}},
-	fault.DiskSlow:   {leads: []pattern{weaken}, forms: []string{"disk-slow {leader|follower|all} delay={50ms|300ms}"}},
-	fault.DiskError:  {leads: []pattern{overlap}},
-	fault.Transfer:   {leads: []pattern{handover, weaken, handover}},
+	fault.DiskHang: {share: 3, suits: []string{"lease", "lease", "lease", "lock"},
+		forms: []string{"disk-hang {leader|leader|leader|follower}"}},
+	fault.DiskSlow:   {forms: []string{"disk-slow {leader|follower|all} delay={50ms|300ms}"}},
+	fault.Transfer:   {share: 2},
 	fault.Loss:       {forms: []string{"loss {all|leader} loss={5%|20%}"}},
 	fault.ClockJump:  {forms: []string{"clock-jump {leader|minority} by={-3s|5s}"}},
 	fault.ClockSkew:  {forms: []string{"clock-skew {all|leader} up-to={5s|1h}"}},
@@ -60,10 +63,11 @@ var types = map[fault.Kind]drawing{
 	fault.Memory:     {forms: []string{"memory {leader|follower}"}},
 	fault.DNS:        {forms: []string{"dns all answer={none|late|nxdomain}"}},
 	fault.DiskFilled: {optional: "needs a disk of 64 MiB, which is too small for many systems; name the fault in --faults", forms: []string{"disk-filled {follower|leader}"}},
-	fault.Remove:     {leads: []pattern{overlap}},
-	fault.Replace:    {leads: []pattern{overlap}},
-	fault.Upgrade:    {leads: []pattern{overlap}, forms: []string{"upgrade all"}, once: true},
+	fault.Remove:     {share: 2},
+	fault.Leave:      {share: 2},
+	fault.Upgrade:    {forms: []string{"upgrade all"}, once: true},
 	fault.Rolling:    {forms: []string{"rolling all signal={KILL|TERM}"}},
+	fault.NewAddress: {optional: "is only for an application, because the clients of a cluster may have learnt the addresses"},
 	fault.CutTail:    {optional: forgets},
 	fault.OldCopy:    {optional: forgets},
 }
@@ -74,7 +78,7 @@ func (s *Space) wanted() (map[fault.Kind][]fault.Fault, error) {
 	only := s.Only
 	if len(only) == 0 {
 		for _, kind := range fault.Kinds() {
-			if types[kind].optional == "" && kind != fault.Idle { // any pattern can have idle times
+			if types[kind].optional == "" && kind != fault.Idle { // any run can have idle times
 				only = append(only, string(kind))
 			}
 		}
@@ -110,7 +114,7 @@ func (s *Space) formsOf(kind fault.Kind) (faults []fault.Fault) {
 		}
 		if kind.Type().Services && hard(kind) && form == forms[0] {
 			for _, service := range s.Services {
-				faults = append(faults, fault.Fault{Kind: kind, Target: fault.Target(service)})
+				faults = append(faults, fault.Fault{Kind: kind, Target: fault.Named([]string{service})})
 			}
 		}
 	}

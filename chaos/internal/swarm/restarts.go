@@ -43,7 +43,7 @@ func (s *Space) blames(run schedule.Schedule, c cluster) bool {
 		if timed {
 			until = max(until, e.When.Time+e.For)
 		} else {
-			until += reaction + e.For
+			until += election + e.For
 		}
 	}
 	return true

@@ -102,7 +102,7 @@ func TestNoRunHasAFaultThatTheSystemDoesNotPromiseToSurvive(t *testing.T) {
 			}
 		}
 	})
-	if gaps := fmt.Sprint(s.Gaps); !strings.Contains(gaps, "power-cut, power-off "+notPromised+"durability") {
+	if gaps := fmt.Sprint(s.Gaps); !strings.Contains(gaps, "power-cut, power-off the settings say that the system does not promise durability") {
 		t.Errorf("the gaps do not name the power cuts: %s", gaps)
 	}
 }
@@ -178,90 +178,15 @@ func TestWithoutMajorityRestartsANodeMayRecoverBeforeTheNextOneEnds(t *testing.T
 	}
 }
 
-func TestAnHeirIsTheOnlyDamagedNodeOfItsRunAndOutlivesTheOthers(t *testing.T) {
-	s, heirs := space(t, Subject{Leader: true}), 0
-	for seed := range uint64(3 * s.Round()) {
-		run := s.Draw(seed)
-		if !strings.HasPrefix(run.About, string(heir)) {
-			continue
-		}
-		heirs++
-		var damaged []string
-		var last fault.Fault
-		for _, e := range slices.DeleteFunc(run.Schedule.Events, Background) {
-			if last = e.Fault; last.Kind == fault.BitFlip {
-				damaged = fault.Union(damaged, last.Target.Names())
-			}
-		}
-		if len(damaged) != 1 || last.Kind != fault.Crash || !slices.Equal(last.Target.Names(), fault.Except(Names(3), damaged)) {
-			t.Errorf("seed %d damages %v, and ends with %s", seed, damaged, last)
-		}
-	}
-	if heirs == 0 {
-		t.Error("three rounds have no such run")
-	}
-}
-
-// eachRunOf calls `check` with the faults of each run of a pattern in ten rounds.
-func eachRunOf(t *testing.T, p pattern, check func(run schedule.Schedule, faults []schedule.Event) bool) {
-	t.Helper()
-	s, runs := space(t, Subject{Leader: true, Virtual: true}), 0
-	for seed := range uint64(10 * s.Round()) {
-		if run := s.Draw(seed); strings.HasPrefix(run.About, string(p)) {
-			if runs++; !check(run.Schedule, slices.DeleteFunc(slices.Clone(run.Schedule.Events), Background)) {
-				t.Fatalf("seed %d:\n%s", seed, run.Schedule)
-			}
-		}
-	}
-	if runs < 10 {
-		t.Errorf("ten rounds have %d runs of the pattern %s", runs, p)
-	}
-}
-
-// during reports whether the second event begins while the first is in force. Otherwise, the lab would wait for the end of the first.
-func during(first, second schedule.Event) bool {
-	return first.When.Time <= second.When.Time && second.When.Time < first.When.Time+first.For
-}
-
-func TestAnInterruptKillsANodeDuringItsCommandAndEndsTheCommandBeforeTheRestart(t *testing.T) {
-	eachRunOf(t, interrupt, func(_ schedule.Schedule, faults []schedule.Event) bool {
-		command, kill := faults[0], faults[1]
-		return command.Fault.Kind == fault.Command && kill.Fault.Target == fault.Same && kill.Fault.BreaksDisk() && during(command, kill) &&
-			command.When.Time+command.For < kill.When.Time+kill.For
-	})
-}
-
-func TestATearHitsOneNodeSeveralTimesWithWritesOfSeveralSectors(t *testing.T) {
-	eachRunOf(t, tear, func(run schedule.Schedule, faults []schedule.Event) bool {
-		other := func(e schedule.Event) bool {
-			return e.Fault.Target != faults[0].Fault.Target || e.Fault.Params["keep"] != "some"
-		}
-		return len(faults) > 4 && !slices.ContainsFunc(faults, other) && run.Load.ValueSize > 1024
-	})
-}
-
-func TestANodeMissesTenThousandOperationsInAnAbsenceAndThenCatchesUpSlowly(t *testing.T) {
-	eachRunOf(t, absence, func(run schedule.Schedule, faults []schedule.Event) bool {
-		return len(faults) == 2 && faults[0].For.Seconds()*run.Load.Rate > 10_000 && faults[1].Fault.Kind == fault.DiskSlow
-	})
-}
-
-func TestAHandoverStrikesTheLeaderWhileItWaitsForANodeThatIsAway(t *testing.T) {
-	eachRunOf(t, handover, func(_ schedule.Schedule, faults []schedule.Event) bool {
-		away, offer, strike := faults[0], faults[1], faults[2]
-		return offer.Fault.String() == toLost.String() && during(away, offer) && during(offer, strike) && during(away, strike)
-	})
-}
-
-func TestMostRunsWithAHangingDiskHaveLeasesIfTheSystemHasThem(t *testing.T) {
+func TestMostRunsWithAHangingDiskHaveLeasesOrLocksIfTheSystemHasThem(t *testing.T) {
 	s, runs := space(t, Subject{Leader: true, Workloads: []string{"registers", "lock", "watch", "lease"}}), map[bool]int{}
-	for seed := range uint64(20 * s.Round()) {
-		if run := s.Draw(seed); strings.Contains(run.About, "of disk-hang") {
-			runs[run.Schedule.Workload == "lease"]++
+	for seed := range uint64(8 * s.Round()) {
+		if run := s.Draw(seed); strings.Contains(run.About, "(disk-hang)") {
+			runs[run.Schedule.Workload == "lease" || run.Schedule.Workload == "lock"]++
 		}
 	}
 	if runs[true] <= runs[false] {
-		t.Errorf("%d runs have leases, and %d have none", runs[true], runs[false])
+		t.Errorf("%d runs have leases or locks, and %d have none", runs[true], runs[false])
 	}
 }
 
@@ -275,5 +200,18 @@ func TestASystemThatElectsSlowlyGetsTimeAfterItsLastCut(t *testing.T) {
 				t.Errorf("seed %d: the run ends %v after a cut:\n%s", seed, after, run)
 			}
 		}
+	}
+}
+
+func TestEachRunHasTheLoadThatTheUserHasFixed(t *testing.T) {
+	for _, s := range []Subject{
+		{Load: schedule.Load{Clients: 5, Rate: 20}}, {Load: schedule.Load{AtLeader: 30, Keys: 2}}, {Load: schedule.Load{ValueSize: 99}, ExactAtLeader: true},
+	} {
+		s.Leader = true
+		eachRun(space(t, s), func(seed uint64, run schedule.Schedule) {
+			if got := run.Load; s.Load.Or(got) != got || got.AtLeader > got.Clients || s.ExactAtLeader && got.AtLeader > 0 {
+				t.Errorf("seed %d: %v, although the user has fixed %v", seed, got, s.Load)
+			}
+		})
 	}
 }

@@ -1,0 +1,52 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+
+	"raftlab/chaos"
+	"raftlab/chaos/internal/launch"
+	"raftlab/harness/starter"
+)
+
+// writeApplication adds the section for an application to the compose file, whose content is `text`.
+func writeApplication(stdout io.Writer, path string, text []byte, p starter.Proposal) error {
+	fmt.Fprintf(stdout, "found   an application: %s\n", strings.Join(p.Others, ", "))
+	if len(p.Nodes) > 0 {
+		fmt.Fprintf(stdout, "        to test only what %s promises, delete the new section, and run raftlab init --nodes %[1]s\n",
+			p.Nodes[0])
+	}
+	for _, doubt := range p.Doubts {
+		fmt.Fprintf(stdout, "unsure  %s\n", doubt)
+	}
+	return appendSection(stdout, path, text, p.Section(""))
+}
+
+func appendSection(stdout io.Writer, path string, text []byte, section string) error {
+	err := starter.Append(path, section)
+	if errors.Is(err, starter.ErrNotAppended) {
+		fmt.Fprintf(stdout, "add     this section to %s, and run raftlab init again:\n\n%s\n", path, starter.Inline(text, section))
+		return usage("%w", err)
+	} else if err == nil {
+		fmt.Fprintf(stdout, "wrote   the section x-raftlab at the end of %s\n", path)
+	}
+	return err
+}
+
+// tryApplication runs an application without faults.
+func tryApplication(stdout io.Writer, dir string, p *launch.Plan) error {
+	ctx, stop := interruptible()
+	defer stop()
+	result, err := execute(ctx, stdout, p)
+	if err != nil {
+		return err
+	}
+	if result.Verdict == chaos.Pass {
+		fmt.Fprintf(stdout, "found   these connections: %s\n", result.Application.LinksText())
+		fmt.Fprintf(stdout, "next    raftlab hunt --system %s --for 10m    # tries each fault at each service and connection\n",
+			launch.Quoted(dir))
+	}
+	return exit{code: result.ExitCode}
+}

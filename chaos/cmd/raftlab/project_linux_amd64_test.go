@@ -1,0 +1,96 @@
+package main
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"raftlab/chaos"
+	"raftlab/harness/testenv"
+)
+
+// joiningStore has its data in one node, which needs 5 s to start. Any other node joins it once, or else stays a store of its own.
+const joiningStore = `package main
+
+import (
+	"flag"
+	"io"
+	"net/http"
+	"net/http/httputil"
+	"net/url"
+	"sync"
+	"time"
+)
+
+func main() {
+	join := flag.String("join", "", "")
+	flag.Parse()
+	if *join == "" {
+		time.Sleep(5 * time.Second)
+	} else if _, err := http.Get("http://" + *join); err == nil {
+		panic(http.ListenAndServe(":80", httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: *join})))
+	}
+	var data sync.Map
+	panic(http.ListenAndServe(":80", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		body, _ := io.ReadAll(r.Body)
+		if value, found := data.Load(r.URL.Path); r.Method == "PUT" {
+			data.Store(r.URL.Path, body)
+		} else if found {
+			w.Write(value.([]byte))
+		} else {
+			w.WriteHeader(404)
+		}
+	})))
+}
+`
+
+// joiningProject returns a folder that init has prepared, and what init has said. The service `copy` gets the further fields.
+func joiningProject(t *testing.T, fields string) (dir, said string) {
+	t.Helper()
+	dir = t.TempDir()
+	for name, text := range map[string]string{
+		"go.mod": "module example.com/store\n\ngo 1.26\n", "main.go": joiningStore, "quiet.txt": "end 1s\n",
+		"Dockerfile": "FROM alpine\nEXPOSE 80\nCMD ./store -join $FIRST\n",
+		"compose.yaml": "services:\n  first: {build: ., command: [./store], healthcheck: {test: 'true', interval: 1s}}\n" +
+			"  copy: {build: ., scale: 2, environment: {FIRST: first}, " + fields + "}\n  grafana: {image: grafana/grafana}\n",
+	} {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	got := invoke(t, nil, "init", dir, "--write-only", "--language", "go", "--nodes", "first, copy")
+	if got.code != chaos.ExitPass {
+		t.Fatalf("init has the exit code %d: %s%s", got.code, got.stdout, got.stderr)
+	}
+	return dir, got.stdout
+}
+
+func TestInitListsAllObstaclesToVirtualTime(t *testing.T) {
+	_, said := joiningProject(t, "tmpfs: /data, external_links: [a]")
+	for _, want := range []string{"copy: a service in `go` does not have tmpfs", "copy: virtual time does not have external_links",
+		"no nodes: grafana"} {
+		if !strings.Contains(said, want) {
+			t.Errorf("init did not say %q:\n%s", want, said)
+		}
+	}
+}
+
+func TestReplicasInVirtualTimeWaitOnlyIfTheyDependOnAHealthyNode(t *testing.T) {
+	testenv.Long(t)
+	for fields, c := range map[string]struct {
+		code int
+		want string
+	}{
+		"depends_on: {first: {condition: service_healthy}}": {chaos.ExitPass, "no nodes: grafana"},
+		"":                        {chaos.ExitFail, "copy-2 runs: ./store -join first"},
+		"command: [./store, -no]": {chaos.ExitEnvironment, "copy-2 runs: ./store -no"},
+	} {
+		dir, _ := joiningProject(t, fields)
+		got := invoke(t, nil, "run", "--system", dir, "--backend", "virtual", "--seed", "1", "--functions", "get,put", "--rate", "30",
+			"--schedule", filepath.Join(dir, "quiet.txt"), "--out", t.TempDir())
+		if said := strings.Join(strings.Fields(got.stdout+got.stderr), " "); got.code != c.code || !strings.Contains(said, c.want) {
+			t.Errorf("seed 1 with %q: exit code %d, want %d and %q:\n%s%s", fields, got.code, c.code, c.want, got.stdout, got.stderr)
+		}
+	}
+}

@@ -1,0 +1,153 @@
+package hunt
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/verdict"
+)
+
+// conclude sets the verdict, and its reason, which is the last line of the hunt. PASS needs faults with evidence, more runs that were
+// judged than runs that were not, no type of fault that defeats the checks, and no finding that is still open.
+func (s *Summary) conclude() {
+	judged := s.Runs[string(verdict.Pass)] + s.Runs[partly] + s.Runs[slow] + s.Runs[string(verdict.Fail)]
+	unjudged := s.Runs[string(verdict.Unknown)] + s.Runs[string(verdict.Environment)]
+	proven, confirmed := 0, 0
+	for _, n := range s.Faults {
+		proven += n.Proven
+	}
+	s.Proven = proven
+	slices.SortStableFunc(s.Findings, func(a, b *Finding) int { return cmp.Compare(b.weight(), a.weight()) })
+	for _, f := range s.Findings {
+		if f.Confirmed() {
+			confirmed++
+		}
+	}
+	tried := fmt.Sprintf("%s with %s and %s", humanize.Count(judged, "run"), humanize.Count(proven, "proven fault"),
+		humanize.Count(s.Operations, "operation"))
+	if s.Table != nil {
+		tried = fmt.Sprintf("%s with %s", humanize.Count(judged, "run"), humanize.Count(proven, "proven fault"))
+	}
+	s.Verdict = verdict.Unknown
+	switch {
+	case confirmed > 0:
+		s.Verdict, s.Reason = verdict.Fail, humanize.Count(confirmed, "finding")+" in "+tried
+	case s.GaveUp:
+		s.Verdict, s.Reason = verdict.Environment,
+			fmt.Sprintf("the hunt ended early, because %d runs in a row could not be executed", brokenMax)
+	case s.Lost > 0:
+		s.Reason = fmt.Sprintf("%s of the hunt left no result; the others found nothing in %s", humanize.Count(s.Lost, "part"), tried)
+	case slices.ContainsFunc(s.Findings, (*Finding).ofCopies):
+		s.Reason = "the replicas differed at the end of a run, and the hunt could not tell whether one was wrong or only behind"
+	case len(s.Findings) > 0 && s.Findings[0].persists():
+		s.Reason = "a run failed again alone: " + excuses[cmp.Or(s.Findings[0].Excuse, overloaded)]
+	case len(s.Findings) > 0 && !s.Findings[0].dismissed():
+		s.Reason = "clients waited too long in a run, and the hunt could not repeat this run often enough"
+	case proven == 0:
+		s.Reason = "no run with a proven fault was judged; give the hunt more time with --for"
+	case unjudged >= judged:
+		s.Reason = fmt.Sprintf("%s had no verdict, and only %d were judged", humanize.Count(unjudged, "run"), judged)
+	case len(s.kinds(Injections.defeats)) > 0:
+		s.Reason = fmt.Sprintf("most runs with %s had no verdict, and the summary says why; the others found nothing in %s",
+			humanize.List(s.kinds(Injections.defeats)), tried)
+	case s.Unrepeated > 0:
+		s.Reason = "a run has excused a failed check, and the hunt could not repeat this run alone"
+	default:
+		s.Verdict, s.Reason = verdict.Pass, s.passed(tried, unjudged)
+	}
+	s.Reason = strings.Join(append([]string{s.Reason}, s.excused()...), "; ")
+	if pace := s.Pace.String(); s.Verdict != verdict.Fail && s.Pace.OutOfTime && judged < fewRuns && pace != "" {
+		s.Reason += "; the hunt judged few runs: " + pace
+	}
+}
+
+// ended returns the number of runs that had the time to end, with the run without faults.
+func (s *Summary) ended() (runs int) {
+	for _, n := range s.Runs {
+		runs += n
+	}
+	return runs - s.Runs[stopped]
+}
+
+// passed returns the reason of a PASS.
+func (s *Summary) passed(tried string, unjudged int) string {
+	reason := "no finding in " + tried
+	types := len(s.kinds(func(n Injections) bool { return n.Proven > 0 }))
+	if share := fmt.Sprintf("%d of %d possible types of faults proven", types, len(s.Faults)); s.Table != nil {
+		reason = s.Table.passed(reason)
+	} else if 2*types < len(s.Faults) {
+		reason = "weak evidence, with only " + share + ": " + reason
+	} else if types < len(s.Faults) {
+		reason += "; " + share
+	}
+	if untried := s.untried(); len(untried) > 0 {
+		reason += "; not reached yet: " + strings.Join(untried, ", ")
+	}
+	if s.Uncompared {
+		reason += "; replicas were not compared"
+	} else if s.UncomparedRuns > 0 {
+		reason += "; replicas were not compared in " + humanize.Count(s.UncomparedRuns, "run")
+	}
+	if len(s.Limits) > 0 {
+		reason += "; the summary names " + humanize.Count(len(s.Limits), "limit") + " of the runs"
+	}
+	if unjudged > 0 {
+		reason += "; " + humanize.Count(unjudged, "further run") + " had no verdict"
+	}
+	return reason
+}
+
+// excused returns a part of the last line for each kind of failed run that is in no confirmed finding.
+func (s *Summary) excused() (parts []string) {
+	dismissed, open := 0, 0
+	for _, f := range s.Findings {
+		if f.dismissed() {
+			dismissed += f.Runs
+		} else if !f.Confirmed() {
+			open += f.Runs
+		}
+	}
+	for _, group := range []struct {
+		runs int
+		rest string
+	}{
+		{open, "failed with a long wait that is not confirmed"},
+		{dismissed, "failed with a long wait, excused because it did not appear again alone"},
+		{s.Runs[slow], "failed with a long wait, excused because availability is not promised"},
+		{s.Excused, "failed a check, excused because the system may not be to blame"},
+	} {
+		if group.runs > 0 {
+			parts = append(parts, humanize.Count(group.runs, "run")+" "+group.rest)
+		}
+	}
+	if len(s.LeftOut) > 0 {
+		parts = append(parts, "further violations of "+humanize.List(s.LeftOut)+" did not fit into the results of the parts")
+	}
+	return parts
+}
+
+// weight puts first the finding that decides the verdict. Pack keeps that one.
+func (f *Finding) weight() int {
+	switch {
+	case f.Safety:
+		return 4
+	case f.Confirmed():
+		return 3
+	case f.persists():
+		return 2
+	case !f.dismissed():
+		return 1
+	}
+	return 0
+}
+
+// ExitCode returns the exit code of raftlab.
+func (s *Summary) ExitCode() int {
+	if s.Interrupted && s.Verdict != verdict.Fail {
+		return verdict.ExitInterrupted
+	}
+	return verdict.ExitCode(s.Verdict)
+}

@@ -1,0 +1,194 @@
+package hunt
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/child"
+	"raftlab/chaos/internal/failure"
+	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/swarm"
+	"raftlab/chaos/schedule"
+	"raftlab/chaos/verdict"
+)
+
+// outcome is the result of one run.
+type outcome struct {
+	verdict.Result
+	run      schedule.Schedule
+	model    string // by which the hunt judges the run; see weaker.go
+	replayed string // directory of the run in virtual time that this one repeats with ordinary builds; otherwise empty
+	alone    bool   // no other run of the hunt can have slowed it down
+	examines bool   // it repeats or shrinks another run
+
+	parent  string          // contains the schedule and the run directory
+	err     error           // why there is no verdict
+	elapsed time.Duration   // in real time
+	cpu     time.Duration   // of its processes
+	busy    bool            // clients waited too long, but the machine was overloaded
+	failure failure.Failure // the symptoms that count for this system
+	excuse  excuse          // of the long waits among them
+	kept    bool            // the summary names the run, so its files stay
+}
+
+// excuse is why a long wait does not count against the system.
+type excuse string
+
+const (
+	overloaded excuse = "overloaded"
+	unpromised excuse = "not-promised"
+	labsDoubt  excuse = "lab" // see verdict.Check.Excused
+)
+
+const scheduleFile = "schedule.txt"
+
+func (o *outcome) scheduleFile() string { return filepath.Join(o.parent, scheduleFile) }
+
+// execute executes the run that the first five fields of o describe. If o.alone is true, it first waits for the end of all other runs.
+func (s *state) execute(ctx context.Context, o outcome) *outcome {
+	s.mu.Lock()
+	s.named++
+	o.parent = filepath.Join(s.Dir, "runs", fmt.Sprintf("%04d", s.named))
+	exact := s.space != nil && s.space.Virtual && o.replayed == "" // no other run can change its time
+	s.mu.Unlock()
+	if exact && o.run.Limit == 0 {
+		o.run.Limit = limitOf(o.run, s.space.Bound)
+	}
+	share := int64(1)
+	if o.alone && !exact {
+		share = int64(s.Parallel)
+	}
+	o.err = s.machine.Acquire(ctx, share)
+	if o.err == nil {
+		began := time.Now()
+		o.Result, o.err = s.launch(child.Metered(ctx, &o.cpu), &o)
+		o.elapsed = time.Since(began)
+		o.busy = !exact && len(failure.Of(o.Result).Of(verdict.Waiting, verdict.Recovery)) > 0 && s.Overloaded()
+		s.machine.Release(share)
+	}
+	switch {
+	case o.Verdict == verdict.Fail: // even if a file of the run cannot be read
+		o.err = nil
+	case ctx.Err() != nil && o.Verdict != verdict.Pass:
+		o.Interrupted, o.err = true, nil
+	}
+	s.weigh(&o)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.charge(&o)
+	s.summary.Table.add(&o)
+	return &o
+}
+
+func (s *state) launch(ctx context.Context, o *outcome) (verdict.Result, error) {
+	if err := os.MkdirAll(o.parent, 0o755); err != nil {
+		return verdict.Result{}, err
+	}
+	if o.replayed != "" {
+		return s.Replay(ctx, o.replayed, o.parent)
+	}
+	if err := os.WriteFile(o.scheduleFile(), []byte(o.run.String()), 0o644); err != nil {
+		return verdict.Result{}, err
+	}
+	if o.model != "" {
+		return s.ExecuteAs(ctx, o.model, o.scheduleFile(), o.parent, s.faultTime(ctx))
+	}
+	return s.Execute(ctx, o.scheduleFile(), o.parent, s.faultTime(ctx))
+}
+
+// weigh sets the failure of a run, and the excuse of its long waits.
+func (s *state) weigh(o *outcome) {
+	o.failure, o.excuse = failure.Of(o.Result), ""
+	promised := s.space == nil || !slices.Contains(s.space.NotPromised, swarm.Availability)
+	if !promised {
+		o.failure = o.failure.Without(o.failure.Of(verdict.Waiting).Names())
+	}
+	switch {
+	case len(o.failure.Of(verdict.Waiting, verdict.Recovery)) == 0:
+		if unread := failure.Excused(o.Result).Of(verdict.Recovery); len(unread) > 0 {
+			o.failure, o.excuse = append(o.failure, unread...), labsDoubt
+		}
+	case !promised:
+		o.excuse = unpromised
+	case o.busy:
+		o.excuse = overloaded
+	}
+}
+
+// begun returns the schedule without the lines that its limit has kept from beginning.
+func (o *outcome) begun() schedule.Schedule {
+	if o.LimitReached == 0 {
+		return o.run
+	}
+	return o.run.Cut(o.Faults, o.ScheduleFrom, math.MaxInt64/2)
+}
+
+// shows reports whether the run has failed in the same way as the finding, and has no excuse for that.
+func (o *outcome) shows(f *Finding) bool {
+	return f.failure.Recurs(o.failure) && (f.Safety || o.excuse == "")
+}
+
+// tests reports whether the run could have shown the finding: it has run to its end, some fault has had an effect, and each check of the
+// finding has a result.
+func (o *outcome) tests(f *Finding) bool {
+	open := func(c verdict.Check) bool { return undecided(c) && slices.Contains(f.Checks, c.Name) }
+	effect := func(r fault.Record) bool { return r.Evidence.Outcome == fault.Verified }
+	switch {
+	case o.err != nil || o.Interrupted || slices.ContainsFunc(o.Checks, open):
+		return false
+	case swarm.Partly(o.Result):
+		return len(o.Faults) == 0 || slices.ContainsFunc(o.Faults, effect)
+	}
+	return o.Verdict == verdict.Pass || o.Verdict == verdict.Fail
+}
+
+// recovered reports whether the run has had its final reads. Without them, a fault may have lost writes that no client has missed.
+func (o *outcome) recovered() bool {
+	missed := func(c verdict.Check) bool {
+		return c.Is(verdict.Recovery) && (c.Verdict == verdict.Fail || undecided(c))
+	}
+	return !o.Interrupted && !slices.ContainsFunc(o.Checks, missed)
+}
+
+// undecided reports whether a check of the system has no result.
+func undecided(c verdict.Check) bool {
+	return (c.Verdict == verdict.Unknown || c.Verdict == verdict.Environment) && !c.Is(verdict.Testing)
+}
+
+// faultTimeMax ends a run whose faults take much longer than planned, so that the hunt tries other kinds of runs.
+const faultTimeMax = 50 * time.Second
+
+// limitOf returns the limit of a run in virtual time. It leaves room for elections and recoveries, and for a wait above the bound.
+// Otherwise the limit would heal the faults of a store that never elects a leader before its run could fail.
+func limitOf(run schedule.Schedule, bound time.Duration) time.Duration {
+	return (2*run.End + max(20*time.Second, bound)).Round(time.Second)
+}
+
+// faultTime returns the time in which the faults of a new run must begin. A run in virtual time has its limit in its schedule, so that it
+// repeats exactly.
+func (s *state) faultTime(ctx context.Context) time.Duration {
+	if s.space == nil || s.space.Virtual {
+		return 0
+	}
+	deadline, _ := ctx.Deadline()
+	if s.space.Application != nil { // its runs are planned to the end of the list
+		return max(shortest, time.Until(deadline)-s.calm)
+	}
+	return max(shortest, min(faultTimeMax+s.space.Extension, time.Until(deadline)-2*s.calm))
+}
+
+// release removes the files of a run, unless the summary names them. A run leaves some MB, and a long hunt has thousands.
+func (s *state) release(o *outcome) {
+	if o.kept {
+		return
+	}
+	if err := os.RemoveAll(o.parent); err != nil {
+		s.Say("not removed: " + humanize.OneLine(err))
+	}
+}

@@ -1,0 +1,108 @@
+package hunt
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/swarm"
+	"raftlab/chaos/schedule"
+	"raftlab/chaos/verdict"
+)
+
+// timedBug imitates a system in virtual time. Its faults are a second apart, and a run with at least two shows a wrong answer just after
+// the second has begun. It collects the schedules.
+type timedBug struct {
+	runs     []schedule.Schedule
+	complete bool   // the bug needs all lines of the first failed schedule, as if the lab looked ahead
+	after    func() // is called after each run
+}
+
+func (b *timedBug) configure(h *Hunt, subject *swarm.Subject, _ context.CancelFunc) {
+	subject.Virtual, subject.Only, h.Parallel, h.Runs = true, []string{"crash"}, 1, 1
+	h.Execute = func(ctx context.Context, file, out string, _ time.Duration) (verdict.Result, error) {
+		r, err := system(func(run schedule.Schedule) verdict.Check {
+			b.runs = append(b.runs, run)
+			if len(aimedIn(run)) < 2 || b.complete && len(run.Events) < len(b.runs[1].Events) {
+				return verdict.Check{}
+			}
+			return verdict.Check{Name: "linearizable", Verdict: verdict.Fail}
+		}).execute(ctx, file, out, 0)
+		for i := range r.Faults {
+			at := time.Duration(i+1) * time.Second
+			r.Faults[i].From, r.Faults[i].InForce, r.Faults[i].To, r.Faults[i].HealedAt = at, at, at, at
+		}
+		if r.Verdict == verdict.Fail {
+			second := aimedIn(b.runs[len(b.runs)-1])[1]
+			r.Moments = []verdict.Moment{{Check: "linearizable", At: r.Faults[second].From + time.Millisecond}}
+		}
+		if b.after != nil {
+			b.after()
+		}
+		r.Interrupted = ctx.Err() != nil
+		return r, err
+	}
+}
+
+func aimedIn(run schedule.Schedule) (positions []int) {
+	for i, e := range run.Events {
+		if e.Fault.Kind == fault.Crash {
+			positions = append(positions, i)
+		}
+	}
+	return positions
+}
+
+func TestTheFirstTryIsCutAtTheViolationAndProvesTheRepeat(t *testing.T) {
+	var bug timedBug
+	s, _, err := hunted(t, healthy, bug.configure)
+	if err != nil || len(s.Findings) != 1 || len(aimedIn(bug.runs[1])) <= 2 {
+		t.Fatalf("want one finding in a run with more than two crashes (error %v):\n%s", err, s.page())
+	}
+	if f := s.Findings[0]; len(aimedIn(bug.runs[2])) != 2 || !f.Exact || f.Tries != 1 || s.Shrinks != (Shrinks{1, 1}) {
+		t.Errorf("%+v; %s The first try was:\n%s", s.Shrinks, f.evidence(), bug.runs[2])
+	}
+	for i, run := range bug.runs[1:] {
+		if run.Limit == 0 || slices.ContainsFunc(bug.runs[:i+1], func(o schedule.Schedule) bool { return o.String() == run.String() }) {
+			t.Errorf("this run has no limit, or was started twice:\n%s", run)
+		}
+	}
+}
+
+func TestALimitCutsARunThatDiffersWithoutItsLaterLines(t *testing.T) {
+	bug := timedBug{complete: true}
+	s, _, _ := hunted(t, healthy, bug.configure)
+	if f := s.Findings[0]; !f.Exact || f.shown.Limit >= bug.runs[1].End {
+		t.Errorf("want a limit at the violation: %s\n%s", f.evidence(), f.Schedule)
+	}
+}
+
+func TestASmallerRunThatHadFailedAtTheEndOfTheHuntIsKept(t *testing.T) {
+	var bug timedBug
+	s, _, _ := hunted(t, healthy, bug.configure, func(_ *Hunt, _ *swarm.Subject, interrupt context.CancelFunc) {
+		bug.after = func() {
+			if len(bug.runs) == 3 {
+				interrupt()
+			}
+		}
+	})
+	if f := s.Findings[0]; strings.Count(f.Schedule, " crash ") != 2 || !f.ShrinkingCut || s.Shrinks != (Shrinks{1, 0}) {
+		t.Errorf("want the interrupted run with two crashes, and no finished shrink: %+v; %s\n%s", s.Shrinks, f.evidence(), f.Schedule)
+	}
+}
+
+func TestShrinkingLeavesMostOfTheTimeToTheSearch(t *testing.T) {
+	// Each drawn run has a violation of its own, which no smaller run shows.
+	s, _, _ := hunted(t, func(run schedule.Schedule) (c verdict.Check) {
+		if len(run.Events) > 0 && run.Limit == limitOf(run, 0) {
+			c = verdict.Check{Name: run.String(), Verdict: verdict.Fail}
+		}
+		return c
+	}, func(_ *Hunt, subject *swarm.Subject, _ context.CancelFunc) { subject.Virtual = true })
+	if share := s.examiningTook.Seconds() / (2 * s.Took.Seconds()); share > 0.15 || share < 0.1 {
+		t.Errorf("repetitions and shrinking took %.0f %% of the time of two lanes, want 10 to 15", 100*share)
+	}
+}

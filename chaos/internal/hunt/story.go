@@ -1,0 +1,62 @@
+package hunt
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+
+	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/report"
+)
+
+// narrate takes the words for the earliest violation of a finding from the report of its run.
+func (f *Finding) narrate() {
+	f.With = nil
+	for _, e := range f.shown.Events {
+		if name := e.Fault.Params["name"]; e.Fault.Kind == fault.Command && name != "" && name != "all" {
+			f.With = fault.Union(f.With, []string{"the command " + name})
+		}
+	}
+	for _, setting := range f.shown.Settings {
+		f.With = append(f.With, "the setting "+setting)
+	}
+	var story report.Story
+	run, err := report.Read(f.Dir)
+	if err == nil { // otherwise the title has only the checks
+		first := f.failure.ByTime()[0]
+		story = run.StoryOf(first.Check.Name, first.Kind)
+	}
+	f.Title, f.Commands, f.Log = story.Headline, story.Commands, story.Log
+}
+
+func (f *Finding) title() string {
+	word, faults := "Finding", "even without faults"
+	if !f.Confirmed() {
+		word = "Unconfirmed violation"
+	}
+	if len(f.Faults) > 0 {
+		faults = "under " + humanize.List(f.Faults)
+	}
+	if len(f.With) > 0 {
+		faults += ", with " + humanize.List(f.With)
+	}
+	what := cmp.Or(strings.TrimSuffix(f.Title, "."), "FAIL of "+humanize.List(f.Checks))
+	return fmt.Sprintf("%s %d: %s, %s", word, f.Number, what, faults)
+}
+
+// moment returns the part of the page that shows the commands and the logs at the violation.
+func (f *Finding) moment() string {
+	var b strings.Builder
+	if len(f.Commands) > 0 {
+		fmt.Fprintf(&b, "%s\n\n", markdown(strings.Join(f.Commands, " ")))
+	}
+	if len(f.Log) > 0 {
+		b.WriteString("The nodes logged until the violation:\n\n")
+		for _, line := range f.Log {
+			fmt.Fprintf(&b, "    %s\n", humanize.Printable(line))
+		}
+		b.WriteString("\n")
+	}
+	return b.String()
+}

@@ -1,0 +1,109 @@
+package hunt
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/application"
+	"raftlab/chaos/internal/failure"
+	"raftlab/chaos/internal/swarm"
+	"raftlab/chaos/schedule"
+	"raftlab/chaos/verdict"
+)
+
+func TestTheTableHasSecondsOnlyForProvenFaultsWithARecovery(t *testing.T) {
+	shop := application.Record{Containers: []application.Container{{Name: "db", Service: "db"}}}
+	space, err := swarm.New(swarm.Subject{Application: &shop, Possible: func(fault.Fault) error { return nil }})
+	if err != nil {
+		t.Fatal(err)
+	}
+	table, o := newTable(space), &outcome{run: space.List(1)[0].Schedule}
+	for i, e := range o.run.Events[:4] { // the run ends before its stop
+		evidence := fault.Evidence{Outcome: map[bool]fault.Outcome{true: fault.Indeterminate, false: fault.Verified}[i == 1]}
+		o.Faults = append(o.Faults, fault.Record{Number: i + 1, Fault: e.Fault, From: e.When.Time, To: e.When.Time + e.For,
+			Evidence: evidence})
+	}
+	seen := shop
+	seen.Recoveries = []application.Recovery{{Fault: 1, Took: 2500 * time.Millisecond}, {Fault: 2, Took: time.Second},
+		{Fault: 4, Troubles: []application.Trouble{{Service: "db", Symptom: application.Down, Since: time.Hour}}}}
+	o.Application = &seen
+	table.add(o)
+	finding := &Finding{}
+	finding.Checks, finding.Safety = []string{"db works again"}, true
+	for want, findings := range map[string][]*Finding{"| db | 2.5 | ? | FAIL | – | – |": {finding},
+		"| db | 2.5 | ? | fail? | – | – |": nil} {
+		if got := table.section(findings); !strings.Contains(got, want) || !strings.Contains(got, "No data was checked") {
+			t.Errorf("the table lacks %q:\n%s", want, got)
+		}
+	}
+	if got := table.passed("no finding"); got != "weak evidence: no finding; 2 of the 5 faults in the list proven; no data was checked" {
+		t.Errorf("the reason of a PASS is %q", got)
+	}
+}
+
+// afterFaults returns a run in which api has not recovered from faults that overlap.
+func afterFaults(faults ...fault.Record) *outcome {
+	o := &outcome{}
+	o.Verdict, o.Checks = verdict.Fail, []verdict.Check{{Name: "api works again", Verdict: verdict.Fail, Class: verdict.Safety}}
+	for i, f := range faults {
+		f.Number, f.Evidence.Outcome, f.Fault.Target = i+1, fault.Verified, fault.Named(f.Nodes)
+		o.Faults, o.run.Events = append(o.Faults, f), append(o.run.Events, schedule.Event{When: schedule.At(f.From), Fault: f.Fault})
+	}
+	o.Application = &application.Record{
+		Containers: []application.Container{{Name: "db", Service: "db"}, {Name: "cache", Service: "cache"}},
+		Recoveries: []application.Recovery{{Fault: len(faults), From: time.Minute,
+			Troubles: []application.Trouble{{Service: "api", Symptom: application.Down}}}},
+	}
+	o.failure = failure.Of(o.Result)
+	return o
+}
+
+func hit(kind fault.Kind, service string, at time.Duration) fault.Record {
+	return fault.Record{Fault: fault.Fault{Kind: kind}, Nodes: []string{service}, From: at, To: time.Minute}
+}
+
+func TestTheTableBlamesNoFaultAloneIfAnotherWasInForce(t *testing.T) {
+	for blamed, o := range map[int]*outcome{
+		1: afterFaults(hit(fault.Crash, "db", time.Second)),
+		0: afterFaults(hit(fault.Crash, "db", time.Second), hit(fault.Pause, "cache", 2*time.Second)),
+	} {
+		table := new(Table)
+		table.add(o)
+		if failed := slices.DeleteFunc(table.Cells, func(c Cell) bool { return len(c.Failed) == 0 }); len(failed) != blamed {
+			t.Errorf("the table blames %+v, want %d faults", failed, blamed)
+		}
+	}
+}
+
+func TestOtherFaultsAtTheSameServiceGiveNoSecondFinding(t *testing.T) {
+	s := &state{Hunt: Hunt{Command: func(string) string { return "" }}, space: &swarm.Space{}}
+	first := afterFaults(hit(fault.Crash, "db", time.Second))
+	for service, same := range map[string]bool{"db": true, "cache": false} {
+		o := afterFaults(hit(fault.Reset, service, time.Second))
+		if got := s.findingOf(first, first.failure).explains(s.findingOf(o, o.failure)); len(got) > 0 != same {
+			t.Errorf("of a reset at %s, a kill of db explains %q", service, got)
+		}
+	}
+}
+
+func TestTheSameFaultAtAnotherServiceGivesASecondFinding(t *testing.T) {
+	s := &state{Hunt: Hunt{Command: func(string) string { return "" }}, space: &swarm.Space{}}
+	db, cache := afterFaults(hit(fault.Crash, "db", time.Second)), afterFaults(hit(fault.Crash, "cache", time.Second))
+	if got := s.findingOf(db, db.failure).explains(s.findingOf(cache, cache.failure)); len(got) > 0 {
+		t.Errorf("of a kill of cache, a kill of db explains %q, want nothing", got)
+	}
+}
+
+func TestTheTableMarksEachFaultThatMayHaveViolatedAnInvariant(t *testing.T) {
+	o := afterFaults(hit(fault.Crash, "db", time.Second), hit(fault.Pause, "cache", 20*time.Second))
+	o.Application.Recoveries = []application.Recovery{{Fault: 1, Took: time.Second}, {Fault: 2, Took: time.Second}}
+	o.Application.Invariants = []application.Invariant{{Rule: application.Rule{Name: "ships", Eventually: true}, Output: "7", At: time.Hour}}
+	table := new(Table)
+	table.add(o)
+	if got := table.section(nil); strings.Count(got, "1.0!")+strings.Count(got, `1.0\!`) != 2 {
+		t.Errorf("want a mark at both faults:\n%s", got)
+	}
+}

@@ -1,0 +1,59 @@
+package hunt
+
+import (
+	"slices"
+	"strings"
+
+	"raftlab/chaos/internal/failure"
+	"raftlab/chaos/schedule"
+	"raftlab/internal/models"
+)
+
+// Stale reads without a fault would fail every run, and hide what faults do. So they are one finding, and from then on the search judges
+// its runs by the model that accepts them. The runs that examine a finding keep the model of its first run.
+
+// accepting returns the value of --model that accepts these symptoms of a run, or nothing.
+// If the usual workload has stale reads, the others
+// have them too.
+func (s *state) accepting(o *outcome, symptoms failure.Failure) string {
+	if o.Weaker == "" || !slices.Contains(symptoms.Checks(), o.Checks[0].Name) { // the checker of the history comes first
+		return ""
+	}
+	list := []string{o.Weaker}
+	if unusual(o.run, s.space.Workloads) != "" || models.Fits(o.Weaker, "queue") {
+		return o.Weaker
+	}
+	for _, workload := range s.space.Workloads {
+		weaker := models.Eventual(workload)
+		fits := func(model string) bool { return models.Fits(model, workload) }
+		if len(weaker) > 0 && workload != "queue" && !slices.ContainsFunc(list, fits) {
+			list = append(list, weaker[0])
+		}
+	}
+	return strings.Join(list, ",")
+}
+
+// modelFor returns the model for a new run of the search. It is empty unless a finding has shown that the workload needs a weaker one.
+func (s *state) modelFor(run schedule.Schedule) string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.ExecuteAs == nil {
+		return ""
+	}
+	for _, f := range s.summary.Findings {
+		for model := range strings.SplitSeq(f.Model, ",") {
+			if model != "" && (run.Workload == "" || models.Fits(model, run.Workload)) {
+				return model
+			}
+		}
+	}
+	return ""
+}
+
+// modelFlag returns the end of the command that repeats the finding.
+func (f *Finding) modelFlag() string {
+	if f.JudgedBy == "" {
+		return ""
+	}
+	return " --model " + f.JudgedBy
+}
