@@ -23,6 +23,7 @@ jobs:
           cache-dependency-path: ${{ env.RAFTLAB }}/go.sum
       - run: make -C "$RAFTLAB" build image
       - run: docker compose build
+      - run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0 # only for --backend virtual
       # The exit code is the verdict: 0 PASS, 1 FAIL, 2 UNKNOWN, 3 ENVIRONMENT (this machine could not run the test).
       - run: $RAFTLAB/bin/raftlab hunt --for 10m --compose docker-compose.yml --nodes "$NODES" --client "$CLIENT"
       - if: always()

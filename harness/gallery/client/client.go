@@ -3,13 +3,11 @@
 package client
 
 import (
-	"bufio"
 	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
 	"maps"
-	"os"
 	"slices"
 	"time"
 )
@@ -76,33 +74,6 @@ func Unknown(err error) Answer { return Answer{"outcome": "unknown", "error": er
 // leader and its followers report the same term, and each new leader has a higher term.
 func Role(role string, term uint64) Answer {
 	return Value(map[string]any{"role": role, "term": term})
-}
-
-// Handler executes one operation. The context ends after Operation.Timeout.
-type Handler func(context.Context, Operation) Answer
-
-// Serve executes the operations from standard input, one after the other, and writes the answers to standard output. Serve calls
-// the function `open` once for each endpoint, so that the client keeps a connection to each node.
-func Serve(open func(endpoint string) Handler) {
-	handlers := map[string]Handler{}
-	lines, answers := bufio.NewScanner(os.Stdin), json.NewEncoder(os.Stdout)
-	lines.Buffer(nil, 16<<20)
-	for lines.Scan() {
-		var op Operation
-		if err := json.Unmarshal(lines.Bytes(), &op); err != nil {
-			panic(err)
-		}
-		if handlers[op.Endpoint] == nil {
-			handlers[op.Endpoint] = open(op.Endpoint)
-		}
-		ctx, cancel := context.WithTimeout(context.Background(), time.Duration(op.Timeout*float64(time.Second)))
-		answer := handlers[op.Endpoint](ctx, op)
-		cancel()
-		answer["id"] = op.ID
-		if err := answers.Encode(answer); err != nil {
-			panic(err)
-		}
-	}
 }
 
 // Connector opens a connection in the background, because a busy server may accept a connection only after the operation has

@@ -14,8 +14,8 @@ func TestEachRowNamesSystemsThatExistOrAnObstacle(t *testing.T) {
 	}
 	for _, line := range strings.Split(strings.TrimSpace(string(table)), "\n")[1:] {
 		row := strings.Split(line, "\t")
-		if len(row) != 6 || strings.Contains(line, "\t\t") { // the shell would skip an empty field
-			t.Fatalf("%q does not have six fields", line)
+		if len(row) != 7 || strings.Contains(line, "\t\t") {
+			t.Fatalf("%q does not have seven fields", line)
 		}
 		if row[2] == "-" && row[5] == "-" {
 			t.Errorf("%s has neither an affected system nor an obstacle", row[0])

@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/http"
 	"os"
+	"strconv"
 	"strings"
 
 	"github.com/nats-io/nats.go"
@@ -22,35 +23,67 @@ import (
 // as for a missing key.
 var confirm = os.Getenv("CONFIRM") == "true"
 
+const (
+	bucketName = "lab"
+	streamName = "KV_" + bucketName
+	replicas   = 3
+)
+
+// session is the state of one client.
+type session struct {
+	lasts      context.Context
+	monitoring http.Transport
+	stream     stream
+}
+
+// store is the connection of a client to one server.
 type store struct {
+	*session
 	endpoint string
 	data     *nats.Conn
+	js       jetstream.JetStream
 	bucket   jetstream.KeyValue
 }
 
-var monitoring http.Transport
+// connect returns a connection that ends with the session.
+func (s *store) connect(options ...nats.Option) (*nats.Conn, error) {
+	conn, err := nats.Connect("nats://"+s.endpoint, append(options, nats.NoReconnect(), nats.IgnoreDiscoveredServers())...)
+	if err != nil {
+		return nil, err
+	}
+	stop := context.AfterFunc(s.lasts, conn.Close)
+	conn.SetClosedHandler(func(*nats.Conn) { stop() })
+	return conn, nil
+}
+
+// bucketConfig has the variables HISTORY and COMPRESS, which the alternatives in the compose file set.
+func bucketConfig() jetstream.KeyValueConfig {
+	history, _ := strconv.ParseUint(os.Getenv("HISTORY"), 10, 8) // 0 selects the default
+	return jetstream.KeyValueConfig{Bucket: bucketName, Replicas: replicas, History: uint8(history), Compression: os.Getenv("COMPRESS") == "true"}
+}
 
 // open returns the bucket, and creates it if it does not exist.
 func (s *store) open(ctx context.Context) (jetstream.KeyValue, error) {
 	if s.data != nil && s.data.IsConnected() {
 		return s.bucket, nil
 	}
-	conn, err := nats.Connect("nats://"+s.endpoint, nats.NoReconnect(), nats.IgnoreDiscoveredServers())
+	conn, err := s.connect()
 	if err != nil {
 		return nil, err
 	}
 	js, err := jetstream.New(conn)
 	if err == nil {
-		s.bucket, err = js.KeyValue(ctx, "lab")
+		s.bucket, err = js.KeyValue(ctx, bucketName)
 	}
 	if errors.Is(err, jetstream.ErrBucketNotFound) {
-		s.bucket, err = js.CreateKeyValue(ctx, jetstream.KeyValueConfig{Bucket: "lab", Replicas: 3})
+		s.bucket, err = js.CreateKeyValue(ctx, bucketConfig())
 	}
 	if err != nil {
 		conn.Close()
 		return nil, err
 	}
 	s.data = conn
+	s.js = js
 	return s.bucket, nil
 }
 
@@ -66,7 +99,11 @@ func (s *store) do(ctx context.Context, op client.Operation) client.Answer {
 	case "change":
 		return change(ctx, kv, op)
 	case "watch":
-		return watch(ctx, kv, op)
+		return s.watch(ctx, kv, op)
+	case "command":
+		return s.command(ctx, op)
+	case "peek":
+		return read(s.peek(ctx, op.Key))
 	case "put":
 		_, err := kv.PutString(ctx, op.Key, string(op.Value))
 		return written(client.OK(), err)
@@ -86,7 +123,10 @@ func (s *store) do(ctx context.Context, op client.Operation) client.Answer {
 		_, err = kv.Update(ctx, op.Key, value, entry.Revision())
 		return written(client.Swapped(swapped), err)
 	}
-	value, err := get(ctx, kv, op.Key)
+	return read(get(ctx, kv, op.Key))
+}
+
+func read(value []byte, err error) client.Answer {
 	if err != nil {
 		return client.Failed(err)
 	}
@@ -143,7 +183,7 @@ func (s *store) status(ctx context.Context) client.Answer {
 	if err != nil {
 		return client.Failed(err)
 	}
-	reply, err := monitoring.RoundTrip(request)
+	reply, err := s.monitoring.RoundTrip(request)
 	if err != nil {
 		return client.Failed(err)
 	}
@@ -151,18 +191,28 @@ func (s *store) status(ctx context.Context) client.Answer {
 	var groups map[string]map[string]struct {
 		State string
 		Term  uint64
+		Led   bool   `json:"ever_had_leader"`
+		Index uint64 `json:"pindex"`
+		WAL   struct {
+			First uint64 `json:"first_seq"` // the log begins after the latest snapshot
+		}
 	}
 	if err := json.NewDecoder(reply.Body).Decode(&groups); err != nil {
 		return client.Failed(fmt.Errorf("%s: %w", reply.Status, err))
 	}
 	for name, group := range groups["$G"] {
-		if strings.HasPrefix(name, "S-") { // the group of a stream; the names of consumer groups begin with C-
-			return client.Role(strings.ToLower(group.State), group.Term)
+		isNew := !group.Led && group.Index == 0      // after the command add, a server does not know its former term
+		if strings.HasPrefix(name, "S-") && !isNew { // the group of a stream; the names of consumer groups begin with C-
+			return client.Value(map[string]any{"role": strings.ToLower(group.State), "term": group.Term, "snapshot": max(group.WAL.First, 1) - 1})
 		}
 	}
 	return client.Failed(errors.New("the server has no Raft group for the bucket yet"))
 }
 
 func main() {
-	client.Serve(func(endpoint string) client.Handler { return (&store{endpoint: endpoint}).do })
+	client.ServeAll(func(ctx context.Context) func(string) client.Handler {
+		s := &session{lasts: ctx}
+		context.AfterFunc(ctx, s.monitoring.CloseIdleConnections)
+		return func(endpoint string) client.Handler { return (&store{session: s, endpoint: endpoint}).do }
+	})
 }

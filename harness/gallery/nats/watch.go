@@ -27,15 +27,16 @@ func change(ctx context.Context, kv jetstream.KeyValue, op client.Operation) cli
 	return client.Failed(errors.New("the change has no key"))
 }
 
-// stream is the only watcher of this client.
-var stream struct {
+// stream is the only watcher of a client.
+type stream struct {
 	jetstream.KeyWatcher
 	bucket jetstream.KeyValue // differs for each connection
 	last   int64              // id of the last operation that has read the stream
 	cancel func()
 }
 
-func openStream(ctx context.Context, kv jetstream.KeyValue, feed string, after uint64) error {
+func (s *session) openStream(ctx context.Context, kv jetstream.KeyValue, feed string, after uint64) error {
+	stream := &s.stream
 	if old := stream.KeyWatcher; old != nil {
 		stream.cancel()
 		go func() { // the watcher ends only when its callback has returned
@@ -43,7 +44,7 @@ func openStream(ctx context.Context, kv jetstream.KeyValue, feed string, after u
 			}
 		}()
 	}
-	lasting, cancel := context.WithCancel(context.Background())
+	lasting, cancel := context.WithCancel(s.lasts)
 	defer context.AfterFunc(ctx, cancel)() // the stream outlives the operation, unless it opens too late
 	watcher, err := kv.Watch(lasting, feed+".>", jetstream.IncludeHistory(), jetstream.ResumeFromRevision(after+1))
 	if stream.KeyWatcher, stream.bucket, stream.cancel = watcher, kv, cancel; err != nil {
@@ -53,14 +54,15 @@ func openStream(ctx context.Context, kv jetstream.KeyValue, feed string, after u
 	return err
 }
 
-func watch(ctx context.Context, kv jetstream.KeyValue, op client.Operation) client.Answer {
+func (s *session) watch(ctx context.Context, kv jetstream.KeyValue, op client.Operation) client.Answer {
+	stream := &s.stream
 	var call struct {
 		After           uint64
 		Continues, Wait int64
 	}
 	err := json.Unmarshal([]byte(op.Value), &call)
 	if err == nil && (stream.bucket != kv || stream.last != call.Continues) {
-		err = openStream(ctx, kv, op.Key, call.After)
+		err = s.openStream(ctx, kv, op.Key, call.After)
 	}
 	if err != nil {
 		return client.Failed(err)

@@ -6,8 +6,16 @@ x-raftlab:
   client: bin/client
   nodes: n1,n2,n3
   port: 2181
-  functions: get,put,cas,status
+  functions: get,peek,put,cas,status
+  client-commands: inspect,reset,remove,add,member
+  commands:
+    purge: [java, -cp, /usr/share/java/zookeeper.jar, org.apache.zookeeper.server.PurgeTxnLog, /data, -n, "3"]
   election: 12s          # followers notice an isolated leader after syncLimit × tickTime, which is 10 seconds
+  alternatives: # from "Advanced Configuration" in the Administrator's Guide; forceSnapshotSync is from LearnerHandler.java
+    snapshots: [-Dzookeeper.snapCount=20, -Dzookeeper.snapCount=200]
+    catch-up: [-Dzookeeper.forceSnapshotSync=true]
+    files: [-Dzookeeper.preAllocSize=16 -Dzookeeper.txnLogSizeLimitInKb=64]
+    batches: [-Dzookeeper.maxBatchSize=1, -Dzookeeper.flushDelay=20]
   variants:
     sync:
       about: a sync before each read
@@ -16,6 +24,7 @@ x-raftlab:
 x-node: &node
   build: .
   image: raftlab-gallery/zookeeper
+  entrypoint: [/start]
 
 services:
   n1:

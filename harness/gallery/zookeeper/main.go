@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"log"
-	"net"
 	"os"
 	"strconv"
 	"strings"
@@ -22,21 +21,28 @@ import (
 var syncs = os.Getenv("SYNC") != ""
 
 type store struct {
+	lasts    context.Context // as long as the client
 	endpoint string
 	conn     *zk.Conn
+	hangUp   context.CancelFunc // closes conn in the background, which takes up to a second
 }
-
-func open(endpoint string) client.Handler { return (&store{endpoint: endpoint}).do }
 
 func (s *store) do(ctx context.Context, op client.Operation) client.Answer {
 	if op.Function == "status" {
 		return status(ctx, s.endpoint)
 	}
+	if words := letters[string(op.Value)]; op.Function == "command" && words != nil {
+		return askAll(ctx, s.endpoint, words)
+	}
 	if s.conn == nil {
-		var err error
-		if s.conn, _, err = zk.Connect([]string{s.endpoint}, 4*time.Second, zk.WithLogger(log.New(io.Discard, "", 0))); err != nil {
+		conn, _, err := zk.Connect([]string{s.endpoint}, 4*time.Second, zk.WithLogger(log.New(io.Discard, "", 0)))
+		if err != nil {
 			return client.Failed(err)
 		}
+		open, hangUp := context.WithCancel(s.lasts)
+		context.AfterFunc(open, conn.Close)
+		s.conn = conn
+		s.hangUp = hangUp
 	}
 	for s.conn.State() != zk.StateHasSession {
 		select {
@@ -51,7 +57,7 @@ func (s *store) do(ctx context.Context, op client.Operation) client.Answer {
 	case answer := <-answers:
 		return answer
 	case <-ctx.Done():
-		go conn.Close() // takes up to a second
+		s.hangUp()
 		s.conn = nil
 		return client.Unknown(ctx.Err())
 	}
@@ -60,6 +66,9 @@ func (s *store) do(ctx context.Context, op client.Operation) client.Answer {
 // execute does not support delete. The versions of a znode start again after it is deleted and created again. A cas could
 // therefore overwrite a newer value.
 func execute(conn *zk.Conn, op client.Operation) client.Answer {
+	if op.Function == "command" {
+		return answer(client.OK(), reconfigure(conn, op))
+	}
 	path := "/" + op.Key
 	if op.Function == "put" {
 		_, err := conn.Set(path, []byte(op.Value), -1)
@@ -68,20 +77,21 @@ func execute(conn *zk.Conn, op client.Operation) client.Answer {
 		}
 		return answer(client.OK(), err)
 	}
-	if syncs {
+	reads := op.Function == "get" || op.Function == "peek" // each server answers from its own copy
+	if syncs && op.Function != "peek" {
 		if _, err := conn.Sync(path); err != nil {
 			return client.Failed(err)
 		}
 	}
 	value, stat, err := conn.Get(path)
 	switch {
-	case errors.Is(err, zk.ErrNoNode) && op.Function == "get":
+	case errors.Is(err, zk.ErrNoNode) && reads:
 		return client.Value(nil)
 	case errors.Is(err, zk.ErrNoNode):
 		return client.Swapped(false)
 	case err != nil:
 		return client.Failed(err)
-	case op.Function == "get":
+	case reads:
 		return client.Value(string(value))
 	case string(value) != string(op.Expect):
 		return client.Swapped(false)
@@ -104,20 +114,12 @@ func answer(ok client.Answer, err error) client.Answer {
 
 // status reads the role of a server. The upper half of the transaction id is the epoch, which grows with each new leader.
 func status(ctx context.Context, endpoint string) client.Answer {
-	conn, err := (&net.Dialer{}).DialContext(ctx, "tcp", endpoint)
-	if err != nil {
-		return client.Failed(err)
-	}
-	defer conn.Close()
-	deadline, _ := ctx.Deadline()
-	conn.SetDeadline(deadline)
-	fmt.Fprint(conn, "srvr")
-	text, err := io.ReadAll(conn)
+	text, err := ask(ctx, endpoint, "srvr")
 	if err != nil {
 		return client.Failed(err)
 	}
 	fields := map[string]string{}
-	for line := range strings.Lines(string(text)) {
+	for line := range strings.Lines(text) {
 		name, value, _ := strings.Cut(strings.TrimSpace(line), ": ")
 		fields[name] = value
 	}
@@ -128,4 +130,8 @@ func status(ctx context.Context, endpoint string) client.Answer {
 	return client.Role(fields["Mode"], transaction>>32)
 }
 
-func main() { client.Serve(open) }
+func main() {
+	client.ServeAll(func(ctx context.Context) func(string) client.Handler {
+		return func(endpoint string) client.Handler { return (&store{lasts: ctx, endpoint: endpoint}).do }
+	})
+}

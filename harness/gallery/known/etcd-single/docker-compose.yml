@@ -9,8 +9,11 @@ x-raftlab:
   nodes: n1
   port: 2379
   functions: get,put,delete,cas,change,change-many,watch,read-at,change-at,grant,refresh,exists,acquire,release,renew,fenced-write,status
-  client-commands: compact,defragment,snapshot
+  client-commands: compact,defragment,snapshot,hash,alarms,role
   not-promised: damaged-files # as raftlab init writes for etcd
+  alternatives: # from etcd --help
+    snapshots: [--snapshot-count=10, --snapshot-count=100]
+    commits: [--backend-batch-limit=2, --backend-batch-interval=2s]
   variants:
     3.5.2: {environment: {ETCD_RELEASE: 3.5.2}}
     3.5.5: {environment: {ETCD_RELEASE: 3.5.5}}

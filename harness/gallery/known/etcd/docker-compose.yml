@@ -8,15 +8,31 @@ x-raftlab:
   go-client: .
   nodes: n1,n2,n3
   port: 2379
-  functions: get,put,delete,cas,change,change-many,watch,read-at,change-at,grant,refresh,exists,acquire,release,renew,fenced-write,status
-  client-commands: compact,defragment,snapshot,transfer
+  functions: get,peek,put,delete,cas,change,change-many,watch,read-at,change-at,grant,refresh,exists,acquire,release,renew,fenced-write,status
+  client-commands: compact,defragment,snapshot,hash,alarms,role,learner,update-member,transfer
   not-promised: damaged-files # as raftlab init writes for etcd
+  alternatives: # from etcd --help
+    snapshots: [--snapshot-count=10 --snapshot-catchup-entries=10, --snapshot-count=100 --snapshot-catchup-entries=100]
+    compaction: [--compaction-batch-limit=5, --compaction-batch-limit=50]
+    history: [--auto-compaction-retention=2s]
+    commits: [--backend-batch-limit=2, --backend-batch-interval=2s]
+    files: [--max-snapshots=1 --max-wals=1]
   variants:
-    3.5.2: {environment: {ETCD_RELEASE: 3.5.2}}
-    3.5.5: {environment: {ETCD_RELEASE: 3.5.5}}
-    3.5.7: {environment: {ETCD_RELEASE: 3.5.7}}
-    3.5.12: {environment: {ETCD_RELEASE: 3.5.12}}
-    3.5.17: {environment: {ETCD_RELEASE: 3.5.17}}
+    3.5.2:
+      environment: {ETCD_RELEASE: 3.5.2}
+      alternatives: &early # these releases always keep 5,000 entries for a member that is behind
+        snapshots: [--snapshot-count=10, --snapshot-count=100]
+        compaction: &compaction [--experimental-compaction-batch-limit=5, --experimental-compaction-batch-limit=50]
+    3.5.5: {environment: {ETCD_RELEASE: 3.5.5}, alternatives: *early}
+    3.5.7: {environment: {ETCD_RELEASE: 3.5.7}, alternatives: *early}
+    3.5.12: {environment: {ETCD_RELEASE: 3.5.12}, alternatives: *early}
+    3.5.17:
+      environment: {ETCD_RELEASE: 3.5.17}
+      alternatives:
+        snapshots:
+          - --snapshot-count=10 --experimental-snapshot-catchup-entries=10
+          - --snapshot-count=100 --experimental-snapshot-catchup-entries=100
+        compaction: *compaction
     3.7.3: {environment: {ETCD_RELEASE: 3.7.3}}
 
 x-node: &node

@@ -20,8 +20,9 @@ func at(answer client.Answer, p position) client.Answer {
 	return answer
 }
 
+// get also serves peek: a serializable read is answered from the copy of the member.
 func (n *node) get(ctx context.Context, op client.Operation) client.Answer {
-	reply, err := n.kv.Range(ctx, &pb.RangeRequest{Key: []byte(op.Key)})
+	reply, err := n.kv.Range(ctx, &pb.RangeRequest{Key: []byte(op.Key), Serializable: op.Function == "peek"})
 	switch {
 	case err != nil:
 		return client.Failed(err)

@@ -18,8 +18,15 @@ import (
 	"raftlab/gallery/client"
 )
 
+// session is the state of one client.
+type session struct {
+	lasts    context.Context
+	watching *stream // the only stream of this client, or nil
+}
+
 // node is the connection to one member.
 type node struct {
+	*session
 	conn        *grpc.ClientConn
 	kv          pb.KVClient
 	leases      pb.LeaseClient
@@ -54,7 +61,7 @@ func (n *node) connect(ctx context.Context) error {
 }
 
 var functions = map[string]func(*node, context.Context, client.Operation) client.Answer{
-	"get": (*node).get, "put": (*node).put, "delete": (*node).delete, "cas": (*node).cas,
+	"get": (*node).get, "peek": (*node).get, "put": (*node).put, "delete": (*node).delete, "cas": (*node).cas,
 	"change": (*node).change, "change-many": (*node).change, "watch": (*node).watch, "read-at": (*node).readAt, "change-at": (*node).readAt,
 	"grant": (*node).grant, "refresh": (*node).refresh, "exists": (*node).exists,
 	"acquire": (*node).acquire, "release": (*node).release, "renew": (*node).renew, "fenced-write": (*node).fencedWrite,
@@ -81,4 +88,14 @@ func written(ok client.Answer, err error) client.Answer {
 	return ok
 }
 
-func main() { client.Serve(func(endpoint string) client.Handler { return open(endpoint).do }) }
+func main() {
+	client.ServeAll(func(ctx context.Context) func(string) client.Handler {
+		s := &session{lasts: ctx}
+		return func(endpoint string) client.Handler {
+			n := open(endpoint)
+			n.session = s
+			context.AfterFunc(ctx, func() { n.conn.Close() })
+			return n.do
+		}
+	})
+}

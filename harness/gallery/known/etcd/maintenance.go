@@ -39,7 +39,7 @@ func (n *node) status(ctx context.Context, _ client.Operation) client.Answer {
 	return client.Value(status)
 }
 
-// command executes a command of etcd's guide "Maintenance", as etcdctl does.
+// command executes a command of etcd's guides for operators, as etcdctl does.
 func (n *node) command(ctx context.Context, op client.Operation) client.Answer {
 	var err error
 	switch op.Value {
@@ -49,6 +49,16 @@ func (n *node) command(ctx context.Context, op client.Operation) client.Answer {
 		_, err = n.maintenance.Defragment(ctx, &pb.DefragmentRequest{})
 	case "snapshot":
 		err = n.snapshot(ctx)
+	case "hash":
+		_, err = n.maintenance.HashKV(ctx, &pb.HashKVRequest{})
+	case "alarms":
+		_, err = n.maintenance.Alarm(ctx, &pb.AlarmRequest{Action: pb.AlarmRequest_GET})
+	case "role":
+		err = n.role(ctx, op.Node)
+	case "learner":
+		err = n.learner(ctx)
+	case "update-member":
+		err = n.updateMember(ctx)
 	case "transfer":
 		err = n.transfer(ctx, op.Endpoints[op.Other])
 	default:
@@ -74,6 +84,14 @@ func (n *node) snapshot(ctx context.Context) error {
 	if errors.Is(err, io.EOF) {
 		return nil
 	}
+	return err
+}
+
+// role creates a role and deletes it. etcd stores roles also while it demands no login.
+func (n *node) role(ctx context.Context, name string) error {
+	auth := pb.NewAuthClient(n.conn)
+	_, _ = auth.RoleAdd(ctx, &pb.AuthRoleAddRequest{Name: name}) // an interrupted command may have left it
+	_, err := auth.RoleDelete(ctx, &pb.AuthRoleDeleteRequest{Role: name})
 	return err
 }
 

@@ -26,13 +26,10 @@ type stream struct {
 	cancel  func()
 }
 
-// watching is the only stream of this client, or nil.
-var watching *stream
-
-func endStream() {
-	if watching != nil {
-		watching.cancel()
-		watching = nil
+func (s *session) endStream() {
+	if s.watching != nil {
+		s.watching.cancel()
+		s.watching = nil
 	}
 }
 
@@ -48,22 +45,23 @@ func (n *node) watch(ctx context.Context, op client.Operation) client.Answer {
 		Progress               bool
 	}
 	err := json.Unmarshal([]byte(op.Value), &call)
-	if err == nil && (watching == nil || watching.node != n || watching.last != call.Continues) {
-		endStream()
-		watching, err = n.openStream(ctx, op.Key, call.After)
+	if err == nil && (n.watching == nil || n.watching.node != n || n.watching.last != call.Continues) {
+		n.endStream()
+		n.watching, err = n.openStream(ctx, op.Key, call.After)
 	}
 	if err != nil {
 		return client.Failed(err)
 	}
-	watching.last = op.ID
+	n.watching.last = op.ID
 	if call.Progress { // also for a new watch, which still has old events to send
-		_ = watching.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_ProgressRequest{ProgressRequest: &pb.WatchProgressRequest{}}}) // Recv gets the error
+		progress := &pb.WatchRequest_ProgressRequest{ProgressRequest: &pb.WatchProgressRequest{}}
+		_ = n.watching.Send(&pb.WatchRequest{RequestUnion: progress}) // Recv gets the error
 	}
 	ctx, cancel := context.WithTimeout(ctx, time.Duration(call.Wait)*time.Millisecond)
 	defer cancel()
-	messages, err := watching.read(ctx, op.Key+"/")
+	messages, err := n.watching.read(ctx, op.Key+"/")
 	if err != nil {
-		endStream()
+		n.endStream()
 	}
 	if err != nil && len(messages) == 0 {
 		return client.Failed(err)
@@ -72,7 +70,7 @@ func (n *node) watch(ctx context.Context, op client.Operation) client.Answer {
 }
 
 func (n *node) openStream(ctx context.Context, feed string, after int64) (*stream, error) {
-	lasting, cancel := context.WithCancel(context.Background())
+	lasting, cancel := context.WithCancel(n.lasts)
 	defer context.AfterFunc(ctx, cancel)() // the stream outlives the operation, unless it opens too late
 	watch, err := pb.NewWatchClient(n.conn).Watch(lasting)
 	if err == nil {

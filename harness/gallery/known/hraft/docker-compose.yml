@@ -11,6 +11,9 @@ x-raftlab:
   functions: get,put,delete,cas,status
   client-commands: snapshot,transfer
   not-promised: damaged-files # bbolt has checksums only in its two meta pages
+  alternatives: # fields of raft.Config
+    snapshots: [-trailing-logs=10, -trailing-logs=10 -snapshot-threshold=20 -snapshot-interval=500ms]
+    batches: [-max-append-entries=1, -max-append-entries=4]
 
 x-node: &node
   image: raftlab-gallery/hraft

@@ -1,0 +1,152 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+)
+
+// bug is a row of bugs.tsv.
+type bug struct {
+	name, link, system, obstacle string
+	rule                         []condition
+}
+
+// condition is a part of a rule, such as !schedule:crash. README.md explains the sources.
+type condition struct {
+	not     bool
+	source  string
+	pattern *regexp.Regexp
+}
+
+func readBugs(path string) (all []bug, err error) {
+	text, err := os.ReadFile(path)
+	if err != nil {
+		return nil, err
+	}
+	for _, line := range strings.Split(strings.TrimSpace(string(text)), "\n")[1:] {
+		row := strings.Split(line, "\t")
+		if len(row) != 7 {
+			return nil, fmt.Errorf("%s: %q does not have seven fields", path, line)
+		}
+		b := bug{name: row[0], link: row[1], system: row[2], obstacle: row[5]}
+		if b.obstacle == "-" {
+			b.rule, err = parseRule(row[6])
+		}
+		if err != nil {
+			return nil, fmt.Errorf("%s: %s: %w", path, b.name, err)
+		}
+		all = append(all, b)
+	}
+	return all, nil
+}
+
+func parseRule(text string) (rule []condition, err error) {
+	for part := range strings.SplitSeq(text, " && ") {
+		part, not := strings.CutPrefix(part, "!")
+		source, expression, _ := strings.Cut(part, ":")
+		if !slices.Contains([]string{"finding", "schedule", "only", "faults", "log", "end"}, source) || expression == "" {
+			return nil, fmt.Errorf("%q is not a condition such as log:panic", part)
+		}
+		pattern, err := regexp.Compile(expression)
+		if err != nil {
+			return nil, err
+		}
+		rule = append(rule, condition{not, source, pattern})
+	}
+	return rule, nil
+}
+
+// evidence has the texts of a finding, by their source.
+type evidence map[string]string
+
+var (
+	faultLine = regexp.MustCompile(`(?m)^(at|when) .*$`)
+	// background matches the faults that a hunt adds to most runs, so that a disk and a network take time.
+	background = regexp.MustCompile(` (delay|disk-slow|idle) `)
+)
+
+func (e evidence) shows(b bug) bool {
+	return !slices.ContainsFunc(b.rule, func(c condition) bool { return e.matches(c) == c.not })
+}
+
+func (e evidence) matches(c condition) bool {
+	if c.source != "only" {
+		return c.pattern.MatchString(e[c.source])
+	}
+	return !slices.ContainsFunc(faultLine.FindAllString(e["schedule"], -1), func(line string) bool {
+		return !background.MatchString(line) && !c.pattern.MatchString(line)
+	})
+}
+
+// summary is the part of hunt.json that the table needs.
+type summary struct {
+	Interrupted bool
+	GaveUp      bool `json:"gave_up"`
+	Findings    []finding
+}
+
+type finding struct {
+	Title, Reason, Schedule, Run string
+	Symptoms                     []string
+	Also                         []string `json:"also_failed"`
+	Safety                       bool
+	Repeated                     int
+	CPU                          time.Duration `json:"cpu_ns"`
+}
+
+// endLines is the number of lines of a history that the source `end` has.
+const endLines = 20
+
+func (f finding) evidence() (evidence, error) {
+	e := evidence{"finding": strings.Join(slices.Concat([]string{f.Title, f.Reason}, f.Symptoms, f.Also), "\n"), "schedule": f.Schedule}
+	for source, pattern := range map[string]string{"faults": "faults.jsonl", "log": "nodes/*/*", "end": "history.jsonl"} {
+		files, _ := filepath.Glob(filepath.Join(f.Run, pattern)) // the patterns are valid
+		if len(files) == 0 && source != "faults" {
+			return nil, fmt.Errorf("the run %q has no %s", f.Run, pattern)
+		}
+		for _, file := range files {
+			text, err := os.ReadFile(file)
+			if err != nil {
+				return nil, err
+			}
+			e[source] += string(text)
+		}
+	}
+	lines := strings.Split(e["end"], "\n")
+	e["end"] = strings.Join(lines[max(0, len(lines)-endLines):], "\n")
+	return e, nil
+}
+
+// judge attributes the confirmed findings. A finding that fits the rules of two bugs of its release counts for neither.
+func (s summary) judge(system string, seed int, all []bug) (hunt, error) {
+	h := hunt{System: system, Seed: seed, Hits: map[string]int{}}
+	if s.Interrupted || s.GaveUp {
+		return h, errors.New("the hunt has not used its time, so it has no result")
+	}
+	for _, f := range s.Findings {
+		if !f.Safety && f.Repeated == 0 {
+			continue
+		}
+		e, err := f.evidence()
+		if err != nil {
+			return h, err
+		}
+		fitting := slices.DeleteFunc(slices.Clone(all), func(b bug) bool { return b.system != system || !e.shows(b) })
+		if len(fitting) != 1 {
+			h.Others = append(h.Others, strings.Join(f.Symptoms, "; "))
+			continue
+		}
+		seconds := int(f.CPU.Round(time.Second).Seconds())
+		earlier, has := h.Hits[fitting[0].name]
+		if !has || seconds < earlier {
+			h.Hits[fitting[0].name] = seconds
+		}
+	}
+	return h, nil
+}

@@ -1,0 +1,48 @@
+package main
+
+import (
+	"maps"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+)
+
+func TestAFindingIsAHitOnlyIfItFitsTheRuleOfABugOfItsRelease(t *testing.T) {
+	all, err := readBugs("../bugs.tsv")
+	if err != nil {
+		t.Fatal(err)
+	}
+	run := t.TempDir()
+	for _, file := range []string{"nodes/n1/log", "history.jsonl"} {
+		os.MkdirAll(filepath.Join(run, "nodes", "n1"), 0o700)
+		os.WriteFile(filepath.Join(run, file), nil, 0o600)
+	}
+	const cut = "at 0s delay all delay=5ms for 9s\nat 1s power-cut all for 1s\n"
+	for _, c := range []struct {
+		system, symptom, schedule string
+		want                      map[string]int
+	}{
+		{"nats:2.12.1", "linearizable: lost-write", cut, map[string]int{"nats-7564": 7}},
+		{"nats:2.12.1", "availability", cut, nil},
+		{"nats:2.12.1", "linearizable: lost-write", cut + "when heal leave leader for 1s\n", nil},
+		{"nats:2.10.22", "linearizable: lost-write", cut, nil},
+	} {
+		f := finding{Symptoms: []string{c.symptom}, Schedule: c.schedule, Run: run, Safety: true, CPU: 7 * time.Second}
+		h, err := summary{Findings: []finding{f}}.judge(c.system, 1, all)
+		if err != nil || !maps.Equal(h.Hits, c.want) {
+			t.Errorf("%v: got %v and the error %v", c, h.Hits, err)
+		}
+	}
+}
+
+func TestTheTableTellsAMissFromARowThatWasNotHunted(t *testing.T) {
+	r := results{Hunts: []hunt{{System: "a", Seed: fixedSeeds[0], Hits: map[string]int{"x": 3}}, {System: "a", Seed: fixedSeeds[1]}}}
+	table := r.table([]bug{{name: "x", system: "a"}, {name: "y", system: "a"}, {name: "z", system: "b"}})
+	for _, want := range []string{"1 of the 2 bugs", "1 were not hunted", "| a | **3 s** | missed | not hunted |"} {
+		if !strings.Contains(table, want) {
+			t.Errorf("the table lacks %q:\n%s", want, table)
+		}
+	}
+}
