@@ -13,7 +13,7 @@ KUBERNETES_IMAGES := $(IMAGE):dev $(IMAGE):lab $(IMAGE):local-read raftlab/lab:d
 export CGO_ENABLED = 0
 export GOFLAGS := $(shell go env GOFLAGS) -trimpath
 
-.PHONY: help build carried install package image image-mutant image-if-docker image-campaign image-lab load-images lint test test-all test-kubernetes chaos upgrade up down clean etcd bench soak
+.PHONY: help build carried install package image image-mutant image-if-docker image-campaign image-lab load-images lint test test-all test-race test-kubernetes chaos upgrade up down clean etcd bench soak
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "make %-15s %s\n", $$1, $$2}' Makefile
@@ -87,9 +87,12 @@ test: ## run the short tests: about 2 minutes on two cores
 	@echo "Left out: most tests with real clusters, containers, etcd, pages in a browser, the race detector. Run them with: make test-all"
 	GOGC=400 go test -count=1 -short -vet=off -timeout 20m -p 6 -parallel 8 ./chaos/cmd/raftlab ./harness/cluster/kubernetes ./node/cmd/raftd ./node/server ./...
 
-# The race detector needs a C compiler. It checks only the packages that use many goroutines.
 test-all: lint build image-if-docker ## run every test, then the short ones with the race detector: about 20 minutes
-	go test -count=1 -vet=off -timeout 20m ./...
+	go test -count=1 -vet=off -timeout 30m ./...
+	@$(MAKE) --no-print-directory test-race
+
+# The race detector needs a C compiler. It checks only the packages that use many goroutines.
+test-race:
 	CGO_ENABLED=1 go test -count=1 -vet=off -race -short $$(go list ./node/... ./harness/... ./chaos/... | grep -v -e /node/sim -e /storage/wal -e /mutants)
 
 test-kubernetes: build ## test raftd and the lab on the Kubernetes cluster of the current context; TESTS=name runs some tests

@@ -13,7 +13,7 @@ import (
 
 func TestDataDirectoriesOfEarlierReleasesOpenWhole(t *testing.T) {
 	t.Parallel()
-	for release, levels := range map[string][]int{previous: {3}, earlier: {1, 2}, oldest: {1, 2}} {
+	for release, levels := range map[string][]int{previous: {4}, level3: {3}, level2: {1, 2}, oldest: {1, 2}} {
 		for _, level := range levels {
 			t.Run(fmt.Sprintf("%s, level %d", release, level), func(t *testing.T) {
 				t.Parallel()
@@ -41,7 +41,7 @@ func TestDataDirectoriesOfEarlierReleasesOpenWhole(t *testing.T) {
 
 func TestBackupsOfEarlierReleasesAreRestoredWhole(t *testing.T) {
 	t.Parallel()
-	for release, level := range map[string]int{previous: 3, earlier: 2} {
+	for release, level := range map[string]int{previous: 4, level3: 3, level2: 2} {
 		t.Run(release, func(t *testing.T) {
 			t.Parallel()
 			old, restored := newCluster(t, 1), newCluster(t, 1)
@@ -67,7 +67,7 @@ type write struct {
 }
 
 // fill writes values of all types and deletes some, which takes several snapshots. It returns the writes with idempotency keys.
-// The header Idempotency-Since needs the format level 2, and a transaction the level 3.
+// The header Idempotency-Since needs the format level 2, a transaction the level 3, and a ttl or a counter the level 4.
 func (c *cluster) fill(level int) (retries []write) {
 	c.t.Helper()
 	types := []string{"text/plain", "application/json", "application/octet-stream"}
@@ -76,6 +76,9 @@ func (c *cluster) fill(level int) (retries []write) {
 		w.body = []byte(strconv.Itoa(i) + strings.Repeat("0", i*i))
 		if i%3 == 2 {
 			w.body = append(w.body, 0, 255)
+		}
+		if level >= 4 && i%5 == 0 {
+			w.path += "?ttl=24h"
 		}
 		if i%4 == 0 {
 			w.header["Idempotency-Key"] = fmt.Sprint("write-", i)
@@ -89,6 +92,9 @@ func (c *cluster) fill(level int) (retries []write) {
 		}
 		if level >= 3 && i%20 == 19 { // some transactions end in a snapshot, and the last one in the log
 			body := fmt.Sprintf(`{"then":[{"put":"ada-%d","value":"7"},{"get":"ada-%[1]d"},{"put":"bob","value":"%[1]d"}]}`, i)
+			if level >= 4 {
+				body = strings.Replace(body, "[", `[{"add":"counter","by":3,"ttl":"48h"},`, 1)
+			}
 			header := map[string]string{"Idempotency-Key": fmt.Sprint("transaction-", i)}
 			if r, err := c.ask(0, http.MethodPost, "/v1/txn", header, []byte(body)); err != nil || r.Status != http.StatusOK {
 				c.t.Fatalf("POST /v1/txn: status %d, %s, %v", r.Status, r.Body, err)
@@ -144,13 +150,16 @@ func describe(etag, contentType string, value []byte) string {
 	return fmt.Sprintf("%s %s %d bytes %.40q", etag, contentType, len(value), value)
 }
 
-// content returns the version, the type and the value of every key.
+// content returns the version, the type, the value and the ttl of every key.
 func (c *cluster) content(node int) map[string]string {
 	c.t.Helper()
 	all := map[string]string{}
 	for after := ""; ; {
 		var page struct {
-			Keys []struct{ Key string }
+			Keys []struct {
+				Key string
+				TTL int64 `json:"ttl_ms"`
+			}
 			Next string
 		}
 		if err := json.Unmarshal(c.get(node, "/v1/kv?limit=1000&after="+url.QueryEscape(after)).Body, &page); err != nil {
@@ -159,6 +168,9 @@ func (c *cluster) content(node int) map[string]string {
 		for _, k := range page.Keys {
 			r := c.get(node, "/v1/kv/"+url.PathEscape(k.Key))
 			all[k.Key] = describe(r.Header.Get("ETag"), r.Header.Get("Content-Type"), r.Body)
+			if k.TTL != 0 {
+				all[k.Key] += fmt.Sprintf(", ttl %d ms", k.TTL)
+			}
 		}
 		if after = page.Next; after == "" {
 			return all

@@ -9,8 +9,8 @@ import (
 )
 
 var (
-	raftlabCommand = regexp.MustCompile(`(?m)^  ([a-z][a-z-]*) +[A-Z]`)                     // below "Available Commands:"
-	raftlabFlag    = regexp.MustCompile(`(?m)^ +(?:(-\w), )?(--[a-z][a-z-]*)(?: (\w+))?  `) // below "Flags:"
+	raftlabCommand = regexp.MustCompile(`(?m)^  ([a-z][a-z-]*) +[A-Z]`)                     // below "Usage:"
+	raftlabFlag    = regexp.MustCompile(`(?m)^ +(?:(-\w), )?(--[a-z][a-z-]*)(?: (\w+))?  `) // below "Usage:"
 	raftdCommand   = regexp.MustCompile(`(?m)^  raftd ((?:[a-z][a-z|]* ?)+)`)
 	raftdFlag      = regexp.MustCompile(`(?m)^  (-[a-z][a-z-]*)(?: (\S+))?$`)
 )
@@ -54,7 +54,7 @@ func suitable(t *testing.T, program string, command []string, flag, kind string)
 	if value, ok := map[string]string{"string": "error", "int": "1", "float": "1", "duration": "1s", "": "true"}[kind]; ok {
 		return value
 	}
-	for _, value := range []string{"error", "1", "1s"} { // a text or the level of a log, a number, a duration
+	for _, value := range []string{"error", "1", "1s", "1GiB"} { // a text or the level of a log, a number, a duration, a size
 		if _, ok := help(previous, program, append(slices.Clone(command), flag+"="+value)); ok {
 			return value
 		}
@@ -116,7 +116,7 @@ func flags(program, help string) map[string]string {
 			all["-"+m[1]] = m[2] // raftd accepts one dash and two
 		}
 	}
-	if _, below, found := strings.Cut(help, "\nFlags:\n"); found && program == "raftlab" {
+	if _, below, found := strings.Cut(help, "\nUsage:\n"); found && program == "raftlab" {
 		for _, m := range raftlabFlag.FindAllStringSubmatch(below, -1) {
 			all[m[1]], all[m[2]] = m[3], m[3]
 		}
@@ -130,12 +130,12 @@ func flags(program, help string) map[string]string {
 func raftlabCommands(t *testing.T, parent []string) [][]string {
 	all := [][]string{parent}
 	text, _ := help(previous, "raftlab", parent)
-	_, below, found := strings.Cut(text, "Available Commands:\n")
+	_, below, found := strings.Cut(text, "\nUsage:\n")
 	if !found {
 		return all
 	}
 	for _, m := range raftlabCommand.FindAllStringSubmatch(below, -1) {
-		if m[1] != "help" {
+		if m[1] != "help" && m[1] != "raftlab" { // the second is the line of the usage
 			all = append(all, raftlabCommands(t, append(slices.Clone(parent), m[1]))...)
 		}
 	}

@@ -15,7 +15,8 @@ import (
 const (
 	today    = "today"
 	previous = "previous"
-	earlier  = "earlier"
+	level3   = "level3"
+	level2   = "level2"
 	oldest   = "oldest"
 )
 

@@ -15,7 +15,7 @@ import (
 // of the old run must find the same fields in the files of the new one.
 func TestRunDirectoriesOfEarlierReleasesOpenAndHaveTheSameFields(t *testing.T) {
 	t.Parallel()
-	for _, release := range []string{previous, earlier, oldest} {
+	for _, release := range []string{previous, level3, level2, oldest} {
 		t.Run(release, func(t *testing.T) {
 			t.Parallel()
 			work := t.TempDir()
@@ -52,13 +52,19 @@ func TestRunDirectoriesOfEarlierReleasesOpenAndHaveTheSameFields(t *testing.T) {
 	}
 }
 
-// The previous raftd has no keys that expire, so today's raftlab must build its locks from registers, as that release did.
-func TestTheWorkloadLockRunsOnThePreviousRaftd(t *testing.T) {
+// The raftd of level 3 has no keys that expire, so today's raftlab must build its locks from registers, as that release did.
+func TestTheWorkloadLockRunsOnEarlierReleasesOfRaftd(t *testing.T) {
 	t.Parallel()
-	dir := run(t, today, t.TempDir(), "run", "--faults", "crash leader", "--for", "5s", "--seed", "1", "--backend", "process", "--nodes", "3",
-		"--workload", "lock", "--binary", path(previous, "raftd-lab"))
-	if history, err := os.ReadFile(filepath.Join(dir, "history.jsonl")); !strings.Contains(string(history), `"kind":"release"`) {
-		t.Errorf("no client has got a lock and called release (error: %v):\n%.2000s", err, history)
+	for _, release := range []string{previous, level3} {
+		t.Run(release, func(t *testing.T) {
+			t.Parallel()
+			dir := run(t, today, t.TempDir(), "run", "--faults", "crash leader", "--for", "5s", "--seed", "1", "--backend", "process", "--nodes", "3",
+				"--workload", "lock", "--binary", path(release, "raftd-lab"))
+			history, err := os.ReadFile(filepath.Join(dir, "history.jsonl"))
+			if !strings.Contains(string(history), `"kind":"release"`) {
+				t.Errorf("no client has got a lock and called release (error: %v):\n%.2000s", err, history)
+			}
+		})
 	}
 }
 

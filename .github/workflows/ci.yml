@@ -14,16 +14,18 @@ jobs:
       - uses: actions/checkout@v4
       - uses: actions/setup-go@v5
         with: {go-version-file: go.mod}
+      - run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0 # virtual time runs images in user namespaces
       - run: make test
 
   all:
     runs-on: ubuntu-latest
-    timeout-minutes: 45
+    timeout-minutes: 60
     steps:
       - uses: actions/checkout@v4
         with: {fetch-depth: 0} # the upgrade test builds the previous release from the history
       - uses: actions/setup-go@v5
         with: {go-version-file: go.mod}
+      - run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0 # virtual time runs images in user namespaces
       - run: .ci/run
       - if: always() && hashFiles('runs/latest/summary.md') != ''
         run: cat runs/latest/summary.md >> "$GITHUB_STEP_SUMMARY"

@@ -1,0 +1,69 @@
+package promises
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+// A finding of a hunt is a schedule and a run directory. Users keep the schedule as a regression test.
+func TestSchedulesThatAHuntOfThePreviousReleaseDrewAreStillAccepted(t *testing.T) {
+	t.Parallel()
+	const count = 40
+	work := t.TempDir()
+	system := []string{"--dry-run", "--backend", "process", "--binary", path(previous, "raftd-lab")}
+	drawn := output(t, work, path(previous, "raftlab"), append([]string{"hunt", "--seed", "1", "--count", fmt.Sprint(count)}, system...)...)
+	schedules := regexp.MustCompile(`(?ms)^seed \d+$.*?^end .*?$`).FindAllString(drawn, -1)
+	if len(schedules) != count {
+		t.Fatalf("the hunt printed %d schedules, want %d:\n%s", len(schedules), count, drawn)
+	}
+	for i, schedule := range schedules {
+		file := filepath.Join(work, fmt.Sprintf("seed-%d.txt", i+1))
+		err := os.WriteFile(file, []byte(schedule+"\n"), 0o644)
+		if err != nil {
+			t.Fatal(err)
+		}
+		output(t, work, path(today, "raftlab"), append([]string{"run", "--schedule", file}, system...)...)
+	}
+}
+
+// Which fields a hunt.json has depends on what the hunt finds, so the test compares the types that the releases write.
+func TestHuntJSONKeepsTheFieldsOfThePreviousRelease(t *testing.T) {
+	t.Parallel()
+	was, is := huntFields(t, previous), huntFields(t, today)
+	if len(was) < 40 {
+		t.Fatalf("only %d fields were found in the source of the previous release", len(was))
+	}
+	for field := range was {
+		if !is[field] {
+			t.Errorf("hunts of the previous release have the field %s, and today's have not: keep the field, beside what replaces it", field)
+		}
+	}
+}
+
+var jsonName = regexp.MustCompile("`json:\"(\\w+)")
+
+func huntFields(t *testing.T, release string) map[string]bool {
+	t.Helper()
+	files, err := filepath.Glob(path(release, "source", "chaos", "internal", "hunt", "*.go"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	names := map[string]bool{}
+	for _, file := range files {
+		if strings.HasSuffix(file, "_test.go") {
+			continue
+		}
+		text, err := os.ReadFile(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, m := range jsonName.FindAllSubmatch(text, -1) {
+			names[string(m[1])] = true
+		}
+	}
+	return names
+}
