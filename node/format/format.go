@@ -31,7 +31,7 @@ const (
 	// Expiry is the level that added the TTL of a write, the step kv.Add, and the commands kv.Tick and kv.Forget. Its first commit is
 	// b4eeddb1.
 	Expiry Level = 4
-	// Renewals is the level that added the step kv.Renew, and writes that keep the TTL of their key. Its first commit is 11aae52e.
+	// Renewals is the level that added the step kv.Renew, and writes that keep the TTL of their key. Its first commit is 1dbdf4f4.
 	Renewals Level = 5
 
 	// Latest is the level of this build.
