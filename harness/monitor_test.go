@@ -91,25 +91,14 @@ func watch(t *testing.T, s *scripted) *harness.Monitor {
 	if err != nil {
 		t.Fatal(err)
 	}
+	synctest.Wait() // so that the first answers never race with the test
 	return m
 }
 
-// settled waits until every node has answered twice. The first answer of a node may be older than the status that the
-// test has set.
-func settled(t *testing.T, m *harness.Monitor) {
-	t.Helper()
-	for range 2 {
-		before := m.Observed().Last
-		await(t, "an answer of each node", func() bool {
-			now := m.Observed().Last
-			for node, sample := range now {
-				if sample.At == before[node].At {
-					return false
-				}
-			}
-			return len(now) > 0
-		})
-	}
+// settle lets every node answer three times, in the virtual time of a synctest bubble.
+func settle() {
+	time.Sleep(3 * time.Millisecond)
+	synctest.Wait()
 }
 
 func findings(o harness.Observed) string {
@@ -121,16 +110,18 @@ func findings(o harness.Observed) string {
 }
 
 func TestMonitorFindsTwoLeadersInOneTerm(t *testing.T) {
-	s := newScripted("n1", "n2")
-	m := watch(t, s)
-	s.say("n1", &harness.Status{Role: "leader", Term: 3})
-	settled(t, m)
-	s.say("n1", &harness.Status{Role: "follower", Term: 3}) // a second leader in term 3 is wrong even if the first leader has stepped down
-	s.say("n2", &harness.Status{Role: "leader", Term: 3})
-	settled(t, m)
-	if got := findings(m.Stop()); got != "one leader per term: n1 and n2 both lead in term 3" {
-		t.Fatalf("the monitor reported the findings %q, want two leaders in term 3", got)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		s := newScripted("n1", "n2")
+		m := watch(t, s)
+		s.say("n1", &harness.Status{Role: "leader", Term: 3})
+		settle()
+		s.say("n1", &harness.Status{Role: "follower", Term: 3}) // a second leader in term 3 is wrong even if the first leader has stepped down
+		s.say("n2", &harness.Status{Role: "leader", Term: 3})
+		settle()
+		if got := findings(m.Stop()); got != "one leader per term: n1 and n2 both lead in term 3" {
+			t.Fatalf("the monitor reported the findings %q, want two leaders in term 3", got)
+		}
+	})
 }
 
 // clientProgram reports the status that the test sets as a client program does. A node without a status has a program that is
@@ -160,122 +151,134 @@ func watchProgram(t *testing.T, s *scripted) (m *harness.Monitor, pass func(time
 }
 
 func TestANewLeaderMayReportTheOldTermForAShortTimeThroughAClientProgram(t *testing.T) {
-	s := newScripted("n1", "n2")
-	m, pass := watchProgram(t, s)
-	s.say("n1", &harness.Status{Role: "leader", Term: 3})
-	settled(t, m)
-	s.say("n2", &harness.Status{Role: "leader", Term: 3})
-	settled(t, m)
-	pass(time.Second)
-	settled(t, m)
-	s.say("n2", &harness.Status{Role: "leader", Term: 4})
-	settled(t, m)
-	pass(time.Minute)
-	settled(t, m)
-	if got := findings(m.Observed()); got != "" {
-		t.Errorf("the monitor reported %q, although n2 reported the old term for only 1 s", got)
-	}
-	s.say("n2", &harness.Status{Role: "leader", Term: 3})
-	settled(t, m)
-	pass(5 * time.Second)
-	settled(t, m)
-	const fell = string(harness.TermMonotonic) + ": n2 went from term 4 to 3 without a restart\n"
-	if got := findings(m.Stop()); got != fell+"one leader per term: n1 and n2 both lead in term 3" {
-		t.Errorf("the monitor reported the findings %q, want a term that fell, and two leaders that both reported term 3 for 5 s", got)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		s := newScripted("n1", "n2")
+		m, pass := watchProgram(t, s)
+		s.say("n1", &harness.Status{Role: "leader", Term: 3})
+		settle()
+		s.say("n2", &harness.Status{Role: "leader", Term: 3})
+		settle()
+		pass(time.Second)
+		settle()
+		s.say("n2", &harness.Status{Role: "leader", Term: 4})
+		settle()
+		pass(time.Minute)
+		settle()
+		if got := findings(m.Observed()); got != "" {
+			t.Errorf("the monitor reported %q, although n2 reported the old term for only 1 s", got)
+		}
+		s.say("n2", &harness.Status{Role: "leader", Term: 3})
+		settle()
+		pass(5 * time.Second)
+		settle()
+		const fell = string(harness.TermMonotonic) + ": n2 went from term 4 to 3 without a restart\n"
+		if got := findings(m.Stop()); got != fell+"one leader per term: n1 and n2 both lead in term 3" {
+			t.Errorf("the monitor reported the findings %q, want a term that fell, and two leaders that both reported term 3 for 5 s", got)
+		}
+	})
 }
 
 func TestTheStartOfAClientProgramIsNotATimeWithoutALeader(t *testing.T) {
-	s := newScripted("n1", "n2")
-	s.say("n1", nil)
-	s.say("n2", nil)
-	m, pass := watchProgram(t, s)
-	settled(t, m)
-	pass(14 * time.Second)
-	settled(t, m)
-	s.say("n2", &harness.Status{Role: "follower", Term: 1})
-	settled(t, m)
-	pass(14 * time.Second)
-	settled(t, m)
-	s.say("n1", &harness.Status{Role: "leader", Term: 1})
-	settled(t, m)
-	if got := m.Observed().Without; got > time.Second {
-		t.Errorf("the monitor reported %v without a leader while the client programs started", got)
-	}
-	s.say("n1", &harness.Status{Role: "follower", Term: 1})
-	settled(t, m)
-	pass(14 * time.Second)
-	if got := m.Stop().Without; got < 14*time.Second {
-		t.Errorf("the monitor reported %v without a leader, but no node led for 14 s", got)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		s := newScripted("n1", "n2")
+		s.say("n1", nil)
+		s.say("n2", nil)
+		m, pass := watchProgram(t, s)
+		settle()
+		pass(14 * time.Second)
+		settle()
+		s.say("n2", &harness.Status{Role: "follower", Term: 1})
+		settle()
+		pass(14 * time.Second)
+		settle()
+		s.say("n1", &harness.Status{Role: "leader", Term: 1})
+		settle()
+		if got := m.Observed().Without; got > time.Second {
+			t.Errorf("the monitor reported %v without a leader while the client programs started", got)
+		}
+		s.say("n1", &harness.Status{Role: "follower", Term: 1})
+		settle()
+		pass(14 * time.Second)
+		if got := m.Stop().Without; got < 14*time.Second {
+			t.Errorf("the monitor reported %v without a leader, but no node led for 14 s", got)
+		}
+	})
 }
 
 func TestMonitorFindsADecreasingCommitIndex(t *testing.T) {
-	s := newScripted("n1")
-	m := watch(t, s)
-	s.say("n1", &harness.Status{Role: "follower", Term: 1, Commit: 10})
-	settled(t, m)
-	s.say("n1", nil) // after a missing answer, the monitor must still compare the commit indexes, because the process is the same
-	settled(t, m)
-	s.say("n1", &harness.Status{Role: "follower", Term: 1, Commit: 7})
-	settled(t, m)
-	if got := findings(m.Stop()); got != string(harness.CommitMonotonic)+": n1 went from commit index 10 to 7 without a restart" {
-		t.Fatalf("the monitor reported the findings %q, want a commit index that went from 10 to 7", got)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		s := newScripted("n1")
+		m := watch(t, s)
+		s.say("n1", &harness.Status{Role: "follower", Term: 1, Commit: 10})
+		settle()
+		s.say("n1", nil) // after a missing answer, the monitor must still compare the commit indexes, because the process is the same
+		settle()
+		s.say("n1", &harness.Status{Role: "follower", Term: 1, Commit: 7})
+		settle()
+		if got := findings(m.Stop()); got != string(harness.CommitMonotonic)+": n1 went from commit index 10 to 7 without a restart" {
+			t.Fatalf("the monitor reported the findings %q, want a commit index that went from 10 to 7", got)
+		}
+	})
 }
 
 func TestMonitorFindsDifferentStatesAtTheSameIndex(t *testing.T) {
-	s := newScripted("n1", "n2")
-	m := watch(t, s)
-	s.say("n1", &harness.Status{Role: "follower", Applied: 5, Hash: "aa"})
-	settled(t, m)
-	s.say("n1", &harness.Status{Role: "follower", Applied: 9, Hash: "cc"})
-	s.say("n2", &harness.Status{Role: "follower", Applied: 5, Hash: "bb"}) // n2 reports index 5 only after n1 has reported index 9
-	settled(t, m)
-	if got := findings(m.Stop()); got != string(harness.EqualStateHash)+": at applied index 5, n1 has hash aa, but n2 has hash bb" {
-		t.Fatalf("the monitor reported the findings %q, want different hashes of n1 and n2 at index 5", got)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		s := newScripted("n1", "n2")
+		m := watch(t, s)
+		s.say("n1", &harness.Status{Role: "follower", Applied: 5, Hash: "aa"})
+		settle()
+		s.say("n1", &harness.Status{Role: "follower", Applied: 9, Hash: "cc"})
+		s.say("n2", &harness.Status{Role: "follower", Applied: 5, Hash: "bb"}) // n2 reports index 5 only after n1 has reported index 9
+		settle()
+		if got := findings(m.Stop()); got != string(harness.EqualStateHash)+": at applied index 5, n1 has hash aa, but n2 has hash bb" {
+			t.Fatalf("the monitor reported the findings %q, want different hashes of n1 and n2 at index 5", got)
+		}
+	})
 }
 
 func TestStateHashesWithoutAnAppliedIndexAreNotCompared(t *testing.T) {
-	s := newScripted("n1", "n2")
-	m := watch(t, s)
-	s.say("n1", &harness.Status{Role: "leader", Hash: "aa"})
-	s.say("n2", &harness.Status{Role: "follower", Hash: "bb"})
-	settled(t, m)
-	if o := m.Stop(); len(o.Findings) > 0 || o.Applied != 0 || o.Hashes != 2 {
-		t.Fatalf("the monitor reported %+v; want two hashes, no applied index and no findings", o)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		s := newScripted("n1", "n2")
+		m := watch(t, s)
+		s.say("n1", &harness.Status{Role: "leader", Hash: "aa"})
+		s.say("n2", &harness.Status{Role: "follower", Hash: "bb"})
+		settle()
+		if o := m.Stop(); len(o.Findings) > 0 || o.Applied != 0 || o.Hashes != 2 {
+			t.Fatalf("the monitor reported %+v; want two hashes, no applied index and no findings", o)
+		}
+	})
 }
 
 func TestACorrectClusterHasNoFindings(t *testing.T) {
-	s := newScripted("n1", "n2", "n3")
-	m := watch(t, s)
-	s.say("n1", &harness.Status{Role: "leader", Term: 1, Commit: 10, Applied: 10, Hash: "aa"})
-	s.say("n2", &harness.Status{Role: "follower", Term: 1, Commit: 9, Applied: 10, Hash: "aa"})
-	settled(t, m)
-	s.say("n2", &harness.Status{Role: "leader", Term: 2, Commit: 10, Applied: 10, Hash: "aa"}) // n1 still reports itself as leader of term 1
-	settled(t, m)
-	s.restart("n1", harness.Status{Role: "follower", Term: 2, Commit: 3, Applied: 3, Hash: "a"}) // a new process
-	settled(t, m)
-	s.say("n2", nil)
-	settled(t, m)
-	s.say("n3", &harness.Status{Role: "leader", Term: 3, Commit: 11, Applied: 11, Hash: "bb"})
-	settled(t, m)
-	o := m.Stop()
-	if got := findings(o); got != "" {
-		t.Fatalf("the monitor reported the findings %q, want none", got)
-	}
-	if len(o.Elections) != 3 || o.Elections[2].Node != "n3" || o.Elections[2].Term != 3 || o.Failed == 0 || o.Compared == 0 {
-		t.Fatalf("the monitor reported %+v; want 3 elections, the last of n3 in term 3, and some failed requests and compared hashes", o)
-	}
-	if o.Applied < 3 || o.Hashed != 3 || o.Hashes != 3 || o.Commit != 11 {
-		t.Fatalf("the monitor reported %+v; want at least 3 applied indexes, 3 of them with hashes, 3 different hashes and commit index 11", o)
-	}
-	// The monitor must report two intervals without a leader: before the first election, and while n2 did not answer.
-	if len(o.Leaderless) != 2 || o.Leaderless[1].To == 0 || o.Without <= 0 {
-		t.Fatalf("the monitor reported the leaderless intervals %+v, want two that have ended", o.Leaderless)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		s := newScripted("n1", "n2", "n3")
+		m := watch(t, s)
+		s.say("n1", &harness.Status{Role: "leader", Term: 1, Commit: 10, Applied: 10, Hash: "aa"})
+		s.say("n2", &harness.Status{Role: "follower", Term: 1, Commit: 9, Applied: 10, Hash: "aa"})
+		settle()
+		s.say("n2", &harness.Status{Role: "leader", Term: 2, Commit: 10, Applied: 10, Hash: "aa"}) // n1 still reports itself as leader of term 1
+		settle()
+		s.restart("n1", harness.Status{Role: "follower", Term: 2, Commit: 3, Applied: 3, Hash: "a"}) // a new process
+		settle()
+		s.say("n2", nil)
+		settle()
+		s.say("n3", &harness.Status{Role: "leader", Term: 3, Commit: 11, Applied: 11, Hash: "bb"})
+		settle()
+		o := m.Stop()
+		if got := findings(o); got != "" {
+			t.Fatalf("the monitor reported the findings %q, want none", got)
+		}
+		if len(o.Elections) != 3 || o.Elections[2].Node != "n3" || o.Elections[2].Term != 3 || o.Failed == 0 || o.Compared == 0 {
+			t.Fatalf("the monitor reported %+v; want 3 elections, the last of n3 in term 3, and some failed requests and compared hashes", o)
+		}
+		if o.Applied < 3 || o.Hashed != 3 || o.Hashes != 3 || o.Commit != 11 {
+			t.Fatalf("the monitor reported %+v; want at least 3 applied indexes, 3 of them with hashes, 3 different hashes and commit index 11", o)
+		}
+		// The monitor must report two intervals without a leader: before the first election, and while n2 did not answer.
+		if len(o.Leaderless) != 2 || o.Leaderless[1].To == 0 || o.Without <= 0 {
+			t.Fatalf("the monitor reported the leaderless intervals %+v, want two that have ended", o.Leaderless)
+		}
+	})
 }
 
 // If a node leads when the monitor stops, the monitor must report only the leaderless interval before the first election. Stop
@@ -298,26 +301,28 @@ func TestALeaderStillLeadsWhenTheMonitorStops(t *testing.T) {
 // An isolated node may increase its term forever. The monitor must still count the leader as leader until a majority has
 // reached the higher term.
 func TestATermCountsOnlyAfterAMajorityHasReachedIt(t *testing.T) {
-	s := newScripted("n1", "n2", "n3")
-	m := watch(t, s)
-	s.say("n2", &harness.Status{Role: "follower", Term: 1})
-	s.say("n3", &harness.Status{Role: "follower", Term: 1})
-	s.say("n1", &harness.Status{Role: "leader", Term: 1})
-	settled(t, m)
-	s.say("n3", &harness.Status{Role: "candidate", Term: 7})
-	settled(t, m)
-	if o := m.Observed(); len(o.Terms) == 0 || o.Terms[len(o.Terms)-1].Term != 1 || o.Leaderless[len(o.Leaderless)-1].To == 0 {
-		t.Errorf("only one of three nodes has reached term 7, so n1 still leads in term 1; but the monitor reports the terms %+v and the leaderless intervals %+v",
-			o.Terms, o.Leaderless)
-	}
-	s.say("n2", &harness.Status{Role: "follower", Term: 7})
-	settled(t, m)
-	if o := m.Stop(); o.Terms[len(o.Terms)-1].Term != 7 || o.Terms[len(o.Terms)-1].At < o.Terms[len(o.Terms)-2].At {
-		t.Errorf("two of three nodes have reached term 7, but the monitor reports the terms %+v, want term 7 as the last", o.Terms)
-	} else if gap := o.Leaderless[len(o.Leaderless)-1]; gap.From < o.Terms[len(o.Terms)-1].At {
-		t.Errorf("n1 led until a majority reached term 7, but the monitor reports no leader in %+v; terms: %+v",
-			o.Leaderless, o.Terms)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		s := newScripted("n1", "n2", "n3")
+		m := watch(t, s)
+		s.say("n2", &harness.Status{Role: "follower", Term: 1})
+		s.say("n3", &harness.Status{Role: "follower", Term: 1})
+		s.say("n1", &harness.Status{Role: "leader", Term: 1})
+		settle()
+		s.say("n3", &harness.Status{Role: "candidate", Term: 7})
+		settle()
+		if o := m.Observed(); len(o.Terms) == 0 || o.Terms[len(o.Terms)-1].Term != 1 || o.Leaderless[len(o.Leaderless)-1].To == 0 {
+			t.Errorf("only one of three nodes has reached term 7, so n1 still leads in term 1; but the monitor reports the terms %+v and the leaderless intervals %+v",
+				o.Terms, o.Leaderless)
+		}
+		s.say("n2", &harness.Status{Role: "follower", Term: 7})
+		settle()
+		if o := m.Stop(); o.Terms[len(o.Terms)-1].Term != 7 || o.Terms[len(o.Terms)-1].At < o.Terms[len(o.Terms)-2].At {
+			t.Errorf("two of three nodes have reached term 7, but the monitor reports the terms %+v, want term 7 as the last", o.Terms)
+		} else if gap := o.Leaderless[len(o.Leaderless)-1]; gap.From < o.Terms[len(o.Terms)-1].At {
+			t.Errorf("n1 led until a majority reached term 7, but the monitor reports no leader in %+v; terms: %+v",
+				o.Leaderless, o.Terms)
+		}
+	})
 }
 
 func TestAwaitConvergedNamesTheNodesThatDiffer(t *testing.T) {

@@ -142,16 +142,11 @@ func TestAWriteThatMayHaveTakenEffectIsNeverReportedAsFailed(t *testing.T) {
 }
 
 func TestWriteThatReachedNoNodeHasFailed(t *testing.T) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	unused := l.Addr().String()
-	_ = l.Close()
+	unused := freeAddress(t)
 	for _, timeout := range []time.Duration{0, 100 * time.Millisecond} {
 		ctx, cancel := context.WithTimeout(t.Context(), timeout)
 		defer cancel()
-		_, err = connect(t, unused).Put(ctx, "k", client.Value{})
+		_, err := connect(t, unused).Put(ctx, "k", client.Value{})
 		if client.OutcomeOf(err) != client.Failed || !strings.HasSuffix(err.Error(), "; nothing was done") {
 			t.Errorf("a write that reached no node has the outcome %v and the error %v, want failed", client.OutcomeOf(err), err)
 		}

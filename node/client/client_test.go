@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -19,6 +18,7 @@ import (
 	"time"
 
 	"raftlab/harness/testenv"
+	"raftlab/internal/ports"
 	"raftlab/node/client"
 )
 
@@ -45,17 +45,20 @@ var stopExampleNode = func() {}
 
 // exampleNode starts one node for all examples, and returns its address.
 var exampleNode = sync.OnceValue(func() string {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	address, reserved, err := ports.Free()
 	if err != nil {
 		panic(err)
 	}
-	_ = l.Close()
-	p := exec.Command(program, "--listen", l.Addr().String(), "--data", program+"-data")
+	p := exec.Command(program, "--listen", address, "--data", program+"-data")
 	if err := p.Start(); err != nil {
 		panic(err)
 	}
-	stopExampleNode = func() { _, _ = p.Process.Kill(), p.Wait() }
-	return l.Addr().String() // the client repeats its requests until the node listens
+	stopExampleNode = func() {
+		_ = p.Process.Kill()
+		_ = p.Wait()
+		_ = reserved.Close()
+	}
+	return address // the client repeats its requests until the node listens
 })
 
 // exampleClient is client.New for that node, and a context that ends after a minute.
@@ -80,14 +83,20 @@ func prepare(t *testing.T) *cluster {
 	t.Helper()
 	c := &cluster{dir: t.TempDir()}
 	for range c.processes {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
-		c.addresses = append(c.addresses, l.Addr().String())
-		defer func() { _ = l.Close() }()
+		c.addresses = append(c.addresses, freeAddress(t))
 	}
 	return c
+}
+
+// freeAddress returns an address that no other test takes before this one has ended.
+func freeAddress(t *testing.T) string {
+	t.Helper()
+	address, reserved, err := ports.Free()
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = reserved.Close() })
+	return address
 }
 
 // run starts a node and waits until it is ready.
@@ -231,8 +240,9 @@ func TestAcknowledgedWritesTakeEffectOnceWhileTheLeaderDies(t *testing.T) {
 
 func leads(t *testing.T, nodes *cluster) int {
 	t.Helper()
-	for i, address := range nodes.addresses {
-		reply, err := http.Get("http://" + address + "/readyz/leader")
+	ctx := within(t)
+	for i := 0; ctx.Err() == nil; i = (i + 1) % len(nodes.addresses) { // an election may be in progress
+		reply, err := http.Get("http://" + nodes.addresses[i] + "/readyz/leader")
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -25,7 +25,12 @@ func through(t *testing.T, handle func(w http.ResponseWriter, r *http.Request, n
 	node := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: exampleNode()})
 	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { handle(w, r, node) }))
 	t.Cleanup(proxy.Close)
-	return connect(t, proxy.Listener.Addr().String())
+	c, err := client.New(client.Config{Nodes: []string{proxy.Listener.Addr().String()}, Attempt: time.Minute}) // a slow machine causes no retry
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(c.Close)
+	return c
 }
 
 // The waiters behind this one can have all watches of the nodes, and they never give one up before it has had its turn.

@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"raftlab/harness/testenv"
+	"raftlab/internal/ports"
 )
 
 const memoryFull = `"error":"memory_full"`
@@ -154,16 +155,15 @@ func startLimited(t *testing.T, megabytes int) *limited {
 		}
 		c.docker("rmi", c.name)
 	})
-	var taken []net.Listener
 	for range 3 {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
+		address, reserved, err := ports.Free()
 		if err != nil {
 			t.Fatal(err)
 		}
-		c.addresses, taken = append(c.addresses, l.Addr().String()), append(taken, l)
+		t.Cleanup(func() { reserved.Close() })
+		c.addresses = append(c.addresses, address)
 	}
-	for node, l := range taken {
-		l.Close()
+	for node := range c.addresses {
 		c.run(node, "--bootstrap")
 	}
 	return c

@@ -402,5 +402,6 @@ func decode(t testing.TB, r reply, into any) {
 // second before it closes a connection with unread data (rstAvoidanceDelay).
 func TestMain(m *testing.M) {
 	requestTimeout = timeoutMax // a test about timeouts sets its own
+	timeLeftPatience = timeoutMax
 	goleak.VerifyTestMain(m, goleak.IgnoreAnyFunction("net/http.(*conn).closeWriteAndWait"))
 }

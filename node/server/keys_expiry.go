@@ -11,11 +11,10 @@ import (
 	"raftlab/raft"
 )
 
-const (
-	renewPrefix = "/v1/renew/"
-	// timeLeftPatience is how long the reply to a write may wait for the exact time that a key has left.
-	timeLeftPatience = 250 * time.Millisecond
-)
+const renewPrefix = "/v1/renew/"
+
+// timeLeftPatience is how long the reply to a write may wait for the exact time that a key has left. Tests raise it.
+var timeLeftPatience = 250 * time.Millisecond
 
 var renewReply = []byte("{\"status\":\"ok\"}\n")
 
@@ -86,6 +85,9 @@ func (k *keyHandler) timeLeft(x *exchange, p parameters, step *kv.Step, version 
 		ctx, cancel := k.clock.WithTimeout(x.r.Context(), min(p.timeout, timeLeftPatience))
 		defer cancel()
 		x.behind = x.behind || k.node.WaitApplied(ctx, result.Index) != nil // one wait for all steps
+		if x.behind && step.KeepTTL && item.TTL() != 0 {
+			return k.store.TimeLeft(item)
+		}
 		if x.behind {
 			return cmp.Or(step.TTL, item.TTL()) // the write is done, so its reply must not fail
 		}

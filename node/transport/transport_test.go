@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"os"
 	"strings"
@@ -13,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"raftlab/internal/ports"
 	"raftlab/node/transport/wire"
 	"raftlab/raft"
 )
@@ -215,13 +215,13 @@ func TestSilentStreamStaysOpen(t *testing.T) {
 
 func TestUnreachablePeerIsLoggedOnce(t *testing.T) {
 	a := newNode(t, 1, nil)
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	unused, reserved, err := ports.Free()
 	if err != nil {
 		t.Fatal(err)
 	}
-	_ = l.Close() // no program listens at this address any more
+	defer reserved.Close()
 	b := newNode(t, 2, nil)
-	b.SetMembers([]raft.Member{{ID: 1, Address: l.Addr().String()}})
+	b.SetMembers([]raft.Member{{ID: 1, Address: unused}})
 	eventually(t, "n2 drops more than 100 messages to n1", func() bool {
 		b.Send([]raft.Message{b.message(1, 1)})
 		return b.peer(1).Dropped > 100

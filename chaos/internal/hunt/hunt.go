@@ -73,6 +73,7 @@ type state struct {
 	calm     time.Duration // duration of the run without faults
 	broken   int           // number of the latest runs that had no verdict
 	lanes    int           // number of runs that may execute at a time
+	working  int           // number of lanes that have not ended
 	heavy    int           // number of runs with a heavy load that execute now
 	deferred []swarm.Run   // the opening, and runs with a heavy load for which there was no room
 	crowded  int           // number of drawn runs that a finding would crowd out
@@ -95,9 +96,10 @@ func (h Hunt) Run(ctx context.Context) (Summary, error) {
 		return s.summary, err
 	}
 	var lanes sync.WaitGroup
-	for lane := range h.Parallel {
+	s.working = h.Parallel
+	for range h.Parallel {
 		lanes.Go(func() {
-			for err == nil && searching.Err() == nil && s.step(searching, lane) {
+			for err == nil && searching.Err() == nil && s.step(searching) {
 			}
 		})
 	}
@@ -192,8 +194,8 @@ func (s *state) readCode(ctx context.Context, run string) error {
 }
 
 // step examines a finding or executes a new run. It returns false if this lane has nothing more to do.
-func (s *state) step(ctx context.Context, lane int) bool {
-	finding, run, ok := s.next(ctx, lane)
+func (s *state) step(ctx context.Context) bool {
+	finding, run, ok := s.next(ctx)
 	switch {
 	case finding != nil:
 		s.examine(ctx, finding)

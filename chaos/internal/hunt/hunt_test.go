@@ -5,6 +5,7 @@ import (
 	"encoding/xml"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"os"
 	"path/filepath"
 	"slices"
@@ -75,6 +76,8 @@ func (s system) execute(ctx context.Context, file, out string, _ time.Duration) 
 		return r, err
 	}
 	r.Dir, r.Verdict, r.Took, r.Counts.Operations, r.Counts.OK, r.Nodes = out, verdict.Pass, run.End, 100, 100, swarm.Names(3)
+	// If two runs ended at one moment, the scheduler would decide how the hunt goes on.
+	defer time.Sleep(time.Duration(1 + crc32.ChecksumIEEE(text)%1e6))
 	select {
 	case <-time.After(run.End):
 	case <-ctx.Done():

@@ -15,7 +15,7 @@ import (
 const shortest = 3 * time.Second
 
 // next returns the next work of a lane. While new runs are left, at most half of the lanes examine findings.
-func (s *state) next(ctx context.Context, lane int) (*Finding, swarm.Run, bool) {
+func (s *state) next(ctx context.Context) (*Finding, swarm.Run, bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	space := *s.space
@@ -24,13 +24,14 @@ func (s *state) next(ctx context.Context, lane int) (*Finding, swarm.Run, bool) 
 	}
 	exhausted := s.Runs > 0 && s.drawn >= s.Runs || space.Length < shortest && s.drawn > 0
 	exhausted = exhausted || s.CPU > 0 && s.summary.CPU.spent() >= s.CPU
-	retired := lane >= s.lanes // it still examines what is left in the end, because the other lanes may have ended
+	retired := s.working > s.lanes
 	if len(s.waiting) > 0 && (exhausted || !retired && s.busy < max(1, s.lanes/2)) {
 		f := s.waiting[0]
 		s.waiting, s.busy = s.waiting[1:], s.busy+1
 		return f, swarm.Run{}, true
 	}
 	if exhausted || retired {
+		s.working--
 		return nil, swarm.Run{}, false
 	}
 	s.drawn++

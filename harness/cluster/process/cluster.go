@@ -21,6 +21,7 @@ import (
 	"raftlab/harness"
 	"raftlab/harness/cluster"
 	"raftlab/harness/scratch"
+	"raftlab/internal/ports"
 )
 
 // Options configure a cluster. A field that is zero has its default value.
@@ -179,7 +180,8 @@ func (c *Cluster) reservePorts() (address string, second int, err error) {
 	var addresses [2]string
 	for i := range addresses {
 		var port io.Closer
-		if addresses[i], port, err = freeAddress(); err != nil {
+		addresses[i], port, err = ports.Free()
+		if err != nil {
 			return "", 0, err
 		}
 		c.ports = append(c.ports, port)

@@ -15,6 +15,7 @@ import (
 
 	"raftlab/harness"
 	"raftlab/harness/internal/kvdtest"
+	"raftlab/internal/ports"
 )
 
 var kvd, agent string
@@ -144,13 +145,13 @@ func TestNoOtherClusterGetsThePortOfAStoppedNode(t *testing.T) {
 		t.Fatal(err)
 	}
 	address, _ := c.Endpoint(t.Context(), "n1")
-	if _, err := reserve(address); !errors.Is(err, syscall.EADDRINUSE) {
+	if _, err := ports.Reserve(address); !errors.Is(err, syscall.EADDRINUSE) {
 		t.Errorf("the reservation of %s returned %v, want EADDRINUSE, because n1 can start again", address, err)
 	}
 	if err := c.Close(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	port, err := reserve(address)
+	port, err := ports.Reserve(address)
 	if err != nil {
 		t.Fatalf("the address of n1 is still reserved after Close: %v", err)
 	}

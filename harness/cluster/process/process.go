@@ -4,11 +4,8 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
-	"errors"
 	"fmt"
 	"io"
-	"math/rand/v2"
-	"net"
 	"os"
 	"os/exec"
 	"syscall"
@@ -88,36 +85,6 @@ func (p *process) signal(signal syscall.Signal) error {
 		return fmt.Errorf("send %s to process group %d: %w", signal, p.pid, err)
 	}
 	return nil
-}
-
-// freeAddress reserves a free local address. Linux chooses higher ports for outgoing connections, so no outgoing connection can
-// take the port of a stopped node.
-func freeAddress() (address string, reserved io.Closer, err error) {
-	const low, high = 12000, 32000
-	for range 1000 {
-		address = fmt.Sprintf("127.0.0.1:%d", low+rand.IntN(high-low))
-		if reserved, err = reserve(address); err == nil {
-			return address, reserved, nil
-		}
-	}
-	return "", nil, fmt.Errorf("process: found no free port between %d and %d on 127.0.0.1: %w", low, high, err)
-}
-
-// reserve locks an address until the caller closes the result, so that no other cluster uses the port of a stopped node. The
-// lock is an abstract Unix socket, which the kernel removes when the lab ends. reserve returns an error if the address is in use.
-func reserve(address string) (io.Closer, error) {
-	lock, err := net.Listen("unix", "@raftlab-"+address)
-	if err != nil {
-		return nil, err
-	}
-	l, err := net.Listen("tcp", address)
-	if err == nil {
-		err = l.Close()
-	}
-	if err != nil {
-		return nil, errors.Join(err, lock.Close())
-	}
-	return lock, nil
 }
 
 // HashFile returns the SHA-256 of a file in hexadecimal.
