@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"os"
 	"time"
 
 	"raftlab/node/transport/wire"
@@ -98,12 +99,13 @@ func (t *Transport) sendSnapshot(ctx context.Context, address string, m raft.Mes
 	}
 	if source.err == nil {
 		// If the peer refused the snapshot, err may be only "broken pipe". The answer of the peer contains the reason.
+		// If the wait for the answer timed out, err may say only that the goroutine above has closed the connection.
 		timer := time.NewTimer(t.cfg.WriteTimeout / 4)
 		defer timer.Stop()
 		select {
 		case answer := <-answered:
 			var refused *refusedError
-			if errors.As(answer, &refused) {
+			if errors.As(answer, &refused) || errors.Is(answer, os.ErrDeadlineExceeded) {
 				return answer
 			}
 			return err
