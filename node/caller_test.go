@@ -5,6 +5,7 @@ import (
 	"errors"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"raftlab/raft"
@@ -79,15 +80,17 @@ func TestAFollowerForwardsToALeaderOfTheReleaseBeforeDeadlines(t *testing.T) {
 
 // A restarted leader has another timer, which begins at a random number.
 func TestATimeOfAnotherTimerIsOver(t *testing.T) {
-	a, b := newTimer(), newTimer()
-	if left := a.left(a.now() + uint64(time.Second)); left <= 0 || left > time.Second {
-		t.Errorf("a timer says that a time in one second is %v away", left)
-	}
-	for _, until := range []uint64{a.now() - 1, b.now() + uint64(time.Second), 0} {
-		if left := a.left(until); left != 0 {
-			t.Errorf("a time that is over, or from another timer, is %v away, want 0", left)
+	synctest.Test(t, func(t *testing.T) {
+		a, b := newTimer(), newTimer()
+		if left := a.left(a.now() + uint64(time.Second)); left <= 0 || left > time.Second {
+			t.Errorf("a timer says that a time in one second is %v away", left)
 		}
-	}
+		for _, until := range []uint64{a.now() - 1, b.now() + uint64(time.Second), 0} {
+			if left := a.left(until); left != 0 {
+				t.Errorf("a time that is over, or from another timer, is %v away, want 0", left)
+			}
+		}
+	})
 }
 
 // asOld answers like the release before deadlines.

@@ -150,7 +150,7 @@ func follow(t *testing.T, m *member) sse {
 	if err != nil {
 		t.Fatal(err)
 	}
-	response, err := client.Do(request)
+	response, err := clientOf(t).Do(request)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -208,31 +208,33 @@ func TestTheEventStreamReportsElections(t *testing.T) {
 }
 
 func TestTheEventStreamReportsLostEvents(t *testing.T) {
-	m, fake := startFake(t, nil)
-	canceled := make(chan struct{}, 1)
-	events := make(chan node.Event, 8)
-	fake.subscribe = func() (<-chan node.Event, func()) { return events, func() { canceled <- struct{}{} } }
-	m.server.admin.keepAlive = 20 * time.Millisecond
-	at := time.Unix(1, 0).UTC()
-	for _, n := range []uint64{7, 8, 20} {
-		events <- node.Event{Number: n, Time: at, Sentence: "n1@3 leader: \"x\"\n\nevent: forged"}
-	}
-	stream := follow(t, m)
-	want := func(n int) string {
-		return fmt.Sprintf(`raft {"number":%d,"time":"1970-01-01T00:00:01Z","sentence":"n1@3 leader: \"x\"\n\nevent: forged"}`, n)
-	}
-	for _, want := range []string{": this stream has only events that happen from now on", want(7), want(8), `lost {"lost":11}`, want(20), ": keep-alive", ": keep-alive"} {
-		if got := stream.next(); got != want {
-			t.Errorf("the event stream contains %s, want %s", got, want)
+	inVirtualTime(t, func(t *testing.T) {
+		m, fake := startFake(t, nil)
+		canceled := make(chan struct{}, 1)
+		events := make(chan node.Event, 8)
+		fake.subscribe = func() (<-chan node.Event, func()) { return events, func() { canceled <- struct{}{} } }
+		m.server.admin.keepAlive = 20 * time.Millisecond
+		at := time.Unix(1, 0).UTC()
+		for _, n := range []uint64{7, 8, 20} {
+			events <- node.Event{Number: n, Time: at, Sentence: "n1@3 leader: \"x\"\n\nevent: forged"}
 		}
-	}
-	m.server.Drain()
-	for block := stream.next(); block != "end {}"; block = stream.next() {
-		if block != ": keep-alive" {
-			t.Fatalf("the event stream contains %q before the end event, want only keep-alive comments", block)
+		stream := follow(t, m)
+		want := func(n int) string {
+			return fmt.Sprintf(`raft {"number":%d,"time":"1970-01-01T00:00:01Z","sentence":"n1@3 leader: \"x\"\n\nevent: forged"}`, n)
 		}
-	}
-	<-canceled
+		for _, want := range []string{": this stream has only events that happen from now on", want(7), want(8), `lost {"lost":11}`, want(20), ": keep-alive", ": keep-alive"} {
+			if got := stream.next(); got != want {
+				t.Errorf("the event stream contains %s, want %s", got, want)
+			}
+		}
+		m.server.Drain()
+		for block := stream.next(); block != "end {}"; block = stream.next() {
+			if block != ": keep-alive" {
+				t.Fatalf("the event stream contains %q before the end event, want only keep-alive comments", block)
+			}
+		}
+		<-canceled
+	})
 }
 
 // When a client disconnects, another client can open an event stream.
@@ -260,14 +262,16 @@ func TestTheNumberOfEventStreamsIsLimited(t *testing.T) {
 }
 
 func TestEventStreamsContinueAfterTheWriteTimeout(t *testing.T) {
-	m := startOne(t, nil)
-	m.server.admin.keepAlive = 10 * time.Millisecond
-	stream := follow(t, &member{address: runWithTimeout(t, m, 40*time.Millisecond)})
-	for began := time.Now(); time.Since(began) < 200*time.Millisecond; {
-		if stream.next() == "" {
-			t.Fatalf("the event stream ended after %v, want no end, although the server's write timeout has passed", time.Since(began))
+	inVirtualTime(t, func(t *testing.T) {
+		m := startOne(t, nil)
+		m.server.admin.keepAlive = 10 * time.Millisecond
+		stream := follow(t, &member{address: runWithTimeout(t, m, 40*time.Millisecond)})
+		for began := time.Now(); time.Since(began) < 200*time.Millisecond; {
+			if stream.next() == "" {
+				t.Fatalf("the event stream ended after %v, want no end, although the server's write timeout has passed", time.Since(began))
+			}
 		}
-	}
+	})
 }
 
 const backupRoute = "/__pyraft/snapshot/data"

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"bufio"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -37,18 +38,38 @@ func TestEveryExampleOfTheAPIPageWorks(t *testing.T) {
 		t.Fatalf("only %d of %d examples end with a status code, want all", len(examples), n)
 	}
 	for _, example := range examples {
-		limit := "20"
-		if strings.HasPrefix(example[1], "-N ") {
-			limit = "0.5" // -N marks a stream, which does not end
-		}
-		command := exec.Command("sh", "-c", "curl -sS -o reply -w '%{http_code}' --max-time "+limit+" "+addresses.Replace(example[1]))
-		command.Dir = t.TempDir()
-		code, err := command.Output() // curl returns an error when --max-time ends a stream, but it still prints the status code
-		if string(code) != example[2] {
-			reply, _ := os.ReadFile(filepath.Join(command.Dir, "reply"))
-			t.Errorf("curl %s: got status %s, but API.md says %s; error %v\n%s", example[1], code, example[2], err, reply)
+		code, reply, err := runCurl(t, addresses.Replace(example[1]))
+		if code != example[2] {
+			t.Errorf("curl %s: got status %q, but API.md says %s; error %v\n%s", example[1], code, example[2], err, reply)
 		}
 	}
+}
+
+// runCurl returns the status and the body of the last reply. -N marks a stream, which does not end, so curl is stopped at status 200.
+func runCurl(t *testing.T, arguments string) (code string, reply []byte, err error) {
+	command := exec.Command("sh", "-c", "exec curl -sS -o reply -D - --max-time 60 "+arguments)
+	command.Dir = t.TempDir()
+	headers, err := command.StdoutPipe()
+	if err != nil {
+		return "", nil, err
+	}
+	err = command.Start()
+	if err != nil {
+		return "", nil, err
+	}
+	lines := bufio.NewScanner(headers)
+	for lines.Scan() {
+		if !strings.HasPrefix(lines.Text(), "HTTP/") {
+			continue
+		}
+		code = strings.Fields(lines.Text())[1]
+		if code == "200" && strings.HasPrefix(arguments, "-N ") {
+			_ = command.Process.Kill()
+		}
+	}
+	err = command.Wait()
+	reply, _ = os.ReadFile(filepath.Join(command.Dir, "reply"))
+	return code, reply, err
 }
 
 func TestTheAPIPageNamesEveryRouteParameterAndError(t *testing.T) {

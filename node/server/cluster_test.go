@@ -96,6 +96,7 @@ func (o observedNode) Serve(request []byte, reply func([]byte)) {
 func (n *network) connect(t testing.TB, m *member, api *Config) {
 	config := transport.Config{
 		Self: m.id, Address: m.address, Token: api.Token, Dial: api.Dial,
+		DialTimeout: time.Minute, WriteTimeout: time.Minute, IdleTimeout: time.Minute,
 		Refuse: func(w http.ResponseWriter, r *http.Request, status int, reason string) {
 			m.server.RefuseStream(w, r, status, reason)
 		},
@@ -163,7 +164,7 @@ const testCluster = raft.ClusterID(0xc1)
 // the configuration of the server.
 func start(t testing.TB, network *network, id raft.ID, cluster raft.ClusterID, change func(*Config)) *member {
 	t.Helper()
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	listener, err := listenFor(t)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -194,6 +195,9 @@ func start(t testing.TB, network *network, id raft.ID, cluster raft.ClusterID, c
 	network.nodes[id], network.clocks[m.node] = m.node, ticks
 	network.Unlock()
 	api := Config{Node: m.node, Store: m.store, Logger: quiet, Version: "test"}
+	if memoryOf(t) != nil {
+		api.Dial = memoryOf(t).dial
+	}
 	if change != nil {
 		change(&api)
 	}
@@ -231,7 +235,7 @@ func run(t testing.TB, server *http.Server, listener net.Listener) {
 // runWithTimeout runs a second HTTP server for a node, with a short timeout for reads and writes, and returns its address.
 func runWithTimeout(t testing.TB, m *member, timeout time.Duration) string {
 	t.Helper()
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	listener, err := listenFor(t)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -332,7 +336,7 @@ func doWith(t testing.TB, client *http.Client, base, method, path, body string, 
 	for i := 0; i < len(headers); i += 2 {
 		request.Header.Add(headers[i], headers[i+1])
 	}
-	response, err := client.Do(request)
+	response, err := clientOf(t).Do(request)
 	if err != nil {
 		t.Fatalf("%s %s got no reply: %v", method, path, err)
 	}

@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -121,41 +120,44 @@ func replying(t *testing.T, reply string) string {
 }
 
 func TestAHijackedStreamContinuesAfterTheWriteTimeout(t *testing.T) {
-	const limit = 50 * time.Millisecond
-	stream := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		conn, buffered, err := http.NewResponseController(w).Hijack()
+	inVirtualTime(t, func(t *testing.T) {
+		const limit = 50 * time.Millisecond
+		stream := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			conn, buffered, err := http.NewResponseController(w).Hijack()
+			if err != nil {
+				panic(err)
+			}
+			defer conn.Close()
+			io.WriteString(conn, "HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: raftlab-peer/1\r\n\r\n")
+			io.Copy(conn, buffered)
+		})
+		m := startOne(t, func(c *Config) { c.Stream = stream })
+		conn, err := memoryOf(t).dial(t.Context(), "tcp", runWithTimeout(t, m, limit))
 		if err != nil {
-			panic(err)
-		}
-		defer conn.Close()
-		io.WriteString(conn, "HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: raftlab-peer/1\r\n\r\n")
-		io.Copy(conn, buffered)
-	})
-	m := startOne(t, func(c *Config) { c.Stream = stream })
-	conn, err := net.Dial("tcp", runWithTimeout(t, m, limit))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer conn.Close()
-	conn.SetDeadline(time.Now().Add(10 * time.Second))
-	io.WriteString(conn, "GET /__pyraft/stream HTTP/1.1\r\nHost: localhost\r\nConnection: Upgrade\r\nUpgrade: raftlab-peer/1\r\n\r\n")
-	reader := bufio.NewReader(conn)
-	response, err := http.ReadResponse(reader, nil)
-	if err != nil || response.StatusCode != http.StatusSwitchingProtocols {
-		t.Fatalf("the request for a stream got the reply %v (error %v), want status 101", response, err)
-	}
-	for began := time.Now(); time.Since(began) < 4*limit; {
-		var echo [4]byte
-		if _, err := io.WriteString(conn, "ping"); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := io.ReadFull(reader, echo[:]); err != nil || string(echo[:]) != "ping" {
-			t.Fatalf("after %v the hijacked stream returned %q with error %v, want \"ping\"", time.Since(began), echo, err)
+		defer conn.Close()
+		conn.SetDeadline(time.Now().Add(10 * time.Second))
+		io.WriteString(conn, "GET /__pyraft/stream HTTP/1.1\r\nHost: localhost\r\nConnection: Upgrade\r\nUpgrade: raftlab-peer/1\r\n\r\n")
+		reader := bufio.NewReader(conn)
+		response, err := http.ReadResponse(reader, nil)
+		if err != nil || response.StatusCode != http.StatusSwitchingProtocols {
+			t.Fatalf("the request for a stream got the reply %v (error %v), want status 101", response, err)
 		}
-	}
-	if r := do(t, m, "PUT", "/__pyraft/stream", "v"); r.code != 405 {
-		t.Errorf("PUT on the stream route got status %d, want 405", r.code)
-	}
+		for began := time.Now(); time.Since(began) < 4*limit; {
+			<-time.After(limit / 5)
+			var echo [4]byte
+			if _, err := io.WriteString(conn, "ping"); err != nil {
+				t.Fatal(err)
+			}
+			if _, err := io.ReadFull(reader, echo[:]); err != nil || string(echo[:]) != "ping" {
+				t.Fatalf("after %v the hijacked stream returned %q with error %v, want \"ping\"", time.Since(began), echo, err)
+			}
+		}
+		if r := do(t, m, "PUT", "/__pyraft/stream", "v"); r.code != 405 {
+			t.Errorf("PUT on the stream route got status %d, want 405", r.code)
+		}
+	})
 }
 
 // If a command that the node cannot apply were committed, the node would stop, and stop again after each restart.

@@ -164,45 +164,49 @@ func TestErrorsOfTheNodeGetTheRightStatus(t *testing.T) {
 // A leader without a majority appends a command to its log but cannot know the outcome, so the reply is 504. A failed read
 // gets status 503, because a read has no effect.
 func TestWithoutAMajorityOnlyWritesHaveAnUnknownOutcome(t *testing.T) {
-	members, network := startThree(t, nil)
-	leader := members[0]
-	do(t, leader, "PUT", "/k", "old").want(t, 200)
-	network.Cut(2, true)
-	network.Cut(3, true)
-	do(t, leader, "PUT", "/k?timeout=60ms", "new").wantError(t, 504, "timeout")
-	eventually(t, "the leader without a majority steps down", func() bool { return leader.node.Status().Leader == 0 })
-	do(t, leader, "PUT", "/k", "newer").wantError(t, 503, "no_leader")
-	do(t, leader, "GET", "/k?timeout=100ms", "").want(t, 503)
-	r := do(t, leader, "GET", "/k?consistency=stale", "").want(t, 200)
-	if r.body != "old" || r.h.Get("Raft-Consistency") != "stale" || r.h.Get("Raft-Last-Contact-Ms") == "" || r.h.Get("Raft-Leader") != "" {
-		t.Errorf("a stale read returned %q with headers %v, want the old value, Raft-Consistency: stale, Raft-Last-Contact-Ms and no Raft-Leader", r.body, r.h)
-	}
-	do(t, leader, "GET", "/healthz", "").want(t, 200)
-	if r := do(t, leader, "GET", "/readyz", "").want(t, 503); !strings.Contains(r.body, "[-]leader failed") {
-		t.Errorf("without a leader, /readyz must name the failed check, but replied %s", r.body)
-	}
-	network.Cut(2, false)
-	network.Cut(3, false)
-	eventually(t, "reads succeed under a new leader", func() bool { return do(t, leader, "GET", "/k", "").code == 200 })
+	inVirtualTime(t, func(t *testing.T) {
+		members, network := startThree(t, nil)
+		leader := members[0]
+		do(t, leader, "PUT", "/k", "old").want(t, 200)
+		network.Cut(2, true)
+		network.Cut(3, true)
+		do(t, leader, "PUT", "/k?timeout=60ms", "new").wantError(t, 504, "timeout")
+		eventually(t, "the leader without a majority steps down", func() bool { return leader.node.Status().Leader == 0 })
+		do(t, leader, "PUT", "/k", "newer").wantError(t, 503, "no_leader")
+		do(t, leader, "GET", "/k?timeout=100ms", "").want(t, 503)
+		r := do(t, leader, "GET", "/k?consistency=stale", "").want(t, 200)
+		if r.body != "old" || r.h.Get("Raft-Consistency") != "stale" || r.h.Get("Raft-Last-Contact-Ms") == "" || r.h.Get("Raft-Leader") != "" {
+			t.Errorf("a stale read returned %q with headers %v, want the old value, Raft-Consistency: stale, Raft-Last-Contact-Ms and no Raft-Leader", r.body, r.h)
+		}
+		do(t, leader, "GET", "/healthz", "").want(t, 200)
+		if r := do(t, leader, "GET", "/readyz", "").want(t, 503); !strings.Contains(r.body, "[-]leader failed") {
+			t.Errorf("without a leader, /readyz must name the failed check, but replied %s", r.body)
+		}
+		network.Cut(2, false)
+		network.Cut(3, false)
+		eventually(t, "reads succeed under a new leader", func() bool { return do(t, leader, "GET", "/k", "").code == 200 })
+	})
 }
 
 func TestAReadWithMinIndexWaitsUntilTheEntryIsApplied(t *testing.T) {
-	m := startOne(t, nil)
-	index := do(t, m, "PUT", "/k", "v").h.Get("Raft-Index")
-	do(t, m, "GET", "/k?consistency=stale&min_index="+index, "").want(t, 200)
-	f := do(t, m, "GET", "/k?min_index=1000000&timeout=30ms", "").wantError(t, 503, "behind")
-	if !strings.Contains(f.Message, "min_index is 1000000") {
-		t.Errorf("the error message %q does not name min_index", f.Message)
-	}
-	done := make(chan reply)
-	next := m.node.Status().Last + 1
-	go func() {
-		done <- doAt(t, m.address, "GET", fmt.Sprintf("/k?consistency=stale&min_index=%d&timeout=20s", next), "")
-	}()
-	do(t, m, "PUT", "/k", "w").want(t, 200)
-	if r := <-done; r.code != 200 || r.body != "w" {
-		t.Errorf("a read with min_index %d got status %d and value %q, want the new value", next, r.code, r.body)
-	}
+	inVirtualTime(t, func(t *testing.T) {
+		m := startOne(t, nil)
+		index := do(t, m, "PUT", "/k", "v").h.Get("Raft-Index")
+		do(t, m, "GET", "/k?consistency=stale&min_index="+index, "").want(t, 200)
+		f := do(t, m, "GET", "/k?min_index=1000000&timeout=30ms", "").wantError(t, 503, "behind")
+		if !strings.Contains(f.Message, "min_index is 1000000") {
+			t.Errorf("the error message %q does not name min_index", f.Message)
+		}
+		done := make(chan reply)
+		next := m.node.Status().Last + 1
+		go func() {
+			done <- doAt(t, m.address, "GET", fmt.Sprintf("/k?consistency=stale&min_index=%d&timeout=20s", next), "")
+		}()
+		do(t, m, "PUT", "/k", "w").want(t, 200)
+		if r := <-done; r.code != 200 || r.body != "w" {
+			t.Errorf("a read with min_index %d got status %d and value %q, want the new value", next, r.code, r.body)
+		}
+	})
 }
 
 func TestListsOfKeysHavePages(t *testing.T) {

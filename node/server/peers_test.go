@@ -167,13 +167,15 @@ func TestAMemberIsFoundByAnyFormOfItsAddress(t *testing.T) {
 // If a GET fails without a majority, the error message suggests a stale read. The message for a membership change must not
 // contain this advice.
 func TestAMembershipChangeWithoutAMajorityChangesNothing(t *testing.T) {
-	members, network := startThree(t, nil)
-	network.Cut(2, true)
-	network.Cut(3, true)
-	f := do(t, members[0], "DELETE", "/__pyraft/peer/"+members[1].address+"?timeout=50ms", "").wantError(t, 503, "timeout")
-	if !strings.Contains(f.Message, "nothing was changed") || strings.Contains(f.Message, "stale") {
-		t.Errorf("the error message must say that nothing was changed, and must not suggest a stale read: %s", f.Message)
-	}
+	inVirtualTime(t, func(t *testing.T) {
+		members, network := startThree(t, nil)
+		network.Cut(2, true)
+		network.Cut(3, true)
+		f := do(t, members[0], "DELETE", "/__pyraft/peer/"+members[1].address+"?timeout=50ms", "").wantError(t, 503, "timeout")
+		if !strings.Contains(f.Message, "nothing was changed") || strings.Contains(f.Message, "stale") {
+			t.Errorf("the error message must say that nothing was changed, and must not suggest a stale read: %s", f.Message)
+		}
+	})
 }
 
 // An operator wants to remove the dead member, but names a running member by mistake.

@@ -103,7 +103,7 @@ func (s stub) NotifyOutdated(by raft.ID, reason string) {
 	}
 }
 
-// testNode is a transport behind an HTTP server on loopback. The channel got receives the messages from peers.
+// testNode is a transport behind an HTTP server. The channel got receives the messages from peers.
 type testNode struct {
 	*Transport
 	id      raft.ID
@@ -140,23 +140,22 @@ func newNode(t *testing.T, id raft.ID, change func(*setup)) *testNode {
 	t.Helper()
 	n := &testNode{id: id, got: make(chan raft.Message, 100_000), log: &lines{}}
 	n.cluster.Store(uint64(ours))
-	var handler http.Handler
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { handler.ServeHTTP(w, r) }))
+	mux := http.NewServeMux()
+	server := &httptest.Server{Listener: networkOf(t).listen(t), Config: &http.Server{Handler: mux}}
 	n.address = server.Listener.Addr().String()
 	s := setup{Config: Config{
-		Self: id, Address: n.address, Logger: slog.New(slog.NewTextHandler(n.log, nil)),
+		Self: id, Address: n.address, Dial: networkOf(t).dial, Logger: slog.New(slog.NewTextHandler(n.log, nil)),
 		// No load of the machine reaches these timeouts. A test about a timeout sets a short one.
-		DialTimeout: time.Minute, KeepAlive: 50 * time.Millisecond, IdleTimeout: time.Minute, BackoffMax: 50 * time.Millisecond,
+		DialTimeout: time.Minute, WriteTimeout: time.Minute, KeepAlive: 50 * time.Millisecond, IdleTimeout: time.Minute, BackoffMax: 50 * time.Millisecond,
 	}}
 	if change != nil {
 		change(&s)
 	}
 	n.Transport = New(s.Config)
 	n.Attach(stub{n, s.behavior})
-	mux := http.NewServeMux()
 	mux.Handle(Path, n.Transport)
 	mux.HandleFunc(SnapshotPath, func(w http.ResponseWriter, r *http.Request) { n.ServeSnapshot(logged{w}, r) })
-	handler = mux
+	server.Start()
 	t.Cleanup(func() {
 		if err := n.Close(); err != nil && !errors.Is(err, ErrClosed) {
 			t.Error(err)
@@ -220,6 +219,7 @@ func (n *testNode) connected(t *testing.T, id raft.ID) {
 // proxy is a link between two nodes that can be cut or stalled. A cut link closes all connections. A stalled link keeps them open but
 // forwards no data.
 type proxy struct {
+	network network
 	address string
 	bytes   atomic.Int64                      // number of bytes sent from the dialer to the target
 	trip    atomic.Pointer[func(bytes int64)] // if set, the proxy calls it with the new value of the field bytes after each increase
@@ -272,11 +272,8 @@ func (p *proxy) read(from net.Conn, slow bool, ended <-chan struct{}) <-chan chu
 
 func newProxy(t *testing.T, target string) *proxy {
 	t.Helper()
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	p := &proxy{address: listener.Addr().String(), conns: map[net.Conn]bool{}}
+	listener := networkOf(t).listen(t)
+	p := &proxy{network: networkOf(t), address: listener.Addr().String(), conns: map[net.Conn]bool{}}
 	p.changed = sync.NewCond(&p.mu)
 	var running sync.WaitGroup
 	running.Go(func() {
@@ -331,7 +328,7 @@ func (p *proxy) track(c net.Conn) bool {
 }
 
 func (p *proxy) carry(in net.Conn, target string) {
-	out, err := new(net.Dialer).DialContext(context.Background(), "tcp", target)
+	out, err := p.network.dial(context.Background(), "tcp", target)
 	if err != nil {
 		_ = in.Close()
 		return
@@ -371,5 +368,5 @@ func (p *proxy) carry(in net.Conn, target string) {
 	p.mu.Unlock()
 }
 
-// impatient sets short timeouts, for tests in which a timeout must pass.
+// impatient sets short timeouts, for tests in which a timeout must pass. If another one must not pass, the test needs inVirtualTime.
 func impatient(c *setup) { c.DialTimeout, c.IdleTimeout = 300*time.Millisecond, 500*time.Millisecond }

@@ -100,19 +100,21 @@ func admitsCopiesSoon(admit func(raft.ID, lineage.Announcement) error) func(*set
 }
 
 func TestCopiedNodeIsRefusedWhileTheOriginalRuns(t *testing.T) {
-	b := newNode(t, 2, admitsCopiesSoon(func(raft.ID, lineage.Announcement) error { return nil }))
-	original, twin := newNode(t, 1, announce(1, false)), newNode(t, 1, announce(2, true))
-	original.SetMembers([]raft.Member{b.member()})
-	original.connected(t, 2)
-	twin.SetMembers([]raft.Member{b.member()})
-	eventually(t, "n2 refuses the node that runs on a copy of the data directory", func() bool { return twin.log.count("a node still runs on the original") > 0 })
-	if !original.peer(2).Connected {
-		t.Error("n2 must refuse only the node on the copy, but it also closed the stream of the original node")
-	}
-	if err := original.Close(); err != nil {
-		t.Fatal(err)
-	}
-	twin.connected(t, 2)
+	inVirtualTime(t, func(t *testing.T) {
+		b := newNode(t, 2, admitsCopiesSoon(func(raft.ID, lineage.Announcement) error { return nil }))
+		original, twin := newNode(t, 1, announce(1, false)), newNode(t, 1, announce(2, true))
+		original.SetMembers([]raft.Member{b.member()})
+		original.connected(t, 2)
+		twin.SetMembers([]raft.Member{b.member()})
+		eventually(t, "n2 refuses the node that runs on a copy of the data directory", func() bool { return twin.log.count("a node still runs on the original") > 0 })
+		if !original.peer(2).Connected {
+			t.Error("n2 must refuse only the node on the copy, but it also closed the stream of the original node")
+		}
+		if err := original.Close(); err != nil {
+			t.Fatal(err)
+		}
+		twin.connected(t, 2)
+	})
 }
 
 // A peer restarts while a node and a node on a copy of its directory run. The copy connects first. If the peer admitted the copy, it
@@ -138,57 +140,59 @@ func TestARestartedPeerWaitsForTheOriginalBeforeItAdmitsACopy(t *testing.T) {
 // A node runs on a copy of a data directory while the original node still runs. One peer restarts, and the copy reaches it first. This
 // peer then refuses the original node. The copy must become the only node with this id, or the cluster would lose the member.
 func TestACopyReplacesItsOriginalAfterAPeerHasRefusedTheOriginal(t *testing.T) {
-	var restarted atomic.Bool
-	admit := func(_ raft.ID, directory lineage.Announcement) error {
-		if restarted.Load() && directory.Recent[0] == 1 {
-			return lineage.ErrOutdated
-		}
-		return nil
-	}
-	b := newNode(t, 2, admitsCopiesSoon(admit))
-	c := newNode(t, 3, admitsCopiesSoon(func(raft.ID, lineage.Announcement) error { return nil }))
-	var outdated atomic.Bool
-	original := newNode(t, 1, func(c *setup) {
-		c.Announce = func() string {
-			return lineage.Announcement{Count: 1, Recent: []lineage.Start{1}, Outdated: outdated.Load()}.String()
-		}
-		c.OnOutdated = func(raft.ID, string) { outdated.Store(true) }
-		c.Outdated = func() string {
-			if outdated.Load() {
-				return "refused"
+	inVirtualTime(t, func(t *testing.T) {
+		var restarted atomic.Bool
+		admit := func(_ raft.ID, directory lineage.Announcement) error {
+			if restarted.Load() && directory.Recent[0] == 1 {
+				return lineage.ErrOutdated
 			}
-			return ""
+			return nil
+		}
+		b := newNode(t, 2, admitsCopiesSoon(admit))
+		c := newNode(t, 3, admitsCopiesSoon(func(raft.ID, lineage.Announcement) error { return nil }))
+		var outdated atomic.Bool
+		original := newNode(t, 1, func(c *setup) {
+			c.Announce = func() string {
+				return lineage.Announcement{Count: 1, Recent: []lineage.Start{1}, Outdated: outdated.Load()}.String()
+			}
+			c.OnOutdated = func(raft.ID, string) { outdated.Store(true) }
+			c.Outdated = func() string {
+				if outdated.Load() {
+					return "refused"
+				}
+				return ""
+			}
+		})
+		peers := []*testNode{b, c}
+		for _, peer := range peers {
+			peer.SetMembers([]raft.Member{original.member()})
+			peer.connected(t, 1)
+		}
+		original.SetMembers([]raft.Member{b.member(), c.member()})
+		original.connected(t, 2)
+		original.connected(t, 3)
+		twin := newNode(t, 1, announce(2, true))
+		twin.SetMembers([]raft.Member{b.member(), c.member()})
+		eventually(t, "n3 refuses the copy", func() bool { return c.log.count("a node still runs on the original") > 0 })
+
+		restarted.Store(true)
+		b.mu.Lock()
+		_ = b.inbound[1].conn.Close()
+		b.mu.Unlock()
+		for _, peer := range peers {
+			twin.connected(t, peer.id)
+			eventually(t, fmt.Sprint(peer.id, " sends its messages to the copy"), func() bool {
+				p := peer.peer(1)
+				return p.Connected && p.Address == twin.address
+			})
+		}
+		connects := twin.peer(2).Connects
+		refused := b.Stats().Refused
+		eventually(t, "n2 refuses the original three more times", func() bool { return b.Stats().Refused >= refused+3 })
+		if now := twin.peer(2).Connects; now != connects {
+			t.Errorf("while n2 refused the original, the copy had to connect to n2 %d more times, want 0", now-connects)
 		}
 	})
-	peers := []*testNode{b, c}
-	for _, peer := range peers {
-		peer.SetMembers([]raft.Member{original.member()})
-		peer.connected(t, 1)
-	}
-	original.SetMembers([]raft.Member{b.member(), c.member()})
-	original.connected(t, 2)
-	original.connected(t, 3)
-	twin := newNode(t, 1, announce(2, true))
-	twin.SetMembers([]raft.Member{b.member(), c.member()})
-	eventually(t, "n3 refuses the copy", func() bool { return c.log.count("a node still runs on the original") > 0 })
-
-	restarted.Store(true)
-	b.mu.Lock()
-	_ = b.inbound[1].conn.Close()
-	b.mu.Unlock()
-	for _, peer := range peers {
-		twin.connected(t, peer.id)
-		eventually(t, fmt.Sprint(peer.id, " sends its messages to the copy"), func() bool {
-			p := peer.peer(1)
-			return p.Connected && p.Address == twin.address
-		})
-	}
-	connects := twin.peer(2).Connects
-	refused := b.Stats().Refused
-	eventually(t, "n2 refuses the original three more times", func() bool { return b.Stats().Refused >= refused+3 })
-	if now := twin.peer(2).Connects; now != connects {
-		t.Errorf("while n2 refused the original, the copy had to connect to n2 %d more times, want 0", now-connects)
-	}
 }
 
 // The process with start id 1 loses its stream and opens a second one. Then the node restarts (start id 2), perhaps on an older copy. One

@@ -12,6 +12,7 @@ import (
 // link is a listener in memory for a test in virtual time. Until heal, each of its connections has a random latency and speed, and
 // breaks after a random number of bytes, also in the middle of a write.
 type link struct {
+	address  net.TCPAddr
 	accepted chan net.Conn
 	closed   context.Context
 	close    context.CancelFunc
@@ -53,7 +54,7 @@ func newLink(seed uint64) *link {
 	return l
 }
 
-func (l *link) Addr() net.Addr { return &net.TCPAddr{} }
+func (l *link) Addr() net.Addr { return &l.address }
 
 func (l *link) Accept() (net.Conn, error) {
 	select {

@@ -149,12 +149,14 @@ func TestRequestWithoutAConnectionIsReportedAsNotSent(t *testing.T) {
 }
 
 func TestRequestThatTimesOutCountsAsSent(t *testing.T) {
-	from, to := pair(t, func([]byte, func([]byte)) {}, nil)
-	ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
-	defer cancel()
-	if _, sent, err := from.Request(ctx, to.id, []byte("x")); !sent || !errors.Is(err, context.DeadlineExceeded) {
-		t.Errorf("a request without a reply returned sent = %v and error %v, want true and DeadlineExceeded", sent, err)
-	}
+	inVirtualTime(t, func(t *testing.T) {
+		from, to := pair(t, func([]byte, func([]byte)) {}, nil)
+		ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
+		defer cancel()
+		if _, sent, err := from.Request(ctx, to.id, []byte("x")); !sent || !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("a request without a reply returned sent = %v and error %v, want true and DeadlineExceeded", sent, err)
+		}
+	})
 }
 
 // If a request times out in the queue, Request reports that it was not sent. The transport must then never send it.

@@ -36,8 +36,7 @@ func (n *testNode) large(to raft.ID, size int) raft.Message {
 // small messages that have arrived.
 func smallUntil(t *testing.T, a, b *testNode, done func(raft.Message) bool) (arrived int) {
 	t.Helper()
-	deadline, again := time.After(30*time.Second), time.NewTicker(time.Second)
-	defer again.Stop()
+	deadline := time.After(30 * time.Second)
 	for {
 		a.Send([]raft.Message{a.message(2, 1)})
 		for small := false; !small; {
@@ -47,8 +46,6 @@ func smallUntil(t *testing.T, a, b *testNode, done func(raft.Message) bool) (arr
 					return arrived
 				}
 				small = len(m.Entries) == 0
-			case <-again.C: // send again, because a busy machine may lose the connection and the message
-				a.Send([]raft.Message{a.message(2, 1)})
 			case <-deadline:
 				t.Fatalf("within 30 s, %d small messages arrived, but not the expected message; the sender has the statistics %+v", arrived, a.peer(2))
 			}
@@ -58,63 +55,69 @@ func smallUntil(t *testing.T, a, b *testNode, done func(raft.Message) bool) (arr
 }
 
 func TestSmallMessagesDoNotWaitForALargeOne(t *testing.T) {
-	a, b := slowLink(t, 512<<10, nil)
-	a.Send([]raft.Message{a.large(2, 1<<20)}) // a message that takes two seconds on the link
-	arrived := smallUntil(t, a, b, func(m raft.Message) bool {
-		return len(m.Entries) == 1 && len(m.Entries[0].Data) == 1<<20
+	inVirtualTime(t, func(t *testing.T) {
+		a, b := slowLink(t, 512<<10, nil)
+		a.Send([]raft.Message{a.large(2, 1<<20)}) // a message that takes two seconds on the link
+		arrived := smallUntil(t, a, b, func(m raft.Message) bool {
+			return len(m.Entries) == 1 && len(m.Entries[0].Data) == 1<<20
+		})
+		if arrived < 8 {
+			t.Errorf("%d small messages arrived before the large one, which takes 2 s; want at least 8", arrived)
+		}
+		if p := a.peer(2); p.Connects != 1 || p.Dropped != 0 {
+			t.Errorf("the sender has the statistics %+v, want one connection and no dropped message", p)
+		}
 	})
-	if arrived < 8 {
-		t.Errorf("%d small messages arrived before the large one, which takes 2 s; want at least 8", arrived)
-	}
-	if p := a.peer(2); p.Connects != 1 || p.Dropped != 0 {
-		t.Errorf("the sender has the statistics %+v, want one connection and no dropped message", p)
-	}
 }
 
 func TestSmallMessagesDoNotWaitForASnapshot(t *testing.T) {
-	received := make(chan struct{})
-	a, b := slowLink(t, 512<<10, func(c *setup) {
-		c.ReceiveSnapshot = func(_ context.Context, _ raft.Message, body io.Reader) error {
-			_, err := io.Copy(io.Discard, body)
-			close(received)
-			return err
+	inVirtualTime(t, func(t *testing.T) {
+		received := make(chan struct{})
+		a, b := slowLink(t, 512<<10, func(c *setup) {
+			c.ReceiveSnapshot = func(_ context.Context, _ raft.Message, body io.Reader) error {
+				_, err := io.Copy(io.Discard, body)
+				close(received)
+				return err
+			}
+		})
+		sent := make(chan error, 1)
+		go func() {
+			m := a.message(2, 100)
+			m.Type = raft.MsgSnapshot
+			sent <- a.SendSnapshot(t.Context(), m, 1<<20, bytes.NewReader(make([]byte, 1<<20)))
+		}()
+		arrived := smallUntil(t, a, b, func(raft.Message) bool {
+			select {
+			case <-received:
+				return true
+			default:
+				return false
+			}
+		})
+		if err := <-sent; err != nil || arrived < 8 {
+			t.Errorf("%d small messages arrived during the transfer of a snapshot, which takes 2 s; want at least 8; SendSnapshot returned error %v, want none", arrived, err)
 		}
 	})
-	sent := make(chan error, 1)
-	go func() {
-		m := a.message(2, 100)
-		m.Type = raft.MsgSnapshot
-		sent <- a.SendSnapshot(t.Context(), m, 1<<20, bytes.NewReader(make([]byte, 1<<20)))
-	}()
-	arrived := smallUntil(t, a, b, func(raft.Message) bool {
-		select {
-		case <-received:
-			return true
-		default:
-			return false
-		}
-	})
-	if err := <-sent; err != nil || arrived < 8 {
-		t.Errorf("%d small messages arrived during the transfer of a snapshot, which takes 2 s; want at least 8; SendSnapshot returned error %v, want none", arrived, err)
-	}
 }
 
 func TestQueuedEntriesOfAnOldTermAreDropped(t *testing.T) {
-	a, b := slowLink(t, 512<<10, nil)
-	old := a.large(2, 4<<20)
-	old.Term = 1
-	next := a.large(2, 1<<10)
-	next.Term = 2
-	short := a.large(2, 1<<10)
-	short.Term = 1
-	a.Send(append([]raft.Message{old}, slices.Repeat([]raft.Message{short}, 1000)...))
-	smallUntil(t, a, b, func(raft.Message) bool { return a.peer(2).Queued == 1000 }) // from now on, the large message is being sent
-	a.Send([]raft.Message{next})
-	smallUntil(t, a, b, func(m raft.Message) bool {
-		if m.Term == 1 {
-			t.Error("the transport sent an entry of term 1 after a message of term 2 was queued")
-		}
-		return m.Term == 2
+	inVirtualTime(t, func(t *testing.T) {
+		a, b := slowLink(t, 512<<10, nil)
+		old := a.large(2, 4<<20)
+		old.Term = 1
+		next := a.large(2, 1<<10)
+		next.Term = 2
+		short := a.large(2, 1<<10)
+		short.Term = 1
+		a.Send(append([]raft.Message{old}, slices.Repeat([]raft.Message{short}, 1000)...))
+		smallUntil(t, a, b, func(raft.Message) bool { return a.peer(2).Queued == 1000 }) // from now on, the large message is being sent
+		a.Send([]raft.Message{next})
+		smallUntil(t, a, b, func(m raft.Message) bool {
+			if m.Term == 1 {
+				t.Error("the transport sent an entry of term 1 after a message of term 2 was queued")
+			}
+			return m.Term == 2
+		})
 	})
 }
 

@@ -7,7 +7,9 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
+	"net"
 	"net/http"
+	"os"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -137,37 +139,39 @@ func TestBothSidesAbortASnapshotTransferWhenTheLinkBreaks(t *testing.T) {
 	for _, after := range []int64{0, 100, 70_000, 3 << 20} {
 		for _, stall := range []bool{false, true} {
 			t.Run(fmt.Sprint("after ", after, " bytes, stalled=", stall), func(t *testing.T) {
-				b, got := newReceiver(t, 2, func(c *setup) { c.SnapshotStall = shortStall })
-				link := newProxy(t, b.address)
-				a := newSending(t, 1)
-				a.cfg.SnapshotStall = shortStall
-				a.SetMembers([]raft.Member{{ID: 2, Address: link.address}})
-				a.connected(t, 2)
-				before := link.bytes.Load()
-				trip := func(bytes int64) {
-					if bytes-before >= after {
-						link.set(func() { link.cut, link.stalled = !stall, stall })
+				inVirtualTime(t, func(t *testing.T) {
+					b, got := newReceiver(t, 2, func(c *setup) { c.SnapshotStall = shortStall })
+					link := newProxy(t, b.address)
+					a := newSending(t, 1)
+					a.cfg.SnapshotStall = shortStall
+					a.SetMembers([]raft.Member{{ID: 2, Address: link.address}})
+					a.connected(t, 2)
+					before := link.bytes.Load()
+					trip := func(bytes int64) {
+						if bytes-before >= after {
+							link.set(func() { link.cut, link.stalled = !stall, stall })
+						}
 					}
-				}
-				link.trip.Store(&trip)
-				started := time.Now()
-				err := a.sendSnapshotTo(t, 2, data)
-				if took := time.Since(started); err == nil || took > 30*time.Second {
-					t.Fatalf("after the link broke, SendSnapshot returned error %v after %v, want an error within 30 s", err, took)
-				}
-				if after > 1000 {
-					if s := <-got; s.err == nil {
-						t.Fatal("the receiver accepted an incomplete snapshot")
+					link.trip.Store(&trip)
+					started := time.Now()
+					err := a.sendSnapshotTo(t, 2, data)
+					if took := time.Since(started); err == nil || took > 30*time.Second {
+						t.Fatalf("after the link broke, SendSnapshot returned error %v after %v, want an error within 30 s", err, took)
 					}
-				}
-				link.trip.Store(nil)
-				link.set(func() { link.cut, link.stalled = false, false })
-				eventually(t, "a snapshot arrives after the link is healed", func() bool { return a.sendSnapshotTo(t, 2, data) == nil })
-				for s := range got {
-					if s.err == nil && bytes.Equal(s.body, data) {
-						break
+					if after > 1000 {
+						if s := <-got; s.err == nil {
+							t.Fatal("the receiver accepted an incomplete snapshot")
+						}
 					}
-				}
+					link.trip.Store(nil)
+					link.set(func() { link.cut, link.stalled = false, false })
+					eventually(t, "a snapshot arrives after the link is healed", func() bool { return a.sendSnapshotTo(t, 2, data) == nil })
+					for s := range got {
+						if s.err == nil && bytes.Equal(s.body, data) {
+							break
+						}
+					}
+				})
 			})
 		}
 	}
@@ -176,44 +180,46 @@ func TestBothSidesAbortASnapshotTransferWhenTheLinkBreaks(t *testing.T) {
 // If the receiver stops reading, the sender must abort the transfer. If the receiver has read everything and is busy with its disk, the
 // sender must wait.
 func TestSnapshotSenderWaitsOnlyForABusyReceiver(t *testing.T) {
-	hang := make(chan struct{})
-	var working atomic.Bool
-	b, _ := newReceiver(t, 2, func(c *setup) {
-		c.SnapshotStall = shortStall
-		c.ReceiveSnapshot = func(ctx context.Context, _ raft.Message, body io.Reader) error {
-			if !working.Load() {
-				select {
-				case <-ctx.Done():
-				case <-hang:
+	inVirtualTime(t, func(t *testing.T) {
+		hang := make(chan struct{})
+		var working atomic.Bool
+		b, _ := newReceiver(t, 2, func(c *setup) {
+			c.SnapshotStall = shortStall
+			c.ReceiveSnapshot = func(ctx context.Context, _ raft.Message, body io.Reader) error {
+				if !working.Load() {
+					select {
+					case <-ctx.Done():
+					case <-hang:
+					}
+					return errors.New("hung")
 				}
-				return errors.New("hung")
+				if _, err := io.Copy(io.Discard, body); err != nil {
+					return err
+				}
+				timer := time.NewTimer(5 * c.SnapshotStall) // the disk is busy for longer than SnapshotStall
+				defer timer.Stop()
+				select {
+				case <-timer.C:
+					return nil
+				case <-ctx.Done(): // the request must not be cancelled while the sender waits
+					return context.Cause(ctx)
+				}
 			}
-			if _, err := io.Copy(io.Discard, body); err != nil {
-				return err
-			}
-			timer := time.NewTimer(5 * c.SnapshotStall) // the disk is busy for longer than SnapshotStall
-			defer timer.Stop()
-			select {
-			case <-timer.C:
-				return nil
-			case <-ctx.Done(): // the request must not be cancelled while the sender waits
-				return context.Cause(ctx)
+		})
+		a := newSending(t, 1, b.member())
+		a.cfg.SnapshotStall = shortStall
+		started := time.Now()
+		if err := a.sendSnapshotTo(t, 2, state(20<<20)); err == nil || !strings.Contains(err.Error(), "timeout") || time.Since(started) > 30*time.Second {
+			t.Fatalf("with a receiver that hangs, SendSnapshot returned error %v after %v, want a timeout within 30 s", err, time.Since(started))
+		}
+		close(hang)
+		working.Store(true)
+		for _, size := range []int{100, 1 << 20} {
+			if err := a.sendSnapshotTo(t, 2, state(size)); err != nil {
+				t.Errorf("a snapshot of %d bytes was not accepted: %v", size, err)
 			}
 		}
 	})
-	a := newSending(t, 1, b.member())
-	a.cfg.SnapshotStall = shortStall
-	started := time.Now()
-	if err := a.sendSnapshotTo(t, 2, state(20<<20)); err == nil || !strings.Contains(err.Error(), "timeout") || time.Since(started) > 30*time.Second {
-		t.Fatalf("with a receiver that hangs, SendSnapshot returned error %v after %v, want a timeout within 30 s", err, time.Since(started))
-	}
-	close(hang)
-	working.Store(true)
-	for _, size := range []int{100, 1 << 20} {
-		if err := a.sendSnapshotTo(t, 2, state(size)); err != nil {
-			t.Errorf("a snapshot of %d bytes was not accepted: %v", size, err)
-		}
-	}
 }
 
 func TestRefusalOfASnapshotStatesTheReason(t *testing.T) {
@@ -390,3 +396,35 @@ func TestEachSideCanEndASnapshotTransfer(t *testing.T) {
 }
 
 func (n *testNode) shut() { _ = n.Transport.Close() }
+
+// patientWriter is a connection on which only reads time out.
+type patientWriter struct{ net.Conn }
+
+func (patientWriter) SetWriteDeadline(time.Time) error { return nil }
+
+func TestSnapshotSenderReportsTheTimeoutThatInterruptedItsWrite(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		hang := make(chan struct{})
+		defer close(hang)
+		b, _ := newReceiver(t, 2, func(c *setup) {
+			c.KeepAlive = time.Hour // the receiver sends no 102 Processing
+			c.ReceiveSnapshot = func(context.Context, raft.Message, io.Reader) error {
+				<-hang
+				return errors.New("hung")
+			}
+		})
+		a := newNode(t, 1, func(c *setup) {
+			dial := c.Dial
+			c.SnapshotStall = shortStall
+			c.Dial = func(ctx context.Context, network, address string) (net.Conn, error) {
+				conn, err := dial(ctx, network, address)
+				return patientWriter{conn}, err
+			}
+		})
+		a.SetMembers([]raft.Member{b.member()})
+		err := a.sendSnapshotTo(t, 2, state(1<<20))
+		if !errors.Is(err, os.ErrDeadlineExceeded) {
+			t.Errorf("with a receiver that hangs, SendSnapshot returned %v, want a timeout", err)
+		}
+	})
+}

@@ -175,42 +175,46 @@ func TestSlowPeerDoesNotDelayOthers(t *testing.T) {
 func TestMessagesArriveSoonAfterALinkIsHealed(t *testing.T) {
 	for _, stall := range []bool{false, true} {
 		t.Run(fmt.Sprint("stalled=", stall), func(t *testing.T) {
-			a, b := newNode(t, 1, impatient), newNode(t, 2, impatient)
-			link := newProxy(t, b.address)
-			a.SetMembers([]raft.Member{{ID: 2, Address: link.address}})
-			a.connected(t, 2)
-			link.set(func() { link.stalled, link.cut = stall, !stall })
-			eventually(t, "n1 notices that the link is lost", func() bool { return !a.peer(2).Connected })
-			a.Send([]raft.Message{a.message(2, 1)})
-			eventually(t, "n1 drops the message that it cannot send", func() bool { return a.peer(2).Dropped > 0 })
-			link.set(func() { link.stalled, link.cut = false, false })
-			i := 2
-			eventually(t, "a message arrives after the heal", func() bool {
-				i++
-				a.Send([]raft.Message{a.message(2, i)})
-				return len(b.got) > 0
+			inVirtualTime(t, func(t *testing.T) {
+				a, b := newNode(t, 1, impatient), newNode(t, 2, impatient)
+				link := newProxy(t, b.address)
+				a.SetMembers([]raft.Member{{ID: 2, Address: link.address}})
+				a.connected(t, 2)
+				link.set(func() { link.stalled, link.cut = stall, !stall })
+				eventually(t, "n1 notices that the link is lost", func() bool { return !a.peer(2).Connected })
+				a.Send([]raft.Message{a.message(2, 1)})
+				eventually(t, "n1 drops the message that it cannot send", func() bool { return a.peer(2).Dropped > 0 })
+				link.set(func() { link.stalled, link.cut = false, false })
+				i := 2
+				eventually(t, "a message arrives after the heal", func() bool {
+					i++
+					a.Send([]raft.Message{a.message(2, i)})
+					return len(b.got) > 0
+				})
+				if m := <-b.got; m.Index == 1 {
+					t.Error("the transport delivered a message that was queued before the heal")
+				}
+				if n, m := a.log.count("peer unreachable"), a.log.count("peer connected"); n != 1 || m != 2 {
+					t.Errorf("n1 logged %d lost connections (want 1) and %d opened connections (want 2)", n, m)
+				}
 			})
-			if m := <-b.got; m.Index == 1 {
-				t.Error("the transport delivered a message that was queued before the heal")
-			}
-			if n, m := a.log.count("peer unreachable"), a.log.count("peer connected"); n != 1 || m != 2 {
-				t.Errorf("n1 logged %d lost connections (want 1) and %d opened connections (want 2)", n, m)
-			}
 		})
 	}
 }
 
 func TestSilentStreamStaysOpen(t *testing.T) {
-	a, b := newNode(t, 1, impatient), newNode(t, 2, impatient)
-	link := newProxy(t, b.address)
-	a.SetMembers([]raft.Member{{ID: 2, Address: link.address}})
-	a.connected(t, 2)
-	before := link.bytes.Load()
-	// n1 sends a keep-alive of 8 bytes every 50 ms, so 30 of them take three times the idle timeout.
-	eventually(t, "n1 sends 30 keep-alives", func() bool { return link.bytes.Load() >= before+30*8 })
-	if p := a.peer(2); p.Connects != 1 || !p.Connected {
-		t.Errorf("after 30 keep-alives, n1 has the statistics %+v, want the first stream still open", p)
-	}
+	inVirtualTime(t, func(t *testing.T) {
+		a, b := newNode(t, 1, impatient), newNode(t, 2, impatient)
+		link := newProxy(t, b.address)
+		a.SetMembers([]raft.Member{{ID: 2, Address: link.address}})
+		a.connected(t, 2)
+		before := link.bytes.Load()
+		// n1 sends a keep-alive of 8 bytes every 50 ms, so 30 of them take three times the idle timeout.
+		eventually(t, "n1 sends 30 keep-alives", func() bool { return link.bytes.Load() >= before+30*8 })
+		if p := a.peer(2); p.Connects != 1 || !p.Connected {
+			t.Errorf("after 30 keep-alives, n1 has the statistics %+v, want the first stream still open", p)
+		}
+	})
 }
 
 func TestUnreachablePeerIsLoggedOnce(t *testing.T) {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"math"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"go.uber.org/goleak"
@@ -20,57 +21,63 @@ func near(c *Clock, off time.Duration) bool {
 }
 
 func TestANewClockAgreesWithTheSystemClock(t *testing.T) {
-	for _, c := range []clock.Clock{clock.Or(nil), NewClock()} {
-		if off := time.Until(c.Now()); off.Abs() > 100*time.Millisecond {
-			t.Errorf("a new clock differs from the system clock by %v, want at most 100 ms", off)
+	synctest.Test(t, func(t *testing.T) {
+		for _, c := range []clock.Clock{clock.Or(nil), NewClock()} {
+			if off := time.Until(c.Now()); off.Abs() > 100*time.Millisecond {
+				t.Errorf("a new clock differs from the system clock by %v, want at most 100 ms", off)
+			}
+			ticker := c.NewTicker(time.Millisecond)
+			<-ticker.C()
+			if due := ticker.Due(); due != 1 {
+				t.Errorf("Due returns %d for the first tick of a new clock, want 1", due)
+			}
+			ticker.Stop()
 		}
-		ticker := c.NewTicker(time.Millisecond)
-		<-ticker.C()
-		if due := ticker.Due(); due != 1 {
-			t.Errorf("Due returns %d for the first tick of a new clock, want 1", due)
-		}
-		ticker.Stop()
-	}
+	})
 }
 
 func TestResetRemovesAllStepsAndOffsets(t *testing.T) {
-	c := NewClock()
-	for _, b := range []Change{{Jump: 5 * time.Second}, {Offset: -2 * time.Second}, {Jump: -time.Second}} {
-		if err := c.Change(b); err != nil {
-			t.Fatal(err)
+	synctest.Test(t, func(t *testing.T) {
+		c := NewClock()
+		for _, b := range []Change{{Jump: 5 * time.Second}, {Offset: -2 * time.Second}, {Jump: -time.Second}} {
+			if err := c.Change(b); err != nil {
+				t.Fatal(err)
+			}
 		}
-	}
-	if got := c.Reading().Offset; got != 2*time.Second || !near(c, 2*time.Second) {
-		t.Errorf("after steps of 5s, -2s and -1s, the clock is %v ahead of the system clock and reports the offset %v, want 2s for both", time.Until(c.Now()), got)
-	}
-	c.Reset()
-	if got := c.Reading(); got.Offset != 0 || got.Rate != 1 || !near(c, 0) {
-		t.Errorf("after Reset, the clock is %v ahead of the system clock (want 0), and reports the offset %v (want 0) and the rate %v (want 1)", time.Until(c.Now()), got.Offset, got.Rate)
-	}
+		if got := c.Reading().Offset; got != 2*time.Second || !near(c, 2*time.Second) {
+			t.Errorf("after steps of 5s, -2s and -1s, the clock is %v ahead of the system clock and reports the offset %v, want 2s for both", time.Until(c.Now()), got)
+		}
+		c.Reset()
+		if got := c.Reading(); got.Offset != 0 || got.Rate != 1 || !near(c, 0) {
+			t.Errorf("after Reset, the clock is %v ahead of the system clock (want 0), and reports the offset %v (want 0) and the rate %v (want 1)", time.Until(c.Now()), got.Offset, got.Rate)
+		}
+	})
 }
 
 func TestTheClockRateChangesReadingsAndTicks(t *testing.T) {
-	for _, rate := range []float64{0.2, 5} {
-		c := NewClock()
-		ticker := c.NewTicker(20 * time.Millisecond)
-		if err := c.Change(Change{Rate: rate}); err != nil {
-			t.Fatal(err)
+	synctest.Test(t, func(t *testing.T) {
+		for _, rate := range []float64{0.2, 5} {
+			c := NewClock()
+			ticker := c.NewTicker(20 * time.Millisecond)
+			if err := c.Change(Change{Rate: rate}); err != nil {
+				t.Fatal(err)
+			}
+			began, before := time.Now(), c.Reading()
+			for n := 0; n < 4; n++ {
+				<-ticker.C()
+				ticker.Due()
+			}
+			took, after := time.Since(began), c.Reading()
+			if got := float64(after.Now.Sub(before.Now)) / float64(took); math.Abs(got-rate)/rate > 0.2 {
+				t.Errorf("a clock with rate %v ran %v times as fast as the system clock; the two numbers may differ by 20 %%", rate, got)
+			}
+			// Four ticks take 80 ms at rate 1. The limit is 70 ms, because the ticker starts shortly before the measurement.
+			if least := time.Duration(float64(70*time.Millisecond) / rate); took < least || after.Ticks != 4 {
+				t.Errorf("at rate %v, four ticks took %v, want at least %v; the clock counted %d ticks, want 4", rate, took, least, after.Ticks)
+			}
+			ticker.Stop()
 		}
-		began, before := time.Now(), c.Reading()
-		for n := 0; n < 4; n++ {
-			<-ticker.C()
-			ticker.Due()
-		}
-		took, after := time.Since(began), c.Reading()
-		if got := float64(after.Now.Sub(before.Now)) / float64(took); math.Abs(got-rate)/rate > 0.2 {
-			t.Errorf("a clock with rate %v ran %v times as fast as the system clock; the two numbers may differ by 20 %%", rate, got)
-		}
-		// Four ticks take 80 ms at rate 1. The limit is 70 ms, because the ticker starts shortly before the measurement.
-		if least := time.Duration(float64(70*time.Millisecond) / rate); took < least || after.Ticks != 4 {
-			t.Errorf("at rate %v, four ticks took %v, want at least %v; the clock counted %d ticks, want 4", rate, took, least, after.Ticks)
-		}
-		ticker.Stop()
-	}
+	})
 }
 
 func TestStepsOfTheClockAddAndDelayTicks(t *testing.T) {

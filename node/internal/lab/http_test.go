@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"raftlab/node/kv"
@@ -22,26 +23,28 @@ func ask(t *testing.T, h http.Handler, method, target string, want int) string {
 }
 
 func TestTheClockIsChangedOverHTTP(t *testing.T) {
-	c := NewClock()
-	h := Handler(c, NewWriteRecorder(kv.New()), slog.New(slog.DiscardHandler))
-	for _, step := range []struct {
-		method, query string
-		off           time.Duration
-		rate          float64
-	}{
-		{"GET", "", 0, 1},
-		{"POST", "?jump=-3s", -3 * time.Second, 1},
-		{"POST", "?offset=10s&rate=0.5", 7 * time.Second, 0.5},
-		{"DELETE", "", 0, 1},
-	} {
-		var read clockReply
-		if err := json.Unmarshal([]byte(ask(t, h, step.method, clockPath+step.query, 200)), &read); err != nil {
-			t.Fatal(err)
+	synctest.Test(t, func(t *testing.T) {
+		c := NewClock()
+		h := Handler(c, NewWriteRecorder(kv.New()), slog.New(slog.DiscardHandler))
+		for _, step := range []struct {
+			method, query string
+			off           time.Duration
+			rate          float64
+		}{
+			{"GET", "", 0, 1},
+			{"POST", "?jump=-3s", -3 * time.Second, 1},
+			{"POST", "?offset=10s&rate=0.5", 7 * time.Second, 0.5},
+			{"DELETE", "", 0, 1},
+		} {
+			var read clockReply
+			if err := json.Unmarshal([]byte(ask(t, h, step.method, clockPath+step.query, 200)), &read); err != nil {
+				t.Fatal(err)
+			}
+			if off := time.Until(read.Now); (off-step.off).Abs() > 200*time.Millisecond || read.Rate != step.rate || read.OffsetMs != float64(step.off.Milliseconds()) {
+				t.Errorf("after %s %q the clock is %v ahead of the system clock and the reply is %+v; want a clock that is %v ahead, with rate %v", step.method, step.query, off, read, step.off, step.rate)
+			}
 		}
-		if off := time.Until(read.Now); (off-step.off).Abs() > 200*time.Millisecond || read.Rate != step.rate || read.OffsetMs != float64(step.off.Milliseconds()) {
-			t.Errorf("after %s %q the clock is %v ahead of the system clock and the reply is %+v; want a clock that is %v ahead, with rate %v", step.method, step.query, off, read, step.off, step.rate)
-		}
-	}
+	})
 }
 
 func TestInvalidRequestsChangeNothing(t *testing.T) {
