@@ -14,6 +14,8 @@ import (
 const (
 	// hurryBefore is how long before a planned fault the clients get their full rate, so that the fault meets operations on their way.
 	hurryBefore = 150 * time.Millisecond
+	// hurryForFsync ends the full rate of a fault that waits for an fsync. A store that has called none by then does not sync for its clients.
+	hurryForFsync = time.Second
 	// calmWarmUp is the default of Test.WarmUp for a calm load. The warm-up still lasts until each function has succeeded.
 	calmWarmUp = 300 * time.Millisecond
 )
@@ -46,6 +48,8 @@ func (p *run) hurryFor(needed bool) (end func()) {
 func needsOperations(t schedule.Trigger) bool {
 	return t.On == schedule.AtOps || t.On == schedule.AtCommit || t.On == schedule.WhenSnapshot
 }
+
+func awaitsFsync(f fault.Fault) bool { return f.Params["before"]+f.Params["after"] == "fsync" }
 
 // keepsStriking reports whether a fault acts again and again while it is in force, at times that the lab does not plan.
 func keepsStriking(f fault.Fault) bool {

@@ -244,6 +244,9 @@ func (p *run) inject(ctx context.Context, t *scheduledFault) {
 	p.active.change(&t.Injection, func(f *fault.Record) { f.From = p.recorder.Now() })
 	p.say("fault #%d %s: %s%s", t.Number, t.Name(), strings.Join(t.Nodes, " "), verdict.LeaderBefore(t.Record))
 	calm := p.hurryFor(true)
+	if awaitsFsync(t.Fault) {
+		defer time.AfterFunc(hurryForFsync, calm).Stop()
+	}
 	injected := t.Inject(uncancelled)
 	if !keepsStriking(t.Fault) {
 		calm()

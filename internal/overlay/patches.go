@@ -68,6 +68,10 @@ var patches = []patch{
 	{"runtime", "GC", "", "if labInside() { return }"},
 	{"runtime", "ReadMemStats", "", "if labInside() { *m = MemStats{}; return }"}, // package expvar sends them over the network
 
+	// A run starts many processes, and each would take a page fault for each 4 KiB of its heap, and collect while it starts.
+	{"runtime", "sysMapOS", "if debug.disablethp != 0 {", "sysHugePageOS(v, n); if debug.disablethp != 0 {"},
+	{"runtime", "gcControllerState.setGCPercent", "defaultHeapMinimum *", "4 * defaultHeapMinimum *"},
+
 	// Each machine looks the same, and the program cannot get a second processor.
 	{"runtime", "GOMAXPROCS", "", "if labInside() { return labCPUs }"},
 	{"runtime", "SetDefaultGOMAXPROCS", "", "if labInside() { return }"},

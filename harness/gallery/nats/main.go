@@ -11,6 +11,7 @@ import (
 	"os"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
@@ -136,7 +137,22 @@ func read(value []byte, err error) client.Answer {
 	return client.Value(string(value))
 }
 
-func get(ctx context.Context, kv jetstream.KeyValue, key string) (value []byte, err error) {
+// get tries again if it has read an old value. It pauses first, because a replica that is behind would refuse hundreds of tries.
+func get(ctx context.Context, kv jetstream.KeyValue, key string) ([]byte, error) {
+	for pause := 2 * time.Millisecond; ; pause *= 2 {
+		value, err := getOnce(ctx, kv, key)
+		if !refused(err) {
+			return value, err
+		}
+		select {
+		case <-ctx.Done():
+			return nil, err
+		case <-time.After(pause):
+		}
+	}
+}
+
+func getOnce(ctx context.Context, kv jetstream.KeyValue, key string) (value []byte, err error) {
 	entry, err := kv.Get(ctx, key)
 	missing := errors.Is(err, jetstream.ErrKeyNotFound)
 	if err != nil && !missing {
@@ -152,9 +168,6 @@ func get(ctx context.Context, kv jetstream.KeyValue, key string) (value []byte, 
 		_, err = kv.Create(ctx, key, nil)
 	default:
 		_, err = kv.Update(ctx, key, value, entry.Revision())
-	}
-	if refused(err) && ctx.Err() == nil {
-		return get(ctx, kv, key) // retry: the first read returned an old value
 	}
 	return value, err
 }

@@ -42,6 +42,7 @@ func open(endpoint string) *node {
 		Backoff: backoff.Config{BaseDelay: 100 * time.Millisecond, Multiplier: 1.6, Jitter: 0.2, MaxDelay: 500 * time.Millisecond}}
 	conn, err := grpc.NewClient("passthrough:///"+endpoint, grpc.WithTransportCredentials(insecure.NewCredentials()),
 		grpc.WithConnectParams(again), grpc.WithDisableRetry(), grpc.WithNoProxy(),
+		grpc.WithStaticStreamWindowSize(64<<10), // a growing window costs a ping after most replies, and hides a slow watcher
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(math.MaxInt32)))
 	if err != nil {
 		panic(err) // the endpoint is not a valid address
