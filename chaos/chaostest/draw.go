@@ -60,6 +60,10 @@ func draw(ctx context.Context, test chaos.Test) (run swarm.Run, err error) {
 	}
 	run = space.Draw(test.Schedule.Seed)
 	run.Schedule.Nodes = test.Schedule.Nodes
+	if virtual {
+		bounds := test.Bounds.Or(len(s.Clusters[0]), test.Pace)
+		run.Schedule.Limit = cmp.Or(test.Schedule.Limit, swarm.LimitOf(run.Schedule, max(bounds.Leader, bounds.Client)))
+	}
 	return run, nil
 }
 
@@ -70,6 +74,8 @@ func excused(result chaos.Result) (why string) {
 	if result.Backend == "virtual" && slices.Equal(failedChecks(result), []string{leftBehind}) {
 		result.Checks = slices.DeleteFunc(slices.Clone(result.Checks), func(c chaos.Check) bool { return c.Name == leftBehind })
 		result.Verdict, why = chaos.Unknown, "a node did not return at the end"
+	} else if result.LimitReached > 0 {
+		why = fmt.Sprintf("the faults ended at the limit of %v", result.LimitReached)
 	} else {
 		why = "some faults had no evidence or met no client"
 	}

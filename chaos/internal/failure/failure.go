@@ -15,6 +15,7 @@ import (
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/verdict"
+	"raftlab/harness"
 	"raftlab/linearizability"
 )
 
@@ -194,4 +195,18 @@ func (f Failure) Checks() (names []string) {
 		names = append(names, s.Check.Name)
 	}
 	return slices.Compact(names)
+}
+
+// OfReplicas returns the symptoms that say that replicas differ. Which of them a run has depends on whether two report one position.
+func (f Failure) OfReplicas() Failure {
+	return f.Only([]string{string(harness.EqualStateHash), verdict.CopiesCheck, "converged"})
+}
+
+// Sequels returns the wrong answers of these checks that a run has shown only after two replicas differed at one position. From then on,
+// any answer can be wrong, so they are no sign of another bug.
+func (f Failure) Sequels(checks []string) Failure {
+	diverged := f.Only([]string{string(harness.EqualStateHash)})
+	return slices.DeleteFunc(slices.Clone(f), func(s Symptom) bool {
+		return len(diverged) == 0 || s.Kind == "" || s.Moment.At <= diverged[0].Moment.At || !slices.Contains(checks, s.Check.Name)
+	})
 }

@@ -3,8 +3,10 @@ package failure
 import (
 	"slices"
 	"testing"
+	"time"
 
 	"raftlab/chaos/verdict"
+	"raftlab/harness"
 	"raftlab/linearizability"
 	"raftlab/linearizability/judge"
 )
@@ -46,5 +48,23 @@ func TestAFailureRecursOnlyWithItsGravestSymptom(t *testing.T) {
 	first := Of(failing("linearizable", "final reads", "no panic in any log"))
 	if !first.Recurs(Of(failing("linearizable"))) || first.Recurs(Of(failing("final reads", "no panic in any log"))) || first.Recurs(nil) {
 		t.Errorf("%q must recur in a run that is not linearizable, and in no other", first.Names())
+	}
+}
+
+func TestOnlyKindsThatFollowADivergenceAreSequels(t *testing.T) {
+	hash := string(harness.EqualStateHash)
+	r := failing("streams", hash)
+	r.Evidence.Sentences = map[linearizability.Pattern]string{"early-progress": "", "missed-event": ""}
+	for diverged, want := range map[time.Duration][]string{
+		1: {"streams: early-progress", "streams: missed-event"},
+		3: {"streams: missed-event"},
+		5: nil,
+	} {
+		r.Moments = []verdict.Moment{
+			{Check: "streams", Kind: "early-progress", At: 2}, {Check: "streams", Kind: "missed-event", At: 4}, {Check: hash, At: diverged},
+		}
+		if got := Of(r).Sequels([]string{"streams"}).Names(); !slices.Equal(got, want) {
+			t.Errorf("with a divergence at %v, the sequels are %q, want %q", diverged, got, want)
+		}
 	}
 }

@@ -8,7 +8,8 @@ package hunt
 //     workload or from that of the run. A finding with a wrong answer explains no run that has only waited. In an application,
 //     the struck service takes the place of the types of faults.
 //  3. A run stands below the findings that explain its symptoms. The symptoms that none explains begin a new finding. So a frequent bug
-//     hides no other check and no other kind. If shrinking loses a symptom, this symptom begins a new finding too.
+//     hides no other check and no other kind. If shrinking loses a symptom, this symptom begins a new finding too, unless it
+//     follows from different replicas: see shrinking.adoptDivergence.
 //  4. A finding whose symptoms are all explained by others is merged into them.
 //  5. A wrong answer is confirmed at once, because the record of its run proves it. A long wait can come from this machine, so it is
 //     repeated alone, and is confirmed if it recurs. Until then it explains nothing. It is dismissed if it recurs in none of its tries, and
@@ -272,7 +273,8 @@ func (s *state) show(f *Finding, o *outcome, symptoms failure.Failure) {
 // reasonOf describes some symptoms of a run. A long reason of one symptom does not push the others out of the summary.
 func reasonOf(o *outcome, symptoms failure.Failure) string {
 	if len(failure.Of(o.Result)) == 1 && o.excuse != labsDoubt {
-		return o.Reason
+		reason, _, _ := strings.Cut(o.Reason, " · limits of this run: ") // the page lists them once
+		return reason
 	}
 	var reasons []string
 	for _, symptom := range symptoms.ByTime() {
@@ -307,10 +309,10 @@ func (s *Summary) merge() (lines []string) {
 	return lines
 }
 
-// crowdsOut reports whether a run would probably only show this finding again, which the search has seen often enough. A finding that any
-// run can show says nothing about which run is worth its time.
+// crowdsOut reports whether a run would probably only show this finding again, which the search has seen often enough. A finding without
+// faults says nothing about which run is worth its time.
 func (f *Finding) crowdsOut(run schedule.Schedule, workloads []string) bool {
-	anywhere := len(f.Faults) == 0 && f.Workload == ""
+	anywhere := len(f.Faults) == 0
 	return f.Confirmed() && f.Runs+f.Repeated >= 3 && !anywhere && f.reaches(faultsOf(run), unusual(run, workloads))
 }
 

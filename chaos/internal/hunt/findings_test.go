@@ -266,3 +266,10 @@ func TestTheLastLineCountsTheRunsThatComparedNoReplicas(t *testing.T) {
 		t.Errorf("the last line is %q, want %q in it", got, want)
 	}
 }
+
+func TestAFindingWithoutFaultsDoesNotCrowdOutItsWorkload(t *testing.T) {
+	f := Finding{Safety: true, Runs: 10, Workload: "watch"}
+	if f.crowdsOut(schedule.Schedule{Workload: "watch"}, []string{"registers", "watch"}) {
+		t.Error("the other bugs of this workload would get fewer runs")
+	}
+}

@@ -293,7 +293,7 @@ func TestUnknownRunsAreCountedAndPreventAPassOnlyIfTheyAreTheMost(t *testing.T) 
 
 func TestAnInterruptGivesTheSummarySoFar(t *testing.T) {
 	s, dir, err := hunted(t, healthy, func(_ *Hunt, _ *swarm.Subject, interrupt context.CancelFunc) { time.AfterFunc(time.Minute, interrupt) })
-	if page := read(t, dir, PageFile); err != nil || s.ExitCode() != verdict.ExitInterrupted || s.Took != time.Minute || !strings.Contains(page, "interrupted") {
+	if page := read(t, dir, PageFile); err != nil || s.ExitCode() != verdict.ExitInterrupted || s.Took.Truncate(time.Second) != time.Minute || !strings.Contains(page, "interrupted") {
 		t.Errorf("%v, after %v: %s", err, s.Took, page)
 	}
 }

@@ -45,6 +45,7 @@ func (s *state) next(ctx context.Context) (*Finding, swarm.Run, bool) {
 			s.deferred = append(s.deferred, run)
 		}
 	}
+	s.aimed[run.Aim]++
 	if heavy(run) {
 		s.heavy++
 	}
@@ -92,7 +93,6 @@ func (s *state) draw(space swarm.Space) swarm.Run {
 	for skipped := 0; ; skipped++ {
 		run := space.Draw(s.Seed + uint64(s.fresh))
 		s.fresh++
-		s.aimed[run.Aim]++
 		crowdsOut := func(f *Finding) bool { return f.crowdsOut(run.Schedule, space.Workloads) }
 		if skipped == space.Round() || !slices.ContainsFunc(s.summary.Findings, crowdsOut) {
 			return run

@@ -58,7 +58,7 @@ func (s *state) execute(ctx context.Context, o outcome) *outcome {
 	exact := s.space != nil && s.space.Virtual && o.replayed == "" // no other run can change its time
 	s.mu.Unlock()
 	if exact && o.run.Limit == 0 {
-		o.run.Limit = limitOf(o.run, s.space.Bound)
+		o.run.Limit = swarm.LimitOf(o.run, s.space.Bound)
 	}
 	share := int64(1)
 	if o.alone && !exact {
@@ -163,12 +163,6 @@ func undecided(c verdict.Check) bool {
 
 // faultTimeMax ends a run whose faults take much longer than planned, so that the hunt tries other kinds of runs.
 const faultTimeMax = 50 * time.Second
-
-// limitOf returns the limit of a run in virtual time. It leaves room for elections and recoveries, and for a wait above the bound.
-// Otherwise the limit would heal the faults of a store that never elects a leader before its run could fail.
-func limitOf(run schedule.Schedule, bound time.Duration) time.Duration {
-	return (2*run.End + max(20*time.Second, bound)).Round(time.Second)
-}
 
 // faultTime returns the time in which the faults of a new run must begin. A run in virtual time has its limit in its schedule, so that it
 // repeats exactly.

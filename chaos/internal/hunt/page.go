@@ -147,7 +147,7 @@ func (s *Summary) page() string {
 			fmt.Fprintf(&b, "    %s\n", humanize.Printable(line))
 		}
 		for _, run := range f.Below {
-			fmt.Fprintf(&b, "\nAnother run that counts as this finding is %s: %s\n", text(run.Dir), text(shortened(run.Reason, 2*lineMax)))
+			fmt.Fprintf(&b, "\nA run that counts as this finding is %s: %s\n", text(run.Dir), text(shortened(run.Reason, 2*lineMax)))
 		}
 	}
 	if s.Table != nil {

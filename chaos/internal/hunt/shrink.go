@@ -80,10 +80,13 @@ func (s *shrinking) untilViolation() (c schedule.Candidate, at time.Duration) {
 	return c, at
 }
 
-// cut needs no search, so each finding gets it. The lab looks a little ahead in a schedule, so a run without its later lines can differ. In
-// virtual time, a limit then ends the whole schedule at the violation, which changes nothing before it.
+// cut needs no search, so each finding gets it if it removes a fault. The lab looks a little ahead in a schedule, so a run without its
+// later lines can differ. In virtual time, a limit then ends the whole schedule at the violation, which changes nothing before it.
 func (s *shrinking) cut(ctx context.Context) error {
 	c, at := s.untilViolation()
+	if len(c.Schedule.Events) == len(s.smallest.Schedule.Events) && s.space.Virtual && !s.affords(s.best.elapsed) {
+		return errSpent
+	}
 	failed, err := s.run(ctx, c)
 	if !failed && err == nil && s.space.Virtual {
 		c = s.smallest
@@ -189,6 +192,36 @@ func (s *shrinking) overwritten() bool {
 	return len(s.best.Missed.Old) == 0 && slices.ContainsFunc(s.best.Linearizable.Failing(), missed)
 }
 
+// adoptDivergence keeps one bug that lets replicas differ from becoming many findings. The finding gets the signs of different replicas
+// from the runs that show it under no other types of faults. If it has such a sign, it also keeps what the first run showed afterwards.
+func (s *shrinking) adoptDivergence() {
+	f, diverges := s.finding, false
+	for _, o := range slices.Backward(s.accepted) {
+		signs := o.failure.OfReplicas()
+		if len(signs) > 0 && o.excuse == "" && slices.Equal(faultsOf(o.begun()), f.Faults) {
+			diverges = true
+			s.adopt(o, signs)
+		}
+	}
+	if diverges && f.first.excuse == "" {
+		s.adopt(f.first, slices.Concat(f.first.failure.OfReplicas(), f.first.failure.Sequels(f.Checks)))
+	}
+}
+
+// adopt gives the finding those of the symptoms that no finding explains. The page shows them with their run.
+func (s *shrinking) adopt(o *outcome, symptoms failure.Failure) {
+	_, unexplained := s.summary.explaining(s.findingOf(o, o.failure))
+	f, further := s.finding, symptoms.Only(unexplained)
+	if len(further) == 0 {
+		return
+	}
+	f.Symptoms = fault.Union(f.Symptoms, further.Names())
+	f.Checks = fault.Union(f.Checks, further.Checks())
+	f.Also = fault.Except(f.Also, f.Symptoms)
+	f.Below = append(f.Below, Sighting{reasonOf(o, further), o.Dir})
+	o.kept = true
+}
+
 // finish lets the finding show the smallest run, and files what this run does not explain.
 func (s *shrinking) finish() {
 	f := s.finding
@@ -198,6 +231,9 @@ func (s *shrinking) finish() {
 		s.show(f, s.best, s.symptoms(s.best))
 		if s.overwritten() {
 			f.Symptoms = fault.Union(f.Symptoms, before.OfKind(linearizability.LostWrite).Names())
+		}
+		if f.Safety && s.space.Virtual {
+			s.adoptDivergence()
 		}
 		f.narrate()
 		f.Shrunk = fmt.Sprintf("from %s to %s", s.begin, s.smallest)

@@ -97,12 +97,31 @@ func TestASmallerRunThatHadFailedAtTheEndOfTheHuntIsKept(t *testing.T) {
 func TestShrinkingLeavesMostOfTheTimeToTheSearch(t *testing.T) {
 	// Each drawn run has a violation of its own, which no smaller run shows.
 	s, _, _ := hunted(t, func(run schedule.Schedule) (c verdict.Check) {
-		if len(run.Events) > 0 && run.Limit == limitOf(run, 0) {
+		if len(run.Events) > 0 && run.Limit == swarm.LimitOf(run, 0) {
 			c = verdict.Check{Name: run.String(), Verdict: verdict.Fail}
 		}
 		return c
 	}, func(_ *Hunt, subject *swarm.Subject, _ context.CancelFunc) { subject.Virtual = true })
 	if share := s.examiningTook.Seconds() / (2 * s.Took.Seconds()); share > 0.15 || share < 0.1 {
 		t.Errorf("repetitions and shrinking took %.0f %% of the time of two lanes, want 10 to 15", 100*share)
+	}
+}
+
+func TestOnlyDifferentReplicasInSmallerRunsStayWithTheirFinding(t *testing.T) {
+	for check, want := range map[string]int{"converged": 1, verdict.PanicsCheck: 2} {
+		var bug timedBug
+		s, _, _ := hunted(t, healthy, bug.configure, func(h *Hunt, _ *swarm.Subject, _ context.CancelFunc) {
+			execute := h.Execute
+			h.Execute = func(ctx context.Context, file, out string, within time.Duration) (verdict.Result, error) {
+				r, err := execute(ctx, file, out, within)
+				if r.Verdict == verdict.Fail && len(bug.runs) > 2 {
+					r.Checks = append(r.Checks, verdict.Check{Name: check, Verdict: verdict.Fail, Reason: "n2 is odd"})
+				}
+				return r, err
+			}
+		})
+		if len(s.Findings) != want || !strings.Contains(s.page(), "n2 is odd") {
+			t.Errorf("seed 1: with %q, want %d findings:\n%s", check, want, s.page())
+		}
 	}
 }

@@ -125,6 +125,7 @@ func (p *Plan) Space(calm *verdict.Result, only string) (*swarm.Space, error) {
 	space.Gaps = append(space.Gaps, gaps...)
 	bounds := p.Bounds.Or(p.Nodes, p.Pace)
 	space.Bound = max(bounds.Leader, bounds.Client)
+	space.Brief = p.Virtual() && len(p.imaged) == 0 // the start of an image would outweigh a brief run
 	if !p.Virtual() {
 		space.Extension = chaos.Extension(p.Pace)
 	}

@@ -107,6 +107,9 @@ func (s *Space) Draw(seed uint64) Run {
 	c := s.clusters[0]
 	state := c.deck[dealt(c.round(), seed, deckStream)[0]]
 	d := s.drawer(seed, c, state)
+	if s.Brief && seed%5 != 0 && d.state != Damaged { // damage needs old data
+		d.length /= 3
+	}
 	other := pick(d.r, s.clusters)
 	if d.r.IntN(2) == 0 && slices.ContainsFunc(other.deck, func(c card) bool { return c.state == state.state }) {
 		d.cluster = other
@@ -142,6 +145,9 @@ func (s *Space) drawer(seed uint64, c cluster, state card) *drawer {
 	return &drawer{Space: s, cluster: c, card: state, r: schedule.Random(seed, runStream), s: schedule.Schedule{Seed: seed}, length: s.Length}
 }
 
+// leasesEnd is the further quiet time of a run with leases. Each election can begin all leases anew, and the checker must see one end.
+const leasesEnd = 3 * time.Second
+
 // finish draws the episodes, the load and the background.
 func (d *drawer) finish() Run {
 	if d.Resizes {
@@ -150,6 +156,9 @@ func (d *drawer) finish() Run {
 	d.fill()
 	d.s.Load = d.load()
 	d.background()
+	if d.s.Workload == "lease" {
+		d.s.End += leasesEnd
+	}
 	d.s.Load = d.fix(d.s.Load)
 	about := string(d.state)
 	if len(d.openers) > 0 && d.state != InCommand && d.state != InHandover {

@@ -2,7 +2,9 @@ package swarm
 
 import (
 	"slices"
+	"time"
 
+	"raftlab/chaos/schedule"
 	"raftlab/chaos/verdict"
 )
 
@@ -15,4 +17,10 @@ func Partly(r verdict.Result) bool {
 	}
 	return r.Verdict == verdict.Unknown && !r.Interrupted && !r.NoTakeover && (r.Counts.OK > 0 || r.Application != nil) &&
 		slices.ContainsFunc(r.Checks, testing) && !slices.ContainsFunc(r.Checks, open)
+}
+
+// LimitOf returns the limit of a run in virtual time. It leaves room for elections and recoveries, and for a wait above the bound.
+// Otherwise the limit would heal the faults of a store that never elects a leader before its run could fail.
+func LimitOf(run schedule.Schedule, bound time.Duration) time.Duration {
+	return (2*run.End + max(20*time.Second, bound)).Round(time.Second)
 }

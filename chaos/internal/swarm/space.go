@@ -77,6 +77,8 @@ type Space struct {
 	Gaps []Gap
 	// Length is the planned time of the faults of a run. A run can take longer, because the lab waits for elections and restarts.
 	Length time.Duration
+	// Brief leaves four of five runs only a third of Length. Most bugs need the right state, strike and workload more than many tries.
+	Brief bool
 	// Bound is the longest time for which clients may wait before a run fails.
 	Bound time.Duration
 	// Restart is the time that the backend needs to end a node and to start it again. A run has fewer restarts if they are slow.

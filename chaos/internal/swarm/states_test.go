@@ -134,3 +134,20 @@ func TestARunThatNamesItsVictimDamagesNoOtherNode(t *testing.T) {
 		}
 	}
 }
+
+func TestABriefSpaceHasShortRunsAndSomeLongOnes(t *testing.T) {
+	long, err := New(Subject{Clusters: [][]string{Names(3)}, Leader: true, Only: []string{"pause"}, Possible: func(fault.Fault) error { return nil }})
+	if err != nil {
+		t.Fatal(err)
+	}
+	brief, shorter := *long, 0
+	brief.Brief = true
+	for seed := range uint64(100) {
+		if brief.Draw(seed).Schedule.End < long.Draw(seed).Schedule.End {
+			shorter++
+		}
+	}
+	if shorter < 60 || shorter > 80 {
+		t.Errorf("%d of the seeds 0 to 99 give a shorter run, want 60 to 80", shorter)
+	}
+}
