@@ -13,7 +13,7 @@ x-raftlab:
   not-promised: damaged-files # bbolt has checksums only in its two meta pages
   alternatives: # fields of raft.Config
     snapshots: [-trailing-logs=10, -trailing-logs=10 -snapshot-threshold=20 -snapshot-interval=500ms]
-    batches: [-max-append-entries=1, -max-append-entries=4]
+    batches: [-max-append-entries=16] # with fewer, a follower with a slow disk cannot keep up with the clients
 
 x-node: &node
   image: raftlab-gallery/hraft
