@@ -284,7 +284,8 @@ func (s *Schedule) parseLine(words []string) (err error) {
 			s.Events = append(s.Events, e)
 		}
 	default:
-		return fmt.Errorf("%q is not a line such as `seed 7`, `at 2s crash leader for 4s` or `end 20s`", strings.Join(words, " "))
+		return fmt.Errorf("%q is not a line such as `seed 7`, `setting --batch=1`, `at 2s crash leader for 4s`, `limit 1m` or `end 20s`",
+			strings.Join(words, " "))
 	}
 	return err
 }

@@ -166,7 +166,12 @@ func (f *feed) writer(watch *operation, key, value string) *change {
 	case c == nil || c.Changes[key] == nil || *c.Changes[key] != value:
 		f.add("invented-event", watch, nil, "%s delivered %s, which no operation wrote", brief(watch), calls.Changes{key: &value})
 	case c.op.Outcome == linearizability.Failed:
-		f.add(linearizability.PhantomFailure, watch, []*operation{c.op}, "%s delivered %s, although %s had failed", brief(watch), calls.Changes{key: &value}, brief(c.op))
+		why := ""
+		if c.op.Error != "" {
+			why = fmt.Sprintf(" (%.120q)", c.op.Error)
+		}
+		f.add(linearizability.PhantomFailure, watch, []*operation{c.op}, "%s delivered %s, although %s had failed%s",
+			brief(watch), calls.Changes{key: &value}, brief(c.op), why)
 	default:
 		return c
 	}

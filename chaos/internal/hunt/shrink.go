@@ -108,18 +108,34 @@ func (s *shrinking) cutAgain(ctx context.Context) (err error) {
 // reduce tries a run without faults, and then the candidates of a Shrinker, which keep at least one.
 func (s *shrinking) reduce(ctx context.Context) error {
 	if len(s.smallest.Schedule.Events) == 0 {
-		return nil
+		return s.dropSettings(ctx)
 	}
 	calm := s.smallest
 	calm.Schedule.Events, calm.Schedule.End = nil, min(calm.Schedule.End, calmShrunk)
 	failed, err := s.try(ctx, calm)
-	if failed || err != nil {
+	if err != nil {
 		return err
+	}
+	if failed {
+		return s.dropSettings(ctx)
 	}
 	commands := failure.Commands(s.best.Faults, s.symptoms(s.best).CutAt(s.best.Faults))
 	shrinker := schedule.Shrinker{Tries: 1, Rate: 1, Quick: true, Commands: commands[:min(len(commands), commandsMax)], Try: s.try}
 	_, err = shrinker.Shrink(ctx, s.smallest)
 	return err
+}
+
+// dropSettings tries a run that needs no fault without each of its settings, so that the title names only those that matter.
+func (s *shrinking) dropSettings(ctx context.Context) error {
+	for _, setting := range s.smallest.Schedule.Settings {
+		c := s.smallest
+		c.Schedule.Settings = fault.Except(c.Schedule.Settings, []string{setting})
+		_, err := s.try(ctx, c)
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // try implements schedule.Shrinker.Try.

@@ -125,3 +125,18 @@ func TestOnlyDifferentReplicasInSmallerRunsStayWithTheirFinding(t *testing.T) {
 		}
 	}
 }
+
+func TestAFindingWithoutFaultsKeepsOnlyTheSettingThatItNeeds(t *testing.T) {
+	s, _, _ := hunted(t, func(run schedule.Schedule) (c verdict.Check) {
+		if slices.Contains(run.Settings, "--b") {
+			c = verdict.Check{Name: "linearizable", Verdict: verdict.Fail}
+		}
+		return c
+	}, func(h *Hunt, subject *swarm.Subject, _ context.CancelFunc) {
+		subject.Virtual, h.Parallel, h.UntilFail = true, 1, true
+		subject.Alternatives = [][]string{{"--a"}, {"--b"}, {"--c"}, {"--d"}}
+	})
+	if f := s.Findings[0]; len(f.first.run.Settings) < 2 || !slices.Equal(f.With, []string{"the setting --b"}) {
+		t.Errorf("seed 1: the settings %q were shrunk to %q", f.first.run.Settings, f.With)
+	}
+}
