@@ -95,7 +95,7 @@ func (f *Flags) chooseBackend() (backend, error) {
 	case !slices.Contains(BackendNames(), f.Backend):
 		return nil, unknownBackend(f.Backend)
 	case f.given("backend") && f.selects(composeBackend{}):
-		return nil, usage("--backend is not possible with %s, except --backend virtual", composeBackend{}.owner())
+		return nil, usage("--backend is not possible with %s; only --backend virtual is", composeBackend{}.owner())
 	case !f.given("backend"):
 		if i := slices.IndexFunc(backends, f.selects); i >= 0 {
 			f.Backend = backends[i].name()
