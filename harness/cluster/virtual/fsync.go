@@ -6,11 +6,9 @@ import (
 	"time"
 
 	"raftlab/harness/cluster/virtual/internal/disk"
+	"raftlab/harness/cluster/virtual/internal/service"
 	"raftlab/internal/overlay/wire"
 )
-
-// An fsync of a fast disk takes up to a millisecond.
-const syncMin, syncMax = 100 * time.Microsecond, time.Millisecond
 
 // fsync is a call of a guest that has not yet made anything durable.
 type fsync struct {
@@ -21,7 +19,7 @@ type fsync struct {
 
 // beginSync notes an fsync. At its end, it makes durable what is written now.
 func (g *guest) beginSync(m wire.Message) {
-	s := fsync{id: m.ID, end: time.Unix(0, m.At).Add(syncMin + time.Duration(g.random.Int64N(int64(syncMax-syncMin))))}
+	s := fsync{id: m.ID, end: time.Unix(0, m.At).Add(service.SyncTime(g.random))}
 	if g.files != nil {
 		s.sync = g.files.BeginSync(m, func() { g.syncBefore(m) })
 	}

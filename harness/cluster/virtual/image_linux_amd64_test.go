@@ -115,8 +115,37 @@ func TestAPowerCutLeavesAnImageOnlyWhatItHasSynced(t *testing.T) {
 	const text = `cd /mnt; grep -s . link b; echo kept > a; ln -sf a link; : > b; sync a b .; echo lost > b; sleep 99`
 	for ignored, want := range map[bool]string{false: "link:kept\n", true: ""} {
 		lab := &overlay.Setup{Machines: []overlay.Machine{script("db", "data", text)}, Disks: []string{"db"}, IgnoreFsync: ignored}
-		expectLog(t, lab, func(ctx context.Context, c harness.Cluster) error {
-			return errors.Join(c.(harness.Disker).CutPower(ctx, []string{"db"}, harness.PowerCut{Keep: "none"}), c.Start(ctx, "db"))
-		}, want)
+		expectLog(t, lab, losePower, want)
 	}
+}
+
+func losePower(ctx context.Context, c harness.Cluster) error {
+	return errors.Join(c.(harness.Disker).CutPower(ctx, []string{"db"}, harness.PowerCut{Keep: "none"}), c.Start(ctx, "db"))
+}
+
+// onDisk returns a project whose only service has its volume on a simulated disk.
+func onDisk(text string) *overlay.Setup {
+	return &overlay.Setup{Machines: []overlay.Machine{script("db", "data", text)}, Disks: []string{"db"}}
+}
+
+func TestASynchronousWriteOfAnImageMakesOnlyItsPagesDurable(t *testing.T) {
+	const text = `cd /mnt; grep -aos -e lost -e kept a; : > a; sync a .; echo lost >> a
+		echo kept | dd of=a bs=8192 seek=1 oflag=dsync conv=notrunc status=none; sleep 99`
+	expectLog(t, onDisk(text), losePower, "kept\n")
+}
+
+func TestAnFsyncReachesAFileThatHasLostItsFirstName(t *testing.T) {
+	const text = `cd /mnt; grep -s . b && sleep 99; exec 3> a; echo kept >&3; ln a b; rm a; sync .
+		dd if=/dev/null conv=fsync status=none >&3; sleep 99`
+	expectLog(t, onDisk(text), losePower, "kept\n")
+}
+
+func TestTheVerdictNamesAnFsyncOutsideOfTheVolumes(t *testing.T) {
+	expectLog(t, onDisk("sync /mnt /dev/shm /etc/passwd /etc; sleep 99"), func(_ context.Context, c harness.Cluster) error {
+		limits := c.(harness.Lenient).Limits()
+		if len(limits) != 1 || !strings.Contains(limits[0], "db synced in /etc,") {
+			t.Errorf("the limits are %q", limits)
+		}
+		return nil
+	}, "")
 }

@@ -1,7 +1,9 @@
 package service
 
 import (
+	"math/rand/v2"
 	"syscall"
+	"time"
 
 	"raftlab/internal/overlay/wire"
 )
@@ -24,6 +26,12 @@ type Recorder interface {
 	Sync(id int, c *FileCall) (waits bool, err syscall.Errno)
 }
 
+// SyncTime chooses the length of an fsync. That of a fast disk takes up to a millisecond.
+func SyncTime(random *rand.Rand) time.Duration {
+	const least, most = 100 * time.Microsecond, time.Millisecond
+	return least + time.Duration(random.Int64N(int64(most-least)))
+}
+
 // FileKind says what a FileCall does. The comments name the fields that it uses besides Path.
 type FileKind int
 
@@ -33,7 +41,7 @@ const (
 	Truncate                 // FD, Size; also for O_TRUNC
 	Allocate                 // FD, Offset, Size, Mode: the flags of fallocate(2)
 	Map                      // FD, Offset, Size; a shared mapping of a file that is open for writing
-	Sync                     // FD, of a file or a directory; for msync, Offset and Size, which is otherwise zero
+	Sync                     // FD, of a file or a directory; for msync and O_DSYNC, Offset and Size, which is otherwise zero
 	SyncAll                  // no Path
 	Mkdir                    // Mode
 	Remove                   // of a file or a directory

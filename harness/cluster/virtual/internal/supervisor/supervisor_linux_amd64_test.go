@@ -254,3 +254,15 @@ func TestThisMachineCanRunSupervisor(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func expectOutput(t *testing.T, spec service.Spec, want string) {
+	t.Helper()
+	l := run(t, spec, 1)
+	if got := l.succeeded(t); got != want || len(l.limits) > 0 {
+		t.Errorf("got %q and the limits %q, want %q", got, l.limits, want)
+	}
+}
+
+func TestSyncTakesTimeWithoutSimulatedDisk(t *testing.T) {
+	expectOutput(t, probe(t, "syncs"), "1\n1\n1\n")
+}

@@ -153,8 +153,10 @@ func (t *thread) writeFile(f *file, offset int64, size int, gather func(size int
 		k.Tell(wire.Message{Op: wire.Print, ID: wire.Assertions, Data: gather(min(size, wire.DataMax))})
 	}
 	c := k.callOn(f, service.FileCall{Kind: service.Write, Offset: offset})
-	if !k.isRecorded(c.Path) {
+	if !k.isRecorded(c.Path) && flags&unix.O_DSYNC == 0 {
 		return pass
+	} else if !k.isRecorded(c.Path) {
+		return t.syncWritten(c, t.real())
 	}
 	if flags&unix.O_APPEND != 0 { // also for pwrite: see the bugs in its manual
 		c.Offset = f.Size
@@ -166,11 +168,20 @@ func (t *thread) writeFile(f *file, offset int64, size int, gather func(size int
 	if result > 0 && offset < 0 {
 		_, _ = unix.Seek(f.fd, start+int64(result), unix.SEEK_SET)
 	}
-	if result <= 0 || flags&unix.O_DSYNC == 0 {
+	if flags&unix.O_DSYNC == 0 {
 		return result
 	}
-	t.progress = int(result)
-	return cmp.Or(t.beginSync(k.callOn(f, service.FileCall{Kind: service.Sync})), result)
+	return t.syncWritten(c, result)
+}
+
+// syncWritten ends a write with O_DSYNC. Only the written pages become durable (generic_write_sync in include/linux/fs.h).
+func (t *thread) syncWritten(c service.FileCall, written outcome) outcome {
+	if written <= 0 {
+		return written
+	}
+	t.progress = int(written)
+	c.Kind, c.Size = service.Sync, int64(written)
+	return cmp.Or(t.beginSync(c), written)
 }
 
 // record executes a Write, in parts that fit into a message.
@@ -240,98 +251,6 @@ func fallocate(t *thread, a args) outcome {
 	f := t.file(a[0])
 	defer f.close()
 	return t.resize(&f, service.FileCall{Kind: service.Allocate, Mode: uint32(a[1]), Offset: int64(a[2]), Size: int64(a[3])})
-}
-
-// syncWait is an fsync that the lab's disk executes. The real disk never does.
-type syncWait struct {
-	id  int
-	err unix.Errno
-}
-
-func (t *thread) beginSync(c service.FileCall) outcome {
-	k := t.k
-	if !k.isRecorded(c.Path) && (c.Kind != service.SyncAll || !k.hasDisk) {
-		return 0
-	}
-	k.files.syncs++
-	begun, err := k.recorder.Sync(k.files.syncs, &c)
-	if !begun {
-		return failure(err)
-	}
-	t.sync.id = k.files.syncs
-	return t.wait()
-}
-
-func (t *thread) awaitSync() outcome {
-	if !t.woken {
-		return t.wait()
-	}
-	return failure(t.sync.err)
-}
-
-func (k *kernel) synced(id int, err unix.Errno) {
-	for _, p := range k.processes {
-		for _, t := range p.threads {
-			if t.sync.id == id {
-				t.woken, t.sync.err = true, err
-				t.wake()
-			}
-		}
-	}
-}
-
-func fsync(t *thread, a args) outcome {
-	if t.sync.id != 0 {
-		return t.awaitSync()
-	}
-	f := t.file(a[0])
-	defer f.close()
-	switch {
-	case f.fd < 0:
-		return failure(unix.EBADF)
-	case t.number == unix.SYS_SYNCFS:
-		return syncAll(t, a)
-	case !f.is(unix.S_IFREG) && !f.is(unix.S_IFDIR):
-		return failure(unix.EINVAL)
-	}
-	return t.beginSync(t.k.callOn(&f, service.FileCall{Kind: service.Sync}))
-}
-
-func syncAll(t *thread, _ args) outcome {
-	if t.sync.id != 0 {
-		return t.awaitSync()
-	}
-	return t.beginSync(service.FileCall{Kind: service.SyncAll, FD: -1})
-}
-
-func msync(t *thread, a args) outcome {
-	if t.sync.id != 0 {
-		return t.awaitSync()
-	}
-	result := t.real(a[0], a[1], a[2]&^unix.MS_SYNC) // only checks the arguments
-	if result != 0 || a[2]&unix.MS_SYNC == 0 || !t.k.hasDisk {
-		return result
-	}
-	var covered []mapping
-	for _, m := range t.mappings() {
-		if m.isShared && m.from < a[0]+a[1] && a[0] < m.to && t.k.isRecorded(m.path) {
-			covered = append(covered, m)
-		}
-	}
-	if len(covered) == 0 {
-		return 0
-	}
-	first, last := covered[0], covered[len(covered)-1]
-	if first.object != last.object {
-		return syncAll(t, a)
-	}
-	f, err := t.k.openPath(first.path)
-	if err != nil { // it has no name that a power cut could leave
-		return 0
-	}
-	defer f.close()
-	from, to := first.offset+max(a[0], first.from)-first.from, last.offset+min(a[0]+a[1], last.to)-last.from
-	return t.beginSync(t.k.callOn(&f, service.FileCall{Kind: service.Sync, Offset: int64(from), Size: int64(to - from)}))
 }
 
 // Locks are real. A call that would wait for one is tried again and again.

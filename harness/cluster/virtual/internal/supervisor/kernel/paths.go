@@ -3,8 +3,10 @@
 package kernel
 
 import (
+	"io/fs"
 	"os"
 	"path"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -115,9 +117,42 @@ func (k *kernel) callOn(f *file, c service.FileCall) service.FileCall {
 		c.Path = pathOf(f.fd)
 	}
 	if c.Unlinked {
-		c.Path = strings.TrimSuffix(c.Path, " (deleted)")
+		c.Path = strings.TrimSuffix(c.Path, deleted)
+	} else {
+		c.Path = k.presentName(c.Path, f.Ino)
 	}
 	return c
+}
+
+// deleted follows the path of an open file after the removal of this name, also if the file has another one (d_path in fs/d_path.c).
+const deleted = " (deleted)"
+
+// presentName replaces a removed name of a file on the lab's disk with one that the file still has, if there is any.
+func (k *kernel) presentName(name string, number uint64) string {
+	if !strings.HasSuffix(name, deleted) || !k.isRecorded(name) {
+		return name
+	}
+	fits := func(other string) bool {
+		s, err := k.lstat(other)
+		return err == nil && s.Ino == number
+	}
+	if other := k.files.otherNames[number]; fits(other) && k.canonical(other) == other {
+		return other
+	}
+	walk(*k.mountOf(name), func(_, other string) {
+		if fits(other) && k.isRecorded(other) {
+			name, k.files.otherNames[number] = other, other
+		}
+	})
+	return name
+}
+
+// walk visits all that the supervisor can read of a mount, with the path on the real machine and that in the service. It follows no link.
+func walk(m service.Mount, visit func(source, target string)) {
+	_ = filepath.WalkDir(m.Source, func(source string, _ fs.DirEntry, _ error) error {
+		visit(source, path.Join(m.Target, source[len(m.Source):]))
+		return nil
+	})
 }
 
 // change executes the present call, which has the effect c.

@@ -122,6 +122,7 @@ type mapping struct {
 	from, to, offset uint64
 	isCode, isShared bool
 	object           string // device and inode
+	inode            uint64
 	path             string
 }
 
@@ -136,9 +137,10 @@ func (t *thread) mappings() (all []mapping) {
 	for line := range strings.Lines(string(text)) {
 		words := append(strings.SplitN(line, " ", 6), "")
 		from, to, _ := strings.Cut(words[0], "-")
+		inode, _ := strconv.ParseUint(words[4], 10, 64) // zero without a file
 		all = append(all, mapping{
 			from: number(from), to: number(to), offset: number(words[2]), isCode: words[1][2] == 'x', isShared: words[1][3] == 's',
-			object: words[3] + " " + words[4], path: strings.TrimSpace(words[5]),
+			object: words[3] + " " + words[4], inode: inode, path: strings.TrimSpace(words[5]),
 		})
 	}
 	return all

@@ -39,12 +39,15 @@ type files struct {
 	writers    map[inode]int  // how often a named pipe was opened for writing
 	assertions inode
 	syncs      int
+
+	syncedOutside bool              // see noteOutside
+	otherNames    map[uint64]string // what presentName has found, by real inode
 }
 
 func (k *kernel) openFiles() {
 	k.files = files{
 		started: wire.FileTime(k.wall()), numbers: map[inode]uint64{}, removed: map[inode]uint64{}, modified: map[inode]int64{},
-		bound: map[inode]bool{}, writers: map[inode]int{},
+		bound: map[inode]bool{}, writers: map[inode]int{}, otherNames: map[uint64]string{},
 	}
 	var s unix.Stat_t
 	tracee.Check("find /proc", unix.Fstatat(k.box.Root, "proc", &s, 0))

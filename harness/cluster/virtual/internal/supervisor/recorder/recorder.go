@@ -43,10 +43,6 @@ func (r *recorder) send(m wire.Message) (refusal syscall.Errno) {
 // selects makes the file of a call the current one. It returns false for a file without a name, which no restart finds.
 func (r *recorder) selects(c *service.FileCall) bool {
 	if c.Unlinked {
-		var status syscall.Stat_t
-		if syscall.Fstat(c.FD, &status) == nil && status.Nlink > 0 {
-			r.giveUp("it uses " + c.Path + " after it has removed this name of the file, which has another")
-		}
 		return false
 	}
 	if r.open != c.Path {

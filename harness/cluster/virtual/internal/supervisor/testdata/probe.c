@@ -279,6 +279,8 @@ static void optional(void) {
 	HOLDS(CALL(lremovexattr, 0) < 0), HOLDS(CALL(fremovexattr, -1) < 0), HOLDS(CALL(io_uring_setup, 0) < 0);
 }
 
+#include "cases.c"
+
 static void compare(void) {
 	clocks(), timers(), signals(), processes(), pipes(), tcp(), udp(), files(), machine(), optional();
 }
@@ -325,6 +327,7 @@ int main(int count, char **args) {
 	MODE("compare") compare();
 	MODE("list") list();
 	MODE("chance") chance();
+	MODE("syncs") syncs();
 	MODE("exit") return 3;
 	MODE("crash") *(volatile int *)8 = 0;
 	MODE("unknown") print(CALL(mount, 0)), print(result(syscall(500)));

@@ -1,0 +1,119 @@
+//go:build linux && amd64
+
+package kernel
+
+import (
+	"path"
+	"strings"
+
+	"golang.org/x/sys/unix"
+
+	"raftlab/harness/cluster/virtual/internal/service"
+	"raftlab/internal/overlay/wire"
+)
+
+// syncWait is an fsync that the lab's disk executes, or that only takes its time. The real disk never executes one.
+type syncWait struct {
+	id  int
+	err unix.Errno
+}
+
+func (t *thread) beginSync(c service.FileCall) outcome {
+	k := t.k
+	k.files.syncs++
+	id := k.files.syncs
+	if k.isRecorded(c.Path) || c.Kind == service.SyncAll && k.hasDisk {
+		begun, err := k.recorder.Sync(id, &c)
+		if !begun {
+			return failure(err)
+		}
+	} else {
+		k.noteOutside(c)
+		k.after(int64(service.SyncTime(k.random)), func() { k.synced(id, 0) })
+	}
+	t.sync.id = id
+	return t.wait()
+}
+
+// noteOutside names the first directory in which a service with a disk syncs a file of its layer. The lab knows about the other mounts.
+func (k *kernel) noteOutside(c service.FileCall) {
+	if k.hasDisk && !k.files.syncedOutside && !c.Unlinked && k.mountOf(c.Path) == nil && !strings.HasPrefix(c.Path, "/dev/") {
+		s, _ := k.lstat(c.Path) // a file that is missing has nothing to keep
+		if s.Mode&unix.S_IFMT == unix.S_IFREG {
+			k.files.syncedOutside = true
+			k.Tell(wire.Message{Op: service.SyncedOutside, Data: []byte(path.Dir(c.Path))})
+		}
+	}
+}
+
+func (t *thread) awaitSync() outcome {
+	if !t.woken {
+		return t.wait()
+	}
+	return failure(t.sync.err)
+}
+
+func (k *kernel) synced(id int, err unix.Errno) {
+	for _, p := range k.processes {
+		for _, t := range p.threads {
+			if t.sync.id == id {
+				t.woken, t.sync.err = true, err
+				t.wake()
+			}
+		}
+	}
+}
+
+func fsync(t *thread, a args) outcome {
+	if t.sync.id != 0 {
+		return t.awaitSync()
+	}
+	f := t.file(a[0])
+	defer f.close()
+	switch {
+	case f.fd < 0:
+		return failure(unix.EBADF)
+	case t.number == unix.SYS_SYNCFS:
+		return syncAll(t, a)
+	case !f.is(unix.S_IFREG) && !f.is(unix.S_IFDIR):
+		return failure(unix.EINVAL)
+	}
+	return t.beginSync(t.k.callOn(&f, service.FileCall{Kind: service.Sync}))
+}
+
+func syncAll(t *thread, _ args) outcome {
+	if t.sync.id != 0 {
+		return t.awaitSync()
+	}
+	return t.beginSync(service.FileCall{Kind: service.SyncAll, FD: -1})
+}
+
+func msync(t *thread, a args) outcome {
+	if t.sync.id != 0 {
+		return t.awaitSync()
+	}
+	result := t.real(a[0], a[1], a[2]&^unix.MS_SYNC) // only checks the arguments
+	if result != 0 || a[2]&unix.MS_SYNC == 0 {
+		return result
+	}
+	var covered []mapping
+	for _, m := range t.mappings() {
+		if m.isShared && m.from < a[0]+a[1] && a[0] < m.to {
+			covered = append(covered, m)
+		}
+	}
+	if len(covered) == 0 {
+		return 0
+	}
+	first, last := covered[0], covered[len(covered)-1]
+	if first.object != last.object {
+		return syncAll(t, a)
+	}
+	f, err := t.k.openPath(t.k.presentName(first.path, first.inode))
+	if err != nil { // it has no name that a power cut could leave
+		return 0
+	}
+	defer f.close()
+	from, to := first.offset+max(a[0], first.from)-first.from, last.offset+min(a[0]+a[1], last.to)-last.from
+	return t.beginSync(t.k.callOn(&f, service.FileCall{Kind: service.Sync, Offset: int64(from), Size: int64(to - from)}))
+}

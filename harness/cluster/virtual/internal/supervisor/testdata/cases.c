@@ -1,0 +1,14 @@
+// Further cases of the probe, which includes this file.
+
+// syncs prints for each way to sync whether it has taken the time of a fast disk.
+static void syncs(void) {
+	int fd = open("a", O_RDWR | O_CREAT | O_DSYNC, 0600);
+	void *mapped = mmap(0, 4096, PROT_WRITE, MAP_SHARED, fd, 0);
+	for (int way = 0; way < 3; way++) {
+		long before = now(CLOCK_MONOTONIC);
+		if (way == 0) write(fd, "x", 1);
+		if (way == 1) fsync(fd);
+		if (way == 2) msync(mapped, 4096, MS_SYNC);
+		print(now(CLOCK_MONOTONIC) - before >= 100000);
+	}
+}
