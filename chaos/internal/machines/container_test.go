@@ -96,3 +96,21 @@ func TestWhatAnImageCannotHaveInVirtualTimeIsAnObstacle(t *testing.T) {
 		}
 	}
 }
+
+func TestTheVerdictNamesMountsThatOverlapAndCanChange(t *testing.T) {
+	for mounts, want := range map[[2]string]bool{
+		{"./db:/a", "./db/e:/b"}:       true,
+		{"./db:/a:ro", "./db/e:/b"}:    true,
+		{"./db:/a", "./db/e:/b:ro"}:    true,
+		{"./db:/a:ro", "./db/e:/b:ro"}: false,
+		{"/a", "./db:/b"}:              false,
+
+		{"db:/a", "{type: volume, source: db, target: /b, volume: {subpath: e}}"}: true,
+	} {
+		services := "  n1: {image: x, volumes: [" + mounts[0] + "]}\n  n2: {image: x, volumes: [" + mounts[1] + "]}\nvolumes: {db: {}}"
+		r := fromImage(t, images.Config{Cmd: []string{"db"}}, services, "db/e/f: f")
+		if slices.Contains(r.Limits, "db and the mounts inside it were separate copies") != want || !want && len(r.Limits) > 0 {
+			t.Errorf("%s: the limits are %q", mounts, r.Limits)
+		}
+	}
+}

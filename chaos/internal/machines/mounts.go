@@ -79,7 +79,7 @@ func (n *node) volume(container string, v types.ServiceVolumeConfig) (overlay.Mo
 	if err := n.checkVolume(v); err != nil {
 		return m, err
 	}
-	m.Name = cmp.Or(path.Join(v.Source, subpath(v)), container+":"+v.Target)
+	m.Name = cmp.Or(origin(v), container+":"+v.Target)
 	switch v.Type {
 	case types.VolumeTypeTmpfs:
 		m.Kind = overlay.Tmpfs
@@ -105,8 +105,8 @@ func (n *node) volume(container string, v types.ServiceVolumeConfig) (overlay.Mo
 	default:
 		return m, fmt.Errorf("virtual time has no volume of the type %s", v.Type)
 	}
-	if v.Type == types.VolumeTypeBind && m.Kind == overlay.Volume && n.writesInside(v.Source) {
-		n.limit("%s and the mounts inside it were separate copies", n.shown(v.Source))
+	if n.changesInside(v) {
+		n.limit("%s and the mounts inside it were separate copies", n.shown(m.Name))
 	}
 	return m, nil
 }
@@ -120,9 +120,14 @@ func (r *reader) anyWrites(source string) bool {
 	return r.anyVolume(func(v types.ServiceVolumeConfig) bool { return v.Source == source && !v.ReadOnly })
 }
 
-func (r *reader) writesInside(source string) bool {
-	return r.anyVolume(func(v types.ServiceVolumeConfig) bool { return strings.HasPrefix(v.Source, source+"/") && !v.ReadOnly })
+// changesInside reports whether the project also mounts a part of a volume, and can write through one of the two mounts.
+func (r *reader) changesInside(outer types.ServiceVolumeConfig) bool {
+	return outer.Source != "" && r.anyVolume(func(v types.ServiceVolumeConfig) bool {
+		return strings.HasPrefix(origin(v), origin(outer)+"/") && (!v.ReadOnly || !outer.ReadOnly)
+	})
 }
+
+func origin(v types.ServiceVolumeConfig) string { return path.Join(v.Source, subpath(v)) }
 
 func (r *reader) anyVolume(match func(types.ServiceVolumeConfig) bool) bool {
 	for _, s := range r.project.Services {
