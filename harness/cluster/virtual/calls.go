@@ -18,6 +18,8 @@ import (
 
 func (g *guest) execute(m wire.Message) (int64, error) {
 	switch {
+	case m.Op == service.Exited && m.ID == service.Main:
+		g.exited = true
 	case m.Op == service.Exited, m.Op == wire.Print && m.A != service.Main && m.ID != wire.Assertions:
 		g.jobCall(m)
 	case m.Op == wire.Print && m.ID == 1:

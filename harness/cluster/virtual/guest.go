@@ -52,6 +52,7 @@ type guest struct {
 	sent     int    // writes to sockets
 	missed   string // the last refused call that no process had tried before
 	missedAt time.Time
+	exited   bool // the supervisor has reported the end of its main command
 	turns    atomic.Uint64
 	quit     atomic.Bool // the process has ended by itself
 
@@ -187,8 +188,9 @@ func (g *guest) giveUp(err error) {
 // finish ends the real process, and releases all that it had.
 func (g *guest) finish(signal syscall.Signal) {
 	exit := g.endProcess(signal)
-	// Many programs only probe for a call, so a call that an earlier process has done without is no excuse. Nor is an end by a signal.
-	if !g.ended() && g.disk != nil && exit != 0 && exit < 128 && time.Since(g.missedAt) < time.Second {
+	g.checkSupervisor()
+	// Many programs only probe for a call, so a call that an earlier process has done without is no excuse.
+	if !g.ended() && g.disk != nil && g.failedItself(exit) && time.Since(g.missedAt) < time.Second {
 		g.giveUp(fmt.Errorf("it ended after it had asked for %s; use containers, unless its log has another cause: %s", g.missed, g.logEnd()))
 	}
 	g.quit.Store(!g.ended())
@@ -204,6 +206,16 @@ func (g *guest) finish(signal syscall.Signal) {
 	_ = os.RemoveAll(g.root) // conductor.close tries again, and reports the error
 	g.k.remove(g)
 	close(g.done)
+}
+
+// failedItself reports whether an exit code can be the answer of a program to an error. abort(3) sends SIGABRT. Process 1 does not get that
+// (pid_namespaces(7)), so glibc and musl go on to an instruction that faults.
+func (g *guest) failedItself(exit int) bool {
+	switch syscall.Signal(exit - 128) {
+	case syscall.SIGABRT, syscall.SIGSEGV, syscall.SIGILL, syscall.SIGTRAP:
+		return g.machine.Container != nil
+	}
+	return exit != 0 && exit < 128
 }
 
 // endProcess ends the real process, and logs what its runtime has printed. It wakes no goroutine of the lab.

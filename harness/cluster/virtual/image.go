@@ -44,6 +44,13 @@ func (g *guest) startImage(prepare func(*wire.Page)) (*overlay.Process, error) {
 	return supervisor.Start(spec, prepare)
 }
 
+// checkSupervisor ends the run if a supervisor is gone, although neither its service nor the lab has ended it.
+func (g *guest) checkSupervisor() {
+	if g.machine.Container != nil && !g.exited && !g.ended() && !g.k.closing() {
+		g.giveUp(errors.New("its supervisor " + service.KilledOutside))
+	}
+}
+
 // command returns a program as the user of the machine starts it. The variables in `env` replace those of the machine.
 func (g *guest) command(args, env []string) service.Command {
 	m, c := g.machine, g.machine.Container

@@ -4,6 +4,9 @@ import (
 	"context"
 	"errors"
 	"net/netip"
+	"os"
+	"path/filepath"
+	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -148,4 +151,37 @@ func TestTheVerdictNamesAnFsyncOutsideOfTheVolumes(t *testing.T) {
 		}
 		return nil
 	}, "")
+}
+
+func TestAnAbortAfterARefusedCallIsNotTheFaultOfTheService(t *testing.T) {
+	db := script("db", "data", "sleep 1; chroot / true; kill -ABRT $$")
+	db.Container.Init = true
+	_, err := project(t, &overlay.Setup{Machines: []overlay.Machine{db}}, nil)
+	if err == nil || !strings.Contains(err.Error(), "after it had asked for the system call chroot") {
+		t.Errorf("got %v", err)
+	}
+}
+
+// killSupervisor kills the child of this process that is one.
+func killSupervisor(context.Context, harness.Cluster) error {
+	lists, _ := filepath.Glob("/proc/self/task/*/children")
+	for _, list := range lists {
+		children, _ := os.ReadFile(list)
+		for child := range strings.FieldsSeq(string(children)) {
+			name, _ := os.ReadFile("/proc/" + child + "/cmdline")
+			pid, err := strconv.Atoi(child)
+			if err == nil && string(name) == "raftlab-supervisor\x00" {
+				return syscall.Kill(pid, syscall.SIGKILL)
+			}
+		}
+	}
+	return errors.New("the test has no supervisor")
+}
+
+func TestAKilledSupervisorIsNotTheFaultOfTheService(t *testing.T) {
+	_, err := project(t, onDisk("sleep 15; sleep 99"), killSupervisor)
+	if err == nil || !strings.Contains(err.Error(), "killed from outside") {
+		t.Errorf("got %v", err)
+	}
+	expectLog(t, onDisk("sleep 1; exit 137"), nil, "")
 }

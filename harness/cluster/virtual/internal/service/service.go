@@ -65,11 +65,14 @@ const Main = 0
 
 // Further kinds of messages.
 const (
-	Exited        wire.Op = 64 + iota // from the supervisor, after the output; ID: a command other than Main, A: its exit code
+	Exited        wire.Op = 64 + iota // from the supervisor, after the output; ID: a command, A: its exit code
 	Quit                              // from the lab; A: the signal of supervisor.Stop
 	MakeSpecial                       // a link, pipe or socket on the disk; B: fs.FileMode, data: path, NUL, and the content of a link
 	SyncedOutside                     // from a supervisor with a disk; data: a directory outside of all Mounts, in which a file was synced
 )
+
+// KilledOutside explains a SIGKILL that neither a program nor the lab has sent.
+const KilledOutside = "was killed from outside of the run, perhaps for lack of memory"
 
 // AtOnce is the time of Quit, which is the only message in its box.
 const AtOnce = -1

@@ -266,3 +266,15 @@ func expectOutput(t *testing.T, spec service.Spec, want string) {
 func TestSyncTakesTimeWithoutSimulatedDisk(t *testing.T) {
 	expectOutput(t, probe(t, "syncs"), "1\n1\n1\n")
 }
+
+func TestKillFromOutsideIsNotTheEndOfProgram(t *testing.T) {
+	l := startLab(t, probe(t, "stay"), 1)
+	l.settle()
+	all := descendants(t, os.Getpid())
+	err := unix.PidfdSendSignal(all[len(all)-1], unix.SIGKILL, nil, 0)
+	l.tell(wire.Message{Op: wire.Signal, A: int64(syscall.SIGTERM)})
+	l.settle()
+	if err != nil || !strings.Contains(l.broken, "probe was killed from outside") {
+		t.Errorf("got %q, %v", l.broken, err)
+	}
+}

@@ -96,13 +96,13 @@ func (c *command) flush() {
 func (c *command) exit(code int) {
 	c.print(0)
 	c.print(1)
+	c.k.Tell(wire.Message{Op: service.Exited, ID: c.number, A: int64(code)})
 	if c.number == service.Main {
 		panic(ended(code))
 	}
 	c.exited = true
 	c.flush()
 	delete(c.k.commands, c.number)
-	c.k.Tell(wire.Message{Op: service.Exited, ID: c.number, A: int64(code)})
 }
 
 // signalCommand sends SIGKILL to the process group of a command, and other signals only to its process.
@@ -118,7 +118,9 @@ func (k *kernel) signalCommand(number int, signal unix.Signal) {
 		target = -target
 	}
 	tracee.Check("send a signal", unix.Kill(target, signal))
+	k.killing = signal == unix.SIGKILL
 	k.noticeSignals()
+	k.killing = false
 }
 
 // space returns memory that is valid until the next call.

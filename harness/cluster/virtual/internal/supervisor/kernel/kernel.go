@@ -68,6 +68,7 @@ type kernel struct {
 	polled    []unix.PollFd
 	futexes   []*thread
 	commands  map[int]*command
+	killing   bool // a program or the lab is sending SIGKILL
 
 	mirrors  *mirror.Set
 	network  *inet.Stack

@@ -7,6 +7,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"raftlab/harness/cluster/virtual/internal/service"
 	"raftlab/harness/cluster/virtual/internal/supervisor/tracee"
 )
 
@@ -18,6 +19,7 @@ type process struct {
 	command *command // nil unless the lab has started it
 	vforked *thread  // waits for the exec or the end of this process
 	stopped bool     // by a signal
+	doomed  bool     // it has ordered a SIGKILL for later
 	status  unix.WaitStatus
 	used    int64 // CPU time that programs see
 
@@ -162,6 +164,9 @@ func (k *kernel) bury() (buried bool) {
 	for _, p := range slices.Clone(k.processes) {
 		if len(p.threads) > 0 && !p.threads[0].Killed() {
 			continue
+		}
+		if (len(p.threads) > 0 || p.status.Signal() == unix.SIGKILL) && !k.killing && !p.doomed {
+			tracee.Fail("%s %s", p.program, service.KilledOutside)
 		}
 		buried = true
 		p.reap()

@@ -132,6 +132,8 @@ func kill(signal, target int) handler {
 		if sent == 0 {
 			return pass
 		}
+		t.k.killing = sent == unix.SIGKILL
+		defer func() { t.k.killing = false }()
 		result := t.real()
 		if sent == unix.SIGSTOP {
 			t.k.Ignore("the report of a stopped process to its parent")

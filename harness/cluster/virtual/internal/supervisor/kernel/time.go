@@ -244,6 +244,7 @@ func timerCreate(t *thread, a args) outcome {
 	}
 	tracee.Put(t, a[2], id)
 	p.timerIDs++
+	p.doomed = p.doomed || unix.Signal(e.signal) == unix.SIGKILL
 	p.timers[id] = &timer{k: t.k, clock: int32(a[0]), fire: func(int64) {
 		info, signal := tracee.Info{Signal: e.signal, Code: fromTimer, Sender: id, Value: e.value}, uintptr(e.signal)
 		for _, target := range p.threads {

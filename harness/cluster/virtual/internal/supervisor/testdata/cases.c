@@ -12,3 +12,28 @@ static void syncs(void) {
 		print(now(CLOCK_MONOTONIC) - before >= 100000);
 	}
 }
+
+// kills has the ways in which a process orders its own SIGKILL.
+static void kills(void) {
+	LATER(raise(SIGKILL));
+	reap();
+	if (fork() == 0) {
+		int id;
+		CALL(timer_create, CLOCK_MONOTONIC, &(struct sigevent){.sigev_signo = SIGKILL}, &id);
+		CALL(timer_settime, id, 0, &(struct itimerspec){.it_value = moment});
+		for (;;) pause();
+	}
+	reap();
+	prctl(PR_SET_CHILD_SUBREAPER, 1);
+	if (fork() == 0) {
+		if (fork() == 0) {
+			prctl(PR_SET_PDEATHSIG, SIGKILL);
+			kill(getppid(), SIGTERM);
+		}
+		for (;;) pause();
+	}
+	int one, other;
+	wait(&one);
+	wait(&other);
+	HOLDS(one + other == SIGTERM + SIGKILL);
+}

@@ -283,6 +283,7 @@ static void optional(void) {
 
 static void compare(void) {
 	clocks(), timers(), signals(), processes(), pipes(), tcp(), udp(), files(), machine(), optional();
+	kills();
 }
 
 static void list(void) {
