@@ -278,3 +278,7 @@ func TestKillFromOutsideIsNotTheEndOfProgram(t *testing.T) {
 		t.Errorf("got %q, %v", l.broken, err)
 	}
 }
+
+func TestThreadThatMovesBytesOfFileKeepsItsSpeed(t *testing.T) {
+	expectOutput(t, probe(t, "bulk"), "1\n1\n")
+}

@@ -148,6 +148,7 @@ func (t *thread) writeFile(f *file, offset int64, size int, gather func(size int
 	if flags&unix.O_ACCMODE == unix.O_RDONLY || size == 0 {
 		return pass
 	}
+	t.busy = 0
 	k.touch(&f.Stat_t)
 	if inodeOf(&f.Stat_t) == k.files.assertions {
 		k.Tell(wire.Message{Op: wire.Print, ID: wire.Assertions, Data: gather(min(size, wire.DataMax))})

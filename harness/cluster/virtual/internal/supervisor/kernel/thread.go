@@ -24,7 +24,7 @@ type thread struct {
 	maySignal     bool  // a signal may be pending
 	spins         bool  // it is parked in a loop
 	rounds        int   // calls that have achieved nothing since the last one that has
-	busy          int64 // calls since it has last waited
+	busy          int64 // calls since it has last waited, or moved bytes of a file
 	watch         []unix.PollFd
 	call
 }

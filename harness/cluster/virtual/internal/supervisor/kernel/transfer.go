@@ -200,7 +200,14 @@ func input(t *thread, a args) outcome {
 		return t.fillRandom(t.message(a))
 	case f.is(unix.S_IFREG) && f.Dev == t.k.files.procDevice:
 		return t.readProc(&f, t.message(a))
-	case f.is(unix.S_IFREG) || f.is(unix.S_IFDIR) || f.is(unix.S_IFCHR) || f.fd < 0:
+	case f.is(unix.S_IFREG):
+		// A loop that waits for a file reads at its end, or again and again from its beginning.
+		at, _ := unix.Seek(f.fd, 0, unix.SEEK_CUR) // the kernel reports a failure
+		if 0 < at && at < f.Size {
+			t.busy = 0
+		}
+		return pass
+	case f.is(unix.S_IFDIR) || f.is(unix.S_IFCHR) || f.fd < 0:
 		return pass
 	}
 	m := t.message(a)

@@ -37,3 +37,15 @@ static void kills(void) {
 	wait(&other);
 	HOLDS(one + other == SIGTERM + SIGKILL);
 }
+
+// bulk prints whether many writes, and then as many reads, have taken less than 4 microseconds each.
+static void bulk(void) {
+	const int calls = 8000;
+	int fd = open("a", O_RDWR | O_CREAT, 0600);
+	for (int reads = 0; reads < 2; reads++) {
+		long before = now(CLOCK_MONOTONIC);
+		lseek(fd, 0, SEEK_SET);
+		for (int i = 0; i < calls; i++) syscall(reads ? SYS_read : SYS_write, fd, buffer, 1);
+		print(now(CLOCK_MONOTONIC) - before < calls * 4000);
+	}
+}

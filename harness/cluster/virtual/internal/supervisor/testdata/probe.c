@@ -329,6 +329,7 @@ int main(int count, char **args) {
 	MODE("list") list();
 	MODE("chance") chance();
 	MODE("syncs") syncs();
+	MODE("bulk") bulk();
 	MODE("exit") return 3;
 	MODE("crash") *(volatile int *)8 = 0;
 	MODE("unknown") print(CALL(mount, 0)), print(result(syscall(500)));
