@@ -138,13 +138,14 @@ func (t *thread) changeFutex(address uint64, code uint32) bool {
 	return answers[comparison]
 }
 
-// wakeJoiners follows the end of a thread. The kernel has changed the words on which others wait for that: the one of set_tid_address(2),
-// and those of robust locks. It wakes them as shared futexes.
-func (p *process) wakeJoiners() {
-	for _, t := range p.threads {
+// wakeJoiners follows the end of a thread, or an exec. The kernel has changed words on which others wait: the one of set_tid_address(2),
+// and those of robust locks, which may lie in the memory of other processes too (set_robust_list(2)). It wakes them as shared futexes.
+func (k *kernel) wakeJoiners() {
+	for _, t := range slices.Clone(k.futexes) {
 		var word uint32
-		if t.futex.active && t.args[1]&futexPrivate == 0 && t.TryRead(t.args[0], tracee.MemoryOf(&word)) && word != uint32(t.args[2]) {
-			t.k.futexes, t.woken = without(t.k.futexes, t), true
+		isShared := t.args[1]&futexPrivate == 0 && t.TryRead(t.args[0], tracee.MemoryOf(&word))
+		if isShared && word != uint32(t.args[2]) {
+			k.futexes, t.woken = without(k.futexes, t), true
 			t.wake()
 		}
 	}

@@ -119,7 +119,7 @@ func exitThread(t *thread, a args) outcome {
 		t.SetMask(tracee.All)
 		tracee.Put[uint32](t, t.idWord, 0)
 		t.idWord = 0
-		t.p.wakeJoiners()
+		t.k.wakeJoiners()
 	}
 	return t.wait()
 }
@@ -145,7 +145,7 @@ func (t *thread) ended(status unix.WaitStatus) {
 		t.k.noticeSignals()
 		return
 	}
-	p.wakeJoiners()
+	t.k.wakeJoiners()
 	if first := p.threads[0]; len(p.threads) == 1 && first.number == unix.SYS_EXIT {
 		first.wake()
 	}

@@ -40,6 +40,7 @@ func (t *thread) executed() {
 	t.Load()
 	t.p.releaseParent()
 	t.p.deleteTimers()
+	t.k.wakeJoiners()
 	t.p.shared, t.idWord, t.number = nil, 0, 0
 	t.prepareProgram()
 }

@@ -28,6 +28,9 @@ func (k *kernel) noticeSignals() {
 	for k.bury() { // the end of one can kill another: see PR_SET_PDEATHSIG
 		deaths = true
 	}
+	if deaths {
+		k.wakeJoiners()
+	}
 	for _, p := range k.processes {
 		// On Linux, a thread that waits for a child gets it before a handler of SIGCHLD in another thread can. Patroni needs that.
 		for _, t := range p.threads {

@@ -49,3 +49,24 @@ static void bulk(void) {
 		print(now(CLOCK_MONOTONIC) - before < calls * 4000);
 	}
 }
+
+// robust waits for a lock whose owner is another process, which ends.
+static void robust(void) {
+	pthread_mutex_t *lock = mmap(0, 4096, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+	pthread_mutexattr_t kind;
+	pthread_mutexattr_init(&kind);
+	pthread_mutexattr_setpshared(&kind, PTHREAD_PROCESS_SHARED);
+	pthread_mutexattr_setrobust(&kind, PTHREAD_MUTEX_ROBUST);
+	pthread_mutex_init(lock, &kind);
+	int locked[2];
+	pipe(locked);
+	if (fork() == 0) {
+		pthread_mutex_lock(lock);
+		write(locked[1], "x", 1);
+		nanosleep(&moment, 0);
+		_exit(0);
+	}
+	read(locked[0], buffer, 1);
+	HOLDS(pthread_mutex_lock(lock) == EOWNERDEAD);
+	reap();
+}

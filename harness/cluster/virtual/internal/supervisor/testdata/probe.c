@@ -284,6 +284,7 @@ static void optional(void) {
 static void compare(void) {
 	clocks(), timers(), signals(), processes(), pipes(), tcp(), udp(), files(), machine(), optional();
 	kills();
+	robust();
 }
 
 static void list(void) {
