@@ -282,3 +282,7 @@ func TestKillFromOutsideIsNotTheEndOfProgram(t *testing.T) {
 func TestThreadThatMovesBytesOfFileKeepsItsSpeed(t *testing.T) {
 	expectOutput(t, probe(t, "bulk"), "1\n1\n")
 }
+
+func TestNetworkHasWhatRuntimesAskFor(t *testing.T) {
+	expectOutput(t, probe(t, "settings"), "1\n0\n0\n")
+}

@@ -24,6 +24,8 @@ func (o Option) String() string {
 const (
 	reuseAddress = wire.ReceiveBuffer + 1 + iota
 	reusePort
+	receiveTOS
+	receiveTTL
 )
 
 // bufferMax is the default of net.core.rmem_max and wmem_max.
@@ -47,6 +49,8 @@ var numeric = [...]numericOption{
 	wire.ReceiveBuffer: {Option{unix.SOL_SOCKET, unix.SO_RCVBUF}, bufferMax, 0},
 	reuseAddress:       {Option{unix.SOL_SOCKET, unix.SO_REUSEADDR}, 0, 0},
 	reusePort:          {Option{unix.SOL_SOCKET, unix.SO_REUSEPORT}, 0, 0},
+	receiveTOS:         {Option{unix.SOL_IP, unix.IP_RECVTOS}, 0, 0}, // Erlang copies these two at each accept
+	receiveTTL:         {Option{unix.SOL_IP, unix.IP_RECVTTL}, 0, 0},
 
 	// These only change when packets leave, or what routers do. The lab's network has neither packets nor routers.
 	{Option{unix.SOL_TCP, unix.TCP_NODELAY}, 0, 0},
@@ -124,6 +128,8 @@ func (s *Socket) SetOption(o Option, value []byte) unix.Errno {
 	switch {
 	case numeric[i].utmost != 0 && (n < 1 || n > numeric[i].utmost):
 		return unix.EINVAL
+	case (i == receiveTOS || i == receiveTTL) && n != 0:
+		s.stack.lab.Ignore(o.String())
 	case i == wire.SendBuffer:
 		n = max(2*int32(min(uint32(n), bufferMax)), sendMin)
 	case i == wire.ReceiveBuffer:

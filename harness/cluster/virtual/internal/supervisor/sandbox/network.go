@@ -5,6 +5,7 @@ package sandbox
 import (
 	"encoding/binary"
 	"slices"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -33,12 +34,29 @@ func (s *Sandbox) connect(address uint32) {
 	cable := attribute(unix.IFLA_INFO_DATA, attribute(peer, link(ethernet+1, "cable")))
 	request(routes, "make eth0, which needs the module veth", unix.RTM_NEWLINK,
 		link(ethernet, "eth0"), attribute(unix.IFLA_LINKINFO, append(attribute(unix.IFLA_INFO_KIND, []byte("veth")), cable...)))
-	for _, index := range []int32{loopback, ethernet} {
+	for _, index := range []int32{loopback, ethernet, ethernet + 1} {
 		request(routes, "start an interface", unix.RTM_SETLINK, tracee.Bytes(unix.IfInfomsg{Index: index,
 			Flags: unix.IFF_UP, Change: unix.IFF_UP}))
 	}
 	request(routes, "give eth0 its address", unix.RTM_NEWADDR,
 		tracee.Bytes(unix.IfAddrmsg{Family: unix.AF_INET, Prefixlen: 16, Index: ethernet}), attribute(unix.IFA_LOCAL, ip))
+	s.awaitRunning("eth0")
+	s.awaitRunning("cable")
+}
+
+// awaitRunning waits for IFF_RUNNING, without which libuv and others leave an interface out. The kernel sets it in its own time, when both
+// ends of the cable are up (net/core/link_watch.c).
+func (s *Sandbox) awaitRunning(name string) {
+	question, err := unix.NewIfreq(name)
+	tracee.Check("look at "+name, err)
+	for range 10_000 {
+		tracee.Check("look at "+name, unix.IoctlIfreq(s.Inet, unix.SIOCGIFFLAGS, question))
+		if question.Uint16()&unix.IFF_RUNNING != 0 {
+			return
+		}
+		time.Sleep(time.Millisecond)
+	}
+	tracee.Fail("the kernel has not started the interface %s in 10 s; try again when the machine is less busy", name)
 }
 
 // attribute encodes a struct rtattr with its data (rtnetlink(7)).

@@ -70,3 +70,15 @@ static void robust(void) {
 	HOLDS(pthread_mutex_lock(lock) == EOWNERDEAD);
 	reap();
 }
+
+// settings prints whether eth0 runs, and the results of two questions that Erlang asks.
+static void settings(void) {
+	int fd = socket(AF_INET, SOCK_STREAM, 0);
+	const int wanted = IFF_RUNNING | 1 << 16; // without IFF_LOWER_UP, the kernel soon clears the first
+	struct ifaddrs *link;
+	getifaddrs(&link);
+	while (strcmp(link->ifa_name, "eth0") != 0) link = link->ifa_next;
+	print((link->ifa_flags & wanted) == wanted);
+	print(CALL(getsockopt, fd, SOL_IP, IP_RECVTOS, buffer, &(int){4}));
+	print(CALL(getsockopt, fd, SOL_IP, IP_RECVTTL, buffer, &(int){4}));
+}

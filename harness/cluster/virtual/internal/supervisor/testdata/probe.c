@@ -5,7 +5,9 @@
 #include <cpuid.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <ifaddrs.h>
 #include <linux/futex.h>
+#include <net/if.h>
 #include <netinet/tcp.h>
 #include <poll.h>
 #include <pthread.h>
@@ -331,6 +333,7 @@ int main(int count, char **args) {
 	MODE("chance") chance();
 	MODE("syncs") syncs();
 	MODE("bulk") bulk();
+	MODE("settings") settings();
 	MODE("exit") return 3;
 	MODE("crash") *(volatile int *)8 = 0;
 	MODE("unknown") print(CALL(mount, 0)), print(result(syscall(500)));
