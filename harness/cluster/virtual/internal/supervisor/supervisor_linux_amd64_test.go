@@ -20,6 +20,7 @@ import (
 
 	"raftlab/harness/cluster/virtual/internal/service"
 	"raftlab/harness/cluster/virtual/internal/supervisor/kernel"
+	"raftlab/harness/testenv"
 	"raftlab/internal/overlay/wire"
 )
 
@@ -32,20 +33,27 @@ func (l *lab) succeeded(t *testing.T) string {
 	return l.output[service.Main]
 }
 
-func TestProbeSeesWhatItSeesOnLinux(t *testing.T) {
-	spec := probe(t, "compare")
+// onLinux returns what the probe prints without a supervisor.
+func onLinux(t *testing.T, mode string) string {
+	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	defer cancel()
-	onLinux := exec.CommandContext(ctx, filepath.Join(image, "probe"), "compare")
-	onLinux.Dir = t.TempDir()
-	want, err := onLinux.CombinedOutput()
+	cmd := exec.CommandContext(ctx, filepath.Join(image, "probe"), mode)
+	cmd.Dir = t.TempDir()
+	out, err := cmd.CombinedOutput()
 	if err != nil {
-		t.Fatalf("%v\n%s", err, want)
+		t.Fatalf("%v\n%s", err, out)
 	}
+	return string(out)
+}
+
+func TestProbeSeesWhatItSeesOnLinux(t *testing.T) {
+	spec := probe(t, "compare")
+	want := onLinux(t, "compare")
 	for seed := range int64(3) {
 		spec.Layer = probe(t).Layer
 		l := run(t, spec, seed)
-		diff := cmp.Diff(strings.Split(string(want), "\n"), strings.Split(l.succeeded(t), "\n"))
+		diff := cmp.Diff(strings.Split(want, "\n"), strings.Split(l.succeeded(t), "\n"))
 		if diff != "" || !slices.Equal(l.limits, []string{"io_uring in probe"}) {
 			t.Fatalf("seed %d: limits %q; -Linux +supervisor:\n%s", seed, l.limits, diff)
 		}
@@ -285,4 +293,12 @@ func TestThreadThatMovesBytesOfFileKeepsItsSpeed(t *testing.T) {
 
 func TestNetworkHasWhatRuntimesAskFor(t *testing.T) {
 	expectOutput(t, probe(t, "settings"), "1\n0\n0\n")
+}
+
+func TestSocketOfIPv6CarriesIPv4AsOnLinux(t *testing.T) {
+	fd, err := unix.Socket(unix.AF_INET6, unix.SOCK_STREAM, 0)
+	testenv.Require(t, err)
+	unix.Close(fd)
+	spec := probe(t, "six")
+	expectOutput(t, spec, onLinux(t, "six"))
 }

@@ -34,7 +34,7 @@ func (s *Socket) Bind(a Address) unix.Errno {
 	case !s.UDP && s.isTaken(a):
 		return unix.EADDRINUSE
 	}
-	if s.UDP {
+	if s.UDP && !s.isDeaf() {
 		shared := s.options.has(reusePort) || s.options.has(reuseAddress)
 		_, err := s.ask(wire.Message{Op: wire.Bind, A: int64(a), B: number(shared)})
 		if err != 0 {
@@ -50,7 +50,8 @@ func (s *Socket) isTaken(a Address) bool {
 	for _, other := range s.stack.sockets {
 		both := func(option int) bool { return s.options.has(option) && other.options.has(option) }
 		same := other.Local.port() == a.port() && (other.Local == a || other.Local.ip() == 0 || a.ip() == 0)
-		if same && !other.UDP && !both(reusePort) && (other.listens || !both(reuseAddress)) {
+		apart := s.family != other.family && (s.isDeaf() || other.isDeaf())
+		if same && !apart && !other.UDP && !both(reusePort) && (other.listens || !both(reuseAddress)) {
 			return true
 		}
 	}
@@ -74,10 +75,10 @@ func (s *Socket) Listen() unix.Errno {
 		return unix.EINVAL
 	}
 	err := s.needPort()
-	if err == 0 && !s.listens {
+	if err == 0 && !s.listens && !s.isDeaf() {
 		_, err = s.ask(wire.Message{Op: wire.Listen, A: int64(s.Local), B: number(s.options.has(reusePort))})
-		s.listens = err == 0
 	}
+	s.listens = err == 0
 	return err
 }
 
@@ -103,6 +104,9 @@ func (s *Socket) reach(a Address) (Address, unix.Errno) {
 		a |= localhost
 	}
 	switch {
+	case s.isDeaf():
+		s.stack.lab.Refuse("IPv6")
+		return 0, unix.ENETUNREACH
 	case s.Local.isLoopback() && !a.isLoopback() && a.ip() != s.stack.own(): // ip_route_output_key_hash_rcu in net/ipv4/route.c
 		return 0, unix.EINVAL
 	case a.ip() == wire.NameServer && !s.UDP:

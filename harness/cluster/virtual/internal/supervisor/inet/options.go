@@ -26,6 +26,7 @@ const (
 	reusePort
 	receiveTOS
 	receiveTTL
+	onlyIPv6
 )
 
 // bufferMax is the default of net.core.rmem_max and wmem_max.
@@ -51,6 +52,7 @@ var numeric = [...]numericOption{
 	reusePort:          {Option{unix.SOL_SOCKET, unix.SO_REUSEPORT}, 0, 0},
 	receiveTOS:         {Option{unix.SOL_IP, unix.IP_RECVTOS}, 0, 0}, // Erlang copies these two at each accept
 	receiveTTL:         {Option{unix.SOL_IP, unix.IP_RECVTTL}, 0, 0},
+	onlyIPv6:           {Option{unix.SOL_IPV6, unix.IPV6_V6ONLY}, 0, 0},
 
 	// These only change when packets leave, or what routers do. The lab's network has neither packets nor routers.
 	{Option{unix.SOL_TCP, unix.TCP_NODELAY}, 0, 0},
@@ -70,6 +72,10 @@ var numeric = [...]numericOption{
 	{Option{unix.SOL_IP, unix.IP_MULTICAST_ALL}, 1, 0},
 	{Option{unix.SOL_IP, unix.IP_BIND_ADDRESS_NO_PORT}, 0, 0},
 	{Option{unix.SOL_IP, unix.IP_RECVERR}, 0, 0}, // the resolver of glibc sets it for a connected socket, which gets errors anyway
+
+	// These concern only packets of IPv6.
+	{Option{unix.SOL_IPV6, unix.IPV6_TCLASS}, 0, 0},
+	{Option{unix.SOL_IPV6, unix.IPV6_RECVTCLASS}, 0, 0},
 }
 
 type options struct {
@@ -109,9 +115,9 @@ func (s *Socket) structure(o Option) []byte {
 func (s *Socket) SetOption(o Option, value []byte) unix.Errno {
 	i, structure := indexOf(o), s.structure(o)
 	switch {
-	case s.UDP && o.Level == unix.SOL_TCP, o.Level == unix.SOL_IPV6:
+	case s.UDP && o.Level == unix.SOL_TCP, o.Level == unix.SOL_IPV6 && s.family == unix.AF_INET:
 		return unix.ENOPROTOOPT
-	case len(value) < len(structure), i >= 0 && len(value) < 4:
+	case len(value) < len(structure), i >= 0 && len(value) < 4, i == onlyIPv6 && s.Local.port() != 0:
 		return unix.EINVAL
 	case structure != nil:
 		copy(structure, value)
@@ -155,7 +161,7 @@ func (s *Socket) Option(o Option) ([]byte, unix.Errno) {
 		kind, protocol = unix.SOCK_DGRAM, unix.IPPROTO_UDP
 	}
 	switch i := indexOf(o); {
-	case s.UDP && o.Level == unix.SOL_TCP, o.Level == unix.SOL_IPV6:
+	case s.UDP && o.Level == unix.SOL_TCP, o.Level == unix.SOL_IPV6 && s.family == unix.AF_INET:
 		return nil, unix.EOPNOTSUPP
 	case i >= 0:
 		return tracee.Bytes(s.options.values[i]), 0
@@ -170,7 +176,7 @@ func (s *Socket) Option(o Option) ([]byte, unix.Errno) {
 	case Option{unix.SOL_SOCKET, unix.SO_PROTOCOL}:
 		return tracee.Bytes(protocol), 0
 	case Option{unix.SOL_SOCKET, unix.SO_DOMAIN}:
-		return tracee.Bytes[int32](unix.AF_INET), 0
+		return tracee.Bytes(s.family), 0
 	case Option{unix.SOL_SOCKET, unix.SO_ACCEPTCONN}:
 		return tracee.Bytes(int32(number(s.listens))), 0
 	case Option{unix.SOL_IP, unix.IP_OPTIONS}:

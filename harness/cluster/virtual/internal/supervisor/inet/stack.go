@@ -19,29 +19,6 @@ import (
 	"raftlab/internal/overlay/wire"
 )
 
-// Address is an IPv4 address times 65536, plus a port.
-type Address int64
-
-const localhost = Address(127<<24|1) << 16
-
-func (a Address) ip() int64        { return int64(a >> 16) }
-func (a Address) port() Address    { return a & 0xffff }
-func (a Address) isLoopback() bool { return a>>40 == 127 }
-
-// AddressOf decodes the beginning of a struct sockaddr_in.
-func AddressOf(raw [8]byte) (a Address) {
-	for _, i := range [...]int{4, 5, 6, 7, 2, 3} {
-		a = a<<8 | Address(raw[i])
-	}
-	return a
-}
-
-// Raw returns a struct sockaddr_in.
-func (a Address) Raw() []byte {
-	raw := [unix.SizeofSockaddrInet4]byte{unix.AF_INET, 0, byte(a >> 8), byte(a), byte(a >> 40), byte(a >> 32), byte(a >> 24), byte(a >> 16)}
-	return raw[:]
-}
-
 // Lab also learns what does not behave as on Linux.
 type Lab interface {
 	service.Lab
@@ -68,6 +45,7 @@ type Socket struct {
 
 	stack    *Stack
 	id       int
+	family   int32
 	mirror   *mirror.Mirror // nil until a program has the socket
 	options  options
 	err      unix.Errno // which the next call reports, as sock_error in include/net/sock.h does
@@ -89,8 +67,8 @@ type Socket struct {
 }
 
 // New makes a socket.
-func (n *Stack) New(udp bool) *Socket {
-	s := &Socket{stack: n, id: wire.FirstSocket + n.opened, UDP: udp, options: usualOptions()}
+func (n *Stack) New(family int32, udp bool) *Socket {
+	s := &Socket{stack: n, id: wire.FirstSocket + n.opened, family: family, UDP: udp, options: usualOptions()}
 	n.opened++
 	n.sockets[s.id] = s
 	return s
@@ -140,7 +118,7 @@ func (n *Stack) Deliver(m wire.Message) {
 	case wire.Room:
 		s.room += m.A
 	case wire.Accepted:
-		accepted := &Socket{stack: n, id: int(m.A), options: s.options}
+		accepted := &Socket{stack: n, id: int(m.A), family: s.family, options: s.options}
 		n.sockets[accepted.id], s.backlog = accepted, append(s.backlog, accepted)
 		s.mirror.Arrive()
 	case wire.Failed:
@@ -234,7 +212,7 @@ func (n *Stack) Table(udp bool, user uint32) string {
 		return fmt.Sprintf("%08X:%04X", bits.ReverseBytes32(uint32(a.ip())), int(a.port()))
 	}
 	for i, id := range slices.Sorted(maps.Keys(n.sockets)) {
-		if s := n.sockets[id]; s.UDP == udp && s.Local.port() != 0 && (udp || s.state() != unix.BPF_TCP_CLOSE) {
+		if s := n.sockets[id]; s.UDP == udp && !s.isDeaf() && s.Local.port() != 0 && (udp || s.state() != unix.BPF_TCP_CLOSE) {
 			fmt.Fprintf(&text, "%4d: %s %s %02X 00000000:%08X 00:00000000 00000000 %5d        0 %d 1 0000000000000000 100 0 0 10 0\n",
 				i, hex(s.Local), hex(s.Remote), s.state(), len(s.unread), user, s.Number)
 		}

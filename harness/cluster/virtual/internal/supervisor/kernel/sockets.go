@@ -3,14 +3,12 @@
 package kernel
 
 import (
-	"bytes"
 	"fmt"
 	"slices"
 	"unsafe"
 
 	"golang.org/x/sys/unix"
 
-	"raftlab/harness/cluster/virtual/internal/service"
 	"raftlab/harness/cluster/virtual/internal/supervisor/inet"
 	"raftlab/harness/cluster/virtual/internal/supervisor/tracee"
 )
@@ -54,16 +52,14 @@ func socket(t *thread, a args) outcome {
 		return pass
 	case family == unix.AF_NETLINK && (protocol == unix.NETLINK_SOCK_DIAG || protocol == unix.NETLINK_AUDIT), protocol == unix.IPPROTO_MPTCP:
 		return failure(unix.EPROTONOSUPPORT) // as in a kernel without them; ss then reads /proc/net/tcp
-	case family == unix.AF_INET6:
-		return t.refuse("IPv6", unix.EAFNOSUPPORT)
-	case family != unix.AF_INET:
+	case family != unix.AF_INET && family != unix.AF_INET6:
 		return t.refuse(fmt.Sprint("a socket of the family ", family), unix.EAFNOSUPPORT)
 	case kind == unix.SOCK_STREAM && (protocol == 0 || protocol == unix.IPPROTO_TCP):
 	case kind == unix.SOCK_DGRAM && (protocol == 0 || protocol == unix.IPPROTO_UDP):
 	default:
 		return t.refuse("a socket that is neither TCP nor UDP", unix.EPROTONOSUPPORT)
 	}
-	return t.newDescriptor(a[1], func(f *file) { t.k.attach(t.k.network.New(kind == unix.SOCK_DGRAM), f) })
+	return t.newDescriptor(a[1], func(f *file) { t.k.attach(t.k.network.New(family, kind == unix.SOCK_DGRAM), f) })
 }
 
 // onSocket returns the handler of a call whose first argument is a socket. A nil handler for other sockets leaves them to the kernel.
@@ -82,15 +78,12 @@ func onSocket(ofInet func(*thread, args, *inet.Socket, *file) outcome, other fun
 	}
 }
 
-func (t *thread) address(name part) inet.Address {
-	if uint32(name.size) < unix.SizeofSockaddrInet4 {
-		panic(unix.EINVAL)
+func (t *thread) address(s *inet.Socket, name part) inet.Address {
+	a, err := s.Decode(tracee.GetAll[byte](t, name.address, int(min(uint32(name.size), unix.SizeofSockaddrInet6))))
+	if err != 0 {
+		panic(err)
 	}
-	raw := tracee.Get[[8]byte](t, name.address)
-	if raw[0] != unix.AF_INET && raw[0] != unix.AF_UNSPEC {
-		panic(unix.EAFNOSUPPORT)
-	}
-	return inet.AddressOf(raw)
+	return a
 }
 
 // putSized returns a value to a program that has given a place, and the place of its size.
@@ -110,7 +103,7 @@ func (t *thread) putSized(to part, value []byte, tellsAll bool) outcome {
 
 func bind(t *thread, a args, s *inet.Socket, _ *file) outcome {
 	t.k.mirrors.Dispatch() // the thread may just have closed the socket that had the address
-	return failure(s.Bind(t.address(part{a[1], a[2]})))
+	return failure(s.Bind(t.address(s, part{a[1], a[2]})))
 }
 
 func listen(t *thread, _ args, s *inet.Socket, _ *file) outcome {
@@ -131,7 +124,7 @@ func accept(t *thread, a args, s *inet.Socket, f *file) outcome {
 	case err != 0:
 		return failure(err)
 	case a[1] != 0:
-		t.putSized(part{a[1], a[2]}, accepted.Remote.Raw(), true)
+		t.putSized(part{a[1], a[2]}, s.Encode(accepted.Remote), true)
 	}
 	return t.newDescriptor(a[3], func(f *file) {
 		s.Accept()
@@ -144,7 +137,7 @@ func connect(t *thread, a args, s *inet.Socket, f *file) outcome {
 		return failure(s.Disconnect())
 	}
 	t.k.mirrors.Dispatch()
-	err := s.Connect(t.address(part{a[1], a[2]}))
+	err := s.Connect(t.address(s, part{a[1], a[2]}))
 	if err != unix.EINPROGRESS && err != unix.EALREADY || !f.blocks(0) {
 		return failure(err)
 	}
@@ -156,7 +149,7 @@ func connect(t *thread, a args, s *inet.Socket, f *file) outcome {
 }
 
 func getsockname(t *thread, a args, s *inet.Socket, _ *file) outcome {
-	return t.putSized(part{a[1], a[2]}, s.Local.Raw(), true)
+	return t.putSized(part{a[1], a[2]}, s.Encode(s.Local), true)
 }
 
 func getpeername(t *thread, a args, s *inet.Socket, _ *file) outcome {
@@ -164,7 +157,7 @@ func getpeername(t *thread, a args, s *inet.Socket, _ *file) outcome {
 	if err != 0 {
 		return failure(err)
 	}
-	return t.putSized(part{a[1], a[2]}, peer.Raw(), true)
+	return t.putSized(part{a[1], a[2]}, s.Encode(peer), true)
 }
 
 func shutdown(_ *thread, a args, s *inet.Socket, _ *file) outcome {
@@ -214,7 +207,7 @@ func (t *thread) receive(s *inet.Socket, f *file, m message) outcome {
 	var name []byte
 	var flags uint32
 	if s.UDP {
-		name = from.Raw()
+		name = s.Encode(from)
 		if n < len(data) {
 			flags = unix.MSG_TRUNC
 		}
@@ -244,7 +237,7 @@ func (t *thread) send(s *inet.Socket, f *file, m message) outcome {
 	}
 	var to *inet.Address
 	if s.UDP && m.name.address != 0 {
-		to = new(t.address(m.name))
+		to = new(t.address(s, m.name))
 	}
 	for {
 		size, err := s.Room(m.size() - t.progress)
@@ -292,88 +285,6 @@ func several(t *thread, a args, s *inet.Socket, f *file) outcome {
 		t.progress, a[3] = 0, a[3]|unix.MSG_DONTWAIT
 	}
 	return outcome(count)
-}
-
-func severalOnUnix(t *thread, _ args, _ *file) outcome {
-	return t.refuse("several messages at once on a Unix socket", unix.ENOSYS)
-}
-
-// unixPath returns the path in a struct sockaddr_un, or an empty string. Abstract names belong to the network of the service.
-func (t *thread) unixPath(name part) string {
-	raw := tracee.GetAll[byte](t, name.address, int(min(uint32(name.size), unix.SizeofSockaddrUnix)))
-	if len(raw) < 2 || raw[0] != unix.AF_UNIX {
-		return ""
-	}
-	path, _, _ := bytes.Cut(raw[2:], []byte{0})
-	return string(path)
-}
-
-// checkTarget fails the call if an address leads to a socket that no program of the service has made. A read-only mount does not
-// protect it.
-func (t *thread) checkTarget(name part) {
-	path := t.unixPath(name)
-	if path == "" {
-		return
-	}
-	s, err := t.statPath(currentDir, path)
-	if err != nil { // the kernel might find more, through the links of /proc
-		panic(resultOf(0, err))
-	}
-	// What lies in the layer or on the lab's disk was left by an earlier process, and the kernel refuses it.
-	if s.Mode&unix.S_IFMT == unix.S_IFSOCK && !t.k.files.bound[inodeOf(&s)] && !t.k.isOwn(t.resolve(currentDir, path, true)) {
-		panic(t.refuse("a Unix socket of the real machine", unix.ECONNREFUSED))
-	}
-}
-
-func bindUnix(t *thread, a args, _ *file) outcome {
-	path := t.unixPath(part{a[1], a[2]})
-	if path == "" {
-		return pass
-	}
-	result := t.real()
-	if s, err := t.statPath(currentDir, path); result == 0 && err == nil {
-		t.k.files.bound[inodeOf(&s)] = true
-		t.k.changed(service.FileCall{Kind: service.Special, Path: t.resolve(currentDir, path, false), FD: -1})
-	}
-	return result
-}
-
-func connectUnix(t *thread, a args, f *file) outcome {
-	t.checkTarget(part{a[1], a[2]})
-	if !f.blocks(0) {
-		return pass
-	}
-	result := f.withoutWaiting(func() outcome { return t.real() })
-	if result == failure(unix.EAGAIN) { // the backlog is full
-		return t.tryLater()
-	}
-	return result
-}
-
-func acceptUnix(t *thread, _ args, f *file) outcome {
-	listens, _ := unix.GetsockoptInt(f.fd, unix.SOL_SOCKET, unix.SO_ACCEPTCONN) // the kernel reports the error to the program
-	if listens == 0 || f.has(unix.POLLIN) {
-		return pass
-	}
-	return t.await(f, unix.POLLIN, 0)
-}
-
-// getsockoptUnix shows the pretended user of the peer.
-func getsockoptUnix(t *thread, a args, _ *file) outcome {
-	if int32(a[1]) != unix.SOL_SOCKET || int32(a[2]) != unix.SO_PEERCRED {
-		return pass
-	}
-	result := t.real()
-	if result != 0 || tracee.Get[uint32](t, a[4]) < unix.SizeofUcred {
-		return result
-	}
-	peer, owner := tracee.Get[unix.Ucred](t, a[3]), t
-	if i := slices.IndexFunc(t.k.processes, func(p *process) bool { return p.id == int(peer.Pid) }); i >= 0 {
-		owner = t.k.processes[i].threads[0]
-	}
-	peer.Uid, peer.Gid = owner.ids[ofUser].effective, owner.ids[ofGroup].effective
-	tracee.Put(t, a[3], peer)
-	return 0
 }
 
 // ioctl allows the requests that only ask, or that change a descriptor.

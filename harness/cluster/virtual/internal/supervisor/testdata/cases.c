@@ -82,3 +82,43 @@ static void settings(void) {
 	print(CALL(getsockopt, fd, SOL_IP, IP_RECVTOS, buffer, &(int){4}));
 	print(CALL(getsockopt, fd, SOL_IP, IP_RECVTTL, buffer, &(int){4}));
 }
+
+static void showName(int call, int fd) {
+	struct sockaddr_in6 name = {0};
+	int length = sizeof name;
+	syscall(call, fd, &name, &length);
+	printf("%d %d %s\n", length, name.sin6_family, inet_ntop(AF_INET6, &name.sin6_addr, buffer, 99));
+}
+
+// six uses IPv4 through sockets of IPv6.
+static void six(void) {
+	struct sockaddr_in6 name = {AF_INET6};
+	int both = socket(AF_INET6, SOCK_STREAM, 0);
+	SHOW(setsockopt, both, SOL_IPV6, IPV6_V6ONLY, &(int){0}, 4);
+	if (SHOW(bind, both, &name, sizeof name) < 0) return;
+	SHOW(setsockopt, both, SOL_IPV6, IPV6_V6ONLY, &(int){1}, 4);
+	SHOW(listen, both, 8);
+	showName(SYS_getsockname, both);
+	CALL(getsockname, both, &name, &(int){sizeof name});
+	place = (struct sockaddr_in){AF_INET, name.sin6_port, {htonl(INADDR_LOOPBACK)}};
+	SHOW(bind, socket(AF_INET, SOCK_STREAM, 0), &place, sizeof place);
+	SHOW(connect, socket(AF_INET, SOCK_STREAM, 0), &place, sizeof place);
+	showName(SYS_getpeername, accept(both, 0, 0));
+
+	int client = socket(AF_INET6, SOCK_STREAM, 0);
+	inet_pton(AF_INET6, "::ffff:127.0.0.1", &name.sin6_addr);
+	SHOW(setsockopt, client, SOL_IPV6, IPV6_V6ONLY, &(int){0}, 4);
+	SHOW(connect, client, &place, sizeof place);
+	SHOW(connect, client, &name, sizeof name);
+	showName(SYS_getsockname, client);
+
+	int only = socket(AF_INET6, SOCK_STREAM, 0);
+	int four = bound(SOCK_STREAM);
+	name = (struct sockaddr_in6){AF_INET6, place.sin_port};
+	SHOW(setsockopt, only, SOL_IPV6, IPV6_V6ONLY, &(int){1}, 4);
+	SHOW(bind, only, &name, sizeof name);
+	SHOW(listen, only, 8);
+	SHOW(connect, socket(AF_INET, SOCK_STREAM, 0), &place, sizeof place);
+	SHOW(listen, four, 8);
+	SHOW(connect, socket(AF_INET, SOCK_STREAM, 0), &place, sizeof place);
+}

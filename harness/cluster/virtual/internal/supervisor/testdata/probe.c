@@ -334,6 +334,7 @@ int main(int count, char **args) {
 	MODE("syncs") syncs();
 	MODE("bulk") bulk();
 	MODE("settings") settings();
+	MODE("six") six();
 	MODE("exit") return 3;
 	MODE("crash") *(volatile int *)8 = 0;
 	MODE("unknown") print(CALL(mount, 0)), print(result(syscall(500)));

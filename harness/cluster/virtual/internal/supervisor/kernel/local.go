@@ -1,0 +1,97 @@
+//go:build linux && amd64
+
+package kernel
+
+import (
+	"bytes"
+	"slices"
+
+	"golang.org/x/sys/unix"
+
+	"raftlab/harness/cluster/virtual/internal/service"
+	"raftlab/harness/cluster/virtual/internal/supervisor/tracee"
+)
+
+// This file is about Unix sockets, which are real.
+
+func severalOnUnix(t *thread, _ args, _ *file) outcome {
+	return t.refuse("several messages at once on a Unix socket", unix.ENOSYS)
+}
+
+// unixPath returns the path in a struct sockaddr_un, or an empty string. Abstract names belong to the network of the service.
+func (t *thread) unixPath(name part) string {
+	raw := tracee.GetAll[byte](t, name.address, int(min(uint32(name.size), unix.SizeofSockaddrUnix)))
+	if len(raw) < 2 || raw[0] != unix.AF_UNIX {
+		return ""
+	}
+	path, _, _ := bytes.Cut(raw[2:], []byte{0})
+	return string(path)
+}
+
+// checkTarget fails the call if an address leads to a socket that no program of the service has made. A read-only mount does not
+// protect it.
+func (t *thread) checkTarget(name part) {
+	path := t.unixPath(name)
+	if path == "" {
+		return
+	}
+	s, err := t.statPath(currentDir, path)
+	if err != nil { // the kernel might find more, through the links of /proc
+		panic(resultOf(0, err))
+	}
+	// What lies in the layer or on the lab's disk was left by an earlier process, and the kernel refuses it.
+	if s.Mode&unix.S_IFMT == unix.S_IFSOCK && !t.k.files.bound[inodeOf(&s)] && !t.k.isOwn(t.resolve(currentDir, path, true)) {
+		panic(t.refuse("a Unix socket of the real machine", unix.ECONNREFUSED))
+	}
+}
+
+func bindUnix(t *thread, a args, _ *file) outcome {
+	path := t.unixPath(part{a[1], a[2]})
+	if path == "" {
+		return pass
+	}
+	result := t.real()
+	if s, err := t.statPath(currentDir, path); result == 0 && err == nil {
+		t.k.files.bound[inodeOf(&s)] = true
+		t.k.changed(service.FileCall{Kind: service.Special, Path: t.resolve(currentDir, path, false), FD: -1})
+	}
+	return result
+}
+
+func connectUnix(t *thread, a args, f *file) outcome {
+	t.checkTarget(part{a[1], a[2]})
+	if !f.blocks(0) {
+		return pass
+	}
+	result := f.withoutWaiting(func() outcome { return t.real() })
+	if result == failure(unix.EAGAIN) { // the backlog is full
+		return t.tryLater()
+	}
+	return result
+}
+
+func acceptUnix(t *thread, _ args, f *file) outcome {
+	listens, _ := unix.GetsockoptInt(f.fd, unix.SOL_SOCKET, unix.SO_ACCEPTCONN) // the kernel reports the error to the program
+	if listens == 0 || f.has(unix.POLLIN) {
+		return pass
+	}
+	return t.await(f, unix.POLLIN, 0)
+}
+
+// getsockoptUnix shows the pretended user of the peer.
+func getsockoptUnix(t *thread, a args, _ *file) outcome {
+	if int32(a[1]) != unix.SOL_SOCKET || int32(a[2]) != unix.SO_PEERCRED {
+		return pass
+	}
+	result := t.real()
+	if result != 0 || tracee.Get[uint32](t, a[4]) < unix.SizeofUcred {
+		return result
+	}
+	peer, owner := tracee.Get[unix.Ucred](t, a[3]), t
+	if i := slices.IndexFunc(t.k.processes, func(p *process) bool { return p.id == int(peer.Pid) }); i >= 0 {
+		owner = t.k.processes[i].threads[0]
+	}
+	peer.Uid, peer.Gid = owner.ids[ofUser].effective, owner.ids[ofGroup].effective
+	tracee.Put(t, a[3], peer)
+	return 0
+}
