@@ -23,12 +23,15 @@ import (
 
 func init() { overlay.CheckSupervisor = supervisor.Check }
 
+// uptime is what the monotonic clock shows at the start of a run.
+const uptime = 1000 * time.Second
+
 // startImage fills the root directory with what only this process has, and starts the supervisor.
 func (g *guest) startImage(prepare func(*wire.Page)) (*overlay.Process, error) {
 	m, c := g.machine, g.machine.Container
 	spec := service.Spec{
 		Image: c.Root, Hostname: cmp.Or(m.Hostname, m.Name), Main: g.command(m.Args, nil), Assertions: g.assertionsFile(),
-		Began: g.k.realBegin, Init: c.Init,
+		Began: g.k.realBegin, Boot: g.k.began.Add(-uptime).UnixNano(), Init: c.Init,
 	}
 	err := os.Mkdir(g.root, 0o700)
 	if c.Root != "/" {
@@ -85,6 +88,7 @@ func (g *guest) mounts() (all []service.Mount, err error) {
 			mount.Source = ""
 		case m.Kind == overlay.Volume:
 			mount.Source, err = g.k.storage.volume(m.Name, g.k.setup.Machines)
+			mount.Own = g.k.setup.Owner(m) == g.name
 		}
 		if err != nil {
 			return nil, fmt.Errorf("mount %s: %w", m.Target, err)

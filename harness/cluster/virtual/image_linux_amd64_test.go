@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net/netip"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -184,4 +185,24 @@ func TestAKilledSupervisorIsNotTheFaultOfTheService(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 	expectLog(t, onDisk("sleep 1; exit 137"), nil, "")
+}
+
+// expectAfterRestart runs a script twice, ten seconds apart, without a simulated disk.
+func expectAfterRestart(t *testing.T, text, want string) {
+	t.Helper()
+	lab := &overlay.Setup{Machines: []overlay.Machine{script("db", "data", text+"; sleep 99")}}
+	expectLog(t, lab, func(ctx context.Context, c harness.Cluster) error {
+		return errors.Join(kill("db")(ctx, c), c.Start(ctx, "db"))
+	}, want)
+}
+
+func TestTheMonotonicClockOfAnImageGoesOnAfterARestart(t *testing.T) {
+	expectAfterRestart(t, "cut -c 1-3 /proc/uptime", "100\n101\n")
+}
+
+func TestASocketThatAServiceHasLeftInItsVolumeIsNoLimit(t *testing.T) {
+	_, err := exec.LookPath("perl")
+	testenv.Require(t, err)
+	const text = `perl -e '$a = "\1\0/mnt/s\0"; socket S, 1, 1, 0; connect S, $a; print "$!\n"; bind S, $a'`
+	expectAfterRestart(t, text, "No such file or directory\nConnection refused\n")
 }

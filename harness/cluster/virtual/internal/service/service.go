@@ -32,7 +32,7 @@ type Spec struct {
 	// Assertions, if not empty, is the path of a file whose content also goes to the stream wire.Assertions.
 	Assertions string
 
-	// Boot is the time of the lab at which the monotonic clock was zero. Zero means shortly before the first turn.
+	// Boot is the time of the lab at which the monotonic clock was zero. As in a container, a restart does not change it.
 	Boot int64
 	// Began is a real time before the run made its first file, and after the image was unpacked. A file with a time between Began and the
 	// real present has got it from the real kernel, so the service sees a virtual time instead. Both times are nanoseconds since 1970.
@@ -44,6 +44,7 @@ type Mount struct {
 	Source   string // empty for a new tmpfs
 	Target   string
 	ReadOnly bool
+	Own      bool // only this service writes to Source
 	Recorded bool // the Recorder sees the changes below Target
 }
 

@@ -77,6 +77,7 @@ const start = 946684800 * int64(time.Second)
 
 func newLab(spec service.Spec, seed int64) (*lab, error) {
 	l := &lab{seed: seed, output: map[int]string{}, exits: map[int]int{}, bound: map[int64]int{}, peers: map[int]int{}, ports: 40000}
+	spec.Boot = start
 	p, err := Start(spec, func(page *wire.Page) {
 		page.Seed, page.Preempt, page.Address, page.Buffer, page.From, page.Now = seed, 10, 10<<24|2, 1<<20, start, start
 	})

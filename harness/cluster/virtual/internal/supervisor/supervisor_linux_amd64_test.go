@@ -130,7 +130,7 @@ func TestNothingReachesRealSocket(t *testing.T) {
 	spec.Mounts = []service.Mount{{Source: shared, Target: "/shared", ReadOnly: true}}
 	l := run(t, spec, 1)
 	if got := l.succeeded(t); got != "ECONNREFUSED\nECONNREFUSED\n" || !slices.Contains(l.limits,
-		"a Unix socket of the real machine in probe") {
+		"a Unix socket of another service or of the real machine in probe") {
 		t.Errorf("got %q and the limits %q", got, l.limits)
 	}
 	spec.Main.Args[3] = "/proc/self/root/shared/s"

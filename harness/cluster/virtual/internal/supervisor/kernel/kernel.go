@@ -128,9 +128,6 @@ func (k *kernel) end(cause any) (exit int) {
 
 func (k *kernel) boot() {
 	tracee.Check("read the setup", json.Unmarshal(k.page.In.Pop().Data, &k.spec))
-	if k.spec.Boot == 0 {
-		k.spec.Boot = k.now - 1000*second
-	}
 	var seed [32]byte
 	binary.LittleEndian.PutUint64(seed[:], uint64(k.page.Seed))
 	k.random, k.entropy, k.skew = rand.New(rand.NewPCG(uint64(k.page.Seed), 0)), rand.NewChaCha8(seed), k.page.Skew

@@ -39,9 +39,9 @@ func (t *thread) checkTarget(name part) {
 	if err != nil { // the kernel might find more, through the links of /proc
 		panic(resultOf(0, err))
 	}
-	// What lies in the layer or on the lab's disk was left by an earlier process, and the kernel refuses it.
+	// What lies in the layer or in a volume of its own was left by an earlier process, and the kernel refuses it.
 	if s.Mode&unix.S_IFMT == unix.S_IFSOCK && !t.k.files.bound[inodeOf(&s)] && !t.k.isOwn(t.resolve(currentDir, path, true)) {
-		panic(t.refuse("a Unix socket of the real machine", unix.ECONNREFUSED))
+		panic(t.refuse("a Unix socket of another service or of the real machine", unix.ECONNREFUSED))
 	}
 }
 

@@ -97,10 +97,10 @@ func (k *kernel) isRecorded(name string) bool {
 	return m != nil && m.Recorded
 }
 
-// isOwn reports whether a path lies in the layer, in memory, or on the lab's disk, where no program of the real machine puts anything.
+// isOwn reports whether a path lies in the layer, in memory, or in a volume of its own, where no other program puts anything.
 func (k *kernel) isOwn(name string) bool {
 	if m := k.mountOf(name); m != nil {
-		return m.Recorded || m.Source == ""
+		return m.Recorded || m.Own || m.Source == ""
 	}
 	return name != "" && k.spec.Layer != ""
 }
