@@ -302,3 +302,12 @@ func TestSocketOfIPv6CarriesIPv4AsOnLinux(t *testing.T) {
 	spec := probe(t, "six")
 	expectOutput(t, spec, onLinux(t, "six"))
 }
+
+func TestOrderOfDirectoryIsTheSameOnEachFileSystem(t *testing.T) {
+	want := run(t, probe(t, "order", "/dev/shm/d"), 1).succeeded(t)
+	for _, dir := range []string{"/d", "/volume/d"} {
+		spec := probe(t, "order", dir)
+		spec.Mounts = []service.Mount{{Source: t.TempDir(), Target: "/volume"}}
+		expectOutput(t, spec, want)
+	}
+}

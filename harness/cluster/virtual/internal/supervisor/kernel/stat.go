@@ -3,7 +3,6 @@
 package kernel
 
 import (
-	"encoding/binary"
 	"fmt"
 	"os"
 	"path"
@@ -11,7 +10,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/cespare/xxhash/v2"
 	"golang.org/x/sys/unix"
 
 	"raftlab/harness/cluster/virtual/internal/supervisor/procfs"
@@ -142,20 +140,6 @@ func statfs(t *thread, a args) outcome {
 		s.Blocks, s.Bfree, s.Bavail = blocks, blocks/10*9, blocks/10*9
 		tracee.Put(t, a[1], s)
 	}
-	return result
-}
-
-// getdents replaces the real numbers of inodes. As on overlayfs, they need not be those of stat.
-func getdents(t *thread, a args) outcome {
-	result := t.real()
-	list := tracee.GetAll[byte](t, a[1], int(max(0, result)))
-	const sizeAt, nameAt = 16, 19 // in a struct linux_dirent64
-	for rest := list; len(rest) > 0; {
-		size := binary.NativeEndian.Uint16(rest[sizeAt:])
-		binary.NativeEndian.PutUint64(rest, xxhash.Sum64String(unix.ByteSliceToString(rest[nameAt:size]))>>33|1)
-		rest = rest[size:]
-	}
-	t.Write(a[1], list)
 	return result
 }
 

@@ -122,3 +122,27 @@ static void six(void) {
 	SHOW(listen, four, 8);
 	SHOW(connect, socket(AF_INET, SOCK_STREAM, 0), &place, sizeof place);
 }
+
+// directory fills a new directory, and empties it while it reads it in small parts. It returns a hash of the order.
+static unsigned directory(const char *name) {
+	mkdir(name, 0700);
+	int fd = open(name, O_RDONLY);
+	for (int i = 0; i < 50; i++) {
+		sprintf(buffer, "%d", i);
+		mkdirat(fd, buffer, 0700);
+	}
+	SHOW(getdents64, fd, buffer, 8);
+	unsigned order = 0;
+	int count = 0;
+	for (long n; (n = CALL(getdents64, fd, buffer, 100)) > 0;) {
+		for (struct dirent64 *e = (void *)buffer; (char *)e < buffer + n; e = (void *)e + e->d_reclen) {
+			order = 31 * order + atoi(e->d_name);
+			count++;
+			unlinkat(fd, e->d_name, AT_REMOVEDIR);
+		}
+	}
+	show("names", count);
+	lseek(fd, 0, SEEK_SET);
+	SHOW(getdents64, fd, buffer, 100);
+	return order;
+}

@@ -3,6 +3,7 @@
 #define _GNU_SOURCE
 #include <arpa/inet.h>
 #include <cpuid.h>
+#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <ifaddrs.h>
@@ -287,6 +288,7 @@ static void compare(void) {
 	clocks(), timers(), signals(), processes(), pipes(), tcp(), udp(), files(), machine(), optional();
 	kills();
 	robust();
+	directory("many");
 }
 
 static void list(void) {
@@ -335,6 +337,7 @@ int main(int count, char **args) {
 	MODE("bulk") bulk();
 	MODE("settings") settings();
 	MODE("six") six();
+	MODE("order") print(directory(args[2]));
 	MODE("exit") return 3;
 	MODE("crash") *(volatile int *)8 = 0;
 	MODE("unknown") print(CALL(mount, 0)), print(result(syscall(500)));
