@@ -2,8 +2,10 @@ package virtual
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"math/rand/v2"
+	"os"
 	"slices"
 	"sync"
 	"syscall"
@@ -50,9 +52,13 @@ func newConductor(n *network.Network, limits *limit.Set, setup *overlay.Setup) (
 	if err != nil {
 		return nil, err
 	}
+	made, err := os.Stat(temp.Path())
+	if err != nil {
+		return nil, errors.Join(err, temp.Close())
+	}
 	setup.Trace = nil
 	k := &conductor{net: n, limits: limits, setup: setup, temp: temp, began: time.Now(), starts: map[string]int{}}
-	k.storage, k.realBegin = storage(temp.Path()), realTime()-int64(time.Second) // the kernel gives files the time of its last tick
+	k.storage, k.realBegin = storage(temp.Path()), made.ModTime().UnixNano()
 	k.woken, k.done = make(chan struct{}, 1), make(chan struct{})
 	k.checked, k.cost = map[string]bool{}, cost{labBefore: labCPU(), sent: map[string]int{}}
 	go k.conduct()

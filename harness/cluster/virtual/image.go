@@ -8,7 +8,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
 	"time"
 
 	"raftlab/harness"
@@ -124,13 +123,6 @@ func (g *guest) withNames(mounts []overlay.Mount) []overlay.Mount {
 		}
 	}
 	return mounts
-}
-
-// realTime returns the time of the real machine, also in a bubble.
-func realTime() int64 {
-	var now syscall.Timeval
-	_ = syscall.Gettimeofday(&now) // fails only for an invalid address
-	return now.Nano()
 }
 
 // startIdle starts a machine that is no member of the cluster, and that executes only jobs.

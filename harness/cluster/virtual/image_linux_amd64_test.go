@@ -206,3 +206,7 @@ func TestASocketThatAServiceHasLeftInItsVolumeIsNoLimit(t *testing.T) {
 	const text = `perl -e '$a = "\1\0/mnt/s\0"; socket S, 1, 1, 0; connect S, $a; print "$!\n"; bind S, $a'`
 	expectAfterRestart(t, text, "No such file or directory\nConnection refused\n")
 }
+
+func TestAFileInAVolumeKeepsItsTimeOverARestart(t *testing.T) {
+	expectAfterRestart(t, "sleep 3; test -e /mnt/a || echo > /mnt/a; date -r /mnt/a +%S", "03\n03\n")
+}

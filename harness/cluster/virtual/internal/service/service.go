@@ -4,7 +4,7 @@
 // turns, asks questions, and sends the same messages for sockets. It ends when the main command does, with the exit code of that command.
 //
 // Of the Page, it reads Seed, Preempt (one of so many calls lets another thread run), Stall, Address, Buffer, From, Now and Skew. The wall
-// clock of the service shows the time of the lab plus Skew. It must not pass through the real time of the run: see Spec.Began.
+// clock of the service shows the time of the lab plus Skew.
 package service
 
 import (
@@ -34,8 +34,8 @@ type Spec struct {
 
 	// Boot is the time of the lab at which the monotonic clock was zero. As in a container, a restart does not change it.
 	Boot int64
-	// Began is a real time before the run made its first file, and after the image was unpacked. A file with a time between Began and the
-	// real present has got it from the real kernel, so the service sees a virtual time instead. Both times are nanoseconds since 1970.
+	// Began is the real time of the first file of the run. Where the real kernel has given a file this time or a later one, the service
+	// sees a virtual time instead. Both times are nanoseconds since 1970.
 	Began int64
 }
 

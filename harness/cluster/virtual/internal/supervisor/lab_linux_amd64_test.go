@@ -51,8 +51,12 @@ func probe(t *testing.T, args ...string) service.Spec {
 	}
 	layer := t.TempDir()
 	t.Cleanup(func() { _ = os.Chmod(filepath.Join(layer, "work", "work"), 0o700) }) // overlayfs has made it
+	made, err := os.Stat(layer)
+	if err != nil {
+		t.Fatal(err)
+	}
 	return service.Spec{
-		Image: image, Layer: layer, Hostname: "n1", Init: true, Began: time.Now().UnixNano(),
+		Image: image, Layer: layer, Hostname: "n1", Init: true, Began: made.ModTime().UnixNano(),
 		Main: service.Command{Args: append([]string{"/probe"}, args...), Dir: "/work"},
 	}
 }

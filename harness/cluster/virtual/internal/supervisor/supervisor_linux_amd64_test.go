@@ -311,3 +311,23 @@ func TestOrderOfDirectoryIsTheSameOnEachFileSystem(t *testing.T) {
 		expectOutput(t, spec, want)
 	}
 }
+
+func TestFileInLayerKeepsItsTimeOverRestart(t *testing.T) {
+	spec := probe(t, "modified", "a")
+	for range 2 {
+		expectOutput(t, spec, "946684805\n")
+	}
+}
+
+func TestFileKeepsTimeThatLiesInOrJustBeforeRealRun(t *testing.T) {
+	began := time.Unix(1_500_000_000, 500)
+	for _, at := range []time.Time{began.Add(-time.Millisecond), began.Add(time.Hour).Truncate(time.Second)} {
+		spec, dir := probe(t, "modified", "/volume"), t.TempDir()
+		spec.Began, spec.Mounts = began.UnixNano(), []service.Mount{{Source: dir, Target: "/volume"}}
+		err := os.Chtimes(dir, at, at)
+		if err != nil {
+			t.Fatal(err)
+		}
+		expectOutput(t, spec, fmt.Sprintln(at.Unix()))
+	}
+}

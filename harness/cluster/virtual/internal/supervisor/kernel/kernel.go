@@ -100,6 +100,7 @@ func Run(page *wire.Page) (exit int) {
 	defer func() {
 		cause := recover()
 		if k.box != nil {
+			k.keepTimes()
 			k.box.Close()
 		}
 		exit = k.end(cause)
@@ -208,8 +209,6 @@ func (k *kernel) apply(m wire.Message) {
 		k.commands[m.ID].feed(m.Data)
 	case wire.Synced:
 		k.synced(m.ID, unix.Errno(m.A))
-	case wire.Times:
-		k.restoreTime(string(m.Data), m.B)
 	default:
 		k.network.Deliver(m)
 	}

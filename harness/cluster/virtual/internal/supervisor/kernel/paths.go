@@ -15,6 +15,7 @@ import (
 
 	"raftlab/harness/cluster/virtual/internal/service"
 	"raftlab/harness/cluster/virtual/internal/supervisor/tracee"
+	"raftlab/internal/overlay/wire"
 )
 
 // currentDir is AT_FDCWD as an argument.
@@ -296,7 +297,7 @@ func setTimes(unit int64) handler {
 		} else {
 			c = t.named(service.Touch, a[0], a[1], follow)
 		}
-		c.Time = t.k.wall()
+		c.Time = wire.FileTime(t.k.wall())
 		if a[2] != 0 && unit == second {
 			c.Time = tracee.Get[int64](t, a[2]+8) * second
 		} else if a[2] != 0 {

@@ -8,10 +8,10 @@ import (
 	"path"
 	"strconv"
 	"strings"
-	"time"
 
 	"golang.org/x/sys/unix"
 
+	"raftlab/harness/cluster/virtual/internal/service"
 	"raftlab/harness/cluster/virtual/internal/supervisor/procfs"
 	"raftlab/harness/cluster/virtual/internal/supervisor/sandbox"
 	"raftlab/harness/cluster/virtual/internal/supervisor/tracee"
@@ -26,7 +26,7 @@ func inodeOf(s *unix.Stat_t) inode { return inode{s.Dev, s.Ino} }
 // files replaces what the real kernel says about files, where that differs from run to run.
 type files struct {
 	procDevice, pipeDevice uint64
-	started                int64 // by the wall clock; the time of the files that an earlier process has left
+	started                int64 // by the wall clock; the time of the files whose last change the supervisor has not seen
 
 	numbers  map[inode]uint64 // in the order in which programs have seen them
 	removed  map[inode]uint64 // the same for files without a name, whose real numbers the kernel will use again
@@ -81,23 +81,48 @@ func (f *files) forget(s *unix.Stat_t) {
 
 func (k *kernel) touch(s *unix.Stat_t) { k.files.modified[inodeOf(s)] = wire.FileTime(k.wall()) }
 
-// restoreTime takes the time of a file that the lab has copied from its disk.
-func (k *kernel) restoreTime(name string, modified int64) {
-	if s, err := k.lstat(name); err == nil {
-		k.files.modified[inodeOf(&s)] = modified
+// hasRealTime reports whether the real kernel has given a file its time during this run. The virtual date may be the real one, so the hour
+// does not tell. But the kernel sets the ctime with it (inode(7)), and its nanoseconds are not round, as ours and those of an image are.
+func (k *kernel) hasRealTime(s *unix.Stat_t) bool {
+	at := s.Mtim.Nano()
+	return at >= k.spec.Began && (s.Mtim == s.Ctim || at < s.Ctim.Nano() && at != wire.FileTime(at))
+}
+
+// timeOf returns the time of the last change that programs see.
+func (k *kernel) timeOf(s *unix.Stat_t) unix.Timespec {
+	kind, isReal := s.Mode&unix.S_IFMT, k.hasRealTime(s)
+	switch modified, known := k.files.modified[inodeOf(s)]; {
+	case isReal && known && s.Nlink > 0:
+		return unix.NsecToTimespec(modified)
+	case isReal || s.Dev == k.files.procDevice || kind != unix.S_IFREG && kind != unix.S_IFDIR && kind != unix.S_IFLNK:
+		return unix.NsecToTimespec(k.files.started)
+	}
+	return s.Mtim
+}
+
+// keepTimes gives the real files their virtual times, for the next supervisor of the service. The lab's disk does so for its own files.
+func (k *kernel) keepTimes() {
+	keep := func(source, target string) {
+		s, err := k.lstat(target)
+		if err == nil && k.hasRealTime(&s) {
+			at := k.timeOf(&s)
+			_ = unix.UtimesNanoAt(unix.AT_FDCWD, source, []unix.Timespec{at, at}, unix.AT_SYMLINK_NOFOLLOW) // or it gets files.started
+		}
+	}
+	if k.spec.Layer != "" {
+		walk(service.Mount{Source: path.Join(k.spec.Layer, "upper"), Target: "/"}, keep)
+	}
+	for _, m := range k.spec.Mounts {
+		if m.Own {
+			walk(m, keep)
+		}
 	}
 }
 
 func (t *thread) clean(s *unix.Stat_t) {
 	f := &t.k.files
 	kind := s.Mode & unix.S_IFMT
-	const slack = second // the kernel takes the times of files from a coarse clock
-	isReal := s.Mtim.Nano() >= t.k.spec.Began-slack && s.Mtim.Nano() <= time.Now().UnixNano()
-	if modified, known := f.modified[inodeOf(s)]; isReal && known && s.Nlink > 0 {
-		s.Mtim = unix.NsecToTimespec(modified)
-	} else if isReal || s.Dev == f.procDevice || kind != unix.S_IFREG && kind != unix.S_IFDIR && kind != unix.S_IFLNK {
-		s.Mtim = unix.NsecToTimespec(f.started)
-	}
+	s.Mtim = t.k.timeOf(s)
 	s.Atim, s.Ctim, s.Uid, s.Gid = s.Mtim, s.Mtim, t.ids[ofUser].effective, t.ids[ofGroup].effective
 	s.Ino, s.Dev = f.number(s), f.numberIn(f.numbers, inode{device: s.Dev})
 	if kind == unix.S_IFDIR {

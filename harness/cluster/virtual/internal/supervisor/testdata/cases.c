@@ -146,3 +146,14 @@ static unsigned directory(const char *name) {
 	SHOW(getdents64, fd, buffer, 100);
 	return order;
 }
+
+// modified prints the time of a file. It makes a missing one, after five seconds.
+static void modified(const char *name) {
+	struct stat s;
+	if (access(name, F_OK) != 0) {
+		sleep(5);
+		creat(name, 0600);
+	}
+	stat(name, &s);
+	print(s.st_mtime);
+}

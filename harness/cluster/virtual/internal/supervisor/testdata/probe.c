@@ -338,6 +338,7 @@ int main(int count, char **args) {
 	MODE("settings") settings();
 	MODE("six") six();
 	MODE("order") print(directory(args[2]));
+	MODE("modified") modified(args[2]);
 	MODE("exit") return 3;
 	MODE("crash") *(volatile int *)8 = 0;
 	MODE("unknown") print(CALL(mount, 0)), print(result(syscall(500)));
