@@ -145,9 +145,9 @@ func TestAnFsyncReachesAFileThatHasLostItsFirstName(t *testing.T) {
 }
 
 func TestTheVerdictNamesAnFsyncOutsideOfTheVolumes(t *testing.T) {
-	expectLog(t, onDisk("sync /mnt /dev/shm /etc/passwd /etc; sleep 99"), func(_ context.Context, c harness.Cluster) error {
+	expectLog(t, onDisk(": > /dev/shm/a; sync /mnt /dev/shm/a /etc/passwd; sleep 99"), func(_ context.Context, c harness.Cluster) error {
 		limits := c.(harness.Lenient).Limits()
-		if len(limits) != 1 || !strings.Contains(limits[0], "db synced in /etc,") {
+		if len(limits) != 1 || !strings.Contains(limits[0], "outside of the volumes, such as in /etc") {
 			t.Errorf("the limits are %q", limits)
 		}
 		return nil

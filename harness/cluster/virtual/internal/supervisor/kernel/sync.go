@@ -36,13 +36,16 @@ func (t *thread) beginSync(c service.FileCall) outcome {
 }
 
 // noteOutside names the first directory in which a service with a disk syncs a file of its layer. The lab knows about the other mounts.
+// No program expects a file in /dev or /run after a boot (file-hierarchy(7)).
 func (k *kernel) noteOutside(c service.FileCall) {
-	if k.hasDisk && !k.files.syncedOutside && !c.Unlinked && k.mountOf(c.Path) == nil && !strings.HasPrefix(c.Path, "/dev/") {
-		s, _ := k.lstat(c.Path) // a file that is missing has nothing to keep
-		if s.Mode&unix.S_IFMT == unix.S_IFREG {
-			k.files.syncedOutside = true
-			k.Tell(wire.Message{Op: service.SyncedOutside, Data: []byte(path.Dir(c.Path))})
-		}
+	volatile := strings.HasPrefix(c.Path, "/dev/") || strings.HasPrefix(c.Path, "/run/")
+	if !k.hasDisk || k.files.syncedOutside || c.Unlinked || volatile || k.mountOf(c.Path) != nil {
+		return
+	}
+	s, _ := k.lstat(c.Path) // a file that is missing has nothing to keep
+	if s.Mode&unix.S_IFMT == unix.S_IFREG {
+		k.files.syncedOutside = true
+		k.Tell(wire.Message{Op: service.SyncedOutside, Data: []byte(path.Dir(c.Path))})
 	}
 }
 
