@@ -76,6 +76,10 @@ func (e evidence) shows(b bug) bool {
 }
 
 func (e evidence) matches(c condition) bool {
+	// What else its run has failed can rule a bug out. It shows none, or each finding would also fit a bug that all runs have.
+	if c.source == "finding" && c.not && c.pattern.MatchString(e["also"]) {
+		return true
+	}
 	if c.source != "only" {
 		return c.pattern.MatchString(e[c.source])
 	}
@@ -104,7 +108,8 @@ type finding struct {
 const endLines = 20
 
 func (f finding) evidence() (evidence, error) {
-	e := evidence{"finding": strings.Join(slices.Concat([]string{f.Title, f.Reason}, f.Symptoms, f.Also), "\n"), "schedule": f.Schedule}
+	e := evidence{"finding": strings.Join(slices.Concat([]string{f.Title, f.Reason}, f.Symptoms), "\n"), "schedule": f.Schedule}
+	e["also"] = strings.Join(f.Also, "\n")
 	for source, pattern := range map[string]string{"faults": "faults.jsonl", "log": "nodes/*/*", "end": "history.jsonl"} {
 		files, _ := filepath.Glob(filepath.Join(f.Run, pattern)) // the patterns are valid
 		if len(files) == 0 && source != "faults" {

@@ -46,3 +46,13 @@ func TestTheTableTellsAMissFromARowThatWasNotHunted(t *testing.T) {
 		}
 	}
 }
+
+func TestTheOtherSymptomsOfARunOnlyRuleABugOut(t *testing.T) {
+	e := evidence{"finding": "stale-read", "also": "converged"}
+	for text, want := range map[string]bool{"finding:stale": true, "finding:converged": false, "finding:stale && !finding:converged": false} {
+		rule, err := parseRule(text)
+		if err != nil || e.shows(bug{rule: rule}) != want {
+			t.Errorf("%s: want %t (error %v)", text, want, err)
+		}
+	}
+}
