@@ -324,7 +324,7 @@ func do(t testing.TB, m *member, method, path, body string, headers ...string) r
 
 func doAt(t testing.TB, address, method, path, body string, headers ...string) reply {
 	t.Helper()
-	return doWith(t, client, "http://"+address, method, path, body, headers...)
+	return doWith(t, clientOf(t), "http://"+address, method, path, body, headers...)
 }
 
 func doWith(t testing.TB, client *http.Client, base, method, path, body string, headers ...string) reply {
@@ -336,7 +336,7 @@ func doWith(t testing.TB, client *http.Client, base, method, path, body string, 
 	for i := 0; i < len(headers); i += 2 {
 		request.Header.Add(headers[i], headers[i+1])
 	}
-	response, err := clientOf(t).Do(request)
+	response, err := client.Do(request)
 	if err != nil {
 		t.Fatalf("%s %s got no reply: %v", method, path, err)
 	}
