@@ -79,7 +79,7 @@ func (a *adminHandler) change(x *exchange, allowed []string,
 	}
 	ctx, cancel := a.writeDeadline(x, p)
 	defer cancel()
-	index, err := a.node.ReadIndex(ctx)
+	err := a.learnConfiguration(ctx)
 	if err != nil {
 		f := readFailed(err)
 		if f.code == "timeout" {
@@ -87,7 +87,6 @@ func (a *adminHandler) change(x *exchange, allowed []string,
 		}
 		return f
 	}
-	a.awaitStatus(ctx, func(s node.Status) bool { return s.Last >= index }) // the status can be some milliseconds old
 	reply, f := apply(ctx, address, p)
 	if f != nil {
 		return f
@@ -99,6 +98,19 @@ func (a *adminHandler) change(x *exchange, allowed []string,
 	}
 	setPosition(x, reply.Index, reply.Term, status.LeaderAddress)
 	a.json(x, http.StatusOK, reply)
+	return nil
+}
+
+// learnConfiguration waits until the status of this node has each configuration that was committed before the call.
+func (a *adminHandler) learnConfiguration(ctx context.Context) error {
+	index, err := a.node.ReadIndex(ctx)
+	if err != nil {
+		return err
+	}
+	_, known := a.awaitStatus(ctx, func(s node.Status) bool { return s.Last >= index }) // the status can be some milliseconds old
+	if !known {
+		return ctx.Err()
+	}
 	return nil
 }
 
@@ -124,8 +136,8 @@ func (a *adminHandler) admitPeer(ctx context.Context, address string, p paramete
 		removed = true
 	}
 	if _, isMember := status.Configuration.Find(id); !isMember {
-		change := raft.Change{Type: raft.AddLearner, Member: raft.Member{ID: id, Address: address}}
-		if _, f := a.propose(ctx, "join", change); f != nil && !a.isMember(id, address) {
+		f := a.addLearner(ctx, raft.Member{ID: id, Address: address})
+		if f != nil {
 			if removed { // a definite refusal would mean that nothing has changed
 				f = pending(f.code, "the old member at this address was removed, but the new node was not added yet; repeat the request: "+f.message)
 			}
@@ -133,6 +145,22 @@ func (a *adminHandler) admitPeer(ctx context.Context, address string, p paramete
 		}
 	}
 	return reply, a.awaitVoter(ctx, id, address)
+}
+
+// addLearner also succeeds if an earlier request has added the node. The leader can commit that request after this one has begun, and
+// before this node hears of it. A joining node gives up after a refusal, so only the latest configuration may decide.
+func (a *adminHandler) addLearner(ctx context.Context, m raft.Member) *failure {
+	_, f := a.propose(ctx, "join", raft.Change{Type: raft.AddLearner, Member: m})
+	if f != nil && f.code == "member_exists" {
+		err := a.learnConfiguration(ctx)
+		if err != nil {
+			f = readFailed(err)
+		}
+	}
+	if a.isMember(m.ID, m.Address) {
+		return nil
+	}
+	return f
 }
 
 // refuseNode returns the reason why a node cannot become a member. It runs before any change, so that a refusal changes nothing.

@@ -70,6 +70,45 @@ func TestAMembershipRequestWaitsForTheLatestConfiguration(t *testing.T) {
 	do(t, m, "DELETE", "/__pyraft/peer/"+m.address, "").wantError(t, 409, "last_voter")
 }
 
+// joinedMeanwhile returns a request to add a member, at a node that hears of this member only after the leader has refused to add it
+// again. The barrier that follows the refusal ends with `barrier`.
+func joinedMeanwhile(t *testing.T, barrier error) reply {
+	var hidden, refused atomic.Bool
+	members, _ := startThree(t, func(c *Config) {
+		fake := newFake(c.Node)
+		fake.status = func(s node.Status) node.Status {
+			if hidden.Load() {
+				s.Configuration.Members = s.Configuration.Members[:2]
+			}
+			return s
+		}
+		fake.change = func(ctx context.Context, change raft.Change) (node.Applied, error) {
+			defer refused.Store(hidden.Load())
+			return fake.Node.ChangeMembership(ctx, change)
+		}
+		fake.read = func(ctx context.Context) (raft.Index, error) {
+			if refused.Load() && barrier != nil {
+				return 0, barrier
+			}
+			if refused.Load() {
+				hidden.Store(false)
+			}
+			return fake.Node.ReadIndex(ctx)
+		}
+		c.Node = fake
+	})
+	hidden.Store(true)
+	return do(t, members[1], "PUT", "/__pyraft/peer/"+members[2].address, "")
+}
+
+func TestARepeatedJoinSucceedsAtANodeThatHasNotHeardOfTheFirst(t *testing.T) {
+	joinedMeanwhile(t, nil).want(t, 200)
+}
+
+func TestARepeatedJoinIsNotRefusedByANodeThatCannotLearnTheMembers(t *testing.T) {
+	joinedMeanwhile(t, raft.ErrNoLeader).wantError(t, 503, "no_leader")
+}
+
 func TestAnInvalidMembershipRequestIsRefused(t *testing.T) {
 	m := startOne(t, nil)
 	otherCluster := start(t, newNetwork(), 7, 0xbad, nil)
