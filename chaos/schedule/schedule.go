@@ -225,7 +225,7 @@ func ParseSchedule(r io.Reader) (Schedule, error) {
 	seen := make(map[string]int)
 	for i, line := range strings.Split(text, "\n") {
 		number := i + 1
-		line, _, _ = strings.Cut(line, "#")
+		line = withoutComment(line)
 		if len(line) > lineMax {
 			return s, fmt.Errorf("%w: line %d has %d bytes without its comment; the limit is %d", ErrSchedule, number, len(line), lineMax)
 		}
@@ -249,6 +249,16 @@ func ParseSchedule(r io.Reader) (Schedule, error) {
 		s.Seed = 1 + rand.Uint64N(1e6)
 	}
 	return s, s.Validate()
+}
+
+// withoutComment keeps a # inside a word of a setting, which setting.Parse then refuses. To cut there would give the nodes another value.
+func withoutComment(line string) string {
+	before, _, found := strings.Cut(line, "#")
+	words := strings.Fields(before)
+	if found && len(words) > 0 && strings.EqualFold(words[0], "setting") && strings.HasSuffix(before, words[len(words)-1]) {
+		return line
+	}
+	return before
 }
 
 func (s *Schedule) parseLine(words []string) (err error) {
