@@ -66,9 +66,11 @@ var stopsFor = map[fault.Kind]*regexp.Regexp{
 	fault.DiskError: panicWith("input/output error"), fault.DiskFull: panicWith("no space left on device"), fault.DiskFilled: panicWith("no space left on device"),
 }
 
-// The method Panic of the logger zap writes the error only into its entry, and then panics with the bare message.
+// The method Panic of the logger zap writes the error only into its entry, and then panics with the bare message. Before the process ends,
+// a few more entries can follow: executeJob in etcd's pkg/schedule recovers, logs the panic, and panics again.
 func panicWith(text string) *regexp.Regexp {
-	return regexp.MustCompile(`(?m)^(panic: .*` + text + `|\{"level":"panic".*` + text + `.*\npanic: ).*\n(\t.*\n|\n)*(goroutine \d+ \[running\])?`)
+	logged := `\{"level":"panic".*` + text + `.*\n(\{.*\n){0,4}panic: `
+	return regexp.MustCompile(`(?m)^(panic: .*` + text + `|` + logged + `).*\n(\t.*\n|\n)*(goroutine \d+ \[running\])?`)
 }
 
 // withoutRefusals blanks the parts of a log in which the node refused to run with damaged files, or with a disk that returned errors. A

@@ -1,6 +1,7 @@
 package verdict
 
 import (
+	"strings"
 	"testing"
 
 	"raftlab/chaos/fault"
@@ -26,6 +27,26 @@ func TestOnlyAPanicThatNamesTheErrorOfAFailingDiskIsNoBug(t *testing.T) {
 		{"n1", `{"level":"warn","msg":"save","error":"input/output error"}` + "\n" + other + stack, other}} {
 		if got := fault.ReportsBug.Find(withoutRefusals([]byte(c.log), c.node, faults)); string(got) != c.bug {
 			t.Errorf("the log %q of %s reports the bug %q, want %q", c.log, c.node, got, c.bug)
+		}
+	}
+}
+
+func TestAPanicForAFailingDiskMayBeLoggedAgainBeforeItEndsTheProcess(t *testing.T) {
+	const (
+		cause   = `{"level":"panic","msg":"save","error":"input/output error"}` + "\n"
+		again   = `{"level":"panic","msg":"job failed","panic":"save"}` + "\n"
+		other   = `{"level":"info","msg":"work"}` + "\n"
+		printed = "panic: save [recovered]\n\tpanic: job failed\n\ngoroutine 7 [running]:\n"
+	)
+	faults := []fault.Record{{Fault: fault.Fault{Kind: fault.DiskError}, Nodes: []string{"n1"}}}
+	for log, bug := range map[string]bool{
+		cause + again + printed:                    false,
+		cause + other + again + printed:            false,
+		again + printed:                            true,
+		cause + strings.Repeat(other, 5) + printed: true, // the node has gone on
+	} {
+		if got := fault.ReportsBug.Match(withoutRefusals([]byte(log), "n1", faults)); got != bug {
+			t.Errorf("the log %q reports a bug: %v, want %v", log, got, bug)
 		}
 	}
 }
