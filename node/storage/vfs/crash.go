@@ -42,7 +42,12 @@ func (m *Mem) after(s survivors) map[string]*memDir {
 
 // after returns what a power loss leaves of the file.
 func (n *inode) after(s survivors) *inode {
-	data, extent := bytes.Clone(n.synced), n.syncedExtent
+	data, extent := n.synced, n.syncedExtent
+	if len(n.dirty) > 0 {
+		data = bytes.Clone(data)
+	} else {
+		n.shared = true
+	}
 	truncation, survivor := s.content(n)
 	if truncation {
 		data, extent = data[:n.cut], n.cut
@@ -55,7 +60,7 @@ func (n *inode) after(s survivors) *inode {
 		}
 		copy(data[min(from, len(data)):], version)
 	}
-	return &inode{data: data, synced: bytes.Clone(data), cut: int64(len(data)), extent: extent, syncedExtent: extent, attached: n.attached}
+	return &inode{data: data, synced: data, shared: true, cut: int64(len(data)), extent: extent, syncedExtent: extent, attached: n.attached}
 }
 
 // truncated reports whether the file has been shorter than its durable content since the last Sync.

@@ -1,7 +1,6 @@
 package vfs
 
 import (
-	"bytes"
 	"maps"
 	"slices"
 )
@@ -14,7 +13,8 @@ func (m *Mem) Fork() *Mem {
 	copies := map[*inode]*inode{} // a file can have a present name, a durable name and pending changes
 	file := func(n *inode) *inode {
 		if copies[n] == nil {
-			c := &inode{data: bytes.Clone(n.data), synced: bytes.Clone(n.synced), dirty: maps.Clone(n.dirty), cut: n.cut}
+			n.shared = true
+			c := &inode{data: n.data, synced: n.synced, shared: true, dirty: maps.Clone(n.dirty), cut: n.cut}
 			c.named, c.extent, c.syncedExtent, c.attached = n.named, n.extent, n.syncedExtent, n.attached
 			for sector, versions := range c.dirty {
 				c.dirty[sector] = slices.Clone(versions)

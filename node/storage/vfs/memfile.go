@@ -16,10 +16,18 @@ type inode struct {
 	synced []byte             // content at the last Sync
 	dirty  map[int64][][]byte // versions of each sector since the last Sync
 	cut    int64              // smallest size since the last Sync
+	shared bool               // data and synced may be the memory of each other or of another inode: see own
 
 	extent, syncedExtent int64 // see Extend
 	named                int   // number of the last dirStep of the file
 	attached             any   // see Attach
+}
+
+// own must precede each change of data or synced. A crash and a Fork copy no bytes, because most large files never change again.
+func (n *inode) own() {
+	if n.shared {
+		n.data, n.synced, n.shared = bytes.Clone(n.data), bytes.Clone(n.synced), false
+	}
 }
 
 // touch records the present content of the sectors in [from, to). A crash may leave any recorded content.
@@ -34,6 +42,7 @@ func (n *inode) touch(from, to int64) {
 }
 
 func (n *inode) resize(size int64) {
+	n.own()
 	if size <= int64(len(n.data)) {
 		// Zero the removed bytes, because a file that grows again must read as zeros there.
 		clear(n.data[size:])
@@ -46,6 +55,9 @@ func (n *inode) resize(size int64) {
 
 func (n *inode) sync() {
 	size := len(n.data)
+	if len(n.dirty) > 0 || size != len(n.synced) {
+		n.own()
+	}
 	n.synced = slices.Grow(n.synced[:min(len(n.synced), size)], max(0, size-len(n.synced)))
 	old := len(n.synced)
 	n.synced = n.synced[:size]
@@ -63,7 +75,7 @@ func (n *inode) sync() {
 // later fsync does not write the missing part, because the kernel has marked these pages as clean ("Can applications recover from
 // fsync failures?", ATC 2020).
 func (n *inode) failSync(rng *rand.Rand) {
-	n.synced, n.dirty = n.after(byChance{rng}).data, nil
+	n.synced, n.dirty = bytes.Clone(n.after(byChance{rng}).data), nil
 	n.cut = int64(min(len(n.synced), len(n.data)))
 }
 
@@ -122,6 +134,7 @@ func (f *memFile) WriteAt(b []byte, off int64) (int, error) {
 	if f.m.refuses(end - int64(len(f.file.data))) {
 		return 0, pathError("write", f.name, syscall.ENOSPC)
 	}
+	f.file.own()
 	if size := int64(len(f.file.data)); end > size {
 		from = min(from, size) // the gap before off is filled with zeros
 		f.file.resize(end)

@@ -165,6 +165,7 @@ func (m *Mem) flip(cut PowerCut, rng *rand.Rand, lost *Lost) {
 	}
 	for range min(cut.Flip, len(places)) {
 		p, bit := places[rng.IntN(len(places))], rng.IntN(8)
+		p.file.own()
 		p.file.data[p.offset] ^= 1 << bit
 		p.file.synced[p.offset] = p.file.data[p.offset]
 		lost.Flips = append(lost.Flips, Flip{p.name, int64(p.offset), bit})

@@ -56,6 +56,7 @@ func (f *memFile) SyncRange(from, to int64) error {
 	}
 	defer f.m.mu.Unlock()
 	n := f.file
+	n.own()
 	n.synced = n.synced[:min(int64(len(n.synced)), n.cut)]
 	for _, sector := range slices.Sorted(maps.Keys(n.dirty)) {
 		start, end := sector*SectorSize, min((sector+1)*SectorSize, int64(len(n.data)))
