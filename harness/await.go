@@ -46,7 +46,7 @@ func (m missed) Unwrap() []error { return []error{ErrNotInTime, m.cause} }
 // describes the condition that is still missing.
 func await(ctx context.Context, what string, done func(context.Context) (ok bool, why string, err error)) error {
 	var why string
-	for {
+	for began := time.Now(); ; {
 		ok, reason, err := done(ctx)
 		if ok || err != nil {
 			return err
@@ -57,9 +57,19 @@ func await(ctx context.Context, what string, done func(context.Context) (ok bool
 		select {
 		case <-ctx.Done():
 			return missed{what: what, why: why, cause: context.Cause(ctx)}
-		case <-time.After(awaitInterval):
+		case <-time.After(pauseAfter(ctx, time.Since(began))):
 		}
 	}
+}
+
+// pauseAfter returns the time until the next question. In virtual time, the questions are most of the cost of a long wait, so they become
+// rarer. Near the deadline they are frequent again, so that a system gets all its time.
+func pauseAfter(ctx context.Context, waited time.Duration) time.Duration {
+	pause := min(waited/10, time.Second)
+	if deadline, has := ctx.Deadline(); has {
+		pause = min(pause, time.Until(deadline)/2)
+	}
+	return max(pause, awaitInterval)
 }
 
 // AwaitReady returns when System.Ready succeeds for the given nodes. If no node is given, AwaitReady waits for all
