@@ -288,10 +288,27 @@ func (p *Plan) buildGo(ctx context.Context, s *setup, role string, program overl
 		return "", "", err
 	}
 	path, err = buildOnce(s.temp.Path(), filepath.Join(role, cmp.Or(p.adapter.program, "node")), func(to string) error { return p.compileGo(ctx, program, planted, to) })
-	if err == nil {
-		sum, err = process.HashFile(path)
+	if err != nil {
+		return "", "", err
 	}
+	sum, err = hashOnce(s.temp.Path(), role, path)
 	return path, sum, err
+}
+
+// hashOnce returns the SHA-256 of a program that buildOnce has built. To read it in each run would take a twentieth of a short run.
+func hashOnce(own, role, program string) (string, error) {
+	file, err := buildOnce(own, role+".sha256", func(to string) error {
+		sum, err := process.HashFile(program)
+		if err != nil {
+			return err
+		}
+		return os.WriteFile(to, []byte(sum), 0o644)
+	})
+	if err != nil {
+		return "", err
+	}
+	sum, err := os.ReadFile(file)
+	return string(sum), err
 }
 
 func (p *Plan) compileGo(ctx context.Context, program overlay.Program, planted *mutants.Mutant, to string) error {
