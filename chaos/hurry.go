@@ -16,6 +16,8 @@ const (
 	hurryBefore = 150 * time.Millisecond
 	// hurryForFsync ends the full rate of a fault that waits for an fsync. A store that has called none by then does not sync for its clients.
 	hurryForFsync = time.Second
+	// longAbsence is the longest planned time for which a node is away without the full rate.
+	longAbsence = 3 * time.Second
 	// calmWarmUp is the default of Test.WarmUp for a calm load. The warm-up still lasts until each function has succeeded.
 	calmWarmUp = 300 * time.Millisecond
 )
@@ -54,6 +56,12 @@ func awaitsFsync(f fault.Fault) bool { return f.Params["before"]+f.Params["after
 // keepsStriking reports whether a fault acts again and again while it is in force, at times that the lab does not plan.
 func keepsStriking(f fault.Fault) bool {
 	return f.Kind == fault.Command || f.Kind.Type().Impact.Nodes == fault.Restarting
+}
+
+// letsWritesPileUp reports whether a fault keeps a node away for longer than an election needs, while the others go on. The node must
+// then miss many writes, to be far behind when it returns.
+func letsWritesPileUp(t *scheduledFault) bool {
+	return t.Fault.Kind.Type().Impact.Nodes != fault.Working && t.Quorum && t.event.For > longAbsence
 }
 
 // watchRoles returns the function for the samples of the monitor. It stores each, and hurries when a node gains or loses the lead.

@@ -248,6 +248,11 @@ func (p *run) inject(ctx context.Context, t *scheduledFault) {
 		defer time.AfterFunc(hurryForFsync, calm).Stop()
 	}
 	injected := t.Inject(uncancelled)
+	if letsWritesPileUp(t) {
+		enough := p.hurryFor(true)
+		defer enough()
+		defer time.AfterFunc(t.event.For, enough).Stop() // the lab may extend the fault
+	}
 	if !keepsStriking(t.Fault) {
 		calm()
 	}

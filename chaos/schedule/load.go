@@ -16,7 +16,8 @@ type Load struct {
 	Keys    int     `json:"keys"` // number of keys in use at the same time
 	Rate    float64 `json:"rate"` // operations per second over all clients
 	// Calm, if it is not zero, is the rate at which operations can see little. Rate then holds only around the start and the heal of a fault,
-	// during commands, after a change of leader or an outage, and while a trigger waits for operations. See harness.LoadConfig.Calm.
+	// during commands and an absence of more than 3 s, after a change of leader or an outage, and while a trigger waits for operations.
+	// See harness.LoadConfig.Calm.
 	Calm float64 `json:"calm,omitempty"`
 	// AtLeader is the number of clients that query only the leader. While a fault affects the leader, they continue to query
 	// this node, even after the election of another leader.

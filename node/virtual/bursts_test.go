@@ -102,3 +102,23 @@ end 5s`)
 		t.Errorf("the run had the nodes %v, and executed:\n%s", f[0].Members, executed)
 	}
 }
+
+func TestOnlyALongAbsenceGetsTheFullRate(t *testing.T) {
+	for lasts, full := range map[string]bool{"3s": false, "4s": true} {
+		f, dir := passes(t, raftkv.New(raftkv.Options{}), "load clients=10 rate=200 calm=10\nat 0s crash follower for "+lasts+"\nend 5s")
+		history, err := harness.ReadHistory(dir)
+		if err != nil {
+			t.Fatal(err)
+		}
+		sent := 0
+		for _, op := range history.Operations {
+			after := op.Call - f[0].From
+			if after > 1500*time.Millisecond && after < 2500*time.Millisecond {
+				sent++
+			}
+		}
+		if full != (sent > 80) {
+			t.Errorf("%d operations in a second in the middle of an absence of %s; want the full rate: %v", sent, lasts, full)
+		}
+	}
+}

@@ -21,6 +21,10 @@ var (
 // virtualRateMax limits the rate in virtual time, where the operations are most of the cost of a run.
 const virtualRateMax = 200
 
+// virtualClientsMax suffices for virtualRateMax. Further clients would only raise the calm rate, because each must probe its node, and
+// connect again after each restart. Clients that wait for an old leader are not limited.
+const virtualClientsMax = 18
+
 // calmParts is how many times lower the rate is while operations can see little.
 const calmParts = 10
 
@@ -64,7 +68,10 @@ func (d *drawer) load() schedule.Load {
 	if d.Virtual && d.state != Receiving {
 		load.Rate = min(load.Rate, virtualRateMax)
 	}
-	if d.Load.Rate == 0 && d.state != Receiving && d.state != FarBehind { // these two need their writes all the time
+	if d.Virtual && load.AtLeader == 0 {
+		load.Clients = min(load.Clients, virtualClientsMax)
+	}
+	if d.Load.Rate == 0 { // a long absence gets the full rate
 		load.Calm = load.Rate / calmParts
 	}
 	if d.SlowClients && load.Clients > FewClients {

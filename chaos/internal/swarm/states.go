@@ -145,7 +145,7 @@ func (e *episode) slowed() window {
 // farBehind is the end of a long absence. If the other nodes fail then, the next majority needs the node that was away.
 func (e *episode) farBehind() window {
 	const last = 900 * time.Millisecond
-	away := e.openFor(between(e.r, 3000, 4500))
+	away := e.openFor(between(e.r, 3100, 4500))
 	return window{from: ends(away) - last, lasts: last, strikes: 1}
 }
 
