@@ -14,6 +14,7 @@ import (
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/sets"
 	"raftlab/chaos/verdict"
 	"raftlab/harness"
 	"raftlab/linearizability"
@@ -197,16 +198,22 @@ func (f Failure) Checks() (names []string) {
 	return slices.Compact(names)
 }
 
-// OfReplicas returns the symptoms that say that replicas differ. Which of them a run has depends on whether two report one position.
-func (f Failure) OfReplicas() Failure {
-	return f.Only([]string{string(harness.EqualStateHash), verdict.CopiesCheck, "converged"})
-}
+// replicaSigns are the checks that say that replicas differ. Which of them a run fails depends on whether two report one position.
+var replicaSigns = []string{string(harness.EqualStateHash), verdict.CopiesCheck, "converged"}
 
-// Sequels returns the wrong answers of these checks that a run has shown only after two replicas differed at one position. From then on,
-// any answer can be wrong, so they are no sign of another bug.
+// OfReplicas returns the symptoms that say that replicas differ.
+func (f Failure) OfReplicas() Failure { return f.Only(replicaSigns) }
+
+// Sequels returns the symptoms that need no other cause than a known bug, which lets replicas differ and fails these checks. A client can
+// get any wrong answer from different replicas, so the kinds of these answers tell no bugs apart. Only lost writes are too grave for that.
+// There are no sequels unless the replicas of this run differ too, and a client has seen it in one of the checks.
 func (f Failure) Sequels(checks []string) Failure {
-	diverged := f.Only([]string{string(harness.EqualStateHash)})
-	return slices.DeleteFunc(slices.Clone(f), func(s Symptom) bool {
-		return len(diverged) == 0 || s.Kind == "" || s.Moment.At <= diverged[0].Moment.At || !slices.Contains(checks, s.Check.Name)
+	wrong := slices.DeleteFunc(f.Of(verdict.Safety), func(s Symptom) bool {
+		seen := len(s.Moment.Operations) > 0 && s.Check.Name != verdict.ServerErrorsCheck
+		return !seen || s.Kind == string(linearizability.LostWrite) || !slices.Contains(checks, s.Check.Name)
 	})
+	if len(wrong) == 0 || len(f.OfReplicas()) == 0 || len(sets.Intersect(checks, replicaSigns)) == 0 {
+		return nil
+	}
+	return append(wrong, f.OfReplicas()...)
 }

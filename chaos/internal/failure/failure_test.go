@@ -3,7 +3,6 @@ package failure
 import (
 	"slices"
 	"testing"
-	"time"
 
 	"raftlab/chaos/verdict"
 	"raftlab/harness"
@@ -51,20 +50,29 @@ func TestAFailureRecursOnlyWithItsGravestSymptom(t *testing.T) {
 	}
 }
 
-func TestOnlyKindsThatFollowADivergenceAreSequels(t *testing.T) {
+func TestOnlyWrongAnswersFromDifferentReplicasAreSequels(t *testing.T) {
 	hash := string(harness.EqualStateHash)
-	r := failing("streams", hash)
-	r.Evidence.Sentences = map[linearizability.Pattern]string{"early-progress": "", "missed-event": ""}
-	for diverged, want := range map[time.Duration][]string{
-		1: {"streams: early-progress", "streams: missed-event"},
-		3: {"streams: missed-event"},
-		5: nil,
+	for _, c := range []struct {
+		name              string
+		run, known, wants []string
+	}{
+		{"both differ", []string{"streams", hash}, []string{"streams", "converged"}, []string{"streams: missed-event", hash}},
+		{"the run has equal replicas", []string{"streams"}, []string{"streams", hash}, nil},
+		{"the bug has equal replicas", []string{"streams", hash}, []string{"streams"}, nil},
+		{"the bug fails another check", []string{"streams", hash}, []string{"leases", hash}, nil},
+		{"no client has seen it", []string{verdict.PanicsCheck, hash}, []string{verdict.PanicsCheck, "converged"}, nil},
 	} {
-		r.Moments = []verdict.Moment{
-			{Check: "streams", Kind: "early-progress", At: 2}, {Check: "streams", Kind: "missed-event", At: 4}, {Check: hash, At: diverged},
+		r := failing(c.run...)
+		if c.run[0] == "streams" {
+			r.Evidence.Sentences = map[linearizability.Pattern]string{"missed-event": "", linearizability.LostWrite: ""}
 		}
-		if got := Of(r).Sequels([]string{"streams"}).Names(); !slices.Equal(got, want) {
-			t.Errorf("with a divergence at %v, the sequels are %q, want %q", diverged, got, want)
+		seen := linearizability.Explanation{Operations: []int64{1}}
+		r.Moments = []verdict.Moment{
+			{Check: "streams", Kind: "missed-event", At: 1, Explanation: seen},
+			{Check: "streams", Kind: string(linearizability.LostWrite), At: 2, Explanation: seen},
+		}
+		if got := Of(r).Sequels(c.known).Names(); !slices.Equal(got, c.wants) {
+			t.Errorf("%s: the sequels are %q, want %q", c.name, got, c.wants)
 		}
 	}
 }

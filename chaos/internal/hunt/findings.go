@@ -8,8 +8,8 @@ package hunt
 //     workload or from that of the run. A finding with a wrong answer explains no run that has only waited. In an application,
 //     the struck service takes the place of the types of faults.
 //  3. A run stands below the findings that explain its symptoms. The symptoms that none explains begin a new finding. So a frequent bug
-//     hides no other check and no other kind. If shrinking loses a symptom, this symptom begins a new finding too, unless it
-//     follows from different replicas: see shrinking.adoptDivergence.
+//     hides no other check and no other kind. If shrinking loses a symptom, this symptom begins a new finding too. The exception is a
+//     finding whose replicas differ: in a run whose replicas differ too, it explains further kinds (failure.Sequels), and lists them.
 //  4. A finding whose symptoms are all explained by others is merged into them.
 //  5. A wrong answer is confirmed at once, because the record of its run proves it. A long wait can come from this machine, so it is
 //     repeated alone, and is confirmed if it recurs. Until then it explains nothing. It is dismissed if it recurs in none of its tries, and
@@ -41,6 +41,7 @@ type Finding struct {
 	Safety   bool     `json:"safety"`                // a wrong answer, a wrong state or a crash; otherwise clients only waited too long
 	Symptoms []string `json:"symptoms,omitempty"`    // see failure.Symptom.Name
 	Also     []string `json:"also_failed,omitempty"` // the other symptoms of its run, which other findings have
+	Sequels  []string `json:"sequels,omitempty"`     // the further symptoms that it has explained in other runs: see rule 3
 
 	Number   int           `json:"number"`
 	Reason   string        `json:"reason"`
@@ -76,6 +77,7 @@ type Finding struct {
 	ShrinkingCut bool `json:"shrinking_cut,omitempty"` // the time ended before the search for a smaller run
 
 	failure failure.Failure // the part of the shown run that belongs to this finding
+	whole   failure.Failure // all symptoms of that run
 	shown   schedule.Schedule
 	struck  []string // see meets
 	first   *outcome
@@ -157,14 +159,25 @@ func (f *Finding) reaches(faults []string, workload string) bool {
 // explains returns those symptoms of another finding that f explains. A single run is a finding that has not been tried yet.
 func (f *Finding) explains(other *Finding) []string {
 	standing := f.Confirmed() || f.persists() && other.Excuse != "" && !other.Confirmed() || f.dismissed() && other.dismissed()
+	sequels := other.whole.Sequels(f.Checks).Names()
 	switch {
 	case !standing || f == other || f.merged || !f.meets(other):
-	case f.Safety && !other.Safety:
 	case f.OnlyOrdinary && !other.OnlyOrdinary: // a run in virtual time repeats exactly, so it is the better example
+	case f.Safety && !other.Safety:
+		return sets.Intersect(other.Symptoms, sequels)
 	default:
-		return sets.Intersect(other.Symptoms, f.Symptoms)
+		return sets.Intersect(other.Symptoms, fault.Union(f.Symptoms, sequels))
 	}
 	return nil
+}
+
+// absorb notes the sequels of a finding that stands below f, and returns all its symptoms that f explains.
+func (f *Finding) absorb(other *Finding) (explained []string) {
+	explained = f.explains(other)
+	sequels := other.whole.Only(fault.Except(explained, f.Symptoms))
+	f.Sequels = fault.Union(f.Sequels, slices.Concat(sequels.Names(), other.Sequels))
+	f.Checks = fault.Union(f.Checks, sequels.Checks())
+	return explained
 }
 
 // explaining returns the findings below which another one stands, and the symptoms that none of them explains.
@@ -188,13 +201,15 @@ func (s *state) file(o *outcome, symptoms failure.Failure, examined *Finding) (l
 	if len(symptoms) == 0 {
 		return nil
 	}
-	above, names := s.summary.explaining(s.findingOf(o, symptoms))
+	run := s.findingOf(o, symptoms)
+	above, names := s.summary.explaining(run)
 	for _, f := range above {
+		explained := f.absorb(run)
 		if f == examined {
 			continue
 		}
 		f.Runs++
-		reason := reasonOf(o, symptoms.Only(f.Symptoms))
+		reason := reasonOf(o, symptoms.Only(explained))
 		if len(f.Below) < belowMax {
 			f.Below, o.kept = append(f.Below, Sighting{reason, o.Dir}), true
 		} else if examined != nil { // each of the runs that shrink a finding may show a frequent one too
@@ -253,6 +268,7 @@ func (s *state) ordered(symptoms failure.Failure) failure.Failure {
 // show makes a run the one that the finding shows to the user.
 func (s *state) show(f *Finding, o *outcome, symptoms failure.Failure) {
 	f.failure, f.Symptoms, f.Checks = s.ordered(symptoms), symptoms.Names(), fault.Union(nil, symptoms.Checks())
+	f.whole = o.failure
 	f.Safety, f.Also = len(symptoms.Of(verdict.Safety)) > 0, o.failure.Without(f.Symptoms).Names()
 	f.Reason, f.Dir, f.Schedule, f.Faults = reasonOf(o, symptoms), o.Dir, o.run.String(), faultsOf(o.begun())
 	f.Model, f.JudgedBy = s.accepting(o, symptoms), o.model
@@ -298,6 +314,7 @@ func (s *Summary) merge() (lines []string) {
 		}
 		other.merged = true
 		for _, f := range above {
+			f.absorb(other)
 			f.Runs, f.After, f.CPU = f.Runs+other.Runs, min(f.After, other.After), min(f.CPU, other.CPU)
 			if other.Dir != "" {
 				f.Below = append(f.Below, Sighting{other.Reason, other.Dir})

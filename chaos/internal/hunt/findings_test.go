@@ -3,6 +3,7 @@ package hunt
 import (
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -15,6 +16,7 @@ import (
 	"raftlab/chaos/internal/swarm"
 	"raftlab/chaos/schedule"
 	"raftlab/chaos/verdict"
+	"raftlab/linearizability"
 )
 
 type change = func(*Hunt, *swarm.Subject, context.CancelFunc)
@@ -271,5 +273,45 @@ func TestAFindingWithoutFaultsDoesNotCrowdOutItsWorkload(t *testing.T) {
 	f := Finding{Safety: true, Runs: 10, Workload: "watch"}
 	if f.crowdsOut(schedule.Schedule{Workload: "watch"}, []string{"registers", "watch"}) {
 		t.Error("the other bugs of this workload would get fewer runs")
+	}
+}
+
+// diverging lets each run with a pause show the next two of many kinds of wrong answers. If `differ` is true, its replicas differ too.
+func diverging(differ bool) change {
+	return func(h *Hunt, subject *swarm.Subject, _ context.CancelFunc) {
+		subject.Virtual, h.Parallel, h.Runs = true, 1, 12
+		execute, shown := h.Execute, 0
+		h.Execute = func(ctx context.Context, file, out string, within time.Duration) (verdict.Result, error) {
+			r, err := execute(ctx, file, out, within)
+			if r.Verdict != verdict.Fail {
+				return r, err
+			}
+			shown++
+			r.Evidence.Sentences = map[linearizability.Pattern]string{}
+			for _, kind := range []string{"phantom-failure", fmt.Sprint("kind-", shown%3)} {
+				seen := linearizability.Explanation{Operations: []int64{1}}
+				r.Evidence.Sentences[linearizability.Pattern(kind)] = kind
+				r.Moments = append(r.Moments, verdict.Moment{Check: "versions", Kind: kind, At: time.Hour, Explanation: seen})
+			}
+			if differ {
+				r.Checks = append(r.Checks, verdict.Check{Name: "converged", Verdict: verdict.Fail})
+			}
+			return r, err
+		}
+	}
+}
+
+func TestABugThatLetsReplicasDifferIsOneFindingThatNamesAllItsKinds(t *testing.T) {
+	s, _, _ := hunted(t, failsUnder(fault.Pause, "versions"), diverging(true))
+	unnamed := func(kind string) bool { return !strings.Contains(s.page(), kind) }
+	if len(s.Findings) != 1 || slices.ContainsFunc([]string{"kind-0", "kind-1", "kind-2"}, unnamed) {
+		t.Errorf("seed 1: want one finding with three further kinds:\n%s", s.page())
+	}
+}
+
+func TestOtherKindsAreOtherFindingsWhileTheReplicasAreEqual(t *testing.T) {
+	s, _, _ := hunted(t, failsUnder(fault.Pause, "versions"), diverging(false))
+	if len(s.Findings) < 3 {
+		t.Errorf("seed 1: want a finding for each of three kinds, got %q", titles(s))
 	}
 }

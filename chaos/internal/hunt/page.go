@@ -14,6 +14,7 @@ import (
 	"strings"
 	"time"
 
+	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/application"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/report"
@@ -81,8 +82,11 @@ func (f *Finding) evidence() string {
 	if f.OnlyOrdinary {
 		text += " It comes from a try with ordinary builds."
 	}
-	if len(f.Also) > 0 {
-		text += " Its run also failed " + humanize.List(f.Also) + "; another finding has that, and both may have one cause."
+	if also := fault.Except(f.Also, f.Sequels); len(also) > 0 {
+		text += " Its run also failed " + humanize.List(also) + "; another finding has that, and both may have one cause."
+	}
+	if len(f.Sequels) > 0 {
+		text += " The replicas differ, so any answer can be wrong: its runs also failed " + humanize.List(f.Sequels) + "."
 	}
 	if f.Shrunk != "" {
 		text += " Shrunk " + f.Shrunk + "."

@@ -78,3 +78,12 @@ func TestAHuntThatJudgesFewRunsSaysWhy(t *testing.T) {
 		t.Errorf("want the verdict, the speed and the busiest node in the last line:\n%s", said.String())
 	}
 }
+
+func TestATitleNamesManySettingsOnlyIfTheyAreNeeded(t *testing.T) {
+	for _, cut := range []bool{false, true} {
+		f := Finding{With: []string{"the setting --a", "the setting --b", "the setting --c"}, ShrinkingCut: cut}
+		if named := strings.Contains(f.title(), "--c"); named == cut {
+			t.Errorf("shrinking was cut: %v, and the title is %q", cut, f.title())
+		}
+	}
+}

@@ -208,19 +208,13 @@ func (s *shrinking) overwritten() bool {
 	return len(s.best.Missed.Old) == 0 && slices.ContainsFunc(s.best.Linearizable.Failing(), missed)
 }
 
-// adoptDivergence keeps one bug that lets replicas differ from becoming many findings. The finding gets the signs of different replicas
-// from the runs that show it under no other types of faults. If it has such a sign, it also keeps what the first run showed afterwards.
+// adoptDivergence gives the finding the signs of different replicas from the runs that show it under no other types of faults. The
+// smallest run may end before the replicas have shown that they differ.
 func (s *shrinking) adoptDivergence() {
-	f, diverges := s.finding, false
-	for _, o := range slices.Backward(s.accepted) {
-		signs := o.failure.OfReplicas()
-		if len(signs) > 0 && o.excuse == "" && slices.Equal(faultsOf(o.begun()), f.Faults) {
-			diverges = true
-			s.adopt(o, signs)
+	for _, o := range slices.Backward(append([]*outcome{s.finding.first}, s.accepted...)) {
+		if o.excuse == "" && slices.Equal(faultsOf(o.begun()), s.finding.Faults) {
+			s.adopt(o, o.failure.OfReplicas())
 		}
-	}
-	if diverges && f.first.excuse == "" {
-		s.adopt(f.first, slices.Concat(f.first.failure.OfReplicas(), f.first.failure.Sequels(f.Checks)))
 	}
 }
 

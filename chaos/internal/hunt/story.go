@@ -30,6 +30,9 @@ func (f *Finding) narrate() {
 	f.Title, f.Commands, f.Log = story.Headline, story.Commands, story.Log
 }
 
+// withMax is the number of commands and settings that a title names although shrinking has not shown that they are needed.
+const withMax = 2
+
 func (f *Finding) title() string {
 	word, faults := "Finding", "even without faults"
 	if !f.Confirmed() {
@@ -38,7 +41,7 @@ func (f *Finding) title() string {
 	if len(f.Faults) > 0 {
 		faults = "under " + humanize.List(f.Faults)
 	}
-	if len(f.With) > 0 {
+	if len(f.With) > 0 && (len(f.With) <= withMax || !f.ShrinkingCut) {
 		faults += ", with " + humanize.List(f.With)
 	}
 	what := cmp.Or(strings.TrimSuffix(f.Title, "."), "FAIL of "+humanize.List(f.Checks))
