@@ -97,7 +97,7 @@ type summary struct {
 
 type finding struct {
 	Title, Reason, Schedule, Run string
-	Symptoms                     []string
+	Symptoms, Sequels            []string
 	Also                         []string `json:"also_failed"`
 	Safety                       bool
 	Repeated                     int
@@ -108,7 +108,7 @@ type finding struct {
 const endLines = 20
 
 func (f finding) evidence() (evidence, error) {
-	e := evidence{"finding": strings.Join(slices.Concat([]string{f.Title, f.Reason}, f.Symptoms), "\n"), "schedule": f.Schedule}
+	e := evidence{"finding": strings.Join(slices.Concat([]string{f.Title, f.Reason}, f.Symptoms, f.Sequels), "\n"), "schedule": f.Schedule}
 	e["also"] = strings.Join(f.Also, "\n")
 	for source, pattern := range map[string]string{"faults": "faults.jsonl", "log": "nodes/*/*", "end": "history.jsonl"} {
 		files, _ := filepath.Glob(filepath.Join(f.Run, pattern)) // the patterns are valid
