@@ -4,6 +4,7 @@ import (
 	"math/rand/v2"
 	"runtime"
 	"sync"
+	"unsafe"
 
 	"golang.org/x/sys/unix"
 )
@@ -40,7 +41,10 @@ func takeCore(allowed *unix.CPUSet) int {
 	}
 	users.Lock()
 	defer users.Unlock()
-	best := cores[rand.IntN(len(cores))] // so that several hunts do not crowd on the first cores
+	best := presentCore() // the kernel prefers an idle one, so several hunts do not crowd on one core
+	if !allowed.IsSet(best) {
+		best = cores[0]
+	}
 	for _, i := range rand.Perm(len(cores)) {
 		if users.of[cores[i]] < users.of[best] {
 			best = cores[i]
@@ -48,6 +52,13 @@ func takeCore(allowed *unix.CPUSet) int {
 	}
 	users.of[best]++
 	return best
+}
+
+// presentCore returns the core on which the caller runs: getcpu(2). The call fails only for an invalid address.
+func presentCore() int {
+	var core uint32
+	_, _, _ = unix.RawSyscall(unix.SYS_GETCPU, uintptr(unsafe.Pointer(&core)), 0, 0)
+	return int(core)
 }
 
 func releaseCore(core int) {
