@@ -57,7 +57,7 @@ const examiningParts = 7
 func (s *state) affords(run time.Duration) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.CPU > 0 && s.summary.CPU.Examining > s.CPU/examiningParts {
+	if s.CPU > 0 && s.summary.CPU.Examining+run > s.CPU/examiningParts {
 		return false
 	}
 	all := (s.Deadline.Sub(s.began) - s.summary.Pace.First) * time.Duration(s.lanes)
