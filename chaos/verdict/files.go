@@ -69,8 +69,21 @@ var stopsFor = map[fault.Kind]*regexp.Regexp{
 // The method Panic of the logger zap writes the error only into its entry, and then panics with the bare message. Before the process ends,
 // a few more entries can follow: executeJob in etcd's pkg/schedule recovers, logs the panic, and panics again.
 func panicWith(text string) *regexp.Regexp {
-	logged := `\{"level":"panic".*` + text + `.*\n(\{.*\n){0,4}panic: `
-	return regexp.MustCompile(`(?m)^(panic: .*` + text + `|` + logged + `).*\n(\t.*\n|\n)*(goroutine \d+ \[running\])?`)
+	logged := `(?P<entry>\{"level":"panic".*` + text + `.*\n)(\{.*\n){0,4}panic: (?P<message>.*)`
+	return regexp.MustCompile(`(?m)^(panic: .*` + text + `.*|` + logged + `)\n(\t.*\n|\n)*(goroutine \d+ \[running\])?`)
+}
+
+// withoutStops removes the matches of panicWith, except those whose panic has another message than the entry with the error.
+func withoutStops(log []byte, stop *regexp.Regexp) []byte {
+	return stop.ReplaceAllFunc(log, func(match []byte) []byte {
+		parts := stop.FindSubmatch(match)
+		entry, printed := parts[stop.SubexpIndex("entry")], parts[stop.SubexpIndex("message")]
+		message, _, _ := bytes.Cut(printed, []byte(" [recovered"))
+		if entry != nil && !bytes.Contains(entry, fmt.Appendf(nil, "%q", message)) {
+			return match
+		}
+		return nil
+	})
 }
 
 // withoutRefusals blanks the parts of a log in which the node refused to run with damaged files, or with a disk that returned errors. A
@@ -85,7 +98,7 @@ func withoutRefusals(log []byte, node string, faults []fault.Record) []byte {
 	}
 	for _, f := range faults { // only now, because this moves the rest of the log
 		if stop := stopsFor[f.Fault.Kind]; stop != nil && f.Evidence.Outcome != fault.Skipped && slices.Contains(f.Nodes, node) {
-			log = stop.ReplaceAll(log, nil)
+			log = withoutStops(log, stop)
 		}
 	}
 	return log

@@ -42,6 +42,7 @@ func TestAPanicForAFailingDiskMayBeLoggedAgainBeforeItEndsTheProcess(t *testing.
 	for log, bug := range map[string]bool{
 		cause + again + printed:                    false,
 		cause + other + again + printed:            false,
+		cause + other + "panic: nil map\n":         true,
 		again + printed:                            true,
 		cause + strings.Repeat(other, 5) + printed: true, // the node has gone on
 	} {
