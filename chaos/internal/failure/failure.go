@@ -204,6 +204,13 @@ var replicaSigns = []string{string(harness.EqualStateHash), verdict.CopiesCheck,
 // OfReplicas returns the symptoms that say that replicas differ.
 func (f Failure) OfReplicas() Failure { return f.Only(replicaSigns) }
 
+// differ reports whether these failed checks show different replicas. A node that stays down fails "converged" too, and shows nothing.
+func differ(checks []string) bool {
+	signs := sets.Intersect(checks, replicaSigns)
+	down := slices.Contains(checks, "final reads") || slices.Contains(checks, "everything healed")
+	return len(signs) > 0 && !(down && slices.Equal(signs, []string{"converged"}))
+}
+
 // Sequels returns the symptoms that need no other cause than a known bug, which lets replicas differ and fails these checks. A client can
 // get any wrong answer from different replicas, so the kinds of these answers tell no bugs apart. Only lost writes are too grave for that.
 // There are no sequels unless the replicas of this run differ too, and a client has seen it in one of the checks.
@@ -212,7 +219,7 @@ func (f Failure) Sequels(checks []string) Failure {
 		seen := len(s.Moment.Operations) > 0 && s.Check.Name != verdict.ServerErrorsCheck
 		return !seen || s.Kind == string(linearizability.LostWrite) || !slices.Contains(checks, s.Check.Name)
 	})
-	if len(wrong) == 0 || len(f.OfReplicas()) == 0 || len(sets.Intersect(checks, replicaSigns)) == 0 {
+	if len(wrong) == 0 || !differ(f.Checks()) || !differ(checks) {
 		return nil
 	}
 	return append(wrong, f.OfReplicas()...)

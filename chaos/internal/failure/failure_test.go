@@ -59,6 +59,8 @@ func TestOnlyWrongAnswersFromDifferentReplicasAreSequels(t *testing.T) {
 		{"both differ", []string{"streams", hash}, []string{"streams", "converged"}, []string{"streams: missed-event", hash}},
 		{"the run has equal replicas", []string{"streams"}, []string{"streams", hash}, nil},
 		{"the bug has equal replicas", []string{"streams", hash}, []string{"streams"}, nil},
+		{"a node of the run stays down", []string{"streams", "converged", "final reads"}, []string{"streams", hash}, nil},
+		{"the bug keeps a node down", []string{"streams", hash}, []string{"streams", "converged", "final reads"}, nil},
 		{"the bug fails another check", []string{"streams", hash}, []string{"leases", hash}, nil},
 		{"no client has seen it", []string{verdict.PanicsCheck, hash}, []string{verdict.PanicsCheck, "converged"}, nil},
 	} {

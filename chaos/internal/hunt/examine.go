@@ -32,6 +32,7 @@ func (s *state) examine(ctx context.Context, f *Finding) {
 		s.repeat(ctx, f)
 	}
 	s.mu.Lock()
+	f.final = true
 	s.tell(fmt.Sprintf("violation %d %s", f.Number, f.repetitions()))
 	s.merge()
 	s.mu.Unlock()

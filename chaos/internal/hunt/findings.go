@@ -9,7 +9,8 @@ package hunt
 //     the struck service takes the place of the types of faults.
 //  3. A run stands below the findings that explain its symptoms. The symptoms that none explains begin a new finding. So a frequent bug
 //     hides no other check and no other kind. If shrinking loses a symptom, this symptom begins a new finding too. The exception is a
-//     finding whose replicas differ: in a run whose replicas differ too, it explains further kinds (failure.Sequels), and lists them.
+//     finding whose replicas differ: in a run whose replicas differ too, it explains further kinds except lost writes
+//     (failure.Sequels), and keeps a run of each.
 //  4. A finding whose symptoms are all explained by others is merged into them.
 //  5. A wrong answer is confirmed at once, because the record of its run proves it. A long wait can come from this machine, so it is
 //     repeated alone, and is confirmed if it recurs. Until then it explains nothing. It is dismissed if it recurs in none of its tries, and
@@ -82,6 +83,7 @@ type Finding struct {
 	struck  []string // see meets
 	first   *outcome
 	merged  bool
+	final   bool // shrinking will not change it any more
 }
 
 // Sighting is a run that stands below a finding.
@@ -159,7 +161,10 @@ func (f *Finding) reaches(faults []string, workload string) bool {
 // explains returns those symptoms of another finding that f explains. A single run is a finding that has not been tried yet.
 func (f *Finding) explains(other *Finding) []string {
 	standing := f.Confirmed() || f.persists() && other.Excuse != "" && !other.Confirmed() || f.dismissed() && other.dismissed()
-	sequels := other.whole.Sequels(f.Checks).Names()
+	var sequels []string
+	if f.final { // until then, its replicas may differ because of another bug
+		sequels = other.whole.Sequels(f.Checks).Names()
+	}
 	switch {
 	case !standing || f == other || f.merged || !f.meets(other):
 	case f.OnlyOrdinary && !other.OnlyOrdinary: // a run in virtual time repeats exactly, so it is the better example
@@ -171,13 +176,12 @@ func (f *Finding) explains(other *Finding) []string {
 	return nil
 }
 
-// absorb notes the sequels of a finding that stands below f, and returns all its symptoms that f explains.
-func (f *Finding) absorb(other *Finding) (explained []string) {
-	explained = f.explains(other)
-	sequels := other.whole.Only(fault.Except(explained, f.Symptoms))
-	f.Sequels = fault.Union(f.Sequels, slices.Concat(sequels.Names(), other.Sequels))
-	f.Checks = fault.Union(f.Checks, sequels.Checks())
-	return explained
+// absorb notes the sequels of a finding that stands below f, and returns those that are new.
+func (f *Finding) absorb(other *Finding) (fresh failure.Failure) {
+	fresh = other.whole.Only(f.explains(other)).Without(slices.Concat(f.Symptoms, f.Sequels))
+	f.Sequels = fault.Union(f.Sequels, slices.Concat(fresh.Names(), other.Sequels))
+	f.Checks = fault.Union(f.Checks, fresh.Checks())
+	return fresh
 }
 
 // explaining returns the findings below which another one stands, and the symptoms that none of them explains.
@@ -204,13 +208,16 @@ func (s *state) file(o *outcome, symptoms failure.Failure, examined *Finding) (l
 	run := s.findingOf(o, symptoms)
 	above, names := s.summary.explaining(run)
 	for _, f := range above {
-		explained := f.absorb(run)
+		fresh := f.absorb(run)
+		if len(fresh) > 0 { // each sequel keeps a run
+			f.Below, o.kept = append(f.Below, Sighting{reasonOf(o, fresh), o.Dir}), true
+		}
 		if f == examined {
 			continue
 		}
 		f.Runs++
-		reason := reasonOf(o, symptoms.Only(explained))
-		if len(f.Below) < belowMax {
+		reason := reasonOf(o, symptoms.Only(f.explains(run)))
+		if len(f.Below) < belowMax && len(fresh) == 0 {
 			f.Below, o.kept = append(f.Below, Sighting{reason, o.Dir}), true
 		} else if examined != nil { // each of the runs that shrink a finding may show a frequent one too
 			continue

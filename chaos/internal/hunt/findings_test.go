@@ -301,9 +301,12 @@ func diverging(differ bool) change {
 	}
 }
 
-func TestABugThatLetsReplicasDifferIsOneFindingThatNamesAllItsKinds(t *testing.T) {
+func TestABugThatLetsReplicasDifferIsOneFindingWithARunOfEachKind(t *testing.T) {
 	s, _, _ := hunted(t, failsUnder(fault.Pause, "versions"), diverging(true))
-	unnamed := func(kind string) bool { return !strings.Contains(s.page(), kind) }
+	unnamed := func(kind string) bool {
+		shows := func(run Sighting) bool { return strings.Contains(run.Reason, kind) }
+		return !shows(Sighting{Reason: s.Findings[0].Reason}) && !slices.ContainsFunc(s.Findings[0].Below, shows)
+	}
 	if len(s.Findings) != 1 || slices.ContainsFunc([]string{"kind-0", "kind-1", "kind-2"}, unnamed) {
 		t.Errorf("seed 1: want one finding with three further kinds:\n%s", s.page())
 	}

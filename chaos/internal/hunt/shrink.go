@@ -245,6 +245,7 @@ func (s *shrinking) finish() {
 		if f.Safety && s.space.Virtual {
 			s.adoptDivergence()
 		}
+		f.final = true
 		f.narrate()
 		f.Shrunk = fmt.Sprintf("from %s to %s", s.begin, s.smallest)
 		s.tell(fmt.Sprintf("violation %d was shrunk %s", f.Number, f.Shrunk))
