@@ -74,6 +74,9 @@ func (d *drawer) load() schedule.Load {
 	if d.Load.Rate == 0 { // a long absence gets the full rate
 		load.Calm = load.Rate / calmParts
 	}
+	if d.Load.Rate == 0 && d.state == Receiving { // clients must meet the node while its snapshot arrives, at a time that no plan knows
+		load.Calm = load.Rate / 3
+	}
 	if d.SlowClients && load.Clients > FewClients {
 		load = schedule.Candidate{Schedule: schedule.Schedule{Load: load}, Clients: FewClients}.Loaded().Load
 	}
