@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -79,12 +80,8 @@ func (a *adminHandler) change(x *exchange, allowed []string,
 	}
 	ctx, cancel := a.writeDeadline(x, p)
 	defer cancel()
-	err := a.learnConfiguration(ctx)
-	if err != nil {
-		f := readFailed(err)
-		if f.code == "timeout" {
-			f.message = "nothing was changed, because no majority confirmed in time that this node is still the leader; start the members that are down, or try again"
-		}
+	f = a.learnConfiguration(ctx)
+	if f != nil {
 		return f
 	}
 	reply, f := apply(ctx, address, p)
@@ -102,16 +99,22 @@ func (a *adminHandler) change(x *exchange, allowed []string,
 }
 
 // learnConfiguration waits until the status of this node has each configuration that was committed before the call.
-func (a *adminHandler) learnConfiguration(ctx context.Context) error {
+func (a *adminHandler) learnConfiguration(ctx context.Context) *failure {
 	index, err := a.node.ReadIndex(ctx)
-	if err != nil {
-		return err
+	if err == nil {
+		// The status can be some milliseconds old, and then have the entries of a deposed leader.
+		_, known := a.awaitStatus(ctx, func(s node.Status) bool { return min(s.Last, s.Commit) >= index })
+		if known {
+			return nil
+		}
+		err = ctx.Err()
 	}
-	_, known := a.awaitStatus(ctx, func(s node.Status) bool { return s.Last >= index }) // the status can be some milliseconds old
-	if !known {
-		return ctx.Err()
+	f := readFailed(err)
+	if f.code == "timeout" {
+		f.message = "nothing was changed, because no majority confirmed in time that this node is still the leader; " +
+			"start the members that are down, or try again"
 	}
-	return nil
+	return f
 }
 
 // admitPeer asks the joining node for its id, which also proves that the address is reachable. admitPeer then adds the node as a
@@ -152,10 +155,7 @@ func (a *adminHandler) admitPeer(ctx context.Context, address string, p paramete
 func (a *adminHandler) addLearner(ctx context.Context, m raft.Member) *failure {
 	_, f := a.propose(ctx, "join", raft.Change{Type: raft.AddLearner, Member: m})
 	if f != nil && f.code == "member_exists" {
-		err := a.learnConfiguration(ctx)
-		if err != nil {
-			f = readFailed(err)
-		}
+		f = cmp.Or(a.learnConfiguration(ctx), f)
 	}
 	if a.isMember(m.ID, m.Address) {
 		return nil
