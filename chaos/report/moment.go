@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"time"
+	"unicode"
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/humanize"
@@ -20,6 +21,7 @@ const (
 	commandsShownMax = 3
 	linesShownMax    = 5 // of each node
 	lineShownMax     = 300
+	shapeWordsMax    = 16 // by which lines differ; later words are mostly keys and units
 )
 
 // StoryOf explains one failed check. If the check tells kinds of violations apart, `kind` may name one, as verdict.Moment does.
@@ -154,13 +156,31 @@ func (r Run) linesBefore(at time.Duration) (shown []string) {
 				break
 			}
 		}
-		all = append(all, last(lines, linesShownMax)...)
+		all = append(all, lastDifferent(lines)...)
 	}
 	slices.SortStableFunc(all, func(a, b records.LogLine) int { return cmp.Compare(a.At, b.At) })
 	for _, line := range all {
 		shown = append(shown, clock(line.At)+"  "+humanize.Printable(strings.ToValidUTF8(line.Text, "\uFFFD")))
 	}
 	return shown
+}
+
+// lastDifferent returns the last lines that differ in more than their numbers, so that a frequent message leaves room for others.
+func lastDifferent(lines []records.LogLine) (kept []records.LogLine) {
+	seen := map[string]bool{}
+	for _, line := range slices.Backward(lines) {
+		words := strings.FieldsFunc(line.Text, func(r rune) bool { return !unicode.IsLetter(r) })
+		shape := strings.Join(words[:min(len(words), shapeWordsMax)], " ")
+		if !seen[shape] {
+			kept = append(kept, line)
+		}
+		seen[shape] = true
+		if len(kept) == linesShownMax {
+			break
+		}
+	}
+	slices.Reverse(kept)
+	return kept
 }
 
 func last[T any](all []T, most int) []T { return all[max(0, len(all)-most):] }
