@@ -69,6 +69,7 @@ type Finding struct {
 
 	// The next fields tell the earliest violation of the run as its report does: see report.Story.
 	Title    string   `json:"title,omitempty"`
+	Facts    []string `json:"facts,omitempty"`
 	Commands []string `json:"commands,omitempty"`
 	Log      []string `json:"log,omitempty"`
 	// With has the commands and the settings that the schedule names.

@@ -121,12 +121,13 @@ func (s *state) weigh(o *outcome) {
 	}
 }
 
-// begun returns the schedule without the lines that its limit has kept from beginning.
+// begun returns the schedule without the lines that the lab has skipped, or that its limit has kept from beginning.
 func (o *outcome) begun() schedule.Schedule {
-	if o.LimitReached == 0 {
+	executed := slices.DeleteFunc(slices.Clone(o.Faults), func(r fault.Record) bool { return r.Evidence.Outcome == fault.Skipped })
+	if o.LimitReached == 0 && len(executed) == len(o.Faults) {
 		return o.run
 	}
-	return o.run.Cut(o.Faults, o.ScheduleFrom, math.MaxInt64/2)
+	return o.run.Cut(executed, o.ScheduleFrom, math.MaxInt64/2)
 }
 
 // shows reports whether the run has failed in the same way as the finding, and has no excuse for that.

@@ -79,11 +79,29 @@ func TestAHuntThatJudgesFewRunsSaysWhy(t *testing.T) {
 	}
 }
 
-func TestATitleNamesManySettingsOnlyIfTheyAreNeeded(t *testing.T) {
-	for _, cut := range []bool{false, true} {
-		f := Finding{With: []string{"the setting --a", "the setting --b", "the setting --c"}, ShrinkingCut: cut}
-		if named := strings.Contains(f.title(), "--c"); named == cut {
-			t.Errorf("shrinking was cut: %v, and the title is %q", cut, f.title())
-		}
+func TestATitleNamesOnlyAFewSettings(t *testing.T) {
+	with := []string{"the setting --a", "the setting --b", "the setting --c"}
+	few, many := Finding{With: with[:2]}, Finding{With: with}
+	if !strings.Contains(few.title(), "--b") || strings.Contains(many.title(), "--") {
+		t.Errorf("the titles are %q and %q, want settings only in the first", few.title(), many.title())
+	}
+}
+
+func TestAFindingDoesNotNameAFaultThatWasSkipped(t *testing.T) {
+	var o outcome
+	for i, kind := range []fault.Kind{fault.Pause, fault.Crash} {
+		o.run.Events = append(o.run.Events, schedule.Event{When: schedule.At(time.Second), Fault: fault.Fault{Kind: kind}})
+		o.Faults = append(o.Faults, fault.Record{Number: i + 1})
+	}
+	o.Faults[1].Evidence.Outcome = fault.Skipped
+	if got := strings.Join(faultsOf(o.begun()), " "); got != "pause" {
+		t.Errorf("the finding would be under %q, want pause", got)
+	}
+}
+
+func TestThePageShowsTheFactsOfTheReportAsText(t *testing.T) {
+	f := Finding{Facts: []string{"node roles: <b>n1 leader in term 2."}}
+	if want := "- node roles: &lt;b&gt;n1 leader in term 2.\n"; !strings.Contains(f.moment(), want) {
+		t.Errorf("got %q, want %q in it", f.moment(), want)
 	}
 }

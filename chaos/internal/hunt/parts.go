@@ -30,7 +30,7 @@ func (s Summary) Pack(most int) ([]byte, error) {
 	for i, f := range s.Findings {
 		short := *f
 		short.Dir, short.FirstDir, short.Repeat, short.Reason = "", "", "", shortened(f.Reason, 2*lineMax)
-		short.Below, short.Commands, short.Log = nil, nil, nil
+		short.Below, short.Facts, short.Commands, short.Log = nil, nil, nil, nil
 		if f.Ordinary != nil {
 			short.Ordinary = new(*f.Ordinary)
 			short.Ordinary.Dir = ""

@@ -28,9 +28,14 @@ func (f *Finding) narrate() {
 		story = run.StoryOf(first.Check.Name, first.Kind)
 	}
 	f.Title, f.Commands, f.Log = story.Headline, story.Commands, story.Log
+	f.Facts = nil
+	for _, fact := range story.Facts {
+		f.Facts = append(f.Facts, fact.Label+": "+fact.Text)
+	}
 }
 
-// withMax is the number of commands and settings that a title names although shrinking has not shown that they are needed.
+// withMax is the number of commands and settings that a title names. More remain mostly by chance, because a run without one of them has
+// other timing, and can miss a race.
 const withMax = 2
 
 func (f *Finding) title() string {
@@ -41,16 +46,22 @@ func (f *Finding) title() string {
 	if len(f.Faults) > 0 {
 		faults = "under " + humanize.List(f.Faults)
 	}
-	if len(f.With) > 0 && (len(f.With) <= withMax || !f.ShrinkingCut) {
+	if len(f.With) > 0 && len(f.With) <= withMax {
 		faults += ", with " + humanize.List(f.With)
 	}
 	what := cmp.Or(strings.TrimSuffix(f.Title, "."), "FAIL of "+humanize.List(f.Checks))
 	return fmt.Sprintf("%s %d: %s, %s", word, f.Number, what, faults)
 }
 
-// moment returns the part of the page that shows the commands and the logs at the violation.
+// moment returns the part of the page that shows the operations, the faults, the roles, the commands and the logs at the violation.
 func (f *Finding) moment() string {
 	var b strings.Builder
+	for _, fact := range f.Facts {
+		fmt.Fprintf(&b, "- %s\n", markdown(fact))
+	}
+	if len(f.Facts) > 0 {
+		b.WriteString("\n")
+	}
 	if len(f.Commands) > 0 {
 		fmt.Fprintf(&b, "%s\n\n", markdown(strings.Join(f.Commands, " ")))
 	}
