@@ -176,7 +176,11 @@ func (h *huntOptions) do(stdout io.Writer, p *launch.Plan) error {
 	if h.Dir, err = h.makeDir(began); err != nil {
 		return err
 	}
-	fmt.Fprintf(stdout, "hunt    %s  seed=%d  for %v  in %s\n", p.Subject(), h.Seed, h.lasts, h.Dir)
+	length := h.lasts.String()
+	if h.CPU > 0 {
+		length += fmt.Sprintf(" or %v of CPU time", h.CPU)
+	}
+	fmt.Fprintf(stdout, "hunt    %s  seed=%d  for %s  in %s\n", p.Subject(), h.Seed, length, h.Dir)
 	var summary hunt.Summary
 	if h.image != "" {
 		summary, err = h.inParts(ctx, stdout, p)

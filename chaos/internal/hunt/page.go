@@ -151,7 +151,11 @@ func (s *Summary) page() string {
 			fmt.Fprintf(&b, "    %s\n", humanize.Printable(line))
 		}
 		for _, run := range f.Below {
-			fmt.Fprintf(&b, "\nA run that counts as this finding is %s: %s\n", text(run.Dir), text(shortened(run.Reason, 2*lineMax)))
+			which := "A run that counts as this finding is " + run.Dir
+			if run.Dir == f.Dir {
+				which = "Its run also shows"
+			}
+			fmt.Fprintf(&b, "\n%s: %s\n", text(which), text(shortened(run.Reason, 2*lineMax)))
 		}
 	}
 	if s.Table != nil {
@@ -247,7 +251,7 @@ func (s *Summary) notTried() (lines []string) {
 		}
 	}
 	list("The system does not promise", s.NotPromised, "")
-	list("Possible, but not reached, without evidence or without final reads", s.untried(), "; a longer --for tries more")
+	list("Possible, but not reached, without evidence or without final reads", s.untried(), "; a longer hunt tries more")
 	list("Only as the background of whole runs, and not as an aimed fault",
 		s.kinds(func(n Injections) bool { return n.Proven == 0 && n.Background > 0 }), "")
 	list("No record shows a fault in these states", s.Pairs.unstruck(), "; some states show only if status reports indexes and snapshots")

@@ -247,8 +247,10 @@ func (s *shrinking) finish() {
 		}
 		f.final = true
 		f.narrate()
-		f.Shrunk = fmt.Sprintf("from %s to %s", s.begin, s.smallest)
-		s.tell(fmt.Sprintf("violation %d was shrunk %s", f.Number, f.Shrunk))
+		if s.begin.String() != s.smallest.String() { // otherwise only its limit or its settings have changed
+			f.Shrunk = fmt.Sprintf("from %s to %s", s.begin, s.smallest)
+			s.tell(fmt.Sprintf("violation %d was shrunk %s", f.Number, f.Shrunk))
+		}
 		s.tell(s.file(f.first, before.Without(f.Symptoms), f)...)
 	}
 	for _, o := range slices.Backward(s.accepted) {
