@@ -133,6 +133,7 @@ func (k *kernel) boot() {
 	binary.LittleEndian.PutUint64(seed[:], uint64(k.page.Seed))
 	k.random, k.entropy, k.skew = rand.New(rand.NewPCG(uint64(k.page.Seed), 0)), rand.NewChaCha8(seed), k.page.Skew
 	k.bootID, k.ticker = k.randomID(), tracee.NewTicker()
+	tracee.MuteStops()
 	k.box = sandbox.New(k.spec, uint32(k.page.Address), filter())
 	k.mirrors, k.network = mirror.NewSet(k.box.Door), inet.NewStack(k)
 	for i, m := range k.spec.Mounts { // as the kernel names it, which matters for a target such as /var/run/x

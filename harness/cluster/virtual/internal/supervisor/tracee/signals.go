@@ -77,6 +77,18 @@ func (t *Thread) Pending(ofProcess bool) (set Signals) {
 	}
 }
 
+// action is the struct sigaction of the kernel. Its zero value is SIG_DFL.
+type action struct{ handler, flags, restorer, mask uint64 }
+
+// MuteStops keeps the kernel from sending SIGCHLD at each stop, for which Go would run a handler: SA_NOCLDSTOP in sigaction(2).
+func MuteStops() {
+	const noStops = 1
+	_, _, err := unix.RawSyscall6(unix.SYS_RT_SIGACTION, uintptr(unix.SIGCHLD), uintptr(unsafe.Pointer(&action{flags: noStops})), 0, 8, 0, 0)
+	if err != 0 {
+		Fail("switch off SIGCHLD: %w", err)
+	}
+}
+
 // Ticker interrupts the waits of the thread that has made it.
 type Ticker int32
 
@@ -95,7 +107,7 @@ func (t Ticker) Every(interval int64) {
 // NewTicker returns a Ticker that is stopped.
 func NewTicker() (timer Ticker) {
 	const restart, toThread = 0x10000000, 4 // SA_RESTART, SIGEV_THREAD_ID
-	var action struct{ handler, flags, restorer, mask uint64 }
+	var action action
 	event := [16]int32{2: int32(unix.SIGALRM), 3: toThread, 4: int32(unix.Gettid())}
 	// The handler of Go does nothing for this signal.
 	checkTicker(unix.RawSyscall6(unix.SYS_RT_SIGACTION, uintptr(unix.SIGALRM), 0, uintptr(unsafe.Pointer(&action)), 8, 0, 0))
