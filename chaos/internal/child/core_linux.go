@@ -2,7 +2,9 @@ package child
 
 import (
 	"math/rand/v2"
+	"os"
 	"runtime"
+	"strconv"
 	"sync"
 	"unsafe"
 
@@ -30,6 +32,35 @@ func OnOneCore(do func()) {
 		}
 	}
 	do()
+}
+
+// StayOnCore does the same for this process, with all its threads, until the call of release.
+func StayOnCore() (release func()) {
+	var allowed, one unix.CPUSet
+	if unix.SchedGetaffinity(0, &allowed) != nil {
+		return func() {}
+	}
+	core := takeCore(&allowed)
+	one.Set(core)
+	bindThreads(&one)
+	return func() {
+		bindThreads(&allowed)
+		releaseCore(core)
+	}
+}
+
+// bindThreads looks again, because a thread that was not yet bound may have started another. A failure only costs time.
+func bindThreads(cores *unix.CPUSet) {
+	bound := map[int]bool{}
+	for before := -1; len(bound) > before; {
+		before = len(bound)
+		threads, _ := os.ReadDir("/proc/self/task")
+		for _, thread := range threads {
+			id, _ := strconv.Atoi(thread.Name())
+			_ = unix.SchedSetaffinity(id, cores)
+			bound[id] = true
+		}
+	}
 }
 
 func takeCore(allowed *unix.CPUSet) int {

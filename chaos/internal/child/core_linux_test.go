@@ -1,11 +1,18 @@
 package child
 
 import (
+	"maps"
+	"os"
 	"os/exec"
+	"path/filepath"
 	"regexp"
 	"runtime"
+	"slices"
+	"strings"
 	"testing"
 )
+
+var allowedCores = regexp.MustCompile(`Cpus_allowed_list:\s*(\S+)`)
 
 func coresOfAChild(t *testing.T) string {
 	t.Helper()
@@ -13,7 +20,7 @@ func coresOfAChild(t *testing.T) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return string(regexp.MustCompile(`Cpus_allowed_list:\s*(\S+)`).FindSubmatch(status)[1])
+	return string(allowedCores.FindSubmatch(status)[1])
 }
 
 func TestChildrenAtTheSameTimeHaveOneCoreEach(t *testing.T) {
@@ -39,5 +46,29 @@ func TestALaterChildHasAllCoresAgain(t *testing.T) {
 	OnOneCore(func() {})
 	if after := coresOfAChild(t); after != before {
 		t.Errorf("a child had the cores %s, and now has %s", before, after)
+	}
+}
+
+// coresOfThreads returns the different sets of cores that the threads of this process have.
+func coresOfThreads() map[string]bool {
+	sets := map[string]bool{}
+	files, _ := filepath.Glob("/proc/self/task/*/status")
+	for _, file := range files {
+		status, _ := os.ReadFile(file) // a thread may have ended
+		for _, found := range allowedCores.FindAllSubmatch(status, 1) {
+			sets[string(found[1])] = true
+		}
+	}
+	return sets
+}
+
+func TestAllThreadsStayOnOneCoreUntilTheRelease(t *testing.T) {
+	before := coresOfThreads()
+	release := StayOnCore()
+	during := slices.Collect(maps.Keys(coresOfThreads()))
+	release()
+	after := coresOfThreads()
+	if len(during) != 1 || strings.ContainsAny(during[0], ",-") || !maps.Equal(before, after) {
+		t.Errorf("the threads had the cores %v, then %v, and now %v", before, during, after)
 	}
 }

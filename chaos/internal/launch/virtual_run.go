@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"raftlab/chaos"
+	"raftlab/chaos/internal/child"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/verdict"
 	"raftlab/harness"
@@ -54,6 +55,9 @@ func (p *Plan) withMachines(err error) error {
 func (p *Plan) record(ctx context.Context, test chaos.Test) (recorded *chaos.Recorded, err error) {
 	test.Began, test.Progress = time.Now(), nil
 	enter.BubbleAt(ctx, p.start, func(ctx context.Context) {
+		if p.lab.HasImages() {
+			defer child.StayOnCore()()
+		}
 		ctx, p.lab.Abort = context.WithCancel(ctx)
 		recorded, err = test.Record(ctx)
 		for s := test.System; s != nil; { // connections and processes of clients can be closed only in their bubble
