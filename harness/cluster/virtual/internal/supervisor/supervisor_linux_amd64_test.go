@@ -291,6 +291,16 @@ func TestThreadThatMovesBytesOfFileKeepsItsSpeed(t *testing.T) {
 	expectOutput(t, probe(t, "bulk"), "1\n1\n")
 }
 
+func TestOnlyMonitorOfGoGetsLongSleep(t *testing.T) {
+	expectOutput(t, probe(t, "doze"), "10\n1\n")
+}
+
+func TestProcessHasNoSecurityLabel(t *testing.T) {
+	_, err := os.Stat("/proc/self/attr/current")
+	testenv.Require(t, err)
+	expectOutput(t, probe(t, "label"), "EINVAL\n")
+}
+
 func TestNetworkHasWhatRuntimesAskFor(t *testing.T) {
 	expectOutput(t, probe(t, "settings"), "1\n0\n0\n")
 }

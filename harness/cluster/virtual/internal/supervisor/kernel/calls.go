@@ -169,7 +169,7 @@ func init() {
 	on(timeOfDay, unix.SYS_TIME)
 	on(adjtimex, unix.SYS_ADJTIMEX, unix.SYS_CLOCK_ADJTIME)
 	on(yield, unix.SYS_SCHED_YIELD)
-	on(func(t *thread, a args) outcome { return t.sleep(t.timespec(a[0]), a[1]) }, unix.SYS_NANOSLEEP)
+	on(nanosleep, unix.SYS_NANOSLEEP)
 	on(clockNanosleep, unix.SYS_CLOCK_NANOSLEEP)
 	on(alarm, unix.SYS_ALARM)
 	on(setitimer, unix.SYS_SETITIMER)

@@ -207,6 +207,9 @@ func (t *thread) readProc(f *file, m message) outcome {
 	if procfs.IsSteady(name) {
 		return pass
 	}
+	if procfs.IsLabel(name) {
+		return failure(unix.EINVAL)
+	}
 	view := procfs.View{
 		Cores: sandbox.Cores, Uptime: k.now - k.spec.Boot, Boot: k.spec.Boot + k.skew, BootID: k.bootID, Random: k.randomID,
 		UID: t.ids[ofUser].effective, GID: t.ids[ofGroup].effective,

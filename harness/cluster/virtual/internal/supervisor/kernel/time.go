@@ -88,8 +88,20 @@ func yield(t *thread, _ args) outcome {
 	return t.inVain(0)
 }
 
-// sleepMin is the shortest sleep, as on a busy machine. The runtime of Go, for one, would otherwise wake each 20 microseconds.
+// sleepMin is the shortest sleep, as on a busy machine.
 const sleepMin = millisecond
+
+// The monitor of a Go program sleeps for 20 µs after each request, and for 10 ms when it has had nothing to do for a while (sysmon in
+// runtime/proc.go). It always gets the long sleep, because it would make a third of all calls.
+const monitorSleepMin, monitorSleepMax = 20 * microsecond, 10 * millisecond
+
+func nanosleep(t *thread, a args) outcome {
+	d := t.timespec(a[0])
+	if d.length == monitorSleepMin {
+		d.length = monitorSleepMax
+	}
+	return t.sleep(d, a[1])
+}
 
 func (t *thread) sleep(d timeout, rest uint64) outcome {
 	if d == forever {

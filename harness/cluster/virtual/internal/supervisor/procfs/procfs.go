@@ -62,6 +62,10 @@ func Name(path string) string {
 // IsSteady reports whether programs may read the real file with this Name.
 func IsSteady(name string) bool { return steady.MatchString(name) }
 
+// IsLabel reports whether the file with this Name belongs to a security module. Without one, a read fails with EINVAL (the default of
+// getprocattr in linux/lsm_hook_defs.h). libselinux takes an empty file for a null pointer, at which ss crashes.
+func IsLabel(name string) bool { return strings.HasPrefix(name, "*/attr/") }
+
 // Text returns the content of the file with this Name, in the format of proc(5).
 func (v View) Text(name string) (text string, known bool) {
 	switch name {

@@ -50,6 +50,15 @@ static void bulk(void) {
 	}
 }
 
+// doze prints the milliseconds of a sleep as the monitor of Go makes it, and those of a slightly longer one.
+static void doze(void) {
+	for (long length = 20000; length <= 21000; length += 1000) {
+		long before = now(CLOCK_MONOTONIC);
+		syscall(SYS_nanosleep, &(struct timespec){0, length}, 0);
+		print((now(CLOCK_MONOTONIC) - before) / 1000000);
+	}
+}
+
 // robust waits for a lock whose owner is another process, which ends.
 static void robust(void) {
 	pthread_mutex_t *lock = mmap(0, 4096, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);

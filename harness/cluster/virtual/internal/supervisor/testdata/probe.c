@@ -335,6 +335,8 @@ int main(int count, char **args) {
 	MODE("chance") chance();
 	MODE("syncs") syncs();
 	MODE("bulk") bulk();
+	MODE("doze") doze();
+	MODE("label") print(CALL(read, open("/proc/self/attr/current", O_RDONLY), buffer, 99));
 	MODE("settings") settings();
 	MODE("six") six();
 	MODE("order") print(directory(args[2]));
