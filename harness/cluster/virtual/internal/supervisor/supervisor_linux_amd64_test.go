@@ -295,6 +295,10 @@ func TestOnlyMonitorOfGoGetsLongSleep(t *testing.T) {
 	expectOutput(t, probe(t, "doze"), "10\n1\n")
 }
 
+func TestProgramMayAskForLimitsOfDocker(t *testing.T) {
+	expectOutput(t, probe(t, "generous"), "0\n0\n0\n1\n")
+}
+
 func TestProcessHasNoSecurityLabel(t *testing.T) {
 	_, err := os.Stat("/proc/self/attr/current")
 	testenv.Require(t, err)

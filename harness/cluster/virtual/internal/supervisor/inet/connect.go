@@ -3,6 +3,8 @@
 package inet
 
 import (
+	"cmp"
+
 	"golang.org/x/sys/unix"
 
 	"raftlab/internal/overlay/wire"
@@ -129,28 +131,49 @@ func (s *Socket) Connect(a Address) unix.Errno {
 		return 0
 	case s.connected || s.listens:
 		return unix.EISCONN
-	case s.err != 0:
-		return s.report()
-	case s.failed && s.dialing:
-		s.dialing = false
-		return unix.ECONNABORTED
 	case s.failed:
-		s.stack.lab.Refuse("a second connection with one socket")
-		return unix.ECONNABORTED
+		s.dialing = false
+		return cmp.Or(s.report(), unix.ECONNABORTED)
 	case s.dialing:
 		return unix.EALREADY
 	case s.stack.isOutside(a):
 		s.stack.lab.Refuse(outside)
 		return unix.ENETUNREACH
 	}
+	s.chosen = s.Local
+	err = s.needAddress(a)
+	if err != 0 {
+		return err
+	}
 	s.Remote, s.dialing = a, true
 	s.tell(wire.Message{Op: wire.Dial, A: int64(a), B: int64(s.Local)})
 	return unix.EINPROGRESS
 }
 
+// Spent reports whether connect has reported a failure. Linux then dials anew at the next call, for which the socket needs a Successor.
+func (s *Socket) Spent() bool { return s.failed && !s.connected && !s.dialing && s.err == 0 }
+
+// Successor returns a new socket with the options of this one, and with the address to which the program has bound it.
+func (s *Socket) Successor() *Socket {
+	next := s.stack.New(s.family, false)
+	next.options, next.Local = s.options, s.chosen
+	usual := usualOptions()
+	for i, value := range s.options.values[:wire.ReceiveBuffer+1] {
+		if value != usual.values[i] {
+			next.tell(wire.Message{Op: wire.Option, A: int64(i), B: int64(value)})
+		}
+	}
+	return next
+}
+
 // aim is connect for UDP. Programs aim at an address outside of the cluster to learn their own.
 func (s *Socket) aim(a Address) unix.Errno {
 	s.Remote, s.connected = a, true
+	return s.needAddress(a)
+}
+
+// needAddress gives the socket the address from which it reaches a destination.
+func (s *Socket) needAddress(a Address) unix.Errno {
 	err := s.needPort()
 	if s.Local.ip() == 0 && a.isLoopback() {
 		s.Local |= localhost

@@ -57,7 +57,8 @@ type Socket struct {
 	datagrams []wire.Message
 	queued    int // what they count against the receive buffer
 
-	dialing   bool // no connect has reported the outcome yet
+	chosen    Address // what Local was before connect
+	dialing   bool    // no connect has reported the outcome yet
 	connected bool
 	unread    []byte
 	room      int64 // bytes that the socket accepts

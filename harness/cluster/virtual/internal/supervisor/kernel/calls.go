@@ -25,7 +25,7 @@ var unhindered = []uint32{
 	// Descriptors.
 	unix.SYS_CLOSE, unix.SYS_CLOSE_RANGE, unix.SYS_DUP, unix.SYS_DUP2, unix.SYS_DUP3, unix.SYS_PIPE, unix.SYS_PIPE2, unix.SYS_SOCKETPAIR,
 	unix.SYS_EVENTFD, unix.SYS_EVENTFD2, unix.SYS_EPOLL_CREATE, unix.SYS_EPOLL_CREATE1, unix.SYS_EPOLL_CTL, unix.SYS_PIDFD_OPEN,
-	unix.SYS_INOTIFY_INIT, unix.SYS_INOTIFY_INIT1, unix.SYS_INOTIFY_ADD_WATCH, unix.SYS_INOTIFY_RM_WATCH,
+	unix.SYS_INOTIFY_INIT, unix.SYS_INOTIFY_INIT1, unix.SYS_INOTIFY_RM_WATCH,
 	// Files.
 	unix.SYS_LSEEK, unix.SYS_PREAD64, unix.SYS_PREADV, unix.SYS_ACCESS, unix.SYS_FACCESSAT, unix.SYS_FACCESSAT2, unix.SYS_GETCWD,
 	unix.SYS_CHDIR, unix.SYS_FCHDIR, unix.SYS_UMASK, unix.SYS_FADVISE64, unix.SYS_READAHEAD, unix.SYS_GETXATTR, unix.SYS_LGETXATTR,
@@ -33,7 +33,7 @@ var unhindered = []uint32{
 	// Processes.
 	unix.SYS_FORK, unix.SYS_VFORK, unix.SYS_GETPID, unix.SYS_GETPPID, unix.SYS_GETTID, unix.SYS_GETPGRP, unix.SYS_GETPGID, unix.SYS_SETPGID,
 	unix.SYS_GETSID, unix.SYS_SETSID, unix.SYS_ARCH_PRCTL, unix.SYS_SET_ROBUST_LIST, unix.SYS_GET_ROBUST_LIST, unix.SYS_GETRLIMIT,
-	unix.SYS_SETRLIMIT, unix.SYS_PRLIMIT64, unix.SYS_CAPGET, unix.SYS_CAPSET, unix.SYS_UNAME, unix.SYS_CLOCK_GETRES,
+	unix.SYS_CAPGET, unix.SYS_CAPSET, unix.SYS_UNAME, unix.SYS_CLOCK_GETRES,
 	unix.SYS_SCHED_GETPARAM, unix.SYS_SCHED_GET_PRIORITY_MAX, unix.SYS_SCHED_GET_PRIORITY_MIN,
 	// Signals.
 	unix.SYS_RT_SIGACTION, unix.SYS_RT_SIGPROCMASK, unix.SYS_RT_SIGRETURN, unix.SYS_RT_SIGPENDING, unix.SYS_SIGALTSTACK,
@@ -52,6 +52,8 @@ var conditions = []struct {
 	{unix.SYS_OPEN, []condition{{1, unix.BPF_JSET, changingFlags}}},
 	{unix.SYS_OPENAT, []condition{{2, unix.BPF_JSET, changingFlags}}},
 	{unix.SYS_FCNTL, []condition{{1, unix.BPF_JEQ, unix.F_SETLKW}, {1, unix.BPF_JEQ, unix.F_OFD_SETLKW}}},
+	{unix.SYS_SETRLIMIT, []condition{{0, unix.BPF_JEQ, unix.RLIMIT_CORE}, {0, unix.BPF_JEQ, unix.RLIMIT_NOFILE}}},
+	{unix.SYS_PRLIMIT64, []condition{{1, unix.BPF_JEQ, unix.RLIMIT_CORE}, {1, unix.BPF_JEQ, unix.RLIMIT_NOFILE}}},
 }
 
 // filter returns the program for seccomp(2).
@@ -158,6 +160,8 @@ func init() {
 	on(getrusage, unix.SYS_GETRUSAGE)
 	on(times, unix.SYS_TIMES)
 	on(mincore, unix.SYS_MINCORE)
+	on(prlimit, unix.SYS_PRLIMIT64)
+	on(func(t *thread, a args) outcome { return prlimit(t, args{0, a[0], a[1]}) }, unix.SYS_SETRLIMIT)
 	on(prctl, unix.SYS_PRCTL)
 	on(personality, unix.SYS_PERSONALITY)
 }
@@ -245,6 +249,7 @@ func init() {
 	on(stat(1), unix.SYS_STAT, unix.SYS_LSTAT, unix.SYS_FSTAT)
 	on(stat(2), unix.SYS_NEWFSTATAT)
 	on(statfs, unix.SYS_STATFS, unix.SYS_FSTATFS)
+	on(watchFile, unix.SYS_INOTIFY_ADD_WATCH)
 	on(getdents, unix.SYS_GETDENTS64)
 	on(readlink(1), unix.SYS_READLINK)
 	on(readlink(2), unix.SYS_READLINKAT)

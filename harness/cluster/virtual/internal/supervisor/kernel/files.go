@@ -85,6 +85,18 @@ func (k *kernel) noteAssertions(f *file, name string) {
 	}
 }
 
+// watchFile is inotify_add_watch. The write of another service to a shared volume gives this one no turn, so it takes some from now on.
+func watchFile(t *thread, a args) outcome {
+	k, name := t.k, t.resolve(currentDir, t.Text(a[1]), true)
+	if !k.files.watchesShared && k.isShared(name) {
+		k.files.watchesShared = true
+		k.keepLooking()
+	}
+	return pass
+}
+
+func (k *kernel) keepLooking() { k.after(50*millisecond, k.keepLooking) }
+
 // pipeWait is the open of a named pipe that waits for a writer.
 type pipeWait struct {
 	active  bool
@@ -103,6 +115,9 @@ func (t *thread) openPipe(a args, s *unix.Stat_t) outcome {
 	k, name, flags := t.k, t.resolve(a[0], t.Text(a[1]), true), a[2]
 	if m := k.mountOf(name); !k.isOwn(name) && (m == nil || m.ReadOnly) && !strings.HasPrefix(name, "/dev/") {
 		return t.refuse("a named pipe of the real machine", unix.EACCES)
+	}
+	if k.isShared(name) {
+		k.Ignore("a named pipe as a link to another service")
 	}
 	if flags&unix.O_ACCMODE == unix.O_RDONLY && flags&unix.O_NONBLOCK == 0 {
 		return t.awaitWriter(name, s)

@@ -160,8 +160,28 @@ func adjtimex(t *thread, a args) outcome {
 	return unix.TIME_OK
 }
 
+// prlimit stops only for the limits that the sandbox has lowered. Scripts raise them to those of Docker, and end if that fails.
+func prlimit(t *thread, a args) outcome {
+	const dockerFiles = 1 << 20 // the default of fs.nr_open
+	switch {
+	case a[2] == 0:
+	case uint32(a[1]) == unix.RLIMIT_CORE:
+		a[2] = 0
+	default:
+		wanted := tracee.Get[unix.Rlimit](t, a[2])
+		if wanted.Cur <= wanted.Max && wanted.Max <= dockerFiles {
+			a[2] = t.scratch()
+			tracee.Put(t, a[2], min(wanted.Cur, t.k.box.FilesMax), min(wanted.Max, t.k.box.FilesMax))
+		}
+	}
+	return t.instead(unix.SYS_PRLIMIT64, a[:4]...)
+}
+
 func prctl(t *thread, a args) outcome {
+	const getAuxiliaryVector = 0x41555856 // PR_GET_AUXV
 	switch option := int32(a[0]); option {
+	case getAuxiliaryVector: // as before Linux 6.4; programs then read /proc
+		return failure(unix.EINVAL)
 	case unix.PR_SET_PDEATHSIG:
 		t.p.doomed = t.p.doomed || unix.Signal(a[1]) == unix.SIGKILL
 		return pass

@@ -106,6 +106,9 @@ func (k *kernel) isOwn(name string) bool {
 	return name != "" && k.spec.Layer != ""
 }
 
+// isShared reports whether a path lies in a mount that another service may change.
+func (k *kernel) isShared(name string) bool { return k.mountOf(name) != nil && !k.isOwn(name) }
+
 // named returns a FileCall for a path in the memory of the program.
 func (t *thread) named(kind service.FileKind, dir, name uint64, follow bool) service.FileCall {
 	return service.FileCall{Kind: kind, Path: t.resolve(dir, t.Text(name), follow), FD: -1}

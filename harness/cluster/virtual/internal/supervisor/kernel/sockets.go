@@ -136,6 +136,9 @@ func connect(t *thread, a args, s *inet.Socket, f *file) outcome {
 	if tracee.Get[uint16](t, a[1]) == unix.AF_UNSPEC {
 		return failure(s.Disconnect())
 	}
+	if s.Spent() {
+		return t.redial(a, s, f)
+	}
 	t.k.mirrors.Dispatch()
 	err := s.Connect(t.address(s, part{a[1], a[2]}))
 	if err != unix.EINPROGRESS && err != unix.EALREADY || !f.blocks(0) {
@@ -146,6 +149,21 @@ func connect(t *thread, a args, s *inet.Socket, f *file) outcome {
 		return failure(unix.EINPROGRESS)
 	}
 	return result
+}
+
+// redial puts a new socket behind the descriptor, because a Mirror cannot be mended. Copies of the descriptor keep the old one.
+func (t *thread) redial(a args, s *inet.Socket, f *file) outcome {
+	fd := t.newDescriptor(uint64(f.flags()&unix.O_NONBLOCK), func(f *file) { t.k.attach(s.Successor(), f) })
+	if fd < 0 {
+		return fd
+	}
+	var flags uint64
+	if t.inject(unix.SYS_FCNTL, a[0], unix.F_GETFD)&unix.FD_CLOEXEC != 0 {
+		flags = unix.O_CLOEXEC
+	}
+	t.inject(unix.SYS_DUP3, uint64(fd), a[0], flags)
+	t.inject(unix.SYS_CLOSE, uint64(fd))
+	return onSocket(connect, nil)(t, a)
 }
 
 func getsockname(t *thread, a args, s *inet.Socket, _ *file) outcome {

@@ -15,6 +15,7 @@ import (
 	"raftlab/harness/cluster/virtual/internal/supervisor/procfs"
 	"raftlab/harness/cluster/virtual/internal/supervisor/sandbox"
 	"raftlab/harness/cluster/virtual/internal/supervisor/tracee"
+	"raftlab/harness/cluster/virtual/internal/supervisor/vdso"
 	"raftlab/internal/overlay/wire"
 )
 
@@ -38,6 +39,7 @@ type files struct {
 	assertions inode
 	syncs      int
 
+	watchesShared bool              // see watchFile
 	syncedOutside bool              // see noteOutside
 	otherNames    map[uint64]string // what presentName has found, by real inode
 }
@@ -163,9 +165,19 @@ func statfs(t *thread, a args) outcome {
 		s := tracee.Get[unix.Statfs_t](t, a[1])
 		s.Fsid, s.Bsize, s.Frsize, s.Files, s.Ffree = unix.Fsid{}, 4096, 4096, blocks, blocks/10*9
 		s.Blocks, s.Bfree, s.Bavail = blocks, blocks/10*9, blocks/10*9
+		if t.k.page.Full && t.k.isRecorded(t.subjectOfStatfs(a)) {
+			s.Bfree, s.Bavail = 0, 0
+		}
 		tracee.Put(t, a[1], s)
 	}
 	return result
+}
+
+func (t *thread) subjectOfStatfs(a args) string {
+	if t.number == unix.SYS_FSTATFS {
+		return t.absolute(a[0], "")
+	}
+	return t.resolve(currentDir, t.Text(a[0]), true)
 }
 
 // readlink returns the handler of a call that has the place of its result in this argument. It replaces the number in "pipe:[4026]".
@@ -212,7 +224,7 @@ func (t *thread) readProc(f *file, m message) outcome {
 	}
 	view := procfs.View{
 		Cores: sandbox.Cores, Uptime: k.now - k.spec.Boot, Boot: k.spec.Boot + k.skew, BootID: k.bootID, Random: k.randomID,
-		UID: t.ids[ofUser].effective, GID: t.ids[ofGroup].effective,
+		UID: t.ids[ofUser].effective, GID: t.ids[ofGroup].effective, Library: vdso.Address,
 		Sockets: func(udp bool) string { return k.network.Table(udp, t.ids[ofUser].effective) },
 		Real: func() string {
 			text, _ := tracee.ReadFile(ownPath(f.fd)) // the file of a process that has ended is empty

@@ -121,6 +121,8 @@ func (t *thread) answer() bool {
 	yields := t.yields
 	t.endCall()
 	switch {
+	case result == restart || result == failure(unix.EINTR): // no other thread may take the signal first
+		return true
 	case yields:
 		t.nap()
 	case result != pass && t.k.preempts(): // the moment after a call matters too: it may have woken another thread

@@ -4,8 +4,10 @@
 package procfs
 
 import (
+	"encoding/binary"
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 )
 
@@ -18,6 +20,7 @@ type View struct {
 	Uptime, Boot int64 // nanoseconds; Boot since 1970
 	UID, GID     uint32
 	BootID       [16]byte
+	Library      uint64 // the address of the vDSO
 	Random       func() [16]byte
 	Sockets      func(udp bool) string
 	Real         func() string // the content of the real file
@@ -29,7 +32,7 @@ var (
 	statusLine = regexp.MustCompile(`(?m)^(Name|Umask|Tgid|Pid|PPid|FDSize|NS[a-z]+|Threads|Sig[BIC]..|Cap...):.*\n`)
 	// These settings are the same in each run on a machine.
 	steady = regexp.MustCompile(`^(sys/(vm|net|user)/.*|sys/kernel/[^/]*|sys/fs/(.*max.*|nr_open)|sys/crypto/.*|filesystems|version|` +
-		`net/(route|if_inet6|ipv6_route|dev)|\*/(cmdline|environ|limits|comm|uid_map|gid_map|coredump_filter|oom_score_adj|auxv|children))$`)
+		`net/(route|if_inet6|ipv6_route|dev)|\*/(cmdline|environ|limits|comm|uid_map|gid_map|coredump_filter|oom_score_adj|children))$`)
 )
 
 var constant = map[string]string{
@@ -91,6 +94,8 @@ func (v View) Text(name string) (text string, known bool) {
 		return text, true
 	case "*/maps":
 		return mapsFile.ReplaceAllString(v.Real(), " 00:00 0 "), true
+	case "*/auxv":
+		return v.auxiliaryVector(), true
 	case "*/status":
 		return v.status(), true
 	case "*/stat":
@@ -103,6 +108,18 @@ func (v View) Text(name string) (text string, known bool) {
 func uuid(b [16]byte) string {
 	b[6], b[8] = b[6]&0x0f|0x40, b[8]&0x3f|0x80 // version 4 of RFC 9562
 	return fmt.Sprintf("%x-%x-%x-%x-%x\n", b[:4], b[4:6], b[6:8], b[8:10], b[10:])
+}
+
+// auxiliaryVector hides the real vDSO, in which a program would find the real clock.
+func (v View) auxiliaryVector() string {
+	const library, entrySize = 33, 16 // AT_SYSINFO_EHDR in getauxval(3)
+	vector := []byte(v.Real())
+	for entry := range slices.Chunk(vector, entrySize) {
+		if binary.NativeEndian.Uint64(entry) == library {
+			binary.NativeEndian.PutUint64(entry[8:], v.Library)
+		}
+	}
+	return string(vector)
 }
 
 func (v View) status() string {

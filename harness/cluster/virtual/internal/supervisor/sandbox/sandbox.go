@@ -27,6 +27,8 @@ type Sandbox struct {
 	Door int // a new Unix socket in its network
 	Inet int // a UDP socket in its network, for questions about interfaces
 
+	FilesMax uint64 // the hard limit for the descriptors of a process
+
 	spawner *process
 	first   *process // process 1, until it gets its command
 	firstID int
@@ -70,6 +72,9 @@ func New(spec service.Spec, address uint32, filter []unix.SockFilter) *Sandbox {
 	p.must("set the host name", unix.SYS_SETHOSTNAME, spec.Hostname, len(spec.Hostname))
 	s.connect(address)
 	p.standardize()
+	var files unix.Rlimit
+	tracee.Check("read a limit", unix.Prlimit(p.TID, unix.RLIMIT_NOFILE, nil, &files))
+	s.FilesMax = files.Max
 	p.must("make a namespace for process ids", unix.SYS_UNSHARE, unix.CLONE_NEWPID)
 	s.first = p.fork()
 	s.firstID = s.first.TID

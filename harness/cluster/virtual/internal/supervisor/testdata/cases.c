@@ -80,6 +80,79 @@ static void robust(void) {
 	reap();
 }
 
+static void *awaitChild(void *failures) {
+	for (int round = 0; round < 40; round++) {
+		int child = fork();
+		if (child == 0) {
+			nanosleep(&(struct timespec){0, 1000000 + 100000 * (round % 7)}, 0);
+			_exit(0);
+		}
+		*(int *)failures += CALL(wait4, child) != child;
+	}
+	return 0;
+}
+
+// children counts the waits that fail while each end of a child interrupts those of the other threads.
+static void children(void) {
+	pthread_t threads[4];
+	int failures[4] = {0};
+	handle(SIGCHLD, SA_RESTART);
+	for (int i = 0; i < 4; i++) pthread_create(threads + i, 0, awaitChild, failures + i);
+	for (int i = 0; i < 4; i++) pthread_join(threads[i], 0);
+	show("failed waits", failures[0] + failures[1] + failures[2] + failures[3]);
+	signal(SIGCHLD, SIG_DFL);
+}
+
+// redial waits for a server with one socket, as start scripts do.
+static void redial(void) {
+	int listener = bound(SOCK_STREAM);
+	int client = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+	int value = 9;
+	setsockopt(client, SOL_TCP, TCP_KEEPIDLE, &value, 4);
+	SHOW(connect, client, &place, size);
+	SHOW(connect, client, &place, size);
+	listen(listener, 8);
+	SHOW(connect, client, &place, size);
+	SHOW(write, client, "x", 1);
+	SHOW(fcntl, client, F_GETFD);
+	SHOW(getsockopt, client, SOL_TCP, TCP_KEEPIDLE, buffer, &(int){4});
+	show("idle", *buffer);
+
+	struct sockaddr_in own;
+	client = socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK, 0);
+	SHOW(connect, client, &place, size);
+	getsockname(client, (void *)&own, &(socklen_t){sizeof own});
+	HOLDS(own.sin_port != 0 && own.sin_addr.s_addr == place.sin_addr.s_addr);
+}
+
+// limits sets what the limits of this process allow.
+static void limits(void) {
+	struct rlimit files;
+	getrlimit(RLIMIT_NOFILE, &files);
+	SHOW(setrlimit, RLIMIT_NOFILE, (&(struct rlimit){500, files.rlim_max}));
+	SHOW(prlimit64, 0, RLIMIT_NOFILE, (&(struct rlimit){2, 1}));
+	SHOW(prlimit64, 0, RLIMIT_NOFILE, &files, &files);
+	show("files", files.rlim_cur);
+}
+
+// generous asks for the limits that Docker allows. It then prints that of a core after a try to lower it.
+static void generous(void) {
+	struct rlimit core;
+	print(CALL(setrlimit, RLIMIT_NOFILE, (&(struct rlimit){1 << 20, 1 << 20})));
+	print(CALL(prlimit64, 0, RLIMIT_CORE, (&(struct rlimit){RLIM_INFINITY, RLIM_INFINITY})));
+	print(CALL(setrlimit, RLIMIT_CORE, (&(struct rlimit){0, 0})));
+	getrlimit(RLIMIT_CORE, &core);
+	print(core.rlim_cur);
+}
+
+// library prints whether /proc names the vDSO that the program has got.
+static void library(void) {
+	unsigned long entry[2] = {0};
+	int fd = open("/proc/self/auxv", O_RDONLY);
+	while (entry[0] != AT_SYSINFO_EHDR && read(fd, entry, sizeof entry) > 0) {}
+	print(entry[1] == getauxval(AT_SYSINFO_EHDR));
+}
+
 // settings prints whether eth0 runs, and the results of two questions that Erlang asks.
 static void settings(void) {
 	int fd = socket(AF_INET, SOCK_STREAM, 0);

@@ -255,6 +255,7 @@ static void files(void) {
 	SHOW(chown, "a", geteuid(), -1), SHOW(lchown, "missing", -1, -1), SHOW(fchown, fd, -1, -1), SHOW(fchownat, AT_FDCWD, "a", -1, -1);
 	SHOW(getdents64, open("d", O_RDONLY), buffer, 999), SHOW(rmdir, "d"), SHOW(unlink, "d/b"), SHOW(unlinkat, AT_FDCWD, "d", AT_REMOVEDIR);
 	SHOW(statfs, ".", buffer), SHOW(fstatfs, fd, buffer), HOLDS(CALL(creat, "g", 0600) > 0), SHOW(ioctl, fd, TCGETS, buffer);
+	SHOW(inotify_add_watch, CALL(inotify_init1, 0), "a", 2);
 	SHOW(flock, fd, LOCK_EX), SHOW(flock, again, LOCK_EX | LOCK_NB), SHOW(fcntl, fd, F_OFD_SETLKW, &all);
 	LATER((flock(fd, LOCK_UN), nanosleep(&moment, 0), fcntl(fd, F_OFD_SETLK, &(struct flock){F_UNLCK})));
 	SHOW(flock, again, LOCK_EX), SHOW(fcntl, again, F_OFD_SETLKW, &all), reap();
@@ -288,6 +289,10 @@ static void compare(void) {
 	clocks(), timers(), signals(), processes(), pipes(), tcp(), udp(), files(), machine(), optional();
 	kills();
 	robust();
+	children();
+	redial();
+	limits();
+	library();
 	directory("many");
 }
 
@@ -335,6 +340,7 @@ int main(int count, char **args) {
 	MODE("chance") chance();
 	MODE("syncs") syncs();
 	MODE("bulk") bulk();
+	MODE("generous") generous();
 	MODE("doze") doze();
 	MODE("label") print(CALL(read, open("/proc/self/attr/current", O_RDONLY), buffer, 99));
 	MODE("settings") settings();
