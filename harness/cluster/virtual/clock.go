@@ -51,3 +51,13 @@ func (c *Cluster) ClockUse(_ context.Context, node string) (harness.ClockUse, er
 	defer m.clock.mu.Unlock()
 	return harness.ClockUse{Reads: m.clock.reads}, nil
 }
+
+// SetClock gives an image a turn, because its timers that wait for the wall clock may be due. Those of Go never wait for it.
+func (c *programs) SetClock(ctx context.Context, node string, by time.Duration) error {
+	err := c.Cluster.SetClock(ctx, node, by)
+	_, p, stopped := c.running(node)
+	if stopped == nil && p.guest.machine.Container != nil {
+		p.guest.signal(0)
+	}
+	return err
+}

@@ -210,3 +210,34 @@ func TestASocketThatAServiceHasLeftInItsVolumeIsNoLimit(t *testing.T) {
 func TestAFileInAVolumeKeepsItsTimeOverARestart(t *testing.T) {
 	expectAfterRestart(t, "sleep 3; test -e /mnt/a || echo > /mnt/a; date -r /mnt/a +%S", "03\n03\n")
 }
+
+func TestAnImageSeesThatItsDiskIsFull(t *testing.T) {
+	const text = `stat -fc %a /mnt | grep -cx 0; sleep 15; stat -fc %a /mnt | grep -cx 0; stat -fc %a /dev | grep -cx 0; sleep 99`
+	expectLog(t, onDisk(text), func(ctx context.Context, c harness.Cluster) error {
+		return c.(harness.Disker).SetDisk(ctx, "db", harness.Disk{Full: true})
+	}, "0\n1\n0\n")
+}
+
+func TestAnImageHasADefaultRoute(t *testing.T) {
+	lab := &overlay.Setup{Machines: []overlay.Machine{script("db", "data", `grep -c '^eth0.00000000' /proc/net/route; sleep 99`)}}
+	expectLog(t, lab, nil, "1\n")
+}
+
+// Perl makes the calls clock_nanosleep(CLOCK_REALTIME, TIMER_ABSTIME, ...), and inotify_init and inotify_add_watch(..., IN_CREATE).
+const (
+	sleepUntilWall = `perl -e '$at = pack "q2", time + 600, 0; syscall 230, 0, 1, $at, 0'`
+	awaitNewFile   = `perl -e '$dir = "/mnt"; $fd = syscall 253; syscall 254, $fd, $dir, 256; $b = " " x 999; syscall 0, $fd, $b, 999'`
+)
+
+func TestAJumpOfItsClockWakesAnIdleImage(t *testing.T) {
+	lab := &overlay.Setup{Machines: []overlay.Machine{script("db", "data", sleepUntilWall+"; echo woken; sleep 99")}}
+	expectLog(t, lab, func(ctx context.Context, c harness.Cluster) error {
+		return c.(harness.ClockChanger).SetClock(ctx, "db", time.Hour)
+	}, "woken\n")
+}
+
+func TestAFileOfAnotherServiceWakesAWatcherOfTheirVolume(t *testing.T) {
+	watcher := script("db", "shared", awaitNewFile+"; ls /mnt; sleep 99")
+	writer := script("api", "shared", "sleep 5; : > /mnt/new; sleep 99")
+	expectLog(t, &overlay.Setup{Machines: []overlay.Machine{writer, watcher}}, nil, "new\n")
+}
