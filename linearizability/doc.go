@@ -11,5 +11,13 @@
 //	Draw               draws the operations on a key that failed
 //	ReadAny            reads histories of other tools too; the package judge finds the right checker for them
 //
-// README.md explains the methods and their limits.
+// An operation with an unknown outcome may have happened, or may still happen. The checker treats it as open until the end of the
+// history, and its client continues under a new process id. A read with an unknown outcome is ignored.
+//
+// If each value is written once, one sweep through time orders the writes (Gibbons and Korach, 1997), also with cas, deletes and
+// unknown outcomes. If replies carry versions, these give the order. A key passes only after the model has replayed this order.
+// Porcupine decides all other keys.
+//
+// To explain a FAIL, a direct search looks for two or three operations that contradict each other. It requires unique values;
+// explain.go lists the violations. README.md has the formats, the speed and the limits.
 package linearizability

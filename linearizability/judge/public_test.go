@@ -23,6 +23,10 @@ import (
 // each source. The variable `published` lists public sources. The right verdict is in results.edn, in the names of the
 // directories (good and bad, as in Knossos), in the names of the files (-ok and -bad, as in porcupine), at the end of jepsen.log, in
 // test.sh of elle-cli, or in the tests of porcupine. Without the variable, the only source is porcupine, from the module cache.
+//
+// Check out the sources into directories named owner+name, install z3, and run
+//
+//	RAFTLAB_HISTORIES=DIR go test ./linearizability/judge -run Public -v -timeout 1h
 func TestPublicHistoriesGetTheVerdictOfTheirSource(t *testing.T) {
 	root := os.Getenv("RAFTLAB_HISTORIES")
 	if root == "" {

@@ -1,5 +1,10 @@
 // Package endurance contains only tests. They run raftd as processes on real disks. While clients write, the tests kill nodes,
-// fill disks and replace nodes. At the end, checkers verify the history of all operations. node/TESTING.md lists the commands.
+// fill disks and replace nodes. At the end, checkers verify the history of all operations.
+//
+//	RAFTLAB_ROUNDS=100 go test ./node/endurance -run Killed -v        # in containers: make image, and RAFTLAB_BACKEND=docker
+//	RAFTLAB_ENTRIES=100000 go test ./node/endurance -run Missed -v    # a node catches up by snapshot
+//	go test ./node/endurance -v -timeout 1h                           # all, with 3 rounds and 2,000 entries; the full disk needs root
+//	make soak                                                         # memory over ten million writes
 package endurance
 
 import (

@@ -9,7 +9,7 @@ import (
 	"raftlab/raft/rafttest"
 )
 
-// README.md describes the reductions. A search with them must reach the same combinations of node states, elected
+// doc.go describes the reductions. A search with them must reach the same combinations of node states, elected
 // leaders and committed entries as a search without them.
 func TestSearchWithReductionsReachesTheSameStates(t *testing.T) {
 	for _, b := range []Bounds{
