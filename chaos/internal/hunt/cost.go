@@ -55,6 +55,9 @@ const examiningParts = 7
 
 // affords reports whether the hunt has time for a further run that examines a finding and takes so long.
 func (s *state) affords(run time.Duration) bool {
+	if s.UntilFail { // no search follows the finding
+		return true
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.CPU > 0 && s.summary.CPU.Examining+run > s.CPU/examiningParts {

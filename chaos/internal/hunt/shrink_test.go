@@ -94,6 +94,19 @@ func TestASmallerRunThatHadFailedAtTheEndOfTheHuntIsKept(t *testing.T) {
 	}
 }
 
+func TestAHuntThatEndsWithItsFindingMaySpendItsTimeOnShrinking(t *testing.T) {
+	for _, untilFail := range []bool{false, true} {
+		var bug timedBug
+		s, _, _ := hunted(t, healthy, bug.configure, func(h *Hunt, _ *swarm.Subject, _ context.CancelFunc) {
+			h.UntilFail = untilFail
+			bug.after = func() { time.Sleep(time.Until(h.Deadline) / 10) } // in the bubble
+		})
+		if finished := s.Shrinks.Finished == 1; finished != untilFail {
+			t.Errorf("seed 1, with UntilFail %t: the shrinks are %+v", untilFail, s.Shrinks)
+		}
+	}
+}
+
 func TestShrinkingLeavesMostOfTheTimeToTheSearch(t *testing.T) {
 	// Each drawn run has a violation of its own, which no smaller run shows.
 	s, _, _ := hunted(t, func(run schedule.Schedule) (c verdict.Check) {
