@@ -231,6 +231,7 @@ func TestEachErrorIsOneLineWithTheRightExitCode(t *testing.T) {
 		{"run --compose c.yml --project p --client true", nil, chaos.ExitUsage, "give either --compose, to start a project, or --project, to test a running project"},
 		{"run --compose c.yml --client true --mutant local-read", nil, chaos.ExitUsage, "--mutant is not possible with a compose project"},
 		{"run --port 80", nil, chaos.ExitUsage, "--port needs --compose, --project or --backend kubernetes"},
+		{"run --compose a.yml --backend virtual", nil, chaos.ExitUsage, "set the variable COMPOSE_FILE"},
 		{"run --client ./none.py", nil, chaos.ExitUsage, "--client: ./none.py does not exist"},
 		{"run --client true --functions get,push", nil, chaos.ExitUsage, `--functions: workload "registers" has no function "push"`},
 		{"run --functions get", nil, chaos.ExitUsage, "--functions needs --client"},
