@@ -25,6 +25,9 @@ func init() {
 		fmt.Fprintf(os.Stderr, "%s is a part of raftlab, and does not run without the lab: %v\n", name, err)
 		os.Exit(1)
 	}
+	if os.Getenv(oftenVariable) != "" {
+		kernel.LookOften()
+	}
 	if patience, err := time.ParseDuration(os.Getenv(patienceVariable)); err == nil {
 		kernel.Patience = patience
 	}

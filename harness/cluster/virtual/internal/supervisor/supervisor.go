@@ -28,6 +28,9 @@ const name = "raftlab-supervisor"
 // patienceVariable shortens kernel.Patience for a test.
 const patienceVariable = "PATIENCE"
 
+// oftenVariable calls kernel.LookOften for a test.
+const oftenVariable = "LOOK_OFTEN"
+
 // environment is that of a supervisor. Signals for preemption would only interrupt its waits.
 var environment = []string{"GODEBUG=asyncpreemptoff=1", "GOGC=400"}
 

@@ -96,6 +96,13 @@ func TestSpinIsParkedUntilAnotherThreadEndsIt(t *testing.T) {
 	}
 }
 
+func TestLookForSpinSwallowsNoTrap(t *testing.T) {
+	usual := environment
+	environment = append(slices.Clone(usual), oftenVariable+"=1")
+	defer func() { environment = usual }()
+	expectOutput(t, probe(t, "traps"), "")
+}
+
 func TestWhatCannotGoOnEndsRunWithItsCause(t *testing.T) {
 	usual := environment
 	environment = append(slices.Clone(usual), patienceVariable+"=300ms")

@@ -224,8 +224,7 @@ func (t *thread) patch(sites []instruction.Site, m mapping) {
 
 // emulate executes an instruction that has trapped for our sake, and counts the time stamps. It reports whether that explains the signal.
 func (t *thread) emulate(signal unix.Signal, stamps *int) bool {
-	const fromKernel = 0x80 // SI_KERNEL
-	if signal != unix.SIGSEGV && signal != unix.SIGTRAP || t.Info().Code != fromKernel {
+	if signal != unix.SIGSEGV && signal != unix.SIGTRAP || t.Info().Code != tracee.FromKernel {
 		return false
 	}
 	t.Load()

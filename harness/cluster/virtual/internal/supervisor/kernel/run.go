@@ -128,13 +128,17 @@ func mayEndProcess(call uint64) bool {
 }
 
 // The watchdog uses real time, but only to look: what it finds does not depend on when it looks.
-const (
+var (
 	tick = 10 * time.Millisecond
 	// firstLook is the CPU time after which it looks whether a thread spins.
 	firstLook = 20 * time.Millisecond
-	// signOfLife is how long the lab hears nothing. It would take a supervisor on a busy machine for stuck.
-	signOfLife = 15 * time.Second
 )
+
+// LookOften makes the watchdog interrupt a thread thousands of times in a second, for a test.
+func LookOften() { tick, firstLook = 300*time.Microsecond, 0 }
+
+// signOfLife is how long the lab hears nothing. It would take a supervisor on a busy machine for stuck.
+const signOfLife = 15 * time.Second
 
 // Patience is the CPU time for which a thread may compute without a call, and twice the real time for which it may wait in the real
 // kernel. Tests shorten it.

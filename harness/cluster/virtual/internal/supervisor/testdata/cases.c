@@ -59,6 +59,18 @@ static void doze(void) {
 	}
 }
 
+// traps computes without a call, so that the watchdog looks, and mostly executes an instruction that the supervisor has replaced.
+static void traps(void) {
+	unsigned a, b, c, d;
+	for (int round = 0; round < 12; round++) {
+		for (int i = 0; i < 8000; i++) {
+			__cpuid(0, a, b, c, d);
+			for (volatile int work = 0; work < 2000;) work++;
+		}
+		getuid();
+	}
+}
+
 // robust waits for a lock whose owner is another process, which ends.
 static void robust(void) {
 	pthread_mutex_t *lock = mmap(0, 4096, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);

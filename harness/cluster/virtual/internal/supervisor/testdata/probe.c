@@ -341,6 +341,7 @@ int main(int count, char **args) {
 	MODE("syncs") syncs();
 	MODE("bulk") bulk();
 	MODE("generous") generous();
+	MODE("traps") traps();
 	MODE("doze") doze();
 	MODE("label") print(CALL(read, open("/proc/self/attr/current", O_RDONLY), buffer, 99));
 	MODE("settings") settings();

@@ -19,6 +19,9 @@ import (
 // roundMax is the number of instructions in the longest loop that is recognised.
 const roundMax = 200
 
+// FromKernel is SI_KERNEL, the code of the signal of a trap. That of a step is TRAP_TRACE.
+const FromKernel = 0x80
+
 // state is all on which the effect of an instruction depends.
 type state struct{ address, hash uint64 }
 
@@ -42,6 +45,9 @@ func (t *Thread) Park() (parked bool, other unix.WaitStatus) {
 		t.Resume(unix.PTRACE_SINGLESTEP)
 		status := WaitFor(t.TID)
 		if !status.Stopped() || status.StopSignal() != unix.SIGTRAP || Event(status) != 0 {
+			return false, status
+		}
+		if t.Info().Code == FromKernel { // no step: the signal of an int3 was pending when the thread was interrupted
 			return false, status
 		}
 		t.Load()
