@@ -42,7 +42,8 @@ func (s *Sandbox) connect(address uint32) {
 		tracee.Bytes(unix.IfAddrmsg{Family: unix.AF_INET, Prefixlen: 16, Index: ethernet}), attribute(unix.IFA_LOCAL, ip))
 	// Start scripts learn their interface and their address from the default route. Nothing has the address of its gateway.
 	route := unix.RtMsg{Family: unix.AF_INET, Table: unix.RT_TABLE_MAIN, Protocol: unix.RTPROT_BOOT, Type: unix.RTN_UNICAST}
-	request(routes, "add the default route", unix.RTM_NEWROUTE, tracee.Bytes(route), attribute(unix.RTA_GATEWAY, []byte{ip[0], ip[1], 255, 254}))
+	gateway := []byte{ip[0], ip[1], 255, 254}
+	request(routes, "add the default route", unix.RTM_NEWROUTE, tracee.Bytes(route), attribute(unix.RTA_GATEWAY, gateway))
 	s.awaitRunning("eth0")
 	s.awaitRunning("cable")
 }
