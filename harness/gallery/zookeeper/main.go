@@ -20,10 +20,13 @@ import (
 // If syncs is true, the client sends a sync before each read. The server then catches up with the leader before it answers.
 var syncs = os.Getenv("SYNC") != ""
 
+// If follows is true, the client follows the recipes, and its reads are linearizable.
+var follows = os.Getenv("RECIPES") != ""
+
 type store struct {
 	lasts    context.Context // as long as the client
 	endpoint string
-	conn     *zk.Conn
+	conn     *connection
 	hangUp   context.CancelFunc // closes conn in the background, which takes up to a second
 }
 
@@ -41,7 +44,7 @@ func (s *store) do(ctx context.Context, op client.Operation) client.Answer {
 		}
 		open, hangUp := context.WithCancel(s.lasts)
 		context.AfterFunc(open, conn.Close)
-		s.conn = conn
+		s.conn = &connection{Conn: conn, endpoint: s.endpoint}
 		s.hangUp = hangUp
 	}
 	for s.conn.State() != zk.StateHasSession {
@@ -52,7 +55,7 @@ func (s *store) do(ctx context.Context, op client.Operation) client.Answer {
 		}
 	}
 	conn, answers := s.conn, make(chan client.Answer, 1) // the library has no timeout for a request
-	go func() { answers <- execute(conn, op) }()
+	go func() { answers <- conn.do(ctx, op) }()
 	select {
 	case answer := <-answers:
 		return answer
