@@ -4,6 +4,7 @@ package main
 import (
 	"context"
 	"errors"
+	"os"
 	"time"
 
 	amqp "github.com/rabbitmq/amqp091-go"
@@ -13,15 +14,29 @@ import (
 
 // session is a connection with one channel in confirm mode.
 type session struct {
-	conn     *amqp.Connection
-	channel  *amqp.Channel
-	returned chan amqp.Return
-	declared map[string]bool // queues that this session has declared
+	conn      *amqp.Connection
+	channel   *amqp.Channel
+	returned  chan amqp.Return
+	declared  map[string]bool // queues that this session has declared
+	consumers map[string]*consumer
 }
 
-func open(endpoint string) client.Handler {
-	sessions := client.Connector[*session]{Open: func() (*session, error) { return connect(endpoint) }}
+// acknowledge selects the code in consumers.go.
+var acknowledge = os.Getenv("ACKNOWLEDGE") != ""
+
+// open closes its connection when the context `life` ends.
+func open(life context.Context, endpoint string) client.Handler {
+	sessions := client.Connector[*session]{Open: func() (*session, error) {
+		s, err := connect(endpoint)
+		if err == nil {
+			context.AfterFunc(life, func() { s.conn.CloseDeadline(time.Now().Add(time.Second)) })
+		}
+		return s, err
+	}}
 	return func(ctx context.Context, op client.Operation) client.Answer {
+		if op.Function == "command" {
+			return command(ctx, op)
+		}
 		s, err := sessions.Get(ctx)
 		if err != nil {
 			return client.Failed(err)
@@ -56,10 +71,13 @@ func connect(endpoint string) (*session, error) {
 	if err != nil {
 		return nil, errors.Join(err, conn.Close())
 	}
-	return &session{conn, channel, channel.NotifyReturn(make(chan amqp.Return, 1)), map[string]bool{}}, nil
+	return &session{conn, channel, channel.NotifyReturn(make(chan amqp.Return, 1)), map[string]bool{}, map[string]*consumer{}}, nil
 }
 
 func (s *session) do(ctx context.Context, op client.Operation) client.Answer {
+	if acknowledge {
+		return s.doAcknowledged(ctx, op)
+	}
 	if !s.declared[op.Key] {
 		if _, err := s.channel.QueueDeclare(op.Key, true, false, false, false, amqp.Table{"x-queue-type": "quorum"}); err != nil {
 			return client.Failed(err)
@@ -78,8 +96,11 @@ func (s *session) do(ctx context.Context, op client.Operation) client.Answer {
 		}
 		return client.Value(string(message.Body))
 	}
-	confirmation, err := s.channel.PublishWithDeferredConfirmWithContext(ctx, "", op.Key, true, false,
-		amqp.Publishing{DeliveryMode: amqp.Persistent, Body: []byte(op.Value)})
+	return s.publish(ctx, "", op.Key, amqp.Publishing{DeliveryMode: amqp.Persistent, Body: []byte(op.Value)})
+}
+
+func (s *session) publish(ctx context.Context, exchange, key string, message amqp.Publishing) client.Answer {
+	confirmation, err := s.channel.PublishWithDeferredConfirmWithContext(ctx, exchange, key, true, false, message)
 	if err != nil {
 		return client.Unknown(err)
 	}
@@ -100,4 +121,8 @@ func (s *session) do(ctx context.Context, op client.Operation) client.Answer {
 	return client.OK()
 }
 
-func main() { client.Serve(open) }
+func main() {
+	client.ServeAll(func(life context.Context) func(string) client.Handler {
+		return func(endpoint string) client.Handler { return open(life, endpoint) }
+	})
+}
