@@ -123,6 +123,11 @@ func sameFile(a, b string) bool {
 	return errA == nil && errB == nil && os.SameFile(first, second)
 }
 
+// Contains reports whether a file is one of the project's files.
+func (s Source) Contains(file string) bool {
+	return slices.ContainsFunc(s.Files, func(own string) bool { return sameFile(own, file) })
+}
+
 // Listed reports whether the variable COMPOSE_FILE has selected the files.
 func (s Source) Listed() bool { return s.listedIn != "" }
 

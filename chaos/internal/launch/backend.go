@@ -95,8 +95,7 @@ func (f *Flags) chooseBackend() (backend, error) {
 	case !slices.Contains(BackendNames(), f.Backend):
 		return nil, unknownBackend(f.Backend)
 	case f.Virtual() && f.selects(composeBackend{}):
-		return nil, usage("--backend virtual takes a project from --system FOLDER, not from --compose or --project; " +
-			"if the compose file has another name, set the variable COMPOSE_FILE")
+		return nil, usage("--backend virtual starts its own copy of a project, so it takes either --system or --compose, and no --project")
 	case f.given("backend") && f.selects(composeBackend{}):
 		return nil, usage("--backend is not possible with %s; only --backend virtual is", composeBackend{}.owner())
 	case !f.given("backend"):

@@ -111,16 +111,42 @@ func (composeBackend) build(ctx context.Context, p *Plan, s *setup) error {
 	return nil
 }
 
+// optionsWithFiles returns options with the files in a value of --compose.
+func optionsWithFiles(text string) (c compose.Options) {
+	_, err := os.Stat(text)
+	if err == nil { // the path may contain a comma
+		c.File = text
+	} else if text != "" {
+		c.Files = strings.Split(text, ",")
+	}
+	return c
+}
+
+// filesAreSystem reports whether the files in --compose stand for --system. They do unless the flags describe a cluster in containers.
+func (f *Flags) filesAreSystem() bool {
+	describesCluster := f.Client != "" || f.given("nodes")
+	return f.Compose != "" && f.Project == "" && !f.given("system") && (f.Virtual() || !describesCluster)
+}
+
+// systemOfFiles returns the value of --system that names the files in a value of --compose.
+func systemOfFiles(text string) (string, error) {
+	c := optionsWithFiles(text)
+	if c.File != "" {
+		c.Files = []string{c.File}
+	}
+	_, err := locateProject(c)
+	if err != nil {
+		return "", usage("--compose: %w", err)
+	}
+	return asPath(strings.Join(c.Files, "+")), nil
+}
+
 // composeOptions returns the options that select the compose project and its nodes.
 func (p *Plan) composeOptions() compose.Options {
-	c := compose.Options{Project: p.Project, Port: p.Port}
+	c := optionsWithFiles(p.Compose)
+	c.Project, c.Port = p.Project, p.Port
 	if p.Ports != "" {
 		c.Ports, _ = portsOf(p.Ports) // the flag has checked the text
-	}
-	if _, err := os.Stat(p.Compose); err == nil { // a path that contains a comma
-		c.File = p.Compose
-	} else if p.Compose != "" {
-		c.Files = strings.Split(p.Compose, ",")
 	}
 	if p.Profile != "" {
 		c.Profiles = composefile.Names(p.Profile)

@@ -5,6 +5,8 @@ import (
 	"slices"
 
 	"github.com/spf13/pflag"
+
+	"raftlab/internal/composefile"
 )
 
 // A field of x-raftlab is the default of the flag with its name. It takes effect, or it is refused, and the command line wins.
@@ -27,7 +29,7 @@ func (f Flags) over(values map[string]string) (Flags, error) {
 	}
 	f.forCommand(values)
 	f.Set.VisitAll(func(flag *pflag.Flag) {
-		if flag.Changed {
+		if flag.Changed && !(flag.Name == "compose" && f.filesAreSystem()) {
 			values[flag.Name] = flag.Value.String()
 		}
 	})
@@ -58,14 +60,35 @@ func (f Flags) forCommand(values map[string]string) {
 	}
 }
 
-// ignoredFields returns a limit for each field that would change the nodes, but that containers do not get.
+// ignoredFields returns a limit for each field that would change the nodes, but that containers do not get, and for a section that the
+// lab has not read.
 func (p *Plan) ignoredFields() (limits []string) {
+	for _, file := range p.unreadSections() {
+		limits = append(limits, "the section x-raftlab of "+file+" had no effect, because the command describes the system")
+	}
 	for _, field := range []string{"node-args", "node-env"} {
 		if f := p.adapter.folder; f != nil && f.Flags[field] != "" && !p.Virtual() {
 			limits = append(limits, "the nodes did not get the field "+field+" of x-raftlab, which is only for --backend virtual")
 		}
 	}
 	return limits
+}
+
+// unreadSections returns the files in --compose that have a section x-raftlab, but are not files of --system.
+func (p *Plan) unreadSections() (files []string) {
+	f := p.adapter.folder
+	if f == nil || p.Compose == f.Values()["compose"] {
+		return nil
+	}
+	own, _ := locateProject(optionsWithFiles(f.Values()["compose"])) // the folder is open already
+	named, _ := locateProject(p.composeOptions())                    // `fits` reports the error
+	for _, file := range named.Files {
+		found, _ := composefile.Extension([]string{file}, "x-raftlab")
+		if found.Value != nil && !own.Contains(file) {
+			files = append(files, file)
+		}
+	}
+	return files
 }
 
 // SetHuntFields gives those flags of a hunt that the user has not set the values in x-raftlab.

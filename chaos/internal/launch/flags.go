@@ -60,7 +60,7 @@ func (f *Flags) section(title string, register func(*pflag.FlagSet)) {
 
 func (f *Flags) registerCommon(s *pflag.FlagSet) {
 	s.StringVar(&f.Seed, "seed", "", "number from which the lab derives the faults, their targets and the operations (default: a random number, which is printed)")
-	s.StringVar(&f.System, "system", raftd.name, "system to test: a folder with a compose file, such as . for this one, or a name from raftlab list systems, such as raftd or etcd; several are separated by commas")
+	s.StringVar(&f.System, "system", raftd.name, "system to test: a compose file or its folder, such as . for this one, or a name from raftlab list systems, such as raftd or etcd; several are separated by commas")
 	s.StringVar(&f.Workload, "workload", workload.All()[0].Name, "what clients do: "+strings.Join(WorkloadNames(), ", "))
 	s.StringVar(&f.nodes, "nodes", "5", "number of nodes; with --compose or --project: names of the services that are nodes, such as db1,db2,db3 or db*")
 	s.StringVar(&f.NotPromised, "not-promised", "", "what the system does not promise, so that a hunt does not test it: "+strings.Join(swarm.Promises(), ", ")+", or types of faults")
@@ -115,7 +115,13 @@ func (f *Flags) given(flag string) bool { return f.Set.Changed(flag) }
 // Plan checks how the flags combine, and resolves them. If --system names a folder, the compose file there sets the flags that the user has
 // not set. Plan changes nothing, so a command can set Scenario or System in a copy of the flags for each of its runs. Without a
 // Scenario, a ScheduleFile or Faults, the schedule is that of the folder, or else the scenario default.
-func (f Flags) Plan() (*Plan, error) {
+func (f Flags) Plan() (_ *Plan, err error) {
+	if f.filesAreSystem() {
+		f.System, err = systemOfFiles(f.Compose)
+		if err != nil {
+			return nil, err
+		}
+	}
 	a, err := findAdapter(f.System)
 	if err != nil {
 		return nil, err

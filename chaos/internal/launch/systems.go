@@ -150,11 +150,23 @@ func IsPath(name string) bool {
 	return strings.ContainsRune(name, filepath.Separator) || name == "." || name == ".."
 }
 
-// isDir reports whether a name of --system, without its variant, is a folder in the working directory.
-func isDir(name string) bool {
-	dir, _, _ := strings.Cut(name, ":")
-	info, err := os.Stat(dir)
-	return err == nil && info.IsDir()
+// asPath returns a name of a file or folder in the form that IsPath accepts.
+func asPath(name string) string {
+	if IsPath(name) {
+		return name
+	}
+	return "." + string(filepath.Separator) + name
+}
+
+// isLocal reports whether a name of --system, without its variant, is a folder or begins with a compose file in the working directory.
+func isLocal(name string) bool {
+	path, _, _ := strings.Cut(name, ":")
+	info, err := os.Stat(path)
+	if err == nil && info.IsDir() {
+		return true
+	}
+	first, _, _ := strings.Cut(path, "+")
+	return slices.Contains([]string{".yml", ".yaml"}, filepath.Ext(first))
 }
 
 // findAdapter reads the description of a system, and executes nothing.
@@ -170,9 +182,9 @@ func findAdapter(name string) (adapter, error) {
 	f, err := openFolder(name)
 	switch {
 	case errors.Is(err, fs.ErrNotExist) && IsPath(name):
-		return adapter{}, usage("--system %s: %w; --system needs a folder with a compose file", name, err)
-	case errors.Is(err, fs.ErrNotExist) && isDir(name):
-		return findAdapter("." + string(filepath.Separator) + name)
+		return adapter{}, usage("--system %s: %w; --system needs a compose file, or a folder with one", name, err)
+	case errors.Is(err, fs.ErrNotExist) && isLocal(name):
+		return findAdapter(asPath(name))
 	case errors.Is(err, fs.ErrNotExist):
 		return adapter{}, usage("--system %q is not known; %s", name, suggest.Hint(name, SystemNames(),
 			"use "+strings.Join(SystemNames(), ", ")+", or a folder with a compose file, such as --system ."))
@@ -181,7 +193,7 @@ func findAdapter(name string) (adapter, error) {
 	}
 	title := name
 	if dir, variant, _ := strings.Cut(name, ":"); IsPath(dir) {
-		if whole, err := filepath.Abs(dir); err == nil {
+		if whole, err := filepath.Abs(f.Dir); err == nil {
 			title = strings.TrimSuffix(filepath.Base(whole)+":"+variant, ":")
 		}
 	}

@@ -14,11 +14,9 @@ import (
 
 	"raftlab/chaos/internal/images"
 	"raftlab/harness"
-	"raftlab/harness/cluster/compose"
 	"raftlab/harness/cluster/process"
 	"raftlab/harness/cluster/virtual"
 	"raftlab/harness/scratch"
-	"raftlab/internal/composefile"
 	"raftlab/internal/overlay"
 )
 
@@ -73,7 +71,7 @@ func (p *Plan) learnImages() error {
 
 func (p *Plan) writeImages(ctx context.Context, to string) error {
 	f := p.adapter.folder
-	project, err := readProject(compose.Options{File: f.Values()["compose"], Profiles: composefile.Names(p.Profile), Env: f.Env()})
+	project, err := readFolder(f, p.Profile)
 	if err != nil {
 		return err
 	}

@@ -255,3 +255,11 @@ func TestAHuntInVirtualTimeSaysThatOrdinaryBuildsLackAnEngine(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 }
+
+func TestVirtualTimeTakesTheFilesOfTheOptionF(t *testing.T) {
+	writeNamedFiles(t)
+	p := planned(t, "no-faults --backend virtual "+namingFiles[0])
+	if !slices.Equal(p.services, []string{"db1", "db2"}) {
+		t.Errorf("got the services %q", p.services)
+	}
+}

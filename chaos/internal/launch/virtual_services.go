@@ -35,6 +35,13 @@ func readProject(o compose.Options) (*types.Project, error) {
 	return source.Load(context.Background())
 }
 
+// readFolder reads the project of a folder with the profiles in a value of --profile.
+func readFolder(f *folder.Folder, profiles string) (*types.Project, error) {
+	o := optionsWithFiles(f.Values()["compose"])
+	o.Profiles, o.Env = composefile.Names(profiles), f.Env()
+	return readProject(o)
+}
+
 func locateProject(o compose.Options) (composefile.Source, error) {
 	if o.File != "" {
 		o.Files = []string{o.File}
@@ -77,7 +84,7 @@ func (all packages) of(service string) (pkg string) {
 
 // readMachines returns the project of a folder in virtual time. Without `built`, the services that need an image are incomplete.
 func readMachines(f *folder.Folder, s Settings, built map[string]images.Image) (machines.Result, error) {
-	project, err := readProject(compose.Options{File: f.Values()["compose"], Profiles: composefile.Names(s.Profile), Env: f.Env()})
+	project, err := readFolder(f, s.Profile)
 	if err != nil {
 		return machines.Result{}, err
 	}

@@ -22,7 +22,7 @@ var (
 	// fixedFlags are the flags that the folder itself determines, with the advice for each.
 	fixedFlags = map[string]string{
 		"system":  "the folder is the system",
-		"compose": "to use other files, list them in the variable COMPOSE_FILE, for example in .env",
+		"compose": "to use other files, name them with -f, or list them in the variable COMPOSE_FILE",
 	}
 )
 

@@ -19,41 +19,12 @@ import (
 	"raftlab/internal/composefile"
 )
 
-// ComposeFile is the usual name of the file that every folder must contain. Find also accepts the other names that compose knows.
-const ComposeFile = "docker-compose.yml"
-
-// Find returns the path of the first compose file of the project in dir. Of several default files, it prefers the first with a section
-// x-raftlab, and then the one that docker compose uses. If there is none, the path ends with ComposeFile.
-func Find(dir string) string {
-	files, _ := projectFiles(dir) // Open reports the error
-	return files[0]
-}
-
-// projectFiles returns the compose files of the project in dir, and at least one path.
-func projectFiles(dir string) ([]string, error) {
-	usual, err := composefile.Locate([]string{dir}, nil, nil)
-	if err != nil && !usual.Listed() {
-		missing := filepath.Join(dir, ComposeFile)
-		_, err := os.Stat(missing)
-		return []string{missing}, err
-	}
-	if usual.Listed() {
-		return usual.Files, err
-	}
-	for _, path := range composefile.Existing(dir, composefile.DefaultNames) {
-		if found, _ := composefile.Extension([]string{path}, section); found.Value != nil { // Open reports an error in the file
-			source, err := composefile.Locate([]string{path}, nil, nil)
-			return source.Files, err
-		}
-	}
-	return usual.Files, nil
-}
-
 // Folder describes a system that the lab can test: a directory with a compose file, and the settings of one variant.
 type Folder struct {
 	Dir string
 	Description
 
+	named      []string // the compose files, if the user has named them instead of their folder
 	fromDotEnv []string // the variables of .env that Prepare names, as NAME=value
 }
 
@@ -81,6 +52,8 @@ var ErrNoSection = errors.New("no section x-raftlab")
 // Open reads the description in dir: the section x-raftlab of the compose file, with that of its override file. If `variant` is not empty,
 // the settings of this variant replace those of the folder. The parameter `flags` contains the names of all flags of `raftlab run`. If
 // dir has no compose file, the error wraps fs.ErrNotExist.
+//
+// In place of a folder, dir can name a compose file, or several with + between them. The folder is then that of the first file.
 func Open(dir, variant string, flags []string) (*Folder, error) {
 	files, err := projectFiles(dir)
 	if err != nil {
@@ -91,7 +64,10 @@ func Open(dir, variant string, flags []string) (*Folder, error) {
 	if err != nil {
 		return nil, err
 	}
-	f := &Folder{Dir: dir}
+	f := &Folder{Dir: dir, named: namedFiles(dir)}
+	if f.named != nil {
+		f.Dir = filepath.Dir(f.named[0])
+	}
 	if found.Value == nil && variant == "" {
 		return f, fmt.Errorf("%s has %w; `raftlab init` adds it", path, ErrNoSection)
 	} else if found.Value == nil {
@@ -151,10 +127,7 @@ func (f *Folder) Env() (all []string) {
 
 // Values returns the flags of `raftlab run` that the folder sets. The paths in them are relative to the working directory.
 func (f *Folder) Values() map[string]string {
-	values := merged(f.Flags, map[string]string{"compose": Find(f.Dir)})
-	if source, _ := composefile.Locate([]string{f.Dir}, nil, f.Env()); source.Listed() { // a single file would hide the others
-		values["compose"] = f.Dir
-	}
+	values := merged(f.Flags, map[string]string{"compose": f.composeFlag()})
 	own := filepath.Join(f.Dir, values["client"])
 	if _, err := os.Stat(own); !f.Application() && (err == nil || strings.HasPrefix(values["client"], ".")) {
 		values["client"] = own
