@@ -324,6 +324,15 @@ func TestSocketOfIPv6CarriesIPv4AsOnLinux(t *testing.T) {
 	expectOutput(t, spec, onLinux(t, "six"))
 }
 
+func TestAQuestionForIPv6IsNoLimitButAnAddressIs(t *testing.T) {
+	for port, want := range map[string][]string{"0": nil, "80": {"IPv6 in probe"}} {
+		l := run(t, probe(t, "loopback6", port), 1)
+		if got := l.succeeded(t); got != "EADDRNOTAVAIL\n" || !slices.Equal(l.limits, want) {
+			t.Errorf("port %s: got %q and the limits %q, want the limits %q", port, got, l.limits, want)
+		}
+	}
+}
+
 func TestOrderOfDirectoryIsTheSameOnEachFileSystem(t *testing.T) {
 	want := run(t, probe(t, "order", "/dev/shm/d"), 1).succeeded(t)
 	for _, dir := range []string{"/d", "/volume/d"} {

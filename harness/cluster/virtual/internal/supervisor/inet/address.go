@@ -41,7 +41,10 @@ func (s *Socket) Decode(raw []byte) (Address, unix.Errno) {
 		return 0, unix.EAFNOSUPPORT
 	default:
 		if long := netip.AddrFrom16([16]byte(raw[ip6At:])); !long.Is4In6() && !long.IsUnspecified() {
-			s.stack.lab.Refuse("IPv6")
+			// Each Go program binds [::1]:0 to learn whether it may use IPv6 (ipStackCapabilities.probe in net/ipsock_posix.go).
+			if !long.IsLoopback() || binary.BigEndian.Uint16(raw[portAt:]) != 0 {
+				s.stack.lab.Refuse("IPv6")
+			}
 			return 0, unix.EADDRNOTAVAIL
 		}
 		ip = raw[ip6End-4:]

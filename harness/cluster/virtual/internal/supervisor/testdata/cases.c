@@ -184,6 +184,12 @@ static void showName(int call, int fd) {
 	printf("%d %d %s\n", length, name.sin6_family, inet_ntop(AF_INET6, &name.sin6_addr, buffer, 99));
 }
 
+// loopback6 binds a port of ::1.
+static void loopback6(int port) {
+	struct sockaddr_in6 name = {AF_INET6, htons(port), 0, in6addr_loopback};
+	print(CALL(bind, socket(AF_INET6, SOCK_STREAM, 0), &name, sizeof name));
+}
+
 // six uses IPv4 through sockets of IPv6.
 static void six(void) {
 	struct sockaddr_in6 name = {AF_INET6};

@@ -346,6 +346,7 @@ int main(int count, char **args) {
 	MODE("label") print(CALL(read, open("/proc/self/attr/current", O_RDONLY), buffer, 99));
 	MODE("settings") settings();
 	MODE("six") six();
+	MODE("loopback6") loopback6(atoi(args[2]));
 	MODE("order") print(directory(args[2]));
 	MODE("modified") modified(args[2]);
 	MODE("exit") return 3;
