@@ -47,6 +47,20 @@ func (f Fault) String() string {
 	return strings.Join(words, " ")
 }
 
+// spokenAs has the fault for each word that the manual and the table of a hunt use in its place.
+var spokenAs = map[string]string{"kill": "crash", "stop": "crash TARGET signal=TERM", "cut": "partition", "restart": "crash"}
+
+// unknownKind returns the error for a word that is no type of fault.
+func unknownKind(word string) error {
+	hint := suggest.Hint(word, humanize.Strings(Kinds()), "")
+	if word == "none" {
+		hint = "`raftlab run no-faults` has no faults"
+	} else if spokenAs[word] != "" {
+		hint = "write " + spokenAs[word]
+	}
+	return fmt.Errorf("%w %q is not known; %s", ErrFault, word, hint)
+}
+
 // ParseFault parses a fault in the format of Fault.String.
 func ParseFault(text string) (Fault, error) {
 	given := strings.Fields(text)
@@ -56,7 +70,7 @@ func ParseFault(text string) (Fault, error) {
 	f := Fault{Kind: Kind(given[0])}
 	t, known := types[f.Kind]
 	if !known {
-		return Fault{}, fmt.Errorf("%w %q is not known; %s", ErrFault, given[0], suggest.Hint(given[0], humanize.Strings(Kinds()), ""))
+		return Fault{}, unknownKind(given[0])
 	}
 	given = given[1:]
 	f.Target = t.Target

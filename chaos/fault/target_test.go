@@ -132,6 +132,8 @@ func TestARandomTargetAvoidsNodesWithAnActiveFault(t *testing.T) {
 func TestTheErrorForAnUnknownFaultOrTargetListsTheKnownNames(t *testing.T) {
 	for _, c := range []struct{ fault, want string }{
 		{"kil leader", `fault "kil" is not known; use `},
+		{"kill db", `fault "kill" is not known; write crash`},
+		{"none", "raftlab run no-faults"},
 		{"strobe_skews leader", "partition, pause"},
 		{"", `fault "" is not known`},
 		{"crash leadr", "did you mean leader?"},
