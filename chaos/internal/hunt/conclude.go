@@ -33,6 +33,8 @@ func (s *Summary) conclude() {
 	}
 	s.Verdict = verdict.Unknown
 	switch {
+	case confirmed > 0 && proven == 0: // the faults of a run that never recovers are not counted
+		s.Verdict, s.Reason = verdict.Fail, humanize.Count(confirmed, "finding")+" in "+humanize.Count(judged, "run")
 	case confirmed > 0:
 		s.Verdict, s.Reason = verdict.Fail, humanize.Count(confirmed, "finding")+" in "+tried
 	case s.GaveUp:

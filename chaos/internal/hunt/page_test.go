@@ -58,6 +58,14 @@ func TestAPassSaysHowFewTypesOfFaultsWereProven(t *testing.T) {
 	}
 }
 
+func TestAFindingIsNotSaidToHaveNoProvenFaults(t *testing.T) {
+	s := Summary{Runs: map[string]int{"PASS": 1, "FAIL": 1}, Findings: []*Finding{{Safety: true}}}
+	s.conclude()
+	if s.Verdict != verdict.Fail || s.Reason != "1 finding in 2 runs" {
+		t.Errorf("%s: %s", s.Verdict, s.Reason)
+	}
+}
+
 func TestAHuntThatJudgesFewRunsSaysWhy(t *testing.T) {
 	s, dir, _ := hunted(t, healthy, func(h *Hunt, subject *swarm.Subject, _ context.CancelFunc) {
 		h.Deadline, subject.Virtual = time.Now().Add(4*time.Second), true

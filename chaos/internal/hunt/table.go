@@ -158,7 +158,7 @@ func (c Cell) text(findings []*Finding) string {
 
 const legend = "Seconds from the heal until all worked again. FAIL: a finding. fail?: a failure that is no finding, or " +
 	"belongs to another. !: a check failed later, because of this or another fault of its run. " +
-	"?: the fault has no evidence, for example because nothing used the connection. –: not reached; a longer --for tries more."
+	"?: the fault has no evidence, for example because nothing used the connection. –: the hunt ended before it came to this fault."
 
 // rows returns the table with its head.
 func (t *Table) rows(findings []*Finding) [][]string {
