@@ -42,8 +42,7 @@ func (t *Thread) Park() (parked bool, other unix.WaitStatus) {
 		if round := lastRound(seen); round != nil && now == slices.MinFunc(round, compareStates) {
 			return true, 0
 		}
-		t.Resume(unix.PTRACE_SINGLESTEP)
-		status := WaitFor(t.TID)
+		status := t.step()
 		if !status.Stopped() || status.StopSignal() != unix.SIGTRAP || Event(status) != 0 {
 			return false, status
 		}
@@ -53,6 +52,18 @@ func (t *Thread) Park() (parked bool, other unix.WaitStatus) {
 		t.Load()
 	}
 	return false, 0
+}
+
+// step executes one instruction. An Interrupt of a thread that had already stopped takes effect first: see PTRACE_INTERRUPT in
+// kernel/ptrace.c.
+func (t *Thread) step() unix.WaitStatus {
+	for {
+		t.Resume(unix.PTRACE_SINGLESTEP)
+		status := WaitFor(t.TID)
+		if Event(status) != unix.PTRACE_EVENT_STOP {
+			return status
+		}
+	}
 }
 
 func compareStates(a, b state) int {
