@@ -214,7 +214,7 @@ func TestTheErrorForAnInvalidScheduleNamesTheLineAndTheReason(t *testing.T) {
 		"seed 1\nload clients=0":                                          `line 2: "clients=0" is not a part of a load such as`,
 		"seed 1\nload rate=fast":                                          `line 2: "rate=fast" is not a part of a load such as`,
 		"seed 1\nload users=5":                                            `line 2: "users=5" is not a part of a load such as`,
-		"seed 1\nat 1s kill leader for 2s\nend 5s":                        `schedule: line 2: fault "kill" is not known; use `,
+		"seed 1\nat 1s kilt leader for 2s\nend 5s":                        `schedule: line 2: fault "kilt" is not known; use `,
 		"seed 1\n\n# x\nat 1s crash leadr for 2s\nend 5s":                 `line 4: target "leadr" is not known; did you mean leader?`,
 		"seed 1\nat 1 crash leader for 2s\nend 5s":                        `line 2: "1" is not a time`,
 		"seed 1\nat 1s crash leader for -2s\nend 5s":                      `line 2: "-2s" is not a time`,
