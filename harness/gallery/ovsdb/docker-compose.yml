@@ -7,19 +7,14 @@ x-raftlab:
   nodes: n1,n2,n3
   port: 6641
   functions: get,put,delete,cas,status
-  commands:
-    compact: ovs-appctl -t /run/control ovsdb-server/compact
   variants:
     confirmed:
       about: any node executes reads, and each read also writes
       environment: {CONFIRM: "true"}
-    forky:
-      about: as ovsdb:confirmed, with OVSDB 4.0 of Debian 14
-      environment: {CONFIRM: "true", SUITE: forky}
 
 x-node: &node
-  build: {context: ., args: {SUITE: "${SUITE:-bookworm}"}}
-  image: raftlab-gallery/ovsdb:${SUITE:-latest}
+  build: .
+  image: raftlab-gallery/ovsdb
   expose: ["6641", "6645"]
   environment:
     FIRST: tcp:10.213.9.11:6644

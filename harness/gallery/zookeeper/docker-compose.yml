@@ -49,10 +49,6 @@ x-raftlab:
       <<: *recipes
       about: ZooKeeper 3.9.3 with the recipes, and a write before each read
       environment: {<<: *settings, SUITE: trixie, ZOOKEEPER_VERSION: 3.9.3-1+deb13u1}
-    forky:
-      <<: *recipes
-      about: as zookeeper:3.9.3, with ZooKeeper 3.9 of Debian 14
-      environment: {<<: *settings, SUITE: forky, ZOOKEEPER_VERSION: 3.9.*}
 
 x-node: &node
   build: {context: ., args: {SUITE: "${SUITE:-bookworm}", VERSION: "${ZOOKEEPER_VERSION:-3.8.*}"}}
