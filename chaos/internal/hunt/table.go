@@ -21,7 +21,8 @@ type Table struct {
 	Data        string `json:"data"` // what a PASS shows about the data
 	NoInvariant bool   `json:"no_invariant,omitempty"`
 
-	doubted []string // the containers whose errors under load Data names
+	doubted []string           // the containers whose errors under load Data names
+	links   []application.Link // only the first run looks for them
 }
 
 // Cell is one fault at one target.
@@ -39,7 +40,7 @@ type Cell struct {
 
 func newTable(space *swarm.Space) *Table {
 	a := space.Application
-	t := &Table{Data: a.DataChecked(), NoInvariant: len(a.Invariants) == 0}
+	t := &Table{Data: a.DataChecked(), NoInvariant: len(a.Invariants) == 0, links: a.Links}
 	for _, run := range space.List(0) {
 		for _, step := range a.Steps(run.Schedule.Events) {
 			if step.Target != "" {
@@ -72,8 +73,8 @@ func (t *Table) add(o *outcome) {
 			t.Data += "; in a run, " + c.Doubt()
 		}
 	}
-	steps := o.Application.Steps(o.run.Events)
-	for _, step := range steps {
+	linked := application.Record{Containers: o.Application.Containers, Links: t.links}
+	for _, step := range linked.Steps(o.run.Events) {
 		faults := slices.DeleteFunc(slices.Clone(o.Faults), func(f fault.Record) bool { return !step.Has(f.Number) })
 		if step.Target == "" || len(faults) == 0 {
 			continue

@@ -44,6 +44,29 @@ func TestTheTableHasSecondsOnlyForProvenFaultsWithARecovery(t *testing.T) {
 	}
 }
 
+func TestTheTableHasTheResultOfEachRunInTheList(t *testing.T) {
+	shop := application.Record{Containers: []application.Container{{Name: "db", Service: "db"}, {Name: "api", Service: "api"}},
+		Links: []application.Link{{Client: "api", Server: "db"}}}
+	space, err := swarm.New(swarm.Subject{Application: &shop, Possible: func(fault.Fault) error { return nil }})
+	if err != nil {
+		t.Fatal(err)
+	}
+	table := newTable(space)
+	for _, run := range space.List(1) {
+		o := &outcome{run: run.Schedule}
+		o.Application = &application.Record{Containers: shop.Containers} // a run with faults does not look for links
+		for i, e := range o.run.Events {
+			o.Faults = append(o.Faults, fault.Record{Number: i + 1, Fault: e.Fault, Evidence: fault.Evidence{Outcome: fault.Verified}})
+			o.Application.Recoveries = append(o.Application.Recoveries, application.Recovery{Fault: i + 1})
+		}
+		table.add(o)
+	}
+	open, all := table.untried()
+	if open > 0 || all == 0 {
+		t.Errorf("%d of %d faults have no result:\n%s", open, all, table.section(nil))
+	}
+}
+
 // afterFaults returns a run in which api has not recovered from faults that overlap.
 func afterFaults(faults ...fault.Record) *outcome {
 	o := &outcome{}
