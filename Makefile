@@ -38,12 +38,12 @@ carried:
 	  GOOS=linux GOARCH=$$arch $(GOBUILD) -o $(CARRIED)/$$arch/raftlab-agent ./chaos/agent; \
 	  [ $$arch != amd64 ] || go run ./internal/overlay/build $(CARRIED)/$$arch/raftd-virtual ./node/cmd/raftd -tags lab || \
 	    echo "this raftlab will run raftd in virtual time only in a clone"; \
-	  go run ./harness/carried/internal/pack $(CARRIED)/$$arch; \
 	done
+	@go run ./harness/carried/internal/pack $(CARRIED) amd64 arm64
 
 install: carried ## install raftlab and raftd, with the manual, man pages and shell completion, in PREFIX=/usr/local
 	@mkdir -p $(DESTDIR)$(PREFIX)/bin
-	$(GOBUILD) -tags carry -o $(DESTDIR)$(PREFIX)/bin/raftlab ./chaos/cmd/raftlab
+	harness/carried/build $(DESTDIR)$(PREFIX)/bin/raftlab
 	$(GOBUILD) -o $(DESTDIR)$(PREFIX)/bin/raftd ./node/cmd/raftd
 	@$(DESTDIR)$(PREFIX)/bin/raftlab man $(DESTDIR)$(PREFIX)/share $(DESTDIR)$(PREFIX)/bin/raftd
 	@go run ./harness/carried/internal/manual $(DESTDIR)$(PREFIX)/share/doc/raftlab

@@ -32,7 +32,7 @@ func Read(name, arch string) ([]byte, error) {
 }
 
 func read(name, arch string) ([]byte, error) {
-	file, err := files.Open("linux/" + arch + ".tar.zst")
+	file, err := files.Open("linux/programs.tar.zst")
 	if err != nil {
 		return nil, err
 	}
@@ -48,7 +48,7 @@ func read(name, arch string) ([]byte, error) {
 			return nil, fs.ErrNotExist
 		case err != nil:
 			return nil, err
-		case header.Name == name:
+		case header.Name == arch+"/"+name:
 			return io.ReadAll(archive)
 		}
 	}

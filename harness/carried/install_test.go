@@ -35,7 +35,7 @@ func TestMakeInstallWritesTheManualAndWhatTheTagCarryNeeds(t *testing.T) {
 	if said, err := install.CombinedOutput(); err != nil {
 		t.Fatalf("make install: %v:\n%s", err, said)
 	}
-	for _, name := range []string{"bin/raftlab", "share/doc/raftlab/README.md", "linux/amd64.tar.zst", "linux/arm64.tar.zst"} {
+	for _, name := range []string{"bin/raftlab", "share/doc/raftlab/README.md", "linux/programs.tar.zst"} {
 		if _, err := os.Stat(filepath.Join(dir, name)); err != nil {
 			t.Error(err)
 		}

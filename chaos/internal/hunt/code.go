@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"go/ast"
 	"go/parser"
+	"go/printer"
 	"go/token"
-	"go/types"
 	"maps"
 	"path"
 	"path/filepath"
@@ -128,7 +128,7 @@ func functionOf(file string, set *token.FileSet, decl *ast.FuncDecl, blocks []bl
 	}
 	f := function{place: fmt.Sprintf("%s:%d", file, set.Position(decl.Pos()).Line), name: decl.Name.Name, blocks: within(decl.Body)}
 	if decl.Recv != nil && len(decl.Recv.List) > 0 {
-		f.name = strings.TrimPrefix(types.ExprString(decl.Recv.List[0].Type), "*") + "." + f.name
+		f.name = strings.TrimPrefix(sourceOf(decl.Recv.List[0].Type), "*") + "." + f.name
 	}
 	ast.Inspect(decl.Body, func(n ast.Node) bool {
 		if s, ok := n.(*ast.IfStmt); ok && len(s.Body.List) > 0 && handles(s) && !slices.ContainsFunc(s.Body.List, exits) {
@@ -148,10 +148,17 @@ var (
 		`truncat|corrupt|snapshot|catchup|stepdown|failover|abort`)
 )
 
+// sourceOf returns an expression as text. ExprString of go/types would add a megabyte to the program.
+func sourceOf(e ast.Expr) string {
+	var text strings.Builder
+	_ = printer.Fprint(&text, token.NewFileSet(), e) // it knows each expression, and a Builder does not fail
+	return text.String()
+}
+
 // handles reports whether the body of the statement handles an error or a panic.
 func handles(s *ast.IfStmt) bool {
-	condition := types.ExprString(s.Cond)
-	if first, ok := s.Init.(*ast.AssignStmt); ok && types.ExprString(first.Rhs[0]) == "recover()" {
+	condition := sourceOf(s.Cond)
+	if first, ok := s.Init.(*ast.AssignStmt); ok && sourceOf(first.Rhs[0]) == "recover()" {
 		return strings.Contains(condition, "!= nil")
 	}
 	return testsError.MatchString(condition)
@@ -160,7 +167,7 @@ func handles(s *ast.IfStmt) bool {
 func exits(s ast.Stmt) bool {
 	if s, ok := s.(*ast.ExprStmt); ok {
 		call, ok := s.X.(*ast.CallExpr)
-		return ok && ending.MatchString(types.ExprString(call.Fun))
+		return ok && ending.MatchString(sourceOf(call.Fun))
 	}
 	return false
 }

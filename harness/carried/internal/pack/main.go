@@ -1,4 +1,4 @@
-// Command pack replaces the directory of the programs for one processor by the archive DIRECTORY.tar.zst, which package carried reads.
+// Command pack replaces the folders of the programs, one for each processor, by the archive programs.tar.zst, which package carried reads.
 package main
 
 import (
@@ -10,21 +10,22 @@ import (
 	"github.com/klauspost/compress/zstd"
 )
 
-// window must be larger than raftd. Its second build then needs almost no room, because most of it repeats the first.
+// window must be larger than the distance between two builds of raftd. A later build then needs less room, because much of it repeats the first.
 const window = 32 << 20
 
 func main() {
 	log.SetFlags(0)
-	if len(os.Args) != 2 {
-		log.Fatal("usage: pack DIRECTORY")
+	if len(os.Args) < 3 {
+		log.Fatal("usage: pack DIRECTORY PROCESSOR...")
 	}
-	if err := pack(os.Args[1]); err != nil {
+	err := pack(os.Args[1], os.Args[2:])
+	if err != nil {
 		log.Fatal(err)
 	}
 }
 
-func pack(dir string) error {
-	file, err := os.Create(dir + ".tar.zst")
+func pack(dir string, processors []string) error {
+	file, err := os.Create(dir + "/programs.tar.zst")
 	if err != nil {
 		return err
 	}
@@ -33,14 +34,14 @@ func pack(dir string) error {
 		return err
 	}
 	archive := tar.NewWriter(packed)
-	if err := errors.Join(add(archive, dir), archive.Close(), packed.Close(), file.Close()); err != nil {
-		return err
+	for _, processor := range processors {
+		err = errors.Join(err, move(archive, dir+"/"+processor, processor))
 	}
-	return os.RemoveAll(dir)
+	return errors.Join(err, archive.Close(), packed.Close(), file.Close())
 }
 
-// add leaves out times and owners, so that equal programs have the same carried.Version.
-func add(archive *tar.Writer, dir string) error {
+// move leaves out times and owners, so that equal programs have the same carried.Version.
+func move(archive *tar.Writer, dir, processor string) error {
 	programs, err := os.ReadDir(dir)
 	if err != nil {
 		return err
@@ -48,7 +49,7 @@ func add(archive *tar.Writer, dir string) error {
 	for _, p := range programs {
 		content, err := os.ReadFile(dir + "/" + p.Name())
 		if err == nil {
-			err = archive.WriteHeader(&tar.Header{Name: p.Name(), Size: int64(len(content))})
+			err = archive.WriteHeader(&tar.Header{Name: processor + "/" + p.Name(), Size: int64(len(content))})
 		}
 		if err == nil {
 			_, err = archive.Write(content)
@@ -57,5 +58,5 @@ func add(archive *tar.Writer, dir string) error {
 			return err
 		}
 	}
-	return nil
+	return os.RemoveAll(dir)
 }
