@@ -140,8 +140,8 @@ func (r *Record) DataChecked() string {
 		if c.UnderLoad != "" {
 			text += "; " + c.Doubt()
 		}
-		if len(c.Ports) > 0 && !slices.ContainsFunc(c.Ports, func(p Port) bool { return p.Answer.serves() }) {
-			text += fmt.Sprintf("; %s did not serve even before the faults (port %d %s)", c.Name, c.Ports[0].Number, c.Ports[0].Answer)
+		if port, ok := unserved(c.Ports); ok {
+			text += fmt.Sprintf("; %s did not serve even before the faults (port %d %s)", c.Name, port.Number, port.Answer)
 		}
 	}
 	return text

@@ -1,6 +1,7 @@
 package application
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -33,6 +34,8 @@ type container struct {
 	since        time.Time // of the symptom, or of its absence
 	troubleSince time.Time // of the first of the symptoms that have followed each other
 	outages      []outage
+
+	schemes map[int]scheme // by port; only for those that the lab has asked with TLS
 
 	checked time.Time // when the latest health check began
 	sick    sight     // its result
@@ -218,7 +221,7 @@ func (w *Watch) lookAtPorts(ctx context.Context, c *container) (seen sight) {
 	w.mu.Lock()
 	learning, usual := w.learning(), maps.Clone(c.usual)
 	w.mu.Unlock()
-	serves, patience := len(c.state.Ports) == 0, closedPatience
+	var ports []Port
 	for _, port := range c.state.Ports {
 		if !learning && usual[port] == closed {
 			continue
@@ -227,17 +230,22 @@ func (w *Watch) lookAtPorts(ctx context.Context, c *container) (seen sight) {
 		if err != nil {
 			return unseen(err)
 		}
-		answer := w.ask(ctx, endpoint, learning || usual[port].isHTTP())
+		how := cmp.Or(c.schemes[port], plain)
+		if !learning && !usual[port].isHTTP() {
+			how = connect
+		}
+		answer := w.ask(ctx, endpoint, how)
+		if learning && c.schemes[port] == connect && answer.mayWantTLS() {
+			answer = w.tryTLS(ctx, c, port, endpoint, answer)
+		}
 		if !learning && !answer.asGoodAs(usual[port]) {
 			return sight{Refuses, fmt.Sprintf("%s at port %d; before the faults, it was: %s", answer, port, usual[port])}
 		}
 		if answer == silent { // some servers wait for their own protocol
 			answer = max(open, usual[port])
 		}
-		usual[port], serves = answer, serves || answer.serves()
-		if (answer.isHTTP() || c.state.HealthCheck != nil) && !answer.ofProxy() {
-			patience = errorPatience
-		}
+		usual[port] = answer
+		ports = append(ports, Port{Number: port, Answer: answer})
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -245,10 +253,28 @@ func (w *Watch) lookAtPorts(ctx context.Context, c *container) (seen sight) {
 		return sight{}
 	}
 	c.usual = usual
-	if !serves && time.Since(w.began) < patience {
-		return sight{starting, fmt.Sprintf("%s at port %d", usual[c.state.Ports[0]], c.state.Ports[0])}
+	port, waits := unserved(ports)
+	patience := closedPatience
+	if (port.Answer.isHTTP() || c.state.HealthCheck != nil) && !port.Answer.ofProxy() {
+		patience = errorPatience
+	}
+	if waits && time.Since(w.began) < patience {
+		return sight{starting, fmt.Sprintf("%s at port %d", port.Answer, port.Number)}
 	}
 	return sight{}
+}
+
+// tryTLS finds out once whether a port speaks HTTPS, and returns the better of its two answers.
+func (w *Watch) tryTLS(ctx context.Context, c *container, port int, endpoint string, without Answer) Answer {
+	with := w.ask(ctx, endpoint, secure)
+	if with.isHTTP() {
+		c.schemes[port] = secure
+		return with
+	}
+	if with != closed { // otherwise, the server is still starting
+		c.schemes[port] = plain
+	}
+	return without
 }
 
 func pass(ctx context.Context, d time.Duration) {

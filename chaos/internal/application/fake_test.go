@@ -3,6 +3,7 @@ package application
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"io"
 	"net/netip"
 	"slices"
@@ -31,6 +32,7 @@ type project struct {
 	answer func(since time.Duration) Answer         // of api
 	log    func(since time.Duration) string         // of worker, asked every 100 ms
 	check  func(since time.Duration) service.Output // of each invariant
+	port   func(endpoint string, how scheme, since time.Duration) Answer
 	load   func(ctx context.Context, since time.Duration) service.Output
 
 	mu   sync.Mutex
@@ -60,7 +62,10 @@ func (p *project) State(_ context.Context, name string) (service.State, error) {
 	return s, nil
 }
 
-func (*project) Endpoint(context.Context, string, int) (string, error)   { return "api:80", nil }
+func (*project) Endpoint(_ context.Context, _ string, port int) (string, error) {
+	return fmt.Sprint("api:", port), nil
+}
+
 func (*project) Provide(context.Context, string, string, []string) error { return nil }
 
 func (p *project) start(context.Context, string) error {
@@ -68,7 +73,10 @@ func (p *project) start(context.Context, string) error {
 	return nil
 }
 
-func (p *project) ask(context.Context, string, bool) Answer {
+func (p *project) ask(_ context.Context, endpoint string, how scheme) Answer {
+	if p.port != nil {
+		return p.port(endpoint, how, p.since())
+	}
 	if p.answer == nil {
 		return 200
 	}

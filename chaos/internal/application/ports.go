@@ -2,11 +2,14 @@ package application
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"net"
 	"net/http"
 	"os"
+	"slices"
 	"time"
 
 	"raftlab/internal/service"
@@ -59,6 +62,31 @@ func (a Answer) asGoodAs(usual Answer) bool {
 	return a/100 == usual/100 || a < http.StatusBadRequest || a == http.StatusTooManyRequests || !usual.serves()
 }
 
+// unserved returns a port which shows that a container does not serve. One port that works excuses a closed one, but no server error:
+// it may only redirect to the port with the error.
+func unserved(ports []Port) (Port, bool) {
+	i := slices.IndexFunc(ports, func(p Port) bool { return p.Answer >= http.StatusInternalServerError })
+	if i >= 0 {
+		return ports[i], true
+	}
+	if len(ports) == 0 || slices.ContainsFunc(ports, func(p Port) bool { return p.Answer.serves() }) {
+		return Port{}, false
+	}
+	return ports[0], true
+}
+
+// scheme says how the lab asks a port.
+type scheme string
+
+const (
+	connect scheme = "" // without a request
+	plain   scheme = "http"
+	secure  scheme = "https"
+)
+
+// mayWantTLS reports whether a server for HTTPS may answer a plain request in this way. Go, nginx and Apache answer 400; others hang up.
+func (a Answer) mayWantTLS() bool { return a == open || a == http.StatusBadRequest }
+
 // answerTimeout is long enough for a proxy that first tries a replica in vain, and for a busy machine.
 const answerTimeout = 10 * time.Second
 
@@ -75,17 +103,31 @@ func dialerOf(inside service.Containers) dialer {
 	return new(net.Dialer).DialContext
 }
 
-// askPort connects to a port. If `request` is true, it sends GET / too.
-func (dial dialer) askPort(ctx context.Context, endpoint string, request bool) Answer {
+// get sends GET /. It begins with TLS 1.2 and fixed random numbers, so that each run in virtual time sends the same first message.
+func (dial dialer) get(ctx context.Context, url string) (reply *http.Response, err error) {
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
+	if err != nil {
+		return nil, err
+	}
+	for _, version := range []uint16{tls.VersionTLS12, tls.VersionTLS13} {
+		// The request has no secret, and certificates for development are self-signed.
+		config := &tls.Config{InsecureSkipVerify: true, ServerName: "localhost", MaxVersion: version, Rand: rand.NewChaCha8([32]byte{})}
+		// A transport follows no redirect, and this one uses no proxy of the environment.
+		reply, err = (&http.Transport{DisableKeepAlives: true, DialContext: dial, TLSClientConfig: config}).RoundTrip(request)
+		var alert *net.OpError
+		if !errors.As(err, &alert) || alert.Op != "remote error" { // crypto/tls gives this name to an alert of the server
+			break
+		}
+	}
+	return reply, err
+}
+
+// askPort connects to a port, and sends GET / if there is a scheme.
+func (dial dialer) askPort(ctx context.Context, endpoint string, how scheme) Answer {
 	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
 	defer cancel()
-	if request {
-		get, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+endpoint+"/", nil)
-		if err != nil {
-			return closed
-		}
-		// A transport follows no redirect, and this one uses no proxy of the environment.
-		reply, err := (&http.Transport{DisableKeepAlives: true, DialContext: dial}).RoundTrip(get)
+	if how != connect {
+		reply, err := dial.get(ctx, string(how)+"://"+endpoint+"/")
 		if err == nil {
 			reply.Body.Close()
 			return Answer(reply.StatusCode)

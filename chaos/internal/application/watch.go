@@ -20,7 +20,7 @@ import (
 type Watch struct {
 	inside     service.Containers
 	system     *System // nil if the Watch looks only at the health checks of the services beside a cluster
-	ask        func(ctx context.Context, endpoint string, request bool) Answer
+	ask        func(ctx context.Context, endpoint string, how scheme) Answer
 	containers []*container
 	began      time.Time
 	ctx        context.Context // ends with Stop
@@ -56,12 +56,13 @@ func New(inside service.Containers, system *System, bound time.Duration) *Watch 
 }
 
 func newWatch(inside service.Containers, system *System, names []string, bound time.Duration, ask func(context.Context, string,
-	bool) Answer) *Watch {
+	scheme) Answer) *Watch {
 	w := &Watch{inside: inside, system: system, ask: ask, bound: bound, began: time.Now(), warm: system == nil}
 	w.ctx, w.stop = context.WithCancel(context.Background())
 	w.broken, w.breakOff = context.WithCancel(context.Background())
 	for _, name := range names {
-		w.containers = append(w.containers, &container{name: name, usual: map[int]Answer{}, log: errorLog{kinds: map[string]*complaint{}}})
+		c := &container{name: name, usual: map[int]Answer{}, schemes: map[int]scheme{}, log: errorLog{kinds: map[string]*complaint{}}}
+		w.containers = append(w.containers, c)
 	}
 	for _, c := range w.containers {
 		w.followers.Go(func() { w.follow(w.ctx, c) })
@@ -159,7 +160,15 @@ func (w *Watch) AwaitStart(ctx context.Context, patience time.Duration) error {
 }
 
 func (c *container) serves() bool {
-	return slices.ContainsFunc(slices.Collect(maps.Values(c.usual)), Answer.serves)
+	_, waits := unserved(c.ports())
+	return len(c.usual) > 0 && !waits
+}
+
+func (c *container) ports() (ports []Port) {
+	for _, port := range slices.Sorted(maps.Keys(c.usual)) {
+		ports = append(ports, Port{port, c.usual[port]})
+	}
+	return ports
 }
 
 // awaitWorking waits until all containers have had no symptom for a time.
@@ -362,9 +371,7 @@ func (c *container) record(zero time.Time) Container {
 	r := Container{Name: c.name, Service: cmp.Or(c.state.Service, c.name), Movable: c.state.Movable,
 		HealthCheck: c.state.HealthCheck != nil && c.useless == "", NeverHealthy: c.useless,
 		Restarts: len(c.restarts), Errors: c.log.frequent()}
-	for _, port := range slices.Sorted(maps.Keys(c.usual)) {
-		r.Ports = append(r.Ports, Port{port, c.usual[port]})
-	}
+	r.Ports = c.ports()
 	c.note(sight{}, time.Now())
 	for _, o := range c.outages {
 		if o.to.After(zero) {
