@@ -35,7 +35,7 @@ type container struct {
 	troubleSince time.Time // of the first of the symptoms that have followed each other
 	outages      []outage
 
-	schemes map[int]scheme // by port; only for those that the lab has asked with TLS
+	schemes map[int]scheme // by port; only for those of which the lab knows whether they want TLS
 
 	checked time.Time // when the latest health check began
 	sick    sight     // its result
@@ -264,14 +264,14 @@ func (w *Watch) lookAtPorts(ctx context.Context, c *container) (seen sight) {
 	return sight{}
 }
 
-// tryTLS finds out once whether a port speaks HTTPS, and returns the better of its two answers.
+// tryTLS finds out whether a port speaks HTTPS, and returns the better of its two answers.
 func (w *Watch) tryTLS(ctx context.Context, c *container, port int, endpoint string, without Answer) Answer {
 	with := w.ask(ctx, endpoint, secure)
-	if with.isHTTP() {
+	if with.isHTTP() || with == silent { // the handshake has worked
 		c.schemes[port] = secure
 		return with
 	}
-	if with != closed { // otherwise, the server is still starting
+	if with == open && without == open { // otherwise, the server may still be starting, or wait for its certificate
 		c.schemes[port] = plain
 	}
 	return without

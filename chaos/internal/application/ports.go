@@ -90,6 +90,9 @@ func (a Answer) mayWantTLS() bool { return a == open || a == http.StatusBadReque
 // answerTimeout is long enough for a proxy that first tries a replica in vain, and for a busy machine.
 const answerTimeout = 10 * time.Second
 
+// handshakeTimeout is short, because a server with another protocol, such as Redis, may wait for more than the first message of TLS.
+const handshakeTimeout = 2 * time.Second
+
 // dialer opens a connection to a container.
 type dialer func(ctx context.Context, network, address string) (net.Conn, error)
 
@@ -109,11 +112,16 @@ func (dial dialer) get(ctx context.Context, url string) (reply *http.Response, e
 	if err != nil {
 		return nil, err
 	}
+	const name = "localhost"
+	if request.URL.Scheme == string(secure) { // a proxy selects the site by the same name as the certificate
+		request.Host = name
+	}
 	for _, version := range []uint16{tls.VersionTLS12, tls.VersionTLS13} {
 		// The request has no secret, and certificates for development are self-signed.
-		config := &tls.Config{InsecureSkipVerify: true, ServerName: "localhost", MaxVersion: version, Rand: rand.NewChaCha8([32]byte{})}
+		config := &tls.Config{InsecureSkipVerify: true, ServerName: name, MaxVersion: version, Rand: rand.NewChaCha8([32]byte{})}
 		// A transport follows no redirect, and this one uses no proxy of the environment.
-		reply, err = (&http.Transport{DisableKeepAlives: true, DialContext: dial, TLSClientConfig: config}).RoundTrip(request)
+		transport := &http.Transport{DisableKeepAlives: true, DialContext: dial, TLSClientConfig: config, TLSHandshakeTimeout: handshakeTimeout}
+		reply, err = transport.RoundTrip(request)
 		var alert *net.OpError
 		if !errors.As(err, &alert) || alert.Op != "remote error" { // crypto/tls gives this name to an alert of the server
 			break

@@ -46,11 +46,26 @@ func TestAnErrorBehindHTTPSIsATrouble(t *testing.T) {
 	}
 }
 
+func TestAnErrorBehindHTTPSIsATroubleAlsoIfTheFirstRequestHasFailed(t *testing.T) {
+	for _, first := range []Answer{silent, open} {
+		r, err := redirecting(400, func(since time.Duration) Answer {
+			if since+healAt < time.Second {
+				return first
+			}
+			return during[Answer](never, 502, 200)(since)
+		}).run(t, System{})
+		got := symptoms(r)
+		if err != nil || !slices.Equal(got, []string{"api: wrong answer"}) {
+			t.Errorf("a port that at first %s has the troubles %q with the error %v", first, got, err)
+		}
+	}
+}
+
 func TestAPortThatRecoversIsNoTroubleWithOrWithoutTLS(t *testing.T) {
 	for name, p := range map[string]*project{
 		"HTTPS":            redirecting(400, during[Answer](5*time.Second, 502, 200)),
 		"HTTP with 400":    redirecting(400, func(time.Duration) Answer { return open }),
-		"another protocol": redirecting(open, func(time.Duration) Answer { return silent }),
+		"another protocol": redirecting(open, func(time.Duration) Answer { return open }),
 	} {
 		r, err := p.run(t, System{})
 		got := symptoms(r)

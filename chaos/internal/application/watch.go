@@ -160,15 +160,7 @@ func (w *Watch) AwaitStart(ctx context.Context, patience time.Duration) error {
 }
 
 func (c *container) serves() bool {
-	_, waits := unserved(c.ports())
-	return len(c.usual) > 0 && !waits
-}
-
-func (c *container) ports() (ports []Port) {
-	for _, port := range slices.Sorted(maps.Keys(c.usual)) {
-		ports = append(ports, Port{port, c.usual[port]})
-	}
-	return ports
+	return slices.ContainsFunc(slices.Collect(maps.Values(c.usual)), Answer.serves)
 }
 
 // awaitWorking waits until all containers have had no symptom for a time.
@@ -371,7 +363,9 @@ func (c *container) record(zero time.Time) Container {
 	r := Container{Name: c.name, Service: cmp.Or(c.state.Service, c.name), Movable: c.state.Movable,
 		HealthCheck: c.state.HealthCheck != nil && c.useless == "", NeverHealthy: c.useless,
 		Restarts: len(c.restarts), Errors: c.log.frequent()}
-	r.Ports = c.ports()
+	for _, port := range slices.Sorted(maps.Keys(c.usual)) {
+		r.Ports = append(r.Ports, Port{port, c.usual[port]})
+	}
 	c.note(sight{}, time.Now())
 	for _, o := range c.outages {
 		if o.to.After(zero) {
