@@ -1,3 +1,6 @@
+// The setting lets a seed repeat the handshakes with the HTTPS ports of an application.
+//go:debug cryptocustomrand=1
+
 // Command raftlab injects faults into a cluster, and checks whether the system kept its guarantees. `raftlab --help` lists the
 // commands.
 //

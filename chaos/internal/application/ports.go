@@ -5,7 +5,6 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"net"
 	"net/http"
 	"os"
@@ -106,8 +105,18 @@ func dialerOf(inside service.Containers) dialer {
 	return new(net.Dialer).DialContext
 }
 
-// get sends GET /. It begins with TLS 1.2 and fixed random numbers, so that each run in virtual time sends the same first message.
-func (dial dialer) get(ctx context.Context, url string) (reply *http.Response, err error) {
+// constant replaces random numbers, so that a seed repeats the bytes of a handshake. crypto/ecdh uses it only with the setting
+// cryptocustomrand=1, which the command raftlab has, and then skips a byte now and then.
+type constant struct{}
+
+func (constant) Read(p []byte) (int, error) {
+	for i := range p {
+		p[i] = 1
+	}
+	return len(p), nil
+}
+
+func (dial dialer) get(ctx context.Context, url string) (*http.Response, error) {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
 	if err != nil {
 		return nil, err
@@ -116,18 +125,12 @@ func (dial dialer) get(ctx context.Context, url string) (reply *http.Response, e
 	if request.URL.Scheme == string(secure) { // a proxy selects the site by the same name as the certificate
 		request.Host = name
 	}
-	for _, version := range []uint16{tls.VersionTLS12, tls.VersionTLS13} {
-		// The request has no secret, and certificates for development are self-signed.
-		config := &tls.Config{InsecureSkipVerify: true, ServerName: name, MaxVersion: version, Rand: rand.NewChaCha8([32]byte{})}
-		// A transport follows no redirect, and this one uses no proxy of the environment.
-		transport := &http.Transport{DisableKeepAlives: true, DialContext: dial, TLSClientConfig: config, TLSHandshakeTimeout: handshakeTimeout}
-		reply, err = transport.RoundTrip(request)
-		var alert *net.OpError
-		if !errors.As(err, &alert) || alert.Op != "remote error" { // crypto/tls gives this name to an alert of the server
-			break
-		}
-	}
-	return reply, err
+	// The request has no secret, and certificates for development are self-signed.
+	config := &tls.Config{InsecureSkipVerify: true, ServerName: name, Rand: constant{},
+		CurvePreferences: []tls.CurveID{tls.X25519, tls.CurveP256, tls.CurveP384}}
+	// A transport follows no redirect, and this one uses no proxy of the environment.
+	transport := &http.Transport{DisableKeepAlives: true, DialContext: dial, TLSClientConfig: config, TLSHandshakeTimeout: handshakeTimeout}
+	return transport.RoundTrip(request)
 }
 
 // askPort connects to a port, and sends GET / if there is a scheme.

@@ -1,6 +1,9 @@
+//go:debug cryptocustomrand=1
+
 package application
 
 import (
+	"context"
 	"crypto/tls"
 	"io"
 	"log"
@@ -100,5 +103,24 @@ func TestTheLabAsksServersWithEachVersionOfTLS(t *testing.T) {
 		if !without.mayWantTLS() || with != http.StatusNotFound {
 			t.Errorf("a server with %s %s, and without TLS it %s", tls.VersionName(version), with, without)
 		}
+	}
+}
+
+func TestEachHandshakeBeginsWithTheSameKey(t *testing.T) {
+	hellos := map[string]bool{}
+	for range 20 {
+		client, server := net.Pipe()
+		dial := dialer(func(context.Context, string, string) (net.Conn, error) { return client, nil })
+		go dial.askPort(t.Context(), "api:443", secure)
+		hello := make([]byte, 4096)
+		n, err := server.Read(hello)
+		server.Close()
+		if err != nil {
+			t.Fatal(err)
+		}
+		hellos[string(hello[:n])] = true
+	}
+	if len(hellos) != 1 {
+		t.Errorf("the lab has sent %d different first messages", len(hellos))
 	}
 }
