@@ -4,6 +4,8 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"runtime/debug"
+	"slices"
 	"strings"
 	"testing"
 
@@ -126,5 +128,15 @@ func TestWhatOnlyAClusterHasIsRefusedForAnApplication(t *testing.T) {
 			!strings.Contains(got.stderr, want) {
 			t.Errorf("%q: exit code %d and %q, want %q", args, got.code, got.stderr, want)
 		}
+	}
+}
+
+// TestEachHandshakeBeginsWithTheSameKey in package application shows what the setting does.
+func TestTheCommandLetsASeedRepeatHandshakes(t *testing.T) {
+	info, ok := debug.ReadBuildInfo()
+	if !ok || !slices.ContainsFunc(info.Settings, func(s debug.BuildSetting) bool {
+		return s.Key == "DefaultGODEBUG" && strings.Contains(s.Value, "cryptocustomrand=1")
+	}) {
+		t.Error("the command lacks //go:debug cryptocustomrand=1")
 	}
 }
