@@ -86,7 +86,7 @@ func (s *Summary) passed(tried string, unjudged int) string {
 		reason += "; " + share
 	}
 	if untried := s.untried(); len(untried) > 0 {
-		reason += "; not reached yet: " + strings.Join(untried, ", ")
+		reason += "; not proven yet: " + strings.Join(untried, ", ")
 	}
 	if s.Uncompared {
 		reason += "; replicas were not compared"

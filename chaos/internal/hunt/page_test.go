@@ -45,7 +45,7 @@ func TestADelayThatLastedForAWholeRunIsReachedButIsNoProvenFault(t *testing.T) {
 func TestAPassSaysHowFewTypesOfFaultsWereProven(t *testing.T) {
 	for proven, want := range map[string]string{
 		"crash":                 "weak evidence, with only 1 of 3 possible types of faults proven: no finding in 4 runs",
-		"crash pause":           "no finding in 4 runs with 2 proven faults and 0 operations; 2 of 3 possible types of faults proven; not reached yet: partition",
+		"crash pause":           "no finding in 4 runs with 2 proven faults and 0 operations; 2 of 3 possible types of faults proven; not proven yet: partition",
 		"crash partition pause": "no finding in 4 runs with 3 proven faults and 0 operations.",
 	} {
 		s := Summary{Runs: map[string]int{"PASS": 4}, Faults: map[string]Injections{"crash": {}, "partition": {Unproven: 1}, "pause": {}}}
