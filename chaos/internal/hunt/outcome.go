@@ -69,6 +69,7 @@ func (s *state) execute(ctx context.Context, o outcome) *outcome {
 		began := time.Now()
 		o.Result, o.err = s.launch(child.Metered(ctx, &o.cpu), &o)
 		o.elapsed = time.Since(began)
+		s.discardIfUnready(&o)
 		o.busy = !exact && len(failure.Of(o.Result).Of(verdict.Waiting, verdict.Recovery)) > 0 && s.Overloaded()
 		s.machine.Release(share)
 	}
