@@ -44,10 +44,12 @@ func (r results) of(system string, seed int) *hunt {
 }
 
 func (r results) found(b bug) bool {
-	return slices.ContainsFunc(r.Hunts, func(h hunt) bool {
-		_, hit := h.Hits[b.name]
-		return hit
-	})
+	return slices.ContainsFunc(r.Hunts, func(h hunt) bool { return h.found(b) })
+}
+
+func (h hunt) found(b bug) bool {
+	_, hit := h.Hits[b.name]
+	return hit
 }
 
 func (r results) table(all []bug) string {

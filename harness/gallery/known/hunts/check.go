@@ -1,0 +1,77 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"golang.org/x/sync/errgroup"
+)
+
+// search executes one hunt.
+type search func(system string, seed int) (hunt, error)
+
+// findAgain fails unless some seed finds each of the bugs.
+func findAgain(wanted []bug, recorded results, huntIn search) error {
+	if len(wanted) == 0 {
+		return errors.New("results.json has no hit that could be checked")
+	}
+	var systems []string
+	bugs := map[string][]bug{}
+	for _, b := range wanted {
+		if bugs[b.system] == nil {
+			systems = append(systems, b.system)
+		}
+		bugs[b.system] = append(bugs[b.system], b)
+	}
+	failures := make([]error, len(systems))
+	var hunts errgroup.Group
+	hunts.SetLimit(*parallel)
+	for i, system := range systems {
+		hunts.Go(func() error {
+			failures[i] = findInRelease(bugs[system], recorded, huntIn)
+			return nil
+		})
+	}
+	return errors.Join(hunts.Wait(), errors.Join(failures...))
+}
+
+// findInRelease tries further seeds only for a bug that is still missing.
+func findInRelease(wanted []bug, recorded results, huntIn search) error {
+	var now results
+	var lost []string
+	for _, b := range wanted {
+		for _, seed := range recorded.seedsFor(b) {
+			if now.found(b) || now.of(b.system, seed) != nil {
+				continue
+			}
+			h, err := huntIn(b.system, seed)
+			if err != nil {
+				return err
+			}
+			now.Hunts = append(now.Hunts, h)
+		}
+		if !now.found(b) {
+			lost = append(lost, b.name)
+		}
+	}
+	if len(lost) > 0 {
+		return fmt.Errorf("no hunt has found %s", strings.Join(lost, ", "))
+	}
+	return nil
+}
+
+// seedsFor returns the seeds, beginning with those that have found the bug before.
+func (r results) seedsFor(b bug) []int {
+	var hits, misses []int
+	for _, seed := range fixedSeeds[:*seeds] {
+		h := r.of(b.system, seed)
+		if h != nil && h.found(b) {
+			hits = append(hits, seed)
+		} else {
+			misses = append(misses, seed)
+		}
+	}
+	return slices.Concat(hits, misses)
+}

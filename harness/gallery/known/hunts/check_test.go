@@ -1,0 +1,43 @@
+package main
+
+import (
+	"slices"
+	"testing"
+)
+
+var (
+	staleRead = bug{name: "stale-read", system: "db:1"}
+	lostWrite = bug{name: "lost-write", system: "db:2"}
+	table     = results{Hunts: []hunt{
+		{System: "db:1", Seed: fixedSeeds[2], Hits: map[string]int{"stale-read": 5}},
+		{System: "db:2", Seed: fixedSeeds[0], Hits: map[string]int{"lost-write": 5}},
+	}}
+)
+
+// findsOnly returns a search that finds the bug only with one seed, and notes the seeds that it has tried.
+func findsOnly(b bug, with int, tried *[]int) search {
+	return func(system string, seed int) (hunt, error) {
+		*tried = append(*tried, seed)
+		h := hunt{System: system, Seed: seed}
+		if system == b.system && seed == with {
+			h.Hits = map[string]int{b.name: 1}
+		}
+		return h, nil
+	}
+}
+
+func TestTheCheckNeedsOnlyTheSeedOfTheTable(t *testing.T) {
+	var tried []int
+	err := findAgain([]bug{staleRead}, table, findsOnly(staleRead, fixedSeeds[2], &tried))
+	if err != nil || !slices.Equal(tried, fixedSeeds[2:]) {
+		t.Errorf("the check has tried the seeds %v, and the error is %v", tried, err)
+	}
+}
+
+func TestTheCheckNamesOnlyTheBugThatNoSeedFinds(t *testing.T) {
+	var tried []int
+	err := findAgain([]bug{staleRead, lostWrite}, table, findsOnly(staleRead, fixedSeeds[1], &tried))
+	if err == nil || err.Error() != "no hunt has found lost-write" {
+		t.Errorf("the error is %v", err)
+	}
+}
