@@ -34,6 +34,7 @@ type node struct {
 
 	revision int64     // in the last status
 	hashed   time.Time // when a status last had a hash
+	office   office
 }
 
 func open(endpoint string) *node {

@@ -21,7 +21,7 @@ func (n *node) status(ctx context.Context, _ client.Operation) client.Answer {
 		return client.Failed(err)
 	}
 	status := map[string]any{"role": "follower", "term": s.RaftTerm, "applied": s.Header.Revision}
-	if s.Leader == s.Header.MemberId {
+	if n.office.leads(s) {
 		status["role"] = "leader"
 	}
 	changes := s.Header.Revision != n.revision
