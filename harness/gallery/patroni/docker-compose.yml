@@ -24,6 +24,19 @@ x-node: &node
     PROTOCOL: ${PROTOCOL:-etcd3}
     # Two thirds of the defaults, for a faster failover. The documentation allows no shorter ttl.
     SETTINGS: "ttl: 20, loop_wait: 6, retry_timeout: 7, synchronous_mode: true"
+  # The faults wait for the first synchronous standby. Without one, Patroni promotes no node ("Synchronous mode" in its documentation).
+  healthcheck:
+    test:
+      - CMD
+      - bash
+      - -c
+      - |
+        [ -e /data/formed ] && exit
+        exec 3<>/dev/tcp/127.0.0.1/8008
+        printf 'GET /cluster HTTP/1.0\r\n\r\n' >&3
+        grep -q sync_standby <&3 && touch /data/formed
+    interval: 2s
+    retries: 60
 
 services:
   n1:
