@@ -138,7 +138,7 @@ const (
 func overdue(all []*lease, history []operation, f *findings) {
 	ended := slices.DeleteFunc(slices.Clone(all), func(l *lease) bool { return l.gone == nil })
 	slices.SortFunc(ended, func(a, b *lease) int { return cmp.Compare(a.grant.Call, b.grant.Call) })
-	troubled := troubledTimes(history)
+	troubled, phases := troubledTimes(history), phaseStarts(history)
 	for _, l := range all {
 		lasts := time.Duration(1+l.unknown) * l.ttl
 		allowed := lasts + max(lateMax, drift(lasts))
@@ -146,7 +146,7 @@ func overdue(all []*lease, history []operation, f *findings) {
 			continue
 		}
 		var why string
-		if n := generations + l.unknown; l.outlived(ended, n) {
+		if n := generations + l.unknown; l.outlived(ended, n, phases) {
 			why = fmt.Sprintf("%d later leases had ended one after the other", n)
 		} else if !slices.ContainsFunc(troubled, func(t [2]time.Duration) bool { return t[0] < l.alive.Return && t[1] > l.alive.Call-allowed }) {
 			why = fmt.Sprintf("all operations had succeeded for %v without a fault", allowed)
@@ -170,9 +170,37 @@ func troubledTimes(history []operation) (times [][2]time.Duration) {
 	return times
 }
 
+// phaseStarts returns the times at which the history begins, or a fault begins or ends.
+func phaseStarts(history []operation) (starts []time.Duration) {
+	for i := range history {
+		if i == 0 || history[i].Phase != history[i-1].Phase {
+			starts = append(starts, history[i].Call)
+		}
+	}
+	return starts
+}
+
 // outlived reports whether n leases began and ended, one after the other, between the last refresh and the last read that found the key.
-func (l *lease) outlived(ended []*lease, n int) bool {
-	at := l.settled
+// If the key has gone later, they must all fall into one phase. A new leader of etcd adds its election timeout to the old leases, so under
+// a row of faults each leader can end a new lease, and no old one.
+func (l *lease) outlived(ended []*lease, n int, phases []time.Duration) bool {
+	if l.gone == nil {
+		return l.endOfRow(ended, n, l.settled) <= l.alive.Call
+	}
+	for i, start := range phases {
+		end := l.alive.Call
+		if i+1 < len(phases) {
+			end = min(end, phases[i+1])
+		}
+		if l.endOfRow(ended, n, max(start, l.settled)) <= end {
+			return true
+		}
+	}
+	return false
+}
+
+// endOfRow returns the earliest time at which n leases that are no shorter than l have begun after `at`, and ended one after the other.
+func (l *lease) endOfRow(ended []*lease, n int, at time.Duration) time.Duration {
 	for range n {
 		next := never
 		for _, other := range ended[sort.Search(len(ended), func(i int) bool { return ended[i].grant.Call > at }):] {
@@ -182,9 +210,7 @@ func (l *lease) outlived(ended []*lease, n int) bool {
 				next = min(next, other.gone.Return)
 			}
 		}
-		if at = next; at > l.alive.Call {
-			return false
-		}
+		at = next
 	}
-	return true
+	return at
 }
