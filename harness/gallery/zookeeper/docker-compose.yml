@@ -12,7 +12,9 @@ x-raftlab:
     purge: java $$JVMFLAGS -cp /usr/share/java/zookeeper.jar org.apache.zookeeper.server.PurgeTxnLog $${ZOO_dataLogDir:-/data} /data -n 3
   election: 12s          # followers notice an isolated leader after syncLimit × tickTime, which is 10 seconds
   alternatives: # from "Advanced Configuration" in the Administrator's Guide; forceSnapshotSync is from LearnerHandler.java
-    snapshots: [-Dzookeeper.snapCount=20, -Dzookeeper.snapCount=200]
+    snapshots: # each snapshot begins a new log file, by default of 64 MB
+      - -Dzookeeper.snapCount=20 -Dzookeeper.preAllocSize=1024
+      - -Dzookeeper.snapCount=200 -Dzookeeper.preAllocSize=1024
     catch-up: [-Dzookeeper.forceSnapshotSync=true]
     files: [-Dzookeeper.preAllocSize=16 -Dzookeeper.txnLogSizeLimitInKb=64]
     batches: [-Dzookeeper.maxBatchSize=1, -Dzookeeper.flushDelay=20]
