@@ -101,34 +101,39 @@ func TestTheWorkloadsLeaseAndLockFindPlantedBugs(t *testing.T) {
 	}
 }
 
-// outlivedLease returns a history in which the key "old" stays for 20 s, while three later leases end. A fault begins after each `period`.
-func outlivedLease(period time.Duration, expires bool) (history []linearizability.Operation) {
+// outlivedLease returns a history in which the key "old" stays while later leases end, one every 5 s. A fault begins after each `period`.
+func outlivedLease(later int, period time.Duration, expires bool) (history []linearizability.Operation) {
 	add := func(at time.Duration, kind linearizability.Kind, key, value string, got *string) {
 		history = append(history, linearizability.Operation{ID: int64(len(history) + 1), Kind: kind, Key: key, Value: value,
-			Phase: "fault " + strconv.Itoa(int(at/period)), Call: at, Return: at + time.Millisecond,
+			Phase: "fault 99+" + strconv.Itoa(int(at/period)), Call: at, Return: at + time.Millisecond,
 			Result: linearizability.Result{Outcome: linearizability.OK, Got: got}})
 	}
 	add(0, Grant, "old", "2000", nil)
-	for i, key := range []string{"a", "b", "c"} {
-		at := time.Duration(1+5*i) * time.Second
-		add(at, Grant, key, "2000", nil)
-		add(at+3*time.Second, Exists, key, "", linearizability.Value("false"))
+	at := time.Second
+	for i := range later {
+		add(at, Grant, strconv.Itoa(i), "2000", nil)
+		add(at+3*time.Second, Exists, strconv.Itoa(i), "", linearizability.Value("false"))
+		at += 5 * time.Second
 	}
-	add(20*time.Second, Exists, "old", "", linearizability.Value("true"))
+	add(at, Exists, "old", "", linearizability.Value("true"))
 	if expires {
-		add(25*time.Second, Exists, "old", "", linearizability.Value("false"))
+		add(at+5*time.Second, Exists, "old", "", linearizability.Value("false"))
 	}
 	return history
 }
 
-func TestARowOfElectionsMayProlongALeaseButNotForEver(t *testing.T) {
+func TestEachFaultMayProlongALeaseByOneLaterLease(t *testing.T) {
 	for _, c := range []struct {
-		period        time.Duration
-		expires, late bool
-	}{{5 * time.Second, true, false}, {5 * time.Second, false, true}, {time.Minute, true, true}} {
-		r := judged(t, Leases, outlivedLease(c.period, c.expires))
-		if late := r.Violations["late-expiry"] > 0; late != c.late || !late && r.Verdict != linearizability.Pass {
-			t.Errorf("%+v: %s: %s", c, r.Verdict, r.Reason)
+		later  int
+		period time.Duration
+		late   bool
+	}{{3, time.Minute, true}, {3, 5 * time.Second, false}, {20, 5 * time.Second, false}, {4, 10 * time.Second, true}, {3, 10 * time.Second, false}} {
+		for _, expires := range []bool{true, false} { // a history may end before the key goes
+			r := judged(t, Leases, outlivedLease(c.later, c.period, expires))
+			late := r.Violations["late-expiry"] > 0
+			if late != c.late || !late && r.Verdict != linearizability.Pass {
+				t.Errorf("%+v, expires %v: %s: %s", c, expires, r.Verdict, r.Reason)
+			}
 		}
 	}
 }

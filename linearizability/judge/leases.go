@@ -138,7 +138,7 @@ const (
 func overdue(all []*lease, history []operation, f *findings) {
 	ended := slices.DeleteFunc(slices.Clone(all), func(l *lease) bool { return l.gone == nil })
 	slices.SortFunc(ended, func(a, b *lease) int { return cmp.Compare(a.grant.Call, b.grant.Call) })
-	troubled, phases := troubledTimes(history), phaseStarts(history)
+	troubled, faults := troubledTimes(history), faultStarts(history)
 	for _, l := range all {
 		lasts := time.Duration(1+l.unknown) * l.ttl
 		allowed := lasts + max(lateMax, drift(lasts))
@@ -146,7 +146,7 @@ func overdue(all []*lease, history []operation, f *findings) {
 			continue
 		}
 		var why string
-		if n := generations + l.unknown; l.outlived(ended, n, phases) {
+		if n := generations + l.unknown; l.outlived(ended, n, faults) {
 			why = fmt.Sprintf("%d later leases had ended one after the other", n)
 		} else if !slices.ContainsFunc(troubled, func(t [2]time.Duration) bool { return t[0] < l.alive.Return && t[1] > l.alive.Call-allowed }) {
 			why = fmt.Sprintf("all operations had succeeded for %v without a fault", allowed)
@@ -170,47 +170,54 @@ func troubledTimes(history []operation) (times [][2]time.Duration) {
 	return times
 }
 
-// phaseStarts returns the times at which the history begins, or a fault begins or ends.
-func phaseStarts(history []operation) (starts []time.Duration) {
+// faultStarts returns the time of the first call under each fault, in order. The phase "fault 2+3" has two faults.
+func faultStarts(history []operation) (starts []time.Duration) {
+	seen := map[string]bool{}
 	for i := range history {
-		if i == 0 || history[i].Phase != history[i-1].Phase {
-			starts = append(starts, history[i].Call)
+		numbers, faulty := strings.CutPrefix(history[i].Phase, "fault")
+		for number := range strings.SplitSeq(strings.TrimSpace(numbers), "+") {
+			if faulty && !seen[number] {
+				seen[number] = true
+				starts = append(starts, history[i].Call)
+			}
 		}
 	}
+	slices.Sort(starts)
 	return starts
 }
 
 // outlived reports whether n leases began and ended, one after the other, between the last refresh and the last read that found the key.
-// If the key has gone later, they must all fall into one phase. A new leader of etcd adds its election timeout to the old leases, so under
-// a row of faults each leader can end a new lease, and no old one.
-func (l *lease) outlived(ended []*lease, n int, phases []time.Duration) bool {
-	if l.gone == nil {
-		return l.endOfRow(ended, n, l.settled) <= l.alive.Call
-	}
-	for i, start := range phases {
-		end := l.alive.Call
-		if i+1 < len(phases) {
-			end = min(end, phases[i+1])
-		}
-		if l.endOfRow(ended, n, max(start, l.settled)) <= end {
-			return true
+// Each fault that begins meanwhile excuses one lease. It may cause an election, and a new leader of etcd adds its election timeout to the
+// old leases (lessor.Promote). So this leader can end one new lease, and be replaced before it ends an old one.
+func (l *lease) outlived(ended []*lease, n int, faults []time.Duration) bool {
+	until := func(t time.Duration) int { return sort.Search(len(faults), func(i int) bool { return faults[i] > t }) }
+	starts := faults[until(l.settled):until(l.alive.Call)]
+	for _, start := range append([]time.Duration{l.settled}, starts...) {
+		row := 0
+		for at := l.nextEnd(ended, start); at <= l.alive.Call; at = l.nextEnd(ended, at) {
+			row++
+			unexcused := row - (until(at) - until(start))
+			if unexcused >= n {
+				return true
+			}
+			if unexcused < 0 { // a row that begins at a later fault does better
+				break
+			}
 		}
 	}
 	return false
 }
 
-// endOfRow returns the earliest time at which n leases that are no shorter than l have begun after `at`, and ended one after the other.
-func (l *lease) endOfRow(ended []*lease, n int, at time.Duration) time.Duration {
-	for range n {
-		next := never
-		for _, other := range ended[sort.Search(len(ended), func(i int) bool { return ended[i].grant.Call > at }):] {
-			if other.grant.Call > next {
-				break
-			} else if other.ttl >= l.ttl {
-				next = min(next, other.gone.Return)
-			}
+// nextEnd returns the earliest end of a lease that has begun after `at`, and is no shorter than l.
+func (l *lease) nextEnd(ended []*lease, at time.Duration) time.Duration {
+	next := never
+	for _, other := range ended[sort.Search(len(ended), func(i int) bool { return ended[i].grant.Call > at }):] {
+		if other.grant.Call > next {
+			break
 		}
-		at = next
+		if other.ttl >= l.ttl {
+			next = min(next, other.gone.Return)
+		}
 	}
-	return at
+	return next
 }
