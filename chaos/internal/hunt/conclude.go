@@ -56,7 +56,7 @@ func (s *Summary) conclude() {
 		s.Reason = fmt.Sprintf("most runs with %s had no verdict, and the summary says why; the others found nothing in %s",
 			humanize.List(s.kinds(Injections.defeats)), tried)
 	case s.Unrepeated > 0:
-		s.Reason = "a run has excused a failed check, and the hunt could not repeat this run alone"
+		s.Reason = "a run has excused a failed check or a slow start, and the hunt could not repeat this run alone"
 	default:
 		s.Verdict, s.Reason = verdict.Pass, s.passed(tried, unjudged)
 	}

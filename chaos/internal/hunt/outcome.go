@@ -32,6 +32,7 @@ type outcome struct {
 	elapsed time.Duration   // in real time
 	cpu     time.Duration   // of its processes
 	busy    bool            // clients waited too long, but the machine was overloaded
+	unready bool            // a service had not finished its start; see discardIfUnready
 	failure failure.Failure // the symptoms that count for this system
 	excuse  excuse          // of the long waits among them
 	kept    bool            // the summary names the run, so its files stay

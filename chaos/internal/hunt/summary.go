@@ -32,7 +32,7 @@ type Summary struct {
 	Runs       map[string]int `json:"runs"`                 // by outcome, such as PASS; with the run without faults
 	Examining  int            `json:"examining"`            // further runs, which repeated and shrank findings
 	Excused    int            `json:"excused,omitempty"`    // runs without a verdict in which a check has failed: see verdict.Check.Excused
-	Unrepeated int            `json:"unrepeated,omitempty"` // runs with an excused check that could not be tried again alone
+	Unrepeated int            `json:"unrepeated,omitempty"` // runs with an excuse that could not be tried again alone
 	Operations int            `json:"operations"`
 	Signals    int            `json:"signals"` // the assertions and blocks of code that the runs have reached or declared
 	// Faults has an entry for each type that fits the system.

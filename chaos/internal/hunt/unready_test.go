@@ -64,3 +64,50 @@ func TestASlowStartHidesNoViolatedInvariant(t *testing.T) {
 		t.Errorf("%s: %s", s.Verdict, s.Reason)
 	}
 }
+
+// huntWithOneSlowStart hunts in an application that fails only in the first schedule with faults. In the first `slow` runs of this
+// schedule, db is not ready.
+func huntWithOneSlowStart(t *testing.T, slow int) Summary {
+	var failing string
+	fails := system(func(run schedule.Schedule) verdict.Check {
+		if failing == "" && len(run.Events) > 0 {
+			failing = run.String()
+		}
+		if run.String() != failing {
+			return verdict.Check{}
+		}
+		return verdict.Check{Name: "api works again", Verdict: verdict.Fail, Class: verdict.Safety}
+	})
+	summary, _, err := hunted(t, fails, func(h *Hunt, subject *swarm.Subject, _ context.CancelFunc) {
+		calm := application.Record{Containers: []application.Container{started}}
+		*subject = swarm.Subject{Application: &calm, Possible: subject.Possible}
+		h.Parallel = 1
+		h.Execute = func(ctx context.Context, file, out string, within time.Duration) (verdict.Result, error) {
+			r, err := fails.execute(ctx, file, out, within)
+			r.Application = &calm
+			if r.Verdict == verdict.Fail && slow > 0 {
+				slow--
+				r.Application = &application.Record{Containers: []application.Container{unready}}
+			}
+			return r, err
+		}
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return summary
+}
+
+func TestASlowStartHidesNoFailureOfAnotherService(t *testing.T) {
+	s := huntWithOneSlowStart(t, 1)
+	if s.Verdict != verdict.Fail {
+		t.Errorf("%s: %s", s.Verdict, s.Reason)
+	}
+}
+
+func TestAHuntDoesNotPassIfARunIsNeverReady(t *testing.T) {
+	s := huntWithOneSlowStart(t, 1+repetitionsMax)
+	if s.Verdict != verdict.Unknown || !strings.Contains(s.Reason, "slow start") {
+		t.Errorf("%s: %s", s.Verdict, s.Reason)
+	}
+}
