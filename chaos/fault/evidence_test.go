@@ -37,6 +37,26 @@ func evidenceOf(f Fault, a Action, seen Observations) Evidence {
 	return i.Verify()
 }
 
+type freeToExit struct{ harness.System }
+
+func (freeToExit) StopsWithAnyCode() {}
+
+func TestOnlyAnApplicationMayChooseItsExitCodeAfterAStop(t *testing.T) {
+	for _, c := range []struct {
+		system harness.System
+		signal string
+		exit   int
+		want   Outcome
+	}{{freeToExit{}, "TERM", 2, Verified}, {nil, "TERM", 2, Indeterminate}, {freeToExit{}, "KILL", 2, Indeterminate}, {freeToExit{}, "TERM", 139, Indeterminate}} {
+		stop := Fault{Kind: Crash, Params: map[string]string{"signal": c.signal}}
+		seen := Observations{Before: probes(running), During: probes(harness.Probe{State: harness.Exited, Exit: c.exit}), After: probes(reborn)}
+		i := &Injection{Record: Record{Fault: stop, Nodes: []string{"n1"}}, System: c.system, Seen: seen, action: &crash{}}
+		if e := i.Verify(); e.Outcome != c.want {
+			t.Errorf("%+v: the outcome is %s: %s", c, e.Outcome, e.Says)
+		}
+	}
+}
+
 func TestEachFaultNeedsObservationsOfItsEffect(t *testing.T) {
 	alive := Observations{Before: probes(running), During: probes(running), After: probes(running)}
 	died := Observations{Before: probes(running), During: probes(killed), After: probes(reborn)}

@@ -117,6 +117,9 @@ func awaitExit(ctx context.Context, i *Injection, node string) (p harness.Probe,
 	return p, err
 }
 
+// anyExitCode is a system whose programs may end with any code after their stop signal. In a node of a cluster, such a code can be a crash.
+type anyExitCode interface{ StopsWithAnyCode() }
+
 // verifyExit requires that the signal of the fault explains the exit code. After its stop signal, a process may also exit with 0.
 func (i *Injection) verifyExit(f *Findings, node string, exit int) {
 	rule := i.rule(node, i.Fault.signal())
@@ -128,7 +131,9 @@ func (i *Injection) verifyExit(f *Findings, node string, exit int) {
 		f.Say("%s still ran %v after %s, so it was killed, as by docker stop, and did not stop cleanly", node, rule.Grace, name)
 		return
 	}
-	explained := exit == 128+int(rule.Signal) || exit == 0 && rule.Signal != syscall.SIGKILL
+	_, free := harness.Capability[anyExitCode](i.System)
+	chosen := exit == 0 || free && exit > 0 && exit < 128
+	explained := exit == 128+int(rule.Signal) || chosen && rule.Signal != syscall.SIGKILL
 	f.Require(explained, "%s ended with exit code %d, not by %s", node, exit, name)
 	if rule.Signal != i.Fault.signal() {
 		f.Say("%s got its stop signal %s", node, name)

@@ -50,6 +50,10 @@ type Rule struct {
 
 func (s *System) Name() string { return s.Title }
 
+// StopsWithAnyCode tells the faults that an exit code such as 2 proves a stop. A Go program without a handler ends with this code if it is
+// the first process of its container (dieFromSignal in Go's runtime).
+func (*System) StopsWithAnyCode() {}
+
 func (*System) Spec(harness.Node, []harness.Node) harness.Spec { return harness.Spec{} }
 
 // Ready accepts any node, because a Watch decides what works.
