@@ -234,7 +234,7 @@ func (s *Summary) joinUndecided(u Undecided) (known bool) {
 
 // excuses says what an excused run lacks, and what to do.
 var excuses = map[excuse]string{
-	overloaded: "clients waited too long, but the machine was overloaded; stop its other work, or lower --parallel",
+	overloaded: "the system answered or recovered too late, but the machine was overloaded; stop its other work, or lower --parallel",
 	labsDoubt:  "the system did not recover after the faults, but the lab or a fault may be to blame; the report of the run says why",
 	unpromised: "the system did not recover after the faults, so no final read could show a lost write; " +
 		"raise --converge-within, or add these faults to --not-promised",
