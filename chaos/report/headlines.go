@@ -45,6 +45,7 @@ var headlines = map[linearizability.Pattern]string{
 	"diverged":         "The nodes did not agree in the end.",
 	"missed-event":     "A watcher missed an event.",
 	"repeated-event":   "A stream went back in time.",
+	"old-gap":          "A stream began again at an old position.",
 	"early-progress":   "A notice of progress overtook an event.",
 	"torn-event":       "A watcher saw only a part of a transaction.",
 	"moved-event":      "One change has two positions.",

@@ -201,6 +201,20 @@ func TestEachRuleOfStreamsHasASentence(t *testing.T) {
 	}
 }
 
+// A hunt groups runs by these kinds. In etcd 3.5.5, an early notice of progress often leads to an old gap, which would hide the rare bug
+// that delivers events again.
+func TestAnOldGapIsAnotherKindThanARepeatedEvent(t *testing.T) {
+	for reply, want := range map[string]linearizability.Pattern{
+		`[{"position":1,"gap":true}]`:          "old-gap",
+		`[{"position":1,"changes":{"a":"1"}}]`: "repeated-event",
+	} {
+		r := judged(t, Watches, script(`change {"a":"1"} = 1`, `change {"b":"2"} = 2`, `watch {"after":2} = `+reply))
+		if len(r.Violations) != 1 || r.Violations[want] == 0 {
+			t.Errorf("the reply %s has the violations %v, want only %s", reply, r.Violations, want)
+		}
+	}
+}
+
 // spread makes the time between the operations of a script longer.
 func spread(ops []linearizability.Operation, step time.Duration) []linearizability.Operation {
 	for i := range ops {

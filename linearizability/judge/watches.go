@@ -80,7 +80,7 @@ func (f *feed) follow(w watched, delivered calls.Number) calls.Number {
 		switch {
 		case len(f.found) > before:
 		case m.Gap && m.Position < at:
-			f.add("repeated-event", w.op, nil, "the stream went back: %s began again at position %d, although the watcher had reached position %d", brief(w.op), m.Position, at)
+			f.add("old-gap", w.op, nil, "the stream went back: %s began again at position %d, although the watcher had reached position %d", brief(w.op), m.Position, at)
 		case m.Gap:
 			f.state(w.op, m)
 		case event && m.Position <= at && m.Position > delivered:

@@ -10,6 +10,7 @@ import (
 	"maps"
 	"math"
 	"slices"
+	"strings"
 	"time"
 
 	"raftlab/chaos/fault"
@@ -55,6 +56,7 @@ func Of(r verdict.Result) Failure {
 		if first >= 0 {
 			all[i].Moment = r.Moments[first]
 		}
+		all[i].Kind = currentKind(s)
 	}
 	if len(all) == 0 { // only run.json could be read
 		c := verdict.Check{Name: "run", Verdict: verdict.Fail, Class: verdict.Recovery}
@@ -64,6 +66,14 @@ func Of(r verdict.Result) Failure {
 		return Failure{{Check: c, Reason: r.Reason}}
 	}
 	return append(all.Of(verdict.Safety), all.Of(verdict.Waiting, verdict.Recovery, verdict.Testing)...)
+}
+
+// currentKind returns the kind that a repetition would have. In the run directories of db393ea3, an old gap is a repeated event.
+func currentKind(s Symptom) string {
+	if s.Kind == "repeated-event" && strings.Contains(s.Reason, " began again at position ") {
+		return "old-gap"
+	}
+	return s.Kind
 }
 
 // symptomsOf splits a failed check. The evidence of a result is that of the first one, because the checkers of the history come first.
