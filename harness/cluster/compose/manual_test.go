@@ -3,6 +3,7 @@ package compose_test
 import (
 	"context"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -62,8 +63,8 @@ func (b byHand) inject(fault string) {
 }
 
 // put returns an error text if the put fails.
-func (b byHand) put(node, value string) string {
-	code, body := kvdtest.Call(b.t, b.nodes, node, "PUT", "/k", value, 3*time.Second)
+func (b byHand) put(node string) string {
+	code, body := kvdtest.Call(b.t, b.nodes, node, "PUT", "/k", "v", 3*time.Second)
 	if code == 200 {
 		return ""
 	}
@@ -72,21 +73,22 @@ func (b byHand) put(node, value string) string {
 
 func TestFaultsByHandLastUntilTheyAreHealed(t *testing.T) {
 	b := upByHand(t)
-	long := strings.Repeat("v", 256<<10) // a put of one packet would sometimes get through a loss of 99 %
 	for _, c := range []struct {
 		fault, effect string // the effect as `raftlab fault status` shows it
-		value         string
 		db2, db3      string // errors of puts
 	}{
-		{"reset db2 db1", "disturbed db2 → db1: ", "v", "connection reset by peer", ""},
-		{"truncate db3 from=db1 after=50B direction=in", "disturbed db1 → db3: ", "v", "", "EOF"},
-		{"reset db2 from=clients", "disturbed clients → db2: ", "v", "connection reset by peer", ""},
-		{"loss db2 from=db1 loss=99% port=8000", "disturbed db2 → db1: ", long, "deadline exceeded", ""},
-		{"loss db2 from=db1 loss=99% port=9000", "disturbed db2 → db1: 0 packets", "v", "", ""},
+		{"reset db2 db1", "disturbed db2 → db1: ", "connection reset by peer", ""},
+		{"truncate db3 from=db1 after=50B direction=in", "disturbed db1 → db3: ", "", "EOF"},
+		{"reset db2 from=clients", "disturbed clients → db2: ", "connection reset by peer", ""},
+		{"loss db2 from=db1 loss=99% port=8000", "disturbed db2 → db1: ", "deadline exceeded", ""},
+		{"loss db2 from=db1 loss=99% port=9000", "disturbed db2 → db1: 0 packets", "", ""},
 	} {
 		b.inject(c.fault)
 		for node, want := range map[string]string{"db2": c.db2, "db3": c.db3} {
-			got := b.put(node, c.value)
+			got := b.put(node)
+			if got == "" && strings.Contains(c.fault, "loss=99%") { // a put and its answer can get through by chance, but hardly twice
+				got = b.put(node)
+			}
 			if (got == "") != (want == "") || !strings.Contains(got, want) {
 				t.Errorf("during %s, a put through %s returned %q, want %q", c.fault, node, got, want)
 			}
@@ -97,7 +99,7 @@ func TestFaultsByHandLastUntilTheyAreHealed(t *testing.T) {
 		}
 		b.do((*manual.Project).Heal)
 		for _, node := range []string{"db2", "db3"} {
-			got := b.put(node, "v")
+			got := b.put(node)
 			if got != "" {
 				t.Errorf("after %s, a put through %s returned %q, want no error", c.fault, node, got)
 			}
@@ -109,28 +111,25 @@ func TestFaultsByHandLastUntilTheyAreHealed(t *testing.T) {
 	}
 }
 
-// This test needs a project of its own. After a loss of packets, TCP sends the data of closed connections again for many seconds, and the
-// fault would reset these connections too.
 func TestSeveralFaultsByHandCanBeInForce(t *testing.T) {
-	b := upByHand(t)
-	expect := func(when, want string) {
-		t.Helper()
-		got := b.put("db2", "v")
-		if (got == "") != (want == "") || !strings.Contains(got, want) {
-			t.Errorf("%s, a put through db2 returned %q, want %q", when, got, want)
-		}
-	}
-	expect("before the faults", "") // db2 keeps this connection to db1
+	b := upByHand(t) // db2 has no connection to db1 yet, so it must look up the name
 	b.inject("reset db2 from=db1 port=8000")
-	b.inject("dns db2 answer=nxdomain")
-	expect("on the old connection", "connection reset")
-	expect("without the name of db1", "no such host")
+	b.inject("dns db2 answer=late delay=300ms")
+	began := time.Now()
+	got := b.put("db2")
+	took := time.Since(began)
+	if !strings.Contains(got, "connection reset") || took < 300*time.Millisecond {
+		t.Errorf("a put through db2 returned %q after %v, want a reset after a late answer of the name server", got, took)
+	}
 	status := b.do((*manual.Project).Status)
-	if !strings.Contains(status, "disturbed name servers → db2: ") || !strings.Contains(status, " 1 connection reset") {
-		t.Errorf("the status is\n%swant 1 connection reset, and disturbed answers of name servers", status)
+	if !strings.Contains(status, "disturbed name servers → db2: ") || !regexp.MustCompile(` [1-9]\d* connections? reset`).MatchString(status) {
+		t.Errorf("the status is\n%swant reset connections, and disturbed answers of name servers", status)
 	}
 	b.do((*manual.Project).Heal)
-	expect("after the heal", "")
+	got = b.put("db2")
+	if got != "" {
+		t.Errorf("after the heal, a put through db2 returned %q, want no error", got)
+	}
 }
 
 // direct connects to the nodes without the published ports, because the proxy of Docker behind these ports hides a reset.
