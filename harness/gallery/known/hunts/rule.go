@@ -15,6 +15,7 @@ import (
 type bug struct {
 	name, link, system, obstacle string
 	rule                         []condition
+	unshrunk                     bool // the run before shrinking may fit the rule too
 }
 
 // condition is a part of a rule, such as !schedule:crash. README.md explains the sources.
@@ -36,7 +37,9 @@ func readBugs(path string) (all []bug, err error) {
 		}
 		b := bug{name: row[0], link: row[1], system: row[2], obstacle: row[5]}
 		if b.obstacle == "-" {
-			b.rule, err = parseRule(row[6])
+			var rule string
+			rule, b.unshrunk = strings.CutSuffix(row[6], " (also before shrinking)")
+			b.rule, err = parseRule(rule)
 		}
 		if err != nil {
 			return nil, fmt.Errorf("%s: %s: %w", path, b.name, err)
@@ -97,6 +100,7 @@ type summary struct {
 
 type finding struct {
 	Title, Reason, Schedule, Run string
+	FirstRun                     string `json:"first_run"`
 	Symptoms, Sequels            []string
 	Also                         []string `json:"also_failed"`
 	Safety                       bool
@@ -128,21 +132,45 @@ func (f finding) evidence() (evidence, error) {
 	return e, nil
 }
 
+// fits reports whether the run of the finding shows the bug.
+func (f finding) fits(b bug) (bool, error) {
+	e, err := f.evidence()
+	if err != nil {
+		return false, err
+	}
+	shows := e.shows(b)
+	if shows || !b.unshrunk {
+		return shows, nil
+	}
+	schedule, err := os.ReadFile(filepath.Join(f.FirstRun, "executed.txt"))
+	if err != nil {
+		return false, err
+	}
+	f.Run, f.Schedule, b.unshrunk = f.FirstRun, string(schedule), false
+	return f.fits(b)
+}
+
 // judge attributes the confirmed findings. A finding that fits the rules of two bugs of its release counts for neither.
 func (s summary) judge(system string, seed int, all []bug) (hunt, error) {
 	h := hunt{System: system, Seed: seed, Hits: map[string]int{}}
 	if s.Interrupted || s.GaveUp {
 		return h, errors.New("the hunt has not used its time, so it has no result")
 	}
+	ofRelease := slices.DeleteFunc(slices.Clone(all), func(b bug) bool { return b.system != system })
 	for _, f := range s.Findings {
 		if !f.Safety && f.Repeated == 0 {
 			continue
 		}
-		e, err := f.evidence()
-		if err != nil {
-			return h, err
+		var fitting []bug
+		for _, b := range ofRelease {
+			fits, err := f.fits(b)
+			if err != nil {
+				return h, err
+			}
+			if fits {
+				fitting = append(fitting, b)
+			}
 		}
-		fitting := slices.DeleteFunc(slices.Clone(all), func(b bug) bool { return b.system != system || !e.shows(b) })
 		if len(fitting) != 1 {
 			h.Others = append(h.Others, strings.Join(f.Symptoms, "; "))
 			continue

@@ -3,22 +3,47 @@ package main
 import (
 	"maps"
 	"os"
-	"path/filepath"
 	"strings"
 	"testing"
+	"testing/fstest"
 	"time"
 )
+
+// runWith returns the directory of a run in which each file has this text.
+func runWith(t *testing.T, text string) string {
+	t.Helper()
+	file := &fstest.MapFile{Data: []byte(text)}
+	run := t.TempDir()
+	err := os.CopyFS(run, fstest.MapFS{"nodes/n1/log": file, "history.jsonl": file, "faults.jsonl": file, "executed.txt": file})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return run
+}
+
+func TestTheRunBeforeShrinkingCountsOnlyIfTheRuleSaysSo(t *testing.T) {
+	rule, err := parseRule("schedule:bit-flip && log:bit-flip")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range []struct {
+		first          string
+		unshrunk, want bool
+	}{{"bit-flip", true, true}, {"bit-flip", false, false}, {"disk-full", true, false}} {
+		f := finding{Schedule: "disk-full", Run: runWith(t, "disk-full"), FirstRun: runWith(t, c.first)}
+		fits, err := f.fits(bug{rule: rule, unshrunk: c.unshrunk})
+		if err != nil || fits != c.want {
+			t.Errorf("%+v: got %t and the error %v", c, fits, err)
+		}
+	}
+}
 
 func TestAFindingIsAHitOnlyIfItFitsTheRuleOfABugOfItsRelease(t *testing.T) {
 	all, err := readBugs("../bugs.tsv")
 	if err != nil {
 		t.Fatal(err)
 	}
-	run := t.TempDir()
-	for _, file := range []string{"nodes/n1/log", "history.jsonl"} {
-		os.MkdirAll(filepath.Join(run, "nodes", "n1"), 0o700)
-		os.WriteFile(filepath.Join(run, file), nil, 0o600)
-	}
+	run := runWith(t, "")
 	const cut = "at 0s delay all delay=5ms for 9s\nat 1s power-cut all for 1s\n"
 	for _, c := range []struct {
 		system, symptom, schedule string
@@ -29,7 +54,7 @@ func TestAFindingIsAHitOnlyIfItFitsTheRuleOfABugOfItsRelease(t *testing.T) {
 		{"nats:2.12.1", "linearizable: lost-write", cut + "when heal leave leader for 1s\n", nil},
 		{"nats:2.10.22", "linearizable: lost-write", cut, nil},
 	} {
-		f := finding{Symptoms: []string{c.symptom}, Schedule: c.schedule, Run: run, Safety: true, CPU: 7 * time.Second}
+		f := finding{Symptoms: []string{c.symptom}, Schedule: c.schedule, Run: run, FirstRun: run, Safety: true, CPU: 7 * time.Second}
 		h, err := summary{Findings: []finding{f}}.judge(c.system, 1, all)
 		if err != nil || !maps.Equal(h.Hits, c.want) {
 			t.Errorf("%v: got %v and the error %v", c, h.Hits, err)
