@@ -36,7 +36,7 @@ carried:
 	  mkdir $(CARRIED)/$$arch; \
 	  GOOS=linux GOARCH=$$arch $(GOBUILD) -tags lab -o $(CARRIED)/$$arch/raftd-lab ./node/cmd/raftd; \
 	  GOOS=linux GOARCH=$$arch $(GOBUILD) -o $(CARRIED)/$$arch/raftlab-agent ./chaos/agent; \
-	  [ $$arch != amd64 ] || go run ./internal/overlay/build $(CARRIED)/$$arch/raftd-virtual ./node/cmd/raftd -tags lab || \
+	  [ $$arch != amd64 ] || go run ./internal/virtual/overlay/build $(CARRIED)/$$arch/raftd-virtual ./node/cmd/raftd -tags lab || \
 	    echo "this raftlab will run raftd in virtual time only in a clone"; \
 	done
 	@go run ./harness/carried/internal/pack $(CARRIED) amd64 arm64

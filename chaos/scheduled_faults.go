@@ -17,7 +17,7 @@ import (
 	"raftlab/chaos/schedule"
 	"raftlab/chaos/verdict"
 	"raftlab/harness"
-	"raftlab/internal/bubble"
+	"raftlab/internal/virtual/bubble"
 )
 
 type scheduledFault struct {

@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"raftlab/internal/bubble"
+	"raftlab/internal/virtual/bubble"
 	"raftlab/linearizability"
 )
 

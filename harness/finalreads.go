@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"raftlab/harness/workload"
-	"raftlab/internal/bubble"
 	"raftlab/internal/frequent"
+	"raftlab/internal/virtual/bubble"
 	"raftlab/linearizability"
 )
 

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"raftlab/internal/bubble"
+	"raftlab/internal/virtual/bubble"
 )
 
 // MonitorConfig configures a Monitor. A field that is zero has its default value.

@@ -46,7 +46,7 @@ import (
 	"raftlab/chaos/schedule"
 	"raftlab/chaos/verdict"
 	"raftlab/harness/cluster/process"
-	"raftlab/internal/bubble"
+	"raftlab/internal/virtual/bubble"
 )
 
 // To simulate a disk, the lab starts this test program again, with special arguments. In that process, RunCommand simulates the

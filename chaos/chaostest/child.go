@@ -14,7 +14,7 @@ import (
 	"raftlab/chaos"
 	"raftlab/chaos/internal/failure"
 	"raftlab/chaos/verdict"
-	"raftlab/internal/bubble"
+	"raftlab/internal/virtual/bubble"
 )
 
 // child is one run of a test in another process of this test program.

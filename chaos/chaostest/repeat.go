@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"raftlab/internal/bubble"
+	"raftlab/internal/virtual/bubble"
 )
 
 // again returns the command that repeats the test with this seed. If schedule is not empty, it is the path of a schedule. The command works

@@ -22,7 +22,7 @@ import (
 	"raftlab/chaos"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/schedule"
-	"raftlab/internal/bubble"
+	"raftlab/internal/virtual/bubble"
 )
 
 // seeds returns the value of the flag -seeds, which exists if the test program uses virtual time.

@@ -16,7 +16,7 @@ import (
 
 	"raftlab/chaos"
 	"raftlab/harness"
-	"raftlab/internal/bubble"
+	"raftlab/internal/virtual/bubble"
 )
 
 // Virtual runs a test whose nodes are Go functions, in virtual time: see package raftlab/harness/cluster/virtual. A run takes about a

@@ -18,9 +18,10 @@ import (
 	"raftlab/chaos/internal/humanize"
 	"raftlab/harness/cluster/docker"
 	"raftlab/harness/cluster/process"
-	_ "raftlab/harness/cluster/virtual" // sets overlay.CheckSupervisor
+	_ "raftlab/harness/cluster/virtual" // sets machine.CheckSupervisor
 	"raftlab/harness/scratch"
-	"raftlab/internal/overlay"
+	"raftlab/internal/virtual/machine"
+	"raftlab/internal/virtual/overlay"
 )
 
 const (
@@ -41,7 +42,7 @@ type Finding struct {
 func Examine(ctx context.Context, image, out string) []Finding {
 	inside := inContainer() // before engine(), which sets TESTCONTAINERS_HOST_OVERRIDE
 	return append(engine(ctx, image), netem(), nfqueue(), processDisks(ctx), virtualTime(ctx), supervisor(),
-		inside, machine(), freeDisk(out), leftovers(ctx, out))
+		inside, resources(), freeDisk(out), leftovers(ctx, out))
 }
 
 // tried turns the error of a check into a finding. The effect of the finding is `works` if err is nil, and otherwise `fails`.
@@ -88,7 +89,7 @@ func virtualTime(ctx context.Context) Finding {
 
 // supervisor checks the user namespaces and ptrace, with which virtual time runs images and clients in any language.
 func supervisor() Finding {
-	return tried("virtual time, images", overlay.CheckSupervisor(), "--backend virtual can run images, and clients in any language",
+	return tried("virtual time, images", machine.CheckSupervisor(), "--backend virtual can run images, and clients in any language",
 		"--backend virtual runs only Go programs from their source", "see the cause, or use containers")
 }
 
@@ -158,9 +159,9 @@ func inContainer() Finding {
 	return f
 }
 
-// machine reports the CPUs and the available memory. With too few CPUs or too little memory, elections can happen without a
+// resources reports the CPUs and the available memory. With too few CPUs or too little memory, elections can happen without a
 // fault.
-func machine() Finding {
+func resources() Finding {
 	f := Finding{Check: "CPUs and memory", Effect: "enough for five nodes", Found: humanize.Count(runtime.NumCPU(), "CPU")}
 	info, _ := os.ReadFile("/proc/meminfo") // this file exists only on Linux
 	available := uint64(memoryMin)

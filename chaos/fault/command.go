@@ -11,7 +11,7 @@ import (
 	"raftlab/chaos/internal/humanize"
 	"raftlab/harness"
 	"raftlab/harness/suggest"
-	"raftlab/internal/bubble"
+	"raftlab/internal/virtual/bubble"
 )
 
 // Command repeats a command of an administrator at its targets, such as compact. It excludes no other fault, because a crash or a

@@ -11,7 +11,7 @@ import (
 	"raftlab/chaos/internal/humanize"
 	"raftlab/harness"
 	"raftlab/harness/attempt"
-	"raftlab/internal/bubble"
+	"raftlab/internal/virtual/bubble"
 )
 
 const (

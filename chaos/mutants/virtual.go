@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"raftlab/chaos/verdict"
-	"raftlab/internal/bubble"
-	"raftlab/internal/overlay"
+	"raftlab/internal/virtual/bubble"
+	"raftlab/internal/virtual/overlay"
 )
 
 // virtualRuns is the number of seeds in virtual time for one mutant.
@@ -73,7 +73,7 @@ func (m *Suite) virtual(ctx context.Context, mutant Mutant, changes, dir string)
 // buildVirtual compiles raftd for virtual time. `changes` is the file from Mutant.Overlay. The program must fit the tests, so it gets the
 // overlay of the source, and not that of this raftlab, which may be older.
 func (m *Suite) buildVirtual(ctx context.Context, changes, to string) error {
-	build := exec.CommandContext(ctx, "go", "run", "./internal/overlay/build", to, "./node/cmd/raftd", "-tags=lab", "-overlay="+changes)
+	build := exec.CommandContext(ctx, "go", "run", "./internal/virtual/overlay/build", to, "./node/cmd/raftd", "-tags=lab", "-overlay="+changes)
 	build.Dir = m.Root
 	interruptOnCancel(build)
 	if output, err := build.CombinedOutput(); err != nil {

@@ -16,7 +16,7 @@ const quickGo = `#!/bin/sh
 program() { printf '#!/bin/sh\n' > "$1" && chmod +x "$1"; }
 case "$1 $2" in
 build*) while [ "$1" != -o ]; do shift; done; program "$2" ;;
-"run ./internal/overlay/build") program "$0.cached" && ln "$0.cached" "$3" ;;
+"run ./internal/virtual/overlay/build") program "$0.cached" && ln "$0.cached" "$3" ;;
 *) PATH=${PATH#*:} exec go "$@" ;;
 esac
 `

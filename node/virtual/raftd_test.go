@@ -15,7 +15,7 @@ import (
 	"raftlab/harness/systems/raftkv"
 	"raftlab/harness/testenv"
 	"raftlab/harness/workload"
-	"raftlab/internal/overlay"
+	"raftlab/internal/virtual/overlay"
 )
 
 var (

@@ -11,7 +11,7 @@ import (
 
 	"raftlab/harness"
 	"raftlab/harness/systems/raftkv"
-	"raftlab/internal/bubble/enter"
+	"raftlab/internal/virtual/bubble/enter"
 	"raftlab/linearizability"
 )
 

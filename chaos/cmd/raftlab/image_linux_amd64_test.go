@@ -12,7 +12,7 @@ import (
 	"raftlab/chaos/verdict"
 	"raftlab/harness/cluster/docker"
 	"raftlab/harness/testenv"
-	"raftlab/internal/overlay"
+	"raftlab/internal/virtual/machine"
 )
 
 // ledger stores a file in its volume at its first start, and notes that outside of the volume. With an argument, it looks for the file.
@@ -57,7 +57,7 @@ x-raftlab:
 func TestAnImageKeepsInAPowerCutWhatItHasSyncedAndItsSeedRepeats(t *testing.T) {
 	testenv.Long(t)
 	testenv.Require(t, docker.Available(t.Context()))
-	testenv.Require(t, overlay.CheckSupervisor())
+	testenv.Require(t, machine.CheckSupervisor())
 	dir := t.TempDir()
 	image := "raftlab/ledger:" + rand.Text() // another test on this machine must not replace it between two runs
 	for name, text := range map[string]string{

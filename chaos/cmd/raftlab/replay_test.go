@@ -13,7 +13,7 @@ import (
 	"raftlab/chaos/internal/launch"
 	"raftlab/chaos/schedule"
 	"raftlab/harness/testenv"
-	"raftlab/internal/overlay"
+	"raftlab/internal/virtual/overlay"
 )
 
 // The test plants the bug local-read in raftd, so that every run fails.

@@ -11,7 +11,7 @@ import (
 	"syscall"
 
 	"raftlab/harness/cluster/docker"
-	"raftlab/internal/overlay"
+	"raftlab/internal/virtual/overlay"
 )
 
 // CheckPrograms returns an error if a program, package or image that the request names does not exist. It builds nothing. A run finds the

@@ -24,7 +24,7 @@ import (
 	"raftlab/harness/cluster/docker"
 	"raftlab/harness/systems/program"
 	"raftlab/harness/workload"
-	"raftlab/internal/overlay"
+	"raftlab/internal/virtual/machine"
 )
 
 // Plan is a checked request, with its defaults filled in, and its schedule.
@@ -41,7 +41,7 @@ type Plan struct {
 	workload workload.Workload
 	token    string // content of --token-file
 	planted  *mutants.Mutant
-	lab      *overlay.Setup // nil unless the run is in virtual time
+	lab      *machine.Setup // nil unless the run is in virtual time
 	lacksLab func() bool    // reports whether raftd runs without --lab; nil if the lab starts raftd
 	services []string       // of the compose project; nil until compose has listed them, which can take a second
 	leftOut  []string       // the services that virtual time does not run

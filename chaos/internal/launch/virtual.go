@@ -24,8 +24,9 @@ import (
 	"raftlab/harness/cluster/process"
 	"raftlab/harness/cluster/virtual"
 	"raftlab/internal/composefile"
-	"raftlab/internal/overlay"
 	"raftlab/internal/setting"
+	"raftlab/internal/virtual/machine"
+	"raftlab/internal/virtual/overlay"
 )
 
 // virtualBackend runs the nodes of an adapter, or the services of a folder, in virtual time. It builds a Go program from its source, and
@@ -115,7 +116,7 @@ func (b virtualBackend) restoreFlags(f *Flags, usual map[string]string) {
 }
 
 func (virtualBackend) resolve(p *Plan) (_ harness.Able, err error) {
-	p.lab = &overlay.Setup{StopAt: p.StopAt, Application: p.Application()}
+	p.lab = &machine.Setup{StopAt: p.StopAt, Application: p.Application()}
 	p.start, _ = time.Parse(time.DateOnly, cmp.Or(p.Date, "2000-01-01")) // after an error, the year is 1
 	oneProgram := p.Go != "" && !strings.Contains(p.Go, "=") || p.Go == "" && p.adapter.pkg != ""
 	switch f := p.adapter.folder; {
@@ -147,7 +148,7 @@ func (virtualBackend) resolve(p *Plan) (_ harness.Able, err error) {
 	}
 	if !p.supervised() {
 		p.unprepared = false // the command `prepare` builds for containers
-	} else if err := overlay.CheckSupervisor(); err != nil {
+	} else if err := machine.CheckSupervisor(); err != nil {
 		return nil, fmt.Errorf("--backend virtual: %w: %w", err, harness.ErrUnsupported)
 	}
 	return virtual.Programs{OldBinary: p.oldBuild(), Lab: p.lab}, nil
@@ -252,7 +253,7 @@ func (p *Plan) buildPrograms(ctx context.Context, s *setup, b *virtual.Programs)
 	}
 	if p.GoClient != "" {
 		client, _ := p.ClientProgram() // looks for no file
-		p.lab.Client = overlay.Machine{Args: append([]string{"client"}, clientArguments(client.Command)...), Env: client.Env}
+		p.lab.Client = machine.Machine{Args: append([]string{"client"}, clientArguments(client.Command)...), Env: client.Env}
 		p.lab.Client.Program, s.tested["sha256_client"], err = p.buildGo(ctx, s, "client", overlay.Program{Package: p.GoClient}, nil)
 	} else if p.Client != "" {
 		p.lab.Client, s.tested["sha256_client"], err = p.clientMachine()

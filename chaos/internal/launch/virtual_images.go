@@ -17,7 +17,7 @@ import (
 	"raftlab/harness/cluster/process"
 	"raftlab/harness/cluster/virtual"
 	"raftlab/harness/scratch"
-	"raftlab/internal/overlay"
+	"raftlab/internal/virtual/machine"
 )
 
 // This file is about what runs in virtual time without the overlay: services from their images, and a client in any language.
@@ -95,7 +95,7 @@ func (p *Plan) chooseDisks() {
 		if m.Container == nil || m.Container.Root == "" {
 			continue
 		}
-		owns := slices.ContainsFunc(m.Volumes(), func(v overlay.Mount) bool { return p.lab.Owner(v) == m.Name })
+		owns := slices.ContainsFunc(m.Volumes(), func(v machine.Mount) bool { return p.lab.Owner(v) == m.Name })
 		needed := named || !m.Beside && !p.Application()
 		switch {
 		case owns && (needed && p.Schedule.BreaksDisks() || p.IgnoreFsync):
@@ -117,12 +117,12 @@ func (p *Plan) chooseDisks() {
 var findsPrograms = regexp.MustCompile(`^(\w*PATH|\w*HOME|\w+_ROOT|VIRTUAL_ENV|LANG)=`)
 
 // clientMachine returns the user's machine, on which a client in any language runs, and the hash of the client if it is a file.
-func (p *Plan) clientMachine() (m overlay.Machine, sum string, err error) {
+func (p *Plan) clientMachine() (m machine.Machine, sum string, err error) {
 	client, err := p.ClientProgram()
 	if err != nil {
 		return m, "", err
 	}
-	m = overlay.Machine{Args: client.Command, WorkDir: "/", Container: &overlay.Container{Root: "/"}}
+	m = machine.Machine{Args: client.Command, WorkDir: "/", Container: &machine.Container{Root: "/"}}
 	m.Container.UID, m.Container.GID = uint32(os.Getuid()), uint32(os.Getgid())
 	inherited := slices.DeleteFunc(slices.Sorted(slices.Values(os.Environ())), func(v string) bool { return !findsPrograms.MatchString(v) })
 	m.Env = slices.Concat(client.Env, inherited, []string{"TMPDIR=/dev/shm"}) // no other directory can change

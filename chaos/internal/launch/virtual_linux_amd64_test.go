@@ -20,7 +20,7 @@ import (
 	"raftlab/harness/cluster/compose"
 	"raftlab/harness/testenv"
 	"raftlab/internal/composefile"
-	"raftlab/internal/overlay"
+	"raftlab/internal/virtual/machine"
 )
 
 func goFolder(t *testing.T, lab, services string) string {
@@ -45,7 +45,7 @@ func TestTheServicesOfAFolderBecomeMachinesInVirtualTime(t *testing.T) {
     volumes: [/data, "./db.conf:/etc/db.conf:ro"]
   db2: {image: mydb, command: [/bin/mydb, -v], ports: ["8081:81"], hostname: second, container_name: two, working_dir: /work}
 `)
-	want := []overlay.Machine{
+	want := []machine.Machine{
 		{Name: "db1", Service: "db1", Port: 80, Args: []string{"mydb", "--name", "db 1"}, Env: []string{"SIZE=large"},
 			Dirs: []string{"/data"}, Files: map[string][]byte{"/etc/db.conf": []byte("fast")}},
 		{Name: "db2", Service: "db2", Published: []int{81}, Hostname: "second", Aliases: []string{"two"}, Port: 81,

@@ -16,7 +16,7 @@ import (
 	"raftlab/chaos/verdict"
 	"raftlab/harness"
 	"raftlab/harness/scratch"
-	"raftlab/internal/bubble/enter"
+	"raftlab/internal/virtual/bubble/enter"
 )
 
 // Run executes the test that Build has returned. In virtual time, it records the run in a bubble, and judges it outside.

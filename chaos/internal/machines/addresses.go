@@ -7,7 +7,7 @@ import (
 
 	"github.com/compose-spec/compose-go/v2/types"
 
-	"raftlab/internal/overlay"
+	"raftlab/internal/virtual/machine"
 )
 
 // subnetOf returns the first subnet of IPv4 that the project gives to a network. The settings of a service may allow only its addresses.
@@ -42,7 +42,7 @@ func (n *node) address() (fixed netip.Addr) {
 	return fixed
 }
 
-func (r *reader) checkAddresses(all []overlay.Machine) {
+func (r *reader) checkAddresses(all []machine.Machine) {
 	owners := map[netip.Addr]string{}
 	for _, m := range all {
 		if other, taken := owners[m.IP]; taken && m.IP.IsValid() {

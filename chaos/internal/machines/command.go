@@ -13,7 +13,7 @@ import (
 	"mvdan.cc/sh/v3/expand"
 	"mvdan.cc/sh/v3/syntax"
 
-	"raftlab/internal/overlay"
+	"raftlab/internal/virtual/machine"
 )
 
 // words returns the command of the container. An entrypoint of the service also removes the CMD of the image:
@@ -30,7 +30,7 @@ func (n *node) words() []string {
 }
 
 // commandLine sets the arguments of the program. The first is its name.
-func (n *node) commandLine(m *overlay.Machine) {
+func (n *node) commandLine(m *machine.Machine) {
 	words := n.words()
 	if len(words) == 0 || n.isArgument(words[0]) {
 		m.Args = append([]string{n.Programs[0]}, words...)
@@ -97,7 +97,7 @@ func afterOptions(args []string) []string {
 
 // simpleCommand returns the words of the only command that a shell with these arguments would execute, with the variables of the machine.
 // The shell form of CMD and ENTRYPOINT is usually such a command. Assignments before it go into m.Env.
-func simpleCommand(args []string, m *overlay.Machine) ([]string, error) {
+func simpleCommand(args []string, m *machine.Machine) ([]string, error) {
 	if len(args) < 2 || !slices.Contains([]string{"-c", "-ec", "-ce"}, args[0]) {
 		return nil, errors.New("it runs a script")
 	}
@@ -138,7 +138,7 @@ func simpleCommand(args []string, m *overlay.Machine) ([]string, error) {
 var positional = regexp.MustCompile(`\$\{?([0-9@*#$]|RANDOM)|[<>]\(`)
 
 // checkProgram refuses a command that does not begin with the Go program, which would get the arguments of another program.
-func (n *node) checkProgram(m overlay.Machine) {
+func (n *node) checkProgram(m machine.Machine) {
 	if len(m.Args) == 0 || slices.Contains(n.Programs, path.Base(m.Args[0])) && !n.isScript(m) {
 		return
 	}
@@ -149,7 +149,7 @@ func (n *node) checkProgram(m overlay.Machine) {
 	}
 }
 
-func (n *node) isScript(m overlay.Machine) bool {
+func (n *node) isScript(m machine.Machine) bool {
 	for name, content := range m.Files {
 		onPath := !strings.Contains(m.Args[0], "/") && path.Base(name) == m.Args[0] && path.Base(path.Dir(name)) == "bin"
 		if (onPath || name == within(m, m.Args[0])) && bytes.HasPrefix(content, []byte("#!")) {

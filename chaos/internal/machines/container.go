@@ -15,8 +15,9 @@ import (
 
 	"raftlab/chaos/internal/dockerfile"
 	"raftlab/chaos/internal/images"
-	"raftlab/internal/overlay"
 	"raftlab/internal/service"
+	"raftlab/internal/virtual/machine"
+	"raftlab/internal/virtual/overlay"
 )
 
 // This file is about the services that run from their images.
@@ -31,8 +32,8 @@ func (n *node) takeImage() {
 }
 
 // contain completes the machine of a service that runs from its image.
-func (n *node) contain(m *overlay.Machine) {
-	c := &overlay.Container{Root: n.Images[n.Name].Root, Health: n.health(), Init: n.Init != nil && *n.Init, StopGrace: service.UsualGrace}
+func (n *node) contain(m *machine.Machine) {
+	c := &machine.Container{Root: n.Images[n.Name].Root, Health: n.health(), Init: n.Init != nil && *n.Init, StopGrace: service.UsualGrace}
 	m.Container, m.Restart, m.Args = c, n.restart(), n.words()
 	if slices.Equal(n.Entrypoint, []string{""}) { // this only removes the entrypoint of the image
 		m.Args = m.Args[1:]
@@ -56,12 +57,12 @@ func (n *node) contain(m *overlay.Machine) {
 }
 
 // twin returns the machine for the load beside the service. It has the image, the variables and the mounts of the service.
-func (n *node) twin() overlay.Machine {
+func (n *node) twin() machine.Machine {
 	own := &node{reader: n.reader, ServiceConfig: n.ServiceConfig}
 	own.takeImage()
-	m := overlay.Machine{Name: Containers(n.ServiceConfig)[0], Hosts: own.extraHosts(), Env: own.variables()}
+	m := machine.Machine{Name: Containers(n.ServiceConfig)[0], Hosts: own.extraHosts(), Env: own.variables()}
 	m.WorkDir = cmp.Or(own.WorkingDir, own.image.WorkDir)
-	m.Container = &overlay.Container{Root: n.Images[n.Name].Root, Mounts: own.mounts(m)}
+	m.Container = &machine.Container{Root: n.Images[n.Name].Root, Mounts: own.mounts(m)}
 	if m.Container.Root != "" {
 		own.setUser(&m)
 	}
@@ -70,7 +71,7 @@ func (n *node) twin() overlay.Machine {
 }
 
 // setUser finds the user in the files of the image, with the library that Docker uses. Its home is the default of HOME.
-func (n *node) setUser(m *overlay.Machine) {
+func (n *node) setUser(m *machine.Machine) {
 	c := m.Container
 	passwd, group := readInside(c, "/etc/passwd"), readInside(c, "/etc/group")
 	name := cmp.Or(n.User, n.image.User)
@@ -93,7 +94,7 @@ func (n *node) setUser(m *overlay.Machine) {
 }
 
 // readInside returns a file of a container, or nothing.
-func readInside(c *overlay.Container, name string) []byte {
+func readInside(c *machine.Container, name string) []byte {
 	for _, m := range c.Mounts {
 		if m.Target == name {
 			text, _ := os.ReadFile(m.Source) // a config may have no source
@@ -110,7 +111,7 @@ func readInside(c *overlay.Container, name string) []byte {
 }
 
 // restart follows https://docs.docker.com/reference/compose-file/services/#restart. Compose prefers the policy in deploy.
-func (n *node) restart() (r overlay.Restart) {
+func (n *node) restart() (r machine.Restart) {
 	condition, attempts, _ := strings.Cut(n.Restart, ":")
 	r.Attempts, _ = strconv.Atoi(attempts) // most have none
 	if n.Deploy != nil && n.Deploy.RestartPolicy != nil {
@@ -118,7 +119,7 @@ func (n *node) restart() (r overlay.Restart) {
 	}
 	switch condition {
 	case "always", "unless-stopped", "any":
-		return overlay.Restart{OnFailure: true, OnSuccess: true}
+		return machine.Restart{OnFailure: true, OnSuccess: true}
 	case "on-failure":
 		r.OnFailure = true
 	case "", "no", "none":
@@ -130,7 +131,7 @@ func (n *node) restart() (r overlay.Restart) {
 
 // health returns the check with the defaults of https://docs.docker.com/reference/dockerfile/#healthcheck, or nil. Each setting of the
 // service replaces that of the image.
-func (n *node) health() *overlay.Health {
+func (n *node) health() *machine.Health {
 	config := n.Images[n.Name].Config
 	own, base := cmp.Or(n.HealthCheck, &types.HealthCheckConfig{}), cmp.Or(config.Healthcheck, &images.Healthcheck{})
 	test := base.Test
@@ -140,7 +141,7 @@ func (n *node) health() *overlay.Health {
 	if own.Disable || len(test) < 2 || test[0] == "NONE" {
 		return nil
 	}
-	h := &overlay.Health{
+	h := &machine.Health{
 		Args: test[1:], Retries: cmp.Or(int(valueOf(own.Retries)), base.Retries, 3),
 		Interval:      cmp.Or(time.Duration(valueOf(own.Interval)), base.Interval, usualHealthInterval),
 		Timeout:       cmp.Or(time.Duration(valueOf(own.Timeout)), base.Timeout, 30*time.Second),

@@ -12,7 +12,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"raftlab/chaos/internal/images"
-	"raftlab/internal/overlay"
+	"raftlab/internal/virtual/machine"
 )
 
 // fromImage returns a project whose services all run one image. That has the user db, and a link from /data to /var/db.
@@ -51,12 +51,12 @@ func TestAServiceGetsTheCommandTheUserAndTheVariablesOfItsImage(t *testing.T) {
 func TestTheHealthCheckOfAServiceChangesThatOfItsImage(t *testing.T) {
 	config := images.Config{Cmd: []string{"db"}, Healthcheck: &images.Healthcheck{Test: []string{"CMD-SHELL", "ping"}, Retries: 9}}
 	r := fromImage(t, config, "  n1: {image: x, healthcheck: {interval: 2s}}\n  n2: {image: x, healthcheck: {disable: true}}")
-	want := []*overlay.Health{
+	want := []*machine.Health{
 		{Args: []string{"/bin/sh", "-c", "ping"}, Interval: 2 * time.Second, Timeout: 30 * time.Second,
 			StartInterval: 5 * time.Second, Retries: 9},
 		nil,
 	}
-	if diff := cmp.Diff(want, []*overlay.Health{r.Machines[0].Health(), r.Machines[1].Health()}); diff != "" {
+	if diff := cmp.Diff(want, []*machine.Health{r.Machines[0].Health(), r.Machines[1].Health()}); diff != "" {
 		t.Error(diff)
 	}
 }
@@ -71,8 +71,8 @@ func TestAServiceCanChangeOnlyCopiesOfTheUsersFiles(t *testing.T) {
 		got[m.Target] = []any{m.Kind, filepath.Base(m.Source) + string(m.Content)}
 	}
 	want := map[string][]any{
-		"/conf": {overlay.Bound, "conf"}, "/out": {overlay.Volume, "out"}, "/run": {overlay.Tmpfs, "."}, "/var/db": {overlay.Volume, "db"},
-		"/run/secrets/token": {overlay.Text, ".word"},
+		"/conf": {machine.Bound, "conf"}, "/out": {machine.Volume, "out"}, "/run": {machine.Tmpfs, "."}, "/var/db": {machine.Volume, "db"},
+		"/run/secrets/token": {machine.Text, ".word"},
 	}
 	if diff := cmp.Diff(want, got); diff != "" || len(r.Obstacles) > 0 {
 		t.Error(diff, r.Obstacles)

@@ -13,11 +13,11 @@ import (
 
 	"github.com/compose-spec/compose-go/v2/types"
 
-	"raftlab/internal/overlay"
+	"raftlab/internal/virtual/machine"
 )
 
 // within returns the absolute form of a path on a machine.
-func within(m overlay.Machine, name string) string {
+func within(m machine.Machine, name string) string {
 	if path.IsAbs(name) {
 		return path.Clean(name)
 	}
@@ -25,7 +25,7 @@ func within(m overlay.Machine, name string) string {
 }
 
 // addFiles gives a machine the files of its image, and over them its volumes, configs and secrets. The arguments must be known.
-func (n *node) addFiles(m *overlay.Machine) {
+func (n *node) addFiles(m *machine.Machine) {
 	var named []string
 	for _, word := range slices.Concat(m.Args, m.Env) {
 		if word = word[strings.LastIndexByte(word, '=')+1:]; word != "" { // as in --config=FILE
@@ -58,7 +58,7 @@ func (n *node) addFiles(m *overlay.Machine) {
 	}
 }
 
-func (n *node) addObject(m *overlay.Machine, field, dir string, use types.FileReferenceConfig, o types.FileObjectConfig) {
+func (n *node) addObject(m *machine.Machine, field, dir string, use types.FileReferenceConfig, o types.FileObjectConfig) {
 	found, err := object(field, dir, use, o)
 	if err == nil && found.Source != "" {
 		err = copyFiles(m, found.Source, found.Target)
@@ -83,7 +83,7 @@ func (n *node) checkVolume(v types.ServiceVolumeConfig) error {
 }
 
 // mount adds a volume. Each run begins with empty volumes, so only files and read-only directories of the host are copied.
-func (n *node) mount(m *overlay.Machine, v types.ServiceVolumeConfig) error {
+func (n *node) mount(m *machine.Machine, v types.ServiceVolumeConfig) error {
 	target := path.Join("/", v.Target)
 	switch err := n.checkVolume(v); {
 	case err != nil:
@@ -116,7 +116,7 @@ func (n *node) mount(m *overlay.Machine, v types.ServiceVolumeConfig) error {
 var placeholders = []string{".gitkeep", ".keep", ".gitignore"}
 
 // copyFiles copies a file or a directory of the host.
-func copyFiles(m *overlay.Machine, source, target string) error {
+func copyFiles(m *machine.Machine, source, target string) error {
 	info, err := os.Stat(source)
 	switch {
 	case err != nil:

@@ -20,7 +20,7 @@ import (
 
 	"raftlab/chaos/internal/dockerfile"
 	"raftlab/chaos/internal/images"
-	"raftlab/internal/overlay"
+	"raftlab/internal/virtual/machine"
 )
 
 // Options say what the lab knows beyond the project.
@@ -45,8 +45,8 @@ type Options struct {
 
 // Result is a project in virtual time.
 type Result struct {
-	Machines  []overlay.Machine
-	Twins     map[string]overlay.Machine
+	Machines  []machine.Machine
+	Twins     map[string]machine.Machine
 	Subnet    netip.Prefix
 	Imaged    []string // services whose images the run needs
 	LeftOut   []string // see Options.OnlyNodes
@@ -57,7 +57,7 @@ type Result struct {
 // Read returns the machines of a project, with all limits and all obstacles.
 func Read(project *types.Project, o Options) Result {
 	r := &reader{project: project, Options: o, obstacles: map[string][]string{}}
-	result := Result{Twins: map[string]overlay.Machine{}, Subnet: subnetOf(project)}
+	result := Result{Twins: map[string]machine.Machine{}, Subnet: subnetOf(project)}
 	var nodes []*node
 	for _, name := range project.ServiceNames() {
 		switch service := project.Services[name]; {
@@ -93,7 +93,7 @@ func Read(project *types.Project, o Options) Result {
 	for _, why := range slices.Sorted(maps.Keys(r.obstacles)) {
 		result.Obstacles = append(result.Obstacles, strings.Join(r.obstacles[why], ", ")+": "+why)
 	}
-	if !slices.ContainsFunc(result.Machines, func(m overlay.Machine) bool { return !m.Beside }) {
+	if !slices.ContainsFunc(result.Machines, func(m machine.Machine) bool { return !m.Beside }) {
 		result.Obstacles = append(result.Obstacles, "no service that is a node has a container with a port")
 	}
 	return result
@@ -146,7 +146,7 @@ func Containers(s types.ServiceConfig) (names []string) {
 	return names
 }
 
-func (n *node) machines() (all []overlay.Machine) {
+func (n *node) machines() (all []machine.Machine) {
 	n.checkFields()
 	if n.pkg == "" {
 		n.takeImage()
@@ -157,7 +157,7 @@ func (n *node) machines() (all []overlay.Machine) {
 		n.refuse("working_dir %s must be an absolute path", n.WorkingDir)
 	}
 	for i, name := range Containers(n.ServiceConfig) {
-		m := overlay.Machine{
+		m := machine.Machine{
 			Name: name, Service: n.Name, Hostname: n.Hostname, Aliases: n.aliases(i + 1), IP: n.address(), Hosts: n.extraHosts(),
 			WorkDir: cmp.Or(n.WorkingDir, n.image.WorkDir), Env: n.variables(), Published: n.published(),
 		}
@@ -174,7 +174,7 @@ func (n *node) machines() (all []overlay.Machine) {
 }
 
 // compile completes the machine of a Go program.
-func (n *node) compile(m *overlay.Machine) {
+func (n *node) compile(m *machine.Machine) {
 	m.HealthEvery = n.healthEvery()
 	if n.Application { // its test expects that a service comes back
 		m.Restart = n.restart()
@@ -244,7 +244,7 @@ func (n *node) variables() (pairs []string) {
 }
 
 // setRole decides whether a container is a node. As in containers, a service without a port is none.
-func (n *node) setRole(m *overlay.Machine) {
+func (n *node) setRole(m *machine.Machine) {
 	switch {
 	case !slices.Contains(n.Nodes, n.Name):
 		m.Beside = true
@@ -303,7 +303,7 @@ func tcpPorts(exposed []string) (ports []int) {
 }
 
 // order applies depends_on.
-func (n *node) order(m *overlay.Machine) {
+func (n *node) order(m *machine.Machine) {
 	for _, name := range slices.Sorted(maps.Keys(n.DependsOn)) {
 		dependency := n.DependsOn[name]
 		other, active := n.project.Services[name]

@@ -13,21 +13,21 @@ import (
 
 	"github.com/compose-spec/compose-go/v2/types"
 
-	"raftlab/internal/overlay"
+	"raftlab/internal/virtual/machine"
 )
 
 // mounts returns what hides the files of the image in a container. Of two mounts with one target, the first counts.
-func (n *node) mounts(m overlay.Machine) (all []overlay.Mount) {
-	add := func(mount overlay.Mount, err error) {
+func (n *node) mounts(m machine.Machine) (all []machine.Mount) {
+	add := func(mount machine.Mount, err error) {
 		mount.Target = path.Join("/", mount.Target)
-		if mount.Kind == overlay.Volume {
+		if mount.Kind == machine.Volume {
 			mount.Target = n.withoutLinks(mount.Target)
 		}
 		if err != nil {
 			n.refuse("%v", err)
-		} else if _, missing := os.Stat(mount.Source); missing != nil && mount.Kind == overlay.Bound && n.Images != nil {
+		} else if _, missing := os.Stat(mount.Source); missing != nil && mount.Kind == machine.Bound && n.Images != nil {
 			n.refuse("%v", missing) // before the images are built, the command `prepare` may still write it
-		} else if !slices.ContainsFunc(all, func(other overlay.Mount) bool { return other.Target == mount.Target }) {
+		} else if !slices.ContainsFunc(all, func(other machine.Mount) bool { return other.Target == mount.Target }) {
 			all = append(all, mount)
 		}
 	}
@@ -45,22 +45,22 @@ func (n *node) mounts(m overlay.Machine) (all []overlay.Mount) {
 		if options != "" {
 			n.ignored = append(n.ignored, "the options of tmpfs")
 		}
-		add(overlay.Mount{Target: target, Kind: overlay.Tmpfs}, nil)
+		add(machine.Mount{Target: target, Kind: machine.Tmpfs}, nil)
 	}
 	for _, target := range n.image.Volumes {
 		add(n.volume(m.Name, types.ServiceVolumeConfig{Type: types.VolumeTypeVolume, Target: target}))
 	}
 	for _, name := range n.Provided[n.Name] {
 		if target := within(m, name); !n.has(all, target) {
-			add(overlay.Mount{Target: target, Kind: overlay.Provided, Source: filepath.Join(n.Dir, name)}, nil)
+			add(machine.Mount{Target: target, Kind: machine.Provided, Source: filepath.Join(n.Dir, name)}, nil)
 		}
 	}
 	return all
 }
 
 // object returns a config or a secret. `dir` has it unless the service names an absolute target.
-func object(field, dir string, use types.FileReferenceConfig, o types.FileObjectConfig) (m overlay.Mount, err error) {
-	m = overlay.Mount{Target: cmp.Or(use.Target, use.Source), ReadOnly: true, Kind: overlay.Bound, Source: o.File}
+func object(field, dir string, use types.FileReferenceConfig, o types.FileObjectConfig) (m machine.Mount, err error) {
+	m = machine.Mount{Target: cmp.Or(use.Target, use.Source), ReadOnly: true, Kind: machine.Bound, Source: o.File}
 	if !path.IsAbs(m.Target) {
 		m.Target = path.Join(dir, m.Target)
 	}
@@ -68,21 +68,21 @@ func object(field, dir string, use types.FileReferenceConfig, o types.FileObject
 	case bool(o.External) || o.Driver+o.TemplateDriver != "":
 		return m, fmt.Errorf("%s: only the engine has %s; give it a file", field, use.Source)
 	case o.File == "": // the loader has put the value of a variable into Content
-		m.Kind, m.Content, m.Mode = overlay.Text, []byte(o.Content), fs.FileMode(cmp.Or(valueOf(use.Mode), 0o444))
+		m.Kind, m.Content, m.Mode = machine.Text, []byte(o.Content), fs.FileMode(cmp.Or(valueOf(use.Mode), 0o444))
 	}
 	return m, nil
 }
 
 // volume returns an entry of `volumes`. What a service can change of the user's files is a copy.
-func (n *node) volume(container string, v types.ServiceVolumeConfig) (overlay.Mount, error) {
-	m := overlay.Mount{Target: v.Target, ReadOnly: v.ReadOnly, Kind: overlay.Volume}
+func (n *node) volume(container string, v types.ServiceVolumeConfig) (machine.Mount, error) {
+	m := machine.Mount{Target: v.Target, ReadOnly: v.ReadOnly, Kind: machine.Volume}
 	if err := n.checkVolume(v); err != nil {
 		return m, err
 	}
 	m.Name = cmp.Or(origin(v), container+":"+v.Target)
 	switch v.Type {
 	case types.VolumeTypeTmpfs:
-		m.Kind = overlay.Tmpfs
+		m.Kind = machine.Tmpfs
 	case types.VolumeTypeVolume: // https://docs.docker.com/engine/storage/volumes/#mounting-a-volume-over-existing-data
 		if v.Volume == nil || !v.Volume.NoCopy {
 			m.Source = n.inImage(v.Target)
@@ -98,7 +98,7 @@ func (n *node) volume(container string, v types.ServiceVolumeConfig) (overlay.Mo
 		case kernelFiles(v.Source):
 			return m, fmt.Errorf("%s shows your machine, which virtual time cannot reach", v.Source)
 		case v.ReadOnly && !n.anyWrites(v.Source):
-			m.Kind, m.Source = overlay.Bound, v.Source
+			m.Kind, m.Source = machine.Bound, v.Source
 		default:
 			m.Source = v.Source
 		}
@@ -139,7 +139,7 @@ func (r *reader) anyVolume(match func(types.ServiceVolumeConfig) bool) bool {
 }
 
 // has reports whether a container with these mounts has a file.
-func (n *node) has(mounts []overlay.Mount, name string) bool {
+func (n *node) has(mounts []machine.Mount, name string) bool {
 	for _, m := range mounts {
 		if rest, below := strings.CutPrefix(name+"/", m.Target+"/"); below && m.Source != "" {
 			if _, err := os.Lstat(filepath.Join(m.Source, rest)); err == nil {

@@ -16,14 +16,14 @@ import (
 	"raftlab/harness"
 	"raftlab/harness/cluster/virtual"
 	"raftlab/harness/testenv"
-	"raftlab/internal/bubble/enter"
-	"raftlab/internal/overlay"
+	"raftlab/internal/virtual/bubble/enter"
+	"raftlab/internal/virtual/machine"
 )
 
 // machines returns the nodes of the compose project.
-func machines() (all []overlay.Machine) {
+func machines() (all []machine.Machine) {
 	for _, name := range []string{node, replica, spared, "hub-1", "hub-2"} {
-		m := overlay.Machine{Name: name, Port: 8000, Dirs: []string{"/data"}, Args: []string{"witness", "--peers", "db,api,hub", "--data", "/data"}}
+		m := machine.Machine{Name: name, Port: 8000, Dirs: []string{"/data"}, Args: []string{"witness", "--peers", "db,api,hub", "--data", "/data"}}
 		if of, _, replicated := strings.Cut(name, "-"); replicated {
 			m.Aliases = []string{of}
 		}
@@ -34,7 +34,7 @@ func machines() (all []overlay.Machine) {
 
 func runInVirtualTime(t *testing.T, b virtual.Programs, text string) (result chaos.Result, err error) {
 	t.Helper()
-	b.Lab = &overlay.Setup{Machines: machines()}
+	b.Lab = &machine.Setup{Machines: machines()}
 	run := test(t, b, text, 2*time.Second)
 	var recorded *chaos.Recorded
 	enter.Bubble(t.Context(), func(ctx context.Context) { recorded, err = run.Record(ctx) })

@@ -21,7 +21,7 @@ import (
 var behaviours = []struct {
 	name    string
 	network func(*testing.T, connection)
-	disk    func(*testing.T, machine)
+	disk    func(*testing.T, diskUser)
 }{
 	{name: "concurrent writes do not mix", network: func(t *testing.T, c connection) {
 		const size, writers, each = 100_000, 4, 40 // more than a connection holds
@@ -113,7 +113,7 @@ var behaviours = []struct {
 			t.Errorf("the reads returned %v and %v", near, far)
 		}
 	}},
-	{name: "a torn write keeps any of its sectors, but neither all nor none", disk: func(t *testing.T, m machine) {
+	{name: "a torn write keeps any of its sectors, but neither all nor none", disk: func(t *testing.T, m diskUser) {
 		outcomes := []string{"x..", ".x.", "..x", "xx.", "x.x", ".xx"}
 		if testing.Short() { // each seed mounts a disk
 			outcomes = []string{"x.", ".x"}
@@ -128,7 +128,7 @@ var behaviours = []struct {
 			return string(kept)
 		})
 	}},
-	{name: "a kill can fall between a truncation and the next write", disk: func(t *testing.T, m machine) {
+	{name: "a kill can fall between a truncation and the next write", disk: func(t *testing.T, m diskUser) {
 		reaches(t, []string{"", "state"}, func(seed uint64) string { return string(m.killWhileRewriting(t, seed, "state")) })
 	}},
 }
@@ -161,8 +161,8 @@ type connection struct {
 	setNear   func(network.Options)            // sets the timeouts of the near end
 }
 
-// machine runs a program on a disk, ends it, and returns the content of its file.
-type machine interface {
+// diskUser runs a program on a disk, ends it, and returns the content of its file.
+type diskUser interface {
 	// tear writes to an empty, durable file, and cuts the power with Keep "some".
 	tear(t *testing.T, seed uint64, data []byte) []byte
 	// killWhileRewriting kills a program that truncates its file and writes the text again and again.

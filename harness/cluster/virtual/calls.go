@@ -12,15 +12,15 @@ import (
 	"time"
 
 	"raftlab/harness/cluster/virtual/internal/limit"
-	"raftlab/harness/cluster/virtual/internal/service"
-	"raftlab/internal/overlay/wire"
+	"raftlab/harness/cluster/virtual/internal/supervisor/protocol"
+	"raftlab/internal/virtual/wire"
 )
 
 func (g *guest) execute(m wire.Message) (int64, error) {
 	switch {
-	case m.Op == service.Exited && m.ID == service.Main:
+	case m.Op == protocol.Exited && m.ID == protocol.Main:
 		g.exited = true
-	case m.Op == service.Exited, m.Op == wire.Print && m.A != service.Main && m.ID != wire.Assertions:
+	case m.Op == protocol.Exited, m.Op == wire.Print && m.A != protocol.Main && m.ID != wire.Assertions:
 		g.jobCall(m)
 	case m.Op == wire.Print && m.ID == 1:
 		_, _ = g.stdout.Write(m.Data) // the process would not notice a failure either
@@ -30,7 +30,7 @@ func (g *guest) execute(m wire.Message) (int64, error) {
 		_, _ = g.stderr.Write(m.Data)
 	case m.Op == wire.Refused, m.Op == wire.Ignored:
 		g.noteLimit(m)
-	case m.Op == service.SyncedOutside:
+	case m.Op == protocol.SyncedOutside:
 		g.k.limits.Add(fmt.Sprintf("no disk fault hit the files that were synced outside of the volumes, such as in %s", m.Data))
 	case m.Op == wire.Broken:
 		g.giveUp(errors.New(string(m.Data)))

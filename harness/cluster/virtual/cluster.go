@@ -18,7 +18,7 @@ import (
 	"raftlab/harness/cluster/virtual/internal/disk"
 	"raftlab/harness/cluster/virtual/internal/limit"
 	"raftlab/harness/cluster/virtual/internal/network"
-	"raftlab/internal/bubble"
+	"raftlab/internal/virtual/bubble"
 )
 
 // Backend starts each node as a call of Run, inside the synctest bubble of the caller.

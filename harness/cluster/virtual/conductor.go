@@ -15,7 +15,8 @@ import (
 	"raftlab/harness/cluster/virtual/internal/limit"
 	"raftlab/harness/cluster/virtual/internal/network"
 	"raftlab/harness/scratch"
-	"raftlab/internal/overlay"
+	"raftlab/internal/virtual/machine"
+	"raftlab/internal/virtual/overlay"
 )
 
 // conductor gives the processes their turns. A turn begins only when all goroutines of the lab wait, and processes that are due at the same time
@@ -23,7 +24,7 @@ import (
 type conductor struct {
 	net       *network.Network
 	limits    *limit.Set
-	setup     *overlay.Setup
+	setup     *machine.Setup
 	temp      *scratch.Dir // contains the root directory of each process
 	storage   storage
 	began     time.Time
@@ -47,7 +48,7 @@ type conductor struct {
 	broken error
 }
 
-func newConductor(n *network.Network, limits *limit.Set, setup *overlay.Setup) (*conductor, error) {
+func newConductor(n *network.Network, limits *limit.Set, setup *machine.Setup) (*conductor, error) {
 	temp, err := scratch.Make()
 	if err != nil {
 		return nil, err
@@ -81,7 +82,7 @@ func (k *conductor) randomFor(name string) *rand.Rand {
 }
 
 // checkTimers names the limit of a program whose ordinary build has other timers.
-func (k *conductor) checkTimers(m overlay.Machine) error {
+func (k *conductor) checkTimers(m machine.Machine) error {
 	key := m.Program + " " + overlay.Variable(m.Env, "GODEBUG")
 	if k.checked[key] {
 		return nil

@@ -6,7 +6,7 @@ import (
 	"syscall"
 
 	"raftlab/harness/cluster/virtual/internal/network"
-	"raftlab/internal/overlay/wire"
+	"raftlab/internal/virtual/wire"
 )
 
 // bind gives a socket of UDP its address.

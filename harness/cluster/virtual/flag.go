@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"raftlab/internal/bubble"
+	"raftlab/internal/virtual/bubble"
 )
 
 // Package chaostest reads the number of seeds. The flag has the short name -seeds only if the test program does not define this name

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"raftlab/internal/bubble"
+	"raftlab/internal/virtual/bubble"
 )
 
 const ownSeeds = "RAFTLAB_TEST_OWN_SEEDS"

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"raftlab/harness/cluster/virtual/internal/disk"
-	"raftlab/harness/cluster/virtual/internal/service"
-	"raftlab/internal/overlay/wire"
+	"raftlab/harness/cluster/virtual/internal/supervisor/protocol"
+	"raftlab/internal/virtual/wire"
 )
 
 // fsync is a call of a guest that has not yet made anything durable.
@@ -19,7 +19,7 @@ type fsync struct {
 
 // beginSync notes an fsync. At its end, it makes durable what is written now.
 func (g *guest) beginSync(m wire.Message) {
-	s := fsync{id: m.ID, end: time.Unix(0, m.At).Add(service.SyncTime(g.random))}
+	s := fsync{id: m.ID, end: time.Unix(0, m.At).Add(protocol.SyncTime(g.random))}
 	if g.files != nil {
 		s.sync = g.files.BeginSync(m, func() { g.syncBefore(m) })
 	}

@@ -17,16 +17,17 @@ import (
 	"raftlab/harness/cluster/virtual/internal/disk"
 	"raftlab/harness/cluster/virtual/internal/network"
 	"raftlab/harness/cluster/virtual/internal/supervisor"
-	"raftlab/internal/overlay"
-	"raftlab/internal/overlay/wire"
 	"raftlab/internal/service"
+	"raftlab/internal/virtual/machine"
+	"raftlab/internal/virtual/overlay"
+	"raftlab/internal/virtual/wire"
 )
 
 // guest is one process of a program, and what its kernel knows about it. Only the conductor uses it, except where a comment says otherwise.
 type guest struct {
 	k              *conductor
 	name           string
-	machine        overlay.Machine
+	machine        machine.Machine
 	random         *rand.Rand
 	host, loopback *network.Host
 	clock          *clock
@@ -47,7 +48,7 @@ type guest struct {
 	accepted int
 	files    *disk.Tree
 	syncs    []fsync // by their ends
-	now      overlay.Turn
+	now      machine.Turn
 	reads    uint64 // of the clock
 	sent     int    // writes to sockets
 	missed   string // the last refused call that no process had tried before
@@ -76,7 +77,7 @@ const stallMax = 20 * time.Millisecond
 // turns. The node still sees each of them at its own time, and the network deducts the wait from the latency, which is never shorter.
 const nodeLag = usualDelay / 2
 
-func (k *conductor) newGuest(m overlay.Machine, name string, h *network.Host, random *rand.Rand) *guest {
+func (k *conductor) newGuest(m machine.Machine, name string, h *network.Host, random *rand.Rand) *guest {
 	return &guest{
 		k: k, name: name, machine: m, random: random, host: h, loopback: network.NewLoopback(random.Uint64()), sockets: map[int]*socket{},
 		jobs: map[int]*job{}, peers: map[service.Connection]bool{},

@@ -12,15 +12,16 @@ import (
 
 	"raftlab/harness"
 	"raftlab/harness/cluster/virtual/internal/disk"
-	"raftlab/harness/cluster/virtual/internal/service"
 	"raftlab/harness/cluster/virtual/internal/supervisor"
-	"raftlab/internal/overlay"
-	"raftlab/internal/overlay/wire"
+	"raftlab/harness/cluster/virtual/internal/supervisor/protocol"
+	"raftlab/internal/virtual/machine"
+	"raftlab/internal/virtual/overlay"
+	"raftlab/internal/virtual/wire"
 )
 
 // This file starts a guest whose machine has a Container. Its process is a supervisor, which runs the programs of the image.
 
-func init() { overlay.CheckSupervisor = supervisor.Check }
+func init() { machine.CheckSupervisor = supervisor.Check }
 
 // uptime is what the monotonic clock shows at the start of a run.
 const uptime = 1000 * time.Second
@@ -28,7 +29,7 @@ const uptime = 1000 * time.Second
 // startImage fills the root directory with what only this process has, and starts the supervisor.
 func (g *guest) startImage(prepare func(*wire.Page)) (*overlay.Process, error) {
 	m, c := g.machine, g.machine.Container
-	spec := service.Spec{
+	spec := protocol.Spec{
 		Image: c.Root, Hostname: cmp.Or(m.Hostname, m.Name), Main: g.command(m.Args, nil), Assertions: g.assertionsFile(),
 		Began: g.k.realBegin, Boot: g.k.began.Add(-uptime).UnixNano(), Init: c.Init,
 	}
@@ -49,15 +50,15 @@ func (g *guest) startImage(prepare func(*wire.Page)) (*overlay.Process, error) {
 // checkSupervisor ends the run if a supervisor is gone, although neither its service nor the lab has ended it.
 func (g *guest) checkSupervisor() {
 	if g.machine.Container != nil && !g.exited && !g.ended() && !g.k.closing() {
-		g.giveUp(errors.New("its supervisor " + service.KilledOutside))
+		g.giveUp(errors.New("its supervisor " + protocol.KilledOutside))
 	}
 }
 
 // command returns a program as the user of the machine starts it. The variables in `env` replace those of the machine.
-func (g *guest) command(args, env []string) service.Command {
+func (g *guest) command(args, env []string) protocol.Command {
 	m, c := g.machine, g.machine.Container
 	m.Env = slices.Concat(env, m.Env, []string{"PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"}) // that of Docker
-	command := service.Command{Args: args, Dir: m.WorkDir, UID: c.UID, GID: c.GID, Groups: c.Groups}
+	command := protocol.Command{Args: args, Dir: m.WorkDir, UID: c.UID, GID: c.GID, Groups: c.Groups}
 	seen := map[string]bool{}
 	for _, variable := range environment(m) {
 		name, _, _ := strings.Cut(variable, "=")
@@ -69,15 +70,15 @@ func (g *guest) command(args, env []string) service.Command {
 }
 
 // mounts returns the mounts of the machine, with their real sources.
-func (g *guest) mounts() (all []service.Mount, err error) {
+func (g *guest) mounts() (all []protocol.Mount, err error) {
 	var recorded []disk.Seed
 	for i, m := range g.withNames(g.machine.Container.Mounts) {
-		mount := service.Mount{Source: m.Source, Target: m.Target, ReadOnly: m.ReadOnly}
+		mount := protocol.Mount{Source: m.Source, Target: m.Target, ReadOnly: m.ReadOnly}
 		switch own := filepath.Join(g.root, fmt.Sprint(i)); {
-		case m.Kind == overlay.Text:
+		case m.Kind == machine.Text:
 			mount.Source = own
 			err = errors.Join(os.WriteFile(own, m.Content, 0o600), os.Chmod(own, m.Mode|0o400), os.Chtimes(own, firstDay, firstDay))
-		case m.Kind == overlay.Provided:
+		case m.Kind == machine.Provided:
 			mount.Source, err = own, provide(own, m.Source)
 		case g.k.setup.OnDisk(m) && g.disk != nil:
 			mount.Source, mount.Recorded = filepath.Join(g.root, "disk", m.Target), true
@@ -85,7 +86,7 @@ func (g *guest) mounts() (all []service.Mount, err error) {
 		case g.k.setup.OnDisk(m): // only the owner of a simulated disk sees it
 			g.k.limits.Add("the load did not see the volume at " + m.Target + ", which was on a simulated disk")
 			mount.Source = ""
-		case m.Kind == overlay.Volume:
+		case m.Kind == machine.Volume:
 			mount.Source, err = g.k.storage.volume(m.Name, g.k.setup.Machines)
 			mount.Own = g.k.setup.Owner(m) == g.name
 		}
@@ -104,7 +105,7 @@ func (g *guest) mounts() (all []service.Mount, err error) {
 var firstDay = time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC)
 
 // withNames adds the files with which a machine finds the others, unless the project mounts its own.
-func (g *guest) withNames(mounts []overlay.Mount) []overlay.Mount {
+func (g *guest) withNames(mounts []machine.Mount) []machine.Mount {
 	files := [][2]string{
 		{"/etc/hosts", g.hostsFile()}, {"/etc/hostname", cmp.Or(g.machine.Hostname, g.machine.Name) + "\n"},
 		{"/etc/resolv.conf", string(usualFiles["/etc/resolv.conf"])},
@@ -118,15 +119,15 @@ func (g *guest) withNames(mounts []overlay.Mount) []overlay.Mount {
 		if own {
 			target, missing = filepath.EvalSymlinks(target)
 		}
-		if missing == nil && !slices.ContainsFunc(mounts, func(m overlay.Mount) bool { return m.Target == target }) {
-			mounts = append(slices.Clip(mounts), overlay.Mount{Target: target, Kind: overlay.Text, Content: []byte(f[1]), Mode: 0o644})
+		if missing == nil && !slices.ContainsFunc(mounts, func(m machine.Mount) bool { return m.Target == target }) {
+			mounts = append(slices.Clip(mounts), machine.Mount{Target: target, Kind: machine.Text, Content: []byte(f[1]), Mode: 0o644})
 		}
 	}
 	return mounts
 }
 
 // startIdle starts a machine that is no member of the cluster, and that executes only jobs.
-func (c *programs) startIdle(m overlay.Machine, log *lines) *guest {
+func (c *programs) startIdle(m machine.Machine, log *lines) *guest {
 	k, host := c.conductor, c.clients
 	if m.Name != harness.ClientSide {
 		host = c.network.Start(m.Name)

@@ -16,22 +16,22 @@ import (
 	"raftlab/harness"
 	"raftlab/harness/cluster/virtual"
 	"raftlab/harness/testenv"
-	"raftlab/internal/bubble/enter"
-	"raftlab/internal/overlay"
+	"raftlab/internal/virtual/bubble/enter"
+	"raftlab/internal/virtual/machine"
 )
 
 // script returns a service whose image is this machine. It has a volume at /mnt.
-func script(name, volume, text string) overlay.Machine {
-	mounts := []overlay.Mount{{Target: "/mnt", Kind: overlay.Volume, Name: volume}}
-	container := &overlay.Container{Root: "/", Mounts: mounts}
-	return overlay.Machine{Name: name, Service: name, Args: []string{"sh", "-c", text}, Container: container}
+func script(name, volume, text string) machine.Machine {
+	mounts := []machine.Mount{{Target: "/mnt", Kind: machine.Volume, Name: volume}}
+	container := &machine.Container{Root: "/", Mounts: mounts}
+	return machine.Machine{Name: name, Service: name, Args: []string{"sh", "-c", text}, Container: container}
 }
 
 // project runs an application for ten seconds, calls do, and returns the log of `db` after ten more seconds.
-func project(t *testing.T, lab *overlay.Setup, do func(context.Context, harness.Cluster) error) (log string, err error) {
+func project(t *testing.T, lab *machine.Setup, do func(context.Context, harness.Cluster) error) (log string, err error) {
 	t.Helper()
 	testenv.Slow(t)
-	testenv.Require(t, overlay.CheckSupervisor())
+	testenv.Require(t, machine.CheckSupervisor())
 	dir, err := harness.CreateRunDir(t.TempDir(), "project", 1, time.Now())
 	if err != nil {
 		t.Fatal(err)
@@ -54,7 +54,7 @@ func project(t *testing.T, lab *overlay.Setup, do func(context.Context, harness.
 	return text.String(), err
 }
 
-func expectLog(t *testing.T, lab *overlay.Setup, do func(context.Context, harness.Cluster) error, want string) {
+func expectLog(t *testing.T, lab *machine.Setup, do func(context.Context, harness.Cluster) error, want string) {
 	t.Helper()
 	if log, err := project(t, lab, do); err != nil || log != want {
 		t.Errorf("seed 1: the log is %q, and the error %v; want %q", log, err, want)
@@ -63,16 +63,16 @@ func expectLog(t *testing.T, lab *overlay.Setup, do func(context.Context, harnes
 
 func TestAServiceStartsAfterItsJobAndAHealthyService(t *testing.T) {
 	job, slow := script("job", "shared", "sleep 3; echo job > /mnt/a"), script("slow", "shared", "sleep 5; echo slow > /mnt/b; sleep 99")
-	slow.Container.Health = &overlay.Health{Args: []string{"test", "-e", "/mnt/b"}, Interval: time.Second, Timeout: time.Second, Retries: 9}
+	slow.Container.Health = &machine.Health{Args: []string{"test", "-e", "/mnt/b"}, Interval: time.Second, Timeout: time.Second, Retries: 9}
 	db := script("db", "shared", "cat /mnt/a /mnt/b")
 	db.AfterSuccess, db.AfterHealthy = []string{"job"}, []string{"slow"}
-	expectLog(t, &overlay.Setup{Machines: []overlay.Machine{db, job, slow}}, nil, "job\nslow\n")
+	expectLog(t, &machine.Setup{Machines: []machine.Machine{db, job, slow}}, nil, "job\nslow\n")
 }
 
 func TestAJobThatFailsEndsTheStartWithItsLog(t *testing.T) {
 	db := script("db", "a", "true")
 	db.AfterSuccess = []string{"job"}
-	_, err := project(t, &overlay.Setup{Machines: []overlay.Machine{db, script("job", "b", "echo no table; exit 3")}}, nil)
+	_, err := project(t, &machine.Setup{Machines: []machine.Machine{db, script("job", "b", "echo no table; exit 3")}}, nil)
 	if err == nil || !strings.Contains(err.Error(), "job has ended with code 3: no table") {
 		t.Errorf("got %v", err)
 	}
@@ -80,8 +80,8 @@ func TestAJobThatFailsEndsTheStartWithItsLog(t *testing.T) {
 
 func TestAPolicyRestartsAServiceAsOftenAsItSays(t *testing.T) {
 	db := script("db", "data", "echo up; exit 1")
-	db.Restart = overlay.Restart{OnFailure: true, Attempts: 2}
-	expectLog(t, &overlay.Setup{Machines: []overlay.Machine{db}}, nil, "up\nup\nup\n")
+	db.Restart = machine.Restart{OnFailure: true, Attempts: 2}
+	expectLog(t, &machine.Setup{Machines: []machine.Machine{db}}, nil, "up\nup\nup\n")
 }
 
 func kill(name string) func(context.Context, harness.Cluster) error {
@@ -92,21 +92,21 @@ func kill(name string) func(context.Context, harness.Cluster) error {
 
 func TestAPolicyDoesNotUndoAKill(t *testing.T) {
 	db := script("db", "data", "echo up; sleep 99")
-	db.Restart = overlay.Restart{OnFailure: true, OnSuccess: true}
-	expectLog(t, &overlay.Setup{Machines: []overlay.Machine{db}}, kill("db"), "up\n")
+	db.Restart = machine.Restart{OnFailure: true, OnSuccess: true}
+	expectLog(t, &machine.Setup{Machines: []machine.Machine{db}}, kill("db"), "up\n")
 }
 
 func TestAServiceHasItsNameOnlyWhileItRuns(t *testing.T) {
 	db := script("db", "a", `for s in 5 10; do sleep $s; set -- $(getent hosts peer); echo "${1:-unknown}"; done`)
 	peer := script("peer", "b", "sleep 99")
 	peer.IP = netip.MustParseAddr("10.9.0.7")
-	expectLog(t, &overlay.Setup{Machines: []overlay.Machine{db, peer}}, kill("peer"), "10.9.0.7\nunknown\n")
+	expectLog(t, &machine.Setup{Machines: []machine.Machine{db, peer}}, kill("peer"), "10.9.0.7\nunknown\n")
 }
 
 func TestAClientGetsTheAddressOfAnImageAsInContainers(t *testing.T) {
 	db := script("db", "data", "sleep 99")
 	db.IP, db.Port = netip.MustParseAddr("10.9.0.7"), 80
-	expectLog(t, &overlay.Setup{Machines: []overlay.Machine{db}}, func(ctx context.Context, c harness.Cluster) error {
+	expectLog(t, &machine.Setup{Machines: []machine.Machine{db}}, func(ctx context.Context, c harness.Cluster) error {
 		endpoint, err := c.Endpoint(ctx, "db")
 		if endpoint != "10.9.0.7:80" {
 			t.Errorf("the endpoint is %s", endpoint)
@@ -118,7 +118,7 @@ func TestAClientGetsTheAddressOfAnImageAsInContainers(t *testing.T) {
 func TestAPowerCutLeavesAnImageOnlyWhatItHasSynced(t *testing.T) {
 	const text = `cd /mnt; grep -s . link b; echo kept > a; ln -sf a link; : > b; sync a b .; echo lost > b; sleep 99`
 	for ignored, want := range map[bool]string{false: "link:kept\n", true: ""} {
-		lab := &overlay.Setup{Machines: []overlay.Machine{script("db", "data", text)}, Disks: []string{"db"}, IgnoreFsync: ignored}
+		lab := &machine.Setup{Machines: []machine.Machine{script("db", "data", text)}, Disks: []string{"db"}, IgnoreFsync: ignored}
 		expectLog(t, lab, losePower, want)
 	}
 }
@@ -128,8 +128,8 @@ func losePower(ctx context.Context, c harness.Cluster) error {
 }
 
 // onDisk returns a project whose only service has its volume on a simulated disk.
-func onDisk(text string) *overlay.Setup {
-	return &overlay.Setup{Machines: []overlay.Machine{script("db", "data", text)}, Disks: []string{"db"}}
+func onDisk(text string) *machine.Setup {
+	return &machine.Setup{Machines: []machine.Machine{script("db", "data", text)}, Disks: []string{"db"}}
 }
 
 func TestASynchronousWriteOfAnImageMakesOnlyItsPagesDurable(t *testing.T) {
@@ -157,7 +157,7 @@ func TestTheVerdictNamesAnFsyncOutsideOfTheVolumes(t *testing.T) {
 func TestAnAbortAfterARefusedCallIsNotTheFaultOfTheService(t *testing.T) {
 	db := script("db", "data", "sleep 1; chroot / true; kill -ABRT $$")
 	db.Container.Init = true
-	_, err := project(t, &overlay.Setup{Machines: []overlay.Machine{db}}, nil)
+	_, err := project(t, &machine.Setup{Machines: []machine.Machine{db}}, nil)
 	if err == nil || !strings.Contains(err.Error(), "after it had asked for the system call chroot") {
 		t.Errorf("got %v", err)
 	}
@@ -190,7 +190,7 @@ func TestAKilledSupervisorIsNotTheFaultOfTheService(t *testing.T) {
 // expectAfterRestart runs a script twice, ten seconds apart, without a simulated disk.
 func expectAfterRestart(t *testing.T, text, want string) {
 	t.Helper()
-	lab := &overlay.Setup{Machines: []overlay.Machine{script("db", "data", text+"; sleep 99")}}
+	lab := &machine.Setup{Machines: []machine.Machine{script("db", "data", text+"; sleep 99")}}
 	expectLog(t, lab, func(ctx context.Context, c harness.Cluster) error {
 		return errors.Join(kill("db")(ctx, c), c.Start(ctx, "db"))
 	}, want)
@@ -219,7 +219,7 @@ func TestAnImageSeesThatItsDiskIsFull(t *testing.T) {
 }
 
 func TestAnImageHasADefaultRoute(t *testing.T) {
-	lab := &overlay.Setup{Machines: []overlay.Machine{script("db", "data", `grep -c '^eth0.00000000' /proc/net/route; sleep 99`)}}
+	lab := &machine.Setup{Machines: []machine.Machine{script("db", "data", `grep -c '^eth0.00000000' /proc/net/route; sleep 99`)}}
 	expectLog(t, lab, nil, "1\n")
 }
 
@@ -230,7 +230,7 @@ const (
 )
 
 func TestAJumpOfItsClockWakesAnIdleImage(t *testing.T) {
-	lab := &overlay.Setup{Machines: []overlay.Machine{script("db", "data", sleepUntilWall+"; echo woken; sleep 99")}}
+	lab := &machine.Setup{Machines: []machine.Machine{script("db", "data", sleepUntilWall+"; echo woken; sleep 99")}}
 	expectLog(t, lab, func(ctx context.Context, c harness.Cluster) error {
 		return c.(harness.ClockChanger).SetClock(ctx, "db", time.Hour)
 	}, "woken\n")
@@ -239,5 +239,5 @@ func TestAJumpOfItsClockWakesAnIdleImage(t *testing.T) {
 func TestAFileOfAnotherServiceWakesAWatcherOfTheirVolume(t *testing.T) {
 	watcher := script("db", "shared", awaitNewFile+"; ls /mnt; sleep 99")
 	writer := script("api", "shared", "sleep 5; : > /mnt/new; sleep 99")
-	expectLog(t, &overlay.Setup{Machines: []overlay.Machine{writer, watcher}}, nil, "new\n")
+	expectLog(t, &machine.Setup{Machines: []machine.Machine{writer, watcher}}, nil, "new\n")
 }

@@ -9,9 +9,9 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
-	"raftlab/harness/cluster/virtual/internal/service"
-	"raftlab/internal/overlay"
-	"raftlab/internal/overlay/wire"
+	"raftlab/harness/cluster/virtual/internal/supervisor/protocol"
+	"raftlab/internal/virtual/machine"
+	"raftlab/internal/virtual/wire"
 )
 
 // job is a further program in a guest with a supervisor, as `docker exec` starts one.
@@ -23,17 +23,17 @@ type job struct {
 
 // begin starts a job. Any goroutine may call it. The number of the job decides the order of those that begin at the same time, so it does
 // not depend on the order of the calls. `name` tells equal commands apart.
-func (g *guest) begin(name string, c service.Command, j *job) bool {
-	hash := overlay.Mix(xxhash.Sum64String(fmt.Sprint(name, c.Args, c.Env)), uint64(time.Now().UnixNano()))
+func (g *guest) begin(name string, c protocol.Command, j *job) bool {
+	hash := machine.Mix(xxhash.Sum64String(fmt.Sprint(name, c.Args, c.Env)), uint64(time.Now().UnixNano()))
 	g.k.mu.Lock()
 	defer g.k.mu.Unlock()
 	if g.jobs == nil {
 		return false
 	}
-	for ; j.number == service.Main || g.jobs[j.number] != nil; hash++ {
+	for ; j.number == protocol.Main || g.jobs[j.number] != nil; hash++ {
 		j.number = int(hash % wire.FirstSocket)
 	}
-	g.jobs[j.number], g.posted = j, append(g.posted, service.Run(j.number, c))
+	g.jobs[j.number], g.posted = j, append(g.posted, protocol.Run(j.number, c))
 	g.k.wake()
 	return true
 }
@@ -65,7 +65,7 @@ func (g *guest) run(ctx context.Context, args, env []string, stdout, stderr io.W
 func (g *guest) jobCall(m wire.Message) {
 	g.k.mu.Lock()
 	var j job
-	if m.Op == service.Exited && g.jobs[m.ID] != nil {
+	if m.Op == protocol.Exited && g.jobs[m.ID] != nil {
 		j = *g.jobs[m.ID]
 		delete(g.jobs, m.ID)
 	} else if m.Op == wire.Print && g.jobs[int(m.A)] != nil {
@@ -74,7 +74,7 @@ func (g *guest) jobCall(m wire.Message) {
 	g.k.mu.Unlock()
 	switch {
 	case j.end == nil:
-	case m.Op == service.Exited:
+	case m.Op == protocol.Exited:
 		j.end(int(m.A))
 	case m.ID == 1:
 		_, _ = j.stdout.Write(m.Data) // the program would not notice a failure either

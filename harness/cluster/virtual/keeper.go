@@ -9,13 +9,13 @@ import (
 	"sync"
 	"time"
 
-	"raftlab/internal/overlay"
 	"raftlab/internal/service"
+	"raftlab/internal/virtual/machine"
 )
 
 // keeper does for a machine of a compose project what the engine does for a container: it checks its health, and restarts it.
 type keeper struct {
-	machine overlay.Machine
+	machine machine.Machine
 	// The conditions of depends_on. The cause of each says why the machine will not meet it, or is context.Canceled if it has.
 	started, healthy, succeeded stage
 
@@ -33,7 +33,7 @@ type stage struct {
 	decide context.CancelCauseFunc
 }
 
-func newKeeper(m overlay.Machine) *keeper {
+func newKeeper(m machine.Machine) *keeper {
 	k := &keeper{machine: m}
 	for _, s := range []*stage{&k.started, &k.healthy, &k.succeeded} {
 		s.Context, s.decide = context.WithCancelCause(context.Background())
@@ -174,7 +174,7 @@ func (k *keeper) check(ctx context.Context, p *process) {
 }
 
 // checkOnce returns how the check has failed, or an empty string.
-func checkOnce(ctx context.Context, g *guest, h *overlay.Health) string {
+func checkOnce(ctx context.Context, g *guest, h *machine.Health) string {
 	ctx, cancel := context.WithTimeout(ctx, h.Timeout)
 	defer cancel()
 	var said service.Kept

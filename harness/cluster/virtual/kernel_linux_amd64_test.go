@@ -16,7 +16,7 @@ import (
 	"raftlab/harness"
 	"raftlab/harness/cluster/virtual"
 	"raftlab/harness/testenv"
-	"raftlab/internal/overlay"
+	"raftlab/internal/virtual/machine"
 )
 
 // sameAsOnLinux runs a part of testdata/guest as an ordinary program in dir, and in virtual time.
@@ -99,9 +99,9 @@ func TestAProgramHasTimeZonesAndAUser(t *testing.T) {
 }
 
 func TestEachQueryOfDNSGetsItsAnswerAtOnce(t *testing.T) {
-	lab := &overlay.Setup{}
+	lab := &machine.Setup{}
 	for _, name := range []string{"n1", "n2"} {
-		lab.Machines = append(lab.Machines, overlay.Machine{Name: name, Aliases: []string{"all"}, Args: []string{"guest", "lookups", "/tmp"}})
+		lab.Machines = append(lab.Machines, machine.Machine{Name: name, Aliases: []string{"all"}, Args: []string{"guest", "lookups", "/tmp"}})
 	}
 	log, limits := guests(t, virtual.Programs{Binary: built(t, "./testdata/guest"), Lab: lab}, nil, "lookups")
 	if want := strings.Repeat("true true true true 2\n", 2) + "at once: true\ndone\n"; log != want || len(limits) > 0 {
@@ -135,7 +135,7 @@ func TestTheOptionsOfAConnectionDecideWhenItEnds(t *testing.T) {
 func TestTheAssertionsOfAllProcessesSurviveAPowerCut(t *testing.T) {
 	b := virtual.Programs{Binary: built(t, "./testdata/guest")}
 	for _, env := range [][]string{nil, {harness.AssertionsVariable + "=sdk.jsonl"}} {
-		b.Lab = &overlay.Setup{Env: env}
+		b.Lab = &machine.Setup{Env: env}
 		guests(t, b, func(ctx context.Context, c harness.Cluster) error {
 			err := cutPower(harness.PowerCut{})(ctx, c)
 			time.Sleep(time.Second)
@@ -148,7 +148,7 @@ func TestTheAssertionsOfAllProcessesSurviveAPowerCut(t *testing.T) {
 }
 
 func TestTheTimersOfGo122AreNamedAsALimit(t *testing.T) {
-	b := virtual.Programs{Binary: built(t, "./testdata/guest"), Lab: &overlay.Setup{Env: []string{"GODEBUG=asynctimerchan=1"}}}
+	b := virtual.Programs{Binary: built(t, "./testdata/guest"), Lab: &machine.Setup{Env: []string{"GODEBUG=asynctimerchan=1"}}}
 	if _, limits := guests(t, b, nil, "elapsed"); len(limits) != 1 || !strings.Contains(limits[0], "asynctimerchan=1") {
 		t.Errorf("want the limit of timers, got %q", limits)
 	}

@@ -12,7 +12,7 @@ import (
 	"sync"
 
 	"raftlab/harness"
-	"raftlab/internal/overlay"
+	"raftlab/internal/virtual/machine"
 )
 
 // dataDir is Node.Data for System.Spec.
@@ -22,7 +22,7 @@ const dataDir = "/data"
 const assertionsFile = "/raftlab-assertions.jsonl"
 
 // machine returns what the next process of a node finds.
-func (c *programs) machine(node string) overlay.Machine {
+func (c *programs) machine(node string) machine.Machine {
 	program := c.binary(node)
 	for _, m := range c.options.Lab.Machines {
 		if m.Name == node {
@@ -40,7 +40,7 @@ func (c *programs) machine(node string) overlay.Machine {
 		all = append(slices.Delete(all, i, i+1), self)
 	}
 	spec := c.system.Spec(self, all)
-	return overlay.Machine{Name: node, Program: program, Args: append([]string{filepath.Base(program)}, spec.Args...), Env: spec.Env, Dirs: []string{dataDir}}
+	return machine.Machine{Name: node, Program: program, Args: append([]string{filepath.Base(program)}, spec.Args...), Env: spec.Env, Dirs: []string{dataDir}}
 }
 
 func (c *programs) startNode(ctx context.Context, p *process, self *Node) {
@@ -102,7 +102,7 @@ func (c *programs) startClientJob(name string, out *pipe, stderr io.Writer) (io.
 }
 
 // environment returns the variables of a process, with those that Docker adds.
-func environment(m overlay.Machine) []string {
+func environment(m machine.Machine) []string {
 	env := slices.Clone(m.Env)
 	for _, usual := range []string{"HOSTNAME=" + cmp.Or(m.Hostname, m.Name), "HOME=/root", "PATH=/usr/local/bin:/usr/bin:/bin"} {
 		name, _, _ := strings.Cut(usual, "=")

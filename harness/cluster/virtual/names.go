@@ -13,7 +13,7 @@ import (
 
 	"raftlab/harness"
 	"raftlab/harness/cluster/virtual/internal/network"
-	"raftlab/internal/overlay/wire"
+	"raftlab/internal/virtual/wire"
 )
 
 // A program finds the other machines at a name server. In a project with images, this forgets a machine that does not run, as Docker does.

@@ -14,7 +14,8 @@ import (
 	"syscall"
 
 	"raftlab/harness"
-	"raftlab/internal/overlay"
+	"raftlab/internal/virtual/machine"
+	"raftlab/internal/virtual/overlay"
 )
 
 // Programs runs an unmodified Go program in virtual time, each node as a process with the command line of System.Spec:
@@ -32,7 +33,7 @@ type Programs struct {
 	// Seed determines all random numbers and the order of goroutines. Package chaostest sets it to the seed of the schedule.
 	Seed uint64
 	// Lab is for the commands of raftlab. Leave it nil.
-	Lab *overlay.Setup
+	Lab *machine.Setup
 }
 
 // Build compiles a main package for Programs, and writes it to the file `to`. The flags are those of go build. The first build compiles the
@@ -113,7 +114,7 @@ func (b Programs) Start(ctx context.Context, system harness.System, nodes int, r
 		return nil, err
 	}
 	c := &programs{Cluster: b.functions().cluster(), options: b, system: system, builds: map[string]harness.Build{}}
-	c.options.Lab = cmp.Or(b.Lab, &overlay.Setup{})
+	c.options.Lab = cmp.Or(b.Lab, &machine.Setup{})
 	c.planAddresses()
 	if err := c.connect(system, run); err != nil {
 		return nil, err

@@ -23,8 +23,9 @@ import (
 	"raftlab/harness/systems/httpkv"
 	"raftlab/harness/systems/kvd"
 	"raftlab/harness/testenv"
-	"raftlab/internal/bubble/enter"
-	"raftlab/internal/overlay"
+	"raftlab/internal/virtual/bubble/enter"
+	"raftlab/internal/virtual/machine"
+	"raftlab/internal/virtual/overlay"
 )
 
 func built(t *testing.T, pkg string, flags ...string) string {
@@ -201,8 +202,8 @@ func TestDataIsDurableOnlyAtTheEndOfItsFsync(t *testing.T) {
 }
 
 func TestAProvidedFileStaysReplacedAfterARestart(t *testing.T) {
-	n1 := overlay.Machine{Name: "n1", Args: []string{"guest", "replace", "/data"}, Files: map[string][]byte{"/data/given": []byte("first")}}
-	b := virtual.Programs{Binary: built(t, "./testdata/guest"), Lab: &overlay.Setup{Machines: []overlay.Machine{n1}}}
+	n1 := machine.Machine{Name: "n1", Args: []string{"guest", "replace", "/data"}, Files: map[string][]byte{"/data/given": []byte("first")}}
+	b := virtual.Programs{Binary: built(t, "./testdata/guest"), Lab: &machine.Setup{Machines: []machine.Machine{n1}}}
 	if log, _ := guests(t, b, restart, "replace"); !strings.Contains(log, `given: "first"`) || !strings.Contains(log, `given: "second"`) {
 		t.Errorf("want the provided file, and then its replacement, got:\n%s", log)
 	}
@@ -278,7 +279,7 @@ func TestAFaultEndsAConnectionAtBothEnds(t *testing.T) {
 
 func TestTheFirstDifferenceOfTwoRunsIsNamed(t *testing.T) {
 	binary := built(t, "./testdata/guest")
-	var runs [2]overlay.Setup
+	var runs [2]machine.Setup
 	for i := range runs {
 		guests(t, virtual.Programs{Binary: binary, Lab: &runs[i]}, nil, "unseeded")
 	}
@@ -315,7 +316,7 @@ func TestASeedRepeatsWithGo127(t *testing.T) {
 	if info, err := buildinfo.ReadFile(binary); err != nil || info.GoVersion != "go1.27.3" {
 		t.Fatalf("the program was built with %+v (%v)", info, err)
 	}
-	var runs [2]overlay.Setup
+	var runs [2]machine.Setup
 	for i := range runs {
 		log, limits := guests(t, virtual.Programs{Binary: binary, Lab: &runs[i]}, nil, "linux")
 		if !strings.HasSuffix(log, "done\n") || len(limits) > 0 {
@@ -342,7 +343,7 @@ func keepsItsPromiseAndRepeats(t *testing.T) {
 }
 
 func TestAPowerCutLosesWhatAnIgnoredFsyncHasConfirmed(t *testing.T) {
-	b := virtual.Programs{Binary: built(t, "./testdata/guest"), Lab: &overlay.Setup{IgnoreFsync: true}}
+	b := virtual.Programs{Binary: built(t, "./testdata/guest"), Lab: &machine.Setup{IgnoreFsync: true}}
 	if log, _ := guests(t, b, cutPower(harness.PowerCut{Journal: true}), "names"); strings.Count(log, "done") != 2 || strings.Contains(log, "kept") {
 		t.Errorf("want two starts without the synced file, got:\n%s", log)
 	}

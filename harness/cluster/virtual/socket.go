@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"raftlab/harness/cluster/virtual/internal/network"
-	"raftlab/internal/overlay/wire"
 	"raftlab/internal/service"
+	"raftlab/internal/virtual/wire"
 )
 
 // socket joins a socket of a guest to the network. The guest has a copy of the unread bytes, but they stay in the connection until the

@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"syscall"
 
-	"raftlab/internal/overlay/wire"
+	"raftlab/internal/virtual/wire"
 )
 
 // input is the standard input of a client.

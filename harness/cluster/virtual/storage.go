@@ -8,7 +8,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"raftlab/internal/overlay"
+	"raftlab/internal/virtual/machine"
 )
 
 // storage is a real directory with what the containers of a run keep over a restart, apart from their simulated disks.
@@ -19,7 +19,7 @@ func (s storage) path(kind, name string) string {
 }
 
 // volume returns the real path of a volume. At first, it has the files of the first machine that has any for it.
-func (s storage) volume(name string, machines []overlay.Machine) (string, error) {
+func (s storage) volume(name string, machines []machine.Machine) (string, error) {
 	path := s.path("volume", name)
 	if _, missing := os.Lstat(path); missing == nil {
 		return path, nil

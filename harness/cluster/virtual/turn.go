@@ -9,8 +9,9 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
-	"raftlab/internal/overlay"
-	"raftlab/internal/overlay/wire"
+	"raftlab/internal/virtual/machine"
+	"raftlab/internal/virtual/overlay"
+	"raftlab/internal/virtual/wire"
 )
 
 // due returns when the conductor must next attend to the guest, or zero.
@@ -115,7 +116,7 @@ func (g *guest) tell(m wire.Message) {
 }
 
 func mixed(hash uint64, m wire.Message) uint64 {
-	return overlay.Mix(hash, uint64(m.Op)+1, uint64(m.ID), uint64(m.A), uint64(m.B), uint64(m.At), xxhash.Sum64(m.Data))
+	return machine.Mix(hash, uint64(m.Op)+1, uint64(m.ID), uint64(m.A), uint64(m.B), uint64(m.At), xxhash.Sum64(m.Data))
 }
 
 // collect executes the messages of the process, and reports whether it is still alive. After a kill in a call, the rest has never happened.
@@ -141,7 +142,7 @@ func (g *guest) record() {
 	p := g.process
 	g.turns.Add(1)
 	g.now.At, g.now.Process, g.now.Order = time.Since(g.k.began), g.name, p.Hash
-	g.k.setup.Trace, g.now = append(g.k.setup.Trace, g.now), overlay.Turn{}
+	g.k.setup.Trace, g.now = append(g.k.setup.Trace, g.now), machine.Turn{}
 	g.next = time.Time{}
 	if p.Next != 0 {
 		g.next = time.Unix(0, p.Next)

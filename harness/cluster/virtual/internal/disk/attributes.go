@@ -7,8 +7,8 @@ import (
 	"path"
 	"strings"
 
-	"raftlab/harness/cluster/virtual/internal/service"
-	"raftlab/internal/overlay/wire"
+	"raftlab/harness/cluster/virtual/internal/supervisor/protocol"
+	"raftlab/internal/virtual/wire"
 	"raftlab/node/storage/vfs"
 )
 
@@ -51,7 +51,7 @@ func (t *Tree) noteAttributes(m wire.Message, f *openFile, now int64) {
 	case m.Op == wire.Mkdir, m.Op == wire.Open && m.A == 1:
 		*target() = attributes{mode: fs.FileMode(m.B) & fs.ModePerm, born: now, modified: now}
 		t.attributesAt(path.Dir(name)).modified = now
-	case m.Op == service.MakeSpecial:
+	case m.Op == protocol.MakeSpecial:
 		*target() = attributes{mode: fs.FileMode(m.B), born: now, modified: now, link: other}
 		t.attributesAt(path.Dir(name)).modified = now
 	case m.Op == wire.Rename:

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"raftlab/harness/diskfault"
-	"raftlab/internal/overlay/wire"
+	"raftlab/internal/virtual/wire"
 	"raftlab/node/storage/vfs"
 )
 

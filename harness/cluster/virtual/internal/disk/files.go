@@ -13,8 +13,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"raftlab/harness/cluster/virtual/internal/service"
-	"raftlab/internal/overlay/wire"
+	"raftlab/harness/cluster/virtual/internal/supervisor/protocol"
+	"raftlab/internal/virtual/wire"
 	"raftlab/node/storage/vfs"
 )
 
@@ -60,7 +60,7 @@ func (t *Tree) changeName(m wire.Message) (err error) {
 		t.open[m.ID], err = t.openFile(name, m.A == 1)
 	case wire.Mkdir:
 		err = t.mkdir(t.Mount, name)
-	case service.MakeSpecial:
+	case protocol.MakeSpecial:
 		_, err = t.Create(t.entry(name).stored())
 	case wire.Remove:
 		err = t.remove(name)

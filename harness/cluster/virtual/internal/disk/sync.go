@@ -3,7 +3,7 @@ package disk
 import (
 	"time"
 
-	"raftlab/internal/overlay/wire"
+	"raftlab/internal/virtual/wire"
 )
 
 // Sync is an fsync of a guest that has not yet made anything durable.

@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"raftlab/harness/cluster/virtual/internal/limit"
-	"raftlab/internal/overlay/wire"
+	"raftlab/internal/virtual/wire"
 	"raftlab/node/storage/vfs"
 )
 

@@ -11,10 +11,10 @@ import (
 	"testing"
 	"time"
 
-	"raftlab/harness/cluster/virtual/internal/service"
+	"raftlab/harness/cluster/virtual/internal/supervisor/protocol"
 	"raftlab/harness/testenv"
-	"raftlab/internal/overlay"
-	"raftlab/internal/overlay/wire"
+	"raftlab/internal/virtual/overlay"
+	"raftlab/internal/virtual/wire"
 )
 
 // image is a directory that contains only /probe.
@@ -42,7 +42,7 @@ func TestMain(m *testing.M) {
 }
 
 // probe returns a service that runs the probe.
-func probe(t *testing.T, args ...string) service.Spec {
+func probe(t *testing.T, args ...string) protocol.Spec {
 	t.Helper()
 	_, missing := exec.LookPath("cc")
 	testenv.Require(t, errors.Join(missing, Check()))
@@ -55,9 +55,9 @@ func probe(t *testing.T, args ...string) service.Spec {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return service.Spec{
+	return protocol.Spec{
 		Image: image, Layer: layer, Hostname: "n1", Init: true, Began: made.ModTime().UnixNano(),
-		Main: service.Command{Args: append([]string{"/probe"}, args...), Dir: "/work"},
+		Main: protocol.Command{Args: append([]string{"/probe"}, args...), Dir: "/work"},
 	}
 }
 
@@ -79,7 +79,7 @@ type lab struct {
 
 const start = 946684800 * int64(time.Second)
 
-func newLab(spec service.Spec, seed int64) (*lab, error) {
+func newLab(spec protocol.Spec, seed int64) (*lab, error) {
 	l := &lab{seed: seed, output: map[int]string{}, exits: map[int]int{}, bound: map[int64]int{}, peers: map[int]int{}, ports: 40000}
 	spec.Boot = start
 	p, err := Start(spec, func(page *wire.Page) {
@@ -92,7 +92,7 @@ func newLab(spec service.Spec, seed int64) (*lab, error) {
 	return l, err
 }
 
-func startLab(t *testing.T, spec service.Spec, seed int64) *lab {
+func startLab(t *testing.T, spec protocol.Spec, seed int64) *lab {
 	t.Helper()
 	l, err := newLab(spec, seed)
 	if err != nil {
@@ -103,7 +103,7 @@ func startLab(t *testing.T, spec service.Spec, seed int64) *lab {
 }
 
 // run returns a lab whose service has ended, or waits for ever.
-func run(t *testing.T, spec service.Spec, seed int64) *lab {
+func run(t *testing.T, spec protocol.Spec, seed int64) *lab {
 	t.Helper()
 	l := startLab(t, spec, seed)
 	l.settle()
@@ -114,7 +114,7 @@ func run(t *testing.T, spec service.Spec, seed int64) *lab {
 func (l *lab) stop() {
 	if l.Page != nil {
 		exit, printed := Stop(l.Process, syscall.SIGQUIT)
-		l.exits[service.Main], l.output[-1] = exit, string(printed)
+		l.exits[protocol.Main], l.output[-1] = exit, string(printed)
 	}
 }
 
@@ -145,7 +145,7 @@ func (l *lab) collect(err error) {
 		switch m.Op {
 		case wire.Print:
 			l.output[int(m.A)] += string(m.Data)
-		case service.Exited:
+		case protocol.Exited:
 			l.exits[m.ID] = int(m.A)
 		case wire.Refused, wire.Ignored:
 			l.limits = append(l.limits, strings.ReplaceAll(string(m.Data), "\x00", " in "))

@@ -17,9 +17,9 @@ import (
 	"fmt"
 	"syscall"
 
-	"raftlab/harness/cluster/virtual/internal/service"
-	"raftlab/internal/overlay"
-	"raftlab/internal/overlay/wire"
+	"raftlab/harness/cluster/virtual/internal/supervisor/protocol"
+	"raftlab/internal/virtual/overlay"
+	"raftlab/internal/virtual/wire"
 )
 
 // name is the first argument of a supervisor.
@@ -36,12 +36,12 @@ var environment = []string{"GODEBUG=asyncpreemptoff=1", "GOGC=400"}
 
 // Start starts the supervisor of a service. As with overlay.Start, prepare fills in the Page, and the first turn begins at once. A
 // supervisor that cannot set up the service, or cannot go on, sends wire.Broken and ends.
-func Start(spec service.Spec, prepare func(*wire.Page)) (*overlay.Process, error) {
+func Start(spec protocol.Spec, prepare func(*wire.Page)) (*overlay.Process, error) {
 	if errPlatform != nil {
 		return nil, errPlatform
 	}
 	return overlay.Start("/proc/self/exe", []string{name}, environment, func(page *wire.Page) {
-		page.In.Put(service.Setup(spec))
+		page.In.Put(protocol.Setup(spec))
 		prepare(page)
 	})
 }
@@ -52,7 +52,7 @@ func Start(spec service.Spec, prepare func(*wire.Page)) (*overlay.Process, error
 func Stop(p *overlay.Process, signal syscall.Signal) (exit int, printed []byte) {
 	for range p.In.Take {
 	}
-	p.In.Put(wire.Message{Op: service.Quit, A: int64(signal), At: service.AtOnce})
+	p.In.Put(wire.Message{Op: protocol.Quit, A: int64(signal), At: protocol.AtOnce})
 	for p.Continue() == overlay.ErrCrawls { // which has not passed the turn
 	}
 	return p.End(syscall.SIGKILL)
@@ -60,7 +60,7 @@ func Stop(p *overlay.Process, signal syscall.Signal) (exit int, printed []byte) 
 
 // Check returns nil if a supervisor can run on this machine. Otherwise the error says in one line why not, and what to do.
 func Check() error {
-	p, err := Start(service.Spec{Image: "/"}, func(page *wire.Page) { page.Address = 10<<24 | 1 })
+	p, err := Start(protocol.Spec{Image: "/"}, func(page *wire.Page) { page.Address = 10<<24 | 1 })
 	if err != nil {
 		return err
 	}

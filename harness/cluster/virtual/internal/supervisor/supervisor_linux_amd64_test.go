@@ -18,19 +18,19 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"golang.org/x/sys/unix"
 
-	"raftlab/harness/cluster/virtual/internal/service"
 	"raftlab/harness/cluster/virtual/internal/supervisor/kernel"
+	"raftlab/harness/cluster/virtual/internal/supervisor/protocol"
 	"raftlab/harness/testenv"
-	"raftlab/internal/overlay/wire"
+	"raftlab/internal/virtual/wire"
 )
 
 // succeeded returns the output of a probe that has ended well.
 func (l *lab) succeeded(t *testing.T) string {
 	t.Helper()
-	if l.broken != "" || l.exits[service.Main] != 0 {
-		t.Fatalf("seed %d: exit code %d, %s\n%s%s", l.seed, l.exits[service.Main], l.broken, l.output[service.Main], l.output[-1])
+	if l.broken != "" || l.exits[protocol.Main] != 0 {
+		t.Fatalf("seed %d: exit code %d, %s\n%s%s", l.seed, l.exits[protocol.Main], l.broken, l.output[protocol.Main], l.output[-1])
 	}
-	return l.output[service.Main]
+	return l.output[protocol.Main]
 }
 
 // onLinux returns what the probe prints without a supervisor.
@@ -134,7 +134,7 @@ func TestNothingReachesRealSocket(t *testing.T) {
 	if string(out) != "0\n0\n" {
 		t.Fatalf("without a supervisor, the probe does not reach them either: %q, %v", out, err)
 	}
-	spec.Mounts = []service.Mount{{Source: shared, Target: "/shared", ReadOnly: true}}
+	spec.Mounts = []protocol.Mount{{Source: shared, Target: "/shared", ReadOnly: true}}
 	l := run(t, spec, 1)
 	if got := l.succeeded(t); got != "ECONNREFUSED\nECONNREFUSED\n" || !slices.Contains(l.limits,
 		"a Unix socket of another service or of the real machine in probe") {
@@ -152,11 +152,11 @@ func TestNothingIsWrittenOutsideOfLayer(t *testing.T) {
 		t.Fatal(err)
 	}
 	spec := probe(t, "write", "/new", "/../up", "/shared/new", "/shared/link/new", "/proc/self/comm")
-	spec.Mounts = []service.Mount{{Source: shared, Target: "/shared", ReadOnly: true}}
+	spec.Mounts = []protocol.Mount{{Source: shared, Target: "/shared", ReadOnly: true}}
 	if got, want := run(t, spec, 1).succeeded(t), "0\n0\nEROFS\nENOENT\nEROFS\n"; got != want {
 		t.Errorf("with a layer: got %q, want %q", got, want)
 	}
-	client := service.Spec{Image: "/", Main: service.Command{Args: []string{filepath.Join(image, "probe"), "write",
+	client := protocol.Spec{Image: "/", Main: protocol.Command{Args: []string{filepath.Join(image, "probe"), "write",
 		filepath.Join(shared, "new")}}}
 	if got := run(t, client, 1).succeeded(t); got != "EROFS\n" {
 		t.Errorf("on the files of the machine: got %q, want EROFS", got)
@@ -175,12 +175,12 @@ func TestNothingIsWrittenOutsideOfLayer(t *testing.T) {
 const imageVariable = "PROBE_IMAGE"
 
 func beLab() {
-	l, err := newLab(service.Spec{Image: "/", Main: service.Command{Args: []string{filepath.Join(image, "probe"), "stay"}}}, 1)
+	l, err := newLab(protocol.Spec{Image: "/", Main: protocol.Command{Args: []string{filepath.Join(image, "probe"), "stay"}}}, 1)
 	if err != nil {
 		panic(err)
 	}
 	l.settle()
-	fmt.Println(strings.TrimSpace(l.output[service.Main] + l.broken))
+	fmt.Println(strings.TrimSpace(l.output[protocol.Main] + l.broken))
 	_, _ = os.Stdin.Read(make([]byte, 1))
 	os.Exit(1)
 }
@@ -231,11 +231,11 @@ func TestNoProcessSurvivesKilledLab(t *testing.T) {
 
 func TestFurtherCommandsRunInService(t *testing.T) {
 	l := startLab(t, probe(t, "stay"), 1)
-	for i, c := range []service.Command{
+	for i, c := range []protocol.Command{
 		{Args: []string{"probe", "echo"}, Env: []string{"PATH=/nowhere:/"}, Stdin: true, UID: 7},
 		{Args: []string{"missing"}}, {Args: []string{"/work"}}, {Args: []string{"/probe", "stay"}},
 	} {
-		l.tell(service.Run(i+1, c))
+		l.tell(protocol.Run(i+1, c))
 	}
 	text := strings.Repeat("more than a pipe holds\n", 10_000)
 	l.tell(wire.Message{Op: wire.Input, ID: 1, Data: []byte(text)})
@@ -251,14 +251,14 @@ func TestFurtherCommandsRunInService(t *testing.T) {
 func TestCrashOfFirstProcessEndsService(t *testing.T) {
 	spec := probe(t, "crash")
 	spec.Init = false
-	if l := run(t, spec, 1); l.exits[service.Main] != 139 || l.broken != "" {
-		t.Errorf("exit code %d, want 139; %s", l.exits[service.Main], l.broken)
+	if l := run(t, spec, 1); l.exits[protocol.Main] != 139 || l.broken != "" {
+		t.Errorf("exit code %d, want 139; %s", l.exits[protocol.Main], l.broken)
 	}
 }
 
 func TestMissingMountIsNamed(t *testing.T) {
 	spec := probe(t, "stay")
-	spec.Mounts = []service.Mount{{Source: filepath.Join(image, "missing"), Target: "/data"}}
+	spec.Mounts = []protocol.Mount{{Source: filepath.Join(image, "missing"), Target: "/data"}}
 	if l := run(t, spec, 1); !strings.Contains(l.broken, "mount at /data") {
 		t.Errorf("got %q", l.broken)
 	}
@@ -270,7 +270,7 @@ func TestThisMachineCanRunSupervisor(t *testing.T) {
 	}
 }
 
-func expectOutput(t *testing.T, spec service.Spec, want string) {
+func expectOutput(t *testing.T, spec protocol.Spec, want string) {
 	t.Helper()
 	l := run(t, spec, 1)
 	if got := l.succeeded(t); got != want || len(l.limits) > 0 {
@@ -337,7 +337,7 @@ func TestOrderOfDirectoryIsTheSameOnEachFileSystem(t *testing.T) {
 	want := run(t, probe(t, "order", "/dev/shm/d"), 1).succeeded(t)
 	for _, dir := range []string{"/d", "/volume/d"} {
 		spec := probe(t, "order", dir)
-		spec.Mounts = []service.Mount{{Source: t.TempDir(), Target: "/volume"}}
+		spec.Mounts = []protocol.Mount{{Source: t.TempDir(), Target: "/volume"}}
 		expectOutput(t, spec, want)
 	}
 }
@@ -353,7 +353,7 @@ func TestFileKeepsTimeThatLiesInOrJustBeforeRealRun(t *testing.T) {
 	began := time.Unix(1_500_000_000, 500)
 	for _, at := range []time.Time{began.Add(-time.Millisecond), began.Add(time.Hour).Truncate(time.Second)} {
 		spec, dir := probe(t, "modified", "/volume"), t.TempDir()
-		spec.Began, spec.Mounts = began.UnixNano(), []service.Mount{{Source: dir, Target: "/volume"}}
+		spec.Began, spec.Mounts = began.UnixNano(), []protocol.Mount{{Source: dir, Target: "/volume"}}
 		err := os.Chtimes(dir, at, at)
 		if err != nil {
 			t.Fatal(err)

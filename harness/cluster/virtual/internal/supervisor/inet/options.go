@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"raftlab/harness/cluster/virtual/internal/supervisor/tracee"
-	"raftlab/internal/overlay/wire"
+	"raftlab/internal/virtual/wire"
 )
 
 // Option is the level and the name of an option of a socket.

@@ -14,14 +14,14 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"raftlab/harness/cluster/virtual/internal/service"
 	"raftlab/harness/cluster/virtual/internal/supervisor/mirror"
-	"raftlab/internal/overlay/wire"
+	"raftlab/harness/cluster/virtual/internal/supervisor/protocol"
+	"raftlab/internal/virtual/wire"
 )
 
 // Lab also learns what does not behave as on Linux.
 type Lab interface {
-	service.Lab
+	protocol.Lab
 	Refuse(what string)
 	Ignore(what string)
 }

@@ -7,7 +7,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"raftlab/internal/overlay/wire"
+	"raftlab/internal/virtual/wire"
 )
 
 const datagramMax = 65507 // udp(7) over IPv4

@@ -7,7 +7,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"raftlab/internal/overlay/wire"
+	"raftlab/internal/virtual/wire"
 )
 
 // handler answers a call. It may panic with an error number, which then is the result.

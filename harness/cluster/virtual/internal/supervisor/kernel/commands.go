@@ -8,9 +8,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"raftlab/harness/cluster/virtual/internal/service"
+	"raftlab/harness/cluster/virtual/internal/supervisor/protocol"
 	"raftlab/harness/cluster/virtual/internal/supervisor/tracee"
-	"raftlab/internal/overlay/wire"
+	"raftlab/internal/virtual/wire"
 )
 
 // command is a process that the lab has started.
@@ -26,7 +26,7 @@ type command struct {
 	inputEnded, stalled bool
 }
 
-func (k *kernel) start(number int, spec service.Command) {
+func (k *kernel) start(number int, spec protocol.Command) {
 	c := &command{k: k, number: number, stdin: -1, outputs: [2]int{-1, -1}}
 	started, err := k.box.Start(spec)
 	if err != nil {
@@ -96,8 +96,8 @@ func (c *command) flush() {
 func (c *command) exit(code int) {
 	c.print(0)
 	c.print(1)
-	c.k.Tell(wire.Message{Op: service.Exited, ID: c.number, A: int64(code)})
-	if c.number == service.Main {
+	c.k.Tell(wire.Message{Op: protocol.Exited, ID: c.number, A: int64(code)})
+	if c.number == protocol.Main {
 		panic(ended(code))
 	}
 	c.exited = true
@@ -112,7 +112,7 @@ func (k *kernel) signalCommand(number int, signal unix.Signal) {
 		return
 	}
 	target := c.process.pid
-	if signal == unix.SIGKILL && number == service.Main {
+	if signal == unix.SIGKILL && number == protocol.Main {
 		c.exit(killed)
 	} else if signal == unix.SIGKILL {
 		target = -target

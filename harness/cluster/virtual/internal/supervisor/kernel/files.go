@@ -8,9 +8,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"raftlab/harness/cluster/virtual/internal/service"
+	"raftlab/harness/cluster/virtual/internal/supervisor/protocol"
 	"raftlab/harness/cluster/virtual/internal/supervisor/tracee"
-	"raftlab/internal/overlay/wire"
+	"raftlab/internal/virtual/wire"
 )
 
 // changingFlags are those with which an open stops. Most opens only read, and each stop costs time.
@@ -45,7 +45,7 @@ func openat(t *thread, a args) outcome {
 	k.noteAssertions(&f, name)
 	if f.is(unix.S_IFREG) && flags&unix.O_TRUNC != 0 {
 		k.touch(&f.Stat_t)
-		c := k.callOn(&f, service.FileCall{Kind: service.Truncate})
+		c := k.callOn(&f, protocol.FileCall{Kind: protocol.Truncate})
 		if k.isRecorded(c.Path) {
 			_ = k.recorder.Before(&c) // no fault keeps a file from shrinking
 		}
@@ -61,7 +61,7 @@ func namesDescriptor(name string) bool {
 
 func (t *thread) create(a args, name string) outcome {
 	k := t.k
-	c := service.FileCall{Kind: service.Create, Path: t.resolve(a[0], name, false), FD: -1, Mode: uint32(a[3])}
+	c := protocol.FileCall{Kind: protocol.Create, Path: t.resolve(a[0], name, false), FD: -1, Mode: uint32(a[3])}
 	if k.isRecorded(c.Path) {
 		err := k.recorder.Before(&c)
 		if err != 0 {
@@ -168,7 +168,7 @@ func (t *thread) writeFile(f *file, offset int64, size int, gather func(size int
 	if inodeOf(&f.Stat_t) == k.files.assertions {
 		k.Tell(wire.Message{Op: wire.Print, ID: wire.Assertions, Data: gather(min(size, wire.DataMax))})
 	}
-	c := k.callOn(f, service.FileCall{Kind: service.Write, Offset: offset})
+	c := k.callOn(f, protocol.FileCall{Kind: protocol.Write, Offset: offset})
 	if !k.isRecorded(c.Path) && flags&unix.O_DSYNC == 0 {
 		return pass
 	} else if !k.isRecorded(c.Path) {
@@ -191,17 +191,17 @@ func (t *thread) writeFile(f *file, offset int64, size int, gather func(size int
 }
 
 // syncWritten ends a write with O_DSYNC. Only the written pages become durable (generic_write_sync in include/linux/fs.h).
-func (t *thread) syncWritten(c service.FileCall, written outcome) outcome {
+func (t *thread) syncWritten(c protocol.FileCall, written outcome) outcome {
 	if written <= 0 {
 		return written
 	}
 	t.progress = int(written)
-	c.Kind, c.Size = service.Sync, int64(written)
+	c.Kind, c.Size = protocol.Sync, int64(written)
 	return cmp.Or(t.beginSync(c), written)
 }
 
 // record executes a Write, in parts that fit into a message.
-func (k *kernel) record(c service.FileCall, data []byte, flags int) (written outcome) {
+func (k *kernel) record(c protocol.FileCall, data []byte, flags int) (written outcome) {
 	fd := c.FD
 	if flags&(unix.O_DSYNC|unix.O_DIRECT) != 0 { // the real disk need not wait, and the buffer is not aligned
 		plain, err := unix.Open(ownPath(fd), unix.O_WRONLY|unix.O_CLOEXEC, 0)
@@ -232,7 +232,7 @@ func (k *kernel) record(c service.FileCall, data []byte, flags int) (written out
 	return written
 }
 
-func (t *thread) resize(f *file, c service.FileCall) outcome {
+func (t *thread) resize(f *file, c protocol.FileCall) outcome {
 	if !f.is(unix.S_IFREG) {
 		return pass
 	}
@@ -243,7 +243,7 @@ func (t *thread) resize(f *file, c service.FileCall) outcome {
 func ftruncate(t *thread, a args) outcome {
 	f := t.file(a[0])
 	defer f.close()
-	return t.resize(&f, service.FileCall{Kind: service.Truncate, Size: int64(a[1])})
+	return t.resize(&f, protocol.FileCall{Kind: protocol.Truncate, Size: int64(a[1])})
 }
 
 func truncate(t *thread, a args) outcome {
@@ -252,7 +252,7 @@ func truncate(t *thread, a args) outcome {
 		return pass
 	}
 	defer f.close()
-	return t.resize(&f, service.FileCall{Kind: service.Truncate, Size: int64(a[1])})
+	return t.resize(&f, protocol.FileCall{Kind: protocol.Truncate, Size: int64(a[1])})
 }
 
 func (k *kernel) openPath(name string) (f file, err error) {
@@ -266,7 +266,7 @@ func (k *kernel) openPath(name string) (f file, err error) {
 func fallocate(t *thread, a args) outcome {
 	f := t.file(a[0])
 	defer f.close()
-	return t.resize(&f, service.FileCall{Kind: service.Allocate, Mode: uint32(a[1]), Offset: int64(a[2]), Size: int64(a[3])})
+	return t.resize(&f, protocol.FileCall{Kind: protocol.Allocate, Mode: uint32(a[1]), Offset: int64(a[2]), Size: int64(a[3])})
 }
 
 // Locks are real. A call that would wait for one is tried again and again.

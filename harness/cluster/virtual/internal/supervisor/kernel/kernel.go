@@ -19,15 +19,15 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"raftlab/harness/cluster/virtual/internal/service"
 	"raftlab/harness/cluster/virtual/internal/supervisor/inet"
 	"raftlab/harness/cluster/virtual/internal/supervisor/instruction"
 	"raftlab/harness/cluster/virtual/internal/supervisor/mirror"
+	"raftlab/harness/cluster/virtual/internal/supervisor/protocol"
 	"raftlab/harness/cluster/virtual/internal/supervisor/recorder"
 	"raftlab/harness/cluster/virtual/internal/supervisor/sandbox"
 	"raftlab/harness/cluster/virtual/internal/supervisor/tracee"
 	"raftlab/harness/cluster/virtual/internal/supervisor/vdso"
-	"raftlab/internal/overlay/wire"
+	"raftlab/internal/virtual/wire"
 )
 
 // Times are in nanoseconds, by the clock of the lab.
@@ -44,7 +44,7 @@ const (
 
 type kernel struct {
 	page *wire.Page
-	spec service.Spec
+	spec protocol.Spec
 	box  *sandbox.Sandbox
 
 	now, skew int64
@@ -76,7 +76,7 @@ type kernel struct {
 	timerfds map[uint64]*timerfd     // the same
 
 	files     files
-	recorder  service.Recorder
+	recorder  protocol.Recorder
 	hasDisk   bool // some mount is recorded
 	sites     map[fileVersion][]instruction.Site
 	processor instruction.Processor
@@ -140,7 +140,7 @@ func (k *kernel) boot() {
 		k.spec.Mounts[i].Target = cmp.Or(k.canonical(m.Target), m.Target)
 	}
 	k.recorder = recorder.New(k.spec, k)
-	k.hasDisk = slices.ContainsFunc(k.spec.Mounts, func(m service.Mount) bool { return m.Recorded })
+	k.hasDisk = slices.ContainsFunc(k.spec.Mounts, func(m protocol.Mount) bool { return m.Recorded })
 	if k.hasDisk && k.recorder == nil {
 		tracee.Fail("the supervisor cannot put a mount on the lab's disk")
 	}
@@ -150,7 +150,7 @@ func (k *kernel) boot() {
 		k.box.Idle()
 	}
 	if len(k.spec.Main.Args) > 0 {
-		k.start(service.Main, k.spec.Main)
+		k.start(protocol.Main, k.spec.Main)
 	}
 }
 
@@ -201,7 +201,7 @@ func (k *kernel) choose() *thread {
 func (k *kernel) apply(m wire.Message) {
 	switch m.Op {
 	case wire.Setup:
-		var c service.Command
+		var c protocol.Command
 		tracee.Check("read a command", json.Unmarshal(m.Data, &c))
 		k.start(m.ID, c)
 	case wire.Signal:

@@ -10,8 +10,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"raftlab/harness/cluster/virtual/internal/service"
-	"raftlab/internal/overlay/wire"
+	"raftlab/harness/cluster/virtual/internal/supervisor/protocol"
+	"raftlab/internal/virtual/wire"
 )
 
 const killed = 128 + int(unix.SIGKILL)
@@ -72,7 +72,7 @@ func (k *kernel) ring() {
 		panic(ended(killed))
 	}
 	k.passed = time.Now()
-	if at, found := k.page.In.First(); found && at == service.AtOnce {
+	if at, found := k.page.In.First(); found && at == protocol.AtOnce {
 		if k.page.In.Pop().A == int64(unix.SIGQUIT) {
 			k.describe()
 		}

@@ -8,7 +8,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"raftlab/harness/cluster/virtual/internal/service"
+	"raftlab/harness/cluster/virtual/internal/supervisor/protocol"
 	"raftlab/harness/cluster/virtual/internal/supervisor/tracee"
 )
 
@@ -53,7 +53,7 @@ func bindUnix(t *thread, a args, _ *file) outcome {
 	result := t.real()
 	if s, err := t.statPath(currentDir, path); result == 0 && err == nil {
 		t.k.files.bound[inodeOf(&s)] = true
-		t.k.changed(service.FileCall{Kind: service.Special, Path: t.resolve(currentDir, path, false), FD: -1})
+		t.k.changed(protocol.FileCall{Kind: protocol.Special, Path: t.resolve(currentDir, path, false), FD: -1})
 	}
 	return result
 }

@@ -13,9 +13,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"raftlab/harness/cluster/virtual/internal/service"
+	"raftlab/harness/cluster/virtual/internal/supervisor/protocol"
 	"raftlab/harness/cluster/virtual/internal/supervisor/tracee"
-	"raftlab/internal/overlay/wire"
+	"raftlab/internal/virtual/wire"
 )
 
 // currentDir is AT_FDCWD as an argument.
@@ -83,7 +83,7 @@ func (t *thread) statPath(dir uint64, name string) (unix.Stat_t, error) {
 }
 
 // mountOf returns the Mount of the Spec that contains a path, or nil.
-func (k *kernel) mountOf(name string) (found *service.Mount) {
+func (k *kernel) mountOf(name string) (found *protocol.Mount) {
 	for i, m := range k.spec.Mounts {
 		rest, inside := strings.CutPrefix(name, m.Target)
 		if inside && (rest == "" || rest[0] == '/') && (found == nil || len(m.Target) >= len(found.Target)) {
@@ -110,12 +110,12 @@ func (k *kernel) isOwn(name string) bool {
 func (k *kernel) isShared(name string) bool { return k.mountOf(name) != nil && !k.isOwn(name) }
 
 // named returns a FileCall for a path in the memory of the program.
-func (t *thread) named(kind service.FileKind, dir, name uint64, follow bool) service.FileCall {
-	return service.FileCall{Kind: kind, Path: t.resolve(dir, t.Text(name), follow), FD: -1}
+func (t *thread) named(kind protocol.FileKind, dir, name uint64, follow bool) protocol.FileCall {
+	return protocol.FileCall{Kind: kind, Path: t.resolve(dir, t.Text(name), follow), FD: -1}
 }
 
 // callOn completes a FileCall for an open file.
-func (k *kernel) callOn(f *file, c service.FileCall) service.FileCall {
+func (k *kernel) callOn(f *file, c protocol.FileCall) protocol.FileCall {
 	c.FD, c.Inode, c.Unlinked = f.fd, f.Ino, f.Nlink == 0
 	if k.hasDisk && f.fd >= 0 {
 		c.Path = pathOf(f.fd)
@@ -152,7 +152,7 @@ func (k *kernel) presentName(name string, number uint64) string {
 }
 
 // walk visits all that the supervisor can read of a mount, with the path on the real machine and that in the service. It follows no link.
-func walk(m service.Mount, visit func(source, target string)) {
+func walk(m protocol.Mount, visit func(source, target string)) {
 	_ = filepath.WalkDir(m.Source, func(source string, _ fs.DirEntry, _ error) error {
 		visit(source, path.Join(m.Target, source[len(m.Source):]))
 		return nil
@@ -160,7 +160,7 @@ func walk(m service.Mount, visit func(source, target string)) {
 }
 
 // change executes the present call, which has the effect c.
-func (t *thread) change(c service.FileCall) outcome {
+func (t *thread) change(c protocol.FileCall) outcome {
 	k := t.k
 	if k.isRecorded(c.Path) {
 		err := k.recorder.Before(&c)
@@ -169,9 +169,9 @@ func (t *thread) change(c service.FileCall) outcome {
 		}
 	}
 	var lost, moved unix.Stat_t // stay zero for a file that is missing
-	if c.Kind == service.Remove {
+	if c.Kind == protocol.Remove {
 		lost, _ = k.lstat(c.Path)
-	} else if c.Kind == service.Rename {
+	} else if c.Kind == protocol.Rename {
 		lost, _ = k.lstat(c.To)
 		moved, _ = k.lstat(c.Path)
 	}
@@ -187,7 +187,7 @@ func (t *thread) change(c service.FileCall) outcome {
 }
 
 // changed gives the files their times, and tells the Recorder.
-func (k *kernel) changed(c service.FileCall) {
+func (k *kernel) changed(c protocol.FileCall) {
 	touch := func(name string) (mode uint32) {
 		s, err := k.lstat(name)
 		if err == nil {
@@ -196,15 +196,15 @@ func (k *kernel) changed(c service.FileCall) {
 		return s.Mode
 	}
 	switch c.Kind {
-	case service.Create, service.Mkdir, service.Special, service.Symlink:
+	case protocol.Create, protocol.Mkdir, protocol.Special, protocol.Symlink:
 		c.Mode = touch(c.Path)
 		touch(path.Dir(c.Path))
-	case service.Remove:
+	case protocol.Remove:
 		touch(path.Dir(c.Path))
-	case service.Rename, service.Link:
+	case protocol.Rename, protocol.Link:
 		touch(path.Dir(c.Path))
 		touch(path.Dir(c.To))
-	case service.Chmod:
+	case protocol.Chmod:
 		s, _ := k.lstat(c.Path) // a file without a name has no use for permissions
 		c.Mode = s.Mode
 	}
@@ -231,7 +231,7 @@ func inCurrentDir(handle handler, count int, indexes ...int) handler {
 }
 
 func mkdirat(t *thread, a args) outcome {
-	c := t.named(service.Mkdir, a[0], a[1], false)
+	c := t.named(protocol.Mkdir, a[0], a[1], false)
 	c.Mode = uint32(a[2])
 	return t.change(c)
 }
@@ -240,15 +240,17 @@ func mknodat(t *thread, a args) outcome {
 	if kind := a[2] & unix.S_IFMT; kind != unix.S_IFIFO && kind != unix.S_IFSOCK {
 		return t.refuse("mknod for something else than a named pipe", unix.EPERM)
 	}
-	c := t.named(service.Special, a[0], a[1], false)
+	c := t.named(protocol.Special, a[0], a[1], false)
 	c.Mode = uint32(a[2])
 	return t.change(c)
 }
 
-func unlinkat(t *thread, a args) outcome { return t.change(t.named(service.Remove, a[0], a[1], false)) }
+func unlinkat(t *thread, a args) outcome {
+	return t.change(t.named(protocol.Remove, a[0], a[1], false))
+}
 
 func renameat(t *thread, a args) outcome {
-	c := t.named(service.Rename, a[0], a[1], false)
+	c := t.named(protocol.Rename, a[0], a[1], false)
 	c.To = t.resolve(a[2], t.Text(a[3]), false)
 	if t.number == unix.SYS_RENAMEAT2 && uint32(a[4])&^unix.RENAME_NOREPLACE != 0 {
 		return t.refuse("a rename that exchanges two files", unix.EINVAL)
@@ -257,7 +259,7 @@ func renameat(t *thread, a args) outcome {
 }
 
 func linkat(t *thread, a args) outcome {
-	c := t.named(service.Link, a[0], a[1], a[4]&unix.AT_SYMLINK_FOLLOW != 0)
+	c := t.named(protocol.Link, a[0], a[1], a[4]&unix.AT_SYMLINK_FOLLOW != 0)
 	c.To = t.resolve(a[2], t.Text(a[3]), false)
 	if t.k.isRecorded(c.To) && !t.k.isRecorded(c.Path) {
 		return failure(unix.EXDEV)
@@ -266,13 +268,13 @@ func linkat(t *thread, a args) outcome {
 }
 
 func symlinkat(t *thread, a args) outcome {
-	c := t.named(service.Symlink, a[1], a[2], false)
+	c := t.named(protocol.Symlink, a[1], a[2], false)
 	c.To = t.Text(a[0])
 	return t.change(c)
 }
 
 func fchmodat(t *thread, a args) outcome {
-	c := t.named(service.Chmod, a[0], a[1], true)
+	c := t.named(protocol.Chmod, a[0], a[1], true)
 	c.Mode = uint32(a[2])
 	return t.change(c)
 }
@@ -280,7 +282,7 @@ func fchmodat(t *thread, a args) outcome {
 func fchmod(t *thread, a args) outcome {
 	f := t.file(a[0])
 	defer f.close()
-	return t.change(t.k.callOn(&f, service.FileCall{Kind: service.Chmod, Mode: uint32(a[1])}))
+	return t.change(t.k.callOn(&f, protocol.FileCall{Kind: protocol.Chmod, Mode: uint32(a[1])}))
 }
 
 // chown returns the handler of a call that has the user in this argument, and the group in the next. It only looks for the file.
@@ -294,11 +296,11 @@ func chown(user int) handler {
 // setTimes returns the handler of utimensat, or of an older call, whose times have this unit.
 func setTimes(unit int64) handler {
 	return func(t *thread, a args) outcome {
-		c, follow := service.FileCall{Kind: service.Touch}, t.number != unix.SYS_UTIMENSAT || a[3]&unix.AT_SYMLINK_NOFOLLOW == 0
+		c, follow := protocol.FileCall{Kind: protocol.Touch}, t.number != unix.SYS_UTIMENSAT || a[3]&unix.AT_SYMLINK_NOFOLLOW == 0
 		if a[1] == 0 {
 			c.Path, c.FD = t.resolve(a[0], "", true), -1
 		} else {
-			c = t.named(service.Touch, a[0], a[1], follow)
+			c = t.named(protocol.Touch, a[0], a[1], follow)
 		}
 		c.Time = wire.FileTime(t.k.wall())
 		if a[2] != 0 && unit == second {

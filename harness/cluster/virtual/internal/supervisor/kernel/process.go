@@ -7,7 +7,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"raftlab/harness/cluster/virtual/internal/service"
+	"raftlab/harness/cluster/virtual/internal/supervisor/protocol"
 	"raftlab/harness/cluster/virtual/internal/supervisor/tracee"
 )
 
@@ -166,7 +166,7 @@ func (k *kernel) bury() (buried bool) {
 			continue
 		}
 		if (len(p.threads) > 0 || p.status.Signal() == unix.SIGKILL) && !k.killing && !p.doomed {
-			tracee.Fail("%s %s", p.program, service.KilledOutside)
+			tracee.Fail("%s %s", p.program, protocol.KilledOutside)
 		}
 		buried = true
 		p.reap()

@@ -9,8 +9,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"raftlab/harness/cluster/virtual/internal/service"
 	"raftlab/harness/cluster/virtual/internal/supervisor/instruction"
+	"raftlab/harness/cluster/virtual/internal/supervisor/protocol"
 	"raftlab/harness/cluster/virtual/internal/supervisor/tracee"
 	"raftlab/harness/cluster/virtual/internal/supervisor/vdso"
 )
@@ -174,7 +174,7 @@ func mmap(t *thread, a args) outcome {
 		return pass
 	}
 	if shared && f.flags()&unix.O_ACCMODE == unix.O_RDWR {
-		return t.change(t.k.callOn(&f, service.FileCall{Kind: service.Map, Offset: int64(a[5]), Size: int64(a[1])}))
+		return t.change(t.k.callOn(&f, protocol.FileCall{Kind: protocol.Map, Offset: int64(a[5]), Size: int64(a[1])}))
 	}
 	if shared || len(t.k.sitesOf(f.fd)) == 0 {
 		return pass

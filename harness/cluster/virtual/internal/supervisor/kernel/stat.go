@@ -11,12 +11,12 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"raftlab/harness/cluster/virtual/internal/service"
 	"raftlab/harness/cluster/virtual/internal/supervisor/procfs"
+	"raftlab/harness/cluster/virtual/internal/supervisor/protocol"
 	"raftlab/harness/cluster/virtual/internal/supervisor/sandbox"
 	"raftlab/harness/cluster/virtual/internal/supervisor/tracee"
 	"raftlab/harness/cluster/virtual/internal/supervisor/vdso"
-	"raftlab/internal/overlay/wire"
+	"raftlab/internal/virtual/wire"
 )
 
 // inode names a real file.
@@ -112,7 +112,7 @@ func (k *kernel) keepTimes() {
 		}
 	}
 	if k.spec.Layer != "" {
-		walk(service.Mount{Source: path.Join(k.spec.Layer, "upper"), Target: "/"}, keep)
+		walk(protocol.Mount{Source: path.Join(k.spec.Layer, "upper"), Target: "/"}, keep)
 	}
 	for _, m := range k.spec.Mounts {
 		if m.Own {

@@ -8,8 +8,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"raftlab/harness/cluster/virtual/internal/service"
-	"raftlab/internal/overlay/wire"
+	"raftlab/harness/cluster/virtual/internal/supervisor/protocol"
+	"raftlab/internal/virtual/wire"
 )
 
 // syncWait is an fsync that the lab's disk executes, or that only takes its time. The real disk never executes one.
@@ -18,18 +18,18 @@ type syncWait struct {
 	err unix.Errno
 }
 
-func (t *thread) beginSync(c service.FileCall) outcome {
+func (t *thread) beginSync(c protocol.FileCall) outcome {
 	k := t.k
 	k.files.syncs++
 	id := k.files.syncs
-	if k.isRecorded(c.Path) || c.Kind == service.SyncAll && k.hasDisk {
+	if k.isRecorded(c.Path) || c.Kind == protocol.SyncAll && k.hasDisk {
 		begun, err := k.recorder.Sync(id, &c)
 		if !begun {
 			return failure(err)
 		}
 	} else {
 		k.noteOutside(c)
-		k.after(int64(service.SyncTime(k.random)), func() { k.synced(id, 0) })
+		k.after(int64(protocol.SyncTime(k.random)), func() { k.synced(id, 0) })
 	}
 	t.sync.id = id
 	return t.wait()
@@ -37,7 +37,7 @@ func (t *thread) beginSync(c service.FileCall) outcome {
 
 // noteOutside names the first directory in which a service with a disk syncs a file of its layer. The lab knows about the other mounts.
 // No program expects a file in /dev or /run after a boot (file-hierarchy(7)).
-func (k *kernel) noteOutside(c service.FileCall) {
+func (k *kernel) noteOutside(c protocol.FileCall) {
 	volatile := strings.HasPrefix(c.Path, "/dev/") || strings.HasPrefix(c.Path, "/run/")
 	if !k.hasDisk || k.files.syncedOutside || c.Unlinked || volatile || k.mountOf(c.Path) != nil {
 		return
@@ -45,7 +45,7 @@ func (k *kernel) noteOutside(c service.FileCall) {
 	s, _ := k.lstat(c.Path) // a file that is missing has nothing to keep
 	if s.Mode&unix.S_IFMT == unix.S_IFREG {
 		k.files.syncedOutside = true
-		k.Tell(wire.Message{Op: service.SyncedOutside, Data: []byte(path.Dir(c.Path))})
+		k.Tell(wire.Message{Op: protocol.SyncedOutside, Data: []byte(path.Dir(c.Path))})
 	}
 }
 
@@ -81,14 +81,14 @@ func fsync(t *thread, a args) outcome {
 	case !f.is(unix.S_IFREG) && !f.is(unix.S_IFDIR):
 		return failure(unix.EINVAL)
 	}
-	return t.beginSync(t.k.callOn(&f, service.FileCall{Kind: service.Sync}))
+	return t.beginSync(t.k.callOn(&f, protocol.FileCall{Kind: protocol.Sync}))
 }
 
 func syncAll(t *thread, _ args) outcome {
 	if t.sync.id != 0 {
 		return t.awaitSync()
 	}
-	return t.beginSync(service.FileCall{Kind: service.SyncAll, FD: -1})
+	return t.beginSync(protocol.FileCall{Kind: protocol.SyncAll, FD: -1})
 }
 
 func msync(t *thread, a args) outcome {
@@ -118,5 +118,5 @@ func msync(t *thread, a args) outcome {
 	}
 	defer f.close()
 	from, to := first.offset+max(a[0], first.from)-first.from, last.offset+min(a[0]+a[1], last.to)-last.from
-	return t.beginSync(t.k.callOn(&f, service.FileCall{Kind: service.Sync, Offset: int64(from), Size: int64(to - from)}))
+	return t.beginSync(t.k.callOn(&f, protocol.FileCall{Kind: protocol.Sync, Offset: int64(from), Size: int64(to - from)}))
 }

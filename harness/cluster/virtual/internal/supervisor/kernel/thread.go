@@ -8,7 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"raftlab/harness/cluster/virtual/internal/supervisor/tracee"
-	"raftlab/internal/overlay"
+	"raftlab/internal/virtual/machine"
 )
 
 // thread is ready, waits for something, or is the one that runs.
@@ -82,7 +82,7 @@ func (t *thread) runSlice() {
 		cost := min(callCost+t.busy, callCostMax)
 		k.now, t.p.used = k.now+cost, t.p.used+cost
 		// Almost any difference between two runs soon shows in one of these.
-		k.hash = overlay.Mix(k.hash, uint64(t.id), uint64(k.now), t.number, t.Regs.Rip, t.Regs.Rsp)
+		k.hash = machine.Mix(k.hash, uint64(t.id), uint64(k.now), t.number, t.Regs.Rip, t.Regs.Rsp)
 		if k.now > end || k.preempts() {
 			t.preempt()
 			return

@@ -8,12 +8,12 @@ import (
 	"slices"
 	"syscall"
 
-	"raftlab/harness/cluster/virtual/internal/service"
-	"raftlab/internal/overlay/wire"
+	"raftlab/harness/cluster/virtual/internal/supervisor/protocol"
+	"raftlab/internal/virtual/wire"
 )
 
 type recorder struct {
-	lab     service.Lab
+	lab     protocol.Lab
 	open    string         // the path that the ID `current` stands for; empty if a name has changed since
 	told    bool           // Before has told the disk about the call
 	mapping map[uint64]int // by inode, which the lab keeps in use
@@ -26,7 +26,7 @@ const current = 3
 const keepSize, punchHole, zeroRange = 1, 2, 16
 
 // New returns the Recorder of a supervisor.
-func New(_ service.Spec, lab service.Lab) service.Recorder {
+func New(_ protocol.Spec, lab protocol.Lab) protocol.Recorder {
 	return &recorder{lab: lab, mapping: map[uint64]int{}}
 }
 
@@ -41,7 +41,7 @@ func (r *recorder) send(m wire.Message) (refusal syscall.Errno) {
 }
 
 // selects makes the file of a call the current one. It returns false for a file without a name, which no restart finds.
-func (r *recorder) selects(c *service.FileCall) bool {
+func (r *recorder) selects(c *protocol.FileCall) bool {
 	if c.Unlinked {
 		return false
 	}
@@ -57,8 +57,8 @@ func (r *recorder) giveUp(why string) {
 }
 
 // Before asks the disk about a call that it may refuse.
-func (r *recorder) Before(c *service.FileCall) syscall.Errno {
-	r.told = r.lab.Page().Careful && (c.Kind == service.Write || c.Kind == service.Allocate)
+func (r *recorder) Before(c *protocol.FileCall) syscall.Errno {
+	r.told = r.lab.Page().Careful && (c.Kind == protocol.Write || c.Kind == protocol.Allocate)
 	if !r.told {
 		return 0
 	}
@@ -66,15 +66,15 @@ func (r *recorder) Before(c *service.FileCall) syscall.Errno {
 	return r.change(c)
 }
 
-func (r *recorder) After(c *service.FileCall) {
+func (r *recorder) After(c *protocol.FileCall) {
 	told := r.told
 	r.told = false
 	switch c.Kind {
-	case service.Write, service.Allocate, service.Truncate, service.Map:
+	case protocol.Write, protocol.Allocate, protocol.Truncate, protocol.Map:
 		if !told {
 			_ = r.change(c) // no fault is in force
 		}
-	case service.Create:
+	case protocol.Create:
 		if !c.Unlinked {
 			r.open = c.Path
 			_ = r.send(wire.Message{Op: wire.Open, ID: current, A: 1, B: int64(c.Mode), Data: []byte(c.Path)})
@@ -85,28 +85,28 @@ func (r *recorder) After(c *service.FileCall) {
 }
 
 // change tells the disk about a call that concerns the content of a file.
-func (r *recorder) change(c *service.FileCall) (refusal syscall.Errno) {
+func (r *recorder) change(c *protocol.FileCall) (refusal syscall.Errno) {
 	if !r.selects(c) {
 		return 0
 	}
 	switch c.Kind {
-	case service.Write:
+	case protocol.Write:
 		offset := c.Offset
 		for part := range slices.Chunk(c.Data, wire.DataMax) {
 			refusal = r.send(wire.Message{Op: wire.Write, ID: current, A: offset, Data: part})
 			offset += int64(len(part))
 		}
-	case service.Truncate:
+	case protocol.Truncate:
 		refusal = r.send(wire.Message{Op: wire.Truncate, ID: current, A: c.Size})
-	case service.Allocate:
+	case protocol.Allocate:
 		refusal = r.allocate(c)
-	case service.Map:
+	case protocol.Map:
 		r.mapFile(c)
 	}
 	return refusal
 }
 
-func (r *recorder) allocate(c *service.FileCall) (refusal syscall.Errno) {
+func (r *recorder) allocate(c *protocol.FileCall) (refusal syscall.Errno) {
 	if c.Mode&^(keepSize|punchHole|zeroRange) != 0 {
 		r.giveUp("it moves a part of " + c.Path + " with fallocate")
 	}
@@ -125,7 +125,7 @@ func (r *recorder) allocate(c *service.FileCall) (refusal syscall.Errno) {
 }
 
 // mapFile lets the disk read the real file from now on, because the program can change it without a call.
-func (r *recorder) mapFile(c *service.FileCall) {
+func (r *recorder) mapFile(c *protocol.FileCall) {
 	if r.mapping[c.Inode] != 0 {
 		return
 	}
@@ -136,9 +136,9 @@ func (r *recorder) mapFile(c *service.FileCall) {
 }
 
 // name tells the disk about a call that changes a name or an attribute.
-func (r *recorder) name(c *service.FileCall) {
+func (r *recorder) name(c *protocol.FileCall) {
 	if c.Unlinked {
-		if c.Kind == service.Link {
+		if c.Kind == protocol.Link {
 			r.giveUp("it gives the name " + c.To + " to a file that had none")
 		}
 		return
@@ -147,33 +147,33 @@ func (r *recorder) name(c *service.FileCall) {
 	permissions := fs.FileMode(c.Mode).Perm()
 	var m wire.Message
 	switch c.Kind {
-	case service.Mkdir:
+	case protocol.Mkdir:
 		m = wire.Message{Op: wire.Mkdir, B: int64(permissions), Data: one}
-	case service.Remove:
+	case protocol.Remove:
 		m = wire.Message{Op: wire.Remove, Data: one}
-	case service.Rename:
+	case protocol.Rename:
 		m = wire.Message{Op: wire.Rename, Data: two}
-	case service.Link:
+	case protocol.Link:
 		m = wire.Message{Op: wire.Link, Data: two}
-	case service.Symlink:
-		m = wire.Message{Op: service.MakeSpecial, B: int64(fs.ModeSymlink), Data: two}
-	case service.Special:
-		m = wire.Message{Op: service.MakeSpecial, B: int64(fs.ModeSocket | permissions), Data: one}
+	case protocol.Symlink:
+		m = wire.Message{Op: protocol.MakeSpecial, B: int64(fs.ModeSymlink), Data: two}
+	case protocol.Special:
+		m = wire.Message{Op: protocol.MakeSpecial, B: int64(fs.ModeSocket | permissions), Data: one}
 		if c.Mode&syscall.S_IFMT == syscall.S_IFIFO {
 			m.B = int64(fs.ModeNamedPipe | permissions)
 		}
-	case service.Chmod:
+	case protocol.Chmod:
 		m = wire.Message{Op: wire.Chmod, A: int64(permissions), Data: one}
-	case service.Touch:
+	case protocol.Touch:
 		m = wire.Message{Op: wire.Touch, A: c.Time, Data: one}
 	}
 	r.open = ""
 	_ = r.send(m) // no fault refuses these
 }
 
-func (r *recorder) Sync(id int, c *service.FileCall) (waits bool, err syscall.Errno) {
+func (r *recorder) Sync(id int, c *protocol.FileCall) (waits bool, err syscall.Errno) {
 	m := wire.Message{Op: wire.SyncAll, ID: id}
-	if c.Kind == service.Sync {
+	if c.Kind == protocol.Sync {
 		if !r.selects(c) {
 			return false, 0
 		}

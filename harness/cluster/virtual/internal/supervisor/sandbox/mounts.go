@@ -13,7 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"raftlab/harness/cluster/virtual/internal/service"
+	"raftlab/harness/cluster/virtual/internal/supervisor/protocol"
 	"raftlab/harness/cluster/virtual/internal/supervisor/tracee"
 )
 
@@ -29,7 +29,7 @@ type tree struct {
 
 // mountAll gives the process and the spawner the root of the service. All sources are opened first. All targets are then looked up in the
 // new root, so that no link in an image leads out of it.
-func (p *process) mountAll(spec service.Spec) {
+func (p *process) mountAll(spec protocol.Spec) {
 	const plain = unix.MOUNT_ATTR_NOSUID | unix.MOUNT_ATTR_NODEV
 	root := p.mountRoot(spec)
 	// /proc is read-only, because its files in sys change the real machine if the user of the lab is root.
@@ -58,7 +58,7 @@ func (p *process) mountAll(spec service.Spec) {
 	p.furnish()
 }
 
-func (p *process) mountRoot(spec service.Spec) (fd int) {
+func (p *process) mountRoot(spec protocol.Spec) (fd int) {
 	if spec.Layer == "" {
 		root := p.bind(spec.Image, "/", unix.MOUNT_ATTR_RDONLY|unix.MOUNT_ATTR_NOSUID|unix.MOUNT_ATTR_NODEV)
 		p.must("mount "+spec.Image, unix.SYS_MOVE_MOUNT, root.fd, "", unix.AT_FDCWD, "/", unix.MOVE_MOUNT_F_EMPTY_PATH)

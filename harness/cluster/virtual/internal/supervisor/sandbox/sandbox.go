@@ -16,7 +16,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"raftlab/harness/cluster/virtual/internal/service"
+	"raftlab/harness/cluster/virtual/internal/supervisor/protocol"
 	"raftlab/harness/cluster/virtual/internal/supervisor/tracee"
 )
 
@@ -50,7 +50,7 @@ const Advice = "on Ubuntu, run `sudo sysctl kernel.apparmor_restrict_unprivilege
 	"systempaths to unconfined; or use containers as the backend"
 
 // New sets up a service with an IPv4 address. Each process in it gets the filter.
-func New(spec service.Spec, address uint32, filter []unix.SockFilter) *Sandbox {
+func New(spec protocol.Spec, address uint32, filter []unix.SockFilter) *Sandbox {
 	pid, err := syscall.ForkExec("/proc/self/exe", []string{"raftlab-spawner"}, &syscall.ProcAttr{Dir: "/", Sys: &syscall.SysProcAttr{
 		Ptrace: true, Setsid: true, Pdeathsig: unix.SIGKILL,
 		Cloneflags:  unix.CLONE_NEWUSER | unix.CLONE_NEWNS | unix.CLONE_NEWNET | unix.CLONE_NEWIPC | unix.CLONE_NEWUTS,
@@ -208,7 +208,7 @@ func (s *Sandbox) Idle() {
 }
 
 // Start starts a command. The first one becomes process 1. It returns an error if the command cannot be executed.
-func (s *Sandbox) Start(c service.Command) (Started, error) {
+func (s *Sandbox) Start(c protocol.Command) (Started, error) {
 	p := s.first
 	s.first = nil
 	if p == nil {
@@ -248,7 +248,7 @@ func (p *process) pipe(stream int) int {
 	return own
 }
 
-func (p *process) execute(c service.Command) error {
+func (p *process) execute(c protocol.Command) error {
 	if len(c.Args) == 0 {
 		return errors.New("the command is empty")
 	}
@@ -275,7 +275,7 @@ func (p *process) execute(c service.Command) error {
 }
 
 // candidates returns the paths at which the program may be.
-func candidates(c service.Command) (paths []string) {
+func candidates(c protocol.Command) (paths []string) {
 	if strings.Contains(c.Args[0], "/") {
 		return c.Args[:1]
 	}

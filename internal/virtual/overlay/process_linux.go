@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"raftlab/internal/overlay/wire"
+	"raftlab/internal/virtual/wire"
 )
 
 // Start starts a program that was built with the overlay. It calls prepare to fill in the Page for the first turn, which begins at once.

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"syscall"
 
-	"raftlab/internal/overlay/wire"
+	"raftlab/internal/virtual/wire"
 )
 
 //go:embed _check/main.go

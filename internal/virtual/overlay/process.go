@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"raftlab/internal/overlay/wire"
+	"raftlab/internal/virtual/wire"
 )
 
 // patience is the real time that a program may need for one turn. A usual turn takes microseconds, but the machine may be busy.

@@ -6,7 +6,7 @@ import (
 	"os"
 	"syscall"
 
-	"raftlab/internal/overlay/wire"
+	"raftlab/internal/virtual/wire"
 )
 
 // Start refuses, so no Process exists on this platform.

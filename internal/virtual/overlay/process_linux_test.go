@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"raftlab/internal/overlay/wire"
+	"raftlab/internal/virtual/wire"
 )
 
 // The program sleep stands for a loop that never asks for its turn. If nothing kills it, it exits with 0.

@@ -1,4 +1,6 @@
-package overlay
+// Package machine describes the machines of a run in virtual time, and the trace that they leave. The commands of raftlab fill in a Setup
+// from a compose file, and package harness/cluster/virtual executes it.
+package machine
 
 import (
 	"io"

@@ -1,11 +1,11 @@
-package service
+package protocol
 
 import (
 	"math/rand/v2"
 	"syscall"
 	"time"
 
-	"raftlab/internal/overlay/wire"
+	"raftlab/internal/virtual/wire"
 )
 
 // Lab is the way from a supervisor to the conductor. It sets Message.At.

@@ -1,7 +1,7 @@
 // Command build compiles a program for virtual time. `make install` uses it for the raftd that raftlab carries, and the mutation suite
 // for a raftd with the flag -overlay=FILE.
 //
-//	go run ./internal/overlay/build OUTPUT PACKAGE [FLAGS OF GO BUILD]
+//	go run ./internal/virtual/overlay/build OUTPUT PACKAGE [FLAGS OF GO BUILD]
 package main
 
 import (
@@ -11,7 +11,7 @@ import (
 	"os"
 	"strings"
 
-	"raftlab/internal/overlay"
+	"raftlab/internal/virtual/overlay"
 )
 
 func main() {

@@ -16,11 +16,13 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"raftlab/internal/virtual/wire"
 )
 
 // added contains the files that the overlay adds to the standard library. The go command ignores the folder _std because of its name.
 //
-//go:embed _std wire/wire.go
+//go:embed _std
 var added embed.FS
 
 // generate returns the changed and the new files of the standard library in the directory src, by their paths below it.
@@ -55,16 +57,14 @@ func generate(src string, patches []patch) (map[string][]byte, error) {
 
 // eachAdded visits the new files in a fixed order, with their paths in the standard library.
 func eachAdded(visit func(name string, text []byte)) error {
+	visit(path.Join(guestPackage, "wire", "wire.go"), wire.Source)
+
 	return fs.WalkDir(added, ".", func(name string, entry fs.DirEntry, err error) error {
 		if err != nil || entry.IsDir() {
 			return err
 		}
 		text, err := added.ReadFile(name)
-		below, isStd := strings.CutPrefix(name, "_std/")
-		if !isStd {
-			below = path.Join(guestPackage, name)
-		}
-		visit(below, text)
+		visit(strings.TrimPrefix(name, "_std/"), text)
 		return err
 	})
 }

@@ -10,7 +10,7 @@
 //
 // To move to a new release of Go:
 //
-//  1. Add it to `releases` and to the test, and run `go test ./internal/overlay`. The test names each patch that has lost its place.
+//  1. Add it to `releases` and to the test, and run `go test ./internal/virtual/overlay`. The test names each patch that has lost its place.
 //  2. Read the reason beside that patch in patches.go, and find the new place. `releases` has the patches for single releases.
 //  3. Read the changes of runtime/{proc,synctest,time,select,rand,sema}.go, internal/runtime/maps, internal/poll and sync. Look for new
 //     random numbers, orders that depend on addresses, real clocks, and goroutines of the runtime that run code of the program.

@@ -1,16 +1,16 @@
-// Package service is what the lab and a supervisor say to each other, beyond package wire.
+// Package protocol is what the lab and a supervisor say to each other, beyond package wire.
 //
 // A supervisor runs the unmodified programs of one service. To the conductor it is an overlay.Process like any other: it has a Page, takes
 // turns, asks questions, and sends the same messages for sockets. It ends when the main command does, with the exit code of that command.
 //
 // Of the Page, it reads Seed, Preempt (one of so many calls lets another thread run), Stall, Address, Buffer, From, Now and Skew. The wall
 // clock of the service shows the time of the lab plus Skew.
-package service
+package protocol
 
 import (
 	"encoding/json"
 
-	"raftlab/internal/overlay/wire"
+	"raftlab/internal/virtual/wire"
 )
 
 // Spec is what a service finds at its start. Paths of the real machine are absolute.
