@@ -12,7 +12,7 @@ import (
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/verdict"
 	"raftlab/harness"
-	"raftlab/internal/service"
+	"raftlab/internal/containers"
 )
 
 // This file has the steps in which the run of an application differs from that of a cluster. Each container is a node, and an
@@ -29,7 +29,7 @@ const startPatience = 2 * time.Minute
 // awaitApplication waits until all services work.
 func (p *run) awaitApplication(ctx context.Context) error {
 	system, _ := harness.Capability[*application.System](p.System)
-	host, ok := p.Cluster.(service.Host)
+	host, ok := p.Cluster.(containers.Host)
 	if !ok {
 		return fmt.Errorf("an application needs a compose project: %w", harness.ErrUnsupported)
 	}
@@ -123,7 +123,7 @@ func (p *run) stopApplication(ctx context.Context) {
 
 // noteHealthy remembers the services beside a cluster that pass a health check before the faults.
 func (p *run) noteHealthy(ctx context.Context) (err error) {
-	if host, ok := p.Cluster.(service.Host); ok && len(p.Schedule.Events) > 0 {
+	if host, ok := p.Cluster.(containers.Host); ok && len(p.Schedule.Events) > 0 {
 		p.healthy, err = application.Healthy(ctx, host.Inside(), harness.Services(p.Cluster))
 	}
 	return err
@@ -136,5 +136,5 @@ func (p *run) awaitHealthy(ctx context.Context) {
 	}
 	bound := cmp.Or(p.Bounds.Converge, max(Bounds{}.Or(0, harness.Pace{}).Converge, p.Pace.Recovery)) // the nodes have recovered already
 	defer p.waiting(fmt.Sprintf("the health checks of %s, at most %v", humanize.List(p.healthy), bound), nil)()
-	p.record.Beside = application.AwaitHealthy(ctx, p.Cluster.(service.Host).Inside(), p.healthy, bound, time.Now().Add(-p.recorder.Now()))
+	p.record.Beside = application.AwaitHealthy(ctx, p.Cluster.(containers.Host).Inside(), p.healthy, bound, time.Now().Add(-p.recorder.Now()))
 }

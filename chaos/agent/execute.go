@@ -13,20 +13,20 @@ import (
 	"syscall"
 	"time"
 
-	"raftlab/internal/service"
+	"raftlab/internal/containers"
 )
 
-// runExecute executes each service.Request on stdin, and prints its service.Output. A start through the container engine would cost more
+// runExecute executes each containers.Request on stdin, and prints its containers.Output. A start through the container engine would cost more
 // than most commands of a load. The end of stdin kills the program that runs.
 func runExecute(stdin io.Reader, stdout io.Writer) error {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
-	requests := make(chan service.Request)
+	requests := make(chan containers.Request)
 	go func() {
 		defer close(requests)
 		defer cancel()
 		for lines := json.NewDecoder(stdin); ; {
-			var r service.Request
+			var r containers.Request
 			if lines.Decode(&r) != nil || len(r.Args) == 0 {
 				return
 			}
@@ -45,8 +45,8 @@ func runExecute(stdin io.Reader, stdout io.Writer) error {
 // notExecuted is the exit code of a shell for a program that it cannot find.
 const notExecuted = 127
 
-func execute(ctx context.Context, r service.Request) service.Output {
-	var stdout, stderr service.Kept
+func execute(ctx context.Context, r containers.Request) containers.Output {
+	var stdout, stderr containers.Kept
 	c := exec.CommandContext(ctx, r.Args[0], r.Args[1:]...)
 	c.Env, c.Stdout, c.Stderr = append(os.Environ(), r.Env...), &stdout, &stderr
 	c.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
@@ -54,9 +54,9 @@ func execute(ctx context.Context, r service.Request) service.Output {
 	c.WaitDelay = time.Second // a process in the background may keep the pipes open
 	err := c.Run()
 	if c.ProcessState == nil {
-		return service.Output{Exit: notExecuted, Stderr: err.Error()}
+		return containers.Output{Exit: notExecuted, Stderr: err.Error()}
 	}
-	out := service.Output{Exit: c.ProcessState.ExitCode(), Stdout: stdout.String(), Stderr: stderr.String()}
+	out := containers.Output{Exit: c.ProcessState.ExitCode(), Stdout: stdout.String(), Stderr: stderr.String()}
 	if ended := (*exec.ExitError)(nil); errors.As(err, &ended) && !ended.Exited() {
 		out.Exit = 128 + int(ended.Sys().(syscall.WaitStatus).Signal())
 	}

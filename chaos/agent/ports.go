@@ -17,7 +17,7 @@ import (
 	"strconv"
 	"strings"
 
-	"raftlab/internal/service"
+	"raftlab/internal/containers"
 )
 
 // socket is a row of the tables that Documentation/networking/proc_net_tcp.rst of Linux describes.
@@ -79,9 +79,9 @@ func runConnections(proc string, stdout io.Writer) error {
 	if err != nil {
 		return err
 	}
-	ports, all := listeningPorts(sockets), []service.Connection{}
+	ports, all := listeningPorts(sockets), []containers.Connection{}
 	for _, s := range sockets {
-		c := service.Connection{Peer: s.remote.Addr().Unmap(), Accepted: slices.Contains(ports, int(s.local.Port()))}
+		c := containers.Connection{Peer: s.remote.Addr().Unmap(), Accepted: slices.Contains(ports, int(s.local.Port()))}
 		if !s.listens && !slices.Contains(all, c) {
 			all = append(all, c)
 		}

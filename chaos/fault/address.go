@@ -8,7 +8,7 @@ import (
 	"syscall"
 
 	"raftlab/harness"
-	"raftlab/internal/service"
+	"raftlab/internal/containers"
 )
 
 // NewAddress restarts a container with another IP address, as each deployment does. A client that has looked up the name only once then
@@ -28,7 +28,7 @@ type newAddress struct{ before, after map[string][]netip.Addr }
 func readAddresses(ctx context.Context, i *Injection) (map[string][]netip.Addr, error) {
 	found := map[string][]netip.Addr{}
 	return found, each(i.Nodes, "read the address of", func(node string) error {
-		state, err := i.Cluster.(service.Host).Inside().State(ctx, node)
+		state, err := i.Cluster.(containers.Host).Inside().State(ctx, node)
 		if err == nil && !state.Movable {
 			err = fmt.Errorf("the compose file fixes its address: %w", harness.ErrUnsupported)
 		}
@@ -45,7 +45,7 @@ func (a *newAddress) Apply(ctx context.Context, i *Injection) (err error) {
 		if _, err := end(ctx, i, node, syscall.SIGKILL); err != nil {
 			return err
 		}
-		return i.Cluster.(service.Host).Inside().Displace(ctx, node)
+		return i.Cluster.(containers.Host).Inside().Displace(ctx, node)
 	})
 }
 

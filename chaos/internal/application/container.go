@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/humanize"
-	"raftlab/internal/service"
+	"raftlab/internal/containers"
 )
 
 // container is what a Watch knows about one container. Watch.mu guards the fields below `name`. Only its own goroutine writes them, except
@@ -18,7 +18,7 @@ import (
 type container struct {
 	name string
 
-	state    service.State
+	state    containers.State
 	born     time.Time // its start time when all services had started
 	job      bool
 	usual    map[int]Answer // by port
@@ -114,7 +114,7 @@ func (w *Watch) look(ctx context.Context, c *container, began time.Time) sight {
 }
 
 func (w *Watch) readLog(ctx context.Context, c *container) error {
-	return w.inside.Lines(ctx, c.name, c.log.read, func(line service.Line) {
+	return w.inside.Lines(ctx, c.name, c.log.read, func(line containers.Line) {
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		c.log.add(line, w.firstFault)
@@ -131,7 +131,7 @@ var toolName = regexp.MustCompile(`(?i)(^|[-_.])(\w*tests?|tester|specs?|e2e|loa
 // jobPatience is the longest wait for the end of a container that looks like a job.
 const jobPatience = time.Minute
 
-func (w *Watch) lookAtProcess(c *container, state service.State, began time.Time) sight {
+func (w *Watch) lookAtProcess(c *container, state containers.State, began time.Time) sight {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	restarted := !c.state.Started.IsZero() && !state.Started.Equal(c.state.Started) && !c.struck && !c.revived
@@ -202,7 +202,7 @@ func (w *Watch) lookAtHealth(ctx context.Context, c *container, began time.Time)
 var lacksProgram = regexp.MustCompile(`(?m)sh: .*: (command )?not found$|executable file not found`)
 
 // exitText returns the exit code, and the end of what a program has said.
-func exitText(out service.Output) string {
+func exitText(out containers.Output) string {
 	said := strings.TrimSpace(out.Stderr)
 	if said == "" {
 		said = strings.TrimSpace(out.Stdout)

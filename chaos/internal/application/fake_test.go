@@ -15,25 +15,25 @@ import (
 	"time"
 
 	"raftlab/harness"
-	"raftlab/internal/service"
+	"raftlab/internal/containers"
 	"raftlab/linearizability"
 )
 
 // project imitates the containers api, db and worker in virtual time. Each function that is not nil replaces the behaviour of a correct
 // application. It gets the time since the heal of the fault, which is negative before.
 type project struct {
-	service.Containers
+	containers.Containers
 	began  time.Time
 	extra  string // the name of a fourth container
 	victim string // of the fault, instead of db
 
-	state  func(name string, since time.Duration, s *service.State)
-	health func(since time.Duration) service.Output // of api
-	answer func(since time.Duration) Answer         // of api
-	log    func(since time.Duration) string         // of worker, asked every 100 ms
-	check  func(since time.Duration) service.Output // of each invariant
+	state  func(name string, since time.Duration, s *containers.State)
+	health func(since time.Duration) containers.Output // of api
+	answer func(since time.Duration) Answer            // of api
+	log    func(since time.Duration) string            // of worker, asked every 100 ms
+	check  func(since time.Duration) containers.Output // of each invariant
 	port   func(endpoint string, how scheme, since time.Duration) Answer
-	load   func(ctx context.Context, since time.Duration) service.Output
+	load   func(ctx context.Context, since time.Duration) containers.Output
 
 	mu   sync.Mutex
 	ids  []string
@@ -51,8 +51,8 @@ func (p *project) Names() []string { return strings.Fields("api db worker " + p.
 
 func addressOf(name string) netip.Addr { return netip.AddrFrom4([4]byte{10, 0, 0, name[0]}) }
 
-func (p *project) State(_ context.Context, name string) (service.State, error) {
-	s := service.State{Service: name, Running: true, Started: p.began, Addresses: []netip.Addr{addressOf(name)}}
+func (p *project) State(_ context.Context, name string) (containers.State, error) {
+	s := containers.State{Service: name, Running: true, Started: p.began, Addresses: []netip.Addr{addressOf(name)}}
 	if name == "api" {
 		s.Ports, s.HealthCheck, s.HealthTimeout = []int{80}, []string{"health"}, time.Second
 	}
@@ -83,49 +83,49 @@ func (p *project) ask(_ context.Context, endpoint string, how scheme) Answer {
 	return p.answer(p.since())
 }
 
-func (p *project) Run(_ context.Context, _ string, args []string) (service.Output, error) {
+func (p *project) Run(_ context.Context, _ string, args []string) (containers.Output, error) {
 	do := p.check
 	if args[0] == "health" {
 		do = p.health
 	}
 	if do == nil {
-		return service.Output{}, nil
+		return containers.Output{}, nil
 	}
 	return do(p.since()), nil
 }
 
-func (p *project) Lines(_ context.Context, name string, after time.Time, each func(service.Line)) error {
+func (p *project) Lines(_ context.Context, name string, after time.Time, each func(containers.Line)) error {
 	for at := p.began; p.log != nil && name == "worker" && !at.After(time.Now()); at = at.Add(100 * time.Millisecond) {
 		if text := p.log(at.Sub(p.began) - healAt); text != "" && at.After(after) {
-			each(service.Line{At: at, Text: text})
+			each(containers.Line{At: at, Text: text})
 		}
 	}
 	return nil
 }
 
-func (*project) Connections(_ context.Context, name string) ([]service.Connection, error) {
-	return map[string][]service.Connection{
+func (*project) Connections(_ context.Context, name string) ([]containers.Connection, error) {
+	return map[string][]containers.Connection{
 		"db":     {{Peer: addressOf("api"), Accepted: true}, {Peer: netip.MustParseAddr("10.0.0.1"), Accepted: true}},
 		"worker": {{Peer: addressOf("db")}},
 	}[name], nil
 }
 
-func (p *project) Twin(context.Context, string, string, []string) (service.Twin, error) {
+func (p *project) Twin(context.Context, string, string, []string) (containers.Twin, error) {
 	return shell{p}, nil
 }
 
 type shell struct{ *project }
 
-func (s shell) Open(context.Context) (service.Shell, error) { return s, nil }
-func (shell) Close()                                        {}
+func (s shell) Open(context.Context) (containers.Shell, error) { return s, nil }
+func (shell) Close()                                           {}
 
-func (s shell) Run(ctx context.Context, r service.Request) (service.Output, error) {
+func (s shell) Run(ctx context.Context, r containers.Request) (containers.Output, error) {
 	s.mu.Lock()
 	s.ids, s.args = append(s.ids, r.Env...), append(s.args, r.Args)
 	s.mu.Unlock()
 	pass(ctx, 50*time.Millisecond)
 	if s.load == nil {
-		return service.Output{}, nil
+		return containers.Output{}, nil
 	}
 	return s.load(ctx, s.since()), ctx.Err()
 }

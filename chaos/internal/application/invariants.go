@@ -10,14 +10,14 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/humanize"
-	"raftlab/internal/service"
+	"raftlab/internal/containers"
 )
 
 // invariant is a Rule during a run. Watch.mu guards its fields.
 type invariant struct {
 	Invariant
 	hosts    []*container
-	twin     service.Twin // instead of the hosts, if they are jobs
+	twin     containers.Twin // instead of the hosts, if they are jobs
 	held, at time.Time
 	before   string // its output before the load began
 	pending  string // what the end of the run still waits for
@@ -80,16 +80,16 @@ func (w *Watch) place(ctx context.Context, rule Rule) (i *invariant, err error) 
 	return i, err
 }
 
-func (w *Watch) execute(ctx context.Context, i *invariant, host *container) (service.Output, error) {
+func (w *Watch) execute(ctx context.Context, i *invariant, host *container) (containers.Output, error) {
 	if i.twin == nil {
 		return w.inside.Run(ctx, host.name, i.Args)
 	}
 	shell, err := i.twin.Open(ctx)
 	if err != nil {
-		return service.Output{}, err
+		return containers.Output{}, err
 	}
 	defer shell.Close()
-	return shell.Run(ctx, service.Request{Args: i.Args})
+	return shell.Run(ctx, containers.Request{Args: i.Args})
 }
 
 // try executes an invariant once. `ran` is false if it has no result.
@@ -131,7 +131,7 @@ func (w *Watch) try(ctx context.Context, i *invariant) (output string, ran bool)
 
 // read returns the violation that a command has printed, or why it has no result. Like diff, a script may also report a violation with the
 // exit code 1. This counts only while all works, because test runners report a lost connection in the same way.
-func read(out service.Output, calm bool) (violation, problem string) {
+func read(out containers.Output, calm bool) (violation, problem string) {
 	stdout, stderr := strings.TrimSpace(out.Stdout), strings.TrimSpace(out.Stderr)
 	switch {
 	case stdout != "" && stderr != "" && out.Exit == 0 && !calm: // a script may have compared the empty output of a query that failed

@@ -13,7 +13,7 @@ import (
 
 	"raftlab/chaos/internal/humanize"
 	"raftlab/harness"
-	"raftlab/internal/service"
+	"raftlab/internal/containers"
 	"raftlab/linearizability"
 )
 
@@ -23,7 +23,7 @@ const IDVariable = "RAFTLAB_ID"
 // load is the command that runs beside one service. Watch.mu guards the fields below `twin`.
 type load struct {
 	Command
-	twin service.Twin
+	twin containers.Twin
 
 	running   map[int64]execution // by the id of the operation
 	successes []time.Time         // when the successes since the latest failure began
@@ -174,7 +174,7 @@ func (d *driver) Dial(node string, _ func(context.Context) (string, error)) (har
 type client struct {
 	w     *Watch
 	load  *load
-	shell service.Shell // nil before the first operation, and after one that was killed
+	shell containers.Shell // nil before the first operation, and after one that was killed
 }
 
 // Do has the outcome Unknown for a command that fails, because it may have done a part of its work.
@@ -200,13 +200,13 @@ func (c *client) Do(ctx context.Context, op linearizability.Operation) lineariza
 	return linearizability.Result{Outcome: linearizability.OK}
 }
 
-func (c *client) execute(ctx context.Context, id string) (out service.Output, err error) {
+func (c *client) execute(ctx context.Context, id string) (out containers.Output, err error) {
 	if c.shell == nil {
 		if c.shell, err = c.load.twin.Open(ctx); err != nil {
 			return out, err
 		}
 	}
-	out, err = c.shell.Run(ctx, service.Request{Args: withID(c.load.Args, id), Env: []string{IDVariable + "=" + id}})
+	out, err = c.shell.Run(ctx, containers.Request{Args: withID(c.load.Args, id), Env: []string{IDVariable + "=" + id}})
 	if err != nil || ctx.Err() != nil {
 		c.Close()
 	}

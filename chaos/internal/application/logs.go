@@ -10,7 +10,7 @@ import (
 	"time"
 	"unicode"
 
-	"raftlab/internal/service"
+	"raftlab/internal/containers"
 )
 
 // alarming matches the words with which programs report errors. `harmless` matches those words where they say that there is none.
@@ -59,7 +59,7 @@ func (l *errorLog) of(kind string) *complaint {
 	return l.kinds[kind]
 }
 
-func (l *errorLog) add(line service.Line, firstFault time.Time) {
+func (l *errorLog) add(line containers.Line, firstFault time.Time) {
 	l.read = later(l.read, line.At)
 	if !alarming.MatchString(line.Text) || !alarming.MatchString(harmless.ReplaceAllString(line.Text, "")) {
 		return
@@ -245,7 +245,7 @@ func (w *Watch) linesAbout(ctx context.Context, output string, zero time.Time) (
 		return nil
 	}
 	for _, c := range w.containers {
-		_ = w.inside.Lines(ctx, c.name, time.Time{}, func(line service.Line) { // the run reports a log that cannot be read
+		_ = w.inside.Lines(ctx, c.name, time.Time{}, func(line containers.Line) { // the run reports a log that cannot be read
 			if clues.MatchString(line.Text) {
 				all = append(all, LogLine{line.At.Sub(zero), c.name, shorten(line.Text)})
 			}

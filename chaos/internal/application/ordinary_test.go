@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"raftlab/internal/service"
+	"raftlab/internal/containers"
 )
 
 func TestAServiceThatEndsAtItsStartIsNoJob(t *testing.T) {
@@ -16,7 +16,7 @@ func TestAServiceThatEndsAtItsStartIsNoJob(t *testing.T) {
 		exit    int
 		refused bool
 	}{{"worker", 1, true}, {"api", 0, true}, {"tests", 1, false}} {
-		p := &project{extra: "tests", state: func(name string, _ time.Duration, s *service.State) { s.Running, s.Exit = name != c.name, c.exit }}
+		p := &project{extra: "tests", state: func(name string, _ time.Duration, s *containers.State) { s.Running, s.Exit = name != c.name, c.exit }}
 		_, err := p.run(t, System{Load: []Command{{Service: c.name, Args: []string{"buy"}}}})
 		if (err != nil) != c.refused {
 			t.Errorf("%s has ended with the code %d, and the error is %v", c.name, c.exit, err)
@@ -25,13 +25,13 @@ func TestAServiceThatEndsAtItsStartIsNoJob(t *testing.T) {
 }
 
 func TestASlowJobIsNoTrouble(t *testing.T) {
-	for name, change := range map[string]func(*service.State){
-		"migrate":       func(s *service.State) { s.Policy = true }, // on-failure, to wait for the database
-		"seed":          func(s *service.State) { s.HealthCheck = []string{"of the image"} },
-		"collectstatic": func(*service.State) {},
-		"geodata":       func(s *service.State) { s.Once = true },
+	for name, change := range map[string]func(*containers.State){
+		"migrate":       func(s *containers.State) { s.Policy = true }, // on-failure, to wait for the database
+		"seed":          func(s *containers.State) { s.HealthCheck = []string{"of the image"} },
+		"collectstatic": func(*containers.State) {},
+		"geodata":       func(s *containers.State) { s.Once = true },
 	} {
-		p := &project{extra: name, state: func(asked string, since time.Duration, s *service.State) {
+		p := &project{extra: name, state: func(asked string, since time.Duration, s *containers.State) {
 			if asked == name {
 				s.Running = since+healAt < 12*time.Second
 				change(s)
@@ -46,7 +46,7 @@ func TestASlowJobIsNoTrouble(t *testing.T) {
 
 func TestAStartThatComposeHasWaitedForCountsForTheLimit(t *testing.T) {
 	p := &project{
-		state:  func(_ string, _ time.Duration, s *service.State) { s.Started = s.Started.Add(-40 * time.Second) },
+		state:  func(_ string, _ time.Duration, s *containers.State) { s.Started = s.Started.Add(-40 * time.Second) },
 		health: during(40*time.Second, failed, fine),
 	}
 	if r, err := p.run(t, System{}); err != nil || len(r.Troubles()) > 0 {
@@ -55,7 +55,7 @@ func TestAStartThatComposeHasWaitedForCountsForTheLimit(t *testing.T) {
 }
 
 func TestASlowLoadThatTheLabHasKilledGetsTimeToSucceed(t *testing.T) {
-	p := &project{load: func(ctx context.Context, since time.Duration) service.Output {
+	p := &project{load: func(ctx context.Context, since time.Duration) containers.Output {
 		pass(ctx, 50*time.Second)
 		if since > 0 && since < 50*time.Second { // the fault begins only after the first success, so it meets the second executions
 			pass(ctx, never)
@@ -97,7 +97,9 @@ func TestAnErrorThatAFaultHasOnlyPutOffIsNotNew(t *testing.T) {
 	for period, want := range map[time.Duration]int{10 * time.Second: 0, time.Second: 1} {
 		p := &project{
 			victim: "worker", health: during(22*time.Second, failed, fine), log: every(period, period, never, "failed to send telemetry"),
-			state: func(_ string, _ time.Duration, s *service.State) { s.Started = s.Started.Add(faultAt - 9*time.Second) },
+			state: func(_ string, _ time.Duration, s *containers.State) {
+				s.Started = s.Started.Add(faultAt - 9*time.Second)
+			},
 		}
 		if r, _ := p.run(t, System{}); len(r.Troubles()) != want {
 			t.Errorf("with an error every %v, the troubles are %v", period, r.Troubles())
@@ -113,9 +115,9 @@ var rules = []Rule{
 func TestAServiceThatStaysDownHidesNoViolation(t *testing.T) {
 	for _, lost := range []bool{false, true} {
 		p := new(project)
-		p.state = atWorker(func(_ time.Duration, s *service.State) { s.Running = p.started.Load() })
-		p.check = func(since time.Duration) service.Output {
-			return during(never, service.Output{Stdout: map[bool]string{true: "4711"}[lost || !p.started.Load()]}, fine)(since)
+		p.state = atWorker(func(_ time.Duration, s *containers.State) { s.Running = p.started.Load() })
+		p.check = func(since time.Duration) containers.Output {
+			return during(never, containers.Output{Stdout: map[bool]string{true: "4711"}[lost || !p.started.Load()]}, fine)(since)
 		}
 		r, _ := p.run(t, System{Rules: rules[1:]})
 		if i := r.Invariants[0]; !i.Final || (i.Output != "") != lost || !slices.Equal(symptoms(r), []string{"worker: down"}) {
@@ -125,7 +127,7 @@ func TestAServiceThatStaysDownHidesNoViolation(t *testing.T) {
 }
 
 func TestWorkThatABrokenServiceLeavesUndoneIsNoViolation(t *testing.T) {
-	p := &project{health: during(never, failed, fine), check: during(never, service.Output{Stdout: "4711"}, fine)}
+	p := &project{health: during(never, failed, fine), check: during(never, containers.Output{Stdout: "4711"}, fine)}
 	r, _ := p.run(t, System{Rules: rules})
 	if always, eventually := r.Invariants[0], r.Invariants[1]; always.Output == "" || eventually.Output != "" || eventually.Final {
 		t.Errorf("the invariants are %+v", r.Invariants)
@@ -134,9 +136,9 @@ func TestWorkThatABrokenServiceLeavesUndoneIsNoViolation(t *testing.T) {
 
 func TestAnInvariantCanUseTheImageOfAJob(t *testing.T) {
 	p := &project{
-		extra: "migrate", state: func(name string, _ time.Duration, s *service.State) { s.Running = name != "migrate" },
-		load: func(_ context.Context, since time.Duration) service.Output {
-			return during(never, service.Output{Stdout: "4711"}, fine)(since)
+		extra: "migrate", state: func(name string, _ time.Duration, s *containers.State) { s.Running = name != "migrate" },
+		load: func(_ context.Context, since time.Duration) containers.Output {
+			return during(never, containers.Output{Stdout: "4711"}, fine)(since)
 		},
 	}
 	r, err := p.run(t, System{Rules: []Rule{{Name: "rule", Command: Command{Service: "migrate", Args: []string{"check"}}}}})
@@ -146,11 +148,11 @@ func TestAnInvariantCanUseTheImageOfAJob(t *testing.T) {
 }
 
 func TestAHealthCheckThatHasNeverPassedIsNamedAndDoesNotCount(t *testing.T) {
-	noCurl := service.Output{Exit: 1, Stderr: "/bin/sh: 1: curl: not found\n"}
+	noCurl := containers.Output{Exit: 1, Stderr: "/bin/sh: 1: curl: not found\n"}
 	for name, p := range map[string]*project{
-		"no program": {health: func(time.Duration) service.Output { return noCurl }},
-		"unhealthy": {health: func(time.Duration) service.Output { return failed },
-			state: func(_ string, _ time.Duration, s *service.State) { s.Unhealthy = true }},
+		"no program": {health: func(time.Duration) containers.Output { return noCurl }},
+		"unhealthy": {health: func(time.Duration) containers.Output { return failed },
+			state: func(_ string, _ time.Duration, s *containers.State) { s.Unhealthy = true }},
 	} {
 		r, err := p.run(t, System{})
 		if err != nil || len(r.Troubles()) > 0 || r.Bound != boundMin || !strings.Contains(r.DataChecked(), "api fails its health check") {
@@ -165,7 +167,7 @@ func TestAHealthCheckThatHasNeverPassedIsNamedAndDoesNotCount(t *testing.T) {
 
 func TestATroubleComesWithTheErrorThatItsLogEndsWith(t *testing.T) {
 	p := &project{
-		state: atWorker(func(since time.Duration, s *service.State) { s.Running, s.Exit = since < -time.Second, 1 }),
+		state: atWorker(func(since time.Duration, s *containers.State) { s.Running, s.Exit = since < -time.Second, 1 }),
 		log: func(since time.Duration) string {
 			return map[time.Duration]string{-10 * time.Second: "error: no telemetry", -2 * time.Second: "Traceback",
 				-1900 * time.Millisecond: "ConnectionError: db", -1500 * time.Millisecond: "error: no telemetry"}[since]

@@ -11,7 +11,7 @@ import (
 	"slices"
 	"time"
 
-	"raftlab/internal/service"
+	"raftlab/internal/containers"
 )
 
 // Answer is how a port has answered: a status of HTTP, or one of the constants.
@@ -96,7 +96,7 @@ const handshakeTimeout = 2 * time.Second
 type dialer func(ctx context.Context, network, address string) (net.Conn, error)
 
 // dialerOf uses the network of this machine, unless the containers have one of their own.
-func dialerOf(inside service.Containers) dialer {
+func dialerOf(inside containers.Containers) dialer {
 	if own, ok := inside.(interface {
 		Dial(ctx context.Context, network, address string) (net.Conn, error)
 	}); ok {

@@ -14,13 +14,13 @@ import (
 	"testing"
 	"time"
 
-	"raftlab/internal/service"
+	"raftlab/internal/containers"
 )
 
 // redirecting returns a project whose port 80 only redirects to its port 443, which has these answers with TLS.
 func redirecting(without Answer, with func(time.Duration) Answer) *project {
 	return &project{
-		state: func(name string, _ time.Duration, s *service.State) {
+		state: func(name string, _ time.Duration, s *containers.State) {
 			if name == "api" {
 				s.Ports = []int{80, 443}
 			}

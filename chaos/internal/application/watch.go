@@ -12,13 +12,13 @@ import (
 
 	"raftlab/chaos/internal/humanize"
 	"raftlab/harness"
-	"raftlab/internal/service"
+	"raftlab/internal/containers"
 )
 
 // Watch follows the containers of a project through a run. Call AwaitStart, StartLoad and WarmUp; then Strike, Healed and Recover for each
 // fault; then Settle; and in any case Stop.
 type Watch struct {
-	inside     service.Containers
+	inside     containers.Containers
 	system     *System // nil if the Watch looks only at the health checks of the services beside a cluster
 	ask        func(ctx context.Context, endpoint string, how scheme) Answer
 	containers []*container
@@ -51,11 +51,11 @@ type Watch struct {
 }
 
 // New begins to watch the containers of an application. If `bound` is zero, the time for a recovery depends on the time of the start.
-func New(inside service.Containers, system *System, bound time.Duration) *Watch {
+func New(inside containers.Containers, system *System, bound time.Duration) *Watch {
 	return newWatch(inside, system, inside.Names(), bound, dialerOf(inside).askPort)
 }
 
-func newWatch(inside service.Containers, system *System, names []string, bound time.Duration, ask func(context.Context, string,
+func newWatch(inside containers.Containers, system *System, names []string, bound time.Duration, ask func(context.Context, string,
 	scheme) Answer) *Watch {
 	w := &Watch{inside: inside, system: system, ask: ask, bound: bound, began: time.Now(), warm: system == nil}
 	w.ctx, w.stop = context.WithCancel(context.Background())
@@ -71,7 +71,7 @@ func newWatch(inside service.Containers, system *System, names []string, bound t
 }
 
 // Healthy returns those containers that the engine calls healthy.
-func Healthy(ctx context.Context, inside service.Containers, names []string) (healthy []string, err error) {
+func Healthy(ctx context.Context, inside containers.Containers, names []string) (healthy []string, err error) {
 	for _, name := range names {
 		state, err := inside.State(ctx, name)
 		if err != nil {
@@ -85,7 +85,7 @@ func Healthy(ctx context.Context, inside service.Containers, names []string) (he
 }
 
 // AwaitHealthy waits until containers that were healthy before the faults at a cluster are so again. The clock of the run began at `zero`.
-func AwaitHealthy(ctx context.Context, inside service.Containers, names []string, bound time.Duration, zero time.Time) *Record {
+func AwaitHealthy(ctx context.Context, inside containers.Containers, names []string, bound time.Duration, zero time.Time) *Record {
 	w := newWatch(inside, nil, names, bound, dialerOf(inside).askPort)
 	w.await(ctx, wait{since: time.Now(), limit: time.Now().Add(bound)})
 	return w.Stop(ctx, zero)
@@ -299,7 +299,7 @@ func (w *Watch) UntilBroken(ctx context.Context) (context.Context, context.Cance
 // FindLinks learns from the connections of the containers which service talks to which.
 func (w *Watch) FindLinks(ctx context.Context) {
 	w.mu.Lock()
-	states := map[string]service.State{}
+	states := map[string]containers.State{}
 	for _, c := range w.running() {
 		if len(c.state.Addresses) > 0 {
 			states[c.name] = c.state

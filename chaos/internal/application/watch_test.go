@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"raftlab/internal/service"
+	"raftlab/internal/containers"
 )
 
 const struck = faultAt - healAt
@@ -35,8 +35,8 @@ func every(period, from, until time.Duration, line string) func(time.Duration) s
 	}
 }
 
-func atWorker(change func(since time.Duration, s *service.State)) func(string, time.Duration, *service.State) {
-	return func(name string, since time.Duration, s *service.State) {
+func atWorker(change func(since time.Duration, s *containers.State)) func(string, time.Duration, *containers.State) {
+	return func(name string, since time.Duration, s *containers.State) {
 		if name == "worker" && since >= struck {
 			change(since, s)
 		}
@@ -46,8 +46,8 @@ func atWorker(change func(since time.Duration, s *service.State)) func(string, t
 const never = time.Hour
 
 var (
-	fine   = service.Output{}
-	failed = service.Output{Exit: 2, Stderr: "no connection"}
+	fine   = containers.Output{}
+	failed = containers.Output{Exit: 2, Stderr: "no connection"}
 )
 
 func TestAServiceThatDoesNotWorkAgainIsNamed(t *testing.T) {
@@ -56,8 +56,8 @@ func TestAServiceThatDoesNotWorkAgainIsNamed(t *testing.T) {
 		"api: wrong answer":   {answer: during[Answer](never, 502, 404)},
 		"worker: logs errors": {log: every(500*time.Millisecond, struck, never, "will try again: InterfaceError")},
 		// even with the exit code 0
-		"worker: down": {state: atWorker(func(_ time.Duration, s *service.State) { s.Running = false })},
-		"worker: restarts": {state: atWorker(func(since time.Duration, s *service.State) {
+		"worker: down": {state: atWorker(func(_ time.Duration, s *containers.State) { s.Running = false })},
+		"worker: restarts": {state: atWorker(func(since time.Duration, s *containers.State) {
 			s.Started = s.Started.Add(healAt + since.Truncate(4*time.Second))
 		})},
 	} {
@@ -90,10 +90,10 @@ func TestWhatIsUsualForAnApplicationIsNoTrouble(t *testing.T) {
 		"a port that has always failed":      {answer: func(time.Duration) Answer { return 500 }},
 		"a limit of requests":                {answer: during[Answer](never, 429, 200)},
 		"a job": {state: func(name string, _ time.Duration,
-			s *service.State) {
+			s *containers.State) {
 			s.Running = name != "worker"
 		}},
-		"the pause of the engine before a restart": {state: atWorker(func(since time.Duration, s *service.State) {
+		"the pause of the engine before a restart": {state: atWorker(func(since time.Duration, s *containers.State) {
 			s.Running, s.Restarting = since > 50*time.Second, since <= 50*time.Second
 		})},
 	} {
@@ -106,7 +106,7 @@ func TestWhatIsUsualForAnApplicationIsNoTrouble(t *testing.T) {
 
 func TestAnErrorOfTheStartIsNewIfItHadStopped(t *testing.T) {
 	p := &project{
-		health: func(since time.Duration) service.Output {
+		health: func(since time.Duration) containers.Output {
 			if since+healAt < 3*time.Second {
 				return failed
 			}
@@ -125,13 +125,13 @@ func TestAnErrorOfTheStartIsNewIfItHadStopped(t *testing.T) {
 
 func TestAnApplicationThatIsBrokenFromTheStartIsRefused(t *testing.T) {
 	for want, p := range map[string]*project{
-		"api fails its health check with exit code 2: no connection": {health: func(time.Duration) service.Output { return failed }},
+		"api fails its health check with exit code 2: no connection": {health: func(time.Duration) containers.Output { return failed }},
 		"db has ended with exit code 3": {state: func(name string, _ time.Duration,
-			s *service.State) {
+			s *containers.State) {
 			s.Running, s.Exit = name != "db", 3
 		}},
 		"the load of api fails with exit code 2": {load: func(context.Context,
-			time.Duration) service.Output {
+			time.Duration) containers.Output {
 			return failed
 		}},
 	} {
@@ -152,22 +152,24 @@ var loaded = System{Load: []Command{{Service: "api", Args: []string{"buy"}}}}
 
 func TestTheLoadMustSucceedAgain(t *testing.T) {
 	for name, c := range map[string]struct {
-		load   func(ctx context.Context, since time.Duration) service.Output
+		load   func(ctx context.Context, since time.Duration) containers.Output
 		broken bool
 	}{
-		"it fails for a while": {func(_ context.Context, since time.Duration) service.Output {
+		"it fails for a while": {func(_ context.Context, since time.Duration) containers.Output {
 			return during(9*time.Second, failed, fine)(since)
 		}, false},
-		"it fails for good": {func(_ context.Context, since time.Duration) service.Output { return during(never, failed, fine)(since) },
+		"it fails for good": {func(_ context.Context, since time.Duration) containers.Output {
+			return during(never, failed, fine)(since)
+		},
 			true},
-		"one of two replicas fails": {func(_ context.Context, since time.Duration) service.Output {
-			return during(never, []service.Output{fine, failed}[since.Abs()/(400*time.Millisecond)%2], fine)(since)
+		"one of two replicas fails": {func(_ context.Context, since time.Duration) containers.Output {
+			return during(never, []containers.Output{fine, failed}[since.Abs()/(400*time.Millisecond)%2], fine)(since)
 		}, true},
-		"each copy hangs in the fault": {func(ctx context.Context, since time.Duration) service.Output {
+		"each copy hangs in the fault": {func(ctx context.Context, since time.Duration) containers.Output {
 			pass(ctx, during(0, never, 0)(since))
 			return fine
 		}, false},
-		"it hangs for good": {func(ctx context.Context, since time.Duration) service.Output {
+		"it hangs for good": {func(ctx context.Context, since time.Duration) containers.Output {
 			pass(ctx, during(never, never, 0)(since))
 			return fine
 		}, true},
@@ -198,37 +200,37 @@ func TestWithALoadOnlyErrorsThatOutlastItCount(t *testing.T) {
 }
 
 func TestTheResultOfACommandDecidesItsInvariant(t *testing.T) {
-	prints := service.Output{Stdout: "order-4711\n"}
-	constant := func(out service.Output) func(time.Duration) service.Output {
-		return func(time.Duration) service.Output { return out }
+	prints := containers.Output{Stdout: "order-4711\n"}
+	constant := func(out containers.Output) func(time.Duration) containers.Output {
+		return func(time.Duration) containers.Output { return out }
 	}
 	for name, c := range map[string]struct {
 		eventually bool
-		check      func(time.Duration) service.Output
+		check      func(time.Duration) containers.Output
 		want       string
 	}{
-		"it prints nothing":             {false, constant(service.Output{Stdout: "\n"}), "holds"},
+		"it prints nothing":             {false, constant(containers.Output{Stdout: "\n"}), "holds"},
 		"it cannot run for a while":     {false, during(2*time.Second, failed, fine), "holds"},
 		"it prints for a moment":        {false, during(3*time.Second, prints, fine), "violated"},
 		"it prints from the start":      {false, constant(prints), "violated without faults"},
-		"it exits with 1 in a recovery": {false, during(2*time.Second, service.Output{Exit: 1, Stdout: "refused"}, fine), "holds"},
-		"it exits with 1 and prints":    {false, during(never, service.Output{Exit: 1, Stdout: "order-4711"}, fine), "violated"},
-		"its query fails in a recovery": {false, during(2*time.Second, service.Output{Stdout: "wrong", Stderr: "refused"}, fine), "holds"},
-		"it exits with 1 at the start": {false, func(since time.Duration) service.Output {
+		"it exits with 1 in a recovery": {false, during(2*time.Second, containers.Output{Exit: 1, Stdout: "refused"}, fine), "holds"},
+		"it exits with 1 and prints":    {false, during(never, containers.Output{Exit: 1, Stdout: "order-4711"}, fine), "violated"},
+		"its query fails in a recovery": {false, during(2*time.Second, containers.Output{Stdout: "wrong", Stderr: "refused"}, fine), "holds"},
+		"it exits with 1 at the start": {false, func(since time.Duration) containers.Output {
 			if since+healAt < 3*time.Second {
-				return service.Output{Exit: 1, Stdout: "refused"}
+				return containers.Output{Exit: 1, Stdout: "refused"}
 			}
 			return fine
 		}, "holds"},
 		"it never runs":                {false, constant(failed), "open"},
 		"it no longer runs":            {false, during(never, failed, fine), "open"},
-		"a pipeline hides its failure": {false, constant(service.Output{Stderr: "psql: not found"}), "open"},
+		"a pipeline hides its failure": {false, constant(containers.Output{Stderr: "psql: not found"}), "open"},
 		"it holds late":                {true, during(25*time.Second, prints, fine), "holds"},
 		"it stays violated":            {true, during(never, prints, fine), "violated"},
 		"it has never held":            {true, constant(prints), "violated without faults"},
 		"it cannot run in the end":     {true, during(never, failed, fine), "open"},
-		"its backlog shrinks slowly": {true, func(since time.Duration) service.Output {
-			return during(80*time.Second, service.Output{Stdout: fmt.Sprint(since)}, fine)(since)
+		"its backlog shrinks slowly": {true, func(since time.Duration) containers.Output {
+			return during(80*time.Second, containers.Output{Stdout: fmt.Sprint(since)}, fine)(since)
 		}, "holds"},
 	} {
 		rule := Rule{Name: "rule", Eventually: c.eventually, Command: Command{Service: "db", Args: []string{"check"}}}
@@ -250,7 +252,7 @@ func TestTheResultOfACommandDecidesItsInvariant(t *testing.T) {
 
 func TestAViolationComesWithTheLogLinesThatContainItsIDs(t *testing.T) {
 	p := &project{
-		check: during(never, service.Output{Stdout: "4711|2\n"}, fine),
+		check: during(never, containers.Output{Stdout: "4711|2\n"}, fine),
 		log: func(since time.Duration) string {
 			return map[time.Duration]string{-time.Second: "paid /orders/4711/pay", 0: "paid 47110", time.Second: "paid 2"}[since]
 		},

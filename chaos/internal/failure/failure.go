@@ -15,9 +15,9 @@ import (
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/humanize"
-	"raftlab/chaos/internal/sets"
 	"raftlab/chaos/verdict"
 	"raftlab/harness"
+	"raftlab/internal/sets"
 	"raftlab/linearizability"
 )
 

@@ -30,10 +30,10 @@ import (
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/failure"
-	"raftlab/chaos/internal/sets"
 	"raftlab/chaos/internal/swarm"
 	"raftlab/chaos/schedule"
 	"raftlab/chaos/verdict"
+	"raftlab/internal/sets"
 )
 
 // Finding is a group of runs that have failed in the same way, under the same faults.

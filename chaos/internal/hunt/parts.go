@@ -12,9 +12,9 @@ import (
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/humanize"
-	"raftlab/chaos/internal/sets"
 	"raftlab/chaos/internal/swarm"
 	"raftlab/chaos/verdict"
+	"raftlab/internal/sets"
 )
 
 // A hunt on several machines consists of parts. Each is a hunt with seeds of its own, and returns its summary in few bytes.

@@ -10,9 +10,9 @@ import (
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/application"
 	"raftlab/chaos/internal/humanize"
-	"raftlab/chaos/internal/sets"
 	"raftlab/chaos/internal/swarm"
 	"raftlab/chaos/verdict"
+	"raftlab/internal/sets"
 )
 
 // Table says how an application has recovered from each fault at each service and link.

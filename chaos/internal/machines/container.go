@@ -15,7 +15,7 @@ import (
 
 	"raftlab/chaos/internal/dockerfile"
 	"raftlab/chaos/internal/images"
-	"raftlab/internal/service"
+	"raftlab/internal/containers"
 	"raftlab/internal/virtual/machine"
 	"raftlab/internal/virtual/overlay"
 )
@@ -33,7 +33,7 @@ func (n *node) takeImage() {
 
 // contain completes the machine of a service that runs from its image.
 func (n *node) contain(m *machine.Machine) {
-	c := &machine.Container{Root: n.Images[n.Name].Root, Health: n.health(), Init: n.Init != nil && *n.Init, StopGrace: service.UsualGrace}
+	c := &machine.Container{Root: n.Images[n.Name].Root, Health: n.health(), Init: n.Init != nil && *n.Init, StopGrace: containers.UsualGrace}
 	m.Container, m.Restart, m.Args = c, n.restart(), n.words()
 	if slices.Equal(n.Entrypoint, []string{""}) { // this only removes the entrypoint of the image
 		m.Args = m.Args[1:]
@@ -42,7 +42,7 @@ func (n *node) contain(m *machine.Machine) {
 		c.StopGrace = time.Duration(*n.StopGracePeriod)
 	}
 	var err error
-	c.StopSignal, err = service.ParseSignal(cmp.Or(n.StopSignal, n.image.StopSignal, "SIGTERM"))
+	c.StopSignal, err = containers.ParseSignal(cmp.Or(n.StopSignal, n.image.StopSignal, "SIGTERM"))
 	if err != nil {
 		n.refuse("%v", err)
 	}

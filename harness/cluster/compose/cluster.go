@@ -18,7 +18,7 @@ import (
 	"raftlab/harness"
 	"raftlab/harness/cluster/docker"
 	"raftlab/harness/scratch"
-	"raftlab/internal/service"
+	"raftlab/internal/containers"
 )
 
 // Options select the project and its nodes. Either File, Files or Project is required.
@@ -242,7 +242,7 @@ func (c *Cluster) startProject(ctx context.Context, o Options, nodes docker.Adop
 }
 
 // read returns the project to start, and the directories that must be copied into its volumes.
-func (c *Cluster) read(ctx context.Context, o Options) (resolved, []service.Copy, error) {
+func (c *Cluster) read(ctx context.Context, o Options) (resolved, []containers.Copy, error) {
 	if o.Application {
 		return c.makePrivate(ctx, o)
 	}

@@ -21,7 +21,7 @@ import (
 	"raftlab/harness/cluster/docker"
 	"raftlab/harness/scratch"
 	"raftlab/internal/composefile"
-	"raftlab/internal/service"
+	"raftlab/internal/containers"
 )
 
 // privateCopy makes a compose file from a project that shares nothing with it: no name, no port of the machine, and no file that a
@@ -37,7 +37,7 @@ type privateCopy struct {
 
 	volumes map[string]string // by the directory that each replaces
 	files   map[string]string // copies, by their originals
-	copies  []service.Copy
+	copies  []containers.Copy
 	limits  []string // how the copy differs from the project
 }
 
@@ -45,7 +45,7 @@ type privateCopy struct {
 type object = map[string]any
 
 // makePrivate lets c.command run a private copy of the project, and returns the directories that must be copied into its volumes.
-func (c *Cluster) makePrivate(ctx context.Context, o Options) (_ resolved, copies []service.Copy, err error) {
+func (c *Cluster) makePrivate(ctx context.Context, o Options) (_ resolved, copies []containers.Copy, err error) {
 	text, err := c.command.config(ctx)
 	if err != nil {
 		return resolved{}, nil, err
@@ -161,7 +161,7 @@ func (p *privateCopy) rewriteService(s object, config types.ServiceConfig) {
 	p.keepImages(s, config)
 	p.joinCopies(s, config)
 	if p.looksLikeJob(config) {
-		labels := object{service.OnceLabel: "true"}
+		labels := object{containers.OnceLabel: "true"}
 		for name, value := range config.Labels {
 			labels[name] = literal(value)
 		}
@@ -301,7 +301,7 @@ func (p *privateCopy) copyDir(dir, volume string) {
 	if _, err := os.Stat(dir); errors.Is(err, fs.ErrNotExist) && p.local || ofMachine(dir) {
 		return
 	}
-	p.copies = append(p.copies, service.Copy{Dir: dir, Volume: p.name + "_" + volume, Without: resultsIn(dir, p.run)})
+	p.copies = append(p.copies, containers.Copy{Dir: dir, Volume: p.name + "_" + volume, Without: resultsIn(dir, p.run)})
 }
 
 // resultsIn returns the directories below dir that hold the runs of the lab. They can be large, and other runs write to them.

@@ -11,7 +11,7 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 
 	"raftlab/internal/composefile"
-	"raftlab/internal/service"
+	"raftlab/internal/containers"
 )
 
 const ordinary = `
@@ -228,7 +228,7 @@ func TestAServiceThatAloneIsNotRestartedLooksLikeAJob(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := copied.Services["geodata"].Labels[service.OnceLabel] != ""; got != want {
+		if got := copied.Services["geodata"].Labels[containers.OnceLabel] != ""; got != want {
 			t.Errorf("with the policies %q, it looks like a job: %v", policies, got)
 		}
 	}
@@ -250,7 +250,7 @@ func TestAServiceWithRestartNoLooksLikeAJobAlthoughAnotherDependsOnIt(t *testing
 	if err != nil {
 		t.Fatal(err)
 	}
-	if labels := copied.Services["geo"].Labels; labels[service.OnceLabel] == "" {
+	if labels := copied.Services["geo"].Labels; labels[containers.OnceLabel] == "" {
 		t.Errorf("its labels are %v, want that of a job", labels)
 	}
 }

@@ -20,12 +20,12 @@ import (
 	"github.com/moby/moby/client"
 
 	"raftlab/harness/cluster/links"
-	"raftlab/internal/service"
+	"raftlab/internal/containers"
 )
 
 // This file has the containers that the lab starts beside the services of an application.
 
-func (in *inside) Connections(ctx context.Context, name string) (all []service.Connection, err error) {
+func (in *inside) Connections(ctx context.Context, name string) (all []containers.Connection, err error) {
 	c := in.c
 	n, err := c.node(name)
 	if err != nil {
@@ -49,7 +49,7 @@ func (in *inside) Connections(ctx context.Context, name string) (all []service.C
 
 func oldAgent(err error) error {
 	if err != nil && strings.Contains(err.Error(), "unknown command") {
-		return service.ErrOldAgent
+		return containers.ErrOldAgent
 	}
 	return err
 }
@@ -136,7 +136,7 @@ type twin struct {
 	id     string
 }
 
-func (in *inside) Twin(ctx context.Context, name, dir string, paths []string) (service.Twin, error) {
+func (in *inside) Twin(ctx context.Context, name, dir string, paths []string) (containers.Twin, error) {
 	c := in.c
 	found, err := in.inspect(ctx, name)
 	if err != nil {
@@ -199,7 +199,7 @@ func twinLabels(c *Containers) map[string]string {
 	return labels
 }
 
-func (t twin) Open(ctx context.Context) (service.Shell, error) {
+func (t twin) Open(ctx context.Context) (containers.Shell, error) {
 	session, err := t.engine.converseAs(ctx, "", t.id, defaultAgentPath, "execute")
 	if err != nil {
 		return nil, oldAgent(late(err))
@@ -209,7 +209,7 @@ func (t twin) Open(ctx context.Context) (service.Shell, error) {
 
 type shell struct{ *links.Session }
 
-func (s shell) Run(ctx context.Context, r service.Request) (out service.Output, err error) {
+func (s shell) Run(ctx context.Context, r containers.Request) (out containers.Output, err error) {
 	question, err := json.Marshal(r)
 	if err == nil {
 		err = s.Ask(ctx, question, &out)

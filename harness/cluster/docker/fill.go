@@ -9,12 +9,12 @@ import (
 	"github.com/moby/moby/api/types/mount"
 	"github.com/moby/moby/client"
 
-	"raftlab/internal/service"
+	"raftlab/internal/containers"
 )
 
 // FillVolumes copies directories into the volumes of a project that has not started. The engine reads them, because the user may not be
 // allowed to: the data of a database belongs to the user of its container.
-func FillVolumes(ctx context.Context, a Adoption, copies []service.Copy) error {
+func FillVolumes(ctx context.Context, a Adoption, copies []containers.Copy) error {
 	_, err := withEngine(ctx, func(e *engine) (any, error) {
 		c := &Containers{}
 		c.init(e, a.RunID, a.AgentImage, defaultAgentPath)
@@ -29,7 +29,7 @@ func FillVolumes(ctx context.Context, a Adoption, copies []service.Copy) error {
 }
 
 // fill needs two containers, because the engine locks a container while it reads its files. Neither of them starts.
-func (c *Containers) fill(ctx context.Context, wanted service.Copy) error {
+func (c *Containers) fill(ctx context.Context, wanted containers.Copy) error {
 	const place = "/raftlab-copy"
 	create := func(mounts ...mount.Mount) (string, error) {
 		created, err := c.engine.api.ContainerCreate(ctx, client.ContainerCreateOptions{

@@ -19,11 +19,11 @@ import (
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/client"
 
-	"raftlab/internal/service"
+	"raftlab/internal/containers"
 )
 
 // Inside is for the lab's own tests of applications.
-func (c *Containers) Inside() service.Containers { return &inside{c: c} }
+func (c *Containers) Inside() containers.Containers { return &inside{c: c} }
 
 type inside struct {
 	c *Containers
@@ -69,19 +69,19 @@ func (in *inside) inspect(ctx context.Context, name string) (container.InspectRe
 const healthTimeout = 30 * time.Second
 
 // State also tells the network if the engine has restarted the container with other addresses, because the rules of faults contain them.
-func (in *inside) State(ctx context.Context, name string) (service.State, error) {
+func (in *inside) State(ctx context.Context, name string) (containers.State, error) {
 	found, err := in.inspect(ctx, name)
 	if err != nil {
-		return service.State{}, err
+		return containers.State{}, err
 	}
 	now := found.State
 	started, _ := time.Parse(time.RFC3339Nano, now.StartedAt) // zero if it has never run
-	s := service.State{
+	s := containers.State{
 		Service: found.Config.Labels[composeService], Running: now.Running &&
 			!now.Restarting, Paused: now.Paused, Restarting: now.Restarting,
 		Policy: !found.HostConfig.RestartPolicy.IsNone(), Exit: now.ExitCode, Started: started.Add(-in.clockAhead(ctx)),
 		Addresses: addressesOf(found), Movable: movable(found), Healthy: now.Health != nil && now.Health.Status == container.Healthy,
-		Unhealthy: now.Health != nil && now.Health.Status == container.Unhealthy, Once: found.Config.Labels[service.OnceLabel] != "",
+		Unhealthy: now.Health != nil && now.Health.Status == container.Unhealthy, Once: found.Config.Labels[containers.OnceLabel] != "",
 	}
 	for port, bindings := range found.HostConfig.PortBindings {
 		if port.Proto() == "tcp" && len(bindings) > 0 {
@@ -128,17 +128,17 @@ func (in *inside) Endpoint(ctx context.Context, name string, port int) (string, 
 	return in.c.EndpointOf(ctx, name, port)
 }
 
-func (in *inside) Run(ctx context.Context, name string, args []string) (service.Output, error) {
+func (in *inside) Run(ctx context.Context, name string, args []string) (containers.Output, error) {
 	n, err := in.c.node(name)
 	if err != nil {
-		return service.Output{}, err
+		return containers.Output{}, err
 	}
-	var stdout, stderr service.Kept
+	var stdout, stderr containers.Kept
 	exit, err := in.c.engine.execute(ctx, n.id(), args, nil, &stdout, &stderr)
-	return service.Output{Exit: exit, Stdout: stdout.String(), Stderr: stderr.String()}, err
+	return containers.Output{Exit: exit, Stdout: stdout.String(), Stderr: stderr.String()}, err
 }
 
-func (in *inside) Lines(ctx context.Context, name string, after time.Time, each func(service.Line)) error {
+func (in *inside) Lines(ctx context.Context, name string, after time.Time, each func(containers.Line)) error {
 	found, err := in.inspect(ctx, name)
 	if err != nil {
 		return err
@@ -167,7 +167,7 @@ func (in *inside) Lines(ctx context.Context, name string, after time.Time, each 
 		line, err := lines.ReadString('\n')
 		stamp, rest, _ := strings.Cut(strings.TrimRight(line, "\r\n"), " ")
 		if at, invalid := time.Parse(time.RFC3339Nano, stamp); invalid == nil {
-			each(service.Line{At: at.Add(-ahead), Text: rest})
+			each(containers.Line{At: at.Add(-ahead), Text: rest})
 		}
 		if errors.Is(err, io.EOF) {
 			return nil

@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"raftlab/harness"
-	"raftlab/internal/service"
+	"raftlab/internal/containers"
 )
 
 var _ harness.Stopper = (*Containers)(nil)
@@ -28,15 +28,15 @@ func (c *Containers) StopRule(ctx context.Context, name string) (rule harness.St
 		return rule, fmt.Errorf("docker: inspect %s: %w", name, late(err))
 	}
 	config := inspected.Container.Config
-	rule.Grace = service.UsualGrace
+	rule.Grace = containers.UsualGrace
 	if config.StopTimeout != nil {
 		rule.Grace = time.Duration(*config.StopTimeout) * time.Second
 	}
-	rule.Signal, err = service.ParseSignal(cmp.Or(config.StopSignal, "SIGTERM"))
+	rule.Signal, err = containers.ParseSignal(cmp.Or(config.StopSignal, "SIGTERM"))
 	return rule, err
 }
 
-// signalText is the reverse of service.ParseSignal. It prefers the name, because the engine may run on a system with other numbers.
+// signalText is the reverse of containers.ParseSignal. It prefers the name, because the engine may run on a system with other numbers.
 func signalText(signal syscall.Signal) string {
 	return cmp.Or(unix.SignalName(signal), strconv.Itoa(int(signal)))
 }

@@ -7,14 +7,14 @@ import (
 	"syscall"
 	"testing"
 
-	"raftlab/internal/service"
+	"raftlab/internal/containers"
 )
 
 func TestEachFormOfAStopSignalIsRead(t *testing.T) {
 	for text, want := range map[string]syscall.Signal{
 		"SIGINT": syscall.SIGINT, "quit": syscall.SIGQUIT, "9": syscall.SIGKILL, "SIGRTMIN+3": 37, "RTMAX": 64, "SIGNONE": 0, "0": 0,
 	} {
-		got, err := service.ParseSignal(text)
+		got, err := containers.ParseSignal(text)
 		if got != want || (err != nil) != (want == 0) {
 			t.Errorf("%s is signal %d (error %v), want %d", text, got, err, want)
 		}

@@ -16,17 +16,17 @@ import (
 
 	"raftlab/harness"
 	"raftlab/harness/cluster"
-	"raftlab/internal/service"
+	"raftlab/internal/containers"
 )
 
 var (
-	_ service.Host     = (*programs)(nil)
+	_ containers.Host  = (*programs)(nil)
 	_ harness.Executor = (*programs)(nil)
 	_ harness.Stopper  = (*programs)(nil)
 )
 
-// Inside implements service.Host.
-func (c *programs) Inside() service.Containers { return inside{c} }
+// Inside implements containers.Host.
+func (c *programs) Inside() containers.Containers { return inside{c} }
 
 // Endpoint has the IP address if the project has images, as in containers. A client may compare it with what a node says about the leader.
 func (c *programs) Endpoint(ctx context.Context, node string) (string, error) {
@@ -51,7 +51,7 @@ func (c *programs) Execute(ctx context.Context, node string, args, env []string)
 	if err != nil {
 		return err
 	}
-	var said service.Kept
+	var said containers.Kept
 	exit, err := g.run(ctx, args, slices.Sorted(slices.Values(env)), &said, &said)
 	text := strings.Join(strings.Fields(cluster.LastLines(said.String())), " ")
 	switch {
@@ -84,15 +84,15 @@ func (in inside) Names() []string { return slices.Sorted(maps.Keys(in.c.keepers)
 
 // State takes some microseconds, which differ for each machine. Otherwise, the goroutines that poll would wake at the same time, and in an
 // order that no seed determines.
-func (in inside) State(ctx context.Context, name string) (service.State, error) {
+func (in inside) State(ctx context.Context, name string) (containers.State, error) {
 	pass(ctx, time.Microsecond+time.Duration(xxhash.Sum64String(name)%100_000))
 	member, err := in.c.member(name)
 	if err != nil {
-		return service.State{}, err
+		return containers.State{}, err
 	}
 	k, p := in.c.keepers[name], member.proc
 	m := k.machine
-	s := service.State{Service: m.Service, Policy: m.Restart.OnFailure, Movable: !m.IP.IsValid(), Ports: m.Published}
+	s := containers.State{Service: m.Service, Policy: m.Restart.OnFailure, Movable: !m.IP.IsValid(), Ports: m.Published}
 	if h := m.Health(); h != nil {
 		s.HealthCheck, s.HealthTimeout = h.Args, h.Timeout
 	}
@@ -117,15 +117,15 @@ func (in inside) Dial(ctx context.Context, network, address string) (net.Conn, e
 	return in.c.clients.Dial(ctx, network, address)
 }
 
-func (in inside) Run(ctx context.Context, name string, args []string) (service.Output, error) {
+func (in inside) Run(ctx context.Context, name string, args []string) (containers.Output, error) {
 	g, err := in.c.supervised(name)
 	if err != nil {
-		return service.Output{}, err
+		return containers.Output{}, err
 	}
-	return shell{g}.Run(ctx, service.Request{Args: args})
+	return shell{g}.Run(ctx, containers.Request{Args: args})
 }
 
-func (in inside) Lines(_ context.Context, name string, after time.Time, each func(service.Line)) error {
+func (in inside) Lines(_ context.Context, name string, after time.Time, each func(containers.Line)) error {
 	m, err := in.c.member(name)
 	if err != nil {
 		return err
@@ -136,14 +136,14 @@ func (in inside) Lines(_ context.Context, name string, after time.Time, each fun
 	return nil
 }
 
-func (in inside) Connections(_ context.Context, name string) (all []service.Connection, err error) {
+func (in inside) Connections(_ context.Context, name string) (all []containers.Connection, err error) {
 	_, p, err := in.c.running(name)
 	if err != nil {
 		return nil, err
 	}
 	in.c.conductor.mu.Lock()
 	defer in.c.conductor.mu.Unlock()
-	return slices.SortedFunc(maps.Keys(p.guest.peers), func(a, b service.Connection) int {
+	return slices.SortedFunc(maps.Keys(p.guest.peers), func(a, b containers.Connection) int {
 		return cmp.Or(a.Peer.Compare(b.Peer), cmp.Compare(fmt.Sprint(a.Accepted), fmt.Sprint(b.Accepted)))
 	}), nil
 }
@@ -151,7 +151,7 @@ func (in inside) Connections(_ context.Context, name string) (all []service.Conn
 // Provide has nothing to do, because a machine has these files as mounts from its start.
 func (in inside) Provide(context.Context, string, string, []string) error { return nil }
 
-func (in inside) Twin(_ context.Context, name, _ string, _ []string) (service.Twin, error) {
+func (in inside) Twin(_ context.Context, name, _ string, _ []string) (containers.Twin, error) {
 	m, found := in.c.options.Lab.Twins[in.c.keepers[name].machine.Service]
 	if !found {
 		return nil, fmt.Errorf("virtual: %s has no machine for a load", name)
@@ -170,12 +170,12 @@ func (in inside) Displace(_ context.Context, name string) error {
 // shell executes programs in a guest with a supervisor.
 type shell struct{ g *guest }
 
-func (s shell) Open(context.Context) (service.Shell, error) { return s, nil }
+func (s shell) Open(context.Context) (containers.Shell, error) { return s, nil }
 
 func (s shell) Close() {}
 
-func (s shell) Run(ctx context.Context, r service.Request) (service.Output, error) {
-	var stdout, stderr service.Kept
+func (s shell) Run(ctx context.Context, r containers.Request) (containers.Output, error) {
+	var stdout, stderr containers.Kept
 	exit, err := s.g.run(ctx, r.Args, r.Env, &stdout, &stderr)
-	return service.Output{Exit: exit, Stdout: stdout.String(), Stderr: stderr.String()}, err
+	return containers.Output{Exit: exit, Stdout: stdout.String(), Stderr: stderr.String()}, err
 }

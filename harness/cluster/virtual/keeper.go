@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"raftlab/internal/service"
+	"raftlab/internal/containers"
 	"raftlab/internal/virtual/machine"
 )
 
@@ -177,7 +177,7 @@ func (k *keeper) check(ctx context.Context, p *process) {
 func checkOnce(ctx context.Context, g *guest, h *machine.Health) string {
 	ctx, cancel := context.WithTimeout(ctx, h.Timeout)
 	defer cancel()
-	var said service.Kept
+	var said containers.Kept
 	switch exit, err := g.run(ctx, h.Args, nil, &said, &said); {
 	case err != nil:
 		return fmt.Sprintf("did not end within %v", h.Timeout)

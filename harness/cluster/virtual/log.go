@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"raftlab/harness/cluster"
-	"raftlab/internal/service"
+	"raftlab/internal/containers"
 )
 
 // nodeLog contains what all processes of a node have written.
@@ -55,7 +55,7 @@ func (l *lines) end() string {
 }
 
 // after returns the lines that have ended after a time.
-func (l *lines) after(t time.Time) (all []service.Line) {
+func (l *lines) after(t time.Time) (all []containers.Line) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	text := l.text.Bytes()
@@ -67,7 +67,7 @@ func (l *lines) after(t time.Time) (all []service.Line) {
 		}
 		for line := range strings.Lines(string(text[from:to])) {
 			if strings.HasSuffix(line, "\n") {
-				all = append(all, service.Line{At: l.times[i], Text: strings.TrimRight(line, "\r\n")})
+				all = append(all, containers.Line{At: l.times[i], Text: strings.TrimRight(line, "\r\n")})
 			}
 		}
 	}

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"raftlab/harness/cluster/virtual/internal/network"
-	"raftlab/internal/service"
+	"raftlab/internal/containers"
 	"raftlab/internal/virtual/wire"
 )
 
@@ -230,7 +230,7 @@ func (s *socket) reportConn() {
 		s.conn.Watch(s.change)
 		local, remote := s.conn.LocalAddr().(*net.TCPAddr), s.conn.RemoteAddr().(*net.TCPAddr)
 		g.k.mu.Lock()
-		g.peers[service.Connection{Peer: remote.AddrPort().Addr().Unmap(), Accepted: s.id >= wire.FirstAccepted}] = true
+		g.peers[containers.Connection{Peer: remote.AddrPort().Addr().Unmap(), Accepted: s.id >= wire.FirstAccepted}] = true
 		g.k.mu.Unlock()
 		g.tell(wire.Message{Op: wire.Connected, ID: s.id, A: addressOf(local.IP, local.Port), B: addressOf(remote.IP, remote.Port)})
 	}

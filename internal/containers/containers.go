@@ -1,6 +1,6 @@
-// Package service describes what the lab can see and do inside the containers of a compose project. The backend implements Containers, and
+// Package containers describes what the lab can see and do inside the containers of a compose project. The backend implements Containers, and
 // the test of an application uses it.
-package service
+package containers
 
 import (
 	"context"
