@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"raftlab/chaos"
-	"raftlab/chaos/internal/failure"
+	"raftlab/chaos/internal/search/failure"
 	"raftlab/chaos/verdict"
 	"raftlab/internal/virtual/bubble"
 )

@@ -12,7 +12,7 @@ import (
 	"raftlab/chaos"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/launch"
-	"raftlab/chaos/internal/swarm"
+	"raftlab/chaos/internal/search/swarm"
 )
 
 // comparedTries is the default number of tries of each system in a comparison.

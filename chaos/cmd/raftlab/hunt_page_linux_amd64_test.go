@@ -9,7 +9,7 @@ import (
 
 	"raftlab/chaos"
 	"raftlab/chaos/fault"
-	"raftlab/chaos/internal/hunt"
+	"raftlab/chaos/internal/search/hunt"
 	"raftlab/chaos/report"
 	"raftlab/chaos/verdict"
 	"raftlab/harness/testenv"

@@ -14,8 +14,8 @@ import (
 
 	"raftlab/chaos"
 	"raftlab/chaos/campaign"
-	"raftlab/chaos/internal/hunt"
 	"raftlab/chaos/internal/launch"
+	"raftlab/chaos/internal/search/hunt"
 	"raftlab/harness/scratch"
 )
 

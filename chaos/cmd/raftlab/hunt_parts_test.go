@@ -9,7 +9,7 @@ import (
 
 	"raftlab/chaos"
 	"raftlab/chaos/campaign"
-	"raftlab/chaos/internal/hunt"
+	"raftlab/chaos/internal/search/hunt"
 	"raftlab/harness/testenv"
 )
 

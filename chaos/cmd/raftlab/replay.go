@@ -14,9 +14,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"raftlab/chaos"
-	"raftlab/chaos/internal/failure"
-	"raftlab/chaos/internal/hunt"
 	"raftlab/chaos/internal/launch"
+	"raftlab/chaos/internal/search/failure"
+	"raftlab/chaos/internal/search/hunt"
 	"raftlab/chaos/schedule"
 	"raftlab/chaos/verdict"
 	"raftlab/harness"

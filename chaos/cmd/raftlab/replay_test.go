@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"raftlab/chaos"
-	"raftlab/chaos/internal/failure"
 	"raftlab/chaos/internal/launch"
+	"raftlab/chaos/internal/search/failure"
 	"raftlab/chaos/schedule"
 	"raftlab/harness/testenv"
 	"raftlab/internal/virtual/overlay"

@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 
-	"raftlab/chaos/internal/swarm"
+	"raftlab/chaos/internal/search/swarm"
 	"raftlab/harness/cluster/compose"
 	"raftlab/internal/composefile"
 	"raftlab/internal/setting"

@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"raftlab/chaos/internal/humanize"
-	"raftlab/chaos/internal/swarm"
+	"raftlab/chaos/internal/search/swarm"
 	"raftlab/harness"
 )
 

@@ -17,7 +17,7 @@ import (
 	"strconv"
 	"time"
 
-	"raftlab/chaos/internal/swarm"
+	"raftlab/chaos/internal/search/swarm"
 	"raftlab/chaos/mutants"
 	"raftlab/chaos/schedule"
 	"raftlab/harness"

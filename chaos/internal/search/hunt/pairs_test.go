@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"raftlab/chaos/internal/swarm"
+	"raftlab/chaos/internal/search/swarm"
 )
 
 // The records of the fake system have no times, so they show no state, whatever its schedules have planned.

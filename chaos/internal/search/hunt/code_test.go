@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"raftlab/chaos/internal/swarm"
+	"raftlab/chaos/internal/search/swarm"
 	"raftlab/chaos/verdict"
 )
 

@@ -11,9 +11,9 @@ import (
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/child"
-	"raftlab/chaos/internal/failure"
 	"raftlab/chaos/internal/humanize"
-	"raftlab/chaos/internal/swarm"
+	"raftlab/chaos/internal/search/failure"
+	"raftlab/chaos/internal/search/swarm"
 	"raftlab/chaos/schedule"
 	"raftlab/chaos/verdict"
 )

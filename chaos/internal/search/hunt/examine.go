@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"slices"
 
-	"raftlab/chaos/internal/failure"
 	"raftlab/chaos/internal/humanize"
-	"raftlab/chaos/internal/swarm"
+	"raftlab/chaos/internal/search/failure"
+	"raftlab/chaos/internal/search/swarm"
 	"raftlab/chaos/verdict"
 )
 

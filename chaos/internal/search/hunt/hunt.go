@@ -15,7 +15,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"raftlab/chaos/internal/humanize"
-	"raftlab/chaos/internal/swarm"
+	"raftlab/chaos/internal/search/swarm"
 	"raftlab/chaos/schedule"
 	"raftlab/chaos/verdict"
 )

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"raftlab/chaos/internal/swarm"
+	"raftlab/chaos/internal/search/swarm"
 	"raftlab/chaos/verdict"
 	"raftlab/harness"
 )

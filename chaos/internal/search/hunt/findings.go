@@ -29,8 +29,8 @@ import (
 	"time"
 
 	"raftlab/chaos/fault"
-	"raftlab/chaos/internal/failure"
-	"raftlab/chaos/internal/swarm"
+	"raftlab/chaos/internal/search/failure"
+	"raftlab/chaos/internal/search/swarm"
 	"raftlab/chaos/schedule"
 	"raftlab/chaos/verdict"
 	"raftlab/internal/sets"

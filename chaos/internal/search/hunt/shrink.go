@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"raftlab/chaos/fault"
-	"raftlab/chaos/internal/failure"
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/search/failure"
 	"raftlab/chaos/schedule"
 	"raftlab/linearizability"
 )

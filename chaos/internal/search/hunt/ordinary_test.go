@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"raftlab/chaos/fault"
-	"raftlab/chaos/internal/swarm"
+	"raftlab/chaos/internal/search/swarm"
 	"raftlab/chaos/verdict"
 )
 

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"raftlab/chaos/internal/failure"
+	"raftlab/chaos/internal/search/failure"
 	"raftlab/chaos/schedule"
 	"raftlab/internal/models"
 )

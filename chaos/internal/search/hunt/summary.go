@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"raftlab/chaos/fault"
-	"raftlab/chaos/internal/failure"
 	"raftlab/chaos/internal/humanize"
-	"raftlab/chaos/internal/swarm"
+	"raftlab/chaos/internal/search/failure"
+	"raftlab/chaos/internal/search/swarm"
 	"raftlab/chaos/verdict"
 )
 
