@@ -12,7 +12,7 @@ import (
 	"github.com/chromedp/cdproto/input"
 	"github.com/chromedp/chromedp"
 
-	"raftlab/chaos/internal/browser"
+	"raftlab/chaos/internal/labtest/browser"
 )
 
 func open(t *testing.T, r Run, width int64, scheme string) *browser.Tab {

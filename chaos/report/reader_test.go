@@ -8,7 +8,7 @@ import (
 	"github.com/chromedp/cdproto/input"
 	"github.com/chromedp/chromedp"
 
-	"raftlab/chaos/internal/browser"
+	"raftlab/chaos/internal/labtest/browser"
 )
 
 // The first screen must explain a failure without scrolling: the wrong read, the write, the time between them, the fault, and the

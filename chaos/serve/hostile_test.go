@@ -9,7 +9,7 @@ import (
 
 	"github.com/chromedp/chromedp"
 
-	"raftlab/chaos/internal/browser"
+	"raftlab/chaos/internal/labtest/browser"
 )
 
 // A run directory may come from another person, and its pages contain text from the tested store. A script in a page of a run

@@ -20,7 +20,7 @@ import (
 
 	"github.com/chromedp/chromedp"
 
-	"raftlab/chaos/internal/browser"
+	"raftlab/chaos/internal/labtest/browser"
 	"raftlab/harness"
 	"raftlab/harness/cluster/process"
 	"raftlab/harness/systems/raftkv"

@@ -16,7 +16,7 @@ import (
 	"github.com/chromedp/cdproto/input"
 	"github.com/chromedp/chromedp"
 
-	"raftlab/chaos/internal/browser"
+	"raftlab/chaos/internal/labtest/browser"
 	"raftlab/node/server/live"
 )
 

@@ -17,7 +17,7 @@ import (
 
 	"raftlab/chaos"
 	"raftlab/chaos/internal/launch"
-	"raftlab/chaos/internal/survey"
+	"raftlab/chaos/internal/launch/survey"
 	"raftlab/harness/examples/clients"
 	"raftlab/harness/starter"
 	"raftlab/harness/systems/folder"

@@ -10,7 +10,7 @@ import (
 
 	"raftlab/chaos"
 	"raftlab/chaos/internal/launch"
-	"raftlab/chaos/internal/survey"
+	"raftlab/chaos/internal/launch/survey"
 	"raftlab/harness"
 	"raftlab/harness/cluster/docker"
 	"raftlab/harness/starter"

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"raftlab/chaos/internal/images"
+	"raftlab/chaos/internal/launch/images"
 	"raftlab/harness"
 	"raftlab/harness/cluster/process"
 	"raftlab/harness/cluster/virtual"

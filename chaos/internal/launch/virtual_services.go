@@ -16,8 +16,8 @@ import (
 
 	"github.com/compose-spec/compose-go/v2/types"
 
-	"raftlab/chaos/internal/images"
-	"raftlab/chaos/internal/machines"
+	"raftlab/chaos/internal/launch/images"
+	"raftlab/chaos/internal/launch/machines"
 	"raftlab/harness"
 	"raftlab/harness/cluster/compose"
 	"raftlab/harness/suggest"

@@ -13,8 +13,8 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 	"github.com/moby/sys/user"
 
-	"raftlab/chaos/internal/dockerfile"
-	"raftlab/chaos/internal/images"
+	"raftlab/chaos/internal/launch/dockerfile"
+	"raftlab/chaos/internal/launch/images"
 	"raftlab/internal/containers"
 	"raftlab/internal/virtual/machine"
 	"raftlab/internal/virtual/overlay"

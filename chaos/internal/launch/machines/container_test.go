@@ -11,7 +11,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"raftlab/chaos/internal/images"
+	"raftlab/chaos/internal/launch/images"
 	"raftlab/internal/virtual/machine"
 )
 

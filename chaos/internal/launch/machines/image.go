@@ -10,8 +10,8 @@ import (
 
 	"github.com/compose-spec/compose-go/v2/types"
 
-	"raftlab/chaos/internal/dockerfile"
-	"raftlab/chaos/internal/images"
+	"raftlab/chaos/internal/launch/dockerfile"
+	"raftlab/chaos/internal/launch/images"
 )
 
 // build returns how the project builds the image of the node, or nil. One service may build the image for the others.

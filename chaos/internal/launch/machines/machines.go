@@ -18,8 +18,8 @@ import (
 
 	"github.com/compose-spec/compose-go/v2/types"
 
-	"raftlab/chaos/internal/dockerfile"
-	"raftlab/chaos/internal/images"
+	"raftlab/chaos/internal/launch/dockerfile"
+	"raftlab/chaos/internal/launch/images"
 	"raftlab/internal/virtual/machine"
 )
 

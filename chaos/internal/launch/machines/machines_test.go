@@ -13,7 +13,7 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 	"github.com/google/go-cmp/cmp"
 
-	"raftlab/chaos/internal/dockerfile"
+	"raftlab/chaos/internal/launch/dockerfile"
 	"raftlab/internal/composefile"
 )
 
@@ -66,7 +66,7 @@ func TestEachFieldOfAServiceIsHonouredNamedOrRefused(t *testing.T) {
 }
 
 func TestTheManualNamesEachRefusedField(t *testing.T) {
-	page, err := os.ReadFile("../../../harness/VIRTUAL.md")
+	page, err := os.ReadFile("../../../../harness/VIRTUAL.md")
 	if err != nil {
 		t.Fatal(err)
 	}
