@@ -13,7 +13,7 @@ COPY node node
 COPY chaos/agent chaos/agent
 COPY harness/diskfault harness/diskfault
 COPY internal/plaintext internal/plaintext
-COPY internal/service internal/service
+COPY internal/containers internal/containers
 COPY harness/wallclock harness/wallclock
 COPY harness/cluster/links/rules harness/cluster/links/rules
 # `go build` downloads only the modules that these two programs import.
