@@ -101,6 +101,54 @@ const (
 	ReceiveBuffer
 )
 
+// SocketOption is an option of a socket whose value is a number. Level and Name are the numbers of Linux.
+type SocketOption struct {
+	Level, Name int32
+	Usual       int32
+	// Least and Utmost limit the valid values, unless Utmost is zero.
+	Least, Utmost int32
+}
+
+// Allows reports whether setsockopt(2) accepts the value.
+func (o SocketOption) Allows(value int32) bool {
+	return o.Utmost == 0 || (o.Least <= value && value <= o.Utmost)
+}
+
+// The levels SOL_SOCKET and SOL_TCP.
+const (
+	levelSocket = 1
+	levelTCP    = 6
+)
+
+// bufferMax is the default of net.core.rmem_max and wmem_max, and the size of the buffers of UDP.
+const bufferMax = 212992
+
+// SocketOptions describes the options that the lab needs, as socket(7) and tcp(7) do. Each kind of guest adds those that it answers alone.
+var SocketOptions = [...]SocketOption{
+	KeepAlive:     {Level: levelSocket, Name: 9},                                    // SO_KEEPALIVE
+	KeepIdle:      {Level: levelTCP, Name: 4, Usual: 7200, Least: 1, Utmost: 32767}, // TCP_KEEPIDLE
+	KeepInterval:  {Level: levelTCP, Name: 5, Usual: 75, Least: 1, Utmost: 32767},   // TCP_KEEPINTVL
+	KeepCount:     {Level: levelTCP, Name: 6, Usual: 9, Least: 1, Utmost: 127},      // TCP_KEEPCNT
+	UserTimeout:   {Level: levelTCP, Name: 18, Utmost: 1<<31 - 1},                   // TCP_USER_TIMEOUT
+	UnsentMax:     {Level: levelTCP, Name: 25},                                      // TCP_NOTSENT_LOWAT
+	SendBuffer:    {Level: levelSocket, Name: 7, Usual: bufferMax},                  // SO_SNDBUF
+	ReceiveBuffer: {Level: levelSocket, Name: 8, Usual: bufferMax},                  // SO_RCVBUF
+}
+
+// OptionValue returns what Linux stores if a program sets the option with this index. It doubles the size of a buffer: see socket(7).
+func OptionValue(index int, value int32) int32 {
+	const sendMin, receiveMin = 4608, 2304 // SOCK_MIN_SNDBUF, SOCK_MIN_RCVBUF
+	doubled := 2 * int32(min(uint32(value), bufferMax))
+
+	switch index {
+	case SendBuffer:
+		return max(doubled, sendMin)
+	case ReceiveBuffer:
+		return max(doubled, receiveMin)
+	}
+	return value
+}
+
 // Assertions is the stream of Print that contains the assertions of the program.
 const Assertions = 3
 

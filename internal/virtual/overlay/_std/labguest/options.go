@@ -2,68 +2,57 @@ package labguest
 
 import (
 	"internal/strconv"
-	"math"
 	"syscall"
 	"unsafe"
 
 	"labguest/wire"
 )
 
-// Options that package syscall does not name.
-const (
-	reusePort   = 15 // SO_REUSEPORT
-	userTimeout = 18 // TCP_USER_TIMEOUT
-	unsentMax   = 25 // TCP_NOTSENT_LOWAT
-)
+// reusePort is SO_REUSEPORT, which package syscall does not name.
+const reusePort = 15
 
-// The indexes in knownOptions. The first ones are those of package wire.
+// The indexes of knownOption. The first ones are those of package wire.
 const (
 	optionReuseAddress = wire.ReceiveBuffer + 1 + iota
 	optionReusePort
 	optionNoDelay
 )
 
-// bufferMax is the default of net.core.rmem_max and wmem_max, and the size of the buffers of UDP.
-const bufferMax = 212992
-
-// knownOptions contains the options that are a number, with their defaults and valid values (socket(7), tcp(7), ip(7)).
-var knownOptions = [...]struct {
-	level, name          uintptr
-	usual, least, utmost int32
-}{
-	wire.KeepAlive:     {syscall.SOL_SOCKET, syscall.SO_KEEPALIVE, 0, math.MinInt32, math.MaxInt32},
-	wire.KeepIdle:      {syscall.IPPROTO_TCP, syscall.TCP_KEEPIDLE, 7200, 1, 32767},
-	wire.KeepInterval:  {syscall.IPPROTO_TCP, syscall.TCP_KEEPINTVL, 75, 1, 32767},
-	wire.KeepCount:     {syscall.IPPROTO_TCP, syscall.TCP_KEEPCNT, 9, 1, 127},
-	wire.UserTimeout:   {syscall.IPPROTO_TCP, userTimeout, 0, 0, math.MaxInt32},
-	wire.UnsentMax:     {syscall.IPPROTO_TCP, unsentMax, 0, math.MinInt32, math.MaxInt32},
-	wire.SendBuffer:    {syscall.SOL_SOCKET, syscall.SO_SNDBUF, bufferMax, math.MinInt32, math.MaxInt32},
-	wire.ReceiveBuffer: {syscall.SOL_SOCKET, syscall.SO_RCVBUF, bufferMax, math.MinInt32, math.MaxInt32},
-	optionReuseAddress: {syscall.SOL_SOCKET, syscall.SO_REUSEADDR, 0, math.MinInt32, math.MaxInt32},
-	optionReusePort:    {syscall.SOL_SOCKET, reusePort, 0, math.MinInt32, math.MaxInt32},
-	optionNoDelay:      {syscall.IPPROTO_TCP, syscall.TCP_NODELAY, 0, math.MinInt32, math.MaxInt32},
+// ownOptions continues wire.SocketOptions with the other options that are a number (socket(7), tcp(7), ip(7)).
+var ownOptions = [...]wire.SocketOption{
+	{Level: syscall.SOL_SOCKET, Name: syscall.SO_REUSEADDR},
+	{Level: syscall.SOL_SOCKET, Name: reusePort},
+	{Level: syscall.IPPROTO_TCP, Name: syscall.TCP_NODELAY},
 
 	// In a network without routers, these change nothing that a program can see. The lab names a broadcast when the program sends one.
-	{syscall.SOL_SOCKET, syscall.SO_BROADCAST, 0, math.MinInt32, math.MaxInt32},
-	{syscall.SOL_SOCKET, syscall.SO_PRIORITY, 0, math.MinInt32, math.MaxInt32},
-	{syscall.IPPROTO_IP, syscall.IP_TOS, 0, math.MinInt32, math.MaxInt32},
-	{syscall.IPPROTO_IP, syscall.IP_TTL, 64, 1, 255},
-	{syscall.IPPROTO_TCP, syscall.TCP_QUICKACK, 1, math.MinInt32, math.MaxInt32},
+	{Level: syscall.SOL_SOCKET, Name: syscall.SO_BROADCAST},
+	{Level: syscall.SOL_SOCKET, Name: syscall.SO_PRIORITY},
+	{Level: syscall.IPPROTO_IP, Name: syscall.IP_TOS},
+	{Level: syscall.IPPROTO_IP, Name: syscall.IP_TTL, Usual: 64, Least: 1, Utmost: 255},
+	{Level: syscall.IPPROTO_TCP, Name: syscall.TCP_QUICKACK, Usual: 1},
 }
 
-// options contains the values of knownOptions.
-type options [len(knownOptions)]int32
+func knownOption(index int) wire.SocketOption {
+	if index < len(wire.SocketOptions) {
+		return wire.SocketOptions[index]
+	}
+	return ownOptions[index-len(wire.SocketOptions)]
+}
+
+// options contains the values of all known options.
+type options [len(wire.SocketOptions) + len(ownOptions)]int32
 
 func usualOptions() (o options) {
-	for i, known := range knownOptions {
-		o[i] = known.usual
+	for i := range o {
+		o[i] = knownOption(i).Usual
 	}
 	return o
 }
 
 func findOption(level, name uintptr) int {
-	for i, known := range knownOptions {
-		if known.level == level && known.name == name {
+	for i := range len(options{}) {
+		known := knownOption(i)
+		if uintptr(known.Level) == level && uintptr(known.Name) == name {
 			return i
 		}
 	}
@@ -92,20 +81,13 @@ func (s *socket) setOption(level, name uintptr, value []byte) errno {
 		return syscall.EINVAL
 	}
 	n := *(*int32)(unsafe.Pointer(&value[0]))
-	if n < knownOptions[i].least || n > knownOptions[i].utmost {
+	if !knownOption(i).Allows(n) {
 		return syscall.EINVAL
 	}
-	const sendMin, receiveMin = 4608, 2304 // SOCK_MIN_SNDBUF, SOCK_MIN_RCVBUF
-	switch i {
-	case wire.SendBuffer:
-		n = max(2*int32(min(uint32(n), bufferMax)), sendMin)
-	case wire.ReceiveBuffer:
-		n = max(2*int32(min(uint32(n), bufferMax)), receiveMin)
-	case optionNoDelay:
-		if n == 0 {
-			ignore("Nagle's algorithm (SetNoDelay)")
-		}
+	if i == optionNoDelay && n == 0 {
+		ignore("Nagle's algorithm (SetNoDelay)")
 	}
+	n = wire.OptionValue(i, n)
 	s.options[i] = n
 	m := wire.Message{Op: wire.Option, ID: s.id, A: int64(i), B: int64(n)}
 	switch {

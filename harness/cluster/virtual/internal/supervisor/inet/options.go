@@ -29,64 +29,49 @@ const (
 	onlyIPv6
 )
 
-// bufferMax is the default of net.core.rmem_max and wmem_max.
-const bufferMax = 212992
-
-type numericOption struct {
-	Option
-	usual  int32
-	utmost int32 // if not zero, the valid values are those from 1 to this
-}
-
 // numeric contains the options that are a number (socket(7), tcp(7), ip(7)).
-var numeric = [...]numericOption{
-	wire.KeepAlive:     {Option{unix.SOL_SOCKET, unix.SO_KEEPALIVE}, 0, 0},
-	wire.KeepIdle:      {Option{unix.SOL_TCP, unix.TCP_KEEPIDLE}, 7200, 32767},
-	wire.KeepInterval:  {Option{unix.SOL_TCP, unix.TCP_KEEPINTVL}, 75, 32767},
-	wire.KeepCount:     {Option{unix.SOL_TCP, unix.TCP_KEEPCNT}, 9, 127},
-	wire.UserTimeout:   {Option{unix.SOL_TCP, unix.TCP_USER_TIMEOUT}, 0, 0},
-	wire.UnsentMax:     {Option{unix.SOL_TCP, unix.TCP_NOTSENT_LOWAT}, 0, 0},
-	wire.SendBuffer:    {Option{unix.SOL_SOCKET, unix.SO_SNDBUF}, bufferMax, 0},
-	wire.ReceiveBuffer: {Option{unix.SOL_SOCKET, unix.SO_RCVBUF}, bufferMax, 0},
-	reuseAddress:       {Option{unix.SOL_SOCKET, unix.SO_REUSEADDR}, 0, 0},
-	reusePort:          {Option{unix.SOL_SOCKET, unix.SO_REUSEPORT}, 0, 0},
-	receiveTOS:         {Option{unix.SOL_IP, unix.IP_RECVTOS}, 0, 0}, // Erlang copies these two at each accept
-	receiveTTL:         {Option{unix.SOL_IP, unix.IP_RECVTTL}, 0, 0},
-	onlyIPv6:           {Option{unix.SOL_IPV6, unix.IPV6_V6ONLY}, 0, 0},
+var numeric = append(wire.SocketOptions[:], ownOptions[:]...)
+
+var ownOptions = [...]wire.SocketOption{
+	{Level: unix.SOL_SOCKET, Name: unix.SO_REUSEADDR},
+	{Level: unix.SOL_SOCKET, Name: unix.SO_REUSEPORT},
+	{Level: unix.SOL_IP, Name: unix.IP_RECVTOS}, // Erlang copies these two at each accept
+	{Level: unix.SOL_IP, Name: unix.IP_RECVTTL},
+	{Level: unix.SOL_IPV6, Name: unix.IPV6_V6ONLY},
 
 	// These only change when packets leave, or what routers do. The lab's network has neither packets nor routers.
-	{Option{unix.SOL_TCP, unix.TCP_NODELAY}, 0, 0},
-	{Option{unix.SOL_TCP, unix.TCP_CORK}, 0, 0},
-	{Option{unix.SOL_TCP, unix.TCP_QUICKACK}, 1, 0},
-	{Option{unix.SOL_TCP, unix.TCP_MAXSEG}, 1448, 0},
-	{Option{unix.SOL_TCP, unix.TCP_DEFER_ACCEPT}, 0, 0},
-	{Option{unix.SOL_TCP, unix.TCP_FASTOPEN}, 0, 0},
-	{Option{unix.SOL_SOCKET, unix.SO_BROADCAST}, 0, 0},
-	{Option{unix.SOL_SOCKET, unix.SO_PRIORITY}, 0, 0},
-	{Option{unix.SOL_SOCKET, unix.SO_DONTROUTE}, 0, 0},
-	{Option{unix.SOL_SOCKET, unix.SO_OOBINLINE}, 0, 0},
-	{Option{unix.SOL_SOCKET, unix.SO_INCOMING_NAPI_ID}, 0, 0},
-	{Option{unix.SOL_IP, unix.IP_TOS}, 0, 0},
-	{Option{unix.SOL_IP, unix.IP_TTL}, 64, 255},
-	{Option{unix.SOL_IP, unix.IP_MTU_DISCOVER}, unix.IP_PMTUDISC_WANT, 0},
-	{Option{unix.SOL_IP, unix.IP_MULTICAST_ALL}, 1, 0},
-	{Option{unix.SOL_IP, unix.IP_BIND_ADDRESS_NO_PORT}, 0, 0},
-	{Option{unix.SOL_IP, unix.IP_RECVERR}, 0, 0}, // the resolver of glibc sets it for a connected socket, which gets errors anyway
+	{Level: unix.SOL_TCP, Name: unix.TCP_NODELAY},
+	{Level: unix.SOL_TCP, Name: unix.TCP_CORK},
+	{Level: unix.SOL_TCP, Name: unix.TCP_QUICKACK, Usual: 1},
+	{Level: unix.SOL_TCP, Name: unix.TCP_MAXSEG, Usual: 1448},
+	{Level: unix.SOL_TCP, Name: unix.TCP_DEFER_ACCEPT},
+	{Level: unix.SOL_TCP, Name: unix.TCP_FASTOPEN},
+	{Level: unix.SOL_SOCKET, Name: unix.SO_BROADCAST},
+	{Level: unix.SOL_SOCKET, Name: unix.SO_PRIORITY},
+	{Level: unix.SOL_SOCKET, Name: unix.SO_DONTROUTE},
+	{Level: unix.SOL_SOCKET, Name: unix.SO_OOBINLINE},
+	{Level: unix.SOL_SOCKET, Name: unix.SO_INCOMING_NAPI_ID},
+	{Level: unix.SOL_IP, Name: unix.IP_TOS},
+	{Level: unix.SOL_IP, Name: unix.IP_TTL, Usual: 64, Least: 1, Utmost: 255},
+	{Level: unix.SOL_IP, Name: unix.IP_MTU_DISCOVER, Usual: unix.IP_PMTUDISC_WANT},
+	{Level: unix.SOL_IP, Name: unix.IP_MULTICAST_ALL, Usual: 1},
+	{Level: unix.SOL_IP, Name: unix.IP_BIND_ADDRESS_NO_PORT},
+	{Level: unix.SOL_IP, Name: unix.IP_RECVERR}, // the resolver of glibc sets it for a connected socket, which gets errors anyway
 
 	// These concern only packets of IPv6.
-	{Option{unix.SOL_IPV6, unix.IPV6_TCLASS}, 0, 0},
-	{Option{unix.SOL_IPV6, unix.IPV6_RECVTCLASS}, 0, 0},
+	{Level: unix.SOL_IPV6, Name: unix.IPV6_TCLASS},
+	{Level: unix.SOL_IPV6, Name: unix.IPV6_RECVTCLASS},
 }
 
 type options struct {
-	values   [len(numeric)]int32
+	values   [len(wire.SocketOptions) + len(ownOptions)]int32
 	linger   unix.Linger
 	timeouts [2]unix.Timeval // SO_RCVTIMEO, and SO_SNDTIMEO
 }
 
 func usualOptions() (o options) {
 	for i, known := range numeric {
-		o.values[i] = known.usual
+		o.values[i] = known.Usual
 	}
 	return o
 }
@@ -94,7 +79,7 @@ func usualOptions() (o options) {
 func (o *options) has(index int) bool { return o.values[index] != 0 }
 
 func indexOf(o Option) int {
-	return slices.IndexFunc(numeric[:], func(known numericOption) bool { return known.Option == o })
+	return slices.IndexFunc(numeric, func(known wire.SocketOption) bool { return known.Level == o.Level && known.Name == o.Name })
 }
 
 // Timeout returns the nanoseconds of SO_RCVTIMEO or SO_SNDTIMEO.
@@ -130,17 +115,13 @@ func (s *Socket) SetOption(o Option, value []byte) unix.Errno {
 		return 0
 	}
 	n := int32(binary.NativeEndian.Uint32(value))
-	const sendMin, receiveMin = 4608, 2304 // SOCK_MIN_SNDBUF, SOCK_MIN_RCVBUF
-	switch {
-	case numeric[i].utmost != 0 && (n < 1 || n > numeric[i].utmost):
+	if !numeric[i].Allows(n) {
 		return unix.EINVAL
-	case (i == receiveTOS || i == receiveTTL) && n != 0:
-		s.stack.lab.Ignore(o.String())
-	case i == wire.SendBuffer:
-		n = max(2*int32(min(uint32(n), bufferMax)), sendMin)
-	case i == wire.ReceiveBuffer:
-		n = max(2*int32(min(uint32(n), bufferMax)), receiveMin)
 	}
+	if (i == receiveTOS || i == receiveTTL) && n != 0 {
+		s.stack.lab.Ignore(o.String())
+	}
+	n = wire.OptionValue(i, n)
 	s.options.values[i] = n
 	m := wire.Message{Op: wire.Option, A: int64(i), B: int64(n)}
 	switch {
