@@ -13,6 +13,7 @@ import (
 	"raftlab/chaos/verdict"
 	"raftlab/harness"
 	"raftlab/internal/models"
+	"raftlab/internal/sleep"
 	"raftlab/linearizability"
 )
 
@@ -48,7 +49,7 @@ func (p *run) compareCopies(ctx context.Context, keys []string) *verdict.Copies 
 		if len(keys) == 0 || last {
 			break
 		}
-		wait(ctx, pause)
+		sleep.For(ctx, pause)
 	}
 	if ctx.Err() != nil {
 		c.Differ, c.Unread = "", "interrupted"

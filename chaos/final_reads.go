@@ -12,6 +12,7 @@ import (
 	"raftlab/harness"
 	"raftlab/harness/workload"
 	"raftlab/internal/models"
+	"raftlab/internal/sleep"
 	"raftlab/linearizability"
 )
 
@@ -157,7 +158,7 @@ func (r *repeater) Final(node string) (linearizability.Operation, bool) {
 // a return would count as concurrent with it, so the pause must not be zero. It returns the successful reads, or nil after an error.
 func (p *run) readAgain(ctx context.Context, reads []linearizability.Operation, pause time.Duration,
 	f *verdict.FinalReads) []linearizability.Operation {
-	wait(ctx, pause)
+	sleep.For(ctx, pause)
 	r := &repeater{reads: reads, next: map[string]int{}}
 	for _, node := range f.Complete {
 		r.next[node] = 0

@@ -7,6 +7,7 @@ import (
 	"raftlab/chaos/fault"
 	"raftlab/chaos/schedule"
 	"raftlab/harness"
+	"raftlab/internal/sleep"
 )
 
 // This file tells a calm load where operations can see something: see schedule.Load.Calm.
@@ -32,10 +33,10 @@ func (p *run) hurryBriefly() {
 // awaitPlanned waits until a fault is due.
 func (p *run) awaitPlanned(ctx context.Context, due time.Time) {
 	if p.calmLoad.Load() != nil && time.Until(due) > hurryBefore {
-		wait(ctx, time.Until(due)-hurryBefore)
+		sleep.For(ctx, time.Until(due)-hurryBefore)
 		p.hurryBriefly()
 	}
-	wait(ctx, time.Until(due))
+	sleep.For(ctx, time.Until(due))
 }
 
 // hurryFor keeps the full rate until the call of `end`, if `needed` is true.

@@ -11,6 +11,7 @@ import (
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/harness"
+	"raftlab/internal/sleep"
 	"raftlab/linearizability"
 )
 
@@ -161,7 +162,7 @@ func (p *run) awaitTakeover(ctx context.Context, t *scheduledFault) {
 	})
 	served()
 	if late := p.recorder.Now() - plannedEnd; late > slowerThanPlanned && majority() {
-		wait(ctx, max(t.event.For-usualElection, time.Second))
+		sleep.For(ctx, max(t.event.For-usualElection, time.Second))
 	}
 }
 
@@ -200,7 +201,7 @@ func (p *run) awaitReadyForFault(ctx context.Context, t *scheduledFault) error {
 		return nil
 	}
 	bound, said := p.patience().Converge, false
-	for began := time.Now(); ctx.Err() == nil; wait(ctx, 10*pollInterval) {
+	for began := time.Now(); ctx.Err() == nil; sleep.For(ctx, 10*pollInterval) {
 		if t.prompt() && !said && !anyUnready(p.monitor.Observed()) { // a node that is starting could delay the next request
 			return nil
 		}

@@ -21,6 +21,7 @@ import (
 	"raftlab/harness/cluster/proxy"
 	"raftlab/harness/workload"
 	"raftlab/internal/models"
+	"raftlab/internal/sleep"
 	"raftlab/linearizability"
 )
 
@@ -184,7 +185,7 @@ func (p *run) warmUp(ctx context.Context) (err error) {
 	started := p.waiting(fmt.Sprintf("the first answer to each client, at most %v", p.StartTimeout), p.lastErrors)
 	p.awaitCondition(starting, p.load.Started)
 	started()
-	wait(ctx, p.WarmUp)
+	sleep.For(ctx, p.WarmUp)
 	serving, cancel := context.WithTimeout(ctx, p.StartTimeout)
 	defer cancel()
 	limits := fmt.Sprintf("%v, or %v if no operation succeeds", p.StartTimeout, min(p.StartTimeout, humanize.Duration(p.firstAnswerMax())))
@@ -231,16 +232,9 @@ func (p *run) freshKeys() workload.Workload {
 	return w
 }
 
-func wait(ctx context.Context, d time.Duration) {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
-	}
-}
-
 func (p *run) awaitCondition(ctx context.Context, met func() bool) {
 	for ctx.Err() == nil && !met() {
-		wait(ctx, pollInterval)
+		sleep.For(ctx, pollInterval)
 	}
 }
 
@@ -258,7 +252,7 @@ func (p *run) settle(ctx context.Context) {
 		return
 	}
 	if left := p.backOff(); left > 0 {
-		wait(ctx, left)
+		sleep.For(ctx, left)
 	}
 	p.stopLoad()
 	p.record.Converged, p.record.Final = p.converge(ctx), p.readAll(ctx)

@@ -17,6 +17,7 @@ import (
 	"raftlab/chaos/schedule"
 	"raftlab/chaos/verdict"
 	"raftlab/harness"
+	"raftlab/internal/sleep"
 	"raftlab/internal/virtual/bubble"
 )
 
@@ -100,7 +101,7 @@ func (p *run) runSchedule(ctx context.Context) {
 			end = quiet
 		}
 	}
-	wait(beginning, time.Until(end))
+	sleep.For(beginning, time.Until(end))
 	p.noteLimit(limited)
 	if p.app == nil {
 		p.awaitServed(ctx, lastPhase, p.patience().Client+p.OperationTimeout) // so that the history can show a wait above the bound

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"raftlab/harness"
+	"raftlab/internal/sleep"
 )
 
 // The clock faults change the clock of a node. As evidence, the lab measures the difference from the clock of its own machine.
@@ -102,7 +103,7 @@ func (b *changedClock) Apply(ctx context.Context, i *Injection) (err error) {
 		b.changes[node] = b.draw(i)
 		return b.clocker.ChangeClock(ctx, endpoint, b.changes[node])
 	})
-	pass(ctx, clockNoticed)
+	sleep.For(ctx, clockNoticed)
 	var read error
 	b.changed, read = b.read(ctx, i)
 	return errors.Join(err, read)
@@ -134,7 +135,7 @@ func (b *changedClock) Heal(ctx context.Context, i *Injection) error {
 	err := eachEndpoint(ctx, i, "correct the clock of", func(_, endpoint string) error { return b.clocker.ResetClock(ctx, endpoint) })
 	var first, second error
 	b.reset, first = b.read(ctx, i)
-	pass(ctx, clockStepMin)
+	sleep.For(ctx, clockStepMin)
 	b.after, second = b.read(ctx, i)
 	return errors.Join(err, first, second)
 }

@@ -11,6 +11,7 @@ import (
 	"raftlab/chaos/internal/humanize"
 	"raftlab/harness"
 	"raftlab/harness/suggest"
+	"raftlab/internal/sleep"
 	"raftlab/internal/virtual/bubble"
 )
 
@@ -112,9 +113,9 @@ func (c *command) Apply(ctx context.Context, i *Injection) error {
 				done := Execution{Name: name, Node: node, From: from.Sub(zero), To: time.Since(zero), Error: humanize.Error(err)}
 				c.count(done, err, time.Since(began) > commandPatience)
 				if err != nil { // a long pause would use up the patience
-					pass(repeating, retryPause)
+					sleep.For(repeating, retryPause)
 				} else {
-					pass(repeating, pause)
+					sleep.For(repeating, pause)
 				}
 			}
 		})

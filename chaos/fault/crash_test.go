@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"raftlab/harness"
+	"raftlab/internal/sleep"
 )
 
 // slowToEnd is a node that needs two minutes to end after SIGTERM.
@@ -138,7 +139,7 @@ func (*slowToRestart) Endpoint(context.Context, string) (string, error) { return
 func (*slowToRestart) Grace(string) time.Duration                       { return 2 * time.Minute }
 
 func (*slowToRestart) Restart(ctx context.Context, _ string, _ syscall.Signal) (harness.Probe, error) {
-	pass(ctx, 100*time.Second)
+	sleep.For(ctx, 100*time.Second)
 	return harness.Probe{State: harness.Exited}, ctx.Err()
 }
 

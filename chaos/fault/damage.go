@@ -11,6 +11,7 @@ import (
 	"raftlab/chaos/internal/humanize"
 	"raftlab/harness"
 	"raftlab/harness/diskfault"
+	"raftlab/internal/sleep"
 )
 
 // These faults take data from a node that it has fsynced. See Impact.Forgets.
@@ -229,7 +230,7 @@ func awaitStart(ctx context.Context, i *Injection, node string) (p harness.Probe
 		if endpoint, unknown := i.Cluster.Endpoint(ctx, node); unknown == nil && i.System.Ready(limited, endpoint) == nil {
 			return p, true, nil
 		}
-		pass(limited, 20*time.Millisecond)
+		sleep.For(limited, 20*time.Millisecond)
 	}
 	p, err = i.Cluster.Probe(ctx, node)
 	return p, false, err
@@ -244,7 +245,7 @@ func awaitCatchUp(ctx context.Context, i *Injection, node string) bool {
 	ctx, cancel := context.WithTimeout(ctx, flippedTime)
 	defer cancel()
 	var goal uint64
-	for began := time.Now(); ctx.Err() == nil; pass(ctx, 50*time.Millisecond) {
+	for began := time.Now(); ctx.Err() == nil; sleep.For(ctx, 50*time.Millisecond) {
 		if p, err := i.Cluster.Probe(ctx, node); err != nil || p.State == harness.Exited {
 			return err == nil
 		}

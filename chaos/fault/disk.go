@@ -10,6 +10,7 @@ import (
 
 	"raftlab/chaos/internal/humanize"
 	"raftlab/harness"
+	"raftlab/internal/sleep"
 )
 
 // The disk faults need nodes that run on simulated disks (harness.Disker). The counters of these disks show whether a fault took
@@ -200,7 +201,7 @@ func (b *brokenDisk) awaitEnd(ctx context.Context, i *Injection) {
 			continue
 		}
 		for p, err := i.Cluster.Probe(ctx, node); err == nil && p.State != harness.Exited && limited.Err() == nil; p, err = i.Cluster.Probe(ctx, node) {
-			pass(limited, 50*time.Millisecond)
+			sleep.For(limited, 50*time.Millisecond)
 		}
 	}
 }

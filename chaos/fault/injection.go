@@ -13,6 +13,7 @@ import (
 	"raftlab/chaos/internal/humanize"
 	"raftlab/harness"
 	"raftlab/harness/cluster/proxy"
+	"raftlab/internal/sleep"
 )
 
 // Record describes one injection. The files faults.jsonl and run.json contain the records of a run. The times in a Record and in
@@ -148,7 +149,7 @@ func (i *Injection) Hold(ctx context.Context, d time.Duration) error {
 		err = a.Act(ctx, i)
 		i.Seen.ApplyError, i.ignoresTerm = humanize.Error(err), errors.Is(err, ErrIgnoresTerm)
 	}
-	pass(ctx, time.Until(until))
+	sleep.For(ctx, time.Until(until))
 	return err
 }
 
@@ -247,15 +248,8 @@ func poll(ctx context.Context, missed string, done func() (bool, error)) error {
 		if ok, err := done(); ok || err != nil {
 			return err
 		}
-		if pass(ctx, 10*time.Millisecond); ctx.Err() != nil {
+		if sleep.For(ctx, 10*time.Millisecond); ctx.Err() != nil {
 			return fmt.Errorf("%s: %w", missed, context.Cause(ctx))
 		}
-	}
-}
-
-func pass(ctx context.Context, d time.Duration) {
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"raftlab/harness"
+	"raftlab/internal/sleep"
 )
 
 // Leave changes the members of a cluster whose nodes the lab cannot create, such as a compose project. Unlike with Remove, the same node
@@ -142,7 +143,7 @@ func repeat(ctx context.Context, do func(ctx context.Context, try int) error) (l
 		if last == nil || ctx.Err() == nil { // the end of ctx says nothing about the cause
 			last = err
 		}
-		if pass(ctx, retryPause); ctx.Err() != nil {
+		if sleep.For(ctx, retryPause); ctx.Err() != nil {
 			return last
 		}
 	}

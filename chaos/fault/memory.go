@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"raftlab/harness"
+	"raftlab/internal/sleep"
 )
 
 // Memory limits the memory of a node to its present use plus the parameter `spare`. If the node needs more, the kernel frees the
@@ -47,7 +48,7 @@ func (m *memory) watch(ctx context.Context, i *Injection) {
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	var watching sync.WaitGroup
 	watching.Go(func() {
-		for pass(ctx, watchEvery); ctx.Err() == nil; pass(ctx, watchEvery) {
+		for sleep.For(ctx, watchEvery); ctx.Err() == nil; sleep.For(ctx, watchEvery) {
 			for _, node := range i.Nodes {
 				limited, cancel := context.WithTimeout(ctx, ProbeTimeout/2) // Observe may wait behind this call
 				now, err := i.Cluster.(harness.Limiter).Memory(limited, node)

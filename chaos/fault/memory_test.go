@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"raftlab/harness"
+	"raftlab/internal/sleep"
 )
 
 // forgetful is a cluster whose engine reports a kill only for ten seconds.
@@ -84,7 +85,7 @@ func TestAQuestionAboutMemoryWithoutAnAnswerDoesNotHoldUpTheHeal(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer m.stop()
-		pass(t.Context(), watchEvery+time.Millisecond)
+		sleep.For(t.Context(), watchEvery+time.Millisecond)
 		err = i.Observe(t.Context())
 		if err != nil || len(i.Effect.Down) != 1 {
 			t.Errorf("the observation before the heal finds %v down (error: %v), want n1", i.Effect.Down, err)

@@ -11,6 +11,7 @@ import (
 
 	"raftlab/chaos/internal/humanize"
 	"raftlab/harness"
+	"raftlab/internal/sleep"
 )
 
 // Upgrade restarts the nodes with another build, one node after the other. After the fault, the nodes keep this build.
@@ -78,7 +79,7 @@ func (*upgrade) Apply(context.Context, *Injection) error { return nil }
 func (u *upgrade) Act(ctx context.Context, i *Injection) error {
 	for n, node := range i.Nodes {
 		if n > 0 {
-			pass(ctx, i.Fault.Duration("mixed"))
+			sleep.For(ctx, i.Fault.Duration("mixed"))
 		}
 		if ctx.Err() != nil {
 			return nil // no error, because Verify reports the nodes that were not restarted
@@ -119,7 +120,7 @@ func depose(ctx context.Context, i *Injection, node string) error {
 	if _, err := restart(ctx, i, node); err != nil {
 		return err
 	}
-	pass(ctx, i.Fault.Duration("mixed"))
+	sleep.For(ctx, i.Fault.Duration("mixed"))
 	return nil
 }
 

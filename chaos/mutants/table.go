@@ -10,6 +10,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"raftlab/chaos/internal/humanize"
 )
 
 func Found(findings []Finding) bool {
@@ -136,10 +138,7 @@ func (f Finding) String() string {
 	case !f.Found:
 		return "not found"
 	}
-	check := strings.ReplaceAll(f.Check, "|", "/")
-	if len(check) > 90 {
-		check = check[:87] + "..."
-	}
+	check := humanize.Shorten(strings.ReplaceAll(f.Check, "|", "/"), 89)
 	tries := "tries"
 	if f.real() {
 		check, tries = "FAIL of the check "+check, "runs"

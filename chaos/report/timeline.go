@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/humanize"
 )
 
 // The size of the drawing, in SVG units. The page scales the drawing to the width of the window.
@@ -208,15 +209,12 @@ func faultLabel(f fault.Record) string {
 
 // evidence returns the text of the evidence of a fault, shortened to fit into the drawing.
 func evidence(f fault.Record) string {
-	const most = 64
+	const most = 63
 	text := f.Evidence.Says
 	if f.Evidence.Outcome != fault.Verified {
 		text = f.Evidence.Outcome.Word() + ": " + text
 	}
-	if runes := []rune(text); len(runes) > most {
-		text = string(runes[:most-1]) + "…"
-	}
-	return text
+	return humanize.Shorten(text, most)
 }
 
 func (t *timeline) gaps() track {

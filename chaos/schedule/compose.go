@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
-	"strings"
 	"time"
 
 	"raftlab/chaos/fault"
@@ -75,15 +74,7 @@ func ParseFaults(list string) (faults []fault.Fault, err error) {
 // ParseSupportedFaults is like ParseFaults, but a fault type without a target stands only for those of its faults for which `supports`
 // returns nil. If there is none, it stands for all, so that the run refuses them with the reason.
 func ParseSupportedFaults(list string, supports func(fault.Fault) error) (faults []fault.Fault, err error) {
-	var items []string
-	for _, item := range strings.Split(list, ",") {
-		if words := strings.Fields(item); len(words) > 0 && fault.NodeName.MatchString(words[0]) && len(items) > 0 {
-			items[len(items)-1] += "," + item // the name of a node continues the target list of the previous fault
-			continue
-		}
-		items = append(items, strings.TrimSpace(item))
-	}
-	for _, item := range items {
+	for _, item := range humanize.SplitList(list, fault.NodeName) {
 		if slices.Contains(fault.Kinds(), fault.Kind(item)) && len(fault.Kind(item).Type().Draws) > 0 {
 			possible, _ := supported(fault.Kind(item).Type(), supports)
 			if len(possible) == 0 {

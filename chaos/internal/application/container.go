@@ -11,6 +11,7 @@ import (
 
 	"raftlab/chaos/internal/humanize"
 	"raftlab/internal/containers"
+	"raftlab/internal/sleep"
 )
 
 // container is what a Watch knows about one container. Watch.mu guards the fields below `name`. Only its own goroutine writes them, except
@@ -75,9 +76,9 @@ func (w *Watch) follow(ctx context.Context, c *container) {
 		w.mu.Lock()
 		c.note(seen, began)
 		w.mu.Unlock()
-		pass(ctx, urgentEvery)
+		sleep.For(ctx, urgentEvery)
 		if !w.urgent() {
-			pass(ctx, lookEvery-urgentEvery)
+			sleep.For(ctx, lookEvery-urgentEvery)
 		}
 	}
 }
@@ -275,11 +276,4 @@ func (w *Watch) tryTLS(ctx context.Context, c *container, port int, endpoint str
 		c.schemes[port] = plain
 	}
 	return without
-}
-
-func pass(ctx context.Context, d time.Duration) {
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
-	}
 }

@@ -16,6 +16,7 @@ import (
 
 	"raftlab/harness"
 	"raftlab/internal/containers"
+	"raftlab/internal/sleep"
 	"raftlab/linearizability"
 )
 
@@ -123,7 +124,7 @@ func (s shell) Run(ctx context.Context, r containers.Request) (containers.Output
 	s.mu.Lock()
 	s.ids, s.args = append(s.ids, r.Env...), append(s.args, r.Args)
 	s.mu.Unlock()
-	pass(ctx, 50*time.Millisecond)
+	sleep.For(ctx, 50*time.Millisecond)
 	if s.load == nil {
 		return containers.Output{}, nil
 	}

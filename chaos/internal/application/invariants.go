@@ -11,6 +11,7 @@ import (
 
 	"raftlab/chaos/internal/humanize"
 	"raftlab/internal/containers"
+	"raftlab/internal/sleep"
 )
 
 // invariant is a Rule during a run. Watch.mu guards its fields.
@@ -55,7 +56,7 @@ func (w *Watch) startInvariants(ctx context.Context) error {
 			continue
 		}
 		w.followers.Go(func() {
-			for ; w.ctx.Err() == nil && !w.tryAlways(w.ctx, i, false); pass(w.ctx, alwaysEvery) {
+			for ; w.ctx.Err() == nil && !w.tryAlways(w.ctx, i, false); sleep.For(w.ctx, alwaysEvery) {
 			}
 		})
 	}
@@ -172,7 +173,7 @@ func (w *Watch) eachInvariant(eventually bool, do func(*invariant)) {
 func (w *Watch) finishAlways(ctx context.Context) {
 	began := time.Now()
 	w.eachInvariant(false, func(i *invariant) {
-		for ; ctx.Err() == nil && !w.tryAlways(ctx, i, true) && time.Since(began) < w.bound; pass(ctx, eventuallyEvery) {
+		for ; ctx.Err() == nil && !w.tryAlways(ctx, i, true) && time.Since(began) < w.bound; sleep.For(ctx, eventuallyEvery) {
 		}
 	})
 }
@@ -203,7 +204,7 @@ func (w *Watch) awaitEventually(ctx context.Context) {
 	w.eachInvariant(true, func(i *invariant) {
 		defer w.setPending(i, "")
 		last, changed := "", began
-		for ; ctx.Err() == nil; pass(ctx, eventuallyEvery) {
+		for ; ctx.Err() == nil; sleep.For(ctx, eventuallyEvery) {
 			tried := time.Now()
 			output, ran := w.try(ctx, i)
 			if ran && !sameLines(output, last) {

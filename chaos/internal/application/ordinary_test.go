@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"raftlab/internal/containers"
+	"raftlab/internal/sleep"
 )
 
 func TestAServiceThatEndsAtItsStartIsNoJob(t *testing.T) {
@@ -56,9 +57,9 @@ func TestAStartThatComposeHasWaitedForCountsForTheLimit(t *testing.T) {
 
 func TestASlowLoadThatTheLabHasKilledGetsTimeToSucceed(t *testing.T) {
 	p := &project{load: func(ctx context.Context, since time.Duration) containers.Output {
-		pass(ctx, 50*time.Second)
+		sleep.For(ctx, 50*time.Second)
 		if since > 0 && since < 50*time.Second { // the fault begins only after the first success, so it meets the second executions
-			pass(ctx, never)
+			sleep.For(ctx, never)
 		}
 		return fine
 	}}

@@ -186,11 +186,7 @@ func (i Invariant) Brief() string {
 // shorten makes a text fit into a sentence.
 func shorten(text string) string {
 	const most = 240
-	runes := []rune(strings.Join(strings.Fields(text), " "))
-	if len(runes) > most {
-		return string(runes[:most]) + "…"
-	}
-	return string(runes)
+	return humanize.Shorten(strings.Join(strings.Fields(text), " "), most)
 }
 
 // Advice tells how to check data. It begins each line of the example with `indent`.

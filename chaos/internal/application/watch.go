@@ -13,6 +13,7 @@ import (
 	"raftlab/chaos/internal/humanize"
 	"raftlab/harness"
 	"raftlab/internal/containers"
+	"raftlab/internal/sleep"
 )
 
 // Watch follows the containers of a project through a run. Call AwaitStart, StartLoad and WarmUp; then Strike, Healed and Recover for each
@@ -117,7 +118,7 @@ func (w *Watch) judgesLogs() bool {
 
 // until calls `done` with w.mu held, until it returns true or ctx ends.
 func (w *Watch) until(ctx context.Context, done func() bool) bool {
-	for ; ctx.Err() == nil; pass(ctx, 100*time.Millisecond) {
+	for ; ctx.Err() == nil; sleep.For(ctx, 100*time.Millisecond) {
 		w.mu.Lock()
 		over := done()
 		w.mu.Unlock()
@@ -246,7 +247,7 @@ func (w *Watch) WarmUp(ctx context.Context, patience time.Duration) error {
 	if err := w.awaitLoad(ctx, patience); err != nil {
 		return err
 	}
-	pass(ctx, warmUpMin-time.Since(began))
+	sleep.For(ctx, warmUpMin-time.Since(began))
 	if err := w.awaitWorking(ctx, patience, steady); err != nil {
 		return err
 	}

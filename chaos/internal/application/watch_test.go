@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"raftlab/internal/containers"
+	"raftlab/internal/sleep"
 )
 
 const struck = faultAt - healAt
@@ -166,11 +167,11 @@ func TestTheLoadMustSucceedAgain(t *testing.T) {
 			return during(never, []containers.Output{fine, failed}[since.Abs()/(400*time.Millisecond)%2], fine)(since)
 		}, true},
 		"each copy hangs in the fault": {func(ctx context.Context, since time.Duration) containers.Output {
-			pass(ctx, during(0, never, 0)(since))
+			sleep.For(ctx, during(0, never, 0)(since))
 			return fine
 		}, false},
 		"it hangs for good": {func(ctx context.Context, since time.Duration) containers.Output {
-			pass(ctx, during(never, never, 0)(since))
+			sleep.For(ctx, during(never, never, 0)(since))
 			return fine
 		}, true},
 	} {

@@ -3,6 +3,7 @@ package humanize
 
 import (
 	"fmt"
+	"regexp"
 	"strings"
 	"time"
 	"unicode/utf8"
@@ -46,6 +47,29 @@ func Duration(d time.Duration) time.Duration {
 }
 
 func List[T ~string](list []T) string { return strings.Join(Strings(list), ", ") }
+
+// SplitList splits a list at its commas. A part whose first word matches `continues` stays with the part before it, so that
+// `partition,pause n1,n2` has two items.
+func SplitList(list string, continues *regexp.Regexp) (items []string) {
+	for part := range strings.SplitSeq(list, ",") {
+		words := strings.Fields(part)
+		if len(items) > 0 && len(words) > 0 && continues.MatchString(words[0]) {
+			items[len(items)-1] += "," + part
+			continue
+		}
+		items = append(items, strings.TrimSpace(part))
+	}
+	return items
+}
+
+// Shorten cuts a text after `most` characters, and marks the cut.
+func Shorten(text string, most int) string {
+	runes := []rune(text)
+	if len(runes) <= most {
+		return text
+	}
+	return string(runes[:most]) + "…"
+}
 
 func Strings[T ~string](list []T) []string {
 	all := make([]string, len(list))

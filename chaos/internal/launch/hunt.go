@@ -14,6 +14,7 @@ import (
 
 	"raftlab/chaos"
 	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/search/swarm"
 	"raftlab/chaos/schedule"
 	"raftlab/chaos/verdict"
@@ -87,7 +88,7 @@ func (p *Plan) Space(calm *verdict.Result, only string) (*swarm.Space, error) {
 	s.Load = schedule.Load{Clients: fixed.Clients, Keys: fixed.Keys, Rate: fixed.Rate, AtLeader: fixed.AtLeader, ValueSize: fixed.ValueSize}
 	s.ExactAtLeader, s.SmallValues = fixed.ExactAtLeader, fixed.ExactValueSize && fixed.ValueSize == 0
 	if only != "" {
-		s.Only = swarm.SplitFaults(only)
+		s.Only = humanize.SplitList(only, fault.NodeName)
 	}
 	s.Commands = harness.Commands(system)
 	_, s.Leader = harness.Capability[harness.Inspector](system)

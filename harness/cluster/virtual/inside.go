@@ -17,6 +17,7 @@ import (
 	"raftlab/harness"
 	"raftlab/harness/cluster"
 	"raftlab/internal/containers"
+	"raftlab/internal/sleep"
 )
 
 var (
@@ -85,7 +86,7 @@ func (in inside) Names() []string { return slices.Sorted(maps.Keys(in.c.keepers)
 // State takes some microseconds, which differ for each machine. Otherwise, the goroutines that poll would wake at the same time, and in an
 // order that no seed determines.
 func (in inside) State(ctx context.Context, name string) (containers.State, error) {
-	pass(ctx, time.Microsecond+time.Duration(xxhash.Sum64String(name)%100_000))
+	sleep.For(ctx, time.Microsecond+time.Duration(xxhash.Sum64String(name)%100_000))
 	member, err := in.c.member(name)
 	if err != nil {
 		return containers.State{}, err

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"raftlab/internal/containers"
+	"raftlab/internal/sleep"
 	"raftlab/internal/virtual/machine"
 )
 
@@ -88,7 +89,7 @@ func (c *programs) keep(ctx context.Context, k *keeper, p *process) {
 	k.wait = min(max(2*k.wait, restartMin), restartMax)
 	wait := k.wait
 	k.mu.Unlock()
-	if !pass(c.open, wait) {
+	if !sleep.For(c.open, wait) {
 		return
 	}
 	if m, _ := c.member(k.machine.Name); m.proc != p || !k.restarting(p) {
@@ -118,9 +119,9 @@ const startGap, startGapMax = 300 * time.Millisecond, 3 * time.Second
 
 func (k *keeper) noteStart(ctx context.Context, p *process) {
 	if k.machine.Container != nil {
-		pass(ctx, startGap)
+		sleep.For(ctx, startGap)
 	}
-	for k.started.Err() == nil && !k.serves(p) && time.Since(p.started) < startGapMax && pass(ctx, 10*time.Millisecond) {
+	for k.started.Err() == nil && !k.serves(p) && time.Since(p.started) < startGapMax && sleep.For(ctx, 10*time.Millisecond) {
 	}
 	k.started.decide(nil)
 }
@@ -135,10 +136,10 @@ func (k *keeper) serves(p *process) bool {
 func (k *keeper) check(ctx context.Context, p *process) {
 	h := k.machine.Health()
 	if h == nil {
-		for !k.serves(p) && pass(ctx, cmp.Or(k.machine.HealthEvery, 10*time.Millisecond)) {
+		for !k.serves(p) && sleep.For(ctx, cmp.Or(k.machine.HealthEvery, 10*time.Millisecond)) {
 		}
 		if every := k.machine.HealthEvery; every > 0 && time.Since(p.started) < every {
-			pass(ctx, every)
+			sleep.For(ctx, every)
 		}
 		if ctx.Err() == nil {
 			k.healthy.decide(nil)
@@ -150,7 +151,7 @@ func (k *keeper) check(ctx context.Context, p *process) {
 		if time.Since(p.started) < h.StartPeriod {
 			interval = h.StartInterval
 		}
-		if !pass(ctx, interval) {
+		if !sleep.For(ctx, interval) {
 			return
 		}
 		counts := time.Since(p.started) >= h.StartPeriod
@@ -192,15 +193,4 @@ func (k *keeper) health(p *process) (healthy, unhealthy bool) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	return k.passed == p, k.passed != p && k.failed == p
-}
-
-// pass reports whether the time has passed before the end of ctx.
-func pass(ctx context.Context, d time.Duration) bool {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-	case <-ctx.Done():
-	}
-	return ctx.Err() == nil
 }

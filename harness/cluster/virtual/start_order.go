@@ -10,6 +10,7 @@ import (
 
 	"raftlab/harness"
 	"raftlab/harness/cluster"
+	"raftlab/internal/sleep"
 )
 
 var errUnhealthy = errors.New("unhealthy")
@@ -97,7 +98,7 @@ func (c *programs) awaitHealth(ctx context.Context) error {
 	nodes := harness.Names(c)
 	for _, k := range sorted(c.keepers) {
 		why := k.healthy.await(ctx)
-		for errors.Is(why, errUnhealthy) && slices.Contains(nodes, k.machine.Name) && pass(ctx, time.Second) { // it may still pass
+		for errors.Is(why, errUnhealthy) && slices.Contains(nodes, k.machine.Name) && sleep.For(ctx, time.Second) { // it may still pass
 			m, _ := c.member(k.machine.Name)
 			if healthy, _ := k.health(m.proc); healthy {
 				why = nil

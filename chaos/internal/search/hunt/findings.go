@@ -29,6 +29,7 @@ import (
 	"time"
 
 	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/search/failure"
 	"raftlab/chaos/internal/search/swarm"
 	"raftlab/chaos/schedule"
@@ -223,7 +224,7 @@ func (s *state) file(o *outcome, symptoms failure.Failure, examined *Finding) (l
 		} else if examined != nil { // each of the runs that shrink a finding may show a frequent one too
 			continue
 		}
-		lines = append(lines, fmt.Sprintf("like violation %d: %s", f.Number, shortened(reason, lineMax)))
+		lines = append(lines, fmt.Sprintf("like violation %d: %s", f.Number, humanize.Shorten(reason, lineMax)))
 	}
 	rest := symptoms.Only(names)
 	parts := []failure.Failure{rest}
@@ -233,7 +234,7 @@ func (s *state) file(o *outcome, symptoms failure.Failure, examined *Finding) (l
 	for _, part := range parts {
 		if len(part) > 0 {
 			f := s.open(o, part)
-			lines = append(lines, fmt.Sprintf("violation %d: %s", f.Number, shortened(f.Reason, lineMax)))
+			lines = append(lines, fmt.Sprintf("violation %d: %s", f.Number, humanize.Shorten(f.Reason, lineMax)))
 		}
 	}
 	return lines
@@ -307,7 +308,7 @@ func reasonOf(o *outcome, symptoms failure.Failure) string {
 	reasons = fault.Union(nil, reasons)
 	if len(reasons) > 1 {
 		for i := range reasons {
-			reasons[i] = shortened(reasons[i], 2*lineMax)
+			reasons[i] = humanize.Shorten(reasons[i], 2*lineMax)
 		}
 	}
 	return strings.Join(reasons, " · ")
@@ -343,10 +344,3 @@ func (f *Finding) crowdsOut(run schedule.Schedule, workloads []string) bool {
 
 // lineMax limits a reason in the progress. The summary has all of it.
 const lineMax = 200
-
-func shortened(text string, most int) string {
-	if runes := []rune(text); len(runes) > most {
-		return string(runes[:most]) + "…"
-	}
-	return text
-}

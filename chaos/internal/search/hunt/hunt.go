@@ -238,7 +238,7 @@ func (s *state) count(about string, o *outcome) {
 		lines[0] = fmt.Sprintf("%6s  %-11s %s", time.Since(s.began).Round(time.Second), word, about)
 	}
 	if o.kept && len(o.failure) == 0 { // the first run that had no verdict for this reason
-		lines = append(lines, shortened(s.summary.Undecided[len(s.summary.Undecided)-1].Reason, lineMax))
+		lines = append(lines, humanize.Shorten(s.summary.Undecided[len(s.summary.Undecided)-1].Reason, lineMax))
 	}
 	lines = append(lines, s.file(o, o.failure, nil)...)
 	s.Say(strings.Join(lines, "\n"+indent))

@@ -59,9 +59,9 @@ func (r *Ordinary) add(o *outcome, f *Finding) {
 		r.Tries, r.Backend, r.Appeared, r.Dir, o.kept = r.Tries+1, o.Backend, true, o.Dir, true
 	case o.Interrupted:
 	case o.err != nil:
-		r.Problem, o.kept = shortened(humanize.OneLine(o.err), lineMax), true
+		r.Problem, o.kept = humanize.Shorten(humanize.OneLine(o.err), lineMax), true
 	case o.Verdict == verdict.Environment:
-		r.Problem, o.kept = shortened(o.Reason, lineMax), true
+		r.Problem, o.kept = humanize.Shorten(o.Reason, lineMax), true
 	case o.Verdict == verdict.Pass:
 		r.Tries, r.Backend = r.Tries+1, o.Backend
 	default:
@@ -69,7 +69,7 @@ func (r *Ordinary) add(o *outcome, f *Finding) {
 		if o.busy {
 			r.Other += " on an overloaded machine"
 		}
-		r.Other += ": " + shortened(o.Reason, lineMax)
+		r.Other += ": " + humanize.Shorten(o.Reason, lineMax)
 	}
 }
 

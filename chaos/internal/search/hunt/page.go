@@ -145,7 +145,7 @@ func (s *Summary) page() string {
 		b.WriteString("It was interrupted.\n")
 	}
 	for _, f := range s.Findings {
-		reason := shortened(f.Reason, max(4, 3*len(f.Symptoms))*lineMax)
+		reason := humanize.Shorten(f.Reason, max(4, 3*len(f.Symptoms))*lineMax)
 		fmt.Fprintf(&b, "\n## %s\n\n%s\n\n%s%s\n\n", text(f.title()), text(reason), f.moment(), text(f.evidence()))
 		for _, line := range f.commands() {
 			fmt.Fprintf(&b, "    %s\n", humanize.Printable(line))
@@ -155,7 +155,7 @@ func (s *Summary) page() string {
 			if run.Dir == f.Dir {
 				which = "Its run also shows"
 			}
-			fmt.Fprintf(&b, "\n%s: %s\n", text(which), text(shortened(run.Reason, 2*lineMax)))
+			fmt.Fprintf(&b, "\n%s: %s\n", text(which), text(humanize.Shorten(run.Reason, 2*lineMax)))
 		}
 	}
 	if s.Table != nil {
@@ -183,7 +183,7 @@ func (s *Summary) page() string {
 			example = "; see " + text(u.Dir)
 		}
 		fmt.Fprintf(&b, "- %s, %s: %s%s\n", u.Outcome, humanize.Count(u.Runs, "run"),
-			text(strings.TrimSuffix(shortened(u.Reason, 2*lineMax), ".")), example)
+			text(strings.TrimSuffix(humanize.Shorten(u.Reason, 2*lineMax), ".")), example)
 	}
 	b.WriteString(s.pairsSection())
 	b.WriteString("\n## What was not tried\n\n")
@@ -275,7 +275,7 @@ func (s *Summary) Print(stdout io.Writer, dir string) {
 	}
 	for _, f := range s.Findings {
 		fmt.Fprintf(stdout, "\n%s\n", humanize.Printable(f.title()))
-		paragraph("", shortened(f.Reason, 3*lineMax))
+		paragraph("", humanize.Shorten(f.Reason, 3*lineMax))
 		if len(f.Commands) > 0 {
 			paragraph("", f.Commands[len(f.Commands)-1])
 		}

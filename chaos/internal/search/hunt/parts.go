@@ -29,7 +29,7 @@ func (s Summary) Pack(most int) ([]byte, error) {
 	s.Findings, s.Undecided = slices.Clone(s.Findings), slices.Clone(s.Undecided)
 	for i, f := range s.Findings {
 		short := *f
-		short.Dir, short.FirstDir, short.Repeat, short.Reason = "", "", "", shortened(f.Reason, 2*lineMax)
+		short.Dir, short.FirstDir, short.Repeat, short.Reason = "", "", "", humanize.Shorten(f.Reason, 2*lineMax)
 		short.Below, short.Facts, short.Commands, short.Log = nil, nil, nil, nil
 		if f.Ordinary != nil {
 			short.Ordinary = new(*f.Ordinary)
@@ -38,7 +38,7 @@ func (s Summary) Pack(most int) ([]byte, error) {
 		s.Findings[i] = &short
 	}
 	for i := range s.Undecided {
-		s.Undecided[i].Dir, s.Undecided[i].Reason = "", shortened(s.Undecided[i].Reason, lineMax)
+		s.Undecided[i].Dir, s.Undecided[i].Reason = "", humanize.Shorten(s.Undecided[i].Reason, lineMax)
 	}
 	for {
 		var packed bytes.Buffer

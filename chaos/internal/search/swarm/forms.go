@@ -156,15 +156,3 @@ func hard(kind fault.Kind) bool {
 
 // kills reports whether the fault ends processes, and starts them again.
 func kills(kind fault.Kind) bool { return kind.Type().Impact.Nodes == fault.Ended }
-
-// SplitFaults splits a list such as `partition,crash leader,pause n1,n2` for Subject.Only.
-func SplitFaults(list string) (items []string) {
-	for item := range strings.SplitSeq(list, ",") {
-		if words := strings.Fields(item); len(words) > 0 && fault.NodeName.MatchString(words[0]) && len(items) > 0 {
-			items[len(items)-1] += "," + item // the name of a node continues the target list of the previous fault
-		} else {
-			items = append(items, strings.TrimSpace(item))
-		}
-	}
-	return items
-}
