@@ -21,7 +21,7 @@
 //	agent clock CONTAINER OFFSET        change the wall clock of the processes of a container until stdin ends; see runClock
 //	agent memory                        print how often the container of process 1 has reached its memory limit
 //	agent ports                         print the TCP ports that accept connections from other hosts, as JSON
-//	agent connections                   print the other ends of the TCP connections, as JSON
+//	agent connections                   print the TCP connections with other hosts, as JSON
 //	agent execute                       execute the programs that the lines on stdin name, and print their results; see runExecute
 //	agent disk FLAGS -- PROGRAM ...     run a node on a disk with faults, see package disk
 //	agent disk-as USER PROGRAM ...      become a program of this user, as Docker would start it
@@ -123,9 +123,9 @@ func run(args []string, stdin io.Reader, stdout io.Writer) error {
 	case "memory":
 		return runMemory("/proc", stdout)
 	case "ports":
-		return runPorts("/proc", stdout)
+		return runPorts(stdout)
 	case "connections":
-		return runConnections("/proc", stdout)
+		return runConnections(stdout)
 	case "execute":
 		return runExecute(stdin, stdout)
 	case "serve":

@@ -25,8 +25,14 @@ type Containers interface {
 	Run(ctx context.Context, name string, args []string) (Output, error)
 	// Lines calls `each` for the lines that the container has logged after a time.
 	Lines(ctx context.Context, name string, after time.Time, each func(Line)) error
-	// Connections returns the TCP connections of the container, with those that have ended in the last minute.
+	// Connections returns the TCP connections of a running container, without those on loopback and without attempts that have not
+	// succeeded. One that has ended in the last minute is still listed, at least by the end that closed it first. Linux forgets a
+	// connection at once after a reset, and a container forgets all at a restart.
+	//
+	// With ErrOldAgent, the connections have only Peer and Accepted.
 	Connections(ctx context.Context, name string) ([]Connection, error)
+	// Listening returns the sorted TCP ports on which a running container listens at an address that is not loopback.
+	Listening(ctx context.Context, name string) ([]int, error)
 	// Provide copies those files and directories of `dir` into the working directory of the container that are missing there.
 	Provide(ctx context.Context, name, dir string, paths []string) error
 	// Twin starts an idle container with the image, variables, volumes and networks of another one, and calls Provide for it. No fault
@@ -86,8 +92,15 @@ type Line struct {
 
 // Connection is a TCP connection, as one of its ends sees it.
 type Connection struct {
-	Peer     netip.Addr `json:"peer"`
-	Accepted bool       `json:"accepted,omitempty"` // the peer is the client
+	Peer       netip.Addr `json:"peer"`
+	Accepted   bool       `json:"accepted,omitempty"` // the peer is the client
+	Port       int        `json:"port"`               // of the server's end
+	ClientPort int        `json:"client_port"`
+	Open       bool       `json:"open,omitempty"` // established now at this end
+
+	// Bytes is the payload that this end has received, plus the payload that the peer has acknowledged. So keepalives, retransmissions
+	// and writes into a dead connection do not count. It is 0 if the kernel does not tell, as in TIME_WAIT.
+	Bytes uint64 `json:"bytes,omitempty"`
 }
 
 // Twin executes programs beside a service.
@@ -108,7 +121,7 @@ type Request struct {
 	Env  []string `json:"env,omitempty"` // beside the variables of the container
 }
 
-// ErrOldAgent means that the image of the agent is from a release without tests of applications.
+// ErrOldAgent means that the image of the agent is from a release that lacks what the test of an application needs.
 var ErrOldAgent = errors.New("the image of the agent is from an older release; run `make image`")
 
 // Copy says that a new volume begins with the content of a directory on the machine of the engine.

@@ -111,6 +111,8 @@ func (*project) Connections(_ context.Context, name string) ([]containers.Connec
 	}[name], nil
 }
 
+func (*project) Listening(context.Context, string) ([]int, error) { return nil, nil }
+
 func (p *project) Twin(context.Context, string, string, []string) (containers.Twin, error) {
 	return shell{p}, nil
 }

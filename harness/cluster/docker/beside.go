@@ -25,28 +25,6 @@ import (
 
 // This file has the containers that the lab starts beside the services of an application.
 
-func (in *inside) Connections(ctx context.Context, name string) (all []containers.Connection, err error) {
-	c := in.c
-	n, err := c.node(name)
-	if err != nil {
-		return nil, err
-	}
-	id, err := c.startAgent(ctx, c.objectName(name+"-connections"), c.labels("agent", ""), []string{"connections"},
-		&container.HostConfig{NetworkMode: container.NetworkMode("container:" + n.id()), CapDrop: []string{"ALL"}})
-	if err != nil {
-		return nil, fmt.Errorf("docker: list the connections of %s: %w", name, err)
-	}
-	defer c.engine.removeAgent(ctx, id)
-	var said bytes.Buffer
-	if err := errors.Join(c.engine.ended(ctx, "the agent", id), c.engine.log(ctx, id, "", &said)); err != nil {
-		return nil, err
-	}
-	if json.Unmarshal(said.Bytes(), &all) != nil {
-		return nil, oldAgent(fmt.Errorf("docker: list the connections of %s: %s", name, strings.TrimSpace(said.String())))
-	}
-	return all, nil
-}
-
 func oldAgent(err error) error {
 	if err != nil && strings.Contains(err.Error(), "unknown command") {
 		return containers.ErrOldAgent

@@ -67,8 +67,9 @@ type node struct {
 	restarts  bool   // the container has a restart policy
 	unlogged  bool   // the container is no node, and the engine keeps no log of it
 
-	clock  links.Clock
-	memory memoryAgent
+	clock    links.Clock
+	memory   memoryAgent
+	observer observer
 
 	// The following fields are empty if the container belongs to a compose project.
 	address netip.Addr

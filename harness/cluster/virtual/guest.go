@@ -17,7 +17,6 @@ import (
 	"raftlab/harness/cluster/virtual/internal/disk"
 	"raftlab/harness/cluster/virtual/internal/network"
 	"raftlab/harness/cluster/virtual/internal/supervisor"
-	"raftlab/internal/containers"
 	"raftlab/internal/virtual/machine"
 	"raftlab/internal/virtual/overlay"
 	"raftlab/internal/virtual/wire"
@@ -62,8 +61,7 @@ type guest struct {
 	resumed time.Time
 	posted  []wire.Message
 	changed []*socket
-	jobs    map[int]*job                   // by number; nil after the end
-	peers   map[containers.Connection]bool // with which it has ever been connected
+	jobs    map[int]*job // by number; nil after the end
 }
 
 // A start takes some milliseconds. Many programs take a seed from the clock, so two of them must not start at the same time.
@@ -80,7 +78,7 @@ const nodeLag = usualDelay / 2
 func (k *conductor) newGuest(m machine.Machine, name string, h *network.Host, random *rand.Rand) *guest {
 	return &guest{
 		k: k, name: name, machine: m, random: random, host: h, loopback: network.NewLoopback(random.Uint64()), sockets: map[int]*socket{},
-		jobs: map[int]*job{}, peers: map[containers.Connection]bool{},
+		jobs:    map[int]*job{},
 		running: make(chan struct{}), next: time.Now().Add(startMin + time.Duration(random.Int64N(int64(startMax-startMin)))),
 	}
 }

@@ -1,7 +1,6 @@
 package virtual
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -83,10 +82,14 @@ type inside struct{ c *programs }
 
 func (in inside) Names() []string { return slices.Sorted(maps.Keys(in.c.keepers)) }
 
-// State takes some microseconds, which differ for each machine. Otherwise, the goroutines that poll would wake at the same time, and in an
-// order that no seed determines.
-func (in inside) State(ctx context.Context, name string) (containers.State, error) {
+// takeTurn takes some microseconds, which differ for each machine. Otherwise, the goroutines that poll would wake at the same time, and in an
+// order that no seed determines. They would also look at a machine in the middle of the turn that has woken them.
+func takeTurn(ctx context.Context, name string) {
 	sleep.For(ctx, time.Microsecond+time.Duration(xxhash.Sum64String(name)%100_000))
+}
+
+func (in inside) State(ctx context.Context, name string) (containers.State, error) {
+	takeTurn(ctx, name)
 	member, err := in.c.member(name)
 	if err != nil {
 		return containers.State{}, err
@@ -137,16 +140,24 @@ func (in inside) Lines(_ context.Context, name string, after time.Time, each fun
 	return nil
 }
 
-func (in inside) Connections(_ context.Context, name string) (all []containers.Connection, err error) {
+func (in inside) Connections(ctx context.Context, name string) ([]containers.Connection, error) {
+	takeTurn(ctx, name)
+
 	_, p, err := in.c.running(name)
 	if err != nil {
 		return nil, err
 	}
-	in.c.conductor.mu.Lock()
-	defer in.c.conductor.mu.Unlock()
-	return slices.SortedFunc(maps.Keys(p.guest.peers), func(a, b containers.Connection) int {
-		return cmp.Or(a.Peer.Compare(b.Peer), cmp.Compare(fmt.Sprint(a.Accepted), fmt.Sprint(b.Accepted)))
-	}), nil
+	return p.host.Connections(), nil
+}
+
+func (in inside) Listening(ctx context.Context, name string) ([]int, error) {
+	takeTurn(ctx, name)
+
+	_, p, err := in.c.running(name)
+	if err != nil {
+		return nil, err
+	}
+	return p.host.Listening(), nil
 }
 
 // Provide has nothing to do, because a machine has these files as mounts from its start.

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"raftlab/harness/cluster/virtual/internal/network"
-	"raftlab/internal/containers"
 	"raftlab/internal/virtual/wire"
 )
 
@@ -229,9 +228,6 @@ func (s *socket) reportConn() {
 		s.conn.SetOptions(s.options)
 		s.conn.Watch(s.change)
 		local, remote := s.conn.LocalAddr().(*net.TCPAddr), s.conn.RemoteAddr().(*net.TCPAddr)
-		g.k.mu.Lock()
-		g.peers[containers.Connection{Peer: remote.AddrPort().Addr().Unmap(), Accepted: s.id >= wire.FirstAccepted}] = true
-		g.k.mu.Unlock()
 		g.tell(wire.Message{Op: wire.Connected, ID: s.id, A: addressOf(local.IP, local.Port), B: addressOf(remote.IP, remote.Port)})
 	}
 	c := s.conn.State()

@@ -21,6 +21,7 @@ const errReset = syscall.ECONNRESET
 // Conn is one end of a TCP connection.
 type Conn struct {
 	number        uint64
+	accepted      bool // this is the end of the server
 	host          *Host
 	peer          *Conn
 	local, remote *net.TCPAddr
@@ -36,6 +37,9 @@ type Conn struct {
 	size    int   // number of bytes in flying and unread
 	over    error // what Read returns after unread: io.EOF or a reset
 	reset   bool  // the peer refuses what this end sends
+
+	// The bytes that have arrived at this end, and those that it knows to have arrived at the peer.
+	received, acknowledged uint64
 
 	// unacknowledged is the time at which the peer sent the oldest data that a cut has dropped, or whose acknowledgement a cut has
 	// dropped. It is zero if there is no such data.
@@ -208,6 +212,7 @@ func (c *Conn) end(how error) {
 	}
 	c.closed = true
 	delete(c.host.conns, c.number)
+	c.host.noteEnd(c)
 	c.unread, c.flying, c.size = nil, nil, 0
 	for _, t := range []*time.Timer{c.arrival, c.probe, c.readWake, c.outWake} {
 		if t != nil {

@@ -102,7 +102,9 @@ func (c *Conn) receive() {
 		c.over = cmp.Or(c.over, k.over)
 		c.reset = c.reset || k.over == errReset
 		c.heard = time.Now()
+		c.received += uint64(len(k.bytes))
 		if !c.dropping() {
+			c.peer.acknowledged = c.received
 			c.unacknowledged, c.peer.heard = time.Time{}, c.heard.Add(-1) // so that the timers of the two ends differ
 		}
 	}

@@ -112,6 +112,7 @@ func (l *Listener) connect(from *Host, local, remote *net.TCPAddr, there, back *
 	client := newConn(from, local, remote, there, random)
 	server := newConn(l.host, remote, local, back, rand.New(rand.NewPCG(l.host.net.seed, random.Uint64())))
 	client.peer, server.peer = server, client
+	server.accepted = true
 	server.heard = server.heard.Add(-1) // so that the timers of the two ends differ
 	if client.dropping() {              // a cut has begun during the handshake
 		client.startProbes()

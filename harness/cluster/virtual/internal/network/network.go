@@ -86,6 +86,7 @@ type Host struct {
 	listeners ports[*Listener]
 	bound     ports[*Binding]     // of UDP
 	conns     map[uint64]*Conn    // by the order in which they were opened
+	ended     []endedConn         // by the order in which they were closed
 	requests  map[uint64]*request // by the order in which they began
 	port      int                 // last port that the host has chosen itself
 	listened  []int               // ports at which the process has ever listened
