@@ -29,7 +29,7 @@ func (p *run) finish(ctx context.Context, failed error) error {
 	}
 	ctx, cancel := p.untilDeadline(ctx)
 	defer cancel()
-	p.stopApplication(ctx)
+	p.subject.stop(ctx)
 	if p.load != nil {
 		p.stopLoad()
 	}
@@ -170,7 +170,7 @@ func closeCluster(ctx context.Context, c harness.Cluster) error {
 // close closes the cluster, and searches for remaining processes and containers.
 func (p *run) close(ctx context.Context) *verdict.Closed {
 	c := &verdict.Closed{Nodes: len(p.Cluster.Nodes())}
-	if p.app != nil {
+	if p.record.Application != nil {
 		c.Nodes = 0 // it has services
 	}
 	defer p.waiting("the nodes to be removed", nil)()

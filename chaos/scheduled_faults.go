@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"raftlab/chaos/fault"
-	"raftlab/chaos/internal/application"
 	"raftlab/chaos/internal/child"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/schedule"
@@ -62,7 +61,7 @@ func (p *run) runSchedule(ctx context.Context) {
 	defer release()
 	beginning, stop := child.WhileFaultsBegin(limited)
 	defer stop()
-	beginning, stopEarly := p.untilBroken(beginning)
+	beginning, stopEarly := p.subject.untilBroken(beginning)
 	defer stopEarly()
 	ending, cancel := context.WithDeadline(beginning, p.start.Add(p.Schedule.End))
 	defer cancel()
@@ -103,15 +102,10 @@ func (p *run) runSchedule(ctx context.Context) {
 	}
 	sleep.For(beginning, time.Until(end))
 	p.noteLimit(limited)
-	if p.app == nil {
-		p.awaitServed(ctx, lastPhase, p.patience().Client+p.OperationTimeout) // so that the history can show a wait above the bound
-	}
+
 	p.record.Faults = p.active.over
 	slices.SortFunc(p.record.Faults, func(a, b fault.Record) int { return cmp.Compare(a.Number, b.Number) })
-	executed := Executed(p.Schedule, initial, p.record.Faults, began, p.recorder.Now())
-	if p.app != nil {
-		executed = application.Begun(p.Schedule, p.record.Faults).String()
-	}
+	executed := p.subject.endSchedule(ctx, began, initial)
 	if err := p.Dir.WriteFile(ExecutedFile, []byte(executed)); err != nil {
 		p.say("%s was not written: %s", ExecutedFile, humanize.Error(err))
 	}
@@ -237,10 +231,7 @@ func (p *run) inject(ctx context.Context, t *scheduledFault) {
 		t.Evidence = skipped(err) // without a journal entry, `raftlab clean` could not report the fault after a crash of the lab
 		return
 	}
-	if t.Fault.MayRestart() && p.app == nil { // the services of an application may rely on their restart policies
-		p.checkStarts(&t.Injection)
-	}
-	p.tellStrike(t.Record)
+	p.subject.strike(t)
 	t.begin(p.moment())
 	p.active.change(&t.Injection, func(f *fault.Record) { f.From = p.recorder.Now() })
 	p.say("fault #%d %s: %s%s", t.Number, t.Name(), strings.Join(t.Nodes, " "), verdict.LeaderBefore(t.Record))
@@ -272,11 +263,7 @@ func (p *run) inject(ctx context.Context, t *scheduledFault) {
 			p.writeJournal(t, fault.Applied, t.Observe(uncancelled))
 			p.active.combine(&t.Injection, p.monitor == nil)
 		}
-		if !t.Brief && p.app == nil {
-			limited, release := p.withinLimit(ctx)
-			p.awaitTakeover(limited, t)
-			release()
-		}
+		p.subject.outlast(ctx, t)
 	}
 	if t.Fault.Kind == fault.DiskSlow {
 		p.active.awaitUnshared(ctx, t.Record)
@@ -298,9 +285,6 @@ func (p *run) heal(ctx context.Context, t *scheduledFault) {
 	calm := p.hurryFor(true)
 	healed := t.Heal(uncancelled)
 	calm()
-	if p.app != nil {
-		p.app.Healed()
-	}
 	p.active.change(&t.Injection, func(f *fault.Record) { f.HealedAt, f.ResentAt = p.recorder.Now(), p.resentAt(f.Fault) })
 	if mayLoseData {
 		p.load.ReadFirst(p.patience().Leader)
@@ -320,26 +304,19 @@ func (p *run) heal(ctx context.Context, t *scheduledFault) {
 		}
 	}
 	t.Unsettled = t.awaited() || p.active.disturbed(t.Number)
-	if healed == nil && !t.Unsettled && p.app != nil {
-		p.awaitServices(ctx, t.Number)
-	} else if healed == nil && !t.Unsettled {
-		p.awaitRecovery(ctx, t.Number)
-		if t.restarted && len(t.after) > 0 {
-			p.awaitSuccess(ctx, t.Number)
-		}
-		t.Unsettled = p.active.disturbed(t.Number)
-	}
-	if healed != nil && (t.HealsAlone() || p.app != nil) {
-		p.active.mu.Lock()
-		p.active.unhealed = append(p.active.unhealed, fmt.Sprintf("fault #%d (%s) may still be in force: %s", t.Number, t.Fault, humanize.Error(healed)))
-		p.active.mu.Unlock()
-	}
+	p.subject.recover(ctx, t, healed)
 	t.Seen.Hushed = hushed(t.Record, p.active.since(t.From-burstGap, t.Number))
 	if t.Verify(); t.untriggered != "" {
 		t.Evidence.Says += "; " + t.untriggered
 	}
 	p.writeJournal(t, fault.Observed, observed)
 	p.say("healed #%d %s; %s: %s", t.Number, t.Name(), t.Evidence.Outcome.Word(), t.Evidence.Says)
+}
+
+func (p *run) noteUnhealed(t *scheduledFault, why error) {
+	p.active.mu.Lock()
+	defer p.active.mu.Unlock()
+	p.active.unhealed = append(p.active.unhealed, fmt.Sprintf("fault #%d (%s) may still be in force: %s", t.Number, t.Fault, humanize.Error(why)))
 }
 
 // restarted reports whether a fault that has been healed has started a process.

@@ -111,9 +111,27 @@ func (t Test) Record(ctx context.Context) (*Recorded, error) {
 		}
 		return nil, err
 	}
+
+	p, err := t.executeControlled(ctx)
+	if p.recorder == nil && (refused(err) || errors.Is(err, harness.ErrInUse)) { // a report would be linked as the latest run
+		lock.Release()
+		return nil, errors.Join(err, os.RemoveAll(p.Dir.Dir()))
+	}
+	return &Recorded{test: t, record: p.record, lock: lock, own: t.Cluster == nil}, err
+}
+
+// execute takes one copy of the system through the schedule. If `baseline` is not nil, it replaces that of an application.
+func (t Test) execute(ctx context.Context, baseline *application.Baseline) (*run, error) {
 	p := &run{Test: t, began: time.Now(), pace: newPace(t.Pace, t.System)}
 	p.active.noFailover = p.pace.now().NoFailover
-	err = p.startCluster(ctx)
+	p.subject = equalNodes{p}
+	if system, ok := harness.Capability[*application.System](t.System); ok {
+		own := &services{run: p, system: *system}
+		own.system.Baseline = cmp.Or(baseline, system.Baseline)
+		p.subject = own
+	}
+
+	err := p.startSystem(ctx)
 	if err == nil {
 		p.markLogs(ctx)
 		err = p.startLoad(ctx)
@@ -122,12 +140,7 @@ func (t Test) Record(ctx context.Context) (*Recorded, error) {
 		p.runSchedule(ctx)
 		p.settle(ctx)
 	}
-	err = p.finish(ctx, err)
-	if p.recorder == nil && (refused(err) || errors.Is(err, harness.ErrInUse)) { // a report would be linked as the latest run
-		lock.Release()
-		return nil, errors.Join(err, os.RemoveAll(p.Dir.Dir()))
-	}
-	return &Recorded{test: t, record: p.record, lock: lock, own: t.Cluster == nil}, err
+	return p, p.finish(ctx, err)
 }
 
 // refused reports whether the schedule or an option is wrong.

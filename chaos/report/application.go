@@ -86,6 +86,8 @@ func (s *servicePart) Recovery(f fault.Record) string {
 		return ""
 	case len(s.Recoveries[i].Troubles) > 0:
 		return "Not all worked again."
+	case !s.Observed(f.Nodes):
+		return "Nothing failed, but the target shows no sign of work."
 	}
 	return fmt.Sprintf("All worked again %.1f s after the heal.", s.Recoveries[i].Took.Seconds())
 }

@@ -53,8 +53,25 @@ func (j *judge) checkApplication() {
 func (j *judge) checkServices(a *application.Record) {
 	for _, service := range a.Services() {
 		name := application.Trouble{Service: service}.Check()
-		j.add(name, func() Check { return j.checkRecovery(a, name, a.Of(service)[0].Watched()) })
+		j.add(name, func() Check { return j.checkService(a, name, service) })
 	}
+}
+
+// checkService passes only a service that the lab has seen at work. The records of 5f4722a8 have no baseline, and are judged as they were.
+func (j *judge) checkService(a *application.Record, name, service string) Check {
+	replicas := a.Of(service)
+	c := j.checkRecovery(a, name, replicas[0].Watched())
+	if c.Verdict != Pass || a.Baseline == nil {
+		return c
+	}
+
+	if i := slices.IndexFunc(replicas, application.Container.NeverServed); i >= 0 {
+		c.Verdict = Unknown
+		c.Reason = replicas[i].Unserved(replicas[i].Ports[0])
+	} else if slices.Contains(a.NotObserved(), service) {
+		c.Verdict = Nothing
+	}
+	return c
 }
 
 func afterward(from time.Duration) harness.Interval {
@@ -81,6 +98,15 @@ func (j *judge) checkRecovery(a *application.Record, name, looked string) Check 
 		}
 		if t.Symptom == application.Unseen || t.Symptom == application.Paused {
 			c.Verdict = Unknown
+		}
+
+		switch {
+		case a.Usual(t):
+			c.Verdict = Unknown
+			c.Reason += "; the project does the same without faults"
+		case a.Uncontrolled(t):
+			c.Verdict = Unknown
+			c.Reason += "; this is a weak sign, and no run of the same length without faults has shown that it needs a fault"
 		}
 		return j.excused(converges, afterward(r.From+r.Took), c)
 	}
@@ -117,6 +143,9 @@ func (j *judge) checkRule(i application.Invariant) Check {
 	switch {
 	case i.Output != "":
 		c.Verdict, c.Reason = Fail, i.Brief()
+		if i.In != "" {
+			c.Reason += " in " + i.In
+		}
 	case !i.Final && len(j.Application.Troubles()) > 0:
 		c.Verdict, c.Looked = Nothing, notChecked("a service did not work again")
 	case i.Runs == 0:
@@ -131,6 +160,8 @@ func (j *judge) checkRule(i application.Invariant) Check {
 	case i.Faultless:
 		c.Reason += "; it was violated without any fault, so check the application and this command"
 		return c
+	case i.Growing:
+		c.Reason += fmt.Sprintf("; this backlog only grew, for %v or more without faults and load (--converge-within)", j.Application.Bound)
 	case i.Changing:
 		c.Class = Recovery
 		c.Reason += "; the output still changed when the lab gave up, so the application may only be slow"
@@ -158,9 +189,19 @@ func (j *judge) checkInjected() Check {
 func (r Result) applicationPassed() string {
 	a := r.Application
 	proven := slices.DeleteFunc(slices.Clone(r.Faults), func(f fault.Record) bool { return f.Evidence.Outcome != fault.Verified })
-	text := fmt.Sprintf("%s worked again after %s", humanize.Count(len(a.Services()), "service"), humanize.Count(len(proven), "fault"))
-	if len(r.Faults) == 0 {
-		text = humanize.Count(len(a.Services()), "service") + " worked, but no fault was injected"
+	observed := humanize.Count(len(a.Services())-len(a.NotObserved()), "service")
+
+	var text string
+	switch {
+	case len(a.NotObserved()) == len(a.Services()):
+		text = "no service ended or logged a lasting error after " + humanize.Count(len(proven), "fault")
+	case len(r.Faults) == 0:
+		text = observed + " worked, but no fault was injected"
+	default:
+		text = fmt.Sprintf("%s worked again after %s", observed, humanize.Count(len(proven), "fault"))
+	}
+	if len(a.Suspicions) > 0 {
+		text += "; " + humanize.Count(len(a.Suspicions), "suspicion")
 	}
 	return text + "; " + a.DataChecked()
 }
@@ -176,6 +217,9 @@ func (r Result) applicationLines() (lines []string) {
 		for _, line := range i.Story(r.Faults) {
 			lines = append(lines, fmt.Sprintf("%6.1fs  %s: %s", line.At.Seconds(), line.Container, line.Text))
 		}
+	}
+	for _, s := range a.Suspicions {
+		lines = append(lines, fmt.Sprintf("suspect after fault #%d, %s %s", s.Fault, s.Container, s.Text))
 	}
 	if c := r.Counts; len(a.Load) > 0 {
 		lines = append(lines, fmt.Sprintf("load    %s, of which %s succeeded; median %v, p99 %v", humanize.Count(c.Operations, "execution"),

@@ -54,11 +54,14 @@ type State struct {
 	Addresses       []netip.Addr
 	Movable         bool  // the engine chooses its addresses
 	Ports           []int // published TCP ports, as the container sees them
+	Exposed         []int // TCP ports of `expose`, and of EXPOSE in its image
 
-	HealthCheck   []string // program and arguments; nil without a check
-	HealthTimeout time.Duration
-	Healthy       bool // according to the engine
-	Unhealthy     bool // the check has failed for longer than its start period and its retries allow
+	HealthCheck       []string // program and arguments; nil without a check
+	HealthTimeout     time.Duration
+	HealthStartPeriod time.Duration
+	HealthRetries     int
+	Healthy           bool // according to the engine
+	Unhealthy         bool // the check has failed for longer than its start period and its retries allow
 }
 
 // OnceLabel marks a container whose service looks like a job in the compose file.

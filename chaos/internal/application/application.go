@@ -1,8 +1,11 @@
-// Package application judges a compose project whose services are no equal nodes, such as an API with a database and a worker.
+// Package application describes a compose project whose services are no equal nodes, such as an API with a database and a worker, and
+// what the lab has seen of it.
 //
-// A Watch learns what works before the first fault: which containers run, which health checks pass, how published ports answer, and which
-// errors the services log anyway. After each heal, it waits until all of this works again. It also executes the user's load and invariants.
-// The run in package chaos injects the faults, and package verdict judges the Record.
+// The lab compares such a project with itself. It first watches the project without faults, and writes down a Baseline: how long each
+// container needs to start, how its ports answer, whether it restarts, what it logs, and which connections it uses by itself. After each
+// fault, the baseline must come back, and the user's load and invariants must succeed.
+//
+// Package watch looks at the live containers, and returns a Record. Package verdict judges only this record.
 package application
 
 import (
@@ -13,6 +16,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"time"
 
 	"raftlab/chaos/schedule"
 	"raftlab/harness"
@@ -26,6 +30,13 @@ type System struct {
 	Dir   string    // has the compose file, and the files that commands name
 	Load  []Command // at most one for each service
 	Rules []Rule
+
+	Probes []Probe
+	// StartWithin is the longest wait for a published port, a health check or a job. Zero selects the default.
+	StartWithin time.Duration
+	// Baseline is that of an earlier run. Without one, the run watches the project before its first fault, for at least IdleMin.
+	Baseline *Baseline
+	IdleMin  time.Duration
 }
 
 // Command is a program of the user, and the service in whose image it runs.
@@ -56,7 +67,7 @@ func (*System) StopsWithAnyCode() {}
 
 func (*System) Spec(harness.Node, []harness.Node) harness.Spec { return harness.Spec{} }
 
-// Ready accepts any node, because a Watch decides what works.
+// Ready accepts any node, because package watch decides what works.
 func (*System) Ready(context.Context, string) error { return nil }
 
 func (s *System) Dial(string, func(context.Context) (string, error)) (harness.Client, error) {
@@ -76,6 +87,13 @@ func (s *System) Fits(services []string) error {
 				suggest.Hint(c.Service, services, ""))
 		}
 	}
+
+	for _, probe := range s.Probes {
+		if !slices.Contains(services, probe.Service) {
+			return fmt.Errorf("%w: --probe names the service %q, which is not in the project; %s", harness.ErrOption, probe.Service,
+				suggest.Hint(probe.Service, services, ""))
+		}
+	}
 	return nil
 }
 
@@ -89,17 +107,17 @@ var Load = schedule.Load{Clients: 8, Keys: schedule.DefaultLoad.Keys, Rate: 12}
 func (s *System) Files() map[string][]string {
 	all := map[string][]string{}
 	for _, c := range s.Load {
-		all[c.Service] = append(all[c.Service], c.files(s.Dir)...)
+		all[c.Service] = append(all[c.Service], c.Files(s.Dir)...)
 	}
 	for _, rule := range s.Rules {
-		all[rule.Service] = append(all[rule.Service], rule.files(s.Dir)...)
+		all[rule.Service] = append(all[rule.Service], rule.Files(s.Dir)...)
 	}
 	return all
 }
 
-// files returns the words of the command that name a file or a directory below dir, such as ./buy.sh or tests/. A word without a dot or a
+// Files returns the words of the command that name a file or a directory below dir, such as ./buy.sh or tests/. A word without a dot or a
 // slash is more likely a program or a host.
-func (c Command) files(dir string) (paths []string) {
+func (c Command) Files(dir string) (paths []string) {
 	separates := func(r rune) bool { return strings.ContainsRune(" \t\n;&|<>()'\"=@", r) }
 	for _, word := range strings.FieldsFunc(strings.Join(c.Args, " "), separates) {
 		name := path.Clean(word)

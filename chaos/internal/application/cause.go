@@ -3,18 +3,23 @@ package application
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"raftlab/chaos/fault"
-	"raftlab/chaos/internal/humanize"
 	"raftlab/linearizability"
 )
 
-// cause returns the fault after which a trouble began. An error in a log may have begun long before the wait that has noticed it.
+// Steady is the shortest time for which all must work. A service often notices only a moment after a heal that its connections are dead.
+const Steady = 3 * time.Second
+
+// cause returns the fault after which a trouble began. A series of errors or restarts may have begun long before the wait that has noticed it.
 func (r Recovery) cause(t Trouble, faults []fault.Record) (fault.Record, bool) {
 	i := slices.IndexFunc(faults, func(f fault.Record) bool { return f.Number == r.Fault })
-	if i >= 0 && (t.Symptom != Complains || t.Since >= faults[i].From) {
+	isSeries := t.Symptom == Complains || (t.Symptom == Restarts && t.Sign != nil)
+	if i >= 0 && (!isSeries || t.Since >= faults[i].From) {
 		return faults[i], true
 	}
 	return LastBefore(t.Since, faults)
@@ -52,10 +57,18 @@ func LastBefore(at time.Duration, faults []fault.Record) (last fault.Record, fou
 }
 
 // Suspects returns the faults that may have caused a violation: those since the invariant last held, and one whose effect was not over
-// then.
+// then. An invariant in `eventually` counts only after a recovery.
 func (i Invariant) Suspects(faults []fault.Record) []fault.Record {
+	if i.Output == "" || i.Faultless {
+		return nil
+	}
+
+	cleared := i.HeldAt
+	if !i.Eventually {
+		cleared -= Steady
+	}
 	return slices.DeleteFunc(slices.Clone(faults), func(f fault.Record) bool {
-		return i.Output == "" || i.Faultless || !f.Done() || f.From > i.At || !i.Eventually && f.HealedAt < i.HeldAt-steady
+		return !f.Done() || f.From > i.At || f.HealedAt < cleared
 	})
 }
 
@@ -94,14 +107,26 @@ func (r *Record) Struck(checks []string, faults []fault.Record) (services []stri
 
 // Failures returns the most frequent ways in which the load has failed.
 func Failures(ops []linearizability.Operation) []Error {
-	log := errorLog{kinds: map[string]*complaint{}}
+	kinds := map[string]Error{}
 	for _, op := range ops {
 		if op.Error != "" {
-			c := log.of(wordsOf(op.Error))
-			c.example, c.lines = op.Error, c.lines+1
+			kind := strings.Join(slices.Collect(Words(op.Error)), " ")
+			kinds[kind] = Error{Example: op.Error, Count: kinds[kind].Count + 1}
 		}
 	}
-	return log.frequent()
+	return Frequent(slices.Collect(maps.Values(kinds)))
+}
+
+// Frequent returns the most frequent errors, with short examples.
+func Frequent(all []Error) []Error {
+	const most = 5
+	slices.SortFunc(all, func(a, b Error) int { return cmp.Or(b.Count-a.Count, cmp.Compare(a.Example, b.Example)) })
+
+	all = all[:min(len(all), most)]
+	for i := range all {
+		all[i].Example = Shorten(all[i].Example)
+	}
+	return all
 }
 
 // lab stands for the lab in LogLine.Container. No service can have this name.
@@ -121,43 +146,11 @@ func (i Invariant) Story(faults []fault.Record) []LogLine {
 		to = i.At
 	}
 	for _, f := range faults {
-		if f.Done() && f.HealedAt >= from-steady && f.From <= to {
+		if f.Done() && f.HealedAt >= from-Steady && f.From <= to {
 			story = append(story, LogLine{f.From, lab, fmt.Sprintf("#%d %s begins", f.Number, f.Name())},
 				LogLine{f.To, lab, fmt.Sprintf("#%d %s ends", f.Number, f.Name())})
 		}
 	}
 	slices.SortStableFunc(story, func(a, b LogLine) int { return cmp.Compare(a.At, b.At) })
 	return story
-}
-
-// DataChecked says what a PASS shows about the data, and names the services for which "works as before" means little.
-func (r *Record) DataChecked() string {
-	text := r.invariantsHeld()
-	for _, c := range r.Containers {
-		if c.NeverHealthy != "" {
-			text += fmt.Sprintf("; even before the faults, %s %s", c.Name, humanize.Printable(c.NeverHealthy))
-		}
-		if c.UnderLoad != "" {
-			text += "; " + c.Doubt()
-		}
-		if port, ok := unserved(c.Ports); ok {
-			text += fmt.Sprintf("; %s did not serve even before the faults (port %d %s)", c.Name, port.Number, port.Answer)
-		}
-	}
-	return text
-}
-
-// Doubt describes the field UnderLoad.
-func (c Container) Doubt() string {
-	return fmt.Sprintf("%s logged a new error until the load ended (%s)", c.Name, humanize.Printable(c.UnderLoad))
-}
-
-func (r *Record) invariantsHeld() string {
-	switch {
-	case len(r.Invariants) == 0:
-		return "no data was checked"
-	case len(r.Load) == 0:
-		return humanize.Count(len(r.Invariants), "invariant") + " held, but there was no load"
-	}
-	return humanize.Count(len(r.Invariants), "invariant") + " held"
 }

@@ -9,16 +9,20 @@ import (
 	"raftlab/chaos/internal/humanize"
 )
 
-// Record is what a Watch has seen. Its times have the same zero point as those of the history.
+// Record is what the lab has seen of an application. Its times have the same zero point as those of the history.
 type Record struct {
 	Containers []Container   `json:"containers"`
-	Jobs       []string      `json:"jobs,omitempty"`     // containers that had done their work before the first fault
-	Links      []Link        `json:"links,omitempty"`    // only in a run without faults
+	Jobs       []string      `json:"jobs,omitempty"` // containers that had done their work before the first fault
+	Links      []Link        `json:"links,omitempty"`
 	Unlinked   string        `json:"unlinked,omitempty"` // why links may be missing
 	Bound      time.Duration `json:"bound_ns"`           // for each recovery
 	Recoveries []Recovery    `json:"recoveries,omitempty"`
 	Load       []Command     `json:"load,omitempty"`
 	Invariants []Invariant   `json:"invariants,omitempty"`
+
+	Suspicions []Suspicion `json:"suspicions,omitempty"`
+	// Baseline has all that this run, its control and the runs before it have seen without faults. It is nil in the records of 5f4722a8.
+	Baseline *Baseline `json:"baseline,omitempty"`
 }
 
 // Container is a container that ran before the first fault.
@@ -30,16 +34,22 @@ type Container struct {
 	Ports       []Port  `json:"ports,omitempty"`
 	Restarts    int     `json:"restarts,omitempty"` // by its restart policy
 	Outages     []Span  `json:"outages,omitempty"`
-	Errors      []Error `json:"errors,omitempty"` // the most frequent ones since the first fault
+	Errors      []Error `json:"errors,omitempty"` // the most frequent new ones since the first fault
 
 	NeverHealthy string `json:"never_healthy,omitempty"`    // how its health check has failed from the start, so that it does not count
 	UnderLoad    string `json:"error_under_load,omitempty"` // a new error that it logged until the load ended
+
+	Uses        []string      `json:"uses,omitempty"`         // the ports of other services that it uses again and again
+	Life        time.Duration `json:"life_ns,omitempty"`      // see Usual
+	Unopened    []int         `json:"unopened,omitempty"`     // see Usual
+	NotObserved bool          `json:"not_observed,omitempty"` // it has shown no sign of work
 }
 
-// Port is a published port, and its answer before the first fault.
-type Port struct {
-	Number int    `json:"number"`
-	Answer Answer `json:"answer"`
+// Suspicion is something that may be a failure, but that a correct service may do too. It does not change the verdict.
+type Suspicion struct {
+	Fault     int    `json:"fault"` // after whose heal the lab has seen it
+	Container string `json:"container"`
+	Text      string `json:"text"`
 }
 
 // Span is a time in which a container had one symptom.
@@ -81,7 +91,9 @@ const (
 	Complains Symptom = "logs errors"
 	LoadFails Symptom = "load fails"
 	Unseen    Symptom = "not seen" // the lab could not look, so the service may work
-	starting  Symptom = "starting"
+	Starting  Symptom = "starting"
+
+	Disconnected Symptom = "connection missing"
 )
 
 // Trouble is a symptom of a service.
@@ -91,7 +103,8 @@ type Trouble struct {
 	Symptom   Symptom       `json:"symptom"`
 	Detail    string        `json:"detail"`
 	Since     time.Duration `json:"since_ns"`
-	Logged    *LogLine      `json:"logged,omitempty"` // the error that probably names the cause
+	Logged    *LogLine      `json:"logged,omitempty"`    // the error that probably names the cause
+	Sign      *Sign         `json:"weak_sign,omitempty"` // nil for a strong sign
 }
 
 func (t Trouble) String() string {
@@ -118,10 +131,13 @@ type Invariant struct {
 	HeldAt  time.Duration `json:"held_ns,omitempty"` // when it last held
 
 	Output string        `json:"output,omitempty"` // the violation
+	In     string        `json:"in,omitempty"`     // the replica that has printed it, if the service has several
 	At     time.Duration `json:"at_ns,omitempty"`
-	// Faultless means that it had this output before any fault, and Changing that the output still changed when the lab gave up.
+	// Faultless means that it had this output before any fault. Changing means that lines still left the output when the lab gave up, and
+	// Growing that the output only grew.
 	Faultless bool      `json:"faultless,omitempty"`
 	Changing  bool      `json:"changing,omitempty"`
+	Growing   bool      `json:"growing,omitempty"`
 	Lines     []LogLine `json:"lines,omitempty"` // that contain a part of the output
 }
 
@@ -160,33 +176,15 @@ func (r *Record) Finished() bool {
 	return slices.ContainsFunc(r.Recoveries, func(r Recovery) bool { return r.Fault == 0 })
 }
 
-// Watched says what the lab looks at, such as "runs, health check, port 80 answers with 2xx".
-func (c Container) Watched() string {
-	parts := []string{"runs"}
-	if c.HealthCheck {
-		parts = append(parts, "health check")
-	}
-	for _, p := range c.Ports {
-		parts = append(parts, fmt.Sprintf("port %d %s", p.Number, p.Answer.class()))
-	}
-	return strings.Join(parts, ", ")
-}
-
 // Brief returns the beginning of the output in one line.
 func (i Invariant) Brief() string {
 	const shown = 3
 	lines := strings.Split(i.Output, "\n")
-	text := shorten(strings.Join(lines[:min(len(lines), shown)], ", "))
+	text := Shorten(strings.Join(lines[:min(len(lines), shown)], ", "))
 	if len(lines) > shown {
 		text += fmt.Sprintf(" (and %s)", humanize.Count(len(lines)-shown, "more line"))
 	}
 	return text
-}
-
-// shorten makes a text fit into a sentence.
-func shorten(text string) string {
-	const most = 240
-	return humanize.Shorten(strings.Join(strings.Fields(text), " "), most)
 }
 
 // Advice tells how to check data. It begins each line of the example with `indent`.

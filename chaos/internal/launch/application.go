@@ -9,6 +9,7 @@ import (
 	"raftlab/chaos/internal/application"
 	"raftlab/chaos/schedule"
 	"raftlab/chaos/verdict"
+	"raftlab/harness"
 	"raftlab/harness/systems/folder"
 )
 
@@ -34,11 +35,45 @@ func applicationOf(title string, f *folder.Folder) *application.System {
 	return s
 }
 
-// checkApplication refuses the settings that only a cluster has.
+// watchSettings gives the system of an application the settings that say how the lab watches it.
+func (p *Plan) watchSettings(system *application.System) (err error) {
+	system.StartWithin = p.StartWithin
+	system.IdleMin = p.IdleMin
+
+	system.Probes, err = application.ParseProbes(p.Probe)
+	if err != nil {
+		return usage("--probe: %w", err)
+	}
+	if p.Baseline != "" {
+		system.Baseline, err = application.ReadBaseline(p.Baseline)
+	}
+	if err != nil {
+		return usage("--baseline: %w", err)
+	}
+	return nil
+}
+
+// prepareApplication completes the system of a run if it is an application. The run keeps its baseline, so that a replay can use it.
+func (p *Plan) prepareApplication(system harness.System, dir *harness.RunDir) error {
+	own, ok := harness.Capability[*application.System](system)
+	if !ok {
+		return nil
+	}
+	if err := p.watchSettings(own); err != nil || own.Baseline == nil {
+		return err
+	}
+	return dir.WriteJSON(application.BaselineFile, own.Baseline)
+}
+
+// checkApplication refuses the settings that only a cluster has, or only an application.
 func (p *Plan) checkApplication() error {
+	if !p.Application() && (p.Probe != "" || p.Baseline != "") {
+		return usage("--probe and --baseline are for an application, but %s is tested as a cluster", p.System)
+	}
 	if !p.Application() {
 		return nil
 	}
+
 	const why = "%s needs a cluster, but %s has no client in x-raftlab, so it is tested as an application; raftlab init " +
 		"--nodes NAMES prepares a cluster"
 	for _, setting := range []struct {
@@ -79,7 +114,12 @@ func (p *Plan) fitsApplication(services []string) error {
 				p.origin, e.Fault, services[0])
 		}
 	}
-	return applicationOf("", p.adapter.folder).Fits(services)
+
+	system := applicationOf("", p.adapter.folder)
+	if err := p.watchSettings(system); err != nil {
+		return err
+	}
+	return system.Fits(services)
 }
 
 // onDisks returns the services of an application that the schedule needs on simulated disks. The others may have no volume.

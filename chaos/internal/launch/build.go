@@ -81,6 +81,9 @@ func (p *Plan) Build(ctx context.Context, stdout io.Writer, broken context.Cance
 	if err != nil {
 		return test, nil, err
 	}
+	if err := p.prepareApplication(s.system, dir); err != nil {
+		return test, nil, err
+	}
 	system, disconnect, err := p.connect(s.system, dir, broken)
 	if err != nil {
 		return test, nil, err

@@ -101,7 +101,7 @@ func (composeBackend) build(ctx context.Context, p *Plan, s *setup) error {
 	if p.Schedule.BreaksDisks() {
 		p.Pace.Recovery = cmp.Or(p.Pace.Recovery, diskRecovery)
 	}
-	ready := max(ReadyTimeout, 4*p.Pace.Recovery)
+	ready := max(ReadyTimeout, 4*p.Pace.Recovery, p.StartWithin)
 	backend := compose.Backend{Options: p.composeOptions()}
 	backend.AgentImage, backend.ReadyTimeout, backend.Disks = p.agentImage(), ready, p.Schedule.BreaksDisks()
 	if err := p.addSettings(&backend.Options, s.temp.Path()); err != nil {

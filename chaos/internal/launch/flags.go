@@ -35,6 +35,7 @@ type Section struct {
 func NewFlags() *Flags {
 	f := &Flags{Set: newFlagSet()}
 	f.section("Common flags", f.registerCommon)
+	f.section("Applications", f.registerApplications)
 	f.section("Clients", f.registerClients)
 	f.section("Several runs", f.registerRepeats)
 	f.section("Nodes", f.registerNodes)
@@ -72,6 +73,12 @@ func (f *Flags) registerCommon(s *pflag.FlagSet) {
 	s.BoolVar(&f.DryRun, "dry-run", false, "print the schedule without building or running anything")
 }
 
+func (f *Flags) registerApplications(s *pflag.FlagSet) {
+	s.StringVar(&f.Probe, "probe", "", "`paths` for which the lab asks published ports instead of /, such as api=/health,api:9229=none")
+	s.DurationVar(&f.StartWithin, "start-within", 0, "how long the lab waits at the start for ports, health checks and jobs (default 2m)")
+	s.StringVar(&f.Baseline, "baseline", "", "compare the project with the baseline.json of a hunt in this `file`, instead of watching it first")
+}
+
 func (f *Flags) registerClients(s *pflag.FlagSet) {
 	s.StringVar(&f.Client, "client", "", "client program in any language: see raftlab help client")
 	s.StringVar(&f.Functions, "functions", "", "functions that the client program has, such as get,put (default: all functions of the workload)")
@@ -101,7 +108,7 @@ func (f *Flags) registerNodes(s *pflag.FlagSet) {
 func (f *Flags) registerLimits(s *pflag.FlagSet) {
 	s.DurationVar(&f.Bounds.Leader, "leader-within", 0, "FAIL if a majority of the nodes is connected, but has no leader for longer than this time; after a loss of the majority, --recovery is added (default 10s)")
 	s.DurationVar(&f.Bounds.Client, "served-within", 0, "FAIL if a majority of the nodes is available, but a client that tries every node has no success for longer than this time (default: --leader-within plus 2s for each node, but at least three times --recovery; longer if --rate makes each client pause for more than 1s between operations)")
-	s.DurationVar(&f.Bounds.Converge, "converge-within", 0, "FAIL if the nodes do not agree within this time after all faults are healed "+
+	s.DurationVar(&f.Bounds.Converge, "converge-within", 0, "FAIL if the services do not recover, or the nodes do not agree, within this time after a heal "+
 		"(default 30s; with an eventual --model, 5m while their reads differ)")
 	s.IntVar(&f.Bounds.Terms, "terms-max", 0, "FAIL if more new terms than this begin during a fault in which the leader can still reach a majority (default 5)")
 	s.DurationVar(&f.Pace.Election, "election", 0, "how long the system needs to elect a leader; the lab adapts faults and limits (default: declared by the system, or measured)")
@@ -153,6 +160,7 @@ func (f *Flags) checkValues() error {
 	}{
 		{"leader-within", f.Bounds.Leader}, {"served-within", f.Bounds.Client}, {"converge-within", f.Bounds.Converge},
 		{"election", f.Pace.Election}, {"recovery", f.Pace.Recovery}, {"operation-timeout", f.OperationTimeout},
+		{"start-within", f.StartWithin},
 	} {
 		if f.given(limit.flag) {
 			if err := Within(limit.flag, limit.Duration, time.Millisecond, time.Hour); err != nil {

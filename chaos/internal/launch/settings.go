@@ -60,6 +60,12 @@ type Settings struct {
 
 	OperationTimeout time.Duration `json:"operation_timeout_ns,omitempty"`
 
+	// Only for an application: see application.System.
+	Probe       string        `json:"probe,omitempty"`
+	StartWithin time.Duration `json:"start_within_ns,omitempty"`
+	Baseline    string        `json:"baseline,omitempty"` // a file
+	IdleMin     time.Duration `json:"idle_min_ns,omitempty"`
+
 	Pace   harness.Pace `json:"pace,omitzero"`
 	Bounds chaos.Bounds `json:"bounds,omitzero"`
 }

@@ -197,11 +197,13 @@ func findAdapter(name string) (adapter, error) {
 			title = strings.TrimSuffix(filepath.Base(whole)+":"+variant, ":")
 		}
 	}
-	var system harness.System = program.Server{Title: title}
-	if f.Application() {
-		system = applicationOf(title, f)
+	open := func(_, _ string) harness.System {
+		if f.Application() {
+			return applicationOf(title, f)
+		}
+		return program.Server{Title: title}
 	}
-	return adapter{name: name, folder: f, open: func(_, _ string) harness.System { return system }}, nil
+	return adapter{name: name, folder: f, open: open}, nil
 }
 
 func (a adapter) compile(ctx context.Context, dir string) (string, error) {

@@ -217,7 +217,7 @@ func (virtualBackend) build(ctx context.Context, p *Plan, s *setup) error {
 	}
 	s.system, s.backend = p.open("", b.Binary), b
 	if p.adapter.folder != nil {
-		s.system, s.startTimeout = &services{System: s.system}, max(ReadyTimeout, 4*p.Pace.Recovery)
+		s.system, s.startTimeout = &services{System: s.system}, max(ReadyTimeout, 4*p.Pace.Recovery, p.StartWithin)
 		for _, m := range p.lab.Machines { // each service may wait for the health check of the one before it
 			s.startTimeout += m.HealthEvery
 			if h := m.Health(); h != nil {

@@ -65,8 +65,11 @@ func (in *inside) inspect(ctx context.Context, name string) (container.InspectRe
 	return inspected.Container, nil
 }
 
-// healthTimeout is the default of HEALTHCHECK --timeout in the reference of Dockerfiles.
-const healthTimeout = 30 * time.Second
+// The defaults of HEALTHCHECK in the reference of Dockerfiles.
+const (
+	healthTimeout = 30 * time.Second
+	healthRetries = 3
+)
 
 // State also tells the network if the engine has restarted the container with other addresses, because the rules of faults contain them.
 func (in *inside) State(ctx context.Context, name string) (containers.State, error) {
@@ -89,8 +92,17 @@ func (in *inside) State(ctx context.Context, name string) (containers.State, err
 		}
 	}
 	slices.Sort(s.Ports)
+	for port := range found.Config.ExposedPorts {
+		if port.Proto() == "tcp" {
+			s.Exposed = append(s.Exposed, int(port.Num()))
+		}
+	}
+	slices.Sort(s.Exposed)
+
 	if check := found.Config.Healthcheck; check != nil && len(check.Test) > 1 {
 		s.HealthCheck, s.HealthTimeout = check.Test[1:], cmp.Or(check.Timeout, healthTimeout)
+		s.HealthStartPeriod = check.StartPeriod
+		s.HealthRetries = cmp.Or(check.Retries, healthRetries)
 		if check.Test[0] == "CMD-SHELL" {
 			s.HealthCheck = slices.Concat(shellOf(found), s.HealthCheck)
 		}

@@ -96,9 +96,11 @@ func (in inside) State(ctx context.Context, name string) (containers.State, erro
 	}
 	k, p := in.c.keepers[name], member.proc
 	m := k.machine
-	s := containers.State{Service: m.Service, Policy: m.Restart.OnFailure, Movable: !m.IP.IsValid(), Ports: m.Published}
+	s := containers.State{Service: m.Service, Policy: m.Restart.OnFailure, Movable: !m.IP.IsValid(), Ports: m.Published, Exposed: m.Exposed}
 	if h := m.Health(); h != nil {
 		s.HealthCheck, s.HealthTimeout = h.Args, h.Timeout
+		s.HealthStartPeriod = h.StartPeriod
+		s.HealthRetries = h.Retries
 	}
 	if p == nil {
 		return s, nil

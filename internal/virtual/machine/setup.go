@@ -84,6 +84,7 @@ type Machine struct {
 	Beside    bool       // it is no node, so it has no clients, and gets faults only by its name
 	IP        netip.Addr // zero if the lab chooses it
 	Published []int      // TCP ports
+	Exposed   []int      // TCP ports of `expose`, and of EXPOSE in its image
 	Restart   Restart
 	Hosts     []string   // further lines of /etc/hosts
 	Container *Container // nil for a Go program with the overlay

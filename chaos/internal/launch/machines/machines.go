@@ -160,6 +160,7 @@ func (n *node) machines() (all []machine.Machine) {
 		m := machine.Machine{
 			Name: name, Service: n.Name, Hostname: n.Hostname, Aliases: n.aliases(i + 1), IP: n.address(), Hosts: n.extraHosts(),
 			WorkDir: cmp.Or(n.WorkingDir, n.image.WorkDir), Env: n.variables(), Published: n.published(),
+			Exposed: tcpPorts(slices.Concat(n.Expose, n.image.Expose)),
 		}
 		n.setRole(&m)
 		n.order(&m)

@@ -1,4 +1,4 @@
-package application
+package watch
 
 import (
 	"context"
@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"raftlab/chaos/internal/application"
 	"raftlab/internal/containers"
 	"raftlab/internal/sleep"
 )
@@ -18,7 +19,7 @@ func TestAServiceThatEndsAtItsStartIsNoJob(t *testing.T) {
 		refused bool
 	}{{"worker", 1, true}, {"api", 0, true}, {"tests", 1, false}} {
 		p := &project{extra: "tests", state: func(name string, _ time.Duration, s *containers.State) { s.Running, s.Exit = name != c.name, c.exit }}
-		_, err := p.run(t, System{Load: []Command{{Service: c.name, Args: []string{"buy"}}}})
+		_, err := p.run(t, application.System{Load: []application.Command{{Service: c.name, Args: []string{"buy"}}}})
 		if (err != nil) != c.refused {
 			t.Errorf("%s has ended with the code %d, and the error is %v", c.name, c.exit, err)
 		}
@@ -38,7 +39,7 @@ func TestASlowJobIsNoTrouble(t *testing.T) {
 				change(s)
 			}
 		}}
-		r, err := p.run(t, System{})
+		r, err := p.run(t, application.System{})
 		if err != nil || len(r.Troubles()) > 0 || !slices.Equal(r.Jobs, []string{name}) {
 			t.Errorf("%s: the jobs are %v, the troubles are %v, and the error is %v", name, r.Jobs, r.Troubles(), err)
 		}
@@ -50,7 +51,7 @@ func TestAStartThatComposeHasWaitedForCountsForTheLimit(t *testing.T) {
 		state:  func(_ string, _ time.Duration, s *containers.State) { s.Started = s.Started.Add(-40 * time.Second) },
 		health: during(40*time.Second, failed, fine),
 	}
-	if r, err := p.run(t, System{}); err != nil || len(r.Troubles()) > 0 {
+	if r, err := p.run(t, application.System{}); err != nil || len(r.Troubles()) > 0 {
 		t.Errorf("the troubles are %v within %v, and the error is %v", r.Troubles(), r.Bound, err)
 	}
 }
@@ -58,7 +59,7 @@ func TestAStartThatComposeHasWaitedForCountsForTheLimit(t *testing.T) {
 func TestASlowLoadThatTheLabHasKilledGetsTimeToSucceed(t *testing.T) {
 	p := &project{load: func(ctx context.Context, since time.Duration) containers.Output {
 		sleep.For(ctx, 50*time.Second)
-		if since > 0 && since < 50*time.Second { // the fault begins only after the first success, so it meets the second executions
+		if since > -50*time.Second && since < 0 { // the fault meets these executions
 			sleep.For(ctx, never)
 		}
 		return fine
@@ -80,7 +81,7 @@ func TestAnErrorWithLongPausesIsSeenAfterTheLoad(t *testing.T) {
 
 func TestALoadWithoutAShellGetsItsID(t *testing.T) {
 	p := new(project)
-	p.run(t, System{Load: []Command{{Service: "api", Args: []string{"curl", "/$RAFTLAB_ID/${RAFTLAB_ID}/$RAFTLAB_IDS"}}}})
+	p.run(t, application.System{Load: []application.Command{{Service: "api", Args: []string{"curl", "/$RAFTLAB_ID/${RAFTLAB_ID}/$RAFTLAB_IDS"}}}})
 	id := strings.TrimPrefix(p.ids[0], "RAFTLAB_ID=")
 	if got, want := p.args[0][1], "/"+id+"/"+id+"/$RAFTLAB_IDS"; got != want {
 		t.Errorf("the argument is %s, want %s", got, want)
@@ -88,29 +89,15 @@ func TestALoadWithoutAShellGetsItsID(t *testing.T) {
 }
 
 func TestAPassNamesAServiceThatHasNeverServed(t *testing.T) {
-	r, _ := (&project{answer: func(time.Duration) Answer { return closed }}).run(t, System{})
+	r, _ := (&project{answer: func(time.Duration) application.Answer { return application.Closed }}).run(t, application.System{})
 	if got := r.DataChecked(); !strings.Contains(got, "api did not serve") {
 		t.Errorf("a PASS says only: %s", got)
 	}
 }
 
-func TestAnErrorThatAFaultHasOnlyPutOffIsNotNew(t *testing.T) {
-	for period, want := range map[time.Duration]int{10 * time.Second: 0, time.Second: 1} {
-		p := &project{
-			victim: "worker", health: during(22*time.Second, failed, fine), log: every(period, period, never, "failed to send telemetry"),
-			state: func(_ string, _ time.Duration, s *containers.State) {
-				s.Started = s.Started.Add(faultAt - 9*time.Second)
-			},
-		}
-		if r, _ := p.run(t, System{}); len(r.Troubles()) != want {
-			t.Errorf("with an error every %v, the troubles are %v", period, r.Troubles())
-		}
-	}
-}
-
-var rules = []Rule{
-	{Name: "always", Command: Command{Service: "db", Args: []string{"check"}}},
-	{Name: "eventually", Eventually: true, Command: Command{Service: "db", Args: []string{"check"}}},
+var rules = []application.Rule{
+	{Name: "always", Command: application.Command{Service: "db", Args: []string{"check"}}},
+	{Name: "eventually", Eventually: true, Command: application.Command{Service: "db", Args: []string{"check"}}},
 }
 
 func TestAServiceThatStaysDownHidesNoViolation(t *testing.T) {
@@ -120,7 +107,7 @@ func TestAServiceThatStaysDownHidesNoViolation(t *testing.T) {
 		p.check = func(since time.Duration) containers.Output {
 			return during(never, containers.Output{Stdout: map[bool]string{true: "4711"}[lost || !p.started.Load()]}, fine)(since)
 		}
-		r, _ := p.run(t, System{Rules: rules[1:]})
+		r, _ := p.run(t, application.System{Rules: rules[1:]})
 		if i := r.Invariants[0]; !i.Final || (i.Output != "") != lost || !slices.Equal(symptoms(r), []string{"worker: down"}) {
 			t.Errorf("lost: %v; the invariant is %+v, and the troubles are %q", lost, i, symptoms(r))
 		}
@@ -129,7 +116,7 @@ func TestAServiceThatStaysDownHidesNoViolation(t *testing.T) {
 
 func TestWorkThatABrokenServiceLeavesUndoneIsNoViolation(t *testing.T) {
 	p := &project{health: during(never, failed, fine), check: during(never, containers.Output{Stdout: "4711"}, fine)}
-	r, _ := p.run(t, System{Rules: rules})
+	r, _ := p.run(t, application.System{Rules: rules})
 	if always, eventually := r.Invariants[0], r.Invariants[1]; always.Output == "" || eventually.Output != "" || eventually.Final {
 		t.Errorf("the invariants are %+v", r.Invariants)
 	}
@@ -142,7 +129,7 @@ func TestAnInvariantCanUseTheImageOfAJob(t *testing.T) {
 			return during(never, containers.Output{Stdout: "4711"}, fine)(since)
 		},
 	}
-	r, err := p.run(t, System{Rules: []Rule{{Name: "rule", Command: Command{Service: "migrate", Args: []string{"check"}}}}})
+	r, err := p.run(t, application.System{Rules: []application.Rule{{Name: "rule", Command: application.Command{Service: "migrate", Args: []string{"check"}}}}})
 	if err != nil || r.Invariants[0].Output != "4711" || r.Invariants[0].Faultless {
 		t.Errorf("the invariants are %+v, and the error is %v", r.Invariants, err)
 	}
@@ -155,12 +142,12 @@ func TestAHealthCheckThatHasNeverPassedIsNamedAndDoesNotCount(t *testing.T) {
 		"unhealthy": {health: func(time.Duration) containers.Output { return failed },
 			state: func(_ string, _ time.Duration, s *containers.State) { s.Unhealthy = true }},
 	} {
-		r, err := p.run(t, System{})
+		r, err := p.run(t, application.System{})
 		if err != nil || len(r.Troubles()) > 0 || r.Bound != boundMin || !strings.Contains(r.DataChecked(), "api fails its health check") {
 			t.Errorf("%s: the troubles are %v within %v, the error is %v, and a PASS says: %s", name, r.Troubles(), r.Bound, err, r.DataChecked())
 		}
 	}
-	r, _ := (&project{health: during(never, noCurl, fine)}).run(t, System{})
+	r, _ := (&project{health: during(never, noCurl, fine)}).run(t, application.System{})
 	if got := symptoms(r); !slices.Equal(got, []string{"api: unhealthy"}) {
 		t.Errorf("a check that had passed gives the troubles %q", got)
 	}
@@ -174,18 +161,18 @@ func TestATroubleComesWithTheErrorThatItsLogEndsWith(t *testing.T) {
 				-1900 * time.Millisecond: "ConnectionError: db", -1500 * time.Millisecond: "error: no telemetry"}[since]
 		},
 	}
-	r, _ := p.run(t, System{})
+	r, _ := p.run(t, application.System{})
 	if got := r.Troubles()[0].Logged; got == nil || got.Text != "ConnectionError: db" {
 		t.Errorf("the line is %v", got)
 	}
 }
 
 func TestAnErrorWithLongPausesIsSeenWithoutALoad(t *testing.T) {
-	r, _ := (&project{log: every(3900*time.Millisecond, struck+100*time.Millisecond, never, "cannot connect")}).run(t, System{})
+	r, _ := (&project{log: every(3900*time.Millisecond, struck+100*time.Millisecond, never, "cannot connect")}).run(t, application.System{})
 	slower, _ := (&project{log: func(since time.Duration) string {
 		return every(3*time.Second, -3500*time.Millisecond, 0, "cannot connect")(since) +
 			every(5*time.Second, 5*time.Second, never, "cannot connect")(since)
-	}}).run(t, System{})
+	}}).run(t, application.System{})
 	if got := slices.Concat(symptoms(r), symptoms(slower)); !slices.Equal(got, []string{"worker: logs errors", "worker: logs errors"}) {
 		t.Errorf("the troubles of the two runs are %q, want the errors of the worker in each", got)
 	}
@@ -195,22 +182,22 @@ func TestAnErrorOfTheStartIsNewAlsoIfNothingHasDelayedTheStart(t *testing.T) {
 	p := &project{log: func(since time.Duration) string {
 		return every(time.Second, -healAt, 4*time.Second-healAt, "refused")(since) + every(time.Second, 0, never, "refused")(since)
 	}}
-	r, _ := p.run(t, System{})
+	r, _ := p.run(t, application.System{})
 	if got := symptoms(r); !slices.Equal(got, []string{"worker: logs errors"}) {
 		t.Errorf("the troubles are %q, want the errors of the worker", got)
 	}
 }
 
 func TestTheLabWaitsForASlowServiceBehindAProxy(t *testing.T) {
-	p := &project{answer: func(since time.Duration) Answer {
+	p := &project{answer: func(since time.Duration) application.Answer {
 		if since+healAt < 35*time.Second {
 			return 502
 		}
 		return 200
 	}}
-	r, _ := p.run(t, System{})
+	r, _ := p.run(t, application.System{})
 	if got := r.Containers[0].Ports[0].Answer; got != 200 {
-		t.Errorf("the port %s before the faults, want 200", got)
+		t.Errorf("the port answers %d before the faults, want 200", got)
 	}
 }
 

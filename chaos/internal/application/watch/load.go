@@ -1,4 +1,4 @@
-package application
+package watch
 
 import (
 	"cmp"
@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"time"
 
+	"raftlab/chaos/internal/application"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/harness"
 	"raftlab/internal/containers"
@@ -22,7 +23,7 @@ const IDVariable = "RAFTLAB_ID"
 
 // load is the command that runs beside one service. Watch.mu guards the fields below `twin`.
 type load struct {
-	Command
+	application.Command
 	twin containers.Twin
 
 	running   map[int64]execution // by the id of the operation
@@ -75,8 +76,8 @@ func (l *load) succeededAfter(t time.Time) time.Time {
 	return l.successes[slices.IndexFunc(l.successes, func(began time.Time) bool { return !began.Before(t) })]
 }
 
-func (l *load) trouble() Trouble {
-	t := Trouble{Service: l.Service, Container: l.Service, Symptom: LoadFails, Detail: "does not end"}
+func (l *load) trouble() application.Trouble {
+	t := application.Trouble{Service: l.Service, Container: l.Service, Symptom: application.LoadFails, Detail: "does not end"}
 	if l.problem != "" {
 		t.Detail = "fails with " + l.problem
 	}
@@ -114,7 +115,7 @@ func (w *Watch) StartLoad(ctx context.Context, c harness.Cluster, config harness
 		if err != nil {
 			return nil, err
 		}
-		twin, err := w.inside.Twin(ctx, hosts[0].name, w.system.Dir, command.files(w.system.Dir))
+		twin, err := w.inside.Twin(ctx, hosts[0].name, w.system.Dir, command.Files(w.system.Dir))
 		if err != nil {
 			return nil, err
 		}
@@ -123,8 +124,13 @@ func (w *Watch) StartLoad(ctx context.Context, c harness.Cluster, config harness
 		w.mu.Unlock()
 		places.nodes = append(places.nodes, harness.Node{Name: command.Service})
 	}
+
 	if len(places.nodes) == 0 {
 		places.nodes = c.Nodes()
+	} else {
+		w.mu.Lock()
+		w.loadBegan = time.Now()
+		w.mu.Unlock()
 	}
 	config.Clients = max(config.Clients, 2*len(w.loads)-1) // each load needs a client that stays with it
 	config.Generator, config.Timeout = d, 24*time.Hour
@@ -141,22 +147,28 @@ func (p places) Nodes() []harness.Node { return p.nodes }
 
 // driver is the system and the generator of the clients.
 type driver struct {
-	*System
+	*application.System
 	w       *Watch
 	firstID int64
 }
 
 func (d *driver) Next(*rand.Rand, int) (linearizability.Operation, bool) {
-	if len(d.Load) == 0 {
-		return linearizability.Operation{}, false
-	}
 	d.w.mu.Lock()
 	defer d.w.mu.Unlock()
+	if len(d.Load) == 0 || d.w.loadPaused {
+		return linearizability.Operation{}, false
+	}
+
 	d.firstID++
+	d.w.requests++
 	return linearizability.Operation{Kind: "load", Key: strconv.FormatInt(d.firstID, 10)}, true
 }
 
-func (*driver) Observe(linearizability.Operation) {}
+func (d *driver) Observe(linearizability.Operation) {
+	d.w.mu.Lock()
+	defer d.w.mu.Unlock()
+	d.w.requests--
+}
 
 func (*driver) Final(string) (linearizability.Operation, bool) {
 	return linearizability.Operation{}, false
@@ -193,7 +205,7 @@ func (c *client) Do(ctx context.Context, op linearizability.Operation) lineariza
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	delete(c.load.running, op.ID)
-	c.load.note(began, problem, w.learning())
+	c.load.note(began, problem, !w.warm)
 	if problem != "" {
 		return linearizability.Result{Outcome: linearizability.Unknown, Error: problem}
 	}
@@ -258,32 +270,39 @@ func (w *Watch) awaitLoad(ctx context.Context, patience time.Duration) error {
 		failing.trouble(), failing.Service)
 }
 
-// KillLoad calls `stop`, which ends the clients, and kills the commands that run.
-func (w *Watch) KillLoad(stop func()) {
-	ended, end := context.WithCancel(context.Background())
-	end()
-	w.endLoad(ended, stop)
+// pauseLoad begins no further execution of a load, and waits for those that run. It kills the ones that hang.
+func (w *Watch) pauseLoad(ctx context.Context) {
+	began := time.Now()
+	w.until(ctx, func() bool {
+		w.loadPaused = true
+		for _, l := range w.loads {
+			l.abandonRuns(began, w.bound/3)
+		}
+		return w.requests == 0
+	})
 }
 
-// endLoad is like KillLoad, but gives the commands time until the end of ctx.
-func (w *Watch) endLoad(ctx context.Context, stop func()) {
-	began := time.Now()
+func (w *Watch) resumeLoad() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.loadPaused = false
+}
+
+// KillLoad calls `stop`, which ends the clients, and kills the commands that run.
+func (w *Watch) KillLoad(stop func()) {
 	stopping, stopped := context.WithCancel(context.Background())
 	go func() {
 		defer stopped()
 		stop()
 	}()
+
 	w.until(stopping, func() bool {
+		w.loadPaused = true
 		for _, l := range w.loads {
 			for _, e := range l.running {
-				if ctx.Err() != nil || time.Since(began) > w.bound/3+2*l.longest {
-					e.kill(errAbandoned)
-				}
+				e.kill(errAbandoned)
 			}
 		}
 		return false
 	})
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.loadEnded = true
 }

@@ -1,15 +1,14 @@
-package application
+package watch
 
 import (
 	"context"
 	"fmt"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"raftlab/chaos/internal/application"
 	"raftlab/internal/containers"
 	"raftlab/internal/sleep"
 )
@@ -54,7 +53,7 @@ var (
 func TestAServiceThatDoesNotWorkAgainIsNamed(t *testing.T) {
 	for want, p := range map[string]*project{
 		"api: unhealthy":      {health: during(never, failed, fine)},
-		"api: wrong answer":   {answer: during[Answer](never, 502, 404)},
+		"api: wrong answer":   {answer: during[application.Answer](never, 502, 404)},
 		"worker: logs errors": {log: every(500*time.Millisecond, struck, never, "will try again: InterfaceError")},
 		// even with the exit code 0
 		"worker: down": {state: atWorker(func(_ time.Duration, s *containers.State) { s.Running = false })},
@@ -62,7 +61,7 @@ func TestAServiceThatDoesNotWorkAgainIsNamed(t *testing.T) {
 			s.Started = s.Started.Add(healAt + since.Truncate(4*time.Second))
 		})},
 	} {
-		r, err := p.run(t, System{})
+		r, err := p.run(t, application.System{})
 		if got := symptoms(r); err != nil || !slices.Equal(got, []string{want}) {
 			t.Errorf("the troubles are %q with the error %v, want %q", got, err, want)
 		}
@@ -73,10 +72,10 @@ func TestARecoveryWithinTheLimitIsMeasured(t *testing.T) {
 	const took = 12 * time.Second
 	for name, p := range map[string]*project{
 		"health": {health: during(took, failed, fine)},
-		"port":   {answer: during[Answer](took, closed, 200)},
+		"port":   {answer: during[application.Answer](took, application.Closed, 200)},
 		"log":    {log: every(500*time.Millisecond, struck, took, "error: connection refused")},
 	} {
-		r, _ := p.run(t, System{})
+		r, _ := p.run(t, application.System{})
 		if len(r.Troubles()) > 0 || !r.Finished() || (r.Recoveries[0].Took-took).Abs() > time.Second {
 			t.Errorf("%s: the recoveries are %+v, want one of %v", name, r.Recoveries, took)
 		}
@@ -88,8 +87,8 @@ func TestWhatIsUsualForAnApplicationIsNoTrouble(t *testing.T) {
 		"an error that it logs all the time": {log: every(time.Second, -healAt, never, "failed to send telemetry")},
 		"an error that is seldom":            {log: every(25*time.Second, -healAt, never, "failed to send telemetry")},
 		"a new line that is no error":        {log: every(time.Second, 0, never, "polled: errors=0")},
-		"a port that has always failed":      {answer: func(time.Duration) Answer { return 500 }},
-		"a limit of requests":                {answer: during[Answer](never, 429, 200)},
+		"a port that has always failed":      {answer: func(time.Duration) application.Answer { return 500 }},
+		"a limit of requests":                {answer: during[application.Answer](never, 429, 200)},
 		"a job": {state: func(name string, _ time.Duration,
 			s *containers.State) {
 			s.Running = name != "worker"
@@ -98,7 +97,7 @@ func TestWhatIsUsualForAnApplicationIsNoTrouble(t *testing.T) {
 			s.Running, s.Restarting = since > 50*time.Second, since <= 50*time.Second
 		})},
 	} {
-		r, err := p.run(t, System{})
+		r, err := p.run(t, application.System{})
 		if err != nil || len(r.Troubles()) > 0 || !r.Finished() {
 			t.Errorf("%s: the troubles are %v, and the error is %v", name, r.Troubles(), err)
 		}
@@ -118,7 +117,7 @@ func TestAnErrorOfTheStartIsNewIfItHadStopped(t *testing.T) {
 				"connection refused")(since)
 		},
 	}
-	r, err := p.run(t, System{})
+	r, err := p.run(t, application.System{})
 	if got := symptoms(r); err != nil || !slices.Equal(got, []string{"worker: logs errors"}) {
 		t.Errorf("the troubles are %q, and the error is %v", got, err)
 	}
@@ -142,14 +141,7 @@ func TestAnApplicationThatIsBrokenFromTheStartIsRefused(t *testing.T) {
 	}
 }
 
-func TestLinksComeFromEitherEndOfAConnection(t *testing.T) {
-	r, _ := new(project).run(t, System{})
-	if got := r.LinksText(); got != "api → db, worker → db" {
-		t.Errorf("the links are %s", got)
-	}
-}
-
-var loaded = System{Load: []Command{{Service: "api", Args: []string{"buy"}}}}
+var loaded = application.System{Load: []application.Command{{Service: "api", Args: []string{"buy"}}}}
 
 func TestTheLoadMustSucceedAgain(t *testing.T) {
 	for name, c := range map[string]struct {
@@ -231,11 +223,11 @@ func TestTheResultOfACommandDecidesItsInvariant(t *testing.T) {
 		"it has never held":            {true, constant(prints), "violated without faults"},
 		"it cannot run in the end":     {true, during(never, failed, fine), "open"},
 		"its backlog shrinks slowly": {true, func(since time.Duration) containers.Output {
-			return during(80*time.Second, containers.Output{Stdout: fmt.Sprint(since)}, fine)(since)
+			return during(80*time.Second, containers.Output{Stdout: fmt.Sprint(int(100 - since.Seconds()))}, fine)(since)
 		}, "holds"},
 	} {
-		rule := Rule{Name: "rule", Eventually: c.eventually, Command: Command{Service: "db", Args: []string{"check"}}}
-		r, _ := (&project{check: c.check}).run(t, System{Rules: []Rule{rule}})
+		rule := application.Rule{Name: "rule", Eventually: c.eventually, Command: application.Command{Service: "db", Args: []string{"check"}}}
+		r, _ := (&project{check: c.check}).run(t, application.System{Rules: []application.Rule{rule}})
 		got := "open"
 		switch i := r.Invariants[0]; {
 		case i.Faultless:
@@ -258,20 +250,8 @@ func TestAViolationComesWithTheLogLinesThatContainItsIDs(t *testing.T) {
 			return map[time.Duration]string{-time.Second: "paid /orders/4711/pay", 0: "paid 47110", time.Second: "paid 2"}[since]
 		},
 	}
-	r, _ := p.run(t, System{Rules: []Rule{{Name: "rule", Command: Command{Service: "db", Args: []string{"check"}}}}})
-	if got, want := r.Invariants[0].Lines, []LogLine{{-time.Second, "worker", "paid /orders/4711/pay"}}; !slices.Equal(got, want) {
+	r, _ := p.run(t, application.System{Rules: []application.Rule{{Name: "rule", Command: application.Command{Service: "db", Args: []string{"check"}}}}})
+	if got, want := r.Invariants[0].Lines, []application.LogLine{{At: -time.Second, Container: "worker", Text: "paid /orders/4711/pay"}}; !slices.Equal(got, want) {
 		t.Errorf("the lines are %v, want %v", got, want)
-	}
-}
-
-func TestACommandBringsOnlyTheFilesThatItNamesInItsFolder(t *testing.T) {
-	dir := filepath.Join(t.TempDir(), "project")
-	for _, name := range []string{"tests/a.py", "buy.sh", "db/init.sql", "../secret.txt"} {
-		os.MkdirAll(filepath.Dir(filepath.Join(dir, name)), 0o755)
-		os.WriteFile(filepath.Join(dir, name), nil, 0o644)
-	}
-	c := Command{Args: []string{"/bin/sh", "-c", `./buy.sh && pytest tests/ -h db . ../secret.txt /etc/passwd missing.py`}}
-	if got := c.files(dir); !slices.Equal(got, []string{"buy.sh", "tests"}) {
-		t.Errorf("the files are %q", got)
 	}
 }

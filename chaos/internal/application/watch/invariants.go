@@ -1,14 +1,15 @@
-package application
+package watch
 
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"sync"
 	"time"
 
+	"raftlab/chaos/internal/application"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/internal/containers"
 	"raftlab/internal/sleep"
@@ -16,15 +17,15 @@ import (
 
 // invariant is a Rule during a run. Watch.mu guards its fields.
 type invariant struct {
-	Invariant
+	application.Invariant
 	hosts    []*container
 	twin     containers.Twin // instead of the hosts, if they are jobs
 	held, at time.Time
 	before   string // its output before the load began
-	pending  string // what the end of the run still waits for
+	pending  string // what the lab still waits for
 }
 
-func (i *invariant) record(zero time.Time) Invariant {
+func (i *invariant) record(zero time.Time) application.Invariant {
 	r := i.Invariant
 	if !i.held.IsZero() {
 		r.HeldAt = i.held.Sub(zero)
@@ -38,7 +39,7 @@ func (i *invariant) record(zero time.Time) Invariant {
 const (
 	alwaysEvery     = 2 * time.Second
 	eventuallyEvery = time.Second
-	// While the output of an invariant changes, the application may be working through a backlog. It gets up to so many bounds for this.
+	// While lines leave the output of an invariant, the application may be working through a backlog. It gets up to so many bounds for this.
 	backlogBounds = 4
 )
 
@@ -52,7 +53,7 @@ func (w *Watch) startInvariants(ctx context.Context) error {
 		w.invariants = append(w.invariants, i)
 		w.mu.Unlock()
 		if rule.Eventually {
-			i.before, _ = w.try(ctx, i)
+			i.before = w.try(ctx, i).output
 			continue
 		}
 		w.followers.Go(func() {
@@ -64,13 +65,13 @@ func (w *Watch) startInvariants(ctx context.Context) error {
 }
 
 // place gives a rule the containers of its service, or a twin if they have done their work.
-func (w *Watch) place(ctx context.Context, rule Rule) (i *invariant, err error) {
-	i = &invariant{Invariant: Invariant{Rule: rule}}
+func (w *Watch) place(ctx context.Context, rule application.Rule) (i *invariant, err error) {
+	i = &invariant{Invariant: application.Invariant{Rule: rule}}
 	w.mu.Lock()
 	i.hosts, err = w.containersOf(rule.Command)
 	job := err == nil && i.hosts[0].job
 	w.mu.Unlock()
-	files := rule.files(w.system.Dir)
+	files := rule.Files(w.system.Dir)
 	if job {
 		i.twin, err = w.inside.Twin(ctx, i.hosts[0].name, w.system.Dir, files)
 		return i, err
@@ -93,41 +94,84 @@ func (w *Watch) execute(ctx context.Context, i *invariant, host *container) (con
 	return shell.Run(ctx, containers.Request{Args: i.Args})
 }
 
-// try executes an invariant once. `ran` is false if it has no result.
-func (w *Watch) try(ctx context.Context, i *invariant) (output string, ran bool) {
-	w.mu.Lock()
-	// A server that has just started may answer with a notice, such as LOADING of Redis, for which its client exits with 0.
-	free := slices.IndexFunc(i.hosts, func(c *container) bool {
-		return i.twin != nil || !c.struck && c.state.Running && (w.learning() || time.Since(c.state.Started) > steady)
-	})
-	strikes, calm, began, timeout := w.strikes, w.recovered == w.strikes && !w.learning(), time.Now(), 2*w.bound
-	if free < 0 {
-		i.Problem = cmp.Or(i.Problem, "its service did not run")
+// result is that of one try of an invariant.
+type result struct {
+	output string // the violation
+	in     string // the replica that has printed it
+	ran    bool   // there is a violation, or each replica has said that there is none
+}
+
+// try executes an invariant once in each replica of its service, because each may have data of its own.
+func (w *Watch) try(ctx context.Context, i *invariant) result {
+	began := time.Now()
+	hosts := i.hosts
+	if i.twin != nil {
+		hosts = hosts[:1]
 	}
-	w.mu.Unlock()
-	if free < 0 {
-		return "", false
+
+	found := result{ran: true}
+	var problem string
+	for _, host := range hosts {
+		output, why := w.tryIn(ctx, i, host)
+		if output != "" {
+			found = result{output: output, ran: true}
+			if len(hosts) > 1 {
+				found.in = host.name
+			}
+			break
+		}
+		found.ran = found.ran && why == nil
+		if !errors.Is(why, errDisturbed) {
+			problem = cmp.Or(problem, humanize.Error(why))
+		}
 	}
-	limited, cancel := context.WithTimeoutCause(ctx, timeout, fmt.Errorf("it did not end within %v", timeout))
-	defer cancel()
-	out, err := w.execute(limited, i, i.hosts[free])
+
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if ctx.Err() != nil || i.hosts[free].struck {
-		return "", false
+	if !found.ran {
+		i.Problem = cmp.Or(problem, i.Problem, errDisturbed.Error())
+		return found
 	}
-	if err != nil {
-		i.Problem = humanize.Error(cmp.Or(context.Cause(limited), err))
-		return "", false
-	}
-	if output, i.Problem = read(out, calm && w.strikes == strikes); i.Problem != "" {
-		return "", false
-	}
+	i.Problem = ""
 	i.Runs++
-	if output == "" && i.Output == "" {
+	if found.output == "" && i.Output == "" {
 		i.held = began
 	}
-	return output, true
+	return found
+}
+
+var errDisturbed = errors.New("its service did not run")
+
+// tryIn returns what an invariant prints in one container, or why it has no result.
+func (w *Watch) tryIn(ctx context.Context, i *invariant, host *container) (string, error) {
+	w.mu.Lock()
+	// A server that has just started may answer with a notice, such as LOADING of Redis, for which its client exits with 0.
+	serves := !host.struck && host.state.Running && (!w.warm || time.Since(host.state.Started) > steady)
+	strikes := w.strikes
+	calm := w.warm && w.recovered == strikes
+	timeout := 2 * w.bound
+	w.mu.Unlock()
+	if i.twin == nil && !serves {
+		return "", errDisturbed
+	}
+
+	limited, cancel := context.WithTimeoutCause(ctx, timeout, fmt.Errorf("it did not end within %v", timeout))
+	defer cancel()
+	out, err := w.execute(limited, i, host)
+
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if ctx.Err() != nil || host.struck {
+		return "", errDisturbed
+	}
+	if err != nil {
+		return "", cmp.Or(context.Cause(limited), err)
+	}
+	violation, problem := read(out, calm && w.strikes == strikes)
+	if problem != "" {
+		return "", errors.New(problem)
+	}
+	return violation, nil
 }
 
 // read returns the violation that a command has printed, or why it has no result. Like diff, a script may also report a violation with the
@@ -136,28 +180,37 @@ func read(out containers.Output, calm bool) (violation, problem string) {
 	stdout, stderr := strings.TrimSpace(out.Stdout), strings.TrimSpace(out.Stderr)
 	switch {
 	case stdout != "" && stderr != "" && out.Exit == 0 && !calm: // a script may have compared the empty output of a query that failed
-		return "", "it printed to standard error during a fault: " + shorten(stderr)
+		return "", "it printed to standard error during a fault: " + application.Shorten(stderr)
 	case stdout != "" && (out.Exit == 0 || out.Exit == 1 && stderr == "" && calm):
 		return stdout, ""
 	case out.Exit != 0:
 		return "", exitText(out)
 	case stderr != "": // the exit code of a pipeline hides the failure of its first program
-		return "", "it printed only to standard error (if this is harmless, add 2>/dev/null): " + shorten(stderr)
+		return "", "it printed only to standard error (if this is harmless, add 2>/dev/null): " + application.Shorten(stderr)
 	}
 	return "", ""
 }
 
 // tryAlways returns true if the invariant needs no further try.
 func (w *Watch) tryAlways(ctx context.Context, i *invariant, final bool) bool {
-	output, ran := w.try(ctx, i)
+	found := w.try(ctx, i)
+
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	i.Final = i.Final || final && ran
-	if output != "" && i.Output == "" {
-		i.Output, i.at, i.Faultless = output, time.Now(), w.firstFault.IsZero()
-		w.breakOff()
+	i.Final = i.Final || (final && found.ran)
+	if found.output != "" && i.Output == "" {
+		w.violate(i, found, time.Now())
 	}
 	return i.Output != "" || i.Final
+}
+
+// violate needs w.mu.
+func (w *Watch) violate(i *invariant, found result, at time.Time) {
+	i.Output = found.output
+	i.In = found.in
+	i.at = at
+	i.Faultless = w.firstFault.IsZero() || (i.Eventually && sameLines(found.output, i.before))
+	w.breakOff()
 }
 
 func (w *Watch) eachInvariant(eventually bool, do func(*invariant)) {
@@ -185,58 +238,15 @@ func (w *Watch) checkDespiteTrouble(ctx context.Context, start Starter) {
 		return
 	}
 	if w.revive(ctx, start) {
-		w.awaitEventually(ctx)
+		w.awaitEventually(ctx, true)
 		w.finishAlways(ctx)
 		return
 	}
 	w.eachInvariant(false, func(i *invariant) { w.tryAlways(ctx, i, true) })
 	w.eachInvariant(true, func(i *invariant) {
-		output, ran := w.try(ctx, i)
+		found := w.try(ctx, i)
 		w.mu.Lock()
 		defer w.mu.Unlock()
-		i.Final = ran && output == ""
+		i.Final = i.Output != "" || (found.ran && found.output == "")
 	})
-}
-
-// awaitEventually executes each invariant until it holds, or until its output has stayed the same for the time of a recovery.
-func (w *Watch) awaitEventually(ctx context.Context) {
-	began := time.Now()
-	w.eachInvariant(true, func(i *invariant) {
-		defer w.setPending(i, "")
-		last, changed := "", began
-		for ; ctx.Err() == nil; sleep.For(ctx, eventuallyEvery) {
-			tried := time.Now()
-			output, ran := w.try(ctx, i)
-			if ran && !sameLines(output, last) {
-				last, changed = output, tried
-			}
-			stuck := tried.Sub(changed) > w.bound
-			over := stuck || tried.Sub(began) > backlogBounds*w.bound
-			w.setPending(i, cmp.Or(i.Problem, Invariant{Output: output}.Brief()))
-			w.mu.Lock()
-			if ran && (output == "" || over) {
-				i.Final, i.Output, i.at, i.Changing = true, output, tried, output != "" && !stuck
-				i.Faultless = output != "" && (w.firstFault.IsZero() || sameLines(output, i.before))
-			}
-			if i.Output != "" {
-				w.breakOff()
-			}
-			w.mu.Unlock()
-			if over || i.Final {
-				return
-			}
-		}
-	})
-}
-
-func (w *Watch) setPending(i *invariant, text string) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	i.pending = text
-}
-
-// sameLines ignores the order, which a database does not promise.
-func sameLines(a, b string) bool {
-	sorted := func(text string) []string { return slices.Sorted(strings.SplitSeq(text, "\n")) }
-	return slices.Equal(sorted(a), sorted(b))
 }

@@ -1,4 +1,4 @@
-package application
+package watch
 
 import (
 	"cmp"
@@ -14,6 +14,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"raftlab/chaos/internal/application"
 	"raftlab/harness"
 	"raftlab/internal/containers"
 	"raftlab/internal/sleep"
@@ -29,33 +30,44 @@ type project struct {
 	victim string // of the fault, instead of db
 
 	state  func(name string, since time.Duration, s *containers.State)
-	health func(since time.Duration) containers.Output // of api
-	answer func(since time.Duration) Answer            // of api
-	log    func(since time.Duration) string            // of worker, asked every 100 ms
-	check  func(since time.Duration) containers.Output // of each invariant
-	port   func(endpoint string, how scheme, since time.Duration) Answer
+	health func(since time.Duration) containers.Output  // of api
+	answer func(since time.Duration) application.Answer // of api
+	log    func(since time.Duration) string             // of worker, asked every 100 ms
+	check  func(since time.Duration) containers.Output  // of each invariant
+	port   func(endpoint string, how scheme, since time.Duration) application.Answer
 	load   func(ctx context.Context, since time.Duration) containers.Output
 
-	mu   sync.Mutex
-	ids  []string
-	args [][]string
+	sockets func(name string, since time.Duration) []containers.Connection
+	listens func(name string, since time.Duration) []int
+	checkIn func(name string, since time.Duration) containers.Output // instead of `check`
 
-	started atomic.Bool // the lab has started a container
+	second time.Duration // if not zero, a second fault begins so long after the first recovery
+
+	mu    sync.Mutex
+	paths []string
+	ids   []string
+	args  [][]string
+
+	started  atomic.Bool // the lab has started a container
+	repaired atomic.Bool // the second fault has begun
 }
 
 // The fault begins and ends so long after the start.
-const faultAt, healAt = 20 * time.Second, 24 * time.Second
+const faultAt, healAt = 200 * time.Second, 204 * time.Second
 
 func (p *project) since() time.Duration { return time.Since(p.began) - healAt }
 
 func (p *project) Names() []string { return strings.Fields("api db worker " + p.extra) }
 
-func addressOf(name string) netip.Addr { return netip.AddrFrom4([4]byte{10, 0, 0, name[0]}) }
+func addressOf(name string) netip.Addr {
+	return netip.AddrFrom4([4]byte{10, 0, byte(len(name)), name[0]})
+}
 
 func (p *project) State(_ context.Context, name string) (containers.State, error) {
-	s := containers.State{Service: name, Running: true, Started: p.began, Addresses: []netip.Addr{addressOf(name)}}
+	s := containers.State{Service: strings.TrimSuffix(name, "-2"), Running: true, Started: p.began, Addresses: []netip.Addr{addressOf(name)}}
 	if name == "api" {
 		s.Ports, s.HealthCheck, s.HealthTimeout = []int{80}, []string{"health"}, time.Second
+		s.HealthRetries = 3
 	}
 	if p.state != nil {
 		p.state(name, p.since(), &s)
@@ -74,7 +86,11 @@ func (p *project) start(context.Context, string) error {
 	return nil
 }
 
-func (p *project) ask(_ context.Context, endpoint string, how scheme) Answer {
+func (p *project) ask(_ context.Context, endpoint string, how scheme, path string) application.Answer {
+	p.mu.Lock()
+	p.paths = append(p.paths, path)
+	p.mu.Unlock()
+
 	if p.port != nil {
 		return p.port(endpoint, how, p.since())
 	}
@@ -84,19 +100,22 @@ func (p *project) ask(_ context.Context, endpoint string, how scheme) Answer {
 	return p.answer(p.since())
 }
 
-func (p *project) Run(_ context.Context, _ string, args []string) (containers.Output, error) {
+func (p *project) Run(ctx context.Context, name string, args []string) (containers.Output, error) {
 	do := p.check
 	if args[0] == "health" {
 		do = p.health
+	} else if p.checkIn != nil {
+		return p.checkIn(name, p.since()), nil
 	}
 	if do == nil {
 		return containers.Output{}, nil
 	}
-	return do(p.since()), nil
+	return do(p.since()), ctx.Err()
 }
 
 func (p *project) Lines(_ context.Context, name string, after time.Time, each func(containers.Line)) error {
-	for at := p.began; p.log != nil && name == "worker" && !at.After(time.Now()); at = at.Add(100 * time.Millisecond) {
+	first := later(p.began, after)
+	for at := first; p.log != nil && name == "worker" && !at.After(time.Now()); at = at.Add(100 * time.Millisecond) {
 		if text := p.log(at.Sub(p.began) - healAt); text != "" && at.After(after) {
 			each(containers.Line{At: at, Text: text})
 		}
@@ -104,14 +123,19 @@ func (p *project) Lines(_ context.Context, name string, after time.Time, each fu
 	return nil
 }
 
-func (*project) Connections(_ context.Context, name string) ([]containers.Connection, error) {
-	return map[string][]containers.Connection{
-		"db":     {{Peer: addressOf("api"), Accepted: true}, {Peer: netip.MustParseAddr("10.0.0.1"), Accepted: true}},
-		"worker": {{Peer: addressOf("db")}},
-	}[name], nil
+func (p *project) Connections(_ context.Context, name string) ([]containers.Connection, error) {
+	if p.sockets == nil {
+		return nil, nil
+	}
+	return p.sockets(name, p.since()), nil
 }
 
-func (*project) Listening(context.Context, string) ([]int, error) { return nil, nil }
+func (p *project) Listening(_ context.Context, name string) ([]int, error) {
+	if p.listens == nil {
+		return nil, nil
+	}
+	return p.listens(name, p.since()), nil
+}
 
 func (p *project) Twin(context.Context, string, string, []string) (containers.Twin, error) {
 	return shell{p}, nil
@@ -138,15 +162,50 @@ type oneNode struct{ harness.Cluster }
 func (oneNode) Nodes() []harness.Node { return []harness.Node{{Name: "api"}} }
 
 // run takes the project through a run with one fault at db. The times in the record count from the heal.
-func (p *project) run(t *testing.T, s System) (r *Record, err error) {
+func (p *project) run(t *testing.T, s application.System) (*application.Record, error) {
+	return p.through(t, s, func(ctx context.Context, w *Watch) {
+		time.Sleep(faultAt - time.Since(p.began) - time.Millisecond) // a fault has its effect after the lab has announced it
+		w.Strike([]string{cmp.Or(p.victim, "db")}, true)
+		time.Sleep(healAt - time.Since(p.began))
+		w.Healed()
+		if outcome := w.Recover(ctx, 1); p.second == 0 || !outcome.Recovered {
+			return
+		}
+
+		time.Sleep(p.second)
+		p.repaired.Store(true)
+		w.Strike([]string{"worker"}, true)
+		time.Sleep(time.Second)
+		w.Healed()
+		w.Recover(ctx, 2)
+	})
+}
+
+// control watches the project without faults, as long as a run that has shown a weak sign, and adds the result to its record.
+func (p *project) control(t *testing.T, r *application.Record) {
+	t.Helper()
+	calm, err := p.through(t, application.System{Baseline: r.Baseline}, func(context.Context, *Watch) { time.Sleep(r.ControlAge()) })
+	if err != nil {
+		t.Fatal(err)
+	}
+	r.Baseline = calm.Baseline
+}
+
+func (p *project) through(t *testing.T, s application.System, faults func(context.Context, *Watch)) (r *application.Record, err error) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx := t.Context()
 		p.began = time.Now()
 		w := newWatch(p, &s, p.Names(), 0, p.ask)
 		defer func() { r = w.Stop(ctx, p.began.Add(healAt)) }()
-		if err = w.AwaitStart(ctx, 2*time.Minute); err != nil {
+
+		err = w.AwaitStart(ctx)
+		if err == nil && s.Baseline == nil {
+			err = w.Learn(ctx)
+		}
+		if err != nil {
 			return
 		}
+
 		recorder, _ := linearizability.NewRecorder(io.Discard, linearizability.Header{})
 		load, failed := w.StartLoad(ctx, oneNode{}, harness.LoadConfig{Clients: 4, Rate: 10, Recorder: recorder})
 		if failed != nil {
@@ -157,19 +216,15 @@ func (p *project) run(t *testing.T, s System) (r *Record, err error) {
 		if err = w.WarmUp(ctx, time.Minute); err != nil {
 			return
 		}
-		w.FindLinks(ctx)
-		time.Sleep(faultAt - time.Since(p.began))
-		w.Strike([]string{cmp.Or(p.victim, "db")})
-		time.Sleep(healAt - faultAt)
-		w.Healed()
-		w.Recover(ctx, 1)
+
+		faults(ctx, w)
 		w.Settle(ctx, stop, p.start)
 	})
 	return r, err
 }
 
 // symptoms returns each trouble as "container: symptom".
-func symptoms(r *Record) (all []string) {
+func symptoms(r *application.Record) (all []string) {
 	for _, t := range r.Troubles() {
 		all = append(all, t.Container+": "+string(t.Symptom))
 	}

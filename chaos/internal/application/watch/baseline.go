@@ -1,0 +1,176 @@
+package watch
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+
+	"raftlab/chaos/internal/application"
+)
+
+// This file turns the looks before the first fault into a baseline. Services make noise while they wait for each other at their start, so
+// only the later half of this time shows what is usual. All functions need w.mu.
+
+// boundMin is the default time for a recovery, unless the start of the project takes long.
+const boundMin = 30 * time.Second
+
+// currentBound returns the time for a recovery. While the Watch learns, it grows with each service that turns out to be slow.
+func (w *Watch) currentBound() time.Duration { return cmp.Or(w.bound, w.defaultBound(time.Now())) }
+
+func (w *Watch) defaultBound(now time.Time) time.Duration {
+	var slowest time.Duration
+	for _, c := range w.running() {
+		slowest = max(slowest, w.startOf(c, now), c.awaitedByCompose)
+	}
+	return max(boundMin, 3*slowest.Round(time.Second))
+}
+
+// startOf returns how long a container has needed until it showed all its signs of work.
+func (w *Watch) startOf(c *container, now time.Time) time.Duration {
+	start := c.start
+	for _, l := range c.links {
+		switch {
+		case l.uses.regular(now): // a timer may wait for one period before its first use
+			start = max(start, l.firstAge-l.uses.gap)
+		case l.heldSince(w.half(now)):
+			start = max(start, l.firstAge)
+		}
+	}
+	return start
+}
+
+func (w *Watch) half(now time.Time) time.Time { return w.began.Add(now.Sub(w.began) / 2) }
+
+// adopt makes a baseline the measure of all further looks.
+func (w *Watch) adopt(b *application.Baseline) {
+	w.baseline = b
+	w.bound = cmp.Or(w.bound, b.Bound)
+
+	for _, c := range w.containers {
+		c.usual, _ = b.Of(c.name)
+		c.health.useless = c.usual.NeverHealthy
+		for _, port := range c.usual.Ports {
+			c.ports[port.Number] = port
+		}
+	}
+}
+
+// learnt returns the baseline of a project that has run without a load so far.
+func (w *Watch) learnt(now time.Time) *application.Baseline {
+	b := &application.Baseline{Idle: now.Sub(w.began), Bound: w.defaultBound(now)}
+	for _, c := range w.running() {
+		usual := application.Usual{Name: c.name, Start: w.startOf(c, now), LogEvery: c.log.period(now), Unopened: c.unopened}
+		usual.Listens = c.unpublished()
+		for _, l := range c.links {
+			habit := application.Habit{Server: l.server, Port: l.port, Held: l.heldSince(w.half(now))}
+			if l.uses.regular(now) {
+				habit.Every = l.uses.gap
+			}
+			usual.Habits = append(usual.Habits, habit)
+		}
+		if !showsWork(usual, c) {
+			usual.Start = c.log.lastNews.Sub(c.state.Started).Truncate(time.Second) // only its log tells when it has started
+		}
+		usual.Start = max(usual.Start, 0)
+		b.Replicas = append(b.Replicas, usual)
+	}
+	return w.extended(b, now)
+}
+
+// fixBaseline ends the time without faults, and adds to the baseline what the project has shown in it.
+func (w *Watch) fixBaseline() {
+	if !w.fixed.IsZero() {
+		return
+	}
+	w.fixed = time.Now()
+	w.adopt(w.extended(w.baseline, w.fixed))
+
+	for _, c := range w.containers {
+		c.restarts = nil
+		c.log.fix(w.fixed, c.usual.Phrases)
+	}
+}
+
+// extended returns a copy of a baseline with all that this run has seen up to now.
+func (w *Watch) extended(b *application.Baseline, now time.Time) *application.Baseline {
+	age := now.Sub(w.began)
+	longer := &application.Baseline{Watched: max(b.Watched, age), Idle: b.Idle, Bound: b.Bound}
+
+	for _, c := range w.containers {
+		if c.job {
+			longer.Jobs = append(longer.Jobs, c.name)
+			continue
+		}
+
+		usual, _ := b.Of(c.name)
+		usual.NeverHealthy = c.health.useless
+		usual.Ports = c.answers()
+		usual.Habits = w.extendedHabits(c, usual, now)
+		usual.Listens = slices.DeleteFunc(slices.Clone(usual.Listens), func(port int) bool { return !slices.Contains(c.listening, port) })
+
+		if age >= b.Idle { // in a shorter time, the noise of the start would pass for usual
+			usual.Phrases = c.log.phrasesSince(w.half(now), usual.Phrases)
+			usual.Life = c.shortestLife(w.half(now), usual.Life)
+		}
+		longer.Replicas = append(longer.Replicas, usual)
+	}
+	return longer
+}
+
+// extendedHabits corrects the habits of a container by what it has done in this run, and adds its other connections.
+func (w *Watch) extendedHabits(c *container, usual application.Usual, now time.Time) (habits []application.Habit) {
+	for _, known := range usual.Habits {
+		c.link(known.Server, known.Port)
+	}
+
+	for _, l := range c.links {
+		habit, known := usual.Habit(l.server, l.port)
+		if !known {
+			habit.Held = l.open
+		}
+		habit.Held = habit.Held && l.open
+
+		uses, from := l.uses, w.began
+		if habit.Loaded {
+			uses = l.loadedUses
+			from = cmp.Or(w.loadBegan, now)
+		}
+		switch {
+		case habit.Every > 0 && now.Sub(later(uses.last, from)) > silenceMax(habit): // it has ended without a fault
+			habit.Every = 0
+			habit.Loaded = false
+		case habit.Every > 0:
+			habit.Every = max(habit.Every, uses.gap)
+		case habit.Held && l.loadedUses.regular(now):
+			habit.Every = l.loadedUses.gap
+			habit.Loaded = true
+		}
+		habits = append(habits, habit)
+	}
+	return habits
+}
+
+// shortestLife returns the shortest life of the processes that have ended since a time, or `known` if that is shorter.
+func (c *container) shortestLife(since time.Time, known time.Duration) time.Duration {
+	for _, r := range c.restarts {
+		if r.at.After(since) && (known == 0 || r.life < known) {
+			known = r.life
+		}
+	}
+	return known
+}
+
+func (c *container) answers() (ports []application.Port) {
+	for _, number := range slices.Sorted(maps.Keys(c.ports)) {
+		ports = append(ports, c.ports[number])
+	}
+	return ports
+}
+
+// showsWork reports whether a container has a sign of its own by which the lab can tell that it has started.
+func showsWork(usual application.Usual, c *container) bool {
+	answers := slices.ContainsFunc(c.answers(), func(p application.Port) bool { return p.Answer.Serves() })
+	polls := slices.ContainsFunc(usual.Habits, func(h application.Habit) bool { return h.Every > 0 })
+	return c.hasHealthCheck() || answers || polls || len(usual.Listens) > 0
+}

@@ -1,0 +1,212 @@
+package watch
+
+import (
+	"cmp"
+	"context"
+	"net/netip"
+	"slices"
+	"time"
+
+	"raftlab/chaos/internal/application"
+	"raftlab/internal/containers"
+)
+
+// traffic is what the lab knows about the connections of a container.
+type traffic struct {
+	links    []*link           // to other services, sorted
+	sockets  map[socket]uint64 // the bytes of each connection at the latest poll
+	polled   time.Time
+	listened []int // all ports at which it has ever listened
+	unlinked error // of the latest poll
+}
+
+// socket identifies a connection at one of its ends.
+type socket struct {
+	peer             netip.Addr
+	accepted         bool
+	port, clientPort int
+}
+
+// link is the connections of a container to one port of a service. It uses them if it opens one, or if bytes cross one.
+type link struct {
+	server string
+	port   int
+
+	uses       rhythm
+	loadedUses rhythm        // since the load began
+	usedAfter  time.Time     // the latest use was between this poll and uses.last
+	firstAge   time.Duration // of the process, at the first use
+	back       time.Time     // the first use after the latest heal
+
+	open       bool      // a connection is established
+	openSince  time.Time // without a break
+	openBefore bool      // one was established before the faults of this step
+}
+
+// link returns the link to a port, and adds it if it is new. It needs w.mu.
+func (c *container) link(server string, port int) *link {
+	i, found := slices.BinarySearchFunc(c.links, link{server: server, port: port}, func(l *link, wanted link) int {
+		return cmp.Or(cmp.Compare(l.server, wanted.server), cmp.Compare(l.port, wanted.port))
+	})
+	if !found {
+		c.links = slices.Insert(c.links, i, &link{server: server, port: port})
+	}
+	return c.links[i]
+}
+
+func (l *link) heldSince(t time.Time) bool { return l.open && l.openSince.Before(t) }
+
+// usedSince reports whether the link was used after a time, and not only in the first moments, when old answers may still arrive.
+func (l *link) usedSince(t time.Time) bool {
+	return !l.usedAfter.Before(t) && l.uses.last.Sub(t) >= steady
+}
+
+// lookAtConnections reads the sockets of a container. One without an address shares those of another.
+func (w *Watch) lookAtConnections(ctx context.Context, c *container) {
+	if c.state.Paused {
+		return
+	}
+
+	var connections []containers.Connection
+	var listening []int
+	var err error
+	if c.state.Running && len(c.state.Addresses) > 0 {
+		connections, err = w.inside.Connections(ctx, c.name)
+		if err == nil {
+			listening, err = w.inside.Listening(ctx, c.name)
+		}
+	}
+
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	c.unlinked = err
+	if err == nil {
+		w.noteListeners(c, listening)
+		w.noteConnections(c, connections)
+	}
+}
+
+func (w *Watch) noteListeners(c *container, listening []int) {
+	c.listening = listening
+	for _, port := range c.unpublished() {
+		if !slices.Contains(c.listened, port) {
+			c.listened = append(c.listened, port)
+			w.showsSign(c, !c.polled.IsZero())
+		}
+	}
+}
+
+// noteConnections compares the connections of a container with those of the last poll. A short connection stays in the table of the end
+// that has closed it first, so the table of a server also shows what its clients did.
+func (w *Watch) noteConnections(c *container, connections []containers.Connection) {
+	now := time.Now()
+	sockets := make(map[socket]uint64, len(connections))
+	open := map[*link]bool{}
+
+	for _, connection := range connections {
+		peer := w.containerAt(connection.Peer)
+		if peer == nil || peer.state.Service == c.state.Service {
+			continue
+		}
+		id := socket{connection.Peer, connection.Accepted, connection.Port, connection.ClientPort}
+		bytes, known := c.sockets[id]
+		sockets[id] = connection.Bytes
+
+		if connection.Accepted {
+			if !known && !connection.Open {
+				w.noteUse(peer, peer.link(c.state.Service, connection.Port), c.polled)
+			}
+			continue
+		}
+		l := c.link(peer.state.Service, connection.Port)
+		open[l] = open[l] || connection.Open
+		if !known || connection.Bytes > bytes {
+			w.noteUse(c, l, c.polled)
+		}
+	}
+
+	for _, l := range c.links {
+		if open[l] && !l.open {
+			l.openSince = now
+		}
+		l.open = open[l]
+	}
+	c.sockets = sockets
+	c.polled = now
+	w.clearSuspicions()
+}
+
+// noteUse notes that a client has used a link since the poll at `after`.
+func (w *Watch) noteUse(client *container, l *link, after time.Time) {
+	now := time.Now()
+	if l.uses.count == 0 {
+		w.novelty = now
+		if !after.IsZero() { // otherwise the connection may be much older
+			l.firstAge = now.Sub(client.state.Started)
+		}
+	}
+
+	l.uses.add(now)
+	l.usedAfter = later(l.usedAfter, after)
+	if !w.loadBegan.IsZero() {
+		l.loadedUses.add(now)
+	}
+	if l.back.Before(w.healed) && !after.Before(w.healed) {
+		l.back = now
+	}
+}
+
+func (w *Watch) containerAt(address netip.Addr) *container {
+	for _, c := range w.containers {
+		if !c.job && slices.Contains(c.state.Addresses, address) {
+			return c
+		}
+	}
+	return nil
+}
+
+// silenceMax returns for how long a container may leave a link of this habit unused.
+func silenceMax(habit application.Habit) time.Duration { return 2*habit.Every + steady }
+
+// isServer reports whether another service connects to the container. It needs w.mu.
+func (w *Watch) isServer(c *container) bool {
+	return slices.ContainsFunc(w.running(), func(client *container) bool {
+		return slices.ContainsFunc(client.links, func(l *link) bool { return l.server == c.state.Service })
+	})
+}
+
+// takenOver reports whether the work of a habit has gone elsewhere since a time. That is correct after a failover. It needs w.mu.
+func (w *Watch) takenOver(c *container, habit application.Habit, since time.Time) bool {
+	// Requests may all go to another replica. A replica that polls by itself must do so again, whatever the others do.
+	followsRequests := habit.Loaded || w.isServer(c)
+
+	for _, client := range w.running() {
+		for _, l := range client.links {
+			if l.port != habit.Port || !l.usedSince(since) {
+				continue
+			}
+
+			theirs, known := client.usual.Habit(l.server, l.port)
+			isReplica := client != c && client.state.Service == c.state.Service && l.server == habit.Server
+			wasStandby := theirs.Every == 0
+			hasNewRole := !known && (client == c || l.server == c.state.Service)
+			if hasNewRole || (isReplica && (wasStandby || followsRequests)) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// links returns which service connects to which. It needs w.mu.
+func (w *Watch) links() (all []application.Link) {
+	for _, c := range w.running() {
+		for _, l := range c.links {
+			all = append(all, application.Link{Client: c.state.Service, Server: l.server})
+		}
+	}
+	slices.SortFunc(all, func(a, b application.Link) int {
+		return cmp.Or(cmp.Compare(a.Server, b.Server), cmp.Compare(a.Client, b.Client))
+	})
+	return slices.Compact(all)
+}

@@ -1,0 +1,132 @@
+package watch
+
+import (
+	"net/netip"
+	"strings"
+	"testing"
+	"time"
+
+	"raftlab/chaos/internal/application"
+	"raftlab/internal/containers"
+)
+
+type sockets = func(name string, since time.Duration) []containers.Connection
+
+// toDB is an open connection to db, which bytes have crossed once in each period.
+func toDB(period, since time.Duration) containers.Connection {
+	return containers.Connection{Peer: addressOf("db"), Port: 5432, ClientPort: 40000, Open: true, Bytes: uint64((since + healAt) / period)}
+}
+
+// polling returns a worker that uses a connection to db at a period. It has none between two times after the heal.
+func polling(period, lost, back time.Duration) sockets {
+	return func(name string, since time.Duration) []containers.Connection {
+		if name != "worker" || (since >= lost && since < back) {
+			return nil
+		}
+		return []containers.Connection{toDB(period, since)}
+	}
+}
+
+// onTimer returns a worker that connects at a period until a time after the heal. Only db remembers these connections.
+func onTimer(period, until time.Duration) sockets {
+	return func(name string, since time.Duration) []containers.Connection {
+		ticks := int((min(since, until) + healAt) / period)
+		if name != "db" || ticks == 0 {
+			return nil
+		}
+		return []containers.Connection{{Peer: addressOf("worker"), Accepted: true, Port: 5432, ClientPort: 40000 + ticks}}
+	}
+}
+
+func TestLinksComeFromEitherEndOfAConnection(t *testing.T) {
+	r := expect(t, &project{sockets: func(name string, since time.Duration) []containers.Connection {
+		return map[string][]containers.Connection{
+			"db":     {{Peer: addressOf("api"), Accepted: true}, {Peer: netip.MustParseAddr("10.0.0.1"), Accepted: true}},
+			"worker": {toDB(time.Second, since)},
+		}[name]
+	}})
+	if got := r.LinksText(); got != "api → db, worker → db" {
+		t.Errorf("the links are %s", got)
+	}
+}
+
+func TestAConnectionThatAServiceUsedByItselfMustComeAgain(t *testing.T) {
+	for about, sockets := range map[string]sockets{
+		"polls":      polling(time.Second, struck, never),
+		"heartbeats": polling(25*time.Second, struck, never),
+		"a timer":    onTimer(20*time.Second, struck),
+		"it stays open, but nothing crosses it": func(name string, since time.Duration) []containers.Connection {
+			return polling(time.Second, never, never)(name, min(since, struck))
+		},
+		"only an old answer arrives": polling(time.Second, time.Second, never),
+	} {
+		t.Run(about, func(t *testing.T) { expect(t, &project{sockets: sockets}, "worker: connection missing") })
+	}
+}
+
+func TestAConnectionThatComesAgainIsNoTrouble(t *testing.T) {
+	r := expect(t, &project{sockets: polling(time.Second, struck, 12*time.Second)})
+	if took := r.Recoveries[0].Took; (took - 12*time.Second).Abs() > time.Second {
+		t.Errorf("the recovery took %v, want 12s", took)
+	}
+
+	expect(t, &project{sockets: onTimer(28*time.Second, never)})
+}
+
+func TestAConnectionOfTheStartNeedNotComeAgain(t *testing.T) {
+	expect(t, &project{sockets: onTimer(time.Second, 8*time.Second-healAt)})
+}
+
+func TestAnIdleConnectionThatDoesNotComeAgainIsOnlyASuspicion(t *testing.T) {
+	for back, suspected := range map[time.Duration]bool{never: true, 10 * time.Second: false} {
+		r := expect(t, &project{sockets: polling(never, struck, back)})
+		named := len(r.Suspicions) == 1 && strings.Contains(r.Suspicions[0].Text, "a load that makes worker use db would decide")
+		if named != suspected {
+			t.Errorf("if it is back after %v, the suspicions are %v", back, r.Suspicions)
+		}
+	}
+}
+
+func TestALoadDecidesWhetherAnIdleConnectionIsAlive(t *testing.T) {
+	for back, want := range map[time.Duration]int{never: 1, time.Second: 0} {
+		p := new(project)
+		p.sockets = func(name string, since time.Duration) []containers.Connection {
+			all := polling(never, struck, back)(name, since)
+			p.mu.Lock()
+			defer p.mu.Unlock()
+			for i := range all {
+				all[i].Bytes = uint64(len(p.ids))
+			}
+			return all
+		}
+
+		r, err := p.run(t, loaded)
+		if err != nil || len(r.Troubles()) != want || len(r.Suspicions) > 0 {
+			t.Errorf("if it is back after %v, the troubles are %v, the suspicions %v, and the error is %v", back, r.Troubles(), r.Suspicions, err)
+		}
+	}
+}
+
+func TestAStandbyMayTakeOverAConnectionButAnActiveReplicaMayNot(t *testing.T) {
+	for standby, want := range map[bool][]string{true: nil, false: {"worker: connection missing"}} {
+		expect(t, &project{extra: "worker-2", sockets: func(name string, since time.Duration) []containers.Connection {
+			if name == "worker-2" && (!standby || since > 0) {
+				return []containers.Connection{toDB(time.Second, since)}
+			}
+			return polling(time.Second, struck, never)(name, since)
+		}}, want...)
+	}
+}
+
+func TestASlowConsumerGetsTheTimeThatItsFirstStartTook(t *testing.T) {
+	const start = 28 * time.Second
+	r := expect(t, &project{victim: "worker", sockets: func(name string, since time.Duration) []containers.Connection {
+		if since+healAt < start {
+			return nil
+		}
+		return polling(time.Second, struck, start+10*time.Second)(name, since)
+	}})
+	if usual, _ := r.Baseline.Of("worker"); usual.Habits[0] != (application.Habit{Server: "db", Port: 5432, Held: true, Every: time.Second}) {
+		t.Errorf("the baseline of the worker is %+v", usual)
+	}
+}

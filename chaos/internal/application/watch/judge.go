@@ -1,0 +1,308 @@
+package watch
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"raftlab/chaos/internal/application"
+	"raftlab/chaos/internal/humanize"
+)
+
+// This file decides whether the baseline is back. All functions need w.mu.
+
+// condition is how far a container has recovered, by one of its signs or by all.
+type condition struct {
+	since   time.Time // the sign has been as usual since then
+	missing string    // what the lab still waits for; empty if it has recovered
+	trouble trouble   // has a symptom if the lab has waited for long enough
+}
+
+// judge decides a wait if all has worked for long enough, or if something is overdue. Only looks that have begun after `asked` count.
+func (w *Watch) judge(a wait, asked time.Time) (r recovery, decided bool) {
+	r = recovery{wait: a, took: time.Since(a.since)}
+	works := time.Now().After(a.until)
+	worksSince := a.since
+	complete := true // a look can take long; the lab waits for all, so that it names each service that is broken
+
+	for _, c := range w.running() {
+		found := w.judgeContainer(c, a)
+		if c.isDown() && c.looked.Sub(later(c.since, asked)) > steady { // nothing will start it
+			r.troubles = []trouble{w.troubleOf(c)}
+			return r, true
+		}
+
+		works = works && found.missing == "" && !c.looked.Before(asked)
+		worksSince = later(worksSince, found.since)
+		complete = complete && c.looked.After(a.limit)
+		if found.trouble.Symptom != "" {
+			r.troubles = append(r.troubles, found.trouble)
+		}
+	}
+
+	var grace time.Duration
+	for _, l := range w.loads {
+		if a.isQuiet() {
+			break
+		}
+		found := w.judgeLoad(l, a)
+		works = works && found.missing == ""
+		worksSince = later(worksSince, found.since)
+		grace = max(grace, l.grace())
+		if found.trouble.Symptom != "" {
+			r.troubles = append(r.troubles, found.trouble)
+		}
+	}
+
+	if works {
+		return recovery{wait: a, took: worksSince.Sub(a.since)}, true
+	}
+	hopeless := time.Since(w.weakLimit(a)) > 4*max(w.bound, w.baseline.Idle)+grace
+	if hopeless && len(r.troubles) == 0 {
+		undecided := application.Trouble{
+			Service: w.running()[0].state.Service, Container: "the application",
+			Symptom: application.Unseen, Detail: "neither worked nor failed for long enough",
+		}
+		r.troubles = []trouble{{undecided, a.since}}
+	}
+	return r, len(r.troubles) > 0 && (complete || hopeless)
+}
+
+func (w *Watch) judgeLoad(l *load, a wait) condition {
+	l.abandonRuns(a.since, w.bound/3)
+	if l.worksSince(a.since) {
+		return condition{since: l.succeededAfter(a.since)}
+	}
+
+	found := condition{missing: "its load"}
+	overdue := time.Since(a.limit) - l.grace()
+	if overdue > 0 && (l.failed.After(a.limit) || overdue > w.bound/2) {
+		found.trouble = trouble{l.trouble(), a.since}
+	}
+	return found
+}
+
+// judgeContainer returns the first sign of a container that is not back. It prefers one that is overdue.
+func (w *Watch) judgeContainer(c *container, a wait) (all condition) {
+	signs := []condition{w.judgeRestarts(c, a), w.judgeSymptom(c, a)}
+	if c.symptom == "" && !w.firstFault.IsZero() {
+		signs = append(signs, w.judgeLog(c, a), w.judgeConnections(c, a))
+	}
+
+	for _, sign := range signs {
+		all.since = later(all.since, sign.since)
+		if all.missing == "" {
+			all.missing = sign.missing
+		}
+		if all.trouble.Symptom == "" {
+			all.trouble = sign.trouble
+		}
+	}
+	return all
+}
+
+// troubleOf describes the symptom that a container has now.
+func (w *Watch) troubleOf(c *container) trouble {
+	t := c.trouble(c.symptom, c.detail, c.troubleSince)
+	mayBeJob := c.isDown() && c.state.Exit == 0 && len(c.state.Ports) == 0 && c.state.Started.Before(w.firstFault)
+	if mayBeJob {
+		t.Sign = &application.Sign{Age: time.Since(w.began)}
+	}
+	return t
+}
+
+func (c *container) trouble(symptom application.Symptom, detail string, since time.Time) trouble {
+	return trouble{application.Trouble{Service: c.state.Service, Container: c.name, Symptom: symptom, Detail: detail}, since}
+}
+
+// weakTrouble is a trouble that counts only if the project does not show it without faults.
+func (w *Watch) weakTrouble(c *container, symptom application.Symptom, detail string, since time.Time, sign application.Sign) trouble {
+	t := c.trouble(symptom, detail, since)
+	if !w.firstFault.IsZero() {
+		sign.Age = time.Since(w.began)
+		t.Sign = &sign
+	}
+	return t
+}
+
+// weakLimit is the limit for connections and logs. A client that doubles its pauses may wait as long again as the fault has lasted.
+func (w *Watch) weakLimit(a wait) time.Time {
+	if w.stepBegan.IsZero() {
+		return a.limit
+	}
+	return a.limit.Add(w.healed.Sub(w.stepBegan))
+}
+
+// judgeSymptom judges the process, the health check and the ports.
+func (w *Watch) judgeSymptom(c *container, a wait) condition {
+	if c.symptom == "" {
+		found := condition{since: later(a.since, c.since)}
+		stay := w.stay(c, a)
+		if c.looked.Sub(found.since) < stay || (c.hasHealthCheck() && c.health.failures > 0) {
+			found.missing = fmt.Sprintf("must keep working for %v", humanize.Duration(stay))
+		}
+		return found
+	}
+
+	// A wait can outlast its limit while another service is slow. One slow answer at that time is no failure.
+	relapses := 0
+	for _, o := range c.outages {
+		if o.to.After(a.limit) {
+			relapses++
+		}
+	}
+	lasts := c.troubleSince.Before(a.limit) || time.Since(c.troubleSince) > w.bound || relapses > 0
+
+	found := condition{missing: c.detail}
+	if time.Now().After(a.limit) && lasts && c.symptom != application.Restarts { // judgeRestarts counts those
+		found.trouble = w.troubleOf(c)
+	}
+	return found
+}
+
+// stay returns for how long a container must work until it would have shown a failure.
+func (w *Watch) stay(c *container, a wait) time.Duration {
+	if !a.isQuiet() || !w.concerns(c) {
+		return steady
+	}
+
+	stay := w.quietTime(c)
+	isNewProcess := c.state.Started.After(w.stepBegan) && !c.recycled.Equal(c.state.Started)
+	switch {
+	case isNewProcess && showsWork(c.usual, c):
+		return max(stay, min(c.usual.Start, w.bound))
+	case isNewProcess: // nothing tells when it has started
+		return max(stay, c.usual.Start+steady, w.bound)
+	}
+	return stay
+}
+
+// quietTime returns how long a container needs to log an error, if its periodic work fails.
+func (w *Watch) quietTime(c *container) time.Duration {
+	return max(steady, min(c.usual.LogEvery+lookEvery, w.bound))
+}
+
+// concerns reports whether the faults of this step have hit the container, or a service to which it connects.
+func (w *Watch) concerns(c *container) bool {
+	return c.hit || slices.ContainsFunc(w.running(), func(server *container) bool {
+		return server.hit && slices.ContainsFunc(c.links, func(l *link) bool { return l.server == server.state.Service })
+	})
+}
+
+// judgeRestarts looks for a crash loop. The next process may end like the last one, so it must live twice as long.
+func (w *Watch) judgeRestarts(c *container, a wait) condition {
+	restarts := c.restartsSince(a.since)
+	if len(restarts) == 0 {
+		return condition{}
+	}
+
+	last := restarts[len(restarts)-1]
+	lasting := 2 * steady
+	endedWithoutFault := last.at.Add(-last.life).After(a.since.Add(-steady)) || last.at.After(a.since.Add(w.bound/2))
+	if endedWithoutFault { // otherwise the fault may have ended a process of any age
+		lasting = max(lasting, 2*min(last.life, w.bound))
+	}
+	found := condition{since: last.at}
+	if c.looked.Sub(last.at) >= lasting && !c.state.Restarting {
+		return found
+	}
+
+	found.missing = "has restarted, and must keep running"
+	endedAgain := last.at.After(a.limit) || (c.state.Restarting && time.Now().After(a.limit))
+	if len(restarts) >= 2 && endedAgain && !c.isDown() {
+		detail := fmt.Sprintf("restarts without end: %d times since the heal; its last process lived for %v",
+			len(restarts), humanize.Duration(last.life))
+		found.trouble = w.weakTrouble(c, application.Restarts, detail, c.loopBegan(), application.Sign{Life: last.life})
+	}
+	return found
+}
+
+// loopBegan returns when the first process of the latest row of restarts began. The lab may have taken this process for recovered.
+func (c *container) loopBegan() time.Time {
+	first := len(c.restarts) - 1
+	began := func(r restart) time.Time { return r.at.Add(-r.life) }
+	for first > 0 && began(c.restarts[first]).Equal(c.restarts[first-1].at) && c.restarts[first-1].life <= 2*c.restarts[first].life {
+		first--
+	}
+	return began(c.restarts[first])
+}
+
+// repeatsMin is the number of lines from which an error counts as lasting.
+const repeatsMin = 3
+
+// judgeLog waits until no new error is due any more.
+func (w *Watch) judgeLog(c *container, a wait) (found condition) {
+	if !a.isQuiet() {
+		return found
+	}
+
+	// Many services log one line for each fault, so the gaps between steps say nothing. The last wait has the time for them.
+	measured := w.stepBegan
+	if a.fault == 0 {
+		measured = w.firstFault
+	}
+
+	for _, s := range c.log.allSeries(a.quiet, measured) {
+		if s.count > 0 {
+			found.since = later(found.since, s.last)
+		}
+		due := max(w.quietTime(c), min(2*s.gap, w.bound))
+		if found.missing != "" || c.looked.Sub(s.last) >= due {
+			continue
+		}
+
+		found.missing = "has logged: " + application.Shorten(s.example)
+		if s.count >= repeatsMin && s.last.After(w.weakLimit(a)) {
+			detail := fmt.Sprintf("keeps logging a new error, %s in %v: %s", humanize.Count(s.lines, "time"),
+				s.last.Sub(s.first).Round(time.Second), application.Shorten(s.example))
+			found.trouble = w.weakTrouble(c, application.Complains, detail, s.first, application.Sign{Phrase: s.phrase})
+		}
+	}
+	return found
+}
+
+// judgeConnections waits until the container uses each connection again that it used again and again without faults.
+func (w *Watch) judgeConnections(c *container, a wait) (found condition) {
+	for _, habit := range c.usual.Habits {
+		if habit.Every == 0 || habit.Loaded == a.isQuiet() {
+			continue
+		}
+
+		l := c.link(habit.Server, habit.Port)
+		from := later(a.since, a.quiet)
+		awaited := w.concerns(c) || a.fault == 0
+		inTime := c.looked.Sub(l.uses.last) <= silenceMax(habit)
+		if inTime && (!awaited || l.usedSince(from)) {
+			if w.concerns(c) && habit.Held {
+				found.since = later(found.since, l.back)
+			}
+			continue
+		}
+		if w.takenOver(c, habit, later(from, c.looked.Add(-silenceMax(habit)-steady))) {
+			continue
+		}
+
+		found.missing = "has not used " + habit.String() + " again"
+		if c.looked.After(w.weakLimit(a).Add(2 * habit.Every)) {
+			found.trouble = w.disconnected(c, habit)
+			return found
+		}
+	}
+	return found
+}
+
+func (w *Watch) disconnected(c *container, habit application.Habit) trouble {
+	if c.unlinked != nil {
+		blind := unseen(c.unlinked)
+		return c.trouble(blind.symptom, blind.detail, w.stepBegan)
+	}
+
+	when := "without faults"
+	if habit.Loaded {
+		when = "under the load and without faults"
+	}
+	detail := fmt.Sprintf("no longer uses its connection to %s; %s, it does so at least every %v",
+		habit, when, max(habit.Every.Round(time.Second), time.Second))
+	sign := application.Sign{Server: habit.Server, Port: habit.Port}
+	return w.weakTrouble(c, application.Disconnected, detail, w.stepBegan, sign)
+}

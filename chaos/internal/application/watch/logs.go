@@ -1,0 +1,279 @@
+package watch
+
+import (
+	"context"
+	"hash/crc32"
+	"maps"
+	"regexp"
+	"slices"
+	"time"
+
+	"raftlab/chaos/internal/application"
+	"raftlab/internal/containers"
+)
+
+// A log is compared with itself, phrase by phrase. A phrase is two words that follow each other. An error is new if it has a phrase that the
+// container did not log while all worked, and it lasts if this phrase comes again and again. So it does not matter where in a line the
+// message stands, nor whether the line also has the data of a request.
+
+var (
+	// alarming matches the words with which programs report errors. `harmless` matches those words where they say that there is none.
+	alarming = regexp.MustCompile(`(?i)error|\berr\b|exception|traceback|fatal|panic|\bcrit|severe|\bwarn|fail|refused|denied|unable|` +
+		`cannot|can't|could not|couldn't|timed out|time-?out|deadline exceeded|broken pipe|reset by peer|unreachable|unavailable|` +
+		`no route|no such host|not (connected|open|ready|available|known)|disconnected|gone away|\blost\b|\bclosed\b|\bEOF\b|retry|` +
+		`\bE(CONN|PIPE|TIMEDOUT|NOTFOUND|HOSTUNREACH|AI_AGAIN)`)
+	harmless = regexp.MustCompile(`(?i)\b(err|errors?|fail(ed|ures?))"?\s*[=:]\s*(0\b|null|nil|<nil>|none|false|""|\[\])|` +
+		`\b(0|no) (errors?|fail(ed|ures?))`)
+
+	// level matches a level in capitals, in brackets, or as the value of a field. Its group is set for those that report no error.
+	level = regexp.MustCompile(`\b(?:(TRACE|DEBUG|INFO|NOTICE)|WARN(?:ING)?|ERROR|FATAL|CRITICAL|SEVERE|PANIC)\b|` +
+		`(?i:(?:\[|\b(?:level|lvl|severity)"?\s*[=:]\s*"?)(?:(trace|debug|info|notice)|warn|error|fatal|crit))`)
+)
+
+// isError reports whether a line reports an error. A line with a low level does not, whatever totals or states it names.
+func isError(line string) bool {
+	if !alarming.MatchString(line) {
+		return false
+	}
+	found := level.FindStringSubmatch(line)
+	if found != nil && found[1]+found[2] != "" {
+		return false
+	}
+	return alarming.MatchString(harmless.ReplaceAllString(line, ""))
+}
+
+// wordsMax limits the work for a line that holds a whole document.
+const wordsMax = 200
+
+func phrasesOf(line string) (phrases []application.Phrase) {
+	var previous uint32
+	for word := range application.Words(line) {
+		text := []byte(word + " ")
+		phrases = append(phrases, application.Phrase(crc32.Update(previous, crc32.IEEETable, text)))
+		previous = crc32.ChecksumIEEE(text)
+		if len(phrases) == wordsMax {
+			break
+		}
+	}
+	return phrases
+}
+
+// These limit the memory for a log in which each line has new words.
+const (
+	phrasesMax = 8192
+	timesMax   = 64
+	recentMax  = 1024
+)
+
+// logBook is what the lab knows about the log of one container.
+type logBook struct {
+	read time.Time // of the latest line
+
+	// Before the first fault.
+	phrases  map[application.Phrase]*rhythm
+	lastNews time.Time // of the latest line of a new kind
+
+	// Since the first fault.
+	fixed      time.Time
+	usual      application.Phrases
+	complaints map[application.Phrase]*complaint
+	recent     []containers.Line // new errors
+}
+
+// complaint is the errors that have one new phrase.
+type complaint struct {
+	example string      // the latest line
+	times   []time.Time // the latest ones, at least burstGap apart
+	lines   int
+}
+
+func (w *Watch) readsLogs() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.system != nil && (w.fixed.IsZero() || (w.waiting != nil && w.waiting.isQuiet()))
+}
+
+func (w *Watch) readLog(ctx context.Context, c *container) error {
+	return w.inside.Lines(ctx, c.name, c.log.read, func(line containers.Line) {
+		w.mu.Lock()
+		defer w.mu.Unlock()
+
+		c.log.read = later(c.log.read, line.At)
+		if !c.log.fixed.IsZero() {
+			c.log.compare(line)
+			return
+		}
+		c.log.learn(line)
+		w.novelty = later(w.novelty, c.log.lastNews)
+	})
+}
+
+func (l *logBook) learn(line containers.Line) {
+	if l.phrases == nil {
+		l.phrases = map[application.Phrase]*rhythm{}
+	}
+	if len(l.phrases) > 4*phrasesMax {
+		maps.DeleteFunc(l.phrases, func(_ application.Phrase, r *rhythm) bool { return r.count == 1 })
+	}
+
+	phrases := phrasesOf(line.Text)
+	fresh := 0
+	for _, phrase := range phrases {
+		if l.phrases[phrase] == nil {
+			l.phrases[phrase] = &rhythm{}
+			fresh++
+		}
+		l.phrases[phrase].add(line.At)
+	}
+	if 2*fresh > len(phrases) {
+		l.lastNews = line.At
+	}
+}
+
+// period returns the longest period of the lines that the container logs again and again. The work behind them can fail only so often.
+func (l *logBook) period(now time.Time) (longest time.Duration) {
+	for _, r := range l.phrases {
+		if r.regular(now) {
+			longest = max(longest, r.gap)
+		}
+	}
+	return longest
+}
+
+// phrasesSince adds the phrases since a time to those that are known. If they are too many, it prefers those that were repeated.
+func (l *logBook) phrasesSince(since time.Time, known application.Phrases) application.Phrases {
+	var repeated, single application.Phrases
+	for _, phrase := range slices.Sorted(maps.Keys(l.phrases)) {
+		switch r := l.phrases[phrase]; {
+		case r.last.Before(since) || known.Has(phrase):
+		case r.count > 1:
+			repeated = append(repeated, phrase)
+		default:
+			single = append(single, phrase)
+		}
+	}
+
+	added := slices.Concat(repeated, single)
+	all := slices.Concat(known, added[:min(len(added), phrasesMax)])
+	slices.Sort(all)
+	return all
+}
+
+// fix ends the learning.
+func (l *logBook) fix(at time.Time, usual application.Phrases) {
+	l.fixed = at
+	l.usual = usual
+	l.phrases = nil
+	l.complaints = map[application.Phrase]*complaint{}
+}
+
+// compare notes a line if it is a new error.
+func (l *logBook) compare(line containers.Line) {
+	fresh := slices.DeleteFunc(phrasesOf(line.Text), l.usual.Has)
+	if line.At.Before(l.fixed) || len(fresh) == 0 || !isError(line.Text) {
+		return
+	}
+
+	l.recent = append(l.recent[max(0, len(l.recent)-recentMax):], line)
+	if len(l.complaints) > phrasesMax {
+		maps.DeleteFunc(l.complaints, func(_ application.Phrase, c *complaint) bool { return len(c.times) == 1 })
+	}
+
+	slices.Sort(fresh)
+	for _, phrase := range slices.Compact(fresh) {
+		if l.complaints[phrase] == nil {
+			l.complaints[phrase] = &complaint{}
+		}
+		l.complaints[phrase].add(line)
+	}
+}
+
+func (c *complaint) add(line containers.Line) {
+	c.example = line.Text
+	c.lines++
+
+	n := len(c.times)
+	if n > 0 && line.At.Sub(c.times[n-1]) < burstGap {
+		return
+	}
+	if n == timesMax { // keep the first time, which tells the fault after which the errors began
+		c.times = slices.Delete(c.times, 1, 2)
+	}
+	c.times = append(c.times, line.At)
+}
+
+// series is a new error that has come once or more often.
+type series struct {
+	phrase      application.Phrase
+	example     string
+	first, last time.Time
+	gap         time.Duration // the longest one of late
+	count       int           // since the time from which errors count
+	lines       int
+}
+
+// seriesSince returns the errors since `from`. Their gaps are measured since `measured`.
+func (c *complaint) seriesSince(from, measured time.Time) series {
+	index := func(t time.Time) int {
+		i, _ := slices.BinarySearchFunc(c.times, t, time.Time.Compare)
+		return i
+	}
+	n := len(c.times)
+	s := series{example: c.example, last: c.times[n-1], count: n - index(from), lines: c.lines}
+
+	const gapsMax = 4 // a client that backs off makes them longer and longer
+	for i := max(index(measured)+1, n-gapsMax); i < n; i++ {
+		s.gap = max(s.gap, c.times[i].Sub(c.times[i-1]))
+	}
+
+	first := n - 1
+	for first > 0 && (c.times[first].Sub(c.times[first-1]) <= max(2*s.gap, steady) || (n == timesMax && first == 1)) {
+		first--
+	}
+	s.first = c.times[first]
+	return s
+}
+
+// allSeries returns the new errors that have come since `measured`, the most frequent one first.
+func (l *logBook) allSeries(from, measured time.Time) (all []series) {
+	for phrase, c := range l.complaints {
+		if c.times[len(c.times)-1].After(measured) {
+			s := c.seriesSince(from, measured)
+			s.phrase = phrase
+			all = append(all, s)
+		}
+	}
+	slices.SortFunc(all, func(a, b series) int {
+		if a.count != b.count {
+			return b.count - a.count
+		}
+		return int(a.phrase) - int(b.phrase)
+	})
+	return all
+}
+
+func (l *logBook) lastErrorBetween(from, to time.Time) (containers.Line, bool) {
+	for _, line := range slices.Backward(l.recent) {
+		if !line.At.After(to) {
+			return line, !line.At.Before(from)
+		}
+	}
+	return containers.Line{}, false
+}
+
+// frequent returns the most frequent new errors.
+func (l *logBook) frequent() []application.Error {
+	counts := map[string]int{}
+	for _, c := range l.complaints {
+		counts[c.example] = max(counts[c.example], c.lines)
+	}
+
+	var all []application.Error
+	for example, count := range counts {
+		isVariant := count == 1 && len(counts) > 5 // of another line, with the data of one request
+		if !isVariant {
+			all = append(all, application.Error{Example: example, Count: count})
+		}
+	}
+	return application.Frequent(all)
+}

@@ -1,0 +1,246 @@
+package watch
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"raftlab/chaos/internal/application"
+	"raftlab/harness"
+)
+
+// The next fault may repair what this one has broken, so each one is judged by itself. With a load, this has three parts. First the services
+// and the load must work. Then the load stops, and the invariants in `eventually` must hold. Last, the project must be as it was without a
+// load: a request can cause an error that is correct, and can keep a connection busy whose consumer has died.
+
+// wait describes one wait for a recovery.
+type wait struct {
+	fault int       // whose heal began it; 0 at the end of the run
+	since time.Time // all should work from now on
+	limit time.Time // a symptom after this time is a failure
+	quiet time.Time // no load has run since then; zero while it runs
+	until time.Time // the wait does not end earlier
+}
+
+func (a wait) isQuiet() bool { return !a.quiet.IsZero() }
+
+type recovery struct {
+	wait
+	took     time.Duration
+	troubles []trouble
+}
+
+type trouble struct {
+	application.Trouble
+	since time.Time
+}
+
+// Outcome is the result of the wait after a fault.
+type Outcome struct {
+	Recovered bool // all works, and all invariants hold
+	Observed  bool // the targets show signs of work, so that Took means something
+	Took      time.Duration
+	Troubles  []application.Trouble
+}
+
+// Recover waits after the heal of a fault until the baseline is back, and the invariants hold. If ctx ends or another fault begins, the
+// outcome is empty.
+func (w *Watch) Recover(ctx context.Context, fault int) Outcome {
+	ctx, abandon := context.WithCancel(ctx)
+	defer abandon()
+
+	w.mu.Lock()
+	w.abandon = abandon
+	if w.striking > 0 {
+		abandon()
+	}
+	after := wait{fault: fault, since: w.healed, limit: w.healed.Add(w.bound)}
+	w.mu.Unlock()
+
+	r, decided := w.judgeStep(ctx, after, false)
+	if !decided {
+		return Outcome{}
+	}
+	w.conclude(r)
+
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.suspect(fault)
+	unobserved := func(c *container) bool { return c.hit && !w.observed(c) }
+	return Outcome{
+		Recovered: w.broken.Err() == nil,
+		Observed:  !slices.ContainsFunc(w.running(), unobserved),
+		Took:      r.took,
+		Troubles:  r.record(after.since).Troubles,
+	}
+}
+
+// judgeStep executes the three parts. `final` says that the run ends afterwards.
+func (w *Watch) judgeStep(ctx context.Context, a wait, final bool) (recovery, bool) {
+	loaded := a
+	if len(w.loads) == 0 {
+		loaded.quiet = a.since
+	} else {
+		loaded.until = time.Time{}
+	}
+	r, decided := w.await(ctx, loaded)
+	if !decided || len(r.troubles) > 0 {
+		return r, decided
+	}
+
+	w.pauseLoad(ctx)
+	if !final {
+		defer w.resumeLoad()
+	}
+	a.quiet = time.Now()
+	hasResults := w.awaitEventually(ctx, final)
+	if ctx.Err() != nil {
+		return r, false
+	}
+	if !hasResults && !final { // the next fault would hide what this one has done to the data
+		w.breakOff()
+		return r, false
+	}
+	if len(w.loads) == 0 || w.broken.Err() != nil {
+		return r, true
+	}
+
+	a.limit = later(a.quiet.Add(w.bound), time.Now().Add(steady))
+	quiet, decided := w.await(ctx, a)
+	quiet.took = max(quiet.took, r.took)
+	w.noteErrorsUnderLoad(a)
+	return quiet, decided
+}
+
+// await waits until judge has decided.
+func (w *Watch) await(ctx context.Context, a wait) (r recovery, decided bool) {
+	asked := time.Now()
+	w.mu.Lock()
+	w.asked = asked
+	w.waiting = &a
+	w.mu.Unlock()
+
+	w.until(ctx, func() bool {
+		a.limit = w.extendedLimit(a)
+		r, decided = w.judge(a, asked)
+		decided = decided && ctx.Err() == nil
+		return decided
+	})
+
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.waiting == &a {
+		w.waiting = nil
+	}
+	if decided && len(r.troubles) == 0 {
+		w.recovered = w.strikes
+	}
+	return r, decided
+}
+
+// conclude records the result of a step.
+func (w *Watch) conclude(r recovery) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+
+	w.recoveries = append(w.recoveries, r)
+	if len(r.troubles) > 0 {
+		w.breakOff()
+	}
+}
+
+// extendedLimit returns the limit of a wait, which must leave a service the time that the engine takes or grants.
+func (w *Watch) extendedLimit(a wait) time.Time {
+	limit := a.limit
+	for _, c := range w.running() {
+		// The engine doubles its pause before each restart of a container, up to a minute (restartmanager in Moby). After a long fault, the
+		// service has had no chance yet while it waits for its first two starts.
+		heldBack := c.state.Restarting && c.symptom != "" && len(c.restartsSince(a.since)) < 2
+		if heldBack && time.Since(a.since) < 3*time.Minute {
+			limit = later(limit, time.Now().Add(w.bound))
+		}
+
+		// By Docker's rule, a health check may fail during its start period.
+		if c.symptom == application.Unhealthy && len(c.restartsSince(a.since)) == 0 {
+			limit = later(limit, c.state.Started.Add(c.state.HealthStartPeriod))
+		}
+	}
+	return limit
+}
+
+// noteErrorsUnderLoad remembers a new error that a container has repeated from the heal to the end of the load. It may be a correct one,
+// such as "sold out", or come from a worker that fails each job.
+func (w *Watch) noteErrorsUnderLoad(a wait) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+
+	for _, c := range w.running() {
+		for _, s := range c.log.allSeries(a.since, a.since) {
+			if s.count >= repeatsMin && a.quiet.Sub(s.last) <= 2*s.gap {
+				c.underLoad = application.Shorten(s.example)
+				break
+			}
+		}
+	}
+}
+
+// Starter starts a container that has ended.
+type Starter func(ctx context.Context, name string) error
+
+// Settle ends the run. It watches the project until a whole time for a recovery has passed since the last heal, because a service may
+// fail long after it seemed to work. It also executes each invariant a last time.
+func (w *Watch) Settle(ctx context.Context, stopLoad func(), start Starter) {
+	w.mu.Lock()
+	w.fixBaseline()
+	last := wait{since: later(w.healed, w.ready), limit: time.Now().Add(w.bound)}
+	if !w.firstFault.IsZero() && w.broken.Err() == nil {
+		last.until = w.healed.Add(w.bound)
+	}
+	w.mu.Unlock()
+
+	if !w.troubled() {
+		r, decided := w.judgeStep(ctx, last, true)
+		if decided {
+			w.conclude(r)
+		}
+	}
+
+	w.pauseLoad(ctx)
+	w.KillLoad(stopLoad)
+	if w.troubled() {
+		w.checkDespiteTrouble(ctx, start)
+		return
+	}
+	w.finishAlways(ctx)
+}
+
+func (w *Watch) troubled() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return slices.ContainsFunc(w.recoveries, func(r recovery) bool { return len(r.troubles) > 0 })
+}
+
+// revive starts the containers that have ended, and reports whether all works then.
+func (w *Watch) revive(ctx context.Context, start Starter) (works bool) {
+	var ended []string
+	w.mu.Lock()
+	for _, c := range w.running() {
+		if c.isDown() {
+			c.revived = true
+			ended = append(ended, c.name)
+		}
+	}
+	w.mu.Unlock()
+	if len(ended) == 0 || harness.Parallel(ended, func(name string) error { return start(ctx, name) }) != nil {
+		return false
+	}
+
+	started := time.Now()
+	w.until(ctx, func() bool {
+		works = !slices.ContainsFunc(w.running(), func(c *container) bool {
+			return c.symptom != "" || c.looked.Sub(later(c.since, started)) < steady
+		})
+		return works || time.Since(started) > w.bound
+	})
+	return works
+}

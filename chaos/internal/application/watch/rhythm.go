@@ -1,0 +1,36 @@
+package watch
+
+import "time"
+
+// rhythm describes when something has happened, such as a line in a log or the use of a connection.
+type rhythm struct {
+	first, last time.Time
+	gap         time.Duration // the longest one
+	count       int
+}
+
+// burstGap joins the parts of one event, such as the lines of several threads.
+const burstGap = 200 * time.Millisecond
+
+func (r *rhythm) add(at time.Time) {
+	switch {
+	case r.count == 0:
+		r.first = at
+	case at.Sub(r.last) < burstGap:
+		return
+	default:
+		r.gap = max(r.gap, at.Sub(r.last))
+	}
+	r.last = at
+	r.count++
+}
+
+// goesOn reports whether it has happened more than once, and is not overdue. The lab sees it only at its next look.
+func (r rhythm) goesOn(now time.Time) bool {
+	return r.count >= 2 && now.Sub(r.last) <= r.gap*3/2+2*lookEvery
+}
+
+// regular reports whether it goes on, and has done so for about twice its longest gap. Two events alone may be steps of the start.
+func (r rhythm) regular(now time.Time) bool {
+	return r.goesOn(now) && r.last.Sub(r.first) >= r.gap*9/5
+}

@@ -1,0 +1,180 @@
+package watch
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"raftlab/chaos/internal/application"
+	"raftlab/harness"
+	"raftlab/internal/sleep"
+)
+
+// StartWithin is the default time in which the services must work after their start.
+const StartWithin = 2 * time.Minute
+
+// patience returns how long the Watch waits for the start. An earlier run shows how long a start can take. It needs w.mu.
+func (w *Watch) patience() time.Duration {
+	patience := cmp.Or(w.system.StartWithin, StartWithin)
+	if w.baseline != nil {
+		return max(patience, w.baseline.Idle)
+	}
+	return patience
+}
+
+// patient reports whether the Watch still waits for what a container only declares, such as a port. It needs w.mu.
+func (w *Watch) patient() bool { return w.ready.IsZero() && time.Since(w.began) < w.patience() }
+
+// AwaitStart waits until all services work. If an earlier run has given the baseline, this must be back.
+func (w *Watch) AwaitStart(ctx context.Context) error {
+	w.mu.Lock()
+	patience := w.patience() + answerTimeout + 2*steady // a look that begins at the end of the patience must still count
+	w.mu.Unlock()
+
+	if err := w.awaitWorking(ctx, patience); err != nil {
+		return err
+	}
+
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if len(w.running()) == 0 {
+		return errAllEnded
+	}
+	w.ready = time.Now()
+	return nil
+}
+
+var errAllEnded = fmt.Errorf("%w: all containers of the project have ended, so there is nothing to test", harness.ErrOption)
+
+// baselineBounds limits the watch of a project that always shows something new, such as random words in its log.
+const baselineBounds = 4
+
+// Learn watches the project without faults and without a load, until it has shown nothing new for as long as a recovery may take. Call
+// it only if the system has no baseline.
+func (w *Watch) Learn(ctx context.Context) error {
+	w.until(ctx, func() bool {
+		if slices.ContainsFunc(w.running(), (*container).isDown) {
+			return true
+		}
+		endless := time.Since(w.ready) > max(baselineBounds*w.currentBound(), w.system.IdleMin)
+		return endless || (time.Now().After(w.baselineEnd()) && !w.hasOpenQuestion())
+	})
+	if err := w.awaitWorking(ctx, StartWithin); err != nil {
+		return err
+	}
+
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if len(w.running()) == 0 {
+		return errAllEnded
+	}
+	w.adopt(w.learnt(time.Now()))
+	return nil
+}
+
+// baselineEnd returns when Learn ends, unless the project shows something new. It needs w.mu.
+func (w *Watch) baselineEnd() time.Time {
+	return later(w.novelty.Add(w.currentBound()), w.began.Add(w.system.IdleMin))
+}
+
+// hasOpenQuestion reports whether a connection has been used twice, and may be on a timer. It needs w.mu.
+func (w *Watch) hasOpenQuestion() bool {
+	now := time.Now()
+	for _, c := range w.running() {
+		for _, l := range c.links {
+			if l.uses.goesOn(now) && !l.uses.regular(now) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// awaitWorking waits until all containers have worked for a while.
+func (w *Watch) awaitWorking(ctx context.Context, patience time.Duration) error {
+	began := time.Now()
+	var lacks []string
+	w.until(ctx, func() bool {
+		lacks = nil
+		for _, c := range w.running() {
+			if lack := w.lackAtStart(c); lack != "" {
+				lacks = append(lacks, c.name+" "+lack)
+			}
+		}
+		return len(lacks) == 0 || time.Since(began) > patience || slices.ContainsFunc(w.running(), (*container).isDown)
+	})
+	if len(lacks) == 0 || ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	return w.brokenAtStart(time.Since(began) > patience)
+}
+
+// lackAtStart says why no fault may hit a container yet. It needs w.mu.
+func (w *Watch) lackAtStart(c *container) string {
+	if c.symptom != "" {
+		return c.detail
+	}
+	if c.looked.IsZero() || c.looked.Sub(c.since) < steady {
+		return "has not worked for long enough"
+	}
+	if habit, found := w.awaitedAtStart(c); found && w.ready.IsZero() {
+		return "has not used " + habit.String() + " yet"
+	}
+	return ""
+}
+
+// awaitedAtStart returns a connection of the baseline that a container has not used yet. In a new copy, another replica may hold a lock
+// or lead, so the wait ends in time, and fixBaseline then forgets this connection. It needs w.mu.
+func (w *Watch) awaitedAtStart(c *container) (application.Habit, bool) {
+	for _, habit := range c.usual.Habits {
+		byItself := habit.Every > 0 && !habit.Loaded
+		used := c.link(habit.Server, habit.Port).uses.count > 0
+		if byItself && !used && time.Since(w.began) < w.bound+silenceMax(habit) {
+			return habit, true
+		}
+	}
+	return application.Habit{}, false
+}
+
+func (w *Watch) brokenAtStart(timedOut bool) error {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+
+	var symptoms []string
+	for _, c := range w.running() {
+		if c.symptom != "" {
+			symptoms = append(symptoms, c.name+" "+c.detail)
+		}
+	}
+	advice := "see nodes/*/log in the directory of the run"
+	if timedOut {
+		advice += "; if it is only slow, raise --start-within"
+	}
+	return fmt.Errorf("the application does not work without faults: %s; %s",
+		cmp.Or(strings.Join(symptoms, "; "), "its services fail from time to time"), advice)
+}
+
+// warmUpMin is the time in which the Watch learns what the services do under the load.
+const warmUpMin = 5 * time.Second
+
+// WarmUp waits until each load has succeeded. It fails if a load has not succeeded within `patience`.
+func (w *Watch) WarmUp(ctx context.Context, patience time.Duration) error {
+	if len(w.system.Load) > 0 {
+		began := time.Now()
+		if err := w.awaitLoad(ctx, patience); err != nil {
+			return err
+		}
+		sleep.For(ctx, warmUpMin-time.Since(began))
+		if err := w.awaitWorking(ctx, patience); err != nil {
+			return err
+		}
+	}
+
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.warm = true
+	return nil
+}

@@ -1,0 +1,89 @@
+package watch
+
+import (
+	"cmp"
+	"context"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+	"unicode"
+
+	"raftlab/chaos/internal/application"
+	"raftlab/internal/containers"
+)
+
+// This file finds the log lines that explain a failure.
+
+// errorBehind returns the last new error that the container of a trouble has logged during it, or otherwise that of another container.
+// The last line of a traceback has the cause.
+func (w *Watch) errorBehind(t trouble, r recovery, zero time.Time) *application.LogLine {
+	if t.Symptom == application.Complains { // its detail has the line
+		return nil
+	}
+
+	from := r.since
+	switch t.Symptom {
+	case application.Down:
+		from = t.since.Add(-steady)
+	case application.Disconnected: // a client often logs the loss only once, during the fault
+		from = t.since
+	}
+
+	var found *application.LogLine
+	for _, c := range w.containers {
+		line, logged := c.log.lastErrorBetween(from, r.since.Add(r.took))
+		if !logged {
+			continue
+		}
+
+		candidate := &application.LogLine{At: line.At.Sub(zero), Container: c.name, Text: application.Shorten(line.Text)}
+		if c.name == t.Container {
+			return candidate
+		}
+		if t.Symptom != application.Down && (found == nil || candidate.At > found.At) {
+			found = candidate
+		}
+	}
+	return found
+}
+
+// cluesOf returns a pattern for the log lines that concern the first lines of an output. It has these lines, and those of their fields that
+// look like ids. It is nil if the output has nothing that a search could use, such as a small number.
+func cluesOf(output string) *regexp.Regexp {
+	const lines, shortest = 3, 4
+	var clues []string
+	all := strings.Split(output, "\n")
+	for _, line := range all[:min(len(all), lines)] {
+		fields := strings.FieldsFunc(line, func(r rune) bool { return unicode.IsSpace(r) || strings.ContainsRune(`|,;="'[]{}()`, r) })
+		fields = slices.DeleteFunc(fields, func(field string) bool { return !strings.ContainsAny(field, "0123456789") })
+		for _, clue := range append(fields, strings.TrimSpace(line)) {
+			if len(clue) >= shortest {
+				clues = append(clues, regexp.QuoteMeta(strings.ToValidUTF8(clue, "")))
+			}
+		}
+	}
+	if len(clues) == 0 {
+		return nil
+	}
+	pattern, _ := regexp.Compile(`(^|[^\pL\pN])(` + strings.Join(clues, "|") + `)($|[^\pL\pN])`) // nil if it is too large
+	return pattern
+}
+
+// linesAbout returns the lines of all logs that concern an output, in the order of their times.
+func (w *Watch) linesAbout(ctx context.Context, output string, zero time.Time) (all []application.LogLine) {
+	const most = 60
+	clues := cluesOf(output)
+	if clues == nil {
+		return nil
+	}
+	for _, c := range w.containers {
+		_ = w.inside.Lines(ctx, c.name, time.Time{}, func(line containers.Line) { // the run reports a log that cannot be read
+			if clues.MatchString(line.Text) {
+				all = append(all, application.LogLine{At: line.At.Sub(zero), Container: c.name, Text: application.Shorten(line.Text)})
+			}
+		})
+	}
+	slices.SortStableFunc(all, func(a, b application.LogLine) int { return cmp.Compare(a.At, b.At) })
+	return all[:min(len(all), most)]
+}

@@ -1,0 +1,285 @@
+// Package watch follows the live containers of an application through a run.
+//
+// A goroutine for each container looks at it about once a second: at its process, its log, its connections, its health check and its
+// ports. Before the first fault, these looks make the baseline (start.go, baseline.go). After each heal, they show whether the baseline is
+// back (recover.go, judge.go). The package also executes the user's load and invariants.
+//
+// Call AwaitStart, Learn, StartLoad and WarmUp; then Strike, Healed and Recover for each fault; then Settle; and in any case Stop.
+package watch
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"raftlab/chaos/internal/application"
+	"raftlab/harness"
+	"raftlab/internal/containers"
+	"raftlab/internal/sleep"
+)
+
+const steady = application.Steady
+
+// Watch follows the containers of a project through a run.
+type Watch struct {
+	inside     containers.Containers
+	system     *application.System // nil if the Watch looks only at the health checks of the services beside a cluster
+	ask        asker
+	containers []*container
+	began      time.Time
+	ctx        context.Context // ends with Stop
+	stop       context.CancelFunc
+	followers  sync.WaitGroup
+	broken     context.Context // ends when a service has not recovered, or an invariant is violated
+	breakOff   context.CancelFunc
+
+	mu sync.Mutex
+
+	// The time before the first fault.
+	bound    time.Duration         // for a recovery; zero until the baseline says it, unless the user has set it
+	baseline *application.Baseline // nil while the Watch learns it
+	novelty  time.Time             // when the project last showed something new
+	ready    time.Time             // all services worked
+	warm     bool                  // each load has succeeded
+	fixed    time.Time             // the baseline has stopped growing
+
+	// The faults.
+	firstFault time.Time
+	stepBegan  time.Time // the first fault since the latest recovery
+	striking   int       // number of faults in force
+	strikes    int       // number of faults that have begun
+	recovered  int       // value of `strikes` at the latest recovery
+	healed     time.Time // end of the latest fault
+
+	// The waits for recoveries.
+	asked      time.Time // start of the latest wait
+	waiting    *wait     // nil between two waits
+	abandon    context.CancelFunc
+	recoveries []recovery
+	suspicions []suspicion
+
+	// What the user has written.
+	loads      []*load
+	loadBegan  time.Time
+	loadPaused bool
+	requests   int // executions of the loads that have not ended
+	invariants []*invariant
+}
+
+// New begins to watch the containers of an application. If `bound` is zero, the time for a recovery depends on the time of the start.
+func New(inside containers.Containers, system *application.System, bound time.Duration) *Watch {
+	return newWatch(inside, system, inside.Names(), bound, dialerOf(inside).askPort)
+}
+
+func newWatch(inside containers.Containers, system *application.System, names []string, bound time.Duration, ask asker) *Watch {
+	now := time.Now()
+	w := &Watch{inside: inside, system: system, ask: ask, bound: bound, began: now, novelty: now, abandon: func() {}}
+	w.ctx, w.stop = context.WithCancel(context.Background())
+	w.broken, w.breakOff = context.WithCancel(context.Background())
+
+	for _, name := range names {
+		w.containers = append(w.containers, newContainer(name))
+	}
+	switch {
+	case system == nil:
+		w.adopt(&application.Baseline{})
+		w.fixed = now
+	case system.Baseline != nil:
+		w.adopt(system.Baseline)
+	}
+
+	for _, c := range w.containers {
+		w.followers.Go(func() { w.follow(w.ctx, c) })
+	}
+	return w
+}
+
+// Healthy returns those containers that the engine calls healthy.
+func Healthy(ctx context.Context, inside containers.Containers, names []string) (healthy []string, err error) {
+	for _, name := range names {
+		state, err := inside.State(ctx, name)
+		if err != nil {
+			return nil, err
+		}
+		if state.Healthy {
+			healthy = append(healthy, name)
+		}
+	}
+	return healthy, nil
+}
+
+// AwaitHealthy waits until containers that were healthy before the faults at a cluster are so again. The clock of the run began at `zero`.
+func AwaitHealthy(ctx context.Context, inside containers.Containers, names []string, bound time.Duration, zero time.Time) *application.Record {
+	w := newWatch(inside, nil, names, bound, nil)
+	now := time.Now()
+	r, decided := w.await(ctx, wait{since: now, limit: now.Add(bound)})
+	if decided {
+		w.conclude(r)
+	}
+	return w.Stop(ctx, zero)
+}
+
+// until calls `done` with w.mu held, until it returns true or ctx ends.
+func (w *Watch) until(ctx context.Context, done func() bool) bool {
+	for ; ctx.Err() == nil; sleep.For(ctx, 100*time.Millisecond) {
+		w.mu.Lock()
+		over := done()
+		w.mu.Unlock()
+		if over {
+			return true
+		}
+	}
+	return false
+}
+
+// running returns the containers that are no jobs. It needs w.mu.
+func (w *Watch) running() []*container {
+	return slices.DeleteFunc(slices.Clone(w.containers), func(c *container) bool { return c.job })
+}
+
+// Jobs returns the containers that have ended with success before the first fault.
+func (w *Watch) Jobs() (names []string) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+
+	for _, c := range w.containers {
+		if c.job {
+			names = append(names, c.name)
+		}
+	}
+	return names
+}
+
+// containersOf returns the containers in which a command can run. It needs w.mu.
+func (w *Watch) containersOf(command application.Command) ([]*container, error) {
+	var found []*container
+	for _, c := range w.containers {
+		if c.state.Service == command.Service {
+			found = append(found, c)
+		}
+	}
+	if len(found) == 0 {
+		return nil, fmt.Errorf("%w: x-raftlab has a command for the service %q, which has no container", harness.ErrOption, command.Service)
+	}
+	return found, nil
+}
+
+// Waits says what the Watch waits for now, and for how long.
+func (w *Watch) Waits() string {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+
+	var parts []string
+	for _, c := range w.running() {
+		if missing := w.missing(c); missing != "" {
+			parts = append(parts, c.name+" "+missing)
+		}
+	}
+	for _, l := range w.loads {
+		if !w.loadPaused && !l.worksSince(w.healed) {
+			parts = append(parts, l.trouble().String())
+		}
+	}
+	for _, i := range w.invariants {
+		if i.pending != "" {
+			parts = append(parts, i.Name+": "+i.pending)
+		}
+	}
+
+	text := strings.Join(parts, "; ")
+	switch {
+	case w.ready.IsZero():
+		return text + within(w.began.Add(w.patience()))
+	case w.baseline == nil:
+		left := time.Until(w.baselineEnd()).Round(time.Second)
+		return cmp.Or(text, fmt.Sprintf("%v more, if it shows nothing new", max(left, time.Second)))
+	case w.waiting != nil && text != "":
+		return text + within(w.waiting.limit)
+	}
+	return text
+}
+
+func within(limit time.Time) string {
+	left := time.Until(limit).Round(time.Second)
+	if left <= 0 {
+		return ""
+	}
+	return fmt.Sprintf(" (%v left)", left)
+}
+
+// missing says what a container lacks now. It needs w.mu.
+func (w *Watch) missing(c *container) string {
+	switch {
+	case c.symptom != "":
+		return c.detail
+	case w.waiting != nil:
+		return w.judgeContainer(c, *w.waiting).missing
+	case w.ready.IsZero() && w.baseline != nil:
+		if habit, found := w.awaitedAtStart(c); found {
+			return "has not used " + habit.String() + " yet"
+		}
+	}
+	return ""
+}
+
+// Strike says that a fault begins at these containers, and whether it stops their processes.
+func (w *Watch) Strike(targets []string, stops bool) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+
+	now := time.Now()
+	w.fixBaseline()
+	w.abandon()
+	if w.recovered == w.strikes {
+		w.beginStep(now)
+	}
+	w.firstFault = cmp.Or(w.firstFault, now)
+	w.striking++
+	w.strikes++
+
+	for _, c := range w.containers {
+		if slices.Contains(targets, c.name) {
+			c.hit = true
+			c.struck = c.struck || stops
+		}
+	}
+}
+
+// beginStep prepares for the faults up to the next recovery. It needs w.mu.
+func (w *Watch) beginStep(now time.Time) {
+	w.stepBegan = now
+	for _, c := range w.containers {
+		c.hit = false
+		for _, l := range c.links {
+			l.openBefore = l.open
+		}
+	}
+}
+
+// Healed says that a fault has ended.
+func (w *Watch) Healed() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+
+	w.striking--
+	w.healed = time.Now()
+}
+
+// UntilBroken returns a context that ends when a service has not recovered or an invariant is violated. Further faults would only blur the
+// cause.
+func (w *Watch) UntilBroken(ctx context.Context) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancel(ctx)
+	context.AfterFunc(w.broken, cancel)
+	return ctx, cancel
+}
+
+func later(a, b time.Time) time.Time {
+	if a.After(b) {
+		return a
+	}
+	return b
+}
