@@ -5,6 +5,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"raftlab/internal/shorttest"
 )
 
 // brute decides a level by trying every outcome of the unknown transactions and every order of the writes to each key, and by
@@ -316,7 +318,7 @@ func smallHistory(r *rand.Rand, registers bool) []Transaction {
 
 func TestBruteForceGivesTheSameVerdicts(t *testing.T) {
 	histories := uint64(1500)
-	if !testing.Short() {
+	if !shorttest.Shortened(t) {
 		histories = 40000
 	}
 	counts := map[string]int{}

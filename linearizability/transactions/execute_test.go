@@ -6,6 +6,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"raftlab/internal/shorttest"
 )
 
 // execution decides snapshot isolation and serializability for registers without any graph: it tries to execute the transactions as a
@@ -124,7 +126,7 @@ func nearlySerial(r *rand.Rand) []Transaction {
 
 func TestALevelHoldsIfADatabaseCanExecuteTheTransactions(t *testing.T) {
 	histories := uint64(150)
-	if !testing.Short() {
+	if !shorttest.Shortened(t) {
 		histories = 5000
 	}
 	counts := map[string]int{}

@@ -3,6 +3,8 @@ package founding
 import (
 	"slices"
 	"testing"
+
+	"raftlab/internal/shorttest"
 )
 
 var plans = []plan{
@@ -46,12 +48,13 @@ var (
 )
 
 // chosen returns the plans that this run of the tests searches.
-func chosen(all []plan) []plan {
-	return slices.DeleteFunc(slices.Clone(all), func(p plan) bool { return p.long && testing.Short() })
+func chosen(t *testing.T, all []plan) []plan {
+	short := shorttest.Shortened(t)
+	return slices.DeleteFunc(slices.Clone(all), func(p plan) bool { return p.long && short })
 }
 
 func TestNoOrderOfReturnsBreaksAnInvariant(t *testing.T) {
-	for _, p := range chosen(plans) {
+	for _, p := range chosen(t, plans) {
 		f := p.explore()
 		t.Logf("%s, %+v: %d states", p.name, p.budget, f.states)
 		if f.violation != "" {
@@ -65,7 +68,7 @@ func TestNoOrderOfReturnsBreaksAnInvariant(t *testing.T) {
 func expectViolations(t *testing.T, plans map[string][]plan) {
 	t.Helper()
 	for want, all := range plans {
-		for _, p := range chosen(all) {
+		for _, p := range chosen(t, all) {
 			if f := p.explore(); f.violation != want {
 				t.Errorf("%s: after %d states, the search found %q, want %q%s", p.name, f.states, f.violation, want, f.path)
 			} else {

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"raftlab/internal/shorttest"
 )
 
 // scenario is a group of nodes that start together. The search tries every order in which they ask, answer, decide, stop and restart.
@@ -361,7 +363,7 @@ var longScenarios = []scenario{
 
 func TestNoOrderOfStartsGivesTwoClustersOrGetsStuck(t *testing.T) {
 	all := scenarios
-	if !testing.Short() {
+	if !shorttest.Shortened(t) {
 		all = slices.Concat(scenarios, longScenarios)
 	}
 	for _, c := range all {

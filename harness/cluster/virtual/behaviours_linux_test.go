@@ -14,6 +14,7 @@ import (
 
 	"raftlab/harness/cluster/virtual/internal/network"
 	"raftlab/harness/testenv"
+	"raftlab/internal/shorttest"
 )
 
 // behaviours is what programs see on Linux. Each row runs on the real thing and in virtual time, so the table cannot be wrong about
@@ -115,7 +116,7 @@ var behaviours = []struct {
 	}},
 	{name: "a torn write keeps any of its sectors, but neither all nor none", disk: func(t *testing.T, m diskUser) {
 		outcomes := []string{"x..", ".x.", "..x", "xx.", "x.x", ".xx"}
-		if testing.Short() { // each seed mounts a disk
+		if shorttest.Shortened(t) { // each seed mounts a disk
 			outcomes = []string{"x.", ".x"}
 		}
 		reaches(t, outcomes, func(seed uint64) string {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"raftlab/harness/testenv"
+	"raftlab/internal/shorttest"
 	"raftlab/node/internal/testca"
 )
 
@@ -19,7 +20,7 @@ func TestTLSIsSwitchedOnAndOffNodeByNode(t *testing.T) {
 	secure := issue(t, ca)
 	nodes := cluster(t, 3)
 	for step, flags := range [][]string{append(secure[:len(secure):len(secure)], "--tls-optional"), secure, append(secure[:len(secure):len(secure)], "--tls-optional"), nil} {
-		if step == 2 && testing.Short() {
+		if step == 2 && shorttest.Shortened(t) {
 			break // switching off uses the same code
 		}
 		for i, m := range nodes {
