@@ -5,6 +5,7 @@ BACKEND ?= auto
 SEED    ?=
 MUTANT  ?= local-read
 S       ?= default pause-leader member-churn partition-minority kill-all
+GOTEST  ?= go test
 GOBUILD := go build -ldflags=-s
 QUIET   := > bin/docker.log 2>&1 || { cat bin/docker.log; exit 1; }
 KUBERNETES_IMAGES := $(IMAGE):dev $(IMAGE):lab $(IMAGE):local-read raftlab/lab:dev
@@ -85,7 +86,7 @@ lint: ## check the format, and run go vet and staticcheck
 test: ## run the short tests: about 2 minutes on two cores
 	@echo "The short tests take about 2 minutes on two cores. A first run also compiles them, and takes about 5."
 	@echo "Left out: most tests with real clusters, containers, etcd, pages in a browser, the race detector. Run them with: make test-all"
-	GOGC=400 go test -count=1 -short -vet=off -timeout 20m -p 6 -parallel 8 ./chaos/cmd/raftlab ./harness/cluster/kubernetes ./node/cmd/raftd ./node/server ./...
+	GOGC=400 $(GOTEST) -count=1 -short -vet=off -timeout 20m -p 6 -parallel 8 ./chaos/cmd/raftlab ./harness/cluster/kubernetes ./node/cmd/raftd ./node/server ./...
 
 test-all: lint build image-if-docker ## run every test, then the short ones with the race detector: about 20 minutes
 	go test -count=1 -vet=off -timeout 30m ./...

@@ -13,7 +13,7 @@ import (
 
 func TestDataDirectoriesOfEarlierReleasesOpenWhole(t *testing.T) {
 	t.Parallel()
-	for release, levels := range map[string][]int{previous: {4}, level3: {3}, level2: {1, 2}, oldest: {1, 2}} {
+	for release, levels := range map[string][]int{previous: {5}, level4: {4}, level3: {3}, level2: {1, 2}, oldest: {1, 2}} {
 		for _, level := range levels {
 			t.Run(fmt.Sprintf("%s, level %d", release, level), func(t *testing.T) {
 				t.Parallel()
@@ -41,7 +41,7 @@ func TestDataDirectoriesOfEarlierReleasesOpenWhole(t *testing.T) {
 
 func TestBackupsOfEarlierReleasesAreRestoredWhole(t *testing.T) {
 	t.Parallel()
-	for release, level := range map[string]int{previous: 4, level3: 3, level2: 2} {
+	for release, level := range map[string]int{previous: 5, level4: 4, level3: 3, level2: 2} {
 		t.Run(release, func(t *testing.T) {
 			t.Parallel()
 			old, restored := newCluster(t, 1), newCluster(t, 1)
@@ -67,7 +67,8 @@ type write struct {
 }
 
 // fill writes values of all types and deletes some, which takes several snapshots. It returns the writes with idempotency keys.
-// The header Idempotency-Since needs the format level 2, a transaction the level 3, and a ttl or a counter the level 4.
+// The header Idempotency-Since needs the format level 2, a transaction the level 3, a ttl or a counter the level 4, and a
+// renewal the level 5.
 func (c *cluster) fill(level int) (retries []write) {
 	c.t.Helper()
 	types := []string{"text/plain", "application/json", "application/octet-stream"}
@@ -89,6 +90,12 @@ func (c *cluster) fill(level int) (retries []write) {
 		r, err := c.ask(i%len(c.addresses), http.MethodPut, w.path, w.header, w.body)
 		if err != nil || r.Status != http.StatusOK {
 			c.t.Fatalf("PUT %s: status %d, %s, %v", w.path, r.Status, r.Body, err)
+		}
+		if level >= 5 && i%10 == 0 { // the key has a ttl
+			renewal := strings.Replace(strings.TrimSuffix(w.path, "?ttl=24h"), "/v1/kv/", "/v1/renew/", 1)
+			if r, err := c.ask(0, http.MethodPost, renewal, nil, nil); err != nil || r.Status != http.StatusOK {
+				c.t.Fatalf("POST %s: status %d, %s, %v", renewal, r.Status, r.Body, err)
+			}
 		}
 		if level >= 3 && i%20 == 19 { // some transactions end in a snapshot, and the last one in the log
 			body := fmt.Sprintf(`{"then":[{"put":"ada-%d","value":"7"},{"get":"ada-%[1]d"},{"put":"bob","value":"%[1]d"}]}`, i)

@@ -48,7 +48,8 @@ var jsonName = regexp.MustCompile("`json:\"(\\w+)")
 
 func huntFields(t *testing.T, release string) map[string]bool {
 	t.Helper()
-	files, err := filepath.Glob(path(release, "source", "chaos", "internal", "hunt", "*.go"))
+	folder := map[string]string{previous: "hunt", today: "search/hunt"}[release]
+	files, err := filepath.Glob(path(release, "source", "chaos", "internal", folder, "*.go"))
 	if err != nil {
 		t.Fatal(err)
 	}
