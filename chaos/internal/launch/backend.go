@@ -42,7 +42,7 @@ type backend interface {
 // backends is in the order in which flags select a backend.
 var backends = []backend{composeBackend{}, kubernetesBackend{}, dockerBackend{}, processBackend{}, virtualBackend{}}
 
-// auto is the backend docker, or process if Docker is not available.
+// auto is the backend that the other flags select. If they select none, it is docker, or process if Docker is not available.
 const auto = "auto"
 
 // BackendNames returns the values of --backend. A compose project is selected only by its own flags.
@@ -91,14 +91,15 @@ var commonRules = []flagRule{
 
 // chooseBackend sets the backend if --backend does not, and returns an error if a flag does not work with the backend.
 func (f *Flags) chooseBackend() (backend, error) {
+	named := f.given("backend") && f.Backend != auto
 	switch {
 	case !slices.Contains(BackendNames(), f.Backend):
 		return nil, unknownBackend(f.Backend)
 	case f.Virtual() && f.selects(composeBackend{}):
 		return nil, usage("--backend virtual starts its own copy of a project, so it takes either --system or --compose, and no --project")
-	case f.given("backend") && f.selects(composeBackend{}):
+	case named && f.selects(composeBackend{}):
 		return nil, usage("--backend is not possible with %s; only --backend virtual is", composeBackend{}.owner())
-	case !f.given("backend"):
+	case !named:
 		if i := slices.IndexFunc(backends, f.selects); i >= 0 {
 			f.Backend = backends[i].name()
 		}

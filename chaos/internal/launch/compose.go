@@ -63,9 +63,10 @@ func (composeBackend) checkFlags(f *Flags) error {
 	return nil
 }
 
-func (b composeBackend) restoreFlags(f *Flags, usual map[string]string) {
+func (composeBackend) restoreFlags(f *Flags, usual map[string]string) {
+	_ = f.Set.Set("backend", auto) // only this value selects containers, if x-raftlab names another backend; a text is always valid
 	f.nodes = f.Services
-	usual["backend"], usual["system"], usual["nodes"] = b.name(), "", ""
+	usual["system"], usual["nodes"] = "", ""
 }
 
 func (composeBackend) resolve(p *Plan) (harness.Able, error) {
@@ -138,7 +139,7 @@ func systemOfFiles(text string) (string, error) {
 	if err != nil {
 		return "", usage("--compose: %w", err)
 	}
-	return asPath(strings.Join(c.Files, "+")), nil
+	return AsPath(strings.Join(c.Files, "+")), nil
 }
 
 // composeOptions returns the options that select the compose project and its nodes.
