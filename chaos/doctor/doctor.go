@@ -16,6 +16,7 @@ import (
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/launch"
 	"raftlab/harness/cluster/docker"
 	"raftlab/harness/cluster/process"
 	_ "raftlab/harness/cluster/virtual" // sets machine.CheckSupervisor
@@ -64,9 +65,13 @@ func engine(ctx context.Context, name string) []Finding {
 		cgroup.Effect, cgroup.Mend = "pause faults are skipped, so runs with pause faults are UNKNOWN", "if Docker is rootless, use cgroup v2 and systemd"
 	}
 	findings := []Finding{{Check: "Docker", Found: fmt.Sprintf("%s, API %s", found.Version, found.API), Effect: "nodes can run in containers"}, cgroup}
-	image, err := docker.FindImage(ctx, name)
+	image, err := launch.FindOwnImage(ctx, name) // as in a run, an installed raftlab builds its own
 	if err != nil {
-		return append(findings, Finding{Check: "image", Found: humanize.Error(err), Effect: "nodes cannot run in containers; their network and disks were not checked", Mend: "make image", Fatal: true})
+		mend := "see the cause"
+		if errors.As(err, new(docker.ImageMissing)) {
+			mend = "make image"
+		}
+		return append(findings, Finding{Check: "image", Found: humanize.Error(err), Effect: "nodes cannot run in containers; their network and disks were not checked", Mend: mend, Fatal: true})
 	}
 	id := strings.TrimPrefix(image.ID, "sha256:")
 	options := docker.Options{RunID: "doctor-" + rand.Text(), AgentImage: name}

@@ -19,11 +19,11 @@ func doctorCommand(stdout io.Writer) *cobra.Command {
 	var image, out string
 	c := &cobra.Command{
 		Use:   "doctor",
-		Short: "Check whether this machine can run tests, and show how to fix problems",
-		Long:  "Checks Docker, the kernel, Go, memory and disk, and prints the effects on runs. The exit code is 3 if nodes cannot run in containers.",
+		Short: "Check whether this machine can run tests, and say what to fix",
+		Long:  "Checks Docker, the kernel, Go, memory and disk, and prints the effects on runs. An installed raftlab first builds the image that it carries. The exit code is 3 if nodes cannot run in containers.",
 		Args:  noWords,
 		RunE: func(*cobra.Command, []string) error {
-			ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
+			ctx, cancel := context.WithTimeout(context.Background(), time.Minute) // with the build of an image
 			defer cancel()
 			rows := [][]string{{"CHECK", "FOUND", "EFFECT ON RUNS", "HOW TO FIX"}}
 			fatal := false

@@ -1,0 +1,30 @@
+package main
+
+import (
+	"strings"
+	"testing"
+
+	"raftlab/chaos/doctor"
+	"raftlab/chaos/internal/launch"
+	"raftlab/harness/carried"
+	"raftlab/harness/cluster/docker"
+	"raftlab/harness/testenv"
+)
+
+// This program only claims to carry an image, so the build fails at its Dockerfile. .ci/install tests a build that succeeds.
+func TestDoctorBuildsTheImageThatTheProgramCarriesAndDoesNotAskForMake(t *testing.T) {
+	testenv.Require(t, docker.Available(t.Context()))
+	version, image := carried.Version, launch.NodeImage
+	t.Cleanup(func() { carried.Version, launch.NodeImage = version, image })
+	carried.Version = func() string { return "never-built" }
+	launch.NodeImage = "raftlab/node:never-built"
+
+	findings := map[string]doctor.Finding{}
+	for _, f := range doctor.Examine(t.Context(), launch.NodeImage, t.TempDir()) {
+		findings[f.Check] = f
+	}
+	got := findings["image"]
+	if !got.Fatal || !strings.Contains(got.Found, "Dockerfile") || strings.Contains(got.Found+got.Mend, "make image") {
+		t.Errorf("got %+v, want the error of the build", got)
+	}
+}
