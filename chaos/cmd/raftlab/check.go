@@ -11,6 +11,7 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
+	"regexp"
 	"runtime/debug"
 	"slices"
 	"strings"
@@ -22,6 +23,7 @@ import (
 	"raftlab/chaos"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/records"
+	"raftlab/chaos/internal/search/hunt"
 	"raftlab/chaos/report"
 	"raftlab/chaos/verdict"
 	"raftlab/harness"
@@ -73,10 +75,27 @@ func recordsOf(run report.Run, dir string) records.File {
 }
 
 func atMostOne(c *cobra.Command, args []string) error {
-	if len(args) == 0 {
-		return nil
+	if len(args) > 1 {
+		return oneRun(c, args)
 	}
-	return oneRun(c, args)
+	return refuseHunt(directory(args))
+}
+
+// huntName matches the name that harness.CreateRunDir gives to the directory of a hunt.
+var huntName = regexp.MustCompile(`^\d{8}-\d{6}-hunt-\d+(\.\d+)?$`)
+
+// refuseHunt returns an error if dir is the directory of a hunt, for the commands that take a run.
+func refuseHunt(dir string) error {
+	_, err := os.Stat(filepath.Join(dir, hunt.DataFile))
+	if err == nil {
+		return usage("%s is a hunt, not a run; its summary is %s, and names the run of each finding", dir, filepath.Join(dir, hunt.PageFile))
+	}
+
+	target, err := filepath.EvalSymlinks(dir)
+	if err == nil && huntName.MatchString(filepath.Base(target)) {
+		return usage("%s is a hunt, not a run; it still runs or has ended early, so its summary %s is missing", dir, filepath.Join(dir, hunt.PageFile))
+	}
+	return nil
 }
 
 // checkFlags are the flags of `raftlab check`.
@@ -104,7 +123,7 @@ off, has changed since the run, or contains too little to find a violation.`,
 			if len(args) != 1 {
 				return usage("check needs one history: a run directory, such as runs/latest, or %s", linearizability.Formats)
 			}
-			return nil
+			return refuseHunt(args[0])
 		},
 		RunE: func(c *cobra.Command, args []string) error {
 			o, err := flags.options(c.Flags().Changed("initial"))

@@ -16,7 +16,6 @@ import (
 	"raftlab/chaos"
 	"raftlab/chaos/internal/launch"
 	"raftlab/chaos/internal/search/failure"
-	"raftlab/chaos/internal/search/hunt"
 	"raftlab/chaos/schedule"
 	"raftlab/chaos/verdict"
 	"raftlab/harness"
@@ -44,11 +43,8 @@ func readFormer(dir string) (former, error) {
 	if errors.Is(err, harness.ErrNotFile) {
 		return f, usage("%w", err)
 	}
-	if _, missing := os.Stat(filepath.Join(dir, hunt.DataFile)); err != nil && missing == nil {
-		return f, usage("%s is a hunt, not a run; %s names the run of each finding", dir, filepath.Join(dir, hunt.PageFile))
-	}
 	if err != nil {
-		return f, usage("%s is not the directory of a finished run: %w", dir, err)
+		return f, cmp.Or(refuseHunt(dir), usage("%s is not the directory of a finished run: %w", dir, err))
 	}
 	f.verdict, f.judged = string(judged.Verdict), judged
 	f.failure = failure.Of(judged)

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"raftlab/chaos"
 	"raftlab/chaos/internal/launch"
@@ -70,11 +71,20 @@ func TestReplayNeedsAVerdictAndShrinkNeedsAFailure(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(hunted, "hunt.json"), nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
+	unfinished, err := (&huntOptions{out: t.TempDir()}).makeDir(time.Now())
+	if err != nil {
+		t.Fatal(err)
+	}
+	unfinished = filepath.Join(filepath.Dir(unfinished), "latest-hunt")
 	for _, c := range []struct{ args, want string }{
 		{"replay " + t.TempDir(), "is not the directory of a finished run"},
 		{"replay " + dir + " --count 0", "--count 0 must be from 1"},
 		{"replay " + dir + " --stop-at 1s", "--stop-at is for a run with --backend virtual"},
 		{"replay " + hunted, "is a hunt, not a run"},
+		{"report " + hunted, "its summary is " + filepath.Join(hunted, "summary.md")},
+		{"check " + hunted, "is a hunt, not a run"},
+		{"export --edn " + hunted, "is a hunt, not a run"},
+		{"report " + unfinished, "still runs or has ended early"},
 		{"shrink " + dir, "none of its checks failed"},
 		{"shrink " + t.TempDir(), "is not the directory of a finished run"},
 		{"run --count 0", "--count 0 must be from 1"},
