@@ -65,7 +65,7 @@ func Locate(named, profiles, env []string) (Source, error) {
 	if main == "" {
 		found := Existing(dir, DefaultNames)
 		if len(found) == 0 {
-			return s, fmt.Errorf("%s has no compose file: %w", dir, os.ErrNotExist)
+			return s, NoFileError{Dir: dir, Others: otherFiles(dir)}
 		}
 		main = found[0]
 	}

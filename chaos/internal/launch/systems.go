@@ -25,6 +25,7 @@ import (
 	"raftlab/harness/systems/pyraft"
 	"raftlab/harness/systems/raftkv"
 	"raftlab/harness/workload"
+	"raftlab/internal/composefile"
 )
 
 // adapter describes a system that --system can select: its client, and the program or image of its nodes.
@@ -150,8 +151,8 @@ func IsPath(name string) bool {
 	return strings.ContainsRune(name, filepath.Separator) || name == "." || name == ".."
 }
 
-// asPath returns a name of a file or folder in the form that IsPath accepts.
-func asPath(name string) string {
+// AsPath returns a name of a file or folder in the form that IsPath accepts.
+func AsPath(name string) string {
 	if IsPath(name) {
 		return name
 	}
@@ -180,11 +181,16 @@ func findAdapter(name string) (adapter, error) {
 		return adapters[i], nil
 	}
 	f, err := openFolder(name)
+	var none composefile.NoFileError
 	switch {
+	case errors.As(err, &none) && IsPath(name) && len(none.Others) > 0:
+		return adapter{}, usage("%w; instead of the folder, give -f FILE for each file of the project", err)
+	case errors.As(err, &none) && IsPath(name):
+		return adapter{}, usage("%w; give the folder of your project, or its file with -f FILE", err)
 	case errors.Is(err, fs.ErrNotExist) && IsPath(name):
 		return adapter{}, usage("--system %s: %w; --system needs a compose file, or a folder with one", name, err)
 	case errors.Is(err, fs.ErrNotExist) && isLocal(name):
-		return findAdapter(asPath(name))
+		return findAdapter(AsPath(name))
 	case errors.Is(err, fs.ErrNotExist):
 		return adapter{}, usage("--system %q is not known; %s", name, suggest.Hint(name, SystemNames(),
 			"use "+strings.Join(SystemNames(), ", ")+", or a folder with a compose file, such as --system ."))

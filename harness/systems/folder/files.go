@@ -1,6 +1,7 @@
 package folder
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"strings"
@@ -44,7 +45,9 @@ func projectFiles(dir string) ([]string, error) {
 	usual, err := composefile.Locate([]string{dir}, nil, nil)
 	if err != nil && !usual.Listed() {
 		missing := filepath.Join(dir, ComposeFile)
-		_, err := os.Stat(missing)
+		if !errors.As(err, new(composefile.NoFileError)) {
+			_, err = os.Stat(missing)
+		}
 		return []string{missing}, err
 	}
 	if usual.Listed() {
