@@ -121,7 +121,7 @@ func (p Proposal) applicationSection() string {
 		quoted, _ := yaml.Marshal(p.Profile) // cannot fail for a string
 		profile = "  profile: " + string(quoted)
 	}
-	return fmt.Sprintf(`# For `+"`raftlab hunt --system .`"+`; docker compose ignores this section.
+	return fmt.Sprintf(`# For `+"`raftlab hunt .`"+`; docker compose ignores this section.
 %s:
   about: an application
 %s  # A hunt checks that all services work again after each fault. To check the data too, adapt these lines: raftlab help applications

@@ -60,15 +60,18 @@ func huntCommand(stdout io.Writer) *cobra.Command {
 	var h huntOptions
 	own, flags := h.register(), launch.NewFlags()
 	c := &cobra.Command{
-		Use:   "hunt",
-		Short: "Search for bugs: try many different runs for a given time, and confirm, shrink and group the violations",
+		Use:   "hunt [FOLDER]",
+		Short: "Search for bugs with many different runs, for a given time",
 		Long: `Draws runs from all faults, workloads and loads that fit the system, and executes several at a time. It repeats and shrinks each
 run that fails. In the end, or after an interrupt, it writes summary.md and junit.xml: what it found and how to repeat it, what it tried, and
-what it could not try. The exit code is 1 if there is a finding. A flag such as --clients or --workload fixes this value for all runs.`,
-		Example: `  raftlab hunt --system . --for 10m                      # your compose project, after raftlab init
-  raftlab hunt --system . --not-promised durability      # no power cuts
-  raftlab hunt --mutant local-read --until-fail          # try it: raftd with a planted bug`,
-		Args: noWords,
+what it could not try. The exit code is 1 if there is a finding. A flag such as --clients or --workload fixes this value for all runs.
+
+FOLDER has a compose project, and means --system FOLDER; FOLDER:NAME selects a variant. Without a project, the hunt tests raftd.`,
+		Example: `  raftlab hunt .                                  # the application here
+  raftlab hunt . --not-promised durability        # a cluster, after init
+  raftlab hunt --mutant local-read --until-fail   # raftd with a planted bug`,
+		ValidArgsFunction: cobra.FixedCompletions(nil, cobra.ShellCompDirectiveFilterDirs),
+		PreRunE:           func(c *cobra.Command, args []string) error { return chooseSystem(stdout, c.Flags(), args) },
 	}
 	c.Flags().AddFlagSet(own)
 	sections := []launch.Section{{Title: "The search", Flags: own}}

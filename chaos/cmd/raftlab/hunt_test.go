@@ -17,7 +17,7 @@ import (
 
 func TestAHuntRefusesWrongOptionsInOneLineBeforeItStarts(t *testing.T) {
 	for args, want := range map[string]string{
-		"default":                     "hunt takes no arguments",
+		"default":                     `there is no folder "default"`,
 		"--for 1s":                    "--for 1s must be from 10s",
 		"--count 0":                   "--count 0 must be from 1",
 		"--parallel 0":                "--parallel 0 must be from 1",

@@ -35,7 +35,7 @@ func initCommand(stdout io.Writer) *cobra.Command {
 	var writeOnly bool
 	c := &cobra.Command{
 		Use:   "init [FOLDER]",
-		Short: "Prepare the first test of a system with a compose file, and try it without faults",
+		Short: "Prepare the test of a compose project, and try it without faults",
 		Long: `Adds the section x-raftlab at the end of the compose file in FOLDER (default: the working directory). If your own services
 use a database or each other, and none is replicated, the project is an application: see raftlab help applications.
 
@@ -57,9 +57,7 @@ All else stays as it is. After a change, run init again: it then only tests. The
 		RunE: func(_ *cobra.Command, args []string) error {
 			dir := "."
 			if len(args) > 0 {
-				if dir = args[0]; !launch.IsPath(dir) {
-					dir = "." + string(filepath.Separator) + dir // without it, --system looks for a system of the gallery
-				}
+				dir = launch.AsPath(args[0]) // otherwise --system looks for a system of the gallery
 			}
 			adapt, err := prepareFolder(stdout, dir, o)
 			if err != nil {
@@ -85,6 +83,12 @@ func prepareFolder(stdout io.Writer, dir string, o initOptions) (adapt bool, err
 	if err := new(starter.Proposal).Write(o.language); err != nil { // also if the folder has a client already
 		return false, usage("--language: %w", err)
 	}
+	_, err = composefile.Locate([]string{dir}, nil, nil) // the steps below report other errors
+	var none composefile.NoFileError
+	if errors.As(err, &none) && len(none.Others) > 0 {
+		return false, usage("%w; select the files of the project with the variable COMPOSE_FILE, for example in .env", none)
+	}
+
 	path := folder.Find(dir)
 	text, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -122,7 +126,7 @@ func prepareFolder(stdout io.Writer, dir string, o initOptions) (adapt bool, err
 		fmt.Fprintf(stdout, "        not nodes, so an isolated node cannot reach them: %s\n", strings.Join(p.Others, ", "))
 	}
 	if len(p.Users) > 0 || len(p.Nodes) == 1 && len(p.Others) > 0 && o.nodes == "" {
-		fmt.Fprintf(stdout, "choose  this section tests what the nodes promise; to test whether %s survive faults, delete it, and run raftlab hunt: see raftlab help applications\n",
+		fmt.Fprintf(stdout, "choose  this section tests what the nodes promise; to test whether %s survive faults, delete it, and run raftlab hunt on the folder: see raftlab help applications\n",
 			cmp.Or(strings.Join(p.Users, ", "), "the other services"))
 	}
 	for _, doubt := range p.Doubts {
@@ -252,9 +256,9 @@ func tryFolder(stdout io.Writer, dir string, named bool) error {
 	switch result.Verdict {
 	case chaos.Pass:
 		fmt.Fprintf(stdout, "next    raftlab run %s --system %s\n", firstFaults(p.Services), launch.Quoted(dir))
-		fmt.Fprintf(stdout, "        raftlab hunt --system %s --for 10m    # tries every fault that fits\n", launch.Quoted(dir))
+		fmt.Fprintf(stdout, "        raftlab hunt %s --for 10m    # tries every fault that fits\n", launch.Quoted(dir))
 		if f := p.Folder(); f.Flags["go"] != "" && f.Flags["go-client"] != "" {
-			fmt.Fprintf(stdout, "        raftlab hunt --system %s --for 10m --backend virtual    # the same in virtual time\n", launch.Quoted(dir))
+			fmt.Fprintf(stdout, "        raftlab hunt %s --for 10m --backend virtual    # the same in virtual time\n", launch.Quoted(dir))
 		}
 	case chaos.Fail:
 		fmt.Fprintf(stdout, "check   the violation occurred without a fault. Do the nodes %s replicate the same data? If not, correct the nodes in x-raftlab. Does the client read from replicas that may be behind?\n", p.Services)

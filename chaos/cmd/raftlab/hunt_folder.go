@@ -1,0 +1,86 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/spf13/pflag"
+
+	"raftlab/chaos/internal/launch"
+	"raftlab/chaos/mutants"
+	"raftlab/internal/composefile"
+)
+
+// systemFlags are the flags that say which system a hunt tests.
+var systemFlags = []string{"system", "compose", "project", "selector"}
+
+// chooseSystem turns the argument of `raftlab hunt` into the flag --system, so that the commands in the summary name the folder too.
+func chooseSystem(stdout io.Writer, flags *pflag.FlagSet, args []string) error {
+	named := slices.IndexFunc(systemFlags, flags.Changed)
+	switch {
+	case len(args) > 1:
+		return usage("hunt takes one folder, but got %d: %q", len(args), args)
+	case len(args) == 1 && named >= 0:
+		return usage("the folder %q and --%s both say what to test; give only one of them", args[0], systemFlags[named])
+	case named >= 0:
+		return nil
+	case len(args) == 0:
+		sayThatRaftdIsTested(stdout)
+		return nil
+	}
+
+	err := checkFolder(args[0])
+	if err != nil {
+		return err
+	}
+	return flags.Set("system", launch.AsPath(args[0]))
+}
+
+// checkFolder returns an error unless the argument is a folder. A variant can follow, as in .:sync.
+func checkFolder(arg string) error {
+	dir, _, hasVariant := strings.Cut(arg, ":")
+	whole, err := os.Stat(arg)
+	hasSeparator := hasVariant || strings.Contains(arg, ",") // --system would split the path there
+	if err == nil && whole.IsDir() && hasSeparator {
+		return usage("the path %q has a colon or a comma; change to this folder, and use raftlab hunt .", arg)
+	}
+
+	info, err := os.Stat(dir)
+	missing := errors.Is(err, fs.ErrNotExist)
+	switch {
+	case missing && slices.Contains(launch.SystemNames(), dir):
+		return usage("there is no folder %q; for the system with this name, use --system %s", dir, launch.Quoted(arg))
+	case missing:
+		return usage("there is no folder %q; hunt takes the folder of a compose project, such as . for this one", dir)
+	case err != nil:
+		return usage("cannot open the folder: %w", err)
+	case !info.IsDir():
+		return usage("%s is a file, not a folder; for a compose file, use -f %s", dir, launch.Quoted(dir))
+	}
+	return nil
+}
+
+// sayThatRaftdIsTested warns a user who may expect a hunt of the compose project in the working directory. The line is a comment,
+// because the output of a dry run is a schedule.
+func sayThatRaftdIsTested(stdout io.Writer) {
+	clone, _ := mutants.ModuleRoot(".") // empty outside of a clone
+	here, _ := filepath.Abs(".")        // without a working directory, there is no compose file either
+	if clone == here {                  // this compose file starts raftd
+		return
+	}
+
+	const line = "# This hunt tests raftd, the store of the lab. For the compose project here, use: raftlab hunt %s\n"
+	_, err := composefile.Locate([]string{"."}, nil, nil)
+	var none composefile.NoFileError
+	if !errors.As(err, &none) {
+		fmt.Fprintf(stdout, line, ".")
+	} else if len(none.Others) > 0 {
+		fmt.Fprintf(stdout, line, "-f FILE")
+	}
+}

@@ -1,0 +1,124 @@
+package main
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"raftlab/chaos"
+)
+
+const twoServices = "services: {api: {image: x}, db: {image: x}}\n"
+
+// enterFiles makes a working directory with these files. A script stands in for docker compose, and there is no engine.
+func enterFiles(t *testing.T, files map[string]string) {
+	t.Helper()
+	programs := t.TempDir()
+	err := os.WriteFile(filepath.Join(programs, "docker"), []byte("#!/bin/sh\necho 'services: {api: {}, db: {}}'\n"), 0o700)
+	t.Setenv("PATH", programs+":"+os.Getenv("PATH"))
+	t.Setenv("DOCKER_HOST", "unix://"+filepath.Join(programs, "no-engine"))
+
+	t.Chdir(t.TempDir())
+	for name, text := range files {
+		err = errors.Join(err, os.MkdirAll(filepath.Dir(name), 0o700), os.WriteFile(name, []byte(text), 0o600))
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// typed executes a command line in the working directory.
+func typed(line string) invoked {
+	var stdout, stderr strings.Builder
+	code := run(strings.Fields(line), &stdout, &stderr)
+	return invoked{code: code, stdout: stdout.String(), stderr: stderr.String()}
+}
+
+func TestTheFolderOfAHuntMeansTheSameAsTheFlagSystem(t *testing.T) {
+	enterFiles(t, map[string]string{
+		"compose.yaml":      twoServices + "x-raftlab: {for: 71s, variants: {long: {for: 72s}}}",
+		"etcd/compose.yaml": twoServices + "x-raftlab: {for: 73s}", // a folder with the name of a system
+	})
+	for _, c := range []struct{ arg, system, length string }{{".", ".", "1m11s"}, {".:long", ".:long", "1m12s"}, {"etcd", "./etcd", "1m13s"}} {
+		got := typed("hunt " + c.arg + " --dry-run --seed 1")
+		want := typed("hunt --dry-run --seed 1 --system " + c.system)
+		if got != want || !strings.HasPrefix(got.stdout, "# for: "+c.length) {
+			t.Errorf("hunt %s, seed 1: got %+v, want a hunt of %s, as with --system: %+v", c.arg, got, c.length, want)
+		}
+	}
+}
+
+func TestAHuntRefusesAnArgumentThatIsNotOneFolder(t *testing.T) {
+	enterFiles(t, map[string]string{"compose.yaml": twoServices, "a:b/compose.yaml": twoServices, "empty/notes.txt": ""})
+	for args, want := range map[string]string{
+		"shop":              `there is no folder "shop"`,
+		"etcd":              "use --system etcd",
+		"compose.yaml":      "use -f compose.yaml",
+		"a:b":               "has a colon or a comma",
+		"empty":             "the folder ./empty has no compose file",
+		". empty":           "hunt takes one folder, but got 2",
+		". --system raftd":  `the folder "." and --system both say what to test`,
+		". -f compose.yaml": `the folder "." and --compose both say what to test`,
+	} {
+		got := typed("hunt --dry-run " + args)
+		if got.code != chaos.ExitUsage || got.stdout != "" || !strings.Contains(got.stderr, want) {
+			t.Errorf("hunt %s: got %+v, want the exit code 64 and %q", args, got, want)
+		}
+	}
+}
+
+func TestAHuntOfRaftdBesideAForeignComposeFileSaysSoFirst(t *testing.T) {
+	const hunt = "hunt --backend process --faults crash --dry-run"
+	for name, c := range map[string]struct {
+		files        map[string]string
+		flags, other string
+	}{
+		"default name":  {files: map[string]string{"compose.yaml": twoServices}, other: "raftlab hunt ."},
+		"other name":    {files: map[string]string{"compose.dev.yaml": twoServices}, other: "raftlab hunt -f FILE"},
+		"no file":       {},
+		"raftd by name": {files: map[string]string{"compose.yaml": twoServices}, flags: " --system raftd"},
+		"the clone":     {files: map[string]string{"compose.yaml": twoServices, "go.mod": "module raftlab\n"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			enterFiles(t, c.files)
+			got := typed(hunt + c.flags)
+			first, _, _ := strings.Cut(got.stdout, "\n")
+			warned := strings.HasPrefix(first, "# This hunt tests raftd")
+			if got.code != chaos.ExitPass || warned != (c.other != "") || !strings.HasSuffix(first, c.other) {
+				t.Errorf("exit code %d, and the first line %q; want the other command %q: %s", got.code, first, c.other, got.stderr)
+			}
+		})
+	}
+}
+
+func TestTheErrorForAFolderNamesItsComposeFilesWithOtherNames(t *testing.T) {
+	enterFiles(t, map[string]string{"docker-compose.local.yml": twoServices, "stack.yaml": twoServices, ".travis.yml": "services: [redis]"})
+	for line, advice := range map[string]string{
+		"hunt .": "-f FILE", "hunt --system .": "-f FILE", "run --system .:variant": "-f FILE", "init": "COMPOSE_FILE",
+	} {
+		got := typed(line)
+		if got.code != chaos.ExitUsage || !strings.Contains(got.stderr, "it has docker-compose.local.yml, stack.yaml;") || !strings.Contains(got.stderr, advice) {
+			t.Errorf("%s: got %+v, want both files and %q", line, got, advice)
+		}
+	}
+}
+
+func TestBackendAutoRunsAComposeProjectInContainersAndCanBeRepeated(t *testing.T) {
+	for _, c := range []struct{ fields, flags, repeated string }{
+		{"", "--system . --backend auto", ""},
+		{"", "-f compose.yaml --backend auto", ""},
+		{"backend: auto", "--system .", ""},
+		{"backend: virtual, date: 2027-01-31", "--system . --backend auto", " --backend auto"},
+	} {
+		enterFiles(t, map[string]string{"compose.yaml": twoServices + "x-raftlab: {" + c.fields + "}"})
+		got := typed("run no-faults --dry-run --seed 1 " + c.flags)
+		_, command, _ := strings.Cut(got.stdout, " run no-faults")
+		command, _, _ = strings.Cut(command, "\n")
+		again := typed("run no-faults --dry-run" + command)
+		if got.code != chaos.ExitPass || again != got || !strings.HasSuffix(command, c.repeated) {
+			t.Errorf("%s with the fields %q: got %+v, and from its command %+v", c.flags, c.fields, got, again)
+		}
+	}
+}
