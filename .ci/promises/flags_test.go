@@ -5,6 +5,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 )
 
@@ -91,9 +92,20 @@ func TestEveryScenarioFaultWorkloadAndSystemOfThePreviousReleaseIsStillKnown(t *
 	}
 }
 
-// help returns what a program prints if --help follows the arguments, and whether the program accepted them.
+// previousHasHelpAll reports whether the previous raftlab has a short help, and lists all commands and flags only with --help-all.
+var previousHasHelpAll = sync.OnceValue(func() bool {
+	return exec.Command(path(previous, "raftlab"), "--help-all").Run() == nil
+})
+
+// help returns the help that a program prints after the arguments, and whether the program accepted them. That of the previous release
+// is complete, because the tests take its commands and flags from it.
 func help(release, program string, args []string) (text string, accepted bool) {
-	out, err := exec.Command(path(release, program), append(slices.Clone(args), "--help")...).CombinedOutput()
+	flag := "--help"
+	if release == previous && program == "raftlab" && previousHasHelpAll() {
+		flag = "--help-all"
+	}
+
+	out, err := exec.Command(path(release, program), append(slices.Clone(args), flag)...).CombinedOutput()
 	if program == "raftd" {
 		return string(out), err == nil
 	}
@@ -121,7 +133,7 @@ func flags(program, help string) map[string]string {
 			all[m[1]], all[m[2]] = m[3], m[3]
 		}
 	}
-	for _, name := range []string{"", "-h", "--help", "-v", "--version"} {
+	for _, name := range []string{"", "-h", "--help", "--help-all", "-v", "--version"} {
 		delete(all, name)
 	}
 	return all

@@ -18,9 +18,9 @@ import (
 	"raftlab/harness/suggest"
 )
 
-// commandGroups is the order of the commands in `raftlab --help`. A command that is not listed is a tool.
+// commandGroups is the order of the commands in the help. A command that is not listed is a tool.
 var commandGroups = []struct{ title, names string }{
-	{"Test a system", "init hunt run list doctor"},
+	{"Test a system", "hunt init run list doctor"},
 	{"Study a result", "report check replay shrink serve export"},
 	{toolsTitle, ""},
 	{"Test raftd and the lab itself", "sim bugs reproduce"},
@@ -28,9 +28,20 @@ var commandGroups = []struct{ title, names string }{
 
 const toolsTitle = "Tools"
 
-const rootExamples = `  raftlab run partition-leader               # try it: five nodes of raftd, and an isolated leader
-  raftlab init                               # prepare the compose project in this folder
-  raftlab hunt --system . --for 10m          # search for bugs in that project`
+const rootAbout = `raftlab starts a private copy of your compose project, kills and pauses its services, cuts their connections, and checks
+that everything works again. In a replicated system, it also checks each answer against the consistency guarantee.`
+
+const rootExamples = `  raftlab hunt .                  # search for bugs in the compose project here
+  raftlab init                    # for a cluster: write its client first
+  raftlab run partition-leader    # try it on raftd, the store of the lab`
+
+// addHelpFlags gives every command the flags --help and --help-all. They share a variable, because cobra prints the help only if the
+// value of --help is true (Command.execute).
+func addHelpFlags(root *cobra.Command) {
+	var asked bool
+	root.PersistentFlags().BoolVarP(&asked, "help", "h", false, "print the help")
+	root.PersistentFlags().BoolVar(&asked, "help-all", false, "print the help, with all commands and flags")
+}
 
 // topics are `raftlab help client` and the like. Cobra treats a command that cannot run as a topic.
 func topics() []*cobra.Command {
@@ -45,23 +56,23 @@ func topics() []*cobra.Command {
 	}
 }
 
-// printHelp prints the help text of a command, wrapped at humanize.LineMax. Without `sections`, all flags are in one.
+// printHelp prints the help text of a command: its short help if it has one, and with --help-all the whole text, wrapped at
+// humanize.LineMax. Without `sections`, all flags are in one.
 func printHelp(c *cobra.Command, sections ...launch.Section) {
+	short, hasShort := shortHelps[c.CommandPath()]
+	if hasShort && !c.Flags().Changed("help-all") {
+		short.print(c)
+		return
+	}
+
 	out := c.OutOrStdout()
-	fmt.Fprintf(out, "%s\n\n", rewrap(strings.TrimSpace(cmp.Or(c.Long, c.Short))))
-	if c.HasAvailableSubCommands() {
-		fmt.Fprintf(out, "Usage:\n  %s COMMAND\n", c.CommandPath())
-	} else {
-		fmt.Fprintf(out, "Usage:\n  %s\n", c.UseLine())
-	}
-	if c.Example != "" {
-		fmt.Fprintf(out, "\nExamples:\n%s\n", c.Example)
-	}
+	printHead(c, rewrap(strings.TrimSpace(cmp.Or(c.Long, c.Short))))
 	if !c.HasParent() {
-		printGroups(out, c)
+		printGroups(c, commandNames(c), humanize.LineMax)
 	} else if c.HasAvailableSubCommands() {
-		printCommands(out, "Commands", c, commandNames(c))
+		printCommands(c, "Commands", commandNames(c), humanize.LineMax)
 	}
+
 	if sections == nil {
 		sections = []launch.Section{{Title: "Flags", Flags: c.Flags()}}
 	}
@@ -70,11 +81,31 @@ func printHelp(c *cobra.Command, sections ...launch.Section) {
 			fmt.Fprintf(out, "\n%s:\n%s", s.Title, s.Flags.FlagUsagesWrapped(humanize.LineMax))
 		}
 	}
+
 	if !c.HasParent() {
-		fmt.Fprintln(out, "\nraftlab help COMMAND explains a command. raftlab help client explains how to write a client program.")
-		if page := installedManual(); page != "" {
-			fmt.Fprintln(out, "The manual begins in "+page)
-		}
+		fmt.Fprintln(out)
+		printFurtherHelp(out)
+	}
+}
+
+// printHead prints what a command does, its usage and its examples.
+func printHead(c *cobra.Command, about string) {
+	line := c.UseLine()
+	if c.HasAvailableSubCommands() {
+		line = c.CommandPath() + " COMMAND"
+	}
+
+	fmt.Fprintf(c.OutOrStdout(), "%s\n\nUsage:\n  %s\n", about, line)
+	if c.Example != "" {
+		fmt.Fprintf(c.OutOrStdout(), "\nExamples:\n%s\n", c.Example)
+	}
+}
+
+func printFurtherHelp(out io.Writer) {
+	fmt.Fprintln(out, "raftlab help COMMAND explains a command. Guides: raftlab help applications, and")
+	fmt.Fprintln(out, "raftlab help client for the client program of a cluster.")
+	if page := installedManual(); page != "" {
+		fmt.Fprintln(out, "The manual begins in "+page)
 	}
 }
 
@@ -120,39 +151,46 @@ var (
 
 // rewrap wraps the sentences and the tables of a help text.
 func rewrap(text string) string {
-	text = prose.ReplaceAllStringFunc(text, func(lines string) string { return hanging("", strings.Join(strings.Fields(lines), " ")) })
+	text = prose.ReplaceAllStringFunc(text, func(lines string) string {
+		return hanging("", strings.Join(strings.Fields(lines), " "), humanize.LineMax)
+	})
 	return tableRow.ReplaceAllStringFunc(text, func(row string) string {
 		columns := tableRow.FindStringSubmatch(row)
-		return hanging(columns[1], columns[2])
+		return hanging(columns[1], columns[2], humanize.LineMax)
 	})
 }
 
 // hanging returns the label, and the text wrapped to the right of it.
-func hanging(label, text string) string {
+func hanging(label, text string, width int) string {
 	const narrowest = 30
-	return label + strings.Join(humanize.Wrap(text, max(narrowest, humanize.LineMax-len(label))), "\n"+strings.Repeat(" ", len(label)))
+	return label + strings.Join(humanize.Wrap(text, max(narrowest, width-len(label))), "\n"+strings.Repeat(" ", len(label)))
 }
 
-func printGroups(out io.Writer, root *cobra.Command) {
-	tools := commandNames(root)
+// printGroups prints the commands with these names, each in its group.
+func printGroups(root *cobra.Command, shown []string, width int) {
+	tools := slices.Clone(shown)
 	for _, g := range commandGroups {
 		tools = slices.DeleteFunc(tools, func(name string) bool { return slices.Contains(strings.Fields(g.names), name) })
 	}
+
 	for _, g := range commandGroups {
-		names := strings.Fields(g.names)
+		names := slices.DeleteFunc(strings.Fields(g.names), func(name string) bool { return !slices.Contains(shown, name) })
 		if g.title == toolsTitle {
 			names = tools
 		}
-		printCommands(out, g.title, root, names)
+		if len(names) > 0 {
+			printCommands(root, g.title, names, width)
+		}
 	}
 }
 
-func printCommands(out io.Writer, title string, parent *cobra.Command, names []string) {
+func printCommands(parent *cobra.Command, title string, names []string, width int) {
+	out := parent.OutOrStdout()
 	fmt.Fprintf(out, "\n%s:\n", title)
 	for _, name := range names {
 		for _, c := range parent.Commands() {
 			if c.Name() == name {
-				fmt.Fprintln(out, hanging(fmt.Sprintf("  %-13s", name), c.Short))
+				fmt.Fprintln(out, hanging(fmt.Sprintf("  %-13s", name), c.Short, width))
 			}
 		}
 	}

@@ -17,19 +17,89 @@ import (
 	"raftlab/chaos/internal/launch"
 )
 
-func helpOf(t *testing.T, command ...string) string {
+func outputOf(t *testing.T, args ...string) string {
 	t.Helper()
 	var said strings.Builder
-	if code := run(append([]string{"help"}, command...), &said, &said); code != 0 {
-		t.Fatalf("raftlab help %s: exit code %d: %s", command, code, said.String())
+	if code := run(args, &said, &said); code != 0 {
+		t.Fatalf("raftlab %s: exit code %d: %s", args, code, said.String())
 	}
 	return said.String()
 }
 
+// helpOf returns the whole help of a command.
+func helpOf(t *testing.T, command ...string) string {
+	t.Helper()
+	return outputOf(t, append(command, "--help-all")...)
+}
+
+func TestEachShortHelpFitsOnOneScreenAndBeginsWithAnApplication(t *testing.T) {
+	t.Parallel()
+	for name, example := range map[string]string{"": "hunt . ", "hunt": "hunt . ", "run": "run --system . --faults"} {
+		help := outputOf(t, strings.Fields(name+" --help")...)
+		if other := outputOf(t, strings.Fields("help "+name)...); other != help {
+			t.Errorf("raftlab help %s differs from --help:\n%s", name, other)
+		}
+
+		lines := strings.Count(help, "\n")
+		flags := len(regexp.MustCompile(`(?m)^ +(-., )?--`).FindAllString(help, -1))
+		if lines > 40 || flags > 20 {
+			t.Errorf("raftlab %s --help has %d lines and %d flags, want at most 40 and 20", name, lines, flags)
+		}
+		if long := regexp.MustCompile(`.{81,}`).FindString(help); long != "" {
+			t.Errorf("raftlab %s --help has a line of more than 80 columns: %s", name, long)
+		}
+		for _, want := range []string{"Examples:\n  raftlab " + example, " --help-all lists all "} {
+			if !strings.Contains(help, want) {
+				t.Errorf("raftlab %s --help lacks %q:\n%s", name, want, help)
+			}
+		}
+	}
+}
+
+func TestTheShortHelpBeginsWithAComposeProjectAndShowsTenCommands(t *testing.T) {
+	t.Parallel()
+	help := outputOf(t, "--help")
+	first, _, _ := strings.Cut(help, "\n")
+	commands := regexp.MustCompile(`(?m)^  [a-z-]+  +[A-Z]`).FindAllString(help, -1)
+	if !strings.Contains(first, "compose project") || len(commands) != 10 {
+		t.Errorf("got %d commands in:\n%s", len(commands), help)
+	}
+}
+
+func TestWhatTheShortHelpOmitsIsInTheWholeHelpTheCompletionAndTheManPages(t *testing.T) {
+	t.Parallel()
+	share := t.TempDir()
+	outputOf(t, "man", share)
+
+	for _, c := range []struct{ command, page, omitted string }{
+		{"", "raftlab.1", "campaign"},
+		{"hunt", "raftlab-hunt.1", "--kubernetes"},
+		{"run", "raftlab-run.1", "--terms-max"},
+	} {
+		if help := outputOf(t, strings.Fields(c.command+" --help")...); strings.Contains(help, c.omitted) {
+			t.Errorf("raftlab %s --help shows %s", c.command, c.omitted)
+		}
+
+		page, err := os.ReadFile(filepath.Join(share, "man", "man1", c.page))
+		if err != nil {
+			t.Fatal(err)
+		}
+		for place, text := range map[string]string{
+			"whole help": helpOf(t, strings.Fields(c.command)...),
+			"completion": outputOf(t, strings.Fields("__complete "+c.command+" "+c.omitted[:5])...),
+			"man page":   string(page),
+		} {
+			if !strings.Contains(text, c.omitted) {
+				t.Errorf("the %s of raftlab %s lacks %s", place, c.command, c.omitted)
+			}
+		}
+	}
+}
+
 func TestTheHelpBeginsWithExamplesAndListsEachCommandOnce(t *testing.T) {
 	help := helpOf(t)
-	if !regexp.MustCompile(`(?s)--system \..*Test a system:\n  init .*\n  run .*Study a result:.*Tools:\n  campaign .*\n  bugs `).MatchString(help) {
-		t.Errorf("want examples, and then the groups, with init and run first:\n%s", help)
+	if !regexp.MustCompile(`(?s)hunt \. .*Test a system:\n  hunt .*\n  init .*\n  run .*Study a result:.*Tools:\n  campaign .*\n  bugs `).MatchString(help) {
+		t.Errorf("want examples, and then the groups, with hunt, init and run first:\n%s", help)
 	}
 	for _, name := range commandNames(command(io.Discard, io.Discard)) {
 		if n := strings.Count(help, "\n  "+name+" "); n != 1 {
@@ -70,7 +140,7 @@ func TestHelpClientPrintsTheProtocol(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got := helpOf(t, "client"); got != string(page) {
+	if got := outputOf(t, "help", "client"); got != string(page) {
 		t.Errorf("raftlab help client does not print CLIENTS.md, but\n%.300s", got)
 	}
 }

@@ -1,8 +1,8 @@
 // The setting lets a seed repeat the handshakes with the HTTPS ports of an application.
 //go:debug cryptocustomrand=1
 
-// Command raftlab injects faults into a cluster, and checks whether the system kept its guarantees. `raftlab --help` lists the
-// commands.
+// Command raftlab injects faults into a compose project or a cluster, and checks whether the system kept its guarantees.
+// `raftlab --help-all` lists the commands.
 //
 // Every error is printed as one line on stderr. Exit codes: 0 PASS, 1 FAIL, 2 UNKNOWN, 3 environment, 64 wrong usage, 130
 // interrupted. An interrupted run still heals its faults and writes its report.
@@ -102,7 +102,8 @@ func oneRun(c *cobra.Command, args []string) error {
 func command(stdout, stderr io.Writer) *cobra.Command {
 	root := &cobra.Command{
 		Use:           "raftlab",
-		Short:         "Inject faults into a cluster, and check whether the results of client operations are correct",
+		Short:         "Inject faults into a compose project, and check that it keeps its promises",
+		Long:          rootAbout,
 		Example:       rootExamples,
 		SilenceUsage:  true,
 		SilenceErrors: true,
@@ -114,7 +115,7 @@ func command(stdout, stderr io.Writer) *cobra.Command {
 		},
 		PersistentPreRunE: func(c *cobra.Command, _ []string) error { return notEmpty(c.Flags()) },
 		RunE: func(c *cobra.Command, _ []string) error {
-			return usage("give a command: %s; raftlab --help explains them", strings.Join(commandNames(c), ", "))
+			return usage("give a command: %s; raftlab --help-all explains them", strings.Join(commandNames(c), ", "))
 		},
 	}
 	root.AddCommand(bugsCommand(stdout))
@@ -124,6 +125,7 @@ func command(stdout, stderr io.Writer) *cobra.Command {
 	root.AddCommand(initCommand(stdout), huntCommand(stdout), runCommand(stdout), clientTestCommand(stdout, stderr), replayCommand(stdout), shrinkCommand(stdout), reproduceCommand(stdout), faultCommand(stdout), listCommand(stdout), doctorCommand(stdout), cleanCommand(stdout), reportCommand(stdout), serveCommand(stdout), versionCommand(stdout))
 	root.AddCommand(simCommand(stdout), campaignCommand(stdout), checkCommand(stdout), exportCommand(stdout), manCommand())
 	root.AddCommand(append(topics(), childCommand(stdout))...)
+	addHelpFlags(root)
 	root.SetHelpFunc(func(c *cobra.Command, _ []string) { printHelp(c) })
 	root.SetOut(stdout) // before completion, which keeps the writer that is set now
 	root.SetErr(stderr)

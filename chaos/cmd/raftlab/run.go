@@ -24,14 +24,15 @@ func runCommand(stdout io.Writer) *cobra.Command {
 	flags := launch.NewFlags()
 	c := &cobra.Command{
 		Use:   "run [SCENARIO...]",
-		Short: "Test a system: start a cluster, inject faults, and check the results of client operations",
-		Long: `Starts a cluster, injects the faults of a scenario while clients use it, and prints a verdict. The run directory contains a report,
+		Short: "Execute one run with the faults that you choose",
+		Long: `Starts a system, injects the faults of a scenario while clients use it, and prints a verdict. The run directory contains a report,
 the history of the operations, and the logs of the nodes. raftlab list prints the scenarios; without one, run uses the scenario default.
-Several scenarios or systems run with the same seed, and the exit code is that of the worst verdict.`,
-		Example: `  raftlab run partition-leader                     # raftd, which comes with the lab
-  raftlab run partition-leader --system .          # your compose project, after raftlab init
-  raftlab run --faults 'crash,partition' --for 2m --system .
-  raftlab run kill-leader --selector app=mydb --client ./client.py    # pods in Kubernetes`,
+Several scenarios or systems run with the same seed, and the exit code is that of the worst verdict. This command tests pods in Kubernetes:
+
+  raftlab run kill-leader --selector app=mydb --client ./client.py`,
+		Example: `  raftlab run --system . --faults 'crash db'      # the application here
+  raftlab run partition-leader --system .         # a cluster, after init
+  raftlab run partition-leader                    # try it on raftd`,
 		ValidArgsFunction: scenarioWords,
 		RunE:              func(_ *cobra.Command, args []string) error { return runScenarios(stdout, flags, args) },
 	}
@@ -53,6 +54,11 @@ func runScenarios(stdout io.Writer, f *launch.Flags, scenarios []string) error {
 	}
 	if (len(scenarios) > 1 || strings.Contains(f.System, ",")) && (f.Count > 1 || f.UntilFail) {
 		return usage("--count and --until-fail need a single scenario and a single system; to repeat several scenarios, use raftlab campaign run")
+	}
+	for _, name := range scenarios {
+		if launch.IsPath(name) { // raftlab hunt takes a folder in this place
+			return usage("run takes scenarios, not the path %q; give a folder with --system, and a schedule with --schedule", name)
+		}
 	}
 	plans, err := planMatrix(*f, scenarios)
 	if err != nil {

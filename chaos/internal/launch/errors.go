@@ -32,7 +32,7 @@ func Within[T cmp.Ordered](flag string, value, least, most T) error {
 func FlagError(command string, err error) error {
 	var invalid *pflag.InvalidValueError
 	if !errors.As(err, &invalid) {
-		return usage("%w; %s --help lists the flags", err, command)
+		return usage("%w; %s --help-all lists the flags", err, command)
 	}
 	want, known := map[string]string{"int": "a whole number", "float64": "a number", "bool": "true or false", "duration": "a time such as 10s"}[invalid.GetFlag().Value.Type()]
 	if !known {

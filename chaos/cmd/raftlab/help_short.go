@@ -1,0 +1,96 @@
+package main
+
+import (
+	"fmt"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+)
+
+// screenColumns is the width of a short help.
+const screenColumns = 80
+
+// shortHelp is what --help prints for a command whose whole help does not fit on one screen. The other commands and flags are not hidden
+// from cobra, so --help-all, the completion and the man pages have them.
+type shortHelp struct {
+	about    string
+	commands []string
+	flags    []shortFlag
+}
+
+// shortFlag describes a flag in one line. As in pflag, a word in back quotes names the value, and the default is appended.
+type shortFlag struct{ name, usage string }
+
+// shortHelps has the path of a command as its key.
+var shortHelps = map[string]shortHelp{
+	"raftlab": {
+		about:    rootAbout,
+		commands: []string{"hunt", "init", "run", "list", "doctor", "report", "check", "replay", "shrink", "clean"},
+	},
+
+	"raftlab hunt": {
+		about: `Searches for bugs in the compose project in FOLDER: executes many runs with different faults, and repeats and shrinks
+each run that fails. summary.md then says what it found, what it tried, and what it could not try. The exit code is 1 if there is a finding.
+Without a project, it tests raftd, the store of the lab.`,
+		flags: []shortFlag{
+			{"for", "length of the hunt"},
+			{"until-fail", "end with the first finding"},
+			{"faults", "only these `types`, such as crash,pause"},
+			{"not-promised", "leave out these `types` of faults, or promises"},
+			{"compose", "compose `file`, instead of FOLDER; can be repeated"},
+			{"profile", "enable the profile with this `name`"},
+			{"backend", "virtual, for exact repeats"},
+			{"seed", "`number` of the first run (default: random)"},
+			{"count", "end after this number of drawn runs"},
+			{"parallel", "runs at a time (default: depends on the cores)"},
+			{"out", "`directory` for the results"},
+			{"dry-run", "print what would be tried, and start nothing"},
+			{"nodes", "in a cluster: its `services`, such as db*"},
+			{"client", "in a cluster: its client `program`"},
+			{"workload", "in a cluster: `name` of what the clients do"},
+		},
+	},
+
+	"raftlab run": {
+		about: `Starts a system, injects the faults of a scenario, prints a verdict, and writes a report. raftlab list prints the scenarios
+and the faults. Without a project, it tests raftd, the store of the lab.`,
+		flags: []shortFlag{
+			{"system", "`folder` of a project, or a name"},
+			{"compose", "compose `file` to test; can be repeated"},
+			{"profile", "enable the profile with this `name`"},
+			{"faults", "a random schedule of this `list`, not a scenario"},
+			{"for", "with --faults: length of the run"},
+			{"schedule", "the schedule in this `file`, not a scenario"},
+			{"backend", "virtual, for exact repeats"},
+			{"seed", "`number` that selects the faults (default: random)"},
+			{"count", "number of runs"},
+			{"until-fail", "with --count: stop at the first run that fails"},
+			{"out", "`directory` for the results"},
+			{"dry-run", "print the schedule, and start nothing"},
+			{"nodes", "in a cluster: `services`, or a number"},
+			{"client", "in a cluster: its client `program`"},
+			{"workload", "in a cluster: what clients do"},
+		},
+	},
+}
+
+func (h shortHelp) print(c *cobra.Command) {
+	out := c.OutOrStdout()
+	printHead(c, hanging("", h.about, screenColumns))
+
+	if !c.HasParent() {
+		printGroups(c, h.commands, screenColumns)
+		fmt.Fprintf(out, "\n%s --help-all lists all commands.\n", c.CommandPath())
+		printFurtherHelp(out)
+		return
+	}
+
+	shown := pflag.NewFlagSet(c.Name(), pflag.ContinueOnError)
+	shown.SortFlags = false
+	for _, short := range h.flags {
+		flag := *c.Flags().Lookup(short.name)
+		flag.Usage = short.usage
+		shown.AddFlag(&flag)
+	}
+	fmt.Fprintf(out, "\nFlags:\n%s\n%s --help-all lists all flags.\n", shown.FlagUsages(), c.CommandPath())
+}
