@@ -27,6 +27,9 @@ type Lease struct {
 	first     atomic.Bool               // see contender.first
 	gone      atomic.Bool               // the key does not exist, and never will
 	removing  atomic.Bool               // Client.background removes the key
+	renewable atomic.Bool               // Client.Renew has worked, so the cluster admits no node without this function any more
+	refusedAt atomic.Pointer[time.Time] // when the cluster was last too old for Client.Renew
+	watching  sync.WaitGroup            // see watchKey
 }
 
 func newLease(ctx context.Context, c *Client, b bid) *Lease {
@@ -39,9 +42,9 @@ func newLease(ctx context.Context, c *Client, b bid) *Lease {
 // any time, so a resource outside the cluster must refuse a token that is lower than one it has seen.
 func (l *Lease) Token() Version { return l.token }
 
-// Context ends at Release, or a tenth of the TTL before Expires. If another client deletes the key, it ends at the next renewal. Its
-// methods Err and Done read the clock, so they are right at once after the process was suspended. A context that was derived from it
-// earlier ends a moment later.
+// Context ends at Release, or a tenth of the TTL before Expires. It also ends when another client deletes the key, but the next holder
+// does not wait for that. Its methods Err and Done read the clock, so they are right at once after the process was suspended. A context
+// that was derived from it earlier ends a moment later.
 func (l *Lease) Context() context.Context { return leaseContext{l.ctx, l} }
 
 type leaseContext struct {
@@ -69,6 +72,7 @@ func (l *Lease) Check() Check { return KeyExists(l.key) }
 // tries for Config.Attempt. If the cluster does not answer in time, the client goes on trying until Close; after that, the key expires.
 func (l *Lease) Release(ctx context.Context) error {
 	l.cancel(context.Canceled)
+	l.watching.Wait() // a simulation repeats only if the watch and the removal use Config.Random and the network in a fixed order
 	if ctx.Err() != nil {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(context.WithoutCancel(ctx), l.client.config.Attempt)
@@ -181,22 +185,58 @@ func (l *Lease) renew() {
 			continue
 		case <-time.After(max(l.ttl/3-l.age(), waitMin)):
 		}
-		ctx, cancel := context.WithTimeout(l.Context(), l.ttl/4) // leaves time for other nodes if this one is silent
-		if l.rewrite(ctx) == nil {
+		if l.extend() == nil {
 			expiry.Reset(l.trusted())
 		}
-		cancel()
 	}
 	if context.Cause(l.ctx) == ErrLeaseLost && !l.gone.Load() {
 		l.removeLater(l.ttl - l.age())
 	}
 }
 
-// rewrite starts the TTL anew. It needs no idempotency key: a repetition does no harm, and If-Match keeps it from bringing back a deleted
-// key. Unlike Client.Renew, a PUT works with every release that has expiry, and keeps the way back to these releases open.
+// extend starts the TTL anew. It prefers Client.Renew, which wakes no watcher. The cluster refuses this as long as a member is too old for
+// it, so a lock shuts out no such member.
+func (l *Lease) extend() error {
+	if !l.renewable.Load() && !recent(&l.refusedAt) && l.tryRenew() {
+		return nil
+	}
+
+	ctx, cancel := context.WithTimeout(l.Context(), l.ttl/4) // leaves time for other nodes if this one is silent
+	defer cancel()
+	if !l.renewable.Load() {
+		return l.rewrite(ctx)
+	}
+
+	sent := time.Now()
+	return l.noteWrite(sent, l.client.Renew(ctx, l.key))
+}
+
+// tryRenew finds out whether Client.Renew works. Renew tries again after a refusal by an older release, so it gets only a short time.
+func (l *Lease) tryRenew() bool {
+	ctx, cancel := context.WithTimeout(l.Context(), min(l.ttl/8, l.client.config.Attempt))
+	defer cancel()
+
+	sent := time.Now()
+	err := l.noteWrite(sent, l.client.Renew(ctx, l.key))
+	tooOld := hasCode(err, "member_too_old") || hasCode(err, "not_found")
+	if tooOld {
+		l.refusedAt.Store(&sent)
+	}
+
+	l.renewable.Store(err == nil)
+	return err == nil
+}
+
+// rewrite starts the TTL anew with a PUT, which works with every release that has expiry. It needs no idempotency key: a repetition does no
+// harm, and If-Match keeps it from bringing back a deleted key.
 func (l *Lease) rewrite(ctx context.Context) error {
 	sent := time.Now()
 	_, err := l.client.retry(ctx, l.put(Condition{"If-Match", "*"}))
+	return l.noteWrite(sent, err)
+}
+
+// noteWrite records what the result of a renewal says about the key, and returns this result.
+func (l *Lease) noteWrite(sent time.Time, err error) error {
 	switch {
 	case errors.Is(err, ErrCondition):
 		l.gone.Store(true)
@@ -205,6 +245,35 @@ func (l *Lease) rewrite(ctx context.Context) error {
 		l.written.Store(&sent)
 	}
 	return err
+}
+
+// watchDelay is the longest time before a holder begins to watch its key. A watch needs a connection of its own, which a short turn saves.
+const watchDelay = 100 * time.Millisecond
+
+// watchKey begins to watch the key of a holder, until the lease ends or the client is closed.
+func (l *Lease) watchKey() {
+	ctx, cancel := context.WithCancel(l.client.background.ctx)
+	context.AfterFunc(l.ctx, cancel)
+
+	wait := watchDelay - time.Duration(l.client.random.below(int64(watchDelay/2)))
+	l.watching.Go(func() { l.endIfRemoved(ctx, wait) })
+}
+
+// endIfRemoved ends the lease when another client removes its key. If the nodes refuse the watch, the next renewal finds the key gone.
+func (l *Lease) endIfRemoved(ctx context.Context, wait time.Duration) {
+	for ; ; wait = l.ttl / 3 {
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(wait):
+		}
+
+		_, err := l.client.awaitDelete(ctx, l.key)
+		if err == nil {
+			l.cancel(ErrLeaseLost)
+			return
+		}
+	}
 }
 
 // background owns the goroutines that outlive their calls.

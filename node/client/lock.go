@@ -26,7 +26,8 @@ var ErrLocked = errors.New("client: the lock is taken")
 // Before Lock returns an error, it leaves the queue, which takes at most Config.Attempt. If that fails, the outcome is Unknown, and the
 // client goes on trying until Close.
 //
-// The lock uses the keys that begin with name and a slash, and have no further slash. Any other key with such a name is an error.
+// The lock uses keys that begin with name and a slash, and have no further slash. It ignores other keys there, unless they look like its
+// own: they have a TTL, and their value is a JSON object with a version in the field "token".
 func (c *Client) Lock(ctx context.Context, name string, ttl time.Duration) (*Lease, error) {
 	return c.contend(ctx, bid{name: name, ttl: ttl, waits: true})
 }
@@ -39,6 +40,11 @@ func (c *Client) TryLock(ctx context.Context, name string, ttl time.Duration) (*
 // Elect is Lock with a text that others can read with Leader, such as the address of this candidate.
 func (c *Client) Elect(ctx context.Context, name, candidate string, ttl time.Duration) (*Lease, error) {
 	return c.contend(ctx, bid{name: name, candidate: candidate, ttl: ttl, waits: true})
+}
+
+// TryElect is Elect, but returns ErrLocked instead of waiting for another contender.
+func (c *Client) TryElect(ctx context.Context, name, candidate string, ttl time.Duration) (*Lease, error) {
+	return c.contend(ctx, bid{name: name, candidate: candidate, ttl: ttl})
 }
 
 // Leader returns the candidate that holds an election or a lock now, and its token. Without a candidate, the error is ErrNotFound. To
@@ -83,6 +89,7 @@ func (c *Client) contend(ctx context.Context, b bid) (*Lease, error) {
 		l := newLease(ctx, c, b)
 		err := l.acquire(ctx)
 		if err == nil {
+			l.watchKey()
 			return l, nil
 		}
 		lost := l.ctx.Err() != nil || errors.Is(err, ErrLeaseLost) || hasCode(err, forgotten)
@@ -103,6 +110,9 @@ func (b bid) refusal(ended error, holder contender) error {
 	e := &Error{locked: true, cause: ended, Message: fmt.Sprintf("the lock %q is taken; its holder has the token %d", b.name, holder.token)}
 	if ended != nil {
 		e.Message = fmt.Sprintf("%v while waiting for the lock %q, whose last known holder has the token %d", ended, b.name, holder.token)
+	}
+	if holder.candidate != "" {
+		e.Message += fmt.Sprintf(" and is %q", holder.candidate)
 	}
 	return e
 }
@@ -125,13 +135,15 @@ func (c contender) encode() []byte {
 func contenderOf(key string, v Value) (contender, bool) {
 	var stored struct {
 		Token *Version
-		Value string
-		First bool
+		Value any // a contender from another program must not be overlooked for the type of these two
+		First any
 	}
 	if json.Unmarshal(v.Data, &stored) != nil || stored.Token == nil || *stored.Token > v.Version || v.TTL == 0 {
 		return contender{}, false
 	}
-	return contender{key, cmp.Or(*stored.Token, v.Version), stored.Value, stored.First}, true
+
+	candidate, _ := stored.Value.(string)
+	return contender{key, cmp.Or(*stored.Token, v.Version), candidate, stored.First == true}, true
 }
 
 // queue returns the contenders, the holder first. It may need several pages. A page misses only keys that come or go meanwhile, and a new
@@ -149,12 +161,9 @@ func (c *Client) queue(ctx context.Context, name string) (queue []contender, err
 				continue // of another lock
 			}
 			next, ok := contenderOf(e.Key, e.Value)
-			if !ok {
-				return nil, &Error{Message: fmt.Sprintf(
-					"the key %q is no contender for the lock %q, because it lacks a TTL or a valid token; delete it, or choose another name",
-					e.Key, name)}
+			if ok {
+				queue = append(queue, next)
 			}
-			queue = append(queue, next)
 		}
 	}
 	slices.SortStableFunc(queue, func(a, b contender) int { return cmp.Compare(a.token, b.token) })
@@ -203,7 +212,8 @@ func (l *Lease) acquire(caller context.Context) error {
 	}
 }
 
-// awaitDelete returns when the key of a contender is gone, and reports whether this contender was certainly the first.
+// awaitDelete returns when the key of a contender is gone, and reports whether this contender was certainly the first. A key that was
+// overwritten with other data counts as gone, because it is no longer in the queue.
 //
 // It reads the key as long as it gets no watch. Later waiters may have all watches of the nodes, and keep them until this one is done.
 func (c *Client) awaitDelete(ctx context.Context, key string) (first bool, err error) {
@@ -222,10 +232,10 @@ func (c *Client) awaitDelete(ctx context.Context, key string) (first bool, err e
 			return false, nil
 		}
 		for _, change := range event.Changes {
-			if change.Deleted {
+			now, contends := contenderOf(key, change.Value)
+			if change.Deleted || !contends {
 				return first, nil
 			}
-			now, _ := contenderOf(key, change.Value)
 			first = now.first
 		}
 	}

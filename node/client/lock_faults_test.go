@@ -11,7 +11,6 @@ import (
 	"net/http/httptest"
 	"net/http/httputil"
 	"net/url"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -184,23 +183,58 @@ func TestTryLockRefusesATakenLockAndLeavesNoKey(t *testing.T) {
 	}
 }
 
-func TestAKeyThatNoContenderHasWrittenIsAnError(t *testing.T) {
+func TestAKeyThatNoContenderHasWrittenDoesNotBlockTheLock(t *testing.T) {
 	c, ctx := connect(t, exampleNode()), within(t)
 	for i, v := range []client.Value{
 		{Data: []byte(`{"name":"Ada"}`)}, {Data: []byte(`{"token":1}`)}, {Data: []byte(`null`), TTL: time.Hour},
 		{Data: []byte(`{"name":"Ada"}`), TTL: time.Hour}, {Data: []byte(`{"token":987654321}`), TTL: time.Hour},
+		{Data: []byte(`{"token":"secret"}`), TTL: time.Hour}, {Data: []byte(`monday`)},
 	} {
 		name := fmt.Sprint("users/", i)
 		if _, err := c.Put(ctx, name+"/profile", v); err != nil {
 			t.Fatal(err)
 		}
-		_, locking := c.Lock(ctx, name, time.Hour)
-		_, _, asking := c.Leader(ctx, name)
-		for _, err := range []error{locking, asking} {
-			if err == nil || !strings.Contains(err.Error(), name+`/profile" is no contender`) {
-				t.Errorf("beside %s with the TTL %v, the error is %v", v.Data, v.TTL, err)
-			}
+		lease, err := c.TryLock(ctx, name, time.Hour)
+		if err != nil {
+			t.Fatalf("beside %s with the TTL %v, the error is %v", v.Data, v.TTL, err)
 		}
+		_ = lease.Release(ctx)
+	}
+}
+
+func TestAContenderOfAnotherProgramCountsWhateverItsValueIs(t *testing.T) {
+	c, ctx := connect(t, exampleNode()), within(t)
+	if _, err := c.Put(ctx, "curl/x81f", client.Value{Data: []byte(`{"token":0,"value":{"port":1}}`), TTL: time.Hour}); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := c.TryLock(ctx, "curl", time.Hour); !errors.Is(err, client.ErrLocked) {
+		t.Errorf("got the error %v, want ErrLocked", err)
+	}
+}
+
+func TestAHolderLearnsBeforeItsNextRenewalThatItWasRemoved(t *testing.T) {
+	t.Parallel()
+	c, ctx := connect(t, exampleNode()), within(t)
+	for name, remove := range map[string]func(key string) client.Op{
+		"deleted":     func(key string) client.Op { return client.OpDelete(key) },
+		"overwritten": func(key string) client.Op { return client.OpPut(key, client.Value{Data: []byte("free")}) },
+	} {
+		lease, err := c.Lock(ctx, name, time.Hour)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := c.Txn(ctx, client.Txn{Then: []client.Op{remove(queueOf(t, name)[0].Key)}}); err != nil {
+			t.Fatal(err)
+		}
+
+		select {
+		case <-lease.Context().Done():
+		case <-ctx.Done():
+		}
+		if cause := context.Cause(lease.Context()); cause != client.ErrLeaseLost {
+			t.Errorf("the key was %s, and the context has the cause %v", name, cause)
+		}
+		_ = lease.Release(ctx)
 	}
 }
 

@@ -116,8 +116,9 @@ func renewedLock(t *testing.T, c *client.Client, name string) (*client.Lease, cl
 			t.Fatal(err)
 		}
 		ctx, cancel := context.WithTimeout(lease.Context(), time.Minute)
-		for event, err := range c.Watch(ctx, name+"/") {
-			if err != nil || slices.ContainsFunc(event.Changes, func(c client.Change) bool { return c.Value.Version > lease.Token() }) {
+		renewed := func(c client.Change) bool { return c.Renewed || c.Value.Version > lease.Token() }
+		for event, err := range c.WatchWith(ctx, client.WatchOptions{Prefix: name + "/", Renewals: true}) {
+			if err != nil || slices.ContainsFunc(event.Changes, renewed) {
 				break
 			}
 		}
@@ -222,8 +223,7 @@ func TestABadAddOrLockFailsAtOnce(t *testing.T) {
 	}
 	_, add := c.Add(ctx, "bad/text", 1)
 	_, short := c.Lock(ctx, "short", time.Millisecond)
-	_, foreign := c.Lock(ctx, "bad", time.Minute)
-	for _, err := range []error{add, short, foreign} {
+	for _, err := range []error{add, short} {
 		if client.OutcomeOf(err) != client.Failed || ctx.Err() != nil || strings.Count(err.Error(), "nothing was done") != 1 {
 			t.Errorf("got the error %v, want one before the deadline that says once that nothing was done", err)
 		}

@@ -1,0 +1,101 @@
+package client_test
+
+import (
+	"bufio"
+	"context"
+	"fmt"
+	"net"
+	"net/http"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"raftlab/node/client"
+)
+
+// lockNode is a node with one lock, which its first contender gets.
+type lockNode struct {
+	refusal atomic.Pointer[string] // status and body of the reply to a renewal
+	key     atomic.Pointer[string]
+	puts    atomic.Int32
+}
+
+func (n *lockNode) reply(r *http.Request) (status, body string) {
+	switch {
+	case r.Method == http.MethodPut:
+		n.puts.Add(1)
+		n.key.Store(new(strings.TrimPrefix(r.URL.Path, "/v1/kv/")))
+	case r.Method == http.MethodPost && n.refusal.Load() != nil:
+		status, body, _ = strings.Cut(*n.refusal.Load(), " ")
+		return status, body
+	case r.URL.Path == "/v1/watch":
+		return "403", ""
+	case r.URL.Query().Has("values"):
+		return "200", fmt.Sprintf(`{"keys":[{"key":%q,"etag":"7","ttl_ms":1,"content_type":"text/plain","value":"{\"token\":0}"}]}`, *n.key.Load())
+	}
+	return "200", "{}"
+}
+
+// hold keeps the lock in virtual time, for many TTLs.
+func (n *lockNode) hold(t *testing.T) {
+	t.Helper()
+	c, _ := client.New(client.Config{Nodes: []string{"n1:8000"}, Dial: func(context.Context, string, string) (net.Conn, error) {
+		near, far := net.Pipe()
+		go n.serve(far)
+		return near, nil
+	}})
+	defer c.Close()
+
+	lease, err := c.Lock(t.Context(), "job", 3*time.Second)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer lease.Release(t.Context())
+
+	select {
+	case <-lease.Context().Done():
+		t.Error("the lease was lost")
+	case <-time.After(2 * time.Minute):
+	}
+}
+
+func (n *lockNode) serve(conn net.Conn) {
+	defer conn.Close()
+	r, err := http.ReadRequest(bufio.NewReader(conn))
+	if err != nil {
+		return
+	}
+	_ = r.Body.Close() // reads the body
+
+	status, body := n.reply(r)
+	fmt.Fprintf(conn, "HTTP/1.1 %s\r\nRaft-Served-By: n1\r\nRaft-Index: 7\r\nConnection: close\r\n\r\n%s", status, body)
+}
+
+func TestALeaseWritesItsKeyOnlyOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var n lockNode
+		n.hold(t)
+		if n.puts.Load() != 1 {
+			t.Errorf("watchers were woken by %d writes", n.puts.Load())
+		}
+	})
+}
+
+func TestALeaseWritesItsKeyOnlyUntilTheClusterAllowsRenewals(t *testing.T) {
+	for _, refusal := range []string{`503 {"error":"member_too_old"}`, `404 {"error":"not_found"}`, `405 `} {
+		synctest.Test(t, func(t *testing.T) {
+			var n lockNode
+			var putsAfterUpgrade atomic.Int32
+			n.refusal.Store(&refusal)
+			time.AfterFunc(30*time.Second, func() { n.refusal.Store(nil) })
+			time.AfterFunc(100*time.Second, func() { putsAfterUpgrade.Store(n.puts.Load()) })
+
+			n.hold(t)
+			if more := n.puts.Load() - putsAfterUpgrade.Load(); more > 0 {
+				t.Errorf("%s: long after the upgrade, watchers were woken by %d more writes", refusal, more)
+			}
+		})
+	}
+}
