@@ -87,7 +87,7 @@ func (s *session) request(synopsis string, least, most int, do func(context.Cont
 
 // run parses a command line with `least` to `most` operands, and executes the command.
 func (s *session) run(synopsis string, least, most int, do func() error) error {
-	err := parseCommand(s.flags, s.takeOperands(), s.stdout, s.stderr)
+	err := s.parse()
 	switch {
 	case err != nil:
 		return err
@@ -108,6 +108,24 @@ func (s *session) run(synopsis string, least, most int, do func() error) error {
 		err = do()
 	}
 	return s.explain(err)
+}
+
+// parse reads the command line. Beside an operand, -h may be a key or a value from a variable of a script, so it must not end in success.
+func (s *session) parse() error {
+	flags := s.takeOperands()
+	if len(s.operands) == 0 {
+		return parseCommand(s.flags, flags, s.stdout, s.stderr)
+	}
+
+	const advice = "put -- before operands that begin with a dash"
+	err := parseCommand(s.flags, flags, io.Discard, s.stderr)
+	switch {
+	case errors.Is(err, flag.ErrHelp):
+		return misused("-h and --help allow no operand, so nothing was done; %s", advice)
+	case err != nil && s.dashes < 0:
+		return misused("%v; %s", err, advice)
+	}
+	return err
 }
 
 var flagWord = regexp.MustCompile(`^--?([a-zA-Z][^=]*)(=?)`)
