@@ -195,9 +195,8 @@ const warnEvery = 10 * time.Second
 func watchKeys(s *session) error {
 	s.printsJSON()
 	return s.run("PREFIX", 0, 1, func() error {
-		ctx, stop := signal.NotifyContext(s.ctx, syscall.SIGINT, syscall.SIGTERM)
+		ctx, stop := s.whileWanted()
 		defer stop()
-		context.AfterFunc(ctx, stop) // a second signal also ends a write that blocks
 		var warned time.Time
 		for event, err := range s.client.WatchWith(ctx, client.WatchOptions{Prefix: s.prefix()}) {
 			switch {
@@ -213,12 +212,39 @@ func watchKeys(s *session) error {
 				fmt.Fprintln(s.stderr, "raftd: the watch is up again")
 			}
 			err = s.printEvent(event)
-			if err != nil {
+			if errors.Is(err, syscall.EPIPE) {
+				return nil
+			} else if err != nil {
 				return err
 			}
 		}
 		return nil
 	})
+}
+
+// whileWanted returns a context that ends at SIGTERM, or when the reader of the output has ended, as grep -m1 does. Both are a normal end
+// of a watch.
+//
+// SIGINT keeps its default action, so that Ctrl-C also ends a script (see signalError). But a script starts its background steps with
+// SIGINT ignored (bash(1), SIGNALS), and such a watch must not stay behind.
+func (s *session) whileWanted() (ctx context.Context, stop func()) {
+	signal.Ignore(syscall.SIGPIPE)
+	ending := []os.Signal{syscall.SIGTERM}
+	if signal.Ignored(syscall.SIGINT) {
+		ending = append(ending, syscall.SIGINT)
+	}
+	ctx, stop = signal.NotifyContext(s.ctx, ending...)
+
+	go func() {
+		defer stop() // a second signal also ends a write that blocks
+		for ctx.Err() == nil && !readerHasEnded(s.stdout) {
+			select {
+			case <-ctx.Done():
+			case <-time.After(100 * time.Millisecond):
+			}
+		}
+	}()
+	return ctx, stop
 }
 
 func (s *session) printEvent(event client.Event) error {
