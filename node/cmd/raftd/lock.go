@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"os/signal"
 	"strconv"
+	"strings"
 	"syscall"
 	"time"
 
@@ -24,13 +25,16 @@ const (
 
 // locker executes raftd lock. It avoids what users of `consul lock` have reported: an election does not end the command (consul#1162), a
 // holder that is cut off stops by its own clock (consul#985, #1843), and no signal or shell leaves a process behind (consul#2022, #2489).
+//
+// The job is the command with the processes that it starts. The lock is held until the job is gone.
 type locker struct {
 	*session
 	ttl, grace time.Duration
 	noWait     bool
 	signals    chan os.Signal
 
-	interrupted bool // a Ctrl-C has ended the command, and has reached no other process
+	interrupted bool // raftd lock must die of SIGINT, as flock does, whatever the command has made of this signal
+	ctrlC       bool // a Ctrl-C has reached only the process group of the command
 }
 
 func lockAndRun(s *session) error {
@@ -38,7 +42,7 @@ func lockAndRun(s *session) error {
 	s.flags.DurationVar(&l.ttl, "ttl", 15*time.Second, "how long the lock outlasts a holder that has died or is cut off")
 	s.flags.DurationVar(&s.timeout, "timeout", 0, "how long to wait for the lock (default for ever, or 10s with --no-wait)")
 	s.flags.BoolVar(&l.noWait, "no-wait", false, "give up if the lock is taken")
-	s.flags.DurationVar(&l.grace, "grace", 10*time.Second, "time between SIGTERM and SIGKILL for processes that outlive the command")
+	s.flags.DurationVar(&l.grace, "grace", 10*time.Second, "how long processes may outlive the command before SIGTERM, and then before SIGKILL")
 	return s.run("NAME -- COMMAND ARGS...", 2, math.MaxInt, l.run)
 }
 
@@ -53,32 +57,54 @@ func (l *locker) run() error {
 	case l.grace < 0:
 		return misused("--grace %v must not be negative", l.grace)
 	}
+
 	name, words := l.operands[0], l.operands[2-l.dashes:]
-	_, err := exec.LookPath(words[0]) // a mistake shows before the wait
-	if err != nil {
+	path, err := exec.LookPath(words[0])            // a mistake shows before the wait
+	if err != nil && !errors.Is(err, exec.ErrDot) { // as for a shell, PATH may name the current directory
 		return cannotRun(err)
 	}
+
+	notifyUnlessIgnored(l.signals)
+	err = l.runLocked(name, path, words)
+	l.passInterrupt()
+	signal.Stop(l.signals)
+
+	for len(l.signals) > 0 { // these have come during the release
+		l.interrupted = <-l.signals == syscall.SIGINT || l.interrupted
+	}
+	if l.interrupted {
+		return signalError{syscall.SIGINT, err}
+	}
+	return err
+}
+
+// notifyUnlessIgnored leaves a signal ignored, as under nohup, so that the command inherits this.
+func notifyUnlessIgnored(signals chan<- os.Signal) {
 	for _, s := range forwarded {
-		if !signal.Ignored(s) { // as under nohup; the command inherits this
-			signal.Notify(l.signals, s)
+		if !signal.Ignored(s) {
+			signal.Notify(signals, s)
 		}
 	}
-	defer l.passInterrupt()
-	defer signal.Stop(l.signals)
-	g, err := startGuard()
-	if err != nil {
-		return err
-	}
-	defer g.dismiss()
+}
+
+func (l *locker) runLocked(name, path string, words []string) error {
 	lease, err := l.await(name)
 	if err != nil {
 		return err
 	}
 	defer l.release(lease)
-	command := exec.Command(words[0], words[1:]...)
-	command.Stdin, command.Stdout, command.Stderr = os.Stdin, os.Stdout, os.Stderr
-	command.Env = append(os.Environ(), lockNameVariable+"="+name, lockTokenVariable+"="+strconv.FormatUint(uint64(lease.Token()), 10))
-	return l.supervise(command, lease, g)
+
+	environment := append(os.Environ(), lockNameVariable+"="+name, lockTokenVariable+"="+strconv.FormatUint(uint64(lease.Token()), 10))
+	return l.supervise(path, words, environment, lease)
+}
+
+// holderName tells an operator where to find this process.
+func holderName() string {
+	machine, err := os.Hostname()
+	if err != nil {
+		machine = "an unknown machine"
+	}
+	return fmt.Sprintf("process %d on %s", os.Getpid(), strings.ToValidUTF8(machine, "?"))
 }
 
 // cannotRun returns the exit codes of a shell.
@@ -94,9 +120,9 @@ const patience = 5 * time.Second
 
 // await waits for the lock. A signal that would end the command ends the wait (consul#4439).
 func (l *locker) await(name string) (lease *client.Lease, err error) {
-	acquire := l.client.Lock
+	acquire := l.client.Elect
 	if l.noWait {
-		acquire = l.client.TryLock
+		acquire = l.client.TryElect
 	}
 	if l.noWait && l.timeout == 0 {
 		l.timeout = 2 * patience
@@ -110,7 +136,7 @@ func (l *locker) await(name string) (lease *client.Lease, err error) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		lease, err = acquire(ctx, name, l.ttl)
+		lease, err = acquire(ctx, name, holderName(), l.ttl)
 	}()
 	defer time.AfterFunc(patience, func() { l.warnIfDown(ctx, name) }).Stop()
 	for {
@@ -129,7 +155,7 @@ func (l *locker) await(name string) (lease *client.Lease, err error) {
 			if lease != nil {
 				l.release(lease)
 			}
-			return nil, exitError{code: 128 + int(s.(syscall.Signal))}
+			return nil, signalError{signal: s.(syscall.Signal)}
 		}
 	}
 }

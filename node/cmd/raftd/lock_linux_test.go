@@ -67,22 +67,28 @@ func TestASignalEndsACommandThatIsStopped(t *testing.T) {
 		return ""
 	})
 	_ = cmd.Process.Signal(syscall.SIGTERM)
-	if end, code := next(), exitCode(cmd); end != "" || code != 128+int(syscall.SIGTERM) {
-		t.Errorf("got the line %q and the code %d, want the end and 143", end, code)
+	if line, end := next(), ending(cmd); line != "" || end != "signal: terminated" {
+		t.Errorf("got the line %q and %s, want no line and SIGTERM", line, end)
 	}
 }
 
-// As the first process of a container, raftd lock becomes the parent of what its command leaves behind.
-func TestAGroupHasEndedIfOnlyOwnZombiesAreLeft(t *testing.T) {
-	orphan := exec.Command("true")
-	orphan.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	if err := orphan.Start(); err != nil {
-		t.Fatal(err)
-	}
-	await(t, func() string {
-		if hasProcesses(orphan.Process.Pid) {
-			return "the group still has a process"
+func TestCtrlCEndsTheScriptAroundACommandOfRaftd(t *testing.T) {
+	t.Parallel()
+	nodes := cluster(t, 1)
+	const job = `sh -c 'echo ready; exec sleep 600'`
+	for _, line := range []string{
+		`lock pipe -- ` + job,
+		`lock file -- ` + job + ` </dev/null`,
+		`lock trap -- sh -c 'trap "exit 0" INT; echo ready; while :; do sleep 1; done'`,
+		`lock lent -- sh -c 'trap "exit 1" INT; until pgrep -g $$ cat >/dev/null; do :; done; echo ready >&3; while :; do sleep 1; done' 3>&1 >&0`,
+		`lock behind --grace 1h -- sh -c '(echo ready; exec sleep 600) & wait'`,
+		`watch`,
+	} {
+		shell, keyboard, next := atTerminal(t, nodes, `exec bash -c '"$0" "$@"; echo went on' "$0" `+line)
+		next()
+		fmt.Fprint(keyboard, "\x03")
+		if end := ending(shell); end != "signal: interrupt" {
+			t.Errorf("after Ctrl-C, the script around raftd %s ended with %s", line, end)
 		}
-		return ""
-	})
+	}
 }

@@ -4,9 +4,7 @@ package main
 
 import (
 	"errors"
-	"io"
 	"os"
-	"os/exec"
 
 	"raftlab/node/client"
 )
@@ -15,11 +13,7 @@ var errNoGroups = errors.New("raftd lock needs process groups, which this system
 
 var forwarded []os.Signal
 
-type guard struct{}
-
-func endsWait(os.Signal) bool                                    { return true }
-func startGuard() (*guard, error)                                { return nil, errNoGroups }
-func runGuard(io.Reader) error                                   { return errNoGroups }
-func (*guard) dismiss()                                          {}
-func (*locker) passInterrupt()                                   {}
-func (*locker) supervise(*exec.Cmd, *client.Lease, *guard) error { return errNoGroups }
+func endsWait(os.Signal) bool                                             { return true }
+func runGuard([]string) error                                             { return errNoGroups }
+func (*locker) passInterrupt()                                            {}
+func (*locker) supervise(string, []string, []string, *client.Lease) error { return errNoGroups }

@@ -36,8 +36,83 @@ func exitCode(cmd *exec.Cmd) int {
 	return cmd.ProcessState.ExitCode()
 }
 
+// ending waits for a process, and returns a text such as "exit status 7" or "signal: interrupt". It kills the process after a minute.
+func ending(cmd *exec.Cmd) string {
+	defer time.AfterFunc(time.Minute, func() { _ = cmd.Process.Kill() }).Stop()
+	_ = cmd.Wait()
+	return cmd.ProcessState.String()
+}
+
 // stubborn has a child, and both ignore SIGTERM.
 const stubborn = `trap '' TERM; sleep 600 & READY; wait`
+
+// afterCommand lets a background step of a script wait until the script has ended.
+const afterCommand = `while kill -0 $$ 2>/dev/null; do sleep 0.01; done`
+
+func TestAProcessThatOutlivesTheCommandFinishesUnderTheLock(t *testing.T) {
+	t.Parallel()
+	script := `(` + afterCommand + `; "$0" lock --no-wait job -- true 2>/dev/null; echo $?) &`
+	cmd := asClient(t, cluster(t, 1), "lock", "job", "--grace", "1h", "--", "sh", "-c", script, program)
+	next := output(t, cmd)
+	if line, end := next(), ending(cmd); line != strconv.Itoa(exitLocked) || end != "exit status 0" {
+		t.Errorf("got the line %q and %s; want the code of a taken lock, and the status 0", line, end)
+	}
+}
+
+func TestLockSaysWhichSignalsItSendsAfterTheGrace(t *testing.T) {
+	t.Parallel()
+	cmd := asClient(t, cluster(t, 1), "lock", "job", "--grace", "10ms", "--", "sh", "-c", `trap '' TERM; sleep 600 & exit 7`)
+	next := output(t, cmd)
+	first, second := next(), next()
+	if end := ending(cmd); !strings.Contains(first, "sent SIGTERM") || !strings.Contains(second, "sent SIGKILL") || end != "exit status 7" {
+		t.Errorf("got the lines %q and %q, and %s", first, second, end)
+	}
+}
+
+func TestAJobThatIsCutOffAfterItsCommandDoesNotEndInSuccess(t *testing.T) {
+	t.Parallel()
+	script := `(` + afterCommand + `; "$0" delete "$("$0" list job/)"; exec sleep 600) &`
+	cmd := asClient(t, cluster(t, 1), "lock", "job", "--ttl", "1h", "--grace", "1h", "--", "sh", "-c", script, program)
+	output(t, cmd)
+	if end := ending(cmd); end != fmt.Sprint("exit status ", exitLost) {
+		t.Errorf("got %s, want the code %d", end, exitLost)
+	}
+}
+
+func TestASignalOfTheCommandToItsParentReachesLock(t *testing.T) {
+	t.Parallel()
+	cmd, _, _, _ := holding(t, cluster(t, 1), "1h", `READY; kill $PPID; exec sleep 600`)
+	if end := ending(cmd); end != "signal: terminated" {
+		t.Errorf("got %s, want SIGTERM", end)
+	}
+}
+
+func TestTheRefusalNamesTheProcessAndTheMachineOfTheHolder(t *testing.T) {
+	t.Parallel()
+	nodes := cluster(t, 1)
+	holder, _, _, _ := holding(t, nodes, "1h", stubborn)
+	machine, _ := os.Hostname()
+	said, _ := asClient(t, nodes, "lock", "--no-wait", "job", "--", "true").CombinedOutput()
+	if want := fmt.Sprintf("process %d on %s", holder.Process.Pid, machine); !strings.Contains(string(said), want) {
+		t.Errorf("the refusal is %q, and lacks %q", said, want)
+	}
+}
+
+func TestAScriptWithoutAFirstLineGetsItsArgumentsAndDescriptors(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	if err := os.WriteFile(filepath.Join(dir, "job"), []byte(`printf '[%s]' "$@" >&3`), 0o700); err != nil {
+		t.Fatal(err)
+	}
+
+	// The shell copies the file, because a child of this process may still have it open for writing, which would cause ETXTBSY (execve(2)).
+	shell := exec.CommandContext(t.Context(), "sh", "-c", `cp job copy; PATH=. "$0" lock job -- copy "$@" 3>&1`, program, "a b", "", "\xff")
+	shell.Dir = dir
+	shell.Env = asClient(t, cluster(t, 1)).Env
+	if said, err := shell.CombinedOutput(); string(said) != "[a b][][\xff]" {
+		t.Errorf("got %q and the error %v", said, err)
+	}
+}
 
 func TestTheCommandAndItsChildrenEndIfLockIsKilled(t *testing.T) {
 	cmd, _, _, next := holding(t, cluster(t, 1), "1h", stubborn)
@@ -49,10 +124,10 @@ func TestTheCommandAndItsChildrenEndIfLockIsKilled(t *testing.T) {
 
 func TestLockPassesASignalOnAndReleasesAfterTheLastProcess(t *testing.T) {
 	nodes := cluster(t, 1)
-	cmd, _, _, next := holding(t, nodes, "1h", `trap 'echo got; exit 7' USR1; (trap '' USR1; READY; exec sleep 600) & wait`)
+	cmd, _, _, next := holding(t, nodes, "1h", `trap 'echo got; exit 7' USR1; (trap '' USR1; READY; `+afterCommand+`; echo last) & wait`)
 	_ = cmd.Process.Signal(syscall.SIGUSR1)
-	if line, end, code := next(), next(), exitCode(cmd); line != "got" || end != "" || code != 7 {
-		t.Errorf("got the lines %q and %q, and the code %d; want got, the end, and 7", line, end, code)
+	if line, last, code := next(), next(), exitCode(cmd); line != "got" || last != "last" || code != 7 {
+		t.Errorf("got the lines %q and %q, and the code %d; want got, last, and 7", line, last, code)
 	}
 	if out, err := asClient(t, nodes, "lock", "--no-wait", "job", "--", "true").CombinedOutput(); err != nil {
 		t.Errorf("the lock is not free: %v: %s", err, out)
@@ -62,13 +137,17 @@ func TestLockPassesASignalOnAndReleasesAfterTheLastProcess(t *testing.T) {
 func TestASignalEndsTheWaitAndLeavesNoKey(t *testing.T) {
 	nodes := cluster(t, 1)
 	holding(t, nodes, "1h", stubborn)
-	waiter := asClient(t, nodes, "lock", "job", "--", "true")
-	output(t, waiter)
 	keys := func() int { return strings.Count(nodes[0].ask(200, "GET", "/v1/kv?prefix=job/", ""), `"key"`) }
-	await(t, func() string { return strings.Repeat("the waiter has no key", 2-keys()) })
-	_ = waiter.Process.Signal(syscall.SIGTERM)
-	if code := exitCode(waiter); code != 128+int(syscall.SIGTERM) || keys() != 1 {
-		t.Errorf("the waiter has the exit code %d, and the lock has %d keys; want 143 and 1", code, keys())
+	for s, want := range map[syscall.Signal]string{
+		syscall.SIGTERM: "signal: terminated", syscall.SIGINT: "signal: interrupt", syscall.SIGQUIT: "exit status 131",
+	} {
+		waiter := asClient(t, nodes, "lock", "job", "--", "true")
+		output(t, waiter)
+		await(t, func() string { return strings.Repeat("the waiter has no key", 2-keys()) })
+		_ = waiter.Process.Signal(s)
+		if end := ending(waiter); end != want || keys() != 1 {
+			t.Errorf("the waiter has ended with %s, and the lock has %d keys; want %s and 1", end, keys(), want)
+		}
 	}
 }
 
@@ -91,7 +170,7 @@ func TestTheCommandEndsIfOnlyLockIsSuspended(t *testing.T) {
 	_ = cmd.Process.Signal(syscall.SIGSTOP)
 	await(t, func() string {
 		state, _ := exec.Command("ps", "-o", "stat=", "-p", strconv.Itoa(group)).Output()
-		if !strings.HasPrefix(strings.TrimSpace(string(state)), "Z") { // the suspended parent cannot reap it
+		if len(state) > 0 {
 			return fmt.Sprintf("the command has the state %q", state)
 		}
 		return ""

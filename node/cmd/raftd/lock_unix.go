@@ -6,12 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"os"
-	"os/exec"
 	"os/signal"
-	"runtime"
 	"slices"
-	"syscall"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -19,100 +17,195 @@ import (
 	"raftlab/node/client"
 )
 
-// forwarded are the signals that raftd lock passes on to the process group of its command. The first four also end a wait for the lock.
+// forwarded are the signals that raftd lock passes on. The first four end a wait for the lock, and go to the whole job. The others mean
+// something else to each program, so they go only to the process group of the command.
 var forwarded = []os.Signal{unix.SIGTERM, unix.SIGINT, unix.SIGHUP, unix.SIGQUIT, unix.SIGUSR1, unix.SIGUSR2, unix.SIGALRM, unix.SIGWINCH}
 
 func endsWait(s os.Signal) bool { return slices.Contains(forwarded[:4], s) }
 
-// supervise runs the command in a process group of its own, and returns when this group has ended. The group gets SIGTERM when the context
-// of the lease ends, a tenth of the TTL before the lease can expire, and SIGKILL half way through this time.
-func (l *locker) supervise(command *exec.Cmd, lease *client.Lease, g *guard) error {
-	runtime.LockOSThread() // see dieWithParent
-	defer runtime.UnlockOSThread()
-	tty := openTerminal()
-	tty.lent = lendsAtOnce()
-	command.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Foreground: tty.lent}
-	dieWithParent(command.SysProcAttr)
+// supervisor decides which signals a job gets, and when.
+//
+// The job gets SIGTERM when the context of the lease ends, a tenth of the TTL before the lease can expire, and SIGKILL half way through
+// this time. Processes that outlive the command get SIGTERM after --grace, and SIGKILL after twice this time.
+type supervisor struct {
+	*locker
+	lease    *client.Lease
+	margin   time.Duration // between SIGKILL and the expiry of the lease
+	guard    *guard
+	tty      *terminal
+	warnings io.Writer // never blocks, because the supervisor must stop the job in time
+
+	got    map[unix.Signal]bool // the signals that raftd lock has passed on to the whole job
+	asks   bool                 // the command is stopped until it gets the terminal
+	lost   bool                 // the lease has ended
+	result error                // of the command; nil while it runs
+
+	next unix.Signal      // the job gets this signal
+	due  <-chan time.Time // at this time
+	told unix.Signal      // the last signal about which raftd lock has warned
+}
+
+// supervise runs the command in a process group of its own, and returns when the job is gone.
+func (l *locker) supervise(path string, words, environment []string, lease *client.Lease) error {
+	warnings := newLogWriter(l.stderr, slog.New(slog.DiscardHandler))
+	defer warnings.Close()
+	s := &supervisor{locker: l, lease: lease, margin: l.ttl / 20, tty: openTerminal(), warnings: warnings, got: map[unix.Signal]bool{}}
+	defer s.tty.close()
+
 	signal.Notify(make(chan os.Signal, 1), unix.SIGTSTP, unix.SIGTTIN, unix.SIGPIPE) // this process must go on renewing
-	err := command.Start()
+	s.tty.lent = lendsAtOnce()
+
+	var err error
+	s.guard, err = startGuard(newOrder(path, words, s.tty.lent, s.deadline()), environment)
 	if err != nil {
-		tty.close(0)
-		return cannotRun(err)
+		s.tty.takeBack(0)
+		return err
 	}
-	group, margin := command.Process.Pid, l.ttl/20
-	defer tty.close(group)
-	defer unix.Kill(-group, unix.SIGKILL)
-	g.allow(group, lease.Expires().Add(-margin))
-	exited, asks := make(chan unix.WaitStatus, 1), make(chan struct{}, 1)
-	go func() { exited <- awaitExit(group, asks) }()
-	ticks := time.NewTicker(min(margin, time.Second))
+	defer s.tty.takeBack(s.guard.job.group)
+	s.tty.observe(s.guard.job.group)
+
+	signal.Ignore(unix.SIGTTOU) // a warning must not stop this process; only now, because the command would inherit this
+	return s.awaitJob()
+}
+
+func (s *supervisor) deadline() time.Time { return s.lease.Expires().Add(-s.margin) }
+
+func (s *supervisor) awaitJob() error {
+	statuses := make(chan unix.WaitStatus)
+	go s.guard.follow(statuses, s.warnings)
+
+	ticks := time.NewTicker(min(s.margin, time.Second))
 	defer ticks.Stop()
-	var result error
-	var kill <-chan time.Time
-	var asked, signaled bool
-	for lost, running := lease.Context().Done(), true; running || hasProcesses(group); {
-		asked = asked && !tty.lend(group)
-		select {
-		case s := <-l.signals:
-			_ = unix.Kill(-group, s.(syscall.Signal)) // the group may have ended
-			if endsWait(s) {
-				signaled = true
-				_ = unix.Kill(-group, unix.SIGCONT) // a stopped process would not get it
-			}
-		case <-asks:
-			asked = true
-		case <-ticks.C:
-			g.allow(group, lease.Expires().Add(-margin))
-		case <-lost:
-			lost, kill = nil, time.After(min(margin, time.Until(lease.Expires())-margin))
-			_ = unix.Kill(-group, unix.SIGTERM)
-		case <-kill:
-			_ = unix.Kill(-group, unix.SIGKILL)
-			if !survives(func() error { return unix.Kill(-group, 0) }, min(margin, time.Second)) {
-				return l.outcome(result, running, lease)
-			}
-			if lost == nil { // until then, this process keeps the lock for them
-				return exitError{exitLost, fmt.Errorf("the lock %q was lost, but the process group %d still runs as another user; "+
-					"stop it, and put sudo before raftd lock", l.operands[0], group)}
-			}
-		case status := <-exited:
-			running, result = false, l.outcome(exitError{code: codeOf(status)}, true, lease)
-			l.interrupted = status.Signal() == unix.SIGINT && !signaled && foreground(tty.fd) == group
-			if lost != nil {
-				kill = time.After(l.grace)
-				_ = unix.Kill(-group, unix.SIGTERM)
-			}
-			ticks.Reset(min(margin, 20*time.Millisecond)) // nothing else tells when the group is empty
-		}
-	}
-	return result
-}
 
-// outcome replaces the result of a command that was still running when its lease ended.
-func (l *locker) outcome(result error, running bool, lease *client.Lease) error {
-	if running && lease.Context().Err() != nil {
-		return exitError{exitLost, fmt.Errorf("the lock %q was lost, so the command was stopped", l.operands[0])}
-	}
-	return result
-}
-
-// awaitExit tells `asks` when the command needs the terminal. It undoes Ctrl-Z, which would leave the terminal to a stopped holder.
-func awaitExit(pid int, asks chan<- struct{}) unix.WaitStatus {
+	leaseEnds := s.lease.Context().Done()
 	for {
-		var status unix.WaitStatus
-		_, err := unix.Wait4(pid, &status, unix.WUNTRACED, nil)
-		switch stop := status.StopSignal(); {
-		case errors.Is(err, unix.EINTR):
-		case err != nil:
-			return exitFailure << 8 // the status of this exit code
-		case status.Exited(), status.Signaled():
-			return status
-		case stop == unix.SIGTSTP:
-			_ = unix.Kill(-pid, unix.SIGCONT)
-		case stop == unix.SIGTTIN, stop == unix.SIGTTOU:
-			asks <- struct{}{}
+		s.asks = s.asks && !s.tty.lend(s.guard.job.group)
+
+		select {
+		case received := <-s.signals:
+			s.forward(received.(unix.Signal))
+		case <-ticks.C:
+			s.guard.allow(s.deadline())
+		case <-leaseEnds:
+			leaseEnds = nil
+			s.lost = true
+			s.schedule(unix.SIGKILL, min(s.margin, time.Until(s.deadline())))
+			_ = s.guard.job.stop(unix.SIGTERM) // the job may have ended
+		case <-s.due:
+			err := s.escalate()
+			if err != nil {
+				return err
+			}
+		case status, remains := <-statuses:
+			if !remains {
+				return s.outcome()
+			}
+			s.noteStatus(status)
 		}
 	}
+}
+
+func (s *supervisor) schedule(next unix.Signal, after time.Duration) {
+	s.next = next
+	s.due = time.After(after)
+}
+
+func (s *supervisor) forward(received unix.Signal) {
+	if !endsWait(received) {
+		if s.result == nil {
+			_ = unix.Kill(-s.guard.job.group, received) // the command may have just ended
+		}
+		return
+	}
+
+	s.got[received] = true
+	s.interrupted = s.interrupted || received == unix.SIGINT
+	err := s.guard.job.stop(received)
+
+	cutsRemains := s.result != nil && err == nil
+	if cutsRemains {
+		s.result = signalError{signal: received}
+		s.hurry(received)
+	}
+}
+
+// noteStatus handles a stop or the end of the command. It undoes Ctrl-Z, which would leave the terminal to a stopped holder.
+func (s *supervisor) noteStatus(status unix.WaitStatus) {
+	switch stop := status.StopSignal(); {
+	case hasEnded(status):
+		s.noteEnd(status)
+	case stop == unix.SIGTSTP:
+		_ = unix.Kill(-s.guard.job.group, unix.SIGCONT)
+	case stop == unix.SIGTTIN, stop == unix.SIGTTOU:
+		s.asks = true
+	}
+}
+
+// noteEnd gives the remaining processes time to finish. A filter such as the gzip in `tee >(gzip)` always ends after the command.
+func (s *supervisor) noteEnd(status unix.WaitStatus) {
+	cause := status.Signal()
+	gotInterrupt := s.tty.sawInterrupt() || cause == unix.SIGINT
+	s.ctrlC = gotInterrupt && !s.got[unix.SIGINT] && foreground(s.tty.fd) == s.guard.job.group
+	s.interrupted = s.interrupted || s.ctrlC
+	s.asks = false
+	s.tty.takeBack(s.guard.job.group) // a further Ctrl-C must reach processes outside this group
+
+	s.result = exitError{code: codeOf(status)}
+	if !s.lost {
+		s.schedule(unix.SIGTERM, s.grace)
+	}
+	if s.got[cause] {
+		s.result = signalError{signal: cause}
+		s.hurry(cause)
+	} else if s.ctrlC && cause == unix.SIGINT {
+		s.hurry(cause)
+	}
+}
+
+// hurry shortens the wait for the remaining processes, which have got a signal to end.
+func (s *supervisor) hurry(sent unix.Signal) {
+	switch {
+	case s.next != unix.SIGTERM:
+	case sent == unix.SIGTERM: // a second one might break off their cleaning up
+		s.schedule(unix.SIGKILL, s.grace)
+	case sent == unix.SIGINT, sent == unix.SIGQUIT: // the background steps of a script ignore these two (bash(1), SIGNALS)
+		s.schedule(unix.SIGTERM, min(s.grace, time.Second))
+	}
+}
+
+// escalate sends the signal that is due. It returns an error if the wait for the job has no more use.
+func (s *supervisor) escalate() error {
+	job := s.guard.job
+	sent := s.next
+	err := job.stop(sent)
+
+	isNews := !s.lost && sent != s.told && !errors.Is(err, unix.ESRCH)
+	if isNews {
+		s.told = sent
+		fmt.Fprintf(s.warnings, "raftd: warning: sent %s to processes that outlive the command; if they need more time, raise --grace (%v)\n",
+			unix.SignalName(sent), s.grace)
+	}
+
+	switch {
+	case sent == unix.SIGTERM:
+		s.schedule(unix.SIGKILL, s.grace)
+	case !s.lost: // a process may belong to another user, so this process keeps the lock for it
+		s.schedule(unix.SIGKILL, time.Second)
+	case survives(job.kill, min(s.margin, time.Second)):
+		return exitError{exitLost, fmt.Errorf("the lock %q was lost, but a process of the command (process group %d) still runs as "+
+			"another user; stop it, and put sudo before raftd lock", s.operands[0], job.group)}
+	default:
+		return s.outcome()
+	}
+	return nil
+}
+
+// outcome replaces the result of a command whose job was still running when its lease ended.
+func (s *supervisor) outcome() error {
+	if s.lease.Context().Err() != nil {
+		return exitError{exitLost, fmt.Errorf("the lock %q was lost, so the command was stopped", s.operands[0])}
+	}
+	return s.result
 }
 
 // codeOf returns the exit code as a shell does.
@@ -123,76 +216,13 @@ func codeOf(status unix.WaitStatus) int {
 	return status.ExitStatus()
 }
 
-// hasProcesses first reaps the orphans of the group, which become children of raftd lock if it is the first process of a container.
-func hasProcesses(group int) bool {
-	for reaped := 1; reaped > 0; {
-		reaped, _ = unix.Wait4(-group, nil, unix.WNOHANG, nil)
-	}
-	return !errors.Is(unix.Kill(-group, 0), unix.ESRCH)
-}
-
-// survives reports whether a group that has got SIGKILL still has processes of another user after a while. `probe` sends the signal 0,
-// which fails with EPERM if the caller may signal none of the processes (kill(2)).
-func survives(probe func() error, wait time.Duration) bool {
+// survives reports whether a job still has processes of another user after a while. `kill` sends SIGKILL, which fails with EPERM for
+// such a process (kill(2)).
+func survives(kill func() error, wait time.Duration) bool {
 	ticks := time.NewTicker(5 * time.Millisecond)
 	defer ticks.Stop()
-	for end := time.Now().Add(wait); !errors.Is(probe(), unix.ESRCH) && time.Now().Before(end); {
+	for end := time.Now().Add(wait); !errors.Is(kill(), unix.ESRCH) && time.Now().Before(end); {
 		<-ticks.C
 	}
-	return errors.Is(probe(), unix.EPERM)
-}
-
-// guard is a second process, which kills the process group of the command if raftd lock is killed or suspended.
-type guard struct {
-	process *exec.Cmd
-	orders  io.WriteCloser
-}
-
-func startGuard() (*guard, error) {
-	self, err := os.Executable()
-	g := &guard{process: exec.Command(self, guardCommand)}
-	g.process.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // a signal to the group of raftd lock must not reach it
-	if err == nil {
-		g.orders, err = g.process.StdinPipe()
-	}
-	if err == nil {
-		err = g.process.Start()
-	}
-	if err != nil {
-		return nil, fmt.Errorf("start the process that guards the command: %w", err)
-	}
-	return g, nil
-}
-
-// allow lets the group run until the given time. Without a guard, raftd lock still ends the group itself.
-func (g *guard) allow(group int, until time.Time) {
-	fmt.Fprintln(g.orders, group, until.UnixNano())
-}
-
-func (g *guard) dismiss() {
-	_ = g.process.Process.Kill()
-	_ = g.process.Wait() // reports the signal
-}
-
-// runGuard is the main function of a guard. It kills the group when the last order runs out, or its input ends.
-func runGuard(orders io.Reader) error {
-	signal.Ignore(forwarded...) // a service manager sends its signal to all processes
-	var expiry *time.Timer
-	for kill := func() {}; ; {
-		var group int
-		var until int64
-		_, err := fmt.Fscanln(orders, &group, &until)
-		if err != nil || group <= 1 {
-			kill()
-			return nil
-		}
-		if expiry != nil {
-			expiry.Stop()
-		}
-		kill = func() {
-			_ = unix.Kill(-group, unix.SIGKILL)
-			os.Exit(exitOK) // another group may get this number later
-		}
-		expiry = time.AfterFunc(time.Until(time.Unix(0, until)), kill)
-	}
+	return errors.Is(kill(), unix.EPERM)
 }

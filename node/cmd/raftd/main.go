@@ -89,7 +89,7 @@ func run(args []string, stdout, stderr io.Writer) int {
 	case "lock":
 		err = lockAndRun(newSession(command, args, stdout, stderr))
 	case guardCommand:
-		err = runGuard(os.Stdin)
+		err = runGuard(args)
 	case "help":
 		err = serve([]string{"--help"}, stdout, stderr)
 	default:
@@ -103,6 +103,10 @@ func run(args []string, stdout, stderr io.Writer) int {
 func report(err error, stderr io.Writer) int {
 	if err == nil || errors.Is(err, flag.ErrHelp) {
 		return exitOK
+	}
+	if caught := (signalError{}); errors.As(err, &caught) {
+		report(caught.err, stderr)
+		return caught.die()
 	}
 	exit := exitError{code: exitFailure}
 	if errors.As(err, &exit) && exit.err == nil {
