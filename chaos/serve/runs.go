@@ -16,6 +16,7 @@ import (
 	"strings"
 	"time"
 
+	"raftlab/chaos/internal/search/hunt"
 	"raftlab/chaos/report"
 	"raftlab/linearizability"
 )
@@ -79,6 +80,19 @@ func (s *Server) list() ([]listed, error) {
 	return all, err
 }
 
+// hunts returns the path of the summary of each hunt, the newest first. A hunt has no page, and keeps its runs in its own directory.
+func (s *Server) hunts() (summaries []string) {
+	entries, _ := os.ReadDir(s.config.Runs) // list reports the error
+	for _, e := range slices.Backward(entries) {
+		summary := filepath.Join(s.config.Runs, e.Name(), hunt.PageFile)
+		_, missing := os.Lstat(summary)
+		if e.IsDir() && missing == nil {
+			summaries = append(summaries, summary)
+		}
+	}
+	return summaries
+}
+
 // trend contains the latest runs with the same scenario, system, backend and planted bug, the oldest first.
 type trend struct {
 	Title string
@@ -121,7 +135,7 @@ func (s *Server) index(w http.ResponseWriter, r *http.Request) {
 	})
 	respond(w, "runs", map[string]any{
 		"Runs": shown, "All": len(all), "Counts": counts, "Verdict": verdict, "Words": words, "Directory": s.config.Runs, "Live": s.config.Live != nil,
-		"Error": err, "Trends": trends(shown), "Starter": s.config.Starter, "CSS": style,
+		"Hunts": s.hunts(), "Error": err, "Trends": trends(shown), "Starter": s.config.Starter, "CSS": style,
 	})
 }
 

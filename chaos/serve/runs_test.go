@@ -43,6 +43,22 @@ func put(t *testing.T, path, text string) {
 	}
 }
 
+func TestAFolderWithAHuntNamesItsSummary(t *testing.T) {
+	t.Parallel()
+	runs := t.TempDir()
+	summary := filepath.Join(runs, "20260101-000000-hunt-7", "summary.md")
+	if err := os.Mkdir(filepath.Dir(summary), 0o755); err != nil {
+		t.Fatal(err)
+	}
+	put(t, summary, "# FAIL")
+
+	w := httptest.NewRecorder()
+	New(Config{Runs: runs, Loopback: true}).ServeHTTP(w, httptest.NewRequest("GET", "http://localhost:8090/", nil))
+	if _, body, _ := strings.Cut(w.Body.String(), "<body>"); strings.Contains(body, "no runs") || !strings.Contains(body, summary) {
+		t.Errorf("the page is\n%s", body)
+	}
+}
+
 func TestTheListOfRunsNamesPlantedBugsAndShowsVerdictsOverTime(t *testing.T) {
 	runs := t.TempDir()
 	for i, verdict := range []string{"PASS", "FAIL", "PASS"} {
