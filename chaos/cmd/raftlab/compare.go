@@ -31,7 +31,8 @@ func otherSystem(flags *pflag.FlagSet) map[string]string {
 
 // compare executes a plan against another system, and then against its own, and prints the verdicts of both. The keys of `changes`
 // are the flags that select the other system. With untilFail, it ends when the other system fails.
-func compare(ctx context.Context, stdout io.Writer, original *launch.Plan, changes map[string]string, count int, untilFail bool) error {
+// The output of the tries goes to `report`.
+func compare(ctx context.Context, stdout, report io.Writer, original *launch.Plan, changes map[string]string, count int, untilFail bool) error {
 	other, err := original.With(changes)
 	if err != nil {
 		return err
@@ -40,7 +41,7 @@ func compare(ctx context.Context, stdout io.Writer, original *launch.Plan, chang
 	for _, flag := range slices.Sorted(maps.Keys(changes)) {
 		name += " --" + flag + " " + changes[flag]
 	}
-	return comparePlans(ctx, stdout, original, other, name[1:], count, untilFail, func(p launch.Plan) (chaos.Result, error) { return execute(ctx, io.Discard, &p) })
+	return comparePlans(ctx, stdout, original, other, name[1:], count, untilFail, func(p launch.Plan) (chaos.Result, error) { return execute(ctx, report, &p) })
 }
 
 // comparePlans does the work of compare. `name` is that of the other system, and `do` executes one try.

@@ -30,7 +30,7 @@ type former struct {
 	schedule schedule.Schedule
 	settings launch.Settings
 	judged   chaos.Result
-	varied   bool          // the nodes get further arguments or variables
+	varied   bool          // the nodes get further arguments or variables, or another time limit
 	stopAt   time.Duration // zero: never
 }
 
@@ -82,7 +82,7 @@ func replayCommand(stdout io.Writer) *cobra.Command {
 	var count int
 	var untilFail, ordinary bool
 	var out, nodeArgs, nodeEnv string
-	var stopAt time.Duration
+	var stopAt, converge time.Duration
 	c := &cobra.Command{
 		Use:   "replay RUN",
 		Short: "Repeat a run with the same faults, and count how often it fails",
@@ -109,25 +109,41 @@ whether a fix has helped. The exit code is then that of the other system, or 2 i
 			if err := cmp.Or(f.vary(ordinary, nodeArgs, nodeEnv), f.stop(stopAt, len(changes) > 0)); err != nil {
 				return err
 			}
+			if c.Flags().Changed("converge-within") {
+				if err := within("converge-within", converge, time.Millisecond, 24*time.Hour); err != nil {
+					return err
+				}
+				f.settings.Bounds.Converge = converge
+				f.varied = true
+			}
 			p, err := f.again(out)
-			switch {
-			case err != nil:
+			if err != nil {
 				return err
-			case len(changes) == 0 && f.settings.Virtual():
-				return replayExactly(ctx, stdout, f, p)
-			case len(changes) == 0:
-				return repeat(ctx, stdout, io.Discard, p, count, untilFail)
-			case !c.Flags().Changed("count") && !f.settings.Virtual(): // in virtual time, each try would be the same
+			}
+
+			// In virtual time, each try would be the same. A try of an application takes minutes, and most of its failures repeat.
+			if len(changes) > 0 && !c.Flags().Changed("count") && !f.settings.Virtual() && !p.Application() {
 				count = comparedTries
 			}
-			return compare(ctx, stdout, p, changes, count, untilFail)
+
+			fmt.Fprintln(stdout, f.announcement())
+			report, done := showWaits(stdout, waitsGap)
+			defer done()
+			switch {
+			case len(changes) > 0:
+				return compare(ctx, stdout, report, p, changes, count, untilFail)
+			case f.settings.Virtual():
+				return replayExactly(ctx, stdout, report, f, p)
+			}
+			return repeat(ctx, stdout, report, p, count, untilFail)
 		},
 	}
-	c.Flags().IntVar(&count, "count", 1, fmt.Sprintf("number of tries; %d of each system if there are two, except in virtual time", comparedTries))
+	c.Flags().IntVar(&count, "count", 1, fmt.Sprintf("number of tries; %d of each system if there are two, except in virtual time and for an application", comparedTries))
 	c.Flags().BoolVar(&ordinary, "ordinary", false, "try a run from virtual time with ordinary builds, in containers or as local processes")
 	c.Flags().StringVar(&nodeArgs, "node-args", "", "in virtual time, add these `arguments` to each node, such as '--log-level debug'")
 	c.Flags().StringVar(&nodeEnv, "node-env", "", "in virtual time, add these `variables` to each node, such as LOG=debug")
 	c.Flags().DurationVar(&stopAt, "stop-at", 0, "in virtual time, end the run at this time after the start of the cluster, and write the stacks of the running nodes to their logs")
+	c.Flags().DurationVar(&converge, "converge-within", 0, "time limit for a recovery (default: that of the run)")
 	c.Flags().String("system", "", "compare with this system: a folder, a variant such as .:fixed, or a name from raftlab list systems")
 	c.Flags().String("binary", "", "compare with this program of a node")
 	c.Flags().String("image", "", "compare with this image of a node")

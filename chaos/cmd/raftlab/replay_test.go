@@ -3,10 +3,12 @@ package main
 import (
 	"context"
 	"encoding/json"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"raftlab/chaos"
@@ -80,6 +82,7 @@ func TestReplayNeedsAVerdictAndShrinkNeedsAFailure(t *testing.T) {
 		{"replay " + t.TempDir(), "is not the directory of a finished run"},
 		{"replay " + dir + " --count 0", "--count 0 must be from 1"},
 		{"replay " + dir + " --stop-at 1s", "--stop-at is for a run with --backend virtual"},
+		{"replay " + dir + " --converge-within 0s", "--converge-within 0s must be from"},
 		{"replay " + hunted, "is a hunt, not a run"},
 		{"report " + hunted, "its summary is " + filepath.Join(hunted, "summary.md")},
 		{"check " + hunted, "is a hunt, not a run"},
@@ -118,6 +121,21 @@ func TestAReplayHasTheTimeLimitsOfTheOriginalRun(t *testing.T) {
 	if again := replay.Command(); !strings.Contains(again, "--leader-within 1m0s") {
 		t.Errorf("the command that replays a run with --leader-within 1m is %q, want the same flag", again)
 	}
+}
+
+func TestAReplayShowsWhatItsTryWaitsFor(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		var said strings.Builder
+		report, done := showWaits(&said, waitsGap)
+		fmt.Fprint(report, "healed #1\nstill waiting for db, at most 30s\n")
+		time.Sleep(waitsGap + time.Second) // in the bubble
+		done()
+
+		if want := "   10s  still waiting for db, at most 30s\n"; said.String() != want {
+			t.Errorf("the replay has printed %q, want %q", said.String(), want)
+		}
+	})
 }
 
 func TestAnInterruptedShrinkKeepsTheResultOfAnEarlierOne(t *testing.T) {

@@ -59,8 +59,8 @@ func (f former) again(out string) (*launch.Plan, error) {
 }
 
 // replayExactly repeats a run in virtual time once, and says whether it was the same.
-func replayExactly(ctx context.Context, stdout io.Writer, f former, p *launch.Plan) error {
-	result, err := execute(ctx, io.Discard, p)
+func replayExactly(ctx context.Context, stdout, report io.Writer, f former, p *launch.Plan) error {
+	result, err := execute(ctx, report, p)
 	if result.Dir == "" {
 		return err
 	}
@@ -74,7 +74,7 @@ func replayExactly(ctx context.Context, stdout io.Writer, f former, p *launch.Pl
 	case f.varied && result.Digest == before.Digest:
 		fmt.Fprintln(stdout, "the clients recorded the same history, but the further arguments or variables have changed what the nodes did")
 	case f.varied:
-		fmt.Fprintln(stdout, "another run, because of the further arguments or variables; if the failure is gone, search for it again with raftlab hunt and these flags")
+		fmt.Fprintln(stdout, "another run, because of the further arguments, variables or limits; if the failure is gone, search for it again with raftlab hunt and these flags")
 	default:
 		fmt.Fprintln(stdout, "another run, although the program is the same; raftlab run names the first difference of a seed that fails")
 	}

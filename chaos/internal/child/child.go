@@ -3,9 +3,9 @@ package child
 
 import (
 	"context"
+	"io"
 	"os"
 	"os/exec"
-	"strings"
 	"time"
 )
 
@@ -20,6 +20,13 @@ func Metered(ctx context.Context, meter *time.Duration) context.Context {
 	return context.WithValue(ctx, meterKey{}, meter)
 }
 
+type outputKey struct{}
+
+// Followed returns a context with which Run copies the output of the program to a writer, while the program runs.
+func Followed(ctx context.Context, output io.Writer) context.Context {
+	return context.WithValue(ctx, outputKey{}, output)
+}
+
 // Run executes this program with the arguments and with additional variables, and returns the last line that it has printed. If ctx ends,
 // Run interrupts the program, which heals all faults before it exits.
 func Run(ctx context.Context, arguments []string, variables ...string) (last string, err error) {
@@ -31,10 +38,17 @@ func Run(ctx context.Context, arguments []string, variables ...string) (last str
 	command.Env = append(os.Environ(), variables...)
 	command.Cancel = func() error { return command.Process.Signal(os.Interrupt) }
 	command.WaitDelay = closingMax
-	said, err := command.CombinedOutput()
+
+	var said LastLine
+	command.Stdout = &said
+	if output, ok := ctx.Value(outputKey{}).(io.Writer); ok {
+		command.Stdout = io.MultiWriter(&said, output)
+	}
+	command.Stderr = command.Stdout
+
+	err = command.Run()
 	if meter, ok := ctx.Value(meterKey{}).(*time.Duration); ok && command.ProcessState != nil {
 		*meter += command.ProcessState.UserTime() + command.ProcessState.SystemTime()
 	}
-	lines := strings.Split(strings.TrimSpace(string(said)), "\n")
-	return lines[len(lines)-1], err
+	return said.String(), err
 }
