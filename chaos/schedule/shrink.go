@@ -19,11 +19,14 @@ type Candidate struct {
 }
 
 func (c Candidate) String() string {
-	nodes := ""
+	text := humanize.Count(len(c.Schedule.Events), "fault")
 	if c.Nodes > 0 {
-		nodes = humanize.Count(c.Nodes, "node") + ", "
+		text += ", " + humanize.Count(c.Nodes, "node")
 	}
-	return fmt.Sprintf("%s, %s%s, %v", humanize.Count(len(c.Schedule.Events), "fault"), nodes, humanize.Count(c.Clients, "client"), c.Schedule.End)
+	if c.Clients > 0 {
+		text += ", " + humanize.Count(c.Clients, "client")
+	}
+	return fmt.Sprintf("%s, %v", text, c.Schedule.End)
 }
 
 // Loaded returns the schedule with the clients of the candidate. The same share of them queries only the leader.

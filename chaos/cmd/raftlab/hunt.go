@@ -21,7 +21,6 @@ import (
 
 	"raftlab/chaos"
 	"raftlab/chaos/internal/child"
-	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/launch"
 	"raftlab/chaos/internal/search/hunt"
 	"raftlab/chaos/internal/search/swarm"
@@ -117,7 +116,8 @@ func (h *huntOptions) register() *pflag.FlagSet {
 	s.BoolVar(&h.UntilFail, "until-fail", false, "end when the first finding is confirmed and shrunk")
 	s.IntVar(&h.Runs, "count", 0, "end after this number of drawn runs (default: no limit)")
 	s.DurationVar(&h.CPU, "cpu", 0, "in virtual time: draw no run after the runs have used this CPU time, without the first one, which builds")
-	s.IntVar(&h.Parallel, "parallel", 0, "number of runs at a time, or of pods with --kubernetes (default: depends on the cores)")
+	s.IntVar(&h.Parallel, "parallel", 0, "number of runs at a time, or of pods with --kubernetes (default: depends on the cores and the memory)")
+	s.Var(&h.Shard, "shard", "try only this part of the list of an application, such as 2/4 in the second of four CI jobs")
 	s.StringVar(&h.seedText, "seed", "", "seed of the first run (default: a random number, which is printed)")
 	s.StringVar(&h.out, "out", "runs", "directory in which the directory of the hunt is made")
 	s.BoolVar(&h.dryRun, "dry-run", false, "print what would be tried, and the first --count schedules, without building or running anything")
@@ -154,6 +154,9 @@ func (h *huntOptions) plan(run launch.Flags, own *pflag.FlagSet) (*launch.Plan, 
 	if own.Changed("cpu") && !p.Virtual() {
 		return nil, usage("--cpu needs --backend virtual, because the lab cannot count the CPU time of other nodes")
 	}
+	if own.Changed("shard") && !p.Application() {
+		return nil, usage("--shard divides the list of an application; the hunts of a cluster differ by their --seed")
+	}
 	if own.Changed("parallel") {
 		err = cmp.Or(err, within("parallel", h.Parallel, 1, launch.CountMax))
 	}
@@ -184,6 +187,13 @@ func (h *huntOptions) do(stdout io.Writer, p *launch.Plan) error {
 		length += fmt.Sprintf(" or %v of CPU time", h.CPU)
 	}
 	fmt.Fprintf(stdout, "hunt    %s  seed=%d  for %s  in %s\n", p.Subject(), h.Seed, length, h.Dir)
+	h.Unseen = space.List
+	if p.Application() {
+		for _, line := range p.Outline(ctx, h.out) {
+			fmt.Fprintf(stdout, "plan    %s\n", line)
+		}
+	}
+
 	var summary hunt.Summary
 	if h.image != "" {
 		summary, err = h.inParts(ctx, stdout, p)
@@ -222,13 +232,14 @@ func (h *huntOptions) here(ctx context.Context, stdout io.Writer, p *launch.Plan
 		return hunt.Summary{}, err
 	}
 	defer built.Close()
-	if h.Parallel == 0 {
-		// In real time, a run waits for elections and timeouts most of the time.
-		h.Parallel = runtime.GOMAXPROCS(0)
-		if !p.Virtual() && !p.HasLoad() {
-			h.Parallel += (h.Parallel + 1) / 2
-		}
+
+	if h.Parallel == 0 && p.Application() {
+		gauge := hunt.StartGauge(os.DirFS("/"))
+		defer gauge.Stop()
+		h.Room = func() (int, string) { return gauge.Copies(usualParallel(p), runtime.GOMAXPROCS(0), !p.Virtual()) }
 	}
+	h.Parallel = cmp.Or(h.Parallel, usualParallel(p))
+
 	h.Overloaded = hunt.Overloaded
 	if p.Cover {
 		h.Packages = p.GoPackages
@@ -246,6 +257,9 @@ func (h *huntOptions) here(ctx context.Context, stdout io.Writer, p *launch.Plan
 		if first && r.Dir != "" && r.Verdict != chaos.Pass && !r.Interrupted { // the nodes may have the wrong arguments
 			for _, line := range p.CommandLines() {
 				h.Say("node    " + line)
+			}
+			if p.Virtual() && p.Application() {
+				h.Say("virtual time may be the cause; if the project works in containers, hunt without --backend virtual")
 			}
 		}
 		return r, err
@@ -281,6 +295,15 @@ func (h *huntOptions) here(ctx context.Context, stdout io.Writer, p *launch.Plan
 		return space, exclusive, errors.Join(err, launch.MarkPrepared(built.Path()))
 	}
 	return h.Run(ctx)
+}
+
+// usualParallel returns the number of runs at a time that the cores allow. In real time, a run mostly waits for elections and timeouts.
+func usualParallel(p *launch.Plan) int {
+	cores := runtime.GOMAXPROCS(0)
+	if p.Virtual() || p.HasLoad() {
+		return cores
+	}
+	return cores + (cores+1)/2
 }
 
 // replayOrdinary repeats a run from virtual time once, with ordinary builds.
@@ -320,35 +343,4 @@ func (h *huntOptions) command(file string) string {
 		words[i] = launch.Quoted(word)
 	}
 	return strings.Join(words, " ")
-}
-
-// print is the dry run. It refuses what the first run of the hunt would refuse.
-func (h *huntOptions) print(ctx context.Context, stdout io.Writer, p *launch.Plan, space *swarm.Space) error {
-	err := launch.CheckOut(h.out)
-	if err == nil && h.image == "" { // the programs of pods are in their image
-		err = p.CheckPrograms(ctx)
-	}
-	if err != nil {
-		return err
-	}
-	if space.Nameless && space.Application == nil {
-		nodes := humanize.Count(len(space.Clusters[0]), "node")
-		fmt.Fprintf(stdout, "# This assumes %s. A hunt learns the real ones from its first run.\n", nodes)
-	}
-	fmt.Fprintf(stdout, "# for: %v\n", h.lasts)
-	fmt.Fprintf(stdout, "# faults: %s\n", humanize.List(space.Kinds()))
-	if space.Application == nil {
-		fmt.Fprintf(stdout, "# workloads: %s\n", humanize.List(space.Workloads))
-	}
-	for _, gap := range space.Gaps {
-		fmt.Fprintf(stdout, "# not tried: %s: %s\n", gap.What, gap.Why)
-	}
-	runs := space.List(h.Seed)
-	for n := range uint64(cmp.Or(h.Runs, 3)) {
-		runs = append(runs, space.Draw(h.Seed+n))
-	}
-	for _, run := range runs[:cmp.Or(h.Runs, len(runs))] {
-		fmt.Fprintf(stdout, "\n# %s\n%s", run.About, run.Schedule)
-	}
-	return nil
 }

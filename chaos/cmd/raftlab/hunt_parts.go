@@ -52,7 +52,7 @@ const (
 
 // inParts runs the hunt as a campaign.
 func (h *huntOptions) inParts(ctx context.Context, stdout io.Writer, p *launch.Plan) (hunt.Summary, error) {
-	if p.Adopted() {
+	if p.Adopted() || p.Application() {
 		return hunt.Summary{}, usage("--kubernetes starts new nodes in the pods of the hunt, so it is not possible with a compose project or with --selector")
 	}
 	h.Parallel = cmp.Or(h.Parallel, 4)

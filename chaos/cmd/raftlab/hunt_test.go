@@ -21,6 +21,8 @@ func TestAHuntRefusesWrongOptionsInOneLineBeforeItStarts(t *testing.T) {
 		"--for 1s":                    "--for 1s must be from 10s",
 		"--count 0":                   "--count 0 must be from 1",
 		"--parallel 0":                "--parallel 0 must be from 1",
+		"--shard 5/4":                 "use a form such as 2/4",
+		"--shard 1/4":                 "--shard divides the list of an application",
 		"--seed x":                    `--seed "x" is not a whole number`,
 		"--faults crsh":               `--faults: fault "crsh" is not known; did you mean crash?`,
 		"--faults reorder":            "no fault is possible: reorder: ",
@@ -94,6 +96,45 @@ func TestTheDryRunOfAHuntWithOneNodeHasNoPartition(t *testing.T) {
 	said := huntWithFields(t, "nodes: a", "--faults", "pause,partition")
 	if !strings.Contains(said, "assumes 1 node.") || !strings.Contains(said, "# faults: pause\n") {
 		t.Errorf("want one node and only pauses:\n%s", said)
+	}
+}
+
+// dryHuntOfApplication returns the head of a dry run in an application that builds its folder, which has these further files.
+func dryHuntOfApplication(t *testing.T, files map[string]string, args ...string) string {
+	t.Helper()
+	dir := t.TempDir()
+	files["compose.yaml"] = "services: {api: {build: .}, db: {image: x}}\n" +
+		"x-raftlab: {load: {api: ./buy.sh}, always: {charged once: {db: ./check.sh}}}\n"
+	files["Dockerfile"] = "FROM scratch\nCOPY . /\n"
+	files["docker"] = "#!/bin/sh\necho 'services: {api: {}, db: {}}'\n"
+	for name, text := range files {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o700); err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	t.Setenv("PATH", dir+":"+os.Getenv("PATH"))
+	t.Setenv("DOCKER_HOST", "unix://"+filepath.Join(dir, "no-engine"))
+	ran := call(t, append([]string{"hunt", "--system", dir, "--dry-run", "--out", filepath.Join(dir, "runs")}, args...)...)
+	head, _, _ := strings.Cut(ran.stdout, "\n\n")
+	return head + ran.stderr
+}
+
+func TestThePlanOfAnApplicationNamesItsServicesLoadInvariantsAndMinutes(t *testing.T) {
+	head := dryHuntOfApplication(t, map[string]string{}, "--parallel", "1")
+	for _, want := range []string{"services: api, db", "load: api: ./buy.sh", "invariants: charged once", "has 2 entries and needs about 2 min"} {
+		if !strings.Contains(head, want) {
+			t.Errorf("want %q in\n%s", want, head)
+		}
+	}
+}
+
+func TestThePlanWarnsIfABuildWouldReceiveTheResults(t *testing.T) {
+	for ignored, want := range map[string]bool{"other\n": true, "runs\n": false} {
+		head := dryHuntOfApplication(t, map[string]string{".dockerignore": ignored})
+		if strings.Contains(head, "add this folder to .dockerignore") != want {
+			t.Errorf("with %q in .dockerignore:\n%s", ignored, head)
+		}
 	}
 }
 

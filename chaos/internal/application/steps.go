@@ -19,6 +19,14 @@ type Step struct {
 	First, Last int    // numbers of its faults
 }
 
+// String returns a name that is the same in each hunt, such as "kill at db".
+func (s Step) String() string {
+	if s.Target == "" {
+		return "faults at several services"
+	}
+	return s.Name + " at " + s.Target
+}
+
 // Has reports whether a fault belongs to the step.
 func (s Step) Has(number int) bool { return s.First <= number && number <= s.Last }
 
@@ -50,6 +58,10 @@ func (r *Record) Steps(events []schedule.Event) (steps []Step) {
 
 func (r *Record) describe(events []schedule.Event) (target, name string) {
 	server := r.serviceOf(events[0].Fault.Target)
+	if server == "" && len(events) == 1 { // such as `crash all`
+		return string(events[0].Fault.Target), nameOf(events[0])
+	}
+
 	target = server
 	var names []string
 	for _, e := range events {
@@ -81,7 +93,8 @@ func nameOf(e schedule.Event) string {
 	case e.Fault.Kind == fault.Partition:
 		name = "cut"
 	}
-	if e.For >= time.Minute {
+	// A connection is reset only once. A long reset merely waits longer for its use.
+	if e.For >= time.Minute && e.Fault.Kind != fault.Reset {
 		return "long " + name
 	}
 	return name

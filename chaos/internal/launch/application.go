@@ -140,7 +140,11 @@ func (p *Plan) shownBy(calm *verdict.Result) *application.Record {
 	if calm != nil && calm.Application != nil {
 		return calm.Application
 	}
-	r := &application.Record{Load: applicationOf("", p.adapter.folder).Load, Unlinked: "a hunt learns them from its first run"}
+	system := applicationOf("", p.adapter.folder)
+	r := &application.Record{Load: system.Load, Unlinked: "a hunt learns them from its runs"}
+	for _, rule := range system.Rules {
+		r.Invariants = append(r.Invariants, application.Invariant{Rule: rule})
+	}
 	nodes := p.NodeNames()
 	if len(nodes) == 0 { // the command `prepare` may have to write a file of the project first
 		nodes = []string{"service"}

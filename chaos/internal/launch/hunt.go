@@ -111,6 +111,7 @@ func (p *Plan) Space(calm *verdict.Result, only string) (*swarm.Space, error) {
 	}
 	if p.Application() {
 		s.Application, s.Workloads = p.shownBy(calm), nil
+		s.Unseen = calm == nil
 	}
 	var gaps []swarm.Gap
 	s.Alternatives, gaps, err = p.alternatives()

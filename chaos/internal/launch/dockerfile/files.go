@@ -38,6 +38,16 @@ func openContext(dir string) (*buildContext, error) {
 	return &buildContext{filepath.Clean(dir), ignored}, nil
 }
 
+// Sends reports whether a build with the context `dir` receives this file or folder. Both paths are absolute.
+func Sends(dir, file string) bool {
+	relative, err := filepath.Rel(dir, file)
+	if err != nil || !filepath.IsLocal(relative) {
+		return false
+	}
+	context, err := openContext(dir)
+	return err == nil && !context.ignores(file) // the build reports a wrong .dockerignore
+}
+
 // glob returns the files of this machine that a source of COPY names.
 func (c *buildContext) glob(source string) []string {
 	found, _ := fs.Glob(os.DirFS(c.dir), path.Join(".", path.Clean("/"+source))) // an invalid pattern matches nothing

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/application"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/verdict"
 	"raftlab/harness"
@@ -26,6 +27,7 @@ type Symptom struct {
 	Check  verdict.Check
 	Kind   string // a pattern such as missed-event, or the message of an assertion; empty for the check as a whole
 	Reason string
+	Title  string         // says what has failed, in the same words in each run; only the checks of an application have one
 	Moment verdict.Moment // zero if the run does not show when it began
 }
 
@@ -79,7 +81,11 @@ func currentKind(s Symptom) string {
 // symptomsOf splits a failed check. The evidence of a result is that of the first one, because the checkers of the history come first.
 func symptomsOf(c verdict.Check, r verdict.Result, first bool) (symptoms Failure) {
 	whole := Symptom{Check: c, Reason: c.Name + ": " + c.Reason}
+	title := titleOf(c.Name, r.Application)
 	switch {
+	case title != "":
+		whole.Title = title
+		whole.Reason = title + ": " + c.Reason
 	case c.Name == verdict.AssertionsCheck && len(r.Violated) > 0:
 		return kindsOf(c, r.Violated)
 	case c.Name == verdict.PanicsCheck || c.Name == verdict.ServerErrorsCheck:
@@ -102,6 +108,30 @@ func symptomsOf(c verdict.Check, r verdict.Result, first bool) (symptoms Failure
 		return Failure{{Check: c, Kind: string(linearizability.LostWrite), Reason: whole.Reason}, whole}
 	}
 	return Failure{whole}
+}
+
+// titleOf says that a check of an application has failed. The name of such a check says what should hold, so "jobs are done: 17" would
+// read as the opposite of the truth.
+func titleOf(check string, a *application.Record) string {
+	if a == nil {
+		return ""
+	}
+	for _, invariant := range a.Invariants {
+		if invariant.Name == check {
+			return `the invariant "` + humanize.Printable(check) + `" is violated`
+		}
+	}
+
+	for _, trouble := range a.Troubles() {
+		switch {
+		case trouble.Check() != check:
+		case trouble.Symptom == application.LoadFails:
+			return "the load of " + trouble.Service + " does not succeed again"
+		default:
+			return trouble.Service + " does not work again"
+		}
+	}
+	return ""
 }
 
 func kindsOf[K ~string](c verdict.Check, reasons map[K]string) (symptoms Failure) {

@@ -28,15 +28,22 @@ func (s *Summary) conclude() {
 	}
 	tried := fmt.Sprintf("%s with %s and %s", humanize.Count(judged, "run"), humanize.Count(proven, "proven fault"),
 		humanize.Count(s.Operations, "operation"))
+	unfinished := ""
+	few := s.Pace.OutOfTime && judged < fewRuns
 	if s.Table != nil {
-		tried = fmt.Sprintf("%s with %s", humanize.Count(judged, "run"), humanize.Count(proven, "proven fault"))
+		tried = humanize.Count(judged, "run") + "; " + s.Table.extent(s.Findings)
+		unfinished = s.Table.unfinished()
+		few = false // one run has many entries
 	}
+
 	s.Verdict = verdict.Unknown
 	switch {
 	case confirmed > 0 && proven == 0: // the faults of a run that never recovers are not counted
 		s.Verdict, s.Reason = verdict.Fail, humanize.Count(confirmed, "finding")+" in "+humanize.Count(judged, "run")
 	case confirmed > 0:
 		s.Verdict, s.Reason = verdict.Fail, humanize.Count(confirmed, "finding")+" in "+tried
+	case slices.ContainsFunc(s.Findings, (*Finding).ofVirtualTime):
+		s.Verdict, s.Reason = verdict.Environment, useContainers
 	case s.GaveUp:
 		s.Verdict, s.Reason = verdict.Environment,
 			fmt.Sprintf("the hunt ended early, because %d runs in a row could not be executed", brokenMax)
@@ -48,6 +55,8 @@ func (s *Summary) conclude() {
 		s.Reason = "a run failed again alone: " + excuses[cmp.Or(s.Findings[0].Excuse, overloaded)]
 	case len(s.Findings) > 0 && !s.Findings[0].dismissed():
 		s.Reason = "clients waited too long in a run, and the hunt could not repeat this run often enough"
+	case unfinished != "":
+		s.Reason = unfinished + "; no finding in " + tried
 	case proven == 0:
 		s.Reason = "no run with a proven fault was judged; give the hunt more time with --for"
 	case unjudged >= judged:
@@ -61,10 +70,13 @@ func (s *Summary) conclude() {
 		s.Verdict, s.Reason = verdict.Pass, s.passed(tried, unjudged)
 	}
 	s.Reason = strings.Join(append([]string{s.Reason}, s.excused()...), "; ")
-	if pace := s.Pace.String(); s.Verdict != verdict.Fail && s.Pace.OutOfTime && judged < fewRuns && pace != "" {
+
+	if pace := s.Pace.String(); few && s.Verdict != verdict.Fail && pace != "" {
 		s.Reason += "; the hunt judged few runs: " + pace
 	}
 }
+
+const useContainers = "the application fails in virtual time without any fault, but not in containers; hunt without --backend virtual"
 
 // ended returns the number of runs that had the time to end, with the run without faults.
 func (s *Summary) ended() (runs int) {
@@ -79,7 +91,7 @@ func (s *Summary) passed(tried string, unjudged int) string {
 	reason := "no finding in " + tried
 	types := len(s.kinds(func(n Injections) bool { return n.Proven > 0 }))
 	if share := fmt.Sprintf("%d of %d possible types of faults proven", types, len(s.Faults)); s.Table != nil {
-		reason = s.Table.passed(reason)
+		reason += "; " + s.Table.covers()
 	} else if 2*types < len(s.Faults) {
 		reason = "weak evidence, with only " + share + ": " + reason
 	} else if types < len(s.Faults) {
@@ -108,7 +120,7 @@ func (s *Summary) excused() (parts []string) {
 	for _, f := range s.Findings {
 		if f.dismissed() {
 			dismissed += f.Runs
-		} else if !f.Confirmed() {
+		} else if !f.Confirmed() && !f.ofVirtualTime() {
 			open += f.Runs
 		}
 	}
@@ -134,7 +146,7 @@ func (s *Summary) excused() (parts []string) {
 // weight puts first the finding that decides the verdict. Pack keeps that one.
 func (f *Finding) weight() int {
 	switch {
-	case f.Safety:
+	case f.Safety && f.Confirmed():
 		return 4
 	case f.Confirmed():
 		return 3

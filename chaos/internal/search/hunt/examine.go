@@ -17,6 +17,29 @@ const repetitionsMax = 3
 // examine finds out whether a finding repeats, and searches for a smaller run that fails too.
 func (s *state) examine(ctx context.Context, f *Finding) {
 	s.tell(fmt.Sprintf("violation %d is now repeated and shrunk; after Ctrl-C, the summary still has it", f.Number))
+	if !s.guess(ctx, f) {
+		s.repeatAndShrink(ctx, f)
+	}
+
+	s.mu.Lock()
+	f.final = true
+	s.tell(fmt.Sprintf("violation %d %s", f.Number, f.repetitions()))
+	s.merge()
+	s.mu.Unlock()
+
+	s.tryOrdinary(ctx, f)
+
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.busy--
+	s.save()
+	found := s.UntilFail && f.Confirmed()
+	if found || f.ofVirtualTime() { // without faults, each further run would fail too
+		s.end()
+	}
+}
+
+func (s *state) repeatAndShrink(ctx context.Context, f *Finding) {
 	// The record of a run proves a wrong answer, and in virtual time the first smaller run proves that it repeats.
 	proven := s.space.Virtual && f.Safety
 	if !proven || f.OnlyOrdinary {
@@ -30,19 +53,6 @@ func (s *state) examine(ctx context.Context, f *Finding) {
 	}
 	if proven && s.affords(f.first.elapsed) {
 		s.repeat(ctx, f)
-	}
-	s.mu.Lock()
-	f.final = true
-	s.tell(fmt.Sprintf("violation %d %s", f.Number, f.repetitions()))
-	s.merge()
-	s.mu.Unlock()
-	s.tryOrdinary(ctx, f)
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.busy--
-	s.save()
-	if s.UntilFail && f.Confirmed() {
-		s.end()
 	}
 }
 
@@ -139,6 +149,7 @@ func (s *state) examined(o *outcome, f *Finding) {
 		s.summary.addUndecided(string(verdict.Unknown), o)
 	}
 	s.tell(s.file(o, o.failure, f)...)
+	s.tell(o.notes...)
 	s.release(o)
 }
 

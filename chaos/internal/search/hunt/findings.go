@@ -21,6 +21,8 @@ package hunt
 //     excused is an excused wait too. A run with any other excused check is only tried again alone: see retryExcused.
 //  7. The hunt fails if a finding is confirmed, and passes only if all are dismissed. Its last line counts the failed runs that it has
 //     excused.
+//  8. If an application fails in virtual time without any fault, and passes in containers, the lab is to blame. This is no finding, and
+//     the hunt ends with ENVIRONMENT.
 
 import (
 	"fmt"
@@ -76,6 +78,10 @@ type Finding struct {
 	// With has the commands and the settings that the schedule names.
 	With []string `json:"with,omitempty"`
 
+	// Entries has the steps of an application that may be to blame, such as "kill at db". Faultless means that it fails without any.
+	Entries   []string `json:"entries,omitempty"`
+	Faultless bool     `json:"faultless,omitempty"`
+
 	OnlyOrdinary bool `json:"only_ordinary,omitempty"` // a try with ordinary builds has shown it, and no run in virtual time
 	ShrinkingCut bool `json:"shrinking_cut,omitempty"` // the time ended before the search for a smaller run
 
@@ -98,12 +104,17 @@ type Sighting struct {
 const belowMax = 2
 
 // Confirmed reports whether the hunt fails because of the finding.
-func (f *Finding) Confirmed() bool { return f.Safety || f.Repeated > 0 }
+func (f *Finding) Confirmed() bool { return (f.Safety || f.Repeated > 0) && !f.ofVirtualTime() }
+
+// ofVirtualTime reports whether rule 8 applies.
+func (f *Finding) ofVirtualTime() bool {
+	return f.Faultless && f.Ordinary != nil && f.Ordinary.passed()
+}
 
 func (f *Finding) persists() bool { return !f.Confirmed() && f.Persists > 0 }
 
 func (f *Finding) dismissed() bool {
-	return !f.Confirmed() && f.Persists == 0 && f.Tries >= f.triesMax() && !f.ofCopies()
+	return !f.Confirmed() && f.Persists == 0 && f.Tries >= f.triesMax() && !f.ofCopies() && !f.ofVirtualTime()
 }
 
 // ofCopies reports whether replicas have differed. One may have been behind, or wrong after a rare race, which no repetition rules out.
@@ -162,7 +173,9 @@ func (f *Finding) reaches(faults []string, workload string) bool {
 
 // explains returns those symptoms of another finding that f explains. A single run is a finding that has not been tried yet.
 func (f *Finding) explains(other *Finding) []string {
-	standing := f.Confirmed() || f.persists() && other.Excuse != "" && !other.Confirmed() || f.dismissed() && other.dismissed()
+	bothExcused := f.persists() && other.Excuse != "" && !other.Confirmed()
+	bothDismissed := f.dismissed() && other.dismissed()
+	standing := f.Confirmed() || f.ofVirtualTime() || bothExcused || bothDismissed
 	var sequels []string
 	if f.final { // until then, its replicas may differ because of another bug
 		sequels = other.whole.Sequels(f.Checks).Names()
@@ -176,6 +189,15 @@ func (f *Finding) explains(other *Finding) []string {
 		return sets.Intersect(other.Symptoms, fault.Union(f.Symptoms, sequels))
 	}
 	return nil
+}
+
+// meets reports whether another finding has the faults that f needs. In an application, they must have hit the same service. Its clients
+// have the same trouble whether it is killed, stopped or cut off, so the types of the faults do not tell mistakes apart.
+func (f *Finding) meets(other *Finding) bool {
+	if len(f.struck) > 0 && len(other.struck) > 0 {
+		return len(sets.Intersect(f.struck, other.struck)) > 0
+	}
+	return f.reaches(other.Faults, other.Workload)
 }
 
 // absorb notes the sequels of a finding that stands below f, and returns those that are new.
@@ -292,12 +314,18 @@ func (s *state) show(f *Finding, o *outcome, symptoms failure.Failure) {
 	f.Promise = swarm.PromiseOf(faults, len(o.Nodes))
 	if o.Application != nil {
 		f.struck = o.Application.Struck(f.Checks, o.Faults)
+		f.Faultless = len(o.Faults) == 0
+		f.Entries = nil
+		for _, step := range o.blamed(f.Checks) {
+			f.Entries = fault.Union(f.Entries, []string{step.String()})
+		}
 	}
 }
 
 // reasonOf describes some symptoms of a run. A long reason of one symptom does not push the others out of the summary.
 func reasonOf(o *outcome, symptoms failure.Failure) string {
-	if len(failure.Of(o.Result)) == 1 && o.excuse != labsDoubt {
+	all := failure.Of(o.Result)
+	if len(all) == 1 && all[0].Title == "" && o.excuse != labsDoubt {
 		reason, _, _ := strings.Cut(o.Reason, " · limits of this run: ") // the page lists them once
 		return reason
 	}

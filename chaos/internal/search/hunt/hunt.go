@@ -18,9 +18,10 @@ import (
 	"raftlab/chaos/internal/search/swarm"
 	"raftlab/chaos/schedule"
 	"raftlab/chaos/verdict"
+	"raftlab/internal/sleep"
 )
 
-// Hunt describes a search. All fields except ExecuteAs, Packages, Replay, Runs, CPU and UntilFail are required.
+// Hunt describes a search. All fields except ExecuteAs, Unseen, Room, Packages, Replay, Runs, CPU, UntilFail and Shard are required.
 type Hunt struct {
 	// Execute executes the schedule in a file, and makes the run directory below `out`. It returns an error if there is no verdict.
 	// After the end of ctx, it returns soon, with the verdict on the operations so far. No fault begins later than `within` after the
@@ -31,6 +32,10 @@ type Hunt struct {
 	// Space returns the runs that fit the system. It gets the result of a run without faults. If `exclusive` is not empty,
 	// it says why runs cannot execute at the same time.
 	Space func(calm verdict.Result) (space *swarm.Space, exclusive string, err error)
+	// Unseen is the list of an application before its first run. A hunt that ends during this run reports it as not tried.
+	Unseen *swarm.List
+	// Room returns how many runs fit this machine, and why no more do. The hunt asks after the first run, and then ignores Parallel.
+	Room func() (runs int, why string)
 	// Command returns the command with which a user executes the schedule in a file.
 	Command func(file string) string
 	// Packages returns the directory of each Go package of the program, by its import path. It is nil unless the runs write their coverage.
@@ -48,37 +53,47 @@ type Hunt struct {
 	Runs      int           // largest number of drawn runs; 0 means no limit
 	CPU       time.Duration // no run is drawn after CPU.spent has reached it; 0 means no limit
 	UntilFail bool          // end after the first finding
+	Shard     Shard         // the part of an application's list that this hunt tries
+}
+
+// A source draws the runs of a hunt, and learns from their results. A cluster has the source `drawing`, and an application `listing`.
+// The caller of each method holds state.mu.
+type source interface {
+	// next returns a new run, unless none fits into the time that is left.
+	next(left time.Duration) (run swarm.Run, ok bool)
+	// bound sets the limits of a run that begins now.
+	bound(o *outcome, left time.Duration)
+	// add takes in the result of any run, and returns lines for the user.
+	add(o *outcome) (lines []string)
+	// guesses returns the runs that probably show a finding with fewer faults. The hunt tries them before it searches for a smaller run.
+	guesses(f *Finding) []schedule.Schedule
 }
 
 // state is a hunt in progress.
 type state struct {
 	Hunt
-	space *swarm.Space
-	code  []function
-	began time.Time
-	end   context.CancelFunc
-	real  chan struct{} // has an element while a lane uses Replay
+	space    *swarm.Space
+	source   source // nil during the first run
+	progress *progress
+	code     []function
+	began    time.Time
+	end      context.CancelFunc
+	real     chan struct{} // has an element while a lane uses Replay
+	laneGap  time.Duration // between the starts of two lanes
 	// machine has Parallel shares. A run takes one, or all of them if it must be alone.
 	machine *semaphore.Weighted
 
-	mu       sync.Mutex
-	summary  Summary
-	reached  signals // by any run
-	restarts restartTimes
-	aimed    map[swarm.Pair]int // number of runs that were drawn for each pair
+	mu      sync.Mutex
+	summary Summary
+	reached signals // by any run
 
-	drawn    int           // number of runs that the search has begun
-	fresh    int           // number of seeds that it has used or skipped
-	named    int           // number of directories of runs
-	calm     time.Duration // duration of the run without faults
-	broken   int           // number of the latest runs that had no verdict
-	lanes    int           // number of runs that may execute at a time
-	working  int           // number of lanes that have not ended
-	heavy    int           // number of runs with a heavy load that execute now
-	deferred []swarm.Run   // the opening, and runs with a heavy load for which there was no room
-	crowded  int           // number of drawn runs that a finding would crowd out
-	waiting  []*Finding    // not examined yet
-	busy     int           // number of lanes that examine a finding
+	drawn   int        // number of runs that the search has begun
+	named   int        // number of directories of runs
+	broken  int        // number of the latest runs that had no verdict
+	lanes   int        // number of runs that may execute at a time
+	working int        // number of lanes that have not ended
+	waiting []*Finding // not examined yet
+	busy    int        // number of lanes that examine a finding
 }
 
 // calmSchedule is the first run. It builds what the other runs need, and shows whether the system and its client work at all.
@@ -86,8 +101,13 @@ var calmSchedule = schedule.Schedule{End: time.Second}
 
 // Run searches until the deadline or the end of ctx, and writes the summary. It returns an error if the search could not begin.
 func (h Hunt) Run(ctx context.Context) (Summary, error) {
-	s := &state{Hunt: h, began: time.Now(), reached: signals{}, aimed: map[swarm.Pair]int{}, lanes: h.Parallel, real: make(chan struct{}, 1)}
-	s.summary, s.machine = Summary{Seed: h.Seed, Parallel: h.Parallel}, semaphore.NewWeighted(int64(h.Parallel))
+	s := &state{Hunt: h, began: time.Now(), reached: signals{}, real: make(chan struct{}, 1)}
+	s.summary.Seed = h.Seed
+	s.setLanes(h.Parallel)
+	s.progress = startProgress(h.Say)
+	defer s.progress.stop()
+	s.Say = s.progress.say
+
 	searching, end := context.WithDeadline(ctx, h.Deadline.Add(-closingTime(time.Until(h.Deadline))))
 	defer end()
 	s.end = end
@@ -95,18 +115,29 @@ func (h Hunt) Run(ctx context.Context) (Summary, error) {
 	if err != nil && len(s.summary.Findings) == 0 {
 		return s.summary, err
 	}
+
 	var lanes sync.WaitGroup
-	s.working = h.Parallel
-	for range h.Parallel {
+	s.working = s.Parallel
+	for lane := range s.Parallel {
 		lanes.Go(func() {
+			sleep.For(searching, time.Duration(lane)*s.laneGap)
 			for err == nil && searching.Err() == nil && s.step(searching) {
 			}
 		})
 	}
 	lanes.Wait()
+
 	s.merge()
 	summary := s.concluded(ctx.Err() != nil)
 	return summary, errors.Join(err, summary.Write(h.Dir))
+}
+
+// setLanes sets the number of runs at a time. No run may execute now.
+func (s *state) setLanes(n int) {
+	s.Parallel = n
+	s.lanes = n
+	s.summary.Parallel = n
+	s.machine = semaphore.NewWeighted(int64(n))
 }
 
 // concluded returns the summary of the hunt so far.
@@ -135,48 +166,78 @@ func closingTime(total time.Duration) time.Duration { return min(10*time.Second,
 // begin executes the run without faults, and finds out which runs fit the system.
 func (s *state) begin(ctx context.Context) error {
 	s.Say("first a run without faults, to see whether the system and its clients work; it also builds them, which can take minutes")
-	run := swarm.Run{Schedule: calmSchedule, About: "no faults"}
-	run.Schedule.Seed = s.Seed
-	o := s.execute(ctx, outcome{run: run.Schedule})
+	run := calmSchedule
+	run.Seed = s.Seed
+	o := s.execute(ctx, outcome{run: run, about: "no faults"})
+
 	wrong := len(o.failure.Of(verdict.Safety)) > 0
+	cut := o.Interrupted && len(o.failure) == 0
 	switch {
 	case wrong: // a finding, and the search may show others
 	case o.err != nil:
 		return o.err
-	case o.Interrupted && len(o.failure) == 0:
+	case cut && s.Unseen != nil:
+		s.space = &swarm.Space{List: s.Unseen}
+		s.summary.describe(s.space, verdict.Result{Summary: o.Summary})
+		s.source = newListing(s, o)
+		s.count(o)
+		s.end()
+		return nil
+	case cut:
 		return errors.New("the hunt ended during its first run, which has no faults; " +
 			"if the system needs so long to build and start, give more time with --for")
 	case o.Verdict != verdict.Pass:
 		return fmt.Errorf("the system does not work without faults: %s; see %s", o.Reason, o.Dir)
 	}
+
 	space, exclusive, err := s.Space(o.Result)
 	if err != nil {
 		if wrong {
 			s.space = &swarm.Space{}
 			s.summary.describe(s.space, o.Result)
-			s.count(run.About, o)
+			s.count(o)
 		}
 		return err
 	}
 	s.space = space
 	s.weigh(o)
-	if exclusive != "" && s.lanes > 1 {
-		s.lanes, s.summary.Parallel = 1, 1
-		s.space.Gaps = append(s.space.Gaps, swarm.Gap{What: "several runs at a time", Why: exclusive})
-	}
-	if err := s.readCode(ctx, o.Dir); err != nil && space.Application == nil {
-		s.space.Gaps = append(s.space.Gaps, swarm.Gap{What: codeGap, Why: humanize.OneLine(err)})
-	}
-	s.calm = o.Took
+
+	atATime := s.fitLanes(exclusive)
 	s.summary.describe(s.space, o.Result)
-	s.count(run.About, o)
-	s.chooseOpening()
-	if a := s.space.Application; a != nil {
-		s.Say(fmt.Sprintf("an application of %s; connections: %s; first a list of %s", humanize.List(a.Services()), a.LinksText(),
-			humanize.Count(len(s.deferred), "run")))
+	if space.List != nil {
+		s.source = newListing(s, o)
+	} else {
+		s.source = newDrawing(s, o)
 	}
-	s.Say(fmt.Sprintf("drawing from %s of faults; %s at a time", humanize.Count(len(s.space.Kinds()), "type"), humanize.Count(s.lanes, "run")))
+	if err := s.readCode(ctx, o.Dir); err != nil && space.List == nil {
+		s.summary.Gaps = append(s.summary.Gaps, swarm.Gap{What: codeGap, Why: humanize.OneLine(err)})
+	}
+
+	o.notes = append(o.notes, s.source.add(o)...)
+	s.count(o)
+	s.Say(fmt.Sprintf("drawing from %s of faults; %s", humanize.Count(len(s.summary.Faults), "type"), atATime))
 	return nil
+}
+
+// fitLanes decides how many runs execute at a time, and says so. See Hunt.Space for `exclusive`.
+func (s *state) fitLanes(exclusive string) string {
+	why := ""
+	if s.Room != nil {
+		var runs int
+		runs, why = s.Room()
+		s.setLanes(runs)
+	}
+	if exclusive != "" && s.lanes > 1 {
+		s.setLanes(1)
+		s.space.Gaps = append(s.space.Gaps, swarm.Gap{What: "several runs at a time", Why: exclusive})
+		why = exclusive
+	}
+
+	text := humanize.Count(s.lanes, "run") + " at a time"
+	if why != "" {
+		text += ", because " + why
+	}
+	return text
 }
 
 const codeGap = "a list of unreached code"
@@ -200,18 +261,47 @@ func (s *state) step(ctx context.Context) bool {
 	case finding != nil:
 		s.examine(ctx, finding)
 	case ok:
-		o := s.execute(ctx, outcome{run: run.Schedule, model: s.modelFor(run.Schedule)})
-		o.trim()
-		s.count(run.About, o)
-		s.resume(run, o)
+		o := s.execute(ctx, outcome{run: run.Schedule, about: run.About, model: s.modelFor(run.Schedule)})
+		s.count(o)
 		s.retryExcused(ctx, o)
-		if heavy(run) {
-			s.mu.Lock()
-			s.heavy--
-			s.mu.Unlock()
-		}
 	}
 	return ok
+}
+
+// next returns the next work of a lane. While new runs are left, at most half of the lanes examine findings.
+func (s *state) next(ctx context.Context) (*Finding, swarm.Run, bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	retired := s.working > s.lanes
+	examines := len(s.waiting) > 0 && s.busy < max(1, s.lanes/2)
+	exhausted := s.countReached() || s.cpuSpent()
+	if !exhausted && !retired && !examines {
+		run, fits := s.source.next(timeLeft(ctx))
+		if fits {
+			s.drawn++
+			return nil, run, true
+		}
+		exhausted = true
+	}
+
+	if len(s.waiting) > 0 && (exhausted || !retired) {
+		f := s.waiting[0]
+		s.waiting = s.waiting[1:]
+		s.busy++
+		return f, swarm.Run{}, true
+	}
+	s.working--
+	return nil, swarm.Run{}, false
+}
+
+func (s *state) countReached() bool { return s.Runs > 0 && s.drawn >= s.Runs }
+
+func (s *state) cpuSpent() bool { return s.CPU > 0 && s.summary.CPU.spent() >= s.CPU }
+
+func timeLeft(ctx context.Context) time.Duration {
+	deadline, _ := ctx.Deadline()
+	return time.Until(deadline)
 }
 
 // brokenMax is the number of runs in a row without a verdict after which a hunt gives up.
@@ -221,29 +311,26 @@ const brokenMax = 6
 const indent = "        "
 
 // count adds a run of the search to the summary, and prints it.
-func (s *state) count(about string, o *outcome) {
-	signals, pairs := readSignals(o.Result), pairsOf(o)
+func (s *state) count(o *outcome) {
+	signals := readSignals(o.Result)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	maps.Copy(s.reached, signals)
-	s.restarts.add(o.Result)
-	if s.restarts.count > 0 && !s.space.Virtual {
-		s.space.Restart = s.restarts.mean()
-	}
-	s.summary.Pairs.add(pairs)
 	word := s.summary.add(o)
-	lines := []string{fmt.Sprintf("%6s  %-11s %-52s %8s operations", time.Since(s.began).Round(time.Second), word, about,
-		humanize.Thousands(o.Counts.Operations))}
-	if o.Application != nil && len(o.Application.Load) == 0 {
-		lines[0] = fmt.Sprintf("%6s  %-11s %s", time.Since(s.began).Round(time.Second), word, about)
+
+	head := fmt.Sprintf("%6s  %-11s %-52s", time.Since(s.began).Round(time.Second), word, o.about)
+	if o.hasClients() {
+		head += fmt.Sprintf(" %8s operations", humanize.Thousands(o.Counts.Operations))
 	}
+	lines := []string{strings.TrimRight(head, " ")}
 	if o.kept && len(o.failure) == 0 { // the first run that had no verdict for this reason
 		lines = append(lines, humanize.Shorten(s.summary.Undecided[len(s.summary.Undecided)-1].Reason, lineMax))
 	}
 	lines = append(lines, s.file(o, o.failure, nil)...)
+	lines = append(lines, o.notes...)
 	s.Say(strings.Join(lines, "\n"+indent))
 	s.release(o)
-	s.learn(o)
+
 	s.broken++
 	if o.err == nil && o.Verdict != verdict.Environment {
 		s.broken = 0

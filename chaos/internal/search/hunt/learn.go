@@ -13,7 +13,7 @@ import (
 const warmUpMax = time.Minute
 
 // learn takes out of the search what a run has shown to be impossible with this system.
-func (s *state) learn(o *outcome) {
+func (s *drawing) learn(o *outcome) {
 	ignored := func(f fault.Record) bool { // a service says nothing about the nodes
 		return f.Evidence.IgnoresTerm && (len(o.Nodes) == 0 || len(fault.Except(f.Nodes, o.Services)) > 0)
 	}
@@ -34,6 +34,6 @@ func (s *state) learn(o *outcome) {
 	}
 }
 
-func (s *state) giveUp(what, why string) {
+func (s *drawing) giveUp(what, why string) {
 	s.summary.Gaps = append(s.summary.Gaps, swarm.Gap{What: what, Why: why})
 }

@@ -12,6 +12,7 @@ import (
 type Ordinary struct {
 	Tries    int    `json:"tries"` // those that reached a verdict
 	Appeared bool   `json:"appeared"`
+	Doubtful bool   `json:"doubtful,omitempty"` // a try has failed in the same way, but with an excuse
 	Backend  string `json:"backend,omitempty"`
 	Other    string `json:"other,omitempty"`   // verdict and reason of the latest try that neither passed nor showed the finding
 	Problem  string `json:"problem,omitempty"` // why a try could not be executed
@@ -58,6 +59,11 @@ func (r *Ordinary) add(o *outcome, f *Finding) {
 	case o.shows(f):
 		r.Tries, r.Backend, r.Appeared, r.Dir, o.kept = r.Tries+1, o.Backend, true, o.Dir, true
 	case o.Interrupted:
+	case f.failure.Recurs(o.failure):
+		r.Tries++
+		r.Backend, r.Dir = o.Backend, o.Dir
+		r.Doubtful = true
+		o.kept = true
 	case o.err != nil:
 		r.Problem, o.kept = humanize.Shorten(humanize.OneLine(o.err), lineMax), true
 	case o.Verdict == verdict.Environment:
@@ -73,11 +79,17 @@ func (r *Ordinary) add(o *outcome, f *Finding) {
 	}
 }
 
+// passed reports whether there was a try, and each has passed.
+func (r *Ordinary) passed() bool { return r.Tries > 0 && !r.Appeared && !r.Doubtful && r.Other == "" }
+
 // String returns the rest of a sentence whose subject is the finding.
 func (r *Ordinary) String() string {
 	switch {
 	case r.Appeared:
 		return fmt.Sprintf("also appeared with ordinary builds (backend %s), in try %d", r.Backend, r.Tries)
+	case r.Doubtful:
+		return fmt.Sprintf("also appeared with ordinary builds (backend %s), but this machine or the lab may be to blame for that try",
+			r.Backend)
 	case r.Tries == 0 && r.Problem != "":
 		return "could not be tried with ordinary builds: " + r.Problem
 	case r.Tries == 0:

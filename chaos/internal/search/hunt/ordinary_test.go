@@ -7,9 +7,22 @@ import (
 	"testing"
 
 	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/search/failure"
 	"raftlab/chaos/internal/search/swarm"
 	"raftlab/chaos/verdict"
 )
+
+func TestATryThatFailsInTheSameWayOnABusyMachineIsNotSaidToLackTheFinding(t *testing.T) {
+	o := &outcome{excuse: overloaded, busy: true}
+	o.Verdict = verdict.Fail
+	o.failure = failure.Failure{{Check: verdict.Check{Name: "api works again", Class: verdict.Recovery}}}
+
+	var tries Ordinary
+	tries.add(o, &Finding{failure: o.failure})
+	if text := tries.String(); strings.Contains(text, "did not appear") || tries.Appeared || tries.passed() {
+		t.Errorf("the finding %s", text)
+	}
+}
 
 func TestTheSummarySaysWhetherAFindingAppearedWithOrdinaryBuilds(t *testing.T) {
 	failing := func(check string) verdict.Result {

@@ -22,10 +22,15 @@ import (
 type outcome struct {
 	verdict.Result
 	run      schedule.Schedule
+	about    string // empty if it examines a finding
 	model    string // by which the hunt judges the run; see weaker.go
 	replayed string // directory of the run in virtual time that this one repeats with ordinary builds; otherwise empty
 	alone    bool   // no other run of the hunt can have slowed it down
 	examines bool   // it repeats or shrinks another run
+
+	within time.Duration // in which its faults must begin; zero means no limit
+	steps  []triedStep   // of an application
+	notes  []string      // what the source has learnt from it
 
 	parent  string          // contains the schedule and the run directory
 	err     error           // why there is no verdict
@@ -51,16 +56,20 @@ const scheduleFile = "schedule.txt"
 
 func (o *outcome) scheduleFile() string { return filepath.Join(o.parent, scheduleFile) }
 
-// execute executes the run that the first five fields of o describe. If o.alone is true, it first waits for the end of all other runs.
+// searches reports whether the source has drawn the run, or whether it is the first.
+func (o *outcome) searches() bool { return o.about != "" }
+
+// hasClients is false for an application without a load.
+func (o *outcome) hasClients() bool { return o.Application == nil || len(o.Application.Load) > 0 }
+
+// execute executes the run that the first six fields of o describe. If o.alone is true, it first waits for the end of all other runs.
 func (s *state) execute(ctx context.Context, o outcome) *outcome {
 	s.mu.Lock()
 	s.named++
 	o.parent = filepath.Join(s.Dir, "runs", fmt.Sprintf("%04d", s.named))
 	exact := s.space != nil && s.space.Virtual && o.replayed == "" // no other run can change its time
 	s.mu.Unlock()
-	if exact && o.run.Limit == 0 {
-		o.run.Limit = swarm.LimitOf(o.run, s.space.Bound)
-	}
+
 	share := int64(1)
 	if o.alone && !exact {
 		share = int64(s.Parallel)
@@ -68,7 +77,7 @@ func (s *state) execute(ctx context.Context, o outcome) *outcome {
 	o.err = s.machine.Acquire(ctx, share)
 	if o.err == nil {
 		began := time.Now()
-		o.Result, o.err = s.launch(child.Metered(ctx, &o.cpu), &o)
+		o.Result, o.err = s.launch(ctx, &o)
 		o.elapsed = time.Since(began)
 		s.discardIfUnready(&o)
 		o.busy = !exact && len(failure.Of(o.Result).Of(verdict.Waiting, verdict.Recovery)) > 0 && s.Overloaded()
@@ -84,7 +93,9 @@ func (s *state) execute(ctx context.Context, o outcome) *outcome {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.charge(&o)
-	s.summary.Table.add(&o)
+	if s.source != nil && o.replayed == "" {
+		o.notes = s.source.add(&o)
+	}
 	return &o
 }
 
@@ -92,16 +103,26 @@ func (s *state) launch(ctx context.Context, o *outcome) (verdict.Result, error) 
 	if err := os.MkdirAll(o.parent, 0o755); err != nil {
 		return verdict.Result{}, err
 	}
+
+	output, ended := s.progress.follow(o, timeLeft(ctx))
+	defer ended()
+	ctx = child.Followed(child.Metered(ctx, &o.cpu), output)
 	if o.replayed != "" {
 		return s.Replay(ctx, o.replayed, o.parent)
+	}
+
+	if s.source != nil {
+		s.mu.Lock()
+		s.source.bound(o, timeLeft(ctx))
+		s.mu.Unlock()
 	}
 	if err := os.WriteFile(o.scheduleFile(), []byte(o.run.String()), 0o644); err != nil {
 		return verdict.Result{}, err
 	}
 	if o.model != "" {
-		return s.ExecuteAs(ctx, o.model, o.scheduleFile(), o.parent, s.faultTime(ctx))
+		return s.ExecuteAs(ctx, o.model, o.scheduleFile(), o.parent, o.within)
 	}
-	return s.Execute(ctx, o.scheduleFile(), o.parent, s.faultTime(ctx))
+	return s.Execute(ctx, o.scheduleFile(), o.parent, o.within)
 }
 
 // weigh sets the failure of a run, and the excuse of its long waits.
@@ -162,22 +183,6 @@ func (o *outcome) recovered() bool {
 // undecided reports whether a check of the system has no result.
 func undecided(c verdict.Check) bool {
 	return (c.Verdict == verdict.Unknown || c.Verdict == verdict.Environment) && !c.Is(verdict.Testing)
-}
-
-// faultTimeMax ends a run whose faults take much longer than planned, so that the hunt tries other kinds of runs.
-const faultTimeMax = 50 * time.Second
-
-// faultTime returns the time in which the faults of a new run must begin. A run in virtual time has its limit in its schedule, so that it
-// repeats exactly.
-func (s *state) faultTime(ctx context.Context) time.Duration {
-	if s.space == nil || s.space.Virtual {
-		return 0
-	}
-	deadline, _ := ctx.Deadline()
-	if s.space.Application != nil { // its runs are planned to the end of the list
-		return max(shortest, time.Until(deadline)-s.calm)
-	}
-	return max(shortest, min(faultTimeMax+s.space.Extension, time.Until(deadline)-2*s.calm))
 }
 
 // release removes the files of a run, unless the summary names them. A run leaves some MB, and a long hunt has thousands.

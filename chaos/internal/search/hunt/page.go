@@ -15,7 +15,6 @@ import (
 	"time"
 
 	"raftlab/chaos/fault"
-	"raftlab/chaos/internal/application"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/report"
 	"raftlab/chaos/verdict"
@@ -42,14 +41,14 @@ func (s *Summary) asRun(name string) (r report.Run) {
 	r.Name, r.Scenario, r.Verdict, r.Reason = name, "hunt", s.Verdict, s.Reason
 	r.System, r.Backend, r.Seed, r.Took = s.System, s.Backend, s.Seed, s.Took
 	for _, f := range s.Findings {
-		c := verdict.Check{Name: f.title(), Verdict: verdict.Fail, Reason: f.Reason, Looked: "repeat: " + f.Repeat + "\n" + f.Schedule}
-		if f.dismissed() {
-			c.Verdict = verdict.Nothing
-		} else if !f.Confirmed() {
-			c.Verdict = verdict.Unknown
-		}
-		r.Checks, r.Again = append(r.Checks, c), cmp.Or(r.Again, f.Repeat)
+		r.Again = cmp.Or(r.Again, f.Repeat)
+		r.Checks = append(r.Checks, f.test(f.title()))
 	}
+	if s.Table != nil { // CI compares the tests of two hunts by their names, so these have neither a time nor a number
+		r.Name = "hunt"
+		r.Checks = s.Table.tests(s.Findings)
+	}
+
 	if s.Verdict != verdict.Fail || len(s.LeftOut) > 0 {
 		r.Checks = append(r.Checks, verdict.Check{Name: "hunt", Verdict: s.Verdict, Looked: s.Reason, Reason: s.Reason})
 	}
@@ -57,6 +56,17 @@ func (s *Summary) asRun(name string) (r report.Run) {
 		r.Checks = append(r.Checks, verdict.Check{Name: gap.What, Verdict: verdict.Nothing, Reason: gap.Why})
 	}
 	return r
+}
+
+// test returns the finding as a check with this name.
+func (f *Finding) test(name string) verdict.Check {
+	c := verdict.Check{Name: name, Verdict: verdict.Fail, Reason: f.Reason, Looked: "repeat: " + f.Repeat + "\n" + f.Schedule}
+	if f.dismissed() {
+		c.Verdict = verdict.Nothing
+	} else if !f.Confirmed() {
+		c.Verdict = verdict.Unknown
+	}
+	return c
 }
 
 // Annotations returns the findings as commands of GitHub workflows.
@@ -67,6 +77,8 @@ func (f *Finding) evidence() string {
 	text := fmt.Sprintf("First seen after %v, and in %s. It %s.",
 		f.After.Round(time.Second), humanize.Count(f.Runs, "run"), f.repetitions())
 	switch {
+	case f.ofVirtualTime():
+		text += " It needs no fault, and containers do not show it, so this is no finding. The limits of its run may name the cause."
 	case f.Repeated > 0:
 	case f.Safety && f.Tries == 0:
 		text += " The record of the run proves the violation."
@@ -168,7 +180,7 @@ func (s *Summary) page() string {
 		}
 	}
 	fmt.Fprintf(&b, "\n- Faults with evidence: %s.\n", s.faultCounts())
-	if s.Table == nil {
+	if len(s.Workloads) > 0 {
 		fmt.Fprintf(&b, "- Runs of each workload: %s.\n", counted(s.Workloads))
 	}
 	if pace := s.Pace.String(); pace != "" {
@@ -251,7 +263,7 @@ func (s *Summary) notTried() (lines []string) {
 		}
 	}
 	list("The system does not promise", s.NotPromised, "")
-	list("Possible, but not reached, without evidence or without final reads", s.untried(), "; a longer hunt tries more")
+	list("Possible, but not reached, without evidence or not judged", s.untried(), "; a longer hunt tries more")
 	list("Only as the background of whole runs, and not as an aimed fault",
 		s.kinds(func(n Injections) bool { return n.Proven == 0 && n.Background > 0 }), "")
 	list("No record shows a fault in these states", s.Pairs.unstruck(), "; some states show only if status reports indexes and snapshots")
@@ -265,7 +277,7 @@ func (s *Summary) notTried() (lines []string) {
 		lines = append(lines, "A limit of the runs: "+limit)
 	}
 	list("Assertions that no run has reached", s.Unreached, "")
-	return append(lines, "A hunt tries a sample. It can miss bugs that need more time, more data, or functions that no workload calls.")
+	return append(lines, "A hunt tries a sample. It can miss bugs that need more time, more data, or requests that no client sends.")
 }
 
 // Print prints the end of a hunt.
@@ -287,10 +299,7 @@ func (s *Summary) Print(stdout io.Writer, dir string) {
 	}
 	fmt.Fprintln(stdout)
 	if s.Table != nil {
-		fmt.Fprintln(stdout, s.Table.text(s.Findings))
-	}
-	if s.Table != nil && s.Table.NoInvariant && s.Verdict == verdict.Pass {
-		fmt.Fprintln(stdout, "No data was checked. "+application.Advice("    "))
+		fmt.Fprintln(stdout, s.Table.text(s.Findings, s.Verdict))
 	}
 	paragraph("runs", counted(s.Runs))
 	paragraph("faults", s.faultCounts())

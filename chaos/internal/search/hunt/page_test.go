@@ -33,6 +33,7 @@ func TestADelayThatLastedForAWholeRunIsReachedButIsNoProvenFault(t *testing.T) {
 	o.Verdict, o.Faults = verdict.Pass, []fault.Record{{Number: 1, Fault: delay, Evidence: fault.Evidence{Outcome: fault.Verified}}}
 	o.run.Events = []schedule.Event{{When: schedule.At(0), Fault: delay}}
 	s.add(&o)
+	s.addDrawn(&o)
 	packed, err := s.Pack(2900)
 	if err == nil {
 		s, err = Join(Summary{}, [][]byte{packed}, t.TempDir(), nil)

@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"raftlab/chaos/internal/search/swarm"
-	"raftlab/chaos/verdict"
 	"raftlab/harness"
 )
 
@@ -25,8 +24,7 @@ func newPairs(space *swarm.Space) Pairs {
 
 // pairsOf returns what a run has reached. Without a verdict or without its final reads, a run has tested nothing.
 func pairsOf(o *outcome) []swarm.Pair {
-	unjudged := []string{string(verdict.Unknown), string(verdict.Environment), stopped}
-	if o.Dir == "" || slices.Contains(unjudged, o.word()) || !o.recovered() {
+	if o.Dir == "" || !o.judged() || !o.recovered() {
 		return nil
 	}
 	samples, _ := harness.ReadSamples(o.Dir) // a sample that cannot be read proves no state
@@ -56,7 +54,7 @@ func (p Pairs) join(other Pairs) {
 const aimsMax = 2
 
 // done implements swarm.Space.Done.
-func (s *state) done(pair swarm.Pair) bool {
+func (s *drawing) done(pair swarm.Pair) bool {
 	return s.summary.Pairs[pair.State][string(pair.Strike)] > 0 || s.aimed[pair] >= aimsMax
 }
 

@@ -42,11 +42,47 @@ type shrinking struct {
 	tried    []schedule.Candidate
 }
 
+func (s *state) newShrinking(f *Finding) *shrinking {
+	begin := schedule.Candidate{Schedule: f.first.run}
+	if f.first.hasClients() {
+		begin.Clients = f.first.run.Load.Or(schedule.DefaultLoad).Clients
+	}
+	return &shrinking{state: s, finding: f, begin: begin, smallest: begin, best: f.first}
+}
+
+// guess tries the guesses of the source, and reports whether one has shown the finding. The finding is then confirmed and shrunk.
+func (s *state) guess(ctx context.Context, f *Finding) bool {
+	if f.OnlyOrdinary {
+		return false
+	}
+	s.mu.Lock()
+	guesses := s.source.guesses(f)
+	s.mu.Unlock()
+
+	search := s.newShrinking(f)
+	for _, run := range guesses {
+		if ctx.Err() != nil {
+			break
+		}
+		shown, err := search.test(ctx, schedule.Candidate{Schedule: run, Clients: search.begin.Clients})
+		if shown {
+			s.mu.Lock()
+			s.summary.Shrinks.add(true)
+			search.finish()
+			s.mu.Unlock()
+			return true
+		}
+		if err != nil {
+			break
+		}
+	}
+	return false
+}
+
 // shrink cuts the run of a finding at its violation, and then searches for a smaller run as long as the hunt can afford it. `raftlab
 // shrink` can continue from the result.
 func (s *state) shrink(ctx context.Context, f *Finding) {
-	begin := schedule.Candidate{Schedule: f.first.run, Clients: f.first.run.Load.Or(schedule.DefaultLoad).Clients}
-	search := shrinking{state: s, finding: f, begin: begin, smallest: begin, best: f.first}
+	search := s.newShrinking(f)
 	err := search.cut(ctx)
 	if err == nil {
 		err = search.reduce(ctx)
@@ -141,10 +177,11 @@ func (s *shrinking) dropSettings(ctx context.Context) error {
 // try implements schedule.Shrinker.Try.
 func (s *shrinking) try(ctx context.Context, c schedule.Candidate) (bool, error) {
 	granted := !s.space.Virtual && len(s.tried) < realTriesMin
+	fixedClients := s.space.Load.Clients > 0 || s.begin.Clients == 0
 	switch {
 	case c.Equal(s.smallest):
 		return true, nil
-	case s.space.Load.Clients > 0 && c.Clients != s.begin.Clients: // the user has fixed their number
+	case fixedClients && c.Clients != s.begin.Clients:
 		return false, nil
 	case !granted && !s.affords(s.best.elapsed), !s.space.Virtual && len(s.tried) >= realTriesMax:
 		return false, errSpent
@@ -161,6 +198,11 @@ func (s *shrinking) run(ctx context.Context, c schedule.Candidate) (bool, error)
 		return false, ctx.Err()
 	}
 	s.tried = append(s.tried, c)
+	return s.test(ctx, c)
+}
+
+// test executes a candidate, and reports whether it shows the finding.
+func (s *shrinking) test(ctx context.Context, c schedule.Candidate) (bool, error) {
 	f := s.finding
 	o := s.execute(ctx, outcome{run: c.Loaded(), model: f.first.model, examines: true})
 	s.mu.Lock()

@@ -21,13 +21,15 @@ func (f *Finding) narrate() {
 	for _, setting := range f.shown.Settings {
 		f.With = append(f.With, "the setting "+setting)
 	}
+
 	var story report.Story
+	first := f.failure.ByTime()[0]
 	run, err := report.Read(f.Dir)
 	if err == nil { // otherwise the title has only the checks
-		first := f.failure.ByTime()[0]
 		story = run.StoryOf(first.Check.Name, first.Kind)
 	}
-	f.Title, f.Commands, f.Log = story.Headline, story.Commands, story.Log
+	f.Title = cmp.Or(first.Title, story.Headline)
+	f.Commands, f.Log = story.Commands, story.Log
 	f.Facts = nil
 	for _, fact := range story.Facts {
 		f.Facts = append(f.Facts, fact.Label+": "+fact.Text)
@@ -39,18 +41,28 @@ func (f *Finding) narrate() {
 const withMax = 2
 
 func (f *Finding) title() string {
-	word, faults := "Finding", "even without faults"
-	if !f.Confirmed() {
+	word := "Finding"
+	if f.ofVirtualTime() {
+		word = "Failure of virtual time"
+	} else if !f.Confirmed() {
 		word = "Unconfirmed violation"
 	}
-	if len(f.Faults) > 0 {
+	return fmt.Sprintf("%s %d: %s", word, f.Number, f.subject())
+}
+
+// subject is the title without its number.
+func (f *Finding) subject() string {
+	faults := "even without faults"
+	if len(f.Entries) == 1 {
+		faults = "after " + f.Entries[0]
+	} else if len(f.Faults) > 0 {
 		faults = "under " + humanize.List(f.Faults)
 	}
 	if len(f.With) > 0 && len(f.With) <= withMax {
 		faults += ", with " + humanize.List(f.With)
 	}
 	what := cmp.Or(strings.TrimSuffix(f.Title, "."), "FAIL of "+humanize.List(f.Checks))
-	return fmt.Sprintf("%s %d: %s, %s", word, f.Number, what, faults)
+	return what + ", " + faults
 }
 
 // moment returns the part of the page that shows the operations, the faults, the roles, the commands and the logs at the violation.

@@ -98,14 +98,6 @@ const (
 func (s *Summary) describe(space *swarm.Space, calm verdict.Result) {
 	s.System, s.Backend, s.Gaps, s.NotPromised = calm.System, calm.Backend, space.Gaps, space.NotPromised
 	s.Runs, s.Faults, s.Workloads = map[string]int{}, map[string]Injections{}, map[string]int{}
-	if space.Application != nil {
-		s.Table = newTable(space)
-	} else {
-		s.Pairs = newPairs(space)
-	}
-	for _, kind := range space.Kinds() {
-		s.Faults[string(kind)] = Injections{}
-	}
 	for _, name := range space.Workloads {
 		s.Workloads[name] = 0
 	}
@@ -139,6 +131,11 @@ func (o *outcome) word() string {
 	return string(o.Verdict)
 }
 
+// judged reports whether the run has a verdict about the system.
+func (o *outcome) judged() bool {
+	return !slices.Contains([]string{string(verdict.Unknown), string(verdict.Environment), stopped}, o.word())
+}
+
 // add counts a run of the search, and returns its outcome.
 func (s *Summary) add(o *outcome) (word string) {
 	word = o.word()
@@ -163,24 +160,6 @@ func (s *Summary) add(o *outcome) (word string) {
 		s.UncomparedRuns++
 	}
 	s.Operations += o.Counts.Operations
-	if name, _ := o.Options["workload"].(string); name != "" && s.Table == nil {
-		s.Workloads[name]++
-	}
-	for _, f := range o.Faults {
-		n, drawn := s.Faults[string(f.Fault.Kind)]
-		if !drawn || f.Number < 1 || f.Number > len(o.run.Events) {
-			continue
-		}
-		switch background, proven := swarm.Background(o.run.Events[f.Number-1]), f.Evidence.Outcome == fault.Verified && o.recovered(); {
-		case background && proven:
-			n.Background++
-		case proven:
-			n.Proven++
-		case !background:
-			n.Unproven++
-		}
-		s.Faults[string(f.Fault.Kind)] = n
-	}
 	return word
 }
 

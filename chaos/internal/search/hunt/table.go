@@ -17,38 +17,50 @@ import (
 
 // Table says how an application has recovered from each fault at each service and link.
 type Table struct {
-	Cells       []Cell `json:"cells"`
-	Data        string `json:"data"` // what a PASS shows about the data
-	NoInvariant bool   `json:"no_invariant,omitempty"`
+	Cells       []Cell      `json:"cells"`
+	Suspicions  []Suspicion `json:"suspicions,omitempty"`
+	Data        string      `json:"data"` // what a PASS shows about the data
+	NoInvariant bool        `json:"no_invariant,omitempty"`
+	Shard       string      `json:"shard,omitempty"`
+	Needs       string      `json:"-"` // the flag with which a hunt would finish the first pass
 
-	doubted []string           // the containers whose errors under load Data names
-	links   []application.Link // only the first run looks for them
+	doubted []string // the containers whose errors under load Data names
 }
 
 // Cell is one fault at one target.
 type Cell struct {
-	Target   string        `json:"target"`
-	Link     bool          `json:"link,omitempty"` // the target is no service
-	Fault    string        `json:"fault"`
-	Listed   bool          `json:"listed,omitempty"` // otherwise it was drawn, or shrinking has led to it
-	Proven   int           `json:"proven"`           // number of tries with evidence and a recovery
-	Unproven int           `json:"unproven,omitempty"`
-	Took     time.Duration `json:"took_ns"`           // the longest recovery
-	Failed   []string      `json:"failed,omitempty"`  // names of checks
-	Suspect  bool          `json:"suspect,omitempty"` // a check has failed, and this or another fault of the run is to blame
+	Target    string `json:"target"`
+	Link      bool   `json:"link,omitempty"` // the target is no service
+	Fault     string `json:"fault"`
+	Listed    bool   `json:"listed,omitempty"` // otherwise it was drawn, or shrinking has led to it
+	FirstPass bool   `json:"first_pass,omitempty"`
+
+	Proven     int           `json:"proven"`               // number of tries with evidence and a recovery
+	Unobserved int           `json:"unobserved,omitempty"` // those in which the target has shown no sign of work
+	Unproven   int           `json:"unproven,omitempty"`   // number of tries without evidence
+	GivenUp    bool          `json:"given_up,omitempty"`   // its second try had no result either
+	Took       time.Duration `json:"took_ns"`              // the longest recovery that the lab has observed
+	Failed     []string      `json:"failed,omitempty"`     // names of checks
+	Suspect    bool          `json:"suspect,omitempty"`    // a check has failed, and this or another fault of the run is to blame
 }
 
-func newTable(space *swarm.Space) *Table {
-	a := space.Application
-	t := &Table{Data: a.DataChecked(), NoInvariant: len(a.Invariants) == 0, links: a.Links}
-	for _, run := range space.List(0) {
-		for _, step := range a.Steps(run.Schedule.Events) {
-			if step.Target != "" {
-				t.cell(step).Listed = true
-			}
-		}
+// Suspicion is an application.Suspicion, with the entry after which it came first.
+type Suspicion struct {
+	Container string `json:"container"`
+	Text      string `json:"text"`
+	After     string `json:"after,omitempty"`
+}
+
+func (s Suspicion) String() string {
+	text := s.Container + ": " + s.Text
+	if s.After != "" {
+		text = "after " + s.After + ", " + text
 	}
-	return t
+	return humanize.Printable(text)
+}
+
+func newTable(baseline *application.Record, shard Shard) *Table {
+	return &Table{Data: baseline.DataChecked(), NoInvariant: len(baseline.Invariants) == 0, Shard: shard.String()}
 }
 
 func (t *Table) find(target, name string) int {
@@ -62,10 +74,17 @@ func (t *Table) cell(step application.Step) *Cell {
 	return &t.Cells[t.find(step.Target, step.Name)]
 }
 
-// add enters the steps of a run. The table of a cluster is nil.
-func (t *Table) add(o *outcome) {
-	if t == nil || o.Application == nil {
-		return
+// list adds an entry of the list.
+func (t *Table) list(entry swarm.Entry) {
+	c := t.cell(entry.Step)
+	c.Listed = true
+	c.FirstPass = c.FirstPass || entry.FirstPass
+}
+
+// add enters the steps of a run, and returns a line for each new suspicion.
+func (t *Table) add(o *outcome) (lines []string) {
+	if o.Application == nil {
+		return nil
 	}
 	for _, c := range o.Application.Containers {
 		if c.UnderLoad != "" && len(o.failure) == 0 && !slices.Contains(t.doubted, c.Name) {
@@ -73,85 +92,78 @@ func (t *Table) add(o *outcome) {
 			t.Data += "; in a run, " + c.Doubt()
 		}
 	}
-	linked := application.Record{Containers: o.Application.Containers, Links: t.links}
-	for _, step := range linked.Steps(o.run.Events) {
-		faults := slices.DeleteFunc(slices.Clone(o.Faults), func(f fault.Record) bool { return !step.Has(f.Number) })
-		if step.Target == "" || len(faults) == 0 {
+
+	for _, step := range o.steps {
+		if step.Target != "" {
+			t.cell(step.Step).add(step, !o.Application.Observed(step.faults[0].Nodes))
+		}
+	}
+
+	for _, seen := range o.Application.Suspicions {
+		same := func(s Suspicion) bool { return s.Container == seen.Container && s.Text == seen.Text }
+		if slices.ContainsFunc(t.Suspicions, same) {
 			continue
 		}
-		c := t.cell(step)
-		c.Failed = fault.Union(c.Failed, failedBy(o.Result, step))
-		for _, blamed := range o.Application.Blamed(o.Faults) {
-			c.Suspect = c.Suspect || slices.ContainsFunc(blamed, func(f fault.Record) bool { return step.Has(f.Number) })
+
+		suspicion := Suspicion{Container: seen.Container, Text: seen.Text}
+		if i := slices.IndexFunc(o.steps, func(step triedStep) bool { return step.Has(seen.Fault) }); i >= 0 {
+			suspicion.After = o.steps[i].String()
 		}
-		i := slices.IndexFunc(o.Application.Recoveries, func(r application.Recovery) bool { return step.Has(r.Fault) })
-		switch {
-		case slices.ContainsFunc(faults, func(f fault.Record) bool { return f.Evidence.Outcome != fault.Verified }):
-			c.Unproven++
-		case i >= 0 && len(o.Application.Recoveries[i].Troubles) == 0:
-			c.Proven, c.Took = c.Proven+1, max(c.Took, o.Application.Recoveries[i].Took)
-		}
+		t.Suspicions = append(t.Suspicions, suspicion)
+		lines = append(lines, "suspicion: "+suspicion.String())
+	}
+	return lines
+}
+
+func (c *Cell) add(step triedStep, unobserved bool) {
+	c.Failed = fault.Union(c.Failed, step.failed)
+	c.Suspect = c.Suspect || len(step.blamed) > 0
+
+	switch {
+	case step.noEvidence:
+		c.Unproven++
+	case step.proven && unobserved:
+		c.Proven++
+		c.Unobserved++
+	case step.proven:
+		c.Proven++
+		c.Took = max(c.Took, step.took)
 	}
 }
 
-// failedBy returns the failed checks of a run that only this step can have caused.
-func failedBy(r verdict.Result, step application.Step) (checks []string) {
-	for name, blamed := range r.Application.Blamed(r.Faults) {
-		if len(blamed) > 0 && !slices.ContainsFunc(blamed, func(f fault.Record) bool { return !step.Has(f.Number) }) {
-			checks = append(checks, name)
+func (c Cell) name() string { return application.Step{Target: c.Target, Name: c.Fault}.String() }
+
+// finding returns the finding that the fault has caused, or nil.
+func (c Cell) finding(findings []*Finding) *Finding {
+	var found *Finding
+	for _, f := range findings {
+		causes := f.Confirmed() && !f.Faultless && len(sets.Intersect(f.Checks, c.Failed)) > 0
+		// Several findings can have the same check.
+		if causes && (found == nil || slices.Contains(f.Entries, c.name())) {
+			found = f
 		}
 	}
-	slices.Sort(checks)
-	return checks
-}
-
-// meets reports whether another finding has the faults that f needs. In an application, they must have hit the same service. Its clients
-// have the same trouble whether it is killed, stopped or cut off, so the types of the faults do not tell mistakes apart.
-func (f *Finding) meets(other *Finding) bool {
-	if len(f.struck) > 0 && len(other.struck) > 0 {
-		return len(sets.Intersect(f.struck, other.struck)) > 0
-	}
-	return f.reaches(other.Faults, other.Workload)
-}
-
-// untried returns how many faults of the list have no result, and how many it has.
-func (t *Table) untried() (open, all int) {
-	for _, c := range t.Cells {
-		if c.Listed {
-			all++
-		}
-		if c.Listed && c.Proven == 0 && len(c.Failed) == 0 {
-			open++
-		}
-	}
-	return open, all
-}
-
-// passed adds to the reason of a PASS what it covers.
-func (t *Table) passed(reason string) string {
-	open, all := t.untried()
-	if 2*open > all {
-		reason = "weak evidence: " + reason
-	}
-	return fmt.Sprintf("%s; %d of the %d faults in the list proven; %s", reason, all-open, all, t.Data)
+	return found
 }
 
 func (c Cell) text(findings []*Finding) string {
-	for _, f := range findings {
-		if f.Confirmed() && slices.ContainsFunc(f.Checks, func(name string) bool { return slices.Contains(c.Failed, name) }) {
-			return "FAIL"
-		}
+	seconds := ""
+	if c.Proven > c.Unobserved {
+		seconds = fmt.Sprintf("%.1f", c.Took.Seconds())
 	}
+
 	switch {
+	case c.finding(findings) != nil:
+		return "FAIL"
 	case len(c.Failed) > 0:
 		return "fail?"
-	case c.Suspect && c.Proven > 0:
-		return fmt.Sprintf("%.1f!", c.Took.Seconds())
 	case c.Suspect:
-		return "!"
+		return seconds + "!"
+	case seconds != "":
+		return seconds
 	case c.Proven > 0:
-		return fmt.Sprintf("%.1f", c.Took.Seconds())
-	case c.Unproven > 0:
+		return "not observed"
+	case c.Unproven > 0 || c.GivenUp:
 		return "?"
 	}
 	return "–"
@@ -159,7 +171,8 @@ func (c Cell) text(findings []*Finding) string {
 
 const legend = "Seconds from the heal until all worked again. FAIL: a finding. fail?: a failure that is no finding, or " +
 	"belongs to another. !: a check failed later, because of this or another fault of its run. " +
-	"?: the fault has no evidence, for example because nothing used the connection. –: the hunt ended before it came to this fault."
+	"not observed: the service shows no sign of work. " +
+	"?: no evidence or no verdict, for example because nothing used the connection. –: the hunt ended before it had judged this fault."
 
 // rows returns the table with its head.
 func (t *Table) rows(findings []*Finding) [][]string {
@@ -196,6 +209,12 @@ func (t *Table) section(findings []*Finding) string {
 		}
 	}
 	b.WriteString("\n" + legend + "\n")
+	if len(t.Suspicions) > 0 {
+		b.WriteString("\nThese suspicions do not change the verdict:\n\n")
+	}
+	for _, suspicion := range t.Suspicions {
+		b.WriteString("- " + markdown(suspicion.String()) + "\n")
+	}
 	if t.NoInvariant {
 		b.WriteString("\nNo data was checked. " + application.Advice("    "))
 	}
@@ -203,7 +222,7 @@ func (t *Table) section(findings []*Finding) string {
 }
 
 // text returns the table for a terminal. Links get a table of their own, because they share no column with services.
-func (t *Table) text(findings []*Finding) string {
+func (t *Table) text(findings []*Finding, whole verdict.Verdict) string {
 	var b strings.Builder
 	for _, links := range []bool{false, true} {
 		part := Table{Cells: slices.DeleteFunc(slices.Clone(t.Cells), func(c Cell) bool { return c.Link != links })}
@@ -217,5 +236,13 @@ func (t *Table) text(findings []*Finding) string {
 		w.Flush()
 		b.WriteString("\n")
 	}
-	return b.String() + strings.Join(humanize.Wrap(legend, humanize.LineMax), "\n") + "\n"
+	b.WriteString(strings.Join(humanize.Wrap(legend, humanize.LineMax), "\n") + "\n")
+
+	for _, suspicion := range t.Suspicions {
+		b.WriteString("\n" + strings.Join(humanize.Wrap("Suspicion: "+suspicion.String(), humanize.LineMax), "\n") + "\n")
+	}
+	if t.NoInvariant && whole == verdict.Pass {
+		b.WriteString("\nNo data was checked. " + application.Advice("    "))
+	}
+	return b.String()
 }

@@ -14,56 +14,58 @@ import (
 	"raftlab/chaos/verdict"
 )
 
+// tableOf returns the table of a list after a run.
+func tableOf(o *outcome, entries ...swarm.Entry) *Table {
+	table := newTable(o.Application, Shard{})
+	for _, e := range entries {
+		table.list(e)
+	}
+	o.steps = stepsOf(o, o.Application)
+	table.add(o)
+	return table
+}
+
 func TestTheTableHasSecondsOnlyForProvenFaultsWithARecovery(t *testing.T) {
 	shop := application.Record{Containers: []application.Container{{Name: "db", Service: "db"}}}
 	space, err := swarm.New(swarm.Subject{Application: &shop, Possible: func(fault.Fault) error { return nil }})
 	if err != nil {
 		t.Fatal(err)
 	}
-	table, o := newTable(space), &outcome{run: space.List(1)[0].Schedule}
-	for i, e := range o.run.Events[:4] { // the run ends before its stop
-		evidence := fault.Evidence{Outcome: map[bool]fault.Outcome{true: fault.Indeterminate, false: fault.Verified}[i == 1]}
+
+	entries := space.List.Entries // kill, stop, pause, and so on
+	o := &outcome{run: space.List.Run(1, entries...).Schedule}
+	for i, outcome := range []fault.Outcome{fault.Verified, fault.Indeterminate, fault.Verified} {
+		e := o.run.Events[i]
 		o.Faults = append(o.Faults, fault.Record{Number: i + 1, Fault: e.Fault, From: e.When.Time, To: e.When.Time + e.For,
-			Evidence: evidence})
+			Evidence: fault.Evidence{Outcome: outcome}})
 	}
 	seen := shop
-	seen.Recoveries = []application.Recovery{{Fault: 1, Took: 2500 * time.Millisecond}, {Fault: 2, Took: time.Second},
-		{Fault: 4, Troubles: []application.Trouble{{Service: "db", Symptom: application.Down, Since: time.Hour}}}}
+	seen.Recoveries = []application.Recovery{
+		{Fault: 1, From: o.Faults[0].To, Took: 2500 * time.Millisecond},
+		{Fault: 2, From: o.Faults[1].To, Took: time.Second},
+		{Fault: 3, From: o.Faults[2].To, Troubles: []application.Trouble{{Service: "db", Symptom: application.Down, Since: time.Hour}}},
+	}
 	o.Application = &seen
-	table.add(o)
-	finding := &Finding{}
-	finding.Checks, finding.Safety = []string{"db works again"}, true
+	table := tableOf(o, entries...)
+
+	finding := &Finding{Checks: []string{"db works again"}, Safety: true}
 	for want, findings := range map[string][]*Finding{"| db | 2.5 | ? | FAIL | – | – |": {finding},
 		"| db | 2.5 | ? | fail? | – | – |": nil} {
 		if got := table.section(findings); !strings.Contains(got, want) || !strings.Contains(got, "No data was checked") {
 			t.Errorf("the table lacks %q:\n%s", want, got)
 		}
 	}
-	if got := table.passed("no finding"); got != "weak evidence: no finding; 2 of the 5 faults in the list proven; no data was checked" {
-		t.Errorf("the reason of a PASS is %q", got)
+	if got := table.extent([]*Finding{finding}); got != "2 of the 5 entries in the list judged" {
+		t.Errorf("the extent is %q", got)
 	}
 }
 
-func TestTheTableHasTheResultOfEachRunInTheList(t *testing.T) {
-	shop := application.Record{Containers: []application.Container{{Name: "db", Service: "db"}, {Name: "api", Service: "api"}},
-		Links: []application.Link{{Client: "api", Server: "db"}}}
-	space, err := swarm.New(swarm.Subject{Application: &shop, Possible: func(fault.Fault) error { return nil }})
-	if err != nil {
-		t.Fatal(err)
-	}
-	table := newTable(space)
-	for _, run := range space.List(1) {
-		o := &outcome{run: run.Schedule}
-		o.Application = &application.Record{Containers: shop.Containers} // a run with faults does not look for links
-		for i, e := range o.run.Events {
-			o.Faults = append(o.Faults, fault.Record{Number: i + 1, Fault: e.Fault, Evidence: fault.Evidence{Outcome: fault.Verified}})
-			o.Application.Recoveries = append(o.Application.Recoveries, application.Recovery{Fault: i + 1})
-		}
-		table.add(o)
-	}
-	open, all := table.untried()
-	if open > 0 || all == 0 {
-		t.Errorf("%d of %d faults have no result:\n%s", open, all, table.section(nil))
+func TestTheTableHasNoSecondsForAStepAfterWhichAnInvariantWasNotChecked(t *testing.T) {
+	o := afterFaults(hit(fault.Crash, "db", time.Second), hit(fault.Pause, "cache", 20*time.Second))
+	o.Application.Recoveries = []application.Recovery{{Fault: 1, From: 5 * time.Second}, {Fault: 2, From: 25 * time.Second}}
+	o.Application.Invariants = []application.Invariant{{Rule: application.Rule{Eventually: true}, Runs: 1, HeldAt: 10 * time.Second}}
+	if cells := tableOf(o).Cells; cells[0].text(nil) != "0.0" || cells[1].text(nil) != "–" {
+		t.Errorf("the cells are %+v", cells)
 	}
 }
 
@@ -93,8 +95,7 @@ func TestTheTableBlamesNoFaultAloneIfAnotherWasInForce(t *testing.T) {
 		1: afterFaults(hit(fault.Crash, "db", time.Second)),
 		0: afterFaults(hit(fault.Crash, "db", time.Second), hit(fault.Pause, "cache", 2*time.Second)),
 	} {
-		table := new(Table)
-		table.add(o)
+		table := tableOf(o)
 		if failed := slices.DeleteFunc(table.Cells, func(c Cell) bool { return len(c.Failed) == 0 }); len(failed) != blamed {
 			t.Errorf("the table blames %+v, want %d faults", failed, blamed)
 		}
@@ -124,9 +125,7 @@ func TestTheTableMarksEachFaultThatMayHaveViolatedAnInvariant(t *testing.T) {
 	o := afterFaults(hit(fault.Crash, "db", time.Second), hit(fault.Pause, "cache", 20*time.Second))
 	o.Application.Recoveries = []application.Recovery{{Fault: 1, Took: time.Second}, {Fault: 2, Took: time.Second}}
 	o.Application.Invariants = []application.Invariant{{Rule: application.Rule{Name: "ships", Eventually: true}, Output: "7", At: time.Hour}}
-	table := new(Table)
-	table.add(o)
-	if got := table.section(nil); strings.Count(got, "1.0!")+strings.Count(got, `1.0\!`) != 2 {
-		t.Errorf("want a mark at both faults:\n%s", got)
+	if cells := tableOf(o).Cells; cells[0].text(nil) != "!" || cells[1].text(nil) != "!" {
+		t.Errorf("want a mark and no time at both faults: %+v", cells)
 	}
 }

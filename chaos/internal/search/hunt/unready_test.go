@@ -2,6 +2,7 @@ package hunt
 
 import (
 	"context"
+	"math"
 	"strings"
 	"testing"
 	"time"
@@ -28,6 +29,7 @@ func failingHunt(t *testing.T, first application.Container, later application.Re
 	summary, _, err := hunted(t, fails, func(h *Hunt, subject *swarm.Subject, _ context.CancelFunc) {
 		calm := application.Record{Containers: []application.Container{first}}
 		*subject = swarm.Subject{Application: &calm, Possible: subject.Possible}
+		h.Deadline = time.Now().Add(time.Hour)
 		h.Execute = func(ctx context.Context, file, out string, within time.Duration) (verdict.Result, error) {
 			r, err := fails.execute(ctx, file, out, within)
 			r.Application = &calm
@@ -81,10 +83,14 @@ func huntWithOneSlowStart(t *testing.T, slow int) Summary {
 	summary, _, err := hunted(t, fails, func(h *Hunt, subject *swarm.Subject, _ context.CancelFunc) {
 		calm := application.Record{Containers: []application.Container{started}}
 		*subject = swarm.Subject{Application: &calm, Possible: subject.Possible}
-		h.Parallel = 1
+		h.Parallel, h.Deadline = 1, time.Now().Add(time.Hour)
 		h.Execute = func(ctx context.Context, file, out string, within time.Duration) (verdict.Result, error) {
 			r, err := fails.execute(ctx, file, out, within)
-			r.Application = &calm
+			seen := calm
+			for _, f := range r.Faults {
+				seen.Recoveries = append(seen.Recoveries, application.Recovery{Fault: f.Number})
+			}
+			r.Application = &seen
 			if r.Verdict == verdict.Fail && slow > 0 {
 				slow--
 				r.Application = &application.Record{Containers: []application.Container{unready}}
@@ -106,8 +112,8 @@ func TestASlowStartHidesNoFailureOfAnotherService(t *testing.T) {
 }
 
 func TestAHuntDoesNotPassIfARunIsNeverReady(t *testing.T) {
-	s := huntWithOneSlowStart(t, 1+repetitionsMax)
-	if s.Verdict != verdict.Unknown || !strings.Contains(s.Reason, "slow start") {
+	s := huntWithOneSlowStart(t, math.MaxInt)
+	if s.Verdict != verdict.Environment || s.Unrepeated == 0 {
 		t.Errorf("%s: %s", s.Verdict, s.Reason)
 	}
 }

@@ -17,7 +17,6 @@ import (
 type Run struct {
 	Schedule schedule.Schedule
 	About    string // its kind in a few words, such as "catching up after pause: crash, command"
-	Listed   bool   // it is one of Space.List
 	Aim      Pair   // its state, and the strike that was drawn for no state; zero unless Draw has drawn it for a cluster
 }
 
@@ -101,9 +100,6 @@ type drawer struct {
 // Draw returns the run of a seed. Consecutive seeds go through two shuffled decks, one of states and one of strikes, so that a short hunt
 // cannot miss either by bad luck.
 func (s *Space) Draw(seed uint64) Run {
-	if s.Application != nil {
-		return s.drawSteps(seed)
-	}
 	c := s.clusters[0]
 	state := c.deck[dealt(c.round(), seed, deckStream)[0]]
 	d := s.drawer(seed, c, state)

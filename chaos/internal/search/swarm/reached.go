@@ -16,7 +16,7 @@ type Pair struct {
 	Strike fault.Kind
 }
 
-// States returns the states that runs can aim at. An application has none.
+// States returns the states that runs can aim at.
 func (s *Space) States() (states []State) {
 	for _, state := range AllStates() {
 		has := func(c cluster) bool {

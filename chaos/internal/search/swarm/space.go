@@ -5,6 +5,8 @@
 //
 //	space := swarm.New(subject)
 //	run := space.Draw(seed)
+//
+// An application has no such states. Its runs come from a List.
 package swarm
 
 import (
@@ -50,6 +52,8 @@ type Subject struct {
 	OnlyKills     bool // runs must not send SIGTERM
 	// Application is what a run without faults has shown of an application. It is nil for a cluster.
 	Application *application.Record
+	// Unseen is true if no run was executed yet, so that Application has only what the compose file says.
+	Unseen bool
 	// Virtual is true if time is virtual. An operation then costs the time of the search, and waiting does not.
 	Virtual bool
 }
@@ -88,8 +92,10 @@ type Space struct {
 	// Done reports whether a pair needs no further run. Draw prefers the other pairs. It may be nil.
 	Done func(Pair) bool
 
+	// List has the runs of an application, and is nil for a cluster. The methods of Space are about the runs of a cluster.
+	List *List
+
 	clusters []cluster
-	list     []chapter // of an application
 }
 
 // cluster contains the faults that are possible with one number of nodes.
@@ -221,7 +227,7 @@ func (s *Space) unwanted(kind fault.Kind) string {
 }
 
 // speltOut reports whether Only names whole faults of the type, and not the type. Runs must not change their targets or parameters.
-func (s *Space) speltOut(kind fault.Kind) bool {
+func (s Subject) speltOut(kind fault.Kind) bool {
 	return len(s.Only) > 0 && !slices.Contains(s.Only, string(kind))
 }
 

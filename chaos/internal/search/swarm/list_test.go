@@ -1,7 +1,9 @@
 package swarm
 
 import (
+	"errors"
 	"slices"
+	"strings"
 	"testing"
 
 	"raftlab/chaos/fault"
@@ -28,17 +30,15 @@ func spaceOfShop(t *testing.T, subject Subject) *Space {
 	return s
 }
 
-func stepsOf(runs ...Run) (names []string) {
-	for _, run := range runs {
-		for _, step := range shop.Steps(run.Schedule.Events) {
-			names = append(names, step.Target+": "+step.Name)
-		}
+func entryNames(entries []Entry) (names []string) {
+	for _, e := range entries {
+		names = append(names, e.Target+": "+e.Name)
 	}
 	return names
 }
 
 func TestTheListHasEachFaultAtEachServiceAndConnection(t *testing.T) {
-	got := stepsOf(spaceOfShop(t, Subject{}).List(1)...)
+	got := entryNames(spaceOfShop(t, Subject{}).List.Entries)
 	want := []string{"db: new-address", "db: long kill", "db: pause often", "db: long pause", "api: long pause", "api: pause, stop"}
 	for _, service := range shop.Services() {
 		want = append(want, service+": kill", service+": stop", service+": pause", service+": pause, kill")
@@ -53,10 +53,10 @@ func TestTheListHasEachFaultAtEachServiceAndConnection(t *testing.T) {
 }
 
 func TestEachRunOfAnApplicationFitsItsContainers(t *testing.T) {
-	s := spaceOfShop(t, Subject{})
-	runs := s.List(1)
+	list := spaceOfShop(t, Subject{}).List
+	runs := []Run{list.Run(1, list.Entries...)}
 	for seed := range uint64(500) {
-		runs = append(runs, s.Draw(seed))
+		runs = append(runs, list.Draw(seed))
 	}
 	for _, run := range runs {
 		for _, err := range []error{run.Schedule.Validate(), run.Schedule.Fits(namesOf(shop.Containers))} {
@@ -67,15 +67,54 @@ func TestEachRunOfAnApplicationFitsItsContainers(t *testing.T) {
 	}
 }
 
-func TestAFailureDoesNotHideTheLaterStepsOfItsRun(t *testing.T) {
-	s := spaceOfShop(t, Subject{})
-	first := s.List(1)[0]
-	rest, left := s.Rest(first, 1)
-	if !left || !slices.Equal(stepsOf(rest), stepsOf(first)[1:]) || rest.Schedule.Events[0].When.Time != stepGap {
-		t.Errorf("the rest of %q is\n%s", stepsOf(first), rest.Schedule)
+func firstPassOf(entries []Entry) []string {
+	return entryNames(slices.DeleteFunc(slices.Clone(entries), func(e Entry) bool { return !e.FirstPass }))
+}
+
+func TestTheListBeginsWithAKillOfEachServiceAndAResetOfEachConnection(t *testing.T) {
+	entries := spaceOfShop(t, Subject{}).List.Entries
+	want := []string{"db: kill", "api: kill", "leader: kill", "api → db: reset", "leader → db: reset"}
+	if !slices.Equal(firstPassOf(entries), want) || !slices.Equal(entryNames(entries[:len(want)]), want) {
+		t.Errorf("the first pass is %q, and the list %q", firstPassOf(entries), entryNames(entries))
 	}
-	if _, left := s.Rest(first, len(first.Schedule.Events)); left {
-		t.Error("a run that has had all its faults has a rest")
+}
+
+func TestWithoutKillsTheFirstPassHasAnotherFaultAtEachService(t *testing.T) {
+	got := firstPassOf(spaceOfShop(t, Subject{Only: []string{"pause"}}).List.Entries)
+	if want := []string{"db: pause", "api: pause", "leader: pause"}; !slices.Equal(got, want) {
+		t.Errorf("the first pass is %q, want %q", got, want)
+	}
+}
+
+func TestTheListHasEachKindOfEntryBeforeItRepeatsOne(t *testing.T) {
+	met := map[string]bool{}
+	repeated := false
+	for _, e := range spaceOfShop(t, Subject{}).List.Entries {
+		if repeated && !met[e.Name] {
+			t.Errorf("%s comes late", e)
+		}
+		repeated = repeated || met[e.Name] && !e.FirstPass
+		met[e.Name] = true
+	}
+}
+
+func TestAListOfOnlyResetsIsRefusedOnlyAfterARunHasShownNoConnection(t *testing.T) {
+	subject := Subject{Only: []string{"reset"}, Possible: func(fault.Fault) error { return nil }}
+	subject.Application = &application.Record{Containers: shop.Containers}
+	_, seen := New(subject)
+
+	subject.Unseen = true
+	_, unseen := New(subject)
+	if unseen != nil || !errors.Is(seen, ErrNothing) {
+		t.Errorf("before the first run: %v; after it: %v", unseen, seen)
+	}
+}
+
+func TestATypeThatTheListHasIsNotCalledUntried(t *testing.T) {
+	for _, gap := range spaceOfShop(t, Subject{Only: []string{"reset db from=api-1"}}).Gaps {
+		if strings.Contains(gap.What, "reset") {
+			t.Errorf("not tried: %+v", gap)
+		}
 	}
 }
 
@@ -85,7 +124,7 @@ func TestTheSettingsSelectTheFaultsOfAnApplication(t *testing.T) {
 		fault.Loss:  {Only: []string{"loss"}},
 		fault.Crash: {Only: []string{"crash api-2 signal=TERM"}},
 	} {
-		if got := spaceOfShop(t, subject).Kinds(); !slices.Equal(got, []fault.Kind{want}) {
+		if got := spaceOfShop(t, subject).List.Kinds(); !slices.Equal(got, []fault.Kind{want}) {
 			t.Errorf("%+v selects %q, want %s", subject, got, want)
 		}
 	}
@@ -93,8 +132,8 @@ func TestTheSettingsSelectTheFaultsOfAnApplication(t *testing.T) {
 
 func TestTheListPausesEachReplica(t *testing.T) {
 	var paused []string
-	for _, run := range spaceOfShop(t, Subject{}).List(1) {
-		for _, e := range run.Schedule.Events {
+	for _, entry := range spaceOfShop(t, Subject{}).List.Entries {
+		for _, e := range entry.Events {
 			if e.Fault.Kind == fault.Pause {
 				paused = append(paused, string(e.Fault.Target))
 			}

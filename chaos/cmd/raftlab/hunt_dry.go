@@ -1,0 +1,86 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"slices"
+
+	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/launch"
+	"raftlab/chaos/internal/search/hunt"
+	"raftlab/chaos/internal/search/swarm"
+)
+
+// drawnShown is the number of drawn runs that a dry run prints without --count.
+const drawnShown = 3
+
+// print is the dry run. It refuses what the first run of the hunt would refuse.
+func (h *huntOptions) print(ctx context.Context, stdout io.Writer, p *launch.Plan, space *swarm.Space) error {
+	err := launch.CheckOut(h.out)
+	if err == nil && h.image == "" { // the programs of pods are in their image
+		err = p.CheckPrograms(ctx)
+	}
+	if err != nil {
+		return err
+	}
+
+	preview := h.previewCluster
+	if p.Application() {
+		preview = h.previewApplication
+	}
+	head, runs := preview(ctx, p, space)
+
+	fmt.Fprintf(stdout, "# for: %v\n", h.lasts)
+	for _, line := range head {
+		fmt.Fprintf(stdout, "# %s\n", line)
+	}
+	for _, gap := range space.Gaps {
+		fmt.Fprintf(stdout, "# not tried: %s: %s\n", gap.What, gap.Why)
+	}
+	for _, run := range runs[:min(len(runs), cmp.Or(h.Runs, len(runs)))] {
+		fmt.Fprintf(stdout, "\n# %s\n%s", run.About, run.Schedule)
+	}
+	return nil
+}
+
+func (h *huntOptions) previewCluster(_ context.Context, _ *launch.Plan, space *swarm.Space) (head []string, runs []swarm.Run) {
+	if space.Nameless {
+		nodes := humanize.Count(len(space.Clusters[0]), "node")
+		head = append(head, "This assumes "+nodes+". A hunt learns the real ones from its first run.")
+	}
+	head = append(head, "faults: "+humanize.List(space.Kinds()), "workloads: "+humanize.List(space.Workloads))
+	return head, h.drawn(space.Draw)
+}
+
+// previewApplication shows the first pass and the rest of the list as one run each. A hunt divides them among its copies.
+func (h *huntOptions) previewApplication(ctx context.Context, p *launch.Plan, space *swarm.Space) (head []string, runs []swarm.Run) {
+	list := space.List
+	head = append(p.Outline(ctx, h.out), "faults: "+cmp.Or(humanize.List(list.Kinds()), "only those of connections"))
+
+	forecast := "time: " + hunt.Forecast(list, h.Shard, cmp.Or(h.Parallel, usualParallel(p)))
+	if p.Virtual() {
+		forecast += "; these are times in containers, and virtual time is usually faster"
+	}
+	head = append(head, forecast)
+
+	for _, firstPass := range []bool{true, false} {
+		other := func(e swarm.Entry) bool { return e.FirstPass != firstPass }
+		entries := slices.DeleteFunc(slices.Clone(h.Shard.Of(list.Entries)), other)
+		if len(entries) > 0 {
+			runs = append(runs, list.Run(h.Seed, entries...))
+		}
+	}
+	if len(list.Entries) > 0 {
+		runs = append(runs, h.drawn(list.Draw)...)
+	}
+	return head, runs
+}
+
+func (h *huntOptions) drawn(draw func(seed uint64) swarm.Run) (runs []swarm.Run) {
+	for n := range uint64(cmp.Or(h.Runs, drawnShown)) {
+		runs = append(runs, draw(h.Seed+n))
+	}
+	return runs
+}

@@ -1,0 +1,287 @@
+package hunt
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/search/swarm"
+	"raftlab/chaos/schedule"
+	"raftlab/chaos/verdict"
+)
+
+// listing is the source of an application. It goes through the entries of a swarm.List, and draws when none is left.
+//
+// The start of a copy costs more than most entries, so a run has many. It ends with its first failure, and a new copy goes on with the
+// entries that it has not reached. An entry that a run has not judged gets a second try.
+type listing struct {
+	*state
+	list  *swarm.List
+	table *Table
+	costs costs
+
+	pending []queued            // the first pass comes first
+	running map[string][]queued // by the text of the schedule
+	fresh   uint64              // number of drawn runs
+	// baseline is the time from the start of the hunt to the end of its first run.
+	baseline time.Duration
+	told     map[string]bool // the parts of the list whose end the user knows
+}
+
+// queued is an entry that has no result yet.
+type queued struct {
+	swarm.Entry
+	retried bool
+}
+
+// copyGap is the time between the starts of the first copies. A start needs much more CPU time than a run, and the copies of the first pass
+// should not wait for those of the rest.
+const copyGap = 5 * time.Second
+
+func newListing(s *state, calm *outcome) *listing {
+	l := &listing{state: s, list: s.space.List, running: map[string][]queued{}, baseline: time.Since(s.began), told: map[string]bool{}}
+	l.costs = firstCosts(calm)
+	l.table = newTable(&l.list.Known, s.Shard)
+	s.summary.Table = l.table
+	if !s.space.Virtual {
+		s.laneGap = copyGap
+	}
+
+	l.enqueue(l.list.Entries)
+	l.noteNeed()
+	known := &l.list.Known
+	calm.notes = []string{
+		fmt.Sprintf("an application of %s; connections: %s", humanize.List(known.Services()), known.LinksText()),
+		l.costs.forecast(s.Shard.Of(l.list.Entries), s.lanes),
+	}
+	if calm.Interrupted { // it has shown nothing
+		calm.notes = nil
+	}
+	return l
+}
+
+// enqueue adds those entries that belong to this shard.
+func (l *listing) enqueue(entries []swarm.Entry) {
+	for _, e := range l.Shard.Of(entries) {
+		l.table.list(e)
+		l.pending = append(l.pending, queued{Entry: e})
+	}
+	l.sortPending()
+
+	for _, kind := range l.list.Kinds() {
+		l.summary.Faults[string(kind)] = l.summary.Faults[string(kind)].plus(Injections{})
+	}
+}
+
+func (l *listing) sortPending() {
+	firstPass := slices.DeleteFunc(slices.Clone(l.pending), func(q queued) bool { return !q.FirstPass })
+	rest := slices.DeleteFunc(l.pending, func(q queued) bool { return q.FirstPass })
+	l.pending = append(firstPass, rest...)
+}
+
+func entriesOf(queue []queued) (entries []swarm.Entry) {
+	for _, q := range queue {
+		entries = append(entries, q.Entry)
+	}
+	return entries
+}
+
+// unfinished returns the entries that wait for a run, or are in one.
+func (l *listing) unfinished() []swarm.Entry {
+	open := entriesOf(l.pending)
+	for _, queue := range l.running {
+		open = append(open, entriesOf(queue)...)
+	}
+	return open
+}
+
+func (l *listing) next(left time.Duration) (swarm.Run, bool) {
+	firstPass := len(l.pending) > 0 && l.pending[0].FirstPass
+	if !firstPass && !l.space.Virtual && l.drawn > 0 && left < l.costs.real(copyTime) {
+		return swarm.Run{}, false
+	}
+
+	if len(l.pending) == 0 {
+		l.fresh++
+		return l.list.Draw(l.Seed + l.Shard.firstSeed() + l.fresh), true
+	}
+
+	// A run of the first pass has no other entries, so that it ends soon. Only then does the hunt learn its results and its links.
+	share := l.share(firstPass)
+	taken := 1
+	for taken < len(l.pending) && l.pending[taken].FirstPass == firstPass && planned(entriesOf(l.pending[:taken])) < share {
+		taken++
+	}
+
+	run := l.list.Run(l.Seed, entriesOf(l.pending[:taken])...)
+	l.running[run.Schedule.String()] = slices.Clone(l.pending[:taken])
+	l.pending = l.pending[taken:]
+	return run, true
+}
+
+// share returns the planned time of the entries in a new run. It divides the first pass, or the whole list, among the lanes.
+func (l *listing) share(firstPass bool) time.Duration {
+	open := l.unfinished()
+	if firstPass {
+		open = firstPassOf(open)
+	}
+
+	copies := l.lanes
+	if l.Runs > 0 {
+		copies = min(copies, l.Runs-l.drawn+len(l.running))
+	}
+	share := max(planned(open)/time.Duration(copies), shareMin)
+	if !firstPass {
+		share = min(share, shareMax)
+	}
+	if l.CPU > 0 { // no other limit ends a run that uses up --cpu
+		share = min(share, l.costs.affordable((l.CPU-l.summary.CPU.spent())/time.Duration(copies)))
+	}
+	return share
+}
+
+// bound leaves a run the time for its last watch. An unfinished first pass is worth less than that, so its faults may begin until the end.
+// A run needs no limit in virtual time, because each wait after a step has its own.
+func (l *listing) bound(o *outcome, left time.Duration) {
+	queue := l.running[o.run.String()]
+	firstPass := len(queue) > 0 && queue[0].FirstPass
+	if !l.space.Virtual && !firstPass {
+		o.within = max(shortest, left-l.costs.real(copyTime))
+	}
+}
+
+func (l *listing) add(o *outcome) (lines []string) {
+	o.steps = stepsOf(o, &l.list.Known)
+	lines = l.table.add(o)
+
+	if o.searches() {
+		l.addCounts(o)
+		l.costs.add(o)
+		l.requeue(o)
+	}
+
+	if o.Application != nil {
+		links, added := l.list.Learn(o.Application.Links)
+		l.enqueue(added)
+		for _, link := range links {
+			lines = append(lines, "a further connection joins the list: "+link.String())
+		}
+		if o.searches() && o.Verdict == verdict.Fail {
+			o.trim()
+		}
+	}
+
+	l.noteNeed()
+	return append(lines, l.milestones()...)
+}
+
+// addCounts counts the faults of a run by their types.
+func (l *listing) addCounts(o *outcome) {
+	for _, step := range o.steps {
+		var count Injections
+		switch {
+		case step.noEvidence:
+			count.Unproven = 1
+		case step.proven || len(step.blamed) > 0:
+			count.Proven = 1
+		}
+		for _, f := range step.faults {
+			kind := string(f.Fault.Kind)
+			l.summary.Faults[kind] = l.summary.Faults[kind].plus(count)
+		}
+	}
+}
+
+// requeue puts back the entries of a run that have no result.
+func (l *listing) requeue(o *outcome) {
+	queue := l.running[o.run.String()]
+	delete(l.running, o.run.String())
+
+	// If the run could be executed, its first entry counts as tried even if it has not begun. Otherwise the list might never get on.
+	tried := max(1, len(o.steps))
+	if o.err != nil || o.Verdict == verdict.Environment {
+		tried = len(o.steps)
+	}
+
+	var open []queued
+	for i, q := range queue {
+		decided := i < len(o.steps) && (o.steps[i].proven || len(o.steps[i].blamed) > 0 && len(o.failure) > 0)
+		switch {
+		case decided:
+		case i >= tried || o.Interrupted:
+			open = append(open, q)
+		case !q.retried:
+			open = append(open, queued{Entry: q.Again(), retried: true})
+		default:
+			l.table.cell(q.Step).GivenUp = true
+		}
+	}
+
+	// A second try comes after the entries that have had none.
+	retries := slices.DeleteFunc(slices.Clone(open), func(q queued) bool { return !q.retried })
+	untried := slices.DeleteFunc(open, func(q queued) bool { return q.retried })
+	l.pending = slices.Concat(untried, l.pending, retries)
+	l.sortPending()
+}
+
+// milestones returns a line when the last entry of the first pass, or of the list, has had its tries.
+func (l *listing) milestones() (lines []string) {
+	open := l.unfinished()
+	tell := func(ended bool, line string) {
+		if ended && !l.told[line] && l.drawn > 0 {
+			lines = append(lines, line)
+		}
+		l.told[line] = ended
+	}
+	tell(len(firstPassOf(open)) == 0, "the hunt has been through its first pass")
+	tell(len(open) == 0, "the hunt has been through its whole list, and now draws random faults")
+	return lines
+}
+
+// noteNeed says in the table which flag a hunt would need to finish the first pass, in case this one ends now.
+func (l *listing) noteNeed() {
+	firstPass := firstPassOf(l.Shard.Of(l.list.Entries))
+	// A hunt with more time must not end at the same place because the estimate is a little too low.
+	generous := func(estimate, given time.Duration) time.Duration { return max(estimate*5/4, given*3/2) }
+
+	switch {
+	case l.countReached():
+		l.table.Needs = "a larger --count, or none"
+	case l.cpuSpent():
+		need := generous(l.costs.cpu(firstPass, l.lanes), l.CPU)
+		l.table.Needs = fmt.Sprintf("about --cpu %v", need.Truncate(time.Second)+time.Second)
+	default:
+		var tooShort time.Duration
+		if time.Until(l.Deadline) < copyTime {
+			tooShort = l.Deadline.Sub(l.began)
+		}
+		need := generous(l.baseline+l.costs.duration(firstPass, l.lanes), tooShort)
+		l.table.Needs = fmt.Sprintf("about --for %dm", minutes(need))
+	}
+}
+
+// guesses returns the entry at which the run has failed, alone in a fresh copy, and a run of the same length without faults. The latter
+// comes first in virtual time, where the lab itself may break a service, and where it costs little.
+func (l *listing) guesses(f *Finding) (runs []schedule.Schedule) {
+	first := f.first
+	if len(first.steps) == 0 {
+		return nil
+	}
+
+	if blamed := first.blamed(f.Checks); len(blamed) > 0 {
+		entry := swarm.Entry{Events: blamed[len(blamed)-1].events}
+		runs = append(runs, l.list.Run(first.run.Seed, entry).Schedule)
+	}
+
+	control := first.run
+	control.Events = nil
+	healed := first.Faults[len(first.Faults)-1].HealedAt - first.ScheduleFrom
+	control.End = (max(0, healed) + first.Application.Bound).Round(time.Second) + time.Second
+	runs = append(runs, control)
+
+	if l.space.Virtual {
+		slices.Reverse(runs)
+	}
+	return runs
+}

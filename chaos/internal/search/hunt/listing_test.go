@@ -1,0 +1,405 @@
+package hunt
+
+import (
+	"context"
+	"encoding/xml"
+	"fmt"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/application"
+	"raftlab/chaos/internal/search/swarm"
+	"raftlab/chaos/schedule"
+	"raftlab/chaos/verdict"
+	"raftlab/internal/sleep"
+)
+
+// app stands in for the runs of an application, which judge each step before the next.
+type app struct {
+	application.Record
+	// breaks reports whether the invariant is violated after these steps of a run, at this time.
+	breaks func(steps []string, at time.Duration) bool
+	// unused reports whether a fault has no evidence.
+	unused func(schedule.Event) bool
+	// later changes the record of a run with faults.
+	later func(*application.Record)
+
+	mu   sync.Mutex
+	runs [][]string // the steps that each run has begun
+	said []string
+}
+
+const invariant = "jobs are done"
+
+func newApp() *app {
+	a := &app{}
+	for _, name := range []string{"db", "api", "worker"} {
+		a.Containers = append(a.Containers, application.Container{Name: name, Service: name})
+	}
+	a.Links = []application.Link{{Client: "api", Server: "db"}}
+	a.Invariants = []application.Invariant{{Rule: application.Rule{Name: invariant}}}
+	return a
+}
+
+var firstPassOfApp = []string{"kill at db", "kill at api", "kill at worker", "reset at api → db"}
+
+func (a *app) execute(ctx context.Context, file, out string, within time.Duration) (r verdict.Result, err error) {
+	text, err := os.ReadFile(file)
+	if err != nil {
+		return r, err
+	}
+	run, err := schedule.ParseSchedule(strings.NewReader(string(text)))
+	if err != nil {
+		return r, err
+	}
+
+	seen := a.Record
+	seen.Invariants = slices.Clone(a.Invariants)
+	if a.later != nil && len(run.Events) > 0 {
+		a.later(&seen)
+	}
+	r.Dir, r.Verdict, r.Application = out, verdict.Pass, &seen
+
+	var steps []string
+	defer func() {
+		a.mu.Lock()
+		defer a.mu.Unlock()
+		a.runs = append(a.runs, steps)
+	}()
+
+	began := time.Now()
+	holds := func(wait time.Duration) bool {
+		rule := &seen.Invariants[0]
+		switch {
+		case !sleep.For(ctx, wait):
+			r.Verdict, r.Interrupted = verdict.Unknown, true
+		case a.breaks != nil && a.breaks(steps, time.Since(began)):
+			rule.Output, rule.At = "17", time.Since(began)
+			r.Verdict, r.Reason = verdict.Fail, invariant+": 17"
+			r.Checks = []verdict.Check{{Name: invariant, Verdict: verdict.Fail, Class: verdict.Safety, Reason: "17"}}
+		default:
+			rule.HeldAt = time.Since(began)
+		}
+		return r.Verdict == verdict.Pass
+	}
+
+	if !holds(30 * time.Second) {
+		return r, nil
+	}
+	for _, step := range seen.Steps(run.Events) {
+		if within > 0 && time.Since(began) > 30*time.Second+within {
+			break
+		}
+		steps = append(steps, step.String())
+		for number := step.First; number <= step.Last; number++ {
+			r.Faults = append(r.Faults, a.inject(number, run.Events[number-1], time.Since(began)))
+		}
+
+		healed := run.Events[step.Last-1].For
+		seen.Recoveries = append(seen.Recoveries, application.Recovery{Fault: step.Last, From: time.Since(began) + healed, Took: time.Second})
+		if !holds(healed + judgeTime) {
+			return r, nil
+		}
+	}
+
+	lastWatch := 30 * time.Second
+	if len(run.Events) == 0 {
+		lastWatch += run.End
+	}
+	seen.Invariants[0].Final = holds(lastWatch)
+	return r, nil
+}
+
+func (a *app) inject(number int, e schedule.Event, at time.Duration) fault.Record {
+	f := fault.Record{Number: number, Fault: e.Fault, Nodes: e.Fault.Target.Names(), From: at, To: at + e.For, HealedAt: at + e.For}
+	f.Evidence.Outcome = fault.Verified
+	if a.unused != nil && a.unused(e) {
+		f.Evidence.Outcome = fault.Indeterminate
+	}
+	return f
+}
+
+// hunt hunts in the application for an hour, with one copy at a time.
+func (a *app) hunt(t *testing.T, change func(*Hunt, *swarm.Subject)) (Summary, string) {
+	t.Helper()
+	summary, dir, err := hunted(t, healthy, func(h *Hunt, subject *swarm.Subject, _ context.CancelFunc) {
+		*subject = swarm.Subject{Application: &a.Record, Possible: subject.Possible}
+		h.Execute, h.Parallel, h.Deadline = a.execute, 1, time.Now().Add(time.Hour)
+		h.Say = func(line string) { a.said = append(a.said, line) }
+		if change != nil {
+			change(h, subject)
+		}
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return summary, dir
+}
+
+func lasting(d time.Duration) func(*Hunt, *swarm.Subject) {
+	return func(h *Hunt, _ *swarm.Subject) { h.Deadline = time.Now().Add(d) }
+}
+
+func cellsOf(s Summary) map[string]string {
+	cells := map[string]string{}
+	for _, c := range s.Table.Cells {
+		if c.Listed {
+			cells[c.name()] = c.text(s.Findings)
+		}
+	}
+	return cells
+}
+
+// testsOf returns pass, failure, error or skipped for each test of junit.xml, by its class and name.
+func testsOf(t *testing.T, dir string) map[string]string {
+	t.Helper()
+	var suite struct {
+		Cases []struct {
+			Class   string                       `xml:"classname,attr"`
+			Name    string                       `xml:"name,attr"`
+			Results []struct{ XMLName xml.Name } `xml:",any"`
+		} `xml:"testcase"`
+	}
+	if err := xml.Unmarshal([]byte(read(t, dir, "junit.xml")), &suite); err != nil {
+		t.Fatal(err)
+	}
+
+	tests := map[string]string{}
+	for _, c := range suite.Cases {
+		result := "pass"
+		if len(c.Results) > 0 && c.Results[0].XMLName.Local != "system-out" {
+			result = c.Results[0].XMLName.Local
+		}
+		tests[c.Class+": "+c.Name] = result
+	}
+	return tests
+}
+
+func TestOneCopyGoesThroughTheWholeFirstPass(t *testing.T) {
+	t.Parallel()
+	a := newApp()
+	s, _ := a.hunt(t, func(h *Hunt, _ *swarm.Subject) { h.Runs, h.Parallel = 1, 3 })
+	if s.Verdict != verdict.Pass || !slices.Equal(a.runs[1], firstPassOfApp) {
+		t.Errorf("%s: %s; the runs had %q", s.Verdict, s.Reason, a.runs)
+	}
+}
+
+func TestSeveralCopiesDivideTheListAndTryEachEntryOnce(t *testing.T) {
+	t.Parallel()
+	a := newApp()
+	s, _ := a.hunt(t, func(h *Hunt, _ *swarm.Subject) {
+		h.Deadline = time.Now().Add(7 * time.Minute) // one copy would need 13 minutes
+		h.Room = func() (int, string) { return 4, "" }
+	})
+	for name, text := range cellsOf(s) {
+		if text != "1.0" {
+			t.Errorf("%s has %q, after the runs %q", name, text, a.runs)
+		}
+	}
+}
+
+func TestAHuntThatEndsBeforeItsFirstPassIsUnknownAndNamesWhatItNeeds(t *testing.T) {
+	t.Parallel()
+	for _, given := range []time.Duration{20 * time.Second, 130 * time.Second} { // in the first run, and in the first pass
+		s, _ := newApp().hunt(t, func(h *Hunt, subject *swarm.Subject) {
+			space, _ := swarm.New(*subject)
+			h.Unseen, h.Deadline = space.List, time.Now().Add(given)
+		})
+		named := regexp.MustCompile(`needs about --for (\d+m)`).FindStringSubmatch(s.Reason)
+		if s.ExitCode() != verdict.ExitCode(verdict.Unknown) || named == nil {
+			t.Fatalf("with --for %v: %s: %s", given, s.Verdict, s.Reason)
+		}
+
+		need, _ := time.ParseDuration(named[1])
+		if s, _ := newApp().hunt(t, lasting(need)); s.Verdict != verdict.Pass {
+			t.Errorf("with the named --for %v: %s: %s", need, s.Verdict, s.Reason)
+		}
+	}
+}
+
+func TestARunThatIsCutCountsOnlyTheEntriesThatItHasFinished(t *testing.T) {
+	t.Parallel()
+	s, dir := newApp().hunt(t, lasting(135*time.Second))
+	cells, tests := cellsOf(s), testsOf(t, dir)
+	if cells["kill at api"] != "1.0" || cells["kill at worker"] != "–" {
+		t.Errorf("the cells are %q", cells)
+	}
+
+	for name, want := range map[string]string{"kill at api": "pass", "kill at worker": "skipped", "pause at db": "skipped", "hunt": "error"} {
+		if got := tests["raftlab.hunt: "+name]; got != want {
+			t.Errorf("the test %q has %q, want %s; all tests: %q", name, got, want, tests)
+		}
+	}
+}
+
+func TestAFailedEntryIsConfirmedAloneAndTheRestGoesOnInANewCopy(t *testing.T) {
+	t.Parallel()
+	a := newApp()
+	a.breaks = func(steps []string, _ time.Duration) bool { return slices.Contains(steps, "kill at api") }
+	s, dir := a.hunt(t, func(h *Hunt, _ *swarm.Subject) { h.Runs = 2 })
+
+	want := [][]string{nil, firstPassOfApp[:2], {"kill at api"}, firstPassOfApp[2:]}
+	if !slices.EqualFunc(a.runs, want, slices.Equal) || len(s.Findings) != 1 || s.Findings[0].Repeated != 1 {
+		t.Fatalf("%s: %s; the runs had %q", s.Verdict, s.Reason, a.runs)
+	}
+	if tests := testsOf(t, dir); tests["raftlab.hunt: kill at api"] != "failure" || tests["raftlab.hunt: kill at worker"] != "pass" {
+		t.Errorf("the tests are %q", tests)
+	}
+}
+
+func TestAFindingIsNamedByWhatHasFailedAndNotByItsOutput(t *testing.T) {
+	t.Parallel()
+	a := newApp()
+	a.breaks = func(steps []string, _ time.Duration) bool { return slices.Contains(steps, "kill at db") }
+	s, dir := a.hunt(t, func(h *Hunt, _ *swarm.Subject) { h.UntilFail = true })
+
+	all := strings.Join(a.said, "\n") + read(t, dir, PageFile) + read(t, dir, "junit.xml")
+	title := s.Findings[0].title()
+	if title != `Finding 1: the invariant "jobs are done" is violated, after kill at db` || strings.Contains(all, "jobs are done: 17") {
+		t.Errorf("the title is %q, in\n%s", title, all)
+	}
+}
+
+func TestAFailureThatNeedsEarlierEntriesIsNotLost(t *testing.T) {
+	t.Parallel()
+	a := newApp()
+	a.breaks = func(steps []string, _ time.Duration) bool {
+		return slices.Contains(steps, "kill at db") && slices.Contains(steps, "kill at worker")
+	}
+	s, _ := a.hunt(t, func(h *Hunt, _ *swarm.Subject) { h.UntilFail = true })
+	if s.Verdict != verdict.Fail || s.Findings[0].Repeated == 0 || !strings.Contains(s.Findings[0].Schedule, "crash db") {
+		t.Errorf("%s: %s; the runs had %q", s.Verdict, s.Reason, a.runs)
+	}
+}
+
+func TestAConnectionThatALaterRunShowsJoinsTheFirstPass(t *testing.T) {
+	t.Parallel()
+	for runs, want := range map[int]verdict.Verdict{1: verdict.Unknown, 2: verdict.Pass} {
+		a := newApp()
+		a.later = func(r *application.Record) {
+			r.Links = append(slices.Clone(r.Links), application.Link{Client: "worker", Server: "db"})
+		}
+		s, _ := a.hunt(t, func(h *Hunt, _ *swarm.Subject) { h.Runs = runs })
+
+		namesCount := strings.Contains(s.Reason, "--count")
+		if s.Verdict != want || namesCount != (want == verdict.Unknown) || cellsOf(s)["long cut at worker → db"] == "" {
+			t.Errorf("after %d runs: %s: %s; the cells are %q", runs, s.Verdict, s.Reason, cellsOf(s))
+		}
+	}
+}
+
+func TestAResetWithoutEvidenceGetsALongerSecondTryAndThenPreventsAPass(t *testing.T) {
+	t.Parallel()
+	for period, want := range map[time.Duration]verdict.Verdict{time.Minute: verdict.Pass, time.Hour: verdict.Unknown} {
+		a := newApp()
+		a.unused = func(e schedule.Event) bool { return e.Fault.Kind == fault.Reset && e.For < period }
+		s, _ := a.hunt(t, func(h *Hunt, _ *swarm.Subject) { h.Runs = 3 })
+
+		named := strings.Contains(s.Reason, "no result for reset at api → db")
+		if s.Verdict != want || named != (want == verdict.Unknown) {
+			t.Errorf("with a request each %v: %s: %s", period, s.Verdict, s.Reason)
+		}
+	}
+}
+
+func TestShardsDivideTheListEvenIfTheyKnowDifferentConnections(t *testing.T) {
+	t.Parallel()
+	whole, _ := newApp().hunt(t, func(h *Hunt, _ *swarm.Subject) { h.Runs = 1 })
+
+	const count = 3
+	owners := map[string]int{}
+	for number := 1; number <= count; number++ {
+		a := newApp()
+		if number == 1 {
+			a.Links = append([]application.Link{{Client: "worker", Server: "db"}}, a.Links...)
+		}
+		s, _ := a.hunt(t, func(h *Hunt, _ *swarm.Subject) { h.Runs, h.Shard = 1, Shard{number, count} })
+		if s.Verdict != verdict.Pass || !strings.Contains(s.Reason, fmt.Sprintf("shard %d/%d", number, count)) {
+			t.Errorf("shard %d: %s: %s", number, s.Verdict, s.Reason)
+		}
+		for name := range cellsOf(s) {
+			owners[name]++
+		}
+	}
+
+	for name := range cellsOf(whole) {
+		if owners[name] != 1 {
+			t.Errorf("%d shards have %s", owners[name], name)
+		}
+	}
+}
+
+func TestAFailureThatNeedsNoFaultAndThatContainersLackIsEnvironment(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		after      time.Duration // in the first run, or only in a longer one
+		containers bool          // fail too
+		want       verdict.Verdict
+	}{
+		{time.Second, false, verdict.Environment}, {65 * time.Second, false, verdict.Environment}, {time.Second, true, verdict.Fail},
+	} {
+		a := newApp()
+		a.breaks = func(_ []string, at time.Duration) bool { return at > c.after }
+		s, _ := a.hunt(t, func(h *Hunt, subject *swarm.Subject) {
+			subject.Virtual, h.Runs = true, 3
+			h.Replay = func(context.Context, string, string) (r verdict.Result, _ error) {
+				r.Verdict = verdict.Pass
+				if c.containers {
+					r.Verdict, r.Checks = verdict.Fail, []verdict.Check{{Name: invariant, Verdict: verdict.Fail, Class: verdict.Safety}}
+				}
+				return r, nil
+			}
+		})
+
+		if s.Verdict != c.want || strings.Contains(s.Table.section(s.Findings), "| FAIL") {
+			t.Errorf("%+v: %s: %s; the cells are %q", c, s.Verdict, s.Reason, cellsOf(s))
+		}
+	}
+}
+
+func TestAServiceWithoutASignOfWorkGetsNoTimeOfRecovery(t *testing.T) {
+	t.Parallel()
+	a := newApp()
+	a.Containers[2].NotObserved = true
+	s, _ := a.hunt(t, func(h *Hunt, _ *swarm.Subject) { h.Runs = 1 })
+	if cells := cellsOf(s); cells["kill at worker"] != "not observed" || cells["kill at db"] != "1.0" || s.Verdict != verdict.Pass {
+		t.Errorf("%s: %s; the cells are %q", s.Verdict, s.Reason, cells)
+	}
+}
+
+func TestASuspicionIsListedOnceWithItsEntryAndChangesNoVerdict(t *testing.T) {
+	t.Parallel()
+	a := newApp()
+	a.later = func(r *application.Record) {
+		r.Suspicions = []application.Suspicion{{Fault: 1, Container: "api", Text: "has not connected again"}}
+	}
+	s, dir := a.hunt(t, func(h *Hunt, _ *swarm.Subject) { h.Runs = 3 })
+
+	var end strings.Builder
+	s.Print(&end, dir)
+	for _, text := range []string{strings.Join(a.said, "\n"), end.String(), read(t, dir, PageFile)} {
+		once := strings.Count(text, "has not connected") == 1
+		if s.Verdict != verdict.Pass || !once || !strings.Contains(text, "after kill at db, api: has not connected") {
+			t.Errorf("%s, with\n%s", s.Verdict, text)
+		}
+	}
+}
+
+func TestAHuntSaysHowLongItsListTakesAndWhatItWaitsFor(t *testing.T) {
+	t.Parallel()
+	a := newApp()
+	a.hunt(t, func(h *Hunt, _ *swarm.Subject) { h.Runs = 1 })
+
+	said := strings.Join(a.said, "\n")
+	for _, want := range []string{"the first pass has 4 entries and needs about 2 min", "20s  waiting for 1 run, at most until 59m50s", "(kill at db; "} {
+		if !strings.Contains(said, want) {
+			t.Errorf("want %q in\n%s", want, said)
+		}
+	}
+}

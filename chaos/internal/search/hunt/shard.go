@@ -1,0 +1,58 @@
+package hunt
+
+import (
+	"crypto/sha256"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"raftlab/chaos/internal/search/swarm"
+)
+
+// Shard is one of several hunts that divide the list of an application. The zero value has the whole list. It is the value of a flag.
+type Shard struct {
+	Number int // from 1
+	Count  int
+}
+
+const shardsMax = 1000
+
+// Of returns the entries that belong to the shard. Only the name of an entry decides, so the shards agree even if their lists differ.
+func (s Shard) Of(entries []swarm.Entry) []swarm.Entry {
+	if s.Count == 0 {
+		return entries
+	}
+	return slices.DeleteFunc(slices.Clone(entries), func(e swarm.Entry) bool {
+		sum := sha256.Sum256([]byte(e.String()))
+		return binary.BigEndian.Uint32(sum[:])%uint32(s.Count) != uint32(s.Number-1)
+	})
+}
+
+// firstSeed keeps shards with the same seed from drawing the same runs after their lists.
+func (s Shard) firstSeed() uint64 { return uint64(s.Number) << 24 }
+
+func (s Shard) String() string {
+	if s.Count == 0 {
+		return ""
+	}
+	return fmt.Sprintf("%d/%d", s.Number, s.Count)
+}
+
+// Set implements pflag.Value.
+func (s *Shard) Set(text string) error {
+	before, after, _ := strings.Cut(text, "/")
+	number, badNumber := strconv.Atoi(before)
+	count, badCount := strconv.Atoi(after)
+	if errors.Join(badNumber, badCount) != nil || number < 1 || number > count || count > shardsMax {
+		return fmt.Errorf("use a form such as 2/4, for the second of four shards; there can be up to %d", shardsMax)
+	}
+
+	*s = Shard{Number: number, Count: count}
+	return nil
+}
+
+// Type implements pflag.Value.
+func (*Shard) Type() string { return "N/M" }
