@@ -3,6 +3,7 @@ package watch
 import (
 	"context"
 	"fmt"
+	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
@@ -254,5 +255,24 @@ func TestAnInvariantRunsInEachReplica(t *testing.T) {
 	r, _ := p.run(t, application.System{Rules: rules[:1]})
 	if i := r.Invariants[0]; i.Output != "stale" || i.In != "db-2" {
 		t.Errorf("the invariant is %+v", i)
+	}
+}
+
+func TestALuckyRowOfSuccessesIsNoRecovery(t *testing.T) {
+	for seed := range uint64(8) {
+		random := rand.New(rand.NewPCG(seed, 0))
+		p := new(project)
+		p.load = func(_ context.Context, since time.Duration) containers.Output {
+			p.mu.Lock()
+			defer p.mu.Unlock()
+			if since >= struck && random.IntN(3) == 0 { // one of three replicas is broken
+				return failed
+			}
+			return fine
+		}
+
+		if r, _ := p.run(t, loaded); !slices.Equal(symptoms(r), []string{"api: load fails"}) {
+			t.Errorf("seed %d: the recoveries are %+v", seed, r.Recoveries)
+		}
 	}
 }

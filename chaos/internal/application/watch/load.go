@@ -21,15 +21,17 @@ import (
 // IDVariable is the environment variable with a number that no other execution of a load has.
 const IDVariable = "RAFTLAB_ID"
 
-// load is the command that runs beside one service. Watch.mu guards the fields below `twin`.
+// load is the command that runs beside one service. Watch.mu guards the fields below `enough`.
 type load struct {
 	application.Command
-	twin containers.Twin
+	twin   containers.Twin
+	enough time.Duration // successes in a row for so long show that it works, however often it has relapsed
 
 	running   map[int64]execution // by the id of the operation
 	successes []time.Time         // when the successes since the latest failure began
 	failed    time.Time           // when the latest failure ended
 	failures  int
+	relapses  []time.Time   // when each row of successes began that a failure has ended
 	problem   string        // of the latest failure
 	needed    int           // number of successes in a row that show that the load works; 0 before the first one
 	longest   time.Duration // of a success before the first fault
@@ -47,7 +49,12 @@ const streak = 8
 
 func (l *load) note(began time.Time, problem string, learning bool) {
 	if problem != "" {
-		l.successes, l.failed, l.problem = nil, time.Now(), problem
+		if len(l.successes) > 0 {
+			l.relapses = append(l.relapses, l.successes[0])
+		}
+		l.successes = nil
+		l.failed = time.Now()
+		l.problem = problem
 		l.failures++
 		l.flaky = l.flaky || learning && l.needed > 0
 		return
@@ -59,17 +66,26 @@ func (l *load) note(began time.Time, problem string, learning bool) {
 	}
 }
 
+// worksSince reports whether the load has succeeded for long enough since a time. If one replica stays broken, a row of successes comes by
+// luck sooner or later, so each relapse demands a longer one.
 func (l *load) worksSince(t time.Time) bool {
-	needed := max(l.needed, 1)
-	if l.flaky {
-		needed = 1
+	row := countSince(l.successes, t)
+	if l.flaky || row == 0 {
+		return row > 0
 	}
-	for _, began := range l.successes {
-		if !began.Before(t) {
-			needed--
+
+	needed := max(l.needed, 1)
+	outlastsLuck := row >= needed*(1+countSince(l.relapses, t)) || time.Since(l.succeededAfter(t)) >= l.enough
+	return row >= needed && outlastsLuck
+}
+
+func countSince(times []time.Time, t time.Time) (n int) {
+	for _, at := range times {
+		if !at.Before(t) {
+			n++
 		}
 	}
-	return needed <= 0
+	return n
 }
 
 func (l *load) succeededAfter(t time.Time) time.Time {
@@ -120,7 +136,7 @@ func (w *Watch) StartLoad(ctx context.Context, c harness.Cluster, config harness
 			return nil, err
 		}
 		w.mu.Lock()
-		w.loads = append(w.loads, &load{Command: command, twin: twin, running: map[int64]execution{}})
+		w.loads = append(w.loads, &load{Command: command, twin: twin, enough: w.bound / 3, running: map[int64]execution{}})
 		w.mu.Unlock()
 		places.nodes = append(places.nodes, harness.Node{Name: command.Service})
 	}
