@@ -57,7 +57,7 @@ func (r Run) applicationStory(c Check) (Story, bool) {
 		if i.Name != c.Name || i.Output == "" {
 			continue
 		}
-		s := Story{Headline: i.Name + ": " + i.Brief(), Facts: []Fact{{Label: "command", Text: i.Service + ": " + i.Command.String()}}}
+		s := Story{Headline: sentenced(r.Application.Title(i.Name)), Facts: []Fact{{Label: "command", Text: i.Service + ": " + i.Command.String()}}}
 		s.Lead = fmt.Sprintf("The invariant must print nothing, but at %s it printed: %s.", clock(i.At), c.Reason)
 		var names []string
 		for _, f := range i.Suspects(r.Faults) {

@@ -39,7 +39,7 @@ func pageOfApplication(t *testing.T, text string) string {
 
 func TestThePageOfAnApplicationTellsItsViolationWithoutWordsOfRaft(t *testing.T) {
 	page := pageOfApplication(t, "4711")
-	story := regexp.MustCompile(`(?s)<h1>charged once: 4711</h1>.*#1 pause api begins.*paid 4711.*` +
+	story := regexp.MustCompile(`(?s)<h1>The invariant &#34;charged once&#34; is violated.</h1>.*#1 pause api begins.*paid 4711.*` +
 		`#1 pause api ends.*<th scope="row">api</th>`)
 	if !story.MatchString(page) {
 		t.Errorf("the page lacks the headline, the log lines between the faults, or the row of the service:\n%s", page)

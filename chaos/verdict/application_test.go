@@ -41,7 +41,7 @@ func TestAnApplicationPassesOnlyWithEvidenceForEachCheck(t *testing.T) {
 		says   string
 	}{
 		"all works":           {func(*Record) {}, Pass, "2 services worked again after 1 fault; no data was checked"},
-		"a service is sick":   {trouble(application.Unhealthy), Fail, "api works again: after fault #1 (crash db), api is unhealthy"},
+		"a service is sick":   {trouble(application.Unhealthy), Fail, "api does not work again: after fault #1 (crash db), api is unhealthy"},
 		"the lab cannot look": {trouble(application.Unseen), Unknown, "api is not seen"},
 		"no look at the end": {func(r *Record) { r.Application.Recoveries = r.Application.Recoveries[:1] }, Unknown,
 			"before the last look"},

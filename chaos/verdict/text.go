@@ -62,6 +62,8 @@ func (r Result) found(intact bool) string {
 		} else if c.Verdict == r.Verdict && c.Verdict != Pass {
 			if c.Verdict == Unknown {
 				c.Name = fmt.Sprintf("%q is unknown", c.Name)
+			} else if title := r.Application.Title(c.Name); title != "" {
+				c.Name = title
 			}
 			why = append(why, c.Name+": "+c.Reason)
 		}

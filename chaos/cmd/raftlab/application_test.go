@@ -1,115 +1,129 @@
 package main
 
 import (
+	"cmp"
+	"context"
+	"fmt"
 	"os"
 	"path/filepath"
 	"regexp"
 	"runtime/debug"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	"raftlab/chaos"
+	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/launch"
-	"raftlab/chaos/mutants"
 	"raftlab/chaos/verdict"
 	"raftlab/harness/cluster/docker"
 	"raftlab/harness/testenv"
 )
 
-// exampleImage builds the image of the example application.
-func exampleImage(t *testing.T) (source, image string) {
-	t.Helper()
-	root, err := mutants.ModuleRoot(".")
+// buildServiceImage builds an image whose only file is a Go program, which has the name of its folder.
+func buildServiceImage(image, folder string) error {
+	temp, err := os.MkdirTemp("", "service")
 	if err != nil {
-		t.Fatal(err)
+		return err
 	}
-	_, err = docker.FindImage(t.Context(), launch.NodeImage)
-	testenv.Require(t, err)
-	source, image = filepath.Join(root, "harness", "examples", "orders"), "raftlab/orders:test"
-	program := filepath.Join(t.TempDir(), "orders")
-	build := testenv.Build(program, ".")
-	build.Dir, build.Env = source, append(build.Environ(), "GOOS=linux", "CGO_ENABLED=0")
+	defer os.RemoveAll(temp)
+
+	name := "/" + filepath.Base(folder)
+	build := testenv.Build(temp+name, folder)
+	build.Env = append(build.Environ(), "GOOS=linux", "CGO_ENABLED=0")
 	if said, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("%v: %s", err, said)
+		return fmt.Errorf("%w: %s", err, said)
 	}
-	if err := docker.BuildImage(t.Context(), image, "/orders", map[string]string{"/orders": program}); err != nil {
-		t.Fatal(err)
-	}
-	return source, image
+	return docker.BuildImage(context.Background(), image, name, map[string]string{name: temp + name})
 }
 
-// runExample executes a schedule in a copy of the example, with or without its section x-raftlab.
-func runExample(t *testing.T, source, image, mistake, schedule string, section bool) (dir string, got invoked, result verdict.Result) {
-	t.Helper()
-	t.Parallel()
-	file, err := os.ReadFile(filepath.Join(source, "docker-compose.yml"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	text := regexp.MustCompile(`(?m)^  prepare: .*\n`).ReplaceAllString(strings.Replace(string(file), "build: .", "image: "+image, 1), "")
-	if !section {
-		text, _, _ = strings.Cut(text, "\nx-raftlab:")
-	}
-	dir = t.TempDir()
-	os.Mkdir(filepath.Join(dir, "data"), 0o755)
-	for name, content := range map[string]string{"docker-compose.yml": text, "schedule.txt": schedule, "data/journal": journal} {
-		if err := os.WriteFile(filepath.Join(dir, name), []byte(content), 0o644); err != nil {
-			t.Fatal(err)
-		}
-	}
-	args := []string{"run", "--system", dir, "--schedule", filepath.Join(dir, "schedule.txt"), "--out", filepath.Join(dir, "runs")}
-	if mistake != "" { // no time helps, so the speed of the machine does not matter
-		args = append(args, "--converge-within", "10s")
-	}
-	got = invoke(t, []string{"MISTAKE=" + mistake}, args...)
-	if result, err = verdict.ReadResult(filepath.Join(dir, "runs", "latest")); err != nil || result.Application == nil {
-		t.Fatalf("%v\n%s%s", err, got.stdout, got.stderr)
-	}
-	return dir, got, result
-}
+const (
+	exampleFolder = "../../../harness/examples/orders"
+	exampleImage  = "raftlab/orders:test"
+)
+
+var buildExample = sync.OnceValue(func() error { return buildServiceImage(exampleImage, exampleFolder) })
 
 // journal is the data of the user.
 const journal = "place old-1234\n"
 
-func TestTheLabJudgesTheExampleApplication(t *testing.T) {
+// exampleProject returns the folder of a copy of the example, with or without its section x-raftlab.
+func exampleProject(t *testing.T, mistake string, section bool) string {
+	t.Helper()
+	_, err := docker.FindImage(t.Context(), launch.NodeImage)
+	testenv.Require(t, err)
+	file, err := os.ReadFile(filepath.Join(exampleFolder, "docker-compose.yml"))
+	if err := cmp.Or(err, buildExample()); err != nil {
+		t.Fatal(err)
+	}
+
+	text := strings.Replace(string(file), "build: .", "image: "+exampleImage, 1)
+	text = regexp.MustCompile(`(?m)^  prepare: .*\n`).ReplaceAllString(text, "")
+	if !section {
+		text, _, _ = strings.Cut(text, "\nx-raftlab:")
+	}
+
+	dir := t.TempDir()
+	writeFiles(t, dir, map[string]string{"docker-compose.yml": text, ".env": "MISTAKE=" + mistake, "data/journal": journal})
+	return dir
+}
+
+func writeFiles(t *testing.T, dir string, files map[string]string) {
+	t.Helper()
+	for name, content := range files {
+		path := filepath.Join(dir, name)
+		if err := cmp.Or(os.MkdirAll(filepath.Dir(path), 0o755), os.WriteFile(path, []byte(content), 0o644)); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+// runProject executes a schedule in the application of a folder.
+func runProject(t *testing.T, dir, schedule string, flags ...string) (invoked, verdict.Result) {
+	t.Helper()
+	writeFiles(t, dir, map[string]string{"schedule.txt": schedule})
+	args := []string{"run", "--system", dir, "--schedule", filepath.Join(dir, "schedule.txt"), "--out", filepath.Join(dir, "runs")}
+	got := call(t, append(args, flags...)...)
+
+	result, err := verdict.ReadResult(filepath.Join(dir, "runs", "latest"))
+	if err != nil || result.Application == nil {
+		t.Fatalf("%v\n%s%s", err, got.stdout, got.stderr)
+	}
+	return got, result
+}
+
+// The short limit only shortens the baseline. The verdict does not matter.
+func TestTheExampleApplicationRunsInContainersOnACopyOfItsData(t *testing.T) {
 	testenv.Long(t)
-	source, image := exampleImage(t)
-	t.Run("the correct one passes on a copy of its data", func(t *testing.T) {
-		dir, got, r := runExample(t, source, image, "", "at 1s new-address store for 1s\nend 3s\n", true)
-		data, _ := os.ReadFile(filepath.Join(dir, "data", "journal"))
-		log, _ := os.ReadFile(filepath.Join(r.Dir, "nodes", "worker", "log"))
-		if got.code != chaos.ExitPass || !strings.Contains(r.Reason, "2 invariants held") {
-			t.Fatalf("exit code %d\n%s%s", got.code, got.stdout, got.stderr)
-		}
-		if string(data) != journal || !strings.Contains(string(log), "old-1234") {
-			t.Errorf("the user's data is now %.100q, and the worker has logged %.200q", data, log)
-		}
-	})
-	t.Run("a run without faults learns the connections", func(t *testing.T) {
-		_, got, r := runExample(t, source, image, "", "end 1s\n", false)
-		if r.Verdict != chaos.Pass || r.Application.LinksText() != "api → store, worker → store" ||
-			!strings.Contains(got.stdout, "eventually:") {
-			t.Errorf("the connections are %s\n%s%s", r.Application.LinksText(), got.stdout, got.stderr)
-		}
-	})
-	t.Run("a dead connection is found with nothing written", func(t *testing.T) {
-		_, got, r := runExample(t, source, image, "dead-connection", "at 1s crash store for 1s\nend 3s\n", false)
-		if got.code != chaos.ExitFail || !strings.Contains(r.Reason, "after fault #1 (crash store), worker keeps logging a new error") {
-			t.Errorf("exit code %d\n%s%s", got.code, got.stdout, got.stderr)
-		}
-	})
-	t.Run("a lost job is found with its log lines", func(t *testing.T) {
-		// A kill between two jobs loses none, so there are three.
-		const kills = "at 1s pause worker for 3s\nat 4.3s crash worker for 1s\nat 5.7s pause worker for 1s\nat 7s crash worker for 1s\n" +
-			"at 8.4s pause worker for 1s\nat 9.7s crash worker for 1s\nend 11s\n"
-		_, got, r := runExample(t, source, image, "lost-job", kills, true)
-		page, _ := os.ReadFile(filepath.Join(r.Dir, "report.html"))
-		if got.code != chaos.ExitFail || !strings.Contains(string(page), "<h1>all orders ship: ") ||
-			!strings.Contains(got.stdout, "working on order") {
-			t.Errorf("exit code %d\n%s%s", got.code, got.stdout, got.stderr)
-		}
-	})
+	t.Parallel()
+
+	dir := exampleProject(t, "", true)
+	got, r := runProject(t, dir, "at 1s new-address store for 1s\nend 3s\n", "--converge-within", "10s")
+	if len(r.Faults) != 1 || r.Faults[0].Evidence.Outcome != fault.Verified || r.Counts.OK == 0 || r.Application.Invariants[0].Runs == 0 {
+		t.Fatalf("the fault, the load or an invariant was not executed\n%s%s", got.stdout, got.stderr)
+	}
+
+	data, _ := os.ReadFile(filepath.Join(dir, "data", "journal"))
+	log, _ := os.ReadFile(filepath.Join(r.Dir, "nodes", "worker", "log"))
+	if string(data) != journal || !strings.Contains(string(log), "old-1234") {
+		t.Errorf("the user's data is now %.100q, and the worker has logged %.200q", data, log)
+	}
+}
+
+func TestTheLabSeesTheConnectionsOfTheExampleApplicationInContainers(t *testing.T) {
+	testenv.Long(t)
+	t.Parallel()
+
+	got, r := runProject(t, exampleProject(t, "dead-connection", false), "at 1s crash store for 1s\nend 3s\n", "--converge-within", "10s")
+	if links := r.Application.LinksText(); links != "api → store, worker → store" {
+		t.Errorf("the connections are %s\n%s%s", links, got.stdout, got.stderr)
+	}
+
+	worker := r.Application.Of("worker")[0]
+	if len(worker.Uses) != 1 || len(worker.Errors) == 0 {
+		t.Errorf("the lab has not seen the polls of the worker, or its errors after the kill: %+v\n%s", worker, got.stdout)
+	}
 }
 
 func TestWhatOnlyAClusterHasIsRefusedForAnApplication(t *testing.T) {

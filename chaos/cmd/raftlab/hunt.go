@@ -40,6 +40,7 @@ type huntOptions struct {
 	seedText string
 	out      string
 	dryRun   bool
+	baseline huntBaseline
 	huntParts
 }
 
@@ -245,15 +246,23 @@ func (h *huntOptions) here(ctx context.Context, stdout io.Writer, p *launch.Plan
 		h.Packages = p.GoPackages
 	}
 	h.Say = func(line string) { fmt.Fprintln(stdout, line) }
+	h.baseline.dir = h.Dir
 	first := true
 	place := func(do func()) { do() } // the first run compiles, on all cores
 	executeAs := func(ctx context.Context, model, file, out string, within time.Duration) (r verdict.Result, err error) {
 		request := h.request
 		request.Model = model
 		request.Scenario, request.Seed, request.ScheduleFile, request.Out = "", "", file, out
+		if p.Application() {
+			h.baseline.give(&request)
+		}
+
 		place(func() {
 			r, err = inChild(ctx, request, launch.BuiltVariable+"="+built.Path(), child.FaultsVariable+"="+within.String())
 		})
+		if err == nil {
+			err = h.baseline.take(r.Application)
+		}
 		if first && r.Dir != "" && r.Verdict != chaos.Pass && !r.Interrupted { // the nodes may have the wrong arguments
 			for _, line := range p.CommandLines() {
 				h.Say("node    " + line)
@@ -338,7 +347,13 @@ func (h *huntOptions) command(file string) string {
 	if s, err := schedule.ParseSchedule(bytes.NewReader(text)); err == nil && !s.Upgrades() {
 		needless = []string{"binary-old", "image-old"} // raftlab run would refuse them
 	}
-	words := slices.Concat(launch.CalledAs(os.Args[0]), []string{"run", "--schedule", file}, h.givenWords(needless...))
+	words := []string{"run", "--schedule", file}
+	if baseline := h.baseline.file(); baseline != "" && h.request.Backend == "virtual" { // the seed repeats only with the same start
+		words = append(words, "--baseline", baseline)
+		needless = append(needless, "baseline")
+	}
+
+	words = slices.Concat(launch.CalledAs(os.Args[0]), words, h.givenWords(needless...))
 	for i, word := range words {
 		words[i] = launch.Quoted(word)
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"raftlab/chaos"
+	"raftlab/chaos/internal/application"
 	"raftlab/chaos/internal/launch"
 	"raftlab/chaos/internal/search/failure"
 	"raftlab/chaos/schedule"
@@ -48,6 +49,9 @@ func readFormer(dir string) (former, error) {
 	}
 	f.verdict, f.judged = string(judged.Verdict), judged
 	f.failure = failure.Of(judged)
+	if f.settings.Baseline != "" { // the run has kept a copy
+		f.settings.Baseline = filepath.Join(dir, application.BaselineFile)
+	}
 	if f.settings.Virtual() { // see plannedFile
 		if f.schedule, err = schedule.ParseSchedule(strings.NewReader(strings.Join(judged.Schedule, "\n"))); err != nil {
 			return f, usage("the schedule of %s: %w", dir, launch.WithoutPrefix(err))

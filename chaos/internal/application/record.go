@@ -171,6 +171,30 @@ func (r *Record) Troubles() (all []Trouble) {
 	return all
 }
 
+// Title says that a check has failed. The name of a check says what should hold, so "jobs are done: 17" would read as the opposite of the
+// truth. The title is empty for the checks that clusters have too, and for a nil record.
+func (r *Record) Title(check string) string {
+	if r == nil {
+		return ""
+	}
+	for _, invariant := range r.Invariants {
+		if invariant.Name == check {
+			return `the invariant "` + humanize.Printable(check) + `" is violated`
+		}
+	}
+
+	for _, trouble := range r.Troubles() {
+		switch {
+		case trouble.Check() != check:
+		case trouble.Symptom == LoadFails:
+			return "the load of " + trouble.Service + " does not succeed again"
+		default:
+			return trouble.Service + " does not work again"
+		}
+	}
+	return ""
+}
+
 // Finished reports whether the lab has looked at the services at the end of the run.
 func (r *Record) Finished() bool {
 	return slices.ContainsFunc(r.Recoveries, func(r Recovery) bool { return r.Fault == 0 })

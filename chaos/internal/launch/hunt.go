@@ -179,7 +179,7 @@ func (p *Plan) workloads() []string {
 
 // With returns the plan of the same schedule file against another system, program or image. The keys of `changes` are names of flags.
 func (p *Plan) With(changes map[string]string) (*Plan, error) {
-	built := []string{"mutant", "binary", "image"}
+	built := []string{"mutant", "binary", "image", "baseline"}
 	if changes["system"] != "" && changes["system"] != p.System {
 		built = append(built, "compose", "project", "client", "functions", "port", "profile", "go", "go-client", "client-commands")
 	}

@@ -77,6 +77,7 @@ func (s Settings) Ordinary() (Settings, error) {
 	default:
 		s.Backend = processBackend{}.name()
 	}
+	s.Baseline = "" // its times are those of virtual time
 	s.Go, s.OldGo, s.GoClient, s.Date, s.Cover = "", "", "", "", false
 	return s, nil
 }

@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"raftlab/chaos/fault"
-	"raftlab/chaos/internal/application"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/verdict"
 	"raftlab/harness"
@@ -81,7 +80,7 @@ func currentKind(s Symptom) string {
 // symptomsOf splits a failed check. The evidence of a result is that of the first one, because the checkers of the history come first.
 func symptomsOf(c verdict.Check, r verdict.Result, first bool) (symptoms Failure) {
 	whole := Symptom{Check: c, Reason: c.Name + ": " + c.Reason}
-	title := titleOf(c.Name, r.Application)
+	title := r.Application.Title(c.Name)
 	switch {
 	case title != "":
 		whole.Title = title
@@ -108,30 +107,6 @@ func symptomsOf(c verdict.Check, r verdict.Result, first bool) (symptoms Failure
 		return Failure{{Check: c, Kind: string(linearizability.LostWrite), Reason: whole.Reason}, whole}
 	}
 	return Failure{whole}
-}
-
-// titleOf says that a check of an application has failed. The name of such a check says what should hold, so "jobs are done: 17" would
-// read as the opposite of the truth.
-func titleOf(check string, a *application.Record) string {
-	if a == nil {
-		return ""
-	}
-	for _, invariant := range a.Invariants {
-		if invariant.Name == check {
-			return `the invariant "` + humanize.Printable(check) + `" is violated`
-		}
-	}
-
-	for _, trouble := range a.Troubles() {
-		switch {
-		case trouble.Check() != check:
-		case trouble.Symptom == application.LoadFails:
-			return "the load of " + trouble.Service + " does not succeed again"
-		default:
-			return trouble.Service + " does not work again"
-		}
-	}
-	return ""
 }
 
 func kindsOf[K ~string](c verdict.Check, reasons map[K]string) (symptoms Failure) {

@@ -85,14 +85,14 @@ func (s *state) repeat(ctx context.Context, f *Finding) {
 	}
 }
 
-// retryExcused executes a run again alone if its verdict has excused a failed check that no finding has, or if a service was not ready. A
+// retryExcused executes a run again alone if its verdict has excused a failed check that no finding has. A
 // violation of the second run is filed as any other. If that run excuses the check too, the cause is a fault and not this machine.
 func (s *state) retryExcused(ctx context.Context, first *outcome) {
 	excused := failure.Excused(first.Result).Without(first.failure.Names())
 	if slices.Contains(s.space.NotPromised, swarm.Availability) {
 		excused = excused.Of(verdict.Safety)
 	}
-	if len(excused) == 0 && !first.unready {
+	if len(excused) == 0 {
 		return
 	}
 	tried := false

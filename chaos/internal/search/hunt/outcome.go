@@ -37,7 +37,6 @@ type outcome struct {
 	elapsed time.Duration   // in real time
 	cpu     time.Duration   // of its processes
 	busy    bool            // clients waited too long, but the machine was overloaded
-	unready bool            // a service had not finished its start; see discardIfUnready
 	failure failure.Failure // the symptoms that count for this system
 	excuse  excuse          // of the long waits among them
 	kept    bool            // the summary names the run, so its files stay
@@ -79,7 +78,6 @@ func (s *state) execute(ctx context.Context, o outcome) *outcome {
 		began := time.Now()
 		o.Result, o.err = s.launch(ctx, &o)
 		o.elapsed = time.Since(began)
-		s.discardIfUnready(&o)
 		o.busy = !exact && len(failure.Of(o.Result).Of(verdict.Waiting, verdict.Recovery)) > 0 && s.Overloaded()
 		s.machine.Release(share)
 	}

@@ -2,8 +2,8 @@ package hunt
 
 import (
 	"context"
+	"errors"
 	"math"
-	"strings"
 	"testing"
 	"time"
 
@@ -13,59 +13,7 @@ import (
 	"raftlab/chaos/verdict"
 )
 
-var (
-	started = application.Container{Name: "db", Service: "db", HealthCheck: true}
-	unready = application.Container{Name: "db", Service: "db", NeverHealthy: "fails its health check with exit code 1"}
-)
-
-// failingHunt hunts in an application that fails in each run with faults. The first run sees db as `first`, and the others record `later`.
-func failingHunt(t *testing.T, first application.Container, later application.Record) Summary {
-	fails := system(func(run schedule.Schedule) verdict.Check {
-		if len(run.Events) == 0 {
-			return verdict.Check{}
-		}
-		return verdict.Check{Name: "db works again", Verdict: verdict.Fail, Class: verdict.Safety}
-	})
-	summary, _, err := hunted(t, fails, func(h *Hunt, subject *swarm.Subject, _ context.CancelFunc) {
-		calm := application.Record{Containers: []application.Container{first}}
-		*subject = swarm.Subject{Application: &calm, Possible: subject.Possible}
-		h.Deadline = time.Now().Add(time.Hour)
-		h.Execute = func(ctx context.Context, file, out string, within time.Duration) (verdict.Result, error) {
-			r, err := fails.execute(ctx, file, out, within)
-			r.Application = &calm
-			if len(r.Faults) > 0 {
-				r.Application = &later
-			}
-			return r, err
-		}
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	return summary
-}
-
-func TestARunThatHitsAServiceDuringItsFirstStartIsNoFinding(t *testing.T) {
-	s := failingHunt(t, started, application.Record{Containers: []application.Container{unready}})
-	if s.Verdict != verdict.Environment || len(s.Undecided) != 1 || !strings.Contains(s.Undecided[0].Reason, "db did not finish its start") {
-		t.Errorf("%s: %s; the runs without a verdict are %+v", s.Verdict, s.Reason, s.Undecided)
-	}
-}
-
-func TestAHealthCheckThatNeverPassesHidesNoFinding(t *testing.T) {
-	s := failingHunt(t, unready, application.Record{Containers: []application.Container{unready}})
-	if s.Verdict != verdict.Fail {
-		t.Errorf("%s: %s", s.Verdict, s.Reason)
-	}
-}
-
-func TestASlowStartHidesNoViolatedInvariant(t *testing.T) {
-	later := application.Record{Containers: []application.Container{unready}, Invariants: []application.Invariant{{Output: "4711"}}}
-	s := failingHunt(t, started, later)
-	if s.Verdict != verdict.Fail {
-		t.Errorf("%s: %s", s.Verdict, s.Reason)
-	}
-}
+var started = application.Container{Name: "db", Service: "db", HealthCheck: true}
 
 // huntWithOneSlowStart hunts in an application that fails only in the first schedule with faults. In the first `slow` runs of this
 // schedule, db is not ready.
@@ -93,7 +41,7 @@ func huntWithOneSlowStart(t *testing.T, slow int) Summary {
 			r.Application = &seen
 			if r.Verdict == verdict.Fail && slow > 0 {
 				slow--
-				r.Application = &application.Record{Containers: []application.Container{unready}}
+				return verdict.Result{}, errors.New("the application does not work without faults: db fails its health check")
 			}
 			return r, err
 		}
@@ -113,7 +61,7 @@ func TestASlowStartHidesNoFailureOfAnotherService(t *testing.T) {
 
 func TestAHuntDoesNotPassIfARunIsNeverReady(t *testing.T) {
 	s := huntWithOneSlowStart(t, math.MaxInt)
-	if s.Verdict != verdict.Environment || s.Unrepeated == 0 {
+	if s.Verdict != verdict.Environment {
 		t.Errorf("%s: %s", s.Verdict, s.Reason)
 	}
 }
