@@ -3,13 +3,24 @@ package node
 import (
 	"raftlab/node/driver"
 	"raftlab/node/format"
+	"raftlab/raft"
 )
 
 // This file lets a cluster remember the format level that it has used. Otherwise a leader would need an answer of every member before it
 // uses the level again, so one member that is down would stop a feature. The transport has the level while the node runs.
 
-// recallLevel passes the level in the data directory to the transport, where the Driver finds it.
+// levelRecaller is a Transport that can begin with the levels that the members had before this node started. The first use of a level
+// then needs no answer of a member that is down.
+type levelRecaller interface {
+	RecallPeerLevels(levels map[raft.ID]format.Level)
+}
+
+// recallLevel passes the levels in the data directory to the transport, where the Driver finds them.
 func (n *Node) recallLevel(transport Transport) error {
+	if recaller, ok := transport.(levelRecaller); ok && n.lineage != nil {
+		recaller.RecallPeerLevels(n.lineage.MemberLevels())
+	}
+
 	n.levels, _ = transport.(driver.LevelKeeper)
 	machine, leveled := n.machine.(driver.LeveledMachine)
 	if n.levels == nil || n.lineage == nil || !leveled {

@@ -2,6 +2,7 @@ package transport
 
 import (
 	"fmt"
+	"maps"
 	"net/http"
 	"strconv"
 	"sync"
@@ -21,11 +22,18 @@ type levels struct {
 	peers    map[raft.ID]format.Level // from the last handshake with each peer
 }
 
-// PeerLevel returns the format level that a peer reported in its last handshake, or zero if there was no handshake.
+// PeerLevel returns the format level that a peer reported in its last handshake, or zero if no handshake is known.
 func (t *Transport) PeerLevel(id raft.ID) format.Level {
 	t.levels.mu.Lock()
 	defer t.levels.mu.Unlock()
 	return t.levels.peers[id]
+}
+
+// RecallPeerLevels sets the levels that the peers had before this node started. Call it before Start.
+func (t *Transport) RecallPeerLevels(levels map[raft.ID]format.Level) {
+	t.levels.mu.Lock()
+	defer t.levels.mu.Unlock()
+	maps.Copy(t.levels.peers, levels)
 }
 
 // RequireLevel sets the format level that the log needs. After RequireLevel, the transport sends no message to a peer with a

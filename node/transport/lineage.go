@@ -49,6 +49,7 @@ func (t *Transport) admit(r *http.Request, in *inbound) (status int, reason stri
 		return statusOutdated, lineage.ErrOutdated.Error()
 	}
 	in.start = a.Recent[0]
+	a.Level = in.level
 	t.mu.Lock()
 	old := t.inbound[in.from]
 	alone := min(time.Since(t.began), time.Since(t.lost[in.from]))

@@ -9,6 +9,7 @@ import (
 
 	"raftlab/node/format"
 	"raftlab/node/storage/vfs"
+	"raftlab/raft"
 )
 
 // This file has the highest format level that the cluster has used. The log shows this level only until a snapshot replaces the entries. The
@@ -44,6 +45,18 @@ func (s *Store) Level() format.Level {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.level
+}
+
+// MemberLevels returns the format level that each member had when it last connected to this node, or zero.
+func (s *Store) MemberLevels() map[raft.ID]format.Level {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	levels := map[raft.ID]format.Level{}
+	for id, known := range s.record.Members {
+		levels[id] = known.Level
+	}
+	return levels
 }
 
 // RememberLevel makes it durable that the cluster has used this format level.

@@ -22,6 +22,7 @@ import (
 	"slices"
 	"time"
 
+	"raftlab/node/format"
 	"raftlab/raft"
 )
 
@@ -42,6 +43,8 @@ type Announcement struct {
 	// Outdated is true if another member has refused the directory. The node has then left the cluster, and only wants to know
 	// whether an operator has removed it.
 	Outdated bool `json:"outdated,omitempty"`
+	// Level is the format level of the node's release. It is not part of the text, because each handshake has it in a header.
+	Level format.Level `json:"-"`
 }
 
 // LogEnd is the current term of a node and the index of its last entry.
@@ -132,7 +135,7 @@ func (l *Lineage) Admit(id raft.ID, a Announcement, check func() error) (changed
 		return false, err
 	}
 	if known.Count == a.Count && known.Start == a.Recent[0] { // the member has not restarted
-		return false, nil
+		return l.noteLevel(id, a.Level), nil
 	}
 	err = check()
 	switch {
@@ -142,12 +145,25 @@ func (l *Lineage) Admit(id raft.ID, a Announcement, check func() error) (changed
 		return false, err
 	default:
 		known.Count, known.Start, known.LogEnd = a.Count, a.Recent[0], a.LogEnd
+		known.Level = a.Level
 	}
 	if l.Members == nil {
 		l.Members = map[raft.ID]Known{}
 	}
 	l.Members[id] = known
 	return true, err
+}
+
+// noteLevel completes the record of a known member, which lacks the level if an earlier release has written it.
+func (l *Lineage) noteLevel(id raft.ID, level format.Level) (changed bool) {
+	known := l.Members[id]
+	if known.Level == level {
+		return false
+	}
+
+	known.Level = level
+	l.Members[id] = known
+	return true
 }
 
 var (
@@ -162,6 +178,8 @@ type Known struct {
 	LogEnd        // the end of the member's log at this start
 	// Lossy has the start ids that were refused because the member had lost acknowledged entries.
 	Lossy []Start `json:"forgetful,omitempty"`
+	// Level is the format level of the member's release at this start, or zero if it is unknown.
+	Level format.Level `json:"level,omitempty"`
 }
 
 // Check returns ErrOutdated if the member runs on an older copy of its directory. Check also returns ErrOutdated if the member has
