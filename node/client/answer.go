@@ -15,6 +15,8 @@ type answer struct {
 	header http.Header
 	body   []byte
 	tooOld string // the address of the node, if it has refused the request only because it runs an older release
+
+	fromOtherCluster bool // the node is not in the cluster of the client
 }
 
 // writtenVersion returns the version that a PUT has given to its key. This is the index of its log entry, so the header Raft-Index has it
@@ -36,6 +38,11 @@ func (a *answer) err() error {
 	e := &Error{Status: a.status, Code: "http_" + strconv.Itoa(a.status)}
 	if !a.fromNode() {
 		e.Message = fmt.Sprintf("the reply is not from raftd: %d %s", a.status, http.StatusText(a.status))
+		return e
+	}
+	if a.fromOtherCluster {
+		e.Code = "other_cluster"
+		e.Message = fmt.Sprintf("%s belongs to the cluster %s, which is not that of this client", a.header.Get("Raft-Served-By"), a.cluster())
 		return e
 	}
 	if a.status == http.StatusOK {
@@ -60,9 +67,28 @@ func (a *answer) err() error {
 	return e
 }
 
-// isFinal reports whether a retry is useless, because the request succeeded, is invalid, or was refused by the state machine. A proxy
-// replies 408, 425, 429 or 499 because of its own load, timeouts or connections, so the same request can succeed later.
+// cluster returns the cluster of the node, or an empty string.
+func (a *answer) cluster() string {
+	if !a.fromNode() {
+		return ""
+	}
+	return a.header.Get(headerCluster)
+}
+
+// refusesCaller reports whether a node does not accept the token. While a token is replaced, another node may accept it.
+func (a *answer) refusesCaller() bool {
+	return a.fromNode() && (a.status == http.StatusUnauthorized || a.status == http.StatusForbidden)
+}
+
+// speaksForCluster reports whether every address would give this answer, if it is final.
+func (a *answer) speaksForCluster() bool { return a.fromNode() && !a.refusesCaller() }
+
+// isFinal reports whether a retry at the same address is useless, because the request succeeded, is invalid, or was refused by the state
+// machine. A proxy replies 408, 425, 429 or 499 because of its own load, timeouts or connections, so the same request can succeed later.
 func (a *answer) isFinal(err error) bool {
+	if a.fromOtherCluster { // such a node serves the request if a proxy has removed the client's headerCluster
+		return false
+	}
 	switch a.status {
 	case http.StatusOK:
 		return a.fromNode()

@@ -28,6 +28,7 @@ type call struct {
 	conditions   []Condition
 	level        int  // the format level from which nodes understand the request; 0 if all do
 	hurries      bool // the first attempts get only a part of Config.Attempt
+	tokenRefused bool // by a node, in an earlier attempt
 }
 
 func (w *call) checkConditions() error {
@@ -84,11 +85,16 @@ const indexAgeMax = time.Second
 
 // attemptWrite makes an attempt of a write that cannot have taken effect yet, so it may still choose its Idempotency-Since. If the index of
 // the client is old, attemptWrite first reads a new one. If the node fails to serve this read, it does not get the write.
+//
+// After a refused token, the write will probably fail. It then goes only to nodes, because another program would make its outcome unknown.
 func (c *Client) attemptWrite(ctx context.Context, node string, w *call) (a *answer, sent int32, err error) {
-	if at := c.seenAt.Load(); at == nil || time.Since(*at) > indexAgeMax {
+	if at := c.seenAt.Load(); at == nil || time.Since(*at) > indexAgeMax || w.tokenRefused {
 		a, _, err = c.attempt(ctx, node, &call{method: http.MethodGet, path: "/v1/kv", query: url.Values{"limit": {"1"}}})
 		if err != nil || a.status >= 500 || a.status == http.StatusTemporaryRedirect {
 			return a, 0, err
+		}
+		if a.refusesCaller() || w.tokenRefused && !a.fromNode() {
+			return a, 0, nil
 		}
 	}
 	w.since = c.seen.Load()
@@ -97,32 +103,78 @@ func (c *Client) attemptWrite(ctx context.Context, node string, w *call) (a *ans
 
 // retry sends a request, and repeats it until an answer is final or the context ends.
 func (c *Client) retry(ctx context.Context, w *call) (*answer, error) {
-	unknown, wait, patience := false, waitMin, c.config.Attempt
+	unknown, wait := false, waitMin
+	patience := c.patience(ctx, w)
+	addresses := round{addresses: len(c.nodes)}
+	for {
+		began := time.Now()
+		last := try{err: c.findCluster(ctx, patience)}
+		if hasCode(last.err, clustersDiffer) {
+			return nil, withOutcome(last.err, unknown)
+		}
+
+		if last.err == nil {
+			began = time.Now()
+			at := addresses.pick(c.next.Load())
+			var mayTakeEffect bool
+			last, mayTakeEffect = c.tryAt(ctx, at, w, patience, unknown)
+			unknown = unknown || mayTakeEffect
+
+			if end, over := addresses.judge(at, last.answer, last.err); over {
+				c.needed.Store(int64(time.Since(began)))
+				return end.answer, withOutcome(end.err, unknown && !end.answer.refusesTxn())
+			}
+		}
+
+		if took := time.Since(began); took >= patience {
+			c.needed.Store(int64(took))
+			patience = min(2*patience, c.config.Attempt)
+		}
+
+		goesOnAtOnce := last.refused() && addresses.isAfterRefusal() && ctx.Err() == nil
+		if !goesOnAtOnce && !c.pause(ctx, &wait) {
+			last = addresses.mostTelling(last)
+			return nil, gaveUp(ctx, last.answer, last.err, unknown)
+		}
+	}
+}
+
+// patience returns the timeout of the first attempt of a call. Each node gets a share of a short deadline, so that one that hangs leaves
+// time for the others. But on a slow network no share may be enough, so an attempt gets twice the time that the last one has needed.
+func (c *Client) patience(ctx context.Context, w *call) time.Duration {
+	patience := c.config.Attempt
 	if w.hurries {
 		patience /= 4
 	}
-	for ; ; patience = min(2*patience, c.config.Attempt) {
-		at, attempt := c.next.Load(), c.attempt
-		if w.key != "" && !unknown {
-			attempt = c.attemptWrite
-		}
-		limited, cancel := context.WithTimeout(ctx, patience)
-		a, sent, err := attempt(limited, c.nodes[at], w)
-		c.noteAge(limited, c.nodes[at], w, a)
-		cancel()
-		unknown = unknown || w.key != "" && sent > 1
-		if err == nil {
-			err = a.err()
-		}
-		c.chooseNode(ctx, at, a)
-		unknown = unknown || w.key != "" && sent > 0 && (a == nil || a.mayTakeEffect())
-		if a != nil && a.isFinal(err) {
-			return a, withOutcome(err, unknown && !a.refusesTxn())
-		}
-		if !c.pause(ctx, &wait) {
-			return nil, gaveUp(ctx, a, err, unknown)
-		}
+
+	deadline, limited := ctx.Deadline()
+	if !limited || len(c.nodes) == 1 {
+		return patience
 	}
+	share := time.Until(deadline) / time.Duration(len(c.nodes))
+	return min(patience, max(share, 2*time.Duration(c.needed.Load())))
+}
+
+// tryAt makes one attempt of a call, and reports whether this attempt of a write may take effect. `unknown` tells the same about the
+// earlier ones.
+func (c *Client) tryAt(ctx context.Context, at uint32, w *call, patience time.Duration, unknown bool) (t try, mayTakeEffect bool) {
+	attempt := c.attempt
+	if w.key != "" && !unknown {
+		attempt = c.attemptWrite
+	}
+
+	limited, cancel := context.WithTimeout(ctx, patience)
+	a, sent, err := attempt(limited, c.nodes[at], w)
+	c.noteAge(limited, c.nodes[at], w, a)
+	cancel()
+	if err == nil {
+		err = a.err()
+	}
+	c.chooseNode(ctx, at, a)
+	w.tokenRefused = w.tokenRefused || a != nil && a.refusesCaller()
+
+	unclear := sent > 1 || sent > 0 && (a == nil || a.mayTakeEffect())
+	return try{answer: a, err: err}, w.key != "" && unclear
 }
 
 // pause waits before the next attempt, and doubles the wait. It returns false if the context ends first.
@@ -172,13 +224,10 @@ func gaveUp(ctx context.Context, a *answer, err error, unknown bool) error {
 func (c *Client) attempt(ctx context.Context, node string, w *call) (a *answer, sent int32, err error) {
 	var connected atomic.Int32 // the transport may call GotConn in another goroutine
 	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connected.Add(1) }})
-	request, err := c.newRequest(ctx, node, w)
+	reply, refusals, err := c.send(ctx, node, w)
+	sent = connected.Load() - refusals
 	if err != nil {
-		return nil, 0, err
-	}
-	reply, err := c.http.Do(request)
-	if err != nil {
-		return nil, connected.Load(), err
+		return nil, sent, err
 	}
 	defer func() { _ = reply.Body.Close() }()
 	a = &answer{status: reply.StatusCode, header: reply.Header}
@@ -188,10 +237,13 @@ func (c *Client) attempt(ctx context.Context, node string, w *call) (a *answer, 
 	}
 	// The body of a successful PUT only repeats the value, and a busy node does not wait until a slow client has read it.
 	if stored := w.method == http.MethodPut && a.status == http.StatusOK && a.fromNode(); err != nil && !stored {
-		return nil, connected.Load(), err
+		return nil, sent, err
 	}
-	c.recordIndex(reply.Header.Get("Raft-Index"), reply.Header.Get("Idempotent-Replayed") != "")
-	return a, connected.Load(), nil
+	c.noteCluster(a)
+	if !a.fromOtherCluster {
+		c.recordIndex(reply.Header.Get("Raft-Index"), reply.Header.Get("Idempotent-Replayed") != "")
+	}
+	return a, sent, nil
 }
 
 // decoded returns the body of a reply. The client asks for no compression, because proxies then change or remove the ETag.
@@ -221,7 +273,7 @@ func (c *Client) noteAge(ctx context.Context, node string, w *call, a *answer) {
 	}
 }
 
-func (c *Client) newRequest(ctx context.Context, node string, w *call) (*http.Request, error) {
+func (c *Client) newRequest(ctx context.Context, node string, w *call, token string) (*http.Request, error) {
 	query := url.Values{"timeout": {c.config.Attempt.String()}}
 	for name, values := range w.query {
 		query[name] = values
@@ -231,8 +283,11 @@ func (c *Client) newRequest(ctx context.Context, node string, w *call) (*http.Re
 		return nil, err
 	}
 	request.Header.Set("Sec-Raftlab", "1") // see transport.HeaderProgram
-	if c.config.Token != "" {
-		request.Header.Set("Authorization", "Bearer "+c.config.Token)
+	if token != "" {
+		request.Header.Set("Authorization", "Bearer "+token)
+	}
+	if cluster := c.clusterName(); cluster != "" {
+		request.Header.Set(headerCluster, cluster)
 	}
 	if w.key != "" {
 		request.Header.Set("Idempotency-Key", w.key)
@@ -266,26 +321,26 @@ func (c *Client) recordIndex(index string, replayed bool) {
 //
 // chooseNode ignores a leader that is not in the list, because perhaps only the other nodes can reach its address. For this
 // client, the same address could even belong to another cluster. chooseNode also ignores a leader that has failed to answer this
-// client within the last silentTime, or was too old for a request.
+// client within the last silentTime, was too old for a request, or has refused the token.
 func (c *Client) chooseNode(ctx context.Context, asked uint32, a *answer) {
 	if errors.Is(ctx.Err(), context.Canceled) {
 		return // the caller has canceled the call, so a missing answer proves nothing
 	}
-	if a == nil {
+	if a == nil || a.fromOtherCluster {
 		now := time.Now()
 		c.silent[asked].Store(&now)
 	} else if a.fromNode() {
 		c.silent[asked].Store(nil)
 		leader := slices.Index(c.nodes, a.header.Get("Raft-Leader"))
-		older := a.fromOlderRelease(a.err())
-		if older {
-			c.older[asked].Store(new(time.Now()))
+		unfit := a.fromOlderRelease(a.err()) || a.refusesCaller()
+		if unfit {
+			c.unfit[asked].Store(new(time.Now()))
 		}
-		if leader >= 0 && (uint32(leader) != asked || a.status == http.StatusOK) && !recent(&c.silent[leader]) && !recent(&c.older[leader]) {
+		if leader >= 0 && (uint32(leader) != asked || a.status == http.StatusOK) && !recent(&c.silent[leader]) && !recent(&c.unfit[leader]) {
 			c.next.Store(uint32(leader))
 			return
 		}
-		if a.status < 500 && a.status != http.StatusTemporaryRedirect && !older {
+		if a.status < 500 && a.status != http.StatusTemporaryRedirect && !unfit {
 			return
 		}
 	}

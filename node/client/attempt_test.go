@@ -15,6 +15,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"raftlab/node/client"
@@ -24,6 +25,17 @@ import (
 func answerAs(w http.ResponseWriter, node string) {
 	w.Header().Set("Raft-Served-By", node)
 	w.Header().Set("ETag", `"1"`)
+}
+
+// onlyCalls answers the probes of a new client as a node of an earlier release does, and passes the other requests on.
+func onlyCalls(serve http.HandlerFunc) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path != "/livez" {
+			serve(w, r)
+			return
+		}
+		answerAs(w, r.Host)
+	}
 }
 
 // Each case is a sequence of answers, one for each attempt. The server repeats the last answer.
@@ -169,35 +181,34 @@ func TestRequestsHaveAHeaderThatNoWebPageCanSet(t *testing.T) {
 
 // If a node names a leader that is in the client's list of nodes, the client sends the next request to this leader.
 func TestTheClientFollowsTheLeader(t *testing.T) {
-	var mu sync.Mutex
-	var asked, members []string
-	for range 3 {
-		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	synctest.Test(t, func(t *testing.T) {
+		var mu sync.Mutex
+		var asked []string
+		node := onlyCalls(func(w http.ResponseWriter, r *http.Request) {
 			mu.Lock()
 			defer mu.Unlock()
 			asked = append(asked, r.Host)
 			answerAs(w, r.Host)
-			if r.Host != members[2] {
-				w.Header().Set("Raft-Leader", members[2])
+			if r.Host != "node:2" {
+				w.Header().Set("Raft-Leader", "node:2")
 				w.WriteHeader(http.StatusServiceUnavailable)
 				return
 			}
 			w.Header().Set("Raft-Leader", "n7:8000") // this address is not in the client's list of nodes
-		}))
-		defer server.Close()
-		members = append(members, strings.TrimPrefix(server.URL, "http://"))
-	}
-	c := connect(t, members...)
-	for range 2 {
-		if _, err := c.Get(within(t), "k"); err != nil {
-			t.Fatal(err)
+		})
+		c, _ := listing(t, client.Config{}, node, node, node)
+
+		for range 2 {
+			if _, err := c.Get(within(t), "k"); err != nil {
+				t.Fatal(err)
+			}
 		}
-	}
-	mu.Lock()
-	defer mu.Unlock()
-	if !slices.Equal(asked, []string{members[0], members[2], members[2]}) {
-		t.Errorf("the client asked the nodes %v; want the first node of %v once, and then the last node twice", asked, members)
-	}
+		mu.Lock()
+		defer mu.Unlock()
+		if want := []string{"node:0", "node:2", "node:2"}; !slices.Equal(asked, want) {
+			t.Errorf("the client asked the nodes %v, want %v", asked, want)
+		}
+	})
 }
 
 func TestACallThatIsOnlyRedirectedAsksForTheAddressesOfAllNodes(t *testing.T) {
@@ -284,31 +295,27 @@ func TestAWriteThatHTTPTransportRepeatsHasAnUnknownOutcome(t *testing.T) {
 
 // Three calls fail at the first node at the same time. No call may try the first node again.
 func TestCallsThatFailTogetherMoveToTheSameNode(t *testing.T) {
-	var asked atomic.Int64
-	var waiting sync.WaitGroup
-	waiting.Add(3)
-	bad := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {
-		if asked.Add(1) <= 3 {
-			waiting.Done()
-		}
-		waiting.Wait()
-		panic(http.ErrAbortHandler)
-	}))
-	defer bad.Close()
-	good := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { answerAs(w, r.Host) }))
-	defer good.Close()
-	host := strings.TrimPrefix(good.URL, "http://")
-	c := connect(t, strings.TrimPrefix(bad.URL, "http://"), host, host)
-	var calls sync.WaitGroup
-	for range 3 {
-		calls.Go(func() {
-			if _, err := c.Put(within(t), "k", client.Value{}); err != nil {
-				t.Error(err)
-			}
+	synctest.Test(t, func(t *testing.T) {
+		var asked atomic.Int64
+		bad := onlyCalls(func(http.ResponseWriter, *http.Request) {
+			asked.Add(1)
+			time.Sleep(time.Second) // of virtual time, in which all calls arrive
+			panic(http.ErrAbortHandler)
 		})
-	}
-	calls.Wait()
-	if n := asked.Load(); n != 3 {
-		t.Errorf("3 calls made %d attempts at the node that always fails, want one attempt for each call", n)
-	}
+		good := nodeOf{cluster: ours}
+		c, _ := listing(t, client.Config{}, bad, good, good)
+
+		var calls sync.WaitGroup
+		for range 3 {
+			calls.Go(func() {
+				if _, err := c.Put(within(t), "k", client.Value{}); err != nil {
+					t.Error(err)
+				}
+			})
+		}
+		calls.Wait()
+		if n := asked.Load(); n != 3 {
+			t.Errorf("3 calls made %d attempts at the node that always fails, want one attempt for each call", n)
+		}
+	})
 }

@@ -1,5 +1,9 @@
 // Package client is a Go client for raftd. The client finds the leader and tries other nodes when one fails.
 //
+// No single address decides. If another program or a node with another token refuses a call, the client tries the other addresses. Before its
+// first request, the client asks all addresses for their cluster. If they disagree, each call fails with the code "clusters_differ".
+// Later, the client passes over nodes of other clusters, unless a restore has replaced its own, or most addresses lead to a new one.
+//
 // Each write has an idempotency key, so it takes effect once even if the client sends it several times.
 //
 // If a write returns an error, OutcomeOf says whether the write certainly failed, or may have taken effect. The client repeats a
@@ -29,10 +33,15 @@ import (
 type Config struct {
 	// Nodes has the host:port of some or all nodes. Any of them forwards requests to the leader. If the nodes run with
 	// --not-leader=redirect, Nodes must contain all of them.
-	Nodes   []string
-	Token   string        // token of the cluster, if the cluster needs one
-	TLS     *tls.Config   // if not nil, the client uses HTTPS
-	Attempt time.Duration // timeout of one attempt, at most a minute; zero means 2 s
+	Nodes []string
+	Token string // token of the cluster, if the cluster needs one
+	// Tokens replaces Token if the token can change, for example in a file. The client calls Tokens in New, and whenever a node refuses its
+	// token; it then tries each of the results. Tokens must be safe for concurrent use.
+	Tokens func() ([]string, error)
+	TLS    *tls.Config // if not nil, the client uses HTTPS
+	// Attempt is the timeout of one attempt, at most a minute; zero means 2 s. If the deadline of a call is too short for such an attempt at
+	// each node, the client divides it.
+	Attempt time.Duration
 	// Dial opens the connections to the nodes. If Dial is nil, the client uses DialContext of a net.Dialer.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 	// Random is for simulations that must repeat. The client takes its idempotency keys, the keys of its locks and its waits from it, so no
@@ -48,9 +57,15 @@ type Client struct {
 	nodes  []string
 	next   atomic.Uint32               // the next attempt goes to nodes[next]: the leader, if known
 	silent []atomic.Pointer[time.Time] // for each node: when an attempt got no answer; nil after an answer
-	older  []atomic.Pointer[time.Time] // for each node: when it last lacked a function
+	unfit  []atomic.Pointer[time.Time] // for each node: when it last lacked a function, or refused the token
 	seenAt atomic.Pointer[time.Time]   // when an answer last had a current index; nil before that
 	seen   atomic.Uint64               // highest value of the header Raft-Index in all answers; 1 before the first answer
+	needed atomic.Int64                // the time.Duration of the last attempt that has ended its call or has run out of time
+	token  atomic.Pointer[string]      // the last one that a node has accepted
+
+	cluster   atomic.Pointer[string] // see clusterName; nil until a node has answered
+	doubts    atomic.Bool            // a node of another cluster has answered since the last survey
+	surveying chan struct{}          // full during a survey; unlike a mutex, it lets a call give up
 
 	random     random
 	background background // removes keys of locks
@@ -73,8 +88,9 @@ func New(config Config) (*Client, error) {
 			return nil, fmt.Errorf("client: node %q: %w; want host:port", m, err)
 		}
 	}
-	if !fitsHeader(config.Token) {
-		return nil, errors.New("client: the token contains a control character; remove the line end if it was read from a file")
+	token, err := config.firstToken()
+	if err != nil {
+		return nil, fmt.Errorf("client: %w", err)
 	}
 	if config.Attempt == 0 {
 		config.Attempt = 2 * time.Second
@@ -86,10 +102,12 @@ func New(config Config) (*Client, error) {
 		config.Dial = (&net.Dialer{Timeout: time.Second}).DialContext
 	}
 	c := &Client{config: config, scheme: "http", nodes: slices.Clone(config.Nodes), silent: make([]atomic.Pointer[time.Time], len(config.Nodes))}
-	c.older = make([]atomic.Pointer[time.Time], len(config.Nodes))
+	c.unfit = make([]atomic.Pointer[time.Time], len(config.Nodes))
 	c.background.ctx, c.background.cancel = context.WithCancel(context.Background())
 	c.random.source = config.Random
 	c.seen.Store(1)
+	c.token.Store(&token)
+	c.surveying = make(chan struct{}, 1)
 	if config.TLS != nil {
 		c.scheme = "https"
 	}

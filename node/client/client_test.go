@@ -261,7 +261,7 @@ func TestARetryAfterALostReplyHasNoSecondEffect(t *testing.T) {
 	nodes := prepare(t)
 	nodes.run(t, 0)
 	first := make(chan string, 10)
-	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	proxy := httptest.NewServer(onlyCalls(func(w http.ResponseWriter, r *http.Request) {
 		there, err := http.NewRequestWithContext(r.Context(), r.Method, "http://"+nodes.addresses[0]+r.URL.RequestURI(), r.Body)
 		if err != nil {
 			panic(err)

@@ -83,25 +83,40 @@ var errLeft = errors.New("client: the loop has ended")
 func (c *Client) watch(ctx context.Context, o WatchOptions, from int) iter.Seq2[Event, error] {
 	return func(yield func(Event, error) bool) {
 		s := newStream(o, c.config.Attempt, yield)
-		var round []int // the nodes that have not been tried since the watch last worked
+		var order []int // the nodes that have not been tried since the watch last worked
+		addresses := round{addresses: len(c.nodes)}
 		for wait, from := waitMin, from; ; {
-			if len(round) == 0 {
-				round = c.silentLast(from)
-			}
-			node := round[0]
-			round = round[1:]
-			s.up = false
-			a, err := c.follow(ctx, node, s)
-			if s.up {
-				wait, round, from, s.down = waitMin, nil, node+1, nil
-			}
-			switch {
-			case err == errLeft:
-				return
-			case a != nil && a.isFinal(err):
+			patience := c.patience(ctx, &s.call)
+			err := c.findCluster(ctx, patience)
+			if hasCode(err, clustersDiffer) {
 				yield(Event{}, err)
 				return
-			case ctx.Err() == nil:
+			}
+
+			if len(order) == 0 {
+				order = c.silentLast(from)
+			}
+			node := order[0]
+			var a *answer
+			s.up = false
+			if err == nil {
+				order = order[1:]
+				a, err = c.follow(ctx, node, s, patience)
+			}
+			if err == errLeft {
+				return
+			}
+
+			if s.up {
+				wait, order, from, s.down = waitMin, nil, node+1, nil
+				addresses = round{addresses: len(c.nodes)}
+			} else if end, over := addresses.judge(uint32(node), a, err); over {
+				yield(Event{}, end.err)
+				return
+			}
+
+			tokenRemoved := a == nil && hasCode(err, "unauthorized") // nothing is down: the next connection tries the other tokens
+			if ctx.Err() == nil && !tokenRemoved {
 				s.down = downAt(c.nodes[node], err)
 				if !yield(Event{Down: s.down}, nil) {
 					return
@@ -166,22 +181,19 @@ func (s *stream) ended(cause error) error {
 var errSilent = errors.New("the node has fallen silent")
 
 // follow reads from one node until the connection ends. It returns an answer only if the node has refused the watch.
-func (c *Client) follow(caller context.Context, node int, s *stream) (a *answer, err error) {
+func (c *Client) follow(caller context.Context, node int, s *stream, patience time.Duration) (a *answer, err error) {
 	ctx, cancel := context.WithCancelCause(caller)
 	defer cancel(nil)
-	silence := time.AfterFunc(c.config.Attempt, func() { cancel(errSilent) })
+	silence := time.AfterFunc(patience, func() { cancel(errSilent) })
 	defer silence.Stop()
 	defer func() {
 		if err != errLeft && context.Cause(ctx) == errSilent {
 			c.chooseNode(caller, uint32(node), nil)
+			c.needed.Store(int64(patience))
 			err = errSilent
 		}
 	}()
-	request, err := c.newRequest(ctx, c.nodes[node], &s.call)
-	if err != nil {
-		return nil, err
-	}
-	reply, err := c.http.Do(request)
+	reply, _, err := c.send(ctx, c.nodes[node], &s.call)
 	if err != nil {
 		if ctx.Err() == nil {
 			c.chooseNode(caller, uint32(node), nil)
@@ -194,7 +206,8 @@ func (c *Client) follow(caller context.Context, node int, s *stream) (a *answer,
 		return nil, err
 	}
 	a = &answer{status: reply.StatusCode, header: reply.Header}
-	if a.status != http.StatusOK || !a.fromNode() {
+	c.noteCluster(a)
+	if a.status != http.StatusOK || !a.fromNode() || a.fromOtherCluster {
 		a.body, _ = io.ReadAll(io.LimitReader(body, replyBytesMax)) // without the body, the status still tells enough
 		c.noteAge(ctx, c.nodes[node], &s.call, a)
 		return a, a.err()
