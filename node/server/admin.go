@@ -290,6 +290,7 @@ func (a *adminHandler) serveEvents(x *exchange) *failure {
 	keepAlive := time.NewTicker(a.keepAlive)
 	defer keepAlive.Stop()
 	stream.send(": this stream has only events that happen from now on\n\n")
+	token := a.tokens.lifeOf(x)
 	var last uint64
 	for stream.err == nil {
 		select {
@@ -311,6 +312,8 @@ func (a *adminHandler) serveEvents(x *exchange) *failure {
 			stream.send(": keep-alive\n\n")
 		case <-a.drained:
 			stream.send("event: end\ndata: {}\n\n")
+			return nil
+		case <-token.Done():
 			return nil
 		case <-x.r.Context().Done():
 			return nil

@@ -15,7 +15,9 @@
 //
 // server.go and routes.go connect the handlers. The handlers share these files:
 //
-//	guard.go, tls.go        authorizing callers, and certificates
+//	guard.go                authorizing callers
+//	tokens.go, tls.go       tokens and certificates
+//	cluster_name.go         the cluster in replies and requests
 //	connections.go          the limit on connections
 //	caller.go, gone.go      noticing that a client has gone
 //	timeouts.go             the timeouts of requests and of reads
@@ -29,7 +31,7 @@
 // # Access
 //
 // With Config.Token, every route except openPaths requires the token. Config.AppToken and Config.ReadToken open only the routes
-// for keys; see rightsOfRoutes. Without TLS a token is sent unencrypted.
+// for keys and /metrics; see rightsOfRoutes. Without TLS a token is sent unencrypted.
 //
 // With a CA in Config.TLS, streams between nodes require a certificate that this CA signed, but no token. Clients need no
 // certificate. The CA must sign only the certificates of nodes, because every program with a certificate of this CA can act as a

@@ -1,8 +1,6 @@
 package server
 
 import (
-	"crypto/sha256"
-	"crypto/subtle"
 	"log/slog"
 	"net"
 	"net/http"
@@ -15,12 +13,12 @@ import (
 
 // guard decides whether a caller may use a route.
 //
-//   - With a token, every route except openPaths requires a token with the rights for it. Other nodes send the one with all rights.
+//   - With a token, every route except openPaths requires a token with the rights for it. Other nodes send one with all rights.
 //   - With a CA, streams between nodes require a certificate that the CA signed, but no token.
 //   - With neither, every caller may use every route, so the node should listen only on a loopback address. checkHost then refuses
 //     web pages of other sites.
 type guard struct {
-	tokens      []knownToken    // empty without a token
+	tokens      *Tokens
 	certificate bool            // streams between nodes require a certificate
 	names       map[string]bool // the host names of this node that checkHost accepts, in lower case
 	log         *slog.Logger
@@ -35,11 +33,6 @@ const (
 	writeKeys               // Config.AppToken
 	allRights               // Config.Token
 )
-
-type knownToken struct {
-	sum    [sha256.Size]byte
-	rights rights
-}
 
 // permit returns nil if a caller with these rights may do what needs the given ones.
 func (r rights) permit(needs rights) *failure {
@@ -70,13 +63,7 @@ func newGuard(c Config, hosts string) *guard {
 			}
 		}
 	}
-	g := &guard{certificate: c.TLS != nil && c.TLS.Mutual(), names: names, log: c.Logger}
-	for i, token := range []string{readKeys: c.ReadToken, writeKeys: c.AppToken, allRights: c.Token} {
-		if token != "" {
-			g.tokens = append(g.tokens, knownToken{sha256.Sum256([]byte(token)), rights(i)})
-		}
-	}
-	return g
+	return &guard{tokens: c.Tokens, certificate: c.TLS != nil && c.TLS.Mutual(), names: names, log: c.Logger}
 }
 
 // openPaths need no token, because their replies tell only whether the node is running and ready.
@@ -96,15 +83,11 @@ func (g *guard) authorize(r *http.Request) (rights, *failure) {
 	if openPaths[path] {
 		return noRights, nil
 	}
-	if len(g.tokens) == 0 {
+	if !g.tokens.required() {
 		return allRights, g.checkHost(r)
 	}
-	scheme, token, _ := strings.Cut(r.Header.Get("Authorization"), " ")
-	sum := sha256.Sum256([]byte(strings.TrimSpace(token))) // hashes have equal lengths, so the duration of their comparison reveals nothing about the token
-	for _, known := range g.tokens {
-		if subtle.ConstantTimeCompare(sum[:], known.sum[:]) == 1 && strings.EqualFold(scheme, "Bearer") {
-			return known.rights, nil
-		}
+	if known := g.tokens.find(r); known != nil {
+		return known.rights, nil
 	}
 	if stream {
 		g.log.Warn("refused a stream: the caller's token is missing or wrong", "host", hostOf(r.RemoteAddr), "path", path)

@@ -19,6 +19,12 @@ type healthHandler struct{ *shared }
 // serveAlive replies 200 while the process runs. A node without a leader must also pass the liveness probe: if Kubernetes
 // restarted such nodes, the election would take longer (etcd #13340, #16007).
 func (h *healthHandler) serveAlive(x *exchange) *failure {
+	// Clients compare the clusters of their addresses here. A node of a cluster that a restore has replaced serves no request, so it must
+	// not make them refuse the new cluster.
+	if h.node.Status().Outdated != "" {
+		delete(x.Header(), headerCluster)
+	}
+
 	h.text(x, http.StatusOK, "ok\n")
 	return nil
 }

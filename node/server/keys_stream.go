@@ -39,6 +39,7 @@ type stream struct {
 	watcher  *changes.Watcher
 	ready    chan struct{}
 	progress time.Duration
+	release  func() bool // frees the stream from the life of its token
 
 	out     streamWriter
 	conn    *connection // nil if net/http still has the connection
@@ -52,8 +53,8 @@ type streamWriter interface {
 	SetWriteDeadline(time.Time) error
 }
 
-// newStream opens a watch that beginWaiting has counted. The caller must call serve or close.
-func (k *keyHandler) newStream(request changes.Request, progress time.Duration) *stream {
+// newStream opens a watch that beginWaiting has counted. The caller must call serve or close. The watch ends with `token`.
+func (k *keyHandler) newStream(token context.Context, request changes.Request, progress time.Duration) *stream {
 	s := &stream{k: k, ready: make(chan struct{}, 1), progress: progress}
 	request.Cluster, request.Wake = k.node.Status().Cluster, func() {
 		select {
@@ -62,10 +63,12 @@ func (k *keyHandler) newStream(request changes.Request, progress time.Duration) 
 		}
 	}
 	s.watcher = k.hub.Watch(request)
+	s.release = context.AfterFunc(token, func() { s.watcher.End("unauthorized") })
 	return s
 }
 
 func (s *stream) close() {
+	s.release()
 	s.watcher.Close()
 	s.k.waiting.Add(-1)
 }

@@ -42,7 +42,7 @@ func (k *keyHandler) watchKeys(x *exchange) *failure {
 	}
 	k.inFlight.Add(-1)
 	defer k.inFlight.Add(1)
-	s := k.newStream(request, p.progress)
+	s := k.newStream(k.tokens.lifeOf(x), request, p.progress)
 	if k.draining.Load() { // Drain may have ended the other watchers before this one was open
 		s.close()
 		return refusal(node.ErrStopped)

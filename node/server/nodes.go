@@ -10,7 +10,7 @@ import (
 	"strconv"
 	"strings"
 
-	"raftlab/node/transport"
+	"raftlab/node/internal/authorized"
 	"raftlab/raft"
 )
 
@@ -75,11 +75,11 @@ func sameAddress(m raft.Member, address string) bool {
 // nodeClient gets the identity of other nodes, and their state for the live page.
 type nodeClient struct {
 	transport *http.Transport
-	token     string // may be empty
+	tokens    *Tokens
 }
 
-func newNodeClient(dial dialFunc, token string) *nodeClient {
-	return &nodeClient{token: token, transport: &http.Transport{
+func newNodeClient(dial dialFunc, tokens *Tokens) *nodeClient {
+	return &nodeClient{tokens: tokens, transport: &http.Transport{
 		DialContext:        dial,
 		IdleConnTimeout:    idleTimeout / 2, // shorter than the server's idle timeout, so that this client closes an idle connection before the server does
 		DisableCompression: true,
@@ -92,6 +92,5 @@ func (c *nodeClient) get(ctx context.Context, address, path string) (*http.Respo
 	if err != nil {
 		return nil, err
 	}
-	transport.Authorize(request.Header, c.token)
-	return c.transport.RoundTrip(request)
+	return authorized.Send(c.transport.RoundTrip, request, c.tokens.Own())
 }

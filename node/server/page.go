@@ -17,9 +17,8 @@ import (
 // pageHandler serves the web page GET / and the state that the page shows.
 type pageHandler struct {
 	*shared
-	watcher    *live.Watcher
-	peerStats  func() transport.Stats // may be nil
-	needsToken bool                   // the curl commands on the page include a token
+	watcher   *live.Watcher
+	peerStats func() transport.Stats // may be nil
 }
 
 const homeKeysMax = 100
@@ -37,7 +36,7 @@ type homeReply struct {
 func (p *pageHandler) serveHome(x *exchange) *failure {
 	entries, more, _ := p.store.List("", "", homeKeysMax)
 	reply := homeReply{statusReply: p.describe(), FirstKeys: make([]string, len(entries)), KeysCapped: more, Curl: "curl -fsS", URL: schemeOf(x.r) + "://" + p.reachedAt(x.r)}
-	if p.needsToken {
+	if p.tokens.required() {
 		reply.Curl += ` -H "Authorization: Bearer $TOKEN"` // a shell variable, because the page must not show the token
 	}
 	for i, e := range entries {

@@ -243,7 +243,7 @@ func TestANodeWithAReplacedDataDirectoryIsRefused(t *testing.T) {
 		}
 		return (&net.Dialer{}).DialContext(ctx, network, address)
 	}
-	leader.server.nodes = newNodeClient(swap, "")
+	leader.server.nodes = newNodeClient(swap, new(Tokens))
 	network.Cut(3, true)
 	f := do(t, leader, "PUT", "/__pyraft/peer/"+old, "").wantError(t, 409, "address_taken")
 	if !strings.Contains(f.Message, "DELETE /__pyraft/peer/"+old) {

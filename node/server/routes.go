@@ -24,6 +24,7 @@ var rightsOfRoutes = map[string]rights{
 	"GET /v1/kv/{key}": readKeys, "PUT /v1/kv/{key}": writeKeys, "DELETE /v1/kv/{key}": writeKeys,
 	"GET /v1/kv": readKeys, "GET /v1/watch": readKeys, "POST /v1/renew/{key}": writeKeys,
 	"POST /v1/txn": readKeys, // keyHandler.transact checks a transaction that writes
+	"GET /metrics": readKeys,
 }
 
 // handle registers a route. `route` is its name in the metrics and in API.md.

@@ -162,7 +162,7 @@ func TestLocalProgramsMayUseTheNamesOfLoopbackAddressesInTheHostsFile(t *testing
 	if err := os.WriteFile(hosts, []byte("127.0.1.1\tDB1.example.com db1 # comment.example\n::1 six.example\n\n10.0.0.7 other.example\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	guard := newGuard(Config{Node: fake}, hosts)
+	guard := newGuard(Config{Node: fake, Tokens: new(Tokens)}, hosts)
 	for host, want := range map[string]bool{"db1.example.com:8000": true, "db1": true, "Six.example": true, "comment.example": false, "other.example": false} {
 		r := httptest.NewRequest("GET", "/k", nil)
 		r.Host = host
@@ -180,7 +180,7 @@ func TestANodeCanReachAnotherNodeThroughAnyHostName(t *testing.T) {
 	dial := func(ctx context.Context, network, _ string) (net.Conn, error) {
 		return (&net.Dialer{}).DialContext(ctx, network, m.address)
 	}
-	node := newNodeClient(dial, "")
+	node := newNodeClient(dial, new(Tokens))
 	defer node.transport.CloseIdleConnections()
 	reply, err := node.get(t.Context(), alias, "/__pyraft/status")
 	if err != nil {

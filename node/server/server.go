@@ -10,7 +10,6 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
-	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -61,8 +60,10 @@ type Config struct {
 	// Token, if not empty, is required from clients and other nodes, in the header Authorization: Bearer TOKEN.
 	Token string
 	// AppToken and ReadToken are further tokens with fewer rights; each may be empty, and needs Token. With AppToken, a client may read,
-	// write and watch keys. With ReadToken, it may only read and watch them.
+	// write and watch keys. With ReadToken, it may only read and watch them, and fetch /metrics.
 	AppToken, ReadToken string
+	// Tokens replaces Token, AppToken and ReadToken for a node whose tokens change while it runs.
+	Tokens *Tokens
 	// If TLS is not nil, all connections with clients and other nodes use TLS, including the connections that Dial opens.
 	TLS *TLS
 	// NotLeader selects how a follower handles a request that needs the leader: "forward" (default) or "redirect".
@@ -143,7 +144,9 @@ type shared struct {
 	servedBy    []string // the address of this node, for the headers Raft-Served-By and Raft-Forwarded-By
 	version     string
 	redirect    bool // a follower redirects clients to the leader instead of forwarding their requests
+	tokens      *Tokens
 
+	cluster  atomic.Pointer[[]string] // see clusterName
 	draining atomic.Bool
 	drained  chan struct{} // closed by Drain
 }
@@ -156,20 +159,20 @@ func New(c Config) (*Server, error) {
 	}
 	common := &shared{
 		node: c.Node, store: c.Store, clock: clock.Or(c.Clock), systemClock: c.Clock == nil, log: c.Logger, version: c.Version,
-		servedBy: []string{c.Node.Status().Address},
+		servedBy: []string{c.Node.Status().Address}, tokens: c.Tokens,
 		redirect: c.NotLeader == "redirect", drained: make(chan struct{}),
 	}
 	if c.TLS != nil {
 		c.Dial = c.TLS.Dial(c.Dial)
 	}
-	common.nodes = newNodeClient(c.Dial, c.Token)
+	common.nodes = newNodeClient(c.Dial, c.Tokens)
 	s := &Server{
 		shared: common, stream: c.Stream, snapshot: c.Snapshot, lab: c.Lab, guard: newGuard(c, "/etc/hosts"), tls: c.TLS, origin: http.NewCrossOriginProtection(),
 		connections: newConnections(c.ConnectionsMax, c.Logger),
 		keys:        newKeyHandler(common, c),
 		admin:       adminHandler{shared: common, keepAlive: eventKeepAlive},
 		health:      healthHandler{shared: common},
-		page:        pageHandler{shared: common, peerStats: c.PeerStats, needsToken: c.Token != ""},
+		page:        pageHandler{shared: common, peerStats: c.PeerStats},
 	}
 	s.connections.streamsPer = c.WatchesPerConnection
 	s.page.watcher = live.Watch(liveSource{&s.page})
@@ -195,12 +198,14 @@ func (c *Config) complete() error {
 		return fmt.Errorf("server: NotLeader %q must be forward or redirect", c.NotLeader)
 	case c.InFlightMax < 0, c.ConnectionsMax < 0:
 		return fmt.Errorf("server: InFlightMax %d and ConnectionsMax %d must not be negative", c.InFlightMax, c.ConnectionsMax)
-	case slices.ContainsFunc([]string{c.Token, c.AppToken, c.ReadToken}, unfitForHeader):
-		return errors.New("server: each Token must be printable ASCII without spaces around it, because it is sent in a header")
-	case c.Token == "" && c.AppToken+c.ReadToken != "":
-		return errors.New("server: AppToken and ReadToken need Token, because without it every caller has all rights")
-	case c.AppToken != "" && c.AppToken == c.Token, c.ReadToken != "" && (c.ReadToken == c.Token || c.ReadToken == c.AppToken):
-		return errors.New("server: Token, AppToken and ReadToken must differ")
+	case c.Tokens != nil && c.Token+c.AppToken+c.ReadToken != "":
+		return errors.New("server: Tokens excludes Token, AppToken and ReadToken")
+	}
+	if c.Tokens == nil {
+		c.Tokens = new(Tokens)
+		if err := c.Tokens.Set(listOf(c.Token), listOf(c.AppToken), listOf(c.ReadToken)); err != nil {
+			return err
+		}
 	}
 	c.WatchesPerConnection = max(c.WatchesPerConnection, 1)
 	if c.InFlightMax == 0 {
@@ -215,10 +220,6 @@ func (c *Config) complete() error {
 		c.Dial = (&net.Dialer{}).DialContext
 	}
 	return nil
-}
-
-func unfitForHeader(token string) bool {
-	return strings.ContainsFunc(token, func(r rune) bool { return r < ' ' || r >= 0x7f }) || strings.TrimSpace(token) != token
 }
 
 // HTTPServer returns an http.Server with the timeouts and limits of a node. The timeouts do not apply to hijacked streams.
@@ -286,6 +287,10 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	x := s.newExchange(w, r)
 	x.rights = rights
 	defer s.finish(x, began)
+	if f := s.refuseOtherCluster(r); f != nil { // first, because the token of another cluster is not wrong
+		s.fail(x, f)
+		return
+	}
 	if refused != nil {
 		if refused.status == http.StatusUnauthorized {
 			x.Header()["Www-Authenticate"] = []string{`Bearer realm="raftlab"`}

@@ -14,6 +14,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"raftlab/node/internal/reload"
 )
 
 type dialFunc = func(ctx context.Context, network, address string) (net.Conn, error)
@@ -108,17 +110,14 @@ func (t *TLS) parse(read [3]string) (*credentials, error) {
 }
 
 const (
-	reloadInterval = 5 * time.Second
 	// If the certificate expires within expiryWarning, the node logs a warning every expiryRepeat.
 	expiryWarning = 30 * 24 * time.Hour
 	expiryRepeat  = 24 * time.Hour
 )
 
-// Watch reloads the files within reloadInterval after a change, and at once after a signal such as SIGHUP. Watch logs the
+// Watch reloads the files within five seconds after a change, and at once after a signal such as SIGHUP. Watch logs the
 // result of each reload, and warns before the certificate expires. Watch returns when ctx ends.
 func (t *TLS) Watch(ctx context.Context, signals <-chan os.Signal, logger *slog.Logger) {
-	tick := time.NewTicker(reloadInterval)
-	defer tick.Stop()
 	var warned time.Time
 	for {
 		if left := time.Until(t.Expires()); left < expiryWarning && time.Since(warned) >= expiryRepeat {
@@ -126,11 +125,8 @@ func (t *TLS) Watch(ctx context.Context, signals <-chan os.Signal, logger *slog.
 			logger.Warn("the certificate expires soon: replace its files, no restart is needed",
 				"expires", t.Expires().UTC().Format(time.DateTime), "days", int(left.Hours()/24), "file", t.files[0])
 		}
-		select {
-		case <-ctx.Done():
+		if !reload.Await(ctx, signals) {
 			return
-		case <-tick.C:
-		case <-signals:
 		}
 		switch changed, err := t.Reload(); {
 		case err != nil:

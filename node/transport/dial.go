@@ -91,7 +91,17 @@ type stream struct {
 	header  http.Header
 }
 
-func (t *Transport) open(ctx context.Context, to raft.ID, address, protocol string) (*stream, error) {
+func (t *Transport) open(ctx context.Context, to raft.ID, address, protocol string) (opened *stream, err error) {
+	for _, token := range t.tokensFor(to) {
+		opened, err = t.openWith(ctx, to, address, protocol, token)
+		if !t.noteToken(to, token, err) {
+			break
+		}
+	}
+	return opened, err
+}
+
+func (t *Transport) openWith(ctx context.Context, to raft.ID, address, protocol, token string) (*stream, error) {
 	cluster := t.cluster()
 	if cluster == 0 {
 		return nil, errNoCluster
@@ -101,7 +111,7 @@ func (t *Transport) open(ctx context.Context, to raft.ID, address, protocol stri
 		return nil, err
 	}
 	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
-	opened, err := t.handshake(conn, address, to, cluster, protocol)
+	opened, err := t.handshake(conn, address, t.handshakeHeader(to, cluster, token), protocol)
 	if err != nil {
 		_ = conn.Close()
 	}
@@ -124,11 +134,11 @@ func (t *Transport) dial(ctx context.Context, address string) (net.Conn, error) 
 	return conn, nil
 }
 
-func (t *Transport) handshakeHeader(to raft.ID, cluster raft.ClusterID) http.Header {
+func (t *Transport) handshakeHeader(to raft.ID, cluster raft.ClusterID, token string) http.Header {
 	h := http.Header{headerCluster: {hexID(uint64(cluster))}, headerFrom: {hexID(uint64(t.cfg.Self))}, headerTo: {hexID(uint64(to))},
 		format.Header: {format.Text()}, headerUsedLevel: {strconv.Itoa(int(t.RequiredLevel()))},
 		headerLast: {strconv.FormatUint(uint64(t.node.Status().Last), 10)}}
-	Authorize(h, t.cfg.Token)
+	Authorize(h, token)
 	if t.cfg.Address != "" {
 		h.Set(headerAddress, t.cfg.Address)
 	}
@@ -138,10 +148,10 @@ func (t *Transport) handshakeHeader(to raft.ID, cluster raft.ClusterID) http.Hea
 	return h
 }
 
-func (t *Transport) handshake(conn net.Conn, address string, to raft.ID, cluster raft.ClusterID, protocol string) (*stream, error) {
+func (t *Transport) handshake(conn net.Conn, address string, header http.Header, protocol string) (*stream, error) {
 	request := &http.Request{
 		Method: http.MethodGet, URL: &url.URL{Scheme: "http", Host: address, Path: Path}, Host: address,
-		Header: t.handshakeHeader(to, cluster),
+		Header: header,
 	}
 	request.Header.Set("Connection", "Upgrade")
 	request.Header.Set("Upgrade", protocol)

@@ -64,7 +64,7 @@ func TestAWebPageCannotSendASnapshot(t *testing.T) {
 
 // A node without a token refuses requests to a loopback address with an unknown host name, unless they have this header.
 func TestHandshakesHaveAHeaderThatNoWebPageCanSet(t *testing.T) {
-	if h := newNode(t, 1, nil).handshakeHeader(2, ours); h.Get("Sec-Raftlab") == "" {
+	if h := newNode(t, 1, nil).handshakeHeader(2, ours, ""); h.Get("Sec-Raftlab") == "" {
 		t.Errorf("the handshake has the headers %v; the header Sec-Raftlab is missing", h)
 	}
 }

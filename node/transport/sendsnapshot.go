@@ -46,7 +46,9 @@ func (t *Transport) SendSnapshot(ctx context.Context, m raft.Message, size int64
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	defer context.AfterFunc(t.context, func() { cancel(ErrClosed) })()
-	if err := t.sendSnapshot(ctx, address, m, frame, size, body); err != nil {
+	token := t.tokensFor(m.To)[0]
+	if err := t.sendSnapshot(ctx, address, t.handshakeHeader(m.To, t.cluster(), token), m, frame, size, body); err != nil {
+		t.noteToken(m.To, token, err) // the body is used up, so only the next transfer can try another token
 		if ctx.Err() != nil {
 			err = context.Cause(ctx)
 		}
@@ -78,14 +80,13 @@ func (t *Transport) beginSnapshot(to raft.ID) (address string, err error) {
 	}
 }
 
-func (t *Transport) sendSnapshot(ctx context.Context, address string, m raft.Message, frame []byte, size int64, body io.Reader) error {
+func (t *Transport) sendSnapshot(ctx context.Context, address string, h http.Header, m raft.Message, frame []byte, size int64, body io.Reader) error {
 	conn, err := t.dial(ctx, address)
 	if err != nil {
 		return err
 	}
 	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
-	request := &http.Request{Method: http.MethodPost, URL: &url.URL{Scheme: "http", Host: address, Path: SnapshotPath}, Host: address,
-		Header: t.handshakeHeader(m.To, t.cluster())}
+	request := &http.Request{Method: http.MethodPost, URL: &url.URL{Scheme: "http", Host: address, Path: SnapshotPath}, Host: address, Header: h}
 	answered := make(chan error, 1)
 	go func() {
 		answered <- t.snapshotAnswer(conn, request)

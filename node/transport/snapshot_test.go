@@ -291,7 +291,7 @@ func TestSnapshotRequestIsChecked(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		r.Header = a.handshakeHeader(2, ours)
+		r.Header = a.handshakeHeader(2, ours, "")
 		response, err := (&http.Transport{DisableKeepAlives: true}).RoundTrip(r)
 		if err != nil {
 			t.Fatalf("%s: the request got no reply: %v", c.what, err)

@@ -56,6 +56,8 @@ type Config struct {
 	Self    raft.ID
 	Address string // address of this node; a joining peer has no configuration yet, and sends its replies to this address
 	Token   string // sent to peers as Authorization: Bearer, if not empty
+	// Tokens replaces Token for a node whose tokens change. If a peer refuses one of them, the transport tries the next.
+	Tokens func() []string
 
 	// Dial opens connections to peers [net.Dialer].
 	Dial   func(ctx context.Context, network, address string) (net.Conn, error)
@@ -138,7 +140,8 @@ type Transport struct {
 	lost       map[raft.ID]time.Time     // when the last stream from each peer ended
 	starts     map[raft.ID]lineage.Start // random number that each peer drew at its latest start
 
-	levels levels
+	levels    levels
+	nextToken sync.Map // for each peer that has refused a token: the token to try first
 
 	receiving *receiving // the snapshot that is being received, or nil
 

@@ -21,6 +21,7 @@ import (
 	"time"
 
 	"raftlab/harness/testenv"
+	"raftlab/node/server"
 )
 
 // The transfer of the snapshot to the new node takes longer than --join-timeout.
@@ -275,7 +276,7 @@ func TestANodeThatAsksItselfStartsNoCluster(t *testing.T) {
 
 // search returns the result of findCluster for a new node with --bootstrap.
 func search(t *testing.T, dial dialFunc, joins ...string) (found bool, err error) {
-	o := options{joins: joins, bootstrap: true, joinTimeout: time.Second, data: t.TempDir()}
+	o := options{joins: joins, bootstrap: true, joinTimeout: time.Second, data: t.TempDir(), tokens: new(server.Tokens)}
 	s := newStartupServer(nil, o)
 	s.search = o.searchFor(true, "")
 	return newJoiner(o, dial, slog.New(slog.DiscardHandler)).findCluster(context.Background(), s, nil)
@@ -368,7 +369,11 @@ func TestANodeJoinsThroughAFollowerThatRedirects(t *testing.T) {
 		w.WriteHeader(http.StatusTemporaryRedirect)
 	}))
 	defer follower.Close()
-	j := newJoiner(options{advertise: "n3:8000", token: "secret"}, dialer(""), nil)
+	o := options{advertise: "n3:8000", token: "secret"}
+	if err := o.readTokens(); err != nil {
+		t.Fatal(err)
+	}
+	j := newJoiner(o, dialer(""), nil)
 	if err := j.askToJoin(t.Context(), strings.TrimPrefix(follower.URL, "http://"), time.Now().Add(time.Minute)); err != nil {
 		t.Errorf("the request ended with %v, want the answer of the leader", err)
 	}

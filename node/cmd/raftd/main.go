@@ -2,7 +2,7 @@
 // lists the other commands, such as raftd backup, raftd get and raftd lock.
 //
 // The exit code is 0 after SIGTERM or SIGINT, 1 after an error, and 64 for an invalid command line. SIGHUP reloads the
-// certificates.
+// certificates and tokens.
 package main
 
 import (
@@ -135,7 +135,7 @@ func serve(args []string, stdout, stderr io.Writer) error {
 	defer stop()
 	// Otherwise SIGPIPE would end the node when the process that reads the log has ended.
 	signal.Ignore(syscall.SIGPIPE)
-	// SIGHUP reloads the certificates. Without this handler, SIGHUP from logrotate or a closed terminal would end the node.
+	// SIGHUP reloads the certificates and tokens. Without this handler, SIGHUP from logrotate or a closed terminal would end the node.
 	hangups := make(chan os.Signal, 1)
 	signal.Notify(hangups, syscall.SIGHUP)
 	defer signal.Stop(hangups)
@@ -148,7 +148,7 @@ func serve(args []string, stdout, stderr io.Writer) error {
 	if onLoopback(o.listen) && !onLoopback(o.advertise) {
 		logger.Warn("this node listens only on loopback, so other machines cannot reach it; add --listen :PORT", "listen", o.listen, "advertise", o.advertise)
 	}
-	if !onLoopback(o.listen) && o.token == "" { // TLS alone does not keep clients out, because they need no certificate
+	if !onLoopback(o.listen) && len(o.tokens.Own()) == 0 { // TLS alone does not keep clients out, because they need no certificate
 		logger.Warn("every program that reaches this port can read and write all data; set --token-file, and TLS with --tls-cert, --tls-key and --tls-ca", "listen", o.listen)
 	}
 	return runNode(ctx, o, hangups, logger)

@@ -47,11 +47,13 @@ type options struct {
 	memory memorySize // 0 without --memory
 	heap   int64      // limit of the Go heap; 0 if there is none
 
-	token, tokenFile         string
-	appToken, appTokenFile   string
-	readToken, readTokenFile string
-	tlsCert, tlsKey, tlsCA   string
-	tlsOptional              bool
+	token, tokenFile            string
+	appTokenFile, readTokenFile string
+	tokenSources                nodeTokens     // as at the start
+	tokens                      *server.Tokens // in use now
+
+	tlsCert, tlsKey, tlsCA string
+	tlsOptional            bool
 
 	lab       bool
 	notLeader string
@@ -153,10 +155,10 @@ func parseOptions(args []string, stdout io.Writer) (options, error) {
 	flags.IntVar(&o.snapshotBytes, "snapshot-bytes", snapshotBytesDefault, "take a snapshot after this number of `bytes` of commands, or after a quarter of this number if the data is small; 0 means only when the memory requires it")
 	flags.IntVar(&o.tailEntries, "tail-entries", 0, "number of `entries` that the log keeps after a snapshot for slow followers (default a tenth of --snapshot-entries, at least 10)")
 	flags.Var(&o.memory, "memory", "`size` of the memory that this node may use, such as 512MiB or 2GiB, at least 64MiB (default the limit of the container, or the memory of the machine)")
-	flags.StringVar(&o.tokenFile, "token-file", "", "`file` with the token that clients and nodes must send as Authorization: Bearer")
+	flags.StringVar(&o.tokenFile, "token-file", "", "`file` with the token that clients and nodes must send as Authorization: Bearer; a token file may have one token in each line, and the node reloads it")
 	flags.StringVar(&o.token, "token", "", tokenUsage)
 	flags.StringVar(&o.appTokenFile, "app-token-file", "", "`file` with a further token for applications, which may only use keys")
-	flags.StringVar(&o.readTokenFile, "read-token-file", "", "`file` with a further token that may only read and watch keys")
+	flags.StringVar(&o.readTokenFile, "read-token-file", "", "`file` with a further token that may only read and watch keys, and fetch /metrics")
 	flags.StringVar(&o.tlsCert, "tls-cert", "", "PEM `file` with this node's certificate, which turns TLS on; the node reloads changed TLS files")
 	flags.StringVar(&o.tlsKey, "tls-key", "", "PEM `file` with the key of --tls-cert")
 	flags.StringVar(&o.tlsCA, "tls-ca", "", "PEM `file` with the CA of all nodes; turns on client certificates between nodes")
@@ -327,14 +329,9 @@ func (o *options) joinList() error {
 	return nil
 }
 
-// secrets reads the token, and checks that the TLS flags are complete.
+// secrets reads the tokens, and checks that the TLS flags are complete.
 func (o *options) secrets() error {
-	var err error
-	source := tokenSource(o.token, o.tokenFile)
-	if o.token, err = readToken(o.token, o.tokenFile); err != nil {
-		return err
-	}
-	if err := o.lesserTokens(source); err != nil {
+	if err := o.readTokens(); err != nil {
 		return err
 	}
 	if (o.tlsCert == "") != (o.tlsKey == "") || o.tlsCA != "" && o.tlsCert == "" {

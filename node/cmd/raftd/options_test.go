@@ -4,6 +4,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -38,8 +39,9 @@ func TestATokenWithFewerRightsNeedsTheMainTokenAndMustDiffer(t *testing.T) {
 		}
 	}
 	o, err := parseOptions([]string{"--read-token-file", file, "--token=all"}, io.Discard)
-	if err != nil || o.readToken != "lesser" || o.appToken != "" {
-		t.Errorf("got the read token %q, the app token %q and the error %v, want only the first", o.readToken, o.appToken, err)
+	app, read := o.tokenSources[1].tokens, o.tokenSources[2].tokens
+	if err != nil || !slices.Equal(read, []string{"lesser"}) || app != nil {
+		t.Errorf("got the read tokens %q, the app tokens %q and the error %v, want only the first", read, app, err)
 	}
 }
 

@@ -14,7 +14,7 @@ import (
 	"strings"
 	"time"
 
-	"raftlab/node/transport"
+	"raftlab/node/internal/authorized"
 )
 
 // remote is the running node to which a command such as raftd backup sends requests.
@@ -59,7 +59,7 @@ func (n *remote) send(ctx context.Context, path string, proxy func(*http.Request
 		return nil, usageError{fmt.Errorf("--%s %q must be like http://n1:8000 or https://n1:8000", n.flag, n.url)}
 	}
 	u.Path = path
-	token, err := readToken(n.token, n.tokenFile)
+	source, err := mainTokens(n.token, n.tokenFile)
 	if err != nil {
 		return nil, usageError{err}
 	}
@@ -71,12 +71,11 @@ func (n *remote) send(ctx context.Context, path string, proxy func(*http.Request
 	if err != nil {
 		return nil, err
 	}
-	transport.Authorize(request.Header, token)
 	client := &http.Client{Transport: &http.Transport{
 		Proxy: proxy, DialContext: (&net.Dialer{Timeout: 5 * time.Second}).DialContext,
 		TLSClientConfig: config, DisableKeepAlives: true,
 	}}
-	reply, err := client.Do(request)
+	reply, err := authorized.Send(client.Do, request, source.tokens)
 	if err != nil {
 		return nil, fmt.Errorf("%w%s", err, adviceFor(err))
 	}

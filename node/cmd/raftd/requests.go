@@ -19,8 +19,8 @@ import (
 	"time"
 
 	"raftlab/node/founding"
+	"raftlab/node/internal/authorized"
 	"raftlab/node/server"
-	"raftlab/node/transport"
 	"raftlab/raft"
 )
 
@@ -39,7 +39,7 @@ func newJoiner(o options, dial dialFunc, logger *slog.Logger) *joiner {
 			return errors.New("the leader changes")
 		}
 		r.URL.Scheme = "http"
-		transport.Authorize(r.Header, o.token)
+		r.Header["Authorization"] = via[0].Header["Authorization"]
 		return nil
 	}
 	return &joiner{o, &http.Client{Transport: &http.Transport{DialContext: dial, DisableKeepAlives: true}, CheckRedirect: follow}, logger}
@@ -58,8 +58,7 @@ func (j *joiner) request(ctx context.Context, method, address, path string, resu
 	if err != nil {
 		return err
 	}
-	transport.Authorize(request.Header, j.token)
-	reply, err := j.http.Do(request)
+	reply, err := authorized.Send(j.http.Do, request, j.tokens.Own())
 	if err != nil && connected.Load() && !errors.Is(err, syscall.ECONNREFUSED) { // the proxy in --peer-proxy accepts connections even if the node is down
 		return &refusedError{reason: err.Error(), cause: err}
 	}

@@ -50,6 +50,7 @@ func runNode(ctx context.Context, o options, hangups <-chan os.Signal, logger *s
 	if links.tls != nil {
 		go links.tls.Watch(ctx, hangups, logger)
 	}
+	go o.tokenSources.watch(ctx, o.tokens, logger)
 	join := newJoiner(o, links.dial, logger)
 	var pods *statefulSet
 	if o.statefulSet != "" {
@@ -245,7 +246,7 @@ func serveNode(ctx context.Context, join *joiner, pods *statefulSet, links links
 	timings, metrics := newTimings(), newPeerMetrics()
 	var handler *server.Server // set before the HTTP server accepts connections
 	peers := transport.New(transport.Config{
-		Self: directory.Identity().ID, Address: o.advertise, Dial: links.dial, Token: o.token, Logger: logger, RoundTrip: metrics.observe,
+		Self: directory.Identity().ID, Address: o.advertise, Dial: links.dial, Tokens: o.tokens.Own, Logger: logger, RoundTrip: metrics.observe,
 		Refuse: func(w http.ResponseWriter, r *http.Request, status int, reason string) {
 			handler.RefuseStream(w, r, status, reason)
 		},
@@ -263,8 +264,8 @@ func serveNode(ctx context.Context, join *joiner, pods *statefulSet, links links
 	handler, err = server.New(server.Config{
 		Node: node, Store: store, Dial: links.direct, Stream: peers, NotLeader: o.notLeader, LargeValuesMax: o.measuredLimits().bodies, ConnectionsMax: connectionsMax(o.heap),
 		Snapshot: http.HandlerFunc(peers.ServeSnapshot), SnapshotStat: node.SnapshotStat,
-		WatchesPerConnection: watchesPerConnection(connectionsMax(o.heap), openFilesMax()), AppToken: o.appToken, ReadToken: o.readToken,
-		Token: o.token, TLS: links.tls, Collectors: append(append(timings.collectors(), metrics), certificateExpiry(links.tls)...), Clock: hooks.clock, Lab: hooks.handler,
+		WatchesPerConnection: watchesPerConnection(connectionsMax(o.heap), openFilesMax()),
+		Tokens:               o.tokens, TLS: links.tls, Collectors: append(append(timings.collectors(), metrics), certificateExpiry(links.tls)...), Clock: hooks.clock, Lab: hooks.handler,
 		Logger: logger, Version: version(), PeerStats: peers.Stats,
 	})
 	if err != nil {

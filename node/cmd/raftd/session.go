@@ -41,7 +41,7 @@ type session struct {
 	operands []string
 	dashes   int // number of operands before "--"; -1 without it
 
-	sent      string // the token
+	tokens    tokenSource
 	client    *client.Client
 	ctx       context.Context
 	handshake atomic.Pointer[error] // why the last TLS handshake has failed
@@ -169,8 +169,8 @@ func (s *session) connect() error {
 	}
 	config, secure, err := s.addresses()
 	if err == nil {
-		s.sent, err = readToken(s.token, s.tokenFile)
-		config.Token = s.sent
+		s.tokens, err = mainTokens(s.token, s.tokenFile)
+		config.Tokens = s.tokens.read
 	}
 	if err == nil && secure {
 		config.TLS, err = s.tls()
@@ -224,8 +224,10 @@ func (s *session) explain(err error) error {
 	}
 	handshake := s.handshake.Load()
 	switch {
-	case e.Status == http.StatusUnauthorized:
-		return errors.New(tokenRefusal(s.sent != ""))
+	case e.Unknown && e.Code != "http_400":
+		return err // a refusal of the last attempt says nothing about the earlier ones
+	case e.Status == http.StatusUnauthorized && e.Code != "http_401" && errors.Unwrap(e) == nil:
+		return errors.New(tokenRefusal(len(s.tokens.tokens) > 0))
 	case e.Code == "forbidden":
 		return fmt.Errorf("the node refused this token, because it has too few rights: %s", e.Message)
 	case e.Code == "http_400":

@@ -289,7 +289,8 @@ func TestAMemberStartsAlthoughAnotherMemberBehindTheSameNameHasLeft(t *testing.T
 		io.WriteString(w, `{"id":"0000000100000009","cluster":"0000000100000008","address":"n1:8000"}`)
 	}))
 	defer other.Close()
-	j := newJoiner(options{joins: []string{strings.TrimPrefix(other.URL, "http://")}}, dialer(""), slog.New(slog.DiscardHandler))
+	o := options{joins: []string{strings.TrimPrefix(other.URL, "http://")}, tokens: new(server.Tokens)}
+	j := newJoiner(o, dialer(""), slog.New(slog.DiscardHandler))
 	for address, starts := range map[string]bool{"n1:8000": true, "n4:8000": false} {
 		known := raft.Configuration{Members: []raft.Member{{ID: 1, Address: address}, {ID: 2, Address: "n2:8000"}}}
 		if err := j.checkCluster(t.Context(), wal.Identity{ID: 2, Cluster: 7}, known); (err == nil) != starts {

@@ -2,79 +2,207 @@ package main
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"os"
+	"os/signal"
+	"slices"
 	"strings"
+	"syscall"
+	"time"
 
 	"raftlab/internal/plaintext"
+	"raftlab/node/internal/reload"
+	"raftlab/node/server"
 )
 
-// readToken returns the token from --token, --token-file or RAFTD_TOKEN, or an empty string.
-func readToken(token, file string) (string, error) {
+// tokenSource is a place from which raftd takes tokens with the same rights. A file or variable has one token in each line.
+type tokenSource struct {
+	name   string   // of the flag or the variable
+	file   string   // empty if the tokens cannot change
+	tokens []string // the last valid content
+}
+
+// mainTokens reads --token, --token-file or RAFTD_TOKEN. Without them, the source has no token.
+func mainTokens(token, file string) (tokenSource, error) {
+	variable := os.Getenv(tokenVariable)
 	switch {
 	case token != "" && file != "":
-		return "", errors.New("--token and --token-file exclude each other")
+		return tokenSource{}, errors.New("--token and --token-file exclude each other")
 	case file != "":
-		return readTokenFile("--token-file", file)
-	}
-	return checkToken(cmp.Or(token, os.Getenv(tokenVariable)))
-}
-
-// readTokenFile returns an empty token if the flag names no file.
-func readTokenFile(flag, file string) (string, error) {
-	if file == "" {
-		return "", nil
-	}
-	text, err := plaintext.ReadFile(file)
-	if err != nil {
-		return "", fmt.Errorf("%s: %w", flag, err)
-	}
-	token, err := checkToken(strings.TrimSpace(text))
-	switch {
-	case err != nil:
-		return "", fmt.Errorf("%s: %w", flag, err)
-	case token == "":
-		return "", fmt.Errorf("%s %s is empty", flag, file)
-	}
-	return token, nil
-}
-
-func checkToken(token string) (string, error) {
-	if strings.ContainsFunc(token, func(c rune) bool { return c <= ' ' || c > '~' }) {
-		return "", errors.New("the token must consist of visible ASCII characters without spaces, because an HTTP header carries the token")
-	}
-	return token, nil
-}
-
-// tokenSource names the place from which readToken takes the token.
-func tokenSource(token, file string) string {
-	switch {
-	case file != "":
-		return "--token-file"
+		return openTokenFile("--token-file", file)
 	case token != "":
-		return "--token"
+		return tokenSource{name: "--token", tokens: []string{token}}, checkToken(token)
+	case variable == "":
+		return tokenSource{}, nil
 	}
-	return "the variable " + tokenVariable
+
+	var err error
+	source := tokenSource{name: "the variable " + tokenVariable}
+	source.tokens, err = source.parse(variable)
+	return source, err
 }
 
-// lesserTokens reads the tokens with fewer rights. The token with all rights has come from `source`.
-func (o *options) lesserTokens(source string) error {
-	const same = "%s and %s have the same token, but need different tokens, because they give different rights"
-	var errApp, errRead error
-	o.appToken, errApp = readTokenFile("--app-token-file", o.appTokenFile)
-	o.readToken, errRead = readTokenFile("--read-token-file", o.readTokenFile)
-	switch {
-	case errApp != nil || errRead != nil:
-		return cmp.Or(errApp, errRead)
-	case o.token == "" && o.appToken+o.readToken != "":
-		return errors.New("--app-token-file and --read-token-file need --token-file, because without it every caller has all rights")
-	case o.appToken != "" && o.appToken == o.token:
-		return fmt.Errorf(same, source, "--app-token-file")
-	case o.readToken != "" && o.readToken == o.token:
-		return fmt.Errorf(same, source, "--read-token-file")
-	case o.readToken != "" && o.readToken == o.appToken:
-		return fmt.Errorf(same, "--app-token-file", "--read-token-file")
+// openTokenFile returns a source without a token if the flag names no file.
+func openTokenFile(flag, file string) (tokenSource, error) {
+	source := tokenSource{name: flag, file: file}
+	if file == "" {
+		return source, nil
+	}
+
+	var err error
+	source.tokens, err = source.read()
+
+	// A pipe, as from <(command), has its content only once. A second read would block, or take the input of another reader.
+	if info, missing := os.Stat(file); missing != nil || !info.Mode().IsRegular() {
+		source.file = ""
+	}
+	return source, err
+}
+
+// read returns the tokens that the source has now.
+func (s tokenSource) read() ([]string, error) {
+	if s.file == "" {
+		return s.tokens, nil
+	}
+	text, err := plaintext.ReadFile(s.file)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", s.name, err)
+	}
+	return s.parse(text)
+}
+
+func (s tokenSource) parse(text string) (tokens []string, err error) {
+	for line := range strings.Lines(text) {
+		token := strings.TrimSpace(strings.TrimPrefix(line, "\ufeff")) // cat leaves the byte order mark of a second file in the middle
+		err := checkToken(token)
+		switch {
+		case err != nil:
+			return nil, fmt.Errorf("%s: %w", s.name, err)
+		case token == "":
+		case !strings.HasSuffix(line, "\n") && s.isCutOff(token):
+			return nil, fmt.Errorf("%s %s ends in the middle of a token; if the token is complete, add a line end", s.name, s.file)
+		default:
+			tokens = append(tokens, token)
+		}
+	}
+
+	if len(tokens) == 0 {
+		return nil, fmt.Errorf("%s is empty", strings.TrimSpace(s.name+" "+s.file))
+	}
+	return tokens, nil
+}
+
+// isCutOff reports whether a text is only the beginning of a known token, as in a file whose writer has met a full disk.
+func (s tokenSource) isCutOff(text string) bool {
+	begins := slices.ContainsFunc(s.tokens, func(token string) bool { return strings.HasPrefix(token, text) })
+	return begins && !slices.Contains(s.tokens, text)
+}
+
+// settleTime is how long a changed file must stay the same before a node uses it. A writer may be half way through a token, and a node
+// must not accept its first letters.
+const settleTime = 100 * time.Millisecond
+
+// readSettled is read for a file that a program may be writing.
+func (s tokenSource) readSettled(ctx context.Context) ([]string, error) {
+	for before := s.tokens; ; {
+		tokens, err := s.read()
+		if slices.Equal(tokens, before) {
+			return tokens, err
+		}
+		before = tokens
+
+		select {
+		case <-time.After(settleTime):
+		case <-ctx.Done():
+			return s.tokens, nil
+		}
+	}
+}
+
+func checkToken(token string) error {
+	if strings.ContainsFunc(token, func(c rune) bool { return c <= ' ' || c > '~' }) {
+		return errors.New("the token must consist of visible ASCII characters without spaces, because an HTTP header carries the token")
 	}
 	return nil
+}
+
+// nodeTokens are the sources of a node: for all rights, for applications, and for readers.
+type nodeTokens [3]tokenSource
+
+// readTokens reads the tokens of a node for the first time.
+func (o *options) readTokens() error {
+	all, errAll := mainTokens(o.token, o.tokenFile)
+	app, errApp := openTokenFile("--app-token-file", o.appTokenFile)
+	read, errRead := openTokenFile("--read-token-file", o.readTokenFile)
+	err := cmp.Or(errAll, errApp, errRead)
+	if err != nil {
+		return err
+	}
+
+	o.tokenSources = nodeTokens{all, app, read}
+	o.tokens = new(server.Tokens)
+	return o.tokenSources.apply(o.tokens)
+}
+
+// apply puts the tokens into use. Unlike server.Tokens.Set, it names the flags in its errors.
+func (n nodeTokens) apply(to *server.Tokens) error {
+	all, app, read := n[0].tokens, n[1].tokens, n[2].tokens
+	if len(all) == 0 && len(app)+len(read) > 0 {
+		return errors.New("--app-token-file and --read-token-file need --token-file, because without it every caller has all rights")
+	}
+
+	for i, first := range n {
+		for _, second := range n[i+1:] {
+			if slices.ContainsFunc(first.tokens, func(token string) bool { return slices.Contains(second.tokens, token) }) {
+				return fmt.Errorf("%s and %s have the same token, but need different tokens, because they give different rights",
+					first.name, second.name)
+			}
+		}
+	}
+	return to.Set(all, app, read)
+}
+
+// watch reloads the files at the same times as server.TLS.Watch, until ctx ends.
+func (n nodeTokens) watch(ctx context.Context, to *server.Tokens, logger *slog.Logger) {
+	if n[0].file+n[1].file+n[2].file == "" {
+		return
+	}
+	hangups := make(chan os.Signal, 1)
+	signal.Notify(hangups, syscall.SIGHUP)
+	defer signal.Stop(hangups)
+
+	for reload.Await(ctx, hangups) {
+		n.reload(ctx, to, logger)
+	}
+}
+
+// reload reads the files again. An invalid file keeps its old tokens, and does not hold up the other files.
+func (n *nodeTokens) reload(ctx context.Context, to *server.Tokens, logger *slog.Logger) {
+	const failed = "cannot load the new tokens; the node still uses the old ones"
+
+	next := *n
+	var changed []string
+	for i, source := range n {
+		tokens, err := source.readSettled(ctx)
+		if err != nil {
+			logger.Error(failed, "error", err)
+		} else if !slices.Equal(tokens, source.tokens) {
+			next[i].tokens = tokens
+			changed = append(changed, fmt.Sprintf("%s has %d", source.name, len(tokens)))
+		}
+	}
+	if len(changed) == 0 {
+		return
+	}
+
+	err := next.apply(to)
+	if err != nil {
+		logger.Error(failed, "error", err)
+		return
+	}
+	*n = next
+	logger.Info("tokens replaced", "now", strings.Join(changed, ", "))
 }
