@@ -129,6 +129,8 @@ func (c *Client) ask(ctx context.Context, address int) probe {
 	if err != nil {
 		return probe{address: address, err: err}
 	}
+	request.Close = true // a node has few connections, and the client may never need this one again
+
 	reply, err := c.http.Do(request)
 	if err != nil {
 		return probe{address: address, err: err}
