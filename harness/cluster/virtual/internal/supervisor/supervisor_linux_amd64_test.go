@@ -312,6 +312,51 @@ func TestProcessHasNoSecurityLabel(t *testing.T) {
 	expectOutput(t, probe(t, "label"), "EINVAL\n")
 }
 
+func TestNoFileInProcIsEmptyUnlessItCanBeOnLinux(t *testing.T) {
+	t.Parallel()
+	mayBeEmpty := []string{"/proc/diskstats", "/proc/self/environ", "/proc/self/net/if_inet6", "/proc/self/net/ipv6_route"}
+
+	l := run(t, probe(t, "proc"), 1)
+	for name := range strings.FieldsSeq(l.succeeded(t)) {
+		if !slices.Contains(mayBeEmpty, name) {
+			t.Errorf("seed 1: %s is listed, but empty or missing", name)
+		}
+	}
+}
+
+func TestUnknownFileInProcIsMissingAndNamed(t *testing.T) {
+	t.Parallel()
+	l := run(t, probe(t, "missing"), 1)
+
+	got := l.succeeded(t)
+	if got != strings.Repeat("ENOENT\n", 4) || len(l.limits) != 4 || l.limits[0] != "the file /proc/zoneinfo in probe" {
+		t.Errorf("seed 1: got %q and the limits %q", got, l.limits)
+	}
+}
+
+func TestProcListsTheMountsOfTheService(t *testing.T) {
+	t.Parallel()
+	spec := probe(t, "mounts")
+	spec.Mounts = []protocol.Mount{{Source: t.TempDir(), Target: "/my data", ReadOnly: true}, {Target: "/run"}}
+
+	got := run(t, spec, 1).succeeded(t)
+	for _, want := range []string{"/dev/vda /my\\040data ext4 ro 0 0\n", "tmpfs /run tmpfs rw 0 0\n"} {
+		if !strings.Contains(got, want) {
+			t.Errorf("seed 1: %q is missing in\n%s", want, got)
+		}
+	}
+}
+
+func TestEntrypointMayChrootToItsRootAndSetFilter(t *testing.T) {
+	t.Parallel()
+	l := run(t, probe(t, "entrypoint"), 1)
+
+	want := []string{"a chroot to another directory than / in probe", "a filter of seccomp in probe"}
+	if got := l.succeeded(t); got != "0\nEPERM\nEFAULT\n0\n" || !slices.Equal(l.limits, want) {
+		t.Errorf("seed 1: got %q and the limits %q", got, l.limits)
+	}
+}
+
 func TestNetworkHasWhatRuntimesAskFor(t *testing.T) {
 	expectOutput(t, probe(t, "settings"), "1\n0\n0\n")
 }

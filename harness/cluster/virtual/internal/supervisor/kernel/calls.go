@@ -27,7 +27,7 @@ var unhindered = []uint32{
 	unix.SYS_EVENTFD, unix.SYS_EVENTFD2, unix.SYS_EPOLL_CREATE, unix.SYS_EPOLL_CREATE1, unix.SYS_EPOLL_CTL, unix.SYS_PIDFD_OPEN,
 	unix.SYS_INOTIFY_INIT, unix.SYS_INOTIFY_INIT1, unix.SYS_INOTIFY_RM_WATCH,
 	// Files.
-	unix.SYS_LSEEK, unix.SYS_PREAD64, unix.SYS_PREADV, unix.SYS_ACCESS, unix.SYS_FACCESSAT, unix.SYS_FACCESSAT2, unix.SYS_GETCWD,
+	unix.SYS_LSEEK, unix.SYS_PREAD64, unix.SYS_PREADV, unix.SYS_GETCWD,
 	unix.SYS_CHDIR, unix.SYS_FCHDIR, unix.SYS_UMASK, unix.SYS_FADVISE64, unix.SYS_READAHEAD, unix.SYS_GETXATTR, unix.SYS_LGETXATTR,
 	unix.SYS_FGETXATTR, unix.SYS_LISTXATTR, unix.SYS_LLISTXATTR, unix.SYS_FLISTXATTR,
 	// Processes.
@@ -49,8 +49,6 @@ var conditions = []struct {
 	any  []condition
 }{
 	{unix.SYS_MMAP, []condition{{2, unix.BPF_JSET, unix.PROT_EXEC}, {3, unix.BPF_JSET, unix.MAP_SHARED}}},
-	{unix.SYS_OPEN, []condition{{1, unix.BPF_JSET, changingFlags}}},
-	{unix.SYS_OPENAT, []condition{{2, unix.BPF_JSET, changingFlags}}},
 	{unix.SYS_FCNTL, []condition{{1, unix.BPF_JEQ, unix.F_SETLKW}, {1, unix.BPF_JEQ, unix.F_OFD_SETLKW}}},
 	{unix.SYS_SETRLIMIT, []condition{{0, unix.BPF_JEQ, unix.RLIMIT_CORE}, {0, unix.BPF_JEQ, unix.RLIMIT_NOFILE}}},
 	{unix.SYS_PRLIMIT64, []condition{{1, unix.BPF_JEQ, unix.RLIMIT_CORE}, {1, unix.BPF_JEQ, unix.RLIMIT_NOFILE}}},
@@ -179,7 +177,7 @@ func init() {
 	on(setitimer, unix.SYS_SETITIMER)
 	on(getitimer, unix.SYS_GETITIMER)
 	on(timerCreate, unix.SYS_TIMER_CREATE)
-	on(func(t *thread, a args) outcome { return t.reset(t.timer(a[0]), a) }, unix.SYS_TIMER_SETTIME)
+	on(timerSettime, unix.SYS_TIMER_SETTIME)
 	on(timerGettime, unix.SYS_TIMER_GETTIME)
 	on(timerOverrun, unix.SYS_TIMER_GETOVERRUN)
 	on(timerDelete, unix.SYS_TIMER_DELETE)
@@ -246,6 +244,8 @@ func init() {
 	on(always(0), unix.SYS_SYNC_FILE_RANGE) // it makes nothing durable: see the warning in its manual
 	on(flock, unix.SYS_FLOCK)
 	on(lockWaiting, unix.SYS_FCNTL)
+	on(always(pass), unix.SYS_ACCESS, unix.SYS_FACCESSAT, unix.SYS_FACCESSAT2) // they stop for missingFile
+	on(chroot, unix.SYS_CHROOT)
 	on(stat(1), unix.SYS_STAT, unix.SYS_LSTAT, unix.SYS_FSTAT)
 	on(stat(2), unix.SYS_NEWFSTATAT)
 	on(statfs, unix.SYS_STATFS, unix.SYS_FSTATFS)
@@ -257,7 +257,7 @@ func init() {
 
 // callNames contains the calls that programs are likely to miss, or to wait in.
 var callNames = map[uint64]string{
-	unix.SYS_MOUNT: "mount", unix.SYS_UMOUNT2: "umount2", unix.SYS_CHROOT: "chroot", unix.SYS_UNSHARE: "unshare", unix.SYS_SETNS: "setns",
+	unix.SYS_MOUNT: "mount", unix.SYS_UMOUNT2: "umount2", unix.SYS_UNSHARE: "unshare", unix.SYS_SETNS: "setns",
 	unix.SYS_PTRACE: "ptrace", unix.SYS_SECCOMP: "seccomp", unix.SYS_BPF: "bpf", unix.SYS_IO_SETUP: "io_setup", unix.SYS_TEE: "tee",
 	unix.SYS_MSGGET: "msgget", unix.SYS_MQ_OPEN: "mq_open", unix.SYS_KEYCTL: "keyctl", unix.SYS_PERF_EVENT_OPEN: "perf_event_open",
 	unix.SYS_USERFAULTFD: "userfaultfd", unix.SYS_CLOCK_SETTIME: "clock_settime", unix.SYS_SETHOSTNAME: "sethostname",

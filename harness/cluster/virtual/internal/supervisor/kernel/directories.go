@@ -10,8 +10,6 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 	"golang.org/x/sys/unix"
-
-	"raftlab/harness/cluster/virtual/internal/supervisor/tracee"
 )
 
 // The real order of a directory depends on the file system, and on ext4 also on its random key. Programs get that of our own hash of the
@@ -21,7 +19,7 @@ import (
 const lastPlace = math.MaxInt32
 
 // The offsets in a struct linux_dirent64.
-const nextAt, sizeAt, nameAt = 8, 16, 19
+const nextAt, sizeAt, typeAt, nameAt = 8, 16, 18, 19
 
 type entry struct {
 	name  string
@@ -61,13 +59,12 @@ func (k *kernel) entriesFrom(fd int, place int64) (all []entry, err error) {
 func getdents(t *thread, a args) outcome {
 	f := t.file(a[0])
 	defer f.close()
+	if f.Dev == t.k.files.procDevice {
+		return t.listProc(&f, a)
+	}
 	place, err := unix.Seek(f.fd, 0, unix.SEEK_CUR)
-	if err != nil || !f.is(unix.S_IFDIR) || f.Dev == t.k.files.procDevice { // the order of /proc repeats
-		result := t.real()
-		list := tracee.GetAll[byte](t, a[1], int(max(0, result)))
-		entriesIn(list)
-		t.Write(a[1], list)
-		return result
+	if err != nil || !f.is(unix.S_IFDIR) {
+		return pass // the kernel reports the error
 	}
 	if place == lastPlace {
 		return 0

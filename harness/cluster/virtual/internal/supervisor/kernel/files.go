@@ -13,7 +13,7 @@ import (
 	"raftlab/internal/virtual/wire"
 )
 
-// changingFlags are those with which an open stops. Most opens only read, and each stop costs time.
+// changingFlags are those with which an open reaches its handler. Most opens only read: see isFreeLookup.
 const changingFlags = unix.O_WRONLY | unix.O_RDWR | unix.O_CREAT | unix.O_TRUNC
 
 func creat(t *thread, a args) outcome {
@@ -104,7 +104,7 @@ type pipeWait struct {
 	writers int // so far
 }
 
-// waitsForPipe reports whether the watchdog has interrupted an open that does not stop, and that waits. Nothing has happened in it yet.
+// waitsForPipe reports whether the watchdog has interrupted an open that only reads, and that waits. Nothing has happened in it yet.
 func (t *thread) waitsForPipe() bool {
 	isOpen := t.Regs.Orig_rax == unix.SYS_OPEN || t.Regs.Orig_rax == unix.SYS_OPENAT
 	return !t.inCall && isOpen && outcome(t.Regs.Rax) == restart

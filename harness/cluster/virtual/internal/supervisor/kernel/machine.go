@@ -182,6 +182,8 @@ func prctl(t *thread, a args) outcome {
 	switch option := int32(a[0]); option {
 	case getAuxiliaryVector: // as before Linux 6.4; programs then read /proc
 		return failure(unix.EINVAL)
+	case unix.PR_SET_SECCOMP:
+		return t.setSeccomp(a[1], a[2])
 	case unix.PR_SET_PDEATHSIG:
 		t.p.doomed = t.p.doomed || unix.Signal(a[1]) == unix.SIGKILL
 		return pass
@@ -194,6 +196,22 @@ func prctl(t *thread, a args) outcome {
 	default:
 		return t.refuse(fmt.Sprint("the option ", option, " of prctl"), unix.EINVAL)
 	}
+}
+
+// setSeccomp installs no filter, because that would also judge the calls that the supervisor makes in the name of the program. Elasticsearch
+// starts only if a null pointer gets EFAULT, and its filter is then accepted (linuxImpl in its SystemCallFilter.java).
+func (t *thread) setSeccomp(mode, program uint64) outcome {
+	if mode != unix.SECCOMP_MODE_FILTER { // also in Docker, whose filter excludes the strict mode (seccomp_may_assign_mode in kernel/seccomp.c)
+		return failure(unix.EINVAL)
+	}
+
+	instructions := tracee.Get[uint16](t, program) // the first field of a struct sock_fprog
+	if instructions == 0 || instructions > unix.BPF_MAXINSNS {
+		return failure(unix.EINVAL)
+	}
+
+	t.k.Ignore("a filter of seccomp")
+	return 0
 }
 
 // personality may only ask, because the addresses must not become random again.

@@ -293,6 +293,22 @@ func chown(user int) handler {
 	}
 }
 
+// chroot accepts the root that the process has. The entrypoint of Elasticsearch 7 uses `chroot --userspec` only to change its user.
+func chroot(t *thread, a args) outcome {
+	name := t.Text(a[0])
+	_, err := t.statPath(currentDir, name)
+
+	switch {
+	case name == "" || err == unix.ENOENT:
+		return failure(unix.ENOENT)
+	case t.ids[ofUser].effective != 0:
+		return failure(unix.EPERM)
+	case t.resolve(currentDir, name, true) != "/":
+		return t.refuse("a chroot to another directory than /", unix.EPERM)
+	}
+	return 0
+}
+
 // setTimes returns the handler of utimensat, or of an older call, whose times have this unit.
 func setTimes(unit int64) handler {
 	return func(t *thread, a args) outcome {

@@ -25,7 +25,7 @@ type process struct {
 
 	signalfds map[int]tracee.Signals // by descriptor, which may have been closed since
 	alarm     *timer
-	timers    map[int32]*timer
+	timers    map[int32]*signalTimer
 	timerIDs  int32
 	shared    []mapping // nil if unknown
 }
@@ -40,7 +40,7 @@ func (k *kernel) adopt(traced *tracee.Thread, parent *thread) *thread {
 	if int(status.Number("Tgid", 10)) == t.TID {
 		pidfd, err := unix.PidfdOpen(t.TID, 0)
 		tracee.Check("pidfd_open", err)
-		t.p = &process{pid: t.TID, id: t.id, pidfd: pidfd, timers: map[int32]*timer{}}
+		t.p = &process{pid: t.TID, id: t.id, pidfd: pidfd, timers: map[int32]*signalTimer{}}
 		if parent != nil {
 			t.p.program, t.p.signalfds, t.p.shared = parent.p.program, parent.p.signalfds, parent.p.shared
 		}

@@ -32,6 +32,9 @@ func (t *thread) run(request int) stop {
 	for stamps := 0; ; {
 		k.clock.Monotonic, k.clock.Wall, k.clock.Budget = k.now-k.spec.Boot, k.spec.Boot+k.skew, clockBudget
 		status := t.proceed(request, &dog)
+		for t.isFreeLookup(status) {
+			status = t.proceed(request, &dog)
+		}
 		k.now += min(max(k.clock.Monotonic+k.spec.Boot-k.now, 0), millisecond) // a program can write to the page
 		switch event := tracee.Event(status); {
 		case t.spins:

@@ -110,6 +110,9 @@ func (t *thread) endBySignal(mask uint64) outcome {
 // deliver passes on the signal for which the thread has stopped.
 func (t *thread) deliver(signal unix.Signal) {
 	info := t.Info()
+	if t.p.noteTimerSignal(&info) {
+		t.SetInfo(info)
+	}
 	byDefault := func() bool {
 		status := t.Status()
 		return !tracee.Signals(status.Number("SigCgt", 16) | status.Number("SigIgn", 16)).Has(signal)
@@ -166,9 +169,12 @@ func sigtimedwait(t *thread, a args) outcome {
 	switch {
 	case t.pending()&tracee.Get[tracee.Signals](t, a[0]) != 0:
 		result := t.real()
-		if result == outcome(unix.SIGCHLD) && a[1] != 0 {
+		if result > 0 && a[1] != 0 {
 			info := tracee.Get[tracee.Info](t, a[1])
-			info.Times = [2]uint64{}
+			if result == outcome(unix.SIGCHLD) {
+				info.Times = [2]uint64{}
+			}
+			t.p.noteTimerSignal(&info)
 			tracee.Put(t, a[1], info)
 		}
 		return result

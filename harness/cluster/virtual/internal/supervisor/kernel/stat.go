@@ -11,11 +11,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"raftlab/harness/cluster/virtual/internal/supervisor/procfs"
 	"raftlab/harness/cluster/virtual/internal/supervisor/protocol"
-	"raftlab/harness/cluster/virtual/internal/supervisor/sandbox"
 	"raftlab/harness/cluster/virtual/internal/supervisor/tracee"
-	"raftlab/harness/cluster/virtual/internal/supervisor/vdso"
 	"raftlab/internal/virtual/wire"
 )
 
@@ -212,34 +209,4 @@ func pathOf(fd int) string {
 	name, err := os.Readlink(ownPath(fd))
 	tracee.Check("find the path of a file", err)
 	return name
-}
-
-func (t *thread) readProc(f *file, m message) outcome {
-	k, name := t.k, procfs.Name(pathOf(f.fd))
-	if procfs.IsSteady(name) {
-		return pass
-	}
-	if procfs.IsLabel(name) {
-		return failure(unix.EINVAL)
-	}
-	view := procfs.View{
-		Cores: sandbox.Cores, Uptime: k.now - k.spec.Boot, Boot: k.spec.Boot + k.skew, BootID: k.bootID, Random: k.randomID,
-		UID: t.ids[ofUser].effective, GID: t.ids[ofGroup].effective, Library: vdso.Address,
-		Sockets: func(udp bool) string { return k.network.Table(udp, t.ids[ofUser].effective) },
-		Real: func() string {
-			text, _ := tracee.ReadFile(ownPath(f.fd)) // the file of a process that has ended is empty
-			return string(text)
-		},
-	}
-	text, known := view.Text(name)
-	if !known {
-		k.Ignore("the content of " + path.Join("/proc", name))
-	}
-	at, err := unix.Seek(f.fd, 0, unix.SEEK_CUR)
-	if err != nil {
-		return resultOf(0, err)
-	}
-	n := t.scatter(m.parts, 0, []byte(text[min(int(at), len(text)):]))
-	_, err = unix.Seek(f.fd, at+int64(n), unix.SEEK_SET)
-	return resultOf(n, err)
 }

@@ -148,6 +148,10 @@ func (t *thread) handle() (result outcome) {
 	if t.Regs.Cs != longMode {
 		tracee.Fail("%s runs code of 32 bits; use containers", t.p.program)
 	}
+	missing := t.missingFile(t.number, t.args)
+	if missing != "" {
+		return t.refuseFile(missing)
+	}
 	if t.number < uint64(len(handlers)) && handlers[t.number] != nil {
 		return handlers[t.number](t, t.args)
 	}

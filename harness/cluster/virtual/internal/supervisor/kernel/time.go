@@ -3,8 +3,6 @@
 package kernel
 
 import (
-	"unsafe"
-
 	"golang.org/x/sys/unix"
 
 	"raftlab/harness/cluster/virtual/internal/supervisor/mirror"
@@ -134,6 +132,7 @@ type timer struct {
 	clock    int32
 	next     *event // nil if it is stopped
 	interval int64
+	behind   int64 // how long before its start it should have expired first
 	fire     func(count int64)
 }
 
@@ -148,11 +147,12 @@ func (m *timer) stop() {
 func (m *timer) set(first timeout, interval int64) {
 	m.stop()
 	m.interval = interval
+	m.behind = 0
 	if first.length <= 0 {
 		return
 	}
 	m.next = m.k.after(first.length, func() {
-		count, late := int64(1), m.k.now-m.next.at
+		count, late := int64(1), m.k.now-m.next.at+m.behind
 		m.next = nil
 		if interval > 0 { // after a pause, it is late by many rounds
 			count += late / interval
@@ -181,11 +181,15 @@ func (t *thread) reset(m *timer, a args) outcome {
 		return failure(unix.EFAULT)
 	}
 	interval, first := t.timespec(a[2]), t.timespec(a[2]+16)
+	var behind int64
 	if a[1]&unix.TIMER_ABSTIME != 0 && first.length > 0 {
-		first = t.until(first, m.clock)
+		left := first.length - t.reading(m.clock)
+		first = timeout{length: max(1, left), onWall: isWall(m.clock)}
+		behind = first.length - left
 	}
 	tracee.Offer(t, a[3], m.setting(1))
 	m.set(first, interval.length)
+	m.behind = behind
 	return 0
 }
 
@@ -233,82 +237,6 @@ func getitimer(t *thread, a args) outcome {
 }
 
 const cpuTimer = "a timer of CPU time"
-
-// sigevent is the beginning of that struct.
-type sigevent struct {
-	value                  uint64
-	signal, how, thread, _ int32
-}
-
-func timerCreate(t *thread, a args) outcome {
-	const never, toThread, fromTimer = 1, 4, -2 // SIGEV_NONE, SIGEV_THREAD_ID, SI_TIMER
-	p, id := t.p, t.p.timerIDs
-	e := sigevent{value: uint64(id), signal: int32(unix.SIGALRM)}
-	if a[1] != 0 {
-		e = tracee.Get[sigevent](t, a[1])
-	}
-	if isCPU(int32(a[0])) {
-		t.k.Ignore(cpuTimer)
-		e.how = never
-	}
-	if e.how != never && (e.signal < 1 || e.signal > 64) {
-		return failure(unix.EINVAL)
-	}
-	tracee.Put(t, a[2], id)
-	p.timerIDs++
-	p.doomed = p.doomed || unix.Signal(e.signal) == unix.SIGKILL
-	p.timers[id] = &timer{k: t.k, clock: int32(a[0]), fire: func(int64) {
-		info, signal := tracee.Info{Signal: e.signal, Code: fromTimer, Sender: id, Value: e.value}, uintptr(e.signal)
-		for _, target := range p.threads {
-			// A timer has at most one signal in the queue (timer_getoverrun(2)). The calls fail only if the queue is full.
-			switch {
-			case e.how == never || e.how == toThread && target.id != int(e.thread):
-				continue
-			case target.Pending(e.how != toThread).Has(unix.Signal(signal)):
-			case e.how == toThread:
-				_, _, _ = unix.RawSyscall6(unix.SYS_RT_TGSIGQUEUEINFO, uintptr(p.pid), uintptr(target.TID), signal,
-					uintptr(unsafe.Pointer(&info)), 0, 0)
-				target.signalled()
-			default:
-				_, _, _ = unix.RawSyscall(unix.SYS_RT_SIGQUEUEINFO, uintptr(p.pid), signal, uintptr(unsafe.Pointer(&info)))
-				t.k.noticeSignals()
-			}
-			return
-		}
-	}}
-	return 0
-}
-
-func (t *thread) timer(id uint64) *timer {
-	m := t.p.timers[int32(id)]
-	if m == nil {
-		panic(unix.EINVAL)
-	}
-	return m
-}
-
-func timerGettime(t *thread, a args) outcome {
-	tracee.Put(t, a[1], t.timer(a[0]).setting(1))
-	return 0
-}
-
-func timerOverrun(t *thread, a args) outcome {
-	t.timer(a[0])
-	return 0
-}
-
-func timerDelete(t *thread, a args) outcome {
-	t.timer(a[0]).stop()
-	delete(t.p.timers, int32(a[0]))
-	return 0
-}
-
-func (p *process) deleteTimers() {
-	for _, m := range p.timers {
-		m.stop()
-	}
-	clear(p.timers)
-}
 
 type timerfd struct {
 	timer

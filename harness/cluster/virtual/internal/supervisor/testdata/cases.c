@@ -257,3 +257,84 @@ static void modified(const char *name) {
 	stat(name, &s);
 	print(s.st_mtime);
 }
+
+static void catchOverrun(int signal, siginfo_t *info, void *context) { caught = info->si_overrun; }
+
+// overruns lets timers expire while their signal waits.
+static void overruns(void) {
+	int id, other;
+	siginfo_t info;
+	sigset_t wanted;
+	sigemptyset(&wanted);
+	sigaddset(&wanted, SIGRTMIN);
+	mask(SIG_BLOCK, SIGRTMIN);
+	CALL(timer_create, CLOCK_REALTIME, &(struct sigevent){.sigev_signo = SIGRTMIN}, &id);
+	CALL(timer_create, CLOCK_REALTIME, &(struct sigevent){.sigev_signo = SIGRTMIN}, &other);
+
+	// The first should have begun ten and a half hours ago. The second has a signal of its own in the queue.
+	CALL(timer_settime, id, TIMER_ABSTIME, (&(struct itimerspec){{3600}, {time(0) - 37800}}));
+	CALL(timer_settime, other, 0, (&(struct itimerspec){.it_value = {0, 1000000}}));
+	nanosleep(&moment, 0);
+	SHOW(timer_getoverrun, id);
+	int sum = 0;
+	for (int i = 0; i < 2; i++) {
+		SHOW(rt_sigtimedwait, &wanted, &info, &(struct timespec){60}, 8);
+		sum += info.si_overrun;
+	}
+	show("overruns", sum);
+	SHOW(timer_getoverrun, id);
+	SHOW(timer_getoverrun, other);
+
+	sigaction(SIGRTMIN, &(struct sigaction){.sa_sigaction = catchOverrun, .sa_flags = SA_SIGINFO | SA_RESETHAND}, 0);
+	CALL(timer_settime, id, 0, (&(struct itimerspec){{0, 1000000}, {0, 1000000}}));
+	SHOW(timer_getoverrun, id);
+	nanosleep(&moment, 0);
+	CALL(rt_sigsuspend, &(long){0}, 8);
+	HOLDS(caught >= 10 && caught == CALL(timer_getoverrun, id));
+
+	CALL(timer_delete, id);
+	CALL(timer_delete, other);
+	signal(SIGRTMIN, SIG_IGN);
+}
+
+// lookups has the calls at which the supervisor only looks for a missing file of /proc.
+static void lookups(void) {
+	SHOW(access, "/proc/self/stat", R_OK);
+	SHOW(faccessat, AT_FDCWD, "/proc/nothing", F_OK);
+	SHOW(faccessat2, 999, "a", F_OK);
+	SHOW(open, 8, O_RDONLY);
+}
+
+// entrypoint does what the image of Elasticsearch does at its start.
+static void entrypoint(void) {
+	unsigned long allow = 0x7fff000000000006, program[] = {1, (long)&allow}; // BPF_RET of SECCOMP_RET_ALLOW, and a struct sock_fprog
+	print(CALL(chroot, "/"));
+	print(CALL(chroot, "/work"));
+	print(CALL(prctl, PR_SET_SECCOMP, 2, 0));
+	print(CALL(prctl, PR_SET_SECCOMP, 2, program));
+}
+
+// walkProc prints the files below a directory that are empty, or that are listed but missing. It leaves out the processes.
+static void walkProc(const char *name) {
+	DIR *dir = opendir(name);
+	for (struct dirent *e; dir && (e = readdir(dir));) {
+		char path[999];
+		snprintf(path, sizeof path, "%s/%s", name, e->d_name);
+		if (e->d_type == DT_DIR && e->d_name[0] > '9') walkProc(path);
+		if (e->d_type != DT_REG || strncmp(path, "/proc/sys/", 10) == 0) continue; // many settings are empty on Linux too
+
+		int fd = open(path, O_RDONLY);
+		if (fd < 0 ? errno == ENOENT : read(fd, buffer, 99) == 0) puts(path);
+		close(fd);
+	}
+}
+
+// missing looks in several ways for files that each Linux has.
+static void missing(void) {
+	struct stat s;
+	print(CALL(open, "/proc/zoneinfo", O_RDONLY));
+	print(CALL(openat, open("/proc/self", O_RDONLY), "mountstats", O_RDONLY));
+	print(CALL(access, "/proc/thread-self/personality", R_OK));
+	chdir("/proc");
+	print(CALL(stat, "net/protocols", &s));
+}

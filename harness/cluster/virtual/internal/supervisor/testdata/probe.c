@@ -293,12 +293,15 @@ static void compare(void) {
 	redial();
 	limits();
 	library();
+	overruns();
+	lookups();
 	directory("many");
 }
 
 static void list(void) {
 	compare();
 	CALL(sync, 0); // it has no result to compare, and on Linux it would wait for all disks of the machine
+	CALL(chroot, "/"); // on Linux, its result depends on the user of the test
 	printf("calls:");
 	for (int number = 0; number < 512; number++) if (made[number]) printf(" %d", number);
 }
@@ -344,6 +347,10 @@ int main(int count, char **args) {
 	MODE("traps") traps();
 	MODE("doze") doze();
 	MODE("label") print(CALL(read, open("/proc/self/attr/current", O_RDONLY), buffer, 99));
+	MODE("entrypoint") entrypoint();
+	MODE("proc") walkProc("/proc"), walkProc("/proc/self");
+	MODE("missing") missing();
+	MODE("mounts") write(1, buffer, read(open("/proc/mounts", O_RDONLY), buffer, sizeof buffer));
 	MODE("settings") settings();
 	MODE("six") six();
 	MODE("loopback6") loopback6(atoi(args[2]));
