@@ -35,7 +35,7 @@ func (s *socket) receive(from *net.TCPAddr, data []byte) {
 func (s *socket) sendDatagram(m wire.Message) {
 	g, to := s.g, tcpAddress(m.A)
 	if g.isNameServer(to) {
-		if reply, err := answer(m.Data, g.k.served()); err == nil { // a name server drops what it cannot read
+		if reply, err := answer(m.Data, g.k.served(), g.random); err == nil { // a name server drops what it cannot read
 			s.receive(to, reply)
 		}
 		return

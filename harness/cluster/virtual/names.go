@@ -3,6 +3,7 @@ package virtual
 import (
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"net"
 	"os"
 	"path/filepath"
@@ -17,7 +18,8 @@ import (
 )
 
 // A program finds the other machines at a name server. In a project with images, this forgets a machine that does not run, as Docker does.
-// Otherwise it knows all names, and so does /etc/hosts. A client always has all names there.
+// Otherwise it knows all names, and so does /etc/hosts. A client always has all names there. Only the name server knows a name that several
+// machines share, because it changes the order of their addresses.
 
 var nameServer = tcpAddress(wire.NameServer << 16).IP
 
@@ -61,12 +63,27 @@ func (k *conductor) served() []record {
 func (g *guest) hostsFile() (text string) {
 	all := !g.k.setup.HasImages() || g.host.Name == harness.ClientSide
 	for _, r := range g.k.records(func(h *network.Host) bool { return all || h.Name == g.host.Name }) {
-		text += r.ip.String() + " " + strings.Join(r.names, " ") + "\n"
+		names := slices.DeleteFunc(r.names, func(name string) bool {
+			ownHostname := name == g.machine.Hostname && r.ip.Equal(g.host.IP)
+			return name != r.names[0] && !ownHostname && g.k.isShared(name)
+		})
+		text += r.ip.String() + " " + strings.Join(names, " ") + "\n"
 	}
 	for _, line := range g.machine.Hosts {
 		text += line + "\n"
 	}
 	return text
+}
+
+// isShared reports whether several machines have a name, as the replicas of a service do.
+func (k *conductor) isShared(name string) bool {
+	owners := 0
+	for _, m := range k.setup.Machines {
+		if m.Name == name || m.Hostname == name || slices.Contains(m.Aliases, name) {
+			owners++
+		}
+	}
+	return owners > 1
 }
 
 // writeHosts writes /etc/hosts for this Go program, and for all others if there is a new node.
@@ -93,7 +110,7 @@ func (g *guest) isNameServer(to *net.TCPAddr) bool {
 }
 
 // answer returns the reply to a query of DNS. A known name has records of the types A or PTR, and no others (RFC 2308, section 2.2).
-func answer(query []byte, records []record) ([]byte, error) {
+func answer(query []byte, records []record, random *rand.Rand) ([]byte, error) {
 	var parser dnsmessage.Parser
 	header, err := parser.Start(query)
 	if err != nil {
@@ -128,5 +145,8 @@ func answer(query []byte, records []record) ([]byte, error) {
 			add(dnsmessage.TypePTR, &dnsmessage.PTRResource{PTR: name})
 		}
 	}
+
+	// Docker shuffles too (handleIPQuery in libnetwork/resolver.go). A single answer draws no random number.
+	random.Shuffle(len(reply.Answers), func(i, j int) { reply.Answers[i], reply.Answers[j] = reply.Answers[j], reply.Answers[i] })
 	return reply.Pack()
 }
