@@ -67,11 +67,15 @@ func (g *guest) noteLimit(m wire.Message) {
 	text := limit.Ignored(what, function)
 	if m.Op == wire.Refused {
 		text = limit.Refused(what, function)
-		if m.A == 0 && !slices.Contains(g.k.refused, what) {
-			g.k.refused = append(g.k.refused, what)
-			g.missed, g.missedAt = what, time.Now()
-		}
 	}
+
+	// A program can also fail because a call has had no effect.
+	dockerRefusesToo := m.Op == wire.Refused && m.A != 0
+	if !dockerRefusesToo && !slices.Contains(g.k.lacked, what) {
+		g.k.lacked = append(g.k.lacked, what)
+		g.missed, g.missedAt = what, time.Now()
+	}
+
 	fmt.Fprintln(g.stderr, "raftlab:", text)
 	g.k.limits.Add(text)
 }

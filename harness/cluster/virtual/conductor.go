@@ -36,7 +36,7 @@ type conductor struct {
 	covered   overlay.Coverage
 	unread    error           // why covered lacks a process
 	buffer    []byte          // for bytes that nobody needs
-	refused   []string        // the calls that some process has tried in vain
+	lacked    []string        // the refused and the ignored calls that some process has made
 	checked   map[string]bool // the programs and variables that checkTimers has seen
 	cost      cost
 

@@ -50,7 +50,7 @@ type guest struct {
 	now      machine.Turn
 	reads    uint64 // of the clock
 	sent     int    // writes to sockets
-	missed   string // the last refused call that no process had tried before
+	missed   string // the last refused or ignored call that no process had tried before
 	missedAt time.Time
 	exited   bool // the supervisor has reported the end of its main command
 	turns    atomic.Uint64
