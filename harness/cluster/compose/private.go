@@ -136,31 +136,10 @@ func isForeign(n types.NetworkConfig) bool {
 	return bool(n.External) || n.Driver == "macvlan" || n.Driver == "ipvlan"
 }
 
-// looksLikeJob reports whether a service differs from the others in that it is not meant to be restarted.
-func (p *privateCopy) looksLikeJob(config types.ServiceConfig) bool {
-	policy := func(s types.ServiceConfig) string {
-		if s.Deploy != nil && s.Deploy.RestartPolicy != nil {
-			return strings.Replace(cmp.Or(s.Deploy.RestartPolicy.Condition, "any"), "none", types.RestartPolicyNo, 1)
-		}
-		return s.Restart
-	}
-	alike := 0
-	for _, s := range p.project.Services {
-		if policy(s) == policy(config) {
-			alike++
-		}
-	}
-	minority := 2*alike < len(p.project.Services)
-	if p.needed(config.Name) {
-		return policy(config) == types.RestartPolicyNo && minority
-	}
-	return policy(config) == types.RestartPolicyNo && alike < len(p.project.Services) || policy(config) == "" && minority
-}
-
 func (p *privateCopy) rewriteService(s object, config types.ServiceConfig) {
 	p.keepImages(s, config)
 	p.joinCopies(s, config)
-	if p.looksLikeJob(config) {
+	if composefile.LooksLikeJob(p.project, config) {
 		labels := object{containers.OnceLabel: "true"}
 		for name, value := range config.Labels {
 			labels[name] = literal(value)

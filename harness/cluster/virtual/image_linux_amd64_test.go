@@ -3,10 +3,12 @@ package virtual_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net/netip"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -16,6 +18,7 @@ import (
 	"raftlab/harness"
 	"raftlab/harness/cluster/virtual"
 	"raftlab/harness/testenv"
+	"raftlab/internal/containers"
 	"raftlab/internal/virtual/bubble/enter"
 	"raftlab/internal/virtual/machine"
 )
@@ -155,12 +158,88 @@ func TestTheVerdictNamesAnFsyncOutsideOfTheVolumes(t *testing.T) {
 }
 
 func TestAnAbortAfterARefusedCallIsNotTheFaultOfTheService(t *testing.T) {
-	db := script("db", "data", "sleep 1; chroot / true; kill -ABRT $$")
+	db := script("db", "data", "sleep 1; chroot /etc true; kill -ABRT $$")
 	db.Container.Init = true
 	_, err := project(t, &machine.Setup{Machines: []machine.Machine{db}}, nil)
-	if err == nil || !strings.Contains(err.Error(), "after it had asked for the system call chroot") {
+	if err == nil || !strings.Contains(err.Error(), "after it had asked for a chroot to another directory") {
 		t.Errorf("got %v", err)
 	}
+}
+
+func TestAnEndAfterAnIgnoredCallIsNotTheFaultOfTheService(t *testing.T) {
+	db := script("db", "data", "sleep 1; sleep 9 & kill -STOP $!; exit 1")
+	_, err := project(t, &machine.Setup{Machines: []machine.Machine{db}}, nil)
+	if err == nil || !strings.Contains(err.Error(), "after it had asked for the report of a stopped process") {
+		t.Errorf("seed 1: got %v", err)
+	}
+}
+
+func TestTheSeedShufflesTheAddressesOfReplicas(t *testing.T) {
+	firstAddresses := func() string {
+		db := script("db", "a", `sleep 1; for i in 1 2 3 4 5 6 7 8; do set -- $(getent hosts api); echo $1; done; sleep 99`)
+		peer := script("peer", "b", "sleep 99")
+		db.Aliases, peer.Aliases = []string{"api"}, []string{"api"}
+
+		log, err := project(t, &machine.Setup{Machines: []machine.Machine{db, peer}}, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return log
+	}
+
+	first, again := firstAddresses(), firstAddresses()
+	different := slices.Compact(slices.Sorted(strings.FieldsSeq(first)))
+	if len(different) != 2 || first != again {
+		t.Errorf("seed 1 gave %q, and then %q; want both addresses, in the same order", first, again)
+	}
+}
+
+func TestAJobSaysSoAndLendsItsImageToSeveralInvariants(t *testing.T) {
+	job, twin := script("db", "data", "true"), script("db-load", "data", "")
+	job.Once = true
+	lab := &machine.Setup{Machines: []machine.Machine{job}, Twins: map[string]machine.Machine{"db": twin}}
+
+	expectLog(t, lab, func(ctx context.Context, c harness.Cluster) error {
+		in := c.(containers.Host).Inside()
+		state, err := in.State(ctx, "db")
+		if err != nil || !state.Once {
+			return fmt.Errorf("the state is %+v, and the error %v; want Once", state, err)
+		}
+
+		for _, command := range []string{": > /dev/shm/a", "test -e /dev/shm/a"} {
+			twin, err := in.Twin(ctx, "db", "", nil)
+			if err != nil {
+				return err
+			}
+			shell, _ := twin.Open(ctx)
+			out, err := shell.Run(ctx, containers.Request{Args: []string{"sh", "-c", command}})
+			if err != nil || out.Exit != 0 {
+				return fmt.Errorf("%s gave %+v, and the error %v", command, out, err)
+			}
+		}
+		return nil
+	}, "")
+}
+
+func TestAnImageShowsItsPortsAndTheBytesOfItsConnections(t *testing.T) {
+	_, err := exec.LookPath("perl")
+	testenv.Require(t, err)
+	db := script("db", "a", `perl -MIO::Socket::INET -e '@s = map IO::Socket::INET->new(LocalAddr => $_, Listen => 1), ":80", "127.0.0.1:81"; sleep 99'`)
+	api := script("api", "b", `sleep 1; perl -MIO::Socket::INET -e '$c = IO::Socket::INET->new("db:80"); print $c "hello"; sleep 99'`)
+
+	expectLog(t, &machine.Setup{Machines: []machine.Machine{api, db}}, func(ctx context.Context, c harness.Cluster) error {
+		in := c.(containers.Host).Inside()
+		ports, err := in.Listening(ctx, "db")
+		if err != nil || !slices.Equal(ports, []int{80}) {
+			return fmt.Errorf("the ports are %v, and the error %v; want 80", ports, err)
+		}
+
+		all, err := in.Connections(ctx, "api")
+		if err != nil || len(all) != 1 || all[0].Port != 80 || !all[0].Open || all[0].Bytes != 5 {
+			return fmt.Errorf("the connections are %+v, and the error %v; want an open one with 5 bytes", all, err)
+		}
+		return nil
+	}, "")
 }
 
 // killSupervisor kills the child of this process that is one.

@@ -97,6 +97,7 @@ func (in inside) State(ctx context.Context, name string) (containers.State, erro
 	k, p := in.c.keepers[name], member.proc
 	m := k.machine
 	s := containers.State{Service: m.Service, Policy: m.Restart.OnFailure, Movable: !m.IP.IsValid(), Ports: m.Published, Exposed: m.Exposed}
+	s.Once = m.Once
 	if h := m.Health(); h != nil {
 		s.HealthCheck, s.HealthTimeout = h.Args, h.Timeout
 		s.HealthStartPeriod = h.StartPeriod
@@ -165,12 +166,13 @@ func (in inside) Listening(ctx context.Context, name string) ([]int, error) {
 // Provide has nothing to do, because a machine has these files as mounts from its start.
 func (in inside) Provide(context.Context, string, string, []string) error { return nil }
 
+// Twin returns the same machine for all commands of a service, because its name decides its address and its files.
 func (in inside) Twin(_ context.Context, name, _ string, _ []string) (containers.Twin, error) {
-	m, found := in.c.options.Lab.Twins[in.c.keepers[name].machine.Service]
-	if !found {
-		return nil, fmt.Errorf("virtual: %s has no machine for a load", name)
+	start := in.c.twins[in.c.keepers[name].machine.Service]
+	if start == nil {
+		return nil, fmt.Errorf("virtual: %s has no machine for a load or an invariant", name)
 	}
-	return shell{in.c.startIdle(m, &lines{})}, nil
+	return shell{start()}, nil
 }
 
 func (in inside) Displace(_ context.Context, name string) error {

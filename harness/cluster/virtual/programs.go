@@ -94,8 +94,9 @@ type programs struct {
 	keepers       map[string]*keeper
 	services      []string
 	bystanders    map[string]harness.Bystander
-	clientMachine func() *guest   // starts the supervisor of the clients at its first call
-	open          context.Context // ends with Close
+	clientMachine func() *guest            // starts the supervisor of the clients at its first call
+	twins         map[string]func() *guest // the same for the twin of each service
+	open          context.Context          // ends with Close
 	shut          context.CancelFunc
 }
 
@@ -160,6 +161,10 @@ func (c *programs) addMachines() bool {
 		m.Name = harness.ClientSide
 		return c.startIdle(m, &lines{})
 	})
+	c.twins = map[string]func() *guest{}
+	for service, m := range lab.Twins {
+		c.twins[service] = sync.OnceValue(func() *guest { return c.startIdle(m, &lines{}) })
+	}
 	for _, m := range lab.Machines {
 		c.addAt(m.Name, m.Port, m.Beside)
 		c.keepers[m.Name] = newKeeper(m)

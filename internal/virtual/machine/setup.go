@@ -22,7 +22,7 @@ type Setup struct {
 	Args, Env []string
 	// Client is the program that Spawn starts.
 	Client Machine
-	// Twins has, by service, a machine without a program, in which the load of an application runs.
+	// Twins has, by service, a machine without a program, for the load of an application and for the invariants of a job.
 	Twins map[string]Machine
 	// Subnet, if it is valid, has the addresses that the lab chooses.
 	Subnet netip.Prefix
@@ -86,6 +86,7 @@ type Machine struct {
 	Published []int      // TCP ports
 	Exposed   []int      // TCP ports of `expose`, and of EXPOSE in its image
 	Restart   Restart
+	Once      bool       // the compose file suggests that it is a job
 	Hosts     []string   // further lines of /etc/hosts
 	Container *Container // nil for a Go program with the overlay
 

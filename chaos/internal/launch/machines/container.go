@@ -56,7 +56,7 @@ func (n *node) contain(m *machine.Machine) {
 	n.setUser(m)
 }
 
-// twin returns the machine for the load beside the service. It has the image, the variables and the mounts of the service.
+// twin returns the machine for the commands beside the service. It has the image, the variables and the mounts of the service.
 func (n *node) twin() machine.Machine {
 	own := &node{reader: n.reader, ServiceConfig: n.ServiceConfig}
 	own.takeImage()

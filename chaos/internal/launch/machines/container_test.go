@@ -48,6 +48,21 @@ func TestAServiceGetsTheCommandTheUserAndTheVariablesOfItsImage(t *testing.T) {
 	}
 }
 
+func TestAJobIsMarkedAndHasAMachineForItsInvariant(t *testing.T) {
+	t.Parallel()
+	project := load(t, "  api: {image: x}\n  migrate: {image: x, restart: 'no'}")
+	o := Options{Nodes: project.ServiceNames(), Application: true, Executes: []string{"migrate"}}
+	o.Go = func(string) (string, []string) { return "", nil }
+
+	r := Read(project, o)
+	if api, job := r.Machines[0], r.Machines[1]; api.Once || !job.Once {
+		t.Errorf("Once is %v for the service, and %v for the job", api.Once, job.Once)
+	}
+	if _, found := r.Twins["migrate"]; !found {
+		t.Error("the job has no twin")
+	}
+}
+
 func TestTheHealthCheckOfAServiceChangesThatOfItsImage(t *testing.T) {
 	config := images.Config{Cmd: []string{"db"}, Healthcheck: &images.Healthcheck{Test: []string{"CMD-SHELL", "ping"}, Retries: 9}}
 	r := fromImage(t, config, "  n1: {image: x, healthcheck: {interval: 2s}}\n  n2: {image: x, healthcheck: {disable: true}}")

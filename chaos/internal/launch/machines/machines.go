@@ -20,6 +20,7 @@ import (
 
 	"raftlab/chaos/internal/launch/dockerfile"
 	"raftlab/chaos/internal/launch/images"
+	"raftlab/internal/composefile"
 	"raftlab/internal/virtual/machine"
 )
 
@@ -73,7 +74,7 @@ func Read(project *types.Project, o Options) Result {
 	for _, n := range nodes {
 		result.Machines = append(result.Machines, n.machines()...)
 		hasLoad := slices.Contains(o.Loads, n.Name)
-		if hasLoad {
+		if hasLoad || n.pkg == "" && slices.Contains(o.Executes, n.Name) { // only the run shows whether the service is a job
 			result.Twins[n.Name] = n.twin()
 		}
 		if hasLoad || n.pkg == "" {
@@ -161,6 +162,7 @@ func (n *node) machines() (all []machine.Machine) {
 			Name: name, Service: n.Name, Hostname: n.Hostname, Aliases: n.aliases(i + 1), IP: n.address(), Hosts: n.extraHosts(),
 			WorkDir: cmp.Or(n.WorkingDir, n.image.WorkDir), Env: n.variables(), Published: n.published(),
 			Exposed: tcpPorts(slices.Concat(n.Expose, n.image.Expose)),
+			Once:    composefile.LooksLikeJob(n.project, n.ServiceConfig),
 		}
 		n.setRole(&m)
 		n.order(&m)
