@@ -14,6 +14,7 @@ COPY chaos/agent chaos/agent
 COPY harness/diskfault harness/diskfault
 COPY internal/plaintext internal/plaintext
 COPY internal/containers internal/containers
+COPY internal/mask internal/mask
 COPY harness/wallclock harness/wallclock
 COPY harness/cluster/links/rules harness/cluster/links/rules
 # `go build` downloads only the modules that these two programs import.

@@ -21,6 +21,7 @@ import (
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/records"
 	"raftlab/harness"
+	"raftlab/internal/mask"
 	"raftlab/linearizability"
 )
 
@@ -43,7 +44,7 @@ func readNodeLogs(dir string, nodes []string, before map[string]int, faults []fa
 		}
 		log, searched := NodeLog{Node: node, Bytes: len(text), Error: humanize.Error(err)}, withoutRefusals(text, node, faults)
 		if line := fault.ReportsBug.Find(searched); line != nil {
-			log.Bug, log.reports = string(line[:min(len(line), fault.QuotedMax)]), findBugs(searched)
+			log.Bug, log.reports = mask.Plain(string(line[:min(len(line), fault.QuotedMax)])), findBugs(searched)
 			log.bugAt = writtenAt(dir, node, strings.TrimSpace(log.Bug))
 		}
 		logs = append(logs, log)

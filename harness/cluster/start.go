@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"raftlab/harness"
+	"raftlab/internal/mask"
 )
 
 // Grace is the default of Options.Grace in the backends: the longest time that StartAll waits for the first node before it
@@ -103,7 +104,7 @@ func watch(ctx context.Context, c harness.Cluster, node string, cancel context.C
 // LastLines returns the last 500 bytes of a text, and the beginning of the line that contains the first of these bytes. Very long
 // lines are cut.
 func LastLines(text string) string {
-	text = strings.TrimSpace(text)
+	text = strings.TrimSpace(mask.Plain(text))
 	text = text[max(0, len(text)-2000):]
 	return text[strings.LastIndexByte(text[:max(0, len(text)-500)], '\n')+1:]
 }

@@ -36,6 +36,7 @@ func (s Source) Load(ctx context.Context) (*types.Project, error) {
 	if err != nil {
 		return nil, err
 	}
+	maskSecrets(project)
 	return project, cmp.Or(s.checkProfiles(project), checkSections(project))
 }
 
@@ -62,6 +63,7 @@ func (s Source) LoadOr(ctx context.Context, config func() (string, error)) (*typ
 		return nil, refused
 	}
 	project.Environment = variables
+	maskSecrets(project)
 	return project, nil
 }
 

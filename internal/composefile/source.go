@@ -150,6 +150,7 @@ func Variables(dir string, env []string) (types.Mapping, error) {
 	if err == nil {
 		err = cli.WithDotEnv(o)
 	}
+	maskVariables(o.Environment)
 	return o.Environment, err
 }
 

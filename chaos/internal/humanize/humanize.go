@@ -7,6 +7,8 @@ import (
 	"strings"
 	"time"
 	"unicode/utf8"
+
+	"raftlab/internal/mask"
 )
 
 // Thousands formats 12345 as 12,345.
@@ -84,7 +86,7 @@ func Error(err error) string {
 	if err == nil {
 		return ""
 	}
-	return strings.ReplaceAll(err.Error(), "\n", "; ")
+	return strings.ReplaceAll(mask.Text(err.Error()), "\n", "; ")
 }
 
 // LineMax is the width to which command output is wrapped.
@@ -158,6 +160,6 @@ func Wrap(text string, width int) []string {
 
 // OneLine returns the first paragraph of an error as one printable line.
 func OneLine(err error) string {
-	text, _, _ := strings.Cut(strings.TrimSpace(err.Error()), "\n\n")
+	text, _, _ := strings.Cut(strings.TrimSpace(mask.Text(err.Error())), "\n\n")
 	return Printable(strings.Join(strings.Fields(strings.ReplaceAll(text, "\n", "; ")), " "))
 }

@@ -6,6 +6,8 @@ import (
 	"io"
 	"sync"
 	"unicode/utf8"
+
+	"raftlab/internal/mask"
 )
 
 // screen is the writer that Screen returns.
@@ -32,6 +34,7 @@ func (s *screen) Write(p []byte) (int, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	text := bytes.ReplaceAll(append(s.open, p...), []byte("\r\n"), []byte("\n"))
+	text = []byte(mask.Text(string(text)))
 	shown := make([]byte, 0, len(text))
 	for utf8.FullRune(text) {
 		r, size := utf8.DecodeRune(text)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"raftlab/harness"
+	"raftlab/internal/mask"
 )
 
 // timesFile lies beside the log of a node in virtual time. Each line has a position in the log, and the nanoseconds on the clock of the
@@ -55,7 +56,7 @@ func TimedLog(run, node string, zero time.Time) (lines []LogLine) {
 			}
 		}
 		if known {
-			lines = append(lines, LogLine{at, strings.TrimSpace(string(line))})
+			lines = append(lines, LogLine{at, strings.TrimSpace(mask.Plain(string(line)))})
 		}
 		offset += len(line)
 	}

@@ -22,6 +22,7 @@ import (
 	"raftlab/harness/cluster/links"
 	"raftlab/harness/diskfault"
 	"raftlab/harness/scratch"
+	"raftlab/internal/mask"
 )
 
 // Containers injects faults into nodes that are containers. Cluster creates its own containers, and package compose adopts
@@ -264,8 +265,10 @@ func (c *Containers) Log(ctx context.Context, name string, w io.Writer) error {
 	n.mu.Lock()
 	containers, since := append(slices.Clone(n.earlier), n.container), n.since
 	n.mu.Unlock()
+	masked := mask.NewWriter(w)
 	for _, id := range containers {
-		if err := c.engine.log(ctx, id, since, w); err != nil {
+		err := errors.Join(c.engine.log(ctx, id, since, masked), masked.Flush())
+		if err != nil {
 			return fmt.Errorf("docker: read the log of %s: %w", name, err)
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/moby/moby/client"
 
 	"raftlab/harness"
+	"raftlab/internal/mask"
 )
 
 var _ harness.Executor = (*Containers)(nil)
@@ -91,7 +92,7 @@ func (e *engine) execute(ctx context.Context, id string, args, env []string, std
 type tail struct{ text []byte }
 
 func (t *tail) Write(b []byte) (int, error) {
-	t.text = append(t.text, b...)
+	t.text = []byte(mask.Plain(string(t.text) + string(b)))
 	t.text = t.text[max(0, len(t.text)-300):]
 	return len(b), nil
 }

@@ -23,7 +23,7 @@ import (
 )
 
 // Inside is for the lab's own tests of applications.
-func (c *Containers) Inside() containers.Containers { return &inside{c: c} }
+func (c *Containers) Inside() containers.Containers { return containers.Masked(&inside{c: c}) }
 
 type inside struct {
 	c *Containers

@@ -18,6 +18,7 @@ import (
 	"raftlab/harness/cluster/virtual/internal/disk"
 	"raftlab/harness/cluster/virtual/internal/limit"
 	"raftlab/harness/cluster/virtual/internal/network"
+	"raftlab/internal/mask"
 	"raftlab/internal/virtual/bubble"
 )
 
@@ -246,7 +247,7 @@ func (c *Cluster) Log(_ context.Context, node string, w io.Writer) error {
 	}
 	m.log.mu.Lock()
 	defer m.log.mu.Unlock()
-	_, err = w.Write(m.log.text.Bytes())
+	_, err = io.WriteString(w, mask.Text(m.log.text.String()))
 	return err
 }
 

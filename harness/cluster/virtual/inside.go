@@ -26,7 +26,7 @@ var (
 )
 
 // Inside implements containers.Host.
-func (c *programs) Inside() containers.Containers { return inside{c} }
+func (c *programs) Inside() containers.Containers { return containers.Masked(inside{c}) }
 
 // Endpoint has the IP address if the project has images, as in containers. A client may compare it with what a node says about the leader.
 func (c *programs) Endpoint(ctx context.Context, node string) (string, error) {

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"raftlab/harness"
+	"raftlab/internal/mask"
 )
 
 const (
@@ -90,10 +91,18 @@ func start(o Options, name string, starting time.Duration) (_ *process, err erro
 	if o.Spawn == nil {
 		o.Spawn = o.spawn
 	}
-	var stdout io.Reader
-	if p.stdin, stdout, p.kill, err = o.Spawn(name, p.stderr); err != nil {
+
+	masked := mask.NewWriter(p.stderr)
+	stdin, stdout, kill, err := o.Spawn(name, masked)
+	if err != nil {
 		return nil, err
 	}
+	p.stdin = stdin
+	p.kill = func() string {
+		defer masked.Flush()
+		return kill()
+	}
+
 	go func() {
 		defer close(p.lines)
 		scanner := bufio.NewScanner(stdout)

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"raftlab/internal/mask"
 	"raftlab/linearizability"
 )
 
@@ -117,15 +118,15 @@ func fromJSON(value json.RawMessage) *string {
 func parse(line string, op linearizability.Operation, to server) (result linearizability.Result, err error) {
 	var a answer
 	if err := json.Unmarshal([]byte(line), &a); err != nil {
-		return result, fmt.Errorf("the client program wrote %.200q, which is not a JSON object; write log messages to standard error", line)
+		return result, fmt.Errorf("the client program wrote %.200q, which is not a JSON object; write log messages to standard error", mask.Text(line))
 	}
 	switch {
 	case a.ID == nil:
-		return result, fmt.Errorf("the client program wrote %.200q, which has no id", line)
+		return result, fmt.Errorf("the client program wrote %.200q, which has no id", mask.Text(line))
 	case int64(*a.ID) != op.ID:
 		return result, fmt.Errorf("the client program answered operation %d with id %d", op.ID, *a.ID)
 	}
-	result.Outcome, result.Error = linearizability.Outcome(a.Outcome), a.Error
+	result.Outcome, result.Error = linearizability.Outcome(a.Outcome), mask.Text(a.Error)
 	for node, endpoint := range to.endpoints {
 		if endpoint == a.Endpoint {
 			result.ServedBy = node
@@ -146,12 +147,12 @@ func parse(line string, op linearizability.Operation, to server) (result lineari
 	case linearizability.Put, linearizability.Delete:
 	case linearizability.CAS:
 		if a.Swapped == nil {
-			return result, fmt.Errorf(`the client program wrote %.200q; the answer to a cas must say "swapped": true or false`, line)
+			return result, fmt.Errorf(`the client program wrote %.200q; the answer to a cas must say "swapped": true or false`, mask.Text(line))
 		}
 		result.Swapped = *a.Swapped
 	case linearizability.Get:
 		if a.Value == nil {
-			return result, fmt.Errorf(`the client program wrote %.200q; the answer to a get must have a value, which is null if the key does not exist`, line)
+			return result, fmt.Errorf(`the client program wrote %.200q; the answer to a get must have a value, which is null if the key does not exist`, mask.Text(line))
 		}
 		fallthrough
 	default:

@@ -1,0 +1,68 @@
+package mask
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestTheValuesOfSecretVariablesBecomeStars(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct{ name, value, logged, want string }{
+		{"PGPASSWORD", "first-4711", "a first-4711 b first-4711", "a ********** b **********"},
+		{"SECRET_KEY_BASE", "0123abcd", "0123abcd", "********"},
+		{"api_token", "a b&c/d", "?t=a+b%26c%2Fd", "?t=***********"},
+		{"MYSQL_PWD", `say "x"`, `{"p":"say \"x\""}`, `{"p":"*********"}`},
+		{"TLS_KEY", "line-one\r\nline-two\n", "line-two", "********"},
+		{"DATABASE_URL", "postgres://app:in%40url@db/shop", "app in@url db/shop", "app ****** db/shop"},
+		{"BROKERS", "amqp://a:broker-1@x,amqp://a:broker-2@y", "broker-1 broker-2", "******** ********"},
+		{"DSN", "host=db password=in-list user=app", "in-list", "*******"},
+		{"FLAGS", "--requirepass after-option", "after-option", "************"},
+
+		{"POSTGRES_PASSWORD", "postgres", "postgres is ready", "postgres is ready"},
+		{"ALLOW_EMPTY_PASSWORD", "1", "1 error", "1 error"},
+		{"DB_PASSWORD_FILE", "/run/secrets/db", "/run/secrets/db", "/run/secrets/db"},
+		{"KEYCLOAK_HOST", "login-server", "login-server", "login-server"},
+		{"PWD", "/home/shop", "/home/shop", "/home/shop"},
+	} {
+		AddVariable(c.name, c.value)
+		got := Text(c.logged)
+		if got != c.want {
+			t.Errorf("with %s=%q, %q becomes %q, want %q", c.name, c.value, c.logged, got, c.want)
+		}
+	}
+}
+
+func TestNoPartOfTwoOverlappingSecretsStays(t *testing.T) {
+	t.Parallel()
+	Add("left-shared")
+	Add("shared-right")
+
+	got := Text("left-shared-right")
+	if strings.Trim(got, "*") != "" {
+		t.Errorf("got %q, want only stars", got)
+	}
+}
+
+func TestAWriterMasksASecretThatArrivesInPieces(t *testing.T) {
+	t.Parallel()
+	Add("in-pieces")
+
+	var got strings.Builder
+	w := NewWriter(&got)
+	for _, piece := range []string{"a in-", "pieces\nb in-pie", "ces"} {
+		_, _ = w.Write([]byte(piece)) // a Builder cannot fail
+	}
+	_ = w.Flush()
+
+	if got.String() != "a *********\nb *********" {
+		t.Errorf("got %q, want stars in both lines", got.String())
+	}
+}
+
+func TestPlainTextHasNoColourCodes(t *testing.T) {
+	t.Parallel()
+	got := Plain("\x1b[1;31mERROR\x1b[0m no space\x1b[K")
+	if got != "ERROR no space" {
+		t.Errorf("got %q", got)
+	}
+}

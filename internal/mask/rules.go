@@ -1,0 +1,83 @@
+package mask
+
+import (
+	"encoding/json"
+	"net/url"
+	"regexp"
+	"strings"
+)
+
+// This file decides what is a secret. chaos/REFERENCE.md states these rules.
+
+// lengthMin is the length of the shortest secret. Shorter values, such as 1 or true, occur in any log.
+const lengthMin = 6
+
+var (
+	// ordinaryWord matches values such as postgres or failed. Stars in their place would make logs unreadable, and could hide an error.
+	ordinaryWord = regexp.MustCompile(`^[a-z]{1,8}$`)
+
+	// secretName matches PGPASSWORD, api_key and SECRET_KEY_BASE, but neither KEYCLOAK_HOST nor the variable PWD of a shell.
+	secretName = regexp.MustCompile(`(?i)(password|passwd|passphrase|pass|[_.-]pwd?|secret|token|key|credential|salt)s?([^a-z]|$)|(auth|cookie)$`)
+	// aboutSecret matches the names of settings that only describe a secret, such as POSTGRES_PASSWORD_FILE.
+	aboutSecret = regexp.MustCompile(`(?i)[_.-](file|path|dir|name|prefix|type|ttl|timeout)$`)
+
+	// passwordsInText match a password in a URL, in an address of Go's driver for MySQL, in a list of settings, and after an option.
+	passwordsInText = []*regexp.Regexp{
+		regexp.MustCompile(`://[^\s:/]*:([^\s,]+)@`),
+		regexp.MustCompile(`^[^\s:/]+:(\S+)@tcp\(`),
+		regexp.MustCompile(`(?i)(?:password|passwd|secret|token|[_-]key)["']?[=:] ?["']?([^\s"';&,]+)`),
+		regexp.MustCompile(`(?i)--[\w-]*(?:password|requirepass|masterauth|secret|token) ["']?([^\s"'-][^\s"']*)`),
+	}
+)
+
+// AddVariable adds the value of a variable whose name suggests a secret, and the passwords inside the value of any variable.
+func AddVariable(name, value string) {
+	if secretName.MatchString(name) && !aboutSecret.MatchString(name) {
+		Add(value)
+	}
+	AddPasswordsIn(value)
+}
+
+// AddPasswordsIn adds the passwords in a text such as postgres://app:PASSWORD@db or --password=PASSWORD.
+func AddPasswordsIn(text string) {
+	for _, pattern := range passwordsInText {
+		for _, match := range pattern.FindAllStringSubmatch(text, -1) {
+			password := match[1]
+			if strings.HasPrefix(password, "$") { // a shell in the container will replace it
+				continue
+			}
+			Add(password)
+
+			decoded, err := url.PathUnescape(password)
+			if err == nil {
+				Add(decoded)
+			}
+		}
+	}
+}
+
+// Add adds each line of a secret, also in the forms that it has in a URL and in JSON.
+func Add(secret string) {
+	for _, line := range strings.FieldsFunc(secret, func(r rune) bool { return r == '\r' || r == '\n' }) {
+		line = strings.TrimSpace(line)
+		if len(line) < lengthMin || ordinaryWord.MatchString(line) {
+			continue
+		}
+
+		remember(line)
+		remember(url.QueryEscape(line))
+		remember(url.PathEscape(line))
+		remember(url.User(line).String())
+		remember(inJSON(line, true))
+		remember(inJSON(line, false))
+	}
+}
+
+func inJSON(text string, escapeHTML bool) string {
+	var quoted strings.Builder
+	encoder := json.NewEncoder(&quoted)
+	encoder.SetEscapeHTML(escapeHTML)
+	_ = encoder.Encode(text) // cannot fail for a string
+
+	return strings.TrimSuffix(quoted.String()[1:], "\"\n")
+}
