@@ -43,16 +43,14 @@ func indexOf(fields []Field, name string) int {
 func Extension(files []string, name string, lists ...string) (Field, error) {
 	var merged []Field
 	for _, file := range files {
-		text, err := os.ReadFile(file)
+		documents, err := Documents(file)
 		if err != nil {
 			return Field{}, err
 		}
-		for decoder := yaml.NewDecoder(bytes.NewReader(text)); ; {
+		for _, document := range documents {
 			var top map[string]yaml.Node
-			err := decoder.Decode(&top)
-			if errors.Is(err, io.EOF) {
-				break
-			} else if err != nil {
+			err := document.Decode(&top)
+			if err != nil {
 				return Field{}, fmt.Errorf("%s: %w", file, err)
 			}
 			if node, has := top[name]; has {
@@ -65,6 +63,27 @@ func Extension(files []string, name string, lists ...string) (Field, error) {
 		}
 	}
 	return Field{Fields: merged}.Get(name), nil
+}
+
+// Documents returns the top level of each YAML document in a file.
+func Documents(file string) (documents []*yaml.Node, err error) {
+	text, err := os.ReadFile(file)
+	if err != nil {
+		return nil, err
+	}
+
+	decoder := yaml.NewDecoder(bytes.NewReader(text))
+	for {
+		var document yaml.Node
+		err := decoder.Decode(&document)
+		if errors.Is(err, io.EOF) {
+			return documents, nil
+		}
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", file, err)
+		}
+		documents = append(documents, document.Content...)
+	}
 }
 
 type reader struct {

@@ -1,9 +1,9 @@
 package folder
 
 import (
+	"fmt"
 	"maps"
 	"regexp"
-	"slices"
 	"strings"
 
 	"github.com/compose-spec/compose-go/v2/template"
@@ -48,11 +48,11 @@ func (d Description) mixedKinds() string {
 
 // invariants reads the field always or eventually.
 func (r *fieldReader) invariants(f composefile.Field) map[string]Placed {
-	const form = "{db: psql -Atc \"select id from orders where total < 0\"}"
+	const form = `on an indented line below the name, such as db: psql -Atc "select id from orders where total < 0"`
 	all := map[string]Placed{}
-	for _, named := range r.mapping(f, "must have a name for each invariant, such as {no debts: "+form+"}") {
-		if named.Value.Kind != yaml.MappingNode || len(named.Fields) != 1 {
-			r.refuse(named, "the invariant %q must have one service and its command, such as %s", named.Name, form)
+	for _, named := range r.mapping(f, "must have a name for each invariant, and its service and command "+form) {
+		if !splitAtComma(named) && (named.Value.Kind != yaml.MappingNode || len(named.Fields) != 1) {
+			r.refuse(named, "the invariant %q must have one service and its command %s", named.Name, form)
 			continue
 		}
 		for service, command := range r.commands(named) {
@@ -64,7 +64,7 @@ func (r *fieldReader) invariants(f composefile.Field) map[string]Placed {
 
 func (r *fieldReader) load(f composefile.Field) map[string]Command {
 	if f.Value.Kind != yaml.MappingNode && !isNull(f) {
-		r.refuse(f, "load must name the service in whose image the command runs, such as {api: ./buy.sh}")
+		r.refuse(f, "load must name the service in whose image the command runs, on an indented line such as api: ./buy.sh")
 		return nil
 	}
 	return r.commands(f)
@@ -74,23 +74,44 @@ var variableUse = regexp.MustCompile(`\$\$|\$\w+|\$\{\w+[^{}]*\}`)
 
 // interpolateApplication replaces $$ and the variables that the project has. The shell in the container gets the others, such as
 // $RAFTLAB_ID.
-func (f *Folder) interpolateApplication(lookup template.Mapping, substitute func(what, text string, lookup template.Mapping) string) {
-	commands := slices.Collect(maps.Values(f.Load))
-	for _, placed := range slices.Concat(slices.Collect(maps.Values(f.Always)), slices.Collect(maps.Values(f.Eventually))) {
-		commands = append(commands, placed.Command)
+func (f *Folder) interpolateApplication(lookup template.Mapping, substitute func(what, text string, lookup template.Mapping) string) error {
+	ofProject := func(name string) bool {
+		_, set := lookup(name)
+		return set && !strings.HasPrefix(name, "RAFTLAB_")
 	}
-	for _, command := range commands {
-		for i, word := range command {
-			command[i] = variableUse.ReplaceAllStringFunc(word, func(use string) string {
-				if use == "$$" {
-					return "$"
-				}
-				name := variableName.FindStringSubmatch(use)[1]
-				if _, set := lookup(name); !set || strings.HasPrefix(name, "RAFTLAB_") {
-					return use
-				}
-				return substitute("the command "+word, use, lookup)
-			})
+
+	var replace func(word string, lookup template.Mapping) string
+	replace = func(word string, lookup template.Mapping) string {
+		return variableUse.ReplaceAllStringFunc(word, func(use string) string {
+			if use == "$$" {
+				return "$"
+			}
+
+			name := variableName.FindStringSubmatch(use)[1]
+			if !ofProject(name) {
+				return use[:2] + replace(use[2:], lookup) // the default in ${NAME:-$OTHER} may be a variable of the project
+			}
+			return substitute("the command "+word, use, lookup)
+		})
+	}
+
+	var failed error
+	fill := func(written Command) Command {
+		command, err := written.filled(lookup, replace)
+		if err != nil && failed == nil {
+			failed = fmt.Errorf("the command %s in x-raftlab: %w", written[scriptIndex(written)], err)
+		}
+		return command
+	}
+
+	f.written = Description{Load: maps.Clone(f.Load), Always: maps.Clone(f.Always), Eventually: maps.Clone(f.Eventually)}
+	for service, command := range f.Load {
+		f.Load[service] = fill(command)
+	}
+	for _, rules := range []map[string]Placed{f.Always, f.Eventually} {
+		for name, rule := range rules {
+			rules[name] = Placed{rule.Service, fill(rule.Command)}
 		}
 	}
+	return failed
 }

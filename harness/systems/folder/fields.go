@@ -3,6 +3,7 @@ package folder
 import (
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -19,6 +20,8 @@ var (
 	ownFields = []string{"about", "prepare", "environment", "commands", "load", "always", "eventually", "alternatives", "variants"}
 	// nameLists are the flags whose value is a list of words. Commas or spaces separate them.
 	nameLists = []string{"nodes", "port", "profile", "functions", "client-commands", "not-promised"}
+	// forInvariants matches the names that users guess for the fields always and eventually.
+	forInvariants = regexp.MustCompile(`(?i)^(invariant|check|assert|assertion|rule)s?$`)
 	// fixedFlags are the flags that the folder itself determines, with the advice for each.
 	fixedFlags = map[string]string{
 		"system":  "the folder is the system",
@@ -73,6 +76,8 @@ func (r *fieldReader) description(found composefile.Field, variant bool) Descrip
 			r.refuse(f, "the field %s has no effect in x-raftlab; %s", f.Name, fixedFlags[f.Name])
 		case slices.Contains(r.flags, f.Name):
 			d.Flags[f.Name] = r.flag(f)
+		case forInvariants.MatchString(f.Name):
+			r.refuse(f, "x-raftlab has the unknown field %q; write invariants below always or eventually", f.Name)
 		default:
 			advice := "as a field name, use " + strings.Join(ownFields, ", ") +
 				", or the name of a flag of `raftlab run`, such as client or nodes"
@@ -129,8 +134,13 @@ func (r *fieldReader) environment(f composefile.Field) map[string]string {
 }
 
 func (r *fieldReader) commands(f composefile.Field) map[string]Command {
+	if splitAtComma(f) {
+		r.refuse(f, "%s: %s", f.Name, bracesAdvice)
+		return nil
+	}
+
 	commands := map[string]Command{}
-	const rule = "must have a command for each name, such as {compact: dbctl compact}; the commands of the client are in client-commands"
+	const rule = "must have an indented line for each name, such as compact: dbctl compact; the commands of the client are in client-commands"
 	for _, named := range r.mapping(f, rule) {
 		var command Command
 		if err := named.Value.Decode(&command); err != nil || len(command) == 0 {

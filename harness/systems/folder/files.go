@@ -62,6 +62,14 @@ func projectFiles(dir string) ([]string, error) {
 	return usual.Files, nil
 }
 
+// File returns the path of the first compose file of the project.
+func (f *Folder) File() string {
+	if f.named != nil {
+		return f.named[0]
+	}
+	return Find(f.Dir)
+}
+
 // composeFlag returns the value of --compose that selects the project.
 func (f *Folder) composeFlag() string {
 	if f.named != nil {

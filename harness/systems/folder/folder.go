@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"raftlab/internal/composefile"
+	"raftlab/internal/mask"
 )
 
 // Folder describes a system that the lab can test: a directory with a compose file, and the settings of one variant.
@@ -24,8 +25,9 @@ type Folder struct {
 	Dir string
 	Description
 
-	named      []string // the compose files, if the user has named them instead of their folder
-	fromDotEnv []string // the variables of .env that Prepare names, as NAME=value
+	written    Description // with the commands of an application as the user has written them
+	named      []string    // the compose files, if the user has named them instead of their folder
+	fromDotEnv []string    // the variables of .env that Prepare names, as NAME=value
 }
 
 // Description is the field x-raftlab in the compose file.
@@ -61,6 +63,10 @@ func Open(dir, variant string, flags []string) (*Folder, error) {
 	}
 	path := files[0]
 	found, err := composefile.Extension(files, section, "environment")
+	if err != nil {
+		return nil, withBracesHint(err, files)
+	}
+	err = checkPlaces(files, flags)
 	if err != nil {
 		return nil, err
 	}
@@ -117,6 +123,10 @@ func merged[V any](a, b map[string]V) map[string]V {
 	return all
 }
 
+// Written returns the description with the load and the invariants as the user has written them. Results show these, because the
+// commands of the folder contain the values of variables.
+func (f *Folder) Written() Description { return f.written }
+
 // Env returns the variables for docker compose and for the client, each as NAME=value.
 func (f *Folder) Env() (all []string) {
 	for _, name := range slices.Sorted(maps.Keys(f.Environment)) {
@@ -156,7 +166,7 @@ func (f *Folder) Build() error {
 			fmt.Fprintf(os.Stderr, "running %q in %q; the first time can take minutes\n", f.Prepare, f.Dir)
 		}).Stop()
 		if said, err := command.CombinedOutput(); err != nil {
-			text := strings.TrimSpace(string(said))
+			text := strings.TrimSpace(mask.Plain(string(said)))
 			return fmt.Errorf("run `%s` in %s: %w: %s", f.Prepare, f.Dir, err, text[max(0, len(text)-1000):])
 		}
 		return nil

@@ -1,6 +1,7 @@
 package folder
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"os"
@@ -11,6 +12,7 @@ import (
 	"github.com/compose-spec/compose-go/v2/template"
 
 	"raftlab/internal/composefile"
+	"raftlab/internal/mask"
 	"raftlab/internal/setting"
 )
 
@@ -36,6 +38,7 @@ func (f *Folder) interpolate() error {
 	}
 	for _, name := range slices.Sorted(maps.Keys(f.Environment)) {
 		f.Environment[name] = substitute("the variable "+name, f.Environment[name], variables.Resolve)
+		mask.AddVariable(name, f.Environment[name])
 	}
 	maps.Copy(variables, f.Environment)
 	for _, name := range slices.Sorted(maps.Keys(f.Flags)) {
@@ -56,8 +59,12 @@ func (f *Folder) interpolate() error {
 		return variables.Resolve(name)
 	}
 	for _, name := range slices.Sorted(maps.Keys(f.Commands)) {
-		for i, word := range f.Commands[name] {
-			f.Commands[name][i] = substitute("the command "+name, word, inCommand)
+		var err error
+		f.Commands[name], err = f.Commands[name].filled(inCommand, func(word string, lookup template.Mapping) string {
+			return substitute("the command "+name, word, lookup)
+		})
+		if err != nil && failed == nil {
+			failed = fmt.Errorf("the command %s in x-raftlab: %w", name, err)
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(f.Alternatives)) {
@@ -69,11 +76,11 @@ func (f *Folder) interpolate() error {
 			}
 		}
 	}
-	f.interpolateApplication(variables.Resolve, substitute)
+	unfilled := f.interpolateApplication(variables.Resolve, substitute)
 	for _, named := range variableName.FindAllStringSubmatch(f.Prepare, -1) {
 		if value, set := variables[named[1]]; set && value != os.Getenv(named[1]) {
 			f.fromDotEnv = append(f.fromDotEnv, named[1]+"="+value)
 		}
 	}
-	return failed
+	return cmp.Or(failed, unfilled)
 }
