@@ -1,6 +1,7 @@
 package starter
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -27,28 +28,59 @@ func usersOf(others, services []Service) []Service {
 	})
 }
 
-// replicated reports whether services of one kind form a cluster. One image alone does not show this: the API and the workers of an
-// application share one too, and so do two separate caches.
+// replicated reports whether the files show that services of one kind form a cluster. One image alone does not show this: the API and the
+// workers of an application share one too, and so do two separate caches.
 func replicated(group, services []Service) bool {
 	if len(group) < 2 {
 		return false
 	}
-	if kindOf(group[0]).name != unknown.name {
-		return linked(group, services) || failsOver(group, services) || !slices.Contains(withoutFailover, group[0].imageName())
-	}
+
 	numbered := !slices.ContainsFunc(group, func(s Service) bool { return s.series() != group[0].series() })
-	peers := slices.ContainsFunc(group, func(s Service) bool { return s.uses(group) })
-	keepsDataElsewhere := slices.ContainsFunc(group, func(s Service) bool {
-		s.Command, s.Entrypoint = "", "" // a node of a cluster may only wait for a database there
-		return s.uses(slices.DeleteFunc(slices.Clone(services), func(other Service) bool {
-			return kindOf(other).name == unknown.name || kindOf(other).helper
-		}))
-	})
-	if keepsDataElsewhere {
-		return numbered && peers
+	if kindOf(group[0]).name != unknown.name {
+		alwaysReplicates := !slices.Contains(withoutFailover, group[0].imageName())
+		return linked(group, services) || failsOver(group, services) || numbered && alwaysReplicates
 	}
-	alike := !slices.ContainsFunc(group, func(s Service) bool { return s.Entrypoint+s.Command != group[0].Entrypoint+group[0].Command })
-	return numbered || alike || samePrograms(group) && (linked(group, services) || failsOver(group, services)) || peers
+
+	if !numbered {
+		joined := samePrograms(group) && slices.ContainsFunc(group, func(s Service) bool { return s.joins(group) })
+		series := longestSeries(group) // the image may also have a monitor for these nodes
+		return joined || len(series) >= 3 && replicated(series, services)
+	}
+	peers := slices.ContainsFunc(group, func(s Service) bool { return s.uses(group) })
+	return peers || !keepsDataElsewhere(group, services)
+}
+
+func longestSeries(group []Service) (longest []Service) {
+	for _, first := range group {
+		series := slices.DeleteFunc(slices.Clone(group), func(s Service) bool { return s.series() != first.series() })
+		if len(series) > len(longest) {
+			longest = series
+		}
+	}
+	return longest
+}
+
+// joins reports whether a setting for replication, such as --join or PEERS, names another service of the group.
+func (s Service) joins(group []Service) bool {
+	for line := range strings.Lines(s.settings() + "\n" + s.replicationVariables()) {
+		namesOther := func(other Service) bool { return other.Name != s.Name && mentions(line, other) }
+		if replicationWord.MatchString(line) && slices.ContainsFunc(group, namesOther) {
+			return true
+		}
+	}
+	return false
+}
+
+// keepsDataElsewhere reports whether the services use a database or a broker, as the replicas of an API or of a worker do.
+func keepsDataElsewhere(group, services []Service) bool {
+	stores := slices.DeleteFunc(slices.Clone(services), func(s Service) bool {
+		k := kindOf(s)
+		return k.helper || k.name == unknown.name && !s.is(otherStores) || slices.Contains(namesOf(group), s.Name)
+	})
+	return slices.ContainsFunc(group, func(s Service) bool {
+		s.Command, s.Entrypoint = "", "" // a node of a cluster may only wait for a database there
+		return s.uses(stores)
+	})
 }
 
 // samePrograms reports whether the commands of the services begin with the same words. Options and numbers differ between any nodes.
@@ -71,14 +103,25 @@ func samePrograms(group []Service) bool {
 	return !slices.ContainsFunc(group, func(s Service) bool { return program(s) != program(group[0]) })
 }
 
-// isApplication reports whether the project has no cluster, but own services that use other ones.
+// isApplication reports whether the project is an application. This is the rule, unless the files show replication, or the project has
+// nothing but databases for which init has a client.
 func isApplication(services []Service) bool {
 	groups := candidates(services, helpers)
-	if slices.ContainsFunc(groups, func(group []Service) bool { return replicated(group, services) && !kindOf(group[0]).helper }) {
+	hasOwn := slices.ContainsFunc(services, Service.own)
+	isCluster := func(group []Service) bool {
+		servesOthers := hasOwn && (kindOf(group[0]).helper || group[0].is(coordinators))
+		return replicated(group, services) && !servesOthers
+	}
+	if slices.ContainsFunc(groups, isCluster) {
 		return false
 	}
-	used := slices.DeleteFunc(slices.Concat(groups...), func(s Service) bool { return kindOf(s).helper || s.is(coordinators) })
-	return slices.ContainsFunc(services, func(s Service) bool { return s.own() && s.uses(used) })
+
+	hasOtherProgram := slices.ContainsFunc(groups, func(group []Service) bool {
+		return kindOf(group[0]).name == unknown.name && !group[0].is(coordinators)
+	})
+	buildsOtherProgram := slices.ContainsFunc(services, func(s Service) bool { return s.Build != "" && kindOf(s).name == unknown.name })
+	onlyHelpers := len(groups) == 0 && len(services) > 1
+	return hasOtherProgram || buildsOtherProgram || onlyHelpers
 }
 
 // proposeApplication returns a proposal whose examples name services of the project.
@@ -98,6 +141,7 @@ func proposeApplication(services []Service) Proposal {
 			p.loadAt = s.Name
 		}
 	}
+	p.loadAt = cmp.Or(p.loadAt, services[0].Name)
 	if len(databases) == 0 {
 		return p
 	}
@@ -125,10 +169,13 @@ func (p Proposal) applicationSection() string {
 %s:
   about: an application
 %s  # A hunt checks that all services work again after each fault. To check the data too, adapt these lines: raftlab help applications
-  # load: {%s: ./buy.sh}  # again and again during the faults, in the image of this service; RAFTLAB_ID is new each time
+  # load:  # again and again during the faults, in the image of this service; RAFTLAB_ID is new each time
+  #   %s: ./buy.sh
   # always:  # during the run and at its end; the command must exit with 0, and its output is the violation
-  #   charged once: {%s}
+  #   charged once:
+  #     %s
   # eventually:  # after the heal, when the load has stopped
-  #   paid orders ship: {%s}
+  #   paid orders ship:
+  #     %s
 `, field, profile, p.loadAt, always, eventually)
 }

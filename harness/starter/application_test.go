@@ -26,7 +26,7 @@ const shop = `
   db: {image: postgres}
   queue: {image: redis}`
 
-func TestOwnServicesThatUseADatabaseAreAnApplication(t *testing.T) {
+func TestAProjectIsAnApplicationUnlessItsFilesShowReplication(t *testing.T) {
 	for name, c := range map[string]struct{ services, nodes, unsure string }{
 		"a shop": {services: shop},
 		"replicas of an API": {services: `
@@ -46,7 +46,35 @@ func TestOwnServicesThatUseADatabaseAreAnApplication(t *testing.T) {
   db: {image: postgres}
   cache: {image: redis}
   queue: {image: redis}`},
-		"one image, and nothing connects them": {nodes: "db", services: `
+		"two caches that a shared env_file names": {services: `
+  cache: {image: redis, environment: &env {CACHE_HOST: cache, QUEUE_HOST: queue}}
+  queue: {image: redis, environment: *env}
+  web: {build: ., environment: *env, command: wait-for cache queue -- manage.py qcluster}`},
+		"two brokers": {services: `
+  events-rabbitmq: {image: rabbitmq}
+  async-rabbitmq: {image: rabbitmq}
+  back: {image: app, depends_on: [events-rabbitmq, async-rabbitmq]}`},
+		"a manager and its worker": {services: `
+  flink-jobs: {image: flink, command: jobmanager}
+  flink-tasks: {image: flink, command: taskmanager, environment: {MASTER: flink-jobs}}`},
+		"numbered workers of a broker": {services: `
+  worker1: &worker {image: app, depends_on: [broker]}
+  worker2: *worker
+  broker: {image: rabbitmq}`},
+		"numbered nodes with a monitor": {nodes: "monitor,n1,n2,n3", services: `
+  monitor: &node {image: store}
+  n1: *node
+  n2: *node
+  n3: *node`},
+		"a single program": {services: `
+  php: {build: .}`},
+		"only monitors": {services: `
+  prometheus: {image: prom/prometheus}
+  grafana: {image: grafana/grafana}`},
+		"nodes that join a seed": {nodes: "seed,other", services: `
+  seed: {image: store}
+  other: {image: store, environment: {JOIN: "seed:7000"}}`},
+		"one image, and nothing connects them": {services: `
   db: {image: postgres}
   web: {image: app}
   worker: {image: app, command: work}`},
@@ -71,8 +99,8 @@ func TestOwnServicesThatUseADatabaseAreAnApplication(t *testing.T) {
 
 func TestTheCommentsOfAnApplicationAreFieldsWithItsServices(t *testing.T) {
 	section := proposalFor(t, shop).Section("")
-	for _, field := range []string{"load", "always", "eventually", "  charged", "  paid"} {
-		section = strings.Replace(section, "# "+field, field, 1)
+	for _, field := range []string{"load", "always", "eventually", "  "} {
+		section = strings.ReplaceAll(section, "# "+field, field)
 	}
 	var file struct {
 		Lab struct {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"path"
+	"regexp"
 	"slices"
 	"strings"
 	"unicode"
@@ -95,8 +96,10 @@ func (s Service) series() string {
 	if last := strings.LastIndexAny(s.Name, "-_") + 1; last == len(s.Name)-1 && unicode.IsLetter(rune(s.Name[last])) {
 		return s.Name[:last] + " in " + s.Build
 	}
-	return strings.TrimRight(s.Name, "0123456789-_")
+	return strings.TrimRight(numberWord.ReplaceAllString(s.Name, ""), "0123456789-_")
 }
+
+var numberWord = regexp.MustCompile(`(^|[-_])(one|two|three|four|five|first|second|third)$`)
 
 // rank orders groups of services: first replicated systems, then databases before unknown services, and helpers such as etcd last.
 func rank(group, services []Service) int {
@@ -126,7 +129,10 @@ func linked(nodes, services []Service) bool {
 	for _, s := range services {
 		settings, least := s.settings(), 2
 		if slices.Contains(namesOf(nodes), s.Name) {
-			settings, least = s.allSettings(), 1
+			settings += "\n" + s.replicationVariables() + strings.Join(s.DependsOn, " ")
+			least = 1
+		} else if s.own() { // a program of the user may use two separate databases
+			continue
 		}
 		for _, other := range nodes {
 			if other.Name != s.Name && mentions(settings, other) {

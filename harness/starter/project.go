@@ -46,14 +46,20 @@ type Project struct {
 }
 
 // Read returns the project of a compose file or of a folder, with its override file, variables, `extends` and `include`. `env` has
-// further variables, as NAME=value.
+// further variables, as NAME=value. The path can also list several files, separated by commas.
 func Read(ctx context.Context, path string, profiles, env []string) (Project, error) {
-	source, err := composefile.Locate([]string{path}, profiles, env)
+	files := []string{path}
+	_, err := os.Stat(path)
+	if err != nil { // a single path may contain a comma
+		files = strings.Split(path, ",")
+	}
+
+	source, err := composefile.Locate(files, profiles, env)
 	if err != nil {
 		return Project{}, err
 	}
 	project, err := source.LoadOr(ctx, func() (string, error) {
-		return compose.Config(ctx, compose.Options{File: path, Profiles: profiles, Env: env})
+		return compose.Config(ctx, compose.Options{Files: files, Profiles: profiles, Env: env})
 	})
 	if err != nil {
 		return Project{}, err

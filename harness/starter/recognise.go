@@ -64,6 +64,10 @@ var unknown = kind{name: "an unknown system", client: "client.py"}
 var helpers = []string{"sentinel", "haproxy", "nginx", "traefik", "envoy", "pgpool", "pgbouncer", "proxysql", "exporter", "prometheus", "grafana",
 	"adminer", "pgadmin", "phpmyadmin", "init", "setup", "migrate", "backup", "client", "arbiter"}
 
+// otherStores are databases and brokers for which init has no client.
+var otherStores = []string{"mongo", "mongodb", "rabbitmq", "kafka", "redpanda", "nats", "elasticsearch", "opensearch", "clickhouse", "cassandra",
+	"memcached", "minio", "mssql"}
+
 // coordinators are stores that usually serve another system. They are the nodes only if the project has no other candidates.
 var coordinators = []string{"zookeeper", "consul"}
 

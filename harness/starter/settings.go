@@ -38,6 +38,21 @@ func (s Service) allSettings() string {
 	return text
 }
 
+// replicationWord matches the words with which settings connect the nodes of a cluster.
+var replicationWord = regexp.MustCompile(`(?i)join|peer|seed|cluster|replica|master|primary|leader|member|raft|quorum|bootstrap|gossip|routes|` +
+	`slave|standby|follow|discovery|partner|nodes`)
+
+// replicationVariables returns a line for each variable that may connect nodes. Any other variable that names a service may come from an
+// env_file that the whole project shares.
+func (s Service) replicationVariables() (text string) {
+	for name, value := range s.Environment {
+		if replicationWord.MatchString(name + "=" + value) {
+			text += name + "=" + value + "\n"
+		}
+	}
+	return text
+}
+
 // idleCommand matches a command that only keeps a container alive, so that the user can run tools in it.
 var idleCommand = regexp.MustCompile(`^(\S*sh -c )?["']?(\S*/)?(sleep \S+|tail -[fF] /dev/null)["']?$`)
 
@@ -79,7 +94,8 @@ var passwordSetting = regexp.MustCompile(`(?m)^\s*requirepass\s+\S`)
 // clustered reports whether the services form a cluster by themselves or with another service, such as redis-cli --cluster create.
 func clustered(nodes, services []Service) bool {
 	return slices.ContainsFunc(nodes, func(s Service) bool { return clusterSetting.MatchString(s.allSettings()) }) || slices.ContainsFunc(services, func(s Service) bool {
-		return strings.Contains(s.Entrypoint+" "+s.Command, "cluster") || s.job() && clusterSetting.MatchString(s.settings())
+		usesNodesOnly := s.own() && !slices.Contains(namesOf(nodes), s.Name) // such as manage.py qcluster
+		return strings.Contains(s.Entrypoint+" "+s.Command, "cluster") && !usesNodesOnly || s.job() && clusterSetting.MatchString(s.settings())
 	})
 }
 

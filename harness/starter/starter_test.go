@@ -26,7 +26,7 @@ func propose(t *testing.T, file string, nodes ...string) Proposal {
 func TestWellKnownImagesGiveNodesPortAndClient(t *testing.T) {
 	for file, want := range map[string]Proposal{
 		`services:
-  web: {build: ., ports: ["80:80"]}
+  web: {image: adminer, ports: ["80:80"]}
   db: {image: "postgres:16-alpine", environment: {POSTGRES_USER: app, POSTGRES_PASSWORD: "${SECRET}"}}
 `: {System: "PostgreSQL", Nodes: []string{"db"}, Others: []string{"web"}, Port: 5432, Client: "sql.py", Known: true, NoFailover: true,
 			Environment: map[string]string{"SQL_USER": "app", "SQL_PASSWORD": "${SECRET}"}},

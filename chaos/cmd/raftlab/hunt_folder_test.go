@@ -96,7 +96,7 @@ func TestAHuntOfRaftdBesideAForeignComposeFileSaysSoFirst(t *testing.T) {
 func TestTheErrorForAFolderNamesItsComposeFilesWithOtherNames(t *testing.T) {
 	enterFiles(t, map[string]string{"docker-compose.local.yml": twoServices, "stack.yaml": twoServices, ".travis.yml": "services: [redis]"})
 	for line, advice := range map[string]string{
-		"hunt .": "-f FILE", "hunt --system .": "-f FILE", "run --system .:variant": "-f FILE", "init": "COMPOSE_FILE",
+		"hunt .": "-f FILE", "hunt --system .": "-f FILE", "run --system .:variant": "-f FILE", "init": "-f FILE",
 	} {
 		got := typed(line)
 		if got.code != chaos.ExitUsage || !strings.Contains(got.stderr, "it has docker-compose.local.yml, stack.yaml;") || !strings.Contains(got.stderr, advice) {

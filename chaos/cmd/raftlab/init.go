@@ -33,11 +33,12 @@ type initOptions struct {
 func initCommand(stdout io.Writer) *cobra.Command {
 	var o initOptions
 	var writeOnly bool
+	var files []string
 	c := &cobra.Command{
 		Use:   "init [FOLDER]",
 		Short: "Prepare the test of a compose project, and try it without faults",
-		Long: `Adds the section x-raftlab at the end of the compose file in FOLDER (default: the working directory). If your own services
-use a database or each other, and none is replicated, the project is an application: see raftlab help applications.
+		Long: `Adds the section x-raftlab at the end of the compose file in FOLDER (default: the working directory). The project is an
+application, unless its files show replication, or it has only databases: see raftlab help applications.
 
 For a cluster, or with --nodes, the section names the services that are nodes, and init writes a client program. The client works with PostgreSQL, MySQL, MariaDB, CockroachDB, Redis, Valkey, etcd and
 raftd. For other systems, it uses an HTTP API that you adapt. A line that begins with "unsure" names what the files do not show.
@@ -55,9 +56,9 @@ All else stays as it is. After a change, run init again: it then only tests. The
 			return nil
 		},
 		RunE: func(_ *cobra.Command, args []string) error {
-			dir := "."
-			if len(args) > 0 {
-				dir = launch.AsPath(args[0]) // otherwise --system looks for a system of the gallery
+			dir, err := projectOf(args, files)
+			if err != nil {
+				return err
 			}
 			adapt, err := prepareFolder(stdout, dir, o)
 			if err != nil {
@@ -71,6 +72,7 @@ All else stays as it is. After a change, run init again: it then only tests. The
 			return tryFolder(stdout, dir, o.nodes != "")
 		},
 	}
+	c.Flags().StringSliceVarP(&files, "compose", "f", nil, "use this compose `file` in place of a folder; can be repeated, and the first gets the section")
 	c.Flags().StringVar(&o.nodes, "nodes", "", "names of the services that are nodes, such as db1,db2,db3 or db* (default: init chooses them)")
 	c.Flags().StringSliceVar(&o.profiles, "profile", nil, "enable this profile of the project; can be repeated")
 	c.Flags().StringVar(&o.language, "language", "python", "language of the client program: python, go or sh; in go and sh, it uses HTTP, and you adapt it to other protocols")
@@ -78,31 +80,46 @@ All else stays as it is. After a change, run init again: it then only tests. The
 	return c
 }
 
+// projectOf returns the value of --system for the folder in the arguments, or for the files of -f.
+func projectOf(args, files []string) (string, error) {
+	if len(args) > 0 && len(files) > 0 {
+		return "", usage("give either a folder or -f, not both")
+	}
+	for _, file := range files {
+		_, err := os.Stat(file)
+		if err != nil {
+			return "", usage("-f: %w", err)
+		}
+	}
+
+	system := cmp.Or(strings.Join(append(args, files...), "+"), ".")
+	return launch.AsPath(system), nil // otherwise --system looks for a system of the gallery
+}
+
 // prepareFolder adds the section and the client program, if the folder lacks them. It returns true if the user must first adapt the client.
 func prepareFolder(stdout io.Writer, dir string, o initOptions) (adapt bool, err error) {
 	if err := new(starter.Proposal).Write(o.language); err != nil { // also if the folder has a client already
 		return false, usage("--language: %w", err)
 	}
-	_, err = composefile.Locate([]string{dir}, nil, nil) // the steps below report other errors
-	var none composefile.NoFileError
-	if errors.As(err, &none) && len(none.Others) > 0 {
-		return false, usage("%w; select the files of the project with the variable COMPOSE_FILE, for example in .env", none)
-	}
-
-	path := folder.Find(dir)
-	text, err := os.ReadFile(path)
-	if errors.Is(err, fs.ErrNotExist) {
-		return false, usage("%s has no compose file, such as %s; run init in the folder of your project", dir, folder.ComposeFile)
-	} else if err != nil {
-		return false, err
-	}
 	f, err := launch.OpenFolder(dir)
-	if err == nil {
+	var none composefile.NoFileError
+	switch {
+	case err == nil:
 		return false, keepSection(stdout, f, o)
-	} else if !errors.Is(err, folder.ErrNoSection) {
+	case errors.As(err, &none) && len(none.Others) > 0:
+		return false, usage("%w; give -f FILE for each file of the project", none)
+	case errors.Is(err, fs.ErrNotExist):
+		return false, usage("%s has no compose file, such as %s; run init in the folder of your project", dir, folder.ComposeFile)
+	case !errors.Is(err, folder.ErrNoSection):
 		return false, usage("%w", err)
 	}
-	project, err := starter.Read(context.Background(), (&folder.Folder{Dir: dir}).Values()["compose"], o.profiles, nil)
+
+	path := f.File()
+	text, err := os.ReadFile(path)
+	if err != nil {
+		return false, err
+	}
+	project, err := starter.Read(context.Background(), f.Values()["compose"], o.profiles, nil)
 	if err != nil {
 		return false, usage("%s: %w", path, err)
 	}
@@ -132,18 +149,18 @@ func prepareFolder(stdout io.Writer, dir string, o initOptions) (adapt bool, err
 	for _, doubt := range p.Doubts {
 		fmt.Fprintf(stdout, "unsure  %s\n", doubt)
 	}
-	proposeGo(stdout, dir, services, &p)
-	return writeProposal(stdout, dir, path, text, p)
+	proposeGo(stdout, f.Dir, services, &p)
+	return writeProposal(stdout, f.Dir, path, text, p)
 }
 
 // keepSection is prepareFolder for a project that has the section already.
 func keepSection(stdout io.Writer, f *folder.Folder, o initOptions) error {
-	fmt.Fprintf(stdout, "kept    %s has the section x-raftlab already\n", folder.Find(f.Dir))
+	fmt.Fprintf(stdout, "kept    %s has the section x-raftlab already\n", f.File())
 	switch {
 	case o.nodes != "":
-		return usage("--nodes: change the nodes in the section x-raftlab of %s", folder.Find(f.Dir))
+		return usage("--nodes: change the nodes in the section x-raftlab of %s", f.File())
 	case len(o.profiles) > 0 && strings.Join(o.profiles, ",") != f.Flags["profile"]:
-		return usage("--profile: change the field profile in the section x-raftlab of %s", folder.Find(f.Dir))
+		return usage("--profile: change the field profile in the section x-raftlab of %s", f.File())
 	case o.language == "go":
 		sayMissingGo(stdout, f)
 	}

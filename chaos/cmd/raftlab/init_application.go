@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"raftlab/chaos"
+	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/launch"
 	"raftlab/harness/starter"
 )
@@ -27,7 +28,8 @@ func writeApplication(stdout io.Writer, path string, text []byte, p starter.Prop
 func appendSection(stdout io.Writer, path string, text []byte, section string) error {
 	err := starter.Append(path, section)
 	if errors.Is(err, starter.ErrNotAppended) {
-		fmt.Fprintf(stdout, "add     this section to %s, and run raftlab init again:\n\n%s\n", path, starter.Inline(text, section))
+		fmt.Fprintf(stdout, "add     this section to %s, and run raftlab init again:\n\n", path)
+		fmt.Fprintln(humanize.Raw(stdout), starter.Inline(text, section)) // with stars for a password, it would not work
 		return usage("%w", err)
 	} else if err == nil {
 		fmt.Fprintf(stdout, "wrote   the section x-raftlab at the end of %s\n", path)

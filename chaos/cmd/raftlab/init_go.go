@@ -48,7 +48,8 @@ func sayMissingGo(stdout io.Writer, f *folder.Folder) {
 	if f.Flags["go"] == "" {
 		var mains []string
 		services, _ := servicesOf(f) // without services, there is no guess
-		if guess, err := starter.Propose(services, composefile.Names(f.Flags["nodes"])); err == nil {
+		guess, err := starter.Propose(services, composefile.Names(cmp.Or(f.Flags["nodes"], "*")))
+		if err == nil {
 			mains, _ = goPackages(f.Dir, services, guess.Nodes[0])
 		}
 		missing = append(missing, "go: "+cmp.Or(someOf(mains), anyGo))

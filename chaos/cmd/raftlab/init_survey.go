@@ -14,7 +14,6 @@ import (
 	"raftlab/harness"
 	"raftlab/harness/cluster/docker"
 	"raftlab/harness/starter"
-	"raftlab/harness/systems/folder"
 	"raftlab/harness/systems/program"
 	"raftlab/linearizability"
 )
@@ -72,7 +71,7 @@ func (s surveyed) SurveyProject(ctx context.Context, all *docker.Containers, cop
 // withSurvey adds the survey to a run, for `raftlab init`. `named` means that the user has given --nodes.
 func withSurvey(p *launch.Plan, named bool) func(*chaos.Test) error {
 	return func(t *chaos.Test) error {
-		file := folder.Find(p.Folder().Dir)
+		file := p.Folder().File()
 		text, err := os.ReadFile(file)
 		if err != nil {
 			return err

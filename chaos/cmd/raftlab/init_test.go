@@ -202,3 +202,20 @@ func TestInitLeadsToAVerdictWithFaults(t *testing.T) {
 		t.Errorf("%s: exit code %d, want a verdict and a fault with evidence:\n%s%s", next[1], got.code, got.stdout, got.stderr)
 	}
 }
+
+func TestInitAddsTheSectionToTheFirstFileOfItsFlag(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	first, second := filepath.Join(dir, "local.yml"), filepath.Join(dir, "more.yml")
+	err := errors.Join(os.WriteFile(first, []byte("services:\n  api: {image: shop}\n"), 0o600),
+		os.WriteFile(second, []byte("services:\n  db: {image: postgres}\n"), 0o600))
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	got := invoke(t, nil, "init", "-f", first, "-f", second, "--write-only")
+	text, _ := os.ReadFile(first)
+	if !strings.Contains(got.stdout, "an application: api, db") || !strings.Contains(string(text), "\nx-raftlab:") {
+		t.Errorf("init said %s%s, and left\n%s", got.stdout, got.stderr, text)
+	}
+}
