@@ -20,7 +20,7 @@ func pageOfApplication(t *testing.T, text string) string {
 		HealedAt: 2 * time.Second}}
 	r.History.Operations = []linearizability.Operation{{ID: 1, Kind: "load", Call: 1, Return: 2,
 		Result: linearizability.Result{Error: text}}}
-	command := application.Command{Service: "api", Args: []string{text}}
+	command := application.Command{Service: "api", Written: []string{text}}
 	r.Application = &application.Record{
 		Containers: []application.Container{{Name: "api", Service: "api", Errors: []application.Error{{Example: text, Count: 2}},
 			Outages: []application.Span{{From: time.Second, To: 2 * time.Second, Symptom: application.Paused}}}},

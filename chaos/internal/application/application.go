@@ -42,14 +42,16 @@ type System struct {
 // Command is a program of the user, and the service in whose image it runs.
 type Command struct {
 	Service string   `json:"service"`
-	Args    []string `json:"args"`
+	Args    []string `json:"-"`    // for the container only, because they contain the values of variables
+	Written []string `json:"args"` // as in the compose file
 }
 
+// String returns the command as the user has written it.
 func (c Command) String() string {
-	if len(c.Args) == 3 && c.Args[0] == "/bin/sh" && c.Args[1] == "-c" {
-		return c.Args[2]
+	if len(c.Written) == 3 && c.Written[0] == "/bin/sh" && c.Written[1] == "-c" {
+		return c.Written[2]
 	}
-	return fmt.Sprintf("%q", c.Args)
+	return fmt.Sprintf("%q", c.Written)
 }
 
 // Rule is an invariant.

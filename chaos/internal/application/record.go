@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/humanize"
+	"raftlab/internal/containers"
 )
 
 // Record is what the lab has seen of an application. Its times have the same zero point as those of the history.
@@ -205,7 +206,9 @@ func (i Invariant) Brief() string {
 	const shown = 3
 	lines := strings.Split(i.Output, "\n")
 	text := Shorten(strings.Join(lines[:min(len(lines), shown)], ", "))
-	if len(lines) > shown {
+	if strings.HasSuffix(i.Output, containers.CutNote) {
+		text += " (and more, which the lab has not counted)"
+	} else if len(lines) > shown {
 		text += fmt.Sprintf(" (and %s)", humanize.Count(len(lines)-shown, "more line"))
 	}
 	return text
@@ -221,8 +224,11 @@ func Advice(indent string) string {
 }
 
 // Example is the part of x-raftlab with which a user lets the lab check data.
-const Example = `load: {api: ./buy.sh}  # SERVICE: COMMAND, again and again; $RAFTLAB_ID is unique each time
-always:                # during the run and at its end; any output is a violation
-  charged once: {db: psql -Atc "select order_id from charges group by 1 having count(*) > 1"}
-eventually:            # after the heal, when the load has stopped
-  paid orders ship: {db: psql -Atc "select id from orders where state = 'paid'"}`
+const Example = `load:        # again and again; $RAFTLAB_ID is unique each time
+  api: ./buy.sh
+always:      # during the run and at its end; any output is a violation
+  charged once:
+    db: psql -Atc "select order_id from charges group by 1 having count(*) > 1"
+eventually:  # after the heal, when the load has stopped
+  paid orders ship:
+    db: psql -Atc "select id from orders where state = 'paid'"`

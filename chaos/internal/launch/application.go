@@ -11,6 +11,8 @@ import (
 	"raftlab/chaos/verdict"
 	"raftlab/harness"
 	"raftlab/harness/systems/folder"
+	"raftlab/internal/composefile"
+	"raftlab/internal/mask"
 )
 
 // Application reports whether the plan tests the services of a folder, and no cluster with a client.
@@ -23,16 +25,28 @@ func (a adapter) isApplication() bool { return a.folder != nil && a.folder.Appli
 
 func applicationOf(title string, f *folder.Folder) *application.System {
 	s := &application.System{Title: title, Dir: f.Dir}
+	written := f.Written()
 	for _, service := range slices.Sorted(maps.Keys(f.Load)) {
-		s.Load = append(s.Load, application.Command{Service: service, Args: f.Load[service]})
+		s.Load = append(s.Load, commandOf(service, f.Load[service], written.Load[service]))
 	}
+
+	writtenRules := []map[string]folder.Placed{written.Always, written.Eventually}
 	for i, rules := range []map[string]folder.Placed{f.Always, f.Eventually} {
 		for _, name := range slices.Sorted(maps.Keys(rules)) {
-			command := application.Command{Service: rules[name].Service, Args: rules[name].Command}
+			command := commandOf(rules[name].Service, rules[name].Command, writtenRules[i][name].Command)
 			s.Rules = append(s.Rules, application.Rule{Name: name, Eventually: i == 1, Command: command})
 		}
 	}
 	return s
+}
+
+// commandOf masks the written command too, because the user may have typed a password into it.
+func commandOf(service string, args, written folder.Command) application.Command {
+	c := application.Command{Service: service, Args: args}
+	for _, word := range written {
+		c.Written = append(c.Written, mask.Text(word))
+	}
+	return c
 }
 
 // watchSettings gives the system of an application the settings that say how the lab watches it.
@@ -118,6 +132,27 @@ func (p *Plan) fitsApplication(services []string) error {
 	system := applicationOf("", p.adapter.folder)
 	if err := p.watchSettings(system); err != nil {
 		return err
+	}
+	return p.checkPlacedCommands(system, services)
+}
+
+// checkPlacedCommands returns an error if the load or an invariant cannot run in its service.
+func (p *Plan) checkPlacedCommands(system *application.System, services []string) error {
+	project, err := readFolder(p.adapter.folder, p.Profile)
+	if err != nil { // only the installed compose understands the files
+		return system.Fits(services)
+	}
+
+	inactive := project.DisabledServiceNames()
+	if system.Fits(services) != nil && system.Fits(slices.Concat(services, inactive)) == nil {
+		return usage("x-raftlab has a command for a service that does not start: %s", composefile.Inactive(project))
+	}
+
+	if !p.unprepared { // the command `prepare` may write the scripts
+		err = p.adapter.folder.CheckScripts(project)
+	}
+	if err != nil {
+		return usage("x-raftlab: %w", err)
 	}
 	return system.Fits(services)
 }

@@ -138,7 +138,7 @@ func (p *Plan) about(tested map[string]string) chaos.About {
 		Argv: os.Args, Again: p.Command(), Tested: tested,
 		Versions: map[string]string{"raftlab": Revision(), "go": runtime.Version(), "os": runtime.GOOS + "/" + runtime.GOARCH},
 	}
-	text, err := json.Marshal(p.Settings)
+	text, err := json.Marshal(p.withoutSecrets(p.Settings))
 	if err == nil {
 		err = json.Unmarshal(text, &about.Options)
 	}

@@ -75,6 +75,7 @@ func Resolve(r Request) (*Plan, error) {
 	if err := p.makeSchedule(seed); err != nil {
 		return nil, err
 	}
+	p.Asked.Settings = p.withoutSecrets(p.Asked.Settings)
 	return p, nil
 }
 
@@ -110,6 +111,7 @@ func (p *Plan) findSystem() (err error) {
 	}
 	p.System = p.adapter.name
 	if f := p.adapter.folder; f != nil {
+		p.restoreSecrets()
 		p.unprepared = f.Prepare != "" && !prepared()
 		if _, missing := program.Command(p.Client); missing != nil && p.Client != "" && p.Client == f.Flags["client"] {
 			p.Client = f.Values()["client"] // the request is from before `prepare` has built the file

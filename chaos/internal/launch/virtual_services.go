@@ -23,6 +23,7 @@ import (
 	"raftlab/harness/suggest"
 	"raftlab/harness/systems/folder"
 	"raftlab/internal/composefile"
+	"raftlab/internal/mask"
 	"raftlab/internal/setting"
 )
 
@@ -251,7 +252,7 @@ func (p *Plan) CommandLines() (lines []string) {
 		}
 		line := m.Name + " runs:"
 		for _, word := range slices.Concat(m.Args, arguments, strings.Fields(p.NodeArgs)) {
-			line += " " + Quoted(word)
+			line += " " + Quoted(mask.Text(word))
 		}
 		lines = append(lines, line)
 	}
@@ -265,6 +266,9 @@ func (p *Plan) NodeNames() (nodes []string) {
 		return p.machineNames()
 	}
 	project, err := readProject(p.composeOptions())
+	if err != nil && p.Application() { // the installed compose may still have listed the services
+		return p.services
+	}
 	if err != nil {
 		return nil
 	}

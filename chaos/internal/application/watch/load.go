@@ -33,6 +33,7 @@ type load struct {
 	failures  int
 	relapses  []time.Time   // when each row of successes began that a failure has ended
 	problem   string        // of the latest failure
+	exit      int           // code of the latest execution
 	needed    int           // number of successes in a row that show that the load works; 0 before the first one
 	longest   time.Duration // of a success before the first fault
 	flaky     bool          // it has failed between successes before the first fault
@@ -221,6 +222,7 @@ func (c *client) Do(ctx context.Context, op linearizability.Operation) lineariza
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	delete(c.load.running, op.ID)
+	c.load.exit = out.Exit
 	c.load.note(began, problem, !w.warm)
 	if problem != "" {
 		return linearizability.Result{Outcome: linearizability.Unknown, Error: problem}
@@ -281,9 +283,15 @@ func (w *Watch) awaitLoad(ctx context.Context, patience time.Duration) error {
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return fmt.Errorf("%s, although no fault has begun; it runs in a container beside %s, so it reaches services by their "+
-		"names, and not as localhost",
-		failing.trouble(), failing.Service)
+	return fmt.Errorf("%s, although no fault has begun; %s", failing.trouble(), failing.advice())
+}
+
+// advice names the usual causes of a load that has never worked. A shell exits with 126 or 127 if it cannot start a program.
+func (l *load) advice() string {
+	if l.exit == 126 || l.exit == 127 {
+		return fmt.Sprintf("the image of %s must have each program, and a script needs its run bit and line ends without CR", l.Service)
+	}
+	return fmt.Sprintf("it runs in a container beside %s, so it reaches services by their names, and not as localhost", l.Service)
 }
 
 // pauseLoad begins no further execution of a load, and waits for those that run. It kills the ones that hang.

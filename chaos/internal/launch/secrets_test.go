@@ -1,0 +1,64 @@
+package launch
+
+import (
+	"encoding/json"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+func folderWith(t *testing.T, files map[string]string) string {
+	t.Helper()
+	dir := t.TempDir()
+	for name, text := range files {
+		err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600)
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	return dir
+}
+
+func TestAStoredRequestHasNoSecretOfAFieldAndGetsItBack(t *testing.T) {
+	t.Parallel()
+	dir := folderWith(t, map[string]string{
+		".env":         "DB_PASSWORD=in-a-field",
+		"compose.yaml": "services: {db: {image: x}}\nx-raftlab: {client: sh -s $DB_PASSWORD, port: 80}",
+	})
+	flags := NewFlags()
+	flags.System, flags.Scenario = dir, "no-faults"
+	first, err := flags.Plan()
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	stored, _ := json.Marshal([]any{first.Asked, first.about(nil)})
+	if strings.Contains(string(stored), "in-a-field") {
+		t.Errorf("the password is in %s", stored)
+	}
+
+	second, err := Resolve(first.Asked)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if second.Client != "sh -s in-a-field" {
+		t.Errorf("the next process gets the client %q", second.Client)
+	}
+}
+
+func TestACommandAtAnInactiveServiceNamesItsProfile(t *testing.T) {
+	t.Parallel()
+	dir := folderWith(t, map[string]string{
+		"compose.yaml": "services: {api: {image: x}, k6: {image: x, profiles: [tools]}}\nx-raftlab: {load: {k6: run}}",
+	})
+	adapter, err := findAdapter(dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	err = (&Plan{adapter: adapter}).checkPlacedCommands(applicationOf("", adapter.folder), []string{"api"})
+	if err == nil || !strings.Contains(err.Error(), "their profiles are tools") {
+		t.Errorf("the error is %v", err)
+	}
+}
