@@ -134,7 +134,7 @@ func TestAnErrorNamesWhatTheFolderOfTheUserLacks(t *testing.T) {
 	}
 	flags := launch.NewFlags()
 	flags.System = "empty"
-	if _, err := flags.Plan(); err == nil || !strings.Contains(err.Error(), "empty/docker-compose.yml: no such file") {
+	if _, err := flags.Plan(); err == nil || !strings.Contains(err.Error(), "empty has no compose file, such as compose.yaml") {
 		t.Errorf("Plan returned %v for an empty folder, want an error that names the missing file", err)
 	}
 }
