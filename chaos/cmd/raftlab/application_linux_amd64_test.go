@@ -47,7 +47,7 @@ func TestAHuntFindsADeadConnectionWithNothingWrittenAndAReplayRepeatsIt(t *testi
 
 	dir := exampleProject(t, "dead-connection", false)
 	out := filepath.Join(dir, "runs")
-	got := call(t, append([]string{"hunt", dir, "--count", "1", "--parallel", "1", "--out", out}, inVirtualTime...)...)
+	got := invoke(t, nil, append([]string{"hunt", dir, "--count", "1", "--parallel", "1", "--out", out}, inVirtualTime...)...)
 	if got.code != chaos.ExitFail || !strings.Contains(got.stdout, "worker does not work again") {
 		t.Fatalf("seed 1: exit code %d\n%s%s", got.code, got.stdout, got.stderr)
 	}
@@ -60,7 +60,7 @@ func TestAHuntFindsADeadConnectionWithNothingWrittenAndAReplayRepeatsIt(t *testi
 	if err != nil || baseline.Idle < application.Long {
 		t.Errorf("seed 1: the run began with the baseline %+v, and the error is %v", baseline, err)
 	}
-	if got = call(t, "replay", runs[0], "--out", out); !strings.Contains(got.stdout, "the same run") {
+	if got = invoke(t, nil, "replay", runs[0], "--out", out); !strings.Contains(got.stdout, "the same run") {
 		t.Errorf("seed 1: exit code %d\n%s%s", got.code, got.stdout, got.stderr)
 	}
 }

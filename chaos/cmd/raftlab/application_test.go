@@ -84,7 +84,7 @@ func runProject(t *testing.T, dir, schedule string, flags ...string) (invoked, v
 	t.Helper()
 	writeFiles(t, dir, map[string]string{"schedule.txt": schedule})
 	args := []string{"run", "--system", dir, "--schedule", filepath.Join(dir, "schedule.txt"), "--out", filepath.Join(dir, "runs")}
-	got := call(t, append(args, flags...)...)
+	got := invoke(t, nil, append(args, flags...)...)
 
 	result, err := verdict.ReadResult(filepath.Join(dir, "runs", "latest"))
 	if err != nil || result.Application == nil {
