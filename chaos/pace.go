@@ -10,6 +10,7 @@ import (
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/verdict"
 	"raftlab/harness"
 	"raftlab/internal/sleep"
 	"raftlab/linearizability"
@@ -164,6 +165,33 @@ func (p *run) awaitTakeover(ctx context.Context, t *scheduledFault) {
 	if late := p.recorder.Now() - plannedEnd; late > slowerThanPlanned && majority() {
 		sleep.For(ctx, max(t.event.For-usualElection, time.Second))
 	}
+
+	mayHaveHitLeader := t.HitLeader || t.Leader == ""
+	if mayHaveHitLeader && p.servedIn(phase) {
+		p.awaitCoverage(ctx, t.Record, phase)
+	}
+}
+
+// rateSpare is the factor by which the rate without a fault can exceed the planned one, because clients read a quarter of their writes again.
+const rateSpare = 1.25
+
+// awaitCoverage extends a fault after a takeover until enough operations have succeeded for the check "coverage". This check measures the
+// rate over the whole fault, so an election that ends just before the heal leaves a correct store too little time. A store that serves too few
+// clients under its new leader never gets there, and awaitCoverage gives up.
+func (p *run) awaitCoverage(ctx context.Context, f fault.Record, phase string) {
+	ctx, cancel := context.WithTimeout(ctx, p.patience().Leader)
+	defer cancel()
+
+	// Only the end of the run shows the rate without a fault. It is that of the load, unless the warm-up has shown that the store is slower.
+	planned := cmp.Or(p.Schedule.Load.Calm, p.Rate)
+	reached := float64(p.opsBefore) / p.WarmUp.Seconds()
+	usual := rateSpare * min(planned, reached)
+
+	p.awaitCondition(ctx, func() bool {
+		counts, _ := p.load.Counts().Phase(phase)
+		overlapped := len(p.active.since(f.From, f.Number)) > 0
+		return overlapped || !verdict.Starved(counts.Total.OK, p.recorder.Now()-f.InForce, usual)
+	})
 }
 
 // awaitRecovery waits after a heal until every node is ready, so that the next fault does not hit a cluster without a majority.

@@ -101,6 +101,62 @@ func TestAFaultIsExtendedUntilClientsAreServedAfterItsInjection(t *testing.T) {
 	})
 }
 
+// crashLasts returns how long the lab keeps a crash that is planned for 10 s, in a store without a status. After the time `failover`, one
+// in `every` operations succeeds.
+func crashLasts(t *testing.T, failover time.Duration, every int32) (lasted time.Duration) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newSlowCluster(0, 0)
+		p := faulted(t, c)
+		p.active.started = map[string]time.Time{}
+		p.Rate, p.WarmUp, p.opsBefore = 100, time.Second, 100
+		p.clients.Functions = []linearizability.Kind{linearizability.Get}
+
+		var asked atomic.Int32
+		p.System = store{answer: func() linearizability.Outcome {
+			killed := c.killed.Load()
+			if killed == nil || time.Since(*killed) < failover || asked.Add(1)%every != 0 {
+				return linearizability.Unknown
+			}
+			return linearizability.OK
+		}}
+		generator, err := workload.Registers.New(workload.Config{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		p.load, err = harness.StartLoad(t.Context(), c, p.System, harness.LoadConfig{Generator: generator, Recorder: p.recorder})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer p.load.Stop()
+
+		record, err := placed(t, &p.active, "crash n1", "", five...)
+		if err != nil {
+			t.Fatal(err)
+		}
+		x := &scheduledFault{Injection: fault.Injection{Record: record, Cluster: c, System: p.System}, event: schedule.Event{For: 10 * time.Second}, begun: make(chan struct{})}
+		p.inject(t.Context(), x)
+		lasted = x.To - x.InForce
+	})
+	return lasted
+}
+
+func TestAFaultIsExtendedAfterATakeoverOnlyWhileTooFewOperationsHaveSucceeded(t *testing.T) {
+	for name, c := range map[string]struct {
+		failover    time.Duration
+		every       int32
+		least, most time.Duration
+	}{
+		"an early takeover":                {9 * time.Second, 1, 10 * time.Second, 10 * time.Second},
+		"a takeover just before the heal":  {9900 * time.Millisecond, 1, 10100 * time.Millisecond, 11 * time.Second},
+		"a store that never serves enough": {time.Second, 200, 11 * time.Second, 30 * time.Second},
+	} {
+		lasted := crashLasts(t, c.failover, c.every)
+		if lasted < c.least || lasted > c.most {
+			t.Errorf("%s: the crash lasted %v, want %v to %v", name, lasted, c.least, c.most)
+		}
+	}
+}
+
 func TestTheTimeBetweenTwoKillsCountsFromTheFirstSuccess(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const recovery, gap = 1500 * time.Millisecond, 600 * time.Millisecond

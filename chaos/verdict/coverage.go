@@ -166,6 +166,12 @@ func neverSucceeded(kinds []linearizability.Kind, ops []linearizability.Operatio
 // fault. This limit is low: in 286 measured faults, the rate was always at least a tenth.
 const starvedShare = 50
 
+// Starved reports whether the check "coverage" needs more than `ok` successful operations during a fault that has lasted so long, and
+// that overlaps no other. `usual` is the number of successful operations per second without a fault.
+func Starved(ok int, lasted time.Duration, usual float64) bool {
+	return lasted >= serviceMin && float64(ok) < usual*lasted.Seconds()/starvedShare
+}
+
 // calm describes the parts of the load during which no fault was in force.
 type calm struct {
 	lasted time.Duration
@@ -200,10 +206,10 @@ func withoutFault(faults []fault.Record, load []linearizability.Operation) (c ca
 // starved returns an error text if too few operations succeeded during the fault, and otherwise an empty string.
 func starved(f fault.Record, faults []fault.Record, ok int, c calm) string {
 	lasted := f.To - max(f.From, f.InForce)
-	if lasted < serviceMin || overlapped(f, faults) {
+	if c.lasted == 0 || overlapped(f, faults) {
 		return ""
 	}
-	if want := float64(c.ok) * lasted.Seconds() / c.lasted.Seconds() / starvedShare; c.lasted > 0 && float64(ok) < want {
+	if Starved(ok, lasted, float64(c.ok)/c.lasted.Seconds()) {
 		return fmt.Sprintf("only %s in %v, less than a %dth of the rate without a fault,", humanize.Count(ok, "successful operation"), humanize.Duration(lasted), starvedShare)
 	}
 	return ""
