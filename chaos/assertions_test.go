@@ -10,12 +10,11 @@ import (
 	"testing"
 
 	"raftlab/chaos"
-	"raftlab/chaos/schedule"
+	"raftlab/chaos/internal/labtest/effects"
 	"raftlab/harness"
 	"raftlab/harness/cluster/compose"
 	"raftlab/harness/cluster/docker"
 	"raftlab/harness/systems/kvd"
-	"raftlab/harness/testenv"
 )
 
 // asserting runs the test store kvd through a wrapper program. The wrapper writes assertions with the SDK of Antithesis, and then
@@ -33,23 +32,18 @@ func (s asserting) Spec(self harness.Node, all []harness.Node) harness.Spec {
 	return spec
 }
 
+// assertingModule contains the programs that need other modules.
+const assertingModule = "testdata/asserting"
+
 func buildAsserting(t *testing.T) string {
-	program := filepath.Join(t.TempDir(), "asserting")
-	build := exec.Command("go", "build", "-tags", "enable_antithesis_sdk", "-o", program, ".")
-	build.Dir, build.Env = filepath.Join("testdata", "asserting"), append(os.Environ(), "CGO_ENABLED=0")
-	if output, err := build.CombinedOutput(); err != nil {
-		testenv.Require(t, err) // the build fails if the module proxy cannot be reached
-		t.Log(string(output))
-	}
-	return program
+	t.Helper()
+	return program(t, "asserting", assertingModule, ".", "-tags", "enable_antithesis_sdk")
 }
 
 func TestAViolatedAssertionInANodeFailsTheRun(t *testing.T) {
-	store, program := buildKVD(t), buildAsserting(t)
-	faults, err := schedule.ParseSchedule(strings.NewReader("seed 1\nat 100ms crash n2 for 500ms\nend 1s"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	t.Parallel()
+	store, wrapper := buildKVD(t), buildAsserting(t)
+	faults := parsed(t, "seed 1\nat 100ms crash n2 for 500ms\nend 1s")
 	for name, c := range map[string]struct {
 		env  []string
 		want chaos.Verdict
@@ -60,10 +54,15 @@ func TestAViolatedAssertionInANodeFailsTheRun(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			result := judged(t, chaos.Test{System: asserting{kvd.New("", store), program, c.env}, Schedule: faults, Nodes: 3, Out: t.TempDir()})
+			result := inRealTime(t, chaos.Test{System: asserting{kvd.New("", store), wrapper, c.env}, Schedule: faults, Nodes: 3})
 			check := verdictOf(t, result, "assertions")
-			if result.Verdict != c.want || check.Verdict != c.want || !strings.Contains(check.Reason, c.says) {
-				t.Errorf("got the verdict %s (%s) and the check %+v; want FAIL if a node violated an assertion, and otherwise PASS", result.Verdict, result.Reason, check)
+			if c.want == chaos.Pass {
+				effects.Want(t, result.Dir)
+			} else if result.Verdict != chaos.Fail {
+				t.Errorf("the verdict is %s (%s), want FAIL", result.Verdict, result.Reason)
+			}
+			if check.Verdict != c.want || !strings.Contains(check.Reason, c.says) {
+				t.Errorf("got the check %+v; want FAIL if a node violated an assertion, and otherwise PASS", check)
 			}
 			if !strings.HasSuffix(check.Looked, "3 assertions in the nodes; no run has reached: the moon is full") {
 				t.Errorf("want a list with the one assertion that no run has reached, got %s", check.Looked)
@@ -107,16 +106,13 @@ func startProject(t *testing.T, file string) string {
 
 // Only the first process of n2 violates an assertion. The lab must keep this assertion after the restart of n2.
 func TestAssertionsOfContainersAreChecked(t *testing.T) {
-	testenv.Long(t)
+	t.Parallel()
 	dir, image := t.TempDir(), buildImage(t, "asserting", "/asserting", buildAsserting(t))
 	file := filepath.Join(dir, "docker-compose.yml")
 	if err := os.WriteFile(file, []byte(strings.ReplaceAll(assertingProject, "IMAGE", image)), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	faults, err := schedule.ParseSchedule(strings.NewReader("seed 1\nat 100ms crash n2 for 500ms\nend 1s"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	faults := parsed(t, "seed 1\nat 100ms crash n2 for 500ms\nend 1s")
 	system := asserting{kvd.New(image, "/kvd"), "", []string{"VIOLATED=/violated"}}
 	copied := filepath.Join(t.TempDir(), "docker-compose.yml") // otherwise the run with `file` would test the running project
 	if err := os.Link(file, copied); err != nil {
@@ -133,7 +129,7 @@ func TestAssertionsOfContainersAreChecked(t *testing.T) {
 		"compose, violated before the run": {compose.Backend{Options: compose.Options{Project: earlier, AgentImage: image}}, chaos.Pass, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
-			result := judged(t, chaos.Test{System: system, Backend: c.backend, Schedule: faults, Nodes: 2, Out: t.TempDir()})
+			result := inRealTime(t, chaos.Test{System: system, Backend: c.backend, Schedule: faults, Nodes: 2})
 			if check := verdictOf(t, result, "assertions"); check.Verdict != c.want || !strings.Contains(check.Reason, c.says) {
 				t.Errorf("want %s from the assertions check, got %s: %s", c.want, check.Verdict, check.Reason)
 			}

@@ -16,22 +16,10 @@ import (
 	"raftlab/chaos"
 	"raftlab/chaos/schedule"
 	"raftlab/harness"
-	"raftlab/harness/cluster/process"
 	"raftlab/harness/systems/httpkv"
 	"raftlab/harness/systems/raftkv"
-	"raftlab/harness/testenv"
 	"raftlab/harness/workload"
 )
-
-func TestARunThatSetsOnlyTheSystemPasses(t *testing.T) {
-	testenv.Long(t)
-	system := raftkv.New(raftkv.Options{Binary: raftd})
-	t.Cleanup(system.Close)
-	result, err := chaos.Test{System: system, Out: t.TempDir(), Say: func(line string) { t.Log(line) }}.Run(t.Context())
-	if err != nil || result.Verdict != chaos.Pass || result.Dir == "" {
-		t.Errorf("want PASS and a run directory; got the verdict %s, the directory %q, the reason %q and the error %v", result.Verdict, result.Dir, result.Reason, err)
-	}
-}
 
 func TestAClusterThatDoesNotStartIsReportedAsEnvironment(t *testing.T) {
 	system := raftkv.New(raftkv.Options{Binary: "/nowhere/raftd"})
@@ -140,27 +128,27 @@ func TestAWrongOptionIsReportedBeforeTheClusterStarts(t *testing.T) {
 
 // unreachable is a cluster in which clients cannot connect to n4 after the first kill.
 type unreachable struct {
-	*process.Cluster
+	cluster
 	killed      atomic.Bool
 	interrupted func(began time.Time) []harness.Interval
 }
 
 func (c *unreachable) Kill(ctx context.Context, node string, signal syscall.Signal) error {
 	c.killed.Store(true)
-	return c.Cluster.Kill(ctx, node, signal)
+	return c.cluster.Kill(ctx, node, signal)
 }
 
 func (c *unreachable) Endpoint(ctx context.Context, node string) (string, error) {
 	if node == "n4" && c.killed.Load() {
 		return "", errors.New("no port")
 	}
-	return c.Cluster.Endpoint(ctx, node)
+	return c.cluster.Endpoint(ctx, node)
 }
 
 func (c *unreachable) Interruptions(began time.Time) []harness.Interval { return c.interrupted(began) }
 
 func TestAnUnreachableNodeFailsTheRunUnlessTheLabStoppedForwardingConnections(t *testing.T) {
-	run := time.Now()
+	var run time.Time // before the start of the load
 	for want, interrupted := range map[chaos.Verdict]func(time.Time) []harness.Interval{
 		chaos.Environment: func(began time.Time) []harness.Interval {
 			return []harness.Interval{{From: run.Sub(began), To: time.Since(began)}}
@@ -170,10 +158,13 @@ func TestAnUnreachableNodeFailsTheRunUnlessTheLabStoppedForwardingConnections(t 
 		},
 	} {
 		t.Run(string(want), func(t *testing.T) {
-			x := start(t, raftd, "seed 1\nat 100ms crash n4 for 500ms\nend 1500ms")
-			x.Cluster = &unreachable{Cluster: x.Cluster.(*process.Cluster), interrupted: interrupted}
+			x := virtualTest(t, raftd(t), "seed 1\nat 100ms crash n4 for 500ms\nend 1500ms")
 			x.Bounds.Converge = 2 * time.Second
-			if result := judged(t, x); result.Verdict != want {
+			result := judgedWith(t, x, func(x *chaos.Test, c cluster) {
+				run = time.Now()
+				x.Cluster = &unreachable{cluster: c, interrupted: interrupted}
+			})
+			if result.Verdict != want {
 				t.Errorf("the verdict is %s (%s), want %s", result.Verdict, result.Reason, want)
 			}
 		})
@@ -181,10 +172,9 @@ func TestAnUnreachableNodeFailsTheRunUnlessTheLabStoppedForwardingConnections(t 
 }
 
 func TestAFailedPowerCutIsReportedAsEnvironment(t *testing.T) {
-	needDisks(t)
-	x := start(t, raftd, "seed 1\nat 2s power-cut all for 500ms\nend 4s")
-	x.Cluster, x.Bounds.Converge = failingDisks{x.Cluster.(*process.Cluster)}, 3*time.Second
-	result := judged(t, x)
+	x := virtualTest(t, raftd(t), "seed 1\nat 2s power-cut all for 500ms\nend 4s")
+	x.Bounds.Converge = 3 * time.Second
+	result := judgedWith(t, x, func(x *chaos.Test, c cluster) { x.Cluster = failingDisks{c} })
 	const want = "The lab failed while injecting fault #1 (power-cut all) on n1 n2 n3 n4 n5, and may have destroyed durable data: "
 	if result.Verdict != chaos.Environment || !strings.HasPrefix(result.Reason, want) {
 		t.Errorf("want ENVIRONMENT because of the failed power cut, got %s: %s", result.Verdict, result.Reason)

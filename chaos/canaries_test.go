@@ -1,27 +1,18 @@
 package chaos_test
 
 import (
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"raftlab/chaos"
-	"raftlab/chaos/mutants"
 	"raftlab/harness"
-	"raftlab/harness/cluster/process"
-	"raftlab/harness/testenv"
+	"raftlab/harness/cluster/virtual"
 )
 
 // The lab must find each canary mutant in every run. It may miss other mutants in some runs: see the table in mutants/README.md.
 func TestTheExpectedCheckFindsEachCanaryMutant(t *testing.T) {
-	testenv.Long(t)
-	root, err := mutants.ModuleRoot(".")
-	if err != nil {
-		t.Fatal(err)
-	}
 	// If a lost write is overwritten before a client reads it, only the log positions or the state hashes show the loss.
 	lost := []string{"linearizable", "log order", string(harness.EqualStateHash)}
 	for id, c := range map[string]struct {
@@ -37,19 +28,13 @@ func TestTheExpectedCheckFindsEachCanaryMutant(t *testing.T) {
 		"lazy-fsync":                   {"seed 1\nat 2s power-cut all older=kept for 500ms\nend 5s", nil, lost},
 	} {
 		t.Run(id, func(t *testing.T) {
-			if strings.Contains(c.schedule, "power-cut") {
-				needDisks(t)
-			}
-			m, err := mutants.Find(id)
-			if err != nil {
-				t.Fatal(err)
-			}
-			binary := filepath.Join(t.TempDir(), "raftd")
-			if err := m.Build(t.Context(), root, binary); err != nil {
-				t.Fatal(err)
-			}
 			// Disable snapshots, because a snapshot could contain the entries that the log loses.
-			x := start(t, binary, c.schedule, "--snapshot-entries", "0")
+			x := virtualTest(t, mutant(t, id), c.schedule, "--snapshot-entries", "0")
+			if x.Schedule.Upgrades() {
+				backend := x.Backend.(virtual.Programs)
+				backend.OldBinary = raftd(t).Binary
+				x.Backend = backend
+			}
 			x.Bounds.Converge = 3 * time.Second // nodes with different states never converge, so do not wait long
 			result := judged(t, x)
 			if result.Verdict != chaos.Fail {
@@ -69,25 +54,14 @@ func TestTheExpectedCheckFindsEachCanaryMutant(t *testing.T) {
 }
 
 func TestACorrectClusterPassesAfterAPowerCutOfAllNodes(t *testing.T) {
-	testenv.Long(t)
-	needDisks(t)
-	result := judged(t, start(t, raftd, "seed 1\nat 2s power-cut all older=kept for 500ms\nend 10s"))
+	result := judged(t, virtualTest(t, raftd(t), "seed 1\nat 2s power-cut all older=kept for 500ms\nend 10s"))
 	if result.Verdict != chaos.Pass {
 		t.Errorf("the verdict is %s (%s), want PASS", result.Verdict, result.Reason)
 	}
 }
 
-func needDisks(t *testing.T) {
-	t.Helper()
-	self, err := os.Executable()
-	if err != nil {
-		t.Fatal(err)
-	}
-	testenv.Require(t, process.CheckDisks(t.Context(), []string{self}))
-}
-
 func TestACorrectClusterPassesAfterAKillOfAllNodesAndAPartition(t *testing.T) {
-	result := judged(t, start(t, raftd, "seed 1\nat 1s crash all for 500ms\nat 4s partition leader-minority for 4s\nend 10s"))
+	result := judged(t, virtualTest(t, raftd(t), "seed 1\nat 1s crash all for 500ms\nat 4s partition leader-minority for 4s\nend 10s"))
 	if result.Verdict != chaos.Pass {
 		t.Errorf("the verdict is %s (%s), want PASS", result.Verdict, result.Reason)
 	}

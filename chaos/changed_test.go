@@ -9,18 +9,18 @@ import (
 	"raftlab/chaos"
 	"raftlab/chaos/fault"
 	"raftlab/harness"
-	"raftlab/harness/cluster/process"
 )
 
-// The test replaces the leader and wipes a follower in a real cluster. Each fault makes a node join with a new id, which is the
+// The test replaces the leader and wipes a follower. Each fault makes a node join with a new id, which is the
 // evidence for the fault.
 func TestReplacingOrWipingANodeLeavesEvidence(t *testing.T) {
-	x := start(t, raftd, "seed 1\nat 100ms replace leader for 3s\nat 4s wipe follower for 1500ms\nend 7s")
-	result := judged(t, x)
+	x := virtualTest(t, raftd(t), "seed 1\nat 100ms replace leader for 3s\nat 4s wipe follower for 1500ms\nend 7s")
+	var resized cluster
+	result := judgedWith(t, x, func(_ *chaos.Test, c cluster) { resized = c })
 	if result.Verdict != chaos.Pass {
 		t.Errorf("the verdict is %s (%s), want PASS", result.Verdict, result.Reason)
 	}
-	if left, now := x.Cluster.(harness.ResizableCluster).Former(), harness.Names(x.Cluster); len(left) != 1 || left[0] != "n1" || len(now) != 5 {
+	if left, now := resized.Former(), harness.Names(resized); len(left) != 1 || left[0] != "n1" || len(now) != 5 {
 		t.Errorf("after the replacement of n1, the former nodes are %v and the current nodes %v; want only n1 as former node, and five current nodes", left, now)
 	}
 }
@@ -32,7 +32,7 @@ type withoutMembership struct {
 }
 
 // failingAdds is a cluster to which no node can be added.
-type failingAdds struct{ *process.Cluster }
+type failingAdds struct{ cluster }
 
 func (failingAdds) Add(context.Context) (harness.Node, error) {
 	return harness.Node{}, errors.New("no address is left")
@@ -40,17 +40,16 @@ func (failingAdds) Add(context.Context) (harness.Node, error) {
 
 func TestAFailedMembershipChangeMakesTheRunUnknown(t *testing.T) {
 	for name, c := range map[string]struct {
-		spoil   func(*chaos.Test)
+		spoil   func(*chaos.Test, cluster)
 		outcome fault.Outcome
 		want    string
 	}{
-		"unsupported": {func(x *chaos.Test) { x.System = withoutMembership{x.System, x.System.(harness.Inspector)} }, fault.Skipped, "raftkv has no way to add and remove members"},
-		"failed":      {func(x *chaos.Test) { x.Cluster = failingAdds{x.Cluster.(*process.Cluster)} }, fault.Indeterminate, "no address is left"},
+		"unsupported": {func(x *chaos.Test, _ cluster) { x.System = withoutMembership{x.System, x.System.(harness.Inspector)} }, fault.Skipped, "raftkv has no way to add and remove members"},
+		"failed":      {func(x *chaos.Test, c cluster) { x.Cluster = failingAdds{c} }, fault.Indeterminate, "no address is left"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			x := start(t, raftd, "seed 1\nat 100ms replace follower for 1s\nend 2s")
-			c.spoil(&x)
-			result := judged(t, x)
+			x := virtualTest(t, raftd(t), "seed 1\nat 100ms replace follower for 1s\nend 2s")
+			result := judgedWith(t, x, c.spoil)
 			proven := verdictOf(t, result, "every fault proven")
 			if result.Verdict != chaos.Unknown || result.Faults[0].Evidence.Outcome != c.outcome || !strings.Contains(proven.Reason, c.want) {
 				t.Errorf("want the verdict UNKNOWN because of the fault, got %s; outcome of the fault: %s; reason: %s", result.Verdict, result.Faults[0].Evidence.Outcome, proven.Reason)

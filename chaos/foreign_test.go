@@ -14,8 +14,7 @@ import (
 
 	"raftlab/chaos"
 	"raftlab/chaos/fault"
-	"raftlab/chaos/mutants"
-	"raftlab/chaos/schedule"
+	"raftlab/chaos/internal/labtest/effects"
 	"raftlab/harness"
 	"raftlab/harness/cluster/compose"
 	"raftlab/harness/cluster/docker"
@@ -25,19 +24,16 @@ import (
 )
 
 // buildImage builds an image with the test store kvd and the agent of the lab. Containers start the program at the path
-// `entryPoint`. If `program` is not empty, buildImage copies this file to `entryPoint`.
-func buildImage(t *testing.T, name, entryPoint, program string) (image string) {
+// `entryPoint`. If `binary` is not empty, buildImage copies this file to `entryPoint`.
+func buildImage(t *testing.T, name, entryPoint, binary string) (image string) {
 	t.Helper()
 	store := buildKVD(t)
 	testenv.Require(t, docker.Available(t.Context()))
-	agent := filepath.Join(t.TempDir(), "agent")
-	if err := mutants.GoBuild(t.Context(), "..", agent, "./chaos/agent"); err != nil {
-		t.Fatal(err)
-	}
+	agent := program(t, "agent", ".", "raftlab/chaos/agent")
 	image = fmt.Sprintf("raftlab-test/%s:%d", name, os.Getpid())
 	programs := map[string]string{"/kvd": store, "/raftlab-agent": agent}
-	if program != "" {
-		programs[entryPoint] = program
+	if binary != "" {
+		programs[entryPoint] = binary
 	}
 	if err := docker.BuildImage(t.Context(), image, entryPoint, programs); err != nil {
 		t.Fatal(err)
@@ -46,26 +42,13 @@ func buildImage(t *testing.T, name, entryPoint, program string) (image string) {
 	return image
 }
 
-// judgeForeign expects PASS of runForeign.
-func judgeForeign(t *testing.T, image, binary string, backend harness.Backend, text string, args ...string) {
-	t.Helper()
-	result := runForeign(t, image, binary, backend, text, args...)
-	if result.Verdict != chaos.Pass {
-		t.Errorf("the verdict is %s (%s), want PASS", result.Verdict, result.Reason)
-	}
-}
-
 // runForeign runs the store kvd with faults. The nodes do not support the lab: they use no proxy, and have no clock that the lab can set.
 func runForeign(t *testing.T, image, binary string, backend harness.Backend, text string, args ...string) chaos.Result {
 	t.Helper()
-	faults, err := schedule.ParseSchedule(strings.NewReader("seed 1\n" + text))
-	if err != nil {
-		t.Fatal(err)
-	}
 	system := kvd.New(image, binary)
 	system.Args = slices.DeleteFunc(system.Args, func(arg string) bool { return strings.Contains(arg, "{proxy}") })
 	system.Args = append(system.Args, args...)
-	result := judged(t, chaos.Test{System: system, Backend: backend, Schedule: faults, Nodes: 3, Out: t.TempDir()})
+	result := inRealTime(t, chaos.Test{System: system, Backend: backend, Schedule: parsed(t, "seed 1\n"+text), Nodes: 3})
 	for _, f := range result.Faults {
 		t.Logf("%s: %s: %s", f.Name(), f.Evidence.Outcome, f.Evidence.Says)
 	}
@@ -73,18 +56,22 @@ func runForeign(t *testing.T, image, binary string, backend harness.Backend, tex
 }
 
 func TestProcessesThatKnowNothingOfTheLabGetWrongClocksAndPartitions(t *testing.T) {
+	t.Parallel()
 	binary := buildKVD(t)
 	if os.Geteuid() != 0 {
 		testenv.Require(t, errors.New("only root can create network namespaces"))
 	}
-	judgeForeign(t, "", binary, process.Backend{Options: process.Options{Separate: true}},
+	result := runForeign(t, "", binary, process.Backend{Options: process.Options{Separate: true}},
 		"at 100ms partition n1 for 1s\nat 3s clock-skew all for 1s\nend 5s")
+	effects.Want(t, result.Dir)
 }
 
 func TestContainersThatKnowNothingOfTheLabGetWrongClocksAndLittleMemory(t *testing.T) {
+	t.Parallel()
 	image := buildImage(t, "foreign", "/kvd", "")
-	judgeForeign(t, image, "", docker.Backend{Options: docker.Options{AgentImage: image}},
+	result := runForeign(t, image, "", docker.Backend{Options: docker.Options{AgentImage: image}},
 		"at 100ms clock-skew all for 1s\nat 3s memory n1 for 3s\nend 7s", "--scan")
+	effects.Want(t, result.Dir)
 }
 
 const restartingProject = `
@@ -127,7 +114,7 @@ func (g growing) Start(ctx context.Context, system harness.System, nodes int, ru
 // Only n1 can lead, so no node can serve clients while n1 stalls at its limit, or is down. The kernel decides how long each lasts, and
 // so whether the verdict is PASS or UNKNOWN. The tests of package verdict have both cases.
 func TestAStoreIsNotBlamedForTheTimeInWhichItsOnlyLeaderLackedMemory(t *testing.T) {
-	testenv.Long(t)
+	t.Parallel()
 	image := buildImage(t, "killed", "/kvd", "")
 	file := filepath.Join(t.TempDir(), "docker-compose.yml")
 	if err := os.WriteFile(file, []byte(strings.ReplaceAll(restartingProject, "IMAGE", image)), 0o600); err != nil {
@@ -157,12 +144,9 @@ func (f finder) FindLeader(context.Context, harness.Cluster) (harness.System, er
 }
 
 func TestTheLabUsesALeaderThatItFindsWhenTheClusterRuns(t *testing.T) {
-	system := kvd.New("", buildKVD(t))
-	faults, err := schedule.ParseSchedule(strings.NewReader("seed 1\nat 100ms pause follower for 200ms\nend 1s"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	result := judged(t, chaos.Test{System: finder{&system.System, system}, Schedule: faults, Nodes: 3, Out: t.TempDir()})
+	system := kvd.New("", "")
+	x := kvdTest(t, system, "seed 1\nat 100ms pause follower for 200ms\nend 1s")
+	result := judgedWith(t, x, func(x *chaos.Test, _ cluster) { x.System = finder{&system.System, system} })
 	if len(result.Faults) != 1 || result.Faults[0].Leader != "n1" {
 		t.Errorf("n1 leads, but the records of the faults are %+v", result.Faults)
 	}

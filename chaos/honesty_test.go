@@ -8,7 +8,6 @@ import (
 
 	"raftlab/chaos"
 	"raftlab/harness"
-	"raftlab/harness/cluster/process"
 )
 
 // withoutInspect is a system that does not report the state of its nodes, because it has no method Inspect.
@@ -16,15 +15,14 @@ type withoutInspect struct{ harness.System }
 
 func TestASystemThatDoesNotReportItsLeaderCanPass(t *testing.T) {
 	// Any of the five nodes may lead, so a PASS needs a fault at each.
-	x := start(t, raftd, `seed 1
+	x := virtualTest(t, raftd(t), `seed 1
 at 100ms pause leader for 1500ms
 at 2s pause leader for 1500ms
 at 4s pause leader for 1500ms
 at 6s pause leader for 1500ms
 at 8s pause leader for 1500ms
 end 10s`)
-	x.System = withoutInspect{x.System}
-	result := judged(t, x)
+	result := judgedWith(t, x, func(x *chaos.Test, _ cluster) { x.System = withoutInspect{x.System} })
 	if result.Verdict != chaos.Pass {
 		t.Errorf("the verdict is %s (%s), want PASS", result.Verdict, result.Reason)
 	}
@@ -51,10 +49,9 @@ func (s reportsOnlyRoles) Inspect(ctx context.Context, endpoint string) (harness
 }
 
 func TestASystemThatReportsOnlyRolesAndTermsCanPass(t *testing.T) {
-	x := start(t, raftd, "seed 1\nat 100ms pause follower for 1500ms\nend 2s")
+	x := virtualTest(t, raftd(t), "seed 1\nat 100ms pause follower for 1500ms\nend 2s")
 	inspector, _ := harness.Capability[harness.Inspector](x.System)
-	x.System = reportsOnlyRoles{x.System, inspector}
-	result := judged(t, x)
+	result := judgedWith(t, x, func(x *chaos.Test, _ cluster) { x.System = reportsOnlyRoles{x.System, inspector} })
 	if result.Verdict != chaos.Pass {
 		t.Errorf("the verdict is %s (%s), want PASS", result.Verdict, result.Reason)
 	}
@@ -70,12 +67,12 @@ func TestASystemThatReportsOnlyRolesAndTermsCanPass(t *testing.T) {
 
 // slowKills is a cluster in which Kill returns only after the next election, as on a busy machine.
 type slowKills struct {
-	*process.Cluster
+	cluster
 	elected chan struct{}
 }
 
 func (s slowKills) Kill(ctx context.Context, node string, signal syscall.Signal) error {
-	if err := s.Cluster.Kill(ctx, node, signal); err != nil {
+	if err := s.cluster.Kill(ctx, node, signal); err != nil {
 		return err
 	}
 	select {
@@ -86,9 +83,8 @@ func (s slowKills) Kill(ctx context.Context, node string, signal syscall.Signal)
 }
 
 func TestAnElectionDuringASlowKillIsAttributedToTheFault(t *testing.T) {
-	x := start(t, raftd, "seed 1\nat 100ms crash leader for 1500ms\nend 3s")
-	elected := make(chan struct{})
-	x.Cluster = slowKills{x.Cluster.(*process.Cluster), elected}
+	x := virtualTest(t, raftd(t), "seed 1\nat 100ms crash leader for 1500ms\nend 3s")
+	var elected chan struct{}
 	var said []string
 	x.Say = func(line string) {
 		t.Log(line)
@@ -98,7 +94,10 @@ func TestAnElectionDuringASlowKillIsAttributedToTheFault(t *testing.T) {
 			elected = nil
 		}
 	}
-	result := judged(t, x)
+	result := judgedWith(t, x, func(x *chaos.Test, c cluster) {
+		elected = make(chan struct{}) // in the bubble, whose clock stands still during a wait for a channel from outside
+		x.Cluster = slowKills{c, elected}
+	})
 	w := result.Faults[0]
 	if c := verdictOf(t, result, "coverage"); c.Verdict != chaos.Pass || result.Verdict != chaos.Pass {
 		t.Errorf("want PASS, because the coverage check must count the election; got the verdict %s: %s", result.Verdict, result.Reason)

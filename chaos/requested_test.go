@@ -3,18 +3,14 @@ package chaos_test
 import (
 	"context"
 	"net"
-	"os"
-	"os/exec"
-	"path/filepath"
 	"strings"
 	"testing"
 
 	"raftlab/chaos"
-	"raftlab/chaos/schedule"
+	"raftlab/chaos/internal/labtest/effects"
 	"raftlab/harness"
 	"raftlab/harness/systems/httpkv"
 	"raftlab/harness/systems/raftkv"
-	"raftlab/harness/testenv"
 )
 
 // refusesTransfer reports that a transfer of leadership succeeded, but transfers nothing.
@@ -31,7 +27,7 @@ func TestATransferNeedsAnotherLeader(t *testing.T) {
 		"ignored":     {func(s *raftkv.System) harness.System { return refusesTransfer{s} }, chaos.Unknown},
 	} {
 		t.Run(name, func(t *testing.T) {
-			x := start(t, raftd, "seed 1\nat 100ms transfer leader for 500ms\nend 1s")
+			x := virtualTest(t, raftd(t), "seed 1\nat 100ms transfer leader for 500ms\nend 1s")
 			x.System = c.change(x.System.(*raftkv.System))
 			result := judged(t, x)
 			if result.Verdict != c.want || c.want == chaos.Unknown && !strings.Contains(result.Reason, "n1 still leads") {
@@ -51,31 +47,24 @@ func (withFailpoint) FailpointAddress(endpoint string) string {
 }
 
 func TestAFailpointMustBeReached(t *testing.T) {
-	testenv.Long(t)
-	binary := filepath.Join(t.TempDir(), "failing")
-	build := exec.Command("go", "build", "-o", binary, "./failing")
-	build.Dir, build.Env = filepath.Join("testdata", "asserting"), append(os.Environ(), "CGO_ENABLED=0")
-	if output, err := build.CombinedOutput(); err != nil {
-		t.Log(string(output))
-		testenv.Require(t, err) // the build fails if the module proxy cannot be reached
-	}
-	for terms, c := range map[string]struct {
-		want chaos.Verdict
-		says string
-	}{
-		"sleep(5)":    {chaos.Pass, ""},
-		"0*sleep(50)": {chaos.Unknown, "n2 did not reach the failpoint"},
-	} {
+	t.Parallel()
+	binary := program(t, "failing", assertingModule, "./failing")
+
+	for terms, reached := range map[string]bool{"sleep(5)": true, "0*sleep(50)": false} {
 		t.Run(terms, func(t *testing.T) {
 			t.Parallel()
-			faults, err := schedule.ParseSchedule(strings.NewReader("seed 1\nat 100ms failpoint n2 name=beforeReply terms=" + terms + " for 2s\nend 3s"))
-			if err != nil {
-				t.Fatal(err)
-			}
+			faults := parsed(t, "seed 1\nat 100ms failpoint n2 name=beforeReply terms="+terms+" for 2s\nend 3s")
 			store := &httpkv.System{Binary: binary, Args: []string{"--listen={listen}", "--first={first}"}, Env: []string{"GOFAIL_HTTP=127.0.0.2:{port}"}}
-			result := judged(t, chaos.Test{System: withFailpoint{store}, Schedule: faults, Nodes: 3, Out: t.TempDir()})
-			if result.Verdict != c.want || !strings.Contains(result.Reason, c.says) {
-				t.Errorf("the verdict is %s (%s), want %s with a reason that contains %q", result.Verdict, result.Reason, c.want, c.says)
+
+			result := inRealTime(t, chaos.Test{System: withFailpoint{store}, Schedule: faults, Nodes: 3})
+
+			if reached {
+				effects.Want(t, result.Dir)
+				return
+			}
+			proven := verdictOf(t, result, "every fault proven")
+			if proven.Verdict != chaos.Unknown || !strings.Contains(proven.Reason, "n2 did not reach the failpoint") || result.Verdict == chaos.Pass {
+				t.Errorf("the verdict is %s, and the check of the evidence %s (%s); want that n2 did not reach the failpoint", result.Verdict, proven.Verdict, proven.Reason)
 			}
 		})
 	}

@@ -3,7 +3,6 @@ package chaos_test
 import (
 	"context"
 	"errors"
-	"flag"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -13,126 +12,16 @@ import (
 	"testing"
 	"time"
 
-	"go.uber.org/goleak"
-
 	"raftlab/chaos"
-	"raftlab/chaos/agent/disk"
 	"raftlab/chaos/fault"
-	"raftlab/chaos/mutants"
 	"raftlab/chaos/report"
 	"raftlab/chaos/schedule"
 	"raftlab/harness"
-	"raftlab/harness/cluster/process"
-	"raftlab/harness/systems/raftkv"
-	"raftlab/harness/testenv"
 	"raftlab/linearizability"
 )
 
-// raftd is the path of the node program, and mutant is the path of a build with the planted bug local-read.
-var raftd, mutant string
-
-func TestMain(m *testing.M) {
-	disk.RunCommand()
-	code, err := build(m)
-	if err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		code = 1
-	}
-	os.Exit(code)
-}
-
-func build(m *testing.M) (int, error) {
-	dir, err := os.MkdirTemp("", "chaos-test-")
-	if err != nil {
-		return 1, err
-	}
-	defer os.RemoveAll(dir)
-	root, err := mutants.ModuleRoot(".")
-	if err != nil {
-		return 1, err
-	}
-	planted, err := mutants.Find("local-read")
-	if err != nil {
-		return 1, err
-	}
-	raftd, mutant = filepath.Join(dir, "raftd"), filepath.Join(dir, "mutant")
-	flag.Parse()
-	if !testing.Short() {
-		if err := errors.Join(mutants.GoBuild(context.Background(), root, raftd, "./node/cmd/raftd"),
-			planted.Build(context.Background(), root, mutant)); err != nil {
-			return 1, err
-		}
-	}
-	code := m.Run()
-	if code == 0 {
-		err = goleak.Find()
-	}
-	return code, err
-}
-
-// start starts a cluster of five local processes, and returns a Test with this cluster and the schedule.
-func start(t *testing.T, binary, events string, args ...string) chaos.Test {
-	t.Helper()
-	testenv.Long(t)
-	t.Parallel()
-	s, err := schedule.ParseSchedule(strings.NewReader(events))
-	if err != nil {
-		t.Fatal(err)
-	}
-	dir, err := harness.CreateRunDir(t.TempDir(), "test", int64(s.Seed), time.Now())
-	if err != nil {
-		t.Fatal(err)
-	}
-	system := raftkv.New(raftkv.Options{Binary: binary, Args: args})
-	t.Cleanup(system.Close)
-	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
-	defer cancel()
-	options := process.Options{Nodes: 5, Dir: dir.Path("data")}
-	if s.BreaksDisks() {
-		self, err := os.Executable()
-		if err != nil {
-			t.Fatal(err)
-		}
-		options.DiskAgent = []string{self}
-	}
-	if s.Upgrades() {
-		options.OldBinary = raftd
-	}
-	cluster, err := process.Start(ctx, system, options)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return chaos.Test{
-		Scenario: "test", Schedule: s, System: system, Cluster: cluster, Dir: dir, WarmUp: 500 * time.Millisecond,
-		Say: func(line string) { t.Log(line) },
-	}
-}
-
-func judged(t *testing.T, x chaos.Test) chaos.Result {
-	t.Helper()
-	result, err := x.Run(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, line := range append(result.Lines(), string(result.Verdict)+" "+result.Reason) {
-		t.Log(line)
-	}
-	return result
-}
-
-func verdictOf(t *testing.T, r chaos.Result, check string) chaos.Check {
-	t.Helper()
-	for _, c := range r.Checks {
-		if c.Name == check {
-			return c
-		}
-	}
-	t.Fatalf("no check %q among %v", check, r.Checks)
-	return chaos.Check{}
-}
-
 func TestACorrectClusterPassesWithEvidenceForEveryFault(t *testing.T) {
-	x := start(t, raftd, `seed 1
+	x := virtualTest(t, raftd(t), `seed 1
 at 100ms partition leader for 3s
 at 4s crash leader for 3s
 at 8s pause follower for 1.5s
@@ -174,7 +63,7 @@ end 10s`)
 
 // With the mutant local-read, each node answers reads from its own memory, so the lab must report FAIL.
 func TestTheLabFindsTheMutantLocalRead(t *testing.T) {
-	x := start(t, mutant, "seed 1\nat 100ms partition leader for 4s\nend 5s")
+	x := virtualTest(t, mutant(t, "local-read"), "seed 1\nat 100ms partition leader for 4s\nend 5s")
 	result := judged(t, x)
 	c := verdictOf(t, result, "linearizable")
 	if result.Verdict != chaos.Fail || result.ExitCode != 1 || c.Verdict != chaos.Fail {
@@ -193,7 +82,7 @@ func TestTheLabFindsTheMutantLocalRead(t *testing.T) {
 }
 
 func TestOverlappingFaultsHaveSeparateEvidenceAndHeals(t *testing.T) {
-	x := start(t, raftd, `seed 1
+	x := virtualTest(t, raftd(t), `seed 1
 at ops 20 partition leader for 4s
 when leader pause follower for 2s
 at 6s delay all delay=30ms jitter=10ms for 4s
@@ -223,27 +112,30 @@ end 12s`)
 	}
 }
 
-type failingCuts struct{ *process.Cluster }
+type failingCuts struct{ cluster }
 
 func (failingCuts) Cut(context.Context, []harness.Link) (harness.Cut, error) {
 	return nil, errors.New("nft: no such table")
 }
 
-type noCuts struct{ harness.Cluster }
+// noCuts is a cluster that cannot cut links.
+type noCuts struct {
+	harness.Cluster
+	harness.Exact
+}
 
 func TestAFaultThatCouldNotBeInjectedMakesTheRunUnknown(t *testing.T) {
 	for name, c := range map[string]struct {
-		spoil   func(harness.Cluster) harness.Cluster
+		spoil   func(cluster) harness.Cluster
 		outcome fault.Outcome
 		want    string
 	}{
-		"failed":      {func(c harness.Cluster) harness.Cluster { return failingCuts{c.(*process.Cluster)} }, fault.Indeterminate, "nft: no such table"},
-		"unsupported": {func(c harness.Cluster) harness.Cluster { return noCuts{c} }, fault.Skipped, "not supported"},
+		"failed":      {func(c cluster) harness.Cluster { return failingCuts{c} }, fault.Indeterminate, "nft: no such table"},
+		"unsupported": {func(c cluster) harness.Cluster { return noCuts{c, c} }, fault.Skipped, "not supported"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			x := start(t, raftd, "seed 1\nat 100ms partition leader for 1s\nend 2s")
-			x.Cluster = c.spoil(x.Cluster)
-			result := judged(t, x)
+			x := virtualTest(t, raftd(t), "seed 1\nat 100ms partition leader for 1s\nend 2s")
+			result := judgedWith(t, x, func(x *chaos.Test, started cluster) { x.Cluster = c.spoil(started) })
 			proven := verdictOf(t, result, "every fault proven")
 			if result.Verdict != chaos.Unknown || proven.Verdict != chaos.Unknown || !strings.Contains(proven.Reason, c.want) {
 				t.Errorf("the verdict is %s (%s), want UNKNOWN", result.Verdict, result.Reason)
@@ -255,7 +147,7 @@ func TestAFaultThatCouldNotBeInjectedMakesTheRunUnknown(t *testing.T) {
 	}
 }
 
-type failingStarts struct{ *process.Cluster }
+type failingStarts struct{ cluster }
 
 func (failingStarts) Start(context.Context, string) error {
 	return errors.New("no space left on device")
@@ -263,16 +155,16 @@ func (failingStarts) Start(context.Context, string) error {
 
 // The schedule ends before the killed nodes have elected a leader, so the load must continue until operations succeed again.
 func TestTheLoadContinuesUntilClientsAreServedAfterTheLastFault(t *testing.T) {
-	result := judged(t, start(t, raftd, "seed 1\nat 1s crash all for 200ms\nend 1200ms"))
+	result := judged(t, virtualTest(t, raftd(t), "seed 1\nat 1s crash all for 200ms\nend 1200ms"))
 	if coverage := verdictOf(t, result, "coverage"); result.Verdict != chaos.Pass || !strings.Contains(coverage.Looked, "exempt because no node could lead: #1 (crash all)") {
 		t.Errorf("want PASS, because a cluster without running nodes cannot serve clients; got %s: %s; coverage: %s", result.Verdict, result.Reason, coverage.Looked)
 	}
 }
 
 func TestANodeThatTheBackendCannotRestartMakesTheRunUnknown(t *testing.T) {
-	x := start(t, raftd, "seed 1\nat 100ms crash follower for 1s\nend 1500ms")
-	x.Cluster, x.Bounds.Converge = failingStarts{x.Cluster.(*process.Cluster)}, time.Second
-	result := judged(t, x)
+	x := virtualTest(t, raftd(t), "seed 1\nat 100ms crash follower for 1s\nend 1500ms")
+	x.Bounds.Converge = time.Second
+	result := judgedWith(t, x, func(x *chaos.Test, c cluster) { x.Cluster = failingStarts{c} })
 	for check, want := range map[string]chaos.Verdict{
 		"everything healed": chaos.Unknown, "converged": chaos.Unknown, "final reads": chaos.Unknown, "every fault proven": chaos.Unknown, "linearizable": chaos.Pass,
 	} {
@@ -286,16 +178,16 @@ func TestANodeThatTheBackendCannotRestartMakesTheRunUnknown(t *testing.T) {
 }
 
 // timingOut is a cluster whose container engine times out when it starts a node.
-type timingOut struct{ *process.Cluster }
+type timingOut struct{ cluster }
 
 func (timingOut) Start(_ context.Context, node string) error {
 	return fmt.Errorf("docker: start %s: %w", node, harness.ErrEnvironment)
 }
 
 func TestATimeoutOfTheContainerEngineIsReportedAsEnvironment(t *testing.T) {
-	x := start(t, raftd, "seed 1\nat 100ms crash n4 for 1s\nend 1500ms")
-	x.Cluster, x.Bounds.Converge = timingOut{x.Cluster.(*process.Cluster)}, time.Second
-	result := judged(t, x)
+	x := virtualTest(t, raftd(t), "seed 1\nat 100ms crash n4 for 1s\nend 1500ms")
+	x.Bounds.Converge = time.Second
+	result := judgedWith(t, x, func(x *chaos.Test, c cluster) { x.Cluster = timingOut{c} })
 	const want = "While the lab was healing fault #1 (crash n4) on n4, the container engine did not answer in time; the machine may be overloaded."
 	if result.Verdict != chaos.Environment || result.Reason != want {
 		t.Errorf("want ENVIRONMENT because of the timeout, got %s: %s", result.Verdict, result.Reason)
@@ -308,40 +200,40 @@ func TestATimeoutOfTheContainerEngineIsReportedAsEnvironment(t *testing.T) {
 }
 
 func TestAViolationOutweighsATimeoutOfTheContainerEngine(t *testing.T) {
-	x := start(t, mutant, "seed 1\nat 100ms partition leader for 4s\nat 5s crash follower for 1s\nend 6500ms")
-	x.Cluster, x.Bounds.Converge = timingOut{x.Cluster.(*process.Cluster)}, time.Second
-	result := judged(t, x)
+	x := virtualTest(t, mutant(t, "local-read"), "seed 1\nat 100ms partition leader for 4s\nat 5s crash follower for 1s\nend 6500ms")
+	x.Bounds.Converge = time.Second
+	result := judgedWith(t, x, func(x *chaos.Test, c cluster) { x.Cluster = timingOut{c} })
 	if result.Verdict != chaos.Fail || !strings.HasPrefix(result.Reason, "linearizable: ") {
 		t.Errorf("the verdict is %s (%s), want FAIL", result.Verdict, result.Reason)
 	}
 }
 
 // failingDisks is a cluster whose simulated disks fail during a power cut, so that fsynced data is lost.
-type failingDisks struct{ *process.Cluster }
+type failingDisks struct{ cluster }
 
 func (s failingDisks) CutPower(ctx context.Context, nodes []string, c harness.PowerCut) error {
-	err := s.Cluster.CutPower(ctx, nodes, c)
+	err := s.cluster.CutPower(ctx, nodes, c)
 	for _, node := range nodes {
 		err = errors.Join(err, s.Wipe(ctx, node))
 	}
 	return errors.Join(err, fmt.Errorf("rename: %w", harness.ErrBrokenDisk))
 }
 
-type failingHeals struct{ *process.Cluster }
+type failingHeals struct{ cluster }
 
 type stuckCut struct{ harness.Cut }
 
 func (s failingHeals) Cut(ctx context.Context, links []harness.Link) (harness.Cut, error) {
-	c, err := s.Cluster.Cut(ctx, links)
+	c, err := s.cluster.Cut(ctx, links)
 	return stuckCut{c}, err
 }
 
 func (stuckCut) Heal(context.Context) error { return errors.New("nft: the agent is gone") }
 
 func TestTheStoreIsNotBlamedForALinkThatStaysCut(t *testing.T) {
-	x := start(t, raftd, "seed 1\nat 100ms partition follower for 1s\nend 1500ms")
-	x.Cluster, x.Bounds.Converge = failingHeals{x.Cluster.(*process.Cluster)}, time.Second
-	result := judged(t, x)
+	x := virtualTest(t, raftd(t), "seed 1\nat 100ms partition follower for 1s\nend 1500ms")
+	x.Bounds.Converge = time.Second
+	result := judgedWith(t, x, func(x *chaos.Test, c cluster) { x.Cluster = failingHeals{c} })
 	for _, check := range []string{"everything healed", "converged", "every fault proven"} {
 		if c := verdictOf(t, result, check); c.Verdict != chaos.Unknown || !strings.Contains(c.Reason, "nft: the agent is gone") && check != "converged" {
 			t.Errorf("%s is %s (%s), want UNKNOWN because the link stays cut", check, c.Verdict, c.Reason)
@@ -352,32 +244,45 @@ func TestTheStoreIsNotBlamedForALinkThatStaysCut(t *testing.T) {
 	}
 }
 
+// afterSignal says how the lab judges a node that has received a signal from another program.
+var afterSignal = map[syscall.Signal]struct {
+	verdict chaos.Verdict
+	reason  string
+}{
+	syscall.SIGQUIT: {chaos.Fail, "ended by itself, with exit code 2"}, // the Go runtime prints all goroutines on SIGQUIT and exits with code 2
+	syscall.SIGKILL: {chaos.Unknown, "does not run: a signal (killed) ended it"},
+	syscall.SIGSTOP: {chaos.Unknown, "is paused, although the lab did not pause it"},
+}
+
+// afterTheHeal returns a function for Test.Say that calls `do` when the first fault is healed.
+func afterTheHeal(t *testing.T, do func() error) func(string) {
+	return func(line string) {
+		t.Log(line)
+		if !strings.Contains(line, "healed #1") {
+			return
+		}
+
+		err := do()
+		if err != nil {
+			t.Error(err)
+		}
+	}
+}
+
 func TestTheStoreIsBlamedForANodeThatEndsWithoutAFaultOrSignal(t *testing.T) {
-	for signal, want := range map[syscall.Signal]struct {
-		verdict chaos.Verdict
-		reason  string
-	}{
-		syscall.SIGQUIT: {chaos.Fail, "ended by itself, with exit code 2"}, // the Go runtime prints all goroutines on SIGQUIT and exits with code 2
-		syscall.SIGKILL: {chaos.Unknown, "does not run: a signal (killed) ended it"},
-		syscall.SIGSTOP: {chaos.Unknown, "is paused, although the lab did not pause it"},
-	} {
+	for signal, want := range afterSignal {
 		t.Run(signal.String(), func(t *testing.T) {
-			x := start(t, raftd, "seed 1\nat 100ms pause leader for 1s\nend 1500ms")
+			x := virtualTest(t, raftd(t), "seed 1\nat 100ms pause leader for 1s\nend 1500ms")
 			x.Bounds.Converge = time.Second
-			x.Say = func(line string) {
-				t.Log(line)
-				if !strings.Contains(line, "healed #1") {
-					return
-				}
-				found, err := x.Cluster.Probe(t.Context(), "n2")
-				if err == nil {
-					err = syscall.Kill(found.PID, signal)
-				}
-				if err != nil {
-					t.Error(err)
-				}
-			}
-			result := judged(t, x)
+			result := judgedWith(t, x, func(x *chaos.Test, c cluster) {
+				x.Say = afterTheHeal(t, func() error {
+					if signal == syscall.SIGSTOP {
+						return c.Pause(context.Background(), "n2")
+					}
+					return c.Kill(context.Background(), "n2", signal)
+				})
+			})
+
 			for _, check := range []string{"everything healed", "converged", "final reads"} {
 				if c := verdictOf(t, result, check); c.Verdict != want.verdict {
 					t.Errorf("%s is %s (%s), want %s", check, c.Verdict, c.Reason, want.verdict)

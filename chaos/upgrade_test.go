@@ -1,41 +1,35 @@
 package chaos_test
 
 import (
-	"path/filepath"
 	"strings"
 	"testing"
 
 	"raftlab/chaos"
 	"raftlab/chaos/mutants"
-	"raftlab/harness/testenv"
+	"raftlab/harness/cluster/virtual"
 )
 
-// variant compiles raftd with a patch. If patch is empty, variant omits the symbol table, so that raftd behaves as usual but has
-// another checksum.
-func variant(t *testing.T, patch string) string {
+// upgradedTo returns a backend whose nodes start with raftd, and get a build with a patch as their upgrade.
+func upgradedTo(t *testing.T, name, patch string) virtual.Programs {
 	t.Helper()
-	root, err := mutants.ModuleRoot(".")
+	changes, err := mutants.ParsePatch(patch)
 	if err != nil {
 		t.Fatal(err)
 	}
-	binary := filepath.Join(t.TempDir(), "raftd")
-	if patch == "" {
-		err = mutants.GoBuild(t.Context(), root, binary, "./node/cmd/raftd", "-ldflags=-s")
-	} else {
-		var m mutants.Mutant
-		if m.Patch, err = mutants.ParsePatch(patch); err == nil {
-			err = m.Build(t.Context(), root, binary)
-		}
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	return binary
+
+	backend := patched(t, mutants.Mutant{ID: name, Patch: changes})
+	backend.OldBinary = raftd(t).Binary
+	return backend
 }
 
 func TestACorrectClusterPassesDuringAnUpgradeAndADowngrade(t *testing.T) {
-	testenv.Long(t)
-	result := judged(t, start(t, variant(t, ""), `seed 1
+	// Other flags of the linker give raftd another checksum, but the same behaviour.
+	backend := inVirtualTime(t, "relinked", func(path string) error {
+		return virtual.Build(t.Context(), path, raftdPackage, "-tags=lab", "-ldflags=-s -w")
+	})
+	backend.OldBinary = raftd(t).Binary
+
+	result := judged(t, virtualTest(t, backend, `seed 1
 at 500ms upgrade all mixed=100ms for 1s
 at 2s upgrade follower to=old for 1s
 end 4s`))
@@ -64,9 +58,8 @@ const newSnapshots = `--- a/node/kv/freeze.go
 `
 
 func TestANodeMayRefuseADowngradeIfItLogsAReason(t *testing.T) {
-	testenv.Long(t)
 	// With a short log, a slow node that still has the old build would get such a snapshot during the upgrade, and could never catch up.
-	result := judged(t, start(t, variant(t, newSnapshots), `seed 1
+	result := judged(t, virtualTest(t, upgradedTo(t, "new-snapshots", newSnapshots), `seed 1
 at 500ms upgrade all mixed=100ms for 1s
 at 4s upgrade follower to=old for 1s
 end 6s`, "--tail-entries", "100000"))
