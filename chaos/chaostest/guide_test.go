@@ -2,26 +2,50 @@ package chaostest_test
 
 import (
 	"os"
+	"os/exec"
+	"path/filepath"
 	"strings"
 	"testing"
 
 	"raftlab/chaos"
 	"raftlab/chaos/chaostest"
-	"raftlab/harness/systems/httpkv"
-	"raftlab/harness/workload"
+	"raftlab/chaos/internal/labtest/effects"
+	"raftlab/harness/cluster/process"
+	"raftlab/harness/testenv"
+	"raftlab/internal/virtual/bubble"
 )
 
-func TestQueuesInMyStore(t *testing.T) {
-	store := &httpkv.System{
-		Binary:    chaostest.Build(t, "raftlab/harness/testdata/kvd"),
-		Args:      []string{"--listen={listen}", "--data={data}", "--primary={first}", "--peer-proxy={proxy}"},
-		Functions: workload.Registers.Functions, // get, put, delete and cas
+// The tests in testdata/guide are those of a user: they want PASS from real processes, which a busy machine may deny. They therefore run in
+// another process, and must pass exactly if their verdict is PASS.
+func TestTheTestsOfTheGuideInjectTheirFaultsIntoRealProcesses(t *testing.T) {
+	testenv.Long(t)
+	t.Parallel()
+	tests := filepath.Join(t.TempDir(), "guide.test")
+	said, err := exec.CommandContext(t.Context(), "go", "test", "-c", "-vet=off", "-o", tests, "./testdata/guide").CombinedOutput()
+	if err != nil {
+		t.Fatalf("%v: %s", err, said)
 	}
-	chaostest.Run(t, chaos.Test{
-		System: store, Nodes: 3,
-		Workload: workload.Queues, // or Locks, Lists, Sets, IDs, Banks
-		Schedule: chaostest.Schedule(t, "at 500ms crash all for 500ms\nend 3s"),
-	})
+
+	const withDisks = "TestDiskFaultsWorkWithoutConfiguration"
+	for _, name := range []string{"TestMyStore", "TestQueuesInMyStore", withDisks} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			if name == withDisks {
+				testenv.Require(t, process.CheckDisks(t.Context(), []string{tests}))
+			}
+
+			out := t.TempDir()
+			test := exec.CommandContext(t.Context(), tests, "-test.v", "-test.run=^"+name+"$")
+			test.Env = append(os.Environ(), bubble.OutVariable+"="+out, chaostest.SeedVariable+"=1")
+			said, err := test.CombinedOutput()
+			t.Logf("%s", said)
+
+			result := effects.Want(t, filepath.Join(out, "latest"))
+			if passed := err == nil; passed != (result.Verdict == chaos.Pass) {
+				t.Errorf("the verdict is %s, but the test has ended with the error %v", result.Verdict, err)
+			}
+		})
+	}
 }
 
 func TestTheCodeInTheGuideCompiles(t *testing.T) {
@@ -30,7 +54,7 @@ func TestTheCodeInTheGuideCompiles(t *testing.T) {
 		t.Fatal(err)
 	}
 	var code string
-	for _, name := range []string{"chaostest_test.go", "guide_test.go", "../../harness/examples/quorum/quorum_test.go"} {
+	for _, name := range []string{"testdata/guide/store_test.go", "testdata/guide/queue_test.go", "../../harness/examples/quorum/quorum_test.go"} {
 		file, err := os.ReadFile(name)
 		if err != nil {
 			t.Fatal(err)

@@ -69,6 +69,7 @@ type invoked struct {
 	code           int
 	stdout, stderr string
 	took           time.Duration
+	dir            string // in which the command ran
 }
 
 func invoke(t *testing.T, env []string, args ...string) invoked {
@@ -84,7 +85,7 @@ func invoke(t *testing.T, env []string, args ...string) invoked {
 	if err != nil && !errors.As(err, &ended) {
 		t.Fatal(err)
 	}
-	return invoked{cmd.ProcessState.ExitCode(), stdout.String(), stderr.String(), time.Since(began)}
+	return invoked{cmd.ProcessState.ExitCode(), stdout.String(), stderr.String(), time.Since(began), cmd.Dir}
 }
 
 // call is invoke without a process, for a command that needs neither another environment nor the programs beside raftlab.

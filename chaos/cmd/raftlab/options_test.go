@@ -14,12 +14,10 @@ import (
 
 func TestTheReportSaysWhichProgramWasTested(t *testing.T) {
 	testenv.Long(t)
-	out := filepath.Join(t.TempDir(), "runs")
-	got := invoke(t, nil, "run", "--schedule", briefSchedule(t), "--nodes", "3", "--backend", "process", "--at-leader", "3", "--out", out)
-	if got.code != chaos.ExitPass {
-		t.Fatalf("raftlab run: exit code %d, want 0:\n%s%s", got.code, got.stdout, got.stderr)
-	}
-	raw, err := os.ReadFile(filepath.Join(out, "latest", "run.json"))
+	t.Parallel()
+	got := invoke(t, nil, "run", "--schedule", briefSchedule(t), "--nodes", "3", "--backend", "process", "--at-leader", "3")
+	wantEffects(t, got)
+	raw, err := os.ReadFile(filepath.Join(got.dir, "runs", "latest", "run.json"))
 	if err != nil {
 		t.Fatal(err)
 	}

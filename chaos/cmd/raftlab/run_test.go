@@ -11,7 +11,9 @@ import (
 	"unicode/utf8"
 
 	"raftlab/chaos"
+	"raftlab/chaos/internal/labtest/effects"
 	"raftlab/chaos/report"
+	"raftlab/chaos/verdict"
 	"raftlab/harness"
 	"raftlab/harness/cluster/docker"
 	"raftlab/harness/systems/raftkv"
@@ -30,17 +32,30 @@ func briefSchedule(t *testing.T) string {
 	return path
 }
 
+// wantEffects checks a run of raftd with real processes or containers, whose verdict depends on the speed of the machine. The exit code and
+// the output must agree with this verdict.
+func wantEffects(t *testing.T, got invoked) {
+	t.Helper()
+	t.Logf("%s%s", got.stdout, got.stderr)
+
+	result := effects.Want(t, filepath.Join(got.dir, "runs", "latest"))
+	if got.code != verdict.ExitCode(result.Verdict) || !strings.Contains(got.stdout, "\n"+string(result.Verdict)+" ") {
+		t.Errorf("the exit code %d or the output does not agree with the verdict %s", got.code, result.Verdict)
+	}
+}
+
 func TestWithoutDockerTheBackendAutoUsesLocalProcesses(t *testing.T) {
 	t.Parallel()
 	got := invoke(t, []string{"DOCKER_HOST=unix:///nonexistent/docker.sock"}, "run", "--schedule", briefSchedule(t), "--nodes", "3")
 	first, rest, _ := strings.Cut(got.stdout, "\n")
-	if got.code != chaos.ExitPass || !strings.HasPrefix(first, "Docker is not running; using local processes.") || !strings.HasPrefix(rest, "run     schedule  seed=5") {
-		t.Fatalf("exit code %d, want 0 and a run with local processes:\n%s%s", got.code, got.stdout, got.stderr)
+	if !strings.HasPrefix(first, "Docker is not running; using local processes.") || !strings.HasPrefix(rest, "run     schedule  seed=5") {
+		t.Fatalf("exit code %d, want a run with local processes:\n%s%s", got.code, got.stdout, got.stderr)
 	}
+	wantEffects(t, got)
 	for _, want := range []string{
 		"  process\n", "fault #1 partition leader: ", "healed #1 partition leader; verified: ", "leader n", "healed: all 3 nodes",
-		"clients ", " ok, ", "leaders 2 elections; ", "checks  ", " passed", "PASS ",
-		"\nreport  runs/", "\nrepeat  " + lab + " run --schedule ", "--seed 5 ", " and 1 fault\n",
+		"clients ", " ok, ", "\nleaders ", " elections; ", "checks  ", " passed",
+		"\nreport  runs/", "\nrepeat  " + lab + " run --schedule ", "--seed 5 ",
 	} {
 		if !strings.Contains(rest, want) {
 			t.Errorf("%q is missing in\n%s", want, rest)
@@ -51,6 +66,7 @@ func TestWithoutDockerTheBackendAutoUsesLocalProcesses(t *testing.T) {
 // Without a container engine or image, the test expects an error of raftlab. With RAFTLAB_REQUIRE_DOCKER, the test then fails.
 func TestAShortScheduleRunsInContainers(t *testing.T) {
 	testenv.Long(t)
+	t.Parallel()
 	_, missing := docker.FindImage(t.Context(), raftkv.DefaultImage)
 	if missing != nil && os.Getenv("RAFTLAB_REQUIRE_DOCKER") != "" {
 		t.Fatal("RAFTLAB_REQUIRE_DOCKER is set: ", missing)
@@ -61,8 +77,10 @@ func TestAShortScheduleRunsInContainers(t *testing.T) {
 		if got.code != chaos.ExitEnvironment || !strings.Contains(got.stderr, missing.Error()) {
 			t.Errorf("exit %d: %q, want %q", got.code, got.stderr, missing)
 		}
-	case got.code != chaos.ExitPass || !strings.Contains(got.stdout, " packets dropped by 4 rules"):
-		t.Errorf("exit code %d, want 0 and the text ` packets dropped by 4 rules`:\n%s%s", got.code, got.stdout, got.stderr)
+	case !strings.Contains(got.stdout, " packets dropped by 4 rules"):
+		t.Errorf("exit code %d, want the text ` packets dropped by 4 rules`:\n%s%s", got.code, got.stdout, got.stderr)
+	default:
+		wantEffects(t, got)
 	}
 }
 
@@ -172,6 +190,7 @@ func TestDoctorExits3IfContainersCannotRun(t *testing.T) {
 
 func TestARunWithAPythonClientGetsAVerdict(t *testing.T) {
 	testenv.Long(t)
+	t.Parallel()
 	_, err := exec.LookPath("python3")
 	testenv.Require(t, err)
 	client, err := filepath.Abs("../../../harness/examples/clients/client.py")
@@ -179,13 +198,12 @@ func TestARunWithAPythonClientGetsAVerdict(t *testing.T) {
 		t.Fatal(err)
 	}
 	got := invoke(t, nil, "run", "--schedule", briefSchedule(t), "--nodes", "3", "--backend", "process", "--client", client)
-	if got.code != chaos.ExitPass || !strings.Contains(got.stdout, "\nPASS    ") {
-		t.Errorf("exit code %d, want 0 and the verdict PASS:\n%s%s", got.code, got.stdout, got.stderr)
-	}
+	wantEffects(t, got)
 }
 
 func TestTheErrorBlamesABrokenClientProgramNotTheSystem(t *testing.T) {
 	testenv.Long(t)
+	t.Parallel()
 	got := invoke(t, nil, "run", "--schedule", briefSchedule(t), "--nodes", "3", "--backend", "process", "--client", "sh -c 'exit 3'")
 	want := "the client program does not work: the client program ended with exit status "
 	if got.code != chaos.ExitEnvironment || !strings.Contains(got.stderr, want) || strings.Count(got.stderr, "\n") != 1 {

@@ -11,6 +11,19 @@ import (
 	"raftlab/harness/testenv"
 )
 
+func TestARunThatPassesSaysSoAndExits0(t *testing.T) {
+	testenv.Long(t)
+
+	var said strings.Builder
+	code := run([]string{"run", "--schedule", briefSchedule(t), "--backend", "virtual", "--nodes", "3", "--at-leader", "3", "--out", t.TempDir()}, &said, &said)
+
+	for _, want := range []string{"leaders 2 elections; ", "\nPASS    ", " and 1 fault\n"} {
+		if code != chaos.ExitPass || !strings.Contains(said.String(), want) {
+			t.Errorf("want exit code 0 and %q, got %d:\n%s", want, code, &said)
+		}
+	}
+}
+
 func TestAFailureInVirtualTimeRepeatsExactly(t *testing.T) {
 	testenv.Long(t)
 	dir := t.TempDir()
