@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -39,12 +40,15 @@ func built(t *testing.T, pkg string) string {
 	return path
 }
 
+// projects counts the projects of this program, so that each has its own name.
+var projects atomic.Int32
+
 // optionsOf writes a compose file, in which IMAGE stands for a new image with the witness and the agent.
 func optionsOf(t *testing.T, text string, nodes ...string) compose.Options {
 	t.Helper()
 	testenv.Long(t)
 	testenv.Require(t, docker.Available(t.Context()))
-	id := fmt.Sprintf("targets-%d-%d", os.Getpid(), time.Now().UnixMilli()%1e6)
+	id := fmt.Sprintf("targets-%d-%d", os.Getpid(), projects.Add(1))
 	o := compose.Options{File: filepath.Join(t.TempDir(), "docker-compose.yml"), Nodes: nodes, RunID: id, AgentImage: "raftlab-test/witness:" + id}
 	programs := map[string]string{"/witness": built(t, "./testdata/witness"), "/raftlab-agent": built(t, "raftlab/chaos/agent")}
 	err := cmp.Or(docker.BuildImage(t.Context(), o.AgentImage, "/witness", programs),
@@ -130,56 +134,113 @@ func (c containers) startTimes(t *testing.T, names []string) []string {
 	return strings.Fields(engine(t, args...))
 }
 
-// logs reports whether a container logs the text between a time and a few seconds from now.
-func (c containers) logs(t *testing.T, name, text string, since time.Time) bool {
+// seenWithin is the deadline for a witness on a busy machine.
+const seenWithin = 30 * time.Second
+
+// blind waits until each of these containers has logged the text since a time, and returns those that have not by the deadline.
+func (c containers) blind(t *testing.T, names []string, text string, since time.Time) []string {
 	t.Helper()
-	deadline := time.After(5 * time.Second)
-	for !strings.Contains(engine(t, "logs", "--since", since.Format(time.RFC3339Nano), c[name]), "saw "+text) {
+	sees := func(name string) bool {
+		return strings.Contains(engine(t, "logs", "--since", since.Format(time.RFC3339Nano), c[name]), "saw "+text)
+	}
+
+	names = slices.DeleteFunc(slices.Clone(names), sees)
+	for deadline := time.After(seenWithin); len(names) > 0; names = slices.DeleteFunc(names, sees) {
 		select {
 		case <-deadline:
-			return false
+			return names
 		case <-time.After(200 * time.Millisecond):
 		}
 	}
-	return true
+	return nil
 }
 
-// try injects the fault of a row at all its targets at once, and returns what is missing. A busy machine stalls the witnesses too, so
-// only virtual time shows that the other nodes see nothing.
-func (k kept) try(t *testing.T, ids containers, r row, targets []string, lasts time.Duration) string {
+const (
+	// A fault that its targets notice while it is in force lasts heldMin, and then until they have.
+	heldMin = 1200 * time.Millisecond
+	// heldBlindly is the time of the other faults. A witness needs 0.8 s of it.
+	heldBlindly = 3 * time.Second
+)
+
+// inject runs a test with the fault of a row. It returns the result, and the witnesses that have not seen the fault.
+func (k kept) inject(t *testing.T, ids containers, r row, targets []string) (result chaos.Result, blind []string) {
 	t.Helper()
-	all := append(slices.Clone(targets), spared)
-	before := ids.startTimes(t, all)
-	run, began := test(t, k, r.at(targets...), lasts), time.Now()
-	run.WarmUp = 300 * time.Millisecond
+	see, _ := r.witnessesOf(targets)
+	seenInForce := !r.late && !r.restarts
+
+	lasts := heldBlindly
+	if seenInForce {
+		lasts = 2 * seenWithin
+	}
+	run := test(t, k, r.at(targets...), lasts)
+	run.WarmUp = time.Second // so that no witness still waits for an answer that the previous fault has swallowed
+	begun := make(chan time.Time, 1)
 	run.Say = func(line string) {
-		if strings.Contains(line, "fault #1 "+string(r.kind())) {
-			began = time.Now()
+		if strings.Contains(line, "fault #1 "+string(r.kind())) && len(begun) == 0 {
+			begun <- time.Now()
 		}
 	}
-	result, err := run.Run(t.Context())
+
+	ctx, heal := context.WithCancel(t.Context())
+	ended := make(chan struct{})
+	defer func() {
+		heal()
+		<-ended
+	}()
+	var err error
+	go func() {
+		defer close(ended)
+		result, err = run.Run(ctx)
+	}()
+
+	var began time.Time
+	select {
+	case began = <-begun:
+	case <-ended:
+		t.Fatalf("the fault has not begun (error %v): %s", err, result.Reason)
+	}
+
+	if seenInForce {
+		<-time.After(heldMin)
+		blind = ids.blind(t, see, r.sees, began)
+		heal()
+	}
+	<-ended
 	if err != nil {
 		t.Fatal(err)
 	}
-	lacks := unproven(r, result, targets)
-	if lacks != "" {
-		defer k.cluster.Recover(t.Context(), all) // a heal that has failed must not fail the next rows too
+	if !seenInForce {
+		blind = ids.blind(t, see, r.sees, began)
+	}
+	return result, blind
+}
+
+// wantEffect injects the fault of a row at all its targets at once. A busy machine stalls the witnesses too, so only virtual time shows that
+// the other nodes see nothing.
+func (k kept) wantEffect(t *testing.T, ids containers, r row, targets []string) {
+	t.Helper()
+	all := append(slices.Clone(targets), spared)
+	before := ids.startTimes(t, all)
+
+	result, blind := k.inject(t, ids, r, targets)
+
+	if len(blind) > 0 {
+		t.Errorf("%v did not see %s", blind, r.sees)
 	}
 	for n, after := range ids.startTimes(t, all) {
 		if (after != before[n]) != (r.restarts && all[n] != spared) {
-			lacks += fmt.Sprintf("\nthe container of %s had started at %s, and now at %s", all[n], before[n], after)
+			t.Errorf("the container of %s had started at %s, and now at %s", all[n], before[n], after)
 		}
 	}
-	see, _ := r.witnessesOf(targets)
-	for _, name := range see {
-		if !ids.logs(t, name, r.sees, began) {
-			lacks += fmt.Sprintf("\n%s did not see %s", name, r.sees)
-		}
+	lacks := unproven(r, result, targets)
+	if lacks != "" {
+		t.Error(lacks)
+		k.cluster.Recover(t.Context(), all) // a heal that has failed must not fail the next rows too
 	}
-	return lacks
 }
 
 func TestInContainersEachFaultReachesEachKindOfTargetOrIsRefused(t *testing.T) {
+	t.Parallel()
 	o := optionsOf(t, project, "db", "api", "hub")
 	o.Disks = true
 	k := keep(t, o)
@@ -203,14 +264,7 @@ func TestInContainersEachFaultReachesEachKindOfTargetOrIsRefused(t *testing.T) {
 			if r.atService != "" || r.only != "" {
 				targets = targets[:2]
 			}
-			lacks := k.try(t, ids, r, targets, 1200*time.Millisecond)
-			for lasts := 3 * time.Second; lacks != "" && lasts <= 12*time.Second; lasts *= 2 {
-				t.Logf("the machine may have been too slow, so the fault is repeated for %v: %s", lasts, lacks)
-				lacks = k.try(t, ids, r, targets, lasts)
-			}
-			if lacks != "" {
-				t.Error(lacks)
-			}
+			k.wantEffect(t, ids, r, targets)
 		})
 	}
 }

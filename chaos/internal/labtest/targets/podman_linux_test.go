@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"raftlab/chaos"
+	"raftlab/chaos/internal/labtest/effects"
 	"raftlab/harness/cluster/compose"
 	"raftlab/harness/cluster/docker"
 	"raftlab/harness/testenv"
@@ -77,8 +78,12 @@ func TestARunWithPodmanCleansUpAndGetsItsVerdict(t *testing.T) {
 	run := test(t, compose.Backend{Options: o}, "partition a", 3*time.Second)
 	run.StartTimeout = 3 * time.Minute
 	result, err := run.Run(t.Context())
-	if err != nil || result.Verdict != chaos.Pass || checkOf(result, "nothing left behind").Verdict != chaos.Pass {
-		t.Errorf("got %s (error %v): %s", result.Verdict, err, result.Reason)
+	if err != nil {
+		t.Fatal(err)
+	}
+	effects.Want(t, result.Dir)
+	if c := checkOf(result, "nothing left behind"); c.Verdict != chaos.Pass {
+		t.Errorf("got %+v", c)
 	}
 	if left := podman("ps", "--all", "--format", "{{.Names}}"); left != "" {
 		t.Errorf("these containers remain: %s", left)

@@ -21,6 +21,7 @@ services:
 `
 
 func TestTheServicesOfAnApplicationAreTreatedAsDockerTreatsThem(t *testing.T) {
+	t.Parallel()
 	o := optionsOf(t, application, "db")
 	o.Disks = true
 	k := keep(t, o)
@@ -58,6 +59,7 @@ func TestTheServicesOfAnApplicationAreTreatedAsDockerTreatsThem(t *testing.T) {
 // Compose 5 creates the container of a pre_start hook with the labels and the volumes of its service. The test does so too, because older
 // versions have no hooks.
 func TestTheContainerOfAHookIsNoNode(t *testing.T) {
+	t.Parallel()
 	o := optionsOf(t, "")
 	a := docker.Adoption{Project: docker.ProjectName(o.RunID), Services: []string{"db"}, Port: 8000, RunID: o.RunID, AgentImage: o.AgentImage}
 	t.Cleanup(func() { docker.Sweep(context.Background(), o.RunID) })

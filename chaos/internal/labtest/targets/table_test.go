@@ -34,6 +34,7 @@ type row struct {
 	fault    string // without a target
 	sees     string // what each target logs
 	restarts bool
+	late     bool   // the targets notice the fault only when it ends
 	around   bool   // the other nodes see the fault, but not its targets
 	only     string // the only target that the fault accepts, if it accepts no names
 
@@ -45,7 +46,7 @@ var table = []row{
 	{fault: "crash signal=TERM", sees: "the signal terminated", restarts: true},
 	{fault: "crash after=write", sees: start, restarts: true, atService: needsNode},
 	{fault: "rolling", sees: start, restarts: true, atService: needsNode},
-	{fault: "pause", sees: "a stall"},
+	{fault: "pause", sees: "a stall", late: true},
 	{fault: "cpu cpus=0.01", sees: "a limit of its CPU", inVirtualTime: cannot},
 	{fault: "memory spare=8MiB", sees: "a limit of its memory", restarts: true, atService: needsNode, inVirtualTime: cannot},
 	{fault: "upgrade", sees: start, restarts: true, atService: needsNode, inContainers: cannot},
@@ -63,14 +64,14 @@ var table = []row{
 	{fault: "reorder reorder=50% delay=120ms", sees: "a late datagram from hub", inVirtualTime: cannot},
 	{fault: "duplicate", sees: "a duplicate from hub", inVirtualTime: cannot},
 	{fault: "dns answer=nxdomain name=hub", sees: "no address of hub", inVirtualTime: "name servers"},
-	{fault: "client-cut", sees: "a time without clients", atService: needsNode},
-	{fault: "idle", sees: "a time without clients", only: "all"},
+	{fault: "client-cut", sees: "a time without clients", late: true, atService: needsNode},
+	{fault: "idle", sees: "a time without clients", late: true, only: "all"},
 
 	{fault: "power-cut", sees: "lost writes", restarts: true, atService: needsNode},
 	{fault: "disk-full", sees: "a full disk", atService: needsNode},
 	{fault: "disk-error", sees: "an error of its disk", atService: needsNode},
 	{fault: "disk-slow delay=250ms", sees: "a slow fsync", atService: needsNode},
-	{fault: "disk-hang", sees: "a hanging fsync", atService: needsNode},
+	{fault: "disk-hang", sees: "a hanging fsync", late: true, atService: needsNode},
 	{fault: "bit-flip file=fixed", sees: "a changed byte", restarts: true, atService: needsNode},
 	{fault: "cut-tail file=fixed", sees: "a short file", restarts: true, atService: needsNode},
 	{fault: "old-copy file=synced age=600ms", sees: "an old file", restarts: true, atService: needsNode},

@@ -89,6 +89,7 @@ func refusalAtService(t *testing.T, raftlab, text string) error {
 
 func TestInVirtualTimeEachFaultReachesEachKindOfTargetOrIsRefused(t *testing.T) {
 	testenv.Long(t)
+	t.Parallel() // computes while the tests with containers wait
 	raftlab, current, old := built(t, "raftlab/chaos/cmd/raftlab"), filepath.Join(t.TempDir(), "new"), filepath.Join(t.TempDir(), "old")
 	err := errors.Join(virtual.Build(t.Context(), current, "./testdata/witness"), virtual.Build(t.Context(), old, "./testdata/witness", "-tags", "old"))
 	if err != nil {
