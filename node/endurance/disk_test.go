@@ -20,6 +20,7 @@ import (
 // when its disk has room again.
 func TestAFullDiskDoesNotStopTheCluster(t *testing.T) {
 	testenv.Long(t)
+	t.Parallel()
 	if kind := os.Getenv("RAFTLAB_BACKEND"); kind != "" && kind != "process" {
 		t.Skip("this test works only with nodes that run as processes: unset RAFTLAB_BACKEND")
 	}

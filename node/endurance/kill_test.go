@@ -33,6 +33,7 @@ func amount(t *testing.T, name string, short int) int {
 // killed again while they start.
 func TestKilledNodesLoseNoAcknowledgedWrite(t *testing.T) {
 	testenv.Long(t)
+	t.Parallel()
 	rounds := amount(t, "RAFTLAB_ROUNDS", 3)
 	w := start(t, config{nodes: 3, clients: 8, rate: 800})
 	random := rand.New(rand.NewPCG(w.seed, 1))

@@ -67,6 +67,7 @@ func (w *cluster) awaitAgreement(address string, in bool) {
 
 func TestAClusterGrowsAndShrinksUnderLoad(t *testing.T) {
 	testenv.Long(t)
+	t.Parallel()
 	w := start(t, config{nodes: 1, clients: 8, rate: 400})
 	w.awaitServed(20)
 	for _, size := range []int{5, 3, 5} {
@@ -82,6 +83,7 @@ func TestAClusterGrowsAndShrinksUnderLoad(t *testing.T) {
 
 func TestEveryNodeIsReplacedUnderLoad(t *testing.T) {
 	testenv.Long(t)
+	t.Parallel()
 	w := start(t, config{nodes: 3, clients: 8, rate: 400})
 	w.awaitServed(20)
 	leaders := 0

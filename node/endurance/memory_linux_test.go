@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"net"
 	"net/http"
 	"os"
@@ -139,7 +140,7 @@ func transaction(prefix, operation, fields string) string {
 }
 
 func startLimited(t *testing.T, megabytes int) *limited {
-	c := &limited{t: t, name: fmt.Sprintf("raftlab-memory-%x", seed(t)), megabytes: megabytes, client: &http.Client{Transport: &http.Transport{}, Timeout: time.Minute}}
+	c := &limited{t: t, name: fmt.Sprintf("raftlab-memory-%x", rand.Uint32()), megabytes: megabytes, client: &http.Client{Transport: &http.Transport{}, Timeout: time.Minute}}
 	t.Cleanup(c.client.CloseIdleConnections)
 	if err := os.WriteFile(filepath.Join(filepath.Dir(raftd), "Dockerfile"), []byte("FROM scratch\nCOPY raftd /\nVOLUME /data\nENTRYPOINT [\"/raftd\"]\n"), 0o644); err != nil {
 		t.Fatal(err)

@@ -105,24 +105,35 @@ func TestTheProgramKnowsTheEndpointsOfAllNodesThatRun(t *testing.T) {
 
 func TestASlowLookupOfOneAddressDelaysNoOperationOnOtherNodes(t *testing.T) {
 	s, do := dial(t, `while read -r line; do echo '{"id":1,"outcome":"ok"}'; done`, nil)
+
+	// The second lookup hangs until the end of the test, so an operation that waited for it would time out.
 	lookups := 0 // needs no lock, because lookups never run at the same time
-	client, _ := s.Dial("db2", func(ctx context.Context) (string, error) {
-		if lookups++; lookups > 1 {
-			<-ctx.Done()
+	hanging := make(chan struct{})
+	client, _ := s.Dial("db2", func(context.Context) (string, error) {
+		lookups++
+		if lookups == 2 {
+			close(hanging)
+			<-t.Context().Done()
 		}
-		return "db2:5432", ctx.Err()
+		return "db2:5432", nil
 	})
 	defer client.Close()
-	op := linearizability.Operation{ID: 1, Kind: linearizability.Put, Key: "k"}
-	do(op) // the measured operations need no start of the program and no first lookup
-	began := time.Now()
-	for range 20 {
-		if r := do(op); r.Outcome != linearizability.OK {
+
+	put := func() {
+		r := do(linearizability.Operation{ID: 1, Kind: linearizability.Put, Key: "k"})
+		if r.Outcome != linearizability.OK {
 			t.Fatalf("an operation on db1 returned %+v, want the outcome ok", r)
 		}
 	}
-	if took := time.Since(began); took > 2*time.Second {
-		t.Errorf("20 operations on db1 took %v while the lookup of db2 hung, want at most 2 s", took)
+	put() // waits for the first lookup
+	put() // begins the second one
+	select {
+	case <-hanging:
+	case <-time.After(time.Minute):
+		t.Fatal("the address of db2 was not looked up again")
+	}
+	for range 20 {
+		put()
 	}
 }
 
