@@ -137,26 +137,34 @@ func (c containers) startTimes(t *testing.T, names []string) []string {
 // seenWithin is the deadline for a witness on a busy machine.
 const seenWithin = 30 * time.Second
 
-// blind waits until each of these containers has logged the text since a time, and returns those that have not by the deadline.
+// lacking waits until a condition holds for each name, and returns the names for which it does not by the deadline.
+func lacking(names []string, holds func(name string) bool) []string {
+	names = slices.DeleteFunc(slices.Clone(names), holds)
+	for deadline := time.Now().Add(seenWithin); len(names) > 0 && time.Now().Before(deadline); {
+		<-time.After(200 * time.Millisecond)
+		names = slices.DeleteFunc(names, holds)
+	}
+	return names
+}
+
+// blind returns those of the containers that do not log the text between a time and the deadline.
 func (c containers) blind(t *testing.T, names []string, text string, since time.Time) []string {
 	t.Helper()
-	sees := func(name string) bool {
+	return lacking(names, func(name string) bool {
 		return strings.Contains(engine(t, "logs", "--since", since.Format(time.RFC3339Nano), c[name]), "saw "+text)
-	}
+	})
+}
 
-	names = slices.DeleteFunc(slices.Clone(names), sees)
-	for deadline := time.After(seenWithin); len(names) > 0; names = slices.DeleteFunc(names, sees) {
-		select {
-		case <-deadline:
-			return names
-		case <-time.After(200 * time.Millisecond):
-		}
-	}
-	return nil
+// surviving returns those of the containers that have not ended by the deadline.
+func (c containers) surviving(t *testing.T, names []string) []string {
+	t.Helper()
+	return lacking(names, func(name string) bool {
+		return strings.TrimSpace(engine(t, "inspect", "--format", "{{.State.Running}}", c[name])) == "false"
+	})
 }
 
 const (
-	// A fault that its targets notice while it is in force lasts heldMin, and then until they have.
+	// A fault that its targets notice while it is in force lasts heldMin, and then until they have. One that ends them lasts until then.
 	heldMin = 1200 * time.Millisecond
 	// heldBlindly is the time of the other faults. A witness needs 0.8 s of it.
 	heldBlindly = 3 * time.Second
@@ -169,8 +177,8 @@ func (k kept) inject(t *testing.T, ids containers, r row, targets []string) (res
 	seenInForce := !r.late && !r.restarts
 
 	lasts := heldBlindly
-	if seenInForce {
-		lasts = 2 * seenWithin
+	if seenInForce || r.ends {
+		lasts = 3 * seenWithin
 	}
 	run := test(t, k, r.at(targets...), lasts)
 	run.WarmUp = time.Second // so that no witness still waits for an answer that the previous fault has swallowed
@@ -203,6 +211,11 @@ func (k kept) inject(t *testing.T, ids containers, r row, targets []string) (res
 	if seenInForce {
 		<-time.After(heldMin)
 		blind = ids.blind(t, see, r.sees, began)
+		heal()
+	} else if r.ends {
+		if left := ids.surviving(t, targets); len(left) > 0 {
+			t.Errorf("%v did not end during the fault", left)
+		}
 		heal()
 	}
 	<-ended

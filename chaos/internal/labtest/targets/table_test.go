@@ -34,6 +34,7 @@ type row struct {
 	fault    string // without a target
 	sees     string // what each target logs
 	restarts bool
+	ends     bool   // the targets end at a time that the lab does not choose
 	late     bool   // the targets notice the fault only when it ends
 	around   bool   // the other nodes see the fault, but not its targets
 	only     string // the only target that the fault accepts, if it accepts no names
@@ -44,11 +45,11 @@ type row struct {
 var table = []row{
 	{fault: "crash", sees: start, restarts: true},
 	{fault: "crash signal=TERM", sees: "the signal terminated", restarts: true},
-	{fault: "crash after=write", sees: start, restarts: true, atService: needsNode},
+	{fault: "crash after=write", sees: start, restarts: true, ends: true, atService: needsNode},
 	{fault: "rolling", sees: start, restarts: true, atService: needsNode},
 	{fault: "pause", sees: "a stall", late: true},
 	{fault: "cpu cpus=0.01", sees: "a limit of its CPU", inVirtualTime: cannot},
-	{fault: "memory spare=8MiB", sees: "a limit of its memory", restarts: true, atService: needsNode, inVirtualTime: cannot},
+	{fault: "memory spare=8MiB", sees: "a limit of its memory", restarts: true, ends: true, atService: needsNode, inVirtualTime: cannot},
 	{fault: "upgrade", sees: start, restarts: true, atService: needsNode, inContainers: cannot},
 
 	{fault: "partition", sees: "silence from hub"},
