@@ -119,7 +119,7 @@ func start(t *testing.T, c config) *cluster {
 }
 
 func (w *cluster) run(nodes int) (backend, error) {
-	ctx := within(w.t, 90*time.Second)
+	ctx := patient(w.t)
 	switch kind := os.Getenv("RAFTLAB_BACKEND"); kind {
 	case "", "process":
 		return process.Start(ctx, w.system, process.Options{Nodes: nodes, Dir: w.dir})
@@ -150,6 +150,11 @@ func seed(t *testing.T) uint64 {
 	return n
 }
 
+// patience is the deadline of each step. It ends a test that hangs, and is no claim about speed.
+const patience = 2 * time.Minute
+
+func patient(t *testing.T) context.Context { return within(t, patience) }
+
 func within(t *testing.T, d time.Duration) context.Context {
 	ctx, cancel := context.WithTimeout(t.Context(), d)
 	t.Cleanup(cancel)
@@ -167,7 +172,7 @@ func (w *cluster) must(err error) {
 func (w *cluster) awaitServed(n int) {
 	w.t.Helper()
 	before := w.load.Counts().Total.OK
-	w.eventually(20*time.Second, func() (bool, string) {
+	w.eventually(patience, func() (bool, string) {
 		now := w.load.Counts().Total.OK
 		return now >= before+n, fmt.Sprintf("%d of %d operations succeeded", now-before, n)
 	})
@@ -192,11 +197,11 @@ func (w *cluster) eventually(limit time.Duration, done func() (bool, string)) {
 func (w *cluster) settle() (linearizability.Counts, harness.Observed) {
 	w.t.Helper()
 	w.must(w.load.Stop())
-	statuses, err := harness.AwaitConverged(within(w.t, 30*time.Second), w, w.system)
+	statuses, err := harness.AwaitConverged(patient(w.t), w, w.system)
 	w.must(err)
-	_, err = harness.ReadAll(within(w.t, 30*time.Second), w, w.system, w.recorder, w.generator, 1000, time.Second, 30*time.Second)
+	_, err = harness.ReadAll(patient(w.t), w, w.system, w.recorder, w.generator, 1000, time.Second, patience)
 	w.must(err)
-	logs, failed, err := harness.ReadLogs(within(w.t, 30*time.Second), w, w.system)
+	logs, failed, err := harness.ReadLogs(patient(w.t), w, w.system)
 	if err != nil && !errors.Is(err, harness.ErrUnsupported) || len(failed) > 0 {
 		w.t.Fatalf("cannot read the logs of all nodes: %v %v", err, failed)
 	}

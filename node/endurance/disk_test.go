@@ -20,7 +20,6 @@ import (
 // when its disk has room again.
 func TestAFullDiskDoesNotStopTheCluster(t *testing.T) {
 	testenv.Long(t)
-	t.Parallel()
 	if kind := os.Getenv("RAFTLAB_BACKEND"); kind != "" && kind != "process" {
 		t.Skip("this test works only with nodes that run as processes: unset RAFTLAB_BACKEND")
 	}
@@ -32,7 +31,7 @@ func TestAFullDiskDoesNotStopTheCluster(t *testing.T) {
 	}
 	w := start(t, config{nodes: 3, clients: 8, rate: 400, dir: dir})
 	w.awaitServed(50)
-	leader, _, err := harness.AwaitLeader(within(t, 10*time.Second), w, w.system)
+	leader, _, err := harness.AwaitLeader(patient(t), w, w.system)
 	w.must(err)
 	var follower string
 	for _, node := range harness.Names(w) {
@@ -53,22 +52,22 @@ func (w *cluster) fill(node, disk string) {
 	written := exhaust(w.t, filepath.Join(disk, "ballast"))
 	before := w.status(node).Applied
 	// The log allocates disk space in advance. The node notices the full disk only when the log has used up this space.
-	w.eventually(30*time.Second, func() (bool, string) {
+	w.eventually(patience, func() (bool, string) {
 		w.put("big", make([]byte, 512<<10))
 		failed := w.metric(node, "raft_disk_failed")
 		return failed == 1, fmt.Sprintf("%s does not report that its disk is full", node)
 	})
 	w.awaitServed(100)
-	leader, _, err := harness.AwaitLeader(within(w.t, 10*time.Second), w, w.system)
+	leader, _, err := harness.AwaitLeader(patient(w.t), w, w.system)
 	w.must(err)
 	w.t.Logf("filled the disk of %s with %d KiB at applied index %d; the leader is now %s; clients were served within %v", node, written>>10, before, leader, time.Since(began).Round(time.Millisecond))
 	w.must(os.Remove(filepath.Join(disk, "ballast")))
 	began = time.Now()
-	w.eventually(20*time.Second, func() (bool, string) {
+	w.eventually(patience, func() (bool, string) {
 		return w.metric(node, "raft_disk_failed") == 0, node + " still reports a full disk"
 	})
 	target := w.status(leader).Applied
-	w.eventually(20*time.Second, func() (bool, string) {
+	w.eventually(patience, func() (bool, string) {
 		now := w.status(node).Applied
 		return now >= target, fmt.Sprintf("%s has applied %d of %d entries", node, now, target)
 	})

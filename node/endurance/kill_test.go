@@ -33,7 +33,6 @@ func amount(t *testing.T, name string, short int) int {
 // killed again while they start.
 func TestKilledNodesLoseNoAcknowledgedWrite(t *testing.T) {
 	testenv.Long(t)
-	t.Parallel()
 	rounds := amount(t, "RAFTLAB_ROUNDS", 3)
 	w := start(t, config{nodes: 3, clients: 8, rate: 800})
 	random := rand.New(rand.NewPCG(w.seed, 1))
@@ -45,11 +44,11 @@ func TestKilledNodesLoseNoAcknowledgedWrite(t *testing.T) {
 		<-time.After(time.Duration(random.Int64N(int64(100 * time.Millisecond))))
 		victims := w.victims(random)
 		for _, node := range victims {
-			w.must(w.Kill(within(t, 10*time.Second), node, syscall.SIGKILL))
+			w.must(w.Kill(patient(t), node, syscall.SIGKILL))
 		}
 		<-time.After(time.Duration(random.Int64N(int64(100 * time.Millisecond))))
 		for _, node := range victims {
-			w.must(w.Start(within(t, 10*time.Second), node))
+			w.must(w.Start(patient(t), node))
 		}
 		killed += len(victims)
 		if len(victims) == len(w.Nodes()) {
@@ -85,7 +84,7 @@ func TestANodeThatMissedManyEntriesCatchesUpBySnapshot(t *testing.T) {
 	w := start(t, config{nodes: 3, clients: 64, rate: 1e6, keys: 64, timeout: 5 * time.Second, functions: []linearizability.Kind{linearizability.Put},
 		args: []string{"--snapshot-entries", fmt.Sprint(keep), "--tail-entries", fmt.Sprint(keep / 10)}})
 	w.awaitServed(20)
-	leader, _, err := harness.AwaitLeader(within(t, 10*time.Second), w, w.system)
+	leader, _, err := harness.AwaitLeader(patient(t), w, w.system)
 	w.must(err)
 	var away string
 	for _, node := range harness.Names(w) {
@@ -94,16 +93,16 @@ func TestANodeThatMissedManyEntriesCatchesUpBySnapshot(t *testing.T) {
 		}
 	}
 	last := w.status(away).Applied
-	w.must(w.Kill(within(t, 10*time.Second), away, syscall.SIGKILL))
+	w.must(w.Kill(patient(t), away, syscall.SIGKILL))
 	began := time.Now()
 	w.eventually(5*time.Minute, func() (bool, string) {
 		now := w.status(leader).Applied
 		return now >= last+uint64(entries), fmt.Sprintf("since the kill, the leader has applied %d of %d entries", now-min(last, now), entries)
 	})
 	missed, took := w.status(leader).Applied-last, time.Since(began)
-	w.must(w.Start(within(t, 10*time.Second), away))
+	w.must(w.Start(patient(t), away))
 	began = time.Now()
-	w.eventually(60*time.Second, func() (bool, string) {
+	w.eventually(patience, func() (bool, string) {
 		now := w.status(away).Applied
 		return now >= last+missed, fmt.Sprintf("%s has applied %d of %d entries", away, now, last+missed)
 	})

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"slices"
 	"testing"
-	"time"
 
 	"raftlab/harness"
 	"raftlab/harness/testenv"
@@ -14,7 +13,7 @@ import (
 func (w *cluster) grow(n int) {
 	w.t.Helper()
 	for len(w.Nodes()) < n {
-		added, err := harness.Grow(within(w.t, 20*time.Second), w, w.system)
+		added, err := harness.Grow(patient(w.t), w, w.system)
 		w.must(err)
 		w.awaitAgreement(added.Address, true)
 		w.awaitServed(20)
@@ -25,7 +24,7 @@ func (w *cluster) grow(n int) {
 func (w *cluster) shrink(n int) {
 	w.t.Helper()
 	for leader := true; len(w.Nodes()) > n; leader = false {
-		led, _, err := harness.AwaitLeader(within(w.t, 10*time.Second), w, w.system)
+		led, _, err := harness.AwaitLeader(patient(w.t), w, w.system)
 		w.must(err)
 		node := led
 		for _, other := range harness.Names(w) {
@@ -41,7 +40,7 @@ func (w *cluster) remove(node string) {
 	w.t.Helper()
 	i := slices.IndexFunc(w.Nodes(), func(p harness.Node) bool { return p.Name == node })
 	removed := w.Nodes()[i]
-	w.must(harness.Shrink(within(w.t, 20*time.Second), w, w.system, removed))
+	w.must(harness.Shrink(patient(w.t), w, w.system, removed))
 	w.awaitAgreement(removed.Address, false)
 	w.awaitServed(20)
 }
@@ -50,7 +49,7 @@ func (w *cluster) remove(node string) {
 // `address` must be in this configuration; otherwise it must not.
 func (w *cluster) awaitAgreement(address string, in bool) {
 	w.t.Helper()
-	w.eventually(10*time.Second, func() (bool, string) {
+	w.eventually(patience, func() (bool, string) {
 		reported, failed, err := harness.Configurations(w.t.Context(), w, w.system)
 		w.must(err)
 		if len(failed) > 0 {
@@ -67,7 +66,6 @@ func (w *cluster) awaitAgreement(address string, in bool) {
 
 func TestAClusterGrowsAndShrinksUnderLoad(t *testing.T) {
 	testenv.Long(t)
-	t.Parallel()
 	w := start(t, config{nodes: 1, clients: 8, rate: 400})
 	w.awaitServed(20)
 	for _, size := range []int{5, 3, 5} {
@@ -83,12 +81,11 @@ func TestAClusterGrowsAndShrinksUnderLoad(t *testing.T) {
 
 func TestEveryNodeIsReplacedUnderLoad(t *testing.T) {
 	testenv.Long(t)
-	t.Parallel()
 	w := start(t, config{nodes: 3, clients: 8, rate: 400})
 	w.awaitServed(20)
 	leaders := 0
 	for _, old := range harness.Names(w) {
-		led, _, err := harness.AwaitLeader(within(t, 10*time.Second), w, w.system)
+		led, _, err := harness.AwaitLeader(patient(t), w, w.system)
 		w.must(err)
 		if led == old {
 			leaders++

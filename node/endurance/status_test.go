@@ -15,7 +15,7 @@ import (
 func (w *cluster) status(node string) harness.Status {
 	w.t.Helper()
 	var status harness.Status
-	w.eventually(10*time.Second, func() (bool, string) {
+	w.eventually(patience, func() (bool, string) {
 		endpoint, err := w.Endpoint(w.t.Context(), node)
 		if err == nil {
 			status, err = w.system.Inspect(w.t.Context(), endpoint)
