@@ -45,7 +45,10 @@ func BubbleAt(ctx context.Context, start time.Time, do func(context.Context)) {
 		defer cancel(nil)
 		go func() { // polls, because a goroutine that waits for a channel from outside stops the clock
 			for inside.Err() == nil && ctx.Err() == nil {
-				time.Sleep(100 * time.Millisecond)
+				select {
+				case <-inside.Done(): // the clock stops at the end of do, so a sleep would never end
+				case <-time.After(100 * time.Millisecond):
+				}
 			}
 			cancel(context.Cause(ctx))
 		}()
