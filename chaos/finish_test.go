@@ -125,6 +125,7 @@ func faulted(t *testing.T, c harness.Cluster) *run {
 		t.Fatal(err)
 	}
 	p := &run{Test: Test{Cluster: c, System: unanswered{}, Dir: dir, Say: func(string) {}}, pace: newPace(harness.Pace{}, unanswered{})}
+	p.subject = equalNodes{p}
 	p.OperationTimeout = operationMax
 	generator, err1 := workload.Registers.New(workload.Config{})
 	p.recorder, err = linearizability.Create(dir.Path("history.jsonl"), linearizability.Header{})

@@ -50,6 +50,7 @@ func TestAViolationIsAFailureEvenIfTheLoadEndedWithAnError(t *testing.T) {
 				t.Fatal(err)
 			}
 			p := &run{began: time.Now(), Test: Test{System: store{}, Cluster: oneNode{}, Dir: dir, Clients: 1}, pace: newPace(harness.Pace{}, store{})}
+			p.subject = equalNodes{p}
 			p.Workload = workload.Registers
 			if p.clients.Generator, err = p.Workload.New(workload.Config{}); err != nil {
 				t.Fatal(err)
