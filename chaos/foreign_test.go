@@ -70,7 +70,7 @@ func TestContainersThatKnowNothingOfTheLabGetWrongClocksAndLittleMemory(t *testi
 	t.Parallel()
 	image := buildImage(t, "foreign", "/kvd", "")
 	result := runForeign(t, image, "", docker.Backend{Options: docker.Options{AgentImage: image}},
-		"at 100ms clock-skew all for 1s\nat 3s memory n1 for 3s\nend 7s", "--scan")
+		"at 100ms clock-skew all for 1s\nat 3s memory n1 for 10s\nend 14s", "--scan")
 	effects.Want(t, result.Dir)
 }
 

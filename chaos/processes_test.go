@@ -18,13 +18,14 @@ import (
 
 // A test with real processes or containers asserts effects, and never PASS: see package effects. Such tests mostly wait, so they are parallel.
 
-// inRealTime runs a test with real processes or containers. Its nodes get enough time to agree on any machine, unless the test sets a bound.
+// inRealTime runs a test with real processes or containers. Its nodes get enough time to start and to agree on any machine, unless the test sets a bound.
 func inRealTime(t *testing.T, x chaos.Test) chaos.Result {
 	t.Helper()
 
 	if x.Bounds.Converge == 0 {
 		x.Bounds.Converge = 2 * time.Minute
 	}
+	x.StartTimeout = 3 * time.Minute
 	x.Out = t.TempDir()
 
 	result, err := x.Run(t.Context())
