@@ -1,36 +1,22 @@
 package composefile
 
-import (
-	"cmp"
-	"strings"
+import "github.com/compose-spec/compose-go/v2/types"
 
-	"github.com/compose-spec/compose-go/v2/types"
-)
-
-// LooksLikeJob reports whether a service differs from the others in that it is not meant to be restarted.
+// LooksLikeJob reports whether the file says that a service ends by itself: another one awaits its end, or it has `restart: "no"`. This
+// policy says nothing if all services have it.
 func LooksLikeJob(project *types.Project, service types.ServiceConfig) bool {
-	policy := restartPolicy(service)
-
-	alike, needed := 0, false
 	for _, other := range project.Services {
-		if restartPolicy(other) == policy {
-			alike++
-		}
-		if _, needs := other.DependsOn[service.Name]; needs { // the loader also counts links, network_mode and volumes_from
-			needed = true
+		awaited := other.DependsOn[service.Name].Condition == types.ServiceConditionCompletedSuccessfully
+		if awaited || neverRestarts(service) && !neverRestarts(other) {
+			return true
 		}
 	}
-
-	minority := 2*alike < len(project.Services)
-	if needed {
-		return policy == types.RestartPolicyNo && minority
-	}
-	return policy == types.RestartPolicyNo && alike < len(project.Services) || policy == "" && minority
+	return false
 }
 
-func restartPolicy(s types.ServiceConfig) string {
+func neverRestarts(s types.ServiceConfig) bool {
 	if s.Deploy != nil && s.Deploy.RestartPolicy != nil {
-		return strings.Replace(cmp.Or(s.Deploy.RestartPolicy.Condition, "any"), "none", types.RestartPolicyNo, 1)
+		return s.Deploy.RestartPolicy.Condition == "none"
 	}
-	return s.Restart
+	return s.Restart == types.RestartPolicyNo
 }

@@ -38,7 +38,7 @@ type Containers interface {
 	// Twin starts an idle container with the image, variables, volumes and networks of another one, and calls Provide for it. No fault
 	// hits a twin. It ends with the project.
 	Twin(ctx context.Context, name, dir string, paths []string) (Twin, error)
-	// Displace occupies the addresses of a container that has ended, so that its next start gives it others.
+	// Displace gives a container that has ended other addresses for its next start. Nothing else changes those of a Movable one.
 	Displace(ctx context.Context, name string) error
 }
 
@@ -52,7 +52,7 @@ type State struct {
 	Exit            int
 	Started         time.Time
 	Addresses       []netip.Addr
-	Movable         bool  // the engine chooses its addresses
+	Movable         bool  // the lab chooses its addresses
 	Ports           []int // published TCP ports, as the container sees them
 	Exposed         []int // TCP ports of `expose`, and of EXPOSE in its image
 
@@ -126,9 +126,3 @@ type Request struct {
 
 // ErrOldAgent means that the image of the agent is from a release that lacks what the test of an application needs.
 var ErrOldAgent = errors.New("the image of the agent is from an older release; run `make image`")
-
-// Copy says that a new volume begins with the content of a directory on the machine of the engine.
-type Copy struct {
-	Dir, Volume string
-	Without     []string // directories below Dir that stay empty, as relative paths
-}

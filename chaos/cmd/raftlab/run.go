@@ -66,6 +66,9 @@ func runScenarios(stdout io.Writer, f *launch.Flags, scenarios []string) error {
 	}
 	if f.DryRun {
 		for _, p := range plans {
+			if err := printCopy(context.Background(), stdout, "# ", p); err != nil {
+				return err
+			}
 			p.Print(stdout)
 		}
 		return nil
@@ -91,7 +94,13 @@ const secondInterruptAfter = time.Second
 // second interrupt ends the program at once. Two interrupts within a second count as one, because timeout(1) sends the signal
 // twice.
 func interruptible() (context.Context, context.CancelFunc) {
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	interrupts := []os.Signal{os.Interrupt, syscall.SIGTERM}
+	if !signal.Ignored(syscall.SIGHUP) { // under nohup, the run outlives its terminal
+		interrupts = append(interrupts, syscall.SIGHUP)
+		// Both the shell and the kernel report a closed terminal, so a second SIGHUP must not end the cleanup.
+		signal.Notify(make(chan os.Signal, 1), syscall.SIGHUP)
+	}
+	ctx, stop := signal.NotifyContext(context.Background(), interrupts...)
 	// Catch SIGPIPE. Otherwise, `raftlab run | head` would end raftlab before it heals its faults.
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
 	context.AfterFunc(ctx, func() { time.AfterFunc(secondInterruptAfter, stop) })
@@ -123,6 +132,9 @@ func execute(ctx context.Context, stdout io.Writer, p *launch.Plan, changes ...f
 	for _, what := range p.Unsupported {
 		fmt.Fprintf(stdout, "        unsupported: %s\n", what)
 	}
+	if err := printCopy(ctx, stdout, indent, p); err != nil {
+		return result, err
+	}
 	result, err = p.Run(ctx, test)
 	c.end()
 	if err != nil && result.Verdict == chaos.Environment { // there are no results to print, for example because the cluster did not start
@@ -144,6 +156,15 @@ func execute(ctx context.Context, stdout io.Writer, p *launch.Plan, changes ...f
 	}
 	conclude(stdout, p, test.Dir, err)
 	return result, nil
+}
+
+// printCopy says what the private copy of a project contains.
+func printCopy(ctx context.Context, stdout io.Writer, prefix string, p *launch.Plan) error {
+	plan, err := p.Copy(ctx)
+	for _, line := range plan.Lines() {
+		fmt.Fprintln(stdout, prefix+line)
+	}
+	return err
 }
 
 // clientProblems describes signs of defects in the client program.

@@ -115,6 +115,9 @@ func (p *Plan) prepareFolder() error {
 	if _, err := p.ClientProgram(); err != nil {
 		return err
 	}
+	if !p.Virtual() { // the command may have changed the folders
+		p.copied = nil
+	}
 	return p.backend.fits(p)
 }
 

@@ -33,6 +33,7 @@ func (composeBackend) owner() string {
 func (composeBackend) register(f *Flags, s *pflag.FlagSet) {
 	s.VarP(&list{to: &f.Compose}, "compose", "f", "test the services of this compose `file`; can be repeated, like the option -f of docker compose")
 	s.Var(&list{to: &f.Profile}, "profile", "with --compose or a folder: enable this `profile` of the project")
+	s.Var((*size)(&f.CopyMax), "copy-max", "limit for the writable mounts that each run copies, such as 2GiB (default 512MiB)")
 	s.StringVar(&f.Project, "project", "", "test a compose project that is running already")
 	s.Var(port{&f.Settings}, "port", "with --compose and --selector: the `port` of a node in its container; with --compose also a port for each node, such as db*=5432,etcd*=2379 (default: the only port of the container)")
 }
@@ -42,6 +43,7 @@ func (composeBackend) accepts() []flagRule {
 		{flag: "compose", selects: true},
 		{flag: "project", selects: true},
 		{flag: "port"},
+		{flag: "copy-max"},
 	}
 }
 
@@ -160,12 +162,13 @@ func (p *Plan) composeOptions() compose.Options {
 	}
 	if p.Application() {
 		c.Application, c.Nodes = true, p.onDisks()
+		c.CopyMax = int64(p.CopyMax)
 	}
 	return c
 }
 
 // fits returns an error if the compose project is not valid, or if it lacks a node or service that a flag or the schedule names.
-// Without docker compose, or without Docker, it checks nothing, because the run reports this.
+// Without docker compose, or without Docker, it checks only the copy of an application, because the run reports this.
 func (composeBackend) fits(p *Plan) error {
 	project := p.composeOptions()
 	nodes := project.Nodes
@@ -174,16 +177,20 @@ func (composeBackend) fits(p *Plan) error {
 	if p.services == nil {
 		p.services, err = compose.Services(context.Background(), project)
 	}
-	services := p.services
-	if errors.Is(err, harness.ErrUnsupported) || errors.Is(err, docker.ErrUnavailable) {
-		return nil
-	}
-	if err != nil && p.unprepared { // the command `prepare` may write a file that the project needs; Build checks again
-		return nil
-	}
-	if err != nil {
+	noCompose := errors.Is(err, harness.ErrUnsupported) || errors.Is(err, docker.ErrUnavailable)
+	if err != nil && !noCompose && !p.unprepared { // the command `prepare` may write a file that the project needs; Build checks again
 		return usage("%w", err)
 	}
+	listed := err == nil
+	if err := p.planContainers(context.Background()); err != nil {
+		return err
+	}
+	if err := p.checkOmitted(); err != nil || !listed {
+		return err
+	}
+
+	p.services = slices.DeleteFunc(p.services, p.isOmitted)
+	services := p.services
 	if err := p.fitsApplication(services); err != nil {
 		return err
 	}

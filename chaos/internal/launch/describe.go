@@ -46,7 +46,7 @@ func (p *Plan) Print(stdout io.Writer) {
 	for _, limit := range p.ignoredFields() {
 		fmt.Fprintf(stdout, "# %s\n", limit)
 	}
-	if p.lab != nil {
+	if p.lab != nil && !p.Application() { // the limits of an application are in the plan of its copy
 		for _, line := range slices.Concat(p.CommandLines(), p.lab.Limits) {
 			fmt.Fprintf(stdout, "# %s\n", strings.Join(strings.Fields(line), " "))
 		}

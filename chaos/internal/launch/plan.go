@@ -24,6 +24,7 @@ import (
 	"raftlab/harness/cluster/docker"
 	"raftlab/harness/systems/program"
 	"raftlab/harness/workload"
+	"raftlab/internal/projectcopy"
 	"raftlab/internal/virtual/machine"
 )
 
@@ -47,6 +48,8 @@ type Plan struct {
 	leftOut  []string       // the services that virtual time does not run
 	imaged   []string       // the services whose images virtual time needs
 	start    time.Time      // of virtual time
+
+	copied *projectcopy.Plan // nil unless the lab makes a private copy of a project, and could read it
 
 	folderClient bool // the client is the one that the folder of the system names
 	unprepared   bool // the folder has a command `prepare`, which Build has not executed yet

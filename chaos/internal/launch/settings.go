@@ -48,7 +48,8 @@ type Settings struct {
 	DeleteVolumes bool   `json:"delete-volumes,omitempty"`
 	Services      string `json:"services,omitempty"` // separated by commas; empty: all services
 	Port          int    `json:"port,omitempty"`
-	Profile       string `json:"profile,omitempty"` // separated by commas
+	Profile       string `json:"profile,omitempty"`  // separated by commas
+	CopyMax       int    `json:"copy-max,omitempty"` // in bytes
 	TokenFile     string `json:"token-file,omitempty"`
 	Client        string `json:"client,omitempty"`
 	Ports         string `json:"ports,omitempty"`     // ports of nodes with different ports, such as db*=5432,etcd*=2379

@@ -52,7 +52,7 @@ func (virtualBackend) register(f *Flags, s *pflag.FlagSet) {
 
 func (virtualBackend) accepts() []flagRule {
 	return []flagRule{{flag: "go", selects: true}, {flag: "go-old"}, {flag: "go-client"}, {flag: "node-args"}, {flag: "node-env"}, {flag: "cover"}, {flag: "date"}, {flag: "stop-at"},
-		{flag: "ignore-fsync"}, {flag: "mutant"}, {flag: "port"}}
+		{flag: "ignore-fsync"}, {flag: "mutant"}, {flag: "port"}, {flag: "copy-max"}}
 }
 
 // Virtual reports whether the run is in virtual time, where a seed repeats it exactly.
@@ -95,7 +95,7 @@ func (f Flags) forBackend(values map[string]string) {
 
 func (b virtualBackend) checkFlags(f *Flags) error {
 	if a, err := findAdapter(f.System); err != nil || a.folder == nil {
-		for _, flag := range []string{"port", "profile"} {
+		for _, flag := range []string{"port", "profile", "copy-max"} {
 			if f.given(flag) {
 				return usage("--%s needs a compose project, such as --system .", flag)
 			}
@@ -167,7 +167,7 @@ func (b virtualBackend) describe(p *Plan) string {
 }
 
 func (b virtualBackend) fits(p *Plan) error {
-	if err := p.checkLeftOut(); err != nil {
+	if err := cmp.Or(p.checkLeftOut(), p.checkOmitted()); err != nil {
 		return err
 	}
 	if p.Schedule.Upgrades() && p.oldBuild() == "" {

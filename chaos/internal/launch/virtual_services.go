@@ -24,6 +24,7 @@ import (
 	"raftlab/harness/systems/folder"
 	"raftlab/internal/composefile"
 	"raftlab/internal/mask"
+	"raftlab/internal/projectcopy"
 	"raftlab/internal/setting"
 )
 
@@ -89,6 +90,12 @@ func readMachines(f *folder.Folder, s Settings, built map[string]images.Image) (
 	if err != nil {
 		return machines.Result{}, err
 	}
+	var tools []projectcopy.Omission
+	rest, leftOut, refused := projectcopy.WithoutTools(project)
+	if f.Application() && refused == nil { // otherwise, the obstacles name the service
+		project = rest
+		tools = leftOut
+	}
 	o, err := machineOptions(f, s, project)
 	if err != nil {
 		return machines.Result{}, err
@@ -96,6 +103,8 @@ func readMachines(f *folder.Folder, s Settings, built map[string]images.Image) (
 	// With one package for all nodes, a run needs neither Docker nor a supervisor.
 	o.Images, o.OnlyNodes = built, s.Go != "" && !strings.Contains(s.Go, "=")
 	result := machines.Read(project, o)
+	result.Tools = tools
+	result.Limits = append(result.Limits, projectcopy.Replaced(project)...)
 	if f.Prepare != "" && s.Go != "" && !buildsUsualProgram(f) {
 		result.Limits = append(result.Limits, "the command prepare did not run for the programs in `go`")
 	}
@@ -210,6 +219,9 @@ func (p *Plan) resolveMachines(built map[string]images.Image) error {
 		p.services = append(p.services, m.Service)
 	}
 	p.services = slices.Compact(p.services)
+	if err := p.planMachines(result.Tools); err != nil {
+		return usage("--system %s: %w", p.System, err)
+	}
 	return nil
 }
 
@@ -224,6 +236,9 @@ func InVirtualTime(f *folder.Folder) (obstacles, limits []string) {
 	result, err := readMachines(f, s, nil)
 	if err != nil {
 		return []string{err.Error()}, nil
+	}
+	for _, tool := range result.Tools {
+		result.Limits = append(result.Limits, tool.Limit())
 	}
 	return result.Obstacles, result.Limits
 }
@@ -273,7 +288,7 @@ func (p *Plan) NodeNames() (nodes []string) {
 		return nil
 	}
 	services, _ := selectNodes(project, p.Services) // Resolve has reported a wrong name
-	for _, name := range services {
+	for _, name := range slices.DeleteFunc(services, p.isOmitted) {
 		nodes = append(nodes, machines.Containers(project.Services[name])...)
 	}
 	return nodes

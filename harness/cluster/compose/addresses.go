@@ -2,21 +2,76 @@ package compose
 
 import (
 	"context"
+	"fmt"
 	"net/netip"
+	"os"
 	"slices"
+
+	"github.com/compose-spec/compose-go/v2/types"
+
+	"raftlab/harness/cluster/docker"
+	"raftlab/internal/containers"
 )
 
 // movedLimit explains why a system that stores the IP addresses of its members may not recover.
 const movedLimit = "the engine gave a restarted node another IP address (ipv4_address keeps it)"
 
-// Start starts a container that has ended. The engine gives it a free address, so nodes that restart together can swap theirs. Limits then
-// says so.
+// Start starts a container that has ended. Outside the networks of a private copy, the engine gives it a free address, so nodes that
+// restart together can swap theirs. Limits then says so.
 func (c *Cluster) Start(ctx context.Context, name string) error {
 	before := c.Addresses(name)
 	err := c.Containers.Start(ctx, name)
 	isNew := func(address netip.Addr) bool { return !slices.Contains(before, address) }
-	if err == nil && !c.options.Application && slices.ContainsFunc(c.Addresses(name), isNew) {
+	if err != nil || !slices.ContainsFunc(c.Addresses(name), isNew) {
+		return err
+	}
+
+	state, err := c.Inside().State(ctx, name)
+	if err == nil && !state.Movable { // otherwise, a fault has moved it on purpose
 		c.moved.Store(true)
 	}
 	return err
+}
+
+// settle gives the created containers of a copy lasting addresses, and the names that they have in the user's project.
+func (c *Cluster) settle(ctx context.Context, original *types.Project) error {
+	copied, err := c.command.source.LoadOr(ctx, func() (string, error) { // its subnets may have moved
+		text, err := os.ReadFile(c.command.source.Files[0])
+		return string(text), err
+	})
+	if err != nil {
+		return fmt.Errorf("compose: read the file of the copy: %w", err)
+	}
+
+	var networks []containers.Network
+	for _, name := range copied.NetworkNames() {
+		network := containers.Network{Name: c.project + "_" + name, Members: map[string]containers.Member{}}
+		for _, pool := range copied.Networks[name].Ipam.Config {
+			subnet, _ := netip.ParsePrefix(pool.Subnet) // the engine has accepted it
+			network.Written = append(network.Written, subnet.Masked())
+		}
+		for _, service := range copied.Services {
+			if settings, joins := service.Networks[name]; joins {
+				network.Members[service.Name] = member(original, service.Name, settings)
+			}
+		}
+		if len(network.Members) > 0 {
+			networks = append(networks, network)
+		}
+	}
+	return docker.Settle(ctx, c.project, networks)
+}
+
+// member returns the names and the written addresses of a service in a network. `settings` may be nil.
+func member(original *types.Project, service string, settings *types.ServiceNetworkConfig) containers.Member {
+	m := containers.Member{Aliases: []string{service}}
+	if original.Services[service].ContainerName == "" { // compose has hyphens in its default names, and docker-compose 1 underscores
+		m.Prefixes = []string{original.Name + "-" + service + "-", original.Name + "_" + service + "_"}
+	}
+	if settings != nil {
+		m.Aliases = append(m.Aliases, settings.Aliases...)
+		m.IPv4, _ = netip.ParseAddr(settings.Ipv4Address) // the zero value stands for none
+		m.IPv6, _ = netip.ParseAddr(settings.Ipv6Address)
+	}
+	return m
 }

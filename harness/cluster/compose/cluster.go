@@ -18,7 +18,6 @@ import (
 	"raftlab/harness"
 	"raftlab/harness/cluster/docker"
 	"raftlab/harness/scratch"
-	"raftlab/internal/containers"
 )
 
 // Options select the project and its nodes. Either File, Files or Project is required.
@@ -57,6 +56,8 @@ type Options struct {
 	// If Application is true, all containers are nodes, with or without a port, and Start does not wait until they are ready. Nodes then
 	// selects only those with simulated disks. Start always starts a copy, which shares no name, port or writable file with the project.
 	Application bool
+	// CopyMax limits the bytes of all folders that the copy of an application can write to, and that Start therefore copies; default 512 MiB.
+	CopyMax int64
 	// If Start fails, it copies the logs of all containers to the directory Run. Run may be nil.
 	Run *harness.RunDir
 }
@@ -191,7 +192,7 @@ func (c *Cluster) keepLogs(ctx context.Context, o Options) error {
 // startProject starts a new copy of the project. It returns an error before any container runs if a node is not in the file, or if
 // the copy could change the user's data.
 func (c *Cluster) startProject(ctx context.Context, o Options, nodes docker.Adoption, tell func(describe)) error {
-	config, copies, err := c.read(ctx, o)
+	config, private, err := c.read(ctx, o)
 	if err != nil {
 		return err
 	}
@@ -200,6 +201,12 @@ func (c *Cluster) startProject(ctx context.Context, o Options, nodes docker.Adop
 	}
 	if err := docker.Record(ctx, nodes); err != nil {
 		return err
+	}
+	if private != nil && len(private.bases) > 0 {
+		tell(fixed("docker builds the images with which other images begin"))
+		if err := private.buildBases(ctx, o.Build); err != nil {
+			return err
+		}
 	}
 	if o.Build && config.builds() { // without the name of the copy, so that later runs find the images
 		tell(fixed("docker compose builds the images"))
@@ -219,9 +226,9 @@ func (c *Cluster) startProject(ctx context.Context, o Options, nodes docker.Adop
 		}
 		return err
 	}
-	if len(copies) > 0 {
+	if private != nil && len(private.copies) > 0 {
 		tell(fixed("the lab copies the directories that the services can write to"))
-		if err := docker.FillVolumes(ctx, nodes, copies); err != nil {
+		if err := docker.FillVolumes(ctx, nodes, private.copies); err != nil {
 			return err
 		}
 	}
@@ -230,6 +237,14 @@ func (c *Cluster) startProject(ctx context.Context, o Options, nodes docker.Adop
 		if c.copied, err = docker.PutOnDisks(ctx, nodes); err != nil {
 			return err
 		}
+	}
+	if private != nil {
+		tell(fixed("the lab gives the containers their addresses"))
+		if err := c.settle(ctx, private.project); err != nil {
+			return err
+		}
+	}
+	if o.Disks || private != nil {
 		up = append(up, "--no-recreate")
 	}
 	if err := docker.CheckProject(ctx, c.project); err != nil {
@@ -241,10 +256,14 @@ func (c *Cluster) startProject(ctx context.Context, o Options, nodes docker.Adop
 	return err
 }
 
-// read returns the project to start, and the directories that must be copied into its volumes.
-func (c *Cluster) read(ctx context.Context, o Options) (resolved, []containers.Copy, error) {
+// read returns the project to start, and for an application also its copy.
+func (c *Cluster) read(ctx context.Context, o Options) (resolved, *privateCopy, error) {
 	if o.Application {
-		return c.makePrivate(ctx, o)
+		private, err := c.makePrivate(ctx, o)
+		if err != nil {
+			return resolved{}, nil, err
+		}
+		return resolved{private.project}, private, nil
 	}
 	config, err := c.command.accepted(ctx)
 	if err != nil {

@@ -1,54 +1,75 @@
 package compose
 
 import (
-	"cmp"
-	"crypto/sha256"
-	"encoding/json"
+	"context"
 	"fmt"
+	"os/exec"
 	"strings"
+	"time"
 
 	"github.com/compose-spec/compose-go/v2/types"
-	"github.com/distribution/reference"
+
+	"raftlab/harness/cluster"
+	"raftlab/harness/cluster/docker"
+	"raftlab/internal/projectcopy"
 )
 
-// copyImages is the repository of the images that the lab builds for copies. No registry can have this name (RFC 2606).
-const copyImages = "raftlab.invalid/copy"
-
-// imageOf returns the name that the image of a service has in the user's project, in its full form.
-func (p *privateCopy) imageOf(config types.ServiceConfig) string {
-	name := cmp.Or(config.Image, strings.ToLower(p.project.Name+p.joint+config.Name))
-	parsed, err := reference.ParseDockerRef(name)
-	if err != nil { // compose reports it
-		return name
-	}
-	return parsed.String()
-}
-
-// ownImage returns the name under which the copy builds the image of a service, or an empty string if the project does not build it. The
-// name is the same in each run, so that only the first one builds. It differs between folders, such as a project and its mended copy.
-func (p *privateCopy) ownImage(config types.ServiceConfig) string {
-	for _, name := range p.project.ServiceNames() {
-		builder := p.project.Services[name]
-		if builder.Build == nil || p.imageOf(builder) != p.imageOf(config) {
-			continue
-		}
-		how, _ := json.Marshal([]any{p.imageOf(builder), builder.Build, builder.Platform}) // they have come from a file
-		return fmt.Sprintf("%s:%.80s-%.6x", copyImages, strings.TrimLeft(name, ".-"), sha256.Sum256(how))
-	}
-	return ""
-}
-
-// keepImages changes a service so that neither a build nor a pull moves a name of the user's images.
-func (p *privateCopy) keepImages(s object, config types.ServiceConfig) {
+// keepImages changes a service so that neither a build nor a pull moves a name of the user's images, and so that its build begins with
+// the images of the copy.
+func (p *privateCopy) keepImages(s object, config types.ServiceConfig) error {
 	if config.PullPolicy != types.PullPolicyNever {
 		delete(s, "pull_policy")
 	}
-	if image := p.ownImage(config); image != "" {
+	if image := projectcopy.Image(p.project, config); image != "" {
 		s["image"] = image
 	}
-	if build, ok := s["build"].(object); ok {
-		for _, field := range []string{"tags", "cache_to", "pull"} {
-			delete(build, field)
+	build, builds := s["build"].(object)
+	if !builds {
+		return nil
+	}
+	for _, field := range []string{"tags", "cache_to", "pull"} {
+		delete(build, field)
+	}
+
+	recipe := projectcopy.RecipeOf(p.project, config)
+	p.bases = append(p.bases, recipe.Bases...)
+	for name, source := range recipe.Contexts {
+		inner(build, "additional_contexts")[name] = literal(source)
+	}
+	dockerfile, err := recipe.WriteDockerfile(p.dir)
+	if dockerfile != "" {
+		build["dockerfile"] = literal(dockerfile)
+		delete(build, "dockerfile_inline")
+	}
+	return err
+}
+
+// buildBases builds the images with which other builds begin, or without `again` only the missing ones. Compose cannot do this: it does not
+// order its builds by their Dockerfiles, and the copy lacks the services of other profiles.
+func (p *privateCopy) buildBases(ctx context.Context, again bool) error {
+	builder := projectcopy.Builder{Project: p.project, Docker: p.runDocker}
+	for _, base := range p.bases {
+		_, missing := docker.FindImage(ctx, projectcopy.Image(p.project, base))
+		if missing == nil && !again {
+			continue
+		}
+		if err := builder.Build(ctx, base); err != nil {
+			return fmt.Errorf("compose: %w", err)
 		}
 	}
+	return nil
+}
+
+func (p *privateCopy) runDocker(ctx context.Context, input string, args ...string) error {
+	cmd := exec.CommandContext(ctx, "docker", args...)
+	cmd.Dir = p.project.WorkingDir
+	cmd.Env = append(cmd.Environ(), p.project.Environment.Values()...)
+	cmd.Stdin = strings.NewReader(input)
+	cmd.WaitDelay = time.Second // a plugin of docker is a child process, which keeps the pipes open
+
+	said, err := cmd.CombinedOutput()
+	if err != nil {
+		return fmt.Errorf("docker %s: %w: %s", args[0], err, cluster.LastLines(string(said)))
+	}
+	return nil
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 
 	"raftlab/harness"
+	"raftlab/internal/projectcopy"
 )
 
 // fixedSubnets returns the subnets that a copy would have in common with the project.
@@ -20,7 +21,7 @@ func fixedSubnets(p *types.Project) (subnets []netip.Prefix) {
 	for _, name := range p.NetworkNames() {
 		for _, pool := range p.Networks[name].Ipam.Config {
 			subnet, err := netip.ParsePrefix(pool.Subnet)
-			if err == nil && !isForeign(p.Networks[name]) {
+			if err == nil && !projectcopy.IsForeign(p.Networks[name]) {
 				subnets = append(subnets, subnet.Masked())
 			}
 		}

@@ -66,12 +66,14 @@ func (c *Containers) Attach(ctx context.Context, node string) (links.Agent, erro
 }
 
 func (c *Containers) startAgent(ctx context.Context, name string, labels map[string]string, args []string, hc *container.HostConfig) (id string, err error) {
-	created, err := c.engine.api.ContainerCreate(ctx, client.ContainerCreateOptions{
-		Name: name,
-		Config: &container.Config{Image: c.agentImage, Entrypoint: []string{c.agentPath}, Cmd: args, User: "0:0", Labels: labels,
-			StopSignal: "SIGKILL", Healthcheck: &container.HealthConfig{Test: []string{"NONE"}}},
-		HostConfig: hc,
-	})
+	return c.startAgentAs(ctx, client.ContainerCreateOptions{Name: name, HostConfig: hc}, labels, args)
+}
+
+// startAgentAs takes all options of the container but its Config.
+func (c *Containers) startAgentAs(ctx context.Context, o client.ContainerCreateOptions, labels map[string]string, args []string) (id string, err error) {
+	o.Config = &container.Config{Image: c.agentImage, Entrypoint: []string{c.agentPath}, Cmd: args, User: "0:0", Labels: labels,
+		StopSignal: "SIGKILL", Healthcheck: &container.HealthConfig{Test: []string{"NONE"}}}
+	created, err := c.engine.api.ContainerCreate(ctx, o)
 	if err != nil {
 		return "", late(err)
 	}

@@ -1,21 +1,14 @@
 package docker
 
 import (
-	"archive/tar"
-	"bytes"
-	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
-	"io/fs"
 	"maps"
-	"os"
 	"path"
 	"slices"
 	"strings"
 
-	"github.com/containerd/errdefs"
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/client"
 
@@ -30,82 +23,6 @@ func oldAgent(err error) error {
 		return containers.ErrOldAgent
 	}
 	return err
-}
-
-// displacersMax limits the containers that Displace starts in one network.
-const displacersMax = 8
-
-// Displace relies on the engine, which gives a new container the lowest free address. A user cannot ask for an address, unless the network
-// has a subnet in the compose file.
-func (in *inside) Displace(ctx context.Context, name string) error {
-	found, err := in.inspect(ctx, name)
-	if err != nil {
-		return err
-	}
-	c, old := in.c, in.c.Addresses(name)
-	for network := range found.NetworkSettings.Networks {
-		for range displacersMax {
-			id, err := c.startAgent(ctx, "", c.labels("agent", ""), []string{"wait"},
-				&container.HostConfig{NetworkMode: container.NetworkMode(network), CapDrop: []string{"ALL"}})
-			if err != nil {
-				return fmt.Errorf("docker: occupy the address of %s: %w", name, err)
-			}
-			holder, err := c.engine.api.ContainerInspect(ctx, id, client.ContainerInspectOptions{})
-			if err != nil {
-				return fmt.Errorf("docker: occupy the address of %s: %w", name, late(err))
-			}
-			if taken := addressesOf(holder.Container); len(taken) == 0 || slices.Contains(old, taken[0]) {
-				break
-			}
-		}
-	}
-	return nil
-}
-
-func (in *inside) Provide(ctx context.Context, name, dir string, paths []string) error {
-	found, err := in.inspect(ctx, name)
-	if err != nil {
-		return err
-	}
-	return in.c.engine.provide(ctx, found.ID, found.Config.WorkingDir, dir, paths)
-}
-
-func (e *engine) provide(ctx context.Context, id, workingDir, dir string, paths []string) error {
-	workingDir = cmp.Or(workingDir, "/")
-	for _, name := range paths {
-		_, err := e.api.ContainerStatPath(ctx, id, client.ContainerStatPathOptions{Path: path.Join(workingDir, name)})
-		if !errdefs.IsNotFound(err) {
-			continue // the command fails if the file is missing after all
-		}
-		content, err := archiveTree(os.DirFS(dir), name)
-		if err == nil {
-			_, err = e.api.CopyToContainer(ctx, id, client.CopyToContainerOptions{DestinationPath: workingDir, Content: content})
-		}
-		if err != nil {
-			return fmt.Errorf("docker: copy %s into the container: %w", name, late(err))
-		}
-	}
-	return nil
-}
-
-// archiveTree returns the regular files at and below a path. Any user of the container can read and execute them.
-func archiveTree(dir fs.FS, root string) (*bytes.Buffer, error) {
-	var content bytes.Buffer
-	w := tar.NewWriter(&content)
-	err := fs.WalkDir(dir, root, func(name string, d fs.DirEntry, err error) error {
-		if err != nil || !d.Type().IsRegular() {
-			return err
-		}
-		data, err := fs.ReadFile(dir, name)
-		if err == nil {
-			err = w.WriteHeader(&tar.Header{Name: name, Mode: 0o755, Size: int64(len(data))})
-		}
-		if err == nil {
-			_, err = w.Write(data)
-		}
-		return err
-	})
-	return &content, errors.Join(err, w.Close())
 }
 
 // twin is a container whose first process is the agent, so that it needs no program of its image to stay alive.
@@ -129,7 +46,8 @@ func (in *inside) Twin(ctx context.Context, name, dir string, paths []string) (c
 		err = c.engine.give(ctx, id, "/", file{path.Base(defaultAgentPath), 0o755, agent})
 	}
 	if err == nil {
-		err = c.engine.provide(ctx, id, found.Config.WorkingDir, dir, paths)
+		created := container.InspectResponse{ID: id, Config: found.Config, HostConfig: &container.HostConfig{}} // its root is writable
+		err = c.engine.provide(ctx, created, dir, paths)
 	}
 	if err == nil {
 		_, err = c.engine.api.ContainerStart(ctx, id, client.ContainerStartOptions{})
@@ -182,12 +100,16 @@ func (t twin) Open(ctx context.Context) (containers.Shell, error) {
 	if err != nil {
 		return nil, oldAgent(late(err))
 	}
-	return shell{session}, nil
+	return shell{session, t}, nil
 }
 
-type shell struct{ *links.Session }
+type shell struct {
+	*links.Session
+	twin twin
+}
 
 func (s shell) Run(ctx context.Context, r containers.Request) (out containers.Output, err error) {
+	r.Args = s.twin.engine.withSpared(s.twin.id, r.Args)
 	question, err := json.Marshal(r)
 	if err == nil {
 		err = s.Ask(ctx, question, &out)

@@ -81,6 +81,8 @@ type engine struct {
 	agents   []*agent                  // see the method `agent`
 	sessions map[string]*links.Session // see keepSession
 	gates    sync.Map                  // see the method `gate`
+	spared   sync.Map                  // its keys are of the type sparedFile
+	moving   sync.Mutex                // held while Displace chooses addresses
 }
 
 // addressable reports whether this machine can connect to the IP addresses of containers. This is impossible if the engine is

@@ -1,15 +1,20 @@
 package docker
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"io"
+	"math"
 	"path"
 
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/api/types/mount"
 	"github.com/moby/moby/client"
 
+	"raftlab/harness"
 	"raftlab/internal/containers"
+	"raftlab/internal/projectcopy"
 )
 
 // FillVolumes copies directories into the volumes of a project that has not started. The engine reads them, because the user may not be
@@ -58,6 +63,12 @@ func (c *Containers) fill(ctx context.Context, wanted containers.Copy) error {
 		return err
 	}
 	defer read.Content.Close()
-	_, err = c.engine.api.CopyToContainer(ctx, to, client.CopyToContainerOptions{DestinationPath: "/", Content: read.Content})
+
+	content := &io.LimitedReader{R: read.Content, N: cmp.Or(wanted.SizeMax, math.MaxInt64)}
+	_, err = c.engine.api.CopyToContainer(ctx, to, client.CopyToContainerOptions{DestinationPath: "/", Content: content})
+	if content.N == 0 { // the engine may accept an archive that ends between two files
+		tooLarge := projectcopy.TooLarge(projectcopy.Folder{Path: wanted.Dir, Size: wanted.SizeMax}, wanted.SizeMax)
+		return fmt.Errorf("%w: %w", harness.ErrOption, tooLarge)
+	}
 	return err
 }

@@ -121,15 +121,7 @@ func shellOf(found container.InspectResponse) []string {
 }
 
 func movable(found container.InspectResponse) bool {
-	if found.NetworkSettings == nil || found.HostConfig.NetworkMode.IsContainer() || found.HostConfig.NetworkMode.IsNone() {
-		return false
-	}
-	for _, n := range found.NetworkSettings.Networks {
-		if n.IPAMConfig != nil && n.IPAMConfig.IPv4Address.IsValid() {
-			return false
-		}
-	}
-	return true
+	return found.Config.Labels[containers.MovableLabel] != ""
 }
 
 // Endpoint prefers the address of the container, because the proxy of the engine accepts a connection even if the container does not.
@@ -146,7 +138,7 @@ func (in *inside) Run(ctx context.Context, name string, args []string) (containe
 		return containers.Output{}, err
 	}
 	var stdout, stderr containers.Kept
-	exit, err := in.c.engine.execute(ctx, n.id(), args, nil, &stdout, &stderr)
+	exit, err := in.c.engine.execute(ctx, n.id(), in.c.engine.withSpared(n.id(), args), nil, &stdout, &stderr)
 	return containers.Output{Exit: exit, Stdout: stdout.String(), Stderr: stderr.String()}, err
 }
 

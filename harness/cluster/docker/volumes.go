@@ -18,6 +18,7 @@ import (
 
 	"raftlab/harness"
 	"raftlab/harness/diskfault"
+	"raftlab/internal/containers"
 )
 
 const (
@@ -116,7 +117,7 @@ func (e *engine) ownVolumes(ctx context.Context, project string, n container.Ins
 	others = slices.DeleteFunc(slices.Clone(others), func(o container.InspectResponse) bool { return !isReplica(o.Config.Labels) })
 	for _, rivals := range [][]container.InspectResponse{slices.Concat(nodes, others), nodes} {
 		for _, m := range n.Mounts {
-			if !m.RW || slices.ContainsFunc(rivals, func(o container.InspectResponse) bool {
+			if !m.RW || m.Destination == containers.SpareDir || slices.ContainsFunc(rivals, func(o container.InspectResponse) bool {
 				return o.ID != n.ID && slices.ContainsFunc(o.Mounts, func(p container.MountPoint) bool { return p.Source == m.Source && p.Name == m.Name })
 			}) {
 				continue

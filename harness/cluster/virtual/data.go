@@ -7,6 +7,8 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 	"syscall"
 	"time"
 
@@ -31,8 +33,8 @@ func hasFiles(dir string) (found bool) {
 }
 
 // copyData copies directories, files and symbolic links. Unlike os.CopyFS, copyData keeps what a crash keeps: permissions, times, holes
-// and hard links. It accepts that the process removes a file meanwhile.
-func copyData(to, from string) error {
+// and hard links. It accepts that the process removes a file meanwhile. The directories `without`, relative to `from`, stay empty.
+func copyData(to, from string, without ...string) error {
 	copies := map[uint64]string{} // by the inode of the original
 	return filepath.WalkDir(from, func(path string, entry fs.DirEntry, err error) error {
 		if err == nil {
@@ -40,6 +42,9 @@ func copyData(to, from string) error {
 		}
 		if errors.Is(err, fs.ErrNotExist) {
 			return nil
+		}
+		if err == nil && entry.IsDir() && slices.Contains(without, strings.TrimPrefix(path, from+"/")) {
+			return fs.SkipDir
 		}
 		return err
 	})

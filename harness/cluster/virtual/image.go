@@ -82,7 +82,7 @@ func (g *guest) mounts() (all []protocol.Mount, err error) {
 			mount.Source, err = own, provide(own, m.Source)
 		case g.k.setup.OnDisk(m) && g.disk != nil:
 			mount.Source, mount.Recorded = filepath.Join(g.root, "disk", m.Target), true
-			recorded = append(recorded, disk.Seed{Dir: m.Target, From: m.Source})
+			recorded = append(recorded, disk.Seed{Dir: m.Target, From: m.Source, Without: m.Without})
 		case g.k.setup.OnDisk(m): // only the owner of a simulated disk sees it
 			g.k.limits.Add("the load did not see the volume at " + m.Target + ", which was on a simulated disk")
 			mount.Source = ""

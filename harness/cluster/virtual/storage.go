@@ -1,12 +1,15 @@
 package virtual
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 
 	"raftlab/internal/virtual/machine"
 )
@@ -28,17 +31,19 @@ func (s storage) volume(name string, machines []machine.Machine) (string, error)
 		return "", err
 	}
 	source := ""
+	var without []string
 	for _, m := range machines {
 		for _, mount := range m.Volumes() {
 			if mount.Name == name && (source == "" || isEmpty(source) && !isEmpty(mount.Source)) {
 				source = mount.Source
+				without = mount.Without
 			}
 		}
 	}
 	if source == "" {
 		return path, os.Mkdir(path, 0o755)
 	}
-	return path, copyTree(path, source)
+	return path, copyTree(path, source, without...)
 }
 
 func isEmpty(dir string) bool {
@@ -47,10 +52,10 @@ func isEmpty(dir string) bool {
 }
 
 // copyTree is copyData for a source that may be a link. It also keeps the permissions and times of directories.
-func copyTree(to, from string) error {
+func copyTree(to, from string, without ...string) error {
 	from, err := filepath.EvalSymlinks(from)
 	if err == nil {
-		err = copyData(to, from)
+		err = copyData(to, from, without...)
 	}
 	if err != nil {
 		return err
@@ -64,6 +69,9 @@ func copyTree(to, from string) error {
 			return err
 		}
 		copied := to + path[len(from):]
+		if slices.Contains(without, strings.TrimPrefix(path, from+"/")) { // its time changes with each run, and a seed must not
+			return cmp.Or(os.Chtimes(copied, firstDay, firstDay), fs.SkipDir)
+		}
 		return errors.Join(os.Chmod(copied, info.Mode()|0o700), os.Chtimes(copied, info.ModTime(), info.ModTime()))
 	})
 }

@@ -146,6 +146,8 @@ type Mount struct {
 	Source   string // real path of what it contains at first; empty for nothing
 	Name     string // of a Volume; mounts with the same name have the same files
 
+	Without []string // directories below Source that stay empty in a Volume, as relative paths
+
 	// Of a Text.
 	Content []byte
 	Mode    fs.FileMode

@@ -7,11 +7,12 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"strings"
 
 	"github.com/compose-spec/compose-go/v2/types"
 
 	"raftlab/chaos/internal/launch/dockerfile"
-	"raftlab/chaos/internal/launch/images"
+	"raftlab/internal/projectcopy"
 )
 
 // build returns how the project builds the image of the node, or nil. One service may build the image for the others.
@@ -20,7 +21,7 @@ func (n *node) build() *types.BuildConfig {
 		return n.Build
 	}
 	for _, name := range n.project.ServiceNames() {
-		if other := n.project.Services[name]; images.Builds(n.project, other, n.Image) {
+		if other := n.project.Services[name]; projectcopy.Builds(n.project, other, n.Image) {
 			return other.Build
 		}
 	}
@@ -32,7 +33,7 @@ func (n *node) readImage() {
 	n.image = &dockerfile.Image{}
 	b := n.build()
 	if b == nil {
-		n.origin = "the image " + images.Untagged(n.Image)
+		n.origin = "the image " + strings.TrimSuffix(n.Image, ":latest")
 		n.limit("virtual time did not read %s, so the nodes lacked its ENTRYPOINT, CMD, ENV and files", n.origin)
 		return
 	}

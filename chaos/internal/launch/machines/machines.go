@@ -21,6 +21,7 @@ import (
 	"raftlab/chaos/internal/launch/dockerfile"
 	"raftlab/chaos/internal/launch/images"
 	"raftlab/internal/composefile"
+	"raftlab/internal/projectcopy"
 	"raftlab/internal/virtual/machine"
 )
 
@@ -53,6 +54,8 @@ type Result struct {
 	LeftOut   []string // see Options.OnlyNodes
 	Limits    []string // a sentence for each difference from containers
 	Obstacles []string // a sentence for each reason why virtual time cannot run the project; it begins with the services
+
+	Tools []projectcopy.Omission // for the caller, which takes them out of the project
 }
 
 // Read returns the machines of a project, with all limits and all obstacles.

@@ -13,6 +13,7 @@ import (
 
 	"github.com/compose-spec/compose-go/v2/types"
 
+	"raftlab/internal/projectcopy"
 	"raftlab/internal/virtual/machine"
 )
 
@@ -50,7 +51,7 @@ func (n *node) mounts(m machine.Machine) (all []machine.Mount) {
 	for _, target := range n.image.Volumes {
 		add(n.volume(m.Name, types.ServiceVolumeConfig{Type: types.VolumeTypeVolume, Target: target}))
 	}
-	for _, name := range n.Provided[n.Name] {
+	for _, name := range projectcopy.WithLinked(n.Dir, n.Provided[n.Name]) {
 		if target := within(m, name); !n.has(all, target) {
 			add(machine.Mount{Target: target, Kind: machine.Provided, Source: filepath.Join(n.Dir, name)}, nil)
 		}

@@ -6,6 +6,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"slices"
 	"syscall"
 	"time"
 )
@@ -14,6 +15,8 @@ import (
 type Seed struct {
 	Dir  string
 	From string // real directory with its first content; empty for none
+
+	Without []string // directories below From that stay empty
 }
 
 // Volumes is Tree for a guest that has only some directories on its disk. The real files have their times, so the guest needs no Times.
@@ -60,6 +63,9 @@ func (t *Tree) sow(s Seed) error {
 		case fs.ModeDir:
 			err = t.mkdirAll(to)
 			*t.attributesAt(to) = a
+			if err == nil && slices.Contains(s.Without, name) {
+				return fs.SkipDir
+			}
 			return err
 		case fs.ModeSymlink:
 			a.mode |= fs.ModeSymlink

@@ -1,0 +1,181 @@
+package compose
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/compose-spec/compose-go/v2/types"
+	"go.yaml.in/yaml/v3"
+
+	"raftlab/internal/composefile"
+	"raftlab/internal/containers"
+	"raftlab/internal/projectcopy"
+)
+
+// object is a mapping of a compose file.
+type object = map[string]any
+
+// rewrite returns the compose file of the copy, and writes the other files that it names.
+func (p *privateCopy) rewrite(config string) ([]byte, error) {
+	var file object
+	if err := yaml.Unmarshal([]byte(config), &file); err != nil {
+		return nil, err
+	}
+	maps.DeleteFunc(file, func(name string, _ any) bool { return name == "name" || strings.HasPrefix(name, "x-") })
+
+	networks := inner(file, "networks")
+	for name := range networks {
+		n := inner(networks, name)
+		// A network with another driver, such as macvlan, leads to other machines.
+		maps.DeleteFunc(n, func(field string, _ any) bool {
+			return slices.Contains([]string{"name", "external", "driver", "driver_opts"}, field) ||
+				field == "ipam" && projectcopy.IsForeign(p.project.Networks[name])
+		})
+	}
+
+	volumes := inner(file, "volumes")
+	for name := range volumes {
+		volumes[name] = object{}
+		if options := p.project.Volumes[name].DriverOpts; options["type"] == "tmpfs" {
+			volumes[name] = object{"driver_opts": options}
+		}
+	}
+	for _, name := range p.volumes {
+		volumes[name] = object{}
+	}
+	for original, name := range p.files {
+		if err := copyFile(filepath.Join(p.dir, name), original); err != nil {
+			return nil, fmt.Errorf("copy %s for the test: %w", original, err)
+		}
+	}
+
+	services := inner(file, "services")
+	maps.DeleteFunc(services, p.lacks)
+	for _, name := range slices.Sorted(maps.Keys(services)) {
+		service := inner(services, name)
+		p.rewriteService(service, p.project.Services[name])
+		if err := p.keepImages(service, p.project.Services[name]); err != nil {
+			return nil, fmt.Errorf("%s: %w", name, err)
+		}
+	}
+	return yaml.Marshal(file)
+}
+
+// lacks reports whether a service is of another profile, or is left out.
+func (p *privateCopy) lacks(service string, _ any) bool {
+	_, has := p.project.Services[service]
+	return !has
+}
+
+// inner returns the mapping in a field. It adds an empty one if there is none.
+func inner(outer object, field string) object {
+	found, ok := outer[field].(object)
+	if !ok {
+		found = object{}
+		outer[field] = found
+	}
+	return found
+}
+
+// literal keeps compose from taking a text for a variable.
+func literal(text string) string { return strings.ReplaceAll(text, "$", "$$") }
+
+func (p *privateCopy) rewriteService(s object, config types.ServiceConfig) {
+	// Other drivers of logging hide the log.
+	for _, field := range []string{"container_name", "profiles", "logging", "external_links", "ports", "volumes"} {
+		delete(s, field)
+	}
+	if dependencies, has := s["depends_on"].(object); has { // an absent service is one with `required: false`
+		maps.DeleteFunc(dependencies, p.lacks)
+	}
+	p.joinCopies(s, config)
+	p.rewriteNetworks(s, config)
+
+	labels := object{}
+	for name, value := range config.Labels {
+		labels[name] = literal(value)
+	}
+	if composefile.LooksLikeJob(p.project, config) {
+		labels[containers.OnceLabel] = "true"
+	}
+	if p.isMovable(config) {
+		labels[containers.MovableLabel] = "true"
+	}
+	s["labels"] = labels
+
+	var ports []string
+	for _, port := range config.Ports {
+		text := fmt.Sprintf("%d/%s", port.Target, cmp.Or(port.Protocol, "tcp"))
+		if p.local {
+			text = "127.0.0.1::" + text
+		}
+		ports = append(ports, text)
+	}
+	if len(ports) > 0 {
+		s["ports"] = slices.Compact(slices.Sorted(slices.Values(ports)))
+	}
+
+	var mounts []any
+	for _, m := range p.mountsOf(config) {
+		mounts = append(mounts, p.mount(m))
+	}
+	if config.ReadOnly {
+		mounts = append(mounts, object{"type": types.VolumeTypeVolume, "target": containers.SpareDir})
+	}
+	if len(mounts) > 0 {
+		s["volumes"] = mounts
+	}
+}
+
+// isMovable reports whether a service has addresses of its own, none of which the copy takes from the compose file.
+func (p *privateCopy) isMovable(config types.ServiceConfig) bool {
+	for name, settings := range config.Networks {
+		if settings != nil && settings.Ipv4Address != "" && !projectcopy.IsForeign(p.project.Networks[name]) {
+			return false
+		}
+	}
+	return config.NetworkMode == ""
+}
+
+func (p *privateCopy) rewriteNetworks(s object, config types.ServiceConfig) {
+	for name, settings := range config.Networks {
+		if settings != nil && projectcopy.IsForeign(p.project.Networks[name]) {
+			joined := inner(inner(s, "networks"), name)
+			delete(joined, "ipv4_address")
+			delete(joined, "ipv6_address")
+		}
+	}
+	if config.ContainerName == "" || config.NetworkMode != "" {
+		return
+	}
+
+	for name, settings := range config.Networks { // other services may use it as a host name
+		aliases := []string{config.ContainerName}
+		if settings != nil {
+			aliases = append(aliases, settings.Aliases...)
+		}
+		inner(inner(s, "networks"), name)["aliases"] = slices.Compact(slices.Sorted(slices.Values(aliases)))
+	}
+}
+
+// joinCopies lets a service share the network and the volumes of a container of the copy, where it names one of the project.
+func (p *privateCopy) joinCopies(s object, config types.ServiceConfig) {
+	if other := projectcopy.ServiceNamed(p.project, config.NetworkMode); other != "" {
+		s["network_mode"] = types.ServicePrefix + other
+	}
+	var sources []string
+	for _, from := range config.VolumesFrom {
+		container, mode := projectcopy.WithoutMode(from)
+		if other := projectcopy.ServiceNamed(p.project, container); other != "" {
+			from = other + mode
+		}
+		sources = append(sources, strings.TrimPrefix(from, types.ServicePrefix))
+	}
+	if len(sources) > 0 {
+		s["volumes_from"] = sources
+	}
+}

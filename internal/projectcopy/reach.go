@@ -1,0 +1,97 @@
+package projectcopy
+
+import (
+	"fmt"
+	"io/fs"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/compose-spec/compose-go/v2/types"
+)
+
+// This file keeps the services of a copy away from what is not a part of it.
+
+// WithoutTools returns the project without the services that reach out of it, such as a monitor or an updater. It refuses a service
+// without which the test would mean little: one that the project builds, or that another one needs.
+func WithoutTools(project *types.Project) (_ *types.Project, leftOut []Omission, err error) {
+	for _, name := range project.ServiceNames() {
+		config := project.Services[name]
+		how, advice := reachesOut(project, config)
+		if how == "" {
+			continue
+		}
+
+		_, built := builderOf(project, config)
+		if built || needed(project, name) || len(project.Services) == 1 {
+			return nil, nil, fmt.Errorf("%s %s, so the test could change your other programs and their data; %s", name, how, advice)
+		}
+		project = project.WithServicesDisabled(name)
+		leftOut = append(leftOut, Omission{Service: name, Why: "it " + how})
+	}
+	return project, leftOut, nil
+}
+
+// ServiceNamed returns the service that a text such as container:NAME refers to, or an empty string.
+func ServiceNamed(project *types.Project, text string) string {
+	container, named := strings.CutPrefix(text, types.ContainerPrefix)
+	for _, name := range project.ServiceNames() {
+		if named && container != "" && project.Services[name].ContainerName == container {
+			return name
+		}
+	}
+	return ""
+}
+
+// WithoutMode divides an element of volumes_from.
+func WithoutMode(from string) (source, mode string) {
+	source = strings.TrimSuffix(strings.TrimSuffix(from, ":ro"), ":rw")
+	return source, from[len(source):]
+}
+
+// reachesOut says how a service could change what is not a part of the copy, and what the user can do. Both are empty if it cannot.
+func reachesOut(project *types.Project, config types.ServiceConfig) (how, advice string) {
+	foreign := func(from string) bool {
+		container, _ := WithoutMode(from)
+		return strings.HasPrefix(from, types.ContainerPrefix) && ServiceNamed(project, container) == ""
+	}
+	const profile = "give the service a profile, which leaves it out"
+	switch mode := config.NetworkMode; {
+	case mode == "host":
+		return "uses the network of the host", "remove network_mode, and reach the other services by their names"
+	case foreign(mode):
+		return "uses the network of a container outside the project", "write network_mode: service:NAME"
+	case !strings.Contains(mode, ":") && !slices.Contains([]string{"", "none", "bridge", "default"}, mode):
+		return "joins the network " + mode + " by its network_mode", "name this network in the field networks"
+	case slices.ContainsFunc(config.VolumesFrom, foreign):
+		return "uses the volumes of a container outside the project", "name a service in volumes_from"
+	case config.UseAPISocket:
+		return "uses the socket of the engine", profile
+	}
+	for _, m := range config.Volumes { // :ro does not protect a socket, so it is only the promise of the user
+		if m.Type == types.VolumeTypeBind && !m.ReadOnly && IsSocket(m.Source) {
+			return "mounts the socket " + m.Source, "add :ro if it only reads, as Traefik does, or " + profile
+		}
+	}
+	return "", ""
+}
+
+// IsSocket also trusts the name, because the socket may exist only on the machine of the engine.
+func IsSocket(path string) bool {
+	info, err := os.Stat(path)
+	return strings.HasSuffix(path, ".sock") || err == nil && info.Mode()&fs.ModeSocket != 0
+}
+
+// needed reports whether another service requires this one. The loader of compose also counts links, network_mode and volumes_from.
+func needed(project *types.Project, name string) bool {
+	named := func(from string) bool {
+		container, _ := WithoutMode(from)
+		return ServiceNamed(project, container) == name
+	}
+	for _, other := range project.Services {
+		if other.DependsOn[name].Required || named(other.NetworkMode) || slices.ContainsFunc(other.VolumesFrom, named) {
+			return true
+		}
+	}
+	return false
+}
