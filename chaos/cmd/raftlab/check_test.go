@@ -135,7 +135,7 @@ func bounded(t *testing.T, args ...string) invoked {
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, lab, args...)
-	cmd.Dir, cmd.Env = t.TempDir(), append(os.Environ(), "DOCKER_HOST=unix:///nonexistent/docker.sock")
+	cmd.Dir, cmd.Env = t.TempDir(), append(os.Environ(), "DOCKER_HOST=unix:///nonexistent/docker.sock", "XDG_CACHE_HOME="+t.TempDir())
 	var stdout, stderr bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &stdout, &stderr
 	var ended *exec.ExitError

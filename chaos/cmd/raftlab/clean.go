@@ -24,7 +24,7 @@ func cleanCommand(stdout io.Writer) *cobra.Command {
 		Use:   "clean",
 		Short: "Remove containers, networks, volumes, images and temporary files of killed runs",
 		Long: `Removes the containers, networks, volumes, images and temporary files of killed runs. Every new run also removes them before
-it starts.
+it starts. Clean also empties ~/.cache/raftlab, and removes the images raftlab.invalid/copy that are older than an hour.
 
 If a killed run has tested a compose project that was running already, clean heals the faults, and the project continues to run.
 With --backend kubernetes, clean heals the pods that killed runs have tested.
@@ -96,6 +96,7 @@ func clean(ctx context.Context, stdout io.Writer, out string) error {
 	// If HealAll fails, the agents of its faults remain, because sweep keeps containers that have no owner.
 	_, manually := manual.HealAll(ctx, stdout, out, "")
 	kept, open, err := launch.Sweep(ctx, stdout, out)
+	err = errors.Join(err, launch.CleanCaches(ctx, stdout))
 	for _, run := range kept {
 		fmt.Fprintln(stdout, "containers not removed:", run)
 	}

@@ -76,6 +76,9 @@ func invoke(t *testing.T, env []string, args ...string) invoked {
 	t.Helper()
 	cmd := exec.CommandContext(t.Context(), lab, args...)
 	cmd.Dir = t.TempDir()
+	if len(args) > 0 && args[0] == "clean" { // other tests need the cache
+		env = append([]string{"XDG_CACHE_HOME=" + t.TempDir()}, env...)
+	}
 	cmd.Env = append(os.Environ(), env...)
 	var stdout, stderr bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &stdout, &stderr

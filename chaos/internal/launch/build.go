@@ -14,8 +14,11 @@ import (
 	"raftlab/chaos"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/harness"
+	"raftlab/harness/cluster/docker"
 	"raftlab/harness/scratch"
 	"raftlab/harness/systems/program"
+	"raftlab/internal/projectcopy"
+	"raftlab/internal/usercache"
 )
 
 // setup is what a backend builds for one run.
@@ -61,6 +64,10 @@ func (p *Plan) Build(ctx context.Context, stdout io.Writer, broken context.Cance
 	}
 	if _, _, err := Sweep(ctx, stdout, p.Out); err != nil {
 		fmt.Fprintf(stdout, "not removed: %s\n", humanize.OneLine(err))
+	}
+	buildsImages := p.Application() || len(p.imaged) > 0
+	if buildsImages && !prepared() {
+		_, _ = docker.RemoveOldImages(ctx, projectcopy.Repository, usercache.UnusedMax) // what stays only takes space
 	}
 	s := &setup{stdout: stdout}
 	if s.temp, err = scratch.Make(); err != nil {

@@ -15,6 +15,8 @@ import (
 	"raftlab/harness/cluster/docker"
 	"raftlab/harness/cluster/kubernetes"
 	"raftlab/harness/scratch"
+	"raftlab/internal/projectcopy"
+	"raftlab/internal/usercache"
 )
 
 // SweepTimeout limits the removal of what killed runs have left.
@@ -58,6 +60,23 @@ func Sweep(ctx context.Context, stdout io.Writer, out string) (kept []string, op
 		errs = append(errs, err)
 	}
 	return kept, open, errors.Join(errs...)
+}
+
+// imageInUse is the time after its build in which a run may be about to create the containers of an image.
+const imageInUse = time.Hour
+
+// CleanCaches removes what runs keep for later runs: the user's cache, and the images that the lab has built for copies.
+func CleanCaches(ctx context.Context, stdout io.Writer) error {
+	const why = ": no run uses this cache"
+	entries, failed := usercache.Clean()
+	SayRemoved(stdout, entries, why)
+
+	images, err := docker.RemoveOldImages(ctx, projectcopy.Repository, imageInUse)
+	SayRemoved(stdout, images, why)
+	if errors.Is(err, docker.ErrUnavailable) {
+		return failed
+	}
+	return errors.Join(failed, err)
 }
 
 // CleanPods heals the faults that killed runs have left in pods, and records in the journals of these runs that the faults are

@@ -46,7 +46,10 @@ func (p *Plan) takeImages(ctx context.Context, temp string) (map[string]images.I
 	if err != nil {
 		return nil, err
 	}
-	for _, image := range all {
+	for service, image := range all {
+		if err := image.Hold(ctx); err != nil {
+			return nil, fmt.Errorf("the image of %s: %w", service, err)
+		}
 		if day := image.Created.UTC().Truncate(24*time.Hour).AddDate(0, 0, 1); p.Date == "" && day.After(p.start) {
 			p.start = day
 		}

@@ -10,6 +10,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/containerd/errdefs"
 	"github.com/moby/moby/client"
@@ -161,6 +162,30 @@ func RemoveImage(ctx context.Context, tag string) error {
 		return fmt.Errorf("docker: remove image %s: %w", tag, err)
 	}
 	return nil
+}
+
+// RemoveOldImages removes those names in a repository that no build has given for a time, and returns them. The image of a container stays.
+func RemoveOldImages(ctx context.Context, repository string, age time.Duration) ([]string, error) {
+	return withEngine(ctx, func(e *engine) (removed []string, err error) {
+		list, err := e.api.ImageList(ctx, client.ImageListOptions{Filters: client.Filters{}.Add("reference", repository)})
+		if err != nil {
+			return nil, fmt.Errorf("docker: list images: %w", late(err))
+		}
+
+		for _, image := range list.Items {
+			for _, name := range image.RepoTags {
+				if !strings.HasPrefix(name, repository+":") { // the user may have the same image under another name
+					continue
+				}
+				inspected, err := e.api.ImageInspect(ctx, name)
+				isOld := err == nil && time.Since(inspected.Metadata.LastTagTime) > age
+				if isOld && e.removeImage(ctx, name) == nil {
+					removed = append(removed, "image "+name)
+				}
+			}
+		}
+		return removed, nil
+	})
 }
 
 func (e *engine) removeImage(ctx context.Context, name string) error {

@@ -34,8 +34,11 @@ import (
 	"runtime"
 	"slices"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
+
+	"raftlab/internal/usercache"
 )
 
 const guestPackage, guestFile = "labguest", "raftlab_guest.go"
@@ -127,14 +130,16 @@ type toolchain struct {
 	dir           string // contains the files of the overlay, and the latest build of each program
 }
 
+// trimCache is needed because each new program makes its overlay larger.
+var trimCache = sync.OnceValue(usercache.Overlay.Trim)
+
 // open finds the Go that the go command selects in dir, and writes its overlay to the user's cache, unless it is there.
 func open(ctx context.Context, dir string) (*toolchain, error) {
 	values, err := goIn(ctx, dir)
 	if err != nil {
 		return nil, err
 	}
-	cache, err := os.UserCacheDir()
-	if err != nil {
+	if err := trimCache(); err != nil {
 		return nil, err
 	}
 	t := &toolchain{root: values[1], modules: values[2], patches: patchesFor(values[0])}
@@ -143,7 +148,10 @@ func open(ctx context.Context, dir string) (*toolchain, error) {
 	if err := eachAdded(func(name string, text []byte) { fmt.Fprintf(sum, "%s %q\n", name, text) }); err != nil {
 		return nil, err
 	}
-	t.dir = filepath.Join(cache, "raftlab", "overlay", fmt.Sprintf("%s-%.6x", language(values[0]), sum.Sum(nil)))
+	t.dir, err = usercache.Overlay.Use(fmt.Sprintf("%s-%.6x", language(values[0]), sum.Sum(nil)), func(string) error { return nil })
+	if err != nil {
+		return nil, err
+	}
 	if err := t.once(ctx, "files", t.write); err != nil {
 		return nil, err
 	}

@@ -12,59 +12,33 @@ import (
 	"path"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"time"
 
 	"golang.org/x/sys/unix"
 
 	"raftlab/harness/cluster"
+	"raftlab/internal/usercache"
 )
-
-// unusedMax is the time after which the next unpacking removes an image that no run has used.
-const unusedMax = 7 * 24 * time.Hour
 
 // unpacked returns the directory with the files of an image. Only the first call for an id on this machine asks Docker for them.
 func (d docker) unpacked(ctx context.Context, id string) (string, error) {
-	cache, err := os.UserCacheDir()
-	if err != nil {
-		return "", err
-	}
-	cache = filepath.Join(cache, "raftlab", "images")
-	if err := os.MkdirAll(cache, 0o700); err != nil {
-		return "", err
-	}
-	lock, err := os.Open(cache)
-	if err != nil {
-		return "", err
-	}
-	defer lock.Close()
-	if err := syscall.Flock(int(lock.Fd()), syscall.LOCK_EX); err != nil {
-		return "", fmt.Errorf("lock %s: %w", cache, err)
-	}
-	dir, fresh := filepath.Join(cache, strings.TrimPrefix(id, "sha256:")), filepath.Join(cache, "unpacking")
-	if os.Chtimes(dir, time.Now(), time.Now()) == nil {
-		return filepath.Join(dir, "root"), nil
-	}
-	removeUnused(cache)
-	err = errors.Join(os.RemoveAll(fresh), os.MkdirAll(filepath.Join(fresh, "root"), 0o755)) // a killed lab may have left it
-	if err == nil {
-		err = d.export(ctx, id, filepath.Join(fresh, "root"))
-	}
-	if err != nil {
-		return "", errors.Join(fmt.Errorf("unpack it in %s: %w", cache, err), os.RemoveAll(fresh))
-	}
-	return filepath.Join(dir, "root"), os.Rename(fresh, dir)
+	entry, err := usercache.Images.Use(strings.TrimPrefix(id, "sha256:"), func(dir string) error {
+		root := filepath.Join(dir, "root")
+		if err := os.Mkdir(root, 0o755); err != nil {
+			return err
+		}
+		if err := d.export(ctx, id, root); err != nil {
+			return fmt.Errorf("unpack it in %s: %w", filepath.Dir(dir), err)
+		}
+		return nil
+	})
+	return filepath.Join(entry, "root"), err
 }
 
-func removeUnused(cache string) {
-	entries, _ := os.ReadDir(cache) // what stays only takes space
-	for _, entry := range entries {
-		info, err := entry.Info()
-		old := filepath.Join(cache, "unpacking") // so that a part of an image never has its name
-		if err == nil && time.Since(info.ModTime()) > unusedMax && os.Rename(filepath.Join(cache, entry.Name()), old) == nil {
-			_ = os.RemoveAll(old)
-		}
-	}
+// Hold keeps the files of an image that another process has unpacked, until this process ends.
+func (i Image) Hold(ctx context.Context) error {
+	_, err := docker{}.unpacked(ctx, i.ID)
+	return err
 }
 
 // export lets Docker join the layers of an image, in a container that never starts.
