@@ -10,6 +10,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"os/exec"
+	"os/signal"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -279,6 +280,18 @@ func killMidFault(t *testing.T, backend, temp, out string) (journal string) {
 // After an interrupt during a fault, no process may remain, faults.jsonl must list the fault as healed, and there must be a
 // report.
 func TestAnInterruptedRunHealsWritesAReportAndExits130(t *testing.T) {
+	testInterrupt(t, syscall.SIGINT)
+}
+
+func TestAClosedTerminalInterruptsARun(t *testing.T) {
+	// A child inherits a signal that is ignored, as under nohup, but not one that is caught.
+	caught := make(chan os.Signal, 1)
+	signal.Notify(caught, syscall.SIGHUP)
+	defer signal.Stop(caught)
+	testInterrupt(t, syscall.SIGHUP)
+}
+
+func testInterrupt(t *testing.T, interrupt syscall.Signal) {
 	testenv.Slow(t)
 	t.Parallel()
 	dir := t.TempDir()
@@ -304,7 +317,7 @@ func TestAnInterruptedRunHealsWritesAReportAndExits130(t *testing.T) {
 	}
 	interrupted := time.Now()
 	for time.Since(interrupted) < secondInterruptAfter/4 { // the command timeout(1) sends SIGINT twice; raftlab must treat both signals as one interrupt
-		if err := cmd.Process.Signal(syscall.SIGINT); errors.Is(err, os.ErrProcessDone) {
+		if err := cmd.Process.Signal(interrupt); errors.Is(err, os.ErrProcessDone) {
 			break
 		} else if err != nil {
 			t.Fatal(err)

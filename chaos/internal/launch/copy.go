@@ -67,9 +67,10 @@ func (p *Plan) planContainers(ctx context.Context) error {
 	if p.copied != nil || !p.Application() || p.Virtual() {
 		return nil
 	}
-	_, unreadable := readProject(p.composeOptions())
-	if unreadable != nil && p.unprepared { // the command `prepare` may write a file that the project needs; Build checks again
-		return nil
+	if p.unprepared { // the command `prepare` may write a file that the project needs; Build checks again
+		if _, unreadable := readProject(p.composeOptions()); unreadable != nil {
+			return nil
+		}
 	}
 
 	plan, err := compose.PlanCopy(ctx, p.composeOptions(), p.Out)

@@ -51,7 +51,8 @@ func (c *Cluster) settle(ctx context.Context, original *types.Project) error {
 			network.Written = append(network.Written, subnet.Masked())
 		}
 		for _, service := range copied.Services {
-			if settings, joins := service.Networks[name]; joins {
+			settings, joins := service.Networks[name]
+			if joins && service.GetScale() > 0 {
 				network.Members[service.Name] = member(original, service.Name, settings)
 			}
 		}

@@ -12,6 +12,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -42,6 +43,7 @@ var image = cmp.Or(os.Getenv(imageEnv), fmt.Sprintf("raftlab-test/compose:%d", o
 
 const imageEnv = "RAFTLAB_COMPOSE_TEST_IMAGE"
 
+// The tests whose result may depend on the version of Compose have this word in their names. CI repeats only these with a second version.
 func TestMain(m *testing.M) {
 	code := 1
 	flag.Parse()
@@ -71,13 +73,23 @@ func buildImage() error {
 	return docker.BuildImage(context.Background(), image, "/kvd", programs)
 }
 
+var lastNumber atomic.Int32
+
+// unique returns a name for a run or a project that no other test has, in any process.
+func unique(prefix string) string {
+	return fmt.Sprintf("%s-%d-%d", prefix, os.Getpid(), lastNumber.Add(1))
+}
+
+// newSubnet returns two groups of an IPv6 address that no other test has.
+func newSubnet() string { return fmt.Sprintf("%x:%x", os.Getpid()%0xffff, lastNumber.Add(1)) }
+
 func writeProject(t *testing.T) (file string) {
 	t.Helper()
 	testenv.Long(t)
 	testenv.Require(t, docker.Available(t.Context()))
-	file = filepath.Join(t.TempDir(), "docker-compose.yml")
-	text := strings.NewReplacer("IMAGE", image, "SUBNET", fmt.Sprintf("%x", os.Getpid()%0xffff)).Replace(project)
-	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+	file = filepath.Join(t.TempDir(), unique("project"), "docker-compose.yml") // compose names a project after its folder
+	text := strings.NewReplacer("IMAGE", image, "SUBNET", newSubnet()).Replace(project)
+	if err := errors.Join(os.Mkdir(filepath.Dir(file), 0o755), os.WriteFile(file, []byte(text), 0o600)); err != nil {
 		t.Fatal(err)
 	}
 	return file
@@ -92,7 +104,7 @@ func startNodes(t *testing.T, file string, nodes ...string) *Cluster {
 	t.Helper()
 	system := kvdtest.New(image, "")
 	c, err := Start(kvdtest.Deadline(t, 3*time.Minute), system, Options{
-		File: file, Nodes: nodes, RunID: fmt.Sprintf("test-%d", os.Getpid()), AgentImage: image,
+		File: file, Nodes: nodes, RunID: cmp.Or(os.Getenv(killedRunEnv), unique("test")), AgentImage: image,
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -110,6 +122,7 @@ func startNodes(t *testing.T, file string, nodes ...string) *Cluster {
 
 // The image of the project does not exist, so an error that names the node comes before the start of the containers.
 func TestANodeThatIsNotInTheFileIsReportedBeforeTheProjectStarts(t *testing.T) {
+	t.Parallel()
 	testenv.Require(t, docker.Available(t.Context()))
 	file := filepath.Join(t.TempDir(), "docker-compose.yml")
 	if err := os.WriteFile(file, []byte("version: \"2.4\"\nservices:\n  db1: {image: \"localhost:1/none\"}\n"), 0o600); err != nil {
@@ -122,6 +135,7 @@ func TestANodeThatIsNotInTheFileIsReportedBeforeTheProjectStarts(t *testing.T) {
 }
 
 func TestStartSaysWhichPortDoesNotAnswer(t *testing.T) {
+	t.Parallel()
 	file := writeProject(t)
 	text, err := os.ReadFile(file)
 	if err == nil {
@@ -139,6 +153,7 @@ func TestStartSaysWhichPortDoesNotAnswer(t *testing.T) {
 }
 
 func TestStartReturnsAtOnceIfANodeHasEnded(t *testing.T) {
+	t.Parallel()
 	file := writeProject(t)
 	text, err := os.ReadFile(file)
 	if err != nil {
@@ -156,6 +171,7 @@ func TestStartReturnsAtOnceIfANodeHasEnded(t *testing.T) {
 }
 
 func TestACutStopsTheTrafficOfAllNetworks(t *testing.T) {
+	t.Parallel()
 	c := start(t, writeProject(t))
 	if names := harness.Names(c); fmt.Sprint(names) != "[db1 db2 db3]" {
 		t.Fatalf("the cluster has the nodes %v, want db1, db2 and db3", names)
@@ -189,6 +205,7 @@ func TestACutStopsTheTrafficOfAllNetworks(t *testing.T) {
 }
 
 func TestACutFollowsNodesWhoseAddressesChange(t *testing.T) {
+	t.Parallel()
 	c := start(t, writeProject(t))
 	do := func(err error) {
 		t.Helper()
@@ -237,6 +254,7 @@ func up(t *testing.T, file string) (compose func(args ...string) string) {
 }
 
 func TestAFailedStartDoesNotStartTheStoppedContainersOfARunningProject(t *testing.T) {
+	t.Parallel()
 	file := writeProject(t)
 	compose := up(t, file)
 	compose("stop", "--timeout", "0", "db3")
@@ -252,6 +270,7 @@ func TestAFailedStartDoesNotStartTheStoppedContainersOfARunningProject(t *testin
 }
 
 func TestStartRefusesAProjectThatWouldChangeTheDataOfTheUser(t *testing.T) {
+	t.Parallel()
 	file := writeProject(t)
 	data := filepath.Join(filepath.Dir(file), "conf")
 	text := strings.NewReplacer("IMAGE", image, "/conf/log", "/conf").Replace(ordered)
@@ -274,7 +293,8 @@ services:
   db: {image: "IMAGE-built", build: {context: ., labels: {com.docker.compose.project: PROJECT}}, command: [--listen, "0.0.0.0:8000", --data, /], expose: ["8000"]}
 `
 
-func TestCloseKeepsAnImageThatTheUserHasNamed(t *testing.T) {
+func TestCloseKeepsAnImageThatComposeHasBuiltUnderANameOfTheUser(t *testing.T) {
+	t.Parallel()
 	file, id := writeProject(t), fmt.Sprintf("built-%d", os.Getpid())
 	text := strings.NewReplacer("IMAGE", image, "PROJECT", docker.ProjectName(id)).Replace(built)
 	if err := errors.Join(os.WriteFile(file, []byte(text), 0o600), os.WriteFile(filepath.Join(filepath.Dir(file), "Dockerfile"), []byte("FROM "+image), 0o600)); err != nil {
@@ -302,6 +322,7 @@ services:
 `
 
 func TestAComposeFileGivesNodesPortsFilesAndAStartOrder(t *testing.T) {
+	t.Parallel()
 	file := writeProject(t)
 	conf := filepath.Join(filepath.Dir(file), "conf")
 	err := errors.Join(os.Mkdir(conf, 0o755), os.WriteFile(filepath.Join(conf, "log"), []byte(`{"key":"k","value":"from the file","index":1}`+"\n"), 0o600),
@@ -325,10 +346,11 @@ func TestAComposeFileGivesNodesPortsFilesAndAStartOrder(t *testing.T) {
 }
 
 // A test starts a copy of this test program, which injects faults, and then kills the copy. Only the copy has the environment
-// variable killedEnv, with the path of the compose file.
-const killedEnv = "RAFTLAB_COMPOSE_TEST_FILE"
+// variable killedEnv, with the path of the compose file, and killedRunEnv, with the id of its run.
+const killedEnv, killedRunEnv = "RAFTLAB_COMPOSE_TEST_FILE", "RAFTLAB_COMPOSE_TEST_RUN"
 
 func TestAfterAKilledLabTheFaultsInAComposeProjectAreHealed(t *testing.T) {
+	t.Parallel()
 	if file := os.Getenv(killedEnv); file != "" {
 		c := start(t, file)
 		_, err := c.Cut(t.Context(), []harness.Link{{From: "db2", To: "db1"}})
@@ -341,7 +363,8 @@ func TestAfterAKilledLabTheFaultsInAComposeProjectAreHealed(t *testing.T) {
 	file := writeProject(t)
 	up(t, file)
 	lab := exec.Command(os.Args[0], "-test.run", "^"+t.Name()+"$", "-test.v")
-	lab.Env = append(os.Environ(), killedEnv+"="+file, imageEnv+"="+image)
+	run := unique("test")
+	lab.Env = append(os.Environ(), killedEnv+"="+file, killedRunEnv+"="+run, imageEnv+"="+image)
 	stdout, err := lab.StdoutPipe()
 	if err != nil {
 		t.Fatal(err)
@@ -355,7 +378,7 @@ func TestAfterAKilledLabTheFaultsInAComposeProjectAreHealed(t *testing.T) {
 	}
 	lab.Process.Kill()
 	lab.Wait()
-	if _, err := docker.Sweep(t.Context(), fmt.Sprintf("test-%d", lab.Process.Pid)); err != nil {
+	if _, err := docker.Sweep(t.Context(), run); err != nil {
 		t.Fatalf("Sweep failed: %v\n%s", err, said.String())
 	}
 	c := start(t, file)

@@ -40,7 +40,8 @@ volumes: {named: {}}
 
 const mine = `{"key":"old","value":"of the user","index":1}` + "\n"
 
-func TestTheVolumesOfAProjectLoseOnlyUnsyncedWrites(t *testing.T) {
+func TestTheVolumesOfAComposeProjectLoseOnlyUnsyncedWrites(t *testing.T) {
+	t.Parallel()
 	file := writeProject(t)
 	log := filepath.Join(filepath.Dir(file), "mine", "log")
 	must := func(err error) {
@@ -81,6 +82,7 @@ func TestTheVolumesOfAProjectLoseOnlyUnsyncedWrites(t *testing.T) {
 }
 
 func TestDiskFaultsAreRefusedWithWhatTheyWouldTake(t *testing.T) {
+	t.Parallel()
 	for want, o := range map[string]Options{"volumes: [/data]": {File: writeProject(t)}, "docker compose down": {Project: "mine"}} {
 		o.Disks, o.AgentImage = true, image
 		if err := (Backend{o}).Can(t.Context(), harness.SimulateDisks); !errors.Is(err, harness.ErrUnsupported) || !strings.Contains(err.Error(), want) {

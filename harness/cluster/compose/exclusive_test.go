@@ -7,6 +7,7 @@ import (
 )
 
 func TestAProjectIsExclusiveOnlyIfItFixesSomethingForTheWholeMachine(t *testing.T) {
+	t.Parallel()
 	const a = "services: {a: {image: x"
 	for config, want := range map[string]string{
 		a + `, ports: ["80/tcp", "127.0.0.1::81/tcp", {target: 82}]}}`:           "",

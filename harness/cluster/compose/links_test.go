@@ -12,6 +12,7 @@ import (
 
 // db2 and db3 forward requests to db1, and return the error of a connection that breaks.
 func TestBrokenConnectionsAreSeenOnlyAtTheLinksWithTheFault(t *testing.T) {
+	t.Parallel()
 	c := startNodes(t, writeProject(t), "db2", "db3")
 	for fault, want := range map[string]string{
 		"reset db2 db1": "connection reset by peer",
@@ -34,6 +35,7 @@ func TestBrokenConnectionsAreSeenOnlyAtTheLinksWithTheFault(t *testing.T) {
 }
 
 func TestADelayAffectsOnlyItsLinksAndItsPort(t *testing.T) {
+	t.Parallel()
 	c := startNodes(t, writeProject(t), "db2", "db3")
 	const delay = 2 * time.Second
 	took := func(node string) time.Duration {
@@ -69,6 +71,7 @@ func TestADelayAffectsOnlyItsLinksAndItsPort(t *testing.T) {
 
 // db2 and db3 look up db1 for each new connection. The service app is paused, so it does not answer if db2 takes it for db1.
 func TestFaultsOfNameServersAffectOnlyTheirTargetsAndNames(t *testing.T) {
+	t.Parallel()
 	c := startNodes(t, writeProject(t), "db2", "db3")
 	if err := c.Pause(t.Context(), "app"); err != nil {
 		t.Fatal(err)

@@ -72,6 +72,7 @@ func (b byHand) put(node string) string {
 }
 
 func TestFaultsByHandLastUntilTheyAreHealed(t *testing.T) {
+	t.Parallel()
 	b := upByHand(t)
 	for _, c := range []struct {
 		fault, effect string // the effect as `raftlab fault status` shows it
@@ -112,6 +113,7 @@ func TestFaultsByHandLastUntilTheyAreHealed(t *testing.T) {
 }
 
 func TestSeveralFaultsByHandCanBeInForce(t *testing.T) {
+	t.Parallel()
 	b := upByHand(t) // db2 has no connection to db1 yet, so it must look up the name
 	b.inject("reset db2 from=db1 port=8000")
 	b.inject("dns db2 answer=late delay=300ms")

@@ -12,6 +12,7 @@ import (
 
 	"raftlab/internal/composefile"
 	"raftlab/internal/containers"
+	"raftlab/internal/projectcopy"
 )
 
 const ordinary = `
@@ -46,12 +47,14 @@ func load(t *testing.T, path, text string) *types.Project {
 }
 
 func TestAPrivateCopySharesNothingThatItCanChange(t *testing.T) {
+	t.Parallel()
 	dir, temp := t.TempDir(), t.TempDir()
 	os.Mkdir(filepath.Join(dir, "conf"), 0o755)
 	os.WriteFile(filepath.Join(dir, "app.conf"), []byte("setting"), 0o644)
-	p := &privateCopy{project: load(t, filepath.Join(dir, "compose.yaml"), ordinary), name: "copy", dir: temp, local: true, joint: "-",
+	p := &privateCopy{project: load(t, filepath.Join(dir, "compose.yaml"), ordinary), name: "copy", dir: temp, local: true,
 		run: filepath.Join(dir, "out", "1")}
-	text, err := p.rewrite(ordinary)
+	os.Mkdir(filepath.Join(dir, "out"), 0o755)
+	text, err := p.fileFor(ordinary)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -68,7 +71,7 @@ func TestAPrivateCopySharesNothingThatItCanChange(t *testing.T) {
 	if api.Volumes[0].Source != proxy.Volumes[0].Source || !proxy.Volumes[0].ReadOnly {
 		t.Errorf("the services no longer share their directory: %v and %v", api.Volumes[0], proxy.Volumes[0])
 	}
-	if len(p.copies) != 2 || p.copies[0].Dir != dir || !slices.Equal(p.copies[0].Without, []string{"out"}) {
+	if len(p.copies) != 2 || p.copies[0].Dir != dir || !slices.Equal(p.copies[0].Without, []string{"conf", "out"}) {
 		t.Errorf("the lab copies %+v", p.copies)
 	}
 	if !slices.Contains(api.Networks["default"].Aliases, "shop-api") || *api.Environment["PRICE"] != "$5" ||
@@ -77,11 +80,19 @@ func TestAPrivateCopySharesNothingThatItCanChange(t *testing.T) {
 	}
 }
 
+// fileFor returns the compose file of the copy, as makePrivate writes it.
+func (p *privateCopy) fileFor(config string) ([]byte, error) {
+	if err := p.decide(); err != nil {
+		return nil, err
+	}
+	return p.rewrite(config)
+}
+
 // privateOf returns the copy of a project in dir.
 func privateOf(t *testing.T, dir, text string) (*types.Project, error) {
 	t.Helper()
 	p := &privateCopy{project: load(t, filepath.Join(dir, "compose.yaml"), text), name: "copy", dir: t.TempDir(), local: true}
-	rewritten, err := p.rewrite(text)
+	rewritten, err := p.fileFor(text)
 	if err != nil {
 		return nil, err
 	}
@@ -89,6 +100,7 @@ func privateOf(t *testing.T, dir, text string) (*types.Project, error) {
 }
 
 func TestAServiceThatCouldChangeOtherContainersIsRefused(t *testing.T) {
+	t.Parallel()
 	for field, want := range map[string]string{
 		`volumes: ["./docker.sock:/var/run/docker.sock"]`:    "socket",
 		`volumes: ["./docker.sock:/var/run/docker.sock:ro"]`: "",
@@ -117,6 +129,7 @@ func mountAt(p *types.Project, service, target string) (found types.ServiceVolum
 }
 
 func TestServicesStillShareADirectoryBelowAnotherMount(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	os.Mkdir(filepath.Join(dir, "static"), 0o755)
 	copied, err := privateOf(t, dir, `
@@ -139,6 +152,7 @@ services:
 }
 
 func TestAWritablePlaceOfTheMachineBecomesAVolume(t *testing.T) {
+	t.Parallel()
 	for _, place := range []string{"/var/run/postgresql", "/tmp", "/dev/shm", "/run/media/ann/disk/shop"} {
 		copied, err := privateOf(t, t.TempDir(), "services: {api: {image: api, volumes: ['"+place+":/place']}}")
 		if err != nil {
@@ -151,6 +165,7 @@ func TestAWritablePlaceOfTheMachineBecomesAVolume(t *testing.T) {
 }
 
 func TestACopyTakesNoAddressesOfTheLocalNetwork(t *testing.T) {
+	t.Parallel()
 	copied, err := privateOf(t, t.TempDir(), `
 services:
   dns: {image: dns, networks: {lan: {ipv4_address: 192.0.2.2}, shared: {ipv4_address: 198.51.100.2}}}
@@ -171,6 +186,7 @@ networks:
 }
 
 func TestOnlyAToolThatNothingNeedsIsLeftOut(t *testing.T) {
+	t.Parallel()
 	const tool = "tool: {image: tool, volumes: ['./docker.sock:/var/run/docker.sock']"
 	for services, refused := range map[string]bool{
 		tool + "}, api: {image: api}":                     false,
@@ -179,14 +195,15 @@ func TestOnlyAToolThatNothingNeedsIsLeftOut(t *testing.T) {
 	} {
 		text := "services: {" + services + "}"
 		p := &privateCopy{project: load(t, filepath.Join(t.TempDir(), "compose.yaml"), text), dir: t.TempDir()}
-		copied, err := p.rewrite(text)
-		if (err != nil) != refused || strings.Contains(string(copied), "tool") || !refused && len(p.limits) != 1 {
-			t.Errorf("%s gives the error %v, the limits %q and the copy\n%s", services, err, p.limits, copied)
+		copied, err := p.fileFor(text)
+		if (err != nil) != refused || strings.Contains(string(copied), "tool") || !refused && len(p.LeftOut) != 1 {
+			t.Errorf("%s gives the error %v, the omissions %q and the copy\n%s", services, err, p.LeftOut, copied)
 		}
 	}
 }
 
 func TestAContainerOfTheProjectIsReplacedByItsCopy(t *testing.T) {
+	t.Parallel()
 	copied, err := privateOf(t, t.TempDir(), `
 services:
   vpn: {image: vpn, container_name: my-vpn}
@@ -200,6 +217,7 @@ services:
 }
 
 func TestACopyMovesNoNameOfAnImage(t *testing.T) {
+	t.Parallel()
 	const text = `
 services:
   api: {image: shop, build: {context: ., tags: ["shop:2"]}}
@@ -212,7 +230,7 @@ services:
 		t.Fatal(err, again)
 	}
 	s := copied.Services
-	if !strings.HasPrefix(s["api"].Image, copyImages) || !strings.HasPrefix(s["cron"].Image, copyImages) || len(s["api"].Build.Tags) > 0 ||
+	if !strings.HasPrefix(s["api"].Image, projectcopy.Repository) || !strings.HasPrefix(s["cron"].Image, projectcopy.Repository) || len(s["api"].Build.Tags) > 0 ||
 		s["db"].Image != "postgres" || s["db"].PullPolicy != "" {
 		t.Errorf("the copy can change an image of the user: %+v", s)
 	}
@@ -221,8 +239,9 @@ services:
 	}
 }
 
-func TestAServiceThatAloneIsNotRestartedLooksLikeAJob(t *testing.T) {
-	for policies, want := range map[[2]string]bool{{"no", ""}: true, {"", "always"}: true, {"", ""}: false, {"no", "no"}: false} {
+func TestOnlyAWrittenRestartNoMakesAServiceLookLikeAJob(t *testing.T) {
+	t.Parallel()
+	for policies, want := range map[[2]string]bool{{"no", ""}: true, {"", "always"}: false, {"", ""}: false, {"no", "no"}: false} {
 		own, others := "{image: a, restart: '"+policies[0]+"'}", "{image: a, restart: '"+policies[1]+"'}"
 		copied, err := privateOf(t, t.TempDir(), "services: {geodata: "+own+", api: "+others+", db: "+others+"}")
 		if err != nil {
@@ -235,6 +254,7 @@ func TestAServiceThatAloneIsNotRestartedLooksLikeAJob(t *testing.T) {
 }
 
 func TestASubnetMovesWithAllItsAddresses(t *testing.T) {
+	t.Parallel()
 	subnets, spare := []netip.Prefix{netip.MustParsePrefix("10.5.1.0/24")}, []netip.Prefix{netip.MustParsePrefix("172.30.0.0/16")}
 	got, _ := moveSubnets("10.5.1.0/24 DB=10.5.1.7:5432 10.5.2.7 110.5.1.7", subnets, spare)
 	if want := "172.30.1.0/24 DB=172.30.1.7:5432 10.5.2.7 110.5.1.7"; got != want {
@@ -246,6 +266,7 @@ func TestASubnetMovesWithAllItsAddresses(t *testing.T) {
 }
 
 func TestAServiceWithRestartNoLooksLikeAJobAlthoughAnotherDependsOnIt(t *testing.T) {
+	t.Parallel()
 	copied, err := privateOf(t, t.TempDir(), "services: {geo: {image: a, restart: 'no'}, api: {image: a, depends_on: [geo]}, db: {image: a}}")
 	if err != nil {
 		t.Fatal(err)
@@ -256,10 +277,66 @@ func TestAServiceWithRestartNoLooksLikeAJobAlthoughAnotherDependsOnIt(t *testing
 }
 
 func TestOnlyTheSocketOfTheEngineKeepsCopiesFromRunningSideBySide(t *testing.T) {
+	t.Parallel()
 	for source, want := range map[string]string{"./docker.sock": "proxy", "./php.sock": ""} {
 		text := "services: {api: {image: a}, proxy: {image: a, volumes: ['" + source + ":/run/a.sock:ro']}}"
 		if got := engineReader(load(t, filepath.Join(t.TempDir(), "compose.yaml"), text)); got != want {
 			t.Errorf("with %s, the service that finds other containers is %q, want %q", source, got, want)
 		}
+	}
+}
+
+func TestAServiceWhoseEndAnotherAwaitsLooksLikeAJob(t *testing.T) {
+	t.Parallel()
+	const text = "services: {geo: {image: a}, api: {image: a, depends_on: {geo: {condition: service_completed_successfully}}}}"
+	copied, err := privateOf(t, t.TempDir(), text)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if geo, api := copied.Services["geo"].Labels, copied.Services["api"].Labels; geo[containers.OnceLabel] == "" || api[containers.OnceLabel] != "" {
+		t.Errorf("geo has the labels %v, and api %v; want that of a job only at geo", geo, api)
+	}
+}
+
+func TestAnOptionalDependencyGoesWithItsService(t *testing.T) {
+	t.Parallel()
+	copied, err := privateOf(t, t.TempDir(), `
+services:
+  api: {image: a, depends_on: {mail: &optional {condition: service_started, required: false}, monitor: *optional, db: *optional}}
+  mail: {image: a, profiles: [dev]}
+  monitor: {image: a, network_mode: host}
+  db: {image: a}`)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if kept := copied.Services["api"].DependsOn; len(kept) != 1 {
+		t.Errorf("api depends on %v, want only db", kept)
+	}
+}
+
+func TestAMountKeepsItsOptionsButTakesNoFilesFromOtherContainers(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	os.Mkdir(filepath.Join(dir, "conf"), 0o755)
+	copied, err := privateOf(t, dir, `services: {api: {image: a, volumes: ["./conf:/conf:ro,Z", {type: tmpfs, target: /t, tmpfs: {mode: 0o700, size: 4096}}]}}`)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if m := mountAt(copied, "api", "/conf"); m.Bind == nil || m.Bind.SELinux != types.SELinuxShared || !m.ReadOnly {
+		t.Errorf("./conf becomes %v", m)
+	}
+	if m := mountAt(copied, "api", "/t"); m.Tmpfs == nil || m.Tmpfs.Mode != 0o700 || m.Tmpfs.Size != 4096 {
+		t.Errorf("the tmpfs has the options %+v", m.Tmpfs)
+	}
+}
+
+func TestTheLimitsNameEachVolumeThatLacksItsData(t *testing.T) {
+	t.Parallel()
+	p := &privateCopy{local: true, project: load(t, filepath.Join(t.TempDir(), "compose.yaml"), `
+services: {db: {image: a, volumes: ["seed:/a", "nas:/b", "own:/c"]}}
+volumes: {seed: {external: true}, nas: {driver_opts: {type: nfs, device: ":/b"}}, own: {}, unused: {external: true}}`)}
+	err := p.decide()
+	if err != nil || len(p.Limits) != 2 || !strings.HasSuffix(p.Limits[0], "volume nas") || !strings.HasSuffix(p.Limits[1], "volume seed") {
+		t.Errorf("the limits are %q (error %v), want one for nas and one for seed", p.Limits, err)
 	}
 }

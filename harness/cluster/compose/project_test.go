@@ -38,6 +38,7 @@ func kvdService(names ...string) string {
 }
 
 func TestTheProjectIsTheOneThatDockerComposeWouldRun(t *testing.T) {
+	t.Parallel()
 	testenv.Long(t)
 	command, err := findCommand(t.Context())
 	testenv.Require(t, err)
@@ -95,7 +96,8 @@ func refusal(t *testing.T, dir string, o Options) error {
 	return err
 }
 
-func TestAProjectThatTheLabCannotTestIsRefusedAtOnceWithTheReason(t *testing.T) {
+func TestAComposeProjectThatTheLabCannotTestIsRefusedAtOnceWithTheReason(t *testing.T) {
+	t.Parallel()
 	testenv.Long(t)
 	testenv.Require(t, docker.Available(t.Context()))
 	node := "docker-compose.yml: version: '2.4'\nservices:\n  db1: {image: \"" + image + "\", command: [--listen, \"0.0.0.0:8000\", --data, /tmp], %s}\n"
@@ -114,6 +116,7 @@ func TestAProjectThatTheLabCannotTestIsRefusedAtOnceWithTheReason(t *testing.T) 
 
 // The pattern db* also matches the job db-init, which ends before the nodes are ready. The nodes have different ports.
 func TestNodesCanHaveDifferentPortsAndAJobIsNoNode(t *testing.T) {
+	t.Parallel()
 	testenv.Long(t)
 	testenv.Require(t, docker.Available(t.Context()))
 	dir := write(t, "docker-compose.yml: "+strings.ReplaceAll(`version: "2.4"
@@ -136,7 +139,7 @@ services:
 	}
 }
 
-func TestAComposeThatHangsIsNotMissingAndTheErrorNamesTheLimit(t *testing.T) {
+func TestACommandThatHangsIsNotMissingAndTheErrorNamesTheLimit(t *testing.T) {
 	dir := write(t, "docker-compose.yml: "+kvdService("db1"))
 	if err := os.WriteFile(filepath.Join(dir, "docker"), []byte("#!/bin/sh\nexec sleep 600\n"), 0o700); err != nil {
 		t.Fatal(err)

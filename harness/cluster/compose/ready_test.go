@@ -31,7 +31,7 @@ func optionsFor(t *testing.T, services string) Options {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return Options{File: filepath.Join(dir, "docker-compose.yml"), Nodes: []string{"db"}, RunID: fmt.Sprintf("ready-%d", os.Getpid()), AgentImage: image, Run: run}
+	return Options{File: filepath.Join(dir, "docker-compose.yml"), Nodes: []string{"db"}, RunID: unique("ready"), AgentImage: image, Run: run}
 }
 
 // asking is a system that asks the start what it waits for, and ends the start when the answer contains `want`.
@@ -57,6 +57,7 @@ func (a asking) WaitsFor(what describe) {
 }
 
 func TestStartWaitsForTheHealthCheckOfANodeAndSaysSo(t *testing.T) {
+	t.Parallel()
 	o := optionsFor(t, "{db: {NODE, "+failingCheck+"}}")
 	o.ReadyTimeout = time.Hour
 	ctx, cancel := context.WithCancelCause(kvdtest.Deadline(t, 3*time.Minute))
@@ -71,6 +72,7 @@ func TestStartWaitsForTheHealthCheckOfANodeAndSaysSo(t *testing.T) {
 }
 
 func TestTheWaitForAHealthCheckEnds(t *testing.T) {
+	t.Parallel()
 	o := optionsFor(t, "{db: {NODE, "+failingCheck+"}}")
 	o.ReadyTimeout = time.Second
 	c, err := Start(kvdtest.Deadline(t, 3*time.Minute), alwaysReady{kvdtest.New(image, "")}, o)
@@ -87,6 +89,7 @@ type alwaysReady struct{ harness.System }
 func (alwaysReady) Ready(context.Context, string) error { return nil }
 
 func TestAnUnhealthyServiceThatIsNoNodeDoesNotFailTheStart(t *testing.T) {
+	t.Parallel()
 	o := optionsFor(t, "{db: {NODE, healthcheck: {test: [CMD, /kvd, --help], interval: 200ms}}, app: {NODE, "+failingCheck+"}}")
 	o.ReadyTimeout = time.Hour
 	c, err := Start(kvdtest.Deadline(t, 3*time.Minute), kvdtest.New(image, ""), o)
@@ -99,6 +102,7 @@ func TestAnUnhealthyServiceThatIsNoNodeDoesNotFailTheStart(t *testing.T) {
 }
 
 func TestTheLogsOfAllContainersAreKeptIfComposeCannotStartTheProject(t *testing.T) {
+	t.Parallel()
 	o := optionsFor(t, "{app: {NODE, "+failingCheck+"}, db: {NODE, depends_on: {app: {condition: service_healthy}}}}")
 	c, err := Start(kvdtest.Deadline(t, 3*time.Minute), kvdtest.New(image, ""), o)
 	if err == nil {
@@ -110,7 +114,8 @@ func TestTheLogsOfAllContainersAreKeptIfComposeCannotStartTheProject(t *testing.
 	}
 }
 
-func TestTheLogOfAProjectThatRunsBeginsWithTheRun(t *testing.T) {
+func TestTheLogOfAComposeProjectThatRunsBeginsWithTheRun(t *testing.T) {
+	t.Parallel()
 	o := optionsFor(t, "{db: {NODE}}")
 	ctx, system := kvdtest.Deadline(t, 3*time.Minute), kvdtest.New(image, "")
 	compose, err := open(ctx, o)

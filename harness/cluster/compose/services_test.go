@@ -51,6 +51,7 @@ func inject(t *testing.T, c *Cluster, text string) (heal func()) {
 
 // db2 and db3 are the nodes. They store the data in db1, which is a service here, like a separate etcd.
 func TestAnIsolatedNodeCannotContinueThroughAServiceThatIsNoNode(t *testing.T) {
+	t.Parallel()
 	c := startNodes(t, writeProject(t), "db2", "db3")
 	if services := harness.Services(c); !slices.Equal(services, []string{"app", "db1"}) {
 		t.Fatalf("the services are %v, want app and db1", services)
@@ -83,6 +84,7 @@ func TestAnIsolatedNodeCannotContinueThroughAServiceThatIsNoNode(t *testing.T) {
 }
 
 func TestASelectedServiceWithoutAPortGetsFaultsAndNoClients(t *testing.T) {
+	t.Parallel()
 	testenv.Long(t)
 	testenv.Require(t, docker.Available(t.Context()))
 	kvd := `{image: "` + image + `", command: [--listen, "0.0.0.0:8000", --data, /]`
@@ -101,6 +103,7 @@ func TestASelectedServiceWithoutAPortGetsFaultsAndNoClients(t *testing.T) {
 }
 
 func TestTheLimitsSayIfARestartHasChangedTheAddressOfANode(t *testing.T) {
+	t.Parallel()
 	c := start(t, writeProject(t))
 	before, moved := fmt.Sprint(c.Addresses("db3")), false                      // it has one network, so its addresses have one order
 	for _, order := range [][]string{{"db3"}, {"db2", "db3"}, {"db3", "db2"}} { // Docker swaps the addresses in one of these orders

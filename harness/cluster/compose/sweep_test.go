@@ -14,6 +14,7 @@ import (
 )
 
 func TestSweepDoesNotStartAProjectThatTheUserHasStopped(t *testing.T) {
+	t.Parallel()
 	compose := up(t, writeProject(t))
 	ids := strings.Fields(compose("ps", "--quiet"))
 	project, err := docker.RunningProject(t.Context(), ids)
@@ -43,6 +44,7 @@ func TestSweepDoesNotStartAProjectThatTheUserHasStopped(t *testing.T) {
 }
 
 func TestSweepHealsThePartitionsOfRaftlabFault(t *testing.T) {
+	t.Parallel()
 	file := writeProject(t)
 	compose := up(t, file)
 	project, err := docker.RunningProject(t.Context(), strings.Fields(compose("ps", "--quiet")))

@@ -106,9 +106,9 @@ func (e *engine) join(ctx context.Context, id, name string, settings *network.En
 // subnetAttempts limits how often fixSubnets loses a subnet to another new network.
 const subnetAttempts = 20
 
-// fixSubnets returns the pools of a network without containers. Before Engine 29, a container can ask for an address only in a subnet that
-// was named at the creation of its network (ErrUnsupportedNetworkNoSubnetAndIP in Moby). So fixSubnets creates the network again, and names
-// the subnets that the engine has chosen. Services may trust only the ranges from which the engine chooses.
+// fixSubnets returns the pools of a network without containers. A container can ask for an address only in a subnet that was named at the
+// creation of its network (ErrUnsupportedNetworkNoSubnetAndIP in Moby). So fixSubnets creates the network again, and names the subnets that
+// the engine has chosen. Subnets of the lab's own choice would not do, because a service may trust only the usual ranges of the engine.
 func (e *engine) fixSubnets(ctx context.Context, n containers.Network) ([]network.IPAMConfig, error) {
 	isChosen := func(pool network.IPAMConfig) bool { return !slices.Contains(n.Written, pool.Subnet.Masked()) }
 	for range subnetAttempts {

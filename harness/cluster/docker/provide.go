@@ -89,9 +89,13 @@ var commandWord = regexp.MustCompile(`[^\s;&|<>()'"=@]+`)
 // withSpared returns a command that names the files in containers.SpareDir by their place there.
 func (e *engine) withSpared(id string, args []string) []string {
 	redirect := func(word string) string {
-		_, spared := e.spared.Load(sparedFile{id, path.Clean(word)})
-		if spared && strings.ContainsAny(word, "./") { // a bare word is a program or a host
-			return containers.SpareDir + "/" + word
+		if !strings.ContainsAny(word, "./") { // a bare word is a program or a host
+			return word
+		}
+		for name := path.Clean(word); name != path.Dir(name); name = path.Dir(name) {
+			if _, spared := e.spared.Load(sparedFile{id, name}); spared {
+				return containers.SpareDir + "/" + word
+			}
 		}
 		return word
 	}
