@@ -33,7 +33,6 @@ func (composeBackend) owner() string {
 func (composeBackend) register(f *Flags, s *pflag.FlagSet) {
 	s.VarP(&list{to: &f.Compose}, "compose", "f", "test the services of this compose `file`; can be repeated, like the option -f of docker compose")
 	s.Var(&list{to: &f.Profile}, "profile", "with --compose or a folder: enable this `profile` of the project")
-	s.Var((*size)(&f.CopyMax), "copy-max", "limit for the writable mounts that each run copies, such as 2GiB (default 512MiB)")
 	s.StringVar(&f.Project, "project", "", "test a compose project that is running already")
 	s.Var(port{&f.Settings}, "port", "with --compose and --selector: the `port` of a node in its container; with --compose also a port for each node, such as db*=5432,etcd*=2379 (default: the only port of the container)")
 }

@@ -76,6 +76,7 @@ func (f *Flags) registerCommon(s *pflag.FlagSet) {
 func (f *Flags) registerApplications(s *pflag.FlagSet) {
 	s.StringVar(&f.Probe, "probe", "", "`paths` for which the lab asks published ports instead of /, such as api=/health,api:9229=none")
 	s.DurationVar(&f.StartWithin, "start-within", 0, "how long the lab waits at the start for ports, health checks and jobs (default 2m)")
+	s.Var((*size)(&f.CopyMax), "copy-max", "limit for the writable mounts that each run copies, such as 2GiB (default 512MiB)")
 	s.StringVar(&f.Baseline, "baseline", "", "compare the project with the baseline.json of a hunt in this `file`, instead of watching it first")
 }
 

@@ -14,9 +14,10 @@ import (
 )
 
 // Outline says what a hunt of an application will test, before anything starts. The hunt writes into the folder `out`.
-func (p *Plan) Outline(_ context.Context, out string) []string {
+func (p *Plan) Outline(ctx context.Context, out string) []string {
 	known := p.shownBy(nil)
-	lines := []string{"services: " + humanize.List(known.Services())}
+	copied, _ := p.Copy(ctx) // Resolve has reported a refusal
+	lines := copied.Lines()
 
 	var loads, invariants []string
 	for _, load := range known.Load {
