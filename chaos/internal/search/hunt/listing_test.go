@@ -47,7 +47,7 @@ func newApp() *app {
 	return a
 }
 
-var firstPassOfApp = []string{"kill at db", "kill at api", "kill at worker", "reset at api → db"}
+var firstPassOfApp = []string{"kill at api", "kill at worker", "kill at db", "reset at api → db"}
 
 func (a *app) execute(ctx context.Context, file, out string, within time.Duration) (r verdict.Result, err error) {
 	text, err := os.ReadFile(file)
@@ -227,11 +227,11 @@ func TestARunThatIsCutCountsOnlyTheEntriesThatItHasFinished(t *testing.T) {
 	t.Parallel()
 	s, dir := newApp().hunt(t, lasting(135*time.Second))
 	cells, tests := cellsOf(s), testsOf(t, dir)
-	if cells["kill at api"] != "1.0" || cells["kill at worker"] != "–" {
+	if cells["kill at api"] != "1.0" || cells["kill at db"] != "–" {
 		t.Errorf("the cells are %q", cells)
 	}
 
-	for name, want := range map[string]string{"kill at api": "pass", "kill at worker": "skipped", "pause at db": "skipped", "hunt": "error"} {
+	for name, want := range map[string]string{"kill at api": "pass", "kill at db": "skipped", "pause at db": "skipped", "hunt": "error"} {
 		if got := tests["raftlab.hunt: "+name]; got != want {
 			t.Errorf("the test %q has %q, want %s; all tests: %q", name, got, want, tests)
 		}
@@ -241,14 +241,14 @@ func TestARunThatIsCutCountsOnlyTheEntriesThatItHasFinished(t *testing.T) {
 func TestAFailedEntryIsConfirmedAloneAndTheRestGoesOnInANewCopy(t *testing.T) {
 	t.Parallel()
 	a := newApp()
-	a.breaks = func(steps []string, _ time.Duration) bool { return slices.Contains(steps, "kill at api") }
+	a.breaks = func(steps []string, _ time.Duration) bool { return slices.Contains(steps, "kill at worker") }
 	s, dir := a.hunt(t, func(h *Hunt, _ *swarm.Subject) { h.Runs = 2 })
 
-	want := [][]string{nil, firstPassOfApp[:2], {"kill at api"}, firstPassOfApp[2:]}
+	want := [][]string{nil, firstPassOfApp[:2], {"kill at worker"}, firstPassOfApp[2:]}
 	if !slices.EqualFunc(a.runs, want, slices.Equal) || len(s.Findings) != 1 || s.Findings[0].Repeated != 1 {
 		t.Fatalf("%s: %s; the runs had %q", s.Verdict, s.Reason, a.runs)
 	}
-	if tests := testsOf(t, dir); tests["raftlab.hunt: kill at api"] != "failure" || tests["raftlab.hunt: kill at worker"] != "pass" {
+	if tests := testsOf(t, dir); tests["raftlab.hunt: kill at worker"] != "failure" || tests["raftlab.hunt: kill at db"] != "pass" {
 		t.Errorf("the tests are %q", tests)
 	}
 }
@@ -385,7 +385,7 @@ func TestASuspicionIsListedOnceWithItsEntryAndChangesNoVerdict(t *testing.T) {
 	s.Print(&end, dir)
 	for _, text := range []string{strings.Join(a.said, "\n"), end.String(), read(t, dir, PageFile)} {
 		once := strings.Count(text, "has not connected") == 1
-		if s.Verdict != verdict.Pass || !once || !strings.Contains(text, "after kill at db, api: has not connected") {
+		if s.Verdict != verdict.Pass || !once || !strings.Contains(text, "after kill at api, api: has not connected") {
 			t.Errorf("%s, with\n%s", s.Verdict, text)
 		}
 	}
@@ -397,7 +397,7 @@ func TestAHuntSaysHowLongItsListTakesAndWhatItWaitsFor(t *testing.T) {
 	a.hunt(t, func(h *Hunt, _ *swarm.Subject) { h.Runs = 1 })
 
 	said := strings.Join(a.said, "\n")
-	for _, want := range []string{"the first pass has 4 entries and needs about 2 min", "20s  waiting for 1 run, at most until 59m50s", "(kill at db; "} {
+	for _, want := range []string{"the first pass has 4 entries and needs about 2 min", "20s  waiting for 1 run, at most until 59m50s", "(kill at api; "} {
 		if !strings.Contains(said, want) {
 			t.Errorf("want %q in\n%s", want, said)
 		}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -110,7 +111,7 @@ func (l *List) extend() []Entry {
 	listed := func(e Entry) bool {
 		return slices.ContainsFunc(l.Entries, func(old Entry) bool { return old.String() == e.String() })
 	}
-	added := ordered(slices.DeleteFunc(entries, listed))
+	added := l.ordered(slices.DeleteFunc(entries, listed))
 	l.Entries = append(l.Entries, added...)
 	return added
 }
@@ -144,7 +145,7 @@ func markFirstPass(entries []Entry) {
 }
 
 // ordered returns entries in the order of List.Entries.
-func ordered(entries []Entry) []Entry {
+func (l *List) ordered(entries []Entry) []Entry {
 	var firstPass, examples, short, long []Entry
 	met := map[string]bool{}
 	for _, e := range entries {
@@ -161,8 +162,26 @@ func ordered(entries []Entry) []Entry {
 		met[e.Name] = true
 	}
 
+	// A client may fail long after the kill of its server, and its own kill would repair it. So clients come first, and resets last.
+	rank := func(e Entry) int {
+		if e.Link {
+			return math.MaxInt
+		}
+		return len(l.dependants(e.Target, nil))
+	}
+	slices.SortStableFunc(firstPass, func(a, b Entry) int { return cmp.Compare(rank(a), rank(b)) })
 	slices.SortStableFunc(examples, func(a, b Entry) int { return cmp.Compare(a.Length(), b.Length()) })
 	return slices.Concat(firstPass, examples, short, long)
+}
+
+// dependants adds to `found` the services that connect to a service, directly or through others.
+func (l *List) dependants(service string, found []string) []string {
+	for _, link := range l.Known.Links {
+		if link.Server == service && !slices.Contains(found, link.Client) {
+			found = l.dependants(link.Client, append(found, link.Client))
+		}
+	}
+	return found
 }
 
 const unnamed = "not in --faults"

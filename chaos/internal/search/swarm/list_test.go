@@ -47,8 +47,8 @@ func TestTheListHasEachFaultAtEachServiceAndConnection(t *testing.T) {
 		want = append(want, l.String()+": reset", l.String()+": cut", l.String()+": pause, cut, kill", l.String()+": long cut",
 			l.String()+": kill, kill client", l.String()+": pause, kill client")
 	}
-	if missing := fault.Except(want, got); len(missing) > 0 || got[0] != "db: kill" {
-		t.Errorf("the list lacks %q, or does not begin at the database: %q", missing, got)
+	if missing := fault.Except(want, got); len(missing) > 0 || got[0] != "api: kill" {
+		t.Errorf("the list lacks %q, or does not begin at a client: %q", missing, got)
 	}
 }
 
@@ -73,7 +73,7 @@ func firstPassOf(entries []Entry) []string {
 
 func TestTheListBeginsWithAKillOfEachServiceAndAResetOfEachConnection(t *testing.T) {
 	entries := spaceOfShop(t, Subject{}).List.Entries
-	want := []string{"db: kill", "api: kill", "leader: kill", "api → db: reset", "leader → db: reset"}
+	want := []string{"api: kill", "leader: kill", "db: kill", "api → db: reset", "leader → db: reset"}
 	if !slices.Equal(firstPassOf(entries), want) || !slices.Equal(entryNames(entries[:len(want)]), want) {
 		t.Errorf("the first pass is %q, and the list %q", firstPassOf(entries), entryNames(entries))
 	}
@@ -81,7 +81,7 @@ func TestTheListBeginsWithAKillOfEachServiceAndAResetOfEachConnection(t *testing
 
 func TestWithoutKillsTheFirstPassHasAnotherFaultAtEachService(t *testing.T) {
 	got := firstPassOf(spaceOfShop(t, Subject{Only: []string{"pause"}}).List.Entries)
-	if want := []string{"db: pause", "api: pause", "leader: pause"}; !slices.Equal(got, want) {
+	if want := []string{"api: pause", "leader: pause", "db: pause"}; !slices.Equal(got, want) {
 		t.Errorf("the first pass is %q, want %q", got, want)
 	}
 }
