@@ -219,7 +219,7 @@ func (r Result) applicationLines() (lines []string) {
 		}
 	}
 	for _, s := range a.Suspicions {
-		lines = append(lines, fmt.Sprintf("suspect after fault #%d, %s %s", s.Fault, s.Container, s.Text))
+		lines = append(lines, "suspect "+s.String())
 	}
 	if c := r.Counts; len(a.Load) > 0 {
 		lines = append(lines, fmt.Sprintf("load    %s, of which %s succeeded; median %v, p99 %v", humanize.Count(c.Operations, "execution"),

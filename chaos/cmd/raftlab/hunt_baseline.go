@@ -16,7 +16,7 @@ type huntBaseline struct {
 	dir string
 
 	mu      sync.Mutex
-	watched time.Duration // zero while there is no file
+	watched time.Duration // in all, plus the time under the load; zero while there is no file
 }
 
 // give lets a run begin with the baseline. The first run learns it, for long enough to see the usual timers of 30 and 60 s.
@@ -43,7 +43,7 @@ func (b *huntBaseline) file() string {
 func (b *huntBaseline) take(seen *application.Record) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if seen == nil || seen.Baseline == nil || seen.Baseline.Watched <= b.watched {
+	if seen == nil || seen.Baseline == nil || seen.Baseline.Watched+seen.Baseline.Loaded <= b.watched {
 		return nil
 	}
 
@@ -52,7 +52,7 @@ func (b *huntBaseline) take(seen *application.Record) error {
 		err = harness.ReplaceFile(b.dir, application.BaselineFile, text)
 	}
 	if err == nil {
-		b.watched = seen.Baseline.Watched
+		b.watched = seen.Baseline.Watched + seen.Baseline.Loaded
 	}
 	return err
 }

@@ -14,9 +14,11 @@ const BaselineFile = "baseline.json"
 
 // Baseline is what a project does without faults. A service has recovered when its part of the baseline is back.
 type Baseline struct {
-	// Watched is the age of the oldest copy that the lab has watched without faults, and Idle the part of this without a load.
+	// Watched is the age of the oldest copy that the lab has watched without faults. Idle is how long it has watched the project without a
+	// load, and Loaded the longest time under the load.
 	Watched time.Duration `json:"watched_ns"`
 	Idle    time.Duration `json:"idle_ns"`
+	Loaded  time.Duration `json:"loaded_ns,omitempty"`
 	// Bound is the default time for a recovery, which depends on how long the project takes to start.
 	Bound    time.Duration `json:"bound_ns"`
 	Jobs     []string      `json:"jobs,omitempty"` // containers that end with success
@@ -49,8 +51,10 @@ type Habit struct {
 	Held   bool   `json:"held,omitempty"` // a connection is always open
 	// Every is the longest time between two uses, if it uses the connections again and again: for polls, for heartbeats, or on a timer.
 	Every time.Duration `json:"every_ns,omitempty"`
-	// Loaded means that it does so only under the load.
-	Loaded bool `json:"loaded,omitempty"`
+	// Standing means that these uses are bytes on a connection that stays open. New connections, such as those of a health check, then do
+	// not count. Loaded means that the uses come only under the load.
+	Standing bool `json:"standing,omitempty"`
+	Loaded   bool `json:"loaded,omitempty"`
 }
 
 func (h Habit) String() string { return fmt.Sprintf("%s:%d", h.Server, h.Port) }
@@ -125,7 +129,8 @@ func (u Usual) Recycles(life time.Duration) bool { return u.Life > 0 && life >= 
 // Sign identifies a weak sign of a failure: one that a correct service may show too, if it only runs for long enough. The symptom of the
 // trouble says which fields count. A weak sign is a finding only if a run of the same length without faults lacks it.
 type Sign struct {
-	Age time.Duration `json:"age_ns"` // of the copy, when the lab gave up
+	Age    time.Duration `json:"age_ns"`              // of the copy, when the lab gave up
+	Loaded time.Duration `json:"loaded_ns,omitempty"` // since the load began
 
 	Phrase Phrase        `json:"phrase,omitempty"`  // Complains
 	Server string        `json:"server,omitempty"`  // Disconnected
@@ -148,9 +153,13 @@ func (b *Baseline) Shows(t Trouble) bool {
 	return slices.Contains(b.Jobs, t.Container)
 }
 
-// Uncontrolled reports whether a trouble is a weak sign, and no copy without faults has become as old as this one.
+// Uncontrolled reports whether a trouble is a weak sign, and no copy without faults has become as old as this one, or has had the load
+// for as long.
 func (r *Record) Uncontrolled(t Trouble) bool {
-	return t.Sign != nil && r.Baseline != nil && r.Baseline.Watched < t.Sign.Age
+	if t.Sign == nil || r.Baseline == nil {
+		return false
+	}
+	return r.Baseline.Watched < t.Sign.Age || r.Baseline.Loaded < t.Sign.Loaded
 }
 
 // Usual reports whether a trouble is a weak sign that the project shows without faults too.

@@ -54,6 +54,9 @@ func (r *Record) DataChecked() string {
 	if unobserved := r.NotObserved(); len(unobserved) > 0 {
 		parts = append(parts, "not observed, for lack of a sign of work: "+humanize.List(unobserved))
 	}
+	if r.Baseline != nil && len(r.Jobs) > 0 {
+		parts = append(parts, "taken for jobs, because they ended without a fault: "+humanize.List(r.Jobs))
+	}
 	for _, c := range r.Containers {
 		parts = append(parts, c.reservations()...)
 	}

@@ -48,9 +48,16 @@ type Container struct {
 
 // Suspicion is something that may be a failure, but that a correct service may do too. It does not change the verdict.
 type Suspicion struct {
-	Fault     int    `json:"fault"` // after whose heal the lab has seen it
+	Fault     int    `json:"fault"` // after whose heal the lab has seen it; 0 for none
 	Container string `json:"container"`
 	Text      string `json:"text"`
+}
+
+func (s Suspicion) String() string {
+	if s.Fault == 0 {
+		return s.Container + " " + s.Text
+	}
+	return fmt.Sprintf("after fault #%d, %s %s", s.Fault, s.Container, s.Text)
 }
 
 // Span is a time in which a container had one symptom.

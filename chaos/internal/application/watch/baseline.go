@@ -10,7 +10,8 @@ import (
 )
 
 // This file turns the looks before the first fault into a baseline. Services make noise while they wait for each other at their start, so
-// only the later half of this time shows what is usual. All functions need w.mu.
+// only the later half of this time shows what is usual, and only if it goes on.
+// All functions need w.mu.
 
 // boundMin is the default time for a recovery, unless the start of the project takes long.
 const boundMin = 30 * time.Second
@@ -64,8 +65,9 @@ func (w *Watch) learnt(now time.Time) *application.Baseline {
 		usual.Listens = c.unpublished()
 		for _, l := range c.links {
 			habit := application.Habit{Server: l.server, Port: l.port, Held: l.heldSince(w.half(now))}
-			if l.uses.regular(now) {
-				habit.Every = l.uses.gap
+			habit.Standing = habit.Held && l.standing.regular(now)
+			if uses := l.usage(habit); uses.regular(now) {
+				habit.Every = uses.gap
 			}
 			usual.Habits = append(usual.Habits, habit)
 		}
@@ -89,13 +91,40 @@ func (w *Watch) fixBaseline() {
 	for _, c := range w.containers {
 		c.restarts = nil
 		c.log.fix(w.fixed, c.usual.Phrases)
+		w.excuseUnused(c)
 	}
+}
+
+// excuseUnused deals with the connections of the baseline that a container has never used in this copy. They stay in the baseline, because
+// the next copy may start better.
+func (w *Watch) excuseUnused(c *container) {
+	for _, habit := range c.usual.Habits {
+		l := c.link(habit.Server, habit.Port)
+		if habit.Every == 0 || l.usage(habit).count > 0 {
+			continue
+		}
+
+		l.excused = true
+		if !w.takenOver(c, habit, w.began, true) {
+			w.excuse(c, l, 0, "has not used its connection to "+habit.String()+" since its start, although no fault had begun; "+
+				"it did so in another copy, so it may lose a race at its start")
+		}
+	}
+}
+
+// loadedFor returns the time since the load began.
+func (w *Watch) loadedFor(now time.Time) time.Duration {
+	if w.loadBegan.IsZero() {
+		return 0
+	}
+	return now.Sub(w.loadBegan)
 }
 
 // extended returns a copy of a baseline with all that this run has seen up to now.
 func (w *Watch) extended(b *application.Baseline, now time.Time) *application.Baseline {
 	age := now.Sub(w.began)
-	longer := &application.Baseline{Watched: max(b.Watched, age), Idle: b.Idle, Bound: b.Bound}
+	longer := &application.Baseline{Watched: max(b.Watched, age), Idle: b.Idle, Loaded: max(b.Loaded, w.loadedFor(now)), Bound: b.Bound}
+	isLong := age >= b.Idle || now.Sub(w.ready) >= w.bound // in a shorter time, the noise of the start would pass for usual
 
 	for _, c := range w.containers {
 		if c.job {
@@ -106,20 +135,21 @@ func (w *Watch) extended(b *application.Baseline, now time.Time) *application.Ba
 		usual, _ := b.Of(c.name)
 		usual.NeverHealthy = c.health.useless
 		usual.Ports = c.answers()
-		usual.Habits = w.extendedHabits(c, usual, now)
+		usual.Habits = w.extendedHabits(c, usual, now, w.loadedFor(now) > b.Loaded)
 		usual.Listens = slices.DeleteFunc(slices.Clone(usual.Listens), func(port int) bool { return !slices.Contains(c.listening, port) })
 
-		if age >= b.Idle { // in a shorter time, the noise of the start would pass for usual
-			usual.Phrases = c.log.phrasesSince(w.half(now), usual.Phrases)
-			usual.Life = c.shortestLife(w.half(now), usual.Life)
+		if isLong {
+			usual.Phrases = c.log.usualPhrases(w.half(now), now, usual.Phrases)
+			usual.Life = c.shortestLife(w.half(now), now, usual.Life)
 		}
 		longer.Replicas = append(longer.Replicas, usual)
 	}
 	return longer
 }
 
-// extendedHabits corrects the habits of a container by what it has done in this run, and adds its other connections.
-func (w *Watch) extendedHabits(c *container, usual application.Usual, now time.Time) (habits []application.Habit) {
+// extendedHabits corrects the habits of a container by what it has done in this run, and adds its other connections. Only the run that has
+// had the load for longest may call a connection busy, because a cache may make it idle after the first requests.
+func (w *Watch) extendedHabits(c *container, usual application.Usual, now time.Time, longestLoad bool) (habits []application.Habit) {
 	for _, known := range usual.Habits {
 		c.link(known.Server, known.Port)
 	}
@@ -129,21 +159,20 @@ func (w *Watch) extendedHabits(c *container, usual application.Usual, now time.T
 		if !known {
 			habit.Held = l.open
 		}
-		habit.Held = habit.Held && l.open
 
-		uses, from := l.uses, w.began
+		uses := l.usage(habit).rhythm
 		if habit.Loaded {
-			uses = l.loadedUses
-			from = cmp.Or(w.loadBegan, now)
+			uses = l.standing.loaded
 		}
 		switch {
-		case habit.Every > 0 && now.Sub(later(uses.last, from)) > silenceMax(habit): // it has ended without a fault
-			habit.Every = 0
-			habit.Loaded = false
+		case habit.Every > 0 && uses.count == 0: // see excuseUnused
+		case habit.Every > 0 && now.Sub(uses.last) > silenceMax(habit): // it has ended without a fault
+			habit = application.Habit{Server: l.server, Port: l.port, Held: habit.Held && l.open}
 		case habit.Every > 0:
 			habit.Every = max(habit.Every, uses.gap)
-		case habit.Held && l.loadedUses.regular(now):
-			habit.Every = l.loadedUses.gap
+		case longestLoad && habit.Held && l.standing.loaded.regular(now):
+			habit.Every = l.standing.loaded.gap
+			habit.Standing = true
 			habit.Loaded = true
 		}
 		habits = append(habits, habit)
@@ -151,10 +180,20 @@ func (w *Watch) extendedHabits(c *container, usual application.Usual, now time.T
 	return habits
 }
 
-// shortestLife returns the shortest life of the processes that have ended since a time, or `known` if that is shorter.
-func (c *container) shortestLife(since time.Time, known time.Duration) time.Duration {
-	for _, r := range c.restarts {
-		if r.at.After(since) && (known == 0 || r.life < known) {
+// shortestLife returns the shortest life of the processes that have ended since a time, or `known` if that is shorter. Restarts that have
+// ceased were those of the start.
+func (c *container) shortestLife(since, now time.Time, known time.Duration) time.Duration {
+	age := now.Sub(c.state.Started)
+	if age > 3*known {
+		known = 0
+	}
+
+	restarts := c.restartsSince(since)
+	if len(restarts) == 0 || age > 2*restarts[len(restarts)-1].life {
+		return known
+	}
+	for _, r := range restarts {
+		if known == 0 || r.life < known {
 			known = r.life
 		}
 	}

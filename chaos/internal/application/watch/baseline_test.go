@@ -276,3 +276,34 @@ func TestALuckyRowOfSuccessesIsNoRecovery(t *testing.T) {
 		}
 	}
 }
+
+func TestTheRestartsAndErrorsOfALongMigrationAreNotUsual(t *testing.T) {
+	const migrated = 60 * time.Second
+	early := restarting(-healAt, 12*time.Second)
+	late := restarting(0, 12*time.Second)
+	p := &project{
+		extra: "schema",
+		log:   every(12*time.Second, -healAt, migrated-healAt+time.Second, "FATAL: no such table"),
+		state: func(name string, since time.Duration, s *containers.State) {
+			s.Running = name != "schema" || since+healAt < migrated-5*time.Second
+			if since < 0 {
+				early(name, min(since, migrated-healAt), s)
+			} else {
+				late(name, since, s)
+			}
+		},
+	}
+
+	r := expect(t, p, "worker: restarts")
+	if usual, _ := r.Baseline.Of("worker"); usual.Life > 0 || len(usual.Phrases) > 0 {
+		t.Errorf("the baseline of the worker is %+v", usual)
+	}
+}
+
+func TestAServiceThatEndsEarlyInOneCopyIsNoJob(t *testing.T) {
+	first := expect(t, new(project))
+	p := &project{state: func(name string, _ time.Duration, s *containers.State) { s.Running = name != "worker" }}
+	if _, err := p.run(t, application.System{Baseline: first.Baseline}); err == nil || !strings.Contains(err.Error(), "worker has ended") {
+		t.Errorf("the error is %v", err)
+	}
+}

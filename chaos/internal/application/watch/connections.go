@@ -13,8 +13,8 @@ import (
 
 // traffic is what the lab knows about the connections of a container.
 type traffic struct {
-	links    []*link           // to other services, sorted
-	sockets  map[socket]uint64 // the bytes of each connection at the latest poll
+	links    []*link                          // to other services, sorted
+	sockets  map[socket]containers.Connection // at the latest poll
 	polled   time.Time
 	listened []int // all ports at which it has ever listened
 	unlinked error // of the latest poll
@@ -32,15 +32,33 @@ type link struct {
 	server string
 	port   int
 
-	uses       rhythm
-	loadedUses rhythm        // since the load began
-	usedAfter  time.Time     // the latest use was between this poll and uses.last
-	firstAge   time.Duration // of the process, at the first use
-	back       time.Time     // the first use after the latest heal
+	uses     usage
+	standing usage         // only the bytes on a connection that was open at the poll before
+	firstAge time.Duration // of the process, at the first use
+	back     time.Time     // the first use after the latest heal
+	excused  bool          // this run does not wait for it, and reports a suspicion instead
 
 	open       bool      // a connection is established
 	openSince  time.Time // without a break
 	openBefore bool      // one was established before the faults of this step
+}
+
+// usage says when a link was used.
+type usage struct {
+	rhythm
+	loaded rhythm    // since the load began
+	after  time.Time // the latest use was between this poll and `last`
+}
+
+// since reports whether there was a use after a time, and not only in the first moments, when old answers may still arrive.
+func (u usage) since(t time.Time) bool { return !u.after.Before(t) && u.last.Sub(t) >= steady }
+
+// usage returns the uses that count for a habit.
+func (l *link) usage(habit application.Habit) usage {
+	if habit.Standing {
+		return l.standing
+	}
+	return l.uses
 }
 
 // link returns the link to a port, and adds it if it is new. It needs w.mu.
@@ -55,11 +73,6 @@ func (c *container) link(server string, port int) *link {
 }
 
 func (l *link) heldSince(t time.Time) bool { return l.open && l.openSince.Before(t) }
-
-// usedSince reports whether the link was used after a time, and not only in the first moments, when old answers may still arrive.
-func (l *link) usedSince(t time.Time) bool {
-	return !l.usedAfter.Before(t) && l.uses.last.Sub(t) >= steady
-}
 
 // lookAtConnections reads the sockets of a container. One without an address shares those of another.
 func (w *Watch) lookAtConnections(ctx context.Context, c *container) {
@@ -100,7 +113,7 @@ func (w *Watch) noteListeners(c *container, listening []int) {
 // that has closed it first, so the table of a server also shows what its clients did.
 func (w *Watch) noteConnections(c *container, connections []containers.Connection) {
 	now := time.Now()
-	sockets := make(map[socket]uint64, len(connections))
+	sockets := make(map[socket]containers.Connection, len(connections))
 	open := map[*link]bool{}
 
 	for _, connection := range connections {
@@ -109,8 +122,8 @@ func (w *Watch) noteConnections(c *container, connections []containers.Connectio
 			continue
 		}
 		id := socket{connection.Peer, connection.Accepted, connection.Port, connection.ClientPort}
-		bytes, known := c.sockets[id]
-		sockets[id] = connection.Bytes
+		before, known := c.sockets[id]
+		sockets[id] = connection
 
 		if connection.Accepted {
 			if !known && !connection.Open {
@@ -120,8 +133,12 @@ func (w *Watch) noteConnections(c *container, connections []containers.Connectio
 		}
 		l := c.link(peer.state.Service, connection.Port)
 		open[l] = open[l] || connection.Open
-		if !known || connection.Bytes > bytes {
+		hasGrown := connection.Bytes > before.Bytes
+		if !known || hasGrown {
 			w.noteUse(c, l, c.polled)
+		}
+		if hasGrown && before.Open && connection.Open {
+			w.add(&l.standing, c.polled)
 		}
 	}
 
@@ -146,13 +163,18 @@ func (w *Watch) noteUse(client *container, l *link, after time.Time) {
 		}
 	}
 
-	l.uses.add(now)
-	l.usedAfter = later(l.usedAfter, after)
-	if !w.loadBegan.IsZero() {
-		l.loadedUses.add(now)
-	}
+	w.add(&l.uses, after)
 	if l.back.Before(w.healed) && !after.Before(w.healed) {
 		l.back = now
+	}
+}
+
+func (w *Watch) add(u *usage, after time.Time) {
+	now := time.Now()
+	u.add(now)
+	u.after = later(u.after, after)
+	if !w.loadBegan.IsZero() {
+		u.loaded.add(now)
 	}
 }
 
@@ -175,14 +197,12 @@ func (w *Watch) isServer(c *container) bool {
 	})
 }
 
-// takenOver reports whether the work of a habit has gone elsewhere since a time. That is correct after a failover. It needs w.mu.
-func (w *Watch) takenOver(c *container, habit application.Habit, since time.Time) bool {
-	// Requests may all go to another replica. A replica that polls by itself must do so again, whatever the others do.
-	followsRequests := habit.Loaded || w.isServer(c)
-
+// takenOver reports whether the work of a habit has gone elsewhere since a time. That is correct after a failover. If `byAnyReplica` is
+// false, a replica counts only if it was a standby. It needs w.mu.
+func (w *Watch) takenOver(c *container, habit application.Habit, since time.Time, byAnyReplica bool) bool {
 	for _, client := range w.running() {
 		for _, l := range client.links {
-			if l.port != habit.Port || !l.usedSince(since) {
+			if l.port != habit.Port || !l.usage(habit).since(since) {
 				continue
 			}
 
@@ -190,7 +210,7 @@ func (w *Watch) takenOver(c *container, habit application.Habit, since time.Time
 			isReplica := client != c && client.state.Service == c.state.Service && l.server == habit.Server
 			wasStandby := theirs.Every == 0
 			hasNewRole := !known && (client == c || l.server == c.state.Service)
-			if hasNewRole || (isReplica && (wasStandby || followsRequests)) {
+			if hasNewRole || (isReplica && (wasStandby || byAnyReplica)) {
 				return true
 			}
 		}

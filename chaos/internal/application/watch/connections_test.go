@@ -1,7 +1,9 @@
 package watch
 
 import (
+	"context"
 	"net/netip"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -57,6 +59,9 @@ func TestAConnectionThatAServiceUsedByItselfMustComeAgain(t *testing.T) {
 		"a timer":    onTimer(20*time.Second, struck),
 		"it stays open, but nothing crosses it": func(name string, since time.Duration) []containers.Connection {
 			return polling(time.Second, never, never)(name, min(since, struck))
+		},
+		"only its health check connects": func(name string, since time.Duration) []containers.Connection {
+			return append(polling(time.Second, struck, never)(name, since), onTimer(2*time.Second, never)(name, since)...)
 		},
 		"only an old answer arrives": polling(time.Second, time.Second, never),
 	} {
@@ -126,7 +131,62 @@ func TestASlowConsumerGetsTheTimeThatItsFirstStartTook(t *testing.T) {
 		}
 		return polling(time.Second, struck, start+10*time.Second)(name, since)
 	}})
-	if usual, _ := r.Baseline.Of("worker"); usual.Habits[0] != (application.Habit{Server: "db", Port: 5432, Held: true, Every: time.Second}) {
+	if usual, _ := r.Baseline.Of("worker"); usual.Habits[0] != (application.Habit{Server: "db", Port: 5432, Held: true, Standing: true, Every: time.Second}) {
 		t.Errorf("the baseline of the worker is %+v", usual)
+	}
+}
+
+func TestAHuntLearnsATimerOfOneMinute(t *testing.T) {
+	r, _ := (&project{sockets: onTimer(time.Minute, struck)}).run(t, application.System{IdleMin: application.Long})
+	if got := symptoms(r); !slices.Equal(got, []string{"worker: connection missing"}) {
+		t.Errorf("the troubles are %q, and the baseline is %+v", got, r.Baseline)
+	}
+}
+
+func TestACopyThatStartsWithoutItsConsumerIsSuspectedAndKeepsTheBaseline(t *testing.T) {
+	first := expect(t, &project{sockets: polling(time.Second, never, never)})
+	r, err := new(project).run(t, application.System{Baseline: first.Baseline})
+
+	usual, _ := r.Baseline.Of("worker")
+	if err != nil || len(r.Suspicions) != 1 || usual.Habits[0].Every == 0 {
+		t.Errorf("the suspicions are %v, the baseline of the worker is %+v, and the error is %v", r.Suspicions, usual, err)
+	}
+}
+
+func TestAConnectionThatACacheMakesIdleIsNoTroubleAfterAControl(t *testing.T) {
+	// The worker asks db only for its first 70 requests. The baseline has seen the load for 5 s.
+	cached := func() *project {
+		p := new(project)
+		p.sockets = func(name string, since time.Duration) []containers.Connection {
+			all := polling(never, never, never)(name, since)
+			p.mu.Lock()
+			defer p.mu.Unlock()
+			for i := range all {
+				all[i].Bytes = uint64(min(len(p.ids), 70))
+			}
+			return all
+		}
+		return p
+	}
+	quickFault := func(ctx context.Context, w *Watch) {
+		w.Strike([]string{"db"}, false)
+		time.Sleep(time.Second)
+		w.Healed()
+		time.Sleep(2 * time.Second)
+		w.Recover(ctx, 1)
+	}
+
+	system := loaded
+	system.IdleMin = 2 * application.Long
+	r, _ := cached().through(t, system, quickFault)
+	if r.ControlAge() == 0 {
+		t.Fatalf("the troubles %v need no control", r.Troubles())
+	}
+
+	system.Baseline = r.Baseline
+	control, _ := cached().through(t, system, func(context.Context, *Watch) { time.Sleep(r.ControlAge()) })
+	system.Baseline = control.Baseline
+	if r, err := cached().through(t, system, quickFault); err != nil || len(r.Troubles()) > 0 {
+		t.Errorf("the second run has the troubles %v, and the error %v", r.Troubles(), err)
 	}
 }

@@ -248,6 +248,9 @@ func (w *Watch) lookAtEnded(c *container) sight {
 	state := c.state
 	isTool := w.hostsLoad(state.Service) && toolName.MatchString(c.name)
 	hasFinished := state.Exit == 0 && (len(state.Ports) == 0 || c.looksLikeJob())
+	if w.baseline != nil && !slices.Contains(w.baseline.Jobs, c.name) {
+		hasFinished = hasFinished && time.Since(w.began) >= w.baseline.Watched // in another copy, it still ran at this age
+	}
 
 	switch {
 	case w.fixed.IsZero() && (isTool || hasFinished):

@@ -20,12 +20,8 @@ type health struct {
 	useless  string // why the check does not count: how it has failed from the start
 }
 
-const (
-	// checkEvery is longer than a look, because a health check starts a process in the container.
-	checkEvery = 2 * time.Second
-	// execAllowance is the time that the engine may need to start a check. Docker does not count it either: see daemon/health.go in Moby.
-	execAllowance = time.Second
-)
+// checkEvery is longer than a look, because a health check starts a process in the container.
+const checkEvery = 2 * time.Second
 
 func (c *container) hasHealthCheck() bool {
 	return c.state.HealthCheck != nil && c.health.useless == ""
@@ -92,14 +88,15 @@ func (w *Watch) notePass(c *container, at time.Time) {
 // check executes the health check once.
 func (w *Watch) check(ctx context.Context, c *container) (failure sight, lacksProgram bool) {
 	timeout := c.state.HealthTimeout
-	limited, cancel := context.WithTimeout(ctx, timeout+execAllowance)
+	limited, cancel := context.WithTimeout(ctx, timeout+answerTimeout)
 	defer cancel()
 
 	began := time.Now()
 	out, err := w.inside.Run(limited, c.name, c.state.HealthCheck)
 	cutOff := err != nil && limited.Err() != nil
-	// Only the engine knows exactly when the check began, so it decides the close cases.
-	lateForEngine := time.Since(began) > timeout && c.state.Unhealthy
+	// Docker does not count the time that it needs to start a check (daemon/health.go in Moby), and on a busy machine that is seconds. So a
+	// check that seems late passes as long as the engine calls the container healthy.
+	lateForEngine := time.Since(began) > timeout && !c.state.Healthy
 
 	switch {
 	case cutOff || lateForEngine:

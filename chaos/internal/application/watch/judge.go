@@ -106,7 +106,7 @@ func (w *Watch) troubleOf(c *container) trouble {
 	t := c.trouble(c.symptom, c.detail, c.troubleSince)
 	mayBeJob := c.isDown() && c.state.Exit == 0 && len(c.state.Ports) == 0 && c.state.Started.Before(w.firstFault)
 	if mayBeJob {
-		t.Sign = &application.Sign{Age: time.Since(w.began)}
+		t.Sign = w.dated(application.Sign{})
 	}
 	return t
 }
@@ -119,10 +119,15 @@ func (c *container) trouble(symptom application.Symptom, detail string, since ti
 func (w *Watch) weakTrouble(c *container, symptom application.Symptom, detail string, since time.Time, sign application.Sign) trouble {
 	t := c.trouble(symptom, detail, since)
 	if !w.firstFault.IsZero() {
-		sign.Age = time.Since(w.began)
-		t.Sign = &sign
+		t.Sign = w.dated(sign)
 	}
 	return t
+}
+
+func (w *Watch) dated(sign application.Sign) *application.Sign {
+	sign.Age = time.Since(w.began)
+	sign.Loaded = w.loadedFor(time.Now())
+	return &sign
 }
 
 // weakLimit is the limit for connections and logs. A client that doubles its pauses may wait as long again as the fault has lasted.
@@ -264,26 +269,35 @@ func (w *Watch) judgeLog(c *container, a wait) (found condition) {
 // judgeConnections waits until the container uses each connection again that it used again and again without faults.
 func (w *Watch) judgeConnections(c *container, a wait) (found condition) {
 	for _, habit := range c.usual.Habits {
-		if habit.Every == 0 || habit.Loaded == a.isQuiet() {
+		l := c.link(habit.Server, habit.Port)
+		if habit.Every == 0 || habit.Loaded == a.isQuiet() || l.excused {
 			continue
 		}
 
-		l := c.link(habit.Server, habit.Port)
+		uses := l.usage(habit)
 		from := later(a.since, a.quiet)
 		awaited := w.concerns(c) || a.fault == 0
-		inTime := c.looked.Sub(l.uses.last) <= silenceMax(habit)
-		if inTime && (!awaited || l.usedSince(from)) {
+		inTime := c.looked.Sub(uses.last) <= silenceMax(habit)
+		if inTime && (!awaited || uses.since(from)) {
 			if w.concerns(c) && habit.Held {
 				found.since = later(found.since, l.back)
 			}
 			continue
 		}
-		if w.takenOver(c, habit, later(from, c.looked.Add(-silenceMax(habit)-steady))) {
+
+		// The requests of the load may all go to another replica.
+		lately := later(from, c.looked.Add(-silenceMax(habit)-steady))
+		if w.takenOver(c, habit, lately, habit.Loaded) {
 			continue
 		}
 
 		found.missing = "has not used " + habit.String() + " again"
-		if c.looked.After(w.weakLimit(a).Add(2 * habit.Every)) {
+		switch {
+		case c.looked.Before(w.weakLimit(a).Add(2 * habit.Every)):
+		case w.isServer(c) && w.takenOver(c, habit, lately, true):
+			w.excuse(c, l, a.fault, "no longer uses its connection to "+habit.String()+", but another replica does; "+
+				"either its clients prefer that replica, or its consumer is dead; an invariant in this service would decide")
+		default:
 			found.trouble = w.disconnected(c, habit)
 			return found
 		}

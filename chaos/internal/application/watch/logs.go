@@ -140,12 +140,13 @@ func (l *logBook) period(now time.Time) (longest time.Duration) {
 	return longest
 }
 
-// phrasesSince adds the phrases since a time to those that are known. If they are too many, it prefers those that were repeated.
-func (l *logBook) phrasesSince(since time.Time, known application.Phrases) application.Phrases {
+// usualPhrases adds the phrases since a time to those that are known, and leaves out each whose series has ended. If they are too many, it prefers those
+// that were repeated.
+func (l *logBook) usualPhrases(since, now time.Time, known application.Phrases) application.Phrases {
 	var repeated, single application.Phrases
 	for _, phrase := range slices.Sorted(maps.Keys(l.phrases)) {
 		switch r := l.phrases[phrase]; {
-		case r.last.Before(since) || known.Has(phrase):
+		case r.last.Before(since) || r.hasEnded(now) || known.Has(phrase):
 		case r.count > 1:
 			repeated = append(repeated, phrase)
 		default:
@@ -153,6 +154,7 @@ func (l *logBook) phrasesSince(since time.Time, known application.Phrases) appli
 		}
 	}
 
+	known = slices.DeleteFunc(slices.Clone(known), func(p application.Phrase) bool { return l.phrases[p] != nil && l.phrases[p].hasEnded(now) })
 	added := slices.Concat(repeated, single)
 	all := slices.Concat(known, added[:min(len(added), phrasesMax)])
 	slices.Sort(all)

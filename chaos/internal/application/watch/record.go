@@ -91,7 +91,7 @@ func (w *Watch) observed(c *container) bool {
 		for _, l := range client.links {
 			habit, _ := client.usual.Habit(l.server, l.port)
 			takesPart := client == c || l.server == c.state.Service
-			servesLoad := l.loadedUses.count >= repeatsMin
+			servesLoad := l.uses.loaded.count >= repeatsMin
 			if takesPart && (habit.Every > 0 || servesLoad) {
 				return true
 			}

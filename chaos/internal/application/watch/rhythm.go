@@ -34,3 +34,9 @@ func (r rhythm) goesOn(now time.Time) bool {
 func (r rhythm) regular(now time.Time) bool {
 	return r.goesOn(now) && r.last.Sub(r.first) >= r.gap*9/5
 }
+
+// undecided reports whether only the next event can tell if it is regular.
+func (r rhythm) undecided(now time.Time) bool { return r.goesOn(now) && !r.regular(now) }
+
+// hasEnded reports whether it was a series, and is overdue.
+func (r rhythm) hasEnded(now time.Time) bool { return r.count >= 2 && !r.goesOn(now) }

@@ -59,8 +59,11 @@ func (w *Watch) Learn(ctx context.Context) error {
 		if slices.ContainsFunc(w.running(), (*container).isDown) {
 			return true
 		}
-		endless := time.Since(w.ready) > max(baselineBounds*w.currentBound(), w.system.IdleMin)
-		return endless || (time.Now().After(w.baselineEnd()) && !w.hasOpenQuestion())
+		watched := time.Since(w.ready)
+		if w.hasOpenQuestion() {
+			return watched > baselineBounds*max(w.currentBound(), w.system.IdleMin)
+		}
+		return time.Now().After(w.baselineEnd()) || watched > max(baselineBounds*w.currentBound(), w.system.IdleMin)
 	})
 	if err := w.awaitWorking(ctx, StartWithin); err != nil {
 		return err
@@ -80,12 +83,13 @@ func (w *Watch) baselineEnd() time.Time {
 	return later(w.novelty.Add(w.currentBound()), w.began.Add(w.system.IdleMin))
 }
 
-// hasOpenQuestion reports whether a connection has been used twice, and may be on a timer. It needs w.mu.
+// hasOpenQuestion reports whether a connection may be on a timer: it was used twice, or once after the start. It needs w.mu.
 func (w *Watch) hasOpenQuestion() bool {
 	now := time.Now()
 	for _, c := range w.running() {
 		for _, l := range c.links {
-			if l.uses.goesOn(now) && !l.uses.regular(now) {
+			once := l.uses.count == 1 && l.uses.first.After(w.ready) && now.Sub(l.uses.first) < w.system.IdleMin
+			if once || l.uses.undecided(now) || l.standing.undecided(now) {
 				return true
 			}
 		}
@@ -127,11 +131,11 @@ func (w *Watch) lackAtStart(c *container) string {
 }
 
 // awaitedAtStart returns a connection of the baseline that a container has not used yet. In a new copy, another replica may hold a lock
-// or lead, so the wait ends in time, and fixBaseline then forgets this connection. It needs w.mu.
+// or lead, so the wait ends in time, and fixBaseline then excuses this connection. It needs w.mu.
 func (w *Watch) awaitedAtStart(c *container) (application.Habit, bool) {
 	for _, habit := range c.usual.Habits {
 		byItself := habit.Every > 0 && !habit.Loaded
-		used := c.link(habit.Server, habit.Port).uses.count > 0
+		used := c.link(habit.Server, habit.Port).usage(habit).count > 0
 		if byItself && !used && time.Since(w.began) < w.bound+silenceMax(habit) {
 			return habit, true
 		}
