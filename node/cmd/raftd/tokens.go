@@ -92,6 +92,12 @@ func (s tokenSource) parse(text string) (tokens []string, err error) {
 	if len(tokens) == 0 {
 		return nil, fmt.Errorf("%s is empty", strings.TrimSpace(s.name+" "+s.file))
 	}
+
+	// Whoever comments out a token that has leaked must not create one that is easy to guess. A single token is no comment.
+	looksLikeComment := func(token string) bool { return strings.HasPrefix(token, "#") }
+	if len(tokens) > 1 && slices.ContainsFunc(tokens, looksLikeComment) {
+		return nil, fmt.Errorf("%s has several lines, and one begins with #; remove it, because each line is a token", s.name)
+	}
 	return tokens, nil
 }
 

@@ -50,6 +50,9 @@ func TestAReloadTakesEachLineOfAValidFileAndNothingOfAnother(t *testing.T) {
 		"a\nform":                   "former",
 		"a\nform\n":                 "a form",
 		"a\nreader\n":               "former",
+		"#former\na\n":              "former",
+		"a\n#\n":                    "former",
+		"#alone\n":                  "#alone",
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			o := withTokenFile(t, "--read-token-file", writeTokens(t, filepath.Join(t.TempDir(), "read"), "reader"))
