@@ -82,8 +82,8 @@ func (f *formats) refusal(command []byte, members []raft.Member, self raft.Membe
 		switch {
 		case m.ID == self.ID, has >= needs:
 		case has == 0 && needs <= format.Previous:
-			// This node has not reached the member since this node started. The member probably runs the previous release. If
-			// it runs an even older release, the transport will refuse its connection.
+			// This node does not know the level of the member, which probably has at least format.Previous. If it runs an even
+			// older release, the transport will refuse its connection.
 		case has == 0:
 			unreached = append(unreached, m.Address)
 		default:

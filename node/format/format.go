@@ -36,7 +36,8 @@ const (
 
 	// Latest is the level of this build.
 	Latest = Renewals
-	// Previous is the level of the previous release. The leader assumes this level for a member that it cannot reach.
+	// Previous is the level that the leader assumes for a member whose level it has never learned. It is not Renewals, because each lock
+	// tries a renewal by itself, which would shut out a member of the level Expiry that is down during an upgrade.
 	Previous = Expiry
 )
 
