@@ -77,15 +77,13 @@ func (s *shared) newExchange(w http.ResponseWriter, r *http.Request) *exchange {
 	h := w.Header()
 	x.conn, _ = r.Context().Value(connectionKey{}).(*connection)
 	x.setHeader("X-Request-Id", x.id)
+	h["X-Content-Type-Options"] = noSniff
 	h["Raft-Served-By"] = s.servedBy
 	if name := s.clusterName(); name != nil {
 		h[headerCluster] = name
 	}
 
-	// Caches never store replies to these methods (RFC 9110 §9.3). A browser never guesses their type either, because it loads pages,
-	// scripts and styles only with GET or POST (HTML standard).
-	if r.Method != http.MethodPut && r.Method != http.MethodDelete {
-		h["X-Content-Type-Options"] = noSniff
+	if r.Method != http.MethodPut && r.Method != http.MethodDelete { // caches never store replies to these methods (RFC 9110 §9.3)
 		h["Cache-Control"] = noStore
 	}
 	return x

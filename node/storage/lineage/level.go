@@ -4,7 +4,9 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"path/filepath"
+	"slices"
 	"strconv"
 
 	"raftlab/node/format"
@@ -53,8 +55,8 @@ func (s *Store) MemberLevels() map[raft.ID]format.Level {
 	defer s.mu.Unlock()
 
 	levels := map[raft.ID]format.Level{}
-	for id, known := range s.record.Members {
-		levels[id] = known.Level
+	for _, id := range slices.Sorted(maps.Keys(s.record.Members)) {
+		levels[id] = s.record.Members[id].Level
 	}
 	return levels
 }
