@@ -58,7 +58,7 @@ Without a project, it tests raftd, the store of the lab.`,
 		about: `Starts a system, injects the faults of a scenario, prints a verdict, and writes a report. raftlab list prints the scenarios
 and the faults. Without a project, it tests raftd, the store of the lab.`,
 		flags: []shortFlag{
-			{"system", "`folder` of a project, or a name"},
+			{"system", "a project's `folder`, or a name"},
 			{"compose", "compose `file` to test; can be repeated"},
 			{"profile", "enable the profile with this `name`"},
 			{"faults", "a random schedule of this `list`, not a scenario"},
