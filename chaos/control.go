@@ -1,6 +1,7 @@
 package chaos
 
 import (
+	"fmt"
 	"context"
 	"errors"
 	"os"
@@ -31,7 +32,9 @@ func (t Test) executeControlled(ctx context.Context) (*run, error) {
 		}
 
 		p.say("this is only a weak sign, so a new copy now runs without faults for %v", age.Round(time.Second))
+		done := p.waiting(fmt.Sprintf("the run without faults, which lasts %v after its start", age.Round(time.Second)), nil)
 		baseline, failed := t.control(ctx, seen.Baseline, age)
+		done()
 		if failed != nil {
 			p.say("the run without faults has no result: %s", humanize.OneLine(failed))
 			p.record.Interrupted = ctx.Err() != nil

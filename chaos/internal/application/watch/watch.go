@@ -193,10 +193,13 @@ func (w *Watch) Waits() string {
 	text := strings.Join(parts, "; ")
 	switch {
 	case w.ready.IsZero():
-		return text + within(w.began.Add(w.patience()))
+		return cmp.Or(text, "all must work for "+steady.String()) + within(w.began.Add(w.patience()))
 	case w.baseline == nil:
 		left := time.Until(w.baselineEnd()).Round(time.Second)
-		return cmp.Or(text, fmt.Sprintf("%v more, if it shows nothing new", max(left, time.Second)))
+		if left <= 0 {
+			return cmp.Or(text, "a connection may be on a timer, and must come once more")
+		}
+		return cmp.Or(text, fmt.Sprintf("%v more, if it shows nothing new", left))
 	case w.waiting != nil && text != "":
 		return text + within(w.waiting.limit)
 	}
