@@ -82,7 +82,7 @@ func TestAReplayGivesTheNodesFurtherArgumentsAndVariables(t *testing.T) {
 	var said strings.Builder
 	run([]string{"run", "--schedule", schedule, "--backend", "virtual", "--nodes", "1", "--out", dir}, &said, &said)
 	code := run([]string{"replay", latest, "--node-args", "--log-level debug", "--node-env", "RAFTD_JOIN=x", "--out", dir}, &said, &said)
-	if code != chaos.ExitPass || !strings.Contains(said.String(), "further arguments or variables") {
+	if code != chaos.ExitPass || !strings.Contains(said.String(), "the further arguments") {
 		t.Fatalf("exit code %d:\n%s", code, &said)
 	}
 	log, err := os.ReadFile(filepath.Join(latest, "nodes", "n1", "log"))
