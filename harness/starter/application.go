@@ -174,7 +174,7 @@ func (p Proposal) applicationSection() string {
   # always:  # during the run and at its end; the command must exit with 0, and its output is the violation
   #   charged once:
   #     %s
-  # eventually:  # after the heal, when the load has stopped
+  # eventually:  # after each fault, while the load pauses
   #   paid orders ship:
   #     %s
 `, field, profile, p.loadAt, always, eventually)

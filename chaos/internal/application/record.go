@@ -236,6 +236,6 @@ const Example = `load:        # again and again; $RAFTLAB_ID is unique each time
 always:      # during the run and at its end; any output is a violation
   charged once:
     db: psql -Atc "select order_id from charges group by 1 having count(*) > 1"
-eventually:  # after the heal, when the load has stopped
+eventually:  # after each fault, while the load pauses
   paid orders ship:
     db: psql -Atc "select id from orders where state = 'paid'"`
