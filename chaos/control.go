@@ -1,9 +1,9 @@
 package chaos
 
 import (
-	"fmt"
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"strings"
 	"time"
