@@ -12,8 +12,6 @@ import (
 	"sync"
 	"syscall"
 	"time"
-
-	"github.com/docker/go-units"
 )
 
 // Kind is a directory of the cache.
@@ -145,7 +143,7 @@ func trim(dir string, sizeMax int64) (removed []string) {
 		size := sizeOf(entry)
 		unwanted := kept+size > sizeMax || time.Since(info.ModTime()) > UnusedMax
 		if unwanted && remove(entry) == nil {
-			removed = append(removed, fmt.Sprintf("%s (%s)", entry, units.BytesSize(float64(size))))
+			removed = append(removed, fmt.Sprintf("%s (%d MiB)", entry, size>>20))
 		} else {
 			kept += size
 		}
