@@ -59,11 +59,11 @@ func (h *huntOptions) previewApplication(ctx context.Context, p *launch.Plan, sp
 	list := space.List
 	head = append(p.Outline(ctx, h.out), "faults: "+cmp.Or(humanize.List(list.Kinds()), "only those of connections"))
 
-	forecast := "time: " + hunt.Forecast(list, h.Shard, cmp.Or(h.Parallel, usualParallel(p)))
+	forecast := "time: " + hunt.Forecast(list, h.Shard, cmp.Or(h.Parallel, usualParallel(p)), h.lasts)
 	if p.Virtual() {
 		forecast += "; these are times in containers, and virtual time is usually faster"
 	}
-	head = append(head, forecast)
+	head = append(head, forecast, "The list changes when the first run has shown which service connects to which.")
 
 	for _, firstPass := range []bool{true, false} {
 		other := func(e swarm.Entry) bool { return e.FirstPass != firstPass }

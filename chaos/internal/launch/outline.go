@@ -30,6 +30,9 @@ func (p *Plan) Outline(ctx context.Context, out string) []string {
 	lines = append(lines,
 		"load: "+cmp.Or(strings.Join(loads, "; "), "none"),
 		"invariants: "+cmp.Or(strings.Join(invariants, "; "), "none, so no data is checked"))
+	if p.Probe != "" {
+		lines = append(lines, "probes: "+p.Probe)
+	}
 
 	for _, dir := range p.contextsWith(out) {
 		lines = append(lines, fmt.Sprintf("warning: the build context %s contains %s, so each hunt may build the images again; "+

@@ -97,9 +97,15 @@ func (r *fieldReader) mapping(f composefile.Field, rule string) []composefile.Fi
 	return f.Fields
 }
 
+// listForms shows how a field takes several items in one value, where a mapping is the natural guess.
+var listForms = map[string]string{
+	"probe": ", such as api=/health,api:9229=none",
+	"ports": ", such as db*=5432,etcd*=2379",
+}
+
 func (r *fieldReader) text(f composefile.Field) string {
 	if f.Value.Kind != yaml.ScalarNode {
-		r.refuse(f, "the field %s of x-raftlab must be a single value", f.Name)
+		r.refuse(f, "the field %s of x-raftlab must be a single value%s", f.Name, listForms[f.Name])
 	}
 	if isNull(f) {
 		return ""

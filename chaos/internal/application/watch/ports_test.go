@@ -5,6 +5,7 @@ package watch
 import (
 	"context"
 	"crypto/tls"
+	"errors"
 	"io"
 	"log"
 	"net"
@@ -15,6 +16,7 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/application"
+	"raftlab/harness"
 	"raftlab/internal/containers"
 )
 
@@ -204,5 +206,14 @@ func TestTheLabWaitsForTheFirstSetupOfAServiceThatExposesAPort(t *testing.T) {
 	}
 	if r, err := p.run(t, application.System{}); err != nil || r.Baseline.Idle < setup || r.Bound < 2*setup {
 		t.Errorf("the baseline is %+v, and the error is %v", r.Baseline, err)
+	}
+}
+
+func TestAProbeThatNoPortWouldGetIsRefused(t *testing.T) {
+	for _, probe := range []application.Probe{{Service: "api", Port: 9999, Path: "/health"}, {Service: "worker", Path: "/health"}} {
+		_, err := new(project).run(t, application.System{Probes: []application.Probe{probe}})
+		if !errors.Is(err, harness.ErrOption) {
+			t.Errorf("the probe %+v gives the error %v", probe, err)
+		}
 	}
 }

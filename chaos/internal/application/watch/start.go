@@ -44,6 +44,21 @@ func (w *Watch) AwaitStart(ctx context.Context) error {
 		return errAllEnded
 	}
 	w.ready = time.Now()
+	return w.checkProbes()
+}
+
+// checkProbes refuses a probe that no port would get. It needs w.mu.
+func (w *Watch) checkProbes() error {
+	for _, probe := range w.system.Probes {
+		publishes := func(c *container) bool {
+			hasPort := slices.Contains(c.state.Ports, probe.Port) || (probe.Port == 0 && len(c.state.Ports) > 0)
+			return c.state.Service == probe.Service && hasPort
+		}
+		if !slices.ContainsFunc(w.containers, publishes) {
+			return fmt.Errorf("%w: the probe %s fits no published port of %s; name a port as the container sees it",
+				harness.ErrOption, probe.Path, probe.Service)
+		}
+	}
 	return nil
 }
 

@@ -119,13 +119,23 @@ func namesIn(entries []swarm.Entry) int {
 	return len(names)
 }
 
-// Forecast says how long a list would take in containers, before any run has shown its links or its speed.
-func Forecast(list *swarm.List, shard Shard, copies int) string {
-	text := "after a first run of about 2 min and the builds, " + asPlanned.forecast(shard.Of(list.Entries), copies)
+// Forecast says how long a list would take in containers, before any run has shown its links or its speed, and whether a hunt that `lasts`
+// so long can pass.
+func Forecast(list *swarm.List, shard Shard, copies int, lasts time.Duration) string {
+	const firstRun = 2 * time.Minute
+	entries := shard.Of(list.Entries)
+	text := fmt.Sprintf("after a first run of about %d min and the builds, %s", minutes(firstRun), asPlanned.forecast(entries, copies))
+	if shard.Count > 0 {
+		text = "for the shard " + shard.String() + " alone: " + text
+	}
 
 	perLink := planned(list.OfAnyLink()) / time.Duration(copies*max(1, shard.Count))
 	if perLink > 0 {
 		text += fmt.Sprintf("; each connection adds about %v", perLink.Round(time.Second))
+	}
+
+	if need := firstRun + asPlanned.duration(firstPassOf(entries), copies); need > lasts {
+		text += fmt.Sprintf("; a PASS needs --for %dm or more", minutes(need))
 	}
 	return text
 }
