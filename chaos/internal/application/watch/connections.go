@@ -40,7 +40,7 @@ type link struct {
 
 	open       bool      // a connection is established
 	openSince  time.Time // without a break
-	openBefore bool      // one was established before the faults of this step
+	openBefore bool      // one was established before the faults of this group
 }
 
 // usage says when a link was used.

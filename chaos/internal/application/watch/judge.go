@@ -132,10 +132,10 @@ func (w *Watch) dated(sign application.Sign) *application.Sign {
 
 // weakLimit is the limit for connections and logs. A client that doubles its pauses may wait as long again as the fault has lasted.
 func (w *Watch) weakLimit(a wait) time.Time {
-	if w.stepBegan.IsZero() {
+	if w.groupBegan.IsZero() {
 		return a.limit
 	}
-	return a.limit.Add(w.healed.Sub(w.stepBegan))
+	return a.limit.Add(w.healed.Sub(w.groupBegan))
 }
 
 // judgeSymptom judges the process, the health check and the ports.
@@ -172,7 +172,7 @@ func (w *Watch) stay(c *container, a wait) time.Duration {
 	}
 
 	stay := w.quietTime(c)
-	isNewProcess := c.state.Started.After(w.stepBegan) && !c.recycled.Equal(c.state.Started)
+	isNewProcess := c.state.Started.After(w.groupBegan) && !c.recycled.Equal(c.state.Started)
 	switch {
 	case isNewProcess && showsWork(c.usual, c):
 		return max(stay, min(c.usual.Start, w.bound))
@@ -187,7 +187,7 @@ func (w *Watch) quietTime(c *container) time.Duration {
 	return max(steady, min(c.usual.LogEvery+lookEvery, w.bound))
 }
 
-// concerns reports whether the faults of this step have hit the container, or a service to which it connects.
+// concerns reports whether the faults of this group have hit the container, or a service to which it connects.
 func (w *Watch) concerns(c *container) bool {
 	return c.hit || slices.ContainsFunc(w.running(), func(server *container) bool {
 		return server.hit && slices.ContainsFunc(c.links, func(l *link) bool { return l.server == server.state.Service })
@@ -241,8 +241,8 @@ func (w *Watch) judgeLog(c *container, a wait) (found condition) {
 		return found
 	}
 
-	// Many services log one line for each fault, so the gaps between steps say nothing. The last wait has the time for them.
-	measured := w.stepBegan
+	// Many services log one line for each fault, so the gaps between groups say nothing. The last wait has the time for them.
+	measured := w.groupBegan
 	if a.fault == 0 {
 		measured = w.firstFault
 	}
@@ -308,7 +308,7 @@ func (w *Watch) judgeConnections(c *container, a wait) (found condition) {
 func (w *Watch) disconnected(c *container, habit application.Habit) trouble {
 	if c.unlinked != nil {
 		blind := unseen(c.unlinked)
-		return c.trouble(blind.symptom, blind.detail, w.stepBegan)
+		return c.trouble(blind.symptom, blind.detail, w.groupBegan)
 	}
 
 	when := "without faults"
@@ -318,5 +318,5 @@ func (w *Watch) disconnected(c *container, habit application.Habit) trouble {
 	detail := fmt.Sprintf("no longer uses its connection to %s; %s, it does so at least every %v",
 		habit, when, max(habit.Every.Round(time.Second), time.Second))
 	sign := application.Sign{Server: habit.Server, Port: habit.Port}
-	return w.weakTrouble(c, application.Disconnected, detail, w.stepBegan, sign)
+	return w.weakTrouble(c, application.Disconnected, detail, w.groupBegan, sign)
 }

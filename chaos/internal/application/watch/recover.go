@@ -57,7 +57,7 @@ func (w *Watch) Recover(ctx context.Context, fault int) Outcome {
 	after := wait{fault: fault, since: w.healed, limit: w.healed.Add(w.bound)}
 	w.mu.Unlock()
 
-	r, decided := w.judgeStep(ctx, after, false)
+	r, decided := w.judgeGroup(ctx, after, false)
 	if !decided {
 		return Outcome{}
 	}
@@ -75,8 +75,8 @@ func (w *Watch) Recover(ctx context.Context, fault int) Outcome {
 	}
 }
 
-// judgeStep executes the three parts. `final` says that the run ends afterwards.
-func (w *Watch) judgeStep(ctx context.Context, a wait, final bool) (recovery, bool) {
+// judgeGroup executes the three parts. `final` says that the run ends afterwards.
+func (w *Watch) judgeGroup(ctx context.Context, a wait, final bool) (recovery, bool) {
 	loaded := a
 	if len(w.loads) == 0 {
 		loaded.quiet = a.since
@@ -138,7 +138,7 @@ func (w *Watch) await(ctx context.Context, a wait) (r recovery, decided bool) {
 	return r, decided
 }
 
-// conclude records the result of a step.
+// conclude records the result of a group.
 func (w *Watch) conclude(r recovery) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -199,7 +199,7 @@ func (w *Watch) Settle(ctx context.Context, stopLoad func(), start Starter) {
 	w.mu.Unlock()
 
 	if !w.troubled() {
-		r, decided := w.judgeStep(ctx, last, true)
+		r, decided := w.judgeGroup(ctx, last, true)
 		if decided {
 			w.conclude(r)
 		}

@@ -28,7 +28,7 @@ func (w *Watch) excuse(c *container, l *link, fault int, text string) {
 	w.suspicions = append(w.suspicions, suspicion{Suspicion: application.Suspicion{Fault: fault, Container: c.name, Text: text}, link: l})
 }
 
-// suspect adds the suspicions of a step. It needs w.mu.
+// suspect adds the suspicions of a group. It needs w.mu.
 func (w *Watch) suspect(fault int) {
 	for _, c := range w.running() {
 		for _, habit := range c.usual.Habits {

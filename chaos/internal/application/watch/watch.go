@@ -49,7 +49,7 @@ type Watch struct {
 
 	// The faults.
 	firstFault time.Time
-	stepBegan  time.Time // the first fault since the latest recovery
+	groupBegan time.Time // the first fault since the latest recovery
 	striking   int       // number of faults in force
 	strikes    int       // number of faults that have begun
 	recovered  int       // value of `strikes` at the latest recovery
@@ -238,7 +238,7 @@ func (w *Watch) Strike(targets []string, stops bool) {
 	w.fixBaseline()
 	w.abandon()
 	if w.recovered == w.strikes {
-		w.beginStep(now)
+		w.beginGroup(now)
 	}
 	w.firstFault = cmp.Or(w.firstFault, now)
 	w.striking++
@@ -252,9 +252,9 @@ func (w *Watch) Strike(targets []string, stops bool) {
 	}
 }
 
-// beginStep prepares for the faults up to the next recovery. It needs w.mu.
-func (w *Watch) beginStep(now time.Time) {
-	w.stepBegan = now
+// beginGroup prepares for the faults up to the next recovery. It needs w.mu.
+func (w *Watch) beginGroup(now time.Time) {
+	w.groupBegan = now
 	for _, c := range w.containers {
 		c.hit = false
 		for _, l := range c.links {

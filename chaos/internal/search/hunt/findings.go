@@ -78,7 +78,7 @@ type Finding struct {
 	// With has the commands and the settings that the schedule names.
 	With []string `json:"with,omitempty"`
 
-	// Entries has the steps of an application that may be to blame, such as "kill at db". Faultless means that it fails without any.
+	// Entries has the groups of an application that may be to blame, such as "kill at db". Faultless means that it fails without any.
 	Entries   []string `json:"entries,omitempty"`
 	Faultless bool     `json:"faultless,omitempty"`
 
@@ -316,8 +316,8 @@ func (s *state) show(f *Finding, o *outcome, symptoms failure.Failure) {
 		f.struck = o.Application.Struck(f.Checks, o.Faults)
 		f.Faultless = len(o.Faults) == 0
 		f.Entries = nil
-		for _, step := range o.blamed(f.Checks) {
-			f.Entries = fault.Union(f.Entries, []string{step.String()})
+		for _, group := range o.blamed(f.Checks) {
+			f.Entries = fault.Union(f.Entries, []string{group.String()})
 		}
 	}
 }

@@ -11,7 +11,7 @@ import (
 
 // The times with which a hunt plans the list of an application, on the clock of a run. See costs for the real ones.
 const (
-	judgeTime = 10 * time.Second // after each step, for the recovery and the invariants
+	judgeTime = 10 * time.Second // after each group, for the recovery and the invariants
 	copyTime  = time.Minute      // for the start, the last watch and the removal of a copy
 	// Fewer entries are not worth a copy of their own, and with more, a run would keep its results for too long.
 	shareMin = 45 * time.Second
@@ -50,15 +50,15 @@ func firstCosts(calm *outcome) costs {
 
 // add measures a run.
 func (c *costs) add(o *outcome) {
-	if len(o.steps) == 0 || o.Interrupted {
+	if len(o.groups) == 0 || o.Interrupted {
 		return
 	}
 	if !c.measured {
 		*c = costs{measured: true}
 	}
 
-	last := o.steps[len(o.steps)-1].events
-	c.planned += swarm.Entry{Events: last}.Length() + time.Duration(len(o.steps))*judgeTime + copyTime
+	last := o.groups[len(o.groups)-1].events
+	c.planned += swarm.Entry{Events: last}.Length() + time.Duration(len(o.groups))*judgeTime + copyTime
 	c.elapsed += o.elapsed
 	c.used += o.cpu
 }

@@ -142,7 +142,7 @@ func (l *listing) share(firstPass bool) time.Duration {
 }
 
 // bound leaves a run the time for its last watch. An unfinished first pass is worth less than that, so its faults may begin until the end.
-// A run needs no limit in virtual time, because each wait after a step has its own.
+// A run needs no limit in virtual time, because each wait after a group has its own.
 func (l *listing) bound(o *outcome, left time.Duration) {
 	queue := l.running[o.run.String()]
 	firstPass := len(queue) > 0 && queue[0].FirstPass
@@ -152,7 +152,7 @@ func (l *listing) bound(o *outcome, left time.Duration) {
 }
 
 func (l *listing) add(o *outcome) (lines []string) {
-	o.steps = stepsOf(o, &l.list.Known)
+	o.groups = groupsOf(o, &l.list.Known)
 	lines = l.table.add(o)
 
 	if o.searches() {
@@ -178,15 +178,15 @@ func (l *listing) add(o *outcome) (lines []string) {
 
 // addCounts counts the faults of a run by their types.
 func (l *listing) addCounts(o *outcome) {
-	for _, step := range o.steps {
+	for _, group := range o.groups {
 		var count Injections
 		switch {
-		case step.noEvidence:
+		case group.noEvidence:
 			count.Unproven = 1
-		case step.proven || len(step.blamed) > 0:
+		case group.proven || len(group.blamed) > 0:
 			count.Proven = 1
 		}
-		for _, f := range step.faults {
+		for _, f := range group.faults {
 			kind := string(f.Fault.Kind)
 			l.summary.Faults[kind] = l.summary.Faults[kind].plus(count)
 		}
@@ -199,14 +199,14 @@ func (l *listing) requeue(o *outcome) {
 	delete(l.running, o.run.String())
 
 	// If the run could be executed, its first entry counts as tried even if it has not begun. Otherwise the list might never get on.
-	tried := max(1, len(o.steps))
+	tried := max(1, len(o.groups))
 	if o.err != nil || o.Verdict == verdict.Environment {
-		tried = len(o.steps)
+		tried = len(o.groups)
 	}
 
 	var open []queued
 	for i, q := range queue {
-		decided := i < len(o.steps) && (o.steps[i].proven || len(o.steps[i].blamed) > 0 && len(o.failure) > 0)
+		decided := i < len(o.groups) && (o.groups[i].proven || len(o.groups[i].blamed) > 0 && len(o.failure) > 0)
 		switch {
 		case decided:
 		case i >= tried || o.Interrupted:
@@ -214,7 +214,7 @@ func (l *listing) requeue(o *outcome) {
 		case !q.retried:
 			open = append(open, queued{Entry: q.Again(), retried: true})
 		default:
-			l.table.cell(q.Step).GivenUp = true
+			l.table.cell(q.Group).GivenUp = true
 		}
 	}
 
@@ -265,7 +265,7 @@ func (l *listing) noteNeed() {
 // comes first in virtual time, where the lab itself may break a service, and where it costs little.
 func (l *listing) guesses(f *Finding) (runs []schedule.Schedule) {
 	first := f.first
-	if len(first.steps) == 0 {
+	if len(first.groups) == 0 {
 		return nil
 	}
 

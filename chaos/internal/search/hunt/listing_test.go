@@ -20,18 +20,18 @@ import (
 	"raftlab/internal/sleep"
 )
 
-// app stands in for the runs of an application, which judge each step before the next.
+// app stands in for the runs of an application, which judge each group before the next.
 type app struct {
 	application.Record
-	// breaks reports whether the invariant is violated after these steps of a run, at this time.
-	breaks func(steps []string, at time.Duration) bool
+	// breaks reports whether the invariant is violated after these groups of a run, at this time.
+	breaks func(groups []string, at time.Duration) bool
 	// unused reports whether a fault has no evidence.
 	unused func(schedule.Event) bool
 	// later changes the record of a run with faults.
 	later func(*application.Record)
 
 	mu   sync.Mutex
-	runs [][]string // the steps that each run has begun
+	runs [][]string // the groups that each run has begun
 	said []string
 }
 
@@ -66,11 +66,11 @@ func (a *app) execute(ctx context.Context, file, out string, within time.Duratio
 	}
 	r.Dir, r.Verdict, r.Application = out, verdict.Pass, &seen
 
-	var steps []string
+	var groups []string
 	defer func() {
 		a.mu.Lock()
 		defer a.mu.Unlock()
-		a.runs = append(a.runs, steps)
+		a.runs = append(a.runs, groups)
 	}()
 
 	began := time.Now()
@@ -79,7 +79,7 @@ func (a *app) execute(ctx context.Context, file, out string, within time.Duratio
 		switch {
 		case !sleep.For(ctx, wait):
 			r.Verdict, r.Interrupted = verdict.Unknown, true
-		case a.breaks != nil && a.breaks(steps, time.Since(began)):
+		case a.breaks != nil && a.breaks(groups, time.Since(began)):
 			rule.Output, rule.At = "17", time.Since(began)
 			r.Verdict, r.Reason = verdict.Fail, invariant+": 17"
 			r.Checks = []verdict.Check{{Name: invariant, Verdict: verdict.Fail, Class: verdict.Safety, Reason: "17"}}
@@ -92,17 +92,17 @@ func (a *app) execute(ctx context.Context, file, out string, within time.Duratio
 	if !holds(30 * time.Second) {
 		return r, nil
 	}
-	for _, step := range seen.Steps(run.Events) {
+	for _, group := range seen.Groups(run.Events) {
 		if within > 0 && time.Since(began) > 30*time.Second+within {
 			break
 		}
-		steps = append(steps, step.String())
-		for number := step.First; number <= step.Last; number++ {
+		groups = append(groups, group.String())
+		for number := group.First; number <= group.Last; number++ {
 			r.Faults = append(r.Faults, a.inject(number, run.Events[number-1], time.Since(began)))
 		}
 
-		healed := run.Events[step.Last-1].For
-		seen.Recoveries = append(seen.Recoveries, application.Recovery{Fault: step.Last, From: time.Since(began) + healed, Took: time.Second})
+		healed := run.Events[group.Last-1].For
+		seen.Recoveries = append(seen.Recoveries, application.Recovery{Fault: group.Last, From: time.Since(began) + healed, Took: time.Second})
 		if !holds(healed + judgeTime) {
 			return r, nil
 		}
@@ -241,7 +241,7 @@ func TestARunThatIsCutCountsOnlyTheEntriesThatItHasFinished(t *testing.T) {
 func TestAFailedEntryIsConfirmedAloneAndTheRestGoesOnInANewCopy(t *testing.T) {
 	t.Parallel()
 	a := newApp()
-	a.breaks = func(steps []string, _ time.Duration) bool { return slices.Contains(steps, "kill at worker") }
+	a.breaks = func(groups []string, _ time.Duration) bool { return slices.Contains(groups, "kill at worker") }
 	s, dir := a.hunt(t, func(h *Hunt, _ *swarm.Subject) { h.Runs = 2 })
 
 	want := [][]string{nil, firstPassOfApp[:2], {"kill at worker"}, firstPassOfApp[2:]}
@@ -256,7 +256,7 @@ func TestAFailedEntryIsConfirmedAloneAndTheRestGoesOnInANewCopy(t *testing.T) {
 func TestAFindingIsNamedByWhatHasFailedAndNotByItsOutput(t *testing.T) {
 	t.Parallel()
 	a := newApp()
-	a.breaks = func(steps []string, _ time.Duration) bool { return slices.Contains(steps, "kill at db") }
+	a.breaks = func(groups []string, _ time.Duration) bool { return slices.Contains(groups, "kill at db") }
 	s, dir := a.hunt(t, func(h *Hunt, _ *swarm.Subject) { h.UntilFail = true })
 
 	all := strings.Join(a.said, "\n") + read(t, dir, PageFile) + read(t, dir, "junit.xml")
@@ -269,8 +269,8 @@ func TestAFindingIsNamedByWhatHasFailedAndNotByItsOutput(t *testing.T) {
 func TestAFailureThatNeedsEarlierEntriesIsNotLost(t *testing.T) {
 	t.Parallel()
 	a := newApp()
-	a.breaks = func(steps []string, _ time.Duration) bool {
-		return slices.Contains(steps, "kill at db") && slices.Contains(steps, "kill at worker")
+	a.breaks = func(groups []string, _ time.Duration) bool {
+		return slices.Contains(groups, "kill at db") && slices.Contains(groups, "kill at worker")
 	}
 	s, _ := a.hunt(t, func(h *Hunt, _ *swarm.Subject) { h.UntilFail = true })
 	if s.Verdict != verdict.Fail || s.Findings[0].Repeated == 0 || !strings.Contains(s.Findings[0].Schedule, "crash db") {

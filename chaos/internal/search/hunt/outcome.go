@@ -29,7 +29,7 @@ type outcome struct {
 	examines bool   // it repeats or shrinks another run
 
 	within time.Duration // in which its faults must begin; zero means no limit
-	steps  []triedStep   // of an application
+	groups []triedGroup  // of an application
 	notes  []string      // what the source has learnt from it
 
 	parent  string          // contains the schedule and the run directory

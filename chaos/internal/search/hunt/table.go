@@ -67,21 +67,21 @@ func (t *Table) find(target, name string) int {
 	return slices.IndexFunc(t.Cells, func(c Cell) bool { return c.Target == target && c.Fault == name })
 }
 
-func (t *Table) cell(step application.Step) *Cell {
-	if t.find(step.Target, step.Name) < 0 {
-		t.Cells = append(t.Cells, Cell{Target: step.Target, Link: step.Link, Fault: step.Name})
+func (t *Table) cell(group application.Group) *Cell {
+	if t.find(group.Target, group.Name) < 0 {
+		t.Cells = append(t.Cells, Cell{Target: group.Target, Link: group.Link, Fault: group.Name})
 	}
-	return &t.Cells[t.find(step.Target, step.Name)]
+	return &t.Cells[t.find(group.Target, group.Name)]
 }
 
 // list adds an entry of the list.
 func (t *Table) list(entry swarm.Entry) {
-	c := t.cell(entry.Step)
+	c := t.cell(entry.Group)
 	c.Listed = true
 	c.FirstPass = c.FirstPass || entry.FirstPass
 }
 
-// add enters the steps of a run, and returns a line for each new suspicion.
+// add enters the groups of a run, and returns a line for each new suspicion.
 func (t *Table) add(o *outcome) (lines []string) {
 	if o.Application == nil {
 		return nil
@@ -93,9 +93,9 @@ func (t *Table) add(o *outcome) (lines []string) {
 		}
 	}
 
-	for _, step := range o.steps {
-		if step.Target != "" {
-			t.cell(step.Step).add(step, !o.Application.Observed(step.faults[0].Nodes))
+	for _, group := range o.groups {
+		if group.Target != "" {
+			t.cell(group.Group).add(group, !o.Application.Observed(group.faults[0].Nodes))
 		}
 	}
 
@@ -106,8 +106,8 @@ func (t *Table) add(o *outcome) (lines []string) {
 		}
 
 		suspicion := Suspicion{Container: seen.Container, Text: seen.Text}
-		if i := slices.IndexFunc(o.steps, func(step triedStep) bool { return step.Has(seen.Fault) }); i >= 0 {
-			suspicion.After = o.steps[i].String()
+		if i := slices.IndexFunc(o.groups, func(group triedGroup) bool { return group.Has(seen.Fault) }); i >= 0 {
+			suspicion.After = o.groups[i].String()
 		}
 		t.Suspicions = append(t.Suspicions, suspicion)
 		lines = append(lines, "suspicion: "+suspicion.String())
@@ -115,23 +115,23 @@ func (t *Table) add(o *outcome) (lines []string) {
 	return lines
 }
 
-func (c *Cell) add(step triedStep, unobserved bool) {
-	c.Failed = fault.Union(c.Failed, step.failed)
-	c.Suspect = c.Suspect || len(step.blamed) > 0
+func (c *Cell) add(group triedGroup, unobserved bool) {
+	c.Failed = fault.Union(c.Failed, group.failed)
+	c.Suspect = c.Suspect || len(group.blamed) > 0
 
 	switch {
-	case step.noEvidence:
+	case group.noEvidence:
 		c.Unproven++
-	case step.proven && unobserved:
+	case group.proven && unobserved:
 		c.Proven++
 		c.Unobserved++
-	case step.proven:
+	case group.proven:
 		c.Proven++
-		c.Took = max(c.Took, step.took)
+		c.Took = max(c.Took, group.took)
 	}
 }
 
-func (c Cell) name() string { return application.Step{Target: c.Target, Name: c.Fault}.String() }
+func (c Cell) name() string { return application.Group{Target: c.Target, Name: c.Fault}.String() }
 
 // finding returns the finding that the fault has caused, or nil.
 func (c Cell) finding(findings []*Finding) *Finding {

@@ -20,7 +20,7 @@ func tableOf(o *outcome, entries ...swarm.Entry) *Table {
 	for _, e := range entries {
 		table.list(e)
 	}
-	o.steps = stepsOf(o, o.Application)
+	o.groups = groupsOf(o, o.Application)
 	table.add(o)
 	return table
 }

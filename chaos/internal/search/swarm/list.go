@@ -29,9 +29,9 @@ type List struct {
 	refused map[string][]string // types of faults, by reason
 }
 
-// Entry is one step at one service or link. The entries for the replicas of a service have the same name.
+// Entry is one group at one service or link. The entries for the replicas of a service have the same name.
 type Entry struct {
-	application.Step
+	application.Group
 	Events []schedule.Event
 	// FirstPass means that no hunt passes without this entry.
 	FirstPass bool
@@ -42,7 +42,7 @@ func (e Entry) Length() (length time.Duration) {
 	for _, event := range e.Events {
 		length = max(length, event.When.Time+event.For)
 	}
-	return length + stepGap
+	return length + groupGap
 }
 
 func (e Entry) long() bool { return e.Events[0].For >= application.Long }
@@ -105,7 +105,7 @@ func (l *List) Learn(seen []application.Link) (links []application.Link, added [
 
 // extend adds the entries that the list lacks, and returns them.
 func (l *List) extend() []Entry {
-	entries := l.entriesOf(l.steps())
+	entries := l.entriesOf(l.groups())
 	markFirstPass(entries)
 
 	listed := func(e Entry) bool {
@@ -116,8 +116,8 @@ func (l *List) extend() []Entry {
 	return added
 }
 
-// entriesOf returns an entry for each step whose faults are all possible and wanted.
-func (l *List) entriesOf(steps []step) (entries []Entry) {
+// entriesOf returns an entry for each group whose faults are all possible and wanted.
+func (l *List) entriesOf(groups []group) (entries []Entry) {
 	refused := func(e schedule.Event) bool {
 		why := l.refuses(e.Fault)
 		if why != "" {
@@ -125,9 +125,9 @@ func (l *List) entriesOf(steps []step) (entries []Entry) {
 		}
 		return why != ""
 	}
-	for _, events := range steps {
+	for _, events := range groups {
 		if !slices.ContainsFunc(events, refused) {
-			entries = append(entries, Entry{Step: l.Known.Steps(events)[0], Events: events})
+			entries = append(entries, Entry{Group: l.Known.Groups(events)[0], Events: events})
 		}
 	}
 	return entries
@@ -247,18 +247,18 @@ func (l *List) Run(seed uint64, entries ...Entry) Run {
 	}
 
 	for _, entry := range entries {
-		begins := run.End + stepGap
+		begins := run.End + groupGap
 		for _, e := range entry.Events {
 			e.When.Time += begins - entry.Events[0].When.Time
 			run.Events = append(run.Events, e)
 			run.End = max(run.End, e.When.Time+e.For)
 		}
 	}
-	run.End += stepGap
+	run.End += groupGap
 
 	var names []string
-	for _, step := range l.Known.Steps(run.Events) {
-		names = append(names, step.String())
+	for _, group := range l.Known.Groups(run.Events) {
+		names = append(names, group.String())
 	}
 	const shown = 4
 	if len(names) > shown {
@@ -287,10 +287,10 @@ func (l *List) Draw(seed uint64) Run {
 	}
 
 	if len(stops) > 0 && r.IntN(3) == 0 {
-		both := step{pick(r, stops), pick(r, stops)}
+		both := group{pick(r, stops), pick(r, stops)}
 		both[0].For = 2 * stalled
 		both[1].When.Time = time.Duration(1+r.IntN(8)) * time.Second
-		if l.Known.Steps(both)[0].Target == "" {
+		if l.Known.Groups(both)[0].Target == "" {
 			drawn[0].Events = both
 		}
 	}
@@ -298,7 +298,7 @@ func (l *List) Draw(seed uint64) Run {
 }
 
 // vary stretches the faults of an entry, changes the gaps between those that follow each other, and may choose another replica.
-func (l *List) vary(entry Entry, r *rand.Rand) (varied step) {
+func (l *List) vary(entry Entry, r *rand.Rand) (varied group) {
 	factor := pick(r, []float64{0.5, 0.8, 1, 1.5, 2.5})
 	stretch := func(d time.Duration) time.Duration { return time.Duration(float64(d) * factor).Round(time.Millisecond) }
 

@@ -12,15 +12,15 @@ import (
 
 // This file has the faults that a hunt tries at the services and links of an application.
 
-// step is a group of faults, after which a run waits for the recovery. Its times count from its beginning.
-type step []schedule.Event
+// group is some faults, after which a run waits for the recovery. Its times count from its beginning.
+type group []schedule.Event
 
 const (
 	down    = 3 * time.Second
 	stalled = 5 * time.Second // longer than most timeouts of requests
 	// After a pause, a worker is busy with its backlog. A kill at this time meets a job in progress.
-	backlog = 400 * time.Millisecond
-	stepGap = time.Second // between two steps, beside the wait for the recovery
+	backlog  = 400 * time.Millisecond
+	groupGap = time.Second // between two groups, beside the wait for the recovery
 )
 
 func event(at, lasts time.Duration, kind fault.Kind, target fault.Target, params ...string) schedule.Event {
@@ -72,60 +72,60 @@ func (l *List) exposure(service string) int {
 
 func (l *List) loaded() bool { return len(l.Known.Load) > 0 }
 
-// steps returns all steps for the known services and links. The service on which most others depend comes first.
-func (l *List) steps() (steps []step) {
+// groups returns all groups for the known services and links. The service on which most others depend comes first.
+func (l *List) groups() (groups []group) {
 	services := l.Known.Services()
 	slices.SortStableFunc(services, func(x, y string) int { return l.clientsOf(y) - l.clientsOf(x) })
 	// Workers come second, because they hold data that is nowhere else.
 	slices.SortStableFunc(services[min(1, len(services)):], func(x, y string) int { return l.exposure(x) - l.exposure(y) })
 
 	for _, name := range services {
-		steps = append(steps, l.atService(name)...)
+		groups = append(groups, l.atService(name)...)
 	}
 	for _, link := range l.Known.Links {
-		steps = append(steps, l.atLink(link)...)
+		groups = append(groups, l.atLink(link)...)
 	}
-	return append(steps, l.named()...)
+	return append(groups, l.named()...)
 }
 
-func (l *List) atService(name string) []step {
+func (l *List) atService(name string) []group {
 	all := l.all(name)
 	first := l.each(name)[0]
 	serves := l.clientsOf(name) > 0
 	stop := func(at time.Duration) schedule.Event { return event(at, time.Second, fault.Crash, all, "signal=TERM") }
 
-	steps := []step{{event(0, down, fault.Crash, all)}}
+	groups := []group{{event(0, down, fault.Crash, all)}}
 	for _, one := range l.each(name) {
-		steps = append(steps, step{event(0, stalled, fault.Pause, one)})
+		groups = append(groups, group{event(0, stalled, fault.Pause, one)})
 	}
 	if serves && l.loaded() {
-		steps = append(steps, stutter(first))
+		groups = append(groups, stutter(first))
 	}
-	steps = append(steps, step{event(0, stalled, fault.Pause, all), event(stalled+backlog, time.Second, fault.Crash, all)})
+	groups = append(groups, group{event(0, stalled, fault.Pause, all), event(stalled+backlog, time.Second, fault.Crash, all)})
 	if !serves && l.loaded() { // it may drop the jobs that it has fetched ahead
-		steps = append(steps, step{event(0, down, fault.Pause, all), stop(down + backlog)})
+		groups = append(groups, group{event(0, down, fault.Pause, all), stop(down + backlog)})
 	}
-	steps = append(steps, step{stop(0)})
+	groups = append(groups, group{stop(0)})
 
 	mayServe := serves || len(l.Known.Links) == 0
 	if mayServe && l.Known.Of(name)[0].Movable {
-		steps = append(steps, step{event(0, time.Second, fault.NewAddress, all)})
+		groups = append(groups, group{event(0, time.Second, fault.NewAddress, all)})
 	}
 	if serves { // its clients may give up
-		steps = append(steps, step{event(0, application.Long, fault.Crash, all)})
+		groups = append(groups, group{event(0, application.Long, fault.Crash, all)})
 	}
 	if !serves || l.loaded() { // its work goes to another replica, or its clients repeat requests that it still executes
-		steps = append(steps, step{event(0, application.Long, fault.Pause, first)})
+		groups = append(groups, group{event(0, application.Long, fault.Pause, first)})
 	}
-	return steps
+	return groups
 }
 
-func (l *List) atLink(link application.Link) []step {
+func (l *List) atLink(link application.Link) []group {
 	server := l.all(link.Server)
 	client := l.all(link.Client)
 	from := "from=" + string(client)
 
-	steps := []step{
+	groups := []group{
 		{event(0, stalled, fault.Reset, server, from)},
 		// After a restart of the machine, the engine ignores depends_on.
 		{event(0, stalled+time.Second, fault.Crash, server), event(backlog, time.Second, fault.Crash, client)},
@@ -137,17 +137,17 @@ func (l *List) atLink(link application.Link) []step {
 		{event(0, application.Long, fault.Partition, server, from)},
 	}
 	if !l.loaded() {
-		return steps
+		return groups
 	}
-	return append(steps,
+	return append(groups,
 		// The client dies in the middle of its work: after a commit, and before the message about it.
-		step{event(0, down, fault.Pause, server), event(2*backlog, down, fault.Crash, client)},
+		group{event(0, down, fault.Pause, server), event(2*backlog, down, fault.Crash, client)},
 		// At some moment, the answer comes just after the client has tried again.
-		step{event(0, 3*stalled, fault.Delay, server, from, "direction=out", "delay=2.5s", "grow=15s")})
+		group{event(0, 3*stalled, fault.Delay, server, from, "direction=out", "delay=2.5s", "grow=15s")})
 }
 
 // stutter pauses a service several times. Each pause holds all requests, so that the next one meets them at their next call.
-func stutter(target fault.Target) (events step) {
+func stutter(target fault.Target) (events group) {
 	var at time.Duration
 	for _, gap := range []time.Duration{10, 40, 100, 0} {
 		events = append(events, event(at, down, fault.Pause, target))
@@ -156,16 +156,16 @@ func stutter(target fault.Target) (events step) {
 	return events
 }
 
-// usualKinds are the types of faults in the steps above.
+// usualKinds are the types of faults in the groups above.
 var usualKinds = []fault.Kind{fault.Crash, fault.Pause, fault.NewAddress, fault.Reset, fault.Partition, fault.Delay}
 
-// named returns the steps for the elements of Only that the others lack: a whole fault, or another type at each service.
-func (l *List) named() (steps []step) {
+// named returns the groups for the elements of Only that the others lack: a whole fault, or another type at each service.
+func (l *List) named() (groups []group) {
 	for _, text := range l.subject.Only {
 		kind := fault.Kind(text)
 		if !slices.Contains(fault.Kinds(), kind) {
 			whole, _ := fault.ParseFault(text) // New has checked it
-			steps = append(steps, step{{For: stalled, Fault: whole}})
+			groups = append(groups, group{{For: stalled, Fault: whole}})
 			continue
 		}
 
@@ -174,8 +174,8 @@ func (l *List) named() (steps []step) {
 			continue
 		}
 		for _, name := range l.Known.Services() {
-			steps = append(steps, step{event(0, stalled, kind, l.all(name))})
+			groups = append(groups, group{event(0, stalled, kind, l.all(name))})
 		}
 	}
-	return steps
+	return groups
 }

@@ -11,8 +11,8 @@ import (
 	"raftlab/chaos/schedule"
 )
 
-// Step is a group of faults in a schedule, after which the lab waits for a recovery.
-type Step struct {
+// Group is some faults of a schedule, after which the lab waits for a recovery.
+type Group struct {
 	Target      string // a service, or a link such as "api → db"; empty if the faults hit several
 	Link        bool
 	Name        string // such as "pause, kill"
@@ -20,15 +20,15 @@ type Step struct {
 }
 
 // String returns a name that is the same in each hunt, such as "kill at db".
-func (s Step) String() string {
-	if s.Target == "" {
+func (g Group) String() string {
+	if g.Target == "" {
 		return "faults at several services"
 	}
-	return s.Name + " at " + s.Target
+	return g.Name + " at " + g.Target
 }
 
-// Has reports whether a fault belongs to the step.
-func (s Step) Has(number int) bool { return s.First <= number && number <= s.Last }
+// Has reports whether a fault belongs to the group.
+func (g Group) Has(number int) bool { return g.First <= number && number <= g.Last }
 
 // Long is the length of a fault that outlasts the usual timeouts of 30 and 60 s.
 const Long = 65 * time.Second
@@ -40,20 +40,20 @@ const arrow = " → "
 
 func (l Link) String() string { return l.Client + arrow + l.Server }
 
-// Steps divides a schedule whose faults begin at fixed times.
-func (r *Record) Steps(events []schedule.Event) (steps []Step) {
+// Groups divides a schedule whose faults begin at fixed times.
+func (r *Record) Groups(events []schedule.Event) (groups []Group) {
 	var end time.Duration
 	for i, e := range events {
 		if i == 0 || e.When.Time >= end+Together {
-			steps = append(steps, Step{First: i + 1})
+			groups = append(groups, Group{First: i + 1})
 		}
-		steps[len(steps)-1].Last, end = i+1, max(end, e.When.Time+e.For)
+		groups[len(groups)-1].Last, end = i+1, max(end, e.When.Time+e.For)
 	}
-	for i := range steps {
-		steps[i].Target, steps[i].Name = r.describe(events[steps[i].First-1 : steps[i].Last])
-		steps[i].Link = strings.Contains(steps[i].Target, arrow)
+	for i := range groups {
+		groups[i].Target, groups[i].Name = r.describe(events[groups[i].First-1 : groups[i].Last])
+		groups[i].Link = strings.Contains(groups[i].Target, arrow)
 	}
-	return steps
+	return groups
 }
 
 func (r *Record) describe(events []schedule.Event) (target, name string) {
