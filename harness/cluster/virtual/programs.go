@@ -14,6 +14,7 @@ import (
 	"syscall"
 
 	"raftlab/harness"
+	"raftlab/internal/containers"
 	"raftlab/internal/virtual/machine"
 	"raftlab/internal/virtual/overlay"
 )
@@ -125,6 +126,9 @@ func (b Programs) Start(ctx context.Context, system harness.System, nodes int, r
 		return nil, err
 	}
 	c.launch, c.options.Lab.Spawn = c.startNode, c.startClient
+	if listener, ok := harness.Capability[containers.Listener](system); ok {
+		listener.Tapped(c.network.Tap(listener), nil)
+	}
 	if c.addMachines() {
 		nodes = 0
 	}

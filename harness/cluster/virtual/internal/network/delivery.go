@@ -8,8 +8,15 @@ import (
 	"raftlab/harness"
 )
 
-// send sends data or the end of the data to the peer. If the process there has closed the connection, it answers with a reset.
+// send sends data or the end of the data to the peer.
 func (c *Conn) send(k chunk) {
+	if tap := c.host.net.tap; tap == nil || !tap.holds(c, k) {
+		c.forward(k)
+	}
+}
+
+// forward is send behind the Tap. If the process of the peer has closed the connection, it answers with a reset.
+func (c *Conn) forward(k chunk) {
 	if !c.peer.closed && !c.peer.gone {
 		if !c.sever(k) {
 			c.transmit(k)

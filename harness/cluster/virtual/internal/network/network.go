@@ -39,6 +39,7 @@ type Network struct {
 	resent time.Time  // when the last connection between nodes sends again what a healed cut has dropped
 
 	requests uint64 // number of dials so far
+	tap      *Tap   // may be nil
 }
 
 // New returns a network without hosts. Each connection holds `buffer` bytes in each direction.

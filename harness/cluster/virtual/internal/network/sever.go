@@ -10,6 +10,9 @@ func (c *Conn) sever(k chunk) bool {
 			return false
 		}
 		c.severed, c.peer.severed = true, true
+		if tap := c.host.net.tap; tap != nil {
+			tap.show(c, chunk{over: how})
+		}
 		if len(rest) > 0 {
 			c.transmit(chunk{bytes: rest})
 		}

@@ -1,0 +1,155 @@
+package network
+
+import (
+	"context"
+	"io"
+	"net"
+	"net/netip"
+	"time"
+
+	"raftlab/harness"
+	"raftlab/internal/containers"
+)
+
+// Tap implements containers.Tap. Network.mu guards its fields.
+type Tap struct {
+	net        *Network
+	listener   containers.Listener
+	intercepts bool
+	holding    []*Conn // the ends whose chunks it holds
+}
+
+// Tap shows the connections between the hosts to a listener.
+func (n *Network) Tap(listener containers.Listener) *Tap {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+
+	n.tap = &Tap{net: n, listener: listener}
+	return n.tap
+}
+
+// client returns the end that has opened the connection.
+func (c *Conn) client() *Conn {
+	if c.accepted {
+		return c.peer
+	}
+	return c
+}
+
+func addrPort(a *net.TCPAddr) netip.AddrPort {
+	return netip.AddrPortFrom(a.AddrPort().Addr().Unmap(), uint16(a.Port))
+}
+
+// show shows a chunk to the listener, and reports whether that wants it held.
+func (t *Tap) show(c *Conn, k chunk) bool {
+	sender, receiver := c.host.Name, c.peer.host.Name
+	betweenContainers := sender != receiver && sender != harness.ClientSide && receiver != harness.ClientSide
+	if !betweenContainers || (c.severed && k.over == nil) {
+		return false
+	}
+
+	client := c.client()
+	piece := containers.Piece{Conn: client.number, Client: addrPort(client.local), Server: addrPort(client.remote), FromClient: c == client}
+	piece.Data = k.bytes
+	piece.End = k.over != nil
+	return t.listener.See(piece)
+}
+
+// holds reports whether the Tap keeps a chunk.
+func (t *Tap) holds(c *Conn, k chunk) bool {
+	wanted := t.show(c, k) && t.intercepts
+	if !wanted && len(c.held) == 0 {
+		return false
+	}
+
+	if len(c.held) == 0 {
+		t.holding = append(t.holding, c)
+	}
+	c.held = append(c.held, k)
+	c.peer.size += len(k.bytes) // they fill the window
+	return true
+}
+
+// lock first lets the process finish whose message has woken the caller. Otherwise, Go would choose the order of the two.
+func (t *Tap) lock() (unlock func()) {
+	time.Sleep(time.Microsecond)
+	t.net.mu.Lock()
+	return t.net.mu.Unlock
+}
+
+// Intercept implements containers.Tap.
+func (t *Tap) Intercept(_ context.Context, on bool) error {
+	defer t.lock()()
+
+	t.intercepts = on
+	for !on && len(t.holding) > 0 {
+		t.release(t.holding[0].client().number)
+	}
+	return nil
+}
+
+// Release implements containers.Tap.
+func (t *Tap) Release(_ context.Context, conn uint64) error {
+	defer t.lock()()
+	t.release(conn)
+	return nil
+}
+
+func (t *Tap) release(conn uint64) { t.take(conn, (*Conn).forward) }
+
+// take removes the chunks that the Tap holds of a connection, and calls `each` for them.
+func (t *Tap) take(conn uint64, each func(*Conn, chunk)) {
+	var others []*Conn
+	for _, c := range t.holding {
+		if c.client().number != conn {
+			others = append(others, c)
+			continue
+		}
+
+		for _, k := range c.held {
+			c.peer.size = max(0, c.peer.size-len(k.bytes)) // a peer that has closed has set it to zero
+			each(c, k)
+		}
+		c.held = nil
+		c.changed.Broadcast()
+	}
+	t.holding = others
+}
+
+// Break implements containers.Tap.
+func (t *Tap) Break(_ context.Context, conn uint64, reset bool) error {
+	defer t.lock()()
+
+	end := t.find(conn)
+	if end == nil {
+		return nil
+	}
+	t.take(conn, func(*Conn, chunk) {})
+
+	var how error = io.EOF
+	if reset {
+		how = errReset
+	}
+	for _, c := range []*Conn{end, end.peer} {
+		c.severed = true
+		c.transmit(chunk{over: how})
+	}
+	return nil
+}
+
+// find returns an end of a connection, unless both are closed and the Tap holds nothing of it. The server has the number after the client.
+func (t *Tap) find(conn uint64) *Conn {
+	for _, c := range t.holding {
+		if c.client().number == conn {
+			return c.client()
+		}
+	}
+	for _, h := range t.net.hosts {
+		for _, c := range []*Conn{h.conns[conn], h.conns[conn+1]} {
+			if c != nil && c.client().number == conn {
+				return c.client()
+			}
+		}
+	}
+	return nil
+}
