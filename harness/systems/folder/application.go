@@ -26,7 +26,7 @@ var clusterFields = []string{"nodes", "port", "functions", "client-commands", "w
 
 // mixedKinds says why the description is neither that of an application nor that of a cluster, or returns an empty string.
 func (d Description) mixedKinds() string {
-	if !d.Application() && len(d.Load)+len(d.Always)+len(d.Eventually) > 0 {
+	if !d.Application() && len(d.placed()) > 0 {
 		return "names a client, which tests a cluster, and also load, always or eventually, which test an application; " +
 			"put one of the two into a variant: see `raftlab help applications`"
 	}
@@ -62,12 +62,33 @@ func (r *fieldReader) invariants(f composefile.Field) map[string]Placed {
 	return all
 }
 
-func (r *fieldReader) load(f composefile.Field) map[string]Command {
+// load reads the lines `SERVICE: COMMAND`, and the requests that have a name above such a line.
+func (r *fieldReader) load(f composefile.Field) (map[string]Command, map[string]Placed) {
 	if f.Value.Kind != yaml.MappingNode && !isNull(f) {
-		r.refuse(f, "load must name the service in whose image the command runs, on an indented line such as api: ./buy.sh")
-		return nil
+		r.refuse(f, "load must name the service in whose image the command runs, on an indented line such as api: ./buy.sh; "+
+			"for several requests, write a line such as buy: {api: ./buy.sh} for each")
+		return nil, nil
 	}
-	return r.commands(f)
+	if splitAtComma(f) {
+		return r.commands(f), nil
+	}
+
+	unnamed := f
+	unnamed.Fields = nil
+	var requests map[string]Placed
+	for _, line := range f.Fields {
+		switch {
+		case line.Value.Kind != yaml.MappingNode:
+			unnamed.Fields = append(unnamed.Fields, line)
+		case !splitAtComma(line) && len(line.Fields) != 1:
+			r.refuse(line, "the request %q must have one service and its command below the name, such as api: ./buy.sh", line.Name)
+		default:
+			for service, command := range r.commands(line) {
+				requests = merged(requests, map[string]Placed{line.Name: {service, command}})
+			}
+		}
+	}
+	return r.commands(unnamed), requests
 }
 
 var variableUse = regexp.MustCompile(`\$\$|\$\w+|\$\{\w+[^{}]*\}`)
@@ -105,10 +126,11 @@ func (f *Folder) interpolateApplication(lookup template.Mapping, substitute func
 	}
 
 	f.written = Description{Load: maps.Clone(f.Load), Always: maps.Clone(f.Always), Eventually: maps.Clone(f.Eventually)}
+	f.written.Requests = maps.Clone(f.Requests)
 	for service, command := range f.Load {
 		f.Load[service] = fill(command)
 	}
-	for _, rules := range []map[string]Placed{f.Always, f.Eventually} {
+	for _, rules := range []map[string]Placed{f.Requests, f.Always, f.Eventually} {
 		for name, rule := range rules {
 			rules[name] = Placed{rule.Service, fill(rule.Command)}
 		}

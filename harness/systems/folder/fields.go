@@ -58,7 +58,7 @@ func (r *fieldReader) description(found composefile.Field, variant bool) Descrip
 		case f.Name == "commands":
 			d.Commands = r.commands(f)
 		case f.Name == "load":
-			d.Load = r.load(f)
+			d.Load, d.Requests = r.load(f)
 		case f.Name == "always":
 			d.Always = r.invariants(f)
 		case f.Name == "eventually":

@@ -40,6 +40,8 @@ type Description struct {
 	// Load has the command that runs again and again beside each service of an application. Always and Eventually have its invariants, by name.
 	Load               map[string]Command
 	Always, Eventually map[string]Placed
+	// Requests has the parts of the load that have names of their own.
+	Requests map[string]Placed
 	// Alternatives has groups of other settings of the nodes, by name, such as --batch-size=1. A hunt draws at most one of each group.
 	Alternatives map[string][]string
 	// A variant runs the same nodes with other settings. The name nats:sync selects the variant sync of the folder nats.
@@ -102,8 +104,8 @@ func Open(dir, variant string, flags []string) (*Folder, error) {
 // the other way round.
 func (d Description) with(v Description) Description {
 	if !v.Application() {
-		d.Load, d.Always, d.Eventually = nil, nil, nil
-	} else if len(v.Load)+len(v.Always)+len(v.Eventually) > 0 {
+		d.Load, d.Requests, d.Always, d.Eventually = nil, nil, nil, nil
+	} else if len(v.placed()) > 0 {
 		d.Alternatives = nil
 		d.Flags = maps.Clone(d.Flags)
 		maps.DeleteFunc(d.Flags, func(name, _ string) bool { return name == "client" || slices.Contains(clusterFields, name) })
@@ -112,7 +114,7 @@ func (d Description) with(v Description) Description {
 		About: cmp.Or(v.About, d.About), Prepare: cmp.Or(v.Prepare, d.Prepare), Variants: d.Variants,
 		Environment: merged(d.Environment, v.Environment), Commands: merged(d.Commands, v.Commands), Flags: merged(d.Flags, v.Flags),
 		Load: merged(d.Load, v.Load), Always: merged(d.Always, v.Always), Eventually: merged(d.Eventually, v.Eventually),
-		Alternatives: merged(d.Alternatives, v.Alternatives),
+		Requests: merged(d.Requests, v.Requests), Alternatives: merged(d.Alternatives, v.Alternatives),
 	}
 }
 

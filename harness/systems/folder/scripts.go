@@ -38,7 +38,7 @@ func (d Description) placed() (all []Placed) {
 	for _, service := range slices.Sorted(maps.Keys(d.Load)) {
 		all = append(all, Placed{service, d.Load[service]})
 	}
-	for _, rules := range []map[string]Placed{d.Always, d.Eventually} {
+	for _, rules := range []map[string]Placed{d.Requests, d.Always, d.Eventually} {
 		for _, name := range slices.Sorted(maps.Keys(rules)) {
 			all = append(all, rules[name])
 		}
