@@ -7,9 +7,13 @@ import (
 	"slices"
 	"time"
 
+	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/application"
 	"raftlab/chaos/internal/application/watch"
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/steps"
+	"raftlab/chaos/internal/steps/tap"
+	"raftlab/chaos/schedule"
 	"raftlab/chaos/verdict"
 	"raftlab/harness"
 	"raftlab/internal/containers"
@@ -19,8 +23,33 @@ import (
 // monitor and the final reads.
 type services struct {
 	*run
-	system application.System
-	watch  *watch.Watch // nil before the start
+	system   application.System
+	listener *tap.Listener
+	watch    *watch.Watch // nil before the start
+}
+
+// newServices makes the run show its backend and its faults a system that listens to the messages of the project, and strikes at them.
+func newServices(p *run, system application.System) *services {
+	atStep := func(e schedule.Event) bool { return e.Fault.Kind == fault.AtStep }
+	system.ListsSteps = system.IdleMin > 0 || slices.ContainsFunc(p.Schedule.Events, atStep)
+
+	s := &services{run: p, system: system, listener: tap.NewListener()}
+	p.System = tapped{System: p.System, Listener: s.listener, services: s}
+	return s
+}
+
+// tapped is the system of an application during one run.
+type tapped struct {
+	harness.System
+	containers.Listener
+	services *services
+}
+
+func (t tapped) Unwrap() harness.System { return t.System }
+
+// TryStep executes the fault `step`.
+func (t tapped) TryStep(ctx context.Context, number int, strike steps.Strike, p steps.Processes) ([]steps.Trial, string, error) {
+	return t.services.watch.TryStep(ctx, number, strike, p)
 }
 
 func isApplication(s harness.System) bool {
@@ -43,7 +72,7 @@ func (p *services) start(ctx context.Context, _ *startingSystem) error {
 		bound = p.bounds().Converge
 	}
 	p.system.StartWithin = cmp.Or(p.system.StartWithin, max(watch.StartWithin, 4*p.Pace.Recovery, p.Bounds.Converge))
-	p.watch = watch.New(host.Inside(), &p.system, bound)
+	p.watch = watch.New(host.Inside(), p.listener, &p.system, bound)
 
 	started := p.waiting("the services to start", p.watch.Waits)
 	err := p.watch.AwaitStart(ctx)
@@ -94,6 +123,10 @@ func (p *services) untilBroken(ctx context.Context) (context.Context, context.Ca
 }
 
 func (p *services) strike(t *scheduledFault) {
+	if t.Fault.Kind == fault.AtStep {
+		p.watch.StrikeAtStep()
+		return
+	}
 	stops := t.Fault.MayRestart() || t.Fault.Kind.Type().Impact.StopsProcess()
 	p.watch.Strike(t.Nodes, stops)
 }

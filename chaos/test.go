@@ -126,7 +126,7 @@ func (t Test) execute(ctx context.Context, baseline *application.Baseline) (*run
 	p.active.noFailover = p.pace.now().NoFailover
 	p.subject = equalNodes{p}
 	if system, ok := harness.Capability[*application.System](t.System); ok {
-		own := &services{run: p, system: *system}
+		own := newServices(p, *system)
 		own.system.Baseline = cmp.Or(baseline, system.Baseline)
 		p.subject = own
 	}

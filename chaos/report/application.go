@@ -60,7 +60,7 @@ func (r Run) applicationStory(c Check) (Story, bool) {
 		s := Story{Headline: sentenced(r.Application.Title(i.Name)), Facts: []Fact{{Label: "command", Text: i.Service + ": " + i.Command.String()}}}
 		s.Lead = fmt.Sprintf("The invariant must print nothing, but at %s it printed: %s.", clock(i.At), c.Reason)
 		var names []string
-		for _, f := range i.Suspects(r.Faults) {
+		for _, f := range r.Application.Suspects(i, r.Faults) {
 			names = append(names, fmt.Sprintf("#%d %s", f.Number, f.Name()))
 		}
 		if len(names) > 0 {

@@ -11,6 +11,7 @@ import (
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/application"
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/steps"
 	"raftlab/harness"
 )
 
@@ -30,12 +31,12 @@ func (j *judge) checkApplication() {
 		})
 	}
 	j.checkServices(a)
-	for _, load := range a.Load {
-		name := application.Trouble{Service: load.Service, Symptom: application.LoadFails}.Check()
+	for _, service := range application.LoadServices(a.Load) {
+		name := application.Trouble{Service: service, Symptom: application.LoadFails}.Check()
 		j.add(name, func() Check {
 			ok := 0
 			for _, op := range j.History.Operations {
-				if op.Node == load.Service && op.Error == "" && op.Return > 0 {
+				if op.Node == service && op.Error == "" && op.Return > 0 {
 					ok++
 				}
 			}
@@ -87,7 +88,7 @@ func (j *judge) checkRecovery(a *application.Record, name, looked string) Check 
 		}
 		t := r.Troubles[i]
 		c := Check{Verdict: Fail, Class: Recovery, Looked: looked}
-		c.Reason = afterFaults(a.Causes(r, t, j.Faults)) + humanize.Printable(t.String())
+		c.Reason = cmp.Or(j.ifStruck(a, name), afterFaults(a.Causes(r, t, j.Faults))) + humanize.Printable(t.String())
 		if t.Logged != nil {
 			c.Reason += humanize.Printable(fmt.Sprintf("; %s has logged: %s", t.Logged.Container, t.Logged.Text))
 		}
@@ -117,6 +118,15 @@ func (j *judge) checkRecovery(a *application.Record, name, looked string) Check 
 	return c
 }
 
+// ifStruck begins the reason of a failed check if one fault at a step is to blame, and is empty otherwise.
+func (j *judge) ifStruck(a *application.Record, check string) string {
+	trial, found := a.Culprit(check, j.Faults)
+	if !found {
+		return ""
+	}
+	return humanize.Printable("if " + trial.Strike.Condition() + ": ")
+}
+
 // afterFaults begins the sentence about a trouble. Of many faults it gives only the numbers, so that a short line keeps the trouble.
 func afterFaults(faults []fault.Record) string {
 	const namedMax = 4
@@ -142,7 +152,7 @@ func (j *judge) checkRule(i application.Invariant) Check {
 	c := Check{Verdict: Pass, Class: Safety, Looked: fmt.Sprintf("%s in %s", humanize.Count(i.Runs, "execution"), i.Service)}
 	switch {
 	case i.Output != "":
-		c.Verdict, c.Reason = Fail, i.Brief()
+		c.Verdict, c.Reason = Fail, j.ifStruck(j.Application, i.Name)+i.Brief()
 		if i.In != "" {
 			c.Reason += " in " + i.In
 		}
@@ -206,6 +216,24 @@ func (r Result) applicationPassed() string {
 	return text + "; " + a.DataChecked()
 }
 
+// diagram returns the messages around the fault at a step that is to blame for the first failed check.
+func (r Result) diagram() (lines []string) {
+	for _, c := range r.Checks {
+		trial, found := r.Application.Culprit(c.Name, r.Faults)
+		if c.Verdict != Fail || !found {
+			continue
+		}
+
+		label := "steps   "
+		for _, row := range steps.Diagram(trial.Lines) {
+			lines = append(lines, label+row)
+			label = "        "
+		}
+		break
+	}
+	return lines
+}
+
 // applicationLines returns the lines of Result.Lines before that about the checks.
 func (r Result) applicationLines() (lines []string) {
 	a := r.Application
@@ -218,6 +246,7 @@ func (r Result) applicationLines() (lines []string) {
 			lines = append(lines, fmt.Sprintf("%6.1fs  %s: %s", line.At.Seconds(), line.Container, line.Text))
 		}
 	}
+	lines = append(lines, r.diagram()...)
 	for _, s := range a.Suspicions {
 		lines = append(lines, "suspect "+s.String())
 	}

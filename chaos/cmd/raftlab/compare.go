@@ -10,9 +10,11 @@ import (
 	"github.com/spf13/pflag"
 
 	"raftlab/chaos"
+	"raftlab/chaos/internal/application"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/launch"
 	"raftlab/chaos/internal/search/swarm"
+	"raftlab/harness"
 )
 
 // comparedTries is the default number of tries of each system in a comparison.
@@ -31,8 +33,9 @@ func otherSystem(flags *pflag.FlagSet) map[string]string {
 
 // compare executes a plan against another system, and then against its own, and prints the verdicts of both. The keys of `changes`
 // are the flags that select the other system. With untilFail, it ends when the other system fails.
-// The output of the tries goes to `report`.
-func compare(ctx context.Context, stdout, report io.Writer, original *launch.Plan, changes map[string]string, count int, untilFail bool) error {
+// The output of the tries goes to `report`. `former` is what the earlier run has seen of an application, or nil.
+func compare(ctx context.Context, stdout, report io.Writer, original *launch.Plan, former *application.Record, changes map[string]string,
+	count int, untilFail bool) error {
 	other, err := original.With(changes)
 	if err != nil {
 		return err
@@ -41,7 +44,20 @@ func compare(ctx context.Context, stdout, report io.Writer, original *launch.Pla
 	for _, flag := range slices.Sorted(maps.Keys(changes)) {
 		name += " --" + flag + " " + changes[flag]
 	}
-	return comparePlans(ctx, stdout, original, other, name[1:], count, untilFail, func(p launch.Plan) (chaos.Result, error) { return execute(ctx, report, &p) })
+
+	do := func(p launch.Plan) (chaos.Result, error) { return execute(ctx, report, &p, withStepsOf(former)) }
+	return comparePlans(ctx, stdout, original, other, name[1:], count, untilFail, do)
+}
+
+// withStepsOf lets a run see whether a fix has changed the steps of an application.
+func withStepsOf(former *application.Record) func(*chaos.Test) error {
+	return func(t *chaos.Test) error {
+		system, ok := harness.Capability[*application.System](t.System)
+		if ok && former != nil && former.Baseline != nil {
+			system.FormerSteps = &former.Baseline.Steps
+		}
+		return nil
+	}
 }
 
 // comparePlans does the work of compare. `name` is that of the other system, and `do` executes one try.

@@ -309,7 +309,7 @@ func (h *huntOptions) here(ctx context.Context, stdout io.Writer, p *launch.Plan
 // usualParallel returns the number of runs at a time that the cores allow. In real time, a run mostly waits for elections and timeouts.
 func usualParallel(p *launch.Plan) int {
 	cores := runtime.GOMAXPROCS(0)
-	if p.Virtual() || p.HasLoad() {
+	if p.Virtual() {
 		return cores
 	}
 	return cores + (cores+1)/2

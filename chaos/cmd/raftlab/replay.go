@@ -135,7 +135,7 @@ whether a fix has helped. The exit code is then that of the other system, or 2 i
 			defer done()
 			switch {
 			case len(changes) > 0:
-				return compare(ctx, stdout, report, p, changes, count, untilFail)
+				return compare(ctx, stdout, report, p, f.judged.Application, changes, count, untilFail)
 			case f.settings.Virtual():
 				return replayExactly(ctx, stdout, report, f, p)
 			}

@@ -18,6 +18,8 @@ import (
 	"strings"
 	"time"
 
+	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/steps"
 	"raftlab/chaos/schedule"
 	"raftlab/harness"
 	"raftlab/harness/suggest"
@@ -27,8 +29,8 @@ import (
 // System describes an application. A run recognises it with harness.Capability.
 type System struct {
 	Title string
-	Dir   string    // has the compose file, and the files that commands name
-	Load  []Command // at most one for each service
+	Dir   string // has the compose file, and the files that commands name
+	Load  []Command
 	Rules []Rule
 
 	Probes []Probe
@@ -37,13 +39,18 @@ type System struct {
 	// Baseline is that of an earlier run. Without one, the run watches the project before its first fault, for at least IdleMin.
 	Baseline *Baseline
 	IdleMin  time.Duration
+	// ListsSteps makes the run list the steps of the load, unless the baseline has them. FormerSteps are those of the version of the project
+	// with which the run is compared, or nil.
+	ListsSteps  bool
+	FormerSteps *steps.Catalog
 }
 
 // Command is a program of the user, and the service in whose image it runs.
 type Command struct {
 	Service string   `json:"service"`
-	Args    []string `json:"-"`    // for the container only, because they contain the values of variables
-	Written []string `json:"args"` // as in the compose file
+	Request string   `json:"request,omitempty"` // the name of this part of the load; empty for a single one without a name
+	Args    []string `json:"-"`                 // for the container only, because they contain the values of variables
+	Written []string `json:"args"`              // as in the compose file
 }
 
 // String returns the command as the user has written it.
@@ -52,6 +59,14 @@ func (c Command) String() string {
 		return c.Written[2]
 	}
 	return fmt.Sprintf("%q", c.Written)
+}
+
+// LoadServices returns the services beside which a load runs.
+func LoadServices(load []Command) (services []string) {
+	for _, c := range load {
+		services = fault.Union(services, []string{c.Service})
+	}
+	return services
 }
 
 // Rule is an invariant.
@@ -66,6 +81,9 @@ func (s *System) Name() string { return s.Title }
 // StopsWithAnyCode tells the faults that an exit code such as 2 proves a stop. A Go program without a handler ends with this code if it is
 // the first process of its container (dieFromSignal in Go's runtime).
 func (*System) StopsWithAnyCode() {}
+
+// HasSteps tells the fault `step` that it is possible.
+func (*System) HasSteps() {}
 
 func (*System) Spec(harness.Node, []harness.Node) harness.Spec { return harness.Spec{} }
 

@@ -61,7 +61,7 @@ func TestAnEventualInvariantBlamesOnlyTheFaultsSinceItHeld(t *testing.T) {
 	}
 	i := Invariant{Rule: Rule{Eventually: true}, Output: "17", HeldAt: 5 * time.Second, At: time.Minute}
 
-	if got := i.Suspects(faults); len(got) != 1 || got[0].Number != 2 {
+	if got := new(Record).Suspects(i, faults); len(got) != 1 || got[0].Number != 2 {
 		t.Errorf("the suspects are %+v, want the second fault", got)
 	}
 }

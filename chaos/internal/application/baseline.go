@@ -7,6 +7,8 @@ import (
 	"os"
 	"slices"
 	"time"
+
+	"raftlab/chaos/internal/steps"
 )
 
 // BaselineFile is the file in the directory of a run that has the baseline with which the run began.
@@ -23,6 +25,7 @@ type Baseline struct {
 	Bound    time.Duration `json:"bound_ns"`
 	Jobs     []string      `json:"jobs,omitempty"` // containers that end with success
 	Replicas []Usual       `json:"replicas"`
+	Steps    steps.Catalog `json:"steps,omitzero"`
 }
 
 // Usual is what one container does without faults.
@@ -42,6 +45,25 @@ type Usual struct {
 	LogEvery time.Duration `json:"log_every_ns,omitempty"` // the longest period of such a line
 
 	Habits []Habit `json:"connections,omitempty"`
+	Asks   []Ask   `json:"asks,omitempty"`
+}
+
+// Ask is a request that a container sends to a service again and again, or that always stands, as a subscription does.
+type Ask struct {
+	Server  string        `json:"server"`
+	Message string        `json:"message"`
+	Every   time.Duration `json:"every_ns"` // the longest time without it
+	// ForWork means that it waits for work, or finds none in the idle project. A heartbeat does neither.
+	ForWork bool `json:"for_work,omitempty"`
+}
+
+// Ask returns how the container sends a request to a service.
+func (u Usual) Ask(server, message string) (Ask, bool) {
+	i := slices.IndexFunc(u.Asks, func(a Ask) bool { return a.Server == server && a.Message == message })
+	if i < 0 {
+		return Ask{Server: server, Message: message}, false
+	}
+	return u.Asks[i], true
 }
 
 // Habit says how a container uses its connections to one port of a service.
@@ -133,7 +155,8 @@ type Sign struct {
 	Loaded time.Duration `json:"loaded_ns,omitempty"` // since the load began
 
 	Phrase Phrase        `json:"phrase,omitempty"`  // Complains
-	Server string        `json:"server,omitempty"`  // Disconnected
+	Server string        `json:"server,omitempty"`  // Disconnected, Stalls
+	Ask    string        `json:"ask,omitempty"`     // Stalls
 	Port   int           `json:"port,omitempty"`    // Disconnected
 	Life   time.Duration `json:"life_ns,omitempty"` // Restarts: of its last process
 }
@@ -147,6 +170,9 @@ func (b *Baseline) Shows(t Trouble) bool {
 	case Disconnected:
 		habit, _ := usual.Habit(t.Sign.Server, t.Sign.Port)
 		return habit.Every == 0
+	case Stalls:
+		_, asks := usual.Ask(t.Sign.Server, t.Sign.Ask)
+		return !asks
 	case Restarts:
 		return usual.Recycles(t.Sign.Life)
 	}

@@ -41,9 +41,9 @@ func (r *Record) Causes(failed Recovery, t Trouble, faults []fault.Record) []fau
 			from = max(from, earlier.From)
 		}
 	}
-	return slices.DeleteFunc(slices.Clone(faults), func(f fault.Record) bool {
+	return r.withoutMisses(slices.DeleteFunc(slices.Clone(faults), func(f fault.Record) bool {
 		return f.Number != cause.Number && (!f.Done() || f.From < from || f.From > to)
-	})
+	}))
 }
 
 // LastBefore returns the latest fault that had begun at a time.
@@ -57,19 +57,23 @@ func LastBefore(at time.Duration, faults []fault.Record) (last fault.Record, fou
 }
 
 // Suspects returns the faults that may have caused a violation: those since the invariant last held, and one whose effect was not over
-// then. An invariant in `eventually` counts only after a recovery.
-func (i Invariant) Suspects(faults []fault.Record) []fault.Record {
+// then. An invariant in `eventually` counts only after a recovery. If it has printed the id of a request of some trials, these are the
+// suspects.
+func (r *Record) Suspects(i Invariant, faults []fault.Record) []fault.Record {
 	if i.Output == "" || i.Faultless {
 		return nil
+	}
+	if named := r.namedIn(i.Output, faults); len(named) > 0 {
+		return named
 	}
 
 	cleared := i.HeldAt
 	if !i.Eventually {
 		cleared -= Steady
 	}
-	return slices.DeleteFunc(slices.Clone(faults), func(f fault.Record) bool {
+	return r.withoutMisses(slices.DeleteFunc(slices.Clone(faults), func(f fault.Record) bool {
 		return !f.Done() || f.From > i.At || f.HealedAt < cleared
-	})
+	}))
 }
 
 // Blamed returns the faults that may have caused each failed check, by its name.
@@ -84,7 +88,7 @@ func (r *Record) Blamed(faults []fault.Record) map[string][]fault.Record {
 	}
 	for _, i := range r.Invariants {
 		if i.Output != "" {
-			blamed[i.Name] = i.Suspects(faults)
+			blamed[i.Name] = r.Suspects(i, faults)
 		}
 	}
 	return blamed

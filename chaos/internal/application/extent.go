@@ -22,6 +22,9 @@ func (c Container) Watched() string {
 	if len(c.Uses) > 0 {
 		parts = append(parts, "uses "+strings.Join(c.Uses, " and "))
 	}
+	if len(c.Asks) > 0 {
+		parts = append(parts, "asks for work with "+humanize.Printable(strings.Join(c.Asks, " and ")))
+	}
 
 	text := strings.Join(parts, ", ")
 	if c.NotObserved {
@@ -56,6 +59,9 @@ func (r *Record) DataChecked() string {
 	}
 	if r.Baseline != nil && len(r.Jobs) > 0 {
 		parts = append(parts, "taken for jobs, because they ended without a fault: "+humanize.List(r.Jobs))
+	}
+	if r.Untapped != "" {
+		parts = append(parts, "the messages between the services were not seen: "+r.Untapped)
 	}
 	for _, c := range r.Containers {
 		parts = append(parts, c.reservations()...)

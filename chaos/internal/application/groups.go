@@ -8,13 +8,16 @@ import (
 	"time"
 
 	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/steps"
 	"raftlab/chaos/schedule"
 )
 
-// Group is some faults of a schedule, after which the lab waits for a recovery.
+// Group is some faults of a schedule, after which the lab waits for a recovery. A fault at a step is always a group of its own, although
+// several may share one wait.
 type Group struct {
-	Target      string // a service, or a link such as "api → db"; empty if the faults hit several
+	Target      string // a service, a link such as "api → db", or a step; empty if the faults hit several
 	Link        bool
+	AtStep      bool
 	Name        string // such as "pause, kill"
 	First, Last int    // numbers of its faults
 }
@@ -31,7 +34,7 @@ func (g Group) String() string {
 func (g Group) Has(number int) bool { return g.First <= number && number <= g.Last }
 
 // Long is the length of a fault that outlasts the usual timeouts of 30 and 60 s.
-const Long = 65 * time.Second
+const Long = steps.Long
 
 // Together is the gap below which a run does not wait for a recovery between two faults.
 const Together = 500 * time.Millisecond
@@ -44,16 +47,33 @@ func (l Link) String() string { return l.Client + arrow + l.Server }
 func (r *Record) Groups(events []schedule.Event) (groups []Group) {
 	var end time.Duration
 	for i, e := range events {
-		if i == 0 || e.When.Time >= end+Together {
+		besideStep := i > 0 && (e.Fault.Kind == fault.AtStep || events[i-1].Fault.Kind == fault.AtStep)
+		if i == 0 || besideStep || e.When.Time >= end+Together {
 			groups = append(groups, Group{First: i + 1})
 		}
-		groups[len(groups)-1].Last, end = i+1, max(end, e.When.Time+e.For)
+		groups[len(groups)-1].Last = i + 1
+		end = max(end, e.When.Time+e.For)
 	}
+
 	for i := range groups {
-		groups[i].Target, groups[i].Name = r.describe(events[groups[i].First-1 : groups[i].Last])
-		groups[i].Link = strings.Contains(groups[i].Target, arrow)
+		g := &groups[i]
+		if strike, atStep := StrikeOf(events[g.First-1].Fault); atStep {
+			g.AtStep = true
+			g.Name = strike.Label()
+			g.Target = targetOf(strike)
+			continue
+		}
+		g.Target, g.Name = r.describe(events[g.First-1 : g.Last])
+		g.Link = strings.Contains(g.Target, arrow)
 	}
 	return groups
+}
+
+func targetOf(strike steps.Strike) string {
+	if strike.Sweeps() {
+		return strings.TrimSuffix("all steps of "+strike.Request, " of ")
+	}
+	return strike.Step.String()
 }
 
 func (r *Record) describe(events []schedule.Event) (target, name string) {

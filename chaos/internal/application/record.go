@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/steps"
 	"raftlab/internal/containers"
 )
 
@@ -20,6 +21,9 @@ type Record struct {
 	Recoveries []Recovery    `json:"recoveries,omitempty"`
 	Load       []Command     `json:"load,omitempty"`
 	Invariants []Invariant   `json:"invariants,omitempty"`
+
+	Trials   []steps.Trial `json:"trials,omitempty"`
+	Untapped string        `json:"untapped,omitempty"` // why the lab has not seen the messages between the services
 
 	Suspicions []Suspicion `json:"suspicions,omitempty"`
 	// Baseline has all that this run, its control and the runs before it have seen without faults. It is nil in the records of 5f4722a8.
@@ -41,6 +45,7 @@ type Container struct {
 	UnderLoad    string `json:"error_under_load,omitempty"` // a new error that it logged until the load ended
 
 	Uses        []string      `json:"uses,omitempty"`         // the ports of other services that it uses again and again
+	Asks        []string      `json:"asks,omitempty"`         // the requests by which it asks for work
 	Life        time.Duration `json:"life_ns,omitempty"`      // see Usual
 	Unopened    []int         `json:"unopened,omitempty"`     // see Usual
 	NotObserved bool          `json:"not_observed,omitempty"` // it has shown no sign of work
@@ -102,6 +107,7 @@ const (
 	Starting  Symptom = "starting"
 
 	Disconnected Symptom = "connection missing"
+	Stalls       Symptom = "asks for no work"
 )
 
 // Trouble is a symptom of a service.

@@ -1,8 +1,10 @@
 package launch
 
 import (
+	"cmp"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"raftlab/chaos/fault"
@@ -18,9 +20,6 @@ import (
 // Application reports whether the plan tests the services of a folder, and no cluster with a client.
 func (p *Plan) Application() bool { return p.adapter.isApplication() }
 
-// HasLoad reports whether the plan has the load of an application, whose programs keep about one core busy.
-func (p *Plan) HasLoad() bool { return p.Application() && len(p.adapter.folder.Load) > 0 }
-
 func (a adapter) isApplication() bool { return a.folder != nil && a.folder.Application() }
 
 func applicationOf(title string, f *folder.Folder) *application.System {
@@ -28,6 +27,16 @@ func applicationOf(title string, f *folder.Folder) *application.System {
 	written := f.Written()
 	for _, service := range slices.Sorted(maps.Keys(f.Load)) {
 		s.Load = append(s.Load, commandOf(service, f.Load[service], written.Load[service]))
+	}
+	for _, name := range slices.Sorted(maps.Keys(f.Requests)) {
+		command := commandOf(f.Requests[name].Service, f.Requests[name].Command, written.Requests[name].Command)
+		command.Request = strings.Join(strings.Fields(name), " ")
+		s.Load = append(s.Load, command)
+	}
+	for i := range s.Load {
+		if len(s.Load) > 1 {
+			s.Load[i].Request = cmp.Or(s.Load[i].Request, s.Load[i].Service)
+		}
 	}
 
 	writtenRules := []map[string]folder.Placed{written.Always, written.Eventually}

@@ -22,7 +22,7 @@ func (p *Plan) Outline(ctx context.Context, out string) []string {
 	var loads, invariants []string
 	for _, load := range known.Load {
 		command := strings.Join(strings.Fields(load.String()), " ")
-		loads = append(loads, load.Service+": "+humanize.Shorten(command, humanize.LineMax/2))
+		loads = append(loads, cmp.Or(load.Request, load.Service)+": "+humanize.Shorten(command, humanize.LineMax/2))
 	}
 	for _, invariant := range known.Invariants {
 		invariants = append(invariants, humanize.Printable(invariant.Name))

@@ -16,6 +16,7 @@ import (
 
 	"github.com/compose-spec/compose-go/v2/types"
 
+	"raftlab/chaos/internal/application"
 	"raftlab/chaos/internal/launch/images"
 	"raftlab/chaos/internal/launch/machines"
 	"raftlab/harness"
@@ -155,7 +156,7 @@ func machineOptions(f *folder.Folder, s Settings, project *types.Project) (o mac
 		return o, err
 	}
 	system := applicationOf("", f)
-	o.Application, o.Provided, o.Loads = true, system.Files(), slices.Collect(maps.Keys(f.Load))
+	o.Application, o.Provided, o.Loads = true, system.Files(), application.LoadServices(system.Load)
 	for _, rule := range system.Rules {
 		o.Executes = append(o.Executes, rule.Service)
 	}

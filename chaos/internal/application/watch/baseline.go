@@ -71,12 +71,14 @@ func (w *Watch) learnt(now time.Time) *application.Baseline {
 			}
 			usual.Habits = append(usual.Habits, habit)
 		}
+		usual.Asks = w.usualAsks(c, now)
 		if !showsWork(usual, c) {
 			usual.Start = c.log.lastNews.Sub(c.state.Started).Truncate(time.Second) // only its log tells when it has started
 		}
 		usual.Start = max(usual.Start, 0)
 		b.Replicas = append(b.Replicas, usual)
 	}
+	b.Steps = w.background(now)
 	return w.extended(b, now)
 }
 
@@ -92,6 +94,7 @@ func (w *Watch) fixBaseline() {
 		c.restarts = nil
 		c.log.fix(w.fixed, c.usual.Phrases)
 		w.excuseUnused(c)
+		c.excuseUnsent()
 	}
 }
 
@@ -124,6 +127,7 @@ func (w *Watch) loadedFor(now time.Time) time.Duration {
 func (w *Watch) extended(b *application.Baseline, now time.Time) *application.Baseline {
 	age := now.Sub(w.began)
 	longer := &application.Baseline{Watched: max(b.Watched, age), Idle: b.Idle, Loaded: max(b.Loaded, w.loadedFor(now)), Bound: b.Bound}
+	longer.Steps = b.Steps
 	isLong := age >= b.Idle || now.Sub(w.ready) >= w.bound // in a shorter time, the noise of the start would pass for usual
 
 	for _, c := range w.containers {
@@ -136,6 +140,7 @@ func (w *Watch) extended(b *application.Baseline, now time.Time) *application.Ba
 		usual.NeverHealthy = c.health.useless
 		usual.Ports = c.answers()
 		usual.Habits = w.extendedHabits(c, usual, now, w.loadedFor(now) > b.Loaded)
+		usual.Asks = w.extendedAsks(c, usual.Asks, now)
 		usual.Listens = slices.DeleteFunc(slices.Clone(usual.Listens), func(port int) bool { return !slices.Contains(c.listening, port) })
 
 		if isLong {
@@ -166,7 +171,7 @@ func (w *Watch) extendedHabits(c *container, usual application.Usual, now time.T
 		}
 		switch {
 		case habit.Every > 0 && uses.count == 0: // see excuseUnused
-		case habit.Every > 0 && now.Sub(uses.last) > silenceMax(habit): // it has ended without a fault
+		case habit.Every > 0 && now.Sub(uses.last) > silenceMax(habit.Every): // it has ended without a fault
 			habit = application.Habit{Server: l.server, Port: l.port, Held: habit.Held && l.open}
 		case habit.Every > 0:
 			habit.Every = max(habit.Every, uses.gap)

@@ -187,8 +187,8 @@ func (w *Watch) containerAt(address netip.Addr) *container {
 	return nil
 }
 
-// silenceMax returns for how long a container may leave a link of this habit unused.
-func silenceMax(habit application.Habit) time.Duration { return 2*habit.Every + steady }
+// silenceMax returns for how long a container may leave out what it does with this period.
+func silenceMax(every time.Duration) time.Duration { return 2*every + steady }
 
 // isServer reports whether another service connects to the container. It needs w.mu.
 func (w *Watch) isServer(c *container) bool {

@@ -45,12 +45,13 @@ type container struct {
 	listening []int
 	unopened  []int // exposed ports for which the lab has waited in vain
 	traffic
+	messages  map[exchange]*exchanged // on the connections that it opens
 	log       logBook
 	underLoad string // see application.Container
 }
 
 func newContainer(name string) *container {
-	return &container{name: name, ports: map[int]application.Port{}, plain: map[int]bool{}}
+	return &container{name: name, ports: map[int]application.Port{}, plain: map[int]bool{}, messages: map[exchange]*exchanged{}}
 }
 
 type restart struct {
@@ -153,6 +154,7 @@ func (w *Watch) look(ctx context.Context, c *container, began time.Time) sight {
 	}
 	if w.system != nil {
 		w.lookAtConnections(limited, c)
+		w.lookAtMessages(c)
 	}
 	if process.symptom != "" || c.job {
 		return process

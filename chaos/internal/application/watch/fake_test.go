@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/application"
+	"raftlab/chaos/internal/steps/tap"
 	"raftlab/harness"
 	"raftlab/internal/containers"
 	"raftlab/internal/sleep"
@@ -195,7 +196,7 @@ func (p *project) through(t *testing.T, s application.System, faults func(contex
 	synctest.Test(t, func(t *testing.T) {
 		ctx := t.Context()
 		p.began = time.Now()
-		w := newWatch(p, &s, p.Names(), 0, p.ask)
+		w := newWatch(p, tap.NewListener(), &s, p.Names(), 0, p.ask)
 		defer func() { r = w.Stop(ctx, p.began.Add(healAt)) }()
 
 		err = w.AwaitStart(ctx)

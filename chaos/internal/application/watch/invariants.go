@@ -56,12 +56,30 @@ func (w *Watch) startInvariants(ctx context.Context) error {
 			i.before = w.try(ctx, i).output
 			continue
 		}
-		w.followers.Go(func() {
-			for ; w.ctx.Err() == nil && !w.tryAlways(w.ctx, i, false); sleep.For(w.ctx, alwaysEvery) {
-			}
-		})
+		w.followers.Go(func() { w.followAlways(w.ctx, i) })
 	}
 	return nil
+}
+
+// followAlways executes an invariant until it is violated. It pauses for single requests, because its messages would pass for their steps.
+func (w *Watch) followAlways(ctx context.Context, i *invariant) {
+	mayBegin := func() bool {
+		if !w.single {
+			w.checks++
+		}
+		return !w.single
+	}
+
+	for w.until(ctx, mayBegin) {
+		done := w.tryAlways(ctx, i, false)
+		w.mu.Lock()
+		w.checks--
+		w.mu.Unlock()
+		if done {
+			return
+		}
+		sleep.For(ctx, alwaysEvery)
+	}
 }
 
 // place gives a rule the containers of its service, or a twin if they have done their work.

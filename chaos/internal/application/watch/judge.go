@@ -86,7 +86,7 @@ func (w *Watch) judgeLoad(l *load, a wait) condition {
 func (w *Watch) judgeContainer(c *container, a wait) (all condition) {
 	signs := []condition{w.judgeRestarts(c, a), w.judgeSymptom(c, a)}
 	if c.symptom == "" && !w.firstFault.IsZero() {
-		signs = append(signs, w.judgeLog(c, a), w.judgeConnections(c, a))
+		signs = append(signs, w.judgeLog(c, a), w.judgeTraffic(c, a))
 	}
 
 	for _, sign := range signs {
@@ -266,6 +266,15 @@ func (w *Watch) judgeLog(c *container, a wait) (found condition) {
 	return found
 }
 
+// judgeTraffic looks at the messages only when the connections are back, because a missing connection is the plainer cause.
+func (w *Watch) judgeTraffic(c *container, a wait) condition {
+	found := w.judgeConnections(c, a)
+	if found.missing == "" {
+		found.missing, found.trouble = w.judgeAsks(c, a)
+	}
+	return found
+}
+
 // judgeConnections waits until the container uses each connection again that it used again and again without faults.
 func (w *Watch) judgeConnections(c *container, a wait) (found condition) {
 	for _, habit := range c.usual.Habits {
@@ -277,7 +286,7 @@ func (w *Watch) judgeConnections(c *container, a wait) (found condition) {
 		uses := l.usage(habit)
 		from := later(a.since, a.quiet)
 		awaited := w.concerns(c) || a.fault == 0
-		inTime := c.looked.Sub(uses.last) <= silenceMax(habit)
+		inTime := c.looked.Sub(uses.last) <= silenceMax(habit.Every)
 		if inTime && (!awaited || uses.since(from)) {
 			if w.concerns(c) && habit.Held {
 				found.since = later(found.since, l.back)
@@ -286,7 +295,7 @@ func (w *Watch) judgeConnections(c *container, a wait) (found condition) {
 		}
 
 		// The requests of the load may all go to another replica.
-		lately := later(from, c.looked.Add(-silenceMax(habit)-steady))
+		lately := later(from, c.looked.Add(-silenceMax(habit.Every)-steady))
 		if w.takenOver(c, habit, lately, habit.Loaded) {
 			continue
 		}

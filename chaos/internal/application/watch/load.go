@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"time"
 
+	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/application"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/harness"
@@ -21,12 +22,15 @@ import (
 // IDVariable is the environment variable with a number that no other execution of a load has.
 const IDVariable = "RAFTLAB_ID"
 
-// load is the command that runs beside one service. Watch.mu guards the fields below `enough`.
+// load is the commands that run beside one service, in turn. Watch.mu guards the fields below `enough`.
 type load struct {
-	application.Command
-	twin   containers.Twin
-	enough time.Duration // successes in a row for so long show that it works, however often it has relapsed
+	Service  string
+	commands []application.Command
+	twin     containers.Twin
+	enough   time.Duration // successes in a row for so long show that it works, however often it has relapsed
 
+	begun     int                 // number of executions
+	proven    map[string]bool     // the requests that have succeeded
 	running   map[int64]execution // by the id of the operation
 	successes []time.Time         // when the successes since the latest failure began
 	failed    time.Time           // when the latest failure ended
@@ -62,7 +66,8 @@ func (l *load) note(began time.Time, problem string, learning bool) {
 	}
 	l.successes = append(l.successes, began)
 	if learning {
-		l.needed, l.longest = min(l.needed+1, streak), max(l.longest, time.Since(began))
+		l.needed = min(l.needed+1, max(streak, len(l.commands)))
+		l.longest = max(l.longest, time.Since(began))
 		l.flaky = l.flaky && len(l.successes) < 2*streak // those failures were of the start
 	}
 }
@@ -116,42 +121,68 @@ func (l *load) abandonRuns(t time.Time, patience time.Duration) {
 	}
 }
 
-// StartLoad starts the load and the invariants. Without a load, the clients do nothing. The caller sets the rate, the seed and the
-// recorder.
+// idsMax is the number of ids that a run has for its requests.
+const idsMax = 1e6
+
+// StartLoad prepares the load, which begins in WarmUp, and starts the invariants. Without a load, the clients do nothing. The caller sets the
+// rate, the seed and the recorder.
 func (w *Watch) StartLoad(ctx context.Context, c harness.Cluster, config harness.LoadConfig) (*harness.Load, error) {
+	w.mu.Lock()
+	w.single = true
+	w.loadPaused = true
+	// Nine digits fit into any integer column, and no log has them by chance.
+	w.lastID = 1e8 + rand.New(rand.NewPCG(config.Seed, 0)).Int64N(800)*idsMax
+	w.listener.ExpectIDs(w.lastID, w.lastID+idsMax-1)
+	w.mu.Unlock()
+
 	if err := w.startInvariants(ctx); err != nil {
 		return nil, err
 	}
-	// Nine digits fit into any integer column, and no log has them by chance.
-	d := &driver{System: w.system, w: w, firstID: 1e8 + rand.New(rand.NewPCG(config.Seed, 0)).Int64N(800)*1e6}
-	places := places{Cluster: c}
-	for _, command := range w.system.Load {
-		w.mu.Lock()
-		hosts, err := w.containersOf(command)
-		w.mu.Unlock()
-		if err != nil {
-			return nil, err
-		}
-		twin, err := w.inside.Twin(ctx, hosts[0].name, w.system.Dir, command.Files(w.system.Dir))
-		if err != nil {
-			return nil, err
-		}
-		w.mu.Lock()
-		w.loads = append(w.loads, &load{Command: command, twin: twin, enough: w.bound / 3, running: map[int64]execution{}})
-		w.mu.Unlock()
-		places.nodes = append(places.nodes, harness.Node{Name: command.Service})
-	}
 
+	places := places{Cluster: c}
+	for _, service := range application.LoadServices(w.system.Load) {
+		if err := w.addLoad(ctx, service); err != nil {
+			return nil, err
+		}
+		places.nodes = append(places.nodes, harness.Node{Name: service})
+	}
 	if len(places.nodes) == 0 {
 		places.nodes = c.Nodes()
-	} else {
-		w.mu.Lock()
-		w.loadBegan = time.Now()
-		w.mu.Unlock()
 	}
+
+	d := &driver{System: w.system, w: w}
 	config.Clients = max(config.Clients, 2*len(w.loads)-1) // each load needs a client that stays with it
 	config.Generator, config.Timeout = d, 24*time.Hour
 	return harness.StartLoad(context.WithoutCancel(ctx), places, d, config)
+}
+
+// addLoad starts the twin of a service for its commands.
+func (w *Watch) addLoad(ctx context.Context, service string) error {
+	l := &load{Service: service, running: map[int64]execution{}, proven: map[string]bool{}}
+	var files []string
+	for _, command := range w.system.Load {
+		if command.Service == service {
+			l.commands = append(l.commands, command)
+			files = fault.Union(files, command.Files(w.system.Dir))
+		}
+	}
+
+	w.mu.Lock()
+	hosts, err := w.containersOf(l.commands[0])
+	w.mu.Unlock()
+	if err != nil {
+		return err
+	}
+	l.twin, err = w.inside.Twin(ctx, hosts[0].name, w.system.Dir, files)
+	if err != nil {
+		return err
+	}
+
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	l.enough = w.bound / 3
+	w.loads = append(w.loads, l)
+	return nil
 }
 
 // places is a cluster whose nodes are the services that have a load.
@@ -165,8 +196,7 @@ func (p places) Nodes() []harness.Node { return p.nodes }
 // driver is the system and the generator of the clients.
 type driver struct {
 	*application.System
-	w       *Watch
-	firstID int64
+	w *Watch
 }
 
 func (d *driver) Next(*rand.Rand, int) (linearizability.Operation, bool) {
@@ -176,9 +206,9 @@ func (d *driver) Next(*rand.Rand, int) (linearizability.Operation, bool) {
 		return linearizability.Operation{}, false
 	}
 
-	d.firstID++
+	d.w.lastID++
 	d.w.requests++
-	return linearizability.Operation{Kind: "load", Key: strconv.FormatInt(d.firstID, 10)}, true
+	return linearizability.Operation{Kind: "load", Key: strconv.FormatInt(d.w.lastID, 10)}, true
 }
 
 func (d *driver) Observe(linearizability.Operation) {
@@ -210,33 +240,50 @@ type client struct {
 func (c *client) Do(ctx context.Context, op linearizability.Operation) linearizability.Result {
 	ctx, kill := context.WithCancelCause(ctx)
 	defer kill(nil)
-	w, began := c.w, time.Now()
+	w := c.w
+	began := time.Now()
+
 	w.mu.Lock()
 	c.load.running[op.ID] = execution{began, kill}
+	command := c.load.commands[c.load.begun%len(c.load.commands)]
+	c.load.begun++
 	w.mu.Unlock()
-	out, err := c.execute(ctx, op.Key)
-	problem := humanize.Error(cmp.Or(context.Cause(ctx), err))
-	if problem == "" && out.Exit != 0 {
-		problem = exitText(out)
-	}
+
+	exit, problem := c.request(ctx, command, op.Key)
+
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	delete(c.load.running, op.ID)
-	c.load.exit = out.Exit
+	c.load.exit = exit
 	c.load.note(began, problem, !w.warm)
 	if problem != "" {
 		return linearizability.Result{Outcome: linearizability.Unknown, Error: problem}
 	}
+	c.load.proven[command.Request] = true
 	return linearizability.Result{Outcome: linearizability.OK}
 }
 
-func (c *client) execute(ctx context.Context, id string) (out containers.Output, err error) {
+// request executes a command, and says how it has failed.
+func (c *client) request(ctx context.Context, command application.Command, id string) (exit int, problem string) {
+	out, err := c.execute(ctx, command.Args, id)
+	problem = humanize.Error(cmp.Or(context.Cause(ctx), err))
+	if problem == "" && out.Exit != 0 {
+		problem = exitText(out)
+	}
+
+	if problem != "" && command.Request != "" {
+		problem += " (in the request " + command.Request + ")"
+	}
+	return out.Exit, problem
+}
+
+func (c *client) execute(ctx context.Context, args []string, id string) (out containers.Output, err error) {
 	if c.shell == nil {
 		if c.shell, err = c.load.twin.Open(ctx); err != nil {
 			return out, err
 		}
 	}
-	out, err = c.shell.Run(ctx, containers.Request{Args: withID(c.load.Args, id), Env: []string{IDVariable + "=" + id}})
+	out, err = c.shell.Run(ctx, containers.Request{Args: withID(args, id), Env: []string{IDVariable + "=" + id}})
 	if err != nil || ctx.Err() != nil {
 		c.Close()
 	}
@@ -264,16 +311,16 @@ func (c *client) Close() error {
 	return nil
 }
 
-// awaitLoad waits for the first success of each load. A command that has failed for the time of a recovery is wrong, or the application is.
+// awaitLoad waits for the first success of each command of the load. A command that has failed for the time of a recovery is wrong, or the application is.
 func (w *Watch) awaitLoad(ctx context.Context, patience time.Duration) error {
 	began := time.Now()
 	var failing *load
 	w.until(ctx, func() bool {
-		i := slices.IndexFunc(w.loads, func(l *load) bool { return l.needed == 0 })
+		i := slices.IndexFunc(w.loads, func(l *load) bool { return len(l.proven) < len(l.commands) })
 		if i < 0 {
 			return true
 		}
-		if l := w.loads[i]; time.Since(began) > patience || l.failures >= streak && time.Since(began) > w.bound {
+		if l := w.loads[i]; time.Since(began) > patience+time.Duration(len(l.commands)-1)*l.longest || l.failures >= streak && time.Since(began) > w.bound {
 			failing = l
 		}
 		return failing != nil
@@ -309,7 +356,7 @@ func (w *Watch) pauseLoad(ctx context.Context) {
 func (w *Watch) resumeLoad() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.loadPaused = false
+	w.loadPaused = w.single
 }
 
 // KillLoad calls `stop`, which ends the clients, and kills the commands that run.

@@ -21,6 +21,7 @@ func (w *Watch) Stop(ctx context.Context, zero time.Time) *application.Record {
 	if w.system != nil {
 		r.Load = w.system.Load
 		r.Baseline = w.baseline
+		r.Untapped = humanize.Error(w.listener.Err())
 	}
 
 	for _, c := range w.running() {
@@ -47,6 +48,7 @@ func (w *Watch) Stop(ctx context.Context, zero time.Time) *application.Record {
 		found.Lines = w.linesAbout(ctx, found.Output, zero)
 		r.Invariants = append(r.Invariants, found)
 	}
+	w.recordTrials(r)
 	return r
 }
 
@@ -70,6 +72,9 @@ func (w *Watch) recordOf(c *container, zero time.Time) application.Container {
 			r.Uses = append(r.Uses, habit.String())
 		}
 	}
+	for _, ask := range w.asksForWork(c) {
+		r.Asks = append(r.Asks, ask.Message)
+	}
 
 	c.note(sight{}, time.Now())
 	for _, o := range c.outages {
@@ -83,7 +88,7 @@ func (w *Watch) recordOf(c *container, zero time.Time) application.Container {
 // observed reports whether a container shows a sign of work. A process that only runs, listens or refuses requests shows none.
 func (w *Watch) observed(c *container) bool {
 	answers := slices.ContainsFunc(c.answers(), func(p application.Port) bool { return p.Answer.ShowsWork() })
-	if answers || c.hasHealthCheck() {
+	if answers || c.hasHealthCheck() || len(w.asksForWork(c)) > 0 {
 		return true
 	}
 

@@ -53,6 +53,8 @@ func (w *Watch) Recover(ctx context.Context, fault int) Outcome {
 	w.abandon = abandon
 	if w.striking > 0 {
 		abandon()
+	} else {
+		w.endSingle()
 	}
 	after := wait{fault: fault, since: w.healed, limit: w.healed.Add(w.bound)}
 	w.mu.Unlock()
@@ -192,6 +194,7 @@ type Starter func(ctx context.Context, name string) error
 func (w *Watch) Settle(ctx context.Context, stopLoad func(), start Starter) {
 	w.mu.Lock()
 	w.fixBaseline()
+	w.endSingle()
 	last := wait{since: later(w.healed, w.ready), limit: time.Now().Add(w.bound)}
 	if !w.firstFault.IsZero() && w.broken.Err() == nil {
 		last.until = w.healed.Add(w.bound)
@@ -202,6 +205,7 @@ func (w *Watch) Settle(ctx context.Context, stopLoad func(), start Starter) {
 		r, decided := w.judgeGroup(ctx, last, true)
 		if decided {
 			w.conclude(r)
+			w.suspectUnsent()
 		}
 	}
 

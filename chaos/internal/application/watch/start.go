@@ -8,7 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"raftlab/chaos/internal/application"
 	"raftlab/harness"
 	"raftlab/internal/sleep"
 )
@@ -139,23 +138,30 @@ func (w *Watch) lackAtStart(c *container) string {
 	if c.looked.IsZero() || c.looked.Sub(c.since) < steady {
 		return "has not worked for long enough"
 	}
-	if habit, found := w.awaitedAtStart(c); found && w.ready.IsZero() {
-		return "has not used " + habit.String() + " yet"
+	if w.ready.IsZero() {
+		return w.awaitedAtStart(c)
 	}
 	return ""
 }
 
-// awaitedAtStart returns a connection of the baseline that a container has not used yet. In a new copy, another replica may hold a lock
-// or lead, so the wait ends in time, and fixBaseline then excuses this connection. It needs w.mu.
-func (w *Watch) awaitedAtStart(c *container) (application.Habit, bool) {
+// awaitedAtStart names a connection or a request for work of the baseline that a container has not shown yet. In a new copy, another replica
+// may hold a lock or lead, so the wait ends in time, and fixBaseline then excuses it. It needs w.mu.
+func (w *Watch) awaitedAtStart(c *container) string {
+	age := time.Since(w.began)
 	for _, habit := range c.usual.Habits {
 		byItself := habit.Every > 0 && !habit.Loaded
 		used := c.link(habit.Server, habit.Port).usage(habit).count > 0
-		if byItself && !used && time.Since(w.began) < w.bound+silenceMax(habit) {
-			return habit, true
+		if byItself && !used && age < w.bound+silenceMax(habit.Every) {
+			return "has not used " + habit.String() + " yet"
 		}
 	}
-	return application.Habit{}, false
+
+	for _, ask := range w.asksForWork(c) {
+		if c.request(ask).asked.count == 0 && age < w.bound+silenceMax(ask.Every) {
+			return "has not sent " + ask.Message + " yet"
+		}
+	}
+	return ""
 }
 
 func (w *Watch) brokenAtStart(timedOut bool) error {
@@ -181,8 +187,15 @@ const warmUpMin = 5 * time.Second
 
 // WarmUp waits until each load has succeeded. It fails if a load has not succeeded within `patience`.
 func (w *Watch) WarmUp(ctx context.Context, patience time.Duration) error {
+	w.listSteps(ctx, patience)
+
 	if len(w.system.Load) > 0 {
 		began := time.Now()
+		w.mu.Lock()
+		w.loadBegan = began
+		w.endSingle()
+		w.mu.Unlock()
+
 		if err := w.awaitLoad(ctx, patience); err != nil {
 			return err
 		}
@@ -194,6 +207,7 @@ func (w *Watch) WarmUp(ctx context.Context, patience time.Duration) error {
 
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	w.endSingle()
 	w.warm = true
 	return nil
 }

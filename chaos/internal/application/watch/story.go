@@ -26,7 +26,7 @@ func (w *Watch) errorBehind(t trouble, r recovery, zero time.Time) *application.
 	switch t.Symptom {
 	case application.Down:
 		from = t.since.Add(-steady)
-	case application.Disconnected: // a client often logs the loss only once, during the fault
+	case application.Disconnected, application.Stalls: // a client often logs the loss only once, during the fault
 		from = t.since
 	}
 

@@ -13,13 +13,13 @@ import (
 type suspicion struct {
 	application.Suspicion
 	client  *container
-	link    *link
+	link    *link     // nil if it is about something else
 	process time.Time // the start of the process that has lost the connection
 }
 
 // cleared reports whether the same process has connected again. A restart would repair a dead consumer too.
 func (s suspicion) cleared() bool {
-	return !s.link.excused && s.link.open && s.client.state.Started.Equal(s.process)
+	return s.link != nil && !s.link.excused && s.link.open && s.client.state.Started.Equal(s.process)
 }
 
 // excuse reports a suspicion about a link for which this run waits no more. It needs w.mu.

@@ -2,7 +2,8 @@
 //
 // A goroutine for each container looks at it about once a second: at its process, its log, its connections, its health check and its
 // ports. Before the first fault, these looks make the baseline (start.go, baseline.go). After each heal, they show whether the baseline is
-// back (recover.go, judge.go). The package also executes the user's load and invariants.
+// back (recover.go, judge.go). The messages of the services are a part of it (messages.go). The package also executes the user's load and
+// invariants, and single requests for the faults at steps (steps.go).
 //
 // Call AwaitStart, Learn, StartLoad and WarmUp; then Strike, Healed and Recover for each fault; then Settle; and in any case Stop.
 package watch
@@ -17,6 +18,8 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/application"
+	"raftlab/chaos/internal/steps"
+	"raftlab/chaos/internal/steps/tap"
 	"raftlab/harness"
 	"raftlab/internal/containers"
 	"raftlab/internal/sleep"
@@ -29,6 +32,7 @@ type Watch struct {
 	inside     containers.Containers
 	system     *application.System // nil if the Watch looks only at the health checks of the services beside a cluster
 	ask        asker
+	listener   *tap.Listener
 	containers []*container
 	began      time.Time
 	ctx        context.Context // ends with Stop
@@ -66,18 +70,27 @@ type Watch struct {
 	loads      []*load
 	loadBegan  time.Time
 	loadPaused bool
-	requests   int // executions of the loads that have not ended
+	requests   int   // executions of the loads that have not ended
+	lastID     int64 // of a request
 	invariants []*invariant
+	checks     int // executions of invariants in `always` that have not ended
+
+	// The faults at steps.
+	single   bool // only single requests run, and no invariant
+	listed   bool // this run has listed the steps
+	hopeless bool // the requests of a trial have failed for long, so that further ones wait for a recovery
+	trials   []steps.Trial
 }
 
 // New begins to watch the containers of an application. If `bound` is zero, the time for a recovery depends on the time of the start.
-func New(inside containers.Containers, system *application.System, bound time.Duration) *Watch {
-	return newWatch(inside, system, inside.Names(), bound, dialerOf(inside).askPort)
+func New(inside containers.Containers, listener *tap.Listener, system *application.System, bound time.Duration) *Watch {
+	return newWatch(inside, listener, system, inside.Names(), bound, dialerOf(inside).askPort)
 }
 
-func newWatch(inside containers.Containers, system *application.System, names []string, bound time.Duration, ask asker) *Watch {
+func newWatch(inside containers.Containers, listener *tap.Listener, system *application.System, names []string, bound time.Duration,
+	ask asker) *Watch {
 	now := time.Now()
-	w := &Watch{inside: inside, system: system, ask: ask, bound: bound, began: now, novelty: now, abandon: func() {}}
+	w := &Watch{inside: inside, listener: listener, system: system, ask: ask, bound: bound, began: now, novelty: now, abandon: func() {}}
 	w.ctx, w.stop = context.WithCancel(context.Background())
 	w.broken, w.breakOff = context.WithCancel(context.Background())
 
@@ -114,7 +127,7 @@ func Healthy(ctx context.Context, inside containers.Containers, names []string) 
 
 // AwaitHealthy waits until containers that were healthy before the faults at a cluster are so again. The clock of the run began at `zero`.
 func AwaitHealthy(ctx context.Context, inside containers.Containers, names []string, bound time.Duration, zero time.Time) *application.Record {
-	w := newWatch(inside, nil, names, bound, nil)
+	w := newWatch(inside, nil, nil, names, bound, nil)
 	now := time.Now()
 	r, decided := w.await(ctx, wait{since: now, limit: now.Add(bound)})
 	if decided {
@@ -222,9 +235,7 @@ func (w *Watch) missing(c *container) string {
 	case w.waiting != nil:
 		return w.judgeContainer(c, *w.waiting).missing
 	case w.ready.IsZero() && w.baseline != nil:
-		if habit, found := w.awaitedAtStart(c); found {
-			return "has not used " + habit.String() + " yet"
-		}
+		return w.awaitedAtStart(c)
 	}
 	return ""
 }
@@ -234,16 +245,27 @@ func (w *Watch) Strike(targets []string, stops bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 
+	w.endSingle()
+	w.beginFault()
+	w.hit(targets, stops)
+}
+
+// beginFault needs w.mu.
+func (w *Watch) beginFault() {
 	now := time.Now()
 	w.fixBaseline()
 	w.abandon()
 	if w.recovered == w.strikes {
 		w.beginGroup(now)
 	}
+
 	w.firstFault = cmp.Or(w.firstFault, now)
 	w.striking++
 	w.strikes++
+}
 
+// hit needs w.mu.
+func (w *Watch) hit(targets []string, stops bool) {
 	for _, c := range w.containers {
 		if slices.Contains(targets, c.name) {
 			c.hit = true

@@ -53,6 +53,8 @@ func (s *Summary) conclude() {
 		s.Reason = "the replicas differed at the end of a run, and the hunt could not tell whether one was wrong or only behind"
 	case len(s.Findings) > 0 && s.Findings[0].persists():
 		s.Reason = "a run failed again alone: " + excuses[cmp.Or(s.Findings[0].Excuse, overloaded)]
+	case len(s.Findings) > 0 && !s.Findings[0].dismissed() && s.Table != nil:
+		s.Reason = "a service did not recover in a run, and the hunt ended before it could repeat this; give it more time with --for"
 	case len(s.Findings) > 0 && !s.Findings[0].dismissed():
 		s.Reason = "clients waited too long in a run, and the hunt could not repeat this run often enough"
 	case unfinished != "":

@@ -14,7 +14,7 @@ import (
 // extent counts the entries that have a result.
 func (t *Table) extent(findings []*Finding) string {
 	judged, listed := 0, 0
-	for _, c := range t.Cells {
+	for _, c := range t.part(func(c Cell) bool { return !c.AtStep }).Cells {
 		if c.Listed {
 			listed++
 		}
@@ -27,7 +27,11 @@ func (t *Table) extent(findings []*Finding) string {
 	if t.Shard != "" {
 		whole = "shard " + t.Shard
 	}
-	return fmt.Sprintf("%d of the %s in %s judged", judged, humanize.Count(listed, "entry"), whole)
+	var parts []string
+	if atSteps := t.stepsExtent(findings); listed > 0 || atSteps == "" {
+		parts = append(parts, fmt.Sprintf("%d of the %s in %s judged", judged, humanize.Count(listed, "entry"), whole))
+	}
+	return strings.TrimSuffix(strings.Join(append(parts, t.stepsExtent(findings)), "; "), "; ")
 }
 
 // unfinished says what the first pass lacks, and what a hunt needs for it. It is empty if the first pass is done.
@@ -94,6 +98,8 @@ func (c Cell) test(findings []*Finding) verdict.Check {
 	switch {
 	case len(c.Failed) > 0 || c.Suspect && c.Proven == 0:
 		check.Reason = "a check failed in its run, but the hunt has not shown that this fault is the cause"
+	case c.notReached():
+		check.Reason = "no request has reached this step"
 	case c.Proven > c.Unobserved:
 		check.Verdict = verdict.Pass
 		check.Looked = fmt.Sprintf("all worked again after %.1f s", c.Took.Seconds())

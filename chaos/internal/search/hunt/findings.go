@@ -79,8 +79,9 @@ type Finding struct {
 	With []string `json:"with,omitempty"`
 
 	// Entries has the groups of an application that may be to blame, such as "kill at db". Faultless means that it fails without any.
-	Entries   []string `json:"entries,omitempty"`
-	Faultless bool     `json:"faultless,omitempty"`
+	Entries   []string   `json:"entries,omitempty"`
+	Faultless bool       `json:"faultless,omitempty"`
+	Step      *StepStory `json:"step,omitempty"` // only after its fault has shown the finding alone in a fresh copy
 
 	OnlyOrdinary bool `json:"only_ordinary,omitempty"` // a try with ordinary builds has shown it, and no run in virtual time
 	ShrinkingCut bool `json:"shrinking_cut,omitempty"` // the time ended before the search for a smaller run
@@ -183,6 +184,8 @@ func (f *Finding) explains(other *Finding) []string {
 	switch {
 	case !standing || f == other || f.merged || !f.meets(other):
 	case f.OnlyOrdinary && !other.OnlyOrdinary: // a run in virtual time repeats exactly, so it is the better example
+	case f.Safety && !f.Faultless && !slices.Contains(f.Faults, string(fault.AtStep)) && slices.Contains(other.Faults, string(fault.AtStep)):
+		// a step names the cause, where a fault by the clock has only met it
 	case f.Safety && !other.Safety:
 		return sets.Intersect(other.Symptoms, sequels)
 	default:
@@ -315,6 +318,7 @@ func (s *state) show(f *Finding, o *outcome, symptoms failure.Failure) {
 	if o.Application != nil {
 		f.struck = o.Application.Struck(f.Checks, o.Faults)
 		f.Faultless = len(o.Faults) == 0
+		f.Step = o.stepStory(f.Checks)
 		f.Entries = nil
 		for _, group := range o.blamed(f.Checks) {
 			f.Entries = fault.Union(f.Entries, []string{group.String()})

@@ -13,6 +13,7 @@ import (
 const (
 	judgeTime = 10 * time.Second // after each group, for the recovery and the invariants
 	copyTime  = time.Minute      // for the start, the last watch and the removal of a copy
+	stepTime  = time.Minute      // for all faults at one step
 	// Fewer entries are not worth a copy of their own, and with more, a run would keep its results for too long.
 	shareMin = 45 * time.Second
 	shareMax = 5 * time.Minute
@@ -21,7 +22,10 @@ const (
 // planned returns the time of entries in a copy that runs already.
 func planned(entries []swarm.Entry) (total time.Duration) {
 	for _, e := range entries {
-		total += e.Length() + judgeTime
+		total += e.Length()
+		if !e.AtStep || e.Alone {
+			total += judgeTime
+		}
 	}
 	return total
 }
@@ -57,8 +61,14 @@ func (c *costs) add(o *outcome) {
 		*c = costs{measured: true}
 	}
 
-	last := o.groups[len(o.groups)-1].events
-	c.planned += swarm.Entry{Events: last}.Length() + time.Duration(len(o.groups))*judgeTime + copyTime
+	c.planned += copyTime
+	for _, group := range o.groups {
+		events := slices.Clone(group.events)
+		for i := range events {
+			events[i].When.Time -= group.events[0].When.Time
+		}
+		c.planned += planned([]swarm.Entry{{Group: group.Group, Events: events}})
+	}
 	c.elapsed += o.elapsed
 	c.used += o.cpu
 }
@@ -129,9 +139,13 @@ func Forecast(list *swarm.List, shard Shard, copies int, lasts time.Duration) st
 		text = "for the shard " + shard.String() + " alone: " + text
 	}
 
-	perLink := planned(list.OfAnyLink()) / time.Duration(copies*max(1, shard.Count))
+	sharers := time.Duration(copies * max(1, shard.Count))
+	perLink := planned(list.OfAnyLink()) / sharers
 	if perLink > 0 {
 		text += fmt.Sprintf("; each connection adds about %v", perLink.Round(time.Second))
+	}
+	if list.WantsSteps() {
+		text += fmt.Sprintf("; each step adds about %v", (stepTime / sharers).Round(time.Second))
 	}
 
 	if need := firstRun + asPlanned.duration(firstPassOf(entries), copies); need > lasts {

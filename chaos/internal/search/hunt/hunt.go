@@ -168,6 +168,9 @@ func (s *state) begin(ctx context.Context) error {
 	s.Say("first a run without faults, to see whether the system and its clients work; it also builds them, which can take minutes")
 	run := calmSchedule
 	run.Seed = s.Seed
+	if s.Unseen != nil { // its baseline must fit the load of the list
+		run.Load = s.Unseen.Run(s.Seed).Schedule.Load
+	}
 	o := s.execute(ctx, outcome{run: run, about: "no faults"})
 
 	wrong := len(o.failure.Of(verdict.Safety)) > 0

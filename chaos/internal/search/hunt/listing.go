@@ -42,7 +42,7 @@ const copyGap = 5 * time.Second
 func newListing(s *state, calm *outcome) *listing {
 	l := &listing{state: s, list: s.space.List, running: map[string][]queued{}, baseline: time.Since(s.began), told: map[string]bool{}}
 	l.costs = firstCosts(calm)
-	l.table = newTable(&l.list.Known, s.Shard)
+	l.table = newTable(l.list, s.Shard)
 	s.summary.Table = l.table
 	if !s.space.Virtual {
 		s.laneGap = copyGap
@@ -53,8 +53,11 @@ func newListing(s *state, calm *outcome) *listing {
 	known := &l.list.Known
 	calm.notes = []string{
 		fmt.Sprintf("an application of %s; connections: %s", humanize.List(known.Services()), known.LinksText()),
-		l.costs.forecast(s.Shard.Of(l.list.Entries), s.lanes),
 	}
+	if listed := l.table.stepsText(); listed != "" {
+		calm.notes = append(calm.notes, listed)
+	}
+	calm.notes = append(calm.notes, l.costs.forecast(s.Shard.Of(l.list.Entries), s.lanes))
 	if calm.Interrupted { // it has shown nothing
 		calm.notes = nil
 	}
@@ -109,8 +112,9 @@ func (l *listing) next(left time.Duration) (swarm.Run, bool) {
 
 	// A run of the first pass has no other entries, so that it ends soon. Only then does the hunt learn its results and its links.
 	share := l.share(firstPass)
+	fits := func(q queued) bool { return q.FirstPass == firstPass && q.ManyClients == l.pending[0].ManyClients }
 	taken := 1
-	for taken < len(l.pending) && l.pending[taken].FirstPass == firstPass && planned(entriesOf(l.pending[:taken])) < share {
+	for taken < len(l.pending) && fits(l.pending[taken]) && planned(entriesOf(l.pending[:taken])) < share {
 		taken++
 	}
 
@@ -152,7 +156,7 @@ func (l *listing) bound(o *outcome, left time.Duration) {
 }
 
 func (l *listing) add(o *outcome) (lines []string) {
-	o.groups = groupsOf(o, &l.list.Known)
+	o.groups = groupsOf(o, l.list)
 	lines = l.table.add(o)
 
 	if o.searches() {
@@ -165,6 +169,7 @@ func (l *listing) add(o *outcome) (lines []string) {
 		links, added := l.list.Learn(o.Application.Links)
 		l.enqueue(added)
 		for _, link := range links {
+			l.table.Links = l.list.Known.Links
 			lines = append(lines, "a further connection joins the list: "+link.String())
 		}
 		if o.searches() && o.Verdict == verdict.Fail {
@@ -206,11 +211,21 @@ func (l *listing) requeue(o *outcome) {
 
 	var open []queued
 	for i, q := range queue {
-		decided := i < len(o.groups) && (o.groups[i].proven || len(o.groups[i].blamed) > 0 && len(o.failure) > 0)
+		var group triedGroup
+		if i < len(o.groups) {
+			group = o.groups[i]
+		}
+		isBlamed := len(group.blamed) > 0 && len(o.failure) > 0
+		sharedFailure := q.AtStep && !q.Alone && len(o.failure) > 0 && len(group.failed) == 0
+
 		switch {
-		case decided:
-		case i >= tried || o.Interrupted:
+		case group.proven:
+		case i >= tried || (o.Interrupted && !isBlamed):
 			open = append(open, q)
+		case sharedFailure && (isBlamed || i > 0): // another trial of its batch may be the cause, and may have hidden a second one
+			q.Alone = isBlamed
+			open = append(open, q)
+		case isBlamed:
 		case !q.retried:
 			open = append(open, queued{Entry: q.Again(), retried: true})
 		default:
@@ -261,27 +276,26 @@ func (l *listing) noteNeed() {
 	}
 }
 
-// guesses returns the entry at which the run has failed, alone in a fresh copy, and a run of the same length without faults. The latter
-// comes first in virtual time, where the lab itself may break a service, and where it costs little.
+// guesses returns the entries at which the run may have failed, each alone in a fresh copy, and a run of the same length without faults. The
+// latter comes first in virtual time, where the lab itself may break a service, and where it costs little.
 func (l *listing) guesses(f *Finding) (runs []schedule.Schedule) {
 	first := f.first
 	if len(first.groups) == 0 {
 		return nil
 	}
 
-	if blamed := first.blamed(f.Checks); len(blamed) > 0 {
-		entry := swarm.Entry{Events: blamed[len(blamed)-1].events}
-		runs = append(runs, l.list.Run(first.run.Seed, entry).Schedule)
+	for _, group := range first.likelyCauses(f.Checks) {
+		alone := l.list.Run(first.run.Seed, swarm.Entry{Events: group.events}).Schedule
+		alone.Load = first.run.Load
+		runs = append(runs, alone)
 	}
 
 	control := first.run
 	control.Events = nil
 	healed := first.Faults[len(first.Faults)-1].HealedAt - first.ScheduleFrom
 	control.End = (max(0, healed) + first.Application.Bound).Round(time.Second) + time.Second
-	runs = append(runs, control)
-
 	if l.space.Virtual {
-		slices.Reverse(runs)
+		return slices.Insert(runs, 0, control)
 	}
-	return runs
+	return append(runs, control)
 }

@@ -287,6 +287,7 @@ func (s *Summary) Print(stdout io.Writer, dir string) {
 	}
 	for _, f := range s.Findings {
 		fmt.Fprintf(stdout, "\n%s\n", humanize.Printable(f.title()))
+		fmt.Fprint(stdout, f.Step.diagram(indent))
 		paragraph("", humanize.Shorten(f.Reason, 3*lineMax))
 		if len(f.Commands) > 0 {
 			paragraph("", f.Commands[len(f.Commands)-1])

@@ -3,6 +3,7 @@ package hunt
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 
 	"raftlab/chaos/fault"
@@ -52,8 +53,15 @@ func (f *Finding) title() string {
 
 // subject is the title without its number.
 func (f *Finding) subject() string {
+	what := cmp.Or(strings.TrimSuffix(f.Title, "."), "FAIL of "+humanize.List(f.Checks))
+	if f.Step != nil {
+		return what + " if " + f.Step.Condition
+	}
+
 	faults := "even without faults"
-	if len(f.Entries) == 1 {
+	if slices.Contains(f.Faults, string(fault.AtStep)) {
+		faults = "after faults at steps, of which none has failed alone yet"
+	} else if len(f.Entries) == 1 {
 		faults = "after " + f.Entries[0]
 	} else if len(f.Faults) > 0 {
 		faults = "under " + humanize.List(f.Faults)
@@ -61,13 +69,15 @@ func (f *Finding) subject() string {
 	if len(f.With) > 0 && len(f.With) <= withMax {
 		faults += ", with " + humanize.List(f.With)
 	}
-	what := cmp.Or(strings.TrimSuffix(f.Title, "."), "FAIL of "+humanize.List(f.Checks))
 	return what + ", " + faults
 }
 
 // moment returns the part of the page that shows the operations, the faults, the roles, the commands and the logs at the violation.
 func (f *Finding) moment() string {
 	var b strings.Builder
+	if f.Step != nil {
+		b.WriteString(f.Step.diagram("    ") + "\n")
+	}
 	for _, fact := range f.Facts {
 		fmt.Fprintf(&b, "- %s\n", markdown(fact))
 	}

@@ -11,12 +11,17 @@ import (
 	"raftlab/chaos/internal/application"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/search/swarm"
+	"raftlab/chaos/internal/steps"
 	"raftlab/chaos/verdict"
 	"raftlab/internal/sets"
 )
 
-// Table says how an application has recovered from each fault at each service and link.
+// Table says how an application has recovered from each fault at each service, link and step.
 type Table struct {
+	Services []string           `json:"services,omitempty"`
+	Links    []application.Link `json:"links,omitempty"`
+	Steps    steps.Catalog      `json:"steps,omitzero"`
+
 	Cells       []Cell      `json:"cells"`
 	Suspicions  []Suspicion `json:"suspicions,omitempty"`
 	Data        string      `json:"data"` // what a PASS shows about the data
@@ -30,7 +35,8 @@ type Table struct {
 // Cell is one fault at one target.
 type Cell struct {
 	Target    string `json:"target"`
-	Link      bool   `json:"link,omitempty"` // the target is no service
+	Link      bool   `json:"link,omitempty"`
+	AtStep    bool   `json:"step,omitempty"`
 	Fault     string `json:"fault"`
 	Listed    bool   `json:"listed,omitempty"` // otherwise it was drawn, or shrinking has led to it
 	FirstPass bool   `json:"first_pass,omitempty"`
@@ -46,9 +52,10 @@ type Cell struct {
 
 // Suspicion is an application.Suspicion, with the entry after which it came first.
 type Suspicion struct {
-	Container string `json:"container"`
-	Text      string `json:"text"`
-	After     string `json:"after,omitempty"`
+	Container string     `json:"container"`
+	Text      string     `json:"text"`
+	After     string     `json:"after,omitempty"`
+	Step      *StepStory `json:"step,omitempty"` // if that entry is at a step
 }
 
 func (s Suspicion) String() string {
@@ -59,8 +66,12 @@ func (s Suspicion) String() string {
 	return humanize.Printable(text)
 }
 
-func newTable(baseline *application.Record, shard Shard) *Table {
-	return &Table{Data: baseline.DataChecked(), NoInvariant: len(baseline.Invariants) == 0, Shard: shard.String()}
+func newTable(list *swarm.List, shard Shard) *Table {
+	known := &list.Known
+	t := &Table{Services: known.Services(), Links: known.Links, Steps: list.Steps(), Shard: shard.String()}
+	t.Data = known.DataChecked()
+	t.NoInvariant = len(known.Invariants) == 0
+	return t
 }
 
 func (t *Table) find(target, name string) int {
@@ -69,7 +80,7 @@ func (t *Table) find(target, name string) int {
 
 func (t *Table) cell(group application.Group) *Cell {
 	if t.find(group.Target, group.Name) < 0 {
-		t.Cells = append(t.Cells, Cell{Target: group.Target, Link: group.Link, Fault: group.Name})
+		t.Cells = append(t.Cells, Cell{Target: group.Target, Link: group.Link, AtStep: group.AtStep, Fault: group.Name})
 	}
 	return &t.Cells[t.find(group.Target, group.Name)]
 }
@@ -109,6 +120,9 @@ func (t *Table) add(o *outcome) (lines []string) {
 		if i := slices.IndexFunc(o.groups, func(group triedGroup) bool { return group.Has(seen.Fault) }); i >= 0 {
 			suspicion.After = o.groups[i].String()
 		}
+		if trials := o.Application.StruckBy(seen.Fault); len(trials) == 1 && len(trials[0].Lines) > 0 {
+			suspicion.Step = storyOf(trials[0], o.Application)
+		}
 		t.Suspicions = append(t.Suspicions, suspicion)
 		lines = append(lines, "suspicion: "+suspicion.String())
 	}
@@ -132,6 +146,9 @@ func (c *Cell) add(group triedGroup, unobserved bool) {
 }
 
 func (c Cell) name() string { return application.Group{Target: c.Target, Name: c.Fault}.String() }
+
+// notReached reports whether the message of a step has come in neither of its tries.
+func (c Cell) notReached() bool { return c.AtStep && c.GivenUp && c.Proven == 0 && c.Unproven > 0 }
 
 // finding returns the finding that the fault has caused, or nil.
 func (c Cell) finding(findings []*Finding) *Finding {
@@ -157,12 +174,16 @@ func (c Cell) text(findings []*Finding) string {
 		return "FAIL"
 	case len(c.Failed) > 0:
 		return "fail?"
+	case c.AtStep && c.Proven > 0: // several trials share the time of one recovery
+		return "ok"
 	case c.Suspect:
 		return seconds + "!"
 	case seconds != "":
 		return seconds
 	case c.Proven > 0:
 		return "not observed"
+	case c.notReached():
+		return "not reached"
 	case c.Unproven > 0 || c.GivenUp:
 		return "?"
 	}
@@ -195,11 +216,14 @@ func (t *Table) rows(findings []*Finding) [][]string {
 	return rows
 }
 
-// section returns the part of the page about an application.
-func (t *Table) section(findings []*Finding) string {
+// part returns a table with only some of the cells.
+func (t *Table) part(has func(Cell) bool) *Table {
+	return &Table{Cells: slices.DeleteFunc(slices.Clone(t.Cells), func(c Cell) bool { return !has(c) })}
+}
+
+func markdownTable(rows [][]string) string {
 	var b strings.Builder
-	b.WriteString("\n## Recovery\n\n")
-	for i, row := range t.rows(findings) {
+	for i, row := range rows {
 		for _, text := range row {
 			b.WriteString("| " + humanize.Markdown(text) + " ")
 		}
@@ -208,7 +232,17 @@ func (t *Table) section(findings []*Finding) string {
 			b.WriteString("|---|" + strings.Repeat("--:|", len(row)-1) + "\n")
 		}
 	}
-	b.WriteString("\n" + legend + "\n")
+	return b.String()
+}
+
+// section returns the part of the page about an application.
+func (t *Table) section(findings []*Finding) string {
+	var b strings.Builder
+	if byClock := t.part(func(c Cell) bool { return !c.AtStep }); len(byClock.Cells) > 0 {
+		b.WriteString("\n## Recovery\n\n" + markdownTable(byClock.rows(findings)) + "\n" + legend + "\n")
+	}
+	b.WriteString(t.stepsSection(findings))
+
 	if len(t.Suspicions) > 0 {
 		b.WriteString("\nThese suspicions do not change the verdict:\n\n")
 	}
@@ -225,7 +259,7 @@ func (t *Table) section(findings []*Finding) string {
 func (t *Table) text(findings []*Finding, whole verdict.Verdict) string {
 	var b strings.Builder
 	for _, links := range []bool{false, true} {
-		part := Table{Cells: slices.DeleteFunc(slices.Clone(t.Cells), func(c Cell) bool { return c.Link != links })}
+		part := t.part(func(c Cell) bool { return c.Link == links && !c.AtStep })
 		if len(part.Cells) == 0 {
 			continue
 		}
@@ -236,7 +270,9 @@ func (t *Table) text(findings []*Finding, whole verdict.Verdict) string {
 		w.Flush()
 		b.WriteString("\n")
 	}
-	b.WriteString(strings.Join(humanize.Wrap(legend, humanize.LineMax), "\n") + "\n")
+	if b.Len() > 0 {
+		b.WriteString(strings.Join(humanize.Wrap(legend, humanize.LineMax), "\n") + "\n")
+	}
 
 	for _, suspicion := range t.Suspicions {
 		b.WriteString("\n" + strings.Join(humanize.Wrap("Suspicion: "+suspicion.String(), humanize.LineMax), "\n") + "\n")

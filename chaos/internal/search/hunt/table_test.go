@@ -16,11 +16,11 @@ import (
 
 // tableOf returns the table of a list after a run.
 func tableOf(o *outcome, entries ...swarm.Entry) *Table {
-	table := newTable(o.Application, Shard{})
+	table := newTable(&swarm.List{Known: *o.Application}, Shard{})
 	for _, e := range entries {
 		table.list(e)
 	}
-	o.groups = groupsOf(o, o.Application)
+	o.groups = groupsOf(o, &swarm.List{Known: *o.Application})
 	table.add(o)
 	return table
 }
@@ -49,13 +49,13 @@ func TestTheTableHasSecondsOnlyForProvenFaultsWithARecovery(t *testing.T) {
 	table := tableOf(o, entries...)
 
 	finding := &Finding{Checks: []string{"db works again"}, Safety: true}
-	for want, findings := range map[string][]*Finding{"| db | 2.5 | ? | FAIL | – | – |": {finding},
-		"| db | 2.5 | ? | fail? | – | – |": nil} {
+	for want, findings := range map[string][]*Finding{"| db | 2.5 | ? | FAIL | – |": {finding},
+		"| db | 2.5 | ? | fail? | – |": nil} {
 		if got := table.section(findings); !strings.Contains(got, want) || !strings.Contains(got, "No data was checked") {
 			t.Errorf("the table lacks %q:\n%s", want, got)
 		}
 	}
-	if got := table.extent([]*Finding{finding}); got != "2 of the 5 entries in the list judged" {
+	if got := table.extent([]*Finding{finding}); got != "2 of the 4 entries in the list judged" {
 		t.Errorf("the extent is %q", got)
 	}
 }

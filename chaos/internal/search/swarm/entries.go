@@ -16,11 +16,9 @@ import (
 type group []schedule.Event
 
 const (
-	down    = 3 * time.Second
-	stalled = 5 * time.Second // longer than most timeouts of requests
-	// After a pause, a worker is busy with its backlog. A kill at this time meets a job in progress.
-	backlog  = 400 * time.Millisecond
-	groupGap = time.Second // between two groups, beside the wait for the recovery
+	down     = 3 * time.Second
+	stalled  = 5 * time.Second // longer than most timeouts of requests
+	groupGap = time.Second     // between two groups, beside the wait for the recovery
 )
 
 func event(at, lasts time.Duration, kind fault.Kind, target fault.Target, params ...string) schedule.Event {
@@ -85,27 +83,19 @@ func (l *List) groups() (groups []group) {
 	for _, link := range l.Known.Links {
 		groups = append(groups, l.atLink(link)...)
 	}
-	return append(groups, l.named()...)
+	return slices.Concat(groups, l.trials(), l.named())
 }
 
 func (l *List) atService(name string) []group {
 	all := l.all(name)
 	first := l.each(name)[0]
 	serves := l.clientsOf(name) > 0
-	stop := func(at time.Duration) schedule.Event { return event(at, time.Second, fault.Crash, all, "signal=TERM") }
 
 	groups := []group{{event(0, down, fault.Crash, all)}}
 	for _, one := range l.each(name) {
 		groups = append(groups, group{event(0, stalled, fault.Pause, one)})
 	}
-	if serves && l.loaded() {
-		groups = append(groups, stutter(first))
-	}
-	groups = append(groups, group{event(0, stalled, fault.Pause, all), event(stalled+backlog, time.Second, fault.Crash, all)})
-	if !serves && l.loaded() { // it may drop the jobs that it has fetched ahead
-		groups = append(groups, group{event(0, down, fault.Pause, all), stop(down + backlog)})
-	}
-	groups = append(groups, group{stop(0)})
+	groups = append(groups, group{event(0, time.Second, fault.Crash, all, "signal=TERM")})
 
 	mayServe := serves || len(l.Known.Links) == 0
 	if mayServe && l.Known.Of(name)[0].Movable {
@@ -125,10 +115,10 @@ func (l *List) atLink(link application.Link) []group {
 	client := l.all(link.Client)
 	from := "from=" + string(client)
 
-	groups := []group{
+	return []group{
 		{event(0, stalled, fault.Reset, server, from)},
 		// After a restart of the machine, the engine ignores depends_on.
-		{event(0, stalled+time.Second, fault.Crash, server), event(backlog, time.Second, fault.Crash, client)},
+		{event(0, stalled+time.Second, fault.Crash, server), event(400*time.Millisecond, time.Second, fault.Crash, client)},
 		// TCP mends a connection after a cut. If the server has restarted behind it, a client that only waits is never told. The pause
 		// makes clients wait whose requests have arrived, so that they have nothing to send again.
 		{event(0, down, fault.Pause, server), event(down/2, 2*stalled, fault.Partition, server, from),
@@ -136,28 +126,27 @@ func (l *List) atLink(link application.Link) []group {
 		{event(0, stalled, fault.Partition, server, from)},
 		{event(0, application.Long, fault.Partition, server, from)},
 	}
-	if !l.loaded() {
-		return groups
-	}
-	return append(groups,
-		// The client dies in the middle of its work: after a commit, and before the message about it.
-		group{event(0, down, fault.Pause, server), event(2*backlog, down, fault.Crash, client)},
-		// At some moment, the answer comes just after the client has tried again.
-		group{event(0, 3*stalled, fault.Delay, server, from, "direction=out", "delay=2.5s", "grow=15s")})
 }
 
-// stutter pauses a service several times. Each pause holds all requests, so that the next one meets them at their next call.
-func stutter(target fault.Target) (events group) {
-	var at time.Duration
-	for _, gap := range []time.Duration{10, 40, 100, 0} {
-		events = append(events, event(at, down, fault.Pause, target))
-		at += down + gap*time.Millisecond
+// withManyClients returns the groups for the bugs that need many requests at once. A pause fills the pools and queues of the clients of a
+// service, and a stop meets jobs in progress.
+func (l *List) withManyClients() (groups []group) {
+	if !l.loaded() || l.subject.Load.Clients > 0 {
+		return nil
 	}
-	return events
+
+	for _, name := range l.Known.Services() {
+		all := l.all(name)
+		if l.clientsOf(name) > 0 {
+			groups = append(groups, group{event(0, stalled, fault.Pause, all), event(stalled, time.Second, fault.Crash, all)})
+		}
+		groups = append(groups, group{event(0, time.Second, fault.Crash, all, "signal=TERM")})
+	}
+	return groups
 }
 
 // usualKinds are the types of faults in the groups above.
-var usualKinds = []fault.Kind{fault.Crash, fault.Pause, fault.NewAddress, fault.Reset, fault.Partition, fault.Delay}
+var usualKinds = []fault.Kind{fault.Crash, fault.Pause, fault.NewAddress, fault.Reset, fault.Partition, fault.AtStep}
 
 // named returns the groups for the elements of Only that the others lack: a whole fault, or another type at each service.
 func (l *List) named() (groups []group) {
@@ -169,8 +158,7 @@ func (l *List) named() (groups []group) {
 			continue
 		}
 
-		usual := slices.Contains(usualKinds, kind) && (kind != fault.Delay || l.loaded())
-		if usual {
+		if slices.Contains(usualKinds, kind) {
 			continue
 		}
 		for _, name := range l.Known.Services() {

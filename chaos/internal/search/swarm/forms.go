@@ -68,6 +68,7 @@ var types = map[fault.Kind]drawing{
 	fault.Upgrade:    {forms: []string{"upgrade all"}, once: true},
 	fault.Rolling:    {forms: []string{"rolling all signal={KILL|TERM}"}},
 	fault.NewAddress: {optional: "is only for an application, because the clients of a cluster may have learnt the addresses"},
+	fault.AtStep:     {optional: "is only for an application"},
 	fault.CutTail:    {optional: forgets},
 	fault.OldCopy:    {optional: forgets},
 }

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"math"
-	"math/rand/v2"
 	"slices"
 	"strings"
 	"time"
@@ -13,6 +12,7 @@ import (
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/application"
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/steps"
 	"raftlab/chaos/schedule"
 )
 
@@ -21,37 +21,57 @@ import (
 type List struct {
 	// Known is what the run without faults has shown, with the links that later runs have added.
 	Known application.Record
-	// Entries begins with the first pass. One entry of each other kind follows, so that a short hunt has them all, and the long entries
-	// come last. Those for a link that was learnt later follow in the same order.
+	// Entries begins with the first pass, and the faults at the steps that make data durable. One entry of each other kind follows, so that
+	// a short hunt has them all, and the long entries come last. Those for a link that was learnt later follow in the same order.
 	Entries []Entry
 
 	subject Subject
 	refused map[string][]string // types of faults, by reason
 }
 
-// Entry is one group at one service or link. The entries for the replicas of a service have the same name.
+// Entry is one group of faults at one service, link or step. The entries for the replicas of a service have the same name.
 type Entry struct {
 	application.Group
 	Events []schedule.Event
 	// FirstPass means that no hunt passes without this entry.
 	FirstPass bool
+	// ManyClients means that it needs a run with this load. The others have a light one, because the load is most of the cost of a run.
+	ManyClients bool
+	// Alone keeps a fault at a step from sharing its wait for the recovery with others.
+	Alone bool
 }
+
+var (
+	lightLoad   = schedule.Load{Clients: 4, Keys: application.Load.Keys, Rate: 2}
+	manyClients = schedule.Load{Clients: 24, Keys: application.Load.Keys, Rate: application.Load.Rate}
+)
+
+// withClients ends the name of an entry with many clients.
+const withClients = ", many clients"
 
 // Length returns the planned time of the entry in a run.
 func (e Entry) Length() (length time.Duration) {
+	if strike, atStep := e.strike(); atStep {
+		return trialLength(strike)
+	}
+
 	for _, event := range e.Events {
 		length = max(length, event.When.Time+event.For)
 	}
 	return length + groupGap
 }
 
-func (e Entry) long() bool { return e.Events[0].For >= application.Long }
+func (e Entry) long() bool {
+	strike, _ := e.strike()
+	return max(e.Events[0].For, strike.Within) >= application.Long
+}
 
 func (e Entry) resets() bool { return e.Events[0].Fault.Kind == fault.Reset }
 
 // Again returns the entry for a second try. A reset has evidence only if the link is used during it, and a client with a timer may use
-// it only once a minute.
+// it only once a minute. A step may have been missed because the project was still busy with the trial before.
 func (e Entry) Again() Entry {
+	e.Alone = true
 	if e.resets() {
 		e.Events = slices.Clone(e.Events)
 		e.Events[0].For = application.Long
@@ -66,16 +86,23 @@ func (s *Space) fitApplication() (*Space, error) {
 	s.List = l
 	s.Gaps = l.gaps()
 
-	// Before the first run, no link is known. A list that has only faults of links is then empty.
-	fitsLinks := len(l.OfAnyLink()) > 0
+	// Before the first run, no link and no step is known. A list that has only their faults is then empty.
+	fitsLinks := len(l.OfAnyLink()) > 0 || l.WantsSteps()
 	switch {
 	case len(l.Entries) > 0 || s.Unseen && fitsLinks:
 		return s, nil
-	case fitsLinks:
-		return nil, fmt.Errorf("%w: the settings leave only faults of connections, and the run without faults has shown none; "+
+	case fitsLinks && l.Known.Untapped == "":
+		return nil, fmt.Errorf("%w: the settings leave only faults of connections and steps, and the run without faults has shown none; "+
 			"add a load to x-raftlab", ErrNothing)
 	}
 	return nil, s.nothing()
+}
+
+// WantsSteps reports whether the settings allow any fault at a step.
+func (l *List) WantsSteps() bool {
+	return slices.ContainsFunc(steps.Faults(), func(f steps.Fault) bool {
+		return l.refuses(application.FaultOf(steps.NewStrike(steps.Step{}, f))) == ""
+	})
 }
 
 // OfAnyLink returns the entries that a link would have.
@@ -107,11 +134,17 @@ func (l *List) Learn(seen []application.Link) (links []application.Link, added [
 func (l *List) extend() []Entry {
 	entries := l.entriesOf(l.groups())
 	markFirstPass(entries)
-
-	listed := func(e Entry) bool {
-		return slices.ContainsFunc(l.Entries, func(old Entry) bool { return old.String() == e.String() })
+	for _, e := range l.entriesOf(l.withManyClients()) {
+		e.ManyClients = true
+		e.Name += withClients
+		entries = append(entries, e)
 	}
-	added := l.ordered(slices.DeleteFunc(entries, listed))
+
+	listed := map[string]bool{}
+	for _, old := range l.Entries {
+		listed[old.String()] = true
+	}
+	added := l.ordered(slices.DeleteFunc(entries, func(e Entry) bool { return listed[e.String()] }))
 	l.Entries = append(l.Entries, added...)
 	return added
 }
@@ -136,30 +169,36 @@ func (l *List) entriesOf(groups []group) (entries []Entry) {
 // markFirstPass marks the kill of each service, and the reset of each link. If the settings exclude kills, the first other fault of a
 // service takes their place. If they leave only faults of links, the same holds for the resets.
 func markFirstPass(entries []Entry) {
-	onlyLinks := !slices.ContainsFunc(entries, func(e Entry) bool { return !e.Link })
+	onlyLinks := !slices.ContainsFunc(entries, func(e Entry) bool { return !e.Link && !e.AtStep })
 	met := map[string]bool{}
 	for i, e := range entries {
-		entries[i].FirstPass = !met[e.Target] && (!e.Link || e.resets() || onlyLinks)
+		entries[i].FirstPass = !e.AtStep && !met[e.Target] && (!e.Link || e.resets() || onlyLinks)
 		met[e.Target] = true
 	}
 }
 
 // ordered returns entries in the order of List.Entries.
 func (l *List) ordered(entries []Entry) []Entry {
-	var firstPass, examples, short, long []Entry
+	var firstPass, keySteps, examples, crowded, otherSteps, short, long []Entry
 	met := map[string]bool{}
 	for _, e := range entries {
 		switch {
 		case e.FirstPass:
 			firstPass = append(firstPass, e)
-		case !met[e.Name]:
+		case e.ManyClients:
+			crowded = append(crowded, e)
+		case !e.AtStep && !met[e.Name]:
 			examples = append(examples, e)
 		case e.long():
 			long = append(long, e)
+		case e.AtStep && l.isKey(e):
+			keySteps = append(keySteps, e)
+		case e.AtStep:
+			otherSteps = append(otherSteps, e)
 		default:
 			short = append(short, e)
 		}
-		met[e.Name] = true
+		met[e.Name] = met[e.Name] || !e.AtStep
 	}
 
 	// A client may fail long after the kill of its server, and its own kill would repair it. So clients come first, and resets last.
@@ -171,7 +210,7 @@ func (l *List) ordered(entries []Entry) []Entry {
 	}
 	slices.SortStableFunc(firstPass, func(a, b Entry) int { return cmp.Compare(rank(a), rank(b)) })
 	slices.SortStableFunc(examples, func(a, b Entry) int { return cmp.Compare(a.Length(), b.Length()) })
-	return slices.Concat(firstPass, examples, short, long)
+	return slices.Concat(firstPass, keySteps, examples, crowded, short, otherSteps, long)
 }
 
 // dependants adds to `found` the services that connect to a service, directly or through others.
@@ -198,7 +237,11 @@ func (l *List) refuses(f fault.Fault) string {
 
 	// An application has no majority that it could lose.
 	exceptions := Exceptions(fault.Except(l.subject.NotPromised, []string{majorityRestarts}))
-	if word := exceptions.excludes(f, len(l.Known.Containers)); word != "" {
+	word := exceptions.excludes(f, len(l.Known.Containers))
+	if strike, atStep := application.StrikeOf(f); atStep {
+		word = cmp.Or(word, exceptions.excludes(plainFault(strike), len(l.Known.Containers)))
+	}
+	if word != "" {
 		return "the settings say that the system does not promise " + word
 	}
 	if f.Target.NeedsLeader() || fault.Target(f.Params["from"]).NeedsLeader() {
@@ -225,6 +268,9 @@ func (l *List) gaps() (gaps []Gap) {
 	} else if !l.loaded() {
 		gaps = append(gaps, Gap{unlinked, "many are opened only for a request; add a load to x-raftlab"})
 	}
+	if l.WantsSteps() {
+		gaps = append(gaps, l.stepGaps()...)
+	}
 	return append(gaps, Gap{"faults of disks, clocks, memory and names", "a hunt of an application tries them only if --faults names them"})
 }
 
@@ -239,15 +285,40 @@ func (l *List) Kinds() (kinds []fault.Kind) {
 	return kinds
 }
 
-// Run returns the run that tries these entries one after the other, in one copy of the application.
+// Groups divides the faults of a run, and names them as its entries are named.
+func (l *List) Groups(run schedule.Schedule) []application.Group {
+	groups := l.Known.Groups(run.Events)
+	if run.Load.Clients == manyClients.Clients && l.subject.Load.Clients == 0 {
+		for i := range groups {
+			groups[i].Name += withClients
+		}
+	}
+	return groups
+}
+
+// Run returns the run that tries these entries one after the other, in one copy of the application. Either all have many clients, or none.
 func (l *List) Run(seed uint64, entries ...Entry) Run {
+	if len(entries) > 0 && entries[0].ManyClients {
+		return l.runUnder(manyClients, seed, entries)
+	}
+	return l.runUnder(lightLoad, seed, entries)
+}
+
+func (l *List) runUnder(load schedule.Load, seed uint64, entries []Entry) Run {
 	run := schedule.Schedule{Seed: seed}
 	if l.loaded() {
-		run.Load = l.subject.Load.Or(application.Load)
+		run.Load = l.subject.Load.Or(load)
 	}
 
-	for _, entry := range entries {
-		begins := run.End + groupGap
+	batch := 0
+	for i, entry := range entries {
+		begins := run.End
+		if i == 0 || batch == batchMax || !sharesWait(entries[i-1], entry) {
+			begins += groupGap
+			batch = 0
+		}
+		batch++
+
 		for _, e := range entry.Events {
 			e.When.Time += begins - entry.Events[0].When.Time
 			run.Events = append(run.Events, e)
@@ -255,25 +326,39 @@ func (l *List) Run(seed uint64, entries ...Entry) Run {
 		}
 	}
 	run.End += groupGap
+	return Run{Schedule: run, About: l.about(run)}
+}
 
-	var names []string
-	for _, group := range l.Known.Groups(run.Events) {
-		names = append(names, group.String())
+// about names the entries of a run.
+func (l *List) about(run schedule.Schedule) string {
+	var names, labels []string
+	atSteps := 0
+	for _, group := range l.Groups(run) {
+		if group.AtStep && len(run.Events) > 1 {
+			atSteps++
+			labels = fault.Union(labels, []string{group.Name})
+		} else {
+			names = append(names, group.String())
+		}
 	}
+	if atSteps > 0 {
+		names = slices.Insert(names, 0, fmt.Sprintf("%s at steps (%s)", humanize.Count(atSteps, "fault"), humanize.List(labels)))
+	}
+
 	const shown = 4
 	if len(names) > shown {
 		names = append(names[:shown-1], "and "+humanize.Thousands(len(names)-shown+1)+" more")
 	}
-	return Run{Schedule: run, About: strings.Join(names, "; ")}
+	return strings.Join(names, "; ")
 }
 
-// Draw returns some short entries with other lengths and replicas. In one run of three, two services fail at once.
+// Draw returns some short entries under the usual load of an application. In one run of three, two services fail at once.
 func (l *List) Draw(seed uint64) Run {
 	r := schedule.Random(seed, runStream)
 	var short, drawn []Entry
 	var stops []schedule.Event
 	for _, e := range l.Entries {
-		if e.long() {
+		if e.long() || e.ManyClients {
 			continue
 		}
 		short = append(short, e)
@@ -282,8 +367,15 @@ func (l *List) Draw(seed uint64) Run {
 		}
 	}
 
+	// Steps would crowd out the other entries, and need no luck.
+	byClock := slices.DeleteFunc(slices.Clone(short), func(e Entry) bool { return e.AtStep })
+	if len(byClock) > 0 {
+		short = byClock
+	} else if len(short) == 0 {
+		short = l.Entries
+	}
 	for range 3 + r.IntN(2) {
-		drawn = append(drawn, Entry{Events: l.vary(pick(r, short), r)})
+		drawn = append(drawn, Entry{Events: pick(r, short).Events})
 	}
 
 	if len(stops) > 0 && r.IntN(3) == 0 {
@@ -294,32 +386,5 @@ func (l *List) Draw(seed uint64) Run {
 			drawn[0].Events = both
 		}
 	}
-	return l.Run(seed, drawn...)
-}
-
-// vary stretches the faults of an entry, changes the gaps between those that follow each other, and may choose another replica.
-func (l *List) vary(entry Entry, r *rand.Rand) (varied group) {
-	factor := pick(r, []float64{0.5, 0.8, 1, 1.5, 2.5})
-	stretch := func(d time.Duration) time.Duration { return time.Duration(float64(d) * factor).Round(time.Millisecond) }
-
-	events := entry.Events
-	target := events[0].Fault.Target
-	replicas := l.Known.Of(entry.Target)
-	if len(replicas) > 1 && !l.subject.speltOut(events[0].Fault.Kind) {
-		target = pick(r, []fault.Target{l.all(entry.Target), fault.Named([]string{pick(r, replicas).Name})})
-	}
-
-	for i, e := range events {
-		if i > 0 && e.When.Time >= events[i-1].When.Time+events[i-1].For {
-			e.When.Time = varied[i-1].When.Time + varied[i-1].For + time.Duration(r.Int64N(int64(backlog))).Round(time.Millisecond)
-		} else {
-			e.When.Time = stretch(e.When.Time)
-		}
-		e.For = stretch(e.For)
-		if e.Fault.Target == events[0].Fault.Target {
-			e.Fault.Target = target
-		}
-		varied = append(varied, e)
-	}
-	return varied
+	return l.runUnder(application.Load, seed, drawn)
 }

@@ -39,13 +39,13 @@ func entryNames(entries []Entry) (names []string) {
 
 func TestTheListHasEachFaultAtEachServiceAndConnection(t *testing.T) {
 	got := entryNames(spaceOfShop(t, Subject{}).List.Entries)
-	want := []string{"db: new-address", "db: long kill", "db: pause often", "db: long pause", "api: long pause", "api: pause, stop"}
+	want := []string{"db: new-address", "db: long kill", "db: long pause", "api: long pause", "db: pause, kill, many clients"}
 	for _, service := range shop.Services() {
-		want = append(want, service+": kill", service+": stop", service+": pause", service+": pause, kill")
+		want = append(want, service+": kill", service+": stop", service+": pause", service+": stop, many clients")
 	}
 	for _, l := range shop.Links {
 		want = append(want, l.String()+": reset", l.String()+": cut", l.String()+": pause, cut, kill", l.String()+": long cut",
-			l.String()+": kill, kill client", l.String()+": pause, kill client")
+			l.String()+": kill, kill client")
 	}
 	if missing := fault.Except(want, got); len(missing) > 0 || got[0] != "api: kill" {
 		t.Errorf("the list lacks %q, or does not begin at a client: %q", missing, got)
@@ -90,6 +90,9 @@ func TestTheListHasEachKindOfEntryBeforeItRepeatsOne(t *testing.T) {
 	met := map[string]bool{}
 	repeated := false
 	for _, e := range spaceOfShop(t, Subject{}).List.Entries {
+		if e.ManyClients { // they need a run of their own
+			continue
+		}
 		if repeated && !met[e.Name] {
 			t.Errorf("%s comes late", e)
 		}

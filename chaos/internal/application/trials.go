@@ -1,0 +1,57 @@
+package application
+
+import (
+	"slices"
+
+	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/steps"
+)
+
+// StrikeOf returns the strike of a fault, if that is one at a step.
+func StrikeOf(f fault.Fault) (steps.Strike, bool) {
+	if f.Kind != fault.AtStep {
+		return steps.Strike{}, false
+	}
+	strike, err := steps.ParseStrike(f.Params)
+	return strike, err == nil
+}
+
+// FaultOf is the opposite of StrikeOf.
+func FaultOf(strike steps.Strike) fault.Fault {
+	return fault.Fault{Kind: fault.AtStep, Target: fault.All, Params: strike.Params()}
+}
+
+// StruckBy returns the trials of a fault that have reached their steps.
+func (r *Record) StruckBy(number int) []steps.Trial {
+	return slices.DeleteFunc(slices.Clone(r.Trials), func(t steps.Trial) bool { return t.Number != number || t.Struck == 0 })
+}
+
+// withoutMisses leaves out the faults whose steps have not come. They have done nothing.
+func (r *Record) withoutMisses(faults []fault.Record) []fault.Record {
+	return slices.DeleteFunc(faults, func(f fault.Record) bool { return f.Fault.Kind == fault.AtStep && len(r.StruckBy(f.Number)) == 0 })
+}
+
+// namedIn returns the faults that have struck a request whose id is in the output of an invariant.
+func (r *Record) namedIn(output string, faults []fault.Record) []fault.Record {
+	isNamed := func(t steps.Trial) bool { return t.NamedIn(output) }
+	return slices.DeleteFunc(slices.Clone(faults), func(f fault.Record) bool { return !slices.ContainsFunc(r.StruckBy(f.Number), isNamed) })
+}
+
+// Culprit returns the trial after which a check has failed, if the run leaves no other fault to suspect.
+func (r *Record) Culprit(check string, faults []fault.Record) (steps.Trial, bool) {
+	blamed := r.Blamed(faults)[check]
+	if len(blamed) != 1 {
+		return steps.Trial{}, false
+	}
+
+	trials := r.StruckBy(blamed[0].Number)
+	for _, i := range r.Invariants {
+		if i.Name == check && len(trials) > 1 {
+			trials = slices.DeleteFunc(trials, func(t steps.Trial) bool { return !t.NamedIn(i.Output) })
+		}
+	}
+	if len(trials) != 1 {
+		return steps.Trial{}, false
+	}
+	return trials[0], true
+}

@@ -1,0 +1,262 @@
+package watch
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"raftlab/chaos/internal/application"
+	"raftlab/chaos/internal/steps"
+)
+
+// This file adds the messages of the idle project to the baseline. A connection can be alive although its consumer is dead: after the loss
+// of Redis, Celery 5.2 connects again and sends heartbeats, but no BRPOP. So a service that has asked for work must ask again.
+//
+// All functions but lookAtMessages and suspectUnsent need w.mu.
+
+// exchange is a kind of message on the connections that a container opens to a service.
+type exchange struct {
+	server, message string
+	fromClient      bool
+}
+
+// exchanged says when such a message has come.
+type exchanged struct {
+	sent           rhythm
+	reply, durable bool
+
+	// Only for a request with a name.
+	asked   rhythm    // it was sent, or it still waited for work
+	idleAt  time.Time // when it last waited for work, or found none
+	excused bool      // this copy has never sent it
+}
+
+// exchangesMax limits the kinds of messages of a container. A name may have a random part that the decoder has not recognised.
+const exchangesMax = 1000
+
+func (c *container) exchanged(e exchange) *exchanged {
+	if c.messages[e] != nil {
+		return c.messages[e]
+	}
+
+	if len(c.messages) >= exchangesMax {
+		maps.DeleteFunc(c.messages, func(e exchange, m *exchanged) bool {
+			_, usual := c.usual.Ask(e.server, e.message)
+			return !usual && max(m.sent.count, m.asked.count) < repeatsMin
+		})
+	}
+	m := &exchanged{}
+	if _, usual := c.usual.Ask(e.server, e.message); usual || len(c.messages) < exchangesMax {
+		c.messages[e] = m
+	}
+	return m
+}
+
+func (c *container) request(ask application.Ask) *exchanged {
+	return c.exchanged(exchange{ask.Server, ask.Message, true})
+}
+
+// sortedExchanges keeps the baseline the same for each seed.
+func (c *container) sortedExchanges() []exchange {
+	return slices.SortedFunc(maps.Keys(c.messages), func(a, b exchange) int {
+		return cmp.Or(cmp.Compare(a.server, b.server), cmp.Compare(a.message, b.message), cmp.Compare(fmt.Sprint(b), fmt.Sprint(a)))
+	})
+}
+
+func (w *Watch) containerNamed(name string) *container {
+	i := slices.IndexFunc(w.containers, func(c *container) bool { return c.name == name })
+	if i < 0 {
+		return nil
+	}
+	return w.containers[i]
+}
+
+// lookAtMessages takes what the listener has seen on the connections of a container.
+func (w *Watch) lookAtMessages(c *container) {
+	w.listener.Place(c.name, c.state.Service, c.state.Addresses)
+	sent := w.listener.TakeSent(c.name)
+	waiting := w.listener.Waiting(c.name)
+
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	now := time.Now()
+
+	for _, s := range sent {
+		server := w.containerNamed(s.Server)
+		if server == nil {
+			continue
+		}
+		if s.Name == "" {
+			c.assumeAsked(server.state.Service, now)
+			continue
+		}
+
+		m := c.exchanged(exchange{server.state.Service, s.Name, s.FromClient})
+		m.sent.add(now)
+		m.reply = s.Reply
+		m.durable = m.durable || s.Durable
+		if s.FromClient && s.Decoded && !s.Reply {
+			m.asked.add(now)
+		}
+		if s.FoundNothing {
+			m.idleAt = now
+		}
+	}
+
+	for _, wait := range waiting {
+		server := w.containerNamed(wait.Server)
+		if server != nil && c.hasRunSince(wait.Opened) && server.hasRunSince(wait.Opened) {
+			m := c.exchanged(exchange{server.state.Service, wait.Name, true})
+			m.asked.add(now)
+			m.idleAt = now
+		}
+	}
+}
+
+func (c *container) hasRunSince(t time.Time) bool {
+	return c.state.Running && !c.state.Started.After(t)
+}
+
+// assumeAsked is for a connection of which the listener has lost track. The lab says only what it saw.
+func (c *container) assumeAsked(server string, now time.Time) {
+	for _, ask := range c.usual.Asks {
+		if ask.Server == server {
+			c.request(ask).asked.add(now)
+		}
+	}
+}
+
+// usualAsks returns the requests that a container sends by itself. Those between the replicas of one service depend on their roles.
+func (w *Watch) usualAsks(c *container, now time.Time) (asks []application.Ask) {
+	for _, e := range c.sortedExchanges() {
+		m := c.messages[e]
+		if m.asked.regular(now) && m.asked.first.Before(w.half(now)) && e.server != c.state.Service {
+			asks = append(asks, application.Ask{Server: e.server, Message: e.message, Every: m.asked.gap, ForWork: m.idleAt.After(w.half(now))})
+		}
+	}
+	return asks
+}
+
+// background returns a catalog with the messages of the idle project.
+func (w *Watch) background(now time.Time) (catalog steps.Catalog) {
+	for _, c := range w.running() {
+		for _, e := range c.sortedExchanges() {
+			m := c.messages[e]
+			kind := steps.Kind{Sender: c.state.Service, Receiver: e.server, Message: e.message}
+			if !e.fromClient {
+				kind.Sender, kind.Receiver = kind.Receiver, kind.Sender
+			}
+
+			if m.sent.last.After(w.half(now)) && !slices.Contains(catalog.Idle, kind) {
+				catalog.Idle = append(catalog.Idle, kind)
+			}
+			step := steps.Step{Kind: kind}
+			if _, listed := catalog.Find(step); m.sent.regular(now) && !listed {
+				catalog.Background = append(catalog.Background, steps.Listed{Step: step, Reply: m.reply, Durable: m.durable, Every: m.sent.gap})
+			}
+		}
+	}
+	return catalog
+}
+
+// extendedAsks corrects the asks of a container by what it has done in this run without faults.
+func (w *Watch) extendedAsks(c *container, known []application.Ask, now time.Time) (asks []application.Ask) {
+	for _, ask := range known {
+		asked := c.request(ask).asked
+		hasEnded := asked.count > 0 && now.Sub(asked.last) > silenceMax(ask.Every)
+		if hasEnded && w.listener.Err() == nil {
+			continue
+		}
+
+		ask.Every = max(ask.Every, asked.gap)
+		asks = append(asks, ask)
+	}
+	return asks
+}
+
+// excuseUnsent deals with the asks that a container has never sent in this copy, as excuseUnused does with connections.
+func (c *container) excuseUnsent() {
+	for _, ask := range c.usual.Asks {
+		request := c.request(ask)
+		request.excused = request.asked.count == 0
+	}
+}
+
+// asksForWork returns those asks of a container that must come again. Without the messages, the lab cannot tell.
+func (w *Watch) asksForWork(c *container) []application.Ask {
+	if len(c.usual.Asks) == 0 || w.listener.Err() != nil {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(c.usual.Asks), func(ask application.Ask) bool { return !ask.ForWork || c.request(ask).excused })
+}
+
+// judgeAsks waits until a container asks for work again. Under the load, it may be too busy for that.
+func (w *Watch) judgeAsks(c *container, a wait) (missing string, overdue trouble) {
+	if !a.isQuiet() {
+		return "", trouble{}
+	}
+
+	for _, ask := range w.asksForWork(c) {
+		// A slow timer is not worth a wait after each fault. It is missed when it is overdue, or at the end of the run.
+		awaited := a.fault == 0 || (w.concerns(c) && ask.Every <= w.bound/3)
+		since := c.looked.Add(-silenceMax(ask.Every))
+		if awaited {
+			since = later(since, a.since.Add(steady))
+		}
+		if w.hasAsked(c, ask, since) {
+			continue
+		}
+
+		missing = "has not sent " + ask.Message + " again"
+		if c.looked.After(w.weakLimit(a).Add(2 * ask.Every)) {
+			detail := fmt.Sprintf("no longer asks %s for work; without faults, it always waits in %s, or sends it at least every %v",
+				ask.Server, ask.Message, max(ask.Every.Round(time.Second), time.Second))
+			return missing, w.weakTrouble(c, application.Stalls, detail, w.groupBegan, application.Sign{Server: ask.Server, Ask: ask.Message})
+		}
+	}
+	return missing, trouble{}
+}
+
+// hasAsked reports whether the request of an ask has come since a time. After a failover, it is correct that another client sends it, or
+// that another server gets it. And a proxy may send the requests that cause it to another replica.
+func (w *Watch) hasAsked(c *container, ask application.Ask, since time.Time) bool {
+	for _, client := range w.running() {
+		for e, m := range client.messages {
+			if e.message != ask.Message || m.asked.last.Before(since) {
+				continue
+			}
+
+			_, known := client.usual.Ask(e.server, e.message)
+			hasNewRole := (!known || m.excused) && (client == c || e.server == ask.Server)
+			isPeer := client.state.Service == c.state.Service && w.isServer(c)
+			if hasNewRole || (e.server == ask.Server && (client == c || isPeer)) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// suspectUnsent reports, at the end of a run, the other periodic requests that have ceased. A client may rightly do without a heartbeat.
+func (w *Watch) suspectUnsent() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.firstFault.IsZero() || w.broken.Err() != nil || w.listener.Err() != nil {
+		return
+	}
+
+	for _, c := range w.running() {
+		for _, ask := range c.usual.Asks {
+			since := c.looked.Add(-max(silenceMax(ask.Every), w.bound/2))
+			if ask.ForWork || c.request(ask).excused || w.hasAsked(c, ask, since) {
+				continue
+			}
+
+			text := fmt.Sprintf("no longer sends %s to %s, as it does again and again without faults; "+
+				"if this is work on a timer, an invariant in `eventually` would decide", ask.Message, ask.Server)
+			w.suspicions = append(w.suspicions, suspicion{Suspicion: application.Suspicion{Container: c.name, Text: text}})
+		}
+	}
+}

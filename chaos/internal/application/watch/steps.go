@@ -1,0 +1,257 @@
+package watch
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+
+	"raftlab/chaos/internal/application"
+	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/steps"
+	"raftlab/chaos/internal/steps/tap"
+	"raftlab/internal/sleep"
+)
+
+// This file gives package tap the project for its single requests. Trials that follow each other at once share one wait for a recovery,
+// because that costs more than a trial.
+
+// single implements tap.Application.
+type single struct {
+	w      *Watch
+	shells chan *client // that are free; in containers, a new one takes longer than most requests
+}
+
+func (w *Watch) newProject() (p *tap.Project, release func()) {
+	s := single{w: w, shells: make(chan *client, 2)} // a trial has up to two requests at a time
+
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return &tap.Project{Listener: w.listener, Application: s, Catalog: w.baseline.Steps, Patience: w.bound / 2}, s.close
+}
+
+func (s single) close() {
+	for len(s.shells) > 0 {
+		(<-s.shells).Close()
+	}
+}
+
+func (s single) NewID() int64 {
+	s.w.mu.Lock()
+	defer s.w.mu.Unlock()
+
+	s.w.lastID++
+	return s.w.lastID
+}
+
+func (s single) Request(ctx context.Context, name string, id int64) string {
+	for _, l := range s.w.loads {
+		i := slices.IndexFunc(l.commands, func(c application.Command) bool { return c.Request == name })
+		if i < 0 {
+			continue
+		}
+
+		c := s.clientOf(l)
+		defer func() { s.shells <- c }()
+		_, problem := c.request(ctx, l.commands[i], strconv.FormatInt(id, 10))
+		return problem
+	}
+	return fmt.Sprintf("the load has no request %q", name)
+}
+
+func (s single) clientOf(l *load) *client {
+	select {
+	case c := <-s.shells:
+		if c.load == l {
+			return c
+		}
+		c.Close()
+	default:
+	}
+	return &client{w: s.w, load: l}
+}
+
+func (s single) Hit(containers []string, stops bool) {
+	s.w.mu.Lock()
+	defer s.w.mu.Unlock()
+	s.w.hit(containers, stops)
+}
+
+func (s single) AwaitWork(ctx context.Context, name string) {
+	w := s.w
+	started := time.Now()
+	w.until(ctx, func() bool {
+		c := w.containerNamed(name)
+		isSilent := func(ask application.Ask) bool {
+			return ask.Every <= steady && !c.request(ask).asked.last.After(c.looked.Add(-lookEvery))
+		}
+		works := c.looked.After(started) && c.symptom == "" && !slices.ContainsFunc(w.asksForWork(c), isSilent)
+		return works || time.Since(started) > w.bound/2
+	})
+}
+
+// listSteps adds the steps of the load to the baseline, if the run needs them. The steady load has not begun.
+func (w *Watch) listSteps(ctx context.Context, patience time.Duration) {
+	project, release := w.newProject()
+	defer release()
+	if !w.system.ListsSteps || len(project.Catalog.Requests) > 0 || w.listener.Err() != nil {
+		return
+	}
+
+	var names []string
+	for _, command := range w.system.Load {
+		names = append(names, command.Request)
+	}
+	if len(names) > 0 {
+		project.List(ctx, names, patience)
+	}
+
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	withSteps := *w.baseline
+	withSteps.Steps = project.Catalog
+	w.baseline = &withSteps
+	w.listed = w.system.Baseline == nil || len(names) > 0
+}
+
+// StrikeAtStep is Strike for a fault whose targets are not known yet. TryStep follows.
+func (w *Watch) StrikeAtStep() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.beginFault()
+}
+
+// beginSingle ends the steady load and the invariants, and gives the project a moment for the work that is left.
+func (w *Watch) beginSingle(ctx context.Context) {
+	w.mu.Lock()
+	hadBegun := w.single
+	w.single = true
+	w.mu.Unlock()
+	if hadBegun {
+		return
+	}
+
+	w.pauseLoad(ctx)
+	w.until(ctx, func() bool { return w.checks == 0 })
+	if len(w.loads) > 0 {
+		sleep.For(ctx, time.Second)
+	}
+}
+
+// endSingle needs w.mu.
+func (w *Watch) endSingle() {
+	if w.single {
+		w.single = false
+		w.loadPaused = false
+		w.hopeless = false
+	}
+}
+
+// TryStep executes a strike, or the same fault at all steps of its request. `remark` says why it does the latter.
+func (w *Watch) TryStep(ctx context.Context, number int, strike steps.Strike, p steps.Processes) (trials []steps.Trial, remark string, _ error) {
+	if err := w.listener.Err(); err != nil {
+		return nil, "", fmt.Errorf("the lab does not see the messages between the services: %w", err)
+	}
+	w.beginSingle(ctx)
+	project, release := w.newProject()
+	defer release()
+
+	strikes, remark, err := w.strikesFor(strike, project.Catalog)
+	for _, strike := range strikes {
+		if err != nil || ctx.Err() != nil {
+			break
+		}
+
+		var trial steps.Trial
+		trial, err = w.tryOne(ctx, project, strike, p)
+		trial.Number = number
+		trials = append(trials, trial)
+	}
+
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.trials = append(w.trials, trials...)
+	return trials, remark, err
+}
+
+func (w *Watch) tryOne(ctx context.Context, project *tap.Project, strike steps.Strike, p steps.Processes) (steps.Trial, error) {
+	w.mu.Lock()
+	hopeless := w.hopeless || slices.ContainsFunc(w.running(), func(c *container) bool { return c.isDown() && !c.struck })
+	w.mu.Unlock()
+	if hopeless {
+		return steps.Trial{Strike: strike, Evidence: "the application had not recovered from an earlier fault"}, nil
+	}
+
+	trial, err := project.Try(ctx, strike, p)
+	if !errors.Is(err, tap.ErrBroken) {
+		return trial, err
+	}
+
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.hopeless = true
+	return trial, nil
+}
+
+// strikesFor returns the strike itself, unless it names no step that this version of the project has.
+func (w *Watch) strikesFor(strike steps.Strike, catalog steps.Catalog) (strikes []steps.Strike, remark string, _ error) {
+	if _, found := catalog.Request(strike.Request); !found && strike.Request != "" {
+		return nil, "", fmt.Errorf("the load has no request %q, or this has never succeeded", strike.Request)
+	}
+
+	all := catalog.Beside(strike.Step)
+	_, known := catalog.Find(strike.Step)
+	former := w.system.FormerSteps
+	switch {
+	case strike.Sweeps():
+	case w.listed && former != nil && !steps.Same(former.Beside(strike.Step), all):
+		remark = "the steps have changed, so the fault goes to all " + humanize.Count(len(all), "step") + " of this version"
+	case w.listed && !known:
+		remark = "the project has no step " + strike.Step.String() + ", so the fault goes to all of its " + humanize.Count(len(all), "step")
+	default:
+		return []steps.Strike{strike}, "", nil
+	}
+
+	for _, listed := range all {
+		strike.Step = listed.Step
+		if strike.Victim() != steps.Load {
+			strikes = append(strikes, strike)
+		}
+	}
+	return strikes, remark, nil
+}
+
+// recordTrials adds the trials to a record that has all else, with the suspicions that their writes raise.
+func (w *Watch) recordTrials(r *application.Record) {
+	if len(w.trials) == 0 {
+		return
+	}
+	project, release := w.newProject()
+	defer release()
+
+	lastRecovered := 0
+	for _, recovery := range r.Recoveries {
+		if len(recovery.Troubles) == 0 {
+			lastRecovered = max(lastRecovered, recovery.Fault)
+		}
+	}
+	failed := w.broken.Err() != nil
+
+	for _, trial := range w.trials {
+		differences := project.Differences(trial, r.Finished() && !failed)
+		for _, d := range differences {
+			r.Suspicions = append(r.Suspicions, application.Suspicion{Fault: trial.Number, Container: d.Service, Text: d.Text})
+		}
+
+		// A long run has hundreds of diagrams that nobody needs.
+		const batchMax = 16
+		isNamed := func(i application.Invariant) bool { return trial.NamedIn(i.Output) }
+		mayHaveHarmed := failed && (trial.Number > lastRecovered-batchMax || slices.ContainsFunc(r.Invariants, isNamed))
+		if !mayHaveHarmed && len(differences) == 0 && len(w.trials) > 1 {
+			trial.Lines = nil
+		}
+		r.Trials = append(r.Trials, trial)
+	}
+}

@@ -1,0 +1,124 @@
+package hunt
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"raftlab/chaos/internal/application"
+	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/steps"
+)
+
+// This file tells what the faults at the steps of an application have shown.
+
+// StepStory has the messages of a request that got a fault, and those of the same request without it.
+type StepStory struct {
+	Strike    steps.Strike `json:"strike"`
+	Condition string       `json:"condition"` // see steps.Strike.Condition
+	Lines     []steps.Line `json:"lines"`
+	Usual     []steps.Line `json:"without_fault,omitempty"` // empty for a step in the background
+}
+
+func storyOf(trial steps.Trial, r *application.Record) *StepStory {
+	story := &StepStory{Strike: trial.Strike, Condition: trial.Strike.Condition(), Lines: trial.Lines}
+	if r.Baseline != nil && !trial.Strike.InBackground() {
+		request, _ := r.Baseline.Steps.Request(trial.Strike.Request)
+		story.Usual = request.Lines
+	}
+	return story
+}
+
+// stepStory returns the story of a run that has had only one fault, if this is at a step and has made one of the checks fail. A hunt blames
+// no step before such a run, because earlier trials may have prepared the failure.
+func (o *outcome) stepStory(checks []string) *StepStory {
+	if o.Application == nil || len(o.Faults) != 1 {
+		return nil
+	}
+	for _, check := range checks {
+		if trial, found := o.Application.Culprit(check, o.Faults); found {
+			return storyOf(trial, o.Application)
+		}
+	}
+	return nil
+}
+
+// diagram returns the lines of the sequence diagram as text. It is empty for a nil story.
+func (s *StepStory) diagram(indent string) string {
+	if s == nil {
+		return ""
+	}
+
+	var b strings.Builder
+	for _, row := range steps.Diagram(s.Lines) {
+		b.WriteString(indent + row + "\n")
+	}
+	return b.String()
+}
+
+// stepsText counts the steps, as in "one request has 11 steps, and the background 2". It is empty if there are none.
+func (t *Table) stepsText() string {
+	inRequests := len(t.Steps.All()) - len(t.Steps.Background)
+	background := len(t.Steps.Background)
+
+	var text string
+	switch {
+	case inRequests+background == 0:
+		return ""
+	case inRequests == 0:
+		return "the background has " + humanize.Count(background, "step")
+	case len(t.Steps.Requests) == 1:
+		text = "one request has " + humanize.Count(inRequests, "step")
+	default:
+		text = fmt.Sprintf("%d requests have %s", len(t.Steps.Requests), humanize.Count(inRequests, "step"))
+	}
+
+	if background > 0 {
+		text += fmt.Sprintf(", and the background %d", background)
+	}
+	return text
+}
+
+// stepsExtent says how many faults at steps have a result. It is empty if the list has none.
+func (t *Table) stepsExtent(findings []*Finding) string {
+	listed := t.part(func(c Cell) bool { return c.AtStep && c.Listed })
+	if len(listed.Cells) == 0 {
+		return ""
+	}
+
+	tried, missed := 0, 0
+	for _, c := range listed.Cells {
+		if c.Proven > 0 || len(c.Failed) > 0 || c.finding(findings) != nil {
+			tried++
+		} else if c.notReached() {
+			missed++
+		}
+	}
+
+	text := fmt.Sprintf("%d of %d faults at them were tried", tried, len(listed.Cells))
+	if missed > 0 {
+		text += fmt.Sprintf(", and %d did not reach their step", missed)
+	}
+	return strings.TrimPrefix(t.stepsText()+"; "+text, "; ")
+}
+
+// stepsSection returns the part of the page about steps. Its table has only the steps with a failure or a miss.
+func (t *Table) stepsSection(findings []*Finding) string {
+	extent := t.stepsExtent(findings)
+	if extent == "" {
+		return ""
+	}
+
+	var notable []string
+	for _, c := range t.Cells {
+		if c.AtStep && (len(c.Failed) > 0 || c.notReached()) {
+			notable = append(notable, c.Target)
+		}
+	}
+
+	text := "\n## Steps\n\n" + strings.ToUpper(extent[:1]) + extent[1:] + ". The file index.html has all of them.\n"
+	if len(notable) > 0 {
+		text += "\n" + markdownTable(t.part(func(c Cell) bool { return slices.Contains(notable, c.Target) }).rows(findings))
+	}
+	return text
+}

@@ -1,0 +1,138 @@
+// Package steps describes the messages of an application, and the faults at them.
+//
+// The costly bugs of applications sit between two messages: the reply to COMMIT is lost, or a worker dies after it took a job. A fault by
+// the clock meets such a moment only by luck. So the lab runs single requests, and lists their messages, which are the steps. It then gives
+// each step each fault, with a new request, as Filibuster does for instrumented services (Meiklejohn et al., SoCC 2021).
+//
+// This package has only data: the Catalog of the steps, the Strike that a schedule plans, and the Trial that a run records. Package protocol
+// names the messages, and package tap lists and strikes them in a live project, for both backends.
+package steps
+
+import (
+	"fmt"
+	"slices"
+	"time"
+)
+
+// Load stands for the load as a sender or a receiver. No service can have this name.
+const Load = "(load)"
+
+// Kind is what the equal messages between two services have in common.
+type Kind struct {
+	Sender   string `json:"sender"`
+	Receiver string `json:"receiver"`
+	Message  string `json:"message"` // see protocol.Message.Name
+}
+
+// Step is one message of a request, or a message that the project sends again and again by itself.
+type Step struct {
+	Request string `json:"request,omitempty"` // empty if the load has only one, and in the background
+	Kind
+	Nth int `json:"nth,omitempty"` // among the messages of this kind in the request, from 1; zero in the background
+}
+
+// InBackground reports whether the step needs no request.
+func (s Step) InBackground() bool { return s.Nth == 0 }
+
+// String returns a name that is the same in each hunt, such as "api → db: COMMIT (2nd)".
+func (s Step) String() string {
+	text := fmt.Sprintf("%s → %s: %s", s.Sender, s.Receiver, s.Message)
+	switch {
+	case s.InBackground():
+		text += " (background)"
+	case s.Nth > 1:
+		text += " (" + ordinal(s.Nth) + ")"
+	}
+
+	if s.Request != "" {
+		return s.Request + ", " + text
+	}
+	return text
+}
+
+func ordinal(n int) string {
+	suffix := "th"
+	isTeen := n%100/10 == 1
+	if last := n % 10; !isTeen && last >= 1 && last <= 3 {
+		suffix = []string{"st", "nd", "rd"}[last-1]
+	}
+	return fmt.Sprint(n, suffix)
+}
+
+// Listed is a step with what the lab knows about it.
+type Listed struct {
+	Step
+	Reply   bool          `json:"reply,omitempty"`
+	Durable bool          `json:"durable,omitempty"`  // see protocol.Message
+	Opaque  bool          `json:"opaque,omitempty"`   // its name is only a size
+	Every   time.Duration `json:"every_ns,omitempty"` // in the background: its longest period
+}
+
+// Catalog has the steps of a project. It is a part of the baseline.
+type Catalog struct {
+	Requests   []Request `json:"requests,omitempty"`
+	Background []Listed  `json:"background,omitempty"`
+	// Idle has all kinds of messages that the project has sent while no request ran, also the rare ones.
+	Idle []Kind `json:"idle,omitempty"`
+}
+
+// Request is what one execution of a load does without faults.
+type Request struct {
+	Name    string        `json:"name,omitempty"` // as in Step
+	Steps   []Listed      `json:"steps"`
+	Varying int           `json:"varying,omitempty"` // messages that are no steps, because only one execution has sent them
+	Took    time.Duration `json:"took_ns"`           // the longest execution
+	Pause   time.Duration `json:"pause_ns"`          // the longest time between two of its messages
+	Stored  []Stored      `json:"stored,omitempty"`
+	Lines   []Line        `json:"lines,omitempty"` // of one execution
+}
+
+// Stored counts a write that a server confirms in each execution of a request.
+type Stored struct {
+	Kind
+	Times int `json:"times"`
+}
+
+// Request returns the request with a name. An empty name selects the first one.
+func (c Catalog) Request(name string) (Request, bool) {
+	i := slices.IndexFunc(c.Requests, func(r Request) bool { return r.Name == name || name == "" })
+	if i < 0 {
+		return Request{}, false
+	}
+	return c.Requests[i], true
+}
+
+// All returns the steps of all requests, and then those of the background.
+func (c Catalog) All() (all []Listed) {
+	for _, r := range c.Requests {
+		all = append(all, r.Steps...)
+	}
+	return append(all, c.Background...)
+}
+
+// Beside returns all steps of the request to which a step belongs, or those of the background.
+func (c Catalog) Beside(step Step) []Listed {
+	if step.InBackground() || len(c.Requests) == 0 {
+		return c.Background
+	}
+	request, _ := c.Request(step.Request)
+	return request.Steps
+}
+
+// Find returns what the catalog knows about a step.
+func (c Catalog) Find(step Step) (Listed, bool) {
+	for _, listed := range c.Beside(step) {
+		if listed.Kind == step.Kind && listed.Nth == step.Nth {
+			return listed, true
+		}
+	}
+	return Listed{Step: step}, false
+}
+
+// Same reports whether two lists have the same steps, in any order.
+func Same(a, b []Listed) bool {
+	lacks := func(step Listed) bool {
+		return !slices.ContainsFunc(b, func(other Listed) bool { return other.Step == step.Step })
+	}
+	return len(a) == len(b) && !slices.ContainsFunc(a, lacks)
+}

@@ -1,0 +1,178 @@
+package steps
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net/url"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// Fault is what happens at a step.
+type Fault string
+
+const (
+	Reset Fault = "reset" // the message is lost, and both ends get a reset
+	Close Fault = "close" // it is lost, and both ends read the end of the data; some clients repeat a request only then
+	Late  Fault = "late"  // it arrives soon after the first caller has given up
+	Never Fault = "never" // it is lost, and the connection stays silent until an end gives up
+
+	KillSender   Fault = "kill-sender"   // it is the last message of its sender
+	KillReceiver Fault = "kill-receiver" // its receiver works on it, and dies before its next message
+	PauseSender  Fault = "pause-sender"  // its sender stands still until a caller has given up
+)
+
+// Faults returns all faults, the cheapest first.
+func Faults() []Fault {
+	return []Fault{Reset, Close, Late, KillReceiver, KillSender, PauseSender, Never}
+}
+
+// A late message and a pause end after Brief, unless the strike says otherwise. Long outlasts the usual timeouts of 30 and 60 s.
+const (
+	Brief = 5 * time.Second
+	Long  = 65 * time.Second
+)
+
+// Strike is a fault at a step.
+type Strike struct {
+	Step
+	Fault  Fault         `json:"fault"`
+	Times  int           `json:"times"`     // the number of requests in a row that get the fault
+	Within time.Duration `json:"within_ns"` // the longest delay or pause
+}
+
+// NewStrike returns the usual form of a fault.
+func NewStrike(step Step, fault Fault) Strike {
+	if fault == Never {
+		return Strike{Step: step, Fault: fault, Times: 1, Within: Long}
+	}
+	return Strike{Step: step, Fault: fault, Times: 1, Within: Brief}
+}
+
+// Sweeps reports whether the strike names no message, and so stands for all steps of its request.
+func (s Strike) Sweeps() bool { return s.Message == "" }
+
+// Victim returns the service that the fault kills or pauses, or an empty string.
+func (s Strike) Victim() string {
+	switch s.Fault {
+	case KillSender, PauseSender:
+		return s.Sender
+	case KillReceiver:
+		return s.Receiver
+	}
+	return ""
+}
+
+// Label names the fault without its step, such as "kill sender" or "reset 10 times".
+func (s Strike) Label() string {
+	label := strings.ReplaceAll(string(s.Fault), "-", " ")
+	if s.Fault != Never && s.Within > Brief {
+		label = "long " + label
+	}
+	if s.Times > 1 {
+		label += fmt.Sprintf(" %d times", s.Times)
+	}
+	return label
+}
+
+// Condition completes a sentence that ends with "if", as in "COMMIT from api to db comes late".
+func (s Strike) Condition() string {
+	message := s.Message
+	if s.Nth > 1 {
+		message = "the " + ordinal(s.Nth) + " " + message
+	} else if strings.Contains(message, "reply ") {
+		message = "the " + message
+	}
+	sender := strings.Replace(s.Sender, Load, "the load", 1)
+	receiver := strings.Replace(s.Receiver, Load, "the load", 1)
+	travels := fmt.Sprintf("%s from %s to %s", message, sender, receiver)
+
+	var text string
+	switch s.Fault {
+	case Reset:
+		text = travels + " is lost with a reset"
+	case Close:
+		text = travels + " is lost, and the connection closes"
+	case Late:
+		text = travels + " comes late"
+	case Never:
+		text = travels + " never comes"
+	case KillSender:
+		text = fmt.Sprintf("%s is killed after it has sent %s to %s", sender, message, receiver)
+	case KillReceiver:
+		text = fmt.Sprintf("%s is killed after it has got %s from %s", receiver, message, sender)
+	case PauseSender:
+		text = fmt.Sprintf("%s is paused after it has sent %s to %s", sender, message, receiver)
+	}
+
+	if s.Times > 1 {
+		text += fmt.Sprintf(", up to %d times in a row", s.Times)
+	}
+	if s.Request != "" {
+		text += ", in the request " + s.Request
+	}
+	return text
+}
+
+// Unset is the default of the parameters that are names.
+const Unset = "any"
+
+// escaped makes a name one word of a schedule, in which # begins a comment. In --faults, a comma ends a fault.
+func escaped(name string) string {
+	if name == Unset {
+		return "%61ny"
+	}
+	return strings.NewReplacer("%", "%25", "+", "%2B", "#", "%23", ",", "%2C", " ", "+").Replace(strings.Join(strings.Fields(name), " "))
+}
+
+// Params returns the strike as the parameters of the fault `step`, without those that have their default.
+func (s Strike) Params() map[string]string {
+	params := map[string]string{"fault": string(s.Fault)}
+	for param, name := range map[string]string{"request": s.Request, "sender": s.Sender, "receiver": s.Receiver, "message": s.Message} {
+		if name != "" {
+			params[param] = escaped(name)
+		}
+	}
+
+	if s.Nth != 1 {
+		params["nth"] = strconv.Itoa(s.Nth)
+	}
+	if s.Times != 1 {
+		params["times"] = strconv.Itoa(s.Times)
+	}
+	if s.Within != NewStrike(s.Step, s.Fault).Within {
+		params["within"] = s.Within.String()
+	}
+	return params
+}
+
+// ParseStrike reads the result of Params. Package fault has checked the units of the parameters.
+func ParseStrike(params map[string]string) (Strike, error) {
+	s := NewStrike(Step{}, Fault(cmp.Or(params["fault"], string(Reset))))
+	s.Nth, _ = strconv.Atoi(cmp.Or(params["nth"], "1"))
+	s.Times, _ = strconv.Atoi(cmp.Or(params["times"], "1"))
+	s.Within, _ = time.ParseDuration(cmp.Or(params["within"], s.Within.String()))
+
+	names := []*string{&s.Request, &s.Sender, &s.Receiver, &s.Message}
+	for i, param := range []string{"request", "sender", "receiver", "message"} {
+		if params[param] == Unset {
+			continue
+		}
+		name, err := url.QueryUnescape(params[param])
+		if err != nil {
+			return s, fmt.Errorf("%s=%s has a wrong escape; write + for a space, and %%25 for %%", param, params[param])
+		}
+		*names[i] = name
+	}
+
+	named := s.Sender != "" && s.Receiver != "" && s.Message != ""
+	switch {
+	case !named && s.Kind != Kind{}:
+		return s, errors.New("give sender, receiver and message together, or none of them for all steps of the request")
+	case s.Victim() == Load:
+		return s, fmt.Errorf("fault=%s would hit the load, which no fault hits", s.Fault)
+	}
+	return s, nil
+}

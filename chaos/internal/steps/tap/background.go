@@ -1,0 +1,107 @@
+package tap
+
+import (
+	"cmp"
+	"net/netip"
+	"slices"
+	"time"
+
+	"raftlab/chaos/internal/steps/protocol"
+)
+
+// Sent says that a kind of message has crossed the connections of a client to one container.
+type Sent struct {
+	Server     string // the container
+	Name       string // empty if the Listener has lost track of such a connection, which may then have carried any message
+	FromClient bool
+
+	Reply, Durable bool
+	Decoded        bool // it is neither opaque nor a login
+	FoundNothing   bool // it is a request, and has got an empty reply
+}
+
+type sentKey struct {
+	server     netip.Addr
+	name       string
+	fromClient bool
+}
+
+// kindsMax limits the kinds of messages of one client between two calls of TakeSent.
+const kindsMax = 512
+
+func (l *Listener) noteSent(c *conn, fromClient bool, m protocol.Message) {
+	if l.sent[c.client] == nil {
+		l.sent[c.client] = map[sentKey]Sent{}
+	}
+	sent := l.sent[c.client]
+
+	isLost := c.hasGap && (m.Opaque || m.Name == "")
+	if isLost || len(sent) >= kindsMax {
+		sent[sentKey{server: c.server}] = Sent{}
+		return
+	}
+
+	if m.Name != "" {
+		key := sentKey{c.server, m.Name, fromClient}
+		s := sent[key]
+		s.Reply = m.Reply
+		s.Durable = m.Durable
+		s.Decoded = !m.Opaque && !m.Setup
+		sent[key] = s
+	}
+	if m.Empty && !fromClient && c.request != "" {
+		key := sentKey{c.server, c.request, true}
+		s := sent[key]
+		s.Decoded = true
+		s.FoundNothing = true
+		sent[key] = s
+	}
+}
+
+// TakeSent returns what has crossed the connections that a container has opened, since the last call.
+func (l *Listener) TakeSent(client string) (all []Sent) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+
+	for address, sent := range l.sent {
+		if l.places[address].container != client {
+			continue
+		}
+		for key, s := range sent {
+			s.Server = l.places[key.server].container
+			s.Name = key.name
+			s.FromClient = key.fromClient
+			all = append(all, s)
+		}
+		delete(l.sent, address)
+	}
+
+	slices.SortFunc(all, func(a, b Sent) int { return cmp.Or(cmp.Compare(a.Server, b.Server), cmp.Compare(a.Name, b.Name)) })
+	return all
+}
+
+// Waiting is a subscription or a blocking read by which a client waits for work.
+type Waiting struct {
+	Server string // the container
+	Name   string // as in Sent
+	Opened time.Time
+}
+
+// Waiting returns how a container waits for work now. The Listener misses the end of a connection if a cut has dropped it, so compare
+// Waiting.Opened with the starts of both processes.
+func (l *Listener) Waiting(client string) (all []Waiting) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+
+	for _, c := range l.conns {
+		if !c.ended.IsZero() || l.places[c.client].container != client {
+			continue
+		}
+
+		server := l.places[c.server].container
+		for _, name := range c.decoder.Waiting() {
+			all = append(all, Waiting{Server: server, Name: name, Opened: c.opened})
+		}
+	}
+	return all
+}

@@ -1,0 +1,197 @@
+// Package tap follows the messages of a live application, and strikes at them. It is the same for virtual time and for containers, which
+// only offer a containers.Tap.
+//
+// A Listener decodes all connections for the whole run. It tells package watch what the services send by themselves (background.go).
+//
+// While a single request runs, the Listener also keeps a trace (trace.go). A message belongs to the request if the idle project does not send
+// it, if it has the id of the request, or if it answers such a message or is in its transaction. A Project lists the steps from some traces
+// without faults (list.go). For a trial, it holds back the message of one step, and then decides its fate (trial.go). In the end, it compares
+// what the servers have stored (writes.go).
+package tap
+
+import (
+	"cmp"
+	"errors"
+	"maps"
+	"net/netip"
+	"sync"
+	"time"
+
+	"raftlab/chaos/internal/steps"
+	"raftlab/chaos/internal/steps/protocol"
+	"raftlab/internal/containers"
+)
+
+// Listener implements containers.Listener. A backend calls See with its own lock held, so no method calls the Tap while it holds mu.
+type Listener struct {
+	mu      sync.Mutex
+	tap     containers.Tap
+	failure error // why it sees nothing, or nothing more
+
+	conns  map[uint64]*conn
+	swept  time.Time
+	places map[netip.Addr]place
+	ids    idRange
+	sent   map[netip.Addr]map[sentKey]Sent // by client
+
+	trace  *trace // nil unless a single request runs
+	writes map[int64]*writes
+	gaps   int // how often the Tap has missed bytes
+}
+
+// place is the container at an address.
+type place struct{ container, service string }
+
+type idRange struct{ first, last int64 }
+
+// conn is a connection between two containers.
+type conn struct {
+	id             uint64
+	client, server netip.Addr
+	opened         time.Time
+	decoder        *protocol.Conn
+	hasGap         bool
+
+	request        string // the name of the latest one
+	ownRequest     bool   // it belongs to a single request
+	ownTransaction uint64 // the latest one that does
+
+	ended                    time.Time // when the first end closed it
+	clientEnded, serverEnded bool
+}
+
+var errNoTap = errors.New("this backend does not show the messages between services")
+
+// NewListener returns a Listener that waits for its Tap.
+func NewListener() *Listener {
+	return &Listener{
+		failure: errNoTap,
+		conns:   map[uint64]*conn{},
+		places:  map[netip.Addr]place{},
+		sent:    map[netip.Addr]map[sentKey]Sent{},
+		writes:  map[int64]*writes{},
+	}
+}
+
+// Tapped implements containers.Listener.
+func (l *Listener) Tapped(tap containers.Tap, err error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+
+	l.failure = err
+	if err == nil {
+		l.tap = tap
+	}
+}
+
+// Err says why the Listener does not see the messages. It is nil if it does.
+func (l *Listener) Err() error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.failure
+}
+
+// Place says which container has some addresses. All other addresses are those of the load.
+func (l *Listener) Place(container, service string, addresses []netip.Addr) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+
+	for _, address := range addresses {
+		l.places[address] = place{container, service}
+	}
+}
+
+// ExpectIDs says which numbers are the ids of requests.
+func (l *Listener) ExpectIDs(first, last int64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.ids = idRange{first, last}
+}
+
+func (l *Listener) placeOf(address netip.Addr) place {
+	return cmp.Or(l.places[address], place{steps.Load, steps.Load})
+}
+
+// See implements containers.Listener.
+func (l *Listener) See(p containers.Piece) (hold bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+
+	if p.End {
+		l.noteEnd(p)
+		return false
+	}
+
+	c := l.connOf(p)
+	if p.Gap {
+		c.hasGap = true
+		l.gaps++
+	}
+	m := c.decoder.Feed(p.FromClient, p.Data, p.Gap)
+	if p.FromClient && m.Name != "" && !m.Reply {
+		c.request = m.Name
+	}
+	l.noteSent(c, p.FromClient, m)
+	l.noteStored(c, m.Stored)
+
+	if l.trace == nil {
+		return false
+	}
+	sender := l.placeOf(c.client)
+	receiver := l.placeOf(c.server)
+	if !p.FromClient {
+		sender, receiver = receiver, sender
+	}
+	return l.trace.follow(passing{Message: m, conn: c, fromClient: p.FromClient, sender: sender, receiver: receiver})
+}
+
+func (l *Listener) connOf(p containers.Piece) *conn {
+	if c := l.conns[p.Conn]; c != nil {
+		return c
+	}
+
+	l.sweep()
+	isID := func(number int64) bool { return l.ids.first <= number && number <= l.ids.last }
+	c := &conn{id: p.Conn, client: p.Client.Addr(), server: p.Server.Addr(), opened: time.Now(), decoder: protocol.NewConn(isID)}
+	l.conns[p.Conn] = c
+	return c
+}
+
+// halfClosedMax is how long the other end may go on sending. After a reset, it never reports its end.
+const halfClosedMax = 2 * steps.Long
+
+func (l *Listener) sweep() {
+	if time.Since(l.swept) < halfClosedMax/4 {
+		return
+	}
+	l.swept = time.Now()
+	maps.DeleteFunc(l.conns, func(_ uint64, c *conn) bool { return !c.ended.IsZero() && time.Since(c.ended) > halfClosedMax })
+}
+
+func (l *Listener) noteEnd(p containers.Piece) {
+	c := l.conns[p.Conn]
+	if c == nil {
+		return
+	}
+
+	c.ended = cmp.Or(c.ended, time.Now())
+	c.clientEnded = c.clientEnded || p.FromClient
+	c.serverEnded = c.serverEnded || !p.FromClient
+	l.noteInDoubt(c)
+	if l.trace != nil {
+		l.trace.noteEnd(c, p.FromClient)
+	}
+
+	if c.clientEnded && c.serverEnded {
+		delete(l.conns, c.id)
+	}
+}
+
+// forget drops a connection that the lab has broken.
+func (l *Listener) forget(c *conn) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+
+	l.noteInDoubt(c)
+	delete(l.conns, c.id)
+}

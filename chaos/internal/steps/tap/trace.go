@@ -1,0 +1,180 @@
+package tap
+
+import (
+	"slices"
+	"time"
+
+	"raftlab/chaos/internal/steps"
+	"raftlab/chaos/internal/steps/protocol"
+)
+
+// passing is a message on its way.
+type passing struct {
+	protocol.Message
+	conn             *conn
+	fromClient       bool
+	sender, receiver place
+}
+
+func (p passing) kind() steps.Kind {
+	return steps.Kind{Sender: p.sender.service, Receiver: p.receiver.service, Message: p.Name}
+}
+
+// trace follows one request. Listener.mu guards it.
+type trace struct {
+	began time.Time
+	idle  map[steps.Kind]bool // see steps.Catalog
+	ids   []int64             // of the request, and of a second one
+
+	lines   []steps.Line
+	ends    []steps.Line   // of the requests
+	own     []steps.Listed // the messages of the request, without the name of the request
+	counts  map[steps.Kind]int
+	last    time.Time     // of the latest one
+	longest time.Duration // between two of them
+	calls   map[*conn]bool
+
+	strike *steps.Strike // nil if it only watches
+	hit    *hit          // nil until the step has come
+}
+
+// hit is the message of the step of a trial.
+type hit struct {
+	passing
+	at   time.Time
+	line int // in trace.lines
+
+	gaveUp    bool // a caller of the request waits no more
+	abandoned bool // an end has closed the connection of the message
+
+	// The victim of a kill or a pause goes on until the backend has stopped it. The Tap holds all that it sends meanwhile, so for the others
+	// it has stopped at the step.
+	victim    string
+	silenced  bool
+	held      []*conn
+	continued bool // the victim has tried to go on with the request
+}
+
+const (
+	linesMax = 400
+	// A loop may send one kind of message a thousand times. Its first rounds stand for all.
+	nthMax = 3
+)
+
+func newTrace(idle map[steps.Kind]bool, strike *steps.Strike) *trace {
+	now := time.Now()
+	return &trace{began: now, last: now, idle: idle, strike: strike, counts: map[steps.Kind]int{}, calls: map[*conn]bool{}}
+}
+
+// follow adds a message, and reports whether the Tap must hold it back.
+func (t *trace) follow(p passing) (hold bool) {
+	own := t.owns(p)
+	if h := t.hit; h != nil && h.silenced && p.sender.container == h.victim {
+		h.continued = h.continued || own || p.conn == h.conn
+		if !slices.Contains(h.held, p.conn) {
+			h.held = append(h.held, p.conn)
+		}
+		return true
+	}
+
+	if !p.fromClient {
+		delete(t.calls, p.conn)
+	}
+	if p.Name == "" {
+		return false
+	}
+
+	nth := 0
+	if own {
+		nth = t.count(p)
+	}
+	if t.awaits(p.kind(), nth) {
+		return t.noteHit(p)
+	}
+	if own {
+		t.add(t.lineOf(p))
+	}
+	return false
+}
+
+// owns reports whether a message belongs to the request, and not to the background.
+func (t *trace) owns(p passing) bool {
+	c := p.conn
+	isNew := p.Name != "" && !t.idle[p.kind()]
+	inOwnTransaction := p.Transaction != 0 && p.Transaction == c.ownTransaction
+	answersOwn := p.Reply && c.ownRequest
+	own := isNew || slices.Contains(t.ids, p.ID) || inOwnTransaction || answersOwn
+
+	if own && p.Transaction != 0 {
+		c.ownTransaction = p.Transaction
+	}
+	if p.Name != "" && !p.Reply {
+		c.ownRequest = own
+	}
+	return own
+}
+
+// count notes a message of the request, and returns its number among those of its kind.
+func (t *trace) count(p passing) (nth int) {
+	t.longest = max(t.longest, time.Since(t.last))
+	t.last = time.Now()
+	if p.fromClient && !p.Reply {
+		t.calls[p.conn] = true
+	}
+
+	kind := p.kind()
+	t.counts[kind]++
+	nth = t.counts[kind]
+	if nth <= nthMax && len(t.own) < linesMax {
+		t.own = append(t.own, steps.Listed{Step: steps.Step{Kind: kind, Nth: nth}, Reply: p.Reply, Durable: p.Durable, Opaque: p.Opaque})
+	}
+	return nth
+}
+
+func (t *trace) awaits(kind steps.Kind, nth int) bool {
+	if t.strike == nil || t.hit != nil {
+		return false
+	}
+	return kind == t.strike.Kind && (nth == t.strike.Nth || t.strike.InBackground())
+}
+
+func (t *trace) noteHit(p passing) (hold bool) {
+	t.hit = &hit{passing: p, at: time.Now(), line: len(t.lines)}
+	t.lines = append(t.lines, t.lineOf(p))
+
+	switch t.strike.Fault {
+	case steps.KillSender, steps.PauseSender:
+		t.hit.victim = p.sender.container
+	case steps.KillReceiver:
+		t.hit.victim = p.receiver.container
+	}
+	t.hit.silenced = t.hit.victim != ""
+	return !t.hit.silenced
+}
+
+func (t *trace) noteEnd(c *conn, byClient bool) {
+	h := t.hit
+	if h == nil {
+		delete(t.calls, c)
+		return
+	}
+
+	h.abandoned = h.abandoned || c == h.conn
+	h.gaveUp = h.gaveUp || (byClient && t.calls[c])
+}
+
+func (t *trace) lineOf(p passing) steps.Line {
+	line := steps.Line{At: time.Since(t.began), Sender: p.sender.container, Receiver: p.receiver.container, Message: p.Name}
+	line.Reply = p.Reply
+	line.Setup = p.Setup
+	line.ID = p.ID
+	return line
+}
+
+func (t *trace) add(line steps.Line) {
+	if len(t.lines) < linesMax {
+		t.lines = append(t.lines, line)
+	}
+}
+
+func (t *trace) note(text string) { t.add(steps.Line{At: time.Since(t.began), Note: text}) }
