@@ -265,7 +265,7 @@ func killMidFault(t *testing.T, backend, temp, out string) (journal string) {
 	}
 	defer cmd.Wait()
 	defer cmd.Process.Kill()
-	for deadline := time.Now().Add(60 * time.Second); ; <-time.After(10 * time.Millisecond) {
+	for deadline := time.Now().Add(4 * time.Minute); ; <-time.After(10 * time.Millisecond) {
 		if found, _ := filepath.Glob(filepath.Join(out, "2*", fault.JournalName)); len(found) == 1 {
 			if open, err := fault.Unfinished(found[0]); err == nil && len(open) > 0 {
 				return found[0]
