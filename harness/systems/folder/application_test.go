@@ -24,9 +24,24 @@ func TestTheContainerGetsTheVariablesThatTheProjectLacks(t *testing.T) {
 	}
 }
 
+func TestALoadMayHaveNamedRequestsBesideUnnamedOnes(t *testing.T) {
+	t.Setenv("SHOP_HOST", "proxy")
+	f, err := openSection(t, "  load:\n    web: ./browse.sh\n    refund:\n      api: [curl, $SHOP_HOST]")
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	refund, written := f.Requests["refund"], f.Written().Requests["refund"]
+	if len(f.Load) != 1 || refund.Service != "api" || refund.Command[1] != "proxy" || written.Command[1] != "$SHOP_HOST" {
+		t.Errorf("the load is %q, and the requests are %q", f.Load, f.Requests)
+	}
+}
+
 func TestAWrongSectionOfAnApplicationIsRefusedWithItsCause(t *testing.T) {
 	for section, want := range map[string]string{
 		"  load: ./buy.sh":                            "load must name the service",
+		"  load: [{buy: {api: a}}]":                   "a line such as buy: {api: ./buy.sh} for each",
+		"  load: {buy: {api: a, db: b}}":              `the request "buy" must have one service`,
 		"  always: {db: psql}":                        "must have one service and its command",
 		"  always: {paid: {db: a, api: b}}":           "must have one service and its command",
 		"  eventually: [psql]":                        "must have a name for each invariant",

@@ -42,6 +42,9 @@ type project struct {
 	listens func(name string, since time.Duration) []int
 	checkIn func(name string, since time.Duration) containers.Output // instead of `check`
 
+	// sends is asked every 100 ms, and shows the listener the messages of the project.
+	sends func(l *tap.Listener, since time.Duration)
+
 	second time.Duration // if not zero, a second fault begins so long after the first recovery
 
 	mu    sync.Mutex
@@ -196,7 +199,15 @@ func (p *project) through(t *testing.T, s application.System, faults func(contex
 	synctest.Test(t, func(t *testing.T) {
 		ctx := t.Context()
 		p.began = time.Now()
-		w := newWatch(p, tap.NewListener(), &s, p.Names(), 0, p.ask)
+		listener := tap.NewListener()
+		listener.Tapped(nil, nil)
+		go func() {
+			for p.sends != nil && sleep.For(ctx, 100*time.Millisecond) {
+				p.sends(listener, p.since())
+			}
+		}()
+
+		w := newWatch(p, listener, &s, p.Names(), 0, p.ask)
 		defer func() { r = w.Stop(ctx, p.began.Add(healAt)) }()
 
 		err = w.AwaitStart(ctx)

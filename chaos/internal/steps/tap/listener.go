@@ -56,6 +56,10 @@ type conn struct {
 	ownRequest     bool   // it belongs to a single request
 	ownTransaction uint64 // the latest one that does
 
+	// While the Tap holds a request, only the writes before it may have reached the server.
+	withheld   bool
+	unanswered []protocol.Write
+
 	ended                    time.Time // when the first end closed it
 	clientEnded, serverEnded bool
 }
@@ -127,6 +131,10 @@ func (l *Listener) See(p containers.Piece) (hold bool) {
 		c.hasGap = true
 		l.gaps++
 	}
+	var unanswered []protocol.Write
+	if l.trace != nil && p.FromClient {
+		unanswered = c.decoder.InDoubt()
+	}
 	m := c.decoder.Feed(p.FromClient, p.Data, p.Gap)
 	if p.FromClient && m.Name != "" && !m.Reply {
 		c.request = m.Name
@@ -142,7 +150,12 @@ func (l *Listener) See(p containers.Piece) (hold bool) {
 	if !p.FromClient {
 		sender, receiver = receiver, sender
 	}
-	return l.trace.follow(passing{Message: m, conn: c, fromClient: p.FromClient, sender: sender, receiver: receiver})
+	hold = l.trace.follow(passing{Message: m, conn: c, fromClient: p.FromClient, sender: sender, receiver: receiver})
+	if hold && p.FromClient && !c.withheld {
+		c.withheld = true
+		c.unanswered = unanswered
+	}
+	return hold
 }
 
 func (l *Listener) connOf(p containers.Piece) *conn {

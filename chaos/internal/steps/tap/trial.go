@@ -169,7 +169,7 @@ func (t *trial) strike(ctx context.Context, trace *trace, request *execution) er
 		return t.delay(ctx, trace, request, func() error {
 			t.mark(trace, fmt.Sprintf("held back for %v", humanize.Duration(time.Since(h.at))))
 			t.locked(func() { trace.note(h.Name + " arrives") })
-			return t.tap.Release(uncancelled, h.conn.id)
+			return t.release(uncancelled, h.conn)
 		})
 	case steps.PauseSender:
 		return t.pause(ctx, trace, request)
@@ -190,6 +190,16 @@ func (t *trial) sever(ctx context.Context, c *conn, reset bool) error {
 	err := t.tap.Break(ctx, c.id, reset)
 	t.Listener.forget(c)
 	return err
+}
+
+func (t *trial) release(ctx context.Context, c *conn) error {
+	t.locked(func() {
+		c.withheld = false
+		if !c.ended.IsZero() {
+			t.Listener.noteInDoubt(c)
+		}
+	})
+	return t.tap.Release(ctx, c.id)
 }
 
 // delay calls `end` soon after the first caller has given up. A fixed time would miss bugs: it may outlast another timeout, which rolls all
@@ -228,7 +238,7 @@ func (t *trial) pause(ctx context.Context, trace *trace, request *execution) err
 
 		var errs []error
 		for _, c := range t.unsilence(h) {
-			errs = append(errs, t.tap.Release(uncancelled, c.id))
+			errs = append(errs, t.release(uncancelled, c))
 		}
 		return errors.Join(append(errs, t.processes.Resume(uncancelled, h.victim))...)
 	})

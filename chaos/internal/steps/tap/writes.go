@@ -36,7 +36,12 @@ func (l *Listener) noteStored(c *conn, stored []protocol.Write) {
 }
 
 func (l *Listener) noteInDoubt(c *conn) {
-	for _, w := range c.decoder.InDoubt() {
+	unanswered := c.unanswered
+	if !c.withheld {
+		unanswered = c.decoder.InDoubt()
+	}
+
+	for _, w := range unanswered {
 		if request := l.writes[w.ID]; request != nil {
 			request.inDoubt[l.kindOf(c, w)] = true
 		}

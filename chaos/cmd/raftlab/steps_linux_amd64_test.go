@@ -1,0 +1,75 @@
+package main
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"raftlab/chaos"
+	"raftlab/chaos/fault"
+	"raftlab/harness/testenv"
+)
+
+const lostReply = "at 1s step fault=reset sender=store receiver=worker message=empty+reply+to+remove+ID for 100ms\nend 2s\n"
+
+func TestAFaultAtAStepRepeatsExactlyAndAReplayTriesAllStepsOfAFix(t *testing.T) {
+	testenv.Long(t)
+	t.Parallel()
+
+	dir := exampleProject(t, "lost-job", true)
+	got, r := runProject(t, dir, lostReply, append(inVirtualTime, "--converge-within", "8s", "--rate", "2")...)
+	namesStep := strings.Contains(r.Reason, "if the empty reply to remove ID from store to worker is lost with a reset")
+	if got.code != chaos.ExitFail || !namesStep || !strings.Contains(got.stdout, "✗ lost with a reset") {
+		t.Fatalf("seed 1: exit code %d\n%s%s", got.code, got.stdout, got.stderr)
+	}
+
+	out := filepath.Join(dir, "runs")
+	if got = invoke(t, nil, "replay", r.Dir, "--out", out); !strings.Contains(got.stdout, "the same run") {
+		t.Errorf("seed 1: exit code %d\n%s%s", got.code, got.stdout, got.stderr)
+	}
+
+	// This "fix" has other steps, and a mistake at one of them.
+	got = invoke(t, nil, "replay", r.Dir, "--system", exampleProject(t, "ships-twice", true), "--until-fail", "--out", out)
+	if got.code != chaos.ExitFail || !strings.Contains(got.stdout, "shipped once") {
+		t.Errorf("seed 1: exit code %d\n%s%s", got.code, got.stdout, got.stderr)
+	}
+}
+
+func TestEachNamedRequestHasItsOwnSteps(t *testing.T) {
+	testenv.Long(t)
+	t.Parallel()
+
+	dir := exampleProject(t, "", false)
+	file, _ := os.ReadFile(filepath.Join(dir, "docker-compose.yml"))
+	const section = "\nx-raftlab:\n  load:\n    buy: {api: [/orders, buy]}\n    buy again: {worker: [/orders, buy]}\n"
+	writeFiles(t, dir, map[string]string{"docker-compose.yml": string(file) + section})
+
+	const schedule = "at 1s step fault=close request=buy+again sender=api receiver=store message=place+ID for 100ms\nend 2s\n"
+	got, r := runProject(t, dir, schedule, append(inVirtualTime, "--converge-within", "8s", "--rate", "4")...)
+	if got.code != chaos.ExitPass || len(r.Application.Baseline.Steps.Requests) != 2 || r.Application.Trials[0].Struck != 1 {
+		t.Errorf("seed 1: exit code %d\n%s%s", got.code, got.stdout, got.stderr)
+	}
+}
+
+// The verdict does not matter, and the short limit only shortens the baseline.
+func TestEachFaultAtAStepHasEvidenceInContainers(t *testing.T) {
+	testenv.Long(t)
+	t.Parallel()
+
+	var schedule strings.Builder
+	for i, name := range []string{"reset", "close", "late", "never", "pause-sender", "kill-sender", "kill-receiver"} {
+		fmt.Fprintf(&schedule, "at %dms step fault=%s sender=api receiver=store message=place+ID for 100ms\n", 100*i, name)
+	}
+	got, r := runProject(t, exampleProject(t, "", true), schedule.String()+"end 2s\n", "--converge-within", "20s", "--rate", "2")
+
+	if len(r.Faults) != 7 {
+		t.Fatalf("not all faults were executed\n%s%s", got.stdout, got.stderr)
+	}
+	for _, f := range r.Faults {
+		if f.Evidence.Outcome != fault.Verified {
+			t.Errorf("%s has the evidence %+v\n%s", f.Name(), f.Evidence, got.stdout)
+		}
+	}
+}
