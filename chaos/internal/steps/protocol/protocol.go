@@ -1,11 +1,62 @@
 // Package protocol names the messages of a TCP connection.
+//
+//	conn := protocol.NewConn(isID)
+//	conn.Feed(true, []byte("POST /orders/123456789/pay?card=4711 HTTP/1.1\r\n\r\n"), false).Name // POST /orders/ID/pay
+//	conn.Feed(false, []byte("HTTP/1.1 204 No Content\r\n\r\n"), false).Name                      // 204 to POST /orders/ID/pay
+//
+// It knows HTTP/1, HTTP/2 with gRPC, PostgreSQL, MySQL, Redis, AMQP 0-9-1, NATS, and other protocols of text lines. All else is opaque, and
+// is named by its size. Decoding is synchronous and deterministic, its memory is bounded, and no input ends it.
+//
+// A [reader] cuts each direction into the units of the protocol. A [decoder], one in each file, turns these into calls and their outcomes.
+// calls.go pairs them, transaction.go follows what they store, and name.go keeps the values out of their names.
 package protocol
 
+import (
+	"maps"
+	"slices"
+)
+
 // Conn decodes both directions of one connection. It recognises the protocol by the bytes, and not by the port.
-type Conn struct{}
+type Conn struct {
+	// What lasts as long as the connection, also across a gap.
+	isID          func(number int64) bool
+	protocol      *protocol            // nil if it is not known
+	prepared      map[string]*prepared // statements of SQL, by their handle
+	subscriptions map[string]string    // names of requests, by a key that the decoder chooses
+	transactions  uint64
+	turns         turns
+
+	// What a gap destroys.
+	opening        opening
+	decoder        decoder // nil before the protocol is recognised, and while the bytes are opaque
+	client, server reader
+	pending        []*call      // in the order in which the server will answer them
+	batch          *batch       // the calls that have no name yet
+	transaction    *transaction // as the client sees it
+	ledger         ledger       // as the server has confirmed it
+
+	piece piece
+}
+
+// A decoder follows one protocol. Each method reads one unit, and returns false if the piece ends before this unit does.
+type decoder interface {
+	fromClient(r *reader) bool
+	fromServer(r *reader) bool
+}
+
+// entriesMax limits each map and queue of a connection.
+const entriesMax = 4096
 
 // NewConn returns the decoder for a new connection. `isID` reports whether a number of nine digits is the id of a request of the load.
-func NewConn(isID func(number int64) bool) *Conn { return &Conn{} }
+func NewConn(isID func(number int64) bool) *Conn {
+	return &Conn{
+		isID:          isID,
+		prepared:      map[string]*prepared{},
+		subscriptions: map[string]string{},
+		client:        reader{isID: isID},
+		server:        reader{isID: isID},
+	}
+}
 
 // Message is what one piece of a connection means. A piece with several commands is one message, because a fault hits all of them.
 type Message struct {
@@ -43,12 +94,117 @@ type Write struct {
 }
 
 // Feed decodes the next bytes of one direction. `gap` says that bytes are missing before them. Feed does not keep `data`.
-func (c *Conn) Feed(fromClient bool, data []byte, gap bool) Message { return Message{} }
+func (c *Conn) Feed(fromClient bool, data []byte, gap bool) (message Message) {
+	// The bytes come from the tested project. A mistake of a decoder, or of a library below it, may cost names but not the run.
+	defer func() {
+		if recover() != nil {
+			c.giveUp()
+			c.piece = piece{}
+			c.sayOpaque(fromClient, len(data))
+			message = c.piece.message(0)
+		}
+	}()
+
+	return c.feed(fromClient, data, gap)
+}
+
+func (c *Conn) feed(fromClient bool, data []byte, gap bool) Message {
+	c.piece = piece{}
+	if gap {
+		c.giveUp()
+	}
+	if len(data) == 0 {
+		return Message{}
+	}
+
+	if c.decoder == nil {
+		data = c.recognise(fromClient, data)
+		if data == nil {
+			return Message{}
+		}
+	}
+
+	r := &c.server
+	if fromClient {
+		r = &c.client
+	}
+	r.begin(data)
+	defer r.begin(nil)
+
+	for more := true; more && c.decoder != nil; {
+		if fromClient {
+			more = c.decoder.fromClient(r)
+		} else {
+			more = c.decoder.fromServer(r)
+		}
+	}
+
+	switch {
+	case c.decoder == nil:
+		r.take(len(r.data), 0)
+		if len(c.piece.names.parts) == 0 {
+			c.sayOpaque(fromClient, len(data))
+		}
+	case fromClient:
+		c.endRequests()
+	case len(c.pending) > 0 && len(c.piece.names.parts) == 0:
+		c.continueReply(c.pending[0])
+	}
+
+	return c.piece.message(r.idOfPiece)
+}
+
+// giveUp makes the connection opaque, until a piece begins a message of its protocol.
+func (c *Conn) giveUp() {
+	c.opening = opening{over: true}
+	c.decoder = nil
+	c.client.dropUnit()
+	c.server.dropUnit()
+	c.pending = nil
+	c.batch = nil
+	c.transaction = nil
+	c.ledger = ledger{}
+}
+
+// switchTo hands the rest of the connection to another protocol, or makes it opaque for good if that is nil.
+func (c *Conn) switchTo(next *protocol) {
+	c.giveUp()
+	c.protocol = next
+	if next == nil {
+		c.protocol = &protocol{}
+		return
+	}
+	c.decoder = next.start(c, false)
+}
 
 // Waiting returns the names of the requests by which the client waits for work now: its subscriptions, such as basic.consume, SUBSCRIBE and
 // LISTEN, and its blocking reads that have no answer yet, such as BRPOP. The name of a request alone is as in Message.
-func (c *Conn) Waiting() []string { return nil }
+func (c *Conn) Waiting() []string {
+	names := slices.Collect(maps.Values(c.subscriptions))
+	for _, call := range c.pending {
+		if call.blocks {
+			names = append(names, call.name)
+		}
+	}
+
+	slices.Sort(names)
+	return slices.Compact(names)
+}
 
 // InDoubt returns the writes that may have taken effect if the connection ends now: the client has sent them, with their COMMIT if they
 // need one, and the server has not answered.
-func (c *Conn) InDoubt() []Write { return nil }
+func (c *Conn) InDoubt() []Write {
+	var writes []Write
+	ledger := c.ledger.clone()
+	for _, call := range c.pending {
+		writes = append(writes, ledger.apply(call, full)...)
+	}
+	return writes
+}
+
+// put sets a key, unless that would make the map too large.
+func put[K comparable, V any](entries map[K]V, key K, value V) {
+	if _, exists := entries[key]; exists || len(entries) < entriesMax {
+		entries[key] = value
+	}
+}

@@ -1,0 +1,253 @@
+package protocol
+
+import (
+	"bufio"
+	"bytes"
+	"cmp"
+	"math"
+	"net/http"
+	"net/url"
+	"regexp"
+	"strconv"
+	"strings"
+)
+
+// net/http parses the heads. Its bodies block on a connection, so their ends are found here, by RFC 9112, sections 6.3 and 7.1.
+
+var http1Opening = regexp.MustCompile(`^[A-Z-]{3,16} \S+ HTTP/1\.[01]\r?\n`)
+
+func http1Protocol() *protocol {
+	return &protocol{
+		client:  http1Opening,
+		resumes: func(fromClient bool, data []byte) bool { return fromClient && http1Opening.Match(data) },
+		start:   func(c *Conn, _ bool) decoder { return &http1{Conn: c} },
+	}
+}
+
+type http1 struct {
+	*Conn
+	request, response http1Message
+	unanswered        []*call
+}
+
+// http1Message is the message that one side is sending.
+type http1Message struct {
+	call  *call
+	phase http1Phase
+	head  []byte
+	size  int    // of the body or the chunk
+	start []byte // of the body
+	isOK  bool   // the status is 2xx
+}
+
+type http1Phase int
+
+const (
+	inHead http1Phase = iota
+	inBody
+	inChunkSize
+	inChunk
+	inTrailer
+)
+
+var safeMethods = set("GET HEAD OPTIONS TRACE CONNECT")
+
+func (c *Conn) httpCommand(method, target string) command {
+	if !isVerb(method) {
+		method = "*"
+	}
+
+	route := ""
+	if parsed, err := url.ParseRequestURI(target); err == nil {
+		route = c.generalise(parsed.Path)
+	}
+	return command{name: nameOf(method, route), writes: !safeMethods[method]}
+}
+
+// bodyStartMax is enough to tell an empty body.
+const bodyStartMax = 16
+
+var emptyBodies = set(`[] {} null ""`)
+
+func isEmptyBody(start []byte) bool {
+	text := string(bytes.Join(bytes.Fields(start), nil))
+	return len(start) < bodyStartMax && (text == "" || emptyBodies[text])
+}
+
+func (h *http1) fromClient(r *reader) bool {
+	m := &h.request
+	if m.phase != inHead {
+		if len(r.data) == 0 {
+			return false
+		}
+
+		call := m.call
+		more, _ := h.body(m, r)
+		call.id = cmp.Or(call.id, r.claimID())
+		h.continueRequest(call)
+		return more
+	}
+
+	head, more := h.head(m, r)
+	if head == nil {
+		return more
+	}
+
+	request, err := http.ReadRequest(head)
+	if err != nil || len(h.unanswered) >= entriesMax {
+		h.giveUp()
+		return false
+	}
+
+	call := h.say(h.httpCommand(request.Method, request.RequestURI), r.claimID())
+	h.unanswered = append(h.unanswered, call)
+	m.beginBody(call, request.ContentLength, request.TransferEncoding)
+	return true
+}
+
+func (h *http1) fromServer(r *reader) bool {
+	m := &h.response
+	if m.phase != inHead {
+		if len(r.data) == 0 {
+			return false
+		}
+
+		h.sayReply(m.call, "", neutral)
+		more, ended := h.body(m, r)
+		if ended {
+			h.endResponse(m)
+		}
+		return more
+	}
+
+	head, more := h.head(m, r)
+	if head == nil {
+		return more
+	}
+
+	call := &call{command: command{name: "nothing"}} // such as 408, before the server closes an idle connection
+	if len(h.unanswered) > 0 {
+		call = h.unanswered[0]
+	}
+
+	method, _, _ := strings.Cut(call.name, " ")
+	response, err := http.ReadResponse(head, &http.Request{Method: method})
+	if err != nil {
+		h.giveUp()
+		return false
+	}
+
+	status := response.StatusCode
+	if status < http.StatusOK && status != http.StatusSwitchingProtocols {
+		h.continueReply(call)
+		return true
+	}
+
+	h.unanswered = h.unanswered[min(len(h.unanswered), 1):]
+	h.sayReply(call, strconv.Itoa(status)+" to "+call.name, neutral)
+	m.isOK = status/100 == 2 && method != http.MethodHead
+
+	switch {
+	case status == http.StatusSwitchingProtocols || method == http.MethodConnect && m.isOK:
+		h.upgrade(call, response.Header.Get("Upgrade"))
+	case response.Body == http.NoBody:
+		m.start = nil
+		h.endResponse(m)
+	default:
+		m.beginBody(call, response.ContentLength, response.TransferEncoding)
+	}
+	return true
+}
+
+func (h *http1) upgrade(call *call, to string) {
+	h.switchTo(nil)
+}
+
+func (h *http1) endResponse(m *http1Message) {
+	h.server.claimID()
+	if m.isOK && isEmptyBody(m.start) {
+		h.piece.outcome = max(h.piece.outcome, empty)
+	} else {
+		h.piece.outcome = max(h.piece.outcome, full)
+	}
+}
+
+// head reads one line, and returns the head if this line has ended it.
+func (h *http1) head(m *http1Message, r *reader) (head *bufio.Reader, more bool) {
+	line, done := r.line()
+	if !done || len(line) == 0 && len(m.head) == 0 {
+		return nil, done
+	}
+
+	m.head = append(append(m.head, line...), '\n')
+	if len(m.head) > 2*keepMax {
+		h.giveUp()
+		return nil, false
+	}
+	if len(line) > 0 {
+		return nil, true
+	}
+
+	head = bufio.NewReaderSize(bytes.NewReader(m.head), len(m.head))
+	m.head = nil
+	return head, true
+}
+
+func (m *http1Message) beginBody(call *call, length int64, encodings []string) {
+	m.call = call
+	m.start = nil
+
+	switch {
+	case len(encodings) > 0: // net/http accepts only chunked
+		m.phase = inChunkSize
+	case length < 0: // it ends with the connection
+		m.phase = inBody
+		m.size = math.MaxInt
+	case length > 0:
+		m.phase = inBody
+		m.size = int(length)
+	}
+}
+
+// body reads one unit, and reports whether that has ended the body.
+func (h *http1) body(m *http1Message, r *reader) (more, ended bool) {
+	if m.phase == inBody || m.phase == inChunk {
+		start, done := r.take(m.size, bodyStartMax-len(m.start))
+		if !done {
+			return false, false
+		}
+
+		m.start = append(m.start, start...)
+		if m.phase == inChunk {
+			m.phase = inChunkSize
+			return true, false
+		}
+		m.phase = inHead
+		return true, true
+	}
+
+	line, done := r.line()
+	switch {
+	case !done:
+		return false, false
+	case m.phase == inTrailer && len(line) == 0:
+		m.phase = inHead
+		return true, true
+	case m.phase == inTrailer || len(line) == 0: // a field, or the line end after a chunk
+		return true, false
+	}
+
+	digits, _, _ := strings.Cut(string(line), ";")
+	size, err := strconv.ParseUint(strings.TrimSpace(digits), 16, 31)
+	if err != nil {
+		h.giveUp()
+		return false, false
+	}
+
+	m.size = int(size)
+	m.phase = inChunk
+	if size == 0 {
+		m.phase = inTrailer
+	}
+	return true, false
+}

@@ -1,0 +1,6 @@
+// Package live tests the decoders with real clients and servers. The tests need the tag live, and the servers that the step protocols of
+// .ci/long installs:
+//
+//	go test -tags live .            checks what the decoder says
+//	go test -tags live . -update    also writes the transcripts that the quick tests of package protocol replay
+package live
