@@ -71,7 +71,8 @@ func (w *Watch) checkIsDue(c *container, now time.Time) bool {
 	}
 	stale := h.checked.Before(later(w.asked, c.state.Started))
 	awaited := w.waiting != nil && h.failures > 0
-	return stale || awaited || now.Sub(h.checked) >= checkEvery
+	resting := w.atRequest && h.failures == 0 // a check costs more than most trials, and the wait after them has its own
+	return stale || awaited || (now.Sub(h.checked) >= checkEvery && !resting)
 }
 
 // notePass needs w.mu.

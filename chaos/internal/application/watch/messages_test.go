@@ -53,8 +53,8 @@ func onTheSecond(since time.Duration) bool { return since%time.Second == 0 }
 
 func duringFault(since time.Duration) bool { return since >= faultAt-healAt && since <= 0 }
 
-// polling returns a project in which some client polls for jobs, and the worker sends heartbeats. `poller` names it after the fault.
-func polling(poller string, beats bool) *project {
+// pollingForJobs returns a project in which some client polls for jobs, and the worker sends heartbeats. `poller` names it after the fault.
+func pollingForJobs(poller string, beats bool) *project {
 	return &project{extra: "worker-2", sends: func(l *tap.Listener, since time.Duration) {
 		if !onTheSecond(since) || duringFault(since) {
 			return
@@ -80,7 +80,7 @@ func ran(t *testing.T, p *project) *application.Record {
 }
 
 func TestAWorkerThatOnlySendsHeartbeatsHasNotRecovered(t *testing.T) {
-	r := ran(t, polling("", true))
+	r := ran(t, pollingForJobs("", true))
 	if got := symptoms(r); !slices.Equal(got, []string{"worker: asks for no work"}) || !strings.Contains(r.Troubles()[0].Detail, "BRPOP jobs") {
 		t.Errorf("the troubles are %+v", r.Troubles())
 	}
@@ -88,14 +88,14 @@ func TestAWorkerThatOnlySendsHeartbeatsHasNotRecovered(t *testing.T) {
 
 func TestAWorkerHasRecoveredIfItOrAStandbyAsksForWorkAgain(t *testing.T) {
 	for _, poller := range []string{"worker", "worker-2"} {
-		if r := ran(t, polling(poller, true)); len(r.Troubles())+len(r.Suspicions) > 0 {
+		if r := ran(t, pollingForJobs(poller, true)); len(r.Troubles())+len(r.Suspicions) > 0 {
 			t.Errorf("%s polls, but the troubles are %+v, and the suspicions %+v", poller, r.Troubles(), r.Suspicions)
 		}
 	}
 }
 
 func TestAHeartbeatThatCeasesIsOnlyASuspicion(t *testing.T) {
-	r := ran(t, polling("worker", false))
+	r := ran(t, pollingForJobs("worker", false))
 	if len(r.Troubles()) > 0 || len(r.Suspicions) != 1 || !strings.Contains(r.Suspicions[0].Text, "PUBLISH heartbeat") {
 		t.Errorf("the troubles are %+v, and the suspicions %+v", r.Troubles(), r.Suspicions)
 	}
@@ -121,7 +121,7 @@ func TestASubscriptionMustBeRenewedOnTheNewConnection(t *testing.T) {
 }
 
 func TestAPollThatEndsWithoutAFaultTooIsUsual(t *testing.T) {
-	p := polling("", true)
+	p := pollingForJobs("", true)
 	r := ran(t, p)
 	p.control(t, r)
 	if len(r.Troubles()) != 1 || !r.AllUsual() {

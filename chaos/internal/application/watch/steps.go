@@ -145,6 +145,7 @@ func (w *Watch) endSingle() {
 	if w.single {
 		w.single = false
 		w.loadPaused = false
+		w.atRequest = false
 		w.hopeless = false
 	}
 }
@@ -178,6 +179,7 @@ func (w *Watch) TryStep(ctx context.Context, number int, strike steps.Strike, p 
 
 func (w *Watch) tryOne(ctx context.Context, project *tap.Project, strike steps.Strike, p steps.Processes) (steps.Trial, error) {
 	w.mu.Lock()
+	w.atRequest = !strike.InBackground()
 	hopeless := w.hopeless || slices.ContainsFunc(w.running(), func(c *container) bool { return c.isDown() && !c.struck })
 	w.mu.Unlock()
 	if hopeless {

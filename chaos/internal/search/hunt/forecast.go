@@ -114,10 +114,15 @@ func minutes(d time.Duration) int { return int((d + time.Minute - 1) / time.Minu
 
 // forecast says how long the first pass and the whole list will take.
 func (c costs) forecast(entries []swarm.Entry, copies int) string {
+	whole := fmt.Sprintf("the whole list has %s and needs about %d min, with %s at a time",
+		humanize.Count(namesIn(entries), "entry"), minutes(c.duration(entries, copies)), humanize.Count(copies, "copy"))
+
 	firstPass := firstPassOf(entries)
-	return fmt.Sprintf("the first pass has %s and needs about %d min; the whole list has %d and needs about %d min, with %s at a time",
-		humanize.Count(namesIn(firstPass), "entry"), minutes(c.duration(firstPass, copies)),
-		namesIn(entries), minutes(c.duration(entries, copies)), humanize.Count(copies, "copy"))
+	if len(firstPass) == 0 {
+		return whole
+	}
+	return fmt.Sprintf("the first pass has %s and needs about %d min; %s",
+		humanize.Count(namesIn(firstPass), "entry"), minutes(c.duration(firstPass, copies)), whole)
 }
 
 // namesIn counts entries as the table does, in which those for the replicas of a service have one cell.

@@ -331,18 +331,17 @@ func (l *List) runUnder(load schedule.Load, seed uint64, entries []Entry) Run {
 
 // about names the entries of a run.
 func (l *List) about(run schedule.Schedule) string {
-	var names, labels []string
+	var names []string
 	atSteps := 0
 	for _, group := range l.Groups(run) {
 		if group.AtStep && len(run.Events) > 1 {
 			atSteps++
-			labels = fault.Union(labels, []string{group.Name})
 		} else {
 			names = append(names, group.String())
 		}
 	}
 	if atSteps > 0 {
-		names = slices.Insert(names, 0, fmt.Sprintf("%s at steps (%s)", humanize.Count(atSteps, "fault"), humanize.List(labels)))
+		names = slices.Insert(names, 0, humanize.Count(atSteps, "fault")+" at steps")
 	}
 
 	const shown = 4
