@@ -118,11 +118,15 @@ func (j *judge) checkRecovery(a *application.Record, name, looked string) Check 
 	return c
 }
 
-// ifStruck begins the reason of a failed check if one fault at a step is to blame, and is empty otherwise.
+// ifStruck begins the reason of a failed check if one fault at a step is the suspect, and is empty otherwise. The step is the cause only
+// if the run has had no other fault.
 func (j *judge) ifStruck(a *application.Record, check string) string {
 	trial, found := a.Culprit(check, j.Faults)
-	if !found {
+	switch {
+	case !found:
 		return ""
+	case len(a.Trials) > 1 || len(j.Faults) > 1:
+		return humanize.Printable(fmt.Sprintf("after fault #%d (%s at %s), ", trial.Number, trial.Strike.Label(), trial.Strike.Step))
 	}
 	return humanize.Printable("if " + trial.Strike.Condition() + ": ")
 }
