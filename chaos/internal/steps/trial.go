@@ -63,7 +63,11 @@ func Diagram(lines []Line) []string {
 	const before, after = 5, 12
 
 	lines = slices.DeleteFunc(slices.Clone(lines), func(l Line) bool { return (l.Reply || l.Setup) && l.Note == "" })
-	struck := max(0, slices.IndexFunc(lines, func(l Line) bool { return l.Fault }))
+	isFault := func(l Line) bool { return l.Fault }
+	if struck := slices.IndexFunc(lines, isFault); struck >= 0 {
+		lines = foldOthers(lines, lines[struck].ID)
+	}
+	struck := max(0, slices.IndexFunc(lines, isFault))
 	lines = lines[max(0, struck-before):min(len(lines), struck+after+1)]
 
 	var text strings.Builder
@@ -86,4 +90,19 @@ func Diagram(lines []Line) []string {
 		rows = append(rows, strings.TrimRight(row, " \n"))
 	}
 	return rows
+}
+
+// foldOthers replaces the messages of each other request by one note, if the struck message has shown its id.
+func foldOthers(lines []Line, id int64) (folded []Line) {
+	var others []int64
+	for _, l := range lines {
+		switch {
+		case id == 0 || l.ID == 0 || l.ID == id:
+			folded = append(folded, l)
+		case !slices.Contains(others, l.ID):
+			others = append(others, l.ID)
+			folded = append(folded, Line{Note: fmt.Sprintf("request %d runs meanwhile", l.ID)})
+		}
+	}
+	return folded
 }

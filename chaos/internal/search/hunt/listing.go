@@ -276,26 +276,29 @@ func (l *listing) noteNeed() {
 	}
 }
 
-// guesses returns the entries at which the run may have failed, each alone in a fresh copy, and a run of the same length without faults. The
-// latter comes first in virtual time, where the lab itself may break a service, and where it costs little.
+// guesses returns the entries at which the run may have failed, each alone in a fresh copy, and a run of the same length without faults.
+// In virtual time, the lab itself may break a service, so a run without faults that is as short as the former comes first.
 func (l *listing) guesses(f *Finding) (runs []schedule.Schedule) {
 	first := f.first
 	if len(first.groups) == 0 {
 		return nil
 	}
+	control := func(length time.Duration) schedule.Schedule {
+		run := first.run
+		run.Events = nil
+		run.End = (max(0, length) + first.Application.Bound).Round(time.Second) + time.Second
+		return run
+	}
 
-	for _, group := range first.likelyCauses(f.Checks) {
+	causes := first.likelyCauses(f.Checks)
+	if l.space.Virtual && len(causes) > 0 {
+		faults := causes[0].faults
+		runs = append(runs, control(faults[len(faults)-1].HealedAt-faults[0].From+time.Second))
+	}
+	for _, group := range causes {
 		alone := l.list.Run(first.run.Seed, swarm.Entry{Events: group.events}).Schedule
 		alone.Load = first.run.Load
 		runs = append(runs, alone)
 	}
-
-	control := first.run
-	control.Events = nil
-	healed := first.Faults[len(first.Faults)-1].HealedAt - first.ScheduleFrom
-	control.End = (max(0, healed) + first.Application.Bound).Round(time.Second) + time.Second
-	if l.space.Virtual {
-		return slices.Insert(runs, 0, control)
-	}
-	return append(runs, control)
+	return append(runs, control(first.Faults[len(first.Faults)-1].HealedAt-first.ScheduleFrom))
 }

@@ -27,6 +27,7 @@ type trace struct {
 	ids   []int64             // of the request, and of a second one
 
 	lines   []steps.Line
+	lineOn  map[*conn]int  // the latest one of each connection
 	ends    []steps.Line   // of the requests
 	own     []steps.Listed // the messages of the request, without the name of the request
 	counts  map[steps.Kind]int
@@ -63,7 +64,10 @@ const (
 
 func newTrace(idle map[steps.Kind]bool, strike *steps.Strike) *trace {
 	now := time.Now()
-	return &trace{began: now, last: now, idle: idle, strike: strike, counts: map[steps.Kind]int{}, calls: map[*conn]bool{}}
+	return &trace{
+		began: now, last: now, idle: idle, strike: strike,
+		lineOn: map[*conn]int{}, counts: map[steps.Kind]int{}, calls: map[*conn]bool{},
+	}
 }
 
 // follow adds a message, and reports whether the Tap must hold it back.
@@ -81,6 +85,7 @@ func (t *trace) follow(p passing) (hold bool) {
 		delete(t.calls, p.conn)
 	}
 	if p.Name == "" {
+		t.completeLine(p)
 		return false
 	}
 
@@ -92,9 +97,18 @@ func (t *trace) follow(p passing) (hold bool) {
 		return t.noteHit(p)
 	}
 	if own {
+		t.lineOn[p.conn] = len(t.lines)
 		t.add(t.lineOf(p))
 	}
 	return false
+}
+
+// completeLine gives a message the id that has come only in its body.
+func (t *trace) completeLine(p passing) {
+	i, has := t.lineOn[p.conn]
+	if has && i < len(t.lines) && t.lines[i].ID == 0 {
+		t.lines[i].ID = p.ID
+	}
 }
 
 // owns reports whether a message belongs to the request, and not to the background.
