@@ -74,6 +74,10 @@ func open(ctx context.Context, o Options) (command, error) {
 	return c, err
 }
 
+// patience lets docker-compose 1 wait a day for each answer of the engine, so that only the deadline of the lab counts. By default, it
+// gives up after 60 s (HTTP_TIMEOUT in compose/const.py).
+const patience = "COMPOSE_HTTP_TIMEOUT=86400"
+
 // run returns the standard output of a compose command. The error of run contains the end of the command's standard error
 // output.
 func (c command) run(ctx context.Context, args ...string) (string, error) {
@@ -91,7 +95,7 @@ func (c command) run(ctx context.Context, args ...string) (string, error) {
 	if len(selected) > 0 {
 		cmd.Dir = c.source.Dir()
 	}
-	cmd.Env = append(cmd.Environ(), c.source.Environ()...)
+	cmd.Env = slices.Concat([]string{patience}, cmd.Environ(), c.source.Environ()) // the last value of a variable counts
 	cmd.Stdout, cmd.Stderr = &stdout, &stderr
 	cmd.WaitDelay = time.Second // a plugin of docker is a child process, which keeps the pipes open
 	err := cmd.Run()
