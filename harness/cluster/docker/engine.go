@@ -83,6 +83,7 @@ type engine struct {
 	gates    sync.Map                  // see the method `gate`
 	spared   sync.Map                  // its keys are of the type sparedFile
 	moving   sync.Mutex                // held while Displace chooses addresses
+	podman   atomic.Pointer[bool]      // see isPodman
 }
 
 // addressable reports whether this machine can connect to the IP addresses of containers. This is impossible if the engine is

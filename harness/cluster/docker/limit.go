@@ -84,11 +84,11 @@ func (c *Containers) prepareMemory(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
-	version, err := c.engine.api.ServerVersion(ctx, client.ServerVersionOptions{})
+	podman, err := c.engine.isPodman(ctx)
 	if err != nil {
 		return err
 	}
-	if slices.ContainsFunc(version.Components, func(part system.ComponentVersion) bool { return strings.Contains(part.Name, "Podman") }) {
+	if podman {
 		return fmt.Errorf("%w: Podman does not report whether a container has reached its memory limit; use Docker", harness.ErrUnsupported)
 	}
 	inspected, err := c.engine.api.ContainerInspect(ctx, n.id(), client.ContainerInspectOptions{})
@@ -99,6 +99,21 @@ func (c *Containers) prepareMemory(ctx context.Context, name string) error {
 	defer n.mu.Unlock()
 	n.limited = inspected.Container.State.StartedAt
 	return nil
+}
+
+// isPodman keeps the first answer, because a busy engine needs seconds for its version: it runs the programs of its components.
+func (e *engine) isPodman(ctx context.Context) (bool, error) {
+	if known := e.podman.Load(); known != nil {
+		return *known, nil
+	}
+	version, err := e.api.ServerVersion(ctx, client.ServerVersionOptions{})
+	if err != nil {
+		return false, err
+	}
+
+	podman := slices.ContainsFunc(version.Components, func(part system.ComponentVersion) bool { return strings.Contains(part.Name, "Podman") })
+	e.podman.Store(&podman)
+	return podman, nil
 }
 
 // The method `limit` changes the resource limits of a container. It passes the present limits to the function `choose`,
