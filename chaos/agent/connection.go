@@ -36,8 +36,8 @@ const (
 
 // The flags are in byte 13 of the TCP header (RFC 9293, section 3.1).
 const (
-	fin, syn, rst, ack = 1, 2, 4, 16
-	tcpHeader          = 20 // bytes without options
+	fin, syn, rst, psh, ack = 1, 2, 4, 8, 16
+	tcpHeader               = 20 // bytes without options
 )
 
 // segment is an IP packet with a TCP segment.
@@ -65,6 +65,9 @@ func parseSegment(packet []byte) (s segment, ok bool) {
 
 func (s segment) number(at int) uint32 { return binary.BigEndian.Uint32(s.packet[s.tcp+at:]) }
 func (s segment) sequence() uint32     { return s.number(4) }
+func (s segment) acknowledged() uint32 { return s.number(8) }
+func (s segment) window() uint16       { return binary.BigEndian.Uint16(s.packet[s.tcp+14:]) }
+func (s segment) payload() []byte      { return s.packet[s.data:] }
 func (s segment) has(flag byte) bool   { return s.packet[s.tcp+13]&flag != 0 }
 
 func (s segment) ends() [2]netip.AddrPort {
@@ -82,24 +85,38 @@ func (s segment) with(flags byte, size int) []byte {
 
 // refusal returns the reset that a host sends if it gets this segment, but has no such connection (RFC 9293, section 3.10.7.1).
 func (s segment) refusal() []byte {
-	p := make([]byte, s.tcp+tcpHeader)
-	copy(p, s.packet[:s.tcp])
-	from, to, size := 12, 16, 4
-	if p[0]>>4 == 6 {
-		from, to, size = 8, 24, 16
-	} else {
-		p[0] = 4<<4 | 5 // without options
-		p = append(p[:20], make([]byte, tcpHeader)...)
-		p[8] = 64 // time to live
+	ends := s.ends()
+	return forged{from: ends[1], to: ends[0], sequence: s.acknowledged(), flags: rst}.packet()
+}
+
+// forged is a segment that the agent sends in the name of one end of a connection. It has no options. Linux accepts that also on a
+// connection with timestamps (tcp_validate_incoming).
+type forged struct {
+	from, to               netip.AddrPort
+	sequence, acknowledged uint32
+	flags                  byte
+	window                 uint16
+	data                   []byte
+}
+
+// packet returns the IP packet (RFC 791, RFC 8200).
+func (f forged) packet() []byte {
+	const hops, dontFragment = 64, 0x40
+	p := []byte{6 << 4, 0, 0, 0, 0, 0, unix.IPPROTO_TCP, hops}
+	if f.from.Addr().Is4() {
+		p = []byte{4<<4 | 5, 0, 0, 0, 0, 0, dontFragment, 0, hops, unix.IPPROTO_TCP, 0, 0}
 	}
-	copy(p[from:from+size], s.packet[to:])
-	copy(p[to:to+size], s.packet[from:])
-	tcp := len(p) - tcpHeader
-	copy(p[tcp:], s.packet[s.tcp+2:s.tcp+4])
-	copy(p[tcp+2:], s.packet[s.tcp:s.tcp+2])
-	copy(p[tcp+4:], s.packet[s.tcp+8:s.tcp+12]) // the sequence number that the sender expects next
-	p[tcp+12], p[tcp+13] = tcpHeader/4<<4, rst
-	return seal(p, tcp, unix.IPPROTO_TCP, 16)
+	p = slices.Concat(p, f.from.Addr().AsSlice(), f.to.Addr().AsSlice())
+
+	tcp := len(p)
+	p = binary.BigEndian.AppendUint16(p, f.from.Port())
+	p = binary.BigEndian.AppendUint16(p, f.to.Port())
+	p = binary.BigEndian.AppendUint32(p, f.sequence)
+	p = binary.BigEndian.AppendUint32(p, f.acknowledged)
+	p = append(p, tcpHeader/4<<4, f.flags)
+	p = binary.BigEndian.AppendUint16(p, f.window)
+	p = append(p, 0, 0, 0, 0) // the checksum and the urgent pointer
+	return seal(append(p, f.data...), tcp, unix.IPPROTO_TCP, 16)
 }
 
 // breaks decides what the receiver of a packet gets: the packet itself, another packet, or nothing. It counts the connections that it breaks.

@@ -19,6 +19,7 @@
 //	agent hold CONTAINER                stop the processes of a container until stdin ends; see runHold
 //	agent trace CONTAINER               make disk calls of the processes of a container fail or wait until stdin ends; see runTrace
 //	agent clock CONTAINER OFFSET        change the wall clock of the processes of a container until stdin ends; see runClock
+//	agent tap BRIDGE ...                show the TCP connections on bridges of the host to the lab until stdin ends; see runTap
 //	agent memory                        print how often the container of process 1 has reached its memory limit
 //	agent ports                         print the TCP ports that accept connections from other hosts, as JSON
 //	agent connections                   print the TCP connections with other hosts, as JSON
@@ -120,6 +121,11 @@ func run(args []string, stdin io.Reader, stdout io.Writer) error {
 			return fmt.Errorf("clock: %w: %w", err, errUsage)
 		}
 		return runClock(args[0], by, untilSIGTERM(stdin), stdout)
+	case "tap":
+		if len(args) == 0 {
+			return fmt.Errorf("tap needs the names of bridges: %w", errUsage)
+		}
+		return runTap(args, untilSIGTERM(stdin), stdout)
 	case "memory":
 		return runMemory("/proc", stdout)
 	case "ports":
