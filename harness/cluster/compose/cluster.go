@@ -18,6 +18,7 @@ import (
 	"raftlab/harness"
 	"raftlab/harness/cluster/docker"
 	"raftlab/harness/scratch"
+	"raftlab/internal/containers"
 )
 
 // Options select the project and its nodes. Either File, Files or Project is required.
@@ -91,6 +92,9 @@ type Cluster struct {
 	private *scratch.Dir // has the compose file of the copy of an application
 	limits  []string     // how this copy differs from the project
 	moved   atomic.Bool  // a node has got another address
+
+	listener containers.Listener         // the system, if it wants to see the connections of the copy of an application
+	closeTap func(context.Context) error // nil without a tap
 }
 
 var (
@@ -115,6 +119,7 @@ func Start(ctx context.Context, system harness.System, o Options) (*Cluster, err
 		}
 	}
 	c := &Cluster{project: o.Project, runID: o.RunID, options: o}
+	c.listener, _ = harness.Capability[containers.Listener](system)
 	tell := waitsFor(system)
 	defer tell(nil)
 	tell(fixed("docker compose reads the project"))
@@ -250,6 +255,12 @@ func (c *Cluster) startProject(ctx context.Context, o Options, nodes docker.Adop
 	if err := docker.CheckProject(ctx, c.project); err != nil {
 		return err
 	}
+	if private != nil && c.listener != nil { // after settle, which creates the networks again
+		tell(fixed("the lab starts to watch the connections between the containers"))
+		if c.closeTap, err = docker.StartTap(ctx, nodes, c.listener); err != nil {
+			c.listener.Tapped(nil, err)
+		}
+	}
 	c.ran = true
 	tell(fixed("docker compose starts the containers, and waits for the conditions in depends_on"))
 	_, err = c.command.run(ctx, append(up, "--detach")...)
@@ -362,6 +373,9 @@ func (c *Cluster) Close(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), closeTimeout)
 	defer cancel()
 	var errs []error
+	if c.closeTap != nil {
+		errs = append(errs, c.closeTap(ctx))
+	}
 	if c.Containers != nil {
 		if c.ready && !c.started {
 			if err := c.Recover(ctx, append(harness.Names(c), c.Services()...)); err != nil {

@@ -127,6 +127,18 @@ func (s stream) Copy(stdout, stderr io.Writer) error {
 	return err
 }
 
+// openStream starts a command in a container, and returns its id in the engine and the connection to it.
+func (e *engine) openStream(ctx context.Context, user, container string, command []string) (string, stream, error) {
+	created, err := e.api.ExecCreate(ctx, container, client.ExecCreateOptions{
+		User: user, AttachStdin: true, AttachStdout: true, AttachStderr: true, Cmd: command,
+	})
+	if err != nil {
+		return "", stream{}, err
+	}
+	attached, err := e.api.ExecAttach(ctx, created.ID, client.ExecAttachOptions{})
+	return created.ID, stream{&attached.HijackedResponse}, err
+}
+
 // converse starts the program `path` in a container, and returns when the program is ready for requests. The program is the
 // agent.
 func (e *engine) converse(ctx context.Context, container, path string, args ...string) (*links.Session, error) {
@@ -135,21 +147,16 @@ func (e *engine) converse(ctx context.Context, container, path string, args ...s
 
 // converseAs takes an empty user for that of the container.
 func (e *engine) converseAs(ctx context.Context, user, container, path string, args ...string) (*links.Session, error) {
-	created, err := e.api.ExecCreate(ctx, container, client.ExecCreateOptions{
-		User: user, AttachStdin: true, AttachStdout: true, AttachStderr: true, Cmd: append([]string{path}, args...),
-	})
+	id, attached, err := e.openStream(ctx, user, container, append([]string{path}, args...))
 	if err != nil {
 		return nil, err
 	}
-	attached, err := e.api.ExecAttach(ctx, created.ID, client.ExecAttachOptions{})
-	if err != nil {
-		return nil, err
-	}
-	s, said, err := links.NewSession(ctx, stream{&attached.HijackedResponse})
+	s, said, err := links.NewSession(ctx, attached)
 	if err == nil {
 		return s, nil
 	}
-	if inspected, failed := e.api.ExecInspect(context.WithoutCancel(ctx), created.ID, client.ExecInspectOptions{}); failed == nil && inspected.ExitCode == links.AgentUnsupported {
+	inspected, failed := e.api.ExecInspect(context.WithoutCancel(ctx), id, client.ExecInspectOptions{})
+	if failed == nil && inspected.ExitCode == links.AgentUnsupported {
 		return nil, fmt.Errorf("%w: %s", harness.ErrUnsupported, said)
 	}
 	return nil, fmt.Errorf("start the command %s of the agent: %w: %s", args[0], err, said)

@@ -1,0 +1,82 @@
+package docker
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/moby/moby/api/types/container"
+	"github.com/moby/moby/client"
+
+	"raftlab/internal/containers"
+	"raftlab/internal/tapwire"
+)
+
+// StartTap is for the lab's own tests of applications. It starts `agent tap` for the networks of a project, and gives the tap to the
+// Listener. The function `stop` ends it. Sweep removes its container.
+func StartTap(ctx context.Context, a Adoption, l containers.Listener) (stop func(context.Context) error, err error) {
+	e, err := connect(ctx)
+	if err != nil {
+		return nil, err
+	}
+	c := &Containers{}
+	c.init(e, a.RunID, a.AgentImage, cmp.Or(a.AgentPath, defaultAgentPath))
+
+	tap, err := c.startTap(ctx, a.Project, l)
+	if err != nil {
+		return nil, errors.Join(oldAgent(late(err)), e.close())
+	}
+	return func(ctx context.Context) error {
+		ctx, cancel := context.WithTimeout(ctx, tapCloseTimeout)
+		defer cancel()
+		tap.Close(ctx)
+		return e.close()
+	}, nil
+}
+
+// tapCloseTimeout leaves the caller time to remove the project if the agent hangs.
+const tapCloseTimeout = 10 * time.Second
+
+// startTap puts the agent into the network namespace of the engine, which has the bridges. There it outlasts each restart of a service.
+func (c *Containers) startTap(ctx context.Context, project string, l containers.Listener) (*tapwire.Tap, error) {
+	bridges, err := c.engine.bridges(ctx, project)
+	if err != nil {
+		return nil, err
+	}
+
+	// An engine with userns-remap refuses the network of the host to a container with a user namespace.
+	id, err := c.startAgent(ctx, c.objectName("tap"), c.labels("agent", ""), []string{"wait"}, &container.HostConfig{NetworkMode: "host",
+		UsernsMode: "host", CapDrop: []string{"ALL"}, CapAdd: []string{"NET_ADMIN", "NET_RAW"}, ReadonlyRootfs: true})
+	if err != nil {
+		return nil, fmt.Errorf("the engine has not started an agent in the network of its host: %w", err)
+	}
+	_, attached, err := c.engine.openStream(ctx, "0:0", id, slices.Concat([]string{c.agentPath, "tap"}, bridges))
+	if err != nil {
+		return nil, fmt.Errorf("the engine has not started the command tap of the agent: %w", err)
+	}
+	return tapwire.Start(ctx, attached, l)
+}
+
+// bridges returns the names of the devices of the networks that compose has created for a project. The engine names a bridge after the id
+// of its network, unless an option names it (parseNetworkOptions in the bridge driver of Moby).
+func (e *engine) bridges(ctx context.Context, project string) (names []string, err error) {
+	list, err := e.api.NetworkList(ctx, client.NetworkListOptions{Filters: client.Filters{}.Add("label", composeProject+"="+project)})
+	if err != nil {
+		return nil, fmt.Errorf("the engine has not listed the networks: %w", err)
+	}
+
+	for _, n := range list.Items {
+		if n.Driver != "bridge" {
+			return nil, fmt.Errorf("the network %s has the driver %s, but the lab can only watch a bridge", n.Name, n.Driver)
+		}
+		names = append(names, cmp.Or(n.Options["com.docker.network.bridge.name"], fmt.Sprintf("br-%.12s", n.ID)))
+	}
+	if len(names) == 0 {
+		return nil, errors.New("the project has no network of its own")
+	}
+	slices.Sort(names)
+	return names, nil
+}
