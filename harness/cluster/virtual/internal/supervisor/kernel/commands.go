@@ -34,13 +34,18 @@ func (k *kernel) start(number int, spec protocol.Command) {
 		c.exit(exitCodeOf(err))
 		return
 	}
-	k.commands[number], c.stdin, c.outputs = c, started.Stdin, [2]int{started.Stdout, started.Stderr}
+
+	k.commands[number] = c
+	c.stdin = started.Stdin
+	c.outputs = [2]int{started.Stdout, started.Stderr}
 	for i, fd := range c.outputs {
 		k.mirrors.Watch(fd, unix.EPOLLIN, func() { c.print(i) })
 	}
+
 	t := k.adopt(started.Thread, nil)
 	t.user = user{ids: [2]identity{{spec.UID, spec.UID, spec.UID}, {spec.GID, spec.GID, spec.GID}}, groups: spec.Groups}
-	t.p.command, c.process = c, t.p
+	t.p.command = c
+	c.process = t.p
 	t.prepareProgram()
 }
 
@@ -53,6 +58,7 @@ func (c *command) print(i int) {
 			return
 		}
 		tracee.Check("read the output of a program", err)
+
 		if n == 0 {
 			c.k.mirrors.Forget(c.outputs[i])
 			tracee.Close(c.outputs[i])
@@ -65,21 +71,28 @@ func (c *command) print(i int) {
 
 // feed takes bytes for the standard input, or its end. The command may have exited.
 func (c *command) feed(data []byte) {
-	if c != nil && c.stdin >= 0 {
-		c.unwritten, c.inputEnded = append(c.unwritten, data...), c.inputEnded || len(data) == 0
-		c.flush()
+	if c == nil || c.stdin < 0 {
+		return
 	}
+
+	c.unwritten = append(c.unwritten, data...)
+	c.inputEnded = c.inputEnded || len(data) == 0
+	c.flush()
 }
 
 func (c *command) flush() {
 	if c.stdin < 0 {
 		return
 	}
+
 	n, err := unix.Write(c.stdin, c.unwritten)
 	c.unwritten = c.unwritten[max(n, 0):]
-	if err != nil && err != unix.EAGAIN || c.exited { // nobody reads any more
-		c.unwritten, c.inputEnded = nil, true
+	readerGone := err != nil && err != unix.EAGAIN
+	if readerGone || c.exited {
+		c.unwritten = nil
+		c.inputEnded = true
 	}
+
 	stalled := len(c.unwritten) > 0
 	if stalled && !c.stalled {
 		c.k.mirrors.Watch(c.stdin, unix.EPOLLOUT, c.flush)
@@ -87,6 +100,7 @@ func (c *command) flush() {
 		c.k.mirrors.Forget(c.stdin)
 	}
 	c.stalled = stalled
+
 	if c.inputEnded && !stalled {
 		tracee.Close(c.stdin)
 		c.stdin = -1
@@ -100,6 +114,7 @@ func (c *command) exit(code int) {
 	if c.number == protocol.Main {
 		panic(ended(code))
 	}
+
 	c.exited = true
 	c.flush()
 	delete(c.k.commands, c.number)
@@ -111,6 +126,7 @@ func (k *kernel) signalCommand(number int, signal unix.Signal) {
 	if c == nil {
 		return
 	}
+
 	target := c.process.pid
 	if signal == unix.SIGKILL && number == protocol.Main {
 		c.exit(killed)
@@ -118,6 +134,7 @@ func (k *kernel) signalCommand(number int, signal unix.Signal) {
 		target = -target
 	}
 	tracee.Check("send a signal", unix.Kill(target, signal))
+
 	k.killing = signal == unix.SIGKILL
 	k.noticeSignals()
 	k.killing = false

@@ -36,9 +36,11 @@ func entriesIn(list []byte) (all []entry) {
 		if e.name == "." || e.name == ".." {
 			e.place = int64(len(e.name))
 		}
+
 		binary.NativeEndian.PutUint64(e.raw, uint64(e.place))
 		clear(e.raw[nameAt+len(e.name):])
-		all, list = append(all, e), list[size:]
+		all = append(all, e)
+		list = list[size:]
 	}
 	return all
 }
@@ -51,17 +53,23 @@ func (k *kernel) entriesFrom(fd int, place int64) (all []entry, err error) {
 		n, err = unix.Getdents(fd, list)
 		all = append(all, entriesIn(slices.Clone(list[:max(n, 0)]))...)
 	}
+
 	all = slices.DeleteFunc(all, func(e entry) bool { return e.place < place })
 	slices.SortFunc(all, func(a, b entry) int { return cmp.Or(cmp.Compare(a.place, b.place), cmp.Compare(a.name, b.name)) })
 	return all, err
 }
 
 func getdents(t *thread, a args) outcome {
-	f := t.file(a[0])
+	fd := a[0].FD()
+	listAt := a[1].Pointer()
+	room := a[2].Uint()
+
+	f := t.file(fd)
 	defer f.close()
 	if f.Dev == t.k.files.procDevice {
-		return t.listProc(&f, a)
+		return t.listProc(&f, listAt)
 	}
+
 	place, err := unix.Seek(f.fd, 0, unix.SEEK_CUR)
 	if err != nil || !f.is(unix.S_IFDIR) {
 		return pass // the kernel reports the error
@@ -69,13 +77,15 @@ func getdents(t *thread, a args) outcome {
 	if place == lastPlace {
 		return 0
 	}
+
 	all, err := t.k.entriesFrom(f.fd, place)
-	list, next := pack(all, int(uint32(a[2])))
+	list, next := pack(all, int(room))
 	_, moved := unix.Seek(f.fd, next, unix.SEEK_SET)
 	if len(list) == 0 && len(all) > 0 {
 		return failure(unix.EINVAL)
 	}
-	t.Write(a[1], list)
+
+	t.Write(listAt, list)
 	return resultOf(len(list), cmp.Or(err, moved))
 }
 
@@ -86,11 +96,13 @@ func pack(all []entry, room int) (list []byte, next int64) {
 		if len(list)+len(e.raw) > room {
 			return list[:whole], e.place
 		}
+
 		next = lastPlace
 		if i+1 < len(all) {
 			next = all[i+1].place
 		}
 		binary.NativeEndian.PutUint64(e.raw[nextAt:], uint64(next))
+
 		list = append(list, e.raw...)
 		if next != e.place {
 			whole = len(list)

@@ -3,7 +3,14 @@
 // Package kernel is the scheduler of a supervisor, and its answers to system calls.
 //
 // The real kernel does most of the work. It repeats if only one thread runs, and if no call ever waits in it. So a call that would wait is
-// held at its entry until it can finish at once. Time, random bytes, futexes and the network are emulated. calls.go lists each call.
+// held at its entry until it can finish at once. Time, random bytes, futexes and the network are emulated.
+//
+// A call goes this way. The filter of seccomp stops the thread (filter.go). The scheduler charges the time of the call, and may let
+// another thread run first (thread.go). It then asks the handler that the table names (table.go). A handler begins by naming its
+// arguments, and returns an outcome: a result, pass if the real kernel can execute the call now, or waits. After a wait the same handler
+// is asked again from its beginning, so it keeps in thread.call what it has already done.
+//
+// Code below a handler ends the call with a panic: an error number, such as EFAULT for a bad pointer, becomes the result.
 package kernel
 
 import (
@@ -32,6 +39,7 @@ import (
 
 // Times are in nanoseconds, by the clock of the lab.
 const (
+	nanosecond  = int64(time.Nanosecond)
 	microsecond = int64(time.Microsecond)
 	millisecond = int64(time.Millisecond)
 	second      = int64(time.Second)
@@ -97,6 +105,7 @@ func Run(page *wire.Page) (exit int) {
 		sockets: map[uint64]*inet.Socket{}, timerfds: map[uint64]*timerfd{}, sites: map[fileVersion][]instruction.Site{},
 		processor: instruction.Processor{}, named: map[string]bool{},
 	}
+
 	defer func() {
 		cause := recover()
 		if k.box != nil {
@@ -105,6 +114,7 @@ func Run(page *wire.Page) (exit int) {
 		}
 		exit = k.end(cause)
 	}()
+
 	k.boot()
 	for {
 		k.step()
@@ -120,6 +130,7 @@ func (k *kernel) end(cause any) (exit int) {
 	case tracee.Fault:
 		text = cause.Error()
 	}
+
 	if !k.page.Out.Fits(len(text)) {
 		k.page.Out = wire.Box{}
 	}
@@ -129,13 +140,20 @@ func (k *kernel) end(cause any) (exit int) {
 
 func (k *kernel) boot() {
 	tracee.Check("read the setup", json.Unmarshal(k.page.In.Pop().Data, &k.spec))
+	k.skew = k.page.Skew
+
 	var seed [32]byte
 	binary.LittleEndian.PutUint64(seed[:], uint64(k.page.Seed))
-	k.random, k.entropy, k.skew = rand.New(rand.NewPCG(uint64(k.page.Seed), 0)), rand.NewChaCha8(seed), k.page.Skew
-	k.bootID, k.ticker = k.randomID(), tracee.NewTicker()
+	k.random = rand.New(rand.NewPCG(uint64(k.page.Seed), 0))
+	k.entropy = rand.NewChaCha8(seed)
+	k.bootID = k.randomID()
+
+	k.ticker = tracee.NewTicker()
 	tracee.MuteStops()
 	k.box = sandbox.New(k.spec, uint32(k.page.Address), filter())
-	k.mirrors, k.network = mirror.NewSet(k.box.Door), inet.NewStack(k)
+	k.mirrors = mirror.NewSet(k.box.Door)
+	k.network = inet.NewStack(k)
+
 	for i, m := range k.spec.Mounts { // as the kernel names it, which matters for a target such as /var/run/x
 		k.spec.Mounts[i].Target = cmp.Or(k.canonical(m.Target), m.Target)
 	}
@@ -146,10 +164,12 @@ func (k *kernel) boot() {
 	}
 	k.openFiles()
 	k.writeLibrary()
-	if k.spec.Init || len(k.spec.Main.Args) == 0 {
+
+	hasMain := len(k.spec.Main.Args) > 0
+	if k.spec.Init || !hasMain {
 		k.box.Idle()
 	}
-	if len(k.spec.Main.Args) > 0 {
+	if hasMain {
 		k.start(protocol.Main, k.spec.Main)
 	}
 }
@@ -169,10 +189,13 @@ func (k *kernel) step() {
 		heap.Pop(&k.events).(*event).do()
 	}
 	k.wakeWatchers()
+
 	next, found := k.page.In.First()
 	if len(k.events) > 0 && (!found || k.events[0].at < next) {
-		next, found = k.events[0].at, true
+		next = k.events[0].at
+		found = true
 	}
+
 	switch {
 	case len(k.ready) > 0 && k.now <= k.page.Now+ahead:
 		k.choose().runSlice()
@@ -187,12 +210,14 @@ func (k *kernel) step() {
 
 func (k *kernel) choose() *thread {
 	i := -1
-	for ; i < 0 && len(k.urgent) > 0; k.urgent = k.urgent[1:] {
+	for i < 0 && len(k.urgent) > 0 {
 		i = slices.Index(k.ready, k.urgent[0])
+		k.urgent = k.urgent[1:]
 	}
 	if i < 0 {
 		i = k.random.IntN(len(k.ready))
 	}
+
 	k.current = k.ready[i]
 	k.ready = slices.Delete(k.ready, i, i+1)
 	return k.current
@@ -222,6 +247,7 @@ func (k *kernel) wakeWatchers() {
 		for _, t := range k.watchers {
 			k.polled = append(k.polled, t.watch...)
 		}
+
 		if pollNow(k.polled) == 0 {
 			return
 		}
@@ -230,6 +256,7 @@ func (k *kernel) wakeWatchers() {
 		}
 		k.mirrors.Dispatch()
 	}
+
 	rest := k.polled[1:]
 	for _, t := range slices.Clone(k.watchers) {
 		own := rest[:len(t.watch)]
@@ -258,7 +285,10 @@ type events []*event
 func (e events) Len() int { return len(e) }
 
 func (e events) Less(i, j int) bool {
-	return e[i].at < e[j].at || e[i].at == e[j].at && e[i].serial < e[j].serial
+	if e[i].at != e[j].at {
+		return e[i].at < e[j].at
+	}
+	return e[i].serial < e[j].serial
 }
 
 func (e events) Swap(i, j int) {
@@ -273,7 +303,8 @@ func (e *events) Push(x any) {
 
 func (e *events) Pop() any {
 	last := (*e)[len(*e)-1]
-	*e, last.index = (*e)[:len(*e)-1], -1
+	*e = (*e)[:len(*e)-1]
+	last.index = -1
 	return last
 }
 
@@ -295,6 +326,7 @@ func (k *kernel) setSkew(skew int64) {
 	if skew == k.skew {
 		return
 	}
+
 	for _, e := range k.events {
 		if e.onWall {
 			e.at -= skew - k.skew

@@ -46,8 +46,10 @@ func (k *kernel) name(m wire.Message, what string) {
 	if k.current != nil {
 		text += k.current.p.program
 	}
+
 	if !k.named[text] {
-		k.named[text], m.Data = true, []byte(text)
+		k.named[text] = true
+		m.Data = []byte(text)
 		k.Tell(m)
 	}
 }
@@ -60,8 +62,11 @@ func (k *kernel) await() {
 }
 
 func (k *kernel) endTurn(next int64) {
-	k.page.Next, k.page.Hash, k.page.ClockReads = next, k.hash, k.clock.WallReads
+	k.page.Next = next
+	k.page.Hash = k.hash
+	k.page.ClockReads = k.clock.WallReads
 	k.ring()
+
 	k.now = max(k.now, k.page.From)
 	k.setSkew(k.page.Skew)
 }
@@ -72,6 +77,7 @@ func (k *kernel) ring() {
 		panic(ended(killed))
 	}
 	k.passed = time.Now()
+
 	if at, found := k.page.In.First(); found && at == protocol.AtOnce {
 		if k.page.In.Pop().A == int64(unix.SIGQUIT) {
 			k.describe()

@@ -14,16 +14,13 @@ import (
 
 // This file is about Unix sockets, which are real.
 
-func severalOnUnix(t *thread, _ args, _ *file) outcome {
-	return t.refuse("several messages at once on a Unix socket", unix.ENOSYS)
-}
-
 // unixPath returns the path in a struct sockaddr_un, or an empty string. Abstract names belong to the network of the service.
 func (t *thread) unixPath(name part) string {
 	raw := tracee.GetAll[byte](t, name.address, int(min(uint32(name.size), unix.SizeofSockaddrUnix)))
 	if len(raw) < 2 || raw[0] != unix.AF_UNIX {
 		return ""
 	}
+
 	path, _, _ := bytes.Cut(raw[2:], []byte{0})
 	return string(path)
 }
@@ -39,17 +36,20 @@ func (t *thread) checkTarget(name part) {
 	if err != nil { // the kernel might find more, through the links of /proc
 		panic(resultOf(0, err))
 	}
+
 	// What lies in the layer or in a volume of its own was left by an earlier process, and the kernel refuses it.
-	if s.Mode&unix.S_IFMT == unix.S_IFSOCK && !t.k.files.bound[inodeOf(&s)] && !t.k.isOwn(t.resolve(currentDir, path, true)) {
+	isUnknownSocket := s.Mode&unix.S_IFMT == unix.S_IFSOCK && !t.k.files.bound[inodeOf(&s)]
+	if isUnknownSocket && !t.k.isOwn(t.resolve(currentDir, path, true)) {
 		panic(t.refuse("a Unix socket of another service or of the real machine", unix.ECONNREFUSED))
 	}
 }
 
-func bindUnix(t *thread, a args, _ *file) outcome {
-	path := t.unixPath(part{a[1], a[2]})
+func (t *thread) bindUnix(name part) outcome {
+	path := t.unixPath(name)
 	if path == "" {
 		return pass
 	}
+
 	result := t.real()
 	if s, err := t.statPath(currentDir, path); result == 0 && err == nil {
 		t.k.files.bound[inodeOf(&s)] = true
@@ -58,11 +58,12 @@ func bindUnix(t *thread, a args, _ *file) outcome {
 	return result
 }
 
-func connectUnix(t *thread, a args, f *file) outcome {
-	t.checkTarget(part{a[1], a[2]})
+func (t *thread) connectUnix(f *file, name part) outcome {
+	t.checkTarget(name)
 	if !f.blocks(0) {
 		return pass
 	}
+
 	result := f.withoutWaiting(func() outcome { return t.real() })
 	if result == failure(unix.EAGAIN) { // the backlog is full
 		return t.tryLater()
@@ -70,7 +71,7 @@ func connectUnix(t *thread, a args, f *file) outcome {
 	return result
 }
 
-func acceptUnix(t *thread, _ args, f *file) outcome {
+func (t *thread) acceptUnix(f *file) outcome {
 	listens, _ := unix.GetsockoptInt(f.fd, unix.SOL_SOCKET, unix.SO_ACCEPTCONN) // the kernel reports the error to the program
 	if listens == 0 || f.has(unix.POLLIN) {
 		return pass
@@ -78,20 +79,21 @@ func acceptUnix(t *thread, _ args, f *file) outcome {
 	return t.await(f, unix.POLLIN, 0)
 }
 
-// getsockoptUnix shows the pretended user of the peer.
-func getsockoptUnix(t *thread, a args, _ *file) outcome {
-	if int32(a[1]) != unix.SOL_SOCKET || int32(a[2]) != unix.SO_PEERCRED {
-		return pass
-	}
+// peerCredentials is SO_PEERCRED, with the pretended user of the peer.
+func (t *thread) peerCredentials(value sizedResult) outcome {
 	result := t.real()
-	if result != 0 || tracee.Get[uint32](t, a[4]) < unix.SizeofUcred {
+	if result != 0 || tracee.Get[uint32](t, value.sizeAt) < unix.SizeofUcred {
 		return result
 	}
-	peer, owner := tracee.Get[unix.Ucred](t, a[3]), t
+
+	peer := tracee.Get[unix.Ucred](t, value.address)
+	owner := t
 	if i := slices.IndexFunc(t.k.processes, func(p *process) bool { return p.id == int(peer.Pid) }); i >= 0 {
 		owner = t.k.processes[i].threads[0]
 	}
-	peer.Uid, peer.Gid = owner.ids[ofUser].effective, owner.ids[ofGroup].effective
-	tracee.Put(t, a[3], peer)
+
+	peer.Uid = owner.ids[ofUser].effective
+	peer.Gid = owner.ids[ofGroup].effective
+	tracee.Put(t, value.address, peer)
 	return 0
 }

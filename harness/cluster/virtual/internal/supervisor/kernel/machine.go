@@ -28,36 +28,48 @@ const ofUser, ofGroup = 0, 1
 const unchanged = 1<<32 - 1
 
 // setIDs takes the arguments of setresuid(2). Groups may always change, because setpriv changes them last, with a capability.
-func (t *thread) setIDs(of int, wanted ...uint64) outcome {
+func (t *thread) setIDs(of int, wanted identity) outcome {
 	old := t.ids[of]
-	ids := []uint32{old.real, old.effective, old.saved}
-	for i, id := range wanted {
-		switch {
-		case uint32(id) == unchanged:
-		case of == ofUser && old.effective != 0 && !slices.Contains([]uint32{old.real, old.effective, old.saved}, uint32(id)):
+	mayTakeAny := of == ofGroup || old.effective == 0
+
+	for _, id := range [...]uint32{wanted.real, wanted.effective, wanted.saved} {
+		hasIt := id == old.real || id == old.effective || id == old.saved
+		if id != unchanged && !hasIt && !mayTakeAny {
 			return failure(unix.EPERM)
-		default:
-			ids[i] = uint32(id)
 		}
 	}
-	t.ids[of] = identity{ids[0], ids[1], ids[2]}
+
+	choose := func(wanted, old uint32) uint32 {
+		if wanted == unchanged {
+			return old
+		}
+		return wanted
+	}
+	t.ids[of] = identity{choose(wanted.real, old.real), choose(wanted.effective, old.effective), choose(wanted.saved, old.saved)}
 	return 0
 }
 
 func setID(of int) handler {
 	return func(t *thread, a args) outcome {
+		id := a[0].Uint()
+
 		if of == ofUser && t.ids[ofUser].effective != 0 {
-			return t.setIDs(of, unchanged, a[0])
+			return t.setIDs(of, identity{unchanged, id, unchanged})
 		}
-		return t.setIDs(of, a[0], a[0], a[0])
+		return t.setIDs(of, identity{id, id, id})
 	}
 }
 
 func setTwoIDs(of int) handler {
 	return func(t *thread, a args) outcome {
-		before := t.ids[of].real
-		result := t.setIDs(of, a[0], a[1])
-		if result == 0 && (uint32(a[0]) != unchanged || t.ids[of].effective != before) { // setreuid(2)
+		realID := a[0].Uint()
+		effectiveID := a[1].Uint()
+
+		oldRealID := t.ids[of].real
+		result := t.setIDs(of, identity{realID, effectiveID, unchanged})
+
+		savedFollows := realID != unchanged || t.ids[of].effective != oldRealID // setreuid(2)
+		if result == 0 && savedFollows {
 			t.ids[of].saved = t.ids[of].effective
 		}
 		return result
@@ -65,7 +77,11 @@ func setTwoIDs(of int) handler {
 }
 
 func setThreeIDs(of int) handler {
-	return func(t *thread, a args) outcome { return t.setIDs(of, a[0], a[1], a[2]) }
+	return func(t *thread, a args) outcome {
+		wanted := identity{real: a[0].Uint(), effective: a[1].Uint(), saved: a[2].Uint()}
+
+		return t.setIDs(of, wanted)
+	}
 }
 
 func realID(of int) handler {
@@ -78,114 +94,186 @@ func effectiveID(of int) handler {
 
 func threeIDs(of int) handler {
 	return func(t *thread, a args) outcome {
-		for i, id := range []uint32{t.ids[of].real, t.ids[of].effective, t.ids[of].saved} {
-			tracee.Put(t, a[i], id)
-		}
+		realAt := a[0].Pointer()
+		effectiveAt := a[1].Pointer()
+		savedAt := a[2].Pointer()
+
+		tracee.Put(t, realAt, t.ids[of].real)
+		tracee.Put(t, effectiveAt, t.ids[of].effective)
+		tracee.Put(t, savedAt, t.ids[of].saved)
 		return 0
 	}
 }
 
 func setgroups(t *thread, a args) outcome {
+	count := a[0].Uint()
+	groupsAt := a[1].Pointer()
+
 	const groupsMax = 65536
-	if uint32(a[0]) > groupsMax {
+	if count > groupsMax {
 		return failure(unix.EINVAL)
 	}
-	t.groups = slices.Sorted(slices.Values(tracee.GetAll[uint32](t, a[1], int(uint32(a[0])))))
+
+	groups := tracee.GetAll[uint32](t, groupsAt, int(count))
+	t.groups = slices.Sorted(slices.Values(groups))
 	return 0
 }
 
 func getgroups(t *thread, a args) outcome {
-	if room := int(int32(a[0])); room != 0 && room < len(t.groups) {
+	room := int(a[0].Int())
+	groupsAt := a[1].Pointer()
+
+	switch {
+	case room == 0: // the program only asks for the count
+	case room < len(t.groups):
 		return failure(unix.EINVAL)
-	} else if room != 0 {
-		tracee.Put(t, a[1], t.groups...)
+	default:
+		tracee.Put(t, groupsAt, t.groups...)
 	}
 	return outcome(len(t.groups))
 }
 
+func getrandom(t *thread, a args) outcome {
+	buffer := part{a[0].Pointer(), a[1].Ulong()}
+
+	return t.fillRandom(message{parts: []part{buffer}})
+}
+
 func getaffinity(t *thread, a args) outcome {
-	if uint32(a[1]) == 0 || a[1]%8 != 0 {
+	size := a[1].Uint()
+	maskAt := a[2].Pointer()
+
+	const maskSize = 8
+	if size == 0 || size%maskSize != 0 {
 		return failure(unix.EINVAL)
 	}
-	tracee.Put[uint64](t, a[2], 1<<sandbox.Cores-1)
-	return 8
+	tracee.Put[uint64](t, maskAt, 1<<sandbox.Cores-1)
+	return maskSize
 }
 
 func getcpu(t *thread, a args) outcome {
-	tracee.Offer[int32](t, a[0], 0)
-	tracee.Offer[int32](t, a[1], 0)
+	coreAt := a[0].Pointer()
+	nodeAt := a[1].Pointer()
+
+	tracee.Offer[int32](t, coreAt, 0)
+	tracee.Offer[int32](t, nodeAt, 0)
 	return 0
 }
 
 func sysinfo(t *thread, a args) outcome {
+	infoAt := a[0].Pointer()
+
 	uptime := (t.k.now - t.k.spec.Boot) / second
-	tracee.Put(t, a[0], unix.Sysinfo_t{Uptime: uptime, Totalram: procfs.Memory, Freeram: procfs.FreeMemory, Procs: 1, Unit: 1})
+	tracee.Put(t, infoAt, unix.Sysinfo_t{Uptime: uptime, Totalram: procfs.Memory, Freeram: procfs.FreeMemory, Procs: 1, Unit: 1})
 	return 0
 }
 
 func getrusage(t *thread, a args) outcome {
+	who := a[0].Int()
+	usageAt := a[1].Pointer()
+
 	var usage unix.Rusage
-	if int32(a[0]) != unix.RUSAGE_CHILDREN {
-		usage.Utime, usage.Maxrss = unix.NsecToTimeval(t.p.used), 10000
+	if who != unix.RUSAGE_CHILDREN {
+		usage.Utime = unix.NsecToTimeval(t.p.used)
+		usage.Maxrss = 10000
 	}
-	tracee.Put(t, a[1], usage)
+	tracee.Put(t, usageAt, usage)
 	return 0
 }
 
 func times(t *thread, a args) outcome {
+	timesAt := a[0].Pointer()
+
 	const clockTick = 10 * millisecond
-	tracee.Offer(t, a[0], unix.Tms{Utime: t.p.used / clockTick})
+	tracee.Offer(t, timesAt, unix.Tms{Utime: t.p.used / clockTick})
 	return outcome((t.k.now - t.k.spec.Boot) / clockTick)
 }
 
 // mincore says that all pages are in memory.
 func mincore(t *thread, a args) outcome {
+	size := a[1].Ulong()
+	vectorAt := a[2].Pointer()
+
 	result := t.real()
 	if result == 0 {
-		t.Write(a[2], slices.Repeat([]byte{1}, int(a[1]+4095)/4096))
+		const pageSize = 4096
+		pages := int(size+pageSize-1) / pageSize
+		t.Write(vectorAt, slices.Repeat([]byte{1}, pages))
 	}
 	return result
 }
 
-// adjtimex only reads the clock.
 func adjtimex(t *thread, a args) outcome {
-	place := a[0]
-	if t.number == unix.SYS_CLOCK_ADJTIME {
-		place = a[1]
-	}
-	if tracee.Get[uint32](t, place) != 0 {
+	timexAt := a[0].Pointer()
+
+	return t.adjustClock(timexAt)
+}
+
+func clockAdjtime(t *thread, a args) outcome {
+	timexAt := a[1].Pointer()
+
+	return t.adjustClock(timexAt)
+}
+
+// adjustClock only reads the clock, as in a container, which lacks CAP_SYS_TIME.
+func (t *thread) adjustClock(timexAt pointer) outcome {
+	modes := tracee.Get[uint32](t, timexAt)
+	if modes != 0 {
 		return failure(unix.EPERM)
 	}
-	tracee.Put(t, place, unix.Timex{Time: unix.NsecToTimeval(t.reading(unix.CLOCK_REALTIME)), Precision: 1, Tick: 10000})
+
+	tracee.Put(t, timexAt, unix.Timex{Time: unix.NsecToTimeval(t.reading(unix.CLOCK_REALTIME)), Precision: 1, Tick: 10000})
 	return unix.TIME_OK
 }
 
-// prlimit stops only for the limits that the sandbox has lowered. Scripts raise them to those of Docker, and end if that fails.
 func prlimit(t *thread, a args) outcome {
+	pid := a[0].Int()
+	resource := a[1].Uint()
+	newAt := a[2].Pointer()
+	oldAt := a[3].Pointer()
+
+	return t.setLimit(pid, resource, newAt, oldAt)
+}
+
+func setrlimit(t *thread, a args) outcome {
+	resource := a[0].Uint()
+	newAt := a[1].Pointer()
+
+	return t.setLimit(0, resource, newAt, 0)
+}
+
+// setLimit gets only the limits that the sandbox has lowered. Scripts raise them to those of Docker, and end if that fails.
+func (t *thread) setLimit(pid int32, resource uint32, newAt, oldAt pointer) outcome {
 	const dockerFiles = 1 << 20 // the default of fs.nr_open
+
 	switch {
-	case a[2] == 0:
-	case uint32(a[1]) == unix.RLIMIT_CORE:
-		a[2] = 0
+	case newAt == 0:
+	case resource == unix.RLIMIT_CORE:
+		newAt = 0
 	default:
-		wanted := tracee.Get[unix.Rlimit](t, a[2])
+		wanted := tracee.Get[unix.Rlimit](t, newAt)
 		if wanted.Cur <= wanted.Max && wanted.Max <= dockerFiles {
-			a[2] = t.scratch()
-			tracee.Put(t, a[2], min(wanted.Cur, t.k.box.FilesMax), min(wanted.Max, t.k.box.FilesMax))
+			newAt = t.scratch()
+			tracee.Put(t, newAt, unix.Rlimit{Cur: min(wanted.Cur, t.k.box.FilesMax), Max: min(wanted.Max, t.k.box.FilesMax)})
 		}
 	}
-	return t.instead(unix.SYS_PRLIMIT64, a[:4]...)
+
+	return t.instead(unix.SYS_PRLIMIT64, argument(pid), argument(resource), argument(newAt), argument(oldAt))
 }
 
 func prctl(t *thread, a args) outcome {
+	option := a[0].Int()
+	value := a[1].Ulong()
+	filterAt := a[2].Pointer() // of PR_SET_SECCOMP
+
 	const getAuxiliaryVector = 0x41555856 // PR_GET_AUXV
-	switch option := int32(a[0]); option {
+	switch option {
 	case getAuxiliaryVector: // as before Linux 6.4; programs then read /proc
 		return failure(unix.EINVAL)
 	case unix.PR_SET_SECCOMP:
-		return t.setSeccomp(a[1], a[2])
+		return t.setSeccomp(value, filterAt)
 	case unix.PR_SET_PDEATHSIG:
-		t.p.doomed = t.p.doomed || unix.Signal(a[1]) == unix.SIGKILL
+		t.p.doomed = t.p.doomed || unix.Signal(value) == unix.SIGKILL
 		return pass
 	case unix.PR_SET_NAME, unix.PR_GET_NAME, unix.PR_GET_PDEATHSIG, unix.PR_SET_DUMPABLE, unix.PR_GET_DUMPABLE,
 		unix.PR_SET_KEEPCAPS, unix.PR_GET_KEEPCAPS, unix.PR_CAPBSET_READ, unix.PR_CAPBSET_DROP, unix.PR_CAP_AMBIENT, unix.PR_GET_SECUREBITS,
@@ -200,7 +288,7 @@ func prctl(t *thread, a args) outcome {
 
 // setSeccomp installs no filter, because that would also judge the calls that the supervisor makes in the name of the program. Elasticsearch
 // starts only if a null pointer gets EFAULT, and its filter is then accepted (linuxImpl in its SystemCallFilter.java).
-func (t *thread) setSeccomp(mode, program uint64) outcome {
+func (t *thread) setSeccomp(mode uint64, program pointer) outcome {
 	if mode != unix.SECCOMP_MODE_FILTER { // also in Docker, whose filter excludes the strict mode (seccomp_may_assign_mode in kernel/seccomp.c)
 		return failure(unix.EINVAL)
 	}
@@ -216,7 +304,9 @@ func (t *thread) setSeccomp(mode, program uint64) outcome {
 
 // personality may only ask, because the addresses must not become random again.
 func personality(t *thread, a args) outcome {
-	if uint32(a[0]) != unchanged {
+	persona := a[0].Uint()
+
+	if persona != unchanged {
 		t.k.Ignore("another personality")
 	}
 	return 0

@@ -25,14 +25,15 @@ func (t *thread) isFreeLookup(status unix.WaitStatus) bool {
 		return false
 	}
 	t.Load()
-	number, a := t.Regs.Orig_rax, t.Args()
+	number := t.Regs.Orig_rax
+	a := t.Args()
 
 	var onlyReads bool
 	switch number {
 	case unix.SYS_OPEN:
-		onlyReads = a[1]&changingFlags == 0
+		onlyReads = argsOfOpen(a).flags&changingFlags == 0
 	case unix.SYS_OPENAT:
-		onlyReads = a[2]&changingFlags == 0
+		onlyReads = argsOfOpenat(a).flags&changingFlags == 0
 	case unix.SYS_ACCESS, unix.SYS_FACCESSAT, unix.SYS_FACCESSAT2:
 		onlyReads = true
 	}
@@ -41,10 +42,12 @@ func (t *thread) isFreeLookup(status unix.WaitStatus) bool {
 
 // missingFile returns the procfs.Name of the file that a call looks for, if only the real /proc has it.
 func (t *thread) missingFile(number uint64, a args) (name string) {
+	var sought location
 	switch number {
 	case unix.SYS_OPEN, unix.SYS_ACCESS, unix.SYS_STAT, unix.SYS_LSTAT:
-		a[0], a[1] = currentDir, a[0]
+		sought = location{currentDir, a[0].Pointer()}
 	case unix.SYS_OPENAT, unix.SYS_FACCESSAT, unix.SYS_FACCESSAT2, unix.SYS_NEWFSTATAT:
+		sought = location{a[0].FD(), a[1].Pointer()}
 	default:
 		return ""
 	}
@@ -56,11 +59,11 @@ func (t *thread) missingFile(number uint64, a args) (name string) {
 		}
 	}()
 
-	given := t.Text(a[1])
+	given := t.Text(sought.path)
 	if given == "" { // the call is about a descriptor
 		return ""
 	}
-	below, inProc := strings.CutPrefix(path.Clean(t.absolute(a[0], given)), "/proc/")
+	below, inProc := strings.CutPrefix(path.Clean(t.absolute(sought.dir, given)), "/proc/")
 	if !inProc {
 		return ""
 	}
@@ -91,15 +94,15 @@ func (t *thread) refuseFile(name string) outcome {
 }
 
 // listProc is getdents in a directory of /proc, whose order repeats.
-func (t *thread) listProc(dir *file, a args) outcome {
+func (t *thread) listProc(dir *file, listAt pointer) outcome {
 	for {
-		result := t.real(a[:3]...)
+		result := t.real()
 		if result <= 0 {
 			return result
 		}
 
 		var list []byte
-		for _, e := range entriesIn(tracee.GetAll[byte](t, a[1], int(result))) {
+		for _, e := range entriesIn(tracee.GetAll[byte](t, listAt, int(result))) {
 			missing := e.raw[typeAt] == unix.DT_REG && procfs.IsMissing(procfs.Name(pathOf(dir.fd)+"/"+e.name))
 			if !missing {
 				list = append(list, e.raw...)
@@ -107,14 +110,15 @@ func (t *thread) listProc(dir *file, a args) outcome {
 		}
 
 		if len(list) > 0 { // an empty list would mean the end
-			t.Write(a[1], append(list, make([]byte, int(result)-len(list))...))
+			t.Write(listAt, append(list, make([]byte, int(result)-len(list))...))
 			return outcome(len(list))
 		}
 	}
 }
 
 func (t *thread) readProc(f *file, m message) outcome {
-	k, name := t.k, procfs.Name(pathOf(f.fd))
+	k := t.k
+	name := procfs.Name(pathOf(f.fd))
 	switch {
 	case procfs.IsSteady(name):
 		return pass

@@ -23,7 +23,7 @@ type process struct {
 	status  unix.WaitStatus
 	used    int64 // CPU time that programs see
 
-	signalfds map[int]tracee.Signals // by descriptor, which may have been closed since
+	signalfds map[descriptor]tracee.Signals // they may have been closed since
 	alarm     *timer
 	timers    map[int32]*signalTimer
 	timerIDs  int32
@@ -32,43 +32,79 @@ type process struct {
 
 // adopt makes a new thread ready. The parent is nil for a command.
 func (k *kernel) adopt(traced *tracee.Thread, parent *thread) *thread {
-	t, status := &thread{Thread: traced, k: k}, traced.Status()
-	t.id = int(status.Number("NSpid", 10))
+	status := traced.Status()
+	t := &thread{Thread: traced, k: k, id: int(status.Number("NSpid", 10))}
 	if parent != nil {
-		t.p, t.user = parent.p, parent.user
+		t.p = parent.p
+		t.user = parent.user
 	}
-	if int(status.Number("Tgid", 10)) == t.TID {
+
+	beginsProcess := int(status.Number("Tgid", 10)) == t.TID
+	if beginsProcess {
 		pidfd, err := unix.PidfdOpen(t.TID, 0)
 		tracee.Check("pidfd_open", err)
 		t.p = &process{pid: t.TID, id: t.id, pidfd: pidfd, timers: map[int32]*signalTimer{}}
 		if parent != nil {
-			t.p.program, t.p.signalfds, t.p.shared = parent.p.program, parent.p.signalfds, parent.p.shared
+			t.p.program = parent.p.program
+			t.p.signalfds = parent.p.signalfds
+			t.p.shared = parent.p.shared
 		}
 		k.processes = append(k.processes, t.p)
 	}
-	t.p.threads, k.threads[t.TID], k.ready = append(t.p.threads, t), t, append(k.ready, t)
+
+	t.p.threads = append(t.p.threads, t)
+	k.threads[t.TID] = t
+	k.ready = append(k.ready, t)
 	return t
 }
 
+// threadByID returns the thread that has this id in the service, or nil.
+func (k *kernel) threadByID(id int) *thread {
+	for _, p := range k.processes {
+		for _, t := range p.threads {
+			if t.id == id {
+				return t
+			}
+		}
+	}
+	return nil
+}
+
 func clone(t *thread, a args) outcome {
+	flags := a[0].Ulong()
+
 	const namespaces = unix.CLONE_NEWCGROUP | unix.CLONE_NEWIPC | unix.CLONE_NEWNET | unix.CLONE_NEWNS | unix.CLONE_NEWPID |
 		unix.CLONE_NEWUSER | unix.CLONE_NEWUTS
-	if a[0]&(namespaces|unix.CLONE_UNTRACED) != 0 {
+	if flags&(namespaces|unix.CLONE_UNTRACED) != 0 {
 		return t.refuse("a process in a new namespace, or without a tracer", unix.EPERM)
 	}
 	return pass
 }
 
+// idWordOfClone returns the word that the kernel will clear at the end of the child, or zero.
+func idWordOfClone(a args) pointer {
+	flags := a[0].Ulong()
+	childIDAt := a[3].Pointer()
+
+	if flags&unix.CLONE_CHILD_CLEARTID == 0 {
+		return 0
+	}
+	return childIDAt
+}
+
 func (t *thread) cloned(vfork bool) {
-	k, tid := t.k, t.Child()
+	k := t.k
+	tid := t.Child()
 	if !k.early[tid] {
 		tracee.WaitFor(tid)
 	}
 	delete(k.early, tid)
+
 	child := k.adopt(&tracee.Thread{TID: tid}, t)
-	if a := t.Args(); t.number == unix.SYS_CLONE && a[0]&unix.CLONE_CHILD_CLEARTID != 0 {
-		child.idWord = a[3]
+	if t.number == unix.SYS_CLONE {
+		child.idWord = idWordOfClone(t.Args())
 	}
+
 	if vfork {
 		child.p.vforked = t
 	} else {
@@ -95,16 +131,22 @@ func (t *thread) remove(status unix.WaitStatus) {
 	}
 	t.unwatch()
 	t.endCall()
-	t.dead, t.waiting = true, false
+
+	t.dead = true
+	t.waiting = false
 	delete(t.k.threads, t.TID)
-	t.k.ready, t.p.threads = without(t.k.ready, t), without(t.p.threads, t)
+	t.k.ready = without(t.k.ready, t)
+	t.p.threads = without(t.p.threads, t)
 }
 
 // becomeFirst follows an exec by another thread than the first, whose place it takes (ptrace(2), "execve(2) under ptrace").
 func (t *thread) becomeFirst() {
 	t.k.threads[t.p.pid].remove(0)
 	delete(t.k.threads, t.TID)
-	t.TID, t.id, t.k.threads[t.p.pid] = t.p.pid, t.p.id, t
+
+	t.TID = t.p.pid
+	t.id = t.p.id
+	t.k.threads[t.TID] = t
 }
 
 // exitThread holds the first thread of a process until it is the last, because the kernel would not report its end before.
@@ -115,6 +157,7 @@ func exitThread(t *thread, a args) outcome {
 	if t.TID != t.p.pid {
 		return pass
 	}
+
 	if t.idWord != 0 {
 		t.SetMask(tracee.All)
 		tracee.Put[uint32](t, t.idWord, 0)
@@ -125,14 +168,16 @@ func exitThread(t *thread, a args) outcome {
 }
 
 func exitProcess(t *thread, a args) outcome {
+	status := a[0].Int()
+
 	if t.p.id == 1 { // its end would wait for that of all others
-		t.p.command.exit(int(a[0] & 0xff))
+		t.p.command.exit(int(status & 0xff))
 	}
 	return pass
 }
 
 func setIDWord(t *thread, a args) outcome {
-	t.idWord = a[0]
+	t.idWord = a[0].Pointer()
 	return pass
 }
 
@@ -140,13 +185,16 @@ func setIDWord(t *thread, a args) outcome {
 func (t *thread) ended(status unix.WaitStatus) {
 	p := t.p
 	t.remove(status)
-	if t.number != unix.SYS_EXIT || status.Signaled() || len(p.threads) == 0 {
+
+	endsProcess := t.number != unix.SYS_EXIT || status.Signaled() || len(p.threads) == 0
+	if endsProcess {
 		p.reap()
 		t.k.noticeSignals()
 		return
 	}
+
 	t.k.wakeJoiners()
-	if first := p.threads[0]; len(p.threads) == 1 && first.number == unix.SYS_EXIT {
+	if first := p.threads[0]; len(p.threads) == 1 && first.number == unix.SYS_EXIT { // see exitThread
 		first.wake()
 	}
 }
@@ -165,9 +213,13 @@ func (k *kernel) bury() (buried bool) {
 		if len(p.threads) > 0 && !p.threads[0].Killed() {
 			continue
 		}
-		if (len(p.threads) > 0 || p.status.Signal() == unix.SIGKILL) && !k.killing && !p.doomed {
+
+		wasKilled := len(p.threads) > 0 || p.status.Signal() == unix.SIGKILL
+		killExpected := k.killing || p.doomed
+		if wasKilled && !killExpected {
 			tracee.Fail("%s %s", p.program, protocol.KilledOutside)
 		}
+
 		buried = true
 		p.reap()
 		tracee.Close(p.pidfd)
@@ -175,6 +227,7 @@ func (k *kernel) bury() (buried bool) {
 		p.releaseParent()
 		p.alarm.stop()
 		p.deleteTimers()
+
 		if p.command != nil && p.status.Signaled() {
 			p.command.exit(128 + int(p.status.Signal()))
 		} else if p.command != nil {
@@ -192,34 +245,47 @@ func (p *process) releaseParent() {
 }
 
 func wait4(t *thread, a args) outcome {
-	result := t.real(a[0], a[1], a[2]|unix.WNOHANG, 0)
+	child := a[0].Int()
+	statusAt := a[1].Pointer()
+	options := a[2].Uint()
+	usageAt := a[3].Pointer()
+
+	result := t.real(argument(child), argument(statusAt), argument(options|unix.WNOHANG), 0)
 	if result > 0 {
-		tracee.Offer(t, a[3], unix.Rusage{})
+		tracee.Offer(t, usageAt, unix.Rusage{})
 	}
-	if result != 0 || a[2]&unix.WNOHANG != 0 {
+
+	if result != 0 || options&unix.WNOHANG != 0 {
 		return result
 	}
 	return t.untilChild()
 }
 
 func waitid(t *thread, a args) outcome {
-	place := a[2]
-	if place == 0 {
-		place = t.scratch()
+	kind := a[0].Int()
+	child := a[1].Int()
+	infoAt := a[2].Pointer()
+	options := a[3].Uint()
+	usageAt := a[4].Pointer()
+
+	if infoAt == 0 {
+		infoAt = t.scratch()
 	}
-	result := t.real(a[0], a[1], place, a[3]|unix.WNOHANG, 0)
+	result := t.real(argument(kind), argument(child), argument(infoAt), argument(options|unix.WNOHANG), 0)
 	if result != 0 {
 		return result
 	}
-	tracee.Offer(t, a[4], unix.Rusage{})
-	if tracee.Get[int32](t, place) != 0 || a[3]&unix.WNOHANG != 0 {
+	tracee.Offer(t, usageAt, unix.Rusage{})
+
+	foundChild := tracee.Get[int32](t, infoAt) != 0 // si_signo
+	if foundChild || options&unix.WNOHANG != 0 {
 		return 0
 	}
 	return t.untilChild()
 }
 
 // scratch returns the address of 128 bytes on the stack that the program does not use: those below the red zone of the System V ABI.
-func (t *thread) scratch() uint64 { return t.Regs.Rsp&^15 - 256 }
+func (t *thread) scratch() pointer { return pointer(t.Regs.Rsp&^15 - 256) }
 
 func (t *thread) untilChild() outcome {
 	if t.interrupted() {

@@ -26,6 +26,7 @@ func (k *kernel) writeLibrary() {
 	tracee.Check("make "+libraryPath, err)
 	defer tracee.Close(fd)
 	tracee.Check("make "+libraryPath, unix.Ftruncate(fd, vdso.Size))
+
 	memory, err := unix.Mmap(fd, 0, vdso.Size, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_SHARED)
 	tracee.Check("map "+libraryPath, err)
 	k.clock = vdso.Write(memory)
@@ -38,10 +39,14 @@ func (t *thread) executed() {
 		status = tracee.WaitFor(t.TID)
 	}
 	t.Load()
+
 	t.p.releaseParent()
 	t.p.deleteTimers()
 	t.k.wakeJoiners()
-	t.p.shared, t.idWord, t.number = nil, 0, 0
+	t.p.shared = nil
+	t.idWord = 0
+	t.number = 0
+
 	t.prepareProgram()
 }
 
@@ -55,20 +60,27 @@ func (t *thread) prepareProgram() {
 	if t.Regs.Cs != longMode {
 		tracee.Fail("%s is a program of 32 bits; use containers", t.p.program)
 	}
+
 	t.changeAuxiliaryVector()
-	entry, code := t.Regs.Rip, tracee.Get[[tracee.CallSize]byte](t, t.Regs.Rip)
-	t.Poke(entry, []byte{0x0f, 0x05}) // syscall
+
+	// An injected call needs an instruction syscall, which replaces the first one of the program for a moment.
+	entry := pointer(t.Regs.Rip)
+	code := tracee.Get[[tracee.CallSize]byte](t, entry)
+	t.Poke(entry, []byte{0x0f, 0x05})
 	t.Regs.Rip += tracee.CallSize
 	t.mapLibrary()
 	if t.p.command != nil { // children inherit it
 		t.inject(unix.SYS_PRCTL, unix.PR_SET_TSC, unix.PR_TSC_SIGSEGV)
 	}
 	t.Poke(entry, code[:])
-	t.Regs.Rip = entry
+	t.Regs.Rip = uint64(entry)
+
 	for _, m := range t.mappings() {
-		if !m.isCode || m.isShared || !strings.HasPrefix(m.path, "/") {
+		isCodeOfFile := m.isCode && !m.isShared && strings.HasPrefix(m.path, "/")
+		if !isCodeOfFile {
 			continue
 		}
+
 		fd, err := unix.Open(t.Proc("exe"), unix.O_RDONLY|unix.O_CLOEXEC, 0)
 		if err == nil && m.path != program { // the dynamic loader
 			tracee.Close(fd)
@@ -83,65 +95,89 @@ func (t *thread) prepareProgram() {
 // changeAuxiliaryVector walks the initial stack of the System V ABI: the count, the arguments, the variables, and then the vector.
 func (t *thread) changeAuxiliaryVector() {
 	const randomBytes, library, user, effectiveUser, group, effectiveGroup = 25, 33, 11, 12, 13, 14 // getauxval(3)
-	at := t.Regs.Rsp + 8*(tracee.Get[uint64](t, t.Regs.Rsp)+2)
-	for tracee.Get[uint64](t, at) != 0 {
-		at += 8
+	const word = 8
+
+	// A null pointer ends the arguments, and another one the variables.
+	stack := pointer(t.Regs.Rsp)
+	argumentCount := tracee.Get[uint64](t, stack)
+	at := stack + word*pointer(1+argumentCount+1)
+	for tracee.Get[pointer](t, at) != 0 {
+		at += word
 	}
-	for at += 8; ; at += 16 {
-		switch entry := tracee.Get[[2]uint64](t, at); entry[0] {
+
+	for at += word; ; at += 2 * word {
+		entry := tracee.Get[struct{ kind, value uint64 }](t, at)
+		valueAt := at + word
+
+		switch entry.kind {
 		case 0:
 			return
 		case randomBytes:
-			tracee.Put(t, entry[1], t.k.randomID())
+			tracee.Put(t, pointer(entry.value), t.k.randomID())
 		case library:
-			tracee.Put[uint64](t, at+8, vdso.Address)
+			tracee.Put[uint64](t, valueAt, vdso.Address)
 		case user, effectiveUser:
-			tracee.Put(t, at+8, uint64(t.ids[ofUser].effective))
+			tracee.Put(t, valueAt, uint64(t.ids[ofUser].effective))
 		case group, effectiveGroup:
-			tracee.Put(t, at+8, uint64(t.ids[ofGroup].effective))
+			tracee.Put(t, valueAt, uint64(t.ids[ofGroup].effective))
 		}
 	}
 }
 
 func (t *thread) mapLibrary() {
-	const anyAccess = unix.PROT_READ | unix.PROT_WRITE | unix.PROT_EXEC
-	name := t.Regs.Rsp - 16
-	t.Write(name, []byte(libraryPath+"\x00"))
-	fd := t.inject(unix.SYS_OPEN, name, unix.O_RDWR)
+	pathAt := pointer(t.Regs.Rsp - 16)
+	t.Write(pathAt, []byte(libraryPath+"\x00"))
+	fd := t.inject(unix.SYS_OPEN, argument(pathAt), unix.O_RDWR)
 	if fd < 0 {
 		tracee.Fail("%s cannot open the clock, %s: %w", t.p.program, libraryPath, unix.Errno(-fd))
 	}
-	at := t.inject(unix.SYS_MMAP, vdso.Address, vdso.Size, anyAccess, unix.MAP_SHARED|unix.MAP_FIXED_NOREPLACE, uint64(fd), 0)
+
+	const anyAccess = unix.PROT_READ | unix.PROT_WRITE | unix.PROT_EXEC
+	at := t.inject(unix.SYS_MMAP, vdso.Address, vdso.Size, anyAccess, unix.MAP_SHARED|unix.MAP_FIXED_NOREPLACE, argument(fd), 0)
 	if at < 0 {
 		tracee.Fail("%s cannot map the clock: %w", t.p.program, unix.Errno(-at))
 	}
-	t.inject(unix.SYS_CLOSE, uint64(fd))
+	t.inject(unix.SYS_CLOSE, argument(fd))
 }
 
 // mapping is a line of /proc/PID/maps.
 type mapping struct {
-	from, to, offset uint64
+	from, to         pointer
+	offset           uint64 // in the file
 	isCode, isShared bool
 	object           string // device and inode
 	inode            uint64
 	path             string
 }
 
+// offsetOf returns the place in the file that an address shows.
+func (m mapping) offsetOf(address pointer) uint64 { return m.offset + uint64(address-m.from) }
+
 func (t *thread) mappings() (all []mapping) {
 	text, err := tracee.ReadFile(t.Proc("maps"))
 	tracee.Check("read the mappings of a process", err)
+
 	number := func(hex string) uint64 {
 		n, err := strconv.ParseUint(hex, 16, 64)
 		tracee.Check("read the mappings of a process", err)
 		return n
 	}
+
+	const addresses, permissions, offset, device, inode, path = 0, 1, 2, 3, 4, 5 // the columns of proc_pid_maps(5)
 	for line := range strings.Lines(string(text)) {
-		words := append(strings.SplitN(line, " ", 6), "")
-		from, to, _ := strings.Cut(words[0], "-")
-		inode, _ := strconv.ParseUint(words[4], 10, 64) // zero without a file
+		words := append(strings.SplitN(line, " ", path+1), "")
+		from, to, _ := strings.Cut(words[addresses], "-")
+		inodeNumber, _ := strconv.ParseUint(words[inode], 10, 64) // zero without a file
+
 		all = append(all, mapping{
-			from: number(from), to: number(to), offset: number(words[2]), isCode: words[1][2] == 'x', isShared: words[1][3] == 's',
-			object: words[3] + " " + words[4], inode: inode, path: strings.TrimSpace(words[5]),
+			from:     pointer(number(from)),
+			to:       pointer(number(to)),
+			offset:   number(words[offset]),
+			isCode:   strings.Contains(words[permissions], "x"),
+			isShared: strings.Contains(words[permissions], "s"),
+			object:   words[device] + " " + words[inode],
+			inode:    inodeNumber,
+			path:     strings.TrimSpace(words[path]),
 		})
 	}
 	return all
@@ -161,27 +197,33 @@ func (t *thread) sharedMappings() []mapping {
 
 // mmap stops only for code and for shared memory.
 func mmap(t *thread, a args) outcome {
-	shared := a[3]&unix.MAP_SHARED != 0
+	size := a[1].Ulong()
+	flags := a[3].Uint()
+	fd := a[4].FD()
+	offset := a[5].Long()
+
+	shared := flags&unix.MAP_SHARED != 0
 	if shared {
 		t.p.shared = nil
 	}
-	if a[3]&unix.MAP_ANONYMOUS != 0 {
+	if flags&unix.MAP_ANONYMOUS != 0 {
 		return pass
 	}
-	f := t.file(a[4])
+
+	f := t.file(fd)
 	defer f.close()
-	if !f.is(unix.S_IFREG) {
+	switch {
+	case !f.is(unix.S_IFREG):
+		return pass
+	case shared && f.flags()&unix.O_ACCMODE == unix.O_RDWR:
+		return t.change(t.k.callOn(&f, protocol.FileCall{Kind: protocol.Map, Offset: offset, Size: int64(size)}))
+	case shared || len(t.k.sitesOf(f.fd)) == 0:
 		return pass
 	}
-	if shared && f.flags()&unix.O_ACCMODE == unix.O_RDWR {
-		return t.change(t.k.callOn(&f, protocol.FileCall{Kind: protocol.Map, Offset: int64(a[5]), Size: int64(a[1])}))
-	}
-	if shared || len(t.k.sitesOf(f.fd)) == 0 {
-		return pass
-	}
+
 	at := t.real()
 	if at > 0 {
-		t.patch(t.k.sitesOf(f.fd), mapping{from: uint64(at), to: uint64(at) + a[1], offset: a[5]})
+		t.patch(t.k.sitesOf(f.fd), mapping{from: pointer(at), to: pointer(at) + pointer(size), offset: uint64(offset)})
 	}
 	return at
 }
@@ -205,6 +247,7 @@ func (k *kernel) sitesOf(fd int) []instruction.Site {
 	if known {
 		return sites
 	}
+
 	content, err := unix.Mmap(fd, 0, int(s.Size), unix.PROT_READ, unix.MAP_PRIVATE)
 	if err != nil { // it is empty or not open for reading, so the program cannot map it either
 		return nil
@@ -216,48 +259,64 @@ func (k *kernel) sitesOf(fd int) []instruction.Site {
 
 func (t *thread) patch(sites []instruction.Site, m mapping) {
 	for _, s := range sites {
-		if s.Offset >= m.offset && s.Offset+uint64(s.Size) <= m.offset+m.to-m.from {
-			t.Poke(m.from+s.Offset-m.offset, s.Trap())
+		isMapped := s.Offset >= m.offset && s.Offset+uint64(s.Size) <= m.offsetOf(m.to)
+		if isMapped {
+			t.Poke(m.from+pointer(s.Offset-m.offset), s.Trap())
 		}
 	}
 }
 
 // emulate executes an instruction that has trapped for our sake, and counts the time stamps. It reports whether that explains the signal.
 func (t *thread) emulate(signal unix.Signal, stamps *int) bool {
-	if signal != unix.SIGSEGV && signal != unix.SIGTRAP || t.Info().Code != tracee.FromKernel {
+	mayBeTrap := signal == unix.SIGSEGV || signal == unix.SIGTRAP
+	if !mayBeTrap || t.Info().Code != tracee.FromKernel {
 		return false
 	}
+
 	t.Load()
-	k, r, at := t.k, &t.Regs, t.Regs.Rip
-	if signal == unix.SIGTRAP {
+	k := t.k
+	r := &t.Regs
+	at := r.Rip
+	if signal == unix.SIGTRAP { // the thread is behind the int3
 		at--
 	}
+
 	var code [3]byte
-	t.TryRead(at, code[:]) // zeros are none of ours
+	t.TryRead(pointer(at), code[:]) // zeros are none of ours
 	i, found := instruction.Trapped(code)
 	if !found {
 		return false
 	}
 	r.Rip = at + uint64(i.Size)
+
 	switch i.Kind {
 	case instruction.Identify:
-		v := k.processor.CPUID(uint32(r.Rax), uint32(r.Rcx))
-		r.Rax, r.Rbx, r.Rcx, r.Rdx = uint64(v[0]), uint64(v[1]), uint64(v[2]), uint64(v[3])
+		answer := k.processor.CPUID(uint32(r.Rax), uint32(r.Rcx))
+		for n, register := range [...]*uint64{&r.Rax, &r.Rbx, &r.Rcx, &r.Rdx} {
+			*register = uint64(answer[n])
+		}
+
 	case instruction.Random:
-		const arithmeticFlags, carry = 0x8d5, 1
-		target, value := t.Register(i.Register), k.entropy.Uint64()>>(64-8*i.Width)
+		target := t.Register(i.Register)
+		value := k.entropy.Uint64() >> (64 - 8*i.Width)
 		if i.Width == 2 { // only this size keeps the rest of a register
 			value |= *target &^ 0xffff
 		}
-		*target, r.Eflags = value, r.Eflags&^arithmeticFlags|carry
+		*target = value
+
+		const arithmeticFlags, carry = 0x8d5, 1
+		r.Eflags = r.Eflags&^arithmeticFlags | carry
+
 	default:
 		if i.Kind == instruction.TimeStampAndCore {
 			r.Rcx = 0
 		}
 		*stamps++
 		k.now += 100
+
 		cycles := uint64(2 * (k.now - k.spec.Boot)) // at 2 GHz
-		r.Rax, r.Rdx = uint64(uint32(cycles)), cycles>>32
+		r.Rax = uint64(uint32(cycles))
+		r.Rdx = cycles >> 32
 	}
 	return true
 }

@@ -28,37 +28,52 @@ const trapsMax = 20
 
 // run continues the thread until its next call, or with PTRACE_SYSCALL until the end of this one.
 func (t *thread) run(request int) stop {
-	k, dog := t.k, watchdog{t: t}
-	for stamps := 0; ; {
-		k.clock.Monotonic, k.clock.Wall, k.clock.Budget = k.now-k.spec.Boot, k.spec.Boot+k.skew, clockBudget
+	k := t.k
+	dog := watchdog{t: t}
+	stamps := 0
+
+	for {
+		k.clock.Monotonic = k.now - k.spec.Boot
+		k.clock.Wall = k.spec.Boot + k.skew
+		k.clock.Budget = clockBudget
+
 		status := t.proceed(request, &dog)
 		for t.isFreeLookup(status) {
 			status = t.proceed(request, &dog)
 		}
-		k.now += min(max(k.clock.Monotonic+k.spec.Boot-k.now, 0), millisecond) // a program can write to the page
+
+		advanced := k.clock.Monotonic + k.spec.Boot - k.now
+		k.now += min(max(advanced, 0), millisecond) // a program can write to the page
+
 		switch event := tracee.Event(status); {
 		case t.spins:
 			t.rounds++
 			t.nap()
 			return elsewhere
+
 		case !status.Stopped():
 			t.ended(status)
 			return elsewhere
+
 		case event == unix.PTRACE_EVENT_SECCOMP || event == unix.PTRACE_EVENT_STOP || status.StopSignal() == tracee.AtCall:
 			t.Load()
 			t.atEntry = event == unix.PTRACE_EVENT_SECCOMP
 			return atCall
+
 		case event == unix.PTRACE_EVENT_EXEC:
 			t.executed()
+
 		case event != 0:
 			t.cloned(event == unix.PTRACE_EVENT_VFORK)
 			return elsewhere
+
 		case t.emulate(status.StopSignal(), &stamps):
 			if stamps > trapsMax {
 				t.rounds++
 				t.nap()
 				return elsewhere
 			}
+
 		default:
 			t.deliver(status.StopSignal())
 			if t.p.stopped {
@@ -80,33 +95,43 @@ func (t *thread) proceed(request int, dog *watchdog) unix.WaitStatus {
 			}
 		}
 	}
+
 	// The end of the first thread of a process is reported only after that of all others, and so is an exec.
+	const anyThread = -1
 	whom := t.TID
-	if len(t.p.threads) > 1 && (t.Signal != 0 || mayEndProcess(t.number)) {
-		whom = -1
+	mayEndOthers := t.Signal != 0 || mayEndProcess(t.number)
+	if len(t.p.threads) > 1 && mayEndOthers {
+		whom = anyThread
 	}
+
 	t.k.setTicking(true)
 	t.Resume(request)
 	for {
 		id, status := tracee.Wait(whom)
 		switch event := tracee.Event(status); {
 		case id == 0:
-			whom = -1
+			whom = anyThread
 			dog.tick()
 			t.k.setTicking(true) // its sign of life may have stopped the ticks
+
 		case event == unix.PTRACE_EVENT_EXEC && id != t.TID:
 			t.becomeFirst()
 			return status
+
 		case id != t.TID:
 			t.k.noteOther(id, status)
+
 		case event != unix.PTRACE_EVENT_STOP:
 			return status
-		default:
+
+		default: // the watchdog has interrupted the thread
 			t.Load()
 			if t.waitsForPipe() {
 				return status
 			}
-			if request == unix.PTRACE_CONT && t.Regs.Orig_rax == tracee.NoCall {
+
+			computes := request == unix.PTRACE_CONT && t.Regs.Orig_rax == tracee.NoCall
+			if computes {
 				status = t.park()
 				if t.spins || status != 0 {
 					return status
@@ -138,7 +163,10 @@ var (
 )
 
 // LookOften makes the watchdog interrupt a thread thousands of times in a second, for a test.
-func LookOften() { tick, firstLook = 300*time.Microsecond, 0 }
+func LookOften() {
+	tick = 300 * time.Microsecond
+	firstLook = 0
+}
 
 // signOfLife is how long the lab hears nothing. It would take a supervisor on a busy machine for stuck.
 const signOfLife = 15 * time.Second
@@ -168,20 +196,26 @@ func (d *watchdog) tick() {
 	t := d.t
 	d.ticks++
 	if d.ticks == 1 { // most ticks hit a thread that has just begun
-		d.began, d.look = tracee.UserTime(t.p.pid), firstLook
+		d.began = tracee.UserTime(t.p.pid)
+		d.look = firstLook
 		return
 	}
+
 	if time.Since(t.k.passed) > signOfLife {
 		t.k.await()
 	}
+
 	used := tracee.UserTime(t.p.pid) - d.began
 	text, _ := tracee.ReadFile(t.Proc("syscall")) // "running", or nothing if the thread has ended
-	number, err := strconv.ParseUint(strings.SplitN(string(text), " ", 2)[0], 10, 64)
-	if err != nil || t.Status().Field("State") != "(sleeping)" {
-		d.asleep = 0
-	} else {
+	firstWord, _, _ := strings.Cut(string(text), " ")
+	number, err := strconv.ParseUint(firstWord, 10, 64)
+	sleepsInCall := err == nil && t.Status().Field("State") == "(sleeping)"
+	if sleepsInCall {
 		d.asleep += tick
+	} else {
+		d.asleep = 0
 	}
+
 	switch {
 	case used > Patience:
 		tracee.Fail("%s has computed for %v without a system call. If it waits in a loop that counts its rounds, no other thread can end "+
@@ -191,7 +225,7 @@ func (d *watchdog) tick() {
 	case used > d.look:
 		d.look *= 2
 		t.Interrupt()
-	case d.asleep == tick && (number == unix.SYS_OPEN || number == unix.SYS_OPENAT):
+	case d.asleep == tick && isOpen(number): // see waitsForPipe
 		t.Interrupt()
 	}
 }

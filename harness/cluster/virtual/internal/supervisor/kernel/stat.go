@@ -46,6 +46,7 @@ func (k *kernel) openFiles() {
 		started: wire.FileTime(k.wall()), numbers: map[inode]uint64{}, removed: map[inode]uint64{}, modified: map[inode]int64{},
 		bound: map[inode]bool{}, writers: map[inode]int{}, otherNames: map[uint64]string{},
 	}
+
 	var s unix.Stat_t
 	tracee.Check("find /proc", unix.Fstatat(k.box.Root, "proc", &s, 0))
 	k.files.procDevice = s.Dev
@@ -84,16 +85,21 @@ func (k *kernel) touch(s *unix.Stat_t) { k.files.modified[inodeOf(s)] = wire.Fil
 // does not tell. But the kernel sets the ctime with it (inode(7)), and its nanoseconds are not round, as ours and those of an image are.
 func (k *kernel) hasRealTime(s *unix.Stat_t) bool {
 	at := s.Mtim.Nano()
-	return at >= k.spec.Began && (s.Mtim == s.Ctim || at < s.Ctim.Nano() && at != wire.FileTime(at))
+	isOlderAndNotRound := at < s.Ctim.Nano() && at != wire.FileTime(at)
+	return at >= k.spec.Began && (s.Mtim == s.Ctim || isOlderAndNotRound)
 }
 
 // timeOf returns the time of the last change that programs see.
 func (k *kernel) timeOf(s *unix.Stat_t) unix.Timespec {
-	kind, isReal := s.Mode&unix.S_IFMT, k.hasRealTime(s)
-	switch modified, known := k.files.modified[inodeOf(s)]; {
+	kind := s.Mode & unix.S_IFMT
+	isSpecial := kind != unix.S_IFREG && kind != unix.S_IFDIR && kind != unix.S_IFLNK
+	isReal := k.hasRealTime(s)
+	modified, known := k.files.modified[inodeOf(s)]
+
+	switch {
 	case isReal && known && s.Nlink > 0:
 		return unix.NsecToTimespec(modified)
-	case isReal || s.Dev == k.files.procDevice || kind != unix.S_IFREG && kind != unix.S_IFDIR && kind != unix.S_IFLNK:
+	case isReal || isSpecial || s.Dev == k.files.procDevice:
 		return unix.NsecToTimespec(k.files.started)
 	}
 	return s.Mtim
@@ -108,6 +114,7 @@ func (k *kernel) keepTimes() {
 			_ = unix.UtimesNanoAt(unix.AT_FDCWD, source, []unix.Timespec{at, at}, unix.AT_SYMLINK_NOFOLLOW) // or it gets files.started
 		}
 	}
+
 	if k.spec.Layer != "" {
 		walk(protocol.Mount{Source: path.Join(k.spec.Layer, "upper"), Target: "/"}, keep)
 	}
@@ -118,88 +125,160 @@ func (k *kernel) keepTimes() {
 	}
 }
 
-func (t *thread) clean(s *unix.Stat_t) {
-	f := &t.k.files
-	kind := s.Mode & unix.S_IFMT
-	s.Mtim = t.k.timeOf(s)
-	s.Atim, s.Ctim, s.Uid, s.Gid = s.Mtim, s.Mtim, t.ids[ofUser].effective, t.ids[ofGroup].effective
-	s.Ino, s.Dev = f.number(s), f.numberIn(f.numbers, inode{device: s.Dev})
-	if kind == unix.S_IFDIR {
-		s.Size, s.Nlink = 4096, min(s.Nlink, 1) // as on btrfs; that of /proc counts the processes of the real machine
-	}
-	s.Blksize, s.Blocks = 4096, (s.Size+4095)/4096*8
+// blockSize is that of each file system, as programs see it.
+const blockSize = 4096
+
+// putStat gives a program the status of a file, without what differs from run to run.
+func (t *thread) putStat(statusAt pointer, s *unix.Stat_t) outcome {
+	t.clean(s)
+	tracee.Put(t, statusAt, *s)
+	return 0
 }
 
-// stat returns the handler of a call that has the place of its result in this argument.
-func stat(place int) handler {
-	return func(t *thread, a args) outcome {
-		var s unix.Stat_t
-		byDescriptor := t.number == unix.SYS_NEWFSTATAT && a[3] == unix.AT_EMPTY_PATH && int32(a[0]) >= 0 && a[1] != 0 && t.Text(a[1]) == ""
-		if byDescriptor || t.number == unix.SYS_FSTAT { // this saves a stop
-			f := t.file(a[0])
-			f.close()
-			if f.fd < 0 {
-				return failure(unix.EBADF)
-			}
-			s = f.Stat_t
-		} else {
-			result := t.real()
-			if result != 0 {
-				return result
-			}
-			s = tracee.Get[unix.Stat_t](t, a[place])
-		}
-		t.clean(&s)
-		tracee.Put(t, a[place], s)
-		return 0
+func (t *thread) clean(s *unix.Stat_t) {
+	s.Mtim = t.k.timeOf(s)
+	s.Atim = s.Mtim
+	s.Ctim = s.Mtim
+
+	s.Uid = t.ids[ofUser].effective
+	s.Gid = t.ids[ofGroup].effective
+
+	f := &t.k.files
+	s.Ino = f.number(s)
+	s.Dev = f.numberIn(f.numbers, inode{device: s.Dev})
+
+	if s.Mode&unix.S_IFMT == unix.S_IFDIR {
+		s.Size = blockSize
+		s.Nlink = min(s.Nlink, 1) // as on btrfs; that of /proc counts the processes of the real machine
 	}
+
+	const sectorSize = 512 // the unit of st_blocks
+	s.Blksize = blockSize
+	s.Blocks = (s.Size + blockSize - 1) / blockSize * (blockSize / sectorSize)
+}
+
+// stat is also lstat.
+func stat(t *thread, a args) outcome {
+	statusAt := a[1].Pointer()
+
+	return t.statByPath(statusAt)
+}
+
+func fstat(t *thread, a args) outcome {
+	fd := a[0].FD()
+	statusAt := a[1].Pointer()
+
+	return t.statByDescriptor(fd, statusAt)
+}
+
+func fstatat(t *thread, a args) outcome {
+	fd := a[0].FD()
+	pathAt := a[1].Pointer()
+	statusAt := a[2].Pointer()
+	flags := a[3].Uint()
+
+	mayMeanDescriptor := flags == unix.AT_EMPTY_PATH && fd >= 0 && pathAt != 0
+	if mayMeanDescriptor && t.Text(pathAt) == "" {
+		return t.statByDescriptor(fd, statusAt)
+	}
+	return t.statByPath(statusAt)
+}
+
+func (t *thread) statByPath(statusAt pointer) outcome {
+	result := t.real()
+	if result != 0 {
+		return result
+	}
+
+	s := tracee.Get[unix.Stat_t](t, statusAt)
+	return t.putStat(statusAt, &s)
+}
+
+// statByDescriptor saves the stop that the real call would cost.
+func (t *thread) statByDescriptor(fd descriptor, statusAt pointer) outcome {
+	f := t.file(fd)
+	f.close()
+	if f.fd < 0 {
+		return failure(unix.EBADF)
+	}
+	return t.putStat(statusAt, &f.Stat_t)
 }
 
 func statfs(t *thread, a args) outcome {
+	file := location{currentDir, a[0].Pointer()}
+	statusAt := a[1].Pointer()
+
+	return t.statFileSystem(statusAt, func() string { return t.locate(file, true) })
+}
+
+func fstatfs(t *thread, a args) outcome {
+	fd := a[0].FD()
+	statusAt := a[1].Pointer()
+
+	return t.statFileSystem(statusAt, func() string { return t.absolute(fd, "") })
+}
+
+// statFileSystem shows 100 GiB of which a tenth is in use. It looks for the path of the file only while the lab's disk is full.
+func (t *thread) statFileSystem(statusAt pointer, findPath func() string) outcome {
 	result := t.real()
-	if result == 0 {
-		const blocks = 100 << 30 / 4096
-		s := tracee.Get[unix.Statfs_t](t, a[1])
-		s.Fsid, s.Bsize, s.Frsize, s.Files, s.Ffree = unix.Fsid{}, 4096, 4096, blocks, blocks/10*9
-		s.Blocks, s.Bfree, s.Bavail = blocks, blocks/10*9, blocks/10*9
-		if t.k.page.Full && t.k.isRecorded(t.subjectOfStatfs(a)) {
-			s.Bfree, s.Bavail = 0, 0
-		}
-		tracee.Put(t, a[1], s)
+	if result != 0 {
+		return result
 	}
-	return result
+
+	const blocks = 100 << 30 / blockSize
+	const free = blocks / 10 * 9
+	s := tracee.Get[unix.Statfs_t](t, statusAt)
+	s.Fsid = unix.Fsid{}
+	s.Bsize, s.Frsize = blockSize, blockSize
+	s.Files, s.Ffree = blocks, free
+	s.Blocks, s.Bfree = blocks, free
+
+	if t.k.page.Full && t.k.isRecorded(findPath()) {
+		s.Bfree = 0
+	}
+	s.Bavail = s.Bfree
+
+	tracee.Put(t, statusAt, s)
+	return 0
 }
 
-func (t *thread) subjectOfStatfs(a args) string {
-	if t.number == unix.SYS_FSTATFS {
-		return t.absolute(a[0], "")
-	}
-	return t.resolve(currentDir, t.Text(a[0]), true)
+func readlink(t *thread, a args) outcome {
+	buffer := part{a[1].Pointer(), a[2].Ulong()}
+
+	return t.readLink(buffer)
 }
 
-// readlink returns the handler of a call that has the place of its result in this argument. It replaces the number in "pipe:[4026]".
-func readlink(place int) handler {
-	return func(t *thread, a args) outcome {
-		result := t.real()
-		if result <= 0 || result > 32 {
-			return result
-		}
-		text := string(tracee.GetAll[byte](t, a[place], int(result)))
-		kind, rest, _ := strings.Cut(text, ":[")
-		n, err := strconv.ParseUint(strings.TrimSuffix(rest, "]"), 10, 64)
-		if err != nil {
-			return result
-		}
-		var s unix.Stat_t
-		tracee.Check("find a socket", unix.Fstat(t.k.box.Door, &s))
-		if kind != "socket" {
-			s.Dev = t.k.files.pipeDevice
-		}
-		s.Ino = n
-		t.Write(a[place], make([]byte, len(text)))
-		text = fmt.Sprintf("%s:[%d]", kind, t.k.files.number(&s))
-		return outcome(t.scatter([]part{{a[place], a[place+1]}}, 0, []byte(text)))
+func readlinkat(t *thread, a args) outcome {
+	buffer := part{a[2].Pointer(), a[3].Ulong()}
+
+	return t.readLink(buffer)
+}
+
+// readLink replaces the number in a link such as "pipe:[4026]".
+func (t *thread) readLink(buffer part) outcome {
+	const numberedMax = 32 // a longer link is a path
+	result := t.real()
+	if result <= 0 || result > numberedMax {
+		return result
 	}
+
+	text := string(tracee.GetAll[byte](t, buffer.address, int(result)))
+	kind, rest, _ := strings.Cut(text, ":[")
+	realNumber, err := strconv.ParseUint(strings.TrimSuffix(rest, "]"), 10, 64)
+	if err != nil {
+		return result
+	}
+
+	var s unix.Stat_t
+	tracee.Check("find a socket", unix.Fstat(t.k.box.Door, &s))
+	if kind != "socket" {
+		s.Dev = t.k.files.pipeDevice
+	}
+	s.Ino = realNumber
+
+	t.Write(buffer.address, make([]byte, len(text)))
+	text = fmt.Sprintf("%s:[%d]", kind, t.k.files.number(&s))
+	return outcome(t.scatter([]part{buffer}, 0, []byte(text)))
 }
 
 func ownPath(fd int) string { return "/proc/self/fd/" + strconv.Itoa(fd) }

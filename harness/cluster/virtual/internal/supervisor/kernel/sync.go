@@ -22,7 +22,9 @@ func (t *thread) beginSync(c protocol.FileCall) outcome {
 	k := t.k
 	k.files.syncs++
 	id := k.files.syncs
-	if k.isRecorded(c.Path) || c.Kind == protocol.SyncAll && k.hasDisk {
+
+	includesDisk := c.Kind == protocol.SyncAll && k.hasDisk
+	if k.isRecorded(c.Path) || includesDisk {
 		begun, err := k.recorder.Sync(id, &c)
 		if !begun {
 			return failure(err)
@@ -31,6 +33,7 @@ func (t *thread) beginSync(c protocol.FileCall) outcome {
 		k.noteOutside(c)
 		k.after(int64(protocol.SyncTime(k.random)), func() { k.synced(id, 0) })
 	}
+
 	t.sync.id = id
 	return t.wait()
 }
@@ -39,9 +42,11 @@ func (t *thread) beginSync(c protocol.FileCall) outcome {
 // No program expects a file in /dev or /run after a boot (file-hierarchy(7)).
 func (k *kernel) noteOutside(c protocol.FileCall) {
 	volatile := strings.HasPrefix(c.Path, "/dev/") || strings.HasPrefix(c.Path, "/run/")
-	if !k.hasDisk || k.files.syncedOutside || c.Unlinked || volatile || k.mountOf(c.Path) != nil {
+	isNews := k.hasDisk && !k.files.syncedOutside
+	if !isNews || c.Unlinked || volatile || k.mountOf(c.Path) != nil {
 		return
 	}
+
 	s, _ := k.lstat(c.Path) // a file that is missing has nothing to keep
 	if s.Mode&unix.S_IFMT == unix.S_IFREG {
 		k.files.syncedOutside = true
@@ -60,18 +65,23 @@ func (k *kernel) synced(id int, err unix.Errno) {
 	for _, p := range k.processes {
 		for _, t := range p.threads {
 			if t.sync.id == id {
-				t.woken, t.sync.err = true, err
+				t.woken = true
+				t.sync.err = err
 				t.wake()
 			}
 		}
 	}
 }
 
+// fsync is also fdatasync and syncfs.
 func fsync(t *thread, a args) outcome {
+	fd := a[0].FD()
+
 	if t.sync.id != 0 {
 		return t.awaitSync()
 	}
-	f := t.file(a[0])
+
+	f := t.file(fd)
 	defer f.close()
 	switch {
 	case f.fd < 0:
@@ -92,31 +102,42 @@ func syncAll(t *thread, _ args) outcome {
 }
 
 func msync(t *thread, a args) outcome {
+	start := a[0].Pointer()
+	size := a[1].Ulong()
+	flags := a[2].Uint()
+
 	if t.sync.id != 0 {
 		return t.awaitSync()
 	}
-	result := t.real(a[0], a[1], a[2]&^unix.MS_SYNC) // only checks the arguments
-	if result != 0 || a[2]&unix.MS_SYNC == 0 {
+	result := t.real(argument(start), argument(size), argument(flags&^unix.MS_SYNC)) // only checks the arguments
+	if result != 0 || flags&unix.MS_SYNC == 0 {
 		return result
 	}
+
+	end := start + pointer(size)
 	var covered []mapping
 	for _, m := range t.mappings() {
-		if m.isShared && m.from < a[0]+a[1] && a[0] < m.to {
+		if m.isShared && m.from < end && start < m.to {
 			covered = append(covered, m)
 		}
 	}
 	if len(covered) == 0 {
 		return 0
 	}
-	first, last := covered[0], covered[len(covered)-1]
+
+	first := covered[0]
+	last := covered[len(covered)-1]
 	if first.object != last.object {
 		return syncAll(t, a)
 	}
+
 	f, err := t.k.openPath(t.k.presentName(first.path, first.inode))
 	if err != nil { // it has no name that a power cut could leave
 		return 0
 	}
 	defer f.close()
-	from, to := first.offset+max(a[0], first.from)-first.from, last.offset+min(a[0]+a[1], last.to)-last.from
+
+	from := first.offsetOf(max(start, first.from))
+	to := last.offsetOf(min(end, last.to))
 	return t.beginSync(t.k.callOn(&f, protocol.FileCall{Kind: protocol.Sync, Offset: int64(from), Size: int64(to - from)}))
 }

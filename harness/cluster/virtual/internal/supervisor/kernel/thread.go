@@ -18,7 +18,7 @@ type thread struct {
 	p  *process
 	id int // in the service
 	user
-	idWord uint64 // that the kernel clears at its end
+	idWord pointer // that the kernel clears at its end
 
 	dead, waiting bool
 	maySignal     bool  // a signal may be pending
@@ -46,7 +46,15 @@ type call struct {
 	pipe            pipeWait
 }
 
-type args = tracee.Args
+type (
+	args       = tracee.Args
+	argument   = tracee.Argument
+	pointer    = tracee.Pointer
+	descriptor = tracee.FD
+)
+
+// handler answers a call. It may panic with an error number, which then is the result.
+type handler func(*thread, args) outcome
 
 // outcome is the result of a call, a negative error number, or one of the constants.
 type outcome int64
@@ -69,25 +77,42 @@ const callCost, callCostMax = 2 * microsecond, 200 * microsecond
 // runSlice runs the thread until it must wait, or until the seed takes the core from it.
 func (t *thread) runSlice() {
 	k := t.k
-	for end := k.now + sliceMax; ; {
+	end := k.now + sliceMax
+
+	for {
 		if t.p.stopped {
 			t.waiting = true
 			return
 		}
-		if t.inCall && !t.answer() || t.run(unix.PTRACE_CONT) != atCall {
+		if t.inCall && !t.answer() {
 			return
 		}
-		t.inCall, t.number, t.args = true, t.Regs.Orig_rax, t.Args()
-		t.busy++
-		cost := min(callCost+t.busy, callCostMax)
-		k.now, t.p.used = k.now+cost, t.p.used+cost
-		// Almost any difference between two runs soon shows in one of these.
-		k.hash = machine.Mix(k.hash, uint64(t.id), uint64(k.now), t.number, t.Regs.Rip, t.Regs.Rsp)
+		if t.run(unix.PTRACE_CONT) != atCall {
+			return
+		}
+
+		t.beginCall()
 		if k.now > end || k.preempts() {
 			t.preempt()
 			return
 		}
 	}
+}
+
+// beginCall notes the call at which the thread has stopped, and lets its time pass.
+func (t *thread) beginCall() {
+	k := t.k
+	t.inCall = true
+	t.number = t.Regs.Orig_rax
+	t.args = t.Args()
+
+	t.busy++
+	cost := min(callCost+t.busy, callCostMax)
+	k.now += cost
+	t.p.used += cost
+
+	// Almost any difference between two runs soon shows in one of these.
+	k.hash = machine.Mix(k.hash, uint64(t.id), uint64(k.now), t.number, t.Regs.Rip, t.Regs.Rsp)
 }
 
 func (k *kernel) preempts() bool { return k.page.Preempt > 0 && k.random.Int64N(k.page.Preempt) == 0 }
@@ -99,6 +124,7 @@ func (t *thread) preempt() {
 		k.ready = append(k.ready, t)
 		return
 	}
+
 	lost := 1 + k.random.Int64N(k.page.Stall)
 	k.nextStall = k.now + 10*lost
 	t.rest(lost)
@@ -110,16 +136,21 @@ func (t *thread) answer() bool {
 	if result == waits || result == gone {
 		return false
 	}
+
 	if result == pass && !t.atEntry { // it makes the call anew
-		t.Regs.Rip, t.Regs.Rax, t.Regs.Orig_rax = t.Regs.Rip-tracee.CallSize, t.number, tracee.NoCall
+		t.Regs.Rip -= tracee.CallSize
+		t.Regs.Rax = t.number
+		t.Regs.Orig_rax = tracee.NoCall
 	} else if result != pass {
 		t.Regs.Rax = uint64(result)
 		if t.atEntry {
 			t.Regs.Orig_rax = tracee.NoCall
 		}
 	}
+
 	yields := t.yields
 	t.endCall()
+
 	switch {
 	case result == restart || result == failure(unix.EINTR): // no other thread may take the signal first
 		return true
@@ -145,6 +176,7 @@ func (t *thread) handle() (result outcome) {
 			panic(cause)
 		}
 	}()
+
 	if t.Regs.Cs != longMode {
 		tracee.Fail("%s runs code of 32 bits; use containers", t.p.program)
 	}
@@ -152,8 +184,9 @@ func (t *thread) handle() (result outcome) {
 	if missing != "" {
 		return t.refuseFile(missing)
 	}
-	if t.number < uint64(len(handlers)) && handlers[t.number] != nil {
-		return handlers[t.number](t, t.args)
+
+	if t.number < callsMax && table[t.number].handle != nil {
+		return table[t.number].handle(t, t.args)
 	}
 	return t.refuse(describeCall(t.number), unix.ENOSYS)
 }
@@ -176,29 +209,35 @@ func (t *thread) endCall() {
 }
 
 // real lets the kernel execute the call now, with other first arguments if there are any. The call must not wait.
-func (t *thread) real(first ...uint64) outcome { return t.instead(t.number, first...) }
+func (t *thread) real(first ...argument) outcome { return t.instead(t.number, first...) }
 
 // instead is real for another call.
-func (t *thread) instead(number uint64, first ...uint64) outcome {
+func (t *thread) instead(number uint64, first ...argument) outcome {
 	if !t.atEntry {
 		return outcome(t.inject(number, first...))
 	}
+
 	t.Regs.Orig_rax = number
 	t.SetArgs(first...)
 	if t.run(unix.PTRACE_SYSCALL) != atCall {
 		panic(gone)
 	}
+
 	t.Regs.Orig_rax = t.number
 	t.SetArgs(t.args[:]...)
 	return outcome(t.Regs.Rax)
 }
 
-func (t *thread) inject(number uint64, first ...uint64) int64 {
+func (t *thread) inject(number uint64, first ...argument) int64 {
 	mask := t.Mask()
 	t.SetMask(tracee.All)
 	result := t.Inject(number, first...)
 	t.SetMask(mask)
-	t.p.stopped, t.Stopped = t.p.stopped || t.Stopped, false
+
+	if t.Stopped {
+		t.Stopped = false
+		t.p.stopped = true
+	}
 	return result
 }
 
@@ -244,7 +283,11 @@ func (t *thread) remaining() int64 {
 
 // wait holds the thread. It takes over the descriptors, whose events wake it.
 func (t *thread) wait(watch ...unix.PollFd) outcome {
-	t.waiting, t.watch, t.rounds, t.busy = true, watch, 0, 0
+	t.waiting = true
+	t.rounds = 0
+	t.busy = 0
+
+	t.watch = watch
 	if len(watch) > 0 {
 		t.k.watchers = append(t.k.watchers, t)
 	}
@@ -256,8 +299,10 @@ func (t *thread) tryLater() outcome {
 	if t.interrupted() {
 		return t.interrupt()
 	}
+
+	delay := min(100*microsecond<<min(t.tries, 10), 10*millisecond)
 	t.k.cancel(t.retry)
-	t.retry = t.k.after(min(100*microsecond<<min(t.tries, 10), 10*millisecond), t.wake)
+	t.retry = t.k.after(delay, t.wake)
 	t.tries++
 	return t.wait()
 }
@@ -273,7 +318,8 @@ func (t *thread) wake() {
 func (t *thread) unwatch() {
 	if len(t.watch) > 0 {
 		closeAll(t.watch)
-		t.watch, t.k.watchers = nil, without(t.k.watchers, t)
+		t.watch = nil
+		t.k.watchers = without(t.k.watchers, t)
 	}
 }
 

@@ -32,20 +32,32 @@ func (t *thread) reading(clock int32) int64 {
 	return t.k.now - t.k.spec.Boot
 }
 
-// duration reads a timespec, or with the unit of a microsecond a timeval. A null pointer means forever.
-func (t *thread) duration(address uint64, unit int64) timeout {
+// timeValue is a struct timespec or a struct timeval, which differ in the unit of the fraction.
+type timeValue struct{ seconds, fraction int64 }
+
+const timeValueSize = 16
+
+func timeValueOf(length, unit int64) timeValue {
+	return timeValue{length / second, length % second / unit}
+}
+
+// duration reads a timeValue. A null pointer means forever.
+func (t *thread) duration(address pointer, unit int64) timeout {
 	if address == 0 {
 		return forever
 	}
-	v := tracee.Get[[2]int64](t, address)
-	if v[0] < 0 || v[1] < 0 || unit == 1 && v[1] >= second {
+
+	v := tracee.Get[timeValue](t, address)
+	tooManyNanoseconds := unit == nanosecond && v.fraction >= second
+	if v.seconds < 0 || v.fraction < 0 || tooManyNanoseconds {
 		panic(unix.EINVAL)
 	}
+
 	const secondsMax = 1 << 32 // keeps sums from overflowing
-	return timeout{length: min(v[0], secondsMax)*second + min(v[1], secondsMax)*unit}
+	return timeout{length: min(v.seconds, secondsMax)*second + min(v.fraction, secondsMax)*unit}
 }
 
-func (t *thread) timespec(address uint64) timeout { return t.duration(address, 1) }
+func (t *thread) timespec(address pointer) timeout { return t.duration(address, nanosecond) }
 
 // until turns a time of a clock into a timeout.
 func (t *thread) until(at timeout, clock int32) timeout {
@@ -55,29 +67,37 @@ func (t *thread) until(at timeout, clock int32) timeout {
 	return timeout{length: max(1, at.length-t.reading(clock)), onWall: isWall(clock)}
 }
 
-func milliseconds(v uint64) timeout {
-	return timeout{length: max(forever.length, int64(int32(v))*millisecond)}
+func milliseconds(count int32) timeout {
+	return timeout{length: max(forever.length, int64(count)*millisecond)}
 }
 
 // A program asks the kernel for the time only if it has read the clock many times without a call, or does not use the vDSO.
 
 func clockGettime(t *thread, a args) outcome {
-	tracee.Put(t, a[1], unix.NsecToTimespec(t.reading(int32(a[0]))))
-	if isCPU(int32(a[0])) {
+	clock := a[0].Int()
+	timeAt := a[1].Pointer()
+
+	tracee.Put(t, timeAt, unix.NsecToTimespec(t.reading(clock)))
+	if isCPU(clock) {
 		return 0
 	}
 	return t.inVain(0)
 }
 
 func gettimeofday(t *thread, a args) outcome {
-	tracee.Offer(t, a[0], unix.NsecToTimeval(t.reading(unix.CLOCK_REALTIME)/microsecond*microsecond))
-	tracee.Offer[uint64](t, a[1], 0)
+	timeAt := a[0].Pointer()
+	zoneAt := a[1].Pointer()
+
+	tracee.Offer(t, timeAt, unix.NsecToTimeval(t.reading(unix.CLOCK_REALTIME)/microsecond*microsecond))
+	tracee.Offer[uint64](t, zoneAt, 0)
 	return t.inVain(0)
 }
 
 func timeOfDay(t *thread, a args) outcome {
+	secondsAt := a[0].Pointer()
+
 	seconds := t.reading(unix.CLOCK_REALTIME) / second
-	tracee.Offer(t, a[0], seconds)
+	tracee.Offer(t, secondsAt, seconds)
 	return t.inVain(outcome(seconds))
 }
 
@@ -94,36 +114,45 @@ const sleepMin = millisecond
 const monitorSleepMin, monitorSleepMax = 20 * microsecond, 10 * millisecond
 
 func nanosleep(t *thread, a args) outcome {
-	d := t.timespec(a[0])
+	lengthAt := a[0].Pointer()
+	restAt := a[1].Pointer()
+
+	d := t.timespec(lengthAt)
 	if d.length == monitorSleepMin {
 		d.length = monitorSleepMax
 	}
-	return t.sleep(d, a[1])
+	return t.sleep(d, restAt)
 }
 
-func (t *thread) sleep(d timeout, rest uint64) outcome {
+func (t *thread) sleep(d timeout, restAt pointer) outcome {
 	if d == forever {
 		return failure(unix.EFAULT)
 	}
+
 	d.length = max(d.length, sleepMin)
 	switch {
 	case t.expired(d):
 		return 0
 	case t.interrupted():
-		tracee.Offer(t, rest, unix.NsecToTimespec(t.remaining()))
+		tracee.Offer(t, restAt, unix.NsecToTimespec(t.remaining()))
 		return failure(unix.EINTR)
 	}
 	return t.wait()
 }
 
 func clockNanosleep(t *thread, a args) outcome {
-	switch clock := int32(a[0]); {
+	clock := a[0].Int()
+	flags := a[1].Uint()
+	timeAt := a[2].Pointer()
+	restAt := a[3].Pointer()
+
+	switch {
 	case isCPU(clock):
 		return t.refuse("a sleep by CPU time", unix.EINVAL)
-	case a[1]&unix.TIMER_ABSTIME != 0:
-		return t.sleep(t.until(t.timespec(a[2]), clock), 0)
+	case flags&unix.TIMER_ABSTIME != 0:
+		return t.sleep(t.until(t.timespec(timeAt), clock), 0)
 	}
-	return t.sleep(t.timespec(a[2]), a[3])
+	return t.sleep(t.timespec(timeAt), restAt)
 }
 
 // timer is one of setitimer, timer_create or timerfd_create.
@@ -151,9 +180,12 @@ func (m *timer) set(first timeout, interval int64) {
 	if first.length <= 0 {
 		return
 	}
+
 	m.next = m.k.after(first.length, func() {
-		count, late := int64(1), m.k.now-m.next.at+m.behind
+		late := m.k.now - m.next.at + m.behind
 		m.next = nil
+
+		count := int64(1)
 		if interval > 0 { // after a pause, it is late by many rounds
 			count += late / interval
 			m.set(timeout{length: interval - late%interval, onWall: first.onWall}, interval)
@@ -170,24 +202,33 @@ func (m *timer) remaining() int64 {
 	return max(microsecond, m.next.at-m.k.now)
 }
 
-// setting returns a struct itimerspec, or with the unit of a microsecond a struct itimerval.
-func (m *timer) setting(unit int64) [4]int64 {
-	return [4]int64{m.interval / second, m.interval % second / unit, m.remaining() / second, m.remaining() % second / unit}
+// timerSetting is a struct itimerspec or a struct itimerval.
+type timerSetting struct{ interval, first timeValue }
+
+func (m *timer) setting(unit int64) timerSetting {
+	return timerSetting{timeValueOf(m.interval, unit), timeValueOf(m.remaining(), unit)}
+}
+
+// readSetting reads a timerSetting.
+func (t *thread) readSetting(address pointer, unit int64) (interval, first timeout) {
+	return t.duration(address, unit), t.duration(address+timeValueSize, unit)
 }
 
 // reset is timer_settime and timerfd_settime.
-func (t *thread) reset(m *timer, a args) outcome {
-	if a[2] == 0 {
+func (t *thread) reset(m *timer, flags uint32, newAt, oldAt pointer) outcome {
+	if newAt == 0 {
 		return failure(unix.EFAULT)
 	}
-	interval, first := t.timespec(a[2]), t.timespec(a[2]+16)
+
+	interval, first := t.readSetting(newAt, nanosecond)
 	var behind int64
-	if a[1]&unix.TIMER_ABSTIME != 0 && first.length > 0 {
+	if flags&unix.TIMER_ABSTIME != 0 && first.length > 0 {
 		left := first.length - t.reading(m.clock)
 		first = timeout{length: max(1, left), onWall: isWall(m.clock)}
 		behind = first.length - left
 	}
-	tracee.Offer(t, a[3], m.setting(1))
+
+	tracee.Offer(t, oldAt, m.setting(nanosecond))
 	m.set(first, interval.length)
 	m.behind = behind
 	return 0
@@ -205,34 +246,48 @@ func (t *thread) alarm() *timer {
 }
 
 func alarm(t *thread, a args) outcome {
+	seconds := a[0].Uint()
+
 	left := t.alarm().remaining()
-	t.alarm().set(timeout{length: int64(uint32(a[0])) * second}, 0)
-	return outcome(max((left+second/2)/second, min(left, 1))) // alarm_setitimer in kernel/time/itimer.c
+	t.alarm().set(timeout{length: int64(seconds) * second}, 0)
+
+	// The rest is rounded, but never to zero (alarm_setitimer in kernel/time/itimer.c).
+	rounded := (left + second/2) / second
+	return outcome(max(rounded, min(left, 1)))
 }
 
 func setitimer(t *thread, a args) outcome {
+	which := a[0].Int()
+	newAt := a[1].Pointer()
+	oldAt := a[2].Pointer()
+
 	var interval, first timeout
-	if a[1] != 0 {
-		interval, first = t.duration(a[1], microsecond), t.duration(a[1]+16, microsecond)
+	if newAt != 0 {
+		interval, first = t.readSetting(newAt, microsecond)
 	}
-	if int32(a[0]) != unix.ITIMER_REAL {
+
+	if which != unix.ITIMER_REAL {
 		if first.length > 0 {
 			t.k.Ignore(cpuTimer)
 		}
-		tracee.Offer(t, a[2], unix.Itimerval{})
+		tracee.Offer(t, oldAt, timerSetting{})
 		return 0
 	}
-	tracee.Offer(t, a[2], t.alarm().setting(microsecond))
+
+	tracee.Offer(t, oldAt, t.alarm().setting(microsecond))
 	t.alarm().set(first, interval.length)
 	return 0
 }
 
 func getitimer(t *thread, a args) outcome {
-	var setting [4]int64
-	if int32(a[0]) == unix.ITIMER_REAL {
+	which := a[0].Int()
+	settingAt := a[1].Pointer()
+
+	var setting timerSetting
+	if which == unix.ITIMER_REAL {
 		setting = t.alarm().setting(microsecond)
 	}
-	tracee.Put(t, a[1], setting)
+	tracee.Put(t, settingAt, setting)
 	return 0
 }
 
@@ -245,15 +300,21 @@ type timerfd struct {
 }
 
 func timerfdCreate(t *thread, a args) outcome {
-	if isCPU(int32(a[0])) || a[1]&^(unix.TFD_NONBLOCK|unix.TFD_CLOEXEC) != 0 {
+	clock := a[0].Int()
+	flags := a[1].Uint()
+
+	if isCPU(clock) || flags&^(unix.TFD_NONBLOCK|unix.TFD_CLOEXEC) != 0 {
 		return failure(unix.EINVAL)
 	}
-	return t.newDescriptor(a[1], func(f *file) {
-		m, key := &timerfd{}, f.Ino
-		m.timer = timer{k: t.k, clock: int32(a[0]), fire: func(count int64) {
+
+	return t.newDescriptor(flags, func(f *file) {
+		m := &timerfd{}
+		m.timer = timer{k: t.k, clock: clock, fire: func(count int64) {
 			m.count += uint64(count)
 			m.mirror.Arrive()
 		}}
+
+		key := f.Ino
 		m.mirror = t.k.mirrors.Attach(f.fd, func() {
 			m.stop()
 			delete(t.k.timerfds, key)
@@ -263,45 +324,58 @@ func timerfdCreate(t *thread, a args) outcome {
 	})
 }
 
+func (k *kernel) isTimerfd(f *file) bool { return f.is(unix.S_IFSOCK) && k.timerfds[f.Ino] != nil }
+
 func (t *thread) timerfd(f *file) *timerfd {
 	if f.fd < 0 {
 		panic(unix.EBADF)
 	}
-	if !f.is(unix.S_IFSOCK) || t.k.timerfds[f.Ino] == nil {
+	if !t.k.isTimerfd(f) {
 		panic(unix.EINVAL)
 	}
 	return t.k.timerfds[f.Ino]
 }
 
 func timerfdSettime(t *thread, a args) outcome {
-	f := t.file(a[0])
+	fd := a[0].FD()
+	flags := a[1].Uint()
+	newAt := a[2].Pointer()
+	oldAt := a[3].Pointer()
+
+	f := t.file(fd)
 	defer f.close()
 	m := t.timerfd(&f)
-	if a[1]&unix.TFD_TIMER_CANCEL_ON_SET != 0 {
+	if flags&unix.TFD_TIMER_CANCEL_ON_SET != 0 {
 		t.k.Ignore("the notice that the clock was set (TFD_TIMER_CANCEL_ON_SET)")
 	}
+
 	m.count = 0
 	m.mirror.Drain(f.fd)
-	return t.reset(&m.timer, a)
+	return t.reset(&m.timer, flags, newAt, oldAt)
 }
 
 func timerfdGettime(t *thread, a args) outcome {
-	f := t.file(a[0])
+	fd := a[0].FD()
+	settingAt := a[1].Pointer()
+
+	f := t.file(fd)
 	defer f.close()
-	tracee.Put(t, a[1], t.timerfd(&f).setting(1))
+	tracee.Put(t, settingAt, t.timerfd(&f).setting(nanosecond))
 	return 0
 }
 
 func (t *thread) readTimer(f *file, m message) outcome {
+	const countSize = 8
 	timer := t.timerfd(f)
 	switch {
-	case m.size() < 8:
+	case m.size() < countSize:
 		return failure(unix.EINVAL)
 	case timer.count == 0:
 		return t.await(f, unix.POLLIN, 0)
 	}
+
 	t.scatter(m.parts, 0, tracee.Bytes(timer.count))
 	timer.count = 0
 	timer.mirror.Drain(f.fd)
-	return 8
+	return countSize
 }

@@ -38,12 +38,17 @@ type signalTimer struct {
 }
 
 func timerCreate(t *thread, a args) outcome {
-	p, id := t.p, t.p.timerIDs
+	clock := a[0].Int()
+	noticeAt := a[1].Pointer()
+	idAt := a[2].Pointer()
+
+	p := t.p
+	id := p.timerIDs
 	e := sigevent{value: uint64(id), signal: int32(unix.SIGALRM)}
-	if a[1] != 0 {
-		e = tracee.Get[sigevent](t, a[1])
+	if noticeAt != 0 {
+		e = tracee.Get[sigevent](t, noticeAt)
 	}
-	if isCPU(int32(a[0])) {
+	if isCPU(clock) {
 		t.k.Ignore(cpuTimer)
 		e.how = notifyNever
 	}
@@ -51,12 +56,12 @@ func timerCreate(t *thread, a args) outcome {
 		return failure(unix.EINVAL)
 	}
 
-	tracee.Put(t, a[2], id)
+	tracee.Put(t, idAt, id)
 	p.timerIDs++
 	p.doomed = p.doomed || unix.Signal(e.signal) == unix.SIGKILL
 
 	m := &signalTimer{p: p, id: id, notice: e}
-	m.timer = timer{k: t.k, clock: int32(a[0]), fire: m.expire}
+	m.timer = timer{k: t.k, clock: clock, fire: m.expire}
 	p.timers[id] = m
 	return 0
 }
@@ -127,8 +132,8 @@ func (p *process) noteTimerSignal(info *tracee.Info) bool {
 	return true
 }
 
-func (t *thread) timer(id uint64) *signalTimer {
-	m := t.p.timers[int32(id)]
+func (t *thread) timer(id int32) *signalTimer {
+	m := t.p.timers[id]
 	if m == nil {
 		panic(unix.EINVAL)
 	}
@@ -137,25 +142,38 @@ func (t *thread) timer(id uint64) *signalTimer {
 
 // timerSettime also clears the overrun, as common_timer_set in kernel/time/posix-timers.c does.
 func timerSettime(t *thread, a args) outcome {
-	m := t.timer(a[0])
-	m.missed, m.overrun = 0, 0
-	return t.reset(&m.timer, a)
+	id := a[0].Int()
+	flags := a[1].Uint()
+	newAt := a[2].Pointer()
+	oldAt := a[3].Pointer()
+
+	m := t.timer(id)
+	m.missed = 0
+	m.overrun = 0
+	return t.reset(&m.timer, flags, newAt, oldAt)
 }
 
 func timerGettime(t *thread, a args) outcome {
-	tracee.Put(t, a[1], t.timer(a[0]).setting(1))
+	id := a[0].Int()
+	settingAt := a[1].Pointer()
+
+	tracee.Put(t, settingAt, t.timer(id).setting(nanosecond))
 	return 0
 }
 
 func timerOverrun(t *thread, a args) outcome {
-	m := t.timer(a[0])
+	id := a[0].Int()
+
+	m := t.timer(id)
 	m.lookAtQueue()
 	return outcome(m.overrun)
 }
 
 func timerDelete(t *thread, a args) outcome {
-	t.timer(a[0]).stop()
-	delete(t.p.timers, int32(a[0]))
+	id := a[0].Int()
+
+	t.timer(id).stop()
+	delete(t.p.timers, id)
 	return 0
 }
 

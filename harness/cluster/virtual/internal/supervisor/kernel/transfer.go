@@ -3,6 +3,7 @@
 package kernel
 
 import (
+	"slices"
 	"unsafe"
 
 	"golang.org/x/sys/unix"
@@ -16,8 +17,8 @@ type file struct {
 	unix.Stat_t
 }
 
-func (t *thread) file(fd uint64) (f file) {
-	f.fd = tracee.Borrow(t.p.pidfd, int(int32(fd)))
+func (t *thread) file(fd descriptor) (f file) {
+	f.fd = tracee.Borrow(t.p.pidfd, fd)
 	if f.fd >= 0 {
 		_, _, _ = unix.RawSyscall(unix.SYS_FSTAT, uintptr(f.fd), uintptr(unsafe.Pointer(&f.Stat_t)), 0) // the kernel reports a failure
 	}
@@ -42,7 +43,7 @@ func (f *file) has(event int16) bool {
 }
 
 // blocks reports whether a call with these flags would wait if the file is not ready.
-func (f *file) blocks(flags uint64) bool {
+func (f *file) blocks(flags uint32) bool {
 	return f.fd >= 0 && flags&unix.MSG_DONTWAIT == 0 && f.flags()&(unix.O_NONBLOCK|unix.O_PATH) == 0
 }
 
@@ -55,24 +56,12 @@ func (f *file) withoutWaiting(do func() outcome) outcome {
 }
 
 // await holds a call until the file has the event, or ends it as Linux would: with the bytes so far, or with an error.
-func (t *thread) await(f *file, event int16, flags uint64) outcome {
-	d, option := forever, unix.SO_RCVTIMEO
-	if event == unix.POLLOUT {
-		option = unix.SO_SNDTIMEO
-	}
+func (t *thread) await(f *file, event int16, flags uint32) outcome {
 	if !f.blocks(flags) {
 		return t.partly(failure(unix.EAGAIN))
 	}
-	if s := t.k.socketOf(f); s != nil {
-		d.length = s.Timeout(option)
-	} else if f.is(unix.S_IFSOCK) {
-		v, err := unix.GetsockoptTimeval(f.fd, unix.SOL_SOCKET, option)
-		tracee.Check("read the timeout of a socket", err)
-		d.length = v.Nano()
-	}
-	if d.length <= 0 {
-		d = forever
-	}
+
+	d := t.k.timeoutOf(f, event)
 	switch {
 	case t.expired(d):
 		return t.partly(failure(unix.EAGAIN))
@@ -84,6 +73,28 @@ func (t *thread) await(f *file, event int16, flags uint64) outcome {
 	return t.interrupt()
 }
 
+// timeoutOf returns how long a call waits for an event of the file. Only a socket can have a limit.
+func (k *kernel) timeoutOf(f *file, event int16) timeout {
+	option := unix.SO_RCVTIMEO
+	if event == unix.POLLOUT {
+		option = unix.SO_SNDTIMEO
+	}
+
+	var length int64
+	if s := k.socketOf(f); s != nil {
+		length = s.Timeout(option)
+	} else if f.is(unix.S_IFSOCK) {
+		v, err := unix.GetsockoptTimeval(f.fd, unix.SOL_SOCKET, option)
+		tracee.Check("read the timeout of a socket", err)
+		length = v.Nano()
+	}
+
+	if length <= 0 {
+		return forever
+	}
+	return timeout{length: length}
+}
+
 // partly returns the bytes that the call has transferred, or else the result.
 func (t *thread) partly(result outcome) outcome {
 	if t.progress > 0 {
@@ -93,16 +104,25 @@ func (t *thread) partly(result outcome) outcome {
 }
 
 // part is a struct iovec.
-type part struct{ address, size uint64 }
+type part struct {
+	address pointer
+	size    uint64
+}
 
 // message is the common form of the calls that read and write.
 type message struct {
 	parts  []part
-	flags  uint64
-	name   part   // the address of the peer; for a receiver, size is the place of its size
-	header uint64 // the place of a struct msghdr, or zero
-	offset int64  // in a file; -1 for the present one
+	offset int64 // of a write in a file
+
+	needsSocket bool // the call is one for sockets, which have the following fields
+	flags       uint32
+	to          part        // the address of the receiver
+	from        sizedResult // the place for that of the sender
+	header      pointer     // to a struct msghdr, or zero
 }
+
+// presentOffset is the offset of a call that has no argument for it.
+const presentOffset = -1
 
 // transferMax is MAX_RW_COUNT.
 const transferMax = 0x7ffff000
@@ -115,61 +135,49 @@ func (m message) size() int {
 	return int(min(sum, transferMax))
 }
 
-func (t *thread) vector(address, count uint64) []part {
-	const partsMax = 1024 // UIO_MAXIOV
-	if uint32(count) > partsMax {
+// partsMax is UIO_MAXIOV.
+const partsMax = 1024
+
+func (t *thread) vector(address pointer, count uint32) []part {
+	if count > partsMax {
 		panic(unix.EINVAL)
 	}
-	return tracee.GetAll[part](t, address, int(uint32(count)))
+	return tracee.GetAll[part](t, address, int(count))
 }
 
 // msghdr is that struct.
 type msghdr struct {
-	name           uint64
+	name           pointer
 	nameSize, _    uint32
-	parts, count   uint64
+	parts          pointer
+	count          uint64
 	_, controlSize uint64 // the first is msg_control
 	_, _           uint32 // the first is msg_flags
 }
 
-// message decodes the arguments of the present call.
-func (t *thread) message(a args) message {
-	m := message{parts: []part{{a[1], a[2]}}, offset: -1}
-	switch t.number {
-	case unix.SYS_READV, unix.SYS_WRITEV:
-		m.parts = t.vector(a[1], a[2])
-	case unix.SYS_PWRITE64:
-		m.offset = int64(a[3])
-	case unix.SYS_PWRITEV:
-		m.parts, m.offset = t.vector(a[1], a[2]), int64(a[3])
-	case unix.SYS_RECVFROM, unix.SYS_SENDTO:
-		m.flags, m.name = uint64(uint32(a[3])), part{a[4], a[5]}
-	case unix.SYS_RECVMSG, unix.SYS_SENDMSG:
-		return t.messageAt(a[1], a[2])
-	}
-	if (t.number == unix.SYS_PWRITE64 || t.number == unix.SYS_PWRITEV) && m.offset < 0 {
-		panic(unix.EINVAL)
-	}
-	return m
-}
-
-func (t *thread) messageAt(header, flags uint64) message {
+// messageAt reads a struct msghdr.
+func (t *thread) messageAt(header pointer, flags uint32) message {
 	h := tracee.Get[msghdr](t, header)
-	m := message{parts: t.vector(h.parts, h.count), flags: uint64(uint32(flags)), name: part{h.name,
-		uint64(h.nameSize)}, header: header, offset: -1}
-	if t.number == unix.SYS_RECVMSG || t.number == unix.SYS_RECVMMSG {
-		m.name.size = header + uint64(unsafe.Offsetof(h.nameSize))
+	return message{
+		parts:       t.vector(h.parts, uint32(h.count)),
+		offset:      presentOffset,
+		needsSocket: true,
+		flags:       flags,
+		to:          part{h.name, uint64(h.nameSize)},
+		from:        sizedResult{h.name, header + pointer(unsafe.Offsetof(h.nameSize))},
+		header:      header,
 	}
-	return m
 }
 
 // copyParts calls do for the pieces of data, which lies in the parts after so many bytes.
-func copyParts(parts []part, skip int, data []byte, do func(address uint64, piece []byte)) (n int) {
+func copyParts(parts []part, skip int, data []byte, do func(address pointer, piece []byte)) (n int) {
 	for _, p := range parts {
 		skipped := min(uint64(skip), p.size)
 		size := int(min(p.size-skipped, uint64(len(data)-n)))
-		do(p.address+skipped, data[n:n+size])
-		skip, n = skip-int(skipped), n+size
+		do(p.address+pointer(skipped), data[n:n+size])
+
+		skip -= int(skipped)
+		n += size
 	}
 	return n
 }
@@ -186,20 +194,57 @@ func (t *thread) gather(parts []part, skip, size int) []byte {
 
 var randomDevices = [2]uint64{unix.Mkdev(1, 8), unix.Mkdev(1, 9)}
 
-// input is each call that reads from the present place.
-func input(t *thread, a args) outcome {
-	f := t.file(a[0])
+func read(t *thread, a args) outcome {
+	fd := a[0].FD()
+	buffer := part{a[1].Pointer(), a[2].Ulong()}
+
+	return t.input(fd, func() message { return message{parts: []part{buffer}} })
+}
+
+func readv(t *thread, a args) outcome {
+	fd := a[0].FD()
+	vectorAt := a[1].Pointer()
+	count := a[2].Uint()
+
+	return t.input(fd, func() message { return message{parts: t.vector(vectorAt, count)} })
+}
+
+func recvfrom(t *thread, a args) outcome {
+	fd := a[0].FD()
+	buffer := part{a[1].Pointer(), a[2].Ulong()}
+	flags := a[3].Uint()
+	from := sizedResult{a[4].Pointer(), a[5].Pointer()}
+
+	return t.input(fd, func() message { return message{parts: []part{buffer}, needsSocket: true, flags: flags, from: from} })
+}
+
+func recvmsg(t *thread, a args) outcome {
+	fd := a[0].FD()
+	header := a[1].Pointer()
+	flags := a[2].Uint()
+
+	return t.input(fd, func() message { return t.messageAt(header, flags) })
+}
+
+// input is each call that reads from the present offset. It does not decode the message for a file that the kernel can read at once.
+func (t *thread) input(fd descriptor, decode func() message) outcome {
+	f := t.file(fd)
 	defer f.close()
+
 	switch s := t.k.socketOf(&f); {
 	case s != nil:
 		defer s.Show(f.fd)
-		return t.receive(s, &f, t.message(a))
-	case f.is(unix.S_IFSOCK) && t.k.timerfds[f.Ino] != nil:
-		return t.readTimer(&f, t.message(a))
-	case f.is(unix.S_IFCHR) && (f.Rdev == randomDevices[0] || f.Rdev == randomDevices[1]):
-		return t.fillRandom(t.message(a))
+		return t.receive(s, &f, decode())
+
+	case t.k.isTimerfd(&f):
+		return t.readTimer(&f, decode())
+
+	case f.is(unix.S_IFCHR) && slices.Contains(randomDevices[:], f.Rdev):
+		return t.fillRandom(decode())
+
 	case f.is(unix.S_IFREG) && f.Dev == t.k.files.procDevice:
-		return t.readProc(&f, t.message(a))
+		return t.readProc(&f, decode())
+
 	case f.is(unix.S_IFREG):
 		// A loop that waits for a file reads at its end, or again and again from its beginning.
 		at, _ := unix.Seek(f.fd, 0, unix.SEEK_CUR) // the kernel reports a failure
@@ -207,26 +252,35 @@ func input(t *thread, a args) outcome {
 			t.busy = 0
 		}
 		return pass
+
 	case f.is(unix.S_IFDIR) || f.is(unix.S_IFCHR) || f.fd < 0:
 		return pass
 	}
-	m := t.message(a)
+	return t.readWhenReady(fd, &f, decode())
+}
+
+// readWhenReady holds the read of a real pipe, Unix socket, eventfd or the like until the kernel would not wait in it.
+func (t *thread) readWhenReady(fd descriptor, f *file, m message) outcome {
+	mayWait := f.blocks(m.flags) && f.flags()&unix.O_ACCMODE != unix.O_WRONLY
+	wantsAll := m.flags&unix.MSG_WAITALL != 0 && f.is(unix.S_IFSOCK)
 	switch {
-	case !f.blocks(m.flags) || f.flags()&unix.O_ACCMODE == unix.O_WRONLY || t.hasSignalAt(int(int32(a[0]))):
+	case !mayWait || t.hasSignalAt(fd):
 		return pass
-	case m.flags&unix.MSG_WAITALL != 0 && f.is(unix.S_IFSOCK) && f.has(unix.POLLIN) && !f.has(unix.POLLRDHUP):
-		return t.receiveAll(&f, m)
+	case wantsAll && f.has(unix.POLLIN) && !f.has(unix.POLLRDHUP):
+		return t.receiveAll(f, m)
 	case f.has(unix.POLLIN):
 		return pass
 	}
+
 	// It may still end at once: without any bytes to read, or for a named pipe that has never had a writer.
-	if m.size() == 0 || f.is(unix.S_IFIFO) && f.Dev != t.k.files.pipeDevice {
+	isNamedPipe := f.is(unix.S_IFIFO) && f.Dev != t.k.files.pipeDevice
+	if m.size() == 0 || isNamedPipe {
 		result := f.withoutWaiting(func() outcome { return t.real() })
 		if result != failure(unix.EAGAIN) {
 			return result
 		}
 	}
-	return t.await(&f, unix.POLLIN, m.flags)
+	return t.await(f, unix.POLLIN, m.flags)
 }
 
 // receiveAll is MSG_WAITALL for a Unix socket.
@@ -236,6 +290,7 @@ func (t *thread) receiveAll(f *file, m message) outcome {
 	if kind != unix.SOCK_STREAM || unread >= m.size() {
 		return pass
 	}
+
 	if m.size() > atomicMax*8 {
 		tracee.Fail("%s asks for more with MSG_WAITALL than a Unix socket holds; use containers", t.p.program)
 	}
@@ -245,48 +300,119 @@ func (t *thread) receiveAll(f *file, m message) outcome {
 // atomicMax is PIPE_BUF. A pipe or a Unix socket that is writable takes so many bytes without waiting.
 const atomicMax = 4096
 
+func write(t *thread, a args) outcome {
+	fd := a[0].FD()
+	buffer := part{a[1].Pointer(), a[2].Ulong()}
+
+	return t.output(fd, message{parts: []part{buffer}, offset: presentOffset})
+}
+
+func writev(t *thread, a args) outcome {
+	fd := a[0].FD()
+	vectorAt := a[1].Pointer()
+	count := a[2].Uint()
+
+	return t.output(fd, message{parts: t.vector(vectorAt, count), offset: presentOffset})
+}
+
+func pwrite(t *thread, a args) outcome {
+	fd := a[0].FD()
+	buffer := part{a[1].Pointer(), a[2].Ulong()}
+	offset := a[3].Long()
+
+	if offset < 0 {
+		return failure(unix.EINVAL)
+	}
+	return t.output(fd, message{parts: []part{buffer}, offset: offset})
+}
+
+func pwritev(t *thread, a args) outcome {
+	fd := a[0].FD()
+	vectorAt := a[1].Pointer()
+	count := a[2].Uint()
+	offset := a[3].Long()
+
+	parts := t.vector(vectorAt, count)
+	if offset < 0 {
+		return failure(unix.EINVAL)
+	}
+	return t.output(fd, message{parts: parts, offset: offset})
+}
+
+func sendto(t *thread, a args) outcome {
+	fd := a[0].FD()
+	buffer := part{a[1].Pointer(), a[2].Ulong()}
+	flags := a[3].Uint()
+	to := part{a[4].Pointer(), a[5].Ulong()}
+
+	return t.output(fd, message{parts: []part{buffer}, offset: presentOffset, needsSocket: true, flags: flags, to: to})
+}
+
+func sendmsg(t *thread, a args) outcome {
+	fd := a[0].FD()
+	header := a[1].Pointer()
+	flags := a[2].Uint()
+
+	return t.output(fd, t.messageAt(header, flags))
+}
+
 // output is each call that writes.
-func output(t *thread, a args) outcome {
-	f := t.file(a[0])
+func (t *thread) output(fd descriptor, m message) outcome {
+	f := t.file(fd)
 	defer f.close()
-	m := t.message(a)
 	t.rounds = 0
+
 	switch s := t.k.socketOf(&f); {
-	case s != nil && m.offset < 0:
+	case s != nil && m.offset == presentOffset:
 		defer s.Show(f.fd)
 		return t.send(s, &f, m)
-	case f.is(unix.S_IFSOCK) && t.k.timerfds[f.Ino] != nil:
+
+	case t.k.isTimerfd(&f):
 		return failure(unix.EINVAL)
-	case f.is(unix.S_IFREG) && t.number != unix.SYS_SENDTO && t.number != unix.SYS_SENDMSG:
+
+	case f.is(unix.S_IFREG) && !m.needsSocket:
 		return t.writeFile(&f, m.offset, m.size(), func(size int) []byte { return t.gather(m.parts, 0, size) })
-	case f.is(unix.S_IFSOCK) && m.name.address != 0:
-		t.checkTarget(m.name)
+
+	case f.is(unix.S_IFSOCK) && m.to.address != 0:
+		t.checkTarget(m.to)
 		if !f.blocks(m.flags) {
 			return pass
 		}
-	case f.is(unix.S_IFREG) || f.is(unix.S_IFCHR) || m.offset >= 0 || !f.blocks(m.flags):
+
+	case f.is(unix.S_IFREG), f.is(unix.S_IFCHR), m.offset != presentOffset, !f.blocks(m.flags):
 		return pass
+
 	case t.progress == 0 && m.size() <= atomicMax && f.has(unix.POLLOUT):
 		return pass
 	}
-	// The call could wait in the middle. The program begins it, because it may pass descriptors. The supervisor writes the rest.
+	return t.writeInSteps(&f, m)
+}
+
+// writeInSteps is a write that could wait in the middle. The program begins it, because it may pass descriptors. The supervisor writes the
+// rest.
+func (t *thread) writeInSteps(f *file, m message) outcome {
+	const stepMax = 256 << 10
 	result := f.withoutWaiting(func() outcome {
 		if t.progress == 0 {
 			return t.real()
 		}
-		return resultOf(unix.Write(f.fd, t.gather(m.parts, t.progress, min(m.size()-t.progress, 256<<10))))
+		data := t.gather(m.parts, t.progress, min(m.size()-t.progress, stepMax))
+		return resultOf(unix.Write(f.fd, data))
 	})
 	if result < 0 && result != failure(unix.EAGAIN) {
 		return t.partly(result)
 	}
 	t.progress += int(max(result, 0))
+
+	isStream := f.is(unix.S_IFIFO) || f.is(unix.S_IFSOCK)
+	isComplete := t.progress == m.size() || !isStream
 	switch {
-	case result >= 0 && (t.progress == m.size() || !f.is(unix.S_IFIFO) && !f.is(unix.S_IFSOCK)):
+	case result >= 0 && isComplete:
 		return outcome(t.progress)
 	case result < 0 && f.has(unix.POLLOUT): // the queue of another socket is full
 		return t.tryLater()
 	}
-	return t.await(&f, unix.POLLOUT, m.flags)
+	return t.await(f, unix.POLLOUT, m.flags)
 }
 
 // resultOf turns the result of a call of the supervisor into that for a program.
@@ -300,22 +426,32 @@ func resultOf(n int, err error) outcome {
 // sendfile reads and writes in the supervisor. For what it lacks, it returns EINVAL, after which programs do that themselves
 // (sendfile(2)).
 func sendfile(t *thread, a args) outcome {
-	to, from := t.file(a[0]), t.file(a[1])
+	toFD := a[0].FD()
+	fromFD := a[1].FD()
+	offsetAt := a[2].Pointer()
+	count := a[3].Ulong()
+
+	to := t.file(toFD)
 	defer to.close()
+	from := t.file(fromFD)
 	defer from.close()
+
 	s := t.k.socketOf(&to)
+	toTCP := s != nil && !s.UDP
+	fromPlainFile := from.is(unix.S_IFREG) && from.Dev != t.k.files.procDevice
 	switch {
 	case to.fd < 0 || from.fd < 0:
 		return failure(unix.EBADF)
-	case s == nil || s.UDP || !from.is(unix.S_IFREG) || from.Dev == t.k.files.procDevice:
+	case !toTCP || !fromPlainFile:
 		return failure(unix.EINVAL)
 	}
 	defer s.Show(to.fd)
+
 	offset, err := unix.Seek(from.fd, 0, unix.SEEK_CUR)
-	if a[2] != 0 {
-		offset = tracee.Get[int64](t, a[2])
+	if offsetAt != 0 {
+		offset = tracee.Get[int64](t, offsetAt)
 	}
-	size, refusal := s.Room(int(min(a[3], transferMax)))
+	size, refusal := s.Room(int(min(count, transferMax)))
 	switch {
 	case err != nil:
 		return resultOf(0, err)
@@ -324,14 +460,16 @@ func sendfile(t *thread, a args) outcome {
 	case refusal != 0:
 		return t.failSend(refusal, 0)
 	}
+
 	data := t.k.space(size)
 	n, err := unix.Pread(from.fd, data, offset)
 	if err != nil {
 		return resultOf(0, err)
 	}
 	s.Send(data[:n], nil)
-	if a[2] != 0 {
-		tracee.Put(t, a[2], offset+int64(n))
+
+	if offsetAt != 0 {
+		tracee.Put(t, offsetAt, offset+int64(n))
 		return outcome(n)
 	}
 	_, err = unix.Seek(from.fd, int64(n), unix.SEEK_CUR)

@@ -38,7 +38,7 @@ type Sandbox struct {
 type process struct {
 	*tracee.Thread
 	pidfd   int
-	scratch uint64 // memory for the arguments of calls
+	scratch tracee.Pointer // memory for the arguments of calls
 	used    uint64
 }
 
@@ -51,6 +51,32 @@ const Advice = "on Ubuntu, run `sudo sysctl kernel.apparmor_restrict_unprivilege
 
 // New sets up a service with an IPv4 address. Each process in it gets the filter.
 func New(spec protocol.Spec, address uint32, filter []unix.SockFilter) *Sandbox {
+	p := startSpawner()
+	s := &Sandbox{spawner: p}
+	p.must("set the host name", unix.SYS_SETHOSTNAME, spec.Hostname, len(spec.Hostname))
+	s.connect(address)
+
+	p.standardize()
+	var files unix.Rlimit
+	tracee.Check("read a limit", unix.Prlimit(p.TID, unix.RLIMIT_NOFILE, nil, &files))
+	s.FilesMax = files.Max
+
+	p.must("make a namespace for process ids", unix.SYS_UNSHARE, unix.CLONE_NEWPID)
+	s.first = p.fork()
+	s.firstID = s.first.TID
+	s.first.mountAll(spec)
+
+	p.confine(filter)
+	s.first.confine(filter)
+
+	root, err := unix.Open(s.first.Proc("root"), unix.O_PATH|unix.O_CLOEXEC, 0)
+	tracee.Check("open the root of the service", err)
+	s.Root = root
+	return s
+}
+
+// startSpawner returns a process in new namespaces, whose mounts do not reach the machine.
+func startSpawner() *process {
 	pid, err := syscall.ForkExec("/proc/self/exe", []string{"raftlab-spawner"}, &syscall.ProcAttr{Dir: "/", Sys: &syscall.SysProcAttr{
 		Ptrace: true, Setsid: true, Pdeathsig: unix.SIGKILL,
 		Cloneflags:  unix.CLONE_NEWUSER | unix.CLONE_NEWNS | unix.CLONE_NEWNET | unix.CLONE_NEWIPC | unix.CLONE_NEWUTS,
@@ -60,30 +86,17 @@ func New(spec protocol.Spec, address uint32, filter []unix.SockFilter) *Sandbox 
 	if err != nil {
 		tracee.Fail("this machine forbids user namespaces or ptrace (%w): %s", err, Advice)
 	}
+
 	p := newProcess(tracee.Seize(pid))
 	p.SetMask(tracee.All)
-	p.scratch = uint64(p.must("map memory", unix.SYS_MMAP, 0, scratchSize, unix.PROT_READ|unix.PROT_WRITE,
-		unix.MAP_PRIVATE|unix.MAP_ANON, -1, 0))
+	scratch := p.must("map memory", unix.SYS_MMAP, 0, scratchSize, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_PRIVATE|unix.MAP_ANON, -1, 0)
+	p.scratch = tracee.Pointer(scratch)
+
 	_, err = p.call(unix.SYS_MOUNT, 0, "/", 0, unix.MS_REC|unix.MS_PRIVATE, 0)
 	if err != nil {
 		tracee.Fail("this machine forbids mounts in a user namespace (%w): %s", err, Advice)
 	}
-	s := &Sandbox{spawner: p}
-	p.must("set the host name", unix.SYS_SETHOSTNAME, spec.Hostname, len(spec.Hostname))
-	s.connect(address)
-	p.standardize()
-	var files unix.Rlimit
-	tracee.Check("read a limit", unix.Prlimit(p.TID, unix.RLIMIT_NOFILE, nil, &files))
-	s.FilesMax = files.Max
-	p.must("make a namespace for process ids", unix.SYS_UNSHARE, unix.CLONE_NEWPID)
-	s.first = p.fork()
-	s.firstID = s.first.TID
-	s.first.mountAll(spec)
-	p.confine(filter)
-	s.first.confine(filter)
-	s.Root, err = unix.Open(s.first.Proc("root"), unix.O_PATH|unix.O_CLOEXEC, 0)
-	tracee.Check("open the root of the service", err)
-	return s
+	return p
 }
 
 func newProcess(t *tracee.Thread) *process {
@@ -93,12 +106,13 @@ func newProcess(t *tracee.Thread) *process {
 }
 
 // place copies bytes into the process, and returns their address. They stay until the end of the next call.
-func (p *process) place(b []byte) uint64 {
-	address := p.scratch + p.used
+func (p *process) place(b []byte) tracee.Pointer {
+	address := p.scratch + tracee.Pointer(p.used)
 	p.used += uint64(len(b)+7) &^ 7
 	if p.used > scratchSize {
 		tracee.Fail("the arguments and variables of a command have more than %d bytes", scratchSize)
 	}
+
 	p.Write(address, b)
 	return address
 }
@@ -109,17 +123,20 @@ func (p *process) call(number uint64, args ...any) (int, error) {
 	for i, arg := range args {
 		switch v := arg.(type) {
 		case int:
-			values[i] = uint64(v)
+			values[i] = tracee.Argument(v)
 		case uint64:
-			values[i] = v
+			values[i] = tracee.Argument(v)
+		case tracee.Pointer:
+			values[i] = tracee.Argument(v)
 		case string:
-			values[i] = p.place(append([]byte(v), 0))
+			values[i] = tracee.Argument(p.place(append([]byte(v), 0)))
 		case []byte:
-			values[i] = p.place(v)
+			values[i] = tracee.Argument(p.place(v))
 		default:
 			panic(fmt.Sprintf("sandbox: an argument of the type %T", arg))
 		}
 	}
+
 	result := p.Inject(number, values[:]...)
 	p.used = 0
 	if result < 0 {
@@ -136,7 +153,7 @@ func (p *process) must(what string, number uint64, args ...any) int {
 
 // take moves a descriptor from the process to the supervisor.
 func (p *process) take(fd int) int {
-	own := tracee.Borrow(p.pidfd, fd)
+	own := tracee.Borrow(p.pidfd, tracee.FD(fd))
 	p.must("close a descriptor", unix.SYS_CLOSE, fd)
 	return own
 }
@@ -146,12 +163,14 @@ func (p *process) standardize() {
 	const noRandomAddresses = 0x40000 // ADDR_NO_RANDOMIZE
 	p.must("switch off random addresses", unix.SYS_PERSONALITY, noRandomAddresses)
 	p.must("set the umask", unix.SYS_UMASK, 0o022)
+
 	ignored := tracee.Signals(p.Status().Number("SigIgn", 16))
 	for signal := unix.Signal(1); signal <= 64; signal++ {
 		if ignored.Has(signal) {
 			p.must("reset a signal", unix.SYS_RT_SIGACTION, int(signal), make([]byte, 32), 0, 8)
 		}
 	}
+
 	// With a limit of one byte, the kernel does not even pipe a core to a program of the machine (do_coredump in fs/coredump.c).
 	for resource, wanted := range map[int]uint64{unix.RLIMIT_NOFILE: 65536, unix.RLIMIT_STACK: 8 << 20, unix.RLIMIT_CORE: 1} {
 		var limit unix.Rlimit
@@ -162,6 +181,7 @@ func (p *process) standardize() {
 		}
 		tracee.Check("set a limit", unix.Prlimit(p.TID, resource, &limit, nil))
 	}
+
 	// The programs keep the capabilities of Docker's default that the list of calls has a use for.
 	const kept = 1<<unix.CAP_CHOWN | 1<<unix.CAP_DAC_OVERRIDE | 1<<unix.CAP_FOWNER | 1<<unix.CAP_FSETID | 1<<unix.CAP_KILL |
 		1<<unix.CAP_SETGID | 1<<unix.CAP_SETUID | 1<<unix.CAP_SETPCAP | 1<<unix.CAP_NET_BIND_SERVICE
@@ -179,7 +199,10 @@ func (p *process) standardize() {
 
 func (p *process) confine(filter []unix.SockFilter) {
 	p.must("forbid new privileges", unix.SYS_PRCTL, unix.PR_SET_NO_NEW_PRIVS, 1)
-	program := tracee.Bytes(uint64(len(filter)), p.place(tracee.Bytes(filter...)))
+
+	instructions := p.place(tracee.Bytes(filter...))
+	program := tracee.Bytes(uint64(len(filter)), uint64(instructions)) // a struct sock_fprog
+
 	// Without the flag, kernels before 5.16 slow the process down to protect it from others.
 	p.must("install a seccomp filter", unix.SYS_SECCOMP, unix.SECCOMP_SET_MODE_FILTER, unix.SECCOMP_FILTER_FLAG_SPEC_ALLOW, program)
 }
@@ -215,15 +238,18 @@ func (s *Sandbox) Start(c protocol.Command) (Started, error) {
 		p = s.spawner.fork()
 	}
 	defer tracee.Close(p.pidfd)
+
 	p.must("begin a session", unix.SYS_SETSID)
 	p.must("close descriptors", unix.SYS_CLOSE_RANGE, 0, 1<<30)
 	for range 3 {
 		p.must("open /dev/null", unix.SYS_OPEN, "/dev/null", unix.O_RDWR)
 	}
-	started := Started{Thread: p.Thread, Stdin: -1, Stdout: p.pipe(1), Stderr: p.pipe(2)}
+
+	started := Started{Thread: p.Thread, Stdin: -1, Stdout: p.pipe(unix.Stdout), Stderr: p.pipe(unix.Stderr)}
 	if c.Stdin {
-		started.Stdin = p.pipe(0)
+		started.Stdin = p.pipe(unix.Stdin)
 	}
+
 	err := p.execute(c)
 	if err != nil {
 		for _, fd := range []int{started.Stdin, started.Stdout, started.Stderr} {
@@ -233,6 +259,7 @@ func (s *Sandbox) Start(c protocol.Command) (Started, error) {
 		tracee.WaitFor(p.TID)
 		return Started{}, err
 	}
+
 	p.SetMask(0)
 	return started, nil
 }
@@ -240,9 +267,13 @@ func (s *Sandbox) Start(c protocol.Command) (Started, error) {
 // pipe makes a standard stream a pipe, and returns the other end.
 func (p *process) pipe(stream int) int {
 	p.must("make a pipe", unix.SYS_PIPE2, p.scratch, unix.O_CLOEXEC)
-	ends := tracee.Get[[2]int32](p, p.scratch)
-	inner, outer := int(ends[min(stream, 1)]), int(ends[1-min(stream, 1)])
-	p.must("connect a pipe", unix.SYS_DUP2, inner, stream)
+	ends := tracee.Get[struct{ reader, writer tracee.FD }](p, p.scratch)
+	inner, outer := ends.writer, ends.reader
+	if stream == unix.Stdin {
+		inner, outer = outer, inner
+	}
+
+	p.must("connect a pipe", unix.SYS_DUP2, int(inner), stream)
 	own := tracee.Borrow(p.pidfd, outer)
 	tracee.Check("set up a pipe", unix.SetNonblock(own, true))
 	return own
@@ -252,6 +283,7 @@ func (p *process) execute(c protocol.Command) error {
 	if len(c.Args) == 0 {
 		return errors.New("the command is empty")
 	}
+
 	dir := path.Join("/", c.Dir)
 	_, err := p.call(unix.SYS_CHDIR, dir)
 	if err == unix.ENOENT {
@@ -261,6 +293,7 @@ func (p *process) execute(c protocol.Command) error {
 	if err != nil {
 		return fmt.Errorf("enter %s: %w", dir, err)
 	}
+
 	err = unix.ENOENT
 	for _, program := range candidates(c) {
 		_, failure := p.call(unix.SYS_EXECVE, program, p.placeTexts(c.Args), p.placeTexts(c.Env))
@@ -279,6 +312,7 @@ func candidates(c protocol.Command) (paths []string) {
 	if strings.Contains(c.Args[0], "/") {
 		return c.Args[:1]
 	}
+
 	dirs := "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin" // the default of Docker
 	for _, variable := range c.Env {
 		if value, found := strings.CutPrefix(variable, "PATH="); found {
@@ -286,18 +320,20 @@ func candidates(c protocol.Command) (paths []string) {
 			break
 		}
 	}
+
 	for dir := range strings.SplitSeq(dirs, ":") {
 		paths = append(paths, path.Join(dir, c.Args[0]))
 	}
 	return paths
 }
 
-func (p *process) placeTexts(texts []string) uint64 {
+func (p *process) placeTexts(texts []string) tracee.Pointer {
 	next := p.place([]byte(strings.Join(texts, "\x00") + "\x00"))
-	addresses := make([]uint64, len(texts)+1)
+
+	addresses := make([]tracee.Pointer, len(texts)+1)
 	for i, text := range texts {
 		addresses[i] = next
-		next += uint64(len(text)) + 1
+		next += tracee.Pointer(len(text)) + 1
 	}
 	return p.place(tracee.Bytes(addresses...))
 }

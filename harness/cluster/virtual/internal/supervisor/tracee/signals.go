@@ -63,6 +63,7 @@ func (t *Thread) Pending(ofProcess bool) (set Signals) {
 	if ofProcess {
 		query.flags = unix.PTRACE_PEEKSIGINFO_SHARED
 	}
+
 	for {
 		n, _, err := unix.RawSyscall6(unix.SYS_PTRACE, unix.PTRACE_PEEKSIGINFO, uintptr(t.TID),
 			uintptr(unsafe.Pointer(&query)), uintptr(unsafe.Pointer(&found)), 0, 0)
@@ -70,6 +71,7 @@ func (t *Thread) Pending(ofProcess bool) (set Signals) {
 		for _, info := range found[:n] {
 			set |= SetOf(unix.Signal(info.Signal))
 		}
+
 		if int(n) < len(found) {
 			return set
 		}
@@ -107,12 +109,14 @@ func (t Ticker) Every(interval int64) {
 // NewTicker returns a Ticker that is stopped.
 func NewTicker() (timer Ticker) {
 	const restart, toThread = 0x10000000, 4 // SA_RESTART, SIGEV_THREAD_ID
+
+	// The handler of Go does nothing for this signal. It only must not restart the wait.
 	var action action
-	event := [16]int32{2: int32(unix.SIGALRM), 3: toThread, 4: int32(unix.Gettid())}
-	// The handler of Go does nothing for this signal.
 	checkTicker(unix.RawSyscall6(unix.SYS_RT_SIGACTION, uintptr(unix.SIGALRM), 0, uintptr(unsafe.Pointer(&action)), 8, 0, 0))
 	action.flags &^= restart
 	checkTicker(unix.RawSyscall6(unix.SYS_RT_SIGACTION, uintptr(unix.SIGALRM), uintptr(unsafe.Pointer(&action)), 0, 8, 0, 0))
+
+	event := [16]int32{2: int32(unix.SIGALRM), 3: toThread, 4: int32(unix.Gettid())} // a struct sigevent
 	checkTicker(unix.RawSyscall(unix.SYS_TIMER_CREATE, unix.CLOCK_MONOTONIC, uintptr(unsafe.Pointer(&event)),
 		uintptr(unsafe.Pointer(&timer))))
 	return timer

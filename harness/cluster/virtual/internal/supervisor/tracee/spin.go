@@ -32,18 +32,22 @@ func (t *Thread) Park() (parked bool, other unix.WaitStatus) {
 		t.SetMask(mask &^ SetOf(unix.SIGTRAP))
 		defer t.SetMask(mask)
 	}
+
 	var seen []state
 	for range 3*roundMax + 1 {
 		now, plain := t.state()
 		if !plain {
 			return false, 0
 		}
+
 		seen = append(seen, now)
 		if round := lastRound(seen); round != nil && now == slices.MinFunc(round, compareStates) {
 			return true, 0
 		}
+
 		status := t.step()
-		if !status.Stopped() || status.StopSignal() != unix.SIGTRAP || Event(status) != 0 {
+		trapped := status.Stopped() && status.StopSignal() == unix.SIGTRAP && Event(status) == 0
+		if !trapped {
 			return false, status
 		}
 		if t.Info().Code == FromKernel { // no step: the signal of an int3 was pending when the thread was interrupted
@@ -83,9 +87,10 @@ func lastRound(seen []state) []state {
 // state also reports whether the next instruction is one whose inputs it knows, and that a step does not disturb.
 func (t *Thread) state() (s state, plain bool) {
 	code := make([]byte, 15)
-	if !t.TryRead(t.Regs.Rip, code) {
+	if !t.TryRead(Pointer(t.Regs.Rip), code) {
 		return s, false
 	}
+
 	inst, err := x86asm.Decode(code, 64)
 	wide := code[0] == 0xc4 || code[0] == 0xc5 || code[0] == 0x62 // AVX, whose registers PTRACE_GETFPREGS lacks
 	switch inst.Op {
@@ -95,25 +100,32 @@ func (t *Thread) state() (s state, plain bool) {
 	if err != nil || wide {
 		return s, false
 	}
+
+	// Orig_rax and the flag depend on the kind of the stop.
+	const resumeFlag = 1 << 16
+	regs := t.Regs
+	regs.Orig_rax = 0
+	regs.Eflags &^= resumeFlag
+
+	const floatsUsed = 416
 	var floats [512]byte
 	t.request(unix.PTRACE_GETFPREGS, 0, unsafe.Pointer(&floats))
-	const resumeFlag, floatsUsed = 1 << 16, 416
-	regs := t.Regs
-	regs.Orig_rax, regs.Eflags = 0, regs.Eflags&^resumeFlag // these depend on the kind of the stop
 	inputs := append(Bytes(regs), floats[:floatsUsed]...)
-	add := func(address uint64, size int) {
+
+	addMemory := func(address uint64, size int) {
 		value := make([]byte, size)
-		t.TryRead(address, value) // lea and nop name memory that need not exist
+		t.TryRead(Pointer(address), value) // lea and nop name memory that need not exist
 		inputs = append(inputs, value...)
 	}
 	if inst.Op == x86asm.POP || inst.Op == x86asm.RET {
-		add(regs.Rsp, 8)
+		addMemory(regs.Rsp, 8)
 	}
 	for _, arg := range inst.Args {
 		if m, isMemory := arg.(x86asm.Mem); isMemory {
-			add(t.addressOf(m, inst.Len), cmp.Or(inst.MemBytes, 8))
+			addMemory(t.addressOf(m, inst.Len), cmp.Or(inst.MemBytes, 8))
 		}
 	}
+
 	return state{regs.Rip, xxhash.Sum64(inputs)}, true
 }
 

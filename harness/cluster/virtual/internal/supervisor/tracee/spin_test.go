@@ -25,7 +25,7 @@ func TestParkIgnoresInterruptThatCameTooLate(t *testing.T) {
 	}()
 	thread := Seize(child.Process.Pid)
 	thread.Regs.Orig_rax = NoCall
-	thread.Poke(thread.Regs.Rip, []byte{0xeb, 0xfe}) // again: jmp again
+	thread.Poke(Pointer(thread.Regs.Rip), []byte{0xeb, 0xfe}) // again: jmp again
 	thread.Interrupt()
 	parked, other := thread.Park()
 	if !parked {

@@ -73,11 +73,13 @@ func Seize(pid int) *Thread {
 	t := &Thread{TID: pid}
 	WaitFor(pid)
 	t.Load()
+
 	// Only a seized thread can be interrupted, so it is released for a moment, in which it pauses.
-	t.Poke(t.Regs.Rip, []byte{0x0f, 0x05, 0xb8, unix.SYS_PAUSE, 0, 0, 0, 0xeb, 0xf7}) // again: syscall; mov $pause, %eax; jmp again
 	site := t.Regs.Rip
+	t.Poke(Pointer(site), []byte{0x0f, 0x05, 0xb8, unix.SYS_PAUSE, 0, 0, 0, 0xeb, 0xf7}) // again: syscall; mov $pause, %eax; jmp again
 	t.Regs.Rax = unix.SYS_PAUSE
 	t.Resume(unix.PTRACE_DETACH)
+
 	t.command(unix.PTRACE_SEIZE, options)
 	t.Interrupt()
 	WaitFor(pid)
@@ -140,24 +142,6 @@ func WaitFor(tid int) unix.WaitStatus {
 	}
 }
 
-// Args are the arguments of a system call.
-type Args [6]uint64
-
-// Args returns the arguments of the present call.
-func (t *Thread) Args() Args {
-	r := &t.Regs
-	return Args{r.Rdi, r.Rsi, r.Rdx, r.R10, r.R8, r.R9}
-}
-
-// SetArgs replaces the first arguments.
-func (t *Thread) SetArgs(args ...uint64) {
-	r := &t.Regs
-	places := [...]*uint64{&r.Rdi, &r.Rsi, &r.Rdx, &r.R10, &r.R8, &r.R9}
-	for i, value := range args {
-		*places[i] = value
-	}
-}
-
 // CallSize is the size of the instruction syscall.
 const CallSize = 2
 
@@ -166,10 +150,13 @@ const NoCall = ^uint64(0)
 
 // Inject makes a call that does not wait. The thread must be just behind an instruction syscall, outside of a call or at its exit, and
 // block all signals. The registers stay as they were, except after an exec.
-func (t *Thread) Inject(call uint64, args ...uint64) int64 {
+func (t *Thread) Inject(call uint64, args ...Argument) int64 {
 	saved := t.Regs
-	t.Regs.Rip, t.Regs.Rax, t.Regs.Orig_rax = saved.Rip-CallSize, call, NoCall
+	t.Regs.Rip -= CallSize
+	t.Regs.Rax = call
+	t.Regs.Orig_rax = NoCall
 	t.SetArgs(args...)
+
 	replaced := false
 	for passed := 0; passed < 2; { // the entry and the exit
 		t.Resume(unix.PTRACE_SYSCALL)
@@ -186,11 +173,13 @@ func (t *Thread) Inject(call uint64, args ...uint64) int64 {
 			Fail("a process got %v in the system call %d, which the supervisor made for it", status.StopSignal(), call)
 		}
 	}
+
 	t.Load()
 	result := int64(t.Regs.Rax)
 	if !replaced {
 		t.Regs = saved
 	}
+
 	const again = -513 // ERESTARTNOINTR, such as for a lock that another namespace has: see rtnl_trylock
 	if result == again {
 		return t.Inject(call, args...)
@@ -232,6 +221,7 @@ func ReadFile(path string) ([]byte, error) {
 		return nil, err
 	}
 	defer unix.Close(fd)
+
 	var text []byte
 	var part [4096]byte
 	for {
@@ -254,11 +244,12 @@ func UserTime(pid int) time.Duration {
 }
 
 // Borrow returns a copy of a descriptor of the process with this pidfd, or -1 if it has no such descriptor.
-func Borrow(pidfd, fd int) int {
+func Borrow(pidfd int, fd FD) int {
 	own, _, err := unix.RawSyscall(unix.SYS_PIDFD_GETFD, uintptr(pidfd), uintptr(fd), 0)
 	if err == unix.EBADF {
 		return -1
-	} else if err != 0 {
+	}
+	if err != 0 {
 		Fail("copy a descriptor of a process (pidfd_getfd): %w", err)
 	}
 	return int(own)
