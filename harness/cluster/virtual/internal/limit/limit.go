@@ -1,4 +1,8 @@
 // Package limit names what virtual time does differently from Linux, and collects the differences that a run has met.
+//
+// A verdict is worth less if the program has asked for something that the lab only pretends to have. So the code that meets such a case
+// adds a sentence to the Set of the run, and the verdict prints each sentence once. A sentence says what was different, and what the user
+// can do. A difference that no program has met is not added: it would hide those that matter.
 package limit
 
 import (

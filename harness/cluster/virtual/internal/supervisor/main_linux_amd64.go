@@ -19,18 +19,21 @@ func init() {
 	if len(os.Args) == 0 || os.Args[0] != name {
 		return
 	}
+
 	runtime.LockOSThread() // ptrace belongs to a thread
 	page, err := openPage()
 	if err != nil {
 		fmt.Fprintf(os.Stderr, "%s is a part of raftlab, and does not run without the lab: %v\n", name, err)
 		os.Exit(1)
 	}
+
 	if os.Getenv(oftenVariable) != "" {
 		kernel.LookOften()
 	}
 	if patience, err := time.ParseDuration(os.Getenv(patienceVariable)); err == nil {
 		kernel.Patience = patience
 	}
+
 	stayOnCore()
 	unix.Exit(kernel.Run(page)) // without the hooks of a test binary
 }
@@ -39,6 +42,7 @@ func openPage() (*wire.Page, error) {
 	for _, fd := range []int{wire.OwnBellFD, wire.LabBellFD} {
 		unix.CloseOnExec(fd)
 	}
+
 	memory, err := unix.Mmap(wire.PageFD, 0, int(unsafe.Sizeof(wire.Page{})), unix.PROT_READ|unix.PROT_WRITE, unix.MAP_SHARED)
 	if err != nil {
 		return nil, err

@@ -1,9 +1,9 @@
 // Package supervisor runs unmodified Linux programs in virtual time. One seed gives one run.
 //
 // A supervisor is the lab's own binary, started again under another name. Each binary that imports this package can be one, also a test.
-// Package service has what it says to the lab. Its parts are:
+// Package protocol has what it says to the lab. Its parts are:
 //
-//   - kernel: the scheduler, and the list of system calls with their answers
+//   - kernel: the scheduler, and the table of system calls with their answers and their gaps
 //   - sandbox: the namespaces and mounts of a service, and the start of a command
 //   - tracee: ptrace, and the proof that a thread spins
 //   - inet and mirror: TCP and UDP, and how the real kernel learns that such a socket is ready
@@ -64,6 +64,7 @@ func Check() error {
 	if err != nil {
 		return err
 	}
+
 	err = p.Await()
 	var cause error
 	for m := range p.Out.Take {
@@ -72,6 +73,7 @@ func Check() error {
 		}
 	}
 	Stop(p, syscall.SIGKILL)
+
 	cause = cmp.Or(cause, err)
 	if cause != nil {
 		return fmt.Errorf("virtual time cannot run images: %w", cause)

@@ -20,7 +20,7 @@ func (n *Stack) isOutside(a Address) bool { return !a.isLoopback() && a.ip()>>16
 // Bind is bind(2).
 func (s *Socket) Bind(a Address) unix.Errno {
 	switch ip := a.ip(); {
-	case ip>>28 == 0xe:
+	case a.isMulticast():
 		s.stack.lab.Refuse("multicast")
 		return unix.EADDRNOTAVAIL
 	case ip != 0 && !a.isLoopback() && ip != s.stack.own():
@@ -36,6 +36,7 @@ func (s *Socket) Bind(a Address) unix.Errno {
 	case !s.UDP && s.isTaken(a):
 		return unix.EADDRINUSE
 	}
+
 	if s.UDP && !s.isDeaf() {
 		shared := s.options.has(reusePort) || s.options.has(reuseAddress)
 		_, err := s.ask(wire.Message{Op: wire.Bind, A: int64(a), B: number(shared)})
@@ -43,6 +44,7 @@ func (s *Socket) Bind(a Address) unix.Errno {
 			return err
 		}
 	}
+
 	s.Local = a
 	return 0
 }
@@ -50,10 +52,13 @@ func (s *Socket) Bind(a Address) unix.Errno {
 // isTaken reports whether another socket of TCP keeps s from an address (socket(7)).
 func (s *Socket) isTaken(a Address) bool {
 	for _, other := range s.stack.sockets {
-		both := func(option int) bool { return s.options.has(option) && other.options.has(option) }
-		same := other.Local.port() == a.port() && (other.Local == a || other.Local.ip() == 0 || a.ip() == 0)
+		sameIP := other.Local == a || other.Local.ip() == 0 || a.ip() == 0
 		apart := s.family != other.family && (s.isDeaf() || other.isDeaf())
-		if same && !apart && !other.UDP && !both(reusePort) && (other.listens || !both(reuseAddress)) {
+		overlaps := !other.UDP && other.Local.port() == a.port() && sameIP && !apart
+
+		both := func(option int) bool { return s.options.has(option) && other.options.has(option) }
+		reusesAddress := both(reuseAddress) && !other.listens
+		if overlaps && !both(reusePort) && !reusesAddress {
 			return true
 		}
 	}
@@ -76,6 +81,7 @@ func (s *Socket) Listen() unix.Errno {
 	case s.connected || s.dialing:
 		return unix.EINVAL
 	}
+
 	err := s.needPort()
 	if err == 0 && !s.listens && !s.isDeaf() {
 		_, err = s.ask(wire.Message{Op: wire.Listen, A: int64(s.Local), B: number(s.options.has(reusePort))})
@@ -105,6 +111,7 @@ func (s *Socket) reach(a Address) (Address, unix.Errno) {
 	if a.ip() == 0 {
 		a |= localhost
 	}
+
 	switch {
 	case s.isDeaf():
 		s.stack.lab.Refuse("IPv6")
@@ -140,12 +147,15 @@ func (s *Socket) Connect(a Address) unix.Errno {
 		s.stack.lab.Refuse(outside)
 		return unix.ENETUNREACH
 	}
+
 	s.chosen = s.Local
 	err = s.needAddress(a)
 	if err != 0 {
 		return err
 	}
-	s.Remote, s.dialing = a, true
+
+	s.Remote = a
+	s.dialing = true
 	s.tell(wire.Message{Op: wire.Dial, A: int64(a), B: int64(s.Local)})
 	return unix.EINPROGRESS
 }
@@ -156,7 +166,9 @@ func (s *Socket) Spent() bool { return s.failed && !s.connected && !s.dialing &&
 // Successor returns a new socket with the options of this one, and with the address to which the program has bound it.
 func (s *Socket) Successor() *Socket {
 	next := s.stack.New(s.family, false)
-	next.options, next.Local = s.options, s.chosen
+	next.options = s.options
+	next.Local = s.chosen
+
 	usual := usualOptions()
 	for i, value := range s.options.values[:wire.ReceiveBuffer+1] {
 		if value != usual.values[i] {
@@ -168,7 +180,8 @@ func (s *Socket) Successor() *Socket {
 
 // aim is connect for UDP. Programs aim at an address outside of the cluster to learn their own.
 func (s *Socket) aim(a Address) unix.Errno {
-	s.Remote, s.connected = a, true
+	s.Remote = a
+	s.connected = true
 	return s.needAddress(a)
 }
 
@@ -187,7 +200,9 @@ func (s *Socket) needAddress(a Address) unix.Errno {
 func (s *Socket) Disconnect() unix.Errno {
 	switch {
 	case s.UDP:
-		s.Local, s.Remote, s.connected = s.Local.port(), 0, false
+		s.Local = s.Local.port()
+		s.Remote = 0
+		s.connected = false
 	case s.connected || s.dialing:
 		s.release(true)
 		s.fail(unix.ECONNRESET, 0)
@@ -210,13 +225,14 @@ func (s *Socket) Shutdown(how int) unix.Errno {
 		return unix.EINVAL
 	case s.listens && how == unix.SHUT_WR:
 		return 0
-	case s.listens || s.dialing && !s.connected && !s.failed: // this is how one thread ends the accept or the connect of another
+	case s.listens || s.awaitsPeer(): // this is how one thread ends the accept or the connect of another
 		s.listens = false
 		s.fail(0, 0)
 		return 0
 	case !s.UDP && (!s.connected || s.failed):
 		return unix.ENOTCONN
 	}
+
 	if how != unix.SHUT_WR {
 		s.ended = true
 		s.mirror.End()
@@ -227,6 +243,7 @@ func (s *Socket) Shutdown(how int) unix.Errno {
 			s.tell(wire.Message{Op: wire.End})
 		}
 	}
+
 	if !s.connected { // inet_shutdown has the effect all the same
 		return unix.ENOTCONN
 	}

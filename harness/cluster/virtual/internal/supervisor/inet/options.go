@@ -96,24 +96,48 @@ func (s *Socket) structure(o Option) []byte {
 	return nil
 }
 
+// lacksLevel reports whether the socket is not of the protocol to which an option belongs.
+func (s *Socket) lacksLevel(o Option) bool {
+	switch o.Level {
+	case unix.SOL_TCP:
+		return s.UDP
+	case unix.SOL_IPV6:
+		return s.family == unix.AF_INET
+	}
+	return false
+}
+
 // SetOption is setsockopt(2).
 func (s *Socket) SetOption(o Option, value []byte) unix.Errno {
-	i, structure := indexOf(o), s.structure(o)
+	i := indexOf(o)
+	structure := s.structure(o)
+
 	switch {
-	case s.UDP && o.Level == unix.SOL_TCP, o.Level == unix.SOL_IPV6 && s.family == unix.AF_INET:
+	case s.lacksLevel(o):
 		return unix.ENOPROTOOPT
-	case len(value) < len(structure), i >= 0 && len(value) < 4, i == onlyIPv6 && s.Local.port() != 0:
-		return unix.EINVAL
-	case structure != nil:
-		copy(structure, value)
-		if o.Name == unix.SO_LINGER && s.options.linger.Onoff != 0 && s.options.linger.Linger != 0 {
-			s.stack.lab.Ignore("a close that waits (SO_LINGER)")
-		}
-		return 0
-	case i < 0:
+	case i >= 0:
+		return s.setNumber(o, i, value)
+	case structure == nil:
 		s.stack.lab.Ignore(o.String())
 		return 0
+	case len(value) < len(structure):
+		return unix.EINVAL
 	}
+
+	copy(structure, value)
+	if o.Name == unix.SO_LINGER && s.options.linger.Onoff != 0 && s.options.linger.Linger != 0 {
+		s.stack.lab.Ignore("a close that waits (SO_LINGER)")
+	}
+	return 0
+}
+
+// setNumber sets the option that has this index in numeric.
+func (s *Socket) setNumber(o Option, i int, value []byte) unix.Errno {
+	comesTooLate := i == onlyIPv6 && s.Local.port() != 0
+	if len(value) < 4 || comesTooLate {
+		return unix.EINVAL
+	}
+
 	n := int32(binary.NativeEndian.Uint32(value))
 	if !numeric[i].Allows(n) {
 		return unix.EINVAL
@@ -121,11 +145,13 @@ func (s *Socket) SetOption(o Option, value []byte) unix.Errno {
 	if (i == receiveTOS || i == receiveTTL) && n != 0 {
 		s.stack.lab.Ignore(o.String())
 	}
+
 	n = wire.OptionValue(i, n)
 	s.options.values[i] = n
+
 	m := wire.Message{Op: wire.Option, A: int64(i), B: int64(n)}
 	switch {
-	case s.UDP || i > wire.ReceiveBuffer:
+	case s.UDP || i > wire.ReceiveBuffer: // the lab does not need it
 	case i < wire.UnsentMax:
 		s.tell(m)
 	default:
@@ -137,18 +163,20 @@ func (s *Socket) SetOption(o Option, value []byte) unix.Errno {
 
 // Option is getsockopt(2).
 func (s *Socket) Option(o Option) ([]byte, unix.Errno) {
-	kind, protocol := int32(unix.SOCK_STREAM), int32(unix.IPPROTO_TCP)
-	if s.UDP {
-		kind, protocol = unix.SOCK_DGRAM, unix.IPPROTO_UDP
-	}
 	switch i := indexOf(o); {
-	case s.UDP && o.Level == unix.SOL_TCP, o.Level == unix.SOL_IPV6 && s.family == unix.AF_INET:
+	case s.lacksLevel(o):
 		return nil, unix.EOPNOTSUPP
 	case i >= 0:
 		return tracee.Bytes(s.options.values[i]), 0
 	case s.structure(o) != nil:
 		return s.structure(o), 0
 	}
+
+	var kind, protocol int32 = unix.SOCK_STREAM, unix.IPPROTO_TCP
+	if s.UDP {
+		kind, protocol = unix.SOCK_DGRAM, unix.IPPROTO_UDP
+	}
+
 	switch o {
 	case Option{unix.SOL_SOCKET, unix.SO_ERROR}:
 		return tracee.Bytes(int32(s.report())), 0
@@ -165,6 +193,7 @@ func (s *Socket) Option(o Option) ([]byte, unix.Errno) {
 	case Option{unix.SOL_TCP, unix.TCP_INFO}: // servers read the state to learn whether a client has gone
 		return tracee.Bytes(unix.TCPInfo{State: s.state()}), 0
 	}
+
 	s.stack.lab.Refuse(o.String())
 	return nil, unix.ENOPROTOOPT
 }

@@ -101,8 +101,13 @@ func (s *Socket) Show(own int) {
 }
 
 func (s *Socket) isWritable() bool {
-	return s.UDP || s.shut || s.connected && s.room > 0 || !s.connected && !s.listens && !s.dialing
+	hasRoom := s.connected && s.room > 0
+	isUnused := !s.connected && !s.listens && !s.dialing
+	return s.UDP || s.shut || hasRoom || isUnused
 }
+
+// awaitsPeer reports whether the socket has dialed, and has no answer yet.
+func (s *Socket) awaitsPeer() bool { return s.dialing && !s.connected && !s.failed }
 
 // Deliver applies a message of the lab to its socket.
 func (n *Stack) Deliver(m wire.Message) {
@@ -113,14 +118,19 @@ func (n *Stack) Deliver(m wire.Message) {
 		}
 		return
 	}
+
 	switch m.Op {
 	case wire.Connected:
-		s.Local, s.Remote, s.connected, s.room = Address(m.A), Address(m.B), true, n.lab.Page().Buffer
+		s.Local = Address(m.A)
+		s.Remote = Address(m.B)
+		s.connected = true
+		s.room = n.lab.Page().Buffer
 	case wire.Room:
 		s.room += m.A
 	case wire.Accepted:
 		accepted := &Socket{stack: n, id: int(m.A), family: s.family, options: s.options}
-		n.sockets[accepted.id], s.backlog = accepted, append(s.backlog, accepted)
+		n.sockets[accepted.id] = accepted
+		s.backlog = append(s.backlog, accepted)
 		s.mirror.Arrive()
 	case wire.Failed:
 		s.fail(unix.Errno(m.A), Address(m.B))
@@ -133,6 +143,7 @@ func (n *Stack) Deliver(m wire.Message) {
 	case wire.Datagram:
 		s.arrive(m)
 	}
+
 	if s.isWritable() {
 		s.mirror.Unblock()
 	}
@@ -140,7 +151,10 @@ func (n *Stack) Deliver(m wire.Message) {
 
 func (s *Socket) fail(err unix.Errno, by Address) {
 	if !s.UDP {
-		s.err, s.ended, s.shut, s.failed = err, true, true, true
+		s.err = err
+		s.ended = true
+		s.shut = true
+		s.failed = true
 		s.mirror.Break()
 		s.release(false)
 	} else if s.connected && s.Remote == by { // only such a socket gets errors of ICMP: see udp(7)
@@ -172,7 +186,9 @@ func (s *Socket) release(reset bool) {
 		waiting.release(true)
 	}
 	s.tell(wire.Message{Op: wire.Close, A: number(reset)})
-	s.released, s.backlog = true, nil
+
+	s.released = true
+	s.backlog = nil
 	delete(s.stack.sockets, s.id)
 }
 
@@ -183,8 +199,9 @@ func number(b bool) int64 {
 	return 0
 }
 
-func (s *Socket) report() (err unix.Errno) {
-	err, s.err = s.err, 0
+func (s *Socket) report() unix.Errno {
+	err := s.err
+	s.err = 0
 	return err
 }
 
@@ -193,9 +210,9 @@ func (s *Socket) state() byte {
 	switch {
 	case s.listens:
 		return unix.BPF_TCP_LISTEN
-	case s.dialing && !s.connected && !s.failed:
+	case s.awaitsPeer():
 		return unix.BPF_TCP_SYN_SENT
-	case !s.connected || s.ended && s.shut:
+	case !s.connected, s.ended && s.shut:
 		return unix.BPF_TCP_CLOSE
 	case s.ended:
 		return unix.BPF_TCP_CLOSE_WAIT
@@ -207,13 +224,17 @@ func (s *Socket) state() byte {
 
 // Table returns /proc/net/tcp or /proc/net/udp (proc_net(5)), in which scripts look for a port.
 func (n *Stack) Table(udp bool, user uint32) string {
-	var text strings.Builder
-	text.WriteString("  sl  local_address rem_address   st tx_queue rx_queue tr tm->when retrnsmt   uid  timeout inode\n")
 	hex := func(a Address) string {
 		return fmt.Sprintf("%08X:%04X", bits.ReverseBytes32(uint32(a.ip())), int(a.port()))
 	}
+
+	var text strings.Builder
+	text.WriteString("  sl  local_address rem_address   st tx_queue rx_queue tr tm->when retrnsmt   uid  timeout inode\n")
 	for i, id := range slices.Sorted(maps.Keys(n.sockets)) {
-		if s := n.sockets[id]; s.UDP == udp && !s.isDeaf() && s.Local.port() != 0 && (udp || s.state() != unix.BPF_TCP_CLOSE) {
+		s := n.sockets[id]
+		hasAddress := !s.isDeaf() && s.Local.port() != 0
+		isInUse := udp || s.state() != unix.BPF_TCP_CLOSE
+		if s.UDP == udp && hasAddress && isInUse {
 			fmt.Fprintf(&text, "%4d: %s %s %02X 00000000:%08X 00:00000000 00000000 %5d        0 %d 1 0000000000000000 100 0 0 10 0\n",
 				i, hex(s.Local), hex(s.Remote), s.state(), len(s.unread), user, s.Number)
 		}

@@ -17,9 +17,11 @@ func cost(datagram []byte) int { return max(832, len(datagram)+640) }
 
 func (s *Socket) arrive(m wire.Message) {
 	fits := s.queued == 0 || s.queued+cost(m.Data) <= int(s.options.values[wire.ReceiveBuffer])
-	if fits && (!s.connected || Address(m.A) == s.Remote) {
+	isWelcome := !s.connected || Address(m.A) == s.Remote
+	if fits && isWelcome {
 		m.Data = slices.Clone(m.Data)
-		s.datagrams, s.queued = append(s.datagrams, m), s.queued+cost(m.Data)
+		s.datagrams = append(s.datagrams, m)
+		s.queued += cost(m.Data)
 		s.mirror.Arrive()
 	}
 }
@@ -35,17 +37,21 @@ func (s *Socket) Peek() (data []byte, from Address, err unix.Errno) {
 		return s.datagrams[0].Data, Address(s.datagrams[0].A), 0
 	case s.ended:
 		return nil, 0, 0
-	case !s.UDP && !s.connected && !s.dialing:
+	case s.lacksConnection():
 		return nil, 0, unix.ENOTCONN
 	}
 	return nil, 0, unix.EAGAIN
 }
 
+// lacksConnection reports whether the socket needs a connection, and neither has one nor tries to get one.
+func (s *Socket) lacksConnection() bool { return !s.UDP && !s.connected && !s.dialing }
+
 // Take removes so many bytes of those that Peek has returned, or the whole datagram.
 func (s *Socket) Take(n int) {
 	switch {
 	case len(s.datagrams) > 0:
-		s.datagrams, s.queued = s.datagrams[1:], s.queued-cost(s.datagrams[0].Data)
+		s.queued -= cost(s.datagrams[0].Data)
+		s.datagrams = s.datagrams[1:]
 	case n > 0:
 		s.unread = s.unread[n:]
 		s.tell(wire.Message{Op: wire.Taken, A: int64(n)})
@@ -67,11 +73,11 @@ func (s *Socket) Room(size int) (int, unix.Errno) {
 		return 0, unix.EMSGSIZE
 	case s.err != 0:
 		return 0, s.report()
-	case s.shut || !s.UDP && !s.connected && !s.dialing:
+	case s.shut || s.lacksConnection():
 		return 0, unix.EPIPE
 	case s.UDP:
 		return size, 0
-	case !s.connected || s.room <= 0 && size > 0:
+	case !s.connected, s.room <= 0 && size > 0:
 		return 0, unix.EAGAIN
 	}
 	return min(size, int(max(s.room, 0)), wire.DataMax), 0
@@ -100,10 +106,11 @@ func (s *Socket) sendDatagram(data []byte, to *Address) (err unix.Errno) {
 	if err == 0 {
 		err = s.needPort()
 	}
+
 	switch {
 	case err != 0:
 		return err
-	case a.ip()>>28 == 0xe || a.ip()&0xffff == 0xffff:
+	case a.isMulticast() || a.isBroadcast():
 		s.stack.lab.Ignore("multicast or broadcast")
 	case s.stack.isOutside(a) && a.port() != dns:
 		s.stack.lab.Ignore(outside)

@@ -14,19 +14,23 @@ func (p Processor) CPUID(leaf, sub uint32) [4]uint32 {
 	if answer, known := p[key]; known {
 		return answer
 	}
+
 	a, b, c, d := cpuid(leaf, sub)
 	switch {
 	case leaf == 1:
 		const rdrand = 1 << 30
-		b, c = b&0xffffff, c&^rdrand
+		b &= 0xffffff
+		c &^= rdrand
 	case leaf == 7 && sub == 0:
 		const hle, rtm, rdseed, waitpkg, rdpid = 1 << 4, 1 << 11, 1 << 18, 1 << 5, 1 << 22
-		b, c = b&^(hle|rtm|rdseed), c&^(waitpkg|rdpid)
+		b &^= hle | rtm | rdseed
+		c &^= waitpkg | rdpid
 	case leaf == 0xb || leaf == 0x1f || leaf == 0x80000026:
 		d = 0
 	case leaf == 0x1a || leaf == 0x8000001e:
 		a, b, c, d = 0, 0, 0, 0
 	}
+
 	p[key] = [4]uint32{a, b, c, d}
 	return p[key]
 }

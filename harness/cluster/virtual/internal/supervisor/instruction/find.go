@@ -69,6 +69,7 @@ func InFile(content []byte) (sites []Site) {
 	if err != nil || f.Machine != elf.EM_X86_64 {
 		return nil
 	}
+
 	search := func(offset, size uint64) {
 		if offset > uint64(len(content)) || size > uint64(len(content))-offset {
 			return
@@ -78,6 +79,7 @@ func InFile(content []byte) (sites []Site) {
 			sites = append(sites, s)
 		}
 	}
+
 	for _, s := range f.Sections { // a segment can also contain constants
 		if s.Type == elf.SHT_PROGBITS && s.Flags&elf.SHF_EXECINSTR != 0 {
 			search(s.Offset, s.Size)
@@ -116,6 +118,7 @@ func wanted(code []byte) (i Instruction, found bool) {
 		}
 		i.Size++
 	}
+
 	if len(code) > i.Size && code[i.Size]&0xf0 == 0x40 { // REX
 		if code[i.Size]&8 != 0 {
 			i.Width = 8
@@ -123,12 +126,15 @@ func wanted(code []byte) (i Instruction, found bool) {
 		i.Register = int(code[i.Size]&1) << 3
 		i.Size++
 	}
+
 	rest := code[i.Size:]
 	switch {
 	case len(rest) < 3 || rest[0] != escape:
 		return i, false
 	case Kind(rest[1]) == Random:
-		i.Kind, i.Size, i.Register = Random, i.Size+3, i.Register|int(rest[2]&7)
+		i.Kind = Random
+		i.Size += 3
+		i.Register |= int(rest[2] & 7)
 		return i, rest[2] >= 0xf0
 	case i.Size > 0:
 		return i, false
@@ -141,30 +147,38 @@ func wanted(code []byte) (i Instruction, found bool) {
 // decoders from several earlier places vote.
 func vote(code []byte, at int) (site Site, found bool) {
 	const farthest, nearest, apart = 120, 30, 5
-	votes, voters := map[Site]int{}, 0
+	votes := map[Site]int{}
+	voters := 0
 	for from := at - farthest; from < at-nearest; from += apart {
-		start, size := max(from, 0), 0
-		for {
-			size = length(code[start:])
-			if size == 0 || start+size > at {
-				break
-			}
-			start += size
-		}
-		if size == 0 {
+		start, arrived := decodeUntil(code, max(from, 0), at)
+		if !arrived {
 			continue
 		}
+
 		voters++
 		if i, is := wanted(code[start:]); is {
 			votes[Site{uint64(start), i}]++
 		}
 	}
+
 	for s, n := range votes {
 		if 3*n > 2*voters {
 			return s, followedByCode(code[int(s.Offset)+s.Size:])
 		}
 	}
 	return site, false
+}
+
+// decodeUntil goes from one place to the instruction that contains another, and returns its start. It stops at bytes that are no code.
+func decodeUntil(code []byte, from, to int) (start int, arrived bool) {
+	start = from
+	for {
+		size := length(code[start:])
+		if size == 0 || start+size > to {
+			return start, size != 0
+		}
+		start += size
+	}
 }
 
 // followedByCode reports whether the next instructions, up to a jump, are plausible too.
@@ -190,6 +204,7 @@ func length(code []byte) int {
 	if i, is := wanted(code); is {
 		return i.Size
 	}
+
 	inst, err := x86asm.Decode(code, 64)
 	switch inst.Op {
 	case 0, x86asm.IN, x86asm.OUT, x86asm.INSB, x86asm.INSD, x86asm.OUTSB, x86asm.OUTSD, x86asm.LRET, x86asm.IRETD, x86asm.CLI, x86asm.STI,

@@ -62,6 +62,7 @@ func (s *Set) Dispatch() {
 	s.events = slices.Grow(s.events[:0], len(s.watched)+1)
 	n, err := unix.EpollWait(s.FD, s.events[:cap(s.events)], 0)
 	tracee.Check("epoll_wait", err)
+
 	found := s.events[:n]
 	slices.SortFunc(found, func(a, b unix.EpollEvent) int { return cmp.Compare(s.watched[a.Fd].serial, s.watched[b.Fd].serial) })
 	for _, e := range found {
@@ -87,6 +88,7 @@ func (s *Set) Attach(own int, closed func()) *Mirror {
 	tracee.Check("connect a Unix socket", unix.Connect(own, doorAddress))
 	end, _, err := unix.Accept4(s.door, unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC)
 	tracee.Check("accept a Unix socket", err)
+
 	m := &Mirror{set: s, end: end}
 	s.Watch(end, 0, func() {
 		m.Break()

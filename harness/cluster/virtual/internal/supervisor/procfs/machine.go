@@ -81,6 +81,7 @@ func (View) paging() string {
 }
 
 func uuid(b [16]byte) string {
-	b[6], b[8] = b[6]&0x0f|0x40, b[8]&0x3f|0x80 // version 4 of RFC 9562
+	b[6] = b[6]&0x0f | 0x40 // version 4 of RFC 9562
+	b[8] = b[8]&0x3f | 0x80 // its variant
 	return fmt.Sprintf("%x-%x-%x-%x-%x\n", b[:4], b[4:6], b[6:8], b[8:10], b[10:])
 }

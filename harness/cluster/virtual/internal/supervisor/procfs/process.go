@@ -107,6 +107,7 @@ func stat(text string) string {
 	if end < 0 {
 		return ""
 	}
+
 	fields := strings.Fields(text[end+2:])
 	for i := range fields {
 		switch number := i + state; {

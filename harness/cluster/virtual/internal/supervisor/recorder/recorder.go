@@ -45,6 +45,7 @@ func (r *recorder) selects(c *protocol.FileCall) bool {
 	if c.Unlinked {
 		return false
 	}
+
 	if r.open != c.Path {
 		r.open = c.Path
 		r.lab.Tell(wire.Message{Op: wire.Open, ID: current, Data: []byte(c.Path)})
@@ -69,6 +70,7 @@ func (r *recorder) Before(c *protocol.FileCall) syscall.Errno {
 func (r *recorder) After(c *protocol.FileCall) {
 	told := r.told
 	r.told = false
+
 	switch c.Kind {
 	case protocol.Write, protocol.Allocate, protocol.Truncate, protocol.Map:
 		if !told {
@@ -89,6 +91,7 @@ func (r *recorder) change(c *protocol.FileCall) (refusal syscall.Errno) {
 	if !r.selects(c) {
 		return 0
 	}
+
 	switch c.Kind {
 	case protocol.Write:
 		offset := c.Offset
@@ -110,6 +113,7 @@ func (r *recorder) allocate(c *protocol.FileCall) (refusal syscall.Errno) {
 	if c.Mode&^(keepSize|punchHole|zeroRange) != 0 {
 		r.giveUp("it moves a part of " + c.Path + " with fallocate")
 	}
+
 	if c.Mode&punchHole == 0 {
 		size := c.Offset + c.Size
 		var status syscall.Stat_t
@@ -118,6 +122,7 @@ func (r *recorder) allocate(c *protocol.FileCall) (refusal syscall.Errno) {
 		}
 		refusal = r.send(wire.Message{Op: wire.Allocate, ID: current, A: size})
 	}
+
 	if refusal == 0 && c.Mode&(punchHole|zeroRange) != 0 {
 		refusal = r.send(wire.Message{Op: wire.Zero, ID: current, A: c.Offset, B: c.Offset + c.Size})
 	}
@@ -129,6 +134,7 @@ func (r *recorder) mapFile(c *protocol.FileCall) {
 	if r.mapping[c.Inode] != 0 {
 		return
 	}
+
 	number := len(r.mapping) + 1
 	r.mapping[c.Inode] = number
 	r.lab.Tell(wire.Message{Op: wire.Open, ID: current + number, Data: []byte(c.Path)})
@@ -143,8 +149,11 @@ func (r *recorder) name(c *protocol.FileCall) {
 		}
 		return
 	}
-	one, two := []byte(c.Path), []byte(c.Path+"\x00"+c.To)
+
+	one := []byte(c.Path)
+	two := []byte(c.Path + "\x00" + c.To)
 	permissions := fs.FileMode(c.Mode).Perm()
+
 	var m wire.Message
 	switch c.Kind {
 	case protocol.Mkdir:
@@ -167,6 +176,7 @@ func (r *recorder) name(c *protocol.FileCall) {
 	case protocol.Touch:
 		m = wire.Message{Op: wire.Touch, A: c.Time, Data: one}
 	}
+
 	r.open = ""
 	_ = r.send(m) // no fault refuses these
 }
@@ -177,11 +187,13 @@ func (r *recorder) Sync(id int, c *protocol.FileCall) (waits bool, err syscall.E
 		if !r.selects(c) {
 			return false, 0
 		}
-		m.Op, m.A = wire.Sync, current
+		m.Op = wire.Sync
+		m.A = current
 		if c.Size > 0 {
 			m.Data = wire.Span(c.Offset, c.Offset+c.Size)
 		}
 	}
+
 	err = r.send(m)
 	return err == 0, err
 }

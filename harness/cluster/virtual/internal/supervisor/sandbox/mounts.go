@@ -32,11 +32,13 @@ type tree struct {
 func (p *process) mountAll(spec protocol.Spec) {
 	const plain = unix.MOUNT_ATTR_NOSUID | unix.MOUNT_ATTR_NODEV
 	root := p.mountRoot(spec)
+
 	// /proc is read-only, because its files in sys change the real machine if the user of the lab is root.
 	trees := []tree{p.fresh("proc", "/proc", plain|unix.MOUNT_ATTR_RDONLY), p.fresh("tmpfs", "/sys", plain), p.fresh("tmpfs", "/dev", plain)}
 	for _, name := range []string{"/dev/null", "/dev/zero", "/dev/full", "/dev/random", "/dev/urandom"} {
 		trees = append(trees, p.bind(name, name, unix.MOUNT_ATTR_RDONLY)) // which protects the node, and not the device
 	}
+
 	for _, m := range spec.Mounts {
 		attributes := uint64(plain)
 		if m.ReadOnly {
@@ -48,10 +50,12 @@ func (p *process) mountAll(spec protocol.Spec) {
 			trees = append(trees, p.bind(m.Source, m.Target, attributes))
 		}
 	}
-	slices.SortStableFunc(trees, func(a, b tree) int { return cmp.Compare(len(a.target), len(b.target)) })
+
 	p.must("enter the image", unix.SYS_FCHDIR, root)
 	p.must("make the image the root", unix.SYS_PIVOT_ROOT, ".", ".") // see the notes of pivot_root(2)
 	p.must("leave the real root", unix.SYS_UMOUNT2, ".", unix.MNT_DETACH)
+
+	slices.SortStableFunc(trees, func(a, b tree) int { return cmp.Compare(len(a.target), len(b.target)) })
 	for _, t := range trees {
 		p.attach(t)
 	}
@@ -64,13 +68,18 @@ func (p *process) mountRoot(spec protocol.Spec) (fd int) {
 		p.must("mount "+spec.Image, unix.SYS_MOVE_MOUNT, root.fd, "", unix.AT_FDCWD, "/", unix.MOVE_MOUNT_F_EMPTY_PATH)
 		return root.fd
 	}
-	upper, work, root := filepath.Join(spec.Layer, "upper"), filepath.Join(spec.Layer, "work"), filepath.Join(spec.Layer, "root")
+
+	upper := filepath.Join(spec.Layer, "upper")
+	work := filepath.Join(spec.Layer, "work")
+	root := filepath.Join(spec.Layer, "root")
+
 	// A volatile mount never waits for the real disk. It leaves a mark that forbids the next mount (overlayfs.rst, "Volatile mount").
 	_ = os.Chmod(filepath.Join(work, "work"), 0o700) // RemoveAll reports the consequence
 	err := errors.Join(os.RemoveAll(work), os.MkdirAll(upper, 0o755), os.Mkdir(work, 0o700), os.MkdirAll(root, 0o755))
 	tracee.Check("prepare the layer of the service", err)
-	open := func(dir string) int { return p.must("open "+dir, unix.SYS_OPEN, dir, unix.O_PATH|unix.O_DIRECTORY) }
+
 	// Descriptors stand for the paths, in which commas and colons would have a meaning.
+	open := func(dir string) int { return p.must("open "+dir, unix.SYS_OPEN, dir, unix.O_PATH|unix.O_DIRECTORY) }
 	const format = "userxattr,volatile,lowerdir=/proc/self/fd/%d,upperdir=/proc/self/fd/%d,workdir=/proc/self/fd/%d"
 	options := fmt.Sprintf(format, open(spec.Image), open(upper), open(work))
 	_, err = p.call(unix.SYS_MOUNT, "overlay", root, "overlay", unix.MS_NOSUID|unix.MS_NODEV, options)
@@ -125,16 +134,20 @@ func (p *process) furnish() {
 	root, err := os.OpenRoot(p.Proc("root"))
 	tracee.Check("open the root of the service", err)
 	defer root.Close()
-	const cpus = "sys/devices/system/cpu/"
+
 	err = errors.Join(root.MkdirAll("dev/shm", 0o777), root.MkdirAll("sys/fs/cgroup", 0o755))
+
+	const cpus = "sys/devices/system/cpu/"
 	for core := range Cores {
 		err = errors.Join(err, root.MkdirAll(fmt.Sprint(cpus, "cpu", core), 0o755))
 	}
 	for _, name := range []string{"online", "possible", "present"} {
 		err = errors.Join(err, root.WriteFile(cpus+name, fmt.Appendf(nil, "0-%d\n", Cores-1), 0o444))
 	}
-	for _, link := range [][2]string{{"fd", ""}, {"stdin", "/0"}, {"stdout", "/1"}, {"stderr", "/2"}} {
-		err = errors.Join(err, root.Symlink("/proc/self/fd"+link[1], "dev/"+link[0]))
+
+	err = errors.Join(err, root.Symlink("/proc/self/fd", "dev/fd"))
+	for fd, name := range []string{"stdin", "stdout", "stderr"} {
+		err = errors.Join(err, root.Symlink(fmt.Sprint("/proc/self/fd/", fd), "dev/"+name))
 	}
 	tracee.Check("fill /dev and /sys", err)
 }
