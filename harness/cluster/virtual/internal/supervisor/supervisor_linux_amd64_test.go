@@ -89,6 +89,37 @@ func TestUnknownCallIsNamedWithItsProgram(t *testing.T) {
 	}
 }
 
+// The comparison with Linux has the same calls in the cases that they cover, and names none of them.
+func TestPartialAnswerIsNamed(t *testing.T) {
+	t.Parallel()
+	l := run(t, probe(t, "gaps"), 1)
+	l.succeeded(t)
+
+	want := []string{
+		"a timer of CPU time in probe",
+		"a timer that shares its signal with another in ", // no program runs when a timer expires
+		"the overrun of a timer in a signalfd in ",
+		"the report of a stopped process to its parent in probe",
+		"a real-time priority in probe",
+		"the priority of a process group or a user in probe",
+		"a semop in which only some operations may wait in probe",
+		"a pseudo-terminal in probe",
+		"SIGIO in probe",
+		"the count of unacknowledged bytes (SIOCOUTQ) in probe",
+		"MSG_WAITALL together with MSG_PEEK in probe",
+		"a listen after a shutdown or a failed connect in probe",
+		"the queue of errors of a socket (MSG_ERRQUEUE) in probe",
+	}
+	if diff := cmp.Diff(want, l.limits); diff != "" {
+		t.Errorf("seed 1: -wanted +named:\n%s", diff)
+	}
+}
+
+func TestUserForFilesChangesOnlyToPermittedOne(t *testing.T) {
+	t.Parallel()
+	expectOutput(t, probe(t, "fsuid"), "0\n7\n8\n8\n")
+}
+
 func TestSpinIsParkedUntilAnotherThreadEndsIt(t *testing.T) {
 	first, again := run(t, probe(t, "spin"), 1), run(t, probe(t, "spin"), 1)
 	if got := first.succeeded(t); got != again.succeeded(t) || first.hash != again.hash {

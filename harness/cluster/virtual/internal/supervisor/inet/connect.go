@@ -80,6 +80,9 @@ func (s *Socket) Listen() unix.Errno {
 		return unix.EOPNOTSUPP
 	case s.connected || s.dialing:
 		return unix.EINVAL
+	case s.released:
+		s.stack.lab.Refuse("a listen after a shutdown or a failed connect")
+		return unix.EINVAL
 	}
 
 	err := s.needPort()

@@ -82,6 +82,11 @@ func indexOf(o Option) int {
 	return slices.IndexFunc(numeric, func(known wire.SocketOption) bool { return known.Level == o.Level && known.Name == o.Name })
 }
 
+// WantsErrorQueue reports whether Linux would keep the errors of ICMP for the socket (IP_RECVERR in ip(7)).
+func (s *Socket) WantsErrorQueue() bool {
+	return s.UDP && s.options.has(indexOf(Option{unix.SOL_IP, unix.IP_RECVERR}))
+}
+
 // Timeout returns the nanoseconds of SO_RCVTIMEO or SO_SNDTIMEO.
 func (s *Socket) Timeout(name int) int64 { return s.options.timeouts[name-unix.SO_RCVTIMEO].Nano() }
 

@@ -62,8 +62,9 @@ type Socket struct {
 	connected bool
 	unread    []byte
 	room      int64 // bytes that the socket accepts
-	ended     bool  // nothing follows the unread bytes
-	shut      bool  // nothing can be sent
+	hasSent   bool
+	ended     bool // nothing follows the unread bytes
+	shut      bool // nothing can be sent
 	failed    bool
 }
 

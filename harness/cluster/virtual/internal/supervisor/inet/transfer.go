@@ -66,6 +66,9 @@ func (s *Socket) Unread() int {
 	return len(s.unread)
 }
 
+// MayBeSending reports whether the peer may not have acknowledged all bytes. The lab tells about them only in large steps.
+func (s *Socket) MayBeSending() bool { return s.hasSent && !s.failed }
+
 // Room returns how many of so many bytes the next Send may have.
 func (s *Socket) Room(size int) (int, unix.Errno) {
 	switch {
@@ -90,6 +93,7 @@ func (s *Socket) Send(data []byte, to *Address) unix.Errno {
 	}
 	if len(data) > 0 {
 		s.room -= int64(len(data))
+		s.hasSent = true
 		s.tell(wire.Message{Op: wire.Data, Data: data})
 	}
 	return 0

@@ -39,7 +39,7 @@ type gap struct {
 	reason string
 
 	// isNamed says that the verdict names the case when a program meets it. The other gaps are those that nearly each program meets without
-	// harm, and those that the supervisor cannot notice. VIRTUAL.md lists their kinds.
+	// harm, those that some real kernels have too, and those that the supervisor does not notice.
 	isNamed bool
 }
 

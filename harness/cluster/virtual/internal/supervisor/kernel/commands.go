@@ -44,6 +44,7 @@ func (k *kernel) start(number int, spec protocol.Command) {
 
 	t := k.adopt(started.Thread, nil)
 	t.user = user{ids: [2]identity{{spec.UID, spec.UID, spec.UID}, {spec.GID, spec.GID, spec.GID}}, groups: spec.Groups}
+	t.fileIDs = [2]uint32{spec.UID, spec.GID}
 	t.p.command = c
 	c.process = t.p
 	t.prepareProgram()

@@ -54,6 +54,8 @@ func (t *thread) open(o openArgs) outcome {
 		return t.openPipe(o, &old)
 	case o.flags&unix.O_TMPFILE == unix.O_TMPFILE: // as a file system without it; programs then remove a file that they have created
 		return failure(unix.EOPNOTSUPP)
+	case missing == unix.ENOENT && name == "/dev/ptmx":
+		return t.refuse("a pseudo-terminal", unix.ENOENT)
 	case missing == unix.ENOENT && o.flags&unix.O_CREAT != 0 && !namesDescriptor(name):
 		return t.create(o, name)
 	}

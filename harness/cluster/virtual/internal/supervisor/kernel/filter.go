@@ -21,9 +21,17 @@ const (
 // stopsOnlyIf contains the calls that need their handler only if one of some conditions holds.
 var stopsOnlyIf = map[uint32][]condition{
 	unix.SYS_MMAP:      {{protectionOfMmap, unix.BPF_JSET, unix.PROT_EXEC}, {flagsOfMmap, unix.BPF_JSET, unix.MAP_SHARED}},
-	unix.SYS_FCNTL:     {{commandOfFcntl, unix.BPF_JEQ, unix.F_SETLKW}, {commandOfFcntl, unix.BPF_JEQ, unix.F_OFD_SETLKW}},
-	unix.SYS_SETRLIMIT: {{resourceOfSetrlimit, unix.BPF_JEQ, unix.RLIMIT_CORE}, {resourceOfSetrlimit, unix.BPF_JEQ, unix.RLIMIT_NOFILE}},
-	unix.SYS_PRLIMIT64: {{resourceOfPrlimit, unix.BPF_JEQ, unix.RLIMIT_CORE}, {resourceOfPrlimit, unix.BPF_JEQ, unix.RLIMIT_NOFILE}},
+	unix.SYS_SETRLIMIT: oneOf(resourceOfSetrlimit, unix.RLIMIT_CORE, unix.RLIMIT_NOFILE),
+	unix.SYS_PRLIMIT64: oneOf(resourceOfPrlimit, unix.RLIMIT_CORE, unix.RLIMIT_NOFILE),
+	unix.SYS_FCNTL: oneOf(commandOfFcntl, unix.F_SETLKW, unix.F_OFD_SETLKW,
+		unix.F_SETOWN, unix.F_SETOWN_EX, unix.F_NOTIFY, unix.F_SETLEASE),
+}
+
+func oneOf(position uint32, values ...uint32) (conditions []condition) {
+	for _, value := range values {
+		conditions = append(conditions, condition{position, unix.BPF_JEQ, value})
+	}
+	return conditions
 }
 
 // filter returns the program for seccomp(2), which decides at which calls a thread stops.

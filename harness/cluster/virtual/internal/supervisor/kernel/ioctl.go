@@ -51,6 +51,9 @@ func ioctl(t *thread, a args) outcome {
 		return 0
 
 	case s != nil && (request == unix.SIOCOUTQ || request == unix.SIOCATMARK):
+		if request == unix.SIOCOUTQ && s.MayBeSending() {
+			t.k.Ignore("the count of unacknowledged bytes (SIOCOUTQ)")
+		}
 		tracee.Put[int32](t, valueAt, 0)
 		return 0
 

@@ -9,14 +9,14 @@ import (
 	"golang.org/x/sys/unix"
 
 	"raftlab/harness/cluster/virtual/internal/supervisor/procfs"
-	"raftlab/harness/cluster/virtual/internal/supervisor/sandbox"
 	"raftlab/harness/cluster/virtual/internal/supervisor/tracee"
 )
 
 // user is pretended, because a namespace that needs no privileges has only one real user.
 type user struct {
-	ids    [2]identity
-	groups []uint32
+	ids     [2]identity
+	fileIDs [2]uint32 // of setfsuid(2)
+	groups  []uint32
 }
 
 type identity struct{ real, effective, saved uint32 }
@@ -27,14 +27,18 @@ const ofUser, ofGroup = 0, 1
 // unchanged is -1 as a user or a group.
 const unchanged = 1<<32 - 1
 
-// setIDs takes the arguments of setresuid(2). Groups may always change, because setpriv changes them last, with a capability.
+// mayTake reports whether the thread may get an id. Groups may always change, because setpriv changes them last, with a capability.
+func (t *thread) mayTake(of int, id uint32) bool {
+	own := t.ids[of]
+	hasIt := id == own.real || id == own.effective || id == own.saved
+	return hasIt || of == ofGroup || own.effective == 0
+}
+
+// setIDs is setresuid(2).
 func (t *thread) setIDs(of int, wanted identity) outcome {
 	old := t.ids[of]
-	mayTakeAny := of == ofGroup || old.effective == 0
-
 	for _, id := range [...]uint32{wanted.real, wanted.effective, wanted.saved} {
-		hasIt := id == old.real || id == old.effective || id == old.saved
-		if id != unchanged && !hasIt && !mayTakeAny {
+		if id != unchanged && !t.mayTake(of, id) {
 			return failure(unix.EPERM)
 		}
 	}
@@ -46,7 +50,21 @@ func (t *thread) setIDs(of int, wanted identity) outcome {
 		return wanted
 	}
 	t.ids[of] = identity{choose(wanted.real, old.real), choose(wanted.effective, old.effective), choose(wanted.saved, old.saved)}
+	t.fileIDs[of] = t.ids[of].effective
 	return 0
+}
+
+// setFileID returns the old id also after a failure, so a program calls it again to learn the outcome (setfsuid(2)).
+func setFileID(of int) handler {
+	return func(t *thread, a args) outcome {
+		id := a[0].Uint()
+
+		old := t.fileIDs[of]
+		if id != unchanged && t.mayTake(of, id) {
+			t.fileIDs[of] = id
+		}
+		return outcome(old)
+	}
 }
 
 func setID(of int) handler {
@@ -139,18 +157,6 @@ func getrandom(t *thread, a args) outcome {
 	return t.fillRandom(message{parts: []part{buffer}})
 }
 
-func getaffinity(t *thread, a args) outcome {
-	size := a[1].Uint()
-	maskAt := a[2].Pointer()
-
-	const maskSize = 8
-	if size == 0 || size%maskSize != 0 {
-		return failure(unix.EINVAL)
-	}
-	tracee.Put[uint64](t, maskAt, 1<<sandbox.Cores-1)
-	return maskSize
-}
-
 func getcpu(t *thread, a args) outcome {
 	coreAt := a[0].Pointer()
 	nodeAt := a[1].Pointer()
@@ -172,9 +178,14 @@ func getrusage(t *thread, a args) outcome {
 	who := a[0].Int()
 	usageAt := a[1].Pointer()
 
+	used := t.p.used
+	if who == unix.RUSAGE_THREAD {
+		used = t.used
+	}
+
 	var usage unix.Rusage
 	if who != unix.RUSAGE_CHILDREN {
-		usage.Utime = unix.NsecToTimeval(t.p.used)
+		usage.Utime = unix.NsecToTimeval(used)
 		usage.Maxrss = 10000
 	}
 	tracee.Put(t, usageAt, usage)
@@ -218,7 +229,7 @@ func clockAdjtime(t *thread, a args) outcome {
 // adjustClock only reads the clock, as in a container, which lacks CAP_SYS_TIME.
 func (t *thread) adjustClock(timexAt pointer) outcome {
 	modes := tracee.Get[uint32](t, timexAt)
-	if modes != 0 {
+	if modes != 0 && modes != unix.ADJ_OFFSET_SS_READ {
 		return failure(unix.EPERM)
 	}
 

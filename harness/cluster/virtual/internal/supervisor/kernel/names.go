@@ -120,10 +120,16 @@ func (t *thread) link(from, to location, flags uint32) outcome {
 	c := t.named(protocol.Link, from, flags&unix.AT_SYMLINK_FOLLOW != 0)
 	c.To = t.locate(to, false)
 
-	if t.k.isRecorded(c.To) && !t.k.isRecorded(c.Path) {
-		return failure(unix.EXDEV)
+	comesFromOutside := t.k.isRecorded(c.To) && !t.k.isRecorded(c.Path)
+	switch {
+	case !comesFromOutside:
+		return t.change(c)
+	case namesDescriptor(t.Text(from.path)):
+		return t.refuse("a hard link to a descriptor", unix.EXDEV)
+	case c.Path == "": // its directory is missing
+		return failure(unix.ENOENT)
 	}
-	return t.change(c)
+	return failure(unix.EXDEV)
 }
 
 func symlink(t *thread, a args) outcome {

@@ -37,6 +37,7 @@ func (k *kernel) adopt(traced *tracee.Thread, parent *thread) *thread {
 	if parent != nil {
 		t.p = parent.p
 		t.user = parent.user
+		t.priorities = parent.priorities
 	}
 
 	beginsProcess := int(status.Number("Tgid", 10)) == t.TID

@@ -102,12 +102,22 @@ func (t *thread) interruptedUnder(maskAt pointer) bool {
 
 	byDefault := pending &^ caught &^ ignored
 	if byDefault&stopping != 0 { // the thread takes the signal after its call, unless SIGCONT has removed it
-		t.p.stopped = true
+		t.stopBy(byDefault & stopping)
 	}
 
 	runsHandler := pending&caught&^ignored != 0
 	endsProcess := byDefault&^(harmless|stopping) != 0
 	return runsHandler || endsProcess
+}
+
+const reportOfStop = "the report of a stopped process to its parent"
+
+// stopBy stops the process. For SIGSTOP, sendSignal has named the limit if a program was the sender. The others stop only without a handler.
+func (t *thread) stopBy(signals tracee.Signals) {
+	t.p.stopped = true
+	if !signals.Has(unix.SIGSTOP) {
+		t.k.Ignore(reportOfStop)
+	}
 }
 
 // endBySignal ends a call that Linux never restarts after a handler. With the mask of the call, only the kernel can deliver the signal.
@@ -141,7 +151,9 @@ func (t *thread) deliver(signal unix.Signal) {
 	case t.p.id == 1 && isFault && byDefault(): // when it is traced, process 1 survives its crash
 		t.p.command.exit(128 + int(signal))
 	case stopping.Has(signal) && byDefault():
-		t.p.stopped = t.p.id != 1
+		if t.p.id != 1 {
+			t.stopBy(tracee.SetOf(signal))
+		}
 		return
 	}
 	t.Signal = signal
@@ -181,7 +193,7 @@ func (t *thread) sendSignal(signal unix.Signal, threadID *int32) outcome {
 
 	result := t.real()
 	if signal == unix.SIGSTOP {
-		k.Ignore("the report of a stopped process to its parent")
+		k.Ignore(reportOfStop)
 	}
 
 	if threadID == nil || signal == unix.SIGKILL {

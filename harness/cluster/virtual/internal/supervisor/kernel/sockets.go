@@ -339,6 +339,8 @@ const (
 
 func (t *thread) receive(s *inet.Socket, f *file, m message) outcome {
 	switch {
+	case m.flags&unix.MSG_ERRQUEUE != 0 && s.WantsErrorQueue():
+		return t.refuse("the queue of errors of a socket (MSG_ERRQUEUE)", unix.EAGAIN)
 	case m.flags&unix.MSG_ERRQUEUE != 0:
 		return failure(unix.EAGAIN)
 	case m.flags&^receiveFlags != 0:
@@ -355,7 +357,12 @@ func (t *thread) receive(s *inet.Socket, f *file, m message) outcome {
 		return t.partly(failure(err))
 	}
 
-	n := t.scatter(m.parts, t.progress, data)
+	n := min(len(data), m.size()-t.progress)
+	discards := m.flags&unix.MSG_TRUNC != 0 && !s.UDP // tcp(7)
+	if !discards {
+		n = t.scatter(m.parts, t.progress, data)
+	}
+
 	t.rounds = 0
 	peeks := m.flags&unix.MSG_PEEK != 0
 	if !peeks {
@@ -382,6 +389,9 @@ func (t *thread) receive(s *inet.Socket, f *file, m message) outcome {
 
 	wantsAll := m.flags&unix.MSG_WAITALL != 0 && !s.UDP
 	isShort := n > 0 && t.progress+n < m.size()
+	if wantsAll && isShort && peeks && f.blocks(m.flags) {
+		t.k.Ignore("MSG_WAITALL together with MSG_PEEK")
+	}
 	if wantsAll && isShort && !peeks {
 		t.progress += n
 		return t.await(f, unix.POLLIN, m.flags)

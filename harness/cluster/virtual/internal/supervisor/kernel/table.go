@@ -26,23 +26,26 @@ var (
 	noSetuid        = silent("the bits setuid and setgid of a program have no effect")
 	noTmpfile       = silent("O_TMPFILE fails as on a file system without it")
 	polledSemaphore = silent("waiters try again and again, so they have no order, and can miss a value that does not last")
-	mixedNoWait     = silent("IPC_NOWAIT in one operation counts for all")
-	sharedSignal    = silent("a signal below SIGRTMIN is lost while that of another timer is pending")
-	shortReceive    = silent("MSG_PEEK does not wait with MSG_WAITALL, MSG_TRUNC copies bytes of TCP, and MSG_ERRQUEUE finds nothing")
-	noTerminal      = silent("there are no terminals")
+	realChildTimes  = silent("SIGCHLD from a signalfd has the real CPU time of the child")
 
-	narrowCode    = named("a program of 32 bits ends the run")
-	stoppedChild  = named("a parent does not learn that its child has stopped or continued")
-	idleCPUTimer  = named("a timer of CPU time never expires")
-	signalfdCount = named("a signalfd does not show the overrun of a timer")
-	missingInProc = named("/proc lacks rare files")
-	foreignPipe   = named("a named pipe reaches neither another service nor the real machine")
-	foreignSocket = named("a Unix socket reaches neither another service nor the real machine")
-	onlyIPv4      = named("there is no IPv6, multicast or broadcast, and no address outside of the cluster")
-	rareFlags     = named("rare flags, such as MSG_OOB, fail for TCP and UDP")
-	noControl     = named("TCP and UDP neither take nor give control messages")
-	singleOnUnix  = named("it fails for a Unix socket")
-	onlyPipes     = named("it makes only named pipes and sockets")
+	narrowCode     = named("a program of 32 bits ends the run")
+	stoppedChild   = named("a parent does not learn that its child has stopped or continued")
+	idleCPUTimer   = named("a timer of CPU time never expires")
+	signalfdCount  = named("a signalfd does not show the overrun of a timer")
+	missingInProc  = named("/proc lacks rare files")
+	foreignPipe    = named("a named pipe reaches neither another service nor the real machine")
+	foreignSocket  = named("a Unix socket reaches neither another service nor the real machine")
+	onlyIPv4       = named("there is no IPv6, multicast or broadcast, and no address outside of the cluster")
+	rareFlags      = named("rare flags, such as MSG_OOB, fail for TCP and UDP")
+	noControl      = named("TCP and UDP neither take nor give control messages")
+	singleOnUnix   = named("it fails for a Unix socket")
+	onlyPipes      = named("it makes only named pipes and sockets")
+	mixedNoWait    = named("IPC_NOWAIT in one operation counts for all")
+	sharedSignal   = named("a signal below SIGRTMIN is lost while that of another timer is pending")
+	shortReceive   = named("MSG_PEEK does not wait with MSG_WAITALL, and MSG_ERRQUEUE finds nothing")
+	noTerminal     = named("there are no pseudo-terminals")
+	groupPriority  = named("a process group and a user have no priority")
+	realTimePolicy = named("SCHED_FIFO and SCHED_RR are accepted and forgotten")
 )
 
 // init fills the table, which as the value of the variable would refer to itself through the handlers.
@@ -57,7 +60,7 @@ func init() {
 		unix.SYS_PKEY_FREE:     whole("pkey_free", unhindered),
 		unix.SYS_MUNMAP:        whole("munmap", unhindered),
 		unix.SYS_MREMAP:        partial("mremap", unhindered, silent("a futex in a shared mapping that has moved may miss other processes")),
-		unix.SYS_MADVISE:       partial("madvise", unhindered, silent("the simulated disk does not learn of a hole from MADV_REMOVE")),
+		unix.SYS_MADVISE:       whole("madvise", unhindered),
 		unix.SYS_MLOCK:         whole("mlock", unhindered),
 		unix.SYS_MLOCK2:        whole("mlock2", unhindered),
 		unix.SYS_MUNLOCK:       whole("munlock", unhindered),
@@ -126,8 +129,8 @@ func init() {
 		unix.SYS_PAUSE:             whole("pause", pause),
 		unix.SYS_RT_SIGSUSPEND:     whole("rt_sigsuspend", sigsuspend),
 		unix.SYS_RT_SIGTIMEDWAIT:   whole("rt_sigtimedwait", sigtimedwait),
-		unix.SYS_SIGNALFD:          partial("signalfd", signalfd, signalfdCount),
-		unix.SYS_SIGNALFD4:         partial("signalfd4", signalfd, signalfdCount),
+		unix.SYS_SIGNALFD:          partial("signalfd", signalfd, signalfdCount, realChildTimes),
+		unix.SYS_SIGNALFD4:         partial("signalfd4", signalfd, signalfdCount, realChildTimes),
 
 		// Users.
 		unix.SYS_GETUID:    whole("getuid", realID(ofUser)),
@@ -143,26 +146,26 @@ func init() {
 		unix.SYS_SETREGID:  partial("setregid", setTwoIDs(ofGroup), pretendedUsers),
 		unix.SYS_SETRESUID: partial("setresuid", setThreeIDs(ofUser), pretendedUsers),
 		unix.SYS_SETRESGID: partial("setresgid", setThreeIDs(ofGroup), pretendedUsers),
-		unix.SYS_SETFSUID:  partial("setfsuid", effectiveID(ofUser), pretendedUsers),
-		unix.SYS_SETFSGID:  partial("setfsgid", effectiveID(ofGroup), pretendedUsers),
+		unix.SYS_SETFSUID:  partial("setfsuid", setFileID(ofUser), pretendedUsers),
+		unix.SYS_SETFSGID:  partial("setfsgid", setFileID(ofGroup), pretendedUsers),
 		unix.SYS_SETGROUPS: partial("setgroups", setgroups, pretendedUsers),
 		unix.SYS_CAPGET:    partial("capget", unhindered, pretendedUsers),
 		unix.SYS_CAPSET:    partial("capset", unhindered, pretendedUsers),
 
 		// Priorities.
 		unix.SYS_SCHED_YIELD:            whole("sched_yield", yield),
-		unix.SYS_GETPRIORITY:            partial("getpriority", always(20), noPriorities), // the kernel returns 20 minus the niceness
-		unix.SYS_SETPRIORITY:            partial("setpriority", always(0), noPriorities),
-		unix.SYS_SCHED_GETAFFINITY:      partial("sched_getaffinity", getaffinity, noPriorities),
-		unix.SYS_SCHED_SETAFFINITY:      partial("sched_setaffinity", always(0), noPriorities),
-		unix.SYS_SCHED_GETSCHEDULER:     partial("sched_getscheduler", always(0), noPriorities),
-		unix.SYS_SCHED_SETSCHEDULER:     partial("sched_setscheduler", always(0), noPriorities),
-		unix.SYS_SCHED_GETPARAM:         partial("sched_getparam", unhindered, noPriorities),
-		unix.SYS_SCHED_SETPARAM:         partial("sched_setparam", always(0), noPriorities),
+		unix.SYS_GETPRIORITY:            partial("getpriority", getpriority, groupPriority),
+		unix.SYS_SETPRIORITY:            partial("setpriority", setpriority, noPriorities, groupPriority),
+		unix.SYS_SCHED_GETAFFINITY:      whole("sched_getaffinity", getaffinity),
+		unix.SYS_SCHED_SETAFFINITY:      partial("sched_setaffinity", setaffinity, noPriorities),
+		unix.SYS_SCHED_GETSCHEDULER:     partial("sched_getscheduler", getscheduler, realTimePolicy),
+		unix.SYS_SCHED_SETSCHEDULER:     partial("sched_setscheduler", setscheduler, noPriorities, realTimePolicy),
+		unix.SYS_SCHED_GETPARAM:         partial("sched_getparam", unhindered, realTimePolicy),
+		unix.SYS_SCHED_SETPARAM:         partial("sched_setparam", always(0), realTimePolicy),
 		unix.SYS_SCHED_GET_PRIORITY_MAX: whole("sched_get_priority_max", unhindered),
 		unix.SYS_SCHED_GET_PRIORITY_MIN: whole("sched_get_priority_min", unhindered),
-		unix.SYS_IOPRIO_GET:             partial("ioprio_get", always(0), noPriorities),
-		unix.SYS_IOPRIO_SET:             partial("ioprio_set", always(0), noPriorities),
+		unix.SYS_IOPRIO_GET:             partial("ioprio_get", ioprioGet, groupPriority),
+		unix.SYS_IOPRIO_SET:             partial("ioprio_set", ioprioSet, noPriorities, groupPriority),
 		unix.SYS_GETCPU:                 partial("getcpu", getcpu, noPriorities),
 
 		// The machine.
@@ -217,12 +220,10 @@ func init() {
 		unix.SYS_EPOLL_PWAIT:    whole("epoll_pwait", epollPwait),
 		unix.SYS_EPOLL_PWAIT2:   whole("epoll_pwait2", epollPwait2),
 		unix.SYS_IO_URING_SETUP: partial("io_uring_setup", ioUringSetup, named("it fails, as in Docker")),
-		unix.SYS_FCNTL: partial("fcntl", lockWaiting,
-			silent("a deadlock between locks gets no EDEADLK"),
-			silent("the signals of O_ASYNC, F_NOTIFY and F_SETLEASE do not wake a thread that waits")),
+		unix.SYS_FCNTL:          partial("fcntl", fcntl, named("the signals of O_ASYNC, F_NOTIFY and F_SETLEASE may never come")),
 		unix.SYS_IOCTL: partial("ioctl", ioctl,
 			named("rare requests fail, and FIOASYNC has no effect"),
-			silent("SIOCOUTQ is always zero"),
+			named("SIOCOUTQ is zero also while data is under way"),
 			silent("the requests for attributes, extents and clones fail as on a file system without them")),
 
 		// Reads and writes.
@@ -239,7 +240,7 @@ func init() {
 		unix.SYS_LSEEK:           whole("lseek", unhindered),
 		unix.SYS_FADVISE64:       whole("fadvise64", unhindered),
 		unix.SYS_READAHEAD:       whole("readahead", unhindered),
-		unix.SYS_SENDFILE:        partial("sendfile", sendfile, silent("it only sends a file over TCP; after EINVAL, programs copy themselves")),
+		unix.SYS_SENDFILE:        partial("sendfile", sendfile, silent("it fails with EINVAL unless it sends a file over TCP")),
 		unix.SYS_SPLICE:          optional("splice", unix.EINVAL),
 		unix.SYS_COPY_FILE_RANGE: optional("copy_file_range", unix.ENOSYS),
 
@@ -255,7 +256,7 @@ func init() {
 		unix.SYS_CONNECT: partial("connect", connect, onlyIPv4, foreignSocket,
 			named("the name server has no TCP"),
 			silent("a new try after a failure does not reach the copies of the descriptor")),
-		unix.SYS_SHUTDOWN:    partial("shutdown", shutdown, silent("a listener cannot listen again after it")),
+		unix.SYS_SHUTDOWN:    partial("shutdown", shutdown, named("a listener cannot listen again after it")),
 		unix.SYS_GETSOCKNAME: whole("getsockname", getsockname),
 		unix.SYS_GETPEERNAME: whole("getpeername", getpeername),
 		unix.SYS_SETSOCKOPT: partial("setsockopt", setsockopt,
@@ -303,7 +304,7 @@ func init() {
 		unix.SYS_RENAMEAT:          whole("renameat", renameat),
 		unix.SYS_RENAMEAT2:         partial("renameat2", renameat2, named("each flag but RENAME_NOREPLACE fails")),
 		unix.SYS_LINK:              whole("link", link),
-		unix.SYS_LINKAT:            partial("linkat", linkat, silent("a link through /proc fails on the simulated disk")),
+		unix.SYS_LINKAT:            partial("linkat", linkat, named("a link through /proc fails on the simulated disk")),
 		unix.SYS_SYMLINK:           whole("symlink", symlink),
 		unix.SYS_SYMLINKAT:         whole("symlinkat", symlinkat),
 		unix.SYS_READLINK:          whole("readlink", readlink),

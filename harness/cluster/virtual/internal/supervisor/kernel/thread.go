@@ -18,7 +18,9 @@ type thread struct {
 	p  *process
 	id int // in the service
 	user
-	idWord pointer // that the kernel clears at its end
+	priorities priorities
+	used       int64   // CPU time that programs see
+	idWord     pointer // that the kernel clears at its end
 
 	dead, waiting bool
 	maySignal     bool  // a signal may be pending
@@ -41,6 +43,7 @@ type call struct {
 	progress        int // bytes
 	woken           bool
 	yields          bool // the thread naps after it
+	lockHolder      int  // the id of the process for whose lock of a file it has waited long, or zero
 	futex           futexWait
 	sync            syncWait
 	pipe            pipeWait
@@ -109,6 +112,7 @@ func (t *thread) beginCall() {
 	t.busy++
 	cost := min(callCost+t.busy, callCostMax)
 	k.now += cost
+	t.used += cost
 	t.p.used += cost
 
 	// Almost any difference between two runs soon shows in one of these.

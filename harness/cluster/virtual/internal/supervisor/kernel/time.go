@@ -24,12 +24,34 @@ func (t *thread) reading(clock int32) int64 {
 	case clock > unix.CLOCK_TAI:
 		panic(unix.EINVAL)
 	case isCPU(clock):
-		return t.p.used
+		return t.cpuTime(clock)
 	case isWall(clock):
 		t.k.clock.WallReads++
 		return t.k.wall()
 	}
 	return t.k.now - t.k.spec.Boot
+}
+
+// cpuTime reads a clock of CPU time. A negative one contains the id of its thread or process (CPUCLOCK_PID in linux/posix-timers.h).
+func (t *thread) cpuTime(clock int32) int64 {
+	const perThread = 4 // CPUCLOCK_PERTHREAD_MASK
+
+	owner := t
+	ofThread := clock == unix.CLOCK_THREAD_CPUTIME_ID
+	if clock < 0 {
+		ofThread = clock&perThread != 0
+		if id := ^(clock >> 3); id != 0 {
+			owner = t.k.threadByID(int(id))
+		}
+	}
+
+	switch {
+	case owner == nil:
+		panic(unix.EINVAL)
+	case ofThread:
+		return owner.used
+	}
+	return owner.p.used
 }
 
 // timeValue is a struct timespec or a struct timeval, which differ in the unit of the fraction.

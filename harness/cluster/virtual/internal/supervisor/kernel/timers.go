@@ -92,6 +92,10 @@ func (m *signalTimer) expire(count int64) {
 		return
 	}
 
+	if m.collides() {
+		m.k.Ignore("a timer that shares its signal with another")
+	}
+
 	m.queued = true
 	m.missed = int32(min(count-1, math.MaxInt32))
 	info := tracee.Info{Signal: m.notice.signal, Code: fromTimer, Sender: m.id, User: m.missed, Value: m.notice.value}
@@ -105,6 +109,24 @@ func (m *signalTimer) expire(count int64) {
 		_, _, _ = unix.RawSyscall(unix.SYS_RT_SIGQUEUEINFO, pid, signal, uintptr(unsafe.Pointer(&info)))
 		m.k.noticeSignals()
 	}
+}
+
+// collides reports whether the signal would get lost, because the queue contains the same one from another timer. Linux queues one for each
+// timer. But the supervisor sends it as a process does, and then a queue takes each signal below SIGRTMIN only once (signal(7)).
+func (m *signalTimer) collides() bool {
+	const firstRealTime = 32
+	if m.notice.signal >= firstRealTime {
+		return false
+	}
+
+	ownQueue := m.notice.how == notifyThread
+	for _, other := range m.p.timers {
+		sameQueue := ownQueue == (other.notice.how == notifyThread) && other.target() == m.target()
+		if other.queued && other.notice.signal == m.notice.signal && sameQueue {
+			return m.target().Pending(!ownQueue).Has(unix.Signal(m.notice.signal))
+		}
+	}
+	return false
 }
 
 // lookAtQueue notices that a thread has taken the signal in a way that shows the supervisor no siginfo_t, as from a signalfd.

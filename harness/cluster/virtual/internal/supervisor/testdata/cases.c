@@ -338,3 +338,155 @@ static void missing(void) {
 	chdir("/proc");
 	print(CALL(stat, "net/protocols", &s));
 }
+
+// remembered reads in a child what its parent has set.
+static void remembered(void) {
+	if (fork() != 0) return reap();
+
+	cpu_set_t cores;
+	sched_getaffinity(0, sizeof cores, &cores);
+	int first = 0;
+	while (!CPU_ISSET(first, &cores)) first++;
+	CPU_ZERO(&cores);
+	CPU_SET(first, &cores);
+	SHOW(sched_setaffinity, 0, sizeof cores, &cores);
+	SHOW(setpriority, PRIO_PROCESS, 0, 99);
+	SHOW(ioprio_set, 1, 0, 2 << 13 | 7); // the lowest of IOPRIO_CLASS_BE
+	SHOW(sched_setscheduler, 0, SCHED_BATCH, &(int){0});
+	if (fork() != 0) {
+		reap();
+		_exit(0);
+	}
+
+	sched_getaffinity(0, sizeof cores, &cores);
+	show("cores", CPU_COUNT(&cores));
+	SHOW(getpriority, PRIO_PROCESS, getppid());
+	SHOW(ioprio_get, 1, 0);
+	SHOW(sched_getscheduler, 0);
+	_exit(0);
+}
+
+static void *work(void *used) {
+	while (now(CLOCK_THREAD_CPUTIME_ID) < 1000000) {}
+	*(long *)used = now(CLOCK_THREAD_CPUTIME_ID);
+	return 0;
+}
+
+// ownTime checks that the CPU time of one thread counts for its process, and not for another thread.
+static void ownTime(void) {
+	pthread_t thread;
+	long used;
+	pthread_create(&thread, 0, work, &used);
+	pthread_join(thread, 0);
+
+	clockid_t own;
+	struct rusage usage;
+	pthread_getcpuclockid(pthread_self(), &own);
+	getrusage(RUSAGE_THREAD, &usage);
+	long byName = now(CLOCK_THREAD_CPUTIME_ID), byID = now(own), byUsage = usage.ru_utime.tv_sec * 1000000000 + usage.ru_utime.tv_usec * 1000;
+	long rest = now(CLOCK_PROCESS_CPUTIME_ID) - used;
+	HOLDS(byName <= rest);
+	HOLDS(byID <= rest);
+	HOLDS(byUsage <= rest);
+}
+
+static long lockByte(int fd, int place) { return CALL(fcntl, fd, F_SETLKW, (&(struct flock){F_WRLCK, SEEK_SET, place, 1})); }
+
+// deadlock lets two processes wait for each other, of which one must fail. It then waits long for a lock whose holder waits for none.
+static void deadlock(void) {
+	int fd = open("locked", O_RDWR | O_CREAT, 0600), locked[2], status;
+	pipe(locked);
+	lockByte(fd, 0);
+	if (fork() == 0) {
+		lockByte(fd, 1);
+		write(locked[1], "x", 1);
+		_exit(lockByte(fd, 0) == -EDEADLK);
+	}
+	read(locked[0], buffer, 1);
+	int failed = lockByte(fd, 1) == -EDEADLK;
+	fcntl(fd, F_SETLK, &(struct flock){F_UNLCK});
+	wait(&status);
+	show("deadlocks", failed + WEXITSTATUS(status));
+
+	lockByte(fd, 0);
+	if (fork() == 0) _exit(-lockByte(fd, 0));
+	nanosleep(&(struct timespec){0, 100000000}, 0);
+	close(fd);
+	reap();
+}
+
+// connection returns the two ends of one, and their listener.
+static int connection(int *client, int *server) {
+	int listener = bound(SOCK_STREAM);
+	listen(listener, 8);
+	*client = socket(AF_INET, SOCK_STREAM, 0);
+	connect(*client, (void *)&place, size);
+	*server = accept(listener, 0, 0);
+	return listener;
+}
+
+// besideGaps makes the calls of gaps in the cases that the supervisor covers.
+static void besideGaps(void) {
+	int client, server, count, set = semget(IPC_PRIVATE, 2, 0600);
+	connection(&client, &server);
+	SHOW(ioctl, client, TIOCOUTQ, &count);
+	write(client, "hello", 5);
+	SHOW(recvfrom, server, buffer, 5, MSG_PEEK | MSG_WAITALL);
+	SHOW(recvfrom, server, 0, 3, MSG_TRUNC);
+	SHOW(read, server, buffer, 9);
+	SHOW(recvfrom, bound(SOCK_DGRAM), buffer, 9, MSG_ERRQUEUE);
+
+	SHOW(semop, set, (&(struct sembuf){0, -1, IPC_NOWAIT}), 1);
+	SHOW(semtimedop, set, ((struct sembuf[]){{0, 1, IPC_NOWAIT}, {1, -1}}), 2, &moment);
+	semctl(set, 0, IPC_RMID);
+
+	long timex[26] = {0xa001}; // ADJ_OFFSET_SS_READ
+	HOLDS(CALL(adjtimex, timex) >= 0);
+
+	handle(SIGTSTP, 0);
+	raise(SIGTSTP);
+	show("caught", caught);
+}
+
+// gaps makes calls in cases that the supervisor does not cover.
+static void gaps(void) {
+	int id, client, server, count;
+	CALL(timer_create, CLOCK_PROCESS_CPUTIME_ID, 0, &id);
+	mask(SIG_BLOCK, SIGALRM);
+	for (int i = 0; i < 2; i++) {
+		CALL(timer_create, CLOCK_MONOTONIC, 0, &id);
+		CALL(timer_settime, id, 0, (&(struct itimerspec){{0, 5000000}, {0, 1000000}}));
+	}
+	nanosleep(&moment, 0);
+	CALL(signalfd4, -1, &(long){1 << (SIGALRM - 1)}, 8);
+	nanosleep(&moment, 0);
+
+	if (fork() == 0) raise(SIGTSTP);
+	nanosleep(&moment, 0);
+
+	CALL(sched_setscheduler, 0, SCHED_FIFO, &(int){1});
+	CALL(setpriority, PRIO_PGRP, 0, 5);
+	CALL(semop, semget(IPC_PRIVATE, 2, 0600), ((struct sembuf[]){{0, 0, IPC_NOWAIT}, {1, -1}}), 2);
+	open("/dev/ptmx", O_RDWR);
+
+	int listener = connection(&client, &server);
+	fcntl(client, F_SETOWN, getpid());
+	write(client, "x", 1);
+	ioctl(client, TIOCOUTQ, &count);
+	recv(server, buffer, 2, MSG_PEEK | MSG_WAITALL);
+	shutdown(listener, SHUT_RD);
+	listen(listener, 8);
+
+	int datagrams = bound(SOCK_DGRAM);
+	setsockopt(datagrams, SOL_IP, IP_RECVERR, &(int){1}, 4);
+	recv(datagrams, buffer, 9, MSG_ERRQUEUE);
+}
+
+// fileUser changes the user for files as root, and then tries it as another user.
+static void fileUser(void) {
+	print(CALL(setfsuid, 7));
+	print(CALL(setfsuid, -1));
+	CALL(setuid, 8);
+	print(CALL(setfsuid, 7));
+	print(CALL(setfsuid, -1));
+}

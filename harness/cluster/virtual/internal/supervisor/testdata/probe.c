@@ -295,6 +295,10 @@ static void compare(void) {
 	library();
 	overruns();
 	lookups();
+	remembered();
+	ownTime();
+	deadlock();
+	besideGaps();
 	directory("many");
 }
 
@@ -350,6 +354,8 @@ int main(int count, char **args) {
 	MODE("entrypoint") entrypoint();
 	MODE("proc") walkProc("/proc"), walkProc("/proc/self");
 	MODE("missing") missing();
+	MODE("gaps") gaps();
+	MODE("fsuid") fileUser();
 	MODE("mounts") write(1, buffer, read(open("/proc/mounts", O_RDONLY), buffer, sizeof buffer));
 	MODE("settings") settings();
 	MODE("six") six();
