@@ -72,14 +72,15 @@ type batch struct {
 
 // piece collects the meaning of the piece that is being decoded.
 type piece struct {
-	Message // but its ID is only that of the context
+	Message       // but its ID is only that of the context
+	batchID int64 // that of the batch that it ends, which does not depend on where the piece begins
 	names   names
 	outcome outcome
 }
 
 func (p *piece) message(containedID int64) Message {
 	m := p.Message
-	m.ID = cmp.Or(containedID, m.ID)
+	m.ID = cmp.Or(p.batchID, containedID, m.ID)
 	m.Name = p.names.join()
 	m.Setup = p.names.highest() == setup
 	m.Empty = p.outcome == empty && !m.Setup
@@ -190,6 +191,7 @@ func (c *Conn) endRequests() {
 	b.request.rank = b.names.highest()
 	b.names = names{}
 	c.piece.names.add(b.request.name, b.request.rank)
+	c.piece.batchID = b.request.id
 	c.continueRequest(&b.request)
 }
 
@@ -220,7 +222,8 @@ func (c *Conn) answer(o outcome) {
 
 	c.confirm(call, o, id)
 	if b.unanswered == 0 && b != c.batch {
-		c.piece.ID = cmp.Or(b.reply.id, b.request.requestID(), c.piece.ID)
+		c.piece.batchID = cmp.Or(c.piece.batchID, b.reply.id)
+		c.piece.ID = cmp.Or(b.request.requestID(), c.piece.ID)
 		c.piece.names.add(b.reply.outcome.replyTo(b.request.name), b.request.rank)
 		c.piece.outcome = max(c.piece.outcome, b.reply.outcome)
 		c.touch(&b.request)

@@ -69,9 +69,14 @@ const bodyStartMax = 16
 
 var emptyBodies = set(`[] {} null ""`)
 
-func isEmptyBody(start []byte) bool {
+// endBody notes whether a response says that there is nothing.
+func (c *Conn) endBody(isOK bool, start []byte) {
 	text := string(bytes.Join(bytes.Fields(start), nil))
-	return len(start) < bodyStartMax && (text == "" || emptyBodies[text])
+	o := full
+	if isOK && len(start) < bodyStartMax && (text == "" || emptyBodies[text]) {
+		o = empty
+	}
+	c.piece.outcome = max(c.piece.outcome, o)
 }
 
 func (h *http1) fromClient(r *reader) bool {
@@ -115,7 +120,7 @@ func (h *http1) fromServer(r *reader) bool {
 		h.sayReply(m.call, "", neutral)
 		more, ended := h.body(m, r)
 		if ended {
-			h.endResponse(m)
+			h.endBody(m.isOK, m.start)
 		}
 		return more
 	}
@@ -151,25 +156,23 @@ func (h *http1) fromServer(r *reader) bool {
 	case status == http.StatusSwitchingProtocols || method == http.MethodConnect && m.isOK:
 		h.upgrade(call, response.Header.Get("Upgrade"))
 	case response.Body == http.NoBody:
-		m.start = nil
-		h.endResponse(m)
+		h.endBody(m.isOK, nil)
 	default:
 		m.beginBody(call, response.ContentLength, response.TransferEncoding)
 	}
 	return true
 }
 
+// upgrade leaves HTTP/1, such as for a WebSocket or a tunnel.
 func (h *http1) upgrade(call *call, to string) {
-	h.switchTo(nil)
-}
-
-func (h *http1) endResponse(m *http1Message) {
-	h.server.claimID()
-	if m.isOK && isEmptyBody(m.start) {
-		h.piece.outcome = max(h.piece.outcome, empty)
-	} else {
-		h.piece.outcome = max(h.piece.outcome, full)
+	if !strings.EqualFold(to, "h2c") {
+		h.switchTo(nil)
+		return
 	}
+
+	// The request becomes stream 1 (RFC 7540, section 3.2).
+	h.switchTo(http2Protocol())
+	h.decoder.(*http2).streams[1] = &stream{call: call}
 }
 
 // head reads one line, and returns the head if this line has ended it.

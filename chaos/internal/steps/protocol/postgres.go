@@ -175,7 +175,7 @@ func (p *postgres) bind(r *reader, body fields) {
 		clear(p.portals)
 	}
 	p.portals[portal] = cmd
-	p.send(command{name: "bind", rank: filler}, 0)
+	p.send(command{name: "bind", rank: filler}, r.id)
 }
 
 // offerPostgresValues looks for an id in the binary formats of integer, bigint and numeric. The reader has searched the text already.

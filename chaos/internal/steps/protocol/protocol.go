@@ -7,7 +7,7 @@
 // It knows HTTP/1, HTTP/2 with gRPC, PostgreSQL, MySQL, Redis, AMQP 0-9-1, NATS, and other protocols of text lines. All else is opaque, and
 // is named by its size. Decoding is synchronous and deterministic, its memory is bounded, and no input ends it.
 //
-// A [reader] cuts each direction into the units of the protocol. A [decoder], one in each file, turns these into calls and their outcomes.
+// A reader cuts each direction into the units of the protocol. A decoder, one in each file, turns these into calls and their outcomes.
 // calls.go pairs them, transaction.go follows what they store, and name.go keeps the values out of their names.
 package protocol
 

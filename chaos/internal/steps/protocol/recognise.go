@@ -16,7 +16,10 @@ type protocol struct {
 
 // protocols are tried in this order. Lines come last, because they match the most.
 func protocols() []*protocol {
-	return []*protocol{tlsProtocol(), postgresProtocol(), redisProtocol(), http1Protocol(), linesProtocol()}
+	return []*protocol{
+		tlsProtocol(), postgresProtocol(), redisProtocol(), http1Protocol(), http2Protocol(), amqpProtocol(), mysqlProtocol(), natsProtocol(),
+		linesProtocol(),
+	}
 }
 
 // openingMax is the longest first line that is recognised.
@@ -33,6 +36,8 @@ type opening struct {
 func (c *Conn) recognise(fromClient bool, data []byte) []byte {
 	o := &c.opening
 	if len(o.data) > 0 && o.fromClient != fromClient {
+		c.sayOpaque(o.fromClient, len(o.data)) // too late for its name, but the reply refers to it
+		c.piece = piece{}
 		c.switchTo(nil)
 	}
 	if o.over {
@@ -75,9 +80,9 @@ const signatureMax = 9
 var unfinished = regexp.MustCompile(`^(?s:\x00(\x00.{0,6})?|\x16|.(\x00(\x00(\x00\x0a?)?)?)?|AMQP\x00.{0,2}|\*\d{0,7}(\r\n?)?|\w[^\x00-\x08\n]*)$`)
 
 func (c *Conn) resume(fromClient bool, data []byte) {
-	candidates := protocols()
-	if c.protocol != nil {
-		candidates = []*protocol{c.protocol}
+	candidates := []*protocol{c.protocol}
+	if c.protocol == nil {
+		candidates = protocols()
 	}
 
 	for _, p := range candidates {

@@ -6,6 +6,7 @@ import (
 	"database/sql"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/jackc/pgx/v5"
@@ -20,6 +21,7 @@ func TestPostgreSQL(t *testing.T) {
 	}
 
 	h := newHost(t)
+	h.stop = syscall.SIGQUIT // so that it frees its shared memory
 	h.certificate()
 	h.run(folders[0]+"/initdb", "--no-sync", "-D", "data", "-U", "app", "-A", "scram-sha-256", "--pwfile", h.write("password", password))
 	h.serve("ready to accept connections", folders[0]+"/postgres", "-D", "data", "-h", "127.0.0.1", "-p", h.port, "-k", h.dir, "-F",

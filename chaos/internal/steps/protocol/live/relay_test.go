@@ -23,7 +23,10 @@ import (
 	"raftlab/chaos/internal/steps/protocol/transcript"
 )
 
-var update = flag.Bool("update", false, "write the transcripts into ../testdata")
+var (
+	update       = flag.Bool("update", false, "write the transcripts into ../testdata")
+	expectWithin = flag.Duration("expect-within", 20*time.Second, "how long a piece may take to pass the relay")
+)
 
 const (
 	password = transcript.Password
@@ -142,8 +145,6 @@ func (r *relay) expect(meanings ...string) {
 	}
 }
 
-var expectWithin = flag.Duration("expect-within", 20*time.Second, "how long a piece may take to pass the relay")
-
 // expectStored compares the writes that the decoder has counted with what the server says that it has.
 func (r *relay) expectStored(name string, count int) {
 	r.t.Helper()
@@ -181,10 +182,11 @@ type host struct {
 	address string
 	env     []string
 	user    *syscall.Credential
+	stop    syscall.Signal
 }
 
 func newHost(t *testing.T) *host {
-	h := &host{t: t, dir: must(os.MkdirTemp("", "raftlab-live-")), port: freePort()}
+	h := &host{t: t, dir: must(os.MkdirTemp("", "raftlab-live-")), port: freePort(), stop: syscall.SIGKILL}
 	h.address = "127.0.0.1:" + h.port
 	t.Cleanup(func() { os.RemoveAll(h.dir) })
 
@@ -244,7 +246,7 @@ func (h *host) serve(ready string, args ...string) {
 	}()
 
 	stop := func() {
-		syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL)
+		syscall.Kill(-cmd.Process.Pid, h.stop)
 		<-ended
 	}
 	h.t.Cleanup(stop)
