@@ -6,8 +6,8 @@ import (
 	"strconv"
 )
 
-// This file follows "Client/Server Protocol" in the source documentation of MySQL and in the documentation of MariaDB. The codecs for Go are
-// private to a driver, or come with a parser of SQL.
+// This file follows "Client/Server Protocol" in the source documentation of MySQL and in the documentation of MariaDB. The codecs for Go
+// are private to a driver, or come with a parser of SQL.
 
 var (
 	mysqlGreeting = regexp.MustCompile(`(?s)^.\x00\x00\x00\x0a\d`)

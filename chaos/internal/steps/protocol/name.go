@@ -120,7 +120,8 @@ func nameOf(words ...string) string {
 
 var (
 	// generated matches what RabbitMQ and the clients of NATS make up, and UUIDs.
-	generated = regexp.MustCompile(`amq\.(gen|ctag|rabbitmq\.reply-to\.)\S*|_INBOX\.\S*|[[:xdigit:]]{8}(-[[:xdigit:]]{4}){3}-[[:xdigit:]]{12}`)
+	generated = regexp.MustCompile(`amq\.(gen|ctag|rabbitmq\.reply-to\.)\S*|_INBOX\.\S*|` +
+		`[[:xdigit:]]{8}(-[[:xdigit:]]{4}){3}-[[:xdigit:]]{12}`)
 	// compound matches e-mail addresses, the values of parameters, and words that may be one token in the URL alphabet of base64.
 	compound = regexp.MustCompile(`[\w.+-]+@[\w.-]+|=[^/:]*|[\w-]{16,}`)
 	word     = regexp.MustCompile(`[[:alnum:]]+`)

@@ -17,8 +17,8 @@ type protocol struct {
 // protocols are tried in this order. Lines come last, because they match the most.
 func protocols() []*protocol {
 	return []*protocol{
-		tlsProtocol(), postgresProtocol(), redisProtocol(), http1Protocol(), http2Protocol(), amqpProtocol(), mysqlProtocol(), natsProtocol(),
-		linesProtocol(),
+		tlsProtocol(), postgresProtocol(), redisProtocol(), http1Protocol(), http2Protocol(), amqpProtocol(), mysqlProtocol(),
+		natsProtocol(), linesProtocol(),
 	}
 }
 
@@ -77,7 +77,8 @@ const signatureMax = 9
 
 // unfinished matches bytes that may still become a signature: those of a frame with a small size, of TLS, of MySQL, of AMQP, of Redis, or a
 // line without its end.
-var unfinished = regexp.MustCompile(`^(?s:\x00(\x00.{0,6})?|\x16|.(\x00(\x00(\x00\x0a?)?)?)?|AMQP\x00.{0,2}|\*\d{0,7}(\r\n?)?|\w[^\x00-\x08\n]*)$`)
+var unfinished = regexp.MustCompile(`^(?s:\x00(\x00.{0,6})?|\x16|.(\x00(\x00(\x00\x0a?)?)?)?|` +
+	`AMQP\x00.{0,2}|\*\d{0,7}(\r\n?)?|\w[^\x00-\x08\n]*)$`)
 
 func (c *Conn) resume(fromClient bool, data []byte) {
 	candidates := []*protocol{c.protocol}

@@ -43,7 +43,8 @@ func TestRabbitMQ(t *testing.T) {
 	get()
 	publish(`{"order":123456701}`)
 	check(get().Ack(false))
-	r.expect("empty reply to basic.get jobs | reply empty", "basic.publish jobs | durable id=1", "reply to basic.publish jobs | reply durable id=1",
+	r.expect("empty reply to basic.get jobs | reply empty", "basic.publish jobs | durable id=1",
+		"reply to basic.publish jobs | reply durable id=1",
 		"reply to basic.get jobs | reply durable id=1", "basic.ack | durable id=1")
 
 	const waits = " waits(basic.consume jobs)"
@@ -51,7 +52,8 @@ func TestRabbitMQ(t *testing.T) {
 	deliveries := must(worker.Consume("jobs", "worker", false, false, false, false, nil))
 	must(worker.PublishWithDeferredConfirm("", "jobs", false, false, amqp.Publishing{Body: []byte("123456702")}))
 	check((<-deliveries).Reject(false))
-	r.expect("basic.consume jobs |"+waits, "basic.deliver jobs | durable id=2"+waits, "basic.reject | durable id=2"+waits, "heartbeat |"+waits)
+	r.expect("basic.consume jobs |"+waits, "basic.deliver jobs | durable id=2"+waits, "basic.reject | durable id=2"+waits,
+		"heartbeat |"+waits)
 
 	check(worker.Cancel("worker", false))
 	temporary := must(worker.QueueDeclare("", false, true, true, false, nil))

@@ -49,7 +49,8 @@ func TestGRPC(t *testing.T) {
 	pay := func(_ any, _ context.Context, decode func(any) error, _ grpc.UnaryServerInterceptor) (any, error) {
 		return &emptypb.Empty{}, decode(&wrapperspb.Int64Value{})
 	}
-	server.RegisterService(&grpc.ServiceDesc{ServiceName: "shop.v1.Orders", Methods: []grpc.MethodDesc{{MethodName: "Pay", Handler: pay}}}, nil)
+	server.RegisterService(&grpc.ServiceDesc{ServiceName: "shop.v1.Orders",
+		Methods: []grpc.MethodDesc{{MethodName: "Pay", Handler: pay}}}, nil)
 
 	listener := must(net.Listen("tcp", "127.0.0.1:0"))
 	go server.Serve(listener)

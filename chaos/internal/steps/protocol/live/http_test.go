@@ -58,7 +58,8 @@ func TestHTTP1(t *testing.T) {
 	fetch(client, "GET", url+"/feed", nil)
 	fetch(client, "POST", url+"/orders", io.MultiReader(strings.NewReader("order=123456704")), "Expect", "100-continue")
 	r.expect("POST /orders | durable …", "201 to POST /orders | reply durable id=1", "204 to DELETE /orders/ID | reply empty durable id=2",
-		"200 to HEAD /jobs | reply", "200 to GET /jobs | reply empty", "200 to GET /feed | reply …", "201 to POST /orders | reply durable id=4")
+		"200 to HEAD /jobs | reply", "200 to GET /jobs | reply empty", "200 to GET /feed | reply …",
+		"201 to POST /orders | reply durable id=4")
 
 	conn := must(net.Dial("tcp", r.address))
 	defer conn.Close()

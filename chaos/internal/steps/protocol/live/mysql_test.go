@@ -58,7 +58,8 @@ func TestMariaDB(t *testing.T) {
 		mustFail(tx.Exec(charge, nil, 123456702))
 		must(tx.Exec("SAVEPOINT a; INSERT INTO charges (id) VALUES (123456703); CALL report(); ROLLBACK TO SAVEPOINT a"))
 		check(tx.Commit())
-		r.expect("BEGIN | tx=1", "error reply to INSERT INTO charges | reply id=2 tx=1", "COMMIT | durable id=3 tx=1 doubt(INSERT INTO charges 2)",
+		r.expect("BEGIN | tx=1", "error reply to INSERT INTO charges | reply id=2 tx=1",
+			"COMMIT | durable id=3 tx=1 doubt(INSERT INTO charges 2)",
 			"reply to COMMIT | reply durable id=3 tx=1 stored(INSERT INTO charges 2)")
 
 		mustFail(db.Exec("INSERT INTO charges (id) VALUES (4); SELECT none; INSERT INTO charges (id) VALUES (5)"))
@@ -98,6 +99,7 @@ func TestMariaDB(t *testing.T) {
 		r := newRelay(t, "mysql-tls", h.address)
 		db := open(t, r.address, "&tls=skip-verify")
 		must(db.Exec("UPDATE orders SET paid = true"))
-		r.expect("greeting | setup", "handshake | setup", "about 64 bytes | opaque", "reply of about 96 bytes to about 64 bytes | reply opaque")
+		r.expect("greeting | setup", "handshake | setup", "about 64 bytes | opaque",
+			"reply of about 96 bytes to about 64 bytes | reply opaque")
 	})
 }

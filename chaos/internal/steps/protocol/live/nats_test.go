@@ -13,7 +13,8 @@ import (
 func TestNATS(t *testing.T) {
 	t.Parallel()
 	h := newHost(t)
-	h.serve("Server is ready", "/usr/sbin/nats-server", "-a", "127.0.0.1", "-p", h.port, "--user", "app", "--pass", password, "-js", "-sd", h.dir)
+	h.serve("Server is ready", "/usr/sbin/nats-server", "-a", "127.0.0.1", "-p", h.port, "--user", "app", "--pass", password,
+		"-js", "-sd", h.dir)
 
 	r := newRelay(t, "nats", h.address)
 	conn := must(nats.Connect(r.address, nats.UserInfo("app", password), nats.Timeout(patience)))

@@ -74,6 +74,7 @@ func TestPostgreSQL(t *testing.T) {
 		batch.Queue(charge, 123456705)
 		batch.Queue("UPDATE orders SET paid = true WHERE id = $1", 7)
 		check(db.SendBatch(ctx, batch).Close())
+
 		r.expect("reply to INSERT INTO charges; UPDATE orders | reply durable id=4 stored(INSERT INTO charges 4) stored(INSERT INTO charges 5)")
 
 		batch = &pgx.Batch{}
@@ -92,7 +93,8 @@ func TestPostgreSQL(t *testing.T) {
 		must(direct.Exec(ctx, "NOTIFY jobs, '123456710'"))
 		must(db.WaitForNotification(ctx))
 		must(db.Exec(ctx, "UNLISTEN *"))
-		r.expect("reply to COPY late | reply durable", "CREATE | durable", "notification jobs | durable id=10 waits(LISTEN jobs)", "UNLISTEN")
+		r.expect("reply to COPY late | reply durable", "CREATE | durable",
+			"notification jobs | durable id=10 waits(LISTEN jobs)", "UNLISTEN")
 		compareCharges(r)
 	})
 

@@ -56,7 +56,8 @@ func TestRedis(t *testing.T) {
 
 			check(db.BRPop(ctx, time.Minute, "urgent", "jobs").Err())
 			db.Do(ctx, "BRPOP", "jobs", "urgent", "0.01")
-			r.expect("BRPOP jobs | durable waits(BRPOP jobs)", "reply to BRPOP jobs | reply durable id=2", "empty reply to BRPOP jobs | reply empty")
+			r.expect("BRPOP jobs | durable waits(BRPOP jobs)", "reply to BRPOP jobs | reply durable id=2",
+				"empty reply to BRPOP jobs | reply empty")
 
 			must(db.Pipelined(ctx, func(p redis.Pipeliner) error {
 				p.Exists(ctx, "a")
