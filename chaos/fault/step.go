@@ -122,8 +122,10 @@ func (a *atStep) Verify(i *Injection, f *Findings) {
 	case len(struck) == 0:
 		f.Met(false, "not reached: %s", a.trials[0].Evidence)
 	case len(a.trials) > 1:
+		f.Require(!slices.ContainsFunc(a.trials, func(t steps.Trial) bool { return t.Cut }), "some steps were not tried, because requests failed")
 		f.Say("%d of %s were struck", len(struck), humanize.Count(len(a.trials), "step"))
 	case struck[0].Strike.Times > 1:
+		f.Met(struck[0].Struck == struck[0].Strike.Times, "too few requests have reached the step")
 		f.Say("%s, in %s", struck[0].Evidence, humanize.Count(struck[0].Struck, "request"))
 	default:
 		f.Say("%s", struck[0].Evidence)

@@ -55,6 +55,7 @@ type Ask struct {
 	Every   time.Duration `json:"every_ns"` // the longest time without it
 	// ForWork means that it waits for work, or finds none in the idle project. A heartbeat does neither.
 	ForWork bool `json:"for_work,omitempty"`
+	Waits   bool `json:"waits,omitempty"` // it is a subscription or a blocking read
 }
 
 // Ask returns how the container sends a request to a service.

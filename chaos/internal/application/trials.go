@@ -1,10 +1,13 @@
 package application
 
 import (
+	"errors"
+	"fmt"
 	"slices"
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/steps"
+	"raftlab/harness/suggest"
 )
 
 // StrikeOf returns the strike of a fault, if that is one at a step.
@@ -19,6 +22,33 @@ func StrikeOf(f fault.Fault) (steps.Strike, bool) {
 // FaultOf is the opposite of StrikeOf.
 func FaultOf(strike steps.Strike) fault.Fault {
 	return fault.Fault{Kind: fault.AtStep, Target: fault.All, Params: strike.Params()}
+}
+
+// FitsStep returns an error if a fault at a step names a service or a request that the project lacks.
+func (s *System) FitsStep(f fault.Fault, services []string) error {
+	strike, atStep := StrikeOf(f)
+	if !atStep {
+		return nil
+	}
+
+	ends := append(slices.Clone(services), steps.Load)
+	for _, name := range []string{strike.Sender, strike.Receiver} {
+		if name != "" && !slices.Contains(ends, name) {
+			return fmt.Errorf("%q is no service of the project; %s", name, suggest.Hint(name, ends, ""))
+		}
+	}
+
+	var requests []string
+	for _, command := range s.Load {
+		requests = append(requests, command.Request)
+	}
+	switch {
+	case strike.Request != "" && !slices.Contains(requests, strike.Request):
+		return fmt.Errorf("the load has no request %q; %s", strike.Request, suggest.Hint(strike.Request, requests, "x-raftlab names them"))
+	case len(s.Load) == 0 && !strike.Sweeps() && !strike.InBackground():
+		return errors.New("the project has no load, so its steps are those of the background; add nth=0")
+	}
+	return nil
 }
 
 // StruckBy returns the trials of a fault that have reached their steps.

@@ -142,6 +142,11 @@ func (p *Plan) fitsApplication(services []string) error {
 	if err := p.watchSettings(system); err != nil {
 		return err
 	}
+	for _, e := range p.Schedule.Events {
+		if err := system.FitsStep(e.Fault, services); err != nil {
+			return usage("%s: %s: %w", p.origin, e.Fault, err)
+		}
+	}
 	return p.checkPlacedCommands(system, services)
 }
 

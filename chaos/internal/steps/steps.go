@@ -74,12 +74,14 @@ type Catalog struct {
 	Background []Listed  `json:"background,omitempty"`
 	// Idle has all kinds of messages that the project has sent while no request ran, also the rare ones.
 	Idle []Kind `json:"idle,omitempty"`
+	// Work is the longest time after which a request has sent a further message, as after a slow job.
+	Work time.Duration `json:"work_ns,omitempty"`
 }
 
 // Request is what one execution of a load does without faults.
 type Request struct {
-	Name    string        `json:"name,omitempty"` // as in Step
-	Steps   []Listed      `json:"steps"`
+	Name    string        `json:"name,omitempty"`    // as in Step
+	Steps   []Listed      `json:"steps"`             // empty if it has not succeeded twice by itself
 	Varying int           `json:"varying,omitempty"` // messages that are no steps, because only one execution has sent them
 	Took    time.Duration `json:"took_ns"`           // the longest execution
 	Pause   time.Duration `json:"pause_ns"`          // the longest time between two of its messages
@@ -110,10 +112,13 @@ func (c Catalog) All() (all []Listed) {
 	return append(all, c.Background...)
 }
 
-// Beside returns all steps of the request to which a step belongs, or those of the background.
+// Beside returns all steps of the request to which a step belongs, or those of the background. For a step without a name, it returns all.
 func (c Catalog) Beside(step Step) []Listed {
-	if step.InBackground() || len(c.Requests) == 0 {
+	switch {
+	case step.InBackground():
 		return c.Background
+	case step.Request == "" && step.Message == "":
+		return c.All()
 	}
 	request, _ := c.Request(step.Request)
 	return request.Steps

@@ -35,6 +35,9 @@ const (
 	Long  = 65 * time.Second
 )
 
+// BatchMax trials share one wait for the recovery and the invariants, which costs more than all of them.
+const BatchMax = 8
+
 // Strike is a fault at a step.
 type Strike struct {
 	Step

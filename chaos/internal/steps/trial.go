@@ -29,6 +29,11 @@ type Trial struct {
 	Evidence string   `json:"evidence,omitempty"` // of the first strike, or why there was none
 	Ends     []string `json:"ends,omitempty"`     // the containers that have sent and received the message
 
+	// Cut means that the lab has given up, because the application did not work. Overtaken means that a container has restarted by itself
+	// between this trial and its check, which may have repaired its damage.
+	Cut       bool `json:"cut,omitempty"`
+	Overtaken bool `json:"overtaken,omitempty"`
+
 	Requests []Execution `json:"requests,omitempty"`
 	Lines    []Line      `json:"lines,omitempty"` // of the first strike; a run keeps them only if it may have done harm
 }

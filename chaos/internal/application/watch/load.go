@@ -29,11 +29,12 @@ type load struct {
 	twin     containers.Twin
 	enough   time.Duration // successes in a row for so long show that it works, however often it has relapsed
 
-	begun     int                 // number of executions
-	proven    map[string]bool     // the requests that have succeeded
-	running   map[int64]execution // by the id of the operation
-	successes []time.Time         // when the successes since the latest failure began
-	failed    time.Time           // when the latest failure ended
+	begun     int                  // number of executions
+	proven    map[string]time.Time // when the latest success of each request began
+	round     time.Duration        // until all of several requests had succeeded for the first time
+	running   map[int64]execution  // by the id of the operation
+	successes []time.Time          // when the successes since the latest failure began
+	failed    time.Time            // when the latest failure ended
 	failures  int
 	relapses  []time.Time   // when each row of successes began that a failure has ended
 	problem   string        // of the latest failure
@@ -66,7 +67,7 @@ func (l *load) note(began time.Time, problem string, learning bool) {
 	}
 	l.successes = append(l.successes, began)
 	if learning {
-		l.needed = min(l.needed+1, max(streak, len(l.commands)))
+		l.needed = min(l.needed+1, streak)
 		l.longest = max(l.longest, time.Since(began))
 		l.flaky = l.flaky && len(l.successes) < 2*streak // those failures were of the start
 	}
@@ -75,6 +76,12 @@ func (l *load) note(began time.Time, problem string, learning bool) {
 // worksSince reports whether the load has succeeded for long enough since a time. If one replica stays broken, a row of successes comes by
 // luck sooner or later, so each relapse demands a longer one.
 func (l *load) worksSince(t time.Time) bool {
+	for _, command := range l.commands {
+		if l.proven[command.Request].Before(t) {
+			return false
+		}
+	}
+
 	row := countSince(l.successes, t)
 	if l.flaky || row == 0 {
 		return row > 0
@@ -106,8 +113,9 @@ func (l *load) trouble() application.Trouble {
 	return t
 }
 
-// grace is the time that a load gets beyond the limit: a copy that hangs gets twice its usual time, and then the next one runs.
-func (l *load) grace() time.Duration { return 4 * l.longest }
+// grace is the time that a load gets beyond the limit: a copy that hangs gets twice its usual time, and then the next one runs. Each of
+// several requests must also get its turn.
+func (l *load) grace() time.Duration { return 4*l.longest + 2*l.round }
 
 var errAbandoned = errors.New("no result: the lab has killed the command, which did not end")
 
@@ -130,6 +138,7 @@ func (w *Watch) StartLoad(ctx context.Context, c harness.Cluster, config harness
 	w.mu.Lock()
 	w.single = true
 	w.loadPaused = true
+	w.oneAtATime = config.Clients == 1
 	// Nine digits fit into any integer column, and no log has them by chance.
 	w.lastID = 1e8 + rand.New(rand.NewPCG(config.Seed, 0)).Int64N(800)*idsMax
 	w.listener.ExpectIDs(w.lastID, w.lastID+idsMax-1)
@@ -158,7 +167,7 @@ func (w *Watch) StartLoad(ctx context.Context, c harness.Cluster, config harness
 
 // addLoad starts the twin of a service for its commands.
 func (w *Watch) addLoad(ctx context.Context, service string) error {
-	l := &load{Service: service, running: map[int64]execution{}, proven: map[string]bool{}}
+	l := &load{Service: service, running: map[int64]execution{}, proven: map[string]time.Time{}}
 	var files []string
 	for _, command := range w.system.Load {
 		if command.Service == service {
@@ -259,7 +268,11 @@ func (c *client) Do(ctx context.Context, op linearizability.Operation) lineariza
 	if problem != "" {
 		return linearizability.Result{Outcome: linearizability.Unknown, Error: problem}
 	}
-	c.load.proven[command.Request] = true
+	isFirst := c.load.proven[command.Request].IsZero()
+	c.load.proven[command.Request] = later(c.load.proven[command.Request], began)
+	if isFirst && len(c.load.commands) > 1 {
+		c.load.round = time.Since(w.loadBegan)
+	}
 	return linearizability.Result{Outcome: linearizability.OK}
 }
 

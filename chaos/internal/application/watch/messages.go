@@ -30,6 +30,7 @@ type exchanged struct {
 	// Only for a request with a name.
 	asked   rhythm    // it was sent, or it still waited for work
 	idleAt  time.Time // when it last waited for work, or found none
+	waits   bool      // it is a subscription or a blocking read
 	excused bool      // this copy has never sent it
 }
 
@@ -75,6 +76,10 @@ func (w *Watch) containerNamed(name string) *container {
 
 // lookAtMessages takes what the listener has seen on the connections of a container.
 func (w *Watch) lookAtMessages(c *container) {
+	if c.job {
+		w.listener.Remove(c.name)
+		return
+	}
 	w.listener.Place(c.name, c.state.Service, c.state.Addresses)
 	sent := w.listener.TakeSent(c.name)
 	waiting := w.listener.Waiting(c.name)
@@ -111,6 +116,7 @@ func (w *Watch) lookAtMessages(c *container) {
 			m := c.exchanged(exchange{server.state.Service, wait.Name, true})
 			m.asked.add(now)
 			m.idleAt = now
+			m.waits = true
 		}
 	}
 }
@@ -133,7 +139,9 @@ func (w *Watch) usualAsks(c *container, now time.Time) (asks []application.Ask) 
 	for _, e := range c.sortedExchanges() {
 		m := c.messages[e]
 		if m.asked.regular(now) && m.asked.first.Before(w.half(now)) && e.server != c.state.Service {
-			asks = append(asks, application.Ask{Server: e.server, Message: e.message, Every: m.asked.gap, ForWork: m.idleAt.After(w.half(now))})
+			ask := application.Ask{Server: e.server, Message: e.message, Every: m.asked.gap, Waits: m.waits}
+			ask.ForWork = m.idleAt.After(w.half(now))
+			asks = append(asks, ask)
 		}
 	}
 	return asks
@@ -230,7 +238,7 @@ func (w *Watch) hasAsked(c *container, ask application.Ask, since time.Time) boo
 
 			_, known := client.usual.Ask(e.server, e.message)
 			hasNewRole := (!known || m.excused) && (client == c || e.server == ask.Server)
-			isPeer := client.state.Service == c.state.Service && w.isServer(c)
+			isPeer := client.state.Service == c.state.Service && w.isServer(c) && !ask.Waits
 			if hasNewRole || (e.server == ask.Server && (client == c || isPeer)) {
 				return true
 			}

@@ -30,6 +30,8 @@ type recovery struct {
 	troubles []trouble
 }
 
+func (r recovery) failed() bool { return len(r.troubles) > 0 }
+
 type trouble struct {
 	application.Trouble
 	since time.Time
@@ -51,7 +53,8 @@ func (w *Watch) Recover(ctx context.Context, fault int) Outcome {
 
 	w.mu.Lock()
 	w.abandon = abandon
-	if w.striking > 0 {
+	hasFailed := slices.ContainsFunc(w.recoveries, recovery.failed)
+	if w.striking > 0 || hasFailed {
 		abandon()
 	} else {
 		w.endSingle()
@@ -68,6 +71,7 @@ func (w *Watch) Recover(ctx context.Context, fault int) Outcome {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.suspect(fault)
+	w.noteOvertaken()
 	unobserved := func(c *container) bool { return c.hit && !w.observed(c) }
 	return Outcome{
 		Recovered: w.broken.Err() == nil,
@@ -221,7 +225,7 @@ func (w *Watch) Settle(ctx context.Context, stopLoad func(), start Starter) {
 func (w *Watch) troubled() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return slices.ContainsFunc(w.recoveries, func(r recovery) bool { return len(r.troubles) > 0 })
+	return slices.ContainsFunc(w.recoveries, recovery.failed)
 }
 
 // revive starts the containers that have ended, and reports whether all works then.

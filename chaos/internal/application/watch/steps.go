@@ -1,6 +1,7 @@
 package watch
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,6 +13,7 @@ import (
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/steps"
 	"raftlab/chaos/internal/steps/tap"
+	"raftlab/harness/suggest"
 	"raftlab/internal/sleep"
 )
 
@@ -29,7 +31,8 @@ func (w *Watch) newProject() (p *tap.Project, release func()) {
 
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return &tap.Project{Listener: w.listener, Application: s, Catalog: w.baseline.Steps, Patience: w.bound / 2}, s.close
+	p = &tap.Project{Listener: w.listener, Application: s, Catalog: w.baseline.Steps, Patience: w.bound / 2, OneAtATime: w.oneAtATime}
+	return p, s.close
 }
 
 func (s single) close() {
@@ -155,26 +158,52 @@ func (w *Watch) TryStep(ctx context.Context, number int, strike steps.Strike, p 
 	if err := w.listener.Err(); err != nil {
 		return nil, "", fmt.Errorf("the lab does not see the messages between the services: %w", err)
 	}
-	w.beginSingle(ctx)
 	project, release := w.newProject()
 	defer release()
 
-	strikes, remark, err := w.strikesFor(strike, project.Catalog)
-	for _, strike := range strikes {
-		if err != nil || ctx.Err() != nil {
+	strikes, remark := w.strikesFor(strike, project.Catalog)
+	for i, strike := range strikes {
+		if i > 0 && !w.judgeWithinSweep(ctx, number, strikes[i-1], strike) {
 			break
 		}
 
-		var trial steps.Trial
-		trial, err = w.tryOne(ctx, project, strike, p)
+		w.beginSingle(ctx)
+		trial, err := w.tryOne(ctx, project, strike, p)
 		trial.Number = number
 		trials = append(trials, trial)
-	}
 
+		w.mu.Lock()
+		w.trials = append(w.trials, trial)
+		w.unjudged = append(w.unjudged, time.Now())
+		w.mu.Unlock()
+		if err != nil {
+			return trials, remark, err
+		}
+	}
+	return trials, remark, nil
+}
+
+// judgeWithinSweep waits for a recovery between two trials of one fault, where a hunt would do so too. It reports whether the sweep goes on.
+func (w *Watch) judgeWithinSweep(ctx context.Context, number int, before, next steps.Strike) bool {
 	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.trials = append(w.trials, trials...)
-	return trials, remark, err
+	isDue := w.hopeless || len(w.unjudged) >= steps.BatchMax || before.Victim() != next.Victim()
+	w.mu.Unlock()
+
+	if isDue {
+		w.Healed()
+		w.Recover(ctx, number)
+		w.StrikeAtStep()
+	}
+	return ctx.Err() == nil && w.broken.Err() == nil
+}
+
+// noteOvertaken marks the trials of a batch after which a later one has made a container restart. It needs w.mu.
+func (w *Watch) noteOvertaken() {
+	batch := w.trials[len(w.trials)-len(w.unjudged):]
+	for i := range max(0, len(batch)-1) {
+		batch[i].Overtaken = slices.ContainsFunc(w.running(), func(c *container) bool { return len(c.restartsSince(w.unjudged[i])) > 0 })
+	}
+	w.unjudged = nil
 }
 
 func (w *Watch) tryOne(ctx context.Context, project *tap.Project, strike steps.Strike, p steps.Processes) (steps.Trial, error) {
@@ -183,7 +212,7 @@ func (w *Watch) tryOne(ctx context.Context, project *tap.Project, strike steps.S
 	hopeless := w.hopeless || slices.ContainsFunc(w.running(), func(c *container) bool { return c.isDown() && !c.struck })
 	w.mu.Unlock()
 	if hopeless {
-		return steps.Trial{Strike: strike, Evidence: "the application had not recovered from an earlier fault"}, nil
+		return steps.Trial{Strike: strike, Cut: true, Evidence: "the application had not recovered from an earlier fault"}, nil
 	}
 
 	trial, err := project.Try(ctx, strike, p)
@@ -197,23 +226,25 @@ func (w *Watch) tryOne(ctx context.Context, project *tap.Project, strike steps.S
 	return trial, nil
 }
 
-// strikesFor returns the strike itself, unless it names no step that this version of the project has.
-func (w *Watch) strikesFor(strike steps.Strike, catalog steps.Catalog) (strikes []steps.Strike, remark string, _ error) {
-	if _, found := catalog.Request(strike.Request); !found && strike.Request != "" {
-		return nil, "", fmt.Errorf("the load has no request %q, or this has never succeeded", strike.Request)
-	}
-
+// strikesFor returns the strike itself, unless it names no step, or a fix has changed the steps.
+func (w *Watch) strikesFor(strike steps.Strike, catalog steps.Catalog) (strikes []steps.Strike, remark string) {
 	all := catalog.Beside(strike.Step)
-	_, known := catalog.Find(strike.Step)
 	former := w.system.FormerSteps
+	_, isKnown := catalog.Find(strike.Step)
+	hasChanged := w.listed && former != nil && !(isKnown && steps.Same(former.Beside(strike.Step), all))
+
 	switch {
 	case strike.Sweeps():
-	case w.listed && former != nil && !steps.Same(former.Beside(strike.Step), all):
+	case hasChanged:
 		remark = "the steps have changed, so the fault goes to all " + humanize.Count(len(all), "step") + " of this version"
-	case w.listed && !known:
-		remark = "the project has no step " + strike.Step.String() + ", so the fault goes to all of its " + humanize.Count(len(all), "step")
+	case isKnown:
+		return []steps.Strike{strike}, ""
 	default:
-		return []steps.Strike{strike}, "", nil
+		var names []string
+		for _, listed := range all {
+			names = append(names, listed.String())
+		}
+		return []steps.Strike{strike}, "the lab has not listed this step; " + suggest.Hint(strike.Step.String(), names, "see baseline in record.json")
 	}
 
 	for _, listed := range all {
@@ -222,7 +253,8 @@ func (w *Watch) strikesFor(strike steps.Strike, catalog steps.Catalog) (strikes 
 			strikes = append(strikes, strike)
 		}
 	}
-	return strikes, remark, nil
+	slices.SortStableFunc(strikes, func(a, b steps.Strike) int { return cmp.Compare(a.Victim(), b.Victim()) })
+	return strikes, remark
 }
 
 // recordTrials adds the trials to a record that has all else, with the suspicions that their writes raise.
@@ -248,9 +280,8 @@ func (w *Watch) recordTrials(r *application.Record) {
 		}
 
 		// A long run has hundreds of diagrams that nobody needs.
-		const batchMax = 16
 		isNamed := func(i application.Invariant) bool { return trial.NamedIn(i.Output) }
-		mayHaveHarmed := failed && (trial.Number > lastRecovered-batchMax || slices.ContainsFunc(r.Invariants, isNamed))
+		mayHaveHarmed := failed && (trial.Number > lastRecovered-2*steps.BatchMax || slices.ContainsFunc(r.Invariants, isNamed))
 		if !mayHaveHarmed && len(differences) == 0 && len(w.trials) > 1 {
 			trial.Lines = nil
 		}

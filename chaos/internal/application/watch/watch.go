@@ -76,11 +76,13 @@ type Watch struct {
 	checks     int // executions of invariants in `always` that have not ended
 
 	// The faults at steps.
-	single    bool // only single requests run, and no invariant
-	atRequest bool // the latest trial of these is at a step of a request, and so needs no background
-	listed    bool // this run has listed the steps
-	hopeless  bool // the requests of a trial have failed for long, so that further ones wait for a recovery
-	trials    []steps.Trial
+	single     bool // only single requests run, and no invariant
+	atRequest  bool // the latest trial of these is at a step of a request, and so needs no background
+	listed     bool // this run has listed the steps
+	hopeless   bool // the requests of a trial have failed for long, so that further ones wait for a recovery
+	oneAtATime bool // the user allows only one execution of the load at a time
+	trials     []steps.Trial
+	unjudged   []time.Time // the ends of the latest trials, after which no recovery has come yet
 }
 
 // New begins to watch the containers of an application. If `bound` is zero, the time for a recovery depends on the time of the start.

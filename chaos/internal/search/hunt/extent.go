@@ -31,7 +31,8 @@ func (t *Table) extent(findings []*Finding) string {
 	if atSteps := t.stepsExtent(findings); listed > 0 || atSteps == "" {
 		parts = append(parts, fmt.Sprintf("%d of the %s in %s judged", judged, humanize.Count(listed, "entry"), whole))
 	}
-	return strings.TrimSuffix(strings.Join(append(parts, t.stepsExtent(findings)), "; "), "; ")
+	parts = append(parts, t.stepsExtent(findings), t.unlisted())
+	return strings.Join(slices.DeleteFunc(parts, func(part string) bool { return part == "" }), "; ")
 }
 
 // unfinished says what the first pass lacks, and what a hunt needs for it. It is empty if the first pass is done.

@@ -8,6 +8,7 @@ import (
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/application"
 	"raftlab/chaos/internal/search/swarm"
+	"raftlab/chaos/internal/steps"
 	"raftlab/chaos/schedule"
 	"raftlab/chaos/verdict"
 	"raftlab/internal/sets"
@@ -57,7 +58,9 @@ func groupsOf(o *outcome, list *swarm.List) (groups []triedGroup) {
 		recovery, recovered := recoveryAfter(planned, o.Application)
 		complete := len(group.faults) == len(group.events)
 		group.noEvidence = slices.ContainsFunc(group.faults, func(f fault.Record) bool { return f.Evidence.Outcome != fault.Verified })
-		group.proven = recovered && complete && !group.noEvidence && len(group.blamed) == 0 && o.Verdict != verdict.Environment
+		overtaken := slices.ContainsFunc(o.Application.StruckBy(planned.First), func(t steps.Trial) bool { return t.Overtaken })
+		judged := recovered && complete && !overtaken && o.Verdict != verdict.Environment
+		group.proven = judged && !group.noEvidence && len(group.blamed) == 0
 		group.took = recovery.Took
 		groups = append(groups, group)
 	}

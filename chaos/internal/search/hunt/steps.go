@@ -1,6 +1,7 @@
 package hunt
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -77,6 +78,20 @@ func (t *Table) stepsText() string {
 		text += fmt.Sprintf(", and the background %d", background)
 	}
 	return text
+}
+
+// unlisted names the requests that have no steps. It is empty if all have.
+func (t *Table) unlisted() string {
+	var names []string
+	for _, request := range t.Steps.Requests {
+		if len(request.Steps) == 0 {
+			names = append(names, cmp.Or(request.Name, "the load"))
+		}
+	}
+	if len(names) == 0 {
+		return ""
+	}
+	return "no steps are known of " + humanize.List(names) + ", which did not succeed alone, or sent no message to a service"
 }
 
 // stepsExtent says how many faults at steps have a result. It is empty if the list has none.

@@ -313,7 +313,7 @@ func (l *List) runUnder(load schedule.Load, seed uint64, entries []Entry) Run {
 	batch := 0
 	for i, entry := range entries {
 		begins := run.End
-		if i == 0 || batch == batchMax || !sharesWait(entries[i-1], entry) {
+		if i == 0 || batch == steps.BatchMax || !sharesWait(entries[i-1], entry) {
 			begins += groupGap
 			batch = 0
 		}

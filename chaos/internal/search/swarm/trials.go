@@ -16,8 +16,6 @@ import (
 const (
 	// A trial takes as long as its request needs. trialSlot is only its place in a schedule.
 	trialSlot = 100 * time.Millisecond
-	// batchMax trials share one wait for the recovery and the invariants, which costs more than all of them.
-	batchMax = 8
 	// A pool that loses a connection with each error is empty after inRow errors, if it has one of the usual sizes.
 	inRow = 10
 )
@@ -139,7 +137,7 @@ func (l *List) stepGaps() (gaps []Gap) {
 		varying += request.Varying
 	}
 	why := "steps are the messages that each execution of a request sends, so they lack its other paths, the setup of pooled connections, " +
-		"messages inside one container, and faults during a recovery; give each path a named request in the load"
+		"messages inside one container or after a job of over 10 s, and faults during a recovery; give each path a named request in the load"
 	if varying > 0 {
 		why += "; " + humanize.Count(varying, "message") + " came only once"
 	}

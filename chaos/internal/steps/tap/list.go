@@ -15,19 +15,21 @@ const (
 	executionsMax = 8
 )
 
-// List adds the steps of these requests to the Catalog, which has the background. It gives up if a request has not succeeded within
-// `limit`, and leaves it to the steady load to report that.
+// List adds the steps of these requests to the Catalog, which has the background. Each execution may take up to `limit`. A request that
+// does not succeed gets no steps; the steady load reports why.
 func (p *Project) List(ctx context.Context, names []string, limit time.Duration) {
-	for _, name := range names {
-		if !p.awaitSuccess(ctx, name, limit) {
-			return
-		}
+	failing := p.warmUp(ctx, names, limit)
+	if len(failing) < len(names) {
+		p.listenAfterWarmUp(ctx)
 	}
-	p.relearnIdle(ctx)
 
 	p.Catalog.Requests = nil
 	for _, name := range names {
-		p.Catalog.Requests = append(p.Catalog.Requests, p.list(ctx, name, limit))
+		request := steps.Request{Name: name}
+		if !slices.Contains(failing, name) {
+			request = p.list(ctx, name, limit)
+		}
+		p.Catalog.Requests = append(p.Catalog.Requests, request)
 	}
 }
 
@@ -44,29 +46,48 @@ func (p *Project) execute(ctx context.Context, name string, limit time.Duration)
 	return t, e
 }
 
-// awaitSuccess executes the first request, which also fills pools and caches, and so has messages that no other has.
-func (p *Project) awaitSuccess(ctx context.Context, name string, limit time.Duration) bool {
-	for began := time.Now(); ctx.Err() == nil; sleep.For(ctx, time.Second) {
-		_, e := p.execute(ctx, name, limit)
-		if e.Problem == "" {
-			return true
+// warmUp executes each request until it has succeeded once, and returns those that have not. The first execution also fills pools and
+// caches, and so has messages that no other has. One request may need the data of another.
+func (p *Project) warmUp(ctx context.Context, names []string, limit time.Duration) (failing []string) {
+	failing = slices.Clone(names)
+	progressed := time.Now()
+	for {
+		before := len(failing)
+		failing = slices.DeleteFunc(failing, func(name string) bool {
+			_, e := p.execute(ctx, name, limit)
+			return e.Problem == ""
+		})
+
+		if len(failing) < before {
+			progressed = time.Now()
 		}
-		if time.Since(began) > p.Patience {
-			break
+		if len(failing) == 0 || time.Since(progressed) > 2*p.Patience || !sleep.For(ctx, time.Second) {
+			return failing
 		}
 	}
-	return false
 }
 
-// relearnIdle adds the messages that the project sends by itself now that it has data. A poll that found no rows may find some for ever.
-func (p *Project) relearnIdle(ctx context.Context) {
+// workMax is how long the lab waits for the messages of a slow job.
+const workMax = 10 * time.Second
+
+// listenAfterWarmUp looks at the new messages that come although no request runs. Those that keep coming are idle: a poll that found no rows
+// may now find some for ever. The others show how long a job can take.
+func (p *Project) listenAfterWarmUp(ctx context.Context) {
+	window := p.window()
+	length := max(workMax, 3*window)
 	t, end := p.follow(nil)
-	sleep.For(ctx, 2*p.window())
+	p.locked(func() { t.anyID = true })
+	sleep.For(ctx, length)
 	end()
 
 	p.Catalog.Idle = slices.Clone(p.Catalog.Idle)
 	for _, message := range t.own {
-		if !slices.Contains(p.Catalog.Idle, message.Kind) {
+		latest := t.latest[message.Kind].Sub(t.began)
+		keepsComing := t.counts[message.Kind] > 1 && latest > length/2
+		switch {
+		case !keepsComing:
+			p.Catalog.Work = max(p.Catalog.Work, window+latest)
+		case message.Nth == 1:
 			p.Catalog.Idle = append(p.Catalog.Idle, message.Kind)
 		}
 	}

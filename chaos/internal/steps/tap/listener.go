@@ -105,6 +105,13 @@ func (l *Listener) Place(container, service string, addresses []netip.Addr) {
 	}
 }
 
+// Remove says that a container has ended for good. The engine may give its addresses to the load.
+func (l *Listener) Remove(container string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	maps.DeleteFunc(l.places, func(_ netip.Addr, p place) bool { return p.container == container })
+}
+
 // ExpectIDs says which numbers are the ids of requests.
 func (l *Listener) ExpectIDs(first, last int64) {
 	l.mu.Lock()
@@ -141,6 +148,9 @@ func (l *Listener) See(p containers.Piece) (hold bool) {
 	}
 	l.noteSent(c, p.FromClient, m)
 	l.noteStored(c, m.Stored)
+	if p.FromClient && m.ID != 0 && len(l.writes) > 0 {
+		l.noteMerged(p.Data, m.ID)
+	}
 
 	if l.trace == nil {
 		return false

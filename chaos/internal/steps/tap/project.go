@@ -30,6 +30,8 @@ type Project struct {
 	Catalog     steps.Catalog
 	// Patience is the time for which requests may fail before they reach a step, because the project still recovers from the last trial.
 	Patience time.Duration
+	// OneAtATime forbids a second request during a delay, because the executions of the load may share their data.
+	OneAtATime bool
 }
 
 const pollEvery = 10 * time.Millisecond
@@ -74,7 +76,7 @@ func (p *Project) window() time.Duration {
 			window = max(window, step.Every)
 		}
 	}
-	return window + 500*time.Millisecond
+	return max(window, p.Catalog.Work) + 500*time.Millisecond
 }
 
 // awaitSilence waits until the request has sent nothing for a while. Some projects never become silent.

@@ -24,6 +24,7 @@ func (p passing) kind() steps.Kind {
 type trace struct {
 	began time.Time
 	idle  map[steps.Kind]bool // see steps.Catalog
+	anyID bool                // it follows all requests
 	ids   []int64             // of the request, and of a second one
 
 	lines   []steps.Line
@@ -31,9 +32,10 @@ type trace struct {
 	ends    []steps.Line   // of the requests
 	own     []steps.Listed // the messages of the request, without the name of the request
 	counts  map[steps.Kind]int
-	last    time.Time     // of the latest one
-	longest time.Duration // between two of them
-	calls   map[*conn]bool
+	latest  map[steps.Kind]time.Time
+	last    time.Time           // of the latest one
+	longest time.Duration       // between two of them
+	calls   map[*conn]time.Time // when they have sent a request that has no answer yet
 
 	strike *steps.Strike // nil if it only watches
 	hit    *hit          // nil until the step has come
@@ -46,7 +48,7 @@ type hit struct {
 	line int // in trace.lines
 
 	gaveUp    bool // a caller of the request waits no more
-	abandoned bool // an end has closed the connection of the message
+	abandoned bool // an end has given up the connection of the message
 
 	// The victim of a kill or a pause goes on until the backend has stopped it. The Tap holds all that it sends meanwhile, so for the others
 	// it has stopped at the step.
@@ -66,7 +68,7 @@ func newTrace(idle map[steps.Kind]bool, strike *steps.Strike) *trace {
 	now := time.Now()
 	return &trace{
 		began: now, last: now, idle: idle, strike: strike,
-		lineOn: map[*conn]int{}, counts: map[steps.Kind]int{}, calls: map[*conn]bool{},
+		lineOn: map[*conn]int{}, counts: map[steps.Kind]int{}, latest: map[steps.Kind]time.Time{}, calls: map[*conn]time.Time{},
 	}
 }
 
@@ -114,10 +116,13 @@ func (t *trace) completeLine(p passing) {
 // owns reports whether a message belongs to the request, and not to the background.
 func (t *trace) owns(p passing) bool {
 	c := p.conn
-	isNew := p.Name != "" && !t.idle[p.kind()]
+	hasID := slices.Contains(t.ids, p.ID)
+	// The job of an earlier request may come again. If each trial struck it, a correct queue would give it up.
+	isForeign := p.ID != 0 && !hasID && !t.anyID
+	isNew := p.Name != "" && !t.idle[p.kind()] && !isForeign
 	inOwnTransaction := p.Transaction != 0 && p.Transaction == c.ownTransaction
 	answersOwn := p.Reply && c.ownRequest
-	own := isNew || slices.Contains(t.ids, p.ID) || inOwnTransaction || answersOwn
+	own := hasID || isNew || inOwnTransaction || answersOwn
 
 	if own && p.Transaction != 0 {
 		c.ownTransaction = p.Transaction
@@ -133,11 +138,12 @@ func (t *trace) count(p passing) (nth int) {
 	t.longest = max(t.longest, time.Since(t.last))
 	t.last = time.Now()
 	if p.fromClient && !p.Reply {
-		t.calls[p.conn] = true
+		t.calls[p.conn] = t.last
 	}
 
 	kind := p.kind()
 	t.counts[kind]++
+	t.latest[kind] = t.last
 	nth = t.counts[kind]
 	if nth <= nthMax && len(t.own) < linesMax {
 		t.own = append(t.own, steps.Listed{Step: steps.Step{Kind: kind, Nth: nth}, Reply: p.Reply, Durable: p.Durable, Opaque: p.Opaque})
@@ -166,15 +172,23 @@ func (t *trace) noteHit(p passing) (hold bool) {
 	return !t.hit.silenced
 }
 
+// timeoutMin tells a caller that gives up from one that says goodbye and closes its connection.
+const timeoutMin = 100 * time.Millisecond
+
 func (t *trace) noteEnd(c *conn, byClient bool) {
+	called, calls := t.calls[c]
+	delete(t.calls, c)
 	h := t.hit
 	if h == nil {
-		delete(t.calls, c)
 		return
 	}
 
-	h.abandoned = h.abandoned || c == h.conn
-	h.gaveUp = h.gaveUp || (byClient && t.calls[c])
+	h.gaveUp = h.gaveUp || (byClient && calls && time.Since(called) > timeoutMin)
+
+	// A server may close after each reply, and so may a client that has got one.
+	isHeld := h.victim == ""
+	isUsual := !h.fromClient && (!byClient || !isHeld)
+	h.abandoned = h.abandoned || (c == h.conn && !isUsual)
 }
 
 func (t *trace) lineOf(p passing) steps.Line {

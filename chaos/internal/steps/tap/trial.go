@@ -19,8 +19,8 @@ const (
 	missesMax = 3
 	// requestMin is the time that a request gets beside its usual time and the fault. A client without a timeout may wait for ever.
 	requestMin = 15 * time.Second
-	// workMax is the time in which the receiver of a message may work on it before its kill.
-	workMax = 200 * time.Millisecond
+	// lastWork is the time in which the receiver of a message may work on it before its kill.
+	lastWork = 200 * time.Millisecond
 	// down is the time for which a killed container stays so, and overdue that for which a delay outlasts the first timeout.
 	down    = 500 * time.Millisecond
 	overdue = 500 * time.Millisecond
@@ -72,10 +72,12 @@ func (t *trial) repeat(ctx context.Context) error {
 			return err
 		case t.Struck > before:
 			progressed = time.Now()
+			misses = 0
 		case problem == "":
 			misses++
 		case time.Since(progressed) > t.Patience:
 			t.Evidence = cmp.Or(t.Evidence, ErrBroken.Error()+", with "+problem)
+			t.Cut = true
 			return ErrBroken
 		default:
 			sleep.For(ctx, min(time.Second, time.Since(progressed)))
@@ -212,8 +214,9 @@ func (t *trial) delay(ctx context.Context, trace *trace, request *execution, end
 	})
 
 	var second *execution
-	if t.loaded {
+	if t.loaded && !t.OneAtATime {
 		second = t.begin(ctx, trace, t.request.Name, t.requestLimit())
+		t.await(ctx, t.request.Took, func() bool { return second.ended }) // a test suite may need seconds for its first message
 	}
 	sleep.For(ctx, min(t.silence(), time.Second)+overdue)
 
@@ -248,7 +251,7 @@ func (t *trial) kill(ctx context.Context, trace *trace) error {
 	h := trace.hit
 	uncancelled := context.WithoutCancel(ctx)
 	if t.Strike.Fault == steps.KillReceiver {
-		t.await(ctx, workMax, func() bool { return h.continued })
+		t.await(ctx, lastWork, func() bool { return h.continued })
 	}
 	if err := t.processes.Kill(uncancelled, h.victim); err != nil {
 		return err

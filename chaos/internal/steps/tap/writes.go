@@ -3,7 +3,9 @@ package tap
 import (
 	"cmp"
 	"fmt"
+	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"raftlab/chaos/internal/steps"
@@ -17,20 +19,35 @@ import (
 type writes struct {
 	stored  map[steps.Kind]int
 	inDoubt map[steps.Kind]bool
+	senders map[steps.Kind]string // the kinds have none, because another service may repair a write
+	merged  bool                  // a statement had its id after another one, so it may have been stored under that
 }
 
 func newWrites() *writes {
-	return &writes{stored: map[steps.Kind]int{}, inDoubt: map[steps.Kind]bool{}}
+	return &writes{stored: map[steps.Kind]int{}, inDoubt: map[steps.Kind]bool{}, senders: map[steps.Kind]string{}}
 }
 
 func (l *Listener) kindOf(c *conn, w protocol.Write) steps.Kind {
-	return steps.Kind{Sender: l.placeOf(c.client).service, Receiver: l.placeOf(c.server).service, Message: w.Name}
+	return steps.Kind{Receiver: l.placeOf(c.server).service, Message: w.Name}
+}
+
+var nineDigits = regexp.MustCompile(`\d{9}`)
+
+// noteMerged looks for further ids in a message, of which the decoder names only the first. A consumer may write several jobs at once.
+func (l *Listener) noteMerged(data []byte, first int64) {
+	for _, digits := range nineDigits.FindAll(data, -1) {
+		id, _ := strconv.ParseInt(string(digits), 10, 64)
+		if request := l.writes[id]; request != nil && id != first {
+			request.merged = true
+		}
+	}
 }
 
 func (l *Listener) noteStored(c *conn, stored []protocol.Write) {
 	for _, w := range stored {
 		if request := l.writes[w.ID]; request != nil {
 			request.stored[l.kindOf(c, w)]++
+			request.senders[l.kindOf(c, w)] = l.placeOf(c.client).service
 		}
 	}
 }
@@ -59,7 +76,9 @@ func (l *Listener) storedByAll(ids []int64) (all []steps.Stored) {
 	for kind, times := range l.writes[ids[0]].stored {
 		differs := func(id int64) bool { return l.writes[id].stored[kind] != times }
 		if !slices.ContainsFunc(ids, differs) {
-			all = append(all, steps.Stored{Kind: kind, Times: times})
+			usual := steps.Stored{Kind: kind, Times: times}
+			usual.Sender = l.writes[ids[0]].senders[kind]
+			all = append(all, usual)
 		}
 	}
 	slices.SortFunc(all, func(a, b steps.Stored) int {
@@ -87,12 +106,17 @@ func (p *Project) Differences(trial steps.Trial, finished bool) (found []Differe
 	request, _ := p.Catalog.Request(trial.Strike.Request)
 
 	for _, usual := range request.Stored {
+		kind := steps.Kind{Receiver: usual.Receiver, Message: usual.Message}
 		var more, fewer bool
 		for _, e := range trial.Requests {
-			if w := l.writes[e.ID]; w != nil {
-				more = more || w.stored[usual.Kind] > usual.Times
-				fewer = fewer || (e.Problem == "" && w.stored[usual.Kind] < usual.Times && !w.inDoubt[usual.Kind])
+			w := l.writes[e.ID]
+			if w == nil {
+				continue
 			}
+
+			isCertain := !w.inDoubt[kind] && !w.merged
+			more = more || w.stored[kind] > usual.Times
+			fewer = fewer || (e.Problem == "" && w.stored[kind] < usual.Times && isCertain)
 		}
 
 		if more {
