@@ -73,9 +73,15 @@ def enqueue():
     return []
 
 
+def enqueue_plain():
+    submit("plain")
+    return []
+
+
 checker = checks.Checker(connection, queues)
 REQUESTS = {
     "enqueue": enqueue,
+    "enqueue-plain": enqueue_plain,
     "forbidden": checker.forbidden,
     "waiting": checker.waiting,
     "lost": checker.lost,

@@ -19,11 +19,12 @@ services:
     <<: *app
     hostname: worker1
     command: &worker [python3, worker.py]
+    environment: &excuse {EXCUSE_BLPOP: "${EXCUSE_BLPOP:-yes}"}
   worker2:
     <<: *app
     hostname: worker2
     command: *worker
-    environment: {WORKER_CLASS: RoundRobinWorker}
+    environment: {<<: *excuse, WORKER_CLASS: RoundRobinWorker}
 
 volumes:
   data:
@@ -42,3 +43,10 @@ x-raftlab:
     accepted jobs end: {api: [/app/ask, lost]}
     status, registry and result agree: {api: [/app/ask, results]}
     workers are listed and obey commands: {api: [/app/ask, workers]}
+  variants:
+    plain: # for ../../steps; another bug fails the invariant about commands, and would end that hunt
+      about: one kind of job, and no excuse for a failed BLPOP
+      environment: {EXCUSE_BLPOP: "no"}
+      load: {api: [/app/ask, enqueue-plain]}
+      eventually:
+        accepted jobs end: {api: [/app/ask, lost]}

@@ -18,7 +18,8 @@ class Redis(redis.Redis):
         try:
             return super().blpop(*args, **kwargs)
         except redis.RedisError:
-            note("pop-failed")
+            if os.environ["EXCUSE_BLPOP"] == "yes":
+                note("pop-failed")
             raise
 
 
