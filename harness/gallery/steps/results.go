@@ -86,11 +86,11 @@ func (all results) latest(system, labName string, seed int) (result, bool) {
 	return result{}, false
 }
 
-// has reports whether the same program has done the hunt already. A sighting holds for each limit above it.
+// has reports whether the same program has done the hunt already. Another limit cannot change a sighting that has all it needs.
 func (all results) has(h hunt) bool {
 	r, hunted := all.latest(h.system, h.lab.Name, h.seed)
-	fitsLimit := r.Limit == h.limit || r.Named && r.CPU <= h.limit
-	return hunted && r.Lab.Build == h.lab.Build && fitsLimit
+	isFinal := r.Named || r.Found && r.Lab.Name == oldLab
+	return hunted && r.Lab.Build == h.lab.Build && (isFinal || r.Limit == h.limit)
 }
 
 // judge returns what the new lab has got wrong.

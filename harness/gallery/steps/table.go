@@ -7,7 +7,8 @@ import (
 )
 
 const legend = `CPU seconds until the first sighting, by seed, and their median. "> N" is a miss, and counts as N: the limit, or the
-time of another finding that has ended the hunt. The run without faults comes on top, and has its own column.
+time of another finding that has ended the hunt. A hunt finishes its last run, so a sighting can come after the limit.
+The run without faults comes on top, and has its own column.
 
 | bug | old | new | old / new | first run, old and new | the step that the new lab names |
 |---|--:|--:|--:|--:|---|

@@ -44,7 +44,7 @@ x-raftlab:
     status, registry and result agree: {api: [/app/ask, results]}
     workers are listed and obey commands: {api: [/app/ask, workers]}
   variants:
-    plain: # for ../../steps; another bug fails the invariant about commands, and would end that hunt
+    plain: # for ../../steps, which keeps only this invariant of eventually
       about: one kind of job, and no excuse for a failed BLPOP
       environment: {EXCUSE_BLPOP: "no"}
       load: {api: [/app/ask, enqueue-plain]}
