@@ -3,6 +3,7 @@ package report
 import (
 	"cmp"
 	"fmt"
+	"html/template"
 	"slices"
 	"strings"
 	"time"
@@ -10,6 +11,7 @@ import (
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/application"
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/sequence"
 )
 
 // servicePart is what the page of an application has instead of keys, availability and operations.
@@ -18,6 +20,7 @@ type servicePart struct {
 	Violations []violatedRule
 	Failures   []application.Error // of the load
 	Advice     string              // how to check data; empty if the run has
+	Diagrams   template.HTML       // empty unless a fault at a step is to blame
 }
 
 type violatedRule struct {
@@ -29,10 +32,10 @@ type violatedRule struct {
 var clusterOptions = []string{"at leader", "keys", "nodes", "workload"}
 
 // forApplication changes the page of a run if it has tested an application.
-func (p *page) forApplication() {
+func (p *page) forApplication() (err error) {
 	a := p.Application
 	if a == nil {
-		return
+		return nil
 	}
 	p.App, p.Available, p.First = &servicePart{Record: a}, nil, nil
 	p.Where = fmt.Sprintf("%s of %s", humanize.Count(len(a.Services()), "service"), p.System)
@@ -46,6 +49,24 @@ func (p *page) forApplication() {
 		p.App.Advice = application.Advice("")
 	}
 	p.App.Failures = application.Failures(p.History.Operations)
+	p.App.Diagrams, err = p.diagrams()
+	return err
+}
+
+// diagrams draws the request whose fault is to blame for the check in the headline.
+func (r Run) diagrams() (template.HTML, error) {
+	a := r.Application
+	trial, found := a.Culprit(r.explained(), r.Faults)
+	if !found || r.Verdict != Fail {
+		return "", nil
+	}
+
+	pair := sequence.Pair{Strike: trial.Strike, Lines: trial.Lines, Services: a.Services()}
+	if a.Baseline != nil && !trial.Strike.InBackground() {
+		request, _ := a.Baseline.Steps.Request(trial.Strike.Request)
+		pair.Usual = request.Lines
+	}
+	return pair.HTML()
 }
 
 // applicationStory explains a failed check of an application. It returns false for the checks that clusters have too.
@@ -53,12 +74,15 @@ func (r Run) applicationStory(c Check) (Story, bool) {
 	if r.Application == nil {
 		return Story{}, false
 	}
+
+	condition, reason := r.condition(c)
 	for _, i := range r.Application.Invariants {
 		if i.Name != c.Name || i.Output == "" {
 			continue
 		}
-		s := Story{Headline: sentenced(r.Application.Title(i.Name)), Facts: []Fact{{Label: "command", Text: i.Service + ": " + i.Command.String()}}}
-		s.Lead = fmt.Sprintf("The invariant must print nothing, but at %s it printed: %s.", clock(i.At), c.Reason)
+		s := Story{Headline: sentenced(r.Application.Title(i.Name) + condition)}
+		s.Lead = fmt.Sprintf("The invariant must print nothing, but at %s it printed: %s.", clock(i.At), reason)
+		s.Facts = []Fact{{Label: "command", Text: i.Service + ": " + i.Command.String()}}
 		var names []string
 		for _, f := range r.Application.Suspects(i, r.Faults) {
 			names = append(names, fmt.Sprintf("#%d %s", f.Number, f.Name()))
@@ -68,14 +92,53 @@ func (r Run) applicationStory(c Check) (Story, bool) {
 		}
 		return s, true
 	}
+
 	for _, t := range r.Application.Troubles() {
-		if t.Check() == c.Name && t.Symptom == application.LoadFails {
-			return Story{Headline: "The load did not succeed again.", Lead: sentenced(c.Reason)}, true
-		} else if t.Check() == c.Name {
-			return Story{Headline: "The service " + t.Service + " did not work again.", Lead: sentenced(c.Reason)}, true
+		if t.Check() != c.Name {
+			continue
 		}
+
+		verb := " did not "
+		if condition != "" {
+			verb = " does not "
+			reason = "after this fault, " + reason
+		}
+		headline := "The service " + t.Service + verb + "work again"
+		if t.Symptom == application.LoadFails {
+			headline = "The load" + verb + "succeed again"
+		}
+		return Story{Headline: sentenced(headline + condition), Lead: sentenced(reason)}, true
 	}
 	return Story{}, false
+}
+
+// condition returns the end of a headline, such as " if COMMIT from api to db comes late", if a fault at a step is to blame for a check.
+// The reason of such a check begins with the same words, so condition also returns it without them.
+func (r Run) condition(c Check) (condition, reason string) {
+	trial, found := r.Application.Culprit(c.Name, r.Faults)
+	if !found {
+		return "", c.Reason
+	}
+
+	words := "if " + humanize.Printable(trial.Strike.Condition())
+	return " " + words, strings.TrimPrefix(c.Reason, words+": ")
+}
+
+// otherCheck tells of a check that has not passed, and is not in the headline. In an application, its name says what should hold, so the
+// label "jobs are done" beside "17, 18" would read as the opposite of the truth.
+func (r Run) otherCheck(c Check) Fact {
+	title := r.Application.Title(c.Name)
+	switch {
+	case r.Application == nil:
+		return Fact{Label: c.Name, Text: sentenced(c.Reason)}
+	case c.Verdict != Fail:
+		return Fact{Label: "not decided", Text: sentenced("the check “" + c.Name + "” has no result: " + c.Reason)}
+	case title == "":
+		return Fact{Label: "also failed", Text: sentenced("the check “" + c.Name + "” failed: " + c.Reason)}
+	}
+
+	condition, reason := r.condition(c)
+	return Fact{Label: "also failed", Text: title + condition + ": " + reason}
 }
 
 // Recovery says how long the application needed after a fault.

@@ -95,7 +95,9 @@ func (r Run) HTML(w io.Writer) error {
 		First: ops[:min(len(ops), firstMax)], Total: len(ops),
 		CSS: template.CSS(pageCSS), JS: template.JS(pageJS), Policy: policy,
 	}
-	p.forApplication()
+	if err := p.forApplication(); err != nil {
+		return fmt.Errorf("report: %w", err)
+	}
 	if len(p.First) > 0 || len(r.Samples) > 0 {
 		data, err := json.Marshal(r.data()) // Marshal escapes <, so the data cannot end the script element
 		if err != nil {

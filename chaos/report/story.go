@@ -101,7 +101,7 @@ func (r Run) Story() Story {
 		case c.Verdict == Nothing:
 			unchecked = append(unchecked, "“"+c.Name+"”")
 		case c.Verdict != Pass && c.Reason != "" && c.Name != explained:
-			s.Facts = append(s.Facts, Fact{Label: c.Name, Text: sentenced(c.Reason)})
+			s.Facts = append(s.Facts, r.otherCheck(c))
 		}
 	}
 	if len(unchecked) > 0 {
