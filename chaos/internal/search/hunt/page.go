@@ -32,8 +32,13 @@ func (s *Summary) Write(dir string) error {
 	var junit bytes.Buffer
 	data, err := json.MarshalIndent(s, "", "  ")
 	err = errors.Join(err, s.asRun(filepath.Base(dir)).JUnit(&junit))
-	return errors.Join(err, harness.ReplaceFile(dir, PageFile, []byte(s.page())), harness.ReplaceFile(dir, "junit.xml", junit.Bytes()),
-		harness.ReplaceFile(dir, DataFile, append(data, '\n')))
+
+	index, unrendered := s.HTML()
+	if unrendered == nil {
+		err = errors.Join(err, harness.ReplaceFile(dir, IndexFile, index))
+	}
+	return errors.Join(err, unrendered, harness.ReplaceFile(dir, PageFile, []byte(s.page())),
+		harness.ReplaceFile(dir, "junit.xml", junit.Bytes()), harness.ReplaceFile(dir, DataFile, append(data, '\n')))
 }
 
 // asRun returns the hunt in the form of a run, with a check for each finding and for each gap.
@@ -317,6 +322,6 @@ func (s *Summary) Print(stdout io.Writer, dir string) {
 	for _, limit := range s.Limits {
 		paragraph("limit", limit)
 	}
-	fmt.Fprintf(stdout, "summary %s\n", filepath.Join(dir, PageFile))
+	fmt.Fprintf(stdout, "summary %s\npage    %s\n", filepath.Join(dir, PageFile), filepath.Join(dir, IndexFile))
 	fmt.Fprintf(stdout, "%-7s %s\n", s.Verdict, humanize.Printable(s.Reason)) // one line, because CI may show only the last
 }
