@@ -16,7 +16,6 @@ import (
 	"strings"
 	"time"
 
-	"raftlab/chaos/internal/search/hunt"
 	"raftlab/chaos/report"
 	"raftlab/linearizability"
 )
@@ -78,19 +77,6 @@ func (s *Server) list() ([]listed, error) {
 	}
 	slices.SortFunc(all, func(a, b listed) int { return cmp.Compare(b.Name, a.Name) }) // names start with the time
 	return all, err
-}
-
-// hunts returns the path of the summary of each hunt, the newest first. A hunt has no page, and keeps its runs in its own directory.
-func (s *Server) hunts() (summaries []string) {
-	entries, _ := os.ReadDir(s.config.Runs) // list reports the error
-	for _, e := range slices.Backward(entries) {
-		summary := filepath.Join(s.config.Runs, e.Name(), hunt.PageFile)
-		_, missing := os.Lstat(summary)
-		if e.IsDir() && missing == nil {
-			summaries = append(summaries, summary)
-		}
-	}
-	return summaries
 }
 
 // trend contains the latest runs with the same scenario, system, backend and planted bug, the oldest first.

@@ -43,19 +43,39 @@ func put(t *testing.T, path, text string) {
 	}
 }
 
-func TestAFolderWithAHuntNamesItsSummary(t *testing.T) {
+func TestHuntsAreListedWithTheirVerdictsAndOpenWithTheirRuns(t *testing.T) {
 	t.Parallel()
 	runs := t.TempDir()
-	summary := filepath.Join(runs, "20260101-000000-hunt-7", "summary.md")
-	if err := os.Mkdir(filepath.Dir(summary), 0o755); err != nil {
-		t.Fatal(err)
+	whole(t, runs, "old/runs/0003/run-9", `{"verdict":"PASS","reason":"20 keys linearizable"}`)
+	put(t, filepath.Join(runs, "old", "hunt.json"), `{"verdict":"FAIL","reason":"1 finding in <b>",
+		"findings":[{"checks":["no panic"],"safety":true,"run":"moved/old/runs/0003/run-9"}],"application":{"cells":[{"target":"db"}]}}`)
+	for name, data := range map[string]string{"new": `{"verdict":"PASS"}`, "damaged": `{"verdict":"PASS","findings":[null]}`} {
+		if err := os.Mkdir(filepath.Join(runs, name), 0o755); err != nil {
+			t.Fatal(err)
+		}
+		put(t, filepath.Join(runs, name, "hunt.json"), data)
 	}
-	put(t, summary, "# FAIL")
+	put(t, filepath.Join(runs, "new", "index.html"), "its own page")
+	made(t, runs, "run", `{"verdict":"PASS"}`)
+	put(t, filepath.Join(runs, "run", "summary.md"), "# PASS")
 
-	w := httptest.NewRecorder()
-	New(Config{Runs: runs, Loopback: true}).ServeHTTP(w, httptest.NewRequest("GET", "http://localhost:8090/", nil))
-	if _, body, _ := strings.Cut(w.Body.String(), "<body>"); strings.Contains(body, "no runs") || !strings.Contains(body, summary) {
-		t.Errorf("the page is\n%s", body)
+	s := New(Config{Runs: runs, Loopback: true})
+	for _, c := range []struct{ path, has string }{
+		{"/", `FAIL</td><th scope="row"><a href="/runs/old/">`},
+		{"/", `PASS</td><th scope="row"><a href="/runs/new/">`},
+		{"/", `UNKNOWN</td><th scope="row"><a href="/runs/damaged/">`},
+		{"/", "1 finding in &lt;b&gt;"},
+		{"/runs/new/", "its own page"},
+		{"/runs/old/", `href="runs/0003/run-9/report.html"`},
+		{"/runs/old/runs/0003/run-9/report.html", "20 keys linearizable"},
+		{"/runs/damaged/", "hunt.json cannot be read"},
+	} {
+		if page := get(s, c.path).Body.String(); !strings.Contains(page, c.has) {
+			t.Errorf("%s lacks %s", c.path, c.has)
+		}
+	}
+	if strings.Contains(get(s, "/").Body.String(), `"/runs/run/"`) {
+		t.Error("a run is listed as a hunt")
 	}
 }
 

@@ -1,4 +1,4 @@
-// Package serve shows the runs in a directory in a browser. If the Config has a Starter, the browser can also start runs. If the
+// Package serve shows the runs and hunts in a directory in a browser. If the Config has a Starter, the browser can also start runs. If the
 // Config has a LiveCluster, the browser also shows a live cluster.
 //
 // Every browser that can reach the server can read all runs. The server starts runs and injects faults only if it listens on
@@ -15,6 +15,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"raftlab/chaos/internal/search/hunt"
 	"raftlab/chaos/report"
 )
 
@@ -89,7 +90,7 @@ func (s *Server) open(name string) (*os.Root, error) {
 	return runs.OpenRoot(name)
 }
 
-// file serves a file from a run directory. For a run without report.html, file creates the report.
+// file serves a file from the directory of a run or a hunt. For a run without report.html, file creates the report.
 func (s *Server) file(w http.ResponseWriter, r *http.Request) {
 	name, file := r.PathValue("run"), r.PathValue("file")
 	root, err := s.open(name)
@@ -100,12 +101,21 @@ func (s *Server) file(w http.ResponseWriter, r *http.Request) {
 	defer root.Close()
 	// A run directory can come from another machine. The policy `sandbox` prevents scripts in its files from calling this server.
 	w.Header().Set("Content-Security-Policy", "sandbox allow-scripts allow-downloads allow-popups")
-	if file == "" {
+	if file == "" && isHunt(root) {
+		file = hunt.IndexFile
+	} else if file == "" {
 		file = report.FileName
 	}
-	if file == report.FileName {
-		if _, err := root.Stat(file); errors.Is(err, fs.ErrNotExist) {
-			dir := filepath.Join(s.config.Runs, name)
+
+	_, err = root.Stat(file)
+	isMissing := errors.Is(err, fs.ErrNotExist)
+	if isMissing && file == hunt.IndexFile && isHunt(root) {
+		oldHunt(w, root)
+		return
+	}
+	if isMissing && filepath.Base(file) == report.FileName {
+		if _, err := root.Stat(filepath.Dir(file)); err == nil { // the runs of a hunt are below its directory
+			dir := filepath.Join(s.config.Runs, name, filepath.Dir(file))
 			if _, err := report.ReadSummary(dir); errors.Is(err, fs.ErrNotExist) {
 				unfinished(w, dir)
 				return

@@ -1,0 +1,78 @@
+package serve
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"os"
+	"slices"
+
+	"raftlab/chaos/internal/search/hunt"
+	"raftlab/chaos/report"
+)
+
+type listedHunt struct {
+	Name string // of its directory
+	hunt.Summary
+}
+
+// hunts reads the summary of every hunt, and returns the newest first.
+func (s *Server) hunts() (all []listedHunt) {
+	entries, _ := os.ReadDir(s.config.Runs) // list reports the error
+	for _, e := range slices.Backward(entries) {
+		if !e.IsDir() { // such as the link latest-hunt
+			continue
+		}
+		root, err := s.open(e.Name())
+		if err != nil {
+			continue
+		}
+
+		if isHunt(root) {
+			summary, err := readHunt(root)
+			if err != nil {
+				summary = hunt.Summary{Verdict: report.Unknown, Reason: err.Error()}
+			}
+			all = append(all, listedHunt{Name: e.Name(), Summary: summary})
+		}
+		root.Close()
+	}
+	return all
+}
+
+func isHunt(root *os.Root) bool {
+	info, err := root.Stat(hunt.DataFile)
+	return err == nil && info.Mode().IsRegular() // reading a named pipe could block
+}
+
+func readHunt(root *os.Root) (summary hunt.Summary, err error) {
+	data, err := root.ReadFile(hunt.DataFile)
+	if err == nil {
+		err = json.Unmarshal(data, &summary)
+	}
+	if err == nil && (summary.Verdict == "" || slices.Contains(summary.Findings, nil)) {
+		err = errors.New("it lacks the verdict or a finding")
+	}
+
+	if err != nil {
+		return hunt.Summary{}, fmt.Errorf("%s cannot be read: %w", hunt.DataFile, err)
+	}
+	return summary, nil
+}
+
+// oldHunt shows the page of a hunt that has written none, as those of 5f4722a8.
+func oldHunt(w http.ResponseWriter, root *os.Root) {
+	var page []byte
+	summary, err := readHunt(root)
+	if err == nil {
+		page, err = summary.HTML()
+	}
+	if err != nil {
+		http.Error(w, err.Error(), http.StatusNotFound)
+		return
+	}
+
+	w.Header().Set("Content-Type", "text/html; charset=utf-8")
+	w.Write(page)
+}
