@@ -39,8 +39,8 @@ func serveCommand(stdout io.Writer) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "serve",
 		Short: "Show and start runs in a browser; with --cluster also a live cluster",
-		Long: `Shows the runs and hunts in the directory --out in a browser, and can start runs. With --cluster N it also starts a cluster of N local
-processes. The page shows their state, and has buttons that kill, pause and isolate a node. The processes end with this program.
+		Long: `Shows the runs and hunts in the directory --out in a browser, and can start runs. With --cluster N it also starts a cluster of N
+local processes. The page shows their state, and has buttons that kill, pause and isolate a node. The processes end with this program.
 
 If --addr lets other machines open the pages, no browser can start runs or faults, not even a browser on this machine.`,
 		Args: noWords,
