@@ -189,6 +189,35 @@ func TestEachRuleOfLeasesAndLocksHasASentence(t *testing.T) {
 	}
 }
 
+func TestARenewalFailsTheCheckOnlyIfItsTokenHadCertainlyLostTheLock(t *testing.T) {
+	const first, second = "acquire 9 = 1", "acquire 9 = 2"
+	const renew, renewSecond = `renew {"token":1,"lease":1}`, `renew {"token":2,"lease":1} = true`
+	const renewed, freed, replaced = renew + " = true", "had freed the lock", "had shown a holder with a higher token"
+
+	for _, c := range []struct {
+		name, want string
+		lines      []string
+	}{
+		{"after its release, beside a holder", freed, []string{first, "release 1", "acquire 5000 = 2", renewed}},
+		{"after its release", freed, []string{first, "release 1", renewed}},
+		{"after an unknown release and a grant", replaced, []string{first, "?release 1", second, renewed}},
+		{"after the next holder has come and gone", "two clients hold the lock", []string{first, second, "release 2", renewed}},
+		{"after the renewal of an unknown grant", replaced, []string{first, "?acquire 9", renewSecond, renewed}},
+		{"of an unknown grant after the next grant", replaced, []string{"?acquire 9", second, renewed}},
+
+		{"during its release", "", []string{first, "release 1", "+" + renewed}},
+		{"during its release and the next grant", "", []string{first, "release 1", "+" + second, "+" + renewed}},
+		{"after an unknown release", "", []string{first, "?release 1", renewed}},
+		{"after a failed release", "", []string{first, "!release 1", renewed}},
+		{"after the late release of another token", "", []string{first, second, "release 1", renewSecond}},
+		{"after its lease, without another holder", "", []string{first, "?acquire 9", renewed}},
+		{"with an unknown outcome", "", []string{first, "release 1", second, "?" + renew}},
+		{"that is refused", "", []string{first, "release 1", second, renew + " = false"}},
+	} {
+		t.Run(c.name, func(t *testing.T) { scripted(t, Locks, c.want, spread(script(c.lines...), time.Second)) })
+	}
+}
+
 func TestLocksAndLeasesAllowTheSameDriftOfClocks(t *testing.T) {
 	const us = time.Microsecond
 	for _, c := range []struct {

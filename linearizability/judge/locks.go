@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"time"
@@ -40,7 +41,7 @@ func locks(ctx context.Context, history []operation, f *findings) int {
 func lockKey(ops []operation, f *findings) []*grant {
 	grants, byToken := grantsOf(ops, f)
 	released := map[int]time.Duration{}
-	var refused, written []linearizability.Placed // with the token as the position
+	var refused, written, renewed []linearizability.Placed // with the token as the position
 	for i := range ops {
 		op := &ops[i]
 		token, _ := strconv.Atoi(op.Value)
@@ -56,8 +57,11 @@ func lockKey(ops []operation, f *findings) []*grant {
 			refused = append(refused, linearizability.Placed{Op: op, Position: token})
 		case op.Kind == calls.FencedWrite:
 			written = append(written, linearizability.Placed{Op: op, Position: token})
-		case g != nil && op.Call+surely(milliseconds(hold.Lease)) > g.renewed.Call+surely(g.lease):
-			g.renewed, g.lease = op, milliseconds(hold.Lease)
+		default:
+			renewed = append(renewed, linearizability.Placed{Op: op, Position: token})
+			if g != nil && op.Call+surely(milliseconds(hold.Lease)) > g.renewed.Call+surely(g.lease) {
+				g.renewed, g.lease = op, milliseconds(hold.Lease)
+			}
 		}
 	}
 	if f.unclear != "" {
@@ -71,6 +75,7 @@ func lockKey(ops []operation, f *findings) []*grant {
 		g.until = min(g.until, cmp.Or(released[g.token], never))
 	}
 	oneHolder(grants, f)
+	lateRenewals(ops, byToken, renewed, f)
 	for _, p := range refused {
 		if g := byToken[p.Position]; g != nil && g.op.Before(p.Op) && p.Op.Return < g.until {
 			f.add("early-expiry", p.Op, []*operation{g.renewed}, "a holder lost its lock early: %s was refused %v before the end of the %v that %s had promised",
@@ -82,6 +87,47 @@ func lockKey(ops []operation, f *findings) []*grant {
 			later.Op.Name(), earlier.Op.Name(), earlier.Op.Gap(later.Op))
 	})
 	return grants
+}
+
+// lateRenewals finds successful renewals of a token that had certainly lost the lock before their call: its release had succeeded, or a
+// higher token had held the lock. No clock is needed for this. The end of a lease proves nothing, because a store may keep a lock longer.
+func lateRenewals(ops []operation, byToken map[int]*grant, renewed []linearizability.Placed, f *findings) {
+	proofs := map[*operation]*operation{} // by renewal
+
+	holders := slices.Clone(renewed) // a renewal also shows a holder whose grant has an unknown outcome
+	for _, token := range slices.Sorted(maps.Keys(byToken)) {
+		holders = append(holders, linearizability.Placed{Op: byToken[token].op, Position: token})
+	}
+	linearizability.OutOfOrder(holders, func(earlier, later linearizability.Placed) { proofs[later.Op] = earlier.Op })
+
+	releases := firstReleases(ops, byToken)
+	for _, renewal := range renewed {
+		proof, shows := proofs[renewal.Op], "had shown a holder with a higher token"
+		if release := releases[renewal.Position]; release != nil && release.Before(renewal.Op) {
+			proof, shows = release, "had freed the lock"
+		}
+		if proof != nil {
+			f.add("revived-lease", renewal.Op, []*operation{proof}, "a lost lock was renewed: %s succeeded, although %s %s %s earlier",
+				brief(renewal.Op), brief(proof), shows, proof.Gap(renewal.Op))
+		}
+	}
+}
+
+// firstReleases returns for each token the successful release that returned first. A release that may precede its grant does not count.
+func firstReleases(ops []operation, byToken map[int]*grant) map[int]*operation {
+	first := map[int]*operation{}
+	for i := range ops {
+		op := &ops[i]
+		if op.Kind != "release" || op.Outcome != linearizability.OK || output(op) == "false" {
+			continue
+		}
+
+		token, _ := strconv.Atoi(op.Value)
+		if g := byToken[token]; g != nil && g.op.Return <= op.Call {
+			first[token] = firstReturn(first[token], op)
+		}
+	}
+	return first
 }
 
 // grantsOf returns the grants in the order of their calls, and checks that their tokens are unique and grow.
