@@ -20,8 +20,8 @@ type Faults struct {
 	SyncError  string        `json:"sync_error,omitempty"`    // EIO or ENOSPC: each fsync returns this error and makes nothing durable
 	WriteError string        `json:"write_error,omitempty"`   // each write returns this error and writes nothing
 	// Full means that the disk has no free block. A write succeeds only if it needs no new block of 4 KiB: it changes a
-	// block that contains data, or it writes only zeros. Zeros never occupy a block, as on a disk with thin
-	// provisioning or compression. A program therefore cannot reserve space by writing zeros. Deleting a file frees no
+	// block that contains data or that fallocate(2) has reserved, or it writes only zeros. Zeros never occupy a block, as on a
+	// disk with thin provisioning or compression. A program therefore cannot reserve space by writing zeros. Deleting a file frees no
 	// space, as if another program used the freed blocks immediately.
 	Full bool `json:"full,omitempty"`
 	// Filled means that the real file system below the simulated disk is full, so that the kernel returns ENOSPC. The

@@ -26,7 +26,10 @@ func (d *Disk) copyFiles(name string) error {
 	if err := os.RemoveAll(d.path(name)); err != nil {
 		return err
 	}
-	return copyTree(d.Files(), d.path(name), nil)
+	if err := copyTree(d.Files(), d.path(name), nil); err != nil {
+		return err
+	}
+	return d.copyReserved(d.path(name))
 }
 
 // filesIn returns the regular files below a directory whose names end with a suffix.

@@ -17,7 +17,7 @@ func preallocated(t *testing.T) (*Disk, *os.File) {
 	d := open(t)
 	d.create(t, "lock")
 	f := d.create(t, "1.wal")
-	must(t, d.Allocate(f, 64<<20))
+	must(t, d.Allocate(f, 0, 64<<20, false))
 	d.write(t, f, "0123456789", 0)
 	return d, f
 }
@@ -83,15 +83,6 @@ func TestAnOldCopyReplacesOneChangedFileOrAll(t *testing.T) {
 		if _, gone := os.Stat(filepath.Join(d.Files(), "new")); !slices.Equal(done.Files, want) || d.begins(t, "1.wal") != "0123456789" || (gone != nil) != (pattern == "") {
 			t.Errorf("with the pattern %q, the damage is %+v, and the log begins with %q; want the old state of %v", pattern, done, d.begins(t, "1.wal"), want)
 		}
-	}
-}
-
-func TestAFullDiskRefusesNewBlocksOfAPreallocatedFile(t *testing.T) {
-	d, f := preallocated(t)
-	must(t, d.Set(diskfault.Faults{Full: true}))
-	d.write(t, f, "fits", 10)
-	if _, err := d.Write(f, []byte("x"), blockSize); err == nil || d.Allocate(f, 128<<20) == nil {
-		t.Errorf("a full disk has accepted a new block or a reservation")
 	}
 }
 

@@ -27,6 +27,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"raftlab/harness/diskfault"
+	"raftlab/internal/blocks"
 )
 
 // SectorSize is the number of bytes that a disk writes atomically.
@@ -48,14 +49,21 @@ type Disk struct {
 	inodes   map[uint64]*inode         // files with unsynced data
 	names    []*step                   // unsynced changes of directories, in order
 	limbo    int                       // number of files moved so far to the directory limbo, which keeps removed files until the removal is durable
-	blocks   map[uint64]map[int64]bool // while the disk is full, by inode: the blocks that contain data
+	used     map[uint64]map[int64]bool // while the disk is full, by inode: the blocks that contain data
+	reserved map[uint64]blocks.Set     // by inode: see Allocate
 }
 
 type hold struct{ since time.Time }
 
 // New returns a disk for Trace, which needs no files.
 func New(back string) *Disk {
-	return &Disk{back: back, changed: make(chan struct{}), holds: map[*hold]bool{}, inodes: map[uint64]*inode{}}
+	return &Disk{
+		back:     back,
+		changed:  make(chan struct{}),
+		holds:    map[*hold]bool{},
+		inodes:   map[uint64]*inode{},
+		reserved: map[uint64]blocks.Set{},
+	}
 }
 
 // Open returns a disk that stores its files in the directory `back`. It reads the counters that Save has written there.
@@ -71,7 +79,7 @@ func Open(back string) (*Disk, error) {
 	}
 	saved, err := readCounters(back)
 	d.counters = saved
-	return d, err
+	return d, errors.Join(err, d.readReserved())
 }
 
 func readCounters(back string) (diskfault.Counters, error) {
@@ -86,20 +94,30 @@ func readCounters(back string) (diskfault.Counters, error) {
 	return diskfault.ReadSaved(f)
 }
 
-// Save writes the counters to a file for the next call of Open.
+// Save writes the counters and the reservations to files for the next call of Open.
 func (d *Disk) Save() error {
 	if err := d.empty(); err != nil { // on a full disk, free the space that the new file needs
 		return err
 	}
-	raw, err := json.Marshal(d.Counters())
+	counters := d.Counters()
+
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return errors.Join(d.saveJSON(reservedFile, d.reserved), d.saveJSON(diskfault.Saved, counters))
+}
+
+// saveJSON replaces a file in one step, because the process may be killed at any time.
+func (d *Disk) saveJSON(name string, value any) error {
+	raw, err := json.Marshal(value)
 	if err != nil {
 		return err
 	}
-	const next = diskfault.Saved + ".tmp"
-	if err := os.WriteFile(d.path(next), raw, 0o644); err != nil {
+
+	next := d.path(name + ".tmp")
+	if err := os.WriteFile(next, raw, 0o644); err != nil {
 		return err
 	}
-	return os.Rename(d.path(next), d.path(diskfault.Saved))
+	return os.Rename(next, d.path(name))
 }
 
 func (d *Disk) path(name string) string { return filepath.Join(d.back, name) }
@@ -124,9 +142,9 @@ func (d *Disk) Set(f diskfault.Faults) error {
 		return err
 	}
 	d.faults = f
-	d.blocks = nil
+	d.used = nil
 	if f.Full {
-		d.blocks = map[uint64]map[int64]bool{}
+		d.used = map[uint64]map[int64]bool{}
 	}
 	d.wake()
 	return nil
@@ -184,6 +202,9 @@ func (d *Disk) fill() error {
 	}
 	if below.Type != unix.TMPFS_MAGIC {
 		return fmt.Errorf("disk: only a tmpfs can be filled, and %s is not one", d.back)
+	}
+	if err := d.occupyReserved(); err != nil {
+		return err
 	}
 	f, err := os.OpenFile(d.path(ballast), os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
 	if err != nil {

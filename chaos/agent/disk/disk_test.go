@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"raftlab/harness/diskfault"
+	"raftlab/internal/blocks"
 )
 
 // The tests in this file use the simulated disk without mounting it, so they do not test FUSE.
@@ -252,14 +253,14 @@ func TestAnFsyncCoversOnlyDataWrittenBeforeIt(t *testing.T) {
 func TestAFullDiskAcceptsOnlyWritesThatNeedNoNewBlock(t *testing.T) {
 	d := open(t)
 	f := d.create(t, "log")
-	d.write(t, f, strings.Repeat("x", 100)+strings.Repeat("\x00", 3*blockSize), 0)
+	d.write(t, f, strings.Repeat("x", 100)+strings.Repeat("\x00", 3*blocks.Size), 0)
 	must(t, d.Set(diskfault.Faults{Full: true}))
 	d.write(t, f, "data in an existing block", 200)
-	d.write(t, f, strings.Repeat("\x00", blockSize), 2*blockSize)
-	if n, err := d.Write(f, bytes.Repeat([]byte("y"), blockSize), blockSize-10); n != 10 || err != nil {
+	d.write(t, f, strings.Repeat("\x00", blocks.Size), 2*blocks.Size)
+	if n, err := d.Write(f, bytes.Repeat([]byte("y"), blocks.Size), blocks.Size-10); n != 10 || err != nil {
 		t.Errorf("want a short write of 10 bytes, up to the end of the block; got %d bytes and the error %v", n, err)
 	}
-	if n, err := d.Write(f, []byte("y"), blockSize); n != 0 || err != syscall.ENOSPC {
+	if n, err := d.Write(f, []byte("y"), blocks.Size); n != 0 || err != syscall.ENOSPC {
 		t.Errorf("a write to a full disk wrote %d bytes and returned %v, want ENOSPC", n, err)
 	}
 	if err := d.Create(d.Files(), "new", func() error { return nil }); err != syscall.ENOSPC {
@@ -269,7 +270,7 @@ func TestAFullDiskAcceptsOnlyWritesThatNeedNoNewBlock(t *testing.T) {
 		t.Errorf("want 3 refused operations on the full disk, got %+v", c)
 	}
 	must(t, d.Set(diskfault.Faults{}))
-	d.write(t, f, "y", blockSize)
+	d.write(t, f, "y", blocks.Size)
 }
 
 func TestABitFlipChangesOneBitAndRecordsItsPosition(t *testing.T) {

@@ -216,13 +216,10 @@ func (h *handle) Fsync(context.Context, uint32) syscall.Errno {
 
 // Allocate refuses all modes that change data, such as holes. Programs must expect this answer (fallocate(2)).
 func (h *handle) Allocate(_ context.Context, off, size uint64, mode uint32) syscall.Errno {
-	switch mode {
-	case 0:
-		return fs.ToErrno(h.disk.Allocate(h.file, int64(off+size)))
-	case unix.FALLOC_FL_KEEP_SIZE:
-		return fs.ToErrno(h.disk.Allocate(h.file, 0))
+	if mode&^unix.FALLOC_FL_KEEP_SIZE != 0 {
+		return syscall.EOPNOTSUPP
 	}
-	return syscall.EOPNOTSUPP
+	return fs.ToErrno(h.disk.Allocate(h.file, int64(off), int64(off+size), mode == unix.FALLOC_FL_KEEP_SIZE))
 }
 
 func (h *handle) Flush(context.Context) syscall.Errno { return 0 }

@@ -62,8 +62,9 @@ func (d *Disk) Create(dir, name string, make func() error) error {
 	if err != nil {
 		return err
 	}
-	d.names = append(d.names, &step{dir: at, name: name, created: true, ino: inodeAt(filepath.Join(dir, name))})
-	return nil
+	ino := inodeAt(filepath.Join(dir, name))
+	d.names = append(d.names, &step{dir: at, name: name, created: true, ino: ino})
+	return d.unreserve(ino, 0) // a removed file may have had this inode
 }
 
 // Remove implements unlink(2) and rmdir(2).

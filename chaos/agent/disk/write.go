@@ -10,6 +10,8 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"raftlab/internal/blocks"
 )
 
 // inode is a file with unsynced data. For each sector with an unsynced change, dirty contains the durable content. A power cut
@@ -90,7 +92,7 @@ func (d *Disk) Write(f *os.File, data []byte, off int64) (int, error) {
 		return 0, err
 	}
 	if d.faults.Full {
-		room, err := d.fitting(n.file, st, data, off)
+		room, err := d.fitting(n.file, st.Ino, data, off)
 		if err != nil {
 			return 0, err
 		}
@@ -138,58 +140,51 @@ func (d *Disk) Truncate(f *os.File, size int64) error {
 			return err
 		}
 	}
+	if size <= st.Size { // the file also loses what is reserved after its end (ext4_setattr in fs/ext4/inode.c)
+		if err := d.unreserve(st.Ino, size); err != nil {
+			return err
+		}
+	}
 	n.truncated = n.truncated || size < st.Size
-	delete(d.blocks, st.Ino)
+	delete(d.used, st.Ino)
 	d.overwritten(st.Ino, size, st.Size)
 	return d.counted(n.file.Truncate(size))
 }
 
-// Allocate implements fallocate(2): it extends a file that is shorter than size. It reserves no block; see diskfault.Faults.Full.
-func (d *Disk) Allocate(f *os.File, size int64) error {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if err := d.admit(); err != nil {
-		return err
-	}
-	if d.faults.Full {
-		return d.counted(syscall.ENOSPC)
-	}
-	if st, err := stat(f); err != nil || size <= st.Size {
-		return err
-	}
-	n, _, err := d.inodeOf(f)
-	if err != nil {
-		return err
-	}
-	return d.counted(n.file.Truncate(size))
-}
-
-const blockSize = 4096
-
 // fitting returns how many bytes of a write fit on a full disk. The write stops at the first block that would need new disk
 // space.
-func (d *Disk) fitting(f *os.File, st syscall.Stat_t, data []byte, off int64) (int, error) {
-	used := d.blocks[st.Ino]
-	if used == nil {
-		used = map[int64]bool{}
-		d.blocks[st.Ino] = used
-	}
+func (d *Disk) fitting(f *os.File, ino uint64, data []byte, off int64) (int, error) {
 	for at := 0; at < len(data); {
-		block := (off + int64(at)) / blockSize
-		next := min(len(data), int((block+1)*blockSize-off))
-		if !used[block] { // reads only this block: a preallocated log can be so large that the fault would end first
-			old := make([]byte, blockSize)
-			if _, err := f.ReadAt(old, block*blockSize); err != nil && !errors.Is(err, io.EOF) {
-				return 0, err
-			}
-			used[block] = !zero(old)
+		block := (off + int64(at)) / blocks.Size
+		next := min(len(data), int((block+1)*blocks.Size-off))
+
+		has, err := d.hasBlock(f, ino, block)
+		if err != nil {
+			return 0, err
 		}
-		if !used[block] && !zero(data[at:next]) {
+		if !has && !zero(data[at:next]) {
 			return at, nil
 		}
 		at = next
 	}
 	return len(data), nil
+}
+
+// hasBlock reports whether a block of a file on a full disk is reserved or contains data.
+func (d *Disk) hasBlock(f *os.File, ino uint64, block int64) (bool, error) {
+	if d.used[ino][block] || d.reserved[ino].HasAll(blocks.Run{First: block, After: block + 1}) {
+		return true, nil
+	}
+
+	old := make([]byte, blocks.Size) // only this block: a log can be so large that the fault would end first
+	if _, err := f.ReadAt(old, block*blocks.Size); err != nil && !errors.Is(err, io.EOF) {
+		return false, err
+	}
+	if d.used[ino] == nil {
+		d.used[ino] = map[int64]bool{}
+	}
+	d.used[ino][block] = !zero(old)
+	return d.used[ino][block], nil
 }
 
 func zero(b []byte) bool { return len(bytes.TrimLeft(b, "\x00")) == 0 }

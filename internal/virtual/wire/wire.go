@@ -75,9 +75,9 @@ const (
 
 	Open     // ID: file, A: 1 if the call has created it, B: then its permissions, data: path
 	Write    // a question if Page.Careful; ID: file, A: offset
-	Zero     // a question if Page.Careful; ID: file, whose bytes from A to B become zero
+	Zero     // a question if Page.Careful; ID: file, whose bytes from A to B become zero, data: none, or the Span that loses its blocks
 	Truncate // ID: file, A: size
-	Allocate // a question if Page.Careful; ID: file, A: smallest size
+	Allocate // a question if Page.Careful; ID: file, A: its new size, data: the Span that gets blocks
 	Map      // a question; A: number of a shared mapping, ID: its file if it is new, B: 1 if the program can now change the file through it
 	Sync     // a question if Page.Careful; ID: number of this call, A: file, or the negative number of a mapping, data: none or a Span
 	SyncAll  // the same for all files

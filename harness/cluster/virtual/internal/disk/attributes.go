@@ -17,6 +17,7 @@ type attributes struct {
 	mode           fs.FileMode
 	born, modified int64  // see wire.Times
 	link           string // the content of a symbolic link
+	space          space
 }
 
 // attributesOf returns the attributes of an open file of the Mem.

@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"raftlab/harness/cluster/virtual/internal/supervisor/protocol"
+	"raftlab/internal/blocks"
 	"raftlab/internal/virtual/wire"
 	"raftlab/node/storage/vfs"
 )
@@ -75,18 +76,13 @@ func (t *Tree) changeName(m wire.Message) (err error) {
 func (t *Tree) changeContent(m wire.Message, f *openFile) error {
 	switch m.Op {
 	case wire.Write:
-		return t.disk.trapped("write", f.name, func() error {
-			_, err := f.file.WriteAt(m.Data, m.A)
-			return err
-		})
+		return t.disk.trapped("write", f.name, func() error { return t.write(f, m.Data, m.A) })
 	case wire.Zero:
-		written, err := f.file.Size() // only zeros follow
-		if end := min(m.B, written); err == nil && end > m.A {
-			_, err = f.file.WriteAt(make([]byte, end-m.A), m.A)
-		}
-		return err
+		return t.zero(f, m)
+	case wire.Allocate:
+		return t.allocate(f, m)
 	}
-	return t.resize(f.file, m.A, m.Op == wire.Allocate)
+	return t.truncate(f, m.A)
 }
 
 // mapFile notes a new mapping, or that the guest can now write through one.
@@ -130,22 +126,6 @@ func (t *Tree) openFile(name string, created bool) (*openFile, error) {
 	return f, err
 }
 
-// resize changes the size of a file. What it adds needs no memory, because servers allocate large files and use a small part.
-func (t *Tree) resize(f *file, size int64, allocate bool) error {
-	return t.change(func(d *Disk) error {
-		if allocate && d.faults.Full {
-			d.counts.Refused++
-			return syscall.ENOSPC
-		}
-		written, err := f.File.Size()
-		if size < written {
-			err = f.File.Truncate(size)
-		}
-		f.File.(sparse).Extend(size)
-		return err
-	})
-}
-
 // Careful reports whether the guest must wait for the lab at each call: because the call may fail, or because the lab reads the real files.
 func (t *Tree) Careful() (careful, full bool) {
 	d := t.disk
@@ -165,9 +145,8 @@ func (t *Tree) readMappings() {
 }
 
 func (t *Tree) readMapping(f *openFile) error {
-	t.mem.Resize(0) // the guest has seen no error, so a full disk cannot refuse these bytes
-	if t.disk.faults.Full {
-		defer func() { t.mem.Resize(max(1, t.mem.Used())) }()
+	if t.disk.faults.Full { // the guest has seen no error, so the disk cannot refuse these bytes
+		defer t.disk.liftLimit()()
 	}
 	now, before := make([]byte, 64<<10), make([]byte, 64<<10)
 	for at := int64(0); ; {
@@ -190,6 +169,7 @@ func (t *Tree) readMapping(f *openFile) error {
 				if _, err := f.file.File.WriteAt(now[from:to], at+int64(from)); err != nil {
 					return err
 				}
+				f.attributes.space.punched = f.attributes.space.punched.Without(blocks.Touched(at+int64(from), at+int64(to)))
 				t.disk.overwritten(f.name, at+int64(from), at+int64(to))
 				t.disk.used, t.disk.counts.Written = true, t.disk.counts.Written+uint64(to-from)
 			}

@@ -174,7 +174,12 @@ type file struct {
 	m *Mount
 }
 
-func (f *file) WriteAt(b []byte, off int64) (n int, err error) {
+func (f *file) WriteAt(b []byte, off int64) (int, error) {
+	return f.writeWith(b, off, func(*Disk) (int, error) { return f.File.WriteAt(b, off) })
+}
+
+// writeWith applies the faults of the disk to a write, and calls `write` if they let it happen.
+func (f *file) writeWith(b []byte, off int64, write func(*Disk) (int, error)) (n int, err error) {
 	err = f.m.change(func(d *Disk) error {
 		d.used = true
 		if d.faults.WriteError != "" {
@@ -185,7 +190,7 @@ func (f *file) WriteAt(b []byte, off int64) (n int, err error) {
 			_, _ = f.File.WriteAt(b[:part], off) // the process does not see the result
 			return vfs.ErrCrashed
 		}
-		if n, err = f.File.WriteAt(b, off); errors.Is(err, syscall.ENOSPC) {
+		if n, err = write(d); errors.Is(err, syscall.ENOSPC) {
 			d.counts.Refused++
 		}
 		d.counts.Written += uint64(n)

@@ -315,27 +315,36 @@ func (f *file) allocate(mode uintptr, offset, length int64) (uintptr, errno) {
 	case mode&^keepSize != 0 && mode&^keepSize != punchHole && mode&^keepSize != zeroRange:
 		return refuseValue("fallocate with the mode", mode, syscall.EOPNOTSUPP)
 	}
-	size, end := f.size(), offset+length
-	if end > size && mode&punchHole == 0 {
-		if mode&keepSize != 0 {
-			end = size
+
+	size := f.size()
+	end := offset + length
+	zero := wire.Message{Op: wire.Zero, ID: f.fd, A: offset, B: min(end, size)}
+	if mode&punchHole != 0 {
+		zero.Data = wire.Span(offset, end)
+	} else {
+		grown := size
+		if mode&keepSize == 0 {
+			grown = max(size, end)
 		}
-		if err := try(wire.Message{Op: wire.Allocate, ID: f.fd, A: end}); err != 0 {
+		if err := try(wire.Message{Op: wire.Allocate, ID: f.fd, A: grown, Data: wire.Span(offset, end)}); err != 0 {
 			return 0, err
 		}
-		if _, err := kernel(syscall.SYS_FTRUNCATE, uintptr(f.fd), uintptr(end)); err != 0 {
+		if _, err := kernel(syscall.SYS_FTRUNCATE, uintptr(f.fd), uintptr(grown)); err != 0 {
 			return 0, err
 		}
 		f.inode.touch()
 	}
-	if mode&^keepSize == 0 || offset >= size {
+	if mode&^keepSize == 0 {
 		return 0, 0
 	}
-	if err := try(wire.Message{Op: wire.Zero, ID: f.fd, A: offset, B: min(end, size)}); err != 0 {
+
+	if err := try(zero); err != 0 {
 		return 0, err
 	}
-	if _, err := kernel(syscall.SYS_FALLOCATE, uintptr(f.fd), punchHole|keepSize, uintptr(offset), uintptr(min(end, size)-offset)); err != 0 {
-		giveUp("the real file system cannot punch a hole into a file")
+	if offset < size {
+		if _, err := kernel(syscall.SYS_FALLOCATE, uintptr(f.fd), punchHole|keepSize, uintptr(offset), uintptr(zero.B-offset)); err != 0 {
+			giveUp("the real file system cannot punch a hole into a file")
+		}
 	}
 	f.inode.touch()
 	return 0, 0

@@ -114,17 +114,21 @@ func (r *recorder) allocate(c *protocol.FileCall) (refusal syscall.Errno) {
 		r.giveUp("it moves a part of " + c.Path + " with fallocate")
 	}
 
-	if c.Mode&punchHole == 0 {
-		size := c.Offset + c.Size
-		var status syscall.Stat_t
-		if syscall.Fstat(c.FD, &status) == nil && (c.Mode&keepSize != 0 || status.Size > size) {
-			size = status.Size
-		}
-		refusal = r.send(wire.Message{Op: wire.Allocate, ID: current, A: size})
+	end := c.Offset + c.Size
+	zero := wire.Message{Op: wire.Zero, ID: current, A: c.Offset, B: end}
+	if c.Mode&punchHole != 0 {
+		zero.Data = wire.Span(c.Offset, end)
+		return r.send(zero)
 	}
 
-	if refusal == 0 && c.Mode&(punchHole|zeroRange) != 0 {
-		refusal = r.send(wire.Message{Op: wire.Zero, ID: current, A: c.Offset, B: c.Offset + c.Size})
+	size := end
+	var status syscall.Stat_t
+	if syscall.Fstat(c.FD, &status) == nil && (c.Mode&keepSize != 0 || status.Size > size) {
+		size = status.Size
+	}
+	refusal = r.send(wire.Message{Op: wire.Allocate, ID: current, A: size, Data: wire.Span(c.Offset, end)})
+	if refusal == 0 && c.Mode&zeroRange != 0 {
+		refusal = r.send(zero)
 	}
 	return refusal
 }

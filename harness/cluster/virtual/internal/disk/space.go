@@ -1,0 +1,114 @@
+package disk
+
+import (
+	"syscall"
+
+	"raftlab/internal/blocks"
+	"raftlab/internal/virtual/wire"
+)
+
+// space says where the blocks of a file differ from its content in the Mem, which counts each byte up to the last written one as used.
+// After fallocate(2), "subsequent writes into the range are guaranteed not to fail because of lack of disk space".
+type space struct {
+	reserved blocks.Set // by fallocate
+	punched  blocks.Set // freed by fallocate, and not written since
+}
+
+// has reports whether a file with `written` bytes in the Mem needs no new block for the bytes from the offset `from` to the offset `to`.
+func (s *space) has(written, from, to int64) bool {
+	return !s.punched.HasAny(blocks.Touched(from, to)) && s.reserved.HasAll(blocks.Touched(max(from, written), to))
+}
+
+// write writes to a file of the guest.
+func (t *Tree) write(f *openFile, b []byte, from int64) error {
+	s := &f.attributes.space
+	to := from + int64(len(b))
+	touched := blocks.Touched(from, to)
+
+	_, err := f.file.writeWith(b, from, func(d *Disk) (int, error) {
+		if d.faults.Full && s.punched.HasAny(touched) {
+			return 0, syscall.ENOSPC
+		}
+
+		written, err := f.file.File.Size()
+		if err != nil {
+			return 0, err
+		}
+		if d.faults.Full && to > written && s.has(written, from, to) {
+			defer d.liftLimit()()
+		}
+
+		s.punched = s.punched.Without(touched)
+		return f.file.File.WriteAt(b, from)
+	})
+	return err
+}
+
+// liftLimit lets the files on a full disk grow until the call of `restore`. The disk then has as much free space as before.
+func (d *Disk) liftLimit() (restore func()) {
+	before, _ := d.mem.Space("/") // a Mem returns no error
+	d.mem.Resize(0)
+	return func() { d.mem.Resize(max(1, d.mem.Used()+before.Free)) }
+}
+
+// allocate reserves the blocks of a wire.Allocate.
+func (t *Tree) allocate(f *openFile, m wire.Message) error {
+	s := &f.attributes.space
+	from, to := wire.SpanOf(m.Data)
+
+	return t.change(func(d *Disk) error {
+		written, err := f.file.File.Size()
+		if err != nil {
+			return err
+		}
+		if d.faults.Full && !s.has(written, from, to) {
+			d.counts.Refused++
+			return syscall.ENOSPC
+		}
+
+		s.reserved = s.reserved.With(blocks.Touched(from, to))
+		s.punched = s.punched.Without(blocks.Touched(from, to))
+		f.file.File.(sparse).Extend(m.A)
+		return nil
+	})
+}
+
+// zero executes a wire.Zero.
+func (t *Tree) zero(f *openFile, m wire.Message) error {
+	written, err := f.file.Size() // only zeros follow
+	if end := min(m.B, written); err == nil && end > m.A {
+		_, err = f.file.WriteAt(make([]byte, end-m.A), m.A)
+	}
+	if err != nil || len(m.Data) == 0 {
+		return err
+	}
+
+	return t.use(func(*Disk) error {
+		s := &f.attributes.space
+		from, to := wire.SpanOf(m.Data)
+		s.reserved = s.reserved.Without(blocks.Within(from, to))
+		s.punched = s.punched.With(blocks.Within(from, min(to, written)))
+		return nil
+	})
+}
+
+// truncate changes the size of a file. What it adds needs no memory, because servers allocate large files and use a small part.
+func (t *Tree) truncate(f *openFile, size int64) error {
+	content := f.file.File
+	s := &f.attributes.space
+
+	return t.change(func(*Disk) error {
+		// Unless the file grows, it also loses what is reserved after its end (ext4_setattr in fs/ext4/inode.c).
+		if size <= content.(sparse).Extent() {
+			s.reserved = s.reserved.Without(blocks.Within(size, blocks.End))
+			s.punched = s.punched.Without(blocks.Within(size, blocks.End))
+		}
+
+		written, err := content.Size()
+		if size < written {
+			err = content.Truncate(size)
+		}
+		content.(sparse).Extend(size)
+		return err
+	})
+}
