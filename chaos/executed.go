@@ -57,7 +57,7 @@ const ExecutedFile = "executed.txt"
 func Executed(planned schedule.Schedule, initial []string, faults []fault.Record, began, ended time.Duration) string {
 	s := schedule.Schedule{Seed: planned.Seed, Load: planned.Load, Workload: planned.Workload, Nodes: planned.Nodes, Settings: planned.Settings}
 	var comments []string
-	var healed []time.Duration // for each event: when its heal began
+	var earlier []fault.Record // for each event
 	faults = slices.Clone(faults)
 	slices.SortStableFunc(faults, func(a, b fault.Record) int { return int(a.From - b.From) })
 	for _, f := range faults {
@@ -68,11 +68,7 @@ func Executed(planned schedule.Schedule, initial []string, faults []fault.Record
 		if f.Brief && f.Number > 0 && f.Number <= len(planned.Events) {
 			e.For = planned.Events[f.Number-1].For // a longer time could make the replay wait for an election
 		}
-		for i, before := range s.Events {
-			if healed[i] <= f.From { // rounding must not make the two overlap
-				e.When.Time = max(e.When.Time, before.When.Time+before.For)
-			}
-		}
+		e.When.Time = timeAmong(s.Events, earlier, f, e.When.Time)
 		if f.Leader != "" && f.Number > 0 && f.Number <= len(planned.Events) && planned.Events[f.Number-1].Fault.Kind == f.Fault.Kind {
 			e.Fault.Params = planned.Events[f.Number-1].Fault.Params // keeps from=leader
 		}
@@ -86,11 +82,28 @@ func Executed(planned schedule.Schedule, initial []string, faults []fault.Record
 		if f.Leader != "" {
 			comment += fmt.Sprintf("; %s led in term %d", f.Leader, f.Term)
 		}
-		s.Events, comments, healed = append(s.Events, e), append(comments, comment), append(healed, f.To)
+		s.Events, comments, earlier = append(s.Events, e), append(comments, comment), append(earlier, f)
 		s.End = max(s.End, e.When.Time+e.For)
 	}
 	s.End = max(s.End, rounded(ended-began))
 	return s.Commented(comments)
+}
+
+// timeAmong corrects the time `at` of fault f, so that a replay overlaps it with the same earlier faults, whose lines are `events`.
+func timeAmong(events []schedule.Event, earlier []fault.Record, f fault.Record, at time.Duration) time.Duration {
+	for i, outer := range events {
+		offset := f.From - effectOf(earlier[i]) // a replay counts from there too
+		if offset > 0 && f.From < earlier[i].To {
+			at = min(at, outer.When.Time+min(rounded(offset), outer.For-time.Millisecond))
+		}
+	}
+
+	for i, before := range events {
+		if earlier[i].To <= f.From { // rounding must not make the two overlap
+			at = max(at, before.When.Time+before.For)
+		}
+	}
+	return at
 }
 
 func rounded(d time.Duration) time.Duration { return max(d.Round(time.Millisecond), time.Millisecond) }

@@ -63,3 +63,14 @@ func TestTheExecutedScheduleNamesOnlyNodesThatAReplayHas(t *testing.T) {
 		t.Errorf("a replay refuses the schedule: %v", err)
 	}
 }
+
+func TestTheExecutedScheduleKeepsAFaultInsideOneThatWasSlowToTakeEffect(t *testing.T) {
+	const s = time.Second
+	slow := fault.Record{Fault: fault.Fault{Kind: fault.Crash, Target: "n1"}, Nodes: []string{"n1"}, From: s, InForce: 8 * s, To: 10 * s}
+	inner := fault.Record{Fault: fault.Fault{Kind: fault.Pause, Target: "n2"}, Nodes: []string{"n2"}, From: 9 * s, InForce: 9 * s, To: 11 * s}
+
+	text := Executed(schedule.Schedule{Seed: 7}, five, []fault.Record{slow, inner}, 0, 12*s)
+	if !strings.Contains(text, "at 1s crash n1 for 2s") || !strings.Contains(text, "at 2s pause n2 for 2s") {
+		t.Errorf("the pause began 1s after the crash had taken effect, but the schedule is\n%s", text)
+	}
+}

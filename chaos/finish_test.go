@@ -147,6 +147,7 @@ func injectNow(t *testing.T, p *run, text string) {
 	interrupted, cancel := context.WithCancel(t.Context())
 	cancel()
 	injected := &scheduledFault{Injection: fault.Injection{Record: record, Cluster: p.Cluster, System: p.System}, begun: make(chan struct{})}
+	injected.effective = make(chan struct{})
 	p.inject(interrupted, injected)
 	p.active.end(injected.Record)
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"raftlab/chaos/fault"
@@ -29,6 +30,11 @@ type scheduledFault struct {
 	once   sync.Once
 	done   chan struct{} // closed when the fault is healed or skipped
 	ended  time.Time     // time at which `done` was closed
+
+	effective   chan struct{} // closed when the fault has taken effect, has failed to, or is skipped
+	effectiveAt time.Time     // time at which `effective` was closed
+	due         atomic.Bool   // the trigger has fired
+	obstructed  atomic.Bool   // the fault cannot begin until a fault in force ends
 
 	before, after []*scheduledFault // the other lines of the schedule
 	restarted     bool              // the fault has started a process again; set before the fault ends
@@ -77,17 +83,20 @@ func (p *run) runSchedule(ctx context.Context) {
 	}
 	for i, t := range all {
 		t.before, t.after = all[:i], all[i+1:]
+		t.effective = make(chan struct{})
 	}
 	var running sync.WaitGroup
 	for i, t := range all {
 		running.Go(func() {
 			defer func() { t.ended = time.Now(); close(t.done); p.active.wake() }()
+			defer t.takeEffect()
 			defer func() { t.begin(p.moment()) }()
 			until := ending
 			if bounded(t.event.When) {
 				until = beginning // this fault may begin after the planned end of the schedule
 			}
 			if p.awaitTrigger(until, all[:i], t) {
+				t.due.Store(true)
 				p.runFault(ctx, t)
 			}
 		})
@@ -105,6 +114,7 @@ func (p *run) runSchedule(ctx context.Context) {
 
 	p.record.Faults = p.active.over
 	slices.SortFunc(p.record.Faults, func(a, b fault.Record) int { return cmp.Compare(a.Number, b.Number) })
+	p.record.Overlaps = overlapsOf(all)
 	executed := p.subject.endSchedule(ctx, began, initial)
 	if err := p.Dir.WriteFile(ExecutedFile, []byte(executed)); err != nil {
 		p.say("%s was not written: %s", ExecutedFile, humanize.Error(err))
@@ -160,9 +170,11 @@ func (p *run) awaitTarget(ctx context.Context, t *scheduledFault) error {
 		if !waited {
 			p.say("fault #%d %s waits: %s", t.Number, t.Fault, strings.TrimPrefix(humanize.Error(err), errNotNow.Error()+": "))
 		}
+		t.obstructed.Store(true)
 		if !closed(ctx, end) {
 			return err
 		}
+		t.obstructed.Store(false)
 	}
 }
 
@@ -185,7 +197,8 @@ func (p *run) view(ctx context.Context, t *scheduledFault) (fault.View, error) {
 	from := fault.Target(t.Fault.Params["from"])
 	needsLeader := t.Fault.Target.NeedsLeader() || from.NeedsLeader()
 	// A prompt fault does not wait for a leader, unless it asks the leader to do something.
-	if (t.prompt() || t.Fault.Kind == fault.Idle) && !needsLeader && t.Fault.Kind != fault.Transfer && t.Fault.Kind.Type().Impact.Members == fault.Unchanged {
+	inner := slices.ContainsFunc(t.others(), t.inside) && p.active.disturbed(t.Number)
+	if (t.prompt() || inner || t.Fault.Kind == fault.Idle) && !needsLeader && t.Fault.Kind != fault.Transfer && t.Fault.Kind.Type().Impact.Members == fault.Unchanged {
 		t.Leader, t.Term = lastLeader(p.monitor.Observed(), v.Members)
 		v.Leader = t.Leader
 		return v, nil
@@ -197,7 +210,9 @@ func (p *run) view(ctx context.Context, t *scheduledFault) (fault.View, error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	defer p.waiting(fmt.Sprintf("a leader before fault #%d, at most %v", t.Number, timeout), p.lastStatuses)()
-	node, status, err := harness.AwaitLeader(ctx, p.Cluster, p.System)
+	t.obstructed.Store(needsLeader && !effect(p.active.now()).Quorum(v.Members))
+	node, status, err := harness.AwaitLeader(ctx, p.Cluster, presentNodes{p.System, p})
+	t.obstructed.Store(false)
 	v.Leader, t.Leader, t.Term = node, node, status.Term
 	switch {
 	case timeout == besideTimeout:
@@ -234,6 +249,9 @@ func (p *run) inject(ctx context.Context, t *scheduledFault) {
 	p.subject.strike(t)
 	t.begin(p.moment())
 	p.active.change(&t.Injection, func(f *fault.Record) { f.From = p.recorder.Now() })
+	if isProcedure(t.Fault) {
+		t.takeEffect()
+	}
 	p.say("fault #%d %s: %s%s", t.Number, t.Name(), strings.Join(t.Nodes, " "), verdict.LeaderBefore(t.Record))
 	calm := p.hurryFor(true)
 	if awaitsFsync(t.Fault) {
@@ -249,6 +267,7 @@ func (p *run) inject(ctx context.Context, t *scheduledFault) {
 		calm()
 	}
 	p.active.change(&t.Injection, func(f *fault.Record) { f.InForce = p.recorder.Now() })
+	t.takeEffect()
 	p.load.Phase(p.active.phase(t.Number))
 	p.writeJournal(t, fault.Applied, injected)
 	if t.Fault.Kind.Type().Impact.Nodes == fault.Ended {
@@ -264,6 +283,7 @@ func (p *run) inject(ctx context.Context, t *scheduledFault) {
 			p.active.combine(&t.Injection, p.monitor == nil)
 		}
 		p.subject.outlast(ctx, t)
+		p.awaitInner(ctx, t)
 	}
 	if t.Fault.Kind == fault.DiskSlow {
 		p.active.awaitUnshared(ctx, t.Record)

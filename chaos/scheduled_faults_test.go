@@ -114,7 +114,8 @@ func TestAWaitingFaultIsWokenWhenAnActiveFaultEnds(t *testing.T) {
 
 func TestADelayedInjectionAlsoDelaysAnOverlappingInjection(t *testing.T) {
 	at := func(when, lasts time.Duration) *scheduledFault {
-		return &scheduledFault{event: schedule.Event{When: schedule.At(when), For: lasts}, begun: make(chan struct{}), done: make(chan struct{})}
+		event := schedule.Event{When: schedule.At(when), For: lasts}
+		return &scheduledFault{event: event, begun: make(chan struct{}), effective: make(chan struct{}), done: make(chan struct{})}
 	}
 	const later = 50 * time.Millisecond
 	first, second := at(time.Second, time.Second), at(time.Second+later, time.Second)
@@ -126,7 +127,8 @@ func TestADelayedInjectionAlsoDelaysAnOverlappingInjection(t *testing.T) {
 		}
 	}()
 	first.begin(moment{at: time.Now()})
-	if got := (<-came).Sub(first.at); got < later {
+	first.takeEffect()
+	if got := (<-came).Sub(first.effectiveAt); got < later {
 		t.Errorf("the second fault began %v after the first, want at least %v", got, later)
 	}
 	third := at(3*time.Second, time.Second) // planned for 1 s after the end of the first fault

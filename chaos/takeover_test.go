@@ -91,6 +91,7 @@ func TestAFaultIsExtendedUntilClientsAreServedAfterItsInjection(t *testing.T) {
 			t.Fatal(err)
 		}
 		x := &scheduledFault{Injection: fault.Injection{Record: record, Cluster: c, System: p.System}, event: schedule.Event{For: 3 * time.Second}, begun: make(chan struct{})}
+		x.effective = make(chan struct{})
 		p.inject(t.Context(), x)
 		if lasted := x.To - x.InForce; lasted <= failover {
 			t.Errorf("the failover takes %v, so the lab must extend the fault beyond this time, but it lasted %v", failover, lasted)
@@ -134,6 +135,7 @@ func crashLasts(t *testing.T, failover time.Duration, every int32) (lasted time.
 			t.Fatal(err)
 		}
 		x := &scheduledFault{Injection: fault.Injection{Record: record, Cluster: c, System: p.System}, event: schedule.Event{For: 10 * time.Second}, begun: make(chan struct{})}
+		x.effective = make(chan struct{})
 		p.inject(t.Context(), x)
 		lasted = x.To - x.InForce
 	})
@@ -265,6 +267,7 @@ func TestFailedReadsPreventWritesOnlyAfterARestartOfTheMajority(t *testing.T) {
 			}
 			p.System = system
 			x := &scheduledFault{Injection: fault.Injection{Record: record, Cluster: c, System: system}, event: schedule.Event{For: time.Second}, begun: make(chan struct{})}
+			x.effective = make(chan struct{})
 			p.inject(t.Context(), x)
 			if system.writes.Swap(0) == 0 {
 				t.Errorf("%s: clients sent no writes during the fault", row.name)

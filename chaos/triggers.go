@@ -77,12 +77,27 @@ func (p *run) awaitTrigger(ctx context.Context, before []*scheduledFault, t *sch
 		p.skip(t, fmt.Errorf("%w: %s: %w", schedule.ErrSchedule, when, err))
 		return false
 	}
-	for _, other := range before {
+
+	for _, other := range slices.Concat(before, t.plannedEarlier()) {
 		if !p.follows(ctx, t, other) {
 			return false
 		}
 	}
 	return ctx.Err() == nil
+}
+
+// plannedEarlier returns the later lines of the schedule that have an earlier time than t. It returns none if a later line needs the targets
+// of the line before it, because that line and t could then wait for each other.
+func (t *scheduledFault) plannedEarlier() (earlier []*scheduledFault) {
+	for _, other := range t.after {
+		if other.event.Fault.Target.NeedsPrevious() {
+			return nil
+		}
+		if other.event.When.Time < t.event.When.Time {
+			earlier = append(earlier, other)
+		}
+	}
+	return earlier
 }
 
 // awaitEvent waits for a trigger that is no time, or for the end of ctx. It returns an error if the event cannot happen.
@@ -151,7 +166,7 @@ func (p *run) awaitHeal(ctx context.Context, before []*scheduledFault, restart b
 }
 
 // The function follows waits until t is due: if the earlier fault `other` began late, t begins later too, so that the planned time
-// between the two faults does not change. The function returns false if ctx ends first.
+// between the two faults does not change. Faults with the same time begin together. The function returns false if ctx ends first.
 func (p *run) follows(ctx context.Context, t, other *scheduledFault) bool {
 	later := t.event.When.Time - other.event.When.Time
 	first, since := other.begun, &other.at
@@ -160,6 +175,8 @@ func (p *run) follows(ctx context.Context, t, other *scheduledFault) bool {
 		return true
 	case later >= other.event.For:
 		first, since, later = other.done, &other.ended, later-other.event.For // keep the planned time from the end of `other` to the start of t
+	case later > 0:
+		first, since = other.effective, &other.effectiveAt
 	}
 	if !closed(ctx, first) {
 		return false

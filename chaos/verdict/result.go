@@ -64,6 +64,8 @@ type Summary struct {
 	Failure    string                 `json:"failure,omitempty"` // type of a FAIL: safety or liveness
 	Counts     linearizability.Counts `json:"operations"`
 	Limits     []string               `json:"limits,omitempty"` // how the backend was kinder than real machines: see harness.Lenient
+	// Overlaps is empty in the runs of 5f4722a8 and earlier.
+	Overlaps []Overlap `json:"overlaps,omitempty"`
 	// ScheduleFrom is the end of the warm-up, from which the times of the schedule count.
 	ScheduleFrom time.Duration `json:"schedule_from_ns,omitempty"`
 	// LimitReached is the limit of the schedule if it has ended the faults, and otherwise zero.

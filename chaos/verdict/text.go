@@ -41,7 +41,8 @@ func gravestFirst(checks []Check) []Check {
 // reason explains the verdict of the run in one line, with the limits of the backend. A limit can hide a violation, and it can cause one.
 // The parameter `intact` says whether the run has shown that no data was lost.
 func (r Result) reason(intact bool) string {
-	found, limits := r.found(intact), strings.Join(r.Limits, "; and ")
+	found := r.found(intact)
+	limits := strings.Join(slices.Concat(r.missedOverlaps(), r.Limits), "; and ")
 	switch {
 	case limits == "":
 		return found
