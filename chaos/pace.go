@@ -44,12 +44,16 @@ type reaction struct {
 func newPace(declared harness.Pace, system harness.System) *pace {
 	if s, ok := harness.Capability[harness.Pacer](system); ok {
 		own := s.Pace()
-		declared.Election, declared.Recovery = cmp.Or(declared.Election, own.Election), cmp.Or(declared.Recovery, own.Recovery)
+		declared.Election = cmp.Or(declared.Election, own.Election)
+		declared.Recovery = cmp.Or(declared.Recovery, own.Recovery)
 		declared.NoFailover = declared.NoFailover || own.NoFailover
 	}
-	return &pace{noFailover: declared.NoFailover,
-		election: reaction{time: declared.Election, declared: declared.Election > 0},
-		recovery: reaction{time: declared.Recovery, declared: declared.Recovery > 0}}
+
+	return &pace{
+		noFailover: declared.NoFailover,
+		election:   reaction{time: declared.Election, declared: declared.Election > 0},
+		recovery:   reaction{time: declared.Recovery, declared: declared.Recovery > 0},
+	}
 }
 
 func (p *pace) now() harness.Pace {
@@ -90,7 +94,8 @@ func (p *run) bounds() Bounds { return p.boundsOr(p.Bounds) }
 // patience returns how long the lab itself waits for the system: the bounds, but at least their defaults. A bound that is shorter than the
 // default changes only the verdict. It must not make the lab skip a fault, or end a fault before an election that is too slow.
 func (p *run) patience() Bounds {
-	b, usual := p.bounds(), p.boundsOr(Bounds{})
+	b := p.bounds()
+	usual := p.boundsOr(Bounds{})
 	return Bounds{Leader: max(b.Leader, usual.Leader), Client: max(b.Client, usual.Client), Converge: max(b.Converge, usual.Converge)}
 }
 
@@ -154,6 +159,7 @@ func (p *run) awaitTakeover(ctx context.Context, t *scheduledFault) {
 	if !majority() || !p.awaitElection(ctx, t.Record) || !t.Quorum || p.active.idle() {
 		return
 	}
+
 	limited, cancel := context.WithTimeout(ctx, p.patience().Leader+max(0, p.OperationTimeout-operationMax))
 	defer cancel()
 	phase := p.active.phase(t.Number)
@@ -162,7 +168,9 @@ func (p *run) awaitTakeover(ctx context.Context, t *scheduledFault) {
 		return p.active.phase(t.Number) != phase || p.servedIn(phase) || !majority() || p.active.idle()
 	})
 	served()
-	if late := p.recorder.Now() - plannedEnd; late > slowerThanPlanned && majority() {
+
+	late := p.recorder.Now() - plannedEnd
+	if late > slowerThanPlanned && majority() {
 		sleep.For(ctx, max(t.event.For-usualElection, time.Second))
 	}
 
@@ -200,6 +208,7 @@ func (p *run) awaitRecovery(ctx context.Context, number int) {
 	alone := func() bool { return !p.active.disturbed(number) }
 	limited, cancel := context.WithTimeout(ctx, p.pace.limit(&p.pace.recovery, max(usualElection, 3*p.pace.now().Recovery)))
 	defer cancel()
+
 	began := time.Now()
 	system := &startingSystem{System: p.System}
 	defer p.waiting("the nodes to recover", system.why)()
@@ -208,7 +217,9 @@ func (p *run) awaitRecovery(ctx context.Context, number int) {
 		cancel()
 	}()
 	err := harness.AwaitReady(limited, p.Cluster, system)
-	if took := time.Since(began); alone() && p.pace.measured(&p.pace.recovery, took, err == nil) {
+
+	took := time.Since(began)
+	if alone() && p.pace.measured(&p.pace.recovery, took, err == nil) {
 		p.say("the nodes needed %v to recover, so the lab raises its time limits", humanize.Duration(took))
 	}
 }
@@ -228,11 +239,14 @@ func (p *run) awaitReadyForFault(ctx context.Context, t *scheduledFault) error {
 	if p.monitor == nil || t.Fault.Kind == fault.Idle || p.active.disturbed(t.Number) {
 		return nil
 	}
-	bound, said := p.patience().Converge, false
+
+	bound := p.patience().Converge
+	said := false
 	for began := time.Now(); ctx.Err() == nil; sleep.For(ctx, 10*pollInterval) {
 		if t.prompt() && !said && !anyUnready(p.monitor.Observed()) { // a node that is starting could delay the next request
 			return nil
 		}
+
 		var unready []string
 		statuses, _, _ := harness.InspectAll(ctx, p.Cluster, p.System) // without an answer, the fault waits for a leader if it needs one
 		for node, status := range statuses {
@@ -241,13 +255,15 @@ func (p *run) awaitReadyForFault(ctx context.Context, t *scheduledFault) error {
 			}
 		}
 		slices.Sort(unready)
+
 		switch {
 		case len(unready) == 0:
 			return nil
 		case time.Since(began) > bound:
 			return fmt.Errorf("the system was not ready for another fault within %v, according to %s", bound, humanize.List(unready))
 		case !said:
-			p.say("fault #%d %s waits until the system is ready for another fault, according to %s", t.Number, t.event.Fault, humanize.List(unready))
+			p.say("fault #%d %s waits until the system is ready for another fault, according to %s",
+				t.Number, t.event.Fault, humanize.List(unready))
 			said = true
 		}
 	}

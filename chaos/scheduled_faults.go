@@ -54,15 +54,22 @@ func (p *run) moment() moment {
 }
 
 func (t *scheduledFault) begin(now moment) {
-	t.once.Do(func() { t.moment, t.hit = now, t.Nodes; close(t.begun) })
+	t.once.Do(func() {
+		t.moment = now
+		t.hit = t.Nodes
+		close(t.begun)
+	})
 }
 
 const lastPhase = "after the last fault"
 
 func (p *run) runSchedule(ctx context.Context) {
-	p.start, p.opsBefore = time.Now(), p.completedOperations()
-	began, initial := p.recorder.Now(), harness.Names(p.Cluster)
+	p.start = time.Now()
+	p.opsBefore = p.completedOperations()
+	began := p.recorder.Now()
+	initial := harness.Names(p.Cluster)
 	p.record.ScheduleFrom = began
+
 	limited, release := p.withinLimit(ctx)
 	defer release()
 	beginning, stop := child.WhileFaultsBegin(limited)
@@ -71,6 +78,7 @@ func (p *run) runSchedule(ctx context.Context) {
 	defer stopEarly()
 	ending, cancel := context.WithDeadline(beginning, p.start.Add(p.Schedule.End))
 	defer cancel()
+
 	var all []*scheduledFault
 	random := schedule.Random(p.Schedule.Seed, schedule.TargetStream)
 	for i, event := range p.Schedule.Events {
@@ -82,26 +90,28 @@ func (p *run) runSchedule(ctx context.Context) {
 		}})
 	}
 	for i, t := range all {
-		t.before, t.after = all[:i], all[i+1:]
+		t.before = all[:i]
+		t.after = all[i+1:]
 		t.effective = make(chan struct{})
 	}
+
 	var running sync.WaitGroup
-	for i, t := range all {
+	for _, t := range all {
 		running.Go(func() {
-			defer func() { t.ended = time.Now(); close(t.done); p.active.wake() }()
-			defer t.takeEffect()
-			defer func() { t.begin(p.moment()) }()
+			defer p.retire(t)
+
 			until := ending
 			if bounded(t.event.When) {
 				until = beginning // this fault may begin after the planned end of the schedule
 			}
-			if p.awaitTrigger(until, all[:i], t) {
+			if p.awaitTrigger(until, t.before, t) {
 				t.due.Store(true)
 				p.runFault(ctx, t)
 			}
 		})
 	}
 	running.Wait()
+
 	p.load.Phase(lastPhase)
 	end := p.start.Add(p.Schedule.End)
 	for _, t := range all { // a fault can last longer than planned, but the time after it does not become shorter
@@ -115,10 +125,21 @@ func (p *run) runSchedule(ctx context.Context) {
 	p.record.Faults = p.active.over
 	slices.SortFunc(p.record.Faults, func(a, b fault.Record) int { return cmp.Compare(a.Number, b.Number) })
 	p.record.Overlaps = overlapsOf(all)
+
 	executed := p.subject.endSchedule(ctx, began, initial)
 	if err := p.Dir.WriteFile(ExecutedFile, []byte(executed)); err != nil {
 		p.say("%s was not written: %s", ExecutedFile, humanize.Error(err))
 	}
+}
+
+// retire lets the faults go on that wait for t, whether t was injected or not.
+func (p *run) retire(t *scheduledFault) {
+	t.begin(p.moment())
+	t.takeEffect()
+
+	t.ended = time.Now()
+	close(t.done)
+	p.active.wake()
 }
 
 // awaitServed waits until clients have called each function of the workload, such as get or put, successfully in this phase.
@@ -135,6 +156,7 @@ func (p *run) runFault(ctx context.Context, t *scheduledFault) {
 	bubble.Apart(p.Cluster, "trigger", t.Number)
 	limited, release := p.withinLimit(ctx)
 	defer release()
+
 	if err := p.awaitTarget(limited, t); err != nil {
 		p.skip(t, err)
 	} else {
@@ -153,20 +175,24 @@ func (p *run) awaitTarget(ctx context.Context, t *scheduledFault) error {
 	if err := p.awaitReadyForFault(ctx, t); err != nil {
 		return err
 	}
+
 	var previous []string
 	if t.Fault.Target.NeedsPrevious() {
 		previous = t.previousNodes(ctx)
 	}
+
 	for waited := false; ; waited = true {
 		bubble.Apart(p.Cluster, "fault", t.Number)
 		end := p.active.nextEnd()
 		v, err := p.view(ctx, t)
-		if v.Previous = previous; err == nil {
+		v.Previous = previous
+		if err == nil {
 			err = p.active.activate(v, &t.Injection)
 		}
 		if !errors.Is(err, errNotNow) {
 			return err
 		}
+
 		if !waited {
 			p.say("fault #%d %s waits: %s", t.Number, t.Fault, strings.TrimPrefix(humanize.Error(err), errNotNow.Error()+": "))
 		}
@@ -194,26 +220,35 @@ func (p *run) view(ctx context.Context, t *scheduledFault) (fault.View, error) {
 	if p.monitor == nil {
 		return v, nil
 	}
+
 	from := fault.Target(t.Fault.Params["from"])
 	needsLeader := t.Fault.Target.NeedsLeader() || from.NeedsLeader()
-	// A prompt fault does not wait for a leader, unless it asks the leader to do something.
 	inner := slices.ContainsFunc(t.others(), t.inside) && p.active.disturbed(t.Number)
-	if (t.prompt() || inner || t.Fault.Kind == fault.Idle) && !needsLeader && t.Fault.Kind != fault.Transfer && t.Fault.Kind.Type().Impact.Members == fault.Unchanged {
+	prompt := t.prompt() || inner || t.Fault.Kind == fault.Idle
+
+	// A prompt fault does not wait for a leader, unless it asks the leader to do something.
+	if prompt && !needsLeader && !isProcedure(t.Fault) {
 		t.Leader, t.Term = lastLeader(p.monitor.Observed(), v.Members)
 		v.Leader = t.Leader
 		return v, nil
 	}
-	others, timeout := len(p.active.now()) > 0, p.electionMax()
+
+	others := len(p.active.now()) > 0
+	timeout := p.electionMax()
 	if others && !needsLeader {
 		timeout = besideTimeout
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	defer p.waiting(fmt.Sprintf("a leader before fault #%d, at most %v", t.Number, timeout), p.lastStatuses)()
+
 	t.obstructed.Store(needsLeader && !effect(p.active.now()).Quorum(v.Members))
 	node, status, err := harness.AwaitLeader(ctx, p.Cluster, presentNodes{p.System, p})
 	t.obstructed.Store(false)
-	v.Leader, t.Leader, t.Term = node, node, status.Term
+	v.Leader = node
+	t.Leader = node
+	t.Term = status.Term
+
 	switch {
 	case timeout == besideTimeout:
 		err = nil
@@ -226,7 +261,9 @@ func (p *run) view(ctx context.Context, t *scheduledFault) (fault.View, error) {
 func (p *run) skip(t *scheduledFault, why error) {
 	t.Evidence = skipped(why)
 	t.From = p.recorder.Now()
-	t.InForce, t.To = t.From, t.From
+	t.InForce = t.From
+	t.To = t.From
+
 	p.writeJournal(t, fault.Observed, nil)
 	p.say("fault #%d %s skipped: %s", t.Number, t.Fault, t.Evidence.Says)
 	p.active.end(t.Record)
@@ -246,6 +283,7 @@ func (p *run) inject(ctx context.Context, t *scheduledFault) {
 		t.Evidence = skipped(err) // without a journal entry, `raftlab clean` could not report the fault after a crash of the lab
 		return
 	}
+
 	p.subject.strike(t)
 	t.begin(p.moment())
 	p.active.change(&t.Injection, func(f *fault.Record) { f.From = p.recorder.Now() })
@@ -253,6 +291,7 @@ func (p *run) inject(ctx context.Context, t *scheduledFault) {
 		t.takeEffect()
 	}
 	p.say("fault #%d %s: %s%s", t.Number, t.Name(), strings.Join(t.Nodes, " "), verdict.LeaderBefore(t.Record))
+
 	calm := p.hurryFor(true)
 	if awaitsFsync(t.Fault) {
 		defer time.AfterFunc(hurryForFsync, calm).Stop()
@@ -266,6 +305,7 @@ func (p *run) inject(ctx context.Context, t *scheduledFault) {
 	if !keepsStriking(t.Fault) {
 		calm()
 	}
+
 	p.active.change(&t.Injection, func(f *fault.Record) { f.InForce = p.recorder.Now() })
 	t.takeEffect()
 	p.load.Phase(p.active.phase(t.Number))
@@ -273,31 +313,40 @@ func (p *run) inject(ctx context.Context, t *scheduledFault) {
 	if t.Fault.Kind.Type().Impact.Nodes == fault.Ended {
 		p.preserveKeys()
 	}
-	later := t.Fault.Kind.Type().Impact.Later // the kernel may end the leader at any time
+
 	if injected == nil {
-		if err := t.Hold(ctx, p.untilLimit(p.faultDuration(t))); err != nil {
-			p.writeJournal(t, fault.Applied, err)
-		}
-		if later {
-			p.writeJournal(t, fault.Applied, t.Observe(uncancelled))
-			p.active.combine(&t.Injection, p.monitor == nil)
-		}
-		p.subject.outlast(ctx, t)
-		p.awaitInner(ctx, t)
+		p.hold(ctx, t)
 	}
 	if t.Fault.Kind == fault.DiskSlow {
 		p.active.awaitUnshared(ctx, t.Record)
 	}
 	calm()
+
 	p.heal(ctx, t)
+}
+
+// hold keeps a fault in force for its planned time, and then for as long as the system or the faults inside of it need.
+func (p *run) hold(ctx context.Context, t *scheduledFault) {
+	if err := t.Hold(ctx, p.untilLimit(p.faultDuration(t))); err != nil {
+		p.writeJournal(t, fault.Applied, err)
+	}
+
+	if t.Fault.Kind.Type().Impact.Later { // the kernel may have ended the leader at any time
+		p.writeJournal(t, fault.Applied, t.Observe(context.WithoutCancel(ctx)))
+		p.active.combine(&t.Injection, p.monitor == nil)
+	}
+
+	p.subject.outlast(ctx, t)
+	p.awaitInner(ctx, t)
 }
 
 // heal ends a fault, and checks its evidence.
 func (p *run) heal(ctx context.Context, t *scheduledFault) {
 	bubble.Apart(p.Cluster, "heal", t.Number)
-	uncancelled, later := context.WithoutCancel(ctx), t.Fault.Kind.Type().Impact.Later
+	uncancelled := context.WithoutCancel(ctx)
 	observed := t.Observe(uncancelled)
 	p.active.change(&t.Injection, func(f *fault.Record) { f.To = p.recorder.Now() })
+
 	mayLoseData := p.active.mayLoseData(t.Record)
 	if mayLoseData {
 		p.load.ReadFirst(p.patience().Leader)
@@ -305,11 +354,15 @@ func (p *run) heal(ctx context.Context, t *scheduledFault) {
 	calm := p.hurryFor(true)
 	healed := t.Heal(uncancelled)
 	calm()
-	p.active.change(&t.Injection, func(f *fault.Record) { f.HealedAt, f.ResentAt = p.recorder.Now(), p.resentAt(f.Fault) })
+	p.active.change(&t.Injection, func(f *fault.Record) {
+		f.HealedAt = p.recorder.Now()
+		f.ResentAt = p.resentAt(f.Fault)
+	})
 	if mayLoseData {
 		p.load.ReadFirst(p.patience().Leader)
 	}
-	if later {
+
+	if t.Fault.Kind.Type().Impact.Later {
 		p.active.combine(&t.Injection, p.monitor == nil)
 	}
 	if t.Fault.MayRestart() {
@@ -318,6 +371,7 @@ func (p *run) heal(ctx context.Context, t *scheduledFault) {
 	t.Seen.HeldAfter = stoppedNodes(p.active.since(t.To, t.Number))
 	t.restarted = healed == nil && restarted(&t.Injection)
 	p.writeJournal(t, fault.Healed, healed)
+
 	if healed == nil {
 		if err := p.slowAgain(ctx, t.Record); err != nil && ctx.Err() == nil {
 			p.say("a disk is not slow any more after fault #%d: %s", t.Number, humanize.Error(err))
@@ -325,8 +379,10 @@ func (p *run) heal(ctx context.Context, t *scheduledFault) {
 	}
 	t.Unsettled = t.awaited() || p.active.disturbed(t.Number)
 	p.subject.recover(ctx, t, healed)
+
 	t.Seen.Hushed = hushed(t.Record, p.active.since(t.From-burstGap, t.Number))
-	if t.Verify(); t.untriggered != "" {
+	t.Verify()
+	if t.untriggered != "" {
 		t.Evidence.Says += "; " + t.untriggered
 	}
 	p.writeJournal(t, fault.Observed, observed)
@@ -334,9 +390,11 @@ func (p *run) heal(ctx context.Context, t *scheduledFault) {
 }
 
 func (p *run) noteUnhealed(t *scheduledFault, why error) {
+	problem := fmt.Sprintf("fault #%d (%s) may still be in force: %s", t.Number, t.Fault, humanize.Error(why))
+
 	p.active.mu.Lock()
 	defer p.active.mu.Unlock()
-	p.active.unhealed = append(p.active.unhealed, fmt.Sprintf("fault #%d (%s) may still be in force: %s", t.Number, t.Fault, humanize.Error(why)))
+	p.active.unhealed = append(p.active.unhealed, problem)
 }
 
 // restarted reports whether a fault that has been healed has started a process.
@@ -356,10 +414,13 @@ func (p *run) awaitElection(ctx context.Context, f fault.Record) bool {
 	if p.monitor == nil || f.Term == 0 || !f.HitLeader {
 		return true
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, p.electionMax())
 	defer cancel()
 	defer p.waiting(fmt.Sprintf("an election during fault #%d, at most %v", f.Number, p.electionMax()), p.lastStatuses)()
-	next, began := -1, time.Now()
+
+	began := time.Now()
+	next := -1
 	var seen []harness.Election
 	p.awaitCondition(ctx, func() bool {
 		seen = p.monitor.Observed().Elections
@@ -367,12 +428,15 @@ func (p *run) awaitElection(ctx context.Context, f fault.Record) bool {
 		carriesOn := f.Fault.BreaksDisk() && time.Since(began) > carryOnMax && p.servedIn(p.active.phase(f.Number))
 		return next >= 0 || !p.active.electionDue(f) || carriesOn
 	})
-	alone := !p.active.disturbed(f.Number) && f.Quorum && !f.Fault.Kind.Type().Impact.Later // such a fault begins some time before the leader ends, so it cannot measure an election
+
+	// A fault that ends nodes later begins some time before the leader ends, so it cannot measure an election.
+	measures := !p.active.disturbed(f.Number) && f.Quorum && !f.Fault.Kind.Type().Impact.Later
 	if next >= 0 {
-		if took := seen[next].At - f.From; alone && p.pace.measured(&p.pace.election, took, true) {
+		took := seen[next].At - f.From
+		if measures && p.pace.measured(&p.pace.election, took, true) {
 			p.say("the election took %v, so the lab extends the faults and the timeouts", humanize.Duration(took))
 		}
-	} else if alone && ctx.Err() != nil {
+	} else if measures && ctx.Err() != nil {
 		p.pace.measured(&p.pace.election, 0, false)
 	}
 	return next >= 0
@@ -382,8 +446,10 @@ func (p *run) awaitElection(ctx context.Context, f fault.Record) bool {
 func (p *run) writeJournal(t *scheduledFault, step fault.Step, failed error) error {
 	e := fault.JournalEntry{Record: t.Record, Step: step, At: p.recorder.Now(), Backend: p.Cluster.Backend(), Error: humanize.Error(failed)}
 	err := p.journal.Write(e)
+
 	doing := map[fault.Step]string{fault.Intent: "preparing", fault.Applied: "injecting", fault.Observed: "checking", fault.Healed: "healing"}
 	p.active.blameLab(failed, "%s fault #%d (%s) on %s", doing[step], t.Number, t.Fault, strings.Join(t.Nodes, " "))
+
 	p.active.mu.Lock()
 	defer p.active.mu.Unlock()
 	p.active.unwritten = errors.Join(p.active.unwritten, err)
