@@ -19,8 +19,11 @@ func JudgeAgain(ctx context.Context, r Record, dir string, o judging.Options) (R
 	if r.Application != nil {
 		return Judge(ctx, r), nil
 	}
+
 	stored, _ := ReadResult(dir) // without check.json, the functions of the history choose the checkers
-	ran := stored.Checks[:max(0, slices.IndexFunc(stored.Checks, func(c Check) bool { return c.Name == logOrderCheck }))]
+	firstOther := slices.IndexFunc(stored.Checks, func(c Check) bool { return c.Name == logOrderCheck })
+	ran := stored.Checks[:max(0, firstOther)] // the checkers of the history
+
 	w, err := workload.Find(r.WorkloadName)
 	if err != nil {
 		w, err = workload.Of(r.History.Operations)
@@ -28,19 +31,21 @@ func JudgeAgain(ctx context.Context, r Record, dir string, o judging.Options) (R
 	if err == nil {
 		w, err = w.JudgedBy(judging.Options{Model: r.Model, Level: r.Level, Limits: o.Limits})
 	}
-	if err != nil && (len(ran) == 0 || o.Level != "") && r.Failed.Run == "" {
+	needsWorkload := len(ran) == 0 || o.Level != ""
+	if err != nil && needsWorkload && r.Failed.Run == "" {
 		return Result{}, err
 	}
+
 	var own []workload.Checker
 	for _, c := range ran {
 		if !slices.ContainsFunc(w.Checkers, func(known workload.Checker) bool { return known.Name == c.Name }) {
-			own = append(own, workload.Checker{Name: c.Name, Check: func(context.Context, []linearizability.Operation) linearizability.Finding {
-				return linearizability.Finding{Verdict: c.Verdict, Reason: c.Reason, Examined: cmp.Or(c.Looked, "the history") + " (not repeated: the checker belongs to the test)"}
-			}})
+			own = append(own, storedChecker(c))
 		}
 	}
+
 	if o.Level != "" {
-		if w, err = w.JudgedBy(o); err != nil {
+		w, err = w.JudgedBy(o)
+		if err != nil {
 			return Result{}, err
 		}
 	} else if len(ran) > 0 {
@@ -49,6 +54,16 @@ func JudgeAgain(ctx context.Context, r Record, dir string, o judging.Options) (R
 		})
 	}
 	w.Checkers = append(w.Checkers, own...)
-	r.Workload, r.Level = w, w.Level
+
+	r.Workload = w
+	r.Level = w.Level
 	return Judge(ctx, r), nil
+}
+
+// storedChecker returns a checker that only repeats a result.
+func storedChecker(c Check) workload.Checker {
+	examined := cmp.Or(c.Looked, "the history") + " (not repeated: the checker belongs to the test)"
+	return workload.Checker{Name: c.Name, Check: func(context.Context, []linearizability.Operation) linearizability.Finding {
+		return linearizability.Finding{Verdict: c.Verdict, Reason: c.Reason, Examined: examined}
+	}}
 }

@@ -54,7 +54,8 @@ type Assertions struct {
 }
 
 func readAssertions(dir string) (found Assertions) {
-	missing, messages := map[string]bool{}, map[string]bool{}
+	missing := map[string]bool{}
+	messages := map[string]bool{}
 	eachAssertion(filepath.Join(dir, "nodes"), func(node string, a assertion) {
 		messages[a.Message] = true
 		if a.MustHit {
@@ -63,17 +64,21 @@ func readAssertions(dir string) (found Assertions) {
 		if a.violated() && found.Violations[a.Message] == "" {
 			text := fmt.Sprintf("%s violated %q (%s:%d) %s", node, a.Message, a.Location.File, a.Location.Line, a.Details)
 			if found.Violated == "" {
-				found.Violated, found.Violations = text, map[string]string{}
+				found.Violated = text
+				found.Violations = map[string]string{}
 			}
 			found.Violations[a.Message] = text
 		}
 	})
+
 	eachAssertion(filepath.Join(filepath.Dir(dir), "2*", "nodes"), func(_ string, a assertion) {
 		if a.Hit && (a.Condition || a.violated()) {
 			delete(missing, a.Message)
 		}
 	})
-	found.Messages, found.Unreached = len(messages), slices.Sorted(maps.Keys(missing))
+
+	found.Messages = len(messages)
+	found.Unreached = slices.Sorted(maps.Keys(missing))
 	return found
 }
 

@@ -37,7 +37,8 @@ const OperationMax = time.Second
 // Or returns the bounds with the defaults for a cluster with so many members, and for a system with this pace.
 func (b Bounds) Or(members int, pace harness.Pace) Bounds {
 	b.Leader = cmp.Or(b.Leader, max(10*time.Second, 3*pace.Election))
-	b.Converge, b.Terms = cmp.Or(b.Converge, max(30*time.Second, 3*pace.Recovery)), cmp.Or(b.Terms, 5)
+	b.Converge = cmp.Or(b.Converge, max(30*time.Second, 3*pace.Recovery))
+	b.Terms = cmp.Or(b.Terms, 5)
 	b.Client = cmp.Or(b.Client, max(b.Leader+time.Duration(members)*2*OperationMax, 3*pace.Recovery))
 	return b
 }
@@ -58,17 +59,21 @@ func (l longest) within(b Bounds) bool {
 
 // longest returns the longest waits. The times `exempt` do not count.
 func (j *judge) longest(exempt []harness.Interval) (l longest) {
-	exempt, leaderless := merged(exempt), j.leaderless()
+	exempt = merged(exempt)
+	leaderless := j.leaderless()
+
 	if j.leaderKnown() {
 		unanswered := unanswered(j.History.Operations)
 		for _, gap := range j.result.Gaps {
 			exempt := merged(slices.Concat(exempt, recoveries(gap, leaderless, j.Recovery)))
 			l.reported = max(l.reported, longestOutside(gap, exempt))
 			for _, wait := range unanswered {
-				l.leader = max(l.leader, longestOutside(harness.Interval{From: max(gap.From, wait.From), To: min(gap.To, wait.To)}, exempt))
+				both := harness.Interval{From: max(gap.From, wait.From), To: min(gap.To, wait.To)}
+				l.leader = max(l.leader, longestOutside(both, exempt))
 			}
 		}
 	}
+
 	l.served, l.client = longestUnserved(j.TryAll, j.History.Operations, exempt, max(j.Interval, j.OperationTimeout, OperationMax))
 	l.put = longestOutside(j.withoutPuts(), exempt)
 	return l
@@ -85,21 +90,29 @@ func (j *judge) withoutPuts() harness.Interval {
 	var healed time.Duration
 	members := 0
 	for _, f := range j.Faults {
-		healed, members = max(healed, f.To, f.HealedAt, f.ResentAt), max(members, len(f.Members))
+		healed = max(healed, f.To, f.HealedAt, f.ResentAt)
+		members = max(members, len(f.Members))
 	}
+
 	var refused harness.Interval
-	tries, most, worked := map[int]int{}, 0, false
+	tries := map[int]int{} // by client, since the last success
+	most := 0
+	worked := false
 	for _, op := range harness.LoadByReturn(j.History.Operations) {
 		switch {
 		case !slices.Contains(plainWrites, op.Kind) || op.Starting:
 		case op.Outcome == linearizability.OK:
-			refused.From, most, worked = max(healed, op.Return), 0, true
+			refused.From = max(healed, op.Return)
+			most = 0
+			worked = true
 			clear(tries)
 		case op.Call >= healed && slices.Contains(j.TryAll, op.Client):
 			tries[op.Client]++
-			refused.To, most = max(op.Call, op.Return), max(most, tries[op.Client])
+			refused.To = max(op.Call, op.Return)
+			most = max(most, tries[op.Client])
 		}
 	}
+
 	if !worked || members == 0 || most < 2*members {
 		return harness.Interval{}
 	}
@@ -110,51 +123,77 @@ func (j *judge) withoutPuts() harness.Interval {
 // may have caused a wait. Clients decide how long clients waited: a time without a leader counts only while no call of some function
 // succeeded. The leader may be a node that the lab does not know.
 func (j *judge) checkAvailability() Check {
-	b, uncounted := j.Bounds, []harness.Interval(nil)
+	var uncounted []harness.Interval
 	for _, e := range excuses {
 		if e.verdicts[waits] == Pass {
 			uncounted = append(uncounted, e.during(j)...)
 		}
 	}
-	l := j.longest(slices.Clone(uncounted))
-	c := Check{Verdict: Pass, Looked: j.lookedAt(l)}
-	if l.put > b.Client {
-		c.Looked += fmt.Sprintf("; %v without a successful write", humanize.Duration(l.put))
-		c.Verdict, c.Reason = Fail, fmt.Sprintf("no write succeeded in the last %v, although all faults were healed and a client tried all nodes; the bound is %v", humanize.Duration(l.put), b.Client)
-	}
-	if l.served > b.Client {
-		c.Verdict, c.Reason = Fail, fmt.Sprintf("client %d was not served for %v although it tried all nodes, and a majority of the nodes could reach each other; the bound is %v", l.client, humanize.Duration(l.served), b.Client)
-	}
-	if l.leader > b.Leader {
-		c.Verdict, c.Reason = Fail, fmt.Sprintf("no leader for %v although a majority of the nodes could reach each other; the bound is %v", humanize.Duration(l.leader), b.Leader)
-	}
+
+	c := j.checkWaits(j.longest(slices.Clone(uncounted)))
 	if c.Verdict == Fail {
 		c.Reason += j.complaints(uncounted)
 	}
 	for _, e := range excuses {
-		if c.Verdict == Fail && e.verdicts[waits] == Unknown && j.longest(slices.Concat(uncounted, e.during(j))).within(b) {
+		mayExcuse := c.Verdict == Fail && e.verdicts[waits] == Unknown
+		if mayExcuse && j.longest(slices.Concat(uncounted, e.during(j))).within(j.Bounds) {
 			c = e.apply(waits, c)
 		}
 	}
 	if lost := total(j.interrupted()); lost > 0 {
 		c.Looked += fmt.Sprintf("; %v do not count, because the lab did not forward the connections of clients", humanize.Duration(lost))
 	}
-	if n, during := needlessTerms(j.Faults, j.Observed.Terms); n > 0 {
-		c.Looked += fmt.Sprintf("; %s during fault #%d (%s), although the leader could reach a majority (bound %d)", humanize.Count(n, "new term"), during.Number, during.Fault, b.Terms)
-		if n > b.Terms && c.Verdict != Fail {
-			c.Verdict, c.Reason = Fail, fmt.Sprintf("%s in %v of fault #%d (%s), although the leader %s could reach a majority; the bound is %d",
-				humanize.Count(n, "new term"), humanize.Duration(during.To-during.From), during.Number, during.Fault, during.Leader, b.Terms)
-			c = j.excused(terms, harness.Interval{From: during.From, To: during.To}, c)
-		}
-	}
+
+	c = j.withNeedlessTerms(c)
 	switch {
 	case c.Verdict != Pass:
+		return c
 	case len(j.TryAll) == 0:
-		c.Verdict, c.Reason = Unknown, "no client tried all nodes"
+		return c.with(Unknown, "no client tried all nodes")
 	case j.NoMonitor == "" && !j.leaderKnown():
-		c.Verdict, c.Reason = Unknown, "no node ever reported its status, so the times without a leader are not known"
+		return c.with(Unknown, "no node ever reported its status, so the times without a leader are not known")
 	}
 	return c
+}
+
+// checkWaits compares the longest waits with their bounds. If several are too long, the last one in this order is the reason.
+func (j *judge) checkWaits(l longest) Check {
+	b := j.Bounds
+	c := Check{Verdict: Pass, Looked: j.lookedAt(l)}
+
+	if l.put > b.Client {
+		c.Looked += fmt.Sprintf("; %v without a successful write", humanize.Duration(l.put))
+		c = c.with(Fail, fmt.Sprintf("no write succeeded in the last %v, although all faults were healed and a client tried all nodes; "+
+			"the bound is %v", humanize.Duration(l.put), b.Client))
+	}
+	if l.served > b.Client {
+		c = c.with(Fail, fmt.Sprintf("client %d was not served for %v although it tried all nodes, "+
+			"and a majority of the nodes could reach each other; the bound is %v", l.client, humanize.Duration(l.served), b.Client))
+	}
+	if l.leader > b.Leader {
+		c = c.with(Fail, fmt.Sprintf("no leader for %v although a majority of the nodes could reach each other; the bound is %v",
+			humanize.Duration(l.leader), b.Leader))
+	}
+	return c
+}
+
+// withNeedlessTerms adds to the check of availability the elections that no fault made necessary.
+func (j *judge) withNeedlessTerms(c Check) Check {
+	n, during := needlessTerms(j.Faults, j.Observed.Terms)
+	if n <= 0 {
+		return c
+	}
+
+	newTerms := humanize.Count(n, "new term")
+	c.Looked += fmt.Sprintf("; %s during fault #%d (%s), although the leader could reach a majority (bound %d)",
+		newTerms, during.Number, during.Fault, j.Bounds.Terms)
+	if n <= j.Bounds.Terms || c.Verdict == Fail {
+		return c
+	}
+
+	c = c.with(Fail, fmt.Sprintf("%s in %v of fault #%d (%s), although the leader %s could reach a majority; the bound is %d",
+		newTerms, humanize.Duration(during.To-during.From), during.Number, during.Fault, during.Leader, j.Bounds.Terms))
+	return j.excused(terms, harness.Interval{From: during.From, To: during.To}, c)
 }
 
 // complaints names the most frequent error of the operations that began outside of the times that do not count.
@@ -173,10 +212,13 @@ func (j *judge) complaints(uncounted []harness.Interval) string {
 }
 
 func (j *judge) lookedAt(l longest) string {
-	b, clients := j.Bounds, humanize.Count(len(j.TryAll), "client")
+	b := j.Bounds
+	clients := humanize.Count(len(j.TryAll), "client")
 	if j.NoMonitor != "" {
-		return fmt.Sprintf("longest time without a successful operation: %v, for one of %s (bound %v); the system does not report its leader", humanize.Duration(l.served), clients, b.Client)
+		return fmt.Sprintf("longest time without a successful operation: %v, for one of %s (bound %v); "+
+			"the system does not report its leader", humanize.Duration(l.served), clients, b.Client)
 	}
+
 	text := fmt.Sprintf("longest times: %v without a leader (bound %v), %v without a successful operation for one of %s (bound %v)",
 		humanize.Duration(l.leader), b.Leader, humanize.Duration(l.served), clients, b.Client)
 	if l.reported > b.Leader && l.leader <= b.Leader {
@@ -205,6 +247,7 @@ func unanswered(ops []linearizability.Operation) (waits []harness.Interval) {
 	slices.SortStableFunc(ops, func(a, b linearizability.Operation) int {
 		return cmp.Compare(max(a.Call, a.Return), max(b.Call, b.Return))
 	})
+
 	var end time.Duration
 	for _, op := range ops {
 		end = max(end, op.Call, op.Return)
@@ -213,17 +256,21 @@ func unanswered(ops []linearizability.Operation) (waits []harness.Interval) {
 			f = &function{}
 			functions[op.Kind] = f
 		}
+
 		if op.Starting {
 			continue
 		}
 		if !f.tried {
-			f.tried, f.since = true, max(f.last, op.Call)
+			f.tried = true
+			f.since = max(f.last, op.Call)
 		}
 		if op.Outcome == linearizability.OK {
 			waits = append(waits, harness.Interval{From: f.since, To: op.Return})
-			f.tried, f.last = false, op.Return
+			f.tried = false
+			f.last = op.Return
 		}
 	}
+
 	for _, f := range functions {
 		if f.tried {
 			waits = append(waits, harness.Interval{From: f.since, To: end})
@@ -254,6 +301,7 @@ func needlessTerms(faults []fault.Record, terms []harness.Term) (most int, durin
 		if f.Evidence.Outcome != fault.Verified || !f.SparesLeader() || overlapped(f, faults) {
 			continue
 		}
+
 		last := f.Term
 		for _, t := range terms {
 			if t.At <= f.To {
@@ -261,7 +309,8 @@ func needlessTerms(faults []fault.Record, terms []harness.Term) (most int, durin
 			}
 		}
 		if n := int(last - f.Term); n > most {
-			most, during = n, f
+			most = n
+			during = f
 		}
 	}
 	return most, during
@@ -279,6 +328,7 @@ func (j *judge) withoutFailover() (faults []harness.Interval) {
 		if f.To-began < j.Bounds.Leader {
 			continue
 		}
+
 		idle := f.HitLeader && !slices.ContainsFunc(j.Observed.Terms, func(t harness.Term) bool { return t.Term > f.Term && t.At <= f.To })
 		if j.NoMonitor != "" { // the system reports no elections, but a successful operation shows that another node took over
 			idle = !slices.ContainsFunc(j.History.Operations, func(op linearizability.Operation) bool {
@@ -301,6 +351,7 @@ func (j *judge) noTakeover() bool {
 		}
 	}
 	noChance = merged(noChance)
+
 	return slices.ContainsFunc(j.withoutFailover(), func(gone harness.Interval) bool {
 		stops := func(f fault.Record) bool { return f.From == gone.From && f.Fault.Kind.Type().Impact.StopsProcess() }
 		return slices.ContainsFunc(j.Faults, stops) && longestOutside(gone, noChance) >= j.Bounds.Leader
@@ -316,13 +367,15 @@ func listened(op linearizability.Operation) bool {
 // longestUnserved returns the longest time that one client waited for a successful operation during the load. The start of a
 // client program does not count as waiting. Of the time between two operations, only `pause` counts: a client keeps this pause after a
 // quick refusal, and is idle for longer only if the workload has no operation for it.
-func longestUnserved(clients []int, ops []linearizability.Operation, exempt []harness.Interval, pause time.Duration) (longest time.Duration, client int) {
+func longestUnserved(clients []int, ops []linearizability.Operation, exempt []harness.Interval,
+	pause time.Duration) (longest time.Duration, client int) {
 	type wait struct {
 		since, last time.Duration      // the start of the wait, and the end of the client's last operation
 		idle        []harness.Interval // times without work since the start of the wait
 	}
 	waits := map[int]*wait{}
 	var end time.Duration
+
 	idleUntil := func(w *wait, call time.Duration) {
 		if w.last+pause < call {
 			w.idle = append(w.idle, harness.Interval{From: w.last + pause, To: call})
@@ -331,15 +384,18 @@ func longestUnserved(clients []int, ops []linearizability.Operation, exempt []ha
 	measure := func(c int, to time.Duration) {
 		for _, part := range outside(harness.Interval{From: waits[c].since, To: to}, exempt) {
 			if gap := total(outside(part, waits[c].idle)); gap > longest {
-				longest, client = gap, c
+				longest = gap
+				client = c
 			}
 		}
 	}
+
 	for _, op := range harness.LoadByReturn(ops) {
 		end = max(end, op.Call, op.Return)
 		if !slices.Contains(clients, op.Client) || listened(op) {
 			continue
 		}
+
 		w := waits[op.Client]
 		if w == nil {
 			w = &wait{since: op.Call, last: op.Call}
@@ -349,12 +405,15 @@ func longestUnserved(clients []int, ops []linearizability.Operation, exempt []ha
 		w.last = max(op.Call, op.Return)
 		if op.Starting { // the client waited for its own program to start, not for the system
 			measure(op.Client, op.Call)
-			w.since, w.idle = op.Return, nil
+			w.since = op.Return
+			w.idle = nil
 		} else if op.Outcome == linearizability.OK {
 			measure(op.Client, op.Return)
-			w.since, w.idle = op.Return, nil
+			w.since = op.Return
+			w.idle = nil
 		}
 	}
+
 	for _, c := range clients {
 		if w := waits[c]; w != nil {
 			idleUntil(w, end)

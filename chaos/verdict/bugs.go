@@ -31,7 +31,8 @@ type bugReports [kindsMax]bugReport
 func findBugs(log []byte) (reports bugReports) {
 	seen := map[string]bool{}
 	for _, at := range fault.ReportsBug.FindAllSubmatchIndex(log, -1) {
-		line, message := log[at[0]:at[1]], log[at[2]:at[1]]
+		line := log[at[0]:at[1]]
+		message := log[at[2]:at[1]]
 		kind := kindOf(message)
 		if seen[kind] || strings.HasPrefix(kind, "goroutine") || len(seen) == kindsMax { // a stack belongs to the report before it
 			continue

@@ -25,9 +25,11 @@ func (j *judge) idle() (times []harness.Interval) {
 
 // disrupts reports whether a fault can make a correct store begin an election or a recovery anew.
 func disrupts(f fault.Record) bool {
-	e, impact := f.AtWorst(), f.Fault.Kind.Type().Impact
-	return f.Evidence.Outcome != fault.Skipped &&
-		(len(e.Down)+len(e.Cut) > 0 || impact.StopsProcess() || impact.Members != fault.Unchanged || f.Fault.Kind == fault.Transfer)
+	e := f.AtWorst()
+	impact := f.Fault.Kind.Type().Impact
+	takesNodes := len(e.Down)+len(e.Cut) > 0 || impact.StopsProcess()
+	changesRoles := impact.Members != fault.Unchanged || f.Fault.Kind == fault.Transfer
+	return f.Evidence.Outcome != fault.Skipped && (takesNodes || changesRoles)
 }
 
 // bursts returns the moments at which a fault struck a store that had no time to recover from an earlier one. A wait begins anew at each of
@@ -35,7 +37,10 @@ func disrupts(f fault.Record) bool {
 func (j *judge) bursts() (moments []harness.Interval) {
 	for _, f := range j.Faults {
 		early := func(o fault.Record) bool {
-			return (o.Unsettled || o.Brief) && o.Number != f.Number && o.To <= f.From && f.From < max(o.To, o.HealedAt, o.ResentAt)+j.Bounds.Leader && disrupts(o)
+			unawaited := o.Unsettled || o.Brief
+			recovered := max(o.To, o.HealedAt, o.ResentAt) + j.Bounds.Leader
+			justBefore := o.Number != f.Number && o.To <= f.From && f.From < recovered
+			return unawaited && justBefore && disrupts(o)
 		}
 		if disrupts(f) && slices.ContainsFunc(j.Faults, early) {
 			moments = append(moments, harness.Interval{From: f.From, To: max(f.From, f.InForce) + 1})
@@ -48,10 +53,12 @@ func (j *judge) bursts() (moments []harness.Interval) {
 // too slow for a majority, or other faults began, ended, slowed a majority down or stopped the clients in every part of it that is long
 // enough. The spans are the timeline of the phase `atWorst`.
 func (j *judge) hurried(f fault.Record, spans []span) bool {
-	from, idle := max(f.From, f.InForce), j.idle()
+	from := max(f.From, f.InForce)
+	idle := j.idle()
 	if f.Brief || f.To-from >= serviceMin && !overlapped(f, j.Faults) {
 		return f.Brief
 	}
+
 	return !slices.ContainsFunc(spans, func(s span) bool {
 		part := harness.Interval{From: max(s.From, from), To: min(s.To, f.To)}
 		return s.quorum() && longestOutside(part, idle) >= min(serviceMin, f.To-from)
@@ -66,11 +73,14 @@ func proven(faults []fault.Record) Check {
 			faults[n].Evidence = fault.Evidence{Outcome: fault.Indeterminate, Says: "the fault has no target"}
 		}
 	}
+
 	met := slices.DeleteFunc(slices.Clone(faults), func(f fault.Record) bool { return f.Evidence.Outcome == fault.Unmet })
 	if len(met) == len(faults) || !slices.ContainsFunc(met, func(f fault.Record) bool { return !isIdle(f) }) {
 		return faultsProven(faults)
 	}
+
 	c := faultsProven(met)
-	c.Looked += fmt.Sprintf("; no effect seen of %s more, which met no traffic in a short time or beside other faults", humanize.Count(len(faults)-len(met), "fault"))
+	c.Looked += fmt.Sprintf("; no effect seen of %s more, which met no traffic in a short time or beside other faults",
+		humanize.Count(len(faults)-len(met), "fault"))
 	return c
 }

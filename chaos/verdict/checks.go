@@ -23,6 +23,7 @@ func checkHealed(h Healed) Check {
 	if len(h.Problems) > 0 {
 		c.Verdict = Unknown
 	}
+
 	reasons := h.Problems
 	for _, n := range h.Nodes {
 		verdict, reason := n.Survived()
@@ -37,18 +38,24 @@ func checkHealed(h Healed) Check {
 
 // Survived returns Pass if the node runs, and the lab has not missed a restart. Otherwise, it also returns the reason.
 func (s Survivor) Survived() (Verdict, string) {
-	node, found, started := s.Node, s.Process, s.Started
+	node := s.Node
+	found := s.Process
+	restarted := !s.Started.IsZero() && !found.Started.Equal(s.Started)
+
 	switch {
-	case found.State == harness.Running && !started.IsZero() && !found.Started.Equal(started):
-		return Unknown, fmt.Sprintf("%s was restarted at %s, although the lab did not restart it", node, found.Started.UTC().Format(time.TimeOnly))
+	case found.State == harness.Running && restarted:
+		return Unknown, fmt.Sprintf("%s was restarted at %s, although the lab did not restart it",
+			node, found.Started.UTC().Format(time.TimeOnly))
 	case found.State == harness.Running:
 		return Pass, ""
 	case found.State == harness.Paused:
 		return Unknown, fmt.Sprintf("%s is paused, although the lab did not pause it", node)
 	}
+
 	switch signal := syscall.Signal(found.Exit - 128); signal {
 	case syscall.SIGKILL, syscall.SIGTERM, syscall.SIGINT, syscall.SIGHUP:
-		return Unknown, fmt.Sprintf("%s does not run: a signal (%v) ended it. Either the lab failed to start it again, or another program sent the signal: the kernel sends SIGKILL if memory runs out", node, signal)
+		return Unknown, fmt.Sprintf("%s does not run: a signal (%v) ended it. Either the lab failed to start it again, "+
+			"or another program sent the signal: the kernel sends SIGKILL if memory runs out", node, signal)
 	}
 	return Fail, fmt.Sprintf("%s ended by itself, with exit code %d; its log says why", node, found.Exit)
 }
@@ -57,15 +64,16 @@ func checkConverged(c Converged) Check {
 	if c.Unreported != "" {
 		return Check{Verdict: Nothing, Looked: notChecked(c.Unreported)}
 	}
+
 	k := Check{Verdict: Pass, Looked: "applied index of " + humanize.Count(c.Nodes, "node")}
 	if c.Hashes {
 		k.Looked = "applied index and state hash of " + humanize.Count(c.Nodes, "node")
 	}
 	switch {
 	case c.Interrupted:
-		k.Verdict, k.Reason = Unknown, "interrupted"
+		k = k.with(Unknown, "interrupted")
 	case c.Error != "":
-		k.Verdict, k.Reason = Fail, fmt.Sprintf("the nodes did not agree within %v after all faults were healed: %s", c.Bound, c.Error)
+		k = k.with(Fail, fmt.Sprintf("the nodes did not agree within %v after all faults were healed: %s", c.Bound, c.Error))
 	}
 	return k
 }
@@ -76,7 +84,8 @@ func (j *judge) unlessUnreadable(c Check) Check {
 	nodes := strings.Fields(j.Converged.Unreadable)
 	if c.Verdict == Fail && len(nodes) > 0 && j.Final != nil && len(fault.Except(nodes, j.Final.Complete)) == 0 {
 		c.Verdict = Unknown
-		c.Reason = fmt.Sprintf("the lab could not read the status of %s, although the final reads succeeded there: %s", humanize.List(nodes), j.Converged.Error)
+		c.Reason = fmt.Sprintf("the lab could not read the status of %s, although the final reads succeeded there: %s",
+			humanize.List(nodes), j.Converged.Error)
 	}
 	return c
 }
@@ -89,9 +98,9 @@ func checkFinalReads(f FinalReads) Check {
 		c.Looked = fmt.Sprintf("%s ok on %s; not checked on %s, because some nodes refused such operations before the first fault",
 			humanize.Thousands(f.OK), humanize.List(f.Complete), humanize.List(unread))
 	case f.Late:
-		c.Verdict, c.Reason = Fail, fmt.Sprintf("a final operation did not succeed within %v after all faults were healed: %s", f.Bound, f.Error)
+		c = c.with(Fail, fmt.Sprintf("a final operation did not succeed within %v after all faults were healed: %s", f.Bound, f.Error))
 	case f.Error != "":
-		c.Verdict, c.Reason = Unknown, f.Error
+		c = c.with(Unknown, f.Error)
 	}
 	return c
 }
@@ -105,9 +114,9 @@ func checkClosed(e Closed) Check {
 		c.Looked = "search for remaining containers"
 	}
 	if e.Error != "" {
-		c.Verdict, c.Reason = Unknown, e.Error
+		c = c.with(Unknown, e.Error)
 	} else if len(e.Left) > 0 {
-		c.Verdict, c.Reason = Fail, "left behind: "+strings.Join(e.Left, ", ")
+		c = c.with(Fail, "left behind: "+strings.Join(e.Left, ", "))
 	}
 	return c
 }
@@ -123,12 +132,16 @@ func (r Record) Unreported(check string, seen harness.Observed) string {
 	if r.NoState != "" || seen.Samples == seen.Failed {
 		return r.NoState
 	}
-	value, reported := "a commit index", seen.Commit > 0
+
+	value := "a commit index"
+	reported := seen.Commit > 0
 	switch check {
 	case convergedCheck:
-		value, reported = "an applied index", seen.Applied > 0
+		value = "an applied index"
+		reported = seen.Applied > 0
 	case string(harness.EqualStateHash):
-		value, reported = "a state hash", seen.Hashes > 0
+		value = "a state hash"
+		reported = seen.Hashes > 0
 	}
 	if !reported {
 		return "no node reported " + value
@@ -141,6 +154,7 @@ func checkInvariant(rule harness.Rule, seen harness.Observed, unreported string)
 	if unreported != "" {
 		return Check{Verdict: Nothing, Looked: notChecked(unreported)}
 	}
+
 	replies := seen.Samples - seen.Failed
 	c := Check{Verdict: Pass, Looked: humanize.Count(replies, "status report") + " of nodes"}
 	compared := replies
@@ -152,18 +166,22 @@ func checkInvariant(rule harness.Rule, seen harness.Observed, unreported string)
 		compared = seen.Compared
 		c.Looked += ", " + humanize.Count(compared, "comparison")
 	}
-	if c.Reason = provesNothing(rule, seen); c.Reason == "" && compared == 0 {
+
+	c.Reason = provesNothing(rule, seen)
+	if c.Reason == "" && compared == 0 {
 		c.Reason = "the nodes reported no values that could be compared"
 	}
 	if c.Reason != "" {
 		c.Verdict = Unknown
 	}
+
 	for _, f := range seen.Findings {
 		if f.Rule == rule {
-			c.Verdict, c.Reason = Fail, fmt.Sprintf("at %v: %s", humanize.Duration(f.At), f.Text)
+			c = c.with(Fail, fmt.Sprintf("at %v: %s", humanize.Duration(f.At), f.Text))
 			break
 		}
 	}
+
 	if rule == harness.EqualStateHash && len(seen.Last) == 1 && c.Verdict == Unknown {
 		return Check{Verdict: Nothing, Looked: "not checked: the cluster has only one node"}
 	}
@@ -183,7 +201,8 @@ func provesNothing(rule harness.Rule, seen harness.Observed) string {
 	case rule == harness.EqualStateHash && seen.Applied == 1:
 		return "the nodes reported the same applied index all the time, although clients wrote"
 	case rule == harness.EqualStateHash && seen.Hashes == 1 && seen.Hashed >= hashedMin:
-		return fmt.Sprintf("the state hash was the same at %s applied indexes, so it does not depend on the state", humanize.Thousands(seen.Hashed))
+		return fmt.Sprintf("the state hash was the same at %s applied indexes, so it does not depend on the state",
+			humanize.Thousands(seen.Hashed))
 	}
 	return ""
 }
@@ -194,6 +213,7 @@ func checkLogOrder(r linearizability.LogOrderReport, noLogs string, clientsSaw V
 	if r.Nothing {
 		return Check{Verdict: Nothing, Looked: r.Message, Reason: r.Message}
 	}
+
 	c := Check{Verdict: r.Verdict, Looked: fmt.Sprintf("%s, in %v", r.Seen, humanize.Duration(r.Took))}
 	if r.Seen.Logs > 0 {
 		c.Looked += fmt.Sprintf("; verdict without the Raft logs: %s", r.RepliesOnly)
@@ -201,6 +221,7 @@ func checkLogOrder(r linearizability.LogOrderReport, noLogs string, clientsSaw V
 	if noLogs != "" {
 		c.Looked += "; " + noLogs
 	}
+
 	if r.Verdict != Pass {
 		c.Reason = r.Message
 	}
@@ -215,16 +236,18 @@ func checkPanics(logs []NodeLog, missing string) Check {
 	c := Check{Verdict: Pass}
 	bytes := 0
 	for _, log := range logs {
-		if bytes += log.Bytes; log.Error != "" {
+		bytes += log.Bytes
+		if log.Error != "" {
 			missing = strings.TrimPrefix(missing+"; "+log.Error, "; ")
 		}
 		if log.Bug != "" && c.Verdict == Pass {
-			c.Verdict, c.Reason = Fail, fmt.Sprintf("%s: %s", log.Node, log.Bug)
+			c = c.with(Fail, fmt.Sprintf("%s: %s", log.Node, log.Bug))
 		}
 	}
+
 	c.Looked = fmt.Sprintf("%s, %s", humanize.Count(len(logs), "log"), humanize.Count(bytes, "byte"))
 	if missing != "" && c.Verdict == Pass {
-		c.Verdict, c.Reason = Unknown, missing
+		c = c.with(Unknown, missing)
 	}
 	return c
 }
@@ -238,8 +261,10 @@ func checkServerErrors(ops []linearizability.Operation, served func(linearizabil
 		if !op.Bug {
 			continue
 		}
-		if bugs++; bugs == 1 {
-			c.Verdict, c.Reason = Fail, fmt.Sprintf("%s replied to the %s of key %s (operation #%d) with the error %s", served(op), op.Kind, op.Key, op.ID, op.Error)
+		bugs++
+		if bugs == 1 {
+			c = c.with(Fail, fmt.Sprintf("%s replied to the %s of key %s (operation #%d) with the error %s",
+				served(op), op.Kind, op.Key, op.ID, op.Error))
 		}
 	}
 	if bugs > 1 {

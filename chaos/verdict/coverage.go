@@ -23,7 +23,11 @@ type coverage struct {
 	reads   map[string][]time.Duration // by node: when clients sent reads to it
 	inForce []span                     // the timeline of this phase
 	missing []string
-	exempt  []string // faults during which no node could lead
+
+	exempt   []string // faults during which no node could lead
+	cutOff   []string // faults during which clients could not reach the leader
+	tooBrief []string // faults that gave the store no time
+
 	// The next fields count faults that were not exempt, successful operations and elections during them, and reads from old leaders.
 	faults, served, elected, stale int
 	fixed                          bool // the leader of the system may be fixed
@@ -42,49 +46,15 @@ func (j *judge) checkCoverage() Check {
 	load := harness.LoadByReturn(j.History.Operations)
 	v := &coverage{judge: j, load: load, calm: withoutFault(j.Faults, load), reads: j.readTimes(load), inForce: timeline(j.Faults, inForce)}
 	v.missing = append(neverInjected(j.Planned, j.Faults), missedLeader(j.Faults)...)
-	spans, reached := timeline(j.Faults, injected), timeline(j.Faults, unreached)
-	resent, worst := timeline(j.Faults, backingOff), timeline(j.Faults, atWorst)
-	var cutOff, hurried []string
-	for _, f := range j.Faults {
-		switch {
-		case f.Evidence.Outcome != fault.Verified, isIdle(f): // faultsProven reports a fault without evidence
-		case !couldServe(f, spans), !couldServe(f, resent) && v.unserved(f) != "":
-			v.exempt = append(v.exempt, fmt.Sprintf("#%d (%s)", f.Number, f.Name()))
-		case !couldServe(f, reached) && v.unserved(f) != "":
-			cutOff = append(cutOff, fmt.Sprintf("#%d (%s)", f.Number, f.Name()))
-		default:
-			tried := *v
-			if len(tried.lacks(f)) > 0 && j.hurried(f, worst) {
-				hurried = append(hurried, fmt.Sprintf("#%d", f.Number))
-				continue
-			}
-			for _, text := range v.lacks(f) {
-				v.missing = append(v.missing, fmt.Sprintf("%s during fault #%d (%s)", text, f.Number, f.Name()))
-			}
-		}
-	}
-	elections := " and " + humanize.Count(v.elected, "election")
-	if j.NoMonitor != "" {
-		elections = "; elections are not known"
-	}
-	c := Check{Verdict: Pass, Looked: fmt.Sprintf("%s, with %s%s", humanize.Count(v.faults, "fault"), humanize.Count(v.served, "successful operation"), elections)}
-	if v.stale > 0 {
-		c.Looked += fmt.Sprintf(", and %s from isolated, paused or removed leaders", humanize.Count(v.stale, "read"))
-	}
-	if len(v.exempt) > 0 {
-		c.Looked += fmt.Sprintf("; exempt because no node could lead: %s", strings.Join(v.exempt, ", "))
-	}
-	if len(cutOff) > 0 {
-		c.Looked += fmt.Sprintf("; exempt because clients could not reach the leader: %s", strings.Join(cutOff, ", "))
-	}
-	if len(hurried) > 0 {
-		c.Looked += fmt.Sprintf("; exempt because they were brief, or other faults interfered: %s", strings.Join(hurried, ", "))
-	}
+	v.examineFaults()
+
+	c := Check{Verdict: Pass, Looked: v.looked()}
 	if v.faults == 0 && len(j.Faults) > 0 {
 		looked, absent := aroundFaults(j.Functions, j.Faults, load)
 		c.Looked += looked
 		v.missing = append(v.missing, absent...)
 	}
+
 	if j.calmRun() {
 		ok, absent := okBetween(j.Functions, 0, math.MaxInt64, load)
 		c.Looked = fmt.Sprintf("%s; the schedule has no faults", humanize.Count(ok, "successful operation"))
@@ -94,13 +64,67 @@ func (j *judge) checkCoverage() Check {
 	} else if len(j.Faults) == 0 {
 		v.missing = append(v.missing, "no fault was injected")
 	}
+
 	if len(v.missing) > 0 {
-		c.Verdict, c.Reason = Unknown, strings.Join(append(v.missing, neverSucceeded(j.Functions, j.History.Operations)...), "; ")
+		reasons := append(v.missing, neverSucceeded(j.Functions, j.History.Operations)...)
+		c = c.with(Unknown, strings.Join(reasons, "; "))
 	}
 	if v.fixed && !j.NoFailover && !j.HasFailover {
-		c.Reason += "; if the system has a fixed leader, use --no-failover, or in Go the field Pace: harness.Pace{NoFailover: true} of the test"
+		c.Reason += "; if the system has a fixed leader, use --no-failover, " +
+			"or in Go the field Pace: harness.Pace{NoFailover: true} of the test"
 	}
 	return c
+}
+
+// examineFaults notes for each fault why it is exempt, or what is missing during it.
+func (v *coverage) examineFaults() {
+	spans := timeline(v.Faults, injected)
+	reached := timeline(v.Faults, unreached)
+	resent := timeline(v.Faults, backingOff)
+	worst := timeline(v.Faults, atWorst)
+
+	for _, f := range v.Faults {
+		name := fmt.Sprintf("#%d (%s)", f.Number, f.Name())
+		switch {
+		case f.Evidence.Outcome != fault.Verified, isIdle(f): // faultsProven reports a fault without evidence
+		case !couldServe(f, spans), !couldServe(f, resent) && v.unserved(f) != "":
+			v.exempt = append(v.exempt, name)
+		case !couldServe(f, reached) && v.unserved(f) != "":
+			v.cutOff = append(v.cutOff, name)
+		default:
+			tried := *v // so that an exempt fault changes no count
+			if len(tried.lacks(f)) > 0 && v.hurried(f, worst) {
+				v.tooBrief = append(v.tooBrief, fmt.Sprintf("#%d", f.Number))
+				continue
+			}
+			for _, text := range v.lacks(f) {
+				v.missing = append(v.missing, text+" during fault "+name)
+			}
+		}
+	}
+}
+
+// looked describes what examineFaults has found.
+func (v *coverage) looked() string {
+	elections := " and " + humanize.Count(v.elected, "election")
+	if v.NoMonitor != "" {
+		elections = "; elections are not known"
+	}
+	text := fmt.Sprintf("%s, with %s%s", humanize.Count(v.faults, "fault"), humanize.Count(v.served, "successful operation"), elections)
+	if v.stale > 0 {
+		text += fmt.Sprintf(", and %s from isolated, paused or removed leaders", humanize.Count(v.stale, "read"))
+	}
+
+	if len(v.exempt) > 0 {
+		text += "; exempt because no node could lead: " + strings.Join(v.exempt, ", ")
+	}
+	if len(v.cutOff) > 0 {
+		text += "; exempt because clients could not reach the leader: " + strings.Join(v.cutOff, ", ")
+	}
+	if len(v.tooBrief) > 0 {
+		text += "; exempt because they were brief, or other faults interfered: " + strings.Join(v.tooBrief, ", ")
+	}
+	return text
 }
 
 // calmRun reports whether the schedule has no faults, for example because the user tries a new client. The run then shows only how the
@@ -121,10 +145,12 @@ func (v *coverage) lacks(f fault.Record) (lacks []string) {
 	v.faults++
 	began := max(f.From, f.InForce)
 	ok, _ := okBetween(v.Functions, began, f.To, v.load)
-	v.served, v.fixed = v.served+ok, v.fixed || ok == 0
+	v.served += ok
+	v.fixed = v.fixed || ok == 0
 	if text := v.unserved(f); text != "" {
 		lacks = append(lacks, text)
 	}
+
 	if !expectsElection(f, v.inForce) {
 		return lacks
 	}
@@ -134,6 +160,7 @@ func (v *coverage) lacks(f fault.Record) (lacks []string) {
 		v.fixed = true
 		lacks = append(lacks, "no election")
 	}
+
 	if impact := f.Fault.Kind.Type().Impact; impact.StaleLeader() {
 		reads := countBetween(v.reads[f.Leader], began, f.To)
 		v.stale += reads
@@ -186,16 +213,21 @@ func withoutFault(faults []fault.Record, load []linearizability.Operation) (c ca
 		inForce = append(inForce, harness.Interval{From: f.From, To: f.To})
 	}
 	inForce = merged(inForce)
+
 	var last, end time.Duration // end of the previous fault, end of the last operation
 	for _, i := range inForce {
 		c.lasted += max(i.From-last, 0)
 		last = i.To
 	}
+
 	for i := range load {
 		op := &load[i]
 		end = max(end, op.Call, op.Return)
-		next, _ := slices.BinarySearchFunc(inForce, op.Call, func(i harness.Interval, call time.Duration) int { return cmp.Compare(i.To, call) })
-		if op.Outcome == linearizability.OK && (next == len(inForce) || op.Return < inForce[next].From) {
+		next, _ := slices.BinarySearchFunc(inForce, op.Call, func(i harness.Interval, call time.Duration) int {
+			return cmp.Compare(i.To, call)
+		})
+		betweenFaults := next == len(inForce) || op.Return < inForce[next].From
+		if op.Outcome == linearizability.OK && betweenFaults {
 			c.ok++
 		}
 	}
@@ -210,30 +242,39 @@ func starved(f fault.Record, faults []fault.Record, ok int, c calm) string {
 		return ""
 	}
 	if Starved(ok, lasted, float64(c.ok)/c.lasted.Seconds()) {
-		return fmt.Sprintf("only %s in %v, less than a %dth of the rate without a fault,", humanize.Count(ok, "successful operation"), humanize.Duration(lasted), starvedShare)
+		return fmt.Sprintf("only %s in %v, less than a %dth of the rate without a fault,",
+			humanize.Count(ok, "successful operation"), humanize.Duration(lasted), starvedShare)
 	}
 	return ""
 }
 
 func aroundFaults(kinds []linearizability.Kind, faults []fault.Record, load []linearizability.Operation) (looked string, missing []string) {
-	first, last := faults[0].From, faults[0].To
+	first := faults[0].From
+	last := faults[0].To
 	for _, f := range faults {
-		first, last = min(first, f.From), max(last, f.To)
+		first = min(first, f.From)
+		last = max(last, f.To)
 	}
+
 	before, absent := okBetween(kinds, 0, first, load)
 	if len(absent) > 0 {
 		missing = append(missing, fmt.Sprintf("no successful %s before the first fault", humanize.List(absent)))
 	}
+
 	after, absent := okBetween(kinds, last, math.MaxInt64, load)
 	if len(absent) > 0 {
 		missing = append(missing, fmt.Sprintf("no successful %s after the last fault", humanize.List(absent)))
 	}
-	return fmt.Sprintf("; %s before the faults and %s after them", humanize.Count(before, "successful operation"), humanize.Thousands(after)), missing
+
+	looked = fmt.Sprintf("; %s before the faults and %s after them",
+		humanize.Count(before, "successful operation"), humanize.Thousands(after))
+	return looked, missing
 }
 
 // okBetween returns the number of operations that began after `from` and succeeded before `to`, and the kinds without such an
 // operation. The operations must be in the order of harness.LoadByReturn.
-func okBetween(kinds []linearizability.Kind, from, to time.Duration, load []linearizability.Operation) (ok int, absent []linearizability.Kind) {
+func okBetween(kinds []linearizability.Kind, from, to time.Duration,
+	load []linearizability.Operation) (ok int, absent []linearizability.Kind) {
 	seen := make(map[linearizability.Kind]bool)
 	for _, op := range harness.EndedSince(load, from) {
 		if op.Return > to {
@@ -256,6 +297,7 @@ func (r Record) readTimes(load []linearizability.Operation) map[string][]time.Du
 			reads = append(reads, op.Kind)
 		}
 	}
+
 	sent := make(map[string][]time.Duration)
 	for i := range load {
 		if op := &load[i]; slices.Contains(reads, op.Kind) && r.answeredBy(*op) == op.Node {
@@ -299,6 +341,7 @@ func faultsProven(faults []fault.Record) Check {
 			missing = append(missing, fmt.Sprintf("fault #%d (%s) %s: %s", f.Number, f.Name(), f.Evidence.Outcome.Word(), f.Evidence.Says))
 		}
 	}
+
 	c.Looked = "probes before, during and after " + humanize.Count(len(faults)-skipped, "fault")
 	if skipped > 0 {
 		c.Looked += fmt.Sprintf(", %d skipped", skipped)
@@ -307,7 +350,7 @@ func faultsProven(faults []fault.Record) Check {
 		missing = append(missing, "no fault was injected")
 	}
 	if len(missing) > 0 {
-		c.Verdict, c.Reason = Unknown, strings.Join(missing, "; ")
+		c = c.with(Unknown, strings.Join(missing, "; "))
 	}
 	return c
 }
@@ -323,14 +366,17 @@ func missedLeader(faults []fault.Record) []string {
 	var members, hit []string
 	for _, f := range faults {
 		if aimedAtUnknownLeader(f) && f.Evidence.Outcome == fault.Verified {
-			members, hit = fault.Union(members, f.Members), fault.Union(hit, f.Nodes)
+			members = fault.Union(members, f.Members)
+			hit = fault.Union(hit, f.Nodes)
 		}
 	}
+
 	missed := fault.Except(members, hit)
 	if len(missed) == 0 {
 		return nil
 	}
-	return []string{fmt.Sprintf("the leader is not known, and the faults that target the leader did not hit %s; add the function `status` to the client program, or in Go the method Inspect to the system",
+	return []string{fmt.Sprintf("the leader is not known, and the faults that target the leader did not hit %s; "+
+		"add the function `status` to the client program, or in Go the method Inspect to the system",
 		humanize.List(missed))}
 }
 

@@ -78,6 +78,7 @@ func (j *judge) starved() (times []harness.Interval) {
 		if f.Fault.Kind != fault.Memory || f.Evidence.Outcome == fault.Skipped {
 			continue
 		}
+
 		limited := harness.Interval{From: f.From, To: max(f.To, f.HealedAt)}
 		switch {
 		case 2*len(fault.Except(f.Members, f.Nodes)) <= len(f.Members):
@@ -102,7 +103,9 @@ func (j *judge) slowLeaders() (times []harness.Interval) {
 		if slow == nil || !slow(f.Fault) || f.Evidence.Outcome == fault.Skipped {
 			continue
 		}
-		if f.Leader == "" && !j.leaderKnown() || slices.Contains(f.Nodes, f.Leader) {
+
+		mayLead := f.Leader == "" && !j.leaderKnown()
+		if mayLead || slices.Contains(f.Nodes, f.Leader) {
 			times = append(times, j.reign(f.From, max(f.To, f.HealedAt), f.Term))
 		}
 		for _, e := range j.Observed.Elections {
@@ -150,7 +153,7 @@ func (j *judge) excused(k kind, failed harness.Interval, c Check) Check {
 }
 
 func (e excuse) apply(k kind, c Check) Check {
-	c.Verdict, c.Reason = e.verdicts[k], e.cause+", so the store may not be to blame: "+c.Reason
+	c = c.with(e.verdicts[k], e.cause+", so the store may not be to blame: "+c.Reason)
 	c.Excused = true
 	return c
 }

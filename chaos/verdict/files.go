@@ -42,9 +42,12 @@ func readNodeLogs(dir string, nodes []string, before map[string]int, faults []fa
 		for at := range min(before[node], len(text)) {
 			text[at] = '\n' // the offsets of refusals stay right
 		}
-		log, searched := NodeLog{Node: node, Bytes: len(text), Error: humanize.Error(err)}, withoutRefusals(text, node, faults)
+
+		log := NodeLog{Node: node, Bytes: len(text), Error: humanize.Error(err)}
+		searched := withoutRefusals(text, node, faults)
 		if line := fault.ReportsBug.Find(searched); line != nil {
-			log.Bug, log.reports = mask.Plain(string(line[:min(len(line), fault.QuotedMax)])), findBugs(searched)
+			log.Bug = mask.Plain(string(line[:min(len(line), fault.QuotedMax)]))
+			log.reports = findBugs(searched)
 			log.bugAt = writtenAt(dir, node, strings.TrimSpace(log.Bug))
 		}
 		logs = append(logs, log)
@@ -64,7 +67,9 @@ func writtenAt(dir, node, text string) time.Duration {
 
 // stopsFor matches, for each fault that lets a disk return an error, a panic of Go that names this error, up to the beginning of its stack.
 var stopsFor = map[fault.Kind]*regexp.Regexp{
-	fault.DiskError: panicWith("input/output error"), fault.DiskFull: panicWith("no space left on device"), fault.DiskFilled: panicWith("no space left on device"),
+	fault.DiskError:  panicWith("input/output error"),
+	fault.DiskFull:   panicWith("no space left on device"),
+	fault.DiskFilled: panicWith("no space left on device"),
 }
 
 // The method Panic of the logger zap writes the error only into its entry, and then panics with the bare message. Before the process ends,
@@ -78,7 +83,8 @@ func panicWith(text string) *regexp.Regexp {
 func withoutStops(log []byte, stop *regexp.Regexp) []byte {
 	return stop.ReplaceAllFunc(log, func(match []byte) []byte {
 		parts := stop.FindSubmatch(match)
-		entry, printed := parts[stop.SubexpIndex("entry")], parts[stop.SubexpIndex("message")]
+		entry := parts[stop.SubexpIndex("entry")]
+		printed := parts[stop.SubexpIndex("message")]
 		message, _, _ := bytes.Cut(printed, []byte(" [recovered"))
 		if entry != nil && !bytes.Contains(entry, fmt.Appendf(nil, "%q", message)) {
 			return match
@@ -97,6 +103,7 @@ func withoutRefusals(log []byte, node string, faults []fault.Record) []byte {
 			}
 		}
 	}
+
 	for _, f := range faults { // only now, because this moves the rest of the log
 		if stop := stopsFor[f.Fault.Kind]; stop != nil && f.Evidence.Outcome != fault.Skipped && slices.Contains(f.Nodes, node) {
 			log = withoutStops(log, stop)
@@ -129,6 +136,7 @@ func writeRaftLog(dir *harness.RunDir, log linearizability.Log) error {
 	if err != nil {
 		return err
 	}
+
 	var text bytes.Buffer
 	lines := json.NewEncoder(&text)
 	err = lines.Encode(raftRange{log.From, log.To})
@@ -144,13 +152,16 @@ func readRaftLogs(dir string) (logs []linearizability.Log, err error) {
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
+
 	for _, node := range nodes {
 		file, missing := harness.OpenFile(dir, filepath.Join("nodes", node.Name(), raftLogFile))
 		if errors.Is(missing, fs.ErrNotExist) {
 			continue
-		} else if missing != nil {
+		}
+		if missing != nil {
 			return nil, missing
 		}
+
 		log, unread := readRaftLog(node.Name(), file)
 		file.Close()
 		if unread != nil {
@@ -167,12 +178,15 @@ func readRaftLog(node string, from io.Reader) (linearizability.Log, error) {
 	if err := lines.Decode(&all); err != nil {
 		return linearizability.Log{}, err
 	}
+
 	log := linearizability.Log{Node: node, From: all.From, To: all.To}
 	for {
 		var e raftEntry
-		if err := lines.Decode(&e); errors.Is(err, io.EOF) {
+		err := lines.Decode(&e)
+		if errors.Is(err, io.EOF) {
 			return log, nil
-		} else if err != nil {
+		}
+		if err != nil {
 			return log, err
 		}
 		log.Entries = append(log.Entries, linearizability.LogEntry(e))
@@ -200,6 +214,7 @@ func HistoryChanged(dir, digest string) string {
 	if digest == "" {
 		return ""
 	}
+
 	now, err := HistoryDigest(dir)
 	var path *fs.PathError
 	switch {

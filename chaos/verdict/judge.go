@@ -10,6 +10,7 @@ import (
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/records"
 	"raftlab/harness"
+	"raftlab/harness/workload"
 	"raftlab/linearizability"
 	judging "raftlab/linearizability/judge"
 )
@@ -48,10 +49,12 @@ func Judge(ctx context.Context, r Record) Result {
 	s := &j.result
 	s.Bugs = bugsOf(r.NodeLogs)
 	s.Gaps = timesWithoutLeader(r.Faults, r.Observed)
-	s.Leaderless, s.Elections = total(s.Gaps), len(r.Observed.Elections)
+	s.Leaderless = total(s.Gaps)
+	s.Elections = len(r.Observed.Elections)
 	for _, f := range r.Faults {
 		s.Dropped += f.Evidence.Dropped
 	}
+
 	if r.Failed.Run != "" {
 		j.settled()
 		j.add("run", func() Check { return Check{Verdict: Environment, Reason: r.Failed.Run} })
@@ -66,8 +69,10 @@ func Judge(ctx context.Context, r Record) Result {
 		}
 		s.Verdict = j.worst()
 	}
+
 	s.Failure = failure(s.Checks)
-	s.Reason, s.ExitCode = s.reason(j.dataIntact()), ExitCode(s.Verdict)
+	s.Reason = s.reason(j.dataIntact())
+	s.ExitCode = ExitCode(s.Verdict)
 	if s.Interrupted && s.Verdict != Fail {
 		s.ExitCode = ExitInterrupted
 	}
@@ -87,7 +92,8 @@ func (j *judge) add(name string, check func() Check) {
 func (j *judge) violation(name string, check func() Check) {
 	j.add(name, func() Check {
 		c := check()
-		c.Reason, c.Class = humanize.Printable(c.Reason), Safety // a checker of the user can have any name
+		c.Reason = humanize.Printable(c.Reason)
+		c.Class = Safety // a checker of the user can have any name
 		return j.excused(wrong, always, c)
 	})
 }
@@ -95,52 +101,66 @@ func (j *judge) violation(name string, check func() Check) {
 func (j *judge) checkAll(ctx context.Context) {
 	ops := slices.Clone(j.History.Operations)
 	for i := range ops { // the checkers name the nodes, not their addresses
-		if ops[i].ServedBy = j.answeredBy(ops[i]); ops[i].ServedBy == ops[i].Node {
+		ops[i].ServedBy = j.answeredBy(ops[i])
+		if ops[i].ServedBy == ops[i].Node {
 			ops[i].ServedBy = ""
 		}
 	}
 	j.History.Operations = ops
+
 	if j.Healed != nil { // the excuses of the other checks depend on this verdict
 		j.healed = guarded(healedCheck, func() Check { return j.excused(remains, always, checkHealed(*j.Healed)) }).Verdict
 	}
+
 	for _, checker := range j.Workload.Checkers {
-		j.violation(checker.Name, func() Check {
-			f := checker.Check(judging.WithHeader(ctx, j.History.Header), ops)
-			j.result.Evidence.Found(ops, checker.Name, f)
-			j.noteFinding(checker.Name, f)
-			j.result.Cause = j.result.Evidence.Cause()
-			if f.Report != nil {
-				j.result.Linearizable, j.result.Missed = *f.Report, MissedWrites(*f.Report, ops)
-				if text := j.result.Missed.String(); text != "" {
-					f.Reason += "; " + text
-				}
-			}
-			if f.Verdict == Fail && j.calmRun() && j.Model == "" && j.result.Weaker == "" {
-				j.result.Weaker = j.weakerModel(ctx)
-				f.Reason += weakerAdvice(j.result.Weaker)
-			}
-			return Check{Verdict: f.Verdict, Looked: f.Examined, Reason: f.Reason}
-		})
+		j.violation(checker.Name, func() Check { return j.checkHistory(ctx, checker) })
 	}
 	j.violation(logOrderCheck, func() Check {
 		j.result.LogOrder = records.LogOrder(j.Model, ops, j.RaftLogs)
 		return checkLogOrder(j.result.LogOrder, j.NoRaftLogs, j.result.Linearizable.Verdict)
 	})
+
 	for _, rule := range []harness.Rule{harness.OneLeaderPerTerm, harness.CommitMonotonic, harness.EqualStateHash} {
 		j.violation(string(rule), func() Check { return checkInvariant(rule, j.Observed, j.Unreported(string(rule), j.Observed)) })
 	}
 	j.violation(string(harness.TermMonotonic), j.checkTerms)
+
 	j.settled()
 	j.add("records", func() Check { return checkRecords(j.History, j.Written, j.Failed.Files, j.Changed) })
 	j.result.ServerErrors = serverErrorsOf(ops, j.answeredBy)
 	j.violation(ServerErrorsCheck, func() Check { return checkServerErrors(ops, j.answeredBy) })
 	j.violation(PanicsCheck, func() Check { return checkPanics(j.NodeLogs, j.Failed.NodeLogs) })
+
 	j.checkAssertionsAndFaults()
 	j.add("coverage", func() Check { return j.checkCoverage() })
 	j.result.NoTakeover = j.noTakeover()
 	j.add(availabilityCheck, func() Check { return j.checkAvailability() })
 	j.checkEnvironment()
 	j.completeMoments()
+}
+
+// checkHistory runs one checker of the workload, and adds its evidence to the result.
+func (j *judge) checkHistory(ctx context.Context, checker workload.Checker) Check {
+	ops := j.History.Operations
+	f := checker.Check(judging.WithHeader(ctx, j.History.Header), ops)
+	j.result.Evidence.Found(ops, checker.Name, f)
+	j.noteFinding(checker.Name, f)
+	j.result.Cause = j.result.Evidence.Cause()
+
+	if f.Report != nil {
+		j.result.Linearizable = *f.Report
+		j.result.Missed = MissedWrites(*f.Report, ops)
+		if text := j.result.Missed.String(); text != "" {
+			f.Reason += "; " + text
+		}
+	}
+
+	mayPromiseLess := f.Verdict == Fail && j.calmRun() && j.Model == ""
+	if mayPromiseLess && j.result.Weaker == "" {
+		j.result.Weaker = j.weakerModel(ctx)
+		f.Reason += weakerAdvice(j.result.Weaker)
+	}
+	return Check{Verdict: f.Verdict, Looked: f.Examined, Reason: f.Reason}
 }
 
 // checkBroken names the violations of a run that the lab could not finish. They are excused, because what has broken the run, such as a
@@ -153,9 +173,12 @@ func (j *judge) checkBroken(ctx context.Context) {
 			return Check{Verdict: f.Verdict, Looked: f.Examined, Reason: f.Reason}
 		}))
 	}
+
 	for _, c := range checks {
 		if c.Verdict == Fail {
-			c.Verdict, c.Class, c.Excused = Environment, Safety, true
+			c.Verdict = Environment
+			c.Class = Safety
+			c.Excused = true
 			c.Reason = fmt.Sprintf("the check %q had failed by then: %s", c.Name, humanize.Printable(c.Reason))
 			j.result.Checks = append(j.result.Checks, c)
 		}
@@ -192,7 +215,7 @@ func (j *judge) checkEnvironment() {
 // faults have done to the data.
 func (j *judge) unlessUnread(c Check) Check {
 	if c.Verdict == Pass && j.Final != nil && checkFinalReads(*j.Final).Verdict != Pass {
-		c.Verdict, c.Reason = Unknown, "the final reads did not succeed, so the run does not show that the data has survived any fault"
+		c = c.with(Unknown, "the final reads did not succeed, so the run does not show that the data has survived any fault")
 		ofTheLab := func(other Check) bool { return other.Name == finalReadsCheck && other.Verdict == Environment }
 		if slices.ContainsFunc(j.result.Checks, ofTheLab) { // UNKNOWN would hide that the lab is to blame
 			c.Verdict = Environment
@@ -216,6 +239,7 @@ func (j *judge) settled() {
 			return Check{Verdict: Unknown, Looked: "all clients", Reason: "the load ended early: " + j.Failed.Load}
 		})
 	}
+
 	if j.Healed != nil {
 		j.add(healedCheck, func() Check { return j.excused(remains, always, checkHealed(*j.Healed)) })
 	}
@@ -226,6 +250,7 @@ func (j *judge) settled() {
 		j.add(finalReadsCheck, func() Check { return j.excused(finals, f.Interval, checkFinalReads(*f)) })
 	}
 	j.addCopies()
+
 	if j.Beside != nil {
 		j.checkServices(j.Beside)
 	}
@@ -240,6 +265,7 @@ func (j *judge) worst() Verdict {
 	for _, c := range j.result.Checks {
 		verdicts = append(verdicts, c.Verdict)
 	}
+
 	v := Worst(verdicts...)
 	if j.Failed.Slow+j.Failed.Disk != "" && v != Fail {
 		v = Environment

@@ -23,24 +23,32 @@ func MissedWrites(r linearizability.Report, ops []linearizability.Operation) (m 
 	if len(r.Failing()) == 0 {
 		return m
 	}
-	byID, byKey := map[int64]*linearizability.Operation{}, map[string][]linearizability.Operation{}
+
+	byID := map[int64]*linearizability.Operation{}
+	byKey := map[string][]linearizability.Operation{}
 	for i := range ops {
 		byID[ops[i].ID] = &ops[i]
 		byKey[ops[i].Key] = append(byKey[ops[i].Key], ops[i])
 	}
+
 	for _, k := range r.Failing() {
 		ops := byKey[k.Key]
 		if missing(ops) {
 			m.Lost = append(m.Lost, k.Key)
 			continue
 		}
-		if k.Explanation == nil || k.Explanation.Pattern != linearizability.LostWrite && k.Explanation.Pattern != linearizability.StaleRead || len(k.Explanation.Operations) < 2 {
+
+		e := k.Explanation
+		if e == nil || len(e.Operations) < 2 {
 			continue
 		}
-		wrong, newer := byID[k.Explanation.Operations[0]], byID[k.Explanation.Operations[1]]
-		if wrong == nil || newer == nil {
+		missesWrite := e.Pattern == linearizability.LostWrite || e.Pattern == linearizability.StaleRead
+		wrong := byID[e.Operations[0]]
+		newer := byID[e.Operations[1]]
+		if !missesWrite || wrong == nil || newer == nil {
 			continue
 		}
+
 		value := newer.Value // of the write, or of a read that returned it
 		if newer.Got != nil {
 			value = *newer.Got
@@ -70,15 +78,18 @@ func missing(ops []linearizability.Operation) bool {
 	if final == nil {
 		return false
 	}
-	var last time.Duration // end of the last write that may have left the final value
+
 	writes := func(yield func(linearizability.Operation) bool) {
 		for _, op := range ops {
-			writes := op.Kind == linearizability.Put || op.Kind == linearizability.Delete || op.Kind == linearizability.CAS && (op.Swapped || op.Outcome != linearizability.OK)
+			maySwap := op.Kind == linearizability.CAS && (op.Swapped || op.Outcome != linearizability.OK)
+			writes := op.Kind == linearizability.Put || op.Kind == linearizability.Delete || maySwap
 			if writes && op.Outcome != linearizability.Failed && !yield(op) {
 				return
 			}
 		}
 	}
+
+	var last time.Duration // end of the last write that may have left the final value
 	for op := range writes {
 		if leaves(op, final.Got) {
 			if op.Outcome != linearizability.OK {
@@ -87,6 +98,7 @@ func missing(ops []linearizability.Operation) bool {
 			last = max(last, op.Return)
 		}
 	}
+
 	for op := range writes {
 		if op.Outcome == linearizability.OK && op.Call > last && op.Return < final.Call && !leaves(op, final.Got) {
 			return true
@@ -121,8 +133,11 @@ func acknowledged(ops []linearizability.Operation, key, value string) bool {
 func returned(ops []linearizability.Operation, value string, wrong *linearizability.Operation) bool {
 	server := func(op linearizability.Operation) string { return cmp.Or(op.ServedBy, op.Node) }
 	for _, op := range ops {
-		found := op.Got != nil && *op.Got == value || op.Swapped && op.Expect == value
-		if found && op.Outcome == linearizability.OK && op.Call > wrong.Return && (op.Phase == harness.FinalReads || server(op) == server(*wrong)) {
+		read := op.Got != nil && *op.Got == value
+		swapped := op.Swapped && op.Expect == value
+		later := op.Outcome == linearizability.OK && op.Call > wrong.Return
+		counts := op.Phase == harness.FinalReads || server(op) == server(*wrong)
+		if (read || swapped) && later && counts {
 			return true
 		}
 	}
@@ -140,7 +155,7 @@ func Confirmed(ops []linearizability.Operation, wrong linearizability.Operation)
 		case op.Kind == linearizability.Delete && op.Outcome != linearizability.Failed && op.Call > wrong.Call:
 			return false
 		case op.Phase != harness.FinalReads || op.Outcome != linearizability.OK:
-		case (op.Got == nil) != (wrong.Got == nil) || op.Got != nil && *op.Got != *wrong.Got:
+		case (op.Got == nil) != (wrong.Got == nil), op.Got != nil && *op.Got != *wrong.Got:
 			return false
 		default:
 			same = true

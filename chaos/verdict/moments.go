@@ -68,11 +68,13 @@ func (j *judge) completeMoments() {
 			r.Moments = append(r.Moments, Moment{Check: PanicsCheck, At: log.bugAt, Explanation: shown})
 		}
 	}
+
 	ops := j.History.Operations
 	if i := slices.IndexFunc(ops, func(op linearizability.Operation) bool { return op.Bug }); i >= 0 {
 		shown := linearizability.Explanation{Sentence: checkServerErrors(ops[i:i+1], j.answeredBy).Reason, Operations: []int64{ops[i].ID}}
 		j.noteShown(Moment{Check: ServerErrorsCheck, Key: ops[i].Key, Explanation: shown})
 	}
+
 	slices.SortStableFunc(r.Moments, func(a, b Moment) int { return cmp.Compare(a.At, b.At) })
 	var kept []Moment
 	for _, m := range r.Moments {

@@ -146,23 +146,32 @@ var ErrNoRecord = errors.New("the run directory has no " + recordFile)
 // ReadRecord reads the record of a run from its directory. If the workload is not one of workload.All, set Record.Workload before you
 // call Judge.
 func ReadRecord(dir string) (r Record, err error) {
-	if err = readJSON(dir, recordFile, &r); errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) {
+	err = readJSON(dir, recordFile, &r)
+	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) {
 		return r, ErrNoRecord
-	} else if err != nil {
+	}
+	if err != nil {
 		return r, FileError{recordFile, err}
 	}
-	if r.Workload, err = workload.Find(r.WorkloadName); err == nil && r.Level != "" {
-		if r.Workload, err = r.Workload.Promising(r.Level); err != nil {
+
+	r.Workload, err = workload.Find(r.WorkloadName)
+	if err == nil && r.Level != "" {
+		r.Workload, err = r.Workload.Promising(r.Level)
+		if err != nil {
 			return r, FileError{recordFile, err}
 		}
 	}
 	if r.Model != "" {
-		if r.Workload, err = r.Workload.JudgedBy(judging.Options{Model: r.Model}); err != nil {
+		r.Workload, err = r.Workload.JudgedBy(judging.Options{Model: r.Model})
+		if err != nil {
 			return r, FileError{recordFile, err}
 		}
 	}
-	if r.RaftLogs, err = readRaftLogs(dir); err != nil {
-		r.RaftLogs, r.NoRaftLogs = nil, humanize.Error(err)
+
+	r.RaftLogs, err = readRaftLogs(dir)
+	if err != nil {
+		r.RaftLogs = nil
+		r.NoRaftLogs = humanize.Error(err)
 	}
 	r.ReadFiles(dir)
 	return r, nil
@@ -171,10 +180,13 @@ func ReadRecord(dir string) (r Record, err error) {
 // ReadFiles reads the history, and what the nodes have written to their logs and assertions.
 func (r *Record) ReadFiles(dir string) {
 	var err error
-	if r.History, err = harness.ReadHistory(dir); err != nil {
+	r.History, err = harness.ReadHistory(dir)
+	if err != nil {
 		r.Changed = humanize.Error(err)
 	} else {
 		r.Changed = HistoryChanged(dir, r.Digest)
 	}
-	r.NodeLogs, r.Asserted = readNodeLogs(dir, r.Logged, r.LoggedBefore, r.Faults), readAssertions(filepath.Clean(dir))
+
+	r.NodeLogs = readNodeLogs(dir, r.Logged, r.LoggedBefore, r.Faults)
+	r.Asserted = readAssertions(filepath.Clean(dir))
 }

@@ -45,11 +45,12 @@ func checkCopies(c Copies, nodes int) Check {
 	k := Check{Verdict: Pass, Class: Recovery, Looked: humanize.Count(c.Keys, "key") + " in the copies of " + humanize.Count(nodes, "node")}
 	switch {
 	case c.Differ != "":
-		k.Verdict, k.Reason = Fail, fmt.Sprintf("the replicas still differed %v after the final reads: %s", c.Bound, c.Differ)
+		k = k.with(Fail, fmt.Sprintf("the replicas still differed %v after the final reads: %s", c.Bound, c.Differ))
 	case c.Unread != "":
-		k.Verdict, k.Reason = Unknown, c.Unread
+		k = k.with(Unknown, c.Unread)
 	case c.Empty:
-		k.Verdict, k.Looked = Nothing, notChecked("replicas were not compared, because peek returned no value for any key")
+		k.Verdict = Nothing
+		k.Looked = notChecked("replicas were not compared, because peek returned no value for any key")
 	}
 	k.Reason = humanize.Printable(k.Reason)
 	return k

@@ -151,16 +151,30 @@ func (e FileError) Unwrap() error { return e.Err }
 // ReadResult reads the result of a finished run. Every error is a FileError. If only check.json cannot be read, the Summary is complete.
 func ReadResult(dir string) (r Result, err error) {
 	r.Dir = dir
-	if r.Summary, err = ReadSummary(dir); err != nil {
+	r.Summary, err = ReadSummary(dir)
+	if err != nil {
 		return r, FileError{summaryFile, err}
 	}
+
 	var c checks
-	if err = readJSON(dir, checksFile, &c); err != nil {
+	err = readJSON(dir, checksFile, &c)
+	if err != nil {
 		err = FileError{checksFile, err}
 	}
-	r.Checks, r.Linearizable, r.LogOrder, r.Observed, r.Missed = c.Checks, c.Linearizable, c.LogOrder, c.Observed, c.Missed
-	r.Evidence.Violation, r.Evidence.Violations, r.Evidence.Sentences, r.Cause = c.Violation, c.Violations, c.Sentences, c.Cause
-	r.Violated, r.Bugs, r.ServerErrors, r.LeaderHidden = c.Violated, c.Bugs, c.Errors, c.Observed.Samples == 0
+
+	r.Checks = c.Checks
+	r.Observed = c.Observed
+	r.LeaderHidden = c.Observed.Samples == 0
+	r.Linearizable = c.Linearizable
+	r.LogOrder = c.LogOrder
+	r.Missed = c.Missed
+	r.Evidence.Violation = c.Violation
+	r.Evidence.Violations = c.Violations
+	r.Evidence.Sentences = c.Sentences
+	r.Cause = c.Cause
+	r.Violated = c.Violated
+	r.Bugs = c.Bugs
+	r.ServerErrors = c.Errors
 	r.Moments = c.Moments
 	return r, err
 }

@@ -26,7 +26,8 @@ func failure(checks []Check) (kind string) {
 
 // clientsWaited reports whether the only failure of the run is that the clients of a cluster waited too long.
 func (r Result) clientsWaited() bool {
-	return r.Failure == "liveness" && slices.ContainsFunc(r.Checks, func(c Check) bool { return c.Verdict == Fail && classes[c.Name] != "" })
+	ofCluster := func(c Check) bool { return c.Verdict == Fail && classes[c.Name] != "" }
+	return r.Failure == "liveness" && slices.ContainsFunc(r.Checks, ofCluster)
 }
 
 // gravestFirst moves replicas that differ to the front. They differ for good, and often explain what the other checks found.
@@ -69,6 +70,7 @@ func (r Result) found(intact bool) string {
 			why = append(why, c.Name+": "+c.Reason)
 		}
 	}
+
 	switch {
 	case len(why) > 0 && !r.clientsWaited():
 		return strings.Join(why, " · ")
@@ -82,20 +84,32 @@ func (r Result) found(intact bool) string {
 		return fmt.Sprintf("no violation found in %s, but no fault was injected: this shows only that the system works without faults",
 			humanize.Count(r.Counts.Operations, "operation"))
 	case r.Verdict == Pass:
-		proven := len(slices.DeleteFunc(slices.Clone(r.Faults), func(f fault.Record) bool { return f.Evidence.Outcome != fault.Verified }))
-		found := fmt.Sprintf("no violation found in %s and %s", humanize.Count(r.Counts.Operations, "operation"), humanize.Count(proven, "fault"))
-		if proven < len(r.Faults) {
-			found += fmt.Sprintf("; no effect was seen of %d more", len(r.Faults)-proven)
-		}
-		if slices.ContainsFunc(r.Faults, aimedAtUnknownLeader) {
-			found += "; the leader was not known, so the faults that target the leader hit all nodes in turn"
-		}
-		if slices.ContainsFunc(r.Checks, func(c Check) bool { return c.Name == CopiesCheck && c.Verdict == Nothing }) {
-			found += "; replicas were not compared"
-		}
-		return found
+		return r.clusterPassed()
 	}
 	return "no check applied to this run"
+}
+
+// clusterPassed says what a PASS of a cluster with faults has shown, and what it has not.
+func (r Result) clusterPassed() string {
+	proven := 0
+	for _, f := range r.Faults {
+		if f.Evidence.Outcome == fault.Verified {
+			proven++
+		}
+	}
+	operations := humanize.Count(r.Counts.Operations, "operation")
+	text := fmt.Sprintf("no violation found in %s and %s", operations, humanize.Count(proven, "fault"))
+
+	if proven < len(r.Faults) {
+		text += fmt.Sprintf("; no effect was seen of %d more", len(r.Faults)-proven)
+	}
+	if slices.ContainsFunc(r.Faults, aimedAtUnknownLeader) {
+		text += "; the leader was not known, so the faults that target the leader hit all nodes in turn"
+	}
+	if slices.ContainsFunc(r.Checks, func(c Check) bool { return c.Name == CopiesCheck && c.Verdict == Nothing }) {
+		text += "; replicas were not compared"
+	}
+	return text
 }
 
 // Lines summarizes the run for a terminal: operations of clients, elections, and checks that did not pass.
@@ -107,7 +121,10 @@ func (r Result) Lines() []string {
 			leaders = "unknown"
 		}
 	}
-	passed, applied, others := 0, len(r.Checks), []string{""}
+
+	passed := 0
+	applied := len(r.Checks)
+	others := []string{""}
 	for _, c := range r.Checks {
 		switch c.Verdict {
 		case Pass:
@@ -123,10 +140,12 @@ func (r Result) Lines() []string {
 	if r.Application != nil {
 		return append(r.applicationLines(), checked)
 	}
+
 	c := r.Counts
 	lines := []string{
 		fmt.Sprintf("clients %s: %s ok, %s failed, %s unknown; median %v, p99 %v", humanize.Count(c.Operations, "operation"),
-			humanize.Thousands(c.OK), humanize.Thousands(c.Failed), humanize.Thousands(c.Unknown), humanize.Duration(r.Served.Median), humanize.Duration(r.Served.P99)),
+			humanize.Thousands(c.OK), humanize.Thousands(c.Failed), humanize.Thousands(c.Unknown),
+			humanize.Duration(r.Served.Median), humanize.Duration(r.Served.P99)),
 		"leaders " + leaders,
 		checked,
 	}
@@ -146,6 +165,7 @@ func (r Result) checkLines() []string {
 	for _, c := range r.Checks {
 		lines = append(lines, strings.TrimRight(fmt.Sprintf("check %-*s  %-7s  %s", width, c.Name, c.Verdict, c.Looked), " "))
 	}
+
 	for _, drawing := range r.Drawings {
 		lines = append(lines, "drawing "+drawing)
 	}

@@ -21,7 +21,8 @@ type span struct {
 
 // quorum reports whether the cluster could have a leader. Before the first fault, and between faults, it can.
 func (s span) quorum() bool {
-	if s.leader == "" && s.cuts > 1 { // together, the cuts may leave a majority only to a node that lacks entries, and no leader can send them
+	// Together, several cuts may leave a majority only to a node that lacks entries, and no leader can send them.
+	if s.leader == "" && s.cuts > 1 {
 		const nobody = "nobody"
 		return s.lost.And(fault.Effect{Down: []string{nobody}}).Electable(nobody, s.members)
 	}
@@ -54,21 +55,26 @@ func timeline(faults []fault.Record, p phase) (spans []span) {
 		edges = append(edges, f.From, f.To)
 	}
 	slices.Sort(edges)
+
 	for i, to := range edges {
 		if i == 0 || to == edges[i-1] {
 			continue
 		}
+
 		s := span{Interval: harness.Interval{From: edges[i-1], To: to}}
 		var latest time.Duration
 		for _, f := range faults {
 			if f.From >= to || f.To <= s.From {
 				continue
 			}
-			if s.lost = s.lost.And(f.Effect); len(f.Effect.Cut) > 0 {
+			s.lost = s.lost.And(f.Effect)
+			if len(f.Effect.Cut) > 0 {
 				s.cuts++
 			}
 			if s.members == nil || f.From >= latest {
-				s.members, s.leader, latest = f.Members, f.Leader, f.From
+				s.members = f.Members
+				s.leader = f.Leader
+				latest = f.From
 			}
 		}
 		if s.members != nil {
@@ -83,6 +89,7 @@ func lasting(faults []fault.Record, p phase) (all []fault.Record) {
 	if p == possible || p == atWorst {
 		faults = outages(faults)
 	}
+
 	for _, f := range faults {
 		switch p {
 		case injected, inForce, unreached, backingOff:
@@ -121,7 +128,9 @@ func outages(faults []fault.Record) (all []fault.Record) {
 		}
 		for node, down := range f.Killed {
 			killed := f
-			killed.From, killed.To, killed.HealedAt = down.From, cmp.Or(down.To, f.HealedAt), 0
+			killed.From = down.From
+			killed.To = cmp.Or(down.To, f.HealedAt)
+			killed.HealedAt = 0
 			killed.HitLeader = node == f.Leader
 			if len(f.Effect.Down) == len(f.Killed) { // otherwise the system has no failover, so all nodes are down
 				killed.Effect.Down = []string{node}
@@ -170,7 +179,8 @@ func lasted(f fault.Record, spans []span, least time.Duration, holds func(span) 
 		if s.From >= f.To || s.To <= f.From {
 			continue
 		}
-		if lasts += min(s.To, f.To) - max(s.From, f.From); !holds(s) {
+		lasts += min(s.To, f.To) - max(s.From, f.From)
+		if !holds(s) {
 			lasts = 0
 		}
 		longest = max(longest, lasts)
@@ -190,11 +200,13 @@ func overlapped(f fault.Record, all []fault.Record) bool {
 // cause an election. The interval begins when the fault is completely in force. It ends with the next election, or with the heal if
 // the old leader leads until then. A fault that ends nodes later adds no interval, because the monitor notices when the leader ends.
 func timesWithoutLeader(faults []fault.Record, seen harness.Observed) []harness.Interval {
-	gaps, spans := slices.Clone(seen.Leaderless), timeline(faults, inForce)
+	gaps := slices.Clone(seen.Leaderless)
+	spans := timeline(faults, inForce)
 	for _, f := range faults {
 		if f.Fault.Kind.Type().Impact.Later || !expectsElection(f, spans) || f.Evidence.Outcome != fault.Verified {
 			continue
 		}
+
 		gap := harness.Interval{From: max(f.From, f.InForce), To: max(f.To, f.HealedAt)}
 		if i := slices.IndexFunc(seen.Elections, func(e harness.Election) bool { return e.Term > f.Term && e.At >= f.From }); i >= 0 {
 			gap.To = min(gap.To, seen.Elections[i].At)

@@ -38,6 +38,13 @@ type Check struct {
 	Excused bool `json:"excused,omitempty"`
 }
 
+// with returns the check with another verdict.
+func (c Check) with(v Verdict, reason string) Check {
+	c.Verdict = v
+	c.Reason = reason
+	return c
+}
+
 // Worst returns the worst verdict. Fail is the worst, then Unknown, Environment and Pass. The verdict Nothing does not count. If
 // no verdict counts, the result is Unknown.
 func Worst(verdicts ...Verdict) Verdict {
