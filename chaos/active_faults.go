@@ -90,11 +90,13 @@ const undisturbedMin = 5 * time.Second
 func hushed(f fault.Record, others []fault.Record) bool {
 	others = slices.DeleteFunc(others, func(o fault.Record) bool { return !hushes(o) })
 	slices.SortFunc(others, func(a, b fault.Record) int { return cmp.Compare(a.From, b.From) })
+
 	free := f.InForce
 	for _, o := range others {
 		if min(o.From, f.To)-free >= undisturbedMin {
 			return false
-		} else if o.HealedAt == 0 { // still in force
+		}
+		if o.HealedAt == 0 { // still in force
 			return true
 		}
 		free = max(free, o.HealedAt, o.ResentAt)
@@ -106,7 +108,8 @@ func hushed(f fault.Record, others []fault.Record) bool {
 // links or disks prevents nothing, and often lasts for a whole run.
 func (a *activeFaults) disturbed(except int) bool {
 	return slices.ContainsFunc(a.now(), func(f fault.Record) bool {
-		return f.Number != except && (f.Fault.Kind != fault.Delay && f.Fault.Kind != fault.DiskSlow || hushes(f))
+		delays := f.Fault.Kind == fault.Delay || f.Fault.Kind == fault.DiskSlow
+		return f.Number != except && (!delays || hushes(f))
 	})
 }
 
@@ -178,6 +181,7 @@ func (a *activeFaults) recordStarts(found map[string]harness.Probe) {
 func (a *activeFaults) blameLab(err error, format string, args ...any) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
+
 	doing := fmt.Sprintf(format, args...)
 	var reason harness.EnvironmentError
 	if errors.As(err, &reason) && a.tooSlow == "" {
@@ -206,9 +210,14 @@ func (a *activeFaults) mayLoseData(f fault.Record) bool {
 // that all nodes are down.
 func (a *activeFaults) markAllDown(f *fault.Record, leaderHidden bool) {
 	impact := f.Fault.Kind.Type().Impact
-	stops := impact.StopsProcess() || impact.Cut != nil || impact.Limits && len(f.Effect.Down) > 0
-	if a.noFailover && (f.HitLeader || leaderHidden && stops) {
-		f.Effect.Down, f.With.Down, f.Quorum = f.Members, f.Members, false
+	killedByLimit := impact.Limits && len(f.Effect.Down) > 0
+	stops := impact.StopsProcess() || impact.Cut != nil || killedByLimit
+	mayStopLeader := f.HitLeader || leaderHidden && stops
+
+	if a.noFailover && mayStopLeader {
+		f.Effect.Down = f.Members
+		f.With.Down = f.Members
+		f.Quorum = false
 	}
 }
 
@@ -225,44 +234,22 @@ func (a *activeFaults) combine(i *fault.Injection, leaderHidden bool) {
 func (a *activeFaults) activate(v fault.View, f *fault.Injection) (err error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	var leaving, removed []string
-	for _, o := range a.inForce {
-		switch o.Fault.Kind.Type().Impact.Members {
-		case fault.Leaves:
-			leaving, removed = fault.Union(leaving, o.Nodes), fault.Union(removed, o.Nodes)
-		case fault.Joins: // when the fault `add` ends, it removes its new nodes
-			leaving = fault.Union(leaving, fault.Except(v.Members, o.Members))
-		}
-	}
+
+	leaving, removed := a.leaving(v.Members)
 	all := fault.Except(v.Members, removed)
-	v.Members = fault.Except(all, leaving)
 	others := effect(a.inForce)
+	v.Members = fault.Except(all, leaving)
 	for _, m := range v.Members {
 		if others.Loses(m, all) {
 			v.Lost = append(v.Lost, m)
 		}
 	}
-	v.Barred = map[string]string{}
-	for _, o := range a.inForce {
-		for _, node := range o.Nodes {
-			if o.Fault.Bars(f.Fault.Kind) || slices.Contains(a.unshared, o.Number) && f.Fault.Kind.Excludes(o.Fault.Kind) {
-				v.Barred[node] = fmt.Sprintf("fault #%d (%s) is in force", o.Number, o.Fault)
-			}
-		}
-	}
-	for _, node := range leaving {
-		v.Barred[node] = "a fault that will remove this node is in force"
-	}
-	v.Hits = map[string]int{}
-	for _, o := range slices.Concat(a.over, a.inForce) {
-		if o.Fault.Target == f.Fault.Target && o.Evidence.Outcome != fault.Skipped {
-			for _, node := range o.Nodes {
-				v.Hits[node]++
-			}
-		}
-	}
+	v.Barred = a.barred(f.Fault.Kind, leaving)
+	v.Hits = a.hits(f.Fault.Target)
+
 	var aimed fault.Fault
-	if aimed, f.Nodes, err = f.Fault.Aim(v, f.Random); err == nil {
+	aimed, f.Nodes, err = f.Fault.Aim(v, f.Random)
+	if err == nil {
 		f.Nodes, err = v.WithNeighbors(f.Nodes)
 	}
 	if err != nil {
@@ -271,6 +258,7 @@ func (a *activeFaults) activate(v fault.View, f *fault.Injection) (err error) {
 		}
 		return err
 	}
+
 	f.Fault = aimed
 	if v.LeaderHidden && aimed.Target.NeedsLeader() { // the name of the fault must not claim that it hit the leader
 		aimed.Target = fault.Named(f.Nodes)
@@ -278,9 +266,57 @@ func (a *activeFaults) activate(v fault.View, f *fault.Injection) (err error) {
 	f.Text = aimed.String()
 	f.SetEffects(all, others)
 	a.markAllDown(&f.Record, v.LeaderHidden)
-	if f.Fault.Kind.Type().Impact.Members != fault.Unchanged && !f.Quorum && len(a.inForce) > 0 {
+
+	changesMembers := f.Fault.Kind.Type().Impact.Members != fault.Unchanged
+	if changesMembers && !f.Quorum && len(a.inForce) > 0 {
 		return fmt.Errorf("%w: during %s, no majority could commit the membership change", errNotNow, f.Fault)
 	}
 	a.inForce = append(a.inForce, f.Record)
 	return nil
+}
+
+// leaving returns the nodes that are gone after the faults in force, and those of them that are no members now. The caller holds a.mu.
+func (a *activeFaults) leaving(members []string) (leaving, removed []string) {
+	for _, o := range a.inForce {
+		switch o.Fault.Kind.Type().Impact.Members {
+		case fault.Leaves:
+			leaving = fault.Union(leaving, o.Nodes)
+			removed = fault.Union(removed, o.Nodes)
+		case fault.Joins: // when the fault `add` ends, it removes its new nodes
+			leaving = fault.Union(leaving, fault.Except(members, o.Members))
+		}
+	}
+	return leaving, removed
+}
+
+// barred returns fault.View.Barred for a new fault. The caller holds a.mu.
+func (a *activeFaults) barred(kind fault.Kind, leaving []string) map[string]string {
+	barred := map[string]string{}
+	for _, o := range a.inForce {
+		disturbsHeal := slices.Contains(a.unshared, o.Number) && kind.Excludes(o.Fault.Kind)
+		if !o.Fault.Bars(kind) && !disturbsHeal {
+			continue
+		}
+		for _, node := range o.Nodes {
+			barred[node] = fmt.Sprintf("fault #%d (%s) is in force", o.Number, o.Fault)
+		}
+	}
+
+	for _, node := range leaving {
+		barred[node] = "a fault that will remove this node is in force"
+	}
+	return barred
+}
+
+// hits counts for each node the faults with this target that have hit it. The caller holds a.mu.
+func (a *activeFaults) hits(target fault.Target) map[string]int {
+	hits := map[string]int{}
+	for _, o := range slices.Concat(a.over, a.inForce) {
+		if o.Fault.Target == target && o.Evidence.Outcome != fault.Skipped {
+			for _, node := range o.Nodes {
+				hits[node]++
+			}
+		}
+	}
+	return hits
 }

@@ -17,7 +17,8 @@ func (p *run) backOff() time.Duration {
 
 // resentAt returns fault.Record.ResentAt for a fault that has just been healed.
 func (p *run) resentAt(f fault.Fault) time.Duration {
-	if left := p.backOff(); left > 0 && (f.Kind.Type().Impact.Cut != nil || f.Kind == fault.PowerCut || f.Kind == fault.BitFlip) {
+	dropsPackets := f.Kind.Type().Impact.Cut != nil || f.Kind == fault.PowerCut || f.Kind == fault.BitFlip
+	if left := p.backOff(); left > 0 && dropsPackets {
 		return p.recorder.Now() + left
 	}
 	return 0

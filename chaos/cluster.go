@@ -144,12 +144,14 @@ func (equalNodes) stop(context.Context) {}
 func (p *run) awaitClients(ctx context.Context) (err error) {
 	p.load.Phase(warmUp)
 	defer p.hurryFor(true)()
+
 	starting, cancel := context.WithTimeout(ctx, p.StartTimeout)
 	defer cancel()
 	started := p.waiting(fmt.Sprintf("the first answer to each client, at most %v", p.StartTimeout), p.lastErrors)
 	p.awaitCondition(starting, p.load.Started)
 	started()
 	sleep.For(ctx, p.WarmUp)
+
 	serving, cancel := context.WithTimeout(ctx, p.StartTimeout)
 	defer cancel()
 	limits := fmt.Sprintf("%v, or %v if no operation succeeds", p.StartTimeout, min(p.StartTimeout, humanize.Duration(p.firstAnswerMax())))
@@ -168,6 +170,7 @@ func versions(ctx context.Context, c harness.Cluster, s harness.System) map[stri
 	if !ok {
 		return nil
 	}
+
 	reported := make(map[string]string)
 	for _, node := range harness.Names(c) {
 		ctx, cancel := context.WithTimeout(ctx, operationMax)

@@ -22,12 +22,16 @@ func (p *run) converge(ctx context.Context) *verdict.Converged {
 	if p.monitor != nil {
 		seen = p.monitor.Observed()
 	}
-	p.record.NoMonitor, p.record.NoState = unsupported(p.noMonitor), unsupported(harness.ReportsState(p.System))
+	p.record.NoMonitor = unsupported(p.noMonitor)
+	p.record.NoState = unsupported(harness.ReportsState(p.System))
+
 	nodes := p.Cluster.Nodes()
 	c := &verdict.Converged{Nodes: len(nodes), Hashes: seen.Hashes > 0, Bound: p.bounds().Converge}
-	if c.Unreported = p.record.Unreported("converged", seen); c.Unreported != "" {
+	c.Unreported = p.record.Unreported("converged", seen)
+	if c.Unreported != "" {
 		return c
 	}
+
 	c.From = p.recorder.Now()
 	limited, cancel := context.WithTimeout(ctx, c.Bound)
 	defer cancel()
@@ -39,22 +43,27 @@ func (p *run) converge(ctx context.Context) *verdict.Converged {
 	statuses, err := harness.AwaitConverged(limited, p.Cluster, p.System)
 	agreed()
 	c.To = p.recorder.Now()
+
 	if err != nil && p.diverged() {
 		return &verdict.Converged{Nodes: c.Nodes, Unreported: "the nodes have different states at one applied index, which no wait mends"}
 	}
 	if err != nil {
-		c.Error, c.Interrupted = humanize.Error(err), ctx.Err() != nil
+		c.Error = humanize.Error(err)
+		c.Interrupted = ctx.Err() != nil
 		c.Unreadable = strings.Join(p.unreadable(ctx), " ")
 		return c
 	}
-	status, hash := statuses[nodes[0].Name], ""
+
+	status := statuses[nodes[0].Name]
 	if c.Hashes {
 		p.awaitHashes(ctx, status.Applied)
 	}
+	hash := ""
 	if status.Hash != "" {
 		hash = " and state hash " + status.Hash
 	}
-	p.say("healed: all %d nodes have applied index %s%s after %v", len(statuses), humanize.Thousands(status.Applied), hash, humanize.Duration(c.To-c.From))
+	p.say("healed: all %d nodes have applied index %s%s after %v",
+		len(statuses), humanize.Thousands(status.Applied), hash, humanize.Duration(c.To-c.From))
 	return c
 }
 
@@ -70,18 +79,25 @@ const finalReadsFactor = 20
 func (p *run) readAll(ctx context.Context) *verdict.FinalReads {
 	f := &verdict.FinalReads{Nodes: harness.Names(p.Cluster), Bound: p.bounds().Converge}
 	f.From = p.recorder.Now()
-	limited, cancel := context.WithTimeoutCause(ctx, finalReadsFactor*f.Bound, fmt.Errorf("the final operations took longer than %v", finalReadsFactor*f.Bound))
+	limit := finalReadsFactor * f.Bound
+	limited, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("the final operations took longer than %v", limit))
 	defer cancel()
 	first, end := context.WithCancelCause(limited)
 	defer end(nil)
-	final := &finalOperations{Generator: p.clients.Generator, load: p.load, bound: f.Bound, end: end, executed: map[string]linearizability.Kind{}}
+
+	final := &finalOperations{Generator: p.clients.Generator, load: p.load, bound: f.Bound, end: end}
+	final.executed = map[string]linearizability.Kind{}
 	defer p.waiting("the final reads on every node", nil)()
 	counts, err := harness.ReadAll(first, p.Cluster, p.clients.System, p.recorder, final, p.Clients, p.OperationTimeout, f.Bound)
+
 	f.To = p.recorder.Now()
-	f.OK, f.Complete, f.Error = counts.Total.OK, final.complete, humanize.Error(err)
+	f.OK = counts.Total.OK
+	f.Complete = final.complete
+	f.Error = humanize.Error(err)
 	f.Late = ctx.Err() == nil && errors.Is(err, harness.ErrNotInTime)
 	f.Enough = errors.Is(err, errOneNodeSuffices) || errors.Is(err, harness.ErrNotInTime) && final.suffices()
 	f.OneAtATime = final.oneAtATime()
+
 	switch {
 	case f.Error != "" && !f.Enough:
 	case models.IsEventual(p.Workload.Promise):
@@ -90,6 +106,7 @@ func (p *run) readAll(ctx context.Context) *verdict.FinalReads {
 		p.say("the nodes returned different values for %s, so the lab reads them again", humanize.Count(len(final.differ.reads), "key"))
 		p.readAgain(limited, final.differ.reads, time.Millisecond, f)
 	}
+
 	if f.Error == "" || f.Enough {
 		p.record.Copies = p.compareCopies(ctx, final.differ.registers)
 	}
@@ -100,6 +117,7 @@ func (p *run) readAll(ctx context.Context) *verdict.FinalReads {
 func (p *run) readLogs(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, p.bounds().Converge)
 	defer cancel()
+
 	logs, failed, err := harness.ReadLogs(ctx, p.Cluster, p.System)
 	p.unpadLogs(logs)
 	p.record.RaftLogs = logs
@@ -107,6 +125,7 @@ func (p *run) readLogs(ctx context.Context) {
 		p.record.NoRaftLogs = "the system does not report its Raft logs"
 		return
 	}
+
 	var missing []string
 	for _, node := range harness.Names(p.Cluster) {
 		if err := failed[node]; err != nil {

@@ -28,9 +28,14 @@ func (p *run) compareCopies(ctx context.Context, keys []string) *verdict.Copies 
 	if p.monitor != nil && p.diverged() { // the verdict is known
 		return nil
 	}
+
 	c := &verdict.Copies{Keys: len(keys), Bound: p.bounds().Converge}
 	c.From = p.recorder.Now()
-	defer func() { c.To, c.Empty = p.recorder.Now(), !p.peekedValue }()
+	defer func() {
+		c.To = p.recorder.Now()
+		c.Empty = !p.peekedValue
+	}()
+
 	var clients []harness.Client
 	for _, node := range nodes {
 		client, err := p.System.Dial(node, func(ctx context.Context) (string, error) { return p.Cluster.Endpoint(ctx, node) })
@@ -41,6 +46,7 @@ func (p *run) compareCopies(ctx context.Context, keys []string) *verdict.Copies 
 		defer client.Close()
 		clients = append(clients, client)
 	}
+
 	defer p.waiting(fmt.Sprintf("the copies of the nodes to be equal, at most %v", c.Bound), nil)()
 	keys = slices.Sorted(slices.Values(keys))
 	for pause := pollInterval; ctx.Err() == nil; pause = min(2*pause, c.Bound/10) {
@@ -51,8 +57,10 @@ func (p *run) compareCopies(ctx context.Context, keys []string) *verdict.Copies 
 		}
 		sleep.For(ctx, pause)
 	}
+
 	if ctx.Err() != nil {
-		c.Differ, c.Unread = "", "interrupted"
+		c.Differ = ""
+		c.Unread = "interrupted"
 	}
 	return c
 }
@@ -71,11 +79,14 @@ func (p *run) unequalCopies(ctx context.Context, nodes []string, clients []harne
 			op := linearizability.Operation{Client: p.Clients + i, Node: node, Kind: harness.Peek, Key: key}
 			value, err := p.peek(ctx, clients[i], op)
 			if err != nil {
-				failed[i], unread = true, cmp.Or(unread, humanize.Error(err))
+				failed[i] = true
+				unread = cmp.Or(unread, humanize.Error(err))
 				continue
 			}
-			values, shown = append(values, value), append(shown, fmt.Sprintf("%s has %.60s", node, value))
+			values = append(values, value)
+			shown = append(shown, fmt.Sprintf("%s has %.60s", node, value))
 		}
+
 		equal := len(slices.Compact(values)) <= 1
 		if !equal && differ == "" {
 			differ = fmt.Sprintf("for key %s, %s", key, strings.Join(shown, ", "))
@@ -91,6 +102,7 @@ func (p *run) unequalCopies(ctx context.Context, nodes []string, clients []harne
 func (p *run) peek(ctx context.Context, client harness.Client, op linearizability.Operation) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, max(p.OperationTimeout, time.Second))
 	defer cancel()
+
 	p.peeked++
 	op.ID = int64(p.recorder.Counts().Operations) + p.peeked // a client program must not see an id twice
 	switch r := client.Do(ctx, op); {

@@ -42,9 +42,11 @@ func (p *run) agreeWithin() time.Duration {
 func (p *run) awaitAgreement(ctx context.Context, f *verdict.FinalReads) {
 	h, err := harness.ReadHistory(p.Dir.Dir())
 	if err != nil {
-		f.Error, f.Enough = humanize.Error(err), false
+		f.Error = humanize.Error(err)
+		f.Enough = false
 		return
 	}
+
 	bound, _ := time.ParseDuration(h.Header.Meta[models.AgreeNote]) // noteModel has written it
 	began := p.recorder.Now()
 	judging := judge.WithHeader(ctx, h.Header)
@@ -52,6 +54,7 @@ func (p *run) awaitAgreement(ctx context.Context, f *verdict.FinalReads) {
 	if len(reads) == 0 {
 		return
 	}
+
 	defer p.waiting(fmt.Sprintf("the nodes to agree on a correct result for %s, at most %v while they differ",
 		humanize.Count(len(reads), "key"), bound), nil)()
 	for left := bound; len(reads) > 0 && left > 0; {
@@ -77,6 +80,7 @@ func (p *run) unsettled(ctx context.Context, ops []linearizability.Operation) (l
 	if r.Verdict == linearizability.Fail {
 		return nil, nil
 	}
+
 	read := map[string]bool{}
 	for _, key := range r.Unsettled {
 		read[key] = false
@@ -85,9 +89,11 @@ func (p *run) unsettled(ctx context.Context, ops []linearizability.Operation) (l
 		_, waits := read[op.Key]
 		return !waits
 	})
+
 	for _, op := range left {
 		if op.Phase == harness.FinalReads && !read[op.Key] {
-			read[op.Key], reads = true, append(reads, linearizability.Operation{Kind: op.Kind, Key: op.Key})
+			read[op.Key] = true
+			reads = append(reads, linearizability.Operation{Kind: op.Kind, Key: op.Key})
 		}
 	}
 	return left, reads

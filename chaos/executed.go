@@ -55,36 +55,48 @@ const ExecutedFile = "executed.txt"
 // nodes that joined later. Targets that depend on a known leader, such as `follower`, do not change, because another node may lead
 // in a replay. A comment on each line contains the original target, or the nodes that were hit.
 func Executed(planned schedule.Schedule, initial []string, faults []fault.Record, began, ended time.Duration) string {
-	s := schedule.Schedule{Seed: planned.Seed, Load: planned.Load, Workload: planned.Workload, Nodes: planned.Nodes, Settings: planned.Settings}
+	s := schedule.Schedule{
+		Seed: planned.Seed, Load: planned.Load, Workload: planned.Workload, Nodes: planned.Nodes, Settings: planned.Settings,
+	}
 	var comments []string
 	var earlier []fault.Record // for each event
+
 	faults = slices.Clone(faults)
 	slices.SortStableFunc(faults, func(a, b fault.Record) int { return int(a.From - b.From) })
 	for _, f := range faults {
 		if f.To <= f.InForce {
 			continue
 		}
+
 		e := schedule.Event{When: schedule.At(rounded(f.From - began)), For: rounded(f.To - f.InForce), Fault: f.Fault}
-		if f.Brief && f.Number > 0 && f.Number <= len(planned.Events) {
+		wasPlanned := f.Number > 0 && f.Number <= len(planned.Events)
+		if f.Brief && wasPlanned {
 			e.For = planned.Events[f.Number-1].For // a longer time could make the replay wait for an election
 		}
 		e.When.Time = timeAmong(s.Events, earlier, f, e.When.Time)
-		if f.Leader != "" && f.Number > 0 && f.Number <= len(planned.Events) && planned.Events[f.Number-1].Fault.Kind == f.Fault.Kind {
+		if f.Leader != "" && wasPlanned && planned.Events[f.Number-1].Fault.Kind == f.Fault.Kind {
 			e.Fault.Params = planned.Events[f.Number-1].Fault.Params // keeps from=leader
 		}
+
 		comment := strings.Join(f.Nodes, " ")
 		named := f.Fault // both ends of a link get names, because in a replay the target could be the leader
 		named.Target = fault.Named(f.Nodes)
 		known := len(fault.Except(f.Nodes, fault.Union(initial, f.Services))) == 0
-		if (f.Leader == "" || !f.Fault.Target.NeedsLeader()) && f.Fault.Target != fault.All && known && named.Validate() == nil {
-			comment, e.Fault = string(f.Fault.Target), named
+		followsLeader := f.Leader != "" && f.Fault.Target.NeedsLeader()
+		if !followsLeader && f.Fault.Target != fault.All && known && named.Validate() == nil {
+			comment = string(f.Fault.Target)
+			e.Fault = named
 		}
 		if f.Leader != "" {
 			comment += fmt.Sprintf("; %s led in term %d", f.Leader, f.Term)
 		}
-		s.Events, comments, earlier = append(s.Events, e), append(comments, comment), append(earlier, f)
+
+		s.Events = append(s.Events, e)
+		comments = append(comments, comment)
+		earlier = append(earlier, f)
 		s.End = max(s.End, e.When.Time+e.For)
 	}
+
 	s.End = max(s.End, rounded(ended-began))
 	return s.Commented(comments)
 }

@@ -52,22 +52,29 @@ func (f *finalOperations) Observe(op linearizability.Operation) {
 
 func (f *finalOperations) Final(node string) (linearizability.Operation, bool) {
 	op, more := f.Generator.Final(node)
+
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if kind, ok := f.executed[node]; ok && !more {
-		f.complete = append(f.complete, node)
-		if len(f.complete) == 1 {
-			before, refused, both := f.load.Answers(warmUp, kind)
-			f.before, f.always, f.refused = before, before-both, refused > 0
-			time.AfterFunc(min(firstSuccessMax, f.bound/2), func() {
-				f.mu.Lock()
-				defer f.mu.Unlock()
-				f.late = true
-				f.endIfComplete()
-			})
-		}
-		f.endIfComplete()
+	kind, executed := f.executed[node]
+	if more || !executed {
+		return op, more
 	}
+
+	f.complete = append(f.complete, node)
+	if len(f.complete) == 1 {
+		before, refused, both := f.load.Answers(warmUp, kind)
+		f.before = before
+		f.always = before - both
+		f.refused = refused > 0
+
+		time.AfterFunc(min(firstSuccessMax, f.bound/2), func() {
+			f.mu.Lock()
+			defer f.mu.Unlock()
+			f.late = true
+			f.endIfComplete()
+		})
+	}
+	f.endIfComplete()
 	return op, more
 }
 
@@ -108,6 +115,7 @@ func (d *differences) note(op linearizability.Operation) {
 	if op.Kind != linearizability.Get && op.Kind != workload.Read { // other final operations change the object
 		return
 	}
+
 	first, known := d.first[op.Key]
 	if !known {
 		if d.first == nil {
@@ -119,7 +127,9 @@ func (d *differences) note(op linearizability.Operation) {
 		}
 		return
 	}
-	same := first == op.Got || first != nil && op.Got != nil && *first == *op.Got
+
+	bothFound := first != nil && op.Got != nil
+	same := first == op.Got || bothFound && *first == *op.Got
 	if !same && !slices.ContainsFunc(d.reads, func(read linearizability.Operation) bool { return read.Key == op.Key }) {
 		d.reads = append(d.reads, linearizability.Operation{Kind: op.Kind, Key: op.Key})
 	}
@@ -163,10 +173,14 @@ func (p *run) readAgain(ctx context.Context, reads []linearizability.Operation, 
 	for _, node := range f.Complete {
 		r.next[node] = 0
 	}
+
 	counts, err := harness.ReadAll(ctx, p.Cluster, p.clients.System, p.recorder, r, p.Clients, p.OperationTimeout, f.Bound)
-	f.To, f.OK = p.recorder.Now(), f.OK+counts.Total.OK
+	f.To = p.recorder.Now()
+	f.OK += counts.Total.OK
 	if err != nil {
-		f.Error, f.Enough, f.Late = humanize.Error(err), false, ctx.Err() == nil && errors.Is(err, harness.ErrNotInTime)
+		f.Error = humanize.Error(err)
+		f.Enough = false
+		f.Late = ctx.Err() == nil && errors.Is(err, harness.ErrNotInTime)
 		return nil
 	}
 	return r.done
@@ -177,7 +191,8 @@ func (p *run) readAgain(ctx context.Context, reads []linearizability.Operation, 
 // If reads may be stale, only the final reads can show a loss.
 func (p *run) preserveKeys() {
 	g, ok := p.clients.Generator.(interface{ Preserve() })
-	if ok && (p.monitor == nil || p.monitor.Observed().Hashes == 0 || models.IsEventual(p.Workload.Promise)) {
+	hashed := p.monitor != nil && p.monitor.Observed().Hashes > 0
+	if ok && (!hashed || models.IsEventual(p.Workload.Promise)) {
 		g.Preserve()
 	}
 }

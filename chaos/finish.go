@@ -20,13 +20,20 @@ func (p *run) finish(ctx context.Context, failed error) error {
 	r.Interrupted = r.Interrupted || ctx.Err() != nil
 	if clients, ok := harness.Capability[interface{ Err() error }](p.System); ok {
 		// A client program that was still starting when the user interrupted the run may work.
-		if err := clients.Err(); err != nil && !(r.Interrupted && errors.Is(err, harness.ErrStarting)) {
-			failed, r.Interrupted, r.Obstacle = err, false, verdict.ClientProgram
+		err := clients.Err()
+		mayWork := r.Interrupted && errors.Is(err, harness.ErrStarting)
+		if err != nil && !mayWork {
+			failed = err
+			r.Interrupted = false
+			r.Obstacle = verdict.ClientProgram
 		}
 	}
 	if c, ok := p.Cluster.(harness.Exact); ok && c.Broken() != nil {
-		failed, r.Interrupted, r.Obstacle = c.Broken(), false, ""
+		failed = c.Broken()
+		r.Interrupted = false
+		r.Obstacle = ""
 	}
+
 	ctx, cancel := p.untilDeadline(ctx)
 	defer cancel()
 	p.subject.stop(ctx)
@@ -42,6 +49,7 @@ func (p *run) finish(ctx context.Context, failed error) error {
 	if p.monitor != nil {
 		r.Observed = p.monitor.Stop()
 	}
+
 	if p.Cluster != nil {
 		uncollected := inTime(ctx, func(ctx context.Context) error { return p.Dir.CollectLogs(ctx, p.Cluster) })
 		r.Failed.NodeLogs = humanize.Error(errors.Join(uncollected, p.writeLogTimes()))
@@ -49,6 +57,7 @@ func (p *run) finish(ctx context.Context, failed error) error {
 		r.Closed = p.close(ctx)
 		r.Unit = fault.DropUnit(p.Cluster)
 	}
+
 	unrecorded := p.active.unwritten // errors while writing the files of the run
 	if p.recorder != nil {
 		unrecorded = errors.Join(unrecorded, p.recorder.Close())
@@ -60,8 +69,11 @@ func (p *run) finish(ctx context.Context, failed error) error {
 	if p.samples != nil {
 		unrecorded = errors.Join(unrecorded, p.samples.Close())
 	}
-	r.Failed.Run, r.Failed.Files = humanize.Error(failed), humanize.Error(unrecorded)
-	r.Failed.Slow, r.Failed.Disk = p.active.tooSlow, p.active.brokenDisk
+
+	r.Failed.Run = humanize.Error(failed)
+	r.Failed.Files = humanize.Error(unrecorded)
+	r.Failed.Slow = p.active.tooSlow
+	r.Failed.Disk = p.active.brokenDisk
 	p.describe()
 	return failed
 }
@@ -70,34 +82,57 @@ func (p *run) finish(ctx context.Context, failed error) error {
 func (p *run) describe() {
 	r := &p.record
 	r.Took = time.Since(p.began)
-	r.Scenario, r.Seed, r.System, r.About = p.Scenario, p.Schedule.Seed, p.System.Name(), p.About
 	r.Started = p.Began.UTC().Truncate(time.Second)
-	r.Schedule = strings.Split(strings.TrimSpace(p.Schedule.String()), "\n")
-	r.Verdict, r.ExitCode, r.Reason = Unknown, ExitUnknown, "the run is not judged yet"
-	r.Addresses, r.Limits = map[string]string{}, p.Limits
+	r.Scenario = p.Scenario
+	r.System = p.System.Name()
+	r.About = p.About
+	r.Limits = p.Limits
+	r.Addresses = map[string]string{}
 	r.Digest, _ = verdict.HistoryDigest(p.Dir.Dir()) // the check "records" reports an unreadable history
-	r.Workload, r.WorkloadName, r.Level, r.Functions = p.Workload, p.Workload.Name, p.Workload.Level, p.clients.Functions
-	r.Model = p.Workload.Promise
+
+	r.Verdict = Unknown
+	r.ExitCode = ExitUnknown
+	r.Reason = "the run is not judged yet"
+
+	r.Seed = p.Schedule.Seed
+	r.Schedule = strings.Split(strings.TrimSpace(p.Schedule.String()), "\n")
 	for _, event := range p.Schedule.Events {
 		r.Planned = append(r.Planned, event.String())
 	}
+
+	r.Workload = p.Workload
+	r.WorkloadName = p.Workload.Name
+	r.Level = p.Workload.Level
+	r.Model = p.Workload.Promise
+	r.Functions = p.clients.Functions
+	r.Interval = p.interval()
+	r.OperationTimeout = p.OperationTimeout
 	for i := p.AtLeader; i < p.Clients; i++ {
 		if harness.FailsOver(i, p.Clients) {
 			r.TryAll = append(r.TryAll, i)
 		}
 	}
-	r.NoMonitor, r.NoState = unsupported(p.noMonitor), unsupported(harness.ReportsState(p.System))
-	r.HasFailover, r.NoFailover, r.Interval = p.pace.election.declared, p.pace.noFailover, p.interval()
-	r.OperationTimeout = p.OperationTimeout
-	if p.Cluster == nil {
-		return
+
+	r.NoMonitor = unsupported(p.noMonitor)
+	r.NoState = unsupported(harness.ReportsState(p.System))
+	r.HasFailover = p.pace.election.declared
+	r.NoFailover = p.pace.noFailover
+	if p.Cluster != nil {
+		p.describeCluster()
 	}
-	r.Backend, r.Nodes = p.Cluster.Backend(), harness.Names(p.Cluster)
+}
+
+func (p *run) describeCluster() {
+	r := &p.record
+	r.Backend = p.Cluster.Backend()
+	r.Nodes = harness.Names(p.Cluster)
 	r.Services = harness.Services(p.Cluster)
 	for _, node := range p.Cluster.Nodes() {
 		r.Addresses[node.Name] = node.Address
 	}
-	r.Bounds, r.Recovery = p.bounds(), p.pace.declaredRecovery()
+	r.Bounds = p.bounds()
+	r.Recovery = p.pace.declaredRecovery()
+
 	if c, ok := p.Cluster.(harness.Lenient); ok {
 		r.Limits = fault.Union(r.Limits, c.Limits())
 	}
@@ -137,6 +172,7 @@ func inTime(ctx context.Context, step func(context.Context) error) error {
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, time.Until(deadline)/2, errNoTimeLeft)
 	defer cancel()
+
 	done := make(chan error, 1)
 	go func() {
 		defer func() {
@@ -146,6 +182,7 @@ func inTime(ctx context.Context, step func(context.Context) error) error {
 		}()
 		done <- step(ctx)
 	}()
+
 	select {
 	case err := <-done:
 		return err
@@ -173,6 +210,7 @@ func (p *run) close(ctx context.Context) *verdict.Closed {
 	if p.record.Application != nil {
 		c.Nodes = 0 // it has services
 	}
+
 	defer p.waiting("the nodes to be removed", nil)()
 	err := inTime(ctx, func(ctx context.Context) error { return closeCluster(ctx, p.Cluster) })
 	if err != nil {
@@ -180,6 +218,7 @@ func (p *run) close(ctx context.Context) *verdict.Closed {
 		c.Error = "close: " + humanize.Error(err)
 		return c
 	}
+
 	cluster, ok := p.Cluster.(harness.Sweeper)
 	if !ok {
 		c.Unlisted = true
@@ -187,7 +226,8 @@ func (p *run) close(ctx context.Context) *verdict.Closed {
 	}
 	ctx, cancel := context.WithTimeout(ctx, closeTimeout)
 	defer cancel()
-	if c.Left, err = cluster.Leftovers(ctx); err != nil {
+	c.Left, err = cluster.Leftovers(ctx)
+	if err != nil {
 		p.active.blameLab(err, "looking for containers, processes and files of the run")
 		c.Error = humanize.Error(err)
 	}

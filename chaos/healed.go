@@ -15,6 +15,7 @@ import (
 func (p *run) survivors(ctx context.Context) *verdict.Healed {
 	nodes := harness.Names(p.Cluster)
 	h := &verdict.Healed{Problems: p.active.unhealed}
+
 	ctx, cancel := context.WithTimeout(ctx, fault.ProbeTimeout)
 	defer cancel()
 	found, err := fault.Probe(ctx, p.Cluster, nodes)
@@ -22,6 +23,7 @@ func (p *run) survivors(ctx context.Context) *verdict.Healed {
 		p.active.blameLab(err, "reading the state of each node")
 		h.Problems = append(h.Problems, "cannot read the state of at least one node: "+humanize.Error(err))
 	}
+
 	for _, node := range nodes {
 		if process, probed := found[node]; probed {
 			h.Nodes = append(h.Nodes, verdict.Survivor{Node: node, Process: process, Started: p.started(node)})

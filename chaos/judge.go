@@ -27,7 +27,8 @@ type Recorded struct {
 // LeftBehind before Judge.
 func (r *Recorded) LeftBehind(left []string, unknown error) {
 	if c := r.record.Closed; c != nil {
-		c.Left, c.Error = append(c.Left, left...), cmp.Or(c.Error, humanize.Error(unknown))
+		c.Left = append(c.Left, left...)
+		c.Error = cmp.Or(c.Error, humanize.Error(unknown))
 	}
 }
 
@@ -38,12 +39,16 @@ func (r *Recorded) Judge(ctx context.Context) (Result, error) {
 	defer r.lock.Release()
 	ctx, cancel := r.test.untilDeadline(ctx)
 	defer cancel()
+
 	dir := r.test.Dir.Dir()
 	unwritten := r.record.Write(r.test.Dir)
 	r.record.ReadFiles(dir)
+
 	result := verdict.Judge(ctx, r.record)
-	result.Dir, result.Served = dir, report.WholeRun(r.record.History.Operations)
+	result.Dir = dir
+	result.Served = report.WholeRun(r.record.History.Operations)
 	r.draw(ctx, &result)
+
 	err := errors.Join(unwritten, r.write(result))
 	if r.own && result.Verdict == Pass {
 		err = errors.Join(err, os.RemoveAll(r.test.Dir.Path("data")))
@@ -70,14 +75,18 @@ func (r *Recorded) draw(ctx context.Context, result *Result) {
 	for _, f := range result.Faults {
 		if f.Done() {
 			windows = append(windows, linearizability.Window{
-				Name: fmt.Sprintf("#%d %s", f.Number, f.Fault), Detail: fmt.Sprintf("%s: %s", strings.Join(f.Nodes, " "), f.Evidence.Says),
-				From: f.From, To: f.To,
+				Name:   fmt.Sprintf("#%d %s", f.Number, f.Fault),
+				Detail: fmt.Sprintf("%s: %s", strings.Join(f.Nodes, " "), f.Evidence.Says),
+				From:   f.From,
+				To:     f.To,
 			})
 		}
 	}
+
+	ops := r.record.History.Operations
 	result.Undrawn = max(len(failing)-drawnKeysMax, 0)
 	for _, key := range failing[:len(failing)-result.Undrawn] {
-		path, err := linearizability.DrawFile(ctx, r.test.Dir.Dir(), r.record.History.Operations, key.Key, windows, linearizability.Options{})
+		path, err := linearizability.DrawFile(ctx, r.test.Dir.Dir(), ops, key.Key, windows, linearizability.Options{})
 		if err != nil {
 			path = humanize.Error(err)
 		}

@@ -16,6 +16,7 @@ import (
 func (p *run) markLogs(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, closeTimeout)
 	defer cancel()
+
 	p.record.LoggedBefore = map[string]int{}
 	for _, name := range fault.Except(harness.Logged(p.Cluster), harness.NamesWithDropped(p.Cluster)) {
 		var log bytes.Buffer
@@ -34,6 +35,7 @@ func (p *run) writeLogTimes() (err error) {
 	if !ok || p.recorder == nil {
 		return nil
 	}
+
 	zero := time.Now().Add(-p.recorder.Now())
 	for _, node := range harness.Logged(p.Cluster) {
 		offsets, times := c.LogTimes(node)

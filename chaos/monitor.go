@@ -14,14 +14,19 @@ import (
 
 // watch starts the monitor and prints elections, if the system reports its state.
 func (p *run) watch(ctx context.Context) error {
-	m, err := harness.Watch(context.WithoutCancel(ctx), p.Cluster, p.System, harness.MonitorConfig{Now: p.recorder.Now, Sample: p.watchRoles()})
+	config := harness.MonitorConfig{Now: p.recorder.Now, Sample: p.watchRoles()}
+	m, err := harness.Watch(context.WithoutCancel(ctx), p.Cluster, p.System, config)
 	if errors.Is(err, harness.ErrUnsupported) {
 		p.noMonitor = err
 		return nil
-	} else if err != nil {
+	}
+	if err != nil {
 		return err
 	}
-	p.monitor, p.noMonitor, p.endAnnounce = m, nil, p.announce(m)
+
+	p.monitor = m
+	p.noMonitor = nil
+	p.endAnnounce = p.announce(m)
 	p.led.Store(m)
 	return nil
 }
@@ -33,11 +38,13 @@ func (p *run) findLeader(ctx context.Context, finder harness.LeaderFinder) error
 	found()
 	if ctx.Err() != nil { // an interrupt says nothing about the client program
 		return nil
-	} else if err != nil {
+	}
+	if err != nil {
 		p.noMonitor = err
 		p.say("the leader is not known: %s", strings.TrimPrefix(humanize.Error(err), harness.ErrUnsupported.Error()+": "))
 		return nil
 	}
+
 	p.System = system
 	return p.watch(ctx)
 }
@@ -57,6 +64,7 @@ func (p *run) announce(m *harness.Monitor) (end func()) {
 				return
 			case <-ticker.C:
 			}
+
 			seen := m.Observed()
 			for _, e := range seen.Elections[printed:] {
 				p.say("leader %s term %d%s", e.Node, e.Term, p.leaderlessBefore(e, seen.Leaderless))
@@ -67,6 +75,7 @@ func (p *run) announce(m *harness.Monitor) (end func()) {
 			}
 		}
 	})
+
 	return func() {
 		close(stop)
 		done.Wait()
@@ -106,6 +115,7 @@ func (p *run) leaderlessBefore(e harness.Election, gaps []harness.Interval) stri
 			longest = max(longest, e.At-max(f.From, f.InForce)) // some faults take seconds to inject
 		}
 	}
+
 	if longest < announceEvery {
 		return ""
 	}

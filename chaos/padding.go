@@ -39,7 +39,8 @@ func (s padded) Dial(node string, endpoint func(context.Context) (string, error)
 func writesRegisters(s harness.System, w workload.Workload) bool {
 	native := func(f linearizability.Kind) bool { return slices.Contains(harness.Kinds(s), f) }
 	foreign := func(f linearizability.Kind) bool { return !slices.Contains(workload.Registers.Functions, f) }
-	return !slices.ContainsFunc(w.Functions, foreign) || w.Apply != nil && !slices.ContainsFunc(w.Functions, native)
+	builtFromRegisters := w.Apply != nil && !slices.ContainsFunc(w.Functions, native)
+	return !slices.ContainsFunc(w.Functions, foreign) || builtFromRegisters
 }
 
 // clientSystem returns the system that creates the clients.
@@ -66,12 +67,14 @@ func (c paddedClient) Do(ctx context.Context, op linearizability.Operation) line
 	if op.Kind == workload.Change || op.Kind == workload.ChangeMany || op.Kind == workload.Watch {
 		return c.onFeed(ctx, op)
 	}
+
 	if op.Kind == linearizability.Put || op.Kind == linearizability.CAS {
 		op.Value = pad(op.Value, c.size)
 	}
 	if op.Kind == linearizability.CAS {
 		op.Expect = pad(op.Expect, c.size)
 	}
+
 	result := c.Client.Do(ctx, op)
 	if result.Got != nil {
 		got := unpad(*result.Got, c.size)
@@ -89,14 +92,17 @@ func (c paddedClient) onFeed(ctx context.Context, op linearizability.Operation) 
 			}
 		}
 	}
+
 	if changes, err := calls.Parse[calls.Changes](op.Value); op.Kind != workload.Watch && err == nil {
 		convert(changes, pad)
 		op.Value = calls.Text(changes)
 	}
+
 	result := c.Client.Do(ctx, op)
 	if op.Kind != workload.Watch || result.Got == nil {
 		return result
 	}
+
 	messages, err := calls.Parse[[]calls.Message](*result.Got)
 	if err != nil {
 		return result // the checker reports it
@@ -117,10 +123,13 @@ func pad(value string, size int) string {
 	h := fnv.New64a()
 	h.Write([]byte(value))
 	random := rand.NewPCG(h.Sum64(), 0)
+
 	text := append(append(make([]byte, 0, size), value...), '_')
 	for len(text) < size {
-		for bits, n := random.Uint64(), 0; n < 12 && len(text) < size; bits, n = bits>>5, n+1 {
+		bits := random.Uint64() // enough for 12 letters
+		for range min(12, size-len(text)) {
 			text = append(text, letters[bits&31])
+			bits >>= 5
 		}
 	}
 	return string(text)

@@ -31,11 +31,14 @@ func (p *run) unserved(ctx context.Context, waited time.Duration) error {
 	if tried.OK > 0 || tried.Operations < firstAnswerTries || waited < p.firstAnswerMax() {
 		return nil
 	}
+
 	advice := "if raftd demands a token, set --token-file"
 	if _, program := harness.Capability[interface{ Ended() (int, error) }](p.System); program {
-		advice = "if the client program lacks the functions of this workload, name those that it has, as in --functions get,put,delete,cas,status"
+		advice = "if the client program lacks the functions of this workload, name those that it has, " +
+			"as in --functions get,put,delete,cas,status"
 	}
-	return fmt.Errorf("the nodes are ready, but they served none of %s before the first fault; %s (%s; if the system starts slowly, set --recovery)",
+	return fmt.Errorf("the nodes are ready, but they served none of %s before the first fault; "+
+		"%s (%s; if the system starts slowly, set --recovery)",
 		humanize.Count(tried.Operations, "operation"), p.complaint(ctx), advice)
 }
 

@@ -18,6 +18,7 @@ func (p *run) slowAgain(ctx context.Context, healed fault.Record) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, fault.ProbeTimeout)
 	defer cancel()
+
 	var failed error
 	for _, slow := range p.active.now() {
 		if slow.Fault.Kind != fault.DiskSlow || slow.Number == healed.Number {
@@ -40,6 +41,7 @@ func (a *activeFaults) awaitUnshared(ctx context.Context, f fault.Record) {
 	shares := func(o fault.Record) bool {
 		return o.Number != f.Number && o.Fault.Kind.Excludes(f.Fault.Kind) && len(fault.Except(o.Nodes, f.Nodes)) < len(o.Nodes)
 	}
+
 	for {
 		end := a.nextEnd()
 		a.mu.Lock()

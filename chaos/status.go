@@ -17,12 +17,15 @@ func (p *run) awaitStatus(ctx context.Context) error {
 	if p.monitor == nil {
 		return nil
 	}
+
 	pace := p.pace.now()
 	limit := max(firstAnswerMax, 3*pace.Election)
 	limited, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	defer p.waiting(fmt.Sprintf("the status of the nodes, at most %v", limit), p.lastStatuses)()
-	statuses, why := map[string]harness.Status{}, ""
+
+	statuses := map[string]harness.Status{}
+	why := ""
 	p.awaitCondition(limited, func() bool {
 		for node, s := range p.monitor.Observed().Last {
 			if s.Status != nil {
@@ -32,6 +35,7 @@ func (p *run) awaitStatus(ctx context.Context) error {
 		why = p.unusable(statuses)
 		return why == ""
 	})
+
 	if why == "" || ctx.Err() != nil {
 		return nil
 	}
@@ -40,25 +44,33 @@ func (p *run) awaitStatus(ctx context.Context) error {
 
 // unusable says what is wrong with the statuses. It returns an empty string if the lab can work with them.
 func (p *run) unusable(statuses map[string]harness.Status) string {
-	nodes, compares := p.Cluster.Nodes(), harness.ReportsState(p.System) == nil
+	nodes := p.Cluster.Nodes()
+	compares := harness.ReportsState(p.System) == nil
 	_, noAddress := harness.Capability[harness.LeaderReporter](p.System)
 	if len(statuses) == 0 || compares && len(statuses) < len(nodes) {
 		return "the adapter cannot read the status of every node, although no fault has begun"
 	}
+
 	for _, leader := range nodes {
 		led := statuses[leader.Name]
 		if noAddress || !compares || led.Role != "leader" {
 			continue
 		}
-		followers, named := 0, ""
+
+		followers := 0
+		named := ""
 		for _, node := range nodes {
-			if s := statuses[node.Name]; s.Role == "follower" && s.Term == led.Term {
-				if s.Leader == leader.Address {
-					return ""
-				}
-				followers, named = followers+1, s.Leader
+			s := statuses[node.Name]
+			if s.Role != "follower" || s.Term != led.Term {
+				continue
 			}
+			if s.Leader == leader.Address {
+				return ""
+			}
+			followers++
+			named = s.Leader
 		}
+
 		if followers > 0 && followers >= len(nodes)/2 {
 			return fmt.Sprintf("Status.Leader of the followers is %q, but must be the address of their leader, %q; "+
 				"if the nodes report only their role and term, implement harness.LeaderReporter", named, leader.Address)

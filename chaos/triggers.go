@@ -71,7 +71,8 @@ func (t *scheduledFault) previousNodes(ctx context.Context) []string {
 // awaitTrigger waits for the trigger of fault t, and returns false if t cannot begin. If an earlier fault is late, awaitTrigger also
 // delays t, so that faults overlap only as planned.
 func (p *run) awaitTrigger(ctx context.Context, before []*scheduledFault, t *scheduledFault) bool {
-	if when := t.event.When; when.On == schedule.AtTime {
+	when := t.event.When
+	if when.On == schedule.AtTime {
 		p.awaitPlanned(ctx, p.start.Add(when.Time))
 	} else if err := p.awaitEvent(ctx, before, t); err != nil {
 		p.skip(t, fmt.Errorf("%w: %s: %w", schedule.ErrSchedule, when, err))
@@ -86,8 +87,8 @@ func (p *run) awaitTrigger(ctx context.Context, before []*scheduledFault, t *sch
 	return ctx.Err() == nil
 }
 
-// plannedEarlier returns the later lines of the schedule that have an earlier time than t. It returns none if a later line needs the targets
-// of the line before it, because that line and t could then wait for each other.
+// plannedEarlier returns the later lines of the schedule that have an earlier time than t. It returns none if a later line needs the
+// targets of the line before it, because that line and t could then wait for each other.
 func (t *scheduledFault) plannedEarlier() (earlier []*scheduledFault) {
 	for _, other := range t.after {
 		if other.event.Fault.Target.NeedsPrevious() {
@@ -110,12 +111,14 @@ func (p *run) awaitEvent(ctx context.Context, before []*scheduledFault, t *sched
 		}
 		since = before[n-1].moment
 	}
+
 	limited := ctx
 	if when.Within > 0 {
 		var cancel context.CancelFunc
 		limited, cancel = context.WithDeadline(ctx, since.at.Add(when.Within))
 		defer cancel()
 	}
+
 	var err error
 	switch {
 	case afterHeal(when):
@@ -131,6 +134,7 @@ func (p *run) awaitEvent(ctx context.Context, before []*scheduledFault, t *sched
 			err = limited.Err()
 		}
 	}
+
 	switch {
 	case err == nil || ctx.Err() != nil:
 	case when.Within == 0:
@@ -139,6 +143,7 @@ func (p *run) awaitEvent(ctx context.Context, before []*scheduledFault, t *sched
 		<-limited.Done()
 		t.untriggered = fmt.Sprintf("the fault began although the lab saw no %s within %v", when.On, when.Within)
 	}
+
 	if when.After > 0 {
 		p.awaitPlanned(ctx, time.Now().Add(when.After))
 	}
@@ -152,10 +157,12 @@ func (p *run) awaitHeal(ctx context.Context, before []*scheduledFault, restart b
 		left := slices.ContainsFunc(before, func(t *scheduledFault) bool { return !isClosed(t.done) })
 		for i, f := range p.active.past() {
 			later := i >= since.past && f.HealedAt >= since.recorded // a fault ends only when the nodes have recovered from it
-			if f.Number <= len(before) && later && f.Evidence.Outcome != fault.Skipped && (!restart || before[f.Number-1].restarted) {
+			healed := f.Number <= len(before) && later && f.Evidence.Outcome != fault.Skipped
+			if healed && (!restart || before[f.Number-1].restarted) {
 				return nil
 			}
 		}
+
 		if !left {
 			return errors.New("this has not happened since the previous fault began, and all earlier faults have ended")
 		}
@@ -169,15 +176,20 @@ func (p *run) awaitHeal(ctx context.Context, before []*scheduledFault, restart b
 // between the two faults does not change. Faults with the same time begin together. The function returns false if ctx ends first.
 func (p *run) follows(ctx context.Context, t, other *scheduledFault) bool {
 	later := t.event.When.Time - other.event.When.Time
-	first, since := other.begun, &other.at
+	first := other.begun
+	since := &other.at // valid when `first` is closed
 	switch {
 	case t.event.When.On != schedule.AtTime || other.event.When.On != schedule.AtTime || later < 0:
 		return true
-	case later >= other.event.For:
-		first, since, later = other.done, &other.ended, later-other.event.For // keep the planned time from the end of `other` to the start of t
+	case later >= other.event.For: // keep the planned time from the end of `other` to the start of t
+		first = other.done
+		since = &other.ended
+		later -= other.event.For
 	case later > 0:
-		first, since = other.effective, &other.effectiveAt
+		first = other.effective
+		since = &other.effectiveAt
 	}
+
 	if !closed(ctx, first) {
 		return false
 	}
@@ -210,15 +222,22 @@ func (p *run) condition(t schedule.Trigger, before uint64) func() bool {
 		if t.On == schedule.AtOps {
 			return p.completedOperations()-p.opsBefore >= t.N
 		}
+
 		seen := p.monitor.Observed()
 		switch t.On {
 		case schedule.WhenLeader:
-			return slices.ContainsFunc(seen.Elections, func(e harness.Election) bool { return e.Term > before && (t.Node == "" || e.Node == t.Node) })
+			return slices.ContainsFunc(seen.Elections, func(e harness.Election) bool {
+				return e.Term > before && (t.Node == "" || e.Node == t.Node)
+			})
 		case schedule.WhenSnapshot:
 			return newSnapshot(snapshots, seen)
 		}
+
 		term, commit := highest(seen)
-		return t.On == schedule.AtTerm && term >= t.N || t.On == schedule.AtCommit && commit >= t.N
+		if t.On == schedule.AtTerm {
+			return term >= t.N
+		}
+		return t.On == schedule.AtCommit && commit >= t.N
 	}
 }
 
@@ -242,11 +261,13 @@ func lastLeader(seen harness.Observed, members []string) (leader string, term ui
 	agree := 0
 	for _, node := range members {
 		if status := seen.Last[node].Status; status != nil && status.Term == term {
-			if agree++; status.Role == "leader" {
+			agree++
+			if status.Role == "leader" {
 				leader = node
 			}
 		}
 	}
+
 	if leader == "" || 2*agree <= len(members) {
 		return "", 0
 	}
@@ -256,7 +277,8 @@ func lastLeader(seen harness.Observed, members []string) (leader string, term ui
 func highest(seen harness.Observed) (term, commit uint64) {
 	for _, sample := range seen.Last {
 		if sample.Status != nil {
-			term, commit = max(term, sample.Status.Term), max(commit, sample.Status.Commit)
+			term = max(term, sample.Status.Term)
+			commit = max(commit, sample.Status.Commit)
 		}
 	}
 	for _, e := range seen.Elections {

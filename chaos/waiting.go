@@ -22,7 +22,9 @@ const (
 
 // waiting prints what the lab waits for, until the caller calls `end`. The function `why`, which may be nil, says what is missing now.
 func (p *run) waiting(what string, why func() string) (end func()) {
-	stop, began := make(chan struct{}), time.Now()
+	stop := make(chan struct{})
+	began := time.Now()
+
 	var printer sync.WaitGroup
 	printer.Go(func() {
 		for silence := silenceFirst; ; silence = silenceMax {
@@ -31,6 +33,7 @@ func (p *run) waiting(what string, why func() string) (end func()) {
 				return
 			case <-time.After(silence):
 			}
+
 			line := fmt.Sprintf("still waiting after %v for %s", time.Since(began).Round(time.Second), what)
 			if why != nil {
 				line = strings.TrimSuffix(line+": "+why(), ": ")
@@ -38,6 +41,7 @@ func (p *run) waiting(what string, why func() string) (end func()) {
 			p.say("%s", line)
 		}
 	})
+
 	return func() {
 		close(stop)
 		printer.Wait()
@@ -58,9 +62,11 @@ func (p *run) lastStatuses() string {
 	if p.monitor == nil {
 		return ""
 	}
+
 	texts := map[string]string{}
 	for node, s := range p.monitor.Observed().Last {
-		if texts[node] = s.Error; s.Status != nil {
+		texts[node] = s.Error
+		if s.Status != nil {
 			texts[node] = fmt.Sprintf("%s in term %d", s.Status.Role, s.Status.Term)
 			if s.Status.Applied > 0 {
 				texts[node] += fmt.Sprintf(", applied %d", s.Status.Applied)
@@ -114,8 +120,10 @@ func (s *startingSystem) Ready(ctx context.Context, endpoint string) error {
 
 func (s *startingSystem) why() string {
 	s.mu.Lock()
-	told, last := s.told, byNode(s.last)
+	told := s.told
+	last := byNode(s.last)
 	s.mu.Unlock()
+
 	if told == nil {
 		return last
 	}

@@ -16,9 +16,9 @@ import (
 	"raftlab/internal/blocks"
 )
 
-// After fallocate(2), "subsequent writes into the range are guaranteed not to fail because of lack of disk space". The real file keeps a hole
-// there, because servers reserve much and use little. So the disk notes the reserved blocks by inode, and keeps them in a file for the next
-// start. A power cut takes no reservation back.
+// After fallocate(2), "subsequent writes into the range are guaranteed not to fail because of lack of disk space". The real file keeps
+// a hole there, because servers reserve much and use little. So the disk notes the reserved blocks by inode, and keeps them in a file for
+// the next start. A power cut takes no reservation back.
 
 const reservedFile = "reserved.json"
 
