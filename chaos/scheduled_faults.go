@@ -290,7 +290,11 @@ func (p *run) inject(ctx context.Context, t *scheduledFault) {
 	if isProcedure(t.Fault) {
 		t.takeEffect()
 	}
-	p.say("fault #%d %s: %s%s", t.Number, t.Name(), strings.Join(t.Nodes, " "), verdict.LeaderBefore(t.Record))
+	targets := strings.Join(t.Nodes, " ")
+	if t.Fault.Kind == fault.AtStep {
+		targets = "waiting for the message"
+	}
+	p.say("fault #%d %s: %s%s", t.Number, t.Name(), targets, verdict.LeaderBefore(t.Record))
 
 	calm := p.hurryFor(true)
 	if awaitsFsync(t.Fault) {

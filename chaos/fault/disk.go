@@ -226,7 +226,7 @@ func (b *brokenDisk) Verify(i *Injection, f *Findings) {
 			f.Require(after.Room > 0, "the disk of %s is still full after the heal", node)
 			f.Say("%s had %d bytes free; its disk refused %s", node, begun.Room, humanize.Count(int(during.Refused-before.Refused), "call"))
 		case DiskFull:
-			f.MetAt(node, during.Refused > before.Refused, "the disk of %s refused no call", node)
+			f.MetAt(node, during.Refused > before.Refused, "the disk of %s refused no call; a write into reserved space needs no room", node)
 			f.Say("the disk of %s refused %s", node, humanize.Count(int(during.Refused-before.Refused), "call"))
 		case DiskHang:
 			f.MetAt(node, during.HeldNow > 0, "no fsync of %s was waiting at the end of the fault", node)

@@ -71,7 +71,7 @@ func TestAServiceBesideAClusterThatIsNoLongerHealthyFailsTheRun(t *testing.T) {
 	beside.Recoveries[1].Troubles = []application.Trouble{{Service: "api", Container: "api", Symptom: application.Unhealthy,
 		Detail: "is sick"}}
 	got := Judge(t.Context(), Record{Beside: beside})
-	if got.Verdict != Fail || !strings.HasPrefix(got.Reason, "api works again: api is sick") {
+	if got.Verdict != Fail || !strings.HasPrefix(got.Reason, "api does not work again: api is sick") {
 		t.Errorf("the verdict is %s (%s)", got.Verdict, got.Reason)
 	}
 }

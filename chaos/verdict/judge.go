@@ -47,6 +47,7 @@ func Judge(ctx context.Context, r Record) Result {
 	r.Observed.Findings = withoutRejoined(r.Observed.Findings, r.Faults)
 	j := &judge{Record: r, result: Result{Summary: r.Summary, Observed: r.Observed, LeaderHidden: r.NoMonitor != ""}}
 	s := &j.result
+	s.BesideCluster = r.Beside
 	s.Bugs = bugsOf(r.NodeLogs)
 	s.Gaps = timesWithoutLeader(r.Faults, r.Observed)
 	s.Leaderless = total(s.Gaps)

@@ -74,6 +74,8 @@ type Summary struct {
 	Obstacle Obstacle `json:"obstacle,omitempty"`
 	// Application is nil for a cluster.
 	Application *application.Record `json:"application,omitempty"`
+	// BesideCluster is Record.Beside.
+	BesideCluster *application.Record `json:"beside_cluster,omitempty"`
 	// NoTakeover is true if the leader was stopped for longer than Bounds.Leader, and the other nodes did nothing although they were a majority.
 	NoTakeover bool `json:"no_takeover,omitempty"`
 	// Fingerprint is equal for two runs in which the nodes have done the same: see harness.Exact.

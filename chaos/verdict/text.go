@@ -1,6 +1,7 @@
 package verdict
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -64,7 +65,7 @@ func (r Result) found(intact bool) string {
 		} else if c.Verdict == r.Verdict && c.Verdict != Pass {
 			if c.Verdict == Unknown {
 				c.Name = fmt.Sprintf("%q is unknown", c.Name)
-			} else if title := r.Application.Title(c.Name); title != "" {
+			} else if title := cmp.Or(r.Application, r.BesideCluster).Title(c.Name); title != "" {
 				c.Name = title
 			}
 			why = append(why, c.Name+": "+c.Reason)

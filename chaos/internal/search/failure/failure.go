@@ -80,7 +80,7 @@ func currentKind(s Symptom) string {
 // symptomsOf splits a failed check. The evidence of a result is that of the first one, because the checkers of the history come first.
 func symptomsOf(c verdict.Check, r verdict.Result, first bool) (symptoms Failure) {
 	whole := Symptom{Check: c, Reason: c.Name + ": " + c.Reason}
-	title := r.Application.Title(c.Name)
+	title := cmp.Or(r.Application, r.BesideCluster).Title(c.Name)
 	switch {
 	case title != "":
 		whole.Title = title
