@@ -63,7 +63,7 @@ func (s *state) affords(run time.Duration) bool {
 	if s.CPU > 0 && s.summary.CPU.Examining+run > s.CPU/examiningParts {
 		return false
 	}
-	all := (s.Deadline.Sub(s.began) - s.summary.Pace.First) * time.Duration(s.lanes)
+	all := (s.Deadline.Sub(s.began) - s.summary.Pace.First) * time.Duration(s.workers)
 	return s.summary.examiningTook+run <= all/examiningParts
 }
 

@@ -79,7 +79,7 @@ type state struct {
 	began    time.Time
 	end      context.CancelFunc
 	real     chan struct{} // has an element while a lane uses Replay
-	laneGap  time.Duration // between the starts of two lanes
+	startGap time.Duration // between the starts of two workers
 	// machine has Parallel shares. A run takes one, or all of them if it must be alone.
 	machine *semaphore.Weighted
 
@@ -90,7 +90,7 @@ type state struct {
 	drawn   int        // number of runs that the search has begun
 	named   int        // number of directories of runs
 	broken  int        // number of the latest runs that had no verdict
-	lanes   int        // number of runs that may execute at a time
+	workers int        // number of runs that may execute at a time
 	working int        // number of lanes that have not ended
 	waiting []*Finding // not examined yet
 	busy    int        // number of lanes that examine a finding
@@ -120,7 +120,7 @@ func (h Hunt) Run(ctx context.Context) (Summary, error) {
 	s.working = s.Parallel
 	for lane := range s.Parallel {
 		lanes.Go(func() {
-			sleep.For(searching, time.Duration(lane)*s.laneGap)
+			sleep.For(searching, time.Duration(lane)*s.startGap)
 			for err == nil && searching.Err() == nil && s.step(searching) {
 			}
 		})
@@ -135,7 +135,7 @@ func (h Hunt) Run(ctx context.Context) (Summary, error) {
 // setLanes sets the number of runs at a time. No run may execute now.
 func (s *state) setLanes(n int) {
 	s.Parallel = n
-	s.lanes = n
+	s.workers = n
 	s.summary.Parallel = n
 	s.machine = semaphore.NewWeighted(int64(n))
 }
@@ -230,13 +230,13 @@ func (s *state) fitLanes(exclusive string) string {
 		runs, why = s.Room()
 		s.setLanes(runs)
 	}
-	if exclusive != "" && s.lanes > 1 {
+	if exclusive != "" && s.workers > 1 {
 		s.setLanes(1)
 		s.space.Gaps = append(s.space.Gaps, swarm.Gap{What: "several runs at a time", Why: exclusive})
 		why = exclusive
 	}
 
-	text := humanize.Count(s.lanes, "run") + " at a time"
+	text := humanize.Count(s.workers, "run") + " at a time"
 	if why != "" {
 		text += ", because " + why
 	}
@@ -276,8 +276,8 @@ func (s *state) next(ctx context.Context) (*Finding, swarm.Run, bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
-	retired := s.working > s.lanes
-	examines := len(s.waiting) > 0 && s.busy < max(1, s.lanes/2)
+	retired := s.working > s.workers
+	examines := len(s.waiting) > 0 && s.busy < max(1, s.workers/2)
 	exhausted := s.countReached() || s.cpuSpent()
 	if !exhausted && !retired && !examines {
 		run, fits := s.source.next(timeLeft(ctx))
@@ -339,14 +339,14 @@ func (s *state) count(o *outcome) {
 		s.broken = 0
 	}
 	switch {
-	case o.busy && s.lanes > (s.Parallel+1)/2:
-		s.lanes--
-		s.Say("the machine is overloaded; from now on, " + humanize.Count(s.lanes, "run") + " at a time")
+	case o.busy && s.workers > (s.Parallel+1)/2:
+		s.workers--
+		s.Say("the machine is overloaded; from now on, " + humanize.Count(s.workers, "run") + " at a time")
 	case s.broken >= brokenMax:
 		s.summary.GaveUp = true
 		s.end()
-	case s.broken == brokenMax/2 && s.lanes > 1:
-		s.lanes = 1
+	case s.broken == brokenMax/2 && s.workers > 1:
+		s.workers = 1
 		s.Say("several runs could not be executed; from now on, one run at a time")
 	}
 }

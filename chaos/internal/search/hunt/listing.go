@@ -45,7 +45,7 @@ func newListing(s *state, calm *outcome) *listing {
 	l.table = newTable(l.list, s.Shard)
 	s.summary.Table = l.table
 	if !s.space.Virtual {
-		s.laneGap = copyGap
+		s.startGap = copyGap
 	}
 
 	l.enqueue(l.list.Entries)
@@ -57,7 +57,7 @@ func newListing(s *state, calm *outcome) *listing {
 	if listed := l.table.stepsText(); listed != "" {
 		calm.notes = append(calm.notes, listed)
 	}
-	calm.notes = append(calm.notes, l.costs.forecast(s.Shard.Of(l.list.Entries), s.lanes))
+	calm.notes = append(calm.notes, l.costs.forecast(s.Shard.Of(l.list.Entries), s.workers))
 	if calm.Interrupted { // it has shown nothing
 		calm.notes = nil
 	}
@@ -124,14 +124,14 @@ func (l *listing) next(left time.Duration) (swarm.Run, bool) {
 	return run, true
 }
 
-// share returns the planned time of the entries in a new run. It divides the first pass, or the whole list, among the lanes.
+// share returns the planned time of the entries in a new run. It divides the first pass, or the whole list, among the workers.
 func (l *listing) share(firstPass bool) time.Duration {
 	open := l.unfinished()
 	if firstPass {
 		open = firstPassOf(open)
 	}
 
-	copies := l.lanes
+	copies := l.workers
 	if l.Runs > 0 {
 		copies = min(copies, l.Runs-l.drawn+len(l.running))
 	}
@@ -264,14 +264,14 @@ func (l *listing) noteNeed() {
 	case l.countReached():
 		l.table.Needs = "a larger --count, or none"
 	case l.cpuSpent():
-		need := generous(l.costs.cpu(firstPass, l.lanes), l.CPU)
+		need := generous(l.costs.cpu(firstPass, l.workers), l.CPU)
 		l.table.Needs = fmt.Sprintf("about --cpu %v", need.Truncate(time.Second)+time.Second)
 	default:
 		var tooShort time.Duration
 		if time.Until(l.Deadline) < copyTime {
 			tooShort = l.Deadline.Sub(l.began)
 		}
-		need := generous(l.baseline+l.costs.duration(firstPass, l.lanes), tooShort)
+		need := generous(l.baseline+l.costs.duration(firstPass, l.workers), tooShort)
 		l.table.Needs = fmt.Sprintf("about --for %dm", minutes(need))
 	}
 }
