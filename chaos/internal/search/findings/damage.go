@@ -1,0 +1,86 @@
+package findings
+
+import (
+	"slices"
+
+	"raftlab/chaos/internal/search/failure"
+	"raftlab/chaos/verdict"
+	"raftlab/harness"
+	"raftlab/linearizability"
+)
+
+// This file knows which symptoms explain others within one run.
+
+// ReplicasDiffer names the finding of all checks that compare replicas. Which of them a run fails depends on whether two replicas report
+// the same position.
+const ReplicasDiffer = "replicas differ"
+
+const (
+	converged  = "converged"
+	finalReads = "final reads"
+	healed     = "everything healed" // fails if a node has ended by itself, or does not start again
+)
+
+var replicaChecks = []string{string(harness.EqualStateHash), verdict.CopiesCheck, converged}
+
+// damage is what a run shows about the data: an acknowledged write is lost, or else the replicas differ. A client can get any wrong answer
+// from such data, so the kinds of these answers tell no bugs apart. The zero value means that the run shows no damage.
+type damage struct {
+	name  string   // of its finding
+	signs []string // the names of the symptoms that show it
+}
+
+func damageOf(symptoms failure.Failure) damage {
+	signs := replicaSigns(symptoms).Names()
+	lost := symptoms.OfKind(linearizability.LostWrite)
+
+	switch {
+	case len(lost) > 0:
+		return damage{name: lost[0].Name(), signs: append(signs, lost.Names()...)}
+	case len(signs) > 0:
+		return damage{name: ReplicasDiffer, signs: signs}
+	}
+	return damage{}
+}
+
+// replicaSigns returns the symptoms that show different replicas. A node that is down or behind fails "converged" too, so this check alone
+// counts only if all nodes are up and a client has got a wrong answer.
+func replicaSigns(symptoms failure.Failure) failure.Failure {
+	signs := symptoms.Only(replicaChecks)
+	if !slices.Equal(signs.Names(), []string{converged}) {
+		return signs
+	}
+
+	nodeIsDown := len(symptoms.Only([]string{finalReads, healed})) > 0
+	if nodeIsDown || !slices.ContainsFunc(symptoms, isWrongAnswer) {
+		return nil
+	}
+	return signs
+}
+
+// isWrongAnswer reports whether operations of clients contradict each other. An error that a server returns is no such answer.
+func isWrongAnswer(s failure.Symptom) bool {
+	return s.Check.Is(verdict.Safety) && len(s.Moment.Operations) > 0 && s.Check.Name != verdict.ServerErrorsCheck
+}
+
+func isPanic(s failure.Symptom) bool { return s.Check.Name == verdict.PanicsCheck }
+
+// fatalPanic returns the panic that explains a symptom: it has left a node down, so that clients have waited.
+func fatalPanic(symptom failure.Symptom, all failure.Failure) (cause failure.Symptom, found bool) {
+	isDowntime := symptom.Name() == healed || symptom.Check.Is(verdict.Waiting, verdict.Recovery)
+	nodeIsDown := slices.Contains(all.Names(), healed)
+
+	i := slices.IndexFunc(all, isPanic)
+	if !isDowntime || !nodeIsDown || i < 0 {
+		return cause, false
+	}
+	return all[i], true
+}
+
+// OnlyComparesReplicas reports whether all symptoms of the part come from checks that compare replicas.
+func (p Part) OnlyComparesReplicas() bool { return len(p.Symptoms.Without(replicaChecks)) == 0 }
+
+// OnlyWrongAnswers reports whether damaged data would explain all symptoms of the part.
+func (p Part) OnlyWrongAnswers() bool {
+	return !slices.ContainsFunc(p.Symptoms, func(s failure.Symptom) bool { return !isWrongAnswer(s) })
+}

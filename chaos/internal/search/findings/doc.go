@@ -1,0 +1,25 @@
+// Package findings groups the failed runs of a hunt. It has no lock, no clock and no files, so a saved hunt can be grouped again.
+//
+// The rule is this:
+//
+//  1. One symptom is one finding, and the runs that show it under other faults, settings, workloads or struck services are its variants.
+//  2. A symptom without a finding is a consequence if damaged data or a panic in its run explains it, or if the first run of another
+//     finding had both.
+//  3. The other symptoms of a run begin one new finding together, but a panic never shares one with another violation of safety.
+//
+// A symptom is a failed check, or a kind of violation within a check: see package failure. A consequence is only a guess about one run.
+// As soon as a run shows it without its cause, it gets a finding of its own. A finding that needs no fault can appear in any run, so it
+// has only the consequences that it shows without faults: see Set.Narrow. So one bug does not make a finding for each check that it fails,
+// and a frequent bug hides no other symptom. Two bugs with the same symptom are variants of one finding.
+//
+// A hunt takes each failed run apart, and adds each part:
+//
+//	for _, part := range set.Split(symptoms) {
+//		variant, placement := set.Add(part, run)
+//	}
+//
+// A variant stands for each run that has at least its conditions, so such a run is only counted. Shrinking takes conditions away, and
+// Set.Merge then removes the variants for which another one stands. The best variant is the example, which the user sees first.
+//
+// Whether a variant counts against the system is another question. Package hunt answers it, and this package only reads the Status.
+package findings

@@ -1,0 +1,182 @@
+package findings
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"raftlab/chaos/internal/search/failure"
+	"raftlab/chaos/verdict"
+	"raftlab/harness"
+)
+
+type run struct{ traits Traits }
+
+func (r *run) Traits() Traits { return r.traits }
+
+func under(status Status, faults ...string) *run {
+	return &run{Traits{Status: status, Conditions: Conditions{Faults: faults}}}
+}
+
+const (
+	hash   = string(harness.EqualStateHash)
+	panics = verdict.PanicsCheck
+	panicA = panics + ": a"
+	panicB = panics + ": b"
+	lost   = "linearizable: lost-write"
+	missed = "streams: missed-event"
+	early  = "streams: early-progress"
+)
+
+// symptoms returns a failure with these names. Clients have seen those of the checks "linearizable" and "streams".
+func symptoms(names ...string) (all failure.Failure) {
+	for _, name := range names {
+		check, kind, _ := strings.Cut(name, ": ")
+		s := failure.Symptom{Check: verdict.Check{Name: check}, Kind: kind}
+		if check == "linearizable" || check == "streams" {
+			s.Moment.Operations = []int64{1}
+		}
+		all = append(all, s)
+	}
+	return all
+}
+
+func names(set *Set[*run]) (all []string) {
+	for _, f := range set.Findings {
+		all = append(all, f.Symptom)
+	}
+	return all
+}
+
+func add(set *Set[*run], failed failure.Failure) {
+	for _, part := range set.Split(failed) {
+		set.Add(part, under(Proven, "crash"))
+	}
+}
+
+func TestEachSymptomIsAFindingUnlessItIsAConsequence(t *testing.T) {
+	type runs = [][]string
+	for name, c := range map[string]struct {
+		runs runs
+		want []string
+	}{
+		"symptoms of one first run":        {runs{{"log order", "linearizable"}, {"log order", "linearizable"}}, []string{"log order"}},
+		"a consequence without its cause":  {runs{{"log order", "linearizable"}, {"linearizable"}}, []string{"log order", "linearizable"}},
+		"a new symptom beside a known one": {runs{{early}, {early, missed}}, []string{early, missed}},
+		"a wait and a wrong answer":        {runs{{"availability", missed}}, []string{missed}},
+
+		"answers of different replicas": {runs{{missed, hash}, {early, converged}, {verdict.CopiesCheck}}, []string{ReplicasDiffer}},
+		"a node that is only behind":    {runs{{hash}, {converged}}, []string{ReplicasDiffer, converged}},
+		"a node that is down":           {runs{{hash}, {missed, converged, finalReads}}, []string{ReplicasDiffer, missed}},
+		"no client has seen it":         {runs{{hash}, {hash, "assertions: sorted"}}, []string{ReplicasDiffer, "assertions: sorted"}},
+
+		"a lost write explains the rest":    {runs{{missed, lost, "linearizable", hash}, {lost, early}}, []string{lost}},
+		"different replicas hide no loss":   {runs{{hash}, {lost, "linearizable", hash}}, []string{ReplicasDiffer, lost}},
+		"frequent stale reads hide no loss": {runs{{"linearizable"}, {lost, "linearizable"}}, []string{"linearizable", lost}},
+
+		"a panic beside damage":        {runs{{hash, panics, panicA}}, []string{ReplicasDiffer, panicA}},
+		"a second panic":               {runs{{panics, panicA}, {panics, panicA, panicB}}, []string{panicA, panicB}},
+		"a panic leaves its node down": {runs{{panics}, {healed, panics, finalReads}}, []string{panics}},
+		"a wait beside a known panic":  {runs{{panics}, {panics, finalReads}}, []string{panics, finalReads}},
+	} {
+		var set Set[*run]
+		for _, failed := range c.runs {
+			add(&set, symptoms(failed...))
+		}
+		if got := names(&set); !slices.Equal(got, c.want) {
+			t.Errorf("%s: the findings are %q, want %q", name, got, c.want)
+		}
+	}
+}
+
+func TestAFindingWithoutFaultsLosesTheConsequencesThatNeedThem(t *testing.T) {
+	for _, c := range []struct{ first, want []string }{
+		{[]string{early, "log order"}, []string{early, "log order"}},
+		{[]string{early, hash}, []string{early, ReplicasDiffer}},
+	} {
+		var set Set[*run]
+		add(&set, symptoms(c.first...))
+		f := set.Findings[0]
+
+		set.Narrow(f, f.Example(), symptoms(early))
+		add(&set, symptoms(c.first...))
+		if got := names(&set); !slices.Equal(got, c.want) {
+			t.Errorf("after a first run with %q, the findings are %q, want %q", c.first, got, c.want)
+		}
+	}
+}
+
+func TestARunIsANewVariantUnlessAnEarlierOneStandsForIt(t *testing.T) {
+	with := func(r *run, change func(*Traits)) *run {
+		change(&r.traits)
+		return r
+	}
+	setting := func(t *Traits) { t.Settings = []string{"--batch=1"} }
+	workload := func(t *Traits) { t.Workload = "watch" }
+	excused := func(t *Traits) { t.Excused = true }
+	atSteps := func(t *Traits) { t.Precision = AtSteps }
+	inexact := func(t *Traits) { t.Inexact = true }
+
+	for name, c := range map[string]struct {
+		first, second *run
+		want          Placement
+	}{
+		"more faults":             {under(Proven, "crash"), under(Proven, "crash"+OfMajority, "pause"), Covered},
+		"other faults":            {under(Proven, "crash"), under(Proven, "pause"), NewVariant},
+		"a further setting":       {under(Proven), with(under(Proven), setting), Covered},
+		"without the setting":     {with(under(Proven), setting), under(Proven), NewVariant},
+		"without the workload":    {with(under(Proven), workload), under(Proven), NewVariant},
+		"a step after the clock":  {under(Proven, "crash"), with(under(Proven, "crash"), atSteps), NewVariant},
+		"the clock after steps":   {with(under(Proven, "crash"), atSteps), under(Proven, "crash"), NewVariant},
+		"virtual after real time": {with(under(Proven), inexact), under(Proven), NewVariant},
+
+		"after a repeated wait":          {under(Repeated), under(Open), Covered},
+		"after an open wait":             {under(Open), under(Open), NewVariant},
+		"after a dismissed wait":         {under(Dismissed), under(Open), NewVariant},
+		"excused after a persistent one": {under(Persistent), with(under(Open), excused), Covered},
+		"no excuse after such a wait":    {under(Persistent), under(Open), NewVariant},
+		"a wrong answer after a wait":    {under(Repeated), under(Proven), NewVariant},
+	} {
+		var set Set[*run]
+		set.Add(Part{}, c.first)
+		if _, got := set.Add(Part{}, c.second); got != c.want {
+			t.Errorf("%s: the placement is %d, want %d", name, got, c.want)
+		}
+	}
+}
+
+func TestOnlyAConfirmedFindingLimitsItsVariants(t *testing.T) {
+	for status, want := range map[Status]int{Proven: VariantsMax, Open: 2 * VariantsMax} {
+		var set Set[*run]
+		for i := range 2 * VariantsMax {
+			set.Add(Part{}, under(status, fmt.Sprint(i)))
+		}
+		if got := len(set.Findings[0].Variants); got != want {
+			t.Errorf("with the status %d, the finding has %d variants, want %d", status, got, want)
+		}
+
+		step := under(Proven, "step")
+		step.traits.Precision = AtOneStep
+		if set.Add(Part{}, step); set.Findings[0].Example() != step {
+			t.Errorf("with the status %d, a better example was kept out", status)
+		}
+	}
+}
+
+func TestAShrunkVariantTakesThePlaceOfThoseWithMoreFaults(t *testing.T) {
+	var set Set[*run]
+	first := under(Proven, "crash", "pause")
+	second := under(Proven, "hold", "pause")
+	other := under(Proven, "partition")
+	for _, r := range []*run{first, second, other} {
+		set.Add(Part{}, r)
+	}
+
+	second.traits.Faults = []string{"pause"}
+	second.traits.Shrunk = true
+	merged := set.Merge()
+	if !slices.Equal(merged, []Merged[*run]{{first, second}}) || !slices.Equal(set.Findings[0].Ranked(), []*run{second, other}) {
+		t.Errorf("%d variants were merged, and %d are left; want 1 and 2", len(merged), len(set.Findings[0].Variants))
+	}
+}

@@ -1,0 +1,135 @@
+package findings
+
+import (
+	"slices"
+
+	"raftlab/chaos/internal/search/failure"
+	"raftlab/internal/sets"
+)
+
+// VariantsMax limits the variants of a confirmed finding, because each keeps the files of a run.
+const VariantsMax = 8
+
+// Set has the findings of a hunt, in the order in which they began. The zero value is empty.
+type Set[V Variant] struct {
+	Findings []*Finding[V]
+	numbered int // number of the latest finding
+}
+
+// Finding has the runs with one symptom.
+type Finding[V Variant] struct {
+	Number   int
+	Symptom  string
+	Variants []V // never empty
+
+	consequences []string // the other symptoms of its first run
+}
+
+// Example returns the variant that the user sees first. Of equally good ones, it is the earliest.
+func (f *Finding[V]) Example() V { return f.Ranked()[0] }
+
+// Ranked returns the variants, the best example first.
+func (f *Finding[V]) Ranked() []V {
+	return slices.SortedStableFunc(slices.Values(f.Variants), func(a, b V) int { return compare(a.Traits(), b.Traits()) })
+}
+
+// Covering returns another variant that stands for this one, or would if it had these traits.
+func (f *Finding[V]) Covering(variant V, traits Traits) (covering V, found bool) {
+	for _, other := range f.Ranked() {
+		if other != variant && other.Traits().standsFor(traits) {
+			return other, true
+		}
+	}
+	return covering, false
+}
+
+// hasRoomFor reports whether a run may become a variant. No limit keeps out a run that may change the verdict or become the example.
+func (f *Finding[V]) hasRoomFor(run Traits) bool {
+	example := f.Example().Traits()
+	mayBeBetter := compare(run, example) < 0 || run.Precision > example.Precision
+	return len(f.Variants) < VariantsMax || example.Status < Repeated || mayBeBetter
+}
+
+// Find returns the finding of a symptom, or nil.
+func (s *Set[V]) Find(symptom string) *Finding[V] {
+	for _, f := range s.Findings {
+		if f.Symptom == symptom {
+			return f
+		}
+	}
+	return nil
+}
+
+// Placement says what has become of a run.
+type Placement int
+
+const (
+	NewFinding Placement = iota
+	NewVariant
+	Covered // an earlier variant stands for it
+	Surplus // it would be a new variant, but the finding has enough, so it counts for the example
+)
+
+// Add adds a part of a run, and returns the variant for which it counts. This is the run itself if it is a new finding or a new variant.
+func (s *Set[V]) Add(part Part, run V) (V, Placement) {
+	f := s.Find(part.Symptom)
+	if f == nil {
+		s.numbered++
+		f = &Finding[V]{Number: s.numbered, Symptom: part.Symptom, Variants: []V{run}, consequences: part.consequences}
+		s.Findings = append(s.Findings, f)
+		return run, NewFinding
+	}
+
+	if covering, found := f.Covering(run, run.Traits()); found {
+		return covering, Covered
+	}
+	if !f.hasRoomFor(run.Traits()) {
+		return f.Example(), Surplus
+	}
+
+	f.Variants = append(f.Variants, run)
+	return run, NewVariant
+}
+
+// Merged is a variant that was removed, and the one that stands for it.
+type Merged[V Variant] struct{ Removed, Into V }
+
+// Merge removes each variant for which another one stands. Of two that stand for each other, the better example stays.
+func (s *Set[V]) Merge() (merged []Merged[V]) {
+	for _, f := range s.Findings {
+		for _, variant := range slices.Backward(f.Ranked()) {
+			if covering, found := f.Covering(variant, variant.Traits()); found {
+				f.remove(variant)
+				merged = append(merged, Merged[V]{Removed: variant, Into: covering})
+			}
+		}
+	}
+	return merged
+}
+
+func (f *Finding[V]) remove(variant V) {
+	f.Variants = slices.DeleteFunc(f.Variants, func(other V) bool { return other == variant })
+}
+
+// Narrow takes note that a variant of f shows these symptoms without any fault. The finding loses its other consequences, so the caller
+// must add the earlier run of the variant again. Narrow returns the finding that has the variant from now on.
+//
+// This is another finding if the variant was shrunk by a wrong answer, and its replicas do not differ any more. That answer then comes from
+// a frequent bug, which has only met the damage.
+func (s *Set[V]) Narrow(f *Finding[V], variant V, symptoms failure.Failure) *Finding[V] {
+	f.consequences = sets.Intersect(f.consequences, symptoms.Names())
+	if f.Symptom != ReplicasDiffer || len(symptoms.Only(replicaChecks)) > 0 {
+		return f
+	}
+
+	f.remove(variant)
+	s.Findings = slices.DeleteFunc(s.Findings, func(f *Finding[V]) bool { return len(f.Variants) == 0 })
+
+	part := s.Split(symptoms)[0]
+	if other := s.Find(part.Symptom); other != nil {
+		other.Variants = append(other.Variants, variant)
+		return other
+	}
+	s.Add(part, variant)
+	return s.Find(part.Symptom)
+}
