@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -106,6 +107,14 @@ type finding struct {
 	Safety                       bool
 	Repeated                     int
 	CPU                          time.Duration `json:"cpu_ns"`
+	ExampleCPU                   time.Duration `json:"example_cpu_ns"`
+	Variants                     []finding
+}
+
+// variants returns the confirmed variants of a finding, with its example. Two bugs with one symptom are variants of one finding.
+func (f finding) variants() []finding {
+	f.CPU = cmp.Or(f.ExampleCPU, f.CPU) // the time of another variant may be that of another bug
+	return slices.DeleteFunc(append([]finding{f}, f.Variants...), func(v finding) bool { return !v.Safety && v.Repeated == 0 })
 }
 
 // endLines is the number of lines of a history that the source `end` has.
@@ -150,7 +159,7 @@ func (f finding) fits(b bug) (bool, error) {
 	return f.fits(b)
 }
 
-// judge attributes the confirmed findings. A finding that fits the rules of two bugs of its release counts for neither.
+// judge attributes the confirmed variants. A variant that fits the rules of two bugs of its release counts for neither.
 func (s summary) judge(system string, seed int, all []bug) (hunt, error) {
 	h := hunt{System: system, Seed: seed, Hits: map[string]int{}}
 	if s.Interrupted || s.GaveUp {
@@ -158,28 +167,41 @@ func (s summary) judge(system string, seed int, all []bug) (hunt, error) {
 	}
 	ofRelease := slices.DeleteFunc(slices.Clone(all), func(b bug) bool { return b.system != system })
 	for _, f := range s.Findings {
-		if !f.Safety && f.Repeated == 0 {
-			continue
-		}
-		var fitting []bug
-		for _, b := range ofRelease {
-			fits, err := f.fits(b)
+		variants := f.variants()
+		hit := false
+		for _, v := range variants {
+			fitting, err := v.fitting(ofRelease)
 			if err != nil {
 				return h, err
 			}
-			if fits {
-				fitting = append(fitting, b)
+			if len(fitting) != 1 {
+				continue
+			}
+
+			hit = true
+			seconds := int(v.CPU.Round(time.Second).Seconds())
+			if earlier, has := h.Hits[fitting[0].name]; !has || seconds < earlier {
+				h.Hits[fitting[0].name] = seconds
 			}
 		}
-		if len(fitting) != 1 {
+
+		if !hit && len(variants) > 0 {
 			h.Others = append(h.Others, strings.Join(f.Symptoms, "; "))
-			continue
-		}
-		seconds := int(f.CPU.Round(time.Second).Seconds())
-		earlier, has := h.Hits[fitting[0].name]
-		if !has || seconds < earlier {
-			h.Hits[fitting[0].name] = seconds
 		}
 	}
 	return h, nil
+}
+
+// fitting returns the bugs whose rules the run of the finding fits.
+func (f finding) fitting(bugs []bug) (fitting []bug, err error) {
+	for _, b := range bugs {
+		fits, err := f.fits(b)
+		if err != nil {
+			return nil, err
+		}
+		if fits {
+			fitting = append(fitting, b)
+		}
+	}
+	return fitting, nil
 }

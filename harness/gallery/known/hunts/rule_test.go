@@ -62,6 +62,26 @@ func TestAFindingIsAHitOnlyIfItFitsTheRuleOfABugOfItsRelease(t *testing.T) {
 	}
 }
 
+func TestEachVariantCanBeAHitAndHasItsOwnTime(t *testing.T) {
+	all, err := readBugs("../bugs.tsv")
+	if err != nil {
+		t.Fatal(err)
+	}
+	run := runWith(t, "")
+	lostWrite := func(schedule string) finding {
+		return finding{Symptoms: []string{"linearizable: lost-write"}, Schedule: schedule, Run: run, FirstRun: run, Safety: true, CPU: time.Second}
+	}
+
+	f := lostWrite("at 1s power-cut all for 1s\n")
+	f.ExampleCPU = 9 * time.Second
+	f.Variants = []finding{lostWrite("at 1s power-cut leader for 1s\n")}
+
+	h, err := summary{Findings: []finding{f}}.judge("nats:2.12.1", 1, all)
+	if want := map[string]int{"nats-7564": 9, "nats-7567": 1}; err != nil || !maps.Equal(h.Hits, want) {
+		t.Errorf("got %v and the error %v, want %v", h.Hits, err, want)
+	}
+}
+
 func TestTheTableTellsAMissFromARowThatWasNotHunted(t *testing.T) {
 	r := results{Hunts: []hunt{{System: "a", Seed: fixedSeeds[0], Hits: map[string]int{"x": 3}}, {System: "a", Seed: fixedSeeds[1]}}}
 	table := r.table([]bug{{name: "x", system: "a"}, {name: "y", system: "a"}, {name: "z", system: "b"}})
