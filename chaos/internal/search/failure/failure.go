@@ -3,6 +3,10 @@
 //
 //	first := failure.Of(result)
 //	if first.Recurs(failure.Of(repetition)) { ... }
+//
+// A verdict has checks, but one check can fail in ways that have nothing to do with each other: a stream may miss an event, or repeat one.
+// So the unit here is the symptom, which is a check or one kind of violation within it. Its name is the same in each run, and has no
+// node, key or time. Package findings groups the runs of a hunt by these names.
 package failure
 
 import (
@@ -10,14 +14,11 @@ import (
 	"maps"
 	"math"
 	"slices"
-	"strings"
 	"time"
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/verdict"
-	"raftlab/harness"
-	"raftlab/internal/sets"
 	"raftlab/linearizability"
 )
 
@@ -46,67 +47,78 @@ func Of(r verdict.Result) Failure {
 	if r.Verdict != verdict.Fail {
 		return nil
 	}
+
 	var all Failure
 	for _, c := range r.Checks {
 		if c.Verdict == verdict.Fail {
 			all = append(all, symptomsOf(c, r, len(all) == 0)...)
 		}
 	}
+	if len(all) == 0 {
+		return Failure{wholeRun(r)}
+	}
+
 	for i, s := range all {
-		first := slices.IndexFunc(r.Moments, func(m verdict.Moment) bool { return m.Check == s.Check.Name && m.Kind == s.Kind })
-		if first >= 0 {
+		if first := firstMoment(s, r.Moments); first >= 0 {
 			all[i].Moment = r.Moments[first]
 		}
-		all[i].Kind = currentKind(s)
-	}
-	if len(all) == 0 { // only run.json could be read
-		c := verdict.Check{Name: "run", Verdict: verdict.Fail, Class: verdict.Recovery}
-		if r.Failure == string(verdict.Safety) {
-			c.Class = verdict.Safety
-		}
-		return Failure{{Check: c, Reason: r.Reason}}
 	}
 	return append(all.Of(verdict.Safety), all.Of(verdict.Waiting, verdict.Recovery, verdict.Testing)...)
 }
 
-// currentKind returns the kind that a repetition would have. In the run directories of db393ea3, an old gap is a repeated event.
-func currentKind(s Symptom) string {
-	if s.Kind == "repeated-event" && strings.Contains(s.Reason, " began again at position ") {
-		return "old-gap"
+// wholeRun is the symptom of a run of which only run.json could be read.
+func wholeRun(r verdict.Result) Symptom {
+	c := verdict.Check{Name: "run", Verdict: verdict.Fail, Class: verdict.Recovery}
+	if r.Failure == string(verdict.Safety) {
+		c.Class = verdict.Safety
 	}
-	return s.Kind
+	return Symptom{Check: c, Reason: r.Reason}
+}
+
+// firstMoment returns the position of the symptom among the moments, or -1.
+func firstMoment(s Symptom, moments []verdict.Moment) int {
+	return slices.IndexFunc(moments, func(m verdict.Moment) bool { return m.Check == s.Check.Name && m.Kind == s.Kind })
 }
 
 // symptomsOf splits a failed check. The evidence of a result is that of the first one, because the checkers of the history come first.
-func symptomsOf(c verdict.Check, r verdict.Result, first bool) (symptoms Failure) {
+func symptomsOf(c verdict.Check, r verdict.Result, hasEvidence bool) Failure {
 	whole := Symptom{Check: c, Reason: c.Name + ": " + c.Reason}
+	kind := func(pattern linearizability.Pattern) Symptom {
+		return Symptom{Check: c, Kind: string(pattern), Reason: whole.Reason}
+	}
 	title := cmp.Or(r.Application, r.BesideCluster).Title(c.Name)
+
 	switch {
 	case title != "":
-		whole.Title = title
-		whole.Reason = title + ": " + c.Reason
+		return Failure{{Check: c, Title: title, Reason: title + ": " + c.Reason}}
 	case c.Name == verdict.AssertionsCheck && len(r.Violated) > 0:
 		return kindsOf(c, r.Violated)
-	case c.Name == verdict.PanicsCheck || c.Name == verdict.ServerErrorsCheck:
-		// The whole check comes first, because a message may differ in a repetition.
-		kinds := kindsOf(c, r.Bugs)
-		if c.Name == verdict.ServerErrorsCheck {
-			kinds = kindsOf(c, r.ServerErrors)
-		}
-		for i := range kinds {
-			kinds[i].Reason = c.Name + ": " + kinds[i].Reason
-		}
-		return append(Failure{whole}, kinds...)
-	case first && len(r.Evidence.Sentences) > 0:
-		return earliestKindFirst(kindsOf(c, r.Evidence.Sentences), r.Moments)
-	case first && r.Cause != nil && r.Evidence.Violation != nil:
+	case c.Name == verdict.PanicsCheck:
+		return withMessages(whole, r.Bugs)
+	case c.Name == verdict.ServerErrorsCheck:
+		return withMessages(whole, r.ServerErrors)
+	case hasEvidence && len(r.Evidence.Sentences) > 0:
+		kinds := kindsOf(c, r.Evidence.Sentences)
+		slices.SortStableFunc(kinds, func(a, b Symptom) int { return firstMoment(a, r.Moments) - firstMoment(b, r.Moments) })
+		return kinds
+	case hasEvidence && r.Cause != nil && r.Evidence.Violation != nil:
 		// The whole check comes first, because one bug of transactions shows as several anomalies. The cause is the gravest of a run.
-		return Failure{whole, {Check: c, Kind: string(r.Evidence.Violation.Pattern), Reason: whole.Reason}}
-	case first && len(r.Missed.Lost) > 0:
+		return Failure{whole, kind(r.Evidence.Violation.Pattern)}
+	case hasEvidence && len(r.Missed.Lost) > 0:
 		// One bug of registers has many patterns, so they are no kinds. But old reads must not hide that writes are gone.
-		return Failure{{Check: c, Kind: string(linearizability.LostWrite), Reason: whole.Reason}, whole}
+		return Failure{kind(linearizability.LostWrite), whole}
 	}
 	return Failure{whole}
+}
+
+// withMessages adds a kind for each message. The whole check comes first, because a message may differ in a repetition.
+func withMessages(whole Symptom, messages map[string]string) Failure {
+	symptoms := Failure{whole}
+	for _, kind := range kindsOf(whole.Check, messages) {
+		kind.Reason = whole.Check.Name + ": " + kind.Reason
+		symptoms = append(symptoms, kind)
+	}
+	return symptoms
 }
 
 func kindsOf[K ~string](c verdict.Check, reasons map[K]string) (symptoms Failure) {
@@ -114,14 +126,6 @@ func kindsOf[K ~string](c verdict.Check, reasons map[K]string) (symptoms Failure
 		symptoms = append(symptoms, Symptom{Check: c, Kind: humanize.Printable(string(kind)), Reason: humanize.Printable(reasons[kind])})
 	}
 	return symptoms
-}
-
-func earliestKindFirst(kinds Failure, moments []verdict.Moment) Failure {
-	place := func(s Symptom) int {
-		return slices.IndexFunc(moments, func(m verdict.Moment) bool { return m.Check == s.Check.Name && m.Kind == s.Kind })
-	}
-	slices.SortStableFunc(kinds, func(a, b Symptom) int { return place(a) - place(b) })
-	return kinds
 }
 
 // ByTime returns the symptoms in the order in which the run has shown them. Those without a moment come last.
@@ -136,6 +140,7 @@ func (f Failure) CutAt(faults []fault.Record) (at time.Duration) {
 	if len(f) == 0 || f[0].Moment.At == 0 {
 		return 0
 	}
+
 	at = f[0].Moment.At
 	for _, s := range f.ByTime() {
 		between := func(r fault.Record) bool { return at < r.From && r.From <= s.Moment.At }
@@ -153,6 +158,7 @@ func Commands(faults []fault.Record, until time.Duration) (names []string) {
 		all = append(all, f.Executions...)
 	}
 	slices.SortStableFunc(all, func(a, b fault.Execution) int { return cmp.Compare(b.From, a.From) })
+
 	for _, e := range all {
 		if until == 0 || e.From <= until {
 			names = fault.Union(names, []string{e.Name})
@@ -164,9 +170,14 @@ func Commands(faults []fault.Record, until time.Duration) (names []string) {
 // Recurs reports whether another run has failed in the same way: it has the gravest symptom of f. The lesser symptoms of one bug differ
 // from run to run, because a replica that has lost a write may or may not be read.
 func (f Failure) Recurs(other Failure) bool {
-	return len(f) > 0 && slices.ContainsFunc(other, func(s Symptom) bool {
-		return s.Check.Name == f[0].Check.Name && (s.Kind == f[0].Kind || f[0].Kind == "") // runs of earlier releases have fewer kinds
-	})
+	return len(f) > 0 && slices.ContainsFunc(other, f[0].recursAs)
+}
+
+func (s Symptom) recursAs(other Symptom) bool {
+	// The runs of db393ea3 and earlier have no classes, and count an old gap as a repeated event.
+	renamed := s.Check.Class == "" && s.Kind == "repeated-event" && other.Kind == "old-gap"
+
+	return s.Check.Name == other.Check.Name && (s.Kind == "" || s.Kind == other.Kind || renamed)
 }
 
 // Excused returns the checks of a run that have failed, but whose verdict is not FAIL because the lab or a fault may be to blame.
@@ -195,7 +206,9 @@ func (f Failure) Without(names []string) Failure {
 }
 
 // Only returns the symptoms that have one of the names.
-func (f Failure) Only(names []string) Failure { return f.Without(f.Without(names).Names()) }
+func (f Failure) Only(names []string) Failure {
+	return slices.DeleteFunc(slices.Clone(f), func(s Symptom) bool { return !slices.Contains(names, s.Name()) })
+}
 
 // Names returns the name of each symptom.
 func (f Failure) Names() (names []string) {
@@ -211,31 +224,4 @@ func (f Failure) Checks() (names []string) {
 		names = append(names, s.Check.Name)
 	}
 	return slices.Compact(names)
-}
-
-// replicaSigns are the checks that say that replicas differ. Which of them a run fails depends on whether two report one position.
-var replicaSigns = []string{string(harness.EqualStateHash), verdict.CopiesCheck, "converged"}
-
-// OfReplicas returns the symptoms that say that replicas differ.
-func (f Failure) OfReplicas() Failure { return f.Only(replicaSigns) }
-
-// differ reports whether these failed checks show different replicas. A node that stays down fails "converged" too, and shows nothing.
-func differ(checks []string) bool {
-	signs := sets.Intersect(checks, replicaSigns)
-	down := slices.Contains(checks, "final reads") || slices.Contains(checks, "everything healed")
-	return len(signs) > 0 && !(down && slices.Equal(signs, []string{"converged"}))
-}
-
-// Sequels returns the symptoms that need no other cause than a known bug, which lets replicas differ and fails these checks. A client can
-// get any wrong answer from different replicas, so the kinds of these answers tell no bugs apart. Only lost writes are too grave for that.
-// There are no sequels unless the replicas of this run differ too, and a client has seen it in one of the checks.
-func (f Failure) Sequels(checks []string) Failure {
-	wrong := slices.DeleteFunc(f.Of(verdict.Safety), func(s Symptom) bool {
-		seen := len(s.Moment.Operations) > 0 && s.Check.Name != verdict.ServerErrorsCheck
-		return !seen || s.Kind == string(linearizability.LostWrite) || !slices.Contains(checks, s.Check.Name)
-	})
-	if len(wrong) == 0 || !differ(f.Checks()) || !differ(checks) {
-		return nil
-	}
-	return append(wrong, f.OfReplicas()...)
 }

@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	"raftlab/chaos/verdict"
-	"raftlab/harness"
 	"raftlab/linearizability"
 	"raftlab/linearizability/judge"
 )
@@ -47,35 +46,6 @@ func TestAFailureRecursOnlyWithItsGravestSymptom(t *testing.T) {
 	first := Of(failing("linearizable", "final reads", "no panic in any log"))
 	if !first.Recurs(Of(failing("linearizable"))) || first.Recurs(Of(failing("final reads", "no panic in any log"))) || first.Recurs(nil) {
 		t.Errorf("%q must recur in a run that is not linearizable, and in no other", first.Names())
-	}
-}
-
-func TestOnlyWrongAnswersFromDifferentReplicasAreSequels(t *testing.T) {
-	hash := string(harness.EqualStateHash)
-	for _, c := range []struct {
-		name              string
-		run, known, wants []string
-	}{
-		{"both differ", []string{"streams", hash}, []string{"streams", "converged"}, []string{"streams: missed-event", hash}},
-		{"the run has equal replicas", []string{"streams"}, []string{"streams", hash}, nil},
-		{"the bug has equal replicas", []string{"streams", hash}, []string{"streams"}, nil},
-		{"a node of the run stays down", []string{"streams", "converged", "final reads"}, []string{"streams", hash}, nil},
-		{"the bug keeps a node down", []string{"streams", hash}, []string{"streams", "converged", "final reads"}, nil},
-		{"the bug fails another check", []string{"streams", hash}, []string{"leases", hash}, nil},
-		{"no client has seen it", []string{verdict.PanicsCheck, hash}, []string{verdict.PanicsCheck, "converged"}, nil},
-	} {
-		r := failing(c.run...)
-		if c.run[0] == "streams" {
-			r.Evidence.Sentences = map[linearizability.Pattern]string{"missed-event": "", linearizability.LostWrite: ""}
-		}
-		seen := linearizability.Explanation{Operations: []int64{1}}
-		r.Moments = []verdict.Moment{
-			{Check: "streams", Kind: "missed-event", At: 1, Explanation: seen},
-			{Check: "streams", Kind: string(linearizability.LostWrite), At: 2, Explanation: seen},
-		}
-		if got := Of(r).Sequels(c.known).Names(); !slices.Equal(got, c.wants) {
-			t.Errorf("%s: the sequels are %q, want %q", c.name, got, c.wants)
-		}
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"raftlab/chaos/internal/humanize"
@@ -68,47 +69,46 @@ const coverageFile = "coverage.txt"
 // function is a function of the program, with the literals in it. Each block is the signal that a run has if it executes the block.
 type function struct {
 	place, name string
-	blocks      []string
+	recovers    bool // according to its name
+	blocks      []signal
 	handlers    []handler
 }
 
 type handler struct {
 	line    int
 	returns bool // and does nothing else
-	blocks  []string
+	blocks  []signal
 }
 
 type block struct {
 	line, column int
-	signal       string
+	signal       signal
 }
 
 // readFunctions returns the functions in the coverage of a run. `dirs` contains the directory of each package.
 func readFunctions(run string, dirs map[string]string) (all []function, err error) {
-	files := map[string][]block{}
-	eachLine(filepath.Join(run, coverageFile), func(line []byte) {
-		name, place, _ := strings.Cut(string(line), ":")
-		var b block
-		if _, err := fmt.Sscanf(place, "%d.%d,", &b.line, &b.column); err == nil {
-			b.signal = executed + string(line[:len(line)-len(" 0")])
-			files[name] = append(files[name], b)
-		}
-	})
+	files := readBlocks(run)
 	if len(files) == 0 {
 		return nil, fmt.Errorf("the first run has written no %s", coverageFile)
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(files)) {
 		if path.Ext(name) != ".go" { // a //line directive of a generator
 			continue
 		}
+
 		set := token.NewFileSet()
-		tree, err := parser.ParseFile(set, filepath.Join(dirs[path.Dir(name)], path.Base(name)), nil,
-			parser.ParseComments|parser.SkipObjectResolution)
+		source := filepath.Join(dirs[path.Dir(name)], path.Base(name))
+		tree, err := parser.ParseFile(set, source, nil, parser.ParseComments|parser.SkipObjectResolution)
 		if err != nil {
 			return nil, err
 		}
+		if ast.IsGenerated(tree) {
+			continue
+		}
+
 		for _, decl := range tree.Decls {
-			if decl, ok := decl.(*ast.FuncDecl); ok && decl.Body != nil && !ast.IsGenerated(tree) {
+			if decl, ok := decl.(*ast.FuncDecl); ok && decl.Body != nil {
 				all = append(all, functionOf(name, set, decl, files[name]))
 			}
 		}
@@ -116,22 +116,41 @@ func readFunctions(run string, dirs map[string]string) (all []function, err erro
 	return all, nil
 }
 
+// readBlocks returns the blocks in the coverage of a run, by their file.
+func readBlocks(run string) map[string][]block {
+	files := map[string][]block{}
+	eachLine(filepath.Join(run, coverageFile), func(line []byte) {
+		name, place, _ := strings.Cut(string(line), ":")
+		var b block
+		if _, err := fmt.Sscanf(place, "%d.%d,", &b.line, &b.column); err == nil {
+			b.signal = signal{executedBlock, string(line[:len(line)-len(" 0")])}
+			files[name] = append(files[name], b)
+		}
+	})
+	return files
+}
+
 func functionOf(file string, set *token.FileSet, decl *ast.FuncDecl, blocks []block) function {
-	within := func(body *ast.BlockStmt) (signals []string) {
-		from, to := set.Position(body.Lbrace), set.Position(body.Rbrace)
+	within := func(body *ast.BlockStmt) (inside []signal) {
+		from := set.Position(body.Lbrace)
+		to := set.Position(body.Rbrace)
 		for _, b := range blocks {
-			if cmp.Or(b.line-from.Line, b.column-from.Column) >= 0 && cmp.Or(b.line-to.Line, b.column-to.Column) <= 0 {
-				signals = append(signals, b.signal)
+			if b.compare(from) >= 0 && b.compare(to) <= 0 {
+				inside = append(inside, b.signal)
 			}
 		}
-		return signals
+		return inside
 	}
+
 	f := function{place: fmt.Sprintf("%s:%d", file, set.Position(decl.Pos()).Line), name: decl.Name.Name, blocks: within(decl.Body)}
+	f.recovers = recovery.MatchString(f.name)
 	if decl.Recv != nil && len(decl.Recv.List) > 0 {
 		f.name = strings.TrimPrefix(sourceOf(decl.Recv.List[0].Type), "*") + "." + f.name
 	}
+
 	ast.Inspect(decl.Body, func(n ast.Node) bool {
-		if s, ok := n.(*ast.IfStmt); ok && len(s.Body.List) > 0 && handles(s) && !slices.ContainsFunc(s.Body.List, exits) {
+		s, isIf := n.(*ast.IfStmt)
+		if isIf && len(s.Body.List) > 0 && handles(s) && !slices.ContainsFunc(s.Body.List, exits) {
 			_, returns := s.Body.List[0].(*ast.ReturnStmt)
 			f.handlers = append(f.handlers, handler{set.Position(s.Pos()).Line, returns, within(s.Body)})
 		}
@@ -139,6 +158,9 @@ func functionOf(file string, set *token.FileSet, decl *ast.FuncDecl, blocks []bl
 	})
 	return f
 }
+
+// compare is negative if the block begins before the position.
+func (b block) compare(p token.Position) int { return cmp.Or(b.line-p.Line, b.column-p.Column) }
 
 // Without types, only names show what code is for.
 var (
@@ -177,40 +199,54 @@ func codeOf(functions []function, seen signals) *Code {
 	if len(functions) == 0 {
 		return nil
 	}
-	c, ran := &Code{}, func(signal string) bool { return seen[signal] }
+
+	c := &Code{}
 	for _, f := range functions {
-		if len(f.blocks) == 0 { // it has no counters, as a function with the name _
-			continue
-		}
-		for _, b := range f.blocks {
-			c.Blocks.add(ran(b))
-		}
-		m, called := Missed{Place: f.place, Function: f.name, rank: returningHandler}, slices.ContainsFunc(f.blocks, ran)
-		c.Functions.add(called)
-		for _, h := range f.handlers {
-			entered := slices.ContainsFunc(h.blocks, ran)
-			c.Handlers.add(entered)
-			if !entered && called {
-				m.Handlers, m.size = append(m.Handlers, h.line), m.size+len(h.blocks)
-				if !h.returns {
-					m.rank = workingHandler
-				}
-			}
-		}
-		if !called {
-			m.rank, m.size = unusedFunction, len(f.blocks)
-			if recovery.MatchString(f.name[strings.LastIndex(f.name, ".")+1:]) {
-				m.rank = unusedRecovery
-			}
-		}
-		if m.size > 0 {
-			c.Missed = append(c.Missed, m)
+		if len(f.blocks) > 0 { // otherwise it has no counters, as a function with the name _
+			c.add(f, seen)
 		}
 	}
+
 	slices.SortStableFunc(c.Missed, func(a, b Missed) int { return cmp.Or(a.rank-b.rank, b.size-a.size) })
 	c.More = max(0, len(c.Missed)-missedMax)
 	c.Missed = c.Missed[:len(c.Missed)-c.More]
 	return c
+}
+
+// add counts a function, and lists it if the runs have missed it or one of its handlers.
+func (c *Code) add(f function, seen signals) {
+	ran := func(block signal) bool { return seen[block] }
+	called := slices.ContainsFunc(f.blocks, ran)
+	c.Functions.add(called)
+	for _, b := range f.blocks {
+		c.Blocks.add(ran(b))
+	}
+
+	m := Missed{Place: f.place, Function: f.name, rank: returningHandler}
+	for _, h := range f.handlers {
+		entered := slices.ContainsFunc(h.blocks, ran)
+		c.Handlers.add(entered)
+		if entered || !called {
+			continue
+		}
+
+		m.Handlers = append(m.Handlers, h.line)
+		m.size += len(h.blocks)
+		if !h.returns {
+			m.rank = workingHandler
+		}
+	}
+
+	if !called {
+		m.size = len(f.blocks)
+		m.rank = unusedFunction
+		if f.recovers {
+			m.rank = unusedRecovery
+		}
+	}
+	if m.size > 0 {
+		c.Missed = append(c.Missed, m)
+	}
 }
 
 func (c *Code) counts() string {
@@ -222,19 +258,29 @@ func (c *Code) section() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "\n## Code that no run has reached\n\nThe runs reached %s. Generated files do not count. ", c.counts())
 	b.WriteString("A process that exits by itself loses its counters, so what only such processes have executed is listed too.\n")
+
 	if len(c.Missed) > 0 {
 		b.WriteString("\n| function | place | not reached |\n|---|---|---|\n")
 	}
 	for _, m := range c.Missed {
-		what := "all of it"
-		if len(m.Handlers) > 0 {
-			what = "the handling of errors at line " + strings.ReplaceAll(strings.Trim(fmt.Sprint(m.Handlers), "[]"), " ", ", ")
-		}
-		fmt.Fprintf(&b, "| %s | %s | %s |\n", humanize.Markdown(m.Function), humanize.Markdown(m.Place), what)
+		fmt.Fprintf(&b, "| %s | %s | %s |\n", humanize.Markdown(m.Function), humanize.Markdown(m.Place), m.what())
 	}
+
 	if c.More > 0 {
 		fmt.Fprintf(&b, "\nThe table begins with code for recovery and errors, and leaves out %s.\n",
 			humanize.Count(c.More, "further function"))
 	}
 	return b.String()
+}
+
+func (m Missed) what() string {
+	if len(m.Handlers) == 0 {
+		return "all of it"
+	}
+
+	var lines []string
+	for _, line := range m.Handlers {
+		lines = append(lines, strconv.Itoa(line))
+	}
+	return "the handling of errors at line " + humanize.List(lines)
 }

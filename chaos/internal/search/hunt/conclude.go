@@ -7,75 +7,89 @@ import (
 	"strings"
 
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/search/findings"
 	"raftlab/chaos/verdict"
 )
 
 // conclude sets the verdict, and its reason, which is the last line of the hunt. PASS needs faults with evidence, more runs that were
 // judged than runs that were not, no type of fault that defeats the checks, and no finding that is still open.
 func (s *Summary) conclude() {
-	judged := s.Runs[string(verdict.Pass)] + s.Runs[partly] + s.Runs[slow] + s.Runs[string(verdict.Fail)]
-	unjudged := s.Runs[string(verdict.Unknown)] + s.Runs[string(verdict.Environment)]
-	proven, confirmed := 0, 0
+	s.Proven = 0
 	for _, n := range s.Faults {
-		proven += n.Proven
+		s.Proven += n.Proven
 	}
-	s.Proven = proven
 	slices.SortStableFunc(s.Findings, func(a, b *Finding) int { return cmp.Compare(b.weight(), a.weight()) })
-	for _, f := range s.Findings {
-		if f.Confirmed() {
-			confirmed++
-		}
-	}
-	tried := fmt.Sprintf("%s with %s and %s", humanize.Count(judged, "run"), humanize.Count(proven, "proven fault"),
-		humanize.Count(s.Operations, "operation"))
-	unfinished := ""
-	few := s.Pace.OutOfTime && judged < fewRuns
-	if s.Table != nil {
-		tried = humanize.Count(judged, "run") + "; " + s.Table.extent(s.Findings)
-		unfinished = s.Table.unfinished()
-		few = false // one run has many entries
-	}
 
-	s.Verdict = verdict.Unknown
-	switch {
-	case confirmed > 0 && proven == 0: // the faults of a run that never recovers are not counted
-		s.Verdict, s.Reason = verdict.Fail, humanize.Count(confirmed, "finding")+" in "+humanize.Count(judged, "run")
-	case confirmed > 0:
-		s.Verdict, s.Reason = verdict.Fail, humanize.Count(confirmed, "finding")+" in "+tried
-	case slices.ContainsFunc(s.Findings, (*Finding).ofVirtualTime):
-		s.Verdict, s.Reason = verdict.Environment, useContainers
-	case s.GaveUp:
-		s.Verdict, s.Reason = verdict.Environment,
-			fmt.Sprintf("the hunt ended early, because %d runs in a row could not be executed", brokenMax)
-	case s.Lost > 0:
-		s.Reason = fmt.Sprintf("%s of the hunt left no result; the others found nothing in %s", humanize.Count(s.Lost, "part"), tried)
-	case slices.ContainsFunc(s.Findings, (*Finding).ofCopies):
-		s.Reason = "the replicas differed at the end of a run, and the hunt could not tell whether one was wrong or only behind"
-	case len(s.Findings) > 0 && s.Findings[0].persists():
-		s.Reason = "a run failed again alone: " + excuses[cmp.Or(s.Findings[0].Excuse, overloaded)]
-	case len(s.Findings) > 0 && !s.Findings[0].dismissed() && s.Table != nil:
-		s.Reason = "a service did not recover in a run, and the hunt ended before it could repeat this; give it more time with --for"
-	case len(s.Findings) > 0 && !s.Findings[0].dismissed():
-		s.Reason = "clients waited too long in a run, and the hunt could not repeat this run often enough"
-	case unfinished != "":
-		s.Reason = unfinished + "; no finding in " + tried
-	case proven == 0:
-		s.Reason = "no run with a proven fault was judged; give the hunt more time with --for"
-	case unjudged >= judged:
-		s.Reason = fmt.Sprintf("%s had no verdict, and only %d were judged", humanize.Count(unjudged, "run"), judged)
-	case len(s.kinds(Injections.defeats)) > 0:
-		s.Reason = fmt.Sprintf("most runs with %s had no verdict, and the summary says why; the others found nothing in %s",
-			humanize.List(s.kinds(Injections.defeats)), tried)
-	case s.Unrepeated > 0:
-		s.Reason = "a run has excused a failed check or a slow start, and the hunt could not repeat this run alone"
-	default:
-		s.Verdict, s.Reason = verdict.Pass, s.passed(tried, unjudged)
-	}
+	s.Verdict, s.Reason = s.decide()
 	s.Reason = strings.Join(append([]string{s.Reason}, s.excused()...), "; ")
 
+	few := s.Pace.OutOfTime && s.judgedRuns() < fewRuns && s.Table == nil // one run of an application has many entries
 	if pace := s.Pace.String(); few && s.Verdict != verdict.Fail && pace != "" {
 		s.Reason += "; the hunt judged few runs: " + pace
 	}
+}
+
+func (s *Summary) judgedRuns() int {
+	return s.Runs[string(verdict.Pass)] + s.Runs[partly] + s.Runs[slow] + s.Runs[string(verdict.Fail)]
+}
+
+func (s *Summary) decide() (verdict.Verdict, string) {
+	judged := s.judgedRuns()
+	unjudged := s.Runs[string(verdict.Unknown)] + s.Runs[string(verdict.Environment)]
+	confirmed := len(slices.DeleteFunc(slices.Clone(s.Findings), func(f *Finding) bool { return !f.Confirmed() }))
+
+	tried := fmt.Sprintf("%s with %s and %s", humanize.Count(judged, "run"), humanize.Count(s.Proven, "proven fault"),
+		humanize.Count(s.Operations, "operation"))
+	if s.Table != nil {
+		tried = humanize.Count(judged, "run") + "; " + s.Table.extent(s.Findings)
+	}
+
+	switch {
+	case confirmed > 0 && s.Proven == 0: // the faults of a run that never recovers are not counted
+		return verdict.Fail, humanize.Count(confirmed, "finding") + " in " + humanize.Count(judged, "run")
+	case confirmed > 0:
+		return verdict.Fail, humanize.Count(confirmed, "finding") + " in " + tried
+	case slices.ContainsFunc(s.Findings, (*Finding).ofVirtualTime):
+		return verdict.Environment, useContainers
+	case s.GaveUp:
+		return verdict.Environment, fmt.Sprintf("the hunt ended early, because %d runs in a row could not be executed", brokenMax)
+	}
+
+	if doubt := s.doubt(tried, unjudged); doubt != "" {
+		return verdict.Unknown, doubt
+	}
+	return verdict.Pass, s.passed(tried, unjudged)
+}
+
+// doubt says why a hunt without a confirmed finding cannot pass. It is empty if it can.
+func (s *Summary) doubt(tried string, unjudged int) string {
+	open := len(s.Findings) > 0 && !s.Findings[0].dismissed()
+	defeating := s.kinds(Injections.defeats)
+
+	switch {
+	case s.Lost > 0:
+		return fmt.Sprintf("%s of the hunt left no result; the others found nothing in %s", humanize.Count(s.Lost, "part"), tried)
+	case slices.ContainsFunc(s.Findings, (*Finding).ofCopies):
+		return "the replicas differed at the end of a run, and the hunt could not tell whether one was wrong or only behind"
+	case open && s.Findings[0].persists():
+		return "a run failed again alone: " + excuses[cmp.Or(s.Findings[0].Excuse, overloaded)]
+	case open && s.Table != nil:
+		return "a service did not recover in a run, and the hunt ended before it could repeat this; give it more time with --for"
+	case open:
+		return "clients waited too long in a run, and the hunt could not repeat this run often enough"
+	case s.Table != nil && s.Table.unfinished() != "":
+		return s.Table.unfinished() + "; no finding in " + tried
+	case s.Proven == 0:
+		return "no run with a proven fault was judged; give the hunt more time with --for"
+	case unjudged >= s.judgedRuns():
+		return fmt.Sprintf("%s had no verdict, and only %d were judged", humanize.Count(unjudged, "run"), s.judgedRuns())
+	case len(defeating) > 0:
+		return fmt.Sprintf("most runs with %s had no verdict, and the summary says why; the others found nothing in %s",
+			humanize.List(defeating), tried)
+	case s.Unrepeated > 0:
+		return "a run has excused a failed check or a slow start, and the hunt could not repeat this run alone"
+	}
+	return ""
 }
 
 const useContainers = "the application fails in virtual time without any fault, but not in containers; hunt without --backend virtual"
@@ -92,13 +106,16 @@ func (s *Summary) ended() (runs int) {
 func (s *Summary) passed(tried string, unjudged int) string {
 	reason := "no finding in " + tried
 	types := len(s.kinds(func(n Injections) bool { return n.Proven > 0 }))
-	if share := fmt.Sprintf("%d of %d possible types of faults proven", types, len(s.Faults)); s.Table != nil {
+	share := fmt.Sprintf("%d of %d possible types of faults proven", types, len(s.Faults))
+	switch {
+	case s.Table != nil:
 		reason += "; " + s.Table.covers()
-	} else if 2*types < len(s.Faults) {
+	case 2*types < len(s.Faults):
 		reason = "weak evidence, with only " + share + ": " + reason
-	} else if types < len(s.Faults) {
+	case types < len(s.Faults):
 		reason += "; " + share
 	}
+
 	if untried := s.untried(); len(untried) > 0 {
 		reason += "; not proven yet: " + strings.Join(untried, ", ")
 	}
@@ -120,12 +137,18 @@ func (s *Summary) passed(tried string, unjudged int) string {
 func (s *Summary) excused() (parts []string) {
 	dismissed, open := 0, 0
 	for _, f := range s.Findings {
-		if f.dismissed() {
-			dismissed += f.Runs
-		} else if !f.Confirmed() && !f.ofVirtualTime() {
-			open += f.Runs
+		if f.status() >= findings.Repeated {
+			continue
+		}
+		for _, v := range f.allVariants() {
+			if v.dismissed() {
+				dismissed += v.Runs
+			} else {
+				open += v.Runs
+			}
 		}
 	}
+
 	for _, group := range []struct {
 		runs int
 		rest string
@@ -139,6 +162,7 @@ func (s *Summary) excused() (parts []string) {
 			parts = append(parts, humanize.Count(group.runs, "run")+" "+group.rest)
 		}
 	}
+
 	if len(s.LeftOut) > 0 {
 		parts = append(parts, "further violations of "+humanize.List(s.LeftOut)+" did not fit into the results of the parts")
 	}
@@ -146,18 +170,11 @@ func (s *Summary) excused() (parts []string) {
 }
 
 // weight puts first the finding that decides the verdict. Pack keeps that one.
-func (f *Finding) weight() int {
-	switch {
-	case f.Safety && f.Confirmed():
-		return 4
-	case f.Confirmed():
-		return 3
-	case f.persists():
-		return 2
-	case !f.dismissed():
-		return 1
+func (f *Finding) weight() findings.Status {
+	if f.ofVirtualTime() {
+		return findings.Open
 	}
-	return 0
+	return f.status()
 }
 
 // ExitCode returns the exit code of raftlab.

@@ -20,17 +20,10 @@ func (c CPU) plus(d CPU) CPU {
 	return CPU{c.First + d.First, c.Search + d.Search, c.Examining + d.Examining, c.Ordinary + d.Ordinary}
 }
 
-// Shrinks counts the searches for a smaller run. One is finished if it has tried all its candidates, or has met another finding.
+// Shrinks counts the searches for a smaller run. One is finished if it has tried all its candidates, or has met another variant.
 type Shrinks struct {
 	Begun    int `json:"begun"`
 	Finished int `json:"finished"`
-}
-
-func (s *Shrinks) add(finished bool) {
-	s.Begun++
-	if finished {
-		s.Finished++
-	}
 }
 
 // charge counts what a run has cost. The caller holds s.mu.
@@ -49,21 +42,33 @@ func (s *state) charge(o *outcome) {
 	}
 }
 
-// Shrinking stops at one part in examiningParts of the time that all lanes have. With the repetitions and cuts that no finding is refused,
-// this leaves 85 % to the search.
+// Long shrinking stops when examining has used one part in examiningParts of the time that all workers have. The cheap tries, which no
+// finding is refused, count for that part, but can go beyond it.
 const examiningParts = 7
 
 // affords reports whether the hunt has time for a further run that examines a finding and takes so long.
 func (s *state) affords(run time.Duration) bool {
-	if s.UntilFail { // no search follows the finding
-		return true
-	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.CPU > 0 && s.summary.CPU.Examining+run > s.CPU/examiningParts {
+	return s.UntilFail || s.fitsShare(run, s.CPU, s.Deadline) // no search follows the finding of UntilFail
+}
+
+// affordsVariant is like affords for a variant that is not the example. It gets only a part of the time that has passed, so that the rest
+// stays for the findings that come later. The caller holds s.mu.
+func (s *state) affordsVariant(run time.Duration, searchEnded bool) bool {
+	if searchEnded {
+		return s.fitsShare(run, s.CPU, s.Deadline)
+	}
+	return s.fitsShare(run, min(s.CPU, s.summary.CPU.spent()), time.Now())
+}
+
+// fitsShare reports whether examining stays within its part of a hunt with these limits after a further run. Zero CPU time means no limit.
+func (s *state) fitsShare(run, cpu time.Duration, end time.Time) bool {
+	if cpu > 0 && s.summary.CPU.Examining+run > cpu/examiningParts {
 		return false
 	}
-	all := (s.Deadline.Sub(s.began) - s.summary.Pace.First) * time.Duration(s.workers)
+
+	all := (end.Sub(s.began) - s.summary.Pace.First) * time.Duration(s.workers)
 	return s.summary.examiningTook+run <= all/examiningParts
 }
 

@@ -2,58 +2,168 @@ package hunt
 
 import (
 	"context"
-	"fmt"
 	"slices"
 
-	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/search/failure"
-	"raftlab/chaos/internal/search/swarm"
+	"raftlab/chaos/schedule"
 	"raftlab/chaos/verdict"
 )
 
-// repetitionsMax limits the runs that repeat the first run of a finding unchanged.
-const repetitionsMax = 3
+// stage is the next step in the examination of a variant. A worker does one stage, and then looks for the most urgent work again.
+type stage int
 
-// examine finds out whether a finding repeats, and searches for a smaller run that fails too.
-func (s *state) examine(ctx context.Context, f *Finding) {
-	s.tell(fmt.Sprintf("violation %d is now repeated and shrunk; after Ctrl-C, the summary still has it", f.Number))
-	if !s.guess(ctx, f) {
-		s.repeatAndShrink(ctx, f)
+const (
+	cheapTries stage = iota // the guesses of the source, a repetition, a cut at the violation, and a run without faults
+	longShrink
+	lastTries // only for an example: a repetition in virtual time, and the tries with ordinary builds
+	complete
+)
+
+// variants returns those of all findings.
+func (s *state) variants() (all []*Variant) {
+	for _, group := range s.found.Findings {
+		all = append(all, group.Variants...)
+	}
+	return all
+}
+
+// nextToExamine returns the most urgent variant, or nil. While the search goes on, the cheap tries and the other stages each get at most
+// half of the workers. The caller holds s.mu.
+func (s *state) nextToExamine(searchEnded bool) *Variant {
+	idle := slices.DeleteFunc(s.variants(), func(v *Variant) bool { return slices.Contains(s.examining, v) })
+	trying := slices.DeleteFunc(slices.Clone(s.examining), func(v *Variant) bool { return v.stage != cheapTries })
+	hasRoom := func(busy []*Variant) bool { return searchEnded || len(busy) < max(1, s.workers/2) }
+
+	if i := slices.IndexFunc(idle, s.isUrgent); i >= 0 {
+		if !hasRoom(trying) {
+			return nil
+		}
+		return idle[i]
+	}
+	if !hasRoom(s.examining) {
+		return nil
+	}
+
+	unfinishedExample := func(v *Variant) bool { return v.stage < complete && s.isExample(v) }
+	affordedVariant := func(v *Variant) bool { return v.stage < lastTries && s.affordsVariant(v.shown.elapsed, searchEnded) }
+	for _, wanted := range []func(*Variant) bool{unfinishedExample, affordedVariant} {
+		if i := slices.IndexFunc(idle, wanted); i >= 0 {
+			return idle[i]
+		}
+	}
+	return nil
+}
+
+// isUrgent reports whether a variant gets its cheap tries whatever they cost. In an application, they tell which entry of the list has
+// failed, and may find a better example.
+func (s *state) isUrgent(v *Variant) bool {
+	return v.stage == cheapTries && (s.mayDecide(v) || v.first.Application != nil)
+}
+
+// mayDecide reports whether the verdict or the title of a finding can depend on this variant.
+func (s *state) mayDecide(v *Variant) bool {
+	return !v.merged && (s.isExample(v) || !s.groupOf(v).Example().Confirmed())
+}
+
+// examine does the next stage of a variant.
+func (s *state) examine(ctx context.Context, v *Variant) {
+	var next stage
+	switch v.stage {
+	case cheapTries:
+		next = s.tryCheaply(ctx, v)
+	case longShrink:
+		v.search.shrink(ctx)
+		next = lastTries
+	default:
+		s.tryLast(ctx, v)
+		next = complete
 	}
 
 	s.mu.Lock()
-	f.final = true
-	s.tell(fmt.Sprintf("violation %d %s", f.Number, f.repetitions()))
-	s.merge()
-	s.mu.Unlock()
-
-	s.tryOrdinary(ctx, f)
-
-	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.busy--
+	v.stage = next
+	s.examining = slices.DeleteFunc(s.examining, func(other *Variant) bool { return other == v })
+	s.merge()
 	s.save()
-	found := s.UntilFail && f.Confirmed()
-	if found || f.ofVirtualTime() { // without faults, each further run would fail too
+
+	endsHunt := s.UntilFail && v.Confirmed() || v.ofVirtualTime() // without faults, each further run would fail too
+	if next == complete && endsHunt {
 		s.end()
 	}
 }
 
-func (s *state) repeatAndShrink(ctx context.Context, f *Finding) {
-	// The record of a run proves a wrong answer, and in virtual time the first smaller run proves that it repeats.
-	proven := s.space.Virtual && f.Safety
-	if !proven || f.OnlyOrdinary {
-		s.repeat(ctx, f)
-	}
+// tryCheaply finds out whether a variant repeats, and whether it needs its faults at all. It returns the next stage.
+func (s *state) tryCheaply(ctx context.Context, v *Variant) stage {
 	s.mu.Lock()
-	shrinks := (proven || f.Repeated > 0) && len(f.first.run.Events) > 0 && !f.OnlyOrdinary && !f.merged
+	v.search = s.newShrinking(v)
+	guesses := s.guessesFor(v)
+	decides := s.mayDecide(v)
+	if s.isExample(v) {
+		s.tell(s.nameOf(v) + " is now repeated and shrunk; after Ctrl-C, the summary still has it")
+	}
 	s.mu.Unlock()
-	if shrinks {
-		s.shrink(ctx, f)
+
+	if v.search.guess(ctx, guesses) {
+		return lastTries
 	}
-	if proven && s.affords(f.first.elapsed) {
-		s.repeat(ctx, f)
+
+	proven := s.provesRepeat(v)
+	stopsOthers := v.needsQuietMachine() && !s.space.Virtual
+	if !proven && (decides || !stopsOthers && s.affords(v.first.elapsed)) {
+		s.repeat(ctx, v)
 	}
+
+	s.mu.Lock()
+	repeats := proven || v.Repeated > 0
+	canShrink := len(v.first.run.Events) > 0 || len(v.first.run.Settings) > 0
+	shrinks := v.Confirmed() && canShrink && !v.OnlyOrdinary && !v.merged
+	s.mu.Unlock()
+	if !shrinks {
+		return lastTries
+	}
+	return v.search.begin(ctx, repeats)
+}
+
+// provesRepeat reports whether a variant needs no repetition before shrinking. The record of a run proves a wrong answer, and in virtual
+// time the first smaller run proves that it repeats.
+func (s *state) provesRepeat(v *Variant) bool { return s.space.Virtual && v.Safety && !v.OnlyOrdinary }
+
+// guessesFor returns the guesses of the source, except a run without faults that the first run has executed itself. The caller holds s.mu.
+func (s *state) guessesFor(v *Variant) []schedule.Schedule {
+	if v.OnlyOrdinary {
+		return nil
+	}
+
+	guesses := s.source.guesses(v)
+	if v.first.hadControl() {
+		return slices.DeleteFunc(guesses, func(run schedule.Schedule) bool { return len(run.Events) == 0 })
+	}
+	return guesses
+}
+
+func (s *state) tryLast(ctx context.Context, v *Variant) {
+	if s.provesRepeat(v) && s.affords(v.first.elapsed) {
+		s.repeat(ctx, v)
+	}
+
+	s.mu.Lock()
+	s.tell(s.nameOf(v) + " " + v.repetitions())
+	s.mu.Unlock()
+
+	s.tryOrdinary(ctx, v)
+}
+
+// examined files a run that has examined the variant, which may be nil. The caller holds s.mu.
+func (s *state) examined(o *outcome, v *Variant) {
+	s.summary.Examining++
+	if v != nil && len(failure.Excused(o.Result).Of(verdict.Safety)) > 0 {
+		s.summary.Excused++
+		s.summary.addUndecided(string(verdict.Unknown), o)
+	}
+
+	s.tell(s.file(o, o.failure, v)...)
+	s.tell(o.notes...)
+	s.release(o)
 }
 
 // tell prints lines that belong to a finding.
@@ -61,108 +171,4 @@ func (s *state) tell(lines ...string) {
 	for _, line := range lines {
 		s.Say(indent + line)
 	}
-}
-
-func (s *state) merge() {
-	s.tell(s.summary.merge()...)
-	s.waiting = slices.DeleteFunc(s.waiting, func(f *Finding) bool { return f.merged })
-}
-
-// repeat tries the first run of a finding again, unless the finding has repeated already.
-func (s *state) repeat(ctx context.Context, f *Finding) {
-	due := func() bool {
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		return ctx.Err() == nil && f.Tries < f.triesMax() && f.Repeated == 0 && !f.merged
-	}
-	for n := 0; n < 2*repetitionsMax && due(); n++ { // a repetition without a verdict is no try
-		o := s.again(ctx, outcome{run: f.first.run, model: f.first.model, replayed: f.first.replayed, alone: !f.Safety, examines: true})
-		s.mu.Lock()
-		s.credit(o, f)
-		s.examined(o, f)
-		s.creditLesser(o, f)
-		s.mu.Unlock()
-	}
-}
-
-// retryExcused executes a run again alone if its verdict has excused a failed check that no finding has. A
-// violation of the second run is filed as any other. If that run excuses the check too, the cause is a fault and not this machine.
-func (s *state) retryExcused(ctx context.Context, first *outcome) {
-	excused := failure.Excused(first.Result).Without(first.failure.Names())
-	if slices.Contains(s.space.NotPromised, swarm.Availability) {
-		excused = excused.Of(verdict.Safety)
-	}
-	if len(excused) == 0 {
-		return
-	}
-	tried := false
-	for n := 0; n < repetitionsMax && !tried && ctx.Err() == nil; n++ {
-		o := s.execute(ctx, outcome{run: first.run, model: first.model, alone: true, examines: true})
-		tried = !o.Interrupted && o.err == nil && (o.Verdict != verdict.Environment || len(failure.Excused(o.Result)) > 0)
-		s.mu.Lock()
-		s.examined(o, nil)
-		s.mu.Unlock()
-	}
-	if !tried {
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		s.summary.Unrepeated++
-	}
-}
-
-// credit counts a repetition as a try of the examined finding. It also counts for another finding of the same schedule if it shows that
-// one.
-func (s *state) credit(o *outcome, examined *Finding) {
-	for _, f := range s.summary.Findings {
-		switch {
-		case f.first.run.String() != o.run.String() || f.first.replayed != o.replayed || f.first.model != o.model:
-		case o.shows(f):
-			f.Tries, f.Repeated = f.Tries+1, f.Repeated+1
-			f.Exact = o.Fingerprint != "" && o.Fingerprint == f.first.Fingerprint
-		case f.failure.Recurs(o.failure) && o.alone:
-			f.Tries, f.Persists = f.Tries+1, f.Persists+1
-		case f == examined && o.tests(f):
-			f.Tries++
-		}
-	}
-}
-
-// creditLesser handles a repetition that has shown only a lesser wait of the examined finding, and has begun a finding with it. This wait
-// has then appeared again alone.
-func (s *state) creditLesser(o *outcome, examined *Finding) {
-	for _, f := range s.summary.Findings {
-		switch {
-		case f.first != o || f.Safety || !o.alone || !f.failure.Recurs(examined.failure):
-		case o.excuse == "":
-			f.Tries, f.Repeated = 1, 1
-		default:
-			f.Tries, f.Persists = 1, 1
-		}
-	}
-}
-
-// examined files a run that has examined the finding.
-func (s *state) examined(o *outcome, f *Finding) {
-	s.summary.Examining++
-	if f != nil && len(failure.Excused(o.Result).Of(verdict.Safety)) > 0 {
-		s.summary.Excused++
-		s.summary.addUndecided(string(verdict.Unknown), o)
-	}
-	s.tell(s.file(o, o.failure, f)...)
-	s.tell(o.notes...)
-	s.release(o)
-}
-
-func (f *Finding) repetitions() string {
-	switch {
-	case f.Tries == 0:
-		return "was not repeated, because the time for that ran out or no repetition had a verdict"
-	case f.Exact:
-		return "repeats exactly: a second run failed at the same moment in the same way"
-	case f.persists():
-		return "appeared again alone"
-	case f.Repeated == 0:
-		return "did not appear again in " + humanize.Count(f.Tries, "repetition")
-	}
-	return fmt.Sprintf("appeared again in %d of %s", f.Repeated, humanize.Count(f.Tries, "repetition"))
 }

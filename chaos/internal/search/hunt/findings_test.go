@@ -240,11 +240,11 @@ func inTurn(checks ...verdict.Check) system {
 	}
 }
 
-func oneLane(h *Hunt, _ *swarm.Subject, _ context.CancelFunc) { h.Parallel = 1 }
+func oneWorker(h *Hunt, _ *swarm.Subject, _ context.CancelFunc) { h.Parallel = 1 }
 
 func TestALesserWaitThatRecursAloneIsAFinding(t *testing.T) {
 	wait := verdict.Check{Name: "availability", Verdict: verdict.Fail}
-	s, _, _ := hunted(t, inTurn(verdict.Check{Name: "converged", Verdict: verdict.Fail}), alsoFailing(inTurn(wait, wait)), oneLane)
+	s, _, _ := hunted(t, inTurn(verdict.Check{Name: "converged", Verdict: verdict.Fail}), alsoFailing(inTurn(wait, wait)), oneWorker)
 	if s.Verdict != verdict.Fail {
 		t.Errorf("got %s (%s), want FAIL", s.Verdict, s.Reason)
 	}
@@ -252,7 +252,7 @@ func TestALesserWaitThatRecursAloneIsAFinding(t *testing.T) {
 
 func TestAnExcusedWrongAnswerInARepetitionIsKeptAndCounted(t *testing.T) {
 	lost := verdict.Check{Name: "linearizable", Verdict: verdict.Unknown, Excused: true, Reason: "a write is lost"}
-	s, _, _ := hunted(t, inTurn(verdict.Check{Name: "availability", Verdict: verdict.Fail}, lost), oneLane)
+	s, _, _ := hunted(t, inTurn(verdict.Check{Name: "availability", Verdict: verdict.Fail}, lost), oneWorker)
 	if !strings.Contains(s.Reason, "1 run failed a check") || !strings.Contains(s.page(), lost.Reason) {
 		t.Fatalf("want the excused run in the last line and on the page:\n%s", s.page())
 	}
@@ -304,8 +304,8 @@ func diverging(differ bool) change {
 func TestABugThatLetsReplicasDifferIsOneFindingWithARunOfEachKind(t *testing.T) {
 	s, _, _ := hunted(t, failsUnder(fault.Pause, "versions"), diverging(true))
 	unnamed := func(kind string) bool {
-		shows := func(run Sighting) bool { return strings.Contains(run.Reason, kind) }
-		return !shows(Sighting{Reason: s.Findings[0].Reason}) && !slices.ContainsFunc(s.Findings[0].Below, shows)
+		shows := func(run OtherRun) bool { return strings.Contains(run.Reason, kind) }
+		return !shows(OtherRun{Reason: s.Findings[0].Reason}) && !slices.ContainsFunc(s.Findings[0].Below, shows)
 	}
 	if len(s.Findings) != 1 || slices.ContainsFunc([]string{"kind-0", "kind-1", "kind-2"}, unnamed) {
 		t.Errorf("seed 1: want one finding with three further kinds:\n%s", s.page())

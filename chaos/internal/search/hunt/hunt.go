@@ -1,5 +1,3 @@
-// Package hunt searches for violations. It executes runs that package swarm draws, several at a time. It repeats and shrinks each run that
-// fails, groups equal violations by the rule at the top of findings.go, and ends in time with a Summary.
 package hunt
 
 import (
@@ -7,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -78,22 +75,23 @@ type state struct {
 	code     []function
 	began    time.Time
 	end      context.CancelFunc
-	real     chan struct{} // has an element while a lane uses Replay
+	real     chan struct{} // has an element while a worker uses Replay
 	startGap time.Duration // between the starts of two workers
 	// machine has Parallel shares. A run takes one, or all of them if it must be alone.
 	machine *semaphore.Weighted
 
 	mu      sync.Mutex
 	summary Summary
-	reached signals // by any run
+	found   findingSet // from which publish makes the findings of the summary
+	reached signals    // by any run
 
-	drawn   int        // number of runs that the search has begun
-	named   int        // number of directories of runs
-	broken  int        // number of the latest runs that had no verdict
-	workers int        // number of runs that may execute at a time
-	working int        // number of lanes that have not ended
-	waiting []*Finding // not examined yet
-	busy    int        // number of lanes that examine a finding
+	drawn   int // number of runs that the search has begun
+	named   int // number of directories of runs
+	broken  int // number of the latest runs that had no verdict
+	workers int // number of runs that may execute at a time
+	working int // number of workers that have not ended
+
+	examining []*Variant // by a worker, now
 }
 
 // calmSchedule is the first run. It builds what the other runs need, and shows whether the system and its client work at all.
@@ -103,7 +101,7 @@ var calmSchedule = schedule.Schedule{End: time.Second}
 func (h Hunt) Run(ctx context.Context) (Summary, error) {
 	s := &state{Hunt: h, began: time.Now(), reached: signals{}, real: make(chan struct{}, 1)}
 	s.summary.Seed = h.Seed
-	s.setLanes(h.Parallel)
+	s.setWorkers(h.Parallel)
 	s.progress = startProgress(h.Say)
 	defer s.progress.stop()
 	s.Say = s.progress.say
@@ -116,24 +114,31 @@ func (h Hunt) Run(ctx context.Context) (Summary, error) {
 		return s.summary, err
 	}
 
-	var lanes sync.WaitGroup
-	s.working = s.Parallel
-	for lane := range s.Parallel {
-		lanes.Go(func() {
-			sleep.For(searching, time.Duration(lane)*s.startGap)
-			for err == nil && searching.Err() == nil && s.step(searching) {
-			}
-		})
+	if err == nil {
+		s.search(searching)
 	}
-	lanes.Wait()
 
 	s.merge()
 	summary := s.concluded(ctx.Err() != nil)
 	return summary, errors.Join(err, summary.Write(h.Dir))
 }
 
-// setLanes sets the number of runs at a time. No run may execute now.
-func (s *state) setLanes(n int) {
+// search returns when all workers have ended.
+func (s *state) search(ctx context.Context) {
+	var workers sync.WaitGroup
+	s.working = s.Parallel
+	for worker := range s.Parallel {
+		workers.Go(func() {
+			sleep.For(ctx, time.Duration(worker)*s.startGap)
+			for ctx.Err() == nil && s.work(ctx) {
+			}
+		})
+	}
+	workers.Wait()
+}
+
+// setWorkers sets the number of runs at a time. No run may execute now.
+func (s *state) setWorkers(n int) {
 	s.Parallel = n
 	s.workers = n
 	s.summary.Parallel = n
@@ -143,11 +148,17 @@ func (s *state) setLanes(n int) {
 // concluded returns the summary of the hunt so far.
 func (s *state) concluded(interrupted bool) Summary {
 	summary := s.summary
-	summary.Findings = slices.Clone(summary.Findings)
-	summary.Interrupted, summary.Took = interrupted, time.Since(s.began)
-	summary.Signals, summary.Unreached = len(s.reached), s.reached.unreached()
-	summary.Pace.OutOfTime = !interrupted && !summary.GaveUp && (s.Runs == 0 || summary.ended() <= s.Runs)
+	summary.Findings = findingsOf(&s.found)
+	summary.Interrupted = interrupted
+	summary.Took = time.Since(s.began)
+
+	summary.Signals = len(s.reached)
+	summary.Unreached = s.reached.unreached()
 	summary.Code = codeOf(s.code, s.reached)
+
+	hadRunsLeft := s.Runs == 0 || summary.ended() <= s.Runs
+	summary.Pace.OutOfTime = hadRunsLeft && !interrupted && !summary.GaveUp
+
 	summary.conclude()
 	return summary
 }
@@ -205,7 +216,7 @@ func (s *state) begin(ctx context.Context) error {
 	s.space = space
 	s.weigh(o)
 
-	atATime := s.fitLanes(exclusive)
+	atATime := s.fitWorkers(exclusive)
 	s.summary.describe(s.space, o.Result)
 	if space.List != nil {
 		s.source = newListing(s, o)
@@ -222,16 +233,16 @@ func (s *state) begin(ctx context.Context) error {
 	return nil
 }
 
-// fitLanes decides how many runs execute at a time, and says so. See Hunt.Space for `exclusive`.
-func (s *state) fitLanes(exclusive string) string {
+// fitWorkers decides how many runs execute at a time, and says so. See Hunt.Space for `exclusive`.
+func (s *state) fitWorkers(exclusive string) string {
 	why := ""
 	if s.Room != nil {
 		var runs int
 		runs, why = s.Room()
-		s.setLanes(runs)
+		s.setWorkers(runs)
 	}
 	if exclusive != "" && s.workers > 1 {
-		s.setLanes(1)
+		s.setWorkers(1)
 		s.space.Gaps = append(s.space.Gaps, swarm.Gap{What: "several runs at a time", Why: exclusive})
 		why = exclusive
 	}
@@ -250,19 +261,21 @@ func (s *state) readCode(ctx context.Context, run string) error {
 	if s.Packages == nil {
 		return errors.New("needs a program in Go, and --backend virtual --cover")
 	}
+
 	dirs, err := s.Packages(ctx)
-	if err == nil {
-		s.code, err = readFunctions(run, dirs)
+	if err != nil {
+		return err
 	}
+	s.code, err = readFunctions(run, dirs)
 	return err
 }
 
-// step examines a finding or executes a new run. It returns false if this lane has nothing more to do.
-func (s *state) step(ctx context.Context) bool {
-	finding, run, ok := s.next(ctx)
+// work does one stage of the examination of a variant, or executes a new run. It returns false if this worker has nothing more to do.
+func (s *state) work(ctx context.Context) bool {
+	variant, run, ok := s.next(ctx)
 	switch {
-	case finding != nil:
-		s.examine(ctx, finding)
+	case variant != nil:
+		s.examine(ctx, variant)
 	case ok:
 		o := s.execute(ctx, outcome{run: run.Schedule, about: run.About, model: s.modelFor(run.Schedule)})
 		s.count(o)
@@ -271,31 +284,32 @@ func (s *state) step(ctx context.Context) bool {
 	return ok
 }
 
-// next returns the next work of a lane. While new runs are left, at most half of the lanes examine findings.
-func (s *state) next(ctx context.Context) (*Finding, swarm.Run, bool) {
+// next returns the next work of a worker: a variant, or else a new run.
+func (s *state) next(ctx context.Context) (*Variant, swarm.Run, bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
-	retired := s.working > s.workers
-	examines := len(s.waiting) > 0 && s.busy < max(1, s.workers/2)
-	exhausted := s.countReached() || s.cpuSpent()
-	if !exhausted && !retired && !examines {
-		run, fits := s.source.next(timeLeft(ctx))
-		if fits {
+	searchEnded := s.countReached() || s.cpuSpent()
+	if !searchEnded && s.working > s.workers { // the machine has turned out to be too small
+		s.working--
+		return nil, swarm.Run{}, false
+	}
+
+	variant := s.nextToExamine(searchEnded)
+	if variant == nil && !searchEnded {
+		if run, fits := s.source.next(timeLeft(ctx)); fits {
 			s.drawn++
 			return nil, run, true
 		}
-		exhausted = true
+		variant = s.nextToExamine(true)
 	}
 
-	if len(s.waiting) > 0 && (exhausted || !retired) {
-		f := s.waiting[0]
-		s.waiting = s.waiting[1:]
-		s.busy++
-		return f, swarm.Run{}, true
+	if variant == nil {
+		s.working--
+		return nil, swarm.Run{}, false
 	}
-	s.working--
-	return nil, swarm.Run{}, false
+	s.examining = append(s.examining, variant)
+	return variant, swarm.Run{}, true
 }
 
 func (s *state) countReached() bool { return s.Runs > 0 && s.drawn >= s.Runs }
@@ -316,6 +330,7 @@ const indent = "        "
 // count adds a run of the search to the summary, and prints it.
 func (s *state) count(o *outcome) {
 	signals := readSignals(o.Result)
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	maps.Copy(s.reached, signals)
@@ -334,10 +349,16 @@ func (s *state) count(o *outcome) {
 	s.Say(strings.Join(lines, "\n"+indent))
 	s.release(o)
 
+	s.adaptToMachine(o)
+}
+
+// adaptToMachine lowers the number of workers, or ends the hunt, if the machine cannot execute the runs. The caller holds s.mu.
+func (s *state) adaptToMachine(o *outcome) {
 	s.broken++
 	if o.err == nil && o.Verdict != verdict.Environment {
 		s.broken = 0
 	}
+
 	switch {
 	case o.busy && s.workers > (s.Parallel+1)/2:
 		s.workers--

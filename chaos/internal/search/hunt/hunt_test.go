@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/search/findings"
 	"raftlab/chaos/internal/search/swarm"
 	"raftlab/chaos/schedule"
 	"raftlab/chaos/verdict"
@@ -115,7 +116,7 @@ func TestAHuntInAHealthySystemPassesInTimeAndKeepsNoRuns(t *testing.T) {
 
 func TestAHuntOfOneRunCutsThePowerOfAllNodes(t *testing.T) {
 	neverSyncs := func(run schedule.Schedule) (c verdict.Check) {
-		if slices.Contains(faultsOf(run), string(fault.PowerCut)+ofMajority) {
+		if slices.Contains(faultsOf(run), string(fault.PowerCut)+findings.OfMajority) {
 			c = verdict.Check{Name: "linearizable", Verdict: verdict.Fail}
 		}
 		return c
@@ -187,15 +188,17 @@ func TestTheSummarySaysWhenShrinkingHasRunOutOfTime(t *testing.T) {
 	}
 }
 
-func TestTwoBugsThatFailTheSameCheckAreTwoFindings(t *testing.T) {
+func TestTwoBugsThatFailTheSameCheckAreVariantsOfOneFinding(t *testing.T) {
 	s, _, _ := hunted(t, func(run schedule.Schedule) verdict.Check {
 		if has(run, fault.Pause) {
 			return failsUnder(fault.Pause, "linearizable")(run)
 		}
 		return failsUnder(fault.Partition, "linearizable")(run)
-	})
-	if len(s.Findings) != 2 {
-		t.Errorf("%s\n%s", s.Reason, s.page())
+	}, func(h *Hunt, _ *swarm.Subject, _ context.CancelFunc) { h.Deadline = time.Now().Add(time.Hour) })
+
+	want := []string{"linearizable under partition", "linearizable under pause"}
+	if len(s.Findings) != 1 || !slices.Equal(titles(Summary{Findings: s.Findings[0].allVariants()}), want) {
+		t.Errorf("seed 1: want the variants %q:\n%s", want, s.page())
 	}
 }
 
@@ -480,7 +483,7 @@ func TestABugOfOneFunctionHidesNoBugInOtherWorkloads(t *testing.T) {
 	}, func(_ *Hunt, subject *swarm.Subject, _ context.CancelFunc) {
 		subject.Workloads = []string{"registers", "watch", "versions"}
 	})
-	if len(s.Findings) != 2 {
-		t.Errorf("%s\n%s", s.Reason, s.page())
+	if len(s.Findings) != 1 || len(s.Findings[0].Variants) != 1 || s.Findings[0].Workload == s.Findings[0].Variants[0].Workload {
+		t.Errorf("seed 1: want a variant for each of the two workloads:\n%s", s.page())
 	}
 }

@@ -60,7 +60,7 @@ type shownFinding struct {
 	Diagrams                        template.HTML
 	Facts, Log, Commands            []string
 	Run                             string // its directory
-	Others                          []Sighting
+	Others                          []OtherRun
 }
 
 type shownSuspicion struct {
@@ -100,10 +100,10 @@ func (page *index) addFindings() error {
 			Facts: slices.Concat(f.Facts, f.Commands), Log: f.Log, Commands: f.commands(), Run: f.Dir, Others: slices.Clone(f.Below),
 		}
 		if f.FirstDir != f.Dir {
-			shown.Others = append(shown.Others, Sighting{Reason: "the run before shrinking", Dir: f.FirstDir})
+			shown.Others = append(shown.Others, OtherRun{Reason: "the run before shrinking", Dir: f.FirstDir})
 		}
 		if f.Ordinary != nil && f.Ordinary.Dir != "" {
-			shown.Others = append(shown.Others, Sighting{Reason: "the try with ordinary builds", Dir: f.Ordinary.Dir})
+			shown.Others = append(shown.Others, OtherRun{Reason: "the try with ordinary builds", Dir: f.Ordinary.Dir})
 		}
 		page.Shown = append(page.Shown, shown)
 	}

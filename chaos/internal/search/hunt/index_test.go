@@ -211,7 +211,7 @@ func TestAllNamesOfAnApplicationStayTextInTheIndex(t *testing.T) {
 		Undecided: []Undecided{{Outcome: evil, Reason: evil, Dir: "runs/0001/" + short}},
 		Findings: []*Finding{{
 			Title: evil, Reason: evil, Checks: texts, Safety: true, Facts: texts, Commands: texts, Log: texts, Schedule: evil, Repeat: evil,
-			Dir: `runs/0002/"><img>`, Below: []Sighting{{Reason: evil, Dir: evil}}, Step: story,
+			Dir: `runs/0002/"><img>`, Below: []OtherRun{{Reason: evil, Dir: evil}}, Step: story,
 		}},
 		Table: &Table{
 			Services: []string{evil, short}, Links: []application.Link{{Client: evil, Server: short}}, Data: evil,

@@ -22,6 +22,7 @@ func Overloaded() bool {
 	text, _ := os.ReadFile("/proc/loadavg") // other systems count as not overloaded
 	first, _, _ := strings.Cut(string(text), " ")
 	load, _ := strconv.ParseFloat(first, 64)
+
 	most := float64(waitersMax * runtime.NumCPU())
 	return load > most && load-float64(yielding(os.DirFS("/proc"))) > most
 }
@@ -39,9 +40,11 @@ func yielding(proc fs.FS) (threads int) {
 		nice, _ = strconv.Atoi(fields[16])
 		return fields[0], nice
 	}
+
 	if groups, _ := fs.ReadFile(proc, "sys/kernel/sched_autogroup_enabled"); bytes.HasPrefix(groups, []byte("1")) {
 		return 0 // niceness counts only among the threads of one session
 	}
+
 	_, own := read("self/stat")
 	paths, _ := fs.Glob(proc, "[0-9]*/task/*/stat")
 	for _, path := range paths {
@@ -52,7 +55,7 @@ func yielding(proc fs.FS) (threads int) {
 	return threads
 }
 
-// restartTimes measures how long the backend needs to end nodes and to start them again. A process needs milliseconds, and a container seconds.
+// restartTimes measures how long the backend needs to end and start nodes. A process needs milliseconds, and a container seconds.
 type restartTimes struct {
 	total time.Duration
 	count int
@@ -61,7 +64,10 @@ type restartTimes struct {
 func (r *restartTimes) add(run verdict.Result) {
 	for _, f := range run.Faults {
 		if f.Fault.Kind.Type().Impact.Nodes == fault.Ended && f.Evidence.Outcome == fault.Verified {
-			r.total, r.count = r.total+f.InForce-f.From+f.HealedAt-f.To, r.count+1
+			ending := f.InForce - f.From
+			starting := f.HealedAt - f.To
+			r.total += ending + starting
+			r.count++
 		}
 	}
 }

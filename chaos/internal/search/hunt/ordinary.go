@@ -29,9 +29,11 @@ func (s *state) tryOrdinary(ctx context.Context, f *Finding) {
 	if !due {
 		return
 	}
+
 	r := f.Ordinary
 	for r.Tries < ordinaryMax && !r.Appeared && r.Problem == "" && ctx.Err() == nil {
-		o := s.again(ctx, outcome{run: f.shown, replayed: f.Dir})
+		o := s.again(ctx, outcome{run: f.shown.run, replayed: f.Dir})
+
 		s.mu.Lock()
 		r.add(o, f)
 		s.examined(o, f)
@@ -57,25 +59,30 @@ func (s *state) again(ctx context.Context, o outcome) *outcome {
 func (r *Ordinary) add(o *outcome, f *Finding) {
 	switch {
 	case o.shows(f):
-		r.Tries, r.Backend, r.Appeared, r.Dir, o.kept = r.Tries+1, o.Backend, true, o.Dir, true
+		r.Appeared = true
 	case o.Interrupted:
+		return
 	case f.failure.Recurs(o.failure):
-		r.Tries++
-		r.Backend, r.Dir = o.Backend, o.Dir
 		r.Doubtful = true
-		o.kept = true
 	case o.err != nil:
-		r.Problem, o.kept = humanize.Shorten(humanize.OneLine(o.err), lineMax), true
+		r.Problem = humanize.Shorten(humanize.OneLine(o.err), lineMax)
 	case o.Verdict == verdict.Environment:
-		r.Problem, o.kept = humanize.Shorten(o.Reason, lineMax), true
+		r.Problem = humanize.Shorten(o.Reason, lineMax)
 	case o.Verdict == verdict.Pass:
-		r.Tries, r.Backend = r.Tries+1, o.Backend
+		r.Tries++
+		r.Backend = o.Backend
+		return
+	case o.busy:
+		r.Other = string(o.Verdict) + " on an overloaded machine: " + humanize.Shorten(o.Reason, lineMax)
 	default:
-		r.Tries, r.Backend, r.Dir, r.Other, o.kept = r.Tries+1, o.Backend, o.Dir, string(o.Verdict), true
-		if o.busy {
-			r.Other += " on an overloaded machine"
-		}
-		r.Other += ": " + humanize.Shorten(o.Reason, lineMax)
+		r.Other = string(o.Verdict) + ": " + humanize.Shorten(o.Reason, lineMax)
+	}
+
+	o.kept = true
+	if r.Problem == "" {
+		r.Tries++
+		r.Backend = o.Backend
+		r.Dir = o.Dir
 	}
 }
 
@@ -95,6 +102,7 @@ func (r *Ordinary) String() string {
 	case r.Tries == 0:
 		return "was not tried with ordinary builds, because the hunt ended before a try could finish"
 	}
+
 	text := fmt.Sprintf("did not appear in %s with ordinary builds (backend %s), where timing differs each time",
 		humanize.Count(r.Tries, "try"), r.Backend)
 	if r.Other != "" {

@@ -10,12 +10,14 @@ import (
 	"time"
 
 	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/application"
 	"raftlab/chaos/internal/child"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/search/failure"
 	"raftlab/chaos/internal/search/swarm"
 	"raftlab/chaos/schedule"
 	"raftlab/chaos/verdict"
+	"raftlab/linearizability"
 )
 
 // outcome is the result of one run.
@@ -61,7 +63,8 @@ func (o *outcome) searches() bool { return o.about != "" }
 // hasClients is false for an application without a load.
 func (o *outcome) hasClients() bool { return o.Application == nil || len(o.Application.Load) > 0 }
 
-// execute executes the run that the first six fields of o describe. If o.alone is true, it first waits for the end of all other runs.
+// execute executes the run that the first paragraph of the fields of o describes. If o.alone is true, it first waits for the end of all
+// other runs.
 func (s *state) execute(ctx context.Context, o outcome) *outcome {
 	s.mu.Lock()
 	s.named++
@@ -78,16 +81,21 @@ func (s *state) execute(ctx context.Context, o outcome) *outcome {
 		began := time.Now()
 		o.Result, o.err = s.launch(ctx, &o)
 		o.elapsed = time.Since(began)
-		o.busy = !exact && len(failure.Of(o.Result).Of(verdict.Waiting, verdict.Recovery)) > 0 && s.Overloaded()
+
+		waited := len(failure.Of(o.Result).Of(verdict.Waiting, verdict.Recovery)) > 0
+		o.busy = waited && !exact && s.Overloaded()
 		s.machine.Release(share)
 	}
+
 	switch {
 	case o.Verdict == verdict.Fail: // even if a file of the run cannot be read
 		o.err = nil
 	case ctx.Err() != nil && o.Verdict != verdict.Pass:
-		o.Interrupted, o.err = true, nil
+		o.Interrupted = true
+		o.err = nil
 	}
 	s.weigh(&o)
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.charge(&o)
@@ -125,30 +133,76 @@ func (s *state) launch(ctx context.Context, o *outcome) (verdict.Result, error) 
 
 // weigh sets the failure of a run, and the excuse of its long waits.
 func (s *state) weigh(o *outcome) {
-	o.failure, o.excuse = failure.Of(o.Result), ""
+	o.failure = failure.Of(o.Result)
+	o.excuse = ""
+
 	promised := s.space == nil || !slices.Contains(s.space.NotPromised, swarm.Availability)
 	if !promised {
 		o.failure = o.failure.Without(o.failure.Of(verdict.Waiting).Names())
 	}
+
+	waited := len(o.failure.Of(verdict.Waiting, verdict.Recovery)) > 0
+	excusedRecovery := failure.Excused(o.Result).Of(verdict.Recovery)
 	switch {
-	case len(o.failure.Of(verdict.Waiting, verdict.Recovery)) == 0:
-		if unread := failure.Excused(o.Result).Of(verdict.Recovery); len(unread) > 0 {
-			o.failure, o.excuse = append(o.failure, unread...), labsDoubt
-		}
-	case !promised:
+	case !waited && len(excusedRecovery) > 0:
+		o.failure = append(o.failure, excusedRecovery...)
+		o.excuse = labsDoubt
+	case waited && !promised:
 		o.excuse = unpromised
-	case o.busy:
+	case waited && o.busy:
 		o.excuse = overloaded
 	}
 }
 
+// executedFaults returns the faults that the lab has not skipped.
+func (o *outcome) executedFaults() []fault.Record {
+	return slices.DeleteFunc(slices.Clone(o.Faults), func(r fault.Record) bool { return r.Evidence.Outcome == fault.Skipped })
+}
+
 // begun returns the schedule without the lines that the lab has skipped, or that its limit has kept from beginning.
 func (o *outcome) begun() schedule.Schedule {
-	executed := slices.DeleteFunc(slices.Clone(o.Faults), func(r fault.Record) bool { return r.Evidence.Outcome == fault.Skipped })
+	executed := o.executedFaults()
 	if o.LimitReached == 0 && len(executed) == len(o.Faults) {
 		return o.run
 	}
 	return o.run.Cut(executed, o.ScheduleFrom, math.MaxInt64/2)
+}
+
+// until is like begun, but also leaves out the faults that follow these symptoms. It leaves at least one, because only a run without faults
+// can show that none is needed.
+func (o *outcome) until(symptoms failure.Failure) schedule.Schedule {
+	at := symptoms.CutAt(o.Faults)
+	cut := o.run.Cut(o.executedFaults(), o.ScheduleFrom, at)
+	if at == 0 || len(kindsOf(cut)) == 0 {
+		return o.begun()
+	}
+	return cut
+}
+
+// repeats reports whether both runs had the same input.
+func (o *outcome) repeats(first *outcome) bool {
+	return o.run.String() == first.run.String() && o.replayed == first.replayed && o.model == first.model
+}
+
+// hadControl reports whether an application has failed only by weak signs, which a copy without faults has lacked for as long.
+func (o *outcome) hadControl() bool {
+	seen := o.Application
+	if seen == nil || seen.Baseline == nil || len(seen.Troubles()) == 0 {
+		return false
+	}
+
+	uncontrolled := func(t application.Trouble) bool { return t.Sign == nil || seen.Uncontrolled(t) }
+	violated := func(i application.Invariant) bool { return i.Output != "" }
+	return !slices.ContainsFunc(seen.Troubles(), uncontrolled) && !slices.ContainsFunc(seen.Invariants, violated)
+}
+
+// overwritten reports whether the run misses acknowledged writes that never come back. Its final reads need not prove the loss, because
+// clients may have replaced the values.
+func (o *outcome) overwritten() bool {
+	missed := func(k linearizability.KeyReport) bool {
+		return k.Explanation != nil && k.Explanation.Pattern == linearizability.LostWrite
+	}
+	return len(o.Missed.Old) == 0 && slices.ContainsFunc(o.Linearizable.Failing(), missed)
 }
 
 // shows reports whether the run has failed in the same way as the finding, and has no excuse for that.
@@ -161,6 +215,7 @@ func (o *outcome) shows(f *Finding) bool {
 func (o *outcome) tests(f *Finding) bool {
 	open := func(c verdict.Check) bool { return undecided(c) && slices.Contains(f.Checks, c.Name) }
 	effect := func(r fault.Record) bool { return r.Evidence.Outcome == fault.Verified }
+
 	switch {
 	case o.err != nil || o.Interrupted || slices.ContainsFunc(o.Checks, open):
 		return false

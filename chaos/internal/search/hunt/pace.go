@@ -33,11 +33,15 @@ func (p *Pace) add(o *outcome) {
 }
 
 func (p *Pace) join(other Pace) {
-	p.OutOfTime, p.First, p.Longest = p.OutOfTime || other.OutOfTime, max(p.First, other.First), max(p.Longest, other.Longest)
-	sum, more := &p.Virtual, other.Virtual
-	sum.Virtual, sum.CPU = sum.Virtual+more.Virtual, sum.CPU+more.CPU
-	if more.MessagesPerSecond > sum.MessagesPerSecond {
-		sum.Busiest, sum.MessagesPerSecond = more.Busiest, more.MessagesPerSecond
+	p.OutOfTime = p.OutOfTime || other.OutOfTime
+	p.First = max(p.First, other.First)
+	p.Longest = max(p.Longest, other.Longest)
+
+	p.Virtual.Virtual += other.Virtual.Virtual
+	p.Virtual.CPU += other.Virtual.CPU
+	if other.Virtual.MessagesPerSecond > p.Virtual.MessagesPerSecond {
+		p.Virtual.Busiest = other.Virtual.Busiest
+		p.Virtual.MessagesPerSecond = other.Virtual.MessagesPerSecond
 	}
 }
 

@@ -14,7 +14,6 @@ import (
 	"strings"
 	"time"
 
-	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/report"
 	"raftlab/chaos/verdict"
@@ -43,8 +42,15 @@ func (s *Summary) Write(dir string) error {
 
 // asRun returns the hunt in the form of a run, with a check for each finding and for each gap.
 func (s *Summary) asRun(name string) (r report.Run) {
-	r.Name, r.Scenario, r.Verdict, r.Reason = name, "hunt", s.Verdict, s.Reason
-	r.System, r.Backend, r.Seed, r.Took = s.System, s.Backend, s.Seed, s.Took
+	r.Name = name
+	r.Scenario = "hunt"
+	r.Verdict = s.Verdict
+	r.Reason = s.Reason
+	r.System = s.System
+	r.Backend = s.Backend
+	r.Seed = s.Seed
+	r.Took = s.Took
+
 	for _, f := range s.Findings {
 		r.Again = cmp.Or(r.Again, f.Repeat)
 		r.Checks = append(r.Checks, f.test(f.title()))
@@ -65,7 +71,9 @@ func (s *Summary) asRun(name string) (r report.Run) {
 
 // test returns the finding as a check with this name.
 func (f *Finding) test(name string) verdict.Check {
-	c := verdict.Check{Name: name, Verdict: verdict.Fail, Reason: f.Reason, Looked: "repeat: " + f.Repeat + "\n" + f.Schedule}
+	c := verdict.Check{Name: name, Verdict: verdict.Fail, Reason: f.Reason}
+	c.Looked = "checks: " + humanize.List(f.Checks) + "\nrepeat: " + f.Repeat + "\n" + f.Schedule
+
 	if f.dismissed() {
 		c.Verdict = verdict.Nothing
 	} else if !f.Confirmed() {
@@ -76,56 +84,6 @@ func (f *Finding) test(name string) verdict.Check {
 
 // Annotations returns the findings as commands of GitHub workflows.
 func (s *Summary) Annotations() []string { return s.asRun("hunt").Annotations() }
-
-// evidence says how often the finding has appeared.
-func (f *Finding) evidence() string {
-	text := fmt.Sprintf("First seen after %v, and in %s. It %s.",
-		f.After.Round(time.Second), humanize.Count(f.Runs, "run"), f.repetitions())
-	switch {
-	case f.ofVirtualTime():
-		text += " It needs no fault, and containers do not show it, so this is no finding. The limits of its run may name the cause."
-	case f.Repeated > 0:
-	case f.Safety && f.Tries == 0:
-		text += " The record of the run proves the violation."
-	case f.Safety:
-		text += " The record of the run proves the violation; it depends on timing."
-	case f.persists():
-		text += " It is no finding, but it prevents a PASS: " + excuses[cmp.Or(f.Excuse, overloaded)] + "."
-	case f.dismissed():
-		text += " A busy machine can make clients wait, so this is no finding."
-	default:
-		text += " A long wait must repeat, so this is no finding yet, but it prevents a PASS."
-	}
-	if f.OnlyOrdinary {
-		text += " It comes from a try with ordinary builds."
-	}
-	if also := fault.Except(f.Also, f.Sequels); len(also) > 0 {
-		text += " Its run also failed " + humanize.List(also) + "; another finding has that, and both may have one cause."
-	}
-	if len(f.Sequels) > 0 {
-		text += " The replicas differ, so any answer can be wrong: its runs also failed " + humanize.List(f.Sequels) + "."
-	}
-	if f.Shrunk != "" {
-		text += " Shrunk " + f.Shrunk + "."
-	}
-	if f.ShrinkingCut {
-		text += " The time for shrinking ran out; you can go on with raftlab shrink."
-	}
-	if f.Ordinary != nil && f.Confirmed() {
-		text += " It " + strings.TrimSuffix(f.Ordinary.String(), ".") + "."
-	}
-	if f.Model != "" {
-		text += fmt.Sprintf(" If the system promises less, set model: %s. Unless you name a model, the hunt goes on with this one.",
-			f.Model)
-	}
-	if f.Promise != "" && f.Confirmed() && len(f.Faults) > 1 && (f.Repeated == 0 || f.ShrinkingCut) {
-		text += fmt.Sprintf(" Some of these faults may be needless. One needs the promise %s; "+
-			"hunt with --not-promised %[1]s to see whether the others suffice.", f.Promise)
-	} else if f.Promise != "" && f.Confirmed() {
-		text += fmt.Sprintf(" If the system does not promise this, set not-promised: %s.", f.Promise)
-	}
-	return text
-}
 
 // outcomes explains the keys of Summary.Runs, in the order of the page.
 var outcomes = []struct{ word, means string }{
@@ -152,63 +110,142 @@ func markdown(text string) string {
 	return b.String() + humanize.Markdown(text[end:])
 }
 
+// pageBytesMax is the size at which the page gets briefer. The files hunt.json and index.html have all details.
+const pageBytesMax = 15_000
+
+// detail is how much the page says about a finding.
+type detail int
+
+const (
+	brief        detail = iota // its title, its reason, its evidence, the command that repeats it, and its report
+	withVariants               // and a line for each run below it
+	full                       // and the moment of the violation, further commands, and the schedule
+)
+
+// page returns summary.md. Each finding gets a brief section. The room that is left goes to the details of the first finding, then to the
+// variants of the others, and then to their details.
 func (s *Summary) page() string {
-	var b strings.Builder
-	text := markdown
-	fmt.Fprintf(&b, "# %s: hunt in %s\n\n%s. The hunt took %v, with the backend %s, %s at a time, and the seed %d.\n",
-		s.Verdict, text(s.System), text(s.Reason),
-		s.Took.Round(time.Second), s.Backend, humanize.Count(s.Parallel, "run"), s.Seed)
-	if s.Interrupted {
-		b.WriteString("It was interrupted.\n")
+	head := s.head()
+	tail := s.tail()
+	room := pageBytesMax - len(head) - len(tail)
+
+	sections := make([]string, len(s.Findings))
+	for i, f := range s.Findings {
+		sections[i] = f.section(brief)
+		room -= len(sections[i])
 	}
-	for _, f := range s.Findings {
-		reason := humanize.Shorten(f.Reason, max(4, 3*len(f.Symptoms))*lineMax)
-		fmt.Fprintf(&b, "\n## %s\n\n%s\n\n%s%s\n\n", text(f.title()), text(reason), f.moment(), text(f.evidence()))
-		for _, line := range f.commands() {
-			fmt.Fprintf(&b, "    %s\n", humanize.Printable(line))
-		}
-		for _, run := range f.Below {
-			which := "A run that counts as this finding is " + run.Dir
-			if run.Dir == f.Dir {
-				which = "Its run also shows"
+
+	extend := func(count int, level detail) {
+		for i, f := range s.Findings[:min(count, len(s.Findings))] {
+			longer := f.section(level)
+			if growth := len(longer) - len(sections[i]); growth > 0 && growth <= room {
+				sections[i] = longer
+				room -= growth
 			}
-			fmt.Fprintf(&b, "\n%s: %s\n", text(which), text(humanize.Shorten(run.Reason, 2*lineMax)))
 		}
 	}
+	extend(1, full)
+	extend(len(s.Findings), withVariants)
+	extend(len(s.Findings), full)
+
+	return head + strings.Join(sections, "") + tail
+}
+
+func (s *Summary) head() string {
+	text := fmt.Sprintf("# %s: hunt in %s\n\n%s. The hunt took %v, with the backend %s, %s at a time, and the seed %d.\n",
+		s.Verdict, markdown(s.System), markdown(s.Reason), s.Took.Round(time.Second), s.Backend, humanize.Count(s.Parallel, "run"), s.Seed)
+	if s.Interrupted {
+		text += "It was interrupted.\n"
+	}
+	return text
+}
+
+// section returns the part of the page about a finding.
+func (f *Finding) section(level detail) string {
+	var b strings.Builder
+	reasonMax := lineMax
+	commands := []string{f.Repeat}
+	if f.Dir != "" {
+		commands = append(commands, filepath.Join(f.Dir, report.FileName))
+	}
+	if level == full {
+		reasonMax = 4 * lineMax
+		commands = f.commands()
+	}
+
+	fmt.Fprintf(&b, "\n## %s\n\n%s\n\n", markdown(f.title()), markdown(humanize.Shorten(f.Reason, reasonMax)))
+	if f.Step != nil {
+		b.WriteString(f.Step.diagram("    ") + "\n")
+	}
+	if level == full {
+		b.WriteString(f.moment())
+	}
+
+	b.WriteString(markdown(f.evidence()) + "\n\n")
+	for _, line := range commands {
+		fmt.Fprintf(&b, "    %s\n", humanize.Printable(line))
+	}
+
+	if level >= withVariants && len(f.Below) > 0 {
+		b.WriteString("\nIts other runs:\n\n")
+		for _, run := range f.Below {
+			fmt.Fprintf(&b, "- %s\n", markdown(run.line()))
+		}
+	}
+	return b.String()
+}
+
+// line has no directory for a run on another machine.
+func (r OtherRun) line() string {
+	return strings.TrimSuffix(humanize.Shorten(r.Reason, lineMax)+" · "+r.Dir, " · ")
+}
+
+// tail returns the part of the page that follows the findings.
+func (s *Summary) tail() string {
+	var b strings.Builder
 	if s.Table != nil {
 		b.WriteString(s.Table.section(s.Findings))
 	}
+	b.WriteString(s.triedSection())
+	b.WriteString(s.pairsSection())
+
+	b.WriteString("\n## What was not tried\n\n")
+	for _, line := range s.notTried() {
+		fmt.Fprintf(&b, "- %s\n", markdown(line))
+	}
+
+	if s.Code != nil {
+		b.WriteString(s.Code.section())
+	}
+	return b.String()
+}
+
+func (s *Summary) triedSection() string {
+	var b strings.Builder
 	b.WriteString("\n## What was tried\n\n| outcome | runs | meaning |\n|---|--:|---|\n")
 	for _, o := range outcomes {
 		if s.Runs[o.word] > 0 {
 			fmt.Fprintf(&b, "| %s | %d | %s |\n", o.word, s.Runs[o.word], o.means)
 		}
 	}
+
 	fmt.Fprintf(&b, "\n- Faults with evidence: %s.\n", s.faultCounts())
 	if len(s.Workloads) > 0 {
 		fmt.Fprintf(&b, "- Runs of each workload: %s.\n", counted(s.Workloads))
 	}
 	if pace := s.Pace.String(); pace != "" {
-		fmt.Fprintf(&b, "- Speed: %s.\n", text(pace))
+		fmt.Fprintf(&b, "- Speed: %s.\n", markdown(pace))
 	}
 	if s.Examining > 0 {
 		fmt.Fprintf(&b, "- %s\n", s.examiningText())
 	}
+
 	for _, u := range s.Undecided {
-		example := ""
+		reason := strings.TrimSuffix(humanize.Shorten(u.Reason, 2*lineMax), ".")
 		if u.Dir != "" {
-			example = "; see " + text(u.Dir)
+			reason += "; see " + u.Dir
 		}
-		fmt.Fprintf(&b, "- %s, %s: %s%s\n", u.Outcome, humanize.Count(u.Runs, "run"),
-			text(strings.TrimSuffix(humanize.Shorten(u.Reason, 2*lineMax), ".")), example)
-	}
-	b.WriteString(s.pairsSection())
-	b.WriteString("\n## What was not tried\n\n")
-	for _, line := range s.notTried() {
-		fmt.Fprintf(&b, "- %s\n", text(line))
-	}
-	if s.Code != nil {
-		b.WriteString(s.Code.section())
+		fmt.Fprintf(&b, "- %s, %s: %s\n", u.Outcome, humanize.Count(u.Runs, "run"), markdown(reason))
 	}
 	return b.String()
 }
@@ -222,6 +259,7 @@ func (f *Finding) commands() []string {
 	if !f.Confirmed() {
 		return code
 	}
+
 	if f.Dir != "" {
 		code = append(code, "# see whether a fix helps", "raftlab replay "+f.Dir+" --system OTHER")
 	}
@@ -235,6 +273,7 @@ func (f *Finding) commands() []string {
 		code = append(code, "# try the fix with the run before shrinking too: it may have failed the same check because of another bug",
 			"raftlab replay "+f.FirstDir+" --system OTHER")
 	}
+
 	return slices.Concat(code, []string{"# the schedule"}, strings.Split(strings.TrimSpace(f.Schedule), "\n"))
 }
 
@@ -267,11 +306,13 @@ func (s *Summary) notTried() (lines []string) {
 			lines = append(lines, title+": "+strings.Join(items, ", ")+rest)
 		}
 	}
+
 	list("The system does not promise", s.NotPromised, "")
 	list("Possible, but not reached, without evidence or not judged", s.untried(), "; a longer hunt tries more")
 	list("Only as the background of whole runs, and not as an aimed fault",
 		s.kinds(func(n Injections) bool { return n.Proven == 0 && n.Background > 0 }), "")
 	list("No record shows a fault in these states", s.Pairs.unstruck(), "; some states show only if status reports indexes and snapshots")
+
 	for _, gap := range s.Gaps {
 		lines = append(lines, gap.What+": "+gap.Why)
 	}
@@ -281,6 +322,7 @@ func (s *Summary) notTried() (lines []string) {
 	for _, limit := range s.Limits {
 		lines = append(lines, "A limit of the runs: "+limit)
 	}
+
 	list("Assertions that no run has reached", s.Unreached, "")
 	return append(lines, "A hunt tries a sample. It can miss bugs that need more time, more data, or requests that no client sends.")
 }
@@ -290,6 +332,7 @@ func (s *Summary) Print(stdout io.Writer, dir string) {
 	paragraph := func(label, text string) {
 		fmt.Fprintf(stdout, "%-8s%s\n", label, strings.Join(humanize.Wrap(humanize.Printable(text), humanize.LineMax-8), "\n        "))
 	}
+
 	for _, f := range s.Findings {
 		fmt.Fprintf(stdout, "\n%s\n", humanize.Printable(f.title()))
 		fmt.Fprint(stdout, f.Step.diagram(indent))
@@ -298,11 +341,16 @@ func (s *Summary) Print(stdout io.Writer, dir string) {
 			paragraph("", f.Commands[len(f.Commands)-1])
 		}
 		paragraph("", f.evidence())
+		for _, v := range f.Variants {
+			paragraph("", v.circumstances()+".")
+		}
+
 		if f.Dir != "" {
 			fmt.Fprintf(stdout, "report  %s\n", filepath.Join(f.Dir, report.FileName))
 		}
 		fmt.Fprintf(stdout, "repeat  %s\n", f.Repeat)
 	}
+
 	fmt.Fprintln(stdout)
 	if s.Table != nil {
 		fmt.Fprintln(stdout, s.Table.text(s.Findings, s.Verdict))
@@ -312,6 +360,7 @@ func (s *Summary) Print(stdout io.Writer, dir string) {
 	if s.Code != nil {
 		paragraph("code", "reached "+s.Code.counts())
 	}
+
 	var gaps []string
 	for _, gap := range s.Gaps {
 		gaps = append(gaps, gap.What)

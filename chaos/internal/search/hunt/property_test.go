@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/search/findings"
 	"raftlab/chaos/internal/search/swarm"
 	"raftlab/chaos/schedule"
 	"raftlab/chaos/verdict"
@@ -144,9 +145,15 @@ func (w *world) lost(s Summary, files string) error {
 	for i, run := range w.runs {
 		for _, check := range run.failed {
 			wait := slices.Contains(imitatedWaits, check)
+			stands := func(v *Variant) bool {
+				lacks := func(name string) bool {
+					return !has(run.run, fault.Kind(strings.TrimSuffix(name, findings.OfMajority)))
+				}
+				return slices.Contains(v.Checks, check) && !slices.ContainsFunc(v.Faults, lacks) && (wait || v.Confirmed())
+			}
 			holds := func(f *Finding) bool {
-				lacks := func(name string) bool { return !has(run.run, fault.Kind(strings.TrimSuffix(name, ofMajority))) }
-				return slices.Contains(f.Checks, check) && !slices.ContainsFunc(f.Faults, lacks) && (wait || f.Confirmed())
+				counted := f.Unlisted > 0 && f.Confirmed() && slices.Contains(f.Checks, check)
+				return counted || slices.ContainsFunc(f.allVariants(), stands)
 			}
 			again := func(later *imitated) bool {
 				return later.run.String() == run.run.String() && later.judged && (later.alone || w.virtual)
@@ -176,7 +183,11 @@ func (w *world) lost(s Summary, files string) error {
 // overclaimed returns an error if the summary names a run whose files are gone, or counts more faults than had final reads.
 func (w *world) overclaimed(s Summary) error {
 	for _, f := range s.Findings {
-		for _, run := range append([]Sighting{{Dir: f.Dir}, {Dir: f.FirstDir}}, f.Below...) {
+		var named []OtherRun
+		for _, v := range append([]*Variant{f}, f.Variants...) {
+			named = slices.Concat(named, []OtherRun{{Dir: v.Dir}, {Dir: v.FirstDir}}, v.Below)
+		}
+		for _, run := range named {
 			if _, err := os.Stat(run.Dir); err != nil {
 				return fmt.Errorf("finding %d: %w", f.Number, err)
 			}

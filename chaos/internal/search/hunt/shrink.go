@@ -10,125 +10,161 @@ import (
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/search/failure"
+	"raftlab/chaos/internal/search/swarm"
 	"raftlab/chaos/schedule"
 	"raftlab/linearizability"
 )
 
-// A run in real time is slow, and may fail only sometimes. Shrinking has at least realTriesMin of them, because a finding with all its
-// faults explains few later runs.
+// A run in real time is slow, and may fail only sometimes. Shrinking has at least realTriesMin of them, because a variant with all its
+// faults stands for few later runs.
 const (
 	realTriesMin = 3
 	realTriesMax = 8
 )
 
 const (
-	calmShrunk  = 6 * time.Second // length of the run that shows whether a finding needs no fault at all
-	commandsMax = 2               // number of commands that are tried by name
+	faultlessMax = 6 * time.Second // length of the cheap run that shows whether a variant needs no fault at all
+	commandsMax  = 2               // number of commands that are tried by name
 )
 
 var (
-	errExplained = errors.New("another finding explains this one")
-	errSpent     = errors.New("the time for shrinking has run out")
+	errCovered = errors.New("another variant stands for this one")
+	errSpent   = errors.New("the time for shrinking has run out")
 )
 
-// shrinking is the search for a smaller run. The finding changes only in the end, so that it explains all that stands below it at any time.
+// shrinking is the search for a smaller run of a variant. The variant changes only at the end of a stage, so that the summary never names
+// the files of a run that a smaller one replaces.
 type shrinking struct {
 	*state
-	finding  *Finding
-	begin    schedule.Candidate
+	variant  *Variant
+	original schedule.Candidate
 	smallest schedule.Candidate
-	best     *outcome   // the run of `smallest`
-	accepted []*outcome // each is smaller than the one before
+	best     *outcome        // the run of `smallest`
+	symptoms failure.Failure // those of that run that belong to the variant
+
+	accepted []*outcome // in this stage; each is smaller than the one before
 	tried    []schedule.Candidate
+	passed   []schedule.Schedule // of the runs that could have shown the variant, and have not
 }
 
-func (s *state) newShrinking(f *Finding) *shrinking {
-	begin := schedule.Candidate{Schedule: f.first.run}
-	if f.first.hasClients() {
-		begin.Clients = f.first.run.Load.Or(schedule.DefaultLoad).Clients
+func (s *state) newShrinking(v *Variant) *shrinking {
+	original := schedule.Candidate{Schedule: v.first.run}
+	if v.first.hasClients() {
+		original.Clients = v.first.run.Load.Or(schedule.DefaultLoad).Clients
 	}
-	return &shrinking{state: s, finding: f, begin: begin, smallest: begin, best: f.first}
+	return &shrinking{state: s, variant: v, original: original, smallest: original, best: v.first, symptoms: v.failure}
 }
 
-// guess tries the guesses of the source, and reports whether one has shown the finding. The finding is then confirmed and shrunk.
-func (s *state) guess(ctx context.Context, f *Finding) bool {
-	if f.OnlyOrdinary {
-		return false
-	}
-	s.mu.Lock()
-	guesses := s.source.guesses(f)
-	s.mu.Unlock()
-
-	search := s.newShrinking(f)
+// guess tries the guesses of the source, and reports whether one has shown the variant. The variant is then confirmed and shrunk.
+func (s *shrinking) guess(ctx context.Context, guesses []schedule.Schedule) bool {
 	for _, run := range guesses {
 		if ctx.Err() != nil {
-			break
+			return false
 		}
-		shown, err := search.test(ctx, schedule.Candidate{Schedule: run, Clients: search.begin.Clients})
+
+		shown, err := s.test(ctx, schedule.Candidate{Schedule: run, Clients: s.original.Clients})
 		if shown {
 			s.mu.Lock()
-			s.summary.Shrinks.add(true)
-			search.finish()
-			s.mu.Unlock()
+			defer s.mu.Unlock()
+			s.summary.Shrinks.Begun++
+			s.summary.Shrinks.Finished++
+			s.commit()
+			s.variant.Unproven = nil // a guess has only one group of faults, or none
 			return true
 		}
 		if err != nil {
-			break
+			return false
 		}
 	}
 	return false
 }
 
-// shrink cuts the run of a finding at its violation, and then searches for a smaller run as long as the hunt can afford it. `raftlab
-// shrink` can continue from the result.
-func (s *state) shrink(ctx context.Context, f *Finding) {
-	search := s.newShrinking(f)
-	err := search.cut(ctx)
-	if err == nil {
-		err = search.reduce(ctx)
+// begin does the part of shrinking that needs no search, and returns the next stage. A variant that does not repeat only gets the run
+// without faults, because no smaller run with faults is likely to show it.
+func (s *shrinking) begin(ctx context.Context, repeats bool) stage {
+	var err error
+	if repeats {
+		err = s.cut(ctx)
 	}
-	if len(search.accepted) > 0 && (err == nil || errors.Is(err, errSpent)) {
-		err = errors.Join(err, search.cutAgain(ctx))
+	if err == nil && s.best.Application == nil { // an application has had this run among its guesses, or as its control
+		err = s.dropAllFaults(ctx)
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	stopped := err != nil && ctx.Err() != nil || errors.Is(err, errSpent)
-	finished := err == nil || errors.Is(err, errExplained)
-	f.ShrinkingCut = stopped && !finished
-	s.summary.Shrinks.add(finished)
-	search.finish()
-	if !stopped && !finished {
-		s.tell(fmt.Sprintf("violation %d was not shrunk: %s", f.Number, humanize.OneLine(err)))
+	if !repeats && len(s.accepted) == 0 {
+		return lastTries
 	}
+
+	s.summary.Shrinks.Begun++
+	if err == nil && len(s.smallest.Schedule.Events) > 0 {
+		s.variant.ShrinkingCut = true // unless the next stage gets its time
+		s.commit()
+		return longShrink
+	}
+	s.conclude(ctx, err)
+	return lastTries
 }
 
-// symptoms returns those of the finding in a run.
-func (s *shrinking) symptoms(o *outcome) failure.Failure {
-	return s.ordered(o.failure.Only(s.finding.Symptoms))
+// shrink searches for a smaller run as long as the hunt can afford it. `raftlab shrink` can continue from the result.
+func (s *shrinking) shrink(ctx context.Context) {
+	err := s.reduce(ctx)
+	if len(s.accepted) > 0 && (err == nil || errors.Is(err, errSpent)) {
+		err = errors.Join(err, s.cutAgain(ctx))
+	}
+	if err == nil {
+		err = s.dropEachKind(ctx)
+	}
+
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.conclude(ctx, err)
+}
+
+// conclude ends the search, which has stopped with this error. The caller holds s.mu.
+func (s *shrinking) conclude(ctx context.Context, err error) {
+	finished := err == nil || errors.Is(err, errCovered)
+	outOfTime := !finished && (ctx.Err() != nil || errors.Is(err, errSpent))
+
+	s.variant.ShrinkingCut = outOfTime
+	s.commit()
+
+	switch {
+	case finished:
+		s.summary.Shrinks.Finished++
+	case !outOfTime:
+		s.tell(fmt.Sprintf("%s was not shrunk: %s", s.nameOf(s.variant), humanize.OneLine(err)))
+	}
 }
 
 // untilViolation returns the smallest candidate without what follows its violation, and the time of the violation, which may be zero.
-func (s *shrinking) untilViolation() (c schedule.Candidate, at time.Duration) {
-	c, at = s.smallest, s.symptoms(s.best).CutAt(s.best.Faults)
+func (s *shrinking) untilViolation() (schedule.Candidate, time.Duration) {
+	at := s.symptoms.CutAt(s.best.Faults)
+	c := s.smallest
 	if at > 0 {
 		c.Schedule = c.Schedule.Cut(s.best.Faults, s.best.ScheduleFrom, at)
 	}
 	return c, at
 }
 
-// cut needs no search, so each finding gets it if it removes a fault. The lab looks a little ahead in a schedule, so a run without its
-// later lines can differ. In virtual time, a limit then ends the whole schedule at the violation, which changes nothing before it.
+// cut ends the run at its violation. Each variant gets this try if it removes a fault. The lab looks a little ahead in a schedule, so a
+// run without its later lines can differ. In virtual time, a limit then ends the whole schedule at the violation, which changes nothing
+// before it.
 func (s *shrinking) cut(ctx context.Context) error {
 	c, at := s.untilViolation()
-	if len(c.Schedule.Events) == len(s.smallest.Schedule.Events) && s.space.Virtual && !s.affords(s.best.elapsed) {
-		return errSpent
+	removesFault := len(c.Schedule.Events) < len(s.smallest.Schedule.Events)
+	if !removesFault && s.space.Virtual && !s.affords(s.best.elapsed) {
+		return nil
 	}
-	failed, err := s.run(ctx, c)
-	if !failed && err == nil && s.space.Virtual {
-		c = s.smallest
-		c.Schedule.Limit = max(0, at-s.best.ScheduleFrom).Truncate(time.Millisecond) + 2*time.Millisecond
-		_, err = s.run(ctx, c)
+
+	shown, err := s.run(ctx, c)
+	if shown || err != nil || !s.space.Virtual {
+		return err
 	}
+
+	c = s.smallest
+	c.Schedule.Limit = max(0, at-s.best.ScheduleFrom).Truncate(time.Millisecond) + 2*time.Millisecond
+	_, err = s.run(ctx, c)
 	return err
 }
 
@@ -141,55 +177,120 @@ func (s *shrinking) cutAgain(ctx context.Context) (err error) {
 	return err
 }
 
-// reduce tries a run without faults, and then the candidates of a Shrinker, which keep at least one.
-func (s *shrinking) reduce(ctx context.Context) error {
-	if len(s.smallest.Schedule.Events) == 0 {
-		return s.dropSettings(ctx)
-	}
-	calm := s.smallest
-	calm.Schedule.Events, calm.Schedule.End = nil, min(calm.Schedule.End, calmShrunk)
-	failed, err := s.try(ctx, calm)
-	if err != nil {
+// dropAllFaults tries a short run that has only the settings. If that shows the variant, it finds out which of them are needed.
+func (s *shrinking) dropAllFaults(ctx context.Context) error {
+	c := s.smallest
+	c.Schedule.Events = nil
+	c.Schedule.End = min(c.Schedule.End, faultlessMax)
+	if _, err := s.run(ctx, c); err != nil || len(s.smallest.Schedule.Events) > 0 {
 		return err
 	}
-	if failed {
-		return s.dropSettings(ctx)
-	}
-	commands := failure.Commands(s.best.Faults, s.symptoms(s.best).CutAt(s.best.Faults))
-	shrinker := schedule.Shrinker{Tries: 1, Rate: 1, Quick: true, Commands: commands[:min(len(commands), commandsMax)], Try: s.try}
-	_, err = shrinker.Shrink(ctx, s.smallest)
-	return err
-}
 
-// dropSettings tries a run that needs no fault without each of its settings, so that the title names only those that matter.
-func (s *shrinking) dropSettings(ctx context.Context) error {
+	c = s.smallest
+	c.Schedule.Settings = nil
+	if _, err := s.run(ctx, c); err != nil {
+		return err
+	}
+
 	for _, setting := range s.smallest.Schedule.Settings {
-		c := s.smallest
+		c = s.smallest
 		c.Schedule.Settings = fault.Except(c.Schedule.Settings, []string{setting})
-		_, err := s.try(ctx, c)
-		if err != nil {
+		if _, err := s.run(ctx, c); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// try implements schedule.Shrinker.Try.
+// reduce tries the candidates of a Shrinker. The last restart goes first, because the Shrinker would try to keep only the latest faults.
+func (s *shrinking) reduce(ctx context.Context) error {
+	c := s.smallest
+	c.Schedule = withoutLastRestart(c.Schedule)
+	if _, err := s.try(ctx, c); err != nil {
+		return err
+	}
+
+	_, at := s.untilViolation()
+	commands := failure.Commands(s.best.Faults, at)
+	shrinker := schedule.Shrinker{Tries: 1, Rate: 1, Quick: true, Commands: commands[:min(len(commands), commandsMax)], Try: s.try}
+	_, err := shrinker.Shrink(ctx, s.smallest)
+	return err
+}
+
+// dropEachKind tries the smallest run without each type of fault that no run has shown to be needed. A Shrinker skips such runs if they
+// look hopeless, and never removes the last fault.
+func (s *shrinking) dropEachKind(ctx context.Context) error {
+	for _, kind := range kindsOf(s.smallest.Schedule) {
+		if s.needs(kind) {
+			continue
+		}
+
+		c := s.smallest
+		ofKind := func(e schedule.Event) bool { return string(e.Fault.Kind) == kind && !swarm.Background(e) }
+		c.Schedule.Events = slices.DeleteFunc(slices.Clone(c.Schedule.Events), ofKind)
+		if c.Schedule.Validate() != nil {
+			continue
+		}
+		if _, err := s.try(ctx, c); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// ingredients returns the types of faults and the settings of a run.
+func ingredients(run schedule.Schedule) []string { return slices.Concat(kindsOf(run), settingsOf(run)) }
+
+// needs reports whether a run has passed that had all ingredients of the smallest one except this. A run without any fault must also be
+// as long, because the variant may only need time.
+func (s *shrinking) needs(ingredient string) bool {
+	smallest := s.smallest.Schedule
+	smallest.Events = s.best.until(s.symptoms).Events
+
+	return slices.ContainsFunc(s.passed, func(run schedule.Schedule) bool {
+		lacksOnlyThis := slices.Equal(fault.Except(ingredients(smallest), ingredients(run)), []string{ingredient})
+		return lacksOnlyThis && (len(kindsOf(run)) > 0 || run.End >= smallest.End)
+	})
+}
+
+// unproven returns the value for Finding.Unproven. The faults count only together: a title with some of them would say that these suffice.
+func (s *shrinking) unproven() (names []string) {
+	run := s.best.until(s.symptoms)
+	mayBeNeedless := func(ingredient string) bool { return !s.needs(ingredient) }
+
+	faultsUnproven := slices.ContainsFunc(kindsOf(run), mayBeNeedless)
+	if faultsUnproven {
+		names = faultsOf(run)
+	}
+	if commands := commandsOf(run); faultsUnproven || len(commands) > 1 {
+		names = append(names, commands...)
+	}
+	for _, setting := range settingsOf(run) {
+		if mayBeNeedless(setting) {
+			names = append(names, setting)
+		}
+	}
+	return names
+}
+
+// try implements schedule.Shrinker.Try. It is like run, but only as long as the hunt can afford it.
 func (s *shrinking) try(ctx context.Context, c schedule.Candidate) (bool, error) {
+	fixedClients := s.space.Load.Clients > 0 || s.original.Clients == 0
 	granted := !s.space.Virtual && len(s.tried) < realTriesMin
-	fixedClients := s.space.Load.Clients > 0 || s.begin.Clients == 0
+	usedUp := !s.space.Virtual && len(s.tried) >= realTriesMax
+
 	switch {
 	case c.Equal(s.smallest):
 		return true, nil
-	case fixedClients && c.Clients != s.begin.Clients:
+	case fixedClients && c.Clients != s.original.Clients:
 		return false, nil
-	case !granted && !s.affords(s.best.elapsed), !s.space.Virtual && len(s.tried) >= realTriesMax:
+	case usedUp || !granted && !s.affords(s.best.elapsed):
 		return false, errSpent
 	}
 	return s.run(ctx, c)
 }
 
-// run executes a candidate that is new, and reports whether it shows the finding.
+// run is like test, but executes no candidate twice.
 func (s *shrinking) run(ctx context.Context, c schedule.Candidate) (bool, error) {
 	switch {
 	case c.Equal(s.smallest):
@@ -197,105 +298,143 @@ func (s *shrinking) run(ctx context.Context, c schedule.Candidate) (bool, error)
 	case ctx.Err() != nil || slices.ContainsFunc(s.tried, c.Equal):
 		return false, ctx.Err()
 	}
+
 	s.tried = append(s.tried, c)
 	return s.test(ctx, c)
 }
 
-// test executes a candidate, and reports whether it shows the finding.
+// test executes a candidate, and reports whether it shows the variant.
 func (s *shrinking) test(ctx context.Context, c schedule.Candidate) (bool, error) {
-	f := s.finding
-	o := s.execute(ctx, outcome{run: c.Loaded(), model: f.first.model, examines: true})
+	v := s.variant
+	o := s.execute(ctx, outcome{run: c.Loaded(), model: v.first.model, examines: true})
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	// An interrupt cannot undo a wrong answer, but it may be the cause of a long wait.
-	same := o.shows(f) && (f.Safety || !o.Interrupted) && len(s.symptoms(o)) > 0
-	if same {
+	shown := s.isSame(o)
+	if shown {
 		s.accept(c, o)
 	} else {
-		s.examined(o, f)
+		s.examined(o, v)
 	}
+	if o.tests(v) && !v.failure.Recurs(o.failure) {
+		s.passed = append(s.passed, c.Schedule)
+	}
+
 	switch {
-	case f.merged || same && s.explained(o):
-		return same, errExplained
+	case v.merged || shown && s.isCovered():
+		return shown, errCovered
 	case o.Interrupted:
-		return same, ctx.Err()
+		return shown, ctx.Err()
 	}
-	return same, nil
+	return shown, nil
+}
+
+// isSame reports whether a run can be the example of the variant.
+func (s *shrinking) isSame(o *outcome) bool {
+	v := s.variant
+	own := s.ownSymptoms(o)
+
+	// An interrupt cannot undo a wrong answer, but it may be the cause of a long wait.
+	trusted := v.Safety || !o.Interrupted
+	keepsLoss := len(s.lostWrites()) == 0 || len(own.OfKind(linearizability.LostWrite)) > 0 || o.overwritten()
+	return o.shows(v) && v.failure.Recurs(own) && trusted && keepsLoss
+}
+
+// lostWrites returns the symptoms of the first run with which the variant has lost writes.
+func (s *shrinking) lostWrites() failure.Failure {
+	return s.variant.first.failure.Only([]string{s.variant.Symptom}).OfKind(linearizability.LostWrite)
+}
+
+// ownSymptoms returns the symptoms of a run that the variant has, in its order, except those that have got a finding of their own. The
+// caller holds s.mu.
+func (s *shrinking) ownSymptoms(o *outcome) (own failure.Failure) {
+	v := s.variant
+	names := v.allSymptoms()
+	for _, part := range s.found.Split(o.failure) {
+		if part.Symptom != v.Symptom && s.found.Find(part.Symptom) != nil {
+			names = fault.Except(names, part.Symptoms.Names())
+		}
+	}
+
+	for _, name := range names {
+		own = append(own, o.failure.Only([]string{name})...)
+	}
+	return own
 }
 
 func (s *shrinking) accept(c schedule.Candidate, o *outcome) {
-	f := s.finding
-	if f.Repeated == 0 {
-		before, now := f.failure[0].Moment, s.symptoms(o)[0].Moment
-		f.Tries, f.Repeated = f.Tries+1, 1
-		f.Exact = before.At > 0 && before.At == now.At && slices.Equal(before.Operations, now.Operations)
-	}
-	s.accepted, s.smallest, s.best = append(s.accepted, o), c, o
-}
+	s.accepted = append(s.accepted, o)
+	s.smallest = c
+	s.best = o
+	s.symptoms = s.ownSymptoms(o)
 
-// explained reports whether another finding explains all that a smaller run shows of this one.
-func (s *shrinking) explained(o *outcome) bool {
-	smaller := s.findingOf(o, s.symptoms(o))
-	return slices.ContainsFunc(s.summary.Findings, func(other *Finding) bool {
-		return other != s.finding && len(other.explains(smaller)) == len(s.finding.Symptoms)
-	})
-}
-
-// overwritten reports whether the smallest run misses acknowledged writes that never come back. Its final reads need not prove the loss,
-// because clients may have replaced the values, but it is no other kind of violation than a lost write of the first run.
-func (s *shrinking) overwritten() bool {
-	missed := func(k linearizability.KeyReport) bool {
-		return k.Explanation != nil && k.Explanation.Pattern == linearizability.LostWrite
-	}
-	return len(s.best.Missed.Old) == 0 && slices.ContainsFunc(s.best.Linearizable.Failing(), missed)
-}
-
-// adoptDivergence gives the finding the signs of different replicas from the runs that show it under no other types of faults. The
-// smallest run may end before the replicas have shown that they differ.
-func (s *shrinking) adoptDivergence() {
-	for _, o := range slices.Backward(append([]*outcome{s.finding.first}, s.accepted...)) {
-		if o.excuse == "" && slices.Equal(faultsOf(o.begun()), s.finding.Faults) {
-			s.adopt(o, o.failure.OfReplicas())
-		}
+	if v := s.variant; v.Repeated == 0 {
+		before := v.failure[0].Moment
+		now := s.symptoms[0].Moment
+		v.Tries++
+		v.Repeated = 1
+		v.Exact = before.At > 0 && before.At == now.At && slices.Equal(before.Operations, now.Operations)
 	}
 }
 
-// adopt gives the finding those of the symptoms that no finding explains. The page shows them with their run.
-func (s *shrinking) adopt(o *outcome, symptoms failure.Failure) {
-	_, unexplained := s.summary.explaining(s.findingOf(o, o.failure))
-	f, further := s.finding, symptoms.Only(unexplained)
-	if len(further) == 0 {
-		return
-	}
-	f.Symptoms = fault.Union(f.Symptoms, further.Names())
-	f.Checks = fault.Union(f.Checks, further.Checks())
-	f.Also = fault.Except(f.Also, f.Symptoms)
-	f.Below = append(f.Below, Sighting{reasonOf(o, further), o.Dir})
-	o.kept = true
+// isCovered reports whether another variant would stand for this one if it showed the smallest run.
+func (s *shrinking) isCovered() bool {
+	smaller := *s.variant
+	s.show(&smaller, s.best, s.symptoms)
+
+	_, found := s.groupOf(s.variant).Covering(s.variant, smaller.Traits())
+	return found
 }
 
-// finish lets the finding show the smallest run, and files what this run does not explain.
-func (s *shrinking) finish() {
-	f := s.finding
-	if len(s.accepted) > 0 && !f.merged {
-		before := f.failure
-		s.best.kept = true
-		s.show(f, s.best, s.symptoms(s.best))
-		if s.overwritten() {
-			f.Symptoms = fault.Union(f.Symptoms, before.OfKind(linearizability.LostWrite).Names())
-		}
-		if f.Safety && s.space.Virtual {
-			s.adoptDivergence()
-		}
-		f.final = true
-		f.narrate()
-		if s.begin.String() != s.smallest.String() { // otherwise only its limit or its settings have changed
-			f.Shrunk = fmt.Sprintf("from %s to %s", s.begin, s.smallest)
-			s.tell(fmt.Sprintf("violation %d was shrunk %s", f.Number, f.Shrunk))
-		}
-		s.tell(s.file(f.first, before.Without(f.Symptoms), f)...)
+// commit lets the variant show the smallest run, and files the runs that have led to it. The caller holds s.mu.
+func (s *shrinking) commit() {
+	v := s.variant
+	if len(s.accepted) > 0 && !v.merged {
+		s.showSmallest()
 	}
+	v.Unproven = s.unproven()
+
 	for _, o := range slices.Backward(s.accepted) {
-		s.examined(o, f)
+		s.examined(o, v)
 	}
+	s.accepted = nil
+}
+
+// showSmallest also files the earlier example again. What the smaller run lacks is then a consequence, or belongs to another finding.
+func (s *shrinking) showSmallest() {
+	v := s.variant
+	earlier := v.shown
+	earlierSymptoms := v.failure
+	checks := v.Checks
+
+	s.best.kept = true
+	s.show(v, s.best, s.symptoms)
+	v.Symptoms = fault.Union(v.Symptoms, s.lostWrites().Names())
+	v.Consequences = fault.Except(v.Consequences, v.Symptoms)
+	v.Checks = fault.Union(v.Checks, fault.Except(checks, earlierSymptoms.Checks()))
+	v.narrate()
+
+	if s.original.String() != s.smallest.String() { // otherwise only its limit or its settings have changed
+		v.Shrunk = fmt.Sprintf("from %s to %s", s.original, s.smallest)
+		s.tell(s.nameOf(v) + " was shrunk " + v.Shrunk)
+	}
+
+	if len(kindsOf(s.best.run)) == 0 {
+		s.narrow()
+		earlier = v.first
+		earlierSymptoms = v.firstFailure
+	}
+	s.tell(s.file(earlier, earlierSymptoms, v)...)
+}
+
+// narrow takes from a variant that needs no fault the consequences that it has shown only under faults.
+func (s *shrinking) narrow() {
+	v := s.variant
+	group := s.found.Narrow(s.groupOf(v), v, v.failure)
+	v.Symptom = group.Symptom
+	v.Number = group.Number
+
+	v.Consequences = fault.Except(v.Consequences, v.firstFailure.Names())
+	v.Checks = fault.Union(v.failure.Checks(), fault.Except(v.Checks, v.firstFailure.Checks()))
+	v.Below = slices.DeleteFunc(slices.Clone(v.Below), func(run OtherRun) bool { return run.Dir == v.FirstDir })
 }

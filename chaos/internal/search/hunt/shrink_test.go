@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -75,7 +76,7 @@ func TestTheFirstTryIsCutAtTheViolationAndProvesTheRepeat(t *testing.T) {
 func TestALimitCutsARunThatDiffersWithoutItsLaterLines(t *testing.T) {
 	bug := timedBug{complete: true}
 	s, _, _ := hunted(t, healthy, bug.configure)
-	if f := s.Findings[0]; !f.Exact || f.shown.Limit >= bug.runs[1].End {
+	if f := s.Findings[0]; !f.Exact || f.shown.run.Limit >= bug.runs[1].End {
 		t.Errorf("want a limit at the violation: %s\n%s", f.evidence(), f.Schedule)
 	}
 }
@@ -108,15 +109,21 @@ func TestAHuntThatEndsWithItsFindingMaySpendItsTimeOnShrinking(t *testing.T) {
 }
 
 func TestShrinkingLeavesMostOfTheTimeToTheSearch(t *testing.T) {
-	// Each drawn run has a violation of its own, which no smaller run shows.
+	// Each drawn run has a violation of its own, which no smaller run shows. So each gets the run without faults, which is never refused.
+	var faultless atomic.Int64
 	s, _, _ := hunted(t, func(run schedule.Schedule) (c verdict.Check) {
-		if len(run.Events) > 0 && run.Limit == swarm.LimitOf(run, 0) {
+		if len(run.Events) == 0 {
+			faultless.Add(int64(run.End))
+		} else if run.Limit == swarm.LimitOf(run, 0) {
 			c = verdict.Check{Name: run.String(), Verdict: verdict.Fail}
 		}
 		return c
 	}, func(_ *Hunt, subject *swarm.Subject, _ context.CancelFunc) { subject.Virtual = true })
-	if share := s.examiningTook.Seconds() / (2 * s.Took.Seconds()); share > 0.15 || share < 0.1 {
-		t.Errorf("repetitions and shrinking took %.0f %% of the time of two lanes, want 10 to 15", 100*share)
+
+	share := func(d time.Duration) float64 { return 100 * d.Seconds() / (2 * s.Took.Seconds()) }
+	all := share(s.examiningTook)
+	if long := all - share(time.Duration(faultless.Load())); long > 15 || all < 10 {
+		t.Errorf("examining took %.0f %% of the time (want 10 or more), and %.0f %% without the cheap tries (want 15 or less)", all, long)
 	}
 }
 

@@ -4,24 +4,29 @@ import (
 	"bufio"
 	"bytes"
 	"encoding/json"
-	"maps"
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 
 	"raftlab/chaos/verdict"
 	"raftlab/harness"
 )
 
-// A signal is a text that stands for something that a run has reached: an assertion, or a block of code.
-type signals map[string]bool
+// A signal is something that a run has reached or declared.
+type signal struct {
+	kind signalKind
+	name string // the message of an assertion, or the place of a block
+}
 
-// declared begins the signal of an assertion that some run should reach, and reached the signal of an assertion that a run has reached.
-const declared, reached = "declared ", "assertion "
+type signalKind int
 
-// executed begins the signal of a block of code.
-const executed = "code "
+const (
+	declaredAssertion signalKind = iota // some run should reach it
+	reachedAssertion
+	executedBlock
+)
+
+type signals map[signal]bool
 
 // readSignals returns the signals of a run. Files that cannot be read give none.
 func readSignals(run verdict.Result) signals {
@@ -29,13 +34,15 @@ func readSignals(run verdict.Result) signals {
 	if run.Dir == "" {
 		return s
 	}
+
 	nodes, _ := filepath.Glob(filepath.Join(run.Dir, "nodes", "*"))
 	for _, node := range nodes {
 		eachLine(filepath.Join(node, harness.AssertionsFile), s.addAssertion)
 	}
+
 	eachLine(filepath.Join(run.Dir, coverageFile), func(line []byte) {
 		if block, ran := bytes.CutSuffix(line, []byte(" 1")); ran {
-			s[executed+string(block)] = true
+			s[signal{executedBlock, string(block)}] = true
 		}
 	})
 	return s
@@ -47,6 +54,7 @@ func eachLine(path string, do func([]byte)) {
 		return
 	}
 	defer file.Close()
+
 	lines := bufio.NewScanner(file)
 	lines.Buffer(nil, 1<<20)
 	for lines.Scan() {
@@ -66,19 +74,22 @@ func (s signals) addAssertion(line []byte) {
 	if json.Unmarshal(line, &wrapped) != nil {
 		return
 	}
+
 	if a := wrapped.Assertion; a.Hit && a.Condition {
-		s[reached+a.Message] = true
+		s[signal{reachedAssertion, a.Message}] = true
 	} else if a.MustHit {
-		s[declared+a.Message] = true
+		s[signal{declaredAssertion, a.Message}] = true
 	}
 }
 
 // unreached returns the assertions that some run should have reached.
 func (s signals) unreached() (messages []string) {
-	for _, signal := range slices.Sorted(maps.Keys(s)) {
-		if message, ok := strings.CutPrefix(signal, declared); ok && !s[reached+message] {
-			messages = append(messages, message)
+	for declared := range s {
+		if declared.kind == declaredAssertion && !s[signal{reachedAssertion, declared.name}] {
+			messages = append(messages, declared.name)
 		}
 	}
+
+	slices.Sort(messages)
 	return messages
 }

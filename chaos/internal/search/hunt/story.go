@@ -5,32 +5,28 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/search/failure"
 	"raftlab/chaos/report"
+	"raftlab/internal/sets"
 )
 
-// narrate takes the words for the earliest violation of a finding from the report of its run.
+// narrate takes the words for the first violation of a finding from the report of its run.
 func (f *Finding) narrate() {
-	f.With = nil
-	for _, e := range f.shown.Events {
-		if name := e.Fault.Params["name"]; e.Fault.Kind == fault.Command && name != "" && name != "all" {
-			f.With = fault.Union(f.With, []string{"the command " + name})
-		}
-	}
-	for _, setting := range f.shown.Settings {
-		f.With = append(f.With, "the setting "+setting)
-	}
+	otherCheck := func(s failure.Symptom) bool { return s.Check.Name != f.failure[0].Check.Name }
+	first := slices.DeleteFunc(f.failure.ByTime(), otherCheck)[0]
 
 	var story report.Story
-	first := f.failure.ByTime()[0]
-	run, err := report.Read(f.Dir)
-	if err == nil { // otherwise the title has only the checks
+	if run, err := report.Read(f.Dir); err == nil { // otherwise the title has only the checks
 		story = run.StoryOf(first.Check.Name, first.Kind)
 	}
+
 	f.Title = cmp.Or(first.Title, story.Headline)
-	f.Commands, f.Log = story.Commands, story.Log
+	f.Commands = story.Commands
+	f.Log = story.Log
 	f.Facts = nil
 	for _, fact := range story.Facts {
 		f.Facts = append(f.Facts, fact.Label+": "+fact.Text)
@@ -51,46 +47,180 @@ func (f *Finding) title() string {
 	return fmt.Sprintf("%s %d: %s", word, f.Number, f.subject())
 }
 
-// subject is the title without its number.
+// faultsProven reports whether shrinking has shown that the finding needs each of its faults.
+func (f *Finding) faultsProven() bool { return len(sets.Intersect(f.Faults, f.Unproven)) == 0 }
+
+// subject is the title without its number. It names only what shrinking has shown to be needed.
 func (f *Finding) subject() string {
 	what := cmp.Or(strings.TrimSuffix(f.Title, "."), "FAIL of "+humanize.List(f.Checks))
 	if f.Step != nil {
 		return what + " if " + f.Step.Condition
 	}
 
-	faults := "even without faults"
-	if slices.Contains(f.Faults, string(fault.AtStep)) {
-		faults = "after faults at steps, of which none has failed alone yet"
-	} else if len(f.Entries) == 1 {
-		faults = "after " + f.Entries[0]
-	} else if len(f.Faults) > 0 {
-		faults = "under " + humanize.List(f.Faults)
+	parts := []string{what}
+	if f.faultsProven() || slices.Contains(f.Faults, string(fault.AtStep)) {
+		parts = append(parts, f.faultsText())
 	}
-	if len(f.With) > 0 && len(f.With) <= withMax {
-		faults += ", with " + humanize.List(f.With)
+
+	switch with := fault.Except(f.With, f.Unproven); {
+	case len(with) > withMax:
+		parts = append(parts, fmt.Sprintf("with %d settings or commands", len(with)))
+	case len(with) > 0:
+		parts = append(parts, "with "+humanize.List(with))
 	}
-	return what + ", " + faults
+	return strings.Join(parts, ", ")
+}
+
+func (f *Finding) faultsText() string {
+	switch {
+	case f.Step != nil:
+		return "if " + f.Step.Condition
+	case slices.Contains(f.Faults, string(fault.AtStep)):
+		return "after faults at steps, of which none has failed alone yet"
+	case len(f.Entries) == 1:
+		return "after " + f.Entries[0]
+	case len(f.Faults) > 0:
+		return "under " + humanize.List(f.Faults)
+	}
+	return "even without faults"
+}
+
+// circumstances says what tells a variant from the others.
+func (v *Variant) circumstances() string {
+	text := "A variant " + v.faultsText()
+	if len(v.Settings) > withMax {
+		text += ", with " + humanize.Count(len(v.Settings), "setting")
+	} else if len(v.Settings) > 0 {
+		text += ", with " + humanize.List(v.Settings)
+	}
+	if v.Workload != "" {
+		text += ", in the workload " + v.Workload
+	}
+
+	switch {
+	case !v.Confirmed():
+		text += " (not confirmed)"
+	case !v.faultsProven() && v.Step == nil:
+		text += " (not shrunk)"
+	}
+	return text
+}
+
+// evidence says how often the finding has appeared, what that proves, and what the user can do about it.
+func (f *Finding) evidence() string {
+	seen := fmt.Sprintf("First seen after %v, and in %s.", f.After.Round(time.Second), humanize.Count(f.Runs, "run"))
+	sentences := slices.Concat([]string{seen, "It " + f.repetitions() + ".", f.standing()}, f.otherRuns(), f.tries(), f.advice())
+	return strings.Join(fault.Except(sentences, []string{""}), " ")
+}
+
+// standing says why a finding counts or does not count. It is empty if the repetitions say it all.
+func (f *Finding) standing() string {
+	switch {
+	case f.ofVirtualTime():
+		return "It needs no fault, and containers do not show it, so this is no finding. The limits of its run may name the cause."
+	case f.Repeated > 0:
+		return ""
+	case f.Safety && f.Tries == 0:
+		return "The record of the run proves the violation."
+	case f.Safety:
+		return "The record of the run proves the violation; it depends on timing."
+	case f.persists():
+		return "It is no finding, but it prevents a PASS: " + excuses[cmp.Or(f.Excuse, overloaded)] + "."
+	case f.dismissed():
+		return "A busy machine can make clients wait, so this is no finding."
+	}
+	return "A long wait must repeat, so this is no finding yet, but it prevents a PASS."
+}
+
+// otherRuns returns the sentences about further symptoms and variants.
+func (f *Finding) otherRuns() (sentences []string) {
+	if f.OnlyOrdinary {
+		sentences = append(sentences, "It comes from a try with ordinary builds.")
+	}
+	if also := fault.Except(f.Also, f.Consequences); len(also) > 0 {
+		sentences = append(sentences, "Its run also failed "+listSymptoms(also)+"; another finding has that, and both may have one cause.")
+	}
+
+	further := f.Consequences
+	for _, v := range f.Variants {
+		further = fault.Union(further, v.allSymptoms())
+	}
+	if further = fault.Except(further, f.Symptoms); len(further) > 0 {
+		sentences = append(sentences, "Its other runs also failed "+listSymptoms(further)+", which may be a consequence.")
+	}
+
+	if len(f.Variants) > 0 {
+		sentences = append(sentences, "It has "+humanize.Count(len(f.Variants), "further variant")+", which may have other causes.")
+	}
+	if f.Unlisted > 0 {
+		sentences = append(sentences, "There was no room for the variants of "+humanize.Count(f.Unlisted, "run")+".")
+	}
+	return sentences
+}
+
+// symptomsMax limits a list of symptoms in a sentence. Damaged data can fail a dozen kinds of checks.
+const symptomsMax = 6
+
+func listSymptoms(names []string) string {
+	if len(names) <= symptomsMax {
+		return humanize.List(names)
+	}
+	return fmt.Sprintf("%s and %d more", humanize.List(names[:symptomsMax-1]), len(names)-symptomsMax+1)
+}
+
+// tries returns the sentences about shrinking and about ordinary builds.
+func (f *Finding) tries() (sentences []string) {
+	if f.Shrunk != "" {
+		sentences = append(sentences, "Shrunk "+f.Shrunk+".")
+	}
+	if len(f.Unproven) > 0 && f.Step == nil {
+		sentences = append(sentences, "Its run has "+humanize.List(f.Unproven)+", but shrinking has not shown what it needs.")
+	}
+	if f.ShrinkingCut {
+		sentences = append(sentences, "The time for shrinking ran out; you can go on with raftlab shrink.")
+	}
+	if f.Ordinary != nil && f.Confirmed() {
+		sentences = append(sentences, "It "+strings.TrimSuffix(f.Ordinary.String(), ".")+".")
+	}
+	return sentences
+}
+
+// advice returns the sentences for a user whose system promises less than the hunt has asked.
+func (f *Finding) advice() (sentences []string) {
+	if f.Model != "" {
+		sentences = append(sentences, "If the system promises less, set model: "+f.Model+".",
+			"Unless you name a model, the hunt goes on with this one.")
+	}
+
+	switch {
+	case f.Promise == "" || !f.Confirmed():
+	case len(f.Faults) > 1 && !f.faultsProven():
+		sentences = append(sentences, fmt.Sprintf(
+			"One fault needs the promise %s; hunt with --not-promised %[1]s to see whether the others suffice.", f.Promise))
+	default:
+		sentences = append(sentences, "If the system does not promise this, set not-promised: "+f.Promise+".")
+	}
+	return sentences
 }
 
 // moment returns the part of the page that shows the operations, the faults, the roles, the commands and the logs at the violation.
 func (f *Finding) moment() string {
 	var b strings.Builder
-	if f.Step != nil {
-		b.WriteString(f.Step.diagram("    ") + "\n")
-	}
 	for _, fact := range f.Facts {
 		fmt.Fprintf(&b, "- %s\n", markdown(fact))
 	}
 	if len(f.Facts) > 0 {
 		b.WriteString("\n")
 	}
+
 	if len(f.Commands) > 0 {
 		fmt.Fprintf(&b, "%s\n\n", markdown(strings.Join(f.Commands, " ")))
 	}
+
 	if len(f.Log) > 0 {
 		b.WriteString("The nodes logged until the violation:\n\n")
 		for _, line := range f.Log {
-			fmt.Fprintf(&b, "    %s\n", humanize.Printable(line))
+			fmt.Fprintf(&b, "    %s\n", humanize.Printable(humanize.Shorten(line, lineMax)))
 		}
 		b.WriteString("\n")
 	}

@@ -57,7 +57,6 @@ type Summary struct {
 	Proven  int     `json:"proven_faults"`
 	Shrinks Shrinks `json:"shrinks,omitzero"`
 
-	numbered      int           // number of the latest finding
 	examiningTook time.Duration // of the runs that CPU.Examining counts, in real time
 }
 
@@ -96,11 +95,18 @@ const (
 )
 
 func (s *Summary) describe(space *swarm.Space, calm verdict.Result) {
-	s.System, s.Backend, s.Gaps, s.NotPromised = calm.System, calm.Backend, space.Gaps, space.NotPromised
-	s.Runs, s.Faults, s.Workloads = map[string]int{}, map[string]Injections{}, map[string]int{}
+	s.System = calm.System
+	s.Backend = calm.Backend
+	s.Gaps = space.Gaps
+	s.NotPromised = space.NotPromised
+
+	s.Runs = map[string]int{}
+	s.Faults = map[string]Injections{}
+	s.Workloads = map[string]int{}
 	for _, name := range space.Workloads {
 		s.Workloads[name] = 0
 	}
+
 	for _, c := range calm.Checks {
 		if c.Verdict == verdict.Nothing && !c.Is(verdict.Testing) {
 			s.NotChecked = append(s.NotChecked, c.Name+": "+c.WhyUnchecked())
@@ -112,8 +118,11 @@ func (s *Summary) describe(space *swarm.Space, calm verdict.Result) {
 // word returns the outcome of a run.
 func (o *outcome) word() string {
 	open := func(c verdict.Check) bool { return undecided(c) && !c.Is(verdict.Waiting) }
+	wrong := len(o.failure.Of(verdict.Safety)) > 0
+	unexcused := len(o.failure) > 0 && o.excuse == ""
+
 	switch {
-	case len(o.failure.Of(verdict.Safety)) > 0 || len(o.failure) > 0 && o.excuse == "":
+	case wrong || unexcused:
 		return string(verdict.Fail)
 	case len(o.failure) > 0:
 		return string(verdict.Unknown)
@@ -142,24 +151,27 @@ func (s *Summary) add(o *outcome) (word string) {
 	s.Runs[word]++
 	s.Pace.add(o)
 	s.Limits = fault.Union(s.Limits, o.Limits)
-	switch word {
-	case string(verdict.Unknown), string(verdict.Environment):
-		s.addUndecided(word, o)
-		if len(o.failure) == 0 {
-			s.countRun(o, Injections{Unjudged: 1})
+
+	excused := func(c verdict.Check) bool { return c.Excused }
+	uncompared := func(c verdict.Check) bool { return c.Name == verdict.CopiesCheck && c.Verdict == verdict.Nothing }
+
+	switch {
+	case word == stopped:
+	case o.judged():
+		s.countRun(o, Injections{Judged: 1})
+		s.Operations += o.Counts.Operations
+		if slices.ContainsFunc(o.Checks, uncompared) {
+			s.UncomparedRuns++
 		}
-		if len(o.failure) == 0 && slices.ContainsFunc(o.Checks, func(c verdict.Check) bool { return c.Excused }) {
+	case len(o.failure) > 0: // a finding has the run
+		s.addUndecided(word, o)
+	default:
+		s.addUndecided(word, o)
+		s.countRun(o, Injections{Unjudged: 1})
+		if slices.ContainsFunc(o.Checks, excused) {
 			s.Excused++
 		}
-		return word
-	case stopped:
-		return word
 	}
-	s.countRun(o, Injections{Judged: 1})
-	if slices.ContainsFunc(o.Checks, func(c verdict.Check) bool { return c.Name == verdict.CopiesCheck && c.Verdict == verdict.Nothing }) {
-		s.UncomparedRuns++
-	}
-	s.Operations += o.Counts.Operations
 	return word
 }
 
@@ -184,18 +196,24 @@ func (n Injections) plus(m Injections) Injections {
 func (s *Summary) addUndecided(word string, o *outcome) {
 	u := Undecided{Outcome: word, Runs: 1, Reason: o.Reason, Dir: cmp.Or(o.Dir, o.parent), Check: word}
 	wrong := failure.Excused(o.Result).Of(verdict.Safety)
-	switch i := slices.IndexFunc(o.Checks, undecided); {
+	open := slices.IndexFunc(o.Checks, undecided)
+
+	switch {
 	case len(wrong) > 0:
-		u.Check, u.Reason = "excused: "+wrong[0].Name(), wrong[0].Reason
+		u.Check = "excused: " + wrong[0].Name()
+		u.Reason = wrong[0].Reason
 	case o.err != nil:
 		u.Reason = humanize.OneLine(o.err)
 	case o.excuse != "":
-		u.Check, u.Reason = string(o.excuse), excuses[o.excuse]
+		u.Check = string(o.excuse)
+		u.Reason = excuses[o.excuse]
 	case o.Obstacle != "":
 		u.Check = string(o.Obstacle)
-	case i >= 0:
-		u.Check, u.Reason = o.Checks[i].Name, o.Checks[i].Name+": "+o.Checks[i].Reason
+	case open >= 0:
+		u.Check = o.Checks[open].Name
+		u.Reason = o.Checks[open].Name + ": " + o.Checks[open].Reason
 	}
+
 	if !s.joinUndecided(u) {
 		o.kept = true
 	}

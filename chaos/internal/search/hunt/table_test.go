@@ -102,22 +102,24 @@ func TestTheTableBlamesNoFaultAloneIfAnotherWasInForce(t *testing.T) {
 	}
 }
 
-func TestOtherFaultsAtTheSameServiceGiveNoSecondFinding(t *testing.T) {
-	s := &state{Hunt: Hunt{Command: func(string) string { return "" }}, space: &swarm.Space{}}
-	first := afterFaults(hit(fault.Crash, "db", time.Second))
-	for service, same := range map[string]bool{"db": true, "cache": false} {
-		o := afterFaults(hit(fault.Reset, service, time.Second))
-		if got := s.findingOf(first, first.failure).explains(s.findingOf(o, o.failure)); len(got) > 0 != same {
-			t.Errorf("of a reset at %s, a kill of db explains %q", service, got)
+func TestOnlyAFaultAtAnotherServiceGivesASecondVariant(t *testing.T) {
+	for _, c := range []struct {
+		second   fault.Record
+		variants int
+	}{
+		{hit(fault.Reset, "db", time.Second), 1},
+		{hit(fault.Reset, "cache", time.Second), 2},
+		{hit(fault.Crash, "cache", time.Second), 2},
+	} {
+		s := &state{Hunt: Hunt{Dir: t.TempDir(), Command: func(string) string { return "" }}, space: &swarm.Space{}}
+		for _, o := range []*outcome{afterFaults(hit(fault.Crash, "db", time.Second)), afterFaults(c.second)} {
+			s.file(o, o.failure, nil)
 		}
-	}
-}
 
-func TestTheSameFaultAtAnotherServiceGivesASecondFinding(t *testing.T) {
-	s := &state{Hunt: Hunt{Command: func(string) string { return "" }}, space: &swarm.Space{}}
-	db, cache := afterFaults(hit(fault.Crash, "db", time.Second)), afterFaults(hit(fault.Crash, "cache", time.Second))
-	if got := s.findingOf(db, db.failure).explains(s.findingOf(cache, cache.failure)); len(got) > 0 {
-		t.Errorf("of a kill of cache, a kill of db explains %q, want nothing", got)
+		if len(s.summary.Findings) != 1 || len(s.variants()) != c.variants {
+			t.Errorf("after a kill of db and %s at %s, want one finding with %d variants:\n%s",
+				c.second.Fault.Kind, c.second.Nodes, c.variants, s.summary.page())
+		}
 	}
 }
 

@@ -12,17 +12,17 @@ import (
 // Stale reads without a fault would fail every run, and hide what faults do. So they are one finding, and from then on the search judges
 // its runs by the model that accepts them. The runs that examine a finding keep the model of its first run.
 
-// accepting returns the value of --model that accepts these symptoms of a run, or nothing.
-// If the usual workload has stale reads, the others
-// have them too.
+// accepting returns the value of --model that accepts these symptoms of a run, or nothing. If the usual workload has stale reads, the
+// others have them too.
 func (s *state) accepting(o *outcome, symptoms failure.Failure) string {
 	if o.Weaker == "" || !slices.Contains(symptoms.Checks(), o.Checks[0].Name) { // the checker of the history comes first
 		return ""
 	}
-	list := []string{o.Weaker}
 	if unusual(o.run, s.space.Workloads) != "" || models.Fits(o.Weaker, "queue") {
 		return o.Weaker
 	}
+
+	list := []string{o.Weaker}
 	for _, workload := range s.space.Workloads {
 		weaker := models.Eventual(workload)
 		fits := func(model string) bool { return models.Fits(model, workload) }
@@ -40,9 +40,11 @@ func (s *state) modelFor(run schedule.Schedule) string {
 	if s.ExecuteAs == nil {
 		return ""
 	}
-	for _, f := range s.summary.Findings {
-		for model := range strings.SplitSeq(f.Model, ",") {
-			if model != "" && (run.Workload == "" || models.Fits(model, run.Workload)) {
+
+	for _, v := range s.variants() {
+		for model := range strings.SplitSeq(v.Model, ",") {
+			fits := run.Workload == "" || models.Fits(model, run.Workload)
+			if model != "" && fits {
 				return model
 			}
 		}
