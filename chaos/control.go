@@ -19,6 +19,9 @@ import (
 // controlsMax limits the controls of one run. After the last one, a sign that the project shows anyway makes the verdict UNKNOWN.
 const controlsMax = 3
 
+// controlSlack lets one control serve the repetitions of its run too, which take a little more or less time.
+const controlSlack = 15 * time.Second
+
 // executeControlled executes the test, and its control if it needs one. If the control shows the same signs, they have ended the run for
 // nothing, so the run begins again with the longer baseline.
 func (t Test) executeControlled(ctx context.Context) (*run, error) {
@@ -31,6 +34,7 @@ func (t Test) executeControlled(ctx context.Context) (*run, error) {
 			break
 		}
 
+		age += controlSlack
 		p.say("this is only a weak sign, so a new copy now runs without faults for %v", age.Round(time.Second))
 		done := p.waiting(fmt.Sprintf("the run without faults, which lasts %v after its start", age.Round(time.Second)), nil)
 		baseline, failed := t.control(ctx, seen.Baseline, age)

@@ -42,7 +42,6 @@ type summary struct {
 type finding struct {
 	Checks    []string
 	Faultless bool
-	Shrunk    string
 	CPU       time.Duration `json:"cpu_ns"`
 	Step      struct{ Condition string }
 }
@@ -100,14 +99,13 @@ func (h hunt) run(w *workshop) (result, error) {
 	return h.resultOf(s, verdictLine(string(text))), nil
 }
 
-// examined matches the line after which a hunt only confirms a finding in containers. That takes minutes, and hunt.json may get the step of
-// the finding only then, or after an interrupt.
+// examined matches the line after which a hunt only confirms a finding in containers. That takes minutes.
 var examined = regexp.MustCompile(`violation \d+ (repeats exactly|appeared again in)`)
 
 // hasEnough reports whether the rest of the hunt cannot change its result.
 func (h hunt) hasEnough(s summary) bool {
 	return h.bug != nil && slices.ContainsFunc(s.Findings, func(f finding) bool {
-		awaitsStep := h.lab.Name == newLab && h.bug.step != "" && f.Step.Condition == "" && f.Shrunk == ""
+		awaitsStep := h.lab.Name == newLab && h.bug.step != "" && f.Step.Condition == ""
 		return h.bug.isShownBy(f) && !awaitsStep
 	})
 }

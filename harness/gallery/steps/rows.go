@@ -20,7 +20,7 @@ type row struct {
 var rows = []row{
 	{"orders-lost-job", "orders:lost-job", "orders", "^all orders ship$", `\b(remove|ship-once)\b`},
 	{"orders-ships-twice", "orders:ships-twice", "orders", "^shipped once$", `\b(ship|remove)\b`},
-	{"orders-dead-connection", "orders:dead-connection", "orders", "^(worker works again|all orders ship)$", `\b(next|ship-once|remove)\b`},
+	{"orders-dead-connection", "orders:dead-connection", "orders", "^(worker works again|all orders ship)$", ""}, // at any moment
 	{"orders-old-address", "orders:old-address", "orders", "", ""},
 	{"pq-939", "postgres:pq", "postgres:pq-mended", "^paid once$", `\bINSERT\b`},
 	{"pgx-712", "postgres:pgx", "postgres:pgx-mended", "^(the load of api succeeds|api works again)$", `(?i)\bBEGIN\b`},

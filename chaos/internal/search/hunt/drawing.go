@@ -143,3 +143,5 @@ func (s *Summary) addDrawn(o *outcome) {
 
 // guesses has none, because the faults of a drawn run prepare each other.
 func (*drawing) guesses(*Finding) []schedule.Schedule { return nil }
+
+func (*drawing) seeksCause() bool { return false }

@@ -44,7 +44,10 @@ func (s *state) nextToExamine(searchEnded bool) *Variant {
 		return nil
 	}
 
-	unfinishedExample := func(v *Variant) bool { return v.stage < complete && s.isExample(v) }
+	awaitsCause := func(v *Variant) bool {
+		return v.stage == lastTries && v.Step == nil && !searchEnded && s.source.seeksCause()
+	}
+	unfinishedExample := func(v *Variant) bool { return v.stage < complete && s.isExample(v) && !awaitsCause(v) }
 	affordedVariant := func(v *Variant) bool { return v.stage < lastTries && s.affordsVariant(v.shown.elapsed, searchEnded) }
 	for _, wanted := range []func(*Variant) bool{unfinishedExample, affordedVariant} {
 		if i := slices.IndexFunc(idle, wanted); i >= 0 {

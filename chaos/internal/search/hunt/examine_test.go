@@ -75,6 +75,7 @@ func TestAFindingThatOnlyNeedsTimeBlamesNoFault(t *testing.T) {
 type oneRun struct{ source }
 
 func (oneRun) bound(*outcome, time.Duration)        {}
+func (oneRun) seeksCause() bool                     { return false }
 func (oneRun) add(*outcome) []string                { return nil }
 func (oneRun) guesses(*Finding) []schedule.Schedule { return nil }
 func (oneRun) next(time.Duration) (swarm.Run, bool) { return swarm.Run{}, false }

@@ -64,6 +64,8 @@ type source interface {
 	add(o *outcome) (lines []string)
 	// guesses returns the runs that probably show a finding with fewer faults. The hunt tries them before it searches for a smaller run.
 	guesses(f *Finding) []schedule.Schedule
+	// seeksCause reports whether the next runs may give a finding a better example.
+	seeksCause() bool
 }
 
 // state is a hunt in progress.

@@ -32,7 +32,8 @@ type listing struct {
 // queued is an entry that has no result yet.
 type queued struct {
 	swarm.Entry
-	retried bool
+	retried    bool
+	mayExplain bool // see cause.go
 }
 
 // copyGap is the time between the starts of the first copies. A start needs much more CPU time than a run, and the copies of the first pass
@@ -77,10 +78,19 @@ func (l *listing) enqueue(entries []swarm.Entry) {
 	}
 }
 
+// part returns the part of the list to which an entry belongs, from the most urgent one. A run has entries of only one part.
+func (q queued) part() int {
+	switch {
+	case q.mayExplain:
+		return 0
+	case q.FirstPass:
+		return 1
+	}
+	return 2
+}
+
 func (l *listing) sortPending() {
-	firstPass := slices.DeleteFunc(slices.Clone(l.pending), func(q queued) bool { return !q.FirstPass })
-	rest := slices.DeleteFunc(l.pending, func(q queued) bool { return q.FirstPass })
-	l.pending = append(firstPass, rest...)
+	slices.SortStableFunc(l.pending, func(a, b queued) int { return a.part() - b.part() })
 }
 
 func entriesOf(queue []queued) (entries []swarm.Entry) {
@@ -112,9 +122,10 @@ func (l *listing) next(left time.Duration) (swarm.Run, bool) {
 
 	// A run of the first pass has no other entries, so that it ends soon. Only then does the hunt learn its results and its links.
 	share := l.share(firstPass)
-	fits := func(q queued) bool { return q.FirstPass == firstPass && q.ManyClients == l.pending[0].ManyClients }
+	head := l.pending[0]
+	fits := func(q queued) bool { return q.part() == head.part() && q.ManyClients == head.ManyClients }
 	taken := 1
-	for taken < len(l.pending) && fits(l.pending[taken]) && planned(entriesOf(l.pending[:taken])) < share {
+	for taken < len(l.pending) && fits(l.pending[taken]) && (head.mayExplain || planned(entriesOf(l.pending[:taken])) < share) {
 		taken++
 	}
 
@@ -173,6 +184,7 @@ func (l *listing) add(o *outcome) (lines []string) {
 			lines = append(lines, "a further connection joins the list: "+link.String())
 		}
 		if o.searches() && o.Verdict == verdict.Fail {
+			l.seekCause(o)
 			o.trim()
 		}
 	}
@@ -211,6 +223,7 @@ func (l *listing) requeue(o *outcome) {
 
 	var open []queued
 	for i, q := range queue {
+		q.mayExplain = false
 		var group triedGroup
 		if i < len(o.groups) {
 			group = o.groups[i]

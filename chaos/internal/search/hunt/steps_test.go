@@ -151,3 +151,28 @@ func TestAPassCountsTheStepsThatWereNotReached(t *testing.T) {
 		t.Error(page)
 	}
 }
+
+func TestAFindingByTheClockGetsTheStepThatExplainsItBeforeTheHuntEnds(t *testing.T) {
+	s := newStepped()
+	s.breaks = func(groups []string, _ time.Duration) bool { return slices.Contains(groups, "kill at api") }
+	s.violation = func(trials []steps.Trial) string {
+		isCause := func(t steps.Trial) bool { return t.Strike.Message == "COMMIT" && t.Strike.Fault == steps.KillSender }
+		if slices.ContainsFunc(trials, isCause) {
+			return "17"
+		}
+		return ""
+	}
+
+	summary, _ := s.app.hunt(t, func(h *Hunt, _ *swarm.Subject) {
+		h.UntilFail = true
+		h.Execute = func(ctx context.Context, file, out string, within time.Duration) (verdict.Result, error) {
+			if text, _ := os.ReadFile(file); strings.Contains(string(text), " step ") {
+				return s.execute(ctx, file, out, within)
+			}
+			return s.app.execute(ctx, file, out, within)
+		}
+	})
+	if len(summary.Findings) != 1 || !strings.HasSuffix(summary.Findings[0].title(), "if api is killed after it has sent COMMIT to db") {
+		t.Error(summary.page())
+	}
+}

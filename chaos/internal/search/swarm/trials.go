@@ -105,6 +105,18 @@ func sharesWait(before, next Entry) bool {
 	return atStep && atStepToo && !before.Alone && !next.Alone && a.Label() == b.Label() && a.Victim() == b.Victim()
 }
 
+// Refines reports whether an entry is a fault at a step that a single fault by the clock could have met.
+func (e Entry) Refines(other Entry) bool {
+	strike, atStep := e.strike()
+	if !atStep || e.long() || len(other.Events) != 1 || plainFault(strike).Kind != other.Events[0].Fault.Kind {
+		return false
+	}
+
+	there := application.Link{Client: strike.Sender, Server: strike.Receiver}
+	back := application.Link{Client: strike.Receiver, Server: strike.Sender}
+	return slices.Contains([]string{strike.Victim(), there.String(), back.String()}, other.Target)
+}
+
 // plainFault returns the fault by the clock that needs the same promise as a fault at a step.
 func plainFault(strike steps.Strike) fault.Fault {
 	kinds := map[steps.Fault]fault.Kind{

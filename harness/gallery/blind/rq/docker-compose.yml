@@ -47,6 +47,7 @@ x-raftlab:
     plain: # for ../../steps, which keeps only this invariant of eventually
       about: one kind of job, and no excuse for a failed BLPOP
       environment: {EXCUSE_BLPOP: "no"}
+      not-promised: restarts # after a restart of Redis, the workers do not subscribe to their commands again
       load: {api: [/app/ask, enqueue-plain]}
       eventually:
         accepted jobs end: {api: [/app/ask, lost]}
