@@ -1,9 +1,7 @@
 package swarm
 
 import (
-	"cmp"
 	"fmt"
-	"maps"
 	"math/rand/v2"
 	"slices"
 	"time"
@@ -16,159 +14,136 @@ import (
 // Run is a drawn run.
 type Run struct {
 	Schedule schedule.Schedule
-	About    string // its kind in a few words, such as "catching up after pause: crash, command"
-	Aim      Pair   // its state, and the strike that was drawn for no state; zero unless Draw has drawn it for a cluster
+	About    string // its title, such as "catching up (pause): crash, command"
+	Aim      Pair   // its state and its aimed strike; zero unless Draw has drawn it for a cluster
 }
 
-// Streams of schedule.Random. Those of package schedule have small numbers.
-const (
-	deckStream = 1000 + iota
-	strikeStream
-	runStream
-)
-
-// deal sets the states and the strikes that are possible with the forms.
-func (c *cluster) deal() {
-	for _, kind := range slices.Sorted(maps.Keys(c.forms)) {
-		c.strikes = append(c.strikes, slices.Repeat([]fault.Kind{kind}, max(1, types[kind].share))...)
-	}
-	for _, card := range cards {
-		if len(c.strikes) > 0 && len(c.nodes) >= card.least && (card.opens == nil || len(c.opening(card)) > 0) {
-			c.deck = append(c.deck, card)
-		}
-	}
-}
-
-// opening returns the types that can lead into a state, each as often as its share says.
-func (c *cluster) opening(state card) []fault.Kind {
-	return slices.DeleteFunc(slices.Clone(c.strikes), func(kind fault.Kind) bool { return !slices.ContainsFunc(c.forms[kind], state.opens) })
-}
-
-// round returns the index of each card of the deck, as often as its share says.
-func (c *cluster) round() (indexes []int) {
-	for i, card := range c.deck {
-		indexes = append(indexes, slices.Repeat([]int{i}, card.share)...)
-	}
-	return indexes
-}
-
-// dealt returns the elements of a sorted deck in the order for this seed and the following ones. Equal elements are equally far apart, so
-// that a hunt that ends within a round has each about as often as its share says.
-func dealt[T comparable](deck []T, seed, stream uint64) []T {
-	type placed struct {
-		element T
-		place   float64
-	}
-	size := uint64(len(deck))
-	r := schedule.Random(seed/size, stream)
-	var all []placed
-	for len(deck) > 0 {
-		n := 1
-		for n < len(deck) && deck[n] == deck[0] {
-			n++
-		}
-		offset := r.Float64()
-		for i := range n {
-			all = append(all, placed{deck[0], (float64(i) + offset) / float64(n)})
-		}
-		deck = deck[n:]
-	}
-	slices.SortStableFunc(all, func(a, b placed) int { return cmp.Compare(a.place, b.place) })
-	order := make([]T, size)
-	for i := range size {
-		order[i] = all[(seed+i)%size].element
-	}
-	return order
-}
-
-// drawer is the state of one call of Draw.
-type drawer struct {
+// draft is a run while it is drawn.
+type draft struct {
 	*Space
 	cluster
-	card
-	r      *rand.Rand
-	s      schedule.Schedule
-	length time.Duration
-	// The few forms that this run uses: those that lead into its state, those of one of the threats of the state, and those of the
-	// strike that was drawn for no state.
-	openers, threat, free []fault.Fault
-	victim                string // the subject of all episodes, so that harm adds up at one node; empty if each has its own
-	flood                 bool   // see episode.receiving
-	sure                  bool   // each cut is long enough for an election
+	rule stateRule
+	r    *rand.Rand
+
+	// The few templates that this run uses.
+	setup     []fault.Fault // lead into the state
+	dangerous []fault.Fault // of one type in stateRule.dangerous
+	aimed     []fault.Fault // of the type whose turn it is
+
+	length    time.Duration // planned time of the faults
+	fixedNode string        // is in the state in all attempts, so that harm adds up at one node; empty if each attempt has its own
+	flood     bool          // see attempt.receiving
+	longCuts  bool          // each cut is long enough for an election
+
+	plan schedule.Schedule
 }
 
-// Draw returns the run of a seed. Consecutive seeds go through two shuffled decks, one of states and one of strikes, so that a short hunt
-// cannot miss either by bad luck.
+func (s *Space) newDraft(seed uint64, c cluster, state State) *draft {
+	return &draft{
+		Space:   s,
+		cluster: c,
+		rule:    ruleOf(state),
+		r:       schedule.Random(seed, runStream),
+		length:  s.Length,
+		plan:    schedule.Schedule{Seed: seed},
+	}
+}
+
+// Draw returns the run of a seed. The comment of the package lists its steps.
 func (s *Space) Draw(seed uint64) Run {
-	c := s.clusters[0]
-	state := c.deck[dealt(c.round(), seed, deckStream)[0]]
-	d := s.drawer(seed, c, state)
-	if s.Brief && seed%5 != 0 && d.state != Damaged { // damage needs old data
+	first := s.clusters[0]
+	state := inTurn(first.states, seed, stateStream)[0]
+	d := s.newDraft(seed, first, state)
+
+	needsOldData := state == Damaged
+	if s.Brief && seed%5 != 0 && !needsOldData {
 		d.length /= 3
 	}
+
 	other := pick(d.r, s.clusters)
-	if d.r.IntN(2) == 0 && slices.ContainsFunc(other.deck, func(c card) bool { return c.state == state.state }) {
+	if oneIn(d.r, 2) && slices.Contains(other.states, state) {
 		d.cluster = other
 	}
-	strikes := dealt(d.strikes, seed, strikeStream)
-	open := slices.IndexFunc(strikes, func(kind fault.Kind) bool { return s.Done == nil || !s.Done(Pair{d.state, kind}) })
-	aim := Pair{d.state, strikes[max(0, open)]}
-	d.free = d.choose(d.forms[aim.Strike], false)
-	threats := slices.DeleteFunc(slices.Clone(d.threats), func(kind fault.Kind) bool { return len(d.forms[kind]) == 0 })
-	if len(threats) > 0 {
-		d.threat = d.choose(d.forms[pick(d.r, threats)], d.onDisk)
-	}
-	if d.opens != nil {
-		forms := slices.Clone(d.forms[pick(d.r, d.opening(state))])
-		d.openers = d.choose(slices.DeleteFunc(forms, func(f fault.Fault) bool { return !d.opens(f) }), false)
-	}
-	if d.state == Damaged { // one form, because the load depends on its files
-		d.openers = d.openers[:1]
-	}
-	d.flood = d.state == Receiving && d.r.IntN(4) == 0
-	accumulates := slices.ContainsFunc(d.kinds(), damages) || slices.ContainsFunc(slices.Concat(d.threat, d.free), tears)
-	if d.canName() && (accumulates || d.state != Slowed && d.r.IntN(5) == 0) {
-		d.victim = pick(d.r, d.nodes)
-	}
-	d.s.Workload = d.workload()
-	d.s.Settings = s.drawSettings(seed)
+
+	aim := d.nextAim()
+	d.chooseTemplates(aim.Strike)
+	d.flood = state == Receiving && oneIn(d.r, 4)
+	d.fixedNode = d.chooseFixedNode()
+	d.plan.Workload = d.chooseWorkload()
+	d.plan.Settings = s.drawSettings(seed)
+
 	run := d.finish()
 	run.Aim = aim
 	return run
 }
 
-func (s *Space) drawer(seed uint64, c cluster, state card) *drawer {
-	return &drawer{Space: s, cluster: c, card: state, r: schedule.Random(seed, runStream), s: schedule.Schedule{Seed: seed}, length: s.Length}
+// nextAim returns the state with the next type of faults that the hunt has not done in it. If all are done, the types take turns again.
+func (d *draft) nextAim() Pair {
+	strikes := inTurn(d.strikes, d.plan.Seed, strikeStream)
+	for _, kind := range strikes {
+		pair := Pair{d.rule.state, kind}
+		if d.Done == nil || !d.Done(pair) {
+			return pair
+		}
+	}
+	return Pair{d.rule.state, strikes[0]}
 }
 
-// leasesEnd is the further quiet time of a run with leases. Each election can begin all leases anew, and the checker must see one end.
-const leasesEnd = 3 * time.Second
+// chooseTemplates chooses those of the aimed strike, of a dangerous one, and of the setup.
+func (d *draft) chooseTemplates(aimed fault.Kind) {
+	d.aimed = d.chooseFew(d.templates[aimed], false)
 
-// finish draws the episodes, the load and the background.
-func (d *drawer) finish() Run {
-	if d.Resizes {
-		d.s.Nodes = len(d.nodes)
+	dangerous := where(d.rule.dangerous, d.has)
+	if len(dangerous) > 0 {
+		d.dangerous = d.chooseFew(d.templates[pick(d.r, dangerous)], d.rule.onDisk)
 	}
-	d.fill()
-	d.s.Load = d.load()
-	d.background()
-	if d.s.Workload == "lease" {
-		d.s.End += leasesEnd
+
+	if d.rule.isSetup != nil {
+		kind := pick(d.r, d.setupKinds(d.rule))
+		d.setup = d.chooseFew(where(d.templates[kind], d.rule.isSetup), false)
 	}
-	d.s.Load = d.fix(d.s.Load)
-	about := string(d.state)
-	if len(d.openers) > 0 && d.state != InCommand && d.state != InHandover {
-		about += fmt.Sprintf(" (%s)", d.openers[0].Kind)
+	if d.rule.state == Damaged { // the load depends on the files that the template names
+		d.setup = d.setup[:1]
 	}
-	about += ": " + humanize.List(kindsOf(slices.Concat(d.threat, d.free)))
-	if slices.Index(d.Workloads, d.s.Workload) > 0 {
-		about += "; " + d.s.Workload
-	}
-	return Run{Schedule: d.s, About: about}
 }
 
-// kinds returns the types of the run, and first that which leads into its state.
-func (d *drawer) kinds() []fault.Kind { return kindsOf(slices.Concat(d.openers, d.threat, d.free)) }
+// chooseFew selects one to three templates. If `onDisk` is true, most of them wait for a call of the file system.
+func (d *draft) chooseFew(templates []fault.Fault, onDisk bool) (chosen []fault.Fault) {
+	atCalls := where(templates, waitsForCall)
+	for range 1 + d.r.IntN(3) {
+		from := templates
+		if onDisk && len(atCalls) > 0 && !oneIn(d.r, 4) {
+			from = atCalls
+		}
+		chosen = append(chosen, pick(d.r, from))
+	}
+	return chosen
+}
+
+// chooseFixedNode returns a node for each run whose harm can add up on a disk, and for some others.
+func (d *draft) chooseFixedNode() string {
+	if !d.canName() {
+		return ""
+	}
+
+	addsUp := slices.ContainsFunc(d.kinds(), damages) || slices.ContainsFunc(slices.Concat(d.dangerous, d.aimed), tears)
+	if !addsUp && (d.rule.state == Slowed || !oneIn(d.r, 5)) {
+		return ""
+	}
+	return pick(d.r, d.nodes)
+}
+
+// canName reports whether faults can name their nodes. After a change of the members, a name may be gone.
+func (d *draft) canName() bool {
+	losesNames := func(kind fault.Kind) bool { return changesMembers(kind) && kind != fault.Leave }
+	return !d.Nameless && len(d.nodes) >= 3 && !slices.ContainsFunc(d.kinds(), losesNames)
+}
+
+// chosen returns the templates of the run, and first those of the setup.
+func (d *draft) chosen() []fault.Fault { return slices.Concat(d.setup, d.dangerous, d.aimed) }
+
+// kinds returns the types of the chosen templates.
+func (d *draft) kinds() []fault.Kind { return kindsOf(d.chosen()) }
 
 func kindsOf(faults []fault.Fault) (kinds []fault.Kind) {
 	for _, f := range faults {
@@ -177,83 +152,38 @@ func kindsOf(faults []fault.Fault) (kinds []fault.Kind) {
 	return kinds
 }
 
-// choose selects one to three forms. If `onDisk` is true, most of them wait for a call of the file system.
-func (d *drawer) choose(forms []fault.Fault, onDisk bool) (chosen []fault.Fault) {
-	atCalls := slices.DeleteFunc(slices.Clone(forms), func(f fault.Fault) bool { return f.Params["before"]+f.Params["after"] == "" })
-	for range 1 + d.r.IntN(3) {
-		if onDisk && len(atCalls) > 0 && d.r.IntN(4) > 0 {
-			chosen = append(chosen, pick(d.r, atCalls))
-		} else {
-			chosen = append(chosen, pick(d.r, forms))
-		}
+// leasesEnd is the further quiet time of a run with leases. Each election can begin all leases anew, and the checker must see one end.
+const leasesEnd = 3 * time.Second
+
+// finish draws the attempts, the load and the background.
+func (d *draft) finish() Run {
+	if d.Resizes {
+		d.plan.Nodes = len(d.nodes)
 	}
-	return chosen
+
+	d.fill()
+	d.plan.Load = d.drawLoad()
+	d.addBackground()
+	d.plan.Load = d.withFixedValues(d.plan.Load)
+
+	if d.plan.Workload == "lease" {
+		d.plan.End += leasesEnd
+	}
+	return Run{Schedule: d.plan, About: d.title()}
 }
 
-// workload mostly returns one that the state or the faults disturb most. Otherwise, the usual one has two of three runs,
-// and the others take turns.
-func (d *drawer) workload() string {
-	if len(d.Workloads) == 0 {
-		return ""
-	}
-	// A lease is measured with the clocks of the nodes, so the checkers can say little about it if the clocks are wrong.
-	timers := slices.ContainsFunc(d.kinds(), func(kind fault.Kind) bool { return kind.Type().Impact.Timers })
-	unfit := func(name string) bool {
-		return !slices.Contains(d.Workloads, name) || timers && (name == "lock" || name == "lease")
-	}
-	wishes := [][]string{d.suits}
-	for _, f := range slices.Concat(d.openers, d.threat, d.free) {
-		wishes = append(wishes, types[f.Kind].suits)
-		if tears(f) { // only some workloads have large values
-			wishes = append(wishes, []string{"registers"})
-		}
-	}
-	for _, wish := range wishes {
-		wish = slices.DeleteFunc(slices.Clone(wish), unfit)
-		if len(wish) > 0 && d.r.IntN(4) > 0 {
-			return pick(d.r, wish)
-		} else if len(wish) > 0 {
-			break
-		}
-	}
-	others := slices.DeleteFunc(slices.Clone(d.Workloads[1:]), unfit)
-	if len(others) > 0 && d.s.Seed%3 == 0 {
-		return others[d.s.Seed/3%uint64(len(others))]
-	}
-	return d.Workloads[0]
-}
+// title names the state, the type of its setup, the strikes, and an unusual workload.
+func (d *draft) title() string {
+	title := string(d.rule.state)
 
-// openingLength is the planned time of the faults in a run of the opening.
-const openingLength = 4 * time.Second
-
-// Opening returns short runs that only cut the power of all nodes, kill them, or isolate the leader. These show the most frequent mistakes,
-// which even a hunt of a few runs must not miss. Other faults could keep the system from the election in which it makes them.
-func (s *Space) Opening(seed uint64) (runs []Run) {
-	faults := []fault.Fault{
-		{Kind: fault.PowerCut, Target: fault.All}, {Kind: fault.Crash, Target: fault.All}, {Kind: fault.Partition, Target: fault.Leader},
+	stateNamesSetup := d.rule.state == InCommand || d.rule.state == InHandover
+	if len(d.setup) > 0 && !stateNamesSetup {
+		title += fmt.Sprintf(" (%s)", d.setup[0].Kind)
 	}
-	if s.Extension > 0 { // a system that elects slowly also starts slowly, so its restarts could take the whole hunt
-		slices.Reverse(faults)
-	}
-	for i, wanted := range faults {
-		d := s.drawer(seed+uint64(i), s.clusters[0], cards[0])
-		d.length, d.sure = min(d.length, openingLength), true
-		d.threat = slices.DeleteFunc(slices.Clone(d.forms[wanted.Kind]), func(f fault.Fault) bool {
-			return f.Target != wanted.Target || f.Params["from"]+f.Params["signal"] != ""
-		})
-		if len(s.Workloads) > 0 {
-			d.s.Workload = s.Workloads[0]
-		}
-		if len(d.threat) > 0 {
-			runs = append(runs, d.finish())
-		}
-	}
-	return runs
-}
 
-func pick[T any](r *rand.Rand, from []T) T { return from[r.IntN(len(from))] }
-
-// between returns a time from `least` to `most` milliseconds, in steps of 10 ms.
-func between(r *rand.Rand, least, most int) time.Duration {
-	return time.Duration(least+10*r.IntN((most-least)/10+1)) * time.Millisecond
+	title += ": " + humanize.List(kindsOf(slices.Concat(d.dangerous, d.aimed)))
+	if slices.Index(d.Workloads, d.plan.Workload) > 0 {
+		title += "; " + d.plan.Workload
+	}
+	return title
 }

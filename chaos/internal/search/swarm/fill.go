@@ -11,84 +11,107 @@ import (
 // quiet is the time after the last fault. The run also waits until clients are served, and then reads every key.
 const quiet = time.Second
 
-// refusalsMax is the number of episodes in a row that may be invalid. After these, the types of the run seem to exclude each other.
+// refusalsMax is the number of attempts in a row that may be invalid. After these, the types of the run seem to exclude each other.
 const refusalsMax = 20
 
-// fill adds episodes until the run is long enough.
-func (d *drawer) fill() {
-	idles := d.r.IntN(5) == 0
+// fill adds attempts until the run is long enough.
+func (d *draft) fill() {
+	idleAfterwards := oneIn(d.r, 5)
 	at := between(d.r, 300, 600)
-	for refused := 0; refused < refusalsMax && (len(d.s.Events) == 0 || d.hasTime(at)); {
-		extended := d.extensions()
-		if !d.addEpisode(at) {
-			refused++
+
+	refusals := 0
+	for refusals < refusalsMax && (len(d.plan.Events) == 0 || d.hasTime(at)) {
+		if !d.addAttempt(at) {
+			refusals++
 			continue
 		}
-		if d.extensions() > extended { // such a system also needs long to notice the heal, and makes its mistakes only then
-			d.s.End += d.Extension / 2
-		}
-		if d.state == Receiving { // a second absence would double the cost of the run
+		if d.rule.state == Receiving { // a second absence would double the cost of the run
 			break
 		}
-		if idles && d.r.IntN(2) == 0 { // a node that is behind must catch up without the help of new writes
-			d.add(d.idle(max(0, d.s.End-quiet-between(d.r, 0, 1000))))
+
+		if idleAfterwards && oneIn(d.r, 2) {
+			d.addIdleEnd()
 		}
-		refused, at = 0, d.s.End-quiet+recent+between(d.r, 0, 300)+d.recovery()
+		refusals = 0
+		at = d.lastHeal() + recent + between(d.r, 0, 300) + d.recovery()
 	}
-	if len(d.s.Events) == 0 {
-		d.add(d.event(slices.Concat(d.free, d.threat)[0], at))
+
+	if len(d.plan.Events) == 0 {
+		d.add(d.newEvent(slices.Concat(d.aimed, d.dangerous)[0], at))
 	}
 }
 
-// hasTime reports whether an episode may begin. A run in a system that elects slowly has time for a second election, because its start
+// lastHeal returns the planned end of the faults so far.
+func (d *draft) lastHeal() time.Duration { return d.plan.End - quiet }
+
+// hasTime reports whether an attempt may begin. A run in a system that elects slowly has time for a second election, because its start
 // takes as long.
-func (d *drawer) hasTime(at time.Duration) bool {
-	return at+(d.restartTime()+d.extensions())/2 < d.length+min(d.extensions(), d.Extension)
+func (d *draft) hasTime(at time.Duration) bool {
+	late := (d.restartTime() + d.extensions()) / 2
+	granted := min(d.extensions(), d.Extension)
+	return at+late < d.length+granted
 }
 
-// addEpisode leaves out the faults that would make the schedule invalid. It adds nothing if the state or all strikes would be missing.
-func (d *drawer) addEpisode(at time.Duration) bool {
-	before := d.s
-	opening, strikes := d.episodeAt(at)
-	added := func(events []schedule.Event) (some bool) {
-		for _, e := range events {
-			some = d.add(e) || some
+// addAttempt leaves out the faults that would make the schedule invalid. It adds nothing if the state or all strikes would be missing.
+func (d *draft) addAttempt(at time.Duration) bool {
+	before := d.plan
+	extendedBefore := d.extensions()
+	setup, strikes := d.drawAttempt(at)
+
+	reached := len(setup) == 0 || d.addSome(setup)
+	if !reached || !d.addSome(strikes) {
+		d.plan = before
+		return false
+	}
+
+	if d.extensions() > extendedBefore { // such a system also needs long to notice the heal, and makes its mistakes only then
+		d.plan.End += d.Extension / 2
+	}
+	return true
+}
+
+// addSome adds the events that are valid, and reports whether there was one.
+func (d *draft) addSome(events []schedule.Event) (some bool) {
+	for _, e := range events {
+		if d.add(e) {
+			some = true
 		}
-		return some
 	}
-	reached := added(opening) || len(opening) == 0
-	if reached && added(strikes) {
-		return true
-	}
-	d.s = before
-	return false
+	return some
 }
 
 // add adds the event to the schedule, unless the result is not valid.
-func (d *drawer) add(e schedule.Event) bool {
+func (d *draft) add(e schedule.Event) bool {
 	sameKind := func(other schedule.Event) bool { return other.Fault.Kind == e.Fault.Kind }
-	if types[e.Fault.Kind].once && slices.ContainsFunc(d.s.Events, sameKind) {
+	if types[e.Fault.Kind].once && slices.ContainsFunc(d.plan.Events, sameKind) {
 		return false
 	}
 	if d.OnlyKills && e.Fault.Params["signal"] == "TERM" {
 		e.Fault.Params = nil // no other parameter goes with this signal
 	}
-	s := d.s
-	s.End = max(s.End, ends(e)+quiet)
+
+	longer := d.plan
+	longer.End = max(longer.End, ends(e)+quiet)
 	if e.When.On != schedule.AtTime {
 		e.When.Time = 0
 	}
-	s.Events = append(slices.Clone(s.Events), e)
-	if s.Validate() != nil || s.Fits(d.nodes, d.Services...) != nil || !d.blames(s, d.cluster) {
+	longer.Events = append(slices.Clone(longer.Events), e)
+	return d.adopt(longer)
+}
+
+// adopt makes a schedule the plan, if it is valid and the system promises to survive it.
+func (d *draft) adopt(plan schedule.Schedule) bool {
+	valid := plan.Validate() == nil && plan.Fits(d.nodes, d.Services...) == nil
+	if !valid || !d.promisesToSurvive(plan, d.cluster) {
 		return false
 	}
-	d.s = s
+	d.plan = plan
 	return true
 }
 
 // restartTime returns how much longer than planned the run will be, because of its restarts.
-func (d *drawer) restartTime() (total time.Duration) {
-	for _, e := range d.s.Events {
+func (d *draft) restartTime() (total time.Duration) {
+	for _, e := range d.plan.Events {
 		if restarts(e.Fault) {
 			total += d.Restart
 		}
@@ -96,8 +119,9 @@ func (d *drawer) restartTime() (total time.Duration) {
 	return total
 }
 
-func (d *drawer) extensions() (total time.Duration) {
-	for _, e := range d.s.Events {
+// extensions returns how much longer than planned the run will be, because the system elects slowly.
+func (d *draft) extensions() (total time.Duration) {
+	for _, e := range d.plan.Events {
 		if hard(e.Fault.Kind) && e.For >= time.Second {
 			total += d.Extension
 		}
@@ -105,8 +129,10 @@ func (d *drawer) extensions() (total time.Duration) {
 	return total
 }
 
-// idle returns a time in which the clients send no writes, or nothing at all.
-func (d *drawer) idle(at time.Duration) schedule.Event {
-	f := fault.Fault{Kind: fault.Idle, Target: fault.All, Params: map[string]string{"writes-only": pick(d.r, []string{"false", "true"})}}
-	return schedule.Event{When: schedule.At(at), Fault: f, For: between(d.r, 2000, 4000)}
+// addIdleEnd stops the clients, or their writes, around the last heal. A node that is behind must then catch up without new writes.
+func (d *draft) addIdleEnd() {
+	at := max(0, d.lastHeal()-between(d.r, 0, 1000))
+	writesOnly := pick(d.r, []string{"false", "true"})
+	idle := fault.Fault{Kind: fault.Idle, Target: fault.All, Params: map[string]string{"writes-only": writesOnly}}
+	d.add(schedule.Event{When: schedule.At(at), Fault: idle, For: between(d.r, 2000, 4000)})
 }

@@ -28,20 +28,20 @@ const virtualClientsMax = 18
 // calmParts is how many times lower the rate is while operations can see little.
 const calmParts = 10
 
-// loads returns the loads that suit the faults of the run. A restart shows most if many writes are on their way, and a cut if clients still
-// ask the old leader. Damage shows only in data that is old, but still in use.
-func (d *drawer) loads() []schedule.Load {
-	forms := slices.Concat(d.openers, d.threat, d.free)
-	switch first := forms[0]; {
+// suitedLoads returns the loads that suit the faults of the run, each as often as its weight says. A restart shows most if many writes are
+// on their way, and a cut if clients still ask the old leader. Damage shows only in data that is old, but still in use.
+func (d *draft) suitedLoads() []schedule.Load {
+	first := d.chosen()[0]
+	switch {
 	case d.flood:
 		return []schedule.Load{flood}
-	case d.state == Receiving:
+	case d.rule.state == Receiving:
 		return []schedule.Load{usual}
 	case damages(first.Kind) && first.Params["file"] != "":
 		return []schedule.Load{light}
 	case damages(first.Kind):
 		return []schedule.Load{bulky, bulky, bulky, light}
-	case slices.ContainsFunc(forms, tears):
+	case slices.ContainsFunc(d.chosen(), tears):
 		return []schedule.Load{sectors}
 	case kills(first.Kind):
 		return []schedule.Load{heavy, heavy, heavy, crowded, usual, usual, light}
@@ -49,87 +49,103 @@ func (d *drawer) loads() []schedule.Load {
 	return []schedule.Load{atLeader, atLeader, atLeader, crowded, crowded, crowded, usual, light}
 }
 
-// tears reports whether a fault can leave a part of a write.
-func tears(f fault.Fault) bool { return f.Params["keep"] == "some" && f.Params["before"] != "" }
+// largeValues are more than a sector, more than a page, and many packets.
+var largeValues = []int{600, 5 << 10, 16 << 10}
 
-// load draws the clients.
-func (d *drawer) load() schedule.Load {
-	load := pick(d.r, d.loads())
-	size := pick(d.r, []int{600, 5 << 10, 16 << 10}) // more than a sector, more than a page, and many packets
-	if d.r.IntN(5) == 0 && load.Rate < flood.Rate && load.ValueSize == 0 {
+// drawLoad draws the clients.
+func (d *draft) drawLoad() schedule.Load {
+	load := pick(d.r, d.suitedLoads())
+	size := pick(d.r, largeValues)
+	if oneIn(d.r, 5) && load.Rate < flood.Rate && load.ValueSize == 0 {
 		load.ValueSize = size
 	}
+
 	if d.SmallValues {
 		load.ValueSize = 0
 	}
 	if !d.Leader {
 		load.AtLeader = 0
 	}
-	if d.Virtual && d.state != Receiving {
+	if d.Virtual && d.rule.state != Receiving {
 		load.Rate = min(load.Rate, virtualRateMax)
 	}
 	if d.Virtual && load.AtLeader == 0 {
 		load.Clients = min(load.Clients, virtualClientsMax)
 	}
-	if d.Load.Rate == 0 { // a long absence gets the full rate
-		load.Calm = load.Rate / calmParts
-	}
-	if d.Load.Rate == 0 && d.state == Receiving { // clients must meet the node while its snapshot arrives, at a time that no plan knows
-		load.Calm = load.Rate / 3
-	}
+	load.Calm = d.calmRate(load.Rate)
+
 	if d.SlowClients && load.Clients > FewClients {
-		load = schedule.Candidate{Schedule: schedule.Schedule{Load: load}, Clients: FewClients}.Loaded().Load
+		load.AtLeader = load.AtLeaderOf(FewClients)
+		load.Clients = FewClients
 	}
 	return load
 }
 
-// fix replaces the values of a drawn load that the user has fixed. The same share of the clients still asks only the leader.
-func (s *Subject) fix(drawn schedule.Load) schedule.Load {
+// calmRate returns the rate between the faults, or zero if the user has fixed the rate.
+func (d *draft) calmRate(full float64) float64 {
+	switch {
+	case d.Load.Rate != 0:
+		return 0
+	case d.rule.state == Receiving: // clients must meet the node while its snapshot arrives, at a time that no plan knows
+		return full / 3
+	}
+	return full / calmParts
+}
+
+// withFixedValues replaces the values of a drawn load that the user has fixed. The same share of the clients still asks only the leader.
+func (s *Subject) withFixedValues(drawn schedule.Load) schedule.Load {
 	load := s.Load.Or(drawn)
-	switch {
-	case s.Load.AtLeader == 0 && !s.ExactAtLeader:
+	if s.Load.AtLeader == 0 && !s.ExactAtLeader {
 		load.AtLeader = drawn.AtLeaderOf(load.Clients)
-	case s.Load.Clients == 0:
-		load.AtLeader, load.Clients = s.Load.AtLeader, max(load.Clients, s.Load.AtLeader)
-	default:
-		load.AtLeader = s.Load.AtLeader
+		return load
+	}
+
+	load.AtLeader = s.Load.AtLeader
+	if s.Load.Clients == 0 {
+		load.Clients = max(load.Clients, load.AtLeader)
 	}
 	return load
 }
 
-// background adds the latency of the network and the time of an fsync. They last for the whole run. On one machine both are almost zero,
-// so the moments between two steps of a protocol would be too short for a client or a fault to hit.
-func (d *drawer) background() {
-	add := func(share int, kind fault.Kind, delays ...string) {
-		f := fault.Fault{Kind: kind, Target: fault.All, Params: map[string]string{"delay": pick(d.r, delays)}}
-		if d.r.IntN(100) >= share || len(d.forms[kind]) == 0 || d.refuses(f, d.nodes) != "" {
-			return
-		}
-		with := d.s
-		with.Events = append([]schedule.Event{{For: d.s.End - quiet, Fault: f}}, d.s.Events...)
-		if with.Validate() == nil {
-			d.s = with
-		}
-	}
+// addBackground adds the latency of the network and the time of an fsync. They last as long as the faults. On one machine both are almost
+// zero, so the moments between two steps of a protocol would be too short for a client or a fault to hit.
+func (d *draft) addBackground() {
 	switch {
-	case d.state == Receiving: // latency would limit the rate
+	case d.rule.state == Receiving: // latency would limit the rate
 		return
-	case d.state == InCommand: // the command then spends most of its time between two of its steps on the disk
-		add(100, fault.DiskSlow, "5ms", "20ms")
+	case d.rule.state == InCommand: // the command then spends most of its time between two of its steps on the disk
+		d.addLatency(100, fault.DiskSlow, "5ms", "20ms")
 		return
 	case d.Virtual:
-		add(70, fault.Delay, "5ms", "20ms", "20ms", "40ms")
+		d.addLatency(70, fault.Delay, "5ms", "20ms", "20ms", "40ms")
 	case d.restartTime() > d.Length/4: // a container that restarts needs another container that delays its packets
-		add(15, fault.Delay, "20ms")
-	case d.s.Load.Rate < 1000: // latency would limit the rate
-		add(40, fault.Delay, "2ms", "10ms", "20ms", "40ms")
+		d.addLatency(15, fault.Delay, "20ms")
+	case d.plan.Load.Rate < 1000: // latency would limit a higher rate
+		d.addLatency(40, fault.Delay, "2ms", "10ms", "20ms", "40ms")
 	}
-	if d.s.BreaksDisks() || d.r.IntN(3) == 0 {
-		add(40, fault.DiskSlow, "2ms", "5ms", "20ms")
+
+	if d.plan.BreaksDisks() || oneIn(d.r, 3) {
+		d.addLatency(40, fault.DiskSlow, "2ms", "5ms", "20ms")
+	}
+}
+
+// addLatency gives all nodes one of the delays, in so many percent of the runs.
+func (d *draft) addLatency(percent int, kind fault.Kind, delays ...string) {
+	f := fault.Fault{Kind: kind, Target: fault.All, Params: map[string]string{"delay": pick(d.r, delays)}}
+	if d.r.IntN(100) >= percent || !d.has(kind) || d.refuses(f, d.nodes) != "" {
+		return
+	}
+
+	slower := d.plan
+	slower.Events = append([]schedule.Event{{For: d.lastHeal(), Fault: f}}, d.plan.Events...)
+	if slower.Validate() == nil {
+		d.plan = slower
 	}
 }
 
 // Background reports whether an event is a property of the run, such as its latency, and no fault that the search has aimed.
 func Background(e schedule.Event) bool {
-	return e.Fault.Kind == fault.Idle || e.When == schedule.At(0) && (e.Fault.Kind == fault.Delay || e.Fault.Kind == fault.DiskSlow)
+	isLatency := e.Fault.Kind == fault.Delay || e.Fault.Kind == fault.DiskSlow
+	fromTheStart := e.When == schedule.At(0)
+	return e.Fault.Kind == fault.Idle || isLatency && fromTheStart
 }

@@ -11,12 +11,15 @@ import (
 // Partly reports whether a run is UNKNOWN only because some fault has no evidence, or has met no client. A drawn run has many short
 // faults, so this is usual. All checks of the system have passed. A leader that nobody replaces is not usual.
 func Partly(r verdict.Result) bool {
-	testing := func(c verdict.Check) bool { return c.Is(verdict.Testing) }
-	open := func(c verdict.Check) bool {
-		return c.Verdict != verdict.Pass && c.Verdict != verdict.Nothing && !testing(c)
+	aboutTest := func(c verdict.Check) bool { return c.Is(verdict.Testing) }
+	doubtsSystem := func(c verdict.Check) bool {
+		return c.Verdict != verdict.Pass && c.Verdict != verdict.Nothing && !aboutTest(c)
 	}
-	return r.Verdict == verdict.Unknown && !r.Interrupted && !r.NoTakeover && (r.Counts.OK > 0 || r.Application != nil) &&
-		slices.ContainsFunc(r.Checks, testing) && !slices.ContainsFunc(r.Checks, open)
+
+	complete := !r.Interrupted && !r.NoTakeover
+	served := r.Counts.OK > 0 || r.Application != nil
+	onlyTestInDoubt := slices.ContainsFunc(r.Checks, aboutTest) && !slices.ContainsFunc(r.Checks, doubtsSystem)
+	return r.Verdict == verdict.Unknown && complete && served && onlyTestInDoubt
 }
 
 // LimitOf returns the limit of a run in virtual time. It leaves room for elections and recoveries, and for a wait above the bound.

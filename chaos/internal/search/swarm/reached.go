@@ -16,27 +16,6 @@ type Pair struct {
 	Strike fault.Kind
 }
 
-// States returns the states that runs can aim at.
-func (s *Space) States() (states []State) {
-	for _, state := range AllStates() {
-		has := func(c cluster) bool {
-			return slices.ContainsFunc(c.deck, func(c card) bool { return c.state == state })
-		}
-		if slices.ContainsFunc(s.clusters, has) {
-			states = append(states, state)
-		}
-	}
-	return states
-}
-
-// AllStates returns the states in the order of the manual.
-func AllStates() (states []State) {
-	for _, c := range cards {
-		states = append(states, c.state)
-	}
-	return states
-}
-
 // evidence is what a run has recorded about its states.
 type evidence struct {
 	faults    []fault.Record // proven, and no background
@@ -54,6 +33,7 @@ func Reached(run schedule.Schedule, r verdict.Result, samples map[string][]harne
 			ev.faults = append(ev.faults, f)
 		}
 	}
+
 	for _, strike := range ev.faults {
 		for _, state := range ev.statesAt(strike) {
 			pairs = append(pairs, Pair{state, strike.Fault.Kind})
@@ -62,39 +42,56 @@ func Reached(run schedule.Schedule, r verdict.Result, samples map[string][]harne
 	return pairs
 }
 
+// statesAt returns the states of the cluster at the moment at which a strike took effect.
 func (ev evidence) statesAt(strike fault.Record) (states []State) {
 	now := strike.InForce
+	for i, e := range ev.elections {
+		replacesLeader := i > 0
+		if replacesLeader && e.At <= now && now-e.At < recent {
+			states = []State{Elected}
+		}
+	}
+
+	for _, f := range ev.faults {
+		earlier := f.From < now || f.From == now && f.Number < strike.Number
+		if earlier && f.Number != strike.Number {
+			states = fault.Union(states, ev.statesFrom(f, now))
+		}
+	}
+
+	if len(states) == 0 {
+		return []State{Plain}
+	}
+	return states
+}
+
+// statesFrom returns the states that hold at the time `now` because of an earlier fault.
+func (ev evidence) statesFrom(f fault.Record, now time.Duration) (states []State) {
 	note := func(state State, holds bool) {
 		if holds {
 			states = fault.Union(states, []State{state})
 		}
 	}
-	for i, e := range ev.elections {
-		note(Elected, i > 0 && e.At <= now && now-e.At < recent)
-	}
-	for _, f := range ev.faults {
-		if f.Number == strike.Number || f.From > now || f.From == now && f.Number > strike.Number {
-			continue
-		}
-		kind, inForce := f.Fault.Kind, now < f.HealedAt
-		lately := !inForce && now-f.HealedAt < recent
-		note(UnderFault, inForce && kind != fault.Command && !changesMembers(kind))
-		note(Slowed, inForce && slows(kind))
-		note(InCommand, now < f.To && kind == fault.Command)
-		note(InHandover, now <= f.InForce && kind == fault.Transfer)
-		note(InChange, changesMembers(kind) && (now <= f.InForce || f.To <= now && inForce))
-		note(Restarted, lately && kills(kind))
-		note(Damaged, !inForce && now-f.HealedAt < 2*recent && damages(kind))
-		if hard(kind) && f.Quorum {
-			for _, node := range f.Nodes {
-				behind, catchesUp, receives := ev.lag(node, f, now)
-				note(FarBehind, behind)
-				note(CatchingUp, catchesUp)
-				note(Receiving, receives)
-			}
+
+	kind := f.Fault.Kind
+	inForce := now < f.HealedAt
+	beginning := now <= f.InForce
+	healing := inForce && now >= f.To
+	sinceHeal := now - f.HealedAt
+
+	note(UnderFault, inForce && kind != fault.Command && !changesMembers(kind))
+	note(Slowed, inForce && slows(kind))
+	note(InCommand, now < f.To && kind == fault.Command)
+	note(InHandover, beginning && kind == fault.Transfer)
+	note(InChange, (beginning || healing) && changesMembers(kind))
+	note(Restarted, !inForce && sinceHeal < recent && kills(kind))
+	note(Damaged, !inForce && sinceHeal < 2*recent && damages(kind))
+
+	if hard(kind) && f.Quorum {
+		for _, node := range f.Nodes {
+			states = fault.Union(states, ev.lag(node, f, now))
 		}
 	}
-	note(Plain, len(states) == 0)
 	return states
 }
 
@@ -106,24 +103,37 @@ const (
 
 // lag says how a node stands at the time `now`, which the fault `away` has taken out of the cluster. It catches up from the heal until it
 // reports what the cluster had then. It receives a snapshot if its next progress comes with a snapshot that another node had first.
-func (ev evidence) lag(node string, away fault.Record, now time.Duration) (behind, catchesUp, receives bool) {
+func (ev evidence) lag(node string, away fault.Record, now time.Duration) []State {
+	only := func(state State, holds bool) []State {
+		if !holds {
+			return nil
+		}
+		return []State{state}
+	}
+
 	healed := now >= away.HealedAt
-	own, wanted := ev.last(node, now), ev.highest(min(now, away.HealedAt))
-	if wanted == 0 {
-		return !healed && now-away.InForce >= farTime, healed && now-away.HealedAt < recent, false
+	own := index(ev.last(node, now))
+	wanted := ev.highest(min(now, away.HealedAt))
+	reportsIndex := wanted > 0
+	switch {
+	case !reportsIndex && !healed:
+		return only(FarBehind, now-away.InForce >= farTime)
+	case !reportsIndex:
+		return only(CatchingUp, now-away.HealedAt < recent)
+	case !healed:
+		return only(FarBehind, wanted >= own+farEntries)
+	case own >= wanted || now-away.HealedAt > catchUpMax:
+		return nil
 	}
-	if !healed {
-		return wanted >= index(own)+farEntries, false, false
-	}
-	if index(own) >= wanted || now-away.HealedAt > catchUpMax {
-		return false, false, false
-	}
+
 	for _, s := range ev.samples[node] {
-		if s.At > now && s.Status != nil && index(*s.Status) > index(own) {
-			return false, true, s.Status.Snapshot > index(own) && ev.reportedBefore(s.Status.Snapshot, s.At)
+		progress := s.At > now && s.Status != nil && index(*s.Status) > own
+		if progress {
+			received := s.Status.Snapshot > own && ev.reportedBefore(s.Status.Snapshot, s.At)
+			return append([]State{CatchingUp}, only(Receiving, received)...)
 		}
 	}
-	return false, true, false
+	return []State{CatchingUp}
 }
 
 func (ev evidence) reportedBefore(snapshot uint64, at time.Duration) bool {

@@ -18,32 +18,40 @@ func (s *Space) recovery() time.Duration {
 	return 0
 }
 
-// blames reports whether the system promises to survive the schedule as a whole. Without the promise majority-restarts, faults that are
-// harmless alone must not end a node while another one is down, or has not recovered yet.
-func (s *Space) blames(run schedule.Schedule, c cluster) bool {
+// promisesToSurvive reports whether the system can be blamed for a failure under the schedule as a whole. Without the promise
+// majority-restarts, faults that are harmless alone must not end a node while another one is down, or has not recovered yet.
+func (s *Space) promisesToSurvive(run schedule.Schedule, c cluster) bool {
 	if !slices.Contains(s.NotPromised, majorityRestarts) {
 		return true
 	}
-	const never = time.Duration(math.MaxInt64)
-	var until, recovered time.Duration // end of the faults so far, and the time at which the node of the last restart is ready
+
+	const notYet = time.Duration(math.MaxInt64)
+	var healed time.Duration    // end of the faults so far
+	var recovered time.Duration // when the node of the last restart is ready
 	for _, e := range run.Events {
-		if Background(e) && e.Fault.Kind != fault.Idle {
+		isLatency := Background(e) && e.Fault.Kind != fault.Idle
+		if isLatency {
 			continue
 		}
+
 		timed := e.When.On == schedule.AtTime
-		if recovered == never && timed && e.When.Time >= until+s.recovery() {
-			recovered = until + s.recovery()
+		if recovered == notYet && timed && e.When.Time >= healed+s.recovery() {
+			recovered = healed + s.recovery()
 		}
+
 		if restarts(e.Fault) {
-			if !timed || e.When.Time < recovered || e.Fault.Target == fault.Same || 2*len(e.Fault.Target.Names()) >= len(c.nodes) {
+			mayBeEarly := !timed || e.When.Time < recovered
+			mayBeMany := e.Fault.Target == fault.Same || 2*len(e.Fault.Target.Names()) >= len(c.nodes)
+			if mayBeEarly || mayBeMany {
 				return false
 			}
-			recovered = never
+			recovered = notYet
 		}
+
 		if timed {
-			until = max(until, e.When.Time+e.For)
+			healed = max(healed, ends(e))
 		} else {
-			until += election + e.For
+			healed += election + e.For
 		}
 	}
 	return true

@@ -9,11 +9,12 @@ const settingsStream = 2000
 // default one time in three, because one small limit can keep a node from reaching another.
 func (s *Subject) drawSettings(seed uint64) (settings []string) {
 	r := schedule.Random(seed, settingsStream)
-	if r.IntN(4) == 0 {
+	if oneIn(r, 4) {
 		return nil
 	}
+
 	for _, group := range s.Alternatives {
-		if r.IntN(3) > 0 {
+		if !oneIn(r, 3) {
 			settings = append(settings, pick(r, group))
 		}
 	}

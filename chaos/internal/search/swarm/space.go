@@ -1,27 +1,14 @@
-// Package swarm draws the runs of a hunt. A run reaches one state again and again, such as a node that catches up, and strikes in it:
-// see states.go and episode.go. Each run uses only a few types of faults, under a load of its own.
-// Such runs find more than runs that mix everything, because most faults undo the states that other faults need
-// (Groce et al., "Swarm testing", ISSTA 2012). No rule of this package names a system or a bug.
-//
-//	space := swarm.New(subject)
-//	run := space.Draw(seed)
-//
-// An application has no such states. Its runs come from a List.
 package swarm
 
 import (
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/application"
-	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/schedule"
-	"raftlab/harness"
 )
 
 // Subject is what a search knows about the system under test.
@@ -69,12 +56,6 @@ func Names(n int) (nodes []string) {
 	return nodes
 }
 
-// Gap is a part of the search that is not possible.
-type Gap struct {
-	What string `json:"what"`
-	Why  string `json:"why"` // and what it would take
-}
-
 // Space is the set of runs that fit a Subject.
 type Space struct {
 	Subject
@@ -98,19 +79,8 @@ type Space struct {
 	clusters []cluster
 }
 
-// cluster contains the faults that are possible with one number of nodes.
-type cluster struct {
-	nodes   []string
-	forms   map[fault.Kind][]fault.Fault // a fault that stands here twice is drawn twice as often
-	deck    []card                       // the states that these faults can reach
-	strikes []fault.Kind                 // sorted; each type stands here as often as its share says
-}
-
 // usualLength is long enough for about ten faults, which outweigh the time for starting a cluster.
 const usualLength = 18 * time.Second
-
-// ErrNothing means that no fault is possible.
-var ErrNothing = errors.New("no fault is possible")
 
 // New returns the runs that fit the subject. An error wraps ErrNothing, or else says what is wrong in Only.
 func New(subject Subject) (*Space, error) {
@@ -122,108 +92,32 @@ func New(subject Subject) (*Space, error) {
 	if s.Application != nil {
 		return s.fitApplication()
 	}
-	left := map[string][]string{} // by reason
-	for i, nodes := range s.Clusters {
-		c := cluster{nodes: nodes, forms: map[fault.Kind][]fault.Fault{}}
-		for _, kind := range fault.Kinds() {
-			var refused []fault.Fault
-			var reasons []refusal
-			for _, f := range wanted[kind] {
-				if why := s.refuses(f, nodes); why == "" {
-					c.forms[kind] = append(c.forms[kind], f)
-				} else {
-					refused, reasons = append(refused, f), append(reasons, refusal{why, s.NotPromised.excludes(f, len(nodes)) != ""})
-				}
-			}
-			if i == 0 {
-				noteGaps(left, c.forms[kind], refused, reasons)
-			}
-		}
-		c.deal()
-		if len(c.deck) > 0 {
+
+	for _, nodes := range s.Clusters {
+		c := newCluster(nodes, s.possibleTemplates(wanted, nodes))
+		if len(c.states) > 0 {
 			s.clusters = append(s.clusters, c)
 		}
 	}
-	for _, kind := range fault.Kinds() { // if nothing in Only is possible, the error need not list all other types
-		if why := s.unwanted(kind); len(wanted[kind]) == 0 && why != "" && (len(s.clusters) > 0 || len(s.Only) == 0) {
-			left[why] = append(left[why], string(kind))
-		}
-	}
-	for _, why := range slices.Sorted(maps.Keys(left)) {
-		s.Gaps = append(s.Gaps, Gap{humanize.List(left[why]), why})
-	}
-	if !s.Leader {
-		s.Gaps = append(s.Gaps, Gap{"faults aimed at the leader, or just after an election",
-			"the system does not report its leader; add the function `status` to the client program, or in Go the method Inspect to the system"})
-	}
+
+	s.Gaps = s.clusterGaps(wanted)
 	if len(s.clusters) == 0 {
 		return nil, s.nothing()
 	}
 	return s, nil
 }
 
-func (s *Space) nothing() error {
-	var reasons []string
-	for _, gap := range s.Gaps {
-		reasons = append(reasons, gap.What+": "+gap.Why)
-	}
-	return fmt.Errorf("%w: %s", ErrNothing, strings.Join(reasons, "; "))
-}
-
-// refusal says why a fault is not drawn.
-type refusal struct {
-	why        string
-	unpromised bool
-}
-
-// noteGaps adds the refused faults of one type to `left`. If other faults of the type are possible, it names the parameters that are not.
-func noteGaps(left map[string][]string, possible, refused []fault.Fault, reasons []refusal) {
-	for i, f := range refused {
-		name := string(f.Kind)
-		if len(possible) > 0 {
-			for _, param := range slices.Sorted(maps.Keys(f.Params)) {
-				if !slices.ContainsFunc(possible, func(p fault.Fault) bool { return p.Params[param] != "" }) {
-					name += " " + param + "=…"
-				}
+// possibleTemplates returns those of the wanted templates that a run with these nodes can have.
+func (s *Space) possibleTemplates(wanted map[fault.Kind][]fault.Fault, nodes []string) map[fault.Kind][]fault.Fault {
+	possible := map[fault.Kind][]fault.Fault{}
+	for _, kind := range fault.Kinds() {
+		for _, f := range wanted[kind] {
+			if s.refuses(f, nodes) == "" {
+				possible[kind] = append(possible[kind], f)
 			}
-			if name == string(f.Kind) && reasons[i].unpromised {
-				name += " " + string(f.Target)
-			} else if name == string(f.Kind) {
-				continue // only a target does not fit
-			}
-		} else if i > 0 {
-			return
 		}
-		left[reasons[i].why] = fault.Union(left[reasons[i].why], []string{name})
 	}
-}
-
-// refuses returns why a run with these nodes cannot have the fault, or an empty string.
-func (s *Space) refuses(f fault.Fault, nodes []string) string {
-	if word := s.NotPromised.excludes(f, len(nodes)); word != "" {
-		return "the settings say that the system does not promise " + word
-	}
-	if err := s.Possible(f); err != nil {
-		return strings.TrimSuffix(strings.TrimPrefix(humanize.Error(err), harness.ErrUnsupported.Error()+": "), ": "+harness.ErrUnsupported.Error())
-	}
-	if (schedule.Schedule{Events: []schedule.Event{{Fault: f}}}).Fits(nodes, s.Services...) != nil {
-		return "the cluster has only " + humanize.Count(len(nodes), "node")
-	}
-	return ""
-}
-
-// unwanted returns why the search has no fault of a type, although it has not asked the backend.
-func (s *Space) unwanted(kind fault.Kind) string {
-	switch t := types[kind]; {
-	case len(s.Only) > 0 && kind != fault.Idle:
-		return "not in --faults"
-	case kind == fault.Idle:
-	case t.optional != "":
-		return t.optional
-	case len(t.forms) == 0 && len(kind.Type().Draws) == 0:
-		return "needs parameters that only you know; give the whole fault in --faults"
-	}
-	return ""
+	return possible
 }
 
 // speltOut reports whether Only names whole faults of the type, and not the type. Runs must not change their targets or parameters.
@@ -234,7 +128,7 @@ func (s Subject) speltOut(kind fault.Kind) bool {
 // Kinds returns the types of faults that the runs can have, sorted.
 func (s *Space) Kinds() (kinds []fault.Kind) {
 	for _, c := range s.clusters {
-		kinds = fault.Union(kinds, slices.Collect(maps.Keys(c.forms)))
+		kinds = fault.Union(kinds, slices.Collect(maps.Keys(c.templates)))
 	}
 	slices.Sort(kinds)
 	return kinds
@@ -243,5 +137,5 @@ func (s *Space) Kinds() (kinds []fault.Kind) {
 // Round returns after how many consecutive seeds each state and each type has been in a run.
 func (s *Space) Round() int {
 	c := s.clusters[0]
-	return max(len(c.deck), len(c.round()), len(c.strikes))
+	return max(len(c.states), len(c.strikes))
 }

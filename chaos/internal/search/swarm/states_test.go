@@ -121,7 +121,7 @@ func TestDamageStaysAtOneNodeOfARun(t *testing.T) {
 	}
 }
 
-func TestARunThatNamesItsVictimDamagesNoOtherNode(t *testing.T) {
+func TestARunWithAFixedNodeDamagesNoOther(t *testing.T) {
 	for _, run := range drawn(t, 600) {
 		var damaged []fault.Target
 		for _, e := range run.Schedule.Events {

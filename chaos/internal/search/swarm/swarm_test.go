@@ -158,7 +158,7 @@ func TestAFaultThatTheUserHasSpeltOutKeepsItsTarget(t *testing.T) {
 	s := space(t, Subject{Leader: true, Only: only})
 	eachRun(s, func(seed uint64, run schedule.Schedule) {
 		for _, e := range run.Events {
-			if !Background(e) && e.Fault.String() != s.clusters[0].forms[e.Fault.Kind][0].String() {
+			if !Background(e) && e.Fault.String() != s.clusters[0].templates[e.Fault.Kind][0].String() {
 				t.Fatalf("seed %d has %s", seed, e)
 			}
 		}
@@ -172,7 +172,7 @@ func TestWithoutMajorityRestartsANodeMayRecoverBeforeTheNextOneEnds(t *testing.T
 		"at 2.1s pause n3 for 3s\nat 4s crash n2 for 1s": false, "at 3s pause n3 for 3s\nat 4s crash n2 for 1s": true,
 	} {
 		run, err := schedule.ParseSchedule(strings.NewReader("at 1s crash n1 for 1s\n" + text + "\nend 9s\n"))
-		if err != nil || s.blames(run, s.clusters[0]) != want {
+		if err != nil || s.promisesToSurvive(run, s.clusters[0]) != want {
 			t.Errorf("%v: want %v for\n%s", err, want, run)
 		}
 	}

@@ -1,0 +1,149 @@
+package swarm
+
+import (
+	"slices"
+	"time"
+
+	"raftlab/chaos/fault"
+	"raftlab/chaos/schedule"
+)
+
+// attempt reaches the state of its run once, and strikes in it. A run has several, each with other moments, targets and nodes.
+type attempt struct {
+	*draft
+	at        time.Duration // when it begins
+	strikesOf []fault.Fault // the templates of its strikes
+	targeting targeting
+
+	// If named is true, the faults name their nodes, and order[0] is the node in the state. Otherwise, that node is the one that the setup
+	// has hit, such as the leader.
+	named bool
+	order []string
+
+	events []schedule.Event // each has its planned time, even if it waits for a signal
+}
+
+// drawAttempt returns the faults that lead into the state, and the strikes.
+func (d *draft) drawAttempt(at time.Duration) (setup, strikes []schedule.Event) {
+	a := &attempt{draft: d, at: at, strikesOf: d.aimed, targeting: pick(d.r, anyTargeting)}
+	if len(d.dangerous) > 0 && (len(d.aimed) == 0 || !oneIn(d.r, 3)) {
+		a.strikesOf = d.dangerous
+		a.targeting = pick(d.r, d.rule.targets)
+	}
+	a.chooseNodes()
+
+	w := d.rule.reach(a)
+	setupLength := len(a.events)
+	a.addStrikes(w)
+
+	if w.outlasts {
+		lastSetup := &a.events[setupLength-1]
+		lastSetup.For = ends(a.last()) - lastSetup.When.Time
+	}
+	return a.events[:setupLength], a.events[setupLength:]
+}
+
+// chooseNodes orders the nodes, and decides whether the faults name them.
+func (a *attempt) chooseNodes() {
+	a.order = slices.Clone(a.nodes)
+	a.r.Shuffle(len(a.order), func(i, j int) { a.order[i], a.order[j] = a.order[j], a.order[i] })
+	if a.fixedNode != "" {
+		a.order = fault.Union([]string{a.fixedNode}, a.order)
+	}
+
+	needsLeader := a.rule.state == Elected || a.rule.state == InHandover
+	needsNames := a.fixedNode != "" || a.targeting == allOtherNodes || a.rule.state == Receiving
+	a.named = a.canName() && needsNames && !needsLeader
+}
+
+func (a *attempt) last() schedule.Event { return a.events[len(a.events)-1] }
+
+// addSetup adds the fault that leads into the state, and returns it.
+func (a *attempt) addSetup() schedule.Event { return a.addSetupFor(0) }
+
+// addSetupFor is like addSetup, but sets the duration unless it is zero.
+func (a *attempt) addSetupFor(lasts time.Duration) schedule.Event {
+	e := a.newEvent(pick(a.r, a.setup), a.at)
+	if a.named && (single(e.Fault.Target) || damages(e.Fault.Kind)) {
+		e.Fault = a.withTarget(e.Fault, a.inState(), true)
+	}
+	if lasts > 0 {
+		e.For = lasts
+	}
+
+	a.events = append(a.events, e)
+	return e
+}
+
+// addIfPossible adds a further fault to the setup, and returns false if the run cannot have it.
+func (a *attempt) addIfPossible(at, lasts time.Duration, f fault.Fault) bool {
+	if !a.possible(f) {
+		return false
+	}
+	a.events = append(a.events, schedule.Event{When: schedule.At(at), For: lasts, Fault: f})
+	return true
+}
+
+// possible reports whether the run may have a fault that is none of the templates of its type.
+func (d *draft) possible(f fault.Fault) bool {
+	if f.Target == fault.Same {
+		f.Target = fault.One
+	}
+	return d.has(f.Kind) && !d.speltOut(f.Kind) && d.refuses(f, d.nodes) == ""
+}
+
+// addStrikes puts the first strike at some moment of the window, and each further one soon after the heal of the last.
+func (a *attempt) addStrikes(w window) {
+	var setup fault.Fault
+	if len(a.events) > 0 {
+		setup = a.last().Fault
+	}
+
+	at := w.from + moment(a.r, w.lasts)
+	count := max(1+a.r.IntN(w.strikesMax), (w.strikesMax+1)/2)
+	for n := range count {
+		strike := a.newEvent(pick(a.r, a.strikesOf), at)
+		strike.Fault = a.targeted(strike.Fault, setup, n == 0)
+		if growing(setup) { // until the last late message has arrived
+			strike.For = max(strike.For, setup.Duration("delay"), 2*time.Second)
+		}
+
+		awaitsSignal := w.signal == schedule.WhenLeader || w.signal != schedule.AtTime && n == 0
+		if awaitsSignal {
+			strike.When.On = w.signal
+			strike.When.After = moment(a.r, soon/4)
+			strike.When.Within = 2*election + a.Extension
+		}
+		a.events = append(a.events, a.divided(strike)...)
+
+		at = ends(a.last()) + moment(a.r, soon)
+		if w.signal == schedule.WhenLeader {
+			at += election
+		}
+		if !w.survives(strike) {
+			return
+		}
+	}
+}
+
+// divided returns the strike, or two parts of a strike at all other nodes. Then a bare majority with the node in the state returns
+// first, and must do without the rest.
+func (a *attempt) divided(strike schedule.Event) []schedule.Event {
+	hitsAllOthers := a.named && strike.Fault.Target == fault.Named(a.order[1:])
+	if !hitsAllOthers || oneIn(a.r, 3) {
+		return []schedule.Event{strike}
+	}
+
+	rest := schedule.Event{Fault: strike.Fault}
+	rest.When = schedule.At(strike.When.Time + moment(a.r, 300*time.Millisecond))
+	rest.For = between(a.r, 3000, 6000)
+	pause := fault.Fault{Kind: fault.Pause, Target: fault.One}
+	if a.possible(pause) && oneIn(a.r, 2) {
+		rest.Fault = pause
+	}
+
+	majority := len(a.order)/2 + 1
+	strike.Fault.Target = fault.Named(a.order[1:majority])
+	rest.Fault.Target = fault.Named(a.order[majority:])
+	return []schedule.Event{strike, rest}
+}

@@ -1,0 +1,35 @@
+// Package swarm draws the runs of a hunt.
+//
+//	space, err := swarm.New(subject)
+//	run := space.Draw(seed)
+//
+// Few bugs of a cluster show under one fault at an arbitrary moment. Most need the cluster to be in some state, such as a node that
+// catches up, and then a fault that meets this state. So a run has one state, brings the cluster into it again and again, and strikes
+// each time at another moment and at other nodes. It uses only a few types of faults, because most faults undo the states that other
+// faults need (Groce et al., "Swarm testing", ISSTA 2012). No rule of this package names a system or a bug.
+//
+// # Words
+//
+//   - A template is a fault without a time, such as "crash leader". Each type of faults has some (templates.go).
+//   - A state is a condition of the cluster. Its setup is the faults that lead into it (states.go).
+//   - A strike is a fault that is planned to meet a state. Its target is that of its template, the node in the state, or other nodes.
+//   - An attempt is one setup with its strikes (attempt.go).
+//   - A weight says how often a state or a type of faults has its turn.
+//   - The opening is the few fixed runs with which a hunt begins (opening.go).
+//
+// # How a run is drawn
+//
+// New keeps the templates that the backend supports and that the system promises to survive, and the states that these can reach. It
+// names the rest in Space.Gaps. Draw then takes these steps, which depend only on the space and the seed:
+//
+//  1. It takes the state whose turn it is, and the type of faults whose turn it is: the aimed strike. Consecutive seeds go through both
+//     by weight (turns.go), and skip the pairs that the hunt has done.
+//  2. It chooses a few templates each for the aimed strike, for one type that is dangerous in this state, and for the setup.
+//  3. It chooses a workload that these faults disturb (workloads.go), and settings for the nodes (settings.go).
+//  4. It adds attempts until the run is long enough, and leaves out each fault that would make the schedule invalid (fill.go).
+//  5. It draws the clients, and the latency of network and disks (load.go).
+//
+// A schedule is only a plan. Reached reads from the records of a run in which states its faults have really struck.
+//
+// An application has no such states. Its runs come from a List.
+package swarm

@@ -1,0 +1,133 @@
+package swarm
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/schedule"
+	"raftlab/harness"
+)
+
+// Gap is a part of the search that is not possible.
+type Gap struct {
+	What string `json:"what"`
+	Why  string `json:"why"` // and what it would take
+}
+
+// ErrNothing means that no fault is possible.
+var ErrNothing = errors.New("no fault is possible")
+
+func (s *Space) nothing() error {
+	var reasons []string
+	for _, gap := range s.Gaps {
+		reasons = append(reasons, gap.What+": "+gap.Why)
+	}
+	return fmt.Errorf("%w: %s", ErrNothing, strings.Join(reasons, "; "))
+}
+
+// refuses returns why a run with these nodes cannot have the fault, or an empty string.
+func (s *Space) refuses(f fault.Fault, nodes []string) string {
+	if word := s.NotPromised.excludes(f, len(nodes)); word != "" {
+		return "the settings say that the system does not promise " + word
+	}
+
+	if err := s.Possible(f); err != nil {
+		unsupported := harness.ErrUnsupported.Error()
+		why := strings.TrimPrefix(humanize.Error(err), unsupported+": ")
+		return strings.TrimSuffix(why, ": "+unsupported)
+	}
+
+	alone := schedule.Schedule{Events: []schedule.Event{{Fault: f}}}
+	if alone.Fits(nodes, s.Services...) != nil {
+		return "the cluster has only " + humanize.Count(len(nodes), "node")
+	}
+	return ""
+}
+
+// clusterGaps returns what the runs of the usual cluster leave out.
+func (s *Space) clusterGaps(wanted map[fault.Kind][]fault.Fault) (gaps []Gap) {
+	leftOut := map[string][]string{} // by reason
+	for _, kind := range fault.Kinds() {
+		s.noteRefused(leftOut, wanted[kind])
+	}
+
+	// If nothing in Only is possible, the error need not list all other types.
+	if len(s.clusters) > 0 || len(s.Only) == 0 {
+		for _, kind := range fault.Kinds() {
+			why := s.unwanted(kind)
+			if len(wanted[kind]) == 0 && why != "" {
+				leftOut[why] = append(leftOut[why], string(kind))
+			}
+		}
+	}
+
+	for _, why := range slices.Sorted(maps.Keys(leftOut)) {
+		gaps = append(gaps, Gap{humanize.List(leftOut[why]), why})
+	}
+	if !s.Leader {
+		const why = "the system does not report its leader; " +
+			"add the function `status` to the client program, or in Go the method Inspect to the system"
+		gaps = append(gaps, Gap{"faults aimed at the leader, or just after an election", why})
+	}
+	return gaps
+}
+
+// noteRefused adds the refused templates of one type to `leftOut`. If others of the type are possible, it names what these lack.
+func (s *Space) noteRefused(leftOut map[string][]string, templates []fault.Fault) {
+	if len(s.Clusters) == 0 {
+		return
+	}
+	nodes := s.Clusters[0]
+	possible := where(templates, func(f fault.Fault) bool { return s.refuses(f, nodes) == "" })
+
+	for _, f := range templates {
+		why := s.refuses(f, nodes)
+		if why == "" {
+			continue
+		}
+		note := func(what string) { leftOut[why] = fault.Union(leftOut[why], []string{string(f.Kind) + what}) }
+
+		params := paramsBeyond(f, possible)
+		unpromised := s.NotPromised.excludes(f, len(nodes)) != ""
+		switch {
+		case len(possible) == 0:
+			note("")
+			return
+		case params != "":
+			note(params)
+		case unpromised: // otherwise the target only does not fit the number of nodes
+			note(" " + string(f.Target))
+		}
+	}
+}
+
+// paramsBeyond returns the parameters of f that none of the others has, such as " before=… nth=…".
+func paramsBeyond(f fault.Fault, others []fault.Fault) (text string) {
+	for _, param := range slices.Sorted(maps.Keys(f.Params)) {
+		if !slices.ContainsFunc(others, func(other fault.Fault) bool { return other.Params[param] != "" }) {
+			text += " " + param + "=…"
+		}
+	}
+	return text
+}
+
+// unwanted returns why the search has no fault of a type, although it has not asked the backend.
+func (s *Space) unwanted(kind fault.Kind) string {
+	rule := types[kind]
+	switch {
+	case kind == fault.Idle:
+		return ""
+	case len(s.Only) > 0:
+		return "not in --faults"
+	case rule.optional != "":
+		return rule.optional
+	case len(rule.templates) == 0 && len(kind.Type().Draws) == 0:
+		return "needs parameters that only you know; give the whole fault in --faults"
+	}
+	return ""
+}
