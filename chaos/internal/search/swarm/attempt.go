@@ -11,8 +11,9 @@ import (
 // attempt reaches the state of its run once, and strikes in it. A run has several, each with other moments, targets and nodes.
 type attempt struct {
 	*draft
+	rule      stateRule     // that of the run, or Plain for an aimed strike that its state excludes
 	at        time.Duration // when it begins
-	strikesOf []fault.Fault // the templates of its strikes
+	mustAim   bool          // it is the last chance for the aimed strike
 	targeting targeting
 
 	// If named is true, the faults name their nodes, and order[0] is the node in the state. Otherwise, that node is the one that the setup
@@ -20,27 +21,35 @@ type attempt struct {
 	named bool
 	order []string
 
-	events []schedule.Event // each has its planned time, even if it waits for a signal
+	events      []schedule.Event // each has its planned time, even if it waits for a signal
+	setupLength int              // number of the first events that are the setup; the strikes follow
 }
 
-// drawAttempt returns the faults that lead into the state, and the strikes.
-func (d *draft) drawAttempt(at time.Duration) (setup, strikes []schedule.Event) {
-	a := &attempt{draft: d, at: at, strikesOf: d.aimed, targeting: pick(d.r, anyTargeting)}
-	if len(d.dangerous) > 0 && (len(d.aimed) == 0 || !oneIn(d.r, 3)) {
-		a.strikesOf = d.dangerous
-		a.targeting = pick(d.r, d.rule.targets)
+// drawAttempt draws the faults that lead into a state, and the strikes. Two of three attempts have the dangerous strike.
+func (d *draft) drawAttempt(rule stateRule, at time.Duration, mustAim bool) *attempt {
+	a := &attempt{draft: d, rule: rule, at: at, mustAim: mustAim, targeting: pick(d.r, anyTargeting)}
+
+	templates := d.aimed
+	mayDiffer := !mustAim || rule.oneAttempt
+	dangerous := mayDiffer && len(d.dangerous) > 0 && (len(d.aimed) == 0 || !oneIn(d.r, 3))
+	if dangerous {
+		templates = d.dangerous
+		a.targeting = pick(d.r, rule.targets)
 	}
 	a.chooseNodes()
 
-	w := d.rule.reach(a)
-	setupLength := len(a.events)
-	a.addStrikes(w)
+	w := rule.reach(a)
+	a.setupLength = len(a.events)
+	a.addStrikes(templates, w)
+	if dangerous && mustAim { // no further attempt follows, so this one has both
+		a.addStrikes(d.aimed, window{from: ends(a.last()), lasts: soon, strikesMax: 1})
+	}
 
 	if w.outlasts {
-		lastSetup := &a.events[setupLength-1]
+		lastSetup := &a.events[a.setupLength-1]
 		lastSetup.For = ends(a.last()) - lastSetup.When.Time
 	}
-	return a.events[:setupLength], a.events[setupLength:]
+	return a
 }
 
 // chooseNodes orders the nodes, and decides whether the faults name them.
@@ -93,16 +102,16 @@ func (d *draft) possible(f fault.Fault) bool {
 }
 
 // addStrikes puts the first strike at some moment of the window, and each further one soon after the heal of the last.
-func (a *attempt) addStrikes(w window) {
+func (a *attempt) addStrikes(templates []fault.Fault, w window) {
 	var setup fault.Fault
-	if len(a.events) > 0 {
-		setup = a.last().Fault
+	if a.setupLength > 0 {
+		setup = a.events[a.setupLength-1].Fault
 	}
 
 	at := w.from + moment(a.r, w.lasts)
 	count := max(1+a.r.IntN(w.strikesMax), (w.strikesMax+1)/2)
 	for n := range count {
-		strike := a.newEvent(pick(a.r, a.strikesOf), at)
+		strike := a.newEvent(pick(a.r, templates), at)
 		strike.Fault = a.targeted(strike.Fault, setup, n == 0)
 		if growing(setup) { // until the last late message has arrived
 			strike.For = max(strike.For, setup.Duration("delay"), 2*time.Second)

@@ -35,7 +35,8 @@ type draft struct {
 	flood     bool          // see attempt.receiving
 	longCuts  bool          // each cut is long enough for an election
 
-	plan schedule.Schedule
+	plan   schedule.Schedule
+	struck []fault.Kind // the types of the strikes in the plan
 }
 
 func (s *Space) newDraft(seed uint64, c cluster, state State) *draft {
@@ -172,18 +173,25 @@ func (d *draft) finish() Run {
 	return Run{Schedule: d.plan, About: d.title()}
 }
 
-// title names the state, the type of its setup, the strikes, and an unusual workload.
+// title names the state, the type of its setup, the strikes, and an unusual workload. It names no fault that the plan lacks.
 func (d *draft) title() string {
 	title := string(d.rule.state)
 
 	stateNamesSetup := d.rule.state == InCommand || d.rule.state == InHandover
-	if len(d.setup) > 0 && !stateNamesSetup {
+	if len(d.setup) > 0 && !stateNamesSetup && d.plans(d.setup[0].Kind) {
 		title += fmt.Sprintf(" (%s)", d.setup[0].Kind)
 	}
 
-	title += ": " + humanize.List(kindsOf(slices.Concat(d.dangerous, d.aimed)))
+	chosen := kindsOf(slices.Concat(d.dangerous, d.aimed))
+	title += ": " + humanize.List(where(chosen, func(kind fault.Kind) bool { return slices.Contains(d.struck, kind) }))
+
 	if slices.Index(d.Workloads, d.plan.Workload) > 0 {
 		title += "; " + d.plan.Workload
 	}
 	return title
+}
+
+// plans reports whether the plan has a fault of the type, apart from the background.
+func (d *draft) plans(kind fault.Kind) bool {
+	return slices.ContainsFunc(d.plan.Events, func(e schedule.Event) bool { return e.Fault.Kind == kind && !Background(e) })
 }

@@ -11,38 +11,52 @@ import (
 // quiet is the time after the last fault. The run also waits until clients are served, and then reads every key.
 const quiet = time.Second
 
-// refusalsMax is the number of attempts in a row that may be invalid. After these, the types of the run seem to exclude each other.
-const refusalsMax = 20
+// drawsMax is how often an attempt is drawn until one is valid. After that, the types of the run seem to exclude each other.
+const drawsMax = 20
 
-// fill adds attempts until the run is long enough.
+// fill adds attempts until the run is long enough, and has its aimed strike.
 func (d *draft) fill() {
 	idleAfterwards := oneIn(d.r, 5)
 	at := between(d.r, 300, 600)
 
-	refusals := 0
-	for refusals < refusalsMax && (len(d.plan.Events) == 0 || d.hasTime(at)) {
-		if !d.addAttempt(at) {
-			refusals++
-			continue
-		}
-		if d.rule.state == Receiving { // a second absence would double the cost of the run
+	for len(d.struck) == 0 || d.hasTime(at) || d.lacksAimed() {
+		isLast := d.rule.oneAttempt || len(d.struck) > 0 && !d.hasTime(at)
+		if !d.addAttempt(d.rule, at, isLast) {
 			break
+		}
+		if d.rule.oneAttempt {
+			return
 		}
 
 		if idleAfterwards && oneIn(d.r, 2) {
 			d.addIdleEnd()
 		}
-		refusals = 0
 		at = d.lastHeal() + recent + between(d.r, 0, 300) + d.recovery()
 	}
 
-	if len(d.plan.Events) == 0 {
-		d.add(d.newEvent(slices.Concat(d.aimed, d.dangerous)[0], at))
+	if len(d.struck) == 0 { // the state and the strikes exclude each other
+		d.rule = ruleOf(Plain)
+		d.setup = nil
 	}
+	if len(d.struck) == 0 || d.lacksAimed() {
+		d.addAttempt(ruleOf(Plain), at+d.lateness(), true)
+	}
+}
+
+func (d *draft) lacksAimed() bool {
+	return len(d.aimed) > 0 && !slices.Contains(d.struck, d.aimed[0].Kind)
 }
 
 // lastHeal returns the planned end of the faults so far.
 func (d *draft) lastHeal() time.Duration { return d.plan.End - quiet }
+
+// lateness returns by how much the last heal may miss its plan. A fault with a time does not wait for one that waits for a signal.
+func (d *draft) lateness() time.Duration {
+	if slices.ContainsFunc(d.plan.Events, func(e schedule.Event) bool { return e.When.On != schedule.AtTime }) {
+		return 2 * election
+	}
+	return 0
+}
 
 // hasTime reports whether an attempt may begin. A run in a system that elects slowly has time for a second election, because its start
 // takes as long.
@@ -52,38 +66,52 @@ func (d *draft) hasTime(at time.Duration) bool {
 	return at+late < d.length+granted
 }
 
-// addAttempt leaves out the faults that would make the schedule invalid. It adds nothing if the state or all strikes would be missing.
-func (d *draft) addAttempt(at time.Duration) bool {
+// addAttempt reports whether it has found a valid attempt. The last one of a run has the aimed strike, unless an earlier one had it.
+func (d *draft) addAttempt(rule stateRule, at time.Duration, isLast bool) bool {
+	mustAim := isLast && d.lacksAimed()
+	for range drawsMax {
+		if d.addValidPart(d.drawAttempt(rule, at, mustAim)) {
+			return true
+		}
+	}
+	return false
+}
+
+// addValidPart leaves out the faults of an attempt that would make the schedule invalid. It adds nothing if the state, all strikes, or an
+// aimed strike that is due would be missing.
+func (d *draft) addValidPart(a *attempt) bool {
 	before := d.plan
 	extendedBefore := d.extensions()
-	setup, strikes := d.drawAttempt(at)
 
-	reached := len(setup) == 0 || d.addSome(setup)
-	if !reached || !d.addSome(strikes) {
+	setup := d.addValid(a.events[:a.setupLength])
+	strikes := d.addValid(a.events[a.setupLength:])
+	reached := len(setup) > 0 || a.setupLength == 0
+	aimed := !a.mustAim || slices.Contains(strikes, d.aimed[0].Kind)
+	if !reached || len(strikes) == 0 || !aimed {
 		d.plan = before
 		return false
 	}
 
+	d.struck = fault.Union(d.struck, strikes)
 	if d.extensions() > extendedBefore { // such a system also needs long to notice the heal, and makes its mistakes only then
 		d.plan.End += d.Extension / 2
 	}
 	return true
 }
 
-// addSome adds the events that are valid, and reports whether there was one.
-func (d *draft) addSome(events []schedule.Event) (some bool) {
+// addValid adds the events that are valid, and returns their types.
+func (d *draft) addValid(events []schedule.Event) (added []fault.Kind) {
 	for _, e := range events {
 		if d.add(e) {
-			some = true
+			added = append(added, e.Fault.Kind)
 		}
 	}
-	return some
+	return added
 }
 
 // add adds the event to the schedule, unless the result is not valid.
 func (d *draft) add(e schedule.Event) bool {
-	sameKind := func(other schedule.Event) bool { return other.Fault.Kind == e.Fault.Kind }
-	if types[e.Fault.Kind].once && slices.ContainsFunc(d.plan.Events, sameKind) {
+	if types[e.Fault.Kind].once && d.plans(e.Fault.Kind) {
 		return false
 	}
 	if d.OnlyKills && e.Fault.Params["signal"] == "TERM" {

@@ -39,8 +39,9 @@ type stateRule struct {
 	dangerous []fault.Kind
 	targets   []targeting
 
-	onDisk bool     // the work of the state is on the disk, so most kills wait for a call of the file system
-	suits  []string // see typeRule.suits
+	oneAttempt bool     // a second attempt would double the cost of a run
+	onDisk     bool     // the work of the state is on the disk, so most kills wait for a call of the file system
+	suits      []string // see typeRule.suits
 }
 
 var (
@@ -73,7 +74,7 @@ var stateRules = []stateRule{
 		dangerous: hardKinds, targets: []targeting{nodeInState, oneOtherNode},
 	},
 	{
-		state: Receiving, weight: 2, nodesMin: 3, reach: (*attempt).receiving, isSetup: keepsAway,
+		state: Receiving, weight: 2, nodesMin: 3, reach: (*attempt).receiving, isSetup: keepsAway, oneAttempt: true,
 		dangerous: restartKinds, targets: []targeting{nodeInState, oneOtherNode}, onDisk: true,
 		suits: []string{"watch", "watch", "registers"}, // a stream must go on after its node has skipped a part of the log
 	},
