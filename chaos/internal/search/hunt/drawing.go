@@ -69,7 +69,7 @@ func (s *drawing) draw(space swarm.Space) swarm.Run {
 	for skipped := 0; ; skipped++ {
 		run := space.Draw(s.Seed + uint64(s.fresh))
 		s.fresh++
-		crowdsOut := func(f *Finding) bool { return f.crowdsOut(run.Schedule, space.Workloads) }
+		crowdsOut := func(f *Finding) bool { return f.crowdsOut(run.WithoutClosingRestart(), space.Workloads) }
 		if skipped == space.Round() || !slices.ContainsFunc(s.summary.Findings, crowdsOut) {
 			return run
 		}
@@ -89,7 +89,8 @@ const faultTimeMax = 50 * time.Second
 // bound puts the limit of a run in virtual time into its schedule, so that the run repeats exactly.
 func (s *drawing) bound(o *outcome, left time.Duration) {
 	if !s.space.Virtual {
-		o.within = max(shortest, min(faultTimeMax+s.space.Extension, left-2*s.calm))
+		allowed := max(faultTimeMax, 2*o.run.End) + s.space.Extension // a long wait must not cost a run its closing restart
+		o.within = max(shortest, min(allowed, left-2*s.calm))
 	} else if o.run.Limit == 0 {
 		o.run.Limit = swarm.LimitOf(o.run, s.space.Bound)
 	}

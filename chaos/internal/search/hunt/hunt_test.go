@@ -130,6 +130,7 @@ func TestAHuntOfOneRunCutsThePowerOfAllNodes(t *testing.T) {
 
 func TestAHuntOfOneRunOnlyIsolatesTheLeaderIfElectionsAreSlow(t *testing.T) {
 	splitBrain := func(run schedule.Schedule) (c verdict.Check) {
+		run.Events = run.Events[:max(0, len(run.Events)-1)] // the closing restart
 		if strings.Contains(run.String(), " partition leader for ") && len(faultsOf(run)) == 1 {
 			c = verdict.Check{Name: "linearizable", Verdict: verdict.Fail}
 		}

@@ -16,6 +16,8 @@ type Run struct {
 	Schedule schedule.Schedule
 	About    string // its title, such as "catching up (pause): crash, command"
 	Aim      Pair   // its state and its aimed strike; zero unless Draw has drawn it for a cluster
+
+	closes bool // the last event is the closing restart
 }
 
 // draft is a run while it is drawn.
@@ -24,6 +26,8 @@ type draft struct {
 	cluster
 	rule stateRule
 	r    *rand.Rand
+	// variety decides what any run can have, whatever its state, so that these choices do not change the strikes of other runs.
+	variety *rand.Rand
 
 	// The few templates that this run uses.
 	setup     []fault.Fault // lead into the state
@@ -34,6 +38,7 @@ type draft struct {
 	fixedNode string        // is in the state in all attempts, so that harm adds up at one node; empty if each attempt has its own
 	flood     bool          // see attempt.receiving
 	longCuts  bool          // each cut is long enough for an election
+	waitsLong bool          // before the closing restart
 
 	plan   schedule.Schedule
 	struck []fault.Kind // the types of the strikes in the plan
@@ -45,6 +50,7 @@ func (s *Space) newDraft(seed uint64, c cluster, state State) *draft {
 		cluster: c,
 		rule:    ruleOf(state),
 		r:       schedule.Random(seed, runStream),
+		variety: schedule.Random(seed, varietyStream),
 		length:  s.Length,
 		plan:    schedule.Schedule{Seed: seed},
 	}
@@ -72,6 +78,7 @@ func (s *Space) Draw(seed uint64) Run {
 	d.fixedNode = d.chooseFixedNode()
 	d.plan.Workload = d.chooseWorkload()
 	d.plan.Settings = s.drawSettings(seed)
+	d.waitsLong = d.drawsLongWait()
 
 	run := d.finish()
 	run.Aim = aim
@@ -156,21 +163,24 @@ func kindsOf(faults []fault.Fault) (kinds []fault.Kind) {
 // leasesEnd is the further quiet time of a run with leases. Each election can begin all leases anew, and the checker must see one end.
 const leasesEnd = 3 * time.Second
 
-// finish draws the attempts, the load and the background.
+// finish draws the attempts, the load and the background, and adds the closing restart.
 func (d *draft) finish() Run {
 	if d.Resizes {
 		d.plan.Nodes = len(d.nodes)
 	}
 
 	d.fill()
+	title := d.title()
+
 	d.plan.Load = d.drawLoad()
 	d.addBackground()
 	d.plan.Load = d.withFixedValues(d.plan.Load)
 
+	closes := d.addClosingRestart()
 	if d.plan.Workload == "lease" {
 		d.plan.End += leasesEnd
 	}
-	return Run{Schedule: d.plan, About: d.title()}
+	return Run{Schedule: d.plan, About: title, closes: closes}
 }
 
 // title names the state, the type of its setup, the strikes, and an unusual workload. It names no fault that the plan lacks.

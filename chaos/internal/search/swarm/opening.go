@@ -12,6 +12,7 @@ const openingLength = 4 * time.Second
 
 // Opening returns short runs that only cut the power of all nodes, kill them, or isolate the leader. These show the most frequent mistakes,
 // which even a hunt of a few runs must not miss. Other faults could keep the system from the election in which it makes them.
+// Like all runs, they end with a restart.
 func (s *Space) Opening(seed uint64) (runs []Run) {
 	strikes := []fault.Fault{
 		{Kind: fault.PowerCut, Target: fault.All},
@@ -33,6 +34,7 @@ func (s *Space) Opening(seed uint64) (runs []Run) {
 
 		d.length = min(d.length, openingLength)
 		d.longCuts = true
+		d.waitsLong = s.Virtual && d.mayWaitLong()
 		if len(s.Workloads) > 0 {
 			d.plan.Workload = s.Workloads[0]
 		}

@@ -10,6 +10,7 @@ const (
 	stateStream = 1000 + iota
 	strikeStream
 	runStream
+	varietyStream
 )
 
 func pick[T any](r *rand.Rand, from []T) T { return from[r.IntN(len(from))] }

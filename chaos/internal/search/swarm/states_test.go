@@ -15,7 +15,7 @@ func drawn(t *testing.T, count uint64) (runs []Run) {
 	s := space(t, Subject{Leader: true, Virtual: true, Commands: []string{"compact", "defragment"}})
 	for seed := range count {
 		run := s.Draw(seed)
-		run.Schedule.Events = slices.DeleteFunc(run.Schedule.Events, Background)
+		run.Schedule.Events = faultsIn(run.WithoutClosingRestart())
 		runs = append(runs, run)
 	}
 	return runs

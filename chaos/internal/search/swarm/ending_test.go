@@ -1,0 +1,81 @@
+package swarm
+
+import (
+	"errors"
+	"slices"
+	"testing"
+	"time"
+
+	"raftlab/chaos/fault"
+	"raftlab/chaos/schedule"
+)
+
+func openingAndDrawn(s *Space, count uint64) []Run {
+	runs := s.Opening(1)
+	for seed := range count {
+		runs = append(runs, s.Draw(seed))
+	}
+	return runs
+}
+
+func faultsIn(run schedule.Schedule) []schedule.Event {
+	return slices.DeleteFunc(slices.Clone(run.Events), Background)
+}
+
+func TestEachRunEndsWithARestartOfAllNodes(t *testing.T) {
+	for name, subject := range map[string]Subject{
+		"three nodes":          {},
+		"one node":             {Clusters: [][]string{Names(1)}},
+		"no durability":        {NotPromised: Exceptions{"durability"}},
+		"no majority-restarts": {NotPromised: Exceptions{majorityRestarts}},
+	} {
+		for _, run := range openingAndDrawn(briefSpace(t, subject), 60) {
+			faults := faultsIn(run.Schedule)
+			last := faults[len(faults)-1]
+			outlasts := func(e schedule.Event) bool { return ends(e) > ends(last) }
+			if !restarts(last.Fault) || last.Fault.Target != fault.All || slices.ContainsFunc(faults, outlasts) {
+				t.Errorf("%s: no restart of all nodes ends\n%s", name, run.Schedule)
+			}
+		}
+	}
+}
+
+func TestNoRunEndsWithARestartThatIsNotPromisedPossibleOrWanted(t *testing.T) {
+	cannotRestart := func(f fault.Fault) error {
+		if restarts(f) {
+			return errors.New("the nodes belong to the user")
+		}
+		return nil
+	}
+	for name, subject := range map[string]Subject{
+		"not promised":  {NotPromised: Exceptions{"restarts"}},
+		"the only node": {NotPromised: Exceptions{majorityRestarts}, Clusters: [][]string{Names(1)}},
+		"not possible":  {Possible: cannotRestart},
+		"not wanted":    {Only: []string{"pause", "partition"}},
+	} {
+		for _, run := range openingAndDrawn(briefSpace(t, subject), 30) {
+			if slices.ContainsFunc(run.Schedule.Events, func(e schedule.Event) bool { return restarts(e.Fault) }) {
+				t.Errorf("%s: a node restarts in\n%s", name, run.Schedule)
+			}
+		}
+	}
+}
+
+// The restart would free a cluster that is stuck.
+func TestManyRunsWaitForLongerThanTheBoundBeforeTheirClosingRestart(t *testing.T) {
+	s := briefSpace(t, Subject{Only: []string{"crash", "transfer", "pause"}})
+	s.Bound = 20 * time.Second
+
+	waiting := 0
+	for seed := range uint64(100) {
+		events := s.Draw(seed).Schedule.Events
+		restart := events[len(events)-1]
+		tooLate := func(e schedule.Event) bool { return restart.When.Time-ends(e) <= s.Bound }
+		if !slices.ContainsFunc(events[:len(events)-1], tooLate) {
+			waiting++
+		}
+	}
+	if waiting < 30 || waiting > 60 {
+		t.Errorf("%d of the seeds 0 to 99 wait, want 30 to 60", waiting)
+	}
+}
