@@ -1,7 +1,6 @@
 package swarm
 
 import (
-	"slices"
 	"time"
 
 	"raftlab/chaos/fault"
@@ -54,7 +53,7 @@ func (d *draft) drawAttempt(rule stateRule, at time.Duration, mustAim bool) *att
 
 // chooseNodes orders the nodes, and decides whether the faults name them.
 func (a *attempt) chooseNodes() {
-	a.order = slices.Clone(a.nodes)
+	a.order = a.present()
 	a.r.Shuffle(len(a.order), func(i, j int) { a.order[i], a.order[j] = a.order[j], a.order[i] })
 	if a.fixedNode != "" {
 		a.order = fault.Union([]string{a.fixedNode}, a.order)
@@ -139,7 +138,7 @@ func (a *attempt) addStrikes(templates []fault.Fault, w window) {
 // first, and must do without the rest.
 func (a *attempt) divided(strike schedule.Event) []schedule.Event {
 	hitsAllOthers := a.named && strike.Fault.Target == fault.Named(a.order[1:])
-	if !hitsAllOthers || oneIn(a.r, 3) {
+	if !hitsAllOthers || a.hasAbsence() || oneIn(a.r, 3) {
 		return []schedule.Event{strike}
 	}
 

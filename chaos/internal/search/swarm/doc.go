@@ -25,7 +25,8 @@
 //  1. It takes the state whose turn it is, and the type of faults whose turn it is: the aimed strike. Consecutive seeds go through both
 //     by weight (turns.go), and skip the pairs that the hunt has done.
 //  2. It chooses a few templates each for the aimed strike, for one type that is dangerous in this state, and for the setup.
-//  3. It chooses a workload that these faults disturb (workloads.go), and settings for the nodes (settings.go).
+//  3. It chooses a workload that these faults disturb (workloads.go), and settings for the nodes (settings.go). In some runs, a
+//     minority stays away the whole time (absence.go).
 //  4. It adds attempts until the run is long enough and has the aimed strike. It leaves out each fault that would make the schedule
 //     invalid (fill.go).
 //  5. It draws the clients, and the latency of network and disks (load.go).

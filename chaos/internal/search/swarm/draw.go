@@ -39,6 +39,7 @@ type draft struct {
 	flood     bool          // see attempt.receiving
 	longCuts  bool          // each cut is long enough for an election
 	waitsLong bool          // before the closing restart
+	absence   fault.Fault   // keeps a minority away during all attempts; zero in most runs
 
 	plan   schedule.Schedule
 	struck []fault.Kind // the types of the strikes in the plan
@@ -78,7 +79,8 @@ func (s *Space) Draw(seed uint64) Run {
 	d.fixedNode = d.chooseFixedNode()
 	d.plan.Workload = d.chooseWorkload()
 	d.plan.Settings = s.drawSettings(seed)
-	d.waitsLong = d.drawsLongWait()
+	d.absence = d.chooseAbsence()
+	d.waitsLong = d.drawsLongWait() && !d.hasAbsence() // an absence has its own wait
 
 	run := d.finish()
 	run.Aim = aim
@@ -171,6 +173,9 @@ func (d *draft) finish() Run {
 
 	d.fill()
 	title := d.title()
+	if d.addAbsence() {
+		title += fmt.Sprintf("; %s away", d.absence.Target)
+	}
 
 	d.plan.Load = d.drawLoad()
 	d.addBackground()

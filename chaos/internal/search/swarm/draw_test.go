@@ -25,6 +25,7 @@ func TestARunHasItsAimedStrikeAndAllThatItsTitleNames(t *testing.T) {
 		for seed := range uint64(200) {
 			run := s.Draw(seed)
 			_, named, _ := strings.Cut(run.About, ": ")
+			named, _, _ = strings.Cut(named, ";")
 			strikes := strings.Split(named, ", ")
 			if !slices.Contains(strikes, string(run.Aim.Strike)) && !types[run.Aim.Strike].once {
 				t.Errorf("seed %d aims at %s, but is %q", seed, run.Aim.Strike, run.About)

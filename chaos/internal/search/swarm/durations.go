@@ -10,7 +10,7 @@ import (
 
 // newEvent gives a template a time, and a duration that suits it. A fault is only long if it needs an election or a timeout.
 func (d *draft) newEvent(f fault.Fault, at time.Duration) schedule.Event {
-	e := schedule.Event{When: schedule.At(at), Fault: f, For: between(d.r, 1000, 2000)}
+	e := schedule.Event{When: schedule.At(at), Fault: d.sparingAbsent(f), For: between(d.r, 1000, 2000)}
 	quarter := d.r.IntN(4) // which of four equally frequent variants the event is
 
 	impact := f.Kind.Type().Impact

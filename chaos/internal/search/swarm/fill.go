@@ -18,6 +18,9 @@ const drawsMax = 20
 func (d *draft) fill() {
 	idleAfterwards := oneIn(d.r, 5)
 	at := between(d.r, 300, 600)
+	if d.hasAbsence() { // it may hit the leader
+		at += absenceBegins + election
+	}
 
 	for len(d.struck) == 0 || d.hasTime(at) || d.lacksAimed() {
 		isLast := d.rule.oneAttempt || len(d.struck) > 0 && !d.hasTime(at)

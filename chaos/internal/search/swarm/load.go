@@ -33,6 +33,8 @@ const calmParts = 10
 func (d *draft) suitedLoads() []schedule.Load {
 	first := d.chosen()[0]
 	switch {
+	case d.hasAbsence(): // the lab keeps the full rate while a node is away
+		return []schedule.Load{light}
 	case d.flood:
 		return []schedule.Load{flood}
 	case d.rule.state == Receiving:

@@ -39,9 +39,10 @@ type stateRule struct {
 	dangerous []fault.Kind
 	targets   []targeting
 
-	oneAttempt bool     // a second attempt would double the cost of a run
-	onDisk     bool     // the work of the state is on the disk, so most kills wait for a call of the file system
-	suits      []string // see typeRule.suits
+	oneAttempt  bool     // a second attempt would double the cost of a run
+	sparesNodes bool     // a bare majority can reach the state: see absence.go
+	onDisk      bool     // the work of the state is on the disk, so most kills wait for a call of the file system
+	suits       []string // see typeRule.suits
 }
 
 var (
@@ -51,17 +52,17 @@ var (
 
 var stateRules = []stateRule{
 	{
-		state: Plain, weight: 4, reach: (*attempt).plain,
+		state: Plain, weight: 4, reach: (*attempt).plain, sparesNodes: true,
 		dangerous: slices.Concat(restartKinds, hardKinds), targets: []targeting{asInTemplate},
 	},
 	{
-		state: Slowed, weight: 4, reach: (*attempt).slowed,
+		state: Slowed, weight: 4, reach: (*attempt).slowed, sparesNodes: true,
 		isSetup: func(f fault.Fault) bool { return slows(f.Kind) },
 		// A restart or a partition would drop the late messages.
 		dangerous: []fault.Kind{fault.OneWay, fault.OneWay, fault.Pause}, targets: []targeting{nodeInState},
 	},
 	{
-		state: UnderFault, weight: 2, reach: (*attempt).during,
+		state: UnderFault, weight: 2, reach: (*attempt).during, sparesNodes: true,
 		isSetup:   func(f fault.Fault) bool { return f.Kind != fault.Command && !changesMembers(f.Kind) },
 		dangerous: hardKinds, targets: []targeting{asInTemplate, oneOtherNode},
 	},
@@ -79,7 +80,7 @@ var stateRules = []stateRule{
 		suits: []string{"watch", "watch", "registers"}, // a stream must go on after its node has skipped a part of the log
 	},
 	{
-		state: Restarted, weight: 2, reach: (*attempt).restarted,
+		state: Restarted, weight: 2, reach: (*attempt).restarted, sparesNodes: true,
 		isSetup:   func(f fault.Fault) bool { return hard(f.Kind) && kills(f.Kind) },
 		dangerous: restartKinds, targets: []targeting{nodeInState, nodeInState, oneOtherNode}, onDisk: true,
 	},
@@ -93,7 +94,7 @@ var stateRules = []stateRule{
 		dangerous: hardKinds, targets: []targeting{nodeInState},
 	},
 	{
-		state: InCommand, weight: 3, reach: (*attempt).during,
+		state: InCommand, weight: 3, reach: (*attempt).during, sparesNodes: true,
 		isSetup:   func(f fault.Fault) bool { return f.Kind == fault.Command },
 		dangerous: restartKinds, targets: []targeting{nodeInState}, onDisk: true,
 	},
