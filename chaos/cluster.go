@@ -52,6 +52,7 @@ func (p equalNodes) warmUp(ctx context.Context, config harness.LoadConfig) (err 
 	config.Leader = p.leaderTarget
 	config.LeaderClients = p.AtLeader
 	config.Calm = p.Schedule.Load.Calm
+	config.Readers = p.Schedule.Load.Readers
 
 	reached := p.Cluster // clients connect to this cluster, which is a proxy if a fault cuts clients off from nodes
 	_, cutsClients := p.Cluster.(harness.ClientCutter)

@@ -21,7 +21,7 @@ type idleCall struct {
 }
 
 // Idle makes the clients begin no operation until the call of `end`, which returns how many they have left out. If `reads` is true, each
-// client reads the object of its last write instead, provided that the generator is a workload.Rereader.
+// client reads the object of its last write instead, provided that the generator is a workload.Rereader. Clients that only read go on.
 func (l *Load) Idle(reads bool) (end func() (leftOut int)) {
 	call := &idleCall{reads: reads}
 	l.idle.mu.Lock()

@@ -43,6 +43,11 @@ type LoadConfig struct {
 	// the other clients.
 	Leader        func() string
 	LeaderClients int
+
+	// Readers clients only read, or only watch, if the generator is a workload.Reader. No write then delays them at a node that lags.
+	// They are the last of the clients that stay with their node, because the check of availability needs the writes of those that fail
+	// over. The first client always writes, so there may be fewer readers.
+	Readers int
 }
 
 func (c *LoadConfig) defaults() error {
@@ -52,6 +57,8 @@ func (c *LoadConfig) defaults() error {
 		return fmt.Errorf("harness: load: clients %d, rate %g and timeout %s must not be negative", c.Clients, c.Rate, c.Timeout)
 	case c.Calm < 0:
 		return fmt.Errorf("harness: load: the calm rate %g must not be negative", c.Calm)
+	case c.Readers < 0:
+		return fmt.Errorf("harness: load: the number of readers %d must not be negative", c.Readers)
 	case c.LeaderClients > 0 && c.Leader == nil || c.LeaderClients < 0 || c.LeaderClients > c.Clients:
 		return fmt.Errorf("harness: load: LeaderClients is %d; it must be from 0 to %d, and LoadConfig.Leader must be set", c.LeaderClients, c.Clients)
 	case c.Generator == nil:
@@ -166,6 +173,17 @@ func FailsOver(client, clients int) bool { return client%2 == 1 || clients == 1 
 
 func (w *worker) failsOver() bool { return FailsOver(w.id, w.load.config.Clients) }
 
+// reader returns the generator if the client only reads, and otherwise nil.
+func (w *worker) reader() workload.Reader {
+	config := &w.load.config
+	laterStayers := (config.Clients - 1 - w.id) / 2
+	if w.id == 0 || w.failsOver() || laterStayers >= config.Readers {
+		return nil
+	}
+	reader, _ := config.Generator.(workload.Reader)
+	return reader
+}
+
 func newWorker(l *Load, id int) (*worker, error) {
 	members := Names(l.cluster)
 	w := &worker{
@@ -254,12 +272,19 @@ func (w *worker) run(ctx context.Context) error {
 }
 
 func (w *worker) once(ctx context.Context) error {
-	if idle, reads := w.load.idle.leaveOut(); idle && reads {
-		return w.readWritten(ctx)
-	} else if idle {
+	idle, mayRead := w.load.idle.leaveOut()
+	if idle && !mayRead {
 		return nil
 	}
-	op, ok := w.load.config.Generator.Next(w.rand, w.id)
+
+	next := w.load.config.Generator.Next
+	if reader := w.reader(); reader != nil {
+		next = reader.NextRead
+	} else if idle {
+		return w.readWritten(ctx)
+	}
+
+	op, ok := next(w.rand, w.id)
 	if !ok {
 		return nil
 	}

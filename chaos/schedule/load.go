@@ -22,6 +22,8 @@ type Load struct {
 	// AtLeader is the number of clients that query only the leader. While a fault affects the leader, they continue to query
 	// this node, even after the election of another leader.
 	AtLeader int `json:"at_leader"`
+	// Readers is the number of clients that only read, or only watch. See harness.LoadConfig.Readers.
+	Readers int `json:"readers,omitempty"`
 	// ValueSize is the number of bytes to which clients pad the values that they write into registers. The history contains the values
 	// without the padding. Zero means no padding.
 	ValueSize int `json:"value_size,omitempty"`
@@ -37,6 +39,7 @@ func (l Load) Or(other Load) Load {
 	}
 	l.Clients, l.Keys = cmp.Or(l.Clients, other.Clients), cmp.Or(l.Keys, other.Keys)
 	l.Rate, l.AtLeader = cmp.Or(l.Rate, other.Rate), cmp.Or(l.AtLeader, other.AtLeader)
+	l.Readers = cmp.Or(l.Readers, other.Readers)
 	l.ValueSize = cmp.Or(l.ValueSize, other.ValueSize)
 	return l
 }
@@ -52,7 +55,10 @@ func (l Load) String() string {
 	for _, field := range []struct {
 		name  string
 		value float64
-	}{{"clients", float64(l.Clients)}, {"keys", float64(l.Keys)}, {"rate", l.Rate}, {"calm", l.Calm}, {"at-leader", float64(l.AtLeader)}} {
+	}{
+		{"clients", float64(l.Clients)}, {"keys", float64(l.Keys)}, {"rate", l.Rate}, {"calm", l.Calm},
+		{"at-leader", float64(l.AtLeader)}, {"readers", float64(l.Readers)},
+	} {
 		if field.value != 0 {
 			text += " " + field.name + "=" + strconv.FormatFloat(field.value, 'f', -1, 64)
 		}
@@ -65,13 +71,13 @@ func (l Load) String() string {
 
 // parseLoad parses the words after `load`, such as clients=32.
 func parseLoad(words []string) (l Load, err error) {
-	counts := map[string]*int{"clients": &l.Clients, "keys": &l.Keys, "at-leader": &l.AtLeader}
+	counts := map[string]*int{"clients": &l.Clients, "keys": &l.Keys, "at-leader": &l.AtLeader, "readers": &l.Readers}
 	for _, word := range words {
 		name, text, _ := strings.Cut(word, "=")
 		valid := false
 		if count := counts[name]; count != nil {
 			n, err := strconv.ParseUint(text, 10, 31)
-			*count, valid = int(n), err == nil && (n > 0 || name == "at-leader")
+			*count, valid = int(n), err == nil && (n > 0 || name == "at-leader" || name == "readers")
 		} else if name == "rate" {
 			l.Rate, err = strconv.ParseFloat(text, 64)
 			valid = err == nil && l.Rate > 0

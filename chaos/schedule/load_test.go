@@ -26,3 +26,11 @@ func TestAnotherRateCancelsTheCalmRate(t *testing.T) {
 		}
 	}
 }
+
+func TestReadersArePartOfTheTextOfASchedule(t *testing.T) {
+	const text = "seed 1\nload clients=9 readers=3\nend 1s\n"
+	s, err := ParseSchedule(strings.NewReader(text))
+	if err != nil || DefaultLoad.Or(s.Load).Readers != 3 || s.String() != text {
+		t.Errorf("the schedule is %q, with the error %v; want %q", s, err, text)
+	}
+}

@@ -70,7 +70,19 @@ func (c Config) generator(g *generator, functions ...linearizability.Kind) (Gene
 		return nil, err
 	}
 	g.prefix, g.keys = c.Prefix+g.prefix, keys
-	return g.start(), nil
+	g.start()
+
+	if g.reads || g.last.Kind == Txn { // the last transaction reads all keys
+		return readingGenerator{g}, nil
+	}
+	return g, nil
+}
+
+// readingGenerator is a generator whose operation `last` changes nothing.
+type readingGenerator struct{ *generator }
+
+func (g readingGenerator) NextRead(r *rand.Rand, client int) (linearizability.Operation, bool) {
+	return g.next(r, client, true)
 }
 
 func (g *generator) start() *generator {
@@ -90,8 +102,13 @@ func (g *generator) add() *key {
 
 // Next returns false if each key already has the largest allowed number of operations in flight.
 func (g *generator) Next(r *rand.Rand, client int) (linearizability.Operation, bool) {
+	return g.next(r, client, false)
+}
+
+func (g *generator) next(r *rand.Rand, client int, onlyReads bool) (linearizability.Operation, bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
+
 	var free []*key
 	for _, k := range g.active {
 		if g.clients == 0 || k.inFlight < g.clients {
@@ -101,17 +118,20 @@ func (g *generator) Next(r *rand.Rand, client int) (linearizability.Operation, b
 	if len(free) == 0 {
 		return linearizability.Operation{}, false
 	}
+
 	k := free[r.IntN(len(free))]
 	op := g.last
-	if k.readsLeft == 0 {
+	if k.readsLeft == 0 && !onlyReads {
 		op = g.choose(r, client, k)
 	}
 	if op.Key == "" {
 		op.Key = k.name
 	}
+
 	k = g.byName[op.Key]
 	k.inFlight++
-	if k.used++; k.used == g.operations {
+	k.used++
+	if k.used == g.operations {
 		g.retire(k)
 	}
 	return op, true

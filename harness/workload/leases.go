@@ -95,6 +95,18 @@ func (g *leases) Next(r *rand.Rand, _ int) (linearizability.Operation, bool) {
 	return linearizability.Operation{Kind: Refresh, Key: l.key, Value: encode(l.lease)}, true
 }
 
+// NextRead returns false until a lease is granted.
+func (g *leases) NextRead(r *rand.Rand, _ int) (linearizability.Operation, bool) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+
+	known := slices.Concat(g.gone, g.left, g.kept)
+	if len(known) == 0 {
+		return linearizability.Operation{}, false
+	}
+	return linearizability.Operation{Kind: Exists, Key: known[r.IntN(len(known))].key}, true
+}
+
 func (g *leases) Observe(op linearizability.Operation) {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -13,7 +13,7 @@ func TestAPreservedKeyIsReadButNeverWrittenAgain(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	g, r := made.(*generator), rand.New(rand.NewPCG(seed, 0))
+	g, r := made.(readingGenerator), rand.New(rand.NewPCG(seed, 0))
 	run := func(n int) (reads, writes map[string]int) {
 		reads, writes = map[string]int{}, map[string]int{}
 		for range n {

@@ -42,19 +42,35 @@ func newVersions(c Config) (Generator, error) {
 func (g *versions) Next(r *rand.Rand, client int) (linearizability.Operation, bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
+
 	if r.IntN(2) == 0 {
 		return g.change(r, client), true
 	}
+	return g.readAt(r, client, g.inside), true
+}
+
+func (g *versions) NextRead(r *rand.Rand, client int) (linearizability.Operation, bool) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.readAt(r, client, false), true
+}
+
+// readAt returns a read of a feed. If `mayChange` is true, some reads of the past are part of a transaction that changes keys.
+func (g *versions) readAt(r *rand.Rand, client int, mayChange bool) linearizability.Operation {
 	f := g.feeds[r.IntN(len(g.feeds))]
-	op, input := linearizability.Operation{Kind: ReadAt, Client: client, Key: f.name}, calls.Version{}
+	op := linearizability.Operation{Kind: ReadAt, Client: client, Key: f.name}
+
+	var input calls.Version
 	if r.IntN(4) > 0 {
 		input.At = f.earlier(r)
 	}
-	if g.inside && input.At > 0 && r.IntN(3) == 0 {
-		op.Kind, input.Changes = ChangeAt, g.changes(r, 2)
+	if mayChange && input.At > 0 && r.IntN(3) == 0 {
+		op.Kind = ChangeAt
+		input.Changes = g.changes(r, 2)
 	}
+
 	op.Value = encode(input)
-	return op, true
+	return op
 }
 
 func (g *versions) Observe(op linearizability.Operation) {

@@ -73,15 +73,39 @@ func newWatches(c Config) (Generator, error) {
 func (g *watches) Next(r *rand.Rand, client int) (linearizability.Operation, bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
+
+	w := g.takeTurn(r, client)
+	if w.asleep > 0 || r.IntN(2) == 0 {
+		return g.change(r, client), true
+	}
+	return g.nextWatch(r, w, client), true
+}
+
+// NextRead returns false while the client does not read its stream.
+func (g *watches) NextRead(r *rand.Rand, client int) (linearizability.Operation, bool) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+
+	w := g.takeTurn(r, client)
+	if w.asleep > 0 {
+		return linearizability.Operation{}, false
+	}
+	return g.nextWatch(r, w, client), true
+}
+
+// takeTurn returns the watcher of a client, whose sleep is now one turn shorter.
+func (g *watches) takeTurn(r *rand.Rand, client int) *watcher {
 	w := g.watchers[client]
 	if w == nil {
 		w = &watcher{feed: r.IntN(len(g.feeds)), habits: drawHabits(r)}
 		g.watchers[client] = w
 	}
 	w.asleep = max(w.asleep-1, 0)
-	if w.asleep > 0 || r.IntN(2) == 0 {
-		return g.change(r, client), true
-	}
+	return w
+}
+
+// nextWatch lets a watcher follow its habits, and read its stream.
+func (g *watches) nextWatch(r *rand.Rand, w *watcher, client int) linearizability.Operation {
 	if r.IntN(100) == 0 { // so that a few clients have many mixes too
 		w.habits = drawHabits(r)
 	}
@@ -91,8 +115,10 @@ func (g *watches) Next(r *rand.Rand, client int) (linearizability.Operation, boo
 	if w.sleepy && r.IntN(30) == 0 {
 		w.asleep = 10 << r.IntN(6)
 	}
-	w.Wait, w.Progress = watchWait, w.curious && r.IntN(2) == 0
-	return g.watch(w, client), true
+
+	w.Wait = watchWait
+	w.Progress = w.curious && r.IntN(2) == 0
+	return g.watch(w, client)
 }
 
 // reopen gives the watcher a new stream.

@@ -142,6 +142,12 @@ type Rereader interface {
 	ReadFirst(op linearizability.Operation) (linearizability.Operation, bool)
 }
 
+// Reader is a Generator for a workload in which a client can do without writes. Queues, locks and ids have none.
+type Reader interface {
+	// NextRead is like Generator.Next, but the operation changes nothing.
+	NextRead(r *rand.Rand, client int) (linearizability.Operation, bool)
+}
+
 // Checker checks one property of a history.
 type Checker struct {
 	Name string // what a user reads in the report, such as "linearizable"

@@ -86,6 +86,7 @@ func (p *Plan) LoadedSchedule() schedule.Schedule {
 	s := p.Schedule
 	s.Load = schedule.Load{Clients: p.Clients, Keys: p.Keys, Rate: p.Rate, AtLeader: p.AtLeader, ValueSize: p.ValueSize}
 	s.Load.Calm = s.Load.Or(p.standardLoad()).Calm
+	s.Load.Readers = p.standardLoad().Readers
 	if s.Workload != "" {
 		s.Workload = p.Workload
 	}

@@ -48,6 +48,9 @@ func (d *draft) drawAttempt(rule stateRule, at time.Duration, mustAim bool) *att
 		lastSetup := &a.events[a.setupLength-1]
 		lastSetup.For = ends(a.last()) - lastSetup.When.Time
 	}
+	if d.stopsWrites {
+		a.stopWrites(w)
+	}
 	return a
 }
 

@@ -28,8 +28,8 @@
 //  3. It chooses a workload that these faults disturb (workloads.go), and settings for the nodes (settings.go). In some runs, a
 //     minority stays away the whole time (absence.go).
 //  4. It adds attempts until the run is long enough and has the aimed strike. It leaves out each fault that would make the schedule
-//     invalid (fill.go).
-//  5. It draws the clients, and the latency of network and disks (load.go).
+//     invalid (fill.go). In some runs, the writes stop before the strikes (idle.go).
+//  5. It draws the clients, of which some may only read, and the latency of network and disks (load.go).
 //  6. It adds the closing restart of all nodes, so that the final reads show what is on the disks (ending.go).
 //
 // A schedule is only a plan. Reached reads from the records of a run in which states its faults have really struck.

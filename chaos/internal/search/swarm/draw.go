@@ -34,12 +34,14 @@ type draft struct {
 	dangerous []fault.Fault // of one type in stateRule.dangerous
 	aimed     []fault.Fault // of the type whose turn it is
 
-	length    time.Duration // planned time of the faults
-	fixedNode string        // is in the state in all attempts, so that harm adds up at one node; empty if each attempt has its own
-	flood     bool          // see attempt.receiving
-	longCuts  bool          // each cut is long enough for an election
-	waitsLong bool          // before the closing restart
-	absence   fault.Fault   // keeps a minority away during all attempts; zero in most runs
+	length      time.Duration // planned time of the faults
+	fixedNode   string        // is in the state in all attempts, so that harm adds up at one node; empty if each attempt has its own
+	flood       bool          // see attempt.receiving
+	longCuts    bool          // each cut is long enough for an election
+	waitsLong   bool          // before the closing restart
+	stopsWrites bool          // before the strikes
+	hasReaders  bool          // some clients only read or watch
+	absence     fault.Fault   // keeps a minority away during all attempts; zero in most runs
 
 	plan   schedule.Schedule
 	struck []fault.Kind // the types of the strikes in the plan
@@ -79,8 +81,7 @@ func (s *Space) Draw(seed uint64) Run {
 	d.fixedNode = d.chooseFixedNode()
 	d.plan.Workload = d.chooseWorkload()
 	d.plan.Settings = s.drawSettings(seed)
-	d.absence = d.chooseAbsence()
-	d.waitsLong = d.drawsLongWait() && !d.hasAbsence() // an absence has its own wait
+	d.chooseVariety()
 
 	run := d.finish()
 	run.Aim = aim
@@ -143,6 +144,14 @@ func (d *draft) chooseFixedNode() string {
 	return pick(d.r, d.nodes)
 }
 
+// chooseVariety decides what the run has beside its strikes.
+func (d *draft) chooseVariety() {
+	d.absence = d.chooseAbsence()
+	d.waitsLong = d.drawsLongWait() && !d.hasAbsence() // an absence has its own wait
+	d.stopsWrites = oneIn(d.variety, 3)
+	d.hasReaders = oneIn(d.variety, 3) && !d.flood
+}
+
 // canName reports whether faults can name their nodes. After a change of the members, a name may be gone.
 func (d *draft) canName() bool {
 	losesNames := func(kind fault.Kind) bool { return changesMembers(kind) && kind != fault.Leave }
@@ -180,6 +189,9 @@ func (d *draft) finish() Run {
 	d.plan.Load = d.drawLoad()
 	d.addBackground()
 	d.plan.Load = d.withFixedValues(d.plan.Load)
+	if d.hasReaders && d.plan.Load.Readers == 0 {
+		d.plan.Load.Readers = d.plan.Load.Clients / 3
+	}
 
 	closes := d.addClosingRestart()
 	if d.plan.Workload == "lease" {

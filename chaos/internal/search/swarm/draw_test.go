@@ -28,7 +28,7 @@ func TestARunHasItsAimedStrikeAndAllThatItsTitleNames(t *testing.T) {
 			named, _, _ = strings.Cut(named, ";")
 			strikes := strings.Split(named, ", ")
 			if !slices.Contains(strikes, string(run.Aim.Strike)) && !types[run.Aim.Strike].once {
-				t.Errorf("seed %d aims at %s, but is %q", seed, run.Aim.Strike, run.About)
+				t.Errorf("seed %d aims at %s, but is %q:\n%s", seed, run.Aim.Strike, run.About, run.Schedule)
 			}
 
 			for _, kind := range strikes {

@@ -36,7 +36,14 @@ func (d *draft) addClosingRestart() bool {
 	if d.waitsLong {
 		pause = d.longWait()
 	}
-	restart.When = schedule.At(d.lastHeal() + d.lateness() + pause)
+	at := d.lastHeal() + d.lateness() + pause
+
+	if d.stopsWrites {
+		lead := d.idleLead()
+		d.add(schedule.Event{When: schedule.At(at), For: lead + closingDowntime, Fault: idleFault(true)})
+		at += lead
+	}
+	restart.When = schedule.At(at)
 	return d.add(restart)
 }
 

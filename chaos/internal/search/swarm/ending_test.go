@@ -68,7 +68,7 @@ func TestManyRunsWaitForLongerThanTheBoundBeforeTheirClosingRestart(t *testing.T
 
 	waiting := 0
 	for seed := range uint64(100) {
-		events := s.Draw(seed).Schedule.Events
+		events := faultsIn(s.Draw(seed).Schedule)
 		restart := events[len(events)-1]
 		tooLate := func(e schedule.Event) bool { return restart.When.Time-ends(e) <= s.Bound }
 		if !slices.ContainsFunc(events[:len(events)-1], tooLate) {

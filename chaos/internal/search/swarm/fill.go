@@ -55,10 +55,8 @@ func (d *draft) lastHeal() time.Duration { return d.plan.End - quiet }
 
 // lateness returns by how much the last heal may miss its plan. A fault with a time does not wait for one that waits for a signal.
 func (d *draft) lateness() time.Duration {
-	if slices.ContainsFunc(d.plan.Events, func(e schedule.Event) bool { return e.When.On != schedule.AtTime }) {
-		return 2 * election
-	}
-	return 0
+	waiting := where(d.plan.Events, func(e schedule.Event) bool { return e.When.On != schedule.AtTime })
+	return time.Duration(len(waiting)) * election
 }
 
 // hasTime reports whether an attempt may begin. A run in a system that elects slowly has time for a second election, because its start
@@ -88,7 +86,7 @@ func (d *draft) addValidPart(a *attempt) bool {
 
 	setup := d.addValid(a.events[:a.setupLength])
 	strikes := d.addValid(a.events[a.setupLength:])
-	reached := len(setup) > 0 || a.setupLength == 0
+	reached := len(setup) > 0 || a.rule.isSetup == nil
 	aimed := !a.mustAim || slices.Contains(strikes, d.aimed[0].Kind)
 	if !reached || len(strikes) == 0 || !aimed {
 		d.plan = before
@@ -102,10 +100,10 @@ func (d *draft) addValidPart(a *attempt) bool {
 	return true
 }
 
-// addValid adds the events that are valid, and returns their types.
+// addValid adds the events that are valid, and returns their types. An idle time alone is neither a setup nor a strike.
 func (d *draft) addValid(events []schedule.Event) (added []fault.Kind) {
 	for _, e := range events {
-		if d.add(e) {
+		if d.add(e) && e.Fault.Kind != fault.Idle {
 			added = append(added, e.Fault.Kind)
 		}
 	}
@@ -158,12 +156,4 @@ func (d *draft) extensions() (total time.Duration) {
 		}
 	}
 	return total
-}
-
-// addIdleEnd stops the clients, or their writes, around the last heal. A node that is behind must then catch up without new writes.
-func (d *draft) addIdleEnd() {
-	at := max(0, d.lastHeal()-between(d.r, 0, 1000))
-	writesOnly := pick(d.r, []string{"false", "true"})
-	idle := fault.Fault{Kind: fault.Idle, Target: fault.All, Params: map[string]string{"writes-only": writesOnly}}
-	d.add(schedule.Event{When: schedule.At(at), Fault: idle, For: between(d.r, 2000, 4000)})
 }

@@ -27,6 +27,7 @@ func (s *Space) promisesToSurvive(run schedule.Schedule, c cluster) bool {
 
 	const notYet = time.Duration(math.MaxInt64)
 	var healed time.Duration    // end of the faults so far
+	var idle time.Duration      // end of the idle times so far, in which the lab waits for no recovery
 	var recovered time.Duration // when the node of the last restart is ready
 	for _, e := range run.Events {
 		isLatency := Background(e) && e.Fault.Kind != fault.Idle
@@ -35,8 +36,9 @@ func (s *Space) promisesToSurvive(run schedule.Schedule, c cluster) bool {
 		}
 
 		timed := e.When.On == schedule.AtTime
-		if recovered == notYet && timed && e.When.Time >= healed+s.recovery() {
-			recovered = healed + s.recovery()
+		ready := max(healed, idle) + s.recovery()
+		if recovered == notYet && timed && e.When.Time >= ready {
+			recovered = ready
 		}
 
 		if restarts(e.Fault) {
@@ -48,9 +50,12 @@ func (s *Space) promisesToSurvive(run schedule.Schedule, c cluster) bool {
 			recovered = notYet
 		}
 
-		if timed {
+		switch {
+		case e.Fault.Kind == fault.Idle:
+			idle = max(idle, ends(e))
+		case timed:
 			healed = max(healed, ends(e))
-		} else {
+		default:
 			healed += election + e.For
 		}
 	}

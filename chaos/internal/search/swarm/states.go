@@ -39,10 +39,11 @@ type stateRule struct {
 	dangerous []fault.Kind
 	targets   []targeting
 
-	oneAttempt  bool     // a second attempt would double the cost of a run
-	sparesNodes bool     // a bare majority can reach the state: see absence.go
-	onDisk      bool     // the work of the state is on the disk, so most kills wait for a call of the file system
-	suits       []string // see typeRule.suits
+	oneAttempt       bool     // a second attempt would double the cost of a run
+	sparesNodes      bool     // a bare majority can reach the state: see absence.go
+	setupNeedsWrites bool     // they leave a node behind, or are the messages that come late
+	onDisk           bool     // the work of the state is on the disk, so most kills wait for a call of the file system
+	suits            []string // see typeRule.suits
 }
 
 var (
@@ -56,7 +57,7 @@ var stateRules = []stateRule{
 		dangerous: slices.Concat(restartKinds, hardKinds), targets: []targeting{asInTemplate},
 	},
 	{
-		state: Slowed, weight: 4, reach: (*attempt).slowed, sparesNodes: true,
+		state: Slowed, weight: 4, reach: (*attempt).slowed, setupNeedsWrites: true, sparesNodes: true,
 		isSetup: func(f fault.Fault) bool { return slows(f.Kind) },
 		// A restart or a partition would drop the late messages.
 		dangerous: []fault.Kind{fault.OneWay, fault.OneWay, fault.Pause}, targets: []targeting{nodeInState},
@@ -67,15 +68,15 @@ var stateRules = []stateRule{
 		dangerous: hardKinds, targets: []targeting{asInTemplate, oneOtherNode},
 	},
 	{
-		state: FarBehind, weight: 2, nodesMin: 3, reach: (*attempt).farBehind, isSetup: keepsAway,
+		state: FarBehind, weight: 2, nodesMin: 3, reach: (*attempt).farBehind, isSetup: keepsAway, setupNeedsWrites: true,
 		dangerous: []fault.Kind{fault.PowerCut, fault.PowerCut, fault.Crash}, targets: []targeting{allOtherNodes},
 	},
 	{
-		state: CatchingUp, weight: 2, nodesMin: 3, reach: (*attempt).catchingUp, isSetup: keepsAway,
+		state: CatchingUp, weight: 2, nodesMin: 3, reach: (*attempt).catchingUp, isSetup: keepsAway, setupNeedsWrites: true,
 		dangerous: hardKinds, targets: []targeting{nodeInState, oneOtherNode},
 	},
 	{
-		state: Receiving, weight: 2, nodesMin: 3, reach: (*attempt).receiving, isSetup: keepsAway, oneAttempt: true,
+		state: Receiving, weight: 2, nodesMin: 3, reach: (*attempt).receiving, isSetup: keepsAway, oneAttempt: true, setupNeedsWrites: true,
 		dangerous: restartKinds, targets: []targeting{nodeInState, oneOtherNode}, onDisk: true,
 		suits: []string{"watch", "watch", "registers"}, // a stream must go on after its node has skipped a part of the log
 	},

@@ -50,7 +50,8 @@ var types = map[fault.Kind]typeRule{
 	fault.Command: {weight: 4, suits: []string{"watch", "versions"},
 		templates: []string{"command {one|one|leader} pause={1ms|10ms}", "command {leader|all} pause=300ms"}},
 	// A snapshot is one file among many, and often small, but it stands for all older data. NATS, ZooKeeper and raftd name it so.
-	fault.BitFlip: {weight: 2, templates: []string{"bit-flip {follower|leader|minority}", "bit-flip {follower|leader|minority} file=*snap*"}},
+	fault.BitFlip: {weight: 2, templates: []string{
+		"bit-flip {follower|leader|minority}", "bit-flip {follower|leader|minority} file=*snap*"}},
 	// The timers of a node go on while it waits for its disk.
 	fault.DiskHang: {weight: 3, suits: []string{"lease", "lease", "lease", "lock"},
 		templates: []string{"disk-hang {leader|leader|leader|follower}"}},

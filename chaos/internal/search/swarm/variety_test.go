@@ -65,10 +65,50 @@ func TestNoNodeStaysAwayIfACorrectSystemCouldFailThen(t *testing.T) {
 		for seed := range uint64(40) {
 			run := s.Draw(seed)
 			_, alone := aloneFor(run)
-			harmless := name == "damage" && !slices.ContainsFunc(run.Schedule.Events, func(e schedule.Event) bool { return damages(e.Fault.Kind) })
+			isDamage := func(e schedule.Event) bool { return damages(e.Fault.Kind) }
+			harmless := name == "damage" && !slices.ContainsFunc(run.Schedule.Events, isDamage)
 			if alone > 10*time.Second && !harmless {
 				t.Errorf("%s: a node stays away in\n%s", name, run.Schedule)
 			}
 		}
+	}
+}
+
+func TestAFairShareOfTheKillsComesAfterTheWritesHaveStopped(t *testing.T) {
+	s := briefSpace(t, Subject{})
+
+	all, quiet := 0, 0
+	for seed := range uint64(150) {
+		run := s.Draw(seed)
+		for _, kill := range run.Schedule.Events {
+			if !kills(kill.Fault.Kind) || kill.When.On != schedule.AtTime {
+				continue
+			}
+			all++
+
+			stopsWrites := func(e schedule.Event) bool {
+				return e.Fault.Kind == fault.Idle && e.When.Time+100*time.Millisecond <= kill.When.Time && during(e, kill)
+			}
+			if slices.ContainsFunc(run.Schedule.Events, stopsWrites) {
+				quiet++
+			}
+		}
+	}
+	if quiet < all/8 || quiet > all/3 {
+		t.Errorf("in the seeds 0 to 149, %d of %d kills come while no client writes, want an eighth to a third", quiet, all)
+	}
+}
+
+func TestInAFairShareOfTheRunsSomeClientsOnlyRead(t *testing.T) {
+	s := briefSpace(t, Subject{})
+
+	count := 0
+	for seed := range uint64(90) {
+		if s.Draw(seed).Schedule.Load.Readers > 0 {
+			count++
+		}
+	}
+	if count < 20 || count > 40 {
+		t.Errorf("%d of the seeds 0 to 89 have readers, want 20 to 40", count)
 	}
 }
