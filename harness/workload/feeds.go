@@ -38,6 +38,11 @@ func (f *feed) back(n int) calls.Number {
 // earlier returns a random position, or 0. A node may not have the newest position yet, and may have dropped an old one.
 func (f *feed) earlier(r *rand.Rand) calls.Number { return f.back(r.IntN(1 << r.IntN(11))) }
 
+// later returns a position beyond that of the last acknowledged change. The feed reaches some at once, and others late or never.
+func (f *feed) later(r *rand.Rand) calls.Number {
+	return f.back(0) + 1 + calls.Number(r.IntN(1<<r.IntN(11)))
+}
+
 func (g *changer) init(c Config, letter string) error {
 	keys, err := c.keys()
 	g.many = c.offers(ChangeMany)
@@ -52,7 +57,8 @@ func (g *changer) change(r *rand.Rand, client int) linearizability.Operation {
 	op := linearizability.Operation{Kind: Change, Client: client, Key: g.feeds[r.IntN(len(g.feeds))].name}
 	keys := 1
 	if g.many && r.IntN(3) == 0 {
-		op.Kind, keys = ChangeMany, 2+r.IntN(2)
+		op.Kind = ChangeMany
+		keys = 2 + r.IntN(len(feedKeys)-1)
 	}
 	op.Value = encode(g.changes(r, keys))
 	return op

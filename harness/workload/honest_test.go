@@ -14,6 +14,7 @@ import (
 
 // object simulates a system in virtual time. The simulated system has one state for each key.
 type object struct {
+	further  []linearizability.Kind // functions that the store has for other workloads
 	workload Workload
 	clients  int // default 10
 	// change is optional and can plant a violation. It receives the correct states before and after an operation, and the correct
@@ -31,7 +32,7 @@ func (o object) run(t testing.TB, n, keys int, seed uint64) []linearizability.Op
 	t.Helper()
 	config := Config{Keys: keys}
 	if o.execute != nil {
-		config.Functions = slices.Concat(o.workload.Functions, o.workload.Optional)
+		config.Functions = slices.Concat(o.workload.Functions, o.workload.Optional, o.further)
 	}
 	g, err := o.workload.New(config)
 	if err != nil {
@@ -85,6 +86,9 @@ func (o object) run(t testing.TB, n, keys int, seed uint64) []linearizability.Op
 			got := apply(e.op)
 			if e.client >= 0 {
 				e.op.Got, e.op.Outcome = got, linearizability.OK
+				if got == refusal {
+					e.op.Got, e.op.Outcome = nil, linearizability.Failed
+				}
 				push(event{at: last + 1 + time.Duration(r.IntN(2e7)), client: e.client, op: e.op})
 			}
 			continue
@@ -124,6 +128,9 @@ func (o object) run(t testing.TB, n, keys int, seed uint64) []linearizability.Op
 	}
 	return ops
 }
+
+// refusal is the result of object.execute for an operation that fails.
+var refusal = new(string)
 
 // applyRegister is Apply for registers. It also sets op.Swapped.
 func applyRegister(state string, op *linearizability.Operation) (string, *string) {

@@ -67,6 +67,8 @@ func (g *versions) readAt(r *rand.Rand, client int, mayChange bool) linearizabil
 	if mayChange && input.At > 0 && r.IntN(3) == 0 {
 		op.Kind = ChangeAt
 		input.Changes = g.changes(r, 2)
+	} else if r.IntN(16) == 0 { // the node must refuse, unless it has reached the position meanwhile
+		input.At = f.later(r)
 	}
 
 	op.Value = encode(input)

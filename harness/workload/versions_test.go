@@ -18,6 +18,9 @@ func (s *feedStore) readAt(op linearizability.Operation, now time.Duration) *str
 		return s.execute(op, now)
 	}
 	v, _ := decode[calls.Version](op.Value)
+	if v.At > s.position && s.bug != "the future is the present" {
+		return refusal
+	}
 	read := calls.Message{Position: cmp.Or(v.At, s.position)}
 	if v.At == 0 && s.strikes("the present is old") {
 		read.Position /= 2
@@ -54,6 +57,7 @@ func TestTheWorkloadVersionsFindsPlantedBugs(t *testing.T) {
 	for bug, want := range map[string]linearizability.Pattern{
 		"an acknowledged change is lost": "wrong-state",
 		"the position is ignored":        "wrong-state",
+		"the future is the present":      "future-position",
 		"the present is old":             "old-position",
 		"a delete is ignored":            "ignored-delete",
 	} {

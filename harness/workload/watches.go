@@ -37,6 +37,10 @@ const (
 // watches generates the operations of Watches. Each client has one stream, and habits.
 type watches struct {
 	changer
+	// ahead lets some streams begin beyond the newest position. Only a store of versions must honour such a position, as it must for
+	// ReadAt. A log may begin at its end instead, as JetStream does (selectStartingSeqNo in server/consumer.go of nats-server).
+	ahead bool
+
 	watchers map[int]*watcher
 	finals   map[string]*watcher // by node
 }
@@ -63,7 +67,7 @@ type watcher struct {
 }
 
 func newWatches(c Config) (Generator, error) {
-	g := &watches{watchers: map[int]*watcher{}, finals: map[string]*watcher{}}
+	g := &watches{ahead: c.offers(ReadAt), watchers: map[int]*watcher{}, finals: map[string]*watcher{}}
 	if err := cmp.Or(g.init(c, "w"), c.require(Change, Watch)); err != nil {
 		return nil, err
 	}
@@ -109,7 +113,12 @@ func (g *watches) nextWatch(r *rand.Rand, w *watcher, client int) linearizabilit
 	if r.IntN(100) == 0 { // so that a few clients have many mixes too
 		w.habits = drawHabits(r)
 	}
-	if w.restless && r.IntN(4) == 0 || r.IntN(500) == 0 {
+
+	reopensEvery := 4
+	if g.ahead && w.After > g.feeds[w.feed].back(0) { // so that a stream of the future meets faults while it waits
+		reopensEvery = 40
+	}
+	if w.restless && r.IntN(reopensEvery) == 0 || r.IntN(500) == 0 {
 		g.reopen(r, w)
 	}
 	if w.sleepy && r.IntN(30) == 0 {
@@ -127,8 +136,12 @@ func (g *watches) reopen(r *rand.Rand, w *watcher) {
 	if r.IntN(4) == 0 {
 		return // the stream resumes where the last one ended
 	}
+
 	w.feed = r.IntN(len(g.feeds))
 	w.After = g.feeds[w.feed].earlier(r)
+	if g.ahead && r.IntN(16) == 0 {
+		w.After = g.feeds[w.feed].later(r)
+	}
 }
 
 func (g *watches) watch(w *watcher, client int) linearizability.Operation {

@@ -77,6 +77,9 @@ func (s *feedStore) watch(feed string, w calls.Watching) (messages []calls.Messa
 		messages = append(messages, gap)
 	}
 	after, applied := max(w.After, s.compacted), s.position-min(s.position, calls.Number(s.r.IntN(5)))
+	if s.bug == "a stream of the future begins now" && after > s.position {
+		after = s.position - min(s.position, 5)
+	}
 	if s.strikes("the stream goes back") {
 		after = 0
 	}
@@ -104,7 +107,7 @@ func (s *feedStore) watch(feed string, w calls.Watching) (messages []calls.Messa
 
 func feedHistory(t *testing.T, bug string, seed uint64) []linearizability.Operation {
 	s := &feedStore{r: rand.New(rand.NewPCG(seed, 2)), bug: bug, events: map[string][]calls.Message{}}
-	return object{workload: Watches, execute: s.execute}.run(t, 1200, 10, seed)
+	return object{workload: Watches, execute: s.execute, further: []linearizability.Kind{ReadAt}}.run(t, 1200, 10, seed)
 }
 
 // judged returns the result of `raftlab check`, and requires that the checkers of the run agree.
@@ -131,19 +134,38 @@ func TestHonestFeedsPass(t *testing.T) {
 
 func TestTheWorkloadWatchFindsPlantedBugs(t *testing.T) {
 	for bug, want := range map[string]linearizability.Pattern{
-		"an acknowledged change is lost": "missed-event",
-		"a gap is not reported":          "missed-event",
-		"a delete is dropped":            "missed-event",
-		"the stream goes back":           "repeated-event",
-		"progress overtakes events":      "early-progress",
-		"a transaction is torn":          "torn-event",
-		"the state is old":               "wrong-state",
-		"a delete is ignored":            "ignored-delete",
-		"a gap skips the future":         "future-position",
+		"an acknowledged change is lost":    "missed-event",
+		"a gap is not reported":             "missed-event",
+		"a delete is dropped":               "missed-event",
+		"the stream goes back":              "repeated-event",
+		"a stream of the future begins now": "repeated-event",
+		"progress overtakes events":         "early-progress",
+		"a transaction is torn":             "torn-event",
+		"the state is old":                  "wrong-state",
+		"a delete is ignored":               "ignored-delete",
+		"a gap skips the future":            "future-position",
 	} {
 		if r := judged(t, Watches, feedHistory(t, bug, 1)); r.Violations[want] == 0 {
 			t.Errorf("seed 1: %s: the violations are %v, want %s", bug, r.Violations, want)
 		}
+	}
+}
+
+func TestNoStreamBeginsInTheFutureIfTheStoreKeepsNoVersions(t *testing.T) {
+	s := &feedStore{r: rand.New(rand.NewPCG(1, 2)), bug: "a stream of the future begins now", events: map[string][]calls.Message{}}
+	ops := object{workload: Watches, execute: s.execute}.run(t, 1200, 10, 1)
+	if r := judged(t, Watches, ops); r.Verdict != linearizability.Pass {
+		t.Errorf("seed 1: %s: %s", r.Verdict, r.Reason)
+	}
+}
+
+func TestSomeTransactionChangesAllKeysOfItsFeed(t *testing.T) {
+	changesAll := func(op linearizability.Operation) bool {
+		changes, _ := decode[calls.Changes](op.Value)
+		return op.Kind == ChangeMany && len(changes) == len(feedKeys)
+	}
+	if !slices.ContainsFunc(feedHistory(t, "", 1), changesAll) {
+		t.Error("seed 1 has no such transaction")
 	}
 }
 
