@@ -236,7 +236,7 @@ func (p *run) awaitSuccess(ctx context.Context, number int) {
 // awaitReadyForFault waits until no node says that the system must do something before it can tolerate another fault. It returns an error
 // if this takes longer than the nodes may need to agree after a heal.
 func (p *run) awaitReadyForFault(ctx context.Context, t *scheduledFault) error {
-	if p.monitor == nil || t.Fault.Kind == fault.Idle || p.active.disturbed(t.Number) {
+	if p.monitor == nil || p.active.disturbed(t.Number) {
 		return nil
 	}
 

@@ -40,3 +40,18 @@ func TestARunHasItsAimedStrikeAndAllThatItsTitleNames(t *testing.T) {
 		}
 	}
 }
+
+func TestNoStrikeIsPlannedInsideAFaultThatExcludesItAtTheSameNode(t *testing.T) {
+	s := briefSpace(t, Subject{})
+	for seed := range uint64(500) {
+		run := s.Draw(seed).Schedule
+		faults := where(run.Events, func(e schedule.Event) bool { return e.Fault.Kind != fault.Idle })
+		for i, e := range faults[1:] {
+			outer := faults[i]
+			isInside := e.When.On == schedule.AtTime && outer.When.On == schedule.AtTime && e.When.Time < ends(outer)
+			if isInside && e.Fault.Target == fault.Same && outer.Fault.Bars(e.Fault.Kind) {
+				t.Fatalf("seed %d: `%s` cannot begin during `%s`:\n%s", seed, e, outer, run)
+			}
+		}
+	}
+}

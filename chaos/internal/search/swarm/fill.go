@@ -115,6 +115,9 @@ func (d *draft) add(e schedule.Event) bool {
 	if types[e.Fault.Kind].once && d.plans(e.Fault.Kind) {
 		return false
 	}
+	if d.isBarred(e) {
+		return false
+	}
 	if d.OnlyKills && e.Fault.Params["signal"] == "TERM" {
 		e.Fault.Params = nil // no other parameter goes with this signal
 	}
@@ -126,6 +129,20 @@ func (d *draft) add(e schedule.Event) bool {
 	}
 	longer.Events = append(slices.Clone(longer.Events), e)
 	return d.adopt(longer)
+}
+
+// isBarred reports whether the last fault will still be in force at the target of a new one, and excludes it there. The run would then
+// begin the new one only after the heal. Validate sees this only for named nodes.
+func (d *draft) isBarred(e schedule.Event) bool {
+	faults := where(d.plan.Events, func(other schedule.Event) bool { return other.Fault.Kind != fault.Idle })
+	if len(faults) == 0 {
+		return false
+	}
+
+	last := faults[len(faults)-1]
+	isInside := e.When.On == schedule.AtTime && last.When.On == schedule.AtTime && e.When.Time < ends(last)
+	hitsSame := e.Fault.Target == fault.Same
+	return isInside && hitsSame && last.Fault.Bars(e.Fault.Kind)
 }
 
 // adopt makes a schedule the plan, if it is valid and the system promises to survive it.
