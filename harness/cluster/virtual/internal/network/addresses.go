@@ -37,9 +37,11 @@ func (n *Network) freeAddress(name string) net.IP {
 func (n *Network) Move(name string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
+
 	old := n.hosts[name].IP
 	heir := fmt.Sprintf("%s at %s", name, old)
-	n.ips[old.String()], n.hosts[heir] = heir, n.absent(heir, old)
+	n.ips[old.String()] = heir
+	n.hosts[heir] = n.absent(heir, old)
 	n.hosts[name] = n.absent(name, n.freeAddress(name))
 }
 

@@ -90,7 +90,8 @@ type chunk struct {
 func newConn(h *Host, local, remote *net.TCPAddr, out *link, random *rand.Rand) *Conn {
 	h.net.opened++
 	c := &Conn{number: h.net.opened, host: h, local: local, remote: remote, out: out, random: random, changed: newSignal(&h.net.mu)}
-	c.options, c.heard = goOptions, time.Now()
+	c.options = goOptions
+	c.heard = time.Now()
 	h.conns[c.number] = c
 	return c
 }
@@ -100,9 +101,10 @@ func past(t time.Time) bool { return !t.IsZero() && !time.Now().Before(t) }
 func (c *Conn) Read(b []byte) (int, error) {
 	c.host.net.mu.Lock()
 	defer c.host.net.mu.Unlock()
+
 	for {
-		switch err := c.host.alive(); {
-		case err != nil || c.closed:
+		switch {
+		case c.host.alive() != nil || c.closed:
 			return 0, c.failed("read", net.ErrClosed)
 		case past(c.readBy):
 			return 0, c.failed("read", os.ErrDeadlineExceeded)
@@ -139,9 +141,10 @@ func (c *Conn) Write(b []byte) (written int, err error) {
 	n := c.host.net
 	n.mu.Lock()
 	defer n.mu.Unlock()
+
 	for mine := false; ; c.changed.Wait() {
-		switch err := c.host.alive(); {
-		case err != nil || c.closed:
+		switch {
+		case c.host.alive() != nil || c.closed:
 			return written, c.failed("write", net.ErrClosed)
 		case past(c.writeBy):
 			return written, c.failed("write", os.ErrDeadlineExceeded)
@@ -152,18 +155,22 @@ func (c *Conn) Write(b []byte) (written int, err error) {
 		case c.writing && !mine:
 			continue
 		}
+
 		if size := min(n.buffer-c.peer.size, len(b)); size > 0 {
 			c.send(chunk{bytes: append([]byte(nil), b[:size]...)})
-			written, b = written+size, b[size:]
+			written += size
+			b = b[size:]
 			if c.peer.size > Window {
 				n.limits.Add(limit.LargeBuffer)
 			}
 		}
+
 		if len(b) == 0 {
 			return written, nil
 		}
 		if !mine {
-			mine, c.writing = true, true
+			mine = true
+			c.writing = true
 			defer c.endWrite()
 		}
 	}
@@ -185,6 +192,7 @@ func (c *Conn) CloseWrite() error {
 	if c.closed || c.ended {
 		return c.failed("close", net.ErrClosed)
 	}
+
 	c.ended = true
 	c.send(chunk{over: io.EOF})
 	c.changed.Broadcast()
@@ -206,21 +214,27 @@ func (c *Conn) end(how error) {
 	if c.closed {
 		return
 	}
+
 	if len(c.unread) > 0 {
 		how = errReset
 	}
 	if how == errReset && !c.gone && c.out.drops > 0 { // a reset discards what the sender would have to send again
-		c.peer.flying, c.peer.size = nil, len(c.peer.unread)
+		c.peer.flying = nil
+		c.peer.size = len(c.peer.unread)
 	}
+
 	c.closed = true
 	delete(c.host.conns, c.number)
 	c.host.noteEnd(c)
-	c.unread, c.flying, c.size = nil, nil, 0
+	c.unread = nil
+	c.flying = nil
+	c.size = 0
 	for _, t := range []*time.Timer{c.arrival, c.probe, c.readWake, c.outWake} {
 		if t != nil {
 			t.Stop()
 		}
 	}
+
 	if !c.gone && (!c.ended || how != io.EOF) {
 		c.ended = true
 		c.send(chunk{over: how})
@@ -245,6 +259,7 @@ func (c *Conn) limit(by *time.Time, wake **time.Timer, t time.Time) error {
 	if c.closed {
 		return c.failed("set", net.ErrClosed)
 	}
+
 	*by = t
 	switch {
 	case t.IsZero():

@@ -40,6 +40,7 @@ func (h *Host) Send(d Datagram, random *rand.Rand) {
 	n := h.net
 	n.mu.Lock()
 	defer n.mu.Unlock()
+
 	name, _, err := h.resolve("tcp", d.To.String())
 	if err != nil {
 		return
@@ -49,6 +50,7 @@ func (h *Host) Send(d Datagram, random *rand.Rand) {
 		there.held++
 		return
 	}
+
 	delay, lost := n.delay(there, random, len(d.Data))
 	if lost {
 		return
@@ -58,11 +60,13 @@ func (h *Host) Send(d Datagram, random *rand.Rand) {
 		delay = max(delay, time.Until(h.lastDatagram), 0) + 1
 		h.lastDatagram = time.Now().Add(delay)
 	}
+
 	time.AfterFunc(delay, func() {
 		n.mu.Lock()
 		defer n.mu.Unlock()
 		to := n.hosts[name]
-		switch b := to.bound.find(d.To, d.From.Port); {
+		b := to.bound.find(d.To, d.From.Port)
+		switch {
 		case there.cuts > 0 || to.off:
 		case b != nil:
 			b.Receive(d.From, d.Data)

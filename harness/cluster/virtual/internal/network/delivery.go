@@ -21,14 +21,18 @@ func (c *Conn) forward(k chunk) {
 		if !c.sever(k) {
 			c.transmit(k)
 		}
-	} else if k.over == nil {
-		c.peer.size += len(k.bytes) // a sender without a pause then waits for the reset, so that the clock can advance
-		if c.orphan != nil {
-			c.sendToLostPeer()
-		} else {
-			c.peer.miss()
-			c.peer.transmit(chunk{over: errReset})
-		}
+		return
+	}
+	if k.over != nil {
+		return
+	}
+
+	c.peer.size += len(k.bytes) // a sender without a pause then waits for the reset, so that the clock can advance
+	if c.orphan != nil {
+		c.sendToLostPeer()
+	} else {
+		c.peer.miss()
+		c.peer.transmit(chunk{over: errReset})
 	}
 }
 
@@ -38,8 +42,10 @@ func (c *Conn) transmit(k chunk) {
 	if to.closed || to.gone {
 		return
 	}
+
 	delay, lost := c.host.net.delay(c.out, c.random, len(k.bytes))
-	k.at, k.lost = time.Now().Add(max(0, delay-c.late)), lost
+	k.at = time.Now().Add(max(0, delay-c.late))
+	k.lost = lost
 	k.waits = to.miss()
 	if !lost && to.unacknowledged.IsZero() {
 		to.recover(k.at.Add(2 * c.host.net.latency))
@@ -47,6 +53,7 @@ func (c *Conn) transmit(k chunk) {
 	if n := len(to.flying); n > 0 && !k.at.After(to.flying[n-1].at) {
 		k.at = to.flying[n-1].at.Add(1)
 	}
+
 	to.flying = append(to.flying, k)
 	to.size += len(k.bytes)
 	if c.out.cuts > 0 {
@@ -65,8 +72,10 @@ func (c *Conn) recover(by time.Time) {
 	if first < 0 || !c.flying[first].at.After(by) {
 		return
 	}
+
 	for i := first; i < len(c.flying); i++ {
-		c.flying[i].at, c.flying[i].lost = by.Add(time.Duration(i-first)), false
+		c.flying[i].at = by.Add(time.Duration(i - first))
+		c.flying[i].lost = false
 	}
 	if first == 0 && c.peer.out.cuts == 0 {
 		c.await()
@@ -78,6 +87,7 @@ func (c *Conn) await() {
 	if len(c.flying) == 0 || c.flying[0].waits {
 		return
 	}
+
 	after := time.Until(c.flying[0].at)
 	if c.arrival == nil {
 		c.arrival = time.AfterFunc(after, func() {
@@ -99,6 +109,7 @@ func (c *Conn) receive() {
 	if c.peer.out.cuts > 0 {
 		return
 	}
+
 	for ; len(c.flying) > 0 && past(c.flying[0].at) && !c.flying[0].waits; c.flying = c.flying[1:] {
 		k := c.flying[0]
 		if len(c.unread) == 0 {
@@ -112,9 +123,11 @@ func (c *Conn) receive() {
 		c.received += uint64(len(k.bytes))
 		if !c.dropping() {
 			c.peer.acknowledged = c.received
-			c.unacknowledged, c.peer.heard = time.Time{}, c.heard.Add(-1) // so that the timers of the two ends differ
+			c.unacknowledged = time.Time{}
+			c.peer.heard = c.heard.Add(-1) // so that the timers of the two ends differ
 		}
 	}
+
 	c.await()
 	c.changed.Broadcast()
 }
@@ -129,10 +142,12 @@ func (c *Conn) miss() (expired bool) {
 	if !c.dropping() {
 		return false
 	}
+
 	if c.unacknowledged.IsZero() {
 		sent := time.Now()
 		c.unacknowledged = sent
-		c.peer.awaitAcknowledgement(sent, func() bool { return c.unacknowledged.Equal(sent) && (c.dropping() || len(c.flying) > 0) })
+		missing := func() bool { return c.unacknowledged.Equal(sent) && (c.dropping() || len(c.flying) > 0) }
+		c.peer.awaitAcknowledgement(sent, missing)
 		c.timeout = retransmission + 2*c.host.net.latency + time.Duration(c.peer.random.Int64N(int64(retransmission/16)))
 	}
 	return time.Since(c.unacknowledged) > c.timeout
@@ -142,17 +157,23 @@ func (c *Conn) miss() (expired bool) {
 // timer expires, and doubles the timer after each try (RFC 6298, section 5.5). After a pause, the data arrives at once, because the
 // kernel of a stopped process acknowledges it.
 func (c *Conn) resume() {
-	if c.peer.out.cuts > 0 || c.dropping() && len(c.flying) > 0 && c.flying[0].waits {
+	waitsForHeal := c.dropping() && len(c.flying) > 0 && c.flying[0].waits
+	if c.peer.out.cuts > 0 || waitsForHeal {
 		return
 	}
+
 	if len(c.flying) == 0 {
 		if !c.dropping() {
 			c.unacknowledged = time.Time{}
 		}
 		return
 	}
-	n, at := c.host.net, time.Now()
-	if first := c.flying[0]; !c.unacknowledged.IsZero() && (past(first.at) || first.waits) {
+
+	n := c.host.net
+	at := time.Now()
+	first := c.flying[0]
+	overdue := past(first.at) || first.waits
+	if !c.unacknowledged.IsZero() && overdue {
 		at = c.unacknowledged
 		for wait := c.timeout; past(at); wait = min(2*wait, retransmissionMax) {
 			at = at.Add(wait)
@@ -163,10 +184,12 @@ func (c *Conn) resume() {
 	}
 	delay, _ := n.delay(c.peer.out, c.peer.random, 0)
 	at = at.Add(delay)
+
 	for i := range c.flying {
 		k := &c.flying[i]
 		if k.at.Before(at) {
-			k.at, k.lost = at, false
+			k.at = at
+			k.lost = false
 		}
 		k.waits = k.waits && c.dropping()
 		at = k.at.Add(1)
@@ -179,16 +202,19 @@ func (c *Conn) hasten() {
 	if !c.unacknowledged.IsZero() {
 		return // the sender still waits because of a cut
 	}
+
 	for i := range c.flying {
 		k := &c.flying[i]
 		delay, _ := c.host.net.delay(c.peer.out, c.peer.random, 0)
 		if at := time.Now().Add(delay); at.Before(k.at) {
-			k.at, k.lost = at, false
+			k.at = at
+			k.lost = false
 		}
 		if i > 0 && !k.at.After(c.flying[i-1].at) {
 			k.at = c.flying[i-1].at.Add(1)
 		}
 	}
+
 	if c.peer.out.cuts == 0 {
 		c.await()
 	}

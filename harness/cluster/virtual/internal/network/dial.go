@@ -40,9 +40,11 @@ func (h *Host) DialFrom(ctx context.Context, network, address string, from Place
 	n := h.net
 	n.mu.Lock()
 	defer n.mu.Unlock()
+
 	if h.Name != harness.ClientSide {
 		n.dials++
 	}
+
 	fail := func(err error) (net.Conn, error) {
 		return nil, &net.OpError{Op: "dial", Net: network, Addr: unresolved(address), Err: err}
 	}
@@ -53,24 +55,33 @@ func (h *Host) DialFrom(ctx context.Context, network, address string, from Place
 	if err != nil {
 		return fail(err)
 	}
-	there, back := n.link(h.Name, name), n.link(name, h.Name)
+
+	there := n.link(h.Name, name)
+	back := n.link(name, h.Name)
 	there.dials++
 	random := n.Random(h.Name, name, there.dials)
+
 	r := &request{there: there, back: back, changed: sync.NewCond(&n.mu)}
 	n.requests++
 	h.requests[n.requests] = r
 	defer delete(h.requests, n.requests)
-	defer context.AfterFunc(ctx, func() { r.wake(); n.wakeDials() })()
+	defer context.AfterFunc(ctx, func() {
+		r.wake()
+		n.wakeDials()
+	})()
 	if err := h.awaitPath(ctx, r, name, random); err != nil {
 		return fail(err)
 	}
+
 	for arrived := (time.Time{}); !past(arrived); { // the heal of a slow link can bring the answer earlier
 		question, _ := n.delay(there, random, 0)
 		answer, _ := n.delay(back, random, 0)
-		if at := time.Now().Add(question + answer); arrived.IsZero() || at.Before(arrived) {
+		at := time.Now().Add(question + answer)
+		if arrived.IsZero() || at.Before(arrived) {
 			arrived = at
 			time.AfterFunc(time.Until(arrived), n.wakeDials)
 		}
+
 		heals := there.heals + back.heals
 		if err := h.await(ctx, n.dialed, func() bool { return past(arrived) || there.heals+back.heals > heals }); err != nil {
 			return fail(err)
@@ -79,11 +90,13 @@ func (h *Host) DialFrom(ctx context.Context, network, address string, from Place
 	if err := h.alive(); err != nil {
 		return fail(err)
 	}
+
 	remote := h.addressOf(name, address, port)
 	l := n.hosts[name].listeners.find(remote, there.dials)
 	if l == nil {
 		return fail(os.NewSyscallError("connect", syscall.ECONNREFUSED))
 	}
+
 	local := &net.TCPAddr{IP: from.IP, Port: from.Port}
 	if from.everywhere() {
 		local.IP = h.IP
@@ -104,12 +117,15 @@ func (h *Host) addressOf(name, address string, port int) *net.TCPAddr {
 
 // awaitPath repeats a request until no cut stops it, and the machine with this name has power. The caller holds the mutex of the network.
 func (h *Host) awaitPath(ctx context.Context, r *request, name string, random *rand.Rand) (err error) {
-	n, there, back := h.net, r.there, r.back
+	n := h.net
+	there := r.there
+	back := r.back
 	if there.cuts > 0 {
 		there.held++
 	} else if back.cuts > 0 {
 		back.held++
 	}
+
 	for try := 0; err == nil && (there.cuts+back.cuts > 0 || n.hosts[name].off); {
 		switch {
 		case there.drops+back.drops == 0 && !n.hosts[name].off: // a pause

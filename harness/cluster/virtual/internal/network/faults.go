@@ -27,6 +27,7 @@ func (n *Network) Hold(links []harness.Link) *Cut { return n.cut(links, 0) }
 func (n *Network) cut(links []harness.Link, drops int) *Cut {
 	c := &Cut{n, map[harness.Link]uint64{}, drops}
 	c.Add(links)
+
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.cuts = append(n.cuts, c)
@@ -37,6 +38,7 @@ func (n *Network) cut(links []harness.Link, drops int) *Cut {
 func (c *Cut) Add(links []harness.Link) {
 	c.net.mu.Lock()
 	defer c.net.mu.Unlock()
+
 	for _, l := range links {
 		if _, twice := c.before[l]; !twice {
 			link := c.net.link(l.From, l.To)
@@ -45,6 +47,7 @@ func (c *Cut) Add(links []harness.Link) {
 			link.drops += c.drops
 		}
 	}
+
 	for _, h := range sorted(c.net.hosts) {
 		for _, conn := range sorted(h.conns) {
 			if conn.dropping() {
@@ -71,6 +74,7 @@ func (n *Network) Restore(ctx context.Context) error {
 	n.mu.Lock()
 	cuts := slices.Clone(n.cuts)
 	n.mu.Unlock()
+
 	for _, c := range cuts {
 		if err := c.Heal(ctx); err != nil {
 			return err
@@ -92,6 +96,7 @@ func (c *Cut) Dropped(context.Context) (map[harness.Link]uint64, error) {
 func (c *Cut) Heal(context.Context) error {
 	c.net.mu.Lock()
 	defer c.net.mu.Unlock()
+
 	for l := range c.before {
 		link := c.net.link(l.From, l.To)
 		link.cuts--
@@ -99,6 +104,7 @@ func (c *Cut) Heal(context.Context) error {
 	}
 	clear(c.before)
 	c.net.cuts = slices.DeleteFunc(c.net.cuts, func(other *Cut) bool { return other == c })
+
 	for _, h := range sorted(c.net.hosts) {
 		for _, conn := range sorted(h.conns) {
 			conn.resume()
@@ -112,6 +118,7 @@ func (c *Cut) Heal(context.Context) error {
 func (n *Network) Retransmitted() time.Time {
 	n.mu.Lock()
 	defer n.mu.Unlock()
+
 	for _, h := range n.hosts {
 		for _, r := range h.requests {
 			if h.Name != harness.ClientSide && r.there.drops+r.back.drops == 0 {
@@ -119,6 +126,7 @@ func (n *Network) Retransmitted() time.Time {
 			}
 		}
 	}
+
 	n.awaitResets()
 	return n.resent
 }
@@ -158,15 +166,19 @@ func (s *shaping) draw(l *link, random *rand.Rand, bytes int) (d time.Duration, 
 		l.free = l.free.Add(time.Duration(float64(bytes) / float64(s.shape.Rate) * float64(time.Second)))
 		d += time.Until(l.free)
 	}
+
 	if s.shape.Jitter > 0 {
 		d += s.shape.Grown(time.Duration(random.Int64N(2*int64(s.shape.Jitter)))-s.shape.Jitter, age)
 	}
+
 	p := s.passed[l]
 	for wait := retransmission; random.Float64() < s.shape.Loss && wait < retransmissionMax; wait *= 2 {
 		p.Packets++
 		p.Lost++
-		d, lost = d+wait, true
+		d += wait
+		lost = true
 	}
+
 	p.Packets++
 	p.Bytes += uint64(bytes)
 	p.Released++
@@ -191,6 +203,7 @@ func (n *Network) Shape(_ context.Context, links []harness.Link, shape harness.S
 	if shape.Hold {
 		return holding{n.Hold(links)}, nil
 	}
+
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	s := &shaping{n, shape, links, map[*link]*harness.Passed{}, time.Now(), map[uint64]uint64{}}
@@ -222,6 +235,7 @@ func (l *link) onlyDelayed() bool {
 func (s *shaping) Heal(context.Context) error {
 	s.net.mu.Lock()
 	defer s.net.mu.Unlock()
+
 	for link := range maps.Keys(s.passed) {
 		link.shapes = slices.DeleteFunc(link.shapes, func(other *shaping) bool { return other == s })
 		if link.onlyDelayed() {
@@ -229,14 +243,18 @@ func (s *shaping) Heal(context.Context) error {
 			link.free = time.Time{}
 		}
 	}
+
 	for _, h := range sorted(s.net.hosts) {
 		for _, conn := range sorted(h.conns) {
-			if in := conn.peer.out; s.passed[in] != nil && in.onlyDelayed() {
+			in := conn.peer.out
+			if s.passed[in] != nil && in.onlyDelayed() {
 				conn.hasten()
 			}
 		}
 	}
+
 	s.net.dialed.Broadcast()
-	s.links, s.passed = nil, nil
+	s.links = nil
+	s.passed = nil
 	return nil
 }

@@ -24,6 +24,7 @@ type Listener struct {
 func (h *Host) Listen(network, address string) (net.Listener, error) {
 	h.net.mu.Lock()
 	defer h.net.mu.Unlock()
+
 	fail := func(err error) (net.Listener, error) {
 		return nil, &net.OpError{Op: "listen", Net: network, Addr: unresolved(address), Err: err}
 	}
@@ -37,6 +38,7 @@ func (h *Host) Listen(network, address string) (net.Listener, error) {
 	if name != h.Name {
 		return fail(os.NewSyscallError("bind", syscall.EADDRNOTAVAIL))
 	}
+
 	if port == 0 {
 		port = h.freePort()
 	}
@@ -92,6 +94,7 @@ func (l *Listener) Close() error {
 	if l.closed {
 		return &net.OpError{Op: "close", Net: "tcp", Addr: l.address, Err: net.ErrClosed}
 	}
+
 	l.closed = true
 	l.end()
 	l.changed.Broadcast()
@@ -111,13 +114,15 @@ func (l *Listener) end() {
 func (l *Listener) connect(from *Host, local, remote *net.TCPAddr, there, back *link, random *rand.Rand) *Conn {
 	client := newConn(from, local, remote, there, random)
 	server := newConn(l.host, remote, local, back, rand.New(rand.NewPCG(l.host.net.seed, random.Uint64())))
-	client.peer, server.peer = server, client
+	client.peer = server
+	server.peer = client
 	server.accepted = true
 	server.heard = server.heard.Add(-1) // so that the timers of the two ends differ
 	if client.dropping() {              // a cut has begun during the handshake
 		client.startProbes()
 		server.startProbes()
 	}
+
 	l.backlog = append(l.backlog, server)
 	l.changed.Broadcast()
 	return client

@@ -45,7 +45,9 @@ type Network struct {
 // New returns a network without hosts. Each connection holds `buffer` bytes in each direction.
 func New(seed uint64, latency time.Duration, buffer int, limits *limit.Set) *Network {
 	n := &Network{seed: seed, latency: latency, buffer: buffer, limits: limits, chosen: netip.AddrFrom4([4]byte{10})}
-	n.hosts, n.ips, n.links = map[string]*Host{}, map[string]string{}, map[harness.Link]*link{}
+	n.hosts = map[string]*Host{}
+	n.ips = map[string]string{}
+	n.links = map[harness.Link]*link{}
 	n.dialed = sync.NewCond(&n.mu)
 	return n
 }
@@ -99,8 +101,10 @@ type Host struct {
 func (n *Network) Start(name string) *Host {
 	n.mu.Lock()
 	defer n.mu.Unlock()
+
 	h := &Host{net: n, Name: name, conns: map[uint64]*Conn{}, requests: map[uint64]*request{}, port: 32767}
-	h.listeners, h.bound = ports[*Listener]{}, ports[*Binding]{}
+	h.listeners = ports[*Listener]{}
+	h.bound = ports[*Binding]{}
 	if old := n.hosts[name]; old != nil {
 		h.IP = old.IP
 	} else {
@@ -145,6 +149,7 @@ func (h *Host) killLocked() {
 	if h.dead {
 		return
 	}
+
 	h.dead = true
 	for _, l := range slices.Concat(sorted(h.listeners)...) {
 		l.end()
@@ -191,7 +196,8 @@ func (n *Network) delay(l *link, random *rand.Rand, bytes int) (d time.Duration,
 	d = n.latency/2 + time.Duration(random.Int64N(int64(n.latency)))
 	for _, s := range l.shapes {
 		more, again := s.draw(l, random, bytes)
-		d, lost = d+more, lost || again
+		d += more
+		lost = lost || again
 	}
 	return d, lost
 }
@@ -205,12 +211,15 @@ func (h *Host) resolve(network, address string) (name string, port int, err erro
 	if err != nil {
 		return "", 0, err
 	}
-	if port, err = strconv.Atoi(text); err != nil || port < 0 || port > 65535 {
+	port, err = strconv.Atoi(text)
+	if err != nil || port < 0 || port > 65535 {
 		return "", 0, &net.AddrError{Err: "invalid port", Addr: address}
 	}
+
 	ip := net.ParseIP(name)
+	ownAddress := ip != nil && (ip.IsLoopback() || ip.IsUnspecified())
 	switch {
-	case name == "" || name == "localhost" || ip != nil && (ip.IsLoopback() || ip.IsUnspecified()):
+	case name == "" || name == "localhost" || ownAddress:
 		return h.Name, port, nil
 	case ip != nil && h.net.ips[ip.String()] != "":
 		return h.net.ips[ip.String()], port, nil

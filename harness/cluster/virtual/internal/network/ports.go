@@ -29,10 +29,13 @@ func (all ports[T]) add(socket T) error {
 	p := socket.place()
 	for _, other := range all[p.Port] {
 		q := other.place()
-		if (p.everywhere() || q.everywhere() || p.IP.Equal(q.IP)) && !(p.Shared && q.Shared) {
+		overlap := p.everywhere() || q.everywhere() || p.IP.Equal(q.IP)
+		bothShare := p.Shared && q.Shared
+		if overlap && !bothShare {
 			return syscall.EADDRINUSE
 		}
 	}
+
 	all[p.Port] = append(all[p.Port], socket)
 	return nil
 }
@@ -55,6 +58,7 @@ func (all ports[T]) find(to *net.TCPAddr, flow int) (socket T) {
 			exact = append(exact, s)
 		}
 	}
+
 	if len(exact) > 0 {
 		return exact[flow%len(exact)]
 	}
@@ -70,12 +74,14 @@ func (h *Host) FreePort(other *Host) int {
 	defer h.net.mu.Unlock()
 	other.net.mu.Lock()
 	defer other.net.mu.Unlock()
+
 	connected := map[int]bool{}
 	for _, host := range []*Host{h, other} {
 		for _, c := range host.conns {
 			connected[c.local.Port] = true
 		}
 	}
+
 	for {
 		if port := h.freePort(); !other.receivesAt(port) && !connected[port] {
 			return port

@@ -20,6 +20,7 @@ type orphan struct {
 func (h *Host) PowerOff() {
 	h.net.mu.Lock()
 	defer h.net.mu.Unlock()
+
 	h.off = true
 	for _, c := range sorted(h.conns) {
 		c.vanish()
@@ -33,16 +34,22 @@ func (c *Conn) vanish() {
 	if c.gone {
 		return
 	}
+
 	peer := c.peer
 	// What is on the wire arrives, but nobody sends again what a fault has dropped.
-	if lost := slices.IndexFunc(peer.flying, func(k chunk) bool { return k.lost || k.waits || c.out.drops > 0 }); lost >= 0 {
+	dropped := func(k chunk) bool { return k.lost || k.waits || c.out.drops > 0 }
+	if lost := slices.IndexFunc(peer.flying, dropped); lost >= 0 {
 		peer.flying = peer.flying[:lost]
 	}
+
 	unacknowledged := len(c.flying) > 0
-	c.gone, c.ended, c.flying = true, true, nil
+	c.gone = true
+	c.ended = true
+	c.flying = nil
 	if peer.closed || peer.gone {
 		return
 	}
+
 	peer.orphan = &orphan{}
 	peer.startProbes()
 	if unacknowledged {
@@ -56,6 +63,7 @@ func (c *Conn) sendToLostPeer() {
 	if o.resends || c.resetByPeer() {
 		return
 	}
+
 	o.resends = true
 	c.awaitAcknowledgement(cmp.Or(c.peer.unacknowledged, time.Now()), func() bool { return c.orphan == o })
 	c.retryAfter(retransmission)
@@ -73,7 +81,8 @@ func (c *Conn) resetByPeer() bool {
 }
 
 func (c *Conn) retryAfter(wait time.Duration) {
-	n, o := c.host.net, c.orphan
+	n := c.host.net
+	o := c.orphan
 	o.at = time.Now().Add(wait + time.Duration(c.random.Int64N(int64(n.latency))))
 	time.AfterFunc(time.Until(o.at), func() {
 		n.mu.Lock()
@@ -88,8 +97,9 @@ func (c *Conn) retryAfter(wait time.Duration) {
 func (n *Network) awaitResets() {
 	for _, h := range n.hosts {
 		for _, c := range h.conns {
-			if o := c.orphan; o != nil && o.resends && h.Name != harness.ClientSide && c.peerAnswers() {
-				n.resendsBy(o.at)
+			resends := c.orphan != nil && c.orphan.resends
+			if resends && h.Name != harness.ClientSide && c.peerAnswers() {
+				n.resendsBy(c.orphan.at)
 			}
 		}
 	}

@@ -9,16 +9,20 @@ func (c *Conn) sever(k chunk) bool {
 		if how == nil {
 			return false
 		}
-		c.severed, c.peer.severed = true, true
+
+		c.severed = true
+		c.peer.severed = true
 		if tap := c.host.net.tap; tap != nil {
 			tap.show(c, chunk{over: how})
 		}
+
 		if len(rest) > 0 {
 			c.transmit(chunk{bytes: rest})
 		}
 		c.transmit(chunk{over: how})
 		k.bytes = k.bytes[len(rest):]
 	}
+
 	if c.severed && k.over == nil {
 		c.peer.size += len(k.bytes) // as in send
 		c.peer.transmit(chunk{over: errReset})
@@ -33,6 +37,7 @@ func (c *Conn) breaks(bytes []byte) (rest []byte, how error) {
 			s.passed[c.out].Reset++
 			return nil, errReset
 		}
+
 		if s.shape.EndAfter == 0 {
 			continue
 		}

@@ -31,7 +31,9 @@ const resentFor = 925 * time.Second
 func (c *Conn) SetOptions(o Options) {
 	c.host.net.mu.Lock()
 	defer c.host.net.mu.Unlock()
-	c.options, c.probe = o, nil
+
+	c.options = o
+	c.probe = nil
 	if c.orphan != nil || c.dropping() {
 		c.startProbes()
 	}
@@ -62,7 +64,9 @@ func (c *Conn) awaitAcknowledgement(sent time.Time, missing func() bool) {
 // timeOut ends the connection for this end. The peer does not learn of it.
 func (c *Conn) timeOut() {
 	c.vanish()
-	c.orphan, c.reset, c.over = nil, true, cmp.Or(c.over, error(syscall.ETIMEDOUT))
+	c.orphan = nil
+	c.reset = true
+	c.over = cmp.Or(c.over, error(syscall.ETIMEDOUT))
 	c.changed.Broadcast()
 }
 
@@ -89,7 +93,11 @@ func (c *Conn) probeAt(at time.Time, unanswered int) {
 
 // sendProbe follows tcp_keepalive_timer in net/ipv4/tcp_timer.c.
 func (c *Conn) sendProbe(unanswered int) {
-	o, silence := c.options, time.Since(c.heard)
+	o := c.options
+	silence := time.Since(c.heard)
+	probesUsedUp := o.UserTimeout == 0 && unanswered >= o.Probes
+	userTimeoutOver := o.UserTimeout > 0 && unanswered > 0 && silence >= o.UserTimeout
+
 	switch {
 	case c.orphan == nil && !c.dropping():
 		c.heard = time.Now()
@@ -98,7 +106,7 @@ func (c *Conn) sendProbe(unanswered int) {
 	case silence < o.Idle:
 		c.probeAt(c.heard.Add(o.Idle), 0)
 	case c.orphan != nil && c.resetByPeer():
-	case o.UserTimeout == 0 && unanswered >= o.Probes, o.UserTimeout > 0 && unanswered > 0 && silence >= o.UserTimeout:
+	case probesUsedUp, userTimeoutOver:
 		c.timeOut()
 	default:
 		c.probeAt(time.Now().Add(o.Interval), unanswered+1)

@@ -16,7 +16,8 @@ func (l *Listener) Take() (c *Conn) {
 	l.host.net.mu.Lock()
 	defer l.host.net.mu.Unlock()
 	if len(l.backlog) > 0 {
-		c, l.backlog = l.backlog[0], l.backlog[1:]
+		c = l.backlog[0]
+		l.backlog = l.backlog[1:]
 	}
 	return c
 }
