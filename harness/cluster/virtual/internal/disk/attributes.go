@@ -48,6 +48,7 @@ func (t *Tree) noteAttributes(m wire.Message, f *openFile, now int64) {
 		}
 		return t.attributesAt(name)
 	}
+
 	switch {
 	case m.Op == wire.Mkdir, m.Op == wire.Open && m.A == 1:
 		*target() = attributes{mode: fs.FileMode(m.B) & fs.ModePerm, born: now, modified: now}

@@ -29,13 +29,17 @@ func (d *Disk) Damage(ctx context.Context, q diskfault.Damage, kill func() error
 			return ctx.Err()
 		}
 	}
+
 	if err := kill(); err != nil {
 		return err
 	}
+
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.mem.WriteBack()
-	d.undamaged, d.hit = d.mem.Fork(), true
+	d.undamaged = d.mem.Fork()
+	d.hit = true
+
 	done, err := d.damage(q, older)
 	d.mem.WriteBack()
 	d.counts.Damages = append(d.counts.Damages, done)
@@ -56,10 +60,12 @@ func (d *Disk) damage(q diskfault.Damage, older *vfs.Mem) (done diskfault.Damage
 	if err != nil || len(done.Files) == 0 {
 		return done, err
 	}
+
 	name := done.Files[0]
 	switch {
 	case q.Kind == diskfault.FlipBit:
-		done.Inode, d.flipped = 1, stored[name]
+		done.Inode = 1
+		d.flipped = stored[name]
 		d.counts.Flipped++
 		_, err = invert(d.mem, d.flipped, done)
 		return done, err
@@ -73,6 +79,7 @@ func (d *Disk) damage(q diskfault.Damage, older *vfs.Mem) (done diskfault.Damage
 		d.mem = older
 		return done, nil
 	}
+
 	content, size, err := readStored(older, oldStored[name])
 	if err != nil {
 		return done, err
@@ -84,19 +91,23 @@ func (d *Disk) damage(q diskfault.Damage, older *vfs.Mem) (done diskfault.Damage
 func (d *Disk) Repair() error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+
 	d.marked = d.owner == nil
 	if d.marked {
 		return nil
 	}
+
 	tree := d.owner.tree
 	if tree != nil {
 		tree.readMappings()
 	}
+
 	last := d.lastDamage()
 	if last == nil || last.Inode == 0 {
 		return nil
 	}
-	last.Inode, last.BitRepaired = 0, true
+	last.Inode = 0
+	last.BitRepaired = true
 	repaired, err := invert(d.mem, d.flipped, *last)
 	if err != nil || tree == nil {
 		return err
@@ -113,6 +124,7 @@ func patchCopy(name string, b []byte, offset int64) error {
 	if err != nil {
 		return err
 	}
+
 	f, err := os.OpenFile(name, os.O_WRONLY, 0)
 	if err != nil {
 		return err
@@ -123,18 +135,24 @@ func patchCopy(name string, b []byte, offset int64) error {
 
 // repairIfMarked does before a start what diskfault.RepairMark describes. The caller holds d.mu.
 func (d *Disk) repairIfMarked() {
-	last, marked := d.lastDamage(), d.marked
+	last := d.lastDamage()
+	marked := d.marked
 	d.marked = false
 	if !marked || last == nil || last.AllRestored {
 		return
 	}
+
 	if last.Inode != 0 {
 		if _, err := invert(d.mem, d.flipped, *last); err == nil {
-			last.Inode, last.BitRepaired = 0, true
+			last.Inode = 0
+			last.BitRepaired = true
 			return
 		}
 	}
-	d.mem, last.Inode, last.AllRestored = d.undamaged, 0, true
+
+	d.mem = d.undamaged
+	last.Inode = 0
+	last.AllRestored = true
 }
 
 func (d *Disk) lastDamage() *diskfault.Damaged {
@@ -166,14 +184,21 @@ func (d *Disk) overwrittenBy(m wire.Message, f *openFile) {
 // holds d.mu.
 func (d *Disk) overwritten(name string, from, to int64) {
 	last := d.lastDamage()
-	if last != nil && last.Inode != 0 && from <= last.Offset && last.Offset < to && strings.HasPrefix("/"+last.Files[0]+"/", name+"/") {
+	if last == nil || last.Inode == 0 {
+		return
+	}
+
+	coversBit := from <= last.Offset && last.Offset < to
+	if coversBit && strings.HasPrefix("/"+last.Files[0]+"/", name+"/") {
 		last.Inode = 0
 	}
 }
 
 // storedFiles returns the files of a guest, and their names in the Mem. The paths do not begin with a slash. See Tree for the layout.
 func storedFiles(mem *vfs.Mem) (files diskfault.Files, stored map[string]string, err error) {
-	files, stored = diskfault.Files{}, map[string]string{}
+	files = diskfault.Files{}
+	stored = map[string]string{}
+
 	var walk func(dir int, prefix string) error
 	walk = func(dir int, prefix string) error {
 		entries, err := mem.List(memDir(dir))
@@ -185,6 +210,7 @@ func storedFiles(mem *vfs.Mem) (files diskfault.Files, stored map[string]string,
 				err = errors.Join(err, walk(sub, name))
 				continue
 			}
+
 			stored[name] = memFile(dir, entry)
 			files[name] = func(use func(int64, []byte) error) error {
 				content, _, err := readStored(mem, stored[name])
@@ -202,6 +228,7 @@ func readStored(mem *vfs.Mem, stored string) (content []byte, size int64, err er
 	if err != nil {
 		return nil, 0, err
 	}
+
 	written, err := f.Size()
 	content = make([]byte, written)
 	if written > 0 {
@@ -216,10 +243,12 @@ func invert(mem *vfs.Mem, stored string, flip diskfault.Damaged) ([]byte, error)
 	if err != nil {
 		return nil, err
 	}
+
 	b := []byte{0}
 	if _, err := f.ReadAt(b, flip.Offset); err != nil {
 		return nil, err
 	}
+
 	b[0] ^= 1 << flip.Bit
 	_, err = f.WriteAt(b, flip.Offset)
 	return b, errors.Join(err, f.Sync())
@@ -230,6 +259,7 @@ func rewrite(mem *vfs.Mem, stored string, content []byte, size int64) error {
 	if err != nil {
 		return err
 	}
+
 	err = f.Truncate(0)
 	_, unwritten := f.WriteAt(content, 0)
 	f.(sparse).Extend(size)

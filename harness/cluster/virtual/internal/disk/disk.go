@@ -67,6 +67,7 @@ type Owner struct {
 func (d *Disk) Mount(o Owner) *Mount {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+
 	d.faults = harness.Disk{}
 	d.mem.Resize(0)
 	d.repairIfMarked()
@@ -81,6 +82,7 @@ func (d *Disk) unmount() {
 		close(d.kill.ended)
 		d.kill = nil
 	}
+
 	left := d.mem // see Mount
 	d.mem = left.Fork()
 	left.Resize(0)
@@ -98,6 +100,7 @@ func (d *Disk) Wipe() {
 func (d *Disk) cut() {
 	cut := d.armed
 	d.armed = nil
+
 	if d.owner != nil { // may be the successor of the process that ran when the cut was armed
 		if time.Now().Before(d.early) {
 			d.limits.Add(limit.EarlySync)
@@ -105,7 +108,10 @@ func (d *Disk) cut() {
 		d.owner.owner.PowerOff()
 		d.owner.killLocked()
 	}
-	lost := d.mem.CutPower(vfs.PowerCut{Some: cut.Keep == "some", All: cut.Keep == "all", Flip: cut.Flip, In: cut.In, Journal: cut.Journal}, d.random)
+
+	how := vfs.PowerCut{Some: cut.Keep == "some", All: cut.Keep == "all", Flip: cut.Flip, In: cut.In, Journal: cut.Journal}
+	lost := d.mem.CutPower(how, d.random)
+
 	d.counts.Cuts++
 	d.counts.Lost += uint64(lost.Bytes)
 	d.counts.LostSec += uint64(lost.Sectors)
@@ -115,6 +121,7 @@ func (d *Disk) cut() {
 		d.counts.Flipped++
 		d.counts.Flips = append(d.counts.Flips, harness.Flip(flip))
 	}
+
 	close(cut.ended)
 }
 
@@ -139,9 +146,11 @@ func (d *Disk) Set(faults harness.Disk) error {
 	if faults.Filled {
 		return fmt.Errorf("a disk in memory cannot run out of real blocks; use disk-full: %w", harness.ErrUnsupported)
 	}
+
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.faults, d.hit = faults, true
+	d.faults = faults
+	d.hit = true
 	d.mem.Resize(0)
 	if faults.Full {
 		d.mem.Resize(max(1, d.mem.Used()))
@@ -161,6 +170,7 @@ func (d *Disk) Use() (hit, written bool) {
 func (d *Disk) Counters() harness.DiskCounters {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+
 	counts := d.counts
 	counts.Damages = slices.Clone(counts.Damages)
 	counts.Unsynced = uint64(d.mem.Unsynced() * vfs.SectorSize)
@@ -177,6 +187,7 @@ func (d *Disk) CutPower(ctx context.Context, cut harness.PowerCut, slow bool) er
 	if cut.Keep == "some" {
 		armed.sectors = 2 // one that is lost, and one that survives
 	}
+
 	d.arm(armed)
 	select {
 	case <-armed.ended:
@@ -184,6 +195,7 @@ func (d *Disk) CutPower(ctx context.Context, cut harness.PowerCut, slow bool) er
 	case <-time.After(armed.patience()):
 	case <-ctx.Done():
 	}
+
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.armed == armed {
@@ -196,7 +208,8 @@ func (d *Disk) arm(cut *powerCut) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.writeBack(cut.PowerCut)
-	d.armed, d.hit = cut, true
+	d.armed = cut
+	d.hit = true
 	d.changed.Broadcast()
 }
 
@@ -230,20 +243,24 @@ func (d *Disk) hold(p *Mount) {
 	if d.held(began) == 0 {
 		return
 	}
+
 	d.counts.Held++
 	d.counts.HeldNow++
 	if d.counts.HeldNow == 1 {
 		d.heldSince = began
 	}
+
 	for d.owner == p {
 		left := d.held(began)
 		if left == 0 {
 			break
-		} else if left > 0 {
+		}
+		if left > 0 {
 			time.AfterFunc(left, d.wake)
 		}
 		d.changed.Wait()
 	}
+
 	d.counts.HeldNow--
 	d.counts.HeldMost = max(d.counts.HeldMost, int64(time.Since(began)))
 }

@@ -34,6 +34,7 @@ type openFile struct {
 func (t *Tree) Call(m wire.Message, now int64, reopen func(fd int) (*os.File, error)) (err error) {
 	f := t.open[m.ID]
 	t.disk.overwrittenBy(m, f)
+
 	switch m.Op {
 	case wire.Close:
 		delete(t.open, m.ID)
@@ -91,6 +92,7 @@ func (t *Tree) mapFile(m wire.Message, reopen func(fd int) (*os.File, error)) (e
 		t.mapped = append(t.mapped, t.open[m.ID])
 	}
 	f := t.mapped[m.A-1]
+
 	if t.volumes { // the ID is no descriptor
 		reopen = func(int) (*os.File, error) { return os.Open(t.root + f.name) }
 	}
@@ -99,6 +101,7 @@ func (t *Tree) mapFile(m wire.Message, reopen func(fd int) (*os.File, error)) (e
 			return fmt.Errorf("cannot read %s, which it has mapped: %s", f.name, err.Error())
 		}
 	}
+
 	switch {
 	case m.B == 0 || slices.Contains(t.shared, f):
 	case f.file == nil:
@@ -113,6 +116,7 @@ func (t *Tree) openFile(name string, created bool) (*openFile, error) {
 	if dir, found := t.dir(name); found {
 		return &openFile{name: name, dir: memDir(dir), attributes: t.attributesAt(name)}, nil
 	}
+
 	open := t.OpenWrite
 	if created {
 		open = t.Create
@@ -120,6 +124,7 @@ func (t *Tree) openFile(name string, created bool) (*openFile, error) {
 	opened, err := open(t.entry(name).stored())
 	f := &openFile{name: name, attributes: t.attributesAt(name)}
 	f.file, _ = opened.(*file)
+
 	if !created && errors.Is(err, fs.ErrNotExist) {
 		err = nil
 	}
@@ -131,8 +136,10 @@ func (t *Tree) Careful() (careful, full bool) {
 	d := t.disk
 	d.mu.Lock()
 	defer d.mu.Unlock()
+
 	stops := t.volumes && (d.kill != nil || d.trap != nil) // the files outside of the volumes must not be ahead of the kill
-	return stops || d.faults.Full || d.faults.WriteError != "" || len(t.shared) > 0, d.faults.Full
+	writesFail := d.faults.Full || d.faults.WriteError != ""
+	return stops || writesFail || len(t.shared) > 0, d.faults.Full
 }
 
 // readMappings writes to the disk what the guest has changed through memory. The caller holds the mutex of the disk.
@@ -148,32 +155,43 @@ func (t *Tree) readMapping(f *openFile) error {
 	if t.disk.faults.Full { // the guest has seen no error, so the disk cannot refuse these bytes
 		defer t.disk.liftLimit()()
 	}
-	now, before := make([]byte, 64<<10), make([]byte, 64<<10)
+
+	now := make([]byte, 64<<10)
+	before := make([]byte, 64<<10)
 	for at := int64(0); ; {
 		start, err := f.real.Seek(at, unix.SEEK_DATA)
 		if errors.Is(err, syscall.ENXIO) { // the rest is a hole
 			return nil
-		} else if err == nil {
+		}
+		if err == nil {
 			at = start
 		}
+
 		n, err := f.real.ReadAt(now, at)
 		if n == 0 && err == io.EOF {
 			return nil
-		} else if n == 0 {
+		}
+		if n == 0 {
 			return err
 		}
+
 		known, _ := f.file.File.ReadAt(before[:n], at) // the rest has never been written
 		clear(before[known:])
 		for from := 0; from < n; from += vfs.SectorSize {
-			if to := min(from+vfs.SectorSize, n); !bytes.Equal(now[from:to], before[from:to]) {
-				if _, err := f.file.File.WriteAt(now[from:to], at+int64(from)); err != nil {
-					return err
-				}
-				f.attributes.space.punched = f.attributes.space.punched.Without(blocks.Touched(at+int64(from), at+int64(to)))
-				t.disk.overwritten(f.name, at+int64(from), at+int64(to))
-				t.disk.used, t.disk.counts.Written = true, t.disk.counts.Written+uint64(to-from)
+			to := min(from+vfs.SectorSize, n)
+			if bytes.Equal(now[from:to], before[from:to]) {
+				continue
 			}
+
+			if _, err := f.file.File.WriteAt(now[from:to], at+int64(from)); err != nil {
+				return err
+			}
+			f.attributes.space.punched = f.attributes.space.punched.Without(blocks.Touched(at+int64(from), at+int64(to)))
+			t.disk.overwritten(f.name, at+int64(from), at+int64(to))
+			t.disk.used = true
+			t.disk.counts.Written += uint64(to - from)
 		}
+
 		at += int64(n)
 	}
 }

@@ -28,16 +28,19 @@ func (m *Mount) KillInCall(ctx context.Context) (ended bool) {
 		d.mu.Unlock()
 		return false
 	}
+
 	// Most kills fall into the next few calls, and some deep into a long sequence, such as a snapshot.
 	kill := &pendingKill{moments: d.random.IntN(4 << d.random.IntN(4)), ended: make(chan struct{})}
 	patience := killWithin - time.Duration(d.random.Int64N(int64(time.Millisecond)))
 	d.kill = kill
 	d.mu.Unlock()
+
 	select {
 	case <-kill.ended:
 	case <-time.After(patience):
 	case <-ctx.Done():
 	}
+
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.kill == kill {

@@ -80,6 +80,7 @@ func (m *Mount) sync(do func(*Disk) error, fail func(*Disk)) error {
 		} else {
 			d.hold(m)
 		}
+
 		if d.owner != m {
 			return vfs.ErrCrashed
 		}
@@ -88,6 +89,7 @@ func (m *Mount) sync(do func(*Disk) error, fail func(*Disk)) error {
 			d.counts.Failed++
 			return errnos[d.faults.SyncError]
 		}
+
 		err := do(d)
 		if err == nil {
 			d.counts.Syncs++
@@ -105,17 +107,26 @@ func (d *Disk) named(err error) error {
 }
 
 func (m *Mount) Create(name string) (f vfs.File, err error) {
-	err = m.change(func(d *Disk) error { f, err = d.mem.Create(name); return d.named(err) })
+	err = m.change(func(d *Disk) error {
+		f, err = d.mem.Create(name)
+		return d.named(err)
+	})
 	return m.file(f, err)
 }
 
 func (m *Mount) Open(name string) (f vfs.File, err error) {
-	err = m.use(func(d *Disk) error { f, err = d.mem.Open(name); return err })
+	err = m.use(func(d *Disk) error {
+		f, err = d.mem.Open(name)
+		return err
+	})
 	return m.file(f, err)
 }
 
 func (m *Mount) OpenWrite(name string) (f vfs.File, err error) {
-	err = m.use(func(d *Disk) error { f, err = d.mem.OpenWrite(name); return err })
+	err = m.use(func(d *Disk) error {
+		f, err = d.mem.OpenWrite(name)
+		return err
+	})
 	return m.file(f, err)
 }
 
@@ -135,7 +146,10 @@ func (m *Mount) Remove(name string) error {
 }
 
 func (m *Mount) List(dir string) (names []string, err error) {
-	err = m.use(func(d *Disk) error { names, err = d.mem.List(dir); return err })
+	err = m.use(func(d *Disk) error {
+		names, err = d.mem.List(dir)
+		return err
+	})
 	return names, err
 }
 
@@ -153,18 +167,27 @@ func (m *Mount) SyncDir(dir string) error {
 }
 
 func (m *Mount) Lock(name string) (l io.Closer, err error) {
-	err = m.use(func(d *Disk) error { l, err = d.mem.Lock(name); return err })
+	err = m.use(func(d *Disk) error {
+		l, err = d.mem.Lock(name)
+		return err
+	})
 	return l, err
 }
 
 func (m *Mount) Locked(name string) (locked bool, err error) {
-	err = m.use(func(d *Disk) error { locked, err = d.mem.Locked(name); return err })
+	err = m.use(func(d *Disk) error {
+		locked, err = d.mem.Locked(name)
+		return err
+	})
 	return locked, err
 }
 
 // Space reports the size of the disk and its free space (see vfs.Mem).
 func (m *Mount) Space(dir string) (s vfs.Space, err error) {
-	err = m.use(func(d *Disk) error { s, err = d.mem.Space(dir); return err })
+	err = m.use(func(d *Disk) error {
+		s, err = d.mem.Space(dir)
+		return err
+	})
 	return s, err
 }
 
@@ -186,11 +209,14 @@ func (f *file) writeWith(b []byte, off int64, write func(*Disk) (int, error)) (n
 			d.counts.Failed++
 			return errnos[d.faults.WriteError]
 		}
+
 		if part := d.killedInWrite(off, len(b)); part > 0 {
 			_, _ = f.File.WriteAt(b[:part], off) // the process does not see the result
 			return vfs.ErrCrashed
 		}
-		if n, err = write(d); errors.Is(err, syscall.ENOSPC) {
+
+		n, err = write(d)
+		if errors.Is(err, syscall.ENOSPC) {
 			d.counts.Refused++
 		}
 		d.counts.Written += uint64(n)

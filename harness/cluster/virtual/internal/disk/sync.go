@@ -23,13 +23,19 @@ func (t *Tree) BeginSync(m wire.Message, before func()) Sync {
 	default:
 		s.file = t.open[int(m.A)]
 	}
+
 	if len(m.Data) > 0 {
 		from, to := wire.SpanOf(m.Data)
-		s.from, s.to = from/PageSize*PageSize, (to+PageSize-1)/PageSize*PageSize
+		s.from = from / PageSize * PageSize
+		s.to = (to + PageSize - 1) / PageSize * PageSize
 	}
+
 	if len(t.shared) > 0 && (s.file == nil || s.file.file != nil) {
 		before()
-		_ = t.use(func(*Disk) error { t.readMappings(); return nil }) // EndSync notices the end of the process too
+		_ = t.use(func(*Disk) error { // EndSync notices the end of the process too
+			t.readMappings()
+			return nil
+		})
 	}
 	return s
 }
@@ -37,14 +43,19 @@ func (t *Tree) BeginSync(m wire.Message, before func()) Sync {
 // WouldCover reports whether an fsync that ends after the call m could make its change durable. Linux does not promise that an fsync covers
 // what is written after its start, and a vfs.Mem can only make the present state durable.
 func (t *Tree) WouldCover(s Sync, m wire.Message) bool {
-	if m.Op == wire.Close || m.Op == wire.Map || m.Op == wire.Chmod || m.Op == wire.Touch || m.Op == wire.Open && m.A == 0 {
+	opensExisting := m.Op == wire.Open && m.A == 0
+	if m.Op == wire.Close || m.Op == wire.Map || m.Op == wire.Chmod || m.Op == wire.Touch || opensExisting {
 		return false
 	}
+
 	written := t.open[m.ID]
 	if m.Op != wire.Write || written == nil || s.file == nil {
 		return true
 	}
-	return written.attributes == s.file.attributes && (s.to == 0 || m.A < s.to && s.from < m.A+int64(len(m.Data)))
+
+	wholeFile := s.to == 0
+	inRange := m.A < s.to && s.from < m.A+int64(len(m.Data))
+	return written.attributes == s.file.attributes && (wholeFile || inRange)
 }
 
 // EarlyUntil notes that the guest waits until `end` for an fsync whose data is already durable.

@@ -19,10 +19,13 @@ type trap struct {
 // StopAtCall ends the process at a call of its Tree, or after call.Within.
 func (d *Disk) StopAtCall(ctx context.Context, call diskfault.Call, cut harness.PowerCut) error {
 	t := &trap{call: call, cut: &powerCut{PowerCut: cut, ended: make(chan struct{})}}
+
 	d.mu.Lock()
 	d.writeBack(cut)
-	d.trap, d.hit = t, true
+	d.trap = t
+	d.hit = true
 	d.mu.Unlock()
+
 	select {
 	case <-t.cut.ended:
 	case <-time.After(call.Within):
@@ -39,7 +42,10 @@ func (d *Disk) spring(t *trap) {
 	if d.trap != t {
 		return
 	}
-	d.trap, d.counts.Stops = nil, append(d.counts.Stops, t.stop)
+
+	d.trap = nil
+	d.counts.Stops = append(d.counts.Stops, t.stop)
+
 	if t.cut.Keep != "all" {
 		d.armed = t.cut
 		d.cut()
@@ -54,15 +60,19 @@ func (d *Disk) spring(t *trap) {
 // trapped executes a call, unless a trap ends the process before it.
 func (d *Disk) trapped(call, file string, do func() error) error {
 	file = strings.TrimPrefix(file, "/")
+
 	d.mu.Lock()
-	t, hit := d.trap, false
+	t := d.trap
+	hit := false
 	if t != nil && t.call.Name == call && diskfault.Matches(t.call.File, file) {
 		t.stop.Calls++
-		if hit = t.stop.Calls == t.call.Nth; hit {
+		hit = t.stop.Calls == t.call.Nth
+		if hit {
 			t.stop.File = file
 		}
 	}
 	d.mu.Unlock()
+
 	if !hit {
 		return do()
 	}

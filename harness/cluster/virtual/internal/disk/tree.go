@@ -65,21 +65,27 @@ func (m *Mount) Tree(root string, first []string, fail func(error)) (*Tree, erro
 func (m *Mount) newTree(root string, first []Seed, fail func(error)) (*Tree, error) {
 	m.disk.mu.Lock()
 	defer m.disk.mu.Unlock()
+
 	t := &Tree{Mount: m, root: root, fail: fail, dirs: map[int]map[string]int{0: {}}, open: map[int]*openFile{}}
-	m.tree, t.copies = t, map[*attributes]string{}
+	m.tree = t
+	t.copies = map[*attributes]string{}
+
 	all, err := t.mem.List("/")
 	t.last = len(all) - 1
 	if len(all) == 0 {
-		t.last, err = 0, errors.Join(err, t.mem.MkdirAll(memDir(0)))
+		t.last = 0
+		err = errors.Join(err, t.mem.MkdirAll(memDir(0)))
 		for _, seed := range first {
 			err = errors.Join(err, t.mkdirAll(seed.Dir), t.sow(seed))
 		}
 		t.mem.WriteBack()
 		t.dirs = map[int]map[string]int{}
 	}
+
 	if err = errors.Join(err, t.copyDir(0, root)); err != nil {
 		return nil, fmt.Errorf("copy its disk: %w", err)
 	}
+
 	for dir := range t.last + 1 {
 		if t.dirs[dir] == nil { // a power cut has taken the name of the directory, so its files are gone
 			names, _ := t.mem.List(memDir(dir)) // each number has its directory
@@ -104,7 +110,9 @@ func (t *Tree) copyDir(dir int, to string) error {
 	for _, stored := range names {
 		name, number, isDir := strings.Cut(stored, "\x00")
 		sub, _ := strconv.Atoi(number)
-		switch _, missing := os.Lstat(filepath.Join(to, name)); {
+		_, missing := os.Lstat(filepath.Join(to, name))
+
+		switch {
 		case missing == nil || isDir && t.dirs[sub] != nil: // a power cut has kept the new name, and also an old one in its way
 			err = errors.Join(err, t.mem.Remove(memFile(dir, stored)))
 		case isDir:
@@ -125,6 +133,7 @@ func (t *Tree) copyFile(from, to string) error {
 	if err != nil {
 		return err
 	}
+
 	a := attributesOf(f)
 	if first, linked := t.copies[a]; linked {
 		return os.Link(first, to)
@@ -133,6 +142,7 @@ func (t *Tree) copyFile(from, to string) error {
 	if a.mode.Type() != 0 {
 		return t.copySpecial(to, a)
 	}
+
 	size, err := f.Size()
 	if err != nil {
 		return err
@@ -184,7 +194,10 @@ func (e entry) stored() string {
 func (t *Tree) mkdir(fs vfs.FS, name string) error {
 	e := t.entry(name)
 	t.last++
-	e.sub, t.dirs[e.dir][e.name], t.dirs[t.last] = t.last, t.last, map[string]int{}
+	e.sub = t.last
+	t.dirs[e.dir][e.name] = t.last
+	t.dirs[t.last] = map[string]int{}
+
 	if err := t.mem.MkdirAll(memDir(e.sub)); err != nil {
 		return err
 	}
@@ -202,12 +215,15 @@ func (t *Tree) rename(oldName, newName string) error {
 	if oldName == newName {
 		return nil
 	}
-	from, to := t.entry(oldName), t.entry(newName)
+
+	from := t.entry(oldName)
+	to := t.entry(newName)
 	for _, f := range t.open {
 		if rest, below := strings.CutPrefix(f.name+"/", oldName+"/"); below {
 			f.name = path.Join(newName, rest)
 		}
 	}
+
 	replaced := to
 	to.sub = from.sub
 	if from.sub != 0 {
@@ -217,6 +233,7 @@ func (t *Tree) rename(oldName, newName string) error {
 	if from.dir == to.dir && replaced.sub == 0 {
 		return t.Rename(from.stored(), to.stored())
 	}
+
 	// A Mem loses the changes of each directory on their own, but a rename is atomic. Both directories therefore become durable.
 	t.disk.limits.Add(limit.DurableMove)
 	return t.change(func(*Disk) error {

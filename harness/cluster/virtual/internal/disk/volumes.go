@@ -28,9 +28,11 @@ func (m *Mount) Volumes(root string, first []Seed, fail func(error)) (*Tree, err
 	if err != nil {
 		return nil, err
 	}
+
 	for _, times := range t.Times {
 		err = errors.Join(err, os.Chtimes(root+string(times.Data), time.Unix(0, times.B), time.Unix(0, times.B)))
 	}
+
 	inside, refused := os.OpenRoot(root) // a link of the guest must not lead a mount to the real machine
 	if refused != nil {
 		return nil, refused
@@ -39,7 +41,9 @@ func (m *Mount) Volumes(root string, first []Seed, fail func(error)) (*Tree, err
 	for _, seed := range first { // the guest may have removed the place of a mount inside another
 		err = errors.Join(err, inside.MkdirAll("."+seed.Dir, 0o755), t.mkdirAll(seed.Dir))
 	}
-	t.volumes, t.Times = true, nil
+
+	t.volumes = true
+	t.Times = nil
 	return t, err
 }
 
@@ -56,7 +60,9 @@ func (t *Tree) sow(s Seed) error {
 		if err != nil {
 			return err
 		}
-		from, to := filepath.Join(s.From, name), path.Join(s.Dir, name)
+
+		from := filepath.Join(s.From, name)
+		to := path.Join(s.Dir, name)
 		a := attributes{mode: info.Mode().Perm(), born: info.ModTime().UnixNano(), modified: info.ModTime().UnixNano()}
 		var content []byte
 		switch info.Mode().Type() {
@@ -75,6 +81,7 @@ func (t *Tree) sow(s Seed) error {
 		default: // as in a copy of the directory
 			return nil
 		}
+
 		f, refused := t.mem.Create(t.entry(to).stored())
 		if err = errors.Join(err, refused); err == nil {
 			*attributesOf(f) = a
