@@ -21,10 +21,12 @@ func (b Backend) Abilities() harness.Abilities {
 	case !b.SlowDisks:
 		syncs.Unset = fmt.Errorf("%w: in virtual time, an fsync can take time only if the node holds no lock meanwhile; if this is so, set virtual.Backend.SlowDisks", harness.ErrUnsupported)
 	}
+
 	never := func(why string) harness.Offer {
 		return harness.Offer{Never: fmt.Errorf("%s: %w", why, harness.ErrUnsupported)}
 	}
 	connections := never("in virtual time, faults cannot reset connections, end them after a number of bytes, or select a port; use processes or containers")
+
 	return harness.Abilities{Backend: "virtual", Offers: map[harness.Ability]harness.Offer{
 		harness.Kill: {}, harness.Restart: {}, harness.Pause: {}, harness.Resize: {}, harness.ChangeClocks: {},
 		harness.CutLinks: {}, harness.DirectLinks: {}, harness.ShapeLinks: {},

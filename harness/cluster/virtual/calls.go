@@ -48,9 +48,11 @@ func (g *guest) execute(m wire.Message) (int64, error) {
 func (g *guest) fileCall(m wire.Message) error {
 	g.syncBefore(m)
 	err := g.files.Call(m, wire.FileTime(m.At+g.process.Skew), g.process.File)
-	if number := syscall.Errno(0); err == nil || errors.As(err, &number) || g.ended() {
+	var number syscall.Errno
+	if err == nil || errors.As(err, &number) || g.ended() {
 		return err
 	}
+
 	if errors.Is(err, fs.ErrNotExist) {
 		err = errors.New("it has changed a file that the lab provides, such as a bind mount; only its own files can change")
 	}
@@ -73,7 +75,8 @@ func (g *guest) noteLimit(m wire.Message) {
 	dockerRefusesToo := m.Op == wire.Refused && m.A != 0
 	if !dockerRefusesToo && !slices.Contains(g.k.lacked, what) {
 		g.k.lacked = append(g.k.lacked, what)
-		g.missed, g.missedAt = what, time.Now()
+		g.missed = what
+		g.missedAt = time.Now()
 	}
 
 	fmt.Fprintln(g.stderr, "raftlab:", text)
@@ -81,13 +84,15 @@ func (g *guest) noteLimit(m wire.Message) {
 }
 
 func errnoOf(err error) syscall.Errno {
-	number := syscall.EIO
-	if unknown := (*net.DNSError)(nil); errors.As(err, &unknown) { // no machine has the address
+	var unknown *net.DNSError
+	if errors.As(err, &unknown) { // no machine has the address
 		return syscall.EHOSTUNREACH
 	}
 	if errors.Is(err, context.Canceled) { // see socket.dial
 		return syscall.ETIMEDOUT
 	}
+
+	number := syscall.EIO
 	errors.As(err, &number)
 	return number
 }

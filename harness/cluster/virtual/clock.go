@@ -35,9 +35,12 @@ func (c *Cluster) SetClock(_ context.Context, node string, by time.Duration) err
 	if err != nil {
 		return err
 	}
+
 	m.clock.mu.Lock()
 	defer m.clock.mu.Unlock()
-	m.clock.by, m.clock.reads, m.clock.changed = by, 0, true
+	m.clock.by = by
+	m.clock.reads = 0
+	m.clock.changed = true
 	return nil
 }
 

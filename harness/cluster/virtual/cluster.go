@@ -44,7 +44,8 @@ type Backend struct {
 
 // WithSeed returns the Backend with another seed.
 func (b Backend) WithSeed(seed uint64) harness.Backend {
-	b.Seed, b.latest = seed, &atomic.Pointer[Cluster]{}
+	b.Seed = seed
+	b.latest = &atomic.Pointer[Cluster]{}
 	return b
 }
 
@@ -112,6 +113,7 @@ func (b Backend) Start(ctx context.Context, system harness.System, nodes int, ru
 	if b.Buffer < 0 {
 		return nil, fmt.Errorf("%w: virtual.Backend.Buffer is %d; it must not be negative", harness.ErrOption, b.Buffer)
 	}
+
 	c := b.cluster()
 	if err := c.connect(system, run); err != nil {
 		return nil, err
@@ -119,10 +121,12 @@ func (b Backend) Start(ctx context.Context, system harness.System, nodes int, ru
 	for range nodes {
 		c.add()
 	}
+
 	if err := cluster.StartAll(ctx, c, system, cluster.Grace); err != nil {
 		err = errors.Join(err, c.explain())
 		return nil, errors.Join(err, run.CollectLogs(context.WithoutCancel(ctx), c), c.Close(ctx))
 	}
+
 	if b.latest != nil {
 		b.latest.Store(c)
 	}
@@ -138,6 +142,7 @@ func (c *Cluster) connect(system harness.System, run *harness.RunDir) error {
 	if !ok {
 		return fmt.Errorf("%w: %s opens its connections itself, so it cannot reach nodes in virtual time; embed harness.Connector in the System, and connect with its DialContext", harness.ErrOption, system.Name())
 	}
+
 	c.run = run
 	c.clients = c.network.Start(harness.ClientSide)
 	s.ConnectWith(c.clients.Dial)
@@ -173,15 +178,18 @@ func (c *Cluster) addAt(name string, port int, beside bool) member {
 	c.mu.Lock()
 	others := sorted(c.members)
 	c.mu.Unlock()
+
 	address := fmt.Sprintf("%s:%d", name, port)
 	m := member{node: harness.Node{Name: name, Address: address, Listen: address}, clock: &clock{}, log: &nodeLog{}, beside: beside}
 	m.disk = disk.New(c.network.Random(name, "disk", 0), c.limits)
 	c.network.Start(name).Kill() // other nodes can resolve the name before the node runs
+
 	for _, other := range others {
 		if other.hold != nil {
 			other.hold.Add(network.Both(other.node.Name, name))
 		}
 	}
+
 	c.set(m)
 	return m
 }
@@ -245,6 +253,7 @@ func (c *Cluster) Log(_ context.Context, node string, w io.Writer) error {
 	if err != nil {
 		return err
 	}
+
 	m.log.mu.Lock()
 	defer m.log.mu.Unlock()
 	_, err = io.WriteString(w, mask.Text(m.log.text.String()))
@@ -264,7 +273,12 @@ func (c *Cluster) LogTimes(node string) (offsets []int, times []time.Time) {
 
 // Close ends the functions of all nodes.
 func (c *Cluster) Close(ctx context.Context) error {
-	if bubble.Postpone(ctx, func() []string { c.end(context.Background()); return c.unfinished() }) {
+	closeLater := func() []string {
+		c.end(context.Background())
+		return c.unfinished()
+	}
+
+	if bubble.Postpone(ctx, closeLater) {
 		c.postponed.Store(true)
 	} else {
 		c.end(ctx)
@@ -275,11 +289,13 @@ func (c *Cluster) Close(ctx context.Context) error {
 func (c *Cluster) end(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, closingTime)
 	defer cancel()
+
 	processes := c.processes()
 	for _, p := range processes {
 		p.last.Store(true)
 		p.cancel()
 	}
+
 	for _, p := range processes {
 		select {
 		case <-p.done:
@@ -287,6 +303,7 @@ func (c *Cluster) end(ctx context.Context) {
 		}
 		p.host.Kill()
 	}
+
 	c.clients.Kill()
 }
 
@@ -313,7 +330,8 @@ func (c *Cluster) Leftovers(context.Context) ([]string, error) {
 func (c *Cluster) unfinished() (left []string) {
 	for _, p := range c.processes() {
 		if ended, _ := p.state(); !ended {
-			left = append(left, fmt.Sprintf("%s (its function did not return within %v after the end of its context)", p.host.Name, closingTime))
+			left = append(left, fmt.Sprintf("%s (its function did not return within %v after the end of its context)",
+				p.host.Name, closingTime))
 		}
 	}
 	return left

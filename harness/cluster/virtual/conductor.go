@@ -57,11 +57,16 @@ func newConductor(n *network.Network, limits *limit.Set, setup *machine.Setup) (
 	if err != nil {
 		return nil, errors.Join(err, temp.Close())
 	}
+
 	setup.Trace = nil
 	k := &conductor{net: n, limits: limits, setup: setup, temp: temp, began: time.Now(), starts: map[string]int{}}
-	k.storage, k.realBegin = storage(temp.Path()), made.ModTime().UnixNano()
-	k.woken, k.done = make(chan struct{}, 1), make(chan struct{})
-	k.checked, k.cost = map[string]bool{}, cost{labBefore: labCPU(), sent: map[string]int{}}
+	k.storage = storage(temp.Path())
+	k.realBegin = made.ModTime().UnixNano()
+	k.woken = make(chan struct{}, 1)
+	k.done = make(chan struct{})
+	k.checked = map[string]bool{}
+	k.cost = cost{labBefore: labCPU(), sent: map[string]int{}}
+
 	go k.conduct()
 	return k, nil
 }
@@ -88,6 +93,7 @@ func (k *conductor) checkTimers(m machine.Machine) error {
 		return nil
 	}
 	k.checked[key] = true
+
 	old, err := overlay.OldTimers(m.Program, m.Env)
 	if old {
 		k.limits.Add(limit.OldTimers)
@@ -102,6 +108,7 @@ func (k *conductor) add(g *guest) bool {
 	if k.closed {
 		return false
 	}
+
 	k.guests = append(slices.Clone(k.guests), g)
 	slices.SortStableFunc(k.guests, func(a, b *guest) int { return cmp.Compare(a.name, b.name) })
 	k.wake()
@@ -118,16 +125,19 @@ func (k *conductor) conduct() {
 	defer close(k.done)
 	timer := time.NewTimer(time.Hour)
 	defer timer.Stop()
+
 	for {
 		synctest.Wait()
 		select {
 		case <-k.woken:
 		default:
 		}
+
 		next, closed := k.step()
 		if closed {
 			return
 		}
+
 		if wait := time.Until(next); wait > 0 {
 			timer.Reset(wait)
 			select {
@@ -141,36 +151,48 @@ func (k *conductor) conduct() {
 // step attends to the first guest that needs it, and returns the time of the next step.
 func (k *conductor) step() (next time.Time, closed bool) {
 	k.mu.Lock()
-	guests, closed, broken := k.guests, k.closed, k.broken != nil
+	guests := k.guests
+	closed = k.closed
+	broken := k.broken != nil
 	k.mu.Unlock()
+
 	now := time.Now()
 	next = now.Add(time.Hour)
-	if stop := k.began.Add(k.setup.StopAt); k.setup.StopAt > 0 && !broken && !closed {
+	if k.setup.StopAt > 0 && !broken && !closed {
+		stop := k.began.Add(k.setup.StopAt)
 		next = stop
 		if !stop.After(now) {
 			k.stop(guests)
 			return now, false
 		}
 	}
+
 	for _, g := range guests {
 		if closed || broken || g.ended() {
 			g.finish(syscall.SIGKILL)
 			return now, false
 		}
+
 		if len(g.syncs) > 0 { // the disk also works during a pause
-			if end := g.syncs[0].end; !end.After(now) {
+			end := g.syncs[0].end
+			if !end.After(now) {
 				g.executeSync(0)
 				return now, false
-			} else if end.Before(next) {
+			}
+			if end.Before(next) {
 				next = end
 			}
 		}
-		if due := g.due(now); due.IsZero() {
+
+		due := g.due(now)
+		if due.IsZero() {
 			continue
-		} else if !due.After(now) {
+		}
+		if !due.After(now) {
 			g.turn()
 			return now, false
-		} else if due.Before(next) {
+		}
+		if due.Before(next) {
 			next = due
 		}
 	}
@@ -182,7 +204,8 @@ func (k *conductor) stop(guests []*guest) {
 	for _, g := range guests {
 		g.endProcess(syscall.SIGQUIT)
 	}
-	k.fail(fmt.Errorf("the run was stopped %v after the start of the cluster, as requested; the log of each running node ends with its stacks", k.setup.StopAt))
+	k.fail(fmt.Errorf("the run was stopped %v after the start of the cluster, as requested; the log of each running node ends with its stacks",
+		k.setup.StopAt))
 	for _, g := range guests {
 		g.finish(syscall.SIGKILL)
 	}
@@ -214,8 +237,11 @@ func (k *conductor) close() error {
 	k.mu.Lock()
 	k.closed = true
 	k.mu.Unlock()
+
 	k.wake()
 	<-k.done
-	k.cost.virtual, k.cost.lab = time.Since(k.began), labCPU()-k.cost.labBefore
+
+	k.cost.virtual = time.Since(k.began)
+	k.cost.lab = labCPU() - k.cost.labBefore
 	return k.temp.Close()
 }

@@ -24,7 +24,8 @@ func (c *Cluster) data(node string, number int) string {
 // hasFiles reports whether a directory contains anything but directories.
 func hasFiles(dir string) (found bool) {
 	_ = filepath.WalkDir(dir, func(_ string, entry fs.DirEntry, err error) error { // the copy reports errors
-		if found = err == nil && !entry.IsDir(); found {
+		found = err == nil && !entry.IsDir()
+		if found {
 			return fs.SkipAll
 		}
 		return nil
@@ -66,21 +67,29 @@ func copyEntry(to, from string, entry fs.DirEntry, copies map[uint64]string) err
 	case !info.Mode().IsRegular():
 		return nil
 	}
+
 	stat := info.Sys().(*syscall.Stat_t)
 	if first, linked := copies[stat.Ino]; linked && stat.Nlink > 1 {
 		return os.Link(first, to)
 	}
+
 	source, err := os.Open(from)
 	if err != nil {
 		return err
 	}
 	defer source.Close()
+
 	target, err := os.OpenFile(to, os.O_WRONLY|os.O_CREATE|os.O_EXCL, info.Mode().Perm())
 	if err != nil {
 		return err
 	}
 	copies[stat.Ino] = to
-	return errors.Join(copyContent(target, source, info.Size()), target.Chmod(info.Mode().Perm()), target.Close(), os.Chtimes(to, time.Time{}, info.ModTime()))
+	return errors.Join(
+		copyContent(target, source, info.Size()),
+		target.Chmod(info.Mode().Perm()),
+		target.Close(),
+		os.Chtimes(to, time.Time{}, info.ModTime()),
+	)
 }
 
 // copyContent copies the parts of a file that are no holes (SEEK_DATA in lseek(2)).
@@ -92,9 +101,12 @@ func copyContent(target, source *os.File, size int64) error {
 		}
 		if errors.Is(err, syscall.ENXIO) { // the rest is a hole
 			break
-		} else if err != nil { // the file system does not know holes
-			start, end = 0, size
 		}
+		if err != nil { // the file system does not know holes
+			start = 0
+			end = size
+		}
+
 		if _, err := io.Copy(io.NewOffsetWriter(target, start), io.NewSectionReader(source, start, end-start)); err != nil {
 			return err
 		}

@@ -33,17 +33,21 @@ func (s *socket) receive(from *net.TCPAddr, data []byte) {
 }
 
 func (s *socket) sendDatagram(m wire.Message) {
-	g, to := s.g, tcpAddress(m.A)
+	g := s.g
+	to := tcpAddress(m.A)
 	if g.isNameServer(to) {
 		if reply, err := answer(m.Data, g.k.served(), g.random); err == nil { // a name server drops what it cannot read
 			s.receive(to, reply)
 		}
 		return
 	}
-	h, from := g.hostFor(to.IP), tcpAddress(m.B)
+
+	h := g.hostFor(to.IP)
+	from := tcpAddress(m.B)
 	if from.IP.IsUnspecified() {
 		from.IP = h.IP
 	}
+
 	refusal := wire.Message{Op: wire.Failed, ID: s.id, A: int64(syscall.ECONNREFUSED), B: m.A}
 	h.Send(network.Datagram{From: from, To: to, Data: slices.Clone(m.Data), Age: age(m), Refused: func() { g.post(refusal) }}, g.random)
 }

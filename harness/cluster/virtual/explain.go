@@ -32,8 +32,10 @@ func (c *Cluster) explain() error {
 			elsewhere = append(elsewhere, p.host.Name)
 		}
 	}
+
 	if len(silent) > 0 {
-		return fmt.Errorf("virtual: %s did not listen; listen with Node.Listen(\"tcp\", Node.Address) instead of net.Listen", strings.Join(silent, ", "))
+		return fmt.Errorf("virtual: %s did not listen; listen with Node.Listen(\"tcp\", Node.Address) instead of net.Listen",
+			strings.Join(silent, ", "))
 	}
 	if len(elsewhere) > 0 {
 		return fmt.Errorf("virtual: %s does not listen at its address; give Node.Address to Node.Listen", elsewhere[0])
@@ -55,14 +57,19 @@ func (c *Cluster) unaffected() (err error) {
 	c.mu.Lock()
 	members := sorted(c.members)
 	c.mu.Unlock()
+
 	var skewed, read, broken, written bool
 	for _, m := range members {
 		m.clock.mu.Lock()
-		skewed, read = skewed || m.clock.changed, read || m.clock.used
+		skewed = skewed || m.clock.changed
+		read = read || m.clock.used
 		m.clock.mu.Unlock()
+
 		hit, used := m.disk.Use()
-		broken, written = broken || hit, written || used
+		broken = broken || hit
+		written = written || used
 	}
+
 	if skewed && !read {
 		err = errors.New("virtual: no node has called Node.Now; clock faults do not change time.Now")
 	}

@@ -17,14 +17,17 @@ func init() {
 	if !testing.Testing() {
 		return
 	}
+
 	const hook = "test.raftlab"
 	flag.Int(bubble.SeedsFlag, 1, "run each test in virtual time with this number of seeds, on all processors, until one fails")
 	flag.BoolFunc(hook, "define -seeds; raftlab sets this flag itself", func(string) error {
-		if long := flag.Lookup(bubble.SeedsFlag); flag.Lookup("seeds") == nil {
+		long := flag.Lookup(bubble.SeedsFlag)
+		if flag.Lookup("seeds") == nil {
 			flag.Var(long.Value, "seeds", long.Usage)
 		}
 		return nil
 	})
+
 	first := slices.IndexFunc(os.Args, func(arg string) bool {
 		name, _, _ := strings.Cut(strings.TrimLeft(arg, "-"), "=")
 		return strings.HasPrefix(arg, "-") && (name == "seeds" || strings.HasPrefix(name, "test."))

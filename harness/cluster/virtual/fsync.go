@@ -23,6 +23,7 @@ func (g *guest) beginSync(m wire.Message) {
 	if g.files != nil {
 		s.sync = g.files.BeginSync(m, func() { g.syncBefore(m) })
 	}
+
 	g.syncs = append(g.syncs, s)
 	slices.SortStableFunc(g.syncs, func(a, b fsync) int { return a.end.Compare(b.end) })
 }
@@ -35,6 +36,7 @@ func (g *guest) syncBefore(m wire.Message) {
 			i++
 			continue
 		}
+
 		if m.At < s.end.UnixNano() {
 			g.files.EarlyUntil(s.end.Add(g.lag))
 		}
@@ -46,6 +48,7 @@ func (g *guest) syncBefore(m wire.Message) {
 func (g *guest) executeSync(i int) {
 	s := g.syncs[i]
 	g.syncs = slices.Delete(g.syncs, i, i+1)
+
 	go func() {
 		answer := wire.Message{Op: wire.Synced, ID: s.id}
 		if g.files != nil && !g.k.setup.IgnoreFsync {
@@ -53,6 +56,7 @@ func (g *guest) executeSync(i int) {
 				answer.A = int64(errnoOf(err))
 			}
 		}
+
 		time.Sleep(time.Until(s.end))
 		g.post(answer)
 	}()

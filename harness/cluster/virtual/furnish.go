@@ -25,6 +25,7 @@ func (g *guest) furnish() (err error) {
 	if g.root, err = filepath.EvalSymlinks(g.root); err != nil { // as the kernel names it to the process
 		return err
 	}
+
 	m := g.machine
 	dirs := append([]string{"/tmp", "/root", filepath.Join("/", m.WorkDir)}, m.Dirs...)
 	files := maps.Clone(usualFiles)
@@ -34,9 +35,11 @@ func (g *guest) furnish() (err error) {
 		dirs = append(dirs, filepath.Dir(name))
 	}
 	slices.Sort(dirs)
+
 	if g.disk != nil {
 		g.files, err = g.disk.Tree(g.root, dirs, g.fail)
 	}
+
 	for _, dir := range dirs {
 		err = errors.Join(err, os.MkdirAll(filepath.Join(g.root, dir), 0o755))
 	}

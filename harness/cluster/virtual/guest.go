@@ -77,9 +77,16 @@ const nodeLag = usualDelay / 2
 
 func (k *conductor) newGuest(m machine.Machine, name string, h *network.Host, random *rand.Rand) *guest {
 	return &guest{
-		k: k, name: name, machine: m, random: random, host: h, loopback: network.NewLoopback(random.Uint64()), sockets: map[int]*socket{},
-		jobs:    map[int]*job{},
-		running: make(chan struct{}), next: time.Now().Add(startMin + time.Duration(random.Int64N(int64(startMax-startMin)))),
+		k:        k,
+		name:     name,
+		machine:  m,
+		random:   random,
+		host:     h,
+		loopback: network.NewLoopback(random.Uint64()),
+		sockets:  map[int]*socket{},
+		jobs:     map[int]*job{},
+		running:  make(chan struct{}),
+		next:     time.Now().Add(startMin + time.Duration(random.Int64N(int64(startMax-startMin)))),
 	}
 }
 
@@ -124,23 +131,31 @@ func (g *guest) executable(ctx context.Context) (string, error) {
 func (g *guest) start() (err error) {
 	g.k.roots++
 	g.root = filepath.Join(g.k.temp.Path(), fmt.Sprint(g.k.roots))
+
 	start := g.startProgram
 	if g.machine.Container != nil {
 		start = g.startImage
 	}
+
 	g.process, err = start(func(page *wire.Page) {
+		page.Seed = g.random.Int64()
+
 		// Some processes switch goroutines at many locks, or threads at many calls. Others rarely do, as real ones.
-		page.Seed, page.Preempt = g.random.Int64(), []int64{0, 1000, 100, 10}[g.random.IntN(4)]
+		page.Preempt = []int64{0, 1000, 100, 10}[g.random.IntN(4)]
 		if g.disk != nil && g.random.IntN(3) == 0 { // a node on a busy machine; a late client would only blur the history
-			page.Preempt, page.Stall = 50, int64(stallMax)
+			page.Preempt = 50
+			page.Stall = int64(stallMax)
 		}
-		page.Address, page.Buffer = addressOf(g.host.IP, 0)>>16, network.Window
+
+		page.Address = addressOf(g.host.IP, 0) >> 16
+		page.Buffer = network.Window
 		g.prepare(page)
 		page.From = page.Now
 	})
 	if err != nil {
 		return err
 	}
+
 	defer close(g.running)
 	return g.process.Await()
 }
@@ -150,10 +165,12 @@ func (g *guest) startProgram(prepare func(*wire.Page)) (*overlay.Process, error)
 	if err := g.furnish(); err != nil {
 		return nil, err
 	}
+
 	m := g.machine
 	if err := g.k.checkTimers(m); err != nil {
 		return nil, err
 	}
+
 	return overlay.Start(m.Program, m.Args, environment(m), func(page *wire.Page) {
 		setup := []string{g.root, cmp.Or(m.WorkDir, "/"), cmp.Or(m.Hostname, m.Name), filepath.Join("/", m.Args[0]), g.assertionsFile()}
 		page.In.Put(wire.Message{Op: wire.Setup, Data: []byte(strings.Join(setup, "\x00"))})
@@ -188,10 +205,13 @@ func (g *guest) giveUp(err error) {
 func (g *guest) finish(signal syscall.Signal) {
 	exit := g.endProcess(signal)
 	g.checkSupervisor()
+
 	// Many programs only probe for a call, so a call that an earlier process has done without is no excuse.
 	if !g.ended() && g.disk != nil && g.failedItself(exit) && time.Since(g.missedAt) < time.Second {
-		g.giveUp(fmt.Errorf("it ended after it had asked for %s; use containers, unless its log has another cause: %s", g.missed, g.logEnd()))
+		g.giveUp(fmt.Errorf("it ended after it had asked for %s; use containers, unless its log has another cause: %s",
+			g.missed, g.logEnd()))
 	}
+
 	g.quit.Store(!g.ended())
 	g.end(exit)
 	g.endJobs()
@@ -199,10 +219,12 @@ func (g *guest) finish(signal syscall.Signal) {
 		s.close(false)
 	}
 	g.loopback.Kill()
+
 	if g.files != nil {
 		g.files.Close()
 	}
 	_ = os.RemoveAll(g.root) // conductor.close tries again, and reports the error
+
 	g.k.remove(g)
 	close(g.done)
 }
@@ -222,13 +244,17 @@ func (g *guest) endProcess(signal syscall.Signal) (exit int) {
 	if g.process == nil {
 		return killedExit
 	}
+
 	end := supervisor.Stop
 	if g.machine.Container == nil {
-		end, g.k.unread = (*overlay.Process).End, cmp.Or(g.k.unread, g.k.covered.Add(g.process))
+		end = (*overlay.Process).End
+		err := g.k.covered.Add(g.process)
+		g.k.unread = cmp.Or(g.k.unread, err)
 	}
 	exit, printed := end(g.process, signal)
 	g.k.cost.add(g)
 	g.process = nil
+
 	if g.machine.Container != nil && len(printed) > 0 && signal != syscall.SIGQUIT { // the programs print through messages
 		g.fail(fmt.Errorf("its supervisor has crashed: %.500s", printed))
 	}

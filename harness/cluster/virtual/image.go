@@ -28,11 +28,13 @@ const uptime = 1000 * time.Second
 
 // startImage fills the root directory with what only this process has, and starts the supervisor.
 func (g *guest) startImage(prepare func(*wire.Page)) (*overlay.Process, error) {
-	m, c := g.machine, g.machine.Container
+	m := g.machine
+	c := m.Container
 	spec := protocol.Spec{
 		Image: c.Root, Hostname: cmp.Or(m.Hostname, m.Name), Main: g.command(m.Args, nil), Assertions: g.assertionsFile(),
 		Began: g.k.realBegin, Boot: g.k.began.Add(-uptime).UnixNano(), Init: c.Init,
 	}
+
 	err := os.Mkdir(g.root, 0o700)
 	if c.Root != "/" {
 		spec.Layer = g.k.storage.path("layer", m.Name)
@@ -41,6 +43,7 @@ func (g *guest) startImage(prepare func(*wire.Page)) (*overlay.Process, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	if spec.Mounts, err = g.mounts(); err != nil {
 		return nil, err
 	}
@@ -56,14 +59,17 @@ func (g *guest) checkSupervisor() {
 
 // command returns a program as the user of the machine starts it. The variables in `env` replace those of the machine.
 func (g *guest) command(args, env []string) protocol.Command {
-	m, c := g.machine, g.machine.Container
+	m := g.machine
+	c := m.Container
 	m.Env = slices.Concat(env, m.Env, []string{"PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"}) // that of Docker
 	command := protocol.Command{Args: args, Dir: m.WorkDir, UID: c.UID, GID: c.GID, Groups: c.Groups}
+
 	seen := map[string]bool{}
 	for _, variable := range environment(m) {
 		name, _, _ := strings.Cut(variable, "=")
 		if !seen[name] {
-			seen[name], command.Env = true, append(command.Env, variable)
+			seen[name] = true
+			command.Env = append(command.Env, variable)
 		}
 	}
 	return command
@@ -74,14 +80,18 @@ func (g *guest) mounts() (all []protocol.Mount, err error) {
 	var recorded []disk.Seed
 	for i, m := range g.withNames(g.machine.Container.Mounts) {
 		mount := protocol.Mount{Source: m.Source, Target: m.Target, ReadOnly: m.ReadOnly}
-		switch own := filepath.Join(g.root, fmt.Sprint(i)); {
+		own := filepath.Join(g.root, fmt.Sprint(i))
+
+		switch {
 		case m.Kind == machine.Text:
 			mount.Source = own
 			err = errors.Join(os.WriteFile(own, m.Content, 0o600), os.Chmod(own, m.Mode|0o400), os.Chtimes(own, firstDay, firstDay))
 		case m.Kind == machine.Provided:
-			mount.Source, err = own, provide(own, m.Source)
+			mount.Source = own
+			err = provide(own, m.Source)
 		case g.k.setup.OnDisk(m) && g.disk != nil:
-			mount.Source, mount.Recorded = filepath.Join(g.root, "disk", m.Target), true
+			mount.Source = filepath.Join(g.root, "disk", m.Target)
+			mount.Recorded = true
 			recorded = append(recorded, disk.Seed{Dir: m.Target, From: m.Source, Without: m.Without})
 		case g.k.setup.OnDisk(m): // only the owner of a simulated disk sees it
 			g.k.limits.Add("the load did not see the volume at " + m.Target + ", which was on a simulated disk")
@@ -95,6 +105,7 @@ func (g *guest) mounts() (all []protocol.Mount, err error) {
 		}
 		all = append(all, mount)
 	}
+
 	if len(recorded) > 0 {
 		g.files, err = g.disk.Volumes(filepath.Join(g.root, "disk"), recorded, g.fail)
 	}
@@ -114,8 +125,10 @@ func (g *guest) withNames(mounts []machine.Mount) []machine.Mount {
 	if own { // the user's machine may ask a daemon
 		files = append(files, [2]string{"/etc/nsswitch.conf", string(usualFiles["/etc/nsswitch.conf"])})
 	}
+
 	for _, f := range files {
-		target, missing := f[0], error(nil)
+		target := f[0]
+		var missing error
 		if own {
 			target, missing = filepath.EvalSymlinks(target)
 		}
@@ -128,19 +141,25 @@ func (g *guest) withNames(mounts []machine.Mount) []machine.Mount {
 
 // startIdle starts a machine that is no member of the cluster, and that executes only jobs.
 func (c *programs) startIdle(m machine.Machine, log *lines) *guest {
-	k, host := c.conductor, c.clients
+	k := c.conductor
+	host := c.clients
 	if m.Name != harness.ClientSide {
 		host = c.network.Start(m.Name)
 	}
+
 	m.Args = nil
 	g := k.newGuest(m, m.Name, host, k.randomFor(m.Name))
-	g.stdout, g.stderr, g.clock, g.done = log, log, &clock{}, make(chan struct{})
+	g.stdout = log
+	g.stderr = log
+	g.clock = &clock{}
+	g.done = make(chan struct{})
 	g.ended = func() bool { return false }
 	g.end = func(int) {
 		if !k.closing() {
 			g.fail(fmt.Errorf("its supervisor has ended: %s", log.end()))
 		}
 	}
+
 	if !k.add(g) {
 		close(g.done)
 	}

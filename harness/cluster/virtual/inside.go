@@ -51,9 +51,11 @@ func (c *programs) Execute(ctx context.Context, node string, args, env []string)
 	if err != nil {
 		return err
 	}
+
 	var said containers.Kept
 	exit, err := g.run(ctx, args, slices.Sorted(slices.Values(env)), &said, &said)
 	text := strings.Join(strings.Fields(cluster.LastLines(said.String())), " ")
+
 	switch {
 	case err != nil || exit == 0:
 		return err
@@ -90,26 +92,36 @@ func takeTurn(ctx context.Context, name string) {
 
 func (in inside) State(ctx context.Context, name string) (containers.State, error) {
 	takeTurn(ctx, name)
+
 	member, err := in.c.member(name)
 	if err != nil {
 		return containers.State{}, err
 	}
-	k, p := in.c.keepers[name], member.proc
+
+	k := in.c.keepers[name]
 	m := k.machine
 	s := containers.State{Service: m.Service, Policy: m.Restart.OnFailure, Movable: !m.IP.IsValid(), Ports: m.Published, Exposed: m.Exposed}
 	s.Once = m.Once
 	if h := m.Health(); h != nil {
-		s.HealthCheck, s.HealthTimeout = h.Args, h.Timeout
+		s.HealthCheck = h.Args
+		s.HealthTimeout = h.Timeout
 		s.HealthStartPeriod = h.StartPeriod
 		s.HealthRetries = h.Retries
 	}
+
+	p := member.proc
 	if p == nil {
 		return s, nil
 	}
+
 	ended, exit := p.state()
-	s.Running, s.Exit, s.Started, s.Restarting = !ended, exit, p.started, k.restarting(p)
+	s.Running = !ended
+	s.Exit = exit
+	s.Started = p.started
+	s.Restarting = k.restarting(p)
 	if s.Running {
-		s.Paused, s.Addresses = p.guest.isPaused(), []netip.Addr{netip.AddrFrom4([4]byte(p.host.IP.To4()))}
+		s.Paused = p.guest.isPaused()
+		s.Addresses = []netip.Addr{netip.AddrFrom4([4]byte(p.host.IP.To4()))}
 		s.Healthy, s.Unhealthy = k.health(p)
 	}
 	return s, nil

@@ -25,15 +25,18 @@ type job struct {
 // not depend on the order of the calls. `name` tells equal commands apart.
 func (g *guest) begin(name string, c protocol.Command, j *job) bool {
 	hash := machine.Mix(xxhash.Sum64String(fmt.Sprint(name, c.Args, c.Env)), uint64(time.Now().UnixNano()))
+
 	g.k.mu.Lock()
 	defer g.k.mu.Unlock()
 	if g.jobs == nil {
 		return false
 	}
+
 	for ; j.number == protocol.Main || g.jobs[j.number] != nil; hash++ {
 		j.number = int(hash % wire.FirstSocket)
 	}
-	g.jobs[j.number], g.posted = j, append(g.posted, protocol.Run(j.number, c))
+	g.jobs[j.number] = j
+	g.posted = append(g.posted, protocol.Run(j.number, c))
 	g.k.wake()
 	return true
 }
@@ -49,13 +52,16 @@ func (g *guest) run(ctx context.Context, args, env []string, stdout, stderr io.W
 	if !g.begin("", g.command(args, env), j) {
 		return 0, fmt.Errorf("virtual: %s does not run", g.name)
 	}
+
 	select {
 	case exit := <-exits:
 		return exit, nil
 	case <-ctx.Done():
 	}
+
 	g.k.mu.Lock()
-	j.stdout, j.stderr = io.Discard, io.Discard
+	j.stdout = io.Discard
+	j.stderr = io.Discard
 	g.k.mu.Unlock()
 	g.killJob(j)
 	return 0, context.Cause(ctx)
@@ -72,6 +78,7 @@ func (g *guest) jobCall(m wire.Message) {
 		j = *g.jobs[int(m.A)]
 	}
 	g.k.mu.Unlock()
+
 	switch {
 	case j.end == nil:
 	case m.Op == protocol.Exited:
@@ -89,6 +96,7 @@ func (g *guest) endJobs() {
 	jobs := g.jobs
 	g.jobs = nil
 	g.k.mu.Unlock()
+
 	for _, j := range sorted(jobs) {
 		j.end(killedExit)
 	}

@@ -56,12 +56,16 @@ func (k *keeper) restarting(p *process) bool {
 	if k == nil || p == nil {
 		return false
 	}
+
 	ended, exit := p.state()
 	k.mu.Lock()
 	defer k.mu.Unlock()
+
 	r := k.machine.Restart
-	allowed := (r.OnFailure && exit != 0 || r.OnSuccess) && (r.Attempts == 0 || k.restarts < r.Attempts)
-	return ended && allowed && p.guest.quit.Load() && k.stopped != p
+	policyApplies := r.OnFailure && exit != 0 || r.OnSuccess
+	attemptsLeft := r.Attempts == 0 || k.restarts < r.Attempts
+	endedByItself := ended && p.guest.quit.Load() && k.stopped != p
+	return endedByItself && policyApplies && attemptsLeft
 }
 
 // Docker doubles the wait before each restart, and begins again after a process that has lasted (ShouldRestart in package restartmanager).
@@ -71,10 +75,12 @@ const restartMin, restartMax, restartLasted = 100 * time.Millisecond, time.Minut
 func (c *programs) keep(ctx context.Context, k *keeper, p *process) {
 	k.mu.Lock()
 	if !k.due {
-		k.restarts, k.wait = 0, 0
+		k.restarts = 0
+		k.wait = 0
 	}
 	k.due = false
 	k.mu.Unlock()
+
 	go k.noteStart(ctx, p)
 	k.check(ctx, p)
 	<-p.done
@@ -82,6 +88,7 @@ func (c *programs) keep(ctx context.Context, k *keeper, p *process) {
 		k.ended(p)
 		return
 	}
+
 	k.mu.Lock()
 	if time.Since(p.started) >= restartLasted {
 		k.wait = 0
@@ -89,14 +96,18 @@ func (c *programs) keep(ctx context.Context, k *keeper, p *process) {
 	k.wait = min(max(2*k.wait, restartMin), restartMax)
 	wait := k.wait
 	k.mu.Unlock()
+
 	if !sleep.For(c.open, wait) {
 		return
 	}
-	if m, _ := c.member(k.machine.Name); m.proc != p || !k.restarting(p) {
+	m, _ := c.member(k.machine.Name)
+	if m.proc != p || !k.restarting(p) {
 		return
 	}
+
 	k.mu.Lock()
-	k.restarts, k.due = k.restarts+1, true
+	k.restarts++
+	k.due = true
 	k.mu.Unlock()
 	if err := c.Start(c.open, k.machine.Name); err != nil {
 		c.conductor.fail(err)
@@ -106,6 +117,7 @@ func (c *programs) keep(ctx context.Context, k *keeper, p *process) {
 func (k *keeper) ended(p *process) {
 	_, exit := p.state()
 	why := fmt.Errorf("%s has ended with code %d: %s", k.machine.Name, exit, p.guest.logEnd())
+
 	k.started.decide(nil)
 	k.healthy.decide(why)
 	if exit == 0 {
@@ -121,7 +133,10 @@ func (k *keeper) noteStart(ctx context.Context, p *process) {
 	if k.machine.Container != nil {
 		sleep.For(ctx, startGap)
 	}
-	for k.started.Err() == nil && !k.serves(p) && time.Since(p.started) < startGapMax && sleep.For(ctx, 10*time.Millisecond) {
+	for k.started.Err() == nil && !k.serves(p) && time.Since(p.started) < startGapMax {
+		if !sleep.For(ctx, 10*time.Millisecond) {
+			break
+		}
 	}
 	k.started.decide(nil)
 }
@@ -146,6 +161,7 @@ func (k *keeper) check(ctx context.Context, p *process) {
 		}
 		return
 	}
+
 	for failures := 0; ; {
 		interval := h.Interval
 		if time.Since(p.started) < h.StartPeriod {
@@ -154,11 +170,13 @@ func (k *keeper) check(ctx context.Context, p *process) {
 		if !sleep.For(ctx, interval) {
 			return
 		}
+
 		counts := time.Since(p.started) >= h.StartPeriod
 		why := checkOnce(ctx, p.guest, h)
 		if counts {
 			failures++
 		}
+
 		k.mu.Lock()
 		if why == "" {
 			k.passed = p
@@ -168,6 +186,7 @@ func (k *keeper) check(ctx context.Context, p *process) {
 			k.healthy.decide(fmt.Errorf("%s is %w: its health check %s", k.machine.Name, errUnhealthy, why))
 		}
 		k.mu.Unlock()
+
 		if why == "" {
 			return
 		}

@@ -43,7 +43,8 @@ func (l *lines) Write(b []byte) (int, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if now := time.Now(); len(l.times) == 0 || now.After(l.times[len(l.times)-1]) {
-		l.offsets, l.times = append(l.offsets, l.text.Len()), append(l.times, now)
+		l.offsets = append(l.offsets, l.text.Len())
+		l.times = append(l.times, now)
 	}
 	return l.text.Write(b)
 }
@@ -58,10 +59,12 @@ func (l *lines) end() string {
 func (l *lines) after(t time.Time) (all []containers.Line) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	text := l.text.Bytes()
 	first, _ := slices.BinarySearchFunc(l.times, t.Add(1), time.Time.Compare)
 	for i := first; i < len(l.times); i++ {
-		from, to := bytes.LastIndexByte(text[:l.offsets[i]], '\n')+1, len(text)
+		from := bytes.LastIndexByte(text[:l.offsets[i]], '\n') + 1
+		to := len(text)
 		if i+1 < len(l.times) {
 			to = l.offsets[i+1]
 		}

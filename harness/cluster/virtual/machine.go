@@ -30,33 +30,52 @@ func (c *programs) machine(node string) machine.Machine {
 			return m
 		}
 	}
+
 	all := c.Nodes()
 	for i := range all {
-		all[i].Listen, all[i].Data = fmt.Sprintf("0.0.0.0:%d", port), dataDir
+		all[i].Listen = fmt.Sprintf("0.0.0.0:%d", port)
+		all[i].Data = dataDir
 	}
 	i := slices.IndexFunc(all, func(n harness.Node) bool { return n.Name == node })
 	self := all[i]
 	if len(self.Join) > 0 {
 		all = append(slices.Delete(all, i, i+1), self)
 	}
+
 	spec := c.system.Spec(self, all)
-	return machine.Machine{Name: node, Program: program, Args: append([]string{filepath.Base(program)}, spec.Args...), Env: spec.Env, Dirs: []string{dataDir}}
+	args := append([]string{filepath.Base(program)}, spec.Args...)
+	return machine.Machine{Name: node, Program: program, Args: args, Env: spec.Env, Dirs: []string{dataDir}}
 }
 
 func (c *programs) startNode(ctx context.Context, p *process, self *Node) {
-	m, lab := c.machine(self.Name), c.options.Lab
+	m := c.machine(self.Name)
+	lab := c.options.Lab
 	if !m.Beside {
-		m.Args, m.Env = slices.Concat(m.Args, lab.Args), slices.Concat(lab.Env, m.Env) // see overlay.Variable
+		m.Args = slices.Concat(m.Args, lab.Args)
+		m.Env = slices.Concat(lab.Env, m.Env) // see overlay.Variable
 	}
 	if m.Container == nil {
 		m.Env = slices.Concat(m.Env, []string{harness.AssertionsVariable + "=" + assertionsFile})
 	}
+
 	g := c.conductor.newGuest(m, self.Name, p.host, self.Rand)
 	log := self.Log.(*output).log
-	g.stdout, g.stderr, g.clock, g.disk, g.lag = log, log, self.clock, p.disk, nodeLag
-	g.assertions, g.logEnd = &log.assertions, log.end
-	g.ended = func() bool { ended, _ := p.state(); return ended }
-	g.end, g.done, p.guest = p.end, p.done, g
+	g.stdout = log
+	g.stderr = log
+	g.assertions = &log.assertions
+	g.logEnd = log.end
+	g.clock = self.clock
+	g.disk = p.disk
+	g.lag = nodeLag
+
+	g.ended = func() bool {
+		ended, _ := p.state()
+		return ended
+	}
+	g.end = p.end
+	g.done = p.done
+	p.guest = g
+
 	context.AfterFunc(ctx, c.conductor.wake)
 	if !c.conductor.add(g) {
 		close(p.done)
@@ -67,13 +86,21 @@ func (c *programs) startNode(ctx context.Context, p *process, self *Node) {
 
 // startClient starts a process of the client program. All of them share the machine of the lab's own clients.
 func (c *programs) startClient(name string, stderr io.Writer) (stdin io.WriteCloser, stdout io.Reader, kill func() string, err error) {
-	k, out := c.conductor, &pipe{changed: sync.NewCond(&sync.Mutex{})}
+	k := c.conductor
+	out := &pipe{changed: sync.NewCond(&sync.Mutex{})}
 	if c.options.Lab.Client.Container != nil {
 		return c.startClientJob(name, out, stderr)
 	}
+
 	g := k.newGuest(c.options.Lab.Client, "client "+name, c.clients, k.randomFor("client "+name))
-	g.machine.Name, g.stdout, g.stderr, g.clock, g.done = harness.ClientSide, out, stderr, &clock{}, make(chan struct{})
-	g.ended, g.end = out.closed.Load, out.close
+	g.machine.Name = harness.ClientSide
+	g.stdout = out
+	g.stderr = stderr
+	g.clock = &clock{}
+	g.done = make(chan struct{})
+	g.ended = out.closed.Load
+	g.end = out.close
+
 	if !k.add(g) {
 		return nil, nil, nil, net.ErrClosed
 	}
@@ -87,8 +114,10 @@ func (c *programs) startClient(name string, stderr io.Writer) (stdin io.WriteClo
 // startClientJob starts a client program in any language. All its processes have one supervisor.
 func (c *programs) startClientJob(name string, out *pipe, stderr io.Writer) (io.WriteCloser, io.Reader, func() string, error) {
 	g := c.clientMachine()
-	j, command := &job{stdout: out, stderr: stderr, end: out.close}, g.command(c.options.Lab.Client.Args, nil)
+	j := &job{stdout: out, stderr: stderr, end: out.close}
+	command := g.command(c.options.Lab.Client.Args, nil)
 	command.Stdin = true
+
 	if !g.begin(name, command, j) {
 		return nil, nil, nil, net.ErrClosed
 	}

@@ -36,12 +36,14 @@ func (k *conductor) records(known func(*network.Host) bool) []record {
 		if !known(h) {
 			continue
 		}
+
 		names := []string{h.Name}
 		for _, m := range k.setup.Machines {
 			if m.Name == h.Name {
 				names = slices.Concat(names, []string{m.Hostname}, m.Aliases)
 			}
 		}
+
 		r := record{ip: h.IP}
 		for _, name := range names {
 			if name != "" && !slices.Contains(r.names, name) { // Go would return the address twice
@@ -69,6 +71,7 @@ func (g *guest) hostsFile() (text string) {
 		})
 		text += r.ip.String() + " " + strings.Join(names, " ") + "\n"
 	}
+
 	for _, line := range g.machine.Hosts {
 		text += line + "\n"
 	}
@@ -91,9 +94,11 @@ func (g *guest) writeHosts() (err error) {
 	guests := []*guest{g}
 	if hosts := len(g.k.net.Hosts()); hosts != g.k.hosts {
 		g.k.mu.Lock()
-		guests, g.k.hosts = g.k.guests, hosts
+		guests = g.k.guests
+		g.k.hosts = hosts
 		g.k.mu.Unlock()
 	}
+
 	for _, other := range guests {
 		if other.root != "" && other.machine.Container == nil {
 			err = errors.Join(err, os.WriteFile(filepath.Join(other.root, "/etc/hosts"), []byte(other.hostsFile()), 0o644))
@@ -106,7 +111,8 @@ func (g *guest) writeHosts() (err error) {
 // query waits for a timeout.
 func (g *guest) isNameServer(to *net.TCPAddr) bool {
 	cluster := net.IPNet{IP: g.host.IP, Mask: net.CIDRMask(16, 32)}
-	return to.Port == 53 && (to.IP.Equal(nameServer) || !to.IP.IsLoopback() && !cluster.Contains(to.IP))
+	outside := !to.IP.IsLoopback() && !cluster.Contains(to.IP)
+	return to.Port == 53 && (to.IP.Equal(nameServer) || outside)
 }
 
 // answer returns the reply to a query of DNS. A known name has records of the types A or PTR, and no others (RFC 2308, section 2.2).
@@ -120,9 +126,11 @@ func answer(query []byte, records []record, random *rand.Rand) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	header = dnsmessage.Header{ID: header.ID, Response: true, RecursionDesired: header.RecursionDesired, RecursionAvailable: true}
 	reply := dnsmessage.Message{Header: header, Questions: []dnsmessage.Question{q}}
 	reply.RCode = dnsmessage.RCodeNameError
+
 	asked := func(name string) bool { return strings.EqualFold(name+".", q.Name.String()) }
 	add := func(kind dnsmessage.Type, body dnsmessage.ResourceBody) {
 		const ttl = 600 // as in Docker
@@ -132,6 +140,7 @@ func answer(query []byte, records []record, random *rand.Rand) ([]byte, error) {
 			reply.Answers = append(reply.Answers, dnsmessage.Resource{Header: head, Body: body})
 		}
 	}
+
 	for _, r := range records {
 		ip := [4]byte(r.ip.To4())
 		if slices.ContainsFunc(r.names, asked) {

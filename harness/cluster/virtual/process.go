@@ -57,10 +57,13 @@ func (p *process) end(exit int) { p.disk.End(func() { p.endLocked(exit) }) }
 func (p *process) endLocked(exit int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.ended, p.exit = true, exit
+
+	p.ended = true
+	p.exit = exit
 	if exit == killedExit && hasFiles(p.data) {
 		p.limits.Add(limit.WholeWrites)
 	}
+
 	p.host.KillAfter(func() { // so that the process cannot acknowledge a write that the copy lacks
 		if !p.last.Load() {
 			p.uncopied = copyData(p.next, p.data)
@@ -84,6 +87,7 @@ func (c *Cluster) Start(ctx context.Context, node string) error {
 	if err := c.Resume(ctx, node); err != nil { // the last process may have ended during a pause
 		return err
 	}
+
 	m, err := c.member(node)
 	if err != nil {
 		return err
@@ -91,16 +95,19 @@ func (c *Cluster) Start(ctx context.Context, node string) error {
 	if m.proc != nil && m.proc.uncopied != nil {
 		return fmt.Errorf("virtual: copy the data of %s: %w", node, m.proc.uncopied)
 	}
+
 	m.node.Data = c.data(node, m.runs+1)
 	if err := os.MkdirAll(m.node.Data, 0o755); err != nil {
 		return fmt.Errorf("virtual: create the data directory: %w", err)
 	}
+
 	ctx, cancel := context.WithCancel(context.Background())
 	p := &process{
 		number: m.runs + 1, started: time.Now(), cancel: cancel, host: c.network.Start(node), limits: c.limits,
 		data: m.node.Data, next: c.data(node, m.runs+2), done: make(chan struct{}),
 	}
 	p.disk = m.disk.Mount(disk.Owner{PowerOff: p.host.PowerOff, Kill: func() { p.endLocked(killedExit) }})
+
 	self := &Node{
 		Name: node, Address: m.node.Address, Join: m.node.Join, Data: m.node.Data,
 		FS: p.disk, Log: &output{m.log, p}, host: p.host, clock: m.clock,
@@ -109,7 +116,9 @@ func (c *Cluster) Start(ctx context.Context, node string) error {
 	for _, other := range c.Nodes() {
 		self.Peers = append(self.Peers, other.Address)
 	}
-	m.runs, m.proc = p.number, p
+
+	m.runs = p.number
+	m.proc = p
 	if c.launch != nil {
 		c.launch(ctx, p, self)
 	} else {
@@ -128,6 +137,7 @@ func (c *Cluster) execute(ctx context.Context, p *process, self *Node) {
 		p.end(exit)
 		close(p.done)
 	}()
+
 	err := c.backend.Run(ctx, self)
 	exit = 0
 	if err != nil && ctx.Err() == nil {
@@ -142,6 +152,7 @@ func (c *Cluster) Probe(_ context.Context, node string) (harness.Probe, error) {
 	if err != nil || m.proc == nil {
 		return harness.Probe{State: harness.Exited}, err
 	}
+
 	if ended, exit := m.proc.state(); ended {
 		return harness.Probe{State: harness.Exited, Exit: exit}, nil
 	}
@@ -159,12 +170,14 @@ func (c *Cluster) Pause(_ context.Context, node string) error {
 	if err != nil || m.hold != nil {
 		return err
 	}
+
 	var links []harness.Link
 	for _, other := range append(harness.Names(c), harness.ClientSide) {
 		if other != node {
 			links = append(links, network.Both(node, other)...)
 		}
 	}
+
 	m.hold = c.network.Hold(links)
 	c.limits.Add(limit.WeakPause)
 	c.set(m)
@@ -176,6 +189,7 @@ func (c *Cluster) Resume(ctx context.Context, node string) error {
 	if err != nil || m.hold == nil {
 		return err
 	}
+
 	err = m.hold.Heal(ctx)
 	m.hold = nil
 	c.set(m)
@@ -213,6 +227,7 @@ func (c *Cluster) Wipe(_ context.Context, node string) error {
 	if err != nil {
 		return err
 	}
+
 	m.disk.Wipe()
 	m.node, _ = c.Joining(m.node)
 	c.set(m)

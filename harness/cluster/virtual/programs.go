@@ -58,11 +58,17 @@ func (b Programs) Can(ctx context.Context, a harness.Ability) error { return b.A
 // Abilities contains those of a Backend with slow disks, and those that need a process.
 func (b Programs) Abilities() harness.Abilities {
 	table := b.functions().Abilities()
-	for _, a := range []harness.Ability{harness.KillInSnapshot, harness.StopAtCalls, harness.DamageFiles, harness.BreakLinks, harness.ChangeBuild} {
+	more := []harness.Ability{harness.KillInSnapshot, harness.StopAtCalls, harness.DamageFiles, harness.BreakLinks, harness.ChangeBuild}
+	for _, a := range more {
 		table.Offers[a] = harness.Offer{}
 	}
-	table.Offers[harness.SelectPorts] = harness.Offer{Never: fmt.Errorf("in virtual time, faults cannot select a port; use containers: %w", harness.ErrUnsupported)}
-	table.Offers[harness.MixPackets] = harness.Offer{Never: fmt.Errorf("in virtual time, faults cannot reorder or duplicate packets; use containers: %w", harness.ErrUnsupported)}
+	table.Offers[harness.SelectPorts] = harness.Offer{
+		Never: fmt.Errorf("in virtual time, faults cannot select a port; use containers: %w", harness.ErrUnsupported),
+	}
+	table.Offers[harness.MixPackets] = harness.Offer{
+		Never: fmt.Errorf("in virtual time, faults cannot reorder or duplicate packets; use containers: %w", harness.ErrUnsupported),
+	}
+
 	if b.OldBinary == "" {
 		table.Offers[harness.ChangeBuild] = harness.Offer{Unset: fmt.Errorf("the cluster has no old build: %w", harness.ErrUnsupported)}
 	}
@@ -115,20 +121,24 @@ func (b Programs) Start(ctx context.Context, system harness.System, nodes int, r
 	if err := b.check(); err != nil {
 		return nil, err
 	}
+
 	c := &programs{Cluster: b.functions().cluster(), options: b, system: system, builds: map[string]harness.Build{}}
 	c.options.Lab = cmp.Or(b.Lab, &machine.Setup{})
 	c.planAddresses()
 	if err := c.connect(system, run); err != nil {
 		return nil, err
 	}
+
 	var err error
 	if c.conductor, err = newConductor(c.network, c.limits, c.options.Lab); err != nil {
 		return nil, err
 	}
-	c.launch, c.options.Lab.Spawn = c.startNode, c.startClient
+	c.launch = c.startNode
+	c.options.Lab.Spawn = c.startClient
 	if listener, ok := harness.Capability[containers.Listener](system); ok {
 		listener.Tapped(c.network.Tap(listener), nil)
 	}
+
 	if c.addMachines() {
 		nodes = 0
 	}
@@ -138,6 +148,7 @@ func (b Programs) Start(ctx context.Context, system harness.System, nodes int, r
 	for range nodes {
 		c.add()
 	}
+
 	if err := c.startAll(ctx); err != nil {
 		c.sortServices() // for their logs
 		return nil, errors.Join(cmp.Or(c.Broken(), err), run.CollectLogs(context.WithoutCancel(ctx), c), c.Close(ctx))
@@ -158,8 +169,10 @@ func (c *programs) planAddresses() {
 // addMachines reports whether the cluster is a compose project.
 func (c *programs) addMachines() bool {
 	lab := c.options.Lab
-	c.keepers, c.bystanders = map[string]*keeper{}, map[string]harness.Bystander{}
+	c.keepers = map[string]*keeper{}
+	c.bystanders = map[string]harness.Bystander{}
 	c.open, c.shut = context.WithCancel(context.Background())
+
 	c.clientMachine = sync.OnceValue(func() *guest {
 		m := lab.Client
 		m.Name = harness.ClientSide
@@ -169,6 +182,7 @@ func (c *programs) addMachines() bool {
 	for service, m := range lab.Twins {
 		c.twins[service] = sync.OnceValue(func() *guest { return c.startIdle(m, &lines{}) })
 	}
+
 	for _, m := range lab.Machines {
 		c.addAt(m.Name, m.Port, m.Beside)
 		c.keepers[m.Name] = newKeeper(m)
@@ -183,6 +197,7 @@ func (b Programs) check() error {
 	if b.Binary == "" && (b.Lab == nil || len(b.Lab.Machines) == 0) {
 		return fmt.Errorf("%w: virtual.Programs.Binary is missing: set it to a program from virtual.Build", harness.ErrOption)
 	}
+
 	for _, binary := range []string{b.Binary, b.OldBinary} {
 		if binary == "" {
 			continue
@@ -228,6 +243,7 @@ func (c *programs) Kill(ctx context.Context, node string, signal syscall.Signal)
 	m, p, err := c.running(node)
 	restarting := c.keepers[node].restarting(m.proc)
 	c.keepers[node].stop(m.proc)
+
 	switch {
 	case restarting:
 	case err != nil:
@@ -270,7 +286,8 @@ func (c *programs) PausesOnlyNetwork() bool { return false }
 // Probe counts the turns of the process in Ran.
 func (c *programs) Probe(ctx context.Context, node string) (harness.Probe, error) {
 	probe, err := c.Cluster.Probe(ctx, node)
-	if m, p, _ := c.running(node); c.keepers[node].restarting(m.proc) {
+	m, p, _ := c.running(node)
+	if c.keepers[node].restarting(m.proc) {
 		probe = harness.Probe{State: harness.Running, Started: m.proc.started} // as in Docker
 	} else if p != nil {
 		probe.Ran = p.guest.turns.Load()
@@ -315,6 +332,7 @@ func (c *programs) RunningBuild(ctx context.Context, node string) (harness.Build
 	if err != nil {
 		return "", "", err
 	}
+
 	program, err := os.ReadFile(path)
 	build := harness.Build("")
 	switch {
@@ -339,6 +357,7 @@ func (c *programs) Close(context.Context) error {
 		p.last.Store(true)
 		p.end(killedExit)
 	}
+
 	err := c.conductor.close()
 	c.clients.Kill()
 	return errors.Join(err, c.writeCoverage())

@@ -76,6 +76,7 @@ func (g *guest) socketCall(m wire.Message) (int64, error) {
 		s.conn.Backdate(age(m))
 		defer s.conn.Backdate(0)
 	}
+
 	// The guest has learned of a failure of the connection before its turn, or does so before the next.
 	switch m.Op {
 	case wire.Port:
@@ -113,7 +114,8 @@ func (s *socket) change() {
 	g.k.mu.Lock()
 	defer g.k.mu.Unlock()
 	if !s.changed && !s.closed {
-		s.changed, g.changed = true, append(g.changed, s)
+		s.changed = true
+		g.changed = append(g.changed, s)
 		g.k.wake()
 	}
 }
@@ -158,10 +160,12 @@ func (s *socket) setOption(option, value int64) (lost int64) {
 	case wire.ReceiveBuffer:
 		o.ReceiveBuffer = int(value)
 	}
+
 	if !s.connected {
 		return 0
 	}
 	s.conn.SetOptions(s.options)
+
 	if option != wire.SendBuffer && option != wire.UnsentMax {
 		return 0
 	}
@@ -177,6 +181,7 @@ func (s *socket) dial(to *net.TCPAddr, from network.Place) {
 	if timeout := s.options.UserTimeout; timeout > 0 {
 		time.AfterFunc(timeout, cancel)
 	}
+
 	go func() {
 		opened, err := s.g.hostFor(to.IP).DialFrom(ctx, "tcp", to.String(), from)
 		s.g.k.mu.Lock()
@@ -184,6 +189,7 @@ func (s *socket) dial(to *net.TCPAddr, from network.Place) {
 		s.refusal = err
 		late := s.closed && err == nil
 		s.g.k.mu.Unlock()
+
 		s.change()
 		if late {
 			opened.Close()
@@ -201,15 +207,19 @@ func (s *socket) report() {
 			if c == nil {
 				break
 			}
+
 			accepted := g.socket(wire.FirstAccepted + g.accepted)
 			g.accepted++
-			accepted.conn, accepted.options = c, s.options
+			accepted.conn = c
+			accepted.options = s.options
 			g.tell(wire.Message{Op: wire.Accepted, ID: s.id, A: int64(accepted.id)})
 			accepted.reportConn()
 		}
 	}
+
 	g.k.mu.Lock()
-	c, refusal := s.conn, s.refusal
+	c := s.conn
+	refusal := s.refusal
 	g.k.mu.Unlock()
 	switch {
 	case !g.hasRoom():
@@ -224,27 +234,36 @@ func (s *socket) report() {
 func (s *socket) reportConn() {
 	g := s.g
 	if !s.connected {
-		s.connected, s.room = true, network.Window
+		s.connected = true
+		s.room = network.Window
 		s.conn.SetOptions(s.options)
 		s.conn.Watch(s.change)
-		local, remote := s.conn.LocalAddr().(*net.TCPAddr), s.conn.RemoteAddr().(*net.TCPAddr)
+		local := s.conn.LocalAddr().(*net.TCPAddr)
+		remote := s.conn.RemoteAddr().(*net.TCPAddr)
 		g.tell(wire.Message{Op: wire.Connected, ID: s.id, A: addressOf(local.IP, local.Port), B: addressOf(remote.IP, remote.Port)})
 	}
+
 	c := s.conn.State()
 	if fresh := c.Unread[s.told:]; len(fresh) > 0 { // no more than the window, which is wire.DataMax
 		s.told += len(fresh)
 		g.tell(wire.Message{Op: wire.Data, ID: s.id, Data: fresh})
 	}
+
 	if c.Over == io.EOF && !s.ended {
 		s.ended = true
 		g.tell(wire.Message{Op: wire.End, ID: s.id})
 	}
+
 	if c.Refused && !s.failed {
 		number, _ := c.Over.(syscall.Errno) // zero after the end of the data: reads then get that end, and writes EPIPE
-		s.failed, s.ended = true, true
+		s.failed = true
+		s.ended = true
 		g.tell(wire.Message{Op: wire.Failed, ID: s.id, A: int64(number)})
 	}
-	if more := c.Capacity - c.Held - s.room; more < 0 || more >= c.Capacity/4 || more > 0 && s.room <= 0 {
+
+	more := c.Capacity - c.Held - s.room
+	unblocksWriter := more > 0 && s.room <= 0
+	if more < 0 || more >= c.Capacity/4 || unblocksWriter {
 		s.room += more
 		g.tell(wire.Message{Op: wire.Room, ID: s.id, A: int64(more)})
 	}
@@ -257,11 +276,13 @@ func (s *socket) close(reset bool) {
 	c := s.conn
 	s.closed = true
 	g.k.mu.Unlock()
+
 	if s.cancel != nil {
 		s.cancel()
 	}
 	s.unlisten()
 	s.unbind()
+
 	if c == nil {
 		return
 	}

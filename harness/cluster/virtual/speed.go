@@ -35,11 +35,14 @@ func labCPU() time.Duration {
 // Speed implements harness.Timed.
 func (c *programs) Speed() harness.Speed {
 	cost := &c.conductor.cost
-	speed, most := harness.Speed{Virtual: cost.virtual, CPU: cost.programs + cost.lab}, 0
+	speed := harness.Speed{Virtual: cost.virtual, CPU: cost.programs + cost.lab}
+
+	most := 0
 	for _, node := range slices.Sorted(maps.Keys(cost.sent)) {
 		if sent := cost.sent[node]; sent > most && cost.virtual > 0 {
 			most = sent
-			speed.Busiest, speed.MessagesPerSecond = node, math.Round(float64(sent)/cost.virtual.Seconds())
+			speed.Busiest = node
+			speed.MessagesPerSecond = math.Round(float64(sent) / cost.virtual.Seconds())
 		}
 	}
 	return speed

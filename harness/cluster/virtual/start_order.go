@@ -20,11 +20,13 @@ func (c *programs) startAll(ctx context.Context) error {
 	if len(c.keepers) == 0 {
 		return cluster.StartAll(ctx, c, c.system, cluster.Grace)
 	}
+
 	if v, ok := harness.Capability[harness.Validator](c.system); ok {
 		if err := v.Validate(); err != nil {
 			return err
 		}
 	}
+
 	starting, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	_ = harness.Parallel(slices.Sorted(maps.Keys(c.keepers)), func(name string) error {
@@ -36,6 +38,7 @@ func (c *programs) startAll(ctx context.Context) error {
 	if err := context.Cause(starting); err != nil || c.options.Lab.Application {
 		return err
 	}
+
 	if err := c.awaitPorts(ctx); err != nil {
 		return err
 	}
@@ -51,14 +54,18 @@ func (c *programs) startAfterOthers(ctx context.Context, k *keeper) error {
 	var awaited []stage
 	var names []string
 	for _, other := range k.machine.AfterSuccess {
-		awaited, names = append(awaited, c.keepers[other].succeeded), append(names, "the end of "+other)
+		awaited = append(awaited, c.keepers[other].succeeded)
+		names = append(names, "the end of "+other)
 	}
 	for _, other := range k.machine.AfterHealthy {
-		awaited, names = append(awaited, c.keepers[other].healthy), append(names, "the health of "+other)
+		awaited = append(awaited, c.keepers[other].healthy)
+		names = append(names, "the health of "+other)
 	}
 	for _, other := range k.machine.After {
-		awaited, names = append(awaited, c.keepers[other].started), append(names, "the start of "+other)
+		awaited = append(awaited, c.keepers[other].started)
+		names = append(names, "the start of "+other)
 	}
+
 	for i, s := range awaited {
 		if err := s.await(ctx); err != nil {
 			return fmt.Errorf("virtual: %s waits in vain for %s: %w", k.machine.Name, names[i], err)
@@ -85,7 +92,8 @@ func (c *programs) awaitPorts(ctx context.Context) error {
 	for {
 		var ended cluster.EndedError
 		err := cluster.AwaitReady(ctx, c, c.system)
-		if !errors.As(err, &ended) || ended.Exit != 0 || c.keepers[ended.Node].machine.Container == nil || len(c.Nodes()) == 1 {
+		endedWell := errors.As(err, &ended) && ended.Exit == 0
+		if !endedWell || c.keepers[ended.Node].machine.Container == nil || len(c.Nodes()) == 1 {
 			return err
 		}
 		c.Remove(ended.Node)
@@ -104,6 +112,7 @@ func (c *programs) awaitHealth(ctx context.Context) error {
 				why = nil
 			}
 		}
+
 		if why != nil && ctx.Err() != nil {
 			return fmt.Errorf("virtual: %s did not become healthy; use --recovery to allow more time: %w", k.machine.Name, why)
 		}

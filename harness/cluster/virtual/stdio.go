@@ -57,6 +57,7 @@ func (p *pipe) Read(b []byte) (int, error) {
 		}
 		p.changed.Wait()
 	}
+
 	n := copy(b, p.unread)
 	p.unread = p.unread[n:]
 	return n, nil

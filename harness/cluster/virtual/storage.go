@@ -30,16 +30,21 @@ func (s storage) volume(name string, machines []machine.Machine) (string, error)
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		return "", err
 	}
+
 	source := ""
 	var without []string
 	for _, m := range machines {
 		for _, mount := range m.Volumes() {
-			if mount.Name == name && (source == "" || isEmpty(source) && !isEmpty(mount.Source)) {
+			if mount.Name != name {
+				continue
+			}
+			if source == "" || isEmpty(source) && !isEmpty(mount.Source) {
 				source = mount.Source
 				without = mount.Without
 			}
 		}
 	}
+
 	if source == "" {
 		return path, os.Mkdir(path, 0o755)
 	}
@@ -60,6 +65,7 @@ func copyTree(to, from string, without ...string) error {
 	if err != nil {
 		return err
 	}
+
 	return filepath.WalkDir(from, func(path string, entry fs.DirEntry, err error) error {
 		if err != nil || !entry.IsDir() {
 			return err
@@ -68,6 +74,7 @@ func copyTree(to, from string, without ...string) error {
 		if err != nil {
 			return err
 		}
+
 		copied := to + path[len(from):]
 		if slices.Contains(without, strings.TrimPrefix(path, from+"/")) { // its time changes with each run, and a seed must not
 			return cmp.Or(os.Chtimes(copied, firstDay, firstDay), fs.SkipDir)

@@ -21,6 +21,7 @@ func (g *guest) due(now time.Time) time.Time {
 	if !g.next.IsZero() && g.next.Before(g.resumed) { // the clock jumps over a pause
 		g.next = g.resumed
 	}
+
 	switch {
 	case g.paused:
 		return time.Time{}
@@ -39,20 +40,28 @@ func (g *guest) turn() {
 		err = g.start()
 	} else {
 		g.gather()
-		if g.next.IsZero() || time.Until(g.next) > -g.lag && g.hasRoom() {
+		if g.next.IsZero() {
 			return
 		}
+		mayLag := time.Until(g.next) > -g.lag && g.hasRoom()
+		if mayLag {
+			return
+		}
+
 		g.process.From = g.next.UnixNano()
 		g.prepare(g.process.Page)
 		err = g.process.Continue()
 	}
+
 	for g.process != nil && g.collect() && err == nil && g.process.Asks {
 		g.prepare(g.process.Page)
 		err = g.process.Continue()
 	}
+
 	if g.process != nil {
 		g.record()
 	}
+
 	switch {
 	case errors.Is(err, overlay.ErrEnded):
 		g.finish(syscall.SIGKILL)
@@ -66,7 +75,8 @@ func (g *guest) turn() {
 // prepare writes what the process must know when it continues.
 func (g *guest) prepare(page *wire.Page) {
 	g.clock.mu.Lock()
-	page.Now, page.Skew = time.Now().UnixNano(), int64(g.clock.by)
+	page.Now = time.Now().UnixNano()
+	page.Skew = int64(g.clock.by)
 	g.clock.mu.Unlock()
 	if g.files != nil {
 		page.Careful, page.Full = g.files.Careful()
@@ -76,12 +86,15 @@ func (g *guest) prepare(page *wire.Page) {
 // gather fills the inbox in an order that does not depend on the order of the lab's goroutines. What does not fit waits for the next turn.
 func (g *guest) gather() {
 	g.k.mu.Lock()
-	posted, changed := g.posted, g.changed
-	g.posted, g.changed = nil, nil
+	posted := g.posted
+	changed := g.changed
+	g.posted = nil
+	g.changed = nil
 	for _, s := range changed {
 		s.changed = false
 	}
 	g.k.mu.Unlock()
+
 	slices.SortStableFunc(posted, func(a, b wire.Message) int { return cmp.Or(cmp.Compare(a.Op, b.Op), cmp.Compare(a.ID, b.ID)) })
 	for i, m := range posted {
 		if !g.hasRoom() {
@@ -94,6 +107,7 @@ func (g *guest) gather() {
 			g.tell(m)
 		}
 	}
+
 	slices.SortFunc(changed, func(a, b *socket) int { return cmp.Compare(a.id, b.id) })
 	for _, s := range changed {
 		if g.sockets[s.id] == s {
@@ -111,6 +125,7 @@ func (g *guest) tell(m wire.Message) {
 	if g.next.IsZero() || now.Before(g.next) {
 		g.next = now
 	}
+
 	g.process.In.Put(m)
 	g.now.In = mixed(g.now.In, m)
 }
@@ -128,6 +143,7 @@ func (g *guest) collect() (alive bool) {
 		if m.Op != wire.Print || m.ID == 1 && g.disk == nil { // the output of a client is its answer
 			g.now.Out = mixed(g.now.Out, m)
 		}
+
 		result, err := g.execute(m)
 		g.process.Answer = result
 		if err != nil {
@@ -141,13 +157,20 @@ func (g *guest) collect() (alive bool) {
 func (g *guest) record() {
 	p := g.process
 	g.turns.Add(1)
-	g.now.At, g.now.Process, g.now.Order = time.Since(g.k.began), g.name, p.Hash
-	g.k.setup.Trace, g.now = append(g.k.setup.Trace, g.now), machine.Turn{}
+
+	g.now.At = time.Since(g.k.began)
+	g.now.Process = g.name
+	g.now.Order = p.Hash
+	g.k.setup.Trace = append(g.k.setup.Trace, g.now)
+	g.now = machine.Turn{}
+
 	g.next = time.Time{}
 	if p.Next != 0 {
 		g.next = time.Unix(0, p.Next)
 	}
+
 	g.clock.mu.Lock()
 	defer g.clock.mu.Unlock()
-	g.clock.reads, g.reads = g.clock.reads+p.ClockReads-g.reads, p.ClockReads
+	g.clock.reads += p.ClockReads - g.reads
+	g.reads = p.ClockReads
 }
