@@ -65,7 +65,9 @@ type Program struct {
 
 func (p Program) failed(err error) error {
 	where := "for virtual time"
-	if text := err.Error(); strings.Contains(text, "build constraints exclude") || strings.Contains(text, "undefined: ") { // what a lack of cgo causes
+	text := err.Error()
+	mayLackCgo := strings.Contains(text, "build constraints exclude") || strings.Contains(text, "undefined: ")
+	if mayLackCgo {
 		where += ", which has no cgo"
 	}
 	return fmt.Errorf("cannot build %s %s: %w", cmp.Or(p.name, p.Package), where, err)
@@ -89,7 +91,10 @@ func Packages(ctx context.Context, p Program) (map[string]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	text, err := output(t.command(ctx, p.Dir, slices.Concat([]string{"list", "-deps", "-f", "{{.ImportPath}} {{.Dir}}"}, p.Flags, []string{"--", p.Package})))
+
+	args := slices.Concat([]string{"list", "-deps", "-f", "{{.ImportPath}} {{.Dir}}"}, p.Flags, []string{"--", p.Package})
+	text, err := output(t.command(ctx, p.Dir, args))
+
 	dirs := map[string]string{}
 	for line := range strings.SplitSeq(text, "\n") {
 		pkg, dir, _ := strings.Cut(line, " ")
@@ -107,13 +112,19 @@ func locate(ctx context.Context, p Program) (*toolchain, Program, error) {
 		}
 		switch info, err := os.Stat(dir); {
 		case err == nil && info.IsDir():
-			p.Dir, p.Package, p.name = dir, ".", p.Package
+			p.name = p.Package
+			p.Dir = dir
+			p.Package = "."
 		case err == nil && filepath.Ext(dir) == ".go" && !p.Cover:
-			p.Dir, p.Package, p.name, p.file = filepath.Dir(dir), filepath.Base(dir), p.Package, true
+			p.name = p.Package
+			p.Dir = filepath.Dir(dir)
+			p.Package = filepath.Base(dir)
+			p.file = true
 		default:
 			return nil, p, fmt.Errorf("cannot build %s for virtual time: %s is not a directory", p.Package, dir)
 		}
 	}
+
 	t, err := open(ctx, p.Dir)
 	if err == nil && !p.file && strings.Contains(p.Package, "@") {
 		if p, err = t.released(ctx, p); err != nil {
@@ -142,6 +153,7 @@ func open(ctx context.Context, dir string) (*toolchain, error) {
 	if err := trimCache(); err != nil {
 		return nil, err
 	}
+
 	t := &toolchain{root: values[1], modules: values[2], patches: patchesFor(values[0])}
 	sum := sha256.New()
 	fmt.Fprintln(sum, values[0], t.root, t.patches)
@@ -152,6 +164,7 @@ func open(ctx context.Context, dir string) (*toolchain, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	if err := t.once(ctx, "files", t.write); err != nil {
 		return nil, err
 	}
@@ -164,16 +177,19 @@ func (t *toolchain) write() error {
 	if err != nil {
 		return fmt.Errorf("virtual time does not support the Go in %s: %w", t.root, err)
 	}
+
 	for name, text := range files {
 		path := t.file(name)
 		if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o755), os.WriteFile(path, text, 0o644)); err != nil {
 			return err
 		}
 	}
+
 	names := slices.DeleteFunc(slices.Sorted(maps.Keys(files)), func(name string) bool { return filepath.Ext(name) == "" })
 	if err := os.WriteFile(t.file("names"), []byte(strings.Join(names, "\n")), 0o644); err != nil || !t.inModuleCache(t.root) {
 		return err
 	}
+
 	_ = os.Remove(t.goroot()) // from a call that was interrupted
 	return os.Symlink(t.root, t.goroot())
 }
@@ -217,10 +233,13 @@ func locked(ctx context.Context, path string, do func() error) error {
 		return err
 	}
 	defer lock.Close()
+
 	for {
-		if err := syscall.Flock(int(lock.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err == nil {
+		err := syscall.Flock(int(lock.Fd()), syscall.LOCK_EX|syscall.LOCK_NB)
+		if err == nil {
 			return do()
-		} else if err != syscall.EWOULDBLOCK {
+		}
+		if err != syscall.EWOULDBLOCK {
 			return fmt.Errorf("lock %s: %w", lock.Name(), err)
 		}
 		select {
@@ -233,7 +252,8 @@ func locked(ctx context.Context, path string, do func() error) error {
 
 // build keeps the latest build of each program in the cache, so that an unchanged one is not linked again.
 func (t *toolchain) build(ctx context.Context, p Program, to string) error {
-	text, err := output(t.command(ctx, p.Dir, slices.Concat([]string{"list", "-f", "{{.Name}} {{with .Module}}{{.Path}}{{end}} {{.Dir}}", "-find"}, p.Flags, []string{"--", p.Package})))
+	find := []string{"list", "-f", "{{.Name}} {{with .Module}}{{.Path}}{{end}} {{.Dir}}", "-find"}
+	text, err := output(t.command(ctx, p.Dir, slices.Concat(find, p.Flags, []string{"--", p.Package})))
 	if err != nil {
 		return p.failed(err)
 	}
@@ -245,6 +265,7 @@ func (t *toolchain) build(ctx context.Context, p Program, to string) error {
 	if t.inModuleCache(dir) {
 		return fmt.Errorf("%s belongs to another module, so name its release, such as %s@v1.2.3", p.Package, p.Package)
 	}
+
 	replace, err := t.replacements(dir, p.Cover)
 	if err != nil {
 		return err
@@ -253,11 +274,14 @@ func (t *toolchain) build(ctx context.Context, p Program, to string) error {
 	if p.Cover {
 		p.Flags = append([]string{"-cover", "-coverpkg", module + "/...", "-ldflags=-w"}, p.Flags...) // Coverage needs the symbols
 	}
+
 	list, _ := json.Marshal(map[string]any{"Replace": replace}) // strings always have an encoding
 	sources := []string{"--", p.Package}
 	if p.file {
-		sources, dir = append(sources, guestFile), filepath.Join(dir, p.Package)
+		sources = append(sources, guestFile)
+		dir = filepath.Join(dir, p.Package)
 	}
+
 	key := sha256.Sum256(fmt.Append(nil, dir, p.Flags, slices.Sorted(maps.Keys(p.Replace))))
 	cached := filepath.Join(t.dir, "programs", fmt.Sprintf("%.8x", key))
 	return locked(ctx, cached, func() error {
@@ -268,6 +292,7 @@ func (t *toolchain) build(ctx context.Context, p Program, to string) error {
 		if _, err := output(t.command(ctx, p.Dir, slices.Concat(args, p.Flags, sources))); err != nil {
 			return p.failed(err)
 		}
+
 		_ = os.Remove(to)               // it may be a link to an earlier build
 		if os.Link(cached, to) == nil { // the go command replaces the file in the cache, and does not write into it
 			return nil
@@ -310,7 +335,8 @@ func (t *toolchain) command(ctx context.Context, dir string, args []string) *exe
 
 func output(c *exec.Cmd) (string, error) {
 	text, err := c.Output()
-	if exit := (*exec.ExitError)(nil); errors.As(err, &exit) && len(exit.Stderr) > 0 {
+	var exit *exec.ExitError
+	if errors.As(err, &exit) && len(exit.Stderr) > 0 {
 		err = errors.New(strings.TrimSpace(string(exit.Stderr)))
 	}
 	return strings.TrimSpace(string(text)), err

@@ -23,15 +23,18 @@ func (t *toolchain) check(ctx context.Context) error {
 		os.WriteFile(filepath.Join(dir, "go.mod"), []byte("module check\n\ngo 1.26\n"), 0o644)); err != nil {
 		return err
 	}
+
 	program := filepath.Join(dir, "program")
 	if err := t.build(ctx, Program{Dir: dir, Package: "."}, program); err != nil {
 		return err
 	}
+
 	first, errFirst := alone(program, 1, "GOGC=off")
 	again, errAgain := alone(program, 1, "GOGC=1")
 	other, errOther := alone(program, 2, "GOGC=off")
 	err := errors.Join(errFirst, errAgain, errOther)
-	if err == nil && (first != again || first == other || !strings.HasPrefix(first, "20m0s ")) {
+	repeats := first == again && first != other
+	if err == nil && (!repeats || !strings.HasPrefix(first, "20m0s ")) {
 		err = fmt.Errorf("one seed gave %q and %q, and another gave %q", first, again, other)
 	}
 	if err != nil {
@@ -43,21 +46,27 @@ func (t *toolchain) check(ctx context.Context) error {
 // alone runs a program that uses neither files nor the network, and returns what it prints.
 func alone(program string, seed int64, variable string) (output string, err error) {
 	p, err := Start(program, []string{"check"}, []string{variable}, func(page *wire.Page) {
-		page.Seed, page.Preempt, page.From, page.Now = seed, 10, 1e18, 1e18
+		page.Seed = seed
+		page.Preempt = 10
+		page.From = 1e18
+		page.Now = 1e18
 		page.In.Put(wire.Message{Op: wire.Setup, Data: []byte(filepath.Dir(program) + "\x00/\x00check\x00/check\x00")})
 	})
 	if err != nil {
 		return "", err
 	}
+
 	for err = p.Await(); ; err = p.Continue() {
 		for m := range p.Out.Take {
 			output += string(m.Data)
 		}
-		p.From, p.Now = p.Next, p.Next
+		p.From = p.Next
+		p.Now = p.Next
 		if err != nil || p.Next == 0 {
 			break
 		}
 	}
+
 	if exit, printed := p.End(syscall.SIGKILL); exit != 0 {
 		return "", fmt.Errorf("the check has ended with code %d: %.300s", exit, printed)
 	}

@@ -28,11 +28,13 @@ func (c *Coverage) Add(p *Process) error {
 	if p.CountersSize == 0 {
 		return nil
 	}
+
 	memory, err := os.Open(fmt.Sprintf("/proc/%d/mem", p.pid))
 	if err != nil {
 		return nil
 	}
 	defer memory.Close()
+
 	counters := make([]byte, p.CountersSize)
 	if _, err := memory.ReadAt(counters, int64(p.Counters)); err != nil {
 		return nil
@@ -40,17 +42,24 @@ func (c *Coverage) Add(p *Process) error {
 	if err := c.readPackages(p.Executable(), memory); err != nil {
 		return fmt.Errorf("cannot read which code has run: %w", err)
 	}
+
 	// Each function that has run has the number of its counters, its package and its own number in front of them.
 	word := func(i int) int { return int(binary.LittleEndian.Uint32(counters[4*i:])) }
 	const header = 3
-	for i, words := 0, len(counters)/4; i+header <= words; i++ {
-		count, pkg, function := word(i), word(i+1)-1, word(i+2)
+	words := len(counters) / 4
+	for i := 0; i+header <= words; i++ {
+		count := word(i)
+		pkg := word(i+1) - 1
+		function := word(i + 2)
 		if count == 0 {
 			continue
 		}
-		if pkg < 0 || pkg >= len(c.packages) || function >= len(c.packages[pkg]) || count != len(c.packages[pkg][function]) || i+header+count > words {
+
+		known := pkg >= 0 && pkg < len(c.packages) && function < len(c.packages[pkg])
+		if !known || count != len(c.packages[pkg][function]) || i+header+count > words {
 			return errors.New("cannot read which code has run: the counters do not fit the program")
 		}
+
 		for n := range count {
 			if word(i+header+n) != 0 {
 				c.packages[pkg][function][n].reached = true
@@ -68,6 +77,7 @@ func (c *Coverage) readPackages(program string, memory io.ReaderAt) (err error) 
 			return err
 		}
 	}
+
 	read := func(address uint64, to any) error {
 		return binary.Read(io.NewSectionReader(memory, int64(address), 1<<30), binary.LittleEndian, to)
 	}
@@ -80,6 +90,7 @@ func (c *Coverage) readPackages(program string, memory io.ReaderAt) (err error) 
 	if err := read(c.list, &list); err != nil {
 		return err
 	}
+
 	for n := uint64(len(c.packages)); n < list.Length; n++ {
 		if err := read(list.First+n*uint64(binary.Size(entry)), &entry); err != nil {
 			return err
@@ -124,13 +135,18 @@ func decodeFunctions(meta []byte) (functions [][]block, err error) {
 		}
 		return n
 	}
+
 	in.Next(4 * int(header.Functions))
 	names := map[uint64]string{}
-	for i, count := uint64(0), number(); i < count && err == nil; i++ {
+	nameCount := number()
+	for i := uint64(0); i < nameCount && err == nil; i++ {
 		names[i] = string(in.Next(int(uint32(number()))))
 	}
+
 	for len(functions) < int(header.Functions) && err == nil {
-		count, _, file := number(), number(), names[number()]
+		count := number()
+		number() // the name of the function
+		file := names[number()]
 		var blocks []block
 		for uint64(len(blocks)) < count && err == nil {
 			blocks = append(blocks, block{place: fmt.Sprintf("%s:%d.%d,%d.%d %d", file, number(), number(), number(), number(), number())})

@@ -49,6 +49,7 @@ func Check(path string) error {
 		return err
 	}
 	defer program.Close()
+
 	part := make([]byte, 256<<10) // fresh memory for the whole program costs more than its start
 	for at := int64(0); ; at += int64(len(part) - len(wire.Mark)) {
 		switch n, err := program.ReadAt(part, at); {
@@ -68,12 +69,14 @@ func OldTimers(program string, env []string) (bool, error) {
 	if err != nil {
 		return false, err
 	}
+
 	settings := ""
 	for _, s := range info.Settings {
 		if s.Key == "DefaultGODEBUG" {
 			settings = s.Value
 		}
 	}
+
 	old := false
 	for setting := range strings.SplitSeq(settings+","+Variable(env, "GODEBUG"), ",") { // the last one counts
 		if value, found := strings.CutPrefix(setting, "asynctimerchan="); found {

@@ -23,12 +23,14 @@ func Start(program string, args, env []string, prepare func(*wire.Page)) (_ *Pro
 		return nil, err
 	}
 	defer page.Close()
+
 	p := &Process{bell: -1, ring: -1, lifeline: -1}
 	defer func() {
 		if err != nil {
 			p.release()
 		}
 	}()
+
 	if p.crash, err = memoryFile(0); err != nil {
 		return nil, err
 	}
@@ -38,6 +40,7 @@ func Start(program string, args, env []string, prepare func(*wire.Page)) (_ *Pro
 	p.Page = (*wire.Page)(unsafe.Pointer(&p.memory[0]))
 	p.Version = wire.Version
 	prepare(p.Page)
+
 	pair, err := syscall.Socketpair(syscall.AF_UNIX, syscall.SOCK_STREAM|syscall.SOCK_CLOEXEC, 0)
 	if err != nil {
 		return nil, os.NewSyscallError("socketpair", err)
@@ -47,23 +50,28 @@ func Start(program string, args, env []string, prepare func(*wire.Page)) (_ *Pro
 	if err := syscall.SetsockoptTimeval(p.bell, syscall.SOL_SOCKET, syscall.SO_RCVTIMEO, &syscall.Timeval{Sec: 1}); err != nil {
 		return nil, os.NewSyscallError("setsockopt", err)
 	}
+
 	var pipe [2]int
 	if err := syscall.Pipe2(pipe[:], syscall.O_CLOEXEC); err != nil {
 		return nil, os.NewSyscallError("pipe2", err)
 	}
 	defer syscall.Close(pipe[0])
 	p.ring = pipe[1]
+
 	var life [2]int
 	if err := syscall.Pipe2(life[:], syscall.O_CLOEXEC); err != nil {
 		return nil, os.NewSyscallError("pipe2", err)
 	}
 	defer syscall.Close(life[0])
 	p.lifeline = life[1]
+
 	keepInherited()
 	// The process has its own group, so that an interrupt at the terminal reaches only the lab. It never reads its real standard input.
 	p.pid, err = syscall.ForkExec(program, args, &syscall.ProcAttr{
-		Dir: "/", Env: environment(env), Files: []uintptr{uintptr(life[0]), p.crash.Fd(), p.crash.Fd(), uintptr(pipe[0]), page.Fd(), uintptr(pair[1])},
-		Sys: &syscall.SysProcAttr{Setpgid: true},
+		Dir:   "/",
+		Env:   environment(env),
+		Files: []uintptr{uintptr(life[0]), p.crash.Fd(), p.crash.Fd(), uintptr(pipe[0]), page.Fd(), uintptr(pair[1])},
+		Sys:   &syscall.SysProcAttr{Setpgid: true},
 	})
 	if err != nil {
 		return nil, fmt.Errorf("start %s: %w", program, err)
@@ -147,7 +155,8 @@ func (p *Process) computed() time.Duration {
 		return 0 // Await notices the end of the process
 	}
 	if second := p.Now / int64(time.Second); second != p.second {
-		p.second, p.used = second, time.Duration(used.Nano())
+		p.second = second
+		p.used = time.Duration(used.Nano())
 	}
 	return time.Duration(used.Nano()) - p.used
 }
@@ -165,11 +174,13 @@ func pass(trap uintptr, fd int) (uintptr, syscall.Errno) {
 func (p *Process) End(signal syscall.Signal) (exit int, printed []byte) {
 	defer p.release()
 	_ = syscall.Kill(p.pid, signal) // the process exists until Wait4
+
 	var status syscall.WaitStatus
 	var usage syscall.Rusage
 	for err := error(syscall.EINTR); err == syscall.EINTR; {
 		_, err = syscall.Wait4(p.pid, &status, 0, &usage)
 	}
+
 	p.CPU = time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
 	exit = status.ExitStatus()
 	if status.Signaled() {
@@ -181,7 +192,11 @@ func (p *Process) End(signal syscall.Signal) (exit int, printed []byte) {
 
 func (p *Process) release() {
 	// Nothing was written that a failure could lose.
-	_, _, _, _, _ = p.crash.Close(), syscall.Close(p.lifeline), syscall.Close(p.bell), syscall.Close(p.ring), syscall.Munmap(p.memory)
+	_ = p.crash.Close()
+	_ = syscall.Close(p.lifeline)
+	_ = syscall.Close(p.bell)
+	_ = syscall.Close(p.ring)
+	_ = syscall.Munmap(p.memory)
 	p.Page = nil
 }
 

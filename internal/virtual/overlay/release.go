@@ -22,16 +22,25 @@ func (t *toolchain) released(ctx context.Context, p Program) (Program, error) {
 	if !strings.HasPrefix(tag, "v") || strings.Count(tag, ".") < 2 {
 		return p, fmt.Errorf("%s must name one release, such as @v1.2.3, so that a seed repeats", wanted)
 	}
+
 	name := fmt.Sprintf("release-%.8x", sha256.Sum256([]byte(wanted)))
-	p.Dir, p.Package = filepath.Join(t.dir, name), pkg
+	p.Dir = filepath.Join(t.dir, name)
+	p.Package = pkg
 	return p, t.once(ctx, name, func() error {
-		if err := errors.Join(os.RemoveAll(p.Dir), os.MkdirAll(p.Dir, 0o755), os.WriteFile(filepath.Join(p.Dir, "go.mod"), []byte("module release\n"), 0o644)); err != nil {
+		err := errors.Join(
+			os.RemoveAll(p.Dir),
+			os.MkdirAll(p.Dir, 0o755),
+			os.WriteFile(filepath.Join(p.Dir, "go.mod"), []byte("module release\n"), 0o644),
+		)
+		if err != nil {
 			return err
 		}
+
 		run := func(args ...string) (string, error) { return output(t.command(ctx, p.Dir, args)) }
 		if _, err := run("get", "--", wanted); err != nil {
 			return err
 		}
+
 		found, err := run("list", "-find", "-f", "{{.Module.Path}}\n{{.Module.Dir}}\n{{.Module.GoMod}}", "--", pkg)
 		if err != nil {
 			return err
@@ -41,6 +50,7 @@ func (t *toolchain) released(ctx context.Context, p Program) (Program, error) {
 		if err := os.Symlink(dir, filepath.Join(p.Dir, "source")); err != nil {
 			return err
 		}
+
 		defaults, err := run("mod", "edit", "-json", goMod)
 		if err != nil {
 			return err

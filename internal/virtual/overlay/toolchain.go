@@ -15,6 +15,7 @@ func goIn(ctx context.Context, dir string) ([]string, error) {
 	if err := Supported(); err != nil {
 		return nil, err
 	}
+
 	ask := func(env []string, args ...string) ([]string, error) {
 		c := exec.CommandContext(ctx, "go", args...)
 		c.Dir = dir
@@ -22,7 +23,9 @@ func goIn(ctx context.Context, dir string) ([]string, error) {
 		text, err := output(c)
 		return append(strings.Split(text, "\n"), "", ""), err
 	}
-	settings, local := []string{"env", "GOVERSION", "GOROOT", "GOMODCACHE"}, []string{"GOTOOLCHAIN=local"}
+
+	settings := []string{"env", "GOVERSION", "GOROOT", "GOMODCACHE"}
+	local := []string{"GOTOOLCHAIN=local"}
 	values, err := ask(nil, settings...)
 	if err != nil {
 		return nil, fmt.Errorf("virtual time needs Go: %w", err)
@@ -31,6 +34,7 @@ func goIn(ctx context.Context, dir string) ([]string, error) {
 	if unsupported == nil {
 		return values, nil
 	}
+
 	// A line `toolchain` in go.mod only suggests a release, and the line `go` demands one (https://go.dev/doc/toolchain).
 	installed, err := ask(local, settings...)
 	chosen, _ := ask(nil, "env", "GOTOOLCHAIN") // the same command has just worked
@@ -39,6 +43,7 @@ func goIn(ctx context.Context, dir string) ([]string, error) {
 			return installed, nil
 		}
 	}
+
 	demanded, _ := ask(nil, "list", "-m", "-f", "go{{.GoVersion}}") // fails outside of a module, where nothing is demanded
 	newest := slices.Max(slices.Collect(maps.Keys(releases)))
 	if lang := version.Lang(slices.MaxFunc(demanded, version.Compare)); version.Compare(lang, newest) > 0 {
