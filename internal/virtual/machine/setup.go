@@ -57,13 +57,16 @@ func (s *Setup) HasImages() bool {
 func (s *Setup) Owner(volume Mount) (name string) {
 	for _, m := range s.Machines {
 		for _, other := range m.Volumes() {
-			if other.Name == volume.Name && (name != "" || other.ReadOnly) {
-				return ""
-			} else if other.Name == volume.Name {
-				name = m.Name
+			if other.Name != volume.Name {
+				continue
 			}
+			if name != "" || other.ReadOnly {
+				return ""
+			}
+			name = m.Name
 		}
 	}
+
 	if info, err := os.Stat(volume.Source); err == nil && !info.IsDir() {
 		return ""
 	}
