@@ -47,6 +47,7 @@ func Extension(files []string, name string, lists ...string) (Field, error) {
 		if err != nil {
 			return Field{}, err
 		}
+
 		for _, document := range documents {
 			var top map[string]yaml.Node
 			err := document.Decode(&top)
@@ -98,6 +99,7 @@ func (r reader) field(name string, line int, node *yaml.Node, depth int) (Field,
 	if node.Kind == yaml.AliasNode {
 		node = node.Alias
 	}
+
 	f := Field{Name: name, File: r.file, Line: line, Value: node}
 	if depth > depthMax {
 		return f, fmt.Errorf("%s: the field %s is nested too deeply, or contains itself", f.Place(), name)
@@ -106,9 +108,11 @@ func (r reader) field(name string, line int, node *yaml.Node, depth int) (Field,
 		node = pairsOf(node)
 		f.Value = node
 	}
+
 	var inherited []*yaml.Node
 	for i := 0; node.Kind == yaml.MappingNode && i+1 < len(node.Content); i += 2 {
-		key, value := node.Content[i], node.Content[i+1]
+		key := node.Content[i]
+		value := node.Content[i+1]
 		switch {
 		case key.Tag == "!!merge" && value.Kind == yaml.SequenceNode:
 			inherited = append(inherited, value.Content...)
@@ -124,6 +128,7 @@ func (r reader) field(name string, line int, node *yaml.Node, depth int) (Field,
 			f.Fields = append(f.Fields, inner)
 		}
 	}
+
 	for _, mapping := range inherited { // own fields win, and then those of the first mapping: https://yaml.org/type/merge.html
 		other, err := r.field(name, line, mapping, depth+1)
 		if err != nil {
@@ -144,10 +149,12 @@ func pairsOf(list *yaml.Node) *yaml.Node {
 		if element.Kind != yaml.ScalarNode {
 			return list
 		}
+
 		name, text, set := strings.Cut(element.Value, "=")
 		value := &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!null"}
 		if set {
-			value.Tag, value.Value = "!!str", text
+			value.Tag = "!!str"
+			value.Value = text
 		}
 		mapping.Content = append(mapping.Content, &yaml.Node{Kind: yaml.ScalarNode, Value: name, Line: element.Line}, value)
 	}

@@ -24,6 +24,7 @@ func (s Source) Load(ctx context.Context) (*types.Project, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	options := []cli.ProjectOptionsFn{cli.WithEnv(variables.Values()), cli.WithProfiles(s.profiles(variables))}
 	if loader.NormalizeProjectName(filepath.Base(filepath.Dir(absolute(s.Files[0])))) == "" { // the lab gives each copy a name anyway
 		options = append(options, cli.WithName("project"))
@@ -32,6 +33,7 @@ func (s Source) Load(ctx context.Context) (*types.Project, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	project, err := o.LoadProject(ctx)
 	if err != nil {
 		return nil, err
@@ -48,20 +50,25 @@ func (s Source) LoadOr(ctx context.Context, config func() (string, error)) (*typ
 	if project != nil {
 		return project, refused
 	}
+
 	text, err := config()
 	if err != nil {
 		return nil, refused
 	}
+
 	variables, _ := s.variables() // compose has accepted .env
 	printed := types.ConfigFile{Filename: s.Files[0], Content: []byte(text)}
 	details := types.ConfigDetails{WorkingDir: absolute(s.Dir()), ConfigFiles: []types.ConfigFile{printed}}
 	project, err = loader.LoadWithContext(ctx, details, func(o *loader.Options) {
 		o.SetProjectName(variables[consts.ComposeProjectName], true)
-		o.SkipValidation, o.SkipConsistencyCheck, o.Profiles = true, true, s.profiles(variables) // docker-compose 1 prints all profiles
+		o.SkipValidation = true
+		o.SkipConsistencyCheck = true
+		o.Profiles = s.profiles(variables) // docker-compose 1 prints all profiles
 	})
 	if err != nil {
 		return nil, refused
 	}
+
 	project.Environment = variables
 	maskSecrets(project)
 	return project, nil

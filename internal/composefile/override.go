@@ -21,6 +21,7 @@ func Override(source Source, project *types.Project, services, variables, argume
 		service := project.Services[name]
 		fields := map[string]any{"environment": literals(variables)}
 		changed[name] = fields
+
 		line := strings.Join(slices.Concat(service.Entrypoint, service.Command), " ")
 		switch {
 		case len(arguments) == 0:
@@ -34,6 +35,7 @@ func Override(source Source, project *types.Project, services, variables, argume
 			fields["command"] = literals(slices.Concat([]string(service.Command), arguments))
 		}
 	}
+
 	file := map[string]any{"services": changed}
 	version, err := Extension(source.Files[:1], "version")
 	if err != nil {

@@ -46,15 +46,21 @@ func Locate(named, profiles, env []string) (Source, error) {
 	if len(named) != 1 {
 		return s, nil
 	}
-	dir, main := filepath.Dir(named[0]), named[0]
+
+	main := named[0]
+	dir := filepath.Dir(main)
 	if info, err := os.Stat(main); err == nil && info.IsDir() {
-		dir, main = main, ""
+		dir = main
+		main = ""
 	} else if !slices.Contains(DefaultNames, filepath.Base(main)) {
 		return s, nil
 	}
+
 	listed := listedFiles(dir, env)
-	if len(listed) > 0 && (main == "" || slices.ContainsFunc(listed, func(file string) bool { return sameFile(file, main) })) {
-		s.Files, s.listedIn = listed, dir
+	isMain := func(file string) bool { return sameFile(file, main) }
+	if len(listed) > 0 && (main == "" || slices.ContainsFunc(listed, isMain)) {
+		s.Files = listed
+		s.listedIn = dir
 		for _, file := range listed {
 			if _, err := os.Stat(file); err != nil {
 				return s, fmt.Errorf("%s: %w", consts.ComposeFilePath, err)
@@ -62,6 +68,7 @@ func Locate(named, profiles, env []string) (Source, error) {
 		}
 		return s, nil
 	}
+
 	if main == "" {
 		found := Existing(dir, DefaultNames)
 		if len(found) == 0 {
@@ -69,6 +76,7 @@ func Locate(named, profiles, env []string) (Source, error) {
 		}
 		main = found[0]
 	}
+
 	overrides := Existing(dir, cli.DefaultOverrideFileNames) // compose uses only the first: WithDefaultConfigPath in compose-go
 	s.Files = append([]string{main}, overrides[:min(1, len(overrides))]...)
 	return s, nil
@@ -92,12 +100,14 @@ func listedFiles(dir string, env []string) (files []string) {
 	if list == "" {
 		return nil
 	}
+
 	for file := range strings.SplitSeq(list, cmp.Or(variables[consts.ComposePathSeparator], string(os.PathListSeparator))) {
 		if !filepath.IsAbs(file) {
 			file = filepath.Join(dir, file)
 		}
 		files = append(files, file)
 	}
+
 	inFolder := func(file string) bool {
 		_, err := os.Stat(file)
 		relative, _ := filepath.Rel(absolute(dir), absolute(file))
@@ -139,6 +149,7 @@ func (s Source) Dir() string { return cmp.Or(s.listedIn, filepath.Dir(s.Files[0]
 func Variables(dir string, env []string) (types.Mapping, error) {
 	o := &cli.ProjectOptions{WorkingDir: dir, Environment: types.NewMapping(env)}
 	o.Environment.Merge(types.NewMapping(os.Environ()))
+
 	var files []string
 	for file := range strings.FieldsFuncSeq(o.Environment["COMPOSE_ENV_FILES"], func(r rune) bool { return r == ',' }) {
 		if !filepath.IsAbs(file) {
@@ -146,6 +157,7 @@ func Variables(dir string, env []string) (types.Mapping, error) {
 		}
 		files = append(files, file)
 	}
+
 	err := cli.WithEnvFiles(files...)(o)
 	if err == nil {
 		err = cli.WithDotEnv(o)
@@ -157,7 +169,8 @@ func Variables(dir string, env []string) (types.Mapping, error) {
 // variables also reads .env beside the first file, which COMPOSE_FILE may name in another folder.
 func (s Source) variables() (types.Mapping, error) {
 	variables, err := Variables(s.Dir(), s.Env)
-	if first := filepath.Dir(s.Files[0]); err == nil && !sameFile(first, s.Dir()) {
+	first := filepath.Dir(s.Files[0])
+	if err == nil && !sameFile(first, s.Dir()) {
 		return Variables(first, variables.Values())
 	}
 	return variables, err

@@ -24,6 +24,7 @@ func AsWritten(text []byte) (all []types.ServiceConfig, err error) {
 	if err := yaml.Unmarshal(text, &file); err != nil {
 		return nil, err
 	}
+
 	for i := 0; i+1 < len(file.Services.Content); i += 2 {
 		name := file.Services.Content[i].Value
 		service, err := serviceAsWritten(name, file.Services.Content[i+1])
@@ -40,6 +41,7 @@ func serviceAsWritten(name string, node *yaml.Node) (types.ServiceConfig, error)
 	if err := node.Decode(&fields); err != nil {
 		return types.ServiceConfig{}, err
 	}
+
 	maps.DeleteFunc(fields, func(field string, value any) bool { return value == nil || !slices.Contains(keptAsWritten, field) })
 	for _, field := range []string{"command", "entrypoint"} {
 		if line, isText := fields[field].(string); isText {
@@ -51,12 +53,16 @@ func serviceAsWritten(name string, node *yaml.Node) (types.ServiceConfig, error)
 			fields[field] = withoutVariables(list, field == "ports")
 		}
 	}
+
 	model := map[string]any{"services": map[string]any{name: fields}}
 	details := types.ConfigDetails{ConfigFiles: []types.ConfigFile{{Filename: "the compose file", Content: []byte{}, Config: model}}}
 	project, err := loader.LoadWithContext(context.Background(), details, func(o *loader.Options) {
 		o.SetProjectName("written", true)
-		o.SkipInterpolation, o.SkipNormalization, o.SkipConsistencyCheck = true, true, true
-		o.SkipResolveEnvironment, o.ResolvePaths = true, false
+		o.SkipInterpolation = true
+		o.SkipNormalization = true
+		o.SkipConsistencyCheck = true
+		o.SkipResolveEnvironment = true
+		o.ResolvePaths = false
 	})
 	if err != nil {
 		return types.ServiceConfig{}, err
