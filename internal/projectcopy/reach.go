@@ -55,6 +55,7 @@ func reachesOut(project *types.Project, config types.ServiceConfig) (how, advice
 		container, _ := WithoutMode(from)
 		return strings.HasPrefix(from, types.ContainerPrefix) && ServiceNamed(project, container) == ""
 	}
+
 	const profile = "give the service a profile, which leaves it out"
 	switch mode := config.NetworkMode; {
 	case mode == "host":
@@ -68,6 +69,7 @@ func reachesOut(project *types.Project, config types.ServiceConfig) (how, advice
 	case config.UseAPISocket:
 		return "uses the socket of the engine", profile
 	}
+
 	for _, m := range config.Volumes { // :ro does not protect a socket, so it is only the promise of the user
 		if m.Type == types.VolumeTypeBind && !m.ReadOnly && IsSocket(m.Source) {
 			return "mounts the socket " + m.Source, "add :ro if it only reads, as Traefik does, or " + profile
