@@ -38,25 +38,30 @@ func (c *client) Do(ctx context.Context, op linearizability.Operation) lineariza
 	if op.Kind == workload.Watch {
 		return c.stream.Watch(ctx, op, c.follow)
 	}
+
 	endpoint, err := c.endpoint(ctx)
 	if err != nil {
 		return attempt.Failed("%v", err)
 	}
 	if function := composed[op.Kind]; function != nil {
-		return (&steps{ctx: ctx, sender: c.sender, url: "http://" + c.system.ClientAddress(endpoint) + "/v3", op: op}).execute(function)
+		url := "http://" + c.system.ClientAddress(endpoint) + "/v3"
+		return (&steps{ctx: ctx, sender: c.sender, url: url, op: op}).execute(function)
 	}
+
 	path, body, err := c.request(op)
 	if err != nil {
 		return attempt.Failed("%v", err)
 	}
+
 	resp, text, failure := c.sender.Send(ctx, op.Kind, http.MethodPost, "http://"+c.system.ClientAddress(endpoint)+path, nil, body)
-	var reply kvReply
 	switch {
 	case resp == nil:
 		return failure
 	case resp.StatusCode != http.StatusOK:
 		return attempt.Lost(op.Kind)("%s: %.200s", resp.Status, text)
 	}
+
+	var reply kvReply
 	if err := json.Unmarshal(text, &reply); err != nil {
 		return attempt.Lost(op.Kind)("the reply is not JSON: %v", err)
 	}
@@ -65,18 +70,24 @@ func (c *client) Do(ctx context.Context, op linearizability.Operation) lineariza
 
 // request returns the path and the body of a request to etcd's JSON gateway, which requires keys and values in base64.
 func (c *client) request(op linearizability.Operation) (path string, body []byte, err error) {
-	key, value := base64.StdEncoding.EncodeToString([]byte(op.Key)), base64.StdEncoding.EncodeToString([]byte(op.Value))
+	key := base64.StdEncoding.EncodeToString([]byte(op.Key))
+	value := base64.StdEncoding.EncodeToString([]byte(op.Value))
+
 	var call object
 	switch op.Kind {
 	case linearizability.Get:
-		path, call = "/v3/kv/range", object{"key": key, "serializable": c.system.options.Serializable}
+		path = "/v3/kv/range"
+		call = object{"key": key, "serializable": c.system.options.Serializable}
 	case linearizability.Put:
-		path, call = "/v3/kv/put", object{"key": key, "value": value}
+		path = "/v3/kv/put"
+		call = object{"key": key, "value": value}
 	case linearizability.Delete:
-		path, call = "/v3/kv/deleterange", object{"key": key}
+		path = "/v3/kv/deleterange"
+		call = object{"key": key}
 	case linearizability.CAS:
 		expect := base64.StdEncoding.EncodeToString([]byte(op.Expect))
-		path, call = "/v3/kv/txn", object{
+		path = "/v3/kv/txn"
+		call = object{
 			"compare": []object{{"key": key, "target": "VALUE", "result": "EQUAL", "value": expect}},
 			"success": []object{{"requestPut": object{"key": key, "value": value}}},
 			"failure": []object{{"requestRange": object{"key": key}}},
@@ -84,6 +95,7 @@ func (c *client) request(op linearizability.Operation) (path string, body []byte
 	default:
 		return "", nil, fmt.Errorf("etcd: the adapter does not support the operation %q", op.Kind)
 	}
+
 	body, err = json.Marshal(call)
 	return path, body, err
 }
@@ -113,11 +125,14 @@ type kvReply struct {
 // key increases the revision of the whole store, and a read returns the revision that it saw. The result has no term,
 // because a reply contains the current term of the node, and not the term of the log entry.
 func (r kvReply) result(op linearizability.Operation) linearizability.Result {
-	result := linearizability.Result{Outcome: linearizability.OK, Index: uint64(r.Header.Revision), ServedBy: fmt.Sprintf("%x", uint64(r.Header.Member))}
+	member := fmt.Sprintf("%x", uint64(r.Header.Member))
+	result := linearizability.Result{Outcome: linearizability.OK, Index: uint64(r.Header.Revision), ServedBy: member}
+
 	switch op.Kind {
 	case linearizability.Get:
 		if len(r.Pairs) > 0 {
-			result.Got, result.Version = linearizability.Value(string(r.Pairs[0].Value)), uint64(r.Pairs[0].Mod)
+			result.Got = linearizability.Value(string(r.Pairs[0].Value))
+			result.Version = uint64(r.Pairs[0].Mod)
 		}
 	case linearizability.Delete:
 		result.NoEffect = r.Deleted == 0
@@ -144,6 +159,7 @@ func (s *System) readLog(ctx context.Context, endpoint string, log linearizabili
 	if log.To <= 1 || log.To < log.From { // an empty store is at revision 1
 		return log, nil
 	}
+
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	// AA== is "\x00" in base64. In etcd, the range from "\x00" to "\x00" contains all keys.
@@ -153,6 +169,7 @@ func (s *System) readLog(ctx context.Context, endpoint string, log linearizabili
 		return linearizability.Log{}, err
 	}
 	defer resp.Body.Close()
+
 	decoder := json.NewDecoder(resp.Body)
 	for last := uint64(0); last < log.To; {
 		var message watchMessage
@@ -166,17 +183,26 @@ func (s *System) readLog(ctx context.Context, endpoint string, log linearizabili
 			return s.readLog(ctx, endpoint, linearizability.Log{From: compacted + 1, To: log.To})
 		}
 		if message.Result.Compacted != 0 { // etcd gives no reason in this case
-			return linearizability.Log{}, fmt.Errorf("etcd: the server cancelled the watch: its history was compacted at revision %d", message.Result.Compacted)
+			return linearizability.Log{}, fmt.Errorf("etcd: the server cancelled the watch: its history was compacted at revision %d",
+				message.Result.Compacted)
 		}
 		if message.Result.Canceled {
 			return linearizability.Log{}, fmt.Errorf("etcd: the server cancelled the watch: %s", message.Result.Reason)
 		}
+
 		for _, e := range message.Result.Events {
-			entry := linearizability.LogEntry{Index: uint64(e.Pair.Mod), Kind: linearizability.Put, Key: string(e.Pair.Key), Value: string(e.Pair.Value)}
-			if e.Type == "DELETE" {
-				entry.Kind, entry.Value = linearizability.Delete, ""
+			entry := linearizability.LogEntry{
+				Index: uint64(e.Pair.Mod),
+				Kind:  linearizability.Put,
+				Key:   string(e.Pair.Key),
+				Value: string(e.Pair.Value),
 			}
-			if last = max(last, entry.Index); entry.Index <= log.To {
+			if e.Type == "DELETE" {
+				entry.Kind = linearizability.Delete
+				entry.Value = ""
+			}
+			last = max(last, entry.Index)
+			if entry.Index <= log.To {
 				log.Entries = append(log.Entries, entry)
 			}
 		}

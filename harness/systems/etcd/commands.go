@@ -24,6 +24,7 @@ func (s *System) RunCommand(ctx context.Context, c harness.Cluster, node, name s
 	if err != nil {
 		return err
 	}
+
 	switch name {
 	case "compact":
 		now, err := s.status(ctx, endpoint)
@@ -46,7 +47,9 @@ func (s *System) download(ctx context.Context, endpoint string) error {
 		return err
 	}
 	defer resp.Body.Close()
-	for decoder := json.NewDecoder(resp.Body); ; {
+
+	decoder := json.NewDecoder(resp.Body)
+	for {
 		var part struct{ Error json.RawMessage }
 		switch err := decoder.Decode(&part); {
 		case errors.Is(err, io.EOF):
@@ -66,6 +69,7 @@ func (s *System) Perform(ctx context.Context, c harness.Cluster, t harness.Task,
 	if !s.Performs(t) {
 		return fmt.Errorf("%w: etcd has no command %s", harness.ErrUnsupported, t)
 	}
+
 	endpoint, err := c.Endpoint(ctx, other)
 	if err != nil {
 		return err
@@ -77,6 +81,7 @@ func (s *System) Perform(ctx context.Context, c harness.Cluster, t harness.Task,
 	if err != nil {
 		return err
 	}
+
 	id := strconv.FormatUint(uint64(next.Header.Member), 10)
 	return s.call(ctx, endpoint, "/v3/maintenance/transfer-leadership", map[string]any{"targetID": id}, &struct{}{})
 }

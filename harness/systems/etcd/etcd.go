@@ -75,10 +75,14 @@ func (s *System) Spec(self harness.Node, all []harness.Node) harness.Spec {
 	s.mu.Lock()
 	s.nodes[self.Name] = self
 	s.mu.Unlock()
-	client, peer := self.Listen, "0.0.0.0:"+peerPort
+
+	client := self.Listen
+	peer := "0.0.0.0:" + peerPort
 	if self.PeerProxy != "" {
-		client, peer = clientOf(self.Address), self.Listen
+		client = clientOf(self.Address)
+		peer = self.Listen
 	}
+
 	var members []string
 	for _, node := range all {
 		members = append(members, node.Name+"="+peerURL(node))
@@ -188,6 +192,7 @@ func (s *System) Inspect(ctx context.Context, endpoint string) (harness.Status, 
 	if raft.ID == "" {
 		return harness.Status{}, fmt.Errorf("etcd: /debug/vars has no raft.status")
 	}
+
 	status := harness.Status{ID: raft.ID, Term: raft.Term, Commit: raft.Commit}
 	status.Role, _ = strings.CutPrefix(strings.ToLower(raft.State), "state")
 	var err error
@@ -205,6 +210,7 @@ func (s *System) state(ctx context.Context, endpoint string) (applied uint64, ha
 	if err != nil || before.Commit != before.Applied {
 		return uint64(before.Applied), "", err
 	}
+
 	if hash, err = s.hash(ctx, endpoint); err != nil {
 		return 0, "", err
 	}
@@ -225,6 +231,7 @@ func (s *System) addressOf(ctx context.Context, endpoint, id string) (string, er
 	s.mu.Lock()
 	name := s.names[id]
 	s.mu.Unlock()
+
 	if name == "" {
 		var list struct {
 			Members []struct {
@@ -235,6 +242,7 @@ func (s *System) addressOf(ctx context.Context, endpoint, id string) (string, er
 		if err := s.call(ctx, endpoint, "/v3/cluster/member/list", map[string]any{"linearizable": false}, &list); err != nil {
 			return "", err
 		}
+
 		s.mu.Lock()
 		for _, m := range list.Members {
 			if m.Name != "" { // a new member has no name until it has published its attributes
@@ -244,6 +252,7 @@ func (s *System) addressOf(ctx context.Context, endpoint, id string) (string, er
 		name = s.names[id]
 		s.mu.Unlock()
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	node, known := s.nodes[name]
@@ -267,11 +276,13 @@ func (s *System) call(ctx context.Context, endpoint, path string, body, reply an
 }
 
 func (s *System) send(ctx context.Context, endpoint, path string, body any) (*http.Response, error) {
-	method, sent := http.MethodGet, []byte(nil)
+	method := http.MethodGet
+	var sent []byte
 	if body != nil {
 		method = http.MethodPost
 		sent, _ = json.Marshal(body) // cannot fail, because body is a map of simple values
 	}
+
 	req, err := http.NewRequestWithContext(ctx, method, "http://"+s.ClientAddress(endpoint)+path, nil)
 	if err != nil {
 		return nil, fmt.Errorf("etcd: %w", err)
@@ -280,6 +291,7 @@ func (s *System) send(ctx context.Context, endpoint, path string, body any) (*ht
 	if err != nil {
 		return nil, fmt.Errorf("etcd: %w", err)
 	}
+
 	if resp.StatusCode != http.StatusOK {
 		defer resp.Body.Close()
 		text, _ := io.ReadAll(io.LimitReader(resp.Body, 200))

@@ -23,6 +23,7 @@ func (s *System) hash(ctx context.Context, endpoint string) (string, error) {
 		}
 		s.lacksHashKV.Store(true)
 	}
+
 	var reply struct {
 		Header header `json:"header"`
 		Pairs  []pair `json:"kvs"`

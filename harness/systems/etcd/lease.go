@@ -30,7 +30,9 @@ func (s *steps) grant() (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return calls.Lease{ID: l.ID, TTL: calls.Number(l.TTL * 1000)}, s.write("/kv/put", object{"key": []byte(s.op.Key), "lease": l.ID}, &kvReply{})
+
+	err = s.write("/kv/put", object{"key": []byte(s.op.Key), "lease": l.ID}, &kvReply{})
+	return calls.Lease{ID: l.ID, TTL: calls.Number(l.TTL * 1000)}, err
 }
 
 func (s *steps) refresh() (any, error) {
@@ -48,7 +50,8 @@ func (s *steps) keepAlive(id string) (bool, error) {
 	}
 	if err := s.write("/lease/keepalive", object{"ID": id}, &reply); err != nil {
 		return false, err
-	} else if reply.Result == nil {
+	}
+	if reply.Result == nil {
 		return false, fmt.Errorf("keepalive: %.200s", reply.Error)
 	}
 	return reply.Result.TTL > 0, nil
@@ -73,6 +76,7 @@ func (s *steps) acquire() (any, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	key, end := keysOf(s.op.Key)
 	var reply kvReply
 	err = s.write("/kv/txn", object{
@@ -94,15 +98,18 @@ func (s *steps) await() (any, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	waiting := *s
 	var cancel context.CancelFunc
 	waiting.ctx, cancel = context.WithTimeout(s.ctx, time.Duration(hold.Wait)*time.Millisecond)
 	defer cancel()
 	var granted struct{ Key []byte }
 	err = waiting.write("/lock/lock", object{"name": []byte(s.op.Key), "lease": l.ID}, &granted)
-	if s.wrote = waiting.wrote; err != nil {
+	s.wrote = waiting.wrote
+	if err != nil {
 		return nil, s.write("/lease/revoke", object{"ID": l.ID}, &kvReply{})
 	}
+
 	var reply kvReply
 	if err := s.read("/kv/range", object{"key": granted.Key}, &reply); err != nil || len(reply.Pairs) == 0 {
 		return nil, err
@@ -147,6 +154,7 @@ func (s *steps) fencedWrite() (any, error) {
 	if held == nil {
 		return false, err
 	}
+
 	var reply kvReply
 	err = s.write("/kv/txn", object{
 		"compare": []object{{"key": held.Key, "target": "CREATE", "result": "EQUAL", "create_revision": s.op.Value}},

@@ -50,6 +50,7 @@ func (s *steps) execute(function func(*steps) (any, error)) linearizability.Resu
 	case output == nil:
 		return linearizability.Result{Outcome: linearizability.OK}
 	}
+
 	text, _ := json.Marshal(output) // cannot fail for numbers and strings
 	return linearizability.Result{Outcome: linearizability.OK, Got: linearizability.Value(string(text))}
 }

@@ -16,6 +16,7 @@ func (s *steps) change() (any, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	var requests []object
 	for _, name := range changes.Keys() {
 		key := []byte(s.op.Key + "/" + name)
@@ -25,6 +26,7 @@ func (s *steps) change() (any, error) {
 			requests = append(requests, object{"requestDeleteRange": object{"key": key}})
 		}
 	}
+
 	var reply struct {
 		Header    header
 		Responses []struct {
@@ -34,6 +36,7 @@ func (s *steps) change() (any, error) {
 	if err := s.write("/kv/txn", object{"success": requests}, &reply); err != nil {
 		return nil, err
 	}
+
 	for _, r := range reply.Responses {
 		if r.Delete == nil || r.Delete.Deleted > 0 {
 			return reply.Header.Revision, nil
@@ -49,11 +52,14 @@ func (c *client) follow(ctx context.Context, feed string, from calls.Watching, d
 	if err != nil {
 		return err
 	}
+
 	key, end := keysOf(feed)
-	body := calls.Text(object{"create_request": object{"key": key, "range_end": end, "start_revision": from.After + 1, "progress_notify": true}})
+	create := object{"key": key, "range_end": end, "start_revision": from.After + 1, "progress_notify": true}
+	body := calls.Text(object{"create_request": create})
 	if from.Progress {
 		body += calls.Text(object{"progress_request": object{}})
 	}
+
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+c.system.ClientAddress(endpoint)+"/v3/watch", nil)
 	if err != nil {
 		return err
@@ -63,7 +69,10 @@ func (c *client) follow(ctx context.Context, feed string, from calls.Watching, d
 		return err
 	}
 	defer resp.Body.Close()
-	for decoder, created := json.NewDecoder(resp.Body), false; ; {
+
+	decoder := json.NewDecoder(resp.Body)
+	created := false
+	for {
 		var m watchMessage
 		err := decoder.Decode(&m)
 		switch {
@@ -77,7 +86,9 @@ func (c *client) follow(ctx context.Context, feed string, from calls.Watching, d
 		case m.Result.Canceled:
 			return fmt.Errorf("the node cancelled the watch: %s", m.Result.Reason)
 		}
-		if created = created || m.Result.Created; created { // a notice of progress before the confirmation does not refer to this watch
+
+		created = created || m.Result.Created
+		if created { // a notice of progress before the confirmation does not refer to this watch
 			deliver(m.messages(string(key))...)
 		}
 	}
@@ -88,8 +99,10 @@ func (m watchMessage) messages(prefix string) (messages []calls.Message) {
 	if len(m.Result.Events) == 0 && !m.Result.Created {
 		return []calls.Message{{Position: calls.Number(m.Result.Header.Revision)}}
 	}
+
 	for _, e := range m.Result.Events {
-		key, position := strings.TrimPrefix(string(e.Pair.Key), prefix), calls.Number(e.Pair.Mod)
+		key := strings.TrimPrefix(string(e.Pair.Key), prefix)
+		position := calls.Number(e.Pair.Mod)
 		again := false
 		if n := len(messages); n > 0 {
 			_, again = messages[n-1].Changes[key] // an event that comes twice must stay visible
@@ -97,6 +110,7 @@ func (m watchMessage) messages(prefix string) (messages []calls.Message) {
 		if len(messages) == 0 || messages[len(messages)-1].Position != position || again {
 			messages = append(messages, calls.Message{Position: position, Changes: calls.Changes{}})
 		}
+
 		value := new(string(e.Pair.Value))
 		if e.Type == "DELETE" {
 			value = nil
