@@ -38,6 +38,7 @@ func (d Description) mixedKinds() string {
 			return "does not name a client in x-raftlab, which its field " + name + " needs: see `raftlab help client`"
 		}
 	}
+
 	for name := range d.Always {
 		if _, twice := d.Eventually[name]; twice {
 			return "has the invariant " + name + " in both always and eventually"

@@ -122,7 +122,9 @@ func (r *fieldReader) flag(f composefile.Field) string {
 		}
 		return strings.Join(elements, ",")
 	}
-	if (slices.Contains(nameLists, f.Name) || f.Name == "faults") && f.Value.Kind == yaml.SequenceNode && f.Value.Decode(&elements) == nil {
+
+	mayBeList := slices.Contains(nameLists, f.Name) || f.Name == "faults"
+	if mayBeList && f.Value.Kind == yaml.SequenceNode && f.Value.Decode(&elements) == nil {
 		return strings.Join(elements, ",")
 	}
 	return r.text(f)

@@ -42,6 +42,7 @@ func projectFiles(dir string) ([]string, error) {
 		source, err := composefile.Locate(named, nil, nil)
 		return source.Files, err
 	}
+
 	usual, err := composefile.Locate([]string{dir}, nil, nil)
 	if err != nil && !usual.Listed() {
 		missing := filepath.Join(dir, ComposeFile)
@@ -53,6 +54,7 @@ func projectFiles(dir string) ([]string, error) {
 	if usual.Listed() {
 		return usual.Files, err
 	}
+
 	for _, path := range composefile.Existing(dir, composefile.DefaultNames) {
 		if found, _ := composefile.Extension([]string{path}, section); found.Value != nil { // Open reports an error in the file
 			source, err := composefile.Locate([]string{path}, nil, nil)

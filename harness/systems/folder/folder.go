@@ -63,6 +63,7 @@ func Open(dir, variant string, flags []string) (*Folder, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	path := files[0]
 	found, err := composefile.Extension(files, section, "environment")
 	if err != nil {
@@ -72,15 +73,18 @@ func Open(dir, variant string, flags []string) (*Folder, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	f := &Folder{Dir: dir, named: namedFiles(dir)}
 	if f.named != nil {
 		f.Dir = filepath.Dir(f.named[0])
 	}
 	if found.Value == nil && variant == "" {
 		return f, fmt.Errorf("%s has %w; `raftlab init` adds it", path, ErrNoSection)
-	} else if found.Value == nil {
+	}
+	if found.Value == nil {
 		return nil, fmt.Errorf("%s has no variant %q, because it has no section x-raftlab", path, variant)
 	}
+
 	if f.Description, err = describe(found, flags); err != nil {
 		return nil, err
 	}
@@ -91,6 +95,7 @@ func Open(dir, variant string, flags []string) (*Folder, error) {
 		}
 		f.Description = f.with(v)
 	}
+
 	if why := f.mixedKinds(); why != "" {
 		return nil, fmt.Errorf("%s %s", path, why)
 	}
@@ -104,17 +109,28 @@ func Open(dir, variant string, flags []string) (*Folder, error) {
 // the other way round.
 func (d Description) with(v Description) Description {
 	if !v.Application() {
-		d.Load, d.Requests, d.Always, d.Eventually = nil, nil, nil, nil
+		d.Load = nil
+		d.Requests = nil
+		d.Always = nil
+		d.Eventually = nil
 	} else if len(v.placed()) > 0 {
 		d.Alternatives = nil
 		d.Flags = maps.Clone(d.Flags)
 		maps.DeleteFunc(d.Flags, func(name, _ string) bool { return name == "client" || slices.Contains(clusterFields, name) })
 	}
+
 	return Description{
-		About: cmp.Or(v.About, d.About), Prepare: cmp.Or(v.Prepare, d.Prepare), Variants: d.Variants,
-		Environment: merged(d.Environment, v.Environment), Commands: merged(d.Commands, v.Commands), Flags: merged(d.Flags, v.Flags),
-		Load: merged(d.Load, v.Load), Always: merged(d.Always, v.Always), Eventually: merged(d.Eventually, v.Eventually),
-		Requests: merged(d.Requests, v.Requests), Alternatives: merged(d.Alternatives, v.Alternatives),
+		About:        cmp.Or(v.About, d.About),
+		Prepare:      cmp.Or(v.Prepare, d.Prepare),
+		Variants:     d.Variants,
+		Environment:  merged(d.Environment, v.Environment),
+		Commands:     merged(d.Commands, v.Commands),
+		Flags:        merged(d.Flags, v.Flags),
+		Load:         merged(d.Load, v.Load),
+		Always:       merged(d.Always, v.Always),
+		Eventually:   merged(d.Eventually, v.Eventually),
+		Requests:     merged(d.Requests, v.Requests),
+		Alternatives: merged(d.Alternatives, v.Alternatives),
 	}
 }
 
@@ -141,9 +157,12 @@ func (f *Folder) Env() (all []string) {
 func (f *Folder) Values() map[string]string {
 	values := merged(f.Flags, map[string]string{"compose": f.composeFlag()})
 	own := filepath.Join(f.Dir, values["client"])
-	if _, err := os.Stat(own); !f.Application() && (err == nil || strings.HasPrefix(values["client"], ".")) {
+	_, err := os.Stat(own)
+	inFolder := err == nil || strings.HasPrefix(values["client"], ".")
+	if !f.Application() && inFolder {
 		values["client"] = own
 	}
+
 	for name, value := range values {
 		if d, err := time.ParseDuration(value); err == nil && value != "0" { // 0 may be the value of an integer flag
 			values[name] = d.String() // flags print a duration in this form, such as 1m0s for 60s
@@ -160,10 +179,12 @@ func (f *Folder) Build() error {
 	if f.Prepare == "" {
 		return nil
 	}
+
 	once, _ := built.LoadOrStore(fmt.Sprintf("%q %q %q", f.Dir, f.Prepare, f.Env()), sync.OnceValue(func() error {
 		command := exec.Command("sh", "-c", f.Prepare)
 		command.Dir = f.Dir
 		command.Env = slices.Concat(command.Environ(), f.fromDotEnv, f.Env())
+
 		defer time.AfterFunc(2*time.Second, func() {
 			fmt.Fprintf(os.Stderr, "running %q in %q; the first time can take minutes\n", f.Prepare, f.Dir)
 		}).Stop()

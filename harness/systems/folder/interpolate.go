@@ -36,11 +36,13 @@ func (f *Folder) interpolate() error {
 		}
 		return result
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(f.Environment)) {
 		f.Environment[name] = substitute("the variable "+name, f.Environment[name], variables.Resolve)
 		mask.AddVariable(name, f.Environment[name])
 	}
 	maps.Copy(variables, f.Environment)
+
 	for _, name := range slices.Sorted(maps.Keys(f.Flags)) {
 		if only := onlyVariable.FindStringSubmatch(f.Flags[name]); only != nil && unread == nil {
 			if _, set := variables[only[1]]; !set { // an empty field would select the default without a word
@@ -52,6 +54,7 @@ func (f *Folder) interpolate() error {
 			f.Flags[name] = strings.Join(composefile.Names(f.Flags[name]), ",")
 		}
 	}
+
 	inCommand := func(name string) (string, bool) {
 		if strings.HasPrefix(name, "RAFTLAB_NODE") || strings.HasPrefix(name, "RAFTLAB_OTHER") { // known only when the command runs
 			return "${" + name + "}", true
@@ -67,6 +70,7 @@ func (f *Folder) interpolate() error {
 			failed = fmt.Errorf("the command %s in x-raftlab: %w", name, err)
 		}
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(f.Alternatives)) {
 		for i, text := range f.Alternatives[name] {
 			var err error
@@ -76,6 +80,7 @@ func (f *Folder) interpolate() error {
 			}
 		}
 	}
+
 	unfilled := f.interpolateApplication(variables.Resolve, substitute)
 	for _, named := range variableName.FindAllStringSubmatch(f.Prepare, -1) {
 		if value, set := variables[named[1]]; set && value != os.Getenv(named[1]) {

@@ -89,7 +89,8 @@ func usedAt(used composefile.Field, value *yaml.Node) bool {
 // checkMapping searches a mapping and all that it contains. `path` is its place, such as volumes.data, and is empty at the top level.
 func (s *sectionSearch) checkMapping(mapping *yaml.Node, path string, isUsed func(key, value *yaml.Node) bool) error {
 	for i := 0; mapping.Kind == yaml.MappingNode && i+1 < len(mapping.Content); i += 2 {
-		key, value := mapping.Content[i], mapping.Content[i+1]
+		key := mapping.Content[i]
+		value := mapping.Content[i+1]
 
 		switch {
 		case isUsed(key, value):

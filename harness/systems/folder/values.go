@@ -160,7 +160,8 @@ func openSingleQuotes(quoted *syntax.SglQuoted, script string) edit {
 		opened = `'"$0"$$'`
 	}
 
-	from, to := quoted.Pos().Offset(), quoted.End().Offset()
+	from := quoted.Pos().Offset()
+	to := quoted.End().Offset()
 	return edit{from, to, reference.ReplaceAllString(script[from:to], opened)}
 }
 
@@ -175,7 +176,8 @@ func openHereDocument(r *syntax.Redirect, script string) []edit {
 		return nil
 	}
 
-	from, to := r.Word.Pos().Offset(), r.Word.End().Offset()
+	from := r.Word.Pos().Offset()
+	to := r.Word.End().Offset()
 	delimiter := withoutQuotes.Replace(script[from:to])
 	text := r.Hdoc.Lit()
 	if delimiter == script[from:to] || !reference.MatchString(text) {
