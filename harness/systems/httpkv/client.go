@@ -27,10 +27,12 @@ func Outcome(op linearizability.Operation, status int, _ []byte) linearizability
 	case linearizability.CAS:
 		done = done || status == http.StatusPreconditionFailed // the key did not have the expected value
 	}
+
+	redirected := status >= 300 && status < 400 && status != http.StatusSeeOther
 	switch {
 	case done:
 		return linearizability.OK
-	case op.Kind == linearizability.Get, status >= 300 && status < 400 && status != http.StatusSeeOther:
+	case op.Kind == linearizability.Get, redirected:
 		return linearizability.Failed
 	}
 	return linearizability.Unknown
@@ -59,6 +61,7 @@ func (c *client) Do(ctx context.Context, op linearizability.Operation) lineariza
 	if err != nil {
 		return attempt.Failed("%v", err)
 	}
+
 	target := "http://" + endpoint + c.system.keyPath(op.Key)
 	if op.Kind == Post {
 		target = "http://" + endpoint + op.Key
@@ -70,6 +73,7 @@ func (c *client) Do(ctx context.Context, op linearizability.Operation) lineariza
 		c.system.Vary(op, u)
 		target = u.String()
 	}
+
 	for range redirectsMax {
 		resp, result := c.send(ctx, op, target)
 		redirected := resp != nil && resp.StatusCode >= 300 && resp.StatusCode < 400 && resp.Header.Get("Location") != ""
@@ -100,12 +104,14 @@ func (s *System) follow(ctx context.Context, resp *http.Response) (string, error
 
 // If the node did not answer, send returns a nil response.
 func (c *client) send(ctx context.Context, op linearizability.Operation, target string) (*http.Response, linearizability.Result) {
-	method, value := http.MethodGet, []byte(nil)
+	method := http.MethodGet
+	var value []byte
 	header := c.system.header()
 	header.Set("X-Request-Id", strconv.FormatInt(op.ID, 10))
 	switch op.Kind {
 	case linearizability.Put, linearizability.CAS:
-		method, value = http.MethodPut, []byte(op.Value)
+		method = http.MethodPut
+		value = []byte(op.Value)
 		header.Set("Content-Type", "text/plain")
 		if c.system.JSON {
 			value, _ = json.Marshal(op.Value) // cannot fail for a string
@@ -114,9 +120,11 @@ func (c *client) send(ctx context.Context, op linearizability.Operation, target 
 	case linearizability.Delete:
 		method = http.MethodDelete
 	case Post:
-		method, value = http.MethodPost, []byte(op.Value)
+		method = http.MethodPost
+		value = []byte(op.Value)
 		header.Set("Content-Type", "application/json")
 	}
+
 	if op.Once != "" {
 		header.Set("Idempotency-Key", op.Once)
 	}
@@ -130,6 +138,7 @@ func (c *client) send(ctx context.Context, op linearizability.Operation, target 
 	if method == http.MethodPut { // remove the ETag of an earlier write of the same value, for example by an earlier run
 		c.system.etags.Delete(keyValue{op.Key, op.Value})
 	}
+
 	refused, _ := c.system.refused.Load(op.Key)
 	resp, body, failure := c.sender.Send(ctx, op.Kind, method, target, header, value)
 	if resp == nil {
@@ -138,6 +147,7 @@ func (c *client) send(ctx context.Context, op linearizability.Operation, target 
 	if op.Kind == linearizability.Get && refused == resp.Header.Get("ETag") {
 		c.system.weak.Store(true)
 	}
+
 	result := c.system.result(op, resp, body)
 	if tag := header.Get("If-Match"); strings.HasPrefix(tag, "W/") {
 		c.system.compared(op.Key, tag, resp, &result)
@@ -150,8 +160,10 @@ func (s *System) result(op linearizability.Operation, resp *http.Response, body 
 	if decide == nil {
 		decide = Outcome
 	}
+
 	result := linearizability.Result{Outcome: decide(op, resp.StatusCode, body)}
-	value, found := op.Value, resp.StatusCode < 300
+	value := op.Value
+	found := resp.StatusCode < 300
 	switch {
 	case result.Outcome != linearizability.OK:
 		result.Error = fmt.Sprintf("%s: %.200s", resp.Status, body)
@@ -163,12 +175,15 @@ func (s *System) result(op linearizability.Operation, resp *http.Response, body 
 	case op.Kind == linearizability.CAS:
 		result.Swapped = found
 	}
-	if etag := resp.Header.Get("ETag"); etag != "" && found && result.Outcome == linearizability.OK {
+
+	etag := resp.Header.Get("ETag")
+	if etag != "" && found && result.Outcome == linearizability.OK {
 		s.etags.Store(keyValue{op.Key, value}, etag)
 		s.tagged.Store(true)
 	} else if etag == "" && result.Got != nil && op.Kind == linearizability.Get {
 		s.untagged.Add(1)
 	}
+
 	if s.Complete != nil {
 		s.Complete(op, resp, &result)
 	}

@@ -117,23 +117,39 @@ func (s *System) Spec(self harness.Node, all []harness.Node) harness.Spec {
 	s.addresses.Store(self.Address, self.Name)
 	host, port, _ := net.SplitHostPort(self.Address) // both are empty when a backend calls Spec only to get the image
 	_, port2, _ := net.SplitHostPort(second(self, self.Address))
+
 	var nodes, peers []string
 	for _, n := range all {
-		item := strings.NewReplacer("{name}", n.Name, "{address}", n.Address, "{address2}", second(n, n.Address)).Replace(cmp.Or(s.Peer, "{address}"))
+		placeholders := strings.NewReplacer("{name}", n.Name, "{address}", n.Address, "{address2}", second(n, n.Address))
+		item := placeholders.Replace(cmp.Or(s.Peer, "{address}"))
 		nodes = append(nodes, item)
 		if n.Name != self.Name {
 			peers = append(peers, item)
 		}
 	}
+
 	first := ""
 	if len(self.Join) > 0 {
 		first = self.Join[0]
 	} else if self.Name != all[0].Name {
 		first = all[0].Address
 	}
-	values := []string{"{name}", self.Name, "{listen}", self.Listen, "{address}", self.Address, "{host}", host, "{port}", port,
-		"{data}", self.Data, "{peers}", strings.Join(peers, ","), "{nodes}", strings.Join(nodes, ","), "{first}", first, "{proxy}", self.PeerProxy,
-		"{listen2}", second(self, self.Listen), "{address2}", second(self, self.Address), "{port2}", port2}
+
+	values := []string{
+		"{name}", self.Name,
+		"{listen}", self.Listen,
+		"{address}", self.Address,
+		"{host}", host,
+		"{port}", port,
+		"{data}", self.Data,
+		"{peers}", strings.Join(peers, ","),
+		"{nodes}", strings.Join(nodes, ","),
+		"{first}", first,
+		"{proxy}", self.PeerProxy,
+		"{listen2}", second(self, self.Listen),
+		"{address2}", second(self, self.Address),
+		"{port2}", port2,
+	}
 	return harness.Spec{Image: s.Image, Binary: s.Binary, Args: expand(s.Args, values), Env: expand(s.Env, values)}
 }
 
@@ -187,11 +203,13 @@ func (s *System) Validate() error {
 		for _, text := range field.texts {
 			for _, found := range placeholder.FindAllString(text, -1) {
 				if !slices.Contains(known, found) {
-					return fmt.Errorf("%s: %q has the placeholder %s, which does not exist; %s", s.Name(), text, found, suggest.Hint(found, known, ""))
+					return fmt.Errorf("%s: %q has the placeholder %s, which does not exist; %s",
+						s.Name(), text, found, suggest.Hint(found, known, ""))
 				}
 			}
 		}
 	}
+
 	if s.KeyPath != "" && !strings.Contains(s.KeyPath, "{key}") {
 		return fmt.Errorf("%s: KeyPath %q has no {key}, so all keys would have the same URL; use a path such as %q",
 			s.Name(), s.KeyPath, strings.TrimSuffix(s.KeyPath, "/")+"/{key}")
@@ -199,6 +217,7 @@ func (s *System) Validate() error {
 	if err := s.checkETags(); err != nil {
 		return err
 	}
+
 	tellsPort := func(text string) bool { return listens.MatchString(text) }
 	if s.Image == "" && len(s.Args) > 0 && !slices.ContainsFunc(slices.Concat(s.Args, s.Env), tellsPort) {
 		return fmt.Errorf("%s: no argument contains {listen}, the address on which the node must listen", s.Name())
@@ -212,8 +231,10 @@ func (s *System) Ready(ctx context.Context, endpoint string) error {
 		_, err := s.Call(ctx, http.MethodGet, endpoint, s.ReadyPath)
 		return hinted(err)
 	}
+
 	resp, body, err := s.ask(ctx, http.MethodGet, endpoint, s.keyPath("raftlab-ready"))
-	if err == nil && resp.StatusCode >= http.StatusInternalServerError { // a lower status, such as 404 or a redirect, also shows that the node is ready
+	// A lower status, such as 404 or a redirect, also shows that the node is ready.
+	if err == nil && resp.StatusCode >= http.StatusInternalServerError {
 		err = fmt.Errorf("%s: %s: %.200s", s.Name(), resp.Status, body)
 	}
 	return hinted(err)
