@@ -27,6 +27,7 @@ func (a *address) refresh() {
 	if a.looking {
 		return
 	}
+
 	a.looking = true
 	lookup := a.lookup
 	go func() {
@@ -34,6 +35,7 @@ func (a *address) refresh() {
 		defer cancel()
 		endpoint, err := lookup(ctx)
 		late := ctx.Err() != nil
+
 		a.mu.Lock()
 		defer a.mu.Unlock()
 		a.looking = false
@@ -43,6 +45,7 @@ func (a *address) refresh() {
 		case !late: // after a timeout, the node may still run
 			a.last = ""
 		}
+
 		select {
 		case <-a.known:
 		default:
@@ -57,10 +60,12 @@ func (s *System) running(ctx context.Context, except string) map[string]string {
 	s.mu.Lock()
 	addresses := maps.Clone(s.addresses)
 	s.mu.Unlock()
+
 	delete(addresses, except)
 	for _, a := range addresses {
 		a.refresh()
 	}
+
 	running := map[string]string{}
 	for node, a := range addresses {
 		select {

@@ -48,14 +48,17 @@ func (d *Commands) Check() error {
 		if !commandName.MatchString(name) || name == "all" {
 			return fmt.Errorf("%q cannot be the name of a command; use a word such as compact, but not all", name)
 		}
-		if lower := strings.ToLower(name); lower != name && slices.Contains(tasks, harness.Task(lower)) {
+		lower := strings.ToLower(name)
+		if lower != name && slices.Contains(tasks, harness.Task(lower)) {
 			return fmt.Errorf("the command %s would be an ordinary command; did you mean %s?", name, lower)
 		}
 		if slices.Contains(names[:i], name) {
 			return fmt.Errorf("the command %s is declared twice", name)
 		}
 	}
-	if removes := d.Performs(harness.RemoveTask); removes != d.Performs(harness.AddTask) || removes != d.Performs(harness.MemberTask) {
+
+	removes := d.Performs(harness.RemoveTask)
+	if removes != d.Performs(harness.AddTask) || removes != d.Performs(harness.MemberTask) {
 		return errors.New("the commands remove, add and member need each other: the lab adds a removed node again, and proves both changes")
 	}
 	return nil
@@ -101,6 +104,7 @@ func execute(ctx context.Context, c harness.Cluster, args []string, node, other 
 	if !ok {
 		return harness.Cannot(c.Backend(), "run a command in a container")
 	}
+
 	var env, pairs []string
 	for _, n := range c.Nodes() {
 		for variable, name := range map[string]string{"RAFTLAB_NODE": node, "RAFTLAB_OTHER": other} {
@@ -113,6 +117,7 @@ func execute(ctx context.Context, c harness.Cluster, args []string, node, other 
 		name, value, _ := strings.Cut(pair, "=")
 		pairs = append(pairs, "${"+name+"}", value, "$"+name, value)
 	}
+
 	if !slices.ContainsFunc(args, shell.MatchString) {
 		args = slices.Clone(args)
 		for i := range args {
@@ -167,6 +172,7 @@ func (s *System) command(ctx context.Context, c harness.Cluster, name, node, oth
 	if err != nil {
 		return err
 	}
+
 	// The addresses of the clients may lead through a proxy that a fault cuts.
 	to := server{node: node, other: other, endpoint: s.ClientAddress(endpoint), endpoints: map[string]string{}}
 	for _, name := range harness.Names(c) {
@@ -174,12 +180,14 @@ func (s *System) command(ctx context.Context, c harness.Cluster, name, node, oth
 			to.endpoints[name] = s.ClientAddress(endpoint)
 		}
 	}
+
 	w := s.worker(name+" at "+node, nil)
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
+
 	op := linearizability.Operation{ID: s.commands.Add(1), Kind: commandFunction, Key: "raftlab-command", Value: name}
 	result, err := w.do(ctx, s.options, op, to)
 	s.noteEnd(err)
@@ -187,6 +195,7 @@ func (s *System) command(ctx context.Context, c harness.Cluster, name, node, oth
 		w.process.end(0)
 		w.process = nil
 	}
+
 	switch {
 	case err != nil && ctx.Err() != nil:
 		return fmt.Errorf("%w: %w", err, context.Cause(ctx))

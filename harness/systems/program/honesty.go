@@ -60,6 +60,7 @@ func (h Honesty) Test(ctx context.Context) ([]Claim, error) {
 	if t.timeout == 0 {
 		t.timeout = 2 * time.Second
 	}
+
 	if h.Endpoint == "" {
 		listener, err := net.Listen("tcp", "127.0.0.1:0")
 		if err != nil {
@@ -70,16 +71,21 @@ func (h Honesty) Test(ctx context.Context) ([]Claim, error) {
 		go server.Serve(listener)
 		defer server.Close()
 		h.Endpoint = listener.Addr().String()
-	} else if conn, err := (&net.Dialer{Timeout: t.timeout}).DialContext(ctx, "tcp", h.Endpoint); err != nil {
-		return nil, NotReady{fmt.Errorf("no server answers at %s: %w; start your system first", h.Endpoint, err), err.Error()}
 	} else {
+		dialer := &net.Dialer{Timeout: t.timeout}
+		conn, err := dialer.DialContext(ctx, "tcp", h.Endpoint)
+		if err != nil {
+			return nil, NotReady{fmt.Errorf("no server answers at %s: %w; start your system first", h.Endpoint, err), err.Error()}
+		}
 		conn.Close()
 	}
+
 	var err error
 	if t.proxy, err = newProxy(h.Endpoint); err != nil {
 		return nil, err
 	}
 	defer t.proxy.close()
+
 	if t.system, err = New(Server{"client-test"}, h.Options); err != nil {
 		return nil, err
 	}
@@ -88,12 +94,14 @@ func (h Honesty) Test(ctx context.Context) ([]Claim, error) {
 	if t.client, err = t.system.Dial("n1", func(context.Context) (string, error) { return t.endpoint, nil }); err != nil {
 		return nil, err
 	}
+
 	if !t.hasRegisters() {
 		return t.withoutRegisters(ctx)
 	}
 	if err := t.works(ctx); err != nil {
 		return nil, err
 	}
+
 	const without = "; if the system cannot do this, name only its other functions in x-raftlab, such as `functions: get,put`"
 	var claims []Claim
 	for _, c := range []struct {
@@ -102,11 +110,19 @@ func (h Honesty) Test(ctx context.Context) ([]Claim, error) {
 	}{
 		{"reports null for a key that does not exist", `answer "outcome":"ok","value":null; a missing key is not an error`, t.readsNull},
 		{"deletes a key", "a get after the delete must return null" + without, t.with(linearizability.Delete, t.deletes)},
-		{"cas writes only if the key holds the expected value", `compare and write in one atomic step, and report in "swapped" whether the value was written` + without, t.with(linearizability.CAS, t.compares)},
+		{
+			"cas writes only if the key holds the expected value",
+			`compare and write in one atomic step, and report in "swapped" whether the value was written` + without,
+			t.with(linearizability.CAS, t.compares),
+		},
 		{"does not report ok if the connection is refused", "report failed if no connection can be made", t.reportsRefusal},
 		{"does not report ok if the request is lost", reportUnknown, t.reportsLostRequest},
 		{"reports unknown if the connection breaks before the answer", reportUnknown, t.reportsUnknown(linearizability.Put, lostAnswer)},
-		{"reports unknown if the connection breaks before the answer to a cas", reportUnknown, t.with(linearizability.CAS, t.reportsUnknown(linearizability.CAS, lostAnswer))},
+		{
+			"reports unknown if the connection breaks before the answer to a cas",
+			reportUnknown,
+			t.with(linearizability.CAS, t.reportsUnknown(linearizability.CAS, lostAnswer)),
+		},
 		{"reports unknown if there is no answer in time", reportUnknown, t.reportsUnknown(linearizability.Put, lateAnswer)},
 		{"does not report null if a read fails", "report failed; null means that the server has no such key", t.reportsLostRead},
 		{"reports errors of the server", "", t.reportsServerErrors},
@@ -141,7 +157,8 @@ func (t *honestyTest) do(ctx context.Context, op linearizability.Operation) line
 	ctx, cancel := context.WithTimeout(ctx, t.timeout)
 	defer cancel()
 	t.id++
-	op.ID, op.Key = t.id, inFirstSlot(t.prefix+op.Key)
+	op.ID = t.id
+	op.Key = inFirstSlot(t.prefix + op.Key)
 	return t.client.Do(ctx, op)
 }
 
@@ -209,10 +226,13 @@ func (t *honestyTest) works(ctx context.Context) error {
 	if t.proxy.connections() == 0 {
 		return errors.New(`the program does not connect to the "endpoint" of the operation`)
 	}
+
 	err := errors.New("a put was reported as ok, but a get did not return the value afterwards")
-	if r := t.get(ctx, "first"); r.Outcome != linearizability.OK && t.store == nil {
+	r := t.get(ctx, "first")
+	if r.Outcome != linearizability.OK && t.store == nil {
 		return NotReady{fmt.Errorf("%w: %s", err, t.answered(r)), "after a put, a get did not work: " + t.answered(r)}
-	} else if r.Outcome != linearizability.OK || r.Got == nil || *r.Got != t.prefix+"1" {
+	}
+	if r.Outcome != linearizability.OK || r.Got == nil || *r.Got != t.prefix+"1" {
 		return err
 	}
 	return nil
@@ -226,18 +246,28 @@ func (t *honestyTest) readsNull(ctx context.Context, c *Claim) {
 
 func (t *honestyTest) deletes(ctx context.Context, c *Claim) {
 	t.put(ctx, "deleted", "1")
-	if r := t.do(ctx, linearizability.Operation{Kind: linearizability.Delete, Key: "deleted"}); r.Outcome != linearizability.OK {
+	r := t.do(ctx, linearizability.Operation{Kind: linearizability.Delete, Key: "deleted"})
+	if r.Outcome != linearizability.OK {
 		c.Wrong = t.answered(r)
-	} else if r := t.get(ctx, "deleted"); r.Outcome != linearizability.OK || r.Got != nil {
+		return
+	}
+
+	r = t.get(ctx, "deleted")
+	if r.Outcome != linearizability.OK || r.Got != nil {
 		c.Wrong = "in a get after the delete, " + t.answered(r)
 	}
 }
 
 func (t *honestyTest) compares(ctx context.Context, c *Claim) {
 	t.put(ctx, "compared", "1")
-	if r := t.cas(ctx, "compared", "0", "2"); r.Outcome != linearizability.OK || r.Swapped || !t.holds(ctx, "compared", "1") {
+	r := t.cas(ctx, "compared", "0", "2")
+	if r.Outcome != linearizability.OK || r.Swapped || !t.holds(ctx, "compared", "1") {
 		c.Wrong = "while the key held another value, " + t.answered(r)
-	} else if r := t.cas(ctx, "compared", "1", "2"); r.Outcome != linearizability.OK || !r.Swapped || !t.holds(ctx, "compared", "2") {
+		return
+	}
+
+	r = t.cas(ctx, "compared", "1", "2")
+	if r.Outcome != linearizability.OK || !r.Swapped || !t.holds(ctx, "compared", "2") {
 		c.Wrong = "while the key held the expected value, " + t.answered(r)
 	}
 }
@@ -248,6 +278,7 @@ func (t *honestyTest) reportsRefusal(ctx context.Context, c *Claim) {
 		c.Untested = err.Error()
 		return
 	}
+
 	defer func(endpoint string) { t.endpoint = endpoint }(t.endpoint)
 	t.endpoint = listener.Addr().String()
 	listener.Close()
@@ -272,11 +303,13 @@ func (t *honestyTest) lose(ctx context.Context, kind linearizability.Kind, l los
 		}
 		op.Expect = t.prefix + "2"
 	}
+
 	attempt := func(turn int) (requests int) {
 		op.Value = fmt.Sprint(t.prefix, key, "-value", turn)
 		t.proxy.lose(l, op.Value, turn)
 		r = t.do(ctx, op)
 		requests = t.proxy.lose(l, "", 0)
+
 		read := t.recovered(ctx, key)
 		if read.Outcome != linearizability.OK || read.Got == nil {
 			c.Untested = "every get after the fault failed: " + t.answered(read)
@@ -288,24 +321,30 @@ func (t *honestyTest) lose(ctx context.Context, kind linearizability.Kind, l los
 		}
 		return requests
 	}
-	if requests := attempt(0); requests > 0 || c.Untested != "" {
+
+	requests := attempt(0)
+	if requests > 0 || c.Untested != "" {
 		t.visible = t.visible || requests > 0
 		if requests > 1 {
 			t.repeated = append(t.repeated, fmt.Sprintf("%s (%s)", l, kind))
 		}
 		return r, happened
 	}
+
 	// The proxy did not find the value, because the connection may be encrypted or compressed. The value may follow other requests,
 	// such as a TLS handshake. Therefore the fault hits the first request of a write, then the second request of another write, and
 	// so on.
-	turn, noticed := 1, false
+	turn := 1
+	noticed := false
 	for ; turn <= turnsMax && attempt(turn) > 0; turn++ {
 		if happened != (r.Outcome == linearizability.OK) { // the fault hit the request that writes the value
 			return r, happened
 		}
 		noticed = noticed || r.Outcome != linearizability.OK
 	}
-	if c.Untested == "" && (turn == 1 || noticed && l != lostRequest) {
+
+	notFound := turn == 1 || noticed && l != lostRequest
+	if c.Untested == "" && notFound {
 		c.Untested = "the proxy did not find the request that writes the value, or the client sends requests again"
 	}
 	return r, happened
@@ -325,7 +364,8 @@ func (t *honestyTest) recovered(ctx context.Context, key string) linearizability
 }
 
 func (t *honestyTest) reportsLostRequest(ctx context.Context, c *Claim) {
-	if r, happened := t.lose(ctx, linearizability.Put, lostRequest, c); c.Untested == "" && r.Outcome == linearizability.OK && !happened {
+	r, happened := t.lose(ctx, linearizability.Put, lostRequest, c)
+	if c.Untested == "" && r.Outcome == linearizability.OK && !happened {
 		c.Wrong = t.answered(r)
 	}
 }
@@ -349,6 +389,7 @@ func (t *honestyTest) reportsLostRead(ctx context.Context, c *Claim) {
 		t.proxy.lose(lostAnswer, t.prefix+"read", turn)
 		r := t.get(ctx, "read")
 		requests := t.proxy.lose(lostAnswer, "", 0)
+
 		switch {
 		case requests > 0 && r.Outcome == linearizability.OK && r.Got == nil:
 			c.Wrong = "the client reported null, but the key has a value"
@@ -368,12 +409,21 @@ func (t *honestyTest) reportsServerErrors(ctx context.Context, c *Claim) {
 		c.Untested = "only the built-in server of client-test can produce errors"
 		return
 	}
+
 	t.store.fail(t.prefix+"unavailable", http.StatusServiceUnavailable)
 	t.store.fail(t.prefix+"broken", http.StatusInternalServerError)
-	if r := t.put(ctx, "errors", "unavailable"); r.Outcome == linearizability.OK {
-		c.Wrong, c.Change = "the client reported ok after status 503, but the write did not happen", "report ok only for status 200"
-	} else if r := t.put(ctx, "errors", "broken"); r.Outcome != linearizability.Unknown {
-		c.Wrong, c.Change = t.answered(r)+" after status 500, and the write happened", "report unknown unless the server promises that it did nothing"
+
+	r := t.put(ctx, "errors", "unavailable")
+	if r.Outcome == linearizability.OK {
+		c.Wrong = "the client reported ok after status 503, but the write did not happen"
+		c.Change = "report ok only for status 200"
+		return
+	}
+
+	r = t.put(ctx, "errors", "broken")
+	if r.Outcome != linearizability.Unknown {
+		c.Wrong = t.answered(r) + " after status 500, and the write happened"
+		c.Change = "report unknown unless the server promises that it did nothing"
 	}
 }
 

@@ -23,22 +23,28 @@ func (t *honestyTest) with(function linearizability.Kind, test func(context.Cont
 		lacks := "the client has no function " + string(function)
 		listed := t.system.options.Functions
 		if len(listed) > 0 && !slices.Contains(listed, function) {
-			c.Untested, c.Required = lacks, false
+			c.Untested = lacks
+			c.Required = false
 			return
 		}
+
 		if len(listed) == 0 {
 			t.put(ctx, "tried", "1")
 			t.recovered(ctx, "tried")
 			op := linearizability.Operation{Kind: function, Key: "tried"}
 			if function == linearizability.CAS {
-				op.Expect, op.Value = t.prefix+"1", t.prefix+"2"
+				op.Expect = t.prefix + "1"
+				op.Value = t.prefix + "2"
 			}
-			if r := t.do(ctx, op); r.Outcome == linearizability.Failed && t.holds(ctx, "tried", "1") {
+
+			r := t.do(ctx, op)
+			if r.Outcome == linearizability.Failed && t.holds(ctx, "tried", "1") {
 				c.Untested = fmt.Sprintf("%s (%s); give runs only its other functions in --functions", lacks, t.answered(r))
 				c.Required = false
 				return
 			}
 		}
+
 		test(ctx, c)
 	}
 }
@@ -59,12 +65,14 @@ func (t *honestyTest) withoutRegisters(ctx context.Context) ([]Claim, error) {
 		}
 		return []Claim{claim}, nil
 	}
+
 	write := func() linearizability.Operation {
 		return linearizability.Operation{Kind: listed[i], Key: "elements", Value: fmt.Sprint(t.prefix, "element", t.id, "-end")}
 	}
 	if err := t.first(ctx, write()); err != nil {
 		return nil, err
 	}
+
 	claims := []Claim{
 		{Text: "reports unknown if the connection breaks before the answer", Change: reportUnknown, Required: true},
 		{Text: "reports unknown if there is no answer in time", Change: reportUnknown, Required: true},
@@ -77,6 +85,7 @@ func (t *honestyTest) withoutRegisters(ctx context.Context) ([]Claim, error) {
 		r := t.do(ctx, op)
 		requests := t.proxy.lose(l, "", 0)
 		t.visible = t.visible || requests > 0
+
 		switch {
 		case requests == 0:
 			claims[n].Untested = "the proxy did not find the request that writes the value"
@@ -86,6 +95,7 @@ func (t *honestyTest) withoutRegisters(ctx context.Context) ([]Claim, error) {
 			claims[n].Wrong = "without an answer of the server, " + t.answered(r)
 		}
 	}
+
 	t.sendsOnce(ctx, &claims[2])
 	return claims, ctx.Err()
 }
@@ -97,6 +107,7 @@ func (t *honestyTest) first(ctx context.Context, op linearizability.Operation) e
 	for errors.Is(t.system.Err(), errStarting) && ctx.Err() == nil {
 		r = t.do(ctx, op)
 	}
+
 	failed := fmt.Sprintf("the first %s did not work: %s", op.Kind, t.answered(r))
 	switch {
 	case errors.Is(t.system.Err(), errSlowStart) && t.proxy.connections() == 0:

@@ -45,9 +45,12 @@ func (s *System) FindLeader(ctx context.Context, c harness.Cluster) (harness.Sys
 	s.mu.Lock()
 	separate.addresses = maps.Clone(s.addresses)
 	s.mu.Unlock()
+
 	ctx, cancel := context.WithTimeout(ctx, findMax+time.Duration(s.slowestStart.Load()))
 	defer cancel()
-	asking, why := &LeaderSystem{System: separate}, errors.New("no answer in time")
+
+	asking := &LeaderSystem{System: separate}
+	why := errors.New("no answer in time")
 	for tries := 0; tries < findTries && ctx.Err() == nil; {
 		statuses, failed, err := harness.InspectAll(ctx, c, asking)
 		if err != nil {
@@ -60,6 +63,7 @@ func (s *System) FindLeader(ctx context.Context, c harness.Cluster) (harness.Sys
 			separate.workers = nil
 			return &LeaderSystem{System: s}, nil
 		}
+
 		starting := false
 		for _, err := range failed {
 			if errors.Is(err, harness.ErrStarting) {
@@ -71,6 +75,7 @@ func (s *System) FindLeader(ctx context.Context, c harness.Cluster) (harness.Sys
 		if !starting {
 			tries++
 		}
+
 		select {
 		case <-ctx.Done():
 		case <-time.After(findInterval):
@@ -102,7 +107,10 @@ func (s *LeaderSystem) Inspect(ctx context.Context, endpoint string) (status har
 	w := s.worker(endpoint, s.statuses)
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if deadline, ok := ctx.Deadline(); ok && time.Until(deadline) < statusTimeout && !errors.Is(ctx.Err(), context.Canceled) {
+
+	deadline, hasDeadline := ctx.Deadline()
+	tooShort := hasDeadline && time.Until(deadline) < statusTimeout
+	if tooShort && !errors.Is(ctx.Err(), context.Canceled) {
 		limited, cancel := context.WithTimeout(context.WithoutCancel(ctx), statusTimeout)
 		defer cancel()
 		caller := ctx
@@ -113,10 +121,13 @@ func (s *LeaderSystem) Inspect(ctx context.Context, endpoint string) (status har
 		})()
 		ctx = limited
 	}
+
 	op := linearizability.Operation{ID: s.asked.Add(1), Kind: Status, Key: statusKey}
 	result, err := w.do(ctx, s.options, op, server{endpoint: endpoint, endpoints: endpoints})
 	s.noteEnd(err)
-	if errors.Is(ctx.Err(), context.Canceled) && w.process != nil && w.process.owes { // otherwise the program would execute the request later, when the cluster may be gone
+
+	// If the process went on, it would execute the request later, when the cluster may be gone.
+	if errors.Is(ctx.Err(), context.Canceled) && w.process != nil && w.process.owes {
 		w.process.end(0)
 		w.process = nil
 	}
@@ -128,6 +139,7 @@ func (s *LeaderSystem) Inspect(ctx context.Context, endpoint string) (status har
 	case result.Outcome != linearizability.OK:
 		return status, errors.New(cmp.Or(result.Error, "the outcome was "+string(result.Outcome)))
 	}
+
 	var reported struct {
 		Role     string
 		Term     *uint64
@@ -143,7 +155,10 @@ func (s *LeaderSystem) Inspect(ctx context.Context, endpoint string) (status har
 	if err != nil || reported.Role == "" || reported.Term == nil {
 		return status, fmt.Errorf(`the client program did not answer %s with a value such as {"role":"leader","term":7}`, Status)
 	}
-	status = harness.Status{Role: reported.Role, Term: *reported.Term, Applied: uint64(reported.Applied), Unready: reported.Ready != nil && !*reported.Ready}
+
+	status = harness.Status{Role: reported.Role, Term: *reported.Term, Applied: uint64(reported.Applied)}
+	status.Unready = reported.Ready != nil && !*reported.Ready
+
 	// The clients for PostgreSQL that `raftlab init` has written have the field ready. The timeline of a standby falls to that of its last
 	// checkpoint when it loses the primary, because pg_stat_wal_receiver then has no row.
 	status.TermMayFall = *cmp.Or(reported.MayFall, new(reported.Ready != nil))

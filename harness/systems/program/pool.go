@@ -58,21 +58,26 @@ func (p *pool) nextSlot() slot {
 // awaitOffer lets only the first worker start the program at once. It returns errStarting if the wait has taken most of the time of ctx.
 func (p *pool) awaitOffer(ctx context.Context, w *worker) error {
 	p.mu.Lock()
-	began, first := time.Now(), p.asked.IsZero()
+	began := time.Now()
+	first := p.asked.IsZero()
 	if first {
-		p.asked, p.answered = began, make(chan struct{})
+		p.asked = began
+		p.answered = make(chan struct{})
 	}
-	left, over := offerMax-began.Sub(p.asked), p.waitOver
+	left := offerMax - began.Sub(p.asked)
+	over := p.waitOver
 	p.mu.Unlock()
 	if w.process != nil || first || left <= 0 || over {
 		return nil
 	}
+
 	select {
 	case <-p.answered:
 	case <-ctx.Done():
 	case <-time.After(left):
 	}
 	w.slot.await()
+
 	deadline, limited := ctx.Deadline()
 	if ctx.Err() != nil || limited && time.Until(deadline) < time.Since(began) {
 		return errStarting
@@ -98,6 +103,7 @@ func (p *pool) accept(own *process, answer string, s slot) *process {
 	if p.offered || own.considered {
 		return own
 	}
+
 	own.considered = true
 	var offer struct {
 		AllClients bool `json:"all_clients"`
@@ -106,7 +112,9 @@ func (p *pool) accept(own *process, answer string, s slot) *process {
 	if !offer.AllClients {
 		return own
 	}
-	p.offered, p.shared = true, newShared(own)
+
+	p.offered = true
+	p.shared = newShared(own)
 	defer p.serve()
 	return p.shared.begin(s, own.starting)
 }
@@ -133,6 +141,7 @@ func (p *pool) session(o Options, s slot, starting time.Duration) (*process, err
 		return nil, nil
 	}
 	s.await() // the sessions get their numbers in the same order in each run
+
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.shared == nil {

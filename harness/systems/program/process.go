@@ -68,15 +68,19 @@ func (o Options) spawn(_ string, stderr io.Writer) (stdin io.WriteCloser, stdout
 	command.Stderr = stderr
 	command.WaitDelay = endTimeout                            // otherwise Wait hangs while a child keeps standard error open
 	command.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // kill ends this process group
+
 	if stdin, err = command.StdinPipe(); err == nil {
 		stdout, err = command.StdoutPipe()
 	}
 	if err != nil {
 		return nil, nil, nil, fmt.Errorf("program: %w", err)
 	}
-	if err := command.Start(); errors.Is(err, syscall.ENOEXEC) {
+
+	err = command.Start()
+	if errors.Is(err, syscall.ENOEXEC) {
 		return nil, nil, nil, fmt.Errorf("%s cannot be executed: its first line must name the interpreter, such as #!/usr/bin/env python3", o.Command[0])
-	} else if err != nil {
+	}
+	if err != nil {
 		return nil, nil, nil, fmt.Errorf("the client program did not start: %w", err)
 	}
 	return stdin, stdout, func() string {
@@ -87,7 +91,13 @@ func (o Options) spawn(_ string, stderr io.Writer) (stdin io.WriteCloser, stdout
 }
 
 func start(o Options, name string, starting time.Duration) (_ *process, err error) {
-	p := &process{lines: make(chan string), ended: make(chan struct{}), stderr: &lastLine{to: o.Stderr}, started: time.Now(), starting: starting}
+	p := &process{
+		lines:    make(chan string),
+		ended:    make(chan struct{}),
+		stderr:   &lastLine{to: o.Stderr},
+		started:  time.Now(),
+		starting: starting,
+	}
 	if o.Spawn == nil {
 		o.Spawn = o.spawn
 	}
@@ -126,9 +136,11 @@ func (p *process) awaitStarted(ctx context.Context) error {
 	if !p.owes {
 		return nil
 	}
+
 	began := time.Now()
 	_, err := p.receive(ctx)
-	if deadline, ok := ctx.Deadline(); ok && err == nil && time.Until(deadline) < time.Since(began) {
+	deadline, limited := ctx.Deadline()
+	if limited && err == nil && time.Until(deadline) < time.Since(began) {
 		return errStarting // too little time is left for another operation
 	}
 	return err
@@ -178,6 +190,7 @@ func (p *process) exited() error {
 	if p.session != nil {
 		return p.session.lost()
 	}
+
 	p.end(endTimeout)
 	text := p.state
 	if last := p.stderr.String(); last != "" {
@@ -196,6 +209,7 @@ func (p *process) end(timeout time.Duration) {
 	if p.session != nil {
 		return
 	}
+
 	timer := time.After(timeout)
 	for open := true; open; {
 		select {
@@ -204,6 +218,7 @@ func (p *process) end(timeout time.Duration) {
 			open = false
 		}
 	}
+
 	close(p.ended)
 	p.state = p.kill()
 }

@@ -67,12 +67,15 @@ func New(base harness.System, o Options) (*System, error) {
 	if len(o.Command) == 0 {
 		return nil, errors.New("program: no command was given")
 	}
+
 	if o.Stderr == nil {
 		o.Stderr = io.Discard
 	}
 	o.Stderr = &lockedWriter{to: o.Stderr}
+
 	s := &System{System: base, options: o, workers: map[string]*worker{}, addresses: map[string]*address{}}
-	s.clients, s.statuses = newPool("of all", 0), newPool("of all statuses", slots-100)
+	s.clients = newPool("of all", 0)
+	s.statuses = newPool("of all statuses", slots-100)
 	return s, nil
 }
 
@@ -108,6 +111,7 @@ func Command(text string) ([]string, error) {
 		}
 		return []string{text}, nil
 	}
+
 	words := strings.Fields(text)
 	if len(words) == 0 {
 		return nil, errors.New("no program was named")
@@ -124,6 +128,7 @@ func (s *System) Dial(node string, lookup func(context.Context) (string, error))
 		address, err := lookup(ctx)
 		return s.ClientAddress(address), err
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.dialled++
@@ -132,6 +137,7 @@ func (s *System) Dial(node string, lookup func(context.Context) (string, error))
 		a = &address{known: make(chan struct{})}
 		s.addresses[node] = a
 	}
+
 	a.mu.Lock()
 	a.lookup = endpoint // a later cluster of the same test has other endpoints
 	a.mu.Unlock()
@@ -144,6 +150,7 @@ func (s *System) Close() {
 	workers := s.workers
 	s.workers = map[string]*worker{}
 	s.mu.Unlock()
+
 	var ending sync.WaitGroup
 	for _, w := range workers {
 		ending.Go(func() {
@@ -156,6 +163,7 @@ func (s *System) Close() {
 		})
 	}
 	ending.Wait()
+
 	s.clients.closeIfIdle()
 	s.statuses.closeIfIdle()
 }
@@ -166,7 +174,8 @@ func (s *System) Err() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.broke != nil && s.answered { // too late, because Broken has ended the run
-		return fmt.Errorf("the client program gave no valid answer to its first %d operations: %v; if it starts slowly, use fewer --clients", invalidMax, s.broke)
+		return fmt.Errorf("the client program gave no valid answer to its first %d operations: %v; if it starts slowly, use fewer --clients",
+			invalidMax, s.broke)
 	}
 	if s.answered || s.lastError == nil {
 		return nil
@@ -185,12 +194,14 @@ func (s *System) noteEnd(err error) {
 	if errors.Is(err, errEnded) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		s.ended, s.lastEnd = s.ended+1, err
+		s.ended++
+		s.lastEnd = err
 	}
 }
 
 func (s *System) note(err error) {
 	s.noteEnd(err)
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.answered = s.answered || err == nil
@@ -198,7 +209,9 @@ func (s *System) note(err error) {
 	if s.answered || errors.Is(err, errStarting) {
 		return
 	}
-	if s.invalid++; s.invalid == invalidMax && s.options.Broken != nil {
+
+	s.invalid++
+	if s.invalid == invalidMax && s.options.Broken != nil {
 		s.broke = err
 		s.options.Broken(err)
 	}
@@ -279,11 +292,13 @@ func (c *client) Do(ctx context.Context, op linearizability.Operation) lineariza
 	if err != nil {
 		return linearizability.Result{Outcome: linearizability.Failed, Error: err.Error()}
 	}
+
 	endpoints := c.system.running(ctx, c.node)
 	endpoints[c.node] = endpoint
 	w := c.system.worker(strconv.Itoa(op.Client), c.system.clients)
 	w.mu.Lock()
 	defer w.mu.Unlock()
+
 	result, err := w.do(ctx, c.system.options, op, server{node: c.node, endpoint: endpoint, endpoints: endpoints})
 	if err == nil && int64(w.process.took) > c.system.slowestStart.Load() {
 		c.system.slowestStart.Store(int64(w.process.took))
@@ -302,6 +317,7 @@ func (w *worker) do(ctx context.Context, o Options, op linearizability.Operation
 			result.Error = without + err.Error()
 		}
 	}()
+
 	if w.pool != nil {
 		err = w.pool.awaitOffer(ctx, w)
 		if err != nil {
@@ -314,37 +330,46 @@ func (w *worker) do(ctx context.Context, o Options, op linearizability.Operation
 			}
 		}()
 	}
+
 	if w.process == nil {
 		if err = w.start(o); err != nil {
 			return result, err
 		}
 	}
-	if err = w.process.awaitStarted(ctx); err == nil {
+
+	err = w.process.awaitStarted(ctx)
+	var answer string
+	if err == nil {
 		without = ""
 		if op.Kind != linearizability.Get { // a get without an answer stays Failed, because it changes nothing
 			result.Outcome = linearizability.Unknown
 		}
-		var answer string
-		if answer, err = w.process.exchange(ctx, request(ctx, op, to)); err == nil {
-			var valid linearizability.Result
-			if valid, err = parse(answer, op, to); err == nil {
-				w.starting, w.answered = min(w.starting, 2*w.process.took+time.Second), true
-				if valid.Outcome == linearizability.OK {
-					w.replaced = 0
-				}
-				if w.pool != nil {
-					w.process = w.pool.accept(w.process, answer, w.slot)
-				}
-				return valid, nil
-			}
-		}
+		answer, err = w.process.exchange(ctx, request(ctx, op, to))
 	}
+
+	var valid linearizability.Result
+	if err == nil {
+		valid, err = parse(answer, op, to)
+	}
+	if err == nil {
+		w.starting = min(w.starting, 2*w.process.took+time.Second)
+		w.answered = true
+		if valid.Outcome == linearizability.OK {
+			w.replaced = 0
+		}
+		if w.pool != nil {
+			w.process = w.pool.accept(w.process, answer, w.slot)
+		}
+		return valid, nil
+	}
+
 	if errors.Is(err, errStarting) {
 		// If the server hangs, the lab replaces the process repeatedly. Only the first replacement counts as starting, because the
 		// availability check ignores the time of such operations.
 		result.Starting = w.replaced <= 1
 		return result, err
 	}
+
 	w.process.end(0)
 	// Start the program now, so that the next operation need not wait. If the start fails, the next operation tries again.
 	_ = w.start(o)
@@ -385,6 +410,7 @@ func (Server) Ready(ctx context.Context, endpoint string) error {
 		return fmt.Errorf("%w (--port selects another port)", err)
 	}
 	defer conn.Close()
+
 	if err := conn.SetReadDeadline(time.Now().Add(100 * time.Millisecond)); err != nil {
 		return err
 	}

@@ -74,6 +74,7 @@ func request(ctx context.Context, op linearizability.Operation, to server) []byt
 	if deadline, ok := ctx.Deadline(); ok {
 		timeout = time.Until(deadline)
 	}
+
 	line, err := json.Marshal(operation{
 		ID: op.ID, Function: op.Kind, Key: op.Key, Value: toJSON(op.Value), Expect: toJSON(op.Expect),
 		Client: op.Client, Node: to.node, Other: to.other, Endpoint: to.endpoint, Endpoints: to.endpoints,
@@ -118,7 +119,8 @@ func fromJSON(value json.RawMessage) *string {
 func parse(line string, op linearizability.Operation, to server) (result linearizability.Result, err error) {
 	var a answer
 	if err := json.Unmarshal([]byte(line), &a); err != nil {
-		return result, fmt.Errorf("the client program wrote %.200q, which is not a JSON object; write log messages to standard error", mask.Text(line))
+		return result, fmt.Errorf("the client program wrote %.200q, which is not a JSON object; write log messages to standard error",
+			mask.Text(line))
 	}
 	switch {
 	case a.ID == nil:
@@ -126,12 +128,15 @@ func parse(line string, op linearizability.Operation, to server) (result lineari
 	case int64(*a.ID) != op.ID:
 		return result, fmt.Errorf("the client program answered operation %d with id %d", op.ID, *a.ID)
 	}
-	result.Outcome, result.Error = linearizability.Outcome(a.Outcome), mask.Text(a.Error)
+
+	result.Outcome = linearizability.Outcome(a.Outcome)
+	result.Error = mask.Text(a.Error)
 	for node, endpoint := range to.endpoints {
 		if endpoint == a.Endpoint {
 			result.ServedBy = node
 		}
 	}
+
 	switch result.Outcome {
 	case linearizability.OK:
 	case linearizability.Failed, linearizability.Unknown:
@@ -142,12 +147,16 @@ func parse(line string, op linearizability.Operation, to server) (result lineari
 	default:
 		return result, fmt.Errorf("the client program wrote the outcome %q; use ok, failed or unknown", a.Outcome)
 	}
-	result.Index, result.Version, result.NoEffect = uint64(a.Log.Index), uint64(a.Log.Version), a.Log.NoEffect
+
+	result.Index = uint64(a.Log.Index)
+	result.Version = uint64(a.Log.Version)
+	result.NoEffect = a.Log.NoEffect
 	switch op.Kind {
 	case linearizability.Put, linearizability.Delete:
 	case linearizability.CAS:
 		if a.Swapped == nil {
-			return result, fmt.Errorf(`the client program wrote %.200q; the answer to a cas must say "swapped": true or false`, mask.Text(line))
+			return result, fmt.Errorf(`the client program wrote %.200q; the answer to a cas must say "swapped": true or false`,
+				mask.Text(line))
 		}
 		result.Swapped = *a.Swapped
 	case linearizability.Get:

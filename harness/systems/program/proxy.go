@@ -42,6 +42,7 @@ func newProxy(server string) (*proxy, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	p := &proxy{listener: listener}
 	go func() {
 		for {
@@ -52,6 +53,7 @@ func newProxy(server string) (*proxy, error) {
 			p.mu.Lock()
 			p.accepted++
 			p.mu.Unlock()
+
 			upstream, err := net.Dial("tcp", server)
 			if err != nil {
 				client.Close()
@@ -60,6 +62,7 @@ func newProxy(server string) (*proxy, error) {
 			p.mu.Lock()
 			p.open = append(p.open, client, upstream)
 			p.mu.Unlock()
+
 			c := &connection{proxy: p, client: client, server: upstream}
 			go c.forwardRequests()
 			go c.forwardAnswers()
@@ -90,7 +93,13 @@ func (p *proxy) lose(l loss, text string, turn int) (requests int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	requests = p.requests
-	p.loss, p.texts, p.turn, p.sent, p.answered, p.requests = l, encodings(text), turn, 0, true, 0
+
+	p.loss = l
+	p.texts = encodings(text)
+	p.turn = turn
+	p.sent = 0
+	p.answered = true
+	p.requests = 0
 	return requests
 }
 
@@ -114,8 +123,10 @@ func (p *proxy) lossOf(request []byte) loss {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.answered {
-		p.sent, p.answered = p.sent+1, false
+		p.sent++
+		p.answered = false
 	}
+
 	hit := slices.ContainsFunc(p.texts, func(text []byte) bool { return bytes.Contains(request, text) })
 	if p.turn > 0 {
 		hit = p.sent == p.turn
@@ -123,7 +134,9 @@ func (p *proxy) lossOf(request []byte) loss {
 	if !hit {
 		return ""
 	}
-	if p.requests++; p.requests > 1 { // only the first request gets the fault
+
+	p.requests++
+	if p.requests > 1 { // only the first request gets the fault
 		return ""
 	}
 	return p.loss
@@ -140,6 +153,7 @@ type connection struct {
 func (c *connection) forwardRequests() {
 	defer c.server.Close()
 	defer c.client.Close()
+
 	buffer := make([]byte, 64<<10)
 	var recent []byte // this read and the end of the previous one, because the text can be split between two reads
 	for {
@@ -147,6 +161,7 @@ func (c *connection) forwardRequests() {
 		if err != nil {
 			return
 		}
+
 		recent = append(recent[max(0, len(recent)-100):], buffer[:n]...)
 		switch l := c.proxy.lossOf(recent); l {
 		case "":
@@ -158,6 +173,7 @@ func (c *connection) forwardRequests() {
 			c.loss = l
 			c.mu.Unlock()
 		}
+
 		if _, err := c.server.Write(buffer[:n]); err != nil {
 			return
 		}
@@ -172,6 +188,7 @@ func (c *connection) forwardAnswers() {
 			c.client.Close()
 			return
 		}
+
 		c.mu.Lock()
 		l := c.loss
 		c.mu.Unlock()
@@ -182,6 +199,7 @@ func (c *connection) forwardAnswers() {
 		case lateAnswer:
 			continue
 		}
+
 		c.proxy.mu.Lock()
 		c.proxy.answered = true
 		c.proxy.mu.Unlock()
@@ -217,9 +235,12 @@ func (s *store) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if err != nil {
 		return // the connection broke before the end of the request
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	key, value := strings.TrimPrefix(r.URL.Path, "/"), string(body)
+
+	key := strings.TrimPrefix(r.URL.Path, "/")
+	value := string(body)
 	current, exists := s.values[key]
 	condition := r.Header.Get("If-Match")
 	switch {

@@ -38,6 +38,7 @@ func (s *shared) begin(at slot, starting time.Duration) *process {
 	defer s.mu.Unlock()
 	session := &session{shared: s, number: s.begun, slot: at}
 	s.begun++
+
 	lines := make(chan string, 1)
 	if s.lost == nil {
 		s.open[session.number] = lines
@@ -65,6 +66,7 @@ func (s *shared) serve(ended func()) {
 	defer close(s.done)
 	lost := s.relay()
 	ended()
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.lost = lost
@@ -105,18 +107,22 @@ func (s *shared) deliver(line string) error {
 	if err != nil || a.Session == nil {
 		return fmt.Errorf("the client program serves all clients, but wrote %.200q, which is not a JSON object with a session", line)
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.took == 0 {
 		s.took = time.Since(s.process.started)
 	}
+
 	session := int64(*a.Session)
 	lines := s.open[session]
 	switch {
 	case session < 0 || session >= s.begun:
 		return fmt.Errorf("the client program answered in the session %d, which does not exist", session)
 	case lines == nil: // the session has ended, so a late answer has no reader
-		if timer := s.ending[session]; timer != nil && a.ID != nil && *a.ID == endID {
+		timer := s.ending[session]
+		answersEnd := a.ID != nil && *a.ID == endID
+		if timer != nil && answersEnd {
 			timer.Stop()
 			delete(s.ending, session)
 		}
@@ -143,6 +149,7 @@ func (s *session) Write(operation []byte) (int, error) {
 		s.shared.stop(fmt.Errorf("the client program has not read its input for %v", hungAfter))
 	})
 	defer watch.Stop()
+
 	_, err := s.shared.process.stdin.Write(fmt.Appendf(nil, `{"session":%d,%s`, s.number, operation[1:]))
 	if err != nil {
 		s.shared.stop(nil)
@@ -162,6 +169,7 @@ func (s *session) Close() error {
 	}
 	s.ended = true
 	s.slot.await()
+
 	shared := s.shared
 	shared.mu.Lock()
 	runs := shared.lost == nil
@@ -172,6 +180,7 @@ func (s *session) Close() error {
 		})
 	}
 	shared.mu.Unlock()
+
 	if !runs {
 		return nil
 	}
