@@ -59,6 +59,7 @@ func (c *client) asApplication(ctx context.Context, op linearizability.Operation
 	if op.Kind == workload.Watch {
 		return c.stream.Watch(ctx, op, c.app.follow)
 	}
+
 	var asked atomic.Pointer[string]
 	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(got httptrace.GotConnInfo) {
 		asked.Store(&got.Conn.(*link).node)
@@ -81,6 +82,7 @@ func (s *System) newApplication(ctx context.Context, node string, first lineariz
 		others = slices.DeleteFunc(others, func(other string) bool { return other == node })
 		slices.Sort(others)
 	}
+
 	a := &application{system: s, nodes: map[string]string{}, hidesETag: first.Client%3 == 1}
 	config := raftd.Config{Token: s.Token, Dial: a.dial}
 	if s.simulated.Load() { // on a real network, the cluster may remember the idempotency keys of an earlier run
@@ -91,13 +93,16 @@ func (s *System) newApplication(ctx context.Context, node string, first lineariz
 	if deadline, ok := ctx.Deadline(); ok {
 		config.Attempt = min(max(time.Until(deadline).Round(time.Second), time.Second), time.Minute) - untie
 	}
+
 	for _, name := range append([]string{node}, others...) {
 		address := "node-" + name + ":1" // only dial reads it
 		if advertised, _ := s.addresses.Load(name); advertised != nil && advertised != "" {
 			address = advertised.(string) // the client follows the leader that replies name
 		}
-		a.nodes[address], config.Nodes = name, append(config.Nodes, address)
+		a.nodes[address] = name
+		config.Nodes = append(config.Nodes, address)
 	}
+
 	var err error
 	a.client, err = raftd.New(config)
 	a.life, a.end = context.WithCancel(context.Background())
@@ -109,6 +114,7 @@ func (a *application) close() {
 	a.end()
 	a.client.Close()
 	a.running.Wait()
+
 	for id, h := range a.system.holders.Range {
 		if h := h.(*holder); h.app == a {
 			a.system.holders.Delete(id)
@@ -167,6 +173,7 @@ func (l *link) Write(b []byte) (int, error) {
 	if !bytes.Contains(b, []byte("\r\nIf-None-Match: *\r\n")) { // net/http writes a small request at once
 		return l.Conn.Write(b)
 	}
+
 	d := l.app.delay.Swap(nil)
 	if d == nil {
 		return l.Conn.Write(b)

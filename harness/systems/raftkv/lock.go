@@ -94,6 +94,7 @@ func (a *application) acquire(ctx context.Context, op linearizability.Operation)
 	if err != nil {
 		return invalid(op, err)
 	}
+
 	h := &holder{app: a, ttl: ttlOf(hold.Lease), woken: make(chan struct{}, 1)}
 	done := make(chan linearizability.Result, 1)
 	a.running.Go(func() { done <- h.contend(pausable{ctx, h}, op, milliseconds(hold.Wait)) })
@@ -102,6 +103,7 @@ func (a *application) acquire(ctx context.Context, op linearizability.Operation)
 		return result
 	case <-ctx.Done():
 	}
+
 	select {
 	case result := <-done:
 		return result
@@ -114,7 +116,9 @@ func (a *application) acquire(ctx context.Context, op linearizability.Operation)
 func (h *holder) contend(ctx context.Context, op linearizability.Operation, wait time.Duration) linearizability.Result {
 	waiting, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
-	random, c := rand.New(rand.NewPCG(uint64(op.ID), 1)), h.app.client
+	random := rand.New(rand.NewPCG(uint64(op.ID), 1))
+	c := h.app.client
+
 	var err error
 	switch random.IntN(16) {
 	case 0:
@@ -124,8 +128,10 @@ func (h *holder) contend(ctx context.Context, op linearizability.Operation, wait
 		defer cancel()
 		h.lease, err = c.Lock(hasty, op.Key, h.ttl)
 	}
+
 	undecided := func() bool { return h.lease == nil && raftd.OutcomeOf(err) != raftd.Unknown }
-	switch err = onlyUnknown(err); {
+	err = onlyUnknown(err)
+	switch {
 	case !undecided() || wait == 0:
 	case random.IntN(2) == 0:
 		h.lease, err = c.Lock(waiting, op.Key, h.ttl)
@@ -135,6 +141,7 @@ func (h *holder) contend(ctx context.Context, op linearizability.Operation, wait
 	if undecided() && !errors.Is(err, raftd.ErrLocked) { // on slow links, the wait is over before the contender has seen the queue
 		h.lease, err = c.TryLock(ctx, op.Key, h.ttl)
 	}
+
 	switch {
 	case h.lease != nil:
 		h.wake()
@@ -157,6 +164,7 @@ func onlyUnknown(err error) error {
 func (h *holder) giveUpBeforeTheRequestArrives(ctx context.Context, name string) (*raftd.Lease, error) {
 	hasty, giveUp := context.WithCancel(ctx)
 	defer giveUp()
+
 	d := &delayedCreate{giveUp: giveUp, held: make(chan heldRequest, 1)}
 	h.app.delay.Store(d)
 	lease, err := h.app.client.Lock(hasty, name, h.ttl)
@@ -202,6 +210,7 @@ func (a *application) renew(ctx context.Context, op linearizability.Operation) l
 	if err != nil {
 		return invalid(op, err)
 	}
+
 	promised := time.Now().Add(milliseconds(hold.Lease))
 	return a.asHolder(op, strconv.FormatUint(uint64(hold.Token), 10), func(h *holder) linearizability.Result {
 		for h.lease.Expires().Add(-h.ttl / 10).Before(promised) {

@@ -78,7 +78,8 @@ func New(o Options) *System {
 		ReadyPath: "/readyz", // answers 200 if the node knows a leader, has caught up, is a voter, and can write to its disk
 		Outcome:   outcome,
 	}}
-	s.Vary, s.Complete = s.vary, s.complete
+	s.Vary = s.vary
+	s.Complete = s.complete
 	return s
 }
 
@@ -102,6 +103,7 @@ func (s *System) Spec(self harness.Node, all []harness.Node) harness.Spec {
 	if self.PeerProxy != "" {
 		args = append(args, "--peer-proxy", self.PeerProxy)
 	}
+
 	spec := s.System.Spec(self, all) // also notes the address, so that clients can follow redirects
 	s.located.Store(self.Address != "")
 	s.addresses.Store(self.Name, self.Address)
@@ -135,7 +137,8 @@ func (s *System) vary(op linearizability.Operation, target *url.URL) {
 	random := rand.New(rand.NewPCG(uint64(op.ID), 0))
 	query := url.Values{}
 	if random.IntN(4) == 0 {
-		target.RawPath, target.Path = "/v1/kv"+target.EscapedPath(), "/v1/kv"+target.Path
+		target.RawPath = "/v1/kv" + target.EscapedPath()
+		target.Path = "/v1/kv" + target.Path
 	}
 	if random.IntN(4) == 0 {
 		query.Set("timeout", fmt.Sprintf("%ds", 2+random.IntN(9)))
@@ -151,21 +154,29 @@ func (s *System) vary(op linearizability.Operation, target *url.URL) {
 			query.Set("min_index", strconv.FormatUint(1+random.Uint64N(max(s.seen.Load(), 1)), 10))
 		}
 	}
+
 	target.RawQuery = query.Encode()
 }
 
 // complete copies the log positions from the HTTP headers to the result. The ETag of a key is the log index of its last write.
 func (s *System) complete(op linearizability.Operation, reply *http.Response, result *linearizability.Result) {
 	result.Index, _ = strconv.ParseUint(reply.Header.Get("Raft-Index"), 10, 64)
-	for seen := s.seen.Load(); result.Index > seen && !s.seen.CompareAndSwap(seen, result.Index); seen = s.seen.Load() {
+	for {
+		seen := s.seen.Load()
+		if result.Index <= seen || s.seen.CompareAndSwap(seen, result.Index) {
+			break
+		}
 	}
+
 	result.Term, _ = strconv.ParseUint(reply.Header.Get("Raft-Term"), 10, 64)
 	result.ServedBy = reply.Header.Get("Raft-Served-By")
 	result.Bug = reply.StatusCode == http.StatusInternalServerError // raftd uses this status only for internal errors
+
 	switch {
 	case result.Outcome != linearizability.OK:
 	case result.Index == 0 && reply.StatusCode == http.StatusNotFound:
-		result.Outcome, result.Error = linearizability.Failed, "the reply has status 404 but no Raft-Index header, so it does not prove that the key is missing"
+		result.Outcome = linearizability.Failed
+		result.Error = "the reply has status 404 but no Raft-Index header, so it does not prove that the key is missing"
 	default:
 		result.Version, _ = strconv.ParseUint(strings.Trim(reply.Header.Get("ETag"), `"`), 10, 64)
 	}
@@ -214,7 +225,8 @@ func (s *System) Version(ctx context.Context, endpoint string) (string, error) {
 // the workload lock runs on registers. A run asks for the versions before it prepares its clients.
 func (s *System) Kinds() []linearizability.Kind {
 	return slices.DeleteFunc(slices.Clone(s.System.Kinds()), func(k linearizability.Kind) bool {
-		return s.older.Load() && (k == workload.Watch || composed[k] != nil || locking[k] != nil)
+		needsLevel4 := k == workload.Watch || composed[k] != nil || locking[k] != nil
+		return s.older.Load() && needsLevel4
 	})
 }
 
@@ -257,6 +269,7 @@ func (s *System) Configuration(ctx context.Context, endpoint string) (harness.Co
 	if err := s.get(ctx, endpoint, "/__pyraft/status", &reply); err != nil {
 		return harness.Configuration{}, err
 	}
+
 	c := harness.Configuration{Index: reply.Index, Committed: reply.Commit >= reply.Index}
 	for _, p := range reply.Peers {
 		c.Members = append(c.Members, harness.Configured{ID: p.ID, Address: p.Address, Voter: !p.Learner})
@@ -320,6 +333,7 @@ func (s *System) ReadLog(ctx context.Context, endpoint string) (linearizability.
 	if err := s.get(ctx, endpoint, "/__pyraft/lab/writes", &reply); err != nil {
 		return linearizability.Log{}, err
 	}
+
 	log := linearizability.Log{From: reply.From, To: reply.To}
 	for _, w := range reply.Writes {
 		log.Entries = append(log.Entries, linearizability.LogEntry{

@@ -52,6 +52,7 @@ func (c *client) Do(ctx context.Context, op linearizability.Operation) lineariza
 	case op.Kind != workload.Txn:
 		return c.Client.Do(ctx, op)
 	}
+
 	if op.Once != "" {
 		return attempt.Failed("the adapter cannot repeat a transaction, because each attempt can write other lists")
 	}
@@ -113,6 +114,7 @@ func (t *transaction) execute(ctx context.Context) linearizability.Result {
 			reads = append(reads, read)
 		}
 	}
+
 	if len(reads) > 0 {
 		reply, result := t.send(ctx, txnBody{Then: reads})
 		if result.Outcome != linearizability.OK {
@@ -120,6 +122,7 @@ func (t *transaction) execute(ctx context.Context) linearizability.Result {
 		}
 		t.lists = reply.Results
 	}
+
 	for {
 		reply, result := t.send(ctx, t.body(reads))
 		switch {
@@ -151,8 +154,10 @@ func (t *transaction) body(reads []txnStep) txnBody {
 			lists[list.Key] = elements
 		}
 	}
+
 	for _, s := range t.steps {
-		name, value := t.name(s), string(s[2])
+		name := t.name(s)
+		value := string(s[2])
 		switch text(s[0]) {
 		case "r":
 			b.Then = append(b.Then, txnStep{Get: name})
@@ -173,10 +178,12 @@ func (t *transaction) answer(results []txnStep) *string {
 		if text(t.steps[i][0]) != "r" {
 			continue
 		}
-		if t.steps[i][2] = nil; r.Value != nil {
+		t.steps[i][2] = nil
+		if r.Value != nil {
 			t.steps[i][2] = json.RawMessage(*r.Value)
 		}
 	}
+
 	encoded, _ := json.Marshal(t.steps)
 	return linearizability.Value(string(encoded))
 }
@@ -187,7 +194,10 @@ func (t *transaction) send(ctx context.Context, body txnBody) (reply txnReply, r
 	if err != nil {
 		return reply, attempt.Failed("%v", err)
 	}
-	result = t.client.Client.Do(ctx, linearizability.Operation{ID: t.op.ID, Client: t.op.Client, Kind: httpkv.Post, Key: "/v1/txn", Value: string(encoded)})
+
+	post := linearizability.Operation{ID: t.op.ID, Client: t.op.Client, Kind: httpkv.Post, Key: "/v1/txn", Value: string(encoded)}
+	result = t.client.Client.Do(ctx, post)
+
 	writes := slices.ContainsFunc(body.Then, func(s txnStep) bool { return s.Get == "" })
 	switch {
 	case result.Outcome == linearizability.Unknown && !writes:

@@ -19,14 +19,17 @@ func (t *transaction) change(ctx context.Context) linearizability.Result {
 	if err != nil {
 		return invalid(t.op, err)
 	}
+
 	var body txnBody
 	for _, name := range changes.Keys() {
-		if key := t.op.Key + "/" + name; changes[name] == nil {
+		key := t.op.Key + "/" + name
+		if changes[name] == nil {
 			body.Then = append(body.Then, txnStep{Delete: key})
 		} else {
 			body.Then = append(body.Then, txnStep{Put: key, Value: changes[name]})
 		}
 	}
+
 	reply, result := t.send(ctx, body)
 	if !slices.ContainsFunc(reply.Results, func(s txnStep) bool { return s.Existed || s.Version > 0 }) {
 		return answered(result, nil)
@@ -40,7 +43,8 @@ func invalid(op linearizability.Operation, err error) linearizability.Result {
 
 // answered replaces the reply of raftd in a result by the output of the operation. The output may be nil.
 func answered(result linearizability.Result, output any) linearizability.Result {
-	if result.Got = nil; result.Outcome == linearizability.OK && output != nil {
+	result.Got = nil
+	if result.Outcome == linearizability.OK && output != nil {
 		result.Got = linearizability.Value(calls.Text(output))
 	}
 	return result
@@ -60,6 +64,7 @@ func (a *application) follow(ctx context.Context, feed string, from calls.Watchi
 	if from.Progress {
 		o.Progress = 100 * time.Millisecond
 	}
+
 	failuresLeft := 1 // the workload asks another node if this one does not accept the stream
 	for event, err := range a.client.WatchWith(ctx, o) {
 		switch {
@@ -71,6 +76,7 @@ func (a *application) follow(ctx context.Context, feed string, from calls.Watchi
 			failuresLeft--
 			continue
 		}
+
 		failuresLeft = downMax
 		cluster, _, _ := strings.Cut(event.Cursor, "-")
 		a.system.cluster.Store(&cluster)
@@ -84,8 +90,11 @@ func messageOf(event raftd.Event, prefix string) calls.Message {
 	if event.Reset {
 		m.State = map[string]string{}
 	}
+
 	for _, change := range event.Changes {
-		switch key, value := strings.TrimPrefix(change.Key, prefix), string(change.Value.Data); {
+		key := strings.TrimPrefix(change.Key, prefix)
+		value := string(change.Value.Data)
+		switch {
 		case event.Reset:
 			m.State[key] = value
 		case change.Deleted:
