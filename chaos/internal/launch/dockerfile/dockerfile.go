@@ -53,10 +53,12 @@ func Read(b Build) (*Image, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	r := &reader{Build: b, lex: shell.NewLex(parsed.EscapeToken), named: map[string]*Image{}}
 	if r.context, err = openContext(b.Context); err != nil {
 		return nil, err
 	}
+
 	global := &Image{args: map[string]string{}}
 	r.global = global.args
 	for _, arg := range globalArgs {
@@ -64,16 +66,22 @@ func Read(b Build) (*Image, error) {
 			return nil, err
 		}
 	}
+
 	for i, stage := range stages {
 		image, err := r.stage(stage, global)
 		if err != nil {
 			return nil, err
 		}
-		r.named[fmt.Sprint(i)], r.named[stage.Name] = image, image
-		if b.Target == "" && i == len(stages)-1 || b.Target != "" && strings.EqualFold(b.Target, stage.Name) {
+		r.named[fmt.Sprint(i)] = image
+		r.named[stage.Name] = image
+
+		lastByDefault := b.Target == "" && i == len(stages)-1
+		isTarget := b.Target != "" && strings.EqualFold(b.Target, stage.Name)
+		if lastByDefault || isTarget {
 			return image, nil
 		}
 	}
+
 	if b.Target != "" {
 		return nil, fmt.Errorf("it has no stage %s", b.Target)
 	}
@@ -107,12 +115,17 @@ func (r *reader) stage(stage instructions.Stage, global *Image) (*Image, error) 
 	if err != nil {
 		return nil, err
 	}
+
 	image := &Image{Base: base, Env: map[string]string{}, args: map[string]string{}, shell: []string{"/bin/sh", "-c"}, context: r.context}
 	if parent := r.named[strings.ToLower(base)]; parent != nil {
 		*image = *parent
-		image.Env, image.args, image.copies = maps.Clone(parent.Env), maps.Clone(parent.args), slices.Clone(parent.copies)
-		image.Volumes, image.Expose = slices.Clone(parent.Volumes), slices.Clone(parent.Expose)
+		image.Env = maps.Clone(parent.Env)
+		image.args = maps.Clone(parent.args)
+		image.copies = slices.Clone(parent.copies)
+		image.Volumes = slices.Clone(parent.Volumes)
+		image.Expose = slices.Clone(parent.Expose)
 	}
+
 	r.cmdSet = false
 	for _, command := range stage.Commands {
 		if err := r.apply(image, command); err != nil {
@@ -126,12 +139,14 @@ func (r *reader) apply(i *Image, command instructions.Command) error {
 	if _, runs := command.(*instructions.RunCommand); runs {
 		return nil
 	}
+
 	expand := r.expander(i)
 	if c, expands := command.(instructions.SupportsSingleWordExpansion); expands {
 		if err := c.Expand(expand); err != nil {
 			return err
 		}
 	}
+
 	switch c := command.(type) {
 	case *instructions.ArgCommand:
 		r.declare(i, c.Args)
@@ -144,7 +159,8 @@ func (r *reader) apply(i *Image, command instructions.Command) error {
 	case *instructions.ShellCommand:
 		i.shell = c.Shell
 	case *instructions.CmdCommand:
-		i.Cmd, r.cmdSet = i.words(c.ShellDependantCmdLine), true
+		i.Cmd = i.words(c.ShellDependantCmdLine)
+		r.cmdSet = true
 	case *instructions.EntrypointCommand:
 		i.Entrypoint = i.words(c.ShellDependantCmdLine)
 		if !r.cmdSet { // an ENTRYPOINT clears an inherited CMD

@@ -80,6 +80,7 @@ func (i *Image) copy(c instructions.SourcesAndDest, find func(source string) []s
 		}
 		return dest
 	}
+
 	for _, source := range c.SourcePaths {
 		for _, origin := range find(source) {
 			if info, err := os.Stat(origin); err == nil && info.IsDir() { // COPY copies the content of a directory
@@ -89,6 +90,7 @@ func (i *Image) copy(c instructions.SourcesAndDest, find func(source string) []s
 			}
 		}
 	}
+
 	for _, document := range c.SourceContents {
 		if !document.Expand || !strings.Contains(document.Data, "$") {
 			i.copies = append(i.copies, copied{target: place(document.Path), content: []byte(document.Data)})
@@ -165,6 +167,7 @@ func (i *Image) Files(named []string) (files map[string][]byte, partial []string
 			partial = append(partial, c.target)
 		}
 	}
+
 	for _, name := range named {
 		for _, origin := range i.origins(name) {
 			i.context.read(copied{target: name, origin: origin}, files) // the copy that contains it is in `partial` if need be
@@ -177,6 +180,7 @@ func (c *buildContext) read(from copied, files map[string][]byte) (complete bool
 	if from.origin == c.dir {
 		return false
 	}
+
 	var found []string
 	complete = true
 	_ = filepath.WalkDir(from.origin, func(file string, _ fs.DirEntry, _ error) error { // a build would lack such a file too
@@ -186,13 +190,15 @@ func (c *buildContext) read(from copied, files map[string][]byte) (complete bool
 		case info.Size() > fileBytesMax:
 			complete = false
 		case len(found) == dirFilesMax:
-			found, complete = nil, false
+			found = nil
+			complete = false
 			return fs.SkipAll
 		default:
 			found = append(found, file)
 		}
 		return nil
 	})
+
 	for _, file := range found {
 		below, _ := filepath.Rel(from.origin, file)
 		content, err := os.ReadFile(file)
