@@ -60,7 +60,8 @@ func Get(ctx context.Context, project *types.Project, services, env []string) (m
 			return nil, err
 		}
 
-		// Only the name leads to a new image. With the containerd image store, Buildx before 0.36 prints an id that the engine does not know.
+		// Only the name leads to a new image. With the containerd image store, Buildx before 0.36 prints an id that the engine does
+		// not know.
 		name := cmp.Or(projectcopy.Image(project, s), s.Image)
 		if _, known := byName[name]; !known {
 			image, err := d.get(ctx, name)
@@ -83,7 +84,8 @@ type docker struct {
 func (d docker) command(ctx context.Context, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, "docker", args...)
 	// An attestation contains the time of the build, so each build would have another id: https://docs.docker.com/build/building/variables/
-	cmd.Dir, cmd.Env = d.dir, slices.Concat(cmd.Environ(), d.env, []string{"BUILDX_NO_DEFAULT_ATTESTATIONS=1"})
+	cmd.Env = slices.Concat(cmd.Environ(), d.env, []string{"BUILDX_NO_DEFAULT_ATTESTATIONS=1"})
+	cmd.Dir = d.dir
 	cmd.WaitDelay = time.Second // a plugin of docker is a child process, which keeps the pipes open
 	return cmd
 }
@@ -91,7 +93,9 @@ func (d docker) command(ctx context.Context, args ...string) *exec.Cmd {
 func (d docker) run(ctx context.Context, input string, args ...string) (string, error) {
 	var stdout, stderr bytes.Buffer
 	cmd := d.command(ctx, args...)
-	cmd.Stdin, cmd.Stdout, cmd.Stderr = strings.NewReader(input), &stdout, &stderr
+	cmd.Stdin = strings.NewReader(input)
+	cmd.Stdout = &stdout
+	cmd.Stderr = &stderr
 	if err := cmd.Run(); err != nil {
 		return "", fmt.Errorf("docker %s: %s", args[0], cmp.Or(cluster.LastLines(stderr.String()), err.Error()))
 	}
@@ -112,6 +116,7 @@ func (d docker) get(ctx context.Context, name string) (image Image, err error) {
 	if err != nil {
 		return image, err
 	}
+
 	if image.Architecture != "amd64" {
 		return image, fmt.Errorf("%s is for %s, but virtual time runs only programs for amd64; use containers", name, image.Architecture)
 	}

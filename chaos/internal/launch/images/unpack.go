@@ -52,6 +52,7 @@ func (d docker) export(ctx context.Context, id, to string) (err error) {
 		_, left := d.run(context.WithoutCancel(ctx), "", "rm", "--volumes", container)
 		err = errors.Join(err, left)
 	}()
+
 	var stderr bytes.Buffer
 	cmd := d.command(ctx, "export", container)
 	cmd.Stderr = &stderr
@@ -62,6 +63,7 @@ func (d docker) export(ctx context.Context, id, to string) (err error) {
 	if err != nil {
 		return err
 	}
+
 	err = unpack(archive, to)
 	_, _ = io.Copy(io.Discard, archive) // Wait reports a failure
 	if failed := cmd.Wait(); failed != nil {
@@ -78,6 +80,7 @@ func unpack(archive io.Reader, to string) error {
 		return err
 	}
 	defer root.Close()
+
 	times := map[string]time.Time{".": time.Unix(0, 0)} // of directories, which each new entry changes
 	for entries := tar.NewReader(archive); ; {
 		h, err := entries.Next()
@@ -94,6 +97,7 @@ func unpack(archive io.Reader, to string) error {
 			times[h.Name] = h.ModTime
 		}
 	}
+
 	for name, at := range times {
 		err = errors.Join(err, root.Chtimes(name, at, at))
 	}
