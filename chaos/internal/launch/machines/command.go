@@ -21,7 +21,8 @@ import (
 func (n *node) words() []string {
 	entrypoint, command := n.image.Entrypoint, n.image.Cmd
 	if n.Entrypoint != nil {
-		entrypoint, command = n.Entrypoint, nil
+		entrypoint = n.Entrypoint
+		command = nil
 	}
 	if n.Command != nil {
 		command = n.Command
@@ -40,6 +41,7 @@ func (n *node) commandLine(m *machine.Machine) {
 		n.refuse("only the image can tell whether %q in the command is the program or its first argument; "+
 			"write `entrypoint: [%[1]s]` without it in the command, or `entrypoint: [%s]`", first, n.Programs[0])
 	}
+
 	for len(words) > 0 {
 		switch name := path.Base(words[0]); {
 		case inits.MatchString(name):
@@ -51,7 +53,8 @@ func (n *node) commandLine(m *machine.Machine) {
 				return
 			}
 		default:
-			m.Args, n.program = words, name
+			m.Args = words
+			n.program = name
 			return
 		}
 	}
@@ -69,7 +72,8 @@ func (n *node) isArgument(word string) bool {
 // isProgram reports whether a word is a path, or the name of a program. An image often has the name of its program.
 func (n *node) isProgram(word string) bool {
 	image, _, _ := strings.Cut(path.Base(n.Image), ":")
-	own := slices.Contains(n.Programs, word) || word == image || len(n.image.Cmd) > 0 && word == path.Base(n.image.Cmd[0])
+	inCommand := len(n.image.Cmd) > 0 && word == path.Base(n.image.Cmd[0])
+	own := slices.Contains(n.Programs, word) || word == image || inCommand
 	return own || strings.Contains(word, "/") || shells.MatchString(word) || inits.MatchString(word) || wrappers.MatchString(word)
 }
 
@@ -105,6 +109,7 @@ func simpleCommand(args []string, m *machine.Machine) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	several := errors.New("its script is more than one command with its arguments")
 	if len(script.Stmts) != 1 {
 		return nil, several
@@ -114,12 +119,14 @@ func simpleCommand(args []string, m *machine.Machine) ([]string, error) {
 	if !isCall || len(statement.Redirs) > 0 || statement.Background || statement.Negated || positional.MatchString(args[1]) {
 		return nil, several
 	}
+
 	usual := []string{"HOSTNAME=" + cmp.Or(m.Hostname, m.Name), "HOME=/root", "PWD=" + cmp.Or(m.WorkDir, "/")}
 	config := &expand.Config{Env: expand.ListEnviron(slices.Concat(usual, m.Env)...)} // without CmdSubst, $(...) is an error
 	words, err := expand.Fields(config, call.Args...)
 	if err != nil {
 		return nil, err
 	}
+
 	for _, assign := range call.Assigns {
 		value, err := expand.Literal(config, assign.Value)
 		if err != nil {
@@ -128,6 +135,7 @@ func simpleCommand(args []string, m *machine.Machine) ([]string, error) {
 		name := assign.Name.Value + "="
 		m.Env = append(slices.DeleteFunc(m.Env, func(pair string) bool { return strings.HasPrefix(pair, name) }), name+value)
 	}
+
 	if len(words) > 0 && words[0] == "exec" {
 		words = words[1:]
 	}

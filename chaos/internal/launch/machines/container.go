@@ -33,11 +33,15 @@ func (n *node) takeImage() {
 
 // contain completes the machine of a service that runs from its image.
 func (n *node) contain(m *machine.Machine) {
-	c := &machine.Container{Root: n.Images[n.Name].Root, Health: n.health(), Init: n.Init != nil && *n.Init, StopGrace: containers.UsualGrace}
-	m.Container, m.Restart, m.Args = c, n.restart(), n.words()
+	c := &machine.Container{Root: n.Images[n.Name].Root, Health: n.health(),
+		Init: n.Init != nil && *n.Init, StopGrace: containers.UsualGrace}
+	m.Container = c
+	m.Restart = n.restart()
+	m.Args = n.words()
 	if slices.Equal(n.Entrypoint, []string{""}) { // this only removes the entrypoint of the image
 		m.Args = m.Args[1:]
 	}
+
 	if n.StopGracePeriod != nil {
 		c.StopGrace = time.Duration(*n.StopGracePeriod)
 	}
@@ -46,6 +50,7 @@ func (n *node) contain(m *machine.Machine) {
 	if err != nil {
 		n.refuse("%v", err)
 	}
+
 	c.Mounts = n.mounts(*m)
 	if c.Root == "" {
 		return
@@ -73,7 +78,8 @@ func (n *node) twin() machine.Machine {
 // setUser finds the user in the files of the image, with the library that Docker uses. Its home is the default of HOME.
 func (n *node) setUser(m *machine.Machine) {
 	c := m.Container
-	passwd, group := readInside(c, "/etc/passwd"), readInside(c, "/etc/group")
+	passwd := readInside(c, "/etc/passwd")
+	group := readInside(c, "/etc/group")
 	name := cmp.Or(n.User, n.image.User)
 	found, err := user.GetExecUser(name, &user.ExecUser{Home: "/"}, bytes.NewReader(passwd), bytes.NewReader(group))
 	if err != nil {
@@ -84,7 +90,9 @@ func (n *node) setUser(m *machine.Machine) {
 	if err != nil {
 		n.refuse("group_add: %v", err)
 	}
-	c.UID, c.GID = uint32(found.Uid), uint32(found.Gid)
+
+	c.UID = uint32(found.Uid)
+	c.GID = uint32(found.Gid)
 	for _, gid := range slices.Compact(slices.Sorted(slices.Values(slices.Concat([]int{found.Gid}, found.Sgids, added)))) {
 		c.Groups = append(c.Groups, uint32(gid))
 	}
@@ -115,8 +123,10 @@ func (n *node) restart() (r machine.Restart) {
 	condition, attempts, _ := strings.Cut(n.Restart, ":")
 	r.Attempts, _ = strconv.Atoi(attempts) // most have none
 	if n.Deploy != nil && n.Deploy.RestartPolicy != nil {
-		condition, r.Attempts = n.Deploy.RestartPolicy.Condition, int(valueOf(n.Deploy.RestartPolicy.MaxAttempts))
+		condition = n.Deploy.RestartPolicy.Condition
+		r.Attempts = int(valueOf(n.Deploy.RestartPolicy.MaxAttempts))
 	}
+
 	switch condition {
 	case "always", "unless-stopped", "any":
 		return machine.Restart{OnFailure: true, OnSuccess: true}
@@ -133,7 +143,8 @@ func (n *node) restart() (r machine.Restart) {
 // service replaces that of the image.
 func (n *node) health() *machine.Health {
 	config := n.Images[n.Name].Config
-	own, base := cmp.Or(n.HealthCheck, &types.HealthCheckConfig{}), cmp.Or(config.Healthcheck, &images.Healthcheck{})
+	own := cmp.Or(n.HealthCheck, &types.HealthCheckConfig{})
+	base := cmp.Or(config.Healthcheck, &images.Healthcheck{})
 	test := base.Test
 	if len(own.Test) > 0 {
 		test = own.Test
@@ -141,6 +152,7 @@ func (n *node) health() *machine.Health {
 	if own.Disable || len(test) < 2 || test[0] == "NONE" {
 		return nil
 	}
+
 	h := &machine.Health{
 		Args: test[1:], Retries: cmp.Or(int(valueOf(own.Retries)), base.Retries, 3),
 		Interval:      cmp.Or(time.Duration(valueOf(own.Interval)), base.Interval, usualHealthInterval),

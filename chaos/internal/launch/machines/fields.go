@@ -66,13 +66,16 @@ func table(groups map[treatment]string) map[string]treatment {
 // checkFields refuses or names each field that the service sets, and that its machines do not get.
 func (n *node) checkFields() {
 	eachField("", reflect.ValueOf(n.ServiceConfig), func(name string, value reflect.Value) {
-		if value.IsZero() || (value.Kind() == reflect.Map || value.Kind() == reflect.Slice) && value.Len() == 0 {
+		isCollection := value.Kind() == reflect.Map || value.Kind() == reflect.Slice
+		if value.IsZero() || isCollection && value.Len() == 0 {
 			return
 		}
+
+		restartsInApplication := n.Application && strings.Contains(name, "restart")
 		switch t := treatments[name]; {
 		case n.pkg == "" && (name == "tty" || name == "stdin_open"): // a shell or Python behaves differently at a terminal
 			n.ignored = append(n.ignored, name)
-		case t.kind == inImage && (n.pkg == "" || n.Application && strings.Contains(name, "restart")):
+		case t.kind == inImage && (n.pkg == "" || restartsInApplication):
 		case t.kind == named, t.kind == inImage && t.advice == "":
 			n.ignored = append(n.ignored, name)
 		case t.kind == inImage:

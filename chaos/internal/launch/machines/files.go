@@ -28,10 +28,12 @@ func within(m machine.Machine, name string) string {
 func (n *node) addFiles(m *machine.Machine) {
 	var named []string
 	for _, word := range slices.Concat(m.Args, m.Env) {
-		if word = word[strings.LastIndexByte(word, '=')+1:]; word != "" { // as in --config=FILE
+		word = word[strings.LastIndexByte(word, '=')+1:] // as in --config=FILE
+		if word != "" {
 			named = append(named, within(*m, word))
 		}
 	}
+
 	var partial []string
 	m.Files, partial = n.image.Files(named)
 	partial = slices.DeleteFunc(partial, func(target string) bool { return path.Base(target) == n.program && target != m.WorkDir })
@@ -39,6 +41,7 @@ func (n *node) addFiles(m *machine.Machine) {
 		n.limit("of what COPY puts at %s, the nodes got only small files that their command or a variable names",
 			strings.Join(partial, ", "))
 	}
+
 	for _, dir := range n.image.Volumes {
 		m.Dirs = append(m.Dirs, path.Join("/", dir))
 	}
@@ -50,6 +53,7 @@ func (n *node) addFiles(m *machine.Machine) {
 			n.refuse("%v", err)
 		}
 	}
+
 	for _, c := range n.Configs {
 		n.addObject(m, "configs", "/", types.FileReferenceConfig(c), types.FileObjectConfig(n.project.Configs[c.Source]))
 	}
@@ -94,15 +98,18 @@ func (n *node) mount(m *machine.Machine, v types.ServiceVolumeConfig) error {
 	case v.Type != types.VolumeTypeBind:
 		return fmt.Errorf("a service in `go` has no volume of the type %s", v.Type)
 	}
+
 	for name := range m.Files { // a directory of the host hides what the image has there
 		if strings.HasPrefix(name, target+"/") {
 			delete(m.Files, name)
 		}
 	}
+
 	info, err := os.Stat(v.Source)
 	if v.ReadOnly || err == nil && !info.IsDir() {
 		return copyFiles(m, v.Source, target)
 	}
+
 	entries, err := os.ReadDir(v.Source)
 	entries = slices.DeleteFunc(entries, func(e fs.DirEntry) bool { return slices.Contains(placeholders, e.Name()) })
 	if len(entries) > 0 || err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -127,6 +134,7 @@ func copyFiles(m *machine.Machine, source, target string) error {
 	case !info.IsDir():
 		return fmt.Errorf("%s is neither a file nor a directory", source)
 	}
+
 	m.Dirs = append(m.Dirs, target)
 	entries, err := os.ReadDir(source)
 	for _, entry := range entries {
@@ -139,9 +147,13 @@ func copyFiles(m *machine.Machine, source, target string) error {
 // It is no obstacle that another service only reads what the node writes.
 func (n *node) checkSharing() {
 	for _, v := range n.Volumes {
-		if info, err := os.Stat(v.Source); v.Source == "" || v.Type == types.VolumeTypeBind && err == nil && (!info.IsDir() || v.ReadOnly) {
+		info, err := os.Stat(v.Source)
+		isBound := v.Type == types.VolumeTypeBind && err == nil
+		copied := isBound && (!info.IsDir() || v.ReadOnly)
+		if v.Source == "" || copied {
 			continue // the machine gets a copy
 		}
+
 		for _, name := range n.project.ServiceNames() {
 			other := n.project.Services[name]
 			writes := func(w types.ServiceVolumeConfig) bool {

@@ -37,9 +37,11 @@ func (n *node) readImage() {
 		n.limit("virtual time did not read %s, so the nodes lacked its ENTRYPOINT, CMD, ENV and files", n.origin)
 		return
 	}
+
 	n.origin = "the build of " + n.shown(b.Context)
 	n.recipe = fmt.Sprintf("%q %q %q %q", b.Dockerfile, b.DockerfileInline, b.Target, b.Args.ToMapping())
-	text, file := []byte(b.DockerfileInline), "dockerfile_inline"
+	text := []byte(b.DockerfileInline)
+	file := "dockerfile_inline"
 	if len(text) == 0 {
 		file = b.Dockerfile
 		if !filepath.IsAbs(file) {
@@ -54,6 +56,7 @@ func (n *node) readImage() {
 			return
 		}
 	}
+
 	image, err := dockerfile.Read(dockerfile.Build{Text: text, Context: b.Context, Target: b.Target, Args: b.Args.ToMapping()})
 	if err != nil {
 		n.refuse("%s: %v", n.shown(file), err)

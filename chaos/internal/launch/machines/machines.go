@@ -74,6 +74,7 @@ func Read(project *types.Project, o Options) Result {
 			result.LeftOut = append(result.LeftOut, name)
 		}
 	}
+
 	for _, n := range nodes {
 		result.Machines = append(result.Machines, n.machines()...)
 		hasLoad := slices.Contains(o.Loads, n.Name)
@@ -84,6 +85,7 @@ func Read(project *types.Project, o Options) Result {
 			result.Imaged = append(result.Imaged, n.Name)
 		}
 	}
+
 	r.compare(nodes)
 	r.checkAddresses(result.Machines)
 	if len(result.LeftOut) > 0 {
@@ -93,6 +95,7 @@ func Read(project *types.Project, o Options) Result {
 		slices.Sort(r.ignored)
 		r.limit("virtual time ignored these settings of the services: %s", strings.Join(slices.Compact(r.ignored), ", "))
 	}
+
 	result.Limits = r.limits
 	for _, why := range slices.Sorted(maps.Keys(r.obstacles)) {
 		result.Obstacles = append(result.Obstacles, strings.Join(r.obstacles[why], ", ")+": "+why)
@@ -160,6 +163,7 @@ func (n *node) machines() (all []machine.Machine) {
 	if n.WorkingDir != "" && !path.IsAbs(n.WorkingDir) {
 		n.refuse("working_dir %s must be an absolute path", n.WorkingDir)
 	}
+
 	for i, name := range Containers(n.ServiceConfig) {
 		m := machine.Machine{
 			Name: name, Service: n.Name, Hostname: n.Hostname, Aliases: n.aliases(i + 1), IP: n.address(), Hosts: n.extraHosts(),
@@ -204,6 +208,7 @@ func (n *node) aliases(number int) (names []string) {
 	} else if own := []string{n.project.Name, n.Name, strconv.Itoa(number)}; n.GetScale() > 1 || n.mentioned(own) {
 		names = append(names, strings.Join(own, "-"), strings.Join(own, "_"))
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(n.Networks)) {
 		if network := n.Networks[name]; network != nil {
 			names = append(names, network.Aliases...)
@@ -212,6 +217,7 @@ func (n *node) aliases(number int) (names []string) {
 			names = append(names, long)
 		}
 	}
+
 	for _, other := range n.project.ServiceNames() {
 		for _, link := range n.project.Services[other].Links {
 			if service, alias, has := strings.Cut(link, ":"); has && service == n.Name && !slices.Contains(names, alias) {
@@ -288,6 +294,7 @@ func (n *node) port(container string) int {
 			ports = tcpPorts(exposed)
 		}
 	}
+
 	ports = slices.Compact(slices.Sorted(slices.Values(ports)))
 	if len(ports) == 1 {
 		return ports[0]
@@ -339,7 +346,8 @@ func (n *node) healthEvery() time.Duration {
 	var test []string
 	var interval time.Duration
 	if own := n.image.Health; own != nil {
-		test, interval = own.Test, own.Interval
+		test = own.Test
+		interval = own.Interval
 	}
 	if check := n.HealthCheck; check != nil {
 		if check.Disable {
@@ -352,7 +360,10 @@ func (n *node) healthEvery() time.Duration {
 			interval = time.Duration(*check.Interval)
 		}
 	}
-	if len(test) > 0 && test[0] == "NONE" || len(test) == 0 && n.HealthCheck == nil {
+
+	disabled := len(test) > 0 && test[0] == "NONE"
+	absent := len(test) == 0 && n.HealthCheck == nil
+	if disabled || absent {
 		return 0
 	}
 	n.limit("no healthcheck ran in virtual time: a node counted as healthy at the first check after it had opened its port")
@@ -369,7 +380,10 @@ func (r *reader) compare(nodes []*node) {
 			byPackage[n.pkg] = append(byPackage[n.pkg], n)
 		}
 		for _, other := range nodes[:i] {
-			shared := func(network string) bool { _, has := other.Networks[network]; return has }
+			shared := func(network string) bool {
+				_, has := other.Networks[network]
+				return has
+			}
 			if n.NetworkMode+other.NetworkMode == "" && !slices.ContainsFunc(slices.Collect(maps.Keys(n.Networks)), shared) {
 				r.limit("virtual time connected services that share none of their networks")
 			}

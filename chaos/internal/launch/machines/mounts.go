@@ -32,6 +32,7 @@ func (n *node) mounts(m machine.Machine) (all []machine.Mount) {
 			all = append(all, mount)
 		}
 	}
+
 	for _, c := range n.Configs {
 		add(object("configs", "/", types.FileReferenceConfig(c), types.FileObjectConfig(n.project.Configs[c.Source])))
 	}
@@ -41,6 +42,7 @@ func (n *node) mounts(m machine.Machine) (all []machine.Mount) {
 	for _, v := range n.Volumes {
 		add(n.volume(m.Name, v))
 	}
+
 	for _, text := range n.Tmpfs {
 		target, options, _ := strings.Cut(text, ":")
 		if options != "" {
@@ -48,9 +50,11 @@ func (n *node) mounts(m machine.Machine) (all []machine.Mount) {
 		}
 		add(machine.Mount{Target: target, Kind: machine.Tmpfs}, nil)
 	}
+
 	for _, target := range n.image.Volumes {
 		add(n.volume(m.Name, types.ServiceVolumeConfig{Type: types.VolumeTypeVolume, Target: target}))
 	}
+
 	for _, name := range projectcopy.WithLinked(n.Dir, n.Provided[n.Name]) {
 		if target := within(m, name); !n.has(all, target) {
 			add(machine.Mount{Target: target, Kind: machine.Provided, Source: filepath.Join(n.Dir, name)}, nil)
@@ -69,7 +73,9 @@ func object(field, dir string, use types.FileReferenceConfig, o types.FileObject
 	case bool(o.External) || o.Driver+o.TemplateDriver != "":
 		return m, fmt.Errorf("%s: only the engine has %s; give it a file", field, use.Source)
 	case o.File == "": // the loader has put the value of a variable into Content
-		m.Kind, m.Content, m.Mode = machine.Text, []byte(o.Content), fs.FileMode(cmp.Or(valueOf(use.Mode), 0o444))
+		m.Kind = machine.Text
+		m.Content = []byte(o.Content)
+		m.Mode = fs.FileMode(cmp.Or(valueOf(use.Mode), 0o444))
 	}
 	return m, nil
 }
@@ -81,6 +87,7 @@ func (n *node) volume(container string, v types.ServiceVolumeConfig) (machine.Mo
 		return m, err
 	}
 	m.Name = cmp.Or(origin(v), container+":"+v.Target)
+
 	switch v.Type {
 	case types.VolumeTypeTmpfs:
 		m.Kind = machine.Tmpfs
@@ -99,13 +106,15 @@ func (n *node) volume(container string, v types.ServiceVolumeConfig) (machine.Mo
 		case kernelFiles(v.Source):
 			return m, fmt.Errorf("%s shows your machine, which virtual time cannot reach", v.Source)
 		case v.ReadOnly && !n.anyWrites(v.Source):
-			m.Kind, m.Source = machine.Bound, v.Source
+			m.Kind = machine.Bound
+			m.Source = v.Source
 		default:
 			m.Source = v.Source
 		}
 	default:
 		return m, fmt.Errorf("virtual time has no volume of the type %s", v.Type)
 	}
+
 	if n.changesInside(v) {
 		n.limit("%s and the mounts inside it were separate copies", n.shown(m.Name))
 	}
@@ -165,7 +174,10 @@ func (n *node) withoutLinks(name string) string {
 
 // inImage returns the real path of a file of the image, or an empty string. A link leads to another file of the image.
 func (n *node) inImage(name string) string {
-	root, done, rest := n.Images[n.Name].Root, "/", strings.Split(name, "/")
+	root := n.Images[n.Name].Root
+	done := "/"
+	rest := strings.Split(name, "/")
+
 	for links := 0; len(rest) > 0 && root != "" && links < 40; { // the limit of path_resolution(7)
 		next := path.Join(done, rest[0])
 		info, err := os.Lstat(root + next)
@@ -178,7 +190,8 @@ func (n *node) inImage(name string) string {
 			continue
 		}
 		to, _ := os.Readlink(root + next) // it is a link
-		links, rest = links+1, append(strings.Split(to, "/"), rest...)
+		links++
+		rest = append(strings.Split(to, "/"), rest...)
 		if path.IsAbs(to) {
 			done = "/"
 		}
