@@ -56,22 +56,26 @@ func do(ctx context.Context, client harness.Client, kind linearizability.Kind, k
 	}
 }
 
-// askAll writes a key to each container, and reads that of the origin from the others. It returns an error if the client program does not work.
+// askAll writes a key to each container, and reads that of the origin from the others. It returns an error if the client program does
+// not work.
 func (s *Survey) askAll(ctx context.Context, p Project) error {
 	errs := make([]error, len(s.containers))
 	var all sync.WaitGroup
 	for i, c := range s.containers {
-		if c.answer = (answer{}); c.asked {
+		c.answer = answer{}
+		if c.asked {
 			all.Go(func() { errs[i] = s.ask(ctx, p, c) })
 		}
 	}
 	all.Wait()
+
 	if origin := s.origin(); origin != nil {
 		origin.shares = true
 		for _, c := range s.containers {
 			if c.role == writer && c != origin {
 				r := do(ctx, c.client, linearizability.Get, s.key+origin.name, "")
-				c.shares, c.separate = r.Outcome == linearizability.OK && r.Got != nil, r.Outcome == linearizability.OK && r.Got == nil
+				c.shares = r.Outcome == linearizability.OK && r.Got != nil
+				c.separate = r.Outcome == linearizability.OK && r.Got == nil
 			}
 		}
 	}
@@ -97,6 +101,7 @@ func (s *Survey) ask(ctx context.Context, p Project, c *container) error {
 			}
 			c.clients[endpoint] = client
 		}
+
 		client := c.clients[endpoint]
 		switch r := do(ctx, client, linearizability.Put, s.key+c.name, "1"); {
 		case r.Outcome == linearizability.OK:

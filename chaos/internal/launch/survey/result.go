@@ -60,24 +60,30 @@ func (s *Survey) conclude() Result {
 		if s.Named && !c.node {
 			continue
 		}
-		r.Seen, r.Unsure = appendText(r.Seen, seen), appendText(r.Unsure, unsure)
+		r.Seen = appendText(r.Seen, seen)
+		r.Unsure = appendText(r.Unsure, unsure)
 		if !member && !s.Named {
 			continue
 		}
-		if nodes = append(nodes, c); !slices.Contains(names, c.service) {
+
+		nodes = append(nodes, c)
+		if !slices.Contains(names, c.service) {
 			names = append(names, c.service)
 		}
 		if c.failsOver != "" && r.FailsOver == "" {
 			r.FailsOver = fmt.Sprintf("%s says: %s", c.name, c.failsOver)
 		}
 	}
+
 	if !s.Named && !slices.Equal(slices.Sorted(slices.Values(names)), slices.Sorted(slices.Values(s.Nodes))) {
 		r.Nodes = strings.Join(names, ",")
 	}
 	r.Port = ports(nodes)
 	if r.FailsOver == "" && slices.ContainsFunc(nodes, func(c *container) bool { return c.role == replica }) {
-		assumed := map[bool]string{true: "none does; if one does, delete no-failover", false: "one does; if none does, add no-failover: \"true\""}
-		r.Unsure = append(r.Unsure, "only a fault shows whether a replica takes over from the primary; the lab assumes that "+assumed[s.NoFailover])
+		assumed := map[bool]string{true: "none does; if one does, delete no-failover",
+			false: "one does; if none does, add no-failover: \"true\""}
+		r.Unsure = append(r.Unsure, "only a fault shows whether a replica takes over from the primary; the lab assumes that "+
+			assumed[s.NoFailover])
 	}
 	return r
 }
@@ -92,7 +98,8 @@ func appendText(lines []string, text string) []string {
 // judge decides whether a container is a node. A node stays one unless a run could not even connect to it: a node that does not replicate
 // may be a fault of the system, which a run must find.
 func (s *Survey) judge(c *container) (member bool, seen, unsure string) {
-	origin, is := s.origin(), c.name+" "+c.describe()
+	origin := s.origin()
+	is := c.name + " " + c.describe()
 	several := slices.ContainsFunc(s.containers, func(c *container) bool { return c.separate })
 	switch {
 	case c == origin:
@@ -100,7 +107,8 @@ func (s *Survey) judge(c *container) (member bool, seen, unsure string) {
 	case c.shares:
 		return true, is + ", and has the data of " + origin.name, ""
 	case c.separate && c.node:
-		return true, "", is + ", but lacks a key that was written to " + origin.name + "; if it is a separate database, delete it from nodes"
+		return true, "", is + ", but lacks a key that was written to " + origin.name +
+			"; if it is a separate database, delete it from nodes"
 	case c.separate:
 		return false, is + ", but is a separate database: it lacks a key that was written to " + origin.name, ""
 	case c.role == replica && (c.node || !several):
@@ -112,11 +120,13 @@ func (s *Survey) judge(c *container) (member bool, seen, unsure string) {
 	case c.node && (c.hasPort() || c.role == writer):
 		return true, "", is + "; init cannot tell whether it has the data of " + origin.name + ", and keeps it among the nodes"
 	case c.node:
-		return false, "", fmt.Sprintf("%s even after %v, so a run cannot use it; if it is a node, check its log and its port", is, s.Patience)
+		return false, "", fmt.Sprintf("%s even after %v, so a run cannot use it; if it is a node, check its log and its port",
+			is, s.Patience)
 	case c.asked && len(c.listens) > 0:
 		return false, "", is + "; if it is a node, add it to nodes"
 	case slices.ContainsFunc(s.containers, func(n *container) bool { return n.node && slices.Contains(c.listens, n.port) }):
-		return false, "", is + " like a node, but may be a proxy or hold other data, so init has not written to it; if it is a node, add it to nodes"
+		return false, "", is + " like a node, but may be a proxy or hold other data, so init has not written to it; " +
+			"if it is a node, add it to nodes"
 	}
 	return false, "", ""
 }
@@ -127,7 +137,8 @@ func ports(nodes []*container) string {
 	wrong, equal := false, true
 	for _, c := range nodes {
 		port := cmp.Or(c.port, c.selected)
-		wrong, equal = wrong || port != c.selected, equal && port == cmp.Or(nodes[0].port, nodes[0].selected)
+		wrong = wrong || port != c.selected
+		equal = equal && port == cmp.Or(nodes[0].port, nodes[0].selected)
 		if port != 0 && !slices.ContainsFunc(pairs, func(pair string) bool { return strings.HasPrefix(pair, c.service+"=") }) {
 			pairs = append(pairs, fmt.Sprintf("%s=%d", c.service, port))
 		}

@@ -35,6 +35,7 @@ func (r Result) Correct(path string) error {
 	if at == nil {
 		return errors.New(path + " has changed while init asked the project; run raftlab init again")
 	}
+
 	end := "\n"
 	if text[at[2]-2] == '\r' {
 		end = "\r\n"
@@ -43,6 +44,7 @@ func (r Result) Correct(path string) error {
 	for line := range strings.Lines(string(text[at[2]:at[3]])) {
 		lines = append(lines, strings.TrimRight(line, "\r\n")+end) // the last line may lack its end
 	}
+
 	next := 0 // where a missing field belongs
 	for _, field := range [][2]string{{"  nodes: ", r.Nodes}, {"  port: ", r.Port}} {
 		i := slices.IndexFunc(lines, func(line string) bool { return strings.HasPrefix(line, field[0]) })
@@ -53,12 +55,14 @@ func (r Result) Correct(path string) error {
 		}
 		next = i + 1
 	}
+
 	if r.FailsOver != "" {
 		lines = slices.DeleteFunc(lines, fixedPrimary.MatchString)
 		if i := slices.Index(lines, "  environment:"+end); i >= 0 && i == len(lines)-1 {
 			lines = lines[:i]
 		}
 	}
+
 	file, err := os.OpenFile(path, os.O_WRONLY, 0)
 	if err != nil {
 		return err

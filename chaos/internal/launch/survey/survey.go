@@ -83,11 +83,13 @@ func (s *Survey) Ask(ctx context.Context, p Project, copied bool) (Result, error
 		if err == nil && (over || !slices.ContainsFunc(s.containers, (*container).starts)) { // some systems never form after an early write
 			err = s.askAll(ctx, p)
 		}
+
 		if ctx.Err() != nil {
 			return Result{}, context.Cause(ctx)
 		} else if err != nil { // the run reports a cause that concerns it too
 			return Result{Unsure: []string{"init could not check the nodes and their ports: " + err.Error()}}, nil
 		}
+
 		waits := s.missing()
 		if waits != "" {
 			formed = time.Time{}
@@ -96,11 +98,13 @@ func (s *Survey) Ask(ctx context.Context, p Project, copied bool) (Result, error
 		}
 		switch {
 		case over && s.origin() == nil:
-			return Result{}, fmt.Errorf("no node accepted a write within %v: either the system has not started (see nodes/*/log in the directory of the run), "+
+			return Result{}, fmt.Errorf("no node accepted a write within %v: "+
+				"either the system has not started (see nodes/*/log in the directory of the run), "+
 				"or the client program does not fit it: %s", s.Patience, waits)
 		case over, waits == "" && (time.Since(formed) >= settle || !slices.ContainsFunc(s.containers, (*container).open)):
 			return s.conclude(), nil
 		}
+
 		s.waits.Store(waits)
 		select {
 		case <-ctx.Done():
@@ -126,8 +130,11 @@ func (s *Survey) enlist(p Project, copied bool) {
 			if s.serviceOf(n.Name) == service.Name {
 				_, port, _ := net.SplitHostPort(n.Address)
 				selected, _ := strconv.Atoi(port)
-				s.containers = append(s.containers, &container{name: n.Name, service: service.Name, node: node, asked: node || copied && alike && !s.Named,
-					selected: selected, clients: map[string]harness.Client{}})
+				candidate := copied && alike && !s.Named
+				s.containers = append(s.containers, &container{
+					name: n.Name, service: service.Name, node: node, asked: node || candidate,
+					selected: selected, clients: map[string]harness.Client{},
+				})
 			}
 		}
 	}
@@ -163,13 +170,18 @@ func (s *Survey) look(ctx context.Context, p Project) error {
 		if err != nil {
 			return err
 		}
+
 		ended := probe.State == harness.Exited
 		changed = changed || ended && !c.ended
-		c.ended, c.exit, c.listens, c.starting = ended, probe.Exit, ports[c.name], health.Why
+		c.ended = ended
+		c.exit = probe.Exit
+		c.listens = ports[c.name]
+		c.starting = health.Why
 		if !c.node && health.Unhealthy { // as in a run, only the first verdict counts
 			c.starting = ""
 		}
 	}
+
 	if changed { // an agent cannot join a container that ends at this moment
 		return nil
 	}
@@ -179,7 +191,8 @@ func (s *Survey) look(ctx context.Context, p Project) error {
 // stopped returns an error if a node has ended, unless it is a job that has done its work.
 func (s *Survey) stopped(copied bool) error {
 	for _, c := range s.containers {
-		if c.node && c.ended && (c.exit != 0 || !copied) {
+		finishedJob := c.exit == 0 && copied
+		if c.node && c.ended && !finishedJob {
 			return fmt.Errorf("%s has ended with code %d", c.name, c.exit)
 		}
 	}
@@ -190,7 +203,8 @@ func (s *Survey) stopped(copied bool) error {
 }
 
 func (c *container) starts() bool {
-	return c.starting != "" || c.node && !c.ended && len(c.listens) == 0
+	lacksPort := c.node && !c.ended && len(c.listens) == 0
+	return c.starting != "" || lacksPort
 }
 
 // open reports whether more time can show more. A container that the client does not ask may be a Sentinel that has not connected yet.
@@ -200,10 +214,11 @@ func (c *container) open() bool { return !c.ended && c.role != replica && !c.sha
 func (s *Survey) missing() string {
 	var lines []string
 	for _, c := range s.containers {
+		unanswered := c.node && !c.ended && c.role == unknown
 		switch {
 		case c.starting != "":
 			lines = append(lines, c.name+": "+c.starting)
-		case c.node && !c.ended && c.role == unknown && (!c.hasPort() || s.origin() == nil):
+		case unanswered && (!c.hasPort() || s.origin() == nil):
 			lines = append(lines, c.name+" "+c.describe())
 		case c.node && c.role == replica && s.origin() == nil:
 			lines = append(lines, c.name+" is a read-only replica")
