@@ -20,6 +20,7 @@ func (p *Plan) alternatives() (groups [][]string, gaps []swarm.Gap, err error) {
 	if f == nil {
 		return nil, nil, nil
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(f.Alternatives)) {
 		if len(f.Alternatives[name]) > 0 { // a variant removes a group with an empty list
 			groups = append(groups, f.Alternatives[name])
@@ -28,6 +29,7 @@ func (p *Plan) alternatives() (groups [][]string, gaps []swarm.Gap, err error) {
 	if len(groups) == 0 || p.Virtual() {
 		return groups, nil, nil
 	}
+
 	why, err := p.startedByOthers(context.Background())
 	if err != nil {
 		return nil, nil, err
@@ -35,6 +37,7 @@ func (p *Plan) alternatives() (groups [][]string, gaps []swarm.Gap, err error) {
 	if why != "" {
 		return nil, []swarm.Gap{{What: "the alternatives of x-raftlab", Why: why}}, nil
 	}
+
 	_, _, err = p.overrideFor(slices.Concat(groups...))
 	if err != nil {
 		return nil, nil, usage("the alternatives of x-raftlab: %w", err)
@@ -79,10 +82,12 @@ func (p *Plan) overrideFor(settings []string) (source composefile.Source, overri
 	if err != nil {
 		return source, nil, err
 	}
+
 	nodes, err := selectNodes(project, p.Services)
 	if err != nil {
 		return source, nil, err
 	}
+
 	source.Env = project.Environment.Values() // with a list of files, compose would not read .env beside the variable COMPOSE_FILE
 	variables, arguments := setting.Split(settings...)
 	override, err = composefile.Override(source, project, nodes, variables, arguments)

@@ -120,7 +120,8 @@ func applicationSchedule(seed uint64) schedule.Schedule {
 	s := schedule.Schedule{Seed: seed}
 	for _, kind := range []fault.Kind{fault.Crash, fault.Pause, fault.Crash, fault.Pause} {
 		e := schedule.Event{When: schedule.At(s.End + time.Second), For: 4 * time.Second, Fault: fault.Fault{Kind: kind, Target: fault.One}}
-		s.Events, s.End = append(s.Events, e), e.When.Time+e.For
+		s.Events = append(s.Events, e)
+		s.End = e.When.Time + e.For
 	}
 	s.End += time.Second
 	return s
@@ -194,6 +195,7 @@ func (p *Plan) shownBy(calm *verdict.Result) *application.Record {
 	for _, rule := range system.Rules {
 		r.Invariants = append(r.Invariants, application.Invariant{Rule: rule})
 	}
+
 	nodes := p.NodeNames()
 	if len(nodes) == 0 { // the command `prepare` may have to write a file of the project first
 		nodes = []string{"service"}

@@ -104,10 +104,12 @@ func (f *Flags) chooseBackend() (backend, error) {
 			f.Backend = backends[i].name()
 		}
 	}
+
 	chosen, err := findBackend(f.Backend)
 	if err != nil {
 		return nil, err
 	}
+
 	for _, b := range backends {
 		for _, rule := range b.accepts() {
 			if f.given(rule.flag) && !accepts(chosen, rule.flag) {
@@ -115,8 +117,11 @@ func (f *Flags) chooseBackend() (backend, error) {
 			}
 		}
 	}
+
 	for _, rule := range slices.Concat(chosen.accepts(), commonRules) {
-		if f.given(rule.flag) && rule.needs != "" && !f.given(rule.needs) && !(rule.flag == "profile" && f.Virtual()) {
+		checksItself := rule.flag == "profile" && f.Virtual()
+		lacksOther := rule.needs != "" && !f.given(rule.needs)
+		if f.given(rule.flag) && lacksOther && !checksItself {
 			return nil, usage("--%s needs --%s%s", rule.flag, rule.needs, rule.why)
 		}
 	}
@@ -139,6 +144,7 @@ func wrongBackend(rule flagRule, chosen, accepting backend) error {
 	case accepts(chosen, rule.other):
 		return usage("--%s needs --backend %s; with --backend %s, use --%s", rule.flag, accepting.name(), chosen.name(), rule.other)
 	}
+
 	var ways []string
 	for _, b := range backends {
 		if accepts(b, rule.flag) {

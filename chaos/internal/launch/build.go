@@ -55,6 +55,7 @@ func (p *Plan) Build(ctx context.Context, stdout io.Writer, broken context.Cance
 	if err := p.prepareFolder(); err != nil {
 		return test, nil, err
 	}
+
 	if p.Backend == auto && p.backend == (processBackend{}) {
 		fmt.Fprintln(stdout, "Docker is not running; using local processes. `raftlab doctor` says why.")
 	}
@@ -62,6 +63,7 @@ func (p *Plan) Build(ctx context.Context, stdout io.Writer, broken context.Cance
 	if err := p.checkSettings(ctx); err != nil {
 		return test, nil, err
 	}
+
 	if _, _, err := Sweep(ctx, stdout, p.Out); err != nil {
 		fmt.Fprintf(stdout, "not removed: %s\n", humanize.OneLine(err))
 	}
@@ -69,6 +71,7 @@ func (p *Plan) Build(ctx context.Context, stdout io.Writer, broken context.Cance
 	if buildsImages && !prepared() {
 		_, _ = docker.RemoveOldImages(ctx, projectcopy.Repository, usercache.UnusedMax) // what stays only takes space
 	}
+
 	s := &setup{stdout: stdout}
 	if s.temp, err = scratch.Make(); err != nil {
 		return test, nil, err
@@ -78,12 +81,14 @@ func (p *Plan) Build(ctx context.Context, stdout io.Writer, broken context.Cance
 			s.close()
 		}
 	}()
+
 	if err := p.backend.build(ctx, p, s); err != nil {
 		return test, nil, err
 	}
 	if err := p.refuseImpossible(); err != nil { // after the build, because a probe may need the image
 		return test, nil, err
 	}
+
 	dir, err := harness.CreateRunDir(p.Out, p.Scenario, int64(p.Schedule.Seed), time.Now())
 	if err != nil {
 		return test, nil, err
@@ -95,11 +100,17 @@ func (p *Plan) Build(ctx context.Context, stdout io.Writer, broken context.Cance
 	if err != nil {
 		return test, nil, err
 	}
-	return chaos.Test{
+
+	test = chaos.Test{
 		Scenario: p.Scenario, Schedule: p.LoadedSchedule(), System: system, Backend: probed{s.backend, p.able}, Nodes: p.Nodes,
 		StartTimeout: s.startTimeout, Dir: dir, About: p.about(s.tested), Workload: p.workload, Bounds: p.Bounds, Pace: p.Pace,
 		OperationTimeout: p.OperationTimeout,
-	}, func() { disconnect(); s.close() }, nil
+	}
+	cleanup = func() {
+		disconnect()
+		s.close()
+	}
+	return test, cleanup, nil
 }
 
 // probed is a backend with the answers that it has given already, so that the test does not repeat a probe of several seconds.
@@ -116,7 +127,9 @@ func (p *Plan) prepareFolder() error {
 	if err := p.adapter.folder.Build(); err != nil {
 		return fmt.Errorf("--system %s: %w", p.System, err)
 	}
-	if p.unprepared = false; p.folderClient {
+
+	p.unprepared = false
+	if p.folderClient {
 		p.Client = p.adapter.folder.Values()["client"] // only now it is known whether this is a file of the folder
 	}
 	if _, err := p.ClientProgram(); err != nil {
@@ -129,7 +142,8 @@ func (p *Plan) prepareFolder() error {
 }
 
 // connect adds the client program in --client, if any, to the system. The program writes its standard error to client.log.
-func (p *Plan) connect(system harness.System, dir *harness.RunDir, broken context.CancelCauseFunc) (_ harness.System, disconnect func(), err error) {
+func (p *Plan) connect(system harness.System, dir *harness.RunDir,
+	broken context.CancelCauseFunc) (_ harness.System, disconnect func(), err error) {
 	if p.Client == "" {
 		return system, func() {}, nil
 	}
@@ -140,7 +154,10 @@ func (p *Plan) connect(system harness.System, dir *harness.RunDir, broken contex
 	if system, err = p.withClient(system, program.Options{Stderr: log, Broken: broken}); err != nil {
 		return nil, nil, errors.Join(err, log.Close())
 	}
-	return system, func() { closeSystem(system); log.Close() }, nil
+	return system, func() {
+		closeSystem(system)
+		log.Close()
+	}, nil
 }
 
 func (p *Plan) about(tested map[string]string) chaos.About {
@@ -148,6 +165,7 @@ func (p *Plan) about(tested map[string]string) chaos.About {
 		Argv: os.Args, Again: p.Command(), Tested: tested,
 		Versions: map[string]string{"raftlab": Revision(), "go": runtime.Version(), "os": runtime.GOOS + "/" + runtime.GOARCH},
 	}
+
 	text, err := json.Marshal(p.withoutSecrets(p.Settings))
 	if err == nil {
 		err = json.Unmarshal(text, &about.Options)
@@ -165,6 +183,7 @@ func Revision() string {
 	if !ok {
 		return "unknown"
 	}
+
 	commit, dirty := "", ""
 	for _, setting := range info.Settings {
 		switch {

@@ -23,6 +23,7 @@ func (p *Plan) ClientProgram() (client program.Options, err error) {
 		client.Command = strings.Fields(p.Client)
 		return client, nil
 	}
+
 	client.Command, err = program.Command(p.Client)
 	switch {
 	case err == nil:
@@ -42,10 +43,13 @@ func (p *Plan) withClient(system harness.System, options program.Options) (harne
 	if err != nil {
 		return nil, err
 	}
-	options.Command, options.Env = client.Command, client.Env
+
+	options.Command = client.Command
+	options.Env = client.Env
 	if p.Virtual() {
 		options.Spawn = p.spawn
 	}
+
 	options.Functions = p.workload.Functions
 	reportsLeader := false
 	if p.Functions != "" {
@@ -59,7 +63,8 @@ func (p *Plan) withClient(system harness.System, options program.Options) (harne
 			has := func(w workload.Workload) bool {
 				return slices.Contains(slices.Concat(w.Functions, w.Optional), function)
 			}
-			if function != harness.Peek && !has(p.workload) && !slices.ContainsFunc(workload.All(), has) { // one list serves all workloads that the client can run
+			// One list serves all workloads that the client can run.
+			if function != harness.Peek && !has(p.workload) && !slices.ContainsFunc(workload.All(), has) {
 				return nil, usage("--functions: workload %q has no function %q, nor has any other", p.Workload, function)
 			}
 			options.Functions = append(options.Functions, function)
@@ -69,6 +74,7 @@ func (p *Plan) withClient(system harness.System, options program.Options) (harne
 			options.Functions = slices.Concat(p.workload.Functions, options.Functions)
 		}
 	}
+
 	s, err := program.New(system, options)
 	if err != nil || !reportsLeader {
 		return s, err

@@ -31,10 +31,13 @@ func (composeBackend) owner() string {
 }
 
 func (composeBackend) register(f *Flags, s *pflag.FlagSet) {
-	s.VarP(&list{to: &f.Compose}, "compose", "f", "test the services of this compose `file`; can be repeated, like the option -f of docker compose")
+	s.VarP(&list{to: &f.Compose}, "compose", "f",
+		"test the services of this compose `file`; can be repeated, like the option -f of docker compose")
 	s.Var(&list{to: &f.Profile}, "profile", "with --compose or a folder: enable this `profile` of the project")
 	s.StringVar(&f.Project, "project", "", "test a compose project that is running already")
-	s.Var(port{&f.Settings}, "port", "with --compose and --selector: the `port` of a node in its container; with --compose also a port for each node, such as db*=5432,etcd*=2379 (default: the only port of the container)")
+	s.Var(port{&f.Settings}, "port",
+		"with --compose and --selector: the `port` of a node in its container; with --compose also a port for each node, "+
+			"such as db*=5432,etcd*=2379 (default: the only port of the container)")
 }
 
 func (composeBackend) accepts() []flagRule {
@@ -72,7 +75,8 @@ func (composeBackend) restoreFlags(f *Flags, usual map[string]string) {
 
 func (composeBackend) resolve(p *Plan) (harness.Able, error) {
 	backend := compose.Backend{Options: p.composeOptions()}
-	backend.AgentImage, backend.Disks = p.agentImage(), true
+	backend.AgentImage = p.agentImage()
+	backend.Disks = true
 	return backend, nil
 }
 
@@ -103,13 +107,19 @@ func (composeBackend) build(ctx context.Context, p *Plan, s *setup) error {
 	if p.Schedule.BreaksDisks() {
 		p.Pace.Recovery = cmp.Or(p.Pace.Recovery, diskRecovery)
 	}
+
 	ready := max(ReadyTimeout, 4*p.Pace.Recovery, p.StartWithin)
 	backend := compose.Backend{Options: p.composeOptions()}
-	backend.AgentImage, backend.ReadyTimeout, backend.Disks = p.agentImage(), ready, p.Schedule.BreaksDisks()
+	backend.AgentImage = p.agentImage()
+	backend.ReadyTimeout = ready
+	backend.Disks = p.Schedule.BreaksDisks()
 	if err := p.addSettings(&backend.Options, s.temp.Path()); err != nil {
 		return err
 	}
-	s.system, s.backend, s.startTimeout = p.open("", ""), backend, adoptTimeout+ready
+
+	s.system = p.open("", "")
+	s.backend = backend
+	s.startTimeout = adoptTimeout + ready
 	return nil
 }
 
@@ -127,7 +137,8 @@ func optionsWithFiles(text string) (c compose.Options) {
 // filesAreSystem reports whether the files in --compose stand for --system. They do unless the flags describe a cluster in containers.
 func (f *Flags) filesAreSystem() bool {
 	describesCluster := f.Client != "" || f.given("nodes")
-	return f.Compose != "" && f.Project == "" && !f.given("system") && (f.Virtual() || !describesCluster)
+	onlyFiles := f.Compose != "" && f.Project == "" && !f.given("system")
+	return onlyFiles && (f.Virtual() || !describesCluster)
 }
 
 // systemOfFiles returns the value of --system that names the files in a value of --compose.
@@ -156,11 +167,14 @@ func (p *Plan) composeOptions() compose.Options {
 	if p.Services != "" {
 		c.Nodes = strings.Split(p.Services, ",")
 	}
+
 	if f := p.adapter.folder; f != nil {
-		c.Env, c.Build = f.Env(), !prepared()
+		c.Env = f.Env()
+		c.Build = !prepared()
 	}
 	if p.Application() {
-		c.Application, c.Nodes = true, p.onDisks()
+		c.Application = true
+		c.Nodes = p.onDisks()
 		c.CopyMax = int64(p.CopyMax)
 	}
 	return c
@@ -180,6 +194,7 @@ func (composeBackend) fits(p *Plan) error {
 	if err != nil && !noCompose && !p.unprepared { // the command `prepare` may write a file that the project needs; Build checks again
 		return usage("%w", err)
 	}
+
 	listed := err == nil
 	if err := p.planContainers(context.Background()); err != nil {
 		return err
@@ -197,25 +212,30 @@ func (composeBackend) fits(p *Plan) error {
 		able, _ := p.backend.resolve(p)
 		p.able = harness.Remember(able)
 	}
+
 	for _, name := range nodes {
 		if _, err := (docker.Adoption{Services: []string{name}}).Select(services); errors.Is(err, harness.ErrOption) {
 			if files, err := readProject(project); err == nil { // they show whether the service needs a profile
 				return usage("%w", notInProject("--nodes", name, files))
 			}
-			return usage("--nodes: service %q is not in the %s; %s", name, strings.TrimSpace("compose project "+project.Project), suggest.Hint(name, services, ""))
+			return usage("--nodes: service %q is not in the %s; %s", name, strings.TrimSpace("compose project "+project.Project),
+				suggest.Hint(name, services, ""))
 		} else if err != nil {
 			return usage("--nodes: %w", err)
 		}
 	}
+
 	for name := range project.Ports {
 		if !names(name, services) {
 			return usage("--port: service %q is not in the compose project; %s", name, suggest.Hint(name, services, ""))
 		}
 	}
+
 	for _, event := range p.Schedule.Events {
 		for _, name := range event.Fault.Target.Names() {
 			if !names(name, services) {
-				return usage("%s: %s: service %q is not in the compose project; %s", p.origin, event, name, suggest.Hint(name, services, ""))
+				return usage("%s: %s: service %q is not in the compose project; %s",
+					p.origin, event, name, suggest.Hint(name, services, ""))
 			}
 		}
 	}
@@ -241,6 +261,7 @@ func (p *Plan) OrdinaryCopy(ctx context.Context) (err error) {
 	if ordinary.Settings, err = p.Ordinary(); err != nil || ordinary.Compose == "" {
 		return err
 	}
+
 	project, err := compose.Running(ctx, ordinary.composeOptions())
 	if project != "" {
 		return fmt.Errorf("the project %s runs, and would get the faults; stop it, and use raftlab replay --ordinary", project)

@@ -25,6 +25,7 @@ func (p *Plan) Title() string {
 		}
 		return text
 	}
+
 	text := fmt.Sprintf("run     %s  seed=%d  %s  %s  %s  %s", p.Scenario, p.Schedule.Seed, p.backend.describe(p),
 		humanize.Count(p.Clients, "client"), humanize.Count(p.Keys, "key"), p.Backend)
 	if p.adapter.folder != nil {
@@ -51,16 +52,19 @@ func (p *Plan) Print(stdout io.Writer) {
 			fmt.Fprintf(stdout, "# %s\n", strings.Join(strings.Fields(line), " "))
 		}
 	}
+
 	pace := p.Pace
 	if system, ok := harness.Capability[harness.Pacer](p.open("", "")); ok && pace.Election == 0 {
 		pace = system.Pace()
 	}
+
 	fmt.Fprintf(stdout, "# %s\n", p.Command())
 	if f := p.adapter.folder; p.unprepared {
 		fmt.Fprintf(stdout, "# a run first executes %q in %s\n", f.Prepare, f.Dir)
 	}
 	if longer := chaos.Extension(pace); longer > 0 {
-		fmt.Fprintf(stdout, "# partitions, pauses and other faults at the leader last %v longer, because an election takes %v\n", longer, pace.Election)
+		fmt.Fprintf(stdout, "# partitions, pauses and other faults at the leader last %v longer, because an election takes %v\n",
+			longer, pace.Election)
 	}
 	fmt.Fprint(stdout, p.LoadedSchedule())
 }
@@ -115,7 +119,8 @@ func FlagWords(f *pflag.Flag) []string {
 func (p *Plan) unusualFlags() (flags []*pflag.Flag) {
 	load := p.standardLoad()
 	standard := map[string]string{ // the defaults that depend on the scenario, the backend or the system
-		"clients": fmt.Sprint(load.Clients), "keys": fmt.Sprint(load.Keys), "rate": fmt.Sprint(load.Rate), "at-leader": fmt.Sprint(load.AtLeaderOf(p.Clients)),
+		"clients": fmt.Sprint(load.Clients), "keys": fmt.Sprint(load.Keys), "rate": fmt.Sprint(load.Rate),
+		"at-leader": fmt.Sprint(load.AtLeaderOf(p.Clients)),
 	}
 	standard["value-size"] = (*size)(&load.ValueSize).String()
 	if p.Schedule.Workload != "" {
@@ -124,10 +129,12 @@ func (p *Plan) unusualFlags() (flags []*pflag.Flag) {
 	if p.Schedule.Nodes != 0 {
 		standard["nodes"] = fmt.Sprint(p.Schedule.Nodes)
 	}
+
 	run := NewFlags()
 	run.Request = p.Request
 	run.Seed = fmt.Sprint(p.Schedule.Seed)
 	p.backend.restoreFlags(run, standard)
+
 	skip := []string{"schedule", "faults", "out", "count", "until-fail", "parallel", "dry-run"}
 	if p.Faults == "" {
 		skip = append(skip, "for")
@@ -137,6 +144,7 @@ func (p *Plan) unusualFlags() (flags []*pflag.Flag) {
 		run.forCommand(values)
 		maps.Copy(standard, values)
 	}
+
 	run.Set.VisitAll(func(f *pflag.Flag) {
 		usual, set := standard[f.Name]
 		if !set {

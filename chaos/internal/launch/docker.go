@@ -23,7 +23,8 @@ func (dockerBackend) title() string { return "Containers" }
 
 func (dockerBackend) register(f *Flags, s *pflag.FlagSet) {
 	s.StringVar(&f.Image, "image", "", "image of a node, for --backend docker (default: the image of the system, such as "+raftd.image+")")
-	s.StringVar(&f.OldImage, "image-old", "", "an older image, for --backend docker: the nodes start with it, and the fault upgrade replaces it")
+	s.StringVar(&f.OldImage, "image-old", "",
+		"an older image, for --backend docker: the nodes start with it, and the fault upgrade replaces it")
 }
 
 func (dockerBackend) accepts() []flagRule {
@@ -35,7 +36,8 @@ func (dockerBackend) accepts() []flagRule {
 }
 
 func (dockerBackend) resolve(p *Plan) (harness.Able, error) {
-	return docker.Backend{Options: docker.Options{AgentImage: p.agentImage(), Disks: true, FuseDevice: p.fuse, OldImage: p.oldBuild()}}, nil
+	options := docker.Options{AgentImage: p.agentImage(), Disks: true, FuseDevice: p.fuse, OldImage: p.oldBuild()}
+	return docker.Backend{Options: options}, nil
 }
 
 func (dockerBackend) build(ctx context.Context, p *Plan, s *setup) error {
@@ -43,6 +45,7 @@ func (dockerBackend) build(ctx context.Context, p *Plan, s *setup) error {
 	if err != nil {
 		return err
 	}
+
 	image := p.image()
 	if p.planted != nil {
 		if image, err = p.mutantImage(ctx, base, s.temp); err != nil {
@@ -57,10 +60,12 @@ func (dockerBackend) build(ctx context.Context, p *Plan, s *setup) error {
 			return err
 		}
 	}
+
 	s.system = p.open(image, "")
 	s.tested = map[string]string{"image": image, "image_id": base.ID}
 	old, err := p.findOldImage(ctx, s)
-	s.backend = docker.Backend{Options: docker.Options{AgentImage: p.agentImage(), Disks: p.Schedule.BreaksDisks(), DiskSize: p.Schedule.DiskSize(), OldImage: old}}
+	options := docker.Options{AgentImage: p.agentImage(), Disks: p.Schedule.BreaksDisks(), DiskSize: p.Schedule.DiskSize(), OldImage: old}
+	s.backend = docker.Backend{Options: options}
 	return err
 }
 
@@ -72,10 +77,12 @@ var building sync.Mutex
 // findImage returns the image of the nodes. Some systems, such as etcd, have a default image that raftlab can build. If this image
 // is missing, findImage builds it.
 func (p *Plan) findImage(ctx context.Context, dir string) (docker.Image, error) {
-	name, a := p.image(), p.adapter
+	name := p.image()
+	a := p.adapter
 	if name == "" {
 		return docker.Image{}, usage("--system %s needs --image", a.name)
 	}
+
 	building.Lock()
 	defer building.Unlock()
 	image, err := FindOwnImage(ctx, name)
@@ -83,6 +90,7 @@ func (p *Plan) findImage(ctx context.Context, dir string) (docker.Image, error) 
 	if err == nil || ours || name != a.image {
 		return image, err
 	}
+
 	program, err := a.compile(ctx, dir)
 	if err != nil {
 		return docker.Image{}, err
@@ -107,6 +115,7 @@ func (p *Plan) mutantImage(ctx context.Context, base docker.Image, temp *scratch
 	if err != nil {
 		return "", err
 	}
+
 	// The name is unique, so that one run cannot remove the image of another run.
 	tag := fmt.Sprintf("raftlab/node:mutant-%s-%s", p.Mutant, filepath.Base(temp.Path()))
 	if err := docker.ReplaceFile(ctx, p.image(), tag, base.EntryPoint[0], program); err != nil {
@@ -129,6 +138,7 @@ func (p *Plan) findOldImage(ctx context.Context, s *setup) (string, error) {
 	if image.ID == s.tested["image_id"] {
 		return "", usage("--image-old %s is the same image as %s, but an upgrade needs two different images", name, p.image())
 	}
-	s.tested["image_old"], s.tested["image_old_id"] = name, image.ID
+	s.tested["image_old"] = name
+	s.tested["image_old_id"] = image.ID
 	return name, nil
 }

@@ -21,12 +21,14 @@ var huntFields = []string{"faults", "for", "seed", "out"}
 func (f Flags) over(values map[string]string) (Flags, error) {
 	for _, name := range commandOnly {
 		if _, set := values[name]; set {
-			return f, usage("--system %s: the field %s of x-raftlab has no effect; remove it, and give --%[2]s on the command line", f.System, name)
+			return f, usage("--system %s: the field %s of x-raftlab has no effect; remove it, and give --%[2]s on the command line",
+				f.System, name)
 		}
 	}
 	if values["faults"] != "" && values["schedule"] != "" {
 		return f, usage("--system %s: x-raftlab must have only one of the fields faults and schedule", f.System)
 	}
+
 	f.forCommand(values)
 	f.Set.VisitAll(func(flag *pflag.Flag) {
 		if flag.Changed && !(flag.Name == "compose" && f.filesAreSystem()) {
@@ -34,11 +36,13 @@ func (f Flags) over(values map[string]string) (Flags, error) {
 		}
 	})
 	values["system"] = f.System
+
 	all := NewFlags()
 	if err := setFields(all.Set, values, f.System); err != nil {
 		return f, err
 	}
-	all.Scenario, all.Reused = f.Scenario, f.Reused
+	all.Scenario = f.Scenario
+	all.Reused = f.Reused
 	if f.Seed != "" { // a command can set it without the flag
 		all.Seed = f.Seed
 	}

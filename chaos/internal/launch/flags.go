@@ -60,14 +60,22 @@ func (f *Flags) section(title string, register func(*pflag.FlagSet)) {
 }
 
 func (f *Flags) registerCommon(s *pflag.FlagSet) {
-	s.StringVar(&f.Seed, "seed", "", "number from which the lab derives the faults, their targets and the operations (default: a random number, which is printed)")
-	s.StringVar(&f.System, "system", raftd.name, "system to test: a compose file or its folder, such as . for this one, or a name from raftlab list systems, such as raftd or etcd; several are separated by commas")
+	s.StringVar(&f.Seed, "seed", "",
+		"number from which the lab derives the faults, their targets and the operations (default: a random number, which is printed)")
+	s.StringVar(&f.System, "system", raftd.name,
+		"system to test: a compose file or its folder, such as . for this one, or a name from raftlab list systems, "+
+			"such as raftd or etcd; several are separated by commas")
 	s.StringVar(&f.Workload, "workload", workload.All()[0].Name, "what clients do: "+strings.Join(WorkloadNames(), ", "))
-	s.StringVar(&f.nodes, "nodes", "5", "number of nodes; with --compose or --project: names of the services that are nodes, such as db1,db2,db3 or db*")
-	s.StringVar(&f.NotPromised, "not-promised", "", "what the system does not promise, so that a hunt does not test it: "+strings.Join(swarm.Promises(), ", ")+", or types of faults")
-	s.StringVar(&f.Faults, "faults", "", "run a random schedule of these faults instead of a scenario, for example 'partition,crash leader,delay all delay=80ms'")
+	s.StringVar(&f.nodes, "nodes", "5",
+		"number of nodes; with --compose or --project: names of the services that are nodes, such as db1,db2,db3 or db*")
+	s.StringVar(&f.NotPromised, "not-promised", "",
+		"what the system does not promise, so that a hunt does not test it: "+
+			strings.Join(swarm.Promises(), ", ")+", or types of faults")
+	s.StringVar(&f.Faults, "faults", "",
+		"run a random schedule of these faults instead of a scenario, for example 'partition,crash leader,delay all delay=80ms'")
 	s.DurationVar(&f.For, "for", time.Minute, "with --faults: length of the run")
-	s.StringVar(&f.ScheduleFile, "schedule", "", "run the schedule in this file instead of a scenario; to see an example of the format, use --dry-run")
+	s.StringVar(&f.ScheduleFile, "schedule", "",
+		"run the schedule in this file instead of a scenario; to see an example of the format, use --dry-run")
 	s.IntVar(&f.Count, "count", 1, "number of runs; each run has a new seed, unless --seed is given")
 	s.StringVar(&f.Out, "out", "runs", "directory in which the run directory is made")
 	s.BoolVar(&f.DryRun, "dry-run", false, "print the schedule without building or running anything")
@@ -77,27 +85,38 @@ func (f *Flags) registerApplications(s *pflag.FlagSet) {
 	s.StringVar(&f.Probe, "probe", "", "`paths` for which the lab asks published ports instead of /, such as api=/health,api:9229=none")
 	s.DurationVar(&f.StartWithin, "start-within", 0, "how long the lab waits at the start for ports, health checks and jobs (default 2m)")
 	s.Var((*size)(&f.CopyMax), "copy-max", "limit for the writable mounts that each run copies, such as 2GiB (default 512MiB)")
-	s.StringVar(&f.Baseline, "baseline", "", "compare the project with the baseline.json of a hunt in this `file`, instead of watching it first")
+	s.StringVar(&f.Baseline, "baseline", "",
+		"compare the project with the baseline.json of a hunt in this `file`, instead of watching it first")
 }
 
 func (f *Flags) registerClients(s *pflag.FlagSet) {
 	s.StringVar(&f.Client, "client", "", "client program in any language: see raftlab help client")
-	s.StringVar(&f.Functions, "functions", "", "functions that the client program has, such as get,put (default: all functions of the workload)")
-	s.StringVar(&f.ClientCommands, "client-commands", "", "commands of an administrator that the client program executes, such as compact,transfer")
+	s.StringVar(&f.Functions, "functions", "",
+		"functions that the client program has, such as get,put (default: all functions of the workload)")
+	s.StringVar(&f.ClientCommands, "client-commands", "",
+		"commands of an administrator that the client program executes, such as compact,transfer")
 	s.StringVar(&f.Model, "model", "", "what the system promises, if reads may be stale: eventual-registers, eventual-set, or another "+
 		"model of raftlab check; it also chooses the workload")
-	s.StringVar(&f.Level, "level", "", "isolation level that the system promises to transactions, such as snapshot-isolation (default strict-serializable)")
-	s.IntVar(&f.Clients, "clients", 0, "number of clients (default 10; some scenarios have other defaults for --clients, --keys and --rate, but not with --client)")
-	s.DurationVar(&f.OperationTimeout, "operation-timeout", 0, "time that a client has for one operation, with its own retries (default 1s)")
+	s.StringVar(&f.Level, "level", "",
+		"isolation level that the system promises to transactions, such as snapshot-isolation (default strict-serializable)")
+	s.IntVar(&f.Clients, "clients", 0,
+		"number of clients (default 10; some scenarios have other defaults for --clients, --keys and --rate, but not with --client)")
+	s.DurationVar(&f.OperationTimeout, "operation-timeout", 0,
+		"time that a client has for one operation, with its own retries (default 1s)")
 	s.IntVar(&f.Keys, "keys", 0, "number of keys that the clients use at the same time (default 10)")
 	s.Float64Var(&f.Rate, "rate", 0, "operations per second of all clients together (default 100)")
-	s.IntVar(&f.AtLeader, "at-leader", 0, "number of clients that send every operation to the leader, even while it is isolated or paused (default: depends on the scenario)")
-	s.Var((*size)(&f.ValueSize), "value-size", "pad the values that clients write into registers or feeds to this size, such as 4KiB; the history contains them without the padding")
+	s.IntVar(&f.AtLeader, "at-leader", 0,
+		"number of clients that send every operation to the leader, even while it is isolated or paused "+
+			"(default: depends on the scenario)")
+	s.Var((*size)(&f.ValueSize), "value-size",
+		"pad the values that clients write into registers or feeds to this size, such as 4KiB; "+
+			"the history contains them without the padding")
 }
 
 func (f *Flags) registerRepeats(s *pflag.FlagSet) {
 	s.BoolVar(&f.UntilFail, "until-fail", false, "with --count: stop at the first run that fails")
-	s.IntVar(&f.Parallel, "parallel", 1, "number of runs at the same time, if there are several scenarios or systems; each run starts its own nodes")
+	s.IntVar(&f.Parallel, "parallel", 1,
+		"number of runs at the same time, if there are several scenarios or systems; each run starts its own nodes")
 }
 
 func (f *Flags) registerNodes(s *pflag.FlagSet) {
@@ -107,17 +126,28 @@ func (f *Flags) registerNodes(s *pflag.FlagSet) {
 }
 
 func (f *Flags) registerLimits(s *pflag.FlagSet) {
-	s.DurationVar(&f.Bounds.Leader, "leader-within", 0, "FAIL if a majority of the nodes is connected, but has no leader for longer than this time; after a loss of the majority, --recovery is added (default 10s)")
-	s.DurationVar(&f.Bounds.Client, "served-within", 0, "FAIL if a majority of the nodes is available, but a client that tries every node has no success for longer than this time (default: --leader-within plus 2s for each node, but at least three times --recovery; longer if --rate makes each client pause for more than 1s between operations)")
-	s.DurationVar(&f.Bounds.Converge, "converge-within", 0, "FAIL if the services do not recover, or the nodes do not agree, within this time after a heal "+
-		"(default 30s; with an eventual --model, 5m while their reads differ)")
-	s.IntVar(&f.Bounds.Terms, "terms-max", 0, "FAIL if more new terms than this begin during a fault in which the leader can still reach a majority (default 5)")
-	s.DurationVar(&f.Pace.Election, "election", 0, "how long the system needs to elect a leader; the lab adapts faults and limits (default: declared by the system, or measured)")
-	s.DurationVar(&f.Pace.Recovery, "recovery", 0, "how long a restarted node needs until it is ready (default: declared by the system, or measured)")
-	s.BoolVar(&f.Pace.NoFailover, "no-failover", false, "the system has no failover, so the run does not FAIL if clients have to wait while the leader is down")
+	s.DurationVar(&f.Bounds.Leader, "leader-within", 0,
+		"FAIL if a majority of the nodes is connected, but has no leader for longer than this time; "+
+			"after a loss of the majority, --recovery is added (default 10s)")
+	s.DurationVar(&f.Bounds.Client, "served-within", 0,
+		"FAIL if a majority of the nodes is available, but a client that tries every node has no success "+
+			"for longer than this time (default: --leader-within plus 2s for each node, but at least three times --recovery; "+
+			"longer if --rate makes each client pause for more than 1s between operations)")
+	s.DurationVar(&f.Bounds.Converge, "converge-within", 0,
+		"FAIL if the services do not recover, or the nodes do not agree, within this time after a heal "+
+			"(default 30s; with an eventual --model, 5m while their reads differ)")
+	s.IntVar(&f.Bounds.Terms, "terms-max", 0,
+		"FAIL if more new terms than this begin during a fault in which the leader can still reach a majority (default 5)")
+	s.DurationVar(&f.Pace.Election, "election", 0,
+		"how long the system needs to elect a leader; the lab adapts faults and limits (default: declared by the system, or measured)")
+	s.DurationVar(&f.Pace.Recovery, "recovery", 0,
+		"how long a restarted node needs until it is ready (default: declared by the system, or measured)")
+	s.BoolVar(&f.Pace.NoFailover, "no-failover", false,
+		"the system has no failover, so the run does not FAIL if clients have to wait while the leader is down")
 }
 
-// given reports whether the user has set the flag, or the folder that --system names. A copy of the flag, such as that of cobra, counts too.
+// given reports whether the user has set the flag, or the folder that --system names. A copy of the flag, such as that of cobra,
+// counts too.
 func (f *Flags) given(flag string) bool { return f.Set.Changed(flag) }
 
 // Plan checks how the flags combine, and resolves them. If --system names a folder, the compose file there sets the flags that the user has
@@ -140,6 +170,7 @@ func (f Flags) Plan() (_ *Plan, err error) {
 			return nil, err
 		}
 	}
+
 	b, err := f.chooseBackend()
 	if err == nil {
 		err = cmp.Or(f.checkValues(), f.checkParallel(b), b.checkFlags(&f))
@@ -147,9 +178,12 @@ func (f Flags) Plan() (_ *Plan, err error) {
 	if err != nil {
 		return nil, err
 	}
+
 	f.Scenario = cmp.Or(f.Scenario, "default")
-	f.ExactAtLeader, f.ExactValueSize = f.given("at-leader"), f.given("value-size")
-	f.ExactWorkload, f.ExactNodes = f.given("workload"), f.given("nodes")
+	f.ExactAtLeader = f.given("at-leader")
+	f.ExactValueSize = f.given("value-size")
+	f.ExactWorkload = f.given("workload")
+	f.ExactNodes = f.given("nodes")
 	return Resolve(f.Request)
 }
 
@@ -217,6 +251,7 @@ func (l *list) Set(text string) error {
 	if l.set && text != "" {
 		text = *l.to + "," + text
 	}
-	*l.to, l.set = text, true
+	*l.to = text
+	l.set = true
 	return nil
 }

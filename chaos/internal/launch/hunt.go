@@ -34,9 +34,11 @@ func buildOnce(own, name string, build func(path string) error) (string, error) 
 	if _, err := os.Stat(path); !errors.Is(err, fs.ErrNotExist) {
 		return path, err
 	}
+
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		return "", err
 	}
+
 	dir, err := os.MkdirTemp(filepath.Dir(path), "building-") // another run of the hunt may build the same file now
 	if err != nil {
 		return "", err
@@ -48,7 +50,8 @@ func buildOnce(own, name string, build func(path string) error) (string, error) 
 	return path, os.Rename(fresh, path)
 }
 
-// preparedMark is the file in BuiltVariable that says that a run has executed the command `prepare`, and has built the images of the project.
+// preparedMark is the file in BuiltVariable that says that a run has executed the command `prepare`, and has built the images of the
+// project.
 const preparedMark = "prepared"
 
 func prepared() bool {
@@ -79,6 +82,7 @@ func (p *Plan) Space(calm *verdict.Result, only string) (*swarm.Space, error) {
 		return nil, err
 	}
 	defer closeSystem(system)
+
 	s := swarm.Subject{Virtual: p.Virtual(), Resizes: !p.Adopted() && p.adapter.folder == nil && !p.ExactNodes, Workloads: p.workloads(),
 		Possible: func(f fault.Fault) error { return f.PossibleOn(context.Background(), p.able, system) }}
 	if s.NotPromised, err = swarm.ParseExceptions(p.notPromised()); err != nil {
@@ -86,13 +90,16 @@ func (p *Plan) Space(calm *verdict.Result, only string) (*swarm.Space, error) {
 	}
 	fixed := p.Asked
 	s.Load = schedule.Load{Clients: fixed.Clients, Keys: fixed.Keys, Rate: fixed.Rate, AtLeader: fixed.AtLeader, ValueSize: fixed.ValueSize}
-	s.ExactAtLeader, s.SmallValues = fixed.ExactAtLeader, fixed.ExactValueSize && fixed.ValueSize == 0
+	s.ExactAtLeader = fixed.ExactAtLeader
+	s.SmallValues = fixed.ExactValueSize && fixed.ValueSize == 0
 	if only != "" {
 		s.Only = humanize.SplitList(only, fault.NodeName)
 	}
+
 	s.Commands = harness.Commands(system)
 	_, s.Leader = harness.Capability[harness.Inspector](system)
 	s.Leader = s.Leader || p.Client != "" // only a run shows whether the client program has the function status
+
 	switch {
 	case s.Resizes:
 		s.Clusters = [][]string{swarm.Names(3), swarm.Names(3), swarm.Names(5), swarm.Names(5), swarm.Names(1)}
@@ -101,23 +108,28 @@ func (p *Plan) Space(calm *verdict.Result, only string) (*swarm.Space, error) {
 	case p.Virtual() && p.adapter.folder != nil:
 		s.Clusters = [][]string{p.machineNames()}
 	case p.Adopted() || p.adapter.folder != nil:
-		s.Clusters, s.Nameless = [][]string{swarm.Names(cmp.Or(len(p.NodeNames()), 3))}, true
+		s.Clusters = [][]string{swarm.Names(cmp.Or(len(p.NodeNames()), 3))}
+		s.Nameless = true
 	default:
 		s.Clusters = [][]string{swarm.Names(p.Nodes)}
 	}
+
 	if calm != nil {
 		s.Leader = len(calm.Observed.Elections) > 0
 		s.Services = calm.Services
 	}
 	if p.Application() {
-		s.Application, s.Workloads = p.shownBy(calm), nil
+		s.Application = p.shownBy(calm)
+		s.Workloads = nil
 		s.Unseen = calm == nil
 	}
+
 	var gaps []swarm.Gap
 	s.Alternatives, gaps, err = p.alternatives()
 	if err != nil {
 		return nil, err
 	}
+
 	space, err := swarm.New(s)
 	if errors.Is(err, swarm.ErrNothing) {
 		return nil, usage("%w", err)
@@ -125,6 +137,7 @@ func (p *Plan) Space(calm *verdict.Result, only string) (*swarm.Space, error) {
 		return nil, usage("--faults: %w", err)
 	}
 	space.Gaps = append(space.Gaps, gaps...)
+
 	bounds := p.Bounds.Or(p.Nodes, p.Pace)
 	space.Bound = max(bounds.Leader, bounds.Client)
 	space.Brief = p.Virtual() && len(p.imaged) == 0 // the start of an image would outweigh a brief run
@@ -134,6 +147,7 @@ func (p *Plan) Space(calm *verdict.Result, only string) (*swarm.Space, error) {
 	if _, local := p.backend.(processBackend); !local && !p.Virtual() {
 		space.Restart = containerRestart
 	}
+
 	if others := fault.Except(WorkloadNames(), s.Workloads); len(others) > 0 && !p.Application() {
 		why := "the clients lack their functions; a client program lists its functions with --functions"
 		if p.ExactWorkload {
@@ -161,7 +175,8 @@ func (p *Plan) workloads() []string {
 	}
 	for _, w := range workload.All() {
 		other := *p
-		other.Workload, other.ExactWorkload = w.Name, true
+		other.Workload = w.Name
+		other.ExactWorkload = true
 		if w.Name == p.Workload || other.findWorkload() != nil || other.checkClients() != nil {
 			continue
 		}
@@ -169,7 +184,8 @@ func (p *Plan) workloads() []string {
 		if err != nil {
 			continue
 		}
-		if w.Apply == nil || slices.ContainsFunc(harness.Kinds(system), func(f linearizability.Kind) bool { return slices.Contains(w.Functions, f) }) {
+		inWorkload := func(f linearizability.Kind) bool { return slices.Contains(w.Functions, f) }
+		if w.Apply == nil || slices.ContainsFunc(harness.Kinds(system), inWorkload) {
 			fitting = append(fitting, w.Name)
 		}
 		closeSystem(system)
@@ -183,9 +199,12 @@ func (p *Plan) With(changes map[string]string) (*Plan, error) {
 	if changes["system"] != "" && changes["system"] != p.System {
 		built = append(built, "compose", "project", "client", "functions", "port", "profile", "go", "go-client", "client-commands")
 	}
-	if a, _ := findAdapter(changes["system"]); a.folder != nil && p.adapter.folder == nil && !p.Virtual() || changes["binary"]+changes["image"] != "" {
+	a, _ := findAdapter(changes["system"])
+	becomesFolder := a.folder != nil && p.adapter.folder == nil && !p.Virtual()
+	if becomesFolder || changes["binary"]+changes["image"] != "" {
 		built = append(built, "backend")
 	}
+
 	values := map[string]string{"schedule": p.ScheduleFile, "out": p.Out}
 	for _, flag := range p.unusualFlags() {
 		if !slices.Contains(built, flag.Name) {
@@ -193,6 +212,7 @@ func (p *Plan) With(changes map[string]string) (*Plan, error) {
 		}
 	}
 	maps.Copy(values, changes)
+
 	f := NewFlags()
 	f.Reused = true
 	if err := setFields(f.Set, values, p.System); err != nil {

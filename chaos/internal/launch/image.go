@@ -11,7 +11,8 @@ import (
 	"raftlab/harness/systems/raftkv"
 )
 
-// NodeImage is the image of raftd and of the agent. An installed raftlab builds its own, so that its agent never comes from another release.
+// NodeImage is the image of raftd and of the agent. An installed raftlab builds its own, so that its agent never comes from another
+// release.
 var NodeImage = func() string {
 	if version := carried.Version(); version != "" {
 		return "raftlab/node:" + version
@@ -25,6 +26,7 @@ func FindOwnImage(ctx context.Context, name string) (docker.Image, error) {
 	if missing := (docker.ImageMissing{}); !errors.As(err, &missing) || name != NodeImage || carried.Version() == "" {
 		return image, err
 	}
+
 	recipe, err := carried.Recipe()
 	if err != nil {
 		return docker.Image{}, err

@@ -77,6 +77,7 @@ func CheckOut(out string) error {
 		dir = filepath.Dir(dir)
 		info, err = os.Stat(dir)
 	}
+
 	if err == nil && !info.IsDir() {
 		return usage("--out %s: %s is not a directory", out, dir)
 	}

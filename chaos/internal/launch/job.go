@@ -28,24 +28,32 @@ func (p *Plan) JobSpec() kubernetes.Object {
 	if p.ScheduleFile != "" {
 		inPod.ScheduleFile = scheduleDir + "/schedule"
 	}
+
 	words := inPod.words()
 	pod, container := kubernetes.PodSpec(p.InCluster, words)
-	pod["serviceAccountName"], pod["automountServiceAccountToken"] = jobAccount, true
+	pod["serviceAccountName"] = jobAccount
+	pod["automountServiceAccountToken"] = true
 	container["command"] = kubernetes.List{"raftlab"} // the entry point of the image may be another program
 	pod["terminationGracePeriodSeconds"] = int(healTimeout.Seconds())
 	container["env"] = kubernetes.List{
 		kubernetes.Object{"name": AgainVariable, "value": literal(p.Command())},
 		kubernetes.Object{"name": "RAFTLAB_IMAGE", "value": p.agentImage()},
 		kubernetes.Object{"name": "HOME", "value": "/tmp"}, // kubectl stores its cache there
-		kubernetes.Object{"name": "RAFTLAB_TOKEN", "valueFrom": kubernetes.Object{"secretKeyRef": kubernetes.Object{"name": tokenSecret, "key": "token", "optional": true}}},
+		kubernetes.Object{"name": "RAFTLAB_TOKEN", "valueFrom": kubernetes.Object{
+			"secretKeyRef": kubernetes.Object{"name": tokenSecret, "key": "token", "optional": true}}},
 	}
+
 	template := kubernetes.Object{"spec": pod}
 	if p.ScheduleFile != "" { // pass the schedule as an annotation, which the pod mounts as a file
 		template["metadata"] = kubernetes.Object{"annotations": kubernetes.Object{"raftlab/schedule": p.Schedule.String()}}
-		field := kubernetes.Object{"path": "schedule", "fieldRef": kubernetes.Object{"fieldPath": "metadata.annotations['raftlab/schedule']"}}
-		pod["volumes"] = append(pod["volumes"].(kubernetes.List), kubernetes.Object{"name": "schedule", "downwardAPI": kubernetes.Object{"items": kubernetes.List{field}}})
-		container["volumeMounts"] = append(container["volumeMounts"].(kubernetes.List), kubernetes.Object{"name": "schedule", "mountPath": scheduleDir})
+		field := kubernetes.Object{"path": "schedule",
+			"fieldRef": kubernetes.Object{"fieldPath": "metadata.annotations['raftlab/schedule']"}}
+		pod["volumes"] = append(pod["volumes"].(kubernetes.List),
+			kubernetes.Object{"name": "schedule", "downwardAPI": kubernetes.Object{"items": kubernetes.List{field}}})
+		container["volumeMounts"] = append(container["volumeMounts"].(kubernetes.List),
+			kubernetes.Object{"name": "schedule", "mountPath": scheduleDir})
 	}
+
 	for i, word := range words {
 		words[i] = literal(word)
 	}

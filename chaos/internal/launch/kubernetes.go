@@ -24,10 +24,14 @@ func (kubernetesBackend) owner() string {
 
 func (kubernetesBackend) register(f *Flags, s *pflag.FlagSet) {
 	s.StringVar(&f.Selector, "selector", "", "test the Kubernetes pods with these labels, such as app=mydb")
-	s.StringVar(&f.Namespace, "namespace", "", "namespace of the pods that --selector selects (default: that of the current context of kubectl)")
-	s.StringVar(&f.PowerOff, "power-off", "", "shell command that turns off a Kubernetes node, for the fault power-off; raftlab appends the name of the node")
-	s.StringVar(&f.PowerOn, "power-on", "", "shell command that turns the Kubernetes node on again; raftlab appends the name of the node")
-	s.BoolVar(&f.DeleteVolumes, "delete-volumes", false, "allow the faults that delete volumes of Kubernetes pods: add, remove, replace and wipe")
+	s.StringVar(&f.Namespace, "namespace", "",
+		"namespace of the pods that --selector selects (default: that of the current context of kubectl)")
+	s.StringVar(&f.PowerOff, "power-off", "",
+		"shell command that turns off a Kubernetes node, for the fault power-off; raftlab appends the name of the node")
+	s.StringVar(&f.PowerOn, "power-on", "",
+		"shell command that turns the Kubernetes node on again; raftlab appends the name of the node")
+	s.BoolVar(&f.DeleteVolumes, "delete-volumes", false,
+		"allow the faults that delete volumes of Kubernetes pods: add, remove, replace and wipe")
 	s.StringVar(&f.InCluster, "in-cluster", "", "run the lab and its clients in the cluster, in a pod of this `image`")
 }
 
@@ -89,12 +93,17 @@ func (kubernetesBackend) build(ctx context.Context, p *Plan, s *setup) error {
 	if err := CleanPods(ctx, s.stdout, p.Out, p.Namespace, p.PowerOn, ""); err != nil {
 		return err
 	}
+
 	s.tested = map[string]string{"pods": p.Selector}
-	s.system, s.backend, s.startTimeout = p.open("", ""), kubernetes.Backend{Options: p.podOptions()}, adoptTimeout
+	s.system = p.open("", "")
+	s.backend = kubernetes.Backend{Options: p.podOptions()}
+	s.startTimeout = adoptTimeout
 	return nil
 }
 
 func (p *Plan) podOptions() kubernetes.Options {
-	return kubernetes.Options{Selector: p.Selector, Namespace: p.Namespace, Port: p.Port, AgentImage: p.agentImage(), PowerOff: p.PowerOff, PowerOn: p.PowerOn,
-		DeleteVolumes: p.DeleteVolumes}
+	return kubernetes.Options{
+		Selector: p.Selector, Namespace: p.Namespace, Port: p.Port, AgentImage: p.agentImage(),
+		PowerOff: p.PowerOff, PowerOn: p.PowerOn, DeleteVolumes: p.DeleteVolumes,
+	}
 }

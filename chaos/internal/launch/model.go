@@ -16,17 +16,21 @@ func (p *Plan) findModel() (err error) {
 	if len(names) == 0 {
 		return nil
 	}
+
 	for _, name := range names {
 		if known := runModels(); !slices.Contains(known, models.Name(name)) {
 			return usage("--model: no workload has the model %q; %s", name, suggest.Hint(name, known, ""))
 		}
 	}
+
 	i := slices.IndexFunc(names, func(name string) bool { return models.Fits(name, p.Workload) })
-	if i < 0 && (p.ExactWorkload || p.Workload != workload.Registers.Name || p.Schedule.Workload != "") {
+	chosen := p.ExactWorkload || p.Workload != workload.Registers.Name || p.Schedule.Workload != ""
+	if i < 0 && chosen {
 		return usage("--model %s cannot judge the workload %s; use --workload %s", p.Model, p.Workload, models.Workload(names[0]))
 	}
 	if i < 0 {
-		i, p.Workload = 0, models.Workload(names[0])
+		i = 0
+		p.Workload = models.Workload(names[0])
 		p.workload, _ = workload.Find(p.Workload) // runModels has found it
 	}
 	if p.workload, err = p.workload.JudgedBy(judge.Options{Model: names[i]}); err != nil {

@@ -63,6 +63,7 @@ func Resolve(r Request) (*Plan, error) {
 		return nil, err
 	}
 	p.completeLoad()
+
 	seed := rand.Uint64N(1_000_000)
 	if p.Seed != "" {
 		var err error
@@ -70,11 +71,17 @@ func Resolve(r Request) (*Plan, error) {
 			return nil, usage("--seed %q is not a whole number from 0 to 2^63-1", p.Seed)
 		}
 	}
-	for _, step := range []func() error{p.checkRanges, p.findWorkload, p.findSystem, p.checkApplication, p.readToken, p.findMutant, p.resolveBackend, p.checkCommands, p.checkClients} {
+
+	steps := []func() error{
+		p.checkRanges, p.findWorkload, p.findSystem, p.checkApplication, p.readToken,
+		p.findMutant, p.resolveBackend, p.checkCommands, p.checkClients,
+	}
+	for _, step := range steps {
 		if err := step(); err != nil {
 			return nil, err
 		}
 	}
+
 	if err := p.makeSchedule(seed); err != nil {
 		return nil, err
 	}
@@ -152,6 +159,7 @@ func (p *Plan) resolveBackend() (err error) {
 			return err
 		}
 	}
+
 	if p.Backend == auto && docker.Available(context.Background()) != nil {
 		p.backend = processBackend{}
 	}

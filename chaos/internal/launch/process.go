@@ -25,7 +25,8 @@ func (processBackend) title() string { return "Local processes" }
 
 func (processBackend) register(f *Flags, s *pflag.FlagSet) {
 	s.StringVar(&f.Binary, "binary", "", "program of a node, for --backend process")
-	s.StringVar(&f.OldBinary, "binary-old", "", "an older build of the program, for --backend process: the nodes start with it, and the fault upgrade replaces it")
+	s.StringVar(&f.OldBinary, "binary-old", "",
+		"an older build of the program, for --backend process: the nodes start with it, and the fault upgrade replaces it")
 }
 
 func (processBackend) accepts() []flagRule {
@@ -48,20 +49,24 @@ func (processBackend) build(ctx context.Context, p *Plan, s *setup) error {
 	if err != nil {
 		return err
 	}
+
 	sum, err := process.HashFile(binary) // identifies the program even if a later build replaces the file
 	if err != nil {
 		return err
 	}
 	s.tested = map[string]string{"binary": binary, "sha256": sum}
+
 	old, err := p.findOldBinary(ctx, s)
 	if err != nil {
 		return err
 	}
+
 	options := process.Options{OldBinary: old}
 	if p.Schedule.BreaksDisks() {
 		options.DiskAgent = diskAgent()
 	}
-	s.system, s.backend = p.open("", binary), process.Backend{Options: options}
+	s.system = p.open("", binary)
+	s.backend = process.Backend{Options: options}
 	return nil
 }
 
@@ -117,6 +122,7 @@ func (p *Plan) findOldBinary(ctx context.Context, s *setup) (string, error) {
 	if !p.Schedule.Upgrades() {
 		return "", nil
 	}
+
 	path := p.OldBinary
 	if path == "" {
 		var err error
@@ -126,6 +132,7 @@ func (p *Plan) findOldBinary(ctx context.Context, s *setup) (string, error) {
 	} else if err := executable("--binary-old", path); err != nil {
 		return "", err
 	}
+
 	sum, err := process.HashFile(path)
 	if err != nil {
 		return "", fmt.Errorf("the old build: %w", err)
@@ -133,7 +140,8 @@ func (p *Plan) findOldBinary(ctx context.Context, s *setup) (string, error) {
 	if sum == s.tested["sha256"] {
 		return "", usage("--binary-old %s is the same program as %s, but an upgrade needs two different builds", path, s.tested["binary"])
 	}
-	s.tested["binary_old"], s.tested["sha256_old"] = path, sum
+	s.tested["binary_old"] = path
+	s.tested["sha256_old"] = sum
 	return path, nil
 }
 

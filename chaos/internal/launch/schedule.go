@@ -33,8 +33,11 @@ func (p *Plan) readSchedule() error {
 // completeLoad takes from the schedule file or the scenario those values of the load that the request leaves open.
 func (p *Plan) completeLoad() {
 	load := p.standardLoad()
-	p.Clients, p.Keys, p.Rate = cmp.Or(p.Clients, load.Clients), cmp.Or(p.Keys, load.Keys), cmp.Or(p.Rate, load.Rate)
+	p.Clients = cmp.Or(p.Clients, load.Clients)
+	p.Keys = cmp.Or(p.Keys, load.Keys)
+	p.Rate = cmp.Or(p.Rate, load.Rate)
 	p.ValueSize = cmp.Or(p.ValueSize, load.ValueSize)
+
 	if !p.ExactWorkload {
 		p.Workload = cmp.Or(p.Schedule.Workload, p.Workload)
 	}
@@ -52,7 +55,9 @@ func (s Settings) checkLoad(set func(flag string) bool) error {
 		flag string
 		err  error
 	}{
-		{"clients", Within("clients", s.Clients, 1, 200)}, {"keys", Within("keys", s.Keys, 1, 1000)}, {"rate", Within("rate", s.Rate, 0.01, 100_000)},
+		{"clients", Within("clients", s.Clients, 1, 200)},
+		{"keys", Within("keys", s.Keys, 1, 1000)},
+		{"rate", Within("rate", s.Rate, 0.01, 100_000)},
 	} {
 		if c.err != nil && set(c.flag) {
 			return c.err
@@ -125,10 +130,12 @@ func (p *Plan) composeFaults(seed uint64) error {
 	if err != nil {
 		return usage("--faults: %w", err)
 	}
+
 	if err := Within("for", p.For, 5*time.Second, 24*time.Hour); err != nil {
 		return err
 	}
-	p.Scenario, p.Schedule = "composed", schedule.Compose(faults, p.For, seed)
+	p.Scenario = "composed"
+	p.Schedule = schedule.Compose(faults, p.For, seed)
 	if err := p.fitsAs("--faults"); err != nil {
 		return err
 	}
@@ -143,8 +150,10 @@ func (p *Plan) composeFaults(seed uint64) error {
 // fitsAs checks the new schedule. Errors call it `origin`.
 func (p *Plan) fitsAs(origin string) error {
 	p.origin = origin
-	if !p.Schedule.Upgrades() && (p.OldBinary != "" || p.OldImage != "") && !p.Reused {
-		return usage("--binary-old and --image-old need a schedule with the fault upgrade, but %s has none; use the scenario rolling-upgrade", p.Scenario)
+	hasOldBuild := p.OldBinary != "" || p.OldImage != ""
+	if !p.Schedule.Upgrades() && hasOldBuild && !p.Reused {
+		return usage("--binary-old and --image-old need a schedule with the fault upgrade, but %s has none; "+
+			"use the scenario rolling-upgrade", p.Scenario)
 	}
 	return p.backend.fits(p)
 }
@@ -163,9 +172,11 @@ func (p *Plan) refuseImpossible() error {
 // possible returns an error if the backend or the system does not support the fault.
 func (p *Plan) possible(f fault.Fault, system harness.System) error {
 	ctx := context.Background()
-	hint, err := "; raftlab doctor says what each backend can do", f.PossibleOn(ctx, p.able, nil)
+	hint := "; raftlab doctor says what each backend can do"
+	err := f.PossibleOn(ctx, p.able, nil)
 	if err == nil {
-		hint, err = "", f.PossibleOn(ctx, p.able, system)
+		hint = ""
+		err = f.PossibleOn(ctx, p.able, system)
 	}
 	if errors.Is(err, harness.ErrUnsupported) {
 		return fmt.Errorf("the fault %s is not possible here: %w%s", f, err, hint)

@@ -33,18 +33,21 @@ func Sweep(ctx context.Context, stdout io.Writer, out string) (kept []string, op
 	}
 	errs := []error{err}
 	SayRemoved(stdout, removed, ownerEnded)
+
 	abandoned, err := scratch.Abandoned()
 	errs = append(errs, err)
 	for _, dir := range abandoned {
 		SayRemoved(stdout, []string{dir.Path()}, ownerEnded)
 		errs = append(errs, dir.Close())
 	}
+
 	var remaining []string // runs that may be active, and runs with faults that could not be healed
 	if !noDocker {
 		remaining, err = docker.Runs(ctx)
 		noDocker = err != nil
 		errs = append(errs, err)
 	}
+
 	journals, err := fault.Journals(out)
 	if err != nil {
 		return kept, 0, usage("--out %q: %w", out, err)
@@ -54,7 +57,9 @@ func Sweep(ctx context.Context, stdout io.Writer, out string) (kept []string, op
 			continue
 		}
 		left, err := closeJournal(stdout, path, func(backend string) bool {
-			return backend == "process" || backend == "virtual" || backend != "kubernetes" && !noDocker
+			endsWithItsNodes := backend == "process" || backend == "virtual"
+			swept := backend != "kubernetes" && !noDocker
+			return endsWithItsNodes || swept
 		})
 		open += left
 		errs = append(errs, err)
@@ -87,12 +92,14 @@ func CleanPods(ctx context.Context, stdout io.Writer, out, namespace, powerOn, e
 		err = fmt.Errorf("--run %s: no run with this name has left faults in the pods", ended)
 	}
 	errs := []error{err}
+
 	for _, run := range kept {
 		fmt.Fprintln(stdout, "pods not healed:", run)
 	}
 	for _, run := range healed {
 		fmt.Fprintf(stdout, "healed the pods of %s\n", run)
 	}
+
 	journals, err := fault.Journals(out)
 	errs = append(errs, err)
 	for _, journal := range journals {
@@ -124,10 +131,12 @@ func closeJournal(stdout io.Writer, path string, healed func(backend string) boo
 		return 0, err
 	}
 	defer run.Release()
+
 	open, err := fault.Unfinished(path)
 	if err != nil || len(open) == 0 {
 		return 0, err
 	}
+
 	var gone []fault.JournalEntry
 	for _, e := range open {
 		what := "its nodes no longer exist"
@@ -146,6 +155,7 @@ func closeJournal(stdout io.Writer, path string, healed func(backend string) boo
 		fmt.Fprintf(stdout, "%s: fault #%d %s on %s (%s) was not healed by the run; %s\n",
 			filepath.Dir(path), e.Number, e.Fault, strings.Join(e.Nodes, " "), e.Backend, what)
 	}
+
 	if len(gone) == 0 {
 		return left, nil
 	}

@@ -180,6 +180,7 @@ func findAdapter(name string) (adapter, error) {
 	if i := slices.IndexFunc(adapters, func(a adapter) bool { return a.name == name }); i >= 0 {
 		return adapters[i], nil
 	}
+
 	f, err := openFolder(name)
 	var none composefile.NoFileError
 	switch {
@@ -197,12 +198,14 @@ func findAdapter(name string) (adapter, error) {
 	case err != nil && !errors.Is(err, folder.ErrNoSection):
 		return adapter{}, usage("--system %s: %w", name, err)
 	}
+
 	title := name
 	if dir, variant, _ := strings.Cut(name, ":"); IsPath(dir) {
 		if whole, err := filepath.Abs(f.Dir); err == nil {
 			title = strings.TrimSuffix(filepath.Base(whole)+":"+variant, ":")
 		}
 	}
+
 	open := func(_, _ string) harness.System {
 		if f.Application() {
 			return applicationOf(title, f)
@@ -251,7 +254,8 @@ func (p *Plan) readToken() error {
 		return usage("--token-file is only for raftd; with --compose, --project or --selector, also give --system %s", raftd.name)
 	}
 	if p.AsJob() {
-		return usage("--token-file is not possible with --in-cluster, whose pod reads the token from the Secret %s, as raftd does", tokenSecret)
+		return usage("--token-file is not possible with --in-cluster, "+
+			"whose pod reads the token from the Secret %s, as raftd does", tokenSecret)
 	}
 	var err error
 	p.token, err = TokenIn(p.TokenFile)

@@ -43,16 +43,21 @@ func (virtualBackend) register(f *Flags, s *pflag.FlagSet) {
 	s.StringVar(&f.GoClient, "go-client", "", "main `package` of the client program, which then runs in virtual time too")
 	s.StringVar(&f.NodeArgs, "node-args", "", "further `arguments` of each node, separated by spaces, such as '--log-level debug'")
 	s.StringVar(&f.NodeEnv, "node-env", "", "further `variables` of each node, separated by spaces, such as LOG=debug")
-	s.BoolVar(&f.Cover, "cover", false, "write the code that the nodes have reached to coverage.txt; raftlab hunt lists what no run has reached")
+	s.BoolVar(&f.Cover, "cover", false,
+		"write the code that the nodes have reached to coverage.txt; raftlab hunt lists what no run has reached")
 	s.StringVar(&f.Date, "date", "", "`day` on which virtual time begins, such as 2027-01-31, so that your certificates are valid "+
 		"(default: the day after the images were built, or 2000-01-01)")
-	s.BoolVar(&f.IgnoreFsync, "ignore-fsync", false, "let each fsync of the nodes return without an effect, to see whether a run with power-cut finds the lost writes")
-	s.DurationVar(&f.StopAt, "stop-at", 0, "end the run at this virtual time after the start of the cluster, and write the stacks of all nodes to their logs")
+	s.BoolVar(&f.IgnoreFsync, "ignore-fsync", false,
+		"let each fsync of the nodes return without an effect, to see whether a run with power-cut finds the lost writes")
+	s.DurationVar(&f.StopAt, "stop-at", 0,
+		"end the run at this virtual time after the start of the cluster, and write the stacks of all nodes to their logs")
 }
 
 func (virtualBackend) accepts() []flagRule {
-	return []flagRule{{flag: "go", selects: true}, {flag: "go-old"}, {flag: "go-client"}, {flag: "node-args"}, {flag: "node-env"}, {flag: "cover"}, {flag: "date"}, {flag: "stop-at"},
-		{flag: "ignore-fsync"}, {flag: "mutant"}, {flag: "port"}, {flag: "copy-max"}}
+	return []flagRule{
+		{flag: "go", selects: true}, {flag: "go-old"}, {flag: "go-client"}, {flag: "node-args"}, {flag: "node-env"},
+		{flag: "cover"}, {flag: "date"}, {flag: "stop-at"}, {flag: "ignore-fsync"}, {flag: "mutant"}, {flag: "port"}, {flag: "copy-max"},
+	}
 }
 
 // Virtual reports whether the run is in virtual time, where a seed repeats it exactly.
@@ -69,22 +74,28 @@ func (s Settings) Ordinary() (Settings, error) {
 	case s.NodeArgs+s.NodeEnv != "":
 		return s, usage("--ordinary cannot pass --node-args or --node-env to the nodes; use a run without them")
 	case s.IgnoreFsync:
-		return s, usage("--ordinary is not possible for a run with --ignore-fsync, because only the disks in virtual time can ignore an fsync")
+		return s, usage("--ordinary is not possible for a run with --ignore-fsync, " +
+			"because only the disks in virtual time can ignore an fsync")
 	case a.folder != nil:
-		s.Backend, s.Compose = composeBackend{}.name(), a.folder.Values()["compose"]
+		s.Backend = composeBackend{}.name()
+		s.Compose = a.folder.Values()["compose"]
 	case s.Go != "" || s.OldGo != "":
-		return s, usage("--ordinary does not build the package in --go; build it, and use raftlab run --binary with the schedule in executed.txt")
+		return s, usage("--ordinary does not build the package in --go; " +
+			"build it, and use raftlab run --binary with the schedule in executed.txt")
 	default:
 		s.Backend = processBackend{}.name()
 	}
+
 	s.Baseline = "" // its times are those of virtual time
-	s.Go, s.OldGo, s.GoClient, s.Date, s.Cover = "", "", "", "", false
+	s.Go, s.OldGo, s.GoClient, s.Date = "", "", "", ""
+	s.Cover = false
 	return s, nil
 }
 
 // forBackend removes the values of a folder that are for another backend, so that one folder serves containers and virtual time.
 func (f Flags) forBackend(values map[string]string) {
-	if f.Virtual() || f.given("go") || !f.given("backend") && values["backend"] == (virtualBackend{}).name() {
+	virtualByField := !f.given("backend") && values["backend"] == (virtualBackend{}).name()
+	if f.Virtual() || f.given("go") || virtualByField {
 		delete(values, "compose")
 		return
 	}
@@ -113,13 +124,17 @@ func (b virtualBackend) restoreFlags(f *Flags, usual map[string]string) {
 		b.ownNodes.restoreFlags(f, usual)
 		return
 	}
-	f.nodes, usual["nodes"] = f.Services, ""
+	f.nodes = f.Services
+	usual["nodes"] = ""
 }
 
 func (virtualBackend) resolve(p *Plan) (_ harness.Able, err error) {
 	p.lab = &machine.Setup{StopAt: p.StopAt, Application: p.Application()}
 	p.start, _ = time.Parse(time.DateOnly, cmp.Or(p.Date, "2000-01-01")) // after an error, the year is 1
-	oneProgram := p.Go != "" && !strings.Contains(p.Go, "=") || p.Go == "" && p.adapter.pkg != ""
+	onePackage := p.Go != "" && !strings.Contains(p.Go, "=")
+	packageOfAdapter := p.Go == "" && p.adapter.pkg != ""
+	oneProgram := onePackage || packageOfAdapter
+
 	switch f := p.adapter.folder; {
 	case overlay.Supported() != nil:
 		return nil, usage("--backend virtual: %w", overlay.Supported())
@@ -147,6 +162,7 @@ func (virtualBackend) resolve(p *Plan) (_ harness.Able, err error) {
 			return nil, err
 		}
 	}
+
 	if !p.supervised() {
 		p.unprepared = false // the command `prepare` builds for containers
 	} else if err := machine.CheckSupervisor(); err != nil {
@@ -173,12 +189,14 @@ func (b virtualBackend) fits(p *Plan) error {
 	if p.Schedule.Upgrades() && p.oldBuild() == "" {
 		return usage("the fault upgrade needs an old build: give --go-old PACKAGE")
 	}
+
 	if p.adapter.folder == nil {
 		return b.ownNodes.fits(p)
 	}
 	if err := p.fitsApplication(p.services); err != nil {
 		return err
 	}
+
 	var beside []string
 	for _, m := range p.lab.Machines {
 		if m.Beside {
@@ -200,10 +218,14 @@ func (p *Plan) machineNames() (nodes []string) {
 
 func (virtualBackend) build(ctx context.Context, p *Plan, s *setup) error {
 	own := *p.lab // each run has its own trace
-	p.lab, own.Machines, own.IgnoreFsync = &own, slices.Clone(own.Machines), p.IgnoreFsync
+	own.Machines = slices.Clone(own.Machines)
+	own.IgnoreFsync = p.IgnoreFsync
+	p.lab = &own
+
 	variables, arguments := setting.Split(p.Schedule.Settings...)
 	p.lab.Args = append(arguments, strings.Fields(p.NodeArgs)...)
 	p.lab.Env = append(strings.Fields(p.NodeEnv), variables...) // the first of two values counts
+
 	s.tested = map[string]string{}
 	all, err := p.takeImages(ctx, s.temp.Path())
 	if err != nil {
@@ -212,13 +234,17 @@ func (virtualBackend) build(ctx context.Context, p *Plan, s *setup) error {
 	for service, image := range all {
 		s.tested["image_"+service] = image.ID
 	}
+
 	b := virtual.Programs{Seed: p.Schedule.Seed, Lab: p.lab}
 	if err := p.buildPrograms(ctx, s, &b); err != nil {
 		return err
 	}
-	s.system, s.backend = p.open("", b.Binary), b
+
+	s.system = p.open("", b.Binary)
+	s.backend = b
 	if p.adapter.folder != nil {
-		s.system, s.startTimeout = &services{System: s.system}, max(ReadyTimeout, 4*p.Pace.Recovery, p.StartWithin)
+		s.system = &services{System: s.system}
+		s.startTimeout = max(ReadyTimeout, 4*p.Pace.Recovery, p.StartWithin)
 		for _, m := range p.lab.Machines { // each service may wait for the health check of the one before it
 			s.startTimeout += m.HealthEvery
 			if h := m.Health(); h != nil {
@@ -234,6 +260,7 @@ func (p *Plan) buildPrograms(ctx context.Context, s *setup, b *virtual.Programs)
 	defer time.AfterFunc(10*time.Second, func() {
 		fmt.Fprintln(os.Stderr, "compiling for virtual time; the first time takes minutes, because it includes the standard library")
 	}).Stop()
+
 	if pkg := cmp.Or(p.Go, p.adapter.program); pkg != "" {
 		s.tested["go"] = pkg
 	}
@@ -245,6 +272,7 @@ func (p *Plan) buildPrograms(ctx context.Context, s *setup, b *virtual.Programs)
 	if err != nil {
 		return err
 	}
+
 	if p.Schedule.Upgrades() {
 		if b.OldBinary, s.tested["sha256_old"], err = p.buildGo(ctx, s, "old", overlay.Program{Package: p.OldGo}, nil); err != nil {
 			return err
@@ -252,6 +280,7 @@ func (p *Plan) buildPrograms(ctx context.Context, s *setup, b *virtual.Programs)
 			return usage("--go-old %s is the same program as %s, but an upgrade needs two different builds", p.OldGo, s.tested["go"])
 		}
 	}
+
 	if p.GoClient != "" {
 		client, _ := p.ClientProgram() // looks for no file
 		p.lab.Client = machine.Machine{Args: append([]string{"client"}, clientArguments(client.Command)...), Env: client.Env}
@@ -284,12 +313,14 @@ func clientArguments(command []string) []string {
 }
 
 // buildGo builds a package for virtual time. Without a package, it builds the program of the adapter.
-func (p *Plan) buildGo(ctx context.Context, s *setup, role string, program overlay.Program, planted *mutants.Mutant) (path, sum string, err error) {
+func (p *Plan) buildGo(ctx context.Context, s *setup, role string, program overlay.Program,
+	planted *mutants.Mutant) (path, sum string, err error) {
 	dir := filepath.Join(s.temp.Path(), role)
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return "", "", err
 	}
-	path, err = buildOnce(s.temp.Path(), filepath.Join(role, cmp.Or(p.adapter.program, "node")), func(to string) error { return p.compileGo(ctx, program, planted, to) })
+	compile := func(to string) error { return p.compileGo(ctx, program, planted, to) }
+	path, err = buildOnce(s.temp.Path(), filepath.Join(role, cmp.Or(p.adapter.program, "node")), compile)
 	if err != nil {
 		return "", "", err
 	}
@@ -321,6 +352,7 @@ func (p *Plan) compileGo(ctx context.Context, program overlay.Program, planted *
 			return err
 		}
 	}
+
 	program, root, err := p.located(program)
 	if err != nil {
 		return err
@@ -352,7 +384,8 @@ func (p *Plan) located(program overlay.Program) (_ overlay.Program, root string,
 		if root, err = mutants.ModuleRoot("."); err != nil {
 			return program, "", fmt.Errorf("cannot compile %s: %w, or give --go", p.adapter.program, err)
 		}
-		program.Dir, program.Package = filepath.Join(root, p.adapter.module), p.adapter.pkg
+		program.Dir = filepath.Join(root, p.adapter.module)
+		program.Package = p.adapter.pkg
 	}
 	return program, root, nil
 }

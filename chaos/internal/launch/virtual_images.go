@@ -34,10 +34,12 @@ func (p *Plan) takeImages(ctx context.Context, temp string) (map[string]images.I
 	defer time.AfterFunc(10*time.Second, func() {
 		fmt.Fprintln(os.Stderr, "Docker builds and unpacks the images for virtual time; the first time can take minutes")
 	}).Stop()
+
 	path, err := buildOnce(temp, "images.json", func(to string) error { return p.writeImages(ctx, to) })
 	if err != nil {
 		return nil, fmt.Errorf("--system %s --backend virtual: %w", p.System, err)
 	}
+
 	var all map[string]images.Image
 	text, err := os.ReadFile(path)
 	if err == nil {
@@ -46,6 +48,7 @@ func (p *Plan) takeImages(ctx context.Context, temp string) (map[string]images.I
 	if err != nil {
 		return nil, err
 	}
+
 	for service, image := range all {
 		if err := image.Hold(ctx); err != nil {
 			return nil, fmt.Errorf("the image of %s: %w", service, err)
@@ -54,6 +57,7 @@ func (p *Plan) takeImages(ctx context.Context, temp string) (map[string]images.I
 			p.start = day
 		}
 	}
+
 	if err := p.resolveMachines(all); err != nil {
 		return nil, err
 	}
@@ -100,8 +104,9 @@ func (p *Plan) chooseDisks() {
 		}
 		owns := slices.ContainsFunc(m.Volumes(), func(v machine.Mount) bool { return p.lab.Owner(v) == m.Name })
 		needed := named || !m.Beside && !p.Application()
+		recorded := needed && p.Schedule.BreaksDisks() || p.IgnoreFsync
 		switch {
-		case owns && (needed && p.Schedule.BreaksDisks() || p.IgnoreFsync):
+		case owns && recorded:
 			p.lab.Disks = append(p.lab.Disks, m.Name)
 			for _, v := range m.Volumes() {
 				if !v.ReadOnly && p.lab.Owner(v) != m.Name {
@@ -126,12 +131,15 @@ func (p *Plan) clientMachine() (m machine.Machine, sum string, err error) {
 		return m, "", err
 	}
 	m = machine.Machine{Args: client.Command, WorkDir: "/", Container: &machine.Container{Root: "/"}}
-	m.Container.UID, m.Container.GID = uint32(os.Getuid()), uint32(os.Getgid())
+	m.Container.UID = uint32(os.Getuid())
+	m.Container.GID = uint32(os.Getgid())
 	inherited := slices.DeleteFunc(slices.Sorted(slices.Values(os.Environ())), func(v string) bool { return !findsPrograms.MatchString(v) })
+
 	m.Env = slices.Concat(client.Env, inherited, []string{"TMPDIR=/dev/shm"}) // no other directory can change
 	if len(m.Args) > 1 {                                                      // the arguments may be relative paths
 		m.WorkDir, err = os.Getwd()
 	}
+
 	if err != nil || !strings.ContainsRune(m.Args[0], filepath.Separator) {
 		return m, "", err
 	}

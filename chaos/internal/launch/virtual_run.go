@@ -25,6 +25,7 @@ func (p *Plan) Run(ctx context.Context, test chaos.Test) (chaos.Result, error) {
 		test.Limits = p.ignoredFields()
 		return test.Run(ctx)
 	}
+
 	recorded, err := p.record(ctx, test)
 	if recorded == nil {
 		result := chaos.Result{Summary: verdict.Summary{Verdict: chaos.Environment, ExitCode: chaos.ExitEnvironment}}
@@ -33,6 +34,7 @@ func (p *Plan) Run(ctx context.Context, test chaos.Test) (chaos.Result, error) {
 		}
 		return result, p.withMachines(err)
 	}
+
 	result, unjudged := recorded.Judge(ctx)
 	if result.Verdict == chaos.Environment && err != nil {
 		err = p.withMachines(err)
@@ -53,7 +55,8 @@ func (p *Plan) withMachines(err error) error {
 }
 
 func (p *Plan) record(ctx context.Context, test chaos.Test) (recorded *chaos.Recorded, err error) {
-	test.Began, test.Progress = time.Now(), nil
+	test.Began = time.Now()
+	test.Progress = nil
 	enter.BubbleAt(ctx, p.start, func(ctx context.Context) {
 		if p.lab.HasImages() {
 			defer child.StayOnCore()()
@@ -63,7 +66,8 @@ func (p *Plan) record(ctx context.Context, test chaos.Test) (recorded *chaos.Rec
 		for s := test.System; s != nil; { // connections and processes of clients can be closed only in their bubble
 			closeSystem(s)
 			wrapper, wraps := s.(interface{ Unwrap() harness.System })
-			if s = nil; wraps {
+			s = nil
+			if wraps {
 				s = wrapper.Unwrap()
 			}
 		}
@@ -80,7 +84,8 @@ func (p *Plan) Repeats(ctx context.Context, first chaos.Result) string {
 	case difference != "":
 		return "the seed does NOT repeat this run; the first difference of a second run: " + difference
 	}
-	return fmt.Sprintf("the seed repeats this run exactly: a second run had the same history, and the same fingerprint %s", first.Fingerprint)
+	return fmt.Sprintf("the seed repeats this run exactly: a second run had the same history, and the same fingerprint %s",
+		first.Fingerprint)
 }
 
 func (p *Plan) again(ctx context.Context, first chaos.Result) (difference string, err error) {
@@ -89,6 +94,7 @@ func (p *Plan) again(ctx context.Context, first chaos.Result) (difference string
 		return "", err
 	}
 	defer temp.Close()
+
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	second := *p
@@ -98,12 +104,14 @@ func (p *Plan) again(ctx context.Context, first chaos.Result) (difference string
 		return "", err
 	}
 	defer cleanup()
+
 	if !maps.Equal(test.About.Tested, first.Tested) {
 		return "", errors.New("a program or an image has changed")
 	}
 	if _, err := second.record(ctx, test); err != nil || ctx.Err() != nil {
 		return "", errors.Join(err, context.Cause(ctx))
 	}
+
 	if difference = p.lab.Trace.Difference(second.lab.Trace); difference != "" {
 		return difference, nil
 	}

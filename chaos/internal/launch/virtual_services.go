@@ -41,7 +41,8 @@ func readProject(o compose.Options) (*types.Project, error) {
 // readFolder reads the project of a folder with the profiles in a value of --profile.
 func readFolder(f *folder.Folder, profiles string) (*types.Project, error) {
 	o := optionsWithFiles(f.Values()["compose"])
-	o.Profiles, o.Env = composefile.Names(profiles), f.Env()
+	o.Profiles = composefile.Names(profiles)
+	o.Env = f.Env()
 	return readProject(o)
 }
 
@@ -91,18 +92,22 @@ func readMachines(f *folder.Folder, s Settings, built map[string]images.Image) (
 	if err != nil {
 		return machines.Result{}, err
 	}
+
 	var tools []projectcopy.Omission
 	rest, leftOut, refused := projectcopy.WithoutTools(project)
 	if f.Application() && refused == nil { // otherwise, the obstacles name the service
 		project = rest
 		tools = leftOut
 	}
+
 	o, err := machineOptions(f, s, project)
 	if err != nil {
 		return machines.Result{}, err
 	}
+
 	// With one package for all nodes, a run needs neither Docker nor a supervisor.
-	o.Images, o.OnlyNodes = built, s.Go != "" && !strings.Contains(s.Go, "=")
+	o.OnlyNodes = s.Go != "" && !strings.Contains(s.Go, "=")
+	o.Images = built
 	result := machines.Read(project, o)
 	result.Tools = tools
 	result.Limits = append(result.Limits, projectcopy.Replaced(project)...)
@@ -128,6 +133,7 @@ func machineOptions(f *folder.Folder, s Settings, project *types.Project) (o mac
 	if o.Nodes, err = selectNodes(project, s.Services); err != nil {
 		return o, err
 	}
+
 	ports := map[string]int{}
 	if s.Ports != "" {
 		ports, _ = portsOf(s.Ports) // the flag has checked the text
@@ -140,6 +146,7 @@ func machineOptions(f *folder.Folder, s Settings, project *types.Project) (o mac
 	o.Port = func(node, service string) int {
 		return cmp.Or(ports[node], ports[service], portByPattern(ports, service), s.Port)
 	}
+
 	all, err := packagesOf(s.Go)
 	for _, named := range all {
 		if named.services == "" {
@@ -152,11 +159,14 @@ func machineOptions(f *folder.Folder, s Settings, project *types.Project) (o mac
 		}
 	}
 	o.Go = func(service string) (string, []string) { return all.of(service), programNames(f.Dir, all.of(service)) }
+
 	if !f.Application() || err != nil {
 		return o, err
 	}
 	system := applicationOf("", f)
-	o.Application, o.Provided, o.Loads = true, system.Files(), application.LoadServices(system.Load)
+	o.Application = true
+	o.Provided = system.Files()
+	o.Loads = application.LoadServices(system.Load)
 	for _, rule := range system.Rules {
 		o.Executes = append(o.Executes, rule.Service)
 	}
@@ -214,12 +224,20 @@ func (p *Plan) resolveMachines(built map[string]images.Image) error {
 	if err = cmp.Or(err, obstaclesOf(result)); err != nil {
 		return usage("--system %s --backend virtual: %w", p.System, err)
 	}
-	p.lab.Machines, p.lab.Twins, p.lab.Subnet, p.lab.Limits = result.Machines, result.Twins, result.Subnet, result.Limits
-	p.leftOut, p.imaged, p.services = result.LeftOut, result.Imaged, nil
+
+	p.lab.Machines = result.Machines
+	p.lab.Twins = result.Twins
+	p.lab.Subnet = result.Subnet
+	p.lab.Limits = result.Limits
+	p.leftOut = result.LeftOut
+	p.imaged = result.Imaged
+
+	p.services = nil
 	for _, m := range result.Machines {
 		p.services = append(p.services, m.Service)
 	}
 	p.services = slices.Compact(p.services)
+
 	if err := p.planMachines(result.Tools); err != nil {
 		return usage("--system %s: %w", p.System, err)
 	}
@@ -234,6 +252,7 @@ func InVirtualTime(f *folder.Folder) (obstacles, limits []string) {
 			return []string{err.Error()}, nil
 		}
 	}
+
 	result, err := readMachines(f, s, nil)
 	if err != nil {
 		return []string{err.Error()}, nil
@@ -248,7 +267,8 @@ func InVirtualTime(f *folder.Folder) (obstacles, limits []string) {
 func (p *Plan) checkLeftOut() error {
 	absent := map[string]harness.Bystander{}
 	for _, name := range p.leftOut {
-		absent[name] = harness.Bystander{Why: "virtual time leaves out all but the nodes if `go` is one package; write go: {SERVICE: PACKAGE}"}
+		absent[name] = harness.Bystander{Why: "virtual time leaves out all but the nodes if `go` is one package; " +
+			"write go: {SERVICE: PACKAGE}"}
 	}
 	if err := p.Schedule.Avoids(absent, p.machineNames()); err != nil {
 		return usage("%s: %w", p.origin, WithoutPrefix(err))
