@@ -42,11 +42,15 @@ func bugsCommand(stdout io.Writer) *cobra.Command {
 		ValidArgsFunction: mutantWords,
 		RunE:              func(_ *cobra.Command, ids []string) error { return o.run(stdout, ids) },
 	}
+
 	f := c.Flags()
-	f.StringSliceVar(&o.layers, "layers", mutants.Cheap(), "layers to run; only the layers named raftd, processes and containers start real clusters")
+	f.StringSliceVar(&o.layers, "layers", mutants.Cheap(),
+		"layers to run; only the layers named raftd, processes and containers start real clusters")
 	f.IntVar(&o.seeds, "seeds", 1000, "number of seeds for each run of the simulator")
-	f.IntVar(&o.tries, "tries", 5, "how many times to run the simulator and the random walks of the model checker; each run uses new seeds")
-	f.StringVar(&o.explore, "explore", "", "run only the model checker (the layer explorer), and pass these flags to go test ./raft/modelcheck")
+	f.IntVar(&o.tries, "tries", 5,
+		"how many times to run the simulator and the random walks of the model checker; each run uses new seeds")
+	f.StringVar(&o.explore, "explore", "",
+		"run only the model checker (the layer explorer), and pass these flags to go test ./raft/modelcheck")
 	f.BoolVar(&o.canaries, "canaries", false, "run what CI runs: ten bugs and two harmless changes, each with one layer")
 	f.BoolVar(&o.cheapest, "cheapest", false, "run each bug with only the cheapest layer that has found it, according to the saved results")
 	f.BoolVar(&o.write, "write", false, "save the results in chaos/mutants/findings.json")
@@ -60,6 +64,7 @@ func (o *bugsOptions) run(stdout io.Writer, ids []string) error {
 	if err := o.validate(); err != nil {
 		return err
 	}
+
 	all, err := o.chosen(ids)
 	if err != nil {
 		return err
@@ -67,6 +72,7 @@ func (o *bugsOptions) run(stdout io.Writer, ids []string) error {
 	if o.build != "" && len(ids) != 1 {
 		return usage("--build compiles one bug, not %d; name it, as in: raftlab bugs local-read --build raftd", len(ids))
 	}
+
 	m := &mutants.Suite{Tries: o.tries, Seeds: o.seeds, Bound: o.explore, UntilFound: o.cheapest}
 	if m.Root, err = mutants.ModuleRoot("."); err != nil {
 		return err
@@ -76,6 +82,7 @@ func (o *bugsOptions) run(stdout io.Writer, ids []string) error {
 		fmt.Fprint(stdout, table)
 		return err
 	}
+
 	if m.Lab, err = os.Executable(); err != nil {
 		return err
 	}
@@ -87,11 +94,13 @@ func (o *bugsOptions) run(stdout io.Writer, ids []string) error {
 			return err
 		}
 	}
+
 	ctx, stop := interruptible()
 	defer stop()
 	if o.build != "" {
 		return all[0].Build(ctx, m.Root, o.build)
 	}
+
 	if _, _, err := launch.Sweep(ctx, stdout, "runs"); err != nil {
 		return err
 	}
@@ -99,6 +108,7 @@ func (o *bugsOptions) run(stdout io.Writer, ids []string) error {
 	if err := m.Fit(all); err != nil { // the suite can run for hours, so first check that all patches apply
 		return err
 	}
+
 	return o.show(ctx, stdout, m, all)
 }
 
@@ -111,7 +121,8 @@ func (o *bugsOptions) validate() error {
 	if o.results && (o.write || o.build != "") {
 		return usage("--results runs nothing, so it cannot be combined with --write or --build")
 	}
-	if o.cheapest && (o.canaries || o.explore != "" || !slices.Equal(o.layers, mutants.Cheap())) {
+	choosesLayers := o.canaries || o.explore != "" || !slices.Equal(o.layers, mutants.Cheap())
+	if o.cheapest && choosesLayers {
 		return usage("--cheapest selects the layers, so it cannot be combined with --layers, --canaries or --explore")
 	}
 	if o.cheapest && o.write {
@@ -153,6 +164,7 @@ func (o *bugsOptions) show(ctx context.Context, stdout io.Writer, m *mutants.Sui
 			}
 		}
 	}
+
 	fmt.Fprintf(stdout, "\n%d of %d mutants had the expected result\n", count["found"]+count["no alarm"], len(all))
 	switch {
 	case count["NOT FOUND"]+count["FALSE ALARM"] > 0:
@@ -181,7 +193,9 @@ func (o *bugsOptions) chosen(ids []string) (chosen []mutants.Mutant, err error) 
 // printMutant prints the findings for a mutant, and returns a word that summarizes them.
 func printMutant(stdout io.Writer, m mutants.Mutant, findings []mutants.Finding) string {
 	complete := len(findings) > 0 && !slices.ContainsFunc(findings, func(f mutants.Finding) bool { return f.Trouble != "" })
-	found, word := mutants.Found(findings), "found"
+	found := mutants.Found(findings)
+
+	word := "found"
 	switch {
 	case m.Kind == mutants.Trap && found:
 		word = "FALSE ALARM"
@@ -192,6 +206,7 @@ func printMutant(stdout io.Writer, m mutants.Mutant, findings []mutants.Finding)
 	case !found:
 		word = "NOT FOUND"
 	}
+
 	fmt.Fprintf(stdout, "%-9s  %s (%s): %s\n", word, m.ID, m.Kind, m.Breaks)
 	if len(findings) == 0 {
 		fmt.Fprintln(stdout, "           none of these layers runs the changed code")

@@ -42,6 +42,7 @@ func campaignCommand(stdout io.Writer) *cobra.Command {
 			return usage("give a command: raftlab campaign sim, or raftlab campaign run SCENARIO...")
 		},
 	}
+
 	var simulator, tests campaignOptions
 	s := &cobra.Command{
 		Use:   "sim",
@@ -51,12 +52,14 @@ func campaignCommand(stdout io.Writer) *cobra.Command {
 	}
 	simulator.register(s.Flags(), runtime.NumCPU())
 	s.Flags().IntVar(&simulator.Runs, "seeds", 10_000, "number of seeds")
+
 	r := &cobra.Command{
 		Use:   "run SCENARIO... [-- FLAGS]",
 		Short: "Run scenarios many times, each time with another seed; FLAGS are flags of `raftlab run`",
 		RunE: func(c *cobra.Command, words []string) error {
 			if n := c.ArgsLenAtDash(); n >= 0 {
-				words, tests.runFlags = words[:n], words[n:]
+				tests.runFlags = words[n:]
+				words = words[:n]
 			}
 			tests.Scenarios = words
 			if len(words) == 0 {
@@ -77,6 +80,7 @@ func campaignCommand(stdout io.Writer) *cobra.Command {
 	tests.register(r.Flags(), 1)
 	r.Flags().IntVar(&tests.Runs, "count", 10, "number of runs of each scenario")
 	r.Flags().IntVar(&tests.Runs, "repeat", 10, "the same as --count")
+
 	c.AddCommand(s, r)
 	return c
 }
@@ -84,7 +88,9 @@ func campaignCommand(stdout io.Writer) *cobra.Command {
 func (c *campaignOptions) register(f *pflag.FlagSet, parallel int) {
 	f.StringVar(&c.seedText, "seed", "", "first seed (default: a random number, which is printed)")
 	f.IntVar(&c.Parallel, "parallel", parallel, "number of processes or pods at a time")
-	f.StringVar(&c.Image, "kubernetes", "", "run the campaign in Kubernetes pods with this `image`, in the current context and namespace of kubectl; `make image-campaign` builds the image")
+	f.StringVar(&c.Image, "kubernetes", "",
+		"run the campaign in Kubernetes pods with this `image`, in the current context and namespace of kubectl; "+
+			"`make image-campaign` builds the image")
 	f.IntVar(&c.part, "part", -1, "run only this part")
 	f.IntSliceVar(&c.only, "only", nil, "numbers of some parts; --part is then an index in this list")
 	f.StringVar(&c.result, "result", "", "file for the result of the part, as JSON")
@@ -101,6 +107,7 @@ func (c *campaignOptions) do(stdout, progress io.Writer) error {
 	if err := cmp.Or(within(runs, c.Runs, 1, seedsMax), within("parallel", c.Parallel, 1, launch.CountMax)); err != nil {
 		return err
 	}
+
 	c.First = rand.Uint64N(1 << 40)
 	if c.seedText != "" {
 		var err error
@@ -111,6 +118,7 @@ func (c *campaignOptions) do(stdout, progress io.Writer) error {
 	if c.part >= 0 {
 		return c.runPart()
 	}
+
 	for i := range c.Scenarios {
 		p, err := c.plan(i * c.Runs)
 		if err != nil {
@@ -118,14 +126,19 @@ func (c *campaignOptions) do(stdout, progress io.Writer) error {
 		}
 		switch {
 		case p.Adopted() && c.Image != "":
-			return usage("--kubernetes starts new nodes in the pods of the campaign; to test nodes that run already, use --in-cluster after -- instead")
+			return usage("--kubernetes starts new nodes in the pods of the campaign; " +
+				"to test nodes that run already, use --in-cluster after -- instead")
 		case p.Adopted() && c.Parallel > 1:
 			return usage("--parallel %d is not possible, because all runs use the same nodes; use --parallel 1", c.Parallel)
 		}
 	}
+
 	ctx, stop := interruptible()
 	defer stop()
-	c.Lab, c.Progress, c.Arguments = strings.Join(launch.CalledAs(os.Args[0]), " "), progress, c.arguments
+
+	c.Lab = strings.Join(launch.CalledAs(os.Args[0]), " ")
+	c.Progress = progress
+	c.Arguments = c.arguments
 	return ended(ctx, c.Run(ctx, stdout))
 }
 
@@ -139,6 +152,7 @@ func (c *campaignOptions) arguments(only []int, part, result string) []string {
 	if only != nil {
 		words = append(words, "--only", strings.Trim(strings.ReplaceAll(fmt.Sprint(only), " ", ","), "[]"))
 	}
+
 	if len(c.runFlags) > 0 {
 		words = slices.Concat(words, []string{"--"}, c.runFlags)
 	}
@@ -149,6 +163,7 @@ func (c *campaignOptions) runPart() error {
 	if len(c.only) > 0 {
 		c.part = c.only[c.part]
 	}
+
 	run := c.Simulate
 	if len(c.Scenarios) > 0 {
 		run = c.runTest
@@ -176,9 +191,11 @@ func (c *campaignOptions) plan(part int) (*launch.Plan, error) {
 	}
 	for _, name := range campaignSets {
 		if flags.Changed(name) {
-			return nil, usage("--%s is not possible after --, because the campaign selects the scenario, the seed and the number of runs", name)
+			return nil, usage("--%s is not possible after --, "+
+				"because the campaign selects the scenario, the seed and the number of runs", name)
 		}
 	}
+
 	if err := flags.Set("seed", fmt.Sprint(c.First+uint64(part%c.Runs))); err != nil {
 		return nil, err
 	}
@@ -195,6 +212,7 @@ func (c *campaignOptions) runTest(part int) (campaign.Result, error) {
 	if err != nil {
 		return r, err
 	}
+
 	ctx, stop := interruptible()
 	defer stop()
 	began := time.Now()
@@ -202,6 +220,7 @@ func (c *campaignOptions) runTest(part int) (campaign.Result, error) {
 	if err != nil {
 		return r, err
 	}
+
 	r.Seconds = time.Since(began).Seconds()
 	if end.Backend != "process" { // only the backend `process` measures the CPU time of the nodes
 		r.Uncounted = end.Backend
@@ -209,6 +228,7 @@ func (c *campaignOptions) runTest(part int) (campaign.Result, error) {
 	if end.ExitCode == chaos.ExitInterrupted {
 		return r, exit{chaos.ExitInterrupted, errors.New("interrupted")}
 	}
+
 	_, repeat, _ := strings.Cut(p.Command(), " run ")
 	r.AddReported(end.Verdict, end.Reason, "run "+repeat, filepath.Join(end.Dir, report.FileName))
 	return r, nil

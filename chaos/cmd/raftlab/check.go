@@ -50,6 +50,7 @@ func recorded(args []string) (report.Run, error) {
 	if errors.Is(err, fs.ErrNotExist) {
 		return report.Run{}, usage("%s does not exist; give a run directory, or %s", at, linearizability.Formats)
 	}
+
 	if err == nil && !info.IsDir() {
 		history, err := linearizability.ReadAny(at)
 		if err != nil {
@@ -57,6 +58,7 @@ func recorded(args []string) (report.Run, error) {
 		}
 		return report.Run{History: history}, nil
 	}
+
 	r, err := report.Read(at)
 	if errors.Is(err, report.ErrNoRun) || err == nil && len(r.History.Operations) == 0 {
 		for _, missing := range r.Missing {
@@ -88,12 +90,14 @@ var huntName = regexp.MustCompile(`^\d{8}-\d{6}-hunt-\d+(\.\d+)?$`)
 func refuseHunt(dir string) error {
 	_, err := os.Stat(filepath.Join(dir, hunt.DataFile))
 	if err == nil {
-		return usage("%s is a hunt, not a run; its summary is %s, and names the run of each finding", dir, filepath.Join(dir, hunt.PageFile))
+		return usage("%s is a hunt, not a run; its summary is %s, and names the run of each finding",
+			dir, filepath.Join(dir, hunt.PageFile))
 	}
 
 	target, err := filepath.EvalSymlinks(dir)
 	if err == nil && huntName.MatchString(filepath.Base(target)) {
-		return usage("%s is a hunt, not a run; it still runs or has ended early, so its summary %s is missing", dir, filepath.Join(dir, hunt.PageFile))
+		return usage("%s is a hunt, not a run; it still runs or has ended early, so its summary %s is missing",
+			dir, filepath.Join(dir, hunt.PageFile))
 	}
 	return nil
 }
@@ -130,11 +134,13 @@ off, has changed since the run, or contains too little to find a violation.`,
 			if err != nil {
 				return err
 			}
+
 			ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 			defer stop()
 			if os.Getenv("GOGC") == "" { // the operations stay to the end, so by default their garbage would double the memory
 				defer debug.SetGCPercent(debug.SetGCPercent(50))
 			}
+
 			result, err := judged(ctx, args, o)
 			if err != nil {
 				return err
@@ -142,6 +148,7 @@ off, has changed since the run, or contains too little to find a violation.`,
 			return flags.print(stdout, result)
 		},
 	}
+
 	flags.add(c)
 	c.Flags().BoolVar(&flags.json, "json", false, "print the verdict and its evidence as JSON")
 	return c
@@ -172,7 +179,11 @@ func (f *checkFlags) options(initial bool) (judge.Options, error) {
 	if err := within("timeout", f.timeout, time.Millisecond, 24*time.Hour); err != nil {
 		return judge.Options{}, err
 	}
-	o := judge.Options{Model: f.model, Level: f.level, Assume: f.assume, Ignore: f.ignore, Limits: linearizability.Options{MemoryBytes: memory, Timeout: f.timeout, KeyTimeout: f.timeout}}
+
+	o := judge.Options{
+		Model: f.model, Level: f.level, Assume: f.assume, Ignore: f.ignore,
+		Limits: linearizability.Options{MemoryBytes: memory, Timeout: f.timeout, KeyTimeout: f.timeout},
+	}
 	if initial {
 		o.Initial = &f.initial
 	}
@@ -181,7 +192,8 @@ func (f *checkFlags) options(initial bool) (judge.Options, error) {
 
 // judged judges a run, or only a history. For a history of raftlab, it also checks that the records are complete, and the log positions.
 func judged(ctx context.Context, args []string, o judge.Options) (judge.Result, error) {
-	if o.Model == "" && o.Initial == nil && o.Assume+o.Ignore == "" && args[0] != standardInput {
+	asRecorded := o.Model == "" && o.Initial == nil && o.Assume+o.Ignore == ""
+	if asRecorded && args[0] != standardInput {
 		record, err := verdict.ReadRecord(directory(args))
 		if err == nil && len(record.History.Operations) > 0 {
 			return judgedRun(ctx, record, directory(args), o)
@@ -189,6 +201,7 @@ func judged(ctx context.Context, args []string, o judge.Options) (judge.Result, 
 			return judge.Result{}, usage("%w", err)
 		}
 	}
+
 	if foreign(args) {
 		history, err := judge.Scan(args[0])
 		if err != nil {
@@ -203,6 +216,7 @@ func judged(ctx context.Context, args []string, o judge.Options) (judge.Result, 
 		}
 		return result, nil
 	}
+
 	run, err := recorded(args)
 	if err != nil {
 		return judge.Result{}, err
@@ -211,6 +225,7 @@ func judged(ctx context.Context, args []string, o judge.Options) (judge.Result, 
 	if err != nil {
 		return result, usage("check: %w", err)
 	}
+
 	switch doubt, compared := recordsOf(run, directory(args)).Check(); {
 	case doubt != "":
 		result.Include(judge.Check{Name: "records", Verdict: chaos.Unknown, Reason: doubt})
@@ -229,14 +244,20 @@ func judgedRun(ctx context.Context, record verdict.Record, dir string, o judge.O
 	if err != nil {
 		return judge.Result{}, usage("check: %w", err)
 	}
+
 	r := run.Evidence
-	r.Verdict, r.Reason, r.Model, r.Counts, r.Checks = run.Verdict, run.Reason, cmp.Or(record.Model, record.WorkloadName), run.Counts, nil
+	r.Verdict = run.Verdict
+	r.Reason = run.Reason
+	r.Model = cmp.Or(record.Model, record.WorkloadName)
+	r.Counts = run.Counts
+	r.Checks = nil
 	if r.Verdict == verdict.Pass {
 		r.Reason = ""
 	}
 	if r.Verdict != verdict.Fail { // a failure of the lab excuses them
 		r.Violation, r.Violations, r.Sentences = nil, nil, nil
 	}
+
 	for _, c := range run.Checks {
 		r.Checks = append(r.Checks, judge.Check{Name: c.Name, Verdict: c.Verdict, Reason: cmp.Or(c.Reason, c.Looked)})
 	}
@@ -281,6 +302,7 @@ func (f *checkFlags) print(stdout io.Writer, result judge.Result) error {
 		}
 		return exit{code: chaos.ExitCode(chaos.Verdict(result.Verdict))}
 	}
+
 	for _, check := range result.Checks {
 		fmt.Fprintf(stdout, "check %-26s  %-7s  %s\n", check.Name, check.Verdict, humanize.Printable(check.Reason))
 	}

@@ -37,6 +37,7 @@ If Docker does not answer, clean cannot heal faults in containers, and the exit 
 		RunE: func(*cobra.Command, []string) error {
 			ctx, cancel := context.WithTimeout(context.Background(), launch.SweepTimeout)
 			defer cancel()
+
 			id, known := runID(out, run)
 			switch backend {
 			case "":
@@ -48,12 +49,14 @@ If Docker does not answer, clean cannot heal faults in containers, and the exit 
 			default:
 				return usage("--backend %q must be kubernetes; to clean up on this machine, omit --backend", backend)
 			}
+
 			if id == "" {
 				return clean(ctx, stdout, out)
 			}
 			if err := docker.CheckEnded(ctx, id); err != nil {
 				return err
 			}
+
 			byHand, manually := manual.HealAll(ctx, stdout, out, id)
 			removed, err := docker.Sweep(ctx, id)
 			launch.SayRemoved(stdout, removed, "")
@@ -63,11 +66,15 @@ If Docker does not answer, clean cannot heal faults in containers, and the exit 
 			return errors.Join(manually, err)
 		},
 	}
+
 	c.Flags().StringVar(&out, "out", "runs", "directory that contains the run directories")
-	c.Flags().StringVar(&run, "run", "", "name or directory of a run that has ended: heal its faults and remove its containers; refused if its process runs on this machine")
+	c.Flags().StringVar(&run, "run", "",
+		"name or directory of a run that has ended: heal its faults and remove its containers; refused if its process runs on this machine")
 	c.Flags().StringVar(&backend, "backend", "", "kubernetes: heal the pods that killed runs have used, and do not clean up this machine")
-	c.Flags().StringVar(&namespace, "namespace", "", "with --backend kubernetes: namespace of the pods (default: that of the current context of kubectl)")
-	c.Flags().StringVar(&powerOn, "power-on", "", "with --backend kubernetes: shell command that turns on a Kubernetes node; raftlab appends the name of the node")
+	c.Flags().StringVar(&namespace, "namespace", "",
+		"with --backend kubernetes: namespace of the pods (default: that of the current context of kubectl)")
+	c.Flags().StringVar(&powerOn, "power-on", "",
+		"with --backend kubernetes: shell command that turns on a Kubernetes node; raftlab appends the name of the node")
 	return c
 }
 
@@ -84,7 +91,9 @@ func runID(out, run string) (id string, found bool) {
 		if to, err := os.Readlink(dir); err == nil { // for example runs/latest
 			dir = filepath.Join(filepath.Dir(dir), to)
 		}
-		if info, err := os.Stat(dir); err == nil && info.IsDir() && (selected || harness.RunID(dir) == run) {
+		info, err := os.Stat(dir)
+		isDir := err == nil && info.IsDir()
+		if isDir && (selected || harness.RunID(dir) == run) {
 			_, err := os.Stat(filepath.Join(dir, fault.JournalName))
 			return harness.RunID(dir), err == nil || i < len(dirs)
 		}
@@ -97,11 +106,13 @@ func clean(ctx context.Context, stdout io.Writer, out string) error {
 	_, manually := manual.HealAll(ctx, stdout, out, "")
 	kept, open, err := launch.Sweep(ctx, stdout, out)
 	err = errors.Join(err, launch.CleanCaches(ctx, stdout))
+
 	for _, run := range kept {
 		fmt.Fprintln(stdout, "containers not removed:", run)
 	}
 	if err == nil && open > 0 {
-		err = fmt.Errorf("%s in containers could not be healed, because Docker does not answer; start Docker and run raftlab clean again", humanize.Count(open, "fault"))
+		err = fmt.Errorf("%s in containers could not be healed, because Docker does not answer; start Docker and run raftlab clean again",
+			humanize.Count(open, "fault"))
 	}
 	return errors.Join(manually, err)
 }

@@ -49,6 +49,7 @@ was not possible, 3 the program does not work at all.`,
 			if err := within("timeout", timeout, time.Millisecond, time.Hour); err != nil {
 				return err
 			}
+
 			ctx, stop := interruptible()
 			defer stop()
 			test := program.Honesty{Options: program.Options{Command: command, Stderr: stderr}, Endpoint: endpoint, Timeout: timeout}
@@ -64,6 +65,7 @@ was not possible, 3 the program does not work at all.`,
 				}
 				test.Functions = append(test.Functions, function)
 			}
+
 			claims, err := test.Test(ctx)
 			if ctx.Err() != nil {
 				return exit{code: chaos.ExitInterrupted}
@@ -74,6 +76,7 @@ was not possible, 3 the program does not work at all.`,
 			return printClaims(stdout, claims)
 		},
 	}
+
 	c.Flags().StringVar(&endpoint, "endpoint", "", "host:port of your own running server")
 	c.Flags().StringVar(&functions, "functions", "", "functions that the program has, such as add,read (default: get, put, delete, cas)")
 	c.Flags().DurationVar(&timeout, "timeout", 2*time.Second, "timeout of one operation")
@@ -96,11 +99,14 @@ func printClaims(stdout io.Writer, claims []program.Claim) error {
 			fmt.Fprintf(stdout, "ok          %s\n", c.Text)
 		}
 	}
+
 	if wrong > 0 {
-		return exit{chaos.ExitFail, errors.New("do not rely on this client: a run could report FAIL for a correct system, or PASS for a faulty system")}
+		return exit{chaos.ExitFail,
+			errors.New("do not rely on this client: a run could report FAIL for a correct system, or PASS for a faulty system")}
 	}
 	if unknown > 0 {
-		return exit{chaos.ExitUnknown, fmt.Errorf("it is not known whether this client reports lost answers correctly: %s not possible", humanize.Count(unknown, "test"))}
+		return exit{chaos.ExitUnknown, fmt.Errorf("it is not known whether this client reports lost answers correctly: %s not possible",
+			humanize.Count(unknown, "test"))}
 	}
 	return nil
 }

@@ -61,8 +61,11 @@ func withStepsOf(former *application.Record) func(*chaos.Test) error {
 }
 
 // comparePlans does the work of compare. `name` is that of the other system, and `do` executes one try.
-func comparePlans(ctx context.Context, stdout io.Writer, original, other *launch.Plan, name string, count int, untilFail bool, do func(launch.Plan) (chaos.Result, error)) error {
-	names, counts, partly := []string{"as in the run", name}, []map[chaos.Verdict]int{{}, {}}, 0
+func comparePlans(ctx context.Context, stdout io.Writer, original, other *launch.Plan, name string, count int, untilFail bool,
+	do func(launch.Plan) (chaos.Result, error)) error {
+	names := []string{"as in the run", name}
+	counts := []map[chaos.Verdict]int{{}, {}}
+	partly := 0
 	tries := func(i int, p *launch.Plan) (done int, _ error) {
 		for done < count && ctx.Err() == nil && !(untilFail && counts[1][chaos.Fail] > 0) {
 			result, err := do(*p)
@@ -72,7 +75,9 @@ func comparePlans(ctx context.Context, stdout io.Writer, original, other *launch
 			if result.Interrupted && result.Verdict != chaos.Fail {
 				break
 			}
-			if counts[i][result.Verdict]++; p == other && swarm.Partly(result) {
+
+			counts[i][result.Verdict]++
+			if p == other && swarm.Partly(result) {
 				partly++
 			}
 			done++
@@ -80,6 +85,7 @@ func comparePlans(ctx context.Context, stdout io.Writer, original, other *launch
 		}
 		return done, nil
 	}
+
 	done, err := tries(1, other)
 	if err != nil {
 		return err
@@ -88,21 +94,26 @@ func comparePlans(ctx context.Context, stdout io.Writer, original, other *launch
 		fmt.Fprintf(stdout, "%s could not be executed, so there is nothing to compare\n", name)
 		return ended(ctx, chaos.Environment)
 	}
+
 	failed := counts[1][chaos.Fail]
 	fmt.Fprintf(stdout, "%s failed %d of %s, and passed %d\n", name, failed, humanize.Count(done, "try"), counts[1][chaos.Pass])
 	if ctx.Err() != nil || untilFail && failed > 0 {
 		return ended(ctx, chaos.Worst(slices.Collect(maps.Keys(counts[1]))...))
 	}
+
 	fmt.Fprintln(stdout, "the original system follows, to show how often these faults make it fail; Ctrl-C skips this")
 	if _, err := tries(0, original); err != nil {
 		return err
 	}
+
 	verdicts := []chaos.Verdict{chaos.Fail, chaos.Pass, chaos.Unknown, chaos.Environment}
 	rows := [][]string{append([]string{"SYSTEM"}, humanize.Strings(verdicts)...), {names[0]}, {names[1]}}
 	for _, v := range verdicts {
-		rows[1], rows[2] = append(rows[1], fmt.Sprint(counts[0][v])), append(rows[2], fmt.Sprint(counts[1][v]))
+		rows[1] = append(rows[1], fmt.Sprint(counts[0][v]))
+		rows[2] = append(rows[2], fmt.Sprint(counts[1][v]))
 	}
 	fmt.Fprint(stdout, humanize.Table(rows))
+
 	worst := chaos.Worst(slices.Collect(maps.Keys(counts[1]))...)
 	if worst != chaos.Fail && counts[0][chaos.Fail] == 0 && ctx.Err() == nil {
 		advice := "; give a larger --count"
@@ -112,7 +123,8 @@ func comparePlans(ctx context.Context, stdout io.Writer, original, other *launch
 		fmt.Fprintln(stdout, "the original system never failed, so these tries do not show whether the other one is better"+advice)
 		worst = chaos.Worst(worst, chaos.Unknown)
 	} else if worst == chaos.Unknown && partly == counts[1][chaos.Unknown] {
-		fmt.Fprintln(stdout, "the other system passed all checks of its answers, but a fault has no evidence. A fix can cause this: a system that syncs each write\nleaves a power cut little to destroy. raftlab hunt tries more")
+		fmt.Fprintln(stdout, "the other system passed all checks of its answers, but a fault has no evidence. "+
+			"A fix can cause this: a system that syncs each write\nleaves a power cut little to destroy. raftlab hunt tries more")
 	} else if worst == chaos.Pass && other.Virtual() {
 		fmt.Fprintln(stdout, "another program makes another run of the same seed, so this PASS is one sample; raftlab hunt tries more")
 	}

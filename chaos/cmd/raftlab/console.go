@@ -32,11 +32,14 @@ func newConsole(out io.Writer) *console {
 	if !ok || os.Getenv("TERM") == "dumb" || os.Getenv("TERM") == "" {
 		return c
 	}
+
 	size, err := unix.IoctlGetWinsize(int(file.Fd()), unix.TIOCGWINSZ)
 	if err != nil {
 		return c // not a terminal
 	}
-	if c.live = true; size.Col > 20 {
+
+	c.live = true
+	if size.Col > 20 {
 		c.width = int(size.Col)
 	}
 	c.color = os.Getenv("NO_COLOR") == "" // https://no-color.org

@@ -20,17 +20,20 @@ func doctorCommand(stdout io.Writer) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "doctor",
 		Short: "Check whether this machine can run tests, and say what to fix",
-		Long:  "Checks Docker, the kernel, Go, memory and disk, and prints the effects on runs. An installed raftlab first builds the image that it carries. The exit code is 3 if nodes cannot run in containers.",
-		Args:  noWords,
+		Long: "Checks Docker, the kernel, Go, memory and disk, and prints the effects on runs. " +
+			"An installed raftlab first builds the image that it carries. The exit code is 3 if nodes cannot run in containers.",
+		Args: noWords,
 		RunE: func(*cobra.Command, []string) error {
 			ctx, cancel := context.WithTimeout(context.Background(), time.Minute) // with the build of an image
 			defer cancel()
+
 			rows := [][]string{{"CHECK", "FOUND", "EFFECT ON RUNS", "HOW TO FIX"}}
 			fatal := false
 			for _, f := range doctor.Examine(ctx, image, out) {
 				rows = append(rows, []string{f.Check, f.Found, f.Effect, cmp.Or(f.Mend, "-")})
 				fatal = fatal || f.Fatal
 			}
+
 			fmt.Fprint(stdout, humanize.Table(rows))
 			if fatal {
 				fmt.Fprintln(stdout, "Nodes cannot run in containers. To run them as local processes, use `raftlab run --backend process`.")
@@ -39,6 +42,7 @@ func doctorCommand(stdout io.Writer) *cobra.Command {
 			return nil
 		},
 	}
+
 	c.Flags().StringVar(&image, "image", launch.NodeImage, "image of a node")
 	c.Flags().StringVar(&out, "out", "runs", "directory that contains the run directories")
 	return c

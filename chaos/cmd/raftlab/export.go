@@ -40,6 +40,7 @@ If the history is cut off, or has changed since the run, export still prints it,
 			if err != nil || written {
 				return err
 			}
+
 			var windows []linearizability.Window
 			for _, f := range run.Faults {
 				windows = append(windows, linearizability.Window{Name: fmt.Sprintf("#%d %s", f.Number, f.Name()), From: f.From, To: f.To})
@@ -50,12 +51,14 @@ If the history is cut off, or has changed since the run, export still prints it,
 			if err := writeEDN(stdout, run.History.Operations, key, windows); err != nil {
 				return err
 			}
+
 			if doubt, _ := recordsOf(run, directory(args)).Check(); doubt != "" {
 				return incomplete(doubt)
 			}
 			return nil
 		},
 	}
+
 	c.Flags().BoolVar(&edn, "edn", false, "Jepsen's EDN")
 	c.Flags().StringVar(&key, "key", "", "export only the operations on this key, with plain values instead of [key value] tuples")
 	return c
@@ -67,6 +70,7 @@ func exported(args []string, key string, stdout io.Writer) (run report.Run, writ
 		run, err = recorded(args)
 		return run, false, err
 	}
+
 	history, err := judge.Read(args[0])
 	if err != nil {
 		return run, false, usage("export: %w", err)
@@ -80,6 +84,7 @@ func exported(args []string, key string, stdout io.Writer) (run report.Run, writ
 		}
 		return run, true, err
 	}
+
 	run.History, err = history.Operations()
 	if err == nil && len(run.History.Operations) == 0 {
 		err = errTransactions
@@ -104,6 +109,7 @@ func writeEDN(w io.Writer, ops []linearizability.Operation, key string, windows 
 	if key != "" {
 		return usage("export: %w", errTransactions)
 	}
+
 	txns, err := workload.TransactionHistory(ops)
 	if err != nil {
 		return usage("export: %w", err)

@@ -41,6 +41,7 @@ The faults are listed in runs/by-hand. raftlab clean heals them too.`,
 		RunE: func(_ *cobra.Command, args []string) error {
 			ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 			defer cancel()
+
 			// Only `partition` needs the agent of this image, and says so if the image is missing.
 			if _, err := launch.FindOwnImage(ctx, launch.NodeImage); err != nil && !errors.As(err, new(docker.ImageMissing)) {
 				return err
@@ -57,6 +58,7 @@ The faults are listed in runs/by-hand. raftlab clean heals them too.`,
 				}
 				p.UseToken(token)
 			}
+
 			switch args[0] {
 			case "heal":
 				err = p.Heal(ctx)
@@ -70,9 +72,12 @@ The faults are listed in runs/by-hand. raftlab clean heals them too.`,
 			return err
 		},
 	}
-	c.Flags().StringVar(&project, "project", "", "compose project (default: the running project with the image raftlab/node, if there is only one)")
+
+	c.Flags().StringVar(&project, "project", "",
+		"compose project (default: the running project with the image raftlab/node, if there is only one)")
 	c.Flags().StringVar(&out, "out", "runs", "directory that contains the run directories")
-	c.Flags().StringVar(&tokenFile, "token-file", "", "file with the token that the nodes of raftd demand (default: the variable RAFTLAB_TOKEN)")
+	c.Flags().StringVar(&tokenFile, "token-file", "",
+		"file with the token that the nodes of raftd demand (default: the variable RAFTLAB_TOKEN)")
 	return c
 }
 
@@ -90,8 +95,10 @@ func checkFaultArgs(_ *cobra.Command, args []string) error {
 	case !slices.Contains(manual.Verbs(), args[0]) && args[0] != string(fault.Crash):
 		return usage("fault %q is not known; use partition, kill, pause, heal or status, or one of %s", args[0], others)
 	case len(words) == 1 || len(words)-1 > manual.TargetsMax(args[0]):
-		return usage("fault %s needs a target, such as leader or n1,n2, and takes at most %d, not %d", args[0], manual.TargetsMax(args[0]), len(words)-1)
+		return usage("fault %s needs a target, such as leader or n1,n2, and takes at most %d, not %d",
+			args[0], manual.TargetsMax(args[0]), len(words)-1)
 	}
+
 	if _, _, err := manual.Parse(args[0], args[1:]); err != nil {
 		return usage("%w", err)
 	}

@@ -121,7 +121,8 @@ func refuseUnknownTopics(root *cobra.Command) {
 		if page := installedManual(); page != "" {
 			others += ", and the manual begins in " + page
 		}
-		return usage("there is no help on %q; %s", args[0], suggest.Hint(args[0], append(commandNames(root), "applications", "client"), others))
+		known := append(commandNames(root), "applications", "client")
+		return usage("there is no help on %q; %s", args[0], suggest.Hint(args[0], known, others))
 	}
 }
 

@@ -58,7 +58,8 @@ var drawnFlags = map[string]string{
 
 func huntCommand(stdout io.Writer) *cobra.Command {
 	var h huntOptions
-	own, flags := h.register(), launch.NewFlags()
+	own := h.register()
+	flags := launch.NewFlags()
 	c := &cobra.Command{
 		Use:   "hunt [FOLDER]",
 		Short: "Search for bugs with many different runs, for a given time",
@@ -73,6 +74,7 @@ FOLDER has a compose project, and means --system FOLDER; FOLDER:NAME selects a v
 		ValidArgsFunction: cobra.FixedCompletions(nil, cobra.ShellCompDirectiveFilterDirs),
 		PreRunE:           func(c *cobra.Command, args []string) error { return chooseSystem(stdout, c.Flags(), args) },
 	}
+
 	c.Flags().AddFlagSet(own)
 	sections := []launch.Section{{Title: "The search", Flags: own}}
 	for _, s := range flags.Sections {
@@ -90,6 +92,7 @@ FOLDER has a compose project, and means --system FOLDER; FOLDER:NAME selects a v
 		c.Flags().AddFlagSet(kept)
 		sections = append(sections, launch.Section{Title: s.Title, Flags: kept})
 	}
+
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		c.Flags().Visit(func(f *pflag.Flag) {
 			if own.Lookup(f.Name) == nil {
@@ -102,9 +105,11 @@ FOLDER has a compose project, and means --system FOLDER; FOLDER:NAME selects a v
 		}
 		return h.do(stdout, p)
 	}
+
 	c.SetHelpFunc(func(c *cobra.Command, _ []string) { printHelp(c, sections...) })
 	completeFlags(c, map[string]cobra.CompletionFunc{
-		"backend": words(launch.BackendNames()...), "system": words(launch.SystemNames()...), "workload": words(launch.WorkloadNames()...), "mutant": mutantWords,
+		"backend": words(launch.BackendNames()...), "system": words(launch.SystemNames()...),
+		"workload": words(launch.WorkloadNames()...), "mutant": mutantWords,
 	})
 	return c
 }
@@ -113,15 +118,19 @@ func (h *huntOptions) register() *pflag.FlagSet {
 	s := pflag.NewFlagSet("raftlab hunt", pflag.ContinueOnError)
 	s.SortFlags = false
 	s.DurationVar(&h.lasts, "for", 10*time.Minute, "length of the hunt, with all builds and repetitions")
-	s.StringVar(&h.faults, "faults", "", "draw only these types of faults, or these faults, for example 'crash,partition,pause leader' (default: all that fit)")
+	s.StringVar(&h.faults, "faults", "",
+		"draw only these types of faults, or these faults, for example 'crash,partition,pause leader' (default: all that fit)")
 	s.BoolVar(&h.UntilFail, "until-fail", false, "end when the first finding is confirmed and shrunk")
 	s.IntVar(&h.Runs, "count", 0, "end after this number of drawn runs (default: no limit)")
-	s.DurationVar(&h.CPU, "cpu", 0, "in virtual time: draw no run after the runs have used this CPU time, without the first one, which builds")
-	s.IntVar(&h.Parallel, "parallel", 0, "number of runs at a time, or of pods with --kubernetes (default: depends on the cores and the memory)")
+	s.DurationVar(&h.CPU, "cpu", 0,
+		"in virtual time: draw no run after the runs have used this CPU time, without the first one, which builds")
+	s.IntVar(&h.Parallel, "parallel", 0,
+		"number of runs at a time, or of pods with --kubernetes (default: depends on the cores and the memory)")
 	s.Var(&h.Shard, "shard", "try only this part of the list of an application, such as 2/4 in the second of four CI jobs")
 	s.StringVar(&h.seedText, "seed", "", "seed of the first run (default: a random number, which is printed)")
 	s.StringVar(&h.out, "out", "runs", "directory in which the directory of the hunt is made")
-	s.BoolVar(&h.dryRun, "dry-run", false, "print what would be tried, and the first --count schedules, without building or running anything")
+	s.BoolVar(&h.dryRun, "dry-run", false,
+		"print what would be tried, and the first --count schedules, without building or running anything")
 	h.huntParts.register(s)
 	return s
 }
@@ -131,7 +140,9 @@ func (h *huntOptions) plan(run launch.Flags, own *pflag.FlagSet) (*launch.Plan, 
 	if strings.Contains(run.System, ",") {
 		return nil, usage("give one --system")
 	}
-	run.Scenario, run.Reused = "no-faults", true
+
+	run.Scenario = "no-faults"
+	run.Reused = true
 	p, err := run.Plan()
 	if err != nil {
 		return nil, err
@@ -139,12 +150,15 @@ func (h *huntOptions) plan(run launch.Flags, own *pflag.FlagSet) (*launch.Plan, 
 	if err := p.SetHuntFields(own); err != nil {
 		return nil, err
 	}
-	h.request, h.Seed = p.Asked, rand.Uint64N(1_000_000)
+
+	h.request = p.Asked
+	h.Seed = rand.Uint64N(1_000_000)
 	if h.seedText != "" {
 		if h.Seed, err = strconv.ParseUint(h.seedText, 10, 62); err != nil {
 			return nil, usage("--seed %q is not a whole number from 0 to 2^62-1", h.seedText)
 		}
 	}
+
 	err = within("for", h.lasts, 10*time.Second, 30*24*time.Hour)
 	if own.Changed("count") {
 		err = cmp.Or(err, within("count", h.Runs, 1, seedsMax))
@@ -171,15 +185,18 @@ func (h *huntOptions) do(stdout io.Writer, p *launch.Plan) error {
 	if err != nil {
 		return err
 	}
+
 	ctx, stop := interruptible()
 	defer stop()
 	if h.dryRun {
 		return h.print(ctx, stdout, p, space)
 	}
+
 	h.Command = h.command
 	if h.part >= 0 {
 		return h.runPart(ctx)
 	}
+
 	if h.Dir, err = h.makeDir(began); err != nil {
 		return err
 	}
@@ -206,6 +223,7 @@ func (h *huntOptions) do(stdout io.Writer, p *launch.Plan) error {
 	} else if summary.Verdict == "" {
 		return err
 	}
+
 	summary.Print(stdout, h.Dir)
 	if os.Getenv("GITHUB_ACTIONS") == "true" {
 		fmt.Fprintln(stdout, strings.Join(summary.Annotations(), "\n"))
@@ -252,7 +270,10 @@ func (h *huntOptions) here(ctx context.Context, stdout io.Writer, p *launch.Plan
 	executeAs := func(ctx context.Context, model, file, out string, within time.Duration) (r verdict.Result, err error) {
 		request := h.request
 		request.Model = model
-		request.Scenario, request.Seed, request.ScheduleFile, request.Out = "", "", file, out
+		request.Scenario = ""
+		request.Seed = ""
+		request.ScheduleFile = file
+		request.Out = out
 		if p.Application() {
 			h.baseline.give(&request)
 		}
@@ -263,6 +284,7 @@ func (h *huntOptions) here(ctx context.Context, stdout io.Writer, p *launch.Plan
 		if err == nil {
 			err = h.baseline.take(r.Application)
 		}
+
 		if first && r.Dir != "" && r.Verdict != chaos.Pass && !r.Interrupted { // the nodes may have the wrong arguments
 			for _, line := range p.CommandLines() {
 				h.Say("node    " + line)
@@ -273,6 +295,7 @@ func (h *huntOptions) here(ctx context.Context, stdout io.Writer, p *launch.Plan
 		}
 		return r, err
 	}
+
 	h.Execute = func(ctx context.Context, file, out string, within time.Duration) (verdict.Result, error) {
 		return executeAs(ctx, h.request.Model, file, out, within)
 	}
@@ -287,6 +310,7 @@ func (h *huntOptions) here(ctx context.Context, stdout io.Writer, p *launch.Plan
 			return replayOrdinary(ctx, run, out)
 		}
 	}
+
 	h.Space = func(calm verdict.Result) (*swarm.Space, string, error) {
 		p, err := launch.Resolve(h.request) // again, because the first run has built what the questions to the backend may need
 		if err != nil {
@@ -296,6 +320,7 @@ func (h *huntOptions) here(ctx context.Context, stdout io.Writer, p *launch.Plan
 		if p.Virtual() {
 			place = child.OnOneCore
 		}
+
 		space, err := p.Space(&calm, h.faults)
 		if err != nil {
 			return nil, "", err

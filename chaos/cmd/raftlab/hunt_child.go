@@ -37,10 +37,12 @@ func inChild(ctx context.Context, r launch.Request, variables ...string) (verdic
 	if err := writeJSON(filepath.Join(r.Out, requestFile), r); err != nil {
 		return verdict.Result{}, err
 	}
+
 	last, ended := child.Run(ctx, []string{childName, r.Out}, variables...)
 	if name, missing := os.Readlink(filepath.Join(r.Out, "latest")); missing == nil {
 		return verdict.ReadResult(filepath.Join(r.Out, name))
 	}
+
 	var refused refusal
 	if err := readJSON(filepath.Join(r.Out, refusalFile), &refused); err != nil {
 		return verdict.Result{}, fmt.Errorf("the run ended without a verdict (%v): %s", ended, last)

@@ -29,7 +29,9 @@ type huntParts struct {
 }
 
 func (h *huntParts) register(s *pflag.FlagSet) {
-	s.StringVar(&h.image, "kubernetes", "", "hunt in the pods of a Kubernetes Job with this `image`, in the current context and namespace of kubectl; `make image-campaign` builds the image")
+	s.StringVar(&h.image, "kubernetes", "",
+		"hunt in the pods of a Kubernetes Job with this `image`, in the current context and namespace of kubectl; "+
+			"`make image-campaign` builds the image")
 	s.IntVar(&h.part, "part", -1, "run only this part")
 	s.IntSliceVar(&h.only, "only", nil, "numbers of some parts; --part is then an index in this list")
 	s.StringVar(&h.result, "result", "", "file for the result of the part, as JSON")
@@ -53,30 +55,38 @@ const (
 // inParts runs the hunt as a campaign.
 func (h *huntOptions) inParts(ctx context.Context, stdout io.Writer, p *launch.Plan) (hunt.Summary, error) {
 	if p.Adopted() || p.Application() {
-		return hunt.Summary{}, usage("--kubernetes starts new nodes in the pods of the hunt, so it is not possible with a compose project or with --selector")
+		return hunt.Summary{}, usage("--kubernetes starts new nodes in the pods of the hunt, " +
+			"so it is not possible with a compose project or with --selector")
 	}
+
 	h.Parallel = cmp.Or(h.Parallel, 4)
 	if h.Runs > 0 {
 		h.Parallel = min(h.Parallel, h.Runs)
 	}
+
 	waiting, cancel := context.WithDeadline(ctx, h.Deadline.Add(partLatest))
 	defer cancel()
 	began := time.Now()
-	c := campaign.Campaign{Scenarios: []string{"hunt"}, Runs: h.Parallel, Parallel: h.Parallel, Image: h.image, Progress: stdout, UntilFail: h.UntilFail, Arguments: h.partArguments}
+	c := campaign.Campaign{Scenarios: []string{"hunt"}, Runs: h.Parallel, Parallel: h.Parallel, Image: h.image,
+		Progress: stdout, UntilFail: h.UntilFail, Arguments: h.partArguments}
 	results, err := c.Results(waiting)
 	if ctx.Err() == nil && waiting.Err() != nil {
-		err = fmt.Errorf("pods have not ended %v after the end of the hunt; check that the cluster has room for them, and that its machines run", partLatest)
+		err = fmt.Errorf("pods have not ended %v after the end of the hunt; "+
+			"check that the cluster has room for them, and that its machines run", partLatest)
 	}
+
 	if len(results) == 0 {
 		return hunt.Summary{}, cmp.Or(err, ctx.Err())
 	}
 	if err != nil {
 		fmt.Fprintf(stdout, "a part has no result: %s\n", oneLine(err))
 	}
+
 	sum := hunt.Summary{Seed: h.Seed, Took: time.Since(began), Interrupted: ctx.Err() != nil, Lost: h.Parallel - len(results)}
 	var packed [][]byte
 	for _, r := range results {
-		packed, sum.LostPods = append(packed, r.Hunt), sum.LostPods+r.LostPods
+		packed = append(packed, r.Hunt)
+		sum.LostPods += r.LostPods
 	}
 	return hunt.Join(sum, packed, h.Dir, h.command)
 }
@@ -104,13 +114,16 @@ func (h *huntOptions) runPart(ctx context.Context) error {
 	if h.Runs > 0 && h.Parallel > 0 { // --count is for the whole hunt, and --parallel is the number of its parts
 		h.Runs = (h.Runs + h.Parallel - 1 - h.part) / h.Parallel
 	}
+
 	if r := &h.request; r.Mutant != "" && !r.Virtual() { // a pod has neither Go nor the source
 		planted, err := exec.LookPath("raftd-" + r.Mutant)
 		if err != nil {
 			return usage("the image has no raftd with the bug %s; build it with make image-campaign MUTANT=%[1]s", r.Mutant)
 		}
-		r.Mutant, r.Binary = "", planted
+		r.Mutant = ""
+		r.Binary = planted
 	}
+
 	p, err := launch.Resolve(h.request)
 	if err != nil {
 		return err
@@ -120,13 +133,17 @@ func (h *huntOptions) runPart(ctx context.Context) error {
 		return err
 	}
 	defer dir.Close()
-	h.Dir, h.Seed, h.Deadline = dir.Path(), h.Seed+uint64(h.part)*partSeeds, time.Now().Add(max(partShortest, time.Until(time.Unix(h.until, 0))))
+
+	h.Dir = dir.Path()
+	h.Seed += uint64(h.part) * partSeeds
+	h.Deadline = time.Now().Add(max(partShortest, time.Until(time.Unix(h.until, 0))))
 	h.Parallel = 2 // a pod sees all cores of its machine, but shares them with other pods
 	summary, err := h.here(ctx, standardError, p)
 	err = cmp.Or(ctx.Err(), err)
 	if err != nil && summary.Verdict != chaos.Fail { // Kubernetes then starts the part again, which would lose a finding
 		return err
 	}
+
 	var r campaign.Result
 	if summary.Verdict == chaos.Fail {
 		r.Failed = 1

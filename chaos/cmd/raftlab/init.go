@@ -60,22 +60,28 @@ All else stays as it is. After a change, run init again: it then only tests. The
 			if err != nil {
 				return err
 			}
+
 			adapt, err := prepareFolder(stdout, dir, o)
 			if err != nil {
 				return err
 			}
 			sayObstacles(stdout, dir)
 			if writeOnly || adapt {
-				fmt.Fprintf(stdout, "next    raftlab init%s    # tries the section without faults\n", strings.TrimSuffix(" "+launch.Quoted(dir), " ."))
+				fmt.Fprintf(stdout, "next    raftlab init%s    # tries the section without faults\n",
+					strings.TrimSuffix(" "+launch.Quoted(dir), " ."))
 				return nil
 			}
 			return tryFolder(stdout, dir, o.nodes != "")
 		},
 	}
-	c.Flags().StringSliceVarP(&files, "compose", "f", nil, "use this compose `file` in place of a folder; can be repeated, and the first gets the section")
-	c.Flags().StringVar(&o.nodes, "nodes", "", "names of the services that are nodes, such as db1,db2,db3 or db* (default: init chooses them)")
+
+	c.Flags().StringSliceVarP(&files, "compose", "f", nil,
+		"use this compose `file` in place of a folder; can be repeated, and the first gets the section")
+	c.Flags().StringVar(&o.nodes, "nodes", "",
+		"names of the services that are nodes, such as db1,db2,db3 or db* (default: init chooses them)")
 	c.Flags().StringSliceVar(&o.profiles, "profile", nil, "enable this profile of the project; can be repeated")
-	c.Flags().StringVar(&o.language, "language", "python", "language of the client program: python, go or sh; in go and sh, it uses HTTP, and you adapt it to other protocols")
+	c.Flags().StringVar(&o.language, "language", "python",
+		"language of the client program: python, go or sh; in go and sh, it uses HTTP, and you adapt it to other protocols")
 	c.Flags().BoolVar(&writeOnly, "write-only", false, "write the files, but start nothing")
 	return c
 }
@@ -123,11 +129,13 @@ func prepareFolder(stdout io.Writer, dir string, o initOptions) (adapt bool, err
 	if err != nil {
 		return false, usage("%s: %w", path, err)
 	}
+
 	services := project.Services
 	p, err := starter.Propose(services, composefile.Names(o.nodes))
 	if err != nil {
 		return false, usage("%s: %w%s", path, err, strings.TrimSuffix("; "+project.Inactive, "; "))
 	}
+
 	if err := p.Write(o.language); err != nil {
 		return false, usage("--language: %w", err)
 	}
@@ -135,20 +143,25 @@ func prepareFolder(stdout io.Writer, dir string, o initOptions) (adapt bool, err
 	if project.Inactive != "" {
 		p.Doubts = append(p.Doubts, project.Inactive)
 	}
+
 	if p.Application {
 		return false, writeApplication(stdout, path, text, p)
 	}
+
 	fmt.Fprintf(stdout, "found   %s: %s\n", p.System, strings.Join(p.Nodes, ", "))
 	if len(p.Others) > 0 {
 		fmt.Fprintf(stdout, "        not nodes, so an isolated node cannot reach them: %s\n", strings.Join(p.Others, ", "))
 	}
-	if len(p.Users) > 0 || len(p.Nodes) == 1 && len(p.Others) > 0 && o.nodes == "" {
-		fmt.Fprintf(stdout, "choose  this section tests what the nodes promise; to test whether %s survive faults, delete it, and run raftlab hunt on the folder: see raftlab help applications\n",
+	choseOneNode := len(p.Nodes) == 1 && len(p.Others) > 0 && o.nodes == ""
+	if len(p.Users) > 0 || choseOneNode {
+		fmt.Fprintf(stdout, "choose  this section tests what the nodes promise; to test whether %s survive faults, delete it, "+
+			"and run raftlab hunt on the folder: see raftlab help applications\n",
 			cmp.Or(strings.Join(p.Users, ", "), "the other services"))
 	}
 	for _, doubt := range p.Doubts {
 		fmt.Fprintf(stdout, "unsure  %s\n", doubt)
 	}
+
 	proposeGo(stdout, f.Dir, services, &p)
 	return writeProposal(stdout, f.Dir, path, text, p)
 }
@@ -180,6 +193,7 @@ func writeProposal(stdout io.Writer, dir, path string, text []byte, p starter.Pr
 	if err != nil {
 		return false, err
 	}
+
 	program := filepath.Join(dir, client)
 	if p.Prepare != "" {
 		client = starter.Program
@@ -187,6 +201,7 @@ func writeProposal(stdout io.Writer, dir, path string, text []byte, p starter.Pr
 	if err := appendSection(stdout, path, text, survey.Mark(p.Section(client))); err != nil {
 		return false, err
 	}
+
 	if !p.Known {
 		fmt.Fprintf(stdout, "adapt   %s: it uses the HTTP API of raftd; replace its requests by those of your system\n", program)
 		return true, nil
@@ -209,6 +224,7 @@ func starts(path, sql string) error {
 	if err != nil {
 		return err
 	}
+
 	command := exec.CommandContext(ctx, program)
 	command.Env = append(os.Environ(), "SQL="+sql)
 	said, err := command.CombinedOutput()
@@ -227,6 +243,7 @@ func writeClient(stdout io.Writer, dir, example string) (name string, err error)
 	if filepath.Ext(example) == ".go" { // the folder may contain a Go package of the user
 		program = append([]byte("//go:build ignore\n\n"), program...)
 	}
+
 	name = starter.Program + filepath.Ext(example)
 	path := filepath.Join(dir, name)
 	file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o755)
@@ -236,6 +253,7 @@ func writeClient(stdout io.Writer, dir, example string) (name string, err error)
 	} else if err != nil {
 		return "", err
 	}
+
 	_, err = file.Write(program)
 	if err = cmp.Or(err, file.Close()); err == nil {
 		fmt.Fprintf(stdout, "wrote   %s\n", path)
@@ -248,7 +266,8 @@ func writeClient(stdout io.Writer, dir, example string) (name string, err error)
 func tryFolder(stdout io.Writer, dir string, named bool) error {
 	plan := func() (*launch.Plan, error) {
 		flags := launch.NewFlags()
-		flags.Scenario, flags.System = "no-faults", dir
+		flags.Scenario = "no-faults"
+		flags.System = dir
 		return flags.Plan()
 	}
 	p, err := plan()
@@ -258,6 +277,7 @@ func tryFolder(stdout io.Writer, dir string, named bool) error {
 	if p.Application() {
 		return tryApplication(stdout, dir, p)
 	}
+
 	ctx, stop := interruptible()
 	defer stop()
 	result, err := execute(ctx, stdout, p, withSurvey(p, named), withTrial(p))
@@ -270,6 +290,7 @@ func tryFolder(stdout io.Writer, dir string, named bool) error {
 	if err != nil {
 		return err
 	}
+
 	switch result.Verdict {
 	case chaos.Pass:
 		fmt.Fprintf(stdout, "next    raftlab run %s --system %s\n", firstFaults(p.Services), launch.Quoted(dir))
@@ -278,7 +299,8 @@ func tryFolder(stdout io.Writer, dir string, named bool) error {
 			fmt.Fprintf(stdout, "        raftlab hunt %s --for 10m --backend virtual    # the same in virtual time\n", launch.Quoted(dir))
 		}
 	case chaos.Fail:
-		fmt.Fprintf(stdout, "check   the violation occurred without a fault. Do the nodes %s replicate the same data? If not, correct the nodes in x-raftlab. Does the client read from replicas that may be behind?\n", p.Services)
+		fmt.Fprintf(stdout, "check   the violation occurred without a fault. Do the nodes %s replicate the same data? "+
+			"If not, correct the nodes in x-raftlab. Does the client read from replicas that may be behind?\n", p.Services)
 	}
 	return exit{code: result.ExitCode}
 }

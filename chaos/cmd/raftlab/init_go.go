@@ -27,18 +27,23 @@ func proposeGo(stdout io.Writer, dir string, services []starter.Service, p *star
 	switch {
 	case sure:
 		p.Go = mains[0]
-		fmt.Fprintf(stdout, "found   the Go package %s: --backend virtual runs it in virtual time, where a seed repeats a run exactly\n", p.Go)
+		fmt.Fprintf(stdout, "found   the Go package %s: --backend virtual runs it in virtual time, "+
+			"where a seed repeats a run exactly\n", p.Go)
 	case len(mains) > 0:
-		fmt.Fprintf(stdout, "unsure  if the nodes run one of your Go packages, name it in x-raftlab for --backend virtual, such as go: %s\n", someOf(mains))
+		fmt.Fprintf(stdout, "unsure  if the nodes run one of your Go packages, name it in x-raftlab for --backend virtual, "+
+			"such as go: %s\n", someOf(mains))
 	case p.Known && p.Prepare == "":
 		return
 	default:
-		fmt.Fprintf(stdout, "unsure  if the nodes run a Go program, name its main package in x-raftlab for --backend virtual, such as go: %s\n", anyGo)
+		fmt.Fprintf(stdout, "unsure  if the nodes run a Go program, name its main package in x-raftlab for --backend virtual, "+
+			"such as go: %s\n", anyGo)
 	}
+
 	if p.Prepare != "" {
 		p.GoClient = "./" + starter.Program + ".go"
 	} else {
-		fmt.Fprintln(stdout, "        a client in Go, named in go-client, is cheaper there; init --language go writes one if the file has no x-raftlab")
+		fmt.Fprintln(stdout, "        a client in Go, named in go-client, is cheaper there; "+
+			"init --language go writes one if the file has no x-raftlab")
 	}
 }
 
@@ -88,20 +93,26 @@ func goPackages(dir string, services []starter.Service, name string) (mains []st
 	if !filepath.IsAbs(built) {
 		built = filepath.Join(dir, built)
 	}
+
 	for _, root := range slices.Compact([]string{built, dir, moduleOf(dir)}) {
 		if root != "" && len(mains) == 0 {
 			mains = mainPackages(root)
 		}
 	}
+
 	named := slices.DeleteFunc(slices.Clone(mains), func(main string) bool { return !startsProgram(node, filepath.Base(main)) })
 	own := slices.DeleteFunc(slices.Clone(mains), func(main string) bool { return moduleOf(main) != built })
 	if len(named) == 1 {
-		mains, sure = named, node.Build != ""
+		mains = named
+		sure = node.Build != ""
 	} else if len(own) == 1 && node.Build != "" {
-		mains, sure = own, true
+		mains = own
+		sure = true
 	}
+
 	for i, main := range mains {
-		if mains[i], _ = filepath.Rel(dir, main); filepath.IsLocal(mains[i]) && mains[i] != "." { // both paths are absolute
+		mains[i], _ = filepath.Rel(dir, main) // both paths are absolute
+		if filepath.IsLocal(mains[i]) && mains[i] != "." {
 			mains[i] = "./" + mains[i]
 		}
 	}
@@ -133,9 +144,12 @@ func mainPackages(root string) (dirs []string) {
 			return nil
 		}
 		name := entry.Name()
-		if dir != root && (name == "vendor" || name == "testdata" || name == "node_modules" || name[0] == '.' || name[0] == '_') {
+		foreignCode := name == "vendor" || name == "testdata" || name == "node_modules"
+		ignored := strings.HasPrefix(name, ".") || strings.HasPrefix(name, "_")
+		if dir != root && (foreignCode || ignored) {
 			return fs.SkipDir
 		}
+
 		if moduleOf(dir) == "" {
 			if strings.Count(dir[len(root):], string(filepath.Separator)) >= moduleDepth {
 				return fs.SkipDir

@@ -47,12 +47,14 @@ func (s surveyed) SurveyProject(ctx context.Context, all *docker.Containers, cop
 	if err != nil {
 		return err
 	}
+
 	for _, line := range r.Seen {
 		s.say("asked   " + line)
 	}
 	for _, line := range r.Unsure {
 		s.say("unsure  " + line)
 	}
+
 	if !s.guessed || !r.Checked {
 		for _, line := range r.Corrections() {
 			s.say("check   the running project suggests for x-raftlab: " + line)
@@ -76,6 +78,7 @@ func withSurvey(p *launch.Plan, named bool) func(*chaos.Test) error {
 		if err != nil {
 			return err
 		}
+
 		services, err := servicesOf(p.Folder())
 		if err != nil {
 			return err
@@ -84,14 +87,19 @@ func withSurvey(p *launch.Plan, named bool) func(*chaos.Test) error {
 			t.Say("unsure  init does not check the nodes and their ports, because that needs a client with the functions put and get")
 			return nil
 		}
+
 		client, err := p.ClientProgram()
 		s := &survey.Survey{Services: services, NoFailover: p.Pace.NoFailover, Patience: max(launch.ReadyTimeout, 4*p.Pace.Recovery)}
 		for _, service := range services {
-			selects := func(pattern string) bool { match, _ := path.Match(pattern, service.Name); return match }
+			selects := func(pattern string) bool {
+				match, _ := path.Match(pattern, service.Name)
+				return match
+			}
 			if p.Services == "" || slices.ContainsFunc(strings.Split(p.Services, ","), selects) {
 				s.Nodes = append(s.Nodes, service.Name)
 			}
 		}
+
 		guess, _ := starter.Propose(services, nil) // without a guess, the user has named the nodes
 		s.Named = named || !survey.Marked(text) || p.Services != strings.Join(guess.Nodes, ",")
 		s.Dial = func(name, endpoint string) (harness.Client, error) {

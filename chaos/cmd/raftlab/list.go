@@ -36,15 +36,19 @@ func catalogs() ([]catalog, error) {
 	for _, s := range schedule.Scenarios {
 		scenarios = append(scenarios, []string{s.Name, s.Shows})
 	}
+
 	faults := [][]string{{"FAULT", "WHAT IT DOES", "PARAMETERS"}}
 	for _, f := range fault.Types() {
 		faults = append(faults, []string{string(f.Kind), f.Does, parameters(f)})
 	}
+
 	workloads := [][]string{{"WORKLOAD", "WHAT CLIENTS DO", "FUNCTIONS"}}
 	for _, w := range workload.All() {
 		workloads = append(workloads, []string{w.Name, w.About, strings.Trim(fmt.Sprint(w.Functions), "[]")})
 	}
+
 	systems := append([][]string{{"SYSTEM", "WHAT IT IS"}}, launch.SystemRows()...)
+
 	bugs, err := mutants.All()
 	if err != nil {
 		return nil, err
@@ -53,6 +57,7 @@ func catalogs() ([]catalog, error) {
 	for _, m := range bugs {
 		planted = append(planted, []string{m.ID, m.Breaks, m.Seen})
 	}
+
 	return []catalog{
 		{"scenarios", "raftlab run NAME", scenarios},
 		{"faults", "raftlab run --faults NAME,NAME", faults},
@@ -94,6 +99,7 @@ func printNames(stdout io.Writer, lists []catalog) error {
 		}
 	}
 	fmt.Fprint(stdout, humanize.Table(scenarios))
+
 	for _, l := range lists[1:] {
 		var names []string
 		for _, row := range l.rows[1:] {
@@ -104,6 +110,7 @@ func printNames(stdout io.Writer, lists []catalog) error {
 		}
 		fmt.Fprintf(stdout, "\n%s (%s)\n%s", strings.ToUpper(l.name), l.use, paragraph(strings.Join(names, " ")))
 	}
+
 	_, err := fmt.Fprintln(stdout, "\nraftlab list NAME describes a name or a whole list, and raftlab list --all describes everything.")
 	return err
 }
@@ -118,13 +125,15 @@ func describe(stdout io.Writer, lists []catalog, names []string) error {
 		for _, row := range l.rows[1:] {
 			known = append(known, row[0])
 			if len(names) == 0 || slices.Contains(names, row[0]) || slices.Contains(names, l.name) {
-				table, found = append(table, row), append(found, row[0], l.name)
+				table = append(table, row)
+				found = append(found, row[0], l.name)
 			}
 		}
 		if len(table) > 1 {
 			tables = append(tables, table)
 		}
 	}
+
 	for _, name := range names {
 		if !slices.Contains(found, name) {
 			return usage("there is no %q; %s", name, suggest.Hint(name, known, "`raftlab list` prints all names"))
@@ -133,6 +142,7 @@ func describe(stdout io.Writer, lists []catalog, names []string) error {
 			tables = append(tables, explained(kind.Type()))
 		}
 	}
+
 	for i, table := range tables {
 		if i > 0 {
 			fmt.Fprintln(stdout)

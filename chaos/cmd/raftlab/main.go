@@ -66,7 +66,8 @@ var standardError = humanize.Screen(os.Stderr)
 
 // run executes a command. All that the command prints goes through a screen, because much of it comes from logs, files and clients.
 func run(args []string, stdout, stderr io.Writer) int {
-	stdout, stderr = humanize.Screen(stdout), humanize.Screen(stderr)
+	stdout = humanize.Screen(stdout)
+	stderr = humanize.Screen(stderr)
 	root := command(stdout, stderr)
 	root.SetArgs(args)
 	e := exitFor(root.Execute())
@@ -118,13 +119,17 @@ func command(stdout, stderr io.Writer) *cobra.Command {
 			return usage("give a command: %s; raftlab --help-all explains them", strings.Join(commandNames(c), ", "))
 		},
 	}
+
 	root.AddCommand(bugsCommand(stdout))
 	root.Version = version()
 	root.SetVersionTemplate("{{.Version}}\n")
 	root.SetFlagErrorFunc(func(c *cobra.Command, err error) error { return launch.FlagError(c.CommandPath(), err) })
-	root.AddCommand(initCommand(stdout), huntCommand(stdout), runCommand(stdout), clientTestCommand(stdout, stderr), replayCommand(stdout), shrinkCommand(stdout), reproduceCommand(stdout), faultCommand(stdout), listCommand(stdout), doctorCommand(stdout), cleanCommand(stdout), reportCommand(stdout), serveCommand(stdout), versionCommand(stdout))
+	root.AddCommand(initCommand(stdout), huntCommand(stdout), runCommand(stdout), clientTestCommand(stdout, stderr),
+		replayCommand(stdout), shrinkCommand(stdout), reproduceCommand(stdout), faultCommand(stdout), listCommand(stdout),
+		doctorCommand(stdout), cleanCommand(stdout), reportCommand(stdout), serveCommand(stdout), versionCommand(stdout))
 	root.AddCommand(simCommand(stdout), campaignCommand(stdout), checkCommand(stdout), exportCommand(stdout), manCommand())
 	root.AddCommand(append(topics(), childCommand(stdout))...)
+
 	addHelpFlags(root)
 	root.SetHelpFunc(func(c *cobra.Command, _ []string) { printHelp(c) })
 	root.SetOut(stdout) // before completion, which keeps the writer that is set now

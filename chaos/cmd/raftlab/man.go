@@ -22,6 +22,7 @@ func manCommand() *cobra.Command {
 	return &cobra.Command{Use: "man DIRECTORY [RAFTD]", Hidden: true, Args: cobra.RangeArgs(1, 2), RunE: func(c *cobra.Command, args []string) error {
 		root := c.Root()
 		root.DisableAutoGenTag = true
+
 		pages := filepath.Join(args[0], "man", "man1")
 		if err := os.MkdirAll(pages, 0o755); err != nil {
 			return err
@@ -35,6 +36,7 @@ func manCommand() *cobra.Command {
 				return err
 			}
 		}
+
 		for path, write := range map[string]func(string) error{
 			"bash-completion/completions/raftlab":    func(path string) error { return root.GenBashCompletionFileV2(path, true) },
 			"zsh/site-functions/_raftlab":            root.GenZshCompletionFile,
@@ -64,9 +66,11 @@ func describeNode(share, raftd string) error {
 	if err != nil {
 		return err
 	}
+
 	var bash, zsh, fish strings.Builder
 	for _, command := range slices.Backward(slices.Sorted(maps.Keys(words))) { // the pattern for no command comes last
-		list, pattern := strings.Join(words[command], " "), cmp.Or(command, "*")
+		list := strings.Join(words[command], " ")
+		pattern := cmp.Or(command, "*")
 		fmt.Fprintf(&bash, "\t%s) words='%s' ;;\n", pattern, list)
 		fmt.Fprintf(&zsh, "%s) compadd -- %s ;;\n", pattern, list)
 		condition := "__fish_seen_subcommand_from " + command
@@ -75,10 +79,12 @@ func describeNode(share, raftd string) error {
 		}
 		fmt.Fprintf(&fish, "complete -c raftd -n '%s' -a '%s'\n", condition, list)
 	}
+
 	for path, text := range map[string]string{
 		"man/man1/raftd.1": page,
 		"bash-completion/completions/raftd": "_raftd() {\n\tlocal words\n\tcase ${COMP_WORDS[1]} in\n" + bash.String() + "\tesac\n" +
-			"\t[[ $COMP_CWORD == 1 || $2 == -* ]] && COMPREPLY=($(compgen -W \"$words\" -- \"$2\"))\n}\ncomplete -o default -F _raftd raftd\n",
+			"\t[[ $COMP_CWORD == 1 || $2 == -* ]] && COMPREPLY=($(compgen -W \"$words\" -- \"$2\"))\n}\n" +
+			"complete -o default -F _raftd raftd\n",
 		"zsh/site-functions/_raftd": "#compdef raftd\n[[ $CURRENT == 2 || $PREFIX == -* ]] || { _files; return }\n" +
 			"case $words[2] in\n" + zsh.String() + "esac\n",
 		"fish/vendor_completions.d/raftd.fish": fish.String(),
@@ -103,8 +109,10 @@ func nodePage(raftd string) (string, map[string][]string, error) {
 		if len(command) == 0 {
 			about, examples, _ := strings.Cut(usage, "\n\n")
 			about = strings.TrimSuffix(strings.TrimPrefix(about, "raftd "), ".")
-			fmt.Fprintf(&page, ".TH RAFTD 1\n.SH NAME\nraftd \\- %s\n.SH SYNOPSIS\n.nf\n%s\n.fi\n", roff(about), roff(strings.TrimSpace(strings.ReplaceAll(examples, "\n  ", "\n"))))
+			fmt.Fprintf(&page, ".TH RAFTD 1\n.SH NAME\nraftd \\- %s\n.SH SYNOPSIS\n.nf\n%s\n.fi\n",
+				roff(about), roff(strings.TrimSpace(strings.ReplaceAll(examples, "\n  ", "\n"))))
 		}
+
 		flags := flagInHelp.FindAllStringSubmatch(string(text), -1)
 		if len(flags) == 0 {
 			return "", fmt.Errorf("the help text of %s has no flags in the usual format", title)
@@ -116,6 +124,7 @@ func nodePage(raftd string) (string, map[string][]string, error) {
 		}
 		return usage, nil
 	}
+
 	usage, err := help("OPTIONS")
 	for _, c := range commandWithFlags.FindAllStringSubmatch(usage, -1) {
 		if err == nil {

@@ -47,17 +47,21 @@ func readFormer(dir string) (former, error) {
 	if err != nil {
 		return f, cmp.Or(refuseHunt(dir), usage("%s is not the directory of a finished run: %w", dir, err))
 	}
-	f.verdict, f.judged = string(judged.Verdict), judged
+
+	f.verdict = string(judged.Verdict)
+	f.judged = judged
 	f.failure = failure.Of(judged)
 	if f.settings.Baseline != "" { // the run has kept a copy
 		f.settings.Baseline = filepath.Join(dir, application.BaselineFile)
 	}
+
 	if f.settings.Virtual() { // see plannedFile
 		if f.schedule, err = schedule.ParseSchedule(strings.NewReader(strings.Join(judged.Schedule, "\n"))); err != nil {
 			return f, usage("the schedule of %s: %w", dir, launch.WithoutPrefix(err))
 		}
 		return f, nil
 	}
+
 	file, err := harness.OpenFile(dir, chaos.ExecutedFile)
 	if errors.Is(err, harness.ErrNotFile) {
 		return f, usage("%w", err)
@@ -74,8 +78,11 @@ func readFormer(dir string) (former, error) {
 
 // request asks for a run with the settings of `f`, but with the schedule in the file `schedule`.
 func (f former) request(schedule string, nodes, clients int, out string) launch.Request {
-	r := launch.Request{Settings: f.settings, ExactAtLeader: true, ExactNodes: true, ScheduleFile: schedule, StopAt: f.stopAt, Out: out, Reused: true}
-	r.Nodes, r.Clients, r.AtLeader = nodes, clients, min(r.AtLeader, clients)
+	r := launch.Request{Settings: f.settings, ExactAtLeader: true, ExactNodes: true,
+		ScheduleFile: schedule, StopAt: f.stopAt, Out: out, Reused: true}
+	r.Nodes = nodes
+	r.Clients = clients
+	r.AtLeader = min(r.AtLeader, clients)
 	if r.Mutant != "" { // build raftd with the bug again, because the binary or image of the earlier run may be deleted
 		r.Binary, r.Image = "", ""
 	}
@@ -107,6 +114,7 @@ whether a fix has helped. The exit code is then that of the other system, or 2 i
 			if err := within("count", count, 1, launch.CountMax); err != nil {
 				return err
 			}
+
 			ctx, stop := interruptible()
 			defer stop()
 			changes := otherSystem(c.Flags())
@@ -142,11 +150,14 @@ whether a fix has helped. The exit code is then that of the other system, or 2 i
 			return repeat(ctx, stdout, report, p, count, untilFail)
 		},
 	}
-	c.Flags().IntVar(&count, "count", 1, fmt.Sprintf("number of tries; %d of each system if there are two, except in virtual time and for an application", comparedTries))
+
+	c.Flags().IntVar(&count, "count", 1,
+		fmt.Sprintf("number of tries; %d of each system if there are two, except in virtual time and for an application", comparedTries))
 	c.Flags().BoolVar(&ordinary, "ordinary", false, "try a run from virtual time with ordinary builds, in containers or as local processes")
 	c.Flags().StringVar(&nodeArgs, "node-args", "", "in virtual time, add these `arguments` to each node, such as '--log-level debug'")
 	c.Flags().StringVar(&nodeEnv, "node-env", "", "in virtual time, add these `variables` to each node, such as LOG=debug")
-	c.Flags().DurationVar(&stopAt, "stop-at", 0, "in virtual time, end the run at this time after the start of the cluster, and write the stacks of the running nodes to their logs")
+	c.Flags().DurationVar(&stopAt, "stop-at", 0,
+		"in virtual time, end the run at this time after the start of the cluster, and write the stacks of the running nodes to their logs")
 	c.Flags().DurationVar(&converge, "converge-within", 0, "time limit for a recovery (default: that of the run)")
 	c.Flags().String("system", "", "compare with this system: a folder, a variant such as .:fixed, or a name from raftlab list systems")
 	c.Flags().String("binary", "", "compare with this program of a node")
@@ -175,9 +186,12 @@ RUN/shrunk.txt. If no smaller schedule is accepted, this file does not change.`,
 			if len(f.failure) == 0 {
 				return usage("cannot shrink %s: its verdict is %s, and none of its checks failed", f.dir, f.verdict)
 			}
-			if err := cmp.Or(within("tries", tries, 1, launch.CountMax), within("runs", runs, 0, launch.CountMax), within("rate", rate, 0.01, 1)); err != nil {
+			err = cmp.Or(within("tries", tries, 1, launch.CountMax), within("runs", runs, 0, launch.CountMax),
+				within("rate", rate, 0.01, 1))
+			if err != nil {
 				return err
 			}
+
 			ctx, stop := interruptible()
 			defer stop()
 			if f.settings.Virtual() { // each try would be the same
@@ -186,6 +200,7 @@ RUN/shrunk.txt. If no smaller schedule is accepted, this file does not change.`,
 			return shrink(ctx, stdout, f, schedule.Shrinker{Tries: tries, Rate: rate, Runs: runs}, out)
 		},
 	}
+
 	c.Flags().IntVar(&tries, "tries", 3, "largest number of runs of each smaller schedule")
 	c.Flags().Float64Var(&rate, "rate", 0.6, "accept a smaller schedule if at least this share of its runs fails, from 0.01 to 1")
 	c.Flags().IntVar(&runs, "runs", 0, "stop after this many runs, and keep the smallest schedule found so far (0: no limit)")
@@ -199,6 +214,7 @@ func shrink(ctx context.Context, stdout io.Writer, f former, s schedule.Shrinker
 		return err
 	}
 	defer temp.Close()
+
 	plan := func(c schedule.Candidate) (*launch.Plan, error) {
 		path := filepath.Join(temp.Path(), "candidate.txt")
 		if err := os.WriteFile(path, []byte(c.Schedule.String()), 0o600); err != nil {
@@ -206,7 +222,10 @@ func shrink(ctx context.Context, stdout io.Writer, f former, s schedule.Shrinker
 		}
 		return launch.Resolve(f.request(path, c.Nodes, c.Clients, out))
 	}
-	n, seen, gravest := 0, f.failure.Names(), f.failure[0].Name()
+
+	n := 0
+	seen := f.failure.Names()
+	gravest := f.failure[0].Name()
 	known := map[string]bool{}
 	s.Say = func(line string) { fmt.Fprintf(stdout, "%4d  %s\n", n, line) }
 	s.Try = func(ctx context.Context, c schedule.Candidate) (bool, error) {
@@ -217,6 +236,7 @@ func shrink(ctx context.Context, stdout io.Writer, f former, s schedule.Shrinker
 		if failed, tried := known[text]; tried && f.settings.Virtual() { // it would be the same run
 			return failed, nil
 		}
+
 		n++
 		p, err := plan(c)
 		if err != nil {
@@ -228,6 +248,7 @@ func shrink(ctx context.Context, stdout io.Writer, f former, s schedule.Shrinker
 		} else if result.Dir != "" {
 			err = nil // the run has a directory, so the cluster did not start; then this schedule counts as not failed
 		}
+
 		shown := failure.Of(result)
 		if other := shown.Without(seen); len(other) > 0 {
 			seen = append(seen, other.Names()...)
@@ -236,6 +257,7 @@ func shrink(ctx context.Context, stdout io.Writer, f former, s schedule.Shrinker
 		known[text] = f.failure.Recurs(shown)
 		return known[text], err
 	}
+
 	begin := schedule.Candidate{Schedule: f.schedule, Nodes: f.settings.Nodes, Clients: f.settings.Clients}
 	fmt.Fprintf(stdout, "shrink %s: %s; %s\n", f.dir, gravest, begin)
 	at := f.failure.CutAt(f.judged.Faults)
@@ -244,22 +266,26 @@ func shrink(ctx context.Context, stdout io.Writer, f former, s schedule.Shrinker
 	if errors.Is(err, schedule.ErrNotReproduced) {
 		return exit{chaos.ExitUnknown, err}
 	}
+
 	if small.Equal(begin) { // keep the result of an earlier search
 		if err == nil {
 			fmt.Fprintln(stdout, "found no smaller schedule that fails the same check")
 		}
 		return err
 	}
+
 	path := filepath.Join(f.dir, "shrunk.txt")
 	p, unplanned := plan(small)
 	if unplanned != nil {
 		return errors.Join(err, unplanned)
 	}
-	p.ScheduleFile, small.Schedule = path, p.LoadedSchedule()
+	small.Schedule = p.LoadedSchedule()
+	p.ScheduleFile = path
 	text := fmt.Sprintf("# %s\n# from %s to %s, which fails the same check: %s\n%s", p.Command(), begin, small, gravest, small.Schedule)
 	if written := harness.ReplaceFile(f.dir, "shrunk.txt", []byte(text)); written != nil {
 		return errors.Join(err, fmt.Errorf("%w", written))
 	}
+
 	fmt.Fprintf(stdout, "from    %s\nto      %s\n%sfile    %s\n", begin, small, small.Schedule, path)
 	return err
 }

@@ -13,18 +13,20 @@ import (
 	"raftlab/harness"
 )
 
-// plannedFile contains the schedule with which a run began. In virtual time it repeats the run, while executed.txt, which names the targets,
-// gives another.
+// plannedFile contains the schedule with which a run began. In virtual time it repeats the run, while executed.txt, which names the
+// targets, gives another.
 const plannedFile = "planned.txt"
 
 // vary applies the flags of replay that are for a run in virtual time.
 func (f *former) vary(ordinary bool, args, env string) (err error) {
 	s := &f.settings
-	if f.varied = args+env != ""; f.varied && !s.Virtual() {
+	f.varied = args+env != ""
+	if f.varied && !s.Virtual() {
 		return usage("--node-args and --node-env are for a run with --backend virtual, but this one had --backend %s", s.Backend)
 	}
 	if f.varied {
-		s.NodeArgs, s.NodeEnv = strings.TrimSpace(s.NodeArgs+" "+args), strings.TrimSpace(env+" "+s.NodeEnv) // the first of two variables counts
+		s.NodeArgs = strings.TrimSpace(s.NodeArgs + " " + args)
+		s.NodeEnv = strings.TrimSpace(env + " " + s.NodeEnv) // the first of two variables counts
 	}
 	if ordinary {
 		*s, err = s.Ordinary()
@@ -65,6 +67,7 @@ func replayExactly(ctx context.Context, stdout, report io.Writer, f former, p *l
 		return err
 	}
 	fmt.Fprintf(stdout, "%s  %s   %s\n", result.Verdict, result.Reason, result.Dir)
+
 	switch before := f.judged; {
 	case result.Interrupted || result.Verdict == chaos.Environment:
 	case result.Fingerprint == before.Fingerprint:
@@ -72,9 +75,11 @@ func replayExactly(ctx context.Context, stdout, report io.Writer, f former, p *l
 	case result.Tested["sha256"] != before.Tested["sha256"] || result.Tested["sha256_client"] != before.Tested["sha256_client"]:
 		fmt.Fprintln(stdout, "another run, because the program has changed")
 	case f.varied && result.Digest == before.Digest:
-		fmt.Fprintln(stdout, "the clients recorded the same history, but the further arguments or variables have changed what the nodes did")
+		fmt.Fprintln(stdout, "the clients recorded the same history, "+
+			"but the further arguments or variables have changed what the nodes did")
 	case f.varied:
-		fmt.Fprintln(stdout, "another run, because of the further arguments, variables or limits; if the failure is gone, search for it again with raftlab hunt and these flags")
+		fmt.Fprintln(stdout, "another run, because of the further arguments, variables or limits; "+
+			"if the failure is gone, search for it again with raftlab hunt and these flags")
 	default:
 		fmt.Fprintln(stdout, "another run, although the program is the same; raftlab run names the first difference of a seed that fails")
 	}

@@ -37,6 +37,7 @@ of the file with .html at its end, unless --out gives another one. The other fla
 			if err != nil {
 				return err
 			}
+
 			dir := directory(args)
 			if len(args) == 1 && drawable(dir) {
 				path, err := draw(dir, out, o)
@@ -48,13 +49,15 @@ of the file with .html at its end, unless --out gives another one. The other fla
 				}
 				return err
 			}
+
 			if _, err := os.Stat(dir); err == nil && out != "" {
 				return usage("--out is only for the drawing of a history; the report of a run is in its directory")
 			}
 			if o != (judge.Options{Limits: o.Limits}) || c.Flags().Changed("memory") || c.Flags().Changed("timeout") {
-				return usage("the options of check, such as --model and --level, are only for the drawing of a history; to judge a run by them, use " +
-					"raftlab check")
+				return usage("the options of check, such as --model and --level, are only for the drawing of a history; " +
+					"to judge a run by them, use raftlab check")
 			}
+
 			if err := report.Write(dir); err != nil {
 				if errors.Is(err, report.ErrNoRun) {
 					return usage("%w", err)
@@ -69,6 +72,7 @@ of the file with .html at its end, unless --out gives another one. The other fla
 			return nil
 		},
 	}
+
 	c.Flags().BoolVar(&open, "open", false, "open the report in the browser")
 	c.Flags().StringVar(&out, "out", "", "file for the drawing of a history")
 	flags.add(c)
@@ -77,8 +81,11 @@ of the file with .html at its end, unless --out gives another one. The other fla
 
 // drawable reports whether the path is a history file or a store directory of Jepsen, and not a run directory.
 func drawable(path string) bool {
+	if path == standardInput {
+		return true
+	}
 	info, err := os.Stat(path)
-	return path == standardInput || err == nil && (!info.IsDir() || foreign([]string{path}))
+	return err == nil && (!info.IsDir() || foreign([]string{path}))
 }
 
 // draw judges a history, writes its page, and returns the path of the page.
@@ -89,6 +96,7 @@ func draw(path, out string, o judge.Options) (string, error) {
 	if err != nil {
 		return "", usage("report: %w", err)
 	}
+
 	if name := filepath.Base(path); name == "." || name == ".." { // otherwise the page would be the hidden file "..html"
 		if path, err = filepath.Abs(path); err != nil {
 			return "", err
@@ -103,6 +111,7 @@ func draw(path, out string, o judge.Options) (string, error) {
 	if !replaceable(out) {
 		return "", usage("%s exists and is not a web page, so the drawing does not replace it; choose another file with --out", out)
 	}
+
 	var page bytes.Buffer
 	if err := report.Draw(&page, filepath.Base(path), history, result); err != nil {
 		return "", err

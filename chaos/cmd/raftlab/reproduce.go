@@ -36,6 +36,7 @@ raftlab. Without a name, the command lists the findings. The exit code is 1 if a
 			if err := within("count", count, 1, launch.CountMax); err != nil {
 				return err
 			}
+
 			gallery, err := launch.GalleryDir()
 			if err != nil {
 				return err
@@ -44,10 +45,12 @@ raftlab. Without a name, the command lists the findings. The exit code is 1 if a
 			var names []string
 			for _, path := range programs {
 				name := filepath.Base(filepath.Dir(path))
-				if names = append(names, name); len(args) == 1 && args[0] == name {
+				names = append(names, name)
+				if len(args) == 1 && args[0] == name {
 					return reproduce(stdout, filepath.Dir(path), count)
 				}
 			}
+
 			if len(args) == 1 {
 				return usage("there is no finding %q; %s", args[0], suggest.Hint(args[0], names, "`raftlab reproduce` lists all findings"))
 			}
@@ -55,6 +58,7 @@ raftlab. Without a name, the command lists the findings. The exit code is 1 if a
 			return nil
 		},
 	}
+
 	c.Flags().IntVar(&count, "count", 1, "number of tries")
 	return c
 }
@@ -69,11 +73,13 @@ func reproduce(stdout io.Writer, dir string, count int) error {
 	defer temp.Close()
 	ctx, stop := interruptible()
 	defer stop()
+
 	program := filepath.Join(temp.Path(), "finding")
 	fmt.Fprintln(standardError, "compiling the program of the finding; the first time can take a minute")
 	if err := mutants.GoBuild(ctx, dir, program, "."); err != nil {
 		return err
 	}
+
 	shown := 0
 	for range count {
 		run := exec.CommandContext(ctx, program)
@@ -90,6 +96,7 @@ func reproduce(stdout io.Writer, dir string, count int) error {
 			return fmt.Errorf("the program of the finding failed: %w", err)
 		}
 	}
+
 	fmt.Fprintf(stdout, "violation shown in %d of %s\n", shown, humanize.Count(count, "try"))
 	if shown > 0 {
 		return exit{code: chaos.ExitFail}

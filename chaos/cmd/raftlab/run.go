@@ -36,30 +36,39 @@ Several scenarios or systems run with the same seed, and the exit code is that o
 		ValidArgsFunction: scenarioWords,
 		RunE:              func(_ *cobra.Command, args []string) error { return runScenarios(stdout, flags, args) },
 	}
+
 	c.Flags().AddFlagSet(flags.Set)
 	c.SetHelpFunc(func(c *cobra.Command, _ []string) { printHelp(c, flags.Sections...) })
 	completeFlags(c, map[string]cobra.CompletionFunc{
-		"backend": words(launch.BackendNames()...), "system": words(launch.SystemNames()...), "workload": words(launch.WorkloadNames()...), "mutant": mutantWords,
+		"backend": words(launch.BackendNames()...), "system": words(launch.SystemNames()...),
+		"workload": words(launch.WorkloadNames()...), "mutant": mutantWords,
 	})
 	return c
 }
 
 // runScenarios executes `raftlab run`. It first makes the plans of all runs, and starts no run if it finds an error.
 func runScenarios(stdout io.Writer, f *launch.Flags, scenarios []string) error {
-	if (f.ScheduleFile != "" || f.Faults != "") && len(scenarios) > 0 || f.ScheduleFile != "" && f.Faults != "" {
+	hasFile := f.ScheduleFile != ""
+	hasFaults := f.Faults != ""
+	besideScenarios := (hasFile || hasFaults) && len(scenarios) > 0
+	if besideScenarios || hasFile && hasFaults {
 		return usage("give only one of these: scenarios, --schedule, or --faults")
 	}
 	if f.Count > 1 && f.Parallel > 1 {
-		return usage("--count and --parallel cannot be combined; to repeat a scenario with several runs at the same time, use raftlab campaign run")
+		return usage("--count and --parallel cannot be combined; " +
+			"to repeat a scenario with several runs at the same time, use raftlab campaign run")
 	}
-	if (len(scenarios) > 1 || strings.Contains(f.System, ",")) && (f.Count > 1 || f.UntilFail) {
-		return usage("--count and --until-fail need a single scenario and a single system; to repeat several scenarios, use raftlab campaign run")
+	several := len(scenarios) > 1 || strings.Contains(f.System, ",")
+	if several && (f.Count > 1 || f.UntilFail) {
+		return usage("--count and --until-fail need a single scenario and a single system; " +
+			"to repeat several scenarios, use raftlab campaign run")
 	}
 	for _, name := range scenarios {
 		if launch.IsPath(name) { // raftlab hunt takes a folder in this place
 			return usage("run takes scenarios, not the path %q; give a folder with --system, and a schedule with --schedule", name)
 		}
 	}
+
 	plans, err := planMatrix(*f, scenarios)
 	if err != nil {
 		return err
@@ -73,6 +82,7 @@ func runScenarios(stdout io.Writer, f *launch.Flags, scenarios []string) error {
 		}
 		return nil
 	}
+
 	ctx, stop := interruptible()
 	defer stop()
 	switch {
@@ -109,10 +119,12 @@ func interruptible() (context.Context, context.CancelFunc) {
 
 // execute builds and runs one test, prints the result and writes the report. If the cluster does not start, execute returns an error.
 // Each function in `changes` may change the test before it starts.
-func execute(ctx context.Context, stdout io.Writer, p *launch.Plan, changes ...func(*chaos.Test) error) (result chaos.Result, err error) {
+func execute(ctx context.Context, stdout io.Writer, p *launch.Plan,
+	changes ...func(*chaos.Test) error) (result chaos.Result, err error) {
 	if p.AsJob() {
 		return executeAsJob(ctx, stdout, p)
 	}
+
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	test, cleanup, err := p.Build(ctx, stdout, cancel)
@@ -120,14 +132,17 @@ func execute(ctx context.Context, stdout io.Writer, p *launch.Plan, changes ...f
 		return result, err
 	}
 	defer cleanup()
+
 	c := newConsole(stdout)
 	defer c.end()
-	test.Say, test.Progress = c.line, c.status
+	test.Say = c.line
+	test.Progress = c.status
 	for _, change := range changes {
 		if err := change(&test); err != nil {
 			return result, err
 		}
 	}
+
 	fmt.Fprintln(stdout, p.Title())
 	for _, what := range p.Unsupported {
 		fmt.Fprintf(stdout, "        unsupported: %s\n", what)
@@ -135,6 +150,7 @@ func execute(ctx context.Context, stdout io.Writer, p *launch.Plan, changes ...f
 	if err := printCopy(ctx, stdout, indent, p); err != nil {
 		return result, err
 	}
+
 	result, err = p.Run(ctx, test)
 	c.end()
 	if err != nil && result.Verdict == chaos.Environment { // there are no results to print, for example because the cluster did not start
@@ -143,6 +159,7 @@ func execute(ctx context.Context, stdout io.Writer, p *launch.Plan, changes ...f
 		}
 		return result, exit{result.ExitCode, err}
 	}
+
 	for _, line := range result.Lines() {
 		fmt.Fprintln(stdout, line)
 	}
@@ -152,7 +169,8 @@ func execute(ctx context.Context, stdout io.Writer, p *launch.Plan, changes ...f
 	}
 	if p.Virtual() && result.Verdict == chaos.Fail && !p.Reused && !result.Interrupted {
 		fmt.Fprint(stdout, "again   ", paragraph(p.Repeats(ctx, result))[len(indent):])
-		fmt.Fprintf(stdout, "real    not tried with ordinary builds; %s replay %s --ordinary --count 5\n", strings.Join(launch.CalledAs(os.Args[0]), " "), launch.Quoted(result.Dir))
+		fmt.Fprintf(stdout, "real    not tried with ordinary builds; %s replay %s --ordinary --count 5\n",
+			strings.Join(launch.CalledAs(os.Args[0]), " "), launch.Quoted(result.Dir))
 	}
 	conclude(stdout, p, test.Dir, err)
 	return result, nil
@@ -174,7 +192,8 @@ func clientProblems(client string, system harness.System, result chaos.Result) (
 	}
 	if c, ok := harness.Capability[interface{ Ended() (int, error) }](system); ok {
 		if times, last := c.Ended(); times > 0 {
-			texts = append(texts, fmt.Sprintf("the client program ended by itself, %s; the last error: %v; see client.log", humanize.Count(times, "time"), last))
+			texts = append(texts, fmt.Sprintf("the client program ended by itself, %s; the last error: %v; see client.log",
+				humanize.Count(times, "time"), last))
 		}
 	}
 	if result.Verdict == chaos.Fail && report.BlamesFailure(result.Linearizable) {
@@ -186,7 +205,11 @@ func clientProblems(client string, system harness.System, result chaos.Result) (
 // conclude prints the path of the report, and the command that repeats the run. It omits a report without logs of nodes, which
 // contains only the error that raftlab prints anyway. If no client has started, it also omits the command.
 func conclude(stdout io.Writer, p *launch.Plan, dir *harness.RunDir, reported error) {
-	exists := func(name string) bool { _, err := os.Stat(dir.Path(name)); return err == nil }
+	exists := func(name string) bool {
+		_, err := os.Stat(dir.Path(name))
+		return err == nil
+	}
+
 	if os.Getenv(launch.AgainVariable) != "" {
 		reported = errors.Join(reported, send(stdout, dir))
 	} else {
@@ -200,6 +223,7 @@ func conclude(stdout io.Writer, p *launch.Plan, dir *harness.RunDir, reported er
 	if reported != nil {
 		fmt.Fprintf(stdout, "        the report is not complete: %s\n", oneLine(reported))
 	}
+
 	if os.Getenv("GITHUB_ACTIONS") != "true" {
 		return
 	}

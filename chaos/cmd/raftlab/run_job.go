@@ -29,7 +29,8 @@ const (
 // executeAsJob executes the run in a pod, so that clients connect to the nodes without port forwarding. executeAsJob copies the run
 // directory to this machine.
 func executeAsJob(ctx context.Context, stdout io.Writer, p *launch.Plan) (result chaos.Result, err error) {
-	result.Verdict, result.ExitCode = chaos.Environment, chaos.ExitEnvironment
+	result.Verdict = chaos.Environment
+	result.ExitCode = chaos.ExitEnvironment
 	j, err := kubernetes.CreateJob(ctx, p.Namespace, "raftlab-run-", p.JobSpec())
 	if err != nil {
 		return result, err
@@ -39,6 +40,7 @@ func executeAsJob(ctx context.Context, stdout io.Writer, p *launch.Plan) (result
 			fmt.Fprintf(stdout, "cannot delete the Job of the run: %s\n", oneLine(err))
 		}
 	}()
+
 	var dir *harness.RunDir
 	var failed error
 	code, err := j.Follow(ctx, func(line string) {
@@ -51,12 +53,15 @@ func executeAsJob(ctx context.Context, stdout io.Writer, p *launch.Plan) (result
 			fmt.Fprintln(stdout, line)
 		}
 	})
+
 	if errors.Is(err, kubernetes.ErrPodDeleted) {
-		code, err = chaos.ExitInterrupted, nil
+		code = chaos.ExitInterrupted
+		err = nil
 	} else if err != nil {
 		code = chaos.ExitEnvironment
 	}
 	failed = errors.Join(failed, err)
+
 	if dir != nil {
 		conclude(stdout, p, dir, nil)
 	} else if failed == nil {

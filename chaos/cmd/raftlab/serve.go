@@ -61,6 +61,7 @@ If --addr lets other machines open the pages, no browser can start runs or fault
 			return serveRuns(stdout, addr, runs, binary, cluster, open)
 		},
 	}
+
 	c.Flags().StringVar(&addr, "addr", "127.0.0.1:8090", "where to listen")
 	c.Flags().StringVar(&runs, "out", "runs", "directory that contains the run directories")
 	c.Flags().IntVar(&cluster, "cluster", 0, "also start a live cluster with this number of nodes")
@@ -75,15 +76,18 @@ func serveRuns(stdout io.Writer, addr, runs, binary string, nodes int, open bool
 		return fmt.Errorf("--addr %s: %w; give an address of this machine and a free port, or 127.0.0.1:0 for any free port", addr, err)
 	}
 	defer listener.Close()
+
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	at, _ := listener.Addr().(*net.TCPAddr)
+
 	starter, err := newStarter(runs)
 	if err != nil {
 		return err
 	}
 	defer starter.Close()
 	config := serve.Config{Runs: runs, Loopback: at != nil && at.IP.IsLoopback(), Starter: starter}
+
 	if nodes > 0 {
 		cluster, end, err := startLiveCluster(ctx, binary, nodes)
 		if err != nil {
@@ -92,11 +96,13 @@ func serveRuns(stdout io.Writer, addr, runs, binary string, nodes int, open bool
 		defer end()
 		config.Live = cluster
 	}
+
 	url := "http://" + listener.Addr().String() + "/"
 	if nodes > 0 {
 		url += "live"
 	}
 	fmt.Fprintf(stdout, "%s   (Ctrl-C stops the server)\n", url)
+
 	server := &http.Server{Handler: serve.New(config), ReadHeaderTimeout: 10 * time.Second}
 	context.AfterFunc(ctx, func() { server.Close() }) // Shutdown would wait until all web pages with an event stream are closed
 	if open {
@@ -119,6 +125,7 @@ func newStarter(runs string) (*serve.Starter, error) {
 	for _, s := range schedule.Scenarios {
 		scenarios = append(scenarios, s.Name)
 	}
+
 	planted := []string{""}
 	if _, err := mutants.ModuleRoot("."); err == nil { // offer the planted bugs only if the source code is available to build them
 		all, err := mutants.All()
@@ -129,9 +136,11 @@ func newStarter(runs string) (*serve.Starter, error) {
 			planted = append(planted, m.ID)
 		}
 	}
+
 	return &serve.Starter{Command: []string{self, "run", "--out", runs}, Options: []serve.Option{
 		{Name: "scenario", Values: scenarios}, {Name: "system", Flag: "--system", Values: launch.SystemNames()},
-		{Name: "workload", Flag: "--workload", Values: launch.WorkloadNames()}, {Name: "backend", Flag: "--backend", Values: []string{"auto", "docker", "process"}},
+		{Name: "workload", Flag: "--workload", Values: launch.WorkloadNames()},
+		{Name: "backend", Flag: "--backend", Values: []string{"auto", "docker", "process"}},
 		{Name: "planted bug", Flag: "--mutant", Values: planted},
 	}}, nil
 }
@@ -146,6 +155,7 @@ func startLiveCluster(ctx context.Context, binary string, nodes int) (*serve.Liv
 		}
 		binary = filepath.Join(filepath.Dir(self), carried.Node)
 	}
+
 	dir, err := scratch.Make()
 	if err != nil {
 		return nil, nil, err
@@ -160,6 +170,7 @@ func startLiveCluster(ctx context.Context, binary string, nodes int) (*serve.Liv
 			return nil, nil, errors.Join(err, dir.Close())
 		}
 	}
+
 	system := raftkv.New(raftkv.Options{Binary: binary})
 	starting, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
@@ -168,6 +179,7 @@ func startLiveCluster(ctx context.Context, binary string, nodes int) (*serve.Liv
 		system.Close()
 		return nil, nil, errors.Join(err, dir.Close())
 	}
+
 	shown := serve.NewLiveCluster(cluster, system)
 	if err := shown.Load(); err != nil {
 		return nil, nil, errors.Join(err, cluster.Close(ctx), dir.Close())

@@ -24,11 +24,13 @@ import (
 func planMatrix(f launch.Flags, scenarios []string) ([]*launch.Plan, error) {
 	systems := strings.Split(f.System, ",")
 	if len(systems) > 1 && cmp.Or(f.Image, f.Binary, f.OldImage, f.OldBinary, f.Mutant, f.Compose, f.Project) != "" {
-		return nil, usage("--system %s lists several systems, so --image, --binary, --image-old, --binary-old, --mutant and --compose are not possible", f.System)
+		return nil, usage("--system %s lists several systems, "+
+			"so --image, --binary, --image-old, --binary-old, --mutant and --compose are not possible", f.System)
 	}
 	if len(scenarios) == 0 {
 		scenarios = []string{""} // see Flags.Plan
 	}
+
 	f.Reused = len(scenarios) > 1
 	var plans []*launch.Plan
 	for _, f.Scenario = range scenarios {
@@ -37,7 +39,8 @@ func planMatrix(f launch.Flags, scenarios []string) ([]*launch.Plan, error) {
 			if err != nil {
 				return nil, err
 			}
-			plans, f.Seed = append(plans, p), fmt.Sprint(p.Schedule.Seed)
+			plans = append(plans, p)
+			f.Seed = fmt.Sprint(p.Schedule.Seed)
 		}
 	}
 	return plans, nil
@@ -57,6 +60,7 @@ func runMatrix(ctx context.Context, stdout io.Writer, runs []*launch.Plan, paral
 	running.SetLimit(parallel)
 	further, end := context.WithCancel(ctx)
 	defer end()
+
 	for i, p := range runs {
 		running.Go(func() error {
 			defer ordered.end(i)
@@ -73,18 +77,21 @@ func runMatrix(ctx context.Context, stdout io.Writer, runs []*launch.Plan, paral
 				return err
 			}
 			if err != nil && result.Dir == "" {
-				result.Verdict, result.Reason = chaos.Environment, oneLine(err)
+				result.Verdict = chaos.Environment
+				result.Reason = oneLine(err)
 			}
 			all[i] = outcome{p.Scenario, p.Subject(), result}
 			fmt.Fprintln(out)
 			return nil
 		})
 	}
+
 	wrong := running.Wait()
 	all = slices.DeleteFunc(all, func(o outcome) bool { return o.scenario == "" }) // remove the runs without a result
 	if len(all) == 0 && wrong != nil {
 		return wrong
 	}
+
 	worst := chaos.Nothing
 	for _, o := range all {
 		worst = chaos.Worst(worst, o.Verdict)
@@ -92,6 +99,7 @@ func runMatrix(ctx context.Context, stdout io.Writer, runs []*launch.Plan, paral
 	if err := printMatrix(stdout, runs[0].Out, all); err != nil {
 		return err
 	}
+
 	if wrong != nil && worst == chaos.Fail {
 		return exit{chaos.ExitFail, wrong}
 	}
@@ -124,10 +132,12 @@ func repeat(ctx context.Context, stdout, report io.Writer, first *launch.Plan, c
 		if err == nil {
 			result, err = execute(ctx, report, p)
 		}
+
 		if err != nil && result.Dir == "" {
 			notStarted = err
 			break
 		}
+
 		tried++
 		if result.Verdict == chaos.Fail {
 			failed++
@@ -135,6 +145,7 @@ func repeat(ctx context.Context, stdout, report io.Writer, first *launch.Plan, c
 		worst = chaos.Worst(worst, result.Verdict)
 		fmt.Fprintf(stdout, "try %d of %d: %s  %s   %s\n", tried, count, result.Verdict, result.Reason, result.Dir)
 	}
+
 	if notStarted != nil && tried == 0 {
 		return notStarted
 	}
@@ -154,11 +165,13 @@ func printMatrix(stdout io.Writer, out string, all []outcome) error {
 			rows[0] = append(rows[0], o.system)
 		}
 	}
+
 	var reasons strings.Builder
 	for _, o := range all {
 		i := slices.IndexFunc(rows, func(row []string) bool { return row[0] == o.scenario })
 		if i < 0 {
-			i, rows = len(rows), append(rows, slices.Repeat([]string{"not run"}, len(rows[0])))
+			i = len(rows)
+			rows = append(rows, slices.Repeat([]string{"not run"}, len(rows[0])))
 			rows[i][0] = o.scenario
 		}
 		cell := string(o.Verdict)
@@ -171,7 +184,9 @@ func printMatrix(stdout io.Writer, out string, all []outcome) error {
 			fmt.Fprintln(&reasons, strings.TrimRight(line, " ")) // a run that could not start has no directory
 		}
 	}
+
 	fmt.Fprint(stdout, humanize.Table(rows))
+
 	var md strings.Builder
 	for i, row := range rows {
 		md.WriteString("| " + strings.Join(row, " | ") + " |\n")
@@ -180,6 +195,7 @@ func printMatrix(stdout io.Writer, out string, all []outcome) error {
 		}
 	}
 	md.WriteString("\n" + strings.ReplaceAll(reasons.String(), "\n", "\n\n"))
+
 	path := filepath.Join(out, "table.md")
 	fmt.Fprintf(stdout, "%stable   %s\n", reasons.String(), path)
 	if err := outdir.Make(out); err != nil { // the directory does not exist if no run could start
@@ -222,7 +238,8 @@ func (o *orderedOutput) end(run int) {
 	defer o.mu.Unlock()
 	o.finished[run] = true
 	for o.first < len(o.finished) && o.finished[o.first] {
-		if o.first++; o.first < len(o.kept) {
+		o.first++
+		if o.first < len(o.kept) {
 			o.kept[o.first].WriteTo(o.out)
 		}
 	}

@@ -53,15 +53,19 @@ repeats this run.`,
 					given++
 				}
 			}
+
+			seedIsFirst := given == 2 && c.Flags().Changed("seed") && !c.Flags().Changed("plan")
 			switch {
-			case given > 1 && !(given == 2 && c.Flags().Changed("seed") && !c.Flags().Changed("plan")):
-				return usage("give only one of --seeds, --for, --seed and --plan; exception: with --seeds or --for, --seed sets the first seed")
+			case given > 1 && !seedIsFirst:
+				return usage("give only one of --seeds, --for, --seed and --plan; " +
+					"exception: with --seeds or --for, --seed sets the first seed")
 			case c.Flags().Changed("for") && o.within <= 0:
 				return usage("--for %v must be above 0s", o.within)
 			}
 			if err := cmp.Or(within("seeds", o.seeds, 1, seedsMax), within("last", o.last, 0, launch.CountMax)); err != nil {
 				return err
 			}
+
 			if c.Flags().Changed("plan") || given == 1 && c.Flags().Changed("seed") {
 				if o.marks {
 					return usage("--marks needs many seeds, because a single seed cannot cover all rare events; use --seeds or --for")
@@ -72,17 +76,20 @@ repeats this run.`,
 				}
 				return o.one(p, how, nil, stdout)
 			}
+
 			if o.trace || o.shrink {
 				return usage("--trace and --shrink need a single run: use --seed or --plan without --seeds and --for")
 			}
 			return o.many(stdout, c.ErrOrStderr())
 		},
 	}
+
 	f := c.Flags()
 	f.IntVar(&o.seeds, "seeds", 1000, "number of seeds to run")
 	f.DurationVar(&o.within, "for", 0, "run as many seeds as possible in this time")
 	f.StringVar(&o.seed, "seed", "0", "first seed: a number or a word, such as a git hash; without --seeds and --for, run only this seed")
-	f.StringVar(&o.plan, "plan", "", "run the plan in this file, which contains the settings and faults of one run; --shrink prints such a plan")
+	f.StringVar(&o.plan, "plan", "",
+		"run the plan in this file, which contains the settings and faults of one run; --shrink prints such a plan")
 	f.BoolVar(&o.trace, "trace", false, "print every event, one sentence each")
 	f.BoolVar(&o.shrink, "shrink", false, "find the smallest plan that fails for the same reason, and print it")
 	f.BoolVar(&o.marks, "marks", false, "exit with code 2 if any of the rare events in the simulator's list (marks) never occurred")
@@ -123,6 +130,7 @@ func (o simOptions) one(p sim.Plan, how string, first *sim.Result, stdout io.Wri
 		options.Trace = func(s string) { fmt.Fprintln(stdout, s) }
 		options.Story = 0
 	}
+
 	r, err := sim.Run(p.Seed, options)
 	if err != nil {
 		return usage("%w", err)
@@ -132,6 +140,7 @@ func (o simOptions) one(p sim.Plan, how string, first *sim.Result, stdout io.Wri
 			fmt.Fprintln(stdout, line)
 		}
 	}
+
 	fmt.Fprintf(stdout, "trace hash %016x: %d events, %d messages, %d calls in %v of virtual time\nfaults: %v\n",
 		r.TraceHash, r.Events, r.Messages, r.Calls, r.Virtual.Round(time.Millisecond), r.Faults)
 	var undrawn error
@@ -142,6 +151,7 @@ func (o simOptions) one(p sim.Plan, how string, first *sim.Result, stdout io.Wri
 			undrawn = fmt.Errorf("--html: %w", undrawn)
 		}
 	}
+
 	repeat := strings.Join(launch.CalledAs(os.Args[0]), " ") + " sim " + how
 	switch {
 	case first != nil && (r.TraceHash != first.TraceHash || r.Failure == nil):
@@ -149,7 +159,8 @@ func (o simOptions) one(p sim.Plan, how string, first *sim.Result, stdout io.Wri
 		if r.Failure != nil {
 			again = r.Failure.Error()
 		}
-		fmt.Fprintf(stdout, "FAIL the run is not deterministic: first %v, trace hash %016x, then %s\nrepeat (the result may differ): %s\n", first.Failure, first.TraceHash, again, repeat)
+		fmt.Fprintf(stdout, "FAIL the run is not deterministic: first %v, trace hash %016x, then %s\nrepeat (the result may differ): %s\n",
+			first.Failure, first.TraceHash, again, repeat)
 		return exit{chaos.ExitFail, nil}
 	case r.Failure == nil && o.shrink && undrawn == nil:
 		return usage("--shrink needs a failing run, and this run passes")
@@ -157,6 +168,7 @@ func (o simOptions) one(p sim.Plan, how string, first *sim.Result, stdout io.Wri
 		fmt.Fprintln(stdout, "PASS")
 		return undrawn
 	}
+
 	fmt.Fprintf(stdout, "FAIL %v\nrepeat: %s\n", r.Failure, repeat)
 	if o.shrink {
 		c := newConsole(stdout)
@@ -177,12 +189,15 @@ func (o simOptions) many(stdout, progress io.Writer) error {
 	if err != nil {
 		return usage("--seed: %w", err)
 	}
+
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer stop()
 	debug.SetGCPercent(campaign.GCPercent)
 	t := simTotals{began: time.Now(), marks: map[string]bool{}}
 	for n := 0; ctx.Err() == nil; n++ {
-		if o.within > 0 && time.Since(t.began) >= o.within || o.within == 0 && n >= o.seeds {
+		outOfTime := o.within > 0 && time.Since(t.began) >= o.within
+		outOfSeeds := o.within == 0 && n >= o.seeds
+		if outOfTime || outOfSeeds {
 			break
 		}
 		seed := first + uint64(n)
@@ -200,6 +215,7 @@ func (o simOptions) many(stdout, progress io.Writer) error {
 			t.line(progress)
 		}
 	}
+
 	t.line(stdout)
 	fmt.Fprintf(stdout, "faults: %v\n", t.faults)
 	if ctx.Err() != nil {
@@ -232,7 +248,8 @@ func (t *simTotals) line(to io.Writer) {
 		faults += n
 	}
 	fmt.Fprintf(to, "%s in %.0f s: %.1f seeds/s, %.0f s of virtual time a second, %.0f messages/s, %d of %d marks, %s (%s)\n",
-		humanize.Count(t.seeds, "seed"), s, float64(t.seeds)/s, t.virtual.Seconds()/s, float64(t.messages)/s, len(t.marks), len(sim.AllMarks),
+		humanize.Count(t.seeds, "seed"), s, float64(t.seeds)/s, t.virtual.Seconds()/s, float64(t.messages)/s,
+		len(t.marks), len(sim.AllMarks),
 		humanize.Count(faults, "fault"), t.faults.Most(4))
 }
 

@@ -28,7 +28,8 @@ func (t trial) Start(ctx context.Context, system harness.System, nodes int, run 
 		return nil, err
 	}
 	if adopted, ok := c.(harness.Adopter); ok && !adopted.Started() {
-		t.say("your project runs, so the lab uses its containers, and faults will hit them; after docker compose down, the lab starts a copy instead")
+		t.say("your project runs, so the lab uses its containers, and faults will hit them; " +
+			"after docker compose down, the lab starts a copy instead")
 	}
 	if err := t.await(ctx, launch.ReadyTimeout, func() error { return t.test(ctx, c) }); err != nil {
 		return nil, errors.Join(err, run.CollectLogs(ctx, c), c.Close(ctx))
@@ -39,7 +40,8 @@ func (t trial) Start(ctx context.Context, system harness.System, nodes int, run 
 // remindEvery is the time between two messages about the same wait.
 const remindEvery = 20 * time.Second
 
-// await repeats the test while no node accepts a write, because the system may still start, or another container may still form the cluster.
+// await repeats the test while no node accepts a write, because the system may still start, or another container may still form the
+// cluster.
 func (t trial) await(ctx context.Context, patience time.Duration, test func() error) error {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
@@ -50,9 +52,11 @@ func (t trial) await(ctx context.Context, patience time.Duration, test func() er
 		if !errors.As(err, &notReady) {
 			return err
 		}
+
 		if time.Since(said) >= remindEvery && ctx.Err() == nil {
 			said = time.Now()
-			t.say(fmt.Sprintf("wait    no node accepts a write yet, so the lab tries again for at most %s; %s", humanize.Duration((patience - time.Since(began)).Round(time.Second)), notReady.Answer))
+			t.say(fmt.Sprintf("wait    no node accepts a write yet, so the lab tries again for at most %s; %s",
+				humanize.Duration((patience - time.Since(began)).Round(time.Second)), notReady.Answer))
 		}
 		select {
 		case <-ctx.Done():
@@ -76,6 +80,7 @@ func (t trial) test(ctx context.Context, c harness.Cluster) error {
 		} else {
 			claims, err = program.Honesty{Options: t.client, Endpoint: endpoint}.Test(ctx)
 		}
+
 		if slow != nil && len(answers) == 0 && errors.Is(ctx.Err(), context.DeadlineExceeded) {
 			return slow
 		} else if ctx.Err() != nil {
@@ -83,22 +88,28 @@ func (t trial) test(ctx context.Context, c harness.Cluster) error {
 		} else if err == nil {
 			return t.report(node, claims)
 		}
+
 		if errors.Is(err, harness.ErrStarting) { // the next start can be faster, because a compiler keeps a part of its work
 			slow = err
 			t.say("wait    " + oneLine(err))
 			continue
 		}
 		if notReady := (program.NotReady{}); errors.As(err, &notReady) {
-			later, err = true, errors.New(notReady.Answer)
+			later = true
+			err = errors.New(notReady.Answer)
 		}
 		answers = append(answers, node+": "+oneLine(err))
 	}
+
 	if slow != nil && len(answers) == 0 {
 		return slow
 	}
-	client, answer := strings.Join(t.client.Command, " "), strings.Join(answers, "; ")
+	client := strings.Join(t.client.Command, " ")
+	answer := strings.Join(answers, "; ")
 	if later {
-		return program.NotReady{Answer: answer, Cause: fmt.Errorf("no node accepted a write in time: either the system has not started (see nodes/*/log in the directory of the run), or the client program %s does not fit it: %s", client, answer)}
+		return program.NotReady{Answer: answer, Cause: fmt.Errorf("no node accepted a write in time: "+
+			"either the system has not started (see nodes/*/log in the directory of the run), "+
+			"or the client program %s does not fit it: %s", client, answer)}
 	}
 	return fmt.Errorf("the client program %s works with no node; change it, and run the command again: %s", client, answer)
 }
@@ -115,16 +126,19 @@ func (t trial) report(node string, claims []program.Claim) error {
 			passed++
 		}
 	}
+
 	if passed > 0 {
 		t.say(fmt.Sprintf("client  %s passed with %s, while requests and answers were lost", humanize.Count(passed, "test"), node))
 	} else {
 		t.say("client  no test with lost answers has passed with " + node)
 	}
+
 	var text bytes.Buffer
 	err := printClaims(&text, failed)
 	for line := range strings.Lines(text.String()) {
 		t.say("        " + strings.TrimRight(line, "\n"))
 	}
+
 	if e := (exit{}); errors.As(err, &e) && e.code == chaos.ExitUnknown {
 		return nil // the run without faults can still show whether the client works
 	}
