@@ -42,7 +42,8 @@ type LiveCluster struct {
 }
 
 func NewLiveCluster(cluster harness.Cluster, system harness.System) *LiveCluster {
-	l := &LiveCluster{cluster: cluster, system: system, client: &http.Client{Transport: &http.Transport{Proxy: nil, MaxIdleConnsPerHost: 8}}}
+	client := &http.Client{Transport: &http.Transport{Proxy: nil, MaxIdleConnsPerHost: 8}}
+	l := &LiveCluster{cluster: cluster, system: system, client: client}
 	l.watcher = live.Watch(source{l})
 	return l
 }
@@ -63,8 +64,10 @@ func (l *LiveCluster) Load() error {
 			for ticker := time.NewTicker(loadEvery); ctx.Err() == nil; {
 				op := linearizability.Operation{Kind: linearizability.Get, Key: fmt.Sprintf("load-%d", rand.IntN(10))}
 				if rand.IntN(4) == 0 {
-					op.Kind, op.Value = linearizability.Put, time.Now().Format(time.TimeOnly)
+					op.Kind = linearizability.Put
+					op.Value = time.Now().Format(time.TimeOnly)
 				}
+
 				limited, cancel := context.WithTimeout(ctx, time.Second)
 				client.Do(limited, op)
 				cancel()
@@ -80,7 +83,8 @@ func (l *LiveCluster) Load() error {
 
 func (l *LiveCluster) register(routes *http.ServeMux, loopback bool) {
 	routes.HandleFunc("GET /live", func(w http.ResponseWriter, _ *http.Request) {
-		options := live.Options{Title: fmt.Sprintf("%d nodes, backend %s", len(l.cluster.Nodes()), l.cluster.Backend()), Events: "/live/events", Keys: "/live/kv/{member}/", Curl: "curl -fsS", Back: "/"}
+		options := live.Options{Title: fmt.Sprintf("%d nodes, backend %s", len(l.cluster.Nodes()), l.cluster.Backend()),
+			Events: "/live/events", Keys: "/live/kv/{member}/", Curl: "curl -fsS", Back: "/"}
 		if loopback {
 			options.Faults = "/live/faults"
 		}
@@ -89,6 +93,7 @@ func (l *LiveCluster) register(routes *http.ServeMux, loopback bool) {
 			http.Error(w, err.Error(), http.StatusInternalServerError)
 			return
 		}
+
 		w.Header().Set("Content-Type", "text/html; charset=utf-8")
 		w.Header().Set("Content-Security-Policy", live.Policy)
 		w.Write(page) // an error means that the browser has closed the connection
@@ -107,10 +112,13 @@ func (l *LiveCluster) faults(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "the body must be {\"do\": ..., \"node\": ...}", http.StatusBadRequest)
 		return
 	}
+
 	// Finish the injection even if the browser does not wait for it.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), injectTimeout)
 	defer cancel()
-	said, err := "", error(nil)
+
+	var said string
+	var err error
 	if asked.Do == "heal" {
 		said, err = l.Heal(ctx)
 	} else {
@@ -131,6 +139,7 @@ func (l *LiveCluster) Inject(ctx context.Context, what, node string) (string, er
 	if !known {
 		return "", fmt.Errorf("%q is not known; use kill, pause, partition or heal", what)
 	}
+
 	if node == "leader" { // find the leader before locking, so that Heal can end the fault that prevents an election
 		limited, cancel := context.WithTimeout(ctx, leaderTimeout)
 		found, _, err := harness.AwaitLeader(limited, l.cluster, l.system)
@@ -143,6 +152,7 @@ func (l *LiveCluster) Inject(ctx context.Context, what, node string) (string, er
 	if !slices.Contains(harness.Names(l.cluster), node) {
 		return "", fmt.Errorf("there is no node %q; use one of %s", node, strings.Join(harness.Names(l.cluster), " "))
 	}
+
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, f := range l.inForce {
@@ -150,14 +160,21 @@ func (l *LiveCluster) Inject(ctx context.Context, what, node string) (string, er
 			return "", fmt.Errorf("%s already has the fault %s; heal all faults first", node, f.Fault)
 		}
 	}
+
 	f, err := fault.ParseFault(kind + " " + node)
 	if err != nil {
 		return "", err
 	}
-	injected := &fault.Injection{Record: fault.Record{Fault: f, Nodes: []string{node}, Members: harness.Names(l.cluster)}, Cluster: l.cluster, System: l.system, Random: schedule.Random(uint64(time.Now().UnixNano()), 1)}
+	injected := &fault.Injection{
+		Record:  fault.Record{Fault: f, Nodes: []string{node}, Members: harness.Names(l.cluster)},
+		Cluster: l.cluster,
+		System:  l.system,
+		Random:  schedule.Random(uint64(time.Now().UnixNano()), 1),
+	}
 	if err := injected.Prepare(ctx); err != nil {
 		return "", err
 	}
+
 	l.inForce = append(l.inForce, injected) // list the fault even if its injection fails, because a part of it may be in force
 	said := fmt.Sprintf("injected %s", f)
 	if err = injected.Inject(ctx); err != nil {
@@ -174,6 +191,7 @@ func (l *LiveCluster) Heal(ctx context.Context) (string, error) {
 	if len(l.inForce) == 0 {
 		return "there is no fault to heal", nil
 	}
+
 	var said []string
 	var failed []error
 	var left []*fault.Injection
@@ -181,12 +199,15 @@ func (l *LiveCluster) Heal(ctx context.Context) (string, error) {
 		_ = f.Observe(ctx) // Observe adds its error to the evidence
 		if err := f.Heal(ctx); err != nil {
 			err = fmt.Errorf("the heal of %s failed: %w", f.Fault, err)
-			said, failed, left = append(said, err.Error()), append(failed, err), append(left, f)
+			said = append(said, err.Error())
+			failed = append(failed, err)
+			left = append(left, f)
 			continue
 		}
 		evidence := f.Verify()
 		said = append(said, fmt.Sprintf("healed %s; %s: %s", f.Fault, evidence.Outcome.Word(), evidence.Says))
 	}
+
 	slices.Reverse(left)
 	l.inForce = left
 	l.tell(strings.Join(said, "; "))
@@ -225,11 +246,14 @@ func (l *LiveCluster) forward(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, err.Error(), http.StatusBadGateway)
 		return
 	}
+
 	proxy := httputil.ReverseProxy{
 		Transport: l.client.Transport,
 		Rewrite: func(p *httputil.ProxyRequest) {
-			p.Out.URL.Scheme, p.Out.URL.Host = "http", endpoint
-			p.Out.URL.Path, p.Out.URL.RawPath = "/v1/kv/"+r.PathValue("key"), ""
+			p.Out.URL.Scheme = "http"
+			p.Out.URL.Host = endpoint
+			p.Out.URL.Path = "/v1/kv/" + r.PathValue("key")
+			p.Out.URL.RawPath = ""
 			p.Out.Host = endpoint
 			p.Out.Header.Del("Origin")
 			p.Out.Header.Del("Sec-Fetch-Site")
@@ -288,6 +312,7 @@ func (s source) get(ctx context.Context, address, path string) (io.ReadCloser, e
 	if i < 0 {
 		return nil, fmt.Errorf("there is no node at %s", address)
 	}
+
 	endpoint, err := s.l.endpoint(nodes[i].Name)
 	if err != nil {
 		return nil, err
@@ -296,6 +321,7 @@ func (s source) get(ctx context.Context, address, path string) (io.ReadCloser, e
 	if err != nil {
 		return nil, err
 	}
+
 	response, err := s.l.client.Do(request)
 	if err != nil {
 		return nil, err

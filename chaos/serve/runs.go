@@ -38,7 +38,8 @@ var (
 
 	// style is the style sheet of the reports, followed by the CSS of the list of runs.
 	style  = report.Style() + template.CSS(serveCSS)
-	policy = "default-src 'none'; style-src 'sha256-" + report.Digest(string(style)) + "'; img-src data:; base-uri 'none'; form-action 'self'; frame-ancestors 'none'"
+	policy = "default-src 'none'; style-src 'sha256-" + report.Digest(string(style)) +
+		"'; img-src data:; base-uri 'none'; form-action 'self'; frame-ancestors 'none'"
 )
 
 type listed struct {
@@ -52,6 +53,7 @@ func (s *Server) list() ([]listed, error) {
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
+
 	var all []listed
 	for _, e := range entries {
 		if !e.IsDir() || strings.HasPrefix(e.Name(), ".") {
@@ -66,15 +68,18 @@ func (s *Server) list() ([]listed, error) {
 			if err != nil {
 				continue // not a run
 			}
-			if run.Summary = begun; running {
+			run.Summary = begun
+			if running {
 				run.Verdict = "RUNNING"
 			}
 		case unread != nil:
-			run.Verdict, run.Reason = report.Unknown, fmt.Sprintf("run.json cannot be read: %v", unread)
+			run.Verdict = report.Unknown
+			run.Reason = fmt.Sprintf("run.json cannot be read: %v", unread)
 		}
 		run.Scenario = cmp.Or(run.Scenario, run.Name)
 		all = append(all, run)
 	}
+
 	slices.SortFunc(all, func(a, b listed) int { return cmp.Compare(b.Name, a.Name) }) // names start with the time
 	return all, err
 }
@@ -97,7 +102,8 @@ func trends(runs []listed) []trend {
 		}
 		i := slices.IndexFunc(all, func(t trend) bool { return t.Title == title })
 		if i < 0 {
-			i, all = len(all), append(all, trend{Title: title})
+			i = len(all)
+			all = append(all, trend{Title: title})
 		}
 		if len(all[i].Runs) < trendMax {
 			all[i].Runs = slices.Insert(all[i].Runs, 0, run)
@@ -109,18 +115,23 @@ func trends(runs []listed) []trend {
 // index shows the list of runs. In the URL, ?verdict= selects a verdict, and ?q= lists words that a run must contain.
 func (s *Server) index(w http.ResponseWriter, r *http.Request) {
 	all, err := s.list()
-	verdict, words := report.Verdict(r.URL.Query().Get("verdict")), r.URL.Query().Get("q")
+	verdict := report.Verdict(r.URL.Query().Get("verdict"))
+	words := r.URL.Query().Get("q")
 	counts := map[report.Verdict]int{}
 	for _, run := range all {
 		counts[run.Verdict]++
 	}
+
 	shown := slices.DeleteFunc(slices.Clone(all), func(run listed) bool {
-		text := strings.ToLower(fmt.Sprint(run.Name, " ", run.Scenario, " ", run.Seed, " ", run.Reason, " ", run.Backend, " ", run.System, " ", run.Mutant()))
+		text := strings.ToLower(fmt.Sprint(run.Name, " ", run.Scenario, " ", run.Seed, " ", run.Reason, " ",
+			run.Backend, " ", run.System, " ", run.Mutant()))
 		return verdict != "" && run.Verdict != verdict ||
 			slices.ContainsFunc(strings.Fields(strings.ToLower(words)), func(word string) bool { return !strings.Contains(text, word) })
 	})
+
 	respond(w, "runs", map[string]any{
-		"Runs": shown, "All": len(all), "Counts": counts, "Verdict": verdict, "Words": words, "Directory": s.config.Runs, "Live": s.config.Live != nil,
+		"Runs": shown, "All": len(all), "Counts": counts, "Verdict": verdict, "Words": words,
+		"Directory": s.config.Runs, "Live": s.config.Live != nil,
 		"Hunts": s.hunts(), "Error": err, "Trends": trends(shown), "Starter": s.config.Starter, "CSS": style,
 	})
 }
@@ -151,6 +162,7 @@ func (s *Server) compare(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, fmt.Sprintf("select two runs to compare, not %d", len(slices.Compact(names))), http.StatusBadRequest)
 		return
 	}
+
 	var runs [2]report.Run
 	for i, name := range names {
 		root, err := s.open(name)

@@ -92,13 +92,15 @@ func (s *Server) open(name string) (*os.Root, error) {
 
 // file serves a file from the directory of a run or a hunt. For a run without report.html, file creates the report.
 func (s *Server) file(w http.ResponseWriter, r *http.Request) {
-	name, file := r.PathValue("run"), r.PathValue("file")
+	name := r.PathValue("run")
+	file := r.PathValue("file")
 	root, err := s.open(name)
 	if err != nil {
 		http.Error(w, "there is no run "+name, http.StatusNotFound)
 		return
 	}
 	defer root.Close()
+
 	// A run directory can come from another machine. The policy `sandbox` prevents scripts in its files from calling this server.
 	w.Header().Set("Content-Security-Policy", "sandbox allow-scripts allow-downloads allow-popups")
 	if file == "" && isHunt(root) {
@@ -126,6 +128,7 @@ func (s *Server) file(w http.ResponseWriter, r *http.Request) {
 			}
 		}
 	}
+
 	info, err := root.Stat(file)
 	if err != nil || !info.Mode().IsRegular() { // reading a named pipe could block
 		http.NotFound(w, r)

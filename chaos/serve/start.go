@@ -104,6 +104,7 @@ func (s *Starter) arguments(form url.Values) ([]string, error) {
 			arguments = append(arguments, o.Flag, value)
 		}
 	}
+
 	if seed := form.Get("seed"); seed != "" {
 		if _, err := strconv.ParseUint(seed, 10, 63); err != nil {
 			return nil, fmt.Errorf("seed %q is not a whole number from 0 to 2^63-1", seed)
@@ -120,11 +121,13 @@ func (s *Starter) start(form url.Values) error {
 	if err != nil {
 		return err
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.job != nil && s.job.Running() {
 		return errBusy
 	}
+
 	words := slices.Concat(s.Command, arguments)
 	j := &job{Title: strings.Join(arguments, " "), command: exec.Command(words[0], words[1:]...), ended: make(chan struct{})}
 	j.command.Stdout, j.command.Stderr = j, j
@@ -134,6 +137,7 @@ func (s *Starter) start(form url.Values) error {
 	if err := j.command.Start(); err != nil {
 		return err
 	}
+
 	s.job = j
 	go func() {
 		defer close(j.ended)
