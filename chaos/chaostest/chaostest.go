@@ -109,18 +109,22 @@ func run(t *testing.T, test chaos.Test, want chaos.Verdict) chaos.Result {
 	if testing.Short() && !virtual {
 		t.Skip("skipped by -short: this test injects faults into a running cluster")
 	}
+
 	test.Out = cmp.Or(os.Getenv(bubble.OutVariable), test.Out, outputDir(t))
 	if err := replaceSchedule(&test); err != nil {
 		t.Fatal(err)
 	}
+
 	drawn := test.Schedule.Seed == 0 && os.Getenv(SeedVariable) == ""
 	test.Schedule.Seed = seed(t, test.Schedule.Seed)
 	if s := test.Schedule; s.Seed == 0 && len(s.Events) == 0 && s.End == 0 {
-		t.Fatalf("%s=0 cannot repeat a test without a Schedule, because the seed 0 stands for a random one; use another number", SeedVariable)
+		t.Fatalf("%s=0 cannot repeat a test without a Schedule, because the seed 0 stands for a random one; use another number",
+			SeedVariable)
 	}
 	if virtual && seeds() < 1 {
 		t.Fatalf("-seeds is %d; it must be at least 1", seeds())
 	}
+
 	ctx := context.Background()
 	if deadline, limited := t.Deadline(); limited {
 		reserved := closingTime
@@ -134,6 +138,7 @@ func run(t *testing.T, test chaos.Test, want chaos.Verdict) chaos.Result {
 	}
 	ctx, release := signal.NotifyContext(ctx, os.Interrupt)
 	defer release()
+
 	if virtual && seeds() > 1 {
 		result := manySeeds(ctx, t, test, want)
 		if result.Interrupted {
@@ -144,6 +149,7 @@ func run(t *testing.T, test chaos.Test, want chaos.Verdict) chaos.Result {
 	} else if seeds() > 1 {
 		t.Log("-seeds affects only tests in virtual time, so this test runs once; use -count to repeat it")
 	}
+
 	searches := draws(test, want)
 	if searches {
 		drawn, err := draw(ctx, test)
@@ -153,19 +159,24 @@ func run(t *testing.T, test chaos.Test, want chaos.Verdict) chaos.Result {
 		test.Schedule = drawn.Schedule
 		t.Logf("the seed %d draws the run %q", test.Schedule.Seed, drawn.About)
 	}
+
 	prepareBackend(t, &test)
 	test.Say = func(line string) { t.Log(line) }
 	test.About.Again = again(t, test.Schedule.Seed, os.Getenv(ScheduleVariable))
 	if virtual && drawn { // a panic in a goroutine of a node ends the test program, which then drops what t.Log has collected
 		fmt.Printf("%s runs with %s=%d\n", t.Name(), SeedVariable, test.Schedule.Seed)
 	}
+
 	result, err := execute(ctx, t, test)
 	if err != nil && result.Dir == "" { // the test is wrong, or this machine does not support it
 		t.Fatal(err)
 	}
+
 	if why := excused(result); searches && err == nil && why != "" {
-		result.Reason = fmt.Sprintf("no violation under the drawn faults, but %s; the report says %s: %s", why, result.Verdict, result.Reason)
-		result.Verdict, result.ExitCode = chaos.Pass, chaos.ExitPass
+		result.Reason = fmt.Sprintf("no violation under the drawn faults, but %s; the report says %s: %s",
+			why, result.Verdict, result.Reason)
+		result.Verdict = chaos.Pass
+		result.ExitCode = chaos.ExitPass
 	}
 	conclude(ctx, t, test, want, result, err, release)
 	return result
@@ -175,10 +186,12 @@ func run(t *testing.T, test chaos.Test, want chaos.Verdict) chaos.Result {
 func conclude(ctx context.Context, t *testing.T, test chaos.Test, want chaos.Verdict, result chaos.Result, err error, release func()) {
 	t.Helper()
 	timeout := errors.Is(ctx.Err(), context.DeadlineExceeded)
-	message := fmt.Sprintf("%s: %s\nreport: %s\nrepeat: %s", result.Verdict, explain(test, result, err, timeout), filepath.Join(result.Dir, "report.html"), test.About.Again)
+	message := fmt.Sprintf("%s: %s\nreport: %s\nrepeat: %s", result.Verdict, explain(test, result, err, timeout),
+		filepath.Join(result.Dir, "report.html"), test.About.Again)
 	if err == nil && meets(result, want) {
 		t.Log(message)
-		if err := os.RemoveAll(filepath.Join(result.Dir, "data")); err != nil { // the data of the nodes helps only to explain an unexpected verdict
+		// The data of the nodes helps only to explain an unexpected verdict.
+		if err := os.RemoveAll(filepath.Join(result.Dir, "data")); err != nil {
 			t.Error(err)
 		}
 	} else if result.Verdict == want && err == nil {
@@ -186,6 +199,7 @@ func conclude(ctx context.Context, t *testing.T, test chaos.Test, want chaos.Ver
 	} else {
 		t.Errorf("want %s, got %s", want, message)
 	}
+
 	if result.Interrupted && !timeout {
 		release()
 		interrupt(t, message)
@@ -198,9 +212,11 @@ func explain(test chaos.Test, result chaos.Result, err error, timeout bool) stri
 	if err != nil {
 		text = err.Error()
 	}
-	if open := slices.DeleteFunc(slices.Clone(result.Checks), func(c chaos.Check) bool {
+
+	open := slices.DeleteFunc(slices.Clone(result.Checks), func(c chaos.Check) bool {
 		return c.Verdict == chaos.Pass || c.Verdict == verdict.Nothing
-	}); len(open) == 1 && open[0].Name == leftBehind && !result.Interrupted {
+	})
+	if len(open) == 1 && open[0].Name == leftBehind && !result.Interrupted {
 		text += "\nall other checks passed, including those of the data"
 	}
 	if timeout {

@@ -30,7 +30,8 @@ type child struct {
 // runChild runs the test t with a seed, and with the schedule in a file if the path is not empty. The process has one processor, so that
 // the run is repeatable. The caller removes child.out, a new directory below out.
 func runChild(ctx context.Context, t *testing.T, out string, want chaos.Verdict, seed uint64, schedule string) (c child, err error) {
-	c.seed, c.want = seed, want
+	c.seed = seed
+	c.want = want
 	self, err := os.Executable()
 	if err == nil {
 		err = os.MkdirAll(out, 0o755)
@@ -41,17 +42,23 @@ func runChild(ctx context.Context, t *testing.T, out string, want chaos.Verdict,
 	if err != nil {
 		return c, err
 	}
+
 	arguments := []string{"-test.run=" + pattern(t.Name()), "-test.count=1", "-test.v"}
 	cmd := exec.CommandContext(ctx, self, append(arguments, ownFlags()...)...)
-	cmd.Env = append(os.Environ(), fmt.Sprintf("%s=%d", SeedVariable, seed), ScheduleVariable+"="+schedule, bubble.OutVariable+"="+c.out, "GOMAXPROCS=1")
+	cmd.Env = append(os.Environ(), fmt.Sprintf("%s=%d", SeedVariable, seed), ScheduleVariable+"="+schedule,
+		bubble.OutVariable+"="+c.out, "GOMAXPROCS=1")
 	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
 	cmd.WaitDelay = closingTime / 2
+
 	c.output, err = cmd.CombinedOutput()
 	if exit := (*exec.ExitError)(nil); errors.As(err, &exit) && ctx.Err() == nil {
-		c.failed, err = true, nil
+		c.failed = true
+		err = nil
 	}
+
 	results, unread := readResults(c.out) // also those of an interrupted run, which may have a violation
-	c.results, err = results, cmp.Or(err, unread)
+	c.results = results
+	err = cmp.Or(err, unread)
 	switch {
 	case err != nil || c.failed:
 	case len(c.results) == 0:

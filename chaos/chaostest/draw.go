@@ -21,8 +21,10 @@ import (
 // it must fail with every seed. A backend that cannot say what it supports keeps it too.
 func draws(test chaos.Test, want chaos.Verdict) bool {
 	_, able := test.Backend.(harness.Able)
-	return len(test.Schedule.Events) == 0 && test.Schedule.End == 0 && want == chaos.Pass && test.System != nil && test.Cluster == nil &&
-		(able || test.Backend == nil)
+	unscheduled := len(test.Schedule.Events) == 0 && test.Schedule.End == 0
+	startsNodes := test.System != nil && test.Cluster == nil
+	knownBackend := able || test.Backend == nil
+	return unscheduled && want == chaos.Pass && startsNodes && knownBackend
 }
 
 // draw returns the run that a hunt would draw from the seed of the test.
@@ -33,8 +35,10 @@ func draw(ctx context.Context, test chaos.Test) (run swarm.Run, err error) {
 	able := harness.Remember(test.Backend.(harness.Able))
 	_, virtual := test.Backend.(bubbled)
 	_, local := test.Backend.(process.Backend)
+
 	s := swarm.Subject{
-		Clusters: [][]string{swarm.Names(max(1, cmp.Or(test.Nodes, test.Schedule.Nodes, 5)))}, Nameless: !virtual && !local, Virtual: virtual,
+		Clusters: [][]string{swarm.Names(max(1, cmp.Or(test.Nodes, test.Schedule.Nodes, 5)))},
+		Nameless: !virtual && !local, Virtual: virtual,
 		SmallValues: true, // an adapter may store values as numbers
 		Possible: func(f fault.Fault) error {
 			if virtual && (f.Kind == fault.DiskSlow || f.Kind == fault.DiskHang) {
@@ -43,6 +47,7 @@ func draw(ctx context.Context, test chaos.Test) (run swarm.Run, err error) {
 			return f.PossibleOn(ctx, able, test.System)
 		},
 	}
+
 	s.Commands = harness.Commands(test.System)
 	_, s.Leader = harness.Capability[harness.Inspector](test.System)
 	if w, err := workload.Find(cmp.Or(test.Workload.Name, test.Schedule.Workload)); err == nil {
@@ -53,11 +58,13 @@ func draw(ctx context.Context, test chaos.Test) (run swarm.Run, err error) {
 	} else if slices.Contains(s.NotPromised, swarm.Availability) {
 		return run, errors.New("NotPromised: a test cannot leave out the availability; raise its limits in the field Bounds")
 	}
+
 	s.Load = schedule.Load{Clients: test.Clients, Keys: test.Keys, Rate: test.Rate, AtLeader: test.AtLeader}.Or(test.Schedule.Load)
 	space, err := swarm.New(s)
 	if err != nil {
 		return run, err
 	}
+
 	run = space.Draw(test.Schedule.Seed)
 	run.Schedule.Nodes = test.Schedule.Nodes
 	if virtual {
@@ -73,13 +80,16 @@ func excused(result chaos.Result) (why string) {
 	// A search asks what clients see. A real process would be killed, and heavy faults leave a deadlock in the shutdown of many libraries.
 	if result.Backend == "virtual" && slices.Equal(failedChecks(result), []string{leftBehind}) {
 		result.Checks = slices.DeleteFunc(slices.Clone(result.Checks), func(c chaos.Check) bool { return c.Name == leftBehind })
-		result.Verdict, why = chaos.Unknown, "a node did not return at the end"
+		result.Verdict = chaos.Unknown
+		why = "a node did not return at the end"
 	} else if result.LimitReached > 0 {
 		why = fmt.Sprintf("the faults ended at the limit of %v", result.LimitReached)
 	} else {
 		why = "some faults had no evidence or met no client"
 	}
-	if !swarm.Partly(result) || !slices.ContainsFunc(result.Faults, func(f fault.Record) bool { return f.Evidence.Outcome == fault.Verified && f.Fault.Kind != fault.Idle }) {
+
+	tested := func(f fault.Record) bool { return f.Evidence.Outcome == fault.Verified && f.Fault.Kind != fault.Idle }
+	if !swarm.Partly(result) || !slices.ContainsFunc(result.Faults, tested) {
 		return ""
 	}
 	return why

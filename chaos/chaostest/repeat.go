@@ -46,7 +46,8 @@ func pattern(name string) string {
 func ownFlags() (own []string) {
 	count := flag.Lookup(bubble.SeedsFlag)
 	flag.Visit(func(f *flag.Flag) {
-		ours := count != nil && (f == count || f.Name == "seeds" && f.Usage == count.Usage)
+		isAlias := count != nil && f.Name == "seeds" && f.Usage == count.Usage
+		ours := f == count || isAlias
 		if !ours && !strings.HasPrefix(f.Name, "test.") {
 			own = append(own, "-"+f.Name+"="+f.Value.String())
 		}

@@ -49,6 +49,7 @@ func replaceSchedule(test *chaos.Test) error {
 	if test.Schedule, err = schedule.ParseSchedule(file); err != nil {
 		return fmt.Errorf("%s=%s: %w", ScheduleVariable, path, err)
 	}
+
 	test.Clients, test.Keys, test.Rate, test.AtLeader, test.ValueSize = 0, 0, 0, 0, 0
 	test.Nodes = cmp.Or(test.Schedule.Nodes, test.Nodes)
 	if name := test.Schedule.Workload; name != "" && name != test.Workload.Name {
@@ -83,7 +84,9 @@ func (s *search) add(run child, err error) (needless string) {
 	switch {
 	case err != nil || run.failed && !run.unknown():
 		violated, _ := run.violated()
-		s.failure, s.broken, s.seen.names = run, err, violated.Names()
+		s.failure = run
+		s.broken = err
+		s.seen.names = violated.Names()
 		return ""
 	case run.failed:
 		s.unknown++
@@ -124,6 +127,7 @@ func trySeeds(ctx context.Context, t *testing.T, test chaos.Test, want chaos.Ver
 		taken   atomic.Uint64
 		workers sync.WaitGroup
 	)
+
 	for range runtime.GOMAXPROCS(0) {
 		workers.Go(func() {
 			for n := taken.Add(1); n <= count && running.Err() == nil; n = taken.Add(1) {
@@ -153,19 +157,27 @@ func trySeeds(ctx context.Context, t *testing.T, test chaos.Test, want chaos.Ver
 // fails too.
 func manySeeds(ctx context.Context, t *testing.T, test chaos.Test, want chaos.Verdict) (result chaos.Result) {
 	t.Helper()
-	began, first, count := time.Now(), test.Schedule.Seed, uint64(seeds())
+	began := time.Now()
+	first := test.Schedule.Seed
+	count := uint64(seeds())
 	s := trySeeds(ctx, t, test, want, count)
 	took := time.Since(began).Round(100 * time.Millisecond)
-	result.Verdict, result.Interrupted, result.Limits = chaos.Unknown, errors.Is(ctx.Err(), context.Canceled), s.limits
+
+	result.Verdict = chaos.Unknown
+	result.Interrupted = errors.Is(ctx.Err(), context.Canceled)
+	result.Limits = s.limits
+
 	switch {
 	case s.broken != nil:
 		t.Fatalf("seed %d: %v\n%s", s.failure.seed, s.broken, s.failure.output)
 	case s.failure.failed:
 		result.Reason = fmt.Sprintf("seed %d failed, after %v in %v\n%s\n%s", s.failure.seed, s, took, s.failure.output, s.examine(ctx, t))
 		result.Reason = strings.Join(append([]string{result.Reason}, s.seen.others...), "\n")
-		result.Verdict, result.Interrupted = chaos.Fail, errors.Is(ctx.Err(), context.Canceled)
+		result.Verdict = chaos.Fail
+		result.Interrupted = errors.Is(ctx.Err(), context.Canceled)
 	case errors.Is(ctx.Err(), context.DeadlineExceeded):
-		result.Reason = fmt.Sprintf("the -timeout of go test ended the run before all %d seeds had run: %v in %v; set a longer one, such as -timeout 2h, before -args", count, s, took)
+		result.Reason = fmt.Sprintf("the -timeout of go test ended the run before all %d seeds had run: %v in %v; "+
+			"set a longer one, such as -timeout 2h, before -args", count, s, took)
 	case ctx.Err() != nil:
 		result.Reason = fmt.Sprintf("interrupted before all %d seeds had run: %v in %v", count, s, took)
 	default:
@@ -179,6 +191,7 @@ func manySeeds(ctx context.Context, t *testing.T, test chaos.Test, want chaos.Ve
 			return result
 		}
 	}
+
 	if s.unknown > 0 && !s.failure.failed {
 		result.Reason += fmt.Sprintf("\nthe first seed with the verdict UNKNOWN is %d:\n%s", s.firstUnknown.seed, s.firstUnknown.output)
 	} else if err := os.RemoveAll(s.firstUnknown.out); err != nil {
@@ -198,6 +211,7 @@ func (s *search) examine(ctx context.Context, t *testing.T) string {
 	if len(violated) == 0 {
 		return "no smaller schedule: the lab shrinks only a run with the verdict FAIL"
 	}
+
 	repeated := 0
 	for range repetitions {
 		run, err := runChild(ctx, t, failure.out, failure.want, failure.seed, os.Getenv(ScheduleVariable))
@@ -208,10 +222,12 @@ func (s *search) examine(ctx context.Context, t *testing.T) string {
 			repeated++
 		}
 	}
+
 	text := fmt.Sprintf("the seed failed in the same way in %d of %d repetitions", repeated, repetitions)
 	if repeated < repetitions {
-		text = "the seed does not repeat its run: " + text + ". The violation in the report is real. The nodes depend on something that the seed does " +
-			"not control, such as math/rand/v2, crypto/rand, the order of a map, or a select with several ready cases"
+		text = "the seed does not repeat its run: " + text + ". The violation in the report is real. " +
+			"The nodes depend on something that the seed does not control, " +
+			"such as math/rand/v2, crypto/rand, the order of a map, or a select with several ready cases"
 	}
 	if repeated == 0 {
 		return text
@@ -230,6 +246,7 @@ func (s *search) shrink(ctx context.Context, t *testing.T) string {
 	violated, dir := failure.violated()
 	ctx, cancel := context.WithTimeout(ctx, shrinkingMax)
 	defer cancel()
+
 	executed, err := os.ReadFile(filepath.Join(dir, chaos.ExecutedFile))
 	if err != nil {
 		return none(err)
@@ -238,6 +255,7 @@ func (s *search) shrink(ctx context.Context, t *testing.T) string {
 	if err != nil {
 		return none(err)
 	}
+
 	path := filepath.Join(dir, "shrunk.txt")
 	shrinker := schedule.Shrinker{Tries: 1, Rate: 1, Try: func(ctx context.Context, c schedule.Candidate) (bool, error) {
 		candidate := filepath.Join(dir, "candidate.txt")
@@ -249,6 +267,7 @@ func (s *search) shrink(ctx context.Context, t *testing.T) string {
 		failed, _ := run.violated()
 		return violated.Recurs(failed), errors.Join(err, os.RemoveAll(s.seen.add(run)))
 	}}
+
 	small, err := shrinker.Shrink(ctx, schedule.Candidate{Schedule: begin, Clients: begin.Load.Or(schedule.DefaultLoad).Clients})
 	if errors.Is(err, schedule.ErrNotReproduced) {
 		return none(errors.New("the run fails only with its original schedule"))
@@ -259,6 +278,7 @@ func (s *search) shrink(ctx context.Context, t *testing.T) string {
 	if err != nil {
 		return none(err)
 	}
+
 	what := "the smallest schedule that still fails"
 	if ctx.Err() != nil {
 		what = "the search was not finished; so far, " + what

@@ -43,31 +43,44 @@ func (w *watcher) enter() {
 // watch returns an empty string when done is closed, or why the virtual clock stands still. After the end of ctx, watch does not wait for
 // a node that computes.
 func (w *watcher) watch(ctx context.Context, done <-chan struct{}) (why string) {
-	last, looks, suspected, used := uint64(0), 0, false, processorTime()
+	last := uint64(0)
+	looks := 0
+	suspected := false
+	used := processorTime()
+
 	for {
 		select {
 		case <-done:
 			return ""
 		case <-time.After(watchEvery):
 		}
+
 		if now := w.beats.Load(); now != last {
-			last, looks, suspected, used = now, 0, false, processorTime()
+			last = now
+			looks = 0
+			suspected = false
+			used = processorTime()
 			continue
 		}
-		if looks++; looks < patience {
+		looks++
+		if looks < patience {
 			continue
 		}
-		stacks, still := w.stacks(), time.Duration(looks)*watchEvery
+
+		stacks := w.stacks()
+		still := time.Duration(looks) * watchEvery
 		why = standstill(stacks)
 		busy := slices.DeleteFunc(stacks, durable)
+		computedTooLong := len(busy) > 0 && processorTime()-used >= computingMax
 		switch {
 		case why != "":
-		case len(busy) > 0 && processorTime()-used >= computingMax || still >= waitingMax || ctx.Err() != nil:
-			why = fmt.Sprintf("for %v, a node has computed or waited for a system call. Each loop must wait for something, and must return when "+
-				"its context ends:\n\n%s", still, some(busy, 3))
+		case computedTooLong || still >= waitingMax || ctx.Err() != nil:
+			why = fmt.Sprintf("for %v, a node has computed or waited for a system call. Each loop must wait for something, "+
+				"and must return when its context ends:\n\n%s", still, some(busy, 3))
 		case still == noticeAfter:
 			fmt.Fprintf(os.Stderr, "virtual time has not advanced for %v; the lab waits for this code:\n\n%s\n\n", still, some(busy, 1))
 		}
+
 		// One look proves nothing: a goroutine also waits for a moment for the garbage collector, or for a lock of the log.
 		if why != "" && suspected && w.beats.Load() == last {
 			return why
@@ -130,22 +143,24 @@ func standstill(stacks []string) string {
 			return ""
 		}
 	}
+
 	switch {
 	case len(connected) > 0:
 		return "a goroutine waits for a real socket, pipe or process. Connect with Node.Listen and Node.DialContext, also in libraries, " +
 			"and use no http.DefaultClient:\n\n" + some(connected, 3)
 	case len(locked) > 0:
-		suspects, advice := owners(locked, stacks), "Release the lock before the call"
+		suspects := owners(locked, stacks)
+		advice := "Release the lock before the call"
 		if slices.ContainsFunc(suspects, func(stack string) bool { return strings.Contains(stack, "/network.(*Conn).Write(") }) {
-			advice = "A write blocks, because its connection is full. If the lock is in a library, such as net/rpc, raise virtual.Backend.Buffer, " +
-				"for example to 1 << 30. Otherwise, release the lock before the call"
+			advice = "A write blocks, because its connection is full. If the lock is in a library, such as net/rpc, " +
+				"raise virtual.Backend.Buffer, for example to 1 << 30. Otherwise, release the lock before the call"
 		}
-		return "a goroutine waits for a lock whose owner waits for the network or for time. The clock advances only while no goroutine waits " +
-			"for a lock (golang/go#77687). " + advice + ":\n\n" + some(locked, 1) +
+		return "a goroutine waits for a lock whose owner waits for the network or for time. " +
+			"The clock advances only while no goroutine waits for a lock (golang/go#77687). " + advice + ":\n\n" + some(locked, 1) +
 			"\n\nThe owner is probably one of these goroutines:\n\n" + some(suspects, 6)
 	case len(other) > 0:
-		return "a goroutine waits for something outside of the bubble, such as a channel that was made before the test began. Make it in the " +
-			"function of the node:\n\n" + some(other, 3)
+		return "a goroutine waits for something outside of the bubble, such as a channel that was made before the test began. " +
+			"Make it in the function of the node:\n\n" + some(other, 3)
 	}
 	return ""
 }
@@ -159,10 +174,12 @@ func some(stacks []string, limit int) string {
 	alike := map[string][]string{}
 	for _, stack := range stacks {
 		places := strings.Join(place.FindAllString(stack, -1), "")
-		if alike[places] = append(alike[places], stack); len(alike[places]) == 1 {
+		alike[places] = append(alike[places], stack)
+		if len(alike[places]) == 1 {
 			order = append(order, places)
 		}
 	}
+
 	var shown []string
 	for _, places := range order[:min(limit, len(order))] {
 		text := alike[places][0]
@@ -184,7 +201,8 @@ func owners(waiters, stacks []string) (found []string) {
 		pkg := function[:slash+strings.Index(function[slash:], ".")+1]
 		receiver, _, _ := strings.Cut(function, ").")
 		for _, stack := range stacks {
-			closeness := slices.IndexFunc([]string{function, receiver + ").", pkg}, func(prefix string) bool { return strings.Contains(stack, "\n"+prefix) })
+			calls := func(prefix string) bool { return strings.Contains(stack, "\n"+prefix) }
+			closeness := slices.IndexFunc([]string{function, receiver + ").", pkg}, calls)
 			if closeness < 0 || !durable(stack) {
 				continue
 			}
@@ -192,7 +210,8 @@ func owners(waiters, stacks []string) (found []string) {
 				closeness += 2
 			}
 			if old, known := rank[stack]; !known {
-				found, rank[stack] = append(found, stack), closeness
+				found = append(found, stack)
+				rank[stack] = closeness
 			} else {
 				rank[stack] = min(old, closeness)
 			}
@@ -217,7 +236,8 @@ func innermost(stack string) string {
 	lines := strings.Split(stack, "\n")[1:]
 	for i := 0; i < len(lines); i += 2 {
 		call := lines[i]
-		if !slices.ContainsFunc([]string{"sync.", "internal/", "runtime.", "time.Sleep("}, func(p string) bool { return strings.HasPrefix(call, p) }) {
+		begins := func(prefix string) bool { return strings.HasPrefix(call, prefix) }
+		if !slices.ContainsFunc([]string{"sync.", "internal/", "runtime.", "time.Sleep("}, begins) {
 			return call[:strings.LastIndex(call, "(")+1]
 		}
 	}

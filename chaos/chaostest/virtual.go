@@ -60,7 +60,8 @@ func record(ctx context.Context, t *testing.T, test chaos.Test) (*chaos.Recorded
 		var endings []bubble.Ending
 		r, failed := test.Record(bubble.WithEndings(ctx, &endings))
 		mu.Lock()
-		recorded, err = r, failed
+		recorded = r
+		err = failed
 		mu.Unlock()
 		dispensable()
 		for _, end := range endings {
@@ -70,6 +71,7 @@ func record(ctx context.Context, t *testing.T, test chaos.Test) (*chaos.Recorded
 			mu.Unlock()
 		}
 	})
+
 	mu.Lock()
 	defer mu.Unlock()
 	var unknown error
@@ -78,12 +80,15 @@ func record(ctx context.Context, t *testing.T, test chaos.Test) (*chaos.Recorded
 		unknown = errors.New("virtual time stood still while the nodes shut down, so it is not known whether they end")
 		t.Logf("At the end of the run, virtual time stands still: %s", stuck)
 	case len(left) > 0:
-		t.Logf("The function of a node has not returned, which fails the check %q, and a test with its own Schedule. Either it does not close its servers and listeners when its "+
-			"context ends, or its shutdown waits for one of these goroutines forever:\n%s", leftBehind, waiting)
+		t.Logf("The function of a node has not returned, which fails the check %q, and a test with its own Schedule. "+
+			"Either it does not close its servers and listeners when its context ends, "+
+			"or its shutdown waits for one of these goroutines forever:\n%s", leftBehind, waiting)
 	case waiting != "":
-		t.Logf("These goroutines of the nodes still wait, although their context has ended. They do not change the verdict, because they would end with a real process. "+
+		t.Logf("These goroutines of the nodes still wait, although their context has ended. "+
+			"They do not change the verdict, because they would end with a real process. "+
 			"Let them return when the context ends:\n%s", waiting)
 	}
+
 	if recorded != nil {
 		recorded.LeftBehind(left, unknown)
 	}
@@ -93,13 +98,16 @@ func record(ctx context.Context, t *testing.T, test chaos.Test) (*chaos.Recorded
 // inBubble calls do in a synctest bubble, and returns the stacks of the goroutines that still wait after it. The context of do ends soon
 // after ctx. If the clock stands still, the program ends, and prints the command `again`. But after do has called `dispensable`, inBubble
 // abandons the bubble instead, and returns why it is stuck.
-func inBubble(ctx context.Context, t *testing.T, seed uint64, again string, do func(ctx context.Context, dispensable func())) (waiting, stuck string) {
+func inBubble(ctx context.Context, t *testing.T, seed uint64, again string,
+	do func(ctx context.Context, dispensable func())) (waiting, stuck string) {
 	oneBubble.Lock()
 	defer oneBubble.Unlock()
+
 	// With one processor, the order of events depends only on the seed.
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 	seedGlobalSource(int64(seed))
 	defer seedGlobalSource(time.Now().UnixNano())
+
 	var stop, dispensable atomic.Bool
 	defer context.AfterFunc(ctx, func() { stop.Store(true) })()
 	var w watcher
@@ -109,7 +117,8 @@ func inBubble(ctx context.Context, t *testing.T, seed uint64, again string, do f
 		defer close(done)
 		defer func() {
 			v := recover()
-			if remain = v != nil && strings.Contains(fmt.Sprint(v), "blocked goroutines remain"); v != nil && !remain {
+			remain = v != nil && strings.Contains(fmt.Sprint(v), "blocked goroutines remain")
+			if v != nil && !remain {
 				panic(v)
 			}
 		}()
@@ -133,6 +142,7 @@ func inBubble(ctx context.Context, t *testing.T, seed uint64, again string, do f
 			<-ended
 		})
 	}()
+
 	switch stuck = w.watch(ctx, done); {
 	case stuck == "" && remain:
 		waiting = some(w.stacks(), 10)
