@@ -58,7 +58,8 @@ func Parse(verb string, words []string) (f fault.Fault, from fault.Target, err e
 		verb = string(fault.Crash)
 	}
 	if len(words) > 1 && slices.Contains(fault.Targets, fault.Target(words[1])) {
-		from, words = fault.Target(words[1]), slices.Delete(slices.Clone(words), 1, 2)
+		from = fault.Target(words[1])
+		words = slices.Delete(slices.Clone(words), 1, 2)
 	}
 	f, err = fault.ParseFault(strings.Join(append([]string{verb}, words...), " "))
 	return f, from, err
@@ -93,8 +94,9 @@ func (b *Project) Close() {
 // leaderTimeout is longer than an election of raftd on a busy machine.
 const leaderTimeout = 10 * time.Second
 
-// Inject injects a fault that lasts until Heal. The parameter `verb` is one of Verbs, and the words are the target and the parameters, as in a
-// schedule. A partition separates the first target from the second target or, without a second target, from all other nodes and services.
+// Inject injects a fault that lasts until Heal. The parameter `verb` is one of Verbs, and the words are the target and the parameters,
+// as in a schedule. A partition separates the first target from the second target or, without a second target, from all other nodes and
+// services.
 func (b *Project) Inject(ctx context.Context, verb string, words []string) error {
 	f, from, err := Parse(verb, words)
 	if err != nil {
@@ -103,9 +105,11 @@ func (b *Project) Inject(ctx context.Context, verb string, words []string) error
 	if f.Kind == fault.Crash {
 		verb = "kill"
 	}
+
 	if err := docker.CheckUnused(ctx, b.cluster.Project(), ""); err != nil {
 		return err
 	}
+
 	v := fault.View{Members: harness.Names(b.cluster), Services: harness.Services(b.cluster)}
 	processes, err := fault.Probe(ctx, b.cluster, b.names())
 	if err != nil {
@@ -116,11 +120,13 @@ func (b *Project) Inject(ctx context.Context, verb string, words []string) error
 			v.Lost = append(v.Lost, node)
 		}
 	}
+
 	random := schedule.Random(uint64(time.Now().UnixNano()), schedule.TargetStream)
 	f, nodes, err := b.aim(ctx, f, from, v, random)
 	if err != nil {
 		return err
 	}
+
 	record := fault.Record{Fault: f, Nodes: nodes, Services: v.Services}
 	record.SetEffects(v.Members, fault.Effect{})
 	var others []string // those from which the fault separates its targets
@@ -130,13 +136,17 @@ func (b *Project) Inject(ctx context.Context, verb string, words []string) error
 	if nodes, others, err = effective(verb, [][]string{nodes, others}, processes); err != nil {
 		return err
 	}
+
 	ended := func(node string) bool { return processes[node].State == harness.Exited } // and has no address
-	record.Fault.Target, record.Nodes = fault.Named(nodes), nodes
+	record.Fault.Target = fault.Named(nodes)
+	record.Nodes = nodes
 	record.Services = slices.DeleteFunc(slices.Clone(v.Services), ended)
 	record.SetEffects(slices.DeleteFunc(slices.Clone(v.Members), ended), fault.Effect{})
-	if err := errors.Join(record.Fault.Fits(nodes, record.Members, record.Services...), record.Fault.Supports(b.cluster, b.system)); err != nil {
+	err = errors.Join(record.Fault.Fits(nodes, record.Members, record.Services...), record.Fault.Supports(b.cluster, b.system))
+	if err != nil {
 		return err
 	}
+
 	if err := fault.NoteIntent(b.journal, fault.JournalEntry{Record: record, Backend: "docker"}); err != nil {
 		return err
 	}
@@ -144,6 +154,7 @@ func (b *Project) Inject(ctx context.Context, verb string, words []string) error
 	if err := errors.Join(i.Prepare(ctx), i.Inject(ctx)); err != nil {
 		return err
 	}
+
 	text := fmt.Sprintf("%s: %s", verb, strings.Join(nodes, " "))
 	switch {
 	case f.Kind == fault.Partition:
@@ -156,7 +167,8 @@ func (b *Project) Inject(ctx context.Context, verb string, words []string) error
 }
 
 // aim chooses the nodes of the targets. It writes those of `from` into the fault.
-func (b *Project) aim(ctx context.Context, f fault.Fault, from fault.Target, v fault.View, random *rand.Rand) (_ fault.Fault, nodes []string, err error) {
+func (b *Project) aim(ctx context.Context, f fault.Fault, from fault.Target, v fault.View,
+	random *rand.Rand) (_ fault.Fault, nodes []string, err error) {
 	if f.Target.NeedsLeader() || from.NeedsLeader() || fault.Target(f.Params["from"]).NeedsLeader() {
 		limited, cancel := context.WithTimeout(ctx, leaderTimeout)
 		defer cancel()
@@ -164,6 +176,7 @@ func (b *Project) aim(ctx context.Context, f fault.Fault, from fault.Target, v f
 			return f, nil, fmt.Errorf("the leader is not known; only nodes of raftd report it, so name a node instead: %w", err)
 		}
 	}
+
 	if f, nodes, err = f.Aim(v, random); err != nil || from == "" {
 		return f, nodes, err
 	}
@@ -188,9 +201,11 @@ func effective(verb string, groups [][]string, processes map[string]harness.Prob
 		}
 		return nodes, others, err
 	}
+
 	for _, node := range groups[0] {
 		if ended(node) {
-			return nil, nil, fmt.Errorf("%s: %s does not run; start it with raftlab fault heal, or with docker compose start %s", verb, node, node)
+			return nil, nil, fmt.Errorf("%s: %s does not run; start it with raftlab fault heal, or with docker compose start %s",
+				verb, node, node)
 		}
 		if verb == "pause" && processes[node].State == harness.Paused {
 			return nil, nil, fmt.Errorf("pause: %s is already paused; resume it with raftlab fault heal", node)
@@ -206,6 +221,7 @@ func (b *Project) Heal(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	effects, _ := b.effects(ctx) // the heal is more important than this report
 	errs := []error{b.cluster.HealAll(ctx)}
 	for _, e := range open {
@@ -227,6 +243,7 @@ func (b *Project) Heal(ctx context.Context) error {
 	if err := errors.Join(errs...); err != nil {
 		return err
 	}
+
 	for _, line := range effects {
 		fmt.Fprintln(b.stdout, line)
 	}
@@ -250,6 +267,7 @@ func (b *Project) Status(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	rows := [][]string{{"NODE", "PROCESS", "ROLE", "TERM", "COMMIT"}}
 	for _, node := range nodes {
 		row := []string{node, string(processes[node].State), "no answer", "-", "-"}
@@ -259,6 +277,7 @@ func (b *Project) Status(ctx context.Context) error {
 		rows = append(rows, row)
 	}
 	fmt.Fprint(b.stdout, humanize.Table(rows))
+
 	lines, err := b.effects(ctx)
 	if err != nil {
 		return err
@@ -298,6 +317,7 @@ func HealAll(ctx context.Context, stdout io.Writer, out, run string) (found bool
 	if err != nil {
 		return false, err
 	}
+
 	var errs []error
 	for _, path := range journals {
 		name := strings.TrimSuffix(filepath.Base(path), ".jsonl")
@@ -310,6 +330,7 @@ func HealAll(ctx context.Context, stdout io.Writer, out, run string) (found bool
 			errs = append(errs, err)
 			continue
 		}
+
 		b, err := Open(ctx, stdout, name, out)
 		if errors.Is(err, docker.ErrNoContainers) {
 			fmt.Fprintf(stdout, "%s: the project no longer exists\n", name)
@@ -320,6 +341,7 @@ func HealAll(ctx context.Context, stdout io.Writer, out, run string) (found bool
 			errs = append(errs, fmt.Errorf("%s: %s not healed: %w", name, humanize.Count(len(open), "fault"), err))
 			continue
 		}
+
 		fmt.Fprintf(stdout, "%s: ", name)
 		if err := b.Heal(ctx); err != nil {
 			fmt.Fprintln(stdout, "not healed")
