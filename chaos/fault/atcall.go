@@ -22,21 +22,27 @@ var calls = []string{noCall, "write", "fsync", "rename"}
 // callParams let a crash or a power cut wait for a file system call.
 var callParams = []Param{
 	{Name: "before", Unit: Word, Default: noCall, Words: calls, Means: "end the node at this file system call, which has no effect"},
-	{Name: "after", Unit: Word, Default: noCall, Words: calls, Means: "end the node at this file system call, which takes effect but does not return"},
-	{Name: "nth", Unit: Number, Default: "1", Min: "1", Max: "1000000", Means: "with before or after: which of these calls, counted from the start of the fault"},
-	{Name: "file", Unit: Text, Default: anyFile, Means: "with before or after: count only calls for files that match this pattern, such as *.wal or snap/*"},
-	{Name: "within", Unit: Duration, Default: "2s", Min: "1ms", Max: "20s", Means: "with before or after: if the call does not come in this time, the node is ended anyway"},
+	{Name: "after", Unit: Word, Default: noCall, Words: calls,
+		Means: "end the node at this file system call, which takes effect but does not return"},
+	{Name: "nth", Unit: Number, Default: "1", Min: "1", Max: "1000000",
+		Means: "with before or after: which of these calls, counted from the start of the fault"},
+	{Name: "file", Unit: Text, Default: anyFile,
+		Means: "with before or after: count only calls for files that match this pattern, such as *.wal or snap/*"},
+	{Name: "within", Unit: Duration, Default: "2s", Min: "1ms", Max: "20s",
+		Means: "with before or after: if the call does not come in this time, the node is ended anyway"},
 }
 
 // atCall reports whether the fault waits for a file system call.
 func (f Fault) atCall() bool {
-	return (f.Kind == Crash || f.Kind == PowerCut) && (f.Word("before") != noCall || f.Word("after") != noCall)
+	endsNode := f.Kind == Crash || f.Kind == PowerCut
+	return endsNode && (f.Word("before") != noCall || f.Word("after") != noCall)
 }
 
 func (f Fault) call() diskfault.Call {
 	c := diskfault.Call{Name: f.Word("before"), Nth: int(f.Value("nth")), File: f.files(), Within: f.Duration("within")}
 	if c.Name == noCall {
-		c.Name, c.After = f.Word("after"), true
+		c.Name = f.Word("after")
+		c.After = true
 	}
 	return c
 }
@@ -84,10 +90,13 @@ func (s *callStop) apply(ctx context.Context, i *Injection, cut harness.PowerCut
 
 // verify does not require the call: a system may make it rarely or never, and the node has ended all the same.
 func (s *callStop) verify(i *Injection, f *Findings) {
-	call, when, reached := i.Fault.call(), "before", false
+	call := i.Fault.call()
+	when := "before"
 	if call.After {
 		when = "after"
 	}
+
+	reached := false
 	for _, node := range i.Nodes {
 		stops := s.after[node].Stops
 		if len(stops) != len(s.before[node].Stops)+1 {
@@ -96,7 +105,8 @@ func (s *callStop) verify(i *Injection, f *Findings) {
 			reached = true
 			f.Say("%s was stopped %s %s number %d, of %s", node, when, call.Name, call.Nth, last.File)
 		} else {
-			f.Say("%s did not reach %s number %d: it made %s within %v, and was stopped then", node, call.Name, call.Nth, humanize.Count(last.Calls, "such call"), call.Within)
+			f.Say("%s did not reach %s number %d: it made %s within %v, and was stopped then",
+				node, call.Name, call.Nth, humanize.Count(last.Calls, "such call"), call.Within)
 		}
 	}
 	f.unreached = !reached

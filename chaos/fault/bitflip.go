@@ -22,21 +22,25 @@ func (b *bitFlip) Apply(ctx context.Context, i *Injection) (err error) {
 	if b.before, err = reachDisks(ctx, i); err != nil {
 		return err
 	}
+
 	b.after, b.refused = disks{}, map[string]int{}
 	damaged := "" // any file
 	if s, ok := harness.Capability[harness.LogNamer](i.System); ok {
 		damaged = s.LogSuffix()
 	}
+
 	return each(i.Nodes, "flip a bit in the log of", func(node string) error {
 		cut := harness.PowerCut{Keep: "all", Seed: i.Random.Uint64(), Flip: 1, In: damaged}
 		if err := disker.CutPower(ctx, []string{node}, cut); err != nil {
 			return err
 		}
+
 		counted, err := disker.DiskCounters(ctx, node)
 		if err != nil {
 			return err
 		}
 		b.after[node] = counted
+
 		if err := i.Cluster.Start(ctx, node); err != nil {
 			return err
 		}

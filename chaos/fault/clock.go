@@ -21,9 +21,11 @@ const (
 func init() {
 	// The change of a clock and its evidence end with the process, so no fault may stop or restart the node.
 	excludes := []Kind{
-		Crash, Rolling, Upgrade, Pause, Memory, PowerCut, PowerOff, DrainMachine, DiskError, DiskFull, DiskFilled, DiskHang, BitFlip, CutTail, OldCopy,
+		Crash, Rolling, Upgrade, Pause, Memory, PowerCut, PowerOff, DrainMachine,
+		DiskError, DiskFull, DiskFilled, DiskHang, BitFlip, CutTail, OldCopy,
 		Remove, Replace, Wipe, Leave, ClockJump, ClockSkew, ClockRate,
 	}
+
 	clocks := func(k Kind, does string, param Param, check func(Fault) error) {
 		t := Type{
 			Kind: k, Does: does, Params: []Param{param}, Check: check,
@@ -32,7 +34,8 @@ func init() {
 				if _, ok := clockOf(s); ok || s == nil {
 					return nil, nil
 				}
-				return nil, fmt.Errorf("%s has no clock that the lab can change (harness.Clocker): %w; try the fault clock-skew instead", s.Name(), harness.ErrUnsupported)
+				return nil, fmt.Errorf("%s has no clock that the lab can change (harness.Clocker): %w; try the fault clock-skew instead",
+					s.Name(), harness.ErrUnsupported)
 			},
 			New: func() Action { return &changedClock{} },
 		}
@@ -40,16 +43,20 @@ func init() {
 			t.Uses, t.New = skewsClock, func() Action { return &skewedClock{} }
 			t.Timeout = clockAgentTimeout
 		}
+
 		t.Impact.Timers = k != ClockSkew
 		if k == ClockRate {
 			t.Impact.SlowNodes = func(f Fault) bool { return f.Value("rate") <= 0.2 } // an election of 2 s then takes 10 s
 		}
 		Register(t)
 	}
+
 	clocks(ClockJump, "sets the clock forward or back, so that timeouts expire early or late",
-		Param{Name: "by", Unit: Signed, Default: "-3s", Min: clockStepMin.String(), Max: "1h", Means: "size of the step; a negative value sets the clock back"}, nil)
+		Param{Name: "by", Unit: Signed, Default: "-3s", Min: clockStepMin.String(), Max: "1h",
+			Means: "size of the step; a negative value sets the clock back"}, nil)
 	clocks(ClockSkew, "sets the clock wrong by a random amount; timeouts do not change",
-		Param{Name: "up-to", Unit: Duration, Default: "5s", Min: clockStepMin.String(), Max: "1h", Means: "largest difference from the correct time, ahead or behind"}, nil)
+		Param{Name: "up-to", Unit: Duration, Default: "5s", Min: clockStepMin.String(), Max: "1h",
+			Means: "largest difference from the correct time, ahead or behind"}, nil)
 	clocks(ClockRate, "makes the clock run fast or slow, which also changes heartbeats and timeouts",
 		Param{Name: "rate", Unit: Ratio, Default: "3", Min: "0.01", Max: "100", Means: "seconds on this clock for each real second"},
 		func(f Fault) error {
@@ -81,9 +88,10 @@ func clockOf(s harness.System) (harness.Clocker, bool) {
 }
 
 type changedClock struct {
-	clocker                 harness.Clocker
-	changes                 map[string]harness.ClockChange
-	before, changed, during map[string]harness.ClockReading // by node: before the change, directly after the change, and at the end of the fault
+	clocker harness.Clocker
+	changes map[string]harness.ClockChange
+	// By node: before the change, directly after the change, and at the end of the fault.
+	before, changed, during map[string]harness.ClockReading
 	reset, after            map[string]harness.ClockReading // by node: directly after the heal, and clockStepMin later
 }
 
@@ -163,6 +171,7 @@ func (b *changedClock) Verify(i *Injection, f *Findings) {
 
 func (b *changedClock) verify(f *Findings, node string, change harness.ClockChange) {
 	before, changed, during, reset, after := b.before[node], b.changed[node], b.during[node], b.reset[node], b.after[node]
+
 	last := time.Time{}
 	for n, r := range []harness.ClockReading{before, changed, during, reset, after} {
 		when := []string{"before the fault", "after the change", "during the fault", "after the heal", "again after the heal"}[n]
@@ -171,36 +180,50 @@ func (b *changedClock) verify(f *Findings, node string, change harness.ClockChan
 			return
 		}
 		last = r.At
-		want, allowed := time.Duration(0), clockErrorMax+r.Error
+
+		want := time.Duration(0)
+		allowed := clockErrorMax + r.Error
 		wrong := n == 1 || n == 2 // readings while the fault was in force
 		if wrong {
 			want = change.Jump + change.Offset
 		}
 		if !wrong || change.Rate == 0 {
-			f.Require((r.Off()-want).Abs() <= allowed, "%s the clock of %s was off by %v, not by %v (± %v)", when, node, round(r.Off()), want, round(allowed))
+			f.Require((r.Off()-want).Abs() <= allowed, "%s the clock of %s was off by %v, not by %v (± %v)",
+				when, node, round(r.Off()), want, round(allowed))
 		}
 	}
+
 	if rate, ok := clockRate(reset, after); ok {
 		f.Require(rate > 0.5 && rate < 1.5, "after the heal, the clock of %s ran at %.2f times the real speed", node, rate)
 	}
 	f.Require(after.Ticks > reset.Ticks, "%s had no ticks after the heal", node)
+
 	if change.Rate != 0 {
 		verifyRate(f, node, change.Rate, changed, during)
 		return
 	}
+
 	// After a jump forward, the node must count more ticks than in normal operation; after a jump back, it must count fewer. Half
 	// of the expected difference suffices, because a busy machine can lose ticks.
-	lasted, acted := during.At.Sub(before.At), ticked(before, during)
+	lasted := during.At.Sub(before.At)
+	acted := ticked(before, during)
 	switch {
 	case change.Jump > 0:
 		most := min(change.Jump, clockTicksAtOnce*changed.TickEvery)
-		lasted, acted := changed.At.Sub(before.At), ticked(before, changed)
-		f.Require(acted >= lasted+most/2, "%s counted ticks for only %v in %v of real time, although its clock was stepped forward by %v", node, round(acted), round(lasted), change.Jump)
+		lasted := changed.At.Sub(before.At)
+		acted := ticked(before, changed)
+		f.Require(acted >= lasted+most/2,
+			"%s counted ticks for only %v in %v of real time, although its clock was stepped forward by %v",
+			node, round(acted), round(lasted), change.Jump)
 	case change.Jump < 0:
 		held := min(-change.Jump, lasted)
-		f.Require(acted <= lasted-held/2, "%s counted ticks for %v in %v of real time, although its clock was stepped back by %v", node, round(acted), round(lasted), -change.Jump)
+		f.Require(acted <= lasted-held/2,
+			"%s counted ticks for %v in %v of real time, although its clock was stepped back by %v",
+			node, round(acted), round(lasted), -change.Jump)
 	}
-	f.Say("the clock of %s was off by %v, and by %v after the heal; the node counted ticks for %v in %v of real time", node, round(changed.Off()), round(after.Off()), round(acted), round(lasted))
+
+	f.Say("the clock of %s was off by %v, and by %v after the heal; the node counted ticks for %v in %v of real time",
+		node, round(changed.Off()), round(after.Off()), round(acted), round(lasted))
 }
 
 // verifyRate requires that the clock ran at the rate of the fault, and that the rate of the ticks changed in the same direction.
@@ -211,8 +234,11 @@ func verifyRate(f *Findings, node string, want float64, changed, during harness.
 		return
 	}
 	f.Require(rate > want*0.8 && rate < want*1.25, "the clock of %s ran at %.2f times the real speed, not at %.2f", node, rate, want)
+
 	acted := float64(ticked(changed, during)) / float64(during.At.Sub(changed.At))
-	f.Require(want > 1 && acted > 1+(want-1)/4 || want < 1 && acted < (1+want)/2, "%s ticked at %.2f times the real speed, not at about %.2f", node, acted, want)
+	tickedFaster := want > 1 && acted > 1+(want-1)/4
+	tickedSlower := want < 1 && acted < (1+want)/2
+	f.Require(tickedFaster || tickedSlower, "%s ticked at %.2f times the real speed, not at about %.2f", node, acted, want)
 	f.Say("the clock of %s ran at %.2f times the real speed, and the node ticked at %.2f times", node, rate, acted)
 }
 

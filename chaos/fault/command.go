@@ -38,7 +38,8 @@ func init() {
 		Kind: Command, Does: "repeats a command of an administrator, such as compact", Target: One,
 		// A command may block a node that still sends heartbeats, as etcd's defragmentation does.
 		Impact: Impact{SlowClients: always}, Uses: usesCommand, Timeout: commandMax + ProbeTimeout,
-		Params: []Param{{Name: "name", Unit: Text, Default: allCommands, Means: "a command that the system offers, or `all` of them in turn"},
+		Params: []Param{{Name: "name", Unit: Text, Default: allCommands,
+			Means: "a command that the system offers, or `all` of them in turn"},
 			{Name: "pause", Unit: Duration, Default: "100ms", Min: "1ms", Max: "1h", Means: "time between two executions at one node"}},
 		Draws: []string{"command leader", "command follower", "command all"},
 		New:   func() Action { return &command{} },
@@ -49,7 +50,10 @@ func usesCommand(f Fault, s harness.System) ([]harness.Ability, error) {
 	if s == nil {
 		return nil, nil
 	}
-	switch name, offered := f.Word("name"), harness.Commands(s); {
+
+	name := f.Word("name")
+	offered := harness.Commands(s)
+	switch {
 	case len(offered) == 0:
 		return nil, fmt.Errorf("%s has no commands (%s; in Go harness.Commander): %w", s.Name(), declareCommands, harness.ErrUnsupported)
 	case name != allCommands && !slices.Contains(offered, name):
@@ -89,27 +93,36 @@ type executions struct {
 
 func (c *command) Apply(ctx context.Context, i *Injection) error {
 	system, _ := harness.Capability[harness.Commander](i.System)
-	if c.names = []string{i.Fault.Word("name")}; c.names[0] == allCommands {
+	c.names = []string{i.Fault.Word("name")}
+	if c.names[0] == allCommands {
 		c.names = system.Commands()
 	}
-	c.results, c.ended = map[string]*executions{}, make(chan struct{})
+
+	c.results = map[string]*executions{}
+	c.ended = make(chan struct{})
 	for _, name := range c.names {
 		c.results[name] = &executions{}
 	}
+
 	var running, repeating context.Context
 	running, c.cancel = context.WithCancel(context.WithoutCancel(ctx))
 	repeating, c.stop = context.WithCancel(running)
-	cluster, pause, began := i.Cluster, i.Fault.Duration("pause"), time.Now()
+
+	cluster := i.Cluster
+	pause := i.Fault.Duration("pause")
+	began := time.Now()
 	zero := began.Add(-i.From)
 	var all sync.WaitGroup
 	for first, node := range i.Nodes {
 		all.Go(func() {
 			bubble.Apart(cluster, "command", node)
 			for n := first; repeating.Err() == nil; n++ {
-				name, from := c.names[n%len(c.names)], time.Now()
+				name := c.names[n%len(c.names)]
+				from := time.Now()
 				limited, cancel := context.WithTimeout(running, commandMax)
 				err := system.RunCommand(limited, cluster, node, name)
 				cancel()
+
 				done := Execution{Name: name, Node: node, From: from.Sub(zero), To: time.Since(zero), Error: humanize.Error(err)}
 				c.count(done, err, time.Since(began) > commandPatience)
 				if err != nil { // a long pause would use up the patience
@@ -120,21 +133,30 @@ func (c *command) Apply(ctx context.Context, i *Injection) error {
 			}
 		})
 	}
-	go func() { all.Wait(); close(c.ended) }()
+
+	go func() {
+		all.Wait()
+		close(c.ended)
+	}()
 	return nil
 }
 
 func (c *command) count(done Execution, err error, late bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	c.all = append(c.all, done)
-	e, node, took := c.results[done.Name], done.Node, done.To-done.From
+	e := c.results[done.Name]
 	if err == nil {
-		e.ok, e.at, c.longest = e.ok+1, Union(e.at, []string{node}), max(c.longest, took)
+		e.ok++
+		e.at = Union(e.at, []string{done.Node})
+		c.longest = max(c.longest, done.To-done.From)
 		return
 	}
-	if e.failed++; e.lastError == nil || !errors.Is(err, context.Canceled) { // the heal cancels, which says nothing about the cause
-		e.lastError = fmt.Errorf("%s: %w", node, err)
+
+	e.failed++
+	if e.lastError == nil || !errors.Is(err, context.Canceled) { // the heal cancels, which says nothing about the cause
+		e.lastError = fmt.Errorf("%s: %w", done.Node, err)
 	}
 	e.hopeless = e.hopeless || late || errors.Is(err, harness.ErrUnsupported)
 }
@@ -176,6 +198,7 @@ func (c *command) Heal(ctx context.Context, _ *Injection) error {
 func (c *command) Verify(i *Injection, f *Findings) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	i.Executions = slices.Clone(c.all)
 	succeeded := false
 	for _, name := range c.names {
@@ -188,6 +211,7 @@ func (c *command) Verify(i *Injection, f *Findings) {
 			f.Say("%s failed %s (last at %s)", name, humanize.Count(e.failed, "time"), humanize.Error(e.lastError))
 		}
 	}
+
 	if succeeded && i.Seen.HealError == "" {
 		// The states of the processes are no evidence here: other faults may end a target at any time. If a command has ended
 		// one, the check "healed" reports it.
@@ -208,7 +232,8 @@ func (r Record) MadeUpFor(all []Record) bool {
 	disturbed := slices.ContainsFunc(all, func(o Record) bool {
 		return o.Fault.Kind != r.Fault.Kind && o.Evidence.Outcome != Skipped && o.From < r.To && r.From < max(o.To, o.HealedAt)
 	})
-	return (r.Fault.Kind == Command || r.Fault.Kind == Transfer) && disturbed && slices.ContainsFunc(all, func(o Record) bool {
+	asksNodes := r.Fault.Kind == Command || r.Fault.Kind == Transfer
+	return asksNodes && disturbed && slices.ContainsFunc(all, func(o Record) bool {
 		return o.Fault.Kind == r.Fault.Kind && o.Evidence.Outcome == Verified && o.Fault.Params["name"] == r.Fault.Params["name"]
 	})
 }

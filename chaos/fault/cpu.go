@@ -13,8 +13,9 @@ const CPU Kind = "cpu"
 func init() {
 	Register(Type{
 		Kind: CPU, Does: "limits the CPU time of the node; containers only, but not on Kubernetes",
-		Uses:     uses(harness.LimitCPU),
-		Params:   []Param{{Name: "cpus", Unit: Ratio, Default: "0.02", Min: "0.01", Max: "16", Means: "number of CPUs that the node may use"}},
+		Uses: uses(harness.LimitCPU),
+		Params: []Param{{Name: "cpus", Unit: Ratio, Default: "0.02", Min: "0.01", Max: "16",
+			Means: "number of CPUs that the node may use"}},
 		Excludes: []Kind{Crash, Rolling, Pause},
 		Services: true,
 		Impact:   Impact{Limits: true, SlowNodes: always},

@@ -43,9 +43,11 @@ func init() {
 			}
 			return []harness.Ability{harness.Kill}, nil
 		},
-		Draws: []string{"crash leader", "crash follower", "crash all", "crash leader signal=TERM", "crash follower during=snapshot", "crash one after=write"},
-		New:   func() Action { return &crash{} },
+		Draws: []string{"crash leader", "crash follower", "crash all", "crash leader signal=TERM",
+			"crash follower during=snapshot", "crash one after=write"},
+		New: func() Action { return &crash{} },
 	})
+
 	Register(Type{
 		Kind: Rolling, Does: "restarts nodes one at a time, and waits until each node is ready",
 		Impact: Impact{Nodes: Restarting}, Uses: uses(harness.Restart), Timeout: restartMax, Target: All, Params: []Param{signalParam},
@@ -81,6 +83,7 @@ func (c *crash) inSnapshot(ctx context.Context, i *Injection) error {
 		if err := system.Snapshot(ctx, endpoint); err != nil {
 			return fmt.Errorf("request a snapshot: %w", err)
 		}
+
 		asking, stop := context.WithCancel(ctx)
 		const clients = 3                 // with one client, the signal could arrive between two requests
 		var unanswered [clients]time.Time // when each client sent a request without a reply; zero if each request had a reply
@@ -100,10 +103,12 @@ func (c *crash) inSnapshot(ctx context.Context, i *Injection) error {
 				}
 			})
 		}
+
 		_, killed := end(ctx, i, node, i.Fault.signal())
 		at := time.Now()
 		stop()
 		all.Wait()
+
 		for _, asked := range unanswered {
 			if !asked.IsZero() && asked.Before(at) {
 				c.died[node] = max(c.died[node], at.Sub(asked))
@@ -178,10 +183,12 @@ func (r *rolling) Act(ctx context.Context, i *Injection) error {
 		if ctx.Err() != nil {
 			return nil // no error, because Verify reports the nodes that were not restarted
 		}
+
 		limit := restartMax + i.stops.grace()
 		if c, ok := i.Cluster.(harness.Restarter); ok && i.Fault.signal() == syscall.SIGTERM {
 			limit += c.Grace(node)
 		}
+
 		// An interrupt must not cancel a restart that has begun, because the node would then stay down. But after an
 		// interrupt, the restart may take at most restartMax: a lab in a pod must write its report before the grace period of the pod ends.
 		uncancelled, cancel := context.WithTimeout(context.WithoutCancel(ctx), limit)
@@ -189,6 +196,7 @@ func (r *rolling) Act(ctx context.Context, i *Injection) error {
 		ended, err := restart(uncancelled, i, node)
 		stop()
 		cancel()
+
 		if ended.State == harness.Exited {
 			r.ended[node] = ended
 		}

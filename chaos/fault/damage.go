@@ -20,7 +20,8 @@ const (
 	OldCopy Kind = "old-copy"
 )
 
-var fileParam = Param{Name: "file", Unit: Text, Default: anyFile, Means: "damage one of the files that match this pattern, such as *.wal or snap/db"}
+var fileParam = Param{Name: "file", Unit: Text, Default: anyFile,
+	Means: "damage one of the files that match this pattern, such as *.wal or snap/db"}
 
 // registerDamage registers the faults that damage files.
 func registerDamage(excludes []Kind) {
@@ -28,8 +29,11 @@ func registerDamage(excludes []Kind) {
 		t.Excludes, t.Timeout, t.Target, t.Check = excludes, restartMax, Follower, checkFiles
 		Register(t)
 	}
+
 	register(Type{
-		Kind: BitFlip, Does: "flips one bit in a file of a stopped node; a node that refuses to start gets its data back, or joins again as a new node",
+		Kind: BitFlip,
+		Does: "flips one bit in a file of a stopped node; " +
+			"a node that refuses to start gets its data back, or joins again as a new node",
 		Impact: Impact{Nodes: Ended, Members: Rejoins}, Params: []Param{fileParam}, Draws: []string{"bit-flip follower"},
 		Uses: func(f Fault, s harness.System) ([]harness.Ability, error) {
 			if f.files() == "" && (s == nil || hasMembership(s)) {
@@ -39,17 +43,24 @@ func registerDamage(excludes []Kind) {
 		},
 		New: func() Action { return &anyBitFlip{} },
 	})
+
 	register(Type{
 		Kind: CutTail, Does: "removes the end of a file of a stopped node; a node that refuses to start gets its data back",
-		Impact: Impact{Nodes: Ended, Forgets: true}, Uses: uses(harness.DamageFiles), Draws: []string{"cut-tail follower", "cut-tail leader"},
-		Params: []Param{fileParam, {Name: "up-to", Unit: Bytes, Default: "4KiB", Min: "1B", Max: "1GiB", Means: "the largest number of bytes to remove"}},
-		New:    func() Action { return &damage{} },
+		Impact: Impact{Nodes: Ended, Forgets: true}, Uses: uses(harness.DamageFiles),
+		Draws: []string{"cut-tail follower", "cut-tail leader"},
+		Params: []Param{fileParam, {Name: "up-to", Unit: Bytes, Default: "4KiB", Min: "1B", Max: "1GiB",
+			Means: "the largest number of bytes to remove"}},
+		New: func() Action { return &damage{} },
 	})
+
 	register(Type{
 		Kind: OldCopy, Does: "replaces the files of a stopped node by an older copy; a node that refuses to start gets its data back",
-		Impact: Impact{Nodes: Ended, Forgets: true}, Uses: uses(harness.DamageFiles), Draws: []string{"old-copy follower", "old-copy leader", "old-copy follower file=*"},
-		Params: []Param{{Name: "file", Unit: Text, Default: "all", Means: "replace only one of the changed files that match this pattern, such as * or *.wal"},
-			{Name: "age", Unit: Duration, Default: "1s", Min: "1ms", Max: "20s", Means: "how long the node runs on after the copy was made"}},
+		Impact: Impact{Nodes: Ended, Forgets: true}, Uses: uses(harness.DamageFiles),
+		Draws: []string{"old-copy follower", "old-copy leader", "old-copy follower file=*"},
+		Params: []Param{{Name: "file", Unit: Text, Default: "all",
+			Means: "replace only one of the changed files that match this pattern, such as * or *.wal"},
+			{Name: "age", Unit: Duration, Default: "1s", Min: "1ms", Max: "20s",
+				Means: "how long the node runs on after the copy was made"}},
 		New: func() Action { return &damage{} },
 	})
 }
@@ -84,7 +95,8 @@ type Refusal struct {
 	Node    string `json:"node"`
 	LogFrom int    `json:"log_from"` // offsets in the log of the node
 	LogTo   int    `json:"log_to"`
-	// Undone is true if the lab put back all files of a node that had been ready, or had called fsync, with the damage. The node may have forgotten votes and entries.
+	// Undone is true if the lab put back all files of a node that had been ready, or had called fsync, with the damage. The node
+	// may have forgotten votes and entries.
 	Undone bool `json:"undone,omitempty"`
 }
 
@@ -104,18 +116,26 @@ func (d *damage) Apply(ctx context.Context, i *Injection) (err error) {
 	if d.before, err = reachDisks(ctx, i); err != nil {
 		return err
 	}
-	d.damaged, d.logged, d.refused, d.worked = disks{}, map[string]int{}, map[string]string{}, map[string]bool{}
+
+	d.damaged = disks{}
+	d.logged = map[string]int{}
+	d.refused = map[string]string{}
+	d.worked = map[string]bool{}
+
 	return each(i.Nodes, "damage the files of", func(node string) (err error) {
 		q := diskfault.Damage{Kind: diskfault.FlipBit, File: i.Fault.files(), Seed: i.Random.Uint64()}
 		switch i.Fault.Kind {
 		case CutTail:
-			q.Kind, q.Bytes = diskfault.CutTail, int64(i.Fault.Value("up-to"))
+			q.Kind = diskfault.CutTail
+			q.Bytes = int64(i.Fault.Value("up-to"))
 		case OldCopy:
-			q.Kind, q.Age = diskfault.OldCopy, i.Fault.Duration("age")
+			q.Kind = diskfault.OldCopy
+			q.Age = i.Fault.Duration("age")
 		}
 		if err := damager.DamageFiles(ctx, node, q); err != nil {
 			return err
 		}
+
 		if d.damaged[node], err = damager.DiskCounters(ctx, node); err != nil {
 			return err
 		}
@@ -171,7 +191,9 @@ func (d *damage) repair(ctx context.Context, i *Injection, node string) error {
 	for first := true; ; first = false {
 		p, ready, err := awaitStart(ctx, i, node)
 		d.worked[node] = d.worked[node] || ready
-		// A node may open its port long before it reads its files, and end after the heal. Only a flipped bit can be repaired while it runs.
+
+		// A node may open its port long before it reads its files, and end after the heal. Only a flipped bit can be repaired while
+		// it runs.
 		if ready && (awaitCatchUp(ctx, i, node) || i.Fault.Kind == BitFlip) {
 			if first {
 				err = damager.RepairFiles(ctx, node)
@@ -184,6 +206,7 @@ func (d *damage) repair(ctx context.Context, i *Injection, node string) error {
 		if ready && p.State != harness.Exited {
 			p, err = i.Cluster.Probe(ctx, node)
 		}
+
 		switch {
 		case err != nil:
 			return err
@@ -197,11 +220,13 @@ func (d *damage) repair(ctx context.Context, i *Injection, node string) error {
 				return err
 			}
 		}
+
 		logged, err := logLength(ctx, i, node)
 		if err != nil {
 			return err
 		}
 		i.Refusals = append(i.Refusals, Refusal{Node: node, LogFrom: d.logged[node], LogTo: logged})
+
 		if err := damager.RepairFiles(ctx, node); err != nil {
 			return err
 		}
@@ -210,6 +235,7 @@ func (d *damage) repair(ctx context.Context, i *Injection, node string) error {
 			return err
 		}
 		d.worked[node] = d.worked[node] || counted.Syncs > d.damaged[node].Syncs // it may have ended before the heal
+
 		if err := i.Cluster.Start(ctx, node); err != nil || !first || d.done(disks{node: counted}, node).Inode == 0 {
 			return err
 		}
@@ -244,19 +270,25 @@ const catchUpTime = 2 * time.Second
 func awaitCatchUp(ctx context.Context, i *Injection, node string) bool {
 	ctx, cancel := context.WithTimeout(ctx, flippedTime)
 	defer cancel()
+
 	var goal uint64
 	for began := time.Now(); ctx.Err() == nil; sleep.For(ctx, 50*time.Millisecond) {
 		if p, err := i.Cluster.Probe(ctx, node); err != nil || p.State == harness.Exited {
 			return err == nil
 		}
+
 		statuses, _, _ := harness.InspectAll(ctx, i.Cluster, i.System)
 		if goal == 0 {
 			for _, other := range Except(slices.Collect(maps.Keys(statuses)), []string{node}) {
 				goal = max(goal, statuses[other].Commit)
 			}
 		}
+
 		own, answers := statuses[node]
-		if goal > 0 && own.Commit >= goal || goal == 0 && (answers || len(statuses) == 0) && (time.Since(began) > catchUpTime || len(i.Members) < 2) {
+		caughtUp := goal > 0 && own.Commit >= goal
+		noGoal := goal == 0 && (answers || len(statuses) == 0)
+		waitedEnough := time.Since(began) > catchUpTime || len(i.Members) < 2
+		if caughtUp || noGoal && waitedEnough {
 			return true
 		}
 	}
@@ -265,9 +297,11 @@ func awaitCatchUp(ctx context.Context, i *Injection, node string) bool {
 
 func (d *damage) Verify(i *Injection, f *Findings) {
 	for _, node := range i.Nodes {
-		done, after := d.done(d.damaged, node), d.done(d.after, node)
+		done := d.done(d.damaged, node)
+		after := d.done(d.after, node)
 		f.At(node, len(done.Files) > 0, "no file of %s was damaged: none that matches file=%s has content%s",
 			node, i.Fault.Word("file"), map[Kind]string{OldCopy: " that has changed"}[i.Fault.Kind])
+
 		switch {
 		case len(done.Files) == 0:
 			continue
@@ -278,8 +312,10 @@ func (d *damage) Verify(i *Injection, f *Findings) {
 		case len(done.Files) == 1:
 			f.Say("set the file %s of %s back by %v", done.Files[0], node, i.Fault.Duration("age"))
 		default:
-			f.Say("set %s of %s back by %v, such as %s", humanize.Count(len(done.Files), "file"), node, i.Fault.Duration("age"), done.Files[0])
+			f.Say("set %s of %s back by %v, such as %s",
+				humanize.Count(len(done.Files), "file"), node, i.Fault.Duration("age"), done.Files[0])
 		}
+
 		how, refused := d.refused[node]
 		f.Require(!refused || after.BitRepaired || after.AllRestored, "the files of %s were not repaired", node)
 		if refused {

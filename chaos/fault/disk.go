@@ -31,6 +31,7 @@ func init() {
 	// These faults can stop the writes of a node, and a disk fault without writes has no effect.
 	excludes := append([]Kind{Partition, Ring, Bridge, OneWay, Crash, Rolling, Pause, Remove, Replace, Wipe}, diskKinds...)
 	excludes = append(excludes, ClockSkew) // on Kubernetes, both faults need ptrace, and only one process can trace a thread
+
 	// broken registers the disk fault `t`. The function `disk` returns the settings of the simulated disk during the fault.
 	broken := func(t Type, disk func(Fault) harness.Disk) {
 		t.Excludes, t.Timeout = excludes, diskTimeout
@@ -40,25 +41,32 @@ func init() {
 		t.New = func() Action { return &brokenDisk{disk: disk} }
 		Register(t)
 	}
+
 	broken(Type{
 		Kind: DiskFull, Does: "makes writes that need a new block return ENOSPC", Uses: uses(harness.SimulateDisks),
 		Impact: Impact{Nodes: Blocked}, Draws: []string{"disk-full follower", "disk-full leader"},
 	}, func(Fault) harness.Disk { return harness.Disk{Full: true} })
+
 	// DiskFilled has no Impact, because a node that has reserved disk blocks for its log can continue to write. Random schedules do not
 	// choose DiskFilled, because every node would then run on a small disk in memory for the whole run. The fault needs containers,
 	// because local processes share their disk with other programs.
 	broken(Type{
-		Kind: DiskFilled, Does: "fills the disk, a file system of 64 MiB, to the last byte; only with --backend docker", Uses: uses(harness.FillDisks),
+		Kind: DiskFilled, Does: "fills the disk, a file system of 64 MiB, to the last byte; only with --backend docker",
+		Uses: uses(harness.FillDisks),
 	}, func(Fault) harness.Disk { return harness.Disk{Filled: true} })
+
 	broken(Type{
 		Kind: DiskHang, Does: "blocks every fsync", Uses: uses(harness.DelaySyncs),
 		Impact: Impact{Nodes: Blocked}, Draws: []string{"disk-hang follower", "disk-hang leader"},
 	}, func(Fault) harness.Disk { return harness.Disk{SyncHang: true} })
+
 	broken(Type{
-		Kind: DiskSlow, Does: "delays each fsync", Uses: uses(harness.DelaySyncs), Draws: []string{"disk-slow minority", "disk-slow leader"},
+		Kind: DiskSlow, Does: "delays each fsync", Uses: uses(harness.DelaySyncs),
+		Draws:  []string{"disk-slow minority", "disk-slow leader"},
 		Impact: Impact{SlowNodes: func(f Fault) bool { return f.Duration("delay") >= slow }},
 		Params: []Param{{Name: "delay", Unit: Duration, Default: "100ms", Min: "1ms", Max: "1m", Means: "delay of each fsync"}},
 	}, func(f Fault) harness.Disk { return harness.Disk{SyncDelay: f.Duration("delay")} })
+
 	broken(Type{
 		Kind: DiskError, Does: "makes fsync or write return EIO; if the node exits, it is started again after the fault",
 		Impact: Impact{Nodes: Ended}, Draws: []string{"disk-error follower", "disk-error leader", "disk-error follower call=write"},
@@ -69,6 +77,7 @@ func init() {
 		}
 		return harness.Disk{SyncError: "EIO"}
 	})
+
 	Register(Type{
 		Kind: PowerCut, Does: "kills the process, and removes unsynced writes from its disk",
 		Impact: Impact{Nodes: Ended}, Timeout: diskTimeout, Params: slices.Concat(powerCutParams, callParams), Check: checkCall,
@@ -79,10 +88,12 @@ func init() {
 			return []harness.Ability{harness.SimulateDisks}, nil
 		},
 		Excludes: append(slices.Clone(excludes), Loss), // with packet loss, a node may have written nothing that the power cut can lose
-		Draws: []string{"power-cut follower names=journal", "power-cut leader names=journal", "power-cut all older=kept", "power-cut all keep=some older=kept",
+		Draws: []string{"power-cut follower names=journal", "power-cut leader names=journal",
+			"power-cut all older=kept", "power-cut all keep=some older=kept",
 			"power-cut leader older=kept before=fsync"},
 		New: func() Action { return &powerCut{} },
 	})
+
 	registerDamage(excludes)
 }
 
@@ -200,7 +211,11 @@ func (b *brokenDisk) awaitEnd(ctx context.Context, i *Injection) {
 		if now, read := last[node]; read && now.Failed+now.Refused == b.before[node].Failed+b.before[node].Refused {
 			continue
 		}
-		for p, err := i.Cluster.Probe(ctx, node); err == nil && p.State != harness.Exited && limited.Err() == nil; p, err = i.Cluster.Probe(ctx, node) {
+		for {
+			p, err := i.Cluster.Probe(ctx, node)
+			if err != nil || p.State == harness.Exited || limited.Err() != nil {
+				break
+			}
 			sleep.For(limited, 50*time.Millisecond)
 		}
 	}
@@ -215,18 +230,23 @@ func (b *brokenDisk) Verify(i *Injection, f *Findings) {
 		if !read || !again || !last {
 			continue
 		}
+
 		f.Require(!during.Unseen, "%s writes files with io_uring, and the fault does not affect these writes", node)
-		f.Require(!during.Unreadable, "%s may write files with io_uring, and the fault does not affect such writes; the lab can check this only on Linux 6.10 or later", node)
+		f.Require(!during.Unreadable,
+			"%s may write files with io_uring, and the fault does not affect such writes; "+
+				"the lab can check this only on Linux 6.10 or later", node)
 		switch i.Fault.Kind {
 		case DiskFilled:
 			begun, seen := b.begun[node]
 			// A node that removes the incomplete record of a refused write frees a few pages.
-			f.Require(seen && begun.Room < before.Room/100, "the disk of %s was not full: %d bytes were free during the fault, and %d before it", node, begun.Room, before.Room)
+			f.Require(seen && begun.Room < before.Room/100,
+				"the disk of %s was not full: %d bytes were free during the fault, and %d before it", node, begun.Room, before.Room)
 			f.MetAt(node, during.Refused > before.Refused, "the disk of %s refused no call", node)
 			f.Require(after.Room > 0, "the disk of %s is still full after the heal", node)
 			f.Say("%s had %d bytes free; its disk refused %s", node, begun.Room, humanize.Count(int(during.Refused-before.Refused), "call"))
 		case DiskFull:
-			f.MetAt(node, during.Refused > before.Refused, "the disk of %s refused no call; a write into reserved space needs no room", node)
+			f.MetAt(node, during.Refused > before.Refused,
+				"the disk of %s refused no call; a write into reserved space needs no room", node)
 			f.Say("the disk of %s refused %s", node, humanize.Count(int(during.Refused-before.Refused), "call"))
 		case DiskHang:
 			f.MetAt(node, during.HeldNow > 0, "no fsync of %s was waiting at the end of the fault", node)
@@ -244,6 +264,7 @@ func (b *brokenDisk) Verify(i *Injection, f *Findings) {
 				f.Say("the node ended with exit code %d", p.Exit)
 			}
 		}
+
 		f.Require(after.HeldNow == 0 || i.Fault.Kind != DiskHang, "an fsync of %s still waits after the heal", node)
 	}
 }

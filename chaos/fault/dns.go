@@ -23,7 +23,8 @@ func init() {
 				Means: "none: no answer arrives; late: after a delay; wrong: with another address; nxdomain and servfail: these errors"},
 			{Name: "name", Unit: Text, Default: "*", Means: "only answers about these names, such as db1,etcd*"},
 			{Name: "delay", Unit: Duration, Default: "2s", Min: "1ms", Max: "1m", Means: "delay of late answers"},
-			{Name: "address", Unit: Text, Default: "other", Means: "address in wrong answers; other: the address of another node or service"},
+			{Name: "address", Unit: Text, Default: "other",
+				Means: "address in wrong answers; other: the address of another node or service"},
 		},
 		Impact: Impact{BadLinks: true, SlowClients: always}, Uses: uses(harness.ChangeNames), Check: checkDNS,
 		New: func() Action { return &dns{link{shape: dnsShape}} },
@@ -79,6 +80,7 @@ func (d *dns) Verify(i *Injection, f *Findings) {
 		f.Require(found, "no rule for the answers to %s was found", link.To)
 		sum = sum.Add(passed)
 	}
+
 	f.Require(len(d.left) == 0, "the answers to %s are still disturbed after the heal", humanize.Count(len(d.left), "node"))
 	f.Require(sum.Packets > 0, "no name server answered the targets, because they looked up no name that matches %s", i.Fault.Word("name"))
 	for _, node := range i.Nodes {
@@ -86,6 +88,7 @@ func (d *dns) Verify(i *Injection, f *Findings) {
 			f.MetAt(node, d.passedAt(node).Packets > 0, "%s looked up no name that matches %s", node, i.Fault.Word("name"))
 		}
 	}
+
 	answers := humanize.Count(int(sum.Packets), "answer") + " of name servers"
 	switch asked := dnsShape(i.Fault); {
 	case asked.Loss > 0:
@@ -95,7 +98,8 @@ func (d *dns) Verify(i *Injection, f *Findings) {
 		f.Say("%s held until the heal", answers)
 	case asked.Delay > 0:
 		mean := sum.Held / time.Duration(max(sum.Released, 1))
-		f.Require(sum.Packets == 0 || mean >= asked.Delay*8/10, "answers were delayed by %v, not by %v", humanize.Duration(mean), humanize.Duration(asked.Delay))
+		f.Require(sum.Packets == 0 || mean >= asked.Delay*8/10,
+			"answers were delayed by %v, not by %v", humanize.Duration(mean), humanize.Duration(asked.Delay))
 		f.Say("%s delayed by %v on average", answers, humanize.Duration(mean))
 	default:
 		f.Require(sum.Packets == 0 || sum.Changed > 0, "no answer was changed, because none contained an address")

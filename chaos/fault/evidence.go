@@ -41,7 +41,8 @@ type Evidence struct {
 	Says    string   `json:"says,omitempty"`    // what was observed, or what is missing
 	Missing []string `json:"missing,omitempty"` // the reasons why the outcome is not Verified
 	Dropped uint64   `json:"dropped,omitempty"` // how many packets this fault dropped, or chunks of bytes if a proxy dropped them
-	Waits   bool     `json:"waits,omitempty"`   // the changed clock made nodes wait too long or too briefly; a clock that is really wrong would not
+	// Waits is true if the changed clock made nodes wait too long or too briefly; a clock that is really wrong would not.
+	Waits bool `json:"waits,omitempty"`
 	// Unreached is true if the fault waited in vain for a file system call, and then ended the nodes anyway.
 	Unreached bool `json:"unreached,omitempty"`
 	// At lists the targets at which the lab has observed the fault. Runs of db393ea3 and earlier lack it.
@@ -61,7 +62,9 @@ type Observations struct {
 	Gone                  []string // nodes that were removed from the cluster during the fault
 	ApplyError, HealError string
 	Unsupported           bool // the backend or the system does not support this fault
-	Hushed                bool // other faults have stopped nodes, links or clients during this fault or just before it, and never left it alone for long
+	// Hushed is true if other faults have stopped nodes, links or clients during this fault or just before it, and never left it
+	// alone for long.
+	Hushed bool
 }
 
 // DropUnit names what the cluster counts when a cut link drops traffic, for example "packets".
@@ -199,7 +202,8 @@ func checkTargets(nodes []string, o Observations) *Findings {
 		}
 		after, probed := o.After[node]
 		f.Require(probed, "%s could not be probed after the fault", node)
-		f.Require(!probed || after.State == harness.Running || slices.Contains(o.HeldAfter, node), "the process of %s was not running after the heal (state: %s)", node, after.State)
+		f.Require(!probed || after.State == harness.Running || slices.Contains(o.HeldAfter, node),
+			"the process of %s was not running after the heal (state: %s)", node, after.State)
 	}
 	if o.Unsupported {
 		f.Skip("%s", o.ApplyError)
@@ -216,10 +220,12 @@ func (f *Findings) evidence() Evidence {
 	case len(f.skipped) > 0:
 		e.Outcome, e.Missing = Skipped, f.skipped
 	case len(f.missing) > 0:
-		e.Outcome, e.Missing = Indeterminate, append(f.missing, f.unmet...)
+		e.Outcome = Indeterminate
+		e.Missing = append(f.missing, f.unmet...)
 	case len(f.unmet) > 0:
 		e.Outcome, e.Missing = Unmet, f.unmet
 	}
+
 	if e.Outcome != Verified {
 		e.Says = strings.Join(e.Missing, "; ")
 	}

@@ -67,15 +67,18 @@ func ParseFault(text string) (Fault, error) {
 	if len(given) == 0 {
 		given = []string{""}
 	}
+
 	f := Fault{Kind: Kind(given[0])}
 	t, known := types[f.Kind]
 	if !known {
 		return Fault{}, unknownKind(given[0])
 	}
 	given = given[1:]
+
 	f.Target = t.Target
 	if len(given) > 0 && !strings.Contains(given[0], "=") {
-		f.Target, given = Target(given[0]), given[1:]
+		f.Target = Target(given[0])
+		given = given[1:]
 	}
 	if f.Target == "" {
 		return Fault{}, fmt.Errorf("%w %s: name a target, such as %s leader", ErrFault, f.Kind, f.Kind)
@@ -83,6 +86,7 @@ func ParseFault(text string) (Fault, error) {
 	if _, err := ParseTarget(string(f.Target)); err != nil {
 		return Fault{}, err
 	}
+
 	if len(given) > 0 && !strings.Contains(given[0], "=") && t.has(fromParam.Name) { // `partition db1 etcd*`
 		given = append([]string{fromParam.Name + "=" + given[0]}, given[1:]...)
 	}
@@ -102,12 +106,14 @@ func (f *Fault) set(t Type, word string) error {
 	if _, twice := f.Params[name]; twice {
 		return fmt.Errorf("%s is given twice", name)
 	}
+
 	var known []string
 	for _, p := range t.Params {
 		if p.Name != name {
 			known = append(known, p.Name)
 			continue
 		}
+
 		_, value, err := p.parse(text)
 		if err != nil {
 			return err
@@ -118,6 +124,7 @@ func (f *Fault) set(t Type, word string) error {
 		f.Params[name] = value
 		return nil
 	}
+
 	if len(known) == 0 {
 		return fmt.Errorf("parameter %q is not known: this fault has no parameters", name)
 	}
@@ -168,7 +175,8 @@ const (
 func (p Param) parse(text string) (value float64, canonical string, err error) {
 	value, canonical, ok := p.read(text)
 	if !ok {
-		want := map[Unit]string{Duration: "a time such as 200ms", Signed: "a time such as -2s", Percent: "a share from 0% to 100%", Number: "a whole number",
+		want := map[Unit]string{Duration: "a time such as 200ms", Signed: "a time such as -2s",
+			Percent: "a share from 0% to 100%", Number: "a whole number",
 			Ratio: "a number above 0", Bytes: "a size such as 64KiB", Word: "one of " + strings.Join(p.Words, ", ")}[p.Unit]
 		return 0, "", fmt.Errorf("%s=%s is not %s", p.Name, text, want)
 	}

@@ -42,7 +42,8 @@ func (d *idleClients) Apply(_ context.Context, i *Injection) error {
 
 func (d *idleClients) Heal(context.Context, *Injection) error {
 	if d.end != nil {
-		d.leftOut, d.end = d.end(), nil
+		d.leftOut = d.end()
+		d.end = nil
 	}
 	return nil
 }

@@ -23,8 +23,8 @@ type Impact struct {
 	Members  Change
 	// Later is true if target nodes may end at any time during the fault. Its Action then adds them to Record.Effect and Record.Killed.
 	Later bool
-	// Forgets is true if target nodes may lose data that they have fsynced, such as votes and entries. Raft does not tolerate this, so a correct
-	// system can fail. The scenario `everything` draws no such fault.
+	// Forgets is true if target nodes may lose data that they have fsynced, such as votes and entries. Raft does not tolerate this,
+	// so a correct system can fail. The scenario `everything` draws no such fault.
 	Forgets bool
 	// Timers is true if timers of the target nodes fire too early or too late, so that these nodes may start elections.
 	Timers bool
@@ -88,7 +88,9 @@ func (i Impact) HealsAlone() bool {
 // MayRestart reports whether the fault or its heal may restart the target nodes.
 func (f Fault) MayRestart() bool {
 	impact := f.Kind.Type().Impact
-	return impact.StopsProcess() && impact.Nodes != Paused || f.BreaksDisk() && !f.background() || impact.Later
+	endsProcess := impact.StopsProcess() && impact.Nodes != Paused
+	mayEndProcess := f.BreaksDisk() && !f.background()
+	return endsProcess || mayEndProcess || impact.Later
 }
 
 // Effect lists the nodes and links that do not work because of faults in force. An Effect does not contain nodes and links that
@@ -131,6 +133,7 @@ func (f Fault) Fits(nodes, members []string, services ...string) error {
 	if err := f.checkSurroundings(members, services); err != nil {
 		return err
 	}
+
 	if impact.Cut != nil && len(f.effect(nodes, members, services).Cut) == 0 {
 		return fmt.Errorf("%w: %s at %s cuts no link in a cluster of %s; the fault %s %s", ErrTarget, f.Kind, strings.Join(nodes, " "),
 			humanize.Count(len(members), "node"), f.Kind, f.Kind.Type().Does)
@@ -141,8 +144,10 @@ func (f Fault) Fits(nodes, members []string, services ...string) error {
 	if impact.BadLinks && f.Kind.Type().has(fromParam.Name) && len(f.disturbs(nodes, members, services)) == 0 {
 		return fmt.Errorf("%w: %s needs links, but the cluster has only one node; use from=clients", ErrTarget, f.Kind)
 	}
+
 	if (impact.Members == Leaves || impact.Members == Rejoins) && 2*len(nodes) >= len(members) {
-		return fmt.Errorf("%w: %s at %s leaves no majority of %s to commit the change", ErrTarget, f.Kind, strings.Join(nodes, " "), humanize.Count(len(members), "member"))
+		return fmt.Errorf("%w: %s at %s leaves no majority of %s to commit the change",
+			ErrTarget, f.Kind, strings.Join(nodes, " "), humanize.Count(len(members), "member"))
 	}
 	return nil
 }
@@ -170,7 +175,8 @@ func (r Record) AtWorst() Effect {
 func (r Record) SparesLeader() bool {
 	impact := r.Fault.Kind.Type().Impact
 	target := impact.Cut == nil && slices.Contains(r.Nodes, r.Leader)
-	return r.Leader != "" && !target && impact.Members == Unchanged && !impact.Timers && !r.HitLeader && !r.AtWorst().Loses(r.Leader, r.Members)
+	return r.Leader != "" && !target && impact.Members == Unchanged && !impact.Timers &&
+		!r.HitLeader && !r.AtWorst().Loses(r.Leader, r.Members)
 }
 
 func (e Effect) And(other Effect) Effect {
@@ -199,13 +205,17 @@ func (e Effect) Quorum(members []string) bool {
 	return slices.ContainsFunc(members, func(m string) bool { return !e.Loses(m, members) })
 }
 
-// Electable reports whether the members can surely agree on a leader again. A node that reaches a majority may still lack entries that other
-// nodes have. It can lead if a majority of the members has as many links, because one of them has all entries. Otherwise, the old leader must
-// be able to send it the missing ones. With an unknown leader, Electable is the same as Quorum.
+// Electable reports whether the members can surely agree on a leader again. A node that reaches a majority may still lack entries
+// that other nodes have. It can lead if a majority of the members has as many links, because one of them has all entries.
+// Otherwise, the old leader must be able to send it the missing ones. With an unknown leader, Electable is the same as Quorum.
 func (e Effect) Electable(leader string, members []string) bool {
 	able := slices.DeleteFunc(slices.Clone(members), func(m string) bool { return e.Loses(m, members) })
-	return 2*len(able) > len(members) || len(able) > 0 &&
-		(leader == "" || slices.ContainsFunc(able, func(m string) bool { return e.connects(leader, m) }))
+	if 2*len(able) > len(members) {
+		return true
+	}
+
+	reachesLeader := func(m string) bool { return e.connects(leader, m) }
+	return len(able) > 0 && (leader == "" || slices.ContainsFunc(able, reachesLeader))
 }
 
 // Union returns the elements of a and those of b that a does not contain.

@@ -56,7 +56,8 @@ type Record struct {
 	Unsettled bool `json:"unsettled,omitempty"`
 }
 
-// SetEffects computes the effects of the fault. It uses Services, so set this field first. The parameter `others` is the effect of all other faults in force.
+// SetEffects computes the effects of the fault. It uses Services, so set this field first. The parameter `others` is the effect of
+// all other faults in force.
 func (r *Record) SetEffects(members []string, others Effect) {
 	r.Members = members
 	r.Effect = r.Fault.effect(r.Nodes, members, r.Services)
@@ -130,12 +131,15 @@ func (i *Injection) Prepare(ctx context.Context) error {
 func (i *Injection) Inject(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, i.timeout())
 	defer cancel()
+
 	err := cmp.Or(i.Fault.reaches(i.Nodes, Except(i.Nodes, i.Services)), i.Fault.Supports(i.Cluster, i.System))
 	if err == nil {
 		i.tried = true
 		err = i.action.Apply(ctx, i)
 	}
-	i.Seen.ApplyError, i.Seen.Unsupported = humanize.Error(err), errors.Is(err, harness.ErrUnsupported)
+
+	i.Seen.ApplyError = humanize.Error(err)
+	i.Seen.Unsupported = errors.Is(err, harness.ErrUnsupported)
 	i.ignoresTerm = errors.Is(err, ErrIgnoresTerm)
 	return err
 }
@@ -147,8 +151,10 @@ func (i *Injection) Hold(ctx context.Context, d time.Duration) error {
 	var err error
 	if a, ok := i.action.(Acting); ok {
 		err = a.Act(ctx, i)
-		i.Seen.ApplyError, i.ignoresTerm = humanize.Error(err), errors.Is(err, ErrIgnoresTerm)
+		i.Seen.ApplyError = humanize.Error(err)
+		i.ignoresTerm = errors.Is(err, ErrIgnoresTerm)
 	}
+
 	sleep.For(ctx, time.Until(until))
 	return err
 }
@@ -182,7 +188,8 @@ func (i *Injection) Heal(ctx context.Context) error {
 // Verify compares the observations with the expected effect of the fault, and stores the evidence in the record. Call Verify after
 // Heal.
 func (i *Injection) Verify() Evidence {
-	if i.Fault.Kind == Transfer && i.Seen.Hushed && i.Seen.ApplyError != "" && !i.Seen.Unsupported { // other faults can leave no node to take over
+	// Other faults can leave no node to take over.
+	if i.Fault.Kind == Transfer && i.Seen.Hushed && i.Seen.ApplyError != "" && !i.Seen.Unsupported {
 		i.Evidence = (&Findings{unmet: []string{i.Seen.ApplyError}}).evidence()
 		return i.Evidence
 	}
@@ -248,7 +255,9 @@ func poll(ctx context.Context, missed string, done func() (bool, error)) error {
 		if ok, err := done(); ok || err != nil {
 			return err
 		}
-		if sleep.For(ctx, 10*time.Millisecond); ctx.Err() != nil {
+
+		sleep.For(ctx, 10*time.Millisecond)
+		if ctx.Err() != nil {
 			return fmt.Errorf("%s: %w", missed, context.Cause(ctx))
 		}
 	}

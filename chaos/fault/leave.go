@@ -21,8 +21,10 @@ func init() {
 		Kind: Leave, Does: "removes a node from the cluster with a command of the system, and adds it again",
 		Impact: Impact{Nodes: Removed, Members: Rejoins}, Timeout: changeTimeout + ProbeTimeout, Target: Follower,
 		Uses: func(_ Fault, s harness.System) ([]harness.Ability, error) {
-			if s != nil && !(harness.Performs(s, harness.RemoveTask) && harness.Performs(s, harness.AddTask) && harness.Performs(s, harness.MemberTask)) {
-				return nil, fmt.Errorf("%s has no commands remove, add and member (%s): %w", s.Name(), declareCommands, harness.ErrUnsupported)
+			if s != nil && !(harness.Performs(s, harness.RemoveTask) && harness.Performs(s, harness.AddTask) &&
+				harness.Performs(s, harness.MemberTask)) {
+				return nil, fmt.Errorf("%s has no commands remove, add and member (%s): %w",
+					s.Name(), declareCommands, harness.ErrUnsupported)
 			}
 			return nil, nil
 		},
@@ -89,6 +91,7 @@ func (l *leave) change(ctx context.Context, i *Injection, t harness.Task, other 
 	if t == harness.RemoveTask && other == i.Leader {
 		nodes = append([]string{other}, witnesses...)
 	}
+
 	var failed error // of the last try; it explains more than a witness that is down
 	err = repeat(ctx, func(ctx context.Context, try int) error {
 		witness = witnesses[try%len(witnesses)]
@@ -96,13 +99,16 @@ func (l *leave) change(ctx context.Context, i *Injection, t harness.Task, other 
 		if err != nil || member == (t == harness.AddTask) {
 			return err
 		}
+
 		l.tried = Union(l.tried, []string{other})
-		failed = cmp.Or(system.Perform(ctx, i.Cluster, t, nodes[try/len(witnesses)%len(nodes)], other), fmt.Errorf("the command %s had no effect", t))
+		executor := nodes[try/len(witnesses)%len(nodes)]
+		failed = cmp.Or(system.Perform(ctx, i.Cluster, t, executor, other), fmt.Errorf("the command %s had no effect", t))
 		if member, err = isMember(ctx, i, witness, other); err == nil && member == (t == harness.AddTask) {
 			return nil
 		}
 		return failed
 	})
+
 	switch {
 	case err != nil:
 		return "", cmp.Or(failed, err)
@@ -140,10 +146,13 @@ func repeat(ctx context.Context, do func(ctx context.Context, try int) error) (l
 		if err == nil || errors.Is(err, harness.ErrUnsupported) {
 			return err
 		}
+
 		if last == nil || ctx.Err() == nil { // the end of ctx says nothing about the cause
 			last = err
 		}
-		if sleep.For(ctx, retryPause); ctx.Err() != nil {
+
+		sleep.For(ctx, retryPause)
+		if ctx.Err() != nil {
 			return last
 		}
 	}

@@ -25,41 +25,54 @@ const (
 
 func init() {
 	share := func(name, usual, most string) Param {
-		return Param{Name: name, Unit: Percent, Default: usual, Min: "0.1%", Max: most, Means: "share of the packets that the fault affects"}
+		return Param{Name: name, Unit: Percent, Default: usual, Min: "0.1%", Max: most,
+			Means: "share of the packets that the fault affects"}
 	}
 	wait := func(name, usual, least, means string) Param {
 		return Param{Name: name, Unit: Duration, Default: usual, Min: least, Max: "1m", Means: means}
 	}
+
 	registerLink(Type{Kind: Loss, Does: "loses some packets", Params: []Param{share("loss", "20%", "99%")}}, harness.ShapeLinks,
 		func(f Fault) harness.Shape { return harness.Shape{Loss: f.Value("loss")} })
+
 	registerLink(Type{Kind: Delay, Does: "delays packets and keeps their order", Params: []Param{
 		wait("delay", "50ms", "0.1ms", "delay of each packet"), wait("jitter", "0s", "0s", "largest random change of each delay"),
 		wait("grow", "0s", "0s", "time in which the delay rises evenly from zero to its full length")}}, harness.ShapeLinks,
 		func(f Fault) harness.Shape {
 			return harness.Shape{Delay: f.Duration("delay"), Jitter: f.Duration("jitter"), Grow: f.Duration("grow")}
 		})
+
 	// For the nodes, held links are as good as cut, so the checks expect the same as during a partition.
 	held := func(f Fault, nodes, members []string) []harness.Link { return f.disturbs(nodes, members, nil) }
-	registerLink(Type{Kind: Hold, Does: "holds packets back, and delivers all of them in order at the heal", Draws: []string{}, Impact: Impact{Nodes: Isolated, Cut: held}},
+	registerLink(Type{Kind: Hold, Does: "holds packets back, and delivers all of them in order at the heal", Draws: []string{},
+		Impact: Impact{Nodes: Isolated, Cut: held}},
 		harness.ShapeLinks, func(Fault) harness.Shape { return harness.Shape{Hold: true} })
+
 	registerLink(Type{Kind: Reorder, Does: "lets some packets overtake others", Params: []Param{
 		share("reorder", "25%", "100%"), wait("delay", "20ms", "0.1ms", "delay of the packets that are overtaken")}}, harness.MixPackets,
 		func(f Fault) harness.Shape {
 			return harness.Shape{Reorder: f.Value("reorder"), Delay: f.Duration("delay")}
 		})
-	registerLink(Type{Kind: Duplicate, Does: "sends some packets twice", Params: []Param{share("duplicate", "25%", "100%")}}, harness.MixPackets,
+
+	registerLink(Type{Kind: Duplicate, Does: "sends some packets twice", Params: []Param{share("duplicate", "25%", "100%")}},
+		harness.MixPackets,
 		func(f Fault) harness.Shape { return harness.Shape{Duplicate: f.Value("duplicate")} })
+
 	registerLink(Type{Kind: Bandwidth, Does: "limits the bandwidth of links", Params: []Param{
-		{Name: "rate", Unit: Bytes, Default: "64KiB", Min: "100B", Max: "10GiB", Means: "bytes a second for each direction of a link"}}}, harness.ShapeLinks,
+		{Name: "rate", Unit: Bytes, Default: "64KiB", Min: "100B", Max: "10GiB",
+			Means: "bytes a second for each direction of a link"}}}, harness.ShapeLinks,
 		func(f Fault) harness.Shape { return harness.Shape{Rate: uint64(f.Value("rate"))} })
 }
 
 // linkParams select some of the links of the targets, and some of their packets.
 var linkParams = []Param{
 	{Name: fromParam.Name, Unit: Text, Default: "all",
-		Means: "the other ends of the links: all nodes and services, only the `nodes`, the `clients` of the lab, the `leader`, a `follower`, or names such as db2 or etcd*"},
-	{Name: "direction", Unit: Word, Default: "both", Words: []string{"both", "out", "in"}, Means: "out: only what the targets send; in: only what they receive"},
-	{Name: "port", Unit: Number, Default: "0", Min: "0", Max: "65535", Means: "only packets from or to this TCP or UDP port; 0 means all ports"},
+		Means: "the other ends of the links: all nodes and services, only the `nodes`, the `clients` of the lab, " +
+			"the `leader`, a `follower`, or names such as db2 or etcd*"},
+	{Name: "direction", Unit: Word, Default: "both", Words: []string{"both", "out", "in"},
+		Means: "out: only what the targets send; in: only what they receive"},
+	{Name: "port", Unit: Number, Default: "0", Min: "0", Max: "65535",
+		Means: "only packets from or to this TCP or UDP port; 0 means all ports"},
 }
 
 // ofClients is the value of the parameter `from` that selects the links between the clients of the lab and the targets.
@@ -71,7 +84,10 @@ func registerLink(t Type, ability harness.Ability, shape func(Fault) harness.Sha
 	if t.Draws == nil {
 		t.Draws = []string{kind + " all", kind + " leader"}
 	}
-	t.Target, t.Services, t.Params = All, true, append(t.Params, linkParams...)
+	t.Target = All
+	t.Services = true
+	t.Params = append(t.Params, linkParams...)
+
 	selected := func(f Fault) harness.Shape {
 		s := shape(f)
 		s.Port = uint16(f.Value("port"))
@@ -79,6 +95,7 @@ func registerLink(t Type, ability harness.Ability, shape func(Fault) harness.Sha
 	}
 	t.Impact.BadLinks = true
 	t.Impact.SlowClients = func(f Fault) bool { return tooBad(shape(f)) || shape(f).Hold && f.HitsClients() }
+
 	t.Uses = func(f Fault, s harness.System) ([]harness.Ability, error) {
 		switch {
 		case f.HitsClients():
@@ -88,6 +105,7 @@ func registerLink(t Type, ability harness.Ability, shape func(Fault) harness.Sha
 		}
 		return usesLinks(ability)(f, s)
 	}
+
 	t.Check = func(f Fault) error {
 		s := selected(f)
 		if s.Jitter > s.Delay {
@@ -96,11 +114,14 @@ func registerLink(t Type, ability harness.Ability, shape func(Fault) harness.Sha
 		if s.Hold && s.Port != 0 {
 			return errors.New("port is not possible, because the checks take held links as cut; use delay for one port")
 		}
-		if f.HitsClients() && (s.Port != 0 || s.Reorder > 0 || s.Duplicate > 0) {
-			return errors.New("from=clients is not possible: clients connect through a proxy of the lab, which forwards streams of bytes to one port")
+		needsPackets := s.Port != 0 || s.Reorder > 0 || s.Duplicate > 0
+		if f.HitsClients() && needsPackets {
+			return errors.New("from=clients is not possible: clients connect through a proxy of the lab, " +
+				"which forwards streams of bytes to one port")
 		}
 		return checkFrom(f)
 	}
+
 	t.New = func() Action { return &link{shape: selected} }
 	Register(t)
 }
@@ -108,15 +129,19 @@ func registerLink(t Type, ability harness.Ability, shape func(Fault) harness.Sha
 // HitsClients reports whether the fault affects the connections between the clients of the lab and the targets.
 func (f Fault) HitsClients() bool {
 	t := f.Kind.Type()
-	return t.Impact.Clients || t.Impact.BadLinks && t.has(fromParam.Name) && f.Word(fromParam.Name) == ofClients
+	if t.Impact.Clients {
+		return true
+	}
+	return t.Impact.BadLinks && t.has(fromParam.Name) && f.Word(fromParam.Name) == ofClients
 }
 
 // tooBad reports whether links with this delay, loss and rate are so bad that operations of clients exceed their timeout.
 func tooBad(s harness.Shape) bool {
-	return s.Delay+s.Jitter >= slow ||
-		s.Loss >= 0.4 || // TCP then often waits for several seconds before a retransmission
-		s.Rate > 0 && s.Rate < 16<<10 || // 100 operations per second need more
-		s.Reset >= 0.05 || s.EndAfter > 0 // nodes and clients may need most of the time to connect again
+	late := s.Delay+s.Jitter >= slow
+	lossy := s.Loss >= 0.4                        // TCP then often waits for several seconds before a retransmission
+	narrow := s.Rate > 0 && s.Rate < 16<<10       // 100 operations per second need more
+	breaking := s.Reset >= 0.05 || s.EndAfter > 0 // nodes and clients may need most of the time to connect again
+	return late || lossy || narrow || breaking
 }
 
 type link struct {
@@ -146,8 +171,15 @@ func (f Fault) disturbs(nodes, members, services []string) (all []harness.Link) 
 	default:
 		all = isolate(f, nodes, f.surroundings(nodes, members, services))
 	}
+
 	return slices.DeleteFunc(all, func(l harness.Link) bool {
-		return f.Word("direction") == "out" && !slices.Contains(nodes, l.From) || f.Word("direction") == "in" && !slices.Contains(nodes, l.To)
+		switch f.Word("direction") {
+		case "out":
+			return !slices.Contains(nodes, l.From)
+		case "in":
+			return !slices.Contains(nodes, l.To)
+		}
+		return false
 	})
 }
 
@@ -201,10 +233,12 @@ func (l *link) Verify(i *Injection, f *Findings) {
 	}
 	f.Require(len(l.links) > 0 && len(without) == 0, "no rule that disturbs packets was found for %s", arrows(without))
 	f.Require(len(l.left) == 0, "%s still disturbed after the heal", humanize.Count(len(l.left), "link"))
+
 	asked := l.shape(i.Fault)
 	for _, node := range i.Nodes {
 		l.verifyAt(i, f, node, sum)
 	}
+
 	var did []string
 	share := func(name string, asked float64, of uint64) {
 		if asked == 0 {
@@ -218,6 +252,7 @@ func (l *link) Verify(i *Injection, f *Findings) {
 	share("lost", asked.Loss, sum.Lost)
 	share("duplicated", asked.Duplicate, sum.Duplicated)
 	share("reordered", asked.Reorder, sum.Reordered)
+
 	if asked.Reset > 0 {
 		f.Met(sum.Reset > 0, "no connection was reset")
 		did = append(did, fmt.Sprintf("%s reset", humanize.Count(int(sum.Reset), "connection")))
@@ -230,7 +265,9 @@ func (l *link) Verify(i *Injection, f *Findings) {
 	if sum.Overflowed > 0 {
 		did = append(did, fmt.Sprintf("%s more lost because the queue of the lab was full", humanize.Thousands(sum.Overflowed)))
 	}
-	f.Say("%s %s on %s: %s", humanize.Thousands(sum.Packets), carried(i.Seen.Relayed || i.Fault.HitsClients()), humanize.Count(len(l.passed), "link"), strings.Join(did, ", "))
+
+	f.Say("%s %s on %s: %s", humanize.Thousands(sum.Packets), carried(i.Seen.Relayed || i.Fault.HitsClients()),
+		humanize.Count(len(l.passed), "link"), strings.Join(did, ", "))
 }
 
 // passedAt sums up the links of one target.
@@ -246,11 +283,13 @@ func (l *link) passedAt(node string) (sum harness.Passed) {
 // verifyAt requires that packets of a target went through the fault. It also requires an effect on them, unless chance can explain that
 // there was none. Verify checks the amount of the effect for all targets together, whose traffic is `all`.
 func (l *link) verifyAt(i *Injection, f *Findings, node string, all harness.Passed) {
-	asked, own := l.shape(i.Fault), l.passedAt(node)
+	asked := l.shape(i.Fault)
+	own := l.passedAt(node)
 	f.MetAt(node, own.Packets > 0, "no packets were sent on the links of %s", node)
 	if own.Packets == 0 || own == all {
 		return
 	}
+
 	for _, effect := range []struct {
 		due  bool
 		seen uint64
@@ -274,11 +313,13 @@ func verifyDelay(f *Findings, asked harness.Shape, sum harness.Passed, lasted ti
 	if sum.Released > 0 {
 		mean = sum.Held / time.Duration(sum.Released)
 	}
+
 	// With a bandwidth limit, the expected delay is the average packet size divided by the limit.
 	want := asked.Delay
 	if asked.Rate > 0 && sum.Packets > 0 {
 		want = time.Duration(float64(sum.Bytes) / float64(sum.Packets) / float64(asked.Rate) * float64(time.Second))
 	}
+
 	switch {
 	case asked.Hold:
 		f.Require(sum.Released == 0, "%s passed before the heal", humanize.Count(int(sum.Released), "packet"))

@@ -71,7 +71,9 @@ func (m *machineFault) Apply(ctx context.Context, i *Injection) error {
 			delete(m.machines, machine)
 		} else if len(others) > 0 {
 			m.machines = nil
-			return fmt.Errorf("%w %s: the fault would also end %s on the machine %s; name all nodes of this machine as targets, or use more machines", ErrTarget, i.Fault.Target, strings.Join(others, " "), machine)
+			return fmt.Errorf("%w %s: the fault would also end %s on the machine %s; "+
+				"name all nodes of this machine as targets, or use more machines",
+				ErrTarget, i.Fault.Target, strings.Join(others, " "), machine)
 		}
 	}
 	return atOnce(slices.Sorted(maps.Keys(m.machines)), string(i.Fault.Kind), func(machine string) error {

@@ -29,10 +29,12 @@ const changesMembers = "way to add and remove members"
 
 func init() {
 	uses := usesSystem[harness.Membership](changesMembers, harness.Kill, harness.Resize)
+
 	Register(Type{
 		Kind: Add, Does: "adds new nodes to the cluster, and removes them again",
 		Impact: Impact{Members: Joins}, Uses: uses, Timeout: changeTimeout, Target: All, Draws: []string{"add all"},
-		Params: []Param{{Name: "count", Unit: Number, Default: "1", Min: "1", Max: "10", Means: "number of new nodes, added one after the other"}},
+		Params: []Param{{Name: "count", Unit: Number, Default: "1", Min: "1", Max: "10",
+			Means: "number of new nodes, added one after the other"}},
 		Check: func(f Fault) error {
 			if f.Target != All {
 				return fmt.Errorf("the target must be all, not %s", f.Target)
@@ -41,18 +43,21 @@ func init() {
 		},
 		New: func() Action { return &adding{} },
 	})
+
 	Register(Type{
 		Kind: Remove, Does: "removes nodes from the cluster while they run; new nodes take their place",
 		Impact: Impact{Nodes: Removed, Members: Leaves}, Uses: uses, Timeout: changeTimeout, Target: Follower,
 		Draws: []string{"remove follower", "remove leader"},
 		New:   func() Action { return &removing{} },
 	})
+
 	Register(Type{
 		Kind: Replace, Does: "adds a new node for each target, and then removes the target",
 		Impact: Impact{Nodes: Ended, Members: Leaves}, Uses: uses, Timeout: changeTimeout, Target: Follower,
 		Draws: []string{"replace follower", "replace leader"},
 		New:   func() Action { return &replacing{} },
 	})
+
 	Register(Type{
 		Kind: Wipe, Does: "kills the node and deletes its data; it joins again as a new node",
 		Impact: Impact{Nodes: Ended, Members: Rejoins}, Uses: uses, Timeout: changeTimeout, Target: Follower,
@@ -218,6 +223,7 @@ func (w *wiping) Heal(ctx context.Context, i *Injection) error {
 		if err != nil {
 			return err
 		}
+
 		p, err := i.Cluster.Probe(ctx, node)
 		if err == nil && p.State == harness.Exited {
 			if has(now, w.id(node)) {
@@ -232,6 +238,7 @@ func (w *wiping) Heal(ctx context.Context, i *Injection) error {
 		}
 		return harness.Admit(ctx, i.Cluster, i.System, node)
 	})
+
 	if err == nil {
 		w.after, err = agreed(ctx, i, change{came: back, oldIDs: w.ids(i.Nodes)})
 	}
@@ -244,7 +251,8 @@ func (w *wiping) Verify(i *Injection, f *Findings) {
 	}
 	for _, node := range i.Nodes {
 		killed := w.killed[node]
-		f.Require(killed.State == harness.Exited && killed.Exit == killedExit, "%s was not ended by SIGKILL before its data were deleted", node)
+		f.Require(killed.State == harness.Exited && killed.Exit == killedExit,
+			"%s was not ended by SIGKILL before its data were deleted", node)
 		f.Require(i.Seen.During[node].State == harness.Exited, "%s had not ended during the fault", node)
 		f.Require(another(i.Seen.Before[node], i.Seen.After[node]), "%s was not restarted", node)
 		w.requireNew(f, 1, []harness.Node{w.nodes[node]}, "after", w.after)
@@ -321,6 +329,7 @@ func agreed(ctx context.Context, i *Injection, c change) (newest harness.Configu
 		if err != nil {
 			return false, err
 		}
+
 		reports := map[uint64]int{}
 		for _, c := range all {
 			if c.Committed {
@@ -332,7 +341,9 @@ func agreed(ctx context.Context, i *Injection, c change) (newest harness.Configu
 				newest = c
 			}
 		}
-		why = fmt.Sprintf("%d nodes reported a configuration, %d did not; the latest configuration of a majority is %s", len(all), len(failed), newest)
+
+		why = fmt.Sprintf("%d nodes reported a configuration, %d did not; the latest configuration of a majority is %s",
+			len(all), len(failed), newest)
 		return newest.Index > 0 && c.made(newest), nil
 	})
 	if err != nil && why != "" {

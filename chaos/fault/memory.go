@@ -17,9 +17,11 @@ const Memory Kind = "memory"
 
 func init() {
 	Register(Type{
-		Kind: Memory, Does: "limits the memory of the node to its current use plus spare; if the kernel kills the node, it is started again after the fault; Docker only",
-		Uses:     uses(harness.LimitMemory),
-		Params:   []Param{{Name: "spare", Unit: Bytes, Default: "64KiB", Min: "4KiB", Max: "1GiB", Means: "memory that the node may use in addition to its present use"}},
+		Kind: Memory, Does: "limits the memory of the node to its current use plus spare; " +
+			"if the kernel kills the node, it is started again after the fault; Docker only",
+		Uses: uses(harness.LimitMemory),
+		Params: []Param{{Name: "spare", Unit: Bytes, Default: "64KiB", Min: "4KiB", Max: "1GiB",
+			Means: "memory that the node may use in addition to its present use"}},
 		Excludes: []Kind{Crash, Rolling, Pause, PowerCut, DiskError, BitFlip, CutTail, OldCopy, Upgrade, Wipe, Remove, Replace},
 		Impact:   Impact{Limits: true, Later: true},
 		Timeout:  restartMax,
@@ -125,7 +127,9 @@ func (m *memory) Heal(ctx context.Context, i *Injection) error {
 	if m.stop != nil { // nil if another process has injected the fault
 		m.stop()
 	}
-	err := each(i.Nodes, "remove the memory limit of", func(node string) error { return i.Cluster.(harness.Limiter).LimitMemory(ctx, node, 0) })
+	err := each(i.Nodes, "remove the memory limit of", func(node string) error {
+		return i.Cluster.(harness.Limiter).LimitMemory(ctx, node, 0)
+	})
 	err = errors.Join(err, m.Observe(ctx, i)) // the kernel may have killed another node since the last call
 	killed := *i
 	killed.Nodes = slices.DeleteFunc(slices.Clone(i.Nodes), func(node string) bool { return m.during[node].Killed.IsZero() })

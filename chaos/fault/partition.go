@@ -22,11 +22,14 @@ const (
 func init() {
 	cuts := usesLinks(harness.CutLinks)
 	action := func() Action { return &partition{} }
+
 	Register(Type{
 		Kind: Partition, Does: "cuts the targets off from all other nodes and services, but not from each other",
-		Impact: Impact{Nodes: Isolated, Cut: isolate}, Uses: cuts, New: action, Services: true, Check: checkFrom, Params: []Param{fromParam},
-		Draws: []string{"partition leader", "partition leader-minority", "partition half", "partition follower"},
+		Impact: Impact{Nodes: Isolated, Cut: isolate}, Uses: cuts, New: action, Services: true, Check: checkFrom,
+		Params: []Param{fromParam},
+		Draws:  []string{"partition leader", "partition leader-minority", "partition half", "partition follower"},
 	})
+
 	Register(Type{
 		Kind: OneWay, Does: "cuts one direction between the target and all other nodes and services",
 		Impact: Impact{Nodes: Isolated, Cut: oneWay}, Uses: cuts, New: action, Services: true, Check: checkFrom,
@@ -34,6 +37,7 @@ func init() {
 			Means: "out: the targets cannot send; in: they cannot receive"}, fromParam},
 		Draws: []string{"one-way leader", "one-way leader direction=in", "one-way follower direction=in"},
 	})
+
 	// Random schedules use only bridges with two groups. With more groups, the target may be the only node that reaches a majority.
 	// If its log is outdated, no node can then win an election (Omni-Paxos, EuroSys 2023).
 	Register(Type{
@@ -42,6 +46,7 @@ func init() {
 		Params: []Param{{Name: "parts", Unit: Number, Default: "2", Min: "2", Max: "99",
 			Means: "number of groups; if each group is one node, only the target reaches a majority"}},
 	})
+
 	Register(Type{
 		Kind: Ring, Does: "lets each node reach a different majority; needs at least four nodes",
 		Impact: Impact{Cut: ring}, Uses: cuts, New: action, Target: All, Draws: []string{"ring all"},
@@ -140,9 +145,11 @@ func (p *partition) droppedPairs(node string) (dropping int, silent []harness.Li
 	var seen []harness.Link
 	for _, link := range p.links {
 		back := harness.Link{From: link.To, To: link.From}
-		if node != "" && link.From != node && link.To != node || slices.Contains(seen, back) {
+		elsewhere := node != "" && link.From != node && link.To != node
+		if elsewhere || slices.Contains(seen, back) {
 			continue
 		}
+
 		seen = append(seen, link)
 		if p.dropped[link]+p.dropped[back] > 0 {
 			dropping++

@@ -14,7 +14,8 @@ var powerCutParams = []Param{
 	{Name: "older", Unit: Word, Default: "lost", Words: []string{"lost", "kept"},
 		Means: "unsynced writes that are older than 0.4 s: lost like the newer ones, or kept, as if the kernel had written them back"},
 	{Name: "names", Unit: Word, Default: "auto", Words: []string{"auto", "posix", "journal"},
-		Means: "posix: a new file needs an fsync of its directory; journal: its own fsync suffices, as on ext4; auto: journal in a compose project, otherwise posix"},
+		Means: "posix: a new file needs an fsync of its directory; journal: its own fsync suffices, as on ext4; " +
+			"auto: journal in a compose project, otherwise posix"},
 }
 
 type powerCut struct {
@@ -33,18 +34,25 @@ const gatherFor = 300 * time.Millisecond
 
 func (p *powerCut) Apply(ctx context.Context, i *Injection) (err error) {
 	cut := harness.PowerCut{Keep: i.Fault.Word("keep"), WriteBack: i.Fault.Word("older") == "kept", Seed: i.Random.Uint64()}
-	names := i.Fault.Word("names")
-	c, virtual := i.Cluster.(interface{ FromCompose() bool })
-	cut.Journal = names == "journal" || names == "auto" && (i.Cluster.Backend() == "compose" || virtual && c.FromCompose())
+	switch i.Fault.Word("names") {
+	case "journal":
+		cut.Journal = true
+	case "auto":
+		c, virtual := i.Cluster.(interface{ FromCompose() bool })
+		cut.Journal = i.Cluster.Backend() == "compose" || virtual && c.FromCompose()
+	}
+
 	if i.Fault.atCall() {
 		err = p.stop.apply(ctx, i, cut)
 		p.before = p.stop.before
 		return err
 	}
+
 	if p.before, err = reachDisks(ctx, i); err != nil {
 		return err
 	}
-	if cut.Hold = heldFor; cut.Keep == "some" {
+	cut.Hold = heldFor
+	if cut.Keep == "some" {
 		cut.Gather = gatherFor
 	}
 	return i.Cluster.(harness.Disker).CutPower(ctx, i.Nodes, cut)
@@ -66,16 +74,20 @@ func (p *powerCut) Verify(i *Injection, f *Findings) {
 		during := i.Seen.During[node]
 		f.Require(during.State == harness.Exited && during.Exit == killedExit, "%s was not ended by SIGKILL during the fault", node)
 		f.Require(another(i.Seen.Before[node], i.Seen.After[node]), "%s was not restarted", node)
+
 		before, read := p.before[node]
 		after, again := p.after[node]
 		f.Require(read && again, "the disk counters of %s could not be read before the fault, after it, or both", node)
 		if !read || !again {
 			continue
 		}
+
 		lost := after.Lost - before.Lost
 		f.At(node, after.Cuts == before.Cuts+1, "the disk of %s had %d power cuts, not one", node, after.Cuts-before.Cuts)
-		counted, lostBytes = true, lostBytes+lost
+		counted = true
+		lostBytes += lost
 		torn = torn || after.KeptSec > before.KeptSec
+
 		names := after.LostNames - before.LostNames
 		if lost > 0 || names > 0 {
 			f.Say("%s lost %s in %s", node, humanize.Count(int(lost), "byte"), humanize.Count(int(after.LostSec-before.LostSec), "sector"))
@@ -87,10 +99,12 @@ func (p *powerCut) Verify(i *Injection, f *Findings) {
 			f.Say("and kept %d", kept)
 		}
 	}
+
 	if i.Fault.atCall() { // the moment is the point of this fault: after an fsync, there may be nothing to lose
 		p.stop.verify(i, f)
 		return
 	}
+
 	// If the fault hits several nodes, only one of them must lose data: while no fsync returns, a store may write to only some nodes.
 	f.Met(!counted || lostBytes > 0, "no disk lost a written byte: all writes were fsynced")
 	f.Met(i.Fault.Word("keep") == "none" || torn, "no write was torn: no disk kept an unsynced sector")

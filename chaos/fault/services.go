@@ -18,7 +18,8 @@ import (
 
 // fromParam selects what a partition separates from its targets. Link faults have a parameter with the same name: see linkParams.
 var fromParam = Param{Name: "from", Unit: Text, Default: "all",
-	Means: "what the targets are cut off from: all other nodes and services, only the other `nodes`, the `leader`, a `follower`, or names such as db2 or etcd*"}
+	Means: "what the targets are cut off from: all other nodes and services, only the other `nodes`, " +
+		"the `leader`, a `follower`, or names such as db2 or etcd*"}
 
 // checkFrom refuses names that match nothing, such as from=half.
 func checkFrom(f Fault) error {
@@ -26,14 +27,18 @@ func checkFrom(f Fault) error {
 	if text, given := f.Params[fromParam.Name]; given {
 		from = text
 	}
+
 	if role := Target(from); role == Leader || role == Follower {
 		if role == Leader && f.Target == Leader {
 			return errors.New("the leader has no link to itself; use from=follower")
 		}
 		return nil
 	}
+
 	for _, name := range strings.Split(from, ",") {
-		if _, err := path.Match(name, ""); err != nil || !rolePattern.MatchString(name) || slices.Contains(Targets, Target(name)) && from != "all" {
+		_, err := path.Match(name, "")
+		isRole := slices.Contains(Targets, Target(name)) && from != "all"
+		if err != nil || !rolePattern.MatchString(name) || isRole {
 			known := "all, nodes, leader, follower"
 			if f.Kind.Type().Impact.BadLinks {
 				known += ", clients"
@@ -53,14 +58,18 @@ func (f Fault) Aim(v View, rng *rand.Rand) (aimed Fault, nodes []string, err err
 			v.Barred[v.Leader] = "the other end of the link is"
 		}
 	}
+
 	if nodes, err = f.Target.Resolve(v, rng); err != nil || role != Leader && role != Follower {
 		return f, nodes, err
 	}
-	v.Lost, v.Barred = Union(v.Lost, nodes), nil
+
+	v.Lost = Union(v.Lost, nodes)
+	v.Barred = nil
 	other, err := role.Resolve(v, rng)
 	if err != nil {
 		return f, nil, err
 	}
+
 	f.Params = maps.Clone(f.Params)
 	f.Params[fromParam.Name] = string(Named(other))
 	return f, nodes, nil
@@ -97,7 +106,8 @@ func matches(names []string, node string) bool {
 
 // reaches returns an error if the fault has no target, or if it needs a node and one of the targets is a service.
 func (f Fault) reaches(targets, members []string) error {
-	services, why := Except(targets, members), ""
+	services := Except(targets, members)
+	why := ""
 	switch {
 	case len(targets) == 0:
 		return fmt.Errorf("%w: %s has no target", ErrTarget, f.Kind)
@@ -130,7 +140,8 @@ func (f Fault) Avoids(bystanders map[string]harness.Bystander, reachable []strin
 		for _, bystander := range slices.Sorted(maps.Keys(bystanders)) {
 			// A bystander that does not run has only the name of its service, and not those of its replicas.
 			if (selects(bystander) || replicaSuffix.ReplaceAllString(name, "") == bystander) && !slices.ContainsFunc(reachable, selects) {
-				return fmt.Errorf("%w %s: no fault can hit the service %s, because %s", ErrTarget, name, bystander, bystanders[bystander].Why)
+				return fmt.Errorf("%w %s: no fault can hit the service %s, because %s",
+					ErrTarget, name, bystander, bystanders[bystander].Why)
 			}
 		}
 	}
@@ -143,8 +154,10 @@ func (f Fault) checkSurroundings(members, services []string) error {
 		return nil
 	}
 	for _, name := range strings.Split(f.Word(fromParam.Name), ",") {
-		if everything := Union(members, services); !slices.ContainsFunc(everything, func(other string) bool { return matches([]string{name}, other) }) {
-			return fmt.Errorf("%w %s: from=%s: there is no %s among %s", ErrTarget, f.Target, f.Word(fromParam.Name), name, strings.Join(everything, " "))
+		everything := Union(members, services)
+		if !slices.ContainsFunc(everything, func(other string) bool { return matches([]string{name}, other) }) {
+			return fmt.Errorf("%w %s: from=%s: there is no %s among %s",
+				ErrTarget, f.Target, f.Word(fromParam.Name), name, strings.Join(everything, " "))
 		}
 	}
 	return nil
@@ -153,7 +166,9 @@ func (f Fault) checkSurroundings(members, services []string) error {
 // touches reports whether a fault with this effect stops a service, or cuts a link of a service.
 func (e Effect) touches(services []string) bool {
 	return slices.ContainsFunc(e.Down, func(node string) bool { return slices.Contains(services, node) }) ||
-		slices.ContainsFunc(e.Cut, func(l harness.Link) bool { return slices.Contains(services, l.From) || slices.Contains(services, l.To) })
+		slices.ContainsFunc(e.Cut, func(l harness.Link) bool {
+			return slices.Contains(services, l.From) || slices.Contains(services, l.To)
+		})
 }
 
 // served reports whether the member reaches a majority of the services of each kind. The lab does not know which services the store

@@ -18,9 +18,10 @@ var signalParam = Param{Name: "signal", Unit: Word, Default: "KILL", Words: []st
 
 const killedExit = 128 + int(syscall.SIGKILL)
 
-// ErrIgnoresTerm means that a process has outlived SIGTERM, but not SIGKILL. Linux gives the first process of a container only the signals for
-// which it has a handler: pid_namespaces(7).
-var ErrIgnoresTerm = errors.New("the process did not end after SIGTERM; in a container, it needs a handler for this signal, or `init: true`")
+// ErrIgnoresTerm means that a process has outlived SIGTERM, but not SIGKILL. Linux gives the first process of a container only the
+// signals for which it has a handler: pid_namespaces(7).
+var ErrIgnoresTerm = errors.New("the process did not end after SIGTERM; " +
+	"in a container, it needs a handler for this signal, or `init: true`")
 
 func (f Fault) signal() syscall.Signal {
 	if f.Kind.Type().has(signalParam.Name) && f.Word(signalParam.Name) == "TERM" {
@@ -78,11 +79,13 @@ func (i *Injection) rule(node string, signal syscall.Signal) harness.StopRule {
 // The function end ends a process, and returns its final state. SIGTERM stands for the stop rule of the node. If the process does not end
 // before ctx, end kills it and returns an error. Otherwise, the process could end after the heal, and stay down.
 func end(ctx context.Context, i *Injection, node string, signal syscall.Signal) (harness.Probe, error) {
-	killer, rule := i.Cluster.(harness.Killer), i.rule(node, signal)
+	killer := i.Cluster.(harness.Killer)
+	rule := i.rule(node, signal)
 	err := killer.Kill(ctx, node, rule.Signal)
 	if err != nil {
 		return harness.Probe{}, err
 	}
+
 	patient := ctx
 	if rule.Grace >= 0 {
 		var cancel context.CancelFunc
@@ -93,6 +96,7 @@ func end(ctx context.Context, i *Injection, node string, signal syscall.Signal) 
 	if missed == nil {
 		return p, nil
 	}
+
 	uncancelled, cancel := context.WithTimeout(context.WithoutCancel(ctx), ProbeTimeout)
 	defer cancel()
 	refused := killer.Kill(uncancelled, node, syscall.SIGKILL) // fails if the process has just ended
@@ -100,6 +104,7 @@ func end(ctx context.Context, i *Injection, node string, signal syscall.Signal) 
 	if err != nil || signal != syscall.SIGTERM || patient.Err() != context.DeadlineExceeded {
 		return p, errors.Join(missed, refused, err)
 	}
+
 	if i.stops.overdue != nil && p.Exit == killedExit {
 		i.stops.overdue.Store(node, true)
 	}
@@ -127,12 +132,15 @@ func (i *Injection) verifyExit(f *Findings, node string, exit int) {
 	if name == "" {
 		name = fmt.Sprintf("signal %d", int(rule.Signal))
 	}
+
 	if i.stops.killed(node) && rule.Grace >= 0 {
 		f.Say("%s still ran %v after %s, so it was killed, as by docker stop, and did not stop cleanly", node, rule.Grace, name)
 		return
 	}
+
 	_, free := harness.Capability[anyExitCode](i.System)
-	chosen := exit == 0 || free && exit > 0 && exit < 128
+	ownCode := exit > 0 && exit < 128
+	chosen := exit == 0 || free && ownCode
 	explained := exit == 128+int(rule.Signal) || chosen && rule.Signal != syscall.SIGKILL
 	f.Require(explained, "%s ended with exit code %d, not by %s", node, exit, name)
 	if rule.Signal != i.Fault.signal() {

@@ -51,7 +51,9 @@ func Named(nodes []string) Target {
 	names := slices.Clone(nodes)
 	for n, name := range names {
 		t, err := ParseTarget(name)
-		if name != "" && (err != nil || t.Names() == nil || name == "nodes" || name == ofClients) {
+		reserved := name == "nodes" || name == ofClients
+		misread := err != nil || t.Names() == nil || reserved
+		if name != "" && misread {
 			names[n] = "[" + name[:1] + "]" + name[1:]
 		}
 	}
@@ -67,7 +69,8 @@ func ParseTarget(s string) (Target, error) {
 	for i, name := range names {
 		known := !strings.ContainsAny(name, "*[") && len(suggest.Words(name, humanize.Strings(Targets))) > 0
 		if !NodeName.MatchString(name) && (known || !rolePattern.MatchString(name)) {
-			hint := suggest.Hint(s, humanize.Strings(Targets), "use "+humanize.List(Targets)+", nodes such as n1,n3, or services such as db*")
+			hint := suggest.Hint(s, humanize.Strings(Targets),
+				"use "+humanize.List(Targets)+", nodes such as n1,n3, or services such as db*")
 			if known && rolePattern.MatchString(name) {
 				hint += fmt.Sprintf(" (a service with this name is [%s]%s)", name[:1], name[1:])
 			}
@@ -112,7 +115,8 @@ func (v View) WithNeighbors(nodes []string) ([]string, error) {
 			continue
 		}
 		if why, barred := v.Barred[m]; barred {
-			return nil, fmt.Errorf("%w %s: the fault would also hit %s on the same machine, where %s", ErrTarget, strings.Join(nodes, ","), m, why)
+			return nil, fmt.Errorf("%w %s: the fault would also hit %s on the same machine, where %s",
+				ErrTarget, strings.Join(nodes, ","), m, why)
 		}
 		all = append(all, m)
 	}
@@ -124,9 +128,13 @@ func (v View) WithNeighbors(nodes []string) ([]string, error) {
 // the fewest Hits, so that such faults hit all nodes in turn.
 func (t Target) Resolve(v View, rng *rand.Rand) ([]string, error) {
 	n := len(v.Members)
-	if n == 1 && t == Follower || n <= 2 && t == Minority || n == 1 && t == Half {
+	needsTwo := t == Follower || t == Half
+	tooSmall := n == 1 && needsTwo
+	noMinority := n <= 2 && t == Minority
+	if tooSmall || noMinority {
 		return nil, fmt.Errorf("%w %s selects no node in a cluster of %s", ErrTarget, t, humanize.Count(n, "node"))
 	}
+
 	free := v.free()
 	if v.LeaderHidden && t.NeedsLeader() {
 		rng.Shuffle(len(free), func(i, j int) { free[i], free[j] = free[j], free[i] })
@@ -140,6 +148,7 @@ func (t Target) Resolve(v View, rng *rand.Rand) ([]string, error) {
 		}
 		return inOrder(v.Members, free[:count]), nil
 	}
+
 	if t.NeedsPrevious() && len(v.Previous) == 0 {
 		return nil, fmt.Errorf("%w %s needs an earlier fault in the same schedule", ErrTarget, t)
 	}
@@ -162,6 +171,7 @@ func (t Target) Resolve(v View, rng *rand.Rand) ([]string, error) {
 		}
 		return pick(t, Except(free, []string{v.Leader}), 1, rng)
 	}
+
 	chosen, err := t.named(v, rng)
 	if err != nil {
 		return nil, err
@@ -193,13 +203,17 @@ func (t Target) named(v View, rng *rand.Rand) ([]string, error) {
 		if v.Leader == "" {
 			return nil, fmt.Errorf("%w %s: there is no leader", ErrTarget, t)
 		}
+
 		chosen := []string{v.Leader}
 		// Add a follower only if the other nodes are still a majority.
-		if others := Except(v.free(), []string{v.Leader}); t == LeaderMinority && (len(v.Members)-1)/2-len(v.Lost) > 1 && len(others) > 0 {
+		others := Except(v.free(), []string{v.Leader})
+		majorityStays := (len(v.Members)-1)/2-len(v.Lost) > 1
+		if t == LeaderMinority && majorityStays && len(others) > 0 {
 			chosen = append(chosen, others[rng.IntN(len(others))])
 		}
 		return chosen, nil
 	}
+
 	var chosen []string
 	for _, name := range t.Names() {
 		found := slices.DeleteFunc(slices.Clone(v.Members), func(node string) bool { return !matches([]string{name}, node) })
@@ -211,7 +225,8 @@ func (t Target) named(v View, rng *rand.Rand) ([]string, error) {
 			if len(v.Services) > 0 {
 				what = "node or service"
 			}
-			return nil, fmt.Errorf("%w %s: there is no %s %s among %s", ErrTarget, t, what, name, strings.Join(Union(v.Members, v.Services), " "))
+			return nil, fmt.Errorf("%w %s: there is no %s %s among %s",
+				ErrTarget, t, what, name, strings.Join(Union(v.Members, v.Services), " "))
 		}
 		chosen = append(chosen, found...)
 	}

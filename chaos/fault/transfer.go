@@ -86,10 +86,12 @@ func (t *transfer) byCommand(ctx context.Context, i *Injection) error {
 	if len(others) == 0 {
 		return errors.New("no other node can lead")
 	}
+
 	first := i.Random.IntN(len(others))
 	if away := Except(Except(i.Members, i.Nodes), others); triesLost(i.Fault) && len(away) > 0 {
 		t.lost = away[i.Random.IntN(len(away))]
 	}
+
 	var deposed error
 	err := repeat(ctx, func(ctx context.Context, try int) error {
 		if try > 0 {
@@ -108,6 +110,7 @@ func (t *transfer) byCommand(ctx context.Context, i *Injection) error {
 	if err = cmp.Or(err, deposed); err != nil {
 		return fmt.Errorf("transfer the leadership of %s: %w", i.Leader, err)
 	}
+
 	_ = poll(ctx, "", func() (bool, error) { // no error, because Verify reports what is missing
 		if to, now, err := harness.AwaitLeader(ctx, i.Cluster, i.System); err == nil {
 			t.to, t.now = to, now

@@ -2,13 +2,14 @@ package fault
 
 import "raftlab/harness"
 
-// Truncate ends TCP connections in the middle of their data, as the limit_data toxic of toxiproxy does. The receiver gets a part of a message
-// and then the end of the stream, as if the sender had crashed while it was writing.
+// Truncate ends TCP connections in the middle of their data, as the limit_data toxic of toxiproxy does. The receiver gets a part of
+// a message and then the end of the stream, as if the sender had crashed while it was writing.
 const Truncate Kind = "truncate"
 
 func init() {
 	registerLink(Type{
 		Kind: Truncate, Does: "ends each TCP connection after a number of bytes in one direction",
-		Params: []Param{{Name: "after", Unit: Bytes, Default: "4KiB", Min: "1B", Max: "1GiB", Means: "bytes that the receiver gets before the connection ends"}},
+		Params: []Param{{Name: "after", Unit: Bytes, Default: "4KiB", Min: "1B", Max: "1GiB",
+			Means: "bytes that the receiver gets before the connection ends"}},
 	}, harness.BreakLinks, func(f Fault) harness.Shape { return harness.Shape{EndAfter: uint64(f.Value("after"))} })
 }

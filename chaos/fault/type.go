@@ -169,8 +169,10 @@ func usesLinks(abilities ...harness.Ability) Uses {
 // Bars reports whether a fault of the type `next` must not begin at a node while f is in force there. This is Kind.Excludes, except that
 // a disk that is only a little slow is the background for other faults.
 func (f Fault) Bars(next Kind) bool {
-	if f.background() && next != DiskSlow && next != ClockSkew && (next == BitFlip || next.Type().Impact.Members == Unchanged) {
-		return false
+	if f.background() && next != DiskSlow && next != ClockSkew {
+		if next == BitFlip || next.Type().Impact.Members == Unchanged {
+			return false
+		}
 	}
 	return next.Excludes(f.Kind)
 }
@@ -178,8 +180,11 @@ func (f Fault) Bars(next Kind) bool {
 // Excludes reports whether faults of these two types must not hit the same node at the same time. For example, client-cut would
 // prevent the reads from an isolated leader that the coverage check requires.
 func (k Kind) Excludes(other Kind) bool {
-	a, b := k.Type(), other.Type()
-	return slices.Contains(a.Excludes, other) || slices.Contains(b.Excludes, k) ||
-		a.Impact.StopsProcess() && b.Impact.StopsProcess() ||
-		a.Impact.Clients && b.Impact.StaleLeader() || b.Impact.Clients && a.Impact.StaleLeader()
+	a := k.Type()
+	b := other.Type()
+
+	listed := slices.Contains(a.Excludes, other) || slices.Contains(b.Excludes, k)
+	bothStop := a.Impact.StopsProcess() && b.Impact.StopsProcess()
+	hidesStaleLeader := func(clients, leader Impact) bool { return clients.Clients && leader.StaleLeader() }
+	return listed || bothStop || hidesStaleLeader(a.Impact, b.Impact) || hidesStaleLeader(b.Impact, a.Impact)
 }

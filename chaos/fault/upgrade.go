@@ -25,7 +25,8 @@ func init() {
 			{Name: "to", Unit: Word, Default: string(harness.NewBuild), Words: []string{string(harness.NewBuild), string(harness.OldBuild)},
 				Means: "the build that the restarted nodes run; a node may refuse the old build if its log says why"},
 			{Name: "signal", Unit: Word, Default: "TERM", Words: signalParam.Words, Means: signalParam.Means},
-			{Name: "mixed", Unit: Duration, Default: "1s", Min: "0s", Max: "10m", Means: "time between two restarts; clients then use a cluster with both builds"},
+			{Name: "mixed", Unit: Duration, Default: "1s", Min: "0s", Max: "10m",
+				Means: "time between two restarts; clients then use a cluster with both builds"},
 		},
 		Excludes: []Kind{DiskFull, DiskFilled, DiskHang},
 		New:      func() Action { return &upgrade{} },
@@ -84,6 +85,7 @@ func (u *upgrade) Act(ctx context.Context, i *Injection) error {
 		if ctx.Err() != nil {
 			return nil // no error, because Verify reports the nodes that were not restarted
 		}
+
 		// An interrupt does not cancel a restart that has begun, so no node stays down.
 		uncancelled, cancel := context.WithTimeout(context.WithoutCancel(ctx), 3*(restartMax+i.stops.grace()))
 		if n > 0 && n == len(harness.Names(i.Cluster))-1 {
@@ -100,6 +102,7 @@ func (u *upgrade) Act(ctx context.Context, i *Injection) error {
 			}
 			return fmt.Errorf("change the build of %s: %w", node, err)
 		}
+
 		u.done = append(u.done, done)
 		if done.refusal != "" {
 			return nil
@@ -134,6 +137,7 @@ func replace(ctx context.Context, i *Injection, node string, to harness.Build) (
 	if err != nil {
 		return done, err
 	}
+
 	logged := logSizes(ctx, i.Cluster)
 	if done.ended, err = end(ctx, i, node, i.Fault.signal()); err == nil {
 		err = startWith(ctx, i, node, to)
@@ -141,6 +145,7 @@ func replace(ctx context.Context, i *Injection, node string, to harness.Build) (
 	if err != nil {
 		return done, err
 	}
+
 	done.refusal, err = awaitStarted(ctx, i, node, logged)
 	if err == nil && done.refusal != "" {
 		err = goBack(ctx, i, node, to, done.refusal)
@@ -148,6 +153,7 @@ func replace(ctx context.Context, i *Injection, node string, to harness.Build) (
 	if err != nil {
 		return done, err
 	}
+
 	done.now, err = runningBuild(ctx, i, node)
 	return done, err
 }
@@ -190,6 +196,7 @@ const refusalAfter = 5 * time.Second
 func awaitStarted(ctx context.Context, i *Injection, node string, logged map[string]int) (refused string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, restartMax)
 	defer cancel()
+
 	began := time.Now()
 	for {
 		attempt, stop := context.WithTimeout(ctx, time.Second)
@@ -198,6 +205,7 @@ func awaitStarted(ctx context.Context, i *Injection, node string, logged map[str
 		if notReady == nil {
 			return "", nil
 		}
+
 		p, err := i.Cluster.Probe(context.WithoutCancel(ctx), node)
 		if err != nil {
 			return "", err
@@ -208,6 +216,7 @@ func awaitStarted(ctx context.Context, i *Injection, node string, logged map[str
 			}
 			return "", fmt.Errorf("%w with code %d, and no line of its log says that the build is too old", errEndedByItself, p.Exit)
 		}
+
 		if time.Since(began) > refusalAfter {
 			if reason := refusal(i.Cluster, logged, harness.Names(i.Cluster)...); reason != "" {
 				return reason, nil
@@ -267,6 +276,7 @@ func (u *upgrade) Verify(i *Injection, f *Findings) {
 		f.At(d.node, d.ended.State == harness.Exited, "%s had not ended", d.node)
 		i.verifyExit(f, d.node, d.ended.Exit)
 		f.Require(another(i.Seen.Before[d.node], i.Seen.After[d.node]), "%s was not restarted", d.node)
+
 		want := to
 		if d.refusal != "" {
 			want, refused = harness.NewBuild, true
@@ -280,12 +290,14 @@ func (u *upgrade) Verify(i *Injection, f *Findings) {
 			}
 		}
 	}
+
 	for _, node := range i.Nodes[min(len(u.done), len(i.Nodes)):] { // after a refusal, the remaining nodes keep their build
 		f.At(node, refused, "only %d of %s were restarted, and %s was not", len(u.done), humanize.Count(len(i.Nodes), "node"), node)
 		if refused {
 			f.Say("%s kept its build", node)
 		}
 	}
+
 	if to == harness.OldBuild && changed == 0 && !refused && len(u.done) > 0 {
 		f.Skip("every node ran the old build already")
 	}
@@ -295,7 +307,8 @@ func (u *upgrade) Verify(i *Injection, f *Findings) {
 }
 
 // ReportsBug matches log lines that report a bug of the program itself, such as a Go panic or a report of the race detector.
-// The phrases of raftd count for every system, because the lab does not know that it tests raftd if a client program executes the operations.
+// The phrases of raftd count for every system, because the lab does not know that it tests raftd if a client program executes the
+// operations.
 var ReportsBug = regexp.MustCompile(`(?m)^.*(panic: |panic serving |fatal error: |"panic":|\bpanic=|bug in a handler|no correct member sends|WARNING: DATA RACE|goroutine \d+ \[running\]).*$`)
 
 // QuotedMax limits how many bytes of a log line an error quotes, because the line may contain a whole stack trace.

@@ -36,7 +36,8 @@ func skewsClock(f Fault, s harness.System) ([]harness.Ability, error) {
 		return nil, nil
 	}
 	if f.Duration("up-to") < time.Second {
-		return nil, fmt.Errorf("%w: the clock of %s can be changed only by whole seconds; set up-to=1s or more", harness.ErrUnsupported, s.Name())
+		return nil, fmt.Errorf("%w: the clock of %s can be changed only by whole seconds; set up-to=1s or more",
+			harness.ErrUnsupported, s.Name())
 	}
 	return []harness.Ability{harness.ChangeClocks}, nil
 }
@@ -79,11 +80,13 @@ func (*wallClock) Heal(ctx context.Context, i *Injection) error {
 func (w *wallClock) Verify(i *Injection, f *Findings) {
 	for _, node := range i.Nodes {
 		used := w.used[node]
-		f.At(node, used.Reads > 0, "the lab counted no read of the wall clock by %s during the fault; reads that bypass the vDSO are not counted", node)
+		f.At(node, used.Reads > 0, "the lab counted no read of the wall clock by %s during the fault; "+
+			"reads that bypass the vDSO are not counted", node)
 		f.Say("the wall clock of %s was off by %v, and %s read it %d times", node, w.by[node], node, used.Reads)
 		if used.Waits {
 			f.waits = true
-			f.Say("%s also waits until certain times; the kernel compares them with the correct time, so these waits were too long or too short", node)
+			f.Say("%s also waits until certain times; the kernel compares them with the correct time, "+
+				"so these waits were too long or too short", node)
 		}
 	}
 }
