@@ -107,7 +107,8 @@ func Compose(faults []fault.Fault, total time.Duration, seed uint64) Schedule {
 // staples returns the kills, partitions and pauses that hit the leader. They show more bugs than any other fault.
 func staples(faults []fault.Fault) []fault.Fault {
 	return slices.DeleteFunc(slices.Clone(faults), func(f fault.Fault) bool {
-		return !slices.Contains([]fault.Kind{fault.Crash, fault.Partition, fault.Pause}, f.Kind) || f.Target != fault.Leader && f.Target != fault.All
+		return !slices.Contains([]fault.Kind{fault.Crash, fault.Partition, fault.Pause}, f.Kind) ||
+			f.Target != fault.Leader && f.Target != fault.All
 	})
 }
 
@@ -116,6 +117,7 @@ func composeWith(faults, often []fault.Fault, total time.Duration, seed uint64) 
 	random := Random(seed, scheduleStream)
 	s := Schedule{Seed: seed, composed: true}
 	at := between(random, quietShortest, quietLongest)
+
 	var rounds [2][]fault.Fault // of `faults` and of `often`: those not yet drawn in this round; a round has one fault of each type
 	// At most two faults overlap, because a third fault might find no target. `paired` is true if the next fault must not
 	// overlap.
@@ -128,6 +130,7 @@ func composeWith(faults, often []fault.Fault, total time.Duration, seed uint64) 
 		if len(*left) == 0 {
 			*left = oneOfEach(from, random)
 		}
+
 		lasts := between(random, drawnShortest, drawnLongest)
 		next := Event{For: lasts, Fault: (*left)[0]}
 		begins := at
@@ -139,6 +142,7 @@ func composeWith(faults, often []fault.Fault, total time.Duration, seed uint64) 
 		} else {
 			paired = false
 		}
+
 		if begins+lasts+quietLongest > total && len(s.Events) > 0 {
 			break
 		}
@@ -147,6 +151,7 @@ func composeWith(faults, often []fault.Fault, total time.Duration, seed uint64) 
 		s.Events = append(s.Events, next)
 		at = max(at, begins+lasts+between(random, quietShortest, quietLongest))
 	}
+
 	s.End = max(at, total)
 	return s
 }
@@ -154,8 +159,9 @@ func composeWith(faults, often []fault.Fault, total time.Duration, seed uint64) 
 // goesWith reports whether `other` may overlap with e: the fault types are compatible, and `other` always finds a target.
 func (e Event) goesWith(other Event) bool {
 	second := other.Fault.Target
-	return !e.Fault.Kind.Excludes(other.Fault.Kind) && !(e.Fault.Target == fault.All && e.Fault.Kind.Type().Impact.StopsProcess()) &&
-		(second == fault.Leader || second == fault.Follower || second == fault.One || second == fault.All)
+	stopsAll := e.Fault.Target == fault.All && e.Fault.Kind.Type().Impact.StopsProcess()
+	simpleTarget := second == fault.Leader || second == fault.Follower || second == fault.One || second == fault.All
+	return !e.Fault.Kind.Excludes(other.Fault.Kind) && !stopsAll && simpleTarget
 }
 
 func oneOfEach(faults []fault.Fault, random *rand.Rand) []fault.Fault {

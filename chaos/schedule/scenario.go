@@ -48,7 +48,8 @@ var Scenarios = []Scenario{
 	// If the leader is not known, the target `leader` selects each node in turn.
 	{Name: "each-node", Shows: "isolate each node in turn, then kill and restart each node; for systems that do not report their leader",
 		Steps: append(repeat(5, "partition leader for 2.5s-3s"), "rolling all for 8s-9.6s")},
-	{Name: "partition-leader", Shows: "isolate the leader from the other nodes, five times, while many clients still query the isolated leader",
+	{Name: "partition-leader",
+		Shows: "isolate the leader from the other nodes, five times, while many clients still query the isolated leader",
 		Steps: repeat(5, "partition leader for 2.5s-3s"),
 		Load:  Load{Clients: 32, Keys: 16, Rate: 600, AtLeader: 20}},
 	{Name: "partition-minority", Shows: "isolate the leader and one follower from the other nodes, twice",
@@ -59,13 +60,16 @@ var Scenarios = []Scenario{
 	{Name: "bridge", Shows: "two halves reach each other only through one follower; then each other node reaches only this follower",
 		Steps: []string{"bridge follower for 5s-6s", "bridge follower parts=9 for 5s-6s"}},
 	{Name: "one-way", Shows: "the leader cannot send, then it cannot receive; then a follower cannot receive",
-		Steps: []string{"one-way leader for 4s-4.8s", "one-way leader direction=in for 4s-4.8s", "one-way follower direction=in for 4s-4.8s"}},
+		Steps: []string{"one-way leader for 4s-4.8s", "one-way leader direction=in for 4s-4.8s",
+			"one-way follower direction=in for 4s-4.8s"}},
 	{Name: "client-cut", Shows: "clients cannot reach the leader, and later a follower; all nodes can still reach each other",
 		Steps: []string{"client-cut leader for 3s-3.6s", "client-cut follower for 3s-3.6s"}},
 	{Name: "kill-leader", Shows: "kill and restart the leader, twice", Steps: repeat(2, "crash leader for 3s-4s")},
 	{Name: "transfer-leader", Shows: "transfer the leadership to another node, three times", Steps: repeat(3, "transfer leader for 1s-2s")},
 	{Name: "kill-all", Shows: "kill and restart all nodes at once, twice", Steps: repeat(2, "crash all for 500ms-1s")},
-	{Name: "stop-all", Shows: "stop all nodes at once with SIGTERM while many clients write, three times; each refused write must really not have happened",
+	{Name: "stop-all",
+		Shows: "stop all nodes at once with SIGTERM while many clients write, three times; " +
+			"each refused write must really not have happened",
 		Steps: repeat(3, "crash all signal=TERM for 500ms-1s"),
 		Load:  Load{Clients: 32, Keys: 32, Rate: 600}},
 	{Name: "rolling-restart", Shows: "restart the nodes one after the other, with SIGTERM and then with SIGKILL",
@@ -75,7 +79,8 @@ var Scenarios = []Scenario{
 	{Name: "pause-leader", Shows: "pause the leader until another node is elected, four times, while clients still query the paused leader",
 		Steps: repeat(4, "pause leader for 2.5s-3.5s"),
 		Load:  Load{Clients: 24, Keys: 8, Rate: 240, AtLeader: 14}},
-	{Name: "pause-follower", Shows: "pause a follower for longer than an election timeout, twice", Steps: repeat(2, "pause follower for 2s-3s")},
+	{Name: "pause-follower", Shows: "pause a follower for longer than an election timeout, twice",
+		Steps: repeat(2, "pause follower for 2s-3s")},
 	{Name: "slow-link", Shows: "delay all links by 30 to 70 ms; then delay the links of the leader and limit their bandwidth",
 		Steps: []string{"delay all delay=50ms jitter=20ms for 5s-6s", "delay leader delay=80ms jitter=40ms for 5s-6s",
 			"overlap 1s bandwidth leader rate=32KiB for 5s-6s"}}, // "overlap 1s": begin 1 s before the end of the previous step
@@ -83,26 +88,38 @@ var Scenarios = []Scenario{
 		Steps: []string{"loss all loss=10% for 5s-6s", "loss leader loss=25% for 5s-6s"}},
 	{Name: "messy-link", Shows: "reorder and duplicate packets on all links; containers only",
 		Steps: []string{"reorder all for 5s-6s", "duplicate all for 5s-6s", "overlap 1s reorder leader delay=60ms for 4s-4.8s"}},
-	{Name: "broken-connections", Shows: "reset connections between clients and the leader, and between all nodes; then end them in the middle of messages",
-		Steps: []string{"reset leader from=clients for 3s-3.6s", "reset all reset=10% for 4s-5s", "truncate leader from=clients after=300B for 4s-5s", "truncate leader for 4s-5s"}},
+	{Name: "broken-connections",
+		Shows: "reset connections between clients and the leader, and between all nodes; then end them in the middle of messages",
+		Steps: []string{"reset leader from=clients for 3s-3.6s", "reset all reset=10% for 4s-5s",
+			"truncate leader from=clients after=300B for 4s-5s", "truncate leader for 4s-5s"}},
 	// During the scenario late-follower, the leader compacts its log so often that the follower needs a new snapshot as soon as it has
 	// installed one.
-	{Name: "late-follower", Shows: "delay the links of a follower, and isolate it twice; clients write so many entries that the follower needs snapshots",
-		Steps: []string{"delay n3 delay=80ms jitter=70ms for 15s-18s", "after 1s partition n3 for 3s-3.5s", "after 6s partition n3 for 3s-3.5s"},
-		Load:  Load{Clients: 32, Keys: 16, Rate: 600}},
-	{Name: "overlap", Shows: "isolate the leader and pause a follower after the election; kill the leader while all links are slow, and again while a minority is isolated",
+	{Name: "late-follower",
+		Shows: "delay the links of a follower, and isolate it twice; clients write so many entries that the follower needs snapshots",
+		Steps: []string{"delay n3 delay=80ms jitter=70ms for 15s-18s", "after 1s partition n3 for 3s-3.5s",
+			"after 6s partition n3 for 3s-3.5s"},
+		Load: Load{Clients: 32, Keys: 16, Rate: 600}},
+	{Name: "overlap",
+		Shows: "isolate the leader and pause a follower after the election; " +
+			"kill the leader while all links are slow, and again while a minority is isolated",
 		Steps: []string{"partition leader for 5s-6s", "when leader pause follower for 2s-2.5s",
 			"delay all delay=30ms jitter=10ms for 6s-7.2s", "overlap 5s crash leader for 3s-3.5s",
 			"partition minority for 4s-5s", "overlap 700ms crash leader for 3s-3.5s"}},
-	{Name: "clock-jump", Shows: "step the leader's clock back by 3 s and forward by 5 s, then step the clocks of a minority and of all nodes",
-		Steps: []string{"clock-jump leader by=-3s for 3.5s-4.5s", "clock-jump leader by=5s for 3.5s-4.5s", "clock-jump minority by=-2s for 3.5s-4.5s", "clock-jump all by=10s for 3.5s-4.5s"}},
+	{Name: "clock-jump",
+		Shows: "step the leader's clock back by 3 s and forward by 5 s, then step the clocks of a minority and of all nodes",
+		Steps: []string{"clock-jump leader by=-3s for 3.5s-4.5s", "clock-jump leader by=5s for 3.5s-4.5s",
+			"clock-jump minority by=-2s for 3.5s-4.5s", "clock-jump all by=10s for 3.5s-4.5s"}},
 	{Name: "clock-skew", Shows: "set all clocks wrong by up to 5 s, then the leader's clock by up to 1 h",
 		Steps: []string{"clock-skew all up-to=5s for 3.5s-4.5s", "clock-skew leader up-to=1h for 3.5s-4.5s"}},
-	{Name: "clock-rate", Shows: "run the leader's clock at 1/20 of its speed, then a follower's clock at 8 times, then all clocks at 3 times their speed",
-		Steps: []string{"clock-rate leader rate=0.05 for 3.5s-4.5s", "clock-rate follower rate=8 for 3.5s-4.5s", "clock-rate all rate=3 for 3.5s-4.5s"}},
-	{Name: "lost-writes", Shows: "cut the power of all nodes twice, so that they lose all writes that were not fsynced; then cut the leader's power",
+	{Name: "clock-rate",
+		Shows: "run the leader's clock at 1/20 of its speed, then a follower's clock at 8 times, then all clocks at 3 times their speed",
+		Steps: []string{"clock-rate leader rate=0.05 for 3.5s-4.5s", "clock-rate follower rate=8 for 3.5s-4.5s",
+			"clock-rate all rate=3 for 3.5s-4.5s"}},
+	{Name: "lost-writes",
+		Shows: "cut the power of all nodes twice, so that they lose all writes that were not fsynced; then cut the leader's power",
 		Steps: []string{"power-cut all older=kept for 500ms-1.5s", "power-cut all for 500ms-1.5s", "power-cut leader for 4s-5s"}},
-	{Name: "torn-write", Shows: "cut the power of all nodes in the middle of writes, twice, so that only some sectors survive; then cut the leader's power",
+	{Name: "torn-write",
+		Shows: "cut the power of all nodes in the middle of writes, twice, so that only some sectors survive; then cut the leader's power",
 		Steps: []string{"power-cut all keep=some for 500ms-1.5s", "power-cut all keep=some for 500ms-1.5s", "power-cut leader for 4s-5s"}},
 	{Name: "disk-full", Shows: "fill a follower's disk, then the leader's",
 		Steps: []string{"disk-full follower for 4s-5s", "disk-full leader for 4s-5s"}},
@@ -114,19 +131,26 @@ var Scenarios = []Scenario{
 		Steps: []string{"disk-slow minority for 4s-5s", "disk-slow leader for 4s-5s"}},
 	{Name: "disk-error", Shows: "return EIO from an fsync of a follower, then from an fsync of the leader, then from a write of a follower",
 		Steps: []string{"disk-error follower for 4s-5s", "disk-error leader for 4s-5s", "disk-error follower call=write for 4s-5s"}},
-	{Name: "bit-flip", Shows: "flip one bit in the log of a stopped follower, then of the leader; a node that refuses to start joins again as a new node",
+	{Name: "bit-flip",
+		Shows: "flip one bit in the log of a stopped follower, then of the leader; a node that refuses to start joins again as a new node",
 		Steps: []string{"bit-flip follower for 4s-5s", "bit-flip leader for 4s-5s"}},
 	{Name: "member-churn", Shows: "add two nodes and remove them; remove a follower and the leader; replace a follower and the leader",
-		Steps: []string{"add all count=2 for 3s-4s", "remove follower for 3s-4s", "remove leader for 3s-4s", "replace follower for 3s-4s", "replace leader for 3s-4s"}},
-	{Name: "replace-under-partition", Shows: "replace a follower while the leader is isolated, then replace the leader while a follower is isolated",
-		Steps: []string{"partition leader for 9s-10s", "overlap 7s replace follower for 3s-4s", "partition follower for 9s-10s", "overlap 7s replace leader for 3s-4s"}},
+		Steps: []string{"add all count=2 for 3s-4s", "remove follower for 3s-4s", "remove leader for 3s-4s",
+			"replace follower for 3s-4s", "replace leader for 3s-4s"}},
+	{Name: "replace-under-partition",
+		Shows: "replace a follower while the leader is isolated, then replace the leader while a follower is isolated",
+		Steps: []string{"partition leader for 9s-10s", "overlap 7s replace follower for 3s-4s",
+			"partition follower for 9s-10s", "overlap 7s replace leader for 3s-4s"}},
 	{Name: "wipe-rejoin", Shows: "delete the data of a follower, of the leader, then of two nodes at once; they join again as new nodes",
 		Steps: []string{"wipe follower for 3s-4s", "wipe leader for 3s-4s", "wipe minority for 3s-4s"}},
 	{Name: "grow-shrink", Shows: "add two nodes, then remove two others, twice; works with --nodes 3 too",
 		Steps: repeat(2, "add all count=2 for 3s-4s", "remove minority for 3s-4s")},
 	{Name: "replace-all", Shows: "replace all five nodes, one after the other, including the leader",
-		Steps: []string{"replace n1 for 3s-4s", "replace n2 for 3s-4s", "replace n3 for 3s-4s", "replace n4 for 3s-4s", "replace n5 for 3s-4s"}},
-	{Name: "rolling-upgrade", Shows: "install the new build on one node after the other, then the old build, then the new build again; needs --binary-old or --image-old",
+		Steps: []string{"replace n1 for 3s-4s", "replace n2 for 3s-4s", "replace n3 for 3s-4s",
+			"replace n4 for 3s-4s", "replace n5 for 3s-4s"}},
+	{Name: "rolling-upgrade",
+		Shows: "install the new build on one node after the other, then the old build, then the new build again; " +
+			"needs --binary-old or --image-old",
 		Steps: []string{"upgrade all for 5s-6s", "upgrade all to=old for 5s-6s", "upgrade all for 5s-6s"}},
 	{Name: "drain", Shows: "drain the machine of the leader, then of a follower; Kubernetes only",
 		Steps: []string{"drain leader for 4s-5s", "drain follower for 4s-5s"}},
@@ -167,6 +191,7 @@ func parseStep(text string) (s step, err error) {
 	if err != nil {
 		return s, err
 	}
+
 	shortest, longest, found := strings.Cut(line[len(line)-1], "-")
 	if !found {
 		return s, fmt.Errorf("%q does not end with a range such as `for 4s-5s`", text)
@@ -177,6 +202,7 @@ func parseStep(text string) (s step, err error) {
 	if s.longest, err = offset(longest); err != nil {
 		return s, err
 	}
+
 	line[len(line)-1] = shortest
 	if s.timed {
 		line = append([]string{"at", "0s"}, line...)
@@ -197,7 +223,8 @@ func FindScenario(name string) (Scenario, error) {
 		}
 		known = append(known, s.Name)
 	}
-	return Scenario{}, fmt.Errorf("%w %q is not known; %s", ErrScenario, name, suggest.Hint(name, known, "`raftlab list` prints all scenarios"))
+	return Scenario{}, fmt.Errorf("%w %q is not known; %s", ErrScenario, name,
+		suggest.Hint(name, known, "`raftlab list` prints all scenarios"))
 }
 
 // ScheduleOn returns the schedule for a seed. If the scenario has random faults, `cannot` says which fault types the backend or the
@@ -223,6 +250,7 @@ func (s Scenario) draw(seed uint64) Schedule {
 	random := Random(seed, scheduleStream)
 	drawn := Schedule{Seed: seed}
 	at := between(random, quietShortest, quietLongest)
+
 	for _, text := range s.Steps {
 		step, err := parseStep(text)
 		if err != nil {
@@ -230,6 +258,7 @@ func (s Scenario) draw(seed uint64) Schedule {
 		}
 		lasts := between(random, step.shortest, step.longest)
 		quiet := between(random, quietShortest, quietLongest)
+
 		event, begins := step.event, at
 		event.For = lasts
 		if n := len(drawn.Events); n > 0 {
@@ -243,9 +272,11 @@ func (s Scenario) draw(seed uint64) Schedule {
 		if step.timed {
 			event.When = At(begins)
 		}
+
 		drawn.Events = append(drawn.Events, event)
 		at = max(at, begins+lasts+quiet)
 	}
+
 	drawn.End = max(at, s.calm)
 	return drawn
 }

@@ -36,7 +36,8 @@ type Schedule struct {
 	Seed   uint64 // also determines which node a target such as `follower` selects
 	Load   Load   // zero fields get the values of DefaultLoad
 	Events []Event
-	// Workload is the name of one of workload.All, and Nodes is the size of the cluster. If they are not zero, they are the defaults of a run.
+	// Workload is the name of one of workload.All, and Nodes is the size of the cluster. If they are not zero, they are the
+	// defaults of a run.
 	Workload string
 	Nodes    int
 	// Settings are added to the start of each node, such as "SYNC=always --batch-size=10": first variables, then arguments.
@@ -80,6 +81,7 @@ func (s Schedule) Commented(comments []string) string {
 	for _, words := range s.Settings {
 		fmt.Fprintln(&b, "setting", words)
 	}
+
 	for i, e := range s.Events {
 		if i < len(comments) {
 			fmt.Fprintf(&b, "%s  # %s\n", e, comments[i])
@@ -87,6 +89,7 @@ func (s Schedule) Commented(comments []string) string {
 			fmt.Fprintln(&b, e)
 		}
 	}
+
 	if s.Limit != 0 {
 		fmt.Fprintln(&b, "limit", s.Limit)
 	}
@@ -101,7 +104,8 @@ func (s Schedule) Validate() error {
 		}
 	}
 	if s.End == 0 && len(s.Events) == 0 {
-		return fmt.Errorf("%w: there is no fault; add a line such as `at 2s crash leader for 4s`, or only `end 30s` for a run without faults", ErrSchedule)
+		return fmt.Errorf("%w: there is no fault; add a line such as `at 2s crash leader for 4s`, "+
+			"or only `end 30s` for a run without faults", ErrSchedule)
 	}
 	if last := lastEnd(s.Events); s.End < last || s.End == 0 {
 		return fmt.Errorf("%w: end %v is too early: the last fault ends at %v", ErrSchedule, s.End, last)
@@ -124,6 +128,7 @@ func (e Event) validate(before []Event) error {
 	if e.For <= 0 {
 		return errors.New("the duration must be longer than 0s")
 	}
+
 	for _, other := range before {
 		if !e.overlaps(other) || !other.Fault.Bars(e.Fault.Kind) {
 			continue
@@ -222,6 +227,7 @@ func ParseSchedule(r io.Reader) (Schedule, error) {
 	if err != nil {
 		return s, fmt.Errorf("%w: %w", ErrSchedule, err)
 	}
+
 	seen := make(map[string]int)
 	for i, line := range strings.Split(text, "\n") {
 		number := i + 1
@@ -233,8 +239,10 @@ func ParseSchedule(r io.Reader) (Schedule, error) {
 		if len(words) == 0 {
 			continue
 		}
+
 		words[0] = strings.ToLower(words[0])
-		if words[0] != "at" && words[0] != "when" && words[0] != "setting" && seen[words[0]] > 0 {
+		repeatable := words[0] == "at" || words[0] == "when" || words[0] == "setting"
+		if !repeatable && seen[words[0]] > 0 {
 			return s, fmt.Errorf("%w: line %d: line %d already sets the %s", ErrSchedule, number, seen[words[0]], words[0])
 		}
 		seen[words[0]] = number
@@ -242,6 +250,7 @@ func ParseSchedule(r io.Reader) (Schedule, error) {
 			return s, fmt.Errorf("%w: line %d: %w", ErrSchedule, number, err)
 		}
 	}
+
 	if seen["end"] == 0 {
 		return s, fmt.Errorf("%w: no line begins with end, such as %q", ErrSchedule, "end 30s")
 	}

@@ -122,20 +122,26 @@ func (s *Shrinker) descend(ctx context.Context, c Candidate, step reduction) (Ca
 	for left := step.smaller(c); len(left) > 0; {
 		next := left[0]
 		left = left[1:]
-		if !next.possible() || slices.ContainsFunc(s.tried, next.Equal) || s.Quick && step.removes && s.hopeless(next) {
+		if !next.possible() || slices.ContainsFunc(s.tried, next.Equal) {
 			continue
 		}
+		if s.Quick && step.removes && s.hopeless(next) {
+			continue
+		}
+
 		s.tried = append(s.tried, next)
 		holds, err := s.fails(ctx, next)
 		if err != nil {
 			return c, err
 		}
+
 		s.say("%s: %s", next, map[bool]string{true: "still fails", false: "does not fail"}[holds])
 		switch {
 		case holds && step.single:
 			return next, nil
 		case holds:
-			c, left = next, step.smaller(next)
+			c = next
+			left = step.smaller(next)
 		case step.removes:
 			s.refused = append(s.refused, next.Schedule.Events)
 		}
@@ -162,8 +168,12 @@ func (c Candidate) possible() bool {
 	for i := range c.Nodes {
 		members = append(members, fmt.Sprintf("n%d", i+1))
 	}
+
 	acts := slices.ContainsFunc(c.Schedule.Events, func(e Event) bool { return e.Fault.Kind != fault.Idle })
-	return acts && c.Schedule.Validate() == nil && (c.Nodes == 0 || c.Schedule.Fits(members) == nil)
+	if !acts || c.Schedule.Validate() != nil {
+		return false
+	}
+	return c.Nodes == 0 || c.Schedule.Fits(members) == nil
 }
 
 // fails runs a candidate up to s.Tries times, and reports whether the share of failed runs is at least s.Rate.

@@ -61,6 +61,7 @@ func (c Candidate) squeezed(most time.Duration) Candidate {
 		}
 		return t - removed
 	}
+
 	events := slices.Clone(c.Schedule.Events)
 	for i, e := range events {
 		if e.inBackground() {
@@ -69,7 +70,9 @@ func (c Candidate) squeezed(most time.Duration) Candidate {
 			events[i].When = At(earlier(e.When.Time))
 		}
 	}
-	c.Schedule.Events, c.Schedule.End = events, max(earlier(c.Schedule.End), lastEnd(events))
+
+	c.Schedule.Events = events
+	c.Schedule.End = max(earlier(c.Schedule.End), lastEnd(events))
 	return c
 }
 
@@ -79,6 +82,7 @@ func (c Candidate) without(drops func(position int, e Event) bool) Candidate {
 	for _, g := range c.Schedule.gaps() {
 		longest = max(longest, g.to-g.from)
 	}
+
 	var kept []Event
 	var lost fault.Target // of the previous fault, if it is dropped
 	for i, e := range c.Schedule.Events {
@@ -96,6 +100,7 @@ func (c Candidate) without(drops func(position int, e Event) bool) Candidate {
 			}
 		}
 	}
+
 	c.Schedule.Events = kept
 	return c.squeezed(longest)
 }
@@ -242,12 +247,16 @@ const cutMargin = 100 * time.Millisecond
 // end of its warm-up, on the same clock as `at`. In virtual time, a run of this part is usually the same up to that moment.
 func (s Schedule) Cut(faults []fault.Record, start, at time.Duration) Schedule {
 	since := func(from time.Duration) time.Duration { return max(0, at-from).Truncate(cutMargin) + 2*cutMargin }
-	cut, healed, triggered := s, start, quietMin
+
+	cut := s
 	cut.Events = nil
+	healed := start
+	triggered := quietMin
 	for _, f := range faults {
 		if f.From > at || f.Number < 1 || f.Number > len(s.Events) {
 			continue
 		}
+
 		e := s.Events[f.Number-1]
 		if f.To > at {
 			e.For = min(e.For, max(since(f.InForce), time.Second)) // the lab treats a shorter fault otherwise
@@ -255,8 +264,10 @@ func (s Schedule) Cut(faults []fault.Record, start, at time.Duration) Schedule {
 		if e.When.On != AtTime { // it may not begin after the end
 			triggered = max(triggered, (f.From-start).Truncate(cutMargin)+2*cutMargin)
 		}
-		cut.Events, healed = append(cut.Events, e), max(healed, f.HealedAt)
+		cut.Events = append(cut.Events, e)
+		healed = max(healed, f.HealedAt)
 	}
+
 	cut.End = max(plannedEnd(cut.Events)+since(healed), min(triggered, s.End))
 	if len(cut.Events) == len(s.Events) {
 		cut.End = min(cut.End, s.End)

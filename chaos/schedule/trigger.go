@@ -39,7 +39,8 @@ const (
 
 var whenSignals = []Signal{WhenLeader, WhenRestart, WhenHeal, WhenSnapshot}
 
-const triggerForms = "at 2s, at ops 500, at commit 1200, at term 4, when leader, when leader n2, when restart +50ms, when heal, when snapshot within 5s"
+const triggerForms = "at 2s, at ops 500, at commit 1200, at term 4, when leader, when leader n2, " +
+	"when restart +50ms, when heal, when snapshot within 5s"
 
 // At returns a trigger that starts a fault at the time d after the end of the warm-up.
 func At(d time.Duration) Trigger { return Trigger{Time: d} }
@@ -67,8 +68,9 @@ func parseTrigger(line []string) (t Trigger, rest []string, err error) {
 	if len(line) < 2 {
 		return t, nil, bad
 	}
+
 	switch {
-	case line[0] == "at" && (line[1] == string(AtOps) || line[1] == string(AtCommit) || line[1] == string(AtTerm)):
+	case line[0] == "at" && slices.Contains([]Signal{AtOps, AtCommit, AtTerm}, Signal(line[1])):
 		if len(line) < 3 {
 			return t, nil, bad
 		}
@@ -88,10 +90,12 @@ func parseTrigger(line []string) (t Trigger, rest []string, err error) {
 
 // parseWhen parses the words after `when`, such as `leader n2 +50ms within 5s`, and returns the remaining words.
 func parseWhen(words []string) (t Trigger, rest []string, err error) {
-	t.On, rest = Signal(words[0]), words[1:]
+	t.On = Signal(words[0])
+	rest = words[1:]
 	if t.On == WhenLeader && len(rest) > 0 && fault.NodeName.MatchString(rest[0]) {
 		t.Node, rest = rest[0], rest[1:]
 	}
+
 	for err == nil && len(rest) > 1 {
 		switch {
 		case strings.HasPrefix(rest[0], "+") && t.After == 0:
@@ -111,8 +115,11 @@ func parseWhen(words []string) (t Trigger, rest []string, err error) {
 
 // validate returns an error if the trigger can never fire after these events.
 func (t Trigger) validate(before []Event) error {
+	negative := t.After < 0 || t.Within < 0
+	misplaced := t.After+t.Within > 0 && !slices.Contains(whenSignals, t.On)
+
 	switch {
-	case t.After < 0 || t.Within < 0 || t.After+t.Within > 0 && !slices.Contains(whenSignals, t.On):
+	case negative || misplaced:
 		return errors.New("only a trigger with `when` can have an offset or a limit, and they must not be negative")
 	case t.Within > 0:
 	case t.On == WhenHeal && len(before) == 0:
