@@ -49,8 +49,10 @@ func (r Run) Availability() []Availability {
 		if !f.Done() {
 			continue
 		}
+
 		a := Availability{Fault: f}
-		before, after := time.Duration(0), end
+		before := time.Duration(0)
+		after := end
 		for _, other := range r.Faults {
 			if other.Done() && other.To <= f.From {
 				before = max(before, other.To)
@@ -59,12 +61,16 @@ func (r Run) Availability() []Availability {
 				after = min(after, other.From)
 			}
 		}
-		a.Before, a.During, a.After = service(ops, before, f.From), service(ops, f.InForce, f.To), service(ops, f.To, after)
+		a.Before = service(ops, before, f.From)
+		a.During = service(ops, f.InForce, f.To)
+		a.After = service(ops, f.To, after)
+
 		elected := func(e harness.Election) bool { return e.At >= f.From && e.At <= f.To && e.Term > f.Term }
 		if i := slices.IndexFunc(r.Observed.Elections, elected); i >= 0 {
 			e := r.Observed.Elections[i]
 			a.NewLeader, a.Leader, a.Term = e.At-f.From, e.Node, e.Term
 		}
+
 		since := harness.EndedSince(ops, f.To)
 		if i := slices.IndexFunc(since, func(op linearizability.Operation) bool { return op.Outcome == linearizability.OK }); i >= 0 {
 			a.Again = since[i].Return - f.To
@@ -102,6 +108,7 @@ func service(ops []linearizability.Operation, from, to time.Duration) Service {
 	if to <= from {
 		return s
 	}
+
 	var took []time.Duration
 	last, lastOf := from, map[int]time.Duration{}
 	for _, op := range harness.EndedSince(ops, from) {
@@ -115,6 +122,7 @@ func service(ops []linearizability.Operation, from, to time.Duration) Service {
 		if op.Outcome != linearizability.OK {
 			continue
 		}
+
 		s.OK++
 		took = append(took, op.Return-op.Call)
 		s.gap(last, at)
@@ -122,10 +130,12 @@ func service(ops []linearizability.Operation, from, to time.Duration) Service {
 		s.clientGap(op.Client, at-lastOf[op.Client])
 		lastOf[op.Client] = at
 	}
+
 	s.gap(last, to)
 	for client, since := range lastOf {
 		s.clientGap(client, to-since)
 	}
+
 	if len(took) > 0 {
 		slices.Sort(took)
 		s.Median, s.P99 = took[len(took)/2], took[len(took)*99/100]

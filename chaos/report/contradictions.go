@@ -28,8 +28,8 @@ func (r Run) Contradictions() (drawn []Contradiction) {
 	return drawn
 }
 
-// anomaly returns the anomaly of transactions that made the first check fail, or nil. The check.json of an earlier release has it only in words,
-// so anomaly judges such a run again. The name of the check is its level, unless that is the strictest one.
+// anomaly returns the anomaly of transactions that made the first check fail, or nil. The check.json of an earlier release has it
+// only in words, so anomaly judges such a run again. The name of the check is its level, unless that is the strictest one.
 func (r Run) anomaly() *judge.Cause {
 	if len(r.Checks) == 0 || r.Checks[0].Verdict != Fail {
 		return nil

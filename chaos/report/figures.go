@@ -18,6 +18,7 @@ func (r Run) figures() []Figure {
 	if counts.Operations == 0 {
 		return nil
 	}
+
 	proven, passed, applicable := 0, 0, 0
 	for _, f := range r.Faults {
 		if f.Evidence.Outcome == fault.Verified {
@@ -32,21 +33,26 @@ func (r Run) figures() []Figure {
 			applicable++
 		}
 	}
+
 	dropped := ""
 	if r.Dropped > 0 {
 		dropped = fmt.Sprintf("%s %s dropped", humanize.Thousands(r.Dropped), cmp.Or(r.Unit, "packets"))
 	}
 	figures := []Figure{
-		{"operations", humanize.Thousands(counts.Operations), fmt.Sprintf("%s ok, %s failed, %s unknown", humanize.Thousands(counts.OK), humanize.Thousands(counts.Failed), humanize.Thousands(counts.Unknown))},
+		{"operations", humanize.Thousands(counts.Operations), fmt.Sprintf("%s ok, %s failed, %s unknown",
+			humanize.Thousands(counts.OK), humanize.Thousands(counts.Failed), humanize.Thousands(counts.Unknown))},
 		{"median latency", Measured(r.Served.Median), "99th percentile " + Measured(r.Served.P99)},
 	}
 	if r.Served.LongestGap > 0 {
-		figures = append(figures, Figure{"longest outage", Short(r.Served.LongestGap), "no successful operation from " + clock(r.Served.GapFrom)})
+		figures = append(figures,
+			Figure{"longest outage", Short(r.Served.LongestGap), "no successful operation from " + clock(r.Served.GapFrom)})
 	}
 	if r.LeaderKnown() {
 		figures = append(figures, Figure{"without a leader", Short(r.Leaderless), humanize.Count(r.Elections, "election")})
 	}
-	return append(figures, Figure{"faults verified", fmt.Sprintf("%d of %d", proven, len(r.Faults)), dropped}, Figure{"checks passed", fmt.Sprintf("%d of %d", passed, applicable), ""})
+	return append(figures,
+		Figure{"faults verified", fmt.Sprintf("%d of %d", proven, len(r.Faults)), dropped},
+		Figure{"checks passed", fmt.Sprintf("%d of %d", passed, applicable), ""})
 }
 
 // LeaderKnown returns false if the lab has not recorded when the cluster had a leader: the system does not report its leader, or

@@ -46,11 +46,13 @@ type (
 // explains why the run did not pass, an additional test case contains the reason.
 func (r Run) JUnit(w io.Writer) error {
 	s := suite{Name: r.Scenario, Seconds: fmt.Sprintf("%.3f", r.Took.Seconds()), Properties: []property{
-		{"seed", fmt.Sprint(r.Seed)}, {"verdict", string(r.Verdict)}, {"backend", r.Backend}, {"system", r.System}, {"run again", r.Again}, {"raftlab", r.Versions["raftlab"]},
+		{"seed", fmt.Sprint(r.Seed)}, {"verdict", string(r.Verdict)}, {"backend", r.Backend}, {"system", r.System},
+		{"run again", r.Again}, {"raftlab", r.Versions["raftlab"]},
 	}}
 	if !r.Started.IsZero() {
 		s.Started = r.Started.UTC().Format("2006-01-02T15:04:05")
 	}
+
 	for _, c := range r.checksOrReason() {
 		test := testCase{Name: c.Name, Class: "raftlab." + r.Name, Out: c.Looked}
 		p := &problem{Message: c.Reason, Text: "run again: " + r.Again}
@@ -69,6 +71,7 @@ func (r Run) JUnit(w io.Writer) error {
 		s.Cases = append(s.Cases, test)
 	}
 	s.Tests = len(s.Cases)
+
 	if _, err := io.WriteString(w, xml.Header); err != nil {
 		return err
 	}

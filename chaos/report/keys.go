@@ -48,7 +48,8 @@ func (r Run) Keys() []Key {
 	return keys
 }
 
-// violatedObject returns the object, such as a lock or a feed, in which a checker other than that of registers has found the first violation.
+// violatedObject returns the object, such as a lock or a feed, in which a checker other than that of registers has found the first
+// violation.
 func (r Run) violatedObject() []linearizability.KeyReport {
 	v := r.violations.Violation
 	if v == nil || v.Key == "" || len(v.Operations) == 0 || r.cause != nil || len(r.Checks) == 0 || r.Checks[0].Verdict != Fail {
@@ -63,6 +64,7 @@ func (r Run) nearViolation(report linearizability.KeyReport) (picked []Marked) {
 	if report.Explanation != nil {
 		shown = r.shown(*report.Explanation)
 	}
+
 	type candidate struct {
 		Marked
 		away time.Duration
@@ -75,16 +77,19 @@ func (r Run) nearViolation(report linearizability.KeyReport) (picked []Marked) {
 		c := candidate{Marked: Marked{Operation: op}, away: math.MaxInt64}
 		for i, other := range shown {
 			if other.ID == op.ID {
-				c.Mark, c.away = circled(i), -1
+				c.Mark = circled(i)
+				c.away = -1
 				break
 			}
 			c.away = min(c.away, timeApart(op, other))
 		}
+
 		// A read without a reply cannot contradict any order, so the drawing does not show it.
 		if c.Mark != "" || op.Outcome != linearizability.Unknown || op.Kind != linearizability.Get {
 			all = append(all, c)
 		}
 	}
+
 	slices.SortStableFunc(all, func(a, b candidate) int { return cmp.Compare(a.away, b.away) })
 	for _, c := range all[:min(len(all), max(shownMax, len(shown)))] {
 		picked = append(picked, c.Marked)
@@ -161,6 +166,7 @@ func (d *keyDrawing) layOut(ops []Marked) map[int64][2]float64 {
 		op     Marked
 		ending int // 0 for the call, 1 for the return
 	}
+
 	var events []event
 	for _, op := range ops {
 		if !slices.Contains(d.lanes, op.Process) {
@@ -171,8 +177,10 @@ func (d *keyDrawing) layOut(ops []Marked) map[int64][2]float64 {
 			events = append(events, event{op.Return, op, 1})
 		}
 	}
+
 	// If a call and a return have the same time, the call comes first, because the two operations count as overlapping.
 	slices.SortStableFunc(events, func(a, b event) int { return cmp.Or(cmp.Compare(a.at, b.at), a.ending-b.ending) })
+
 	ends := map[int64][2]float64{} // for each operation id, the x positions of the call and the return
 	free := map[int]float64{}      // for each Operation.Process, the x position at which its latest text ends
 	x, last := keyLeft+6, events[0].at
@@ -195,6 +203,7 @@ func (d *keyDrawing) layOut(ops []Marked) map[int64][2]float64 {
 		last = e.at
 		d.moments = append(d.moments, moment{e.at, x})
 	}
+
 	d.width = max(x+34, d.width, 900)
 	for id, pair := range ends {
 		if pair[1] == 0 {
@@ -234,7 +243,10 @@ func (d *keyDrawing) operation(r Run, op Marked, ends [2]float64) {
 	}
 	if op.Outcome == linearizability.Unknown { // its bar has no end, because the operation may take effect at any later time
 		d.titled("path", sentenced(r.sentence(op.Operation)), "class", class, "d",
-			fmt.Sprintf("M%s %sH%sM%s %sH%sM%s %sV%s", number(ends[1]), number(y), number(ends[0]), number(ends[1]), number(y+keyBar), number(ends[0]), number(ends[0]), number(y), number(y+keyBar)))
+			fmt.Sprintf("M%s %sH%sM%s %sH%sM%s %sV%s",
+				number(ends[1]), number(y), number(ends[0]),
+				number(ends[1]), number(y+keyBar), number(ends[0]),
+				number(ends[0]), number(y), number(y+keyBar)))
 	} else {
 		title := cmp.Or(op.command, sentenced(r.sentence(op.Operation)))
 		d.titled("rect", title, "class", class, "x", ends[0], "width", ends[1]-ends[0], "y", y, "height", keyBar, "rx", 3)
@@ -249,13 +261,15 @@ func (d *keyDrawing) operation(r Run, op Marked, ends [2]float64) {
 func (d *keyDrawing) faults(r Run) {
 	first, last := d.moments[0], d.moments[len(d.moments)-1]
 	for _, f := range r.faultsDuring(first.at, last.at) {
-		from, to := d.position(f.From), d.position(f.To)
+		from := d.position(f.From)
+		to := d.position(f.To)
 		if f.To > last.at {
 			to = d.width
 		}
 		if f.From < first.at {
 			from = keyLeft
 		}
+
 		d.titled("rect", faultLabel(f), "class", "shade", "x", from, "width", max(to-from, 2), "y", 0, "height", d.height)
 		d.text(from+5, d.height-5, "small", faultLabel(f))
 	}
@@ -292,6 +306,7 @@ func (d *keyDrawing) times(ops []Marked, ends map[int64][2]float64) {
 	if len(marks) > 0 && ops[0].Origin != nil && ops[0].Origin.Untimed {
 		return // the times show only the order
 	}
+
 	slices.SortFunc(marks, func(a, b moment) int { return cmp.Compare(a.x, b.x) })
 	for _, m := range marks {
 		d.el("line", "class", "mark", "x1", m.x, "x2", m.x, "y1", keyTop, "y2", y+4)

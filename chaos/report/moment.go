@@ -37,6 +37,7 @@ func (r Run) StoryOf(check, kind string) Story {
 	default:
 		s = r.failed(r.Checks[i])
 	}
+
 	if failing := r.Linearizable.Failing(); check == linearizableCheck && len(failing) > 0 && failing[0].Explanation != nil {
 		m.At = 0 // the story is about the gravest violation, which need not be the earliest
 		for _, op := range r.shown(*failing[0].Explanation) {
@@ -44,7 +45,8 @@ func (r Run) StoryOf(check, kind string) Story {
 		}
 	}
 	if m.At > 0 {
-		s.Commands, s.Log = r.commandsBefore(m.At), r.linesBefore(m.At)
+		s.Commands = r.commandsBefore(m.At)
+		s.Log = r.linesBefore(m.At)
 	}
 	return s
 }
@@ -52,7 +54,8 @@ func (r Run) StoryOf(check, kind string) Story {
 // moment returns the earliest violation of a kind, or else of the whole check.
 func (r Run) moment(check, kind string) (m verdict.Moment, known bool) {
 	for _, other := range r.moments {
-		if other.Check == check && (!known || kind != "" && other.Kind == kind) {
+		ofKind := kind != "" && other.Kind == kind
+		if other.Check == check && (!known || ofKind) {
 			m, known = other, true
 		}
 	}
@@ -98,16 +101,20 @@ func executionText(e fault.Execution) string {
 
 // commandsAmong returns the last commands until the end of some operations, in the form of operations. Each node gets a row.
 func (r Run) commandsAmong(ops []Marked) (commands []Marked) {
-	from, to := ops[0].Call, time.Duration(0)
+	from := ops[0].Call
+	to := time.Duration(0)
 	for _, op := range ops {
 		from = min(from, op.Call)
 		if op.Mark != "" {
 			to = max(to, op.Call, op.Return)
 		}
 	}
+
 	for i, e := range last(r.executions(from-time.Second, to), commandsShownMax) {
 		op := linearizability.Operation{ID: int64(-1 - i), Process: -2 - slices.Index(r.nodes(), e.Node), Node: e.Node, Call: e.From}
-		op.Kind, op.Return, op.Outcome = linearizability.Kind(e.Name), e.To, linearizability.OK
+		op.Kind = linearizability.Kind(e.Name)
+		op.Return = e.To
+		op.Outcome = linearizability.OK
 		if e.Error != "" {
 			op.Outcome = linearizability.Failed
 		}

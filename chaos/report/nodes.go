@@ -59,7 +59,9 @@ func (t *timeline) stretch(node string, s Stretch, y float64, newTerm bool) {
 		newTerm = true
 	case s.Role == "leader":
 		class, top, height = "leader", y, barHeight
-		label, text, newTerm = fmt.Sprintf("leader, term %d", s.Term), "onleader", true
+		label = fmt.Sprintf("leader, term %d", s.Term)
+		text = "onleader"
+		newTerm = true
 	case strings.Contains(s.Role, "candidate"):
 		class, top, height = "candidate", y, barHeight
 	case s.Role != "follower":
@@ -68,6 +70,7 @@ func (t *timeline) stretch(node string, s Stretch, y float64, newTerm bool) {
 	if s.Role != "" {
 		class += fmt.Sprintf(" t%d", s.Term%termColors)
 	}
+
 	t.titled("rect", stretchTitle(node, s), append(t.place(s.From, s.To), "class", class, "y", top, "height", height)...)
 	if strings.Contains(s.Role, "candidate") || s.Role == "" {
 		t.span("rect", s.From, s.To, "class", strings.Fields(class)[0]+"-mark", "y", top, "height", height)
@@ -86,7 +89,8 @@ func stretchTitle(node string, s Stretch) string {
 		}
 		return fmt.Sprintf("%s did not answer%s\n%s", node, why, times)
 	}
-	return fmt.Sprintf("%s %s in term %d\n%s\ncommit %s, applied %s at the end", node, s.Role, s.Term, times, humanize.Thousands(s.Commit), humanize.Thousands(s.Applied))
+	return fmt.Sprintf("%s %s in term %d\n%s\ncommit %s, applied %s at the end",
+		node, s.Role, s.Term, times, humanize.Thousands(s.Commit), humanize.Thousands(s.Applied))
 }
 
 // Stretch is a period in which a node reported the same role and term.
@@ -111,6 +115,7 @@ func (r Run) lane(node string) []Stretch {
 		if s.Status != nil {
 			next.Role, next.Term, next.Commit, next.Applied = s.Status.Role, s.Status.Term, s.Status.Commit, s.Status.Applied
 		}
+
 		switch {
 		case last != nil && last.Role == next.Role && last.Term == next.Term && s.At-last.To <= silentAfter:
 			last.To, last.Commit, last.Applied = s.At, next.Commit, next.Applied
@@ -123,6 +128,7 @@ func (r Run) lane(node string) []Stretch {
 		lane = append(lane, next)
 		last = &lane[len(lane)-1]
 	}
+
 	for i := range lane {
 		if lane[i].Role == "" {
 			lane[i].Why = r.faultAt(node, lane[i].From, lane[i].To)

@@ -29,6 +29,7 @@ func (t *timeline) rates() track {
 			most = max(most, b.rate(linearizability.OK, step), b.rate(linearizability.Failed, step), b.rate(linearizability.Unknown, step))
 		}
 		most = roundUp(most)
+
 		base, room := y+ratesHeight-10, ratesHeight-36
 		for _, mark := range []float64{0, most / 2, most} {
 			at := base - room*mark/most
@@ -37,6 +38,7 @@ func (t *timeline) rates() track {
 				t.text(chartLeft-10, at+4, "tick", number(mark), "text-anchor", "end")
 			}
 		}
+
 		t.dense()
 		for _, outcome := range outcomes {
 			var d strings.Builder
@@ -101,16 +103,20 @@ func roundUp(v float64) float64 {
 func (t *timeline) latencies() track {
 	return track{name: "latency", height: latencyHeight, draw: func(t *timeline, y float64) {
 		ops := t.run.History.Operations
-		least, most := time.Duration(math.MaxInt64), time.Duration(0)
+		least := time.Duration(math.MaxInt64)
+		most := time.Duration(0)
 		for _, op := range ops {
 			if op.Return > 0 {
-				least, most = min(least, max(op.Return-op.Call, 10*time.Microsecond)), max(most, op.Return-op.Call)
+				least = min(least, max(op.Return-op.Call, 10*time.Microsecond))
+				most = max(most, op.Return-op.Call)
 			}
 		}
 		if most == 0 {
 			least, most = time.Millisecond, time.Second
 		}
-		lo, hi := math.Log10(float64(least))-.05, math.Log10(float64(most))+.05
+
+		lo := math.Log10(float64(least)) - .05
+		hi := math.Log10(float64(most)) + .05
 		if hi < lo+1 {
 			hi = lo + 1
 		}
@@ -118,6 +124,7 @@ func (t *timeline) latencies() track {
 		at := func(took time.Duration) float64 {
 			return base - (base-top)*(math.Log10(max(float64(took), 1))-lo)/(hi-lo)
 		}
+
 		t.legend(y + 14)
 		for decade := math.Ceil(lo); decade <= hi; decade++ {
 			took := time.Duration(math.Round(math.Pow(10, decade)))
@@ -126,6 +133,7 @@ func (t *timeline) latencies() track {
 			unit := strings.IndexFunc(text, unicode.IsLetter)
 			t.text(chartLeft-10, at(took)+4, "tick", text[:unit]+" "+text[unit:], "text-anchor", "end")
 		}
+
 		t.dense()
 		for _, outcome := range outcomes {
 			t.el("path", "class", "points "+string(outcome), "d", t.points(ops, outcome, top, at))
@@ -136,13 +144,16 @@ func (t *timeline) latencies() track {
 }
 
 // points returns the SVG path with the points of one outcome. Points with the same rounded position are drawn once.
-func (t *timeline) points(ops []linearizability.Operation, outcome linearizability.Outcome, top float64, at func(time.Duration) float64) string {
+func (t *timeline) points(
+	ops []linearizability.Operation, outcome linearizability.Outcome, top float64, at func(time.Duration) float64,
+) string {
 	var d strings.Builder
 	drawn := map[string]bool{}
 	for _, op := range ops {
 		if op.Outcome != outcome {
 			continue
 		}
+
 		y := top
 		if op.Return > 0 {
 			y = at(max(op.Return-op.Call, 10*time.Microsecond))
@@ -152,6 +163,7 @@ func (t *timeline) points(ops []linearizability.Operation, outcome linearizabili
 			continue
 		}
 		drawn[point] = true
+
 		d.WriteString(point)
 		if outcome == linearizability.Unknown {
 			d.WriteString("v7")
@@ -166,7 +178,9 @@ func (t *timeline) legend(y float64) {
 	counts := linearizability.Count(t.run.History.Operations)
 	x := chartLeft + 4
 	for _, outcome := range outcomes {
-		n := map[linearizability.Outcome]int{linearizability.OK: counts.OK, linearizability.Failed: counts.Failed, linearizability.Unknown: counts.Unknown}[outcome]
+		n := map[linearizability.Outcome]int{
+			linearizability.OK: counts.OK, linearizability.Failed: counts.Failed, linearizability.Unknown: counts.Unknown,
+		}[outcome]
 		mark := fmt.Sprintf("M%s %sh0", tenth(x+4), tenth(y-4))
 		if outcome == linearizability.Unknown {
 			mark = fmt.Sprintf("M%s %sv7", tenth(x+4), tenth(y-7.5))

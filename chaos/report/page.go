@@ -35,7 +35,8 @@ var (
 )
 
 // policy is the Content-Security-Policy of the page. The policy allows only the page's own style and script, and no network.
-var policy = fmt.Sprintf("default-src 'none'; style-src 'sha256-%s'; script-src 'sha256-%s'; img-src data:; base-uri 'none'; form-action 'none'", Digest(pageCSS), Digest(pageJS))
+var policy = fmt.Sprintf("default-src 'none'; style-src 'sha256-%s'; script-src 'sha256-%s'; "+
+	"img-src data:; base-uri 'none'; form-action 'none'", Digest(pageCSS), Digest(pageJS))
 
 // Digest returns the hash of a style or script for a Content-Security-Policy.
 func Digest(text string) string {
@@ -91,13 +92,15 @@ func (r Run) HTML(w io.Writer) error {
 	ops := r.History.Operations
 	p := page{
 		Run: r, Logs: r.logs, Story: r.Story(), Where: r.cluster(),
-		Figures: r.figures(), Keys: r.Keys(), Contradictions: r.Contradictions(), Timeline: r.Timeline(), Available: r.Availability(), Details: r.details(),
+		Figures: r.figures(), Keys: r.Keys(), Contradictions: r.Contradictions(),
+		Timeline: r.Timeline(), Available: r.Availability(), Details: r.details(),
 		First: ops[:min(len(ops), firstMax)], Total: len(ops),
 		CSS: template.CSS(pageCSS), JS: template.JS(pageJS), Policy: policy,
 	}
 	if err := p.forApplication(); err != nil {
 		return fmt.Errorf("report: %w", err)
 	}
+
 	if len(p.First) > 0 || len(r.Samples) > 0 {
 		data, err := json.Marshal(r.data()) // Marshal escapes <, so the data cannot end the script element
 		if err != nil {
@@ -105,6 +108,7 @@ func (r Run) HTML(w io.Writer) error {
 		}
 		p.Data = template.JS(data)
 	}
+
 	for _, part := range []struct {
 		Part
 		present bool
@@ -119,6 +123,7 @@ func (r Run) HTML(w io.Writer) error {
 			p.Parts = append(p.Parts, part.Part)
 		}
 	}
+
 	if err := template.Must(template.New("report").Funcs(r.functions()).Parse(pageHTML)).Execute(w, p); err != nil {
 		return fmt.Errorf("report: %w", err)
 	}
@@ -157,7 +162,9 @@ func (r Run) details() []Fact {
 }
 
 // limitFlags contains the flags that set the fields of chaos.Bounds.
-var limitFlags = map[string]string{"leader_ns": "leader within", "client_ns": "served within", "converge_ns": "converge within", "terms": "terms max"}
+var limitFlags = map[string]string{
+	"leader_ns": "leader within", "client_ns": "served within", "converge_ns": "converge within", "terms": "terms max",
+}
 
 // optionTexts formats the options in run.json. The options "bounds" and "pace" are groups of further options.
 func optionTexts(options map[string]any) map[string]string {
@@ -198,6 +205,7 @@ func (r Run) functions() template.FuncMap {
 		}
 		return text
 	}
+
 	return template.FuncMap{
 		"short": Short, "clock": clock, "count": humanize.Count, "sentenced": sentenced, "request": request, "reply": reply,
 		"lower": Lower, "mark": Mark, "millis": millis, "node": r.node, "words": strings.Fields, "join": strings.Join,
@@ -285,7 +293,8 @@ func (p *packer) word(w string) int {
 	n, ok := p.known[w]
 	if !ok {
 		n = len(p.Words)
-		p.known[w], p.Words = n, append(p.Words, w)
+		p.known[w] = n
+		p.Words = append(p.Words, w)
 	}
 	return n
 }
@@ -322,13 +331,23 @@ func (p *packer) operation(r Run, op, last linearizability.Operation) {
 	if by := r.node(op.ServedBy); by != op.Node {
 		served = p.word(by)
 	}
-	p.Call, p.Took = append(p.Call, op.Call.Microseconds()-last.Call.Microseconds()), append(p.Took, took)
-	p.Kind, p.Key = append(p.Kind, p.word(string(op.Kind))), append(p.Key, p.word(op.Key))
-	p.Node, p.Served = append(p.Node, p.word(op.Node)), append(p.Served, served)
-	p.Outcome, p.Phase, p.Error = append(p.Outcome, p.word(string(op.Outcome))), append(p.Phase, p.word(op.Phase)), append(p.Error, p.word(op.Error))
-	p.Client, p.ID = append(p.Client, op.Client), append(p.ID, op.ID-last.ID)
-	p.Index, p.Term = append(p.Index, int64(op.Index)), append(p.Term, op.Term)
-	p.Value, p.Expect, p.Output = append(p.Value, op.Value), append(p.Expect, p.reference(op.Expect)), append(p.Output, p.reference(reply(op)))
+
+	p.Call = append(p.Call, op.Call.Microseconds()-last.Call.Microseconds())
+	p.Took = append(p.Took, took)
+	p.Kind = append(p.Kind, p.word(string(op.Kind)))
+	p.Key = append(p.Key, p.word(op.Key))
+	p.Node = append(p.Node, p.word(op.Node))
+	p.Served = append(p.Served, served)
+	p.Outcome = append(p.Outcome, p.word(string(op.Outcome)))
+	p.Phase = append(p.Phase, p.word(op.Phase))
+	p.Error = append(p.Error, p.word(op.Error))
+	p.Client = append(p.Client, op.Client)
+	p.ID = append(p.ID, op.ID-last.ID)
+	p.Index = append(p.Index, int64(op.Index))
+	p.Term = append(p.Term, op.Term)
+	p.Value = append(p.Value, op.Value)
+	p.Expect = append(p.Expect, p.reference(op.Expect))
+	p.Output = append(p.Output, p.reference(reply(op)))
 }
 
 // reference shortens a value to the number of the operation that wrote it, counted from 1. If no operation wrote the value,
@@ -346,22 +365,29 @@ func (p *packer) samples(all []harness.Sample) samples {
 	if len(all) == 0 {
 		return s
 	}
+
 	every := (all[len(all)-1].At - all[0].At) / samplesMax
 	var last harness.Sample
 	for i, sample := range all {
-		same := i > 0 && (sample.Status == nil) == (last.Status == nil) &&
-			(sample.Status == nil || sample.Status.Role == last.Status.Role && sample.Status.Term == last.Status.Term)
+		same := i > 0 && (sample.Status == nil) == (last.Status == nil)
+		if same && sample.Status != nil {
+			same = sample.Status.Role == last.Status.Role && sample.Status.Term == last.Status.Term
+		}
 		if same && sample.At-last.At < every && i < len(all)-1 {
 			continue
 		}
+
 		last = sample
 		role, status := 0, harness.Status{}
 		if sample.Status != nil {
 			status = *sample.Status
 			role = p.word(status.Role)
 		}
-		s.At, s.Role = append(s.At, sample.At.Milliseconds()), append(s.Role, role)
-		s.Term, s.Commit, s.Applied = append(s.Term, status.Term), append(s.Commit, status.Commit), append(s.Applied, status.Applied)
+		s.At = append(s.At, sample.At.Milliseconds())
+		s.Role = append(s.Role, role)
+		s.Term = append(s.Term, status.Term)
+		s.Commit = append(s.Commit, status.Commit)
+		s.Applied = append(s.Applied, status.Applied)
 	}
 	return s
 }

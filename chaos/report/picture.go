@@ -38,22 +38,27 @@ func Draw(w io.Writer, name string, h linearizability.History, result judge.Resu
 	if result.Isolation != nil {
 		images = embedded(result.Pictures())
 	}
+
 	timed := true
 	for i := range h.Operations {
 		timed = timed && (h.Operations[i].Origin == nil || !h.Operations[i].Origin.Untimed)
 	}
-	p := picture{Name: name, Headline: r.outcome(result), Result: result, Images: images, CSS: template.CSS(pageCSS), JS: template.JS(pageJS), Policy: policy}
+	p := picture{Name: name, Headline: r.outcome(result), Result: result, Images: images,
+		CSS: template.CSS(pageCSS), JS: template.JS(pageJS), Policy: policy}
 	if timed {
 		for i, f := range h.Faults {
-			r.Faults = append(r.Faults, fault.Record{Number: i + 1, Text: f.Name, From: f.From, InForce: f.From, To: f.To, HealedAt: f.To, Quorum: true,
+			r.Faults = append(r.Faults, fault.Record{Number: i + 1, Text: f.Name,
+				From: f.From, InForce: f.From, To: f.To, HealedAt: f.To, Quorum: true,
 				Evidence: fault.Evidence{Outcome: fault.Indeterminate, Says: "another tool injected it"}})
 		}
 		p.Timeline = r.Timeline()
 	}
+
 	if p.Keys = r.Keys(); len(p.Keys) == 0 {
 		p.Keys = r.firstOperations()
 	}
 	p.Keys = p.Keys[:min(len(p.Keys), pictureKeysMax)]
+
 	if err := template.Must(template.New("picture").Funcs(r.functions()).Parse(pictureHTML)).Execute(w, p); err != nil {
 		return fmt.Errorf("report: %w", err)
 	}
@@ -62,9 +67,15 @@ func Draw(w io.Writer, name string, h linearizability.History, result judge.Resu
 
 // outcome returns the headline for a history: what a client saw, or what the verdict means.
 func (r Run) outcome(result judge.Result) string {
-	says := map[linearizability.Verdict]string{Pass: "The history is correct as the model ", Fail: "The history is not correct as the model "}[result.Verdict] + result.Model
+	says := map[linearizability.Verdict]string{
+		Pass: "The history is correct as the model ",
+		Fail: "The history is not correct as the model ",
+	}[result.Verdict] + result.Model
 	if result.Isolation != nil {
-		says = map[linearizability.Verdict]string{Pass: "The transactions keep the isolation level ", Fail: "The transactions break the isolation level "}[result.Verdict] + result.Checks[0].Name
+		says = map[linearizability.Verdict]string{
+			Pass: "The transactions keep the isolation level ",
+			Fail: "The transactions break the isolation level ",
+		}[result.Verdict] + result.Checks[0].Name
 	}
 	if headline := anomalyHeadline(result.Cause()); result.Verdict == Fail && headline != "" {
 		return headline

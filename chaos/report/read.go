@@ -32,6 +32,7 @@ func Read(dir string) (Run, error) {
 	if abs, err := filepath.Abs(dir); err == nil {
 		r.Name = filepath.Base(abs)
 	}
+
 	info, err := os.Stat(dir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return Run{}, fmt.Errorf("%w in %s: it does not exist; give a directory such as runs/latest", ErrNoRun, dir)
@@ -39,6 +40,7 @@ func Read(dir string) (Run, error) {
 	if err == nil && !info.IsDir() {
 		return Run{}, fmt.Errorf("%w in %s: it is not a directory; give a directory such as runs/latest", ErrNoRun, dir)
 	}
+
 	judged, unread := verdict.ReadResult(dir)
 	history, err := harness.ReadHistory(dir)
 	var damaged verdict.FileError
@@ -46,6 +48,7 @@ func Read(dir string) (Run, error) {
 	if damaged.Name == "run.json" && errors.Is(unread, fs.ErrNotExist) && errors.Is(err, fs.ErrNotExist) {
 		return Run{}, fmt.Errorf("%w in %s: it has neither run.json nor history.jsonl; give a directory such as runs/latest", ErrNoRun, dir)
 	}
+
 	r.Summary, r.History = judged.Summary, history
 	if err != nil && !(errors.Is(err, fs.ErrNotExist) && r.Verdict == Environment) {
 		r.missing("history.jsonl", err)
@@ -56,6 +59,7 @@ func Read(dir string) (Run, error) {
 	if unread != nil {
 		r.missing(damaged.Name, damaged.Err)
 	}
+
 	if damaged.Name == "run.json" {
 		r.unfinished(dir, damaged.Err)
 	} else {
@@ -64,10 +68,12 @@ func Read(dir string) (Run, error) {
 	if r.Served == (Served{}) { // the run ended before the checks
 		r.Served = WholeRun(history.Operations)
 	}
+
 	if r.Samples, err = harness.ReadSamples(dir); err != nil {
 		r.missing("node samples", err)
 	}
-	r.Files, r.logs = list(dir), readLogs(dir)
+	r.Files = list(dir)
+	r.logs = readLogs(dir)
 	r.readTimedLogs(dir)
 	return r, nil
 }
@@ -81,8 +87,8 @@ func (r *Run) missing(file string, err error) {
 	}
 }
 
-// judged sets the results of the checks. If check.json or the history is missing or damaged, or the history has changed since the checks, the
-// verdict PASS becomes UNKNOWN.
+// judged sets the results of the checks. If check.json or the history is missing or damaged, or the history has changed since the
+// checks, the verdict PASS becomes UNKNOWN.
 func (r *Run) judged(dir string, result verdict.Result) {
 	r.Checks, r.Linearizable, r.Observed = result.Checks, result.Linearizable, result.Observed
 	r.violations, r.cause, r.moments = result.Evidence, result.Cause, result.Moments
@@ -126,12 +132,17 @@ func begun(s *Summary, dir string, h linearizability.Header) (running bool) {
 	if err == nil {
 		lock.Release()
 	}
+
 	s.Verdict, s.ExitCode, s.Reason = Unknown, 2, "the lab was killed during the run; `raftlab check` judges the history"
 	if running = errors.Is(err, scratch.ErrInUse); running {
 		s.Reason = "the run is not finished"
 	}
-	s.Seed, s.Started = uint64(h.Seed), h.Started
-	s.Scenario, s.System, s.Backend = h.Meta["scenario"], h.Meta["system"], cmp.Or(h.Meta["backend"], h.Meta["world"])
+
+	s.Seed = uint64(h.Seed)
+	s.Started = h.Started
+	s.Scenario = h.Meta["scenario"]
+	s.System = h.Meta["system"]
+	s.Backend = cmp.Or(h.Meta["backend"], h.Meta["world"])
 	return running
 }
 
@@ -146,7 +157,8 @@ func Begun(dir string) (s Summary, running bool, err error) {
 		return s, false, err
 	}
 	defer file.Close()
-	history, _ := linearizability.Read(io.LimitReader(file, headerBytesMax)) // ignore the error: a summary without seed and scenario is still useful
+	// Ignore the error: a summary without seed and scenario is still useful.
+	history, _ := linearizability.Read(io.LimitReader(file, headerBytesMax))
 	running = begun(&s, dir, history.Header)
 	return s, running, nil
 }
@@ -159,10 +171,16 @@ func readJournal(dir string, end time.Duration) ([]fault.Record, error) {
 	for _, e := range entries {
 		i := slices.IndexFunc(faults, func(f fault.Record) bool { return f.Number == e.Number })
 		if i < 0 {
-			i, faults = len(faults), append(faults, e.Record)
-			faults[i].From, faults[i].InForce, faults[i].To, faults[i].Quorum = e.At, e.At, max(end, e.At), true
-			faults[i].Evidence = fault.Evidence{Outcome: fault.Indeterminate, Says: "the fault is still active, or the lab was killed before it healed the fault"}
+			i = len(faults)
+			faults = append(faults, e.Record)
+			faults[i].From = e.At
+			faults[i].InForce = e.At
+			faults[i].To = max(end, e.At)
+			faults[i].Quorum = true
+			faults[i].Evidence = fault.Evidence{Outcome: fault.Indeterminate,
+				Says: "the fault is still active, or the lab was killed before it healed the fault"}
 		}
+
 		f := &faults[i]
 		switch {
 		case e.Step == fault.Applied:
@@ -173,6 +191,7 @@ func readJournal(dir string, end time.Duration) ([]fault.Record, error) {
 			f.Evidence = e.Evidence
 		}
 	}
+
 	slices.SortFunc(faults, func(a, b fault.Record) int { return a.Number - b.Number })
 	return faults, err
 }

@@ -64,7 +64,9 @@ type File struct {
 
 // faultsDuring returns the faults that were in force at any moment between two times. A fault counts until its heal is complete.
 func (r Run) faultsDuring(from, to time.Duration) []fault.Record {
-	return slices.DeleteFunc(slices.Clone(r.Faults), func(f fault.Record) bool { return !f.Done() || max(f.To, f.HealedAt) < from || f.From > to })
+	return slices.DeleteFunc(slices.Clone(r.Faults), func(f fault.Record) bool {
+		return !f.Done() || max(f.To, f.HealedAt) < from || f.From > to
+	})
 }
 
 // node returns the name of the node with this address, or the address if the node is unknown.

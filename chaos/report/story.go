@@ -30,7 +30,8 @@ type Fact struct {
 }
 
 // FailureHint says how a wrong client can cause the violation linearizability.PhantomFailure.
-const FailureHint = "The client may be wrong: after a timeout or a lost connection, it must report unknown, not failed. To test a client program, use raftlab client-test."
+const FailureHint = "The client may be wrong: after a timeout or a lost connection, it must report unknown, not failed. " +
+	"To test a client program, use raftlab client-test."
 
 // BlamesFailure reports whether a wrong client can have caused all violations, by reporting successful operations as failed.
 func BlamesFailure(r linearizability.Report) bool {
@@ -82,18 +83,23 @@ func (r Run) Story() Story {
 		s = r.StoryOf(r.explained(), "")
 		s.Facts = append(s.Facts, r.earlier()...)
 	case Environment:
-		s.Headline, s.Lead = "The run could not be judged.", sentenced(r.Reason)
+		s.Headline = "The run could not be judged."
+		s.Lead = sentenced(r.Reason)
 	default:
-		s.Headline, s.Lead = "Evidence is missing, so the verdict is unknown.", sentenced(r.Reason)
+		s.Headline = "Evidence is missing, so the verdict is unknown."
+		s.Lead = sentenced(r.Reason)
 	}
+
 	if r.Verdict == Fail { // the other verdicts show the reason, which contains the limits
 		for _, limit := range r.Limits {
 			s.Facts = append(s.Facts, Fact{Label: "limit", Text: sentenced(limit)})
 		}
 	}
 	if r.Interrupted {
-		s.Facts = append(s.Facts, Fact{Label: "interrupted", Text: "The run was stopped early. The lab healed all faults and checked the recorded operations."})
+		s.Facts = append(s.Facts, Fact{Label: "interrupted",
+			Text: "The run was stopped early. The lab healed all faults and checked the recorded operations."})
 	}
+
 	explained := r.explained()
 	var unchecked []string
 	for _, c := range r.Checks {
@@ -105,7 +111,8 @@ func (r Run) Story() Story {
 		}
 	}
 	if len(unchecked) > 0 {
-		s.Facts = append(s.Facts, Fact{Label: "not checked", Text: fmt.Sprintf("%s did not apply to this run, which is no finding: %s. The table of checks says why.",
+		s.Facts = append(s.Facts, Fact{Label: "not checked", Text: fmt.Sprintf(
+			"%s did not apply to this run, which is no finding: %s. The table of checks says why.",
 			humanize.Count(len(unchecked), "check"), strings.Join(unchecked, ", "))})
 	}
 	return s
@@ -116,8 +123,10 @@ func (r Run) explained() string {
 	if len(r.Linearizable.Failing()) > 0 && r.NotJudged() == "" {
 		return linearizableCheck
 	}
+
 	for _, c := range r.Checks {
-		if c.Verdict == r.Verdict && c.Verdict != Pass && (r.Verdict == Fail || r.Reason == c.Name+": "+c.Reason) {
+		decides := r.Verdict == Fail || r.Reason == c.Name+": "+c.Reason
+		if c.Verdict == r.Verdict && c.Verdict != Pass && decides {
 			return c.Name
 		}
 	}
@@ -149,10 +158,13 @@ func (r Run) violation() Story {
 		}
 		return Story{Headline: "A check failed.", Lead: sentenced(r.Reason)}
 	}
-	first, missed := failing[0], verdict.MissedWrites(r.Linearizable, r.History.Operations)
+
+	first := failing[0]
+	missed := verdict.MissedWrites(r.Linearizable, r.History.Operations)
 	s := Story{Headline: headlines[linearizability.Unordered], Lead: sentenced(first.Message)}
 	if e := first.Explanation; e != nil {
-		s.Headline, s.Lead = r.headline(*e), sentenced("Key "+first.Key+": "+e.Sentence)
+		s.Headline = r.headline(*e)
+		s.Lead = sentenced("Key " + first.Key + ": " + e.Sentence)
 		if e.Pattern == linearizability.LostWrite && slices.Contains(missed.Lost, first.Key) {
 			s.Headline = lostWrite
 		}
@@ -161,9 +173,11 @@ func (r Run) violation() Story {
 			s.Facts = append(s.Facts, Fact{Label: "client", Text: FailureHint})
 		}
 	}
+
 	s.Facts = slices.Insert(s.Facts, 0, r.lostRegisters(missed, s.Headline == lostWrite))
 	if more := len(failing) - 1; more > 0 {
-		s.Facts = append(s.Facts, Fact{Label: "more", Text: fmt.Sprintf("%s failed too. The report has a drawing of each key.", humanize.Count(more, "other key"))})
+		s.Facts = append(s.Facts, Fact{Label: "more",
+			Text: fmt.Sprintf("%s failed too. The report has a drawing of each key.", humanize.Count(more, "other key"))})
 	}
 	return s
 }
@@ -173,17 +187,21 @@ func (r Run) failed(c Check) Story {
 	if s, ok := r.applicationStory(c); ok {
 		return s
 	}
+
 	s := Story{Headline: checkHeadline(c.Name), Lead: sentenced(c.Reason)}
 	if c == r.Checks[0] {
 		s.Headline = cmp.Or(anomalyHeadline(r.anomaly()), s.Headline)
 		s.Facts = r.lostObjects()
 		for _, k := range r.violatedObject() {
-			s.Headline, s.Facts = cmp.Or(headlines[k.Explanation.Pattern], s.Headline), append(s.Facts, r.facts(k.Key, *k.Explanation)...)
+			s.Headline = cmp.Or(headlines[k.Explanation.Pattern], s.Headline)
+			s.Facts = append(s.Facts, r.facts(k.Key, *k.Explanation)...)
 		}
 	}
+
 	for _, f := range r.Observed.Findings {
 		if string(f.Rule) == c.Name {
-			s.Facts = append(s.Facts, Fact{Label: "seen at", Text: clock(f.At) + ": " + f.Text}, r.faultsBetween(f.At, f.At, f.At, "this was seen"), r.rolesAt(f.At))
+			s.Facts = append(s.Facts, Fact{Label: "seen at", Text: clock(f.At) + ": " + f.Text},
+				r.faultsBetween(f.At, f.At, f.At, "this was seen"), r.rolesAt(f.At))
 			break
 		}
 	}
@@ -206,17 +224,22 @@ func (r Run) facts(key string, e linearizability.Explanation) []Fact {
 	if len(ops) == 0 {
 		return nil
 	}
+
 	label := " contradicts"
 	if e.Pattern == linearizability.Unordered { // the other operations are only close in time
 		label = " nearby"
 	}
+
 	first := ops[0]
 	facts := []Fact{{Label: "① wrong reply", Text: sentenced(r.sentence(first)), Key: key}}
-	from, to := first.Call, max(first.Call, first.Return)
+	from := first.Call
+	to := max(first.Call, first.Return)
 	for i, op := range ops[1:] {
 		facts = append(facts, Fact{Label: circled(i+1) + label, Text: sentenced(r.sentence(op))})
-		from, to = min(from, op.Call), max(to, op.Return)
+		from = min(from, op.Call)
+		to = max(to, op.Return)
 	}
+
 	if len(ops) > 1 && e.Pattern != linearizability.Unordered {
 		facts = append(facts, Fact{Label: "time between", Text: timeBetween(first, ops[1:])})
 	}
@@ -234,7 +257,8 @@ func timeBetween(wrong linearizability.Operation, others []linearizability.Opera
 	if last.ID == 0 {
 		return "No contradicting operation succeeded before the call with the wrong reply began."
 	}
-	return fmt.Sprintf("%s returned at %s, %s before %s began.", upper(request(last)), clock(last.Return), Short(wrong.Call-last.Return), request(wrong))
+	return fmt.Sprintf("%s returned at %s, %s before %s began.",
+		upper(request(last)), clock(last.Return), Short(wrong.Call-last.Return), request(wrong))
 }
 
 // faultsBetween names the faults between two times. If there is none, it says how long the last one had ended before the event at `at`.
@@ -244,11 +268,13 @@ func (r Run) faultsBetween(from, to, at time.Duration, event string) Fact {
 		text := "No fault was active."
 		for _, f := range r.Faults {
 			if end := max(f.To, f.HealedAt); f.Done() && end < from {
-				text = fmt.Sprintf("No fault was active; #%d %s had ended at %s, %s before %s.", f.Number, f.Name(), clock(end), Short(at-end), event)
+				text = fmt.Sprintf("No fault was active; #%d %s had ended at %s, %s before %s.",
+					f.Number, f.Name(), clock(end), Short(at-end), event)
 			}
 		}
 		return Fact{Label: "fault", Text: text}
 	}
+
 	var words []string
 	for _, f := range faults {
 		where := strings.Join(f.Nodes, " ")
@@ -259,7 +285,8 @@ func (r Run) faultsBetween(from, to, at time.Duration, event string) Fact {
 		if from > f.To {
 			times += ", completely healed at " + clock(f.HealedAt)
 		}
-		words = append(words, fmt.Sprintf("#%d %s (%s) from %s; %s: %s", f.Number, f.Name(), where, times, f.Evidence.Outcome.Word(), f.Evidence.Says))
+		words = append(words, fmt.Sprintf("#%d %s (%s) from %s; %s: %s",
+			f.Number, f.Name(), where, times, f.Evidence.Outcome.Word(), f.Evidence.Says))
 	}
 	return Fact{Label: "fault", Text: sentenced(strings.Join(words, "; "))}
 }
@@ -369,6 +396,7 @@ func (r Run) sentence(op linearizability.Operation) string {
 	} else {
 		b.WriteString(", never returned")
 	}
+
 	if op.Error != "" {
 		fmt.Fprintf(&b, " with the error %.200q", op.Error)
 	}

@@ -92,7 +92,10 @@ func roundStep(least time.Duration) time.Duration {
 			}
 		}
 	}
-	for _, step := range []time.Duration{10 * time.Second, 15 * time.Second, 30 * time.Second, time.Minute, 2 * time.Minute, 5 * time.Minute, 10 * time.Minute, 30 * time.Minute} {
+	for _, step := range []time.Duration{
+		10 * time.Second, 15 * time.Second, 30 * time.Second,
+		time.Minute, 2 * time.Minute, 5 * time.Minute, 10 * time.Minute, 30 * time.Minute,
+	} {
 		if step >= least {
 			return step
 		}

@@ -42,6 +42,7 @@ func (r Run) Timeline() template.HTML {
 	if end <= 0 {
 		return ""
 	}
+
 	t := &timeline{run: r, axis: axis(end)}
 	tracks := []track{t.faults()}
 	if all := r.executions(0, end); len(all) > 0 {
@@ -54,16 +55,20 @@ func (r Run) Timeline() template.HTML {
 	if r.Application == nil || len(r.Application.Load) > 0 {
 		tracks = append(tracks, t.rates(), t.latencies())
 	}
+
 	height := 26.0
 	for _, track := range tracks {
 		height += track.height
 	}
+
 	t.open("svg", "id", "timeline", "class", "chart", "viewBox", fmt.Sprintf("0 0 %g %g", chartWidth, height+26),
-		"role", "img", "aria-label", "Time chart of the run; the tables below contain the same values", "data-from", millis(0), "data-to", millis(end),
+		"role", "img", "aria-label", "Time chart of the run; the tables below contain the same values",
+		"data-from", millis(0), "data-to", millis(end),
 		"data-left", chartLeft, "data-width", plotWidth)
 	t.defs(height)
 	t.grid(26, height)
 	t.shades(26, height)
+
 	y := 26.0
 	for _, track := range tracks {
 		if track.name != "" {
@@ -72,6 +77,7 @@ func (r Run) Timeline() template.HTML {
 		track.draw(t, y)
 		y += track.height
 	}
+
 	t.scale(18)
 	t.scale(height + 16)
 	t.el("line", "id", "cursor", "class", "cursor", "y1", 26, "y2", height, "x1", -9, "x2", -9)
@@ -84,7 +90,8 @@ func (r Run) Timeline() template.HTML {
 // defs writes the fill patterns of the node roles, and the clip path that cuts a zoomed drawing at the edge.
 func (t *timeline) defs(height float64) {
 	t.WriteString(`<defs>` +
-		`<pattern id="hatch" width="6" height="6" patternUnits="userSpaceOnUse" patternTransform="rotate(45)"><rect class="hatched" width="2.2" height="6"/></pattern>` +
+		`<pattern id="hatch" width="6" height="6" patternUnits="userSpaceOnUse" patternTransform="rotate(45)">` +
+		`<rect class="hatched" width="2.2" height="6"/></pattern>` +
 		`<pattern id="dots" width="5" height="5" patternUnits="userSpaceOnUse"><circle class="dotted" cx="2" cy="2" r="1.3"/></pattern>`)
 	t.open("clipPath", "id", "plot")
 	t.el("rect", "x", chartLeft, "y", 0, "width", plotWidth, "height", height+26)
@@ -135,7 +142,8 @@ func (t *timeline) place(from, to time.Duration) []any {
 
 // label writes a text at the start of a time span. If inside is true, a text that is wider than the span is hidden.
 func (t *timeline) label(from, to time.Duration, y float64, class, content string, inside bool) {
-	x, end := t.axis.x(from)+4, t.axis.x(to)
+	x := t.axis.x(from) + 4
+	end := t.axis.x(to)
 	width := widthOf(content)
 	attributes := []any{"data-a", millis(from), "data-b", millis(to), "data-w", width}
 	if inside {
@@ -159,6 +167,7 @@ func (t *timeline) faults() track {
 	if withEvidence {
 		height += evidenceRow
 	}
+
 	rowOf := make([]int, len(t.run.Faults))
 	for i, f := range t.run.Faults {
 		width := widthOf(faultLabel(f))
@@ -169,10 +178,12 @@ func (t *timeline) faults() track {
 		end := max(t.axis.x(f.To), x+width+14)
 		row := slices.IndexFunc(rows, func(taken float64) bool { return taken <= x })
 		if row < 0 {
-			row, rows = len(rows), append(rows, 0)
+			row = len(rows)
+			rows = append(rows, 0)
 		}
 		rows[row], rowOf[i] = end, row
 	}
+
 	return track{name: "faults", height: max(float64(len(rows)), 1)*height + 8, draw: func(t *timeline, y float64) {
 		t.open("g", "clip-path", "url(#plot)")
 		for i, f := range t.run.Faults {
@@ -186,7 +197,8 @@ func (t *timeline) faults() track {
 }
 
 func (t *timeline) fault(f fault.Record, y float64, withEvidence bool) {
-	title := fmt.Sprintf("#%d %s at %s\n%s to %s\n%s: %s", f.Number, f.Name(), strings.Join(f.Nodes, " "), clock(f.From), clock(f.To), f.Evidence.Outcome.Word(), f.Evidence.Says)
+	title := fmt.Sprintf("#%d %s at %s\n%s to %s\n%s: %s",
+		f.Number, f.Name(), strings.Join(f.Nodes, " "), clock(f.From), clock(f.To), f.Evidence.Outcome.Word(), f.Evidence.Says)
 	class := "fault"
 	if f.Evidence.Outcome != fault.Verified {
 		class = "fault unproven"
@@ -226,7 +238,8 @@ func (t *timeline) gaps() track {
 				to = time.Duration(t.axis)
 			}
 			lasted := Short(to - gap.From)
-			t.titled("rect", fmt.Sprintf("no leader for %s, from %s", lasted, clock(gap.From)), append(t.place(gap.From, to), "class", "gap", "y", y+3, "height", 14.0)...)
+			t.titled("rect", fmt.Sprintf("no leader for %s, from %s", lasted, clock(gap.From)),
+				append(t.place(gap.From, to), "class", "gap", "y", y+3, "height", 14.0)...)
 			t.label(gap.From, to, y+14, "ongap", lasted, true)
 		}
 		t.close("g")
