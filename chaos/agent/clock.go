@@ -57,7 +57,8 @@ func (h *holder) setClocks(by time.Duration) error {
 		}
 		h.release()
 		switch {
-		case errors.Is(err, wallclock.ErrBusy) && time.Now().Before(deadline): // a thread was reading the clock: try again, even if err also contains ErrUnsupported
+		case errors.Is(err, wallclock.ErrBusy) && time.Now().Before(deadline):
+			// A thread was reading the clock: try again, even if err also contains ErrUnsupported.
 		case errors.Is(err, wallclock.ErrUnsupported):
 			return fmt.Errorf("%w: %w", errUnsupported, err)
 		default:

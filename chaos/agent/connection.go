@@ -73,7 +73,10 @@ func (s segment) has(flag byte) bool   { return s.packet[s.tcp+13]&flag != 0 }
 func (s segment) ends() [2]netip.AddrPort {
 	from, to := addresses(s.packet)
 	ports := s.packet[s.tcp:]
-	return [2]netip.AddrPort{netip.AddrPortFrom(from, binary.BigEndian.Uint16(ports)), netip.AddrPortFrom(to, binary.BigEndian.Uint16(ports[2:]))}
+	return [2]netip.AddrPort{
+		netip.AddrPortFrom(from, binary.BigEndian.Uint16(ports)),
+		netip.AddrPortFrom(to, binary.BigEndian.Uint16(ports[2:])),
+	}
 }
 
 // with returns the segment with other flags and only the first bytes of its data.
@@ -119,7 +122,8 @@ func (f forged) packet() []byte {
 	return seal(append(p, f.data...), tcp, unix.IPPROTO_TCP, 16)
 }
 
-// breaks decides what the receiver of a packet gets: the packet itself, another packet, or nothing. It counts the connections that it breaks.
+// breaks decides what the receiver of a packet gets: the packet itself, another packet, or nothing. It counts the connections that
+// it breaks.
 func (b *breaker) breaks(packet []byte, p *Passed) (instead []byte, drop bool) {
 	s, ok := parseSegment(packet)
 	if !ok {
@@ -130,6 +134,7 @@ func (b *breaker) breaks(packet []byte, p *Passed) (instead []byte, drop bool) {
 	if size == 0 {
 		return nil, false
 	}
+
 	if b.reset > 0 && (in.over || rand.Float64() < b.reset) {
 		if !in.over {
 			in.over = true
@@ -138,6 +143,7 @@ func (b *breaker) breaks(packet []byte, p *Passed) (instead []byte, drop bool) {
 		b.answer(s.refusal())
 		return s.with(rst|ack, 0), false
 	}
+
 	if b.endAfter == 0 {
 		return nil, false
 	}
@@ -152,6 +158,7 @@ func (b *breaker) breaks(packet []byte, p *Passed) (instead []byte, drop bool) {
 		}
 		return nil, true
 	}
+
 	if !in.over {
 		in.over = true
 		p.Ended++

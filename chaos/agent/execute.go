@@ -16,8 +16,8 @@ import (
 	"raftlab/internal/containers"
 )
 
-// runExecute executes each containers.Request on stdin, and prints its containers.Output. A start through the container engine would cost more
-// than most commands of a load. The end of stdin kills the program that runs.
+// runExecute executes each containers.Request on stdin, and prints its containers.Output. A start through the container engine
+// would cost more than most commands of a load. The end of stdin kills the program that runs.
 func runExecute(stdin io.Reader, stdout io.Writer) error {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
@@ -48,10 +48,13 @@ const notExecuted = 127
 func execute(ctx context.Context, r containers.Request) containers.Output {
 	var stdout, stderr containers.Kept
 	c := exec.CommandContext(ctx, r.Args[0], r.Args[1:]...)
-	c.Env, c.Stdout, c.Stderr = append(os.Environ(), r.Env...), &stdout, &stderr
+	c.Env = append(os.Environ(), r.Env...)
+	c.Stdout = &stdout
+	c.Stderr = &stderr
 	c.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	c.Cancel = func() error { return syscall.Kill(-c.Process.Pid, syscall.SIGKILL) }
 	c.WaitDelay = time.Second // a process in the background may keep the pipes open
+
 	err := c.Run()
 	if c.ProcessState == nil {
 		return containers.Output{Exit: notExecuted, Stderr: err.Error()}

@@ -46,6 +46,7 @@ func runHold(container string, stdin io.Reader, stdout io.Writer) error {
 		return err
 	}
 	fmt.Fprintln(stdout, `"ready"`)
+
 	terminate := false
 	for lines := bufio.NewScanner(stdin); lines.Scan(); {
 		switch lines.Text() {
@@ -60,6 +61,7 @@ func runHold(container string, stdin io.Reader, stdout io.Writer) error {
 			return err
 		}
 	}
+
 	if !terminate {
 		return nil
 	}
@@ -138,6 +140,7 @@ func (h *holder) stopThread(tid int) error {
 	if err := unix.PtraceInterrupt(tid); err != nil {
 		return err
 	}
+
 	var status unix.WaitStatus
 	for {
 		_, err := unix.Wait4(tid, &status, unix.WALL, nil)
@@ -152,6 +155,7 @@ func (h *holder) stopThread(tid int) error {
 		}
 		break
 	}
+
 	h.signals[tid] = 0
 	if int(status)>>16 != unix.PTRACE_EVENT_STOP { // a signal stopped the thread, so release must deliver this signal
 		h.signals[tid] = uintptr(status.StopSignal())
@@ -185,7 +189,8 @@ func (h *holder) kill() error {
 
 func explainPtrace(err error) error {
 	if errors.Is(err, unix.EPERM) || errors.Is(err, unix.ENOSYS) {
-		return fmt.Errorf("%w: %w: the agent needs the capability SYS_PTRACE, and a seccomp profile that allows ptrace", errUnsupported, err)
+		return fmt.Errorf("%w: %w: the agent needs the capability SYS_PTRACE, and a seccomp profile that allows ptrace",
+			errUnsupported, err)
 	}
 	return err
 }

@@ -25,13 +25,14 @@ import (
 // namespace, like the rules of the command, and disappears with the process.
 const socketPrefix = "@raftlab/"
 
-// keep starts a command that reads from its standard input, such as shape, in a process of its own. The process lasts until `agent restore`,
-// even if the lab ends. keep returns when the fault is in force.
+// keep starts a command that reads from its standard input, such as shape, in a process of its own. The process lasts until
+// `agent restore`, even if the lab ends. keep returns when the fault is in force.
 func keep(name string, args []string) error {
 	self, err := os.Executable()
 	if err != nil {
 		return err
 	}
+
 	child := exec.Command(self, append([]string{"keeper", name}, args...)...)
 	child.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // so that signals for this process do not reach it
 	var stderr bytes.Buffer
@@ -43,6 +44,7 @@ func keep(name string, args []string) error {
 	if err != nil {
 		return err
 	}
+
 	if lines := bufio.NewScanner(stdout); lines.Scan() {
 		return nil
 	}
@@ -54,14 +56,15 @@ func keep(name string, args []string) error {
 	return fmt.Errorf("%s: %s", args[0], said)
 }
 
-// runKeeper is the process that keep starts. Each line of a client is a line for the command, and the client gets the answer of the command.
-// After the line "end", the client gets the result of the command, and the process ends.
+// runKeeper is the process that keep starts. Each line of a client is a line for the command, and the client gets the answer of the
+// command. After the line "end", the client gets the result of the command, and the process ends.
 func runKeeper(name string, args []string, ready io.Writer) error {
 	socket, err := net.Listen("unix", socketPrefix+name)
 	if err != nil {
 		return err
 	}
 	defer socket.Close()
+
 	stdin, ask := io.Pipe()
 	answers, stdout := io.Pipe()
 	done := make(chan error, 1)
@@ -70,11 +73,13 @@ func runKeeper(name string, args []string, ready io.Writer) error {
 		stdout.Close()
 		done <- err
 	}()
+
 	lines := bufio.NewScanner(answers)
 	if !lines.Scan() {
 		return <-done
 	}
 	fmt.Fprintln(ready, lines.Text())
+
 	for {
 		client, err := socket.Accept()
 		if err != nil {
@@ -135,7 +140,8 @@ func printKept(stdout io.Writer) error {
 	counters := map[string]json.RawMessage{}
 	for _, name := range names {
 		answer, failed := askKept(name, "")
-		if err = errors.Join(err, failed); answer != "" {
+		err = errors.Join(err, failed)
+		if answer != "" {
 			counters[name] = json.RawMessage(answer)
 		}
 	}

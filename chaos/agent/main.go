@@ -74,6 +74,7 @@ func run(args []string, stdin io.Reader, stdout io.Writer) error {
 	if len(args) == 0 {
 		return errUsage
 	}
+
 	command, args := args[0], args[1:]
 	switch command {
 	case "cut", "heal", "counters", "check":
@@ -185,8 +186,11 @@ func serve(stdin io.Reader, stdout io.Writer) error {
 		if err == nil {
 			err = run(args, strings.NewReader(""), &output)
 		}
-		if reply.Output = output.String(); err != nil {
-			reply.Error, reply.Unsupported = err.Error(), errors.Is(err, errUnsupported)
+
+		reply.Output = output.String()
+		if err != nil {
+			reply.Error = err.Error()
+			reply.Unsupported = errors.Is(err, errUnsupported)
 		}
 		if err := json.NewEncoder(stdout).Encode(reply); err != nil {
 			return err

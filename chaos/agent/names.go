@@ -36,7 +36,8 @@ func (r *resolver) match() []expr.Any {
 		&expr.Cmp{Op: expr.CmpOpEq, Register: 1, Data: []byte{unix.IPPROTO_UDP}})
 }
 
-// parse returns the answer in a UDP packet, and where it begins. The result ok is false if the packet has no answer about the selected names.
+// parse returns the answer in a UDP packet, and where it begins. The result ok is false if the packet has no answer about the
+// selected names.
 func (r *resolver) parse(packet []byte) (m dnsmessage.Message, begins int, ok bool) {
 	udp := 40
 	if packet[0]>>4 == 4 {
@@ -97,6 +98,7 @@ func (r *resolver) wrong(right []dnsmessage.Resource) (wrong []dnsmessage.Resour
 			wrong = append(wrong, a)
 			continue
 		}
+
 		ip := r.instead(was)
 		if replaced || !ip.IsValid() || ip.Is4() != was.Is4() {
 			continue
@@ -106,7 +108,8 @@ func (r *resolver) wrong(right []dnsmessage.Resource) (wrong []dnsmessage.Resour
 		} else {
 			a.Body = &dnsmessage.AAAAResource{AAAA: ip.As16()}
 		}
-		wrong, replaced = append(wrong, a), true
+		wrong = append(wrong, a)
+		replaced = true
 	}
 	return wrong
 }

@@ -56,7 +56,8 @@ func connections(sockets []socket, ephemeral portRange) []containers.Connection 
 		}
 
 		// The kernel does not tell which end has connected. A server that shuts down has connections, but no listener any more.
-		local, remote := int(s.local.Port()), int(s.remote.Port())
+		local := int(s.local.Port())
+		remote := int(s.remote.Port())
 		onlyPeerIsEphemeral := ephemeral.contains(remote) && !ephemeral.contains(local)
 		accepted := slices.Contains(listening, local) || onlyPeerIsEphemeral
 

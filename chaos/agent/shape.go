@@ -110,6 +110,7 @@ func runShape(s Shape, stdin io.Reader, stdout io.Writer) (err error) {
 	sh := &shaper{Shape: s, raw: map[byte]int{}, began: time.Now().Add(-s.Age), ended: make(chan struct{}),
 		passed: make([]Passed, len(s.Drops)), lanes: make([]lane, len(s.Drops))}
 	sh.broken = breaker{reset: s.Reset, endAfter: s.EndAfter, answer: sh.inject, streams: map[[2]netip.AddrPort]*stream{}}
+
 	if s.Duplicate > 0 || s.Reset > 0 || s.EndAfter > 0 {
 		for version, family := range map[byte]int{4: unix.AF_INET, 6: unix.AF_INET6} {
 			fd, err := rawSocket(family)
@@ -123,6 +124,7 @@ func runShape(s Shape, stdin io.Reader, stdout io.Writer) (err error) {
 			sh.raw[version] = fd
 		}
 	}
+
 	sh.queue, err = nfqueue.Open(&nfqueue.Config{NfQueue: uint16(s.Number), MaxPacketLen: 0xffff, MaxQueueLen: 1 << 20,
 		Copymode: nfqueue.NfQnlCopyPacket, WriteTimeout: 50 * time.Millisecond})
 	if err != nil {
@@ -132,6 +134,7 @@ func runShape(s Shape, stdin io.Reader, stdout io.Writer) (err error) {
 	if err := sh.queue.Con.SetReadBuffer(socketBuffer); err != nil {
 		return fmt.Errorf("enlarge the buffer of the queue: %w", err)
 	}
+
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	var lanes sync.WaitGroup
@@ -143,6 +146,7 @@ func runShape(s Shape, stdin io.Reader, stdout io.Writer) (err error) {
 	if err := sh.queue.RegisterWithErrorFunc(ctx, sh.take, func(error) int { return 0 }); err != nil {
 		return fmt.Errorf("bind queue: %w", rules.Explain(err))
 	}
+
 	conn, err := nftables.New()
 	if err != nil {
 		return fmt.Errorf("open netlink: %w", rules.Explain(err))
@@ -155,6 +159,7 @@ func runShape(s Shape, stdin io.Reader, stdout io.Writer) (err error) {
 	if err := addQueues(conn, name, s); err != nil {
 		return errors.Join(err, rules.Remove(conn, name))
 	}
+
 	fmt.Fprintln(stdout, `"ready"`)
 	for lines := bufio.NewScanner(stdin); lines.Scan(); {
 		sh.mu.Lock()
@@ -164,6 +169,7 @@ func runShape(s Shape, stdin io.Reader, stdout io.Writer) (err error) {
 			break
 		}
 	}
+
 	sh.mu.Lock()
 	sh.over = true // new packets pass without delay
 	sh.mu.Unlock()
@@ -186,6 +192,7 @@ func (s *shaper) take(a nfqueue.Attribute) int {
 	}
 	missed := uint64(*a.PacketID - s.lastID - 1) // the kernel also numbers the packets that it dropped because the buffer was full
 	s.lastID = *a.PacketID
+
 	i := -1
 	if a.Payload != nil && a.Hook != nil {
 		i = s.find(*a.Payload, *a.Hook)
@@ -198,6 +205,7 @@ func (s *shaper) take(a nfqueue.Attribute) int {
 			i = -1
 		}
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if i < 0 || s.over {
@@ -211,6 +219,7 @@ func (s *shaper) take(a nfqueue.Attribute) int {
 		s.queue.SetVerdict(*a.PacketID, nfqueue.NfDrop)
 		return 0
 	}
+
 	size := len(*a.Payload)
 	p.Packets++
 	p.Bytes += uint64(size)
@@ -219,6 +228,7 @@ func (s *shaper) take(a nfqueue.Attribute) int {
 		s.queue.SetVerdict(*a.PacketID, nfqueue.NfDrop)
 		return 0
 	}
+
 	h := held{id: *a.PacketID, came: now, leaves: now}
 	if s.Reset > 0 || s.EndAfter > 0 {
 		var drop bool
@@ -232,6 +242,7 @@ func (s *shaper) take(a nfqueue.Attribute) int {
 			p.Changed++
 		}
 	}
+
 	if s.Duplicate > 0 && p.Direction == rules.Out && p.Peer.Is4() && rand.Float64() < s.Duplicate {
 		p.Duplicated++
 		h.copied = slices.Clone(*a.Payload)
@@ -242,6 +253,7 @@ func (s *shaper) take(a nfqueue.Attribute) int {
 		s.send(h)
 		return 0
 	}
+
 	h.leaves = s.departure(l, now, size)
 	l.held++
 	l.waiting <- h
@@ -284,7 +296,9 @@ func (s *shaper) find(packet []byte, hook uint8) int {
 	if i := slices.Index(s.Drops, d); i >= 0 || slices.Contains(s.Except, d.Peer) {
 		return i
 	}
-	if d.Peer = netip.IPv6Unspecified(); from.Is4() {
+
+	d.Peer = netip.IPv6Unspecified()
+	if from.Is4() {
 		d.Peer = netip.IPv4Unspecified()
 	}
 	return slices.Index(s.Drops, d)
@@ -353,7 +367,8 @@ func rawSocket(family int) (int, error) {
 		err = unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_MARK, copyMark)
 	}
 	if err != nil {
-		return -1, fmt.Errorf("open a socket for packets of the lab: %w: the sidecar container needs the capability NET_RAW: %w", rules.Explain(err), errUnsupported)
+		return -1, fmt.Errorf("open a socket for packets of the lab: %w: the sidecar container needs the capability NET_RAW: %w",
+			rules.Explain(err), errUnsupported)
 	}
 	return fd, nil
 }
@@ -373,13 +388,15 @@ func addQueues(conn *nftables.Conn, name string, s Shape) error {
 			return slices.Concat(notOwn, rules.Address(d), port)
 		}
 	}
+
 	selections := [][]expr.Any{nil}
 	if s.Port != 0 {
 		selections = [][]expr.Any{rules.Port(uint16(s.Port), rules.In), rules.Port(uint16(s.Port), rules.Out)}
 	}
 	for _, port := range selections {
 		// The rules of `agent cut` have a higher priority, so the packets that they drop do not enter the queue.
-		if err := rules.Add(conn, name, *nftables.ChainPriorityFilter+1, s.Drops, nil, match(port), rules.Queue(uint16(s.Number), true)); err != nil {
+		err := rules.Add(conn, name, *nftables.ChainPriorityFilter+1, s.Drops, nil, match(port), rules.Queue(uint16(s.Number), true))
+		if err != nil {
 			return fmt.Errorf("%w: this kernel cannot send packets to user space (nft_queue, or xt_NFQUEUE with nft_compat): %w",
 				errUnsupported, rules.Explain(err))
 		}

@@ -42,6 +42,7 @@ func parseShape(args []string) (Shape, error) {
 		return err
 	})
 	peers := rules.PeerFlag(flags, &s.Drops)
+
 	if err := flags.Parse(args); err != nil {
 		return s, fmt.Errorf("shape: %w: %w", err, errUsage)
 	}
@@ -49,7 +50,8 @@ func parseShape(args []string) (Shape, error) {
 		return s, fmt.Errorf("shape: %w: %w", err, errUsage)
 	}
 	if flags.NArg() > 0 || len(*peers) == 0 || s.Number < 1 || s.Number > 1<<15 || s.Port > 1<<16-1 {
-		return s, fmt.Errorf("shape needs --peer, a --number from 1 to 32768 and a --port below 65536, and accepts only flags: %w", errUsage)
+		return s, fmt.Errorf("shape needs --peer, a --number from 1 to 32768 and a --port below 65536, "+
+			"and accepts only flags: %w", errUsage)
 	}
 	return s, nil
 }

@@ -116,7 +116,8 @@ func matchSubnets(bridges []net.Interface) (matches [][]expr.Any, err error) {
 
 // matchSubnet selects the packets with both addresses in a subnet.
 func matchSubnet(subnet netip.Prefix) []expr.Any {
-	protocol, source := uint16(unix.ETH_P_IPV6), uint32(8) // the destination follows the source
+	protocol := uint16(unix.ETH_P_IPV6)
+	source := uint32(8) // the destination follows the source
 	if subnet.Addr().Is4() {
 		protocol, source = unix.ETH_P_IP, 12
 	}

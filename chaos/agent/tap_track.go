@@ -238,7 +238,8 @@ func (t *tracker) takeData(f *flow, s segment, id uint32) {
 	start := s.sequence()
 	end := chunks[len(chunks)-1].end()
 
-	passes := !t.intercepts || !precedes(f.passed, end) || f.ended && len(f.waiting) == 0
+	drained := f.ended && len(f.waiting) == 0
+	passes := !t.intercepts || !precedes(f.passed, end) || drained
 	fits := t.waitingBytes < waitingMax
 	continues := !f.ended && !precedes(f.next, start) && precedes(f.next, end)
 	switch {

@@ -81,7 +81,8 @@ func (t *tracer) do(q diskfault.Request) (diskfault.Counters, error) {
 	if err := t.disk.Set(*q.Set); err != nil || q.Set.SyncError+q.Set.WriteError == "" {
 		return t.counters(), err
 	}
-	for until := time.Now().Add(failureTimeout); t.disk.Counters().Failed == before && time.Now().Before(until); time.Sleep(time.Millisecond) {
+	until := time.Now().Add(failureTimeout)
+	for ; t.disk.Counters().Failed == before && time.Now().Before(until); time.Sleep(time.Millisecond) {
 	}
 	return t.counters(), nil
 }
@@ -119,7 +120,8 @@ func writesWithRing(maps string, memory io.ReaderAt) (writes, unreadable bool) {
 			continue
 		}
 		for entry := range slices.Chunk(entries, entrySize) {
-			writes = writes || slices.Contains([]byte{2, 3, 5, 8, 23, 61}, entry[0]) // WRITEV, FSYNC, WRITE_FIXED, SYNC_FILE_RANGE, WRITE, WRITEV_FIXED
+			// WRITEV, FSYNC, WRITE_FIXED, SYNC_FILE_RANGE, WRITE, WRITEV_FIXED
+			writes = writes || slices.Contains([]byte{2, 3, 5, 8, 23, 61}, entry[0])
 		}
 	}
 	return writes, unreadable
