@@ -104,7 +104,8 @@ func (a Adoption) Select(services []string) (map[string]bool, error) {
 			matched, chosen[service] = matched || ok, chosen[service] || ok
 		}
 		if !matched && !a.partial {
-			return nil, fmt.Errorf("docker: %w: service %q is not in the compose project%s; %s", harness.ErrOption, pattern, strings.TrimRight(" "+a.Project, " "), suggest.Hint(pattern, services, ""))
+			return nil, fmt.Errorf("docker: %w: service %q is not in the compose project%s; %s",
+				harness.ErrOption, pattern, strings.TrimRight(" "+a.Project, " "), suggest.Hint(pattern, services, ""))
 		}
 	}
 	return chosen, nil
@@ -116,6 +117,7 @@ func (c *Containers) adoptAll(ctx context.Context, a Adoption) error {
 	if err != nil {
 		return fmt.Errorf("docker: list containers: %w", err)
 	}
+
 	count := map[string]int{} // number of containers of each service
 	for _, found := range list.Items {
 		if isReplica(found.Labels) {
@@ -126,10 +128,12 @@ func (c *Containers) adoptAll(ctx context.Context, a Adoption) error {
 	if len(services) == 0 {
 		return missing(a.Project)
 	}
+
 	chosen, err := a.Select(services)
 	if err != nil {
 		return err
 	}
+
 	hasImage := func(found container.Summary) bool { return a.Image != "" && strings.HasPrefix(found.Image, a.Image) }
 	allNodes := !slices.ContainsFunc(list.Items, hasImage)
 	ids, isNode := map[string]string{}, map[string]bool{} // by name of the node or service
@@ -142,8 +146,11 @@ func (c *Containers) adoptAll(ctx context.Context, a Adoption) error {
 		if count[service] > 1 {
 			name += "-" + found.Labels[composeNumber]
 		}
-		ids[name], isNode[name] = found.ID, len(a.Services) == 0 && (allNodes || hasImage(found)) || chosen[service]
+		byImage := len(a.Services) == 0 && (allNodes || hasImage(found))
+		ids[name] = found.ID
+		isNode[name] = byImage || chosen[service]
 	}
+
 	names := slices.SortedFunc(maps.Keys(ids), func(a, b string) int { // n2 comes before n10
 		return cmp.Or(cmp.Compare(len(a), len(b)), cmp.Compare(a, b))
 	})
@@ -151,15 +158,18 @@ func (c *Containers) adoptAll(ctx context.Context, a Adoption) error {
 	for _, name := range names {
 		err := c.adopt(ctx, ids[name], name, a, isNode[name])
 		if errors.Is(err, errNoPort) && len(a.Services) > 0 { // such as a worker: it gets faults, but no clients, and is no voter
-			portless, err = err, c.adopt(ctx, ids[name], name, a, false)
+			portless = err
+			err = c.adopt(ctx, ids[name], name, a, false)
 		}
-		if errors.Is(err, harness.ErrOption) && len(a.Services) == 0 && !a.Lasting && !a.Portless { // Lasting is true for raftlab fault, which has no flag --nodes
+		// Lasting is true for raftlab fault, which has no flag --nodes.
+		if errors.Is(err, harness.ErrOption) && len(a.Services) == 0 && !a.Lasting && !a.Portless {
 			err = fmt.Errorf("%w; if %s is not a node, list the nodes with --nodes", err, name)
 		}
 		if err != nil {
 			return err
 		}
 	}
+
 	if len(c.Nodes()) == 0 {
 		return portless
 	}
@@ -173,20 +183,25 @@ func (c *Containers) adopt(ctx context.Context, id, name string, a Adoption, isN
 	if err != nil {
 		return fmt.Errorf("docker: %s: %w", name, err)
 	}
-	found, n := inspected.Container, &node{name: name, container: id, port: a.Port}
+	found := inspected.Container
+	n := &node{name: name, container: id, port: a.Port}
 	if err := checkNetwork(found); err != nil && !a.partial {
 		return fmt.Errorf("docker: %s: %w", name, err)
 	}
-	if found.Config.Labels[composeProject] != ProjectName(c.runID) { // this run did not start the project, so the assertions may be from an earlier run
+
+	// If this run did not start the project, the assertions may be from an earlier run.
+	if found.Config.Labels[composeProject] != ProjectName(c.runID) {
 		if n.old, err = c.engine.assertions(ctx, id); err != nil {
 			return fmt.Errorf("docker: read the assertions of %s: %w", name, late(err))
 		}
 		n.old = n.old[:bytes.LastIndexByte(n.old, '\n')+1] // drop an incomplete last line, which the node may be writing
 	}
+
 	if !isNode {
 		c.adoptService(n, found, a.Lasting)
 		return nil
 	}
+
 	if !a.partial {
 		if n.port, err = clientPort(found, a.portOf(name, found.Config.Labels[composeService])); err == nil && !c.addressable {
 			err = checkPublished(found, n.port)
@@ -195,9 +210,12 @@ func (c *Containers) adopt(ctx context.Context, id, name string, a Adoption, isN
 			return fmt.Errorf("docker: %s: %w: %w", name, harness.ErrOption, err)
 		}
 	}
-	n.diskAgent, n.restarts = found.Config.Labels[labelDisk], !found.HostConfig.RestartPolicy.IsNone()
+
+	n.diskAgent = found.Config.Labels[labelDisk]
+	n.restarts = !found.HostConfig.RestartPolicy.IsNone()
 	c.known[name] = n
 	c.SetAddresses(name, addressesOf(found))
+
 	host := name
 	if name != found.Config.Labels[composeService] { // the service has several containers, so only the container's own name is unique
 		host = strings.TrimPrefix(found.Name, "/")
@@ -218,7 +236,8 @@ func (c *Containers) adoptService(n *node, found container.InspectResponse, last
 	case found.State.Running && !found.State.Restarting:
 		c.bystanders[n.name] = harness.Bystander{Why: "it has no network of its own (network_mode)", Ran: true}
 	default:
-		c.bystanders[n.name] = harness.Bystander{Why: "it did not run when the test began", Ran: found.State.Status != container.StateCreated}
+		c.bystanders[n.name] = harness.Bystander{Why: "it did not run when the test began",
+			Ran: found.State.Status != container.StateCreated}
 	}
 }
 
@@ -254,14 +273,19 @@ func clientPort(found container.InspectResponse, selected int) (int, error) {
 			published = append(published, int(port.Num()))
 		}
 	}
+
 	if selected != 0 {
-		if slices.Sort(published); len(published) > 0 && !slices.Contains(append(exposed, published...), selected) {
-			return 0, fmt.Errorf("--port %d is none of its ports %v; if this port is correct, add it to `expose` in the compose file", selected, published)
+		slices.Sort(published)
+		if len(published) > 0 && !slices.Contains(append(exposed, published...), selected) {
+			return 0, fmt.Errorf("--port %d is none of its ports %v; if this port is correct, add it to `expose` in the compose file",
+				selected, published)
 		}
 		return selected, nil // the ports that an image exposes do not show which port the program uses
 	}
+
 	for _, ports := range [][]int{published, exposed} {
-		switch slices.Sort(ports); len(ports) {
+		slices.Sort(ports)
+		switch len(ports) {
 		case 0:
 		case 1:
 			return ports[0], nil
@@ -279,7 +303,8 @@ func checkPublished(found container.InspectResponse, selected int) error {
 			return nil
 		}
 	}
-	return fmt.Errorf("port %d is not published, and this machine cannot reach the addresses of containers, as with Docker Desktop, rootless Docker or a remote engine; "+
+	return fmt.Errorf("port %d is not published, and this machine cannot reach the addresses of containers, "+
+		"as with Docker Desktop, rootless Docker or a remote engine; "+
 		"add `ports: [\"%[1]d\"]` to each node in the compose file", selected)
 }
 

@@ -58,19 +58,24 @@ func (c *Containers) Attach(ctx context.Context, node string) (links.Agent, erro
 		return nil, err
 	}
 	id, err := c.startAgent(ctx, c.objectName(node+"-agent"), labels, []string{"wait"}, &container.HostConfig{
-		NetworkMode: container.NetworkMode("container:" + m.id()), CapDrop: []string{"ALL"}, CapAdd: []string{"NET_ADMIN", "NET_RAW"}, ReadonlyRootfs: true})
+		NetworkMode: container.NetworkMode("container:" + m.id()),
+		CapDrop:     []string{"ALL"}, CapAdd: []string{"NET_ADMIN", "NET_RAW"}, ReadonlyRootfs: true})
 	if err != nil {
 		return nil, fmt.Errorf("docker: start the agent of %s: %w", node, err)
 	}
 	return c.engine.agent(id, c.agentPath), nil
 }
 
-func (c *Containers) startAgent(ctx context.Context, name string, labels map[string]string, args []string, hc *container.HostConfig) (id string, err error) {
+func (c *Containers) startAgent(
+	ctx context.Context, name string, labels map[string]string, args []string, hc *container.HostConfig,
+) (id string, err error) {
 	return c.startAgentAs(ctx, client.ContainerCreateOptions{Name: name, HostConfig: hc}, labels, args)
 }
 
 // startAgentAs takes all options of the container but its Config.
-func (c *Containers) startAgentAs(ctx context.Context, o client.ContainerCreateOptions, labels map[string]string, args []string) (id string, err error) {
+func (c *Containers) startAgentAs(
+	ctx context.Context, o client.ContainerCreateOptions, labels map[string]string, args []string,
+) (id string, err error) {
 	o.Config = &container.Config{Image: c.agentImage, Entrypoint: []string{c.agentPath}, Cmd: args, User: "0:0", Labels: labels,
 		StopSignal: "SIGKILL", Healthcheck: &container.HealthConfig{Test: []string{"NONE"}}}
 	created, err := c.engine.api.ContainerCreate(ctx, o)

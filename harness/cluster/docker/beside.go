@@ -37,10 +37,12 @@ func (in *inside) Twin(ctx context.Context, name, dir string, paths []string) (c
 	if err != nil {
 		return nil, err
 	}
+
 	id, err := in.createTwin(ctx, name, found)
 	if err != nil {
 		return nil, fmt.Errorf("docker: create a container beside %s: %w", name, late(err))
 	}
+
 	agent, err := c.readAgent(ctx)
 	if err == nil {
 		err = c.engine.give(ctx, id, "/", file{path.Base(defaultAgentPath), 0o755, agent})
@@ -68,10 +70,12 @@ func (in *inside) createTwin(ctx context.Context, name string, found container.I
 		}
 		connected = other.Container
 	}
+
 	networks := slices.Sorted(maps.Keys(connected.NetworkSettings.Networks))
 	if len(networks) == 0 {
 		networks = []string{"none"}
 	}
+
 	created, err := c.engine.api.ContainerCreate(ctx, client.ContainerCreateOptions{
 		Name: c.objectName(fmt.Sprintf("%s-load-%d", name, in.twins.Add(1))),
 		Config: &container.Config{Image: found.Image, Env: found.Config.Env, User: found.Config.User, WorkingDir: found.Config.WorkingDir,
@@ -80,6 +84,7 @@ func (in *inside) createTwin(ctx context.Context, name string, found container.I
 		HostConfig: &container.HostConfig{NetworkMode: container.NetworkMode(networks[0]), VolumesFrom: []string{found.ID},
 			ExtraHosts: connected.HostConfig.ExtraHosts, DNS: connected.HostConfig.DNS, DNSSearch: connected.HostConfig.DNSSearch},
 	})
+
 	for _, network := range networks[1:] {
 		if err == nil {
 			_, err = c.engine.api.NetworkConnect(ctx, network, client.NetworkConnectOptions{Container: created.ID})
@@ -91,7 +96,8 @@ func (in *inside) createTwin(ctx context.Context, name string, found container.I
 // twinLabels hides the labels that Compose has given to the image, so that the twin belongs to no project.
 func twinLabels(c *Containers) map[string]string {
 	labels := c.labels("agent", "")
-	labels[composeOneOff], labels[composeProject] = "True", ProjectName(c.runID)
+	labels[composeOneOff] = "True"
+	labels[composeProject] = ProjectName(c.runID)
 	return labels
 }
 

@@ -69,7 +69,8 @@ func check(ctx context.Context, o Options, configure func(*Cluster) (*container.
 func (c *Cluster) runCheck(ctx context.Context, hc *container.HostConfig, args []string) error {
 	id, err := c.startAgent(ctx, c.objectName("check"), c.labels("agent", ""), args, hc)
 	if err != nil && !errdefs.IsUnavailable(err) && strings.Contains(err.Error(), c.options.FuseDevice) {
-		return fmt.Errorf("%w: the engine has no %s (run modprobe fuse on its machine): %w", harness.ErrUnsupported, c.options.FuseDevice, err)
+		return fmt.Errorf("%w: the engine has no %s (run modprobe fuse on its machine): %w",
+			harness.ErrUnsupported, c.options.FuseDevice, err)
 	}
 	if err == nil {
 		err = c.engine.ended(ctx, "the check", id)
@@ -77,11 +78,13 @@ func (c *Cluster) runCheck(ctx context.Context, hc *container.HostConfig, args [
 	if err != nil {
 		return err
 	}
+
 	probe, err := c.engine.probe(ctx, id)
 	var output bytes.Buffer
 	if err = errors.Join(err, c.engine.log(ctx, id, "", &output)); err != nil {
 		return err
 	}
+
 	text := strings.TrimSpace(output.String())
 	switch probe.Exit {
 	case 0:
@@ -89,5 +92,6 @@ func (c *Cluster) runCheck(ctx context.Context, hc *container.HostConfig, args [
 	case diskfault.ExitUnsupported:
 		return fmt.Errorf("%w: %s", harness.ErrUnsupported, text)
 	}
-	return fmt.Errorf("the agent in the image %s ended with exit code %d: %s; if the image is old, build it again with `make image`", c.agentImage, probe.Exit, text)
+	return fmt.Errorf("the agent in the image %s ended with exit code %d: %s; "+
+		"if the image is old, build it again with `make image`", c.agentImage, probe.Exit, text)
 }

@@ -24,8 +24,10 @@ func canChangeClocks(ctx context.Context) error {
 	defer cancel()
 	_, err := withEngine(ctx, func(e *engine) (any, error) {
 		found, err := e.api.Info(ctx, client.InfoOptions{})
-		if err == nil && (found.Info.OSType != "linux" || !slices.Contains([]string{"x86_64", "amd64"}, found.Info.Architecture)) { // Podman reports amd64
-			err = fmt.Errorf("%w: the lab can change the clocks of containers only on amd64 processors, and the engine runs on %s", harness.ErrUnsupported, found.Info.Architecture)
+		// Podman reports amd64.
+		if err == nil && (found.Info.OSType != "linux" || !slices.Contains([]string{"x86_64", "amd64"}, found.Info.Architecture)) {
+			err = fmt.Errorf("%w: the lab can change the clocks of containers only on amd64 processors, and the engine runs on %s",
+				harness.ErrUnsupported, found.Info.Architecture)
 		}
 		return nil, err
 	})
@@ -55,7 +57,8 @@ func (c *Containers) processAgent(ctx context.Context, name, target string) (lin
 		return nil, err
 	}
 	id, err := c.startAgent(ctx, c.objectName(name), c.labels("agent", ""), []string{"wait"}, &container.HostConfig{
-		PidMode: container.PidMode("container:" + target), NetworkMode: "none", CapDrop: []string{"ALL"}, CapAdd: []string{"SYS_PTRACE", "DAC_OVERRIDE"},
+		PidMode: container.PidMode("container:" + target), NetworkMode: "none",
+		CapDrop: []string{"ALL"}, CapAdd: []string{"SYS_PTRACE", "DAC_OVERRIDE"},
 		SecurityOpt: security, ReadonlyRootfs: true})
 	return c.engine.agent(id, c.agentPath), err
 }

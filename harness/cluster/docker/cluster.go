@@ -53,8 +53,13 @@ type Options struct {
 }
 
 func (o *Options) defaults() error {
-	o.Nodes, o.Port, o.Grace = cmp.Or(o.Nodes, 5), cmp.Or(o.Port, 8000), cmp.Or(o.Grace, cluster.Grace)
-	o.Data, o.AgentPath, o.FuseDevice = cmp.Or(o.Data, "/data"), cmp.Or(o.AgentPath, defaultAgentPath), cmp.Or(o.FuseDevice, "/dev/fuse")
+	o.Nodes = cmp.Or(o.Nodes, 5)
+	o.Port = cmp.Or(o.Port, 8000)
+	o.Grace = cmp.Or(o.Grace, cluster.Grace)
+	o.Data = cmp.Or(o.Data, "/data")
+	o.AgentPath = cmp.Or(o.AgentPath, defaultAgentPath)
+	o.FuseDevice = cmp.Or(o.FuseDevice, "/dev/fuse")
+
 	if o.RunID == "" || o.Nodes < 0 || o.Nodes > nodesMax {
 		return fmt.Errorf("docker: Options needs a RunID and 1 to %d nodes, but has the RunID %q and %d nodes", nodesMax, o.RunID, o.Nodes)
 	}
@@ -65,7 +70,10 @@ func (o *Options) defaults() error {
 type Backend struct{ Options }
 
 func (b Backend) Start(ctx context.Context, system harness.System, nodes int, run *harness.RunDir) (harness.Cluster, error) {
-	b.Nodes, b.RunID, b.Run = nodes, run.ID(), run
+	b.Nodes = nodes
+	b.RunID = run.ID()
+	b.Run = run
+
 	c, err := Start(ctx, system, b.Options)
 	if err != nil {
 		return nil, err
@@ -122,11 +130,13 @@ func Start(ctx context.Context, system harness.System, o Options) (*Cluster, err
 
 // create creates the network, the volumes and the containers, but does not start the nodes.
 func (c *Cluster) create(ctx context.Context) (err error) {
-	first := harness.Node{Name: "n1", Listen: fmt.Sprintf("0.0.0.0:%d", c.options.Port), Data: c.options.Data} // without Address, which is not known yet
+	// The address of the node is not known yet.
+	first := harness.Node{Name: "n1", Listen: fmt.Sprintf("0.0.0.0:%d", c.options.Port), Data: c.options.Data}
 	image := c.system.Spec(first, []harness.Node{first}).Image
 	if image == "" {
 		return fmt.Errorf("docker: %s has no image, so it can only run as a process: %w", c.system.Name(), harness.ErrUnsupported)
 	}
+
 	id := func(name string) (string, error) {
 		found, err := c.engine.findImage(ctx, name)
 		return found.ID, err
@@ -142,6 +152,7 @@ func (c *Cluster) create(ctx context.Context) (err error) {
 			return err
 		}
 	}
+
 	if c.options.Disks {
 		if err := c.prepareDisks(ctx); err != nil {
 			return err
@@ -153,6 +164,7 @@ func (c *Cluster) create(ctx context.Context) (err error) {
 	if c.subnet, err = c.engine.createNetwork(ctx, c.objectName("net"), c.labels("network", "")); err != nil {
 		return err
 	}
+
 	for range c.options.Nodes {
 		place, err := c.newNode()
 		if err != nil {
@@ -160,9 +172,11 @@ func (c *Cluster) create(ctx context.Context) (err error) {
 		}
 		c.Put(place)
 	}
+
 	var creating errgroup.Group // the engine mounts each new container and starts a process to copy files into it
 	for _, place := range c.Nodes() {
-		m, spec := c.known[place.Name], c.system.Spec(place, c.Nodes())
+		m := c.known[place.Name]
+		spec := c.system.Spec(place, c.Nodes())
 		if c.options.OldImage != "" {
 			m.build = harness.OldBuild
 		}
@@ -191,10 +205,12 @@ func (c *Cluster) newNode() (harness.Node, error) {
 
 // prepare creates a new volume and a container for a node.
 func (c *Cluster) prepare(ctx context.Context, m *node, spec harness.Spec) error {
-	m.spec, m.volume = spec, c.objectName(m.name)
+	m.spec = spec
+	m.volume = c.objectName(m.name)
 	if n := len(m.earlier); n > 0 {
 		m.volume += fmt.Sprintf(".%d", n+1)
 	}
+
 	if err := c.createVolume(ctx, m.volume, m.name); err != nil {
 		return fmt.Errorf("docker: create the volume of %s: %w", m.name, err)
 	}
@@ -210,8 +226,9 @@ func (c *Cluster) createVolume(ctx context.Context, name, node string) error {
 	}
 	_, err := c.engine.api.VolumeCreate(ctx, o)
 	if err == nil && c.options.DiskSize > 0 {
-		_, err = c.startAgent(ctx, name+"-holder", c.labels("agent", node), []string{"wait"}, &container.HostConfig{NetworkMode: "none", CapDrop: []string{"ALL"},
-			Mounts: []mount.Mount{{Type: mount.TypeVolume, Source: name, Target: diskBack}}})
+		_, err = c.startAgent(ctx, name+"-holder", c.labels("agent", node), []string{"wait"},
+			&container.HostConfig{NetworkMode: "none", CapDrop: []string{"ALL"},
+				Mounts: []mount.Mount{{Type: mount.TypeVolume, Source: name, Target: diskBack}}})
 	}
 	return err
 }
@@ -222,11 +239,13 @@ func (c *Cluster) createContainer(ctx context.Context, m *node) error {
 	if m.build == harness.OldBuild {
 		spec.Image = c.options.OldImage
 	}
+
 	env := map[string]string{}
 	for _, pair := range append([]string{harness.AssertionsVariable + "=" + assertionsPath}, spec.Env...) {
 		name, value, _ := strings.Cut(pair, "=")
 		env[name] = value
 	}
+
 	port, err := network.ParsePort(fmt.Sprintf("%d/tcp", c.options.Port))
 	if err != nil {
 		return fmt.Errorf("docker: %w", err)
@@ -235,6 +254,7 @@ func (c *Cluster) createContainer(ctx context.Context, m *node) error {
 	if c.engine.local {
 		binding.HostIP = netip.MustParseAddr("127.0.0.1")
 	}
+
 	request := testcontainers.ContainerRequest{
 		Image: spec.Image, Name: c.objectName(m.name), Cmd: spec.Args, Env: env,
 		Labels:       c.labels("member", m.name),
@@ -247,7 +267,8 @@ func (c *Cluster) createContainer(ctx context.Context, m *node) error {
 		},
 		HostConfigModifier: func(hc *container.HostConfig) {
 			hc.PortBindings = network.PortMap{port: {binding}}
-			hc.RestartPolicy = container.RestartPolicy{Name: container.RestartPolicyDisabled} // a killed node stays down until the lab starts it
+			// A killed node stays down until the lab starts it.
+			hc.RestartPolicy = container.RestartPolicy{Name: container.RestartPolicyDisabled}
 		},
 		EndpointSettingsModifier: func(settings map[string]*network.EndpointSettings) {
 			for _, s := range settings {
@@ -260,11 +281,14 @@ func (c *Cluster) createContainer(ctx context.Context, m *node) error {
 			return fmt.Errorf("docker: prepare the simulated disk of %s: %w", m.name, err)
 		}
 	}
+
 	created, err := c.provider.CreateContainer(ctx, request)
 	if err != nil {
 		return fmt.Errorf("docker: create %s: %w", m.name, err)
 	}
-	m.container, m.image = created.GetContainerID(), spec.Image
+	m.container = created.GetContainerID()
+	m.image = spec.Image
+
 	files := []file{{assertionsDirectory, 0o1777, nil}}
 	if c.options.Disks {
 		files = append(files, file{strings.TrimPrefix(diskAgent, "/"), 0o755, c.disks.agent})
@@ -379,7 +403,8 @@ func (c *Cluster) retire(ctx context.Context, m *node) error {
 	if _, err := c.engine.api.ContainerRename(ctx, m.container, client.ContainerRenameOptions{NewName: name}); err != nil {
 		return fmt.Errorf("docker: replace the container of %s: %w", m.name, err)
 	}
-	m.earlier, m.endpoint = append(m.earlier, m.container), ""
+	m.earlier = append(m.earlier, m.container)
+	m.endpoint = ""
 	return nil
 }
 

@@ -91,7 +91,8 @@ var (
 
 func (c *Containers) init(e *engine, runID, agentImage, agentPath string) {
 	c.engine, c.runID, c.agentImage, c.agentPath = e, runID, agentImage, agentPath
-	c.owner, c.known = scratch.Owner(), map[string]*node{}
+	c.owner = scratch.Owner()
+	c.known = map[string]*node{}
 	c.bystanders = map[string]harness.Bystander{}
 	c.Network = links.New(c)
 }
@@ -160,6 +161,7 @@ func (c *Containers) lookUp(ctx context.Context, n *node, wanted int) (string, e
 	if time.Since(n.down) < downFor {
 		return "", fmt.Errorf("docker: %s does not run", name)
 	}
+
 	inspected, err := c.engine.api.ContainerInspect(ctx, n.container, client.ContainerInspectOptions{})
 	if err != nil {
 		return "", fmt.Errorf("docker: find the address of %s for clients: %w", name, late(err))
@@ -168,15 +170,18 @@ func (c *Containers) lookUp(ctx context.Context, n *node, wanted int) (string, e
 		n.down = time.Now()
 		return "", fmt.Errorf("docker: %s does not run", name)
 	}
+
 	for port, bindings := range inspected.Container.NetworkSettings.Ports {
 		if int(port.Num()) == wanted && len(bindings) > 0 {
-			b, host := bindings[0], c.engine.publishedHost()
+			b := bindings[0]
+			host := c.engine.publishedHost()
 			if b.HostIP.IsValid() && !b.HostIP.IsUnspecified() && !b.HostIP.IsLoopback() {
 				host = b.HostIP.String()
 			}
 			return net.JoinHostPort(host, b.HostPort), nil
 		}
 	}
+
 	if addresses := c.Addresses(name); c.addressable && len(addresses) > 0 {
 		return netip.AddrPortFrom(addresses[0], uint16(wanted)).String(), nil
 	}
@@ -206,11 +211,14 @@ func (c *Containers) Start(ctx context.Context, name string) error {
 	if err := errors.Join(c.Leave(ctx, name), c.keepAssertions(ctx, n)); err != nil {
 		return err
 	}
+
 	n.forget()
 	_, err = c.engine.api.ContainerStart(ctx, n.id(), client.ContainerStartOptions{})
-	if n.forget(); err != nil {
+	n.forget()
+	if err != nil {
 		return fmt.Errorf("docker: start %s: %w", name, late(err))
 	}
+
 	inspected, err := c.engine.api.ContainerInspect(ctx, n.id(), client.ContainerInspectOptions{})
 	if err != nil {
 		return fmt.Errorf("docker: find the addresses of %s: %w", name, late(err))
@@ -262,9 +270,12 @@ func (c *Containers) Log(ctx context.Context, name string, w io.Writer) error {
 		_, err = fmt.Fprintln(w, "raftlab: the engine keeps no log of this service, because its logging driver is none")
 		return err
 	}
+
 	n.mu.Lock()
-	containers, since := append(slices.Clone(n.earlier), n.container), n.since
+	containers := append(slices.Clone(n.earlier), n.container)
+	since := n.since
 	n.mu.Unlock()
+
 	masked := mask.NewWriter(w)
 	for _, id := range containers {
 		err := errors.Join(c.engine.log(ctx, id, since, masked), masked.Flush())
@@ -315,12 +326,14 @@ func (c *Containers) Kill(ctx context.Context, name string, signal syscall.Signa
 	if err != nil {
 		return err
 	}
+
 	n.forget()
 	if c.recordKills {
 		if err := c.recordKill(ctx, n); err != nil {
 			return fmt.Errorf("docker: record the kill of %s: %w", name, late(err))
 		}
 	}
+
 	asked := signal == syscall.SIGKILL && c.askToKill(ctx, name)
 	if asked {
 		limited, cancel := context.WithTimeout(ctx, diskfault.KillTime)
@@ -329,8 +342,10 @@ func (c *Containers) Kill(ctx context.Context, name string, signal syscall.Signa
 			return nil
 		}
 	}
-	// A conflict means that the container has ended meanwhile.
-	if _, err := c.engine.api.ContainerKill(ctx, n.id(), client.ContainerKillOptions{Signal: signalText(signal)}); err != nil && !(asked && errdefs.IsConflict(err)) {
+
+	_, err = c.engine.api.ContainerKill(ctx, n.id(), client.ContainerKillOptions{Signal: signalText(signal)})
+	endedMeanwhile := asked && errdefs.IsConflict(err)
+	if err != nil && !endedMeanwhile {
 		return fmt.Errorf("docker: kill %s: %w", name, late(err))
 	}
 	if signal != syscall.SIGKILL {

@@ -42,10 +42,12 @@ func (c *Cluster) onDisk(ctx context.Context, r *testcontainers.ContainerRequest
 	if err != nil {
 		return err
 	}
+
 	program := slices.Concat(image.EntryPoint, image.Cmd)
 	if len(r.Cmd) > 0 {
 		program = slices.Concat(image.EntryPoint, r.Cmd)
 	}
+
 	r.Entrypoint = []string{diskAgent}
 	r.Cmd = []string{"disk", "--back", diskBack, "--mount", data, "--control", path.Join(diskBack, diskfault.Socket), "--forward"}
 	if image.User != "" {
@@ -53,6 +55,7 @@ func (c *Cluster) onDisk(ctx context.Context, r *testcontainers.ContainerRequest
 	}
 	r.Cmd = append(append(r.Cmd, "--"), program...)
 	r.Mounts = testcontainers.Mounts(testcontainers.VolumeMount(volume, diskBack))
+
 	configure, host := r.ConfigModifier, r.HostConfigModifier
 	r.ConfigModifier = func(config *container.Config) {
 		configure(config)
@@ -143,7 +146,8 @@ func (e *engine) readFile(ctx context.Context, id, path string) ([]byte, error) 
 func (e *engine) give(ctx context.Context, id, directory string, files ...file) error {
 	content, err := archive(files...)
 	if err == nil {
-		_, err = e.api.CopyToContainer(ctx, id, client.CopyToContainerOptions{DestinationPath: directory, Content: bytes.NewReader(content)})
+		_, err = e.api.CopyToContainer(ctx, id,
+			client.CopyToContainerOptions{DestinationPath: directory, Content: bytes.NewReader(content)})
 	}
 	if err != nil {
 		return fmt.Errorf("docker: copy files into a container: %w", err)
@@ -256,8 +260,9 @@ func (c *Containers) DiskCounters(ctx context.Context, node string) (harness.Dis
 	return diskfault.ReadSaved(bytes.NewReader(saved))
 }
 
-// withDisk returns a node that has a simulated disk. It also ends the restart policy of the container, because the engine would otherwise start
-// the node again after a power cut. The policy stays until the first fault, because some nodes need it while the project starts.
+// withDisk returns a node that has a simulated disk. It also ends the restart policy of the container, because the engine would
+// otherwise start the node again after a power cut. The policy stays until the first fault, because some nodes need it while the
+// project starts.
 func (c *Containers) withDisk(ctx context.Context, name string) (*node, error) {
 	n, err := c.node(name)
 	if err != nil {
@@ -266,7 +271,8 @@ func (c *Containers) withDisk(ctx context.Context, name string) (*node, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.diskAgent == "" {
-		return nil, fmt.Errorf("docker: %s has no simulated disk; only nodes get one, and only if Options.Disks is set: %w", name, harness.ErrUnsupported)
+		return nil, fmt.Errorf("docker: %s has no simulated disk; only nodes get one, and only if Options.Disks is set: %w",
+			name, harness.ErrUnsupported)
 	}
 	if n.restarts {
 		never := container.RestartPolicy{Name: container.RestartPolicyDisabled}
@@ -278,8 +284,8 @@ func (c *Containers) withDisk(ctx context.Context, name string) (*node, error) {
 	return n, nil
 }
 
-// askToKill tells the agent of a simulated disk to kill the node, and reports whether there is such an agent. An agent that is paused or has just
-// started does not react.
+// askToKill tells the agent of a simulated disk to kill the node, and reports whether there is such an agent. An agent that is
+// paused or has just started does not react.
 func (c *Containers) askToKill(ctx context.Context, name string) bool {
 	n, err := c.withDisk(ctx, name)
 	if err == nil {

@@ -11,9 +11,9 @@ import (
 	"raftlab/harness/diskfault"
 )
 
-// openDisk sends a request to the simulated disk of a node, and returns the reply with the session, which the caller must end or keep. A session is
-// the agent's command disk-ask in the node's own container, because the control socket is there. Kept sessions are used again, because a
-// busy engine needs seconds to start a command.
+// openDisk sends a request to the simulated disk of a node, and returns the reply with the session, which the caller must end or
+// keep. A session is the agent's command disk-ask in the node's own container, because the control socket is there. Kept sessions
+// are used again, because a busy engine needs seconds to start a command.
 func (c *Containers) openDisk(ctx context.Context, node string, q diskfault.Request) (s *links.Session, reply diskfault.Reply, err error) {
 	m, err := c.withDisk(ctx, node)
 	if err != nil {

@@ -152,6 +152,7 @@ func endpoints() ([]endpoint, error) {
 	if host := os.Getenv("DOCKER_HOST"); host != "" && host != ownHost.Load() {
 		return []endpoint{{host, host, []client.Opt{client.FromEnv}}}, nil
 	}
+
 	name := os.Getenv("DOCKER_CONTEXT")
 	if name == "" {
 		name = config.LoadDefaultConfigFile(io.Discard).CurrentContext
@@ -163,6 +164,7 @@ func endpoints() ([]endpoint, error) {
 		}
 		return []endpoint{at}, nil
 	}
+
 	home, _ := os.UserHomeDir()
 	runtimeDir := os.Getenv("XDG_RUNTIME_DIR")
 	all := []endpoint{{client.DefaultDockerHost, client.DefaultDockerHost, nil}}
@@ -211,6 +213,7 @@ func ping(ctx context.Context, at endpoint) (*engine, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, pingTimeout)
 	defer cancel()
 	_, err = api.Ping(ctx, client.PingOptions{NegotiateAPIVersion: true})
@@ -225,6 +228,7 @@ func ping(ctx context.Context, at endpoint) (*engine, error) {
 		api.Close()
 		return nil, err
 	}
+
 	u, err := url.Parse(at.host)
 	return &engine{host: at.host, api: api, local: err == nil && (u.Scheme == "unix" || u.Scheme == "npipe")}, nil
 }

@@ -54,10 +54,12 @@ func (e *engine) awaitStart(ctx context.Context, execution string) {
 }
 
 func (e *engine) execute(ctx context.Context, id string, args, env []string, stdout, stderr io.Writer) (exit int, err error) {
-	api, gate := e.api, e.gate(id)
+	api := e.api
+	gate := e.gate(id)
 	gate.RLock()
 	started := sync.OnceFunc(gate.RUnlock)
 	defer started()
+
 	created, err := api.ExecCreate(ctx, id, client.ExecCreateOptions{AttachStdout: true, AttachStderr: true, Cmd: args, Env: env})
 	if err != nil {
 		return 0, fmt.Errorf("docker: %w", err)
@@ -68,6 +70,7 @@ func (e *engine) execute(ctx context.Context, id string, args, env []string, std
 	}
 	defer attached.Close()
 	defer context.AfterFunc(ctx, attached.Close)()
+
 	running, ended := context.WithCancel(ctx)
 	defer ended()
 	go func() {
@@ -75,6 +78,7 @@ func (e *engine) execute(ctx context.Context, id string, args, env []string, std
 		e.awaitStart(running, created.ID)
 	}()
 	_, _ = stdcopy.StdCopy(stdout, stderr, attached.Reader) // the exit code decides
+
 	for {
 		found, err := api.ExecInspect(ctx, created.ID, client.ExecInspectOptions{})
 		switch {
@@ -102,5 +106,6 @@ func (t *tail) String() string { return strings.Join(strings.Fields(string(t.tex
 // missing reports whether a shell or the runtime says that a program does not exist. The exit code alone does not show it, because the
 // engine also returns 126 if the container ends at the wrong moment.
 func (t *tail) missing() bool {
-	return strings.Contains(t.String(), "not found") || strings.Contains(t.String(), "exec: ") && strings.Contains(t.String(), "no such file")
+	return strings.Contains(t.String(), "not found") ||
+		strings.Contains(t.String(), "exec: ") && strings.Contains(t.String(), "no such file")
 }

@@ -67,7 +67,8 @@ func ReplaceFile(ctx context.Context, base, tag, path string, program []byte) er
 			return nil, err
 		}
 		// The Dockerfile sets the label first, so that SweepAbandoned also finds the images of an interrupted build.
-		recipe := fmt.Sprintf("FROM %s\nLABEL %s=%q %s=%q\nCOPY [\"program\", %q]\n", base, labelRun, tag, labelOwner, scratch.Owner(), path)
+		recipe := fmt.Sprintf("FROM %s\nLABEL %s=%q %s=%q\nCOPY [\"program\", %q]\n",
+			base, labelRun, tag, labelOwner, scratch.Owner(), path)
 		return nil, e.build(ctx, tag, recipe, file{"program", 0o755, program})
 	})
 	return err
@@ -78,7 +79,8 @@ func (e *engine) build(ctx context.Context, tag, recipe string, files ...file) e
 	if err != nil {
 		return fmt.Errorf("docker: build %s: %w", tag, err)
 	}
-	built, err := e.api.ImageBuild(ctx, bytes.NewReader(tar), client.ImageBuildOptions{Tags: []string{tag}, Remove: true, ForceRemove: true})
+	built, err := e.api.ImageBuild(ctx, bytes.NewReader(tar),
+		client.ImageBuildOptions{Tags: []string{tag}, Remove: true, ForceRemove: true})
 	if err != nil {
 		return fmt.Errorf("docker: build %s: %w", tag, err)
 	}

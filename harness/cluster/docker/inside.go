@@ -77,15 +77,24 @@ func (in *inside) State(ctx context.Context, name string) (containers.State, err
 	if err != nil {
 		return containers.State{}, err
 	}
+
 	now := found.State
 	started, _ := time.Parse(time.RFC3339Nano, now.StartedAt) // zero if it has never run
 	s := containers.State{
-		Service: found.Config.Labels[composeService], Running: now.Running &&
-			!now.Restarting, Paused: now.Paused, Restarting: now.Restarting,
-		Policy: !found.HostConfig.RestartPolicy.IsNone(), Exit: now.ExitCode, Started: started.Add(-in.clockAhead(ctx)),
-		Addresses: addressesOf(found), Movable: movable(found), Healthy: now.Health != nil && now.Health.Status == container.Healthy,
-		Unhealthy: now.Health != nil && now.Health.Status == container.Unhealthy, Once: found.Config.Labels[containers.OnceLabel] != "",
+		Service:    found.Config.Labels[composeService],
+		Running:    now.Running && !now.Restarting,
+		Paused:     now.Paused,
+		Restarting: now.Restarting,
+		Policy:     !found.HostConfig.RestartPolicy.IsNone(),
+		Exit:       now.ExitCode,
+		Started:    started.Add(-in.clockAhead(ctx)),
+		Addresses:  addressesOf(found),
+		Movable:    movable(found),
+		Healthy:    now.Health != nil && now.Health.Status == container.Healthy,
+		Unhealthy:  now.Health != nil && now.Health.Status == container.Unhealthy,
+		Once:       found.Config.Labels[containers.OnceLabel] != "",
 	}
+
 	for port, bindings := range found.HostConfig.PortBindings {
 		if port.Proto() == "tcp" && len(bindings) > 0 {
 			s.Ports = append(s.Ports, int(port.Num()))
@@ -100,13 +109,15 @@ func (in *inside) State(ctx context.Context, name string) (containers.State, err
 	slices.Sort(s.Exposed)
 
 	if check := found.Config.Healthcheck; check != nil && len(check.Test) > 1 {
-		s.HealthCheck, s.HealthTimeout = check.Test[1:], cmp.Or(check.Timeout, healthTimeout)
+		s.HealthCheck = check.Test[1:]
+		s.HealthTimeout = cmp.Or(check.Timeout, healthTimeout)
 		s.HealthStartPeriod = check.StartPeriod
 		s.HealthRetries = cmp.Or(check.Retries, healthRetries)
 		if check.Test[0] == "CMD-SHELL" {
 			s.HealthCheck = slices.Concat(shellOf(found), s.HealthCheck)
 		}
 	}
+
 	if s.Running && found.RestartCount > 0 && len(s.Addresses) > 0 && !slices.Equal(s.Addresses, in.c.Addresses(name)) {
 		err = in.c.Return(ctx, name, s.Addresses)
 	}
@@ -147,6 +158,7 @@ func (in *inside) Lines(ctx context.Context, name string, after time.Time, each 
 	if err != nil {
 		return err
 	}
+
 	ahead := in.clockAhead(ctx)
 	options := client.ContainerLogsOptions{ShowStdout: true, ShowStderr: true, Timestamps: true}
 	if !after.IsZero() {
@@ -157,6 +169,7 @@ func (in *inside) Lines(ctx context.Context, name string, after time.Time, each 
 		return fmt.Errorf("docker: read the log of %s: %w", name, late(err))
 	}
 	defer logs.Close()
+
 	text := io.Reader(logs)
 	if !found.Config.Tty { // with a TTY, stdout and stderr are one plain stream
 		joined, write := io.Pipe()
@@ -167,6 +180,7 @@ func (in *inside) Lines(ctx context.Context, name string, after time.Time, each 
 		}()
 		text = joined
 	}
+
 	for lines := bufio.NewReader(text); ; {
 		line, err := lines.ReadString('\n')
 		stamp, rest, _ := strings.Cut(strings.TrimRight(line, "\r\n"), " ")

@@ -42,9 +42,10 @@ func limitedByLab(bytes int64) bool { return bytes%pageSize == 1 }
 // has set, because a killed lab could not restore the user's limit.
 func (c *Containers) LimitCPU(ctx context.Context, name string, cpus float64) error {
 	return c.limit(ctx, name, func(has container.Resources) (*container.Resources, error) {
+		hasLimit := has.NanoCPUs > 0 || has.CPUQuota > 0
 		quota := int64(-1) // no limit
 		switch {
-		case cpus > 0 && has.CPUPeriod != period && (has.NanoCPUs > 0 || has.CPUQuota > 0):
+		case cpus > 0 && has.CPUPeriod != period && hasLimit:
 			return nil, fmt.Errorf("the container already has a CPU limit; remove it: %w", harness.ErrUnsupported)
 		case cpus > 0:
 			quota = int64(cpus * period)
@@ -111,7 +112,9 @@ func (e *engine) isPodman(ctx context.Context) (bool, error) {
 		return false, err
 	}
 
-	podman := slices.ContainsFunc(version.Components, func(part system.ComponentVersion) bool { return strings.Contains(part.Name, "Podman") })
+	podman := slices.ContainsFunc(version.Components, func(part system.ComponentVersion) bool {
+		return strings.Contains(part.Name, "Podman")
+	})
 	e.podman.Store(&podman)
 	return podman, nil
 }
@@ -183,6 +186,7 @@ func (c *Containers) Memory(ctx context.Context, name string) (m harness.Memory,
 	if err != nil {
 		return m, fmt.Errorf("docker: read the memory use of %s: %w", name, late(err))
 	}
+
 	state := inspected.Container.State
 	n.mu.Lock()
 	limited := n.limited
@@ -190,8 +194,10 @@ func (c *Containers) Memory(ctx context.Context, name string) (m harness.Memory,
 	if limited != "" && limited != state.StartedAt {
 		m.Killed, err = c.engine.killedBetween(ctx, n.id(), limited, state.StartedAt)
 	}
+
 	ended := !state.Running || state.Restarting
-	if err == nil && m.Killed.IsZero() && ended && (state.OOMKilled || state.ExitCode == killedExit) {
+	killed := state.OOMKilled || state.ExitCode == killedExit
+	if err == nil && m.Killed.IsZero() && ended && killed {
 		m.Killed, err = time.Parse(time.RFC3339Nano, state.FinishedAt)
 	}
 	if err != nil {
@@ -200,13 +206,16 @@ func (c *Containers) Memory(ctx context.Context, name string) (m harness.Memory,
 	if ended {
 		return m, nil
 	}
+
 	stats, err := c.stats(ctx, name)
 	if err != nil {
 		return m, err
 	}
 	m.Used = stats.MemoryStats.Usage
 	if m.Scarce, err = c.limitReached(ctx, n, state.StartedAt); err != nil {
-		if now, failed := c.engine.api.ContainerInspect(ctx, n.id(), client.ContainerInspectOptions{}); failed == nil && now.Container.State.StartedAt == state.StartedAt && now.Container.State.Running {
+		now, failed := c.engine.api.ContainerInspect(ctx, n.id(), client.ContainerInspectOptions{})
+		stillRuns := failed == nil && now.Container.State.StartedAt == state.StartedAt && now.Container.State.Running
+		if stillRuns {
 			return m, fmt.Errorf("docker: read how often %s has reached its memory limit: %w", name, late(err))
 		} // otherwise, the process has ended meanwhile, and the agent with it
 	}
@@ -220,7 +229,8 @@ const killedExit = 128 + int(syscall.SIGKILL)
 func (e *engine) killedBetween(ctx context.Context, id, from, to string) (killed time.Time, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	found := e.api.Events(ctx, client.EventsListOptions{Since: from, Until: to, Filters: client.Filters{}.Add("container", id).Add("event", "die", "oom")})
+	found := e.api.Events(ctx, client.EventsListOptions{Since: from, Until: to,
+		Filters: client.Filters{}.Add("container", id).Add("event", "die", "oom")})
 	for {
 		select {
 		case event := <-found.Messages:

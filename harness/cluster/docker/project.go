@@ -19,7 +19,9 @@ import (
 // would affect the whole host.
 func checkNetwork(found container.InspectResponse) error {
 	if found.HostConfig.NetworkMode.IsHost() {
-		return fmt.Errorf("%w: it uses the network of the host, so the lab cannot cut its links; remove `network_mode: host` from the compose file, or override it in another file (--compose a.yml,b.yml)", harness.ErrOption)
+		return fmt.Errorf("%w: it uses the network of the host, so the lab cannot cut its links; "+
+			"remove `network_mode: host` from the compose file, or override it in another file (--compose a.yml,b.yml)",
+			harness.ErrOption)
 	}
 	return nil
 }
@@ -27,7 +29,8 @@ func checkNetwork(found container.InspectResponse) error {
 // ProjectServices returns the names of the services of a compose project that have containers.
 func ProjectServices(ctx context.Context, project string) ([]string, error) {
 	return withEngine(ctx, func(e *engine) (names []string, err error) {
-		list, err := e.api.ContainerList(ctx, client.ContainerListOptions{All: true, Filters: client.Filters{}.Add("label", composeProject+"="+project)})
+		list, err := e.api.ContainerList(ctx, client.ContainerListOptions{All: true,
+			Filters: client.Filters{}.Add("label", composeProject+"="+project)})
 		if err != nil {
 			return nil, fmt.Errorf("docker: list containers: %w", late(err))
 		}
@@ -51,7 +54,8 @@ func missing(project string) error {
 // Projects returns the names of the compose projects with a container whose image name begins with imagePrefix.
 func Projects(ctx context.Context, imagePrefix string) ([]string, error) {
 	return withEngine(ctx, func(e *engine) ([]string, error) {
-		list, err := e.api.ContainerList(ctx, client.ContainerListOptions{All: true, Filters: client.Filters{}.Add("label", composeProject)})
+		list, err := e.api.ContainerList(ctx, client.ContainerListOptions{All: true,
+			Filters: client.Filters{}.Add("label", composeProject)})
 		if err != nil {
 			return nil, fmt.Errorf("docker: list containers: %w", err)
 		}
@@ -79,7 +83,8 @@ func CheckData(ctx context.Context, project string) error { return CheckProject(
 // created.
 func CheckProject(ctx context.Context, project string) error {
 	_, err := withEngine(ctx, func(e *engine) (any, error) {
-		list, err := e.api.ContainerList(ctx, client.ContainerListOptions{All: true, Filters: client.Filters{}.Add("label", composeProject+"="+project)})
+		list, err := e.api.ContainerList(ctx, client.ContainerListOptions{All: true,
+			Filters: client.Filters{}.Add("label", composeProject+"="+project)})
 		if err != nil {
 			return nil, fmt.Errorf("docker: list containers: %w", late(err))
 		}
@@ -105,7 +110,8 @@ func (e *engine) checkContainer(ctx context.Context, project string, found conta
 		if shared, err := e.shared(ctx, project, found.ID, m); err != nil {
 			return err
 		} else if shared {
-			return fmt.Errorf("%w: the test could change your data in %s; add :ro to this volume in the compose file, or replace it by a named volume. To test with the existing data, run `docker compose up` first",
+			return fmt.Errorf("%w: the test could change your data in %s; add :ro to this volume in the compose file, "+
+				"or replace it by a named volume. To test with the existing data, run `docker compose up` first",
 				harness.ErrOption, cmp.Or(m.Name, m.Source))
 		}
 	}
@@ -129,7 +135,9 @@ func (e *engine) shared(ctx context.Context, project, id string, m container.Mou
 // this name.
 func ProjectName(runID string) string {
 	return "raftlab-" + strings.Map(func(r rune) rune {
-		if r >= 'a' && r <= 'z' || r >= '0' && r <= '9' || r == '-' || r == '_' {
+		letter := r >= 'a' && r <= 'z'
+		digit := r >= '0' && r <= '9'
+		if letter || digit || r == '-' || r == '_' {
 			return r
 		}
 		return '-'

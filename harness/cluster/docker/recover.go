@@ -99,7 +99,9 @@ func (c *Containers) recordKill(ctx context.Context, n *node) error {
 	if err != nil {
 		return err
 	}
-	name, labels := c.objectName(n.name+"-killed"), c.labels("killed", n.name)
+
+	name := c.objectName(n.name + "-killed")
+	labels := c.labels("killed", n.name)
 	labels[labelStarted] = inspected.Container.State.StartedAt
 	if _, err := c.engine.api.VolumeRemove(ctx, name, client.VolumeRemoveOptions{}); err != nil && !errdefs.IsNotFound(err) {
 		return err
@@ -111,7 +113,8 @@ func (c *Containers) recordKill(ctx context.Context, n *node) error {
 // killed returns the nodes that do not run because the lab has killed them, or because they reached a memory limit of the lab. If
 // the user has stopped all other nodes, killed returns no nodes.
 func (c *Containers) killed(ctx context.Context) (killed []string, err error) {
-	records, err := c.engine.api.VolumeList(ctx, client.VolumeListOptions{Filters: client.Filters{}.Add("label", labelRun+"="+c.runID).Add("label", labelRole+"=killed")})
+	filters := client.Filters{}.Add("label", labelRun+"="+c.runID).Add("label", labelRole+"=killed")
+	records, err := c.engine.api.VolumeList(ctx, client.VolumeListOptions{Filters: filters})
 	if err != nil {
 		return nil, fmt.Errorf("docker: list the nodes that run %s has killed: %w", c.runID, late(err))
 	}
@@ -119,6 +122,7 @@ func (c *Containers) killed(ctx context.Context) (killed []string, err error) {
 	for _, v := range records.Items {
 		started[v.Labels[labelNode]] = v.Labels[labelStarted]
 	}
+
 	running, stopped := false, false
 	for name, n := range c.known {
 		inspected, err := c.engine.api.ContainerInspect(ctx, n.id(), client.ContainerInspectOptions{})
@@ -135,6 +139,7 @@ func (c *Containers) killed(ctx context.Context) (killed []string, err error) {
 			stopped = true
 		}
 	}
+
 	if stopped && !running {
 		return nil, nil
 	}
@@ -154,6 +159,7 @@ func (e *engine) recoverProject(ctx context.Context, runID string) error {
 	if labels[labelProject] == ProjectName(runID) {
 		return nil
 	}
+
 	// No client connects, so any port works. The user may have removed a service since the run.
 	a := Adoption{Project: labels[labelProject], RunID: runID, AgentImage: labels[labelImage], Port: 1, partial: true}
 	if labels[labelServices] != "" {
@@ -166,6 +172,7 @@ func (e *engine) recoverProject(ctx context.Context, runID string) error {
 	if err != nil {
 		return fmt.Errorf("heal the faults of run %s: %w", runID, err)
 	}
+
 	killed, err := c.killed(ctx)
 	return errors.Join(err, c.Recover(ctx, killed), c.Detach())
 }

@@ -69,7 +69,8 @@ func (c *Containers) observe(ctx context.Context, name, command string, answer a
 		starting, cancel := context.WithTimeout(context.WithoutCancel(ctx), observerTimeout)
 		defer cancel()
 
-		config := &container.HostConfig{NetworkMode: container.NetworkMode("container:" + n.id()), CapDrop: []string{"ALL"}, ReadonlyRootfs: true}
+		config := &container.HostConfig{NetworkMode: container.NetworkMode("container:" + n.id()),
+			CapDrop: []string{"ALL"}, ReadonlyRootfs: true}
 		id, err := c.startAgent(starting, "", c.labels("agent", ""), []string{"wait"}, config)
 		if err != nil {
 			return err

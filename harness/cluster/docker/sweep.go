@@ -65,14 +65,17 @@ func SweepAbandoned(ctx context.Context) (removed, kept []string, err error) {
 		return nil, nil, err
 	}
 	defer e.close()
+
 	abandoned, owners, err := e.runs(ctx)
 	errs := []error{err}
 	for _, run := range abandoned {
 		limited, cancel := context.WithTimeout(ctx, abandonedTimeout)
 		swept, err := e.healAndSweep(limited, run)
 		cancel()
-		removed, errs = append(removed, swept...), append(errs, err)
+		removed = append(removed, swept...)
+		errs = append(errs, err)
 	}
+
 	for _, run := range slices.Sorted(maps.Keys(owners)) {
 		kept = append(kept, advice(run, owners[run]))
 	}
@@ -158,13 +161,15 @@ func removeAtOnce(all []object) (removed []string, left []object, failed error) 
 		removing.Go(func() { errs[i] = o.remove() })
 	}
 	removing.Wait()
+
 	for i, o := range all {
 		switch err := errs[i]; {
 		case err == nil:
 			removed = append(removed, o.kind+" "+o.name)
 		case errdefs.IsNotFound(err), errdefs.IsConflict(err) && strings.Contains(err.Error(), "already in progress"):
 		default:
-			left, failed = append(left, o), errors.Join(failed, fmt.Errorf("docker: remove %s %s: %w", o.kind, o.name, err))
+			left = append(left, o)
+			failed = errors.Join(failed, fmt.Errorf("docker: remove %s %s: %w", o.kind, o.name, err))
 		}
 	}
 	return removed, left, failed
@@ -187,6 +192,7 @@ func (e *engine) objects(ctx context.Context, label string) (all []object, err e
 		filters = client.Filters{}.Add("reference", project+"_*", project+"-*")
 	}
 	images, err4 := e.api.ImageList(ctx, client.ImageListOptions{Filters: filters})
+
 	for _, c := range containers.Items {
 		all = append(all, object{"container", strings.TrimPrefix(strings.Join(c.Names, ","), "/"), c.Labels, func() error {
 			_, err := e.api.ContainerRemove(ctx, c.ID, client.ContainerRemoveOptions{Force: true, RemoveVolumes: true})
@@ -205,9 +211,12 @@ func (e *engine) objects(ctx context.Context, label string) (all []object, err e
 			return err
 		}})
 	}
-	for _, i := range images.Items { // images of ReplaceFile, also if the build was interrupted, and images of services without the field `image`
+
+	// Images of ReplaceFile, also if the build was interrupted, and images of services without the field `image`.
+	for _, i := range images.Items {
 		names := slices.DeleteFunc(slices.Clone(i.RepoTags), func(tag string) bool {
-			return tag == "<none>:<none>" || composed && !strings.HasPrefix(tag, project) // API 1.41 gives untagged images the tag <none>:<none>
+			// API 1.41 gives untagged images the tag <none>:<none>.
+			return tag == "<none>:<none>" || composed && !strings.HasPrefix(tag, project)
 		})
 		if len(names) == 0 {
 			names = []string{i.ID}
@@ -221,6 +230,7 @@ func (e *engine) objects(ctx context.Context, label string) (all []object, err e
 			return err
 		}})
 	}
+
 	if err := errors.Join(err1, err2, err3, err4); err != nil {
 		return all, fmt.Errorf("docker: list the objects of runs: %w", late(err))
 	}

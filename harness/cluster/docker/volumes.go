@@ -28,15 +28,17 @@ const (
 	volumeAgent = diskBack + "/agent"
 )
 
-// PutOnDisks replaces the containers of the nodes, which compose has created but not started, by copies whose volumes are on a simulated disk.
-// The copies have the same names and labels, so that `docker compose up --no-recreate` starts them.
+// PutOnDisks replaces the containers of the nodes, which compose has created but not started, by copies whose volumes are on a
+// simulated disk. The copies have the same names and labels, so that `docker compose up --no-recreate` starts them.
 //
 // The disk begins with a copy of the volumes, and never writes to them. The result is true if one of them is a directory of the host or a
 // volume that existed before.
 func PutOnDisks(ctx context.Context, a Adoption) (copied bool, err error) {
 	if a.Project != ProjectName(a.RunID) {
-		return false, fmt.Errorf("docker: the project %s does not belong to this run, so the lab does not replace its containers", a.Project)
+		return false, fmt.Errorf("docker: the project %s does not belong to this run, so the lab does not replace its containers",
+			a.Project)
 	}
+
 	return withEngine(ctx, func(e *engine) (copied bool, err error) {
 		c := &Containers{}
 		c.init(e, a.RunID, a.AgentImage, cmp.Or(a.AgentPath, defaultAgentPath))
@@ -44,6 +46,7 @@ func PutOnDisks(ctx context.Context, a Adoption) (copied bool, err error) {
 		if err != nil {
 			return false, err
 		}
+
 		chosen := make([][]string, len(nodes))
 		for i, n := range nodes {
 			var foreign bool
@@ -52,9 +55,11 @@ func PutOnDisks(ctx context.Context, a Adoption) (copied bool, err error) {
 			}
 			copied = copied || foreign
 		}
+
 		if err := c.prepareDisks(ctx); err != nil {
 			return false, err
 		}
+
 		var replacing errgroup.Group
 		for _, o := range others {
 			if slices.ContainsFunc(nodes, func(n container.InspectResponse) bool { return refersTo(o.HostConfig, n.ID) }) {
@@ -66,6 +71,7 @@ func PutOnDisks(ctx context.Context, a Adoption) (copied bool, err error) {
 				})
 			}
 		}
+
 		for i, n := range nodes {
 			replacing.Go(func() error {
 				if err := c.replace(ctx, n, chosen[i]); err != nil {
@@ -80,7 +86,8 @@ func PutOnDisks(ctx context.Context, a Adoption) (copied bool, err error) {
 
 // created returns the containers of a project.
 func (e *engine) created(ctx context.Context, a Adoption) (nodes, others []container.InspectResponse, err error) {
-	list, err := e.api.ContainerList(ctx, client.ContainerListOptions{All: true, Filters: client.Filters{}.Add("label", composeProject+"="+a.Project)})
+	list, err := e.api.ContainerList(ctx, client.ContainerListOptions{All: true,
+		Filters: client.Filters{}.Add("label", composeProject+"="+a.Project)})
 	if err != nil {
 		return nil, nil, fmt.Errorf("docker: list containers: %w", late(err))
 	}
@@ -107,27 +114,34 @@ func refersTo(hc *container.HostConfig, id string) bool {
 }
 
 // ErrNoVolume means that the lab does not know where a node of a compose project keeps its data.
-var ErrNoVolume = fmt.Errorf("%w: disk faults need a writable volume that no other node uses; add one for the data directory, such as `volumes: [/data]`, or list the nodes with --nodes",
+var ErrNoVolume = fmt.Errorf("%w: disk faults need a writable volume that no other node uses; "+
+	"add one for the data directory, such as `volumes: [/data]`, or list the nodes with --nodes",
 	harness.ErrUnsupported)
 
 // ownVolumes returns the directories of a node that go on its disk. No other container sees what the node writes there. So a volume that
 // another service uses, such as a job that prepares it, counts only if the node has no other.
-func (e *engine) ownVolumes(ctx context.Context, project string, n container.InspectResponse, nodes, others []container.InspectResponse) (dirs []string, foreign bool, err error) {
+func (e *engine) ownVolumes(
+	ctx context.Context, project string, n container.InspectResponse, nodes, others []container.InspectResponse,
+) (dirs []string, foreign bool, err error) {
 	// A hook has all volumes of its service.
 	others = slices.DeleteFunc(slices.Clone(others), func(o container.InspectResponse) bool { return !isReplica(o.Config.Labels) })
 	for _, rivals := range [][]container.InspectResponse{slices.Concat(nodes, others), nodes} {
 		for _, m := range n.Mounts {
-			if !m.RW || m.Destination == containers.SpareDir || slices.ContainsFunc(rivals, func(o container.InspectResponse) bool {
-				return o.ID != n.ID && slices.ContainsFunc(o.Mounts, func(p container.MountPoint) bool { return p.Source == m.Source && p.Name == m.Name })
-			}) {
+			sameVolume := func(p container.MountPoint) bool { return p.Source == m.Source && p.Name == m.Name }
+			alsoMounts := func(o container.InspectResponse) bool {
+				return o.ID != n.ID && slices.ContainsFunc(o.Mounts, sameVolume)
+			}
+			if !m.RW || m.Destination == containers.SpareDir || slices.ContainsFunc(rivals, alsoMounts) {
 				continue
 			}
+
 			users, err := e.shared(ctx, project, n.ID, m) // false for a single file of the host
 			if err != nil {
 				return nil, false, err
 			}
 			if users || m.Type == mount.TypeVolume {
-				dirs, foreign = append(dirs, m.Destination), foreign || users
+				dirs = append(dirs, m.Destination)
+				foreign = foreign || users
 			}
 			if users {
 				protect(n.HostConfig, m.Destination)
@@ -156,9 +170,14 @@ func protect(hc *container.HostConfig, dir string) {
 
 // replace creates a container like `old` in which the agent mounts a disk over the volumes, and then starts the program as its user.
 func (c *Containers) replace(ctx context.Context, old container.InspectResponse, volumes []string) error {
-	config, hc, name := old.Config, old.HostConfig, strings.TrimPrefix(old.Name, "/")
-	config.Entrypoint, config.Cmd = []string{volumeAgent}, diskCommand(old, volumes)
-	if h := config.Healthcheck; h != nil && len(h.Test) > 1 && config.User != "" { // a check that root runs can leave files that the node cannot read
+	config := old.Config
+	hc := old.HostConfig
+	name := strings.TrimPrefix(old.Name, "/")
+
+	config.Cmd = diskCommand(old, volumes)
+	config.Entrypoint = []string{volumeAgent}
+	// A check that root runs can leave files that the node cannot read.
+	if h := config.Healthcheck; h != nil && len(h.Test) > 1 && config.User != "" {
 		check := h.Test[1:]
 		if h.Test[0] == "CMD-SHELL" {
 			if len(config.Shell) == 0 {
@@ -168,25 +187,32 @@ func (c *Containers) replace(ctx context.Context, old container.InspectResponse,
 		}
 		h.Test = append([]string{"CMD", volumeAgent, "disk-as", config.User}, check...)
 	}
+
 	config.User, config.Labels[labelDisk] = "0:0", volumeAgent
 	if config.Hostname == old.ID[:12] {
 		config.Hostname = "" // the engine has chosen it
 	}
-	hc.Mounts = append(hc.Mounts, mount.Mount{Type: mount.TypeVolume, Target: diskBack}) // without a name, so it is removed with the container
+
+	// The volume has no name, so it is removed with the container.
+	hc.Mounts = append(hc.Mounts, mount.Mount{Type: mount.TypeVolume, Target: diskBack})
 	c.disks.grant(hc, "/dev/fuse")
-	needed := []string{"CHOWN", "DAC_OVERRIDE", "FOWNER", "FSETID", "KILL", "SETGID", "SETUID"} // Docker grants them unless the file drops them
+	// Docker grants these capabilities unless the file drops them.
+	needed := []string{"CHOWN", "DAC_OVERRIDE", "FOWNER", "FSETID", "KILL", "SETGID", "SETUID"}
 	hc.CapAdd = append(hc.CapAdd, needed...)
+
 	if err := c.engine.removeAgent(ctx, old.ID); err != nil {
 		return err
 	}
 	first, more := map[string]*network.EndpointSettings{}, map[string]*network.EndpointSettings{}
 	for net, s := range old.NetworkSettings.Networks { // before API 1.44, a new container can have only one network
-		if s.NetworkID = ""; net == string(hc.NetworkMode) || len(old.NetworkSettings.Networks) == 1 {
+		s.NetworkID = ""
+		if net == string(hc.NetworkMode) || len(old.NetworkSettings.Networks) == 1 {
 			first[net] = s
 		} else {
 			more[net] = s
 		}
 	}
+
 	created, err := c.engine.api.ContainerCreate(ctx, client.ContainerCreateOptions{Name: name, Config: config, HostConfig: hc,
 		NetworkingConfig: &network.NetworkingConfig{EndpointsConfig: first}})
 	if err != nil {
@@ -201,7 +227,8 @@ func (c *Containers) replace(ctx context.Context, old container.InspectResponse,
 
 // diskCommand returns the arguments of the agent for a container.
 func diskCommand(old container.InspectResponse, volumes []string) []string {
-	args := []string{"disk", "--back", diskBack, "--mount", path.Join(diskBack, "mount"), "--control", path.Join(diskBack, diskfault.Socket),
+	args := []string{"disk", "--back", diskBack, "--mount", path.Join(diskBack, "mount"),
+		"--control", path.Join(diskBack, diskfault.Socket),
 		"--forward", "--user", old.Config.User}
 	mounts := map[string]bool{}
 	for dir := range old.HostConfig.Tmpfs {
