@@ -37,7 +37,9 @@ func (b Backend) abilities(probeDisks func(context.Context) error) harness.Abili
 	if !b.Application {
 		table.Offers[harness.ChangeAddresses] = harness.Offer{Unset: errFixedAddresses}
 	}
-	for _, a := range []harness.Ability{harness.BreakDisks, harness.SimulateDisks, harness.DelaySyncs, harness.StopAtCalls, harness.DamageFiles} {
+	for _, a := range []harness.Ability{
+		harness.BreakDisks, harness.SimulateDisks, harness.DelaySyncs, harness.StopAtCalls, harness.DamageFiles,
+	} {
 		table.Offers[a] = disks
 	}
 	return table

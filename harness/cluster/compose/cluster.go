@@ -52,12 +52,14 @@ type Options struct {
 	RunID string
 	// AgentImage (required) contains the agent that injects network faults.
 	AgentImage string
-	// If Disks is true, the volumes of each node are on a simulated disk: see docker.PutOnDisks. This needs a project that does not run yet.
+	// If Disks is true, the volumes of each node are on a simulated disk: see docker.PutOnDisks. This needs a project that does not
+	// run yet.
 	Disks bool
 	// If Application is true, all containers are nodes, with or without a port, and Start does not wait until they are ready. Nodes then
 	// selects only those with simulated disks. Start always starts a copy, which shares no name, port or writable file with the project.
 	Application bool
-	// CopyMax limits the bytes of all folders that the copy of an application can write to, and that Start therefore copies; default 512 MiB.
+	// CopyMax limits the bytes of all folders that the copy of an application can write to, and that Start therefore copies;
+	// default 512 MiB.
 	CopyMax int64
 	// If Start fails, it copies the logs of all containers to the directory Run. Run may be nil.
 	Run *harness.RunDir
@@ -68,7 +70,8 @@ type Backend struct{ Options }
 
 // Start starts the project, or attaches to it. The project determines the number of nodes.
 func (b Backend) Start(ctx context.Context, system harness.System, _ int, run *harness.RunDir) (harness.Cluster, error) {
-	b.RunID, b.Run = run.ID(), run
+	b.RunID = run.ID()
+	b.Run = run
 	c, err := Start(ctx, system, b.Options)
 	if err != nil {
 		return nil, err
@@ -110,7 +113,9 @@ const closeTimeout = 60 * time.Second
 // Start starts the project, or attaches to it, and returns when every node is ready and has passed its health check. If the project
 // already runs, the logs of the nodes begin at this moment.
 func Start(ctx context.Context, system harness.System, o Options) (*Cluster, error) {
-	if (o.File == "" && len(o.Files) == 0) == (o.Project == "") || o.RunID == "" || o.AgentImage == "" {
+	noFile := o.File == "" && len(o.Files) == 0
+	noProject := o.Project == ""
+	if noFile == noProject || o.RunID == "" || o.AgentImage == "" {
 		return nil, errors.New("compose: Start needs a file or a project, a run id and an agent image")
 	}
 	for i, name := range o.Nodes { // a repeated name is usually a typing error for another node
@@ -118,6 +123,7 @@ func Start(ctx context.Context, system harness.System, o Options) (*Cluster, err
 			return nil, fmt.Errorf("compose: %w: --nodes %s names %s twice", harness.ErrOption, strings.Join(o.Nodes, ","), name)
 		}
 	}
+
 	c := &Cluster{project: o.Project, runID: o.RunID, options: o}
 	c.listener, _ = harness.Capability[containers.Listener](system)
 	tell := waitsFor(system)
@@ -128,6 +134,7 @@ func Start(ctx context.Context, system harness.System, o Options) (*Cluster, err
 			return nil, err
 		}
 	}
+
 	nodes := docker.Adoption{Project: c.project, Services: o.Nodes, Port: o.Port, Ports: o.Ports, RunID: o.RunID, AgentImage: o.AgentImage}
 	var err error
 	if c.started {
@@ -137,6 +144,7 @@ func Start(ctx context.Context, system harness.System, o Options) (*Cluster, err
 	} else {
 		err = errors.Join(docker.CheckUnused(ctx, c.project, c.runID), checkHealed(ctx, c.project))
 	}
+
 	if s, ok := harness.Capability[surveyor](system); ok && err == nil {
 		tell(s.Waits)
 		err = c.survey(ctx, s, nodes)
@@ -144,6 +152,7 @@ func Start(ctx context.Context, system harness.System, o Options) (*Cluster, err
 	if o.Application {
 		nodes.Services, nodes.Portless = nil, true
 	}
+
 	if err == nil {
 		c.Containers, err = docker.Adopt(ctx, nodes)
 	}
@@ -187,7 +196,8 @@ func (c *Cluster) keepLogs(ctx context.Context, o Options) error {
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), closeTimeout)
 	defer cancel()
-	all, err := docker.Adopt(ctx, docker.Adoption{Project: c.project, RunID: c.runID, AgentImage: o.AgentImage, Lasting: true}) // needs no ports
+	// A lasting adoption needs no ports.
+	all, err := docker.Adopt(ctx, docker.Adoption{Project: c.project, RunID: c.runID, AgentImage: o.AgentImage, Lasting: true})
 	if err != nil {
 		return fmt.Errorf("compose: copy the logs: %w", err)
 	}
@@ -207,6 +217,7 @@ func (c *Cluster) startProject(ctx context.Context, o Options, nodes docker.Adop
 	if err := docker.Record(ctx, nodes); err != nil {
 		return err
 	}
+
 	if private != nil && len(private.bases) > 0 {
 		tell(fixed("docker builds the images with which other images begin"))
 		if err := private.buildBases(ctx, o.Build); err != nil {
@@ -219,6 +230,7 @@ func (c *Cluster) startProject(ctx context.Context, o Options, nodes docker.Adop
 			return err
 		}
 	}
+
 	tell(fixed("docker compose pulls the images and creates the containers"))
 	up := []string{"--project-name", c.project, "up"}
 	if err := c.create(ctx, config); err != nil && o.Application { // only a subnet of the user's project can be in the way
@@ -227,10 +239,14 @@ func (c *Cluster) startProject(ctx context.Context, o Options, nodes docker.Adop
 		}
 	} else if err != nil {
 		if stopped, _ := c.command.run(ctx, "ps", "--all", "--quiet"); strings.TrimSpace(stopped) != "" {
-			err = fmt.Errorf("%w: your project is stopped, but its containers still have their names and addresses; run `docker compose down`, which keeps named volumes, or start the project to test it as it is: %w", harness.ErrOption, err)
+			err = fmt.Errorf("%w: your project is stopped, but its containers still have their names and addresses; "+
+				"run `docker compose down`, which keeps named volumes, "+
+				"or start the project to test it as it is: %w",
+				harness.ErrOption, err)
 		}
 		return err
 	}
+
 	if private != nil && len(private.copies) > 0 {
 		tell(fixed("the lab copies the directories that the services can write to"))
 		if err := docker.FillVolumes(ctx, nodes, private.copies); err != nil {
@@ -243,6 +259,7 @@ func (c *Cluster) startProject(ctx context.Context, o Options, nodes docker.Adop
 			return err
 		}
 	}
+
 	if private != nil {
 		tell(fixed("the lab gives the containers their addresses"))
 		if err := c.settle(ctx, private.project); err != nil {
@@ -252,6 +269,7 @@ func (c *Cluster) startProject(ctx context.Context, o Options, nodes docker.Adop
 	if o.Disks || private != nil {
 		up = append(up, "--no-recreate")
 	}
+
 	if err := docker.CheckProject(ctx, c.project); err != nil {
 		return err
 	}
@@ -261,6 +279,7 @@ func (c *Cluster) startProject(ctx context.Context, o Options, nodes docker.Adop
 			c.listener.Tapped(nil, err)
 		}
 	}
+
 	c.ran = true
 	tell(fixed("docker compose starts the containers, and waits for the conditions in depends_on"))
 	_, err = c.command.run(ctx, append(up, "--detach")...)
@@ -299,18 +318,21 @@ func Attach(ctx context.Context, project, agentImage string) (*Cluster, error) {
 	}
 	c := &Cluster{project: project, runID: ManualRun(project)}
 	var err error
-	c.Containers, err = docker.Adopt(ctx, docker.Adoption{Project: project, Image: ourImage, RunID: c.runID, AgentImage: agentImage, Lasting: true})
+	c.Containers, err = docker.Adopt(ctx,
+		docker.Adoption{Project: project, Image: ourImage, RunID: c.runID, AgentImage: agentImage, Lasting: true})
 	if err != nil {
 		return nil, err
 	}
 	return c, nil
 }
 
-// checkHealed returns an error if faults that the user has injected may still be in force. The run would not know what causes their effects.
+// checkHealed returns an error if faults that the user has injected may still be in force. The run would not know what causes their
+// effects.
 func checkHealed(ctx context.Context, project string) error {
 	runs, err := docker.Runs(ctx)
 	if err == nil && slices.Contains(runs, ManualRun(project)) {
-		err = fmt.Errorf("compose: %w: faults by hand are still in force in the project %s; end them first: raftlab fault heal --project %s", harness.ErrInUse, project, project)
+		err = fmt.Errorf("compose: %w: faults by hand are still in force in the project %s; "+
+			"end them first: raftlab fault heal --project %s", harness.ErrInUse, project, project)
 	}
 	return err
 }
@@ -403,7 +425,8 @@ func (c *Cluster) find(ctx context.Context, o Options) (err error) {
 		c.project, err = c.command.running(ctx)
 	}
 	if err == nil && c.project == "" {
-		c.started, c.project = true, docker.ProjectName(c.runID)
+		c.started = true
+		c.project = docker.ProjectName(c.runID)
 	}
 	return err
 }

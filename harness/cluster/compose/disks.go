@@ -22,12 +22,14 @@ func (c *Cluster) Disks() error { return c.Abilities().Can(context.Background(),
 var errNoDisks = fmt.Errorf("compose: the nodes have no simulated disks, because Options.Disks is not set: %w", harness.ErrUnsupported)
 
 func errRuns(project string) error {
-	return fmt.Errorf("compose: %w: disk faults need nodes that the lab starts on simulated disks, but the project %s runs already; run `docker compose down`, which keeps named volumes, and give its file with --compose",
+	return fmt.Errorf("compose: %w: disk faults need nodes that the lab starts on simulated disks, "+
+		"but the project %s runs already; run `docker compose down`, which keeps named volumes, "+
+		"and give its file with --compose",
 		harness.ErrUnsupported, project)
 }
 
-// proven contains the options for which probeDisks has succeeded. The probe takes seconds, and a search asks before each run. If the project
-// changes meanwhile, Start reports what it lacks.
+// proven contains the options for which probeDisks has succeeded. The probe takes seconds, and a search asks before each run. If
+// the project changes meanwhile, Start reports what it lacks.
 var proven sync.Map
 
 // probeDisks returns nil if Start can put the nodes on simulated disks.
@@ -36,12 +38,14 @@ func (b Backend) probeDisks(ctx context.Context) error {
 	if _, done := proven.Load(key); done {
 		return nil
 	}
+
 	ctx, cancel := resolving(ctx)
 	defer cancel()
 	c, err := open(ctx, b.Options)
 	if err != nil {
 		return err
 	}
+
 	var runs, engine error
 	var probing sync.WaitGroup
 	probing.Go(func() {
@@ -58,6 +62,7 @@ func (b Backend) probeDisks(ctx context.Context) error {
 	})
 	err = checkVolumes(ctx, c, b.Nodes)
 	probing.Wait()
+
 	for _, refusal := range []error{runs, err, engine} {
 		if refusal != nil {
 			return refusal
@@ -77,6 +82,7 @@ func checkVolumes(ctx context.Context, c command, nodes []string) error {
 	if err != nil {
 		return err
 	}
+
 	names := slices.DeleteFunc(project.names(), func(name string) bool { return len(nodes) > 0 && !chosen[name] })
 	users := map[string]int{}
 	for _, name := range names {
@@ -88,13 +94,16 @@ func checkVolumes(ctx context.Context, c command, nodes []string) error {
 		if info, err := os.Stat(m.Source); m.Type == "bind" && err == nil && !info.IsDir() {
 			return false
 		}
-		return !m.ReadOnly && m.Type != "tmpfs" && (m.Source == "" || users[m.Source] == 1)
+		unshared := m.Source == "" || users[m.Source] == 1
+		return !m.ReadOnly && m.Type != "tmpfs" && unshared
 	}
+
 	for _, name := range names {
 		service := project.Services[name]
 		if service.Image == "" || slices.ContainsFunc(service.Volumes, own) {
 			continue
 		}
+
 		image, err := docker.FindImage(ctx, service.Image)
 		if errors.As(err, &docker.ImageMissing{}) {
 			continue

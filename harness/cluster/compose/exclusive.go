@@ -28,6 +28,7 @@ func Running(ctx context.Context, o Options) (string, error) {
 func Exclusive(ctx context.Context, o Options) (why string, err error) {
 	ctx, cancel := resolving(ctx)
 	defer cancel()
+
 	project, c := o.Project, command{}
 	if project == "" {
 		if c, err = open(ctx, o); err == nil && !o.Application {
@@ -39,12 +40,14 @@ func Exclusive(ctx context.Context, o Options) (why string, err error) {
 	} else if project != "" {
 		return fmt.Sprintf("the project %s runs already, so there is only one copy", project), nil
 	}
+
 	// The default names of networks and volumes begin with the name of the project.
 	c.source.Env = append(slices.Clone(c.source.Env), "COMPOSE_PROJECT_NAME="+anyCopy)
 	p, err := c.resolve(ctx)
 	if err != nil {
 		return "", err
 	}
+
 	if reader := engineReader(p.Project); o.Application && reader != "" {
 		return reader + " has the socket of the engine, so it would find the containers of another copy", nil
 	}
@@ -71,6 +74,7 @@ func (p resolved) fixed() string {
 			}
 		}
 	}
+
 	used := p.WithoutUnnecessaryResources()
 	for _, name := range used.NetworkNames() {
 		network := used.Networks[name]
@@ -80,6 +84,7 @@ func (p resolved) fixed() string {
 			return "the network " + name + " has a fixed subnet"
 		}
 	}
+
 	for _, name := range p.VolumeNames() { // docker-compose 1 also creates volumes that no service uses
 		if volume := p.Volumes[name]; bool(volume.External) || !strings.HasPrefix(volume.Name, anyCopy) {
 			return "the volume " + name + " has a fixed name"

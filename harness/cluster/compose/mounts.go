@@ -54,11 +54,13 @@ func (p *privateCopy) nestedMounts(config types.ServiceConfig) (nested []types.S
 	for _, m := range config.Volumes {
 		taken = append(taken, path.Clean(m.Target))
 	}
+
 	for _, m := range config.Volumes {
 		for _, source := range replaced {
 			if m.Type != types.VolumeTypeBind || ofMachine(m.Source) || source == m.Source || !projectcopy.Within(source, m.Source) {
 				continue
 			}
+
 			target := path.Join(m.Target, strings.TrimPrefix(source, m.Source))
 			hidden := slices.ContainsFunc(taken, func(other string) bool {
 				return projectcopy.Within(target, other) && !projectcopy.Within(path.Clean(m.Target), other)
@@ -83,10 +85,12 @@ func (p *privateCopy) replaceMounts() {
 			if m.Type != types.VolumeTypeBind || kept || p.volumes[m.Source]+p.files[m.Source] != "" {
 				continue
 			}
+
 			info, err := os.Stat(m.Source)
 			missing := errors.Is(err, fs.ErrNotExist) && p.local // Docker would create it
+			isDir := err == nil && info.IsDir()
 			switch {
-			case m.ReadOnly && !missing && (err != nil || !info.IsDir() || !p.inWritable(m.Source)):
+			case m.ReadOnly && !missing && !(isDir && p.inWritable(m.Source)):
 			case m.ReadOnly && projectcopy.IsSocket(m.Source):
 			case err != nil || info.IsDir():
 				p.volumes[m.Source] = fmt.Sprintf("raftlab-copy-%d", len(p.volumes)+1)

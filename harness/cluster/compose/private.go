@@ -148,6 +148,7 @@ func (c command) refuseBeside(ctx context.Context, project *types.Project) error
 	if err != nil || running == "" {
 		return err
 	}
-	return fmt.Errorf("%s: %w: it has the socket of the engine, so its copy would use the containers of the project %s; stop this project first",
+	return fmt.Errorf("%s: %w: it has the socket of the engine, so its copy would use the containers of the project %s; "+
+		"stop this project first",
 		reader, harness.ErrOption, running)
 }

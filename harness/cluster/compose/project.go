@@ -56,7 +56,8 @@ func findCommand(ctx context.Context) (command, error) {
 		installed.Store(os.Getenv("PATH"), c)
 		return c, nil
 	}
-	return command{}, fmt.Errorf("compose: neither `docker compose` nor `docker-compose` runs here; install one, or select a running project with --project: %w", harness.ErrUnsupported)
+	return command{}, fmt.Errorf("compose: neither `docker compose` nor `docker-compose` runs here; "+
+		"install one, or select a running project with --project: %w", harness.ErrUnsupported)
 }
 
 // open returns the command for the files in o.
@@ -90,6 +91,7 @@ func (c command) run(ctx context.Context, args ...string) (string, error) {
 		selected = append(selected, "--file", whole)
 	}
 	args = slices.Concat(c.words[1:], selected, args)
+
 	var stdout, stderr bytes.Buffer
 	cmd := exec.CommandContext(ctx, c.words[0], args...)
 	if len(selected) > 0 {
@@ -98,6 +100,7 @@ func (c command) run(ctx context.Context, args ...string) (string, error) {
 	cmd.Env = slices.Concat([]string{patience}, cmd.Environ(), c.source.Environ()) // the last value of a variable counts
 	cmd.Stdout, cmd.Stderr = &stdout, &stderr
 	cmd.WaitDelay = time.Second // a plugin of docker is a child process, which keeps the pipes open
+
 	err := cmd.Run()
 	if err == nil || errors.Is(err, exec.ErrWaitDelay) {
 		return stdout.String(), nil
@@ -116,7 +119,8 @@ var resolveTimeout = 2 * time.Minute
 
 func resolving(ctx context.Context) (context.Context, context.CancelFunc) {
 	return context.WithTimeoutCause(ctx, resolveTimeout,
-		fmt.Errorf("no answer within the limit of %v; if the machine is busy, try again later (%w)", resolveTimeout, context.DeadlineExceeded))
+		fmt.Errorf("no answer within the limit of %v; if the machine is busy, try again later (%w)",
+			resolveTimeout, context.DeadlineExceeded))
 }
 
 // resolved is the project that compose runs.
@@ -127,7 +131,8 @@ func (c command) config(ctx context.Context) (string, error) {
 	text, err := c.run(ctx, "config")
 	if err != nil && ctx.Err() == nil {
 		if c.old != "" {
-			err = fmt.Errorf("%w; this is docker-compose %s, which does not know newer features such as `include`: install the plugin `docker compose`", err, c.old)
+			err = fmt.Errorf("%w; this is docker-compose %s, which does not know newer features such as `include`: "+
+				"install the plugin `docker compose`", err, c.old)
 		}
 		err = fmt.Errorf("%w: %w", harness.ErrOption, err)
 	}
@@ -185,7 +190,8 @@ func (p resolved) checkMounts(ctx context.Context) error {
 	for _, name := range p.names() {
 		for _, m := range p.Services[name].Volumes {
 			if _, err := os.Stat(m.Source); m.Type == types.VolumeTypeBind && filepath.IsAbs(m.Source) && errors.Is(err, fs.ErrNotExist) {
-				return fmt.Errorf("compose: %s: %w: the directory %s does not exist, so Docker would create it with the data of the test; replace it by a named volume, which is new for each test, or create it",
+				return fmt.Errorf("compose: %s: %w: the directory %s does not exist, so Docker would create it with the data of the test; "+
+					"replace it by a named volume, which is new for each test, or create it",
 					name, harness.ErrOption, m.Source)
 			}
 		}
@@ -198,6 +204,7 @@ func (p resolved) checkMounts(ctx context.Context) error {
 func Services(ctx context.Context, o Options) (names []string, err error) {
 	ctx, cancel := resolving(ctx)
 	defer cancel()
+
 	selected := docker.Adoption{Project: o.Project, Services: o.Nodes}
 	if o.Project != "" {
 		names, err = docker.ProjectServices(ctx, o.Project)
@@ -215,6 +222,7 @@ func Services(ctx context.Context, o Options) (names []string, err error) {
 		}
 		names = p.names()
 	}
+
 	if err == nil {
 		_, err = selected.Select(names)
 	}

@@ -43,17 +43,22 @@ func (c *Cluster) awaitReady(ctx context.Context, system harness.System, o Optio
 				return c.explain(err, ctx.Err() == nil && limited.Err() != nil, timeout)
 			}
 		}
+
 		var err error
 		if h, err = c.health(ctx); err != nil {
 			return err
 		}
-		switch over := limited.Err() != nil; {
-		case !h.ended && len(h.nodes) == 0 && (len(h.services) == 0 || over):
+		over := limited.Err() != nil
+		nodesHealthy := !h.ended && len(h.nodes) == 0
+		switch {
+		case nodesHealthy && (len(h.services) == 0 || over):
 			return nil
 		case over && !h.ended:
-			return fmt.Errorf("compose: the nodes were not healthy within %v: %s; use --recovery to allow more time, or write `healthcheck: {disable: true}` if a correct node can fail this check",
+			return fmt.Errorf("compose: the nodes were not healthy within %v: %s; use --recovery to allow more time, "+
+				"or write `healthcheck: {disable: true}` if a correct node can fail this check",
 				timeout, strings.Join(h.nodes, "; "))
 		}
+
 		select {
 		case <-limited.Done():
 		case <-time.After(healthInterval):
@@ -88,7 +93,8 @@ func (c *Cluster) explain(err error, over bool, timeout time.Duration) error {
 	for _, node := range c.Nodes() {
 		addresses = append(addresses, node.Address)
 	}
-	return fmt.Errorf("compose: at least one of the nodes %s was not ready within %v; use --port to select another port, or --recovery to allow more time: %w",
+	return fmt.Errorf("compose: at least one of the nodes %s was not ready within %v; "+
+		"use --port to select another port, or --recovery to allow more time: %w",
 		strings.Join(addresses, ", "), timeout, err)
 }
 

@@ -39,11 +39,14 @@ func (c *Cluster) createElsewhere(ctx context.Context, project resolved, failed 
 	if !subnetTaken(failed) {
 		return failed
 	}
-	file, subnets := c.command.source.Files[0], fixedSubnets(project.Project)
+
+	file := c.command.source.Files[0]
+	subnets := fixedSubnets(project.Project)
 	text, err := os.ReadFile(file)
 	if err != nil {
 		return err
 	}
+
 	for spare := spareRanges(); subnetTaken(failed); spare = spare[1:] {
 		moved, fits := moveSubnets(string(text), subnets, spare)
 		if !fits {
@@ -58,6 +61,7 @@ func (c *Cluster) createElsewhere(ctx context.Context, project resolved, failed 
 		}
 		failed = c.create(ctx, project)
 	}
+
 	c.limits = append(c.limits, fmt.Sprintf("the subnet %v was in use, so the copy had other addresses, which only its compose file knew",
 		subnets[0]))
 	return failed
