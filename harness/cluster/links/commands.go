@@ -23,6 +23,7 @@ func (c *Commands) Run(ctx context.Context, agent Agent, place string, args ...s
 	if err != nil {
 		return nil, err
 	}
+
 	var reply struct {
 		Output      string `json:"output"`
 		Error       string `json:"error"`
@@ -47,6 +48,7 @@ func (c *Commands) Run(ctx context.Context, agent Agent, place string, args ...s
 			return nil, err
 		}
 	}
+
 	switch {
 	case reply.Unsupported:
 		return nil, fmt.Errorf("%w: %s", harness.ErrUnsupported, reply.Error)

@@ -27,6 +27,7 @@ func (n *Network) Cut(ctx context.Context, links []harness.Link) (harness.Cut, e
 	if err := n.check(links); err != nil {
 		return nil, err
 	}
+
 	before := map[harness.Link]uint64{}
 	if len(n.owner) > 0 {
 		var err error
@@ -38,6 +39,7 @@ func (n *Network) Cut(ctx context.Context, links []harness.Link) (harness.Cut, e
 	if err != nil {
 		return nil, err
 	}
+
 	// Record the cut before apply sets the rules, so that Heal can remove the cut even if apply fails at some nodes.
 	made := &cut{network: n, links: map[harness.Link]uint64{}}
 	var fresh []harness.Link
@@ -49,6 +51,7 @@ func (n *Network) Cut(ctx context.Context, links []harness.Link) (harness.Cut, e
 		n.holders[link][made] = true
 		made.links[link] = before[link]
 	}
+
 	plan := owners(fresh, running)
 	for owner, links := range plan {
 		for _, link := range links {
@@ -70,6 +73,7 @@ func owners(links []harness.Link, running map[string]bool) map[string][]harness.
 			count[link.From]++
 			count[link.To]++
 		}
+
 		best := ""
 		for _, node := range slices.Sorted(maps.Keys(count)) {
 			if running[node] && (best == "" || count[node] > count[best]) {
@@ -82,6 +86,7 @@ func owners(links []harness.Link, running map[string]bool) map[string][]harness.
 			}
 			return plan
 		}
+
 		left = slices.DeleteFunc(left, func(link harness.Link) bool {
 			mine := link.From == best || link.To == best
 			if mine {
@@ -153,6 +158,7 @@ func (n *Network) open(ctx context.Context, links map[string][]harness.Link) err
 		if a == nil {
 			return nil // the node has not run since the cut, so it has no rules
 		}
+
 		namespace, err := n.engine.Namespace(ctx, node)
 		if err == nil && namespace != a.namespace {
 			// The node has restarted in a new network namespace. The old namespace and its rules disappear with the old agent.
@@ -161,6 +167,7 @@ func (n *Network) open(ctx context.Context, links map[string][]harness.Link) err
 			mu.Unlock()
 			return a.Remove(ctx)
 		}
+
 		if _, err := a.Run(ctx, append([]string{"heal"}, n.peers(node, links[node])...)...); err != nil {
 			return err
 		}
@@ -221,6 +228,7 @@ func (n *Network) dropped(ctx context.Context) (map[harness.Link]uint64, error) 
 		counted, err := n.links(ctx, node, n.agents[node])
 		now, unknown := n.engine.Namespace(ctx, node)
 		moved := unknown == nil && now != n.agents[node].namespace
+
 		mu.Lock()
 		defer mu.Unlock()
 		if err == nil && moved && now != "" { // the agent still reads the rules of the old namespace
@@ -229,7 +237,8 @@ func (n *Network) dropped(ctx context.Context) (map[harness.Link]uint64, error) 
 			}
 			return nil
 		}
-		if gone[node] = err != nil && moved; gone[node] {
+		gone[node] = err != nil && moved
+		if gone[node] {
 			counted, err = n.agents[node].last, nil
 		}
 		for link, packets := range counted {
@@ -240,6 +249,7 @@ func (n *Network) dropped(ctx context.Context) (map[harness.Link]uint64, error) 
 		}
 		return err
 	})
+
 	maps.DeleteFunc(n.agents, func(node string, _ *attached) bool { return gone[node] })
 	return dropped, err
 }
@@ -272,6 +282,7 @@ func (n *Network) Leave(ctx context.Context, node string) error {
 		if err != nil {
 			return err
 		}
+
 		running[node] = false
 		plan := map[string][]harness.Link{}
 		for _, link := range mine {
@@ -283,6 +294,7 @@ func (n *Network) Leave(ctx context.Context, node string) error {
 				plan[other] = append(plan[other], link)
 			}
 		}
+
 		if err := n.apply(ctx, plan, running); err != nil {
 			return errors.Join(err, n.open(ctx, plan)) // the node still has its rules, and the next call of Leave moves them
 		}
@@ -292,6 +304,7 @@ func (n *Network) Leave(ctx context.Context, node string) error {
 			}
 		}
 	}
+
 	old := n.agents[node]
 	if old == nil {
 		return nil
@@ -303,6 +316,7 @@ func (n *Network) Leave(ctx context.Context, node string) error {
 		}
 		counted = old.last // the rules have disappeared with their network namespace
 	}
+
 	if err := old.Remove(ctx); err != nil {
 		return err
 	}

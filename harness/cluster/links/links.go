@@ -158,6 +158,7 @@ func (n *Network) agentFor(ctx context.Context, node string, mu *sync.Mutex) (*a
 	if namespace == "" {
 		return nil, fmt.Errorf("links: %s does not run, so it has no network to change", node)
 	}
+
 	mu.Lock()
 	have := n.agents[node]
 	mu.Unlock()
@@ -169,6 +170,7 @@ func (n *Network) agentFor(ctx context.Context, node string, mu *sync.Mutex) (*a
 			return nil, err
 		}
 	}
+
 	agent, err := n.engine.Attach(ctx, node)
 	if err != nil {
 		return nil, err
@@ -245,7 +247,8 @@ func (n *Network) HealAll(ctx context.Context) error {
 // RestoreAt removes all faults in the network namespace of an agent. The function `run` runs commands of this agent.
 func RestoreAt(ctx context.Context, run func(context.Context, ...string) ([]byte, error)) error {
 	_, err := run(ctx, "restore")
-	if err != nil && strings.Contains(err.Error(), `unknown command "restore"`) { // an agent of an older release, which has only rules of `agent cut`
+	// An agent of an older release has only the rules of `agent cut`.
+	if err != nil && strings.Contains(err.Error(), `unknown command "restore"`) {
 		_, err = run(ctx, "heal")
 	}
 	return err
@@ -255,6 +258,7 @@ func RestoreAt(ctx context.Context, run func(context.Context, ...string) ([]byte
 func (n *Network) Kept(ctx context.Context) (map[harness.Link]harness.Passed, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
+
 	all := map[harness.Link]harness.Passed{}
 	var errs []error
 	for node, a := range n.agents {
@@ -266,9 +270,11 @@ func (n *Network) Kept(ctx context.Context) (map[harness.Link]harness.Passed, er
 		if err == nil {
 			err = json.Unmarshal(out, &read)
 		}
+
 		for name, counted := range read {
 			for _, p := range counted {
-				if link, err := n.linkOf(node, p.Peer, p.Direction); err == nil { // an error means that the user has removed the node since then
+				// An error means that the user has removed the node since then.
+				if link, err := n.linkOf(node, p.Peer, p.Direction); err == nil {
 					if strings.HasPrefix(name, namesPrefix) {
 						link.From = harness.NameServers
 					}
@@ -290,6 +296,7 @@ func (n *Network) Listening(ctx context.Context) (map[string][]int, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	var mu sync.Mutex // guards n.agents and all
 	all := map[string][]int{}
 	return all, harness.Parallel(slices.DeleteFunc(n.names(), func(node string) bool { return !running[node] }), func(node string) error {
@@ -356,7 +363,8 @@ var anyone = []netip.Addr{netip.IPv4Unspecified(), netip.IPv6Unspecified()}
 func (n *Network) linkOf(node string, address netip.Addr, direction string) (harness.Link, error) {
 	for _, name := range append(n.names(), harness.ClientSide) {
 		switch {
-		case name == harness.ClientSide && !address.IsUnspecified(), name != harness.ClientSide && !slices.Contains(n.Addresses(name), address):
+		case name == harness.ClientSide && !address.IsUnspecified(),
+			name != harness.ClientSide && !slices.Contains(n.Addresses(name), address):
 		case direction == "in":
 			return harness.Link{From: name, To: node}, nil
 		default:

@@ -33,6 +33,7 @@ type shaping struct {
 func (n *Network) Shape(ctx context.Context, links []harness.Link, shape harness.Shape) (harness.Shaping, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
+
 	inside := slices.DeleteFunc(slices.Clone(links), outside)
 	if err := n.check(inside); err != nil {
 		return nil, err
@@ -41,17 +42,20 @@ func (n *Network) Shape(ctx context.Context, links []harness.Link, shape harness
 	if err != nil {
 		return nil, err
 	}
+
 	n.shaped++
 	s := &shaping{network: n, number: n.shaped, shape: shape, began: time.Now(), plan: map[string][]harness.Link{},
 		shapers: map[string]*shaper{}, carried: map[harness.Link]harness.Passed{}}
 	for _, link := range links {
 		at := link.To
-		if shape.Duplicate > 0 || shape.Rate > 0 || !running[link.To] && running[link.From] {
+		onlySenderRuns := !running[link.To] && running[link.From]
+		if shape.Duplicate > 0 || shape.Rate > 0 || onlySenderRuns {
 			at = link.From
 		}
 		s.plan[at] = append(s.plan[at], link)
 	}
 	n.shapes = append(n.shapes, s)
+
 	var mu sync.Mutex
 	nodes := slices.DeleteFunc(slices.Collect(maps.Keys(s.plan)), func(node string) bool { return !running[node] })
 	return s, harness.Parallel(nodes, func(node string) error { return s.begin(ctx, node, &mu) })
@@ -72,6 +76,7 @@ func (s *shaping) begin(ctx context.Context, node string, mu *sync.Mutex) error 
 	if err != nil {
 		return err
 	}
+
 	args := []string{"shape", fmt.Sprintf("--number=%d", s.number), fmt.Sprintf("--loss=%g", s.shape.Loss),
 		fmt.Sprintf("--reorder=%g", s.shape.Reorder), fmt.Sprintf("--duplicate=%g", s.shape.Duplicate),
 		"--delay=" + s.shape.Delay.String(), "--jitter=" + s.shape.Jitter.String(), fmt.Sprintf("--rate=%d", s.shape.Rate),
@@ -82,6 +87,7 @@ func (s *shaping) begin(ctx context.Context, node string, mu *sync.Mutex) error 
 	if s.shape.Grow > 0 { // the shaper of a restarted node continues where the old one ended
 		args = append(args, "--grow="+s.shape.Grow.String(), "--age="+time.Since(s.began).String())
 	}
+
 	args = append(args, n.peers(node, s.plan[node])...)
 	for _, name := range n.names() {
 		addresses := strings.Join(texts(n.Addresses(name)), ",")
@@ -96,10 +102,12 @@ func (s *shaping) begin(ctx context.Context, node string, mu *sync.Mutex) error 
 	if s.shape.Names != "" {
 		args = append(args, "--names", s.shape.Names, "--answer", s.shape.Answer)
 	}
+
 	if n.keep {
 		_, err = a.Run(ctx, append([]string{"keep", s.name()}, args...)...)
 		return err
 	}
+
 	made, err := a.Converse(ctx, args...)
 	if err != nil {
 		return fmt.Errorf("links: start `agent shape` at %s: %w", node, err)
@@ -156,11 +164,13 @@ func (s *shaping) Heal(ctx context.Context) error {
 	n := s.network
 	n.mu.Lock()
 	defer n.mu.Unlock()
+
 	var mu sync.Mutex
 	err := harness.Parallel(slices.Collect(maps.Keys(s.shapers)), func(node string) error {
 		mu.Lock()
 		made, a := s.shapers[node], n.agents[node]
 		mu.Unlock()
+
 		namespace, err := n.engine.Namespace(ctx, node)
 		if gone := a == nil || err == nil && namespace != a.namespace; !gone {
 			if err := made.End(ctx); err != nil {
@@ -169,11 +179,13 @@ func (s *shaping) Heal(ctx context.Context) error {
 		} else {
 			made.Close() // the rules have disappeared with their network namespace
 		}
+
 		mu.Lock()
 		defer mu.Unlock()
 		delete(s.shapers, node)
 		return nil
 	})
+
 	if err == nil {
 		clear(s.carried)
 		n.shapes = slices.DeleteFunc(n.shapes, func(other *shaping) bool { return other == s })
