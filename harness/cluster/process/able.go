@@ -36,19 +36,24 @@ func (b Backend) abilities(probeDisks func(context.Context) error) harness.Abili
 	if len(b.DiskAgent) == 0 {
 		disks.Unset = errNoDisks
 	}
+
 	links := proxy.Abilities().Offers
 	if b.Separate {
 		for a := range links {
 			links[a] = harness.Offer{Unset: errSlowLinks}
 		}
 	} else {
-		direct.Unset = fmt.Errorf("%w: the nodes do not connect to each other through the proxy of the lab; pass {proxy} to the nodes in Args or Env, or use containers, or in Go tests set process.Options.Separate, which needs root", harness.ErrUnsupported)
+		direct.Unset = fmt.Errorf("%w: the nodes do not connect to each other through the proxy of the lab; "+
+			"pass {proxy} to the nodes in Args or Env, or use containers, or in Go tests set process.Options.Separate, "+
+			"which needs root", harness.ErrUnsupported)
 	}
+
 	offers := map[harness.Ability]harness.Offer{
 		harness.Kill: {}, harness.Restart: {}, harness.Pause: {}, harness.KillInSnapshot: {}, harness.Resize: {},
 		harness.ChangeBuild: build, harness.ChangeClocks: {Probe: probeClocks},
 		harness.CutLinks: {}, harness.DisturbClients: {}, harness.DirectLinks: direct,
-		harness.BreakDisks: disks, harness.SimulateDisks: disks, harness.DelaySyncs: disks, harness.StopAtCalls: disks, harness.DamageFiles: disks,
+		harness.BreakDisks: disks, harness.SimulateDisks: disks, harness.DelaySyncs: disks,
+		harness.StopAtCalls: disks, harness.DamageFiles: disks,
 	}
 	maps.Copy(offers, links)
 	return harness.Abilities{Backend: "process", Offers: offers}

@@ -91,19 +91,25 @@ func (c *Cluster) RunningBuild(_ context.Context, node string) (harness.Build, s
 	if err != nil {
 		return "", "", err
 	}
+
 	pids := []int{proc.pid}
 	if len(c.options.DiskAgent) > 0 {
 		pids = marked(proc.mark)
 	}
+
 	program := ""
 	for _, pid := range pids {
 		sum, readErr := HashFile(fmt.Sprintf("/proc/%d/exe", pid))
 		if readErr != nil {
 			err = errors.Join(err, readErr)
-		} else if program = sum; c.Builds[sum] != "" {
+			continue
+		}
+		program = sum
+		if c.Builds[sum] != "" {
 			return c.Builds[sum], sum, nil
 		}
 	}
+
 	if program == "" {
 		return "", "", fmt.Errorf("process: cannot identify the program of %s: %w", node, err)
 	}

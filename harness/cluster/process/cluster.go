@@ -47,7 +47,9 @@ type Backend struct{ Options }
 
 // Start starts the nodes, which store their data in the subdirectory data of the run directory.
 func (b Backend) Start(ctx context.Context, system harness.System, nodes int, run *harness.RunDir) (harness.Cluster, error) {
-	b.Nodes, b.Dir, b.Run = nodes, run.Path("data"), run
+	b.Nodes = nodes
+	b.Dir = run.Path("data")
+	b.Run = run
 	c, err := Start(ctx, system, b.Options)
 	if err != nil {
 		return nil, err
@@ -98,14 +100,18 @@ func Start(ctx context.Context, system harness.System, o Options) (*Cluster, err
 	if err := supported(); err != nil {
 		return nil, err
 	}
-	o.Nodes, o.Grace = cmp.Or(o.Nodes, 5), cmp.Or(o.Grace, cluster.Grace)
+
+	o.Nodes = cmp.Or(o.Nodes, 5)
+	o.Grace = cmp.Or(o.Grace, cluster.Grace)
 	if o.Nodes < 0 || o.Dir == "" {
-		return nil, fmt.Errorf("process: Options needs a directory and at least one node, but has the directory %q and %d nodes", o.Dir, o.Nodes)
+		return nil, fmt.Errorf("process: Options needs a directory and at least one node, but has the directory %q and %d nodes",
+			o.Dir, o.Nodes)
 	}
 	var err error
 	if o.Dir, err = filepath.Abs(o.Dir); err != nil {
 		return nil, fmt.Errorf("process: %w", err)
 	}
+
 	r := newRelay()
 	c := &Cluster{Networker: r, Shaper: r, system: system, options: o, relay: r, members: map[string]*member{}}
 	if o.Separate {
@@ -114,6 +120,7 @@ func Start(ctx context.Context, system harness.System, o Options) (*Cluster, err
 		}
 		c.Networker, c.Shaper = c.own, c.own
 	}
+
 	if len(o.DiskAgent) > 0 {
 		c.sockets, err = scratch.Make()
 	}
@@ -194,9 +201,11 @@ func (c *Cluster) prepare(m *member, node harness.Node, all []harness.Node) erro
 	if err := os.MkdirAll(node.Data, 0o755); err != nil {
 		return fmt.Errorf("process: create the data directory: %w", err)
 	}
-	m.node, m.spec = node, c.system.Spec(node, all)
+	m.node = node
+	m.spec = c.system.Spec(node, all)
 	if m.spec.Binary == "" {
-		return fmt.Errorf("process: local processes are %w for %s without a program: set Binary, or use containers", harness.ErrUnsupported, c.system.Name())
+		return fmt.Errorf("process: local processes are %w for %s without a program: set Binary, or use containers",
+			harness.ErrUnsupported, c.system.Name())
 	}
 	return nil
 }
@@ -374,6 +383,7 @@ func (c *Cluster) Close(context.Context) error {
 		}
 	}
 	c.mu.Unlock()
+
 	var errs []error
 	for _, p := range procs {
 		if err := p.signal(syscall.SIGKILL); err != nil && !p.ended() {
@@ -384,6 +394,7 @@ func (c *Cluster) Close(context.Context) error {
 		// Wait without a deadline: no process can ignore SIGKILL, and no node may outlive the lab.
 		errs = append(errs, p.wait(context.Background()))
 	}
+
 	c.relay.Close()
 	for _, port := range c.ports {
 		port.Close()

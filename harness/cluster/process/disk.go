@@ -65,6 +65,7 @@ func CheckDisks(ctx context.Context, agent []string) error {
 	if err := supported(); err != nil {
 		return fail(err)
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
 	dir, err := scratch.Make()
@@ -72,10 +73,12 @@ func CheckDisks(ctx context.Context, agent []string) error {
 		return fail(err)
 	}
 	defer dir.Close()
+
 	check := exec.CommandContext(ctx, agent[0], append(agent[1:len(agent):len(agent)], "disk-check", dir.Path())...)
 	check.SysProcAttr = &syscall.SysProcAttr{}
 	inOwnMounts(check.SysProcAttr)
 	said, err := check.CombinedOutput()
+
 	var ended *exec.ExitError
 	switch {
 	case err == nil:

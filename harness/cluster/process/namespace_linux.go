@@ -49,7 +49,8 @@ func newNamespaces() (*namespaces, error) {
 		n.bridge, err = newNamespace()
 	}
 	if err == nil {
-		err = ip(nil, "link add "+n.device+" type veth peer name lab netns "+path(n.bridge), "addr add "+n.host(1)+"/24 dev "+n.device, "link set "+n.device+" up")
+		err = ip(nil, "link add "+n.device+" type veth peer name lab netns "+path(n.bridge),
+			"addr add "+n.host(1)+"/24 dev "+n.device, "link set "+n.device+" up")
 	}
 	if err == nil {
 		err = ip(n.bridge, "link add bridge type bridge", "link set bridge up", "link set lab master bridge up")

@@ -36,6 +36,7 @@ func (p *process) state(ctx context.Context) (harness.Probe, error) {
 	if p.ended() {
 		return harness.Probe{State: harness.Exited, Exit: p.exit}, nil
 	}
+
 	fields, err := readStat(fmt.Sprintf("/proc/%d/stat", p.pid))
 	if errors.Is(err, os.ErrNotExist) || errors.Is(err, syscall.ESRCH) {
 		return p.final(ctx) // the process has ended since the first check
@@ -43,12 +44,15 @@ func (p *process) state(ctx context.Context) (harness.Probe, error) {
 	if err != nil {
 		return harness.Probe{}, fmt.Errorf("process: probe: %w", err)
 	}
+
 	ticks, err := strconv.ParseInt(fields[19], 10, 64)
 	if err != nil {
 		return harness.Probe{}, fmt.Errorf("process: probe: parse the start time: %w", err)
 	}
-	probe := harness.Probe{State: harness.Running, PID: p.pid, Started: bootTime().Add(time.Duration(ticks) * (time.Second / ticksPerSecond))}
+	probe := harness.Probe{State: harness.Running, PID: p.pid,
+		Started: bootTime().Add(time.Duration(ticks) * (time.Second / ticksPerSecond))}
 	probe.Ran = ran(p.pid)
+
 	state := fields[0]
 	if isZombie(state) {
 		state = threadState(p.pid)
@@ -156,7 +160,8 @@ func (p *process) probe(ctx context.Context) (harness.Probe, error) {
 	}
 	for _, pid := range marked(p.mark) {
 		if group, err := syscall.Getpgid(pid); err == nil && group != p.pid {
-			return harness.Probe{}, fmt.Errorf("process: the state of the node is %s, but process %d, which it started in another process group, still runs", probe.State, pid)
+			return harness.Probe{}, fmt.Errorf("process: the state of the node is %s, but process %d, "+
+				"which it started in another process group, still runs", probe.State, pid)
 		}
 	}
 	return probe, nil
