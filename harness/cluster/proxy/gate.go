@@ -136,6 +136,7 @@ func carry(ctx context.Context, br *bufio.Reader, client, server *net.TCPConn, t
 		server.Close()
 		cancel()
 	}
+
 	var both, readers sync.WaitGroup
 	direction := func(src io.Reader, sender, dst *net.TCPConn, g, other *gate) {
 		both.Go(func() {
@@ -156,9 +157,11 @@ func carry(ctx context.Context, br *bufio.Reader, client, server *net.TCPConn, t
 			}
 		})
 	}
+
 	direction(br, client, server, there, back)
 	direction(server, server, client, back, there)
 	both.Wait()
+
 	client.Close()
 	server.Close()
 	readers.Wait()
@@ -172,12 +175,14 @@ func pump(ctx context.Context, src io.Reader, dst *net.TCPConn, g *gate, readers
 	defer g.receiver(dst, -1)
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+
 	queue := newQueue()
 	var readErr error // written before queue is closed
 	readers.Go(func() {
 		defer queue.close()
 		readErr = read(ctx, src, queue, g)
 	})
+
 	for c := range queue.all {
 		if err := c.wait(ctx); err != nil {
 			return err
@@ -186,6 +191,7 @@ func pump(ctx context.Context, src io.Reader, dst *net.TCPConn, g *gate, readers
 			return err
 		}
 	}
+
 	return g.pass(ctx, func() error {
 		if readErr != nil {
 			return readErr
@@ -215,6 +221,7 @@ func read(ctx context.Context, src io.Reader, queue *queue, g *gate) error {
 				return broken
 			}
 		}
+
 		if err != nil {
 			g.hold()
 			if errors.Is(err, io.EOF) {
@@ -237,7 +244,8 @@ func write(ctx context.Context, dst *net.TCPConn, g *gate, chunk []byte) error {
 			return err
 		}
 		chunk = chunk[n:]
-		if refused != nil && !errors.Is(refused, os.ErrDeadlineExceeded) { // ErrDeadlineExceeded means that shut has interrupted the write, so try again
+		// ErrDeadlineExceeded means that shut has interrupted the write, so try again.
+		if refused != nil && !errors.Is(refused, os.ErrDeadlineExceeded) {
 			return errReceiver
 		}
 	}

@@ -77,12 +77,14 @@ func (n *Network) Listen(serve func(client *net.TCPConn)) (address string, err e
 	if err != nil {
 		return "", fmt.Errorf("proxy: %w", err)
 	}
+
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.ctx.Err() != nil {
 		return "", errors.Join(errors.New("proxy: the network is closed"), l.Close())
 	}
 	n.listeners = append(n.listeners, l)
+
 	n.running.Go(func() {
 		for n.ctx.Err() == nil {
 			conn, err := l.Accept()
@@ -135,6 +137,7 @@ func (n *Network) AwaitOpen(client *net.TCPConn, from, to string) bool {
 			continue
 		default:
 		}
+
 		g.hold()
 		gone := make(chan struct{})
 		var watch sync.WaitGroup
@@ -143,6 +146,7 @@ func (n *Network) AwaitOpen(client *net.TCPConn, from, to string) bool {
 				close(gone)
 			}
 		})
+
 		open := false
 		select {
 		case <-g.passable():
@@ -150,6 +154,7 @@ func (n *Network) AwaitOpen(client *net.TCPConn, from, to string) bool {
 		case <-gone:
 		case <-n.ctx.Done():
 		}
+
 		client.SetReadDeadline(time.Unix(1, 0))
 		watch.Wait()
 		client.SetReadDeadline(time.Time{})

@@ -6,8 +6,8 @@ import (
 )
 
 const (
-	// queueBytes limits a queue in bytes, as the kernel limits the send buffer of a socket. A limit in chunks would let a delayed link carry
-	// only so many small messages in each delay.
+	// queueBytes limits a queue in bytes, as the kernel limits the send buffer of a socket. A limit in chunks would let a delayed
+	// link carry only so many small messages in each delay.
 	queueBytes = 2 << 20
 	chunkCost  = 128 // bytes that the queue counts for each chunk, besides its data
 )
@@ -34,9 +34,11 @@ func wake(c chan struct{}) {
 // add appends a chunk, and waits until there is room for the next one.
 func (q *queue) add(ctx context.Context, c chunk) error {
 	q.mu.Lock()
-	q.chunks, q.bytes = append(q.chunks, c), q.bytes+len(c.bytes)+chunkCost
+	q.chunks = append(q.chunks, c)
+	q.bytes += len(c.bytes) + chunkCost
 	q.mu.Unlock()
 	wake(q.added)
+
 	for q.full() {
 		select {
 		case <-q.taken:

@@ -119,8 +119,8 @@ var (
 	errEnded = errors.New("proxy: a fault has ended the connection")
 )
 
-// shape applies the shapes of the link to the next bytes of a stream. The error is errReset if the connection must be reset now, and errEnded
-// if it must end after the chunk. `sent` contains how many bytes of the stream each shape has let pass.
+// shape applies the shapes of the link to the next bytes of a stream. The error is errReset if the connection must be reset now,
+// and errEnded if it must end after the chunk. `sent` contains how many bytes of the stream each shape has let pass.
 func (g *gate) shape(bytes []byte, sent map[*shaped]uint64) (c chunk, broken error) {
 	g.mu.Lock()
 	shapes := g.shapes
@@ -196,6 +196,7 @@ func (c chunk) wait(ctx context.Context) error {
 			return ctx.Err()
 		}
 	}
+
 	for _, d := range c.delays {
 		d.mu.Lock()
 		d.passed.Released++
