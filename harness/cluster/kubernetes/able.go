@@ -29,20 +29,26 @@ func (b Backend) abilities(probes harness.Able) harness.Abilities {
 	probed := func(a harness.Ability) harness.Offer {
 		return harness.Offer{Probe: func(ctx context.Context) error { return probes.Can(ctx, a) }}
 	}
-	power, resize := probed(harness.PowerOff), probed(harness.Resize)
+
+	power := probed(harness.PowerOff)
+	resize := probed(harness.Resize)
 	if b.PowerOff == "" || b.PowerOn == "" {
-		power.Unset = fmt.Errorf("kubernetes: --power-off and --power-on must name the commands that turn a machine off and on: %w", harness.ErrUnsupported)
+		power.Unset = fmt.Errorf("kubernetes: --power-off and --power-on must name the commands that turn a machine off and on: %w",
+			harness.ErrUnsupported)
 	}
 	if !b.DeleteVolumes {
-		resize.Unset = fmt.Errorf("kubernetes: this fault deletes volumes of the pods; to allow this, set --delete-volumes: %w", harness.ErrUnsupported)
+		resize.Unset = fmt.Errorf("kubernetes: this fault deletes volumes of the pods; to allow this, set --delete-volumes: %w",
+			harness.ErrUnsupported)
 	}
+
 	return harness.Abilities{Backend: "kubernetes", Offers: map[harness.Ability]harness.Offer{
 		harness.Kill: probed(harness.Kill), harness.KillInSnapshot: {}, harness.Restart: {}, harness.Pause: {}, harness.Resize: resize,
 		harness.ChangeClocks: probed(harness.ChangeClocks), harness.Drain: probed(harness.Drain), harness.PowerOff: power,
 		harness.CutLinks: {}, harness.DirectLinks: {}, harness.ShapeLinks: {}, harness.MixPackets: {}, harness.BreakLinks: {},
 		harness.SelectPorts: {}, harness.DisturbClients: {}, harness.ChangeNames: {},
 		harness.BreakDisks: probed(harness.BreakDisks), harness.DelaySyncs: probed(harness.BreakDisks),
-		harness.SimulateDisks: {Never: fmt.Errorf("kubernetes: this fault needs a simulated disk, on which the node must start; use --backend docker: %w", harness.ErrUnsupported)},
+		harness.SimulateDisks: {Never: fmt.Errorf("kubernetes: this fault needs a simulated disk, on which the node must start; "+
+			"use --backend docker: %w", harness.ErrUnsupported)},
 	}}
 }
 
@@ -54,6 +60,7 @@ type prober Backend
 func (b prober) Can(ctx context.Context, a harness.Ability) error {
 	ctx, cancel := context.WithTimeout(ctx, canTimeout)
 	defer cancel()
+
 	amd64 := a == harness.BreakDisks || a == harness.ChangeClocks
 	k, err := connect(ctx, kubectl{context: b.Context, namespace: b.Namespace})
 	if err == nil {
@@ -65,6 +72,7 @@ func (b prober) Can(ctx context.Context, a harness.Ability) error {
 	if err != nil || a != harness.Kill && a != harness.Resize {
 		return err
 	}
+
 	found, err := k.pods(ctx, b.Selector)
 	for _, p := range found {
 		claims, err := p.claims()
@@ -72,10 +80,12 @@ func (b prober) Can(ctx context.Context, a harness.Ability) error {
 			return err
 		}
 		if a == harness.Resize && len(claims) == 0 {
-			return fmt.Errorf("kubernetes: pod %s has no PersistentVolumeClaim, so the lab cannot delete its data: %w", p.Metadata.Name, harness.ErrUnsupported)
+			return fmt.Errorf("kubernetes: pod %s has no PersistentVolumeClaim, so the lab cannot delete its data: %w",
+				p.Metadata.Name, harness.ErrUnsupported)
 		}
 		if !p.keepsData() {
-			return fmt.Errorf("kubernetes: the fault crash would delete pod %s and its data, because the pod has no persistent volume; use the fault rolling, which keeps the pod: %w",
+			return fmt.Errorf("kubernetes: the fault crash would delete pod %s and its data, because the pod has no persistent volume; "+
+				"use the fault rolling, which keeps the pod: %w",
 				p.Metadata.Name, harness.ErrUnsupported)
 		}
 	}

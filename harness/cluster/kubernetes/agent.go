@@ -122,7 +122,9 @@ const endsWithin = 3 * time.Second
 func (a *agent) ends(ctx context.Context, container string) bool {
 	ctx, cancel := context.WithTimeout(ctx, endsWithin)
 	defer cancel()
-	_, err := a.cluster.watch.await(ctx, a.node.name, "without the agent container "+container, func(p pod) bool { return !slices.Contains(running(p), container) })
+	_, err := a.cluster.watch.await(ctx, a.node.name, "without the agent container "+container, func(p pod) bool {
+		return !slices.Contains(running(p), container)
+	})
 	return err == nil
 }
 
@@ -147,7 +149,8 @@ func (a *agent) quit(ctx context.Context) error {
 		}
 		session.Ask(ctx, []byte(`["quit"]`), new(any)) // the answer may be lost, because the container ends
 		session.Close()
-		if _, err := a.cluster.watch.await(ctx, a.node.name, "free of agents", func(p pod) bool { return len(running(p)) < left }); err != nil {
+		fewer := func(p pod) bool { return len(running(p)) < left }
+		if _, err := a.cluster.watch.await(ctx, a.node.name, "free of agents", fewer); err != nil {
 			return err
 		}
 	}
@@ -181,33 +184,40 @@ func (a *agent) container(ctx context.Context) (string, error) {
 	c := a.cluster
 	a.node.attaching.Lock()
 	defer a.node.attaching.Unlock()
+
 	if names := running(c.watch.pod(a.node.name)); len(names) > 0 {
 		return names[0], nil
 	}
+
 	name, err := c.addAgent(ctx, a.node, "")
 	if err != nil {
 		return "", fmt.Errorf("kubernetes: start the agent of %s: %w", a.node.name, err)
 	}
 	p, err := c.watch.await(ctx, a.node.name, "running an agent", func(p pod) bool {
 		state := find(p.Status.Ephemeral, name).State
-		return state.Running != nil || state.Terminated != nil || state.Waiting != nil && failedToStart(state.Waiting.Reason) || a.node.isOff(p)
+		failed := state.Waiting != nil && failedToStart(state.Waiting.Reason)
+		return state.Running != nil || state.Terminated != nil || failed || a.node.isOff(p)
 	})
 	if err != nil {
 		return "", err
 	}
+
 	switch state := find(p.Status.Ephemeral, name).State; {
 	case state.Running == nil && a.node.isOff(p):
 		return "", fmt.Errorf("kubernetes: start the agent of %s: its machine is off", a.node.name)
 	case state.Waiting != nil:
-		return "", fmt.Errorf("kubernetes: start the agent of %s: %s: %s; set RAFTLAB_IMAGE to use another image", a.node.name, state.Waiting.Reason, state.Waiting.Message)
+		return "", fmt.Errorf("kubernetes: start the agent of %s: %s: %s; set RAFTLAB_IMAGE to use another image",
+			a.node.name, state.Waiting.Reason, state.Waiting.Message)
 	case state.Terminated != nil:
-		return "", fmt.Errorf("kubernetes: start the agent of %s: its container has ended with exit code %d", a.node.name, state.Terminated.Exit)
+		return "", fmt.Errorf("kubernetes: start the agent of %s: its container has ended with exit code %d",
+			a.node.name, state.Terminated.Exit)
 	}
 	return name, nil
 }
 
 func failedToStart(reason string) bool {
-	return strings.HasPrefix(reason, "ErrImage") || strings.HasPrefix(reason, "ImagePull") || strings.HasSuffix(reason, "Error") || reason == "InvalidImageName"
+	return strings.HasPrefix(reason, "ErrImage") || strings.HasPrefix(reason, "ImagePull") ||
+		strings.HasSuffix(reason, "Error") || reason == "InvalidImageName"
 }
 
 // The agent needs these capabilities to change packet filters (NET_ADMIN, NET_RAW), to pause and kill processes (SYS_PTRACE, KILL),
@@ -220,6 +230,7 @@ func (c *Cluster) addAgent(ctx context.Context, n *node, query string) (string, 
 	if err != nil {
 		return "", err
 	}
+
 	var object struct {
 		Metadata map[string]any `json:"metadata"`
 		Spec     map[string]any `json:"spec"`
@@ -228,6 +239,7 @@ func (c *Cluster) addAgent(ctx context.Context, n *node, query string) (string, 
 		return "", err
 	}
 	delete(object.Metadata, "resourceVersion") // with a resourceVersion, the request fails if the pod has changed meanwhile
+
 	containers, _ := object.Spec["ephemeralContainers"].([]any)
 	name := fmt.Sprintf("%s-%d", agentName, len(containers)+1)
 	container := map[string]any{
@@ -243,6 +255,7 @@ func (c *Cluster) addAgent(ctx context.Context, n *node, query string) (string, 
 		container["targetContainerName"] = n.container
 	}
 	object.Spec["ephemeralContainers"] = append(slices.Clone(containers), container)
+
 	changed, err := json.Marshal(map[string]any{"apiVersion": "v1", "kind": "Pod", "metadata": object.Metadata, "spec": object.Spec})
 	if err != nil {
 		return "", err

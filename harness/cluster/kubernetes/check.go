@@ -24,7 +24,8 @@ var further = map[harness.Ability][]string{
 	harness.BreakDisks: {"patch pods", "delete pods"},
 	harness.Drain:      {"create pods/eviction", "update configmaps", "get nodes", "patch nodes"},
 	harness.PowerOff:   {"update configmaps"},
-	harness.Resize:     {"patch pods", "delete pods", "get persistentvolumeclaims", "delete persistentvolumeclaims", "get statefulsets/scale", "patch statefulsets/scale", "update configmaps"},
+	harness.Resize: {"patch pods", "delete pods", "get persistentvolumeclaims", "delete persistentvolumeclaims",
+		"get statefulsets/scale", "patch statefulsets/scale", "update configmaps"},
 }
 
 // check returns an error if the user lacks a permission, or if the cluster does not allow an agent in the pods. check
@@ -35,7 +36,8 @@ func (c *Cluster) check(ctx context.Context) error {
 	}
 	n := c.all()[0] // one check is enough, because all pods have the same template
 	if _, err := c.addAgent(ctx, n, "?dryRun=All"); err != nil {
-		return fmt.Errorf("kubernetes: cannot add the agent, which needs the capabilities %s, to pod %s: %w", strings.Join(capabilities, ", "), n.name, err)
+		return fmt.Errorf("kubernetes: cannot add the agent, which needs the capabilities %s, to pod %s: %w",
+			strings.Join(capabilities, ", "), n.name, err)
 	}
 	return nil
 }
@@ -47,11 +49,13 @@ func (k kubectl) may(ctx context.Context, permissions []string) error {
 		answer, err := k.run(ctx, nil, "auth", "can-i", verb, resource, "--subresource", subresource)
 		refused := answer == "no" || strings.HasPrefix(answer, "no - ") // some clusters add a reason to the answer
 		if refused && resource == "nodes" {
-			return fmt.Errorf("kubernetes: you have no permission to %s, which belong to no namespace; apply harness/cluster/kubernetes/role.yaml, and run "+
+			return fmt.Errorf("kubernetes: you have no permission to %s, which belong to no namespace; "+
+				"apply harness/cluster/kubernetes/role.yaml, and run "+
 				"kubectl create clusterrolebinding raftlab --clusterrole raftlab-drain --user NAME: %w", permission, harness.ErrUnsupported)
 		}
 		if refused {
-			return fmt.Errorf("kubernetes: you have no permission to %s in namespace %s; the role in harness/cluster/kubernetes/role.yaml grants it: %w",
+			return fmt.Errorf("kubernetes: you have no permission to %s in namespace %s; "+
+				"the role in harness/cluster/kubernetes/role.yaml grants it: %w",
 				permission, k.namespace, harness.ErrUnsupported)
 		}
 		return err

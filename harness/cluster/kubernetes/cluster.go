@@ -112,13 +112,16 @@ func Start(ctx context.Context, system harness.System, o Options) (*Cluster, err
 	if o.Selector == "" || o.RunID == "" || o.AgentImage == "" {
 		return nil, errors.New("kubernetes: Start needs a selector, a run id and an agent image")
 	}
+
 	c, err := attach(ctx, o)
 	if err != nil {
 		return nil, err
 	}
+
 	names := harness.Names(c)
 	if len(names) == 0 {
-		err = fmt.Errorf("kubernetes: no pod in namespace %s has the labels %s; kubectl get pods --all-namespaces --show-labels lists all pods", c.kubectl.namespace, o.Selector)
+		err = fmt.Errorf("kubernetes: no pod in namespace %s has the labels %s; "+
+			"kubectl get pods --all-namespaces --show-labels lists all pods", c.kubectl.namespace, o.Selector)
 	} else {
 		err = c.check(ctx)
 	}
@@ -129,6 +132,7 @@ func Start(ctx context.Context, system harness.System, o Options) (*Cluster, err
 		c.detach()
 		return nil, err
 	}
+
 	prepare := func(node string) error {
 		return c.prepare(ctx, c.nodes[node])
 	}
@@ -136,23 +140,28 @@ func Start(ctx context.Context, system harness.System, o Options) (*Cluster, err
 	if err = prepare(names[0]); err == nil {
 		err = harness.Parallel(names[1:], prepare)
 	}
+
 	c.direct = c.kubectl.inPod || c.reachable()
 	if err == nil {
 		// The pods ran before the lab connected to them. If they do not answer now, the port is usually wrong.
 		ready, cancel := context.WithTimeout(ctx, readyTimeout)
 		if err = harness.AwaitReady(ready, c, system); err != nil {
-			err = fmt.Errorf("%w; the lab connected to port %d of %s; if this is not the port for clients, set --port", err, c.nodes[names[0]].port, names[0])
+			err = fmt.Errorf("%w; the lab connected to port %d of %s; if this is not the port for clients, set --port",
+				err, c.nodes[names[0]].port, names[0])
 		}
 		cancel()
 	}
+
 	if err != nil {
 		if o.Failed != nil {
 			o.Failed(c)
 		}
 		return nil, errors.Join(err, c.Close(ctx))
 	}
+
 	following, stop := context.WithCancel(context.WithoutCancel(ctx))
-	c.stopFollowing, c.followed = stop, make(chan struct{})
+	c.stopFollowing = stop
+	c.followed = make(chan struct{})
 	go c.follow(following)
 	return c, nil
 }
@@ -185,17 +194,21 @@ func (c *Cluster) adopt(p pod) error {
 	fail := func(format string, args ...any) error {
 		return fmt.Errorf("kubernetes: pod %s: %w", n.name, fmt.Errorf(format, args...))
 	}
+
 	if !slices.ContainsFunc(p.Metadata.OwnerReferences, func(o owner) bool { return o.Kind == "StatefulSet" }) {
 		return fail("it belongs to no StatefulSet, so a new pod would get another name: %w", harness.ErrUnsupported)
 	}
 	if p.Spec.HostNetwork {
-		return fail("it uses the network of its machine (hostNetwork), so a partition would also cut off the machine: %w", harness.ErrUnsupported)
+		return fail("it uses the network of its machine (hostNetwork), so a partition would also cut off the machine: %w",
+			harness.ErrUnsupported)
 	}
+
 	var ports []int
 	for i, container := range p.Spec.Containers {
 		if container.Name != n.container && (n.container != "" || i > 0) {
 			continue
 		}
+
 		n.container = container.Name
 		for _, port := range container.Ports {
 			if port.Protocol == "" || port.Protocol == "TCP" {
@@ -208,10 +221,12 @@ func (c *Cluster) adopt(p pod) error {
 		if n.port == 0 {
 			n.port = ports[0]
 		}
+
 		n.address = fmt.Sprintf("%s:%d", n.name, n.port)
 		if p.Spec.Subdomain != "" {
 			n.address = fmt.Sprintf("%s.%s:%d", n.name, p.Spec.Subdomain, n.port)
 		}
+
 		n.agent.cluster, n.agent.node = c, n
 		n.forward = forward{kubectl: c.kubectl, pod: n.name, container: n.container, port: n.port, clients: c.clients}
 		c.adopting.Lock()

@@ -33,11 +33,13 @@ func (c *Cluster) follow(ctx context.Context) {
 			}
 			return n.prepareAgent(limited)
 		})
+
 		if failed == nil {
 			limited, cancel := context.WithTimeout(ctx, rememberTimeout)
 			_ = c.Remember(limited) // after an error, the next iteration of the loop tries again
 			cancel()
 		}
+
 		select {
 		case <-changed:
 		case <-time.After(followEvery):

@@ -102,12 +102,14 @@ func (f *forward) open(network string) (current *forwarding, err error) {
 	if f.closed {
 		return nil, errors.New("the cluster is closed")
 	}
+
 	if f.local == "" {
 		if f.local, err = f.clients.Listen(f.serve); err != nil {
 			return nil, err
 		}
 		f.checks, f.stop = context.WithCancel(context.Background())
 	}
+
 	if f.current != nil && f.current.network == network {
 		select {
 		case <-f.current.ended:
@@ -121,6 +123,7 @@ func (f *forward) open(network string) (current *forwarding, err error) {
 	if f.current != nil {
 		f.current.stream.Close() // this kubectl process may still forward to the old pod
 	}
+
 	s, err := f.kubectl.stream("port-forward", "--address", "127.0.0.1", "pod/"+f.pod, fmt.Sprintf(":%d", f.port))
 	if err != nil {
 		return nil, err
@@ -131,14 +134,17 @@ func (f *forward) open(network string) (current *forwarding, err error) {
 			s.Close()
 		}
 	}
+
 	current = &forwarding{stream: s, network: network, began: time.Now(), opened: make(chan struct{}), ended: make(chan struct{})}
-	if f.current != nil && f.current.network == network && f.current.failed != nil && time.Since(f.current.opening.ended) < openWithin {
+	retries := f.current != nil && f.current.network == network && f.current.failed != nil
+	if retries && time.Since(f.current.opening.ended) < openWithin {
 		current.opening = f.current.opening
 		current.opening.ended = time.Time{}
 	} else {
 		current.opening = &opening{began: current.began}
 		f.openings = append(f.openings, current.opening)
 	}
+
 	f.current = current
 	f.running.Go(func() { f.follow(current) })
 	f.running.Go(func() { f.explain(current) })
@@ -153,6 +159,7 @@ func (f *forward) explain(current *forwarding) {
 		return
 	case <-time.After(openWithin - time.Since(current.opening.began)):
 	}
+
 	ctx, cancel := context.WithTimeout(f.checks, checkTimeout)
 	defer cancel()
 	var known, reached error
@@ -165,6 +172,7 @@ func (f *forward) explain(current *forwarding) {
 	if f.checks.Err() != nil {
 		return
 	}
+
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	lab := known != nil || reached == nil
@@ -173,6 +181,7 @@ func (f *forward) explain(current *forwarding) {
 	} else if o.causes[len(o.causes)-1].lab != lab {
 		o.causes = append(o.causes, cause{time.Now(), lab})
 	}
+
 	if lab {
 		return
 	}

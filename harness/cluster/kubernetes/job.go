@@ -76,7 +76,8 @@ func (j Job) Ended(ctx context.Context) (string, error) {
 // condition returns the type and the message of the first of these conditions of the Job that holds. Only Complete and Failed mean that the
 // Job has ended (the Kubernetes documentation of Jobs, "Terminal Job conditions").
 func (j Job) condition(ctx context.Context, names ...string) (string, error) {
-	all, err := j.kubectl.run(ctx, nil, "get", "job", j.Name, "--output", `jsonpath={range .status.conditions[?(@.status=="True")]}{.type}: {.message}{"\n"}{end}`)
+	all, err := j.kubectl.run(ctx, nil, "get", "job", j.Name, "--output",
+		`jsonpath={range .status.conditions[?(@.status=="True")]}{.type}: {.message}{"\n"}{end}`)
 	for line := range strings.Lines(all) {
 		if name, _, _ := strings.Cut(line, ":"); slices.Contains(names, name) {
 			return strings.TrimSpace(line), err
@@ -91,7 +92,9 @@ func (j Job) Pods(ctx context.Context, template string) (string, error) {
 }
 
 // startFailures are the reasons that Kubernetes reports for a container that will never start.
-var startFailures = []string{"ImagePullBackOff", "ErrImageNeverPull", "InvalidImageName", "CreateContainerConfigError", "CreateContainerError", "RunContainerError"}
+var startFailures = []string{
+	"ImagePullBackOff", "ErrImageNeverPull", "InvalidImageName", "CreateContainerConfigError", "CreateContainerError", "RunContainerError",
+}
 
 // Stuck returns an error if Kubernetes cannot create or start a pod of the Job. If kubectl fails, Stuck returns nil.
 func (j Job) Stuck(ctx context.Context) error {
@@ -106,7 +109,8 @@ func (j Job) Stuck(ctx context.Context) error {
 			}
 		}
 	}
-	refused, err := j.kubectl.run(ctx, nil, "get", "events", "--field-selector", "reason=FailedCreate,involvedObject.name="+j.Name, "--output", "jsonpath={.items[0].message}")
+	refused, err := j.kubectl.run(ctx, nil, "get", "events", "--field-selector", "reason=FailedCreate,involvedObject.name="+j.Name,
+		"--output", "jsonpath={.items[0].message}")
 	if err != nil || refused == "" {
 		return nil // the user may not be allowed to list events
 	}
@@ -141,6 +145,7 @@ func (j Job) Follow(ctx context.Context, line func(string)) (int, error) {
 			time.Sleep(podInterval)
 		}
 	})()
+
 	var answered time.Time // when the API server last answered
 	var read position
 	suspended := false
@@ -153,11 +158,14 @@ func (j Job) Follow(ctx context.Context, line func(string)) (int, error) {
 		if err != nil {
 			return 0, err
 		}
+
 		answered = time.Now()
 		if len(words) == 0 && (read.lines > 0 || interrupted.Err() != nil) {
 			return 0, ErrPodDeleted
 		}
-		if len(words) < 2 || words[1] == "Pending" || words[1] == "Failed" && len(words) == 2 {
+
+		failedWithoutExit := len(words) == 2 && words[1] == "Failed"
+		if len(words) < 2 || words[1] == "Pending" || failedWithoutExit {
 			err := errors.Join(j.Stuck(ctx), j.endedEarly(ctx))
 			if interrupted.Err() != nil && isNotFound(err) {
 				return 0, ErrPodDeleted
@@ -171,6 +179,7 @@ func (j Job) Follow(ctx context.Context, line func(string)) (int, error) {
 			}
 			continue
 		}
+
 		err = j.log(words[0], &read, line)
 		if len(words) < 3 {
 			continue
@@ -178,7 +187,8 @@ func (j Job) Follow(ctx context.Context, line func(string)) (int, error) {
 		if err == nil { // the pod had ended before the log was read, so the log is complete
 			return strconv.Atoi(words[2])
 		}
-		if failures++; failures == logAttempts {
+		failures++
+		if failures == logAttempts {
 			return 0, fmt.Errorf("the log of pod %s cannot be read: %w", words[0], err)
 		}
 	}
@@ -226,6 +236,7 @@ func (j Job) log(pod string, read *position, line func(string)) error {
 	if err != nil {
 		return err
 	}
+
 	known := *read
 	for text := bufio.NewReader(stdout); ; {
 		next, err := text.ReadString('\n')
@@ -237,6 +248,7 @@ func (j Job) log(pod string, read *position, line func(string)) error {
 			line(strings.TrimSuffix(next, "\n"))
 			continue
 		}
+
 		if stamp < known.time { // all timestamps of a log have the same length
 			continue
 		}
@@ -244,6 +256,7 @@ func (j Job) log(pod string, read *position, line func(string)) error {
 			known.lines--
 			continue
 		}
+
 		if stamp != read.time {
 			*read = position{time: stamp}
 		}

@@ -36,6 +36,7 @@ func connect(ctx context.Context, k kubectl) (kubectl, error) {
 	if _, err := exec.LookPath("kubectl"); err != nil {
 		return k, fmt.Errorf("kubernetes: kubectl was not found; install it, or add its directory to PATH: %w", harness.ErrUnsupported)
 	}
+
 	var err error
 	if k.context == "" {
 		if k.context, err = k.run(ctx, nil, "config", "current-context"); err != nil {
@@ -43,10 +44,12 @@ func connect(ctx context.Context, k kubectl) (kubectl, error) {
 			if missing != nil {
 				return k, fmt.Errorf("%w; choose a context with kubectl config use-context", err)
 			}
-			k.namespace, k.inPod = cmp.Or(k.namespace, string(namespace)), true
+			k.namespace = cmp.Or(k.namespace, string(namespace))
+			k.inPod = true
 			return k, nil
 		}
 	}
+
 	if k.namespace == "" {
 		k.namespace, err = k.run(ctx, nil, "config", "view", "--minify", "--output", "jsonpath={..namespace}")
 	}
@@ -70,7 +73,10 @@ func (k kubectl) command(args ...string) *exec.Cmd {
 func (k kubectl) run(ctx context.Context, stdin []byte, args ...string) (string, error) {
 	var stdout, stderr bytes.Buffer
 	cmd := k.command(args...)
-	cmd.Stdin, cmd.Stdout, cmd.Stderr = bytes.NewReader(stdin), &stdout, &stderr
+	cmd.Stdin = bytes.NewReader(stdin)
+	cmd.Stdout = &stdout
+	cmd.Stderr = &stderr
+
 	wait, err := cluster.StartChild(cmd)
 	if err == nil {
 		stop := context.AfterFunc(ctx, func() { cmd.Process.Kill() })
@@ -121,7 +127,8 @@ func failure(ctx context.Context, args []string, err error, stderr string) error
 		err = harness.ErrUnsupported
 	}
 	if missing := forbidden.FindString(stderr); missing != "" {
-		return fmt.Errorf("kubernetes: you have no permission for this run: %s; the role in harness/cluster/kubernetes/role.yaml grants it: %w", missing, err)
+		return fmt.Errorf("kubernetes: you have no permission for this run: %s; "+
+			"the role in harness/cluster/kubernetes/role.yaml grants it: %w", missing, err)
 	}
 	stderr = strings.TrimSpace(noise.ReplaceAllString(stderr, ""))
 	return fmt.Errorf("kubernetes: kubectl %s: %w: %s", strings.Join(args, " "), err, stderr[max(0, len(stderr)-500):])

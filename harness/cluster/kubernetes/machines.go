@@ -50,14 +50,17 @@ func (c *Cluster) Drain(ctx context.Context, machine string, nodes []string) err
 		return err
 	}
 	if found.Spec.Unschedulable {
-		return fmt.Errorf("kubernetes: machine %s was cordoned before this run; run kubectl uncordon %s, or target another node", machine, machine)
+		return fmt.Errorf("kubernetes: machine %s was cordoned before this run; run kubectl uncordon %s, or target another node",
+			machine, machine)
 	}
+
 	if err := c.note(ctx, cordoned+machine, "true"); err != nil {
 		return err
 	}
 	if _, err := c.kubectl.run(ctx, nil, "cordon", machine); err != nil {
 		return err
 	}
+
 	for _, name := range nodes {
 		if err := c.evict(ctx, name); err != nil {
 			return err
@@ -81,6 +84,7 @@ func (c *Cluster) evict(ctx context.Context, name string) error {
 	if err := n.saveLog(ctx); err != nil {
 		return err
 	}
+
 	old := c.watch.pod(name).Metadata.UID
 	eviction := fmt.Sprintf(`{"apiVersion":"policy/v1","kind":"Eviction","metadata":{"name":%q}}`, name)
 	path := fmt.Sprintf("/api/v1/namespaces/%s/pods/%s/eviction", c.kubectl.namespace, name)
@@ -98,6 +102,7 @@ func (c *Cluster) evict(ctx context.Context, name string) error {
 			return fmt.Errorf("%w: %w", err, context.Cause(ctx))
 		}
 	}
+
 	_, err = c.watch.await(ctx, name, "evicted", func(p pod) bool { return p.Metadata.UID != old })
 	return err
 }
@@ -124,6 +129,7 @@ func (c *Cluster) PowerOff(ctx context.Context, machine string) error {
 			return fmt.Errorf("kubernetes: cannot turn off %s, because the lab runs on it: %w", machine, harness.ErrUnsupported)
 		}
 	}
+
 	if err := c.note(ctx, turnedOff+machine, "true"); err != nil {
 		return err
 	}
@@ -134,6 +140,7 @@ func (c *Cluster) PowerOff(ctx context.Context, machine string) error {
 			return err
 		}
 	}
+
 	if err := c.power(ctx, c.options.PowerOff, machine); err != nil {
 		return err
 	}
@@ -142,6 +149,7 @@ func (c *Cluster) PowerOff(ctx context.Context, machine string) error {
 			return err
 		}
 	}
+
 	for _, n := range on {
 		n.mu.Lock()
 		n.off = find(c.watch.pod(n.name).Status.Containers, n.container).ID
@@ -166,8 +174,11 @@ func (c *Cluster) awaitSilence(ctx context.Context, n *node) error {
 		if ctx.Err() != nil {
 			return fmt.Errorf("kubernetes: the machine of %s still runs: %w", n.name, context.Cause(ctx))
 		}
-		if failed++; err == nil {
+
+		if err == nil {
 			failed = 0
+		} else {
+			failed++
 		}
 		if failed == 2 {
 			return nil
@@ -187,6 +198,7 @@ func (c *Cluster) PowerOn(ctx context.Context, machine string) error {
 	if err := c.power(ctx, c.options.PowerOn, machine); err != nil {
 		return err
 	}
+
 	for _, n := range c.on(machine) {
 		n.mu.Lock()
 		off := n.off

@@ -124,7 +124,9 @@ func (p pod) claims() (names []string, err error) {
 			continue
 		}
 		if !strings.HasSuffix(v.Claim.Name, "-"+p.Metadata.Name) {
-			return nil, fmt.Errorf("kubernetes: cannot delete the data of pod %s, because other pods may also use its PersistentVolumeClaim %s: %w", p.Metadata.Name, v.Claim.Name, harness.ErrUnsupported)
+			return nil, fmt.Errorf("kubernetes: cannot delete the data of pod %s, "+
+				"because other pods may also use its PersistentVolumeClaim %s: %w",
+				p.Metadata.Name, v.Claim.Name, harness.ErrUnsupported)
 		}
 		names = append(names, v.Claim.Name)
 	}
@@ -218,10 +220,12 @@ func (w *watch) once(ctx context.Context) error {
 		return err
 	}
 	defer context.AfterFunc(ctx, s.Close)()
+
 	events, write := io.Pipe()
 	defer events.Close()
 	var stderr strings.Builder
 	go func() { write.CloseWithError(errors.Join(s.Copy(write, &stderr), io.EOF)) }()
+
 	for decoder := json.NewDecoder(events); ; {
 		var event struct {
 			Type   string `json:"type"`
@@ -230,6 +234,7 @@ func (w *watch) once(ctx context.Context) error {
 		if err := decoder.Decode(&event); err != nil {
 			return fmt.Errorf("kubernetes: watch pods: %w: %s", err, stderr.String())
 		}
+
 		name := event.Object.Metadata.Name
 		w.update(func() {
 			w.failed = nil

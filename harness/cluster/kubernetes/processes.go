@@ -29,6 +29,7 @@ func (c *Cluster) Kill(ctx context.Context, name string, signal syscall.Signal) 
 	if signal != syscall.SIGKILL {
 		return c.remove(ctx, n, "--grace-period=-1") // -1 selects the grace period of the pod
 	}
+
 	// Kubernetes sends SIGTERM to the processes of a deleted pod. The agent pauses the processes before the deletion, so that
 	// they cannot react to SIGTERM. After the deletion, it kills them.
 	held, err := n.hold(ctx)
@@ -36,6 +37,7 @@ func (c *Cluster) Kill(ctx context.Context, name string, signal syscall.Signal) 
 		return err
 	}
 	defer held.Close()
+
 	if err := held.Ask(ctx, []byte("kill"), new(any)); err != nil {
 		return fmt.Errorf("kubernetes: kill %s: %w", name, err)
 	}
@@ -80,7 +82,8 @@ func (c *Cluster) Start(ctx context.Context, name string) error {
 	}
 	p, err := c.watch.await(ctx, name, "running", func(p pod) bool { return n.probe(p).State == harness.Running || n.isDelayed(p) })
 	if err != nil && p.Metadata.UID == "" {
-		err = fmt.Errorf("%w; Kubernetes has created no pod; if other nodes are down too, the StatefulSet needs podManagementPolicy: Parallel", err)
+		err = fmt.Errorf("%w; Kubernetes has created no pod; "+
+			"if other nodes are down too, the StatefulSet needs podManagementPolicy: Parallel", err)
 	}
 	if err != nil {
 		return n.blameDelay(p, err)
@@ -115,7 +118,8 @@ func (n *node) blameDelay(p pod, err error) error {
 		!slices.Contains([]int{0, 128 + int(syscall.SIGKILL), 128 + int(syscall.SIGTERM)}, status.Last.Terminated.Exit) {
 		return err
 	}
-	delayed := fmt.Sprintf("the kubelet delayed the restart of %s (CrashLoopBackOff), because its container had ended several times; start the next run ten minutes later", n.name)
+	delayed := fmt.Sprintf("the kubelet delayed the restart of %s (CrashLoopBackOff), because its container had ended several times; "+
+		"start the next run ten minutes later", n.name)
 	return fmt.Errorf("%w: %w", harness.EnvironmentError(delayed), err)
 }
 
@@ -147,6 +151,7 @@ func (c *Cluster) Restart(ctx context.Context, name string, signal syscall.Signa
 	if err != nil {
 		return ended, err
 	}
+
 	before := c.watch.pod(name)
 	old := find(before.Status.Containers, n.container).ID
 	n.mu.Lock()
@@ -156,6 +161,7 @@ func (c *Cluster) Restart(ctx context.Context, name string, signal syscall.Signa
 	if err != nil {
 		return ended, err
 	}
+
 	var ignored error
 	if signal != syscall.SIGKILL {
 		grace := c.Grace(name)
@@ -166,12 +172,15 @@ func (c *Cluster) Restart(ctx context.Context, name string, signal syscall.Signa
 			return status.ID != old || status.State.Running == nil
 		})
 		if err != nil && ctx.Err() == nil {
-			ignored = fmt.Errorf("kubernetes: %s still ran %v after SIGTERM, so the lab killed it; if it needs more time, increase terminationGracePeriodSeconds; if a shell starts it, use exec in the command of the shell", name, grace)
+			ignored = fmt.Errorf("kubernetes: %s still ran %v after SIGTERM, so the lab killed it; "+
+				"if it needs more time, increase terminationGracePeriodSeconds; "+
+				"if a shell starts it, use exec in the command of the shell", name, grace)
 			if said, err = n.signal(ctx, syscall.SIGKILL); err != nil {
 				return ended, errors.Join(ignored, err)
 			}
 		}
 	}
+
 	p, err := c.watch.await(ctx, name, "restarted", func(p pod) bool {
 		status := find(p.Status.Containers, n.container)
 		return status.ID != old && status.State.Running != nil || n.isDelayed(p)

@@ -59,9 +59,11 @@ func (c *Cluster) configMap() ([]byte, error) {
 func (c *Cluster) note(ctx context.Context, key, value string) error {
 	c.noting.Lock()
 	defer c.noting.Unlock()
-	if c.notes[key] = value; value == "" {
+	c.notes[key] = value
+	if value == "" {
 		delete(c.notes, key)
 	}
+
 	object, err := c.configMap()
 	if err == nil {
 		path := fmt.Sprintf("/api/v1/namespaces/%s/configmaps/%s", c.kubectl.namespace, c.recordName())
@@ -117,7 +119,8 @@ func (c *Cluster) recover(ctx context.Context) error {
 		return err
 	}
 	healed := harness.Parallel(harness.NamesWithDropped(c), func(node string) error {
-		if err := errors.Join(c.Resume(ctx, node), c.SetDisk(ctx, node, harness.Disk{}), c.SetClock(ctx, node, 0), c.letGo(ctx, node)); err != nil {
+		if err := errors.Join(c.Resume(ctx, node), c.SetDisk(ctx, node, harness.Disk{}),
+			c.SetClock(ctx, node, 0), c.letGo(ctx, node)); err != nil {
 			return err
 		}
 		if !mayHaveRules(c.watch.pod(node)) {
@@ -157,6 +160,7 @@ func Clean(ctx context.Context, namespace, powerOn, ended string) (healed, kept 
 	if err != nil {
 		return nil, nil, err
 	}
+
 	runs, err := k.records(ctx)
 	errs := []error{err}
 	for _, run := range runs {
@@ -169,13 +173,15 @@ func Clean(ctx context.Context, namespace, powerOn, ended string) (healed, kept 
 			kept = append(kept, advice(run))
 			continue
 		}
+
 		c, err := attach(ctx, Options{Context: k.context, Namespace: k.namespace, Selector: run["selector"], Container: run["container"],
 			Port: 1, RunID: run["run"], AgentImage: run["image"], PowerOn: powerOn}) // Port can have any value, because no client connects
 		if err == nil {
 			c.notes = run
 			err = c.Close(ctx)
 		}
-		if errs = append(errs, err); err == nil {
+		errs = append(errs, err)
+		if err == nil {
 			healed = append(healed, run["run"])
 		}
 	}

@@ -20,7 +20,8 @@ func (c *Cluster) replicas(ctx context.Context) (set string, count int, err erro
 	for _, p := range c.watch.all() {
 		for _, o := range p.Metadata.OwnerReferences {
 			if set != "" && o.Name != set {
-				return "", 0, fmt.Errorf("kubernetes: the pods belong to the StatefulSets %s and %s, but the lab can resize only one: %w", set, o.Name, harness.ErrUnsupported)
+				return "", 0, fmt.Errorf("kubernetes: the pods belong to the StatefulSets %s and %s, but the lab can resize only one: %w",
+					set, o.Name, harness.ErrUnsupported)
 			}
 			set = o.Name
 		}
@@ -44,7 +45,9 @@ func (c *Cluster) scale(ctx context.Context, set string, from, to int) error {
 			return err
 		}
 	}
-	if _, err := c.kubectl.run(ctx, nil, "patch", "statefulset", set, "--subresource", "scale", "--type", "merge", "--patch", fmt.Sprintf(`{"spec":{"replicas":%d}}`, to)); err != nil {
+	patch := fmt.Sprintf(`{"spec":{"replicas":%d}}`, to)
+	if _, err := c.kubectl.run(ctx, nil, "patch", "statefulset", set, "--subresource", "scale",
+		"--type", "merge", "--patch", patch); err != nil {
 		return err
 	}
 	return c.note(ctx, size, fmt.Sprintf("%s %d", original, to))
@@ -59,6 +62,7 @@ func (c *Cluster) Add(ctx context.Context) (harness.Node, error) {
 			return c.fill(ctx, name)
 		}
 	}
+
 	set, count, err := c.replicas(ctx)
 	name := podName(set, count)
 	if err == nil {
@@ -70,6 +74,7 @@ func (c *Cluster) Add(ctx context.Context) (harness.Node, error) {
 	if err != nil {
 		return harness.Node{}, err
 	}
+
 	p, err := c.watch.await(ctx, name, "created", func(p pod) bool { return p.Metadata.UID != "" && p.Metadata.Deleted == nil })
 	if err != nil {
 		return harness.Node{}, err
@@ -90,12 +95,14 @@ func (c *Cluster) requireNoData(ctx context.Context, name string) error {
 	for _, claim := range claims {
 		claim = strings.TrimSuffix(claim, other.Metadata.Name) + name
 		// A claim that the lab has just deleted may still have a deletionTimestamp for a moment.
-		found, err := c.kubectl.run(ctx, nil, "get", "persistentvolumeclaim", claim, "--ignore-not-found", "--output", "jsonpath={.metadata.name} {.metadata.deletionTimestamp}")
+		found, err := c.kubectl.run(ctx, nil, "get", "persistentvolumeclaim", claim, "--ignore-not-found",
+			"--output", "jsonpath={.metadata.name} {.metadata.deletionTimestamp}")
 		if err != nil {
 			return err
 		}
 		if found == claim {
-			return fmt.Errorf("kubernetes: cannot add pod %s, because the PersistentVolumeClaim %s exists already; if you do not need its data, delete it: %w", name, claim, harness.ErrUnsupported)
+			return fmt.Errorf("kubernetes: cannot add pod %s, because the PersistentVolumeClaim %s exists already; "+
+				"if you do not need its data, delete it: %w", name, claim, harness.ErrUnsupported)
 		}
 	}
 	return err
@@ -127,6 +134,7 @@ func (c *Cluster) Drop(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
+
 	if err := c.Leave(ctx, name); err != nil {
 		return err
 	}
@@ -175,7 +183,8 @@ func (c *Cluster) deleteClaims(ctx context.Context, claims []string) error {
 	if len(claims) == 0 {
 		return nil
 	}
-	_, err := c.kubectl.run(ctx, nil, append([]string{"delete", "persistentvolumeclaim", "--wait=false", "--ignore-not-found"}, claims...)...)
+	_, err := c.kubectl.run(ctx, nil,
+		append([]string{"delete", "persistentvolumeclaim", "--wait=false", "--ignore-not-found"}, claims...)...)
 	return err
 }
 
@@ -186,6 +195,7 @@ func (c *Cluster) restoreSize(ctx context.Context) error {
 	if n, _ := fmt.Sscan(c.notes[size], &original, &last); n == 0 {
 		return nil // the run has not scaled the StatefulSet
 	}
+
 	set, count, err := c.replicas(ctx)
 	if err != nil {
 		return err
@@ -194,9 +204,12 @@ func (c *Cluster) restoreSize(ctx context.Context) error {
 		return c.note(ctx, size, "")
 	}
 	if count != last {
-		return errors.Join(c.note(ctx, size, ""), fmt.Errorf("kubernetes: the StatefulSet %s had %d replicas before run %s, and %d after the last change by this run, but now it has %d; the lab deletes no pod; correct the number if necessary, and repeat this command",
+		return errors.Join(c.note(ctx, size, ""), fmt.Errorf("kubernetes: the StatefulSet %s had %d replicas before run %s, "+
+			"and %d after the last change by this run, but now it has %d; the lab deletes no pod; "+
+			"correct the number if necessary, and repeat this command",
 			set, original, c.options.RunID, last, count))
 	}
+
 	var surplus []string
 	for number := original; number < count; number++ {
 		claims, err := c.watch.pod(podName(set, number)).claims()
@@ -205,6 +218,7 @@ func (c *Cluster) restoreSize(ctx context.Context) error {
 		}
 		surplus = append(surplus, claims...)
 	}
+
 	if err := c.shrink(ctx, set, count, original); err != nil {
 		return err
 	}
