@@ -175,7 +175,7 @@ func (h *huntOptions) plan(run launch.Flags, own *pflag.FlagSet) (*launch.Plan, 
 	if own.Changed("parallel") {
 		err = cmp.Or(err, within("parallel", h.Parallel, 1, launch.CountMax))
 	}
-	return p, err
+	return p, p.NameHuntField(err)
 }
 
 func (h *huntOptions) do(stdout io.Writer, p *launch.Plan) error {
@@ -183,7 +183,7 @@ func (h *huntOptions) do(stdout io.Writer, p *launch.Plan) error {
 	h.Deadline = began.Add(h.lasts)
 	space, err := p.Space(nil, h.faults) // finds mistakes before anything is built
 	if err != nil {
-		return err
+		return p.NameHuntField(err)
 	}
 
 	ctx, stop := interruptible()

@@ -17,7 +17,7 @@ import (
 	"raftlab/internal/composefile"
 )
 
-// systemFlags are the flags that say which system a hunt tests.
+// systemFlags are the flags that say which system a hunt or a run tests.
 var systemFlags = []string{"system", "compose", "project", "selector"}
 
 // chooseSystem turns the argument of `raftlab hunt` into the flag --system, so that the commands in the summary name the folder too.
@@ -31,7 +31,7 @@ func chooseSystem(stdout io.Writer, flags *pflag.FlagSet, args []string) error {
 	case named >= 0:
 		return nil
 	case len(args) == 0:
-		sayThatRaftdIsTested(stdout)
+		sayThatRaftdIsTested(stdout, "hunt", ".")
 		return nil
 	}
 
@@ -66,21 +66,21 @@ func checkFolder(arg string) error {
 	return nil
 }
 
-// sayThatRaftdIsTested warns a user who may expect a hunt of the compose project in the working directory. The line is a comment,
-// because the output of a dry run is a schedule.
-func sayThatRaftdIsTested(stdout io.Writer) {
+// sayThatRaftdIsTested warns a user who may expect a test of the compose project in the working directory. `folderWords` selects that
+// project for the command. The line is a comment, because the output of a dry run is a schedule.
+func sayThatRaftdIsTested(stdout io.Writer, command, folderWords string) {
 	clone, _ := mutants.ModuleRoot(".") // empty outside of a clone
 	here, _ := filepath.Abs(".")        // without a working directory, there is no compose file either
 	if clone == here {                  // this compose file starts raftd
 		return
 	}
 
-	const line = "# This hunt tests raftd, the store of the lab. For the compose project here, use: raftlab hunt %s\n"
+	const line = "# This %s tests raftd, the store of the lab. For the compose project here, use: raftlab %[1]s %s\n"
 	_, err := composefile.Locate([]string{"."}, nil, nil)
 	var none composefile.NoFileError
 	if !errors.As(err, &none) {
-		fmt.Fprintf(stdout, line, ".")
+		fmt.Fprintf(stdout, line, command, folderWords)
 	} else if len(none.Others) > 0 {
-		fmt.Fprintf(stdout, line, "-f FILE")
+		fmt.Fprintf(stdout, line, command, "-f FILE")
 	}
 }

@@ -122,3 +122,51 @@ func TestBackendAutoRunsAComposeProjectInContainersAndCanBeRepeated(t *testing.T
 		}
 	}
 }
+
+func TestARunOfRaftdBesideAForeignComposeFileSaysSoFirst(t *testing.T) {
+	const line = "# This run tests raftd, the store of the lab. For the compose project here, use: raftlab run --system .\n"
+	enterFiles(t, map[string]string{"compose.yaml": twoServices})
+	for flags, warns := range map[string]bool{
+		"--backend process": true, "--backend process --system raftd": false, "--system .": false, "-f compose.yaml": false,
+	} {
+		got := typed("run no-faults --dry-run " + flags)
+		if got.code != chaos.ExitPass || strings.HasPrefix(got.stdout, line) != warns {
+			t.Errorf("%s: got %+v, want the warning: %t", flags, got, warns)
+		}
+	}
+}
+
+func TestAnErrorNamesTheFieldOnlyIfTheValueComesFromIt(t *testing.T) {
+	enterFiles(t, map[string]string{
+		"compose.yaml":          twoServices + "x-raftlab:\n  for: 1s\n  variants:\n    v: {start-within: soon}\n",
+		"compose.override.yaml": "x-raftlab: {start-within: 2h}",
+	})
+	for line, want := range map[string]string{
+		"run --system .":                    "field start-within of x-raftlab in compose.override.yaml, line 1",
+		"run --system .:v":                  "field start-within of x-raftlab in compose.yaml, line 5",
+		"hunt . --start-within 1m":          "field for of x-raftlab in compose.yaml, line 3",
+		"run --system . --start-within 3h":  "",
+		"hunt . --start-within 1m --for 2s": "",
+	} {
+		got := typed(line + " --dry-run")
+		dir, _ := os.Getwd() // a mistake shows as a path that does not match
+		message := strings.ReplaceAll(got.stderr, dir+"/", "")
+		namesField := strings.Contains(message, "comes from the field")
+		if got.code != chaos.ExitUsage || namesField != (want != "") || !strings.Contains(message, want) {
+			t.Errorf("%s: got %+v, want the exit code 64 and %q", line, got, want)
+		}
+	}
+}
+
+func TestEachWrongBackendOfAnApplicationGetsTheSameAdvice(t *testing.T) {
+	const advice = " is not possible with a compose project; use auto, which runs it in containers, or virtual\n"
+	enterFiles(t, map[string]string{"compose.yaml": twoServices})
+	for _, command := range []string{"run --system .", "run -f compose.yaml", "hunt ."} {
+		for _, backend := range []string{"docker", "process", "kubernetes", "compose", "podman"} {
+			got := typed(command + " --dry-run --backend " + backend)
+			if got.code != chaos.ExitUsage || !strings.HasSuffix(got.stderr, advice) {
+				t.Errorf("%s --backend %s: got %+v, want %q", command, backend, got, advice)
+			}
+		}
+	}
+}

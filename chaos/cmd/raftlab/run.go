@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"os/signal"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -67,6 +68,10 @@ func runScenarios(stdout io.Writer, f *launch.Flags, scenarios []string) error {
 		if launch.IsPath(name) { // raftlab hunt takes a folder in this place
 			return usage("run takes scenarios, not the path %q; give a folder with --system, and a schedule with --schedule", name)
 		}
+	}
+
+	if !slices.ContainsFunc(systemFlags, f.Set.Changed) {
+		sayThatRaftdIsTested(stdout, "run", "--system .")
 	}
 
 	plans, err := planMatrix(*f, scenarios)

@@ -93,12 +93,13 @@ var commonRules = []flagRule{
 func (f *Flags) chooseBackend() (backend, error) {
 	named := f.given("backend") && f.Backend != auto
 	switch {
+	case named && !f.Virtual() && f.selects(composeBackend{}):
+		return nil, usage("--backend %q is not possible with a compose project; use auto, which runs it in containers, or virtual",
+			f.Backend)
 	case !slices.Contains(BackendNames(), f.Backend):
 		return nil, unknownBackend(f.Backend)
 	case f.Virtual() && f.selects(composeBackend{}):
 		return nil, usage("--backend virtual starts its own copy of a project, so it takes either --system or --compose, and no --project")
-	case named && f.selects(composeBackend{}):
-		return nil, usage("--backend is not possible with %s; only --backend virtual is", composeBackend{}.owner())
 	case !named:
 		if i := slices.IndexFunc(backends, f.selects); i >= 0 {
 			f.Backend = backends[i].name()

@@ -1,11 +1,16 @@
 package launch
 
 import (
+	"errors"
+	"fmt"
 	"maps"
+	"regexp"
 	"slices"
+	"strings"
 
 	"github.com/spf13/pflag"
 
+	"raftlab/harness"
 	"raftlab/internal/composefile"
 )
 
@@ -102,7 +107,46 @@ func (p *Plan) SetHuntFields(flags *pflag.FlagSet) error {
 	}
 	values := p.adapter.folder.Values()
 	maps.DeleteFunc(values, func(name, _ string) bool { return !slices.Contains(huntFields, name) || flags.Changed(name) })
-	return setFields(flags, values, p.System)
+	p.huntValues = values
+	return p.NameHuntField(setFields(flags, values, p.System))
+}
+
+// NameHuntField adds the place of the field to an error about a flag that SetHuntFields has set.
+func (p *Plan) NameHuntField(err error) error {
+	return p.adapter.nameField(err, func(flag string) bool { return p.huntValues[flag] != "" })
+}
+
+// blamedFlag matches the flag with which an error, or its cause, begins.
+var blamedFlag = regexp.MustCompile(`(?:^|: )--([a-z-]+)`)
+
+// nameField adds the place of a field to an error about its flag, because the user has not typed this flag.
+func (a adapter) nameField(err error, isField func(flag string) bool) error {
+	if a.folder == nil || !errors.Is(err, harness.ErrOption) {
+		return err
+	}
+
+	for _, match := range blamedFlag.FindAllStringSubmatch(err.Error(), -1) {
+		flag := match[1]
+		if !isField(flag) {
+			continue
+		}
+		if field := a.findField(flag); field.Value != nil {
+			return fmt.Errorf("%w (--%s comes from the field %[2]s of x-raftlab in %s)", err, flag, field.Place())
+		}
+	}
+	return err
+}
+
+// findField returns the field of the selected variant, or else that of the section.
+func (a adapter) findField(name string) composefile.Field {
+	source, _ := locateProject(optionsWithFiles(a.folder.Values()["compose"])) // the folder is open already
+	section, _ := composefile.Extension(source.Files, "x-raftlab", "environment")
+
+	_, variant, _ := strings.Cut(a.name, ":")
+	if field := section.Get("variants").Get(variant).Get(name); field.Value != nil {
+		return field
+	}
+	return section.Get(name)
 }
 
 func setFields(flags *pflag.FlagSet, values map[string]string, system string) error {

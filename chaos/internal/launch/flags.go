@@ -166,7 +166,12 @@ func (f Flags) Plan() (_ *Plan, err error) {
 	}
 	f.System = a.name
 	if a.folder != nil {
-		if f, err = f.over(a.folder.Values()); err != nil {
+		typed := f.Set
+		values := a.folder.Values() // `over` removes the fields that do not count
+		isField := func(flag string) bool { return values[flag] != "" && !typed.Changed(flag) }
+		defer func() { err = a.nameField(err, isField) }()
+
+		if f, err = f.over(values); err != nil {
 			return nil, err
 		}
 	}

@@ -51,6 +51,8 @@ type Plan struct {
 
 	copied *projectcopy.Plan // nil unless the lab makes a private copy of a project, and could read it
 
+	huntValues map[string]string // the fields that SetHuntFields has given to the flags of a hunt
+
 	folderClient bool // the client is the one that the folder of the system names
 	unprepared   bool // the folder has a command `prepare`, which Build has not executed yet
 }
