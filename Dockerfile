@@ -15,6 +15,8 @@ COPY harness/diskfault harness/diskfault
 COPY internal/plaintext internal/plaintext
 COPY internal/containers internal/containers
 COPY internal/mask internal/mask
+COPY internal/blocks internal/blocks
+COPY internal/tapwire internal/tapwire
 COPY harness/wallclock harness/wallclock
 COPY harness/cluster/links/rules harness/cluster/links/rules
 # `go build` downloads only the modules that these two programs import.
