@@ -89,12 +89,19 @@ func (l *List) isStore(service string) bool {
 	return service != steps.Load && l.clientsOf(service) > 0 && !slices.ContainsFunc(l.Known.Links, opens)
 }
 
-// isKey reports whether an entry is at a step between services that makes data durable. Under TLS, any step of a request may.
+// isKey reports whether an entry is at a step between services that makes data durable. Under TLS, any step of a request may. The repeated
+// loss of the first message to a server is a key entry too, because that is where a client takes a connection from its pool.
 func (l *List) isKey(e Entry) bool {
 	strike, _ := e.strike()
 	step, _ := l.Steps().Find(strike.Step)
-	betweenServices := step.Sender != steps.Load && step.Receiver != steps.Load
-	return (step.Durable || step.Opaque) && betweenServices && !step.InBackground()
+	if step.Sender == steps.Load || step.Receiver == steps.Load || step.InBackground() {
+		return false
+	}
+
+	request := l.Steps().Beside(step.Step)
+	first := slices.IndexFunc(request, func(s steps.Listed) bool { return s.Sender == step.Sender && s.Receiver == step.Receiver })
+	emptiesPool := strike.Times > 1 && first >= 0 && request[first].Step == step.Step
+	return step.Durable || step.Opaque || emptiesPool
 }
 
 // sharesWait reports whether the next entry may follow one at once. It must not restart a service, which would repair what the other one
