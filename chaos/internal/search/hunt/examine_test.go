@@ -72,7 +72,7 @@ func TestAFindingThatOnlyNeedsTimeBlamesNoFault(t *testing.T) {
 }
 
 // oneRun is a source with a single run.
-type oneRun struct{ source }
+type oneRun struct{}
 
 func (oneRun) bound(*outcome, time.Duration)        {}
 func (oneRun) seeksCause() bool                     { return false }
