@@ -17,7 +17,7 @@ func preallocated(t *testing.T) (*Disk, *os.File) {
 	d := open(t)
 	d.create(t, "lock")
 	f := d.create(t, "1.wal")
-	must(t, d.Allocate(f, 0, 64<<20, false))
+	must(t, d.Reserve(f, 0, 64<<20, false))
 	d.write(t, f, "0123456789", 0)
 	return d, f
 }

@@ -219,7 +219,7 @@ func (h *handle) Allocate(_ context.Context, off, size uint64, mode uint32) sysc
 	if mode&^unix.FALLOC_FL_KEEP_SIZE != 0 {
 		return syscall.EOPNOTSUPP
 	}
-	return fs.ToErrno(h.disk.Allocate(h.file, int64(off), int64(off+size), mode == unix.FALLOC_FL_KEEP_SIZE))
+	return fs.ToErrno(h.disk.Reserve(h.file, int64(off), int64(off+size), mode == unix.FALLOC_FL_KEEP_SIZE))
 }
 
 func (h *handle) Flush(context.Context) syscall.Errno { return 0 }

@@ -37,7 +37,7 @@ func TestAFullDiskAcceptsWritesExactlyWhereSpaceIsReserved(t *testing.T) {
 	} {
 		d := open(t)
 		f := d.create(t, "log")
-		must(t, d.Allocate(f, block, 4*block, c.keepSize))
+		must(t, d.Reserve(f, block, 4*block, c.keepSize))
 		if c.then != nil {
 			must(t, c.then(d, f))
 		}
@@ -51,7 +51,7 @@ func TestAFullDiskAcceptsWritesExactlyWhereSpaceIsReserved(t *testing.T) {
 
 		got := ""
 		for n := range int64(len(c.want)) {
-			again := d.Allocate(f, n*block, n*block+1, true)
+			again := d.Reserve(f, n*block, n*block+1, true)
 			_, err := d.Write(f, []byte("x"), n*block)
 			got += map[error]string{nil: "+", syscall.ENOSPC: "-"}[err]
 			if again != err {
@@ -72,11 +72,11 @@ func TestAFilledTmpfsKeepsReservedSpace(t *testing.T) {
 	must(t, err)
 
 	f := d.create(t, "log")
-	must(t, d.Allocate(f, 0, 4*blocks.Size, false))
+	must(t, d.Reserve(f, 0, 4*blocks.Size, false))
 	must(t, d.Set(diskfault.Faults{Filled: true}))
 
 	d.write(t, f, strings.Repeat("x", 4*blocks.Size), 0)
-	if err := d.Allocate(f, 0, 5*blocks.Size, false); err != syscall.ENOSPC {
+	if err := d.Reserve(f, 0, 5*blocks.Size, false); err != syscall.ENOSPC {
 		t.Errorf("a new reservation on the filled disk returned %v, want ENOSPC", err)
 	}
 }
