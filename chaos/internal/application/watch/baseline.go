@@ -108,7 +108,7 @@ func (w *Watch) excuseUnused(c *container) {
 		}
 
 		l.excused = true
-		if !w.takenOver(c, habit, w.began, true) {
+		if !habit.Loaded && !w.takenOver(c, habit, w.began, true) { // the few requests so far may have needed no such connection
 			w.excuse(c, l, 0, "has not used its connection to "+habit.String()+" since its start, although no fault had begun; "+
 				"it did so in another copy, so it may lose a race at its start")
 		}

@@ -112,6 +112,21 @@ func TestALoadDecidesWhetherAnIdleConnectionIsAlive(t *testing.T) {
 	}
 }
 
+func TestAConnectionThatOnlyTheLoadUsesNeedNotBeUsedBeforeTheFirstFault(t *testing.T) {
+	first, err := new(project).run(t, loaded)
+	if err != nil {
+		t.Fatal(err)
+	}
+	again := loaded
+	again.Baseline = first.Baseline
+	again.Baseline.Replicas[0].Habits = []application.Habit{{Server: "db", Port: 6379, Every: time.Second, Standing: true, Loaded: true}}
+
+	r, err := new(project).run(t, again)
+	if err != nil || len(r.Troubles())+len(r.Suspicions) > 0 {
+		t.Errorf("the troubles are %v, the suspicions %v, and the error is %v", r.Troubles(), r.Suspicions, err)
+	}
+}
+
 func TestAStandbyMayTakeOverAConnectionButAnActiveReplicaMayNot(t *testing.T) {
 	for standby, want := range map[bool][]string{true: nil, false: {"worker: connection missing"}} {
 		expect(t, &project{extra: "worker-2", sockets: func(name string, since time.Duration) []containers.Connection {
