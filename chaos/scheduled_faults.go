@@ -175,6 +175,11 @@ func (p *run) awaitTarget(ctx context.Context, t *scheduledFault) error {
 	if err := p.awaitReadyForFault(ctx, t); err != nil {
 		return err
 	}
+	if t.Fault.Params["if"] == "recovered" {
+		if err := p.awaitRecovered(ctx, t); err != nil {
+			return err
+		}
+	}
 
 	var previous []string
 	if t.Fault.Target.NeedsPrevious() {

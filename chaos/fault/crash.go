@@ -19,11 +19,15 @@ const (
 	Rolling Kind = "rolling"
 )
 
+// ifParam is for the run, which decides when a fault begins.
+var ifParam = Param{Name: "if", Unit: Word, Default: "due", Words: []string{"due", "recovered"},
+	Means: "recovered: skip the fault unless all nodes run and catch up in time, so that it repairs none"}
+
 func init() {
 	Register(Type{
 		Kind: Crash, Does: "ends the process, and starts it again with its data",
 		Impact: Impact{Nodes: Ended}, Timeout: restartMax, Services: true,
-		Params: append([]Param{signalParam, {Name: "during", Unit: Word, Default: "anything", Words: []string{"anything", "snapshot"},
+		Params: append([]Param{signalParam, ifParam, {Name: "during", Unit: Word, Default: "anything", Words: []string{"anything", "snapshot"},
 			Means: "snapshot: kill the node while it takes a snapshot"}}, callParams...),
 		Check: func(f Fault) error {
 			if f.Word("during") == "snapshot" && f.Word("signal") == "TERM" {
@@ -50,7 +54,7 @@ func init() {
 
 	Register(Type{
 		Kind: Rolling, Does: "restarts nodes one at a time, and waits until each node is ready",
-		Impact: Impact{Nodes: Restarting}, Uses: uses(harness.Restart), Timeout: restartMax, Target: All, Params: []Param{signalParam},
+		Impact: Impact{Nodes: Restarting}, Uses: uses(harness.Restart), Timeout: restartMax, Target: All, Params: []Param{signalParam, ifParam},
 		New: func() Action { return &rolling{} },
 	})
 }

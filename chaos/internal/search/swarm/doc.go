@@ -32,6 +32,8 @@
 //  5. It draws the clients, of which some may only read, and the latency of network and disks (load.go).
 //  6. It adds the closing restart of all nodes, so that the final reads show what is on the disks (ending.go).
 //
+// A hunt skips most seeds whose runs would only show a frequent finding again.
+//
 // A schedule is only a plan. Reached reads from the records of a run in which states its faults have really struck.
 //
 // An application has no such states. Its runs come from a List.

@@ -12,20 +12,21 @@ import (
 
 // A node can work from its memory long after its files are ruined. So a run ends with a restart of all nodes, and its final reads show what
 // is on the disks. But a restart also frees a node that is stuck, before clients have waited long enough for a violation. So some runs
-// first leave the cluster alone for longer than that. The others restart at once, before later writes can repair the files.
+// first leave the cluster alone for longer than that. The others restart as soon as all nodes have caught up, before later writes can repair
+// the files. Without a status, only the final reads show a single node that is stuck, so the runs with the long wait then have no restart.
 
 const closingDowntime = 200 * time.Millisecond
 
 // addClosingRestart ends the plan with a restart of all nodes, and reports whether it has added one. A system that must keep a majority
 // running gets a rolling restart. The run has neither if the system does not promise to survive it, or if Only leaves it out.
 func (d *draft) addClosingRestart() bool {
-	if d.endsWithRestart() {
+	if d.endsWithRestart() || (d.waitsLong && !d.Leader) {
 		return false
 	}
 
 	restart := schedule.Event{Fault: fault.Fault{Kind: fault.Crash, Target: fault.All}, For: closingDowntime}
 	if !d.possible(restart.Fault) {
-		restart.Fault = fault.Fault{Kind: fault.Rolling, Target: fault.All, Params: map[string]string{"signal": "KILL"}}
+		restart.Fault = fault.Fault{Kind: fault.Rolling, Target: fault.All}
 		restart.For = d.rollingTime()
 	}
 	if !d.possible(restart.Fault) {
@@ -44,6 +45,7 @@ func (d *draft) addClosingRestart() bool {
 		at += lead
 	}
 	restart.When = schedule.At(at)
+	restart.Fault.Params = map[string]string{"if": "recovered"} // both types kill by default
 	return d.add(restart)
 }
 

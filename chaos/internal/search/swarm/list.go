@@ -179,14 +179,14 @@ func markFirstPass(entries []Entry) {
 
 // ordered returns entries in the order of List.Entries.
 func (l *List) ordered(entries []Entry) []Entry {
-	var firstPass, keySteps, examples, crowded, otherSteps, short, long []Entry
+	var firstPass, keySteps, examples, withMany, otherSteps, short, long []Entry
 	met := map[string]bool{}
 	for _, e := range entries {
 		switch {
 		case e.FirstPass:
 			firstPass = append(firstPass, e)
 		case e.ManyClients:
-			crowded = append(crowded, e)
+			withMany = append(withMany, e)
 		case !e.AtStep && !met[e.Name]:
 			examples = append(examples, e)
 		case e.long():
@@ -210,7 +210,7 @@ func (l *List) ordered(entries []Entry) []Entry {
 	}
 	slices.SortStableFunc(firstPass, func(a, b Entry) int { return cmp.Compare(rank(a), rank(b)) })
 	slices.SortStableFunc(examples, func(a, b Entry) int { return cmp.Compare(a.Length(), b.Length()) })
-	return slices.Concat(firstPass, keySteps, examples, crowded, short, otherSteps, long)
+	return slices.Concat(firstPass, keySteps, examples, withMany, short, otherSteps, long)
 }
 
 // dependants adds to `found` the services that connect to a service, directly or through others.
