@@ -107,10 +107,12 @@ func hushed(f fault.Record, others []fault.Record) bool {
 // disturbed reports whether a fault is in force that may prevent a recovery. It ignores the fault with the number `except`. A short delay of
 // links or disks prevents nothing, and often lasts for a whole run.
 func (a *activeFaults) disturbed(except int) bool {
-	return slices.ContainsFunc(a.now(), func(f fault.Record) bool {
-		delays := f.Fault.Kind == fault.Delay || f.Fault.Kind == fault.DiskSlow
-		return f.Number != except && (!delays || hushes(f))
-	})
+	return slices.ContainsFunc(a.now(), func(f fault.Record) bool { return f.Number != except && disturbs(f) })
+}
+
+func disturbs(f fault.Record) bool {
+	delays := f.Fault.Kind == fault.Delay || f.Fault.Kind == fault.DiskSlow
+	return !delays || hushes(f)
 }
 
 func (a *activeFaults) idle() bool {

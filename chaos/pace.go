@@ -236,7 +236,9 @@ func (p *run) awaitSuccess(ctx context.Context, number int) {
 // awaitReadyForFault waits until no node says that the system must do something before it can tolerate another fault. It returns an error
 // if this takes longer than the nodes may need to agree after a heal.
 func (p *run) awaitReadyForFault(ctx context.Context, t *scheduledFault) error {
-	if p.monitor == nil || p.active.disturbed(t.Number) {
+	// A system cannot become ready during most faults, but it can while its clients are idle.
+	prevents := func(f fault.Record) bool { return f.Fault.Kind != fault.Idle && disturbs(f) }
+	if p.monitor == nil || slices.ContainsFunc(p.active.now(), prevents) {
 		return nil
 	}
 

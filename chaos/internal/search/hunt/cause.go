@@ -7,7 +7,7 @@ import (
 )
 
 // A fault by the clock can meet the moment between two messages by luck. Its finding then names a time, and not the cause. So the faults of
-// the same type at the steps of its target come next, in one run, and the finding waits for that run before its last tries.
+// the same type at the steps of its target come next, and the finding waits for them before its last tries.
 
 // causesMax limits these trials, because the rest of the first pass waits for them.
 const causesMax = 40
@@ -31,6 +31,14 @@ func (l *listing) seekCause(o *outcome) {
 			l.pending[i].mayExplain = true
 			marked++
 		}
+	}
+	l.sortPending()
+}
+
+// giveUpCause puts these trials back behind the first pass.
+func (l *listing) giveUpCause() {
+	for i := range l.pending {
+		l.pending[i].mayExplain = false
 	}
 	l.sortPending()
 }

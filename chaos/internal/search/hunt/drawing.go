@@ -16,10 +16,10 @@ type drawing struct {
 	restarts restartTimes
 	aimed    map[swarm.Pair]int // number of runs that were drawn for each pair
 
-	fresh    int         // number of seeds that it has used or skipped
-	heavy    int         // number of runs with a heavy load that execute now
-	deferred []swarm.Run // the opening, and runs with a heavy load for which there was no room
-	crowded  int         // number of drawn runs that a finding would crowd out
+	fresh     int         // number of seeds that it has used or skipped
+	heavy     int         // number of runs with a heavy load that execute now
+	deferred  []swarm.Run // the opening, and runs with a heavy load for which there was no room
+	recurring int         // number of drawn runs that would probably show a finding again
 }
 
 func newDrawing(s *state, calm *outcome) *drawing {
@@ -69,19 +69,19 @@ func (s *drawing) draw(space swarm.Space) swarm.Run {
 	for skipped := 0; ; skipped++ {
 		run := space.Draw(s.Seed + uint64(s.fresh))
 		s.fresh++
-		crowdsOut := func(f *Finding) bool { return f.crowdsOut(run.WithoutClosingRestart(), space.Workloads) }
-		if skipped == space.Round() || !slices.ContainsFunc(s.summary.Findings, crowdsOut) {
+		wouldRecurIn := func(f *Finding) bool { return f.wouldRecurIn(run.WithoutClosingRestart(), space.Workloads) }
+		if skipped == space.Round() || !slices.ContainsFunc(s.summary.Findings, wouldRecurIn) {
 			return run
 		}
-		s.crowded++
-		if s.crowded%crowdedShare == 0 {
+		s.recurring++
+		if s.recurring%recurringShare == 0 {
 			return run
 		}
 	}
 }
 
-// One of crowdedShare runs that a finding crowds out is still executed, because another bug may need the same faults.
-const crowdedShare = 3
+// One of recurringShare runs that would probably show a finding again is still executed, because another bug may need the same faults.
+const recurringShare = 3
 
 // faultTimeMax ends a run whose faults take much longer than planned, so that the hunt tries other kinds of runs.
 const faultTimeMax = 50 * time.Second

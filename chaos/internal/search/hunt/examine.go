@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/search/failure"
 	"raftlab/chaos/schedule"
 	"raftlab/chaos/verdict"
@@ -44,10 +45,7 @@ func (s *state) nextToExamine(searchEnded bool) *Variant {
 		return nil
 	}
 
-	awaitsCause := func(v *Variant) bool {
-		return v.stage == lastTries && v.Step == nil && !searchEnded && s.source.seeksCause()
-	}
-	unfinishedExample := func(v *Variant) bool { return v.stage < complete && s.isExample(v) && !awaitsCause(v) }
+	unfinishedExample := func(v *Variant) bool { return v.stage < complete && s.isExample(v) && !s.awaitsCause(v, searchEnded) }
 	affordedVariant := func(v *Variant) bool { return v.stage < lastTries && s.affordsVariant(v.shown.elapsed, searchEnded) }
 	for _, wanted := range []func(*Variant) bool{unfinishedExample, affordedVariant} {
 		if i := slices.IndexFunc(idle, wanted); i >= 0 {
@@ -55,6 +53,18 @@ func (s *state) nextToExamine(searchEnded bool) *Variant {
 		}
 	}
 	return nil
+}
+
+// awaitsCause reports whether the last tries of an example wait, because a variant that names a step may still take its place.
+func (s *state) awaitsCause(v *Variant, searchEnded bool) bool {
+	if v.stage != lastTries || v.Step != nil {
+		return false
+	}
+
+	mayNameStep := func(other *Variant) bool {
+		return other.stage == cheapTries && slices.Contains(other.Faults, string(fault.AtStep))
+	}
+	return !searchEnded && s.source.seeksCause() || slices.ContainsFunc(s.groupOf(v).Variants, mayNameStep)
 }
 
 // isUrgent reports whether a variant gets its cheap tries whatever they cost. In an application, they tell which entry of the list has

@@ -163,7 +163,9 @@ func (f *Finding) count(other *Variant) {
 	f.Unlisted += other.Unlisted
 	f.After = min(f.After, other.After)
 	f.CPU = min(f.CPU, other.CPU)
-	f.Checks = fault.Union(f.Checks, other.Checks)
+	if other.Confirmed() || !f.Confirmed() {
+		f.Checks = fault.Union(f.Checks, other.Checks)
+	}
 }
 
 // publish brings the findings of the summary up to date.

@@ -204,9 +204,9 @@ func reasonOf(o *outcome, symptoms failure.Failure) string {
 // frequentRuns is the number of runs after which the search has seen a variant often enough.
 const frequentRuns = 3
 
-// crowdsOut reports whether a run would probably only show a frequent variant of this finding again. A variant without faults says nothing
+// wouldRecurIn reports whether a run would probably only show a frequent variant of this finding again. A variant without faults says nothing
 // about which run is worth its time.
-func (f *Finding) crowdsOut(run schedule.Schedule, workloads []string) bool {
+func (f *Finding) wouldRecurIn(run schedule.Schedule, workloads []string) bool {
 	drawn := findings.Conditions{Faults: faultsOf(run), Settings: run.Settings, Workload: unusual(run, workloads)}
 
 	return slices.ContainsFunc(f.allVariants(), func(v *Variant) bool {

@@ -271,7 +271,7 @@ func TestTheLastLineCountsTheRunsThatComparedNoReplicas(t *testing.T) {
 
 func TestAFindingWithoutFaultsDoesNotCrowdOutItsWorkload(t *testing.T) {
 	f := Finding{Safety: true, Runs: 10, Workload: "watch"}
-	if f.crowdsOut(schedule.Schedule{Workload: "watch"}, []string{"registers", "watch"}) {
+	if f.wouldRecurIn(schedule.Schedule{Workload: "watch"}, []string{"registers", "watch"}) {
 		t.Error("the other bugs of this workload would get fewer runs")
 	}
 }

@@ -110,8 +110,12 @@ func (l *listing) unfinished() []swarm.Entry {
 }
 
 func (l *listing) next(left time.Duration) (swarm.Run, bool) {
+	isLate := !l.space.Virtual && l.drawn > 0 && left < l.costs.real(copyTime)
+	if isLate {
+		l.giveUpCause()
+	}
 	firstPass := len(l.pending) > 0 && l.pending[0].FirstPass
-	if !firstPass && !l.space.Virtual && l.drawn > 0 && left < l.costs.real(copyTime) {
+	if isLate && !firstPass {
 		return swarm.Run{}, false
 	}
 
@@ -125,7 +129,7 @@ func (l *listing) next(left time.Duration) (swarm.Run, bool) {
 	head := l.pending[0]
 	fits := func(q queued) bool { return q.part() == head.part() && q.ManyClients == head.ManyClients }
 	taken := 1
-	for taken < len(l.pending) && fits(l.pending[taken]) && (head.mayExplain || planned(entriesOf(l.pending[:taken])) < share) {
+	for taken < len(l.pending) && fits(l.pending[taken]) && planned(entriesOf(l.pending[:taken])) < share {
 		taken++
 	}
 
@@ -290,7 +294,8 @@ func (l *listing) noteNeed() {
 }
 
 // guesses returns the entries at which the run may have failed, each alone in a fresh copy, and a run of the same length without faults.
-// In virtual time, the lab itself may break a service, so a run without faults that is as short as the former comes first.
+// A run without faults that is as short as the former comes first if the load alone may have broken an invariant, and in virtual time, where
+// the lab itself may break a service.
 func (l *listing) guesses(f *Finding) (runs []schedule.Schedule) {
 	first := f.first
 	if len(first.groups) == 0 {
@@ -304,7 +309,7 @@ func (l *listing) guesses(f *Finding) (runs []schedule.Schedule) {
 	}
 
 	causes := first.likelyCauses(f.Checks)
-	if l.space.Virtual && len(causes) > 0 {
+	if len(causes) > 0 && (l.space.Virtual || (f.Safety && !causes[0].AtStep)) {
 		faults := causes[0].faults
 		runs = append(runs, control(faults[len(faults)-1].HealedAt-faults[0].From+time.Second))
 	}

@@ -244,7 +244,8 @@ func TestAFailedEntryIsConfirmedAloneAndTheRestGoesOnInANewCopy(t *testing.T) {
 	a.breaks = func(groups []string, _ time.Duration) bool { return slices.Contains(groups, "kill at worker") }
 	s, dir := a.hunt(t, func(h *Hunt, _ *swarm.Subject) { h.Runs = 2 })
 
-	want := [][]string{nil, firstPassOfApp[:2], {"kill at worker"}, firstPassOfApp[2:]}
+	var withoutFaults []string // the first run, and the control for the violation
+	want := [][]string{withoutFaults, firstPassOfApp[:2], withoutFaults, {"kill at worker"}, firstPassOfApp[2:]}
 	if !slices.EqualFunc(a.runs, want, slices.Equal) || len(s.Findings) != 1 || s.Findings[0].Repeated != 1 {
 		t.Fatalf("%s: %s; the runs had %q", s.Verdict, s.Reason, a.runs)
 	}

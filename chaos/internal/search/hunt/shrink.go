@@ -239,7 +239,9 @@ func (s *shrinking) dropEachKind(ctx context.Context) error {
 }
 
 // ingredients returns the types of faults and the settings of a run.
-func ingredients(run schedule.Schedule) []string { return slices.Concat(kindsOf(run), settingsOf(run)) }
+func ingredients(run schedule.Schedule) []string {
+	return slices.Concat(faultsOf(run), settingsOf(run))
+}
 
 // needs reports whether a run has passed that had all ingredients of the smallest one except this. A run without any fault must also be
 // as long, because the variant may only need time.
@@ -258,7 +260,7 @@ func (s *shrinking) unproven() (names []string) {
 	run := s.best.until(s.symptoms)
 	mayBeNeedless := func(ingredient string) bool { return !s.needs(ingredient) }
 
-	faultsUnproven := slices.ContainsFunc(kindsOf(run), mayBeNeedless)
+	faultsUnproven := slices.ContainsFunc(faultsOf(run), mayBeNeedless)
 	if faultsUnproven {
 		names = faultsOf(run)
 	}

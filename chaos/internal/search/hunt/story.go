@@ -81,6 +81,8 @@ func (f *Finding) faultsText() string {
 		return "after " + f.Entries[0]
 	case len(f.Faults) > 0:
 		return "under " + humanize.List(f.Faults)
+	case f.shown != nil && len(f.shown.run.Events) > 0:
+		return "with only latency or idle clients"
 	}
 	return "even without faults"
 }
