@@ -62,7 +62,7 @@ func (r Run) JUnit(w io.Writer) error {
 			test.Failure = p
 			s.Failures++
 		case r.skips(c):
-			test.Skipped = p
+			test.Skipped = &problem{Message: c.Reason}
 			s.Skipped++
 		default: // UNKNOWN, or ENVIRONMENT for the whole run: CI would show a success if all test cases were skipped
 			test.Error = p

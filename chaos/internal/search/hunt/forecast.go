@@ -114,8 +114,13 @@ func minutes(d time.Duration) int { return int((d + time.Minute - 1) / time.Minu
 
 // forecast says how long the first pass and the whole list will take.
 func (c costs) forecast(entries []swarm.Entry, copies int) string {
+	size := humanize.Count(namesIn(entries), "entry")
+	atSteps := slices.DeleteFunc(slices.Clone(entries), func(e swarm.Entry) bool { return !e.AtStep })
+	if len(atSteps) > 0 {
+		size += fmt.Sprintf(" (%d at steps)", namesIn(atSteps))
+	}
 	whole := fmt.Sprintf("the whole list has %s and needs about %d min, with %s at a time",
-		humanize.Count(namesIn(entries), "entry"), minutes(c.duration(entries, copies)), humanize.Count(copies, "copy"))
+		size, minutes(c.duration(entries, copies)), humanize.Count(copies, "copy"))
 
 	firstPass := firstPassOf(entries)
 	if len(firstPass) == 0 {

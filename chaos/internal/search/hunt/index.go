@@ -166,7 +166,7 @@ func (page *index) addRuns() {
 	if page.Examining > 0 {
 		add("further runs", page.examiningText())
 	}
-	if page.Table != nil {
+	if page.Table != nil && len(page.Findings) == 0 { // it says what a PASS shows
 		add("data", page.Table.Data)
 	}
 	if page.Code != nil {
