@@ -19,10 +19,11 @@ func init() {
 	Register(Type{
 		Kind: AtStep, Does: "runs a single request of an application, and strikes at one of its messages", Target: All,
 		Params: []Param{
-			{Name: "fault", Unit: Word, Default: string(steps.Reset), Words: humanize.Strings(steps.Faults()), Means: "what happens at the message"},
-			{Name: "request", Unit: Text, Default: steps.Unset, Means: "the name of the request, if the load has several"},
+			{Name: "fault", Unit: Word, Default: string(steps.Reset), Words: humanize.Strings(steps.Faults()),
+				Means: "what happens at the message; it still arrives if an end is killed or paused"},
+			{Name: "request", Unit: Text, Default: steps.Unset, Means: "the name of a request of the load; any: the first that has the step"},
 			{Name: "sender", Unit: Text, Default: steps.Unset, Means: "the service that sends the message, or " + steps.Load},
-			{Name: "receiver", Unit: Text, Default: steps.Unset, Means: "the service that gets it"},
+			{Name: "receiver", Unit: Text, Default: steps.Unset, Means: "the service that gets it; sender, receiver and message come together"},
 			{Name: "message", Unit: Text, Default: steps.Unset, Means: "its name with + for each space, such as reply+to+COMMIT; any: all steps in turn"},
 			{Name: "nth", Unit: Number, Default: "1", Min: "0", Max: "3", Means: "which of these messages of the request; 0: one in the background"},
 			{Name: "times", Unit: Number, Default: "1", Min: "1", Max: "100", Means: "the number of requests in a row that get the fault"},

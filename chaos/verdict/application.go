@@ -214,6 +214,9 @@ func (r Result) applicationPassed() string {
 	default:
 		text = fmt.Sprintf("%s worked again after %s", observed, humanize.Count(len(proven), "fault"))
 	}
+	if a.StepsChanged {
+		text += "; the steps have changed, so the fault went to all of them"
+	}
 	if len(a.Suspicions) > 0 {
 		text += "; " + humanize.Count(len(a.Suspicions), "suspicion")
 	}

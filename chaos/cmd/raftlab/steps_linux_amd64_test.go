@@ -35,6 +35,11 @@ func TestAFaultAtAStepRepeatsExactlyAndAReplayTriesAllStepsOfAFix(t *testing.T) 
 	if got.code != chaos.ExitFail || !strings.Contains(got.stdout, "shipped once") {
 		t.Errorf("seed 1: exit code %d\n%s%s", got.code, got.stdout, got.stderr)
 	}
+
+	got = invoke(t, nil, "replay", r.Dir, "--system", exampleProject(t, "", true), "--out", out)
+	if got.code != chaos.ExitPass || !strings.Contains(got.stdout, "the steps have changed") {
+		t.Errorf("seed 1, with the true fix: exit code %d\n%s%s", got.code, got.stdout, got.stderr)
+	}
 }
 
 func TestEachNamedRequestHasItsOwnSteps(t *testing.T) {

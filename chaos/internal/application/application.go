@@ -96,15 +96,16 @@ func (s *System) Dial(string, func(context.Context) (string, error)) (harness.Cl
 
 // Fits returns an error if a command names none of these services.
 func (s *System) Fits(services []string) error {
-	commands := slices.Clone(s.Load)
-	for _, rule := range s.Rules {
-		commands = append(commands, rule.Command)
-	}
-	for _, c := range commands {
+	const lacks = "%w: x-raftlab has a command for the service %q, which is not in the project; %s"
+	const formsOfLoad = " (load has `SERVICE: COMMAND` or `NAME: {SERVICE: COMMAND}`, and clients and rate stand beside it)"
+	for _, c := range s.Load {
 		if !slices.Contains(services, c.Service) {
-			return fmt.Errorf("%w: x-raftlab has a command for the service %q, which is not in the project; %s", harness.ErrOption,
-				c.Service,
-				suggest.Hint(c.Service, services, ""))
+			return fmt.Errorf(lacks+formsOfLoad, harness.ErrOption, c.Service, suggest.Hint(c.Service, services, ""))
+		}
+	}
+	for _, rule := range s.Rules {
+		if service := rule.Command.Service; !slices.Contains(services, service) {
+			return fmt.Errorf(lacks, harness.ErrOption, service, suggest.Hint(service, services, ""))
 		}
 	}
 

@@ -24,6 +24,8 @@ type Record struct {
 
 	Trials   []steps.Trial `json:"trials,omitempty"`
 	Untapped string        `json:"untapped,omitempty"` // why the lab has not seen the messages between the services
+	// StepsChanged means that this version has other steps than the replayed run, so that a fault at one of them went to all.
+	StepsChanged bool `json:"steps_changed,omitempty"`
 
 	Suspicions []Suspicion `json:"suspicions,omitempty"`
 	// Baseline has all that this run, its control and the runs before it have seen without faults. It is nil in the records of 5f4722a8.

@@ -134,6 +134,20 @@ func (c Catalog) Find(step Step) (Listed, bool) {
 	return Listed{Step: step}, false
 }
 
+// Locate gives a step that names no request the first request that has it.
+func (c Catalog) Locate(step Step) Step {
+	if step.Request != "" {
+		return step
+	}
+
+	for _, listed := range c.All() {
+		if listed.Kind == step.Kind && listed.Nth == step.Nth {
+			return listed.Step
+		}
+	}
+	return step
+}
+
 // Same reports whether two lists have the same steps, in any order.
 func Same(a, b []Listed) bool {
 	lacks := func(step Listed) bool {

@@ -151,6 +151,19 @@ func (s Strike) Params() map[string]string {
 	return params
 }
 
+// Words returns a step as a schedule names it, such as "sender=api receiver=db message=COMMIT nth=2".
+func (s Step) Words() string {
+	params := NewStrike(s, Reset).Params()
+
+	var words []string
+	for _, param := range []string{"request", "sender", "receiver", "message", "nth"} {
+		if value, isSet := params[param]; isSet {
+			words = append(words, param+"="+value)
+		}
+	}
+	return strings.Join(words, " ")
+}
+
 // ParseStrike reads the result of Params. Package fault has checked the units of the parameters.
 func ParseStrike(params map[string]string) (Strike, error) {
 	s := NewStrike(Step{}, Fault(cmp.Or(params["fault"], string(Reset))))

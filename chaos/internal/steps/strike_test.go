@@ -55,3 +55,14 @@ func TestTheDiagramHasTheRequestsAroundTheFault(t *testing.T) {
 		t.Errorf("the diagram is\n%s", strings.Join(got, "\n"))
 	}
 }
+
+func TestAStepWithoutARequestBelongsToTheRequestThatHasIt(t *testing.T) {
+	note := Step{Request: "note", Kind: Kind{Sender: "api", Receiver: "redis", Message: "SET note"}, Nth: 1}
+	pay := Step{Request: "pay", Kind: Kind{Sender: "api", Receiver: "redis", Message: "INCR paid"}, Nth: 1}
+	catalog := Catalog{Requests: []Request{{Name: "note", Steps: []Listed{{Step: note}}}, {Name: "pay", Steps: []Listed{{Step: pay}}}}}
+
+	got := catalog.Locate(Step{Kind: pay.Kind, Nth: 1})
+	if want := "request=pay sender=api receiver=redis message=INCR+paid"; got.Words() != want {
+		t.Errorf("the step is %q, want %q", got.Words(), want)
+	}
+}

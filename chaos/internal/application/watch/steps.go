@@ -228,6 +228,7 @@ func (w *Watch) tryOne(ctx context.Context, project *tap.Project, strike steps.S
 
 // strikesFor returns the strike itself, unless it names no step, or a fix has changed the steps.
 func (w *Watch) strikesFor(strike steps.Strike, catalog steps.Catalog) (strikes []steps.Strike, remark string) {
+	strike.Step = catalog.Locate(strike.Step)
 	all := catalog.Beside(strike.Step)
 	former := w.system.FormerSteps
 	_, isKnown := catalog.Find(strike.Step)
@@ -237,14 +238,17 @@ func (w *Watch) strikesFor(strike steps.Strike, catalog steps.Catalog) (strikes 
 	case strike.Sweeps():
 	case hasChanged:
 		remark = "the steps have changed, so the fault goes to all " + humanize.Count(len(all), "step") + " of this version"
+		w.mu.Lock()
+		w.stepsChanged = true
+		w.mu.Unlock()
 	case isKnown:
 		return []steps.Strike{strike}, ""
 	default:
 		var names []string
-		for _, listed := range all {
-			names = append(names, listed.String())
+		for _, listed := range catalog.All() {
+			names = append(names, listed.Words())
 		}
-		return []steps.Strike{strike}, "the lab has not listed this step; " + suggest.Hint(strike.Step.String(), names, "see baseline in record.json")
+		return []steps.Strike{strike}, "the lab has not listed this step; " + suggest.Hint(strike.Words(), names, "see baseline in record.json")
 	}
 
 	for _, listed := range all {
@@ -265,6 +269,7 @@ func (w *Watch) recordTrials(r *application.Record) {
 	project, release := w.newProject()
 	defer release()
 
+	r.StepsChanged = w.stepsChanged
 	lastRecovered := 0
 	for _, recovery := range r.Recoveries {
 		if len(recovery.Troubles) == 0 {

@@ -83,6 +83,8 @@ type Watch struct {
 	oneAtATime bool // the user allows only one execution of the load at a time
 	trials     []steps.Trial
 	unjudged   []time.Time // the ends of the latest trials, after which no recovery has come yet
+
+	stepsChanged bool // see application.Record
 }
 
 // New begins to watch the containers of an application. If `bound` is zero, the time for a recovery depends on the time of the start.
