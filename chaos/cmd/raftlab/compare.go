@@ -14,6 +14,7 @@ import (
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/launch"
 	"raftlab/chaos/internal/search/swarm"
+	"raftlab/chaos/internal/steps"
 	"raftlab/harness"
 )
 
@@ -53,7 +54,11 @@ func compare(ctx context.Context, stdout, report io.Writer, original *launch.Pla
 func withStepsOf(former *application.Record) func(*chaos.Test) error {
 	return func(t *chaos.Test) error {
 		system, ok := harness.Capability[*application.System](t.System)
-		if ok && former != nil && former.Baseline != nil {
+		switch {
+		case !ok || former == nil:
+		case former.StepsChanged: // its schedule names the steps of a still earlier version
+			system.FormerSteps = &steps.Catalog{}
+		case former.Baseline != nil:
 			system.FormerSteps = &former.Baseline.Steps
 		}
 		return nil

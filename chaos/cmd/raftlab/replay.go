@@ -147,7 +147,7 @@ whether a fix has helped. The exit code is then that of the other system, or 2 i
 			case f.settings.Virtual():
 				return replayExactly(ctx, stdout, report, f, p)
 			}
-			return repeat(ctx, stdout, report, p, count, untilFail)
+			return repeat(ctx, stdout, report, p, count, untilFail, withStepsOf(f.judged.Application))
 		},
 	}
 

@@ -62,7 +62,7 @@ func (f former) again(out string) (*launch.Plan, error) {
 
 // replayExactly repeats a run in virtual time once, and says whether it was the same.
 func replayExactly(ctx context.Context, stdout, report io.Writer, f former, p *launch.Plan) error {
-	result, err := execute(ctx, report, p)
+	result, err := execute(ctx, report, p, withStepsOf(f.judged.Application))
 	if result.Dir == "" {
 		return err
 	}

@@ -117,7 +117,8 @@ func ended(ctx context.Context, worst chaos.Verdict) error {
 
 // repeat executes a plan up to `count` times, and prints to `stdout` how many of them failed. The output of each run goes to `report`.
 // Each run has a new seed, unless the user has set one. After an interrupt, or if a run cannot start, no further run starts.
-func repeat(ctx context.Context, stdout, report io.Writer, first *launch.Plan, count int, untilFail bool) error {
+func repeat(ctx context.Context, stdout, report io.Writer, first *launch.Plan, count int, untilFail bool,
+	changes ...func(*chaos.Test) error) error {
 	worst := chaos.Nothing
 	failed, tried := 0, 0
 	var notStarted error
@@ -130,7 +131,7 @@ func repeat(ctx context.Context, stdout, report io.Writer, first *launch.Plan, c
 			p, err = launch.Resolve(first.Request) // draws a new seed, unless the schedule file contains one
 		}
 		if err == nil {
-			result, err = execute(ctx, report, p)
+			result, err = execute(ctx, report, p, changes...)
 		}
 
 		if err != nil && result.Dir == "" {

@@ -36,7 +36,8 @@ func TestAFaultAtAStepRepeatsExactlyAndAReplayTriesAllStepsOfAFix(t *testing.T) 
 		t.Errorf("seed 1: exit code %d\n%s%s", got.code, got.stdout, got.stderr)
 	}
 
-	got = invoke(t, nil, "replay", r.Dir, "--system", exampleProject(t, "", true), "--out", out)
+	// The original is now the run with the wrong fix, which fails again only if the fault goes to all steps again.
+	got = invoke(t, nil, "replay", filepath.Join(out, "latest-fail"), "--system", exampleProject(t, "", true), "--out", out)
 	if got.code != chaos.ExitPass || !strings.Contains(got.stdout, "the steps have changed") {
 		t.Errorf("seed 1, with the true fix: exit code %d\n%s%s", got.code, got.stdout, got.stderr)
 	}
