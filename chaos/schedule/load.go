@@ -77,7 +77,9 @@ func parseLoad(words []string) (l Load, err error) {
 		valid := false
 		if count := counts[name]; count != nil {
 			n, err := strconv.ParseUint(text, 10, 31)
-			*count, valid = int(n), err == nil && (n > 0 || name == "at-leader" || name == "readers")
+			mayBeZero := name == "at-leader" || name == "readers"
+			*count = int(n)
+			valid = err == nil && (n > 0 || mayBeZero)
 		} else if name == "rate" {
 			l.Rate, err = strconv.ParseFloat(text, 64)
 			valid = err == nil && l.Rate > 0

@@ -60,7 +60,8 @@ func lockKey(ops []operation, f *findings) []*grant {
 		default:
 			renewed = append(renewed, linearizability.Placed{Op: op, Position: token})
 			if g != nil && op.Call+surely(milliseconds(hold.Lease)) > g.renewed.Call+surely(g.lease) {
-				g.renewed, g.lease = op, milliseconds(hold.Lease)
+				g.renewed = op
+				g.lease = milliseconds(hold.Lease)
 			}
 		}
 	}
