@@ -74,6 +74,9 @@ func (s *Summary) doubt(tried string, unjudged int) string {
 		return fmt.Sprintf("%s of the hunt left no result; the others found nothing in %s", humanize.Count(s.Lost, "part"), tried)
 	case slices.ContainsFunc(s.Findings, (*Finding).ofCopies):
 		return "the replicas differed at the end of a run, and the hunt could not tell whether one was wrong or only behind"
+	case slices.ContainsFunc(s.Findings, (*Finding).awaitsContainers):
+		return "the application fails in virtual time without any fault, and the hunt ended before it could try this in containers; " +
+			"give it more time with --for"
 	case open && s.Findings[0].persists():
 		return "a run failed again alone: " + excuses[cmp.Or(s.Findings[0].Excuse, overloaded)]
 	case open && s.Table != nil:
@@ -175,7 +178,7 @@ func (s *Summary) excused() (parts []string) {
 
 // weight puts first the finding that decides the verdict. Pack keeps that one.
 func (f *Finding) weight() findings.Status {
-	if f.ofVirtualTime() {
+	if f.ofVirtualTime() || f.awaitsContainers() {
 		return findings.Open
 	}
 	return f.status()

@@ -13,7 +13,7 @@ package hunt
 //
 // The hunt fails if a variant is confirmed, and passes only if all are dismissed. Its last line counts the failed runs that it has excused.
 // If an application fails in virtual time without any fault, and passes in containers, the lab is to blame. This is no finding, and the
-// hunt ends with ENVIRONMENT.
+// hunt ends with ENVIRONMENT. Until the containers have had their try, such a failure is not confirmed.
 
 import (
 	"context"
@@ -31,7 +31,9 @@ import (
 const repetitionsMax = 3
 
 // Confirmed reports whether the hunt fails because of the finding.
-func (f *Finding) Confirmed() bool { return f.status() >= findings.Repeated && !f.ofVirtualTime() }
+func (f *Finding) Confirmed() bool {
+	return f.status() >= findings.Repeated && !f.ofVirtualTime() && !f.awaitsContainers()
+}
 
 func (f *Finding) status() findings.Status {
 	switch {
@@ -54,6 +56,12 @@ func (f *Finding) dismissed() bool { return f.status() == findings.Dismissed }
 // ofVirtualTime reports whether an application has failed without any fault, but not in containers.
 func (f *Finding) ofVirtualTime() bool {
 	return f.Faultless && f.Ordinary != nil && f.Ordinary.passed()
+}
+
+// awaitsContainers reports whether an application has failed in virtual time without any fault, and no try in containers has ended yet.
+func (f *Finding) awaitsContainers() bool {
+	untried := f.Ordinary != nil && f.Ordinary.Tries == 0 && f.Ordinary.Problem == ""
+	return f.Faultless && untried && f.status() >= findings.Repeated
 }
 
 // ofCopies reports whether replicas have differed. One may have been behind, or wrong after a rare race, which no repetition rules out.

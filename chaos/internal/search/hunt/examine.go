@@ -45,7 +45,8 @@ func (s *state) nextToExamine(searchEnded bool) *Variant {
 		return nil
 	}
 
-	unfinishedExample := func(v *Variant) bool { return v.stage < complete && s.isExample(v) && !s.awaitsCause(v, searchEnded) }
+	waits := func(v *Variant) bool { return s.awaitsCause(v, searchEnded) || s.awaitsSearch(v, searchEnded) }
+	unfinishedExample := func(v *Variant) bool { return v.stage < complete && s.isExample(v) && !waits(v) }
 	affordedVariant := func(v *Variant) bool { return v.stage < lastTries && s.affordsVariant(v.shown.elapsed, searchEnded) }
 	for _, wanted := range []func(*Variant) bool{unfinishedExample, affordedVariant} {
 		if i := slices.IndexFunc(idle, wanted); i >= 0 {

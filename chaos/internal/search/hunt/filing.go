@@ -121,15 +121,22 @@ func (s *state) nameOf(v *Variant) string {
 	return fmt.Sprintf("a variant of violation %d", v.Number)
 }
 
-// addConsequences takes note of the symptoms of a run that counts for the variant, and keeps the run if one of them is new.
+// addConsequences takes note of the symptoms of a run that counts for the variant. It keeps the run if one of them is new, or if a service
+// has failed in a new way.
 func (v *Variant) addConsequences(o *outcome, symptoms failure.Failure) {
 	further := symptoms.Without(v.allSymptoms())
 	v.Checks = fault.Union(v.Checks, symptoms.Checks())
+	v.Consequences = fault.Union(v.Consequences, further.Names())
+
+	ways := troublesOf(o.Application, symptoms.Checks())
+	if len(fault.Except(ways, slices.Concat(v.Troubles, v.otherTroubles))) > 0 {
+		v.otherTroubles = fault.Union(v.otherTroubles, ways)
+		further = symptoms
+	}
 	if len(further) == 0 {
 		return
 	}
 
-	v.Consequences = fault.Union(v.Consequences, further.Names())
 	v.Below = append(v.Below, OtherRun{Reason: reasonOf(o, further), Dir: o.Dir})
 	o.kept = true
 }

@@ -81,6 +81,8 @@ type Finding struct {
 	shown        *outcome        // the run in Dir
 	failure      failure.Failure // the part of that run that belongs to the finding; a smaller run must keep the first symptom
 
+	otherTroubles []string // like Troubles, of the runs in Below
+
 	stage  stage
 	merged bool // another variant stands for it
 	search *shrinking
@@ -183,8 +185,12 @@ func (s *state) show(v *Variant, o *outcome, symptoms failure.Failure) {
 	}
 }
 
-// troublesOf returns the ways in which services have failed these checks.
+// troublesOf returns the ways in which services have failed these checks. A cluster has no record.
 func troublesOf(seen *application.Record, checks []string) (ways []string) {
+	if seen == nil {
+		return nil
+	}
+
 	for _, trouble := range seen.Troubles() {
 		if slices.Contains(checks, trouble.Check()) {
 			ways = fault.Union(ways, []string{string(trouble.Symptom)})

@@ -488,3 +488,17 @@ func TestABugOfOneFunctionHidesNoBugInOtherWorkloads(t *testing.T) {
 		t.Errorf("seed 1: want a variant for each of the two workloads:\n%s", s.page())
 	}
 }
+
+func TestAStoppedRunThatHasExcusedAViolationIsKeptAndCounted(t *testing.T) {
+	o := &outcome{}
+	o.Verdict = verdict.Unknown
+	o.Interrupted = true
+	o.Checks = []verdict.Check{{Name: "worker works again", Verdict: verdict.Unknown, Class: verdict.Safety, Excused: true}}
+
+	s := Summary{Runs: map[string]int{}}
+	s.add(o)
+
+	if s.Excused != 1 || !o.kept {
+		t.Errorf("the summary counts %d excused runs, and keeps the run: %v", s.Excused, o.kept)
+	}
+}

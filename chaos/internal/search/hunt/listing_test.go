@@ -473,18 +473,14 @@ func TestRunsThatYieldCostNoEntryAndNoWorker(t *testing.T) {
 	}
 }
 
-func TestAServiceThatFailsInTwoWaysHasBothInTheSummary(t *testing.T) {
-	t.Parallel()
-	ways := map[string]application.Trouble{
-		"kill at db":  {Service: "worker", Container: "worker", Symptom: application.Stalls, Detail: "asks for no work"},
-		"pause at db": {Service: "worker", Container: "worker", Symptom: application.Down, Detail: "has ended"},
-	}
-	a := newApp()
-	a.breaks = func(groups []string, _ time.Duration) bool {
-		return len(groups) > 0 && ways[groups[len(groups)-1]].Symptom != ""
-	}
+var (
+	workerStalls = application.Trouble{Service: "worker", Container: "worker", Symptom: application.Stalls, Detail: "asks for no work"}
+	workerIsDown = application.Trouble{Service: "worker", Container: "worker", Symptom: application.Down, Detail: "has ended"}
+)
 
-	_, dir := a.hunt(t, func(h *Hunt, _ *swarm.Subject) {
+// failsBy lets a service fail instead of the invariant. It needs a hunt with one copy.
+func (a *app) failsBy(troubleAfter func(groups []string) application.Trouble) func(*Hunt, *swarm.Subject) {
+	return func(h *Hunt, _ *swarm.Subject) {
 		h.Execute = func(ctx context.Context, file, out string, within time.Duration) (verdict.Result, error) {
 			r, err := a.execute(ctx, file, out, within)
 			if r.Verdict != verdict.Fail {
@@ -492,20 +488,114 @@ func TestAServiceThatFailsInTwoWaysHasBothInTheSummary(t *testing.T) {
 			}
 
 			groups := a.runs[len(a.runs)-1]
-			trouble := ways[groups[len(groups)-1]]
+			trouble := troubleAfter(groups)
+			class := verdict.Recovery
+			if trouble.Symptom == application.Down {
+				class = verdict.Safety
+			}
+
 			r.Application.Invariants[0].Output = ""
 			r.Application.Recoveries[len(groups)-1].Troubles = []application.Trouble{trouble}
 			r.Reason = trouble.String()
-			r.Checks = []verdict.Check{{Name: trouble.Check(), Verdict: verdict.Fail, Class: verdict.Safety, Reason: r.Reason}}
+			r.Checks = []verdict.Check{{Name: trouble.Check(), Verdict: verdict.Fail, Class: class, Reason: r.Reason}}
 			return r, err
 		}
-	})
+	}
+}
+
+func TestAServiceThatFailsInTwoWaysHasBothInTheSummary(t *testing.T) {
+	t.Parallel()
+	ways := map[string]application.Trouble{"kill at db": workerStalls, "pause at db": workerIsDown}
+	a := newApp()
+	a.breaks = func(groups []string, _ time.Duration) bool {
+		return len(groups) > 0 && ways[groups[len(groups)-1]].Symptom != ""
+	}
+
+	_, dir := a.hunt(t, a.failsBy(func(groups []string) application.Trouble { return ways[groups[len(groups)-1]] }))
 
 	page := read(t, dir, PageFile)
 	for _, trouble := range ways {
 		if !strings.Contains(page, trouble.Detail) {
 			t.Errorf("the summary lacks that the worker %s:\n%s", trouble.Detail, page)
 		}
+	}
+}
+
+// huntWithAnotherWayAlone hunts in a worker that fails after a kill of db, but in another way if that is the only fault of its run.
+func huntWithAnotherWayAlone(t *testing.T, afterOthers, alone application.Trouble) (Summary, string) {
+	t.Helper()
+	a := newApp()
+	a.breaks = func(groups []string, _ time.Duration) bool { return slices.Contains(groups, "kill at db") }
+
+	return a.hunt(t, func(h *Hunt, subject *swarm.Subject) {
+		h.UntilFail = true
+		a.failsBy(func(groups []string) application.Trouble {
+			if len(groups) == 1 {
+				return alone
+			}
+			return afterOthers
+		})(h, subject)
+	})
+}
+
+func TestShrinkingLosesNoWayInWhichAServiceFails(t *testing.T) {
+	t.Parallel()
+	for _, ways := range [][2]application.Trouble{{workerStalls, workerIsDown}, {workerIsDown, workerStalls}} {
+		_, dir := huntWithAnotherWayAlone(t, ways[0], ways[1])
+
+		page := read(t, dir, PageFile)
+		if !strings.Contains(page, ways[0].Detail) || !strings.Contains(page, ways[1].Detail) {
+			t.Errorf("the worker first %s, and alone it %s, but the summary is:\n%s", ways[0].Detail, ways[1].Detail, page)
+		}
+	}
+}
+
+func TestShrinkingDoesNotReplaceAServiceThatHasEndedByALateOne(t *testing.T) {
+	t.Parallel()
+	s, _ := huntWithAnotherWayAlone(t, workerIsDown, workerStalls)
+
+	if len(s.Findings) != 1 || !strings.Contains(s.Findings[0].Reason, workerIsDown.Detail) {
+		t.Errorf("the summary is:\n%s", s.page())
+	}
+}
+
+// neverEnds stands in for a try in containers that lasts until the end of the hunt.
+func neverEnds(ctx context.Context, _, _ string) (verdict.Result, error) {
+	<-ctx.Done()
+	return verdict.Result{}, ctx.Err()
+}
+
+func TestAFailureThatNeedsNoFaultIsUnknownUntilContainersHaveHadTheirTry(t *testing.T) {
+	t.Parallel()
+	a := newApp()
+	a.breaks = func(_ []string, at time.Duration) bool { return at > time.Second }
+
+	s, _ := a.hunt(t, func(h *Hunt, subject *swarm.Subject) {
+		subject.Virtual = true
+		h.Replay = neverEnds
+	})
+
+	if s.Verdict != verdict.Unknown || !strings.Contains(s.Reason, "before it could try this in containers") {
+		t.Errorf("%s: %s", s.Verdict, s.Reason)
+	}
+}
+
+func TestTheOnlyWorkerSearchesOnBeforeItTriesAFindingInContainers(t *testing.T) {
+	t.Parallel()
+	a := newApp()
+	a.breaks = func(groups []string, _ time.Duration) bool { return slices.Contains(groups, firstPassOfApp[0]) }
+
+	tried := false
+	s, _ := a.hunt(t, func(h *Hunt, subject *swarm.Subject) {
+		subject.Virtual = true
+		h.Replay = func(ctx context.Context, run, out string) (verdict.Result, error) {
+			tried = true
+			return neverEnds(ctx, run, out)
+		}
+	})
+
+	if cells := cellsOf(s); cells["kill at db"] != "1.0" || !tried {
+		t.Errorf("the finding was tried in containers: %v; the cells are %q", tried, cells)
 	}
 }
 

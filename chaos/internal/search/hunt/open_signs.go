@@ -18,7 +18,12 @@ type OpenSign struct {
 // addOpenSigns removes the signs that the baseline of a run explains, and adds those that the run leaves open. It keeps such a run.
 func (t *Table) addOpenSigns(o *outcome) {
 	seen := o.Application
-	explained := func(s OpenSign) bool { return !seen.Uncontrolled(s.Trouble) && seen.Usual(s.Trouble) }
+	explained := func(s OpenSign) bool {
+		// A short baseline may lack a habit only because it has not seen it yet. What it has seen counts at any length.
+		lacksHabit := s.Symptom == application.Disconnected || s.Symptom == application.Stalls
+		tooShort := lacksHabit && seen.Uncontrolled(s.Trouble)
+		return seen.Usual(s.Trouble) && !tooShort
+	}
 	t.OpenSigns = slices.DeleteFunc(t.OpenSigns, explained)
 
 	for _, trouble := range seen.Troubles() {
@@ -43,10 +48,26 @@ func (t *Table) openSign() string {
 	}
 
 	sign := t.OpenSigns[0]
-	text := sign.String()
-	if sign.After != "" {
-		text = "after " + sign.After + ", " + text
-	}
-	return humanize.Printable(text) + "; this is a finding if a run without faults lacks it, but that run has no result; " +
+	return humanize.Printable(sign.text()) + "; this is a finding if a run without faults lacks it, but that run has no result; " +
 		"see " + sign.Dir + ", or give the hunt more time with --for"
+}
+
+// openSignsSection returns the part of the page that lists all of them.
+func (t *Table) openSignsSection() string {
+	if len(t.OpenSigns) == 0 {
+		return ""
+	}
+
+	text := "\nEach of these signs is a finding if a run without faults lacks it, but that run has no result:\n\n"
+	for _, sign := range t.OpenSigns {
+		text += "- " + markdown(OtherRun{Reason: sign.text(), Dir: sign.Dir}.line()) + "\n"
+	}
+	return text
+}
+
+func (s OpenSign) text() string {
+	if s.After == "" {
+		return s.String()
+	}
+	return "after " + s.After + ", " + s.String()
 }

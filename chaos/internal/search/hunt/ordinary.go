@@ -3,6 +3,7 @@ package hunt
 import (
 	"context"
 	"fmt"
+	"time"
 
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/verdict"
@@ -21,10 +22,22 @@ type Ordinary struct {
 
 const ordinaryMax = 3
 
+// searchFirstMax limits the time for which awaitsSearch puts off the tries, so that a long hunt that is interrupted has had them.
+const searchFirstMax = 10 * time.Minute
+
+// awaitsSearch reports whether the tries of a variant wait, because they would take the only worker from the search for minutes. They do
+// not wait if the end of the hunt or its verdict depends on them. The caller holds s.mu.
+func (s *state) awaitsSearch(v *Variant, searchEnded bool) bool {
+	due := v.stage == lastTries && v.Ordinary != nil
+	decides := s.UntilFail || v.awaitsContainers()
+	searchFirst := min(s.Deadline.Sub(s.began)*2/3, searchFirstMax)
+	return due && !decides && s.workers == 1 && !searchEnded && time.Since(s.began) < searchFirst
+}
+
 // tryOrdinary repeats the smallest run of a confirmed finding with ordinary builds, until the finding appears.
 func (s *state) tryOrdinary(ctx context.Context, f *Finding) {
 	s.mu.Lock()
-	due := f.Ordinary != nil && f.Confirmed() && !f.merged
+	due := f.Ordinary != nil && (f.Confirmed() || f.awaitsContainers()) && !f.merged
 	s.mu.Unlock()
 	if !due {
 		return

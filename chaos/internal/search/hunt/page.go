@@ -366,7 +366,7 @@ func (s *Summary) Print(stdout io.Writer, dir string) {
 		gaps = append(gaps, gap.What)
 	}
 	if len(gaps) > 0 {
-		paragraph("not", strings.Join(gaps, ", ")+"; the summary says what each would take")
+		paragraph("untried", strings.Join(gaps, ", ")+"; the summary says what each would take")
 	}
 	for _, limit := range s.Limits {
 		paragraph("limit", limit)

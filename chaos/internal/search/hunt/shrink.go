@@ -13,6 +13,7 @@ import (
 	"raftlab/chaos/internal/search/failure"
 	"raftlab/chaos/internal/search/swarm"
 	"raftlab/chaos/schedule"
+	"raftlab/chaos/verdict"
 	"raftlab/linearizability"
 )
 
@@ -342,6 +343,11 @@ func (s *shrinking) isSame(o *outcome) bool {
 	// An interrupt cannot undo a wrong answer, but it may be the cause of a long wait.
 	trusted := v.Safety || !o.Interrupted
 	keepsLoss := len(s.lostWrites()) == 0 || len(own.OfKind(linearizability.LostWrite)) > 0 || o.overwritten()
+
+	// A service has one check, whether it has ended for good or is only late.
+	if v.failure[0].Check.Is(verdict.Safety) {
+		own = own.Of(verdict.Safety)
+	}
 	return o.shows(v) && v.failure.Recurs(own) && trusted && keepsLoss
 }
 

@@ -120,6 +120,8 @@ func (f *Finding) standing() string {
 	switch {
 	case f.ofVirtualTime():
 		return "It needs no fault, and containers do not show it, so this is no finding. The limits of its run may name the cause."
+	case f.awaitsContainers():
+		return "It needs no fault, and was not tried in containers, so virtual time may be to blame. It is no finding yet, but it prevents a PASS."
 	case f.Repeated > 0:
 		return ""
 	case f.Safety && f.Tries == 0:

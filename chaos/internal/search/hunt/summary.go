@@ -156,7 +156,7 @@ func (s *Summary) add(o *outcome) (word string) {
 	uncompared := func(c verdict.Check) bool { return c.Name == verdict.CopiesCheck && c.Verdict == verdict.Nothing }
 
 	switch {
-	case word == stopped:
+	case word == stopped && !slices.ContainsFunc(o.Checks, excused):
 	case o.judged():
 		s.countRun(o, Injections{Judged: 1})
 		s.Operations += o.Counts.Operations

@@ -245,6 +245,7 @@ func (t *Table) section(findings []*Finding) string {
 		b.WriteString("\n## Recovery\n\n" + markdownTable(byClock.rows(findings)) + "\n" + legend + "\n")
 	}
 	b.WriteString(t.stepsSection(findings))
+	b.WriteString(t.openSignsSection())
 
 	if len(t.Suspicions) > 0 {
 		b.WriteString("\nThese suspicions do not change the verdict:\n\n")

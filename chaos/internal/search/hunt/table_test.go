@@ -132,19 +132,27 @@ func TestTheTableMarksEachFaultThatMayHaveViolatedAnInvariant(t *testing.T) {
 	}
 }
 
-func TestOnlyALongEnoughBaselineThatShowsAnOpenSignClosesIt(t *testing.T) {
+func TestOnlyABaselineThatShowsAnOpenSignClosesIt(t *testing.T) {
 	ended := application.Trouble{Service: "job", Container: "job", Symptom: application.Down, Sign: &application.Sign{Age: time.Hour}}
+	silent := ended
+	silent.Symptom = application.Disconnected
+
 	for name, c := range map[string]struct {
+		sign  application.Trouble
 		later application.Baseline
 		open  int
 	}{
-		"long, with the sign":    {application.Baseline{Watched: time.Hour, Jobs: []string{"job"}}, 0},
-		"long, without the sign": {application.Baseline{Watched: time.Hour}, 1},
-		"short":                  {application.Baseline{Watched: time.Minute}, 1},
+		"long, with the end":            {ended, application.Baseline{Watched: time.Hour, Jobs: []string{"job"}}, 0},
+		"long, without the end":         {ended, application.Baseline{Watched: time.Hour}, 1},
+		"short, with the end":           {ended, application.Baseline{Watched: time.Minute, Jobs: []string{"job"}}, 0},
+		"short, without the end":        {ended, application.Baseline{Watched: time.Minute}, 1},
+		"long, without the connection":  {silent, application.Baseline{Watched: time.Hour}, 0},
+		"short, without the connection": {silent, application.Baseline{Watched: time.Minute}, 1},
 	} {
 		var table Table
 		var cut, later outcome
-		cut.Application = &application.Record{Baseline: &application.Baseline{}, Recoveries: []application.Recovery{{Troubles: []application.Trouble{ended}}}}
+		recovery := application.Recovery{Troubles: []application.Trouble{c.sign}}
+		cut.Application = &application.Record{Baseline: &application.Baseline{}, Recoveries: []application.Recovery{recovery}}
 		later.Application = &application.Record{Baseline: &c.later}
 
 		table.add(&cut)
@@ -152,6 +160,21 @@ func TestOnlyALongEnoughBaselineThatShowsAnOpenSignClosesIt(t *testing.T) {
 
 		if len(table.OpenSigns) != c.open {
 			t.Errorf("%s: the open signs are %v, want %d", name, table.OpenSigns, c.open)
+		}
+	}
+}
+
+func TestThePageListsEachOpenSign(t *testing.T) {
+	var table Table
+	for _, name := range []string{"mailer", "worker"} {
+		trouble := application.Trouble{Service: name, Container: name, Detail: "asks for no work"}
+		table.OpenSigns = append(table.OpenSigns, OpenSign{Trouble: trouble, Dir: "runs/" + name})
+	}
+
+	page := table.section(nil)
+	for _, sign := range table.OpenSigns {
+		if !strings.Contains(page, sign.String()+" · "+sign.Dir) {
+			t.Errorf("the page lacks the sign of %s:\n%s", sign.Service, page)
 		}
 	}
 }
