@@ -88,7 +88,7 @@ test: ## run the short tests: about 2 minutes on two cores
 	@echo "Left out: most tests with real clusters, containers, etcd, pages in a browser, the race detector. Run them with: make test-all"
 	GOGC=400 $(GOTEST) -count=1 -short -vet=off -timeout 20m -p 6 -parallel 8 ./chaos/cmd/raftlab ./harness/cluster/kubernetes ./node/cmd/raftd ./node/server ./...
 
-test-all: lint build image-if-docker ## run every test, then the short ones with the race detector: about 20 minutes
+test-all: lint build image-if-docker ## run every test, then the short ones with the race detector
 	go test -count=1 -vet=off -timeout 30m ./...
 	@$(MAKE) --no-print-directory test-race
 

@@ -11,7 +11,7 @@ import (
 	"raftlab/harness/cluster/virtual"
 )
 
-// The lab must find each canary mutant in every run. It may miss other mutants in some runs: see the table in mutants/README.md.
+// The lab must find each canary mutant in every run. It may miss other mutants in some runs: see `raftlab bugs --results`.
 func TestTheExpectedCheckFindsEachCanaryMutant(t *testing.T) {
 	// If a lost write is overwritten before a client reads it, only the log positions or the state hashes show the loss.
 	lost := []string{"linearizable", "log order", string(harness.EqualStateHash)}

@@ -203,8 +203,8 @@ func (k *conductor) stop(guests []*guest) {
 	for _, g := range guests {
 		g.endProcess(syscall.SIGQUIT)
 	}
-	k.fail(fmt.Errorf("the run was stopped %v after the start of the cluster, as requested; the log of each running node ends with its stacks",
-		k.setup.StopAt))
+	k.fail(fmt.Errorf("the run was stopped %v after the start of the cluster, as requested; "+
+		"the log of each running node ends with the places where it waits", k.setup.StopAt))
 	for _, g := range guests {
 		g.finish(syscall.SIGKILL)
 	}
