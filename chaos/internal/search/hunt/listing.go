@@ -175,6 +175,7 @@ func (l *listing) bound(o *outcome, left time.Duration) {
 func (l *listing) add(o *outcome) (lines []string) {
 	o.groups = groupsOf(o, l.list)
 	lines = l.table.add(o)
+	l.summary.dropChecked(o.Checks)
 
 	if o.searches() {
 		l.addCounts(o)

@@ -376,6 +376,32 @@ func TestAServiceWithoutASignOfWorkGetsNoTimeOfRecovery(t *testing.T) {
 	}
 }
 
+func TestAServiceThatOnlyLaterRunsSeeAtWorkCountsAsObserved(t *testing.T) {
+	t.Parallel()
+	a := newApp()
+	working := slices.Clone(a.Containers)
+	a.Containers[0].NotObserved = true
+	a.later = func(r *application.Record) { r.Containers = working }
+
+	_, dir := a.hunt(t, func(h *Hunt, _ *swarm.Subject) {
+		h.Runs = 1
+		h.Execute = func(ctx context.Context, file, out string, within time.Duration) (verdict.Result, error) {
+			r, err := a.execute(ctx, file, out, within)
+			check := verdict.Check{Name: "db works again", Verdict: verdict.Pass}
+			if len(r.Faults) == 0 {
+				check.Verdict = verdict.Nothing
+			}
+			r.Checks = append(r.Checks, check)
+			return r, err
+		}
+	})
+
+	page := read(t, dir, PageFile)
+	if strings.Contains(page, "for lack of a sign of work") || strings.Contains(page, "Not checked") {
+		t.Errorf("the summary doubts that db was observed:\n%s", page)
+	}
+}
+
 func TestASuspicionIsListedOnceWithItsEntryAndChangesNoVerdict(t *testing.T) {
 	t.Parallel()
 	a := newApp()

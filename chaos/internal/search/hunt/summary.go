@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"raftlab/chaos/fault"
@@ -113,6 +114,14 @@ func (s *Summary) describe(space *swarm.Space, calm verdict.Result) {
 			s.Uncompared = s.Uncompared || c.Name == verdict.CopiesCheck
 		}
 	}
+}
+
+// dropChecked removes from NotChecked those checks of the first run that a later run has passed.
+func (s *Summary) dropChecked(later []verdict.Check) {
+	s.NotChecked = slices.DeleteFunc(s.NotChecked, func(line string) bool {
+		passed := func(c verdict.Check) bool { return c.Verdict == verdict.Pass && strings.HasPrefix(line, c.Name+": ") }
+		return slices.ContainsFunc(later, passed)
+	})
 }
 
 // word returns the outcome of a run.

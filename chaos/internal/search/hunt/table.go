@@ -30,7 +30,9 @@ type Table struct {
 	Shard       string      `json:"shard,omitempty"`
 	Needs       string      `json:"-"` // the flag with which a hunt would finish the first pass
 
-	doubted []string // the containers whose errors under load Data names
+	known   application.Record // of the first run, but a container is observed once any run has seen it work
+	doubted []string           // the containers that have had errors under load in a later run
+	doubts  string             // the end of Data, which tells these errors
 }
 
 // Cell is one fault at one target.
@@ -70,6 +72,8 @@ func (s Suspicion) String() string {
 func newTable(list *swarm.List, shard Shard) *Table {
 	known := &list.Known
 	t := &Table{Services: known.Services(), Links: known.Links, Steps: list.Steps(), Shard: shard.String()}
+	t.known = *known
+	t.known.Containers = slices.Clone(known.Containers)
 	t.Data = known.DataChecked()
 	t.NoInvariant = len(known.Invariants) == 0
 	return t
@@ -98,11 +102,8 @@ func (t *Table) add(o *outcome) (lines []string) {
 	if o.Application == nil {
 		return nil
 	}
-	for _, c := range o.Application.Containers {
-		if c.UnderLoad != "" && len(o.failure) == 0 && !slices.Contains(t.doubted, c.Name) {
-			t.doubted = append(t.doubted, c.Name)
-			t.Data += "; in a run, " + c.Doubt()
-		}
+	if len(o.failure) == 0 {
+		t.updateData(o.Application)
 	}
 
 	for _, group := range o.groups {
@@ -130,6 +131,22 @@ func (t *Table) add(o *outcome) (lines []string) {
 		lines = append(lines, "suspicion: "+suspicion.String())
 	}
 	return lines
+}
+
+// updateData adds what a run has seen of the containers. The first run may be too short to see a service work for a slow load.
+func (t *Table) updateData(seen *application.Record) {
+	for _, c := range seen.Containers {
+		if c.UnderLoad != "" && !slices.Contains(t.doubted, c.Name) {
+			t.doubted = append(t.doubted, c.Name)
+			t.doubts += "; in a run, " + c.Doubt()
+		}
+
+		i := slices.IndexFunc(t.known.Containers, func(known application.Container) bool { return known.Name == c.Name })
+		if i >= 0 && !c.NotObserved {
+			t.known.Containers[i].NotObserved = false
+		}
+	}
+	t.Data = t.known.DataChecked() + t.doubts
 }
 
 func (c *Cell) add(group triedGroup, unobserved bool) {
