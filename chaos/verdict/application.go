@@ -163,7 +163,7 @@ func (j *judge) checkRule(i application.Invariant) Check {
 	case !i.Final && len(j.Application.Troubles()) > 0:
 		c.Verdict, c.Looked = Nothing, notChecked("a service did not work again")
 	case i.Runs == 0:
-		c.Verdict, c.Reason = Unknown, "it never ran: "+cmp.Or(i.Problem, "the run ended early")
+		c.Verdict, c.Reason = Unknown, "it never gave a result: "+cmp.Or(i.Problem, "the run ended early")
 	case !i.Final:
 		c.Verdict, c.Reason = Unknown, "it did not run at the end: "+cmp.Or(i.Problem, "the run ended early")
 	}

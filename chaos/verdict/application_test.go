@@ -50,7 +50,7 @@ func TestAnApplicationPassesOnlyWithEvidenceForEachCheck(t *testing.T) {
 		"an invariant holds":   {invariant(application.Invariant{Runs: 3, Final: true}), Pass, "1 invariant held"},
 		"it is violated":       {invariant(application.Invariant{Runs: 3, Output: "7\n9"}), Fail, `"charged once" is violated: 7, 9`},
 		"even without a fault": {invariant(application.Invariant{Runs: 1, Output: "7", Faultless: true}), Fail, "without any fault"},
-		"it never ran":         {invariant(application.Invariant{Problem: "psql: not found"}), Unknown, "it never ran: psql: not found"},
+		"it never ran":         {invariant(application.Invariant{Problem: "psql: not found"}), Unknown, "it never gave a result: psql: not found"},
 		"not at the end":       {invariant(application.Invariant{Runs: 3}), Unknown, "did not run at the end"},
 		"a heal has failed": {func(r *Record) {
 			trouble(application.Down)(r)

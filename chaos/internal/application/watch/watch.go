@@ -198,13 +198,17 @@ func (w *Watch) Waits() string {
 		}
 	}
 	for _, l := range w.loads {
-		if !w.loadPaused && !l.worksSince(w.healed) {
+		neverWorked := l.problem != "" && len(l.proven) < len(l.commands) // it may be paused between the single requests that list the steps
+		if neverWorked || !w.loadPaused && !l.worksSince(w.healed) {
 			parts = append(parts, l.trouble().String())
 		}
 	}
 	for _, i := range w.invariants {
-		if i.pending != "" {
+		switch {
+		case i.pending != "":
 			parts = append(parts, i.Name+": "+i.pending)
+		case i.Runs == 0 && i.Problem != "":
+			parts = append(parts, i.Name+": "+i.Problem)
 		}
 	}
 
