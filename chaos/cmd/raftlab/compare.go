@@ -116,7 +116,12 @@ func comparePlans(ctx context.Context, stdout io.Writer, original, other *launch
 
 	failed := counts[1][chaos.Fail]
 	fmt.Fprintf(stdout, "%s failed %d of %s, and passed %d\n", name, failed, humanize.Count(done, "try"), counts[1][chaos.Pass])
-	if ctx.Err() != nil || untilFail && failed > 0 {
+
+	changedInPlace := original.SameFolder(other)
+	if changedInPlace {
+		fmt.Fprintln(stdout, "this is the folder of the run, so there is no original to compare with; raftlab hunt tries more")
+	}
+	if changedInPlace || ctx.Err() != nil || untilFail && failed > 0 {
 		return ended(ctx, chaos.Worst(slices.Collect(maps.Keys(counts[1]))...))
 	}
 

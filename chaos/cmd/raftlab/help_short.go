@@ -34,7 +34,7 @@ each run that fails. summary.md then says what it found, what it tried, and what
 Without a project, it tests raftd, the store of the lab.`,
 		flags: []shortFlag{
 			{"for", "length of the hunt"},
-			{"until-fail", "end with the first finding"},
+			{"until-fail", "end when the first finding is shrunk"},
 			{"faults", "only these `types`, such as crash,pause"},
 			{"not-promised", "leave out these `types` of faults, or promises"},
 			{"compose", "compose `file`, instead of FOLDER; can be repeated"},

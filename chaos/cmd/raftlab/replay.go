@@ -102,7 +102,8 @@ failed. The faults, their targets and the operations are the same each time, but
 need several tries. A run with --backend virtual repeats exactly, so one try is enough.
 
 With --system, --binary or --image, it repeats RUN first against this other system or build, then against the original, and prints the counts of both. This shows
-whether a fix has helped. The exit code is then that of the other system, or 2 if the original one never failed.`,
+whether a fix has helped. The exit code is then that of the other system, or 2 if the original one never failed.
+If you have changed the folder of RUN itself, give this folder: the command then tries only its present state.`,
 		Example: `  raftlab replay runs/latest-fail --count 10
   raftlab replay runs/latest-fail --system ../fixed    # five tries of each`,
 		Args: oneRun,

@@ -18,7 +18,7 @@ func (f former) announcement() string {
 	text := "replay  " + f.dir
 	took := f.judged.Took.Round(time.Second)
 	if took > 0 && f.judged.Backend != "virtual" {
-		text += fmt.Sprintf("; this run took %v, and each try needs about as long", took)
+		text += fmt.Sprintf("; this run took %v, and each try needs about as long, or longer if it must watch a fix without faults first", took)
 	}
 	return text
 }

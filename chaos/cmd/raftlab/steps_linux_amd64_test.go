@@ -51,6 +51,23 @@ func TestAFaultAtAStepRepeatsExactlyAndAReplayTriesAllStepsOfAFix(t *testing.T) 
 	}
 }
 
+func TestAReplayTriesAFixInTheFolderOfTheRunAndDoesNotTakeItForTheOriginal(t *testing.T) {
+	testenv.Long(t)
+	t.Parallel()
+
+	dir := exampleProject(t, "lost-job", true)
+	got, r := runProject(t, dir, lostReply, append(inVirtualTime, "--converge-within", "8s", "--rate", "2")...)
+	if got.code != chaos.ExitFail {
+		t.Fatalf("seed 1: exit code %d\n%s%s", got.code, got.stdout, got.stderr)
+	}
+
+	writeFiles(t, dir, map[string]string{".env": "MISTAKE="})
+	got = invoke(t, nil, "replay", r.Dir, "--system", dir+"/.", "--out", filepath.Join(dir, "runs"))
+	if got.code != chaos.ExitPass || !strings.Contains(got.stdout, "no original to compare with") {
+		t.Errorf("seed 1: exit code %d\n%s%s", got.code, got.stdout, got.stderr)
+	}
+}
+
 func TestEachNamedRequestHasItsOwnSteps(t *testing.T) {
 	testenv.Long(t)
 	t.Parallel()

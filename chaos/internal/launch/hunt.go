@@ -197,6 +197,23 @@ func (p *Plan) workloads() []string {
 	return fitting
 }
 
+// SameFolder reports whether both plans start the same variant of one folder, with the same programs.
+func (p *Plan) SameFolder(other *Plan) bool {
+	if p.adapter.folder == nil || other.adapter.folder == nil {
+		return false
+	}
+
+	whole := func(system string) string {
+		path, variant, _ := strings.Cut(system, ":")
+		if absolute, err := filepath.Abs(path); err == nil && IsPath(path) {
+			path = absolute
+		}
+		return path + ":" + variant
+	}
+	samePrograms := p.Image == other.Image && p.Binary == other.Binary && p.Mutant == other.Mutant
+	return samePrograms && whole(p.System) == whole(other.System)
+}
+
 // With returns the plan of the same schedule file against another system, program or image. The keys of `changes` are names of flags.
 func (p *Plan) With(changes map[string]string) (*Plan, error) {
 	built := []string{"mutant", "binary", "image", "baseline"}

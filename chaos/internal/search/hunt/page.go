@@ -261,7 +261,7 @@ func (f *Finding) commands() []string {
 	}
 
 	if f.Dir != "" {
-		code = append(code, "# see whether a fix helps", "raftlab replay "+f.Dir+" --system OTHER")
+		code = append(code, "# see whether a fix helps; FIXED is its folder, which may be the same one", fixCommand(f.Dir))
 	}
 	if f.Ordinary != nil && f.Ordinary.Dir != "" {
 		code = append(code, "# read the report of the try with ordinary builds", filepath.Join(f.Ordinary.Dir, report.FileName))
@@ -271,11 +271,14 @@ func (f *Finding) commands() []string {
 	}
 	if f.FirstDir != f.Dir {
 		code = append(code, "# try the fix with the run before shrinking too: it may have failed the same check because of another bug",
-			"raftlab replay "+f.FirstDir+" --system OTHER")
+			fixCommand(f.FirstDir))
 	}
 
 	return slices.Concat(code, []string{"# the schedule"}, strings.Split(strings.TrimSpace(f.Schedule), "\n"))
 }
+
+// fixCommand returns the command that tries a fix with the faults of a run.
+func fixCommand(run string) string { return "raftlab replay " + run + " --system FIXED" }
 
 func (s *Summary) faultCounts() string {
 	var parts []string
@@ -349,6 +352,9 @@ func (s *Summary) Print(stdout io.Writer, dir string) {
 			fmt.Fprintf(stdout, "report  %s\n", filepath.Join(f.Dir, report.FileName))
 		}
 		fmt.Fprintf(stdout, "repeat  %s\n", f.Repeat)
+		if f.Dir != "" && f.Confirmed() {
+			fmt.Fprintf(stdout, "try fix %s\n", fixCommand(f.Dir))
+		}
 	}
 
 	fmt.Fprintln(stdout)
