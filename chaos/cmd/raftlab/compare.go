@@ -119,7 +119,8 @@ func comparePlans(ctx context.Context, stdout io.Writer, original, other *launch
 
 	changedInPlace := original.SameFolder(other)
 	if changedInPlace {
-		fmt.Fprintln(stdout, "this is the folder of the run, so there is no original to compare with; raftlab hunt tries more")
+		fmt.Fprintln(stdout, "this is the folder of the run, so there is no original to compare with, and a PASS may be luck; "+
+			"raftlab hunt tries more")
 	}
 	if changedInPlace || ctx.Err() != nil || untilFail && failed > 0 {
 		return ended(ctx, chaos.Worst(slices.Collect(maps.Keys(counts[1]))...))

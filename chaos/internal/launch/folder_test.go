@@ -172,3 +172,21 @@ type unstartable struct{ process.Backend }
 func (unstartable) Start(context.Context, harness.System, int, *harness.RunDir) (harness.Cluster, error) {
 	return nil, errors.New("no engine")
 }
+
+func TestAnotherSpellingOfTheSameFolderKeepsTheProfileOfARun(t *testing.T) {
+	dir := folderWith(t, map[string]string{
+		"compose.yaml": "services: {api: {image: x}, db: {image: y}, worker: {image: z, profiles: [jobs]}}",
+		"schedule.txt": "end 1s\n",
+	})
+	original := planned(t, "no-faults --system "+dir+" --profile jobs")
+	original.ScheduleFile = filepath.Join(dir, "schedule.txt")
+
+	other, err := original.With(map[string]string{"system": dir + "/."})
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	if other.Profile != "jobs" || !original.SameFolder(other) {
+		t.Errorf("the profile is %q, and the folder is the same: %v", other.Profile, original.SameFolder(other))
+	}
+}

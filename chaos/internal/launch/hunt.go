@@ -203,24 +203,26 @@ func (p *Plan) SameFolder(other *Plan) bool {
 		return false
 	}
 
-	whole := func(system string) string {
-		path, variant, _ := strings.Cut(system, ":")
-		if absolute, err := filepath.Abs(path); err == nil && IsPath(path) {
-			path = absolute
-		}
-		return path + ":" + variant
-	}
 	samePrograms := p.Image == other.Image && p.Binary == other.Binary && p.Mutant == other.Mutant
-	return samePrograms && whole(p.System) == whole(other.System)
+	return samePrograms && wholeName(p.System) == wholeName(other.System)
+}
+
+// wholeName returns the name of a system in a form that is equal for all spellings of its path.
+func wholeName(system string) string {
+	path, variant, _ := strings.Cut(system, ":")
+	if absolute, err := filepath.Abs(path); err == nil && IsPath(path) {
+		path = absolute
+	}
+	return path + ":" + variant
 }
 
 // With returns the plan of the same schedule file against another system, program or image. The keys of `changes` are names of flags.
 func (p *Plan) With(changes map[string]string) (*Plan, error) {
+	a, _ := findAdapter(changes["system"]) // the new plan reports an error
 	built := []string{"mutant", "binary", "image", "baseline"}
-	if changes["system"] != "" && changes["system"] != p.System {
+	if changes["system"] != "" && wholeName(a.name) != wholeName(p.System) {
 		built = append(built, "compose", "project", "client", "functions", "port", "profile", "go", "go-client", "client-commands")
 	}
-	a, _ := findAdapter(changes["system"])
 	becomesFolder := a.folder != nil && p.adapter.folder == nil && !p.Virtual()
 	if becomesFolder || changes["binary"]+changes["image"] != "" {
 		built = append(built, "backend")
