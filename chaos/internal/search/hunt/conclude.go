@@ -67,6 +67,7 @@ func (s *Summary) decide() (verdict.Verdict, string) {
 // doubt says why a hunt without a confirmed finding cannot pass. It is empty if it can.
 func (s *Summary) doubt(tried string, unjudged int) string {
 	open := len(s.Findings) > 0 && !s.Findings[0].dismissed()
+	untried := slices.IndexFunc(s.Findings, (*Finding).awaitsContainers)
 	defeating := s.kinds(Injections.defeats)
 
 	switch {
@@ -74,9 +75,8 @@ func (s *Summary) doubt(tried string, unjudged int) string {
 		return fmt.Sprintf("%s of the hunt left no result; the others found nothing in %s", humanize.Count(s.Lost, "part"), tried)
 	case slices.ContainsFunc(s.Findings, (*Finding).ofCopies):
 		return "the replicas differed at the end of a run, and the hunt could not tell whether one was wrong or only behind"
-	case slices.ContainsFunc(s.Findings, (*Finding).awaitsContainers):
-		return "the application fails in virtual time without any fault, and the hunt ended before it could try this in containers; " +
-			"give it more time with --for"
+	case untried >= 0:
+		return "the application fails in virtual time without any fault, and this " + s.Findings[untried].Ordinary.String()
 	case open && s.Findings[0].persists():
 		return "a run failed again alone: " + excuses[cmp.Or(s.Findings[0].Excuse, overloaded)]
 	case open && s.Table != nil:

@@ -58,9 +58,9 @@ func (f *Finding) ofVirtualTime() bool {
 	return f.Faultless && f.Ordinary != nil && f.Ordinary.passed()
 }
 
-// awaitsContainers reports whether an application has failed in virtual time without any fault, and no try in containers has ended yet.
+// awaitsContainers reports whether an application has failed in virtual time without any fault, and no try in containers has had a verdict.
 func (f *Finding) awaitsContainers() bool {
-	untried := f.Ordinary != nil && f.Ordinary.Tries == 0 && f.Ordinary.Problem == ""
+	untried := f.Ordinary != nil && f.Ordinary.Tries == 0
 	return f.Faultless && untried && f.status() >= findings.Repeated
 }
 

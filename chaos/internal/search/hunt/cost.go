@@ -39,6 +39,7 @@ func (s *state) charge(o *outcome) {
 		s.summary.examiningTook += o.elapsed
 	default:
 		cpu.Search += o.cpu
+		s.longestSearch = max(s.longestSearch, o.elapsed)
 	}
 }
 

@@ -100,7 +100,8 @@ func (s *state) examine(ctx context.Context, v *Variant) {
 	s.merge()
 	s.save()
 
-	endsHunt := s.UntilFail && v.Confirmed() || v.ofVirtualTime() // without faults, each further run would fail too
+	doubtsVirtualTime := v.ofVirtualTime() || v.awaitsContainers() // without faults, each further run would fail too
+	endsHunt := s.UntilFail && v.Confirmed() || doubtsVirtualTime
 	if next == complete && endsHunt {
 		s.end()
 	}
@@ -130,7 +131,7 @@ func (s *state) tryCheaply(ctx context.Context, v *Variant) stage {
 	s.mu.Lock()
 	repeats := proven || v.Repeated > 0
 	canShrink := len(v.first.run.Events) > 0 || len(v.first.run.Settings) > 0
-	shrinks := v.Confirmed() && canShrink && !v.OnlyOrdinary && !v.merged
+	shrinks := (v.Confirmed() || v.awaitsContainers()) && canShrink && !v.OnlyOrdinary && !v.merged
 	s.mu.Unlock()
 	if !shrinks {
 		return lastTries

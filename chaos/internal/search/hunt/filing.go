@@ -128,9 +128,7 @@ func (v *Variant) addConsequences(o *outcome, symptoms failure.Failure) {
 	v.Checks = fault.Union(v.Checks, symptoms.Checks())
 	v.Consequences = fault.Union(v.Consequences, further.Names())
 
-	ways := troublesOf(o.Application, symptoms.Checks())
-	if len(fault.Except(ways, slices.Concat(v.Troubles, v.otherTroubles))) > 0 {
-		v.otherTroubles = fault.Union(v.otherTroubles, ways)
+	if v.addTroubles(troublesOf(o.Application, symptoms.Checks())) {
 		further = symptoms
 	}
 	if len(further) == 0 {
@@ -139,6 +137,13 @@ func (v *Variant) addConsequences(o *outcome, symptoms failure.Failure) {
 
 	v.Below = append(v.Below, OtherRun{Reason: reasonOf(o, further), Dir: o.Dir})
 	o.kept = true
+}
+
+// addTroubles takes note of ways in which services have failed in other runs, and reports whether one of them is new.
+func (v *Variant) addTroubles(ways []string) bool {
+	unknown := fault.Except(ways, slices.Concat(v.Troubles, v.otherTroubles))
+	v.otherTroubles = fault.Union(v.otherTroubles, unknown)
+	return len(unknown) > 0
 }
 
 // merge removes the variants for which others stand.
@@ -160,7 +165,8 @@ func (v *Variant) takeOver(other *Variant) {
 
 	further := fault.Except(other.allSymptoms(), v.allSymptoms())
 	v.Consequences = append(v.Consequences, further...)
-	if len(further) > 0 && other.Dir != "" {
+	newWay := v.addTroubles(slices.Concat(other.Troubles, other.otherTroubles))
+	if (len(further) > 0 || newWay) && other.Dir != "" {
 		v.Below = slices.Concat(v.Below, []OtherRun{{Reason: other.Reason, Dir: other.Dir}}, other.Below)
 	}
 }

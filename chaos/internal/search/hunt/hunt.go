@@ -93,6 +93,8 @@ type state struct {
 	workers int // number of runs that may execute at a time
 	working int // number of workers that have not ended
 
+	longestSearch time.Duration // of the drawn runs, in real time
+
 	examining []*Variant // by a worker, now
 	executing []*outcome
 	demands   int // number of runs that wait until they are alone

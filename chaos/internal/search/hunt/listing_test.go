@@ -3,6 +3,7 @@ package hunt
 import (
 	"context"
 	"encoding/xml"
+	"errors"
 	"fmt"
 	"maps"
 	"os"
@@ -585,6 +586,19 @@ func TestShrinkingDoesNotReplaceAServiceThatHasEndedByALateOne(t *testing.T) {
 	}
 }
 
+func TestAMergeLosesNoWayInWhichAServiceFails(t *testing.T) {
+	down := []string{string(application.Down)}
+	stalled := OtherRun{Reason: workerStalls.String(), Dir: "runs/3"}
+	kept := &Variant{Troubles: down, Dir: "runs/1"}
+	removed := &Variant{Troubles: down, Dir: "runs/2", Below: []OtherRun{stalled}, otherTroubles: []string{string(application.Stalls)}}
+
+	kept.takeOver(removed)
+
+	if !slices.Contains(kept.Below, stalled) {
+		t.Errorf("the other runs are %v", kept.Below)
+	}
+}
+
 // neverEnds stands in for a try in containers that lasts until the end of the hunt.
 func neverEnds(ctx context.Context, _, _ string) (verdict.Result, error) {
 	<-ctx.Done()
@@ -593,16 +607,26 @@ func neverEnds(ctx context.Context, _, _ string) (verdict.Result, error) {
 
 func TestAFailureThatNeedsNoFaultIsUnknownUntilContainersHaveHadTheirTry(t *testing.T) {
 	t.Parallel()
-	a := newApp()
-	a.breaks = func(_ []string, at time.Duration) bool { return at > time.Second }
+	const problem = "the name db is in use"
+	cannotStart := func(context.Context, string, string) (verdict.Result, error) {
+		return verdict.Result{}, errors.New(problem)
+	}
 
-	s, _ := a.hunt(t, func(h *Hunt, subject *swarm.Subject) {
-		subject.Virtual = true
-		h.Replay = neverEnds
-	})
+	for want, replay := range map[string]func(context.Context, string, string) (verdict.Result, error){
+		"the hunt ended before a try could finish": neverEnds,
+		problem: cannotStart,
+	} {
+		a := newApp()
+		a.breaks = func(_ []string, at time.Duration) bool { return at > time.Second }
 
-	if s.Verdict != verdict.Unknown || !strings.Contains(s.Reason, "before it could try this in containers") {
-		t.Errorf("%s: %s", s.Verdict, s.Reason)
+		s, _ := a.hunt(t, func(h *Hunt, subject *swarm.Subject) {
+			subject.Virtual = true
+			h.Replay = replay
+		})
+
+		if s.Verdict != verdict.Unknown || !strings.Contains(s.Reason, want) {
+			t.Errorf("want UNKNOWN and %q, got %s: %s", want, s.Verdict, s.Reason)
+		}
 	}
 }
 

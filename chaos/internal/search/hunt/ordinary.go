@@ -31,7 +31,8 @@ func (s *state) awaitsSearch(v *Variant, searchEnded bool) bool {
 	due := v.stage == lastTries && v.Ordinary != nil
 	decides := s.UntilFail || v.awaitsContainers()
 	searchFirst := min(s.Deadline.Sub(s.began)*2/3, searchFirstMax)
-	return due && !decides && s.workers == 1 && !searchEnded && time.Since(s.began) < searchFirst
+	fitsRun := time.Since(s.began)+s.longestSearch < searchFirst
+	return due && !decides && s.workers == 1 && !searchEnded && fitsRun
 }
 
 // tryOrdinary repeats the smallest run of a confirmed finding with ordinary builds, until the finding appears.
