@@ -42,12 +42,14 @@ func TestShapingDelaysLosesAndReordersPacketsInARealKernel(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer conn.Close()
+
+		began := time.Now() // a later time could be after the delay has begun
 		for _, text := range texts {
 			if _, err := io.WriteString(conn, text); err != nil {
 				t.Fatal(err)
 			}
 		}
-		return time.Now()
+		return began
 	}
 	const soon, never = 5 * time.Second, 200 * time.Millisecond // timeouts for packets that must arrive, and for packets that must not
 
@@ -98,7 +100,7 @@ func TestShapingDelaysLosesAndReordersPacketsInARealKernel(t *testing.T) {
 	}
 	s.stop()
 
-	s = shape(t, "--reorder", "1", "--delay", "150ms")
+	s = shape(t, "--reorder", "1", "--delay", "10s")
 	send("first", "second")
 	if got, _ := arrives(soon); got != "second" {
 		t.Errorf("the packet \"second\" must arrive first, but %q arrived", got)
