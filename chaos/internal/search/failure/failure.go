@@ -39,6 +39,11 @@ func (s Symptom) Name() string {
 	return s.Check.Name + ": " + s.Kind
 }
 
+// Coincides reports whether two runs have shown their symptoms at the same moment, and with the same operations.
+func (s Symptom) Coincides(other Symptom) bool {
+	return s.Moment.At > 0 && s.Moment.At == other.Moment.At && slices.Equal(s.Moment.Operations, other.Moment.Operations)
+}
+
 // Failure lists the symptoms of a run, the gravest first: those of safety come before long waits, and otherwise in the order of the checks.
 type Failure []Symptom
 

@@ -11,7 +11,8 @@
 // A symptom is a failed check, or a kind of violation within a check: see package failure. A consequence is only a guess about one run.
 // As soon as a run shows it without its cause, it gets a finding of its own. A finding that needs no fault can appear in any run, so it
 // has only the consequences that it shows without faults: see Set.Narrow. So one bug does not make a finding for each check that it fails,
-// and a frequent bug hides no other symptom. Two bugs with the same symptom are variants of one finding.
+// and a frequent bug hides no other symptom. Two bugs with the same symptom are variants of one finding. A variant whose violation turns
+// out to be that of another finding counts for this one: see Set.Transfer.
 //
 // A hunt takes each failed run apart, and adds each part:
 //

@@ -180,3 +180,25 @@ func TestAShrunkVariantTakesThePlaceOfThoseWithMoreFaults(t *testing.T) {
 		t.Errorf("%d variants were merged, and %d are left; want 1 and 2", len(merged), len(set.Findings[0].Variants))
 	}
 }
+
+func TestAVariantIsTransferredOnlyToDamageThatExplainsIt(t *testing.T) {
+	const answer = "linearizable"
+	for name, c := range map[string]struct{ own, again, want []string }{
+		"a loss explains different replicas":  {[]string{answer, hash}, []string{lost, answer, hash}, []string{lost}},
+		"also if only one run has these":      {[]string{answer, hash}, []string{lost, answer}, []string{lost}},
+		"and their consequences":              {[]string{answer, hash, "availability"}, []string{lost, answer}, []string{lost}},
+		"a loss explains no panic":            {[]string{panics}, []string{lost, answer, panics}, []string{panics, lost}},
+		"an old read explains no loss":        {[]string{lost, answer}, []string{answer}, []string{lost, answer}},
+		"an old read explains no differences": {[]string{answer, hash}, []string{answer}, []string{ReplicasDiffer, answer}},
+	} {
+		var set Set[*run]
+		add(&set, symptoms(c.own...))
+		add(&set, symptoms(c.again...))
+		f := set.Findings[0]
+
+		set.Transfer(f, f.Example(), symptoms(c.own...), symptoms(c.again...))
+		if got := names(&set); !slices.Equal(got, c.want) {
+			t.Errorf("%s: the findings are %q, want %q", name, got, c.want)
+		}
+	}
+}

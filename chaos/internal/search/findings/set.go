@@ -111,6 +111,31 @@ func (f *Finding[V]) remove(variant V) {
 	f.Variants = slices.DeleteFunc(f.Variants, func(other V) bool { return other == variant })
 }
 
+// remove removes a variant, and with the last one also its finding.
+func (s *Set[V]) remove(f *Finding[V], variant V) {
+	f.remove(variant)
+	s.Findings = slices.DeleteFunc(s.Findings, func(f *Finding[V]) bool { return len(f.Variants) == 0 })
+}
+
+// Transfer compares the symptoms of a variant of f with those of another run that has the same violation, and that has been added. If that
+// run shows damage that explains the variant, Transfer removes the variant, and returns the one for which its runs count now.
+//
+// For example, a later fault may bring lost writes back, so that only the replicas differ. Without that fault, the run shows the loss.
+func (s *Set[V]) Transfer(f *Finding[V], variant V, own, again failure.Failure) (heir V, placement Placement, transferred bool) {
+	both := slices.Concat(again, own.Without(again.Names()))
+	cause := s.Find(damageOf(both).name)
+	stays := slices.ContainsFunc(s.Split(both), func(part Part) bool { return part.Symptom == f.Symptom })
+	if cause == nil || stays {
+		return heir, placement, false
+	}
+
+	s.remove(f, variant)
+	if covering, found := cause.Covering(variant, variant.Traits()); found {
+		return covering, Covered, true
+	}
+	return cause.Example(), Surplus, true
+}
+
 // Narrow takes note that a variant of f shows these symptoms without any fault. The finding loses its other consequences, so the caller
 // must add the earlier run of the variant again. Narrow returns the finding that has the variant from now on.
 //
@@ -122,8 +147,7 @@ func (s *Set[V]) Narrow(f *Finding[V], variant V, symptoms failure.Failure) *Fin
 		return f
 	}
 
-	f.remove(variant)
-	s.Findings = slices.DeleteFunc(s.Findings, func(f *Finding[V]) bool { return len(f.Variants) == 0 })
+	s.remove(f, variant)
 
 	part := s.Split(symptoms)[0]
 	if other := s.Find(part.Symptom); other != nil {

@@ -158,6 +158,22 @@ func mergeVariants(set *findingSet) {
 	}
 }
 
+// transfer lets a variant count for another finding, if a filed run with the same violation shows that it belongs there.
+func (s *state) transfer(v *Variant, o *outcome) {
+	name := s.nameOf(v)
+	heir, placement, transferred := s.found.Transfer(s.groupOf(v), v, v.firstFailure, o.failure)
+	if !transferred {
+		return
+	}
+
+	if placement == findings.Surplus {
+		v.Unlisted = v.Runs
+	}
+	heir.takeOver(v)
+	s.publish()
+	s.tell(fmt.Sprintf("%s now counts for violation %d: a shorter run was the same up to the violation, and has shown that one", name, heir.Number))
+}
+
 // takeOver lets the runs of another variant count for this one.
 func (v *Variant) takeOver(other *Variant) {
 	other.merged = true

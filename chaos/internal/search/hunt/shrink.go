@@ -322,6 +322,9 @@ func (s *shrinking) test(ctx context.Context, c schedule.Candidate) (bool, error
 	} else {
 		s.examined(o, v)
 	}
+	if !shown && !v.merged && s.hasSameViolation(o) {
+		s.transfer(v, o)
+	}
 	if o.tests(v) && !v.failure.Recurs(o.failure) {
 		s.passed = append(s.passed, c.Schedule)
 	}
@@ -349,6 +352,11 @@ func (s *shrinking) isSame(o *outcome) bool {
 		own = own.Of(verdict.Safety)
 	}
 	return o.shows(v) && v.failure.Recurs(own) && trusted && keepsLoss
+}
+
+// hasSameViolation reports whether a run was the same as the smallest one up to the violation, whatever has followed.
+func (s *shrinking) hasSameViolation(o *outcome) bool {
+	return slices.ContainsFunc(o.failure, s.symptoms[0].Coincides)
 }
 
 // lostWrites returns the symptoms of the first run with which the variant has lost writes.
@@ -380,11 +388,9 @@ func (s *shrinking) accept(c schedule.Candidate, o *outcome) {
 	s.symptoms = s.ownSymptoms(o)
 
 	if v := s.variant; v.Repeated == 0 {
-		before := v.failure[0].Moment
-		now := s.symptoms[0].Moment
 		v.Tries++
 		v.Repeated = 1
-		v.Exact = before.At > 0 && before.At == now.At && slices.Equal(before.Operations, now.Operations)
+		v.Exact = v.failure[0].Coincides(s.symptoms[0])
 	}
 }
 

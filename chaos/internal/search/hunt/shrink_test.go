@@ -146,6 +146,49 @@ func TestOnlyDifferentReplicasInSmallerRunsStayWithTheirFinding(t *testing.T) {
 	}
 }
 
+// returningWrites turns a timedBug into one that loses a write. A third crash brings the write back, so that only the replicas differ.
+// `answer` returns the operation that shows the violation.
+func returningWrites(answer func(failedRuns int) int64) change {
+	return func(h *Hunt, _ *swarm.Subject, _ context.CancelFunc) {
+		execute := h.Execute
+		failedRuns := 0
+		h.Runs = 3
+
+		h.Execute = func(ctx context.Context, file, out string, within time.Duration) (verdict.Result, error) {
+			r, err := execute(ctx, file, out, within)
+			if r.Verdict != verdict.Fail {
+				return r, err
+			}
+
+			failedRuns++
+			r.Moments[0].Operations = []int64{answer(failedRuns)}
+			r.Checks = append(r.Checks, verdict.Check{Name: verdict.CopiesCheck, Verdict: verdict.Fail})
+
+			crashes := slices.DeleteFunc(slices.Clone(r.Faults), func(f fault.Record) bool { return f.Fault.Kind != fault.Crash })
+			if len(crashes) == 2 {
+				r.Missed.Lost = []string{"k1"}
+			}
+			return r, err
+		}
+	}
+}
+
+func TestAViolationThatIsALossWithoutItsLaterFaultsIsNoSecondFinding(t *testing.T) {
+	var bug timedBug
+	s, _, _ := hunted(t, healthy, bug.configure, returningWrites(func(int) int64 { return 1 }))
+	if len(s.Findings) != 1 || s.Findings[0].Symptom != "linearizable: lost-write" || s.Findings[0].Runs < 3 {
+		t.Errorf("seed 1: want one finding of lost writes that counts all three runs:\n%s", s.page())
+	}
+}
+
+func TestALossAfterAnotherViolationExplainsNoDifferentReplicas(t *testing.T) {
+	var bug timedBug
+	s, _, _ := hunted(t, healthy, bug.configure, returningWrites(func(failedRuns int) int64 { return int64(failedRuns) }))
+	if len(s.Findings) != 2 {
+		t.Errorf("seed 1: want two findings:\n%s", s.page())
+	}
+}
+
 func TestAFindingWithoutFaultsKeepsOnlyTheSettingThatItNeeds(t *testing.T) {
 	s, _, _ := hunted(t, func(run schedule.Schedule) (c verdict.Check) {
 		if slices.Contains(run.Settings, "--b") {
