@@ -13,6 +13,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"raftlab/chaos/fault"
@@ -647,6 +648,20 @@ func TestTheOnlyWorkerSearchesOnBeforeItTriesAFindingInContainers(t *testing.T) 
 	if cells := cellsOf(s); cells["kill at db"] != "1.0" || !tried {
 		t.Errorf("the finding was tried in containers: %v; the cells are %q", tried, cells)
 	}
+}
+
+func TestTheOnlyWorkerBeginsNoRunThatWouldTakeTheTimeOfTheTriesInContainers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := &state{Hunt: Hunt{Deadline: time.Now().Add(6 * time.Minute)}, began: time.Now(), workers: 1}
+		v := &Variant{stage: lastTries, Ordinary: &Ordinary{}}
+
+		for longest, want := range map[time.Duration]bool{time.Minute: true, 5 * time.Minute: false} {
+			s.longestSearch = longest
+			if got := s.awaitsSearch(v, false); got != want {
+				t.Errorf("with runs of %v in a hunt of six minutes, the search goes first: %v", longest, got)
+			}
+		}
+	})
 }
 
 // After the first pass, the worker loses a connection for good. The hunt ends during the run without faults that must confirm this.

@@ -114,3 +114,14 @@ func TestThePageShowsTheFactsOfTheReportAsText(t *testing.T) {
 		t.Errorf("got %q, want %q in it", f.moment(), want)
 	}
 }
+
+func TestTheEndOfAHuntPrintsTheCommandThatTriesAFix(t *testing.T) {
+	s, dir, _ := hunted(t, failsUnder(fault.Pause, "linearizable"))
+
+	var said strings.Builder
+	s.Print(&said, dir)
+
+	if want := "raftlab replay " + s.Findings[0].Dir + " --system FIXED\n"; !strings.Contains(said.String(), want) {
+		t.Errorf("seed 1: want %q in:\n%s", want, &said)
+	}
+}
