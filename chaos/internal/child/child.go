@@ -46,6 +46,12 @@ func Run(ctx context.Context, arguments []string, variables ...string) (last str
 	}
 	command.Stderr = command.Stdout
 
+	endDialogue, err := attachDialogue(ctx, command)
+	if err != nil {
+		return "", err
+	}
+	defer endDialogue()
+
 	err = command.Run()
 	if meter, ok := ctx.Value(meterKey{}).(*time.Duration); ok && command.ProcessState != nil {
 		*meter += command.ProcessState.UserTime() + command.ProcessState.SystemTime()
