@@ -1,0 +1,85 @@
+// Package known reads and writes known.yml: the findings that a team has accepted for now.
+//
+//	findings:
+//	  - check: mailer works again
+//	    reason: it never connects again
+//	    until: 2027-03-31
+//	    entries:
+//	      - kill at db
+//	      - "* at mailer → db*"
+package known
+
+import (
+	"bytes"
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"go.yaml.in/yaml/v3"
+)
+
+// FileName is the name under which a hunt writes its findings.
+const FileName = "known.yml"
+
+// Finding accepts that one check fails under some entries.
+type Finding struct {
+	Check   string   `yaml:"check" json:"check"`
+	Reason  string   `yaml:"reason" json:"reason,omitempty"`
+	Until   string   `yaml:"until" json:"until,omitempty"` // its last day, such as 2027-03-31
+	Entries []string `yaml:"entries" json:"entries"`       // patterns: see Lists
+}
+
+// Expired reports whether the last day is over.
+func (f Finding) Expired(now time.Time) bool {
+	return f.Until != "" && f.Until < now.Format(time.DateOnly)
+}
+
+// Lists reports whether one of the patterns has an entry. A star stands for any text, and \* for a star. An arrow may be typed as ->.
+func (f Finding) Lists(entry string) bool {
+	return slices.ContainsFunc(f.Entries, func(pattern string) bool { return matches(pattern, entry) })
+}
+
+// Pattern returns the pattern that has only this entry. The names of steps have stars of their own.
+func Pattern(entry string) string { return escapes.Replace(entry) }
+
+// anyText takes the place of a star that is not escaped. No name has this character.
+const anyText = "\x00"
+
+var (
+	escapes   = strings.NewReplacer(`\`, `\\`, `*`, `\*`)
+	unescapes = strings.NewReplacer(`\\`, `\`, `\*`, `*`, `*`, anyText)
+)
+
+func matches(pattern, name string) bool {
+	plain := func(text string) string {
+		return strings.Join(strings.Fields(strings.ReplaceAll(text, "->", " → ")), " ")
+	}
+	parts := strings.Split(unescapes.Replace(plain(pattern)), anyText)
+
+	rest, found := strings.CutPrefix(plain(name), parts[0])
+	if len(parts) == 1 {
+		return found && rest == ""
+	}
+	for i := 1; found && i < len(parts)-1; i++ {
+		_, rest, found = strings.Cut(rest, parts[i])
+	}
+	return found && strings.HasSuffix(rest, parts[len(parts)-1])
+}
+
+const head = `# Findings that the team has accepted for now. Name this file with --known, or with known: in x-raftlab.
+# A finding accepts one check under the listed entries. Any other failure still fails the hunt.
+#   reason   why it is accepted
+#   until    its last day, such as 2027-03-31
+#   entries  a star stands for any text, as in "* at worker → db*"
+`
+
+// Text returns the content of a file.
+func Text(findings []Finding) ([]byte, error) {
+	text := bytes.NewBufferString(head)
+	encoder := yaml.NewEncoder(text)
+	encoder.SetIndent(2)
+
+	err := errors.Join(encoder.Encode(map[string][]Finding{"findings": findings}), encoder.Close())
+	return text.Bytes(), err
+}
