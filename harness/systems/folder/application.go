@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/compose-spec/compose-go/v2/template"
@@ -59,6 +60,20 @@ func (r *fieldReader) invariants(f composefile.Field) map[string]Placed {
 		for service, command := range r.commands(named) {
 			all[named.Name] = Placed{service, command}
 		}
+	}
+	return all
+}
+
+// setup reads the lines `SERVICE: COMMAND`, and keeps their order.
+func (r *fieldReader) setup(f composefile.Field) (all []Placed) {
+	if f.Value.Kind != yaml.MappingNode && !isNull(f) {
+		r.refuse(f, "setup must name the service in which the command runs, on an indented line such as api: ./create-user.sh")
+		return nil
+	}
+
+	commands := r.commands(f)
+	for _, line := range f.Fields {
+		all = append(all, Placed{line.Name, commands[line.Name]})
 	}
 	return all
 }
@@ -128,6 +143,11 @@ func (f *Folder) interpolateApplication(lookup template.Mapping, substitute func
 
 	f.written = Description{Load: maps.Clone(f.Load), Always: maps.Clone(f.Always), Eventually: maps.Clone(f.Eventually)}
 	f.written.Requests = maps.Clone(f.Requests)
+	f.written.Setup = slices.Clone(f.Setup)
+	f.Setup = nil
+	for _, placed := range f.written.Setup {
+		f.Setup = append(f.Setup, Placed{placed.Service, fill(placed.Command)})
+	}
 	for service, command := range f.Load {
 		f.Load[service] = fill(command)
 	}

@@ -17,9 +17,9 @@ import (
 const section = "x-raftlab"
 
 var (
-	ownFields = []string{"about", "prepare", "environment", "commands", "load", "always", "eventually", "alternatives", "variants"}
+	ownFields = []string{"about", "prepare", "environment", "commands", "setup", "load", "always", "eventually", "alternatives", "variants"}
 	// nameLists are the flags whose value is a list of words. Commas or spaces separate them.
-	nameLists = []string{"nodes", "port", "profile", "functions", "client-commands", "not-promised"}
+	nameLists = []string{"nodes", "port", "profile", "functions", "client-commands", "not-promised", "outside"}
 	// forInvariants matches the names that users guess for the fields always and eventually.
 	forInvariants = regexp.MustCompile(`(?i)^(invariant|check|assert|assertion|rule)s?$`)
 	// fixedFlags are the flags that the folder itself determines, with the advice for each.
@@ -57,6 +57,8 @@ func (r *fieldReader) description(found composefile.Field, variant bool) Descrip
 			d.Environment = r.environment(f)
 		case f.Name == "commands":
 			d.Commands = r.commands(f)
+		case f.Name == "setup":
+			d.Setup = r.setup(f)
 		case f.Name == "load":
 			d.Load, d.Requests = r.load(f)
 		case f.Name == "always":

@@ -40,6 +40,8 @@ type Description struct {
 	// Load has the command that runs again and again beside each service of an application. Always and Eventually have its invariants, by name.
 	Load               map[string]Command
 	Always, Eventually map[string]Placed
+	// Setup has the commands that run once before the load, in this order.
+	Setup []Placed
 	// Requests has the parts of the load that have names of their own.
 	Requests map[string]Placed
 	// Alternatives has groups of other settings of the nodes, by name, such as --batch-size=1. A hunt draws at most one of each group.
@@ -109,6 +111,7 @@ func Open(dir, variant string, flags []string) (*Folder, error) {
 // the other way round.
 func (d Description) with(v Description) Description {
 	if !v.Application() {
+		d.Setup = nil
 		d.Load = nil
 		d.Requests = nil
 		d.Always = nil
@@ -119,7 +122,12 @@ func (d Description) with(v Description) Description {
 		maps.DeleteFunc(d.Flags, func(name, _ string) bool { return name == "client" || slices.Contains(clusterFields, name) })
 	}
 
+	if v.Setup != nil {
+		d.Setup = v.Setup
+	}
+
 	return Description{
+		Setup:        d.Setup,
 		About:        cmp.Or(v.About, d.About),
 		Prepare:      cmp.Or(v.Prepare, d.Prepare),
 		Variants:     d.Variants,

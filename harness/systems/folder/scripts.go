@@ -35,6 +35,7 @@ func (f *Folder) CheckScripts(project *types.Project) error {
 
 // placed returns the commands of an application, in a fixed order.
 func (d Description) placed() (all []Placed) {
+	all = slices.Clone(d.Setup)
 	for _, service := range slices.Sorted(maps.Keys(d.Load)) {
 		all = append(all, Placed{service, d.Load[service]})
 	}
