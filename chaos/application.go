@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"raftlab/chaos/fault"
@@ -34,6 +35,7 @@ func newServices(p *run, system application.System) *services {
 	system.ListsSteps = system.IdleMin > 0 || slices.ContainsFunc(p.Schedule.Events, atStep)
 
 	s := &services{run: p, system: system, listener: tap.NewListener()}
+	s.system.Advise = s.advise
 	p.System = tapped{System: p.System, Listener: s.listener, services: s}
 	return s
 }
@@ -105,6 +107,7 @@ func (p *services) dropJobs() {
 }
 
 func (p *services) warmUp(ctx context.Context, config harness.LoadConfig) (err error) {
+	config.Calm = p.Schedule.Load.Calm
 	if p.load, err = p.watch.StartLoad(ctx, p.Cluster, config); err != nil {
 		return err
 	}
@@ -121,6 +124,15 @@ func (p *services) warmUp(ctx context.Context, config harness.LoadConfig) (err e
 func (p *services) untilBroken(ctx context.Context) (context.Context, context.CancelFunc) {
 	return p.watch.UntilBroken(ctx)
 }
+
+func (p *services) advise(text string) {
+	p.say("%s", text)
+	if p.system.Guide != nil {
+		p.system.Guide(application.Report{Advice: text})
+	}
+}
+
+func (p *services) spared() []string { return p.watch.Outside() }
 
 func (p *services) strike(t *scheduledFault) {
 	if t.Fault.Kind == fault.AtStep {
@@ -156,6 +168,35 @@ func (p *services) recover(ctx context.Context, t *scheduledFault, healed error)
 	for _, trouble := range outcome.Troubles {
 		p.say("not recovered: %s", humanize.Printable(trouble.String())) // the verdict names the faults that may be to blame
 	}
+}
+
+// extend follows the orders of the hunt, as long as all works.
+func (p *services) extend(ctx context.Context) bool {
+	if p.system.Guide == nil || ctx.Err() != nil || p.watch.Broken() || len(p.active.unhealed) > 0 {
+		return false
+	}
+
+	order := p.system.Guide(application.Report{Age: p.watch.Age()})
+	for order.Reach.Lived > 0 {
+		baseline, age := p.watch.Reach(ctx, order.Reach)
+		p.Schedule.End = max(p.Schedule.End, time.Since(p.run.start).Truncate(time.Second)) // so that a replay lasts as long
+		if baseline == nil {
+			return false
+		}
+		order = p.system.Guide(application.Report{Age: age, Baseline: baseline})
+	}
+	if order.Schedule == "" {
+		return false
+	}
+
+	longer, err := schedule.ParseSchedule(strings.NewReader(order.Schedule))
+	if err != nil {
+		p.say("the hunt has sent a wrong schedule: %s", humanize.OneLine(err))
+		return false
+	}
+	p.Schedule.Events = longer.Events
+	p.Schedule.End = longer.End
+	return true
 }
 
 func (p *services) endSchedule(context.Context, time.Duration, []string) string {

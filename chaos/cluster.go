@@ -217,3 +217,7 @@ func (p *run) awaitHealthy(ctx context.Context) {
 	defer p.waiting(fmt.Sprintf("the health checks of %s, at most %v", humanize.List(p.healthy), bound), nil)()
 	p.record.Beside = watch.AwaitHealthy(ctx, p.Cluster.(containers.Host).Inside(), p.healthy, bound, time.Now().Add(-p.recorder.Now()))
 }
+
+func (equalNodes) spared() []string { return nil }
+
+func (equalNodes) extend(context.Context) bool { return false }

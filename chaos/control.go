@@ -1,6 +1,7 @@
 package chaos
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -26,6 +27,10 @@ const controlSlack = 15 * time.Second
 // nothing, so the run begins again with the longer baseline.
 func (t Test) executeControlled(ctx context.Context) (*run, error) {
 	p, err := t.execute(ctx, nil)
+	if own, ok := p.subject.(*services); ok && own.system.Guide != nil {
+		own.consultControl()
+		return p, err
+	}
 
 	for controls := 1; err == nil && t.Cluster == nil && p.record.Application != nil; controls++ {
 		seen := p.record.Application
@@ -56,6 +61,17 @@ func (t Test) executeControlled(ctx context.Context) (*run, error) {
 		p, err = t.execute(ctx, baseline)
 	}
 	return p, err
+}
+
+// consultControl gives a failed run of a hunt the baseline of the control that serves the whole hunt.
+func (p *services) consultControl() {
+	seen := p.record.Application
+	if seen == nil || len(seen.FailedChecks()) == 0 {
+		return
+	}
+
+	order := p.system.Guide(application.Report{Age: seen.Age, Failed: seen.FailedChecks()})
+	seen.Baseline = cmp.Or(order.Baseline, seen.Baseline)
 }
 
 // controlName is in the name of the folder of a control, which lies in the directory of its run.

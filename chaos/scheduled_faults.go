@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"slices"
 	"strings"
 	"sync"
@@ -79,38 +80,29 @@ func (p *run) runSchedule(ctx context.Context) {
 	ending, cancel := context.WithDeadline(beginning, p.start.Add(p.Schedule.End))
 	defer cancel()
 
-	var all []*scheduledFault
 	random := schedule.Random(p.Schedule.Seed, schedule.TargetStream)
-	for i, event := range p.Schedule.Events {
-		all = append(all, &scheduledFault{event: event, begun: make(chan struct{}), done: make(chan struct{}), Injection: fault.Injection{
-			Record:  fault.Record{Number: i + 1, Fault: event.Fault, Text: event.Fault.String(), Brief: event.For < briefBelow},
-			Cluster: p.Cluster, System: p.System, Front: p.front, Load: p.load,
-			// Each fault has its own random numbers, so that its targets do not depend on earlier faults.
-			Random: schedule.Random(random.Uint64(), schedule.TargetStream),
-		}})
-	}
-	for i, t := range all {
-		t.before = all[:i]
-		t.after = all[i+1:]
-		t.effective = make(chan struct{})
-	}
+	var all []*scheduledFault
+	for more := true; more; more = p.subject.extend(beginning) {
+		ended := len(all)
+		all = p.addFaults(all, random)
 
-	var running sync.WaitGroup
-	for _, t := range all {
-		running.Go(func() {
-			defer p.retire(t)
+		var running sync.WaitGroup
+		for _, t := range all[ended:] {
+			running.Go(func() {
+				defer p.retire(t)
 
-			until := ending
-			if bounded(t.event.When) {
-				until = beginning // this fault may begin after the planned end of the schedule
-			}
-			if p.awaitTrigger(until, t.before, t) {
-				t.due.Store(true)
-				p.runFault(ctx, t)
-			}
-		})
+				until := ending
+				if bounded(t.event.When) {
+					until = beginning // this fault may begin after the planned end of the schedule
+				}
+				if p.awaitTrigger(until, t.before, t) {
+					t.due.Store(true)
+					p.runFault(ctx, t)
+				}
+			})
+		}
+		running.Wait()
 	}
-	running.Wait()
 
 	p.load.Phase(lastPhase)
 	end := p.start.Add(p.Schedule.End)
@@ -130,6 +122,26 @@ func (p *run) runSchedule(ctx context.Context) {
 	if err := p.Dir.WriteFile(ExecutedFile, []byte(executed)); err != nil {
 		p.say("%s was not written: %s", ExecutedFile, humanize.Error(err))
 	}
+}
+
+// addFaults adds the lines of the schedule that `all` lacks. None of `all` may be in progress.
+func (p *run) addFaults(all []*scheduledFault, random *rand.Rand) []*scheduledFault {
+	for _, event := range p.Schedule.Events[len(all):] {
+		t := &scheduledFault{event: event, begun: make(chan struct{}), effective: make(chan struct{}), done: make(chan struct{})}
+		t.Injection = fault.Injection{
+			Record:  fault.Record{Number: len(all) + 1, Fault: event.Fault, Text: event.Fault.String(), Brief: event.For < briefBelow},
+			Cluster: p.Cluster, System: p.System, Front: p.front, Load: p.load,
+			// Each fault has its own random numbers, so that its targets do not depend on earlier faults.
+			Random: schedule.Random(random.Uint64(), schedule.TargetStream),
+		}
+		all = append(all, t)
+	}
+
+	for i, t := range all {
+		t.before = all[:i]
+		t.after = all[i+1:]
+	}
+	return all
 }
 
 // retire lets the faults go on that wait for t, whether t was injected or not.
@@ -216,6 +228,9 @@ const besideTimeout = time.Second
 func (p *run) view(ctx context.Context, t *scheduledFault) (fault.View, error) {
 	t.Services = harness.Services(p.Cluster)
 	v := fault.View{Members: harness.Names(p.Cluster), Services: t.Services, LeaderHidden: p.monitor == nil}
+	if len(t.Fault.Target.Names()) == 0 && t.Fault.Kind.Type().Impact.StopsProcess() {
+		v.Members = fault.Except(v.Members, p.subject.spared())
+	}
 	if c, ok := p.Cluster.(harness.Machines); ok && t.Fault.Kind == fault.PowerOff {
 		v.Machines = map[string]string{}
 		for _, m := range v.Members {

@@ -17,12 +17,16 @@ type subject interface {
 	// untilBroken returns a context that ends when further faults would only blur a failure.
 	untilBroken(ctx context.Context) (context.Context, context.CancelFunc)
 
+	// spared returns the nodes that a fault hits only if it names them.
+	spared() []string
 	// strike precedes each injection. outlast follows at its planned end, and may keep the fault longer.
 	strike(t *scheduledFault)
 	outlast(ctx context.Context, t *scheduledFault)
 	// recover follows each heal, whose error is `healed`. It waits for the recovery, unless t.Unsettled says that another fault is due.
 	recover(ctx context.Context, t *scheduledFault, healed error)
 
+	// extend follows the last fault. It may add further ones to the schedule, and reports whether it has.
+	extend(ctx context.Context) bool
 	// endSchedule returns a schedule that repeats the run. The schedule began with these nodes.
 	endSchedule(ctx context.Context, began time.Duration, nodes []string) string
 	// settle looks at the healed system a last time.

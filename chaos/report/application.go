@@ -46,7 +46,7 @@ func (p *page) forApplication() (err error) {
 		}
 	}
 	if len(a.Invariants) == 0 {
-		p.App.Advice = application.Advice("")
+		p.App.Advice = application.Advice
 	}
 	p.App.Failures = application.Failures(p.History.Operations)
 	p.App.Diagrams, err = p.diagrams()

@@ -1,8 +1,6 @@
 package serve
 
 import (
-	"encoding/json"
-	"errors"
 	"fmt"
 	"net/http"
 	"os"
@@ -46,19 +44,12 @@ func isHunt(root *os.Root) bool {
 	return err == nil && info.Mode().IsRegular() // reading a named pipe could block
 }
 
-func readHunt(root *os.Root) (summary hunt.Summary, err error) {
+func readHunt(root *os.Root) (hunt.Summary, error) {
 	data, err := root.ReadFile(hunt.DataFile)
-	if err == nil {
-		err = json.Unmarshal(data, &summary)
-	}
-	if err == nil && (summary.Verdict == "" || slices.Contains(summary.Findings, nil)) {
-		err = errors.New("it lacks the verdict or a finding")
-	}
-
 	if err != nil {
 		return hunt.Summary{}, fmt.Errorf("%s cannot be read: %w", hunt.DataFile, err)
 	}
-	return summary, nil
+	return hunt.Parse(data)
 }
 
 // oldHunt shows the page of a hunt that has written none, as those of 5f4722a8.

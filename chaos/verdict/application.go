@@ -62,6 +62,9 @@ func (j *judge) checkServices(a *application.Record) {
 func (j *judge) checkService(a *application.Record, name, service string) Check {
 	replicas := a.Of(service)
 	c := j.checkRecovery(a, name, replicas[0].Watched())
+	if c.Verdict == Pass && replicas[0].Outside {
+		return Check{Verdict: Nothing, Looked: notChecked("it is outside")}
+	}
 	if c.Verdict != Pass || a.Baseline == nil {
 		return c
 	}
@@ -262,7 +265,7 @@ func (r Result) applicationLines() (lines []string) {
 			humanize.Thousands(c.OK), humanize.Duration(r.Served.Median), humanize.Duration(r.Served.P99)))
 	}
 	if len(a.Invariants) == 0 && r.Verdict == Pass {
-		lines = append(lines, strings.Split("data    No data was checked. "+application.Advice("        "), "\n")...)
+		lines = append(lines, "data    "+application.Advice)
 	}
 	return lines
 }

@@ -47,7 +47,6 @@ func TestAHuntFindsADeadConnectionWithNothingWrittenAndAReplayRepeatsIt(t *testi
 
 	dir := exampleProject(t, "dead-connection", false)
 	out := filepath.Join(dir, "runs")
-	// The short limit shortens the try in containers, whose result does not matter.
 	got := invoke(t, nil, append([]string{"hunt", dir, "--count", "1", "--parallel", "1", "--converge-within", "5s", "--out", out}, inVirtualTime...)...)
 	if got.code != chaos.ExitFail || !strings.Contains(got.stdout, "worker does not work again") {
 		t.Fatalf("seed 1: exit code %d\n%s%s", got.code, got.stdout, got.stderr)

@@ -76,7 +76,7 @@ func withStepsOf(former *application.Record) func(*chaos.Test) error {
 
 // replayOf returns the command that repeats the run in a directory.
 func replayOf(dir string) string {
-	return strings.Join(launch.CalledAs(os.Args[0]), " ") + " replay " + launch.Quoted(dir)
+	return strings.Join(launch.CalledAs(os.Args[0]), " ") + " replay " + humanize.Quoted(dir)
 }
 
 // comparePlans does the work of compare. `name` is that of the other system, and `do` executes one try.

@@ -66,10 +66,6 @@ func (c *console) status(p chaos.Progress) {
 	if p.Fault != "" {
 		text += "  " + p.Fault
 	}
-	for utf8.RuneCountInString(text) >= c.width {
-		_, size := utf8.DecodeLastRuneInString(text)
-		text = text[:len(text)-size]
-	}
 	c.overwrite(text)
 }
 
@@ -77,6 +73,11 @@ func (c *console) overwrite(text string) {
 	if !c.live {
 		return
 	}
+	for utf8.RuneCountInString(text) >= c.width {
+		_, size := utf8.DecodeLastRuneInString(text)
+		text = text[:len(text)-size]
+	}
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.clear()

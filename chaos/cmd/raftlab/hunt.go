@@ -20,7 +20,9 @@ import (
 	"github.com/spf13/pflag"
 
 	"raftlab/chaos"
+	"raftlab/chaos/internal/application"
 	"raftlab/chaos/internal/child"
+	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/launch"
 	"raftlab/chaos/internal/search/hunt"
 	"raftlab/chaos/internal/search/swarm"
@@ -40,7 +42,9 @@ type huntOptions struct {
 	seedText string
 	out      string
 	dryRun   bool
-	baseline huntBaseline
+
+	until     string
+	knownFile string
 	huntParts
 }
 
@@ -66,6 +70,9 @@ func huntCommand(stdout io.Writer) *cobra.Command {
 		Long: `Draws runs from all faults, workloads and loads that fit the system, and executes several at a time. It repeats and shrinks each
 run that fails. In the end, or after an interrupt, it writes summary.md and junit.xml: what it found and how to repeat it, what it tried, and
 what it could not try. The exit code is 1 if there is a finding. A flag such as --clients or --workload fixes this value for all runs.
+
+The hunt of an application goes through a list of faults instead, and tries what fails alone in a fresh copy. It ends when the list is done,
+or after ten minutes. It continues after the earlier hunts in --out, and writes its findings to known.yml.
 
 FOLDER has a compose project, and means --system FOLDER; FOLDER:NAME selects a variant. Without a project, the hunt tests raftd.`,
 		Example: `  raftlab hunt .                                  # the application here
@@ -118,6 +125,10 @@ func (h *huntOptions) register() *pflag.FlagSet {
 	s := pflag.NewFlagSet("raftlab hunt", pflag.ContinueOnError)
 	s.SortFlags = false
 	s.DurationVar(&h.lasts, "for", 10*time.Minute, "length of the hunt, with all builds and repetitions")
+	s.StringVar(&h.until, "until", "",
+		"end the hunt of an application after its first-pass, or after its list; only a --for that you give ends it earlier "+
+			"(default: list, unless --for is given)")
+	s.StringVar(&h.knownFile, "known", "", "`file` with the findings of an application that do not fail the hunt, such as the known.yml of a hunt")
 	s.StringVar(&h.faults, "faults", "",
 		"draw only these types of faults, or these faults, for example 'crash,partition,pause leader' (default: all that fit)")
 	s.BoolVar(&h.UntilFail, "until-fail", false, "end when the first finding is confirmed and shrunk")
@@ -169,13 +180,10 @@ func (h *huntOptions) plan(run launch.Flags, own *pflag.FlagSet) (*launch.Plan, 
 	if own.Changed("cpu") && !p.Virtual() {
 		return nil, usage("--cpu needs --backend virtual, because the lab cannot count the CPU time of other nodes")
 	}
-	if own.Changed("shard") && !p.Application() {
-		return nil, usage("--shard divides the list of an application; the hunts of a cluster differ by their --seed")
-	}
 	if own.Changed("parallel") {
 		err = cmp.Or(err, within("parallel", h.Parallel, 1, launch.CountMax))
 	}
-	return p, p.NameHuntField(err)
+	return p, p.NameHuntField(cmp.Or(err, h.planApplication(p, own)))
 }
 
 func (h *huntOptions) do(stdout io.Writer, p *launch.Plan) error {
@@ -200,11 +208,7 @@ func (h *huntOptions) do(stdout io.Writer, p *launch.Plan) error {
 	if h.Dir, err = h.makeDir(began); err != nil {
 		return err
 	}
-	length := h.lasts.String()
-	if h.CPU > 0 {
-		length += fmt.Sprintf(" or %v of CPU time", h.CPU)
-	}
-	fmt.Fprintf(stdout, "hunt    %s  seed=%d  for %s  in %s\n", p.Subject(), h.Seed, length, h.Dir)
+	fmt.Fprintf(stdout, "hunt    %s  seed=%d  %s  in %s\n", p.Subject(), h.Seed, h.length(), h.Dir)
 	h.Unseen = space.List
 	if p.Application() {
 		for _, line := range p.Outline(ctx, h.out) {
@@ -224,10 +228,15 @@ func (h *huntOptions) do(stdout io.Writer, p *launch.Plan) error {
 		return err
 	}
 
-	summary.Print(stdout, h.Dir)
+	return concludeHunt(stdout, summary, h.Dir, err)
+}
+
+// concludeHunt prints the end of a hunt, and returns its exit code. `err` says what is missing in its folder.
+func concludeHunt(stdout io.Writer, summary hunt.Summary, dir string, err error) error {
 	if os.Getenv("GITHUB_ACTIONS") == "true" {
 		fmt.Fprintln(stdout, strings.Join(summary.Annotations(), "\n"))
 	}
+	summary.Print(stdout, dir)
 	return exit{summary.ExitCode(), err}
 }
 
@@ -252,10 +261,21 @@ func (h *huntOptions) here(ctx context.Context, stdout io.Writer, p *launch.Plan
 	}
 	defer built.Close()
 
-	if h.Parallel == 0 && p.Application() {
+	terminal := newConsole(stdout)
+	defer terminal.end()
+	h.Say = terminal.line
+
+	if p.Application() {
 		gauge := hunt.StartGauge(os.DirFS("/"))
 		defer gauge.Stop()
-		h.Room = func() (int, string) { return gauge.Copies(usualParallel(p), runtime.GOMAXPROCS(0), !p.Virtual()) }
+		h.Busy = gauge.Busy
+		h.Earlier = h.earlierHunts()
+		if h.Parallel == 0 {
+			h.Room = func() (int, string) { return gauge.Copies(usualParallel(p), runtime.GOMAXPROCS(0), !p.Virtual()) }
+		}
+		if terminal.live {
+			h.Status = terminal.overwrite
+		}
 	}
 	h.Parallel = cmp.Or(h.Parallel, usualParallel(p))
 
@@ -263,8 +283,6 @@ func (h *huntOptions) here(ctx context.Context, stdout io.Writer, p *launch.Plan
 	if p.Cover {
 		h.Packages = p.GoPackages
 	}
-	h.Say = func(line string) { fmt.Fprintln(stdout, line) }
-	h.baseline.dir = h.Dir
 	first := true
 	place := func(do func()) { do() } // the first run compiles, on all cores
 	executeAs := func(ctx context.Context, model, file, out string, within time.Duration) (r verdict.Result, err error) {
@@ -275,15 +293,12 @@ func (h *huntOptions) here(ctx context.Context, stdout io.Writer, p *launch.Plan
 		request.ScheduleFile = file
 		request.Out = out
 		if p.Application() {
-			h.baseline.give(&request)
+			h.giveBaseline(&request)
 		}
 
 		place(func() {
 			r, err = inChild(ctx, request, launch.BuiltVariable+"="+built.Path(), child.FaultsVariable+"="+within.String())
 		})
-		if err == nil {
-			err = h.baseline.take(r.Application)
-		}
 
 		if first && r.Dir != "" && r.Verdict != chaos.Pass && !r.Interrupted { // the nodes may have the wrong arguments
 			for _, line := range p.CommandLines() {
@@ -298,6 +313,9 @@ func (h *huntOptions) here(ctx context.Context, stdout io.Writer, p *launch.Plan
 
 	h.Execute = func(ctx context.Context, file, out string, within time.Duration) (verdict.Result, error) {
 		return executeAs(ctx, h.request.Model, file, out, within)
+	}
+	h.Guided = func(ctx context.Context, file, out string, guide application.Guide) (verdict.Result, error) {
+		return h.Execute(child.Answering(ctx, guide), file, out, 0)
 	}
 	if h.request.Model == "" {
 		h.ExecuteAs = executeAs
@@ -373,14 +391,14 @@ func (h *huntOptions) command(file string) string {
 		needless = []string{"binary-old", "image-old"} // raftlab run would refuse them
 	}
 	words := []string{"run", "--schedule", file}
-	if baseline := h.baseline.file(); baseline != "" && h.request.Backend == "virtual" { // the seed repeats only with the same start
+	if baseline := h.baselineFile(); baseline != "" && h.request.Backend == "virtual" { // the seed repeats only with the same start
 		words = append(words, "--baseline", baseline)
 		needless = append(needless, "baseline")
 	}
 
 	words = slices.Concat(launch.CalledAs(os.Args[0]), words, h.givenWords(needless...))
 	for i, word := range words {
-		words[i] = launch.Quoted(word)
+		words[i] = humanize.Quoted(word)
 	}
 	return strings.Join(words, " ")
 }

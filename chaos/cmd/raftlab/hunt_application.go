@@ -1,58 +1,123 @@
 package main
 
 import (
-	"encoding/json"
+	"fmt"
+	"os"
 	"path/filepath"
-	"sync"
+	"slices"
 	"time"
 
+	"github.com/spf13/pflag"
+
+	"raftlab/chaos"
 	"raftlab/chaos/internal/application"
+	"raftlab/chaos/internal/child"
 	"raftlab/chaos/internal/launch"
+	"raftlab/chaos/internal/search/hunt"
+	"raftlab/chaos/internal/search/known"
 	"raftlab/harness"
 )
 
-// huntBaseline hands the baseline of an application from the first run of a hunt to the others, through a file in the folder of the hunt.
-type huntBaseline struct {
-	dir string
+// This file has what only the hunt of an application needs.
 
-	mu      sync.Mutex
-	watched time.Duration // in all, plus the time under the load; zero while there is no file
+// longest is the length of a hunt with --until and without --for.
+const longest = 24 * time.Hour
+
+// planApplication checks the flags that a cluster has not.
+func (h *huntOptions) planApplication(p *launch.Plan, own *pflag.FlagSet) (err error) {
+	switch {
+	case p.Application():
+	case own.Changed("shard"):
+		return usage("--shard divides the list of an application; the hunts of a cluster differ by their --seed")
+	case own.Changed("until") && h.part < 0:
+		return usage("--until needs the list of an application; the hunt of a cluster ends with --for, --count or --until-fail")
+	case own.Changed("known"):
+		return usage("--known is for an application; for a cluster, leave out faults with --not-promised")
+	default:
+		return nil
+	}
+
+	h.Folder = p.System
+	h.Until = hunt.Until(h.until)
+	switch {
+	case own.Changed("until") && h.Until != hunt.UntilFirstPass && h.Until != hunt.UntilList:
+		return usage("--until %q is neither %s nor %s; for a time, use --for", h.until, hunt.UntilFirstPass, hunt.UntilList)
+	case own.Changed("for"):
+	case own.Changed("until"):
+		h.lasts = longest
+	default:
+		h.Until = hunt.UntilList
+	}
+
+	if h.knownFile != "" {
+		h.Known, err = known.Read(h.knownFile)
+	}
+	if err != nil {
+		return usage("--known: %w", err)
+	}
+	return nil
 }
 
-// give lets a run begin with the baseline. The first run learns it, for long enough to see the usual timers of 30 and 60 s.
-func (b *huntBaseline) give(r *launch.Request) {
-	if file := b.file(); file != "" {
+// length says when the hunt ends.
+func (h *huntOptions) length() string {
+	text := "for " + h.lasts.String()
+	if h.CPU > 0 {
+		text += fmt.Sprintf(" or %v of CPU time", h.CPU)
+	}
+	if h.Until != hunt.UntilDeadline {
+		text = fmt.Sprintf("until %s, at most %s", h.Until, text)
+	}
+	return text
+}
+
+// earlierMax limits the earlier hunts that a hunt reads. Each passes on what it has read.
+const earlierMax = 32
+
+// earlierHunts returns the folders of the latest hunts in --out. Their names begin with their times.
+func (h *huntOptions) earlierHunts() (dirs []string) {
+	entries, _ := os.ReadDir(h.out) // makeDir has reported an error
+	for _, e := range slices.Backward(entries) {
+		dir := filepath.Join(h.out, e.Name())
+		if isHunt(dir) && len(dirs) < earlierMax {
+			dirs = append(dirs, dir)
+		}
+	}
+	return dirs
+}
+
+func isHunt(dir string) bool {
+	_, err := os.Stat(filepath.Join(dir, hunt.DataFile))
+	return err == nil
+}
+
+// baselineFile is empty until the first run has learnt the baseline.
+func (h *huntOptions) baselineFile() string {
+	file := filepath.Join(h.Dir, application.BaselineFile)
+	if _, err := os.Stat(file); err != nil {
+		return ""
+	}
+	return file
+}
+
+// giveBaseline lets a run begin with the baseline. The first run learns it, for long enough to see the usual timers of 30 and 60 s.
+func (h *huntOptions) giveBaseline(r *launch.Request) {
+	if file := h.baselineFile(); file != "" {
 		r.Baseline = file
 	} else {
 		r.IdleMin = application.Long
 	}
 }
 
-// file is empty until a run has learnt the baseline.
-func (b *huntBaseline) file() string {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-
-	if b.watched == 0 {
-		return ""
-	}
-	return filepath.Join(b.dir, application.BaselineFile)
-}
-
-// take keeps the baseline of a run if that has watched the project for longer, as the control of a weak sign does.
-func (b *huntBaseline) take(seen *application.Record) error {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if seen == nil || seen.Baseline == nil || seen.Baseline.Watched+seen.Baseline.Loaded <= b.watched {
+// guidedBy lets the run of an application follow the hunt that has started this process. `ask` is nil for any other run.
+func guidedBy(ask application.Guide) func(*chaos.Test) error {
+	return func(test *chaos.Test) error {
+		system, isApplication := harness.Capability[*application.System](test.System)
+		if isApplication && ask != nil {
+			system.Guide = func(r application.Report) application.Order {
+				r.CPU = child.TreeCPU(os.DirFS("/proc"), os.Getpid())
+				return ask(r)
+			}
+		}
 		return nil
 	}
-
-	text, err := json.MarshalIndent(seen.Baseline, "", "  ")
-	if err == nil {
-		err = harness.ReplaceFile(b.dir, application.BaselineFile, text)
-	}
-	if err == nil {
-		b.watched = seen.Baseline.Watched + seen.Baseline.Loaded
-	}
-	return err
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"raftlab/chaos"
+	"raftlab/chaos/internal/application"
 	"raftlab/chaos/internal/child"
 	"raftlab/chaos/internal/launch"
 	"raftlab/chaos/verdict"
@@ -77,13 +78,14 @@ func childCommand(stdout io.Writer) *cobra.Command {
 }
 
 func executeRequest(stdout io.Writer, r launch.Request) error {
+	guide := child.Parent[application.Report, application.Order]()
 	ctx, stop := interruptible()
 	defer stop()
 	p, err := launch.Resolve(r)
 	if err != nil {
 		return err
 	}
-	result, err := execute(ctx, stdout, p)
+	result, err := execute(ctx, stdout, p, guidedBy(guide))
 	if err != nil {
 		return err
 	}

@@ -5,11 +5,12 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"slices"
+	"strings"
 
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/launch"
 	"raftlab/chaos/internal/search/hunt"
+	"raftlab/chaos/internal/search/ledger"
 	"raftlab/chaos/internal/search/swarm"
 )
 
@@ -57,7 +58,7 @@ func (h *huntOptions) previewCluster(_ context.Context, _ *launch.Plan, space *s
 // previewApplication shows the first pass and the rest of the list as one run each. A hunt divides them among its copies.
 func (h *huntOptions) previewApplication(ctx context.Context, p *launch.Plan, space *swarm.Space) (head []string, runs []swarm.Run) {
 	list := space.List
-	head = append(p.Outline(ctx, h.out), "faults: "+cmp.Or(humanize.List(list.Kinds()), "only those of connections"))
+	head = append(p.Outline(ctx, h.out), "faults: "+cmp.Or(humanize.List(list.Faults()), "only those of connections"))
 
 	forecast := "time: " + hunt.Forecast(list, h.Shard, cmp.Or(h.Parallel, usualParallel(p)), h.lasts)
 	if p.Virtual() {
@@ -69,15 +70,16 @@ func (h *huntOptions) previewApplication(ctx context.Context, p *launch.Plan, sp
 	}
 	head = append(head, "The list changes when the first run has shown which service connects to which.")
 
-	for _, firstPass := range []bool{true, false} {
-		other := func(e swarm.Entry) bool { return e.FirstPass != firstPass }
-		entries := slices.DeleteFunc(slices.Clone(h.Shard.Of(list.Entries)), other)
-		if len(entries) > 0 {
-			runs = append(runs, list.Run(h.Seed, entries...))
+	for _, part := range []ledger.Part{ledger.FirstPass, ledger.Main} {
+		plan := ledger.Plan{Load: list.Load()}
+		for _, e := range list.Entries {
+			if e.Part == part && h.Shard.Has(e) {
+				plan.Rounds = append(plan.Rounds, ledger.Round{e})
+			}
 		}
-	}
-	if len(list.Entries) > 0 {
-		runs = append(runs, h.drawn(list.Draw)...)
+		if len(plan.Rounds) > 0 {
+			runs = append(runs, swarm.Run{Schedule: plan.Schedule(h.Seed), About: strings.Join(ledger.Names(plan.Entries()), "; ")})
+		}
 	}
 	return head, runs
 }

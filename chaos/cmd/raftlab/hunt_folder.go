@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/launch"
 	"raftlab/chaos/mutants"
 	"raftlab/internal/composefile"
@@ -55,13 +56,13 @@ func checkFolder(arg string) error {
 	missing := errors.Is(err, fs.ErrNotExist)
 	switch {
 	case missing && slices.Contains(launch.SystemNames(), dir):
-		return usage("there is no folder %q; for the system with this name, use --system %s", dir, launch.Quoted(arg))
+		return usage("there is no folder %q; for the system with this name, use --system %s", dir, humanize.Quoted(arg))
 	case missing:
 		return usage("there is no folder %q; hunt takes the folder of a compose project, such as . for this one", dir)
 	case err != nil:
 		return usage("cannot open the folder: %w", err)
 	case !info.IsDir():
-		return usage("%s is a file, not a folder; for a compose file, use -f %s", dir, launch.Quoted(dir))
+		return usage("%s is a file, not a folder; for a compose file, use -f %s", dir, humanize.Quoted(dir))
 	}
 	return nil
 }

@@ -7,6 +7,7 @@ import (
 	"io"
 	"os/exec"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -25,7 +26,6 @@ type huntParts struct {
 	part   int   // number of the part to run, or -1 for the whole hunt
 	only   []int // see campaignOptions
 	result string
-	until  int64 // Unix time at which the part must end, even if Kubernetes has started its pod late or again
 }
 
 func (h *huntParts) register(s *pflag.FlagSet) {
@@ -35,8 +35,7 @@ func (h *huntParts) register(s *pflag.FlagSet) {
 	s.IntVar(&h.part, "part", -1, "run only this part")
 	s.IntSliceVar(&h.only, "only", nil, "numbers of some parts; --part is then an index in this list")
 	s.StringVar(&h.result, "result", "", "file for the result of the part, as JSON")
-	s.Int64Var(&h.until, "until", 0, "Unix time at which the part ends")
-	for _, hidden := range []string{"part", "only", "result", "until"} {
+	for _, hidden := range []string{"part", "only", "result"} {
 		s.Lookup(hidden).Hidden = true
 	}
 }
@@ -108,6 +107,12 @@ func (h *huntOptions) partArguments(only []int, part, result string) []string {
 }
 
 func (h *huntOptions) runPart(ctx context.Context) error {
+	// For a part, --until is the Unix time at which it must end, even if Kubernetes has started its pod late or again.
+	until, err := strconv.ParseInt(cmp.Or(h.until, "0"), 10, 64)
+	if err != nil {
+		return usage("--until %q is no Unix time, which --part needs", h.until)
+	}
+
 	if len(h.only) > 0 {
 		h.part = h.only[h.part]
 	}
@@ -136,7 +141,7 @@ func (h *huntOptions) runPart(ctx context.Context) error {
 
 	h.Dir = dir.Path()
 	h.Seed += uint64(h.part) * partSeeds
-	h.Deadline = time.Now().Add(max(partShortest, time.Until(time.Unix(h.until, 0))))
+	h.Deadline = time.Now().Add(max(partShortest, time.Until(time.Unix(until, 0))))
 	h.Parallel = 2 // a pod sees all cores of its machine, but shares them with other pods
 	summary, err := h.here(ctx, standardError, p)
 	err = cmp.Or(ctx.Err(), err)

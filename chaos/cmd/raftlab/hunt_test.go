@@ -23,6 +23,10 @@ func TestAHuntRefusesWrongOptionsInOneLineBeforeItStarts(t *testing.T) {
 		"--parallel 0":                "--parallel 0 must be from 1",
 		"--shard 5/4":                 "use a form such as 2/4",
 		"--shard 1/4":                 "--shard divides the list of an application",
+		"--until list":                "--until needs the list of an application",
+		"--known known.yml":           "--known is for an application",
+		"--outside db":                "are for an application",
+		"--not-promised long-cut":     "is a fault of applications",
 		"--seed x":                    `--seed "x" is not a whole number`,
 		"--faults crsh":               `--faults: fault "crsh" is not known; did you mean crash?`,
 		"--faults reorder":            "no fault is possible: reorder: ",
@@ -122,9 +126,24 @@ func dryHuntOfApplication(t *testing.T, files map[string]string, args ...string)
 
 func TestThePlanOfAnApplicationNamesItsServicesLoadInvariantsAndMinutes(t *testing.T) {
 	head := dryHuntOfApplication(t, map[string]string{}, "--parallel", "1")
-	for _, want := range []string{"services: api, db", "load: api: ./buy.sh", "invariants: charged once", "has 2 entries and needs about 2 min"} {
+	for _, want := range []string{"services: api, db", "load: api: ./buy.sh", "invariants: charged once", "the first pass has 2 of them, and needs about"} {
 		if !strings.Contains(head, want) {
 			t.Errorf("want %q in\n%s", want, head)
+		}
+	}
+}
+
+func TestAWrongFlagOfAnApplicationIsRefusedBeforeAnythingStarts(t *testing.T) {
+	for flag, want := range map[string]string{
+		"--until=10m":        "is neither first-pass nor list",
+		"--known=nope.yml":   "--known: open nope.yml",
+		"--outside=dbb":      "did you mean db?",
+		"--outside=api,db":   "nothing to test",
+		"--faults=long-cutt": "did you mean long-cut?",
+		"--faults=kill dbb":  "did you mean db?",
+	} {
+		if said := dryHuntOfApplication(t, map[string]string{}, flag); !strings.Contains(said, want) {
+			t.Errorf("with %s, want %q in\n%s", flag, want, said)
 		}
 	}
 }

@@ -15,8 +15,8 @@ import (
 	"raftlab/internal/virtual/machine"
 )
 
-// ledger stores a file in its volume at its first start, and notes that outside of the volume. With an argument, it looks for the file.
-const ledger = `package main
+// ledgerSource stores a file in its volume at its first start, and notes that outside of the volume. With an argument, it looks for the file.
+const ledgerSource = `package main
 
 import (
 	"os"
@@ -61,7 +61,7 @@ func TestAnImageKeepsInAPowerCutWhatItHasSyncedAndItsSeedRepeats(t *testing.T) {
 	dir := t.TempDir()
 	image := "raftlab/ledger:" + rand.Text() // another test on this machine must not replace it between two runs
 	for name, text := range map[string]string{
-		"main.go": ledger, "compose.yaml": strings.Replace(ledgerProject, "IMAGE", image, 1),
+		"main.go": ledgerSource, "compose.yaml": strings.Replace(ledgerProject, "IMAGE", image, 1),
 		"schedule": "seed 1\nat 1s power-cut db for 1s\nend 4s\n",
 	} {
 		err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600)

@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"raftlab/chaos"
+	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/launch"
 	"raftlab/chaos/internal/launch/survey"
 	"raftlab/harness/examples/clients"
@@ -68,7 +69,7 @@ All else stays as it is. After a change, run init again: it then only tests. The
 			sayObstacles(stdout, dir)
 			if writeOnly || adapt {
 				fmt.Fprintf(stdout, "next    raftlab init%s    # tries the section without faults\n",
-					strings.TrimSuffix(" "+launch.Quoted(dir), " ."))
+					strings.TrimSuffix(" "+humanize.Quoted(dir), " ."))
 				return nil
 			}
 			return tryFolder(stdout, dir, o.nodes != "")
@@ -293,10 +294,10 @@ func tryFolder(stdout io.Writer, dir string, named bool) error {
 
 	switch result.Verdict {
 	case chaos.Pass:
-		fmt.Fprintf(stdout, "next    raftlab run %s --system %s\n", firstFaults(p.Services), launch.Quoted(dir))
-		fmt.Fprintf(stdout, "        raftlab hunt %s --for 10m    # tries every fault that fits\n", launch.Quoted(dir))
+		fmt.Fprintf(stdout, "next    raftlab run %s --system %s\n", firstFaults(p.Services), humanize.Quoted(dir))
+		fmt.Fprintf(stdout, "        raftlab hunt %s --for 10m    # tries every fault that fits\n", humanize.Quoted(dir))
 		if f := p.Folder(); f.Flags["go"] != "" && f.Flags["go-client"] != "" {
-			fmt.Fprintf(stdout, "        raftlab hunt %s --for 10m --backend virtual    # the same in virtual time\n", launch.Quoted(dir))
+			fmt.Fprintf(stdout, "        raftlab hunt %s --for 10m --backend virtual    # the same in virtual time\n", humanize.Quoted(dir))
 		}
 	case chaos.Fail:
 		fmt.Fprintf(stdout, "check   the violation occurred without a fault. Do the nodes %s replicate the same data? "+

@@ -48,7 +48,7 @@ func tryApplication(stdout io.Writer, dir string, p *launch.Plan) error {
 	if result.Verdict == chaos.Pass {
 		fmt.Fprintf(stdout, "found   these connections: %s\n", result.Application.LinksText())
 		fmt.Fprintf(stdout, "next    raftlab hunt %s --for 10m    # tries each fault at each service and connection\n",
-			launch.Quoted(dir))
+			humanize.Quoted(dir))
 	}
 	return exit{code: result.ExitCode}
 }

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,10 +12,12 @@ import (
 	"os/signal"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
+	"raftlab/chaos/internal/search/hunt"
 	"raftlab/chaos/report"
 	"raftlab/linearizability"
 	"raftlab/linearizability/judge"
@@ -25,16 +28,25 @@ func reportCommand(stdout io.Writer) *cobra.Command {
 	var out string
 	var flags checkFlags
 	c := &cobra.Command{
-		Use:   "report [RUN or HISTORY]",
-		Short: "Create the report of a run again, or draw a history",
+		Use:   "report [RUN or HISTORY or HUNT...]",
+		Short: "Report a run again, merge shards, or draw a history",
 		Long: `Creates report.html and junit.xml from the other files of a run directory (default: runs/latest), and prints the path.
 
 For any other history that raftlab check reads, such as Jepsen's history.edn, report judges and draws the history. The page has the name
-of the file with .html at its end, unless --out gives another one. The other flags are those of raftlab check.`,
-		Args: atMostOne,
+of the file with .html at its end, unless --out gives another one. The other flags are those of raftlab check.
+
+For the shards of a hunt of an application, report makes one verdict, and writes one summary with its page, junit.xml and known.yml into
+the folder --out (default: runs/merged). It exits like a hunt. If a shard is missing, the verdict is UNKNOWN.`,
 		RunE: func(c *cobra.Command, args []string) error {
 			o, err := flags.options(c.Flags().Changed("initial"))
 			if err != nil {
+				return err
+			}
+
+			if slices.ContainsFunc(args, isHunt) {
+				return mergeShards(stdout, args, cmp.Or(out, filepath.Join("runs", "merged")), open)
+			}
+			if err := atMostOne(c, args); err != nil {
 				return err
 			}
 
@@ -74,9 +86,36 @@ of the file with .html at its end, unless --out gives another one. The other fla
 	}
 
 	c.Flags().BoolVar(&open, "open", false, "open the report in the browser")
-	c.Flags().StringVar(&out, "out", "", "file for the drawing of a history")
+	c.Flags().StringVar(&out, "out", "", "file for the drawing of a history, or folder for merged shards")
 	flags.add(c)
 	return c
+}
+
+// mergeShards makes one hunt from shards, and exits like it.
+func mergeShards(stdout io.Writer, dirs []string, out string, open bool) error {
+	for _, dir := range dirs {
+		if !isHunt(dir) {
+			return usage("%s is no finished hunt: it has no %s", dir, hunt.DataFile)
+		}
+	}
+
+	// Any other folder may have files with the same names, such as the team's known.yml.
+	present, _ := os.ReadDir(out) // Merge reports a folder that it cannot write
+	earlier, _ := hunt.Read(out)
+	if len(present) > 0 && !earlier.Merged {
+		return usage("--out %s is not empty, and is no merged hunt; choose a new folder", out)
+	}
+
+	summary, err := hunt.Merge(dirs, out)
+	if summary.Verdict == "" {
+		return usage("%w", err)
+	} else if err != nil {
+		return usage("--out: %w", err)
+	}
+	if open {
+		err = show(filepath.Join(out, hunt.IndexFile))
+	}
+	return concludeHunt(stdout, summary, out, err)
 }
 
 // drawable reports whether the path is a history file or a store directory of Jepsen, and not a run directory.

@@ -59,7 +59,7 @@ func runScenarios(stdout io.Writer, f *launch.Flags, scenarios []string) error {
 		return usage("--count and --parallel cannot be combined; " +
 			"to repeat a scenario with several runs at the same time, use raftlab campaign run")
 	}
-	several := len(scenarios) > 1 || strings.Contains(f.System, ",")
+	several := len(scenarios) > 1 || isFolder(f.ScheduleFile) || strings.Contains(f.System, ",")
 	if several && (f.Count > 1 || f.UntilFail) {
 		return usage("--count and --until-fail need a single scenario and a single system; " +
 			"to repeat several scenarios, use raftlab campaign run")

@@ -27,6 +27,9 @@ func planMatrix(f launch.Flags, scenarios []string) ([]*launch.Plan, error) {
 		return nil, usage("--system %s lists several systems, "+
 			"so --image, --binary, --image-old, --binary-old, --mutant and --compose are not possible", f.System)
 	}
+	if isFolder(f.ScheduleFile) {
+		return planFolder(f)
+	}
 	if len(scenarios) == 0 {
 		scenarios = []string{""} // see Flags.Plan
 	}
@@ -42,6 +45,42 @@ func planMatrix(f launch.Flags, scenarios []string) ([]*launch.Plan, error) {
 			plans = append(plans, p)
 			f.Seed = fmt.Sprint(p.Schedule.Seed)
 		}
+	}
+	return plans, nil
+}
+
+func isFolder(path string) bool {
+	info, err := os.Stat(path)
+	return err == nil && info.IsDir()
+}
+
+// planFolder returns the plans for each schedule in the folder that --schedule names. Each keeps its seed, and has the name of its file.
+func planFolder(f launch.Flags) (plans []*launch.Plan, _ error) {
+	dir := f.ScheduleFile
+	files, err := os.ReadDir(dir)
+	if err != nil {
+		return nil, usage("--schedule: %w", err)
+	}
+
+	for _, file := range files {
+		extension := filepath.Ext(file.Name())
+		f.ScheduleFile = filepath.Join(dir, file.Name())
+		if !strings.EqualFold(extension, ".txt") || strings.HasPrefix(file.Name(), ".") || isFolder(f.ScheduleFile) {
+			continue
+		}
+
+		ofFile, err := planMatrix(f, nil)
+		if err != nil {
+			return nil, err
+		}
+		for _, p := range ofFile {
+			p.Scenario = strings.TrimSuffix(file.Name(), extension)
+		}
+		plans = append(plans, ofFile...)
+	}
+
+	if len(plans) == 0 {
+		return nil, usage("--schedule: the folder %s has no file *.txt; a hunt writes one for each finding into its folder findings", dir)
 	}
 	return plans, nil
 }

@@ -32,6 +32,9 @@ type System struct {
 	Dir   string // has the compose file, and the files that commands name
 	Load  []Command
 	Rules []Rule
+	Setup []Command // run once, before the load
+	// Outside has the services that stand for those of other companies. The lab neither stops nor judges them.
+	Outside []string
 
 	Probes []Probe
 	// StartWithin is the longest wait for a published port, a health check or a job. Zero selects the default.
@@ -43,6 +46,9 @@ type System struct {
 	// with which the run is compared, or nil.
 	ListsSteps  bool
 	FormerSteps *steps.Catalog
+
+	Guide  Guide             // nil outside of a hunt
+	Advise func(text string) // tells the user something while the run goes on; may be nil
 }
 
 // Command is a program of the user, and the service in whose image it runs.
@@ -94,6 +100,15 @@ func (s *System) Dial(string, func(context.Context) (string, error)) (harness.Cl
 	return nil, fmt.Errorf("%w: %s is an application, which has no client", harness.ErrUnsupported, s.Title)
 }
 
+// InServices returns the commands that run in the containers of the services.
+func (s *System) InServices() []Command {
+	commands := slices.Clone(s.Setup)
+	for _, rule := range s.Rules {
+		commands = append(commands, rule.Command)
+	}
+	return commands
+}
+
 // Fits returns an error if a command names none of these services.
 func (s *System) Fits(services []string) error {
 	const lacks = "%w: x-raftlab has a command for the service %q, which is not in the project; %s"
@@ -103,10 +118,20 @@ func (s *System) Fits(services []string) error {
 			return fmt.Errorf(lacks+formsOfLoad, harness.ErrOption, c.Service, suggest.Hint(c.Service, services, ""))
 		}
 	}
-	for _, rule := range s.Rules {
-		if service := rule.Command.Service; !slices.Contains(services, service) {
-			return fmt.Errorf(lacks, harness.ErrOption, service, suggest.Hint(service, services, ""))
+	for _, c := range s.InServices() {
+		if !slices.Contains(services, c.Service) {
+			return fmt.Errorf(lacks, harness.ErrOption, c.Service, suggest.Hint(c.Service, services, ""))
 		}
+	}
+
+	for _, service := range s.Outside {
+		if !slices.Contains(services, service) {
+			return fmt.Errorf("%w: --outside names the service %q, which is not in the project; %s", harness.ErrOption, service,
+				suggest.Hint(service, services, ""))
+		}
+	}
+	if len(s.Outside) > 0 && len(fault.Except(services, s.Outside)) == 0 {
+		return fmt.Errorf("%w: --outside names all services, so there is nothing to test", harness.ErrOption)
 	}
 
 	for _, probe := range s.Probes {
@@ -127,11 +152,8 @@ var Load = schedule.Load{Clients: 8, Keys: schedule.DefaultLoad.Keys, Rate: 12}
 // Files returns, by service, what Containers.Provide and Containers.Twin will be asked for.
 func (s *System) Files() map[string][]string {
 	all := map[string][]string{}
-	for _, c := range s.Load {
+	for _, c := range slices.Concat(s.Load, s.InServices()) {
 		all[c.Service] = append(all[c.Service], c.Files(s.Dir)...)
-	}
-	for _, rule := range s.Rules {
-		all[rule.Service] = append(all[rule.Service], rule.Files(s.Dir)...)
 	}
 	return all
 }

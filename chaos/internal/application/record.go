@@ -22,6 +22,9 @@ type Record struct {
 	Load       []Command     `json:"load,omitempty"`
 	Invariants []Invariant   `json:"invariants,omitempty"`
 
+	Age   Age           `json:"age,omitzero"` // at its end
+	Ended time.Duration `json:"ended_ns,omitempty"`
+
 	Trials   []steps.Trial `json:"trials,omitempty"`
 	Untapped string        `json:"untapped,omitempty"` // why the lab has not seen the messages between the services
 	// StepsChanged means that this version has other steps than the replayed run, so that a fault at one of them went to all.
@@ -51,6 +54,7 @@ type Container struct {
 	Life        time.Duration `json:"life_ns,omitempty"`      // see Usual
 	Unopened    []int         `json:"unopened,omitempty"`     // see Usual
 	NotObserved bool          `json:"not_observed,omitempty"` // it has shown no sign of work
+	Outside     bool          `json:"outside,omitempty"`      // see System
 }
 
 // Suspicion is something that may be a failure, but that a correct service may do too. It does not change the verdict.
@@ -229,14 +233,8 @@ func (i Invariant) Brief() string {
 	return text
 }
 
-// Advice tells how to check data. It begins each line of the example with `indent`.
-func Advice(indent string) string {
-	text := "To check it, add lines like these to the compose file:\n\n" + indent + "x-raftlab:\n"
-	for line := range strings.SplitSeq(Example, "\n") {
-		text += indent + "  " + line + "\n"
-	}
-	return text
-}
+// Advice says where a user learns how to check data.
+const Advice = "No data was checked. `raftlab help applications` shows how to add a load and invariants."
 
 // Example is the part of x-raftlab with which a user lets the lab check data.
 const Example = `load:        # again and again; $RAFTLAB_ID is unique each time

@@ -28,3 +28,12 @@ var markup = strings.NewReplacer("<", "&lt;", ">", "&gt;", "&", "&amp;", `\`, `\
 
 // Markdown returns one line of Markdown that shows the text as it is, so that a value of the tested system becomes no tag, link or image.
 func Markdown(text string) string { return markup.Replace(Printable(text)) }
+
+// Quoted returns the word, with quotes if a shell needs them.
+func Quoted(word string) string {
+	const safe = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_./:=,+@%"
+	if word != "" && strings.Trim(word, safe) == "" {
+		return word
+	}
+	return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
+}

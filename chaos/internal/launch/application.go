@@ -39,6 +39,10 @@ func applicationOf(title string, f *folder.Folder) *application.System {
 		}
 	}
 
+	for i, placed := range f.Setup {
+		s.Setup = append(s.Setup, commandOf(placed.Service, placed.Command, written.Setup[i].Command))
+	}
+
 	writtenRules := []map[string]folder.Placed{written.Always, written.Eventually}
 	for i, rules := range []map[string]folder.Placed{f.Always, f.Eventually} {
 		for _, name := range slices.Sorted(maps.Keys(rules)) {
@@ -62,6 +66,7 @@ func commandOf(service string, args, written folder.Command) application.Command
 func (p *Plan) watchSettings(system *application.System) (err error) {
 	system.StartWithin = p.StartWithin
 	system.IdleMin = p.IdleMin
+	system.Outside = p.outside()
 
 	system.Probes, err = application.ParseProbes(p.Probe)
 	if err != nil {
@@ -75,6 +80,8 @@ func (p *Plan) watchSettings(system *application.System) (err error) {
 	}
 	return nil
 }
+
+func (p *Plan) outside() []string { return strings.Fields(strings.ReplaceAll(p.Outside, ",", " ")) }
 
 // prepareApplication completes the system of a run if it is an application. The run keeps its baseline, so that a replay can use it.
 func (p *Plan) prepareApplication(system harness.System, dir *harness.RunDir) error {
@@ -90,8 +97,8 @@ func (p *Plan) prepareApplication(system harness.System, dir *harness.RunDir) er
 
 // checkApplication refuses the settings that only a cluster has, or only an application.
 func (p *Plan) checkApplication() error {
-	if !p.Application() && (p.Probe != "" || p.Baseline != "") {
-		return usage("--probe and --baseline are for an application, but %s is tested as a cluster", p.System)
+	if !p.Application() && (p.Probe != "" || p.Baseline != "" || p.Outside != "") {
+		return usage("--outside, --probe and --baseline are for an application, but %s is tested as a cluster", p.System)
 	}
 	if !p.Application() {
 		return nil
@@ -205,6 +212,7 @@ func (p *Plan) shownBy(calm *verdict.Result) *application.Record {
 		if i := slices.IndexFunc(p.services, func(service string) bool { return names(name, []string{service}) }); i >= 0 {
 			c.Service = p.services[i]
 		}
+		c.Outside = slices.Contains(p.outside(), c.Service)
 		r.Containers = append(r.Containers, c)
 	}
 	return r

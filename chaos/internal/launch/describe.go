@@ -79,7 +79,7 @@ func (p *Plan) Command() string {
 		words = append(words, "--out", p.Out)
 	}
 	for i, word := range words {
-		words[i] = Quoted(word)
+		words[i] = humanize.Quoted(word)
 	}
 	return strings.Join(words, " ")
 }
@@ -164,13 +164,4 @@ func CalledAs(path string) []string {
 		return []string{"go", "run", "raftlab/chaos/cmd/raftlab"}
 	}
 	return []string{path}
-}
-
-// Quoted returns the word, with quotes if a shell needs them.
-func Quoted(word string) string {
-	const safe = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_./:=,+@%"
-	if word != "" && strings.Trim(word, safe) == "" {
-		return word
-	}
-	return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -20,7 +21,10 @@ import (
 var commandOnly = []string{"count", "until-fail", "parallel", "dry-run"}
 
 // huntFields lists the fields that a hunt takes as its own flags.
-var huntFields = []string{"faults", "for", "seed", "out"}
+var huntFields = []string{"faults", "for", "seed", "out", knownField}
+
+// knownField is the only field that is no flag of a run. It names a file from the folder of the project.
+const knownField = "known"
 
 // over returns the flags that result if the user's flags override the fields of a folder.
 func (f Flags) over(values map[string]string) (Flags, error) {
@@ -57,6 +61,7 @@ func (f Flags) over(values map[string]string) (Flags, error) {
 // forCommand removes the fields that are for another backend, or that would change the schedule that the command names.
 func (f Flags) forCommand(values map[string]string) {
 	f.forBackend(values)
+	delete(values, knownField)
 	if f.Scenario != "" || f.ScheduleFile != "" || f.Faults != "" {
 		delete(values, "faults")
 		delete(values, "schedule")
@@ -107,6 +112,9 @@ func (p *Plan) SetHuntFields(flags *pflag.FlagSet) error {
 	}
 	values := p.adapter.folder.Values()
 	maps.DeleteFunc(values, func(name, _ string) bool { return !slices.Contains(huntFields, name) || flags.Changed(name) })
+	if file := values[knownField]; file != "" && !filepath.IsAbs(file) {
+		values[knownField] = filepath.Join(p.adapter.folder.Dir, file)
+	}
 	p.huntValues = values
 	return p.NameHuntField(setFields(flags, values, p.System))
 }

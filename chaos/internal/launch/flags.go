@@ -75,7 +75,7 @@ func (f *Flags) registerCommon(s *pflag.FlagSet) {
 		"run a random schedule of these faults instead of a scenario, for example 'partition,crash leader,delay all delay=80ms'")
 	s.DurationVar(&f.For, "for", time.Minute, "with --faults: length of the run")
 	s.StringVar(&f.ScheduleFile, "schedule", "",
-		"run the schedule in this file instead of a scenario; to see an example of the format, use --dry-run")
+		"run the schedule in this file instead of a scenario, or each *.txt in this folder; to see an example of the format, use --dry-run")
 	s.IntVar(&f.Count, "count", 1, "number of runs; each run has a new seed, unless --seed is given")
 	s.StringVar(&f.Out, "out", "runs", "directory in which the run directory is made")
 	s.BoolVar(&f.DryRun, "dry-run", false, "print the schedule without building or running anything")
@@ -83,6 +83,7 @@ func (f *Flags) registerCommon(s *pflag.FlagSet) {
 
 func (f *Flags) registerApplications(s *pflag.FlagSet) {
 	s.StringVar(&f.Probe, "probe", "", "`paths` for which the lab asks published ports instead of /, such as api=/health,api:9229=none")
+	s.Var(&list{to: &f.Outside}, "outside", "`services` that are mocks: their connections get faults, but they are neither stopped nor judged")
 	s.DurationVar(&f.StartWithin, "start-within", 0, "how long the lab waits at the start for ports, health checks and jobs (default 2m)")
 	s.Var((*size)(&f.CopyMax), "copy-max", "limit for the writable mounts that each run copies, such as 2GiB (default 512MiB)")
 	s.StringVar(&f.Baseline, "baseline", "",

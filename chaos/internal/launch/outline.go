@@ -33,8 +33,11 @@ func (p *Plan) Outline(ctx context.Context, out string) []string {
 	if p.Probe != "" {
 		lines = append(lines, "probes: "+p.Probe)
 	}
+	if p.Outside != "" {
+		lines = append(lines, "outside: "+p.Outside)
+	}
 	if p.Virtual() {
-		lines = append(lines, "containers: only for a finding, which a private copy of the project tries again in real time")
+		lines = append(lines, "containers: only for a failure without faults, which a private copy of the project tries again in real time")
 	}
 
 	for _, dir := range p.contextsWith(out) {

@@ -63,6 +63,7 @@ type Settings struct {
 
 	// Only for an application: see application.System.
 	Probe       string        `json:"probe,omitempty"`
+	Outside     string        `json:"outside,omitempty"` // separated by commas
 	StartWithin time.Duration `json:"start_within_ns,omitempty"`
 	Baseline    string        `json:"baseline,omitempty"` // a file
 	IdleMin     time.Duration `json:"idle_min_ns,omitempty"`

@@ -141,7 +141,7 @@ func OpenFolder(dir string) (*folder.Folder, error) { return openVariant(dir, ""
 func (p *Plan) Folder() *folder.Folder { return p.adapter.folder }
 
 func openVariant(dir, variant string) (*folder.Folder, error) {
-	var flags []string
+	flags := []string{knownField}
 	NewFlags().Set.VisitAll(func(f *pflag.Flag) { flags = append(flags, f.Name) })
 	return folder.Open(dir, variant, flags)
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 
 	"raftlab/chaos/internal/application"
+	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/launch/images"
 	"raftlab/chaos/internal/launch/machines"
 	"raftlab/harness"
@@ -167,8 +168,8 @@ func machineOptions(f *folder.Folder, s Settings, project *types.Project) (o mac
 	o.Application = true
 	o.Provided = system.Files()
 	o.Loads = application.LoadServices(system.Load)
-	for _, rule := range system.Rules {
-		o.Executes = append(o.Executes, rule.Service)
+	for _, command := range system.InServices() {
+		o.Executes = append(o.Executes, command.Service)
 	}
 	o.Dir, err = filepath.Abs(f.Dir)
 	return o, err
@@ -288,7 +289,7 @@ func (p *Plan) CommandLines() (lines []string) {
 		}
 		line := m.Name + " runs:"
 		for _, word := range slices.Concat(m.Args, arguments, strings.Fields(p.NodeArgs)) {
-			line += " " + Quoted(mask.Text(word))
+			line += " " + humanize.Quoted(mask.Text(word))
 		}
 		lines = append(lines, line)
 	}

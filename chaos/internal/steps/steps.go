@@ -66,6 +66,8 @@ type Listed struct {
 	Durable bool          `json:"durable,omitempty"`  // see protocol.Message
 	Opaque  bool          `json:"opaque,omitempty"`   // its name is only a size
 	Every   time.Duration `json:"every_ns,omitempty"` // in the background: its longest period
+
+	InTransaction bool `json:"in_transaction,omitempty"`
 }
 
 // Catalog has the steps of a project. It is a part of the baseline.

@@ -36,7 +36,7 @@ const (
 )
 
 // BatchMax trials share one wait for the recovery and the invariants, which costs more than all of them.
-const BatchMax = 8
+const BatchMax = 12
 
 // Strike is a fault at a step.
 type Strike struct {
@@ -68,16 +68,25 @@ func (s Strike) Victim() string {
 	return ""
 }
 
-// Label names the fault without its step, such as "kill sender" or "reset 10 times".
+// Batch is equal for the strikes that may share a wait for the recovery. A kill must not follow a fault at another service, because it
+// would repair what that one has broken.
+func (s Strike) Batch() string {
+	if s.Fault == KillSender || s.Fault == KillReceiver {
+		return "kills of " + s.Victim()
+	}
+	return "messages"
+}
+
+// Label names the fault without its step, such as "step-kill-sender" or "step-reset-often".
 func (s Strike) Label() string {
-	label := strings.ReplaceAll(string(s.Fault), "-", " ")
+	label := string(s.Fault)
 	if s.Fault != Never && s.Within > Brief {
-		label = "long " + label
+		label = "long-" + label
 	}
 	if s.Times > 1 {
-		label += fmt.Sprintf(" %d times", s.Times)
+		label += "-often"
 	}
-	return label
+	return "step-" + label
 }
 
 // Condition completes a sentence that ends with "if", as in "COMMIT from api to db comes late".

@@ -1,5 +1,5 @@
 // Command orders is a small application to test: `orders store`, `orders api` and `orders worker` are its services, `orders buy` is its
-// load, and `orders ask` prints an answer of the store. The variable MISTAKE plants a bug: see docker-compose.yml.
+// load, and `orders ask` prints an answer of the store. The variable MISTAKE plants bugs: see docker-compose.yml.
 package main
 
 import (
@@ -17,7 +17,7 @@ import (
 	"time"
 )
 
-var mistake = os.Getenv("MISTAKE")
+func planted(mistake string) bool { return strings.Contains(os.Getenv("MISTAKE"), mistake) }
 
 func main() {
 	stop := make(chan os.Signal, 1)
@@ -66,7 +66,7 @@ func (c *client) ask(words ...string) (answer string, err error) {
 		if err != nil {
 			return "", err
 		}
-		if mistake == "old-address" {
+		if planted("old-address") {
 			c.address = conn.RemoteAddr().String()
 		}
 		c.conn, c.answers = conn, bufio.NewReader(conn)
@@ -114,7 +114,7 @@ func buy(id string) error {
 }
 
 func work() {
-	store := &client{address: "store:7000", keepBroken: mistake == "dead-connection"}
+	store := &client{address: "store:7000", keepBroken: planted("dead-connection")}
 	for {
 		id, err := store.ask("next")
 		if id != "" && err == nil {
@@ -132,10 +132,10 @@ func work() {
 // ship removes the order from the queue only after its work, so that the next worker repeats the work after a crash.
 func ship(store *client, id string) error {
 	steps := []string{"label", "ship-once", "remove"}
-	switch mistake {
-	case "lost-job":
+	switch {
+	case planted("lost-job"):
 		steps = []string{"remove", "label", "ship-once"}
-	case "ships-twice":
+	case planted("ships-twice"):
 		steps = []string{"ship", "label", "remove"}
 	}
 	log.Println("working on order", id)

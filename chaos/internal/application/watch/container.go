@@ -103,6 +103,7 @@ func (w *Watch) follow(ctx context.Context, c *container) {
 		if !w.urgent() {
 			sleep.For(ctx, lookEvery-urgentEvery)
 		}
+		w.awaitNextLook(ctx, c)
 	}
 }
 
@@ -115,7 +116,8 @@ func (w *Watch) urgent() bool {
 		return false
 	}
 	hasSymptom := func(c *container) bool { return c.symptom != "" }
-	return time.Since(w.asked) < 2*steady || slices.ContainsFunc(w.running(), hasSymptom)
+	isEarly := time.Since(w.asked) < 2*steady && !w.onDemand()
+	return isEarly || slices.ContainsFunc(w.running(), hasSymptom)
 }
 
 // isRecycling reports whether the container is in one of its usual restarts, during which a look shows nothing about the faults.
@@ -259,6 +261,8 @@ func (w *Watch) lookAtEnded(c *container) sight {
 		c.job = true
 		w.novelty = time.Now()
 		return sight{}
+	case c.struck:
+		return sight{application.Down, "is stopped by the fault"}
 	case state.Exit == 0 && !state.Policy:
 		return sight{application.Down, "has ended with exit code 0, and nothing starts it again"}
 	case state.Policy:

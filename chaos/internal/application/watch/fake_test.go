@@ -45,6 +45,7 @@ type project struct {
 	// sends is asked every 100 ms, and shows the listener the messages of the project.
 	sends func(l *tap.Listener, since time.Duration)
 
+	calm   float64       // see schedule.Load
 	second time.Duration // if not zero, a second fault begins so long after the first recovery
 
 	mu    sync.Mutex
@@ -219,7 +220,7 @@ func (p *project) through(t *testing.T, s application.System, faults func(contex
 		}
 
 		recorder, _ := linearizability.NewRecorder(io.Discard, linearizability.Header{})
-		load, failed := w.StartLoad(ctx, oneNode{}, harness.LoadConfig{Clients: 4, Rate: 10, Recorder: recorder})
+		load, failed := w.StartLoad(ctx, oneNode{}, harness.LoadConfig{Clients: 4, Rate: 10, Calm: p.calm, Recorder: recorder})
 		if failed != nil {
 			t.Fatal(failed)
 		}

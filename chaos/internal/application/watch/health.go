@@ -80,6 +80,10 @@ func (w *Watch) checkIsDue(c *container, now time.Time) bool {
 	if c.state.HealthCheck == nil || (h.useless != "" && !w.fixed.IsZero()) {
 		return false
 	}
+	if w.onDemand() {
+		return w.wantsHealthCheck(c, now)
+	}
+
 	stale := h.checked.Before(later(w.asked, c.state.Started))
 	awaited := w.waiting != nil && h.failures > 0
 	resting := w.atRequest && h.failures == 0 // a check costs more than most trials, and the wait after them has its own
@@ -127,9 +131,14 @@ func (w *Watch) check(ctx context.Context, c *container) (failure sight, lacksPr
 // notFound matches what dash, BusyBox, bash and runc say about a program that the image lacks, such as curl.
 var notFound = regexp.MustCompile(`(?m)sh: .*: (command )?not found$|executable file not found`)
 
+// progressMeter matches the head and the rows of the meter that curl prints without -s (progress_meter in its lib/progress.c). An error
+// can follow a row without a line break.
+var progressMeter = regexp.MustCompile(`(?m)^ *% Total +% Received.*\n *Dload +Upload.*\n|` +
+	`\r?(?: *[\d.]+[kMGTP]?){8}(?: +[-\d]+:[-\d]+:[-\d]+){3} +[\d.]+[kMGTP]?\n?`)
+
 // exitText returns the exit code, and the end of what a program has said.
 func exitText(out containers.Output) string {
-	said := strings.TrimSpace(out.Stderr)
+	said := strings.TrimSpace(progressMeter.ReplaceAllString(out.Stderr, ""))
 	if said == "" {
 		said = strings.TrimSpace(out.Stdout)
 	}

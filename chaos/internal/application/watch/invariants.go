@@ -63,11 +63,14 @@ func (w *Watch) startInvariants(ctx context.Context) error {
 
 // followAlways executes an invariant until it is violated. It pauses for single requests, because its messages would pass for their steps.
 func (w *Watch) followAlways(ctx context.Context, i *invariant) {
+	var last time.Time
 	mayBegin := func() bool {
-		if !w.single {
+		isDue := w.wantsAlways(i, last)
+		if isDue {
 			w.checks++
+			last = time.Now()
 		}
-		return !w.single
+		return isDue
 	}
 
 	for w.until(ctx, mayBegin) {
@@ -239,6 +242,11 @@ func (w *Watch) eachInvariant(eventually bool, do func(*invariant)) {
 		}
 	}
 	all.Wait()
+}
+
+// checkAlways executes each invariant in `always` once.
+func (w *Watch) checkAlways(ctx context.Context) {
+	w.eachInvariant(false, func(i *invariant) { w.tryAlways(ctx, i, false) })
 }
 
 func (w *Watch) finishAlways(ctx context.Context) {

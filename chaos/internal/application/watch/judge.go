@@ -7,6 +7,7 @@ import (
 
 	"raftlab/chaos/internal/application"
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/steps"
 )
 
 // This file decides whether the baseline is back. All functions need w.mu.
@@ -20,23 +21,29 @@ type condition struct {
 
 // judge decides a wait if all has worked for long enough, or if something is overdue. Only looks that have begun after `asked` count.
 func (w *Watch) judge(a wait, asked time.Time) (r recovery, decided bool) {
-	r = recovery{wait: a, took: time.Since(a.since)}
-	works := time.Now().After(a.until)
+	r = recovery{wait: a, took: time.Since(a.since), troubles: slices.Clone(a.found)}
+	works := time.Now().After(a.until) && len(a.found) == 0
 	worksSince := a.since
-	complete := true // a look can take long; the lab waits for all, so that it names each service that is broken
+	var undecided []string // services that neither work nor have failed yet
 
 	for _, c := range w.running() {
-		found := w.judgeContainer(c, a)
-		if c.isDown() && c.looked.Sub(later(c.since, asked)) > steady { // nothing will start it
-			r.troubles = []trouble{w.troubleOf(c)}
-			return r, true
+		hasFailed := func(t trouble) bool { return t.Container == c.name && t.Symptom != application.LoadFails }
+		if slices.ContainsFunc(a.found, hasFailed) {
+			continue
 		}
 
-		works = works && found.missing == "" && !c.looked.Before(asked)
+		found := w.judgeContainer(c, a)
+		if c.isDown() && c.looked.Sub(later(c.since, asked)) > steady { // nothing will start it
+			found.trouble = w.troubleOf(c)
+		}
+
+		isBack := found.missing == "" && !c.looked.Before(asked)
+		works = works && isBack
 		worksSince = later(worksSince, found.since)
-		complete = complete && c.looked.After(a.limit)
 		if found.trouble.Symptom != "" {
 			r.troubles = append(r.troubles, found.trouble)
+		} else if !isBack {
+			undecided = append(undecided, c.state.Service)
 		}
 	}
 
@@ -51,6 +58,8 @@ func (w *Watch) judge(a wait, asked time.Time) (r recovery, decided bool) {
 		grace = max(grace, l.grace())
 		if found.trouble.Symptom != "" {
 			r.troubles = append(r.troubles, found.trouble)
+		} else if found.missing != "" {
+			undecided = append(undecided, steps.Load)
 		}
 	}
 
@@ -59,13 +68,21 @@ func (w *Watch) judge(a wait, asked time.Time) (r recovery, decided bool) {
 	}
 	hopeless := time.Since(w.weakLimit(a)) > 4*max(w.bound, w.baseline.Idle)+grace
 	if hopeless && len(r.troubles) == 0 {
-		undecided := application.Trouble{
+		unseen := application.Trouble{
 			Service: w.running()[0].state.Service, Container: "the application",
 			Symptom: application.Unseen, Detail: "neither worked nor failed for long enough",
 		}
-		r.troubles = []trouble{{undecided, a.since}}
+		r.troubles = []trouble{{unseen, a.since}}
 	}
-	return r, len(r.troubles) > 0 && (complete || hopeless)
+	return r, len(r.troubles) > 0 && (hopeless || w.explain(r.troubles, undecided))
+}
+
+// explain reports whether each of these services needs one that has failed. The lab waits for all others, so that no failure hides another.
+func (w *Watch) explain(troubles []trouble, services []string) bool {
+	links := slices.Concat(w.links(), w.baseline.LoadLinks())
+	return !slices.ContainsFunc(services, func(service string) bool {
+		return !slices.ContainsFunc(troubles, func(t trouble) bool { return t.Explains(service, links) })
+	})
 }
 
 func (w *Watch) judgeLoad(l *load, a wait) condition {
@@ -84,6 +101,12 @@ func (w *Watch) judgeLoad(l *load, a wait) condition {
 
 // judgeContainer returns the first sign of a container that is not back. It prefers one that is overdue.
 func (w *Watch) judgeContainer(c *container, a wait) (all condition) {
+	if w.isOutside(c) && c.isDown() {
+		return condition{missing: c.detail}
+	} else if w.isOutside(c) {
+		return condition{}
+	}
+
 	signs := []condition{w.judgeRestarts(c, a), w.judgeSymptom(c, a)}
 	if c.symptom == "" && !w.firstFault.IsZero() {
 		signs = append(signs, w.judgeLog(c, a), w.judgeTraffic(c, a))
@@ -103,6 +126,10 @@ func (w *Watch) judgeContainer(c *container, a wait) (all condition) {
 
 // troubleOf describes the symptom that a container has now.
 func (w *Watch) troubleOf(c *container) trouble {
+	if w.isOutside(c) { // the lab cannot judge its clients without it
+		return c.trouble(application.Unseen, "is outside, and "+c.detail, c.troubleSince)
+	}
+
 	t := c.trouble(c.symptom, c.detail, c.troubleSince)
 	mayBeJob := c.isDown() && c.state.Exit == 0 && len(c.state.Ports) == 0 && c.state.Started.Before(w.firstFault)
 	if mayBeJob {
@@ -138,6 +165,30 @@ func (w *Watch) weakLimit(a wait) time.Time {
 	return a.limit.Add(w.healed.Sub(w.groupBegan))
 }
 
+// signLimit is weakLimit for a connection or an ask of one container. The default bound leaves the slowest service the time for its start.
+// Once the container and its servers work, only its own start counts, and the pause that it may have reached until then.
+func (w *Watch) signLimit(c *container, a wait) time.Time {
+	ready := later(a.since, c.since)
+	start := c.usual.Start // without its wait for the servers
+	for _, server := range w.running() {
+		if !slices.ContainsFunc(c.links, func(l *link) bool { return l.server == server.state.Service }) {
+			continue
+		}
+		if server.symptom != "" {
+			return w.weakLimit(a)
+		}
+		ready = later(ready, server.since)
+		start = min(start, c.usual.Start-server.usual.Start)
+	}
+
+	patience := max(boundMin, c.usual.Start+2*start)
+	own := later(ready, a.quiet).Add(patience + ready.Sub(w.groupBegan))
+	if w.ownBound || own.After(w.weakLimit(a)) {
+		return w.weakLimit(a)
+	}
+	return own
+}
+
 // judgeSymptom judges the process, the health check and the ports.
 func (w *Watch) judgeSymptom(c *container, a wait) condition {
 	if c.symptom == "" {
@@ -146,6 +197,8 @@ func (w *Watch) judgeSymptom(c *container, a wait) condition {
 		switch {
 		case c.hasHealthCheck() && c.health.failures > 0:
 			found.missing = "must pass its health check in time"
+		case c.hasHealthCheck() && w.onDemand() && a.isQuiet() && c.health.passed.Before(a.decisive()):
+			found.missing = "must pass its health check"
 		case c.looked.Sub(found.since) < stay:
 			found.missing = fmt.Sprintf("must keep working for %v", humanize.Duration(stay))
 		}
@@ -170,6 +223,9 @@ func (w *Watch) judgeSymptom(c *container, a wait) condition {
 
 // stay returns for how long a container must work until it would have shown a failure.
 func (w *Watch) stay(c *container, a wait) time.Duration {
+	if !a.isQuiet() && w.onDemand() { // the wait without the load follows
+		return 0
+	}
 	if !a.isQuiet() || !w.concerns(c) {
 		return steady
 	}
@@ -251,8 +307,12 @@ func (w *Watch) judgeLog(c *container, a wait) (found condition) {
 		return found
 	}
 
-	// Many services log one line for each fault, so the gaps between groups say nothing. The last wait has the time for them.
+	// Many services log one line for each fault, so the gaps between groups, or between the trials of a batch, say nothing. The last wait
+	// has the time for them.
 	measured := w.groupBegan
+	if len(w.unjudged) > 1 {
+		measured = w.unjudged[len(w.unjudged)-2]
+	}
 	if a.fault == 0 {
 		measured = w.firstFault
 	}
@@ -260,6 +320,9 @@ func (w *Watch) judgeLog(c *container, a wait) (found condition) {
 	for _, s := range c.log.allSeries(a.quiet, measured) {
 		if s.count > 0 {
 			found.since = later(found.since, s.last)
+		}
+		if a.fault != 0 && w.onDemand() && (w.isServer(c) || len(c.ports) > 0) { // its gaps are those between the lab's own requests
+			s.gap = min(s.gap, steady)
 		}
 		due := max(w.quietTime(c, a), min(2*s.gap, w.bound), 2*s.quietGap)
 		if found.missing != "" || c.looked.Sub(s.last) >= due {
@@ -295,10 +358,13 @@ func (w *Watch) judgeConnections(c *container, a wait) (found condition) {
 
 		uses := l.usage(habit)
 		from := later(a.since, a.quiet)
-		awaited := w.concerns(c) || a.fault == 0
+		isStruck := c.hit || w.hasHitServer(l)
+		isQuick := habit.Every <= w.bound/3 // a slow timer on another link is missed when it is overdue
+		awaited := isStruck || w.concerns(c) && isQuick || a.fault == 0
+		servesLoad := habit.Loaded && w.onDemand() && !uses.after.Before(from) // the wait without the load follows
 		inTime := c.looked.Sub(uses.last) <= silenceMax(habit.Every)
-		if inTime && (!awaited || uses.since(from)) {
-			if habit.Held && (c.hit || w.hasHitServer(l)) { // a slow timer on another link is no time of recovery
+		if inTime && (!awaited || uses.since(from) || servesLoad) {
+			if habit.Held && isStruck { // a slow timer on another link is no time of recovery
 				found.since = later(found.since, l.back)
 			}
 			continue
@@ -312,7 +378,7 @@ func (w *Watch) judgeConnections(c *container, a wait) (found condition) {
 
 		found.missing = "has not used " + habit.String() + " again"
 		switch {
-		case c.looked.Before(w.weakLimit(a).Add(2 * habit.Every)):
+		case c.looked.Before(w.signLimit(c, a).Add(2 * habit.Every)):
 		case w.isServer(c) && w.takenOver(c, habit, lately, true):
 			w.excuse(c, l, a.fault, "no longer uses its connection to "+habit.String()+", but another replica does; "+
 				"either its clients prefer that replica, or its consumer is dead; an invariant in this service would decide")

@@ -138,12 +138,19 @@ func (w *Watch) StartLoad(ctx context.Context, c harness.Cluster, config harness
 	w.mu.Lock()
 	w.single = true
 	w.loadPaused = true
-	w.oneAtATime = config.Clients == 1
+	w.clients = config.Clients
+	if config.Calm > 0 {
+		w.calm = time.Duration(float64(time.Second) / config.Calm)
+		config.Calm = 0 // wantsRequest decides
+	}
 	// Nine digits fit into any integer column, and no log has them by chance.
 	w.lastID = 1e8 + rand.New(rand.NewPCG(config.Seed, 0)).Int64N(800)*idsMax
 	w.listener.ExpectIDs(w.lastID, w.lastID+idsMax-1)
 	w.mu.Unlock()
 
+	if err := w.setUp(ctx); err != nil {
+		return nil, err
+	}
 	if err := w.startInvariants(ctx); err != nil {
 		return nil, err
 	}
@@ -211,10 +218,11 @@ type driver struct {
 func (d *driver) Next(*rand.Rand, int) (linearizability.Operation, bool) {
 	d.w.mu.Lock()
 	defer d.w.mu.Unlock()
-	if len(d.Load) == 0 || d.w.loadPaused {
+	if len(d.Load) == 0 || d.w.loadPaused || !d.w.wantsRequest() {
 		return linearizability.Operation{}, false
 	}
 
+	d.w.requested = time.Now()
 	d.w.lastID++
 	d.w.requests++
 	return linearizability.Operation{Kind: "load", Key: strconv.FormatInt(d.w.lastID, 10)}, true
@@ -278,6 +286,8 @@ func (c *client) Do(ctx context.Context, op linearizability.Operation) lineariza
 
 // request executes a command, and says how it has failed.
 func (c *client) request(ctx context.Context, command application.Command, id string) (exit int, problem string) {
+	defer time.AfterFunc(slowRequest, func() { c.w.adviseShorter(command) }).Stop()
+
 	out, err := c.execute(ctx, command.Args, id)
 	problem = humanize.Error(cmp.Or(context.Cause(ctx), err))
 	if problem == "" && out.Exit != 0 {
@@ -288,6 +298,25 @@ func (c *client) request(ctx context.Context, command application.Command, id st
 		problem += " (in the request " + command.Request + ")"
 	}
 	return out.Exit, problem
+}
+
+// slowRequest is the time from which an execution of the load looks like a whole test suite.
+const slowRequest = 15 * time.Second
+
+// adviseShorter tells the user once that the load is slow, unless a fault may be the cause.
+func (w *Watch) adviseShorter(command application.Command) {
+	w.mu.Lock()
+	warm := w.warm
+	w.mu.Unlock()
+	if warm || w.system.Advise == nil {
+		return
+	}
+
+	w.advised.Do(func() {
+		w.system.Advise(fmt.Sprintf("the load of %s takes more than %v, and runs several times for each fault. Pick one request from it: "+
+			"a single test, as with pytest -k test_checkout, or one curl. Move what it prepares to `setup` in x-raftlab",
+			command.Service, slowRequest))
+	})
 }
 
 func (c *client) execute(ctx context.Context, args []string, id string) (out containers.Output, err error) {

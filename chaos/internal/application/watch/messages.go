@@ -218,7 +218,7 @@ func (w *Watch) judgeAsks(c *container, a wait) (missing string, overdue trouble
 		}
 
 		missing = "has not sent " + ask.Message + " again"
-		if c.looked.After(w.weakLimit(a).Add(2 * ask.Every)) {
+		if c.looked.After(w.signLimit(c, a).Add(2 * ask.Every)) {
 			detail := fmt.Sprintf("no longer asks %s for work; without faults, it always waits in %s, or sends it at least every %v",
 				ask.Server, ask.Message, max(ask.Every.Round(time.Second), time.Second))
 			return missing, w.weakTrouble(c, application.Stalls, detail, w.groupBegan, application.Sign{Server: ask.Server, Ask: ask.Message})

@@ -17,7 +17,7 @@ func (w *Watch) Stop(ctx context.Context, zero time.Time) *application.Record {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), engineTimeout)
 	defer cancel()
 
-	r := &application.Record{Jobs: w.Jobs(), Links: w.links(), Bound: w.currentBound()}
+	r := &application.Record{Jobs: w.Jobs(), Links: w.links(), Bound: w.currentBound(), Age: w.Age(), Ended: time.Since(zero)}
 	if w.system != nil {
 		r.Load = w.system.Load
 		r.Baseline = w.baseline
@@ -65,7 +65,8 @@ func (w *Watch) recordOf(c *container, zero time.Time) application.Container {
 		Life:         c.usual.Life,
 		Errors:       c.log.frequent(),
 		UnderLoad:    c.underLoad,
-		NotObserved:  !w.observed(c),
+		NotObserved:  !w.observed(c) && !w.isOutside(c),
+		Outside:      w.isOutside(c),
 	}
 	for _, habit := range c.usual.Habits {
 		if habit.Every > 0 {

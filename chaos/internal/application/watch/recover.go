@@ -20,6 +20,7 @@ type wait struct {
 	limit time.Time // a symptom after this time is a failure
 	quiet time.Time // no load has run since then; zero while it runs
 	until time.Time // the wait does not end earlier
+	found []trouble // by the wait under the load
 }
 
 func (a wait) isQuiet() bool { return !a.quiet.IsZero() }
@@ -90,8 +91,8 @@ func (w *Watch) judgeGroup(ctx context.Context, a wait, final bool) (recovery, b
 		loaded.until = time.Time{}
 	}
 	r, decided := w.await(ctx, loaded)
-	if !decided || len(r.troubles) > 0 {
-		return r, decided
+	if !decided {
+		return r, false
 	}
 
 	w.pauseLoad(ctx)
@@ -99,23 +100,36 @@ func (w *Watch) judgeGroup(ctx context.Context, a wait, final bool) (recovery, b
 		defer w.resumeLoad()
 	}
 	a.quiet = time.Now()
-	hasResults := w.awaitEventually(ctx, final)
+	hasResults := r.failed() || w.awaitEventually(ctx, final)
 	if ctx.Err() != nil {
-		return r, false
+		return r, r.failed()
 	}
 	if !hasResults && !final { // the next fault would hide what this one has done to the data
 		w.breakOff()
 		return r, false
 	}
-	if len(w.loads) == 0 || w.broken.Err() != nil {
-		return r, true
-	}
 
+	if len(w.loads) > 0 {
+		r, decided = w.awaitQuiet(ctx, a, r)
+	}
+	if w.calm > 0 && decided && !r.failed() && !final {
+		w.checkAlways(ctx)
+	}
+	return r, decided
+}
+
+// awaitQuiet is the last part. It also follows a failure under the load, which must not hide that of another service.
+func (w *Watch) awaitQuiet(ctx context.Context, a wait, loaded recovery) (recovery, bool) {
 	a.limit = later(a.quiet.Add(w.bound), time.Now().Add(steady))
+	a.found = loaded.troubles
+
 	quiet, decided := w.await(ctx, a)
-	quiet.took = max(quiet.took, r.took)
 	w.noteErrorsUnderLoad(a)
-	return quiet, decided
+	if !decided {
+		return loaded, loaded.failed()
+	}
+	quiet.took = max(quiet.took, loaded.took)
+	return quiet, true
 }
 
 // await waits until judge has decided.

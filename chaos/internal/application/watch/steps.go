@@ -31,7 +31,7 @@ func (w *Watch) newProject() (p *tap.Project, release func()) {
 
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	p = &tap.Project{Listener: w.listener, Application: s, Catalog: w.baseline.Steps, Patience: w.bound / 2, OneAtATime: w.oneAtATime}
+	p = &tap.Project{Listener: w.listener, Application: s, Catalog: w.baseline.Steps, Patience: w.bound / 2, OneAtATime: w.clients == 1}
 	return p, s.close
 }
 
@@ -186,7 +186,7 @@ func (w *Watch) TryStep(ctx context.Context, number int, strike steps.Strike, p 
 // judgeWithinSweep waits for a recovery between two trials of one fault, where a hunt would do so too. It reports whether the sweep goes on.
 func (w *Watch) judgeWithinSweep(ctx context.Context, number int, before, next steps.Strike) bool {
 	w.mu.Lock()
-	isDue := w.hopeless || len(w.unjudged) >= steps.BatchMax || before.Victim() != next.Victim()
+	isDue := w.hopeless || len(w.unjudged) >= steps.BatchMax || before.Batch() != next.Batch()
 	w.mu.Unlock()
 
 	if isDue {
@@ -253,7 +253,7 @@ func (w *Watch) strikesFor(strike steps.Strike, catalog steps.Catalog) (strikes 
 
 	for _, listed := range all {
 		strike.Step = listed.Step
-		if strike.Victim() != steps.Load {
+		if strike.Victim() != steps.Load && !slices.Contains(w.system.Outside, strike.Victim()) {
 			strikes = append(strikes, strike)
 		}
 	}

@@ -22,6 +22,7 @@ import (
 	"raftlab/chaos/internal/steps/tap"
 	"raftlab/harness"
 	"raftlab/internal/containers"
+	"raftlab/internal/sets"
 	"raftlab/internal/sleep"
 )
 
@@ -44,6 +45,7 @@ type Watch struct {
 	mu sync.Mutex
 
 	// The time before the first fault.
+	ownBound bool                  // the user has set the next field
 	bound    time.Duration         // for a recovery; zero until the baseline says it, unless the user has set it
 	baseline *application.Baseline // nil while the Watch learns it
 	novelty  time.Time             // when the project last showed something new
@@ -75,14 +77,22 @@ type Watch struct {
 	invariants []*invariant
 	checks     int // executions of invariants in `always` that have not ended
 
+	// A calm load: see demand.go.
+	calm       time.Duration // between two requests that decide nothing; zero for a steady load
+	clients    int
+	requested  time.Time // when the latest request began
+	idAtStrike int64     // lastID at groupBegan
+	resting    bool      // the control only grows older
+	restsUntil application.Age
+	advised    sync.Once
+
 	// The faults at steps.
-	single     bool // only single requests run, and no invariant
-	atRequest  bool // the latest trial of these is at a step of a request, and so needs no background
-	listed     bool // this run has listed the steps
-	hopeless   bool // the requests of a trial have failed for long, so that further ones wait for a recovery
-	oneAtATime bool // the user allows only one execution of the load at a time
-	trials     []steps.Trial
-	unjudged   []time.Time // the ends of the latest trials, after which no recovery has come yet
+	single    bool // only single requests run, and no invariant
+	atRequest bool // the latest trial of these is at a step of a request, and so needs no background
+	listed    bool // this run has listed the steps
+	hopeless  bool // the requests of a trial have failed for long, so that further ones wait for a recovery
+	trials    []steps.Trial
+	unjudged  []time.Time // the ends of the latest trials, after which no recovery has come yet
 
 	stepsChanged bool // see application.Record
 }
@@ -96,6 +106,7 @@ func newWatch(inside containers.Containers, listener *tap.Listener, system *appl
 	ask asker) *Watch {
 	now := time.Now()
 	w := &Watch{inside: inside, listener: listener, system: system, ask: ask, bound: bound, began: now, novelty: now, abandon: func() {}}
+	w.ownBound = bound > 0
 	w.ctx, w.stop = context.WithCancel(context.Background())
 	w.broken, w.breakOff = context.WithCancel(context.Background())
 
@@ -157,6 +168,22 @@ func (w *Watch) until(ctx context.Context, done func() bool) bool {
 // running returns the containers that are no jobs. It needs w.mu.
 func (w *Watch) running() []*container {
 	return slices.DeleteFunc(slices.Clone(w.containers), func(c *container) bool { return c.job })
+}
+
+// isOutside reports whether a container only stands for the service of another company. It needs w.mu.
+func (w *Watch) isOutside(c *container) bool {
+	return w.system != nil && slices.Contains(w.system.Outside, c.state.Service)
+}
+
+// Outside returns the containers of the services that are outside.
+func (w *Watch) Outside() (names []string) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+
+	for _, c := range sets.Filter(w.containers, w.isOutside) {
+		names = append(names, c.name)
+	}
+	return names
 }
 
 // Jobs returns the containers that have ended with success before the first fault.
@@ -286,6 +313,7 @@ func (w *Watch) hit(targets []string, stops bool) {
 // beginGroup prepares for the faults up to the next recovery. It needs w.mu.
 func (w *Watch) beginGroup(now time.Time) {
 	w.groupBegan = now
+	w.idAtStrike = w.lastID
 	for _, c := range w.containers {
 		c.hit = false
 		for _, l := range c.links {
@@ -302,6 +330,9 @@ func (w *Watch) Healed() {
 	w.striking--
 	w.healed = time.Now()
 }
+
+// Broken reports whether a service has not recovered or an invariant is violated.
+func (w *Watch) Broken() bool { return w.broken.Err() != nil }
 
 // UntilBroken returns a context that ends when a service has not recovered or an invariant is violated. Further faults would only blur the
 // cause.

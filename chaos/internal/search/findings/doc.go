@@ -1,9 +1,8 @@
-// Package findings groups the failed runs of a hunt. It has no lock, no clock and no files, so a saved hunt can be grouped again.
+// Package findings groups the failed runs of a cluster. It has no lock, no clock and no files, so a saved hunt can be grouped again.
 //
 // The rule is this:
 //
-//  1. One symptom is one finding, and the runs that show it under other faults, settings, workloads or struck services are its variants.
-//     So are those in which a service fails in another way.
+//  1. One symptom is one finding, and the runs that show it under other faults, settings or workloads are its variants.
 //  2. A symptom without a finding is a consequence if damaged data or a panic in its run explains it, or if the first run of another
 //     finding had both.
 //  3. The other symptoms of a run begin one new finding together, but a panic never shares one with another violation of safety.

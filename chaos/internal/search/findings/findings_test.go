@@ -115,7 +115,6 @@ func TestARunIsANewVariantUnlessAnEarlierOneStandsForIt(t *testing.T) {
 	setting := func(t *Traits) { t.Settings = []string{"--batch=1"} }
 	workload := func(t *Traits) { t.Workload = "watch" }
 	excused := func(t *Traits) { t.Excused = true }
-	atSteps := func(t *Traits) { t.Precision = AtSteps }
 	inexact := func(t *Traits) { t.Inexact = true }
 
 	for name, c := range map[string]struct {
@@ -127,8 +126,6 @@ func TestARunIsANewVariantUnlessAnEarlierOneStandsForIt(t *testing.T) {
 		"a further setting":       {under(Proven), with(under(Proven), setting), Covered},
 		"without the setting":     {with(under(Proven), setting), under(Proven), NewVariant},
 		"without the workload":    {with(under(Proven), workload), under(Proven), NewVariant},
-		"a step after the clock":  {under(Proven, "crash"), with(under(Proven, "crash"), atSteps), NewVariant},
-		"the clock after steps":   {with(under(Proven, "crash"), atSteps), under(Proven, "crash"), NewVariant},
 		"virtual after real time": {with(under(Proven), inexact), under(Proven), NewVariant},
 
 		"after a repeated wait":          {under(Repeated), under(Open), Covered},
@@ -156,9 +153,9 @@ func TestOnlyAConfirmedFindingLimitsItsVariants(t *testing.T) {
 			t.Errorf("with the status %d, the finding has %d variants, want %d", status, got, want)
 		}
 
-		step := under(Proven, "step")
-		step.traits.Precision = AtOneStep
-		if set.Add(Part{}, step); set.Findings[0].Example() != step {
+		shrunk := under(Proven, "crash")
+		shrunk.traits.Shrunk = true
+		if set.Add(Part{}, shrunk); set.Findings[0].Example() != shrunk {
 			t.Errorf("with the status %d, a better example was kept out", status)
 		}
 	}

@@ -46,7 +46,7 @@ func (f *Finding[V]) Covering(variant V, traits Traits) (covering V, found bool)
 // hasRoomFor reports whether a run may become a variant. No limit keeps out a run that may change the verdict or become the example.
 func (f *Finding[V]) hasRoomFor(run Traits) bool {
 	example := f.Example().Traits()
-	mayBeBetter := compare(run, example) < 0 || run.Precision > example.Precision
+	mayBeBetter := compare(run, example) < 0
 	return len(f.Variants) < VariantsMax || example.Status < Repeated || mayBeBetter
 }
 

@@ -3,8 +3,6 @@ package findings
 import (
 	"cmp"
 	"slices"
-
-	"raftlab/internal/sets"
 )
 
 // Variant is a failed run as the caller keeps it. Its traits may change between two calls of a Set.
@@ -39,38 +37,13 @@ type Conditions struct {
 	Faults   []string // their types
 	Settings []string
 	Workload string // empty for the usual one
-
-	// The other fields are only for an application.
-	Services  []string // at which the faults to blame have hit
-	Troubles  []string // the ways in which services have not worked again, such as by having ended
-	Precision Precision
 }
 
 // OfMajority follows the type of a fault that has stopped a majority of the nodes.
 const OfMajority = " of a majority"
 
-// Precision says how well the faults of a run name the cause.
-type Precision int
-
-const (
-	ByClock Precision = iota // a fault by the clock has only met the cause
-	AtSteps                  // one of several faults at the steps of a request is to blame
-	AtOneStep
-)
-
 // Within reports whether a run with the other conditions has all of these.
 func (c Conditions) Within(other Conditions) bool {
-	// A worker that has ended says nothing about one that runs, but asks for no work.
-	bothTroubled := len(c.Troubles) > 0 && len(other.Troubles) > 0
-	if bothTroubled && len(sets.Intersect(c.Troubles, other.Troubles)) == 0 {
-		return false
-	}
-
-	// The clients of a service have the same trouble whether it is killed, stopped or cut off, so the types of faults tell nothing apart.
-	if len(c.Services) > 0 && len(other.Services) > 0 {
-		return len(sets.Intersect(c.Services, other.Services)) > 0
-	}
-
 	lacksFault := func(name string) bool {
 		return !slices.Contains(other.Faults, name) && !slices.Contains(other.Faults, name+OfMajority)
 	}
@@ -84,11 +57,9 @@ func (c Conditions) Within(other Conditions) bool {
 
 // standsFor reports whether the other variant of the same finding tells nothing new.
 func (t Traits) standsFor(other Traits) bool {
-	// Faults at several steps may yet lead to the best example, and are the worst one until then. So they stand only for their like.
-	preciseEnough := t.Precision == other.Precision || t.Precision == AtOneStep || len(t.Faults) == 0
 	lessExact := t.Inexact && !other.Inexact
 
-	return t.decides(other) && t.Within(other.Conditions) && preciseEnough && !lessExact
+	return t.decides(other) && t.Within(other.Conditions) && !lessExact
 }
 
 // decides reports whether the other variant cannot change the verdict any more. Until then, each long wait needs repetitions of its own.
@@ -119,7 +90,6 @@ func compare(a, b Traits) int {
 	return cmp.Or(
 		cmp.Compare(b.Status, a.Status),
 		prefer(!a.Inexact, !b.Inexact),
-		prefer(a.Precision == AtOneStep, b.Precision == AtOneStep),
 		prefer(a.Shrunk, b.Shrunk),
 	)
 }

@@ -20,13 +20,17 @@ func (s *Summary) conclude() {
 	}
 	slices.SortStableFunc(s.Findings, func(a, b *Finding) int { return cmp.Compare(b.weight(), a.weight()) })
 
-	s.Verdict, s.Reason = s.decide()
-	s.Reason = strings.Join(append([]string{s.Reason}, s.excused()...), "; ")
-	if s.Table != nil && s.Verdict == verdict.Fail {
-		s.Table.Data = "" // it would say that the invariants have held
+	if s.Table != nil {
+		s.Verdict, s.Reason = s.decideApplication()
+		s.Table = new(*s.Table)
+		s.Table.Data = s.dataChecked()
+		return
 	}
 
-	few := s.Pace.OutOfTime && s.judgedRuns() < fewRuns && s.Table == nil // one run of an application has many entries
+	s.Verdict, s.Reason = s.decide()
+	s.Reason = strings.Join(append([]string{s.Reason}, s.excused()...), "; ")
+
+	few := s.Pace.OutOfTime && s.judgedRuns() < fewRuns
 	if pace := s.Pace.String(); few && s.Verdict != verdict.Fail && pace != "" {
 		s.Reason += "; the hunt judged few runs: " + pace
 	}
@@ -43,19 +47,14 @@ func (s *Summary) decide() (verdict.Verdict, string) {
 
 	tried := fmt.Sprintf("%s with %s and %s", humanize.Count(judged, "run"), humanize.Count(s.Proven, "proven fault"),
 		humanize.Count(s.Operations, "operation"))
-	if s.Table != nil {
-		tried = humanize.Count(judged, "run") + "; " + s.Table.extent(s.Findings)
-	}
 
 	switch {
 	case confirmed > 0 && s.Proven == 0: // the faults of a run that never recovers are not counted
 		return verdict.Fail, humanize.Count(confirmed, "finding") + " in " + humanize.Count(judged, "run")
 	case confirmed > 0:
 		return verdict.Fail, humanize.Count(confirmed, "finding") + " in " + tried
-	case slices.ContainsFunc(s.Findings, (*Finding).ofVirtualTime):
-		return verdict.Environment, useContainers
 	case s.GaveUp:
-		return verdict.Environment, fmt.Sprintf("the hunt ended early, because %d runs in a row could not be executed", brokenMax)
+		return verdict.Environment, gaveUp
 	}
 
 	if doubt := s.doubt(tried, unjudged); doubt != "" {
@@ -64,10 +63,11 @@ func (s *Summary) decide() (verdict.Verdict, string) {
 	return verdict.Pass, s.passed(tried, unjudged)
 }
 
+var gaveUp = fmt.Sprintf("the hunt ended early, because %d runs in a row could not be executed", brokenMax)
+
 // doubt says why a hunt without a confirmed finding cannot pass. It is empty if it can.
 func (s *Summary) doubt(tried string, unjudged int) string {
 	open := len(s.Findings) > 0 && !s.Findings[0].dismissed()
-	untried := slices.IndexFunc(s.Findings, (*Finding).awaitsContainers)
 	defeating := s.kinds(Injections.defeats)
 
 	switch {
@@ -75,17 +75,10 @@ func (s *Summary) doubt(tried string, unjudged int) string {
 		return fmt.Sprintf("%s of the hunt left no result; the others found nothing in %s", humanize.Count(s.Lost, "part"), tried)
 	case slices.ContainsFunc(s.Findings, (*Finding).ofCopies):
 		return "the replicas differed at the end of a run, and the hunt could not tell whether one was wrong or only behind"
-	case untried >= 0:
-		return "the application fails in virtual time without any fault, and this " + s.Findings[untried].Ordinary.String()
 	case open && s.Findings[0].persists():
 		return "a run failed again alone: " + excuses[cmp.Or(s.Findings[0].Excuse, overloaded)]
-	case open && s.Table != nil:
-		return "a service did not recover in a run, and the hunt ended before it could repeat this; give it more time with --for"
 	case open:
 		return "clients waited too long in a run, and the hunt could not repeat this run often enough"
-	case s.Table != nil && cmp.Or(s.Table.openSign(), s.Table.unfinished()) != "":
-		parts := []string{s.Table.openSign(), s.Table.unfinished(), "no finding in " + tried}
-		return strings.Join(slices.DeleteFunc(parts, func(part string) bool { return part == "" }), "; ")
 	case s.Proven == 0:
 		return "no run with a proven fault was judged; give the hunt more time with --for"
 	case unjudged >= s.judgedRuns():
@@ -98,8 +91,6 @@ func (s *Summary) doubt(tried string, unjudged int) string {
 	}
 	return ""
 }
-
-const useContainers = "the application fails in virtual time without any fault, but not in containers; hunt without --backend virtual"
 
 // ended returns the number of runs that had the time to end, with the run without faults.
 func (s *Summary) ended() (runs int) {
@@ -115,8 +106,6 @@ func (s *Summary) passed(tried string, unjudged int) string {
 	types := len(s.kinds(func(n Injections) bool { return n.Proven > 0 }))
 	share := fmt.Sprintf("%d of %d possible types of faults proven", types, len(s.Faults))
 	switch {
-	case s.Table != nil:
-		reason += "; " + s.Table.covers()
 	case 2*types < len(s.Faults):
 		reason = "weak evidence, with only " + share + ": " + reason
 	case types < len(s.Faults):

@@ -41,6 +41,10 @@ func (f *Finding) status() findings.Status {
 		return findings.Proven
 	case f.Repeated > 0:
 		return findings.Repeated
+	case f.Standing == unconfirmed:
+		return findings.Open
+	case f.Standing == dismissed:
+		return findings.Dismissed
 	case f.Persists > 0:
 		return findings.Persistent
 	case f.Tries >= f.triesMax() && !f.ofCopies():
@@ -76,11 +80,8 @@ func (f *Finding) triesMax() int {
 }
 
 // needsQuietMachine reports whether all other runs must wait for a repetition. The bounds of a cluster are a few seconds, which other runs
-// can use up. An application has much longer to recover, and its other runs would have to be stopped, so it needs the machine for itself
-// only after a wait with an excuse.
-func (v *Variant) needsQuietMachine() bool {
-	return !v.Safety && (v.first.Application == nil || v.Excuse != "")
-}
+// can use up.
+func (v *Variant) needsQuietMachine() bool { return !v.Safety }
 
 // repeat tries the first run of a variant again, unless the variant has repeated already.
 func (s *state) repeat(ctx context.Context, v *Variant) {
@@ -90,15 +91,14 @@ func (s *state) repeat(ctx context.Context, v *Variant) {
 		return ctx.Err() == nil && v.Tries < v.triesMax() && v.Repeated == 0 && !v.merged
 	}
 
-	alone := v.needsQuietMachine() || !v.Safety && s.space.Virtual // in virtual time, this stops no other run
-	for n := 0; n < 2*repetitionsMax && due(); n++ {               // a repetition without a verdict is no try
+	alone := v.needsQuietMachine()
+	for n := 0; n < 2*repetitionsMax && due(); n++ { // a repetition without a verdict is no try
 		o := s.again(ctx, outcome{run: v.first.run, model: v.first.model, replayed: v.first.replayed, alone: alone, examines: true})
 
 		s.mu.Lock()
 		s.credit(o, v)
 		s.examined(o, v)
 		s.creditLesser(o, v)
-		alone = alone || !v.Safety && o.excuse != ""
 		s.mu.Unlock()
 	}
 }

@@ -9,7 +9,8 @@ import (
 	"raftlab/chaos/schedule"
 )
 
-// drawing is the source of a cluster. It begins with the runs that even a short hunt must not miss, and then draws one for each seed.
+// drawing draws the runs of a cluster. It begins with the runs that even a short hunt must not miss, and then draws one for each seed.
+// The caller of each method holds state.mu.
 type drawing struct {
 	*state
 	calm     time.Duration // duration of the run without faults
@@ -96,9 +97,9 @@ func (s *drawing) bound(o *outcome, left time.Duration) {
 	}
 }
 
-func (s *drawing) add(o *outcome) []string {
+func (s *drawing) add(o *outcome) {
 	if !o.searches() {
-		return nil
+		return
 	}
 	if heavy(o.run) {
 		s.heavy--
@@ -113,7 +114,6 @@ func (s *drawing) add(o *outcome) []string {
 		s.summary.addDrawn(o)
 	}
 	s.learn(o)
-	return nil
 }
 
 // addDrawn counts the workload and the faults of a judged run of a cluster.
@@ -141,8 +141,3 @@ func (s *Summary) addDrawn(o *outcome) {
 		s.Faults[string(f.Fault.Kind)] = n
 	}
 }
-
-// guesses has none, because the faults of a drawn run prepare each other.
-func (*drawing) guesses(*Finding) []schedule.Schedule { return nil }
-
-func (*drawing) seeksCause() bool { return false }

@@ -4,9 +4,7 @@ import (
 	"context"
 	"slices"
 
-	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/search/failure"
-	"raftlab/chaos/schedule"
 	"raftlab/chaos/verdict"
 )
 
@@ -14,7 +12,7 @@ import (
 type stage int
 
 const (
-	cheapTries stage = iota // the guesses of the source, a repetition, a cut at the violation, and a run without faults
+	cheapTries stage = iota // a repetition, a cut at the violation, and a run without faults
 	longShrink
 	lastTries // only for an example: a repetition in virtual time, and the tries with ordinary builds
 	complete
@@ -45,8 +43,7 @@ func (s *state) nextToExamine(searchEnded bool) *Variant {
 		return nil
 	}
 
-	waits := func(v *Variant) bool { return s.awaitsCause(v, searchEnded) || s.awaitsSearch(v, searchEnded) }
-	unfinishedExample := func(v *Variant) bool { return v.stage < complete && s.isExample(v) && !waits(v) }
+	unfinishedExample := func(v *Variant) bool { return v.stage < complete && s.isExample(v) && !s.awaitsSearch(v, searchEnded) }
 	affordedVariant := func(v *Variant) bool { return v.stage < lastTries && s.affordsVariant(v.shown.elapsed, searchEnded) }
 	for _, wanted := range []func(*Variant) bool{unfinishedExample, affordedVariant} {
 		if i := slices.IndexFunc(idle, wanted); i >= 0 {
@@ -56,23 +53,8 @@ func (s *state) nextToExamine(searchEnded bool) *Variant {
 	return nil
 }
 
-// awaitsCause reports whether the last tries of an example wait, because a variant that names a step may still take its place.
-func (s *state) awaitsCause(v *Variant, searchEnded bool) bool {
-	if v.stage != lastTries || v.Step != nil {
-		return false
-	}
-
-	mayNameStep := func(other *Variant) bool {
-		return other.stage == cheapTries && slices.Contains(other.Faults, string(fault.AtStep))
-	}
-	return !searchEnded && s.source.seeksCause() || slices.ContainsFunc(s.groupOf(v).Variants, mayNameStep)
-}
-
-// isUrgent reports whether a variant gets its cheap tries whatever they cost. In an application, they tell which entry of the list has
-// failed, and may find a better example.
-func (s *state) isUrgent(v *Variant) bool {
-	return v.stage == cheapTries && (s.mayDecide(v) || v.first.Application != nil)
-}
+// isUrgent reports whether a variant gets its cheap tries whatever they cost.
+func (s *state) isUrgent(v *Variant) bool { return v.stage == cheapTries && s.mayDecide(v) }
 
 // mayDecide reports whether the verdict or the title of a finding can depend on this variant.
 func (s *state) mayDecide(v *Variant) bool {
@@ -100,9 +82,7 @@ func (s *state) examine(ctx context.Context, v *Variant) {
 	s.merge()
 	s.save()
 
-	doubtsVirtualTime := v.ofVirtualTime() || v.awaitsContainers() // without faults, each further run would fail too
-	endsHunt := s.UntilFail && v.Confirmed() || doubtsVirtualTime
-	if next == complete && endsHunt {
+	if next == complete && s.UntilFail && v.Confirmed() {
 		s.end()
 	}
 }
@@ -111,16 +91,11 @@ func (s *state) examine(ctx context.Context, v *Variant) {
 func (s *state) tryCheaply(ctx context.Context, v *Variant) stage {
 	s.mu.Lock()
 	v.search = s.newShrinking(v)
-	guesses := s.guessesFor(v)
 	decides := s.mayDecide(v)
 	if s.isExample(v) {
 		s.tell(s.nameOf(v) + " is now repeated and shrunk; after Ctrl-C, the summary still has it")
 	}
 	s.mu.Unlock()
-
-	if v.search.guess(ctx, guesses) {
-		return lastTries
-	}
 
 	proven := s.provesRepeat(v)
 	stopsOthers := v.needsQuietMachine() && !s.space.Virtual
@@ -131,7 +106,7 @@ func (s *state) tryCheaply(ctx context.Context, v *Variant) stage {
 	s.mu.Lock()
 	repeats := proven || v.Repeated > 0
 	canShrink := len(v.first.run.Events) > 0 || len(v.first.run.Settings) > 0
-	shrinks := (v.Confirmed() || v.awaitsContainers()) && canShrink && !v.OnlyOrdinary && !v.merged
+	shrinks := v.Confirmed() && canShrink && !v.OnlyOrdinary && !v.merged
 	s.mu.Unlock()
 	if !shrinks {
 		return lastTries
@@ -142,19 +117,6 @@ func (s *state) tryCheaply(ctx context.Context, v *Variant) stage {
 // provesRepeat reports whether a variant needs no repetition before shrinking. The record of a run proves a wrong answer, and in virtual
 // time the first smaller run proves that it repeats.
 func (s *state) provesRepeat(v *Variant) bool { return s.space.Virtual && v.Safety && !v.OnlyOrdinary }
-
-// guessesFor returns the guesses of the source, except a run without faults that the first run has executed itself. The caller holds s.mu.
-func (s *state) guessesFor(v *Variant) []schedule.Schedule {
-	if v.OnlyOrdinary {
-		return nil
-	}
-
-	guesses := s.source.guesses(v)
-	if v.first.hadControl() {
-		return slices.DeleteFunc(guesses, func(run schedule.Schedule) bool { return len(run.Events) == 0 })
-	}
-	return guesses
-}
 
 func (s *state) tryLast(ctx context.Context, v *Variant) {
 	if s.provesRepeat(v) && s.affords(v.first.elapsed) {
@@ -177,7 +139,6 @@ func (s *state) examined(o *outcome, v *Variant) {
 	}
 
 	s.tell(s.file(o, o.failure, v)...)
-	s.tell(o.notes...)
 	s.release(o)
 }
 

@@ -6,12 +6,10 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"time"
 
 	"raftlab/chaos/fault"
-	"raftlab/chaos/internal/application"
 	"raftlab/chaos/internal/search/swarm"
 	"raftlab/chaos/schedule"
 	"raftlab/chaos/verdict"
@@ -71,20 +69,13 @@ func TestAFindingThatOnlyNeedsTimeBlamesNoFault(t *testing.T) {
 	}
 }
 
-// oneRun is a source with a single run.
-type oneRun struct{}
-
-func (oneRun) bound(*outcome, time.Duration)        {}
-func (oneRun) seeksCause() bool                     { return false }
-func (oneRun) add(*outcome) []string                { return nil }
-func (oneRun) guesses(*Finding) []schedule.Schedule { return nil }
-func (oneRun) next(time.Duration) (swarm.Run, bool) { return swarm.Run{}, false }
-
 // examinedRuns lets a hunt in virtual time examine these runs, and returns it with the schedules that it has executed for that.
 func examinedRuns(t *testing.T, fails system, texts ...string) (s *state, executed []schedule.Schedule) {
 	hunted(t, healthy, func(h *Hunt, _ *swarm.Subject, interrupt context.CancelFunc) {
 		defer interrupt()
-		s = &state{Hunt: *h, began: time.Now(), space: &swarm.Space{}, source: oneRun{}, progress: startProgress(h.Say)}
+		s = &state{Hunt: *h, began: time.Now(), space: &swarm.Space{}, progress: startProgress(*h)}
+		s.Runs = 1 // it draws none
+		s.drawn = 1
 		defer s.progress.stop()
 
 		s.Dir = t.TempDir()
@@ -140,100 +131,6 @@ func TestShrinkingFirstTriesToDropTheLastRestart(t *testing.T) {
 		if smaller < 0 || has(executed[smaller], fault.Crash) || !strings.HasSuffix(s.summary.Findings[0].title(), want) {
 			t.Errorf("want a first try without the restart, and a title with %q; got %q after %v",
 				want, s.summary.Findings[0].title(), executed)
-		}
-	}
-}
-
-func TestEachEntryThatFailsAloneShowsFAILAlthoughThereIsOneFinding(t *testing.T) {
-	t.Parallel()
-	a := newApp()
-	a.breaks = func(groups []string, _ time.Duration) bool {
-		return slices.Contains(groups, "kill at worker") || slices.Contains(groups, "kill at db")
-	}
-	s, _ := a.hunt(t, func(h *Hunt, _ *swarm.Subject) { h.Runs = 3 })
-
-	cells := cellsOf(s)
-	if len(s.Findings) != 1 || len(s.Findings[0].Variants) != 1 || cells["kill at worker"] != "FAIL" || cells["kill at db"] != "FAIL" {
-		t.Errorf("want one finding with a variant, and FAIL for both kills:\n%s", s.page())
-	}
-}
-
-func TestAStepThatFailsAloneBecomesTheExampleOfAnEarlierFinding(t *testing.T) {
-	byClock := &Variant{Safety: true, Faults: []string{"crash"}, Struck: []string{"db"}, After: time.Second, CPU: time.Second, Runs: 1}
-	atSteps := &Variant{Safety: true, Faults: []string{string(fault.AtStep)}, Struck: []string{"db"}, Runs: 1}
-	atSteps.After = time.Hour
-	atSteps.CPU = time.Hour
-	atSteps.Unproven = atSteps.Faults
-
-	f := regroup([]*Finding{byClock, atSteps})[0]
-	if len(f.Variants) != 1 || f.Faults[0] != "crash" {
-		t.Fatalf("want the steps as a variant until one has failed alone, got the example %q", f.title())
-	}
-
-	f.Variants[0].Step = &StepStory{Condition: "COMMIT from api to db comes late"}
-	f = regroup([]*Finding{f})[0]
-	namesStep := strings.HasSuffix(f.title(), " if COMMIT from api to db comes late")
-	if !namesStep || f.After != time.Second || f.CPU != time.Second || f.Runs != 2 {
-		t.Errorf("got %q, first seen after %v and %v of CPU time, in %d runs", f.title(), f.After, f.CPU, f.Runs)
-	}
-}
-
-func TestARunWithItsOwnControlGetsNoSecondOne(t *testing.T) {
-	for watched, want := range map[time.Duration]int{time.Hour: 0, time.Second: 1} {
-		o := afterFaults(hit(fault.Crash, "db", time.Second))
-		o.Application.Baseline = &application.Baseline{Watched: watched}
-		o.Application.Recoveries[0].Troubles[0].Sign = &application.Sign{Age: time.Minute}
-
-		s := &state{source: control{}}
-		if got := len(s.guessesFor(&Variant{first: o})); got != want {
-			t.Errorf("after %v without faults, the hunt tries %d controls, want %d", watched, got, want)
-		}
-	}
-}
-
-// control is a source that guesses a run without faults.
-type control struct{ source }
-
-func (control) guesses(*Finding) []schedule.Schedule { return []schedule.Schedule{{End: time.Minute}} }
-
-func TestOnlyAnExcuseMakesTheRepetitionOfAnApplicationStopOtherRuns(t *testing.T) {
-	for _, overloaded := range []bool{false, true} {
-		a := newApp()
-		a.breaks = func(groups []string, _ time.Duration) bool {
-			return slices.Contains(groups, "kill at api") && slices.Contains(groups, "kill at worker")
-		}
-
-		var running atomic.Int64
-		var repetitions, alone int
-		s, _ := a.hunt(t, func(h *Hunt, _ *swarm.Subject) {
-			seen := map[string]bool{}
-			h.Parallel = 2
-			h.UntilFail = true
-			h.Overloaded = func() bool { return overloaded }
-			h.Execute = func(ctx context.Context, file, out string, within time.Duration) (verdict.Result, error) {
-				running.Add(1)
-				defer running.Add(-1)
-				text := read(t, "", file)
-
-				r, err := a.execute(ctx, file, out, within)
-				if r.Verdict != verdict.Fail {
-					return r, err
-				}
-				r.Checks[0].Class = verdict.Recovery
-
-				a.mu.Lock()
-				defer a.mu.Unlock()
-				if len(seen) > 0 && repetitions == 0 {
-					repetitions++
-					alone = int(2 - running.Load())
-				}
-				seen[text] = true
-				return r, err
-			}
-		})
-
-		if repetitions != 1 || (alone == 1) != overloaded || (s.Verdict == verdict.Fail) == overloaded {
-			t.Errorf("overloaded %t: %d of %d repetitions were alone; %s: %s", overloaded, alone, repetitions, s.Verdict, s.Reason)
 		}
 	}
 }

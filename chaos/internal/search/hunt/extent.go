@@ -1,115 +1,156 @@
 package hunt
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
+	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/application"
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/search/ledger"
 	"raftlab/chaos/verdict"
+	"raftlab/internal/sets"
 )
 
-// This file says how much of its list the hunt of an application has covered: in its last line, and for CI.
+// This file makes the verdict of an application from its findings and the statuses of its entries: for the last line, and for CI.
 
-// extent counts the entries that have a result.
-func (t *Table) extent(findings []*Finding) string {
-	judged, listed := 0, 0
-	for _, c := range t.part(func(c Cell) bool { return !c.AtStep }).Cells {
-		if c.Listed {
-			listed++
-		}
-		if c.Listed && (c.Proven > 0 || c.finding(findings) != nil) {
-			judged++
-		}
+func withStatus(cells []Cell, status ledger.Status) []Cell {
+	return sets.Filter(cells, func(c Cell) bool { return c.Status == status })
+}
+
+func (s *Summary) decideApplication() (verdict.Verdict, string) {
+	t := s.Table
+	found := len(sets.Filter(s.Findings, (*Finding).Confirmed))
+
+	findings := humanize.Count(found, "new finding")
+	if found == 0 {
+		findings = "no new finding"
+	}
+	if known := len(t.knownChecks()); known > 0 {
+		findings += fmt.Sprintf(", %d known", known)
+	}
+	if suspicions := len(t.Suspicions) + len(sets.Filter(s.Findings, (*Finding).dismissed)); suspicions > 0 && found == 0 {
+		findings += ", " + humanize.Count(suspicions, "suspicion")
 	}
 
-	whole := "the list"
+	entries := humanize.Count(len(t.listed()), "entry")
 	if t.Shard != "" {
-		whole = "shard " + t.Shard
+		entries += " of shard " + t.Shard
 	}
-	var parts []string
-	if atSteps := t.stepsExtent(findings); listed > 0 || atSteps == "" {
-		parts = append(parts, fmt.Sprintf("%d of the %s in %s judged", judged, humanize.Count(listed, "entry"), whole))
+	extent := fmt.Sprintf("; %d of %s passed in %v", len(withStatus(t.listed(), ledger.Passed)), entries, s.Took.Round(time.Second))
+
+	switch {
+	case found > 0:
+		return verdict.Fail, findings + extent
+	case slices.ContainsFunc(s.Findings, (*Finding).ofVirtualTime):
+		return verdict.Environment, useContainers
+	case s.GaveUp:
+		return verdict.Environment, gaveUp
+	case s.applicationDoubt() != "":
+		return verdict.Unknown, s.applicationDoubt() + extent
 	}
-	parts = append(parts, t.stepsExtent(findings), t.unlisted())
-	return strings.Join(slices.DeleteFunc(parts, func(part string) bool { return part == "" }), "; ")
+	return verdict.Pass, findings + extent
 }
 
-// unfinished says what the first pass lacks, and what a hunt needs for it. It is empty if the first pass is done.
-func (t *Table) unfinished() string {
-	var untried, undecided []string
-	all := 0
-	for _, c := range t.Cells {
-		if !c.FirstPass {
-			continue
-		}
-		all++
-		switch {
-		case c.Proven > 0:
-		case c.GivenUp:
-			undecided = append(undecided, c.name())
-		default:
-			untried = append(untried, c.name())
-		}
-	}
+const useContainers = "the application fails in virtual time without any fault, but not in containers; hunt without --backend virtual"
 
-	var parts []string
-	if len(untried) > 0 {
-		parts = append(parts, fmt.Sprintf("the first pass lacks %d of its %s, and needs %s", len(untried), humanize.Count(all, "entry"), t.Needs))
+// applicationDoubt says why a hunt without a confirmed finding cannot pass. It is empty if it can.
+func (s *Summary) applicationDoubt() string {
+	t := s.Table
+	undecided := sets.Filter(s.Findings, func(f *Finding) bool { return !f.dismissed() })
+	firstPass := sets.Filter(t.Cells, func(c Cell) bool { return c.FirstPass })
+	untried := withStatus(firstPass, ledger.Untried)
+	noResult := withStatus(firstPass, ledger.NoResult)
+
+	// A small shard may have only entries that show nothing. The verdict of all shards decides then.
+	shardIsDone := t.Shard != "" && len(withStatus(t.listed(), ledger.Untried)) == 0
+	showsNothing := len(withStatus(t.Cells, ledger.Passed))+len(withStatus(t.Cells, ledger.Known)) == 0 && !shardIsDone
+
+	switch {
+	case len(t.Missing) > 0:
+		return "missing: shard " + humanize.Shorten(humanize.List(t.Missing), lineMax)
+	case len(undecided) > 0 && undecided[0].awaitsContainers():
+		return "the application fails in virtual time without any fault, and this " + undecided[0].Ordinary.String()
+	case len(undecided) > 0:
+		return cmp.Or(excuses[undecided[0].Excuse], "a failure is not confirmed yet, so give the hunt more time with --for")
+	case len(untried) > 0:
+		return fmt.Sprintf("the first pass lacks %s, and needs %s", humanize.Count(len(untried), "entry"), t.Needs)
+	case len(noResult) > 0 && noResult[0].Link:
+		return "the first pass has no result for " + noResult[0].name() + ", which needs a load that uses the connection"
+	case len(noResult) > 0:
+		return "the first pass has no result for " + noResult[0].name() + ", and the summary says why"
+	case showsNothing && len(withStatus(t.Cells, ledger.NotObserved)) > 0:
+		return "no service shows a sign of work, so add a health check, a probe or a load"
+	case showsNothing:
+		return "no entry has a result, so give the hunt more time"
 	}
-	if len(undecided) > 0 {
-		parts = append(parts, fmt.Sprintf("the first pass has no result for %s after two tries; the summary names the runs without a verdict, "+
-			"and a reset needs a load that uses the connection, or else --not-promised reset", strings.Join(undecided, " and ")))
-	}
-	return strings.Join(parts, "; ")
+	return ""
 }
 
-// covers says what a PASS shows beside its extent.
-func (t *Table) covers() string {
-	text := "the first pass is done; " + t.Data
-	if len(t.Suspicions) > 0 {
-		text += "; " + humanize.Count(len(t.Suspicions), "suspicion")
+// dataChecked returns Table.Data, whose first part says that the invariants have held, without what the hunt has shown to be wrong.
+func (s *Summary) dataChecked() string {
+	t := s.Table
+	switch {
+	case s.Verdict == verdict.Fail:
+		return ""
+	case len(sets.Intersect(t.knownChecks(), t.Invariants)) > 0:
+		_, reservations, _ := strings.Cut(t.Data, "; ")
+		return strings.TrimSuffix("the invariants held except in known findings; "+reservations, "; ")
 	}
-	return text
+	return t.Data
+}
+
+// coverage returns sentences about what the passed entries do not show.
+func (t *Table) coverage() []string {
+	var rest []string
+	for _, status := range []ledger.Status{ledger.Failed, ledger.Suspected, ledger.Known, ledger.NotObserved, ledger.NoResult, ledger.Untried} {
+		if n := len(withStatus(t.listed(), status)); n > 0 {
+			rest = append(rest, fmt.Sprintf("%s %d", status, n))
+		}
+	}
+
+	var lines []string
+	if len(rest) > 0 {
+		lines = append(lines, "entries that have not passed: "+humanize.List(rest))
+	}
+	if t.Alike > 0 {
+		lines = append(lines, "after the list, and untried: "+humanize.Count(t.Alike, "fault")+" for which an entry of the list stands")
+	}
+
+	data := t.Data
+	if t.NoInvariant && data != "" {
+		_, data, _ = strings.Cut(data, "; ")
+		lines = append(lines, application.Advice)
+	}
+	return fault.Except(append(lines, t.unlisted(), data), []string{""})
 }
 
 // tests returns a check for each entry of the list, and for each finding that none of these shows.
 func (t *Table) tests(findings []*Finding) (checks []verdict.Check) {
-	for _, c := range t.Cells {
-		if c.Listed {
-			checks = append(checks, c.test(findings))
-		}
+	for _, c := range t.listed() {
+		checks = append(checks, c.test(findings))
 	}
 
 	for _, f := range findings {
-		shows := func(c Cell) bool { return c.Listed && c.finding(findings) == f }
-		if !slices.ContainsFunc(t.Cells, shows) {
-			checks = append(checks, f.test(f.subject()))
+		shows := func(c Cell) bool { return c.Status == ledger.Failed && c.finding(findings) == f }
+		if !slices.ContainsFunc(t.listed(), shows) {
+			checks = append(checks, f.test(f.Symptom))
 		}
 	}
 	return checks
 }
 
 func (c Cell) test(findings []*Finding) verdict.Check {
-	if f := c.finding(findings); f != nil {
-		return f.test(c.name())
+	if f := c.finding(findings); f != nil && c.Status == ledger.Failed {
+		check := f.test(c.name())
+		check.Reason = f.subject() + ": " + f.Reason
+		return check
 	}
-
-	check := verdict.Check{Name: c.name(), Verdict: verdict.Nothing}
-	switch {
-	case len(c.Failed) > 0 || c.Suspect && c.Proven == 0:
-		check.Reason = "a check failed in its run, but the hunt has not shown that this fault is the cause"
-	case c.notReached():
-		check.Reason = "no request has reached this step"
-	case c.Proven > c.Unobserved:
-		check.Verdict = verdict.Pass
-		check.Looked = fmt.Sprintf("all worked again after %.1f s", c.Took.Seconds())
-	case c.Proven > 0:
-		check.Reason = "no check failed, but " + c.Target + " was not observed: it shows no sign of work"
-	case c.Unproven > 0 || c.GivenUp:
-		check.Reason = "the fault has no evidence, or its run no verdict"
-	default:
-		check.Reason = "not tried"
+	if c.Status == ledger.Passed {
+		return verdict.Check{Name: c.name(), Verdict: verdict.Pass, Looked: fmt.Sprintf("all worked again after %.1f s", c.Took.Seconds())}
 	}
-	return check
+	return verdict.Check{Name: c.name(), Verdict: verdict.Nothing, Reason: signOf(c.Status).means}
 }

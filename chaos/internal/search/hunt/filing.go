@@ -121,29 +121,18 @@ func (s *state) nameOf(v *Variant) string {
 	return fmt.Sprintf("a variant of violation %d", v.Number)
 }
 
-// addConsequences takes note of the symptoms of a run that counts for the variant. It keeps the run if one of them is new, or if a service
-// has failed in a new way.
+// addConsequences takes note of the symptoms of a run that counts for the variant. It keeps the run if one of them is new.
 func (v *Variant) addConsequences(o *outcome, symptoms failure.Failure) {
 	further := symptoms.Without(v.allSymptoms())
 	v.Checks = fault.Union(v.Checks, symptoms.Checks())
 	v.Consequences = fault.Union(v.Consequences, further.Names())
 
-	if v.addTroubles(troublesOf(o.Application, symptoms.Checks())) {
-		further = symptoms
-	}
 	if len(further) == 0 {
 		return
 	}
 
 	v.Below = append(v.Below, OtherRun{Reason: reasonOf(o, further), Dir: o.Dir})
 	o.kept = true
-}
-
-// addTroubles takes note of ways in which services have failed in other runs, and reports whether one of them is new.
-func (v *Variant) addTroubles(ways []string) bool {
-	unknown := fault.Except(ways, slices.Concat(v.Troubles, v.otherTroubles))
-	v.otherTroubles = fault.Union(v.otherTroubles, unknown)
-	return len(unknown) > 0
 }
 
 // merge removes the variants for which others stand.
@@ -181,8 +170,7 @@ func (v *Variant) takeOver(other *Variant) {
 
 	further := fault.Except(other.allSymptoms(), v.allSymptoms())
 	v.Consequences = append(v.Consequences, further...)
-	newWay := v.addTroubles(slices.Concat(other.Troubles, other.otherTroubles))
-	if (len(further) > 0 || newWay) && other.Dir != "" {
+	if len(further) > 0 && other.Dir != "" {
 		v.Below = slices.Concat(v.Below, []OtherRun{{Reason: other.Reason, Dir: other.Dir}}, other.Below)
 	}
 }

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"raftlab/chaos/fault"
-	"raftlab/chaos/internal/application"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/search/failure"
 	"raftlab/chaos/internal/search/findings"
@@ -65,7 +64,10 @@ type Finding struct {
 	Log      []string `json:"log,omitempty"`
 
 	// The next fields are only for an application.
-	Entries   []string   `json:"entries,omitempty"`   // the groups that may be to blame, such as "kill at db"
+	Standing  standing   `json:"standing,omitempty"`  // see ledger.Standing; empty in the hunts up to 7b0146f0
+	Alone     bool       `json:"alone,omitempty"`     // the first of the entries has shown it alone in a fresh copy
+	Folder    string     `json:"folder,omitempty"`    // of the project, as a value of --system
+	Entries   []string   `json:"entries,omitempty"`   // under which it fails, such as "kill at db"
 	Struck    []string   `json:"struck,omitempty"`    // the services at which these have hit
 	Troubles  []string   `json:"troubles,omitempty"`  // how its services have failed: see application.Symptom
 	Faultless bool       `json:"faultless,omitempty"` // it fails without any fault
@@ -80,8 +82,6 @@ type Finding struct {
 	firstFailure failure.Failure // the part of that run that belongs to the finding
 	shown        *outcome        // the run in Dir
 	failure      failure.Failure // the part of that run that belongs to the finding; a smaller run must keep the first symptom
-
-	otherTroubles []string // like Troubles, of the runs in Below
 
 	stage  stage
 	merged bool // another variant stands for it
@@ -113,14 +113,7 @@ func (f *Finding) Traits() findings.Traits {
 }
 
 func (f *Finding) conditions() findings.Conditions {
-	c := findings.Conditions{Faults: f.Faults, Settings: f.Settings, Workload: f.Workload, Services: f.Struck, Troubles: f.Troubles}
-	switch {
-	case f.Step != nil:
-		c.Precision = findings.AtOneStep
-	case f.Safety && slices.Contains(f.Faults, string(fault.AtStep)):
-		c.Precision = findings.AtSteps
-	}
-	return c
+	return findings.Conditions{Faults: f.Faults, Settings: f.Settings, Workload: f.Workload}
 }
 
 // allSymptoms returns the names of the symptoms in any run of a variant.
@@ -170,33 +163,8 @@ func (s *state) show(v *Variant, o *outcome, symptoms failure.Failure) {
 	v.Schedule = o.run.String()
 	v.Repeat = s.Command(o.scheduleFile()) + v.modelFlag()
 	if v.OnlyOrdinary {
-		v.Repeat = "raftlab replay " + o.Dir + " --count 10 --until-fail"
+		v.Repeat = "raftlab replay " + humanize.Quoted(o.Dir) + " --count 10 --until-fail"
 	}
-
-	if o.Application != nil {
-		v.Struck = o.Application.Struck(v.Checks, o.Faults)
-		v.Troubles = troublesOf(o.Application, v.Checks)
-		v.Faultless = len(o.Faults) == 0
-		v.Step = o.stepStory(v.Checks)
-		v.Entries = nil
-		for _, group := range o.blamed(v.Checks) {
-			v.Entries = fault.Union(v.Entries, []string{group.String()})
-		}
-	}
-}
-
-// troublesOf returns the ways in which services have failed these checks. A cluster has no record.
-func troublesOf(seen *application.Record, checks []string) (ways []string) {
-	if seen == nil {
-		return nil
-	}
-
-	for _, trouble := range seen.Troubles() {
-		if slices.Contains(checks, trouble.Check()) {
-			ways = fault.Union(ways, []string{string(trouble.Symptom)})
-		}
-	}
-	return ways
 }
 
 // reasonOf describes some symptoms of a run. A long reason of one symptom does not push the others out of the summary.

@@ -2,163 +2,180 @@ package hunt
 
 import (
 	"fmt"
+	"runtime"
 	"slices"
 	"time"
 
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/search/ledger"
 	"raftlab/chaos/internal/search/swarm"
+	"raftlab/internal/sets"
 )
 
-// The times with which a hunt plans the list of an application, on the clock of a run. See costs for the real ones.
-const (
-	judgeTime = 10 * time.Second // after each group, for the recovery and the invariants
-	copyTime  = time.Minute      // for the start, the last watch and the removal of a copy
-	stepTime  = time.Minute      // for all faults at one step
-	// Fewer entries are not worth a copy of their own, and with more, a run would keep its results for too long.
-	shareMin = 45 * time.Second
-	shareMax = 5 * time.Minute
-)
+// This file says how long the list of an application takes. Each entry has an estimate on the clock of a copy, and the first run shows
+// what that time costs. The forecast assumes that nothing fails.
 
-// planned returns the time of entries in a copy that runs already.
-func planned(entries []swarm.Entry) (total time.Duration) {
-	for _, e := range entries {
-		total += e.Length()
-		if !e.AtStep || e.Alone {
-			total += judgeTime
+// costs is what a hunt knows about the price of a copy.
+type costs struct {
+	start, end time.Duration // on its clock: until the first fault, and from the last heal to its removal
+	virtual    bool
+	cores      float64 // that it keeps busy while it does what the first run did
+
+	from time.Time // the end of the first run
+}
+
+// guessed holds before the first run.
+var guessed = costs{start: 20 * time.Second, end: 35 * time.Second}
+
+func (l *listing) firstCosts(first *outcome) costs {
+	const warmUp, removal = 15 * time.Second, 5 * time.Second
+
+	c := guessed
+	c.from = time.Now()
+	c.virtual = l.space.Virtual
+	if baseline := l.list.Known.Baseline; baseline != nil {
+		c.end = l.list.Known.Bound + removal
+		c.start = warmUp
+		for _, usual := range baseline.Replicas {
+			c.start = max(c.start, warmUp+usual.Start)
 		}
+		for _, request := range baseline.Steps.Requests {
+			c.start += request.Took
+		}
+	}
+
+	if first.Speed != nil && first.Speed.Virtual > 0 {
+		c.cores = first.Speed.CPU.Seconds() / first.Speed.Virtual.Seconds()
+	} else if l.Busy != nil {
+		c.cores = l.Busy(time.Minute) * float64(runtime.GOMAXPROCS(0))
+	}
+	return c
+}
+
+func planned(queue []ledger.Waiting) (total time.Duration) {
+	for _, w := range queue {
+		total += w.Takes
 	}
 	return total
 }
 
-func firstPassOf(entries []swarm.Entry) []swarm.Entry {
-	return slices.DeleteFunc(slices.Clone(entries), func(e swarm.Entry) bool { return !e.FirstPass })
-}
-
-// costs says how much real time and CPU time the runs need for their planned time.
-type costs struct {
-	planned, elapsed, used time.Duration
-	measured               bool // otherwise they are a guess
-}
-
-// asPlanned is the guess for containers before a run with faults has ended.
-var asPlanned = costs{planned: copyTime, elapsed: copyTime}
-
-// firstCosts guesses from the run without faults. Its real time does not help, because it includes the builds. Its CPU time
-// may include some too, which only makes the first runs of a hunt with --cpu short.
-func firstCosts(calm *outcome) costs {
-	if calm.Speed == nil || calm.Speed.Virtual <= 0 {
-		return asPlanned
-	}
-	return costs{planned: calm.Speed.Virtual, elapsed: calm.Speed.CPU, used: max(calm.cpu, calm.Speed.CPU)}
-}
-
-// add measures a run.
-func (c *costs) add(o *outcome) {
-	if len(o.groups) == 0 || o.Interrupted {
-		return
-	}
-	if !c.measured {
-		*c = costs{measured: true}
-	}
-
-	c.planned += copyTime
-	for _, group := range o.groups {
-		events := slices.Clone(group.events)
-		for i := range events {
-			events[i].When.Time -= group.events[0].When.Time
-		}
-		c.planned += planned([]swarm.Entry{{Group: group.Group, Events: events}})
-	}
-	c.elapsed += o.elapsed
-	c.used += o.cpu
-}
-
-func scaled(d, numerator, denominator time.Duration) time.Duration {
-	return time.Duration(float64(d) * numerator.Seconds() / max(denominator, time.Millisecond).Seconds())
-}
-
-func (c costs) real(planned time.Duration) time.Duration {
-	return scaled(planned, c.elapsed, c.planned)
-}
-
-// affordable returns the planned time of the entries in a run that uses this CPU time.
-func (c costs) affordable(cpu time.Duration) time.Duration {
-	const enough = time.Hour // keeps the result from overflowing
-	return scaled(min(cpu, enough), c.planned, c.used) - copyTime
-}
-
-// cpu returns the CPU time of entries.
-func (c costs) cpu(entries []swarm.Entry, copies int) time.Duration {
-	return scaled(planned(entries)+time.Duration(copies)*copyTime, c.used, c.planned)
-}
-
-// duration returns the real time of entries in so many copies at a time.
-func (c costs) duration(entries []swarm.Entry, copies int) time.Duration {
-	if len(entries) == 0 {
+// duration returns the real time of some entries, with at most so many copies at a time. Either their waits or the cores decide it.
+func (c costs) duration(queue []ledger.Waiting, copies int) time.Duration {
+	if len(queue) == 0 {
 		return 0
 	}
-	total := planned(entries)
-	perCopy := max(total/time.Duration(copies), min(total, shareMin))
+	overhead := c.start + c.end
+	lanes := len(ledger.Lanes(queue))
+	useful := min(copies, max(lanes, int(planned(queue)/overhead)))
+	total := planned(queue) + time.Duration(max(lanes, useful))*overhead
 
-	runs := (perCopy + shareMax - 1) / shareMax
-	if len(firstPassOf(entries)) == len(entries) {
-		runs = 1
-	} else {
-		runs++
+	// Recoveries and trials are denser than the first run, and a copy is almost idle during a long fault.
+	const density = 1.5
+	active := total - planned(ledger.InLane(queue, swarm.LongLane))*3/4
+	computing := time.Duration(density * c.cores * float64(active) / float64(min(useful, runtime.GOMAXPROCS(0))))
+	if c.virtual {
+		return computing
 	}
-	return c.real(perCopy + runs*copyTime)
+	return max(computing, total/time.Duration(useful)+time.Duration(useful)*copyGap)
 }
 
 // minutes rounds up.
 func minutes(d time.Duration) int { return int((d + time.Minute - 1) / time.Minute) }
 
-// forecast says how long the first pass and the whole list will take.
-func (c costs) forecast(entries []swarm.Entry, copies int) string {
-	size := humanize.Count(namesIn(entries), "entry")
-	atSteps := slices.DeleteFunc(slices.Clone(entries), func(e swarm.Entry) bool { return !e.AtStep })
-	if len(atSteps) > 0 {
-		size += fmt.Sprintf(" (%d at steps)", namesIn(atSteps))
+func roughly(d time.Duration) string {
+	const step = 5 * time.Second
+	if d < 2*time.Minute {
+		return fmt.Sprintf("about %.0f s", max(step, d.Round(step)).Seconds())
 	}
-	whole := fmt.Sprintf("the whole list has %s and needs about %d min, with %s at a time",
-		size, minutes(c.duration(entries, copies)), humanize.Count(copies, "copy"))
-
-	firstPass := firstPassOf(entries)
-	if len(firstPass) == 0 {
-		return whole
-	}
-	return fmt.Sprintf("the first pass has %s and needs about %d min; %s",
-		humanize.Count(namesIn(firstPass), "entry"), minutes(c.duration(firstPass, copies)), whole)
+	return fmt.Sprintf("about %.0f min", d.Minutes())
 }
 
-// namesIn counts entries as the table does, in which those for the replicas of a service have one cell.
-func namesIn(entries []swarm.Entry) int {
-	names := map[string]bool{}
-	for _, e := range entries {
-		names[e.String()] = true
+func (c costs) forecast(l *ledger.Ledger, shard Shard, copies int) string {
+	all := l.Queue(ledger.ThroughList)
+	listed := sets.Filter(all, func(w ledger.Waiting) bool { return w.Part != ledger.Alike })
+	firstPass := sets.Filter(all, func(w ledger.Waiting) bool { return w.Part == ledger.FirstPass })
+
+	text := fmt.Sprintf("the whole list has %s and needs %s", humanize.Count(len(listed), "entry"), roughly(c.duration(all, copies)))
+	if len(firstPass) > 0 {
+		text += fmt.Sprintf("; the first pass has %d of them, and needs %s", len(firstPass), roughly(c.firstPass(l, copies)))
 	}
-	return len(names)
+	if shard.Count > 0 {
+		return "in the shard " + shard.String() + ", " + text
+	}
+	return text
 }
 
-// Forecast says how long a list would take in containers, before any run has shown its links or its speed, and whether a hunt that `lasts`
-// so long can pass.
+// firstPass returns the time for what is left of it.
+func (c costs) firstPass(l *ledger.Ledger, copies int) time.Duration {
+	return c.duration(l.Queue(ledger.ThroughFirstPass), copies)
+}
+
+// forecast returns the lines that follow the first run.
+func (l *listing) forecast() []string {
+	lines := []string{l.costs.forecast(&l.ledger, l.Shard, l.workers)}
+	if l.costs.firstPass(&l.ledger, l.workers) > time.Until(l.Deadline) {
+		lines = append(lines, "the time is too short for the first pass, so this hunt will hardly pass; it needs "+l.needs())
+	}
+	return lines
+}
+
+// needs returns the flag with which a hunt would finish the first pass, in case this one ends now. Such a hunt must not end at the same
+// place because the estimate is a little too low.
+func (l *listing) needs() string {
+	switch {
+	case l.countReached():
+		return "a larger --count, or none"
+	case l.cpuUsedUp():
+		return "a larger --cpu, or none"
+	}
+	need := time.Since(l.began) + l.costs.firstPass(&l.ledger, l.workers)
+	return fmt.Sprintf("about --for %dm", minutes(need*4/3))
+}
+
+// status returns the line of progress. An entry that has recovered counts as done, although its copy may yet fail.
+func (l *listing) status() string {
+	recovered := map[string]bool{}
+	left := l.ledger.Queue(l.through())
+	for _, c := range l.copies {
+		for _, e := range slices.Concat(c.plan.Rounds[:c.recovered]...) {
+			recovered[e.Name()] = true
+		}
+		for _, e := range slices.Concat(c.plan.Rounds[c.recovered:]...) {
+			left = append(left, ledger.Waiting{Entry: e})
+		}
+	}
+
+	var done int
+	var behind time.Duration
+	for e, tally := range l.ledger.All {
+		if e.Part != ledger.Alike && (isDone(tally.Status()) || recovered[e.Name()]) {
+			done++
+			behind += e.Takes
+		}
+	}
+
+	rest := l.costs.duration(left, l.workers)
+	if behind > planned(left) { // in the second half, the pace so far is the better measure
+		rest = time.Duration(float64(time.Since(l.costs.from)) * float64(planned(left)+l.costs.end) / float64(behind))
+	}
+	if l.Until == UntilDeadline || rest > time.Until(l.Deadline) {
+		rest = time.Until(l.Deadline)
+	}
+
+	findings := len(sets.Filter(l.summary.Findings, (*Finding).Confirmed))
+	return fmt.Sprintf("%d of %s done, %s, %s at work, %s left", done, humanize.Count(len(l.table.listed()), "entry"),
+		humanize.Count(findings, "finding"), humanize.Count(len(l.copies), "copy"), roughly(rest))
+}
+
+// Forecast says how long a list would take in containers, before any run has shown its links, its steps or its speed.
 func Forecast(list *swarm.List, shard Shard, copies int, lasts time.Duration) string {
 	const firstRun = 2 * time.Minute
-	entries := shard.Of(list.Entries)
-	text := fmt.Sprintf("after a first run of about %d min and the builds, %s", minutes(firstRun), asPlanned.forecast(entries, copies))
-	if shard.Count > 0 {
-		text = "for the shard " + shard.String() + " alone: " + text
-	}
 
-	sharers := time.Duration(copies * max(1, shard.Count))
-	perLink := planned(list.OfAnyLink()) / sharers
-	if perLink > 0 {
-		text += fmt.Sprintf("; each connection adds about %v", perLink.Round(time.Second))
-	}
-	if list.WantsSteps() {
-		text += fmt.Sprintf("; each step adds about %v", (stepTime / sharers).Round(time.Second))
-	}
-
-	if need := firstRun + asPlanned.duration(firstPassOf(entries), copies); need > lasts {
+	var l ledger.Ledger
+	l.List(sets.Filter(list.Entries, shard.Has)...)
+	text := fmt.Sprintf("after a first run of %s and the builds, and without connections and steps, %s", roughly(firstRun),
+		guessed.forecast(&l, shard, copies))
+	if need := firstRun + guessed.firstPass(&l, copies); need > lasts {
 		text += fmt.Sprintf("; a PASS needs --for %dm or more", minutes(need))
 	}
 	return text

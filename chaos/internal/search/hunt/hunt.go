@@ -5,20 +5,22 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 	"strings"
 	"sync"
 	"time"
 
 	"golang.org/x/sync/semaphore"
 
+	"raftlab/chaos/internal/application"
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/search/known"
 	"raftlab/chaos/internal/search/swarm"
 	"raftlab/chaos/schedule"
 	"raftlab/chaos/verdict"
-	"raftlab/internal/sleep"
 )
 
-// Hunt describes a search. All fields except ExecuteAs, Unseen, Room, Packages, Replay, Runs, CPU, UntilFail and Shard are required.
+// Hunt describes a search. All fields except ExecuteAs, Packages, Replay, Runs, CPU, UntilFail and Application are required.
 type Hunt struct {
 	// Execute executes the schedule in a file, and makes the run directory below `out`. It returns an error if there is no verdict.
 	// After the end of ctx, it returns soon, with the verdict on the operations so far. No fault begins later than `within` after the
@@ -29,10 +31,6 @@ type Hunt struct {
 	// Space returns the runs that fit the system. It gets the result of a run without faults. If `exclusive` is not empty,
 	// it says why runs cannot execute at the same time.
 	Space func(calm verdict.Result) (space *swarm.Space, exclusive string, err error)
-	// Unseen is the list of an application before its first run. A hunt that ends during this run reports it as not tried.
-	Unseen *swarm.List
-	// Room returns how many runs fit this machine, and why no more do. The hunt asks after the first run, and then ignores Parallel.
-	Room func() (runs int, why string)
 	// Command returns the command with which a user executes the schedule in a file.
 	Command func(file string) string
 	// Packages returns the directory of each Go package of the program, by its import path. It is nil unless the runs write their coverage.
@@ -50,35 +48,42 @@ type Hunt struct {
 	Runs      int           // largest number of drawn runs; 0 means no limit
 	CPU       time.Duration // no run is drawn after CPU.spent has reached it; 0 means no limit
 	UntilFail bool          // end after the first finding
-	Shard     Shard         // the part of an application's list that this hunt tries
+
+	Application
 }
 
-// A source draws the runs of a hunt, and learns from their results. A cluster has the source `drawing`, and an application `listing`.
-// The caller of each method holds state.mu.
-type source interface {
-	// next returns a new run, unless none fits into the time that is left.
-	next(left time.Duration) (run swarm.Run, ok bool)
-	// bound sets the limits of a run that begins now.
-	bound(o *outcome, left time.Duration)
-	// add takes in the result of any run, and returns lines for the user.
-	add(o *outcome) (lines []string)
-	// guesses returns the runs that probably show a finding with fewer faults. The hunt tries them before it searches for a smaller run.
-	guesses(f *Finding) []schedule.Schedule
-	// seeksCause reports whether the next runs may give a finding a better example.
-	seeksCause() bool
+// Application has what only the hunt of an application needs. Unseen and Guided are required.
+type Application struct {
+	// Unseen is the list before the first run. A hunt that ends during this run reports it as not tried.
+	Unseen *swarm.List
+	// Guided is like Hunt.Execute, but the copy asks `guide` for more. It begins with the baseline in Hunt.Dir, if there is one.
+	Guided func(ctx context.Context, file, out string, guide application.Guide) (verdict.Result, error)
+	// Room returns how many copies fit this machine at most, and why no more do. The hunt asks after the first run, and then ignores Parallel.
+	Room func() (copies int, why string)
+	// Busy returns the share of the cores that has been busy of late. With Room, a further copy starts only while cores are idle.
+	Busy func(span time.Duration) float64
+	// Status shows the line of progress in a terminal. Without it, the hunt says this line after a silence.
+	Status func(line string)
+
+	Folder  string // the value of --system
+	Until   Until
+	Shard   Shard
+	Known   []known.Finding
+	Earlier []string // the folders of earlier hunts
 }
 
 // state is a hunt in progress.
 type state struct {
 	Hunt
 	space    *swarm.Space
-	source   source // nil during the first run
+	drawing  *drawing // of a cluster, after the first run
+	listing  *listing // of an application, after the first run
 	progress *progress
 	code     []function
 	began    time.Time
 	end      context.CancelFunc
 	real     chan struct{} // has an element while a worker uses Replay
-	startGap time.Duration // between the starts of two workers
+	oneCopy  bool          // a second copy of the system cannot run on this machine
 	// machine has Parallel shares. A run takes one, or all of them if it must be alone.
 	machine *semaphore.Weighted
 
@@ -96,8 +101,6 @@ type state struct {
 	longestSearch time.Duration // of the drawn runs, in real time
 
 	examining []*Variant // by a worker, now
-	executing []*outcome
-	demands   int // number of runs that wait until they are alone
 }
 
 // calmSchedule is the first run. It builds what the other runs need, and shows whether the system and its client work at all.
@@ -108,7 +111,7 @@ func (h Hunt) Run(ctx context.Context) (Summary, error) {
 	s := &state{Hunt: h, began: time.Now(), reached: signals{}, real: make(chan struct{}, 1)}
 	s.summary.Seed = h.Seed
 	s.setWorkers(h.Parallel)
-	s.progress = startProgress(h.Say)
+	s.progress = startProgress(h)
 	defer s.progress.stop()
 	s.Say = s.progress.say
 
@@ -120,11 +123,15 @@ func (h Hunt) Run(ctx context.Context) (Summary, error) {
 		return s.summary, err
 	}
 
-	if err == nil {
+	switch {
+	case err != nil:
+	case s.listing != nil:
+		s.listing.search(searching)
+	default:
 		s.search(searching)
+		s.merge()
 	}
 
-	s.merge()
 	summary := s.concluded(ctx.Err() != nil)
 	return summary, errors.Join(err, summary.Write(h.Dir))
 }
@@ -133,9 +140,8 @@ func (h Hunt) Run(ctx context.Context) (Summary, error) {
 func (s *state) search(ctx context.Context) {
 	var workers sync.WaitGroup
 	s.working = s.Parallel
-	for worker := range s.Parallel {
+	for range s.Parallel {
 		workers.Go(func() {
-			sleep.For(ctx, time.Duration(worker)*s.startGap)
 			for ctx.Err() == nil && s.work(ctx) {
 			}
 		})
@@ -154,7 +160,10 @@ func (s *state) setWorkers(n int) {
 // concluded returns the summary of the hunt so far.
 func (s *state) concluded(interrupted bool) Summary {
 	summary := s.summary
-	summary.Findings = findingsOf(&s.found)
+	summary.Findings = slices.Clone(s.summary.Findings)
+	if summary.Table == nil {
+		summary.Findings = findingsOf(&s.found)
+	}
 	summary.Interrupted = interrupted
 	summary.Took = time.Since(s.began)
 
@@ -185,10 +194,12 @@ func (s *state) begin(ctx context.Context) error {
 	s.Say("first a run without faults, to see whether the system and its clients work; it also builds them, which can take minutes")
 	run := calmSchedule
 	run.Seed = s.Seed
-	if s.Unseen != nil { // its baseline must fit the load of the list
-		run.Load = s.Unseen.Run(s.Seed).Schedule.Load
+	first := outcome{run: run, about: "no faults"}
+	if s.Unseen != nil {
+		first.run.Load = s.Unseen.Load() // its baseline must fit the load of the list
+		first.guide = s.passOnAdvice
 	}
-	o := s.execute(ctx, outcome{run: run, about: "no faults"})
+	o := s.execute(ctx, first)
 
 	wrong := len(o.failure.Of(verdict.Safety)) > 0
 	cut := o.Interrupted && len(o.failure) == 0
@@ -197,12 +208,7 @@ func (s *state) begin(ctx context.Context) error {
 	case o.err != nil:
 		return o.err
 	case cut && s.Unseen != nil:
-		s.space = &swarm.Space{List: s.Unseen}
-		s.summary.describe(s.space, verdict.Result{Summary: o.Summary})
-		s.source = newListing(s, o)
-		s.count(o)
-		s.end()
-		return nil
+		return s.endUnseen(o)
 	case cut:
 		return errors.New("the hunt ended during its first run, which has no faults; " +
 			"if the system needs so long to build and start, give more time with --for")
@@ -211,6 +217,9 @@ func (s *state) begin(ctx context.Context) error {
 	}
 
 	space, exclusive, err := s.Space(o.Result)
+	if err != nil && wrong && s.Unseen != nil {
+		return errors.Join(err, s.endUnseen(o))
+	}
 	if err != nil {
 		if wrong {
 			s.space = &swarm.Space{}
@@ -224,19 +233,38 @@ func (s *state) begin(ctx context.Context) error {
 
 	atATime := s.fitWorkers(exclusive)
 	s.summary.describe(s.space, o.Result)
+	uncovered := s.readCode(ctx, o.Dir)
 	if space.List != nil {
-		s.source = newListing(s, o)
-	} else {
-		s.source = newDrawing(s, o)
-	}
-	if err := s.readCode(ctx, o.Dir); err != nil && space.List == nil {
-		s.summary.Gaps = append(s.summary.Gaps, swarm.Gap{What: codeGap, Why: humanize.OneLine(err)})
+		s.listing, err = newListing(s, o)
+		s.tell("at most " + atATime)
+		return err
 	}
 
-	o.notes = append(o.notes, s.source.add(o)...)
+	if uncovered != nil {
+		s.summary.Gaps = append(s.summary.Gaps, swarm.Gap{What: codeGap, Why: humanize.OneLine(uncovered)})
+	}
+	s.drawing = newDrawing(s, o)
+	s.drawing.add(o)
 	s.count(o)
 	s.Say(fmt.Sprintf("drawing from %s of faults; %s", humanize.Count(len(s.summary.Faults), "type"), atATime))
 	return nil
+}
+
+// passOnAdvice is the guide of an application's first run.
+func (s *state) passOnAdvice(r application.Report) application.Order {
+	if r.Advice != "" {
+		s.event(r.Advice)
+	}
+	return application.Order{}
+}
+
+// endUnseen ends the hunt of an application whose first run has given it no list.
+func (s *state) endUnseen(first *outcome) (err error) {
+	s.space = &swarm.Space{List: s.Unseen}
+	s.summary.describe(s.space, verdict.Result{Summary: first.Summary})
+	s.listing, err = newListing(s, first)
+	s.end()
+	return err
 }
 
 // fitWorkers decides how many runs execute at a time, and says so. See Hunt.Space for `exclusive`.
@@ -252,6 +280,8 @@ func (s *state) fitWorkers(exclusive string) string {
 		s.space.Gaps = append(s.space.Gaps, swarm.Gap{What: "several runs at a time", Why: exclusive})
 		why = exclusive
 	}
+
+	s.oneCopy = exclusive != "" || why != "" && s.workers == 1
 
 	text := humanize.Count(s.workers, "run") + " at a time"
 	if why != "" {
@@ -301,7 +331,7 @@ func (s *state) next(ctx context.Context) (*Variant, swarm.Run, bool) {
 	// The machine may have turned out to be too small. A surplus worker still examines, because the others may be in long runs.
 	isSurplus := s.working > s.workers
 	if variant == nil && !searchEnded && !isSurplus {
-		if run, fits := s.source.next(timeLeft(ctx)); fits {
+		if run, fits := s.drawing.next(timeLeft(ctx)); fits {
 			s.drawn++
 			return nil, run, true
 		}
@@ -341,22 +371,15 @@ func (s *state) count(o *outcome) {
 	undecided := len(s.summary.Undecided)
 	word := s.summary.add(o)
 
-	head := fmt.Sprintf("%6s  %-11s %-52s", time.Since(s.began).Round(time.Second), word, o.about)
-	if o.hasClients() {
-		head += fmt.Sprintf(" %8s operations", humanize.Thousands(o.Counts.Operations))
-	}
-	lines := []string{strings.TrimRight(head, " ")}
+	at := time.Since(s.began).Round(time.Second)
+	lines := []string{fmt.Sprintf("%6s  %-11s %-52s %8s operations", at, word, o.about, humanize.Thousands(o.Counts.Operations))}
 	if len(s.summary.Undecided) > undecided && len(o.failure) == 0 { // the first run that had no verdict for this reason
 		lines = append(lines, humanize.Shorten(s.summary.Undecided[len(s.summary.Undecided)-1].Reason, lineMax))
 	}
 	lines = append(lines, s.file(o, o.failure, nil)...)
-	lines = append(lines, o.notes...)
 	s.Say(strings.Join(lines, "\n"+indent))
 	s.release(o)
 
-	if o.yielded() { // another run takes its place
-		s.drawn--
-	}
 	if word != stopped {
 		s.adaptToMachine(o)
 	}
@@ -364,15 +387,22 @@ func (s *state) count(o *outcome) {
 
 // adaptToMachine lowers the number of workers, or ends the hunt, if the machine cannot execute the runs. The caller holds s.mu.
 func (s *state) adaptToMachine(o *outcome) {
-	s.broken++
-	if o.err == nil && o.Verdict != verdict.Environment {
-		s.broken = 0
+	if o.err != nil || o.Verdict == verdict.Environment {
+		s.noteBroken()
+		return
 	}
 
-	switch {
-	case o.busy && s.workers > (s.Parallel+1)/2:
+	s.broken = 0
+	if o.busy && s.workers > (s.Parallel+1)/2 {
 		s.workers--
 		s.Say("the machine is overloaded; from now on, " + humanize.Count(s.workers, "run") + " at a time")
+	}
+}
+
+// noteBroken counts a run that could not be executed. The caller holds s.mu.
+func (s *state) noteBroken() {
+	s.broken++
+	switch {
 	case s.broken >= brokenMax:
 		s.summary.GaveUp = true
 		s.end()

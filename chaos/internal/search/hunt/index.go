@@ -13,7 +13,6 @@ import (
 	"strings"
 	"time"
 
-	"raftlab/chaos/internal/application"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/search/swarm"
 	"raftlab/chaos/internal/sequence"
@@ -28,7 +27,7 @@ var (
 	indexHTML string
 
 	indexTemplate = template.Must(template.New("index").Funcs(template.FuncMap{
-		"mark": report.Mark, "lower": report.Lower, "count": humanize.Count, "join": strings.Join, "link": reportLink,
+		"mark": report.Mark, "lower": report.Lower, "count": humanize.Count, "join": strings.Join,
 	}).Parse(indexHTML))
 
 	indexPolicy = "default-src 'none'; style-src 'sha256-" + report.Digest(string(report.Style())) +
@@ -46,7 +45,7 @@ type index struct {
 	Suspicions []shownSuspicion
 	Services   *serviceMap
 	Grids      []grid
-	Advice     string // how to check data; empty if the hunt has
+	Known      []string
 
 	Outcomes []shownOutcome
 	Counts   []report.Fact
@@ -100,7 +99,7 @@ func (page *index) addFindings() error {
 			Facts: slices.Concat(f.Facts, f.Commands), Log: f.Log, Commands: f.commands(), Run: f.Dir, Others: slices.Clone(f.Below),
 		}
 		if f.FirstDir != f.Dir {
-			shown.Others = append(shown.Others, OtherRun{Reason: "the run before shrinking", Dir: f.FirstDir})
+			shown.Others = append(shown.Others, OtherRun{Reason: "the run that showed it first", Dir: f.FirstDir})
 		}
 		if f.Ordinary != nil && f.Ordinary.Dir != "" {
 			shown.Others = append(shown.Others, OtherRun{Reason: "the try with ordinary builds", Dir: f.Ordinary.Dir})
@@ -132,9 +131,8 @@ func (page *index) addApplication() error {
 
 	page.Services = newServiceMap(t.Services, t.Links)
 	page.Grids = t.grids(page.Findings)
-	if t.NoInvariant {
-		page.Advice = application.Advice("")
-	}
+	page.Known = t.knownLines()
+	page.NotTried = append(t.coverage(), page.NotTried...)
 
 	for _, suspicion := range t.Suspicions {
 		diagrams, err := page.diagrams(suspicion.Step)
@@ -166,9 +164,6 @@ func (page *index) addRuns() {
 	if page.Examining > 0 {
 		add("further runs", page.examiningText())
 	}
-	if page.Table != nil && len(page.Findings) == 0 { // it says what a PASS shows
-		add("data", page.Table.Data)
-	}
 	if page.Code != nil {
 		add("code", "reached "+page.Code.counts()+"; "+PageFile+" lists the rest")
 	}
@@ -182,6 +177,21 @@ func (page *index) addRuns() {
 
 // ownRun matches the part of the path of a run that lies within its hunt. The beginning may be outdated, because a hunt can be moved.
 var ownRun = regexp.MustCompile(`(?:^|/)(runs/\d{4,}/[^/]+)$`)
+
+// Link is reportLink, also for a merged hunt, whose runs lie in its shards.
+func (page index) Link(dir string) string {
+	if page.mergedIn == "" || reportLink(dir) == "" {
+		return reportLink(dir)
+	}
+
+	from, _ := filepath.Abs(page.mergedIn) // Rel then fails too
+	to, _ := filepath.Abs(filepath.Join(dir, report.FileName))
+	relative, err := filepath.Rel(from, to)
+	if err != nil {
+		return ""
+	}
+	return (&url.URL{Path: relative}).String()
+}
 
 // reportLink returns the URL of the report of a run, relative to the page. It is empty if the hunt has no such run.
 func reportLink(dir string) string {

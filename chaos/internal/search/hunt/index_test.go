@@ -15,6 +15,7 @@ import (
 
 	"raftlab/chaos/internal/application"
 	"raftlab/chaos/internal/labtest/browser"
+	"raftlab/chaos/internal/search/known"
 	"raftlab/chaos/internal/search/swarm"
 	"raftlab/chaos/internal/steps"
 	"raftlab/chaos/verdict"
@@ -152,6 +153,7 @@ func shopHunt() Summary {
 		System: "shop", Backend: "compose", Seed: 7, Parallel: 2, Took: 5 * time.Minute, Findings: []*Finding{f}, Table: table,
 		Runs: map[string]int{"PASS": 11, "FAIL": 1}, Faults: map[string]Injections{"step": {Proven: 180}, "crash": {Proven: 5}},
 	}
+	table.addStatuses(s.Findings)
 	s.conclude()
 	return s
 }
@@ -170,10 +172,10 @@ func TestTheIndexTellsTheResultsAtStepsInWordsAndInTheOrderOfTheRequest(t *testi
 	text := regexp.MustCompile(`(<[^>]*>)+`).ReplaceAllString(table, "|")
 
 	for _, row := range []string{
-		"|reset|close|late|kill receiver|",
-		"|(load) → proxy: POST /orders|ok|ok|ok|ok|not tried|",
-		"|api → db: COMMIT (2nd)|ok|ok|FAIL|ok|not tried|",
-		"|worker → redis: LREM doing|not reached|ok|",
+		"|step-reset|step-close|step-late|step-kill-receiver|",
+		"|(load) → proxy: POST /orders|ok|ok|ok|ok|–|",
+		"|api → db: COMMIT (2nd)|ok|ok|FAIL|ok|–|",
+		"|worker → redis: LREM doing|?|ok|",
 	} {
 		_, rest, found := strings.Cut(text, row)
 		if !found {
@@ -216,6 +218,7 @@ func TestAllNamesOfAnApplicationStayTextInTheIndex(t *testing.T) {
 		Table: &Table{
 			Services: []string{evil, short}, Links: []application.Link{{Client: evil, Server: short}}, Data: evil,
 			Cells:      []Cell{{Target: evil, Fault: evil, Failed: texts}, {Target: evil, Fault: short, AtStep: true}},
+			Known:      []KnownFinding{{Finding: known.Finding{Check: evil, Reason: evil}}},
 			Suspicions: []Suspicion{{Container: evil, Text: evil, After: evil, Step: story}},
 		},
 	})

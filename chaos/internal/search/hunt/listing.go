@@ -1,327 +1,272 @@
 package hunt
 
 import (
+	"cmp"
+	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
+	"raftlab/chaos/internal/application"
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/search/ledger"
 	"raftlab/chaos/internal/search/swarm"
-	"raftlab/chaos/schedule"
-	"raftlab/chaos/verdict"
+	"raftlab/internal/sets"
 )
 
-// listing is the source of an application. It goes through the entries of a swarm.List, and draws when none is left.
-//
-// The start of a copy costs more than most entries, so a run has many. It ends with its first failure, and a new copy goes on with the
-// entries that it has not reached. An entry that a run has not judged gets a second try.
+// Until says where the hunt of an application ends, if its time allows.
+type Until string
+
+const (
+	UntilDeadline  Until = "" // after the list come the entries that are like those in it, and then random faults
+	UntilFirstPass Until = "first-pass"
+	UntilList      Until = "list"
+)
+
+// listing is the hunt of an application. It gives the plans of a ledger to copies, and the results of these to the ledger. state.mu guards
+// its fields.
 type listing struct {
 	*state
-	list  *swarm.List
-	table *Table
-	costs costs
+	list   *swarm.List
+	ledger ledger.Ledger
+	table  *Table
+	costs  costs
 
-	pending []queued            // the first pass comes first
-	running map[string][]queued // by the text of the schedule
-	fresh   uint64              // number of drawn runs
-	// baseline is the time from the start of the hunt to the end of its first run.
-	baseline time.Duration
-	told     map[string]bool // the parts of the list whose end the user knows
+	copies     []*copyRun    // without the control
+	changed    chan struct{} // has an element when a copy has ended
+	lastChange time.Time     // of the number of copies, by a start or because of an overload
+	draws      uint64
+	endSearch  context.CancelFunc
+	control    controlCopy
+
+	failed   map[*ledger.Try]*failedRun
+	ordinary *Ordinary       // of a failure without faults in virtual time
+	told     map[string]bool // the lines that the user gets only once
 }
 
-// queued is an entry that has no result yet.
-type queued struct {
-	swarm.Entry
-	retried    bool
-	mayExplain bool // see cause.go
-}
-
-// copyGap is the time between the starts of the first copies. A start needs much more CPU time than a run, and the copies of the first pass
-// should not wait for those of the rest.
-const copyGap = 5 * time.Second
-
-func newListing(s *state, calm *outcome) *listing {
-	l := &listing{state: s, list: s.space.List, running: map[string][]queued{}, baseline: time.Since(s.began), told: map[string]bool{}}
-	l.costs = firstCosts(calm)
-	l.table = newTable(l.list, s.Shard)
+// newListing takes in the first run.
+func newListing(s *state, first *outcome) (*listing, error) {
+	l := &listing{
+		state: s, list: s.space.List, table: newTable(s.space.List, s.Shard),
+		changed: make(chan struct{}, 1), failed: map[*ledger.Try]*failedRun{}, told: map[string]bool{},
+	}
+	l.ledger.Known = l.acceptedUnder
+	l.ledger.Earlier = readEarlier(s.Earlier, s.summary.System)
+	l.costs = l.firstCosts(first)
+	l.control.changed = make(chan struct{})
 	s.summary.Table = l.table
-	if !s.space.Virtual {
-		s.startGap = copyGap
+	if s.Replay != nil {
+		l.ordinary = &Ordinary{}
 	}
 
-	l.enqueue(l.list.Entries)
-	l.noteNeed()
-	known := &l.list.Known
-	calm.notes = []string{
-		fmt.Sprintf("an application of %s; connections: %s", humanize.List(known.Services()), known.LinksText()),
+	l.enlist(l.list.Entries)
+	if !first.Interrupted && len(first.failure) == 0 {
+		l.introduce()
 	}
-	if listed := l.table.stepsText(); listed != "" {
-		calm.notes = append(calm.notes, listed)
-	}
-	calm.notes = append(calm.notes, l.costs.forecast(s.Shard.Of(l.list.Entries), s.workers))
-	if calm.Interrupted { // it has shown nothing
-		calm.notes = nil
-	}
-	return l
+	l.add(&copyRun{plan: &ledger.Plan{Load: l.list.Load()}, controlled: true}, first)
+	return l, l.shareBaseline(l.list.Known.Baseline)
 }
 
-// enqueue adds those entries that belong to this shard.
-func (l *listing) enqueue(entries []swarm.Entry) {
-	for _, e := range l.Shard.Of(entries) {
-		l.table.list(e)
-		l.pending = append(l.pending, queued{Entry: e})
-	}
-	l.sortPending()
-
+// enlist adds those entries that belong to this shard.
+func (l *listing) enlist(entries []ledger.Entry) {
+	l.ledger.List(sets.Filter(entries, l.Shard.Has)...)
 	for _, kind := range l.list.Kinds() {
 		l.summary.Faults[string(kind)] = l.summary.Faults[string(kind)].plus(Injections{})
 	}
 }
 
-// part returns the part of the list to which an entry belongs, from the most urgent one. A run has entries of only one part.
-func (q queued) part() int {
-	switch {
-	case q.mayExplain:
-		return 0
-	case q.FirstPass:
-		return 1
+func (l *listing) introduce() {
+	known := &l.list.Known
+	l.event(fmt.Sprintf("an application of %s; connections: %s", humanize.List(known.Services()), known.LinksText()))
+	if listed := l.table.stepsText(); listed != "" {
+		l.tell(listed)
 	}
-	return 2
+	if len(l.ledger.Earlier) > 0 {
+		l.tell("this hunt continues after an earlier one, with the entries that have waited longest")
+	}
+	l.tell(l.forecast()...)
 }
 
-func (l *listing) sortPending() {
-	slices.SortStableFunc(l.pending, func(a, b queued) int { return a.part() - b.part() })
+// event prints a line with the time.
+func (s *state) event(line string) {
+	s.Say(fmt.Sprintf("%6s  %s", time.Since(s.began).Round(time.Second), humanize.Printable(line)))
 }
 
-func entriesOf(queue []queued) (entries []swarm.Entry) {
-	for _, q := range queue {
-		entries = append(entries, q.Entry)
-	}
-	return entries
-}
-
-// unfinished returns the entries that wait for a run, or are in one.
-func (l *listing) unfinished() []swarm.Entry {
-	open := entriesOf(l.pending)
-	for _, queue := range l.running {
-		open = append(open, entriesOf(queue)...)
-	}
-	return open
-}
-
-func (l *listing) next(left time.Duration) (swarm.Run, bool) {
-	isLate := !l.space.Virtual && l.drawn > 0 && left < l.costs.real(copyTime)
-	if isLate {
-		l.giveUpCause()
-	}
-	firstPass := len(l.pending) > 0 && l.pending[0].FirstPass
-	if isLate && !firstPass {
-		return swarm.Run{}, false
-	}
-
-	if len(l.pending) == 0 {
-		l.fresh++
-		return l.list.Draw(l.Seed + l.Shard.firstSeed() + l.fresh), true
-	}
-
-	// A run of the first pass has no other entries, so that it ends soon. Only then does the hunt learn its results and its links.
-	share := l.share(firstPass)
-	head := l.pending[0]
-	fits := func(q queued) bool { return q.part() == head.part() && q.ManyClients == head.ManyClients }
-	taken := 1
-	for taken < len(l.pending) && fits(l.pending[taken]) && planned(entriesOf(l.pending[:taken])) < share {
-		taken++
-	}
-
-	run := l.list.Run(l.Seed, entriesOf(l.pending[:taken])...)
-	l.running[run.Schedule.String()] = slices.Clone(l.pending[:taken])
-	l.pending = l.pending[taken:]
-	return run, true
-}
-
-// share returns the planned time of the entries in a new run. It divides the first pass, or the whole list, among the workers.
-func (l *listing) share(firstPass bool) time.Duration {
-	open := l.unfinished()
-	if firstPass {
-		open = firstPassOf(open)
-	}
-
-	copies := l.workers
-	if l.Runs > 0 {
-		copies = min(copies, l.Runs-l.drawn+len(l.running))
-	}
-	share := max(planned(open)/time.Duration(copies), shareMin)
-	if !firstPass {
-		share = min(share, shareMax)
-	}
-	if l.CPU > 0 { // no other limit ends a run that uses up --cpu
-		share = min(share, l.costs.affordable((l.CPU-l.summary.CPU.spent())/time.Duration(copies)))
-	}
-	return share
-}
-
-// bound leaves a run the time for its last watch. An unfinished first pass is worth less than that, so its faults may begin until the end,
-// and it yields to no repetition.
-// A run needs no limit in virtual time, because each wait after a group has its own.
-func (l *listing) bound(o *outcome, left time.Duration) {
-	queue := l.running[o.run.String()]
-	firstPass := len(queue) > 0 && queue[0].FirstPass
-	if !l.space.Virtual && !firstPass {
-		o.within = max(shortest, left-l.costs.real(copyTime))
-		o.mayYield = o.searches()
+func (l *listing) eventOnce(line string) {
+	if !l.told[line] {
+		l.told[line] = true
+		l.event(line)
 	}
 }
 
-func (l *listing) add(o *outcome) (lines []string) {
-	o.groups = groupsOf(o, l.list)
-	lines = l.table.add(o)
-	l.summary.dropChecked(o.Checks)
+// search starts copies until none runs and none is wanted.
+func (l *listing) search(whole context.Context) {
+	ctx, end := context.WithCancel(whole)
+	l.endSearch = end
+	ticker := time.NewTicker(time.Second)
+	defer ticker.Stop()
 
-	if o.searches() {
-		l.addCounts(o)
-		l.costs.add(o)
-		l.requeue(o)
+	for l.startCopies(ctx) {
+		select {
+		case <-l.changed:
+		case <-ticker.C:
+		}
 	}
+	end()
+	l.control.running.Wait()
+
+	l.tryInContainers(whole)
+	l.update()
+	l.releaseUnnamed()
+}
+
+// isDecided reports whether the rest of the list would tell the user nothing more.
+func (l *listing) isDecided() bool {
+	return l.summary.GaveUp || slices.ContainsFunc(l.ledger.Findings(), func(f ledger.Finding) bool {
+		example := f.Cases[0]
+		needsNoFault := len(example.Blamed) == 0 // each further copy would fail too
+		return example.Standing == ledger.Confirmed && (needsNoFault || l.UntilFail && l.hasBestEntry(f))
+	})
+}
+
+// hasBestEntry reports whether the first pass and the steps before it can say no more about a finding. A kill may break an invariant by
+// luck, and only a step then names the cause. A service that fails at a step may fail after any kill.
+func (l *listing) hasBestEntry(f ledger.Finding) bool {
+	isBroken := func(i application.Invariant) bool { return i.Name == f.Cases[0].Check }
+	wanted := ledger.FirstPass
+	if slices.ContainsFunc(l.list.Known.Invariants, isBroken) {
+		wanted = ledger.Opening
+	}
+
+	isOpen := false
+	for e, tally := range l.ledger.All {
+		isAsGood := e.Part == wanted || wanted == ledger.Opening && e.Place == ledger.AtStep
+		if isAsGood && slices.Contains(f.Entries(), e.Name()) {
+			return true
+		}
+		isOpen = isOpen || e.Part == wanted && !isDone(tally.Status())
+	}
+	return !isOpen
+}
+
+func isDone(status ledger.Status) bool { return status != ledger.Untried && status != ledger.Suspected }
+
+// add takes in a copy that has ended.
+func (l *listing) add(c *copyRun, o *outcome) {
+	try := tryOf(c, o)
+	l.ledger.Add(try)
+	l.noteFailures(try, o)
+	l.countRun(try, o)
 
 	if o.Application != nil {
-		links, added := l.list.Learn(o.Application.Links)
-		l.enqueue(added)
-		for _, link := range links {
-			l.table.Links = l.list.Known.Links
-			lines = append(lines, "a further connection joins the list: "+link.String())
+		for _, suspicion := range l.table.add(c.plan, o) {
+			l.event("suspicion: " + suspicion.String())
 		}
-		if o.searches() && o.Verdict == verdict.Fail {
-			l.seekCause(o)
-			o.trim()
+
+		links, added := l.list.Learn(o.Application.Links)
+		l.enlist(added)
+		for _, link := range links {
+			l.event("a further connection joins the list: " + link.String())
 		}
 	}
+	l.release(o)
 
-	l.noteNeed()
-	return append(lines, l.milestones()...)
+	l.update()
+	l.save()
+	l.announce()
 }
 
-// addCounts counts the faults of a run by their types.
-func (l *listing) addCounts(o *outcome) {
-	for _, group := range o.groups {
-		var count Injections
-		switch {
-		case group.noEvidence:
-			count.Unproven = 1
-		case group.proven || len(group.blamed) > 0:
-			count.Proven = 1
+// countRun adds a run to the counts of the summary.
+func (l *listing) countRun(try *ledger.Try, o *outcome) {
+	l.summary.dropChecked(o.Checks)
+	maps.Copy(l.reached, readSignals(o.Result))
+	if o.examines {
+		l.summary.Examining++
+	} else {
+		l.summary.add(o)
+	}
+
+	entries := try.Entries()
+	for i, result := range try.Results {
+		count := Injections{Proven: 1}
+		if result.Outcome == ledger.Missed {
+			count = Injections{Unproven: 1}
+		} else if result.Outcome == ledger.Cut {
+			continue
 		}
-		for _, f := range group.faults {
-			kind := string(f.Fault.Kind)
+		for _, e := range entries[i].Events {
+			kind := string(e.Fault.Kind)
 			l.summary.Faults[kind] = l.summary.Faults[kind].plus(count)
 		}
 	}
-}
 
-// requeue puts back the entries of a run that have no result.
-func (l *listing) requeue(o *outcome) {
-	queue := l.running[o.run.String()]
-	delete(l.running, o.run.String())
-
-	// If the run could be executed, its first entry counts as tried even if it has not begun. Otherwise the list might never get on.
-	tried := max(1, len(o.groups))
-	if o.err != nil || o.Verdict == verdict.Environment {
-		tried = len(o.groups)
-	}
-
-	var open []queued
-	for i, q := range queue {
-		q.mayExplain = false
-		var group triedGroup
-		if i < len(o.groups) {
-			group = o.groups[i]
-		}
-		isBlamed := len(group.blamed) > 0 && len(o.failure) > 0
-		sharedFailure := q.AtStep && !q.Alone && len(o.failure) > 0 && len(group.failed) == 0
-
-		switch {
-		case o.yielded(): // only its last watch could have shown a slow failure of a proven entry
-			open = append(open, q)
-		case group.proven:
-		case i >= tried || (o.Interrupted && !isBlamed):
-			open = append(open, q)
-		case sharedFailure && (isBlamed || i > 0): // another trial of its batch may be the cause, and may have hidden a second one
-			q.Alone = isBlamed
-			open = append(open, q)
-		case isBlamed:
-		case !q.retried:
-			open = append(open, queued{Entry: l.list.Again(q.Entry), retried: true})
-		default:
-			l.table.cell(q.Group).GivenUp = true
-		}
-	}
-
-	// A second try comes after the entries that have had none.
-	retries := slices.DeleteFunc(slices.Clone(open), func(q queued) bool { return !q.retried })
-	untried := slices.DeleteFunc(open, func(q queued) bool { return q.retried })
-	l.pending = slices.Concat(untried, l.pending, retries)
-	l.sortPending()
-}
-
-// milestones returns a line when the last entry of the first pass, or of the list, has had its tries.
-func (l *listing) milestones() (lines []string) {
-	open := l.unfinished()
-	tell := func(ended bool, line string) {
-		if ended && !l.told[line] && l.drawn > 0 {
-			lines = append(lines, line)
-		}
-		l.told[line] = ended
-	}
-	tell(len(firstPassOf(open)) == 0, "the hunt has been through its first pass")
-	tell(len(open) == 0, "the hunt has been through its whole list, and now draws random faults")
-	return lines
-}
-
-// noteNeed says in the table which flag a hunt would need to finish the first pass, in case this one ends now.
-func (l *listing) noteNeed() {
-	firstPass := firstPassOf(l.Shard.Of(l.list.Entries))
-	// A hunt with more time must not end at the same place because the estimate is a little too low.
-	generous := func(estimate, given time.Duration) time.Duration { return max(estimate*5/4, given*3/2) }
-
+	counts := func(r ledger.Result) bool { return r.Outcome != ledger.Cut }
 	switch {
-	case l.countReached():
-		l.table.Needs = "a larger --count, or none"
-	case l.cpuSpent():
-		need := generous(l.costs.cpu(firstPass, l.workers), l.CPU)
-		l.table.Needs = fmt.Sprintf("about --cpu %v", need.Truncate(time.Second)+time.Second)
+	case o.Interrupted:
+	case try.Complete || len(try.Failures) > 0 || slices.ContainsFunc(try.Results, counts):
+		l.broken = 0
 	default:
-		var tooShort time.Duration
-		if time.Until(l.Deadline) < copyTime {
-			tooShort = l.Deadline.Sub(l.began)
-		}
-		need := generous(l.baseline+l.costs.duration(firstPass, l.workers), tooShort)
-		l.table.Needs = fmt.Sprintf("about --for %dm", minutes(need))
+		l.eventOnce("a copy has no result: " + humanize.Shorten(cmp.Or(humanize.Error(o.err), o.Reason), lineMax))
+		l.noteBroken()
 	}
 }
 
-// guesses returns the entries at which the run may have failed, each alone in a fresh copy, and a run of the same length without faults.
-// A run without faults that is as short as the former comes first if the load alone may have broken an invariant, and in virtual time, where
-// the lab itself may break a service.
-func (l *listing) guesses(f *Finding) (runs []schedule.Schedule) {
-	first := f.first
-	if len(first.groups) == 0 {
-		return nil
-	}
-	control := func(length time.Duration) schedule.Schedule {
-		run := first.run
-		run.Events = nil
-		run.End = (max(0, length) + first.Application.Bound).Round(time.Second) + time.Second
-		return run
+// update makes the table and the findings of the summary from the ledger.
+func (l *listing) update() {
+	t := l.table
+	t.Links = l.list.Known.Links
+	t.Cells = nil
+	t.Alike = 0
+	t.Elsewhere = nil
+
+	positions := map[string]int{}
+	for i, e := range l.list.Entries {
+		positions[e.Name()] = i + 1
+		if e.Part != ledger.Alike && !l.Shard.Has(e) {
+			t.Elsewhere = append(t.Elsewhere, cellOf(e, i+1, ledger.Tally{}))
+		}
 	}
 
-	causes := first.likelyCauses(f.Checks)
-	if len(causes) > 0 && (l.space.Virtual || (f.Safety && !causes[0].AtStep)) {
-		faults := causes[0].faults
-		runs = append(runs, control(faults[len(faults)-1].HealedAt-faults[0].From+time.Second))
+	for e, tally := range l.ledger.All {
+		c := cellOf(e, cmp.Or(positions[e.Name()], len(positions)+1), tally)
+		past := l.ledger.Earlier[e.Name()]
+		c.LastTried = l.began.UTC().Truncate(time.Second)
+		if c.Status == ledger.Untried {
+			c.LastTried = past.Tried
+			c.FailedBefore = past.Failed
+		}
+
+		if !c.Listed && c.Status == ledger.Untried {
+			t.Alike++
+		}
+		if c.Listed || !c.LastTried.IsZero() {
+			t.Cells = append(t.Cells, c)
+		}
 	}
-	for _, group := range causes {
-		alone := l.list.Run(first.run.Seed, swarm.Entry{Events: group.events}).Schedule
-		alone.Load = first.run.Load
-		runs = append(runs, alone)
+
+	t.Needs = l.needs()
+	t.Known = nil
+	for _, f := range l.Known {
+		t.Known = append(t.Known, KnownFinding{Finding: f, Expired: f.Expired(l.began)})
 	}
-	return append(runs, control(first.Faults[len(first.Faults)-1].HealedAt-first.ScheduleFrom))
+	l.updateFindings()
+}
+
+// announce tells the findings and the milestones that are new.
+func (l *listing) announce() {
+	for _, f := range l.summary.Findings {
+		if f.Standing == confirmed {
+			l.eventOnce(fmt.Sprintf("finding %d is confirmed", f.Number))
+		}
+	}
+
+	isOpen := func(c Cell) bool { return c.Listed && !isDone(c.Status) }
+	firstPass := sets.Filter(l.table.Cells, func(c Cell) bool { return c.FirstPass })
+	if len(firstPass) > 0 && !slices.ContainsFunc(firstPass, isOpen) {
+		l.eventOnce("the hunt has been through its first pass")
+	}
+	if !slices.ContainsFunc(l.table.Cells, isOpen) {
+		l.eventOnce("the hunt has been through its whole list")
+	}
 }

@@ -26,26 +26,25 @@ const ordinaryMax = 3
 const searchFirstMax = 10 * time.Minute
 
 // awaitsSearch reports whether the tries of a variant wait, because they would take the only worker from the search for minutes. They do
-// not wait if the end of the hunt or its verdict depends on them. The caller holds s.mu.
+// not wait if the end of the hunt depends on them. The caller holds s.mu.
 func (s *state) awaitsSearch(v *Variant, searchEnded bool) bool {
 	due := v.stage == lastTries && v.Ordinary != nil
-	decides := s.UntilFail || v.awaitsContainers()
 	searchFirst := min(s.Deadline.Sub(s.began)*2/3, searchFirstMax)
 	fitsRun := time.Since(s.began)+s.longestSearch < searchFirst
-	return due && !decides && s.workers == 1 && !searchEnded && fitsRun
+	return due && !s.UntilFail && s.workers == 1 && !searchEnded && fitsRun
 }
 
 // tryOrdinary repeats the smallest run of a confirmed finding with ordinary builds, until the finding appears.
 func (s *state) tryOrdinary(ctx context.Context, f *Finding) {
 	s.mu.Lock()
-	due := f.Ordinary != nil && (f.Confirmed() || f.awaitsContainers()) && !f.merged
+	due := f.Ordinary != nil && f.Confirmed() && !f.merged
 	s.mu.Unlock()
 	if !due {
 		return
 	}
 
 	r := f.Ordinary
-	for r.Tries < ordinaryMax && !r.Appeared && r.Problem == "" && ctx.Err() == nil {
+	for r.wantsTry() && ctx.Err() == nil {
 		o := s.again(ctx, outcome{run: f.shown.run, replayed: f.Dir})
 
 		s.mu.Lock()
@@ -68,6 +67,8 @@ func (s *state) again(ctx context.Context, o outcome) *outcome {
 	}
 	return s.execute(ctx, o)
 }
+
+func (r *Ordinary) wantsTry() bool { return r.Tries < ordinaryMax && !r.Appeared && r.Problem == "" }
 
 // add counts a try of the finding.
 func (r *Ordinary) add(o *outcome, f *Finding) {

@@ -30,13 +30,8 @@ type outcome struct {
 	alone    bool   // no other run of the hunt can have slowed it down
 	examines bool   // it repeats or shrinks another run
 
-	within time.Duration // in which its faults must begin; zero means no limit
-	groups []triedGroup  // of an application
-	notes  []string      // what the source has learnt from it
-
-	mayYield     bool // see quiet.go
-	askedToYield bool
-	stop         func()
+	within time.Duration     // in which its faults must begin; zero means no limit
+	guide  application.Guide // only for an application
 
 	parent  string          // contains the schedule and the run directory
 	err     error           // why there is no verdict
@@ -61,11 +56,8 @@ const scheduleFile = "schedule.txt"
 
 func (o *outcome) scheduleFile() string { return filepath.Join(o.parent, scheduleFile) }
 
-// searches reports whether the source has drawn the run, or whether it is the first.
+// searches reports whether the hunt has drawn the run, or whether it is the first.
 func (o *outcome) searches() bool { return o.about != "" }
-
-// hasClients is false for an application without a load.
-func (o *outcome) hasClients() bool { return o.Application == nil || len(o.Application.Load) > 0 }
 
 // execute executes the run that the first paragraph of the fields of o describes. If o.alone is true, it first waits for the end of all
 // other runs.
@@ -80,12 +72,11 @@ func (s *state) execute(ctx context.Context, o outcome) *outcome {
 	if o.alone && !exact {
 		share = int64(s.Parallel)
 	}
-	o.err = s.acquire(ctx, share)
+	if o.guide != nil { // a listing counts its copies itself
+		share = 0
+	}
+	o.err = s.machine.Acquire(ctx, share)
 	if o.err == nil {
-		var release func()
-		ctx, release = s.enlist(ctx, &o)
-		defer release()
-
 		began := time.Now()
 		o.Result, o.err = s.launch(ctx, &o)
 		o.elapsed = time.Since(began)
@@ -107,8 +98,8 @@ func (s *state) execute(ctx context.Context, o outcome) *outcome {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.charge(&o)
-	if s.source != nil && o.replayed == "" {
-		o.notes = s.source.add(&o)
+	if s.drawing != nil && o.replayed == "" {
+		s.drawing.add(&o)
 	}
 	return &o
 }
@@ -125,14 +116,16 @@ func (s *state) launch(ctx context.Context, o *outcome) (verdict.Result, error) 
 		return s.Replay(ctx, o.replayed, o.parent)
 	}
 
-	if s.source != nil {
+	if s.drawing != nil {
 		s.mu.Lock()
-		s.source.bound(o, timeLeft(ctx))
-		s.yieldOnDemand()
+		s.drawing.bound(o, timeLeft(ctx))
 		s.mu.Unlock()
 	}
 	if err := os.WriteFile(o.scheduleFile(), []byte(o.run.String()), 0o644); err != nil {
 		return verdict.Result{}, err
+	}
+	if o.guide != nil {
+		return s.Guided(ctx, o.scheduleFile(), o.parent, o.guide)
 	}
 	if o.model != "" {
 		return s.ExecuteAs(ctx, o.model, o.scheduleFile(), o.parent, o.within)
@@ -191,18 +184,6 @@ func (o *outcome) until(symptoms failure.Failure) schedule.Schedule {
 // repeats reports whether both runs had the same input.
 func (o *outcome) repeats(first *outcome) bool {
 	return o.run.String() == first.run.String() && o.replayed == first.replayed && o.model == first.model
-}
-
-// hadControl reports whether an application has failed only by weak signs, which a copy without faults has lacked for as long.
-func (o *outcome) hadControl() bool {
-	seen := o.Application
-	if seen == nil || seen.Baseline == nil || len(seen.Troubles()) == 0 {
-		return false
-	}
-
-	uncontrolled := func(t application.Trouble) bool { return t.Sign == nil || seen.Uncontrolled(t) }
-	violated := func(i application.Invariant) bool { return i.Output != "" }
-	return !slices.ContainsFunc(seen.Troubles(), uncontrolled) && !slices.ContainsFunc(seen.Invariants, violated)
 }
 
 // overwritten reports whether the run misses acknowledged writes that never come back. Its final reads need not prove the loss, because

@@ -32,6 +32,10 @@ func (s *Summary) Write(dir string) error {
 	data, err := json.MarshalIndent(s, "", "  ")
 	err = errors.Join(err, s.asRun(filepath.Base(dir)).JUnit(&junit))
 
+	if s.Table != nil {
+		err = errors.Join(err, s.writeKnown(dir), s.writeSaved(dir))
+	}
+
 	index, unrendered := s.HTML()
 	if unrendered == nil {
 		err = errors.Join(err, harness.ReplaceFile(dir, IndexFile, index))
@@ -204,7 +208,7 @@ func (r OtherRun) line() string {
 func (s *Summary) tail() string {
 	var b strings.Builder
 	if s.Table != nil {
-		b.WriteString(s.Table.section(s.Findings))
+		b.WriteString(s.Table.section())
 	}
 	b.WriteString(s.triedSection())
 	b.WriteString(s.pairsSection())
@@ -252,6 +256,10 @@ func (s *Summary) triedSection() string {
 
 // commands returns the lines of code below a finding.
 func (f *Finding) commands() []string {
+	if f.ofLedger() {
+		return []string{"# see whether a fix helps", f.fixCommand(f.Dir)}
+	}
+
 	code := []string{"# repeat it", f.Repeat}
 	if f.Dir != "" {
 		code = append(code, "# read the report", filepath.Join(f.Dir, report.FileName))
@@ -261,24 +269,26 @@ func (f *Finding) commands() []string {
 	}
 
 	if f.Dir != "" {
-		code = append(code, "# see whether a fix helps; FIXED is its folder, which may be the same one", fixCommand(f.Dir))
+		code = append(code, "# see whether a fix helps; FIXED is its folder, which may be the same one", f.fixCommand(f.Dir))
 	}
 	if f.Ordinary != nil && f.Ordinary.Dir != "" {
 		code = append(code, "# read the report of the try with ordinary builds", filepath.Join(f.Ordinary.Dir, report.FileName))
 	}
 	if f.Ordinary != nil && !f.Ordinary.Appeared && f.Dir != "" {
-		code = append(code, "# try it with ordinary builds", "raftlab replay "+f.Dir+" --ordinary --count 10 --until-fail")
+		code = append(code, "# try it with ordinary builds", "raftlab replay "+humanize.Quoted(f.Dir)+" --ordinary --count 10 --until-fail")
 	}
 	if f.FirstDir != f.Dir {
 		code = append(code, "# try the fix with the run before shrinking too: it may have failed the same check because of another bug",
-			fixCommand(f.FirstDir))
+			f.fixCommand(f.FirstDir))
 	}
 
 	return slices.Concat(code, []string{"# the schedule"}, strings.Split(strings.TrimSpace(f.Schedule), "\n"))
 }
 
 // fixCommand returns the command that tries a fix with the faults of a run.
-func fixCommand(run string) string { return "raftlab replay " + run + " --system FIXED" }
+func (f *Finding) fixCommand(run string) string {
+	return "raftlab replay " + humanize.Quoted(run) + " --system " + humanize.Quoted(cmp.Or(f.Folder, "FIXED"))
+}
 
 func (s *Summary) faultCounts() string {
 	var parts []string
@@ -332,20 +342,33 @@ func (s *Summary) notTried() (lines []string) {
 
 // Print prints the end of a hunt.
 func (s *Summary) Print(stdout io.Writer, dir string) {
-	paragraph := func(label, text string) {
-		fmt.Fprintf(stdout, "%-8s%s\n", label, strings.Join(humanize.Wrap(humanize.Printable(text), humanize.LineMax-8), "\n        "))
+	if s.Table != nil {
+		s.printApplication(stdout, dir)
+	} else {
+		s.printCluster(stdout)
 	}
 
+	for _, limit := range s.Limits {
+		paragraph(stdout, "limit", limit)
+	}
+	fmt.Fprintf(stdout, "summary %s\npage    %s\n", filepath.Join(dir, PageFile), filepath.Join(dir, IndexFile))
+	fmt.Fprintf(stdout, "%-7s %s\n", s.Verdict, humanize.Printable(s.Reason)) // one line, because CI may show only the last
+}
+
+func paragraph(stdout io.Writer, label, text string) {
+	fmt.Fprintf(stdout, "%-8s%s\n", label, strings.Join(humanize.Wrap(humanize.Printable(text), humanize.LineMax-len(indent)), "\n"+indent))
+}
+
+func (s *Summary) printCluster(stdout io.Writer) {
 	for _, f := range s.Findings {
 		fmt.Fprintf(stdout, "\n%s\n", humanize.Printable(f.title()))
-		fmt.Fprint(stdout, f.Step.diagram(indent))
-		paragraph("", humanize.Shorten(f.Reason, 3*lineMax))
+		paragraph(stdout, "", humanize.Shorten(f.Reason, 3*lineMax))
 		if len(f.Commands) > 0 {
-			paragraph("", f.Commands[len(f.Commands)-1])
+			paragraph(stdout, "", f.Commands[len(f.Commands)-1])
 		}
-		paragraph("", f.evidence())
+		paragraph(stdout, "", f.evidence())
 		for _, v := range f.Variants {
-			paragraph("", v.circumstances()+".")
+			paragraph(stdout, "", v.circumstances()+".")
 		}
 
 		if f.Dir != "" {
@@ -353,18 +376,15 @@ func (s *Summary) Print(stdout io.Writer, dir string) {
 		}
 		fmt.Fprintf(stdout, "repeat  %s\n", f.Repeat)
 		if f.Dir != "" && f.Confirmed() {
-			fmt.Fprintf(stdout, "try fix %s\n", fixCommand(f.Dir))
+			fmt.Fprintf(stdout, "try fix %s\n", f.fixCommand(f.Dir))
 		}
 	}
 
 	fmt.Fprintln(stdout)
-	if s.Table != nil {
-		fmt.Fprintln(stdout, s.Table.text(s.Findings, s.Verdict))
-	}
-	paragraph("runs", counted(s.Runs))
-	paragraph("faults", s.faultCounts())
+	paragraph(stdout, "runs", counted(s.Runs))
+	paragraph(stdout, "faults", s.faultCounts())
 	if s.Code != nil {
-		paragraph("code", "reached "+s.Code.counts())
+		paragraph(stdout, "code", "reached "+s.Code.counts())
 	}
 
 	var gaps []string
@@ -372,11 +392,6 @@ func (s *Summary) Print(stdout io.Writer, dir string) {
 		gaps = append(gaps, gap.What)
 	}
 	if len(gaps) > 0 {
-		paragraph("untried", strings.Join(gaps, ", ")+"; the summary says what each would take")
+		paragraph(stdout, "untried", strings.Join(gaps, ", ")+"; the summary says what each would take")
 	}
-	for _, limit := range s.Limits {
-		paragraph("limit", limit)
-	}
-	fmt.Fprintf(stdout, "summary %s\npage    %s\n", filepath.Join(dir, PageFile), filepath.Join(dir, IndexFile))
-	fmt.Fprintf(stdout, "%-7s %s\n", s.Verdict, humanize.Printable(s.Reason)) // one line, because CI may show only the last
 }

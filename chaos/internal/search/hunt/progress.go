@@ -13,17 +13,24 @@ import (
 	"raftlab/chaos/internal/humanize"
 )
 
-// silenceMax is the longest time in which a hunt prints nothing.
-const silenceMax = 20 * time.Second
+// The longest times in which the hunt of a cluster, and that of an application, print nothing into a log.
+const (
+	silenceMax     = 20 * time.Second
+	listSilenceMax = time.Minute
+)
 
-// progress prints the lines of a hunt. After a silence, it prints what each run has said last, which is what the run waits for.
+// progress prints the lines of a hunt. After a silence, it prints what each run has said last, which is what the run waits for. An
+// application has one line of status instead, which a terminal always shows.
 type progress struct {
-	began time.Time
-	timer *time.Timer
+	began   time.Time
+	timer   *time.Timer
+	silence time.Duration
+	show    func(status string) // nil for a cluster
 
 	mu      sync.Mutex
 	print   func(line string)
 	runs    []*followed
+	status  string // empty during the first run
 	stopped bool
 }
 
@@ -34,11 +41,19 @@ type followed struct {
 	output child.LastLine
 }
 
-func startProgress(print func(line string)) *progress {
-	p := &progress{began: time.Now(), print: print}
+func startProgress(h Hunt) *progress {
+	p := &progress{began: time.Now(), print: h.Say, silence: silenceMax}
+	if h.Status != nil {
+		p.show = h.Status
+		p.silence = time.Second
+	} else if h.Unseen != nil {
+		p.show = h.Say
+		p.silence = listSilenceMax
+	}
+
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.timer = time.AfterFunc(silenceMax, p.remind)
+	p.timer = time.AfterFunc(p.silence, p.remind)
 	return p
 }
 
@@ -53,7 +68,13 @@ func (p *progress) say(line string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.print(line)
-	p.timer.Reset(silenceMax)
+	p.timer.Reset(p.silence)
+}
+
+func (p *progress) setStatus(status string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.status = status
 }
 
 // follow returns the writer for the output of a run, which the hunt interrupts after `left`.
@@ -78,8 +99,13 @@ func (p *progress) remind() {
 	if p.stopped {
 		return
 	}
-	p.timer.Reset(silenceMax)
+	p.timer.Reset(p.silence)
 	if len(p.runs) == 0 {
+		return
+	}
+	if p.show != nil {
+		said := "first run: " + cmp.Or(humanize.Shorten(p.runs[0].output.String(), lineMax), "it prepares its start")
+		p.show(fmt.Sprintf("%6s  %s", time.Since(p.began).Round(time.Second), cmp.Or(p.status, said)))
 		return
 	}
 

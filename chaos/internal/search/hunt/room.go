@@ -3,16 +3,13 @@ package hunt
 import (
 	"fmt"
 	"io/fs"
-	"slices"
 	"strconv"
 	"strings"
 	"sync"
 	"time"
-
-	"raftlab/chaos/internal/humanize"
 )
 
-// Gauge measures how much of this machine one copy of an application needs. It looks at the whole machine during the first run, because
+// Gauge measures how much of this machine one copy of an application needs. It looks at the whole machine, because
 // the engine and the lab work for the copy too. Other programs can only make the copy seem larger, unless they free memory meanwhile.
 type Gauge struct {
 	root    fs.FS
@@ -20,7 +17,9 @@ type Gauge struct {
 	ticker  *time.Ticker
 	done    chan struct{}
 	sampler sync.WaitGroup
-	latest  []reading
+
+	mu     sync.Mutex
+	latest []reading
 }
 
 // reading is the state of the machine. It is zero on a system without /proc.
@@ -49,36 +48,34 @@ func StartGauge(root fs.FS) *Gauge {
 			case <-g.done:
 				return
 			case <-g.ticker.C:
+				g.mu.Lock()
 				g.latest = append(g.latest[max(0, len(g.latest)-readingsMax):], readMachine(root))
+				g.mu.Unlock()
 			}
 		}
 	})
 	return g
 }
 
-// Stop ends the measurement. Only its first call has an effect.
+// Stop ends the measurement.
 func (g *Gauge) Stop() {
-	if g.ticker != nil {
-		close(g.done)
-		g.sampler.Wait()
-		g.ticker.Stop()
-		g.ticker = nil
-	}
+	close(g.done)
+	g.sampler.Wait()
+	g.ticker.Stop()
 }
 
-// Copies ends the measurement, and returns how many copies fit, and why no more do. `usual` copies fit unless memory is short. More fit
-// only if they wait in real time, and leave the cores idle.
+// Copies returns how many copies fit at most, and why no more do. Call it after the first run. `usual` copies fit unless memory is short.
+// More may fit if they wait in real time; Busy then tells when.
 func (g *Gauge) Copies(usual, cores int, waits bool) (copies int, why string) {
-	g.Stop()
+	g.mu.Lock()
+	defer g.mu.Unlock()
+
 	copies = usual
 	if g.before.available == 0 {
 		return copies, ""
 	}
-
-	if busy, measured := g.busyShare(); waits && measured {
-		fitting := min(usableShare/max(busy, 0.001), float64(copiesPerCoreMax*cores))
-		copies = max(usual, int(fitting))
-		why = fmt.Sprintf("this machine was %.0f %% busy with one copy, and has %s", 100*busy, humanize.Count(cores, "core"))
+	if waits {
+		copies = copiesPerCoreMax * cores
 	}
 
 	needed := uint64(copyBytesMin)
@@ -90,25 +87,24 @@ func (g *Gauge) Copies(usual, cores int, waits bool) (copies int, why string) {
 		const mebibyte = 1 << 20
 		return fitting, fmt.Sprintf("a copy needs about %d MiB of memory, and %d MiB are available", needed/mebibyte, g.before.available/mebibyte)
 	}
-	return copies, why
+	return copies, ""
 }
 
-// busyShare returns the share of the cores that was busy. It is the median, so that the removal of the copy does not count.
-func (g *Gauge) busyShare() (share float64, measured bool) {
-	const span = int(4 * time.Second / readingGap) // includes the looks that the lab takes only every few seconds
-	var shares []float64
-	for i := span; i < len(g.latest); i++ {
-		from, to := g.latest[i-span], g.latest[i]
-		if to.total > from.total && to.busy >= from.busy {
-			shares = append(shares, float64(to.busy-from.busy)/float64(to.total-from.total))
-		}
-	}
-	if len(shares) == 0 {
-		return 0, false
+// Busy returns the share of the cores that has been busy in the last span, of at most a minute.
+func (g *Gauge) Busy(span time.Duration) float64 {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if len(g.latest) == 0 {
+		return 0
 	}
 
-	slices.Sort(shares)
-	return shares[len(shares)/2], true
+	last := len(g.latest) - 1
+	from := g.latest[max(0, last-int(span/readingGap))]
+	to := g.latest[last]
+	if to.total <= from.total || to.busy < from.busy {
+		return 0
+	}
+	return float64(to.busy-from.busy) / float64(to.total-from.total)
 }
 
 // readMachine reads the files that proc_meminfo(5), proc_stat(5) and Documentation/admin-guide/cgroup-v2.rst of Linux describe.

@@ -5,11 +5,10 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"slices"
 	"strconv"
 	"strings"
 
-	"raftlab/chaos/internal/search/swarm"
+	"raftlab/chaos/internal/search/ledger"
 )
 
 // Shard is one of several hunts that divide the list of an application. The zero value has the whole list. It is the value of a flag.
@@ -20,15 +19,10 @@ type Shard struct {
 
 const shardsMax = 1000
 
-// Of returns the entries that belong to the shard. Only the name of an entry decides, so the shards agree even if their lists differ.
-func (s Shard) Of(entries []swarm.Entry) []swarm.Entry {
-	if s.Count == 0 {
-		return entries
-	}
-	return slices.DeleteFunc(slices.Clone(entries), func(e swarm.Entry) bool {
-		sum := sha256.Sum256([]byte(e.String()))
-		return binary.BigEndian.Uint32(sum[:])%uint32(s.Count) != uint32(s.Number-1)
-	})
+// Has reports whether an entry belongs to the shard. Only its name decides, so the shards agree even if their lists differ.
+func (s Shard) Has(e ledger.Entry) bool {
+	sum := sha256.Sum256([]byte(e.Name()))
+	return s.Count == 0 || binary.BigEndian.Uint32(sum[:])%uint32(s.Count) == uint32(s.Number-1)
 }
 
 // firstSeed keeps shards with the same seed from drawing the same runs after their lists.

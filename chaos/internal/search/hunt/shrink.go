@@ -50,35 +50,8 @@ type shrinking struct {
 }
 
 func (s *state) newShrinking(v *Variant) *shrinking {
-	original := schedule.Candidate{Schedule: v.first.run}
-	if v.first.hasClients() {
-		original.Clients = v.first.run.Load.Or(schedule.DefaultLoad).Clients
-	}
+	original := schedule.Candidate{Schedule: v.first.run, Clients: v.first.run.Load.Or(schedule.DefaultLoad).Clients}
 	return &shrinking{state: s, variant: v, original: original, smallest: original, best: v.first, symptoms: v.failure}
-}
-
-// guess tries the guesses of the source, and reports whether one has shown the variant. The variant is then confirmed and shrunk.
-func (s *shrinking) guess(ctx context.Context, guesses []schedule.Schedule) bool {
-	for _, run := range guesses {
-		if ctx.Err() != nil {
-			return false
-		}
-
-		shown, err := s.test(ctx, schedule.Candidate{Schedule: run, Clients: s.original.Clients})
-		if shown {
-			s.mu.Lock()
-			defer s.mu.Unlock()
-			s.summary.Shrinks.Begun++
-			s.summary.Shrinks.Finished++
-			s.commit()
-			s.variant.Unproven = nil // a guess has only one group of faults, or none
-			return true
-		}
-		if err != nil {
-			return false
-		}
-	}
-	return false
 }
 
 // begin does the part of shrinking that needs no search, and returns the next stage. A variant that does not repeat only gets the run
@@ -88,7 +61,7 @@ func (s *shrinking) begin(ctx context.Context, repeats bool) stage {
 	if repeats {
 		err = s.cut(ctx)
 	}
-	if err == nil && s.best.Application == nil { // an application has had this run among its guesses, or as its control
+	if err == nil {
 		err = s.dropAllFaults(ctx)
 	}
 
@@ -281,7 +254,7 @@ func (s *shrinking) unproven() (names []string) {
 
 // try implements schedule.Shrinker.Try. It is like run, but only as long as the hunt can afford it.
 func (s *shrinking) try(ctx context.Context, c schedule.Candidate) (bool, error) {
-	fixedClients := s.space.Load.Clients > 0 || s.original.Clients == 0
+	fixedClients := s.space.Load.Clients > 0
 	granted := !s.space.Virtual && len(s.tried) < realTriesMin
 	usedUp := !s.space.Virtual && len(s.tried) >= realTriesMax
 

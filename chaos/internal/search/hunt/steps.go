@@ -3,12 +3,13 @@ package hunt
 import (
 	"cmp"
 	"fmt"
-	"slices"
 	"strings"
 
 	"raftlab/chaos/internal/application"
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/search/ledger"
 	"raftlab/chaos/internal/steps"
+	"raftlab/internal/sets"
 )
 
 // This file tells what the faults at the steps of an application have shown.
@@ -30,18 +31,14 @@ func storyOf(trial steps.Trial, r *application.Record) *StepStory {
 	return story
 }
 
-// stepStory returns the story of a run that has had only one fault, if this is at a step and has made one of the checks fail. A hunt blames
-// no step before such a run, because earlier trials may have prepared the failure.
-func (o *outcome) stepStory(checks []string) *StepStory {
-	if o.Application == nil || len(o.Faults) != 1 {
+// stepStory returns the story of a run that has had only one fault, if this is at a step and has made the check fail. A hunt blames no
+// step before such a run, because earlier trials may have prepared the failure.
+func (o *outcome) stepStory(check string) *StepStory {
+	trial, found := o.Application.Culprit(check, o.Faults)
+	if !found || len(o.Faults) != 1 {
 		return nil
 	}
-	for _, check := range checks {
-		if trial, found := o.Application.Culprit(check, o.Faults); found {
-			return storyOf(trial, o.Application)
-		}
-	}
-	return nil
+	return storyOf(trial, o.Application)
 }
 
 // diagram returns the lines of the sequence diagram as text. It is empty for a nil story.
@@ -94,46 +91,22 @@ func (t *Table) unlisted() string {
 	return "no steps are known of " + humanize.List(names) + ", which did not succeed alone, or sent no message to a service"
 }
 
-// stepsExtent says how many faults at steps have a result. It is empty if the list has none.
-func (t *Table) stepsExtent(findings []*Finding) string {
-	listed := t.part(func(c Cell) bool { return c.AtStep && c.Listed })
-	if len(listed.Cells) == 0 {
-		return ""
-	}
-
-	tried, missed := 0, 0
-	for _, c := range listed.Cells {
-		if c.Proven > 0 || len(c.Failed) > 0 || c.finding(findings) != nil {
-			tried++
-		} else if c.notReached() {
-			missed++
-		}
-	}
-
-	text := fmt.Sprintf("%d of %d faults at them were tried", tried, len(listed.Cells))
-	if missed > 0 {
-		text += fmt.Sprintf(", and %d did not reach their step", missed)
-	}
-	return strings.TrimPrefix(t.stepsText()+"; "+text, "; ")
-}
-
 // stepsSection returns the part of the page about steps. Its table has only the steps with a failure or a miss.
-func (t *Table) stepsSection(findings []*Finding) string {
-	extent := t.stepsExtent(findings)
-	if extent == "" {
+func (t *Table) stepsSection() string {
+	cells := t.at(ledger.AtStep)
+	if len(cells) == 0 {
 		return ""
 	}
 
-	var notable []string
-	for _, c := range t.Cells {
-		if c.AtStep && (len(c.Failed) > 0 || c.notReached()) {
-			notable = append(notable, c.Target)
-		}
+	notable := map[string]bool{}
+	for _, c := range cells {
+		notable[c.Target] = notable[c.Target] || c.Status != ledger.Passed && c.Status != ledger.Untried
 	}
+	cells = sets.Filter(cells, func(c Cell) bool { return notable[c.Target] })
 
-	text := "\n## Steps\n\n" + strings.ToUpper(extent[:1]) + extent[1:] + ". The file index.html has all of them.\n"
-	if len(notable) > 0 {
-		text += "\n" + markdownTable(t.part(func(c Cell) bool { return slices.Contains(notable, c.Target) }).rows(findings))
+	text := "\n## Steps\n\nThe file index.html has all entries at steps: " + cmp.Or(t.stepsText(), "no step is known") + ".\n"
+	if len(cells) > 0 {
+		text += "\n" + markdownTable(rowsOf(cells)) + "\n" + legendOf(cells) + "\n"
 	}
 	return text
 }

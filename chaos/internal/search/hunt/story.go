@@ -53,6 +53,9 @@ func (f *Finding) faultsProven() bool { return len(sets.Intersect(f.Faults, f.Un
 // subject is the title without its number. It names only what shrinking has shown to be needed.
 func (f *Finding) subject() string {
 	what := cmp.Or(strings.TrimSuffix(f.Title, "."), "FAIL of "+humanize.List(f.Checks))
+	if f.ofLedger() {
+		return what + f.cause()
+	}
 	if f.Step != nil {
 		return what + " if " + f.Step.Condition
 	}
@@ -110,6 +113,10 @@ func (v *Variant) circumstances() string {
 
 // evidence says how often the finding has appeared, what that proves, and what the user can do about it.
 func (f *Finding) evidence() string {
+	if f.ofLedger() {
+		return f.listedEvidence()
+	}
+
 	seen := fmt.Sprintf("First seen after %v, and in %s.", f.After.Round(time.Second), humanize.Count(f.Runs, "run"))
 	sentences := slices.Concat([]string{seen, "It " + f.repetitions() + ".", f.standing()}, f.otherRuns(), f.tries(), f.advice())
 	return strings.Join(fault.Except(sentences, []string{""}), " ")

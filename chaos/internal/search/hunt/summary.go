@@ -24,6 +24,7 @@ type Summary struct {
 	Parallel    int             `json:"parallel"`
 	Took        time.Duration   `json:"took_ns"`
 	Interrupted bool            `json:"interrupted,omitempty"`
+	Merged      bool            `json:"merged,omitempty"`  // from shards
 	GaveUp      bool            `json:"gave_up,omitempty"` // too many runs in a row could not be executed
 	Lost        int             `json:"parts_lost,omitempty"`
 	LostPods    int             `json:"pods_lost,omitempty"` // whose parts began again
@@ -58,6 +59,7 @@ type Summary struct {
 	Proven  int     `json:"proven_faults"`
 	Shrinks Shrinks `json:"shrinks,omitzero"`
 
+	mergedIn      string        // the folder of a hunt that Merge has made
 	examiningTook time.Duration // of the runs that CPU.Examining counts, in real time
 }
 

@@ -1,18 +1,14 @@
 package hunt
 
 import (
-	"fmt"
 	"slices"
-	"strings"
-	"text/tabwriter"
 	"time"
 
-	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/application"
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/search/ledger"
 	"raftlab/chaos/internal/search/swarm"
 	"raftlab/chaos/internal/steps"
-	"raftlab/chaos/verdict"
 	"raftlab/internal/sets"
 )
 
@@ -30,19 +26,41 @@ type Table struct {
 	Shard       string      `json:"shard,omitempty"`
 	Needs       string      `json:"-"` // the flag with which a hunt would finish the first pass
 
-	known   application.Record // of the first run, but a container is observed once any run has seen it work
-	doubted []string           // the containers that have had errors under load in a later run
-	doubts  string             // the end of Data, which tells these errors
+	Invariants []string       `json:"invariants,omitempty"`
+	Known      []KnownFinding `json:"known,omitempty"`
+	Alike      int            `json:"alike,omitempty"`          // number of the untried entries after the list
+	Elsewhere  []Cell         `json:"other_shards,omitempty"`   // the entries that this shard leaves to the others
+	Missing    []string       `json:"missing_shards,omitempty"` // of a merged hunt
+
+	beforeLedger bool               // see addStatuses
+	known        application.Record // of the first run, but a container is observed once any run has seen it work
+	doubted      []string           // the containers that have had errors under load in a later run
+	doubts       string             // the end of Data, which tells these errors
 }
 
-// Cell is one fault at one target.
+// OpenSign is a trouble that counts only if the control lacks it, and the control has not become as old. It is in an unconfirmed finding too.
+type OpenSign struct {
+	application.Trouble
+	After string `json:"after,omitempty"` // the entries that may have caused it
+	Dir   string `json:"run"`
+}
+
+// Cell is an entry of the ledger.
 type Cell struct {
 	Target    string `json:"target"`
 	Link      bool   `json:"link,omitempty"`
 	AtStep    bool   `json:"step,omitempty"`
 	Fault     string `json:"fault"`
-	Listed    bool   `json:"listed,omitempty"` // otherwise it was drawn, or shrinking has led to it
+	Listed    bool   `json:"listed,omitempty"` // otherwise it comes after the list
 	FirstPass bool   `json:"first_pass,omitempty"`
+	Position  int    `json:"position,omitempty"` // in the list of all shards, from 1
+
+	Status ledger.Status `json:"status"`
+	Known  []string      `json:"known,omitempty"` // the checks that have failed as the team has accepted
+
+	// LastTried is the start of the latest hunt that has tried it. FailedBefore is the result of that hunt, unless it is this one.
+	LastTried    time.Time `json:"last_tried,omitzero"`
+	FailedBefore bool      `json:"failed_before,omitempty"`
 
 	Proven     int           `json:"proven"`               // number of tries with evidence and a recovery
 	Unobserved int           `json:"unobserved,omitempty"` // those in which the target has shown no sign of work
@@ -76,61 +94,71 @@ func newTable(list *swarm.List, shard Shard) *Table {
 	t.known.Containers = slices.Clone(known.Containers)
 	t.Data = known.DataChecked()
 	t.NoInvariant = len(known.Invariants) == 0
+	for _, invariant := range known.Invariants {
+		t.Invariants = append(t.Invariants, invariant.Name)
+	}
 	return t
 }
 
-func (t *Table) find(target, name string) int {
-	return slices.IndexFunc(t.Cells, func(c Cell) bool { return c.Target == target && c.Fault == name })
-}
-
-func (t *Table) cell(group application.Group) *Cell {
-	if t.find(group.Target, group.Name) < 0 {
-		t.Cells = append(t.Cells, Cell{Target: group.Target, Link: group.Link, AtStep: group.AtStep, Fault: group.Name})
+func cellOf(e ledger.Entry, position int, tally ledger.Tally) Cell {
+	return Cell{
+		Target: e.Target, Link: e.Place == ledger.AtLink, AtStep: e.Place == ledger.AtStep, Fault: e.Fault,
+		Listed: e.Part != ledger.Alike, FirstPass: e.Part == ledger.FirstPass, Position: position,
+		Status: tally.Status(), Known: tally.Known, Failed: tally.Failed, Suspect: len(tally.Failed)+len(tally.Suspected) > 0,
+		Proven: tally.Recovered, Unobserved: tally.Unobserved, Unproven: tally.Missed, Took: tally.Took,
+		GivenUp: tally.Status() == ledger.NoResult,
 	}
-	return &t.Cells[t.find(group.Target, group.Name)]
 }
 
-// list adds an entry of the list.
-func (t *Table) list(entry swarm.Entry) {
-	c := t.cell(entry.Group)
-	c.Listed = true
-	c.FirstPass = c.FirstPass || entry.FirstPass
-}
+func (c Cell) name() string { return ledger.Entry{Fault: c.Fault, Target: c.Target}.Name() }
 
-// add enters the groups of a run, and returns a line for each new suspicion.
-func (t *Table) add(o *outcome) (lines []string) {
-	if o.Application == nil {
-		return nil
+func (c Cell) place() ledger.Place {
+	switch {
+	case c.AtStep:
+		return ledger.AtStep
+	case c.Link:
+		return ledger.AtLink
 	}
+	return ledger.AtService
+}
+
+// listed returns the list. Its length is the one size that all results name.
+func (t *Table) listed() []Cell { return sets.Filter(t.Cells, func(c Cell) bool { return c.Listed }) }
+
+// at returns the cells of one table.
+func (t *Table) at(place ledger.Place) []Cell {
+	return sets.Filter(t.Cells, func(c Cell) bool { return c.place() == place && (c.Listed || c.Status != ledger.Untried) })
+}
+
+// add takes in what a run has seen beside its entries, and returns the suspicions that are new.
+func (t *Table) add(plan *ledger.Plan, o *outcome) (added []Suspicion) {
 	if len(o.failure) == 0 {
 		t.updateData(o.Application)
 	}
 
-	for _, group := range o.groups {
-		if group.Target != "" {
-			t.cell(group.Group).add(group, !o.Application.Observed(group.faults[0].Nodes))
-		}
-	}
-
-	t.addOpenSigns(o)
-
+	begun := begunEntries(plan, o.Faults)
 	for _, seen := range o.Application.Suspicions {
-		same := func(s Suspicion) bool { return s.Container == seen.Container && s.Text == seen.Text }
-		if slices.ContainsFunc(t.Suspicions, same) {
-			continue
-		}
-
 		suspicion := Suspicion{Container: seen.Container, Text: seen.Text}
-		if i := slices.IndexFunc(o.groups, func(group triedGroup) bool { return group.Has(seen.Fault) }); i >= 0 {
-			suspicion.After = o.groups[i].String()
+		if i := slices.IndexFunc(begun, func(e begunEntry) bool { return e.has(seen.Fault) }); i >= 0 {
+			suspicion.After = begun[i].Name()
 		}
 		if trials := o.Application.StruckBy(seen.Fault); len(trials) == 1 && len(trials[0].Lines) > 0 {
 			suspicion.Step = storyOf(trials[0], o.Application)
 		}
-		t.Suspicions = append(t.Suspicions, suspicion)
-		lines = append(lines, "suspicion: "+suspicion.String())
+
+		if t.addSuspicion(suspicion) {
+			added = append(added, suspicion)
+		}
 	}
-	return lines
+	return added
+}
+
+func (t *Table) addSuspicion(s Suspicion) (isNew bool) {
+	isNew = !slices.ContainsFunc(t.Suspicions, func(other Suspicion) bool { return other.Container == s.Container && other.Text == s.Text })
+	if isNew {
+		t.Suspicions = append(t.Suspicions, s)
+	}
+	return isNew
 }
 
 // updateData adds what a run has seen of the containers. The first run may be too short to see a service work for a slow load.
@@ -149,27 +177,6 @@ func (t *Table) updateData(seen *application.Record) {
 	t.Data = t.known.DataChecked() + t.doubts
 }
 
-func (c *Cell) add(group triedGroup, unobserved bool) {
-	c.Failed = fault.Union(c.Failed, group.failed)
-	c.Suspect = c.Suspect || len(group.blamed) > 0
-
-	switch {
-	case group.noEvidence:
-		c.Unproven++
-	case group.proven && unobserved:
-		c.Proven++
-		c.Unobserved++
-	case group.proven:
-		c.Proven++
-		c.Took = max(c.Took, group.took)
-	}
-}
-
-func (c Cell) name() string { return application.Group{Target: c.Target, Name: c.Fault}.String() }
-
-// notReached reports whether the message of a step has come in neither of its tries.
-func (c Cell) notReached() bool { return c.AtStep && c.GivenUp && c.Proven == 0 && c.Unproven > 0 }
-
 // finding returns the finding that the fault has caused, or nil.
 func (c Cell) finding(findings []*Finding) *Finding {
 	var found *Finding
@@ -181,125 +188,4 @@ func (c Cell) finding(findings []*Finding) *Finding {
 		}
 	}
 	return found
-}
-
-func (c Cell) text(findings []*Finding) string {
-	seconds := ""
-	if c.Proven > c.Unobserved {
-		seconds = fmt.Sprintf("%.1f", c.Took.Seconds())
-	}
-
-	switch {
-	case c.finding(findings) != nil:
-		return "FAIL"
-	case len(c.Failed) > 0:
-		return "fail?"
-	case c.AtStep && c.Proven > 0: // several trials share the time of one recovery
-		return "ok"
-	case c.Suspect:
-		return seconds + "!"
-	case seconds != "":
-		return seconds
-	case c.Proven > 0:
-		return "not observed"
-	case c.notReached():
-		return "not reached"
-	case c.Unproven > 0 || c.GivenUp:
-		return "?"
-	}
-	return "–"
-}
-
-const legend = "Seconds from the heal until all worked again. FAIL: a finding. fail?: a failure that is no finding, or " +
-	"belongs to another. !: a check failed later, because of this or another fault of its run. " +
-	"not observed: the service shows no sign of work. " +
-	"?: no evidence or no verdict, for example because nothing used the connection. –: the hunt ended before it had judged this fault."
-
-// rows returns the table with its head.
-func (t *Table) rows(findings []*Finding) [][]string {
-	var targets, names []string
-	for _, c := range t.Cells {
-		targets, names = fault.Union(targets, []string{c.Target}), fault.Union(names, []string{c.Fault})
-	}
-	rows := [][]string{append([]string{""}, names...)}
-	for _, target := range targets {
-		row := []string{target}
-		for _, name := range names {
-			text := ""
-			if i := t.find(target, name); i >= 0 {
-				text = t.Cells[i].text(findings)
-			}
-			row = append(row, text)
-		}
-		rows = append(rows, row)
-	}
-	return rows
-}
-
-// part returns a table with only some of the cells.
-func (t *Table) part(has func(Cell) bool) *Table {
-	return &Table{Cells: slices.DeleteFunc(slices.Clone(t.Cells), func(c Cell) bool { return !has(c) })}
-}
-
-func markdownTable(rows [][]string) string {
-	var b strings.Builder
-	for i, row := range rows {
-		for _, text := range row {
-			b.WriteString("| " + humanize.Markdown(text) + " ")
-		}
-		b.WriteString("|\n")
-		if i == 0 {
-			b.WriteString("|---|" + strings.Repeat("--:|", len(row)-1) + "\n")
-		}
-	}
-	return b.String()
-}
-
-// section returns the part of the page about an application.
-func (t *Table) section(findings []*Finding) string {
-	var b strings.Builder
-	if byClock := t.part(func(c Cell) bool { return !c.AtStep }); len(byClock.Cells) > 0 {
-		b.WriteString("\n## Recovery\n\n" + markdownTable(byClock.rows(findings)) + "\n" + legend + "\n")
-	}
-	b.WriteString(t.stepsSection(findings))
-	b.WriteString(t.openSignsSection())
-
-	if len(t.Suspicions) > 0 {
-		b.WriteString("\nThese suspicions do not change the verdict:\n\n")
-	}
-	for _, suspicion := range t.Suspicions {
-		b.WriteString("- " + markdown(suspicion.String()) + "\n")
-	}
-	if t.NoInvariant {
-		b.WriteString("\nNo data was checked. " + application.Advice("    "))
-	}
-	return b.String()
-}
-
-// text returns the table for a terminal. Links get a table of their own, because they share no column with services.
-func (t *Table) text(findings []*Finding, whole verdict.Verdict) string {
-	var b strings.Builder
-	for _, links := range []bool{false, true} {
-		part := t.part(func(c Cell) bool { return c.Link == links && !c.AtStep })
-		if len(part.Cells) == 0 {
-			continue
-		}
-		w := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
-		for _, row := range part.rows(findings) {
-			fmt.Fprintln(w, strings.Join(row, "\t"))
-		}
-		w.Flush()
-		b.WriteString("\n")
-	}
-	if b.Len() > 0 {
-		b.WriteString(strings.Join(humanize.Wrap(legend, humanize.LineMax), "\n") + "\n")
-	}
-
-	for _, suspicion := range t.Suspicions {
-		b.WriteString("\n" + strings.Join(humanize.Wrap("Suspicion: "+suspicion.String(), humanize.LineMax), "\n") + "\n")
-	}
-	if t.NoInvariant && whole == verdict.Pass {
-		b.WriteString("\nNo data was checked. " + application.Advice("    "))
-	}
-	return b.String()
 }

@@ -1,24 +1,22 @@
 package swarm
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"time"
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/application"
+	"raftlab/chaos/internal/search/ledger"
 	"raftlab/chaos/schedule"
 )
 
 // This file has the faults that a hunt tries at the services and links of an application.
 
-// group is some faults, after which a run waits for the recovery. Its times count from its beginning.
-type group []schedule.Event
-
 const (
-	down     = 3 * time.Second
-	stalled  = 5 * time.Second // longer than most timeouts of requests
-	groupGap = time.Second     // between two groups, beside the wait for the recovery
+	down    = 3 * time.Second
+	stalled = 5 * time.Second // longer than most timeouts of requests
 )
 
 func event(at, lasts time.Duration, kind fault.Kind, target fault.Target, params ...string) schedule.Event {
@@ -70,100 +68,142 @@ func (l *List) exposure(service string) int {
 
 func (l *List) loaded() bool { return len(l.Known.Load) > 0 }
 
-// groups returns all groups for the known services and links. The service on which most others depend comes first.
-func (l *List) groups() (groups []group) {
+// byClock returns the entries for the known services and links. The service on which most others depend comes first.
+func (l *List) byClock() (entries []ledger.Entry) {
 	services := l.Known.Services()
 	slices.SortStableFunc(services, func(x, y string) int { return l.clientsOf(y) - l.clientsOf(x) })
 	// Workers come second, because they hold data that is nowhere else.
 	slices.SortStableFunc(services[min(1, len(services)):], func(x, y string) int { return l.exposure(x) - l.exposure(y) })
 
-	for _, name := range services {
-		groups = append(groups, l.atService(name)...)
+	for _, service := range services {
+		entries = slices.Concat(entries, l.atService(service), l.inCrowd(service))
 	}
 	for _, link := range l.Known.Links {
-		groups = append(groups, l.atLink(link)...)
+		entries = append(entries, l.atLink(link)...)
 	}
-	return slices.Concat(groups, l.trials(), l.named())
+	return entries
 }
 
-func (l *List) atService(name string) []group {
-	all := l.all(name)
-	first := l.each(name)[0]
-	serves := l.clientsOf(name) > 0
+func entry(name, target string, events ...schedule.Event) ledger.Entry {
+	return ledger.Entry{Fault: name, Target: target, Part: ledger.Main, Events: events}
+}
 
-	groups := []group{{event(0, down, fault.Crash, all)}}
-	for _, one := range l.each(name) {
-		groups = append(groups, group{event(0, stalled, fault.Pause, one)})
+// ofReplica stands between a service and the number of a further replica.
+const ofReplica = ", replica "
+
+func (l *List) atService(service string) []ledger.Entry {
+	all := l.all(service)
+	replicas := l.each(service)
+	serves := l.clientsOf(service) > 0
+
+	entries := []ledger.Entry{
+		entry("kill", service, event(0, down, fault.Crash, all)),
+		entry("pause", service, event(0, stalled, fault.Pause, replicas[0])),
+		entry("stop", service, event(0, time.Second, fault.Crash, all, "signal=TERM")),
 	}
-	groups = append(groups, group{event(0, time.Second, fault.Crash, all, "signal=TERM")})
+	for i, replica := range replicas[1:] {
+		entries = append(entries, entry("pause", fmt.Sprint(service, ofReplica, i+2), event(0, stalled, fault.Pause, replica)))
+	}
 
 	mayServe := serves || len(l.Known.Links) == 0
-	if mayServe && l.Known.Of(name)[0].Movable {
-		groups = append(groups, group{event(0, time.Second, fault.NewAddress, all)})
+	if mayServe && l.Known.Of(service)[0].Movable {
+		entries = append(entries, entry("new-address", service, event(0, time.Second, fault.NewAddress, all)))
 	}
 	if serves { // its clients may give up
-		groups = append(groups, group{event(0, application.Long, fault.Crash, all)})
+		entries = append(entries, entry("long-kill", service, event(0, application.Long, fault.Crash, all)))
 	}
 	if !serves || l.loaded() { // its work goes to another replica, or its clients repeat requests that it still executes
-		groups = append(groups, group{event(0, application.Long, fault.Pause, first)})
+		entries = append(entries, entry("long-pause", service, event(0, application.Long, fault.Pause, replicas[0])))
 	}
-	return groups
+	return entries
 }
 
-func (l *List) atLink(link application.Link) []group {
+func (l *List) atLink(link application.Link) []ledger.Entry {
 	server := l.all(link.Server)
 	client := l.all(link.Client)
 	from := "from=" + string(client)
+	target := link.String()
 
-	return []group{
-		{event(0, stalled, fault.Reset, server, from)},
+	// A reset has evidence only if the link is used during it, so its second try outlasts the timer of the client.
+	reset := entry("reset", target, event(0, stalled, fault.Reset, server, from))
+	reset.Patient = max(application.Long, l.periodOf(link).Round(time.Second)+stalled)
+
+	entries := []ledger.Entry{
+		reset,
 		// After a restart of the machine, the engine ignores depends_on.
-		{event(0, stalled+time.Second, fault.Crash, server), event(400*time.Millisecond, time.Second, fault.Crash, client)},
+		entry("early-start", target,
+			event(0, stalled+time.Second, fault.Crash, server), event(400*time.Millisecond, time.Second, fault.Crash, client)),
 		// TCP mends a connection after a cut. If the server has restarted behind it, a client that only waits is never told. The pause
 		// makes clients wait whose requests have arrived, so that they have nothing to send again.
-		{event(0, down, fault.Pause, server), event(down/2, 2*stalled, fault.Partition, server, from),
-			event(stalled, time.Second, fault.Crash, server)},
-		{event(0, stalled, fault.Partition, server, from)},
-		{event(0, application.Long, fault.Partition, server, from)},
+		entry("hidden-restart", target, event(0, down, fault.Pause, server), event(down/2, 2*stalled, fault.Partition, server, from),
+			event(stalled, time.Second, fault.Crash, server)),
+		entry("cut", target, event(0, stalled, fault.Partition, server, from)),
+		entry("long-cut", target, event(0, application.Long, fault.Partition, server, from)),
 	}
+	for i := range entries {
+		entries[i].Place = ledger.AtLink
+	}
+	return entries
 }
 
-// withManyClients returns the groups for the bugs that need many requests at once. A pause fills the pools and queues of the clients of a
-// service, and a stop meets jobs in progress.
-func (l *List) withManyClients() (groups []group) {
+// inCrowd returns the entries for the bugs that need many requests at once. A stop meets jobs in progress, and a pause fills the pools and
+// queues of the clients of a service.
+func (l *List) inCrowd(service string) []ledger.Entry {
 	if !l.loaded() || l.subject.Load.Clients > 0 {
 		return nil
 	}
 
-	for _, name := range l.Known.Services() {
-		all := l.all(name)
-		if l.clientsOf(name) > 0 {
-			groups = append(groups, group{event(0, stalled, fault.Pause, all), event(stalled, time.Second, fault.Crash, all)})
-		}
-		groups = append(groups, group{event(0, time.Second, fault.Crash, all, "signal=TERM")})
+	all := l.all(service)
+	entries := []ledger.Entry{entry("busy-stop", service, event(0, time.Second, fault.Crash, all, "signal=TERM"))}
+	if l.clientsOf(service) > 0 {
+		entries = append(entries, entry("busy-kill", service, event(0, stalled, fault.Pause, all), event(stalled, time.Second, fault.Crash, all)))
 	}
-	return groups
+	for i := range entries {
+		entries[i].Lane = crowdLane
+	}
+	return entries
 }
 
-// usualKinds are the types of faults in the groups above.
+// usualKinds are the types of faults in the entries above.
 var usualKinds = []fault.Kind{fault.Crash, fault.Pause, fault.NewAddress, fault.Reset, fault.Partition, fault.AtStep}
 
-// named returns the groups for the elements of Only that the others lack: a whole fault, or another type at each service.
-func (l *List) named() (groups []group) {
+// named returns the entries for those elements of Only that the others lack: a whole fault, or another type at each service.
+func (l *List) named(others []ledger.Entry) (entries []ledger.Entry) {
 	for _, text := range l.subject.Only {
 		kind := fault.Kind(text)
-		if !slices.Contains(fault.Kinds(), kind) {
-			whole, _ := fault.ParseFault(text) // New has checked it
-			groups = append(groups, group{{For: stalled, Fault: whole}})
-			continue
-		}
+		_, _, isListed := listedItem(text)
 
-		if slices.Contains(usualKinds, kind) {
-			continue
-		}
-		for _, name := range l.Known.Services() {
-			groups = append(groups, group{event(0, stalled, kind, l.all(name))})
+		switch {
+		case isListed || slices.Contains(usualKinds, kind):
+		case slices.Contains(fault.Kinds(), kind):
+			for _, service := range l.Known.Services() {
+				entries = append(entries, entry(text, service, event(0, stalled, kind, l.all(service))))
+			}
+		default:
+			whole, _ := fault.ParseFault(text) // see checkOnly
+			has := func(e ledger.Entry) bool { return len(e.Events) == 1 && e.Events[0].Fault.String() == whole.String() }
+			if !slices.ContainsFunc(others, has) {
+				entries = append(entries, speltEntry(whole))
+			}
 		}
 	}
-	return groups
+
+	for i, e := range entries {
+		if e.Events[0].Fault.BreaksDisk() { // a copy gets its disks at its start, for the faults that it knows then
+			entries[i].Lane = e.Name()
+		}
+	}
+	return entries
+}
+
+func speltEntry(f fault.Fault) ledger.Entry {
+	if strike, atStep := application.StrikeOf(f); atStep {
+		e := entryOf(strike)
+		e.Events[0].Fault = f
+		e.Batch = ""
+		return e
+	}
+
+	name := strings.Replace(f.String(), " "+string(f.Target), "", 1)
+	return entry(name, string(f.Target), schedule.Event{For: stalled, Fault: f})
 }

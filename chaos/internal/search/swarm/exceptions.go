@@ -10,7 +10,7 @@ import (
 	"raftlab/harness/suggest"
 )
 
-// Exceptions lists what a system does not promise. Each word is the name of a promise, or a type of faults.
+// Exceptions lists what a system does not promise. Each word is the name of a promise, a type of faults, or a ListedFault.
 type Exceptions []string
 
 // Availability is the promise that a majority of the nodes serves clients in time. It excludes no fault.
@@ -57,7 +57,7 @@ func ParseExceptions(list string) (e Exceptions, err error) {
 	if list == "" {
 		return nil, nil
 	}
-	known := append(Promises(), humanize.Strings(fault.Kinds())...)
+	known := slices.Concat(Promises(), humanize.Strings(fault.Kinds()), listedNames())
 	for word := range strings.SplitSeq(list, ",") {
 		if word = strings.TrimSpace(word); !slices.Contains(known, word) {
 			return nil, fmt.Errorf("%q is not a promise; %s", word, suggest.Hint(word, known, "use "+humanize.List(Promises())+", or a type of faults"))

@@ -33,7 +33,7 @@ func (s *Space) nothing() error {
 // refuses returns why a run with these nodes cannot have the fault, or an empty string.
 func (s *Space) refuses(f fault.Fault, nodes []string) string {
 	if word := s.NotPromised.excludes(f, len(nodes)); word != "" {
-		return "the settings say that the system does not promise " + word
+		return notPromised + word
 	}
 
 	if err := s.Possible(f); err != nil {

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
-	"math"
 	"slices"
 	"strings"
 	"time"
@@ -12,8 +11,10 @@ import (
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/application"
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/search/ledger"
 	"raftlab/chaos/internal/steps"
 	"raftlab/chaos/schedule"
+	"raftlab/internal/sets"
 )
 
 // List has the runs that fit an application. An application has no leader and no majority, and few enough services that a hunt can try
@@ -21,90 +22,25 @@ import (
 type List struct {
 	// Known is what the run without faults has shown, with the links that later runs have added.
 	Known application.Record
-	// Entries begins with the first pass, and the faults at the steps that make data durable. One entry of each other kind follows, so that
-	// a short hunt has them all, and the long entries come last. Those for a link that was learnt later follow in the same order.
-	Entries []Entry
+	// Entries has those first that find most bugs in a second. Those for a link that was learnt later follow in the same order.
+	Entries []ledger.Entry
 
 	subject Subject
-	refused map[string][]string // types of faults, by reason
-}
-
-// Entry is one group of faults at one service, link or step. The entries for the replicas of a service have the same name.
-type Entry struct {
-	application.Group
-	Events []schedule.Event
-	// FirstPass means that no hunt passes without this entry.
-	FirstPass bool
-	// ManyClients means that it needs a run with this load. The others have a light one, because the load is most of the cost of a run.
-	ManyClients bool
-	// Alone keeps a fault at a step from sharing its wait for the recovery with others.
-	Alone bool
-}
-
-var (
-	lightLoad   = schedule.Load{Clients: 4, Keys: application.Load.Keys, Rate: 2}
-	manyClients = schedule.Load{Clients: 24, Keys: application.Load.Keys, Rate: application.Load.Rate}
-)
-
-// withClients ends the name of an entry with many clients.
-const withClients = ", many clients"
-
-// Length returns the planned time of the entry in a run.
-func (e Entry) Length() (length time.Duration) {
-	if strike, atStep := e.strike(); atStep {
-		return trialLength(strike)
-	}
-
-	for _, event := range e.Events {
-		length = max(length, event.When.Time+event.For)
-	}
-	return length + groupGap
-}
-
-func (e Entry) long() bool {
-	strike, _ := e.strike()
-	return max(e.Events[0].For, strike.Within) >= application.Long
-}
-
-func (e Entry) resets() bool { return e.Events[0].Fault.Kind == fault.Reset }
-
-// Again returns an entry for its second try. A reset has evidence only if the link is used during it, so it now outlasts the timer of the
-// client. A step may have been missed because the project was still busy with the trial before.
-func (l *List) Again(e Entry) Entry {
-	e.Alone = true
-	if e.resets() {
-		e.Events = slices.Clone(e.Events)
-		e.Events[0].For = max(application.Long, l.periodOf(e.Target).Round(time.Second)+stalled)
-	}
-	return e
-}
-
-// periodOf returns the longest time for which the baseline has left a link unused. It is zero if the link is on no timer.
-func (l *List) periodOf(link string) (longest time.Duration) {
-	if l.Known.Baseline == nil {
-		return 0
-	}
-
-	for _, c := range l.Known.Containers {
-		usual, _ := l.Known.Baseline.Of(c.Name)
-		for _, habit := range usual.Habits {
-			if (application.Link{Client: c.Service, Server: habit.Server}).String() == link {
-				longest = max(longest, habit.Every)
-			}
-		}
-	}
-	return longest
+	refused map[string][]string // names of faults, by reason
 }
 
 // fitApplication is New for an application.
 func (s *Space) fitApplication() (*Space, error) {
 	l := &List{Known: *s.Application, subject: s.Subject, refused: map[string][]string{}}
+	if err := l.checkOnly(); err != nil {
+		return nil, err
+	}
 	l.extend()
 	s.List = l
 	s.Gaps = l.gaps()
 
 	// Before the first run, no link and no step is known. A list that has only their faults is then empty.
-	fitsLinks := len(l.OfAnyLink()) > 0 || l.WantsSteps()
+	fitsLinks := l.wantsLinks() || l.wantsSteps()
 	switch {
 	case len(l.Entries) > 0 || s.Unseen && fitsLinks:
 		return s, nil
@@ -115,25 +51,33 @@ func (s *Space) fitApplication() (*Space, error) {
 	return nil, s.nothing()
 }
 
-// WantsSteps reports whether the settings allow any fault at a step.
-func (l *List) WantsSteps() bool {
-	return slices.ContainsFunc(steps.Faults(), func(f steps.Fault) bool {
-		return l.refuses(application.FaultOf(steps.NewStrike(steps.Step{}, f))) == ""
+// anyTarget stands for the links and steps that no run has shown yet.
+const anyTarget = "any"
+
+func (l *List) wantsAny(entries []ledger.Entry) bool {
+	return slices.ContainsFunc(entries, func(e ledger.Entry) bool {
+		e.Target = anyTarget
+		return l.refuses(e) == ""
 	})
 }
 
-// OfAnyLink returns the entries that a link would have.
-func (l *List) OfAnyLink() []Entry {
-	services := l.Known.Services()
-	if len(services) == 0 {
-		return nil
+// wantsSteps reports whether the settings allow any fault at a step.
+func (l *List) wantsSteps() bool {
+	var entries []ledger.Entry
+	for _, strike := range strikesAt(steps.Step{}) {
+		entries = append(entries, entryOf(strike))
 	}
-	other := List{Known: l.Known, subject: l.subject, refused: map[string][]string{}}
-	return other.entriesOf(other.atLink(application.Link{Client: services[0], Server: services[len(services)-1]}))
+	return l.wantsAny(entries)
+}
+
+// wantsLinks reports whether they allow any fault at a link.
+func (l *List) wantsLinks() bool {
+	services := l.Known.Services()
+	return len(services) > 0 && l.wantsAny(l.atLink(application.Link{Client: services[0], Server: services[len(services)-1]}))
 }
 
 // Learn adds the links that a run has seen. It returns those that are new, and the entries that they have added.
-func (l *List) Learn(seen []application.Link) (links []application.Link, added []Entry) {
+func (l *List) Learn(seen []application.Link) (links []application.Link, added []ledger.Entry) {
 	for _, link := range seen {
 		betweenServices := len(l.Known.Of(link.Client)) > 0 && len(l.Known.Of(link.Server)) > 0
 		if betweenServices && !slices.Contains(l.Known.Links, link) {
@@ -148,134 +92,149 @@ func (l *List) Learn(seen []application.Link) (links []application.Link, added [
 }
 
 // extend adds the entries that the list lacks, and returns them.
-func (l *List) extend() []Entry {
-	entries := l.entriesOf(l.groups())
+func (l *List) extend() []ledger.Entry {
+	entries := slices.Concat(sets.Filter(l.byClock(), l.allows), l.trials())
+	entries = append(entries, sets.Filter(l.named(entries), l.allows)...)
 	markFirstPass(entries)
-	for _, e := range l.entriesOf(l.withManyClients()) {
-		e.ManyClients = true
-		e.Name += withClients
-		entries = append(entries, e)
-	}
+	markWeaker(entries)
+	l.markNamed(entries)
+	slices.SortStableFunc(entries, func(a, b ledger.Entry) int { return cmp.Or(cmp.Compare(a.Part, b.Part), l.rank(a)-l.rank(b)) })
 
 	listed := map[string]bool{}
 	for _, old := range l.Entries {
-		listed[old.String()] = true
+		listed[old.Name()] = true
 	}
-	added := l.ordered(slices.DeleteFunc(entries, func(e Entry) bool { return listed[e.String()] }))
-	l.Entries = append(l.Entries, added...)
-	return added
+	before := len(l.Entries)
+	for _, e := range entries {
+		if !listed[e.Name()] {
+			listed[e.Name()] = true
+			l.Entries = append(l.Entries, l.completed(e))
+		}
+	}
+	return l.Entries[before:]
 }
 
-// entriesOf returns an entry for each group whose faults are all possible and wanted.
-func (l *List) entriesOf(groups []group) (entries []Entry) {
-	refused := func(e schedule.Event) bool {
-		why := l.refuses(e.Fault)
-		if why != "" {
-			l.refused[why] = fault.Union(l.refused[why], []string{string(e.Fault.Kind)})
-		}
-		return why != ""
+// allows reports whether an entry is possible and wanted, and otherwise notes why not.
+func (l *List) allows(e ledger.Entry) bool {
+	why := l.refuses(e)
+	if why != "" {
+		l.refused[why] = fault.Union(l.refused[why], []string{e.Fault})
 	}
-	for _, events := range groups {
-		if !slices.ContainsFunc(events, refused) {
-			entries = append(entries, Entry{Group: l.Known.Groups(events)[0], Events: events})
-		}
+	return why == ""
+}
+
+// The lanes of the entries that need copies of their own.
+const (
+	LongLane  = "long"  // such a copy mostly waits
+	crowdLane = "crowd" // it has many clients
+)
+
+// The numbers of clients. The load is most of the cost of a run.
+const (
+	usualClients = 4
+	crowdClients = 24
+)
+
+// Load returns the load of most entries. It is calm, so requests and checks run when a verdict waits for them.
+func (l *List) Load() schedule.Load {
+	const calmRate = 2
+	load := l.subject.Load.Or(schedule.Load{Clients: usualClients}).Or(application.Load)
+	load.Calm = min(calmRate, load.Rate)
+	return load
+}
+
+func (l *List) completed(e ledger.Entry) ledger.Entry {
+	e.Takes = l.takes(e)
+	e.Load = l.Load()
+	if e.Lane == crowdLane {
+		e.Load.Clients = crowdClients
 	}
-	return entries
+	if isLong(e) {
+		e.Lane = LongLane
+	}
+	return e
+}
+
+func isLong(e ledger.Entry) bool {
+	strike, _ := strikeOf(e)
+	return max(e.Events[0].For, strike.Within) >= application.Long
 }
 
 // markFirstPass marks the kill of each service, and the reset of each link. If the settings exclude kills, the first other fault of a
 // service takes their place. If they leave only faults of links, the same holds for the resets.
-func markFirstPass(entries []Entry) {
-	onlyLinks := !slices.ContainsFunc(entries, func(e Entry) bool { return !e.Link && !e.AtStep })
+func markFirstPass(entries []ledger.Entry) {
+	onlyLinks := !slices.ContainsFunc(entries, func(e ledger.Entry) bool { return e.Place == ledger.AtService })
 	met := map[string]bool{}
 	for i, e := range entries {
-		entries[i].FirstPass = !e.AtStep && !met[e.Target] && (!e.Link || e.resets() || onlyLinks)
-		met[e.Target] = true
+		target, _, _ := strings.Cut(e.Target, ofReplica)
+		fits := e.Place == ledger.AtService || e.Place == ledger.AtLink && (e.Fault == "reset" || onlyLinks)
+		if fits && !met[target] {
+			entries[i].Part = ledger.FirstPass
+		}
+		met[target] = true
 	}
 }
 
-// ordered returns entries in the order of List.Entries.
-func (l *List) ordered(entries []Entry) []Entry {
-	var firstPass, keySteps, examples, withMany, otherSteps, short, long []Entry
-	met := map[string]bool{}
-	for _, e := range entries {
-		switch {
-		case e.FirstPass:
-			firstPass = append(firstPass, e)
-		case e.ManyClients:
-			withMany = append(withMany, e)
-		case !e.AtStep && !met[e.Name]:
-			examples = append(examples, e)
-		case e.long():
-			long = append(long, e)
-		case e.AtStep && l.isKey(e):
-			keySteps = append(keySteps, e)
-		case e.AtStep:
-			otherSteps = append(otherSteps, e)
-		default:
-			short = append(short, e)
-		}
-		met[e.Name] = met[e.Name] || !e.AtStep
-	}
+// stronger has the fault that begins like another one, and then goes further.
+var stronger = map[string]string{"pause": "long-pause", "cut": "long-cut", "stop": "busy-stop"}
 
-	// A client may fail long after the kill of its server, and its own kill would repair it. So clients come first, and resets last.
-	rank := func(e Entry) int {
-		if e.Link {
-			return math.MaxInt
+// markWeaker puts an entry after the list if the list has a stronger one.
+func markWeaker(entries []ledger.Entry) {
+	for i, e := range entries {
+		includes := func(other ledger.Entry) bool { return other.Fault == stronger[e.Fault] && other.Target == e.Target }
+		if e.Part == ledger.Main && stronger[e.Fault] != "" && slices.ContainsFunc(entries, includes) {
+			entries[i].Part = ledger.Alike
 		}
-		return len(l.dependants(e.Target, nil))
 	}
-	slices.SortStableFunc(firstPass, func(a, b Entry) int { return cmp.Compare(rank(a), rank(b)) })
-	slices.SortStableFunc(examples, func(a, b Entry) int { return cmp.Compare(a.Length(), b.Length()) })
-	return slices.Concat(firstPass, keySteps, examples, withMany, short, otherSteps, long)
 }
 
-// dependants adds to `found` the services that connect to a service, directly or through others.
-func (l *List) dependants(service string, found []string) []string {
-	for _, link := range l.Known.Links {
-		if link.Server == service && !slices.Contains(found, link.Client) {
-			found = l.dependants(link.Client, append(found, link.Client))
-		}
-	}
-	return found
-}
-
-const unnamed = "not in --faults"
-
-// refuses returns why the list cannot have the fault, or an empty string.
-func (l *List) refuses(f fault.Fault) string {
-	names := func(text string) bool {
+// markNamed puts into the list what --faults names, if nothing in the list stands for it.
+func (l *List) markNamed(entries []ledger.Entry) {
+	for _, text := range l.subject.Only {
 		whole, _ := fault.ParseFault(text)
-		return text == string(f.Kind) || whole.String() == f.String()
-	}
-	if len(l.subject.Only) > 0 && !slices.ContainsFunc(l.subject.Only, names) {
-		return unnamed
-	}
+		isNamed := func(e ledger.Entry) bool { return l.names(text, e) || e.Events[0].Fault.String() == whole.String() }
+		if slices.ContainsFunc(entries, func(e ledger.Entry) bool { return isNamed(e) && e.Part != ledger.Alike }) {
+			continue
+		}
 
-	// An application has no majority that it could lose.
-	exceptions := Exceptions(fault.Except(l.subject.NotPromised, []string{majorityRestarts}))
-	word := exceptions.excludes(f, len(l.Known.Containers))
-	if strike, atStep := application.StrikeOf(f); atStep {
-		word = cmp.Or(word, exceptions.excludes(plainFault(strike), len(l.Known.Containers)))
+		for i, e := range entries {
+			if isNamed(e) {
+				entries[i].Part = ledger.Main
+			}
+		}
 	}
-	if word != "" {
-		return "the settings say that the system does not promise " + word
+}
+
+// rank orders the entries of one part.
+func (l *List) rank(e ledger.Entry) int {
+	switch {
+	// A client may fail long after the kill of its server, and its own kill would repair it. So clients come first, and resets last.
+	case e.Part == ledger.FirstPass && e.Place == ledger.AtLink:
+		return len(l.Known.Containers)
+	case e.Part == ledger.FirstPass:
+		return len(application.Dependants(l.Known.Links, e.Target))
+
+	case isLong(e):
+		return 4
+	case e.Lane == crowdLane:
+		return 3
+	case e.Fault == "new-address":
+		return 0
+	case e.Place == ledger.AtStep:
+		return 1
 	}
-	if f.Target.NeedsLeader() || fault.Target(f.Params["from"]).NeedsLeader() {
-		return "an application has no leader"
-	}
-	return humanize.Error(cmp.Or(f.Validate(), l.subject.Possible(f)))
+	return 2
 }
 
 // gaps returns what the list leaves out.
 func (l *List) gaps() (gaps []Gap) {
 	for _, why := range slices.Sorted(maps.Keys(l.refused)) {
-		kinds := l.refused[why]
-		if why == unnamed { // --faults may name other faults of the same type
-			kinds = fault.Except(kinds, humanize.Strings(l.Kinds()))
+		names := l.refused[why]
+		if why == unnamed || why == outside { // the list may have them at other targets
+			names = fault.Except(names, l.Faults())
 		}
-		if len(kinds) > 0 {
-			gaps = append(gaps, Gap{humanize.List(kinds), why})
+		if len(names) > 0 {
+			gaps = append(gaps, Gap{humanize.List(names), why})
 		}
 	}
 
@@ -285,7 +244,7 @@ func (l *List) gaps() (gaps []Gap) {
 	} else if !l.loaded() {
 		gaps = append(gaps, Gap{unlinked, "many are opened only for a request; add a load to x-raftlab"})
 	}
-	if l.WantsSteps() {
+	if l.wantsSteps() {
 		gaps = append(gaps, l.stepGaps()...)
 	}
 	return append(gaps, Gap{"faults of disks, clocks, memory and names", "a hunt of an application tries them only if --faults names them"})
@@ -302,105 +261,47 @@ func (l *List) Kinds() (kinds []fault.Kind) {
 	return kinds
 }
 
-// Groups divides the faults of a run, and names them as its entries are named.
-func (l *List) Groups(run schedule.Schedule) []application.Group {
-	groups := l.Known.Groups(run.Events)
-	if run.Load.Clients == manyClients.Clients && l.subject.Load.Clients == 0 {
-		for i := range groups {
-			groups[i].Name += withClients
-		}
-	}
-	return groups
-}
-
-// Run returns the run that tries these entries one after the other, in one copy of the application. Either all have many clients, or none.
-func (l *List) Run(seed uint64, entries ...Entry) Run {
-	if len(entries) > 0 && entries[0].ManyClients {
-		return l.runUnder(manyClients, seed, entries)
-	}
-	return l.runUnder(lightLoad, seed, entries)
-}
-
-func (l *List) runUnder(load schedule.Load, seed uint64, entries []Entry) Run {
-	run := schedule.Schedule{Seed: seed}
-	if l.loaded() {
-		run.Load = l.subject.Load.Or(load)
-	}
-
-	batch := 0
-	for i, entry := range entries {
-		begins := run.End
-		if i == 0 || batch == steps.BatchMax || !sharesWait(entries[i-1], entry) {
-			begins += groupGap
-			batch = 0
-		}
-		batch++
-
-		for _, e := range entry.Events {
-			e.When.Time += begins - entry.Events[0].When.Time
-			run.Events = append(run.Events, e)
-			run.End = max(run.End, e.When.Time+e.For)
-		}
-	}
-	run.End += groupGap
-	return Run{Schedule: run, About: l.about(run)}
-}
-
-// about names the entries of a run.
-func (l *List) about(run schedule.Schedule) string {
-	var names []string
-	atSteps := 0
-	for _, group := range l.Groups(run) {
-		if group.AtStep && len(run.Events) > 1 {
-			atSteps++
-		} else {
-			names = append(names, group.String())
-		}
-	}
-	if atSteps > 0 {
-		names = slices.Insert(names, 0, humanize.Count(atSteps, "fault")+" at steps")
-	}
-
-	const shown = 4
-	if len(names) > shown {
-		names = append(names[:shown-1], "and "+humanize.Thousands(len(names)-shown+1)+" more")
-	}
-	return strings.Join(names, "; ")
-}
-
-// Draw returns some short entries under the usual load of an application. In one run of three, two services fail at once.
-func (l *List) Draw(seed uint64) Run {
-	r := schedule.Random(seed, runStream)
-	var short, drawn []Entry
-	var stops []schedule.Event
+// Faults returns the names of the faults in the list.
+func (l *List) Faults() (names []string) {
 	for _, e := range l.Entries {
-		if e.long() || e.ManyClients {
-			continue
-		}
-		short = append(short, e)
-		if len(e.Events) == 1 && e.Events[0].Fault.Kind.Type().Impact.StopsProcess() {
-			stops = append(stops, e.Events[0])
-		}
+		name, _, _ := strings.Cut(e.Fault, " ") // one that --faults spells out may have parameters
+		names = fault.Union(names, []string{name})
 	}
+	return names
+}
+
+// Draw returns a plan with some of these entries under the full load, and with all checks at their full rate. In one plan of three, two
+// services fail at once.
+func (l *List) Draw(seed uint64, entries []ledger.Entry) *ledger.Plan {
+	r := schedule.Random(seed, runStream)
 
 	// Steps would crowd out the other entries, and need no luck.
-	byClock := slices.DeleteFunc(slices.Clone(short), func(e Entry) bool { return e.AtStep })
-	if len(byClock) > 0 {
-		short = byClock
-	} else if len(short) == 0 {
-		short = l.Entries
+	short := sets.Filter(entries, func(e ledger.Entry) bool {
+		return e.Lane != LongLane && e.Lane != crowdLane && e.Place != ledger.AtStep
+	})
+	if len(short) == 0 {
+		short = entries
 	}
+	plan := &ledger.Plan{Load: l.subject.Load.Or(application.Load)}
 	for range 3 + r.IntN(2) {
-		drawn = append(drawn, Entry{Events: pick(r, short).Events})
+		plan.Rounds = append(plan.Rounds, ledger.Round{pick(r, short)})
 	}
 
-	if len(stops) > 0 && r.IntN(3) == 0 {
-		both := group{pick(r, stops), pick(r, stops)}
-		both[0].For = 2 * stalled
-		both[1].When.Time = time.Duration(1+r.IntN(8)) * time.Second
-		if l.Known.Groups(both)[0].Target == "" {
-			drawn[0].Events = both
-		}
+	stops := sets.Filter(short, func(e ledger.Entry) bool {
+		f := e.Events[0].Fault
+		return len(e.Events) == 1 && f.Kind.Type().Impact.StopsProcess() && len(f.Target.Names()) > 0
+	})
+	if len(stops) == 0 || r.IntN(3) > 0 {
+		return plan
 	}
-	return l.runUnder(application.Load, seed, drawn)
+
+	outer := pick(r, stops)
+	inner := pick(r, stops)
+	events := slices.Concat(outer.Events, inner.Events)
+	events[0].For = 2 * stalled
+	events[1].When.Time = time.Duration(1+r.IntN(8)) * time.Second
+	if len(sets.Intersect(l.servicesOf(events[0].Fault.Target), l.servicesOf(events[1].Fault.Target))) == 0 {
+		plan.Rounds[0][0] = ledger.Entry{Fault: inner.Name() + " during " + outer.Fault, Target: outer.Target, Part: ledger.Alike, Events: events}
+	}
+	return plan
 }

@@ -9,6 +9,7 @@ import (
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/application"
+	"raftlab/chaos/internal/search/ledger"
 )
 
 // shop has replicas, and a service whose name is a word of schedules.
@@ -31,22 +32,22 @@ func spaceOfShop(t *testing.T, subject Subject) *Space {
 	return s
 }
 
-func entryNames(entries []Entry) (names []string) {
+func entryNames(entries []ledger.Entry) (names []string) {
 	for _, e := range entries {
-		names = append(names, e.Target+": "+e.Name)
+		names = append(names, e.Target+": "+e.Fault)
 	}
 	return names
 }
 
 func TestTheListHasEachFaultAtEachServiceAndConnection(t *testing.T) {
 	got := entryNames(spaceOfShop(t, Subject{}).List.Entries)
-	want := []string{"db: new-address", "db: long kill", "db: long pause", "api: long pause", "db: pause, kill, many clients"}
+	want := []string{"db: new-address", "db: long-kill", "db: long-pause", "api: long-pause", "db: busy-kill"}
 	for _, service := range shop.Services() {
-		want = append(want, service+": kill", service+": stop", service+": pause", service+": stop, many clients")
+		want = append(want, service+": kill", service+": stop", service+": pause", service+": busy-stop")
 	}
 	for _, l := range shop.Links {
-		want = append(want, l.String()+": reset", l.String()+": cut", l.String()+": pause, cut, kill", l.String()+": long cut",
-			l.String()+": kill, kill client")
+		want = append(want, l.String()+": reset", l.String()+": cut", l.String()+": hidden-restart", l.String()+": long-cut",
+			l.String()+": early-start")
 	}
 	if missing := fault.Except(want, got); len(missing) > 0 || got[0] != "api: kill" {
 		t.Errorf("the list lacks %q, or does not begin at a client: %q", missing, got)
@@ -55,11 +56,12 @@ func TestTheListHasEachFaultAtEachServiceAndConnection(t *testing.T) {
 
 func TestEachRunOfAnApplicationFitsItsContainers(t *testing.T) {
 	list := spaceOfShop(t, Subject{}).List
-	runs := []Run{list.Run(1, list.Entries...)}
+	runs := []*ledger.Plan{{Rounds: slices.Collect(slices.Chunk(ledger.Round(list.Entries), 1))}}
 	for seed := range uint64(500) {
-		runs = append(runs, list.Draw(seed))
+		runs = append(runs, list.Draw(seed, list.Entries))
 	}
-	for _, run := range runs {
+	for seed, plan := range runs {
+		run := Run{Schedule: plan.Schedule(uint64(seed))}
 		for _, err := range []error{run.Schedule.Validate(), run.Schedule.Fits(namesOf(shop.Containers))} {
 			if err != nil {
 				t.Fatalf("%v in\n%s", err, run.Schedule)
@@ -68,8 +70,8 @@ func TestEachRunOfAnApplicationFitsItsContainers(t *testing.T) {
 	}
 }
 
-func firstPassOf(entries []Entry) []string {
-	return entryNames(slices.DeleteFunc(slices.Clone(entries), func(e Entry) bool { return !e.FirstPass }))
+func firstPassOf(entries []ledger.Entry) []string {
+	return entryNames(slices.DeleteFunc(slices.Clone(entries), func(e ledger.Entry) bool { return e.Part != ledger.FirstPass }))
 }
 
 func TestTheListBeginsWithAKillOfEachServiceAndAResetOfEachConnection(t *testing.T) {
@@ -87,18 +89,12 @@ func TestWithoutKillsTheFirstPassHasAnotherFaultAtEachService(t *testing.T) {
 	}
 }
 
-func TestTheListHasEachKindOfEntryBeforeItRepeatsOne(t *testing.T) {
-	met := map[string]bool{}
-	repeated := false
-	for _, e := range spaceOfShop(t, Subject{}).List.Entries {
-		if e.ManyClients { // they need a run of their own
-			continue
+func TestAnEntryThatAStrongerOneIncludesComesAfterTheList(t *testing.T) {
+	for exception, want := range map[string]ledger.Part{"clocks": ledger.Alike, "long-cut": ledger.Main} {
+		entries := spaceOfShop(t, Subject{NotPromised: Exceptions{exception}}).List.Entries
+		if got := entries[slices.Index(ledger.Names(entries), "cut at api → db")].Part; got != want {
+			t.Errorf("without %s, the short cut is in the part %d, want %d", exception, got, want)
 		}
-		if repeated && !met[e.Name] {
-			t.Errorf("%s comes late", e)
-		}
-		repeated = repeated || met[e.Name] && !e.FirstPass
-		met[e.Name] = true
 	}
 }
 
@@ -153,9 +149,9 @@ func TestTheSecondTryOfAResetOutlastsTheTimerOfItsLink(t *testing.T) {
 	timer := application.Habit{Server: "db", Every: 2 * time.Minute}
 	list.Known.Baseline = &application.Baseline{Replicas: []application.Usual{{Name: "api-2", Habits: []application.Habit{timer}}}}
 
-	for link, want := range map[string]time.Duration{"api → db": timer.Every + stalled, "leader → db": application.Long} {
-		i := slices.IndexFunc(list.Entries, func(e Entry) bool { return e.Target == link && e.resets() })
-		if got := list.Again(list.Entries[i]).Events[0].For; got != want {
+	for client, want := range map[string]time.Duration{"api": timer.Every + stalled, "leader": application.Long} {
+		link := application.Link{Client: client, Server: "db"}
+		if got := list.atLink(link)[0].Patient; got != want {
 			t.Errorf("the second reset of %s lasts %v, want %v", link, got, want)
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/application"
 	"raftlab/chaos/schedule"
+	"raftlab/internal/sets"
 )
 
 // Subject is what a search knows about the system under test.
@@ -86,12 +87,16 @@ const usualLength = 18 * time.Second
 // New returns the runs that fit the subject. An error wraps ErrNothing, or else says what is wrong in Only.
 func New(subject Subject) (*Space, error) {
 	s := &Space{Subject: subject, Length: usualLength}
+	if s.Application != nil {
+		return s.fitApplication()
+	}
+
+	if names := sets.Intersect(s.NotPromised, listedNames()); len(names) > 0 {
+		return nil, fmt.Errorf("%s in --not-promised is a fault of applications; for a cluster, name a type of faults", names[0])
+	}
 	wanted, err := s.wanted()
 	if err != nil {
 		return nil, err
-	}
-	if s.Application != nil {
-		return s.fitApplication()
 	}
 
 	for _, nodes := range s.Clusters {

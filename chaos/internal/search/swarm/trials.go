@@ -3,12 +3,15 @@ package swarm
 import (
 	"cmp"
 	"slices"
+	"strings"
 	"time"
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/application"
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/search/ledger"
 	"raftlab/chaos/internal/steps"
+	"raftlab/chaos/schedule"
 )
 
 // This file has the faults that a hunt tries at the steps of an application.
@@ -20,8 +23,17 @@ const (
 	inRow = 10
 )
 
-// strike returns the strike of an entry at a step.
-func (e Entry) strike() (steps.Strike, bool) { return application.StrikeOf(e.Events[0].Fault) }
+func strikeOf(e ledger.Entry) (steps.Strike, bool) { return application.StrikeOf(e.Events[0].Fault) }
+
+func entryOf(strike steps.Strike) ledger.Entry {
+	e := entry(strike.Label(), strike.Step.String(), schedule.Event{For: trialSlot, Fault: application.FaultOf(strike)})
+	e.Place = ledger.AtStep
+	e.Batch = strike.Batch()
+	if strike.Sweeps() {
+		e.Target = strings.TrimSuffix("all steps of "+strike.Request, " of ")
+	}
+	return e
+}
 
 // Steps returns the catalog of the first run.
 func (l *List) Steps() steps.Catalog {
@@ -31,97 +43,86 @@ func (l *List) Steps() steps.Catalog {
 	return l.Known.Baseline.Steps
 }
 
-// trials returns each fault at each step that it fits. One fault goes through all steps before the next begins, the cheapest first.
-func (l *List) trials() (groups []group) {
-	var strikes []steps.Strike
-	add := func(f steps.Fault, change func(*steps.Strike), fits func(steps.Listed) bool) {
-		for _, step := range l.Steps().All() {
-			strike := steps.NewStrike(step.Step, f)
-			change(&strike)
-			if fits(step) && strike.Victim() != steps.Load {
-				strikes = append(strikes, strike)
+// strikesAt returns each fault at a step, the cheapest first.
+func strikesAt(step steps.Step) (strikes []steps.Strike) {
+	for _, f := range steps.Faults() {
+		strikes = append(strikes, steps.NewStrike(step, f))
+	}
+
+	often := steps.NewStrike(step, steps.Reset)
+	often.Times = inRow
+	longLate := steps.NewStrike(step, steps.Late)
+	longLate.Within = steps.Long
+	return append(strikes, often, longLate)
+}
+
+// fits reports whether a fault at a step can show anything that the others do not.
+func (l *List) fits(strike steps.Strike, step steps.Listed) bool {
+	switch {
+	case strike.Victim() == steps.Load:
+		return false
+	case l.isStore(strike.Victim()): // elsewhere, its death is like its kill in the first pass, and its pause like a late reply
+		return step.Durable && strike.Fault != steps.PauseSender
+	case strike.Times > 1:
+		return !step.Reply && step.Sender != steps.Load
+	case strike.Fault == steps.Never: // a caller waits in the same way for a request that never arrives, and for its reply
+		return (step.Reply || step.Durable) && step.Receiver != steps.Load
+	case strike.Within > steps.Brief:
+		return step.Durable && !step.Reply
+	}
+	return true
+}
+
+// openingTime limits the trials before the first pass, which a verdict waits for.
+const openingTime = 90 * time.Second
+
+// trials returns each wanted fault at each step that it fits. Writes come first, and one fault goes through all before the next begins.
+func (l *List) trials() (entries []ledger.Entry) {
+	type trial struct {
+		strike steps.Strike
+		step   placed
+		cost   int
+	}
+	var all []trial
+	for _, step := range l.placedSteps() {
+		for cost, strike := range strikesAt(step.Step) {
+			if l.fits(strike, step.Listed) && l.allows(entryOf(strike)) {
+				all = append(all, trial{strike, step, cost})
 			}
 		}
 	}
-	usual := func(*steps.Strike) {}
-	anywhere := func(steps.Listed) bool { return true }
+	slices.SortStableFunc(all, func(a, b trial) int { return cmp.Or(cmp.Compare(a.step.role, b.step.role), a.cost-b.cost) })
 
-	add(steps.Reset, usual, anywhere)
-	add(steps.Close, usual, anywhere)
-	add(steps.Late, usual, anywhere)
-	add(steps.KillReceiver, usual, func(s steps.Listed) bool { return !l.isStore(s.Receiver) })
-	add(steps.KillSender, usual, func(s steps.Listed) bool { return !l.isStore(s.Sender) })
-	add(steps.PauseSender, usual, func(s steps.Listed) bool { return !l.isStore(s.Sender) })
-	add(steps.Reset, func(s *steps.Strike) { s.Times = inRow }, func(s steps.Listed) bool { return !s.Reply && s.Sender != steps.Load })
+	met := map[class]bool{}
+	var opening time.Duration
+	for _, t := range all {
+		e := entryOf(t.strike)
+		c, isOwn := l.classOf(t.strike, t.step)
 
-	// For the others, the death of a store at a step that changes nothing is like its kill in the first pass, and its pause like a late reply.
-	add(steps.KillReceiver, usual, func(s steps.Listed) bool { return l.isStore(s.Receiver) && s.Durable })
-	add(steps.KillSender, usual, func(s steps.Listed) bool { return l.isStore(s.Sender) && s.Durable })
-
-	// A caller waits in the same way for a request that never arrives, and for its reply.
-	add(steps.Never, usual, func(s steps.Listed) bool { return (s.Reply || s.Durable) && s.Receiver != steps.Load })
-	add(steps.Late, func(s *steps.Strike) { s.Within = steps.Long }, func(s steps.Listed) bool { return s.Durable && !s.Reply })
-
-	for _, strike := range byVictim(strikes) {
-		groups = append(groups, group{{For: trialSlot, Fault: application.FaultOf(strike)}})
+		switch {
+		case !isOwn || met[c]:
+			e.Part = ledger.Alike
+		case opens(t.strike, t.step) && opening < openingTime:
+			e.Part = ledger.Opening
+			opening += l.trialTakes(t.strike)
+		}
+		met[c] = met[c] || isOwn
+		entries = append(entries, e)
 	}
-	return groups
+	return entries
 }
 
-// byVictim puts the strikes that can share a batch beside each other.
-func byVictim(strikes []steps.Strike) (sorted []steps.Strike) {
-	for len(strikes) > 0 {
-		end := 1
-		for end < len(strikes) && strikes[end].Label() == strikes[0].Label() {
-			end++
-		}
-
-		slices.SortStableFunc(strikes[:end], func(a, b steps.Strike) int { return cmp.Compare(a.Victim(), b.Victim()) })
-		sorted = append(sorted, strikes[:end]...)
-		strikes = strikes[end:]
-	}
-	return sorted
+// opens reports whether a strike loses or delays a write of a request. That costs a tenth of a kill, and most known bugs need no more.
+func opens(strike steps.Strike, step placed) bool {
+	isBrief := strike.Victim() == "" && strike.Times == 1 && strike.Within <= steps.Brief
+	isLateReply := strike.Fault == steps.Late && step.Reply
+	return step.role == write && !step.InBackground() && isBrief && !isLateReply
 }
 
 // isStore reports whether a service only answers others.
 func (l *List) isStore(service string) bool {
 	opens := func(link application.Link) bool { return link.Client == service }
 	return service != steps.Load && l.clientsOf(service) > 0 && !slices.ContainsFunc(l.Known.Links, opens)
-}
-
-// isKey reports whether an entry is at a step between services that makes data durable. Under TLS, any step of a request may. The repeated
-// loss of the first message to a server is a key entry too, because that is where a client takes a connection from its pool.
-func (l *List) isKey(e Entry) bool {
-	strike, _ := e.strike()
-	step, _ := l.Steps().Find(strike.Step)
-	if step.Sender == steps.Load || step.Receiver == steps.Load || step.InBackground() {
-		return false
-	}
-
-	request := l.Steps().Beside(step.Step)
-	first := slices.IndexFunc(request, func(s steps.Listed) bool { return s.Sender == step.Sender && s.Receiver == step.Receiver })
-	emptiesPool := strike.Times > 1 && first >= 0 && request[first].Step == step.Step
-	return step.Durable || step.Opaque || emptiesPool
-}
-
-// sharesWait reports whether the next entry may follow one at once. It must not restart a service, which would repair what the other one
-// has broken, unless both restart the same.
-func sharesWait(before, next Entry) bool {
-	a, atStep := before.strike()
-	b, atStepToo := next.strike()
-	return atStep && atStepToo && !before.Alone && !next.Alone && a.Label() == b.Label() && a.Victim() == b.Victim()
-}
-
-// Refines reports whether an entry is a fault at a step that a single fault by the clock could have met.
-func (e Entry) Refines(other Entry) bool {
-	strike, atStep := e.strike()
-	if !atStep || e.long() || len(other.Events) != 1 || plainFault(strike).Kind != other.Events[0].Fault.Kind {
-		return false
-	}
-
-	there := application.Link{Client: strike.Sender, Server: strike.Receiver}
-	back := application.Link{Client: strike.Receiver, Server: strike.Sender}
-	return slices.Contains([]string{strike.Victim(), there.String(), back.String()}, other.Target)
 }
 
 // plainFault returns the fault by the clock that needs the same promise as a fault at a step.
@@ -131,18 +132,6 @@ func plainFault(strike steps.Strike) fault.Fault {
 		steps.KillSender: fault.Crash, steps.KillReceiver: fault.Crash, steps.PauseSender: fault.Pause,
 	}
 	return fault.Fault{Kind: kinds[strike.Fault], Target: fault.One}
-}
-
-// trialLength estimates the time of a trial, with its share of the wait for the recovery.
-func trialLength(strike steps.Strike) time.Duration {
-	const request = 2 * time.Second
-	switch strike.Fault {
-	case steps.Reset, steps.Close:
-		return time.Duration(strike.Times) * request
-	case steps.KillSender, steps.KillReceiver:
-		return request + down
-	}
-	return 2*request + strike.Within/2
 }
 
 // stepGaps returns what the faults at steps cannot cover.

@@ -1,25 +1,31 @@
 package swarm
 
 import (
+	"fmt"
 	"slices"
+	"strings"
 	"testing"
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/application"
+	"raftlab/chaos/internal/search/ledger"
 	"raftlab/chaos/internal/steps"
+	"raftlab/internal/sets"
 )
 
 func stepOf(sender, receiver, message string, durable bool) steps.Listed {
 	return steps.Listed{Step: steps.Step{Kind: steps.Kind{Sender: sender, Receiver: receiver, Message: message}, Nth: 1}, Durable: durable}
 }
 
-func listWithSteps(t *testing.T, subject Subject) *List {
+func listWithSteps(t *testing.T, subject Subject, further ...steps.Listed) *List {
 	t.Helper()
 	known := *shop
 	known.Baseline = &application.Baseline{Steps: steps.Catalog{Requests: []steps.Request{{Steps: []steps.Listed{
 		stepOf(steps.Load, "api", "POST /pay", true), stepOf("api", "db", "SELECT", false), stepOf("api", "db", "COMMIT", true),
 		stepOf("leader", "db", "COMMIT", true),
 	}}}}}
+	request := &known.Baseline.Steps.Requests[0]
+	request.Steps = append(request.Steps, further...)
 	subject.Application = &known
 	subject.Possible = func(fault.Fault) error { return nil }
 
@@ -30,49 +36,102 @@ func listWithSteps(t *testing.T, subject Subject) *List {
 	return space.List
 }
 
-func TestTheStepsThatMakeDataDurableFollowTheFirstPass(t *testing.T) {
-	entries := listWithSteps(t, Subject{}).Entries
-	got := entryNames(entries[len(firstPassOf(entries)):])
-
-	want := []string{"api → db: COMMIT: reset", "leader → db: COMMIT: reset", "api → db: COMMIT: close"}
-	if !slices.Equal(got[:len(want)], want) || !slices.Contains(got, "api → db: SELECT: reset 10 times") {
-		t.Errorf("after the first pass come %q", got)
-	}
-}
-
-func TestNoTrialRestartsAServiceBeforeTheTrialsAtAnotherOneAreJudged(t *testing.T) {
-	list := listWithSteps(t, Subject{Only: []string{"step"}})
-	run := list.Run(1, list.Entries...).Schedule
-	if err := run.Validate(); err != nil {
-		t.Fatal(err)
-	}
-
-	shared := 0
-	for i, e := range run.Events[1:] {
-		before := run.Events[i]
-		if e.When.Time-before.When.Time-before.For >= application.Together {
-			continue
-		}
-		shared++
-		a, _ := application.StrikeOf(before.Fault)
-		b, _ := application.StrikeOf(e.Fault)
-		if a.Victim() != b.Victim() {
-			t.Errorf("%s follows %s at once", e, before)
-		}
-	}
-	if shared == 0 {
-		t.Errorf("no trials share a wait in\n%s", run)
-	}
-}
-
 func TestAFaultThatIsNotPromisedIsNotTriedAtAStepEither(t *testing.T) {
 	var faults []steps.Fault
 	for _, e := range listWithSteps(t, Subject{NotPromised: Exceptions{"restarts", "reset"}}).Entries {
-		if strike, atStep := e.strike(); atStep {
+		if strike, atStep := strikeOf(e); atStep {
 			faults = fault.Union(faults, []steps.Fault{strike.Fault})
 		}
 	}
 	if want := []steps.Fault{steps.Late, steps.PauseSender, steps.Never}; !slices.Equal(faults, want) {
 		t.Errorf("the list has %q, want %q", faults, want)
+	}
+}
+
+func TestLostWritesComeBeforeTheFirstPass(t *testing.T) {
+	got := ledger.Names(listWithSteps(t, Subject{}).Entries)
+	want := []string{"step-reset at api → db: COMMIT", "step-reset at leader → db: COMMIT", "step-close at api → db: COMMIT"}
+	if !slices.Equal(got[:len(want)], want) {
+		t.Errorf("the list is %q", got)
+	}
+}
+
+func TestNoTrialRestartsAServiceBeforeTheTrialsAtAnotherOneAreJudged(t *testing.T) {
+	var l ledger.Ledger
+	l.List(listWithSteps(t, Subject{Only: []string{"step"}}).Entries...)
+
+	shared := 0
+	for queue := l.Queue(ledger.ThroughAll); len(queue) > 0; queue = l.Queue(ledger.ThroughAll) {
+		round := l.Begin(ledger.InLane(queue, queue[0].Lane)).Rounds[0]
+		first, _ := strikeOf(round[0])
+		for _, e := range round[1:] {
+			shared++
+			strike, _ := strikeOf(e)
+			if strings.Contains(e.Fault, "kill") && strike.Victim() != first.Victim() {
+				t.Errorf("%s follows %s at once", e.Name(), round[0].Name())
+			}
+		}
+	}
+	if shared == 0 {
+		t.Error("no trials share a wait")
+	}
+}
+
+func TestTheListGrowsOnlyWithWritesToADatabase(t *testing.T) {
+	for _, c := range []struct {
+		server, verb   string
+		durable, grows bool
+	}{{"db", "SELECT FROM", false, false}, {"cache", "SETEX", true, false}, {"db", "UPDATE", true, true}, {"cache", "LPUSH", true, true}} {
+		size := func(calls int) int {
+			var further []steps.Listed
+			for n := range calls {
+				call := stepOf("api", c.server, fmt.Sprint(c.verb, " t", n), c.durable)
+				reply := stepOf(c.server, "api", "reply to "+call.Message, c.durable)
+				reply.Reply = true
+				further = append(further, call, reply)
+			}
+			return len(sets.Filter(listWithSteps(t, Subject{}, further...).Entries, func(e ledger.Entry) bool { return e.Part != ledger.Alike }))
+		}
+
+		if one, many := size(1), size(40); many > one != c.grows {
+			t.Errorf("one %s makes %d entries, and 40 make %d", c.verb, one, many)
+		}
+	}
+}
+
+func TestEachFaultHasOneNameInTheListAndInTheSettings(t *testing.T) {
+	all := listWithSteps(t, Subject{}).Faults()
+	if len(all) != len(ListedFaults) {
+		t.Errorf("the list has the faults %q, and ListedFaults %d", all, len(ListedFaults))
+	}
+
+	for _, f := range ListedFaults {
+		exceptions, err := ParseExceptions(f.Name)
+		with := listWithSteps(t, Subject{Only: []string{f.Name}}).Faults()
+		without := listWithSteps(t, Subject{NotPromised: exceptions}).Faults()
+		if err != nil || with[0] != f.Name || slices.Contains(without, f.Name) {
+			t.Errorf("%s selects %q, and leaves %q, with the error %v", f.Name, with, without, err)
+		}
+	}
+}
+
+func TestAServiceThatIsOutsideGetsOnlyFaultsOfMessages(t *testing.T) {
+	known := listWithSteps(t, Subject{}).Known
+	known.Containers = slices.Clone(known.Containers)
+	known.Containers[3].Outside = true
+	space, err := New(Subject{Application: &known, Possible: func(fault.Fault) error { return nil }})
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	names := ledger.Names(space.List.Entries)
+	for name, want := range map[string]bool{
+		"reset at api → db": true, "long-cut at api → db": true, "step-late at api → db: COMMIT": true,
+		"kill at db": false, "pause at db": false, "new-address at db": false, "hidden-restart at api → db": false,
+		"step-kill-receiver at api → db: COMMIT": false,
+	} {
+		if slices.Contains(names, name) != want {
+			t.Errorf("the list has %s: %t", name, !want)
+		}
 	}
 }

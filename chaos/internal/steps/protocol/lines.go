@@ -109,7 +109,7 @@ func (l *lines) line(r *reader) ([]byte, bool) {
 
 func (l *lines) request(words []string, id int64) {
 	verb := strings.ToLower(words[0])
-	cmd := command{writes: !readVerbs[verb], polls: len(words) == 1, adds: addVerbs[verb]}
+	cmd := command{writes: !onlyReads(verb), polls: len(words) == 1, adds: addVerbs[verb]}
 
 	// Only the verb is known to be no value.
 	shown := []string{words[0]}
@@ -214,4 +214,14 @@ func (l *lines) reply(line string) {
 		l.answer(full)
 	}
 	l.hasValues = false
+}
+
+// compoundRead matches a verb such as getuser, and compoundWrite one such as getset.
+var (
+	compoundRead  = regexp.MustCompile(`^(get|read|list|show|find|select|lookup|count)`)
+	compoundWrite = regexp.MustCompile(`set$|del|create|update|lock|next|job|task|^ready$|^listen$`)
+)
+
+func onlyReads(verb string) bool {
+	return readVerbs[verb] || compoundRead.MatchString(verb) && !compoundWrite.MatchString(verb)
 }

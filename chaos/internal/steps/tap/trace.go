@@ -147,6 +147,7 @@ func (t *trace) count(p passing) (nth int) {
 	nth = t.counts[kind]
 	if nth <= nthMax && len(t.own) < linesMax {
 		t.own = append(t.own, steps.Listed{Step: steps.Step{Kind: kind, Nth: nth}, Reply: p.Reply, Durable: p.Durable, Opaque: p.Opaque})
+		t.own[len(t.own)-1].InTransaction = p.Transaction != 0
 	}
 	return nth
 }

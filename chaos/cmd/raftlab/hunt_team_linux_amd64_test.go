@@ -1,0 +1,86 @@
+package main
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"raftlab/chaos"
+	"raftlab/harness/testenv"
+)
+
+func appendToSection(t *testing.T, dir, line string) {
+	t.Helper()
+	text, err := os.ReadFile(filepath.Join(dir, "docker-compose.yml"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	writeFiles(t, dir, map[string]string{"docker-compose.yml": string(text) + "  " + line + "\n"})
+}
+
+func TestATeamAcceptsAFindingMeetsANewOneAndMendsBoth(t *testing.T) {
+	testenv.Long(t)
+	t.Parallel()
+
+	dir := exampleProject(t, "", true)
+	out := filepath.Join(dir, "runs")
+	saved := filepath.Join(dir, "findings")
+	hunt := []string{"hunt", dir, "--faults", "kill store,step-kill-sender worker", "--until", "list", "--parallel", "1"}
+	regression := []string{"run", "--system", dir, "--schedule", saved}
+
+	expect := func(mistakes string, command []string, code int, want string) {
+		t.Helper()
+		writeFiles(t, dir, map[string]string{".env": "MISTAKE=" + mistakes})
+		got := invoke(t, nil, slices.Concat(command, inVirtualTime, []string{"--converge-within", "10s", "--out", out})...)
+		if got.code != code || !strings.Contains(got.stdout, want) {
+			t.Fatalf("seed 1, with %q: exit code %d, want %d and %q\n%s%s", mistakes, got.code, code, want, got.stdout, got.stderr)
+		}
+	}
+
+	expect("dead-connection", hunt, chaos.ExitFail, "worker does not work again after kill at store")
+	for _, name := range []string{"known.yml", "findings"} {
+		if err := os.Rename(filepath.Join(out, "latest-hunt", name), filepath.Join(dir, name)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	appendToSection(t, dir, "known: known.yml")
+
+	expect("dead-connection", hunt, chaos.ExitPass, "no new finding, 2 known")
+	expect("dead-connection", regression, chaos.ExitFail, "worker-works-again")
+	expect("dead-connection,ships-twice", hunt, chaos.ExitFail, "1 new finding, 2 known")
+	expect("", hunt, chaos.ExitPass, `"worker works again" no longer occurs`)
+	expect("", regression, chaos.ExitPass, "worker-works-again")
+}
+
+func TestAReportOfShardsExitsLikeAHunt(t *testing.T) {
+	testenv.Long(t)
+	t.Parallel()
+
+	dir := exampleProject(t, "", false)
+	report := []string{"report", "--out", filepath.Join(dir, "merged")}
+	for i, want := range []int{chaos.ExitUnknown, chaos.ExitPass} {
+		out := t.TempDir()
+		shard := invoke(t, nil, append([]string{"hunt", dir, "--faults", "kill", "--shard", fmt.Sprint(i+1, "/2"), "--out", out}, inVirtualTime...)...)
+
+		report = append(report, filepath.Join(out, "latest-hunt"))
+		if got := invoke(t, nil, report...); got.code != want {
+			t.Errorf("seed 1: exit code %d with %d of 2 shards\n%s%s%s", got.code, i+1, shard.stdout, got.stdout, got.stderr)
+		}
+	}
+}
+
+func TestASetupThatFailsEndsTheRunWithItsOutput(t *testing.T) {
+	testenv.Long(t)
+	t.Parallel()
+
+	dir := exampleProject(t, "", true)
+	appendToSection(t, dir, "setup: {store: [/orders, ask, ping], api: [/orders, nonsense]}")
+	got := invoke(t, nil, append([]string{"run", "--system", dir, "--out", t.TempDir()}, inVirtualTime...)...)
+	if got.code != chaos.ExitEnvironment || !regexp.MustCompile("the setup in api fails with .*usage").MatchString(got.stderr) {
+		t.Errorf("seed 1: exit code %d\n%s%s", got.code, got.stdout, got.stderr)
+	}
+}

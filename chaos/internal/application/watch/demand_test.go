@@ -1,0 +1,140 @@
+package watch
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"raftlab/chaos/internal/application"
+	"raftlab/internal/containers"
+)
+
+// buying has a load and an invariant.
+var buying = application.System{
+	Load:  []application.Command{{Service: "api", Args: []string{"buy"}}},
+	Rules: []application.Rule{{Name: "paid once", Command: application.Command{Service: "db", Args: []string{"check"}}}},
+}
+
+func from[T any](begin time.Duration, then, usual T) func(time.Duration) T {
+	return func(since time.Duration) T {
+		if since >= begin {
+			return then
+		}
+		return usual
+	}
+}
+
+func TestChecksOnDemandStillFindWhatShowsLate(t *testing.T) {
+	const late = 20 * time.Second
+	violated := containers.Output{Stdout: "17"}
+
+	for about, c := range map[string]struct {
+		*project
+		want string
+	}{
+		"nothing":                {&project{}, ""},
+		"a health check":         {&project{health: from(late, failed, fine)}, "api works again"},
+		"a slow error":           {&project{log: every(late/2, struck, never, "error: no connection")}, "worker works again"},
+		"a dead consumer":        {&project{sockets: polling(time.Second, late, never)}, "worker works again"},
+		"wrong data":             {&project{check: from(late, violated, fine)}, "paid once"},
+		"wrong data for a while": {&project{check: during(4*time.Second, violated, fine)}, "paid once"},
+		"a crash loop": {&project{state: atWorker(func(since time.Duration, s *containers.State) {
+			s.Started = s.Started.Add(healAt + since.Truncate(late))
+		})}, "worker works again"},
+	} {
+		c.calm = 2
+		r, err := c.run(t, buying)
+		if got := strings.Join(r.FailedChecks(), ", "); err != nil || got != c.want {
+			t.Errorf("%s: %q has failed, with the error %v", about, got, err)
+		}
+	}
+}
+
+// programsDuring counts the requests and the checks during a long fault.
+func programsDuring(t *testing.T, victim string) (requests, checks int64) {
+	var requested, checked atomic.Int64
+	check := func(time.Duration) containers.Output {
+		checked.Add(1)
+		return fine
+	}
+	p := &project{calm: 2, health: check, check: check, sockets: polling(time.Second, never, never)}
+	p.load = func(context.Context, time.Duration) containers.Output {
+		requested.Add(1)
+		return fine
+	}
+
+	_, err := p.through(t, buying, func(_ context.Context, w *Watch) {
+		w.Strike([]string{victim}, false)
+		requested.Store(0)
+		checked.Store(0)
+		time.Sleep(application.Long) // in the bubble
+		requests = requested.Load()
+		checks = checked.Load()
+		w.Healed()
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return requests, checks
+}
+
+func TestALongFaultStartsFewPrograms(t *testing.T) {
+	if requests, checks := programsDuring(t, "db"); requests < 3 || requests > 12 || checks > 12 {
+		t.Errorf("%d requests and %d checks", requests, checks)
+	}
+}
+
+func TestALongFaultAtAWorkerStillBuildsABacklog(t *testing.T) {
+	if requests, _ := programsDuring(t, "worker"); requests < 90 {
+		t.Errorf("%d requests", requests)
+	}
+}
+
+func TestAnEarlyFailureDoesNotHideASlowOneOfAnotherService(t *testing.T) {
+	ends := func(name string, since time.Duration, s *containers.State) { s.Running = name != "api" || since < 0 }
+	for about, p := range map[string]*project{"ended": {state: ends}, "unhealthy": {health: during(never, failed, fine)}} {
+		p.sockets = polling(15*time.Second, struck, never)
+		r, _ := p.run(t, buying)
+		if got := r.FailedChecks(); !slices.Equal(got, []string{"api works again", "worker works again"}) {
+			t.Errorf("%s: %q have failed", about, got)
+		}
+	}
+}
+
+func TestAMissingConnectionDoesNotWaitForTheSlowestStartOfTheProject(t *testing.T) {
+	p := &project{health: from(50*time.Second-healAt, fine, failed), sockets: polling(5*time.Second, struck+time.Minute, never)}
+	r, _ := p.through(t, application.System{}, func(ctx context.Context, w *Watch) {
+		time.Sleep(struck + time.Minute - p.since()) // in the bubble
+		w.Strike([]string{"db"}, false)
+		w.Healed()
+		w.Recover(ctx, 1)
+	})
+
+	if took := r.Recoveries[0].Took; r.Bound < 2*time.Minute || len(r.Troubles()) != 1 || took > time.Minute {
+		t.Errorf("%v after %v, with a bound of %v", r.Troubles(), took, r.Bound)
+	}
+}
+
+func TestTheControlLearnsALateErrorAndEndsAtAFailure(t *testing.T) {
+	age := application.Age{Lived: healAt + time.Minute, Requests: 100}
+	for p, works := range map[*project]bool{
+		{log: every(time.Second, 0, never, "error: no licence")}: true,
+		{health: from(0, failed, fine)}:                          false,
+		{check: from(0, containers.Output{Stdout: "17"}, fine)}:  false,
+	} {
+		var baseline *application.Baseline
+		var reached application.Age
+		p.calm = 2
+		r, _ := p.through(t, buying, func(ctx context.Context, w *Watch) { baseline, reached = w.Reach(ctx, age) })
+
+		if (baseline != nil) != works || (len(r.FailedChecks()) == 0) != works {
+			t.Fatalf("the baseline is %v, and %q have failed", baseline, r.FailedChecks())
+		}
+		if works && (!reached.Covers(age) || len(baseline.Replicas[2].Phrases) == 0) {
+			t.Errorf("at the age %+v, the baseline is %+v", reached, baseline)
+		}
+	}
+}

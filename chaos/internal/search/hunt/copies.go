@@ -1,0 +1,232 @@
+package hunt
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"raftlab/chaos/internal/application"
+	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/search/ledger"
+	"raftlab/internal/sets"
+)
+
+// This file decides when a copy of an application starts, and answers it when it asks for more.
+
+// copyRun is a copy in progress. state.mu guards its fields.
+type copyRun struct {
+	plan       *ledger.Plan
+	recovered  int           // number of its rounds
+	cpu        time.Duration // so far
+	controlled bool          // it has failed, and the control has become as old
+}
+
+const (
+	// copyGap is the time between two starts in real time. A start needs much more CPU time than a run.
+	copyGap = 4 * time.Second
+	// copiesMin copies run even on a busy machine.
+	copiesMin = 2
+)
+
+// startCopies reports whether any copy runs afterwards.
+func (l *listing) startCopies(ctx context.Context) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+
+	if l.isDecided() {
+		l.endSearch()
+	}
+	for ctx.Err() == nil && len(l.copies) < l.workers {
+		plan := l.nextPlan(ctx)
+		if plan == nil {
+			break
+		}
+
+		c := &copyRun{plan: plan}
+		l.copies = append(l.copies, c)
+		l.lastChange = time.Now()
+		go l.runCopy(ctx, c)
+	}
+
+	if len(l.copies) > 0 {
+		l.startControl(ctx)
+	}
+	l.progress.setStatus(l.status())
+	return len(l.copies) > 0
+}
+
+// nextPlan returns nil if no further copy should start now.
+func (l *listing) nextPlan(ctx context.Context) *ledger.Plan {
+	if plan := l.ledger.Probe(false); plan != nil {
+		return plan
+	}
+	if l.countReached() || l.cpuUsedUp() || !l.hasRoom() {
+		return nil
+	}
+
+	queue := l.queue(ctx, l.costs.start)
+	if len(queue) == 0 || queue[0].Urgency >= ledger.ThroughList {
+		if plan := l.ledger.Probe(true); plan != nil {
+			return plan
+		}
+	}
+	if lane := l.neediest(queue); lane != "" {
+		l.drawn++
+		return l.ledger.Begin(ledger.InLane(queue, lane))
+	}
+	return l.draw(ctx)
+}
+
+func (l *listing) hasRoom() bool {
+	switch {
+	case l.space.Virtual || len(l.copies) == 0:
+		return true
+	case time.Since(l.lastChange) < copyGap:
+		return false
+	}
+	return l.Room == nil || len(l.copies) < copiesMin || l.Busy(copyGap) < usableShare
+}
+
+func (l *listing) cpuUsedUp() bool {
+	used := l.summary.CPU.spent()
+	for _, c := range l.copies {
+		used += c.cpu
+	}
+	return l.CPU > 0 && used >= l.CPU
+}
+
+// through says how far the hunt goes now. What follows the list must not take a copy from it, or delay its last watch.
+func (l *listing) through() ledger.Urgency {
+	isOpen := func(c Cell) bool { return c.Listed && c.Status == ledger.Untried }
+	switch {
+	case l.Until == UntilFirstPass:
+		return ledger.ThroughFirstPass
+	case l.Until == UntilList || slices.ContainsFunc(l.table.Cells, isOpen):
+		return ledger.ThroughList
+	}
+	return ledger.ThroughAll
+}
+
+// queue returns the entries that wait, and that would have a result in time in a copy that is ready after a delay. The first pass is worth
+// a try until the end.
+func (l *listing) queue(ctx context.Context, delay time.Duration) []ledger.Waiting {
+	return sets.Filter(l.ledger.Queue(l.through()), func(w ledger.Waiting) bool {
+		return w.Part == ledger.FirstPass || l.space.Virtual || delay+w.Takes+l.costs.end < timeLeft(ctx)
+	})
+}
+
+// neediest returns the lane that gains most from a further copy. It is empty if the copies that run would be done before that has started.
+func (l *listing) neediest(queue []ledger.Waiting) (neediest string) {
+	most := l.costs.start
+	if l.space.Virtual { // there, the last watch costs CPU time too
+		most += l.costs.end
+	}
+
+	for _, lane := range ledger.Lanes(queue) {
+		copies := l.ledger.Copies(lane)
+		if copies == 0 {
+			return lane
+		}
+
+		each := planned(ledger.InLane(queue, lane)) / time.Duration(copies)
+		if lane == ledger.FirstLane && each > 3*most && !l.space.Virtual { // a verdict waits for it
+			return lane
+		}
+		if each > most {
+			most = each
+			neediest = lane
+		}
+	}
+	return neediest
+}
+
+// draw returns random faults if all entries have had their turn. It takes only those that have passed.
+func (l *listing) draw(ctx context.Context) *ledger.Plan {
+	isLate := !l.space.Virtual && timeLeft(ctx) < 2*(l.costs.start+l.costs.end)
+	if l.through() != ledger.ThroughAll || len(l.ledger.Queue(ledger.ThroughAll)) > 0 || isLate {
+		return nil
+	}
+
+	passed := sets.Filter(l.list.Entries, func(e ledger.Entry) bool { return l.Shard.Has(e) && l.ledger.Status(e.Name()) == ledger.Passed })
+	if len(passed) == 0 {
+		return nil
+	}
+	l.drawn++
+	l.draws++
+	plan := l.list.Draw(l.Seed+l.Shard.firstSeed()+l.draws, passed)
+	l.ledger.List(plan.Entries()...)
+	return plan
+}
+
+func (l *listing) runCopy(ctx context.Context, c *copyRun) {
+	guide := func(r application.Report) application.Order {
+		switch {
+		case r.Advice != "": // the first run has given it
+			return application.Order{}
+		case len(r.Failed) > 0:
+			return l.orderAfterFailure(ctx, c, r)
+		}
+		return l.nextOrder(ctx, c, r)
+	}
+	o := l.execute(ctx, outcome{run: c.plan.Schedule(l.Seed), examines: c.plan.IsProbe(), guide: guide})
+
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.copies = slices.DeleteFunc(l.copies, func(other *copyRun) bool { return other == c })
+	l.add(c, o)
+	if o.busy {
+		l.shed()
+	}
+
+	select {
+	case l.changed <- struct{}{}:
+	default:
+	}
+}
+
+func (l *listing) nextOrder(ctx context.Context, c *copyRun, r application.Report) application.Order {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	c.recovered = len(c.plan.Rounds)
+	c.cpu = r.CPU
+
+	if !l.space.Virtual && time.Since(l.lastChange) > time.Minute && l.Overloaded() { // the load is the mean of a minute
+		l.shed()
+	}
+	goingOn := sets.Filter(l.copies, func(other *copyRun) bool { return other.plan.Lane != "" })
+
+	var queue []ledger.Waiting
+	if ctx.Err() == nil && !l.cpuUsedUp() && len(goingOn) <= l.workers {
+		queue = l.queue(ctx, 0)
+	}
+	if !l.ledger.Extend(c.plan, queue) {
+		return application.Order{}
+	}
+	return application.Order{Schedule: c.plan.Schedule(l.Seed).String()}
+}
+
+// shed lowers the number of copies on an overloaded machine.
+func (l *listing) shed() {
+	fewer := min(l.workers, len(l.copies)) - 1
+	if fewer >= copiesMin {
+		l.workers = fewer
+		l.lastChange = time.Now()
+		l.event("the machine is overloaded; from now on, at most " + humanize.Count(l.workers, "copy") + " at a time")
+	}
+}
+
+// orderAfterFailure waits for the control if the copy can make a finding. The failure of an older copy is first tried in a fresh one.
+func (l *listing) orderAfterFailure(ctx context.Context, c *copyRun, r application.Report) application.Order {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+
+	entries := ledger.Names(c.plan.Entries())
+	isNew := func(check string) bool { return !l.ledger.Accepts(check, entries) }
+	switch {
+	case len(entries) == 0:
+		c.controlled = true
+	case (c.plan.IsAlone() || c.plan.IsProbe()) && slices.ContainsFunc(r.Failed, isNew):
+		c.controlled = l.awaitControl(ctx, r.Age)
+	}
+	return application.Order{Baseline: l.control.baseline}
+}

@@ -1,0 +1,222 @@
+package ledger
+
+import (
+	"slices"
+	"time"
+
+	"raftlab/chaos/fault"
+)
+
+// Ledger has the entries of a hunt, and all tries. Set its fields before the first call.
+type Ledger struct {
+	// Known returns the checks whose failure under an entry the team has accepted. It may be nil.
+	Known func(entry string) (checks []string)
+	// Earlier has what the last hunt knew about each entry. It changes only the order.
+	Earlier map[string]Past
+
+	accounts []*account // in the order of the list
+	byName   map[string]*account
+	running  []*Plan
+	tries    []*Try
+	cases    []Case
+}
+
+// Past is what an earlier hunt knew about an entry.
+type Past struct {
+	Tried  time.Time // zero if never
+	Failed bool
+}
+
+// account is an entry with all that the ledger knows about it.
+type account struct {
+	Entry
+	Tally
+	position int
+	accepted []string // see Ledger.Known
+}
+
+// Tally sums up the tries of an entry.
+type Tally struct {
+	Recovered  int           // with evidence, and all checks have passed
+	Unobserved int           // those of them in which the target has shown no sign of work
+	Missed     int           // without evidence
+	Unjudged   int           // with a failure, or without a verdict
+	Took       time.Duration // the longest recovery that the lab has observed
+
+	// The checks for whose failure it is blamed, by the standing of that failure.
+	Failed, Suspected, Known []string
+}
+
+// Try is what one copy has shown.
+type Try struct {
+	*Plan
+	// Results has one for each entry that the copy has begun, in their order.
+	Results  []Result
+	Failures []Failure
+	Complete bool          // the copy has had its last watch, and each check has a result
+	Lasted   time.Duration // since the beginning of its schedule
+}
+
+// Result is what one try has shown about one entry.
+type Result struct {
+	Outcome Outcome
+	Took    time.Duration // of the recovery
+	Watched time.Duration // from its heal to the end of the copy
+}
+
+// Outcome is the kind of a Result.
+type Outcome int
+
+const (
+	Cut        Outcome = iota // the copy has ended before a late failure would have shown; this try does not count
+	Missed                    // the fault has no evidence
+	Unjudged                  // a check has failed, or has no result
+	Unobserved                // no check has failed, but the target shows no sign of work
+	Recovered
+)
+
+// Failure is a check that has failed in a try.
+type Failure struct {
+	Check    string
+	Blamed   []string // the entries that may have caused it, the likeliest first; none if no fault had begun
+	Proven   bool     // by the record of the run, as wrong data is
+	Doubtful bool     // the machine may be to blame, or the control has not become as old
+}
+
+// Status is what a hunt has shown about an entry. The values are those of hunt.json.
+type Status string
+
+const (
+	Untried     Status = "untried"
+	NoResult    Status = "no result" // none of its tries had evidence and a verdict
+	NotObserved Status = "not observed"
+	Passed      Status = "passed"
+	Known       Status = "known" // it has failed only checks that the team has accepted
+	Suspected   Status = "suspected"
+	Failed      Status = "failed"
+)
+
+// An entry gets so many tries without evidence, and so many without any result.
+const (
+	missesMax = 2
+	triesMax  = 3
+)
+
+// Status decides what an entry has shown.
+func (t Tally) Status() Status {
+	switch {
+	case len(t.Failed) > 0:
+		return Failed
+	case len(t.Suspected) > 0:
+		return Suspected
+	case len(t.Known) > 0:
+		return Known
+	case t.Recovered > t.Unobserved:
+		return Passed
+	case t.Recovered > 0:
+		return NotObserved
+	case t.Missed >= missesMax || t.Missed+t.Unjudged >= triesMax:
+		return NoResult
+	}
+	return Untried
+}
+
+// List adds the entries that the ledger lacks.
+func (l *Ledger) List(entries ...Entry) {
+	if l.byName == nil {
+		l.byName = map[string]*account{}
+	}
+
+	for _, e := range entries {
+		if l.byName[e.Name()] != nil {
+			continue
+		}
+		a := &account{Entry: e, position: len(l.accounts)}
+		if l.Known != nil {
+			a.accepted = l.Known(e.Name())
+		}
+		l.accounts = append(l.accounts, a)
+		l.byName[e.Name()] = a
+	}
+}
+
+// All yields the entries in the order of the list.
+func (l *Ledger) All(yield func(Entry, Tally) bool) {
+	for _, a := range l.accounts {
+		if !yield(a.Entry, a.Tally) {
+			return
+		}
+	}
+}
+
+// Status returns that of an entry of the ledger.
+func (l *Ledger) Status(entry string) Status { return l.byName[entry].Status() }
+
+// Accepts reports whether the team has accepted that a check fails under each of these entries.
+func (l *Ledger) Accepts(check string, entries []string) bool {
+	isNew := func(entry string) bool { return !slices.Contains(l.byName[entry].accepted, check) }
+	return len(entries) > 0 && !slices.ContainsFunc(entries, isNew)
+}
+
+// Add takes in a copy that has ended. Its entries without a result wait for another copy.
+func (l *Ledger) Add(t *Try) {
+	l.running = slices.DeleteFunc(l.running, func(p *Plan) bool { return p == t.Plan })
+	if len(t.Failures) > 0 || t.IsProbe() {
+		l.tries = append(l.tries, t)
+	}
+
+	entries := t.Entries()
+	l.List(entries...)
+	for i, result := range t.Results {
+		l.byName[entries[i].Name()].count(result)
+	}
+	l.review()
+}
+
+func (t *Tally) count(r Result) {
+	switch r.Outcome {
+	case Missed:
+		t.Missed++
+	case Unjudged:
+		t.Unjudged++
+	case Unobserved:
+		t.Recovered++
+		t.Unobserved++
+	case Recovered:
+		t.Recovered++
+		t.Took = max(t.Took, r.Took)
+	}
+}
+
+// review decides all failures again, because a new try may explain an old one.
+func (l *Ledger) review() {
+	l.cases = nil
+	for _, t := range l.tries {
+		for _, f := range t.Failures {
+			l.cases = append(l.cases, l.examine(t, f))
+		}
+	}
+
+	for _, a := range l.accounts {
+		a.Failed = nil
+		a.Suspected = nil
+		a.Known = nil
+	}
+	for _, c := range l.cases {
+		for _, name := range c.Blamed {
+			l.byName[name].blame(c)
+		}
+	}
+}
+
+func (t *Tally) blame(c Case) {
+	check := []string{c.Check}
+	switch c.Standing {
+	case Confirmed:
+		t.Failed = fault.Union(t.Failed, check)
+	case Open:
+		t.Suspected = fault.Union(t.Suspected, check)
+	case Accepted:
+		t.Known = fault.Union(t.Known, check)
+	}
+}

@@ -1,0 +1,167 @@
+package swarm
+
+import (
+	"slices"
+	"strings"
+
+	"raftlab/chaos/internal/steps"
+)
+
+// This file divides the faults at steps into classes that an application cannot tell apart: they leave the same data, and give the same
+// error. The list has the first fault of each class. So it grows with the writes of a request, and not with its messages.
+
+// role is what a step means for the data.
+type role int
+
+const (
+	write role = iota // it can change data for good, or take a job
+	cache             // a write to a cache
+	read              // also a step of a transaction before its commit, whose loss ends in a rollback
+	idle              // it needs no request and changes nothing, as an empty poll or the lab's own probe
+	edge              // between the load and a service that passes the request on
+)
+
+// placed is a step with its place in its request.
+type placed struct {
+	steps.Listed
+	role role
+	// stretch counts the earlier writes between the same two services.
+	stretch int
+	// ends means that no reply follows it. A caller gets the same error for a lost request as for its lost reply, after which the server
+	// has also done the work.
+	ends bool
+	// bringsWork means that its receiver has not asked for it within the request, as with a call or a job.
+	bringsWork bool
+}
+
+// placedSteps returns all steps of the catalog.
+func (l *List) placedSteps() (all []placed) {
+	for _, request := range l.Steps().Requests {
+		all = append(all, place(request.Steps)...)
+	}
+	return append(all, place(l.Steps().Background)...)
+}
+
+func place(request []steps.Listed) (all []placed) {
+	writes := map[[2]string]int{}
+	for _, step := range request {
+		ends := [2]string{min(step.Sender, step.Receiver), max(step.Sender, step.Receiver)}
+		p := placed{Listed: step, role: roleOf(step, request), stretch: writes[ends]}
+		p.ends = !slices.ContainsFunc(request, func(reply steps.Listed) bool { return answers(reply, step) })
+		p.bringsWork = !slices.ContainsFunc(request, func(call steps.Listed) bool { return answers(step, call) })
+
+		if p.role == write {
+			writes[ends]++
+		}
+		all = append(all, p)
+	}
+	return all
+}
+
+func answers(reply, call steps.Listed) bool {
+	isOpposite := reply.Sender == call.Receiver && reply.Receiver == call.Sender
+	return reply.Reply && !call.Reply && isOpposite && strings.HasSuffix(reply.Message, " to "+call.Message)
+}
+
+func roleOf(step steps.Listed, request []steps.Listed) role {
+	touches := func(service string) bool { return step.Sender == service || step.Receiver == service }
+	passesOn := func(s steps.Listed) bool { return !s.Reply && !ofLoad(s) && touches(s.Sender) }
+	findsNothing := func(reply steps.Listed) bool { return answers(reply, step) && !reply.Durable }
+	storesElsewhere := func(s steps.Listed) bool { return s.Durable && !s.Reply && !ofLoad(s) && !touches(s.Receiver) }
+
+	switch {
+	case ofLoad(step) && slices.ContainsFunc(request, passesOn):
+		return edge
+	case step.InBackground() && (!step.Durable || slices.ContainsFunc(request, findsNothing)):
+		return idle
+	case !step.Durable && !step.Opaque: // under TLS, each step may be a write
+		return read
+	case slices.Contains(cacheVerbs, verbOf(step)) && slices.ContainsFunc(request, storesElsewhere):
+		return cache
+	}
+	return write
+}
+
+func ofLoad(s steps.Listed) bool { return s.Sender == steps.Load || s.Receiver == steps.Load }
+
+// cacheVerbs are the commands of Redis and memcached that only replace or drop a value.
+var cacheVerbs = strings.Fields("SET SETEX PSETEX MSET DEL UNLINK EXPIRE PEXPIRE set add replace cas delete touch")
+
+// verbOf returns the first word of a call, or of the call that a reply answers.
+func verbOf(step steps.Listed) string {
+	call := step.Message
+	if step.Reply {
+		_, call, _ = strings.Cut(call, " to ")
+	}
+	verb, _, _ := strings.Cut(call, " ")
+	return verb
+}
+
+// class is equal for the faults that stand for each other.
+type class struct {
+	fault string
+	role  role
+	steps.Step
+}
+
+// classOf returns false if a fault at another step covers this one.
+func (l *List) classOf(strike steps.Strike, p placed) (_ class, isOwn bool) {
+	ofLink := class{fault: strike.Label(), role: p.role, Step: steps.Step{Kind: steps.Kind{Sender: p.Sender, Receiver: p.Receiver}}}
+	isReset := strike.Fault == steps.Reset && strike.Times == 1
+	isLate := strike.Fault == steps.Late && strike.Within <= steps.Brief
+
+	switch p.role {
+	case edge: // the application never learns of a lost request
+		return class{strike.Label(), edge, p.Step}, isReset && p.Durable && p.Reply
+
+	case cache:
+		ofVerb := ofLink
+		ofVerb.Message = verbOf(p.Listed)
+		if strike.Fault == steps.Never {
+			return ofLink, p.ends
+		}
+		return ofVerb, !p.Reply && (isReset || isLate || strike.Fault == steps.KillSender)
+
+	case read:
+		ofStretch := ofLink
+		ofStretch.Request = p.Request
+		ofStretch.Nth = p.stretch
+		if isReset || isLate { // in a transaction, a late commit makes each read old
+			return ofStretch, p.ends && !(isLate && p.InTransaction)
+		}
+
+	case idle: // a poll may have a connection and a timeout of its own
+		if strings.HasPrefix(p.Message, "empty ") {
+			ofLink.Message = verbOf(p.Listed)
+		}
+
+	case write:
+		return l.classOfWrite(strike, p, ofLink)
+	}
+
+	// The library of a link decides what a close, a silence or many errors do.
+	losesMessage := isReset || strike.Fault == steps.Close || strike.Fault == steps.Never
+	return ofLink, strike.Times > 1 || losesMessage && p.ends
+}
+
+func (l *List) classOfWrite(strike steps.Strike, p placed, ofLink class) (_ class, isOwn bool) {
+	ofStep := class{strike.Label(), write, p.Step}
+
+	switch {
+	case strike.Fault == steps.Never:
+		return ofLink, p.ends
+	case strike.Times > 1 || strike.Within > steps.Brief: // pools, timeouts and leases belong to a link
+		return ofLink, true
+	case strike.Fault == steps.Reset || strike.Fault == steps.Late:
+		return ofStep, true
+	case strike.Fault == steps.Close:
+		return ofStep, p.ends
+	case l.isStore(strike.Victim()): // has it kept what it has confirmed?
+		return ofLink, true
+	case strike.Fault == steps.KillSender: // each kill between two writes leaves the same data
+		return ofStep, !p.Reply
+	case strike.Fault == steps.KillReceiver:
+		return ofStep, p.bringsWork
+	}
+	return ofLink, !p.Reply // a pause is a late reply, except for the other connections of the process
+}

@@ -1,0 +1,50 @@
+package swarm
+
+import (
+	"slices"
+
+	"raftlab/chaos/fault"
+)
+
+// ListedFault is a fault in the list of an application. Its name is the same in the results, the manual, --faults and --not-promised.
+type ListedFault struct {
+	Name, Where, What string
+}
+
+// ListedFaults has all of them.
+var ListedFaults = []ListedFault{
+	{"kill", "each service", "SIGKILL to all replicas, and a start after 3 s"},
+	{"stop", "each service", "SIGTERM to all replicas, and a start after 1 s"},
+	{"pause", "up to three replicas of each service", "the processes stand still for 5 s"},
+	{"new-address", "each server", "a restart with another IP address"},
+	{"long-kill", "each server", "SIGKILL, and a start after 65 s"},
+	{"long-pause", "each service with a load; otherwise each that is no server", "one replica stands still for 65 s"},
+	{"busy-stop", "each service, with a load", "a stop under 24 requests at once"},
+	{"busy-kill", "each server, with a load", "a pause of 5 s under 24 requests at once, and then SIGKILL"},
+
+	{"reset", "each connection", "the connection gets a TCP reset"},
+	{"cut", "each connection", "all packets are dropped for 5 s"},
+	{"long-cut", "each connection", "all packets are dropped for 65 s"},
+	{"early-start", "each connection", "both ends are killed, and the client starts before its server"},
+	{"hidden-restart", "each connection", "the server restarts during a cut, so that the client is not told"},
+
+	{"step-reset", "steps", "the message is lost, and both ends get a reset"},
+	{"step-close", "steps", "the message is lost, and the connection closes"},
+	{"step-late", "steps", "the message comes just after a caller has given up, or after 5 s"},
+	{"step-reset-often", "steps", "ten requests in a row lose this message with a reset"},
+	{"step-kill-sender", "steps", "the sender is killed after it has sent the message"},
+	{"step-kill-receiver", "steps", "the receiver is killed before its next message"},
+	{"step-pause-sender", "steps", "the sender stands still until a caller has given up, or for 5 s"},
+	{"step-never", "steps", "the message is lost, and the connection is reset after at most 65 s"},
+	{"step-long-late", "steps", "the message comes just after a caller has given up, or after 65 s"},
+}
+
+// listedNames returns the names that only the list of an application has. The others are types of faults too.
+func listedNames() (names []string) {
+	for _, f := range ListedFaults {
+		if !slices.Contains(fault.Kinds(), fault.Kind(f.Name)) {
+			names = append(names, f.Name)
+		}
+	}
+	return names
+}

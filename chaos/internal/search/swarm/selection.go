@@ -1,0 +1,127 @@
+package swarm
+
+import (
+	"cmp"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+
+	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/application"
+	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/search/ledger"
+	"raftlab/harness/suggest"
+)
+
+// This file applies --faults, --not-promised and --outside to the list of an application.
+
+const (
+	unnamed = "not in --faults"
+	outside = "the lab stops no service that is outside"
+)
+
+// listedItem splits an element of Only such as "kill" or "kill db". It returns false for a type or a fault of schedules.
+func listedItem(text string) (name, service string, isListed bool) {
+	name, service, _ = strings.Cut(text, " ")
+	return name, strings.TrimPrefix(strings.TrimSpace(service), "at "), slices.Contains(listedNames(), name)
+}
+
+// checkOnly returns an error for an element of Only that is no fault, or names no service.
+func (l *List) checkOnly() error {
+	for _, text := range l.subject.Only {
+		name, service, isListed := listedItem(text)
+		switch {
+		case isListed && service != "" && len(l.Known.Of(service)) == 0:
+			return fmt.Errorf("%q names no service; %s", text, suggest.Hint(service, l.Known.Services(), ""))
+		case isListed || slices.Contains(fault.Kinds(), fault.Kind(text)):
+			continue
+		case !slices.Contains(fault.Kinds(), fault.Kind(name)):
+			all := append(listedNames(), humanize.Strings(fault.Kinds())...)
+			return fmt.Errorf("%q is no fault; %s", name, suggest.Hint(name, all, "use a name such as kill, reset, long-cut or step"))
+		}
+
+		whole, err := fault.ParseFault(text)
+		if err != nil {
+			return err
+		}
+		if !l.subject.Unseen && len(whole.Target.Names()) > 0 && len(l.servicesOf(whole.Target)) == 0 {
+			return fmt.Errorf("%q names no container; use %s", text, humanize.List(namesOf(l.Known.Containers)))
+		}
+	}
+	return nil
+}
+
+// servicesOf returns the services whose containers a target names.
+func (l *List) servicesOf(target fault.Target) (services []string) {
+	for _, c := range l.Known.Containers {
+		for _, name := range target.Names() {
+			matches, _ := path.Match(name, c.Name) // an invalid pattern matches nothing
+			if matches {
+				services = fault.Union(services, []string{c.Service})
+			}
+		}
+	}
+	return services
+}
+
+// refuses returns why the list cannot have an entry, or an empty string.
+func (l *List) refuses(e ledger.Entry) string {
+	if slices.Contains(l.subject.NotPromised, e.Fault) {
+		return notPromised + "to survive " + e.Fault
+	}
+
+	isNamed := len(l.subject.Only) == 0 || slices.ContainsFunc(l.subject.Only, func(text string) bool { return l.names(text, e) })
+	for _, event := range e.Events {
+		names := func(text string) bool {
+			whole, _ := fault.ParseFault(text)
+			return text == string(event.Fault.Kind) || whole.String() == event.Fault.String()
+		}
+		if !isNamed && !slices.ContainsFunc(l.subject.Only, names) {
+			return unnamed
+		}
+		if why := l.refusesFault(event.Fault); why != "" {
+			return why
+		}
+	}
+	return ""
+}
+
+// names reports whether an element of Only has the name of an entry's fault, and no service or one that the fault hits.
+func (l *List) names(text string, e ledger.Entry) bool {
+	name, service, isListed := listedItem(text)
+	strike, _ := strikeOf(e)
+	hit := append(l.servicesOf(e.Events[0].Fault.Target), strike.Sender, strike.Receiver)
+	isAnywhere := service == "" || e.Target == anyTarget
+	return isListed && name == e.Fault && (isAnywhere || slices.Contains(hit, service))
+}
+
+const notPromised = "the settings say that the system does not promise "
+
+func (l *List) refusesFault(f fault.Fault) string {
+	// An application has no majority that it could lose.
+	exceptions := Exceptions(fault.Except(l.subject.NotPromised, []string{majorityRestarts}))
+	word := exceptions.excludes(f, len(l.Known.Containers))
+
+	var stopped []string
+	if strike, atStep := application.StrikeOf(f); atStep {
+		word = cmp.Or(word, exceptions.excludes(plainFault(strike), len(l.Known.Containers)))
+		stopped = []string{strike.Victim()}
+	} else if f.MayRestart() || f.Kind.Type().Impact.StopsProcess() {
+		stopped = l.servicesOf(f.Target)
+	}
+
+	switch {
+	case word != "":
+		return notPromised + word
+	case slices.ContainsFunc(stopped, l.isOutside):
+		return outside
+	case f.Target.NeedsLeader() || fault.Target(f.Params["from"]).NeedsLeader():
+		return "an application has no leader"
+	}
+	return humanize.Error(cmp.Or(f.Validate(), l.subject.Possible(f)))
+}
+
+func (l *List) isOutside(service string) bool {
+	return slices.ContainsFunc(l.Known.Of(service), func(c application.Container) bool { return c.Outside })
+}
