@@ -135,7 +135,8 @@ func (b Programs) Start(ctx context.Context, system harness.System, nodes int, r
 	}
 	c.launch = c.startNode
 	c.options.Lab.Spawn = c.startClient
-	if listener, ok := harness.Capability[containers.Listener](system); ok {
+	if listener, ok := harness.Capability[containers.Listener](system); ok { // only an application has one
+		c.network.EndHostsAsContainers()
 		listener.Tapped(c.network.Tap(listener), nil)
 	}
 

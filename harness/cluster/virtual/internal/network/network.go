@@ -40,6 +40,8 @@ type Network struct {
 
 	requests uint64 // number of dials so far
 	tap      *Tap   // may be nil
+
+	containers bool // see EndHostsAsContainers
 }
 
 // New returns a network without hosts. Each connection holds `buffer` bytes in each direction.
@@ -151,6 +153,9 @@ func (h *Host) killLocked() {
 	}
 
 	h.dead = true
+	if h.net.containers {
+		h.vanishBehindCuts()
+	}
 	for _, l := range slices.Concat(sorted(h.listeners)...) {
 		l.end()
 	}

@@ -29,6 +29,25 @@ func (h *Host) PowerOff() {
 	h.killLocked()
 }
 
+// EndHostsAsContainers lets each host take its network with it when it ends, as a container does, whose engine removes its interface. No
+// kernel then sends again what a cut has dropped, so a peer behind the cut does not learn of the end.
+func (n *Network) EndHostsAsContainers() {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.containers = true
+}
+
+// vanishBehindCuts finds the connections by their other ends, because a process that stops in order has closed its own already.
+func (h *Host) vanishBehindCuts() {
+	for _, other := range sorted(h.net.hosts) {
+		for _, c := range sorted(other.conns) {
+			if c.peer.host == h && c.peer.out.drops > 0 {
+				c.peer.vanish()
+			}
+		}
+	}
+}
+
 // vanish lets the kernel forget this end.
 func (c *Conn) vanish() {
 	if c.gone {

@@ -2,11 +2,14 @@ package network
 
 import (
 	"errors"
+	"io"
+	"os"
 	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"raftlab/harness"
 	"raftlab/harness/cluster/virtual/internal/limit"
 )
 
@@ -37,6 +40,47 @@ func TestThePeerOfAMachineWithoutPowerLearnsItOnlyByAResetOrATimeout(t *testing.
 			_, err := near.Read(make([]byte, 1))
 			if took := time.Since(began); !errors.Is(err, c.want) || took < c.earliest || took > c.latest {
 				t.Errorf("%s: the read returned %v after %v", name, err, took)
+			}
+		})
+	}
+}
+
+func TestTheEndOfAContainerBehindACutNeverReachesItsPeer(t *testing.T) {
+	for name, c := range map[string]struct {
+		cut                     []harness.Link
+		process, closes, writes bool
+		want                    error
+	}{
+		"a kill":                        {cut: Both("a", "b"), want: os.ErrDeadlineExceeded},
+		"a stop":                        {cut: Both("a", "b"), closes: true, want: os.ErrDeadlineExceeded},
+		"the peer writes":               {cut: Both("a", "b"), writes: true, want: syscall.ECONNRESET},
+		"a cut of the other direction":  {cut: []harness.Link{{From: "a", To: "b"}}, want: io.EOF},
+		"no cut":                        {want: io.EOF},
+		"a process, whose kernel stays": {cut: Both("a", "b"), process: true, want: io.EOF},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			n := New(1, time.Millisecond, Window, &limit.Set{})
+			if !c.process {
+				n.EndHostsAsContainers()
+			}
+			near, far := pair(t, n)
+			near.(*Conn).SetOptions(LinuxOptions)
+
+			cut := n.cut(c.cut, 1)
+			if c.closes {
+				must(t, far.Close())
+			}
+			n.hosts["b"].Kill()
+			n.Start("b")
+			must(t, cut.Heal(t.Context()))
+
+			if c.writes {
+				_, err := near.Write([]byte("x"))
+				must(t, err)
+			}
+			must(t, near.SetReadDeadline(time.Now().Add(time.Hour)))
+			if _, err := near.Read(make([]byte, 1)); !errors.Is(err, c.want) {
+				t.Errorf("%s: the read returned %v, want %v", name, err, c.want)
 			}
 		})
 	}
