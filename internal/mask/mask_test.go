@@ -17,7 +17,12 @@ func TestTheValuesOfSecretVariablesBecomeStars(t *testing.T) {
 		{"BROKERS", "amqp://a:broker-1@x,amqp://a:broker-2@y", "broker-1 broker-2", "******** ********"},
 		{"DSN", "host=db password=in-list user=app", "in-list", "*******"},
 		{"FLAGS", "--requirepass after-option", "after-option", "************"},
+		{"SENTRY_DSN", "https://9f86d081@sentry/1", "key 9f86d081", "key ********"},
+		{"NATS_URL", "nats://bus-word@a,nats://other-word@b", "bus-word other-word", "******** **********"},
+		{"PAY_URL", "grpc://sk_4eC39:@pay", "sk_4eC39", "********"},
 
+		{"DATABASE_URL", "postgres://shop_admin@db/shop", "shop_admin", "shop_admin"},
+		{"PAGE", "https://web-site?to=a@b", "web-site?to=a", "web-site?to=a"},
 		{"POSTGRES_PASSWORD", "postgres", "postgres is ready", "postgres is ready"},
 		{"ALLOW_EMPTY_PASSWORD", "1", "1 error", "1 error"},
 		{"DB_PASSWORD_FILE", "/run/secrets/db", "/run/secrets/db", "/run/secrets/db"},

@@ -28,6 +28,13 @@ var (
 		regexp.MustCompile(`(?i)(?:password|passwd|secret|token|[_-]key)["']?[=:] ?["']?([^\s"';&,]+)`),
 		regexp.MustCompile(`(?i)--[\w-]*(?:password|requirepass|masterauth|secret|token) ["']?([^\s"'-][^\s"']*)`),
 	}
+
+	// tokenInURL matches a user without a password, as in https://TOKEN@host. Sentry, NATS and GitHub take a token in this place.
+	tokenInURL = regexp.MustCompile(`(\w+)://([^\s:/?#,@]+)(?::|:x-oauth-basic)?@`)
+	// userName matches what is more likely a name, such as shop_admin or worker2. Logs need those.
+	userName = regexp.MustCompile(`^[A-Za-z][a-z]{0,13}([_.-][a-z]{1,13}){0,2}\d{0,2}$`)
+	// takesToken matches the schemes in which a user without a password is unusual.
+	takesToken = regexp.MustCompile(`^(https?|wss?|nats|tls|rediss?)$`)
 )
 
 // AddVariable adds the value of a variable whose name suggests a secret, and the passwords inside the value of any variable.
@@ -42,17 +49,26 @@ func AddVariable(name, value string) {
 func AddPasswordsIn(text string) {
 	for _, pattern := range passwordsInText {
 		for _, match := range pattern.FindAllStringSubmatch(text, -1) {
-			password := match[1]
-			if strings.HasPrefix(password, "$") { // a shell in the container will replace it
-				continue
-			}
-			Add(password)
-
-			decoded, err := url.PathUnescape(password)
-			if err == nil {
-				Add(decoded)
-			}
+			addPassword(match[1])
 		}
+	}
+
+	for _, match := range tokenInURL.FindAllStringSubmatch(text, -1) {
+		if takesToken.MatchString(match[1]) || !userName.MatchString(match[2]) {
+			addPassword(match[2])
+		}
+	}
+}
+
+func addPassword(password string) {
+	if strings.HasPrefix(password, "$") { // a shell in the container will replace it
+		return
+	}
+	Add(password)
+
+	decoded, err := url.PathUnescape(password)
+	if err == nil {
+		Add(decoded)
 	}
 }
 
