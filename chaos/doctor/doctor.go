@@ -42,7 +42,7 @@ type Finding struct {
 // Examine runs all checks. The directory `out` contains the run directories, and `image` names the container image of the nodes.
 func Examine(ctx context.Context, image, out string) []Finding {
 	inside := inContainer() // before engine(), which sets TESTCONTAINERS_HOST_OVERRIDE
-	return append(engine(ctx, image), netem(), nfqueue(), processDisks(ctx), virtualTime(ctx), supervisor(),
+	return append(engine(ctx, image), netem(), nfqueue(), bridges(), processDisks(ctx), virtualTime(ctx), supervisor(),
 		inside, resources(), freeDisk(out), leftovers(ctx, out))
 }
 
@@ -113,7 +113,8 @@ func nfqueue() Finding {
 		f.Found = "loaded"
 	}
 	if f.Found == "" {
-		f.Found, f.Effect = "not found", "in containers, faults that delay, lose, reorder or duplicate packets do not work"
+		f.Found, f.Effect = "not found", "in containers, faults that delay, lose, reorder or duplicate packets do not work, "+
+			"and the lab sees no messages of an application"
 		f.Mend = "modprobe nfnetlink_queue, or use a kernel with CONFIG_NETFILTER_NETLINK_QUEUE"
 	}
 	return f
