@@ -176,7 +176,7 @@ func (p *Plan) checkPlacedCommands(system *application.System, services []string
 	if err != nil {
 		return usage("x-raftlab: %w", err)
 	}
-	return system.Fits(services)
+	return cmp.Or(system.Fits(services), checkProbePorts(system.Probes, project))
 }
 
 // onDisks returns the services of an application that the schedule needs on simulated disks. The others may have no volume.

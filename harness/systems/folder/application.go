@@ -53,6 +53,7 @@ func (r *fieldReader) invariants(f composefile.Field) map[string]Placed {
 	const form = `on an indented line below the name, such as db: psql -Atc "select id from orders where total < 0"`
 	all := map[string]Placed{}
 	for _, named := range r.mapping(f, "must have a name for each invariant, and its service and command "+form) {
+		named = moved(named)
 		if !splitAtComma(named) && (named.Value.Kind != yaml.MappingNode || len(named.Fields) != 1) {
 			r.refuse(named, "the invariant %q must have one service and its command %s", named.Name, form)
 			continue
@@ -93,9 +94,12 @@ func (r *fieldReader) load(f composefile.Field) (map[string]Command, map[string]
 	unnamed.Fields = nil
 	var requests map[string]Placed
 	for _, line := range f.Fields {
+		line = moved(line)
 		switch {
 		case line.Value.Kind != yaml.MappingNode:
 			unnamed.Fields = append(unnamed.Fields, line)
+		case line.Name == "always" || line.Name == "eventually":
+			r.refuse(line, "%s is indented below load, where it would be a request and check nothing; indent it as far as load", line.Name)
 		case !splitAtComma(line) && len(line.Fields) != 1:
 			r.refuse(line, "the request %q must have one service and its command below the name, such as api: ./buy.sh", line.Name)
 		default:
@@ -105,6 +109,15 @@ func (r *fieldReader) load(f composefile.Field) (map[string]Command, map[string]
 		}
 	}
 	return r.commands(unnamed), requests
+}
+
+// moved lets an override file give a request or an invariant to another service. The merge of the files has kept both services.
+func moved(f composefile.Field) composefile.Field {
+	if len(f.Fields) > 1 {
+		latest := f.Fields[len(f.Fields)-1].File
+		f.Fields = slices.DeleteFunc(slices.Clone(f.Fields), func(service composefile.Field) bool { return service.File != latest })
+	}
+	return f
 }
 
 var variableUse = regexp.MustCompile(`\$\$|\$\w+|\$\{\w+[^{}]*\}`)

@@ -1,11 +1,8 @@
 package folder
 
 import (
-	"fmt"
-	"os"
 	"regexp"
 	"slices"
-	"strings"
 
 	"go.yaml.in/yaml/v3"
 
@@ -22,20 +19,5 @@ func splitAtComma(f composefile.Field) bool {
 	return f.Value.Style&yaml.FlowStyle != 0 && len(f.Fields) > 1 && slices.ContainsFunc(f.Fields[1:], isNull)
 }
 
-// inBraces matches a line such as `name: {db: COMMAND}`.
+// inBraces matches a line such as `name: {db: COMMAND}`. Such a command cannot contain ${X}, '{print $1}' or "Accept: x".
 var inBraces = regexp.MustCompile(`^\s*[^#\s].*?: +\{.*\}`)
-
-// withBracesHint adds the likely cause to an error of YAML. A command in braces cannot contain ${X}, '{print $1}' or "Accept: x".
-func withBracesHint(err error, files []string) error {
-	for _, file := range files {
-		text, _ := os.ReadFile(file) // then `err` says why
-		before, rest, _ := strings.Cut(string(text), section+":")
-
-		for i, line := range strings.Split(rest, "\n") {
-			if inBraces.MatchString(line) && !strings.Contains(line, " *") && yaml.Unmarshal([]byte(line), new(yaml.Node)) != nil {
-				return fmt.Errorf("%w; in line %d, %s", err, strings.Count(before, "\n")+i+1, bracesAdvice)
-			}
-		}
-	}
-	return err
-}

@@ -156,6 +156,9 @@ func (r *fieldReader) commands(f composefile.Field) map[string]Command {
 		if err := named.Value.Decode(&command); err != nil || len(command) == 0 {
 			r.refuse(named, "the command %s must be a string for the shell, or a list of a program and its arguments", named.Name)
 		}
+		if why := mistyped(named); why != "" {
+			r.refuse(named, "the command %s %s", named.Name, why)
+		}
 		commands[named.Name] = command
 	}
 	return commands

@@ -69,7 +69,7 @@ func Open(dir, variant string, flags []string) (*Folder, error) {
 	path := files[0]
 	found, err := composefile.Extension(files, section, "environment")
 	if err != nil {
-		return nil, withBracesHint(err, files)
+		return nil, withTypingHint(err, files)
 	}
 	err = checkPlaces(files, flags)
 	if err != nil {

@@ -71,8 +71,16 @@ func TestAScriptThatCannotRunIsRefusedWithItsCause(t *testing.T) {
 		{"image: x", "[./windows.sh, now]", "CRLF"},
 		{"image: x, volumes: ['.:/app']", "./unix.sh", "chmod +x"},
 		{"image: x, volumes: ['./unix.sh:/bin/buy:ro']", "/bin/buy", "chmod +x"},
+		{"image: x", "[./unix.sh, ./wrap.sh]", "./wrap.sh would never run"},
+		{"image: x", "\n      ./unix.sh\n      ./wrap.sh", "./wrap.sh would never run"},
+		{"image: x", "\n      - curl api/buy\n      - curl api/refund", "a list is one program"},
+		{"image: x", "[./unix.sh 1, ./unix.sh 2]", "a list is one program"},
+		{"image: x", "[ -f /ready ]", "a list is one program"},
 
 		{"image: x", "./unix.sh", ""},
+		{"image: x", "[./wrap.sh, ./unix.sh]", ""},
+		{"image: x", "[./unix.sh, compose.yaml]", ""},
+		{"image: x", "[/opt/my shop/buy, now]", ""},
 		{"image: x", "cat ./windows.sh", ""},
 		{"image: x, volumes: ['.:/app']", "sh unix.sh", ""},
 		{"image: x, volumes: ['.:/src'], working_dir: /app", "./unix.sh", ""},
@@ -81,6 +89,7 @@ func TestAScriptThatCannotRunIsRefusedWithItsCause(t *testing.T) {
 		f, err := open(t, map[string]string{
 			"compose.yaml": "services: {api: {" + c.service + "}}\nx-raftlab:\n  load:\n    api: " + c.command,
 			"windows.sh":   "#!/bin/sh\r\ntrue\r\n",
+			"wrap.sh":      "#!/bin/sh\nexec \"$@\"\n",
 			"unix.sh":      "#!/bin/sh\ntrue\n",
 		})
 		if err != nil {
@@ -95,5 +104,40 @@ func TestAScriptThatCannotRunIsRefusedWithItsCause(t *testing.T) {
 		if !saysCause(err, c.want) {
 			t.Errorf("%s in {%s} gives the error %v, want %q", c.command, c.service, err, c.want)
 		}
+	}
+}
+
+func TestACommandThatYAMLChangesIsRefusedWithTheCause(t *testing.T) {
+	t.Parallel()
+	for line, want := range map[string]string{
+		`api: curl -H "Content-Type: text/plain" api`: `in line 4, YAML begins a new field at ": "`,
+		"api:\n      curl -H \"Accept: x\" api":       `at ": "`,
+		"db: |\n      a: b: c\n    api: a: b":         "in line 6",
+		`api: curl -d "order #1" api`:                 `at " #"`,
+		`api: psql -c "select a #>> '{b}' from c"`:    `at " #"`,
+		`api: [ -f x ] || echo missing`:               "quote or bracket",
+		`api: "$CLIENT" buy`:                          "quote or bracket",
+		`api: ! grep lost /log`:                       "drops as a tag",
+		"\tapi: buy":                                  "a tab",
+		"always:\n      db: check":                    "indent it as far as load",
+
+		`api: curl -d "order#1" api # it's a comment`: "",
+		"api: |\n      ! curl -H \"Accept: x #1\"":    "",
+		`api: echo "$$(date "+%s")"`:                  "",
+	} {
+		if _, err := openSection(t, "  load:\n    "+line); !saysCause(err, want) {
+			t.Errorf("%s\ngives the error %v, want %q", line, err, want)
+		}
+	}
+}
+
+func TestAnOverrideMayMoveARequestOrAnInvariantToAnotherService(t *testing.T) {
+	t.Parallel()
+	f, err := open(t, map[string]string{
+		"compose.yaml":          "x-raftlab: {load: {buy: {api: a}}, always: {paid: {db: a}}}",
+		"compose.override.yaml": "x-raftlab: {load: {buy: {web: b}}, always: {paid: {replica: b}}}",
+	})
+	if err != nil || f.Requests["buy"].Service != "web" || f.Always["paid"].Service != "replica" {
+		t.Errorf("the folder is %+v, with the error %v", f, err)
 	}
 }

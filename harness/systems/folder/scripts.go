@@ -23,8 +23,11 @@ func (f *Folder) CheckScripts(project *types.Project) error {
 	for _, placed := range f.placed() {
 		service := project.Services[placed.Service]
 
+		if f.isCommandLine(service, placed.Command[0]) {
+			return fmt.Errorf("a command of %s is a list whose first item has several words, but %s", service.Name, listAdvice)
+		}
 		for _, call := range placed.Command.calls() {
-			err := f.checkScript(service, call)
+			err := cmp.Or(f.checkScript(service, call), f.checkSecondScript(service, call))
 			if err != nil {
 				return err
 			}
@@ -89,6 +92,49 @@ func (f *Folder) checkScript(service types.ServiceConfig, call []string) error {
 		return fmt.Errorf("the script %s is not executable, and %s mounts it as it is; run chmod +x %[1]s", file, service.Name)
 	}
 	return nil
+}
+
+const listAdvice = "a list is one program and its arguments; write a string and join commands with &&, " +
+	"or give each a name, as in buy: {api: ./buy.sh}"
+
+// isCommandLine reports whether the name of a program is a whole command, and no path with a space.
+func (f *Folder) isCommandLine(service types.ServiceConfig, name string) bool {
+	program, _, hasArguments := strings.Cut(name, " ")
+	return hasArguments && (!strings.Contains(program, "/") || f.scriptText(service, program) != nil)
+}
+
+// readsArguments matches a script that may be a wrapper: by the parameters of a shell, a file that it includes, or the usual words of
+// other languages.
+var readsArguments = regexp.MustCompile(`(?im)\$\{?[1-9@*#]|^\s*(\.|source) |\bfor \w+\s*;?\s*do|shift|getopt|arg[vsp]|click|typer|commander`)
+
+// checkSecondScript refuses a script as the argument of one that ignores its arguments. YAML makes this of a list, and of two lines.
+func (f *Folder) checkSecondScript(service types.ServiceConfig, call []string) error {
+	if len(call) < 2 || !strings.Contains(call[0], "/") {
+		return nil
+	}
+
+	first := f.scriptText(service, call[0])
+	second, _, _ := strings.Cut(call[1], " ")
+	if first == nil || readsArguments.Match(first) || f.scriptText(service, second) == nil {
+		return nil
+	}
+	return fmt.Errorf("the script %s would never run, because it is only an argument of %s: %s", second, call[0], listAdvice)
+}
+
+// scriptText returns nil unless a path in a container means a script of this machine.
+func (f *Folder) scriptText(service types.ServiceConfig, name string) []byte {
+	const sizeMax = 1 << 20
+
+	file, _ := f.sourceOf(service, name)
+	if info, err := os.Stat(file); err != nil || !info.Mode().IsRegular() || info.Size() > sizeMax {
+		return nil
+	}
+
+	text, _ := os.ReadFile(file) // the shell will report it
+	if !bytes.HasPrefix(text, []byte("#!")) && filepath.Ext(file) != ".sh" {
+		return nil
+	}
+	return text
 }
 
 // sourceOf returns the file of this machine that a path in a container means. If only the image knows the working directory, sourceOf

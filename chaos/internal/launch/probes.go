@@ -1,0 +1,30 @@
+package launch
+
+import (
+	"slices"
+	"strconv"
+
+	"github.com/compose-spec/compose-go/v2/types"
+
+	"raftlab/chaos/internal/application"
+)
+
+// checkProbePorts refuses a probe that no port would get, before the project is built and started.
+func checkProbePorts(probes []application.Probe, project *types.Project) error {
+	for _, probe := range probes {
+		service, exists := project.Services[probe.Service]
+		fits := func(p types.ServicePortConfig) bool { return probe.Port == 0 || int(p.Target) == probe.Port }
+		if !exists || slices.ContainsFunc(service.Ports, fits) {
+			continue
+		}
+
+		for _, port := range service.Ports {
+			if port.Published == strconv.Itoa(probe.Port) {
+				return usage("--probe names %d, which is a port of the host; name it as the container sees it: %s:%d=%s",
+					probe.Port, probe.Service, port.Target, probe.Path)
+			}
+		}
+		return usage("the probe %s fits no published port of %s; name a port as the container sees it", probe.Path, probe.Service)
+	}
+	return nil
+}
