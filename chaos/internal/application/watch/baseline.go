@@ -162,7 +162,7 @@ func (w *Watch) extendedHabits(c *container, usual application.Usual, now time.T
 	for _, l := range c.links {
 		habit, known := usual.Habit(l.server, l.port)
 		if !known {
-			habit.Held = l.open
+			habit.Held = l.open && now.Sub(l.keptSince) >= 2*lookEvery // a connection for each request may be open at any one moment
 		}
 
 		uses := l.usage(habit).rhythm

@@ -40,6 +40,7 @@ type link struct {
 
 	open       bool      // a connection is established
 	openSince  time.Time // without a break
+	keptSince  time.Time // since then, each poll has found a connection of the poll before
 	openBefore bool      // one was established before the faults of this group
 }
 
@@ -115,6 +116,7 @@ func (w *Watch) noteConnections(c *container, connections []containers.Connectio
 	now := time.Now()
 	sockets := make(map[socket]containers.Connection, len(connections))
 	open := map[*link]bool{}
+	kept := map[*link]bool{}
 
 	for _, connection := range connections {
 		peer := w.containerAt(connection.Peer)
@@ -133,6 +135,7 @@ func (w *Watch) noteConnections(c *container, connections []containers.Connectio
 		}
 		l := c.link(peer.state.Service, connection.Port)
 		open[l] = open[l] || connection.Open
+		kept[l] = kept[l] || (before.Open && connection.Open)
 		hasGrown := connection.Bytes > before.Bytes
 		if !known || hasGrown {
 			w.noteUse(c, l, c.polled)
@@ -145,6 +148,9 @@ func (w *Watch) noteConnections(c *container, connections []containers.Connectio
 	for _, l := range c.links {
 		if open[l] && !l.open {
 			l.openSince = now
+		}
+		if !kept[l] {
+			l.keptSince = now
 		}
 		l.open = open[l]
 	}

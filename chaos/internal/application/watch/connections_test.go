@@ -92,6 +92,24 @@ func TestAnIdleConnectionThatDoesNotComeAgainIsOnlyASuspicion(t *testing.T) {
 	}
 }
 
+func TestAConnectionForEachRequestIsNotIdle(t *testing.T) {
+	p := new(project)
+	p.sockets = func(name string, since time.Duration) []containers.Connection {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		if name != "api" || len(p.ids) == 0 {
+			return nil
+		}
+
+		// By chance, each look before the fault finds one open, and none after it.
+		return []containers.Connection{{Peer: addressOf("db"), Port: 5432, ClientPort: 40000 + len(p.ids), Open: since < 0}}
+	}
+
+	if r, err := p.run(t, loaded); err != nil || len(r.Suspicions) > 0 {
+		t.Errorf("the suspicions are %v, and the error is %v", r.Suspicions, err)
+	}
+}
+
 func TestALoadDecidesWhetherAnIdleConnectionIsAlive(t *testing.T) {
 	for back, want := range map[time.Duration]int{never: 1, time.Second: 0} {
 		p := new(project)
