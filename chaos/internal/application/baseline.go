@@ -56,13 +56,15 @@ type Ask struct {
 	// ForWork means that it waits for work, or finds none in the idle project. A heartbeat does neither.
 	ForWork bool `json:"for_work,omitempty"`
 	Waits   bool `json:"waits,omitempty"` // it is a subscription or a blocking read
+	// Shape selects one of several requests with this name: see protocol.Ask. Zero stands for all of them.
+	Shape uint32 `json:"shape,omitempty"`
 }
 
 // Ask returns how the container sends a request to a service.
-func (u Usual) Ask(server, message string) (Ask, bool) {
-	i := slices.IndexFunc(u.Asks, func(a Ask) bool { return a.Server == server && a.Message == message })
+func (u Usual) Ask(server, message string, shape uint32) (Ask, bool) {
+	i := slices.IndexFunc(u.Asks, func(a Ask) bool { return a.Server == server && a.Message == message && a.Shape == shape })
 	if i < 0 {
-		return Ask{Server: server, Message: message}, false
+		return Ask{Server: server, Message: message, Shape: shape}, false
 	}
 	return u.Asks[i], true
 }
@@ -158,6 +160,7 @@ type Sign struct {
 	Phrase Phrase        `json:"phrase,omitempty"`  // Complains
 	Server string        `json:"server,omitempty"`  // Disconnected, Stalls
 	Ask    string        `json:"ask,omitempty"`     // Stalls
+	Shape  uint32        `json:"shape,omitempty"`   // Stalls
 	Port   int           `json:"port,omitempty"`    // Disconnected
 	Life   time.Duration `json:"life_ns,omitempty"` // Restarts: of its last process
 }
@@ -172,7 +175,7 @@ func (b *Baseline) Shows(t Trouble) bool {
 		habit, _ := usual.Habit(t.Sign.Server, t.Sign.Port)
 		return habit.Every == 0
 	case Stalls:
-		_, asks := usual.Ask(t.Sign.Server, t.Sign.Ask)
+		_, asks := usual.Ask(t.Sign.Server, t.Sign.Ask, t.Sign.Shape)
 		return !asks
 	case Restarts:
 		return usual.Recycles(t.Sign.Life)

@@ -63,6 +63,9 @@ func (r *Record) DataChecked() string {
 	if r.Untapped != "" {
 		parts = append(parts, "the messages between the services were not seen: "+r.Untapped)
 	}
+	if len(r.Blind) > 0 {
+		parts = append(parts, "the lab could not read all messages, and may miss a dead consumer, on "+strings.Join(r.Blind, ", "))
+	}
 	for _, c := range r.Containers {
 		parts = append(parts, c.reservations()...)
 	}

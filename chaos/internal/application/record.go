@@ -27,6 +27,8 @@ type Record struct {
 
 	Trials   []steps.Trial `json:"trials,omitempty"`
 	Untapped string        `json:"untapped,omitempty"` // why the lab has not seen the messages between the services
+	// Blind has the connections whose messages the lab could not read, such as "api → db (TLS)".
+	Blind []string `json:"blind,omitempty"`
 	// StepsChanged means that this version has other steps than the replayed run, so that a fault at one of them went to all.
 	StepsChanged bool `json:"steps_changed,omitempty"`
 

@@ -17,7 +17,7 @@ const (
 	Reset Fault = "reset" // the message is lost, and both ends get a reset
 	Close Fault = "close" // it is lost, and both ends read the end of the data; some clients repeat a request only then
 	Late  Fault = "late"  // it arrives soon after the first caller has given up
-	Never Fault = "never" // it is lost, and the connection stays silent until an end gives up
+	Never Fault = "never" // it and all data behind it are lost until an end gives up; TCP keepalives still get answers
 
 	KillSender   Fault = "kill-sender"   // it is the last message of its sender
 	KillReceiver Fault = "kill-receiver" // its receiver works on it, and dies before its next message

@@ -19,19 +19,22 @@ import (
 // exchange is a kind of message on the connections that a container opens to a service.
 type exchange struct {
 	server, message string
+	shape           uint32 // see application.Ask
 	fromClient      bool
 }
 
 // exchanged says when such a message has come.
 type exchanged struct {
-	sent           rhythm
-	reply, durable bool
+	sent                   rhythm
+	reply, durable, opaque bool
 
 	// Only for a request with a name.
 	asked   rhythm    // it was sent, or it still waited for work
 	idleAt  time.Time // when it last waited for work, or found none
 	waits   bool      // it is a subscription or a blocking read
 	excused bool      // this copy has never sent it
+
+	standing, standingBefore int // how many such requests wait now, and how many did before the first fault
 }
 
 // exchangesMax limits the kinds of messages of a container. A name may have a random part that the decoder has not recognised.
@@ -44,25 +47,31 @@ func (c *container) exchanged(e exchange) *exchanged {
 
 	if len(c.messages) >= exchangesMax {
 		maps.DeleteFunc(c.messages, func(e exchange, m *exchanged) bool {
-			_, usual := c.usual.Ask(e.server, e.message)
-			return !usual && max(m.sent.count, m.asked.count) < repeatsMin
+			isRare := max(m.sent.count, m.asked.count) < repeatsMin
+			return !c.isUsual(e) && (isRare || e.shape != 0)
 		})
 	}
 	m := &exchanged{}
-	if _, usual := c.usual.Ask(e.server, e.message); usual || len(c.messages) < exchangesMax {
+	if c.isUsual(e) || len(c.messages) < exchangesMax {
 		c.messages[e] = m
 	}
 	return m
 }
 
+func (c *container) isUsual(e exchange) bool {
+	_, usual := c.usual.Ask(e.server, e.message, e.shape)
+	return usual
+}
+
 func (c *container) request(ask application.Ask) *exchanged {
-	return c.exchanged(exchange{ask.Server, ask.Message, true})
+	return c.exchanged(exchange{ask.Server, ask.Message, ask.Shape, true})
 }
 
 // sortedExchanges keeps the baseline the same for each seed.
 func (c *container) sortedExchanges() []exchange {
 	return slices.SortedFunc(maps.Keys(c.messages), func(a, b exchange) int {
-		return cmp.Or(cmp.Compare(a.server, b.server), cmp.Compare(a.message, b.message), cmp.Compare(fmt.Sprint(b), fmt.Sprint(a)))
+		return cmp.Or(cmp.Compare(a.server, b.server), cmp.Compare(a.message, b.message), cmp.Compare(a.shape, b.shape),
+			cmp.Compare(fmt.Sprint(b), fmt.Sprint(a)))
 	})
 }
 
@@ -87,6 +96,9 @@ func (w *Watch) lookAtMessages(c *container) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	now := time.Now()
+	if w.loadBegan.IsZero() && w.firstFault.IsZero() {
+		w.listener.NoteStreams()
+	}
 
 	for _, s := range sent {
 		server := w.containerNamed(s.Server)
@@ -98,11 +110,14 @@ func (w *Watch) lookAtMessages(c *container) {
 			continue
 		}
 
-		m := c.exchanged(exchange{server.state.Service, s.Name, s.FromClient})
-		m.sent.add(now)
-		m.reply = s.Reply
-		m.durable = m.durable || s.Durable
-		if s.FromClient && s.Decoded && !s.Reply {
+		m := c.exchanged(exchange{server.state.Service, s.Name, s.Shape, s.FromClient})
+		if s.Whole {
+			m.sent.add(now)
+			m.reply = s.Reply
+			m.opaque = s.Opaque
+			m.durable = m.durable || s.Durable
+		}
+		if s.Asked {
 			m.asked.add(now)
 		}
 		if s.FoundNothing {
@@ -110,13 +125,17 @@ func (w *Watch) lookAtMessages(c *container) {
 		}
 	}
 
+	for _, m := range c.messages {
+		m.standing = 0
+	}
 	for _, wait := range waiting {
 		server := w.containerNamed(wait.Server)
 		if server != nil && c.hasRunSince(wait.Opened) && server.hasRunSince(wait.Opened) {
-			m := c.exchanged(exchange{server.state.Service, wait.Name, true})
+			m := c.exchanged(exchange{server.state.Service, wait.Name, 0, true})
 			m.asked.add(now)
 			m.idleAt = now
 			m.waits = true
+			m.standing++
 		}
 	}
 }
@@ -138,13 +157,28 @@ func (c *container) assumeAsked(server string, now time.Time) {
 func (w *Watch) usualAsks(c *container, now time.Time) (asks []application.Ask) {
 	for _, e := range c.sortedExchanges() {
 		m := c.messages[e]
+		if e.shape != 0 && !c.sharesName(e, w.half(now)) {
+			continue
+		}
+
 		if m.asked.regular(now) && m.asked.first.Before(w.half(now)) && e.server != c.state.Service {
-			ask := application.Ask{Server: e.server, Message: e.message, Every: m.asked.gap, Waits: m.waits}
+			ask := application.Ask{Server: e.server, Message: e.message, Shape: e.shape, Every: m.asked.gap, Waits: m.waits}
 			ask.ForWork = m.idleAt.After(w.half(now))
 			asks = append(asks, ask)
 		}
 	}
 	return asks
+}
+
+// sharesName reports whether the container has sent another request with this name since a time, which would hide the end of this one.
+func (c *container) sharesName(e exchange, since time.Time) bool {
+	for other, m := range c.messages {
+		isSibling := other.server == e.server && other.message == e.message && other.shape != 0 && other.shape != e.shape
+		if isSibling && m.asked.last.After(since) {
+			return true
+		}
+	}
+	return false
 }
 
 // background returns a catalog with the messages of the idle project.
@@ -162,7 +196,8 @@ func (w *Watch) background(now time.Time) (catalog steps.Catalog) {
 			}
 			step := steps.Step{Kind: kind}
 			if _, listed := catalog.Find(step); m.sent.regular(now) && !listed {
-				catalog.Background = append(catalog.Background, steps.Listed{Step: step, Reply: m.reply, Durable: m.durable, Every: m.sent.gap})
+				periodic := steps.Listed{Step: step, Reply: m.reply, Durable: m.durable, Opaque: m.opaque, Every: m.sent.gap}
+				catalog.Background = append(catalog.Background, periodic)
 			}
 		}
 	}
@@ -172,7 +207,7 @@ func (w *Watch) background(now time.Time) (catalog steps.Catalog) {
 // extendedAsks corrects the asks of a container by what it has done in this run without faults.
 func (w *Watch) extendedAsks(c *container, known []application.Ask, now time.Time) (asks []application.Ask) {
 	for _, ask := range known {
-		asked := c.request(ask).asked
+		asked := c.askedInThisCopy(ask)
 		hasEnded := asked.count > 0 && now.Sub(asked.last) > silenceMax(ask.Every)
 		if hasEnded && w.listener.Err() == nil {
 			continue
@@ -188,7 +223,8 @@ func (w *Watch) extendedAsks(c *container, known []application.Ask, now time.Tim
 func (c *container) excuseUnsent() {
 	for _, ask := range c.usual.Asks {
 		request := c.request(ask)
-		request.excused = request.asked.count == 0
+		request.excused = c.askedInThisCopy(ask).count == 0
+		request.standingBefore = request.standing
 	}
 }
 
@@ -221,7 +257,11 @@ func (w *Watch) judgeAsks(c *container, a wait) (missing string, overdue trouble
 		if c.looked.After(w.signLimit(c, a).Add(2 * ask.Every)) {
 			detail := fmt.Sprintf("no longer asks %s for work; without faults, it always waits in %s, or sends it at least every %v",
 				ask.Server, ask.Message, max(ask.Every.Round(time.Second), time.Second))
-			return missing, w.weakTrouble(c, application.Stalls, detail, w.groupBegan, application.Sign{Server: ask.Server, Ask: ask.Message})
+			if ask.Shape != 0 {
+				detail += "; it has several requests with this name, and one of them has ceased"
+			}
+			sign := application.Sign{Server: ask.Server, Ask: ask.Message, Shape: ask.Shape}
+			return missing, w.weakTrouble(c, application.Stalls, detail, w.groupBegan, sign)
 		}
 	}
 	return missing, trouble{}
@@ -232,19 +272,18 @@ func (w *Watch) judgeAsks(c *container, a wait) (missing string, overdue trouble
 func (w *Watch) hasAsked(c *container, ask application.Ask, since time.Time) bool {
 	for _, client := range w.running() {
 		for e, m := range client.messages {
-			if e.message != ask.Message || m.asked.last.Before(since) {
+			if e.message != ask.Message || e.shape != ask.Shape || m.asked.last.Before(since) {
 				continue
 			}
 
-			_, known := client.usual.Ask(e.server, e.message)
-			hasNewRole := (!known || m.excused) && (client == c || e.server == ask.Server)
+			hasNewRole := (!client.isUsual(e) || m.excused) && (client == c || e.server == ask.Server)
 			isPeer := client.state.Service == c.state.Service && w.isServer(c) && !ask.Waits
 			if hasNewRole || (e.server == ask.Server && (client == c || isPeer)) {
 				return true
 			}
 		}
 	}
-	return false
+	return w.isReplaced(c, ask, since)
 }
 
 // suspectUnsent reports, at the end of a run, the other periodic requests that have ceased. A client may rightly do without a heartbeat.
@@ -264,7 +303,10 @@ func (w *Watch) suspectUnsent() {
 
 			text := fmt.Sprintf("no longer sends %s to %s, as it does again and again without faults; "+
 				"if this is work on a timer, an invariant in `eventually` would decide", ask.Message, ask.Server)
-			w.suspicions = append(w.suspicions, suspicion{Suspicion: application.Suspicion{Container: c.name, Text: text}})
+			s := suspicion{Suspicion: application.Suspicion{Container: c.name, Text: text}}
+			if !slices.Contains(w.suspicions, s) { // several shapes have one name
+				w.suspicions = append(w.suspicions, s)
+			}
 		}
 	}
 }

@@ -35,12 +35,15 @@ func (r redis) see(piece containers.Piece) {
 	r.l.See(piece)
 }
 
-// call sends a command, and its reply unless that is empty.
-func (r redis) call(command, reply string) {
-	words := strings.Fields(command)
-	text := fmt.Sprintf("*%d\r\n", len(words))
-	for _, word := range words {
-		text += fmt.Sprintf("$%d\r\n%s\r\n", len(word), word)
+// call sends commands in one write, and their reply unless that is empty. A semicolon separates them.
+func (r redis) call(commands, reply string) {
+	text := ""
+	for command := range strings.SplitSeq(commands, ";") {
+		words := strings.Fields(command)
+		text += fmt.Sprintf("*%d\r\n", len(words))
+		for _, word := range words {
+			text += fmt.Sprintf("$%d\r\n%s\r\n", len(word), word)
+		}
 	}
 
 	r.see(containers.Piece{FromClient: true, Data: []byte(text)})
@@ -126,5 +129,122 @@ func TestAPollThatEndsWithoutAFaultTooIsUsual(t *testing.T) {
 	p.control(t, r)
 	if len(r.Troubles()) != 1 || !r.AllUsual() {
 		t.Errorf("the control has not explained %+v", r.Troubles())
+	}
+}
+
+// pollingWith returns a project whose worker sends some writes each second, and others after the fault. No command finds anything.
+func pollingWith(before, after []string) *project {
+	return &project{sends: func(l *tap.Listener, since time.Duration) {
+		if !onTheSecond(since) || duringFault(since) {
+			return
+		}
+
+		writes := before
+		if since > 0 {
+			writes = after
+		}
+		for _, commands := range writes {
+			redisOf(l, "worker", 1, since).call(commands, strings.Repeat("$-1\r\n", 1+strings.Count(commands, ";")))
+		}
+	}}
+}
+
+func TestEachPollMustComeAgainInSomeForm(t *testing.T) {
+	for name, c := range map[string]struct {
+		before, after []string
+		troubles      int
+	}{
+		"a write is split":       {[]string{"LPOP mails; LPOP reports"}, []string{"LPOP mails", "LPOP reports"}, 0},
+		"two writes are joined":  {[]string{"LPOP mails", "LPOP reports"}, []string{"LPOP reports; LPOP mails"}, 0},
+		"a key has a new token":  {[]string{"LPOP inbox:xbkdpq"}, []string{"LPOP inbox:kqzvwm"}, 0},
+		"a shape changes":        {[]string{"HGET jobs first", "HGET jobs count"}, []string{"HGET jobs next", "HGET jobs count"}, 0},
+		"a part of a write ends": {[]string{"LPOP mails; LPOP reports"}, []string{"LPOP mails"}, 1},
+		"its name is still sent": {[]string{"HGET jobs first", "HGET jobs count"}, []string{"HGET jobs count"}, 1},
+	} {
+		if r := ran(t, pollingWith(c.before, c.after)); len(r.Troubles()) != c.troubles || len(r.Suspicions) > 0 {
+			t.Errorf("%s: the troubles are %+v, and the suspicions %+v", name, r.Troubles(), r.Suspicions)
+		}
+	}
+}
+
+func TestAShapeThatEndsWithoutAFaultTooIsUsual(t *testing.T) {
+	p := pollingWith([]string{"HGET jobs first", "HGET jobs count"}, []string{"HGET jobs count"})
+	r := ran(t, p)
+	p.control(t, r)
+	if len(r.Troubles()) != 1 || !r.AllUsual() {
+		t.Errorf("the control has not explained %+v", r.Troubles())
+	}
+}
+
+// subscribing returns a project whose worker subscribes to some channels, and to others after the fault.
+func subscribing(before, after string) *project {
+	return &project{sends: func(l *tap.Listener, since time.Duration) {
+		c := redisOf(l, "worker", 1, since)
+		if since == faultAt-healAt {
+			c.see(containers.Piece{End: true})
+		}
+
+		channels := map[time.Duration]string{time.Second - healAt: before, time.Second: after}
+		for channel := range strings.FieldsSeq(channels[since]) {
+			c.call("SUBSCRIBE "+channel, "")
+		}
+	}}
+}
+
+func TestASubscriptionWithANewTokenReplacesOneLostSubscription(t *testing.T) {
+	for channels, troubles := range map[[2]string]int{
+		{"replies:x7k2pq", "replies:kqzvwm"}:           0,
+		{"kqzvwm.replies", "x7k2pq.replies"}:           0,
+		{"kqzvwm xbkdpq", "pwmzrt gq/hs+v"}:            0,
+		{"to:kqzvwm to:x7k2pq", "to:a1b2c3 to:d4e5f6"}: 0,
+
+		{"jobs", "replies:kqzvwm"}:          1,
+		{"to:all to:kqzvwm", "to:xbkdpq"}:   1,
+		{"to:all to:x7k2pq", "to:a1b2c3"}:   1,
+		{"to:mails to:reports", "to:mails"}: 1,
+	} {
+		if r := ran(t, subscribing(channels[0], channels[1])); len(r.Troubles()) != troubles {
+			t.Errorf("%q: the troubles are %+v", channels, r.Troubles())
+		}
+	}
+}
+
+func TestASubscriptionMustComeAgainAlthoughEachCopyHasItsOwnToken(t *testing.T) {
+	first := ran(t, subscribing("replies:kqzvwm", "replies:kqzvwm"))
+	for after, troubles := range map[string]int{"replies:pwmzrt": 0, "": 1} {
+		r, err := subscribing("replies:xbkdpq", after).run(t, application.System{Baseline: first.Baseline})
+		if err != nil || len(r.Troubles()) != troubles {
+			t.Errorf("with %q, the troubles are %+v, and the error is %v", after, r.Troubles(), err)
+		}
+	}
+}
+
+func TestAPassNamesEachConnectionThatTheLabCannotRead(t *testing.T) {
+	request := func(text string) containers.Piece { return containers.Piece{FromClient: true, Data: []byte(text)} }
+	response := func(text string) containers.Piece { return containers.Piece{Data: []byte("HTTP/1.1 " + text)} }
+	get := request("GET / HTTP/1.1\r\n\r\n")
+
+	for name, c := range map[string]struct {
+		pieces []containers.Piece
+		want   string
+	}{
+		"HTTP":       {[]containers.Piece{get, response("204 No Content\r\n\r\n")}, "no data was checked"},
+		"TLS":        {[]containers.Piece{request("\x16\x03\x01\x00\x01a"), request("\x17\x03\x03\x00\x01a")}, "on worker → db (TLS)"},
+		"MQTT":       {[]containers.Piece{request("\x10\x0d\x00\x04MQTT")}, "on worker → db (unknown protocol)"},
+		"WebSocket":  {[]containers.Piece{get, response("101 OK\r\nUpgrade: websocket\r\n\r\n")}, "on worker → db (unknown protocol)"},
+		"events":     {[]containers.Piece{get, response("200 OK\r\n\r\n")}, "on worker → db (open stream)"},
+		"a gap":      {[]containers.Piece{get, {Gap: true, Data: []byte("\x01")}}, "on worker → db (missed bytes)"},
+		"a last gap": {[]containers.Piece{get, {Gap: true, End: true}}, "on worker → db (missed bytes)"},
+	} {
+		r := ran(t, &project{sends: func(l *tap.Listener, since time.Duration) {
+			for i := 0; i < len(c.pieces) && since == time.Second-healAt; i++ {
+				redisOf(l, "worker", 1, since).see(c.pieces[i])
+			}
+		}})
+
+		r.Containers = nil // their reservations would follow
+		if !strings.HasSuffix(r.DataChecked(), c.want) {
+			t.Errorf("%s: a PASS says: %s", name, r.DataChecked())
+		}
 	}
 }

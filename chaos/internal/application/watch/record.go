@@ -22,6 +22,7 @@ func (w *Watch) Stop(ctx context.Context, zero time.Time) *application.Record {
 		r.Load = w.system.Load
 		r.Baseline = w.baseline
 		r.Untapped = humanize.Error(w.listener.Err())
+		r.Blind = w.listener.Blind()
 	}
 
 	for _, c := range w.running() {
@@ -76,6 +77,7 @@ func (w *Watch) recordOf(c *container, zero time.Time) application.Container {
 	for _, ask := range w.asksForWork(c) {
 		r.Asks = append(r.Asks, ask.Message)
 	}
+	r.Asks = slices.Compact(r.Asks) // several shapes have one name
 
 	c.note(sight{}, time.Now())
 	for _, o := range c.outages {

@@ -88,7 +88,7 @@ func (s single) AwaitWork(ctx context.Context, name string) {
 	w.until(ctx, func() bool {
 		c := w.containerNamed(name)
 		isSilent := func(ask application.Ask) bool {
-			return ask.Every <= steady && !c.request(ask).asked.last.After(c.looked.Add(-lookEvery))
+			return ask.Every <= steady && !c.askedAnyhow(ask).last.After(c.looked.Add(-lookEvery))
 		}
 		works := c.looked.After(started) && c.symptom == "" && !slices.ContainsFunc(w.asksForWork(c), isSilent)
 		return works || time.Since(started) > w.bound/2

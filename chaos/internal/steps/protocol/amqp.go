@@ -61,6 +61,45 @@ type amqp struct {
 	channels    map[int]*amqpChannel
 	unconfirmed []amqpTagged // publications
 	unacked     []amqpTagged // deliveries, so that an acknowledgement has the id of its job
+
+	published, delivered amqpContent
+}
+
+// amqpContent follows the header and the body of the latest message in one direction (section 4.2.6).
+type amqpContent struct {
+	channel     int
+	lacksHeader bool
+	left        int // bytes of the body
+}
+
+// amqpWithContent has basic.publish, basic.return, basic.deliver and basic.get-ok.
+var amqpWithContent = [][2]int{{60, 40}, {60, 50}, {60, 60}, {60, 71}}
+
+func (c *amqpContent) follow(channel int, f frame) {
+	body := fields(f.body)
+	start := [2]int{body.bigEndian(2), body.bigEndian(2)} // the class, and the method or a weight
+
+	switch kind := f.header[0]; {
+	case kind == amqpMethod && slices.Contains(amqpWithContent, start):
+		*c = amqpContent{channel: channel, lacksHeader: true}
+	case channel != c.channel:
+	case kind == amqpHeader:
+		*c = amqpContent{channel: channel, left: body.bigEndian(8)}
+	case kind == amqpBody:
+		c.left -= f.size - 1
+	}
+}
+
+func (a *amqp) content(fromClient bool) *amqpContent {
+	if fromClient {
+		return &a.published
+	}
+	return &a.delivered
+}
+
+func (a *amqp) rest(fromClient bool) Rest {
+	content := a.content(fromClient)
+	return restIf(content.lacksHeader || content.left > 0)
 }
 
 type amqpChannel struct {
@@ -108,6 +147,7 @@ func (a *amqp) frame(r *reader, fromClient bool) bool {
 		put(a.channels, number, channel)
 	}
 
+	a.content(fromClient).follow(number, f)
 	switch f.header[0] {
 	case amqpHeartbeat:
 		a.say(command{name: "heartbeat", rank: filler}, 0)

@@ -4,8 +4,9 @@ import "cmp"
 
 // A command is what a request means, whatever its values are.
 type command struct {
-	name string
-	rank rank
+	name  string
+	shape uint32 // see Ask
+	rank  rank
 
 	control   control
 	savepoint string // that `control` is about
@@ -111,6 +112,7 @@ func (call *call) requestID() int64 {
 func (c *Conn) say(cmd command, id int64) *call {
 	call := &call{command: cmd, id: id, durable: cmd.writes}
 	c.piece.names.add(cmd.name, cmd.weight())
+	c.piece.Asks = withAsk(c.piece.Asks, cmd)
 	c.continueRequest(call)
 	return call
 }
@@ -136,6 +138,7 @@ func (c *Conn) continueReply(call *call) {
 // sayReply names the reply to a call that `say` has returned.
 func (c *Conn) sayReply(call *call, name string, o outcome) {
 	c.continueReply(call)
+	c.noteOutcome(call, o)
 	c.piece.names.add(name, call.weight())
 	c.piece.outcome = max(c.piece.outcome, o)
 	c.piece.Durable = c.piece.Durable || call.hasDurableReply(o)
@@ -154,6 +157,7 @@ func (c *Conn) send(cmd command, id int64) *call {
 	}
 
 	call := &call{command: cmd, id: id, batch: c.batch}
+	c.piece.Asks = withAsk(c.piece.Asks, cmd)
 	c.enterTransaction(call)
 	c.continueRequest(call)
 
@@ -220,6 +224,7 @@ func (c *Conn) answer(o outcome) {
 	b.reply.id = cmp.Or(b.reply.id, id)
 	b.reply.durable = b.reply.durable || call.hasDurableReply(o)
 
+	c.noteOutcome(call, o)
 	c.confirm(call, o, id)
 	if b.unanswered == 0 && b != c.batch {
 		c.piece.batchID = cmp.Or(c.piece.batchID, b.reply.id)

@@ -61,7 +61,10 @@ func (c *Conn) httpCommand(method, target string) command {
 	if parsed, err := url.ParseRequestURI(target); err == nil {
 		route = c.generalise(parsed.Path)
 	}
-	return command{name: nameOf(method, route), writes: !safeMethods[method]}
+
+	_, query, _ := strings.Cut(target, "?")
+	words := strings.FieldsFunc(query, func(r rune) bool { return r == '&' || r == '=' })
+	return command{name: nameOf(method, route), shape: shapeOf(append(words, method)), writes: !safeMethods[method]}
 }
 
 // bodyStartMax is enough to tell an empty body.
@@ -70,13 +73,21 @@ const bodyStartMax = 16
 var emptyBodies = set(`[] {} null ""`)
 
 // endBody notes whether a response says that there is nothing.
-func (c *Conn) endBody(isOK bool, start []byte) {
+func (c *Conn) endBody(call *call, isOK bool, start []byte) {
 	text := string(bytes.Join(bytes.Fields(start), nil))
 	o := full
 	if isOK && len(start) < bodyStartMax && (text == "" || emptyBodies[text]) {
 		o = empty
 	}
+	c.noteOutcome(call, o)
 	c.piece.outcome = max(c.piece.outcome, o)
+}
+
+func (h *http1) rest(fromClient bool) Rest {
+	if fromClient {
+		return restIf(h.request.phase != inHead)
+	}
+	return restIf(h.response.phase != inHead)
 }
 
 func (h *http1) fromClient(r *reader) bool {
@@ -120,7 +131,7 @@ func (h *http1) fromServer(r *reader) bool {
 		h.sayReply(m.call, "", neutral)
 		more, ended := h.body(m, r)
 		if ended {
-			h.endBody(m.isOK, m.start)
+			h.endBody(m.call, m.isOK, m.start)
 		}
 		return more
 	}
@@ -156,7 +167,7 @@ func (h *http1) fromServer(r *reader) bool {
 	case status == http.StatusSwitchingProtocols || method == http.MethodConnect && m.isOK:
 		h.upgrade(call, response.Header.Get("Upgrade"))
 	case response.Body == http.NoBody:
-		h.endBody(m.isOK, nil)
+		h.endBody(call, m.isOK, nil)
 	default:
 		m.beginBody(call, response.ContentLength, response.TransferEncoding)
 	}

@@ -47,6 +47,8 @@ type http2Side struct {
 	// The block of headers that has begun.
 	headers    map[string]string
 	endsStream bool
+
+	named uint32 // the stream of the latest message with a name; zero once this side has ended it
 }
 
 type stream struct {
@@ -103,6 +105,7 @@ func (h *http2) frame(r *reader, side *http2Side) bool {
 
 	fromClient := side == h.requests
 	header, _ := h2.ReadFrameHeader(bytes.NewReader(raw.header))
+	defer h.followStream(side, header, len(h.piece.names.parts))
 	if header.Type == h2.FrameData { // not by the framer, since it may be cut
 		h.data(r, fromClient, header, raw)
 		return true
@@ -133,6 +136,38 @@ func (h *http2) frame(r *reader, side *http2Side) bool {
 		h.headerFragment(r, side, f.PromiseID, f.HeaderBlockFragment(), f.HeadersEnded())
 	}
 	return true
+}
+
+// followStream updates http2Side.named after a frame, before which the piece had so many names.
+func (h *http2) followStream(side *http2Side, header h2.FrameHeader, names int) {
+	if len(h.piece.names.parts) > names && header.StreamID != 0 {
+		side.named = header.StreamID
+	}
+
+	isHeaders := header.Type == h2.FrameHeaders || header.Type == h2.FrameContinuation
+	ends := isHeaders && side.endsStream || header.Type == h2.FrameData && header.Flags.Has(h2.FlagDataEndStream)
+	if ends && header.StreamID == side.named {
+		side.named = 0
+	}
+}
+
+func (h *http2) rest(fromClient bool) Rest {
+	s := h.streams[h.responses.named]
+	if fromClient {
+		s = h.streams[h.requests.named]
+	}
+	if s == nil {
+		return NoRest
+	}
+
+	messages := s.responses
+	if fromClient {
+		messages = s.requests
+	}
+	if messages.count > 0 && messages.left == 0 { // a single call of gRPC still ends its stream, but a streaming one does not
+		return RestUnknown
+	}
+	return RestFollows
 }
 
 func (h *http2) headerFragment(r *reader, side *http2Side, number uint32, fragment []byte, isLast bool) {
@@ -203,7 +238,7 @@ func (h *http2) answerStream(s *stream, name string, o outcome) {
 func (h *http2) endResponse(number uint32, s *stream) {
 	delete(h.streams, number)
 	if !s.isGRPC {
-		h.endBody(s.isOK, s.bodyStart)
+		h.endBody(s.call, s.isOK, s.bodyStart)
 	}
 }
 

@@ -123,6 +123,7 @@ func (l *lines) request(words []string, id int64) {
 	}
 
 	cmd.name = nameOf(shown...)
+	cmd.shape = shapeOf(words)
 	if loginVerbs[verb] {
 		cmd = login
 	}

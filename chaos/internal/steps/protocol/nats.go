@@ -94,6 +94,9 @@ func (n *nats) fromClient(r *reader) bool {
 	return true
 }
 
+// rest is only about a publication, because a delivery gets its name at its end.
+func (n *nats) rest(fromClient bool) Rest { return restIf(fromClient && n.outgoing != nil) }
+
 func (n *nats) operation(r *reader) (words []string, ok bool) {
 	line, done := r.line()
 	if !done {

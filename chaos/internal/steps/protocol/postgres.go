@@ -169,6 +169,7 @@ func (p *postgres) bind(r *reader, body fields) {
 	cmd := unknownStatement
 	if statement := p.prepared[postgresHandle(body.zeroTerminated())]; statement != nil {
 		cmd = statement.command
+		cmd.shape += shapeOf(bind.Parameters)
 	}
 
 	if len(p.portals) >= recentMax { // a portal ends with its transaction, without a message

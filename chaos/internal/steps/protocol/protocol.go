@@ -72,6 +72,11 @@ type Message struct {
 	Setup bool
 	// Opaque means that Name has only a size, as under TLS.
 	Opaque bool
+	// Rest says whether the latest message with a name goes on in the next piece of this direction.
+	Rest Rest
+
+	// Asks has each request of a client's piece by itself, and Fruitless those to which this piece says that there is nothing.
+	Asks, Fruitless []Ask
 
 	// ID is the id of a request of the load that this piece contains, or else that of the request that it answers, or else the latest one of
 	// its transaction. Zero means none.
@@ -84,6 +89,25 @@ type Message struct {
 	Durable bool
 	// Stored has the writes that the server confirms with this piece.
 	Stored []Write
+}
+
+// Rest is what a message still lacks. HTTP, AMQP and NATS give a message its name at its start, and its body may follow in other pieces.
+type Rest int
+
+const (
+	NoRest      Rest = iota
+	RestUnknown      // the bytes do not tell, as under TLS
+	RestFollows
+)
+
+// A headFirst decoder names a message before its end.
+type headFirst interface{ rest(fromClient bool) Rest }
+
+func restIf(follows bool) Rest {
+	if follows {
+		return RestFollows
+	}
+	return NoRest
 }
 
 // Write is a statement that adds something each time that it takes effect, such as an INSERT or an INCR. An upsert is none, and neither is
@@ -151,7 +175,45 @@ func (c *Conn) feed(fromClient bool, data []byte, gap bool) Message {
 		c.continueReply(c.pending[0])
 	}
 
+	if !fromClient {
+		c.piece.Asks = nil
+	} else if c.piece.names.highest() == filler { // a heartbeat that comes alone
+		c.piece.Asks = append(c.piece.Asks, Ask{Name: c.piece.names.join()})
+	}
+	c.piece.Rest = c.restOf(fromClient)
 	return c.piece.message(r.idOfPiece)
+}
+
+func (c *Conn) restOf(fromClient bool) Rest {
+	if d, ok := c.decoder.(headFirst); ok {
+		return d.rest(fromClient)
+	}
+
+	isOpaque := c.decoder == nil || c.Encrypted()
+	if isOpaque && c.turns.large && c.turns.fromClient == fromClient {
+		return RestUnknown
+	}
+	return NoRest
+}
+
+// Encrypted reports whether the connection has begun TLS.
+func (c *Conn) Encrypted() bool {
+	_, isTLS := c.decoder.(*tls)
+	return isTLS
+}
+
+// Unknown reports whether the connection has a protocol without a decoder, such as MQTT or WebSocket.
+func (c *Conn) Unknown() bool { return c.protocol != nil && c.protocol.start == nil }
+
+// Streams reports whether a response of HTTP or a call of gRPC is open. One that stays so may be a subscription, which Waiting lacks.
+func (c *Conn) Streams() bool {
+	switch d := c.decoder.(type) {
+	case *http1:
+		return d.response.phase != inHead
+	case *http2:
+		return len(d.streams) > 0
+	}
+	return false
 }
 
 // giveUp makes the connection opaque, until a piece begins a message of its protocol.
@@ -178,7 +240,8 @@ func (c *Conn) switchTo(next *protocol) {
 }
 
 // Waiting returns the names of the requests by which the client waits for work now: its subscriptions, such as basic.consume, SUBSCRIBE and
-// LISTEN, and its blocking reads that have no answer yet, such as BRPOP. The name of a request alone is as in Message.
+// LISTEN, and its blocking reads that have no answer yet, such as BRPOP. The name of a request alone is as in Message. It comes
+// once for each channel or read.
 func (c *Conn) Waiting() []string {
 	names := slices.Collect(maps.Values(c.subscriptions))
 	for _, call := range c.pending {
@@ -188,7 +251,7 @@ func (c *Conn) Waiting() []string {
 	}
 
 	slices.Sort(names)
-	return slices.Compact(names)
+	return names
 }
 
 // InDoubt returns the writes that may have taken effect if the connection ends now: the client has sent them, with their COMMIT if they

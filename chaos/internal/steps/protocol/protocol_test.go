@@ -302,3 +302,59 @@ func FuzzFeed(f *testing.F) {
 		}
 	})
 }
+
+func TestAMessageThatIsNamedAtItsStartSaysWhetherItsRestFollows(t *testing.T) {
+	amqp := func(kind byte, body string) string {
+		return string([]byte{kind, 0, 1, 0, 0, 0, byte(len(body))}) + body + "\xce"
+	}
+	h2 := func(kind, flags byte, body string) string {
+		return string([]byte{0, 0, byte(len(body)), kind, flags, 0, 0, 0, 1}) + body
+	}
+	const preface = ">PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
+	const grpcHeaders = "\x83\x04\x06/a/Pay\x0f\x10\x10application/grpc"
+	amqpHeader := amqp(2, "\x00\x3c\x00\x00\x00\x00\x00\x00\x00\x00\x00\x02\x00\x00")
+
+	// The first piece opens the connection, and the others are one message.
+	for name, pieces := range map[string][]string{
+		"HTTP request":   {">GET / HTTP/1.1\r\n\r\n", ">POST / HTTP/1.1\r\nContent-Length: 2\r\n\r\n", ">a", ">b"},
+		"HTTP reply":     {">GET / HTTP/1.1\r\n\r\n", "<HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n", "<1\r\na\r\n", "<0\r\n\r\n"},
+		"HTTP/2 request": {preface, ">" + h2(1, 4, "\x83\x84"), ">" + h2(0, 0, "a"), ">" + h2(0, 1, "b")},
+		"HTTP/2 reply":   {preface + h2(1, 5, "\x82\x84"), "<" + h2(1, 4, "\x88"), "<" + h2(0, 1, "a")},
+		"gRPC":           {preface, ">" + h2(1, 4, grpcHeaders), ">" + h2(0, 0, "\x00\x00\x00\x00\x01a"), ">" + h2(0, 1, "")},
+		"AMQP":           {">AMQP\x00\x00\x09\x01", ">" + amqp(1, "\x00\x3c\x00\x28"), ">" + amqpHeader, ">" + amqp(3, "a"), ">" + amqp(3, "b")},
+		"NATS":           {">CONNECT {}\r\n", ">PUB jobs 2\r\n", ">ab", ">\r\n"},
+		"opaque":         {">\x01\x01\x01", ">" + strings.Repeat("\x01", 1448), ">\x01"},
+	} {
+		c := protocol.NewConn(transcript.IsID)
+		for i, piece := range pieces {
+			m := c.Feed(piece[0] == '>', []byte(piece[1:]), false)
+			if isWhole := i == 0 || i == len(pieces)-1; (m.Rest == protocol.NoRest) != isWhole {
+				t.Errorf("%s: piece %d means %+v", name, i, m)
+			}
+		}
+	}
+}
+
+func TestTheShapeOfARequestDependsOnlyOnItsPlainWords(t *testing.T) {
+	get := func(target string) string { return "GET " + target + " HTTP/1.1\r\n\r\n" }
+	askOf := func(request string) protocol.Ask {
+		return protocol.NewConn(transcript.IsID).Feed(true, []byte(request), true).Asks[0]
+	}
+
+	for requests, same := range map[[2]string]bool{
+		{query("SELECT id FROM jobs"), query("SELECT count(*) FROM jobs")}:                              false,
+		{mysqlQuery("SELECT 1 FROM a WHERE b = 'new'"), mysqlQuery("SELECT 1 FROM a WHERE b = 'paid'")}: false,
+		{get("/jobs?state=new"), get("/jobs")}:                                                          false,
+		{resp("EVALSHA", "f00d", "0"), resp("EVALSHA", "0ff1ce", "0")}:                                  false,
+		{"take mails\n", "take reports\n"}:                                                              false,
+
+		{query("SELECT a FROM b WHERE c IN (1, '10:15') /* x */"), query("SELECT a FROM b WHERE c IN (2)")}: true,
+		{get("/jobs?after=1"), get("/jobs?after=2")}:                                                        true,
+		{resp("LMPOP", "2", "a", "b", "LEFT"), resp("LMPOP", "2", "b", "a", "LEFT")}:                        true,
+	} {
+		a, b := askOf(requests[0]), askOf(requests[1])
+		if a.Name != b.Name || (a.Shape == b.Shape) != same {
+			t.Errorf("%q are %v and %v", requests, a, b)
+		}
+	}
+}

@@ -1,6 +1,7 @@
 package protocol
 
 import (
+	"hash/crc32"
 	"maps"
 	"regexp"
 	"slices"
@@ -208,6 +209,7 @@ func (d *redis) command(words []string, id int64) {
 		cmd = command{name: verb, control: rollback}
 	case redisReads[verb] || redisWrites[verb] || cmd.polls || cmd.adds:
 		cmd.name = nameOf(verb, d.smallest(redisKeys(verb, arguments)))
+		cmd.shape = redisShape(cmd, words)
 	}
 
 	call := d.ask(cmd, id)
@@ -218,6 +220,16 @@ func (d *redis) command(words []string, id int64) {
 		call.kind = confirmedByPush
 		call.replies = d.subscribe(verb, arguments, cmd.name)
 	}
+}
+
+func redisShape(cmd command, words []string) uint32 {
+	switch {
+	case cmd.blocks: // it need not come again while it waits, and Waiting has only names
+		return 0
+	case strings.HasPrefix(cmd.name, "EVAL") && len(words) > 1: // the script, or its hash
+		return crc32.ChecksumIEEE([]byte(words[1]))
+	}
+	return shapeOf(words)
 }
 
 // redisKeys finds the keys as the reference of each command describes them.
@@ -353,6 +365,7 @@ func (d *redis) executed(results []respSummary) outcome {
 	all := empty
 	for i, call := range d.queued[:min(len(d.queued), len(results))] {
 		o := results[i].outcome(call)
+		d.noteOutcome(call, o)
 		if call.adds && o != failed {
 			d.ledger.add(call)
 		}

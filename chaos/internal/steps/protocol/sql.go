@@ -1,6 +1,7 @@
 package protocol
 
 import (
+	"cmp"
 	"regexp"
 	"slices"
 	"strings"
@@ -38,6 +39,7 @@ func (cmd command) preparation() command {
 type token struct {
 	text    string
 	keyword string // the text in upper case, unless it was quoted
+	value   string // of a text in quotes; no name shows it
 	isName  bool
 	depth   int // of parentheses; these themselves count as outside
 }
@@ -99,8 +101,8 @@ func (d dialect) nextToken(text string) (t token, rest string) {
 		return token{keyword: space}, d.skipComment(text)
 
 	case first == '\'' || first == '"' && d == mysqlSQL:
-		_, rest = cutQuoted(text, d == mysqlSQL)
-		return token{}, rest
+		t.value, rest = cutQuoted(text, d == mysqlSQL)
+		return t, rest
 	case d == postgresSQL && (strings.HasPrefix(text, "E'") || strings.HasPrefix(text, "e'")):
 		_, rest = cutQuoted(text[1:], true)
 		return token{}, rest
@@ -166,6 +168,17 @@ var (
 )
 
 func (c *Conn) statement(tokens []token) command {
+	words := make([]string, len(tokens))
+	for i, t := range tokens {
+		words[i] = cmp.Or(t.text, t.value)
+	}
+
+	cmd := c.meaning(tokens)
+	cmd.shape = shapeOf(words)
+	return cmd
+}
+
+func (c *Conn) meaning(tokens []token) command {
 	for len(tokens) > 1 && tokens[0].keyword == "(" {
 		tokens = tokens[1:]
 	}

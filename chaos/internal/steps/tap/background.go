@@ -15,19 +15,24 @@ type Sent struct {
 	Name       string // empty if the Listener has lost track of such a connection, which may then have carried any message
 	FromClient bool
 
-	Reply, Durable bool
-	Decoded        bool // it is neither opaque nor a login
-	FoundNothing   bool // it is a request, and has got an empty reply
+	Whole                  bool // it was a message by itself, and not only one request of several in a write
+	Reply, Durable, Opaque bool
+
+	// A single request is reported twice: with its shape, and with zero for all of its name. See protocol.Ask.
+	Asked        bool
+	Shape        uint32
+	FoundNothing bool // it has got an empty reply
 }
 
 type sentKey struct {
 	server     netip.Addr
 	name       string
+	shape      uint32
 	fromClient bool
 }
 
 // kindsMax limits the kinds of messages of one client between two calls of TakeSent.
-const kindsMax = 512
+const kindsMax = 1024
 
 func (l *Listener) noteSent(c *conn, fromClient bool, m protocol.Message) {
 	if l.sent[c.client] == nil {
@@ -42,19 +47,23 @@ func (l *Listener) noteSent(c *conn, fromClient bool, m protocol.Message) {
 	}
 
 	if m.Name != "" {
-		key := sentKey{c.server, m.Name, fromClient}
+		key := sentKey{server: c.server, name: m.Name, fromClient: fromClient}
 		s := sent[key]
+		s.Whole = true
 		s.Reply = m.Reply
 		s.Durable = m.Durable
-		s.Decoded = !m.Opaque && !m.Setup
+		s.Opaque = m.Opaque
 		sent[key] = s
 	}
-	if m.Empty && !fromClient && c.request != "" {
-		key := sentKey{c.server, c.request, true}
-		s := sent[key]
-		s.Decoded = true
-		s.FoundNothing = true
-		sent[key] = s
+
+	for _, ask := range slices.Concat(m.Asks, m.Fruitless) {
+		for _, shape := range []uint32{0, ask.Shape} {
+			key := sentKey{server: c.server, name: ask.Name, shape: shape, fromClient: true}
+			s := sent[key]
+			s.Asked = true
+			s.FoundNothing = s.FoundNothing || !fromClient
+			sent[key] = s
+		}
 	}
 }
 
@@ -70,13 +79,16 @@ func (l *Listener) TakeSent(client string) (all []Sent) {
 		for key, s := range sent {
 			s.Server = l.places[key.server].container
 			s.Name = key.name
+			s.Shape = key.shape
 			s.FromClient = key.fromClient
 			all = append(all, s)
 		}
 		delete(l.sent, address)
 	}
 
-	slices.SortFunc(all, func(a, b Sent) int { return cmp.Or(cmp.Compare(a.Server, b.Server), cmp.Compare(a.Name, b.Name)) })
+	slices.SortFunc(all, func(a, b Sent) int {
+		return cmp.Or(cmp.Compare(a.Server, b.Server), cmp.Compare(a.Name, b.Name), cmp.Compare(a.Shape, b.Shape))
+	})
 	return all
 }
 

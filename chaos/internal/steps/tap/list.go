@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/steps"
+	"raftlab/internal/containers"
 	"raftlab/internal/sleep"
 )
 
@@ -18,6 +19,8 @@ const (
 // List adds the steps of these requests to the Catalog, which has the background. Each execution may take up to `limit`. A request that
 // does not succeed gets no steps; the steady load reports why.
 func (p *Project) List(ctx context.Context, names []string, limit time.Duration) {
+	defer p.intercept(ctx)()
+
 	failing := p.warmUp(ctx, names, limit)
 	if len(failing) < len(names) {
 		p.listenAfterWarmUp(ctx)
@@ -31,6 +34,16 @@ func (p *Project) List(ctx context.Context, names []string, limit time.Duration)
 		}
 		p.Catalog.Requests = append(p.Catalog.Requests, request)
 	}
+}
+
+// intercept makes each packet wait for the Listener until the call of `end`, as in a trial. Otherwise, the Tap of containers skips bulk data,
+// and the messages behind it. It fails only after an interrupt or a breakdown, which Listener.Err reports.
+func (p *Project) intercept(ctx context.Context) (end func()) {
+	var tap containers.Tap
+	p.locked(func() { tap = p.Listener.tap })
+
+	_ = tap.Intercept(ctx, true)
+	return func() { _ = tap.Intercept(context.WithoutCancel(ctx), false) }
 }
 
 // execute runs a request without a fault.
@@ -122,7 +135,10 @@ func (p *Project) list(ctx context.Context, name string, limit time.Duration) st
 		}
 	}
 
-	request.Steps = slices.DeleteFunc(slices.Clone(messages), func(m steps.Listed) bool { return times[m.Step] < 2 })
+	request.Steps = slices.DeleteFunc(slices.Clone(messages), func(m steps.Listed) bool {
+		isGuess := m.Opaque && slices.Contains(p.Catalog.Idle, m.Kind)
+		return times[m.Step] < 2 || (isGuess && times[m.Step] < len(succeeded))
+	})
 	request.Varying = len(messages) - len(request.Steps)
 	request.Stored = p.Listener.storedByAll(succeeded)
 	return request

@@ -1,12 +1,13 @@
 // Package tap follows the messages of a live application, and strikes at them. It is the same for virtual time and for containers, which
 // only offer a containers.Tap.
 //
-// A Listener decodes all connections for the whole run. It tells package watch what the services send by themselves (background.go).
+// A Listener decodes all connections for the whole run. It tells package watch what the services send by themselves (background.go),
+// and which connections it cannot read (blind.go).
 //
 // While a single request runs, the Listener also keeps a trace (trace.go). A message belongs to the request if the idle project does not send
-// it, if it has the id of the request, or if it answers such a message or is in its transaction. A Project lists the steps from some traces
-// without faults (list.go). For a trial, it holds back the message of one step, and then decides its fate (trial.go). In the end, it compares
-// what the servers have stored (writes.go).
+// it, if it has the id of the request, or if it answers such a message or is in its transaction. An opaque one may also belong to it
+// by its time (opaque.go). A Project lists the steps from some traces without faults (list.go). For a trial, it holds back the message of one
+// step, and then decides its fate (trial.go). In the end, it compares what the servers have stored (writes.go).
 package tap
 
 import (
@@ -34,6 +35,9 @@ type Listener struct {
 	ids    idRange
 	sent   map[netip.Addr]map[sentKey]Sent // by client
 
+	unplaced map[blindSpot[netip.Addr]]bool
+	blind    map[blindSpot[place]]bool
+
 	trace  *trace // nil unless a single request runs
 	writes map[int64]*writes
 	gaps   int // how often the Tap has missed bytes
@@ -51,9 +55,9 @@ type conn struct {
 	opened         time.Time
 	decoder        *protocol.Conn
 	hasGap         bool
+	streamsSince   time.Time // zero unless a response is open
 
-	request        string // the name of the latest one
-	ownRequest     bool   // it belongs to a single request
+	ownRequest     bool   // its latest request belongs to a single request
 	ownTransaction uint64 // the latest one that does
 
 	// While the Tap holds a request, only the writes before it may have reached the server.
@@ -69,11 +73,13 @@ var errNoTap = errors.New("this backend does not show the messages between servi
 // NewListener returns a Listener that waits for its Tap.
 func NewListener() *Listener {
 	return &Listener{
-		failure: errNoTap,
-		conns:   map[uint64]*conn{},
-		places:  map[netip.Addr]place{},
-		sent:    map[netip.Addr]map[sentKey]Sent{},
-		writes:  map[int64]*writes{},
+		failure:  errNoTap,
+		conns:    map[uint64]*conn{},
+		places:   map[netip.Addr]place{},
+		sent:     map[netip.Addr]map[sentKey]Sent{},
+		writes:   map[int64]*writes{},
+		unplaced: map[blindSpot[netip.Addr]]bool{},
+		blind:    map[blindSpot[place]]bool{},
 	}
 }
 
@@ -103,12 +109,16 @@ func (l *Listener) Place(container, service string, addresses []netip.Addr) {
 	for _, address := range addresses {
 		l.places[address] = place{container, service}
 	}
+	l.placeBlindSpots()
 }
 
 // Remove says that a container has ended for good. The engine may give its addresses to the load.
 func (l *Listener) Remove(container string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
+	l.placeBlindSpots()
+	maps.DeleteFunc(l.blind, func(spot blindSpot[place], _ bool) bool { return spot.client.container == container })
 	maps.DeleteFunc(l.places, func(_ netip.Addr, p place) bool { return p.container == container })
 }
 
@@ -135,17 +145,14 @@ func (l *Listener) See(p containers.Piece) (hold bool) {
 
 	c := l.connOf(p)
 	if p.Gap {
-		c.hasGap = true
-		l.gaps++
+		l.noteGap(c)
 	}
 	var unanswered []protocol.Write
 	if l.trace != nil && p.FromClient {
 		unanswered = c.decoder.InDoubt()
 	}
 	m := c.decoder.Feed(p.FromClient, p.Data, p.Gap)
-	if p.FromClient && m.Name != "" && !m.Reply {
-		c.request = m.Name
-	}
+	l.noteUnread(c, m)
 	l.noteSent(c, p.FromClient, m)
 	l.noteStored(c, m.Stored)
 	if p.FromClient && m.ID != 0 && len(l.writes) > 0 {
@@ -197,6 +204,9 @@ func (l *Listener) noteEnd(p containers.Piece) {
 		return
 	}
 
+	if p.Gap {
+		l.noteGap(c)
+	}
 	c.ended = cmp.Or(c.ended, time.Now())
 	c.clientEnded = c.clientEnded || p.FromClient
 	c.serverEnded = c.serverEnded || !p.FromClient

@@ -36,6 +36,7 @@ type trace struct {
 	last    time.Time           // of the latest one
 	longest time.Duration       // between two of them
 	calls   map[*conn]time.Time // when they have sent a request that has no answer yet
+	wake    wake
 
 	strike *steps.Strike // nil if it only watches
 	hit    *hit          // nil until the step has come
@@ -56,18 +57,23 @@ type hit struct {
 	silenced  bool
 	held      []*conn
 	continued bool // the victim has tried to go on with the request
+
+	awaitsRest bool // further pieces of the message still pass
+	lastPiece  time.Time
 }
 
 const (
 	linesMax = 400
 	// A loop may send one kind of message a thousand times. Its first rounds stand for all.
 	nthMax = 3
+	// Opaque messages of one size are mostly no loop, and the last of them may be the COMMIT.
+	opaqueNthMax = 12
 )
 
 func newTrace(idle map[steps.Kind]bool, strike *steps.Strike) *trace {
 	now := time.Now()
 	return &trace{
-		began: now, last: now, idle: idle, strike: strike,
+		began: now, last: now, idle: idle, strike: strike, wake: newWake(),
 		lineOn: map[*conn]int{}, counts: map[steps.Kind]int{}, latest: map[steps.Kind]time.Time{}, calls: map[*conn]time.Time{},
 	}
 }
@@ -75,7 +81,7 @@ func newTrace(idle map[steps.Kind]bool, strike *steps.Strike) *trace {
 // follow adds a message, and reports whether the Tap must hold it back.
 func (t *trace) follow(p passing) (hold bool) {
 	own := t.owns(p)
-	if h := t.hit; h != nil && h.silenced && p.sender.container == h.victim {
+	if h := t.hit; h != nil && h.silenced && !h.continues(p) && p.sender.container == h.victim {
 		h.continued = h.continued || own || p.conn == h.conn
 		if !slices.Contains(h.held, p.conn) {
 			h.held = append(h.held, p.conn)
@@ -122,8 +128,12 @@ func (t *trace) owns(p passing) bool {
 	isNew := p.Name != "" && !t.idle[p.kind()] && !isForeign
 	inOwnTransaction := p.Transaction != 0 && p.Transaction == c.ownTransaction
 	answersOwn := p.Reply && c.ownRequest
-	own := hasID || isNew || inOwnTransaction || answersOwn
+	isCertain := hasID || isNew || inOwnTransaction || answersOwn
+	own := isCertain || (!isForeign && t.inWake(p))
 
+	if own {
+		t.wake.add(p, !isCertain)
+	}
 	if own && p.Transaction != 0 {
 		c.ownTransaction = p.Transaction
 	}
@@ -145,7 +155,8 @@ func (t *trace) count(p passing) (nth int) {
 	t.counts[kind]++
 	t.latest[kind] = t.last
 	nth = t.counts[kind]
-	if nth <= nthMax && len(t.own) < linesMax {
+	isEarly := nth <= nthMax || (p.Opaque && nth <= opaqueNthMax)
+	if isEarly && len(t.own) < linesMax {
 		t.own = append(t.own, steps.Listed{Step: steps.Step{Kind: kind, Nth: nth}, Reply: p.Reply, Durable: p.Durable, Opaque: p.Opaque})
 		t.own[len(t.own)-1].InTransaction = p.Transaction != 0
 	}
@@ -170,6 +181,8 @@ func (t *trace) noteHit(p passing) (hold bool) {
 		t.hit.victim = p.receiver.container
 	}
 	t.hit.silenced = t.hit.victim != ""
+	t.hit.awaitsRest = p.Rest != protocol.NoRest
+	t.hit.lastPiece = t.hit.at
 	return !t.hit.silenced
 }
 
@@ -184,6 +197,10 @@ func (t *trace) noteEnd(c *conn, byClient bool) {
 		return
 	}
 
+	if c == h.conn && byClient == h.fromClient && h.awaitsRest { // a body without a length ends with its connection
+		h.Rest = protocol.NoRest
+		h.awaitsRest = false
+	}
 	h.gaveUp = h.gaveUp || (byClient && calls && time.Since(called) > timeoutMin)
 
 	// A server may close after each reply, and so may a client that has got one.

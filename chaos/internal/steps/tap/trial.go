@@ -165,7 +165,8 @@ func (t *trial) strike(ctx context.Context, trace *trace, request *execution) er
 		return t.sever(uncancelled, h.conn, false)
 	case steps.Never:
 		t.await(ctx, t.Strike.Within, func() bool { return h.abandoned })
-		t.mark(trace, fmt.Sprintf("lost; the connection is silent for %v", humanize.Duration(time.Since(h.at))))
+		waited := humanize.Duration(time.Since(h.at))
+		t.mark(trace, fmt.Sprintf("lost; no data follows it for %v, but TCP keepalives are answered", waited))
 		return t.sever(uncancelled, h.conn, true)
 	case steps.Late:
 		return t.delay(ctx, trace, request, func() error {
@@ -231,12 +232,13 @@ func (t *trial) delay(ctx context.Context, trace *trace, request *execution, end
 func (t *trial) pause(ctx context.Context, trace *trace, request *execution) error {
 	h := trace.hit
 	uncancelled := context.WithoutCancel(ctx)
+	reservation := t.awaitRest(ctx, h)
 	if err := t.processes.Pause(uncancelled, h.victim); err != nil {
 		return err
 	}
 
 	return t.delay(ctx, trace, request, func() error {
-		t.mark(trace, fmt.Sprintf("%s is then paused for %v", h.victim, humanize.Duration(time.Since(h.at))))
+		t.mark(trace, fmt.Sprintf("%s is then paused for %v", h.victim, humanize.Duration(time.Since(h.at)))+reservation)
 		t.locked(func() { trace.note(h.victim + " continues") })
 
 		var errs []error
@@ -250,13 +252,14 @@ func (t *trial) pause(ctx context.Context, trace *trace, request *execution) err
 func (t *trial) kill(ctx context.Context, trace *trace) error {
 	h := trace.hit
 	uncancelled := context.WithoutCancel(ctx)
+	reservation := t.awaitRest(ctx, h)
 	if t.Strike.Fault == steps.KillReceiver {
 		t.await(ctx, lastWork, func() bool { return h.continued })
 	}
 	if err := t.processes.Kill(uncancelled, h.victim); err != nil {
 		return err
 	}
-	t.mark(trace, h.victim+" is then killed")
+	t.mark(trace, h.victim+" is then killed"+reservation)
 
 	var errs []error
 	for _, c := range t.unsilence(h) {

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -23,6 +24,8 @@ type world struct {
 	*Project
 	// charge replaces what api does for a request.
 	charge func(ctx context.Context, id int64) error
+
+	intercepts atomic.Bool
 
 	mu      sync.Mutex
 	lastID  int64
@@ -173,12 +176,16 @@ func (w *world) decide(conn uint64, fate error) error {
 
 func (*world) Hit([]string, bool)                                {}
 func (*world) AwaitWork(context.Context, string)                 {}
-func (*world) Intercept(context.Context, bool) error             { return nil }
 func (w *world) Release(_ context.Context, conn uint64) error    { return w.decide(conn, nil) }
 func (w *world) Kill(_ context.Context, container string) error  { return w.note("kill " + container) }
 func (w *world) Start(_ context.Context, container string) error { return w.note("start " + container) }
 func (w *world) Pause(_ context.Context, container string) error { return w.note("pause " + container) }
 func (w *world) Resume(_ context.Context, name string) error     { return w.note("resume " + name) }
+
+func (w *world) Intercept(_ context.Context, on bool) error {
+	w.intercepts.Store(on)
+	return nil
+}
 
 func (w *world) Break(_ context.Context, conn uint64, reset bool) error {
 	if reset {

@@ -52,7 +52,7 @@ func Describe(m protocol.Message, c *protocol.Conn) string {
 	for _, w := range c.InDoubt() {
 		add(true, fmt.Sprintf("doubt(%s %d)", w.Name, w.ID%100))
 	}
-	for _, name := range c.Waiting() {
+	for _, name := range slices.Compact(c.Waiting()) {
 		add(true, "waits("+name+")")
 	}
 

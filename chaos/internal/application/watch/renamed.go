@@ -1,0 +1,97 @@
+package watch
+
+import (
+	"slices"
+	"strings"
+	"time"
+	"unicode"
+
+	"raftlab/chaos/internal/application"
+)
+
+// The name or the shape of an ask may change although the work goes on. A consumer subscribes to replies:kqzvwm in place of replies:xbkdpq,
+// and no rule can tell such a token from a word. A poller adds a condition once it has a cursor. So a similar request that the baseline
+// lacks replaces one that has ceased.
+//
+// All functions need w.mu.
+
+// isReplaced reports whether new requests have come since a time in place of an ask. One new subscription does not replace two lost ones.
+func (w *Watch) isReplaced(c *container, ask application.Ask, since time.Time) bool {
+	return slices.ContainsFunc(w.running(), func(replica *container) bool {
+		return replica.state.Service == c.state.Service && replica.spare(ask, since, replica == c) > 0
+	})
+}
+
+// spare returns how many replacements a container has for an ask, beside those that it needs for its own other asks.
+func (c *container) spare(ask application.Ask, since time.Time, isOwn bool) (count int) {
+	for e, m := range c.messages {
+		isCurrent := !m.asked.last.Before(since) && !(ask.ForWork && ask.Shape == 0 && m.idleAt.IsZero())
+		switch {
+		case !isCurrent || !resembles(ask, e):
+		case !c.isUsual(e) || m.excused:
+			count += max(1, m.standing)
+		case strings.Contains(e.message, "*"): // the decoder has recognised the new token, so two channels now have one name
+			count += max(0, m.standing-max(1, m.standingBefore))
+		}
+	}
+	if !ask.Waits {
+		return count
+	}
+
+	for _, other := range c.usual.Asks {
+		request := c.request(other)
+		isLost := other.Waits && !request.excused && c.looked.Sub(request.asked.last) > silenceMax(other.Every)
+		isRival := !(isOwn && other == ask) && resembles(ask, exchange{other.Server, other.Message, other.Shape, true})
+		if isLost && isRival {
+			count--
+		}
+	}
+	return count
+}
+
+// askedAnyhow returns the rhythm of an ask, or that of its latest replacement.
+func (c *container) askedAnyhow(ask application.Ask) rhythm {
+	return c.latestLike(ask, func(*exchanged) bool { return true })
+}
+
+// askedInThisCopy returns the rhythm of an ask. A subscription may have another token in each copy of the project.
+func (c *container) askedInThisCopy(ask application.Ask) rhythm {
+	return c.latestLike(ask, func(m *exchanged) bool { return ask.Waits && m.waits && m.asked.count >= repeatsMin })
+}
+
+func (c *container) latestLike(ask application.Ask, counts func(*exchanged) bool) rhythm {
+	latest := c.request(ask).asked
+	for e, m := range c.messages {
+		isLater := m.asked.last.After(latest.last) || (m.asked.last.Equal(latest.last) && m.asked.gap > latest.gap)
+		if isLater && counts(m) && resembles(ask, e) && !c.isUsual(e) {
+			latest = m.asked
+		}
+	}
+	return latest
+}
+
+// resembles reports whether a request may be an ask with another token or another shape.
+func resembles(ask application.Ask, e exchange) bool {
+	switch {
+	case e.server != ask.Server || (e.shape == 0) != (ask.Shape == 0):
+		return false
+	case e.message == ask.Message:
+		return true
+	}
+
+	// Only a verb with a key, a channel or a route has tokens. SELECT FROM orders has none.
+	was := strings.Fields(ask.Message)
+	is := strings.Fields(e.message)
+	if len(was) != 2 || len(is) != 2 || was[0] != is[0] {
+		return false
+	}
+
+	// Other separators than these two are also in the alphabets of base64.
+	mayBeOnlyTokens := !strings.ContainsAny(was[1]+is[1], ":.")
+	isShared := func(word string) bool { return slices.Contains(wordsOfKey(is[1]), word) }
+	return mayBeOnlyTokens || slices.ContainsFunc(wordsOfKey(was[1]), isShared)
+}
+
+func wordsOfKey(key string) []string {
+	return strings.FieldsFunc(key, func(r rune) bool { return !unicode.IsLetter(r) })
+}
