@@ -10,7 +10,10 @@ import (
 )
 
 func TestAProbeMustNameAPublishedPortAsItsContainerSeesIt(t *testing.T) {
-	project := &types.Project{Services: types.Services{"api": {Ports: []types.ServicePortConfig{{Published: "8080", Target: 80}}}, "db": {}}}
+	var api types.ServiceConfig
+	api.Ports = []types.ServicePortConfig{{Published: "8080", Target: 80}}
+	project := &types.Project{Services: types.Services{"api": api, "db": {}}}
+
 	for list, want := range map[string]string{
 		"api=/up,api:80=/up": "",
 		"api:8080=/up":       "api:80=/up",
