@@ -7,8 +7,8 @@
 //	Monitor   requests the status of the nodes and checks rules such as one leader per term
 //	RunDir    keeps the files of a run
 //
-// The adapters for stores are in the folder systems, and what clients do is in package workload. GUIDE.md shows how to test your own
-// system in Go, and CLIENTS.md in any other language.
+// The adapters for stores are in the folder systems, and what clients do is in package workload. docs/guides/go-tests.md shows how to test your own
+// system in Go, and docs/reference/client.md in any other language.
 //
 // Package linearizability checks the recorded history. Package chaos chooses the faults and gives the verdict.
 package harness

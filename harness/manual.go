@@ -2,12 +2,12 @@ package harness
 
 import _ "embed"
 
-// ClientManual is the page CLIENTS.md, which `raftlab help client` prints on machines without the source.
+// ClientManual is the page docs/reference/client.md, which `raftlab help client` prints on machines without the source.
 //
-//go:embed CLIENTS.md
+//go:embed docs/reference/client.md
 var ClientManual string
 
-// ApplicationManual is the page APPLICATIONS.md, which `raftlab help applications` prints.
+// ApplicationManual is the page docs/guides/applications.md, which `raftlab help applications` prints.
 //
-//go:embed APPLICATIONS.md
+//go:embed docs/guides/applications.md
 var ApplicationManual string

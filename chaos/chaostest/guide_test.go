@@ -49,7 +49,7 @@ func TestTheTestsOfTheGuideInjectTheirFaultsIntoRealProcesses(t *testing.T) {
 }
 
 func TestTheCodeInTheGuideCompiles(t *testing.T) {
-	guide, err := os.ReadFile("../../harness/GUIDE.md")
+	guide, err := os.ReadFile("../../harness/docs/guides/go-tests.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -63,7 +63,7 @@ func TestTheCodeInTheGuideCompiles(t *testing.T) {
 	}
 	blocks := strings.Split(string(guide), "```go\n")[1:]
 	if len(blocks) == 0 {
-		t.Fatal("GUIDE.md contains no Go code")
+		t.Fatal("go-tests.md contains no Go code")
 	}
 	for _, block := range blocks {
 		block, _, _ := strings.Cut(block, "```")

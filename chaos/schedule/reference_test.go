@@ -12,7 +12,7 @@ import (
 
 // The page leaves the descriptions of faults and workloads to `raftlab list`.
 func TestTheReferenceHasEachCheck(t *testing.T) {
-	page, err := os.ReadFile("../REFERENCE.md")
+	page, err := os.ReadFile("../../harness/docs/reference/checks.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -25,7 +25,7 @@ func TestTheReferenceHasEachCheck(t *testing.T) {
 	}
 	for _, name := range names {
 		if !strings.Contains(checks, "`"+name+"`") {
-			t.Errorf("REFERENCE.md lacks a row for the check %q", name)
+			t.Errorf("checks.md lacks a row for the check %q", name)
 		}
 	}
 }
@@ -35,7 +35,7 @@ func firstColumn(t *testing.T, page []byte, head string) (cells string) {
 	t.Helper()
 	_, table, found := strings.Cut(string(page), head+"\n")
 	if !found {
-		t.Fatalf("REFERENCE.md has no table that begins with %s", head)
+		t.Fatalf("checks.md has no table that begins with %s", head)
 	}
 	table, _, _ = strings.Cut(table, "\n\n")
 	for row := range strings.Lines(table) {

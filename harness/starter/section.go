@@ -13,7 +13,7 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// field is the field of a compose file that describes the test: see chaos/REFERENCE.md.
+// field is the field of a compose file that describes the test: see harness/docs/reference/projects.md.
 const field = "x-raftlab"
 
 // Section returns the text of the field x-raftlab.

@@ -8,7 +8,7 @@ import (
 	"raftlab/linearizability"
 )
 
-// These are the functions of the workload `watch`. The key of an operation names a feed, which has the keys a to e. harness/WORKLOADS.md has the details.
+// These are the functions of the workload `watch`. The key of an operation names a feed, which has the keys a to e. harness/docs/reference/workloads.md has the details.
 const (
 	Change     linearizability.Kind = calls.Change     // Value: {"a":"v7"}, or {"a":null} to delete. Got: the position, or nothing if nothing changed
 	ChangeMany linearizability.Kind = calls.ChangeMany // optional: as Change, with several keys in one transaction

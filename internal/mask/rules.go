@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// This file decides what is a secret. chaos/REFERENCE.md states these rules.
+// This file decides what is a secret. harness/docs/reference/projects.md states these rules.
 
 // lengthMin is the length of the shortest secret. Shorter values, such as 1 or true, occur in any log.
 const lengthMin = 6

@@ -136,12 +136,12 @@ func TestTheHelpFitsIntoAHundredColumns(t *testing.T) {
 }
 
 func TestHelpClientPrintsTheProtocol(t *testing.T) {
-	page, err := os.ReadFile("../../../harness/CLIENTS.md")
+	page, err := os.ReadFile("../../../harness/docs/reference/client.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	if got := outputOf(t, "help", "client"); got != string(page) {
-		t.Errorf("raftlab help client does not print CLIENTS.md, but\n%.300s", got)
+		t.Errorf("raftlab help client does not print client.md, but\n%.300s", got)
 	}
 }
 

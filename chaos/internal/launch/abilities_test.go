@@ -18,7 +18,7 @@ import (
 	"raftlab/harness/cluster/virtual"
 )
 
-var update = flag.Bool("update", false, "write the table of faults and backends into REFERENCE.md")
+var update = flag.Bool("update", false, "write the table of faults and backends into backends.md")
 
 // allBackends have no options set.
 var allBackends = []harness.Declarer{
@@ -76,7 +76,7 @@ func TestTheReferenceSaysWhichBackendHasWhichFault(t *testing.T) {
 	for _, row := range rows {
 		want += "| " + strings.Join(kinds[row], ", ") + " |" + row + "\n"
 	}
-	const path = "../../REFERENCE.md"
+	const path = "../../../harness/docs/reference/backends.md"
 	page, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)
@@ -84,13 +84,13 @@ func TestTheReferenceSaysWhichBackendHasWhichFault(t *testing.T) {
 	got := regexp.MustCompile(`(?m)^\| faults \| process \|.*\n(\|.*\n)*`).FindString(string(page))
 	switch {
 	case got == "":
-		t.Fatalf("REFERENCE.md has no table that begins with %s", head)
+		t.Fatalf("backends.md has no table that begins with %s", head)
 	case *update:
 		if err := os.WriteFile(path, []byte(strings.Replace(string(page), got, want, 1)), 0o644); err != nil {
 			t.Fatal(err)
 		}
 	case got != want:
-		t.Errorf("run this test with -update; REFERENCE.md has\n%swant\n%s", got, want)
+		t.Errorf("run this test with -update; backends.md has\n%swant\n%s", got, want)
 	}
 }
 

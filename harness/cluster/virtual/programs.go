@@ -27,7 +27,7 @@ import (
 //	}
 //	chaostest.Virtual(t, chaos.Test{System: system, Backend: virtual.Programs{Binary: binary}})
 //
-// The network and the disks are those of Backend. harness/VIRTUAL.md says what a program sees. Programs needs Linux on amd64.
+// The network and the disks are those of Backend. harness/docs/guides/virtual-time.md says what a program sees. Programs needs Linux on amd64.
 type Programs struct {
 	Binary    string // from Build
 	OldBinary string // optional, from Build: the nodes start with it, and the fault upgrade replaces it

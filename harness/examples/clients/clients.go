@@ -1,4 +1,4 @@
-// Package clients contains client programs for raftlab: see harness/CLIENTS.md. `raftlab init` copies one of them into the folder of the user.
+// Package clients contains client programs for raftlab: see harness/docs/reference/client.md. `raftlab init` copies one of them into the folder of the user.
 package clients
 
 import "embed"

@@ -1,4 +1,4 @@
-// Package client connects a Go program to raftlab. harness/CLIENTS.md describes the protocol, and the outcomes that a client
+// Package client connects a Go program to raftlab. harness/docs/reference/client.md describes the protocol, and the outcomes that a client
 // must report.
 package client
 

@@ -22,7 +22,7 @@ const (
 	nested // each of its fields has a treatment, such as deploy.replicas
 )
 
-// treatments has each field of types.ServiceConfig by its name in a compose file. harness/VIRTUAL.md has the same table for users.
+// treatments has each field of types.ServiceConfig by its name in a compose file. harness/docs/guides/virtual-time.md has the same table for users.
 var treatments = table(map[treatment]string{
 	{kind: nested}: "deploy networks build",
 	{kind: honoured}: `name profiles extends scale deploy.replicas deploy.mode container_name hostname links depends_on healthcheck

@@ -66,13 +66,13 @@ func TestEachFieldOfAServiceIsHonouredNamedOrRefused(t *testing.T) {
 }
 
 func TestTheManualNamesEachRefusedField(t *testing.T) {
-	page, err := os.ReadFile("../../../../harness/VIRTUAL.md")
+	page, err := os.ReadFile("../../../../harness/docs/guides/virtual-time.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	for name, treatment := range treatments {
 		if name = strings.TrimPrefix(name, "networks."); treatment.kind == refused && !strings.Contains(string(page), "`"+name+"`") {
-			t.Errorf("VIRTUAL.md does not name %s", name)
+			t.Errorf("virtual-time.md does not name %s", name)
 		}
 	}
 }
