@@ -13,22 +13,20 @@ import (
 
 	"raftlab/harness"
 	"raftlab/internal/composefile"
+	"raftlab/internal/xraftlab"
 )
 
 // A field of x-raftlab is the default of the flag with its name. It takes effect, or it is refused, and the command line wins.
-
-// commandOnly lists the flags that say how often a command executes its runs, and not what a run tests.
-var commandOnly = []string{"count", "until-fail", "parallel", "dry-run"}
 
 // huntFields lists the fields that a hunt takes as its own flags.
 var huntFields = []string{"faults", "for", "seed", "out", knownField}
 
 // knownField is the only field that is no flag of a run. It names a file from the folder of the project.
-const knownField = "known"
+var knownField = xraftlab.Known.Name
 
 // over returns the flags that result if the user's flags override the fields of a folder.
 func (f Flags) over(values map[string]string) (Flags, error) {
-	for _, name := range commandOnly {
+	for _, name := range xraftlab.CommandOnly {
 		if _, set := values[name]; set {
 			return f, usage("--system %s: the field %s of x-raftlab has no effect; remove it, and give --%[2]s on the command line",
 				f.System, name)

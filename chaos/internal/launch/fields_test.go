@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"github.com/spf13/pflag"
+
+	"raftlab/internal/xraftlab"
 )
 
 // samples has two values for each type of flags. Neither is a default.
@@ -52,7 +54,7 @@ func TestEachFieldTakesEffectOrIsRefusedAndTheCommandLineWins(t *testing.T) {
 			}
 		}
 		if !effect {
-			t.Errorf("the field %s is accepted, but changes no run; honour it, or add it to commandOnly", name)
+			t.Errorf("the field %s is accepted, but changes no run; honour it, or add it to xraftlab.CommandOnly", name)
 		}
 	})
 }

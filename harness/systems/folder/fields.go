@@ -12,22 +12,13 @@ import (
 	"raftlab/harness/suggest"
 	"raftlab/internal/composefile"
 	"raftlab/internal/setting"
+	"raftlab/internal/xraftlab"
 )
 
 const section = "x-raftlab"
 
-var (
-	ownFields = []string{"about", "prepare", "environment", "commands", "setup", "load", "always", "eventually", "alternatives", "variants"}
-	// nameLists are the flags whose value is a list of words. Commas or spaces separate them.
-	nameLists = []string{"nodes", "port", "profile", "functions", "client-commands", "not-promised", "outside"}
-	// forInvariants matches the names that users guess for the fields always and eventually.
-	forInvariants = regexp.MustCompile(`(?i)^(invariant|check|assert|assertion|rule)s?$`)
-	// fixedFlags are the flags that the folder itself determines, with the advice for each.
-	fixedFlags = map[string]string{
-		"system":  "the folder is the system",
-		"compose": "to use other files, name them with -f, or list them in the variable COMPOSE_FILE",
-	}
-)
+// forInvariants matches the names that users guess for the fields always and eventually.
+var forInvariants = regexp.MustCompile(`(?i)^(invariant|check|assert|assertion|rule)s?$`)
 
 // describe reads the section. The error names each field that is wrong.
 func describe(found composefile.Field, flags []string) (Description, error) {
@@ -74,16 +65,16 @@ func (r *fieldReader) description(found composefile.Field, variant bool) Descrip
 			for _, v := range r.mapping(f, "must have the settings of each variant, such as {sync: {environment: {SYNC: always}}}") {
 				d.Variants[v.Name] = r.description(v, true)
 			}
-		case fixedFlags[f.Name] != "":
-			r.refuse(f, "the field %s has no effect in x-raftlab; %s", f.Name, fixedFlags[f.Name])
+		case xraftlab.Fixed[f.Name] != "":
+			r.refuse(f, "the field %s has no effect in x-raftlab; %s", f.Name, xraftlab.Fixed[f.Name])
 		case slices.Contains(r.flags, f.Name):
 			d.Flags[f.Name] = r.flag(f)
 		case forInvariants.MatchString(f.Name):
 			r.refuse(f, "x-raftlab has the unknown field %q; write invariants below always or eventually", f.Name)
 		default:
-			advice := "as a field name, use " + strings.Join(ownFields, ", ") +
+			advice := "as a field name, use " + strings.Join(xraftlab.OwnNames(), ", ") +
 				", or the name of a flag of `raftlab run`, such as client or nodes"
-			r.refuse(f, "x-raftlab has the unknown field %q; %s", f.Name, suggest.Hint(f.Name, slices.Concat(ownFields, r.flags), advice))
+			r.refuse(f, "x-raftlab has the unknown field %q; %s", f.Name, suggest.Hint(f.Name, slices.Concat(xraftlab.OwnNames(), r.flags), advice))
 		}
 	}
 	return d
@@ -125,7 +116,7 @@ func (r *fieldReader) flag(f composefile.Field) string {
 		return strings.Join(elements, ",")
 	}
 
-	mayBeList := slices.Contains(nameLists, f.Name) || f.Name == "faults"
+	mayBeList := slices.Contains(xraftlab.WordLists, f.Name) || f.Name == "faults"
 	if mayBeList && f.Value.Kind == yaml.SequenceNode && f.Value.Decode(&elements) == nil {
 		return strings.Join(elements, ",")
 	}

@@ -14,6 +14,7 @@ import (
 	"raftlab/internal/composefile"
 	"raftlab/internal/mask"
 	"raftlab/internal/setting"
+	"raftlab/internal/xraftlab"
 )
 
 var (
@@ -50,7 +51,7 @@ func (f *Folder) interpolate() error {
 			}
 		}
 		f.Flags[name] = substitute("the field "+name, f.Flags[name], variables.Resolve)
-		if slices.Contains(nameLists, name) {
+		if slices.Contains(xraftlab.WordLists, name) {
 			f.Flags[name] = strings.Join(composefile.Names(f.Flags[name]), ",")
 		}
 	}

@@ -12,6 +12,7 @@ import (
 
 	"raftlab/harness/suggest"
 	"raftlab/internal/composefile"
+	"raftlab/internal/xraftlab"
 )
 
 // This file refuses a section that is nearly right. Compose ignores each field that begins with x-, so a run would pass without the
@@ -27,7 +28,7 @@ type sectionSearch struct {
 // checkPlaces returns an error if the files have a section that the lab does not read.
 func checkPlaces(files, flags []string) error {
 	variables, _ := composefile.Variables(filepath.Dir(files[0]), nil) // the loader reports a wrong .env
-	search := &sectionSearch{fields: slices.Concat(ownFields, flags), variables: variables.Resolve}
+	search := &sectionSearch{fields: slices.Concat(xraftlab.OwnNames(), flags), variables: variables.Resolve}
 	for _, file := range files {
 		search.isNew(file)
 	}

@@ -13,7 +13,8 @@ func TestTheInstalledManualHasTheClientProtocolAndNoBrokenLink(t *testing.T) {
 		t.Fatal(err)
 	}
 	copied := os.DirFS(to)
-	for _, name := range []string{"harness/docs/reference/client.md", "harness/examples/clients/go/client.go", "harness/docs/reference/failed.png"} {
+	for _, name := range []string{"harness/docs/reference/client.md", "harness/examples/clients/go/client.go",
+		"harness/docs/reference/x-raftlab.schema.json", "harness/docs/reference/failed.png"} {
 		if _, err := fs.Stat(copied, name); err != nil {
 			t.Error(err)
 		}
