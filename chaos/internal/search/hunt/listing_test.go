@@ -312,3 +312,13 @@ func TestTheCommandForAFixQuotesItsPaths(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+func TestAPassNamesAConnectionOnWhichOnlyALaterCopyWasBlind(t *testing.T) {
+	a := newApp()
+	a.later = func(r *application.Record) { r.Blind = []string{"api → db (TLS)"} }
+	s, _ := a.hunt(t, untilFirstPass)
+
+	if got := fmt.Sprint(s.Table.coverage()); !strings.Contains(got, "api → db (TLS)") {
+		t.Errorf("the notes are %s", got)
+	}
+}

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/application"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/search/ledger"
@@ -174,6 +175,7 @@ func (t *Table) updateData(seen *application.Record) {
 			t.known.Containers[i].NotObserved = false
 		}
 	}
+	t.known.Blind = fault.Union(t.known.Blind, seen.Blind)
 	t.Data = t.known.DataChecked() + t.doubts
 }
 
