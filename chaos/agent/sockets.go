@@ -77,12 +77,16 @@ type diagID struct {
 	Cookie                [2]uint32
 }
 
-// diagRequest is struct inet_diag_req_v2.
+// diagRequest is struct inet_diag_req of linux/inet_diag.h.
 type diagRequest struct {
-	Family, Protocol, Extensions, _ uint8
-	States                          uint32
-	ID                              diagID
+	Family, _, _, Extensions uint8
+	ID                       diagID
+	States, _                uint32
 }
+
+// diagBothFamilies is TCPDIAG_GETSOCK. For each request, the kernel walks its table of all connections of the machine. Unlike
+// SOCK_DIAG_BY_FAMILY, this older type gets IPv4 and IPv6 in one walk (inet_diag_dump_compat in net/ipv4/inet_diag.c).
+const diagBothFamilies = 18
 
 // diagAnswer is struct inet_diag_msg. Attributes follow it.
 type diagAnswer struct {
@@ -102,27 +106,25 @@ func diagnoseSockets(states uint32) ([]socket, error) {
 	}
 	defer conn.Close()
 
+	request := diagRequest{Family: unix.AF_INET, Extensions: 1 << (diagInfo - 1), States: states}
+	data, err := binary.Append(nil, binary.NativeEndian, request)
+	if err != nil {
+		return nil, err
+	}
+
+	header := netlink.Header{Type: diagBothFamilies, Flags: netlink.Request | netlink.Dump}
+	answers, err := conn.Execute(netlink.Message{Header: header, Data: data})
+	if err != nil {
+		return nil, err
+	}
+
 	var all []socket
-	for _, family := range []uint8{unix.AF_INET, unix.AF_INET6} {
-		request := diagRequest{Family: family, Protocol: unix.IPPROTO_TCP, Extensions: 1 << (diagInfo - 1), States: states}
-		data, err := binary.Append(nil, binary.NativeEndian, request)
+	for _, answer := range answers {
+		s, err := parseDiagAnswer(answer.Data)
 		if err != nil {
 			return nil, err
 		}
-
-		header := netlink.Header{Type: unix.SOCK_DIAG_BY_FAMILY, Flags: netlink.Request | netlink.Dump}
-		answers, err := conn.Execute(netlink.Message{Header: header, Data: data})
-		if err != nil {
-			return nil, err
-		}
-
-		for _, answer := range answers {
-			s, err := parseDiagAnswer(answer.Data)
-			if err != nil {
-				return nil, err
-			}
-			all = append(all, s)
-		}
+		all = append(all, s)
 	}
 	return all, nil
 }
