@@ -156,6 +156,9 @@ func Start(ctx context.Context, system harness.System, o Options) (*Cluster, err
 	if err == nil {
 		c.Containers, err = docker.Adopt(ctx, nodes)
 	}
+	if err == nil && o.Application {
+		c.PrepareChecks(ctx)
+	}
 	if err == nil && !o.Application {
 		err = c.awaitReady(ctx, system, o, cmp.Or(o.ReadyTimeout, 2*time.Minute))
 	}

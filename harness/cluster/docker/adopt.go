@@ -343,4 +343,12 @@ func (c *Containers) findAgents(ctx context.Context) error {
 }
 
 // Detach closes the connection to the engine. Detach changes neither containers nor network rules.
-func (c *Containers) Detach() error { return c.engine.close() }
+func (c *Containers) Detach() error {
+	c.mu.RLock()
+	for _, n := range c.known {
+		n.residents.evict()
+	}
+	c.mu.RUnlock()
+
+	return c.engine.close()
+}

@@ -114,8 +114,13 @@ type shell struct {
 	twin twin
 }
 
-func (s shell) Run(ctx context.Context, r containers.Request) (out containers.Output, err error) {
+func (s shell) Run(ctx context.Context, r containers.Request) (containers.Output, error) {
 	r.Args = s.twin.engine.withSpared(s.twin.id, r.Args)
+	return askToExecute(ctx, s.Session, r)
+}
+
+// askToExecute needs a session of `agent execute`.
+func askToExecute(ctx context.Context, s *links.Session, r containers.Request) (out containers.Output, err error) {
 	question, err := json.Marshal(r)
 	if err == nil {
 		err = s.Ask(ctx, question, &out)

@@ -39,6 +39,8 @@ func (c *Containers) SetClock(ctx context.Context, name string, by time.Duration
 	if err != nil {
 		return err
 	}
+	n.residents.evict()
+
 	target := n.id()
 	if err := n.clock.Set(ctx, target, by, func() (links.Agent, error) { return c.processAgent(ctx, name+"-clock", target) }); err != nil {
 		return fmt.Errorf("docker: change the clock of %s: %w", name, err)

@@ -43,6 +43,7 @@ type Containers struct {
 	services    []string // adopted containers that are not nodes
 	bystanders  map[string]harness.Bystander
 	disks       disks
+	agentFile   agentFile
 
 	mu    sync.RWMutex
 	known map[string]*node // by name, including dropped nodes and services
@@ -69,9 +70,10 @@ type node struct {
 	restarts  bool   // the container has a restart policy
 	unlogged  bool   // the container is no node, and the engine keeps no log of it
 
-	clock    links.Clock
-	memory   memoryAgent
-	observer observer
+	clock     links.Clock
+	memory    memoryAgent
+	observer  observer
+	residents residents
 
 	// The following fields are empty if the container belongs to a compose project.
 	address netip.Addr

@@ -108,8 +108,20 @@ func (c *Containers) prepareDisks(ctx context.Context) (err error) {
 	return err
 }
 
+// agentFile keeps the result of readAgent, which costs a container.
+type agentFile struct {
+	mu      sync.Mutex
+	content []byte
+}
+
 // readAgent returns the program of the agent, for a container of another image.
 func (c *Containers) readAgent(ctx context.Context) ([]byte, error) {
+	c.agentFile.mu.Lock()
+	defer c.agentFile.mu.Unlock()
+	if c.agentFile.content != nil {
+		return c.agentFile.content, nil
+	}
+
 	fail := func(err error) ([]byte, error) {
 		return nil, fmt.Errorf("docker: read %s from the image %s: %w", c.agentPath, c.agentImage, err)
 	}
@@ -125,6 +137,7 @@ func (c *Containers) readAgent(ctx context.Context) ([]byte, error) {
 	if err != nil {
 		return fail(err)
 	}
+	c.agentFile.content = agent
 	return agent, nil
 }
 

@@ -1,12 +1,9 @@
 package docker
 
 import (
-	"bufio"
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"io"
 	"maps"
 	"net/netip"
 	"slices"
@@ -15,7 +12,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/moby/moby/api/pkg/stdcopy"
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/client"
 
@@ -109,7 +105,8 @@ func (in *inside) State(ctx context.Context, name string) (containers.State, err
 	}
 	slices.Sort(s.Exposed)
 
-	if check := found.Config.Healthcheck; check != nil && len(check.Test) > 1 {
+	if hasHealthCheck(found) {
+		check := found.Config.Healthcheck
 		s.HealthCheck = check.Test[1:]
 		s.HealthTimeout = cmp.Or(check.Timeout, healthTimeout)
 		s.HealthStartPeriod = check.StartPeriod
@@ -123,6 +120,11 @@ func (in *inside) State(ctx context.Context, name string) (containers.State, err
 		err = in.c.Return(ctx, name, s.Addresses)
 	}
 	return s, err
+}
+
+func hasHealthCheck(found container.InspectResponse) bool {
+	check := found.Config.Healthcheck
+	return check != nil && len(check.Test) > 1
 }
 
 func shellOf(found container.InspectResponse) []string {
@@ -144,54 +146,25 @@ func (in *inside) Endpoint(ctx context.Context, name string, port int) (string, 
 	return in.c.EndpointOf(ctx, name, port)
 }
 
+// Run starts the program a second time if a resident has no result for it. That does no harm to a check.
 func (in *inside) Run(ctx context.Context, name string, args []string) (containers.Output, error) {
 	n, err := in.c.node(name)
 	if err != nil {
 		return containers.Output{}, err
 	}
+
+	args = in.c.engine.withSpared(n.id(), args)
+	session, started := in.takeResident(ctx, n)
+	if session != nil {
+		if out, ok := n.residents.run(ctx, session, started, args); ok {
+			return out, nil
+		}
+	}
+
 	var stdout, stderr containers.Kept
-	exit, err := in.c.engine.execute(ctx, n.id(), in.c.engine.withSpared(n.id(), args), nil, &stdout, &stderr)
+	exit, err := in.c.engine.execute(ctx, n.id(), args, nil, &stdout, &stderr)
+	if err == nil && exit == 0 {
+		n.residents.notePass(started)
+	}
 	return containers.Output{Exit: exit, Stdout: stdout.String(), Stderr: stderr.String()}, err
-}
-
-func (in *inside) Lines(ctx context.Context, name string, after time.Time, each func(containers.Line)) error {
-	found, err := in.inspect(ctx, name)
-	if err != nil {
-		return err
-	}
-
-	ahead := in.clockAhead(ctx)
-	options := client.ContainerLogsOptions{ShowStdout: true, ShowStderr: true, Timestamps: true}
-	if !after.IsZero() {
-		options.Since = after.Add(ahead + 1).UTC().Format(time.RFC3339Nano)
-	}
-	logs, err := in.c.engine.api.ContainerLogs(ctx, found.ID, options)
-	if err != nil {
-		return fmt.Errorf("docker: read the log of %s: %w", name, late(err))
-	}
-	defer logs.Close()
-
-	text := io.Reader(logs)
-	if !found.Config.Tty { // with a TTY, stdout and stderr are one plain stream
-		joined, write := io.Pipe()
-		defer joined.Close()
-		go func() {
-			_, err := stdcopy.StdCopy(write, write, logs)
-			write.CloseWithError(err)
-		}()
-		text = joined
-	}
-
-	for lines := bufio.NewReader(text); ; {
-		line, err := lines.ReadString('\n')
-		stamp, rest, _ := strings.Cut(strings.TrimRight(line, "\r\n"), " ")
-		if at, invalid := time.Parse(time.RFC3339Nano, stamp); invalid == nil {
-			each(containers.Line{At: at.Add(-ahead), Text: rest})
-		}
-		if errors.Is(err, io.EOF) {
-			return nil
-		} else if err != nil {
-			return fmt.Errorf("docker: read the log of %s: %w", name, late(err))
-		}
-	}
 }

@@ -85,6 +85,8 @@ func (c *Containers) prepareMemory(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
+	n.residents.evict()
+
 	podman, err := c.engine.isPodman(ctx)
 	if err != nil {
 		return err
@@ -182,6 +184,8 @@ func (c *Containers) Memory(ctx context.Context, name string) (m harness.Memory,
 	if err != nil {
 		return m, err
 	}
+	n.residents.evict()
+
 	inspected, err := c.engine.api.ContainerInspect(ctx, n.id(), client.ContainerInspectOptions{})
 	if err != nil {
 		return m, fmt.Errorf("docker: read the memory use of %s: %w", name, late(err))

@@ -30,6 +30,8 @@ func (in *inside) Provide(ctx context.Context, name, dir string, paths []string)
 	if err != nil {
 		return err
 	}
+
+	in.c.installResident(ctx, name, found) // the files are for commands that will run here
 	return in.c.engine.provide(ctx, found, dir, paths)
 }
 
@@ -74,10 +76,16 @@ func tmpfsOf(found container.InspectResponse) (dirs []string) {
 
 func (e *engine) provideSpare(ctx context.Context, found container.InspectResponse, dir, name string) error {
 	e.spared.Store(sparedFile{found.ID, name}, true)
+	to, prefix := spareDestination(found)
+	return e.copyTree(ctx, found.ID, to, prefix, dir, name)
+}
+
+// spareDestination splits containers.SpareDir into the directory that gets an archive, and the beginning of the names in this archive.
+func spareDestination(found container.InspectResponse) (to, prefix string) {
 	if found.HostConfig.ReadonlyRootfs { // the engine demands that the destination itself is writable
-		return e.copyTree(ctx, found.ID, containers.SpareDir, "", dir, name)
+		return containers.SpareDir, ""
 	}
-	return e.copyTree(ctx, found.ID, "/", path.Base(containers.SpareDir), dir, name)
+	return "/", path.Base(containers.SpareDir)
 }
 
 // sparedFile is a file or a directory that a container has in containers.SpareDir.
