@@ -35,10 +35,10 @@ func Dependants(links []Link, service string) []string {
 	return found[1:]
 }
 
-// Explains reports whether a service cannot be expected to work during the trouble. A server that only logs errors still serves, and of
-// two services that need each other, neither explains the other.
+// Explains reports whether a service cannot be expected to work during the trouble. A server that logs errors or has a dead consumer may
+// still serve. Of two services that need each other, neither explains the other.
 func (t Trouble) Explains(service string, links []Link) bool {
-	if t.Symptom == Complains || t.Symptom == LoadFails {
+	if slices.Contains([]Symptom{Complains, Disconnected, Stalls, LoadFails}, t.Symptom) {
 		return false
 	}
 	return slices.Contains(Dependants(links, t.Service), service) && !slices.Contains(Dependants(links, service), t.Service)
@@ -58,7 +58,7 @@ func (r *Record) FailedChecks() (checks []string) {
 		if t.Symptom == LoadFails {
 			sufferer = steps.Load
 		}
-		explains := func(other Trouble) bool { return other.Explains(sufferer, links) }
+		explains := func(other Trouble) bool { return !r.Usual(other) && other.Explains(sufferer, links) }
 		isSeen := t.Symptom != Unseen && t.Symptom != Paused
 		if isSeen && !r.Usual(t) && !slices.ContainsFunc(r.Troubles(), explains) {
 			checks = fault.Union(checks, []string{t.Check()})

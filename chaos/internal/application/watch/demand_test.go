@@ -138,3 +138,20 @@ func TestTheControlLearnsALateErrorAndEndsAtAFailure(t *testing.T) {
 		}
 	}
 }
+
+func TestAnInterruptKeepsTheFailureThatIsCertain(t *testing.T) {
+	p := &project{health: from(0, failed, fine)}
+	p.state = atWorker(func(since time.Duration, s *containers.State) { s.Running = since < 0 })
+
+	_, _ = p.through(t, application.System{}, func(ctx context.Context, w *Watch) {
+		w.Strike([]string{"db"}, false)
+		time.Sleep(-p.since()) // in the bubble
+		w.Healed()
+
+		ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
+		defer cancel()
+		if got := w.Recover(ctx, 1).Troubles; len(got) != 1 {
+			t.Errorf("the troubles are %v", got)
+		}
+	})
+}

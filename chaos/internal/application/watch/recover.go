@@ -126,7 +126,7 @@ func (w *Watch) awaitQuiet(ctx context.Context, a wait, loaded recovery) (recove
 	quiet, decided := w.await(ctx, a)
 	w.noteErrorsUnderLoad(a)
 	if !decided {
-		return loaded, loaded.failed()
+		return loaded, false
 	}
 	quiet.took = max(quiet.took, loaded.took)
 	return quiet, true
@@ -146,6 +146,7 @@ func (w *Watch) await(ctx context.Context, a wait) (r recovery, decided bool) {
 		decided = decided && ctx.Err() == nil
 		return decided
 	})
+	decided = decided || r.failed() // the wait for the other services must not lose what is certain
 
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -91,8 +91,8 @@ func (t *Table) knownLines() (lines []string) {
 	return lines
 }
 
-// isAcceptable is false for a failure without faults, after which no entry could be judged.
-func (f *Finding) isAcceptable() bool { return f.Confirmed() && len(f.Entries) > 0 }
+// isAcceptable is false for a failure without faults, after which no entry could be judged, and for one that has only suspects.
+func (f *Finding) isAcceptable() bool { return f.Standing == confirmed && len(f.Entries) > 0 }
 
 // writeKnown writes the known findings as the team has written them, and the new ones. A hunt with other flags may still meet one that this
 // hunt has not, so it drops none.

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"path/filepath"
 	"reflect"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -40,13 +39,20 @@ func TestTheFileOfARedHuntMakesTheNextOneGreen(t *testing.T) {
 	}
 }
 
-func TestAKnownFindingComesLastAndIsNotConfirmedAgain(t *testing.T) {
+func TestAKnownFindingGetsOneCopyOfItsOwnBesideTheCount(t *testing.T) {
 	a := newApp().failing(after(killOfDB), workerWorks)
-	a.hunt(t, untilFirstPass, accepting(deadAfterKill))
+	a.hunt(t, accepting(deadAfterKill), func(h *Hunt, _ *swarm.Subject) { h.Runs = 1 })
 
-	if len(a.copies) != 1 || !slices.Equal(a.copies[0], []string{killOfAPI, killOfWorker, resetOfLink, killOfDB}) {
+	if want := [][]string{{killOfAPI, killOfWorker, resetOfLink}, {killOfDB}}; !reflect.DeepEqual(a.copies, want) {
 		t.Errorf("the copies had %q", a.copies)
 	}
+}
+
+func TestTheFileOfAFirstPassHasEachFailingEntryOfABatch(t *testing.T) {
+	a := newApp().withSteps().failing(after(lostUpdate), invariant).failing(after("step-close UPDATE"), invariant)
+	_, dir := a.hunt(t, untilFirstPass)
+	s, _ := a.hunt(t, untilFirstPass, accepting(knownOf(t, dir)...))
+	wantResult(t, s, verdict.Pass)
 }
 
 func TestAKnownFindingHidesNoOther(t *testing.T) {

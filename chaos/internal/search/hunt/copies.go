@@ -60,21 +60,27 @@ func (l *listing) nextPlan(ctx context.Context) *ledger.Plan {
 	if plan := l.ledger.Probe(false); plan != nil {
 		return plan
 	}
-	if l.countReached() || l.cpuUsedUp() || !l.hasRoom() {
+	if l.cpuUsedUp() || !l.hasRoom() {
 		return nil
 	}
 
 	queue := l.queue(ctx, l.costs.start)
-	if len(queue) == 0 || queue[0].Urgency >= ledger.ThroughList {
+	if l.countReached() { // a known finding does not use up --count
+		queue = sets.Filter(ledger.InLane(queue, ledger.KnownLane), func(w ledger.Waiting) bool { return w.Part == ledger.FirstPass })
+	} else if len(queue) == 0 || queue[0].Urgency >= ledger.ThroughList {
 		if plan := l.ledger.Probe(true); plan != nil {
 			return plan
 		}
 	}
-	if lane := l.neediest(queue); lane != "" {
-		l.drawn++
-		return l.ledger.Begin(ledger.InLane(queue, lane))
+
+	lane := l.neediest(queue)
+	if lane == "" {
+		return l.draw(ctx)
 	}
-	return l.draw(ctx)
+	if lane != ledger.KnownLane {
+		l.drawn++
+	}
+	return l.ledger.Begin(ledger.InLane(queue, lane))
 }
 
 func (l *listing) hasRoom() bool {
@@ -143,7 +149,7 @@ func (l *listing) neediest(queue []ledger.Waiting) (neediest string) {
 // draw returns random faults if all entries have had their turn. It takes only those that have passed.
 func (l *listing) draw(ctx context.Context) *ledger.Plan {
 	isLate := !l.space.Virtual && timeLeft(ctx) < 2*(l.costs.start+l.costs.end)
-	if l.through() != ledger.ThroughAll || len(l.ledger.Queue(ledger.ThroughAll)) > 0 || isLate {
+	if l.through() != ledger.ThroughAll || len(l.ledger.Queue(ledger.ThroughAll)) > 0 || isLate || l.countReached() {
 		return nil
 	}
 

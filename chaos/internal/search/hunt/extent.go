@@ -66,7 +66,7 @@ func (s *Summary) applicationDoubt() string {
 	noResult := withStatus(firstPass, ledger.NoResult)
 
 	// A small shard may have only entries that show nothing. The verdict of all shards decides then.
-	shardIsDone := t.Shard != "" && len(withStatus(t.listed(), ledger.Untried)) == 0
+	shardIsDone := t.Shard != "" && (t.Until == UntilFirstPass || len(withStatus(t.listed(), ledger.Untried)) == 0)
 	showsNothing := len(withStatus(t.Cells, ledger.Passed))+len(withStatus(t.Cells, ledger.Known)) == 0 && !shardIsDone
 
 	switch {

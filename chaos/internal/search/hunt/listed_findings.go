@@ -72,8 +72,6 @@ func (l *listing) noteFailures(try *ledger.Try, o *outcome) {
 	if len(run.shows) > 0 {
 		o.kept = true
 		l.failed[try] = run
-	} else if !try.IsProbe() { // a known finding does not use up --count
-		l.drawn--
 	}
 }
 

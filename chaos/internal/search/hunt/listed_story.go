@@ -90,6 +90,9 @@ func (s *Summary) printApplication(stdout io.Writer, dir string) {
 	}
 	if slices.ContainsFunc(s.Findings, (*Finding).isAcceptable) {
 		fmt.Fprintf(stdout, "accept  commit %s, and name it with --known\n", filepath.Join(dir, known.FileName))
+		if slices.ContainsFunc(s.Table.listed(), func(c Cell) bool { return !isDone(c.Status) }) {
+			paragraph(stdout, "", "It has only the entries that have failed so far. A hunt with --until list completes it.")
+		}
 	}
 	for _, line := range s.Table.coverage() {
 		paragraph(stdout, "note", line)

@@ -55,6 +55,7 @@ func newListing(s *state, first *outcome) (*listing, error) {
 	l.ledger.Earlier = readEarlier(s.Earlier, s.summary.System)
 	l.costs = l.firstCosts(first)
 	l.control.changed = make(chan struct{})
+	l.table.Until = s.Until
 	s.summary.Table = l.table
 	if s.Replay != nil {
 		l.ordinary = &Ordinary{}
@@ -232,9 +233,9 @@ func (l *listing) update() {
 		c := cellOf(e, cmp.Or(positions[e.Name()], len(positions)+1), tally)
 		past := l.ledger.Earlier[e.Name()]
 		c.LastTried = l.began.UTC().Truncate(time.Second)
-		if c.Status == ledger.Untried {
+		c.FailedBefore = past.Failed && c.Status == ledger.Untried
+		if c.Status == ledger.Untried && tally.Missed == 0 { // one that misses each time must not stay at the head of the queue
 			c.LastTried = past.Tried
-			c.FailedBefore = past.Failed
 		}
 
 		if !c.Listed && c.Status == ledger.Untried {

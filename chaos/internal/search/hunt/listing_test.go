@@ -322,3 +322,9 @@ func TestAPassNamesAConnectionOnWhichOnlyALaterCopyWasBlind(t *testing.T) {
 		t.Errorf("the notes are %s", got)
 	}
 }
+
+func TestTwoSlowRecoveriesAtDifferentEntriesDoNotConfirmEachOther(t *testing.T) {
+	a := newApp().failing(onlyOnce(after(killOfDB)), workerWorks).failing(onlyOnce(after("crash db 1m5s")), workerWorks)
+	s, _ := a.hunt(t)
+	wantResult(t, s, verdict.Pass)
+}

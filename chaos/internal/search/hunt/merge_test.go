@@ -66,3 +66,10 @@ func TestHuntsThatDoNotBelongTogetherAreNotMerged(t *testing.T) {
 		}
 	}
 }
+
+func TestAShardWithoutAnEntryOfTheFirstPassPassesIt(t *testing.T) {
+	for n := range 8 {
+		s, _ := newApp().hunt(t, untilFirstPass, func(h *Hunt, _ *swarm.Subject) { h.Shard = Shard{n + 1, 8} })
+		wantResult(t, s, verdict.Pass)
+	}
+}

@@ -70,7 +70,7 @@ func readEarlier(dirs []string, system string) map[string]ledger.Past {
 
 		for _, c := range s.Table.Cells {
 			if past, listed := earlier[c.name()]; !listed || c.LastTried.After(past.Tried) {
-				hasFailed := c.FailedBefore || c.Status == ledger.Failed || c.Status == ledger.Suspected
+				hasFailed := c.FailedBefore || c.Suspect || c.Status == ledger.Known
 				earlier[c.name()] = ledger.Past{Tried: c.LastTried, Failed: hasFailed}
 			}
 		}

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"raftlab/chaos/internal/search/known"
 	"raftlab/chaos/internal/search/ledger"
 	"raftlab/chaos/internal/search/swarm"
 	"raftlab/chaos/verdict"
@@ -59,4 +60,17 @@ func TestTheCellsOfAHuntWithoutStatusesGetThemFromTheirCounts(t *testing.T) {
 	if !maps.Equal(statusesOf(s), want) {
 		t.Errorf("the entries are %v", statusesOf(s))
 	}
+}
+
+func TestAnOldPassTakesNoStepOutOfAShortHunt(t *testing.T) {
+	_, dir := newApp().withSteps().hunt(t)
+	s, _ := newApp().withSteps().failing(after(lostUpdate), invariant).hunt(t, continuing(1, dir, time.Hour), untilFirstPass)
+	wantResult(t, s, verdict.Fail, violated+" if UPDATE from api to db is lost with a reset")
+}
+
+func TestAFindingThatIsNoLongerKnownFollowsTheFirstPass(t *testing.T) {
+	a := newApp().failing(after("crash db 1m5s"), workerWorks)
+	_, dir := a.hunt(t, accepting(known.Finding{Check: workerWorks, Entries: []string{"long-kill at db"}}))
+	s, _ := a.hunt(t, continuing(1, dir, time.Hour), untilFirstPass)
+	wantResult(t, s, verdict.Fail, deadWorker+" after long-kill at db")
 }

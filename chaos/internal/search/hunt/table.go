@@ -27,6 +27,7 @@ type Table struct {
 	Shard       string      `json:"shard,omitempty"`
 	Needs       string      `json:"-"` // the flag with which a hunt would finish the first pass
 
+	Until      Until          `json:"until,omitempty"`
 	Invariants []string       `json:"invariants,omitempty"`
 	Known      []KnownFinding `json:"known,omitempty"`
 	Alike      int            `json:"alike,omitempty"`          // number of the untried entries after the list

@@ -64,7 +64,7 @@ func tryOf(c *copyRun, o *outcome) *ledger.Try {
 	}
 
 	hadLastWatch := seen.Finished() && !o.Interrupted && o.Verdict != verdict.Environment
-	try.Complete = hadLastWatch && len(seen.Troubles()) == 0 && len(begun) == len(c.plan.Entries())
+	try.Complete = hadLastWatch && len(seen.Troubles())+len(try.Failures) == 0 && len(begun) == len(c.plan.Entries())
 	try.Lasted = seen.Ended - o.ScheduleFrom
 
 	for _, e := range begun {
@@ -119,7 +119,8 @@ func resultOf(e begunEntry, o *outcome, complete bool) ledger.Result {
 	lacksEvidence := func(f fault.Record) bool { return f.Evidence.Outcome != fault.Verified }
 	isBlurred := func(t steps.Trial) bool { return e.has(t.Number) && (t.Overtaken || t.Cut) }
 	// A service may fail long after it seemed to work, and only a wait for a recovery would notice.
-	isRipe := complete || slices.ContainsFunc(seen.Recoveries, func(r application.Recovery) bool { return r.From+r.Took >= healed+seen.Bound })
+	worksLater := func(r application.Recovery) bool { return len(r.Troubles) == 0 && r.From+r.Took >= healed+seen.Bound }
+	isRipe := complete || slices.ContainsFunc(seen.Recoveries, worksLater)
 
 	switch {
 	case o.Verdict == verdict.Environment || o.Interrupted && !recovered:

@@ -52,6 +52,15 @@ func (t *Try) failure(check string) (Failure, bool) {
 	return t.Failures[i], true
 }
 
+// repeats reports whether the try is a probe of one that has failed this check.
+func (t *Try) repeats(check string) bool {
+	if !t.IsProbe() {
+		return false
+	}
+	_, failed := t.probe.of.failure(check)
+	return failed
+}
+
 // narrows reports whether a probe has shown the failure that it examines with fewer entries, or with fewer to blame.
 func (t *Try) narrows(check string) bool {
 	own, _ := t.failure(check)
@@ -65,7 +74,9 @@ func (l *Ledger) failsAlone(t *Try, check string) bool {
 	f, failed := t.failure(check)
 	failsToo := func(other *Try) bool {
 		theirs, failed := other.failure(check)
-		isLike := len(f.Blamed) > 0 || len(theirs.Blamed) == 0
+		isSameFault := t.probe.of == other || len(sets.Intersect(f.Blamed, theirs.Blamed)) > 0
+		isFinding := len(other.Results) == 1 && !theirs.Doubtful && (theirs.Proven || other.repeats(check))
+		isLike := len(f.Blamed)+len(theirs.Blamed) == 0 || len(f.Blamed) > 0 && (isSameFault || isFinding)
 		return other != t && failed && isLike && !l.Accepts(check, theirs.Blamed)
 	}
 	return failed && len(t.Results) <= 1 && !f.Doubtful && (f.Proven || slices.ContainsFunc(l.tries, failsToo))
@@ -77,11 +88,7 @@ func (l *Ledger) examine(t *Try, f Failure) Case {
 		theirs, _ := other.failure(f.Check)
 		return len(sets.Intersect(theirs.Blamed, f.Blamed)) > 0 && l.failsAlone(other, f.Check)
 	}
-	onlyRepeats := false
-	if t.IsProbe() {
-		_, failedBefore := t.probe.of.failure(f.Check)
-		onlyRepeats = failedBefore && !t.narrows(f.Check)
-	}
+	onlyRepeats := t.repeats(f.Check) && !t.narrows(f.Check)
 
 	c := Case{Failure: f, Try: t}
 	switch {
@@ -102,7 +109,8 @@ func (l *Ledger) examine(t *Try, f Failure) Case {
 // followProbes goes through the probes of a case, until one explains it or has yet to run.
 func (l *Ledger) followProbes(c *Case) Standing {
 	plans, halves := c.Try.probes(c.Failure)
-	var repeated, undecided bool
+	repeated := c.Try.repeats(c.Check) && !c.Doubtful
+	undecided := false
 
 	for number, plan := range slices.Concat(plans, halves) {
 		if number == len(plans) && !repeated {

@@ -17,7 +17,7 @@ type Urgency int
 const (
 	opens Urgency = iota
 	inFirstPass
-	knownInFirstPass // its failure ends the copy
+	knownInFirstPass
 	failedBefore
 	isNew
 	waits   // the longest wait first
@@ -70,9 +70,10 @@ func compareWaiting(a, b Waiting) int {
 }
 
 // The lanes of the entries that name none. A copy with the first pass gets nothing else: a later kill would repair a service that fails
-// late.
+// late. And a known failure would take the blame for the late failure of an earlier entry.
 const (
 	FirstLane = "first"
+	KnownLane = "known"
 	mainLane  = "main"
 )
 
@@ -86,7 +87,8 @@ func (l *Ledger) Queue(through Urgency) (queue []Waiting) {
 	}
 
 	for _, a := range l.accounts {
-		if a.Status() == Untried && !taken[a.Name()] && l.urgency(a) <= through {
+		isWanted := l.urgency(a) <= through || a.Part == Opening // an earlier hunt may put it off, but not out
+		if a.Status() == Untried && !taken[a.Name()] && isWanted {
 			queue = append(queue, l.waiting(a))
 		}
 	}
@@ -98,9 +100,16 @@ func (l *Ledger) waiting(a *account) Waiting {
 	w := Waiting{Entry: a.Entry, Urgency: l.urgency(a)}
 	if w.Urgency > ThroughFirstPass {
 		w.tried = l.Earlier[a.Name()].Tried.Unix()
-		w.Lane = cmp.Or(w.Lane, mainLane)
 	}
-	w.Lane = cmp.Or(w.Lane, FirstLane)
+
+	switch {
+	case len(a.accepted) > 0:
+		w.Lane = KnownLane + w.Lane
+	case w.Urgency > inFirstPass:
+		w.Lane = cmp.Or(w.Lane, mainLane)
+	default:
+		w.Lane = cmp.Or(w.Lane, FirstLane)
+	}
 
 	mayFail := a.Missed+a.Unjudged > 0 || len(a.accepted) > 0 || w.Urgency == failedBefore
 	if mayFail {

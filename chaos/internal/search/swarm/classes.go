@@ -25,7 +25,7 @@ const (
 type placed struct {
 	steps.Listed
 	role role
-	// stretch counts the earlier writes between the same two services.
+	// stretch counts the earlier writes of its caller.
 	stretch int
 	// ends means that no reply follows it. A caller gets the same error for a lost request as for its lost reply, after which the server
 	// has also done the work.
@@ -43,15 +43,19 @@ func (l *List) placedSteps() (all []placed) {
 }
 
 func place(request []steps.Listed) (all []placed) {
-	writes := map[[2]string]int{}
+	writes := map[string]int{}
 	for _, step := range request {
-		ends := [2]string{min(step.Sender, step.Receiver), max(step.Sender, step.Receiver)}
-		p := placed{Listed: step, role: roleOf(step, request), stretch: writes[ends]}
+		caller := step.Sender
+		if step.Reply {
+			caller = step.Receiver
+		}
+
+		p := placed{Listed: step, role: roleOf(step, request), stretch: writes[caller]}
 		p.ends = !slices.ContainsFunc(request, func(reply steps.Listed) bool { return answers(reply, step) })
 		p.bringsWork = !slices.ContainsFunc(request, func(call steps.Listed) bool { return answers(step, call) })
 
 		if p.role == write {
-			writes[ends]++
+			writes[caller]++
 		}
 		all = append(all, p)
 	}
@@ -120,7 +124,7 @@ func (l *List) classOf(strike steps.Strike, p placed) (_ class, isOwn bool) {
 		if strike.Fault == steps.Never {
 			return ofLink, p.ends
 		}
-		return ofVerb, !p.Reply && (isReset || isLate || strike.Fault == steps.KillSender)
+		return ofVerb, isReset || !p.Reply && (isLate || strike.Fault == steps.KillSender) // with its reply, because it may take a lock
 
 	case read:
 		ofStretch := ofLink
