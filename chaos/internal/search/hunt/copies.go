@@ -77,7 +77,7 @@ func (l *listing) nextPlan(ctx context.Context) *ledger.Plan {
 	if lane == "" {
 		return l.draw(ctx)
 	}
-	if lane != ledger.KnownLane {
+	if lane != ledger.KnownLane || l.drawn == 0 { // the first pass counts as one run even if all of it is known
 		l.drawn++
 	}
 	return l.ledger.Begin(ledger.InLane(queue, lane))
