@@ -312,3 +312,19 @@ func TestTheCommandForAFixQuotesItsPaths(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+func TestAPassNamesAConnectionOnWhichOnlyALaterCopyWasBlind(t *testing.T) {
+	a := newApp()
+	a.later = func(r *application.Record) { r.Blind = []string{"api → db (TLS)"} }
+	s, _ := a.hunt(t, untilFirstPass)
+
+	if got := fmt.Sprint(s.Table.coverage()); !strings.Contains(got, "api → db (TLS)") {
+		t.Errorf("the notes are %s", got)
+	}
+}
+
+func TestTwoSlowRecoveriesAtDifferentEntriesDoNotConfirmEachOther(t *testing.T) {
+	a := newApp().failing(onlyOnce(after(killOfDB)), workerWorks).failing(onlyOnce(after("crash db 1m5s")), workerWorks)
+	s, _ := a.hunt(t)
+	wantResult(t, s, verdict.Pass)
+}

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/application"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/search/ledger"
@@ -26,6 +27,7 @@ type Table struct {
 	Shard       string      `json:"shard,omitempty"`
 	Needs       string      `json:"-"` // the flag with which a hunt would finish the first pass
 
+	Until      Until          `json:"until,omitempty"`
 	Invariants []string       `json:"invariants,omitempty"`
 	Known      []KnownFinding `json:"known,omitempty"`
 	Alike      int            `json:"alike,omitempty"`          // number of the untried entries after the list
@@ -174,6 +176,7 @@ func (t *Table) updateData(seen *application.Record) {
 			t.known.Containers[i].NotObserved = false
 		}
 	}
+	t.known.Blind = fault.Union(t.known.Blind, seen.Blind)
 	t.Data = t.known.DataChecked() + t.doubts
 }
 
