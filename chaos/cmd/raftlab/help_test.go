@@ -145,6 +145,16 @@ func TestHelpClientPrintsTheProtocol(t *testing.T) {
 	}
 }
 
+// The note "No data was checked" sends the user there.
+func TestHelpApplicationsShowsALoadAndInvariants(t *testing.T) {
+	help := outputOf(t, "help", "applications")
+	for _, field := range []string{"load", "always", "eventually"} {
+		if !strings.Contains(help, "\n  "+field+":") {
+			t.Errorf("raftlab help applications has no example of the field %s", field)
+		}
+	}
+}
+
 func TestHelpSaysThatATopicIsNotKnown(t *testing.T) {
 	for topic, want := range map[string]string{"virtual": `there is no help on "virtual"; raftlab help lists`, "clint": "did you mean client?"} {
 		if got := call(t, "help", topic); got.code != chaos.ExitUsage || got.stdout != "" || !strings.Contains(got.stderr, want) {
