@@ -285,7 +285,9 @@ static void overruns(void) {
 	SHOW(timer_getoverrun, id);
 	SHOW(timer_getoverrun, other);
 
-	sigaction(SIGRTMIN, &(struct sigaction){.sa_sigaction = catchOverrun, .sa_flags = SA_SIGINFO | SA_RESETHAND}, 0);
+	// No SA_RESETHAND: Linux resets the handler before it blocks the signal (get_signal and signal_delivered in kernel/signal.c). If the
+	// timer expired between the two, its signal would end the probe.
+	sigaction(SIGRTMIN, &(struct sigaction){.sa_sigaction = catchOverrun, .sa_flags = SA_SIGINFO}, 0);
 	CALL(timer_settime, id, 0, (&(struct itimerspec){{0, 1000000}, {0, 1000000}}));
 	SHOW(timer_getoverrun, id);
 	nanosleep(&moment, 0);
