@@ -5,7 +5,7 @@ BACKEND ?= auto
 SEED    ?=
 MUTANT  ?= local-read
 S       ?= default pause-leader member-churn partition-minority kill-all
-GOTEST  ?= go test
+GOTEST  ?= go run ./harness/testenv/internal/gotest
 GOBUILD := go build -ldflags=-s
 QUIET   := > bin/docker.log 2>&1 || { cat bin/docker.log; exit 1; }
 KUBERNETES_IMAGES := $(IMAGE):dev $(IMAGE):lab $(IMAGE):local-read raftlab/lab:dev
@@ -14,7 +14,7 @@ KUBERNETES_IMAGES := $(IMAGE):dev $(IMAGE):lab $(IMAGE):local-read raftlab/lab:d
 export CGO_ENABLED = 0
 export GOFLAGS := $(shell go env GOFLAGS) -trimpath
 
-.PHONY: help build carried install package image image-mutant image-if-docker image-campaign image-lab load-images lint test test-all test-race test-kubernetes chaos upgrade up down clean etcd bench soak
+.PHONY: help build writable-prefix carried install package image image-mutant image-if-docker image-campaign image-lab load-images lint test test-all test-race test-kubernetes chaos upgrade up down clean etcd bench soak
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "make %-15s %s\n", $$1, $$2}' Makefile
@@ -30,7 +30,19 @@ PREFIX  ?= /usr/local
 DESTDIR ?=
 CARRIED := harness/carried/linux
 
-carried:
+# Compiling takes minutes, so this comes first. For a folder that does not exist yet, its nearest parent decides.
+writable-prefix:
+	@for folder in bin share/man share/doc; do \
+	  dir=$(DESTDIR)$(PREFIX)/$$folder; \
+	  while [ ! -e "$$dir" ]; do dir=$$(dirname "$$dir"); done; \
+	  [ -d "$$dir" ] && [ -w "$$dir" ] || { \
+	    echo "make install cannot write to $$dir."; \
+	    echo 'Install for yourself:   make install PREFIX=$$HOME/.local'; \
+	    echo 'or for all users:       sudo env "PATH=$$PATH" make install'; \
+	    exit 1; } >&2; \
+	done
+
+carried: $(if $(filter install,$(MAKECMDGOALS)),writable-prefix)
 	@rm -rf $(CARRIED) && mkdir -p $(CARRIED) bin
 	@sed -n '/^FROM scratch/,$$p' Dockerfile | sed 's,--from=build ,,; s, /out/, out/,g' > $(CARRIED)/Dockerfile
 	@set -e; small=$$(harness/carried/inlining); for arch in amd64 arm64; do \
@@ -82,11 +94,11 @@ lint: ## check the format, and run go vet and staticcheck
 	go run honnef.co/go/tools/cmd/staticcheck@v0.8.2 ./...
 
 # Many tests wait for elections, so more of them run at a time than there are cores, and the slowest packages start first. GOGC saves
-# a third of the CPU time of tests with much garbage. -count=1 is necessary because tests compile programs; see harness/testenv/build.go.
-test: ## run the short tests: about 2 minutes on two cores
-	@echo "The short tests take about 2 minutes on two cores. A first run also compiles them, and takes about 5."
+# a third of the CPU time of tests with much garbage. GOTEST is `go test` with a cache that also sees the programs that tests compile.
+test: ## run the short tests that a change can reach; after `go clean -testcache`, all of them
+	@echo "The short tests take about 4 minutes on two cores. Later runs repeat only those that a change can reach."
 	@echo "Left out: most tests with real clusters, containers, etcd, pages in a browser, the race detector. Run them with: make test-all"
-	GOGC=400 $(GOTEST) -count=1 -short -vet=off -timeout 20m -p 6 -parallel 8 ./chaos/cmd/raftlab ./harness/cluster/kubernetes ./node/cmd/raftd ./node/server ./...
+	GOGC=400 $(GOTEST) -short -vet=off -timeout 20m -p 6 -parallel 8 -- ./chaos/cmd/raftlab ./harness/cluster/kubernetes ./node/cmd/raftd ./node/server ./...
 
 test-all: lint build image-if-docker ## run every test, then the short ones with the race detector
 	go test -count=1 -vet=off -timeout 30m ./...

@@ -5,6 +5,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"raftlab/harness/testenv"
@@ -46,5 +47,30 @@ func TestMakeInstallWritesTheManualAndWhatTheTagCarryNeeds(t *testing.T) {
 	}
 	if said, err := exec.CommandContext(t.Context(), "go", "build", "-tags", "carry", "-overlay", overlay, ".").CombinedOutput(); err != nil {
 		t.Errorf("go build -tags carry: %v:\n%s", err, said)
+	}
+}
+
+// The prefix lies below a file, because root can write to each folder.
+func TestMakeInstallRefusesAPrefixThatItCannotWriteBeforeItCompiles(t *testing.T) {
+	_, err := exec.LookPath("make")
+	testenv.Require(t, err)
+
+	dir := t.TempDir()
+	file, packed := filepath.Join(dir, "go"), filepath.Join(dir, "linux")
+	err = os.WriteFile(file, []byte(quickGo), 0o700)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	install := exec.CommandContext(t.Context(), "make", "-j2", "-C", "../..", "install", "DESTDIR=", "PREFIX="+file+"/local", "CARRIED="+packed)
+	install.Env = append(os.Environ(), "PATH="+dir+":"+os.Getenv("PATH"))
+	said, err := install.CombinedOutput()
+	if err == nil || !strings.Contains(string(said), "cannot write to "+file) {
+		t.Errorf("make install ends with the error %v, and says:\n%s", err, said)
+	}
+
+	_, err = os.Stat(packed)
+	if err == nil {
+		t.Error("make install has begun to compile")
 	}
 }

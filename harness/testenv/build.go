@@ -9,6 +9,7 @@ import (
 // the build cache keeps the programs of `go run`, while `go build` links them again each time, which takes seconds.
 //
 // `go test` does not know that a test depends on the source of such a program, and can show an old result: run it with -count=1.
+// `make test` notices such a change.
 func Build(path, pkg string, flags ...string) *exec.Cmd {
 	return exec.Command("go", slices.Concat([]string{"run", "-exec", "cp"}, flags, []string{pkg, path})...)
 }
