@@ -7,12 +7,10 @@ permissions: {contents: read}
 
 jobs:
   long:
-    runs-on: ubuntu-latest
+    runs-on: ubuntu-24.04
     timeout-minutes: 300
     steps:
       - uses: actions/checkout@v4
         with: {fetch-depth: 0} # the upgrade test builds the previous release from the history
-      - uses: actions/setup-go@v5
-        with: {go-version-file: go.mod}
-      - run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0 # virtual time runs images in user namespaces
-      - run: sudo --preserve-env env "PATH=$PATH" .ci/long # the cluster for Kubernetes needs root
+      - uses: ./.github/actions/check
+        with: {command: .ci/long, artifact: long}

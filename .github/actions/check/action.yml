@@ -1,0 +1,33 @@
+name: check
+description: Runs a script of .ci as root, and keeps its logs.
+inputs:
+  command: {description: The script and its steps., required: true}
+  artifact: {description: The name under which the logs are kept., required: true}
+
+runs:
+  using: composite
+  steps:
+    - uses: actions/setup-go@v5
+      with: {go-version-file: go.mod}
+    - shell: bash
+      run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0 # virtual time runs images in user namespaces
+
+    # The scripts install packages, and some tests create network namespaces.
+    - shell: bash
+      run: sudo --preserve-env env "PATH=$PATH" "HOME=$HOME" ${{ inputs.command }}
+
+    # The actions that keep logs and caches do not run as root.
+    - if: always()
+      shell: bash
+      run: |
+        for folder in . ~/.cache ~/go; do
+          [ ! -d "$folder" ] || sudo chown -R "$(id -u):$(id -g)" "$folder"
+        done
+        [ ! -e bin/ci/results ] || sed 's/^/    /' bin/ci/results >> "$GITHUB_STEP_SUMMARY"
+    - if: always() # in runs, report.html explains a verdict; the other files are its evidence
+      uses: actions/upload-artifact@v4
+      with:
+        name: ${{ inputs.artifact }}
+        path: |
+          bin/ci/
+          runs/
