@@ -1,10 +1,8 @@
 package promises
 
 import (
-	"cmp"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -50,8 +48,7 @@ var jsonName = regexp.MustCompile("`json:\"(\\w+)")
 
 func huntFields(t *testing.T, release string) map[string]bool {
 	t.Helper()
-	folder := map[string]string{previous: "hunt", today: "search/hunt"}[release]
-	files, err := filepath.Glob(path(release, "source", "chaos", "internal", folder, "*.go"))
+	files, err := filepath.Glob(path(release, "source", "chaos", "internal", "search", "hunt", "*.go"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -69,40 +66,4 @@ func huntFields(t *testing.T, release string) map[string]bool {
 		}
 	}
 	return names
-}
-
-// The hunt tests an application, whose runs are judged by other rules today. A saved run must keep its verdict.
-func TestTheRunsOfAHuntOfThePreviousReleaseOpenAndKeepTheirVerdict(t *testing.T) {
-	t.Parallel()
-	work := t.TempDir()
-	err := cmp.Or(
-		os.CopyFS(work, os.DirFS(path(previous, "source", "harness", "examples", "orders"))),
-		os.WriteFile(filepath.Join(work, "go.mod"), []byte("module orders\n\ngo 1.26\n"), 0o644))
-	if err != nil {
-		t.Fatal(err)
-	}
-	exitCode := func(release string, args ...string) (int, string) {
-		command := exec.CommandContext(t.Context(), path(release, "raftlab"), args...)
-		command.Dir = work
-		said, _ := command.CombinedOutput()
-		return command.ProcessState.ExitCode(), string(said)
-	}
-
-	const fail = 1
-	code, said := exitCode(previous, "hunt", "--system", ".:dead-connection", "--backend", "virtual", "--seed", "1", "--count", "1",
-		"--faults", "crash store", "--rate", "2", "--converge-within", "5s")
-	runs, _ := filepath.Glob(filepath.Join(work, "runs", "latest-hunt", "runs", "*", "latest-fail"))
-	if code != fail || len(runs) == 0 {
-		t.Fatalf("seed 1: the hunt of the previous release has the exit code %d, and %d failed runs:\n%s", code, len(runs), said)
-	}
-
-	for _, run := range runs {
-		if code, said := exitCode(today, "check", run); code != fail {
-			t.Errorf("today's raftlab check has the exit code %d for a failed run of the previous release:\n%s", code, said)
-		}
-		output(t, work, path(today, "raftlab"), "report", run)
-	}
-	if _, said := exitCode(today, "report", filepath.Join("runs", "latest-hunt")); !strings.Contains(said, "summary.md") {
-		t.Errorf("today's raftlab does not recognise a hunt of the previous release:\n%s", said)
-	}
 }

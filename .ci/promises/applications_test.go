@@ -1,0 +1,104 @@
+package promises
+
+import (
+	"cmp"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+// fail is the exit code for the verdict FAIL.
+const fail = 1
+
+// Today's rules for an application may be others. A saved run must keep its verdict.
+func TestTheRunsOfHuntsOfEarlierReleasesOpenAndKeepTheirVerdict(t *testing.T) {
+	t.Parallel()
+	for _, release := range []string{previous, level5} { // one at a time, because a hunt also tries its finding in containers
+		t.Run(release, func(t *testing.T) {
+			orders := copyOrders(t, release)
+			said := orders.wantFail(release, "hunt", "--system", ".:dead-connection", "--backend", "virtual", "--seed", "1", "--count", "1",
+				"--faults", "crash store", "--rate", "2", "--converge-within", "5s")
+
+			hunt := filepath.Join("runs", "latest-hunt")
+			runs, _ := filepath.Glob(filepath.Join(orders.dir, hunt, "runs", "*", "latest-fail"))
+			if len(runs) == 0 {
+				t.Fatalf("seed 1: the hunt has no failed run:\n%s", said)
+			}
+			for _, run := range runs {
+				orders.wantFail(today, "check", run)
+				output(t, orders.dir, path(today, "raftlab"), "report", run)
+			}
+
+			_, said = orders.raftlab(today, "report", hunt)
+			if !strings.Contains(said, "summary.md") {
+				t.Errorf("today's raftlab does not recognise the hunt:\n%s", said)
+			}
+		})
+	}
+}
+
+// lostJob is the schedule that a hunt gives for its finding in the variant lost-job.
+const lostJob = `seed 1
+load clients=4 keys=10 rate=2
+at 1s step all fault=kill-receiver sender=store receiver=worker message=empty+reply+to+remove+ID for 100ms
+end 2.1s
+`
+
+func TestARunOfThePreviousReleaseWithAFaultAtAStepOpensAndFailsAgain(t *testing.T) {
+	t.Parallel()
+	orders := copyOrders(t, previous)
+	err := os.WriteFile(filepath.Join(orders.dir, "schedule.txt"), []byte(lostJob), 0o644)
+	if err != nil {
+		t.Fatal(err)
+	}
+	orders.wantFail(previous, "run", "--system", ".:lost-job", "--backend", "virtual", "--schedule", "schedule.txt")
+
+	run := filepath.Join("runs", "latest-fail")
+	output(t, orders.dir, path(today, "raftlab"), "report", run)
+
+	violated := regexp.MustCompile(`all orders ship"? +(FAIL|is violated)`)
+	for _, command := range []string{"check", "replay"} {
+		said := orders.wantFail(today, command, run)
+		if !violated.MatchString(said) {
+			t.Errorf("today's raftlab %s does not name the violated invariant:\n%s", command, said)
+		}
+	}
+}
+
+// An application is a folder with a compose project.
+type application struct {
+	t   *testing.T
+	dir string
+}
+
+// copyOrders makes a module from the example application of a release.
+func copyOrders(t *testing.T, release string) application {
+	t.Helper()
+	dir := t.TempDir()
+	err := cmp.Or(
+		os.CopyFS(dir, os.DirFS(path(release, "source", "harness", "examples", "orders"))),
+		os.WriteFile(filepath.Join(dir, "go.mod"), []byte("module orders\n\ngo 1.26\n"), 0o644))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return application{t, dir}
+}
+
+func (a application) raftlab(release string, args ...string) (code int, said string) {
+	command := exec.CommandContext(a.t.Context(), path(release, "raftlab"), args...)
+	command.Dir = a.dir
+	text, _ := command.CombinedOutput() // a program that does not start has the exit code -1
+	return command.ProcessState.ExitCode(), string(text)
+}
+
+func (a application) wantFail(release string, args ...string) string {
+	a.t.Helper()
+	code, said := a.raftlab(release, args...)
+	if code != fail {
+		a.t.Fatalf("raftlab %s of the release %q has the exit code %d, want %d:\n%s", strings.Join(args, " "), release, code, fail, said)
+	}
+	return said
+}
