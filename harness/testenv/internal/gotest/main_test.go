@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -36,7 +37,19 @@ func newModule(t *testing.T) module {
 	m.write("go.mod", "module example\n\ngo 1.26\n")
 	m.write("bin/image", "good")
 	m.write("bin/path/docker", "#!/bin/sh\ncat \"${0%/*}/../image\"\n")
-	t.Setenv("PATH", filepath.Join(m.root, "bin", "path")+":"+os.Getenv("PATH"))
+
+	// A folder of the machine's PATH could change during the test, and with it the fingerprint.
+	path := filepath.Join(m.root, "bin", "path")
+	for _, name := range []string{"go", "sh", "cat", "grep"} {
+		program, err := exec.LookPath(name)
+		if err == nil {
+			err = os.Symlink(program, filepath.Join(path, name))
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	t.Setenv("PATH", path)
 	return m
 }
 
