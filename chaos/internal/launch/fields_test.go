@@ -10,8 +10,6 @@ import (
 	"testing"
 
 	"github.com/spf13/pflag"
-
-	"raftlab/internal/xraftlab"
 )
 
 // samples has two values for each type of flags. Neither is a default.
