@@ -32,6 +32,7 @@ type trace struct {
 	ends    []steps.Line   // of the requests
 	own     []steps.Listed // the messages of the request, without the name of the request
 	counts  map[steps.Kind]int
+	writes  map[steps.Kind]int // the durable ones among them
 	latest  map[steps.Kind]time.Time
 	last    time.Time           // of the latest one
 	longest time.Duration       // between two of them
@@ -75,6 +76,7 @@ func newTrace(idle map[steps.Kind]bool, strike *steps.Strike) *trace {
 	return &trace{
 		began: now, last: now, idle: idle, strike: strike, wake: newWake(),
 		lineOn: map[*conn]int{}, counts: map[steps.Kind]int{}, latest: map[steps.Kind]time.Time{}, calls: map[*conn]time.Time{},
+		writes: map[steps.Kind]int{},
 	}
 }
 
@@ -156,7 +158,12 @@ func (t *trace) count(p passing) (nth int) {
 	t.latest[kind] = t.last
 	nth = t.counts[kind]
 	isEarly := nth <= nthMax || (p.Opaque && nth <= opaqueNthMax)
-	if isEarly && len(t.own) < linesMax {
+	isEarlyWrite := p.Durable && t.writes[kind] < nthMax // the COMMIT that writes may follow many that have only read
+	if p.Durable {
+		t.writes[kind]++
+	}
+
+	if isEarly && len(t.own) < linesMax || isEarlyWrite && len(t.own) < 2*linesMax {
 		t.own = append(t.own, steps.Listed{Step: steps.Step{Kind: kind, Nth: nth}, Reply: p.Reply, Durable: p.Durable, Opaque: p.Opaque})
 		t.own[len(t.own)-1].InTransaction = p.Transaction != 0
 	}
