@@ -74,7 +74,10 @@ func (p *process) mountRoot(spec protocol.Spec) (fd int) {
 	root := filepath.Join(spec.Layer, "root")
 
 	// A volatile mount never waits for the real disk. It leaves a mark that forbids the next mount (overlayfs.rst, "Volatile mount").
-	_ = os.Chmod(filepath.Join(work, "work"), 0o700) // RemoveAll reports the consequence
+	// The kernel creates the folders above this mark without any permission, which only root may ignore.
+	for _, dir := range []string{"work", "work/incompat", "work/incompat/volatile"} {
+		_ = os.Chmod(filepath.Join(work, dir), 0o700) // RemoveAll reports the consequence
+	}
 	err := errors.Join(os.RemoveAll(work), os.MkdirAll(upper, 0o755), os.Mkdir(work, 0o700), os.MkdirAll(root, 0o755))
 	tracee.Check("prepare the layer of the service", err)
 
