@@ -1,6 +1,7 @@
 package launch
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -53,6 +54,7 @@ func (f Flags) over(values map[string]string) (Flags, error) {
 	if f.Seed != "" { // a command can set it without the flag
 		all.Seed = f.Seed
 	}
+	all.ScheduleFile = cmp.Or(f.ScheduleFile, all.ScheduleFile) // and each file of a folder
 	return *all, nil
 }
 
