@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/pflag"
@@ -37,7 +38,7 @@ func (h *huntOptions) planApplication(p *launch.Plan, own *pflag.FlagSet) (err e
 		return nil
 	}
 
-	h.Folder = p.System
+	h.Folder = strings.Replace(p.System, "./.:", ".:", 1)
 	h.Until = hunt.Until(h.until)
 	switch {
 	case own.Changed("until") && h.Until != hunt.UntilFirstPass && h.Until != hunt.UntilList:

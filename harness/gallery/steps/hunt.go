@@ -99,7 +99,7 @@ func (h hunt) run(w *workshop) (result, error) {
 	return h.resultOf(s, verdictLine(string(text))), nil
 }
 
-// examined matches the line after which a hunt only confirms a finding in containers. That takes minutes.
+// examined matches the line after which the old lab only confirms a finding in containers. That takes minutes.
 var examined = regexp.MustCompile(`violation \d+ (repeats exactly|appeared again in)`)
 
 // hasEnough reports whether the rest of the hunt cannot change its result.

@@ -1,4 +1,4 @@
-// Command steps measures how soon a hunt finds bugs that sit between two messages, beside a release that strikes only by the clock. Run it
+// Command steps measures how soon a hunt finds bugs that sit between two messages, beside an earlier release. Run it
 // in harness/gallery/steps:
 //
 //	go run . [flags] [ROW...]
@@ -20,7 +20,7 @@ import (
 const (
 	newLab     = "new"
 	oldLab     = "old"
-	oldRelease = "5f4722a8"
+	oldRelease = "7b0146f0"
 )
 
 var (

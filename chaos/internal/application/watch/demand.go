@@ -55,11 +55,14 @@ func (w *Watch) wantsRequest() bool {
 
 // calmPause returns the time between two requests that decide nothing. A heavy load must not fill the machine with them.
 func (w *Watch) calmPause() time.Duration {
-	pause := w.calm
+	var took time.Duration
 	for _, request := range w.baseline.Steps.Requests {
-		pause = max(pause, request.Took)
+		took = max(took, request.Took)
 	}
-	return pause
+	if w.onDemand() {
+		took *= 3
+	}
+	return max(w.calm, min(took, steady))
 }
 
 // buildsBacklog reports whether the faults have hit only workers, whose jobs pile up meanwhile.

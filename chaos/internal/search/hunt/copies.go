@@ -16,6 +16,7 @@ import (
 // copyRun is a copy in progress. state.mu guards its fields.
 type copyRun struct {
 	plan       *ledger.Plan
+	began      time.Time
 	recovered  int           // number of its rounds
 	cpu        time.Duration // so far
 	controlled bool          // it has failed, and the control has become as old
@@ -36,13 +37,18 @@ func (l *listing) startCopies(ctx context.Context) bool {
 	if l.isDecided() {
 		l.endSearch()
 	}
+	hasCalmedDown := l.Room != nil && l.broken == 0 && time.Since(l.lastChange) > time.Minute && l.Busy(time.Minute) < usableShare
+	if hasCalmedDown && len(l.copies) == l.workers {
+		l.workers = min(l.workers+1, l.Parallel)
+	}
+
 	for ctx.Err() == nil && len(l.copies) < l.workers {
 		plan := l.nextPlan(ctx)
 		if plan == nil {
 			break
 		}
 
-		c := &copyRun{plan: plan}
+		c := &copyRun{plan: plan, began: time.Now()}
 		l.copies = append(l.copies, c)
 		l.lastChange = time.Now()
 		go l.runCopy(ctx, c)
@@ -90,7 +96,10 @@ func (l *listing) hasRoom() bool {
 	case time.Since(l.lastChange) < copyGap:
 		return false
 	}
-	return l.Room == nil || len(l.copies) < copiesMin || l.Busy(copyGap) < usableShare
+
+	// A copy may be idle during its start, and shows only afterwards what it needs.
+	starting := sets.Filter(l.copies, func(c *copyRun) bool { return time.Since(c.began) < l.costs.start })
+	return l.Room == nil || len(l.copies) < copiesMin || len(starting) < max(copiesMin, l.Parallel/2) && l.Busy(2*copyGap) < usableShare
 }
 
 func (l *listing) cpuUsedUp() bool {
@@ -217,7 +226,7 @@ func (l *listing) shed() {
 	if fewer >= copiesMin {
 		l.workers = fewer
 		l.lastChange = time.Now()
-		l.event("the machine is overloaded; from now on, at most " + humanize.Count(l.workers, "copy") + " at a time")
+		l.event("the machine is overloaded; for now, at most " + humanize.Count(l.workers, "copy") + " at a time")
 	}
 }
 

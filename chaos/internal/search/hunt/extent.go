@@ -94,7 +94,7 @@ func (s *Summary) applicationDoubt() string {
 func (s *Summary) dataChecked() string {
 	t := s.Table
 	switch {
-	case s.Verdict == verdict.Fail:
+	case s.Verdict == verdict.Fail || s.Verdict == verdict.Environment:
 		return ""
 	case len(sets.Intersect(t.knownChecks(), t.Invariants)) > 0:
 		_, reservations, _ := strings.Cut(t.Data, "; ")

@@ -38,6 +38,9 @@ func (l *listing) firstCosts(first *outcome) costs {
 		c.start = warmUp
 		for _, usual := range baseline.Replicas {
 			c.start = max(c.start, warmUp+usual.Start)
+			for _, habit := range usual.Habits { // a copy waits for the first use of each
+				c.start = max(c.start, warmUp+habit.Every)
+			}
 		}
 		for _, request := range baseline.Steps.Requests {
 			c.start += request.Took

@@ -125,7 +125,8 @@ func (t *Table) section() string {
 // text returns the tables for a terminal, each with an empty line below it.
 func (t *Table) text() string {
 	tables := t.byClock()
-	if len(tables) == 0 {
+	isTried := func(c Cell) bool { return c.Status != ledger.Untried }
+	if !slices.ContainsFunc(slices.Concat(tables...), isTried) {
 		return ""
 	}
 

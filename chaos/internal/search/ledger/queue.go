@@ -3,6 +3,7 @@ package ledger
 import (
 	"cmp"
 	"slices"
+	"time"
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/steps"
@@ -166,7 +167,7 @@ func (l *Ledger) Extend(p *Plan, queue []Waiting) bool {
 }
 
 // batchTime keeps slow trials from waiting in one copy while another has nothing to do.
-const batchTime = steps.Long
+const batchTime = 100 * time.Second
 
 func firstRound(queue []Waiting) Round {
 	head := queue[0]

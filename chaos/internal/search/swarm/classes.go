@@ -89,7 +89,7 @@ func roleOf(step steps.Listed, request []steps.Listed) role {
 func ofLoad(s steps.Listed) bool { return s.Sender == steps.Load || s.Receiver == steps.Load }
 
 // cacheVerbs are the commands of Redis and memcached that only replace or drop a value.
-var cacheVerbs = strings.Fields("SET SETEX PSETEX MSET DEL UNLINK EXPIRE PEXPIRE set add replace cas delete touch")
+var cacheVerbs = strings.Fields("SET SETEX PSETEX MSET DEL UNLINK EXPIRE PEXPIRE EXPIREAT PEXPIREAT set add replace cas delete touch")
 
 // verbOf returns the first word of a call, or of the call that a reply answers.
 func verbOf(step steps.Listed) string {
