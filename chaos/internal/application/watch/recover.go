@@ -84,6 +84,7 @@ func (w *Watch) Recover(ctx context.Context, fault int) Outcome {
 
 // judgeGroup executes the three parts. `final` says that the run ends afterwards.
 func (w *Watch) judgeGroup(ctx context.Context, a wait, final bool) (recovery, bool) {
+	isJudged := final && w.Broken() // the wait that has ended the run has looked at all services
 	loaded := a
 	if len(w.loads) == 0 {
 		loaded.quiet = a.since
@@ -109,7 +110,7 @@ func (w *Watch) judgeGroup(ctx context.Context, a wait, final bool) (recovery, b
 		return r, false
 	}
 
-	if len(w.loads) > 0 {
+	if len(w.loads) > 0 && !isJudged {
 		r, decided = w.awaitQuiet(ctx, a, r)
 	}
 	if w.calm > 0 && decided && !r.failed() && !final {
