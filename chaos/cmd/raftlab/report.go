@@ -43,6 +43,11 @@ the folder --out (default: runs/merged). It exits like a hunt. If a shard is mis
 				return err
 			}
 
+			for _, arg := range args {
+				if latest := filepath.Join(arg, "latest-hunt"); isHunt(latest) {
+					return usage("%s is the --out of hunts; name one of them, such as %s", arg, latest)
+				}
+			}
 			if slices.ContainsFunc(args, isHunt) {
 				return mergeShards(stdout, args, cmp.Or(out, filepath.Join("runs", "merged")), open)
 			}

@@ -80,6 +80,8 @@ func (t *Table) knownLines() (lines []string) {
 			text = "still fails under " + humanize.Count(failed, "entry")
 		case listed == 0:
 			text = "names no entry of this list"
+		case passed == 0:
+			text = "was not judged in this hunt"
 		default:
 			text = fmt.Sprintf("has not occurred, but only %d of its %s passed", passed, humanize.Count(listed, "entry"))
 		}

@@ -117,7 +117,7 @@ func (t *Table) coverage() []string {
 		lines = append(lines, "entries that have not passed: "+humanize.List(rest))
 	}
 	if t.Alike > 0 {
-		lines = append(lines, "after the list, and untried: "+humanize.Count(t.Alike, "fault")+" for which an entry of the list stands")
+		lines = append(lines, "after the list, and untried: "+humanize.Count(t.Alike, "fault")+" like those in the list")
 	}
 
 	data := t.Data
