@@ -47,6 +47,19 @@ func TestTheCommandCanAskAtTheTerminalWhereverItsStreamsGo(t *testing.T) {
 	}
 }
 
+func TestTheTerminalCannotStopTheWitnessOfCtrlC(t *testing.T) {
+	const job = `until witness=$(pgrep -g $$ -x cat); do :; done; grep SigIgn /proc/$witness/status`
+	_, _, next := atTerminal(t, cluster(t, 1), `"$0" lock job -- sh -c '`+job+`'`)
+
+	const stops = 1<<(unix.SIGTSTP-1) | 1<<(unix.SIGTTIN-1) | 1<<(unix.SIGTTOU-1) // see proc_pid_status(5)
+	var ignored uint64
+	line := next()
+	_, err := fmt.Sscanf(line, "SigIgn: %x", &ignored)
+	if err != nil || ignored&stops != stops {
+		t.Errorf("the witness has %q, want the bits %x", line, stops)
+	}
+}
+
 func TestCtrlCEndsTheScriptAroundLockAndLeavesNoKey(t *testing.T) {
 	nodes := cluster(t, 1)
 	_, keyboard, next := atTerminal(t, nodes, `"$0" lock job -- sh -c 'echo ready >&3; exec sleep 600' 3>&1 >&0; echo went on`)

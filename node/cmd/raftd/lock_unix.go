@@ -62,9 +62,11 @@ func (l *locker) supervise(path string, words, environment []string, lease *clie
 		return err
 	}
 	defer s.tty.takeBack(s.guard.job.group)
-	s.tty.observe(s.guard.job.group)
 
-	signal.Ignore(unix.SIGTTOU) // a warning must not stop this process; only now, because the command would inherit this
+	// A warning must not stop this process. Nor may the terminal stop the witness before its exec, for which exec.Cmd.Start waits: nobody
+	// would continue the group. The witness inherits ignored signals (execve(2)); the command must not, so this comes only now.
+	signal.Ignore(unix.SIGTSTP, unix.SIGTTIN, unix.SIGTTOU)
+	s.tty.observe(s.guard.job.group)
 	return s.awaitJob()
 }
 
