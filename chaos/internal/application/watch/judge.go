@@ -37,7 +37,7 @@ func (w *Watch) judge(a wait, asked time.Time) (r recovery, decided bool) {
 			found.trouble = w.troubleOf(c)
 		}
 
-		isBack := found.missing == "" && !c.looked.Before(asked)
+		isBack := found.missing == "" && c.looked.After(asked) // in virtual time, a look of the same instant may have come first
 		works = works && isBack
 		worksSince = later(worksSince, found.since)
 		if found.trouble.Symptom != "" {
