@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"raftlab/chaos/fault"
 	"raftlab/harness"
 )
 
@@ -59,7 +60,9 @@ func TestAShortBoundDoesNotShortenTheSearchForTheTarget(t *testing.T) {
 		p := faulted(t, newSlowCluster(0, 0))
 		p.monitor, p.System, p.pace = new(harness.Monitor), electing{until: time.Now().Add(5 * time.Second)}, newPace(harness.Pace{Election: 2 * time.Second}, unanswered{})
 		p.Bounds = Bounds{Leader: time.Millisecond, Client: time.Millisecond, Converge: time.Millisecond}
-		if view, err := p.view(t.Context(), &scheduledFault{}); err != nil || view.Leader != "n1" {
+		crash := &scheduledFault{}
+		crash.Fault.Kind = fault.Crash
+		if view, err := p.view(t.Context(), crash); err != nil || view.Leader != "n1" {
 			t.Errorf("n1 leads after 5 s, but the lab gave up and returned the leader %q and the error %v", view.Leader, err)
 		}
 		if got := p.bounds(); got.Leader != time.Millisecond || got.Client != time.Millisecond || got.Converge != time.Millisecond {

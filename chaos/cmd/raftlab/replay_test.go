@@ -70,7 +70,7 @@ func TestReplayNeedsAVerdictAndShrinkNeedsAFailure(t *testing.T) {
 		}
 	}
 	hunted := t.TempDir()
-	if err := os.WriteFile(filepath.Join(hunted, "hunt.json"), nil, 0o600); err != nil {
+	if err := os.WriteFile(filepath.Join(hunted, "hunt.json"), []byte(`{"verdict": "PASS"}`), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	unfinished, err := (&huntOptions{out: t.TempDir()}).makeDir(time.Now())
