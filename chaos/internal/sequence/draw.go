@@ -113,7 +113,7 @@ func (p *placed) message(r row, from, to, width int, fault steps.Fault) {
 	p.LabelX = max(timesWidth, min(min(from, to)+6, width-length))
 
 	const y = 20
-	isLost := r.Fault && (fault == steps.Reset || fault == steps.Close || fault == steps.Never)
+	isLost := r.Fault && fault.Type().Loses
 	switch {
 	case from == to:
 		p.Arrow = fmt.Sprintf("M%d %dh22v6", from, y-2) + arrow(from+22, from, y+4)

@@ -10,31 +10,6 @@ import (
 	"time"
 )
 
-// Fault is what happens at a step.
-type Fault string
-
-const (
-	Reset Fault = "reset" // the message is lost, and both ends get a reset
-	Close Fault = "close" // it is lost, and both ends read the end of the data; some clients repeat a request only then
-	Late  Fault = "late"  // it arrives soon after the first caller has given up
-	Never Fault = "never" // it and all data behind it are lost until an end gives up; TCP keepalives still get answers
-
-	KillSender   Fault = "kill-sender"   // it is the last message of its sender
-	KillReceiver Fault = "kill-receiver" // its receiver works on it, and dies before its next message
-	PauseSender  Fault = "pause-sender"  // its sender stands still until a caller has given up
-)
-
-// Faults returns all faults, the cheapest first.
-func Faults() []Fault {
-	return []Fault{Reset, Close, Late, KillReceiver, KillSender, PauseSender, Never}
-}
-
-// A late message and a pause end after Brief, unless the strike says otherwise. Long outlasts the usual timeouts of 30 and 60 s.
-const (
-	Brief = 5 * time.Second
-	Long  = 65 * time.Second
-)
-
 // BatchMax trials share one wait for the recovery and the invariants, which costs more than all of them.
 const BatchMax = 12
 
@@ -48,30 +23,22 @@ type Strike struct {
 
 // NewStrike returns the usual form of a fault.
 func NewStrike(step Step, fault Fault) Strike {
-	if fault == Never {
-		return Strike{Step: step, Fault: fault, Times: 1, Within: Long}
-	}
-	return Strike{Step: step, Fault: fault, Times: 1, Within: Brief}
+	return Strike{Step: step, Fault: fault, Times: 1, Within: cmp.Or(fault.Type().Within, Brief)}
 }
 
 // Sweeps reports whether the strike names no message, and so stands for all steps of its request.
 func (s Strike) Sweeps() bool { return s.Message == "" }
 
 // Victim returns the service that the fault kills or pauses, or an empty string.
-func (s Strike) Victim() string {
-	switch s.Fault {
-	case KillSender, PauseSender:
-		return s.Sender
-	case KillReceiver:
-		return s.Receiver
-	}
-	return ""
-}
+func (s Strike) Victim() string { return s.Fault.Type().Victim.Of(s.Sender, s.Receiver) }
+
+// IsProlonged reports whether the strike waits longer than the usual form of its fault.
+func (s Strike) IsProlonged() bool { return s.Within > NewStrike(s.Step, s.Fault).Within }
 
 // Batch is equal for the strikes that may share a wait for the recovery. A kill must not follow a fault at another service, because it
 // would repair what that one has broken.
 func (s Strike) Batch() string {
-	if s.Fault == KillSender || s.Fault == KillReceiver {
+	if s.Fault.Type().Kills {
 		return "kills of " + s.Victim()
 	}
 	return "messages"
@@ -79,14 +46,14 @@ func (s Strike) Batch() string {
 
 // Label names the fault without its step, such as "step-kill-sender" or "step-reset-often".
 func (s Strike) Label() string {
-	label := string(s.Fault)
-	if s.Fault != Never && s.Within > Brief {
-		label = "long-" + label
+	label := s.Fault.Type().Name
+	if s.IsProlonged() {
+		label = strings.Replace(label, "step-", "step-long-", 1)
 	}
 	if s.Times > 1 {
 		label += "-often"
 	}
-	return "step-" + label
+	return label
 }
 
 // Condition completes a sentence that ends with "if", as in "COMMIT from api to db comes late".
@@ -99,25 +66,7 @@ func (s Strike) Condition() string {
 	}
 	sender := strings.Replace(s.Sender, Load, "the load", 1)
 	receiver := strings.Replace(s.Receiver, Load, "the load", 1)
-	travels := fmt.Sprintf("%s from %s to %s", message, sender, receiver)
-
-	var text string
-	switch s.Fault {
-	case Reset:
-		text = travels + " is lost with a reset"
-	case Close:
-		text = travels + " is lost, and the connection closes"
-	case Late:
-		text = travels + " comes late"
-	case Never:
-		text = travels + " never comes"
-	case KillSender:
-		text = fmt.Sprintf("%s is killed after it has sent %s to %s", sender, message, receiver)
-	case KillReceiver:
-		text = fmt.Sprintf("%s is killed after it has got %s from %s", receiver, message, sender)
-	case PauseSender:
-		text = fmt.Sprintf("%s is paused after it has sent %s to %s", sender, message, receiver)
-	}
+	text := strings.NewReplacer("MESSAGE", message, "SENDER", sender, "RECEIVER", receiver).Replace(s.Fault.Type().Sentence)
 
 	if s.Times > 1 {
 		text += fmt.Sprintf(", up to %d times in a row", s.Times)

@@ -35,11 +35,11 @@ func (l *List) trialTakes(strike steps.Strike) time.Duration {
 	once := request.Took + request.Pause + step.Every/2 + 500*time.Millisecond
 	shared := l.recoveryOf(strike.Sender, strike.Receiver) / (steps.BatchMax / 2)
 
-	switch strike.Fault {
-	case steps.Reset, steps.Close:
-		return time.Duration(strike.Times)*once + shared
-	case steps.KillSender, steps.KillReceiver:
+	switch {
+	case strike.Fault.Type().Kills:
 		return once + 2*l.startOf(strike.Victim()) + 2*shared
+	case strike.Fault.Type().Within == 0:
+		return time.Duration(strike.Times)*once + shared
 	}
 	return 2*once + strike.Within/2 + shared
 }

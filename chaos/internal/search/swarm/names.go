@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/steps"
 )
 
 // ListedFault is a fault in the list of an application. Its name is the same in the results, the manual, --faults and --not-promised.
@@ -12,7 +13,7 @@ type ListedFault struct {
 }
 
 // ListedFaults has all of them.
-var ListedFaults = []ListedFault{
+var ListedFaults = append([]ListedFault{
 	{"kill", "each service", "SIGKILL to all replicas, and a start after 3 s"},
 	{"stop", "each service", "SIGTERM to all replicas, and a start after 1 s"},
 	{"pause", "up to three replicas of each service", "the processes stand still for 5 s"},
@@ -27,16 +28,16 @@ var ListedFaults = []ListedFault{
 	{"long-cut", "each connection", "all packets are dropped for 65 s"},
 	{"early-start", "each connection", "both ends are killed, and the client starts before its server"},
 	{"hidden-restart", "each connection", "the server restarts during a cut, so that the client is not told"},
+}, faultsAtSteps()...)
 
-	{"step-reset", "steps", "the message is lost, and both ends get a reset"},
-	{"step-close", "steps", "the message is lost, and the connection closes"},
-	{"step-late", "steps", "the message comes just after a caller has given up, or after 5 s"},
-	{"step-reset-often", "steps", "ten requests in a row lose this message with a reset"},
-	{"step-kill-sender", "steps", "the sender is killed after it has sent the message"},
-	{"step-kill-receiver", "steps", "the receiver is killed before its next message"},
-	{"step-pause-sender", "steps", "the sender stands still until a caller has given up, or for 5 s"},
-	{"step-never", "steps", "the message is lost, and the connection is reset after at most 65 s"},
-	{"step-long-late", "steps", "the message comes just after a caller has given up, or after 65 s"},
+// faultsAtSteps describes the result of strikesAt.
+func faultsAtSteps() (all []ListedFault) {
+	for _, t := range steps.Types {
+		all = append(all, ListedFault{t.Name, "steps", t.What})
+	}
+	return append(all,
+		ListedFault{"step-reset-often", "steps", "ten requests in a row lose this message with a reset"},
+		ListedFault{"step-long-late", "steps", "the message comes just after a caller has given up, or after 65 s"})
 }
 
 // listedNames returns the names that only the list of an application has. The others are types of faults too.

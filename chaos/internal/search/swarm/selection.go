@@ -105,7 +105,9 @@ func (l *List) refusesFault(f fault.Fault) string {
 
 	var stopped []string
 	if strike, atStep := application.StrikeOf(f); atStep {
-		word = cmp.Or(word, exceptions.excludes(plainFault(strike), len(l.Known.Containers)))
+		if promise := fault.Kind(strike.Fault.Type().Promise); promise != "" {
+			word = cmp.Or(word, exceptions.excludes(fault.Fault{Kind: promise, Target: fault.One}, len(l.Known.Containers)))
+		}
 		stopped = []string{strike.Victim()}
 	} else if f.MayRestart() || f.Kind.Type().Impact.StopsProcess() {
 		stopped = l.servicesOf(f.Target)

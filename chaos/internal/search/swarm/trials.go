@@ -6,7 +6,6 @@ import (
 	"strings"
 	"time"
 
-	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/application"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/search/ledger"
@@ -61,16 +60,14 @@ func (l *List) fits(strike steps.Strike, step steps.Listed) bool {
 	switch {
 	case strike.Victim() == steps.Load:
 		return false
-	case l.isStore(strike.Victim()): // elsewhere, its death is like its kill in the first pass, and its pause like a late reply
-		return step.Durable && strike.Fault != steps.PauseSender
 	case strike.Times > 1:
 		return !step.Reply && step.Sender != steps.Load
-	case strike.Fault == steps.Never: // a caller waits in the same way for a request that never arrives, and for its reply
-		return (step.Reply || step.Durable) && step.Receiver != steps.Load
-	case strike.Within > steps.Brief:
+	case strike.IsProlonged():
 		return step.Durable && !step.Reply
 	}
-	return true
+
+	fits := strike.Fault.Type().Fits
+	return fits == nil || fits(steps.Site{Listed: step, FromStore: l.isStore(step.Sender), ToStore: l.isStore(step.Receiver)})
 }
 
 // openingTime limits the trials before the first pass, which a verdict waits for.
@@ -123,15 +120,6 @@ func opens(strike steps.Strike, step placed) bool {
 func (l *List) isStore(service string) bool {
 	opens := func(link application.Link) bool { return link.Client == service }
 	return service != steps.Load && l.clientsOf(service) > 0 && !slices.ContainsFunc(l.Known.Links, opens)
-}
-
-// plainFault returns the fault by the clock that needs the same promise as a fault at a step.
-func plainFault(strike steps.Strike) fault.Fault {
-	kinds := map[steps.Fault]fault.Kind{
-		steps.Reset: fault.Reset, steps.Close: fault.Reset, steps.Late: fault.Delay, steps.Never: fault.Partition,
-		steps.KillSender: fault.Crash, steps.KillReceiver: fault.Crash, steps.PauseSender: fault.Pause,
-	}
-	return fault.Fault{Kind: kinds[strike.Fault], Target: fault.One}
 }
 
 // stepGaps returns what the faults at steps cannot cover.

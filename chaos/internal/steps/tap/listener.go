@@ -7,7 +7,7 @@
 // While a single request runs, the Listener also keeps a trace (trace.go). A message belongs to the request if the idle project does not send
 // it, if it has the id of the request, or if it answers such a message or is in its transaction. An opaque one may also belong to it
 // by its time (opaque.go). A Project lists the steps from some traces without faults (list.go). For a trial, it holds back the message of one
-// step, and then decides its fate (trial.go). In the end, it compares what the servers have stored (writes.go).
+// step (trial.go), and then decides its fate (moment.go). In the end, it compares what the servers have stored (writes.go).
 package tap
 
 import (

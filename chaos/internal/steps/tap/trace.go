@@ -181,12 +181,7 @@ func (t *trace) noteHit(p passing) (hold bool) {
 	t.hit = &hit{passing: p, at: time.Now(), line: len(t.lines)}
 	t.lines = append(t.lines, t.lineOf(p))
 
-	switch t.strike.Fault {
-	case steps.KillSender, steps.PauseSender:
-		t.hit.victim = p.sender.container
-	case steps.KillReceiver:
-		t.hit.victim = p.receiver.container
-	}
+	t.hit.victim = t.strike.Fault.Type().Victim.Of(p.sender.container, p.receiver.container)
 	t.hit.silenced = t.hit.victim != ""
 	t.hit.awaitsRest = p.Rest != protocol.NoRest
 	t.hit.lastPiece = t.hit.at

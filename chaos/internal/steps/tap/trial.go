@@ -19,11 +19,6 @@ const (
 	missesMax = 3
 	// requestMin is the time that a request gets beside its usual time and the fault. A client without a timeout may wait for ever.
 	requestMin = 15 * time.Second
-	// lastWork is the time in which the receiver of a message may work on it before its kill.
-	lastWork = 200 * time.Millisecond
-	// down is the time for which a killed container stays so, and overdue that for which a delay outlasts the first timeout.
-	down    = 500 * time.Millisecond
-	overdue = 500 * time.Millisecond
 )
 
 // ErrBroken says that a trial has given up, because its requests fail before they reach the step.
@@ -147,139 +142,16 @@ func (t *trial) awaitStep(ctx context.Context, trace *trace, request *execution)
 	return h
 }
 
-// strike decides the fate of the message that has come. After an interrupt, it still ends the fault.
+// strike decides the fate of the message that has come.
 func (t *trial) strike(ctx context.Context, trace *trace, request *execution) error {
 	h := trace.hit
 	t.Application.Hit([]string{h.sender.container, h.receiver.container}, false)
 	if h.victim != "" {
 		t.Application.Hit([]string{h.victim}, true)
 	}
-	uncancelled := context.WithoutCancel(ctx)
 
-	switch t.Strike.Fault {
-	case steps.Reset:
-		t.mark(trace, "lost with a reset")
-		return t.sever(uncancelled, h.conn, true)
-	case steps.Close:
-		t.mark(trace, "lost, and the connection is closed")
-		return t.sever(uncancelled, h.conn, false)
-	case steps.Never:
-		t.await(ctx, t.Strike.Within, func() bool { return h.abandoned })
-		waited := humanize.Duration(time.Since(h.at))
-		t.mark(trace, fmt.Sprintf("lost; no data follows it for %v, but TCP keepalives are answered", waited))
-		return t.sever(uncancelled, h.conn, true)
-	case steps.Late:
-		return t.delay(ctx, trace, request, func() error {
-			t.mark(trace, fmt.Sprintf("held back for %v", humanize.Duration(time.Since(h.at))))
-			t.locked(func() { trace.note(h.Name + " arrives") })
-			return t.release(uncancelled, h.conn)
-		})
-	case steps.PauseSender:
-		return t.pause(ctx, trace, request)
-	}
-	return t.kill(ctx, trace)
-}
-
-// mark writes the evidence beside the message.
-func (t *trial) mark(trace *trace, evidence string) {
-	t.locked(func() {
-		line := &trace.lines[trace.hit.line]
-		line.Note = evidence
-		line.Fault = true
-	})
-}
-
-func (t *trial) sever(ctx context.Context, c *conn, reset bool) error {
-	err := t.tap.Break(ctx, c.id, reset)
-	t.Listener.forget(c)
-	return err
-}
-
-func (t *trial) release(ctx context.Context, c *conn) error {
-	t.locked(func() {
-		c.withheld = false
-		if !c.ended.IsZero() {
-			t.Listener.noteInDoubt(c)
-		}
-	})
-	return t.tap.Release(ctx, c.id)
-}
-
-// delay calls `end` soon after the first caller has given up. A fixed time would miss bugs: it may outlast another timeout, which rolls all
-// back. A second request runs meanwhile, so that what the first one has read or locked becomes old.
-func (t *trial) delay(ctx context.Context, trace *trace, request *execution, end func() error) error {
-	h := trace.hit
-	t.await(ctx, t.Strike.Within, func() bool {
-		hasFailed := request != nil && request.ended && request.Problem != ""
-		return h.gaveUp || h.abandoned || hasFailed
-	})
-
-	var second *execution
-	if t.loaded && !t.OneAtATime {
-		second = t.begin(ctx, trace, t.request.Name, t.requestLimit())
-		t.await(ctx, t.request.Took, func() bool { return second.ended }) // a test suite may need seconds for its first message
-	}
-	sleep.For(ctx, min(t.silence(), time.Second)+overdue)
-
-	err := end()
-	t.locked(func() { trace.last = time.Now() })
-	if second != nil {
-		t.finishRequest(ctx, trace, second)
-	}
-	return err
-}
-
-func (t *trial) pause(ctx context.Context, trace *trace, request *execution) error {
-	h := trace.hit
-	uncancelled := context.WithoutCancel(ctx)
-	reservation := t.awaitRest(ctx, h)
-	if err := t.processes.Pause(uncancelled, h.victim); err != nil {
-		return err
-	}
-
-	return t.delay(ctx, trace, request, func() error {
-		t.mark(trace, fmt.Sprintf("%s is then paused for %v", h.victim, humanize.Duration(time.Since(h.at)))+reservation)
-		t.locked(func() { trace.note(h.victim + " continues") })
-
-		var errs []error
-		for _, c := range t.unsilence(h) {
-			errs = append(errs, t.release(uncancelled, c))
-		}
-		return errors.Join(append(errs, t.processes.Resume(uncancelled, h.victim))...)
-	})
-}
-
-func (t *trial) kill(ctx context.Context, trace *trace) error {
-	h := trace.hit
-	uncancelled := context.WithoutCancel(ctx)
-	reservation := t.awaitRest(ctx, h)
-	if t.Strike.Fault == steps.KillReceiver {
-		t.await(ctx, lastWork, func() bool { return h.continued })
-	}
-	if err := t.processes.Kill(uncancelled, h.victim); err != nil {
-		return err
-	}
-	t.mark(trace, h.victim+" is then killed"+reservation)
-
-	var errs []error
-	for _, c := range t.unsilence(h) {
-		errs = append(errs, t.sever(uncancelled, c, false))
-	}
-
-	sleep.For(ctx, down)
-	t.locked(func() { trace.note(h.victim + " starts again") })
-	errs = append(errs, t.processes.Start(uncancelled, h.victim))
-	t.Application.AwaitWork(ctx, h.victim)
-	return errors.Join(errs...)
-}
-
-// unsilence lets the messages of the victim pass again, and returns the connections on which the Tap holds some.
-func (t *trial) unsilence(h *hit) (held []*conn) {
-	t.locked(func() {
-		h.silenced = false
-		held = h.held
-	})
-	return held
+	m := &moment{trial: t, ctx: ctx, uncancelled: context.WithoutCancel(ctx), trace: trace, hit: h, first: request}
+	return t.Strike.Fault.Type().Act(m)
 }
 
 // record counts a strike. It needs the lock of the Listener.

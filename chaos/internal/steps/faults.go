@@ -1,0 +1,166 @@
+package steps
+
+import (
+	"slices"
+	"time"
+)
+
+// Fault is what happens at a step.
+type Fault string
+
+const (
+	Reset        Fault = "reset"
+	Close        Fault = "close"
+	Late         Fault = "late"
+	KillReceiver Fault = "kill-receiver"
+	KillSender   Fault = "kill-sender"
+	PauseSender  Fault = "pause-sender"
+	Never        Fault = "never"
+)
+
+// Type has all that the lab knows about a Fault. Schedules, the list of a hunt, the diagrams and the manual read it.
+type Type struct {
+	Fault Fault
+	Name  string // in the list of a hunt, in --faults and in --not-promised
+	What  string // for the manual
+	// Sentence completes one that ends with "if". It may have MESSAGE, SENDER and RECEIVER.
+	Sentence string
+	// Promise is the type of the fault by the clock that needs the same promise of the application, if there is one.
+	Promise string
+
+	Victim End           // whose process it stops
+	Kills  bool          // the victim
+	Loses  bool          // the message
+	Within time.Duration // how long it waits at most, unless the strike says otherwise; zero if it does not wait
+
+	// Fits reports whether it can show anything at a step that other faults do not. Nil fits each step.
+	Fits func(Site) bool
+	// Act decides the fate of the message.
+	Act func(Moment) error
+}
+
+// End is the sender or the receiver of a message. The zero value is neither.
+type End int
+
+const (
+	Sender End = iota + 1
+	Receiver
+)
+
+// Of returns one of two names, or an empty string.
+func (e End) Of(sender, receiver string) string { return []string{"", sender, receiver}[e] }
+
+// Site is a step with what the hunt knows about its ends. A store is a service that only answers others.
+type Site struct {
+	Listed
+	FromStore, ToStore bool
+}
+
+// Moment is a trial whose message has just come. Package tap implements it.
+type Moment interface {
+	Reset() error
+	Close() error
+	Delay() error
+	Withhold() error
+	Pause() error
+	Kill() error
+}
+
+// A late message and a pause end after Brief, unless the strike says otherwise. Long outlasts the usual timeouts of 30 and 60 s.
+const (
+	Brief = 5 * time.Second
+	Long  = 65 * time.Second
+)
+
+// Types has all faults at steps, the cheapest first.
+var Types = []Type{
+	{
+		Fault:    Reset,
+		Name:     "step-reset",
+		What:     "the message is lost, and both ends get a reset",
+		Sentence: "MESSAGE from SENDER to RECEIVER is lost with a reset",
+		Promise:  "reset",
+		Loses:    true,
+		Act:      Moment.Reset,
+	},
+	{
+		Fault:    Close, // some clients repeat a request only then
+		Name:     "step-close",
+		What:     "the message is lost, and the connection closes",
+		Sentence: "MESSAGE from SENDER to RECEIVER is lost, and the connection closes",
+		Promise:  "reset",
+		Loses:    true,
+		Act:      Moment.Close,
+	},
+	{
+		Fault:    Late,
+		Name:     "step-late",
+		What:     "the message comes just after a caller has given up, or after 5 s",
+		Sentence: "MESSAGE from SENDER to RECEIVER comes late",
+		Promise:  "delay",
+		Within:   Brief,
+		Act:      Moment.Delay,
+	},
+	{
+		Fault:    KillReceiver,
+		Name:     "step-kill-receiver",
+		What:     "the receiver is killed before its next message",
+		Sentence: "RECEIVER is killed after it has got MESSAGE from SENDER",
+		Promise:  "crash",
+		Victim:   Receiver,
+		Kills:    true,
+		Fits:     func(s Site) bool { return s.Durable || !s.ToStore }, // elsewhere, the death of a store is like its kill by the clock
+		Act:      Moment.Kill,
+	},
+	{
+		Fault:    KillSender,
+		Name:     "step-kill-sender",
+		What:     "the sender is killed after it has sent the message",
+		Sentence: "SENDER is killed after it has sent MESSAGE to RECEIVER",
+		Promise:  "crash",
+		Victim:   Sender,
+		Kills:    true,
+		Fits:     func(s Site) bool { return s.Durable || !s.FromStore },
+		Act:      Moment.Kill,
+	},
+	{
+		Fault:    PauseSender,
+		Name:     "step-pause-sender",
+		What:     "the sender stands still until a caller has given up, or for 5 s",
+		Sentence: "SENDER is paused after it has sent MESSAGE to RECEIVER",
+		Promise:  "pause",
+		Victim:   Sender,
+		Within:   Brief,
+		Fits:     func(s Site) bool { return !s.FromStore }, // the pause of a store is like a late reply
+		Act:      Moment.Pause,
+	},
+	{
+		Fault:    Never,
+		Name:     "step-never",
+		What:     "the message is lost, and the connection is reset after at most 65 s",
+		Sentence: "MESSAGE from SENDER to RECEIVER never comes",
+		Promise:  "partition",
+		Loses:    true,
+		Within:   Long,
+		// A caller waits in the same way for a request that never arrives, and for its reply.
+		Fits: func(s Site) bool { return (s.Reply || s.Durable) && s.Receiver != Load },
+		Act:  Moment.Withhold,
+	},
+}
+
+// Faults returns those of Types.
+func Faults() (all []Fault) {
+	for _, t := range Types {
+		all = append(all, t.Fault)
+	}
+	return all
+}
+
+// Type returns the zero value for an unknown fault.
+func (f Fault) Type() Type {
+	i := slices.IndexFunc(Types, func(t Type) bool { return t.Fault == f })
+	if i < 0 {
+		return Type{}
+	}
+	return Types[i]
+}
