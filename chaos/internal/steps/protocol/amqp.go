@@ -161,6 +161,9 @@ func (a *amqp) frame(r *reader, fromClient bool) bool {
 		if id := r.claimID(); content != nil {
 			content.id = cmp.Or(content.id, id)
 			a.continueRequest(content)
+			if a.rest(fromClient) == NoRest {
+				a.store(content, full)
+			}
 		}
 	}
 	return true
@@ -213,8 +216,9 @@ func (a *amqp) request(channel *amqpChannel, method string, arguments fields, id
 		return
 	case "basic.ack", "basic.nack", "basic.reject":
 		cmd.writes = true
-		if settled := settle(&a.unacked, channel, method, arguments); len(settled) > 0 {
-			id = settled[len(settled)-1].id
+		for _, delivery := range settle(&a.unacked, channel, method, arguments) {
+			id = delivery.id
+			a.store(&call{command: cmd, id: id}, full)
 		}
 		a.say(cmd, id)
 		return
@@ -319,7 +323,7 @@ func (a *amqp) reply(channel *amqpChannel, method int, arguments fields, id int6
 	case method == getEmpty:
 		o = empty
 	case method == getOK:
-		channel.incoming = &call{id: id, durable: true}
+		channel.incoming = &call{command: request.command, id: id, durable: true}
 		a.unacked = appendRecent(a.unacked, amqpTagged{channel, arguments.bigEndian(8), channel.incoming})
 	case strings.HasPrefix(request.name, "basic.consume"):
 		// The server has chosen the tag if the client has sent none.

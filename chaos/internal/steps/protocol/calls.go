@@ -12,7 +12,7 @@ type command struct {
 	savepoint string // that `control` is about
 
 	writes bool // it can change data or take a job
-	adds   bool // it is a Write
+	adds   bool // see Write
 	polls  bool // an empty reply means that it has done nothing
 	blocks bool // the server answers when it has work
 }

@@ -161,6 +161,7 @@ func (h *http1) fromServer(r *reader) bool {
 
 	h.unanswered = h.unanswered[min(len(h.unanswered), 1):]
 	h.sayReply(call, strconv.Itoa(status)+" to "+call.name, neutral)
+	h.store(call, outcomeOfStatus(strconv.Itoa(status)))
 	m.isOK = status/100 == 2 && method != http.MethodHead
 
 	switch {
@@ -264,4 +265,13 @@ func (h *http1) body(m *http1Message, r *reader) (more, ended bool) {
 		m.phase = inTrailer
 	}
 	return true, false
+}
+
+// outcomeOfStatus says whether a server has dealt with a write. Most statuses from 400 to 499 are its last word, such as 409 for a write
+// that it has already. But 408 (RFC 9110, section 15.5.9) and 429 (RFC 6585, section 4) ask for another try.
+func outcomeOfStatus(status string) outcome {
+	if strings.HasPrefix(status, "5") || status == "408" || status == "429" {
+		return failed
+	}
+	return full
 }

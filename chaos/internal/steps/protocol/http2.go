@@ -225,6 +225,7 @@ func (h *http2) response(s *stream, headers map[string]string) {
 	case finalStatus.MatchString(status) && (!s.isGRPC || status != "200"):
 		s.isOK = status[0] == '2' && !strings.HasPrefix(s.call.name, "HEAD ")
 		h.answerStream(s, status+" to "+s.call.name, neutral)
+		h.store(s.call, outcomeOfStatus(status))
 	default:
 		h.continueReply(s.call)
 	}
@@ -233,6 +234,9 @@ func (h *http2) response(s *stream, headers map[string]string) {
 func (h *http2) answerStream(s *stream, name string, o outcome) {
 	s.answered = true
 	h.sayReply(s.call, name, o)
+	if o != neutral { // a status of HTTP has no outcome yet
+		h.store(s.call, o)
+	}
 }
 
 func (h *http2) endResponse(number uint32, s *stream) {

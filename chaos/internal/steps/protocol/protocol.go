@@ -87,8 +87,10 @@ type Message struct {
 	// Durable means that it can change data for good, or take a job: a COMMIT that has written, a write outside of a transaction, a POST,
 	// a publish, a delivery, an acknowledgement, and each reply to these that is not the empty result of a poll.
 	Durable bool
-	// Stored has the writes that the server confirms with this piece.
+	// Stored has the writes that the server confirms with this piece. Those of AMQP count when they pass, as most get no reply.
 	Stored []Write
+	// Mixed has the ids that share a command or a reply, as in a batch of jobs. ID and Write.ID name only the first of them.
+	Mixed []int64
 }
 
 // Rest is what a message still lacks. HTTP, AMQP and NATS give a message its name at its start, and its body may follow in other pieces.
@@ -110,11 +112,18 @@ func restIf(follows bool) Rest {
 	return NoRest
 }
 
-// Write is a statement that adds something each time that it takes effect, such as an INSERT or an INCR. An upsert is none, and neither is
-// a push into a queue, which may rightly get a job twice.
+// Write is a statement or a call that can change data, or take a job.
 type Write struct {
 	Name string // as Message.Name of the statement alone
 	ID   int64  // as Message.ID
+
+	// Adds means that it adds something each time that it takes effect, as an INSERT or an INCR does. An upsert does not, and neither does
+	// a push into a queue, which may rightly get a job twice.
+	Adds bool
+	// InVain means that the server has found nothing to change.
+	InVain bool
+	// Borrowed means that ID is only that of its transaction or pipeline.
+	Borrowed bool
 }
 
 // Feed decodes the next bytes of one direction. `gap` says that bytes are missing before them. Feed does not keep `data`.
@@ -181,6 +190,7 @@ func (c *Conn) feed(fromClient bool, data []byte, gap bool) Message {
 		c.piece.Asks = append(c.piece.Asks, Ask{Name: c.piece.names.join()})
 	}
 	c.piece.Rest = c.restOf(fromClient)
+	c.piece.Mixed = r.mixed
 	return c.piece.message(r.idOfPiece)
 }
 
@@ -262,7 +272,27 @@ func (c *Conn) InDoubt() []Write {
 	for _, call := range c.pending {
 		writes = append(writes, ledger.apply(call, full)...)
 	}
+
+	for _, call := range c.openHTTPCalls() {
+		if call.writes {
+			writes = append(writes, call.write(full))
+		}
+	}
 	return writes
+}
+
+func (c *Conn) openHTTPCalls() (calls []*call) {
+	switch d := c.decoder.(type) {
+	case *http1:
+		return d.unanswered
+	case *http2:
+		for _, number := range slices.Sorted(maps.Keys(d.streams)) {
+			if s := d.streams[number]; !s.answered {
+				calls = append(calls, s.call)
+			}
+		}
+	}
+	return calls
 }
 
 // put sets a key, unless that would make the map too large.

@@ -19,7 +19,8 @@ type reader struct {
 
 	data      []byte // the unread rest of the piece
 	idOfPiece int64
-	id        int64 // the first since claimID
+	id        int64   // the first since claimID
+	mixed     []int64 // see Message
 
 	// The unit that has begun.
 	kept   []byte
@@ -35,6 +36,7 @@ type reader struct {
 func (r *reader) begin(data []byte) {
 	r.data = data
 	r.idOfPiece = 0
+	r.mixed = nil
 }
 
 func (r *reader) dropUnit() { *r = reader{isID: r.isID, data: r.data, idOfPiece: r.idOfPiece} }
@@ -161,13 +163,15 @@ func (r *reader) endNumber() {
 
 // offer notes a number of the message if it is an id.
 func (r *reader) offer(number int64) {
-	wanted := r.id == 0 || r.idOfPiece == 0
-	if !wanted || number < 1e8 || number >= 1e9 || !r.isID(number) {
+	if number < 1e8 || number >= 1e9 || !r.isID(number) {
 		return
 	}
 
 	if r.id == 0 {
 		r.id = number
+	}
+	if r.id != number && len(r.mixed) < 4*entriesMax {
+		r.mixed = append(r.mixed, r.id, number)
 	}
 	if r.idOfPiece == 0 {
 		r.idOfPiece = number
@@ -179,6 +183,9 @@ func (r *reader) offerText(text []byte) {
 	field := reader{isID: r.isID, data: text}
 	field.take(len(text), 0)
 	r.offer(field.id)
+	for _, id := range field.mixed {
+		r.offer(id)
+	}
 }
 
 // claimID returns the first id since its last call.

@@ -366,8 +366,8 @@ func (d *redis) executed(results []respSummary) outcome {
 	for i, call := range d.queued[:min(len(d.queued), len(results))] {
 		o := results[i].outcome(call)
 		d.noteOutcome(call, o)
-		if call.adds && o != failed {
-			d.ledger.add(call)
+		if call.writes && o != failed {
+			d.ledger.add(call, o)
 		}
 		all = max(all, min(o, full))
 	}

@@ -266,7 +266,7 @@ func (c *Conn) change(tokens []token) command {
 	verb := tokens[0].keyword
 	upsert := follows(tokens, "ON", "CONFLICT") || follows(tokens, "ON", "DUPLICATE") || follows(tokens, "IGNORE", "INTO") ||
 		follows(tokens, "INSERT", "IGNORE")
-	cmd := command{writes: true, polls: true, adds: verb == "INSERT" && !upsert}
+	cmd := command{writes: true, polls: true, adds: verb == "INSERT" && !upsert || verb == "UPDATE" && onlyCounts(tokens)}
 
 	switch verb {
 	case "DELETE":
@@ -276,6 +276,22 @@ func (c *Conn) change(tokens []token) command {
 	}
 	cmd.name = nameOf(verb, c.table(tokens[1:]))
 	return cmd
+}
+
+// countsTries matches a column that rightly grows with each repetition.
+var countsTries = regexp.MustCompile(`(?i)attempt|tries|retry|version|deliver`)
+
+// onlyCounts reports whether the single assignment of an UPDATE is like `n = n + 1`. Beside other ones, such a column may count versions.
+func onlyCounts(tokens []token) bool {
+	at := slices.IndexFunc(tokens, func(t token) bool { return t.keyword == "SET" })
+	if at < 0 || at+4 >= len(tokens) {
+		return false
+	}
+
+	column, operand, operator := tokens[at+1], tokens[at+3], tokens[at+4].keyword
+	counts := column.isName && column.text == operand.text && (operator == "+" || operator == "-")
+	hasComma := slices.ContainsFunc(tokens[at:], func(t token) bool { return t.keyword == "," && t.depth == column.depth })
+	return counts && !hasComma && !countsTries.MatchString(column.text)
 }
 
 var threeDigits = regexp.MustCompile(`\d.*\d.*\d`)

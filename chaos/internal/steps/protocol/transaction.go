@@ -82,6 +82,18 @@ func (c *Conn) confirm(call *call, o outcome, idInReply int64) {
 	c.piece.Stored = append(c.piece.Stored, c.ledger.apply(call, o)...)
 }
 
+// store is confirm for a protocol without transactions.
+func (c *Conn) store(call *call, o outcome) {
+	if call.writes && o != failed {
+		c.piece.Stored = append(c.piece.Stored, call.write(o))
+	}
+}
+
+func (call *call) write(o outcome) Write {
+	inVain := o == empty && (call.polls || call.adds) // for other commands, an empty reply may be the usual one
+	return Write{Name: call.name, ID: call.requestID(), Adds: call.adds && !inVain, InVain: inVain, Borrowed: call.id == 0}
+}
+
 // A ledger has the writes that the server has executed and not yet committed.
 type ledger struct {
 	writes     []Write
@@ -108,8 +120,8 @@ func (l *ledger) apply(call *call, o outcome) (stored []Write) {
 		l.savepoints = appendRecent(l.savepoints, savepoint{call.savepoint, len(l.writes)})
 	case call.control == rollbackToSavepoint:
 		l.rollBackTo(call.savepoint)
-	case call.adds && o != empty:
-		l.add(call)
+	case call.writes:
+		l.add(call, o)
 	}
 
 	if !call.commits {
@@ -126,9 +138,9 @@ func (l *ledger) apply(call *call, o outcome) (stored []Write) {
 	return stored
 }
 
-func (l *ledger) add(call *call) {
+func (l *ledger) add(call *call, o outcome) {
 	if len(l.writes) < 4*entriesMax {
-		l.writes = append(l.writes, Write{Name: call.name, ID: call.requestID()})
+		l.writes = append(l.writes, call.write(o))
 	}
 }
 

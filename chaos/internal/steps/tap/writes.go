@@ -45,7 +45,7 @@ func (l *Listener) noteMerged(data []byte, first int64) {
 
 func (l *Listener) noteStored(c *conn, stored []protocol.Write) {
 	for _, w := range stored {
-		if request := l.writes[w.ID]; request != nil {
+		if request := l.writes[w.ID]; request != nil && w.Adds {
 			request.stored[l.kindOf(c, w)]++
 			request.senders[l.kindOf(c, w)] = l.placeOf(c.client).service
 		}

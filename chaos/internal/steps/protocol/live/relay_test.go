@@ -151,7 +151,7 @@ func (r *relay) expectStored(name string, count int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
-	writes := slices.DeleteFunc(slices.Clone(r.stored), func(w protocol.Write) bool { return w.Name != name })
+	writes := slices.DeleteFunc(slices.Clone(r.stored), func(w protocol.Write) bool { return w.Name != name || !w.Adds })
 	if len(writes) != count || count == 0 {
 		r.t.Errorf("the server has stored %s %d times, and the decoder has counted %v", name, count, writes)
 	}

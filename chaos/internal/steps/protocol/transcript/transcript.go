@@ -30,7 +30,8 @@ type Piece struct {
 	Meaning    string
 }
 
-// Describe returns the meaning of the message that a decoder has just returned, such as "COMMIT | durable id=89 tx=1".
+// Describe returns the meaning of the message that a decoder has just returned, such as "COMMIT | durable id=89 tx=1". Of the writes, it
+// shows those that add something.
 func Describe(m protocol.Message, c *protocol.Conn) string {
 	var words []string
 	add := func(applies bool, word string) {
@@ -47,10 +48,10 @@ func Describe(m protocol.Message, c *protocol.Conn) string {
 	add(m.ID != 0, fmt.Sprint("id=", m.ID%100))
 	add(m.Transaction != 0, fmt.Sprint("tx=", m.Transaction))
 	for _, w := range m.Stored {
-		add(true, fmt.Sprintf("stored(%s %d)", w.Name, w.ID%100))
+		add(w.Adds, fmt.Sprintf("stored(%s %d)", w.Name, w.ID%100))
 	}
 	for _, w := range c.InDoubt() {
-		add(true, fmt.Sprintf("doubt(%s %d)", w.Name, w.ID%100))
+		add(w.Adds, fmt.Sprintf("doubt(%s %d)", w.Name, w.ID%100))
 	}
 	for _, name := range slices.Compact(c.Waiting()) {
 		add(true, "waits("+name+")")

@@ -1,0 +1,84 @@
+package protocol_test
+
+import (
+	"encoding/binary"
+	"slices"
+	"strings"
+	"testing"
+
+	"raftlab/chaos/internal/steps/protocol"
+	"raftlab/chaos/internal/steps/protocol/transcript"
+)
+
+// storedBy feeds pieces as converse does, and returns the writes that they confirm.
+func storedBy(pieces ...string) (c *protocol.Conn, stored []protocol.Write) {
+	c = protocol.NewConn(transcript.IsID)
+	for _, piece := range pieces {
+		stored = append(stored, c.Feed(piece[0] == '>', []byte(piece[1:]), false).Stored...)
+	}
+	return c, stored
+}
+
+func TestAWriteCountsWhenItsServerHasDealtWithIt(t *testing.T) {
+	const id = 123456701
+	const post = ">POST /mail/123456701 HTTP/1.1\r\n\r\n"
+
+	for _, c := range []struct {
+		request, reply string
+		want           []protocol.Write
+	}{
+		{">" + resp("RPOP", "jobs"), "<$9\r\n123456701\r\n", []protocol.Write{{Name: "RPOP jobs", ID: id}}},
+		{">" + resp("LREM", "jobs", "0", "123456701"), "<:0\r\n", []protocol.Write{{Name: "LREM jobs", ID: id, InVain: true}}},
+		{">" + resp("SADD", "done", "123456701"), "<-READONLY\r\n", nil},
+		{">ship 123456701\n", "<\n", []protocol.Write{{Name: "ship ID", ID: id}}},
+		{post, "<HTTP/1.1 204 No Content\r\n\r\n", []protocol.Write{{Name: "POST /mail/ID", ID: id}}},
+		{post, "<HTTP/1.1 429 Too Many Requests\r\n\r\n", nil},
+	} {
+		if _, got := storedBy(c.request, c.reply); !slices.Equal(got, c.want) {
+			t.Errorf("%q and %q store %+v", c.request, c.reply, got)
+		}
+		if open, _ := storedBy(c.request); len(open.InDoubt()) != 1 {
+			t.Errorf("%q leaves %+v in doubt", c.request, open.InDoubt())
+		}
+	}
+}
+
+func TestTheWritesOfAMQPHaveTheIDOfTheirBody(t *testing.T) {
+	var verbs []string
+	c := protocol.NewConn(transcript.IsID)
+	for _, piece := range recorded(t)["testdata/amqp-1.txt"] {
+		for _, w := range c.Feed(piece.FromClient, piece.Data, false).Stored {
+			if w.ID != 0 {
+				verbs = append(verbs, strings.Fields(w.Name)[0])
+			}
+		}
+	}
+
+	for _, verb := range []string{"basic.publish", "basic.deliver", "basic.ack"} {
+		if !slices.Contains(verbs, verb) {
+			t.Errorf("%s is not among %q", verb, verbs)
+		}
+	}
+}
+
+func TestOnlyAnUpdateThatCountsAddsSomething(t *testing.T) {
+	const login, ready = ">\x00\x00\x00\x10\x00\x03\x00\x00user\x00u\x00\x00", "<R\x00\x00\x00\x08\x00\x00\x00\x00Z\x00\x00\x00\x05I"
+
+	for assignments, adds := range map[string]bool{
+		"balance = balance - 5": true, "balance = 5": false, "n = n + 1, state = 'paid'": false, "attempts = attempts + 1": false,
+	} {
+		text := "UPDATE accounts SET " + assignments + " WHERE id = 123456701\x00"
+		c, _ := storedBy(login, ready, string(binary.BigEndian.AppendUint32([]byte(">Q"), uint32(len(text)+4)))+text)
+		if got := c.InDoubt(); len(got) != 1 || got[0].Adds != adds {
+			t.Errorf("%s is %+v", assignments, got)
+		}
+	}
+}
+
+func TestTheIDsOfOneCommandAreMixed(t *testing.T) {
+	pipeline := resp("SADD", "done", "123456701") + resp("SADD", "done", "123456702", "123456703")
+	got := protocol.NewConn(transcript.IsID).Feed(true, []byte(pipeline), false).Mixed
+	if !slices.Equal(got, []int64{123456702, 123456703}) {
+		t.Errorf("the mixed ids are %v", got)
+	}
+}
