@@ -238,7 +238,7 @@ func (c *Cluster) startProject(ctx context.Context, o Options, nodes docker.Adop
 	up := []string{"--project-name", c.project, "up"}
 	if err := c.create(ctx, config); err != nil && o.Application { // only a subnet of the user's project can be in the way
 		if err := c.createElsewhere(ctx, config, err); err != nil {
-			return err
+			return errors.Join(err, c.awaitCreations(ctx, config, nodes))
 		}
 	} else if err != nil {
 		if stopped, _ := c.command.run(ctx, "ps", "--all", "--quiet"); strings.TrimSpace(stopped) != "" {
@@ -247,7 +247,7 @@ func (c *Cluster) startProject(ctx context.Context, o Options, nodes docker.Adop
 				"or start the project to test it as it is: %w",
 				harness.ErrOption, err)
 		}
-		return err
+		return errors.Join(err, c.awaitCreations(ctx, config, nodes))
 	}
 
 	if private != nil && len(private.copies) > 0 {

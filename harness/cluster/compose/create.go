@@ -1,10 +1,15 @@
 package compose
 
 import (
+	"cmp"
 	"context"
 	"slices"
+	"strconv"
+	"strings"
 
 	"github.com/compose-spec/compose-go/v2/types"
+
+	"raftlab/harness/cluster/docker"
 )
 
 // create creates the containers of the project without starting them.
@@ -35,4 +40,29 @@ func (p resolved) awaitsJob() bool {
 		}
 	}
 	return false
+}
+
+// awaitCreations lets Close find all containers after create has failed. Compose creates several at once, and does not wait for the others
+// when it is interrupted, or since version 2 when one fails.
+func (c *Cluster) awaitCreations(ctx context.Context, project resolved, nodes docker.Adoption) error {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), closeTimeout)
+	defer cancel()
+
+	separator := "-"
+	if c.command.old != "" {
+		separator = "_"
+	}
+
+	var names []string
+	for _, service := range project.Services {
+		for i := range service.GetScale() {
+			numbered := strings.Join([]string{c.project, service.Name, strconv.Itoa(i + 1)}, separator)
+			if c.options.Application { // its copy has no container_name
+				names = append(names, numbered)
+			} else {
+				names = append(names, cmp.Or(service.ContainerName, numbered))
+			}
+		}
+	}
+	return docker.ClaimNames(ctx, nodes, names)
 }

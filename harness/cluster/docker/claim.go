@@ -1,0 +1,52 @@
+package docker
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/containerd/errdefs"
+	"github.com/moby/moby/api/types/container"
+	"github.com/moby/moby/client"
+)
+
+// ClaimNames returns when the engine lists a container for each name, so that none with such a name can appear after a Sweep. A name that
+// is free gets a container of the run, which never starts.
+//
+// The engine may finish a container although its client has ended. It reserves the name first, and lists the container only when its files
+// are ready (newContainer and Register in the daemon of Moby). Between the two, only a conflict of names shows the container.
+func ClaimNames(ctx context.Context, a Adoption, names []string) error {
+	_, err := withEngine(ctx, func(e *engine) (any, error) {
+		c := &Containers{}
+		c.init(e, a.RunID, a.AgentImage, defaultAgentPath)
+
+		for _, name := range names {
+			if err := c.claimName(ctx, name); err != nil {
+				return nil, fmt.Errorf("docker: the engine may still create the container %s; "+
+					"`raftlab clean --run %s` then removes it: %w", name, a.RunID, late(err))
+			}
+		}
+		return nil, nil
+	})
+	return err
+}
+
+const claimPause = 100 * time.Millisecond
+
+func (c *Containers) claimName(ctx context.Context, name string) error {
+	for {
+		_, err := c.engine.api.ContainerInspect(ctx, name, client.ContainerInspectOptions{})
+		if !errdefs.IsNotFound(err) {
+			return err
+		}
+
+		_, err = c.engine.api.ContainerCreate(ctx, client.ContainerCreateOptions{
+			Name:   name,
+			Config: &container.Config{Image: c.agentImage, Entrypoint: []string{c.agentPath}, Labels: c.labels("agent", "")},
+		})
+		if !errdefs.IsConflict(err) {
+			return err
+		}
+		time.Sleep(claimPause)
+	}
+}
