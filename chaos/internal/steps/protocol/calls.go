@@ -110,9 +110,12 @@ func (call *call) requestID() int64 {
 
 // say names a message at once. It is for what a server sends by itself, and for protocols whose replies have no order.
 func (c *Conn) say(cmd command, id int64) *call {
-	call := &call{command: cmd, id: id, durable: cmd.writes}
-	c.piece.names.add(cmd.name, cmd.weight())
-	c.piece.Asks = withAsk(c.piece.Asks, cmd)
+	return c.sayCall(&call{command: cmd, id: id, durable: cmd.writes})
+}
+
+func (c *Conn) sayCall(call *call) *call {
+	c.piece.names.add(call.name, call.weight())
+	c.piece.Asks = withAsk(c.piece.Asks, call.command)
 	c.continueRequest(call)
 	return call
 }

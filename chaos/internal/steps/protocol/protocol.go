@@ -4,8 +4,8 @@
 //	conn.Feed(true, []byte("POST /orders/123456789/pay?card=4711 HTTP/1.1\r\n\r\n"), false).Name // POST /orders/ID/pay
 //	conn.Feed(false, []byte("HTTP/1.1 204 No Content\r\n\r\n"), false).Name                      // 204 to POST /orders/ID/pay
 //
-// It knows HTTP/1, HTTP/2 with gRPC, PostgreSQL, MySQL, Redis, AMQP 0-9-1, NATS, and other protocols of text lines. All else is opaque, and
-// is named by its size. Decoding is synchronous and deterministic, its memory is bounded, and no input ends it.
+// It knows HTTP/1, HTTP/2 with gRPC, FastCGI, PostgreSQL, MySQL, MongoDB, Redis, AMQP 0-9-1, NATS, and other protocols of text lines. All
+// else is opaque, and is named by its size. Decoding is synchronous and deterministic, its memory is bounded, and no input ends it.
 //
 // A reader cuts each direction into the units of the protocol. A decoder, one in each file, turns these into calls and their outcomes.
 // calls.go pairs them, transaction.go follows what they store, and name.go keeps the values out of their names.
@@ -25,6 +25,7 @@ type Conn struct {
 	subscriptions map[string]string    // names of requests, by a key that the decoder chooses
 	transactions  uint64
 	turns         turns
+	sessions      *Sessions
 
 	// What a gap destroys.
 	opening        opening
@@ -51,6 +52,7 @@ const entriesMax = 4096
 func NewConn(isID func(number int64) bool) *Conn {
 	return &Conn{
 		isID:          isID,
+		sessions:      &Sessions{},
 		prepared:      map[string]*prepared{},
 		subscriptions: map[string]string{},
 		client:        reader{isID: isID},
@@ -82,6 +84,7 @@ type Message struct {
 	// its transaction. Zero means none.
 	ID int64
 	// Transaction numbers the transactions of the connection from 1. It is zero outside of one. BEGIN, COMMIT and their replies are inside.
+	// Those of MongoDB have their numbers from Sessions.
 	Transaction uint64
 
 	// Durable means that it can change data for good, or take a job: a COMMIT that has written, a write outside of a transaction, a POST,
@@ -93,7 +96,7 @@ type Message struct {
 	Mixed []int64
 }
 
-// Rest is what a message still lacks. HTTP, AMQP and NATS give a message its name at its start, and its body may follow in other pieces.
+// Rest is what a message still lacks. HTTP, FastCGI, AMQP and NATS name a message at its start, and its body may follow in other pieces.
 type Rest int
 
 const (
@@ -222,6 +225,8 @@ func (c *Conn) Streams() bool {
 		return d.response.phase != inHead
 	case *http2:
 		return len(d.streams) > 0
+	case *fastcgi:
+		return d.answering != nil
 	}
 	return false
 }
@@ -267,6 +272,10 @@ func (c *Conn) Waiting() []string {
 // InDoubt returns the writes that may have taken effect if the connection ends now: the client has sent them, with their COMMIT if they
 // need one, and the server has not answered.
 func (c *Conn) InDoubt() []Write {
+	if d, ok := c.decoder.(*mongo); ok {
+		return d.inDoubt()
+	}
+
 	var writes []Write
 	ledger := c.ledger.clone()
 	for _, call := range c.pending {
@@ -285,6 +294,8 @@ func (c *Conn) openHTTPCalls() (calls []*call) {
 	switch d := c.decoder.(type) {
 	case *http1:
 		return d.unanswered
+	case *fastcgi:
+		return d.unanswered()
 	case *http2:
 		for _, number := range slices.Sorted(maps.Keys(d.streams)) {
 			if s := d.streams[number]; !s.answered {

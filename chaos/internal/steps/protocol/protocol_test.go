@@ -243,6 +243,8 @@ func TestEndlessInputTakesBoundedMemory(t *testing.T) {
 		"line":     {"ping\n", func(int) string { return strings.Repeat("x", 500) }},
 		"array":    {"*999999\r\n$1\r\na\r\n", func(int) string { return "$500\r\n" + strings.Repeat("x", 500) + "\r\n" }},
 		"pipeline": {resp("PING"), func(int) string { return strings.Repeat(resp("PING"), 3) }},
+		"params":   {fastcgiPost(1, "/")[:16], func(int) string { return fastcgiRecord(4, 1, strings.Repeat("x", 500)) }},
+		"session":  {opMsg(1, 0, 0, mongoInsert), func(i int) string { return opMsg(i, 0, 0, doc{"ping", 1, "txnNumber", i}) }},
 		"prepared": {query("BEGIN"), func(i int) string { return postgresFrame('P', fmt.Sprint(i, "\x00COMMIT\x00\x00\x00")) }},
 	} {
 		before := heapSize()
@@ -322,6 +324,8 @@ func TestAMessageThatIsNamedAtItsStartSaysWhetherItsRestFollows(t *testing.T) {
 		"HTTP/2 reply":   {preface + h2(1, 5, "\x82\x84"), "<" + h2(1, 4, "\x88"), "<" + h2(0, 1, "a")},
 		"gRPC":           {preface, ">" + h2(1, 4, grpcHeaders), ">" + h2(0, 0, "\x00\x00\x00\x00\x01a"), ">" + h2(0, 1, "")},
 		"AMQP":           {">AMQP\x00\x00\x09\x01", ">" + amqp(1, "\x00\x3c\x00\x28"), ">" + amqpHeader, ">" + amqp(3, "a"), ">" + amqp(3, "b")},
+		"FastCGI":        {">" + fastcgiRecord(9, 0, ""), ">" + fastcgiPost(1, "/"), ">" + fastcgiRecord(5, 1, "a"), ">" + fastcgiRecord(5, 1, "")},
+		"FastCGI reply":  {">" + fastcgiPost(1, "/") + fastcgiRecord(5, 1, ""), "<" + fastcgiRecord(6, 1, "\n"), "<" + fastcgiRecord(3, 1, "")},
 		"NATS":           {">CONNECT {}\r\n", ">PUB jobs 2\r\n", ">ab", ">\r\n"},
 		"opaque":         {">\x01\x01\x01", ">" + strings.Repeat("\x01", 1448), ">\x01"},
 	} {

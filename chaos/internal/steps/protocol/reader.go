@@ -2,6 +2,7 @@ package protocol
 
 import (
 	"bytes"
+	"cmp"
 	"math"
 )
 
@@ -31,6 +32,7 @@ type reader struct {
 	// The frame that has begun.
 	header   []byte
 	bodySize int
+	bodyMax  int // how much of a body is kept, if that is not keepMax
 }
 
 func (r *reader) begin(data []byte) {
@@ -96,7 +98,7 @@ func (r *reader) frame(f framing) (frame, bool) {
 		r.header = bytes.Clone(header)
 	}
 
-	body, done := r.take(r.bodySize, keepMax)
+	body, done := r.take(r.bodySize, cmp.Or(r.bodyMax, keepMax))
 	if !done {
 		return frame{}, false
 	}
@@ -149,6 +151,9 @@ func (r *reader) finish() []byte {
 	r.endNumber()
 	unit := r.kept
 	r.kept = r.kept[:0]
+	if len(unit) > keepMax {
+		r.kept = nil
+	}
 	r.seen = 0
 	return unit
 }

@@ -14,11 +14,12 @@ type protocol struct {
 	start   func(c *Conn, resumed bool) decoder
 }
 
-// protocols are tried in this order. Lines come last, because they match the most.
+// protocols are tried in this order. MongoDB comes first, because its size may look like another signature. Lines come last, because they
+// match the most.
 func protocols() []*protocol {
 	return []*protocol{
-		tlsProtocol(), postgresProtocol(), redisProtocol(), http1Protocol(), http2Protocol(), amqpProtocol(), mysqlProtocol(),
-		natsProtocol(), linesProtocol(),
+		mongoProtocol(), tlsProtocol(), postgresProtocol(), redisProtocol(), http1Protocol(), http2Protocol(), amqpProtocol(),
+		fastcgiProtocol(), mysqlProtocol(), natsProtocol(), linesProtocol(),
 	}
 }
 
@@ -73,11 +74,16 @@ func (c *Conn) recognise(fromClient bool, data []byte) []byte {
 }
 
 // signatureMax is the length of the longest signature that is no line.
-const signatureMax = 9
+const signatureMax = 16
 
-// unfinished matches bytes that may still become a signature: those of a frame with a small size, of TLS, of MySQL, of AMQP, of Redis, or a
-// line without its end.
+func beginsWith(signature *regexp.Regexp, data []byte) bool {
+	return signature.MatchString(latin1(data[:min(len(data), signatureMax)]))
+}
+
+// unfinished matches bytes that may still become a signature: those of a frame with a small size, of TLS, of MySQL, of MongoDB, of FastCGI,
+// of AMQP, of Redis, or a line without its end.
 var unfinished = regexp.MustCompile(`^(?s:\x00(\x00.{0,6})?|\x16|.(\x00(\x00(\x00\x0a?)?)?)?|` +
+	`.[\x00-\x07](\x00(\x00.{0,4}|\x00.{4}\x00{1,4}([\xd4\xdd](\x07\x00?)?)?)?)?|\x01[\x01\x09](\x00.{0,4})?|` +
 	`AMQP\x00.{0,2}|\*\d{0,7}(\r\n?)?|\w[^\x00-\x08\n]*)$`)
 
 func (c *Conn) resume(fromClient bool, data []byte) {

@@ -35,6 +35,8 @@ type Listener struct {
 	ids    idRange
 	sent   map[netip.Addr]map[sentKey]Sent // by client
 
+	sessions protocol.Sessions
+
 	unplaced map[blindSpot[netip.Addr]]bool
 	blind    map[blindSpot[place]]bool
 
@@ -182,7 +184,7 @@ func (l *Listener) connOf(p containers.Piece) *conn {
 
 	l.sweep()
 	isID := func(number int64) bool { return l.ids.first <= number && number <= l.ids.last }
-	c := &conn{id: p.Conn, client: p.Client.Addr(), server: p.Server.Addr(), opened: time.Now(), decoder: protocol.NewConn(isID)}
+	c := &conn{id: p.Conn, client: p.Client.Addr(), server: p.Server.Addr(), opened: time.Now(), decoder: l.sessions.NewConn(isID)}
 	l.conns[p.Conn] = c
 	return c
 }

@@ -45,6 +45,7 @@ type relay struct {
 	connections [][]transcript.Piece
 	meanings    []string // since the last call of expect
 	stored      []protocol.Write
+	sessions    protocol.Sessions
 	changed     chan struct{}
 }
 
@@ -78,7 +79,9 @@ func (r *relay) connect(running *sync.WaitGroup, client, server net.Conn) {
 	r.connections = append(r.connections, nil)
 	r.mu.Unlock()
 
+	// A transcript is replayed alone, but a write may depend on other connections.
 	decoder := protocol.NewConn(transcript.IsID)
+	counter := r.sessions.NewConn(transcript.IsID)
 	hangUp := func() {
 		client.Close()
 		server.Close()
@@ -93,7 +96,7 @@ func (r *relay) connect(running *sync.WaitGroup, client, server net.Conn) {
 			if err != nil {
 				return
 			}
-			r.record(number, decoder, from == client, bytes.Clone(buffer[:size]))
+			r.record(number, decoder, counter, from == client, bytes.Clone(buffer[:size]))
 			to.Write(buffer[:size])
 		}
 	}
@@ -101,7 +104,7 @@ func (r *relay) connect(running *sync.WaitGroup, client, server net.Conn) {
 	running.Go(func() { pass(server, client) })
 }
 
-func (r *relay) record(connection int, decoder *protocol.Conn, fromClient bool, data []byte) {
+func (r *relay) record(connection int, decoder, counter *protocol.Conn, fromClient bool, data []byte) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
@@ -109,7 +112,7 @@ func (r *relay) record(connection int, decoder *protocol.Conn, fromClient bool, 
 	meaning := transcript.Describe(message, decoder)
 	r.connections[connection] = append(r.connections[connection], transcript.Piece{FromClient: fromClient, Data: data, Meaning: meaning})
 	r.meanings = append(r.meanings, meaning)
-	r.stored = append(r.stored, message.Stored...)
+	r.stored = append(r.stored, counter.Feed(fromClient, data, false).Stored...)
 
 	select {
 	case r.changed <- struct{}{}:
