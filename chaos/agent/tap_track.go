@@ -78,6 +78,9 @@ type flow struct {
 	second      time.Time // the start of the period for bulkBytes
 	secondBytes int
 
+	translated bool   // the lab has replaced bytes of the connection, so none of its packets passes as it is
+	offset     uint32 // what the receiver's sequence numbers are ahead of the sender's
+
 	broken *breakage // nil unless the lab has broken the connection
 }
 
@@ -139,13 +142,13 @@ func (t *tracker) take(p queued, now time.Time) {
 		return
 	}
 
-	if s.has(ack) && !precedes(s.acknowledged(), f.acknowledged) {
-		f.acknowledged = s.acknowledged()
+	if s.has(ack) && !precedes(f.acknowledgedBy(s), f.acknowledged) {
+		f.acknowledged = f.acknowledgedBy(s)
 		f.window = s.window()
 		t.arrived(f.back, f.acknowledged)
 	}
 	if s.has(syn) || len(s.payload()) == 0 && !s.has(fin) {
-		t.network.decide(p.id, true)
+		t.forward(f, s, p.id)
 		return
 	}
 	t.takeData(f, s, p.id)
@@ -244,8 +247,8 @@ func (t *tracker) takeData(f *flow, s segment, id uint32) {
 	continues := !f.ended && !precedes(f.next, start) && precedes(f.next, end)
 	switch {
 	case passes:
-		t.network.decide(id, true)
-	case continues && fits && len(chunks) == 1 && !f.holds():
+		t.forward(f, s, id)
+	case continues && fits && len(chunks) == 1 && !f.holds() && !f.translated:
 		chunks[0].queued = true
 		chunks[0].id = id
 	default:
@@ -266,13 +269,16 @@ func (t *tracker) takeData(f *flow, s segment, id uint32) {
 func (t *tracker) takeReset(f *flow, s segment, id uint32) {
 	stray := precedes(s.sequence(), f.passed-resetDistance) || precedes(f.next+resetDistance, s.sequence())
 	if stray || f.ended && len(f.waiting) == 0 {
-		t.network.decide(id, true)
+		t.forward(f, s, id)
 		return
 	}
 
-	c := chunk{sequence: f.next, flag: rst, id: id, passed: !t.intercepts, queued: t.intercepts && !f.ended && !f.holds()}
-	if !c.queued {
-		t.network.decide(id, c.passed)
+	c := chunk{sequence: f.next, flag: rst, id: id, passed: !t.intercepts}
+	c.queued = t.intercepts && !f.ended && !f.holds() && !f.translated
+	if c.passed {
+		t.forward(f, s, id)
+	} else if !c.queued {
+		t.network.decide(id, false)
 	}
 	if !f.ended {
 		f.gap = f.gap || len(f.early) > 0

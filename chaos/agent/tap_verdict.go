@@ -23,6 +23,10 @@ func (t *tracker) obey(command tapwire.Frame) {
 	case command.Kind == tapwire.Release:
 		t.release(f)
 		t.release(f.back)
+	case command.Kind == tapwire.Replace && command.Has(tapwire.FromClient):
+		t.replace(f, int(command.Number), command.Data)
+	case command.Kind == tapwire.Replace:
+		t.replace(f.back, int(command.Number), command.Data)
 	case command.Kind == tapwire.Break:
 		t.breakOff(f, command.Has(tapwire.Reset))
 	}
@@ -104,6 +108,7 @@ func (t *tracker) pass(f *flow, c chunk) {
 
 // forge sends data, or else one segment without data, in the name of the sender of a flow.
 func (t *tracker) forge(f *flow, sequence uint32, flags byte, data []byte) {
+	sequence += f.offset
 	for {
 		size := min(len(data), forgedMax)
 		if size > 0 && size == len(data) {
@@ -190,15 +195,15 @@ func (t *tracker) answerBroken(f *flow, s segment) {
 		proxy.acknowledged = end + 1
 	}
 
-	lacksFIN := !precedes(proxy.broken.fin, s.acknowledged())
+	lacksFIN := !precedes(proxy.broken.fin, f.acknowledgedBy(s))
 	switch {
 	case lacksFIN && !bare:
-		t.forge(proxy, s.acknowledged(), fin|ack, nil)
+		t.forge(proxy, f.acknowledgedBy(s), fin|ack, nil)
 	case lacksFIN && s.window() > 0 && proxy.broken.repeats < repeatsMax:
 		proxy.broken.repeats++
-		t.forge(proxy, s.acknowledged(), fin|ack, nil)
+		t.forge(proxy, f.acknowledgedBy(s), fin|ack, nil)
 	case !bare && !writes:
-		t.forge(proxy, s.acknowledged(), ack, nil)
+		t.forge(proxy, f.acknowledgedBy(s), ack, nil)
 	}
 	if writes { // right after a FIN, Linux also takes a reset with the sequence number of this FIN (tcp_reset_check)
 		t.network.inject(f.sender, s.refusal())

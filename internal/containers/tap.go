@@ -40,6 +40,10 @@ type Tap interface {
 	Intercept(ctx context.Context, on bool) error
 	// Release delivers what the Tap holds of a connection.
 	Release(ctx context.Context, conn uint64) error
+	// Replace discards the first pieces that the Tap holds of one direction, which have `size` bytes together, and delivers `data` in their
+	// place. Either may be empty. The pieces behind them follow, up to the next one for which See has returned true. The connection lives
+	// on, and the Listener does not see `data`.
+	Replace(ctx context.Context, conn uint64, fromClient bool, size int, data []byte) error
 	// Break discards what the Tap holds of a connection, and ends it for both ends, as a proxy between them would. They get a reset, or
 	// else read the end of the data. The Listener sees no further Data of this connection.
 	Break(ctx context.Context, conn uint64, reset bool) error

@@ -1,7 +1,7 @@
 // Package tapwire connects the lab with `agent tap`. It has the frames that both exchange, and the lab's end, which is a containers.Tap.
 //
 // The agent writes Ready, and then a Piece for each packet with news. The lab answers each Piece that waits with a Verdict. The agent
-// answers Intercept, Release and Break with Done, in their order.
+// answers Intercept, Release, Break and Replace with Done, in their order.
 package tapwire
 
 import (
@@ -24,7 +24,8 @@ const (
 	Verdict   // with Hold, or without
 	Intercept // with On, or without
 	Release
-	Break // with Reset, or without
+	Break   // with Reset, or without
+	Replace // with FromClient, or without
 )
 
 // Flags are the truth values of a Frame.
@@ -53,11 +54,10 @@ type Frame struct {
 	Kind   Kind
 	Flags  Flags
 	Conn   uint64
-	Number uint64 // of a piece that waits; its Verdict repeats it
+	Number uint64 // of a piece that waits; its Verdict repeats it. In Replace, the bytes to discard
 
-	// Only a Piece has these.
-	Client, Server netip.AddrPort
-	Data           []byte
+	Client, Server netip.AddrPort // of a Piece
+	Data           []byte         // of a Piece, or of Replace
 }
 
 func (f Frame) Has(flag Flags) bool { return f.Flags&flag != 0 }
@@ -70,7 +70,7 @@ func (f Frame) Append(b []byte) []byte {
 	b = append(b, byte(f.Kind), byte(f.Flags))
 	b = binary.AppendUvarint(b, f.Conn)
 	b = binary.AppendUvarint(b, f.Number)
-	if f.Kind != Piece {
+	if f.Kind != Piece && f.Kind != Replace {
 		return b
 	}
 
@@ -95,12 +95,12 @@ func NewReader(in io.Reader) *Reader { return &Reader{in: bufio.NewReaderSize(in
 // Next returns the next frame. Its Data is valid until the next call.
 func (r *Reader) Next() (Frame, error) {
 	f := Frame{Kind: Kind(r.readByte()), Flags: Flags(r.readByte())}
-	if r.err == nil && (f.Kind < Ready || f.Kind > Break) {
+	if r.err == nil && (f.Kind < Ready || f.Kind > Replace) {
 		r.err = fmt.Errorf("a frame has the unknown kind %d", f.Kind)
 	}
 	f.Conn = r.readNumber()
 	f.Number = r.readNumber()
-	if f.Kind == Piece {
+	if f.Kind == Piece || f.Kind == Replace {
 		f.Client = r.readAddress()
 		f.Server = r.readAddress()
 		f.Data = r.readField()

@@ -158,6 +158,20 @@ func (t *Tap) Release(ctx context.Context, conn uint64) error {
 	return t.ask(ctx, Frame{Kind: Release, Conn: conn})
 }
 
+func (t *Tap) Replace(ctx context.Context, conn uint64, fromClient bool, size int, data []byte) error {
+	f := Frame{Kind: Replace, Flags: FromClient.If(fromClient), Conn: conn}
+	for ; len(data) > fieldMax; data = data[fieldMax:] {
+		f.Data = data[:fieldMax]
+		if err := t.ask(ctx, f); err != nil {
+			return err
+		}
+	}
+
+	f.Number = uint64(size)
+	f.Data = data
+	return t.ask(ctx, f)
+}
+
 func (t *Tap) Break(ctx context.Context, conn uint64, reset bool) error {
 	return t.ask(ctx, Frame{Kind: Break, Flags: Reset.If(reset), Conn: conn})
 }

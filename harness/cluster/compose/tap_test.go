@@ -234,6 +234,33 @@ func TestTheTapShowsHoldsAndBreaksTheConnectionsOfItsCopy(t *testing.T) {
 			p.want("b", "close", "ok")
 			p.wantSeen("→ping ←pong →held ←back →END ←END")
 		})
+		run("a connection lives on after its bytes were replaced, with "+version, func(p tapped) {
+			held := p.hold(family)
+			p.want("a", "write next", "ok")
+			p.wantSeen("→ping ←pong →held →next")
+			p.must(p.tap.Replace(p.ctx, held.Conn, false, 0, []byte("error")))
+			p.must(p.tap.Replace(p.ctx, held.Conn, true, len("held"), []byte("x")))
+			p.want("a", "read 5", "error")
+			p.want("b", "read 5", "xnext")
+
+			for _, intercepts := range []bool{true, false} {
+				p.must(p.tap.Intercept(p.ctx, intercepts))
+				p.want("b", "write back", "ok")
+				p.want("a", "read 4", "back")
+				p.want("a", "flood 1000000", "ok")
+				p.want("b", "drain 1000000", "ok")
+			}
+			p.want("a", "close", "ok")
+			p.want("b", "read 1", "EOF")
+		})
+		run("a last reply comes before the end, with "+version, func(p tapped) {
+			held := p.hold(family)
+			p.must(p.tap.Replace(p.ctx, held.Conn, false, 0, []byte("error")))
+			p.must(p.tap.Break(p.ctx, held.Conn, false))
+			p.want("a", "read 5", "error")
+			p.want("a", "read 1", "EOF")
+			p.want("b", "read 1", "EOF")
+		})
 		run("both ends get a reset with "+version, func(p tapped) {
 			for _, piece := range []func(int) containers.Piece{p.hold, p.connect} {
 				p.must(p.tap.Break(p.ctx, piece(family).Conn, true))

@@ -84,6 +84,8 @@ type chunk struct {
 	over  error
 	lost  bool // TCP has to send the chunk again
 	waits bool // the sender keeps the chunk until earlier data is acknowledged
+
+	wanted bool // the Tap holds it for its own sake, and not only behind another
 }
 
 // newConn registers one end of a new connection at its host.

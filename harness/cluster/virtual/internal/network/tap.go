@@ -5,6 +5,7 @@ import (
 	"io"
 	"net"
 	"net/netip"
+	"slices"
 	"time"
 
 	"raftlab/harness"
@@ -65,6 +66,7 @@ func (t *Tap) holds(c *Conn, k chunk) bool {
 	if len(c.held) == 0 {
 		t.holding = append(t.holding, c)
 	}
+	k.wanted = wanted
 	c.held = append(c.held, k)
 	c.peer.size += len(k.bytes) // they fill the window
 	return true
@@ -114,6 +116,35 @@ func (t *Tap) take(conn uint64, each func(*Conn, chunk)) {
 		c.changed.Broadcast()
 	}
 	t.holding = others
+}
+
+// Replace implements containers.Tap.
+func (t *Tap) Replace(_ context.Context, conn uint64, fromClient bool, size int, data []byte) error {
+	defer t.lock()()
+
+	c := t.find(conn)
+	if c == nil {
+		return nil
+	}
+	if !fromClient {
+		c = c.peer
+	}
+	if len(data) > 0 {
+		c.forward(chunk{bytes: slices.Clone(data)})
+	}
+
+	for len(c.held) > 0 && (size > 0 || !c.held[0].wanted) {
+		k := c.held[0]
+		c.held = c.held[1:]
+		c.peer.size = max(0, c.peer.size-len(k.bytes))
+		if size <= 0 {
+			c.forward(k)
+		}
+		size -= len(k.bytes)
+	}
+	t.holding = slices.DeleteFunc(t.holding, func(c *Conn) bool { return len(c.held) == 0 })
+	c.changed.Broadcast()
+	return nil
 }
 
 // Break implements containers.Tap.
