@@ -76,6 +76,8 @@ type Message struct {
 	Opaque bool
 	// Rest says whether the latest message with a name goes on in the next piece of this direction.
 	Rest Rest
+	// Errors has the codes with which Refuse can answer this request, such as "500 503 429".
+	Errors string
 
 	// Asks has each request of a client's piece by itself, and Fruitless those to which this piece says that there is nothing.
 	Asks, Fruitless []Ask
@@ -153,6 +155,7 @@ func (c *Conn) feed(fromClient bool, data []byte, gap bool) Message {
 		return Message{}
 	}
 
+	size := len(data)
 	if c.decoder == nil {
 		data = c.recognise(fromClient, data)
 		if data == nil {
@@ -164,6 +167,7 @@ func (c *Conn) feed(fromClient bool, data []byte, gap bool) Message {
 	if fromClient {
 		r = &c.client
 	}
+	mayBeRefused := fromClient && c.isAtRest() && len(data) == size // otherwise, the server has its start
 	r.begin(data)
 	defer r.begin(nil)
 
@@ -191,6 +195,9 @@ func (c *Conn) feed(fromClient bool, data []byte, gap bool) Message {
 		c.piece.Asks = nil
 	} else if c.piece.names.highest() == filler { // a heartbeat that comes alone
 		c.piece.Asks = append(c.piece.Asks, Ask{Name: c.piece.names.join()})
+	}
+	if mayBeRefused {
+		c.piece.Errors = c.errorsOf(data)
 	}
 	c.piece.Rest = c.restOf(fromClient)
 	c.piece.Mixed = r.mixed

@@ -300,6 +300,9 @@ func FuzzFeed(f *testing.F) {
 					t.Fatal(err)
 				}
 			}
+			for code := range strings.FieldsSeq(m.Errors) {
+				c.Refuse(data, code).Reply(third)
+			}
 			c.InDoubt()
 		}
 	})

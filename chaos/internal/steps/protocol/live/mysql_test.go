@@ -86,6 +86,11 @@ func TestMariaDB(t *testing.T) {
 		compareCharges(r)
 	})
 
+	t.Run("refuse", func(t *testing.T) {
+		r := newRefuser(t, h.address)
+		refuseMySQL(r, open(t, r.address, ""))
+	})
+
 	t.Run("large", func(t *testing.T) {
 		r := newRelay(t, "mysql-large", h.address)
 		db := open(t, r.address, "")

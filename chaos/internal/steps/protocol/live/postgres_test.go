@@ -116,6 +116,13 @@ func TestPostgreSQL(t *testing.T) {
 		compareCharges(r)
 	})
 
+	for _, driver := range []string{"pgx", "postgres"} {
+		t.Run("refuse "+driver, func(t *testing.T) {
+			r := newRefuser(t, h.address)
+			refusePostgres(r, must(sql.Open(driver, url(r.address, "disable"))))
+		})
+	}
+
 	t.Run("large", func(t *testing.T) {
 		r := newRelay(t, "postgres-large", h.address)
 		db := must(pgx.Connect(ctx, url(r.address, "disable")))

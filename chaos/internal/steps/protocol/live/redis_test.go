@@ -83,6 +83,8 @@ func TestRedis(t *testing.T) {
 		})
 	}
 
+	t.Run("refuse", func(t *testing.T) { refuseRedis(newRefuser(t, h.address), direct) })
+
 	t.Run("large", func(t *testing.T) {
 		r := newRelay(t, "redis-large", h.address)
 		db := redis.NewClient(&redis.Options{Addr: r.address, Password: password, ReadTimeout: patience})
