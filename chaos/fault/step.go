@@ -26,9 +26,12 @@ func init() {
 			{Name: "receiver", Unit: Text, Default: steps.Unset, Means: "the service that gets it; sender, receiver and message come together"},
 			{Name: "message", Unit: Text, Default: steps.Unset, Means: "its name with + for each space, such as reply+to+COMMIT; any: all steps in turn"},
 			{Name: "nth", Unit: Number, Default: "1", Min: "0", Max: "3", Means: "which of these messages of the request; 0: one in the background"},
-			{Name: "times", Unit: Number, Default: "1", Min: "1", Max: "100", Means: "the number of requests in a row that get the fault"},
+			{Name: "times", Unit: Number, Default: "1", Min: "1", Max: "100",
+				Means: "the number of requests in a row that get the fault; for fault=refuse, the most errors"},
+			{Name: "error", Unit: Word, Default: steps.Unset, Words: append([]string{steps.Unset}, steps.Errors...),
+				Means: "for fault=refuse; any: the first of these that the request can get"},
 			{Name: "within", Unit: Duration, Default: steps.Brief.String(), Min: "1ms", Max: "10m",
-				Means: "the longest delay or pause if no caller gives up; 65s for fault=never"},
+				Means: "the longest delay or pause if no caller gives up; 65s for fault=never; 10s of errors for fault=refuse"},
 		},
 		Check: func(f Fault) error {
 			if f.Target != All {
@@ -125,7 +128,7 @@ func (a *atStep) Verify(i *Injection, f *Findings) {
 	case len(a.trials) > 1:
 		f.Require(!slices.ContainsFunc(a.trials, func(t steps.Trial) bool { return t.Cut }), "some steps were not tried, because requests failed")
 		f.Say("%d of %s were struck", len(struck), humanize.Count(len(a.trials), "step"))
-	case struck[0].Strike.Times > 1:
+	case struck[0].Strike.Acts() > 1:
 		f.Met(struck[0].Struck == struck[0].Strike.Times, "too few requests have reached the step")
 		f.Say("%s, in %s", struck[0].Evidence, humanize.Count(struck[0].Struck, "request"))
 	default:

@@ -33,6 +33,9 @@ type Type struct {
 	Loses  bool          // the message
 	Within time.Duration // how long it waits at most, unless the strike says otherwise; zero if it does not wait
 
+	// Repeats means that one Act strikes up to Strike.Times messages. Other faults strike once in each of so many requests.
+	Repeats bool
+
 	// Fits reports whether it can show anything at a step that other faults do not. Nil fits each step.
 	Fits func(Site) bool
 	// Act decides the fate of the message.
@@ -64,6 +67,7 @@ type Moment interface {
 	Withhold() error
 	Pause() error
 	Kill() error
+	Refuse() error
 }
 
 // A late message and a pause end after Brief, unless the strike says otherwise. Long outlasts the usual timeouts of 30 and 60 s.
@@ -101,6 +105,7 @@ var Types = []Type{
 		Within:   Brief,
 		Act:      Moment.Delay,
 	},
+	refuse,
 	{
 		Fault:    KillReceiver,
 		Name:     "step-kill-receiver",

@@ -67,7 +67,8 @@ type Listed struct {
 	Opaque  bool          `json:"opaque,omitempty"`   // its name is only a size
 	Every   time.Duration `json:"every_ns,omitempty"` // in the background: its longest period
 
-	InTransaction bool `json:"in_transaction,omitempty"`
+	InTransaction bool   `json:"in_transaction,omitempty"`
+	Errors        string `json:"errors,omitempty"` // see protocol.Message
 }
 
 // Catalog has the steps of a project. It is a part of the baseline.

@@ -17,13 +17,22 @@ const BatchMax = 12
 type Strike struct {
 	Step
 	Fault  Fault         `json:"fault"`
-	Times  int           `json:"times"`     // the number of requests in a row that get the fault
-	Within time.Duration `json:"within_ns"` // the longest delay or pause
+	Times  int           `json:"times"`           // the number of requests in a row that get the fault
+	Within time.Duration `json:"within_ns"`       // the longest delay or pause
+	Error  string        `json:"error,omitempty"` // of Refuse; empty for the first that the request can get
 }
 
 // NewStrike returns the usual form of a fault.
 func NewStrike(step Step, fault Fault) Strike {
 	return Strike{Step: step, Fault: fault, Times: 1, Within: cmp.Or(fault.Type().Within, Brief)}
+}
+
+// Acts returns how often a trial must reach the step.
+func (s Strike) Acts() int {
+	if s.Fault.Type().Repeats {
+		return 1
+	}
+	return s.Times
 }
 
 // Sweeps reports whether the strike names no message, and so stands for all steps of its request.
@@ -50,7 +59,7 @@ func (s Strike) Label() string {
 	if s.IsProlonged() {
 		label = strings.Replace(label, "step-", "step-long-", 1)
 	}
-	if s.Times > 1 {
+	if s.Acts() > 1 {
 		label += "-often"
 	}
 	return label
@@ -66,7 +75,8 @@ func (s Strike) Condition() string {
 	}
 	sender := strings.Replace(s.Sender, Load, "the load", 1)
 	receiver := strings.Replace(s.Receiver, Load, "the load", 1)
-	text := strings.NewReplacer("MESSAGE", message, "SENDER", sender, "RECEIVER", receiver).Replace(s.Fault.Type().Sentence)
+	words := strings.NewReplacer("MESSAGE", message, "SENDER", sender, "RECEIVER", receiver, "ERROR", s.errorPhrase())
+	text := words.Replace(s.Fault.Type().Sentence)
 
 	if s.Times > 1 {
 		text += fmt.Sprintf(", up to %d times in a row", s.Times)
@@ -97,6 +107,9 @@ func (s Strike) Params() map[string]string {
 		}
 	}
 
+	if s.Error != "" {
+		params["error"] = s.Error
+	}
 	if s.Nth != 1 {
 		params["nth"] = strconv.Itoa(s.Nth)
 	}
@@ -128,6 +141,9 @@ func ParseStrike(params map[string]string) (Strike, error) {
 	s.Nth, _ = strconv.Atoi(cmp.Or(params["nth"], "1"))
 	s.Times, _ = strconv.Atoi(cmp.Or(params["times"], "1"))
 	s.Within, _ = time.ParseDuration(cmp.Or(params["within"], s.Within.String()))
+	if params["error"] != Unset {
+		s.Error = params["error"]
+	}
 
 	names := []*string{&s.Request, &s.Sender, &s.Receiver, &s.Message}
 	for i, param := range []string{"request", "sender", "receiver", "message"} {
@@ -145,6 +161,8 @@ func ParseStrike(params map[string]string) (Strike, error) {
 	switch {
 	case !named && s.Kind != Kind{}:
 		return s, errors.New("give sender, receiver and message together, or none of them for all steps of the request")
+	case s.Error != "" && s.Fault != Refuse:
+		return s, errors.New("only fault=refuse has an error")
 	case s.Victim() == Load:
 		return s, fmt.Errorf("fault=%s would hit the load, which no fault hits", s.Fault)
 	}

@@ -27,6 +27,7 @@ type exchange struct {
 type exchanged struct {
 	sent                   rhythm
 	reply, durable, opaque bool
+	errors                 string
 
 	// Only for a request with a name.
 	asked   rhythm    // it was sent, or it still waited for work
@@ -116,6 +117,7 @@ func (w *Watch) lookAtMessages(c *container) {
 			m.reply = s.Reply
 			m.opaque = s.Opaque
 			m.durable = m.durable || s.Durable
+			m.errors = cmp.Or(s.Errors, m.errors)
 		}
 		if s.Asked {
 			m.asked.add(now)
@@ -197,6 +199,7 @@ func (w *Watch) background(now time.Time) (catalog steps.Catalog) {
 			step := steps.Step{Kind: kind}
 			if _, listed := catalog.Find(step); m.sent.regular(now) && !listed {
 				periodic := steps.Listed{Step: step, Reply: m.reply, Durable: m.durable, Opaque: m.opaque, Every: m.sent.gap}
+				periodic.Errors = m.errors
 				catalog.Background = append(catalog.Background, periodic)
 			}
 		}

@@ -253,7 +253,8 @@ func (w *Watch) strikesFor(strike steps.Strike, catalog steps.Catalog) (strikes 
 
 	for _, listed := range all {
 		strike.Step = listed.Step
-		if strike.Victim() != steps.Load && !slices.Contains(w.system.Outside, strike.Victim()) {
+		isSpared := strike.Victim() == steps.Load || slices.Contains(w.system.Outside, strike.Victim())
+		if !isSpared && strike.IsPossibleWith(listed.Errors) {
 			strikes = append(strikes, strike)
 		}
 	}

@@ -111,6 +111,10 @@ type class struct {
 // classOf returns false if a fault at another step covers this one.
 func (l *List) classOf(strike steps.Strike, p placed) (_ class, isOwn bool) {
 	ofLink := class{fault: strike.Label(), role: p.role, Step: steps.Step{Kind: steps.Kind{Sender: p.Sender, Receiver: p.Receiver}}}
+	if strike.Fault == steps.Refuse {
+		return classOfRefusal(strike, p, ofLink)
+	}
+
 	isReset := strike.Fault == steps.Reset && strike.Times == 1
 	isLate := strike.Fault == steps.Late && strike.Within <= steps.Brief
 

@@ -38,6 +38,8 @@ func (l *List) trialTakes(strike steps.Strike) time.Duration {
 	switch {
 	case strike.Fault.Type().Kills:
 		return once + 2*l.startOf(strike.Victim()) + 2*shared
+	case strike.Fault.Type().Repeats:
+		return once + min(time.Duration(strike.Times-1)*once, strike.Within) + shared
 	case strike.Fault.Type().Within == 0:
 		return time.Duration(strike.Times)*once + shared
 	}

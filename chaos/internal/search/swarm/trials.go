@@ -25,7 +25,7 @@ const (
 func strikeOf(e ledger.Entry) (steps.Strike, bool) { return application.StrikeOf(e.Events[0].Fault) }
 
 func entryOf(strike steps.Strike) ledger.Entry {
-	e := entry(strike.Label(), strike.Step.String(), schedule.Event{For: trialSlot, Fault: application.FaultOf(strike)})
+	e := entry(strike.Label(), strike.Step.String()+errorOf(strike), schedule.Event{For: trialSlot, Fault: application.FaultOf(strike)})
 	e.Place = ledger.AtStep
 	e.Batch = strike.Batch()
 	if strike.Sweeps() {
@@ -53,6 +53,17 @@ func strikesAt(step steps.Step) (strikes []steps.Strike) {
 	longLate := steps.NewStrike(step, steps.Late)
 	longLate.Within = steps.Long
 	return append(strikes, often, longLate)
+}
+
+// formsOf returns the forms in which a hunt tries a fault at a step, if any.
+func (l *List) formsOf(strike steps.Strike, step steps.Listed) []steps.Strike {
+	switch {
+	case strike.Fault == steps.Refuse:
+		return l.refusalsAt(step)
+	case l.fits(strike, step):
+		return []steps.Strike{strike}
+	}
+	return nil
 }
 
 // fits reports whether a fault at a step can show anything that the others do not.
@@ -83,8 +94,10 @@ func (l *List) trials() (entries []ledger.Entry) {
 	var all []trial
 	for _, step := range l.placedSteps() {
 		for cost, strike := range strikesAt(step.Step) {
-			if l.fits(strike, step.Listed) && l.allows(entryOf(strike)) {
-				all = append(all, trial{strike, step, cost})
+			for _, form := range l.formsOf(strike, step.Listed) {
+				if l.allows(entryOf(form)) {
+					all = append(all, trial{form, step, cost})
+				}
 			}
 		}
 	}

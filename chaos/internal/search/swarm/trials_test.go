@@ -25,6 +25,7 @@ func listWithSteps(t *testing.T, subject Subject, further ...steps.Listed) *List
 		stepOf("leader", "db", "COMMIT", true),
 	}}}}}
 	request := &known.Baseline.Steps.Requests[0]
+	request.Steps[2].Errors = "57014"
 	request.Steps = append(request.Steps, further...)
 	subject.Application = &known
 	subject.Possible = func(fault.Fault) error { return nil }
@@ -43,7 +44,7 @@ func TestAFaultThatIsNotPromisedIsNotTriedAtAStepEither(t *testing.T) {
 			faults = fault.Union(faults, []steps.Fault{strike.Fault})
 		}
 	}
-	if want := []steps.Fault{steps.Late, steps.PauseSender, steps.Never}; !slices.Equal(faults, want) {
+	if want := []steps.Fault{steps.Late, steps.Refuse, steps.PauseSender, steps.Never}; !slices.Equal(faults, want) {
 		t.Errorf("the list has %q, want %q", faults, want)
 	}
 }

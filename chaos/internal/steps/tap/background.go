@@ -17,6 +17,7 @@ type Sent struct {
 
 	Whole                  bool // it was a message by itself, and not only one request of several in a write
 	Reply, Durable, Opaque bool
+	Errors                 string // see protocol.Message
 
 	// A single request is reported twice: with its shape, and with zero for all of its name. See protocol.Ask.
 	Asked        bool
@@ -53,6 +54,7 @@ func (l *Listener) noteSent(c *conn, fromClient bool, m protocol.Message) {
 		s.Reply = m.Reply
 		s.Durable = m.Durable
 		s.Opaque = m.Opaque
+		s.Errors = cmp.Or(m.Errors, s.Errors)
 		sent[key] = s
 	}
 

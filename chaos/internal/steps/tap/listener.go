@@ -65,6 +65,7 @@ type conn struct {
 	// While the Tap holds a request, only the writes before it may have reached the server.
 	withheld   bool
 	unanswered []protocol.Write
+	refusal    *refusal // the latest one
 
 	ended                    time.Time // when the first end closed it
 	clientEnded, serverEnded bool
@@ -146,6 +147,11 @@ func (l *Listener) See(p containers.Piece) (hold bool) {
 	}
 
 	c := l.connOf(p)
+	return c.refusal.takesAnswer(p) || l.decode(c, p)
+}
+
+// decode follows a piece with data, and reports whether the Tap must hold it.
+func (l *Listener) decode(c *conn, p containers.Piece) (hold bool) {
 	if p.Gap {
 		l.noteGap(c)
 	}
@@ -169,7 +175,9 @@ func (l *Listener) See(p containers.Piece) (hold bool) {
 	if !p.FromClient {
 		sender, receiver = receiver, sender
 	}
-	hold = l.trace.follow(passing{Message: m, conn: c, fromClient: p.FromClient, sender: sender, receiver: receiver})
+	message := passing{Message: m, conn: c, fromClient: p.FromClient, sender: sender, receiver: receiver}
+	hold = l.trace.follow(message)
+	hold = l.trace.outage.holds(message, p) || hold
 	if hold && p.FromClient && !c.withheld {
 		c.withheld = true
 		c.unanswered = unanswered

@@ -41,6 +41,7 @@ type trace struct {
 
 	strike *steps.Strike // nil if it only watches
 	hit    *hit          // nil until the step has come
+	outage *outage       // nil unless it has come for steps.Refuse
 }
 
 // hit is the message of the step of a trial.
@@ -49,6 +50,7 @@ type hit struct {
 	at   time.Time
 	line int // in trace.lines
 
+	missed    bool // the fault could not take effect
 	gaveUp    bool // a caller of the request waits no more
 	abandoned bool // an end has given up the connection of the message
 
@@ -103,7 +105,7 @@ func (t *trace) follow(p passing) (hold bool) {
 	if own {
 		nth = t.count(p)
 	}
-	if t.awaits(p.kind(), nth) {
+	if t.awaits(p.kind(), nth) && t.strike.IsPossibleWith(p.Errors) {
 		return t.noteHit(p)
 	}
 	if own {
@@ -166,6 +168,7 @@ func (t *trace) count(p passing) (nth int) {
 	if isEarly && len(t.own) < linesMax || isEarlyWrite && len(t.own) < 2*linesMax {
 		t.own = append(t.own, steps.Listed{Step: steps.Step{Kind: kind, Nth: nth}, Reply: p.Reply, Durable: p.Durable, Opaque: p.Opaque})
 		t.own[len(t.own)-1].InTransaction = p.Transaction != 0
+		t.own[len(t.own)-1].Errors = p.Errors
 	}
 	return nth
 }
@@ -185,6 +188,9 @@ func (t *trace) noteHit(p passing) (hold bool) {
 	t.hit.silenced = t.hit.victim != ""
 	t.hit.awaitsRest = p.Rest != protocol.NoRest
 	t.hit.lastPiece = t.hit.at
+	if t.strike.Fault == steps.Refuse {
+		t.outage = &outage{strike: *t.strike}
+	}
 	return !t.hit.silenced
 }
 

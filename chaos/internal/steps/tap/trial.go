@@ -58,7 +58,7 @@ func (p *Project) Try(ctx context.Context, strike steps.Strike, processes steps.
 func (t *trial) repeat(ctx context.Context) error {
 	misses := 0
 	progressed := time.Now()
-	for t.Struck < t.Strike.Times && misses < missesMax && ctx.Err() == nil {
+	for t.Struck < t.Strike.Acts() && misses < missesMax && ctx.Err() == nil {
 		before := t.Struck
 		problem, err := t.attempt(ctx)
 
@@ -107,7 +107,7 @@ func (t *trial) attempt(ctx context.Context) (problem string, err error) {
 	}
 	t.awaitSilence(ctx, trace, t.silence())
 
-	if hit != nil && err == nil {
+	if hit != nil && !hit.missed && err == nil {
 		t.locked(func() { t.record(trace) })
 	}
 	return problem, err
