@@ -21,7 +21,7 @@ var Own = []Field{
 	{"setup", "For an application: a command for each named service. They run once in each copy, in this order, before the load.",
 		"api: ./create-user.sh\n"},
 	{"load", "For an application: the requests, each as SERVICE: COMMAND, with or without a name above it. " +
-		"They run again and again, in an extra container with the image of this service. `RAFTLAB_ID` is a new number each time.",
+		"They run again and again, in an extra container with the image of this service. `RAFTLAB_ID` is a new number for each request.",
 		"buy:\n  api: ./buy.sh\nrefund:\n  api: pytest -k test_refund\n"},
 	{"always", "For an application: invariants that must hold at any time, by name. Each prints the data that is wrong, or nothing.",
 		"charged once:\n  db: psql -Atc \"select order_id from charges group by 1 having count(*) > 1\"\n"},

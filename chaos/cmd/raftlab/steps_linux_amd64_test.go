@@ -1,14 +1,12 @@
 package main
 
 import (
-	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
 	"raftlab/chaos"
-	"raftlab/chaos/fault"
 	"raftlab/chaos/verdict"
 	"raftlab/harness/testenv"
 )
@@ -81,26 +79,5 @@ func TestEachNamedRequestHasItsOwnSteps(t *testing.T) {
 	got, r := runProject(t, dir, schedule, append(inVirtualTime, "--converge-within", "8s", "--rate", "4")...)
 	if got.code != chaos.ExitPass || len(r.Application.Baseline.Steps.Requests) != 2 || r.Application.Trials[0].Struck != 1 {
 		t.Errorf("seed 1: exit code %d\n%s%s", got.code, got.stdout, got.stderr)
-	}
-}
-
-// The verdict does not matter, and the short limit only shortens the baseline.
-func TestEachFaultAtAStepHasEvidenceInContainers(t *testing.T) {
-	testenv.Long(t)
-	t.Parallel()
-
-	var schedule strings.Builder
-	for i, name := range []string{"reset", "close", "late", "never", "pause-sender", "kill-sender", "kill-receiver"} {
-		fmt.Fprintf(&schedule, "at %dms step fault=%s sender=api receiver=store message=place+ID for 100ms\n", 100*i, name)
-	}
-	got, r := runProject(t, exampleProject(t, "", true), schedule.String()+"end 2s\n", "--converge-within", "20s", "--rate", "2")
-
-	if len(r.Faults) != 7 {
-		t.Fatalf("not all faults were executed\n%s%s", got.stdout, got.stderr)
-	}
-	for _, f := range r.Faults {
-		if f.Evidence.Outcome != fault.Verified {
-			t.Errorf("%s has the evidence %+v\n%s", f.Name(), f.Evidence, got.stdout)
-		}
 	}
 }

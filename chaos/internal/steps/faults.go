@@ -16,6 +16,8 @@ const (
 	KillSender   Fault = "kill-sender"
 	PauseSender  Fault = "pause-sender"
 	Never        Fault = "never"
+	Twice        Fault = "twice"
+	Mute         Fault = "mute"
 )
 
 // Type has all that the lab knows about a Fault. Schedules, the list of a hunt, the diagrams and the manual read it.
@@ -65,6 +67,8 @@ type Moment interface {
 	Close() error
 	Delay() error
 	Withhold() error
+	Repeat() error
+	Mute() error
 	Pause() error
 	Kill() error
 	Refuse() error
@@ -138,6 +142,26 @@ var Types = []Type{
 		Within:   Brief,
 		Fits:     func(s Site) bool { return !s.FromStore }, // the pause of a store is like a late reply
 		Act:      Moment.Pause,
+	},
+	{
+		Fault:    Twice,
+		Name:     "twice",
+		What:     "the load runs again with the same id: after the first request, or while that waits at a write",
+		Sentence: "the same request comes again while MESSAGE from SENDER to RECEIVER is on its way",
+		Fits:     func(s Site) bool { return !s.InBackground() && !s.Reply && (s.Durable || s.Opaque || s.Sender == Load) },
+		Act:      Moment.Repeat,
+	},
+	{
+		Fault:    Mute,
+		Name:     "mute",
+		What:     "the connection, and the next new one, are silent until the client gives up; after 5 min, until the verdict",
+		Sentence: "the connection falls silent at MESSAGE from SENDER to RECEIVER",
+		Promise:  "partition",
+		Loses:    true,
+		Within:   5 * time.Minute,
+		// A request stays without an acknowledgement, so TCP_USER_TIMEOUT counts as a timeout. libpq has no other one for a query.
+		Fits: func(s Site) bool { return !s.Reply && s.Sender != Load && s.Receiver != Load && !s.FromStore },
+		Act:  Moment.Mute,
 	},
 	{
 		Fault:    Never,

@@ -41,6 +41,9 @@ func (s Strike) Sweeps() bool { return s.Message == "" }
 // Victim returns the service that the fault kills or pauses, or an empty string.
 func (s Strike) Victim() string { return s.Fault.Type().Victim.Of(s.Sender, s.Receiver) }
 
+// RepeatsAfterwards reports whether the strike repeats a request after its end. `twice` does so at a message of the load itself.
+func (s Strike) RepeatsAfterwards() bool { return s.Fault == Twice && s.Sender == Load }
+
 // IsProlonged reports whether the strike waits longer than the usual form of its fault.
 func (s Strike) IsProlonged() bool { return s.Within > NewStrike(s.Step, s.Fault).Within }
 
@@ -77,6 +80,9 @@ func (s Strike) Condition() string {
 	receiver := strings.Replace(s.Receiver, Load, "the load", 1)
 	words := strings.NewReplacer("MESSAGE", message, "SENDER", sender, "RECEIVER", receiver, "ERROR", s.errorPhrase())
 	text := words.Replace(s.Fault.Type().Sentence)
+	if s.RepeatsAfterwards() {
+		text = "the same request comes again after its end"
+	}
 
 	if s.Times > 1 {
 		text += fmt.Sprintf(", up to %d times in a row", s.Times)
@@ -163,6 +169,8 @@ func ParseStrike(params map[string]string) (Strike, error) {
 		return s, errors.New("give sender, receiver and message together, or none of them for all steps of the request")
 	case s.Error != "" && s.Fault != Refuse:
 		return s, errors.New("only fault=refuse has an error")
+	case s.Fault == Twice && s.InBackground():
+		return s, errors.New("fault=twice repeats a request of the load, and nth=0 is a step without a request")
 	case s.Victim() == Load:
 		return s, fmt.Errorf("fault=%s would hit the load, which no fault hits", s.Fault)
 	}

@@ -33,6 +33,8 @@ type Trial struct {
 	// between this trial and its check, which may have repaired its damage.
 	Cut       bool `json:"cut,omitempty"`
 	Overtaken bool `json:"overtaken,omitempty"`
+	// Hung is the container that has not given up a silent connection.
+	Hung string `json:"hung,omitempty"`
 
 	Requests []Execution `json:"requests,omitempty"`
 	Lines    []Line      `json:"lines,omitempty"` // of the first strike; a run keeps them only if it may have done harm

@@ -106,6 +106,8 @@ func (w *Watch) wantsHealthCheck(c *container, now time.Time) bool {
 		return h.checked.Before(a.decisive()) || age >= 2*checkEvery
 	case a != nil:
 		return min(age, now.Sub(w.asked)) >= restEvery
+	case w.single && w.listener.Mutes():
+		return false
 	case w.single: // a step of the background may be a message of this check
 		return (!w.atRequest || h.failures > 0) && age >= checkEvery
 	case w.striking > 0: // the messages of this check may be the only ones that meet the fault
@@ -123,7 +125,7 @@ func (w *Watch) awaitNextLook(ctx context.Context, c *container) {
 		w.mu.Lock()
 		defer w.mu.Unlock()
 
-		atRequest := w.single && w.atRequest && !c.struck
+		atRequest := w.single && (w.atRequest || w.listener.Mutes()) && !c.struck
 		inLongFault := !w.single && w.striking > 0 && time.Since(w.groupBegan) > 2*steady
 		return w.onDemand() && (atRequest || inLongFault) && time.Since(c.looked) < steady
 	}

@@ -23,6 +23,7 @@ type invariant struct {
 	held, at time.Time
 	before   string // its output before the load began
 	pending  string // what the lab still waits for
+	excused  bool   // its output counts no more: see twice.go
 }
 
 func (i *invariant) record(zero time.Time) application.Invariant {
@@ -155,6 +156,9 @@ func (w *Watch) try(ctx context.Context, i *invariant) result {
 	}
 	i.Problem = ""
 	i.Runs++
+	if i.excused {
+		found.output = ""
+	}
 	if found.output == "" && i.Output == "" {
 		i.held = began
 	}
@@ -227,6 +231,13 @@ func (w *Watch) tryAlways(ctx context.Context, i *invariant, final bool) bool {
 
 // violate needs w.mu.
 func (w *Watch) violate(i *invariant, found result, at time.Time) {
+	if w.excusesRepetition(i, found.output) {
+		i.held = at
+		i.Growing = false
+		i.Changing = false
+		return
+	}
+
 	i.Output = found.output
 	i.In = found.in
 	i.at = at

@@ -64,6 +64,9 @@ func (w *Watch) Recover(ctx context.Context, fault int) Outcome {
 	w.mu.Unlock()
 
 	r, decided := w.judgeGroup(ctx, after, false)
+	if decided && !r.failed() && !w.Broken() && w.listener.Mutes() {
+		r, decided = w.endSilence(ctx, after)
+	}
 	if !decided {
 		return Outcome{}
 	}
@@ -72,6 +75,7 @@ func (w *Watch) Recover(ctx context.Context, fault int) Outcome {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.suspect(fault)
+	w.suspectHung()
 	w.noteOvertaken()
 	unobserved := func(c *container) bool { return c.hit && !w.observed(c) }
 	return Outcome{

@@ -168,7 +168,7 @@ func (w *Watch) TryStep(ctx context.Context, number int, strike steps.Strike, p 
 		}
 
 		w.beginSingle(ctx)
-		trial, err := w.tryOne(ctx, project, strike, p)
+		trial, err := w.tryOne(ctx, project, number, strike, p)
 		trial.Number = number
 		trials = append(trials, trial)
 
@@ -186,7 +186,7 @@ func (w *Watch) TryStep(ctx context.Context, number int, strike steps.Strike, p 
 // judgeWithinSweep waits for a recovery between two trials of one fault, where a hunt would do so too. It reports whether the sweep goes on.
 func (w *Watch) judgeWithinSweep(ctx context.Context, number int, before, next steps.Strike) bool {
 	w.mu.Lock()
-	isDue := w.hopeless || len(w.unjudged) >= steps.BatchMax || before.Batch() != next.Batch()
+	isDue := w.hopeless || w.listener.Mutes() || len(w.unjudged) >= steps.BatchMax || before.Batch() != next.Batch()
 	w.mu.Unlock()
 
 	if isDue {
@@ -206,16 +206,20 @@ func (w *Watch) noteOvertaken() {
 	w.unjudged = nil
 }
 
-func (w *Watch) tryOne(ctx context.Context, project *tap.Project, strike steps.Strike, p steps.Processes) (steps.Trial, error) {
+func (w *Watch) tryOne(ctx context.Context, project *tap.Project, number int, strike steps.Strike, p steps.Processes) (trial steps.Trial, err error) {
 	w.mu.Lock()
 	w.atRequest = !strike.InBackground()
 	hopeless := w.hopeless || slices.ContainsFunc(w.running(), func(c *container) bool { return c.isDown() && !c.struck })
 	w.mu.Unlock()
-	if hopeless {
+	if hopeless || w.listener.Mutes() {
 		return steps.Trial{Strike: strike, Cut: true, Evidence: "the application had not recovered from an earlier fault"}, nil
 	}
 
-	trial, err := project.Try(ctx, strike, p)
+	if strike.Fault == steps.Twice {
+		trial, err = w.tryTwice(ctx, project, number, strike, p)
+	} else {
+		trial, err = project.Try(ctx, strike, p)
+	}
 	if !errors.Is(err, tap.ErrBroken) {
 		return trial, err
 	}
@@ -254,7 +258,8 @@ func (w *Watch) strikesFor(strike steps.Strike, catalog steps.Catalog) (strikes 
 	for _, listed := range all {
 		strike.Step = listed.Step
 		isSpared := strike.Victim() == steps.Load || slices.Contains(w.system.Outside, strike.Victim())
-		if !isSpared && strike.IsPossibleWith(listed.Errors) {
+		lacksRequest := strike.Fault == steps.Twice && strike.InBackground()
+		if !isSpared && !lacksRequest && strike.IsPossibleWith(listed.Errors) {
 			strikes = append(strikes, strike)
 		}
 	}

@@ -93,6 +93,7 @@ type Watch struct {
 	hopeless  bool // the requests of a trial have failed for long, so that further ones wait for a recovery
 	trials    []steps.Trial
 	unjudged  []time.Time // the ends of the latest trials, after which no recovery has come yet
+	repeated  repetitions
 
 	stepsChanged bool // see application.Record
 }

@@ -32,6 +32,8 @@ type placed struct {
 	ends bool
 	// bringsWork means that its receiver has not asked for it within the request, as with a call or a job.
 	bringsWork bool
+	// polls means that its reply is empty in the background.
+	polls bool
 }
 
 // placedSteps returns all steps of the catalog.
@@ -53,6 +55,7 @@ func place(request []steps.Listed) (all []placed) {
 		p := placed{Listed: step, role: roleOf(step, request), stretch: writes[caller]}
 		p.ends = !slices.ContainsFunc(request, func(reply steps.Listed) bool { return answers(reply, step) })
 		p.bringsWork = !slices.ContainsFunc(request, func(call steps.Listed) bool { return answers(step, call) })
+		p.polls = step.InBackground() && slices.ContainsFunc(request, func(reply steps.Listed) bool { return answers(reply, step) && isEmpty(reply) })
 
 		if p.role == write {
 			writes[caller]++
@@ -86,6 +89,8 @@ func roleOf(step steps.Listed, request []steps.Listed) role {
 	return write
 }
 
+func isEmpty(reply steps.Listed) bool { return strings.HasPrefix(reply.Message, "empty ") }
+
 func ofLoad(s steps.Listed) bool { return s.Sender == steps.Load || s.Receiver == steps.Load }
 
 // cacheVerbs are the commands of Redis and memcached that only replace or drop a value.
@@ -118,6 +123,15 @@ func (l *List) classOf(strike steps.Strike, p placed) (_ class, isOwn bool) {
 	isReset := strike.Fault == steps.Reset && strike.Times == 1
 	isLate := strike.Fault == steps.Late && strike.Within <= steps.Brief
 
+	switch strike.Fault {
+	case steps.Twice:
+		return classOfTwice(strike, p)
+	case steps.Mute:
+		return classOfMute(strike, p)
+	case steps.Never: // its reset frees a client that `mute` shows to hang
+		return ofLink, false
+	}
+
 	switch p.role {
 	case edge: // the application never learns of a lost request
 		return class{strike.Label(), edge, p.Step}, isReset && p.Durable && p.Reply
@@ -125,9 +139,6 @@ func (l *List) classOf(strike steps.Strike, p placed) (_ class, isOwn bool) {
 	case cache:
 		ofVerb := ofLink
 		ofVerb.Message = verbOf(p.Listed)
-		if strike.Fault == steps.Never {
-			return ofLink, p.ends
-		}
 		return ofVerb, isReset || !p.Reply && (isLate || strike.Fault == steps.KillSender) // with its reply, because it may take a lock
 
 	case read:
@@ -139,7 +150,7 @@ func (l *List) classOf(strike steps.Strike, p placed) (_ class, isOwn bool) {
 		}
 
 	case idle: // a poll may have a connection and a timeout of its own
-		if strings.HasPrefix(p.Message, "empty ") {
+		if isEmpty(p.Listed) {
 			ofLink.Message = verbOf(p.Listed)
 		}
 
@@ -147,8 +158,8 @@ func (l *List) classOf(strike steps.Strike, p placed) (_ class, isOwn bool) {
 		return l.classOfWrite(strike, p, ofLink)
 	}
 
-	// The library of a link decides what a close, a silence or many errors do.
-	losesMessage := isReset || strike.Fault == steps.Close || strike.Fault == steps.Never
+	// The library of a link decides what a close or many errors do.
+	losesMessage := isReset || strike.Fault == steps.Close
 	return ofLink, strike.Times > 1 || losesMessage && p.ends
 }
 
@@ -156,8 +167,6 @@ func (l *List) classOfWrite(strike steps.Strike, p placed, ofLink class) (_ clas
 	ofStep := class{strike.Label(), write, p.Step}
 
 	switch {
-	case strike.Fault == steps.Never:
-		return ofLink, p.ends
 	case strike.Times > 1 || strike.Within > steps.Brief: // pools, timeouts and leases belong to a link
 		return ofLink, true
 	case strike.Fault == steps.Reset || strike.Fault == steps.Late:
@@ -172,4 +181,24 @@ func (l *List) classOfWrite(strike steps.Strike, p placed, ofLink class) (_ clas
 		return ofStep, p.bringsWork
 	}
 	return ofLink, !p.Reply // a pause is a late reply, except for the other connections of the process
+}
+
+func classOfTwice(strike steps.Strike, p placed) (_ class, isOwn bool) {
+	if strike.RepeatsAfterwards() {
+		return class{fault: strike.Label(), Step: steps.Step{Request: p.Request}}, true
+	}
+	return class{strike.Label(), write, p.Step}, p.role == write
+}
+
+// classOfMute has few classes, because each may wait for minutes. Timeouts belong to the library of a link, but a loop in the background
+// may have a connection of its own. Only a client that expects a reply can miss it.
+func classOfMute(strike steps.Strike, p placed) (_ class, isOwn bool) {
+	c := class{fault: strike.Label(), Step: steps.Step{Kind: steps.Kind{Sender: p.Sender, Receiver: p.Receiver}}}
+	if p.InBackground() {
+		c.role = idle
+	}
+	if p.polls {
+		c.Message = verbOf(p.Listed)
+	}
+	return c, !p.ends || p.Opaque
 }

@@ -43,7 +43,7 @@ func (l *List) trialTakes(strike steps.Strike) time.Duration {
 	case strike.Fault.Type().Within == 0:
 		return time.Duration(strike.Times)*once + shared
 	}
-	return 2*once + strike.Within/2 + shared
+	return 2*once + min(strike.Within, steps.Long)/2 + shared
 }
 
 func (l *List) usual(c application.Container) (usual application.Usual) {

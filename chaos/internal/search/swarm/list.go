@@ -127,6 +127,7 @@ func (l *List) allows(e ledger.Entry) bool {
 const (
 	LongLane  = "long"  // such a copy mostly waits
 	crowdLane = "crowd" // it has many clients
+	twiceLane = "twice" // a repeated request may spoil its invariants without being a failure
 )
 
 // The numbers of clients. The load is most of the cost of a run.
@@ -151,6 +152,9 @@ func (l *List) completed(e ledger.Entry) ledger.Entry {
 	}
 	if isLong(e) {
 		e.Lane = LongLane
+	}
+	if strike, _ := strikeOf(e); strike.Fault == steps.Twice && len(l.Known.Invariants) > 0 {
+		e.Lane = twiceLane
 	}
 	return e
 }
@@ -214,8 +218,10 @@ func (l *List) rank(e ledger.Entry) int {
 	case e.Part == ledger.FirstPass:
 		return len(application.Dependants(l.Known.Links, e.Target))
 
-	case isLong(e):
+	case e.Fault == string(steps.Mute): // it may wait for minutes, which must not begin at the end of the hunt
 		return 4
+	case isLong(e):
+		return 5
 	case e.Lane == crowdLane:
 		return 3
 	case e.Fault == "new-address":

@@ -71,6 +71,10 @@ func (l *List) fits(strike steps.Strike, step steps.Listed) bool {
 	switch {
 	case strike.Victim() == steps.Load:
 		return false
+	case strike.Fault == steps.Twice && !strike.RepeatsAfterwards() && l.subject.Load.Clients == 1: // its executions may share their data
+		return false
+	case strike.Fault == steps.Mute && l.isOutside(strike.Sender):
+		return false
 	case strike.Times > 1:
 		return !step.Reply && step.Sender != steps.Load
 	case strike.IsProlonged():
@@ -124,7 +128,7 @@ func (l *List) trials() (entries []ledger.Entry) {
 
 // opens reports whether a strike loses or delays a write of a request. That costs a tenth of a kill, and most known bugs need no more.
 func opens(strike steps.Strike, step placed) bool {
-	isBrief := strike.Victim() == "" && strike.Times == 1 && strike.Within <= steps.Brief
+	isBrief := strike.Victim() == "" && strike.Times == 1 && strike.Within <= steps.Brief && strike.Fault != steps.Twice
 	isLateReply := strike.Fault == steps.Late && step.Reply
 	return step.role == write && !step.InBackground() && isBrief && !isLateReply
 }

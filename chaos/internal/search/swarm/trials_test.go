@@ -44,7 +44,7 @@ func TestAFaultThatIsNotPromisedIsNotTriedAtAStepEither(t *testing.T) {
 			faults = fault.Union(faults, []steps.Fault{strike.Fault})
 		}
 	}
-	if want := []steps.Fault{steps.Late, steps.Refuse, steps.PauseSender, steps.Never}; !slices.Equal(faults, want) {
+	if want := []steps.Fault{steps.Late, steps.Refuse, steps.PauseSender, steps.Twice, steps.Mute, steps.Never}; !slices.Equal(faults, want) {
 		t.Errorf("the list has %q, want %q", faults, want)
 	}
 }

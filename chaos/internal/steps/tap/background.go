@@ -108,7 +108,7 @@ func (l *Listener) Waiting(client string) (all []Waiting) {
 	defer l.mu.Unlock()
 
 	for _, c := range l.conns {
-		if !c.ended.IsZero() || l.places[c.client].container != client {
+		if !c.ended.IsZero() || !c.muted.IsZero() || l.places[c.client].container != client {
 			continue
 		}
 

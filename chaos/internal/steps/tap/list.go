@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/steps"
-	"raftlab/internal/containers"
 	"raftlab/internal/sleep"
 )
 
@@ -39,9 +38,7 @@ func (p *Project) List(ctx context.Context, names []string, limit time.Duration)
 // intercept makes each packet wait for the Listener until the call of `end`, as in a trial. Otherwise, the Tap of containers skips bulk data,
 // and the messages behind it. It fails only after an interrupt or a breakdown, which Listener.Err reports.
 func (p *Project) intercept(ctx context.Context) (end func()) {
-	var tap containers.Tap
-	p.locked(func() { tap = p.Listener.tap })
-
+	tap := p.Listener.currentTap()
 	_ = tap.Intercept(ctx, true)
 	return func() { _ = tap.Intercept(context.WithoutCancel(ctx), false) }
 }

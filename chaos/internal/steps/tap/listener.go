@@ -15,6 +15,7 @@ import (
 	"errors"
 	"maps"
 	"net/netip"
+	"slices"
 	"sync"
 	"time"
 
@@ -40,6 +41,9 @@ type Listener struct {
 	unplaced map[blindSpot[netip.Addr]]bool
 	blind    map[blindSpot[place]]bool
 
+	muted    []*conn // see mute.go
+	replaced *conn   // the next new connection between its ends is muted too
+
 	trace  *trace // nil unless a single request runs
 	writes map[int64]*writes
 	gaps   int // how often the Tap has missed bytes
@@ -54,7 +58,9 @@ type idRange struct{ first, last int64 }
 type conn struct {
 	id             uint64
 	client, server netip.Addr
+	clientPort     uint16
 	opened         time.Time
+	muted          time.Time
 	decoder        *protocol.Conn
 	hasGap         bool
 	streamsSince   time.Time // zero unless a response is open
@@ -104,6 +110,12 @@ func (l *Listener) Err() error {
 	return l.failure
 }
 
+func (l *Listener) currentTap() containers.Tap {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.tap
+}
+
 // Place says which container has some addresses. All other addresses are those of the load.
 func (l *Listener) Place(container, service string, addresses []netip.Addr) {
 	l.mu.Lock()
@@ -143,11 +155,11 @@ func (l *Listener) See(p containers.Piece) (hold bool) {
 
 	if p.End {
 		l.noteEnd(p)
-		return false
+		return slices.ContainsFunc(l.muted, func(c *conn) bool { return c.id == p.Conn })
 	}
 
 	c := l.connOf(p)
-	return c.refusal.takesAnswer(p) || l.decode(c, p)
+	return l.mutes(c) || c.refusal.takesAnswer(p) || l.decode(c, p)
 }
 
 // decode follows a piece with data, and reports whether the Tap must hold it.
@@ -193,6 +205,7 @@ func (l *Listener) connOf(p containers.Piece) *conn {
 	l.sweep()
 	isID := func(number int64) bool { return l.ids.first <= number && number <= l.ids.last }
 	c := &conn{id: p.Conn, client: p.Client.Addr(), server: p.Server.Addr(), opened: time.Now(), decoder: l.sessions.NewConn(isID)}
+	c.clientPort = p.Client.Port()
 	l.conns[p.Conn] = c
 	return c
 }
@@ -205,7 +218,9 @@ func (l *Listener) sweep() {
 		return
 	}
 	l.swept = time.Now()
-	maps.DeleteFunc(l.conns, func(_ uint64, c *conn) bool { return !c.ended.IsZero() && time.Since(c.ended) > halfClosedMax })
+	maps.DeleteFunc(l.conns, func(_ uint64, c *conn) bool {
+		return !c.ended.IsZero() && time.Since(c.ended) > halfClosedMax && c.muted.IsZero()
+	})
 }
 
 func (l *Listener) noteEnd(p containers.Piece) {

@@ -21,6 +21,8 @@ type Application interface {
 	Hit(containers []string, stops bool)
 	// AwaitWork waits until a container that the lab has started works again, but not for long.
 	AwaitWork(ctx context.Context, container string)
+	// HasDropped reports whether a look after a time has found a container without its connection from a port.
+	HasDropped(container string, clientPort int, since time.Time) bool
 }
 
 // Project executes single requests. Only one goroutine may use it at a time.
@@ -95,12 +97,17 @@ type execution struct {
 
 // begin starts a request, and kills it after `limit`.
 func (p *Project) begin(ctx context.Context, t *trace, name string, limit time.Duration) *execution {
-	e := &execution{Execution: steps.Execution{ID: p.Application.NewID()}, began: time.Now(), done: make(chan struct{})}
+	id := p.Application.NewID()
 	p.locked(func() {
-		t.ids = append(t.ids, e.ID)
-		p.Listener.writes[e.ID] = newWrites()
+		t.ids = append(t.ids, id)
+		p.Listener.writes[id] = newWrites()
 	})
+	return p.start(ctx, id, name, limit)
+}
 
+// start is begin for an id that the trace has.
+func (p *Project) start(ctx context.Context, id int64, name string, limit time.Duration) *execution {
+	e := &execution{Execution: steps.Execution{ID: id}, began: time.Now(), done: make(chan struct{})}
 	go func() {
 		defer close(e.done)
 		ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("no end within %v", limit.Round(time.Second)))

@@ -51,7 +51,7 @@ func (p *Project) Try(ctx context.Context, strike steps.Strike, processes steps.
 		return t.Trial, err
 	}
 	err = t.repeat(ctx)
-	ended := t.tap.Intercept(context.WithoutCancel(ctx), false)
+	ended := t.tap.Intercept(context.WithoutCancel(ctx), p.Listener.Mutes())
 	return t.Trial, cmp.Or(ended, p.Listener.Err(), err)
 }
 

@@ -30,7 +30,8 @@ type Conn struct {
 	changed       *signal       // wakes Read and Write
 	late          time.Duration // how long ago a guest has sent what this end sends now
 
-	held []chunk // what this end has sent, and the Tap keeps
+	held      []chunk // what this end has sent, and the Tap keeps
+	heldSince time.Time
 
 	// What this end receives.
 	flying  []chunk     // sent by the peer, in order

@@ -65,11 +65,19 @@ func (t *Tap) holds(c *Conn, k chunk) bool {
 
 	if len(c.held) == 0 {
 		t.holding = append(t.holding, c)
+		c.missAcknowledgement()
 	}
 	k.wanted = wanted
 	c.held = append(c.held, k)
 	c.peer.size += len(k.bytes) // they fill the window
 	return true
+}
+
+// missAcknowledgement starts the timer of the sender. As in containers, nothing acknowledges the chunks that the Tap holds.
+func (c *Conn) missAcknowledgement() {
+	sent := time.Now()
+	c.heldSince = sent
+	c.awaitAcknowledgement(sent, func() bool { return len(c.held) > 0 && c.heldSince.Equal(sent) })
 }
 
 // lock first lets the process finish whose message has woken the caller. Otherwise, Go would choose the order of the two.

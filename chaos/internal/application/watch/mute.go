@@ -1,0 +1,59 @@
+package watch
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"raftlab/chaos/internal/application"
+)
+
+// This file judges a client that has not given up a connection under the fault `mute`. The connection stays silent during the wait for the
+// recovery. If all works nevertheless, only one request or thread hangs, which is a suspicion.
+
+func (s single) HasDropped(name string, clientPort int, since time.Time) bool {
+	s.w.mu.Lock()
+	defer s.w.mu.Unlock()
+
+	c := s.w.containerNamed(name)
+	if c == nil || !c.polled.After(since.Add(lookEvery)) { // a slow poll may be older than the connection
+		return false
+	}
+	for _, connection := range c.sockets {
+		if connection.Open && !connection.Accepted && connection.ClientPort == clientPort {
+			return false
+		}
+	}
+	return true
+}
+
+// endSilence resets the silent connections after a verdict, and waits for the recovery from that.
+func (w *Watch) endSilence(ctx context.Context, a wait) (recovery, bool) {
+	project, release := w.newProject()
+	defer release()
+	if project.Unmute(ctx) != nil { // the next fault reports the breakdown of the Tap
+		return recovery{}, false
+	}
+
+	w.mu.Lock()
+	w.healed = time.Now()
+	a.since = w.healed
+	a.limit = a.since.Add(w.bound)
+	w.mu.Unlock()
+	return w.judgeGroup(ctx, a, false)
+}
+
+// suspectHung adds the suspicions of the trials since the last recovery. It needs w.mu.
+func (w *Watch) suspectHung() {
+	for _, trial := range w.trials[len(w.trials)-len(w.unjudged):] {
+		c := w.containerNamed(trial.Hung)
+		if c == nil || w.Broken() {
+			continue
+		}
+
+		text := fmt.Sprintf("has waited on a silent connection for %v, without a timeout or a heartbeat; "+
+			"each such connection may block a request or a thread for good", trial.Strike.Within)
+		s := application.Suspicion{Fault: trial.Number, Container: c.state.Service, Text: text}
+		w.suspicions = append(w.suspicions, suspicion{Suspicion: s})
+	}
+}

@@ -1,0 +1,139 @@
+package tap
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/steps"
+	"raftlab/internal/sleep"
+)
+
+// This file has the fault `mute`. The Tap holds all data of a connection, in both directions, and neither end is told. A client must give
+// up by a timeout of its own. If it does not, the connection stays silent beyond the trial, so that the verdict shows what has stopped.
+//
+// A pool may have a timeout for its queries, and none for its logins. So the next new connection of the client is silent too.
+
+// mutes reports whether the Tap must hold a piece of this connection. It needs l.mu.
+func (l *Listener) mutes(c *conn) bool {
+	old := l.replaced
+	isNext := old != nil && c.client == old.client && c.server == old.server && c.opened.After(old.muted)
+	if isNext {
+		l.replaced = nil
+		l.mute(c)
+	}
+	return !c.muted.IsZero()
+}
+
+// mute needs l.mu.
+func (l *Listener) mute(c *conn) {
+	c.muted = time.Now()
+	l.muted = append(l.muted, c)
+}
+
+// Mutes reports whether a connection is silent now.
+func (l *Listener) Mutes() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return len(l.muted) > 0
+}
+
+func (m *moment) Mute() error {
+	l := m.Listener
+	struck := m.hit.conn
+	m.locked(func() {
+		l.mute(struck)
+		if struck.opened.Before(m.trace.began) { // otherwise each request has a new one
+			l.replaced = struck
+		}
+	})
+
+	fate, err := m.awaitTimeout(struck)
+	m.mark("lost, and the connection is silent; " + fate)
+
+	second := m.provokeConnection()
+	var next *conn
+	m.locked(func() {
+		l.replaced = nil
+		if n := len(l.muted); n > 0 && l.muted[n-1] != struck {
+			next = l.muted[n-1]
+		}
+	})
+	if next != nil && err == nil {
+		fate, err = m.awaitTimeout(next)
+		m.note("the next new connection is silent too; " + fate)
+	}
+
+	if second != nil {
+		m.finishRequest(m.ctx, m.trace, second)
+	}
+	return err
+}
+
+// provokeConnection gives a client that has given up the time to connect again. Many pools wait for the next request.
+func (m *moment) provokeConnection() (second *execution) {
+	needsNone := func() bool { return m.Listener.replaced == nil || len(m.Listener.muted) > 0 }
+	if m.await(m.ctx, m.window(), needsNone) || m.first == nil {
+		return nil
+	}
+
+	<-m.first.done
+	second = m.begin(m.ctx, m.trace, m.request.Name, m.requestLimit())
+	m.await(m.ctx, m.request.Took+m.window(), needsNone)
+	return second
+}
+
+// awaitTimeout waits until the client gives up a silent connection. The server is then told, so that it frees its locks.
+func (m *moment) awaitTimeout(c *conn) (fate string, _ error) {
+	const lookEvery = 200 * time.Millisecond
+
+	var client string
+	m.locked(func() { client = m.Listener.placeOf(c.client).container })
+	hasGivenUp := func() (ended bool) {
+		m.locked(func() { ended = c.clientEnded })
+		// After TCP_USER_TIMEOUT, Linux sends no packet (tcp_write_err in net/ipv4/tcp_timer.c).
+		return ended || m.Application.HasDropped(client, int(c.clientPort), c.muted)
+	}
+
+	for !hasGivenUp() {
+		if time.Since(c.muted) >= m.Strike.Within || !sleep.For(m.ctx, lookEvery) {
+			m.Hung = client
+			return fmt.Sprintf("%s still waits after %v", client, time.Since(c.muted).Round(time.Second)), m.spareListener(c)
+		}
+	}
+	return fmt.Sprintf("%s gives it up within %v", client, humanize.Duration(time.Since(c.muted))), m.unmute(m.uncancelled, c)
+}
+
+// spareListener ends the silence before the verdict if the client only waits for work, and so could not expect an answer by any time.
+func (m *moment) spareListener(c *conn) error {
+	_, isPoll := m.Catalog.Find(steps.Step{Kind: m.Strike.Kind})
+	var listens bool
+	m.locked(func() { listens = len(c.decoder.Waiting()) > 0 })
+	if listens && !isPoll {
+		return m.unmute(m.uncancelled, c)
+	}
+	return nil
+}
+
+func (p *Project) unmute(ctx context.Context, c *conn) error {
+	l := p.Listener
+	err := l.currentTap().Break(ctx, c.id, true)
+	l.forget(c)
+	p.locked(func() { l.muted = slices.DeleteFunc(l.muted, func(other *conn) bool { return other == c }) })
+	return err
+}
+
+// Unmute resets the connections that trials have left silent.
+func (p *Project) Unmute(ctx context.Context) error {
+	var muted []*conn
+	p.locked(func() { muted = slices.Clone(p.Listener.muted) })
+
+	var errs []error
+	for _, c := range muted {
+		errs = append(errs, p.unmute(ctx, c))
+	}
+	return errors.Join(append(errs, p.Listener.currentTap().Intercept(ctx, false))...)
+}
