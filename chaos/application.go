@@ -11,6 +11,7 @@ import (
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/application"
 	"raftlab/chaos/internal/application/watch"
+	"raftlab/chaos/internal/burst"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/steps"
 	"raftlab/chaos/internal/steps/tap"
@@ -52,6 +53,11 @@ func (t tapped) Unwrap() harness.System { return t.System }
 // TryStep executes the fault `step`.
 func (t tapped) TryStep(ctx context.Context, number int, strike steps.Strike, p steps.Processes) ([]steps.Trial, string, error) {
 	return t.services.watch.TryStep(ctx, number, strike, p)
+}
+
+// Burst executes the fault `burst`.
+func (t tapped) Burst(ctx context.Context, number int, limits burst.Limits) (burst.Result, error) {
+	return t.services.watch.Burst(ctx, number, limits)
 }
 
 func isApplication(s harness.System) bool {

@@ -106,6 +106,8 @@ func (r Run) applicationStory(c Check) (Story, bool) {
 		headline := "The service " + t.Service + verb + "work again"
 		if t.Symptom == application.LoadFails {
 			headline = "The load" + verb + "succeed again"
+		} else if t.Symptom == application.Behind {
+			headline = "The application" + verb + "catch up after a burst"
 		}
 		return Story{Headline: sentenced(headline + condition), Lead: sentenced(reason)}, true
 	}

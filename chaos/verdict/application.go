@@ -43,11 +43,30 @@ func (j *judge) checkApplication() {
 			return j.checkRecovery(a, name, humanize.Count(ok, "successful execution"))
 		})
 	}
+	j.checkCatchingUp(a)
 	j.settled()
 	j.add("records", func() Check { return checkRecords(j.History, j.Written, j.Failed.Files, j.Changed) })
 	j.checkAssertionsAndFaults()
 	j.add("coverage", j.checkInjected)
 	j.checkEnvironment()
+}
+
+// checkCatchingUp adds the check of the fault `burst`, if the run has one.
+func (j *judge) checkCatchingUp(a *application.Record) {
+	i := slices.IndexFunc(j.Faults, func(f fault.Record) bool { return f.Fault.Kind == fault.Burst && f.Done() })
+	if i < 0 {
+		return
+	}
+
+	name := application.Trouble{Symptom: application.Behind}.Check()
+	evidence := j.Faults[i].Evidence
+	j.add(name, func() Check {
+		c := j.checkRecovery(a, name, evidence.Says)
+		if c.Verdict == Pass && (len(a.FailedChecks()) > 0 || evidence.Outcome != fault.Verified) {
+			return Check{Verdict: Nothing, Looked: notChecked("another check has failed, or the burst is not proven")}
+		}
+		return c
+	})
 }
 
 // checkServices adds a check for each service that must work again.
@@ -97,7 +116,7 @@ func (j *judge) checkRecovery(a *application.Record, name, looked string) Check 
 		}
 		if t.Symptom == application.Down { // no time would have helped
 			c.Class = Safety
-		} else {
+		} else if t.Symptom != application.Behind { // a trend has no deadline
 			c.Reason += fmt.Sprintf("; it had %v to recover (--converge-within)", a.Bound)
 		}
 		if t.Symptom == application.Unseen || t.Symptom == application.Paused {

@@ -91,6 +91,9 @@ func (*System) StopsWithAnyCode() {}
 // HasSteps tells the fault `step` that it is possible.
 func (*System) HasSteps() {}
 
+// HasLoad tells the fault `burst` whether it is possible.
+func (s *System) HasLoad() bool { return len(s.Load) > 0 }
+
 func (*System) Spec(harness.Node, []harness.Node) harness.Spec { return harness.Spec{} }
 
 // Ready accepts any node, because package watch decides what works.

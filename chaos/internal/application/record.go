@@ -116,6 +116,7 @@ const (
 
 	Disconnected Symptom = "connection missing"
 	Stalls       Symptom = "asks for no work"
+	Behind       Symptom = "stays behind" // of the whole application, under the load after a burst
 )
 
 // Trouble is a symptom of a service.
@@ -138,6 +139,9 @@ func (t Trouble) String() string {
 
 // Check returns the name of the check that the trouble fails.
 func (t Trouble) Check() string {
+	if t.Symptom == Behind {
+		return "the application catches up"
+	}
 	if t.Symptom == LoadFails {
 		return "the load of " + t.Service + " succeeds"
 	}
@@ -208,6 +212,8 @@ func (r *Record) Title(check string) string {
 	for _, trouble := range r.Troubles() {
 		switch {
 		case trouble.Check() != check:
+		case trouble.Symptom == Behind:
+			return "the application does not catch up"
 		case trouble.Symptom == LoadFails:
 			return "the load of " + trouble.Service + " does not succeed again"
 		default:

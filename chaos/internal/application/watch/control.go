@@ -18,7 +18,8 @@ func (w *Watch) Age() application.Age {
 }
 
 func (w *Watch) age() application.Age {
-	return application.Age{Lived: time.Since(w.began), Loaded: w.loadedFor(time.Now()), Requests: int(w.lastID % idsMax)}
+	requests := int(w.lastID%idsMax) - w.bursts.requests // with those of a burst, the control would be overloaded too
+	return application.Age{Lived: time.Since(w.began), Loaded: w.loadedFor(time.Now()), Requests: requests}
 }
 
 // Reach lets the copy become so old, and then executes the load and the invariants, as a recovery does. It returns the baseline with all

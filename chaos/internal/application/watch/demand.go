@@ -126,7 +126,7 @@ func (w *Watch) awaitNextLook(ctx context.Context, c *container) {
 		defer w.mu.Unlock()
 
 		atRequest := w.single && (w.atRequest || w.listener.Mutes()) && !c.struck
-		inLongFault := !w.single && w.striking > 0 && time.Since(w.groupBegan) > 2*steady
+		inLongFault := !w.single && !w.bursts.inForce && w.striking > 0 && time.Since(w.groupBegan) > 2*steady
 		return w.onDemand() && (atRequest || inLongFault) && time.Since(c.looked) < steady
 	}
 	for canWait() && sleep.For(ctx, urgentEvery) {

@@ -31,6 +31,10 @@ func (w *Watch) awaitInvariant(ctx context.Context, i *invariant, final bool) bo
 	began := time.Now()
 	work := backlog{progressed: began}
 
+	w.mu.Lock()
+	longest := backlogBounds*w.bound + time.Duration(w.bursts.requests)*time.Second // an invariant may list the jobs of a burst only late
+	w.mu.Unlock()
+
 	for ; ctx.Err() == nil; sleep.For(ctx, eventuallyEvery) {
 		tried := time.Now()
 		found := w.try(ctx, i)
@@ -41,7 +45,7 @@ func (w *Watch) awaitInvariant(ctx context.Context, i *invariant, final bool) bo
 
 		holds := found.ran && found.output == ""
 		stuck := tried.Sub(work.progressed) > w.bound
-		if !holds && !stuck && tried.Sub(began) <= backlogBounds*w.bound {
+		if !holds && !stuck && tried.Sub(began) <= longest {
 			continue
 		}
 

@@ -218,7 +218,7 @@ type driver struct {
 func (d *driver) Next(*rand.Rand, int) (linearizability.Operation, bool) {
 	d.w.mu.Lock()
 	defer d.w.mu.Unlock()
-	if len(d.Load) == 0 || d.w.loadPaused || !d.w.wantsRequest() {
+	if len(d.Load) == 0 || d.w.loadPaused || d.w.bursts.lockedOut || !d.w.wantsRequest() {
 		return linearizability.Operation{}, false
 	}
 

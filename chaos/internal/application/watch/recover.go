@@ -89,8 +89,12 @@ func (w *Watch) Recover(ctx context.Context, fault int) Outcome {
 // judgeGroup executes the three parts. `final` says that the run ends afterwards.
 func (w *Watch) judgeGroup(ctx context.Context, a wait, final bool) (recovery, bool) {
 	isJudged := final && w.Broken() // the wait that has ended the run has looked at all services
+	w.mu.Lock()
+	hasLoad := len(w.loads) > 0 && !w.bursts.lockedOut
+	w.mu.Unlock()
+
 	loaded := a
-	if len(w.loads) == 0 {
+	if !hasLoad {
 		loaded.quiet = a.since
 	} else {
 		loaded.until = time.Time{}
@@ -114,7 +118,7 @@ func (w *Watch) judgeGroup(ctx context.Context, a wait, final bool) (recovery, b
 		return r, false
 	}
 
-	if len(w.loads) > 0 && !isJudged {
+	if hasLoad && !isJudged {
 		r, decided = w.awaitQuiet(ctx, a, r)
 	}
 	if w.calm > 0 && decided && !r.failed() && !final {

@@ -76,6 +76,7 @@ type Watch struct {
 	lastID     int64 // of a request
 	invariants []*invariant
 	checks     int // executions of invariants in `always` that have not ended
+	bursts     bursts
 
 	// A calm load: see demand.go.
 	calm       time.Duration // between two requests that decide nothing; zero for a steady load
@@ -297,6 +298,7 @@ func (w *Watch) beginFault() {
 	}
 
 	w.firstFault = cmp.Or(w.firstFault, now)
+	w.bursts.lockedOut = false
 	w.striking++
 	w.strikes++
 }

@@ -92,6 +92,7 @@ var table = []row{
 	{fault: "replace", inContainers: cannot, inVirtualTime: "the compose file determines the nodes"},
 	{fault: "wipe", inContainers: cannot, inVirtualTime: "the compose file determines the nodes"},
 	{fault: "new-address", inContainers: "only the services of an application", inVirtualTime: cannot},
+	{fault: "burst", only: "all", inContainers: "needs an application with a load", inVirtualTime: "needs an application with a load"},
 	{fault: "step", only: "all", inContainers: "only an application has steps", inVirtualTime: "only an application has steps"},
 	{fault: "drain", inContainers: cannot, inVirtualTime: cannot},
 	{fault: "power-off", inContainers: cannot, inVirtualTime: cannot},

@@ -131,7 +131,7 @@ func resultOf(e begunEntry, o *outcome, complete bool) ledger.Result {
 		result.Outcome = ledger.Missed
 	case !isRipe:
 		result.Outcome = ledger.Cut
-	case !seen.Observed(e.faults[0].Nodes):
+	case !seen.Observed(e.faults[0].Nodes) && e.Target != steps.Load: // the load shows its own recovery
 		result.Outcome = ledger.Unobserved
 	default:
 		result.Outcome = ledger.Recovered

@@ -81,7 +81,7 @@ func (l *List) byClock() (entries []ledger.Entry) {
 	for _, link := range l.Known.Links {
 		entries = append(entries, l.atLink(link)...)
 	}
-	return entries
+	return append(entries, l.bursts()...)
 }
 
 func entry(name, target string, events ...schedule.Event) ledger.Entry {
@@ -165,7 +165,7 @@ func (l *List) inCrowd(service string) []ledger.Entry {
 }
 
 // usualKinds are the types of faults in the entries above.
-var usualKinds = []fault.Kind{fault.Crash, fault.Pause, fault.NewAddress, fault.Reset, fault.Partition, fault.AtStep}
+var usualKinds = []fault.Kind{fault.Crash, fault.Pause, fault.NewAddress, fault.Reset, fault.Partition, fault.AtStep, fault.Burst}
 
 // named returns the entries for those elements of Only that the others lack: a whole fault, or another type at each service.
 func (l *List) named(others []ledger.Entry) (entries []ledger.Entry) {

@@ -15,6 +15,9 @@ func (l *List) takes(e ledger.Entry) time.Duration {
 	if strike, atStep := strikeOf(e); atStep {
 		return l.trialTakes(strike)
 	}
+	if e.Lane == burstLane {
+		return burstTakes + l.recoveryOf(l.Known.Services()...)
+	}
 
 	var length, start time.Duration
 	var hit []string

@@ -167,12 +167,13 @@ func isLong(e ledger.Entry) bool {
 // markFirstPass marks the kill of each service, and the reset of each link. If the settings exclude kills, the first other fault of a
 // service takes their place. If they leave only faults of links, the same holds for the resets.
 func markFirstPass(entries []ledger.Entry) {
-	onlyLinks := !slices.ContainsFunc(entries, func(e ledger.Entry) bool { return e.Place == ledger.AtService })
+	onlyLinks := !slices.ContainsFunc(entries, func(e ledger.Entry) bool { return e.Place == ledger.AtService && e.Lane != burstLane })
 	met := map[string]bool{}
 	for i, e := range entries {
 		target, _, _ := strings.Cut(e.Target, ofReplica)
 		fits := e.Place == ledger.AtService || e.Place == ledger.AtLink && (e.Fault == "reset" || onlyLinks)
-		if fits && !met[target] {
+		isExtra := e.Lane == burstLane && len(entries) > 1
+		if fits && !met[target] && !isExtra {
 			entries[i].Part = ledger.FirstPass
 		}
 		met[target] = true
@@ -222,7 +223,7 @@ func (l *List) rank(e ledger.Entry) int {
 		return 4
 	case isLong(e):
 		return 5
-	case e.Lane == crowdLane:
+	case e.Lane == crowdLane || e.Lane == burstLane:
 		return 3
 	case e.Fault == "new-address":
 		return 0
@@ -283,7 +284,7 @@ func (l *List) Draw(seed uint64, entries []ledger.Entry) *ledger.Plan {
 
 	// Steps would crowd out the other entries, and need no luck.
 	short := sets.Filter(entries, func(e ledger.Entry) bool {
-		return e.Lane != LongLane && e.Lane != crowdLane && e.Place != ledger.AtStep
+		return e.Lane != LongLane && e.Lane != crowdLane && e.Lane != burstLane && e.Place != ledger.AtStep
 	})
 	if len(short) == 0 {
 		short = entries
