@@ -33,7 +33,8 @@ type services struct {
 // newServices makes the run show its backend and its faults a system that listens to the messages of the project, and strikes at them.
 func newServices(p *run, system application.System) *services {
 	atStep := func(e schedule.Event) bool { return e.Fault.Kind == fault.AtStep }
-	system.ListsSteps = system.IdleMin > 0 || slices.ContainsFunc(p.Schedule.Events, atStep)
+	comparesWork := system.FormerSteps != nil && system.FormerSteps.HasEffects() // a replay must have the checks of its original
+	system.ListsSteps = system.IdleMin > 0 || comparesWork || slices.ContainsFunc(p.Schedule.Events, atStep)
 
 	s := &services{run: p, system: system, listener: tap.NewListener()}
 	s.system.Advise = s.advise

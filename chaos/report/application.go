@@ -46,7 +46,7 @@ func (p *page) forApplication() (err error) {
 		}
 	}
 	if len(a.Invariants) == 0 {
-		p.App.Advice = application.Advice
+		p.App.Advice = a.Advice()
 	}
 	p.App.Failures = application.Failures(p.History.Operations)
 	p.App.Diagrams, err = p.diagrams()
@@ -108,6 +108,9 @@ func (r Run) applicationStory(c Check) (Story, bool) {
 			headline = "The load" + verb + "succeed again"
 		} else if t.Symptom == application.Behind {
 			headline = "The application" + verb + "catch up after a burst"
+		}
+		if t.OfWork() {
+			headline = r.Application.Title(c.Name)
 		}
 		return Story{Headline: sentenced(headline + condition), Lead: sentenced(reason)}, true
 	}

@@ -30,6 +30,11 @@ func (j *judge) checkApplication() {
 			return Check{Verdict: Nothing, Looked: notChecked("x-raftlab has neither `always` nor `eventually`")}
 		})
 	}
+	if a.Compared > 0 || slices.ContainsFunc(a.Troubles(), application.Trouble.OfWork) {
+		for _, name := range []string{application.WorkIsDone, application.WorkIsDoneOnce} {
+			j.add(name, func() Check { return j.checkWork(a, name) })
+		}
+	}
 	j.checkServices(a)
 	for _, service := range application.LoadServices(a.Load) {
 		name := application.Trouble{Service: service, Symptom: application.LoadFails}.Check()
@@ -67,6 +72,21 @@ func (j *judge) checkCatchingUp(a *application.Record) {
 		}
 		return c
 	})
+}
+
+// checkWork judges the writes of the requests. The lab compares them only while all else is in order.
+func (j *judge) checkWork(a *application.Record, name string) Check {
+	c := j.checkRecovery(a, name, "the writes of "+humanize.Count(a.Compared, "request"))
+	isSuspected := func(s application.Suspicion) bool { return s.Check == name }
+
+	switch {
+	case c.Verdict != Pass:
+	case len(a.Troubles())+len(a.FailedChecks()) > 0:
+		return Check{Verdict: Nothing, Looked: notChecked("another check has ended the run")}
+	case slices.ContainsFunc(a.Suspicions, isSuspected):
+		c.Looked += ", with a suspicion"
+	}
+	return c
 }
 
 // checkServices adds a check for each service that must work again.
@@ -116,6 +136,8 @@ func (j *judge) checkRecovery(a *application.Record, name, looked string) Check 
 		}
 		if t.Symptom == application.Down { // no time would have helped
 			c.Class = Safety
+		} else if t.OfWork() {
+			c.Reason += fmt.Sprintf("; this was still so %v after the heal (--converge-within)", r.Took.Round(time.Second))
 		} else if t.Symptom != application.Behind { // a trend has no deadline
 			c.Reason += fmt.Sprintf("; it had %v to recover (--converge-within)", a.Bound)
 		}
@@ -284,7 +306,7 @@ func (r Result) applicationLines() (lines []string) {
 			humanize.Thousands(c.OK), humanize.Duration(r.Served.Median), humanize.Duration(r.Served.P99)))
 	}
 	if len(a.Invariants) == 0 && r.Verdict == Pass {
-		lines = append(lines, "data    "+application.Advice)
+		lines = append(lines, "data    "+a.Advice())
 	}
 	return lines
 }

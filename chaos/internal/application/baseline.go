@@ -158,8 +158,8 @@ type Sign struct {
 	Loaded time.Duration `json:"loaded_ns,omitempty"` // since the load began
 
 	Phrase Phrase        `json:"phrase,omitempty"`  // Complains
-	Server string        `json:"server,omitempty"`  // Disconnected, Stalls
-	Ask    string        `json:"ask,omitempty"`     // Stalls
+	Server string        `json:"server,omitempty"`  // Disconnected, Stalls, and work
+	Ask    string        `json:"ask,omitempty"`     // Stalls; for work, the write
 	Shape  uint32        `json:"shape,omitempty"`   // Stalls
 	Port   int           `json:"port,omitempty"`    // Disconnected
 	Life   time.Duration `json:"life_ns,omitempty"` // Restarts: of its last process
@@ -177,6 +177,8 @@ func (b *Baseline) Shows(t Trouble) bool {
 	case Stalls:
 		_, asks := usual.Ask(t.Sign.Server, t.Sign.Ask, t.Sign.Shape)
 		return !asks
+	case LosesWork, DoublesWork:
+		return !b.Steps.Expects(steps.Kind{Sender: t.Service, Receiver: t.Sign.Server, Message: t.Sign.Ask})
 	case Restarts:
 		return usual.Recycles(t.Sign.Life)
 	}

@@ -28,6 +28,10 @@ func (r Recovery) cause(t Trouble, faults []fault.Record) (fault.Record, bool) {
 // Causes returns the cause of a trouble, and all other faults since the last recovery before it. The lab has not seen the application work
 // between them, so each of them may be to blame.
 func (r *Record) Causes(failed Recovery, t Trouble, faults []fault.Record) []fault.Record {
+	if named := r.namedIn(t.Detail, faults); t.OfWork() && len(named) > 0 {
+		return named
+	}
+
 	cause, found := failed.cause(t, faults)
 	if !found {
 		return nil

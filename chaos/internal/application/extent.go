@@ -112,6 +112,8 @@ func (c Container) Doubt() string {
 
 func (r *Record) invariantsHeld() string {
 	switch {
+	case len(r.Invariants) == 0 && r.Compared > 0:
+		return "data was checked only for lost and doubled writes"
 	case len(r.Invariants) == 0:
 		return "no data was checked"
 	case len(r.Load) == 0:

@@ -38,7 +38,7 @@ func Dependants(links []Link, service string) []string {
 // Explains reports whether a service cannot be expected to work during the trouble. A server that logs errors or has a dead consumer may
 // still serve. Of two services that need each other, neither explains the other.
 func (t Trouble) Explains(service string, links []Link) bool {
-	if slices.Contains([]Symptom{Complains, Disconnected, Stalls, LoadFails}, t.Symptom) {
+	if t.OfWork() || slices.Contains([]Symptom{Complains, Disconnected, Stalls, LoadFails}, t.Symptom) {
 		return false
 	}
 	return slices.Contains(Dependants(links, t.Service), service) && !slices.Contains(Dependants(links, service), t.Service)

@@ -32,6 +32,9 @@ type Record struct {
 	// StepsChanged means that this version has other steps than the replayed run, so that a fault at one of them went to all.
 	StepsChanged bool `json:"steps_changed,omitempty"`
 
+	// Compared is the number of requests whose writes the lab has compared with those of the baseline.
+	Compared int `json:"compared_requests,omitempty"`
+
 	Suspicions []Suspicion `json:"suspicions,omitempty"`
 	// Baseline has all that this run, its control and the runs before it have seen without faults. It is nil in the records of 5f4722a8.
 	Baseline *Baseline `json:"baseline,omitempty"`
@@ -64,6 +67,7 @@ type Suspicion struct {
 	Fault     int    `json:"fault"` // after whose heal the lab has seen it; 0 for none
 	Container string `json:"container"`
 	Text      string `json:"text"`
+	Check     string `json:"check,omitempty"` // that it would fail; a hunt reports only the first suspicion about one check
 }
 
 func (s Suspicion) String() string {
@@ -117,6 +121,9 @@ const (
 	Disconnected Symptom = "connection missing"
 	Stalls       Symptom = "asks for no work"
 	Behind       Symptom = "stays behind" // of the whole application, under the load after a burst
+
+	LosesWork   Symptom = "loses work"
+	DoublesWork Symptom = "doubles work"
 )
 
 // Trouble is a symptom of a service.
@@ -139,10 +146,14 @@ func (t Trouble) String() string {
 
 // Check returns the name of the check that the trouble fails.
 func (t Trouble) Check() string {
-	if t.Symptom == Behind {
+	switch t.Symptom {
+	case Behind:
 		return "the application catches up"
-	}
-	if t.Symptom == LoadFails {
+	case LosesWork:
+		return WorkIsDone
+	case DoublesWork:
+		return WorkIsDoneOnce
+	case LoadFails:
 		return "the load of " + t.Service + " succeeds"
 	}
 	return t.Service + " works again"
@@ -214,6 +225,10 @@ func (r *Record) Title(check string) string {
 		case trouble.Check() != check:
 		case trouble.Symptom == Behind:
 			return "the application does not catch up"
+		case trouble.Symptom == LosesWork:
+			return "accepted work is lost"
+		case trouble.Symptom == DoublesWork:
+			return "work is done twice"
 		case trouble.Symptom == LoadFails:
 			return "the load of " + trouble.Service + " does not succeed again"
 		default:

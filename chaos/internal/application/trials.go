@@ -94,6 +94,11 @@ func (r *Record) Culprit(check string, faults []fault.Record) (steps.Trial, bool
 			trials = slices.DeleteFunc(trials, func(t steps.Trial) bool { return !t.NamedIn(i.Output) })
 		}
 	}
+	for _, trouble := range r.Troubles() {
+		if trouble.OfWork() && trouble.Check() == check && len(trials) > 1 {
+			trials = slices.DeleteFunc(trials, func(t steps.Trial) bool { return !t.NamedIn(trouble.Detail) })
+		}
+	}
 	if len(trials) != 1 {
 		return steps.Trial{}, false
 	}

@@ -27,9 +27,13 @@ func (p *Plan) Outline(ctx context.Context, out string) []string {
 	for _, invariant := range known.Invariants {
 		invariants = append(invariants, humanize.Printable(invariant.Name))
 	}
+	none := "none, so no data is checked"
+	if len(loads) > 0 {
+		none = "none, so only the writes with RAFTLAB_ID are checked"
+	}
 	lines = append(lines,
 		"load: "+cmp.Or(strings.Join(loads, "; "), "none"),
-		"invariants: "+cmp.Or(strings.Join(invariants, "; "), "none, so no data is checked"))
+		"invariants: "+cmp.Or(strings.Join(invariants, "; "), none))
 	if p.Probe != "" {
 		lines = append(lines, "probes: "+p.Probe)
 	}

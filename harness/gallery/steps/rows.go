@@ -29,6 +29,11 @@ var rows = []row{
 	{"shop-double-charge", "shop:double-charge", "shop", "^charged once$", `\bCOMMIT\b`},
 	{"shop-dead-pool", "bare-shop:dead-pool", "bare-shop", "", ""},
 	{"rq-580", "rq:plain", "", "^accepted jobs end$", `\bBLPOP\b`}, // Debian 12 has no mended release
+
+	// The same bugs with a load and no invariant.
+	{"orders-lost-job-load-only", "load-only-orders:lost-job", "load-only-orders", "^accepted work is done$", `\b(remove|ship-once)\b`},
+	{"pq-939-load-only", "postgres:pq-load-only", "postgres:pq-load-only-mended", "^work is done once$", `\bINSERT\b`},
+	{"shop-lost-job-load-only", "load-only-shop:lost-job", "load-only-shop", "^accepted work is done$", `\bBRPOP\b|^worker is killed`},
 }
 
 func (r row) ofShop() bool { return strings.HasPrefix(r.name, "shop-") }

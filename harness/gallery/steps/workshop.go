@@ -67,19 +67,26 @@ func (w *workshop) folder(project string) (dir string, err error) {
 	switch project {
 	case "orders":
 		dir = root + "/harness/examples/orders"
+	case "load-only-orders":
+		dir, err = w.copyOrders(project)
 	case "postgres", "asynq":
 		dir = "./apps/" + project
 		err = w.buildApps()
 	case "rq":
 		dir, err = w.copyWithImage("../blind/rq", project, "raftlab-gallery/steps-rq")
 		if err == nil {
-			err = narrowRq(dir)
+			// A variant cannot remove the invariants of its project, and one of these finds another bug, which would end the hunt:
+			// workers ignore commands after a restart of Redis.
+			err = removeFields(dir, "eventually")
 		}
-	case "shop", "bare-shop":
+	case "shop", "bare-shop", "load-only-shop":
 		dir, err = w.copyWithImage(*shop, project, "raftlab-gallery/steps-shop")
 		if err == nil {
 			err = describeShop(dir, project == "bare-shop")
 		}
+	}
+	if err == nil && strings.HasPrefix(project, "load-only-") {
+		err = removeFields(dir, "always|eventually")
 	}
 	if err != nil {
 		return "", fmt.Errorf("build %s: %w", project, err)
@@ -122,15 +129,29 @@ func (w *workshop) copyWithImage(source, project, image string) (string, error) 
 	return dir, os.WriteFile(filepath.Join(dir, "Dockerfile"), []byte("FROM "+image+"\n"), 0o644)
 }
 
-// narrowRq leaves a copy of rq only those invariants of eventually that its variant has. A variant cannot remove the others, and one of
-// them finds another bug, which would end the hunt: workers ignore commands after a restart of Redis.
-func narrowRq(dir string) error {
+// copyOrders returns a copy of the example with its program, which `prepare` could not build outside of the module.
+func (w *workshop) copyOrders(project string) (string, error) {
+	const source = root + "/harness/examples/orders"
+	dir := filepath.Join(w.dir, project)
+
+	err := compile(source, filepath.Join(dir, "orders"), ".")
+	if err == nil {
+		_, err = execute(source, "cp", "Dockerfile", ".dockerignore", "docker-compose.yml", dir)
+	}
+	if err != nil {
+		return "", err
+	}
+	return dir, removeFields(dir, "prepare")
+}
+
+// removeFields takes the fields that match a pattern out of x-raftlab in a copy of a project. Its variants keep theirs.
+func removeFields(dir, pattern string) error {
 	path := filepath.Join(dir, "docker-compose.yml")
 	project, err := os.ReadFile(path)
 	if err != nil {
 		return err
 	}
-	return os.WriteFile(path, regexp.MustCompile(`(?m)^  eventually:\n(    .*\n)+`).ReplaceAll(project, nil), 0o644)
+	return os.WriteFile(path, regexp.MustCompile(`(?m)^  (`+pattern+`):.*\n(    .*\n)*`).ReplaceAll(project, nil), 0o644)
 }
 
 const shopVariants = `

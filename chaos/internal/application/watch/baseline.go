@@ -127,7 +127,7 @@ func (w *Watch) loadedFor(now time.Time) time.Duration {
 func (w *Watch) extended(b *application.Baseline, now time.Time) *application.Baseline {
 	age := now.Sub(w.began)
 	longer := &application.Baseline{Watched: max(b.Watched, age), Idle: b.Idle, Loaded: max(b.Loaded, w.loadedFor(now)), Bound: b.Bound}
-	longer.Steps = b.Steps
+	longer.Steps = w.reliableSteps(b.Steps)
 	isLong := age >= b.Idle || now.Sub(w.ready) >= w.bound // in a shorter time, the noise of the start would pass for usual
 
 	for _, c := range w.containers {

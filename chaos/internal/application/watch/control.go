@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/application"
+	"raftlab/internal/sleep"
 )
 
 // This file is for the control of a hunt: a copy that gets no faults, and shows what the project does by its age alone.
@@ -38,6 +39,9 @@ func (w *Watch) Reach(ctx context.Context, age application.Age) (*application.Ba
 		loadHangs := w.requests > 0 && w.age().Lived-progress.Lived > w.bound
 		return w.age().Covers(age) || loadHangs || slices.ContainsFunc(w.running(), hasFailed)
 	})
+	if len(w.sureDifferences()) > 0 { // only time tells a write that a request lacks from one that is on its way
+		sleep.For(ctx, workTime(w.baseline.Steps))
+	}
 	works := w.exerciseLoad(ctx)
 
 	// A symptom may be a single slow answer, or the beginning of a failure.

@@ -45,6 +45,10 @@ type project struct {
 	// sends is asked every 100 ms, and shows the listener the messages of the project.
 	sends func(l *tap.Listener, since time.Duration)
 
+	// serves shows the listener the messages of one request of the load.
+	serves   func(l *tap.Listener, id string, since time.Duration)
+	listener *tap.Listener
+
 	calm   float64       // see schedule.Load
 	second time.Duration // if not zero, a second fault begins so long after the first recovery
 
@@ -156,11 +160,19 @@ func (s shell) Run(ctx context.Context, r containers.Request) (containers.Output
 	s.ids, s.args = append(s.ids, r.Env...), append(s.args, r.Args)
 	s.mu.Unlock()
 	sleep.For(ctx, 50*time.Millisecond)
+	if s.serves != nil {
+		s.serves(s.listener, strings.TrimPrefix(r.Env[0], IDVariable+"="), s.since())
+	}
 	if s.load == nil {
 		return containers.Output{}, nil
 	}
 	return s.load(ctx, s.since()), ctx.Err()
 }
+
+// idleTap is enough to list the steps.
+type idleTap struct{ containers.Tap }
+
+func (idleTap) Intercept(context.Context, bool) error { return nil }
 
 type oneNode struct{ harness.Cluster }
 
@@ -189,7 +201,7 @@ func (p *project) run(t *testing.T, s application.System) (*application.Record, 
 // control watches the project without faults, as long as a run that has shown a weak sign, and adds the result to its record.
 func (p *project) control(t *testing.T, r *application.Record) {
 	t.Helper()
-	calm, err := p.through(t, application.System{Baseline: r.Baseline}, func(context.Context, *Watch) { time.Sleep(r.ControlAge()) })
+	calm, err := p.through(t, application.System{Baseline: r.Baseline, Load: r.Load}, func(context.Context, *Watch) { time.Sleep(r.ControlAge()) })
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -201,7 +213,8 @@ func (p *project) through(t *testing.T, s application.System, faults func(contex
 		ctx := t.Context()
 		p.began = time.Now()
 		listener := tap.NewListener()
-		listener.Tapped(nil, nil)
+		listener.Tapped(idleTap{}, nil)
+		p.listener = listener
 		go func() {
 			for p.sends != nil && sleep.For(ctx, 100*time.Millisecond) {
 				p.sends(listener, p.since())

@@ -266,7 +266,10 @@ func (c *client) Do(ctx context.Context, op linearizability.Operation) lineariza
 	c.load.begun++
 	w.mu.Unlock()
 
+	id, _ := strconv.ParseInt(op.Key, 10, 64) // Next has written it
+	w.listener.BeginRequest(command.Request, id)
 	exit, problem := c.request(ctx, command, op.Key)
+	w.listener.EndRequest(id, problem == "")
 
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -49,6 +49,10 @@ func (w *Watch) Stop(ctx context.Context, zero time.Time) *application.Record {
 		found.Lines = w.linesAbout(ctx, found.Output, zero)
 		r.Invariants = append(r.Invariants, found)
 	}
+	if r.Baseline != nil {
+		r.Compared = w.listener.Compared(r.Baseline.Steps)
+		r.Suspicions = append(r.Suspicions, w.suspectWork(r)...)
+	}
 	w.recordTrials(r)
 	return r
 }

@@ -124,6 +124,9 @@ func (w *Watch) judgeGroup(ctx context.Context, a wait, final bool) (recovery, b
 	if w.calm > 0 && decided && !r.failed() && !final {
 		w.checkAlways(ctx)
 	}
+	if decided && !r.failed() && !w.Broken() {
+		return w.awaitWork(ctx, r)
+	}
 	return r, decided
 }
 

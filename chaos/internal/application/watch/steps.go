@@ -267,13 +267,11 @@ func (w *Watch) strikesFor(strike steps.Strike, catalog steps.Catalog) (strikes 
 	return strikes, remark
 }
 
-// recordTrials adds the trials to a record that has all else, with the suspicions that their writes raise.
+// recordTrials adds the trials to a record that has all else.
 func (w *Watch) recordTrials(r *application.Record) {
 	if len(w.trials) == 0 {
 		return
 	}
-	project, release := w.newProject()
-	defer release()
 
 	r.StepsChanged = w.stepsChanged
 	lastRecovered := 0
@@ -283,22 +281,13 @@ func (w *Watch) recordTrials(r *application.Record) {
 		}
 	}
 	failed := w.broken.Err() != nil
-	isViolated := func(i application.Invariant) bool { return i.Output != "" }
-	hasProof := slices.ContainsFunc(r.Invariants, isViolated) // a suspicion would advise an invariant that the project has
 
 	for _, trial := range w.trials {
-		var differences []tap.Difference
-		if !hasProof {
-			differences = project.Differences(trial, r.Finished() && !failed)
-		}
-		for _, d := range differences {
-			r.Suspicions = append(r.Suspicions, application.Suspicion{Fault: trial.Number, Container: d.Service, Text: d.Text})
-		}
-
 		// A long run has hundreds of diagrams that nobody needs.
 		isNamed := func(i application.Invariant) bool { return trial.NamedIn(i.Output) }
 		mayHaveHarmed := failed && (trial.Number > lastRecovered-2*steps.BatchMax || slices.ContainsFunc(r.Invariants, isNamed))
-		if !mayHaveHarmed && len(differences) == 0 && len(w.trials) > 1 {
+		isSuspected := slices.ContainsFunc(r.Suspicions, func(s application.Suspicion) bool { return trial.NamedIn(s.Text) })
+		if !mayHaveHarmed && !isSuspected && len(w.trials) > 1 {
 			trial.Lines = nil
 		}
 		r.Trials = append(r.Trials, trial)

@@ -18,7 +18,7 @@ import (
 // errorBehind returns the last new error that the container of a trouble has logged during it, or otherwise that of another container.
 // The last line of a traceback has the cause.
 func (w *Watch) errorBehind(t trouble, r recovery, zero time.Time) *application.LogLine {
-	if t.Symptom == application.Complains { // its detail has the line
+	if t.Symptom == application.Complains || t.OfWork() { // its detail has the line, or the cause
 		return nil
 	}
 

@@ -67,6 +67,7 @@ type Watch struct {
 	abandon    context.CancelFunc
 	recoveries []recovery
 	suspicions []suspicion
+	openWork   string // what awaitWork waits for
 
 	// What the user has written.
 	loads      []*load
@@ -239,6 +240,10 @@ func (w *Watch) Waits() string {
 		case i.Runs == 0 && i.Problem != "":
 			parts = append(parts, i.Name+": "+i.Problem)
 		}
+	}
+
+	if w.openWork != "" {
+		parts = append(parts, w.openWork)
 	}
 
 	text := strings.Join(parts, "; ")

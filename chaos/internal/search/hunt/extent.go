@@ -123,7 +123,11 @@ func (t *Table) coverage() []string {
 	data := t.Data
 	if t.NoInvariant && data != "" {
 		_, data, _ = strings.Cut(data, "; ")
-		lines = append(lines, application.Advice)
+		advice := application.Advice
+		if t.Steps.HasEffects() {
+			advice = application.AdviceWithWork
+		}
+		lines = append(lines, advice)
 	}
 	return fault.Except(append(lines, t.unlisted(), data), []string{""})
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -96,6 +97,10 @@ func (l *listing) describe(failed ledger.Failure, o *outcome) Finding {
 		Struck: o.Application.Struck(checks, o.Faults), Faultless: len(failed.Blamed) == 0, Step: o.stepStory(failed.Check),
 		shown: o, failure: o.failure.Only(checks),
 	}
+	if application.IsWorkCheck(failed.Check) && f.Step == nil && !l.space.Virtual { // that run would not list the usual writes by itself
+		f.Repeat += " --baseline " + humanize.Quoted(filepath.Join(l.Dir, application.BaselineFile))
+	}
+
 	f.Reason = f.failure[0].Reason
 	if f.Step != nil { // the title has it
 		f.Reason = strings.TrimPrefix(f.Reason, humanize.Printable("if "+f.Step.Condition+": "))

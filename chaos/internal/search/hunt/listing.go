@@ -136,7 +136,7 @@ func (l *listing) isDecided() bool {
 func (l *listing) hasBestEntry(f ledger.Finding) bool {
 	isBroken := func(i application.Invariant) bool { return i.Name == f.Cases[0].Check }
 	wanted := ledger.FirstPass
-	if slices.ContainsFunc(l.list.Known.Invariants, isBroken) {
+	if application.IsWorkCheck(f.Cases[0].Check) || slices.ContainsFunc(l.list.Known.Invariants, isBroken) {
 		wanted = ledger.Opening
 	}
 

@@ -77,6 +77,7 @@ type Cell struct {
 type Suspicion struct {
 	Container string     `json:"container"`
 	Text      string     `json:"text"`
+	Check     string     `json:"check,omitempty"`
 	After     string     `json:"after,omitempty"`
 	Step      *StepStory `json:"step,omitempty"` // if that entry is at a step
 }
@@ -140,7 +141,7 @@ func (t *Table) add(plan *ledger.Plan, o *outcome) (added []Suspicion) {
 
 	begun := begunEntries(plan, o.Faults)
 	for _, seen := range o.Application.Suspicions {
-		suspicion := Suspicion{Container: seen.Container, Text: seen.Text}
+		suspicion := Suspicion{Container: seen.Container, Text: seen.Text, Check: seen.Check}
 		if i := slices.IndexFunc(begun, func(e begunEntry) bool { return e.has(seen.Fault) }); i >= 0 {
 			suspicion.After = begun[i].Name()
 		}
@@ -156,7 +157,9 @@ func (t *Table) add(plan *ledger.Plan, o *outcome) (added []Suspicion) {
 }
 
 func (t *Table) addSuspicion(s Suspicion) (isNew bool) {
-	isNew = !slices.ContainsFunc(t.Suspicions, func(other Suspicion) bool { return other.Container == s.Container && other.Text == s.Text })
+	isNew = !slices.ContainsFunc(t.Suspicions, func(other Suspicion) bool {
+		return other.Container == s.Container && other.Text == s.Text || s.Check != "" && other.Check == s.Check
+	})
 	if isNew {
 		t.Suspicions = append(t.Suspicions, s)
 	}

@@ -83,7 +83,7 @@ func roleOf(step steps.Listed, request []steps.Listed) role {
 		return idle
 	case !step.Durable && !step.Opaque: // under TLS, each step may be a write
 		return read
-	case slices.Contains(cacheVerbs, verbOf(step)) && slices.ContainsFunc(request, storesElsewhere):
+	case steps.IsCacheVerb(verbOf(step)) && slices.ContainsFunc(request, storesElsewhere):
 		return cache
 	}
 	return write
@@ -92,9 +92,6 @@ func roleOf(step steps.Listed, request []steps.Listed) role {
 func isEmpty(reply steps.Listed) bool { return strings.HasPrefix(reply.Message, "empty ") }
 
 func ofLoad(s steps.Listed) bool { return s.Sender == steps.Load || s.Receiver == steps.Load }
-
-// cacheVerbs are the commands of Redis and memcached that only replace or drop a value.
-var cacheVerbs = strings.Fields("SET SETEX PSETEX MSET DEL UNLINK EXPIRE PEXPIRE EXPIREAT PEXPIREAT set add replace cas delete touch")
 
 // verbOf returns the first word of a call, or of the call that a reply answers.
 func verbOf(step steps.Listed) string {

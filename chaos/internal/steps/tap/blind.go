@@ -33,7 +33,7 @@ func (l *Listener) noteBlind(c *conn, why blindness) {
 
 func (l *Listener) noteGap(c *conn) {
 	c.hasGap = true
-	l.gaps++
+	l.noteHidden(c)
 	l.noteBlind(c, missedBytes)
 }
 

@@ -25,6 +25,7 @@ func (p *Project) List(ctx context.Context, names []string, limit time.Duration)
 		p.listenAfterWarmUp(ctx)
 	}
 
+	p.Listener.forgetTrails()
 	p.Catalog.Requests = nil
 	for _, name := range names {
 		request := steps.Request{Name: name}

@@ -7,7 +7,10 @@
 // While a single request runs, the Listener also keeps a trace (trace.go). A message belongs to the request if the idle project does not send
 // it, if it has the id of the request, or if it answers such a message or is in its transaction. An opaque one may also belong to it
 // by its time (opaque.go). A Project lists the steps from some traces without faults (list.go). For a trial, it holds back the message of one
-// step (trial.go), and then decides its fate (moment.go). In the end, it compares what the servers have stored (writes.go).
+// step (trial.go), and then decides its fate (moment.go).
+//
+// For all requests, also those of the steady load, the Listener keeps the writes that carry their ids (writes.go). It compares them with
+// those without faults (differences.go).
 package tap
 
 import (
@@ -44,9 +47,11 @@ type Listener struct {
 	muted    []*conn // see mute.go
 	replaced *conn   // the next new connection between its ends is muted too
 
-	trace  *trace // nil unless a single request runs
-	writes map[int64]*writes
-	gaps   int // how often the Tap has missed bytes
+	trace *trace // nil unless a single request runs
+
+	trails    map[int64]*trail
+	withoutID map[steps.Kind]period    // the writes that belong to no trail
+	hidden    map[steps.Kind]time.Time // when a link last had bytes that the lab could not read; the kinds have no message
 }
 
 // place is the container at an address.
@@ -82,13 +87,15 @@ var errNoTap = errors.New("this backend does not show the messages between servi
 // NewListener returns a Listener that waits for its Tap.
 func NewListener() *Listener {
 	return &Listener{
-		failure:  errNoTap,
-		conns:    map[uint64]*conn{},
-		places:   map[netip.Addr]place{},
-		sent:     map[netip.Addr]map[sentKey]Sent{},
-		writes:   map[int64]*writes{},
-		unplaced: map[blindSpot[netip.Addr]]bool{},
-		blind:    map[blindSpot[place]]bool{},
+		failure:   errNoTap,
+		conns:     map[uint64]*conn{},
+		places:    map[netip.Addr]place{},
+		sent:      map[netip.Addr]map[sentKey]Sent{},
+		trails:    map[int64]*trail{},
+		withoutID: map[steps.Kind]period{},
+		hidden:    map[steps.Kind]time.Time{},
+		unplaced:  map[blindSpot[netip.Addr]]bool{},
+		blind:     map[blindSpot[place]]bool{},
 	}
 }
 
@@ -174,10 +181,7 @@ func (l *Listener) decode(c *conn, p containers.Piece) (hold bool) {
 	m := c.decoder.Feed(p.FromClient, p.Data, p.Gap)
 	l.noteUnread(c, m)
 	l.noteSent(c, p.FromClient, m)
-	l.noteStored(c, m.Stored)
-	if p.FromClient && m.ID != 0 && len(l.writes) > 0 {
-		l.noteMerged(p.Data, m.ID)
-	}
+	l.noteWrites(c, p.FromClient, m)
 
 	if l.trace == nil {
 		return false

@@ -98,22 +98,22 @@ type execution struct {
 // begin starts a request, and kills it after `limit`.
 func (p *Project) begin(ctx context.Context, t *trace, name string, limit time.Duration) *execution {
 	id := p.Application.NewID()
-	p.locked(func() {
-		t.ids = append(t.ids, id)
-		p.Listener.writes[id] = newWrites()
-	})
+	p.locked(func() { t.ids = append(t.ids, id) })
 	return p.start(ctx, id, name, limit)
 }
 
 // start is begin for an id that the trace has.
 func (p *Project) start(ctx context.Context, id int64, name string, limit time.Duration) *execution {
 	e := &execution{Execution: steps.Execution{ID: id}, began: time.Now(), done: make(chan struct{})}
+	p.Listener.BeginRequest(name, id)
+
 	go func() {
 		defer close(e.done)
 		ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("no end within %v", limit.Round(time.Second)))
 		defer cancel()
 
 		problem := p.Application.Request(ctx, name, e.ID)
+		p.Listener.EndRequest(e.ID, problem == "")
 		p.locked(func() {
 			e.Problem = problem
 			e.took = time.Since(e.began)

@@ -143,13 +143,13 @@ func TestTheWritesOfARequestAreComparedWithThoseWithoutFaults(t *testing.T) {
 		{honest, "INCR", ""},
 		{honest, "reply to INCR", ""},
 		{repeats, "INCR", ""},
-		{repeats, "reply to INCR", "has stored a write twice"},
-		{swallows, "INCR", "has not stored"},
+		{repeats, "reply to INCR", "doubled INCR charged:ID"},
+		{swallows, "INCR", "perhaps lost INCR charged:ID"},
 		{swallows, "reply to INCR", ""},
 	} {
 		inWorld(t, func(_ *testing.T, w *world) { w.charge = c.api(w) }, func(t *testing.T, w *world) {
-			got := w.Differences(w.try(t, c.message, steps.Close), true)
-			if c.want == "" && len(got) > 0 || c.want != "" && (len(got) != 1 || !strings.HasPrefix(got[0].Text, c.want)) {
+			w.try(t, c.message, steps.Close)
+			if got := w.differences(); got != c.want {
 				t.Errorf("after the loss of %s, the differences are %q, want %q", c.message, got, c.want)
 			}
 		})

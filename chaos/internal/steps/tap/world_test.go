@@ -39,6 +39,7 @@ const timeout = 2 * time.Second
 
 var addresses = map[string]netip.Addr{
 	steps.Load: netip.MustParseAddr("10.0.0.9"), "api": netip.MustParseAddr("10.0.0.1"), "store": netip.MustParseAddr("10.0.0.2"),
+	"worker": netip.MustParseAddr("10.0.0.3"), "db": netip.MustParseAddr("10.0.0.4"),
 }
 
 var (
@@ -55,7 +56,7 @@ func inWorld(t *testing.T, change, test func(*testing.T, *world)) {
 		w.Catalog.Idle = []steps.Kind{{Sender: "api", Receiver: "store", Message: "PING"}, {Sender: "store", Receiver: "api", Message: "reply to PING"}}
 		w.Listener.Tapped(w, nil)
 		w.Listener.ExpectIDs(1e8, 1e8+1e6)
-		for _, name := range []string{"api", "store"} {
+		for _, name := range []string{"api", "store", "worker", "db"} {
 			w.Listener.Place(name, name, []netip.Addr{addresses[name]})
 		}
 

@@ -2,54 +2,132 @@ package tap
 
 import (
 	"cmp"
-	"fmt"
-	"regexp"
 	"slices"
-	"strconv"
-	"strings"
+	"time"
 
 	"raftlab/chaos/internal/steps"
 	"raftlab/chaos/internal/steps/protocol"
 )
 
-// This file needs no invariant. After a fault, a request should have added to the stores what it adds without one. A difference is only a
-// suspicion, because an audit table may rightly get two rows.
+// This file keeps the trail of each request: the writes that carry its id, also those of workers.
 
-// writes are those that carry the id of one single request.
-type writes struct {
-	stored  map[steps.Kind]int
-	inDoubt map[steps.Kind]bool
-	senders map[steps.Kind]string // the kinds have none, because another service may repair a write
-	merged  bool                  // a statement had its id after another one, so it may have been stored under that
+// trail is what one id has left in the stores.
+type trail struct {
+	request       string // see steps.Request.Name
+	began, latest time.Time
+	executions    int
+	succeeded     bool     // at least one of them
+	answers       []string // the names of the replies to the writes of the load itself
+
+	writes map[steps.Kind]tally
+	order  []steps.Kind    // by the latest effect of each
+	mixed  map[string]bool // the stores that have got its id in one command with another, so that their tallies may be wrong
 }
 
-func newWrites() *writes {
-	return &writes{stored: map[steps.Kind]int{}, inDoubt: map[steps.Kind]bool{}, senders: map[steps.Kind]string{}}
+// tally counts one kind of write.
+type tally struct {
+	stored  int
+	adding  int // those of them that have added something
+	own     int // those of these that had the id themselves
+	inVain  int
+	inDoubt bool
+}
+
+// possible returns how often the store may have executed the write.
+func (t tally) possible() int {
+	if t.inDoubt {
+		return t.stored + t.inVain + 1
+	}
+	return t.stored + t.inVain
+}
+
+// period is when something has happened first and last.
+type period struct{ first, last time.Time }
+
+// trailsMax limits the memory of a long run. Ids rise, so the oldest trail goes.
+const trailsMax = 20000
+
+// BeginRequest starts the trail of an execution of the load.
+func (l *Listener) BeginRequest(name string, id int64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+
+	if l.trails[id] == nil {
+		l.trails[id] = &trail{request: name, began: time.Now(), writes: map[steps.Kind]tally{}, mixed: map[string]bool{}}
+	}
+	l.trails[id].executions++
+	delete(l.trails, id-trailsMax)
+}
+
+// EndRequest says whether an execution has succeeded. Its trail goes on, because workers may follow.
+func (l *Listener) EndRequest(id int64, succeeded bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+
+	if t := l.trails[id]; t != nil {
+		t.succeeded = t.succeeded || succeeded
+		t.latest = time.Now()
+	}
 }
 
 func (l *Listener) kindOf(c *conn, w protocol.Write) steps.Kind {
-	return steps.Kind{Receiver: l.placeOf(c.server).service, Message: w.Name}
+	return steps.Kind{Sender: l.placeOf(c.client).service, Receiver: l.placeOf(c.server).service, Message: w.Name}
 }
 
-var nineDigits = regexp.MustCompile(`\d{9}`)
+// noteWrites adds a message to the trails.
+func (l *Listener) noteWrites(c *conn, fromClient bool, m protocol.Message) {
+	if m.Opaque {
+		l.noteHidden(c)
+	}
+	for _, w := range m.Stored {
+		l.noteStored(l.kindOf(c, w), w)
+	}
 
-// noteMerged looks for further ids in a message, of which the decoder names only the first. A consumer may write several jobs at once.
-func (l *Listener) noteMerged(data []byte, first int64) {
-	for _, digits := range nineDigits.FindAll(data, -1) {
-		id, _ := strconv.ParseInt(string(digits), 10, 64)
-		if request := l.writes[id]; request != nil && id != first {
-			request.merged = true
+	mayWrite := fromClient || m.Durable || len(m.Stored) > 0 // unlike the rows for a page that lists all orders
+	for _, id := range m.Mixed {
+		if t := l.trails[id]; t != nil && mayWrite {
+			t.mixed[l.placeOf(c.server).service] = true
 		}
+	}
+
+	answersLoad := m.Reply && m.Durable && m.Name != "" && l.placeOf(c.client).service == steps.Load
+	if t := l.trails[m.ID]; t != nil && answersLoad {
+		t.answers = append(t.answers, m.Name)
 	}
 }
 
-func (l *Listener) noteStored(c *conn, stored []protocol.Write) {
-	for _, w := range stored {
-		if request := l.writes[w.ID]; request != nil && w.Adds {
-			request.stored[l.kindOf(c, w)]++
-			request.senders[l.kindOf(c, w)] = l.placeOf(c.client).service
-		}
+// noteHidden says that a write may have passed a connection unseen.
+func (l *Listener) noteHidden(c *conn) {
+	link := steps.Kind{Sender: l.placeOf(c.client).service, Receiver: l.placeOf(c.server).service}
+	l.hidden[link] = time.Now()
+}
+
+func (l *Listener) noteStored(kind steps.Kind, w protocol.Write) {
+	now := time.Now()
+	if seen, isKnown := l.withoutID[kind]; w.ID == 0 && !w.InVain && (isKnown || len(l.withoutID) < kindsMax) {
+		l.withoutID[kind] = period{cmp.Or(seen.first, now), now}
 	}
+
+	t := l.trails[w.ID]
+	if t == nil {
+		return
+	}
+	t.latest = now
+
+	count := t.writes[kind]
+	if w.InVain {
+		count.inVain++
+	} else {
+		count.stored++
+		t.order = append(slices.DeleteFunc(t.order, func(k steps.Kind) bool { return k == kind }), kind)
+	}
+	if w.Adds {
+		count.adding++
+	}
+	if w.Adds && !w.Borrowed {
+		count.own++
+	}
+	t.writes[kind] = count
 }
 
 func (l *Listener) noteInDoubt(c *conn) {
@@ -59,13 +137,15 @@ func (l *Listener) noteInDoubt(c *conn) {
 	}
 
 	for _, w := range unanswered {
-		if request := l.writes[w.ID]; request != nil {
-			request.inDoubt[l.kindOf(c, w)] = true
+		if t := l.trails[w.ID]; t != nil {
+			count := t.writes[l.kindOf(c, w)]
+			count.inDoubt = true
+			t.writes[l.kindOf(c, w)] = count
 		}
 	}
 }
 
-// storedByAll returns the writes that each of these requests has stored equally often.
+// storedByAll returns the writes that each of these requests has stored equally often, in the order of the first request.
 func (l *Listener) storedByAll(ids []int64) (all []steps.Stored) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -73,76 +153,30 @@ func (l *Listener) storedByAll(ids []int64) (all []steps.Stored) {
 		return nil
 	}
 
-	for kind, times := range l.writes[ids[0]].stored {
-		differs := func(id int64) bool { return l.writes[id].stored[kind] != times }
+	first := l.trails[ids[0]]
+	for _, kind := range first.order {
+		times := first.writes[kind].stored
+		differs := func(id int64) bool { return l.trails[id].writes[kind].stored != times }
 		if !slices.ContainsFunc(ids, differs) {
-			usual := steps.Stored{Kind: kind, Times: times}
-			usual.Sender = l.writes[ids[0]].senders[kind]
-			all = append(all, usual)
+			all = append(all, steps.Stored{Kind: kind, Times: times})
 		}
 	}
-	slices.SortFunc(all, func(a, b steps.Stored) int {
-		return cmp.Or(cmp.Compare(a.Message, b.Message), cmp.Compare(a.Sender, b.Sender), cmp.Compare(a.Receiver, b.Receiver))
-	})
 	return all
 }
 
-// Difference is a write that a request of a trial has stored more or less often than usual.
-type Difference struct {
-	Service string // that has sent it
-	Text    string // the same for each request, with the invariant that would check it
-}
-
-// Differences compares the writes of a trial with those without faults. `finished` says that the project has had the time for all its work.
-func (p *Project) Differences(trial steps.Trial, finished bool) (found []Difference) {
-	l := p.Listener
+// forgetTrails drops those of the first requests, which may have created what later ones only use.
+func (l *Listener) forgetTrails() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-
-	for _, c := range l.conns {
-		l.noteInDoubt(c)
-	}
-	sawAll := finished && l.gaps == 0 && l.failure == nil
-	request, _ := p.Catalog.Request(trial.Strike.Request)
-
-	for _, usual := range request.Stored {
-		kind := steps.Kind{Receiver: usual.Receiver, Message: usual.Message}
-		var more, fewer bool
-		for _, e := range trial.Requests {
-			w := l.writes[e.ID]
-			if w == nil {
-				continue
-			}
-
-			isCertain := !w.inDoubt[kind] && !w.merged
-			more = more || w.stored[kind] > usual.Times
-			fewer = fewer || (e.Problem == "" && w.stored[kind] < usual.Times && isCertain)
-		}
-
-		if more {
-			found = append(found, Difference{usual.Sender, storedTwice(usual.Kind)})
-		}
-		if fewer && sawAll {
-			found = append(found, Difference{usual.Sender, notStored(usual.Kind)})
-		}
-	}
-	return found
+	clear(l.trails)
 }
 
-func storedTwice(write steps.Kind) string {
-	check := "a command that prints each id whose count is too high"
-	if table, isSQL := strings.CutPrefix(write.Message, "INSERT INTO "); isSQL {
-		check = fmt.Sprintf("select ID_COLUMN from %s group by 1 having count(*) > 1", table)
+// anyEntry reports whether an entry of a map meets a condition.
+func anyEntry[V any](entries map[steps.Kind]V, meets func(steps.Kind, V) bool) bool {
+	for kind, value := range entries {
+		if meets(kind, value) {
+			return true
+		}
 	}
-	return fmt.Sprintf("has stored a write twice for one request: %s has confirmed %s more often than without faults; "+
-		"an invariant in `always` would check it, such as: %s", write.Receiver, write.Message, check)
-}
-
-func notStored(write steps.Kind) string {
-	check := "a command that prints each accepted id that lacks this write"
-	if table, isSQL := strings.CutPrefix(write.Message, "INSERT INTO "); isSQL {
-		check = fmt.Sprintf("select id from ACCEPTED except select ID_COLUMN from %s", table)
-	}
-	return fmt.Sprintf("has not stored a write of a request that was answered with success: %s has not confirmed %s until the end of the run; "+
-		"an invariant in `eventually` would check it, such as: %s", write.Receiver, write.Message, check)
+	return false
 }

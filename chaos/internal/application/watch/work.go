@@ -1,0 +1,194 @@
+package watch
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"raftlab/chaos/internal/application"
+	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/steps"
+	"raftlab/chaos/internal/steps/tap"
+	"raftlab/internal/sets"
+	"raftlab/internal/sleep"
+)
+
+// This file judges lost and doubled work, which package tap finds in the writes of the requests. A sure difference is a weak sign: the
+// baseline has seen only a few requests, so the control must confirm that all have the same writes. Each other one is a suspicion, for which
+// no recovery waits.
+
+// differences needs w.mu.
+func (w *Watch) differences(catalog steps.Catalog) []tap.Difference {
+	if !catalog.HasEffects() {
+		return nil
+	}
+
+	all := w.listener.Differences(catalog)
+	for i, d := range all {
+		// A store may confirm a write before it is durable. After its restart, the second write may be the only one.
+		mayHaveForgotten := func(c *container) bool { return c.state.Service == d.Write.Receiver && c.state.Started.After(d.Began) }
+		if d.Doubled && slices.ContainsFunc(w.containers, mayHaveForgotten) {
+			all[i].Sure = false
+		}
+	}
+	return all
+}
+
+func (w *Watch) sureDifferences() []tap.Difference {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return sets.Filter(w.differences(w.baseline.Steps), func(d tap.Difference) bool { return d.Sure })
+}
+
+// awaitWork is the last part of a recovery, in which the load pauses. It gives up when no request has been put right for a long time.
+func (w *Watch) awaitWork(ctx context.Context, r recovery) (_ recovery, decided bool) {
+	w.mu.Lock()
+	hadFault := !w.firstFault.IsZero()
+	patience := w.workPatience()
+	w.mu.Unlock()
+
+	open := w.sureDifferences()
+	if len(open) == 0 || !hadFault || w.listener.Mutes() { // a job that hangs on a silent connection is not lost yet
+		return r, true
+	}
+	w.checkAlways(ctx) // an invariant says it better, and one bug should be one finding
+	defer w.setOpenWork("")
+
+	for progressed := time.Now(); len(open) > 0 && time.Since(progressed) < patience; {
+		w.setOpenWork(open[0].Write.Sender + " " + describeWork(open[0]) + within(progressed.Add(patience)))
+		if w.Broken() || !sleep.For(ctx, eventuallyEvery) {
+			return r, w.Broken()
+		}
+
+		before := len(open)
+		open = w.sureDifferences()
+		if len(open) < before {
+			progressed = time.Now()
+		}
+	}
+
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, d := range open {
+		t := w.workTrouble(d)
+		if !slices.ContainsFunc(r.troubles, func(other trouble) bool { return other.Symptom == t.Symptom }) {
+			r.troubles = append(r.troubles, t)
+			r.took = time.Since(r.since)
+		}
+	}
+	return r, true
+}
+
+func (w *Watch) setOpenWork(text string) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.openWork = text
+}
+
+// workPatience outlasts a retry after a minute, and two rounds of the slowest timer, which may be that of a sweeper. It needs w.mu.
+func (w *Watch) workPatience() time.Duration {
+	if w.ownBound {
+		return w.bound
+	}
+
+	patience := max(w.bound, steps.Long)
+	for _, c := range w.running() {
+		for _, ask := range c.usual.Asks {
+			patience = max(patience, 2*ask.Every+steady)
+		}
+	}
+	return patience + w.baseline.Steps.Work
+}
+
+// workTrouble needs w.mu.
+func (w *Watch) workTrouble(d tap.Difference) trouble {
+	t := application.Trouble{Service: d.Write.Sender, Container: d.Write.Sender, Symptom: application.LosesWork, Detail: describeWork(d)}
+	if d.Doubled {
+		t.Symptom = application.DoublesWork
+	}
+	t.Sign = w.dated(application.Sign{Server: d.Write.Receiver, Ask: d.Write.Message})
+	return trouble{t, later(d.Latest, w.firstFault)}
+}
+
+// describeWork returns a sentence without its subject, which is the sender of the write.
+func describeWork(d tap.Difference) string {
+	write := d.Write.Message + " at " + d.Write.Receiver
+	if d.Times > 0 {
+		return fmt.Sprintf("has completed %s %s for request %d, and %s without faults",
+			write, humanize.Count(d.Times, "time"), d.ID, humanize.Count(d.Write.Times, "time"))
+	}
+
+	text := fmt.Sprintf("never completed %s for request %d, which was accepted", write, d.ID)
+	if d.Removal != (steps.Kind{}) {
+		text += fmt.Sprintf("; its job had left %s with %s", d.Removal.Receiver, d.Removal.Message)
+	}
+	return text
+}
+
+// workTime is how long the writes of a request may pause without faults.
+func workTime(catalog steps.Catalog) time.Duration {
+	pause := catalog.Work
+	for _, request := range catalog.Requests {
+		pause = max(pause, request.Pause)
+	}
+	return pause + steady
+}
+
+// reliableSteps returns the catalog without the writes that a request has lacked or repeated although no fault has begun. A job that is not
+// surely lost may still wait in a queue. It needs w.mu.
+func (w *Watch) reliableSteps(catalog steps.Catalog) steps.Catalog {
+	for _, d := range w.differences(catalog) {
+		silence := time.Since(d.Latest)
+		if d.Doubled || d.Sure && silence >= workTime(catalog) || silence > w.bound && !d.Queued {
+			catalog = catalog.Without(d.Write.Kind)
+		}
+	}
+	return catalog
+}
+
+// suspectWork returns the first lost and the first doubled effect of a run that has passed. A project with an invariant of that kind has
+// said itself which writes matter.
+func (w *Watch) suspectWork(r *application.Record) (all []application.Suspicion) {
+	if !r.Finished() || w.Broken() || w.firstFault.IsZero() {
+		return nil
+	}
+
+	for _, d := range w.differences(w.baseline.Steps) {
+		s := application.Suspicion{Fault: w.faultAround(d), Container: d.Write.Sender, Check: w.workTrouble(d).Check()}
+		s.Text = describeWork(d) + "; " + doubtAbout(d)
+
+		isRecent := !d.Doubled && time.Since(d.Latest) < workTime(w.baseline.Steps)
+		decides := func(i application.Invariant) bool { return i.Eventually != d.Doubled }
+		isAlike := func(other application.Suspicion) bool { return other.Check == s.Check }
+		if !isRecent && !d.Queued && !slices.ContainsFunc(r.Invariants, decides) && !slices.ContainsFunc(all, isAlike) {
+			all = append(all, s)
+		}
+	}
+	return all
+}
+
+func doubtAbout(d tap.Difference) string {
+	switch {
+	case d.Repeated:
+		return "the request came twice, which may be meant to count twice; an invariant in `always` would decide"
+	case d.Doubled:
+		return "this may be harmless; an invariant in `always` would decide"
+	}
+	return "the write may be optional, or come later; an invariant in `eventually` would decide"
+}
+
+// faultAround returns the number of the fault that has probably met a request, or 0.
+func (w *Watch) faultAround(d tap.Difference) int {
+	for _, trial := range w.trials {
+		if slices.ContainsFunc(trial.Requests, func(e steps.Execution) bool { return e.ID == d.ID }) {
+			return trial.Number
+		}
+	}
+	for _, r := range w.recoveries {
+		if later(r.since, r.quiet).After(d.Began) {
+			return r.fault
+		}
+	}
+	return 0
+}

@@ -1,0 +1,145 @@
+package steps
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// This file says what the writes of a request are for. Only its effects must be stored, and only once. A queue may rightly get a job
+// twice, or not at all if a sweeper does the work, and a cache may miss any write.
+
+// Purpose is what a write is for, as far as the names of the messages tell.
+type Purpose int
+
+const (
+	Effect  Purpose = iota // a result of the request
+	Queues                 // it hands over a job or lends it to a worker, and the store still has the job afterwards
+	Removes                // the store gives up a job for good
+	Aside                  // a cache, bookkeeping, or a call of a service whose own writes follow
+)
+
+var (
+	// cacheVerbs are the commands of Redis and memcached that only replace or drop a value.
+	cacheVerbs = strings.Fields("SET SETEX PSETEX MSET DEL UNLINK EXPIRE PEXPIRE EXPIREAT PEXPIREAT set add replace cas delete touch")
+	// A script of Redis may do anything, and most queues for it are made of scripts.
+	queueVerbs = strings.Fields(`LPUSH RPUSH LPUSHX RPUSHX ZADD XADD PUBLISH SPUBLISH RPOPLPUSH BRPOPLPUSH LMOVE BLMOVE SMOVE XREADGROUP
+		XCLAIM XAUTOCLAIM EVAL EVALSHA FCALL NOTIFY PUB basic.publish put push enqueue next reserve reserve-with-timeout claim lease`)
+	// AMQP has no lease: a broker hands out a delivery again as soon as its channel closes ("Automatic Requeueing" in RabbitMQ's guide
+	// to acknowledgements). So a delivery is the removal if the consumer sends no acknowledgements, and a part of it otherwise.
+	removalVerbs = strings.Fields(`LPOP RPOP LMPOP BLPOP BRPOP BLMPOP SPOP ZPOPMIN ZPOPMAX ZMPOP BZPOPMIN BZPOPMAX BZMPOP LREM ZREM XACK XDEL
+		basic.deliver basic.get basic.ack pop dequeue remove ack`)
+
+	// bookkeeping matches the tables, keys and routes that applications commonly write with best effort, or once for each attempt.
+	bookkeeping = regexp.MustCompile(`(?i)audit|cache|session|statistic|metric|analytic|telemetry|attempt|heartbeat|ratelimit|` +
+		`(^|[^a-z])(logs?|logging|stats?|history|traces?|tracking|(page)?views?|visits?|hits|tries|retries|locks?|rate|progress)($|[^a-z])`)
+)
+
+// IsCacheVerb reports whether a command only replaces or drops a value.
+func IsCacheVerb(verb string) bool { return slices.Contains(cacheVerbs, verb) }
+
+// Verb returns the first word of a write.
+func (k Kind) Verb() string {
+	verb, _, _ := strings.Cut(k.Message, " ")
+	return verb
+}
+
+// subject returns the table, key or route of a write. It is empty if the name has none.
+func (k Kind) subject() string {
+	last := k.Message[strings.LastIndex(k.Message, " ")+1:]
+	if last == k.Message || last == "ID" || last == "*" {
+		return ""
+	}
+	return last
+}
+
+// SharesSubject reports whether two writes go to the same table, key or route.
+func (k Kind) SharesSubject(other Kind) bool {
+	return k.Receiver == other.Receiver && k.subject() != "" && k.subject() == other.subject()
+}
+
+// Inserts reports whether a write makes a row or a document.
+func (k Kind) Inserts() bool { return strings.EqualFold(k.Verb(), "INSERT") }
+
+// Deletes reports whether a write drops rows, documents or keys.
+func (k Kind) Deletes() bool { return strings.EqualFold(k.Verb(), "DELETE") || k.Verb() == "DEL" }
+
+// IsWorker reports whether a service answers no call of the request, so that no caller learns what has become of its work.
+func (r Request) IsWorker(service string) bool {
+	return service != Load && !slices.ContainsFunc(r.Steps, func(s Listed) bool { return s.Reply && s.Sender == service })
+}
+
+// PurposeOf returns the purpose of a write in this request.
+func (r Request) PurposeOf(write Kind) Purpose {
+	verb := write.Verb()
+	byWorker := r.IsWorker(write.Sender)
+
+	// A table is a queue if a worker deletes what the request has inserted, as with an outbox.
+	fills := func(s Stored) bool { return s.SharesSubject(write) && s.Inserts() }
+	drains := func(s Stored) bool { return s.SharesSubject(write) && s.Deletes() && r.IsWorker(s.Sender) }
+	isQueueTable := slices.ContainsFunc(r.Stored, fills) && slices.ContainsFunc(r.Stored, drains)
+
+	goesOn := func(s Listed) bool { return s.Sender == write.Receiver && !s.Reply && !r.IsWorker(s.Receiver) }
+	usesOtherStore := func(s Listed) bool { return s.Sender == write.Sender && !s.Reply && s.Receiver != write.Receiver }
+
+	switch {
+	case !byWorker && slices.ContainsFunc(r.Steps, goesOn) && !slices.Contains(queueVerbs, verb):
+		return Aside
+	case slices.Contains(removalVerbs, verb) || isQueueTable && write.Deletes():
+		return Removes
+	case slices.Contains(queueVerbs, verb) || isQueueTable:
+		return Queues
+	case bookkeeping.MatchString(write.Message):
+		return Aside
+	case IsCacheVerb(verb) && (write.Deletes() || strings.Contains(verb, "EXPIRE") || slices.ContainsFunc(r.Steps, usesOtherStore)):
+		return Aside
+	}
+	return Effect
+}
+
+// Writes returns the usual writes of the request that have a purpose.
+func (r Request) Writes(purpose Purpose) []Stored {
+	return slices.DeleteFunc(slices.Clone(r.Stored), func(s Stored) bool { return s.Sender == Load || r.PurposeOf(s.Kind) != purpose })
+}
+
+// MayLease reports whether the request uses a queue from which the lab sees no removal. Such a queue may hand out a job again after hours.
+func (r Request) MayLease() bool {
+	removals := r.Writes(Removes)
+	keeps := func(k Kind) bool {
+		removes := func(s Stored) bool { return s.Receiver == k.Receiver }
+		return slices.Contains(queueVerbs, k.Verb()) && !slices.ContainsFunc(removals, removes)
+	}
+
+	return slices.ContainsFunc(r.Steps, func(s Listed) bool { return keeps(s.Kind) }) ||
+		slices.ContainsFunc(r.Stored, func(s Stored) bool { return keeps(s.Kind) })
+}
+
+// Polls reports whether the idle project searches the table of a write in vain, as a sweeper does.
+func (c Catalog) Polls(write Kind) bool {
+	return slices.ContainsFunc(c.Idle, func(idle Kind) bool {
+		calls, isEmpty := strings.CutPrefix(idle.Message, "empty reply to ")
+		searches := func(call string) bool { return write.SharesSubject(Kind{Receiver: idle.Sender, Message: call}) }
+		return isEmpty && slices.ContainsFunc(strings.Split(calls, "; "), searches)
+	})
+}
+
+// HasEffects reports whether the lab can check the work of some request.
+func (c Catalog) HasEffects() bool {
+	return slices.ContainsFunc(c.Requests, func(r Request) bool { return len(r.Writes(Effect)) > 0 })
+}
+
+// Expects reports whether each execution of some request stores a write.
+func (c Catalog) Expects(write Kind) bool {
+	return slices.ContainsFunc(c.Requests, func(r Request) bool {
+		return slices.ContainsFunc(r.Stored, func(s Stored) bool { return s.Kind == write })
+	})
+}
+
+// Without returns a catalog that no longer expects a write.
+func (c Catalog) Without(write Kind) Catalog {
+	c.Requests = slices.Clone(c.Requests)
+	for i, r := range c.Requests {
+		c.Requests[i].Stored = slices.DeleteFunc(slices.Clone(r.Stored), func(s Stored) bool { return s.Kind == write })
+	}
+	return c
+}
