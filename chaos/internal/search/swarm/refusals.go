@@ -41,7 +41,6 @@ func classOfRefusal(strike steps.Strike, p placed, ofLink class) (_ class, isOwn
 	codes := strings.Fields(p.Errors)
 	isRow := strike.Times > 1
 	isFirst := strike.Error == codes[0]
-	isLast := strike.Error == codes[len(codes)-1]
 	isStatus := codes[0] == "500" // a client of HTTP often has its own retries for each
 
 	ofLink.fault += errorOf(strike)
@@ -52,7 +51,7 @@ func classOfRefusal(strike steps.Strike, p placed, ofLink class) (_ class, isOwn
 		return ofStep, isFirst || isStatus
 	case p.InBackground():
 		return ofLink, !isFirst && !isStatus
-	case p.role == write && isRow && isFirst, p.role == write && !isRow && (!isFirst || isLast):
+	case p.role == write && isRow == isFirst:
 		return ofStep, true
 	case isRow:
 		return ofLink, isFirst || isStatus

@@ -26,7 +26,7 @@ func TestEachWriteToAStoreGetsEachErrorWhileReadsShareOne(t *testing.T) {
 		}
 	}
 	want := []string{
-		"api → db: COMMIT, 57014", "api → db: COMMIT, 12 × 57014",
+		"api → db: COMMIT, 12 × 57014",
 		"api → db: UPDATE a, 12 × 57014", "api → db: UPDATE a, 40P01",
 		"api → db: SELECT FROM a, 12 × 57014",
 	}

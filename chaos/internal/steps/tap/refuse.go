@@ -133,6 +133,7 @@ func (m *moment) giveError(r *refusal) (replied bool, _ error) {
 			return c.serverEnded
 		}
 
+		m.trace.markRepeat(r)
 		r.asked = false
 		c.withheld = r.Closes
 		m.Listener.decode(c, reply)
@@ -150,6 +151,14 @@ func (m *moment) giveError(r *refusal) (replied bool, _ error) {
 		return true, m.sever(c, false)
 	}
 	return true, m.tap.Replace(m.uncancelled, c.id, true, r.held, nil)
+}
+
+// markRepeat keeps a refused retry from looking executed in the diagram.
+func (t *trace) markRepeat(r *refusal) {
+	i, has := t.lineOn[r.conn]
+	if has && t.hit.line < i && i < len(t.lines) && t.lines[i].Message == r.Name {
+		t.lines[i].Note = "refused too"
+	}
 }
 
 // discardBody takes the rest of a request, as its server would. A client that still writes would get a reset in place of the error.

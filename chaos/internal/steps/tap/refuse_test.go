@@ -72,6 +72,15 @@ func TestARowOfErrorsGoesToRetriesAndThenToFurtherRequests(t *testing.T) {
 	})
 }
 
+func TestTheDiagramTellsARefusedRetryFromAnExecutedOne(t *testing.T) {
+	inWorld(t, retrying(5, time.Millisecond), func(t *testing.T, w *world) {
+		diagram := strings.Join(steps.Diagram(w.refuse(t, "", 3).Lines), "\n")
+		if strings.Count(diagram, "INCR") != 4 || strings.Count(diagram, "refused too") != 2 {
+			t.Errorf("the diagram is\n%s", diagram)
+		}
+	})
+}
+
 func TestAPatientClientOutlastsARowOfErrors(t *testing.T) {
 	inWorld(t, retrying(5, 4*time.Second), func(t *testing.T, w *world) {
 		if trial := w.refuse(t, "", 12); trial.Requests[0].Problem != "" || !strings.Contains(trial.Evidence, "3 times in 10s") {
