@@ -32,7 +32,7 @@ type services struct {
 
 // newServices makes the run show its backend and its faults a system that listens to the messages of the project, and strikes at them.
 func newServices(p *run, system application.System) *services {
-	atStep := func(e schedule.Event) bool { return e.Fault.Kind == fault.AtStep }
+	atStep := func(e schedule.Event) bool { return e.Fault.Kind == fault.AtStep || e.Fault.Kind == fault.SecondCopy }
 	comparesWork := system.FormerSteps != nil && system.FormerSteps.HasEffects() // a replay must have the checks of its original
 	system.ListsSteps = system.IdleMin > 0 || comparesWork || slices.ContainsFunc(p.Schedule.Events, atStep)
 
@@ -59,6 +59,11 @@ func (t tapped) TryStep(ctx context.Context, number int, strike steps.Strike, p 
 // Burst executes the fault `burst`.
 func (t tapped) Burst(ctx context.Context, number int, limits burst.Limits) (burst.Result, error) {
 	return t.services.watch.Burst(ctx, number, limits)
+}
+
+// TrySecondCopy executes the fault `second-copy`.
+func (t tapped) TrySecondCopy(ctx context.Context, planned steps.SecondCopy, r steps.Replicas) (steps.SecondCopy, error) {
+	return t.services.watch.TrySecondCopy(ctx, planned, r)
 }
 
 func isApplication(s harness.System) bool {

@@ -56,6 +56,10 @@ func (p *page) forApplication() (err error) {
 // diagrams draws the request whose fault is to blame for the check in the headline.
 func (r Run) diagrams() (template.HTML, error) {
 	a := r.Application
+	if c, failed := a.FailedStop(r.explained()); failed && r.Verdict == Fail {
+		return sequence.Pair{Lines: c.Stops[0].Lines, Services: a.Services()}.HTML()
+	}
+
 	trial, found := a.Culprit(r.explained(), r.Faults)
 	if !found || r.Verdict != Fail {
 		return "", nil
@@ -125,7 +129,7 @@ func (r Run) condition(c Check) (condition, reason string) {
 		return "", c.Reason
 	}
 
-	words := "if " + humanize.Printable(trial.Strike.Condition())
+	words := "if " + humanize.Printable(r.Application.Condition(trial))
 	return " " + words, strings.TrimPrefix(c.Reason, words+": ")
 }
 

@@ -49,6 +49,7 @@ func (j *judge) checkApplication() {
 		})
 	}
 	j.checkCatchingUp(a)
+	j.checkSecondCopies(a)
 	j.settled()
 	j.add("records", func() Check { return checkRecords(j.History, j.Written, j.Failed.Files, j.Changed) })
 	j.checkAssertionsAndFaults()
@@ -169,10 +170,10 @@ func (j *judge) ifStruck(a *application.Record, check string) string {
 	switch {
 	case !found:
 		return ""
-	case len(a.Trials) > 1 || len(j.Faults) > 1:
+	case !a.IsRace(trial) && (len(a.Trials) > 1 || len(j.Faults) > 1):
 		return humanize.Printable(fmt.Sprintf("after fault #%d (%s at %s), ", trial.Number, trial.Strike.Label(), trial.Strike.Step))
 	}
-	return humanize.Printable("if " + trial.Strike.Condition() + ": ")
+	return humanize.Printable("if " + a.Condition(trial) + ": ")
 }
 
 // afterFaults begins the sentence about a trouble. Of many faults it gives only the numbers, so that a short line keeps the trouble.
@@ -251,6 +252,8 @@ func (r Result) applicationPassed() string {
 
 	var text string
 	switch {
+	case a.Excused():
+		text = "checks have failed, but only with a second copy that is not promised"
 	case len(a.NotObserved()) == len(a.Services()):
 		text = "no service ended or logged a lasting error after " + humanize.Count(len(proven), "fault")
 	case len(r.Faults) == 0:
@@ -271,6 +274,10 @@ func (r Result) applicationPassed() string {
 func (r Result) diagram() (lines []string) {
 	for _, c := range r.Checks {
 		trial, found := r.Application.Culprit(c.Name, r.Faults)
+		if stopped, atStop := r.Application.FailedStop(c.Name); atStop {
+			trial.Lines = stopped.Stops[0].Lines
+			found = true
+		}
 		if c.Verdict != Fail || !found {
 			continue
 		}

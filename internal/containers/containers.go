@@ -42,6 +42,8 @@ type Containers interface {
 	Twin(ctx context.Context, name, dir string, paths []string) (Twin, error)
 	// Displace gives a container that has ended other addresses for its next start. Nothing else changes those of a Movable one.
 	Displace(ctx context.Context, name string) error
+	// Double returns a second container of a service, which does not run. The first call for a name creates it.
+	Double(ctx context.Context, name string) (Double, error)
 }
 
 // State is what the engine knows about a container.

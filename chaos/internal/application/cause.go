@@ -95,6 +95,11 @@ func (r *Record) Blamed(faults []fault.Record) map[string][]fault.Record {
 			blamed[i.Name] = r.Suspects(i, faults)
 		}
 	}
+	for _, c := range r.SecondCopies {
+		if FailsStop(c) {
+			blamed[StopCheck(c.Service)] = slices.DeleteFunc(slices.Clone(faults), func(f fault.Record) bool { return f.Number != c.Number })
+		}
+	}
 	return blamed
 }
 

@@ -112,6 +112,8 @@ func (c Container) Doubt() string {
 
 func (r *Record) invariantsHeld() string {
 	switch {
+	case r.Excused():
+		return "the data has no verdict"
 	case len(r.Invariants) == 0 && r.Compared > 0:
 		return "data was checked only for lost and doubled writes"
 	case len(r.Invariants) == 0:

@@ -45,7 +45,19 @@ func (t Trouble) Explains(service string, links []Link) bool {
 }
 
 // FailedChecks returns the names of the checks that the run has failed, without those that only follow from the trouble of another service.
-func (r *Record) FailedChecks() (checks []string) {
+func (r *Record) FailedChecks() []string {
+	if r.Excused() {
+		return nil
+	}
+	return r.violatedChecks()
+}
+
+func (r *Record) violatedChecks() (checks []string) {
+	for _, c := range r.SecondCopies {
+		if FailsStop(c) {
+			checks = fault.Union(checks, []string{StopCheck(c.Service)})
+		}
+	}
 	for _, i := range r.Invariants {
 		if i.Output != "" {
 			checks = append(checks, i.Name)

@@ -35,6 +35,8 @@ type Record struct {
 	// Compared is the number of requests whose writes the lab has compared with those of the baseline.
 	Compared int `json:"compared_requests,omitempty"`
 
+	SecondCopies []steps.SecondCopy `json:"second_copies,omitempty"`
+
 	Suspicions []Suspicion `json:"suspicions,omitempty"`
 	// Baseline has all that this run, its control and the runs before it have seen without faults. It is nil in the records of 5f4722a8.
 	Baseline *Baseline `json:"baseline,omitempty"`
@@ -218,6 +220,10 @@ func (r *Record) Title(check string) string {
 		if invariant.Name == check {
 			return `the invariant "` + humanize.Printable(check) + `" is violated`
 		}
+	}
+
+	if c, failed := r.FailedStop(check); failed {
+		return "the stop of one replica of " + c.Service + " fails requests"
 	}
 
 	for _, trouble := range r.Troubles() {

@@ -84,7 +84,7 @@ func (r *Record) namedIn(output string, faults []fault.Record) []fault.Record {
 // Culprit returns the trial after which a check has failed, if the run leaves no other fault to suspect.
 func (r *Record) Culprit(check string, faults []fault.Record) (steps.Trial, bool) {
 	blamed := r.Blamed(faults)[check]
-	if len(blamed) != 1 {
+	if _, atStop := r.FailedStop(check); atStop || len(blamed) != 1 {
 		return steps.Trial{}, false
 	}
 

@@ -2,6 +2,7 @@ package launch
 
 import (
 	"cmp"
+	"context"
 	"maps"
 	"slices"
 	"strings"
@@ -190,6 +191,19 @@ func (p *Plan) onDisks() (services []string) {
 		}
 	}
 	return services
+}
+
+// scalings is empty if only the installed compose understands the files.
+func (p *Plan) scalings() map[string]composefile.Scaling {
+	source, err := locateProject(folderOptions(p.adapter.folder, p.Profile))
+	if err != nil {
+		return nil
+	}
+	project, err := source.Load(context.Background())
+	if err != nil {
+		return nil
+	}
+	return source.Scalings(project)
 }
 
 // shownBy returns what a run without faults has shown of the application. Before this run, it returns what the compose file says.

@@ -123,6 +123,7 @@ func (p *Plan) Space(calm *verdict.Result, only string) (*swarm.Space, error) {
 	}
 	if p.Application() {
 		s.Application = p.shownBy(calm)
+		s.Scalings = p.scalings()
 		s.Workloads = nil
 		s.Unseen = calm == nil
 	}

@@ -41,10 +41,14 @@ func readProject(o compose.Options) (*types.Project, error) {
 
 // readFolder reads the project of a folder with the profiles in a value of --profile.
 func readFolder(f *folder.Folder, profiles string) (*types.Project, error) {
+	return readProject(folderOptions(f, profiles))
+}
+
+func folderOptions(f *folder.Folder, profiles string) compose.Options {
 	o := optionsWithFiles(f.Values()["compose"])
 	o.Profiles = composefile.Names(profiles)
 	o.Env = f.Env()
-	return readProject(o)
+	return o
 }
 
 func locateProject(o compose.Options) (composefile.Source, error) {

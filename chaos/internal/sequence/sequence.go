@@ -62,6 +62,7 @@ func (p Pair) HTML() (template.HTML, error) {
 // serviceOf returns the service of a container. A replica has the name of its service and a number, such as api-2.
 func (p Pair) serviceOf(container string) string {
 	service := strings.TrimSuffix(strings.TrimRight(container, "0123456789"), "-")
+	service = strings.TrimSuffix(service, "-copy") // see containers.DoubleName
 	if slices.Contains(p.Services, container) || !slices.Contains(p.Services, service) {
 		return container
 	}

@@ -19,12 +19,15 @@ import (
 )
 
 // Inside is for the lab's own tests of applications.
-func (c *Containers) Inside() containers.Containers { return containers.Masked(&inside{c: c}) }
+func (c *Containers) Inside() containers.Containers {
+	return containers.Masked(&inside{c: c, doubles: map[string]containers.Double{}})
+}
 
 type inside struct {
 	c *Containers
 
-	twins atomic.Int32 // numbers their names; a job can lend its image to several commands
+	twins   atomic.Int32                 // numbers their names; a job can lend its image to several commands
+	doubles map[string]containers.Double // by the first container; engine.moving guards it
 
 	measure sync.Once
 	ahead   time.Duration // of the clock of the engine

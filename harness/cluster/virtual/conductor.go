@@ -8,6 +8,7 @@ import (
 	"os"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing/synctest"
 	"time"
@@ -45,6 +46,8 @@ type conductor struct {
 	starts map[string]int
 	closed bool
 	broken error
+
+	withDoubles atomic.Pointer[[]machine.Machine] // see machines
 }
 
 func newConductor(n *network.Network, limits *limit.Set, setup *machine.Setup) (*conductor, error) {

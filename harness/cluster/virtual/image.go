@@ -97,7 +97,7 @@ func (g *guest) mounts() (all []protocol.Mount, err error) {
 			g.k.limits.Add("the load did not see the volume at " + m.Target + ", which was on a simulated disk")
 			mount.Source = ""
 		case m.Kind == machine.Volume:
-			mount.Source, err = g.k.storage.volume(m.Name, g.k.setup.Machines)
+			mount.Source, err = g.k.storage.volume(m.Name, g.k.machines())
 			mount.Own = g.k.setup.Owner(m) == g.name
 		}
 		if err != nil {

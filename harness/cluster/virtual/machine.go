@@ -24,7 +24,7 @@ const assertionsFile = "/raftlab-assertions.jsonl"
 // machine returns what the next process of a node finds.
 func (c *programs) machine(node string) machine.Machine {
 	program := c.binary(node)
-	for _, m := range c.options.Lab.Machines {
+	for _, m := range c.conductor.machines() {
 		if m.Name == node {
 			m.Program = cmp.Or(m.Program, program)
 			return m

@@ -38,7 +38,7 @@ func (k *conductor) records(known func(*network.Host) bool) []record {
 		}
 
 		names := []string{h.Name}
-		for _, m := range k.setup.Machines {
+		for _, m := range k.machines() {
 			if m.Name == h.Name {
 				names = slices.Concat(names, []string{m.Hostname}, m.Aliases)
 			}
@@ -81,7 +81,7 @@ func (g *guest) hostsFile() (text string) {
 // isShared reports whether several machines have a name, as the replicas of a service do.
 func (k *conductor) isShared(name string) bool {
 	owners := 0
-	for _, m := range k.setup.Machines {
+	for _, m := range k.machines() {
 		if m.Name == name || m.Hostname == name || slices.Contains(m.Aliases, name) {
 			owners++
 		}

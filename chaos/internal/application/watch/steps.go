@@ -168,19 +168,25 @@ func (w *Watch) TryStep(ctx context.Context, number int, strike steps.Strike, p 
 		}
 
 		w.beginSingle(ctx)
-		trial, err := w.tryOne(ctx, project, number, strike, p)
-		trial.Number = number
+		trial, err := w.tryNumbered(ctx, project, number, strike, p)
 		trials = append(trials, trial)
-
-		w.mu.Lock()
-		w.trials = append(w.trials, trial)
-		w.unjudged = append(w.unjudged, time.Now())
-		w.mu.Unlock()
 		if err != nil {
 			return trials, remark, err
 		}
 	}
 	return trials, remark, nil
+}
+
+// tryNumbered executes a strike, and records it as a trial of a fault.
+func (w *Watch) tryNumbered(ctx context.Context, project *tap.Project, number int, strike steps.Strike, p steps.Processes) (steps.Trial, error) {
+	trial, err := w.tryOne(ctx, project, number, strike, p)
+	trial.Number = number
+
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.trials = append(w.trials, trial)
+	w.unjudged = append(w.unjudged, time.Now())
+	return trial, err
 }
 
 // judgeWithinSweep waits for a recovery between two trials of one fault, where a hunt would do so too. It reports whether the sweep goes on.

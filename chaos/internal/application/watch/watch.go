@@ -98,6 +98,7 @@ type Watch struct {
 	repeated  repetitions
 
 	stepsChanged bool // see application.Record
+	secondCopies []steps.SecondCopy
 }
 
 // New begins to watch the containers of an application. If `bound` is zero, the time for a recovery depends on the time of the start.

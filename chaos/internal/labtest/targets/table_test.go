@@ -94,6 +94,7 @@ var table = []row{
 	{fault: "new-address", inContainers: "only the services of an application", inVirtualTime: cannot},
 	{fault: "burst", only: "all", inContainers: "needs an application with a load", inVirtualTime: "needs an application with a load"},
 	{fault: "step", only: "all", inContainers: "only an application has steps", inVirtualTime: "only an application has steps"},
+	{fault: "second-copy", inContainers: "only an application has steps", inVirtualTime: "only an application has steps"},
 	{fault: "drain", inContainers: cannot, inVirtualTime: cannot},
 	{fault: "power-off", inContainers: cannot, inVirtualTime: cannot},
 }

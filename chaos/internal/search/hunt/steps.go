@@ -23,7 +23,7 @@ type StepStory struct {
 }
 
 func storyOf(trial steps.Trial, r *application.Record) *StepStory {
-	story := &StepStory{Strike: trial.Strike, Condition: trial.Strike.Condition(), Lines: trial.Lines}
+	story := &StepStory{Strike: trial.Strike, Condition: r.Condition(trial), Lines: trial.Lines}
 	if r.Baseline != nil && !trial.Strike.InBackground() {
 		request, _ := r.Baseline.Steps.Request(trial.Strike.Request)
 		story.Usual = request.Lines
@@ -34,6 +34,10 @@ func storyOf(trial steps.Trial, r *application.Record) *StepStory {
 // stepStory returns the story of a run that has had only one fault, if this is at a step and has made the check fail. A hunt blames no
 // step before such a run, because earlier trials may have prepared the failure.
 func (o *outcome) stepStory(check string) *StepStory {
+	if c, failed := o.Application.FailedStop(check); failed {
+		return &StepStory{Condition: c.Replica + " is stopped during a request", Lines: c.Stops[0].Lines}
+	}
+
 	trial, found := o.Application.Culprit(check, o.Faults)
 	if !found || len(o.Faults) != 1 {
 		return nil

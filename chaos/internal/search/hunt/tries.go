@@ -125,6 +125,8 @@ func resultOf(e begunEntry, o *outcome, complete bool) ledger.Result {
 	switch {
 	case o.Verdict == verdict.Environment || o.Interrupted && !recovered:
 		result.Outcome = ledger.Cut
+	case seen.Excused():
+		result.Outcome = ledger.Excused
 	case !recovered && e.faults[0].Done() || len(e.faults) < len(e.Events) || slices.ContainsFunc(seen.Trials, isBlurred):
 		result.Outcome = ledger.Unjudged
 	case slices.ContainsFunc(e.faults, lacksEvidence):

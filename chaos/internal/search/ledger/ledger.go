@@ -73,6 +73,7 @@ const (
 	Unjudged                  // a check has failed, or has no result
 	Unobserved                // no check has failed, but the target shows no sign of work
 	Recovered
+	Excused // a check has failed, but the entry can give only a suspicion, which a further try would repeat
 )
 
 // Failure is a check that has failed in a try.
@@ -179,6 +180,8 @@ func (t *Tally) count(r Result) {
 		t.Missed++
 	case Unjudged:
 		t.Unjudged++
+	case Excused:
+		t.Unjudged = triesMax
 	case Unobserved:
 		t.Recovered++
 		t.Unobserved++

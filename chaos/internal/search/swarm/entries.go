@@ -76,7 +76,7 @@ func (l *List) byClock() (entries []ledger.Entry) {
 	slices.SortStableFunc(services[min(1, len(services)):], func(x, y string) int { return l.exposure(x) - l.exposure(y) })
 
 	for _, service := range services {
-		entries = slices.Concat(entries, l.atService(service), l.inCrowd(service))
+		entries = slices.Concat(entries, l.atService(service), l.inCrowd(service), l.withSecondCopy(service))
 	}
 	for _, link := range l.Known.Links {
 		entries = append(entries, l.atLink(link)...)

@@ -19,6 +19,10 @@ func (l *List) takes(e ledger.Entry) time.Duration {
 		return burstTakes + l.recoveryOf(l.Known.Services()...)
 	}
 
+	if e.Fault == secondCopy {
+		return l.secondCopyTakes(e.Target)
+	}
+
 	var length, start time.Duration
 	var hit []string
 	for _, event := range e.Events {

@@ -223,8 +223,10 @@ func (l *List) rank(e ledger.Entry) int {
 		return 4
 	case isLong(e):
 		return 5
-	case e.Lane == crowdLane || e.Lane == burstLane:
+	case e.Lane == crowdLane || e.Lane == burstLane || isUnpromised(e):
 		return 3
+	case e.Fault == secondCopy: // no other entry shows its bugs
+		return -1
 	case e.Fault == "new-address":
 		return 0
 	case e.Place == ledger.AtStep:
@@ -284,7 +286,7 @@ func (l *List) Draw(seed uint64, entries []ledger.Entry) *ledger.Plan {
 
 	// Steps would crowd out the other entries, and need no luck.
 	short := sets.Filter(entries, func(e ledger.Entry) bool {
-		return e.Lane != LongLane && e.Lane != crowdLane && e.Lane != burstLane && e.Place != ledger.AtStep
+		return e.Lane != LongLane && e.Lane != crowdLane && e.Lane != burstLane && e.Place != ledger.AtStep && e.Fault != secondCopy
 	})
 	if len(short) == 0 {
 		short = entries

@@ -23,6 +23,7 @@ var ListedFaults = append([]ListedFault{
 	{"busy-stop", "each service, with a load", "a stop under 24 requests at once"},
 	{"busy-kill", "each server, with a load", "a pause of 5 s under 24 requests at once, and then SIGKILL"},
 	{"burst", "the load, unless it has one client", "a short overload; the load then goes on, and the backlog must fall"},
+	{secondCopy, "each service with replicas, or without data of its own", "two containers race at each write; then one gets SIGTERM during a request"},
 
 	{"reset", "each connection", "the connection gets a TCP reset"},
 	{"cut", "each connection", "all packets are dropped for 5 s"},

@@ -12,6 +12,7 @@ import (
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/search/ledger"
 	"raftlab/harness/suggest"
+	"raftlab/internal/sets"
 )
 
 // This file applies --faults, --not-promised and --outside to the list of an application.
@@ -24,7 +25,7 @@ const (
 // listedItem splits an element of Only such as "kill" or "kill db". It returns false for a type or a fault of schedules.
 func listedItem(text string) (name, service string, isListed bool) {
 	name, service, _ = strings.Cut(text, " ")
-	return name, strings.TrimPrefix(strings.TrimSpace(service), "at "), slices.Contains(listedNames(), name)
+	return name, strings.TrimPrefix(strings.TrimSpace(service), "at "), slices.Contains(listedNames(), name) || name == secondCopy
 }
 
 // checkOnly returns an error for an element of Only that is no fault, or names no service.
@@ -69,6 +70,9 @@ func (l *List) servicesOf(target fault.Target) (services []string) {
 func (l *List) refuses(e ledger.Entry) string {
 	if slices.Contains(l.subject.NotPromised, e.Fault) {
 		return notPromised + "to survive " + e.Fault
+	}
+	if stops := sets.Intersect(l.subject.NotPromised, []string{"stop", "busy-stop", "crash"}); e.Fault == secondCopy && len(stops) > 0 {
+		return notPromised + "to survive " + stops[0]
 	}
 
 	isNamed := len(l.subject.Only) == 0 || slices.ContainsFunc(l.subject.Only, func(text string) bool { return l.names(text, e) })

@@ -72,6 +72,7 @@ var types = map[fault.Kind]typeRule{
 	fault.Rolling:    {templates: []string{"rolling all signal={KILL|TERM}"}},
 	fault.NewAddress: {optional: "is only for an application, because the clients of a cluster may have learnt the addresses"},
 	fault.Burst:      {optional: "is only for an application"},
+	fault.SecondCopy: {optional: "is only for an application"},
 	fault.AtStep:     {optional: "is only for an application"},
 	fault.CutTail:    {optional: forgets},
 	fault.OldCopy:    {optional: forgets},

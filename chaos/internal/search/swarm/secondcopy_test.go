@@ -1,0 +1,55 @@
+package swarm
+
+import (
+	"strings"
+	"testing"
+
+	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/application"
+	"raftlab/chaos/internal/steps"
+	"raftlab/internal/composefile"
+)
+
+func TestASecondCopyIsPromisedOnlyByTheFileOrByName(t *testing.T) {
+	known := &application.Record{Load: shop.Load, Baseline: &application.Baseline{}}
+	var request steps.Request
+	for _, hop := range [][3]string{{steps.Load, "proxy", "POST /"}, {"proxy", "api", "POST /"}, {"api", "cache", "SET"}} {
+		kind := steps.Kind{Sender: hop[0], Receiver: hop[1], Message: hop[2]}
+		request.Steps = append(request.Steps, steps.Listed{Step: steps.Step{Kind: kind, Nth: 1}, Durable: true})
+		known.Containers = append(known.Containers, application.Container{Name: kind.Receiver, Service: kind.Receiver})
+	}
+	known.Links = []application.Link{{Client: "proxy", Server: "api"}, {Client: "api", Server: "cache"}}
+	known.Baseline.Steps.Requests = []steps.Request{request}
+
+	for _, c := range []struct {
+		api composefile.Scaling
+		Subject
+		want string
+	}{
+		{composefile.Single, Subject{}, ""},
+		{composefile.Unsaid, Subject{}, "second-copy api promised=no"},
+		{composefile.Unsaid, Subject{Only: []string{"second-copy"}}, "second-copy api promised=no"},
+		{composefile.Unsaid, Subject{Only: []string{"second-copy api"}}, "second-copy api"},
+		{composefile.Scales, Subject{}, "second-copy api"},
+		{composefile.Scales, Subject{NotPromised: Exceptions{"second-copy"}}, ""},
+		{composefile.Scales, Subject{NotPromised: Exceptions{"stop"}}, ""},
+	} {
+		c.Application = known
+		c.Possible = func(fault.Fault) error { return nil }
+		c.Scalings = map[string]composefile.Scaling{"proxy": composefile.Unsaid, "api": c.api, "cache": composefile.Unsaid}
+		space, err := New(c.Subject)
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		var got []string
+		for _, e := range space.List.Entries {
+			if e.Fault == secondCopy {
+				got = append(got, e.Events[0].Fault.String())
+			}
+		}
+		if strings.Join(got, ", ") != c.want {
+			t.Errorf("with the scaling %d, only %q and not %q, the list has %q, want %q", c.api, c.Only, c.NotPromised, got, c.want)
+		}
+	}
+}
