@@ -22,9 +22,9 @@ const (
 var (
 	// cacheVerbs are the commands of Redis and memcached that only replace or drop a value.
 	cacheVerbs = strings.Fields("SET SETEX PSETEX MSET DEL UNLINK EXPIRE PEXPIRE EXPIREAT PEXPIREAT set add replace cas delete touch")
-	// A script of Redis may do anything, and most queues for it are made of scripts.
+	// A script of Redis may do anything, and most queues for it are made of scripts. A tailing cursor of MongoDB removes nothing.
 	queueVerbs = strings.Fields(`LPUSH RPUSH LPUSHX RPUSHX ZADD XADD PUBLISH SPUBLISH RPOPLPUSH BRPOPLPUSH LMOVE BLMOVE SMOVE XREADGROUP
-		XCLAIM XAUTOCLAIM EVAL EVALSHA FCALL NOTIFY PUB basic.publish put push enqueue next reserve reserve-with-timeout claim lease`)
+		XCLAIM XAUTOCLAIM EVAL EVALSHA FCALL NOTIFY PUB basic.publish put push enqueue next reserve reserve-with-timeout claim lease tailing`)
 	// AMQP has no lease: a broker hands out a delivery again as soon as its channel closes ("Automatic Requeueing" in RabbitMQ's guide
 	// to acknowledgements). So a delivery is the removal if the consumer sends no acknowledgements, and a part of it otherwise.
 	removalVerbs = strings.Fields(`LPOP RPOP LMPOP BLPOP BRPOP BLMPOP SPOP ZPOPMIN ZPOPMAX ZMPOP BZPOPMIN BZPOPMAX BZMPOP LREM ZREM XACK XDEL
@@ -62,7 +62,9 @@ func (k Kind) SharesSubject(other Kind) bool {
 func (k Kind) Inserts() bool { return strings.EqualFold(k.Verb(), "INSERT") }
 
 // Deletes reports whether a write drops rows, documents or keys.
-func (k Kind) Deletes() bool { return strings.EqualFold(k.Verb(), "DELETE") || k.Verb() == "DEL" }
+func (k Kind) Deletes() bool {
+	return strings.EqualFold(k.Verb(), "DELETE") || k.Verb() == "DEL" || k.Verb() == "findOneAndDelete"
+}
 
 // IsWorker reports whether a service answers no call of the request, so that no caller learns what has become of its work.
 func (r Request) IsWorker(service string) bool {

@@ -122,6 +122,9 @@ func hasStage(message *mongoMessage, name string) bool {
 
 func (m *mongo) commandOf(request *mongoRequest, message *mongoMessage) command {
 	written, _ := message.body.first()
+	if request.verb == "findandmodify" && message.body.field("remove").integer() != 0 {
+		written = "findOneAndDelete" // as drivers call it; the name must tell that a job is gone
+	}
 	onCollection := func() command {
 		return command{name: nameOf(written, m.collection(request.verb, message)), shape: mongoShape(message)}
 	}

@@ -124,3 +124,10 @@ func TestMongoDBDoesNotTakeTheReplyToARequestInAGapForAnother(t *testing.T) {
 		"<"+opMsg(9, 3, 0, mongoDone), "reply to insert orders | reply durable id=1 stored(insert orders 1)",
 	)
 }
+
+func TestAFindAndModifyThatRemovesHasItsOwnName(t *testing.T) {
+	converse(t,
+		">"+opMsg(1, 0, 0, doc{"findAndModify", "jobs", "remove", 1}), "findOneAndDelete jobs | durable",
+		">"+opMsg(2, 0, 0, doc{"findAndModify", "jobs", "remove", 0}), "findAndModify jobs | durable",
+	)
+}
