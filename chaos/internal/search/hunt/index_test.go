@@ -126,7 +126,8 @@ func shopHunt() Summary {
 	}
 	table.Steps.Requests = []steps.Request{request}
 
-	for i, fault := range steps.Faults() {
+	faults := []steps.Fault{steps.Reset, steps.Close, steps.Late, steps.KillReceiver, steps.KillSender, steps.PauseSender, steps.Never}
+	for i, fault := range faults {
 		for _, step := range slices.Backward(request.Steps) {
 			strike := steps.NewStrike(step.Step, fault)
 			c := Cell{Target: step.String(), AtStep: true, Fault: strike.Label(), Listed: true}
