@@ -105,10 +105,9 @@ func TestAWaitingClientSeesEachFaultByTheClockAlikeInBothBackends(t *testing.T) 
 	testenv.Long(t)
 	t.Parallel()
 
-	// Pauses, cuts and the restart behind a cut tell the client nothing.
+	// Pauses, cuts and the restart behind a cut tell the client nothing. A reset needs a packet, so only a caller can see it.
 	const schedule = `at 1s crash store for 1s
 at 3s pause store for 1s
-at 5s reset store from=listener for 500ms
 at 7s crash store signal=TERM for 1s
 at 9s new-address store for 1s
 at 11s partition store from=listener for 10s
@@ -118,7 +117,7 @@ end 22s
 	inBothBackends(t, "listener", schedule, func(t *testing.T, r verdict.Result) {
 		log, _ := os.ReadFile(filepath.Join(r.Dir, "nodes", "listener", "log"))
 		got := regexp.MustCompile(`saw .*`).FindAllString(string(log), -1)
-		if want := []string{"saw a close", "saw a reset", "saw a close", "saw a close"}; !slices.Equal(got, want) {
+		if want := []string{"saw a close", "saw a close", "saw a close"}; !slices.Equal(got, want) {
 			t.Errorf("the client %q, want %q", got, want)
 		}
 	})
