@@ -73,10 +73,17 @@ func (m *moment) Mute() error {
 	return err
 }
 
+// backoffMax is the pause that a loop may make after an error.
+const backoffMax = 10 * time.Second
+
 // provokeConnection gives a client that has given up the time to connect again. Many pools wait for the next request.
 func (m *moment) provokeConnection() (second *execution) {
 	needsNone := func() bool { return m.Listener.replaced == nil || len(m.Listener.muted) > 0 }
-	if m.await(m.ctx, m.window(), needsNone) || m.first == nil {
+	if m.first == nil {
+		m.await(m.ctx, backoffMax+m.window(), needsNone)
+		return nil
+	}
+	if m.await(m.ctx, m.window(), needsNone) {
 		return nil
 	}
 
