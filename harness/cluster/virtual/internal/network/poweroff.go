@@ -41,9 +41,15 @@ func (n *Network) EndHostsAsContainers() {
 func (h *Host) vanishBehindCuts() {
 	for _, other := range sorted(h.net.hosts) {
 		for _, c := range sorted(other.conns) {
-			if c.peer.host == h && c.peer.out.drops > 0 {
-				c.peer.vanish()
+			own := c.peer
+			if own.host != h || own.out.drops == 0 {
+				continue
 			}
+
+			if !own.closed && !own.gone { // the cut drops its FIN
+				own.out.held++
+			}
+			own.vanish()
 		}
 	}
 }
