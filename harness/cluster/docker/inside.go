@@ -29,6 +29,8 @@ type inside struct {
 	twins   atomic.Int32                 // numbers their names; a job can lend its image to several commands
 	doubles map[string]containers.Double // by the first container; engine.moving guards it
 
+	looks sync.Map // the latest look of each container, by its name
+
 	measure sync.Once
 	ahead   time.Duration // of the clock of the engine
 }
@@ -64,6 +66,24 @@ func (in *inside) inspect(ctx context.Context, name string) (container.InspectRe
 	return inspected.Container, nil
 }
 
+// look is what State has found.
+type look struct {
+	container.InspectResponse
+	at time.Time
+}
+
+// lookLasts is the time in which the log and the sockets of a container are read after its state.
+const lookLasts = 300 * time.Millisecond
+
+// inspected is inspect, unless State has just called that. A hunt looks at dozens of containers in each second.
+func (in *inside) inspected(ctx context.Context, name string) (container.InspectResponse, error) {
+	stored, _ := in.looks.Load(name)
+	if latest, has := stored.(look); has && latest.State.Running && time.Since(latest.at) < lookLasts {
+		return latest.InspectResponse, nil
+	}
+	return in.inspect(ctx, name)
+}
+
 // The defaults of HEALTHCHECK in the reference of Dockerfiles.
 const (
 	healthTimeout = 30 * time.Second
@@ -75,6 +95,12 @@ func (in *inside) State(ctx context.Context, name string) (containers.State, err
 	found, err := in.inspect(ctx, name)
 	if err != nil {
 		return containers.State{}, err
+	}
+	before, _ := in.looks.Swap(name, look{found, time.Now()})
+	if earlier, has := before.(look); !has || earlier.State.StartedAt != found.State.StartedAt {
+		if _, err := in.c.Probe(ctx, name); err != nil { // it forgets the published ports of the last process
+			return containers.State{}, err
+		}
 	}
 
 	now := found.State

@@ -21,7 +21,7 @@ import (
 var logTails = []string{"8", "128", "1024"}
 
 func (in *inside) Lines(ctx context.Context, name string, after time.Time, each func(containers.Line)) error {
-	found, err := in.inspect(ctx, name)
+	found, err := in.inspected(ctx, name)
 	if err != nil {
 		return err
 	}

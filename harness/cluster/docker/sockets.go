@@ -23,7 +23,7 @@ type observer struct {
 
 func (in *inside) Connections(ctx context.Context, name string) ([]containers.Connection, error) {
 	var all []containers.Connection
-	if err := in.c.observe(ctx, name, "connections", &all); err != nil {
+	if err := in.observe(ctx, name, "connections", &all); err != nil {
 		return nil, oldAgent(fmt.Errorf("docker: list the connections of %s: %w", name, err))
 	}
 
@@ -36,14 +36,15 @@ func (in *inside) Connections(ctx context.Context, name string) ([]containers.Co
 
 func (in *inside) Listening(ctx context.Context, name string) ([]int, error) {
 	var ports []int
-	if err := in.c.observe(ctx, name, "ports", &ports); err != nil {
+	if err := in.observe(ctx, name, "ports", &ports); err != nil {
 		return nil, oldAgent(fmt.Errorf("docker: list the ports of %s: %w", name, err))
 	}
 	return ports, nil
 }
 
 // observe decodes the output of a command of the agent in the present network namespace of a container.
-func (c *Containers) observe(ctx context.Context, name, command string, answer any) error {
+func (in *inside) observe(ctx context.Context, name, command string, answer any) error {
+	c := in.c
 	n, err := c.node(name)
 	if err != nil {
 		return err
@@ -53,14 +54,15 @@ func (c *Containers) observe(ctx context.Context, name, command string, answer a
 	o.mu.Lock()
 	defer o.mu.Unlock()
 
-	namespace, err := c.Namespace(ctx, name)
+	found, err := in.inspected(ctx, name)
 	if err != nil {
 		return err
 	}
-	if o.namespace != namespace {
+	namespace := found.State.StartedAt
+	if o.namespace != namespace || !found.State.Running {
 		o.dismiss(ctx)
 	}
-	if namespace == "" {
+	if !found.State.Running {
 		return errors.New("it does not run")
 	}
 
