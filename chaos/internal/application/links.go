@@ -91,3 +91,19 @@ func (b *Baseline) LoadLinks() (links []Link) {
 	}
 	return links
 }
+
+// IsStore reports whether a service only answers others.
+func IsStore(links []Link, service string) bool {
+	serves := func(link Link) bool { return link.Server == service }
+	opens := func(link Link) bool { return link.Client == service }
+	return slices.ContainsFunc(links, serves) && !slices.ContainsFunc(links, opens)
+}
+
+// SiteOf describes the ends of a step in a project whose load has so many clients.
+func SiteOf(step steps.Listed, links []Link, isOutside func(service string) bool, clients int) steps.Site {
+	return steps.Site{
+		Listed: step, OneAtATime: clients == 1,
+		FromStore: IsStore(links, step.Sender), ToStore: IsStore(links, step.Receiver),
+		FromOutside: isOutside(step.Sender), ToOutside: isOutside(step.Receiver),
+	}
+}

@@ -38,6 +38,9 @@ type Type struct {
 	// Repeats means that one Act strikes up to Strike.Times messages. Other faults strike once in each of so many requests.
 	Repeats bool
 
+	// Fair reports whether a correct application can bear it at a step. Only a schedule that names the step strikes elsewhere.
+	// Nil allows each step.
+	Fair func(Site) bool
 	// Fits reports whether it can show anything at a step that other faults do not. Nil fits each step.
 	Fits func(Site) bool
 	// Act decides the fate of the message.
@@ -55,10 +58,12 @@ const (
 // Of returns one of two names, or an empty string.
 func (e End) Of(sender, receiver string) string { return []string{"", sender, receiver}[e] }
 
-// Site is a step with what the hunt knows about its ends. A store is a service that only answers others.
+// Site is a step with what the lab knows about its ends. See application.IsStore.
 type Site struct {
 	Listed
-	FromStore, ToStore bool
+	FromStore, ToStore     bool
+	FromOutside, ToOutside bool
+	OneAtATime             bool // the executions of the load may share their data
 }
 
 // Moment is a trial whose message has just come. Package tap implements it.
@@ -148,7 +153,8 @@ var Types = []Type{
 		Name:     "twice",
 		What:     "the load runs again with the same id: after the first request, or while that waits at a write",
 		Sentence: "the same request comes again while MESSAGE from SENDER to RECEIVER is on its way",
-		Fits:     func(s Site) bool { return !s.InBackground() && !s.Reply && (s.Durable || s.Opaque || s.Sender == Load) },
+		Fits:     func(s Site) bool { return s.Durable || s.Opaque || s.Sender == Load },
+		Fair:     func(s Site) bool { return !s.InBackground() && !s.Reply && (s.Sender == Load || !s.OneAtATime) },
 		Act:      Moment.Repeat,
 	},
 	{
@@ -160,8 +166,10 @@ var Types = []Type{
 		Loses:    true,
 		Within:   5 * time.Minute,
 		// A request stays without an acknowledgement, so TCP_USER_TIMEOUT counts as a timeout. libpq has no other one for a query.
-		Fits: func(s Site) bool { return !s.Reply && s.Sender != Load && s.Receiver != Load && !s.FromStore },
-		Act:  Moment.Mute,
+		Fair: func(s Site) bool {
+			return !s.Reply && s.Sender != Load && s.Receiver != Load && !s.FromStore && !s.FromOutside
+		},
+		Act: Moment.Mute,
 	},
 	{
 		Fault:    Never,
@@ -192,4 +200,10 @@ func (f Fault) Type() Type {
 		return Type{}
 	}
 	return Types[i]
+}
+
+// IsFairAt reports whether the lab may choose this step for the fault.
+func (f Fault) IsFairAt(s Site) bool {
+	t := f.Type()
+	return t.Victim.Of(s.Sender, s.Receiver) != Load && (t.Fair == nil || t.Fair(s))
 }

@@ -17,7 +17,9 @@ var refuse = Type{
 	Loses:    true,
 	Within:   10 * time.Second,
 	Repeats:  true,
-	Act:      Moment.Refuse,
+	// A service that needs another gives its own errors when that one fails.
+	Fair: func(s Site) bool { return s.Sender != Load && (s.ToStore || s.ToOutside) },
+	Act:  Moment.Refuse,
 }
 
 // Errors has the codes of protocol.Message.Errors: those of HTTP, Redis, PostgreSQL and MySQL.

@@ -17,6 +17,9 @@ func TestAStrikeSurvivesItsParametersAndEachIsOneWord(t *testing.T) {
 		step := Step{Request: name.Draw(t, "request"), Nth: rapid.IntRange(0, 3).Draw(t, "nth")}
 		step.Kind = Kind{Sender: name.Draw(t, "sender"), Receiver: name.Draw(t, "receiver"), Message: name.Draw(t, "message")}
 		want := NewStrike(step, rapid.SampledFrom(Faults()).Draw(t, "fault"))
+		if want.Fault == Twice { // it needs a request
+			want.Nth = max(want.Nth, 1)
+		}
 		want.Times = rapid.IntRange(1, 10).Draw(t, "times")
 		want.Within = rapid.SampledFrom([]time.Duration{Brief, Long, time.Second}).Draw(t, "within")
 
@@ -34,6 +37,7 @@ func TestAStrikeSurvivesItsParametersAndEachIsOneWord(t *testing.T) {
 func TestAWrongStrikeIsRefusedWithItsCause(t *testing.T) {
 	for cause, params := range map[string]map[string]string{
 		"together":           {"message": "COMMIT"},
+		"without a request":  {"fault": string(Twice), "nth": "0"},
 		"wrong escape":       {"sender": "api", "receiver": "db", "message": "100%"},
 		"would hit the load": {"sender": Load, "receiver": "api", "message": "pay", "fault": string(KillSender)},
 	} {

@@ -156,7 +156,7 @@ func (w *Watch) try(ctx context.Context, i *invariant) result {
 	}
 	i.Problem = ""
 	i.Runs++
-	if i.excused {
+	if i.excused || i.Eventually && w.listsOnlyHungWork(found.output) {
 		found.output = ""
 	}
 	if found.output == "" && i.Output == "" {

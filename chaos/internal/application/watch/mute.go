@@ -3,9 +3,12 @@ package watch
 import (
 	"context"
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	"raftlab/chaos/internal/application"
+	"raftlab/chaos/internal/steps"
 )
 
 // This file judges a client that has not given up a connection under the fault `mute`. The connection stays silent during the wait for the
@@ -56,4 +59,15 @@ func (w *Watch) suspectHung() {
 		s := application.Suspicion{Fault: trial.Number, Container: c.state.Service, Text: text}
 		w.suspicions = append(w.suspicions, suspicion{Suspicion: s})
 	}
+}
+
+// listsOnlyHungWork reports whether each line names a request that may hang on a silent connection. Its work must be done only after
+// endSilence. It needs w.mu.
+func (w *Watch) listsOnlyHungWork(output string) bool {
+	for line := range strings.Lines(output) {
+		if !slices.ContainsFunc(w.trials, func(t steps.Trial) bool { return t.Hung != "" && t.NamedIn(line) }) {
+			return false
+		}
+	}
+	return w.listener.Mutes()
 }

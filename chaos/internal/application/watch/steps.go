@@ -261,11 +261,15 @@ func (w *Watch) strikesFor(strike steps.Strike, catalog steps.Catalog) (strikes 
 		return []steps.Strike{strike}, "the lab has not listed this step; " + suggest.Hint(strike.Words(), names, "see baseline in record.json")
 	}
 
+	w.mu.Lock()
+	links := w.links()
+	w.mu.Unlock()
+	isOutside := func(service string) bool { return slices.Contains(w.system.Outside, service) }
+
 	for _, listed := range all {
 		strike.Step = listed.Step
-		isSpared := strike.Victim() == steps.Load || slices.Contains(w.system.Outside, strike.Victim())
-		lacksRequest := strike.Fault == steps.Twice && strike.InBackground()
-		if !isSpared && !lacksRequest && strike.IsPossibleWith(listed.Errors) {
+		isFair := strike.Fault.IsFairAt(application.SiteOf(listed, links, isOutside, w.clients))
+		if isFair && !isOutside(strike.Victim()) && strike.IsPossibleWith(listed.Errors) {
 			strikes = append(strikes, strike)
 		}
 	}

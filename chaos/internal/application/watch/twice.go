@@ -4,10 +4,12 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"raftlab/chaos/internal/application"
 	"raftlab/chaos/internal/steps"
 	"raftlab/chaos/internal/steps/tap"
+	"raftlab/internal/sleep"
 )
 
 // This file keeps the fault `twice` from blaming an application that has never promised to know a request again. Many loads use their id
@@ -29,14 +31,19 @@ func (w *Watch) tryTwice(ctx context.Context, project *tap.Project, number int, 
 	w.mu.Lock()
 	isTested := slices.ContainsFunc(w.repeated.trials, func(t steps.Trial) bool { return t.Strike.Request == strike.Request })
 	w.mu.Unlock()
+	if isTested || len(w.invariants) == 0 {
+		return project.Try(ctx, strike, p)
+	}
 
 	all := project.Catalog.Beside(strike.Step)
 	first := slices.IndexFunc(all, func(s steps.Listed) bool { return s.Sender == steps.Load })
-	if len(w.invariants) > 0 && !isTested && first >= 0 {
-		trial, err := w.repeatAfterwards(ctx, project, number, steps.NewStrike(all[first].Step, steps.Twice), p)
-		if err != nil || trial.Struck == 0 {
-			return trial, err
-		}
+	if first < 0 {
+		return steps.Trial{Strike: strike, Evidence: "the load itself has no step, so the lab cannot first repeat the request after its end"}, nil
+	}
+
+	trial, err := w.repeatAfterwards(ctx, project, number, steps.NewStrike(all[first].Step, steps.Twice), p)
+	if err != nil || trial.Struck == 0 {
+		return trial, err
 	}
 	return project.Try(ctx, strike, p)
 }
@@ -59,12 +66,26 @@ func (w *Watch) repeatAfterwards(ctx context.Context, project *tap.Project, numb
 	w.repeated.trials = append(w.repeated.trials, trial)
 	w.mu.Unlock()
 
+	if len(w.invariants) > 0 {
+		sleep.For(ctx, slowestTimer(project.Catalog))
+	}
+	asked := time.Now()
 	w.checkInvariants(ctx)
 
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.repeated.checked++
+	if !slices.ContainsFunc(w.invariants, func(i *invariant) bool { return i.held.Before(asked) }) {
+		w.repeated.checked = len(w.repeated.trials)
+	}
 	return trial, nil
+}
+
+// slowestTimer returns the time after which each worker has looked for its jobs.
+func slowestTimer(catalog steps.Catalog) (longest time.Duration) {
+	for _, step := range catalog.Background {
+		longest = max(longest, step.Every)
+	}
+	return longest
 }
 
 func (w *Watch) checkInvariants(ctx context.Context) {

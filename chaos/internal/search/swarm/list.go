@@ -127,7 +127,7 @@ func (l *List) allows(e ledger.Entry) bool {
 const (
 	LongLane  = "long"  // such a copy mostly waits
 	crowdLane = "crowd" // it has many clients
-	twiceLane = "twice" // a repeated request may spoil its invariants without being a failure
+	twiceLane = "twice" // with the name of a request, whose repetition may spoil the invariants without being a failure
 )
 
 // The numbers of clients. The load is most of the cost of a run.
@@ -154,7 +154,7 @@ func (l *List) completed(e ledger.Entry) ledger.Entry {
 		e.Lane = LongLane
 	}
 	if strike, _ := strikeOf(e); strike.Fault == steps.Twice && len(l.Known.Invariants) > 0 {
-		e.Lane = twiceLane
+		e.Lane = twiceLane + strike.Request
 	}
 	return e
 }
@@ -289,7 +289,8 @@ func (l *List) Draw(seed uint64, entries []ledger.Entry) *ledger.Plan {
 		return e.Lane != LongLane && e.Lane != crowdLane && e.Lane != burstLane && e.Place != ledger.AtStep && e.Fault != secondCopy
 	})
 	if len(short) == 0 {
-		short = entries
+		lane := pick(r, entries).Lane
+		short = sets.Filter(entries, func(e ledger.Entry) bool { return e.Lane == lane })
 	}
 	plan := &ledger.Plan{Load: l.subject.Load.Or(application.Load)}
 	for range 3 + r.IntN(2) {

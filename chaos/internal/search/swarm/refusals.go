@@ -17,9 +17,9 @@ const (
 	pollOutage = 30 * time.Second
 )
 
-// refusalsAt returns each error of a step, alone and in a row. A service that needs another gives its own errors when that one fails.
+// refusalsAt returns each error of a step, alone and in a row.
 func (l *List) refusalsAt(step steps.Listed) (strikes []steps.Strike) {
-	if step.Sender == steps.Load || !l.isStore(step.Receiver) && !l.isOutside(step.Receiver) {
+	if !steps.Refuse.IsFairAt(l.siteOf(step)) {
 		return nil
 	}
 

@@ -11,8 +11,8 @@ import (
 	"raftlab/chaos/internal/application"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/search/ledger"
+	"raftlab/chaos/internal/steps"
 	"raftlab/harness/suggest"
-	"raftlab/internal/sets"
 )
 
 // This file applies --faults, --not-promised and --outside to the list of an application.
@@ -66,13 +66,18 @@ func (l *List) servicesOf(target fault.Target) (services []string) {
 	return services
 }
 
+// included has the faults that are a part of another one. An application that does not promise to survive the part is spared the whole.
+var included = map[string][]string{
+	secondCopy:         {"stop", "busy-stop", "crash"},
+	string(steps.Mute): {steps.Never.Type().Name},
+}
+
 // refuses returns why the list cannot have an entry, or an empty string.
 func (l *List) refuses(e ledger.Entry) string {
-	if slices.Contains(l.subject.NotPromised, e.Fault) {
-		return notPromised + "to survive " + e.Fault
-	}
-	if stops := sets.Intersect(l.subject.NotPromised, []string{"stop", "busy-stop", "crash"}); e.Fault == secondCopy && len(stops) > 0 {
-		return notPromised + "to survive " + stops[0]
+	for _, name := range append([]string{e.Fault}, included[e.Fault]...) {
+		if slices.Contains(l.subject.NotPromised, name) {
+			return notPromised + "to survive " + name
+		}
 	}
 
 	isNamed := len(l.subject.Only) == 0 || slices.ContainsFunc(l.subject.Only, func(text string) bool { return l.names(text, e) })

@@ -69,11 +69,7 @@ func (l *List) formsOf(strike steps.Strike, step steps.Listed) []steps.Strike {
 // fits reports whether a fault at a step can show anything that the others do not.
 func (l *List) fits(strike steps.Strike, step steps.Listed) bool {
 	switch {
-	case strike.Victim() == steps.Load:
-		return false
-	case strike.Fault == steps.Twice && !strike.RepeatsAfterwards() && l.subject.Load.Clients == 1: // its executions may share their data
-		return false
-	case strike.Fault == steps.Mute && l.isOutside(strike.Sender):
+	case !strike.Fault.IsFairAt(l.siteOf(step)):
 		return false
 	case strike.Times > 1:
 		return !step.Reply && step.Sender != steps.Load
@@ -82,7 +78,7 @@ func (l *List) fits(strike steps.Strike, step steps.Listed) bool {
 	}
 
 	fits := strike.Fault.Type().Fits
-	return fits == nil || fits(steps.Site{Listed: step, FromStore: l.isStore(step.Sender), ToStore: l.isStore(step.Receiver)})
+	return fits == nil || fits(l.siteOf(step))
 }
 
 // openingTime limits the trials before the first pass, which a verdict waits for.
@@ -133,10 +129,10 @@ func opens(strike steps.Strike, step placed) bool {
 	return step.role == write && !step.InBackground() && isBrief && !isLateReply
 }
 
-// isStore reports whether a service only answers others.
-func (l *List) isStore(service string) bool {
-	opens := func(link application.Link) bool { return link.Client == service }
-	return service != steps.Load && l.clientsOf(service) > 0 && !slices.ContainsFunc(l.Known.Links, opens)
+func (l *List) isStore(service string) bool { return application.IsStore(l.Known.Links, service) }
+
+func (l *List) siteOf(step steps.Listed) steps.Site {
+	return application.SiteOf(step, l.Known.Links, l.isOutside, l.subject.Load.Clients)
 }
 
 // stepGaps returns what the faults at steps cannot cover.

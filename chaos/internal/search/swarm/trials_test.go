@@ -136,3 +136,9 @@ func TestAServiceThatIsOutsideGetsOnlyFaultsOfMessages(t *testing.T) {
 		}
 	}
 }
+
+func TestAnApplicationThatBearsNoShortSilenceIsSparedAnEndlessOne(t *testing.T) {
+	if got := listWithSteps(t, Subject{NotPromised: Exceptions{"step-never"}}).Faults(); slices.Contains(got, "mute") {
+		t.Errorf("the list has %q", got)
+	}
+}
