@@ -122,7 +122,7 @@ func timeFor(requests int, rate float64) time.Duration {
 
 // measure sends waves until one fails or is slow. It reports whether the application has finished their work.
 func (b *burst) measure(ctx context.Context) bool {
-	for size := 1; size <= min(Usual.Clients, max(1, b.Requests/2)); size *= waveGrowth {
+	for size := 1; size <= min(Usual.Clients, max(1, b.Requests/waveGrowth)); size *= waveGrowth {
 		b.app.Prepare(ctx, min(size, b.Clients))
 		began := time.Now()
 		succeeded := b.wave(ctx, size)

@@ -17,7 +17,7 @@ const (
 	burstTakes = time.Minute
 
 	// floodCost is the CPU time that the requests of a flood should need. The other copies of a hunt share the machine with them.
-	floodCost = 15 * time.Second
+	floodCost = 10 * time.Second
 	// messageCost is a rough CPU time for each message of a request.
 	messageCost = 2500 * time.Microsecond
 )
