@@ -58,6 +58,7 @@ func (t tapped) TryStep(ctx context.Context, number int, strike steps.Strike, p 
 
 // Burst executes the fault `burst`.
 func (t tapped) Burst(ctx context.Context, number int, limits burst.Limits) (burst.Result, error) {
+	defer t.services.waiting("the application to work off the burst", t.services.watch.Waits)()
 	return t.services.watch.Burst(ctx, number, limits)
 }
 

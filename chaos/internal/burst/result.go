@@ -39,7 +39,7 @@ func (r Result) String() string {
 	text += fmt.Sprintf(", and then %.2g a second for %v; %d failed", r.Rate, r.Followed, r.Failed)
 	switch r.Outcome {
 	case CaughtUp:
-		text += "; the application caught up under this load"
+		text += "; by then, no answer and no invariant showed a backlog"
 	case Undecided:
 		text += "; the trend under this load decided nothing"
 	}
