@@ -248,8 +248,8 @@ func (e *engine) freeIn(ctx context.Context, net, project string) (*freeAddresse
 		free.taken = append(free.taken, endpoint.IPv4Address.Addr(), endpoint.IPv6Address.Addr())
 	}
 
-	replicas, _, err := e.created(ctx, Adoption{Project: project})
-	for _, found := range replicas {
+	replicas, others, err := e.created(ctx, Adoption{Project: project})
+	for _, found := range slices.Concat(replicas, others) { // a Double is no replica
 		settings := found.NetworkSettings.Networks[net]
 		if settings != nil && settings.IPAMConfig != nil {
 			free.taken = append(free.taken, settings.IPAMConfig.IPv4Address, settings.IPAMConfig.IPv6Address)
