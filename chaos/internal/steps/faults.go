@@ -165,7 +165,7 @@ var Types = []Type{
 		Promise:  "partition",
 		Loses:    true,
 		Within:   5 * time.Minute,
-		// A request stays without an acknowledgement, so TCP_USER_TIMEOUT counts as a timeout. libpq has no other one for a query.
+		// A request stays without an acknowledgement, so TCP_USER_TIMEOUT counts as a timeout. libpq has no other one for a query (pqWait).
 		Fair: func(s Site) bool {
 			return !s.Reply && s.Sender != Load && s.Receiver != Load && !s.FromStore && !s.FromOutside
 		},

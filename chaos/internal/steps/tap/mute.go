@@ -101,7 +101,7 @@ func (m *moment) awaitTimeout(c *conn) (fate string, _ error) {
 	m.locked(func() { client = m.Listener.placeOf(c.client).container })
 	hasGivenUp := func() (ended bool) {
 		m.locked(func() { ended = c.clientEnded })
-		// After TCP_USER_TIMEOUT, Linux sends no packet (tcp_write_err in net/ipv4/tcp_timer.c).
+		// If data has had no acknowledgement for TCP_USER_TIMEOUT, Linux sends no reset (tcp_write_timeout in net/ipv4/tcp_timer.c).
 		return ended || m.Application.HasDropped(client, int(c.clientPort), c.muted)
 	}
 
