@@ -10,6 +10,7 @@ type command struct {
 
 	control   control
 	savepoint string // that `control` is about
+	isolation isolation
 
 	writes bool // it can change data or take a job
 	adds   bool // see Write

@@ -60,7 +60,7 @@ type postgres struct {
 	started       bool
 	loggedIn      bool
 	portals       map[string]command
-	serializable  bool // the client has asked for this isolation level
+	serializable  bool // the default of the session
 	extended      bool // the latest request ended with Sync
 	hasRows       bool // the result that the server is sending
 	hasFailed     bool // since the latest ReadyForQuery
@@ -85,7 +85,6 @@ func (p *postgres) fromClient(r *reader) bool {
 	case 'X':
 		p.send(command{name: "goodbye"}, 0)
 	case 'Q':
-		p.noteIsolation(body)
 		id := r.claimID()
 		for _, cmd := range p.statements(body.zeroTerminated(), postgresSQL, cut) {
 			p.execute(cmd, id)
@@ -93,7 +92,6 @@ func (p *postgres) fromClient(r *reader) bool {
 		p.sync()
 		p.extended = false
 	case 'P':
-		p.noteIsolation(body)
 		handle := body.zeroTerminated()
 		cmd := p.statements(body.zeroTerminated(), postgresSQL, cut)[0]
 		p.prepare(handle, cmd)
@@ -145,7 +143,7 @@ func (p *postgres) startup(r *reader) bool {
 		p.say(command{name: "cancel"}, 0)
 	default:
 		p.started = true
-		p.noteIsolation(body)
+		p.serializable = serializableLogin.Match(body)
 		p.say(login, 0)
 	}
 	r.claimID()
@@ -208,6 +206,7 @@ func (p *postgres) sync() { p.expect(command{name: "sync", rank: filler}, 0, end
 
 func (p *postgres) execute(cmd command, id int64) {
 	p.expect(cmd, id, endsWithTag)
+	p.noteIsolation(cmd)
 
 	switch verb, channel, _ := strings.Cut(cmd.name, " "); {
 	case verb == "LISTEN":

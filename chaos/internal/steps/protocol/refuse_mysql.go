@@ -9,6 +9,8 @@ import (
 // mysqlErrors has the SQLSTATE and the text of each code, from "Server Error Message Reference". A timeout undoes only its statement, and a
 // deadlock the whole transaction ("InnoDB Error Handling"). A read can wait for the lock of its table. A COMMIT can wait for that of a
 // backup, and is then rolled back (ha_commit_trans).
+//
+// After a deadlock, the session is outside of a transaction, as in MySQL. MariaDB would begin a new one (trans_rollback_implicit of each).
 var mysqlErrors = map[string]struct{ state, text string }{
 	"1205": {"HY000", "Lock wait timeout exceeded; try restarting transaction"},
 	"1213": {"40001", "Deadlock found when trying to get lock; try restarting transaction"},

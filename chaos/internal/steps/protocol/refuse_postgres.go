@@ -10,7 +10,8 @@ import (
 // An error of PostgreSQL aborts the transaction, so the server itself must fail. It gets the request up to the refused statement, and then
 // a name that does not exist. The client gets the server's answer with another error in it.
 
-// postgresErrors has codes of "PostgreSQL Error Codes" in the manual.
+// postgresErrors has the texts of postgres.c, deadlock.c and predicate.c. Each statement can be cancelled (exec_simple_query). Only a
+// serializable transaction can get 40001 at each write and at its commit (PreCommit_CheckForSerializationFailure).
 var postgresErrors = map[string]string{
 	"57014": "canceling statement due to user request",
 	"40P01": "deadlock detected",
@@ -19,11 +20,6 @@ var postgresErrors = map[string]string{
 
 // missingName explains the error in the log of the server.
 const missingName = "refused_by_raftlab"
-
-// noteIsolation reads a statement or the options of a login. Only a serializable transaction can get 40001 at each write and at its commit.
-func (p *postgres) noteIsolation(text []byte) {
-	p.serializable = p.serializable || bytes.Contains(text, []byte("SERIALIZABLE")) || bytes.Contains(text, []byte("serializable"))
-}
 
 // refused returns the first statement of the request that is no BEGIN, and the number of those before it.
 func (p *postgres) refused() (statement *call, begins int) {
@@ -50,7 +46,7 @@ func (p *postgres) errorsFor(request []byte) string {
 	commits := statement.control == commit && statement.durable
 	unlocks := bytes.Contains(request, []byte("advisory_unlock")) // it never waits, and a client cannot clean up without it
 	switch {
-	case (changes || commits) && p.serializable:
+	case (changes || commits) && p.isSerializable(statement):
 		return "57014 40001"
 	case changes:
 		return "57014 40P01"

@@ -57,7 +57,7 @@ func (d *redis) refuse(_ []byte, code string) Refusal {
 		return Refusal{Reply: func([]byte) []byte { return []byte(reply.String()) }}
 	}
 
-	// An EXEC that fails still ends its transaction, and the watch of all keys.
+	// An EXEC that fails still ends its transaction, and the watch of all keys (discardTransaction in multi.c).
 	instead := "DISCARD"
 	if first.control == begin {
 		instead = "UNWATCH"

@@ -175,6 +175,7 @@ func (c *Conn) statement(tokens []token) command {
 
 	cmd := c.meaning(tokens)
 	cmd.shape = shapeOf(words)
+	cmd.isolation = isolationOf(tokens)
 	return cmd
 }
 

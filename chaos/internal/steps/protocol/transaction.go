@@ -21,6 +21,8 @@ type transaction struct {
 	number  uint64
 	id      int64 // the latest
 	changes int   // the writing calls, without those that turned out to change nothing
+
+	serializable bool // known only for PostgreSQL
 }
 
 func (c *Conn) openTransaction() {
