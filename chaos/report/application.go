@@ -79,6 +79,10 @@ func (r Run) applicationStory(c Check) (Story, bool) {
 		return Story{}, false
 	}
 
+	if _, failed := r.Application.FailedStop(c.Name); failed {
+		return Story{Headline: sentenced(r.Application.Title(c.Name)), Lead: sentenced(c.Reason)}, true
+	}
+
 	condition, reason := r.condition(c)
 	for _, i := range r.Application.Invariants {
 		if i.Name != c.Name || i.Output == "" {
