@@ -71,6 +71,9 @@ func (j *judge) checkCatchingUp(a *application.Record) {
 		if c.Verdict == Pass && (len(a.FailedChecks()) > 0 || evidence.Outcome != fault.Verified) {
 			return Check{Verdict: Nothing, Looked: notChecked("another check has failed, or the burst is not proven")}
 		}
+		if c.Verdict == Pass && !slices.Contains(a.CaughtUp, j.Faults[i].Number) {
+			return Check{Verdict: Nothing, Looked: notChecked("the burst has shown no clear trend")}
+		}
 		return c
 	})
 }

@@ -1,6 +1,7 @@
 package verdict
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -96,6 +97,19 @@ func TestATroubleNamesEveryFaultSinceTheLastRecovery(t *testing.T) {
 			{Service: "api", Container: "api", Symptom: application.Down, Detail: "has ended", Since: 12 * time.Second}}}
 		if got := Judge(t.Context(), r); got.Verdict != Fail || !strings.Contains(got.Reason, want) {
 			t.Errorf("with %d faults inside the pause, the verdict is %s (%s), want FAIL with %q", inside, got.Verdict, got.Reason, want)
+		}
+	}
+}
+
+func TestOnlyABurstWithAClearTrendShowsThatTheApplicationCatchesUp(t *testing.T) {
+	for want, caughtUp := range map[Verdict][]int{Pass: {1}, Nothing: nil} {
+		r := recovered()
+		r.Faults[0].Fault = fault.Fault{Kind: fault.Burst, Target: fault.All}
+		r.Application.CaughtUp = caughtUp
+
+		checks := Judge(t.Context(), r).Checks
+		if !slices.ContainsFunc(checks, func(c Check) bool { return c.Name == "the application catches up" && c.Verdict == want }) {
+			t.Errorf("want %s among %+v", want, checks)
 		}
 	}
 }

@@ -34,6 +34,8 @@ type Record struct {
 
 	// Compared is the number of requests whose writes the lab has compared with those of the baseline.
 	Compared int `json:"compared_requests,omitempty"`
+	// CaughtUp has the numbers of the bursts after which the application has caught up under the load.
+	CaughtUp []int `json:"caught_up,omitempty"`
 
 	SecondCopies []steps.SecondCopy `json:"second_copies,omitempty"`
 

@@ -177,3 +177,23 @@ func TestAnApplicationThatIsQuickerThanTheFloodGetsFewRequests(t *testing.T) {
 		t.Errorf("%d requests in all: %s", s.requests, r)
 	}
 }
+
+func TestABanOfSomeMinutesIsNoLag(t *testing.T) {
+	for _, length := range []time.Duration{2 * time.Minute, 5 * time.Minute} {
+		var ends time.Time
+		limit := quota(100, 5*time.Second, "exit code 22")
+		s := &server{refuse: func() string {
+			if limit() != "" {
+				ends = time.Now().Add(length)
+			}
+			if time.Now().Before(ends) {
+				return "exit code 22"
+			}
+			return ""
+		}}
+
+		if r := s.burst(t, Usual); r.Outcome != CaughtUp || r.Failed == 0 {
+			t.Errorf("a ban of %v: %s", length, r)
+		}
+	}
+}

@@ -15,6 +15,9 @@ const (
 	sampleEvery = 5 * time.Second
 	windowMin   = 45 * time.Second // two of them outlast a pause of a minute
 	windowsMax  = 4
+
+	// banMax is how long nearly all requests must fail. It outlasts a ban or an open circuit breaker of five minutes.
+	banMax = 330 * time.Second
 )
 
 // Sample says how far an application is behind.
@@ -95,7 +98,9 @@ func (b *burst) follow(ctx context.Context, rate float64) trend {
 
 	b.keep(ctx, rate, func(s Sample) bool {
 		t.samples = append(t.samples, s)
-		return t.outcome() == Undecided && t.length() < windowsMax*t.window && !b.isLimited()
+		isOpen := t.outcome() == Undecided && t.length() < windowsMax*t.window
+		mayBeBanned := t.outcome() == StaysBehind && s.hasCollapsed() && t.length() < banMax
+		return (isOpen || mayBeBanned) && !b.isLimited()
 	})
 	return t
 }

@@ -95,8 +95,11 @@ type Request struct {
 // Stored counts a write that a server confirms in each execution of a request.
 type Stored struct {
 	Kind
-	Times int `json:"times"`
+	Times int `json:"times"` // 0 if it varies
 }
+
+// Varies reports whether executions without faults differ in how often they store the write.
+func (s Stored) Varies() bool { return s.Times == 0 }
 
 // Request returns the request with a name. An empty name selects the first one.
 func (c Catalog) Request(name string) (Request, bool) {

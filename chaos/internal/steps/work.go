@@ -101,7 +101,7 @@ func (r Request) PurposeOf(write Kind) Purpose {
 
 // Writes returns the usual writes of the request that have a purpose.
 func (r Request) Writes(purpose Purpose) []Stored {
-	return slices.DeleteFunc(slices.Clone(r.Stored), func(s Stored) bool { return s.Sender == Load || r.PurposeOf(s.Kind) != purpose })
+	return slices.DeleteFunc(slices.Clone(r.Stored), func(s Stored) bool { return s.Varies() || s.Sender == Load || r.PurposeOf(s.Kind) != purpose })
 }
 
 // MayLease reports whether the request uses a queue from which the lab sees no removal. Such a queue may hand out a job again after hours.
@@ -133,15 +133,18 @@ func (c Catalog) HasEffects() bool {
 // Expects reports whether each execution of some request stores a write.
 func (c Catalog) Expects(write Kind) bool {
 	return slices.ContainsFunc(c.Requests, func(r Request) bool {
-		return slices.ContainsFunc(r.Stored, func(s Stored) bool { return s.Kind == write })
+		return slices.ContainsFunc(r.Stored, func(s Stored) bool { return s.Kind == write && !s.Varies() })
 	})
 }
 
-// Without returns a catalog that no longer expects a write.
+// Without returns a catalog that no longer expects a write, and knows it as one that varies.
 func (c Catalog) Without(write Kind) Catalog {
 	c.Requests = slices.Clone(c.Requests)
 	for i, r := range c.Requests {
-		c.Requests[i].Stored = slices.DeleteFunc(slices.Clone(r.Stored), func(s Stored) bool { return s.Kind == write })
+		c.Requests[i].Stored = slices.Clone(r.Stored)
+		if n := slices.IndexFunc(r.Stored, func(s Stored) bool { return s.Kind == write }); n >= 0 {
+			c.Requests[i].Stored[n].Times = 0
+		}
 	}
 	return c
 }

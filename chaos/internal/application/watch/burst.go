@@ -3,6 +3,7 @@ package watch
 import (
 	"context"
 	"errors"
+	"regexp"
 	"slices"
 	"strconv"
 	"sync"
@@ -17,8 +18,9 @@ import (
 // bursts is what the Watch knows of them. Watch.mu guards it.
 type bursts struct {
 	inForce   bool
-	requests  int  // of all so far
-	lockedOut bool // a rate limiter refuses the load since the latest fault, so no recovery waits for the load
+	requests  int   // of all so far
+	caughtUp  []int // see application.Record
+	lockedOut bool  // the application refuses the load since the latest fault, so no recovery waits for the load
 }
 
 var errOneAtATime = errors.New("the load has one client, so its requests must not overlap")
@@ -56,12 +58,17 @@ func (w *Watch) Burst(ctx context.Context, number int, limits burst.Limits) (bur
 	return result, nil
 }
 
+// whole stands in the place of a container.
+const whole = "the application"
+
 // noteBurst needs w.mu.
 func (w *Watch) noteBurst(number int, result burst.Result) {
-	const whole = "the application"
 	now := time.Now()
 
 	switch result.Outcome {
+	case burst.CaughtUp:
+		w.bursts.caughtUp = append(w.bursts.caughtUp, number)
+
 	case burst.StaysBehind:
 		behind := application.Trouble{Service: w.loads[0].Service, Container: whole, Symptom: application.Behind, Detail: result.Lag()}
 		w.recoveries = append(w.recoveries, recovery{wait: wait{fault: number, since: now}, troubles: []trouble{{behind, now}}})
@@ -70,9 +77,30 @@ func (w *Watch) noteBurst(number int, result burst.Result) {
 	case burst.LockedOut:
 		const text = "still refuses the load as too frequent, minutes after a burst; a quota may do so, but so does a limiter " +
 			"that has lost its slots; raise the quota, or set --not-promised burst"
-		w.bursts.lockedOut = true
-		w.suspicions = append(w.suspicions, suspicion{Suspicion: application.Suspicion{Fault: number, Container: whole, Text: text}})
+		w.lockOut(number, text)
 	}
+}
+
+// lockOut ends the load with a suspicion. It needs w.mu.
+func (w *Watch) lockOut(fault int, text string) {
+	w.bursts.lockedOut = true
+	w.suspicions = append(w.suspicions, suspicion{Suspicion: application.Suspicion{Fault: fault, Container: whole, Text: text}})
+}
+
+// breakdown matches the problem of a request that has got a status of the class 5xx, or no answer. For the latter, curl exits with 7, 28,
+// 52 or 56 ("Exit codes" in its manual), and timeout(1) with 124.
+var breakdown = regexp.MustCompile(`(?i)(status|error|code|http|http/[\d.]+)\W+5\d\d\b|\b5\d\d (internal|server|service|bad|gateway)|` +
+	`timed? ?out|deadline|did not end|connection (refused|reset)|exit code (7|28|52|56|124)\b`)
+
+// excusesRefusal locks a load out that still fails after a burst, unless the application has broken down. The burst may have used up a
+// stock, which no control shows, because that gets fewer requests. It needs w.mu.
+func (w *Watch) excusesRefusal(l *load, a wait) bool {
+	isRefused := l.failed.After(a.limit) && !breakdown.MatchString(l.problem) && !w.listener.ServerErredSince(a.limit)
+	if w.bursts.requests > 0 && isRefused && !w.bursts.lockedOut {
+		w.lockOut(a.fault, "still refuses the load after a burst, but with no server error; the burst may have used up a stock or a quota; "+
+			"raise that, or set --not-promised burst")
+	}
+	return w.bursts.lockedOut
 }
 
 // crowd implements burst.Application.
@@ -102,12 +130,14 @@ func (c *crowd) Request(ctx context.Context) string {
 	command := w.system.Load[w.bursts.requests%len(w.system.Load)]
 	w.bursts.requests++
 	w.lastID++
-	id := strconv.FormatInt(w.lastID, 10)
+	id := w.lastID
 	client := c.take(command.Service)
 	w.mu.Unlock()
 
 	defer c.release(client)
-	_, problem := client.request(ctx, command, id)
+	w.listener.BeginRequest(command.Request, id)
+	_, problem := client.request(ctx, command, strconv.FormatInt(id, 10))
+	w.listener.EndRequest(id, problem == "")
 	return problem
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -32,7 +33,11 @@ func afterOverload(t *testing.T, refusal string, relief time.Duration) *applicat
 		return fine
 	}}
 
-	r, err := p.through(t, buying, func(ctx context.Context, w *Watch) {
+	return p.afterBurst(t, buying)
+}
+
+func (p *project) afterBurst(t *testing.T, s application.System) *application.Record {
+	r, err := p.through(t, s, func(ctx context.Context, w *Watch) {
 		w.Strike(p.Names(), false)
 		if _, err := w.Burst(ctx, 1, burst.Usual); err != nil {
 			t.Error(err)
@@ -56,6 +61,9 @@ func TestAnOverloadMustEndWithItsBurst(t *testing.T) {
 		if got := strings.Join(r.FailedChecks(), ", "); got != want {
 			t.Errorf("if a pause of %v ends the overload, %q fails, want %q", relief, got, want)
 		}
+		if caughtUp := len(r.CaughtUp) > 0; caughtUp != (want == "") {
+			t.Errorf("if a pause of %v ends the overload, the application has caught up after %v", relief, r.CaughtUp)
+		}
 	}
 }
 
@@ -69,5 +77,33 @@ func TestABanByARateLimiterIsOnlyASuspicion(t *testing.T) {
 func TestTheControlNeedNotRepeatTheRequestsOfABurst(t *testing.T) {
 	if r := afterOverload(t, "status 503", time.Second); r.Age.Requests > 100 {
 		t.Errorf("the age has %d requests", r.Age.Requests)
+	}
+}
+
+func TestDataThatABurstUsesUpIsOnlyASuspicion(t *testing.T) {
+	var sold atomic.Int64
+	p := &project{calm: 2, load: func(context.Context, time.Duration) containers.Output {
+		if sold.Add(1) > 500 {
+			return containers.Output{Exit: 22}
+		}
+		return fine
+	}}
+
+	if r := p.afterBurst(t, buying); len(r.Troubles()) > 0 || len(r.Suspicions) != 1 {
+		t.Errorf("the troubles are %v, and the suspicions %v", r.Troubles(), r.Suspicions)
+	}
+}
+
+func TestAJobThatIsDroppedInABurstIsLost(t *testing.T) {
+	var jobs atomic.Int64
+	p := shipping("RPOP jobs", func(ship func(), _ time.Duration) {
+		if jobs.Add(1) != 300 {
+			ship()
+		}
+	})
+
+	r := p.afterBurst(t, application.System{ListsSteps: true, Load: buying.Load})
+	if found := r.Troubles(); len(found) != 1 || found[0].Symptom != application.LosesWork {
+		t.Errorf("the troubles are %v", found)
 	}
 }

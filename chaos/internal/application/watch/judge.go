@@ -94,6 +94,9 @@ func (w *Watch) judgeLoad(l *load, a wait) condition {
 	found := condition{missing: "its load"}
 	overdue := time.Since(a.limit) - l.grace()
 	if overdue > 0 && (l.failed.After(a.limit) || overdue > w.bound/2) {
+		if w.excusesRefusal(l, a) {
+			return condition{since: a.since}
+		}
 		found.trouble = trouble{l.trouble(), a.since}
 	}
 	return found

@@ -54,6 +54,7 @@ func (w *Watch) Stop(ctx context.Context, zero time.Time) *application.Record {
 		r.Suspicions = append(r.Suspicions, w.suspectWork(r)...)
 	}
 	w.recordTrials(r)
+	r.CaughtUp = w.bursts.caughtUp
 	r.SecondCopies = w.secondCopies
 	r.SuspectSecondCopies()
 	return r

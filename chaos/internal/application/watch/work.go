@@ -157,6 +157,10 @@ func (w *Watch) suspectWork(r *application.Record) (all []application.Suspicion)
 	for _, d := range w.differences(w.baseline.Steps) {
 		s := application.Suspicion{Fault: w.faultAround(d), Container: d.Write.Sender, Check: w.workTrouble(d).Check()}
 		s.Text = describeWork(d) + "; " + doubtAbout(d)
+		if d.Repeated { // mostly harmless, so it must not be the one suspicion about its check; without the id, a hunt reports it once
+			s.Check = ""
+			s.Text = fmt.Sprintf("has completed %s at %s again; %s", d.Write.Message, d.Write.Receiver, doubtAbout(d))
+		}
 
 		isRecent := !d.Doubled && time.Since(d.Latest) < workTime(w.baseline.Steps)
 		decides := func(i application.Invariant) bool { return i.Eventually != d.Doubled }

@@ -105,3 +105,21 @@ func TestAStoreThatHasRestartedMayNeedAWriteTwice(t *testing.T) {
 		t.Errorf("the troubles are %+v, and the suspicions %v", r.Troubles(), r.Suspicions)
 	}
 }
+
+func TestARequestThatCameTwiceHidesNoOtherSuspicion(t *testing.T) {
+	p := shipping("RPOP jobs", repeatsJobs)
+	serve := p.serves
+	p.serves = func(l *tap.Listener, id string, since time.Duration) {
+		if number, _ := strconv.ParseInt(id, 10, 64); duringFault(since) && since < -2*time.Second {
+			l.BeginRequest("", number)
+		} else if duringFault(since) {
+			redis{l, "api", uint64(number)}.call("INCR refunded:"+id, ":1\r\n")
+		}
+		serve(l, id, since)
+	}
+
+	// A hunt keeps only one suspicion for each check.
+	if all := shipped(t, p).Suspicions; len(all) != 2 || all[0].Check != "" || all[1].Check != application.WorkIsDoneOnce {
+		t.Errorf("the suspicions are %v", all)
+	}
+}

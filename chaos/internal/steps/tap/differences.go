@@ -34,10 +34,7 @@ type Difference struct {
 
 // Differences returns what the requests so far lack or have too often, in the order of their ids. Some of their work may be yet to come.
 func (l *Listener) Differences(catalog steps.Catalog) (found []Difference) {
-	usuals := map[string]*usual{}
-	for _, request := range catalog.Requests {
-		usuals[request.Name] = usualOf(request, catalog)
-	}
+	usuals := usualsOf(catalog)
 
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -69,17 +66,16 @@ func (l *Listener) Differences(catalog steps.Catalog) (found []Difference) {
 // overtakeMin is how much later a request must have begun, so that its job has surely come later into a queue.
 const overtakeMin = time.Second
 
-// Compared returns the number of requests that have effects to compare.
+// Compared returns the number of requests that have an effect which the lab can count, and no write that the baseline does not know.
 func (l *Listener) Compared(catalog steps.Catalog) (count int) {
-	hasEffects := map[string]bool{}
-	for _, request := range catalog.Requests {
-		hasEffects[request.Name] = len(request.Writes(steps.Effect)) > 0
-	}
+	usuals := usualsOf(catalog)
 
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, t := range l.trails {
-		if l.failure == nil && hasEffects[t.request] {
+		c := comparison{l, usuals[t.request], t}
+		isCounted := func(effect steps.Stored) bool { return !c.mayMiscount(effect) }
+		if l.failure == nil && c.usual != nil && slices.ContainsFunc(c.effects, isCounted) && !anyEntry(c.writes, c.isUnknown) {
 			count++
 		}
 	}
@@ -93,6 +89,14 @@ type usual struct {
 	polled            []steps.Stored // the effects in whose tables a sweeper or a worker looks for work
 	mayLease          bool
 	loadWrites        int
+}
+
+func usualsOf(catalog steps.Catalog) map[string]*usual {
+	usuals := map[string]*usual{}
+	for _, request := range catalog.Requests {
+		usuals[request.Name] = usualOf(request, catalog)
+	}
+	return usuals
 }
 
 func usualOf(request steps.Request, catalog steps.Catalog) *usual {
@@ -121,17 +125,21 @@ func (c comparison) differences(id int64) (found []Difference) {
 		case c.isDoubled(effect):
 			d.Doubled = true
 			d.Repeated = c.isRepeated()
-			d.Sure = !d.Repeated && c.hasDoubledAll(effect)
+			mayBeUndone := !c.IsWorker(effect.Sender) && !c.isAccepted() // a compensation can have the same statement
+			d.Sure = !d.Repeated && !mayBeUndone && c.hasDoubledAll(effect)
 		case c.lacks(effect) && c.isAccepted() && !c.isInterim(effect):
 			d.Removal = c.dropOf(effect.Sender)
-			isGone := d.Removal != steps.Kind{} || c.hasStoredNothing(effect)
+			isDropped := d.Removal != steps.Kind{} && !c.mayBeWithdrawn(effect.Sender) && !c.hasClosed(effect)
+			isGone := isDropped || c.hasStoredNothing(effect)
 			d.Sure = isGone && !c.mayLease && c.executions == 1 && !slices.ContainsFunc(c.polled, c.has)
 		default:
 			continue
 		}
 
-		if !c.mayMiscount(effect) {
-			d.Sure = d.Sure && !c.mayHaveRepaired(d)
+		isCounted := !c.mayMiscount(effect)
+		isSeenTwice := d.Doubled && !c.mixed[effect.Receiver]
+		if isCounted || isSeenTwice {
+			d.Sure = d.Sure && isCounted && !c.mayHaveRepaired(d)
 			found = append(found, d)
 		}
 	}
@@ -163,7 +171,7 @@ func (c comparison) lacks(effect steps.Stored) bool {
 // isAccepted does not trust the exit code alone, because a load may ignore an error, as curl does without -f.
 func (c comparison) isAccepted() bool {
 	if len(c.answers) == 0 {
-		isUnconfirmed := func(s steps.Stored) bool { return c.writes[s.Kind].stored == 0 }
+		isUnconfirmed := func(s steps.Stored) bool { return !s.Varies() && c.writes[s.Kind].stored == 0 }
 		return c.succeeded && !slices.ContainsFunc(sentBy(steps.Load, c.Stored), isUnconfirmed)
 	}
 
@@ -194,6 +202,28 @@ func (c comparison) dropOf(worker string) steps.Kind {
 		own = takes
 	}
 	return own[len(own)-1].Kind
+}
+
+// mayBeWithdrawn reports whether the request deletes something, or goes on to a further effect when a worker usually has the job. That may
+// cancel the order, so that a late worker rightly does nothing.
+func (c comparison) mayBeWithdrawn(worker string) bool {
+	hasWritten := map[string]bool{}
+	for _, s := range c.Stored {
+		mayCancel := s.Deletes() || hasWritten[worker] && hasWritten[s.Sender]
+		if mayCancel && c.has(s) && !c.IsWorker(s.Sender) && c.PurposeOf(s.Kind) == steps.Effect {
+			return true
+		}
+		hasWritten[s.Sender] = true
+	}
+	return false
+}
+
+// hasClosed reports whether a worker has stored what usually follows an effect. That may be the status of the job, which now says "failed".
+func (c comparison) hasClosed(effect steps.Stored) bool {
+	following := sentBy(effect.Sender, c.Stored[slices.Index(c.Stored, effect)+1:])
+	return slices.ContainsFunc(following, func(s steps.Stored) bool {
+		return c.writes[s.Kind].possible() >= max(s.Times, 1) && c.PurposeOf(s.Kind) != steps.Removes
+	})
 }
 
 // promise matches the statuses of HTTP that leave no room for an error in the body. GraphQL, for one, reports errors with 200.
@@ -247,13 +277,18 @@ func (c comparison) mayHaveRepaired(d Difference) bool {
 		return p.first.After(c.began) && c.PurposeOf(kind) != steps.Aside
 	}
 
-	isUnusual := func(kind steps.Kind, count tally) bool {
-		i := slices.IndexFunc(c.Stored, func(s steps.Stored) bool { return s.Kind == kind })
-		if i < 0 {
-			return count.possible() > count.inVain
-		}
-		isQueuedAgain := count.possible() > c.Stored[i].Times && c.PurposeOf(kind) == steps.Queues
-		return isQueuedAgain && !d.Doubled
+	explains := func(s steps.Stored) bool {
+		purpose := c.PurposeOf(s.Kind)
+		queuesAgain := purpose == steps.Queues && !d.Doubled
+		mayBeTheWork := purpose == steps.Effect && s.Varies() && (s.Sender == d.Write.Sender || c.IsWorker(s.Sender))
+		return c.writes[s.Kind].possible() > s.Times && (queuesAgain || mayBeTheWork)
 	}
-	return anyEntry(c.listener.hidden, hides) || anyEntry(c.listener.withoutID, isNew) || anyEntry(c.writes, isUnusual)
+
+	isUnusual := anyEntry(c.writes, c.isUnknown) || slices.ContainsFunc(c.Stored, explains)
+	return isUnusual || anyEntry(c.listener.hidden, hides) || anyEntry(c.listener.withoutID, isNew)
+}
+
+// isUnknown reports whether a write may have changed something, and no request of the baseline has it.
+func (u *usual) isUnknown(kind steps.Kind, count tally) bool {
+	return count.possible() > count.inVain && !slices.ContainsFunc(u.Stored, func(s steps.Stored) bool { return s.Kind == kind })
 }

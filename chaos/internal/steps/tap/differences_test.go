@@ -94,6 +94,9 @@ func TestADifferenceIsSureOnlyIfNoCorrectApplicationExplainsIt(t *testing.T) {
 		outbox = "api db INSERT INTO outbox VALUES (ID); worker store XADD jobs * n ID; worker db DELETE FROM outbox WHERE n = ID;"
 		swept  = "api db INSERT INTO swept VALUES (ID);"
 		aside  = "api db INSERT INTO audit_log VALUES (ID); api store SET order:ID new; api store INCR stats:ID;"
+		cancel = "api db INSERT INTO cancellations VALUES (ID);"
+		remove = "api db DELETE FROM orders WHERE n = ID;"
+		status = "worker store SET job:ID state;"
 
 		taken = order + push + pop
 		lent  = order + push + lease
@@ -104,6 +107,7 @@ func TestADifferenceIsSureOnlyIfNoCorrectApplicationExplainsIt(t *testing.T) {
 
 	for name, c := range map[string]struct{ usual, struck, want string }{
 		"a job is taken and dropped":           {taken + ship, taken, lost},
+		"a job from an outbox is dropped":      {order + outbox + pop + ship + note, order + outbox + pop, "lost INSERT INTO notes"},
 		"a job is acknowledged too early":      {lent + ack + ship, lent + ack, lost},
 		"a success stores nothing":             {order + "(load) api 201", "(load) api 201", "lost INSERT INTO orders"},
 		"an answer may report an error":        {order + "(load) api 200", "(load) api 200", "perhaps lost INSERT INTO orders"},
@@ -121,6 +125,13 @@ func TestADifferenceIsSureOnlyIfNoCorrectApplicationExplainsIt(t *testing.T) {
 		"a job may be optional":                {taken + ship, order, perhapsLost},
 		"a row may stand for an attempt":       {lent + note + ship, lent + note + note + ship, "perhaps doubled INSERT INTO notes"},
 		"a refund follows":                     {order, order + order + note, "perhaps doubled INSERT INTO orders"},
+		"the load cancels its order":           {taken + cancel + ship, order + push + cancel + pop, perhapsLost},
+		"the load deletes its order":           {order + push + remove + pop + ship, order + push + remove + pop, perhapsLost},
+		"a worker records its failure":         {taken + status + ship + status, taken + status + status, perhapsLost},
+		"a worker records only its start":      {taken + status + ship + status, taken + status, lost},
+		"a failed request is compensated":      {order, order + order + "fail", "perhaps doubled INSERT INTO orders"},
+		"a write without an id follows":        {order, order + order + "api db UPDATE orders SET a = 1", "perhaps doubled INSERT INTO orders"},
+		"a blind connection follows":           {order, order + order + "api db unreadable", "perhaps doubled INSERT INTO orders"},
 		"the request has failed":               {taken + ship, taken + "fail", ""},
 		"the write is in doubt":                {taken + ship, taken + "worker db UPDATE orders SET a = ID?", ""},
 		"the write finds its work done":        {taken + ship, taken + "worker db UPDATE orders SET a = ID!", ""},
@@ -172,6 +183,49 @@ func TestARequestThatComesTwiceIsNeverSurelyDoubled(t *testing.T) {
 
 			if got := w.differences(); got != "perhaps doubled INCR charged:ID" {
 				t.Errorf("with %d executions, the differences are %q", executions, got)
+			}
+		})
+	}
+}
+
+func TestAWriteThatVariesWithoutFaultsExcusesNoLoss(t *testing.T) {
+	const item = "api db INSERT INTO items VALUES (ID);"
+	const taken = "api db INSERT INTO coupons VALUES (ID); api store LPUSH jobs ID; worker store BRPOP jobs 1;"
+	varying := func(_ *testing.T, w *world) {
+		w.charge = func(ctx context.Context, id int64) error {
+			return w.play(ctx, strings.Repeat(item, 1+int(id%2))+taken+"worker db UPDATE orders SET a = ID", id)
+		}
+	}
+
+	inWorld(t, varying, func(t *testing.T, w *world) {
+		w.Catalog = w.Catalog.Without(steps.Kind{Sender: "api", Receiver: "db", Message: "INSERT INTO coupons"})
+		playing(item+taken)(t, w)
+		w.execute(t.Context(), "", time.Minute)
+
+		if got := w.differences(); got != "lost UPDATE orders" {
+			t.Errorf("the differences are %q", got)
+		}
+	})
+}
+
+func TestARequestThatCanFailNoCheckIsNotCountedAsCompared(t *testing.T) {
+	for _, further := range []string{"api db UPDATE orders SET a = 1", "api store LPUSH jobs ID"} {
+		inWorld(t, playing("api db INSERT INTO orders VALUES (ID);"+further), func(t *testing.T, w *world) {
+			request := &w.Catalog.Requests[0]
+			request.Stored = request.Stored[:1] // a baseline of 7b0146f0 has only the writes that add something
+
+			if got := w.Listener.Compared(w.Catalog); got > 0 {
+				t.Errorf("with %s, %d requests were compared", further, got)
+			}
+		})
+	}
+}
+
+func TestTheListenerTellsAServerErrorFromARefusal(t *testing.T) {
+	for status, want := range map[string]bool{"409": false, "503": true} {
+		inWorld(t, playing("(load) api "+status), func(t *testing.T, w *world) {
+			if got := w.Listener.ServerErredSince(time.Time{}); got != want {
+				t.Errorf("%s is a server error: %v", status, got)
 			}
 		})
 	}

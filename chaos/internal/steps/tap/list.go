@@ -138,6 +138,6 @@ func (p *Project) list(ctx context.Context, name string, limit time.Duration) st
 		return times[m.Step] < 2 || (isGuess && times[m.Step] < len(succeeded))
 	})
 	request.Varying = len(messages) - len(request.Steps)
-	request.Stored = p.Listener.storedByAll(succeeded)
+	request.Stored = p.Listener.storedBy(succeeded)
 	return request
 }

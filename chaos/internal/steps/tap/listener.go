@@ -49,9 +49,10 @@ type Listener struct {
 
 	trace *trace // nil unless a single request runs
 
-	trails    map[int64]*trail
-	withoutID map[steps.Kind]period    // the writes that belong to no trail
-	hidden    map[steps.Kind]time.Time // when a link last had bytes that the lab could not read; the kinds have no message
+	trails      map[int64]*trail
+	withoutID   map[steps.Kind]period    // the writes that belong to no trail
+	hidden      map[steps.Kind]time.Time // when a link last had bytes that the lab could not read; the kinds have no message
+	serverErred time.Time                // see ServerErredSince
 }
 
 // place is the container at an address.

@@ -7,6 +7,7 @@ import (
 
 	"raftlab/chaos/internal/steps"
 	"raftlab/chaos/internal/steps/protocol"
+	"raftlab/internal/sets"
 )
 
 // This file keeps the trail of each request: the writes that carry its id, also those of workers.
@@ -90,10 +91,20 @@ func (l *Listener) noteWrites(c *conn, fromClient bool, m protocol.Message) {
 		}
 	}
 
-	answersLoad := m.Reply && m.Durable && m.Name != "" && l.placeOf(c.client).service == steps.Load
-	if t := l.trails[m.ID]; t != nil && answersLoad {
+	answersLoad := m.Reply && m.Name != "" && l.placeOf(c.client).service == steps.Load
+	if t := l.trails[m.ID]; t != nil && answersLoad && m.Durable {
 		t.answers = append(t.answers, m.Name)
 	}
+	if answersLoad && serverError.MatchString(m.Name) && m.Name[0] == '5' { // the error reply of a store may be a constraint
+		l.serverErred = time.Now()
+	}
+}
+
+// ServerErredSince reports whether the load has got a status of the class 5xx since a time.
+func (l *Listener) ServerErredSince(t time.Time) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.serverErred.After(t)
 }
 
 // noteHidden says that a write may have passed a connection unseen.
@@ -145,21 +156,27 @@ func (l *Listener) noteInDoubt(c *conn) {
 	}
 }
 
-// storedByAll returns the writes that each of these requests has stored equally often, in the order of the first request.
-func (l *Listener) storedByAll(ids []int64) (all []steps.Stored) {
+// storedBy returns the writes of these requests, in the order of the first request that has each.
+func (l *Listener) storedBy(ids []int64) (all []steps.Stored) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if len(ids) < 2 {
 		return nil
 	}
 
-	first := l.trails[ids[0]]
-	for _, kind := range first.order {
-		times := first.writes[kind].stored
+	var kinds []steps.Kind
+	for _, id := range ids {
+		isNew := func(kind steps.Kind) bool { return !slices.Contains(kinds, kind) }
+		kinds = append(kinds, sets.Filter(l.trails[id].order, isNew)...)
+	}
+
+	for _, kind := range kinds {
+		times := l.trails[ids[0]].writes[kind].stored
 		differs := func(id int64) bool { return l.trails[id].writes[kind].stored != times }
-		if !slices.ContainsFunc(ids, differs) {
-			all = append(all, steps.Stored{Kind: kind, Times: times})
+		if slices.ContainsFunc(ids, differs) {
+			times = 0
 		}
+		all = append(all, steps.Stored{Kind: kind, Times: times})
 	}
 	return all
 }
