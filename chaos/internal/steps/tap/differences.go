@@ -129,7 +129,7 @@ func (c comparison) differences(id int64) (found []Difference) {
 			d.Sure = !d.Repeated && !mayBeUndone && c.hasDoubledAll(effect)
 		case c.lacks(effect) && c.isAccepted() && !c.isInterim(effect):
 			d.Removal = c.dropOf(effect.Sender)
-			isDropped := d.Removal != steps.Kind{} && !c.mayBeWithdrawn(effect.Sender) && !c.hasClosed(effect)
+			isDropped := d.Removal != steps.Kind{} && !c.mayBeWithdrawn(effect.Sender) && !c.hasClosed(effect) && !c.hasClaimed(effect)
 			isGone := isDropped || c.hasStoredNothing(effect)
 			d.Sure = isGone && !c.mayLease && c.executions == 1 && !slices.ContainsFunc(c.polled, c.has)
 		default:
@@ -223,6 +223,17 @@ func (c comparison) hasClosed(effect steps.Stored) bool {
 	following := sentBy(effect.Sender, c.Stored[slices.Index(c.Stored, effect)+1:])
 	return slices.ContainsFunc(following, func(s steps.Stored) bool {
 		return c.writes[s.Kind].possible() >= max(s.Times, 1) && c.PurposeOf(s.Kind) != steps.Removes
+	})
+}
+
+// hasClaimed reports whether a worker has set a key before an effect, and usually never deletes it. That is how a job is done at most
+// once on purpose, as with a mail: a worker that finds the key skips the job.
+func (c comparison) hasClaimed(effect steps.Stored) bool {
+	preceding := sentBy(effect.Sender, c.Stored[:slices.Index(c.Stored, effect)])
+	return slices.ContainsFunc(preceding, func(claim steps.Stored) bool {
+		releases := func(s steps.Stored) bool { return s.Deletes() && s.SharesSubject(claim.Kind) }
+		sets := claim.Verb() == "SET" || claim.Verb() == "SETNX"
+		return sets && c.has(claim) && !slices.ContainsFunc(c.Stored, releases)
 	})
 }
 

@@ -96,6 +96,8 @@ func TestADifferenceIsSureOnlyIfNoCorrectApplicationExplainsIt(t *testing.T) {
 		aside  = "api db INSERT INTO audit_log VALUES (ID); api store SET order:ID new; api store INCR stats:ID;"
 		cancel = "api db INSERT INTO cancellations VALUES (ID);"
 		remove = "api db DELETE FROM orders WHERE n = ID;"
+		claim  = "worker store SET lock:ID 1 NX;"
+		unlock = "worker store DEL lock:ID;"
 		status = "worker store SET job:ID state;"
 
 		taken = order + push + pop
@@ -118,6 +120,8 @@ func TestADifferenceIsSureOnlyIfNoCorrectApplicationExplainsIt(t *testing.T) {
 		"a stream behind an outbox has it":     {outbox + ship, outbox, perhapsLost},
 		"a job waits for its next try":         {taken + ship, taken + "worker store ZADD later 1 ID", perhapsLost},
 		"a job is back in its queue":           {taken + ship, taken + push, perhapsLost},
+		"a job is done at most once":           {taken + claim + ship, taken + claim, perhapsLost},
+		"a job is dropped under a lock":        {taken + claim + ship + unlock, taken + claim, lost},
 		"a worker has noted its job":           {taken + note + ship, taken + note, perhapsLost},
 		"a sweeper may find the row":           {swept + taken + ship, swept + taken, perhapsLost},
 		"a procedure may have done the work":   {taken + ship, taken + "worker db CALL repair()", perhapsLost},
