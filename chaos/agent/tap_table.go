@@ -83,6 +83,18 @@ func matchMeta(key expr.MetaKey, value []byte) []expr.Any {
 	return []expr.Any{&expr.Meta{Key: key, Register: 1}, &expr.Cmp{Op: expr.CmpOpEq, Register: 1, Data: value}}
 }
 
+// matchAfterSYN leaves out the first packet of a connection, which the tracker does not need. A bridge floods it if the server has sent
+// nothing since its restart, and the queue drops the clones of a packet that conntrack has not confirmed (nf_ct_drop_unconfirmed in
+// nfnetlink_queue.c). The server would then be out of reach until the client's ARP entry expires.
+func matchAfterSYN() []expr.Any {
+	const flagsOffset = 13 // RFC 9293, section 3.1
+	return []expr.Any{
+		&expr.Payload{DestRegister: 1, Base: expr.PayloadBaseTransportHeader, Offset: flagsOffset, Len: 1},
+		&expr.Bitwise{SourceRegister: 1, DestRegister: 1, Len: 1, Mask: []byte{syn | ack}, Xor: []byte{0}},
+		&expr.Cmp{Op: expr.CmpOpNeq, Register: 1, Data: []byte{syn}},
+	}
+}
+
 func matchBridges(bridges []net.Interface) (matches [][]expr.Any) {
 	for _, bridge := range bridges {
 		index := binary.NativeEndian.AppendUint32(nil, uint32(bridge.Index))
@@ -151,7 +163,7 @@ func addQueueRules(table *nftables.Table, matches [][]expr.Any, end expr.Any) (r
 		Priority: &afterFirewall})
 	tcp := matchMeta(expr.MetaKeyL4PROTO, []byte{unix.IPPROTO_TCP})
 	for _, match := range matches {
-		conn.AddRule(&nftables.Rule{Table: table, Chain: chain, Exprs: slices.Concat(match, tcp, []expr.Any{end})})
+		conn.AddRule(&nftables.Rule{Table: table, Chain: chain, Exprs: slices.Concat(match, tcp, matchAfterSYN(), []expr.Any{end})})
 	}
 	if err := conn.Flush(); err != nil {
 		return nil, errors.Join(err, conn.CloseLasting())
