@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/application"
-	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/search/ledger"
 	"raftlab/internal/sets"
 )
@@ -99,7 +98,11 @@ func (l *listing) hasRoom() bool {
 
 	// A copy may be idle during its start, and shows only afterwards what it needs.
 	starting := sets.Filter(l.copies, func(c *copyRun) bool { return time.Since(c.began) < l.costs.start })
-	return l.Room == nil || len(l.copies) < copiesMin || len(starting) < max(copiesMin, l.Parallel/2) && l.Busy(2*copyGap) < usableShare
+	if l.Room == nil || len(l.copies) < copiesMin {
+		return true
+	}
+	busy := max(l.Busy(2*copyGap), l.Busy(l.costs.start)) // all copies may wait at the same moment
+	return len(starting) < max(copiesMin, l.Parallel/copiesPerCoreMax) && busy < usableShare
 }
 
 func (l *listing) cpuUsedUp() bool {
@@ -130,13 +133,9 @@ func (l *listing) queue(ctx context.Context, delay time.Duration) []ledger.Waiti
 	})
 }
 
-// neediest returns the lane that gains most from a further copy. It is empty if the copies that run would be done before that has started.
+// neediest returns the lane that gains most from a further copy. It is empty if that copy would cost more time than it saves.
 func (l *listing) neediest(queue []ledger.Waiting) (neediest string) {
-	most := l.costs.start
-	if l.space.Virtual { // there, the last watch costs CPU time too
-		most += l.costs.end
-	}
-
+	most := l.costs.start + l.costs.end
 	for _, lane := range ledger.Lanes(queue) {
 		copies := l.ledger.Copies(lane)
 		if copies == 0 {
@@ -144,7 +143,7 @@ func (l *listing) neediest(queue []ledger.Waiting) (neediest string) {
 		}
 
 		each := planned(ledger.InLane(queue, lane)) / time.Duration(copies)
-		if lane == ledger.FirstLane && each > 3*most && !l.space.Virtual { // a verdict waits for it
+		if lane == ledger.FirstLane && each > 3*l.costs.start && !l.space.Virtual { // a verdict waits for it
 			return lane
 		}
 		if each > most {
@@ -205,7 +204,7 @@ func (l *listing) nextOrder(ctx context.Context, c *copyRun, r application.Repor
 	c.recovered = len(c.plan.Rounds)
 	c.cpu = r.CPU
 
-	if !l.space.Virtual && time.Since(l.lastChange) > time.Minute && l.Overloaded() { // the load is the mean of a minute
+	if l.staysOverloaded() {
 		l.shed()
 	}
 	goingOn := sets.Filter(l.copies, func(other *copyRun) bool { return other.plan.Lane != "" })
@@ -220,13 +219,24 @@ func (l *listing) nextOrder(ctx context.Context, c *copyRun, r application.Repor
 	return application.Order{Schedule: c.plan.Schedule(l.Seed).String()}
 }
 
+// overloadMax outlasts the start of a copy, or a burst. To end a copy for such a peak would only add the start of its successor.
+const overloadMax = 90 * time.Second
+
+func (l *listing) staysOverloaded() bool {
+	const fullShare = 0.9 // the load also counts threads that wait for a disk
+	if l.space.Virtual || !l.Overloaded() || l.Busy != nil && l.Busy(time.Minute) < fullShare {
+		l.lastCalm = time.Now()
+	}
+	return min(time.Since(l.lastCalm), time.Since(l.lastChange)) > overloadMax
+}
+
 // shed lowers the number of copies on an overloaded machine.
 func (l *listing) shed() {
 	fewer := min(l.workers, len(l.copies)) - 1
 	if fewer >= copiesMin {
 		l.workers = fewer
 		l.lastChange = time.Now()
-		l.event("the machine is overloaded; for now, at most " + humanize.Count(l.workers, "copy") + " at a time")
+		l.eventOnce("the machine is overloaded, so fewer copies run until it has calmed down")
 	}
 }
 
