@@ -5,38 +5,28 @@ import (
 	"slices"
 	"strings"
 
+	"raftlab/internal/containers"
+
 	"github.com/compose-spec/compose-go/v2/types"
 	"go.yaml.in/yaml/v3"
 )
 
-// Scaling is what the files say about a second container of a service.
-type Scaling int
-
-const (
-	// Single means that compose cannot start one, or that the two would share the data of the service.
-	Single Scaling = iota
-	// Unsaid includes `replicas: 1`, which is also how a team marks a scheduler that must run alone.
-	Unsaid
-	// Scales means that the service has several replicas, or a variable for their number.
-	Scales
-)
-
 // Scalings returns the Scaling of each service of the project that s has loaded.
-func (s Source) Scalings(project *types.Project) map[string]Scaling {
+func (s Source) Scalings(project *types.Project) map[string]containers.Scaling {
 	variable := s.variableReplicas()
-	all := map[string]Scaling{}
+	all := map[string]containers.Scaling{}
 	for name, service := range project.Services {
 		switch {
 		case service.GetScale() > 1:
-			all[name] = Scales
+			all[name] = containers.Scales
 		case hasFixedPlace(service):
-			all[name] = Single
+			all[name] = containers.Single
 		case variable[name]:
-			all[name] = Scales
+			all[name] = containers.Scales
 		case ownsData(project, service):
-			all[name] = Single
+			all[name] = containers.Single
 		default:
-			all[name] = Unsaid
+			all[name] = containers.Unsaid
 		}
 	}
 	return all

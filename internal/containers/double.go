@@ -28,3 +28,15 @@ const WhyDouble = "it runs only during the fault second-copy"
 
 // ErrSingle follows the name of a container that can have no Double.
 var ErrSingle = errors.New("cannot run twice, because it has a fixed address or a simulated disk")
+
+// Scaling is what the compose files say about a second container of a service.
+type Scaling int
+
+const (
+	// Single means that compose cannot start one, or that the two would share the data of the service.
+	Single Scaling = iota
+	// Unsaid includes `replicas: 1`, which is also how a team marks a scheduler that must run alone.
+	Unsaid
+	// Scales means that the service has several replicas, or a variable for their number.
+	Scales
+)

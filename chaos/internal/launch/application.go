@@ -15,6 +15,7 @@ import (
 	"raftlab/harness"
 	"raftlab/harness/systems/folder"
 	"raftlab/internal/composefile"
+	"raftlab/internal/containers"
 	"raftlab/internal/mask"
 )
 
@@ -194,7 +195,7 @@ func (p *Plan) onDisks() (services []string) {
 }
 
 // scalings is empty if only the installed compose understands the files.
-func (p *Plan) scalings() map[string]composefile.Scaling {
+func (p *Plan) scalings() map[string]containers.Scaling {
 	source, err := locateProject(folderOptions(p.adapter.folder, p.Profile))
 	if err != nil {
 		return nil

@@ -8,7 +8,7 @@ import (
 	"raftlab/chaos/internal/application"
 	"raftlab/chaos/internal/search/ledger"
 	"raftlab/chaos/internal/steps"
-	"raftlab/internal/composefile"
+	"raftlab/internal/containers"
 )
 
 // This file decides which services a hunt runs twice, and whether a failure is then a finding.
@@ -30,8 +30,8 @@ func (l *List) withSecondCopy(service string) []ledger.Entry {
 	case l.Known.Untapped != "" || !canShow && !isNamed:
 		return nil
 	case isNamed || len(replicas) > 1:
-	case scaling == composefile.Scales:
-	case scaling == composefile.Unsaid && l.writesElsewhere(service):
+	case scaling == containers.Scales:
+	case scaling == containers.Unsaid && l.writesElsewhere(service):
 		params = []string{"promised=no"}
 	default:
 		return nil

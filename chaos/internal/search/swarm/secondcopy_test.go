@@ -7,7 +7,7 @@ import (
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/application"
 	"raftlab/chaos/internal/steps"
-	"raftlab/internal/composefile"
+	"raftlab/internal/containers"
 )
 
 func TestASecondCopyIsPromisedOnlyByTheFileOrByName(t *testing.T) {
@@ -22,21 +22,21 @@ func TestASecondCopyIsPromisedOnlyByTheFileOrByName(t *testing.T) {
 	known.Baseline.Steps.Requests = []steps.Request{request}
 
 	for _, c := range []struct {
-		api composefile.Scaling
+		api containers.Scaling
 		Subject
 		want string
 	}{
-		{composefile.Single, Subject{}, ""},
-		{composefile.Unsaid, Subject{}, "second-copy api promised=no"},
-		{composefile.Unsaid, Subject{Only: []string{"second-copy"}}, "second-copy api promised=no"},
-		{composefile.Unsaid, Subject{Only: []string{"second-copy api"}}, "second-copy api"},
-		{composefile.Scales, Subject{}, "second-copy api"},
-		{composefile.Scales, Subject{NotPromised: Exceptions{"second-copy"}}, ""},
-		{composefile.Scales, Subject{NotPromised: Exceptions{"stop"}}, ""},
+		{containers.Single, Subject{}, ""},
+		{containers.Unsaid, Subject{}, "second-copy api promised=no"},
+		{containers.Unsaid, Subject{Only: []string{"second-copy"}}, "second-copy api promised=no"},
+		{containers.Unsaid, Subject{Only: []string{"second-copy api"}}, "second-copy api"},
+		{containers.Scales, Subject{}, "second-copy api"},
+		{containers.Scales, Subject{NotPromised: Exceptions{"second-copy"}}, ""},
+		{containers.Scales, Subject{NotPromised: Exceptions{"stop"}}, ""},
 	} {
 		c.Application = known
 		c.Possible = func(fault.Fault) error { return nil }
-		c.Scalings = map[string]composefile.Scaling{"proxy": composefile.Unsaid, "api": c.api, "cache": composefile.Unsaid}
+		c.Scalings = map[string]containers.Scaling{"proxy": containers.Unsaid, "api": c.api, "cache": containers.Unsaid}
 		space, err := New(c.Subject)
 		if err != nil {
 			t.Fatal(err)

@@ -9,7 +9,7 @@ import (
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/application"
 	"raftlab/chaos/schedule"
-	"raftlab/internal/composefile"
+	"raftlab/internal/containers"
 	"raftlab/internal/sets"
 )
 
@@ -45,7 +45,7 @@ type Subject struct {
 	// Unseen is true if no run was executed yet, so that Application has only what the compose file says.
 	Unseen bool
 	// Scalings says which services of an application may run twice.
-	Scalings map[string]composefile.Scaling
+	Scalings map[string]containers.Scaling
 	// Virtual is true if time is virtual. An operation then costs the time of the search, and waiting does not.
 	Virtual bool
 }
