@@ -36,15 +36,25 @@ type placed struct {
 	polls bool
 }
 
+// round returns the step that stands for this one. The second round of a loop stands for the later ones: each leaves a part of the work
+// done. But equal names of commits and of opaque messages do not show a loop.
+func (p placed) round() steps.Step {
+	if !p.InTransaction && !p.Opaque {
+		p.Nth = min(p.Nth, 2)
+	}
+	return p.Step
+}
+
 // placedSteps returns all steps of the catalog.
 func (l *List) placedSteps() (all []placed) {
 	for _, request := range l.Steps().Requests {
-		all = append(all, place(request.Steps)...)
+		all = append(all, place(request.Steps, request.Steps)...)
 	}
-	return append(all, place(l.Steps().Background)...)
+	return append(all, place(l.Steps().Background, l.Steps().All())...)
 }
 
-func place(request []steps.Listed) (all []placed) {
+// place takes the steps of a request or of the background. A store is a cache only if one of the steps `beside` writes to another.
+func place(request, beside []steps.Listed) (all []placed) {
 	writes := map[string]int{}
 	for _, step := range request {
 		caller := step.Sender
@@ -52,7 +62,7 @@ func place(request []steps.Listed) (all []placed) {
 			caller = step.Receiver
 		}
 
-		p := placed{Listed: step, role: roleOf(step, request), stretch: writes[caller]}
+		p := placed{Listed: step, role: roleOf(step, request, beside), stretch: writes[caller]}
 		p.ends = !slices.ContainsFunc(request, func(reply steps.Listed) bool { return answers(reply, step) })
 		p.bringsWork = !slices.ContainsFunc(request, func(call steps.Listed) bool { return answers(step, call) })
 		p.polls = step.InBackground() && slices.ContainsFunc(request, func(reply steps.Listed) bool { return answers(reply, step) && isEmpty(reply) })
@@ -70,7 +80,7 @@ func answers(reply, call steps.Listed) bool {
 	return reply.Reply && !call.Reply && isOpposite && strings.HasSuffix(reply.Message, " to "+call.Message)
 }
 
-func roleOf(step steps.Listed, request []steps.Listed) role {
+func roleOf(step steps.Listed, request, beside []steps.Listed) role {
 	touches := func(service string) bool { return step.Sender == service || step.Receiver == service }
 	passesOn := func(s steps.Listed) bool { return !s.Reply && !ofLoad(s) && touches(s.Sender) }
 	findsNothing := func(reply steps.Listed) bool { return answers(reply, step) && !reply.Durable }
@@ -83,7 +93,7 @@ func roleOf(step steps.Listed, request []steps.Listed) role {
 		return idle
 	case !step.Durable && !step.Opaque: // under TLS, each step may be a write
 		return read
-	case steps.IsCacheVerb(verbOf(step)) && slices.ContainsFunc(request, storesElsewhere):
+	case steps.IsCacheVerb(verbOf(step)) && slices.ContainsFunc(beside, storesElsewhere):
 		return cache
 	}
 	return write
@@ -161,7 +171,7 @@ func (l *List) classOf(strike steps.Strike, p placed) (_ class, isOwn bool) {
 }
 
 func (l *List) classOfWrite(strike steps.Strike, p placed, ofLink class) (_ class, isOwn bool) {
-	ofStep := class{strike.Label(), write, p.Step}
+	ofStep := class{strike.Label(), write, p.round()}
 
 	switch {
 	case strike.Times > 1 || strike.Within > steps.Brief: // pools, timeouts and leases belong to a link
@@ -184,7 +194,7 @@ func classOfTwice(strike steps.Strike, p placed) (_ class, isOwn bool) {
 	if strike.RepeatsAfterwards() {
 		return class{fault: strike.Label(), Step: steps.Step{Request: p.Request}}, true
 	}
-	return class{strike.Label(), write, p.Step}, p.role == write
+	return class{strike.Label(), write, p.round()}, p.role == write
 }
 
 // classOfMute has few classes, because each may wait for minutes. Timeouts belong to the library of a link, but a loop in the background

@@ -44,9 +44,11 @@ func classOfRefusal(strike steps.Strike, p placed, ofLink class) (_ class, isOwn
 	isStatus := codes[0] == "500" // a client of HTTP often has its own retries for each
 
 	ofLink.fault += errorOf(strike)
-	ofStep := class{fault: ofLink.fault, role: p.role, Step: p.Step}
+	ofStep := class{fault: ofLink.fault, role: p.role, Step: p.round()}
 
 	switch {
+	case p.role == cache:
+		return ofLink, isRow && isFirst
 	case p.InBackground() && isRow: // each poll may have its own loop
 		return ofStep, isFirst || isStatus
 	case p.InBackground():

@@ -142,3 +142,11 @@ func TestAnApplicationThatBearsNoShortSilenceIsSparedAnEndlessOne(t *testing.T) 
 		t.Errorf("the list has %q", got)
 	}
 }
+
+func TestACommitThatFollowsManyOthersIsInTheList(t *testing.T) {
+	commit := stepOf("api", "db", "COMMIT", true)
+	commit.Nth = 5
+	if got := ledger.Names(listWithSteps(t, Subject{}, commit).Entries); !slices.Contains(got, "step-late at api → db: COMMIT (5th)") {
+		t.Errorf("the list is %q", got)
+	}
+}
