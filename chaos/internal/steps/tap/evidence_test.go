@@ -139,3 +139,18 @@ func TestTheMessagesBehindBulkDataAreSteps(t *testing.T) {
 		}
 	})
 }
+
+func TestALastWordIntoALongClosedConnectionIsNoUnknownProtocol(t *testing.T) {
+	inWorld(t, nil, func(t *testing.T, w *world) {
+		c := w.dial("api", "store")
+		c.send(t.Context(), true, "*1\r\n$4\r\nPING\r\n")
+		c.close()
+
+		sleep.For(t.Context(), 2*halfClosedMax)
+		w.incr(t.Context(), w.NewID()) // a new connection sweeps the old ones
+		c.send(t.Context(), false, "E\x00\x00\x00\x0bSFATAL\x00")
+		if blind := w.Listener.Blind(); len(blind) > 0 {
+			t.Errorf("the lab is blind on %q", blind)
+		}
+	})
+}

@@ -34,6 +34,7 @@ type Listener struct {
 	failure error // why it sees nothing, or nothing more
 
 	conns  map[uint64]*conn
+	gone   map[uint64]bool // the connections that it follows no more, although one end may still write into them
 	swept  time.Time
 	places map[netip.Addr]place
 	ids    idRange
@@ -90,6 +91,7 @@ func NewListener() *Listener {
 	return &Listener{
 		failure:   errNoTap,
 		conns:     map[uint64]*conn{},
+		gone:      map[uint64]bool{},
 		places:    map[netip.Addr]place{},
 		sent:      map[netip.Addr]map[sentKey]Sent{},
 		trails:    map[int64]*trail{},
@@ -165,6 +167,9 @@ func (l *Listener) See(p containers.Piece) (hold bool) {
 		l.noteEnd(p)
 		return slices.ContainsFunc(l.muted, func(c *conn) bool { return c.id == p.Conn })
 	}
+	if l.gone[p.Conn] { // a new decoder would take the rest for an unknown protocol
+		return false
+	}
 
 	c := l.connOf(p)
 	return l.mutes(c) || c.refusal.takesAnswer(p) || l.decode(c, p)
@@ -223,9 +228,12 @@ func (l *Listener) sweep() {
 		return
 	}
 	l.swept = time.Now()
-	maps.DeleteFunc(l.conns, func(_ uint64, c *conn) bool {
-		return !c.ended.IsZero() && time.Since(c.ended) > halfClosedMax && c.muted.IsZero()
-	})
+	for id, c := range l.conns {
+		if !c.ended.IsZero() && time.Since(c.ended) > halfClosedMax && c.muted.IsZero() {
+			l.gone[id] = true
+			delete(l.conns, id)
+		}
+	}
 }
 
 func (l *Listener) noteEnd(p containers.Piece) {
@@ -256,5 +264,6 @@ func (l *Listener) forget(c *conn) {
 	defer l.mu.Unlock()
 
 	l.noteInDoubt(c)
+	l.gone[c.id] = true
 	delete(l.conns, c.id)
 }
