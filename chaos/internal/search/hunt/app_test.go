@@ -36,6 +36,8 @@ type app struct {
 	mu     sync.Mutex
 	copies [][]string // the faults of each copy that has had any
 	said   []string
+
+	running, mostRunning int // copies
 }
 
 const (
@@ -114,7 +116,9 @@ func (a *app) guided(ctx context.Context, file, out string, guide application.Gu
 	c.Verdict = verdict.Pass
 	c.Application = new(a.Record)
 	c.Application.Invariants = slices.Clone(a.Invariants)
+	a.countRunning(1)
 	err = c.follow(ctx, application.Order{Schedule: string(text)}, guide)
+	a.countRunning(-1)
 
 	c.Application.Ended = c.now()
 	if c.Verdict == verdict.Fail {
@@ -130,6 +134,13 @@ func (a *app) guided(ctx context.Context, file, out string, guide application.Gu
 		a.later(c.Application)
 	}
 	return c.Result, err
+}
+
+func (a *app) countRunning(change int) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.running += change
+	a.mostRunning = max(a.mostRunning, a.running)
 }
 
 func (c *fakeCopy) follow(ctx context.Context, order application.Order, guide application.Guide) (err error) {

@@ -36,6 +36,10 @@ func (l *listing) startCopies(ctx context.Context) bool {
 	if l.isDecided() {
 		l.endSearch()
 	}
+	if l.staysOverloaded() {
+		l.shed()
+		l.lastCalm = time.Now()
+	}
 	hasCalmedDown := l.Room != nil && l.broken == 0 && time.Since(l.lastChange) > time.Minute && l.Busy(time.Minute) < usableShare
 	if hasCalmedDown && len(l.copies) == l.workers {
 		l.workers = min(l.workers+1, l.Parallel)
@@ -204,9 +208,6 @@ func (l *listing) nextOrder(ctx context.Context, c *copyRun, r application.Repor
 	c.recovered = len(c.plan.Rounds)
 	c.cpu = r.CPU
 
-	if l.staysOverloaded() {
-		l.shed()
-	}
 	goingOn := sets.Filter(l.copies, func(other *copyRun) bool { return other.plan.Lane != "" })
 
 	var queue []ledger.Waiting
@@ -224,10 +225,11 @@ const overloadMax = 90 * time.Second
 
 func (l *listing) staysOverloaded() bool {
 	const fullShare = 0.9 // the load also counts threads that wait for a disk
-	if l.space.Virtual || !l.Overloaded() || l.Busy != nil && l.Busy(time.Minute) < fullShare {
+	hasIdleCores := l.Busy != nil && l.Busy(time.Minute) < fullShare
+	if l.space.Virtual || l.lastCalm.IsZero() || hasIdleCores || !l.Overloaded() {
 		l.lastCalm = time.Now()
 	}
-	return min(time.Since(l.lastCalm), time.Since(l.lastChange)) > overloadMax
+	return time.Since(l.lastCalm) > overloadMax
 }
 
 // shed lowers the number of copies on an overloaded machine.

@@ -110,6 +110,9 @@ func (c costs) forecast(l *ledger.Ledger, shard Shard, copies int) string {
 
 // firstPass returns the time for what is left of it.
 func (c costs) firstPass(l *ledger.Ledger, copies int) time.Duration {
+	if c.virtual { // the other lanes get the further copies: see neediest
+		copies = 1
+	}
 	return c.duration(l.Queue(ledger.ThroughFirstPass), copies)
 }
 

@@ -36,7 +36,7 @@ type listing struct {
 	copies     []*copyRun    // without the control
 	changed    chan struct{} // has an element when a copy has ended
 	lastChange time.Time     // of the number of copies, by a start or because of an overload
-	lastCalm   time.Time     // when the machine was last seen without an overload
+	lastCalm   time.Time     // when the machine last had no overload, or was relieved of a copy
 	draws      uint64
 	endSearch  context.CancelFunc
 	control    controlCopy

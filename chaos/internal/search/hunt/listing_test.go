@@ -199,15 +199,30 @@ func TestOneControlServesAllFindings(t *testing.T) {
 }
 
 func TestNoFurtherCopyStartsWhileTheCoresAreBusy(t *testing.T) {
-	took := func(busy float64) time.Duration {
-		s, _ := newApp().withSteps().hunt(t, func(h *Hunt, _ *swarm.Subject) {
+	copies := func(busy float64) int {
+		a := newApp().withSteps()
+		a.hunt(t, func(h *Hunt, _ *swarm.Subject) {
 			h.Room = func() (int, string) { return 8, "" }
 			h.Busy = func(time.Duration) float64 { return busy }
 		})
-		return s.Took
+		return a.mostRunning - 1 // without the control
 	}
-	if idle, busy := took(0.1), took(1); busy < idle*3/2 {
-		t.Errorf("the list takes %v with idle cores, and %v with busy ones", idle, busy)
+	if idle, busy := copies(0.1), copies(1); busy != copiesMin || idle <= busy {
+		t.Errorf("%d copies run with idle cores, and %d with busy ones", idle, busy)
+	}
+}
+
+func TestOnlyAnOverloadThatFillsTheCoresEndsACopy(t *testing.T) {
+	for busy, want := range map[float64]bool{0.8: false, 1: true} {
+		a := newApp().withSteps()
+		a.hunt(t, func(h *Hunt, _ *swarm.Subject) {
+			h.Parallel = 3
+			h.Overloaded = func() bool { return true }
+			h.Busy = func(time.Duration) float64 { return busy }
+		})
+		if said := strings.Join(a.said, "\n"); strings.Contains(said, "overloaded") != want {
+			t.Errorf("with %v of the cores busy, the hunt says:\n%s", busy, said)
+		}
 	}
 }
 
