@@ -2,7 +2,6 @@ package watch
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -54,8 +53,8 @@ func (w *Watch) suspectHung() {
 			continue
 		}
 
-		text := fmt.Sprintf("has waited on a silent connection for %v, without a timeout or a heartbeat; "+
-			"each such connection may block a request or a thread for good", trial.Strike.Within)
+		const text = "has not given up a silent connection, which may thus block a request or a thread for good; " +
+			"give it a timeout or a heartbeat, or with libpq a tcp_user_timeout"
 		s := application.Suspicion{Fault: trial.Number, Container: c.state.Service, Text: text}
 		w.suspicions = append(w.suspicions, suspicion{Suspicion: s})
 	}

@@ -41,6 +41,7 @@ func postgresProtocol() *protocol {
 		client:  postgresOpening,
 		resumes: func(fromClient bool, data []byte) bool { return fromClient && postgresRequests.fills(data) },
 		start: func(c *Conn, resumed bool) decoder {
+			c.isPostgres = true
 			return &postgres{Conn: c, started: resumed, loggedIn: resumed, portals: map[string]command{}}
 		},
 	}

@@ -26,6 +26,7 @@ type Conn struct {
 	transactions  uint64
 	turns         turns
 	sessions      *Sessions
+	isPostgres    bool
 
 	// What a gap destroys.
 	opening        opening
@@ -221,6 +222,9 @@ func (c *Conn) Encrypted() bool {
 	_, isTLS := c.decoder.(*tls)
 	return isTLS
 }
+
+// IsPostgres reports whether the connection has begun with the protocol of PostgreSQL. It may have switched to TLS since.
+func (c *Conn) IsPostgres() bool { return c.isPostgres }
 
 // Unknown reports whether the connection has a protocol without a decoder, such as MQTT or WebSocket.
 func (c *Conn) Unknown() bool { return c.protocol != nil && c.protocol.start == nil }

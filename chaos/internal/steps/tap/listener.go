@@ -69,6 +69,7 @@ type conn struct {
 	opened         time.Time
 	muted          time.Time
 	decoder        *protocol.Conn
+	hasLogin       bool
 	hasGap         bool
 	streamsSince   time.Time // zero unless a response is open
 
@@ -185,6 +186,7 @@ func (l *Listener) decode(c *conn, p containers.Piece) (hold bool) {
 		unanswered = c.decoder.InDoubt()
 	}
 	m := c.decoder.Feed(p.FromClient, p.Data, p.Gap)
+	c.hasLogin = c.hasLogin || m.Setup
 	l.noteUnread(c, m)
 	l.noteSent(c, p.FromClient, m)
 	l.noteWrites(c, p.FromClient, m)

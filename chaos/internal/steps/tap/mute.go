@@ -46,7 +46,8 @@ func (m *moment) Mute() error {
 	struck := m.hit.conn
 	m.locked(func() {
 		l.mute(struck)
-		if struck.opened.Before(m.trace.began) { // otherwise each request has a new one
+		isPooled := struck.opened.Before(m.trace.began)
+		if isPooled || struck.hasLogin && !m.hit.Setup { // otherwise the next one would show the same
 			l.replaced = struck
 		}
 	})
@@ -105,24 +106,38 @@ func (m *moment) awaitTimeout(c *conn) (fate string, _ error) {
 		return ended || m.Application.HasDropped(client, int(c.clientPort), c.muted)
 	}
 
+	patience := m.Strike.Within
+	isExcused := m.mayLackTimeout(c)
+	if isExcused {
+		patience = min(patience, steps.Long)
+	}
+
 	for !hasGivenUp() {
-		if time.Since(c.muted) >= m.Strike.Within || !sleep.For(m.ctx, lookEvery) {
-			m.Hung = client
-			return fmt.Sprintf("%s still waits after %v", client, time.Since(c.muted).Round(time.Second)), m.spareListener(c)
+		if time.Since(c.muted) < patience && sleep.For(m.ctx, lookEvery) {
+			continue
 		}
+
+		m.Hung = client
+		fate = fmt.Sprintf("%s still waits after %v", client, time.Since(c.muted).Round(time.Second))
+		if isExcused {
+			return fate + ", and then gets a reset", m.unmute(m.uncancelled, c)
+		}
+		return fate, nil
 	}
 	return fmt.Sprintf("%s gives it up within %v", client, humanize.Duration(time.Since(c.muted))), m.unmute(m.uncancelled, c)
 }
 
-// spareListener ends the silence before the verdict if the client only waits for work, and so could not expect an answer by any time.
-func (m *moment) spareListener(c *conn) error {
+// mayLackTimeout reports whether a careful client could wait for ever too. The silence then ends before the verdict, and gives only a
+// suspicion. A client that only listens expects no answer by any time. And libpq, which most clients of PostgreSQL use, can limit a login,
+// but not the wait for a result ("Parameter Key Words" in its manual).
+func (m *moment) mayLackTimeout(c *conn) (may bool) {
 	_, isPoll := m.Catalog.Find(steps.Step{Kind: m.Strike.Kind})
-	var listens bool
-	m.locked(func() { listens = len(c.decoder.Waiting()) > 0 })
-	if listens && !isPoll {
-		return m.unmute(m.uncancelled, c)
-	}
-	return nil
+	m.locked(func() {
+		onlyListens := len(c.decoder.Waiting()) > 0 && !isPoll
+		awaitsResult := c.decoder.IsPostgres() && !m.hit.Setup
+		may = c == m.hit.conn && (onlyListens || awaitsResult)
+	})
+	return may
 }
 
 func (p *Project) unmute(ctx context.Context, c *conn) error {
