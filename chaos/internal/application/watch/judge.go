@@ -218,7 +218,8 @@ func (w *Watch) judgeSymptom(c *container, a wait) condition {
 	lasts := c.troubleSince.Before(a.limit) || time.Since(c.troubleSince) > w.bound || relapses > 0
 
 	found := condition{missing: c.detail}
-	if time.Now().After(a.limit) && lasts && c.symptom != application.Restarts { // judgeRestarts counts those
+	isCurrent := c.looked.After(a.since)                                                      // on a full machine, the first look after the heal can outlast the limit
+	if time.Now().After(a.limit) && isCurrent && lasts && c.symptom != application.Restarts { // judgeRestarts counts those
 		found.trouble = w.troubleOf(c)
 	}
 	return found

@@ -255,3 +255,18 @@ func TestAViolationComesWithTheLogLinesThatContainItsIDs(t *testing.T) {
 		t.Errorf("the lines are %v, want %v", got, want)
 	}
 }
+
+func TestALookFromBeforeTheHealDoesNotShowThatAServiceStaysDown(t *testing.T) {
+	r := ran(t, &project{state: func(name string, since time.Duration, s *containers.State) {
+		if name != "db" {
+			return
+		}
+		s.Running = !duringFault(since)
+		if since > 0 && since < boundMin { // the engine is slow
+			time.Sleep(boundMin + 5*time.Second)
+		}
+	}})
+	if len(r.Troubles()) > 0 {
+		t.Errorf("the troubles are %+v", r.Troubles())
+	}
+}
