@@ -26,6 +26,8 @@ const (
 	copyGap = 4 * time.Second
 	// copiesMin copies run even on a busy machine.
 	copiesMin = 2
+	// Below calmShare of the cores, a hunt allows a further copy. Other programs may have made the first one seem larger.
+	calmShare = 0.5
 )
 
 // startCopies reports whether any copy runs afterwards.
@@ -40,7 +42,7 @@ func (l *listing) startCopies(ctx context.Context) bool {
 		l.shed()
 		l.lastCalm = time.Now()
 	}
-	hasCalmedDown := l.Room != nil && l.broken == 0 && time.Since(l.lastChange) > time.Minute && l.Busy(time.Minute) < usableShare
+	hasCalmedDown := l.Room != nil && l.broken == 0 && time.Since(l.lastChange) > time.Minute && l.Busy(time.Minute) < calmShare
 	if hasCalmedDown && len(l.copies) == l.workers {
 		l.workers = min(l.workers+1, l.Parallel)
 	}

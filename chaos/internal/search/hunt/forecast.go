@@ -19,13 +19,20 @@ import (
 type costs struct {
 	start, end time.Duration // on its clock: until the first fault, and from the last heal to its removal
 	virtual    bool
-	cores      float64 // that it keeps busy while it does what the first run did
+	cores      float64 // that it keeps busy; zero if nothing has measured them
 
 	from time.Time // the end of the first run
 }
 
 // guessed holds before the first run.
 var guessed = costs{start: 20 * time.Second, end: 35 * time.Second}
+
+// The first run has no faults. These numbers are fitted to the hunts in harness/gallery/steps.
+const (
+	density    = 1.5 // in virtual time, a second with recoveries and trials costs so many of the first run
+	faultCores = 0.2 // in containers, restarts, agents and requests add so much to a copy
+	crowding   = 0.5 // a copy needs so much more time if all cores are busy
+)
 
 func (l *listing) firstCosts(first *outcome) costs {
 	const warmUp, removal = 15 * time.Second, 5 * time.Second
@@ -48,11 +55,20 @@ func (l *listing) firstCosts(first *outcome) costs {
 	}
 
 	if first.Speed != nil && first.Speed.Virtual > 0 {
-		c.cores = first.Speed.CPU.Seconds() / first.Speed.Virtual.Seconds()
+		c.cores = density * first.Speed.CPU.Seconds() / first.Speed.Virtual.Seconds()
 	} else if l.Busy != nil {
-		c.cores = l.Busy(time.Minute) * float64(runtime.GOMAXPROCS(0))
+		c.cores = l.Busy(time.Minute)*float64(runtime.GOMAXPROCS(0)) + faultCores
 	}
 	return c
+}
+
+// copiesAtOnce returns how many can work at once. Idle cores do not tell: several copies may wait in long faults, and then all recover together.
+func (l *listing) copiesAtOnce() int {
+	if l.Room == nil || l.costs.virtual || l.costs.cores == 0 {
+		return l.workers
+	}
+	fitting := int(float64(runtime.GOMAXPROCS(0)) / l.costs.cores)
+	return min(l.workers, max(copiesMin, fitting))
 }
 
 func planned(queue []ledger.Waiting) (total time.Duration) {
@@ -68,18 +84,19 @@ func (c costs) duration(queue []ledger.Waiting, copies int) time.Duration {
 		return 0
 	}
 	overhead := c.start + c.end
+	cores := runtime.GOMAXPROCS(0)
 	lanes := len(ledger.Lanes(queue))
 	useful := min(copies, max(lanes, int(planned(queue)/overhead)))
 	total := planned(queue) + time.Duration(max(lanes, useful))*overhead
 
-	// Recoveries and trials are denser than the first run, and a copy is almost idle during a long fault.
-	const density = 1.5
-	active := total - planned(ledger.InLane(queue, swarm.LongLane))*3/4
-	computing := time.Duration(density * c.cores * float64(active) / float64(min(useful, runtime.GOMAXPROCS(0))))
 	if c.virtual {
-		return computing
+		active := total - planned(ledger.InLane(queue, swarm.LongLane))*3/4 // a copy is almost idle during a long fault
+		return time.Duration(c.cores * float64(active) / float64(min(useful, cores)))
 	}
-	return max(computing, total/time.Duration(useful)+time.Duration(useful)*copyGap)
+
+	busy := c.cores * float64(useful) / float64(cores)
+	slowness := max(1+crowding*busy, (1+crowding)*busy)
+	return time.Duration(slowness*float64(total)/float64(useful)) + time.Duration(useful)*copyGap
 }
 
 // minutes rounds up.

@@ -55,6 +55,7 @@ func newListing(s *state, first *outcome) (*listing, error) {
 	l.ledger.Known = l.acceptedUnder
 	l.ledger.Earlier = readEarlier(s.Earlier, s.summary.System)
 	l.costs = l.firstCosts(first)
+	l.workers = l.copiesAtOnce()
 	l.control.changed = make(chan struct{})
 	l.table.Until = s.Until
 	s.summary.Table = l.table
