@@ -115,7 +115,7 @@ func (r *Record) invariantsHeld() string {
 	case r.Excused():
 		return "the data has no verdict"
 	case len(r.Invariants) == 0 && r.Compared > 0:
-		return "data was checked only for lost and doubled writes"
+		return "data was checked only for lost writes, and for doubled inserts and increments"
 	case len(r.Invariants) == 0:
 		return "no data was checked"
 	case len(r.Load) == 0:

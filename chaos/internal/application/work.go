@@ -22,4 +22,4 @@ func (r *Record) Advice() string {
 }
 
 // AdviceWithWork takes the place of Advice if the lab has compared the writes of the requests.
-const AdviceWithWork = "Data was checked only for lost and doubled writes. `raftlab help applications` shows how to add invariants."
+const AdviceWithWork = "Data was checked only for lost writes, and for doubled inserts and increments. `raftlab help applications` shows how to add invariants."

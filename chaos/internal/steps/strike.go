@@ -170,7 +170,7 @@ func ParseStrike(params map[string]string) (Strike, error) {
 	case s.Error != "" && s.Fault != Refuse:
 		return s, errors.New("only fault=refuse has an error")
 	case s.Fault == Twice && s.InBackground():
-		return s, errors.New("fault=twice repeats a request of the load, and nth=0 is a step without a request")
+		return s, errors.New("fault=twice repeats a request of the load, and nth=0 is a step without a request; leave nth out")
 	case s.Victim() == Load:
 		return s, fmt.Errorf("fault=%s would hit the load, which no fault hits", s.Fault)
 	}
