@@ -95,7 +95,7 @@ func (c costs) duration(queue []ledger.Waiting, copies int) time.Duration {
 	}
 
 	busy := c.cores * float64(useful) / float64(cores)
-	slowness := max(1+crowding*busy, (1+crowding)*busy)
+	slowness := 1 + crowding*min(busy, 2) // the work of other programs counts for each copy, and would multiply
 	return time.Duration(slowness*float64(total)/float64(useful)) + time.Duration(useful)*copyGap
 }
 
