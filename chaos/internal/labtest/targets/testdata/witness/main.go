@@ -77,7 +77,6 @@ func watchLimits() {
 		unified, _ := os.ReadFile("/sys/fs/cgroup/" + v2)
 		return strings.TrimSpace(string(old) + string(unified))
 	}
-	var hoard [][]byte
 	unlimited := read("cpu/cpu.cfs_quota_us", "cpu.max")
 	for range time.Tick(tick) {
 		cpu, memory := read("cpu/cpu.cfs_quota_us", "cpu.max"), read("memory/memory.limit_in_bytes", "memory.max")
@@ -88,7 +87,17 @@ func watchLimits() {
 		}
 		if len(memory) > len("max") && len(memory) < len("1000000000") {
 			saw("a limit of its memory")
-			hoard = append(hoard, []byte(strings.Repeat("x", 16<<20)))
+			hoard()
 		}
+	}
+}
+
+// hoard takes memory in one system call. Before the kernel kills a program at its limit, it evicts the pages of the program's code.
+// A loop that fills memory would have to read them again and again, and could crawl for as long as the disk is slow.
+func hoard() {
+	const size = 256 << 20
+	_, err := syscall.Mmap(-1, 0, size, syscall.PROT_READ|syscall.PROT_WRITE, syscall.MAP_PRIVATE|syscall.MAP_ANON|syscall.MAP_POPULATE)
+	if err != nil {
+		log.Fatal(err)
 	}
 }
