@@ -11,6 +11,7 @@ import (
 
 	"raftlab/chaos/internal/application"
 	"raftlab/internal/containers"
+	"raftlab/internal/sleep"
 )
 
 // expect runs a project with nothing written, and compares its troubles.
@@ -334,6 +335,44 @@ func TestALuckyRowOfSuccessesIsNoRecovery(t *testing.T) {
 		if r, _ := p.run(t, loaded); !slices.Equal(symptoms(r), []string{"api: load fails"}) {
 			t.Errorf("seed %d: the recoveries are %+v", seed, r.Recoveries)
 		}
+	}
+}
+
+// failingAt returns a project with a slow load, whose executions fail by their number and their time.
+func failingAt(fails func(number int, since time.Duration) bool) *project {
+	p := new(project)
+	number := 0
+	p.load = func(ctx context.Context, since time.Duration) containers.Output {
+		sleep.For(ctx, 3*time.Second)
+
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		number++
+		if fails(number, since) {
+			return failed
+		}
+		return fine
+	}
+	return p
+}
+
+func TestOneFailureDuringTheWarmUpDoesNotExcuseABrokenReplica(t *testing.T) {
+	p := failingAt(func(number int, since time.Duration) bool { return number == 2 || since >= struck && number%2 == 0 })
+
+	r, _ := p.run(t, loaded)
+
+	if !slices.Equal(symptoms(r), []string{"api: load fails"}) {
+		t.Errorf("the recoveries are %+v", r.Recoveries)
+	}
+}
+
+func TestASlowLoadThatOftenFailsWithoutFaultsIsNotBlamed(t *testing.T) {
+	p := failingAt(func(number int, _ time.Duration) bool { return number%2 == 0 })
+
+	r, _ := p.run(t, loaded)
+
+	if len(symptoms(r)) > 0 {
+		t.Errorf("the recoveries are %+v", r.Recoveries)
 	}
 }
 

@@ -378,6 +378,14 @@ func (w *Watch) awaitLoad(ctx context.Context, patience time.Duration) error {
 	return fmt.Errorf("%s, although no fault has begun; %s", failing.trouble(), failing.advice())
 }
 
+// awaitSecondFailure prolongs the warm-up of a load that has failed between successes, until it fails again or is no longer flaky. A flaky
+// load recovers with one success, and a timeout among the first, cold requests must not earn that.
+func (w *Watch) awaitSecondFailure(ctx context.Context) {
+	began := time.Now()
+	isUndecided := func(l *load) bool { return l.flaky && l.failed.Before(began) }
+	w.until(ctx, func() bool { return !slices.ContainsFunc(w.loads, isUndecided) || time.Since(began) > 2*w.bound })
+}
+
 // advice names the usual causes of a load that has never worked. A shell exits with 126 or 127 if it cannot start a program.
 func (l *load) advice() string {
 	if l.exit == 126 || l.exit == 127 {

@@ -202,6 +202,7 @@ func (w *Watch) WarmUp(ctx context.Context, patience time.Duration) error {
 			return err
 		}
 		sleep.For(ctx, warmUpMin-time.Since(began))
+		w.awaitSecondFailure(ctx)
 		if err := w.awaitWorking(ctx, patience); err != nil {
 			return err
 		}
