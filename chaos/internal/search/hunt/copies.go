@@ -26,8 +26,9 @@ const (
 	copyGap = 4 * time.Second
 	// copiesMin copies run even on a busy machine.
 	copiesMin = 2
-	// Below calmShare of the cores, a hunt allows a further copy. Other programs may have made the first one seem larger.
-	calmShare = 0.5
+	// A hunt allows a further copy if all together would then need less than this share of the cores. Other programs may have made the
+	// first one seem larger.
+	grownShare = 0.85
 )
 
 // startCopies reports whether any copy runs afterwards.
@@ -42,8 +43,7 @@ func (l *listing) startCopies(ctx context.Context) bool {
 		l.shed()
 		l.lastCalm = time.Now()
 	}
-	hasCalmedDown := l.Room != nil && l.broken == 0 && time.Since(l.lastChange) > time.Minute && l.Busy(time.Minute) < calmShare
-	if hasCalmedDown && len(l.copies) == l.workers {
+	if len(l.copies) == l.workers && l.bearsOneMore() {
 		l.workers = min(l.workers+1, l.Parallel)
 	}
 
@@ -64,6 +64,15 @@ func (l *listing) startCopies(ctx context.Context) bool {
 	}
 	l.progress.setStatus(l.status())
 	return len(l.copies) > 0
+}
+
+// bearsOneMore judges by the last minute, if the same copies have run in all of it.
+func (l *listing) bearsOneMore() bool {
+	if l.Room == nil || l.broken > 0 || time.Since(l.lastChange) <= time.Minute {
+		return false
+	}
+	shareOfOne := l.Busy(time.Minute) / float64(l.workers)
+	return shareOfOne*float64(l.workers+1) < grownShare
 }
 
 // nextPlan returns nil if no further copy should start now.
