@@ -64,6 +64,7 @@ type shownFinding struct {
 
 type shownSuspicion struct {
 	Text     string
+	Run      string // its directory
 	Diagrams template.HTML
 }
 
@@ -139,7 +140,7 @@ func (page *index) addApplication() error {
 		if err != nil {
 			return err
 		}
-		page.Suspicions = append(page.Suspicions, shownSuspicion{Text: suspicion.String(), Diagrams: diagrams})
+		page.Suspicions = append(page.Suspicions, shownSuspicion{Text: suspicion.String(), Run: suspicion.Dir, Diagrams: diagrams})
 	}
 	return nil
 }

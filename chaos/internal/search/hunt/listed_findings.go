@@ -210,5 +210,10 @@ func (s *Summary) runDirs() (dirs []*string) {
 	for i := range s.Undecided {
 		dirs = append(dirs, &s.Undecided[i].Dir)
 	}
+	if s.Table != nil {
+		for i := range s.Table.Suspicions {
+			dirs = append(dirs, &s.Table.Suspicions[i].Dir)
+		}
+	}
 	return dirs
 }

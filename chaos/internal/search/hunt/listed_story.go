@@ -84,6 +84,9 @@ func (s *Summary) printApplication(stdout io.Writer, dir string) {
 
 	for _, suspicion := range s.Table.Suspicions {
 		paragraph(stdout, "suspect", suspicion.String())
+		if suspicion.Dir != "" {
+			fmt.Fprintf(stdout, "report  %s\n", filepath.Join(suspicion.Dir, report.FileName))
+		}
 	}
 	for _, line := range s.Table.knownLines() {
 		paragraph(stdout, "known", line)

@@ -165,6 +165,7 @@ func (l *listing) add(c *copyRun, o *outcome) {
 	if o.Application != nil {
 		for _, suspicion := range l.table.add(c.plan, o) {
 			l.event("suspicion: " + suspicion.String())
+			o.kept = true
 		}
 
 		links, added := l.list.Learn(o.Application.Links)

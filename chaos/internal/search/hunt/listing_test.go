@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -293,6 +295,20 @@ func TestASuspicionIsListedOnceWithItsEntryAndChangesNoVerdict(t *testing.T) {
 
 	if got := fmt.Sprint(s.Table.Suspicions); s.Verdict != verdict.Pass || got != "[after kill at db, api: is idle]" {
 		t.Errorf("%s, with %s", s.Verdict, got)
+	}
+}
+
+func TestTheRunOfASuspicionIsKept(t *testing.T) {
+	a := newApp()
+	a.later = func(r *application.Record) {
+		r.Suspicions = []application.Suspicion{{Fault: 3, Container: "api", Text: "is idle"}}
+	}
+	s, _ := a.hunt(t)
+
+	dir := filepath.Dir(s.Table.Suspicions[0].Dir)
+	_, err := os.Stat(filepath.Join(dir, "schedule.txt"))
+	if err != nil {
+		t.Errorf("the run %q is lost: %v", dir, err)
 	}
 }
 

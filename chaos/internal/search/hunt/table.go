@@ -80,6 +80,7 @@ type Suspicion struct {
 	Check     string     `json:"check,omitempty"`
 	After     string     `json:"after,omitempty"`
 	Step      *StepStory `json:"step,omitempty"` // if that entry is at a step
+	Dir       string     `json:"dir,omitempty"`  // of the run that showed it first
 }
 
 func (s Suspicion) String() string {
@@ -141,7 +142,7 @@ func (t *Table) add(plan *ledger.Plan, o *outcome) (added []Suspicion) {
 
 	begun := begunEntries(plan, o.Faults)
 	for _, seen := range o.Application.Suspicions {
-		suspicion := Suspicion{Container: seen.Container, Text: seen.Text, Check: seen.Check}
+		suspicion := Suspicion{Container: seen.Container, Text: seen.Text, Check: seen.Check, Dir: o.Dir}
 		if i := slices.IndexFunc(begun, func(e begunEntry) bool { return e.has(seen.Fault) }); i >= 0 {
 			suspicion.After = begun[i].Name()
 		}
