@@ -1,0 +1,4 @@
+urls:
+  self: {issuer: "http://hydra:4444"}
+secrets:
+  system: [only-for-this-test]
