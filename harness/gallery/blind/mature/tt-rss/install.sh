@@ -1,0 +1,17 @@
+#!/bin/sh
+# Installs the schema during the build of the image, so that a copy of the project starts in seconds.
+set -eu
+
+initdb --auth-local trust --auth-host scram-sha-256 --locale C.UTF-8 --no-sync
+echo 'host all all all scram-sha-256' >>"$PGDATA/pg_hba.conf"
+echo "listen_addresses = '*'" >>"$PGDATA/postgresql.conf"
+pg_ctl start -o '-c listen_addresses= -c fsync=off'
+psql -c "create user ttrss superuser password 'only-for-this-test'"
+createdb --owner ttrss ttrss
+
+psql -q -U ttrss -v ON_ERROR_STOP=1 -f /usr/share/dbconfig-common/data/tt-rss/install/pgsql
+psql -U ttrss -c "insert into ttrss_user_prefs (owner_uid, pref_name, value) values (1, 'ENABLE_API_ACCESS', 'true')"
+
+# Each copy begins with a copy of the data directory, which needs none of the old log.
+pg_ctl stop
+pg_resetwal "$PGDATA"
