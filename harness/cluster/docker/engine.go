@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/http"
 	"net/url"
 	"os"
 	"path/filepath"
@@ -84,6 +85,7 @@ type engine struct {
 	spared   sync.Map                  // its keys are of the type sparedFile
 	moving   sync.Mutex                // held while Displace chooses addresses
 	podman   atomic.Pointer[bool]      // see isPodman
+	closed   atomic.Bool
 }
 
 // addressable reports whether this machine can connect to the IP addresses of containers. This is impossible if the engine is
@@ -112,7 +114,16 @@ func (e *engine) close() error {
 			s.Close()
 		}
 	}
+	e.closed.Store(true)
 	return e.api.Close()
+}
+
+// closeLate releases the connection of a request that comes after close, such as the last probe of a caller's goroutine. The client's
+// Close only ends idle connections, and a new request undoes that (closeIdle in net/http).
+func (e *engine) closeLate(*http.Response) {
+	if e.closed.Load() {
+		e.api.Close()
+	}
 }
 
 type endpoint struct {
@@ -209,10 +220,12 @@ func ping(ctx context.Context, at endpoint) (*engine, error) {
 	if options == nil {
 		options = []client.Opt{client.WithHost(at.host), client.WithAPIVersionFromEnv()}
 	}
-	api, err := client.New(options...)
+	e := &engine{host: at.host}
+	api, err := client.New(append(options, client.WithHTTPResponseHook(e.closeLate))...)
 	if err != nil {
 		return nil, err
 	}
+	e.api = api
 
 	ctx, cancel := context.WithTimeout(ctx, pingTimeout)
 	defer cancel()
@@ -230,7 +243,8 @@ func ping(ctx context.Context, at endpoint) (*engine, error) {
 	}
 
 	u, err := url.Parse(at.host)
-	return &engine{host: at.host, api: api, local: err == nil && (u.Scheme == "unix" || u.Scheme == "npipe")}, nil
+	e.local = err == nil && (u.Scheme == "unix" || u.Scheme == "npipe")
+	return e, nil
 }
 
 // reason returns the innermost error, because the Docker client repeats the text of this error at each level of wrapping.
