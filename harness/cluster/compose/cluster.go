@@ -17,6 +17,7 @@ import (
 
 	"raftlab/harness"
 	"raftlab/harness/cluster/docker"
+	"raftlab/harness/internal/hostport"
 	"raftlab/harness/scratch"
 	"raftlab/internal/containers"
 )
@@ -285,8 +286,10 @@ func (c *Cluster) startProject(ctx context.Context, o Options, nodes docker.Adop
 
 	c.ran = true
 	tell(fixed("docker compose starts the containers, and waits for the conditions in depends_on"))
-	_, err = c.command.run(ctx, append(up, "--detach")...)
-	return err
+	return hostport.Retry(func() error {
+		_, err := c.command.run(ctx, append(up, "--detach")...)
+		return err
+	})
 }
 
 // read returns the project to start, and for an application also its copy.

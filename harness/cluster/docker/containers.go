@@ -22,6 +22,7 @@ import (
 	"raftlab/harness/cluster"
 	"raftlab/harness/cluster/links"
 	"raftlab/harness/diskfault"
+	"raftlab/harness/internal/hostport"
 	"raftlab/harness/scratch"
 	"raftlab/internal/mask"
 )
@@ -216,7 +217,10 @@ func (c *Containers) Start(ctx context.Context, name string) error {
 	}
 
 	n.forget()
-	_, err = c.engine.api.ContainerStart(ctx, n.id(), client.ContainerStartOptions{})
+	err = hostport.Retry(func() error {
+		_, err := c.engine.api.ContainerStart(ctx, n.id(), client.ContainerStartOptions{})
+		return err
+	})
 	n.forget()
 	if err != nil {
 		return fmt.Errorf("docker: start %s: %w", name, late(err))
