@@ -102,6 +102,7 @@ func (g growing) Start(ctx context.Context, system harness.System, nodes int, ru
 		}
 		for i, now := 0, before; err == nil && now.Same(before) && i < 64; i++ {
 			put, _ := http.NewRequestWithContext(ctx, http.MethodPut, fmt.Sprintf("http://%s/large", endpoint), strings.NewReader(strings.Repeat("x", 1<<18)))
+			put.Close = true
 			if answer, err := http.DefaultClient.Do(put); err == nil {
 				answer.Body.Close()
 			}

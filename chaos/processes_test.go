@@ -27,6 +27,9 @@ func inRealTime(t *testing.T, x chaos.Test) chaos.Result {
 	}
 	x.StartTimeout = 3 * time.Minute
 	x.Out = t.TempDir()
+	if system, ok := x.System.(interface{ Close() }); ok { // a node that is removed with its network may never close its connections
+		t.Cleanup(system.Close)
+	}
 
 	result, err := x.Run(t.Context())
 	if err != nil {
