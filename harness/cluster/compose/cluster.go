@@ -17,7 +17,6 @@ import (
 
 	"raftlab/harness"
 	"raftlab/harness/cluster/docker"
-	"raftlab/harness/internal/hostport"
 	"raftlab/harness/scratch"
 	"raftlab/internal/containers"
 )
@@ -286,10 +285,8 @@ func (c *Cluster) startProject(ctx context.Context, o Options, nodes docker.Adop
 
 	c.ran = true
 	tell(fixed("docker compose starts the containers, and waits for the conditions in depends_on"))
-	return hostport.Retry(func() error {
-		_, err := c.command.run(ctx, append(up, "--detach")...)
-		return err
-	})
+	_, err = c.command.run(ctx, append(up, "--detach")...)
+	return err
 }
 
 // read returns the project to start, and for an application also its copy.

@@ -22,7 +22,6 @@ import (
 	"raftlab/harness/cluster"
 	"raftlab/harness/cluster/links"
 	"raftlab/harness/diskfault"
-	"raftlab/harness/internal/hostport"
 	"raftlab/harness/scratch"
 	"raftlab/internal/mask"
 )
@@ -217,7 +216,7 @@ func (c *Containers) Start(ctx context.Context, name string) error {
 	}
 
 	n.forget()
-	err = hostport.Retry(func() error {
+	err = retryTakenPorts(func() error {
 		_, err := c.engine.api.ContainerStart(ctx, n.id(), client.ContainerStartOptions{})
 		return err
 	})

@@ -1,4 +1,4 @@
-package hostport
+package docker
 
 import (
 	"errors"
@@ -15,7 +15,7 @@ func TestOnlyATakenPortIsTriedAgain(t *testing.T) {
 		"another error":        {other},
 	} {
 		calls := 0
-		err := Retry(func() error {
+		err := retryTakenPorts(func() error {
 			calls++
 			return answers[min(calls, len(answers))-1]
 		})
