@@ -71,6 +71,7 @@ func TestACallerSeesEachFaultAtAStepAlikeInBothBackends(t *testing.T) {
 	sees := map[steps.Fault]string{ // the error of the load
 		steps.Reset:        "api saw a reset",
 		steps.Close:        "api saw a close",
+		steps.Truncate:     "api saw a part",
 		steps.Late:         "",
 		steps.Refuse:       "api saw an error reply",
 		steps.KillReceiver: "api saw a close",
@@ -87,7 +88,11 @@ func TestACallerSeesEachFaultAtAStepAlikeInBothBackends(t *testing.T) {
 		if name == steps.Mute {
 			within = ""
 		}
-		fmt.Fprintf(&schedule, "at %dms step fault=%s %s %s for 100ms\n", 100*i, name, atCharge, within)
+		step := atCharge
+		if name == steps.Truncate {
+			step = "sender=store receiver=api message=200+to+POST+/charge/ID"
+		}
+		fmt.Fprintf(&schedule, "at %dms step fault=%s %s %s for 100ms\n", 100*i, name, step, within)
 	}
 
 	inBothBackends(t, "api", schedule.String()+"end 2s\n", func(t *testing.T, r verdict.Result) {

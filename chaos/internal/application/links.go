@@ -100,9 +100,9 @@ func IsStore(links []Link, service string) bool {
 }
 
 // SiteOf describes the ends of a step in a project whose load has so many clients.
-func SiteOf(step steps.Listed, links []Link, isOutside func(service string) bool, clients int) steps.Site {
+func SiteOf(step steps.Listed, catalog steps.Catalog, links []Link, isOutside func(service string) bool, clients int) steps.Site {
 	return steps.Site{
-		Listed: step, OneAtATime: clients == 1,
+		Listed: step, OneAtATime: clients == 1, FromDatabase: step.Reply && catalog.IsDatabase(step.Sender),
 		FromStore: IsStore(links, step.Sender), ToStore: IsStore(links, step.Receiver),
 		FromOutside: isOutside(step.Sender), ToOutside: isOutside(step.Receiver),
 	}

@@ -11,6 +11,7 @@ type Fault string
 const (
 	Reset        Fault = "reset"
 	Close        Fault = "close"
+	Truncate     Fault = "truncate"
 	Late         Fault = "late"
 	KillReceiver Fault = "kill-receiver"
 	KillSender   Fault = "kill-sender"
@@ -63,6 +64,7 @@ type Site struct {
 	Listed
 	FromStore, ToStore     bool
 	FromOutside, ToOutside bool
+	FromDatabase           bool // see Catalog.IsDatabase
 	OneAtATime             bool // the executions of the load may share their data
 }
 
@@ -70,6 +72,7 @@ type Site struct {
 type Moment interface {
 	Reset() error
 	Close() error
+	Truncate() error
 	Delay() error
 	Withhold() error
 	Repeat() error
@@ -115,6 +118,17 @@ var Types = []Type{
 		Act:      Moment.Delay,
 	},
 	refuse,
+	{
+		Fault:    Truncate,
+		Name:     "step-truncate",
+		What:     "only a part of a reply of Redis, PostgreSQL or MySQL comes, and the connection closes; a hunt cuts five replies, each at a later place",
+		Sentence: "only a part of MESSAGE from SENDER to RECEIVER comes, and the connection closes",
+		Promise:  "reset",
+		Loses:    true,
+		// A reply of HTTP or of an unknown protocol may end with its connection, and then no client can tell a part from the whole.
+		Fair: func(s Site) bool { return s.FromDatabase && !s.Opaque && s.Receiver != Load },
+		Act:  Moment.Truncate,
+	},
 	{
 		Fault:    KillReceiver,
 		Name:     "step-kill-receiver",

@@ -48,3 +48,12 @@ func (s Strike) errorPhrase() string {
 	}
 	return "the error " + s.Error
 }
+
+// IsDatabase reports whether a service speaks Redis, PostgreSQL or MySQL, by the errors that it can give.
+func (c Catalog) IsDatabase(service string) bool {
+	isQuery := func(call Listed) bool {
+		return call.Receiver == service && call.Errors != "" && !strings.HasPrefix(call.Errors, "500")
+	}
+	hasQuery := func(r Request) bool { return slices.ContainsFunc(r.Steps, isQuery) }
+	return slices.ContainsFunc(c.Requests, hasQuery) || slices.ContainsFunc(c.Background, isQuery)
+}

@@ -62,7 +62,7 @@ func (s Strike) Label() string {
 	if s.IsProlonged() {
 		label = strings.Replace(label, "step-", "step-long-", 1)
 	}
-	if s.Acts() > 1 {
+	if s.Acts() > 1 && s.Fault != Truncate { // whose strikes differ from each other
 		label += "-often"
 	}
 	return label

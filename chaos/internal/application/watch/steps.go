@@ -268,7 +268,7 @@ func (w *Watch) strikesFor(strike steps.Strike, catalog steps.Catalog) (strikes 
 
 	for _, listed := range all {
 		strike.Step = listed.Step
-		isFair := strike.Fault.IsFairAt(application.SiteOf(listed, links, isOutside, w.clients))
+		isFair := strike.Fault.IsFairAt(application.SiteOf(listed, catalog, links, isOutside, w.clients))
 		if isFair && !isOutside(strike.Victim()) && strike.IsPossibleWith(listed.Errors) {
 			strikes = append(strikes, strike)
 		}

@@ -27,11 +27,14 @@ type costs struct {
 // guessed holds before the first run.
 var guessed = costs{start: 20 * time.Second, end: 35 * time.Second}
 
-// The first run has no faults. These numbers are fitted to the hunts in harness/gallery/steps.
+// The first run has no faults. These numbers are fitted to the hunts in harness/gallery.
 const (
 	density    = 1.5 // in virtual time, a second with recoveries and trials costs so many of the first run
 	faultCores = 0.2 // in containers, restarts, agents and requests add so much to a copy
 	crowding   = 0.5 // a copy needs so much more time if all cores are busy
+
+	// burstCPU is the price of the crowds in virtual time. They take almost no time there, but start a program for each of their requests.
+	burstCPU = time.Minute
 )
 
 func (l *listing) firstCosts(first *outcome) costs {
@@ -91,7 +94,11 @@ func (c costs) duration(queue []ledger.Waiting, copies int) time.Duration {
 
 	if c.virtual {
 		active := total - planned(ledger.InLane(queue, swarm.LongLane))*3/4 // a copy is almost idle during a long fault
-		return time.Duration(c.cores * float64(active) / float64(min(useful, cores)))
+		cpu := time.Duration(c.cores * float64(active))
+		if slices.Contains(ledger.Lanes(queue), swarm.BurstLane) {
+			cpu += burstCPU
+		}
+		return cpu / time.Duration(min(useful, cores))
 	}
 
 	busy := c.cores * float64(useful) / float64(cores)

@@ -34,6 +34,8 @@ type placed struct {
 	bringsWork bool
 	// polls means that its reply is empty in the background.
 	polls bool
+	// halfDone means that it stands between two writes of a transaction.
+	halfDone bool
 }
 
 // round returns the step that stands for this one. The second round of a loop stands for the later ones: each leaves a part of the work
@@ -56,7 +58,7 @@ func (l *List) placedSteps() (all []placed) {
 // place takes the steps of a request or of the background. A store is a cache only if one of the steps `beside` writes to another.
 func place(request, beside []steps.Listed) (all []placed) {
 	writes := map[string]int{}
-	for _, step := range request {
+	for i, step := range request {
 		caller := step.Sender
 		if step.Reply {
 			caller = step.Receiver
@@ -66,6 +68,7 @@ func place(request, beside []steps.Listed) (all []placed) {
 		p.ends = !slices.ContainsFunc(request, func(reply steps.Listed) bool { return answers(reply, step) })
 		p.bringsWork = !slices.ContainsFunc(request, func(call steps.Listed) bool { return answers(step, call) })
 		p.polls = step.InBackground() && slices.ContainsFunc(request, func(reply steps.Listed) bool { return answers(reply, step) && isEmpty(reply) })
+		p.halfDone = leavesHalfDone(step, request[i+1:])
 
 		if p.role == write {
 			writes[caller]++
@@ -101,15 +104,23 @@ func roleOf(step steps.Listed, request, beside []steps.Listed) role {
 
 func isEmpty(reply steps.Listed) bool { return strings.HasPrefix(reply.Message, "empty ") }
 
+// isFull reports whether a step is a reply that is neither empty nor an error.
+func isFull(step steps.Listed) bool { return strings.HasPrefix(step.Message, "reply ") }
+
 func ofLoad(s steps.Listed) bool { return s.Sender == steps.Load || s.Receiver == steps.Load }
 
-// verbOf returns the first word of a call, or of the call that a reply answers.
-func verbOf(step steps.Listed) string {
+// commandsOf returns those of a call, or of the call that a reply answers. A client may send several at once.
+func commandsOf(step steps.Listed) []string {
 	call := step.Message
 	if step.Reply {
 		_, call, _ = strings.Cut(call, " to ")
 	}
-	verb, _, _ := strings.Cut(call, " ")
+	return strings.Split(call, "; ")
+}
+
+// verbOf returns the first word of these commands.
+func verbOf(step steps.Listed) string {
+	verb, _, _ := strings.Cut(commandsOf(step)[0], " ")
 	return verb
 }
 
@@ -133,6 +144,8 @@ func (l *List) classOf(strike steps.Strike, p placed) (_ class, isOwn bool) {
 	switch strike.Fault {
 	case steps.Twice:
 		return classOfTwice(strike, p)
+	case steps.Truncate:
+		return classOfTruncation(p, ofLink)
 	case steps.Mute:
 		return classOfMute(strike, p)
 	case steps.Never: // its reset frees a client that `mute` shows to hang
@@ -152,8 +165,12 @@ func (l *List) classOf(strike steps.Strike, p placed) (_ class, isOwn bool) {
 		ofStretch := ofLink
 		ofStretch.Request = p.Request
 		ofStretch.Nth = p.stretch
-		if isReset || isLate { // in a transaction, a late commit makes each read old
-			return ofStretch, p.ends && !(isLate && p.InTransaction)
+		if p.halfDone { // after a timeout or a new connection, a client may store one half
+			ofStretch.Message = "half done"
+		}
+		if isReset || isLate {
+			isLikeLateCommit := isLate && p.InTransaction && !p.halfDone // which makes each read old
+			return ofStretch, p.ends && !isLikeLateCommit
 		}
 
 	case idle: // a poll may have a connection and a timeout of its own

@@ -167,12 +167,12 @@ func isLong(e ledger.Entry) bool {
 // markFirstPass marks the kill of each service, and the reset of each link. If the settings exclude kills, the first other fault of a
 // service takes their place. If they leave only faults of links, the same holds for the resets.
 func markFirstPass(entries []ledger.Entry) {
-	onlyLinks := !slices.ContainsFunc(entries, func(e ledger.Entry) bool { return e.Place == ledger.AtService && e.Lane != burstLane })
+	onlyLinks := !slices.ContainsFunc(entries, func(e ledger.Entry) bool { return e.Place == ledger.AtService && e.Lane != BurstLane })
 	met := map[string]bool{}
 	for i, e := range entries {
 		target, _, _ := strings.Cut(e.Target, ofReplica)
 		fits := e.Place == ledger.AtService || e.Place == ledger.AtLink && (e.Fault == "reset" || onlyLinks)
-		isExtra := e.Lane == burstLane && len(entries) > 1
+		isExtra := e.Lane == BurstLane && len(entries) > 1
 		if fits && !met[target] && !isExtra {
 			entries[i].Part = ledger.FirstPass
 		}
@@ -223,7 +223,7 @@ func (l *List) rank(e ledger.Entry) int {
 		return 4
 	case isLong(e):
 		return 5
-	case e.Lane == crowdLane || e.Lane == burstLane || isUnpromised(e):
+	case e.Lane == crowdLane || e.Lane == BurstLane || isUnpromised(e):
 		return 3
 	case e.Fault == secondCopy: // no other entry shows its bugs
 		return -1
@@ -286,7 +286,7 @@ func (l *List) Draw(seed uint64, entries []ledger.Entry) *ledger.Plan {
 
 	// Steps would crowd out the other entries, and need no luck.
 	short := sets.Filter(entries, func(e ledger.Entry) bool {
-		return e.Lane != LongLane && e.Lane != crowdLane && e.Lane != burstLane && e.Place != ledger.AtStep && e.Fault != secondCopy
+		return e.Lane != LongLane && e.Lane != crowdLane && e.Lane != BurstLane && e.Place != ledger.AtStep && e.Fault != secondCopy
 	})
 	if len(short) == 0 {
 		lane := pick(r, entries).Lane

@@ -68,8 +68,9 @@ func (l *List) servicesOf(target fault.Target) (services []string) {
 
 // included has the faults that are a part of another one. An application that does not promise to survive the part is spared the whole.
 var included = map[string][]string{
-	secondCopy:         {"stop", "busy-stop", "crash"},
-	string(steps.Mute): {steps.Never.Type().Name},
+	secondCopy:                 {"stop", "busy-stop", "crash"},
+	string(steps.Mute):         {steps.Never.Type().Name},
+	steps.Truncate.Type().Name: {steps.Close.Type().Name, "step-reset-often"},
 }
 
 // refuses returns why the list cannot have an entry, or an empty string.

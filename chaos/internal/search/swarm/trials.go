@@ -60,10 +60,12 @@ func (l *List) formsOf(strike steps.Strike, step steps.Listed) []steps.Strike {
 	switch {
 	case strike.Fault == steps.Refuse:
 		return l.refusalsAt(step)
-	case l.fits(strike, step):
-		return []steps.Strike{strike}
+	case !l.fits(strike, step):
+		return nil
+	case strike.Fault == steps.Truncate:
+		return []steps.Strike{truncationAt(step.Step)}
 	}
-	return nil
+	return []steps.Strike{strike}
 }
 
 // fits reports whether a fault at a step can show anything that the others do not.
@@ -132,7 +134,7 @@ func opens(strike steps.Strike, step placed) bool {
 func (l *List) isStore(service string) bool { return application.IsStore(l.Known.Links, service) }
 
 func (l *List) siteOf(step steps.Listed) steps.Site {
-	return application.SiteOf(step, l.Known.Links, l.isOutside, l.subject.Load.Clients)
+	return application.SiteOf(step, l.Steps(), l.Known.Links, l.isOutside, l.subject.Load.Clients)
 }
 
 // stepGaps returns what the faults at steps cannot cover.

@@ -101,15 +101,16 @@ func TestTheListGrowsOnlyWithWritesToADatabase(t *testing.T) {
 }
 
 func TestEachFaultHasOneNameInTheListAndInTheSettings(t *testing.T) {
-	all := listWithSteps(t, Subject{}).Faults()
+	read := query("SELECT FROM items", "57014")
+	all := listWithSteps(t, Subject{}, read...).Faults()
 	if len(all) != len(ListedFaults) {
 		t.Errorf("the list has the faults %q, and ListedFaults %d", all, len(ListedFaults))
 	}
 
 	for _, f := range ListedFaults {
 		exceptions, err := ParseExceptions(f.Name)
-		with := listWithSteps(t, Subject{Only: []string{f.Name}}).Faults()
-		without := listWithSteps(t, Subject{NotPromised: exceptions}).Faults()
+		with := listWithSteps(t, Subject{Only: []string{f.Name}}, read...).Faults()
+		without := listWithSteps(t, Subject{NotPromised: exceptions}, read...).Faults()
 		if err != nil || with[0] != f.Name || slices.Contains(without, f.Name) {
 			t.Errorf("%s selects %q, and leaves %q, with the error %v", f.Name, with, without, err)
 		}
@@ -148,5 +149,51 @@ func TestACommitThatFollowsManyOthersIsInTheList(t *testing.T) {
 	commit.Nth = 5
 	if got := ledger.Names(listWithSteps(t, Subject{}, commit).Entries); !slices.Contains(got, "step-late at api → db: COMMIT (5th)") {
 		t.Errorf("the list is %q", got)
+	}
+}
+
+// query returns a call from api to db that can get these errors, and its reply.
+func query(message, errors string) []steps.Listed {
+	call := stepOf("api", "db", message, false)
+	call.Errors = errors
+	reply := stepOf("db", "api", "reply to "+message, false)
+	reply.Reply = true
+	return []steps.Listed{call, reply}
+}
+
+// listedWith returns the entries of the list whose names have a text.
+func listedWith(l *List, text string) []string {
+	return ledger.Names(sets.Filter(l.Entries, func(e ledger.Entry) bool { return e.Part != ledger.Alike && strings.Contains(e.Name(), text) }))
+}
+
+func TestATransactionIsStruckOnceBetweenItsWrites(t *testing.T) {
+	between := []string{"step-reset at db → api: reply to UPDATE t0", "step-late at db → api: reply to UPDATE t0"}
+
+	for writes, want := range map[int][]string{1: nil, 2: between, 40: between} {
+		transaction := query("BEGIN; DELETE FROM old", "")
+		transaction[1].Message = "empty " + transaction[1].Message
+		for n := range writes {
+			transaction = append(transaction, query(fmt.Sprint("UPDATE t", n), "")...)
+		}
+		for i := range transaction {
+			transaction[i].InTransaction = true
+		}
+
+		if got := listedWith(listWithSteps(t, Subject{}, transaction...), "UPDATE"); !slices.Equal(got, want) {
+			t.Errorf("with %d writes, the list has %q, want %q", writes, got, want)
+		}
+	}
+}
+
+func TestOnlyTheFirstReadOfATableIsTruncated(t *testing.T) {
+	unknown := query("GET items", "")
+	unknown[0].Receiver = "leader"
+	unknown[1].Sender = "leader"
+	request := slices.Concat(unknown, query("SELECT", "57014"),
+		query("BEGIN; INSERT INTO items", "57014"), query("SELECT FROM items", "57014"), query("SELECT FROM users", "57014"))
+
+	got := listedWith(listWithSteps(t, Subject{}, request...), "truncate")
+	if want := []string{"step-truncate at db → api: reply to SELECT FROM items"}; !slices.Equal(got, want) {
+		t.Errorf("the list has %q, want %q", got, want)
 	}
 }

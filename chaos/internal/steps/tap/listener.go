@@ -199,7 +199,7 @@ func (l *Listener) decode(c *conn, p containers.Piece) (hold bool) {
 	if !p.FromClient {
 		sender, receiver = receiver, sender
 	}
-	message := passing{Message: m, conn: c, fromClient: p.FromClient, sender: sender, receiver: receiver}
+	message := passing{Message: m, conn: c, fromClient: p.FromClient, sender: sender, receiver: receiver, piece: p.Data}
 	hold = l.trace.follow(message)
 	hold = l.trace.outage.holds(message, p) || hold
 	if hold && p.FromClient && !c.withheld {

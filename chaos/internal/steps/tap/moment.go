@@ -40,6 +40,24 @@ func (m *moment) Close() error {
 	return m.sever(m.hit.conn, false)
 }
 
+// Truncate spreads the strikes of a trial evenly over the piece that names the message, which is the last one of a database's reply.
+// That piece stays held, so no later one can follow the part.
+func (m *moment) Truncate() error {
+	whole := m.hit.piece
+	part := whole[:len(whole)*(m.Struck+1)/(m.Strike.Times+1)]
+
+	evidence := fmt.Sprintf("cut off %d bytes before the end of its packet, and the connection is closed", len(whole)-len(part))
+	if m.Strike.Times > 1 {
+		evidence += "; each further cut comes later"
+	}
+	m.mark(evidence)
+
+	if err := m.tap.Replace(m.uncancelled, m.hit.conn.id, m.hit.fromClient, 0, part); err != nil {
+		return err
+	}
+	return m.sever(m.hit.conn, false)
+}
+
 func (m *moment) Withhold() error {
 	m.await(m.ctx, m.Strike.Within, func() bool { return m.hit.abandoned })
 	m.mark(fmt.Sprintf("lost; no data follows it for %v, but TCP keepalives are answered", m.lasted()))

@@ -14,6 +14,7 @@ type passing struct {
 	conn             *conn
 	fromClient       bool
 	sender, receiver place
+	piece            []byte // the Tap uses it again when See has returned, so a hit has a copy
 }
 
 func (p passing) kind() steps.Kind {
@@ -181,6 +182,7 @@ func (t *trace) awaits(kind steps.Kind, nth int) bool {
 }
 
 func (t *trace) noteHit(p passing) (hold bool) {
+	p.piece = slices.Clone(p.piece)
 	t.hit = &hit{passing: p, at: time.Now(), line: len(t.lines)}
 	t.lines = append(t.lines, t.lineOf(p))
 

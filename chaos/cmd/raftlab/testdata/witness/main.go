@@ -157,6 +157,8 @@ func sight(err error) string {
 		return "a reset"
 	case errors.Is(err, io.EOF):
 		return "a close"
+	case errors.Is(err, io.ErrUnexpectedEOF):
+		return "a part"
 	case errors.Is(err, syscall.ETIMEDOUT):
 		return "no acknowledgement"
 	case errors.Is(err, context.DeadlineExceeded):
