@@ -32,7 +32,7 @@ func init() {
 			{Name: "error", Unit: Word, Default: steps.Unset, Words: append([]string{steps.Unset}, steps.Errors...),
 				Means: "for fault=refuse; any: the first of these that the request can get"},
 			{Name: "within", Unit: Duration, Default: steps.Brief.String(), Min: "1ms", Max: "10m",
-				Means: "the longest delay or pause if no caller gives up; 65s for fault=never; 5m for fault=mute; 10s of errors for fault=refuse"},
+				Means: "the longest delay or pause if no caller gives up; 65s for fault=never; 6m for fault=mute; 10s of errors for fault=refuse"},
 		},
 		Check: func(f Fault) error {
 			if f.Target != All {

@@ -174,11 +174,11 @@ var Types = []Type{
 	{
 		Fault:    Mute,
 		Name:     "mute",
-		What:     "the connection, and the next new one, are silent until the client gives up; after 5 min, until the verdict",
+		What:     "the connection, and the next new one, are silent until the client gives up; after 6 min, until the verdict",
 		Sentence: "the connection falls silent at MESSAGE from SENDER to RECEIVER",
 		Promise:  "partition",
 		Loses:    true,
-		Within:   5 * time.Minute,
+		Within:   6 * time.Minute, // nats.go gives up at its third ping (DefaultPingInterval, DefaultMaxPingOut)
 		// A request stays without an acknowledgement, so TCP_USER_TIMEOUT counts as a timeout. libpq has no other one for a query (pqWait).
 		Fair: func(s Site) bool {
 			return !s.Reply && s.Sender != Load && s.Receiver != Load && !s.FromStore && !s.FromOutside

@@ -3,6 +3,7 @@ package tap
 import (
 	"context"
 	"testing"
+	"time"
 
 	"raftlab/chaos/internal/steps"
 )
@@ -36,4 +37,21 @@ func TestAConnectionStaysSilentUnlessItsClientMayLackATimeout(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestAClientMayGiveUpAtItsThirdPingOfTwoMinutes(t *testing.T) {
+	change := func(_ *testing.T, w *world) {
+		w.charge = func(ctx context.Context, _ int64) error {
+			ctx, cancel := context.WithTimeout(ctx, 6*time.Minute-time.Second)
+			defer cancel()
+			store := w.dial("api", "store")
+			defer store.close()
+			return store.send(ctx, true, "*2\r\n$3\r\nGET\r\n$1\r\na\r\n")
+		}
+	}
+	inWorld(t, change, func(t *testing.T, w *world) {
+		if trial := w.try(t, "GET", steps.Mute); trial.Hung != "" {
+			t.Error(trial.Evidence)
+		}
+	})
 }
