@@ -160,7 +160,12 @@ func (p *services) strike(t *scheduledFault) {
 func (*services) outlast(context.Context, *scheduledFault) {}
 
 func (p *services) recover(ctx context.Context, t *scheduledFault, healed error) {
-	p.watch.Healed()
+	if t.Fault.Kind.Type().Impact.Cut != nil {
+		p.watch.HealedCut(t.event.For)
+	} else {
+		p.watch.Healed()
+	}
+
 	if healed != nil {
 		p.noteUnhealed(t, healed)
 	}

@@ -33,6 +33,7 @@ func (w *Watch) awaitInvariant(ctx context.Context, i *invariant, final bool) bo
 
 	w.mu.Lock()
 	longest := backlogBounds*w.bound + time.Duration(w.bursts.requests)*time.Second // an invariant may list the jobs of a burst only late
+	resent := w.resent
 	w.mu.Unlock()
 
 	for ; ctx.Err() == nil; sleep.For(ctx, eventuallyEvery) {
@@ -44,7 +45,7 @@ func (w *Watch) awaitInvariant(ctx context.Context, i *invariant, final bool) bo
 		w.setPending(i, cmp.Or(i.Problem, application.Invariant{Output: found.output}.Brief()))
 
 		holds := found.ran && found.output == ""
-		stuck := tried.Sub(work.progressed) > w.bound
+		stuck := tried.Sub(work.progressed) > w.bound && tried.After(resent)
 		if !holds && !stuck && tried.Sub(began) <= longest {
 			continue
 		}

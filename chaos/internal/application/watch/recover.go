@@ -184,7 +184,7 @@ func (w *Watch) conclude(r recovery) {
 
 // extendedLimit returns the limit of a wait, which must leave a service the time that the engine takes or grants.
 func (w *Watch) extendedLimit(a wait) time.Time {
-	limit := a.limit
+	limit := later(a.limit, w.resent)
 	for _, c := range w.running() {
 		// The engine doubles its pause before each restart of a container, up to a minute (restartmanager in Moby). After a long fault, the
 		// service has had no chance yet while it waits for its first two starts.

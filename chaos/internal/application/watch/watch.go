@@ -55,6 +55,7 @@ type Watch struct {
 
 	// The faults.
 	firstFault time.Time
+	resent     time.Time // see HealedCut
 	groupBegan time.Time // the first fault since the latest recovery
 	striking   int       // number of faults in force
 	strikes    int       // number of faults that have begun
