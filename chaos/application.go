@@ -154,6 +154,10 @@ func (p *services) strike(t *scheduledFault) {
 	}
 	stops := t.Fault.MayRestart() || t.Fault.Kind.Type().Impact.StopsProcess()
 	p.watch.Strike(t.Nodes, stops)
+
+	if t.Fault.Kind == fault.Reset && t.event.For >= application.Long { // a hunt's second try, after a short one has met no packet
+		p.watch.ProvokeTraffic(t.event.For)
+	}
 }
 
 // outlast keeps no fault, because an application need not serve anybody during one.

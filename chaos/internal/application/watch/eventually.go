@@ -63,6 +63,18 @@ func (w *Watch) awaitInvariant(ctx context.Context, i *invariant, final bool) bo
 	return false
 }
 
+// ProvokeTraffic executes each invariant in `eventually` in the middle of a fault of this length, and ignores its result. An invariant may
+// be the only user of a connection, whose reset would then never have evidence.
+func (w *Watch) ProvokeTraffic(length time.Duration) {
+	w.followers.Go(func() {
+		ctx, cancel := context.WithTimeout(w.ctx, length)
+		defer cancel()
+		if sleep.For(ctx, length/2) {
+			w.eachInvariant(true, func(i *invariant) { w.execute(ctx, i, i.hosts[0]) })
+		}
+	})
+}
+
 func (w *Watch) setPending(i *invariant, text string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
