@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/steps"
+	"raftlab/internal/sets"
 	"raftlab/internal/sleep"
 )
 
@@ -21,8 +22,9 @@ func (p *Project) List(ctx context.Context, names []string, limit time.Duration)
 	defer p.intercept(ctx)()
 
 	failing := p.warmUp(ctx, names, limit)
-	if len(failing) < len(names) {
-		p.listenAfterWarmUp(ctx)
+	working := sets.Filter(names, func(name string) bool { return !slices.Contains(failing, name) })
+	if len(working) > 0 {
+		p.measureWork(ctx, working, limit)
 	}
 
 	p.Listener.forgetTrails()
@@ -81,9 +83,26 @@ func (p *Project) warmUp(ctx context.Context, names []string, limit time.Duratio
 // workMax is how long the lab waits for the messages of a slow job.
 const workMax = 10 * time.Second
 
-// listenAfterWarmUp looks at the new messages that come although no request runs. Those that keep coming are idle: a poll that found no rows
-// may now find some for ever. The others show how long a job can take.
-func (p *Project) listenAfterWarmUp(ctx context.Context) {
+// measureWork finds out how long a job can take. A late message without an id may also come from a slow timer, so it counts only if it
+// follows a second round of the requests too.
+func (p *Project) measureWork(ctx context.Context, names []string, limit time.Duration) {
+	late, hasID := p.listenAfterRequests(ctx)
+	again := late
+	if len(late) > 0 && !hasID {
+		p.warmUp(ctx, names, limit)
+		again, _ = p.listenAfterRequests(ctx)
+	}
+
+	for kind, delay := range late {
+		if second, recurs := again[kind]; recurs {
+			p.Catalog.Work = max(p.Catalog.Work, delay, second)
+		}
+	}
+}
+
+// listenAfterRequests looks at the new messages that come although no request runs. Those that keep coming are idle: a poll that found no rows
+// may now find some for ever. It returns the delays of the others, and whether any message has had an id.
+func (p *Project) listenAfterRequests(ctx context.Context) (late map[steps.Kind]time.Duration, hasID bool) {
 	window := p.window()
 	length := max(workMax, 3*window)
 	t, end := p.follow(nil)
@@ -91,17 +110,19 @@ func (p *Project) listenAfterWarmUp(ctx context.Context) {
 	sleep.For(ctx, length)
 	end()
 
+	late = map[steps.Kind]time.Duration{}
 	p.Catalog.Idle = slices.Clone(p.Catalog.Idle)
 	for _, message := range t.own {
 		latest := t.latest[message.Kind].Sub(t.began)
 		keepsComing := t.counts[message.Kind] > 1 && latest > length/2
 		switch {
 		case !keepsComing:
-			p.Catalog.Work = max(p.Catalog.Work, window+latest)
+			late[message.Kind] = window + latest
 		case message.Nth == 1:
 			p.Catalog.Idle = append(p.Catalog.Idle, message.Kind)
 		}
 	}
+	return late, slices.ContainsFunc(t.lines, func(line steps.Line) bool { return line.ID != 0 })
 }
 
 // list returns the steps of one request. A message that only one execution has sent is no step, because no trial could count on it.
