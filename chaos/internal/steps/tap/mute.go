@@ -53,7 +53,7 @@ func (m *moment) Mute() error {
 	})
 
 	fate, err := m.awaitTimeout(struck)
-	m.mark("lost, and the connection is silent; " + fate)
+	evidence := "lost, and the connection is silent; " + fate
 
 	second := m.provokeConnection()
 	var next *conn
@@ -65,8 +65,9 @@ func (m *moment) Mute() error {
 	})
 	if next != nil && err == nil {
 		fate, err = m.awaitTimeout(next)
-		m.note("the next new connection is silent too; " + fate)
+		evidence += "; the next new connection is silent too; " + fate
 	}
+	m.mark(evidence)
 
 	if second != nil {
 		m.finishRequest(m.ctx, m.trace, second)

@@ -2,6 +2,7 @@ package tap
 
 import (
 	"context"
+	"strings"
 	"testing"
 	"time"
 
@@ -51,6 +52,26 @@ func TestAClientMayGiveUpAtItsThirdPingOfTwoMinutes(t *testing.T) {
 	}
 	inWorld(t, change, func(t *testing.T, w *world) {
 		if trial := w.try(t, "GET", steps.Mute); trial.Hung != "" {
+			t.Error(trial.Evidence)
+		}
+	})
+}
+
+func TestTheEvidenceOfMuteNamesTheSecondSilentConnection(t *testing.T) {
+	pooled := func(_ *testing.T, w *world) {
+		store := w.dial("api", "store")
+		w.charge = func(ctx context.Context, _ int64) error {
+			limited, cancel := context.WithTimeout(ctx, timeout)
+			defer cancel()
+			if store.send(limited, true, "*2\r\n$3\r\nGET\r\n$1\r\na\r\n") == nil {
+				return store.send(ctx, false, "$-1\r\n")
+			}
+			store.close()
+			return w.dial("api", "store").send(ctx, true, "*1\r\n$5\r\nHELLO\r\n")
+		}
+	}
+	inWorld(t, pooled, func(t *testing.T, w *world) {
+		if trial := w.try(t, "GET", steps.Mute); !strings.Contains(trial.Evidence, "silent too; api still waits") {
 			t.Error(trial.Evidence)
 		}
 	})
