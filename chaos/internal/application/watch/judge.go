@@ -165,7 +165,7 @@ func (w *Watch) weakLimit(a wait) time.Time {
 	if w.groupBegan.IsZero() {
 		return a.limit
 	}
-	return a.limit.Add(w.healed.Sub(w.groupBegan))
+	return a.limit.Add(w.healed.Sub(w.backsOff))
 }
 
 // signLimit is weakLimit for a connection or an ask of one container. The default bound leaves the slowest service the time for its start.
@@ -185,7 +185,7 @@ func (w *Watch) signLimit(c *container, a wait) time.Time {
 	}
 
 	patience := max(boundMin, c.usual.Start+2*start)
-	own := later(ready, a.quiet).Add(patience + ready.Sub(w.groupBegan))
+	own := later(ready, a.quiet).Add(patience + ready.Sub(w.backsOff))
 	if w.ownBound || own.After(w.weakLimit(a)) {
 		return w.weakLimit(a)
 	}

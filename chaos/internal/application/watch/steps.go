@@ -179,11 +179,15 @@ func (w *Watch) TryStep(ctx context.Context, number int, strike steps.Strike, p 
 
 // tryNumbered executes a strike, and records it as a trial of a fault.
 func (w *Watch) tryNumbered(ctx context.Context, project *tap.Project, number int, strike steps.Strike, p steps.Processes) (steps.Trial, error) {
+	began := time.Now()
 	trial, err := w.tryOne(ctx, project, number, strike, p)
 	trial.Number = number
 
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	if strike.Fault == steps.Mute { // a part still counts, because other clients may have met a lock of the silent one
+		w.backsOff = w.backsOff.Add(max(0, time.Since(began)-steps.Long))
+	}
 	w.trials = append(w.trials, trial)
 	w.unjudged = append(w.unjudged, time.Now())
 	return trial, err

@@ -57,6 +57,7 @@ type Watch struct {
 	firstFault time.Time
 	resent     time.Time // see HealedCut
 	groupBegan time.Time // the first fault since the latest recovery
+	backsOff   time.Time // groupBegan, but later by most of the time under `mute`, in which a client waits and does not retry
 	striking   int       // number of faults in force
 	strikes    int       // number of faults that have begun
 	recovered  int       // value of `strikes` at the latest recovery
@@ -323,6 +324,7 @@ func (w *Watch) hit(targets []string, stops bool) {
 // beginGroup prepares for the faults up to the next recovery. It needs w.mu.
 func (w *Watch) beginGroup(now time.Time) {
 	w.groupBegan = now
+	w.backsOff = now
 	w.idAtStrike = w.lastID
 	for _, c := range w.containers {
 		c.hit = false
