@@ -71,8 +71,13 @@ func (l *listing) bearsOneMore() bool {
 	if l.Room == nil || l.broken > 0 || time.Since(l.lastChange) <= time.Minute {
 		return false
 	}
-	shareOfOne := l.Busy(time.Minute) / float64(l.workers)
-	return shareOfOne*float64(l.workers+1) < grownShare
+
+	running := l.workers
+	if l.control.lives {
+		running++
+	}
+	shareOfOne := l.Busy(time.Minute) / float64(running)
+	return shareOfOne*float64(running+1) < grownShare
 }
 
 // nextPlan returns nil if no further copy should start now.

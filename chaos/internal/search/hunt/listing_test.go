@@ -214,6 +214,18 @@ func TestNoFurtherCopyStartsWhileTheCoresAreBusy(t *testing.T) {
 	}
 }
 
+func TestTwoCopiesAndTheControlLeaveRoomIfEachNeedsAFifthOfTheCores(t *testing.T) {
+	a := newApp().withSteps()
+	a.hunt(t, func(h *Hunt, _ *swarm.Subject) {
+		h.Room = func() (int, string) { return 8, "" }
+		h.Busy = func(time.Duration) float64 { return 0.6 }
+	})
+
+	if copies := a.mostRunning - 1; copies <= copiesMin {
+		t.Errorf("only %d copies have run beside the control", copies)
+	}
+}
+
 func TestOnlyAnOverloadThatFillsTheCoresEndsACopy(t *testing.T) {
 	for busy, want := range map[float64]bool{0.8: false, 1: true} {
 		a := newApp().withSteps()
