@@ -50,7 +50,23 @@ func (w *Watch) wantsRequest() bool {
 	case w.waiting == nil && w.striking == 0 && w.warm && isCrowd: // the next fault must meet many requests
 		return true
 	}
-	return time.Since(w.requested) >= pause
+	return time.Since(w.requested) >= pause && !(isCrowd && w.pilesUp())
+}
+
+// pilesUp reports whether the application is slower than the calm load. With the clients of a crowd, the lab itself would then overload it.
+// Requests that have met a fault may hang, and do not count.
+func (w *Watch) pilesUp() bool {
+	const openMax = 4 // of each load
+
+	open := 0
+	for _, l := range w.loads {
+		for _, e := range l.running {
+			if e.began.After(w.healed) {
+				open++
+			}
+		}
+	}
+	return w.striking == 0 && open >= openMax*len(w.loads)
 }
 
 // calmPause returns the time between two requests that decide nothing. A heavy load must not fill the machine with them.

@@ -10,6 +10,7 @@ import (
 
 	"raftlab/chaos/internal/application"
 	"raftlab/internal/containers"
+	"raftlab/internal/sleep"
 )
 
 // buying has a load and an invariant.
@@ -79,6 +80,28 @@ func programsDuring(t *testing.T, victim string) (requests, checks int64) {
 		t.Fatal(err)
 	}
 	return requests, checks
+}
+
+func TestACrowdDoesNotOverloadASlowApplicationBeforeItsFault(t *testing.T) {
+	var running atomic.Int64
+	p := &project{calm: 2, clients: 24}
+	p.load = func(ctx context.Context, _ time.Duration) containers.Output { // the requests share one core
+		const tick, work, timeout = 100 * time.Millisecond, 4 * time.Second, 20 * time.Second
+		running.Add(1)
+		defer running.Add(-1)
+
+		began := time.Now()
+		for left := work; left > 0; left -= tick / time.Duration(running.Load()) {
+			if !sleep.For(ctx, tick) || time.Since(began) > timeout {
+				return failed
+			}
+		}
+		return fine
+	}
+
+	if _, err := p.through(t, buying, func(context.Context, *Watch) {}); err != nil {
+		t.Error(err)
+	}
 }
 
 func TestALongFaultStartsFewPrograms(t *testing.T) {

@@ -49,8 +49,9 @@ type project struct {
 	serves   func(l *tap.Listener, id string, since time.Duration)
 	listener *tap.Listener
 
-	calm   float64       // see schedule.Load
-	second time.Duration // if not zero, a second fault begins so long after the first recovery
+	clients int           // instead of four
+	calm    float64       // see schedule.Load
+	second  time.Duration // if not zero, a second fault begins so long after the first recovery
 
 	mu    sync.Mutex
 	paths []string
@@ -233,7 +234,7 @@ func (p *project) through(t *testing.T, s application.System, faults func(contex
 		}
 
 		recorder, _ := linearizability.NewRecorder(io.Discard, linearizability.Header{})
-		load, failed := w.StartLoad(ctx, oneNode{}, harness.LoadConfig{Clients: 4, Rate: 10, Calm: p.calm, Recorder: recorder})
+		load, failed := w.StartLoad(ctx, oneNode{}, harness.LoadConfig{Clients: cmp.Or(p.clients, 4), Rate: 10, Calm: p.calm, Recorder: recorder})
 		if failed != nil {
 			t.Fatal(failed)
 		}
