@@ -49,24 +49,17 @@ func (w *Watch) wantsRequest() bool {
 		return true
 	case w.waiting == nil && w.striking == 0 && w.warm && isCrowd: // the next fault must meet many requests
 		return true
+	case !w.warm && isCrowd && slices.ContainsFunc(w.loads, (*load).pilesUp):
+		return false
 	}
-	return time.Since(w.requested) >= pause && !(isCrowd && w.pilesUp())
+	return time.Since(w.requested) >= pause
 }
 
-// pilesUp reports whether the application is slower than the calm load. With the clients of a crowd, the lab itself would then overload it.
-// Requests that have met a fault may hang, and do not count.
-func (w *Watch) pilesUp() bool {
-	const openMax = 4 // of each load
-
-	open := 0
-	for _, l := range w.loads {
-		for _, e := range l.running {
-			if e.began.After(w.healed) {
-				open++
-			}
-		}
-	}
-	return w.striking == 0 && open >= openMax*len(w.loads)
+// pilesUp reports whether the application is slower than the load. With the clients of a crowd, the lab itself would then overload it.
+// This holds only before the first fault, after which requests may hang.
+func (l *load) pilesUp() bool {
+	const runningMax = 4
+	return len(l.running) >= runningMax
 }
 
 // calmPause returns the time between two requests that decide nothing. A heavy load must not fill the machine with them.

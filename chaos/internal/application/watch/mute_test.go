@@ -33,7 +33,7 @@ func TestAClientThatHangsUnderMuteDoesNotGetItsSixMinutesTwice(t *testing.T) {
 		took = w.Recover(ctx, 1).Took
 	})
 
-	if got := symptoms(r); !slices.Equal(got, []string{"worker: asks for no work"}) || took > 2*time.Minute {
+	if got := symptoms(r); !slices.Equal(got, []string{"worker: asks for no work"}) || took > time.Minute {
 		t.Errorf("after %v, the troubles are %q", took, got)
 	}
 }

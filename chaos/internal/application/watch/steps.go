@@ -185,8 +185,8 @@ func (w *Watch) tryNumbered(ctx context.Context, project *tap.Project, number in
 
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if strike.Fault == steps.Mute { // a part still counts, because other clients may have met a lock of the silent one
-		w.backsOff = w.backsOff.Add(max(0, time.Since(began)-steps.Long))
+	if trial.Hung != "" && w.listener.Mutes() {
+		w.backsOff = w.backsOff.Add(time.Since(began))
 	}
 	w.trials = append(w.trials, trial)
 	w.unjudged = append(w.unjudged, time.Now())

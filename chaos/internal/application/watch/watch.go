@@ -57,7 +57,7 @@ type Watch struct {
 	firstFault time.Time
 	resent     time.Time // see HealedCut
 	groupBegan time.Time // the first fault since the latest recovery
-	backsOff   time.Time // groupBegan, but later by most of the time under `mute`, in which a client waits and does not retry
+	backsOff   time.Time // groupBegan, but later by the time of a `mute` that goes on: nothing has healed that a retry could find
 	striking   int       // number of faults in force
 	strikes    int       // number of faults that have begun
 	recovered  int       // value of `strikes` at the latest recovery

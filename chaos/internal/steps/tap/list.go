@@ -2,6 +2,7 @@ package tap
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"time"
 
@@ -87,17 +88,34 @@ const workMax = 10 * time.Second
 // follows a second round of the requests too.
 func (p *Project) measureWork(ctx context.Context, names []string, limit time.Duration) {
 	late, hasID := p.listenAfterRequests(ctx)
-	again := late
 	if len(late) > 0 && !hasID {
-		p.warmUp(ctx, names, limit)
-		again, _ = p.listenAfterRequests(ctx)
+		again, succeeded := p.causedBy(ctx, names, limit)
+		maps.DeleteFunc(late, func(kind steps.Kind, _ time.Duration) bool { return succeeded && !again[kind] })
 	}
 
-	for kind, delay := range late {
-		if second, recurs := again[kind]; recurs {
-			p.Catalog.Work = max(p.Catalog.Work, delay, second)
+	for _, delay := range late {
+		p.Catalog.Work = max(p.Catalog.Work, delay)
+	}
+}
+
+// causedBy executes the requests, and returns the kinds of messages that come with them or after them. A job may be quick this time.
+func (p *Project) causedBy(ctx context.Context, names []string, limit time.Duration) (kinds map[steps.Kind]bool, succeeded bool) {
+	kinds = map[steps.Kind]bool{}
+	for _, name := range names {
+		t, e := p.execute(ctx, name, limit)
+		if e.Problem != "" {
+			return nil, false
+		}
+		for kind := range t.counts {
+			kinds[kind] = !t.idle[kind] // a timer has its COMMIT too
 		}
 	}
+
+	late, _ := p.listenAfterRequests(ctx)
+	for kind := range late {
+		kinds[kind] = true
+	}
+	return kinds, true
 }
 
 // listenAfterRequests looks at the new messages that come although no request runs. Those that keep coming are idle: a poll that found no rows

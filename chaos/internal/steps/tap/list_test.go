@@ -27,16 +27,24 @@ func TestASlowTimerIsNoSlowJob(t *testing.T) {
 }
 
 func TestASlowJobHasStepsWithoutTheID(t *testing.T) {
-	job := func(t *testing.T, w *world) {
-		w.charge = func(ctx context.Context, id int64) error {
-			go w.sweepAfter(t.Context(), 8*time.Second)
-			return w.incr(ctx, id)
-		}
-	}
+	const slow = 8 * time.Second
 
-	inWorld(t, job, func(t *testing.T, w *world) {
-		if got := stepsOf(w); !slices.Contains(got, "worker → db: DEL old") {
-			t.Errorf("the steps are %q", got)
+	for _, second := range []time.Duration{slow, time.Second} {
+		job := func(t *testing.T, w *world) {
+			w.charge = func(ctx context.Context, id int64) error {
+				takes := slow
+				if id == 1e8+2 {
+					takes = second
+				}
+				go w.sweepAfter(t.Context(), takes)
+				return w.incr(ctx, id)
+			}
 		}
-	})
+
+		inWorld(t, job, func(t *testing.T, w *world) {
+			if got := stepsOf(w); !slices.Contains(got, "worker → db: DEL old") {
+				t.Errorf("the second job takes %v, and the steps are %q", second, got)
+			}
+		})
+	}
 }
