@@ -27,7 +27,9 @@ func strikeOf(e ledger.Entry) (steps.Strike, bool) { return application.StrikeOf
 func entryOf(strike steps.Strike) ledger.Entry {
 	e := entry(strike.Label(), strike.Step.String()+errorOf(strike), schedule.Event{For: trialSlot, Fault: application.FaultOf(strike)})
 	e.Place = ledger.AtStep
-	e.Batch = strike.Batch()
+	if strike.Fault != steps.Mute { // the rest of its batch would wait for minutes, and then be left to another copy
+		e.Batch = strike.Batch()
+	}
 	if strike.Sweeps() {
 		e.Target = strings.TrimSuffix("all steps of "+strike.Request, " of ")
 	}

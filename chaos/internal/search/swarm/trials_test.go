@@ -144,6 +144,16 @@ func TestAnApplicationThatBearsNoShortSilenceIsSparedAnEndlessOne(t *testing.T) 
 	}
 }
 
+func TestNoEntryWaitsInABatchBehindAMute(t *testing.T) {
+	var l ledger.Ledger
+	l.List(listWithSteps(t, Subject{Only: []string{"mute"}}).Entries...)
+
+	round := l.Begin(l.Queue(ledger.ThroughList)).Rounds[0]
+	if len(round) != 1 || round[0].Fault != "mute" {
+		t.Errorf("the first round is %q", ledger.Names(round))
+	}
+}
+
 func TestACommitThatFollowsManyOthersIsInTheList(t *testing.T) {
 	commit := stepOf("api", "db", "COMMIT", true)
 	commit.Nth = 5
