@@ -49,17 +49,23 @@ func (w *Watch) wantsRequest() bool {
 		return true
 	case w.waiting == nil && w.striking == 0 && w.warm && isCrowd: // the next fault must meet many requests
 		return true
-	case !w.warm && isCrowd && slices.ContainsFunc(w.loads, (*load).pilesUp):
-		return false
+	case w.striking == 0 && isCrowd && slices.ContainsFunc(w.loads, w.pilesUp):
+		pause = max(pause, w.bound/3)
 	}
 	return time.Since(w.requested) >= pause
 }
 
 // pilesUp reports whether the application is slower than the load. With the clients of a crowd, the lab itself would then overload it.
-// This holds only before the first fault, after which requests may hang.
-func (l *load) pilesUp() bool {
+// If the newest request has ended, the older ones only hang.
+func (w *Watch) pilesUp(l *load) bool {
 	const runningMax = 4
-	return len(l.running) >= runningMax
+
+	for _, e := range l.running {
+		if !e.began.Before(w.requested) {
+			return len(l.running) >= runningMax
+		}
+	}
+	return false
 }
 
 // calmPause returns the time between two requests that decide nothing. A heavy load must not fill the machine with them.

@@ -82,11 +82,11 @@ func programsDuring(t *testing.T, victim string) (requests, checks int64) {
 	return requests, checks
 }
 
-func TestACrowdDoesNotOverloadASlowApplicationBeforeItsFault(t *testing.T) {
+func TestACrowdDoesNotOverloadASlowApplication(t *testing.T) {
 	var running atomic.Int64
 	p := &project{calm: 2, clients: 24}
 	p.load = func(ctx context.Context, _ time.Duration) containers.Output { // the requests share one core
-		const tick, work, timeout = 100 * time.Millisecond, 4 * time.Second, 20 * time.Second
+		const tick, work, timeout = 100 * time.Millisecond, 2500 * time.Millisecond, 20 * time.Second
 		running.Add(1)
 		defer running.Add(-1)
 
@@ -99,8 +99,14 @@ func TestACrowdDoesNotOverloadASlowApplicationBeforeItsFault(t *testing.T) {
 		return fine
 	}
 
-	if _, err := p.through(t, buying, func(context.Context, *Watch) {}); err != nil {
-		t.Error(err)
+	r, err := p.through(t, buying, func(ctx context.Context, w *Watch) {
+		w.Strike([]string{"db"}, false)
+		time.Sleep(5 * time.Second) // in the bubble
+		w.Healed()
+		w.Recover(ctx, 1)
+	})
+	if err != nil || len(r.Troubles()) > 0 {
+		t.Errorf("the troubles are %v, and the error is %v", r.Troubles(), err)
 	}
 }
 
@@ -177,4 +183,22 @@ func TestAnInterruptKeepsTheFailureThatIsCertain(t *testing.T) {
 			t.Errorf("the troubles are %v", got)
 		}
 	})
+}
+
+func TestTheMessageOfAHealthCheckOnDemandHasNotCeased(t *testing.T) {
+	p := &project{calm: 2}
+	p.health = func(time.Duration) containers.Output {
+		redis{p.listener, "api", 1}.call("GET alive", "$1\r\n1\r\n")
+		return fine
+	}
+
+	r, _ := p.through(t, application.System{}, func(ctx context.Context, w *Watch) {
+		w.Strike([]string{"worker"}, false)
+		w.Healed()
+		w.Recover(ctx, 1)
+		time.Sleep(2 * time.Minute) // in the bubble
+	})
+	if len(r.Suspicions) > 0 {
+		t.Errorf("the suspicions are %+v", r.Suspicions)
+	}
 }

@@ -2,6 +2,7 @@ package watch
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"maps"
 	"slices"
@@ -290,7 +291,13 @@ func (w *Watch) hasAsked(c *container, ask application.Ask, since time.Time) boo
 }
 
 // suspectUnsent reports, at the end of a run, the other periodic requests that have ceased. A client may rightly do without a heartbeat.
-func (w *Watch) suspectUnsent() {
+func (w *Watch) suspectUnsent(ctx context.Context) {
+	ended := time.Now()
+	hasUnread := func(c *container) bool { return len(c.usual.Asks) > 0 && !c.looked.After(ended) }
+	w.until(ctx, func() bool { // only the next look takes the messages of the last health check
+		return !w.onDemand() || w.Broken() || !slices.ContainsFunc(w.running(), hasUnread)
+	})
+
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.firstFault.IsZero() || w.broken.Err() != nil || w.listener.Err() != nil {

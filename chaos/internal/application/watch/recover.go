@@ -236,7 +236,7 @@ func (w *Watch) Settle(ctx context.Context, stopLoad func(), start Starter) {
 		r, decided := w.judgeGroup(ctx, last, true)
 		if decided {
 			w.conclude(r)
-			w.suspectUnsent()
+			w.suspectUnsent(ctx)
 		}
 	}
 
