@@ -50,7 +50,8 @@ func (w *Watch) wantsRequest() bool {
 	case w.waiting == nil && w.striking == 0 && w.warm && isCrowd: // the next fault must meet many requests
 		return true
 	case w.striking == 0 && isCrowd && slices.ContainsFunc(w.loads, w.pilesUp):
-		pause = max(pause, w.bound/3)
+		mayHang := w.warm // before the first fault, the requests are only slow
+		return mayHang && time.Since(w.requested) >= max(pause, w.bound/3)
 	}
 	return time.Since(w.requested) >= pause
 }

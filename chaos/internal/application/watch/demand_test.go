@@ -82,11 +82,12 @@ func programsDuring(t *testing.T, victim string) (requests, checks int64) {
 	return requests, checks
 }
 
-func TestACrowdDoesNotOverloadASlowApplication(t *testing.T) {
+// crowdOnOneCore returns a project whose requests share a core. Each of them needs it for the time `work`.
+func crowdOnOneCore(work, timeout time.Duration) *project {
 	var running atomic.Int64
 	p := &project{calm: 2, clients: 24}
-	p.load = func(ctx context.Context, _ time.Duration) containers.Output { // the requests share one core
-		const tick, work, timeout = 100 * time.Millisecond, 2500 * time.Millisecond, 20 * time.Second
+	p.load = func(ctx context.Context, _ time.Duration) containers.Output {
+		const tick = 100 * time.Millisecond
 		running.Add(1)
 		defer running.Add(-1)
 
@@ -98,6 +99,20 @@ func TestACrowdDoesNotOverloadASlowApplication(t *testing.T) {
 		}
 		return fine
 	}
+	return p
+}
+
+func TestACrowdDoesNotOverloadASlowApplicationBeforeItsFault(t *testing.T) {
+	for _, work := range []time.Duration{4 * time.Second, 15 * time.Second} {
+		p := crowdOnOneCore(work, 4*work)
+		if _, err := p.through(t, buying, func(context.Context, *Watch) {}); err != nil {
+			t.Errorf("with requests of %v: %v", work, err)
+		}
+	}
+}
+
+func TestACrowdDoesNotOverloadASlowApplicationAfterTheHeal(t *testing.T) {
+	p := crowdOnOneCore(2500*time.Millisecond, 20*time.Second)
 
 	r, err := p.through(t, buying, func(ctx context.Context, w *Watch) {
 		w.Strike([]string{"db"}, false)
