@@ -294,13 +294,13 @@ func (w *Watch) hasAsked(c *container, ask application.Ask, since time.Time) boo
 func (w *Watch) suspectUnsent(ctx context.Context) {
 	ended := time.Now()
 	hasUnread := func(c *container) bool { return len(c.usual.Asks) > 0 && !c.looked.After(ended) }
-	w.until(ctx, func() bool { // only the next look takes the messages of the last health check
+	hasRead := w.until(ctx, func() bool { // only the next look takes the messages of the last health check
 		return !w.onDemand() || w.Broken() || !slices.ContainsFunc(w.running(), hasUnread)
 	})
 
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.firstFault.IsZero() || w.broken.Err() != nil || w.listener.Err() != nil {
+	if !hasRead || w.firstFault.IsZero() || w.broken.Err() != nil || w.listener.Err() != nil {
 		return
 	}
 
