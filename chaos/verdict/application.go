@@ -143,7 +143,7 @@ func (j *judge) checkRecovery(a *application.Record, name, looked string) Check 
 		} else if t.OfWork() {
 			c.Reason += fmt.Sprintf("; this was still so %v after the heal (--converge-within)", r.Took.Round(time.Second))
 		} else if t.Symptom != application.Behind { // a trend has no deadline
-			c.Reason += fmt.Sprintf("; it had %v to recover (--converge-within)", a.Bound)
+			c.Reason += fmt.Sprintf("; it had at least %v to recover (--converge-within)", a.Bound)
 		}
 		if t.Symptom == application.Unseen || t.Symptom == application.Paused {
 			c.Verdict = Unknown
