@@ -125,8 +125,10 @@ func runShape(s Shape, stdin io.Reader, stdout io.Writer) (err error) {
 		}
 	}
 
+	// No WriteTimeout: go-nfqueue sets the deadline before each write, so on a full machine it can pass first, and the packet is lost.
+	// The kernel handles a verdict within the call that sends it (netlink_unicast_kernel), so the write never waits for room.
 	sh.queue, err = nfqueue.Open(&nfqueue.Config{NfQueue: uint16(s.Number), MaxPacketLen: 0xffff, MaxQueueLen: 1 << 20,
-		Copymode: nfqueue.NfQnlCopyPacket, WriteTimeout: 50 * time.Millisecond})
+		Copymode: nfqueue.NfQnlCopyPacket})
 	if err != nil {
 		return fmt.Errorf("open queue: %w", rules.Explain(err))
 	}
