@@ -71,6 +71,10 @@ func reproduce(stdout io.Writer, dir string, count int) error {
 		return err
 	}
 	defer temp.Close()
+	if err := os.Chmod(temp.Path(), 0o711); err != nil { // as root, a program starts PostgreSQL as another user
+		return err
+	}
+
 	ctx, stop := interruptible()
 	defer stop()
 
