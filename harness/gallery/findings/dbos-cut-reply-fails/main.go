@@ -25,6 +25,10 @@ var betweenSteps, wasCut atomic.Bool
 
 func main() {
 	flag.Parse()
+	if flag.NArg() > 0 {
+		fmt.Printf("unexpected argument %q; the only option is -reset\n", flag.Arg(0))
+		os.Exit(2)
+	}
 	os.Exit(run())
 }
 
@@ -50,11 +54,12 @@ func run() int {
 	worker = start(db)
 	defer dbos.Shutdown(worker, time.Second)
 	workflow := must(dbos.RetrieveWorkflow[string](worker, "order-1"))
-	if _, err := workflow.GetResult(); err == nil {
-		fmt.Println("OK: order-1 has completed after a restart")
-		return 0
+	status := must(workflow.GetStatus()).Status
+	if status != dbos.WorkflowStatusError { // DBOS recovers no workflow from that state
+		fmt.Println("UNKNOWN: after a restart of the worker, order-1 is", status)
+		return 2
 	}
-	fmt.Println("VIOLATION: after a restart of the worker, order-1 is", must(workflow.GetStatus()).Status)
+	fmt.Println("VIOLATION: after a restart of the worker, order-1 is", status)
 	return 1
 }
 
