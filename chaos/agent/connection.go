@@ -28,7 +28,7 @@ type stream struct {
 	last  time.Time
 }
 
-// When there are more than streamsMax streams, the breaker forgets those without a packet for streamIdle.
+// When there are more than streamsMax streams, the breaker forgets those without data for streamIdle.
 const (
 	streamsMax = 1 << 16
 	streamIdle = time.Minute
@@ -129,11 +129,15 @@ func (b *breaker) breaks(packet []byte, p *Passed) (instead []byte, drop bool) {
 	if !ok {
 		return nil, false
 	}
-	in := b.stream(s)
-	size := len(s.packet) - s.data
+
+	size := len(s.payload())
 	if size == 0 {
+		if s.has(syn) { // no other empty segment begins a stream: a keep-alive has the number of the previous byte (RFC 9293, section 3.8.4)
+			b.stream(s)
+		}
 		return nil, false
 	}
+	in := b.stream(s)
 
 	if b.reset > 0 && (in.over || rand.Float64() < b.reset) {
 		if !in.over {
@@ -167,7 +171,7 @@ func (b *breaker) breaks(packet []byte, p *Passed) (instead []byte, drop bool) {
 	return s.with(fin|ack, int(left)), false
 }
 
-// stream returns the stream of a segment. If the connection began before the fault, the first segment counts as its beginning.
+// stream returns the stream of a segment. If the connection began before the fault, its first data since then counts as its beginning.
 func (b *breaker) stream(s segment) *stream {
 	now := time.Now()
 	found := b.streams[s.ends()]

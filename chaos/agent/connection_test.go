@@ -7,6 +7,7 @@ import (
 	"errors"
 	"io"
 	"net"
+	"net/netip"
 	"os"
 	"syscall"
 	"testing"
@@ -102,5 +103,19 @@ func TestAConnectionEndsAfterANumberOfBytes(t *testing.T) {
 			t.Errorf("the counters are %+v, want 3 ended connections", all)
 		}
 		s.stop()
+	}
+}
+
+func TestAKeepAliveDoesNotCountAsAByte(t *testing.T) {
+	client, server := netip.MustParseAddrPort("127.0.0.1:1000"), netip.MustParseAddrPort("127.0.0.2:2000")
+	keepAlive := forged{from: client, to: server, sequence: 99, flags: ack}
+	data := forged{from: client, to: server, sequence: 100, flags: ack, data: []byte("12345")}
+	b := breaker{endAfter: 3, answer: func([]byte) {}, streams: map[[2]netip.AddrPort]*stream{}}
+
+	b.breaks(keepAlive.packet(), &Passed{})
+	last, _ := b.breaks(data.packet(), &Passed{})
+
+	if s, _ := parseSegment(last); string(s.payload()) != "123" {
+		t.Errorf("the server gets %q, want the first 3 bytes", s.payload())
 	}
 }
