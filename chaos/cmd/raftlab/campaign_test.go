@@ -9,6 +9,7 @@ import (
 	"raftlab/chaos"
 	"raftlab/chaos/campaign"
 	"raftlab/harness/testenv"
+	"raftlab/internal/programfile"
 )
 
 func TestACampaignRunsEverySeedOnce(t *testing.T) {
@@ -39,7 +40,7 @@ func TestACampaignRepeatsAPartThatFinishedInADeletedPod(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
 	dir := t.TempDir()
-	if err := os.WriteFile(filepath.Join(dir, "kubectl"), []byte(losesAPart), 0o700); err != nil {
+	if err := programfile.Write(filepath.Join(dir, "kubectl"), losesAPart); err != nil {
 		t.Fatal(err)
 	}
 	ran := invoke(t, []string{"PATH=" + dir + ":" + os.Getenv("PATH")}, "campaign", "sim", "--seeds", "16", "--seed", "1", "--parallel", "1", "--kubernetes", "image")
@@ -67,7 +68,7 @@ func TestAnInterruptedCampaignWithAFailedRunExitsWithFail(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
 	dir := t.TempDir()
-	if err := os.WriteFile(filepath.Join(dir, "kubectl"), []byte(interruptsACampaign), 0o700); err != nil {
+	if err := programfile.Write(filepath.Join(dir, "kubectl"), interruptsACampaign); err != nil {
 		t.Fatal(err)
 	}
 	ran := invoke(t, []string{"PATH=" + dir + ":" + os.Getenv("PATH")}, "campaign", "sim", "--seeds", "16", "--seed", "1", "--parallel", "1", "--kubernetes", "image")

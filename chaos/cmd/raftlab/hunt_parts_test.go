@@ -11,6 +11,7 @@ import (
 	"raftlab/chaos/campaign"
 	"raftlab/chaos/internal/search/hunt"
 	"raftlab/harness/testenv"
+	"raftlab/internal/programfile"
 )
 
 // huntInPods runs a hunt with two parts, and returns its exit code and its output in one line. A script replaces kubectl: `job` and `pods`
@@ -22,7 +23,7 @@ func huntInPods(t *testing.T, job, pods string, findings []*hunt.Finding, flags 
 	dir := t.TempDir()
 	packed, err := hunt.Summary{Runs: map[string]int{"PASS": 3}, Faults: map[string]hunt.Injections{"pause": {Proven: 2}}, Findings: findings}.Pack(packedMax)
 	script := "#!/bin/sh\ncd " + dir + "\ncase \"$*\" in\n*\" create \"*) printf job;;\n*\"get job\"*) " + job + ";;\n*\"get pods\"*) " + pods + ";;\nesac\n"
-	if err = errors.Join(err, campaign.Result{Failed: len(findings), Hunt: packed}.Write(filepath.Join(dir, "part")), os.WriteFile(filepath.Join(dir, "kubectl"), []byte(script), 0o700)); err != nil {
+	if err = errors.Join(err, campaign.Result{Failed: len(findings), Hunt: packed}.Write(filepath.Join(dir, "part")), programfile.Write(filepath.Join(dir, "kubectl"), script)); err != nil {
 		t.Fatal(err)
 	}
 	ran := invoke(t, []string{"PATH=" + dir + ":" + os.Getenv("PATH")}, append([]string{"hunt", "--backend", "process", "--kubernetes", "image", "--parallel", "2", "--out", dir}, flags...)...)

@@ -13,6 +13,7 @@ import (
 	"raftlab/chaos"
 	"raftlab/chaos/internal/launch"
 	"raftlab/harness/testenv"
+	"raftlab/internal/programfile"
 )
 
 func TestAHuntRefusesWrongOptionsInOneLineBeforeItStarts(t *testing.T) {
@@ -173,7 +174,7 @@ func TestAHuntInPodsAddsUpItsPartsAndRepeatsALostOne(t *testing.T) {
 	dir := t.TempDir()
 	flags := []string{"hunt", "--backend", "process", "--nodes", "3", "--workload", "registers", "--rate", "50", "--faults", "pause follower", "--seed", "1"}
 	part := invoke(t, nil, append(flags, "--part", "0", "--count", "1", "--until", "4000000000", "--result", filepath.Join(dir, "part"))...)
-	if err := os.WriteFile(filepath.Join(dir, "kubectl"), []byte(losesAHunt), 0o700); err != nil || part.code != chaos.ExitPass {
+	if err := programfile.Write(filepath.Join(dir, "kubectl"), losesAHunt); err != nil || part.code != chaos.ExitPass {
 		t.Fatalf("%v: %s", err, part.stderr)
 	}
 	ran := invoke(t, []string{"PATH=" + dir + ":" + os.Getenv("PATH")}, append(flags, "--kubernetes", "image", "--parallel", "2", "--out", dir)...)

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"raftlab/harness/testenv"
+	"raftlab/internal/programfile"
 	"raftlab/linearizability"
 )
 
@@ -34,7 +35,7 @@ for op in map(json.loads, sys.stdin):
 func program(t *testing.T, source string) []string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "client.py")
-	if err := os.WriteFile(path, []byte(source), 0o700); err != nil {
+	if err := programfile.Write(path, source); err != nil {
 		t.Fatal(err)
 	}
 	return []string{path}

@@ -27,9 +27,9 @@ func needs(t *testing.T, programs ...string) {
 	}
 }
 
-func claims(t *testing.T, command string) []Claim {
+func claims(t *testing.T, command ...string) []Claim {
 	t.Helper()
-	claims, err := Honesty{Options: Options{Command: []string{command}}, Timeout: 20 * time.Second}.Test(t.Context())
+	claims, err := Honesty{Options: Options{Command: command}, Timeout: 20 * time.Second}.Test(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -84,12 +84,9 @@ func TestTheClientTestFindsClientsThatReportWrongOutcomes(t *testing.T) {
 			if strings.Count(string(source), c.old) != 1 {
 				t.Fatalf("client.py has changed: it does not contain %q exactly once", c.old)
 			}
-			path := filepath.Join(t.TempDir(), "client.py")
-			if err := os.WriteFile(path, []byte(strings.Replace(string(source), c.old, c.new, 1)), 0o700); err != nil {
-				t.Fatal(err)
-			}
+			command := program(t, strings.Replace(string(source), c.old, c.new, 1))
 			found := false
-			for _, claim := range claims(t, path) {
+			for _, claim := range claims(t, command...) {
 				found = found || claim.Text == c.wrong && claim.Wrong != "" && claim.Change != ""
 				t.Logf("%+v", claim)
 			}
@@ -146,11 +143,8 @@ func TestTheClientTestLosesAnswersAlsoIfTheConnectionDoesNotContainTheValueAsTex
 				server.Start()
 			}
 			defer server.Close()
-			path := filepath.Join(t.TempDir(), "client.py")
-			if err := os.WriteFile(path, []byte(strings.Replace(encoding.Replace(string(source)), unknown, c.answer, 1)), 0o700); err != nil {
-				t.Fatal(err)
-			}
-			honesty := Honesty{Options: Options{Command: []string{path}, Stderr: t.Output()}, Endpoint: server.Listener.Addr().String(), Timeout: 10 * time.Second}
+			command := program(t, strings.Replace(encoding.Replace(string(source)), unknown, c.answer, 1))
+			honesty := Honesty{Options: Options{Command: command, Stderr: t.Output()}, Endpoint: server.Listener.Addr().String(), Timeout: 10 * time.Second}
 			claims, err := honesty.Test(t.Context())
 			if err != nil {
 				t.Fatal(err)

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"raftlab/harness/testenv"
+	"raftlab/internal/programfile"
 )
 
 // holding starts raftd lock with a script, and returns when the script runs.
@@ -101,12 +102,11 @@ func TestTheRefusalNamesTheProcessAndTheMachineOfTheHolder(t *testing.T) {
 func TestAScriptWithoutAFirstLineGetsItsArgumentsAndDescriptors(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	if err := os.WriteFile(filepath.Join(dir, "job"), []byte(`printf '[%s]' "$@" >&3`), 0o700); err != nil {
+	if err := programfile.Write(filepath.Join(dir, "job"), `printf '[%s]' "$@" >&3`); err != nil {
 		t.Fatal(err)
 	}
 
-	// The shell copies the file, because a child of this process may still have it open for writing, which would cause ETXTBSY (execve(2)).
-	shell := exec.CommandContext(t.Context(), "sh", "-c", `cp job copy; PATH=. "$0" lock job -- copy "$@" 3>&1`, program, "a b", "", "\xff")
+	shell := exec.CommandContext(t.Context(), "sh", "-c", `PATH=. "$0" lock job -- job "$@" 3>&1`, program, "a b", "", "\xff")
 	shell.Dir = dir
 	shell.Env = asClient(t, cluster(t, 1)).Env
 	if said, err := shell.CombinedOutput(); string(said) != "[a b][][\xff]" {
