@@ -133,23 +133,26 @@ func AwaitConverged(ctx context.Context, c Cluster, s System) (map[string]Status
 	if err := ReportsState(s); err != nil {
 		return nil, err
 	}
+	// The applied index of a client program may count only writes, and so stay below the commit index.
+	_, mayTrail := Capability[LeaderReporter](s)
+
 	var statuses map[string]Status
 	err := await(ctx, "all nodes have converged", func(ctx context.Context) (bool, string, error) {
 		var failed map[string]error
 		var err error
 		statuses, failed, err = InspectAll(ctx, c, s)
-		return err == nil && len(failed) == 0 && converged(statuses), describe(statuses, failed), err
+		return err == nil && len(failed) == 0 && converged(statuses, mayTrail), describe(statuses, failed), err
 	})
 	return statuses, err
 }
 
-func converged(statuses map[string]Status) bool {
+func converged(statuses map[string]Status, mayTrail bool) bool {
 	var first *Status
 	for _, st := range statuses {
 		if first == nil {
 			first = &st
 		}
-		if st.Applied != first.Applied || st.Hash != first.Hash || st.Commit > st.Applied {
+		if st.Applied != first.Applied || st.Hash != first.Hash || st.Commit > st.Applied && !mayTrail {
 			return false
 		}
 	}

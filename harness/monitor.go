@@ -39,6 +39,8 @@ const (
 	CommitMonotonic  Rule = "commit index never goes back while a process lives"
 	EqualStateHash   Rule = "equal state hash at equal applied index"
 	TermMonotonic    Rule = "term never goes back while a process lives"
+	VotePersistent   Rule = "a node keeps its vote"
+	CommittedKept    Rule = "committed entries stay in the log"
 )
 
 // Finding is a violation of a Rule.
@@ -46,7 +48,9 @@ type Finding struct {
 	At   time.Duration `json:"at_ns"`
 	Rule Rule          `json:"rule"`
 	Text string        `json:"text"`
-	Node string        `json:"node,omitempty"` // only for TermMonotonic
+	Node string        `json:"node,omitempty"` // empty if the rule compares two nodes
+	// Since is the time at which the node first showed its vote; only for VotePersistent.
+	Since time.Duration `json:"since_ns,omitempty"`
 }
 
 // Election is the first report of a leader in a term.
@@ -83,6 +87,9 @@ type Observed struct {
 	Compared   int           `json:"hashes_compared"`   // number of comparisons between the hashes of two nodes
 	// TermsCompared is the number of comparisons between two terms of one node.
 	TermsCompared int `json:"terms_compared,omitempty"`
+	Votes         int `json:"votes,omitempty"`          // number of answers with Status.Vote
+	VotesCompared int `json:"votes_compared,omitempty"` // number of comparisons with a vote that the node must keep
+	LogsCompared  int `json:"logs_compared,omitempty"`  // number of comparisons between the end of a log and a commit index
 	// If Hashes is 1, the nodes have reported only one state, and the comparison of hashes proves nothing.
 	Applied  int               `json:"applied_indexes"` // number of distinct applied indexes above 0 that nodes have reported
 	Hashed   int               `json:"hashed_indexes"`  // number of distinct applied indexes that were reported with a hash
@@ -98,13 +105,12 @@ type Monitor struct {
 	inspector Inspector
 	config    MonitorConfig
 	cancel    context.CancelFunc
-	termLag   time.Duration // a second leader in a term is a violation if it reports this term for at least termLag
+	readApart bool // a client program reports the status, so its fields may be from different moments
 	askers    sync.WaitGroup
 
 	mu      sync.Mutex // protects the fields below
 	seen    Observed
 	terms   map[string]uint64 // highest term that each node reported
-	leaders map[uint64]string // first node that reported itself as leader of the term
 	hashes  map[uint64]hashAt // first hash at each applied index, and the node that reported it
 	applied map[uint64]bool   // applied indexes that nodes have reported
 	states  map[string]bool   // hashes that nodes have reported
@@ -113,6 +119,16 @@ type Monitor struct {
 	lives   map[string]life   // current process of each node, with its commit index
 	series  map[string]series // of each node whose last answer had a term
 	open    bool              // the last Leaderless interval has no end yet
+
+	reigns      map[uint64][]*reign // of each term, in the order of their first answers
+	led         map[string]bool     // nodes that led in their last status, even if requests have failed since
+	ballots     map[string]ballot
+	termsMayLag bool      // see termLag
+	unlessLag   []Finding // violations if the terms turn out not to lag
+
+	newestTerm uint64
+	committed  uint64            // highest committed index that a node had in its log
+	inherited  map[uint64]uint64 // the value of `committed` when a term was first reported
 }
 
 type hashAt struct{ hash, node string }
@@ -137,12 +153,13 @@ func Watch(ctx context.Context, c Cluster, s System, config MonitorConfig) (*Mon
 	ctx, cancel := context.WithCancel(ctx)
 	m := &Monitor{cluster: c, inspector: inspector, config: config, cancel: cancel, open: true,
 		seen:  Observed{Last: map[string]Sample{}, Leaderless: []Interval{{From: config.Now()}}},
-		terms: map[string]uint64{}, leaders: map[uint64]string{}, hashes: map[uint64]hashAt{}, applied: map[uint64]bool{},
+		terms: map[string]uint64{}, hashes: map[uint64]hashAt{}, applied: map[uint64]bool{},
 		states: map[string]bool{}, claims: map[string]claim{}, hidden: map[string]bool{}, lives: map[string]life{},
-		series: map[string]series{}}
-	if _, onlyLeader := Capability[LeaderReporter](s); onlyLeader {
-		m.termLag = termLag
-	}
+		series: map[string]series{}, reigns: map[uint64][]*reign{}, led: map[string]bool{}, ballots: map[string]ballot{},
+		inherited: map[uint64]uint64{}}
+	_, m.readApart = Capability[LeaderReporter](s)
+	m.termsMayLag = m.readApart
+
 	watched := map[string]context.CancelFunc{}
 	m.askers.Go(func() {
 		ticker := time.NewTicker(config.Interval)
@@ -283,7 +300,8 @@ func (m *Monitor) born(ctx context.Context, node string) time.Time {
 func (m *Monitor) wentBack(node string, status Status) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return status.Commit < m.lives[node].commit || status.Term < m.series[node].term
+	s := m.series[node]
+	return status.Commit < max(m.lives[node].commit, s.peak.Commit) || status.Term < s.term || status.LastIndex < s.held
 }
 
 // take adds one answer of a node to the result. The parameter started is the start time of the node's process, as the
@@ -304,10 +322,16 @@ func (m *Monitor) take(node string, started time.Time, status Status, err error)
 		sample.Status = &status
 		m.noteTerm(now, node, status.Term)
 		m.distinguish(status)
+		m.noteCurrentTerms(status)
+		m.noteCommitted(status)
+
 		m.judgeLeader(now, node, status)
+		m.judgeVote(now, node, status)
 		m.judgeHash(now, node, status)
-		m.judgeCommit(now, node, started, status)
-		m.judgeTerm(now, node, started, status)
+		if !m.readApart {
+			m.judgeCommit(now, node, started, status)
+		}
+		m.judgeSeries(now, node, started, status)
 	}
 	m.judgeAvailability(now)
 	m.seen.Last[node] = sample

@@ -7,25 +7,24 @@ import (
 	"time"
 )
 
-// termLag is the time for which a new leader may report an old term, if the nodes report only their role and term. In its status API,
-// etcd for example reports the term of the last applied entry. A new leader has the old term there until it commits an entry.
-const termLag = 3 * time.Second
+// answersMin is the number of answers that must show a violation. One is not enough, because a server may read the fields of its status
+// one after the other, without a lock.
+const answersMin = 2
 
-// claim is the continuous report of one node that it leads a term.
-type claim struct {
-	term  uint64
-	since time.Duration
+func (f Finding) saying(format string, args ...any) Finding {
+	f.Text = fmt.Sprintf(format, args...)
+	return f
 }
 
-func (m *Monitor) find(now time.Duration, rule Rule, format string, args ...any) {
-	text := fmt.Sprintf(format, args...)
-	for _, f := range m.seen.Findings {
-		if f.Rule == rule && f.Text == text {
-			return // an earlier sample has already shown this violation
-		}
+// withFinding adds a finding, unless an earlier sample has shown the same violation.
+func withFinding(all []Finding, f Finding) []Finding {
+	if slices.ContainsFunc(all, func(known Finding) bool { return known.Rule == f.Rule && known.Text == f.Text }) {
+		return all
 	}
-	m.seen.Findings = append(m.seen.Findings, Finding{At: now, Rule: rule, Text: text})
+	return append(all, f)
 }
+
+func (m *Monitor) find(f Finding) { m.seen.Findings = withFinding(m.seen.Findings, f) }
 
 // noteTerm updates the highest term that a majority of the nodes has reached. noteTerm ignores nodes that have never
 // answered.
@@ -49,26 +48,6 @@ func (m *Monitor) distinguish(status Status) {
 	m.seen.Commit = max(m.seen.Commit, status.Commit)
 }
 
-func (m *Monitor) judgeLeader(now time.Duration, node string, status Status) {
-	if status.Role != "leader" {
-		delete(m.claims, node)
-		return
-	}
-	c, led := m.claims[node]
-	if !led || c.term != status.Term {
-		c = claim{status.Term, now}
-	}
-	m.claims[node] = c
-	other, known := m.leaders[status.Term]
-	switch {
-	case !known:
-		m.leaders[status.Term] = node
-		m.seen.Elections = append(m.seen.Elections, Election{At: now, Term: status.Term, Node: node})
-	case other != node && now-c.since >= m.termLag:
-		m.find(now, OneLeaderPerTerm, "%s and %s both lead in term %d", other, node, status.Term)
-	}
-}
-
 func (m *Monitor) judgeHash(now time.Duration, node string, status Status) {
 	if status.Hash == "" || status.Applied == 0 { // only hashes at the same applied index must be equal
 		return
@@ -83,8 +62,8 @@ func (m *Monitor) judgeHash(now time.Duration, node string, status Status) {
 		m.seen.Compared++
 	}
 	if first.hash != status.Hash {
-		m.find(now, EqualStateHash, "at applied index %d, %s has hash %s, but %s has hash %s",
-			status.Applied, first.node, first.hash, node, status.Hash)
+		m.find(Finding{At: now, Rule: EqualStateHash}.saying("at applied index %d, %s has hash %s, but %s has hash %s",
+			status.Applied, first.node, first.hash, node, status.Hash))
 	}
 }
 
@@ -97,38 +76,116 @@ func (m *Monitor) judgeCommit(now time.Duration, node string, started time.Time,
 		m.lives[node] = life{started: started}
 		return
 	case status.Commit < before.commit:
-		m.find(now, CommitMonotonic, "%s went from commit index %d to %d without a restart", node, before.commit, status.Commit)
+		m.findLowerCommit(now, node, before.commit, status.Commit)
 	}
 	m.lives[node] = life{started: started, commit: status.Commit}
+}
+
+func (m *Monitor) findLowerCommit(now time.Duration, node string, from, to uint64) {
+	f := Finding{At: now, Rule: CommitMonotonic, Node: node}
+	m.find(f.saying("%s went from commit index %d to %d without a restart", node, from, to))
+}
+
+// streak is the number of the latest answers that break a rule.
+type streak int
+
+// proves counts an answer, and reports whether it completes the proof of a violation.
+func (s *streak) proves(broken bool) bool {
+	*s++
+	if !broken {
+		*s = 0
+	}
+	return *s == answersMin
 }
 
 // series is the answers of one process without a failed request between them.
 type series struct {
 	started time.Time
 	term    uint64 // the highest
-	lower   int    // number of the latest answers with a lower term
+	peak    Status // the last answer with the highest commit index
+	held    uint64 // the highest committed index that was in the log
+
+	lowerTerm, lowerCommit, shorterLog, incompleteLog streak
 }
 
-// judgeTerm compares only the terms of one series. A restarted node may have lost a term that it had not synced, or its whole disk, and a
-// failed request can hide the restart of a server inside its container. The first answer of a series may come from the process before. One
-// lower answer is no violation yet, because a server may read its status without a lock.
-func (m *Monitor) judgeTerm(now time.Duration, node string, started time.Time, status Status) {
+// judgeSeries compares the answers of one series. A restarted node may have lost what it had not synced, or its whole disk, and a failed
+// request can hide the restart of a server inside its container. The first answer of a series may come from the process before.
+func (m *Monitor) judgeSeries(now time.Duration, node string, started time.Time, status Status) {
 	s, known := m.series[node]
 	switch {
-	case status.TermMayFall || status.Term == 0 || status.Role == "unknown" || started.IsZero():
+	case status.Term == 0 || status.Role == "unknown" || started.IsZero():
 		delete(m.series, node)
 		return
 	case !known || !started.Equal(s.started):
 		s = series{started: started}
-	case status.Term >= s.term:
-		s.term, s.lower = status.Term, 0
-		m.seen.TermsCompared++
 	default:
-		s.lower++
-	}
-	if s.lower == 2 {
-		text := fmt.Sprintf("%s went from term %d to %d without a restart", node, s.term, status.Term)
-		m.seen.Findings = append(m.seen.Findings, Finding{At: now, Rule: TermMonotonic, Text: text, Node: node})
+		m.judgeTerm(now, node, &s, status)
+		m.judgeCommitReadApart(now, node, &s, status)
+		m.judgeLog(now, node, &s, status)
 	}
 	m.series[node] = s
+}
+
+func (m *Monitor) judgeTerm(now time.Duration, node string, s *series, status Status) {
+	switch {
+	case status.TermMayFall:
+		s.term = 0
+	case status.Term >= s.term:
+		s.term = status.Term
+		m.seen.TermsCompared++
+	}
+
+	if s.lowerTerm.proves(status.Term < s.term) {
+		f := Finding{At: now, Rule: TermMonotonic, Node: node}
+		m.seen.Findings = append(m.seen.Findings, f.saying("%s went from term %d to %d without a restart", node, s.term, status.Term))
+	}
+}
+
+// judgeCommitReadApart takes the place of judgeCommit for a client program. A follower that sets its commit index to "min(leaderCommit,
+// index of last new entry)", as Figure 2 says, lowers it at a request with old entries. That is harmless unless its state goes back too.
+func (m *Monitor) judgeCommitReadApart(now time.Duration, node string, s *series, status Status) {
+	if !m.readApart || status.Commit == 0 {
+		return
+	}
+	if status.Commit >= s.peak.Commit {
+		s.peak = status
+	}
+
+	stillLeads := status.Role == "leader" && s.peak.Role == "leader" && status.Term == s.peak.Term
+	stateWentBack := 0 < status.Applied && status.Applied < s.peak.Applied
+	if s.lowerCommit.proves(status.Commit < s.peak.Commit && (stillLeads || stateWentBack)) {
+		m.findLowerCommit(now, node, s.peak.Commit, status.Commit)
+	}
+}
+
+// noteCommitted keeps what was committed before any node reported a term. A leader of this term must have these entries. It need not
+// have later ones, because it may be deposed without knowing it.
+func (m *Monitor) noteCommitted(status Status) {
+	if status.Term > m.newestTerm {
+		m.newestTerm = status.Term
+		m.inherited[status.Term] = m.committed
+	}
+	m.committed = max(m.committed, min(status.Commit, status.LastIndex))
+}
+
+// judgeLog checks that no process truncates committed entries (§5.3), and Leader Completeness (§5.4) as far as an index shows it.
+func (m *Monitor) judgeLog(now time.Duration, node string, s *series, status Status) {
+	if status.LastIndex == 0 || m.committed == 0 {
+		return
+	}
+	m.seen.LogsCompared++
+	end := max(status.LastIndex, status.Snapshot)
+	f := Finding{At: now, Rule: CommittedKept, Node: node}
+
+	if s.shorterLog.proves(end < s.held) {
+		m.find(f.saying("%s truncated its log to index %d, although it had committed index %d", node, end, s.held))
+	}
+	s.held = max(s.held, min(status.Commit, status.LastIndex))
+
+	own := m.reignOf(node, status.Term)
+	leads := status.Role == "leader" && own.certain
+	if s.incompleteLog.proves(leads && end < m.inherited[status.Term]) {
+		m.find(f.saying("%s leads term %d with a log that ends at index %d, although index %d was committed before",
+			node, status.Term, end, m.inherited[status.Term]))
+	}
 }

@@ -189,6 +189,10 @@ type Status struct {
 	Voters  []string `json:"voters,omitempty"`
 	// Snapshot is the index of the node's latest snapshot, or zero if the node has none or does not report it.
 	Snapshot uint64 `json:"snapshot,omitempty"`
+	// Vote is Raft's votedFor in Term, in any form that all nodes share. It is empty if the node has not voted, and nil if it does not say.
+	Vote *string `json:"vote,omitempty"`
+	// LastIndex is the index of the last entry of the log, or zero if the node does not report it.
+	LastIndex uint64 `json:"last_index,omitempty"`
 	// Unready means that the system must do something before it can tolerate another fault, for example find a new synchronous
 	// standby. The lab then waits with the next fault.
 	Unready bool `json:"unready,omitempty"`

@@ -14,6 +14,8 @@ var checkHeadlines = map[string]string{
 	string(harness.OneLeaderPerTerm): "Two nodes led in one term.",
 	string(harness.CommitMonotonic):  "The commit index of a node went back.",
 	string(harness.TermMonotonic):    "The term of a node went back.",
+	string(harness.VotePersistent):   "A node forgot its vote.",
+	string(harness.CommittedKept):    "A log lacks committed entries.",
 	string(harness.EqualStateHash):   "Two replicas have different data at one position.",
 	verdict.CopiesCheck:              "Two replicas have different data in the end.",
 	verdict.PanicsCheck:              "A node reported a bug in its log.",

@@ -129,6 +129,9 @@ func (r Record) Unreported(check string, seen harness.Observed) string {
 	if r.NoMonitor != "" || check == string(harness.OneLeaderPerTerm) {
 		return r.NoMonitor
 	}
+	if check == string(harness.CommitMonotonic) && seen.Commit > 0 {
+		return ""
+	}
 	if r.NoState != "" || seen.Samples == seen.Failed {
 		return r.NoState
 	}

@@ -44,7 +44,7 @@ type judge struct {
 // Judge returns the verdict of a run, with the result of each check. Judge changes no file, and reads none. If ctx ends, unfinished
 // checks of the history are UNKNOWN. Judge sets the fields of Summary that follow from the record.
 func Judge(ctx context.Context, r Record) Result {
-	r.Observed.Findings = withoutRejoined(r.Observed.Findings, r.Faults)
+	r.Observed.Findings = withoutExplained(r.Observed.Findings, r.Faults)
 	j := &judge{Record: r, result: Result{Summary: r.Summary, Observed: r.Observed, LeaderHidden: r.NoMonitor != ""}}
 	s := &j.result
 	s.BesideCluster = r.Beside
@@ -125,6 +125,7 @@ func (j *judge) checkAll(ctx context.Context) {
 		j.violation(string(rule), func() Check { return checkInvariant(rule, j.Observed, j.Unreported(string(rule), j.Observed)) })
 	}
 	j.violation(string(harness.TermMonotonic), j.checkTerms)
+	j.addOptionalRules()
 
 	j.settled()
 	j.add("records", func() Check { return checkRecords(j.History, j.Written, j.Failed.Files, j.Changed) })

@@ -64,15 +64,48 @@ func (j *judge) checkTerms() Check {
 	return checkInvariant(harness.TermMonotonic, seen, j.NoMonitor)
 }
 
+// addOptionalRules adds the checks of the vote and of the end of the log, if the nodes report them.
+func (j *judge) addOptionalRules() {
+	seen := j.Observed
+	if seen.Votes > 0 {
+		j.violation(string(harness.VotePersistent), func() Check {
+			if seen.VotesCompared == 0 {
+				return Check{Verdict: Nothing, Looked: notChecked("no node showed a vote for the leader of its term for long enough")}
+			}
+			return checkInvariant(harness.VotePersistent, seen, "")
+		})
+	}
+	if seen.LogsCompared > 0 {
+		j.violation(string(harness.CommittedKept), func() Check { return checkInvariant(harness.CommittedKept, seen, "") })
+	}
+}
+
 // rejoinWithin is the time after the heal of `leave` in which the node may still be joining.
 const rejoinWithin = 10 * time.Second
 
-// withoutRejoined leaves out a lower term of a node that has just left the cluster. Its old process may join as a new member.
-func withoutRejoined(findings []harness.Finding, faults []fault.Record) []harness.Finding {
+// withoutExplained leaves out what a correct node may forget because of a fault.
+func withoutExplained(findings []harness.Finding, faults []fault.Record) []harness.Finding {
 	return slices.DeleteFunc(slices.Clone(findings), func(found harness.Finding) bool {
-		return found.Rule == harness.TermMonotonic && slices.ContainsFunc(faults, func(f fault.Record) bool {
-			joining := f.From <= found.At && (f.HealedAt == 0 || found.At <= f.HealedAt+rejoinWithin)
-			return f.Fault.Kind == fault.Leave && joining && slices.Contains(f.Nodes, found.Node)
-		})
+		return slices.ContainsFunc(faults, func(f fault.Record) bool { return explains(f, found) })
 	})
+}
+
+func explains(f fault.Record, found harness.Finding) bool {
+	if !slices.Contains(f.Nodes, found.Node) || found.At < f.From {
+		return false
+	}
+	lastedUntil := func(at time.Duration) bool { return f.HealedAt == 0 || at <= f.HealedAt }
+	kind := f.Fault.Kind
+	impact := kind.Type().Impact
+
+	// The process of a node that has left may drop its state, and join as a new member.
+	leaves := kind == fault.Leave || impact.Members == fault.Leaves
+	if found.Rule != harness.VotePersistent {
+		return leaves && lastedUntil(found.At-rejoinWithin)
+	}
+
+	losesFiles := impact.Forgets || kind == fault.BitFlip || kind == fault.Wipe
+	delaysWrites := slices.Contains([]fault.Kind{fault.DiskHang, fault.DiskSlow, fault.DiskError, fault.DiskFull, fault.DiskFilled, fault.Failpoint}, kind)
+	mayRestoreBackup := kind == fault.Command
+	return (leaves || losesFiles || delaysWrites || mayRestoreBackup) && lastedUntil(found.Since)
 }

@@ -55,3 +55,15 @@ func TestCopiesThatDifferAtOnePositionAreAWrongStateAndNoWait(t *testing.T) {
 		}
 	}
 }
+
+func TestAForgottenVoteFailsUnlessAFaultHasKeptItFromTheDisk(t *testing.T) {
+	for kind, want := range map[fault.Kind]Verdict{fault.Crash: Fail, fault.PowerCut: Fail, fault.DiskHang: Pass, fault.OldCopy: Pass} {
+		var r Record
+		r.Observed = harness.Observed{Samples: 9, Votes: 9, VotesCompared: 5}
+		r.Observed.Findings = []harness.Finding{{Since: time.Second, At: time.Minute, Rule: harness.VotePersistent, Node: "n1"}}
+		r.Faults = []fault.Record{{Fault: fault.Fault{Kind: kind}, Nodes: []string{"n1"}, From: time.Second, HealedAt: 2 * time.Second}}
+		if c := verdictOf(Judge(t.Context(), r), string(harness.VotePersistent)); c.Verdict != want {
+			t.Errorf("after %s: got %+v, want %s", kind, c, want)
+		}
+	}
+}

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -15,7 +16,7 @@ import (
 )
 
 // Status is the function with which a client program reports the role of a node. The value of the answer is an object such
-// as {"role":"leader","term":7}. It may also have the applied index and the hash of the state.
+// as {"role":"leader","term":7}. It may also have the hash of the state, and Raft's indexes and vote.
 const Status linearizability.Kind = "status"
 
 // statusKey is the key in requests for the function Status. A program that does not know this function might execute a delete instead.
@@ -141,13 +142,16 @@ func (s *LeaderSystem) Inspect(ctx context.Context, endpoint string) (status har
 	}
 
 	var reported struct {
-		Role     string
-		Term     *uint64
-		Ready    *bool
-		MayFall  *bool `json:"term_may_fall"`
-		Applied  number
-		Snapshot number
-		Hash     json.RawMessage
+		Role      string
+		Term      *uint64
+		Ready     *bool
+		MayFall   *bool `json:"term_may_fall"`
+		Applied   number
+		Snapshot  number
+		Hash      json.RawMessage
+		Commit    json.RawMessage
+		LastIndex json.RawMessage `json:"last_index"`
+		Vote      json.RawMessage
 	}
 	if result.Got != nil {
 		err = json.Unmarshal([]byte(*result.Got), &reported)
@@ -156,13 +160,16 @@ func (s *LeaderSystem) Inspect(ctx context.Context, endpoint string) (status har
 		return status, fmt.Errorf(`the client program did not answer %s with a value such as {"role":"leader","term":7}`, Status)
 	}
 
-	status = harness.Status{Role: reported.Role, Term: *reported.Term, Applied: uint64(reported.Applied)}
+	status = harness.Status{Role: reported.Role, Term: *reported.Term, Applied: uint64(max(0, reported.Applied))}
 	status.Unready = reported.Ready != nil && !*reported.Ready
 
 	// The clients for PostgreSQL that `raftlab init` has written have the field ready. The timeline of a standby falls to that of its last
 	// checkpoint when it loses the primary, because pg_stat_wal_receiver then has no row.
 	status.TermMayFall = *cmp.Or(reported.MayFall, new(reported.Ready != nil))
-	status.Snapshot = uint64(reported.Snapshot)
+	status.Snapshot = uint64(max(0, reported.Snapshot))
+	status.Commit = indexOf(reported.Commit)
+	status.LastIndex = indexOf(reported.LastIndex)
+	status.Vote = voteOf(reported.Vote)
 	if hash := fromJSON(reported.Hash); hash != nil {
 		status.Hash = *hash
 	}
@@ -170,4 +177,33 @@ func (s *LeaderSystem) Inspect(ctx context.Context, endpoint string) (status har
 		s.applied.Store(true)
 	}
 	return status, nil
+}
+
+// indexOf returns zero for a value that is no index. A client may pass on the whole status of a store, in which "commit" names a build.
+func indexOf(value json.RawMessage) uint64 {
+	var index number
+	if index.UnmarshalJSON(value) != nil {
+		return 0
+	}
+	return uint64(max(0, index))
+}
+
+// voteOf returns nil unless the value is a name, a number or null. Stores with numbered nodes write "no vote" as 0 or -1.
+func voteOf(value json.RawMessage) *string {
+	var vote any
+	if json.Unmarshal(value, &vote) != nil {
+		return nil
+	}
+
+	switch vote.(type) {
+	case nil:
+		return new("")
+	case string, float64:
+		name := fromJSON(value)
+		if slices.Contains([]string{"0", "-1"}, *name) {
+			return new("")
+		}
+		return name
+	}
+	return nil
 }

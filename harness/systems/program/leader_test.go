@@ -3,6 +3,7 @@ package program
 import (
 	"context"
 	"errors"
+	"reflect"
 	"strings"
 	"testing"
 	"time"
@@ -136,6 +137,22 @@ id=${line#*:}; sleep 0.1; echo "{\"id\":${id%%,*},\"outcome\":\"ok\",\"value\":{
 	for range 3 {
 		if err := <-results; err != nil {
 			t.Errorf("the program answers after 100 ms, but Inspect returned %v", err)
+		}
+	}
+}
+
+func TestAProgramReportsTheIndexesAndTheVoteOfRaft(t *testing.T) {
+	for fields, want := range map[string]harness.Status{
+		`"commit":4,"last_index":"5","vote":"n2"`: {Commit: 4, LastIndex: 5, Vote: new("n2")},
+		`"commit":-1,"last_index":-1,"vote":-1`:   {Vote: new("")},
+		`"vote":null`:                             {Vote: new("")},
+		`"vote":3`:                                {Vote: new("3")},
+		`"commit":"de35cb05","vote":true`:         {},
+	} {
+		want.Role, want.Term = "leader", 7
+		got, err := inspect(t, `{"id":1,"outcome":"ok","value":{"role":"leader","term":7,`+fields+`}}`)
+		if err != nil || !reflect.DeepEqual(got, want) {
+			t.Errorf("%s: got %+v, %v; want %+v", fields, got, err, want)
 		}
 	}
 }

@@ -1,0 +1,151 @@
+package harness
+
+import (
+	"slices"
+	"time"
+)
+
+// termLag is the time for which a new leader may report an old term through a client program. In its status API, etcd for example reports
+// the term of the last applied entry. A new leader has the old term there until it commits an entry.
+const termLag = 3 * time.Second
+
+// claim is the continuous report of one node that it leads a term.
+type claim struct {
+	term  uint64
+	since time.Duration
+}
+
+// reign sums up the answers in which one node has led one term.
+type reign struct {
+	node    string
+	vote    string // the name of this node in votes, since a leader has voted for itself
+	answers int
+	// carriedOver means that the node led another term in its answer before. A deposed leader may show its old role with the new
+	// term for as long as it persists this term.
+	carriedOver bool
+	certain     bool // the role and the term belong together
+}
+
+func (m *Monitor) reignOf(node string, term uint64) *reign {
+	i := slices.IndexFunc(m.reigns[term], func(r *reign) bool { return r.node == node })
+	if i < 0 {
+		return nil
+	}
+	return m.reigns[term][i]
+}
+
+// noteCurrentTerms looks for proof that the nodes report Raft's currentTerm, which does not lag: a vote, or a candidate in a term that has
+// had no leader. Two leaders that a lag could have explained are then a violation.
+func (m *Monitor) noteCurrentTerms(status Status) {
+	hasHadLeader := func(e Election) bool { return e.Term >= status.Term }
+	campaigns := status.Role == "candidate" && len(m.seen.Elections) > 0 && !slices.ContainsFunc(m.seen.Elections, hasHadLeader)
+	if !campaigns && status.Vote == nil {
+		return
+	}
+
+	m.termsMayLag = false
+	for _, f := range m.unlessLag {
+		m.find(f)
+	}
+	m.unlessLag = nil
+}
+
+// judgeLeader checks Election Safety (§5.2).
+func (m *Monitor) judgeLeader(now time.Duration, node string, status Status) {
+	led := m.led[node]
+	m.led[node] = status.Role == "leader"
+	if !m.led[node] {
+		delete(m.claims, node)
+		return
+	}
+
+	c, claimed := m.claims[node]
+	if !claimed || c.term != status.Term {
+		c = claim{status.Term, now}
+	}
+	m.claims[node] = c
+	outlastsLag := now-c.since >= termLag
+
+	if len(m.reigns[status.Term]) == 0 {
+		m.seen.Elections = append(m.seen.Elections, Election{At: now, Term: status.Term, Node: node})
+	}
+	own := m.reignOf(node, status.Term)
+	if own == nil {
+		own = &reign{node: node, carriedOver: led}
+		m.reigns[status.Term] = append(m.reigns[status.Term], own)
+	}
+	own.answers++
+	own.certain = own.certain || !m.readApart || outlastsLag || own.answers >= answersMin && !own.carriedOver
+	if status.Vote != nil && own.answers <= answersMin {
+		own.vote = *status.Vote
+	}
+
+	certain := slices.DeleteFunc(slices.Clone(m.reigns[status.Term]), func(r *reign) bool { return !r.certain })
+	for _, second := range certain[min(1, len(certain)):] {
+		f := Finding{At: now, Rule: OneLeaderPerTerm}.saying("%s and %s both lead in term %d", certain[0].node, second.node, status.Term)
+		if !m.termsMayLag || second == own && outlastsLag {
+			m.find(f)
+		} else {
+			m.unlessLag = withFinding(m.unlessLag, f)
+		}
+	}
+}
+
+// A status may show a vote before it is durable. The vote counts as durable if the node has shown it for voteSyncMin and has worked
+// meanwhile, or else for voteSyncMax.
+const (
+	voteSyncMin = 150 * time.Millisecond
+	voteSyncMax = 3 * time.Second
+)
+
+// ballot is the vote of one node in its latest term. It outlives the node's process.
+type ballot struct {
+	term     uint64
+	vote     string
+	since    time.Duration
+	progress uint64 // of the node when it first showed the vote
+	binding  bool   // the vote is durable, and its candidate has won
+	denied   int    // number of the latest answers in this term that lack the vote
+}
+
+// judgeVote checks that votedFor is persistent (Figure 2). Only a vote for the winner binds: a store may safely drop a vote for a loser
+// once it knows the leader.
+func (m *Monitor) judgeVote(now time.Duration, node string, status Status) {
+	b := m.ballots[node]
+	if status.Vote == nil || status.Term < b.term { // a node that starts may not have read its term yet
+		return
+	}
+	m.seen.Votes++
+
+	vote := *status.Vote
+	progress := status.Applied
+	if len(m.applied) == 0 {
+		progress = status.Commit
+	}
+
+	switch {
+	case status.Term > b.term || vote != b.vote && !b.binding:
+		b = ballot{term: status.Term, vote: vote, since: now, progress: progress}
+	case !b.binding:
+		worked := status.Role == "leader" || progress > b.progress
+		durable := worked && now-b.since >= voteSyncMin || now-b.since >= voteSyncMax
+		won := slices.ContainsFunc(m.reigns[b.term], func(r *reign) bool { return r.certain && r.vote == vote })
+		b.binding = vote != "" && durable && won
+	case vote == b.vote:
+		b.denied = 0
+		m.seen.VotesCompared++
+	default:
+		b.denied++
+		m.seen.VotesCompared++
+	}
+	m.ballots[node] = b
+
+	f := Finding{At: now, Rule: VotePersistent, Node: node, Since: b.since}
+	switch {
+	case b.denied != answersMin:
+	case vote == "":
+		m.find(f.saying("%s voted for %s in term %d, and later had no vote in this term", node, b.vote, b.term))
+	default:
+		m.find(f.saying("%s voted for both %s and %s in term %d", node, b.vote, vote, b.term))
+	}
+}
