@@ -6,13 +6,13 @@ import (
 	"os"
 	"slices"
 
-	"raftlab/chaos/internal/search/hunt"
+	"raftlab/chaos/internal/search/summary"
 	"raftlab/chaos/report"
 )
 
 type listedHunt struct {
 	Name string // of its directory
-	hunt.Summary
+	summary.Summary
 }
 
 // hunts reads the summary of every hunt, and returns the newest first.
@@ -28,11 +28,11 @@ func (s *Server) hunts() (all []listedHunt) {
 		}
 
 		if isHunt(root) {
-			summary, err := readHunt(root)
+			hunted, err := readHunt(root)
 			if err != nil {
-				summary = hunt.Summary{Verdict: report.Unknown, Reason: err.Error()}
+				hunted = summary.Summary{Verdict: report.Unknown, Reason: err.Error()}
 			}
-			all = append(all, listedHunt{Name: e.Name(), Summary: summary})
+			all = append(all, listedHunt{Name: e.Name(), Summary: hunted})
 		}
 		root.Close()
 	}
@@ -40,24 +40,24 @@ func (s *Server) hunts() (all []listedHunt) {
 }
 
 func isHunt(root *os.Root) bool {
-	info, err := root.Stat(hunt.DataFile)
+	info, err := root.Stat(summary.DataFile)
 	return err == nil && info.Mode().IsRegular() // reading a named pipe could block
 }
 
-func readHunt(root *os.Root) (hunt.Summary, error) {
-	data, err := root.ReadFile(hunt.DataFile)
+func readHunt(root *os.Root) (summary.Summary, error) {
+	data, err := root.ReadFile(summary.DataFile)
 	if err != nil {
-		return hunt.Summary{}, fmt.Errorf("%s cannot be read: %w", hunt.DataFile, err)
+		return summary.Summary{}, fmt.Errorf("%s cannot be read: %w", summary.DataFile, err)
 	}
-	return hunt.Parse(data)
+	return summary.Parse(data)
 }
 
 // oldHunt shows the page of a hunt that has written none, as those of 5f4722a8.
 func oldHunt(w http.ResponseWriter, root *os.Root) {
 	var page []byte
-	summary, err := readHunt(root)
+	hunted, err := readHunt(root)
 	if err == nil {
-		page, err = summary.HTML()
+		page, err = hunted.HTML()
 	}
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusNotFound)

@@ -15,7 +15,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"raftlab/chaos/internal/search/hunt"
+	"raftlab/chaos/internal/search/summary"
 	"raftlab/chaos/report"
 )
 
@@ -104,14 +104,14 @@ func (s *Server) file(w http.ResponseWriter, r *http.Request) {
 	// A run directory can come from another machine. The policy `sandbox` prevents scripts in its files from calling this server.
 	w.Header().Set("Content-Security-Policy", "sandbox allow-scripts allow-downloads allow-popups")
 	if file == "" && isHunt(root) {
-		file = hunt.IndexFile
+		file = summary.IndexFile
 	} else if file == "" {
 		file = report.FileName
 	}
 
 	_, err = root.Stat(file)
 	isMissing := errors.Is(err, fs.ErrNotExist)
-	if isMissing && file == hunt.IndexFile && isHunt(root) {
+	if isMissing && file == summary.IndexFile && isHunt(root) {
 		oldHunt(w, root)
 		return
 	}

@@ -23,7 +23,7 @@ import (
 	"raftlab/chaos"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/records"
-	"raftlab/chaos/internal/search/hunt"
+	"raftlab/chaos/internal/search/summary"
 	"raftlab/chaos/report"
 	"raftlab/chaos/verdict"
 	"raftlab/harness"
@@ -88,16 +88,16 @@ var huntName = regexp.MustCompile(`^\d{8}-\d{6}-hunt-\d+(\.\d+)?$`)
 
 // refuseHunt returns an error if dir is the directory of a hunt, for the commands that take a run.
 func refuseHunt(dir string) error {
-	_, err := os.Stat(filepath.Join(dir, hunt.DataFile))
+	_, err := os.Stat(filepath.Join(dir, summary.DataFile))
 	if err == nil {
 		return usage("%s is a hunt, not a run; its summary is %s, and names the run of each finding",
-			dir, filepath.Join(dir, hunt.PageFile))
+			dir, filepath.Join(dir, summary.PageFile))
 	}
 
 	target, err := filepath.EvalSymlinks(dir)
 	if err == nil && huntName.MatchString(filepath.Base(target)) {
 		return usage("%s is a hunt, not a run; it still runs or has ended early, so its summary %s is missing",
-			dir, filepath.Join(dir, hunt.PageFile))
+			dir, filepath.Join(dir, summary.PageFile))
 	}
 	return nil
 }

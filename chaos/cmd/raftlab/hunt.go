@@ -24,7 +24,10 @@ import (
 	"raftlab/chaos/internal/child"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/launch"
+	"raftlab/chaos/internal/search/apphunt"
+	"raftlab/chaos/internal/search/clusterhunt"
 	"raftlab/chaos/internal/search/hunt"
+	"raftlab/chaos/internal/search/summary"
 	"raftlab/chaos/internal/search/swarm"
 	"raftlab/chaos/schedule"
 	"raftlab/chaos/verdict"
@@ -216,28 +219,28 @@ func (h *huntOptions) do(stdout io.Writer, p *launch.Plan) error {
 		}
 	}
 
-	var summary hunt.Summary
+	var hunted summary.Summary
 	if h.image != "" {
-		summary, err = h.inParts(ctx, stdout, p)
+		hunted, err = h.inParts(ctx, stdout, p)
 	} else {
-		summary, err = h.here(ctx, stdout, p)
+		hunted, err = h.here(ctx, stdout, p)
 	}
-	if summary.Verdict == "" && ctx.Err() != nil {
+	if hunted.Verdict == "" && ctx.Err() != nil {
 		return exit{chaos.ExitInterrupted, errors.New("interrupted before the first result")}
-	} else if summary.Verdict == "" {
+	} else if hunted.Verdict == "" {
 		return err
 	}
 
-	return concludeHunt(stdout, summary, h.Dir, err)
+	return concludeHunt(stdout, hunted, h.Dir, err)
 }
 
 // concludeHunt prints the end of a hunt, and returns its exit code. `err` says what is missing in its folder.
-func concludeHunt(stdout io.Writer, summary hunt.Summary, dir string, err error) error {
+func concludeHunt(stdout io.Writer, hunted summary.Summary, dir string, err error) error {
 	if os.Getenv("GITHUB_ACTIONS") == "true" {
-		fmt.Fprintln(stdout, strings.Join(summary.Annotations(), "\n"))
+		fmt.Fprintln(stdout, strings.Join(hunted.Annotations(), "\n"))
 	}
-	summary.Print(stdout, dir)
-	return exit{summary.ExitCode(), err}
+	hunted.Print(stdout, dir)
+	return exit{hunted.ExitCode(), err}
 }
 
 // makeDir creates the directory of the hunt, and lets the link latest-hunt point to it.
@@ -254,10 +257,10 @@ func (h *huntOptions) makeDir(began time.Time) (string, error) {
 }
 
 // here executes the hunt on this machine.
-func (h *huntOptions) here(ctx context.Context, stdout io.Writer, p *launch.Plan) (hunt.Summary, error) {
+func (h *huntOptions) here(ctx context.Context, stdout io.Writer, p *launch.Plan) (summary.Summary, error) {
 	built, err := scratch.Make()
 	if err != nil {
-		return hunt.Summary{}, err
+		return summary.Summary{}, err
 	}
 	defer built.Close()
 
@@ -266,7 +269,7 @@ func (h *huntOptions) here(ctx context.Context, stdout io.Writer, p *launch.Plan
 	h.Say = terminal.line
 
 	if p.Application() {
-		gauge := hunt.StartGauge(os.DirFS("/"))
+		gauge := apphunt.StartGauge(os.DirFS("/"))
 		defer gauge.Stop()
 		h.Busy = gauge.Busy
 		h.Earlier = h.earlierHunts()
@@ -329,7 +332,7 @@ func (h *huntOptions) here(ctx context.Context, stdout io.Writer, p *launch.Plan
 		}
 	}
 
-	h.Space = func(calm verdict.Result) (*swarm.Space, string, error) {
+	h.SpaceAfter = func(calm verdict.Result) (*swarm.Space, string, error) {
 		p, err := launch.Resolve(h.request) // again, because the first run has built what the questions to the backend may need
 		if err != nil {
 			return nil, "", err
@@ -346,7 +349,11 @@ func (h *huntOptions) here(ctx context.Context, stdout io.Writer, p *launch.Plan
 		exclusive, err := p.Exclusive(ctx)
 		return space, exclusive, errors.Join(err, launch.MarkPrepared(built.Path()))
 	}
-	return h.Run(ctx)
+
+	if p.Application() {
+		return apphunt.Run(ctx, h.Hunt)
+	}
+	return clusterhunt.Run(ctx, h.Hunt)
 }
 
 // usualParallel returns the number of runs at a time that the cores allow. In real time, a run mostly waits for elections and timeouts.

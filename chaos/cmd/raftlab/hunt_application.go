@@ -14,8 +14,8 @@ import (
 	"raftlab/chaos/internal/application"
 	"raftlab/chaos/internal/child"
 	"raftlab/chaos/internal/launch"
-	"raftlab/chaos/internal/search/hunt"
 	"raftlab/chaos/internal/search/known"
+	"raftlab/chaos/internal/search/summary"
 	"raftlab/harness"
 )
 
@@ -39,15 +39,15 @@ func (h *huntOptions) planApplication(p *launch.Plan, own *pflag.FlagSet) (err e
 	}
 
 	h.Folder = strings.Replace(p.System, "./.:", ".:", 1)
-	h.Until = hunt.Until(h.until)
+	h.Until = summary.Until(h.until)
 	switch {
-	case own.Changed("until") && h.Until != hunt.UntilFirstPass && h.Until != hunt.UntilList:
-		return usage("--until %q is neither %s nor %s; for a time, use --for", h.until, hunt.UntilFirstPass, hunt.UntilList)
+	case own.Changed("until") && h.Until != summary.UntilFirstPass && h.Until != summary.UntilList:
+		return usage("--until %q is neither %s nor %s; for a time, use --for", h.until, summary.UntilFirstPass, summary.UntilList)
 	case own.Changed("for"):
 	case own.Changed("until"):
 		h.lasts = longest
 	default:
-		h.Until = hunt.UntilList
+		h.Until = summary.UntilList
 	}
 
 	if h.knownFile != "" {
@@ -65,7 +65,7 @@ func (h *huntOptions) length() string {
 	if h.CPU > 0 {
 		text += fmt.Sprintf(" or %v of CPU time", h.CPU)
 	}
-	if h.Until != hunt.UntilDeadline {
+	if h.Until != summary.UntilDeadline {
 		text = fmt.Sprintf("until %s, at most %s", h.Until, text)
 	}
 	return text
@@ -87,7 +87,7 @@ func (h *huntOptions) earlierHunts() (dirs []string) {
 }
 
 func isHunt(dir string) bool {
-	_, err := os.Stat(filepath.Join(dir, hunt.DataFile))
+	_, err := os.Stat(filepath.Join(dir, summary.DataFile))
 	return err == nil
 }
 

@@ -9,7 +9,7 @@ import (
 
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/launch"
-	"raftlab/chaos/internal/search/hunt"
+	"raftlab/chaos/internal/search/apphunt"
 	"raftlab/chaos/internal/search/ledger"
 	"raftlab/chaos/internal/search/swarm"
 )
@@ -60,7 +60,7 @@ func (h *huntOptions) previewApplication(ctx context.Context, p *launch.Plan, sp
 	list := space.List
 	head = append(p.Outline(ctx, h.out), "faults: "+cmp.Or(humanize.List(list.Faults()), "only those of connections"))
 
-	forecast := "time: " + hunt.Forecast(list, h.Shard, cmp.Or(h.Parallel, usualParallel(p)), h.lasts)
+	forecast := "time: " + apphunt.Forecast(list, h.Shard, cmp.Or(h.Parallel, usualParallel(p)), h.lasts)
 	if p.Virtual() {
 		forecast += "; these are times in containers, and virtual time is usually faster"
 	}

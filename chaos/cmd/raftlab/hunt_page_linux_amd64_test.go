@@ -9,7 +9,7 @@ import (
 
 	"raftlab/chaos"
 	"raftlab/chaos/fault"
-	"raftlab/chaos/internal/search/hunt"
+	"raftlab/chaos/internal/search/summary"
 	"raftlab/chaos/report"
 	"raftlab/chaos/verdict"
 	"raftlab/harness/testenv"
@@ -22,12 +22,12 @@ func TestAFindingEndsWithItsFirstViolationAndHasTheWordsOfItsReport(t *testing.T
 	// A variable keeps the hunt from trying ordinary builds.
 	const words = "hunt --backend virtual --mutant reply-before-fsync --faults power-cut --node-env LAB=1 --seed 1 --until-fail --for 1h"
 	code := run(append(strings.Fields(words), "--nodes", "3", "--parallel", "1", "--count", "5", "--out", out), &said, &said)
-	var s hunt.Summary
-	err := readJSON(filepath.Join(out, "latest-hunt", hunt.DataFile), &s)
+	var s summary.Summary
+	err := readJSON(filepath.Join(out, "latest-hunt", summary.DataFile), &s)
 	if err != nil || code != chaos.ExitFail || s.CPU.Search == 0 || s.CPU.Examining == 0 || s.Shrinks.Finished == 0 {
 		t.Fatalf("want FAIL, CPU times and a finished shrink; got %d, %+v, %+v (%v):\n%s", code, s.CPU, s.Shrinks, err, &said)
 	}
-	f := slices.MinFunc(s.Findings, func(a, b *hunt.Finding) int { return a.Number - b.Number })
+	f := slices.MinFunc(s.Findings, func(a, b *summary.Finding) int { return a.Number - b.Number })
 	result, err := verdict.ReadResult(f.Dir)
 	page, unread := report.Read(f.Dir)
 	if err != nil || unread != nil || len(result.Moments) == 0 {

@@ -16,7 +16,7 @@ import (
 	"raftlab/chaos"
 	"raftlab/chaos/campaign"
 	"raftlab/chaos/internal/launch"
-	"raftlab/chaos/internal/search/hunt"
+	"raftlab/chaos/internal/search/summary"
 	"raftlab/harness/scratch"
 )
 
@@ -52,9 +52,9 @@ const (
 )
 
 // inParts runs the hunt as a campaign.
-func (h *huntOptions) inParts(ctx context.Context, stdout io.Writer, p *launch.Plan) (hunt.Summary, error) {
+func (h *huntOptions) inParts(ctx context.Context, stdout io.Writer, p *launch.Plan) (summary.Summary, error) {
 	if p.Adopted() || p.Application() {
-		return hunt.Summary{}, usage("--kubernetes starts new nodes in the pods of the hunt, " +
+		return summary.Summary{}, usage("--kubernetes starts new nodes in the pods of the hunt, " +
 			"so it is not possible with a compose project or with --selector")
 	}
 
@@ -75,19 +75,19 @@ func (h *huntOptions) inParts(ctx context.Context, stdout io.Writer, p *launch.P
 	}
 
 	if len(results) == 0 {
-		return hunt.Summary{}, cmp.Or(err, ctx.Err())
+		return summary.Summary{}, cmp.Or(err, ctx.Err())
 	}
 	if err != nil {
 		fmt.Fprintf(stdout, "a part has no result: %s\n", oneLine(err))
 	}
 
-	sum := hunt.Summary{Seed: h.Seed, Took: time.Since(began), Interrupted: ctx.Err() != nil, Lost: h.Parallel - len(results)}
+	sum := summary.Summary{Seed: h.Seed, Took: time.Since(began), Interrupted: ctx.Err() != nil, Lost: h.Parallel - len(results)}
 	var packed [][]byte
 	for _, r := range results {
 		packed = append(packed, r.Hunt)
 		sum.LostPods += r.LostPods
 	}
-	return hunt.Join(sum, packed, h.Dir, h.command)
+	return summary.Join(sum, packed, h.Dir, h.command)
 }
 
 // partArguments implements campaign.Campaign.Arguments.
@@ -143,17 +143,17 @@ func (h *huntOptions) runPart(ctx context.Context) error {
 	h.Seed += uint64(h.part) * partSeeds
 	h.Deadline = time.Now().Add(max(partShortest, time.Until(time.Unix(until, 0))))
 	h.Parallel = 2 // a pod sees all cores of its machine, but shares them with other pods
-	summary, err := h.here(ctx, standardError, p)
+	hunted, err := h.here(ctx, standardError, p)
 	err = cmp.Or(ctx.Err(), err)
-	if err != nil && summary.Verdict != chaos.Fail { // Kubernetes then starts the part again, which would lose a finding
+	if err != nil && hunted.Verdict != chaos.Fail { // Kubernetes then starts the part again, which would lose a finding
 		return err
 	}
 
 	var r campaign.Result
-	if summary.Verdict == chaos.Fail {
+	if hunted.Verdict == chaos.Fail {
 		r.Failed = 1
 	}
-	if r.Hunt, err = summary.Pack(packedMax); err != nil {
+	if r.Hunt, err = hunted.Pack(packedMax); err != nil {
 		return err
 	}
 	return r.Write(h.result)

@@ -9,19 +9,19 @@ import (
 
 	"raftlab/chaos"
 	"raftlab/chaos/campaign"
-	"raftlab/chaos/internal/search/hunt"
+	"raftlab/chaos/internal/search/summary"
 	"raftlab/harness/testenv"
 	"raftlab/internal/programfile"
 )
 
 // huntInPods runs a hunt with two parts, and returns its exit code and its output in one line. A script replaces kubectl: `job` and `pods`
 // answer the queries for the Job and its pods. The file `part` has the result of a part with the given findings.
-func huntInPods(t *testing.T, job, pods string, findings []*hunt.Finding, flags ...string) (int, string) {
+func huntInPods(t *testing.T, job, pods string, findings []*summary.Finding, flags ...string) (int, string) {
 	t.Helper()
 	testenv.Slow(t)
 	t.Parallel()
 	dir := t.TempDir()
-	packed, err := hunt.Summary{Runs: map[string]int{"PASS": 3}, Faults: map[string]hunt.Injections{"pause": {Proven: 2}}, Findings: findings}.Pack(packedMax)
+	packed, err := summary.Summary{Runs: map[string]int{"PASS": 3}, Faults: map[string]summary.Injections{"pause": {Proven: 2}}, Findings: findings}.Pack(packedMax)
 	script := "#!/bin/sh\ncd " + dir + "\ncase \"$*\" in\n*\" create \"*) printf job;;\n*\"get job\"*) " + job + ";;\n*\"get pods\"*) " + pods + ";;\nesac\n"
 	if err = errors.Join(err, campaign.Result{Failed: len(findings), Hunt: packed}.Write(filepath.Join(dir, "part")), programfile.Write(filepath.Join(dir, "kubectl"), script)); err != nil {
 		t.Fatal(err)
@@ -40,7 +40,7 @@ func TestAHuntSaysThatTheRunsOfALostPodAreNotCounted(t *testing.T) {
 func TestAHuntUntilFailWaitsForNoOtherPodAfterAFinding(t *testing.T) {
 	// The Job ends only at the second query, and only then has part 1 a result.
 	code, said := huntInPods(t, "[ ! -e asked ] || { echo 'Complete: done'; touch ended; }; touch asked", `echo "0 $(cat part)"; [ ! -e ended ] || echo "1 $(cat part)"`,
-		[]*hunt.Finding{{Repeated: 1, Tries: 1}}, "--until-fail")
+		[]*summary.Finding{{Repeated: 1, Tries: 1}}, "--until-fail")
 	if code != chaos.ExitFail || !strings.Contains(said, "not counted: 1 part without a result") {
 		t.Errorf("exit code %d: %s", code, said)
 	}

@@ -17,7 +17,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"raftlab/chaos/internal/search/hunt"
+	"raftlab/chaos/internal/search/summary"
 	"raftlab/chaos/report"
 	"raftlab/linearizability"
 	"raftlab/linearizability/judge"
@@ -100,27 +100,27 @@ the folder --out (default: runs/merged). It exits like a hunt. If a shard is mis
 func mergeShards(stdout io.Writer, dirs []string, out string, open bool) error {
 	for _, dir := range dirs {
 		if !isHunt(dir) {
-			return usage("%s is no finished hunt: it has no %s", dir, hunt.DataFile)
+			return usage("%s is no finished hunt: it has no %s", dir, summary.DataFile)
 		}
 	}
 
 	// Any other folder may have files with the same names, such as the team's known.yml.
 	present, _ := os.ReadDir(out) // Merge reports a folder that it cannot write
-	earlier, _ := hunt.Read(out)
+	earlier, _ := summary.Read(out)
 	if len(present) > 0 && !earlier.Merged {
 		return usage("--out %s is not empty, and is no merged hunt; choose a new folder", out)
 	}
 
-	summary, err := hunt.Merge(dirs, out)
-	if summary.Verdict == "" {
+	hunted, err := summary.Merge(dirs, out)
+	if hunted.Verdict == "" {
 		return usage("%w", err)
 	} else if err != nil {
 		return usage("--out: %w", err)
 	}
 	if open {
-		err = show(filepath.Join(out, hunt.IndexFile))
+		err = show(filepath.Join(out, summary.IndexFile))
 	}
-	return concludeHunt(stdout, summary, out, err)
+	return concludeHunt(stdout, hunted, out, err)
 }
 
 // drawable reports whether the path is a history file or a store directory of Jepsen, and not a run directory.

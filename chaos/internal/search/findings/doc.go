@@ -22,5 +22,5 @@
 // A variant stands for each run that has at least its conditions, so such a run is only counted. Shrinking takes conditions away, and
 // Set.Merge then removes the variants for which another one stands. The best variant is the example, which the user sees first.
 //
-// Whether a variant counts against the system is another question. Package hunt answers it, and this package only reads the Status.
+// Whether a variant counts against the system is another question. Package clusterhunt answers it, and this package only reads the Status.
 package findings

@@ -12,45 +12,14 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 
-	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/search/summary"
 )
 
-// Code says how much of a program's own module the runs have executed. It leaves out generated files.
-type Code struct {
-	Blocks    Share `json:"blocks"`
-	Functions Share `json:"functions"`
-	Handlers  Share `json:"error_handlers"` // without those that end the process, which then loses its counters
-	// Missed lists up to missedMax functions with code that no run has reached, the most telling first. More is the number of the others.
-	Missed []Missed `json:"missed,omitempty"`
-	More   int      `json:"more,omitempty"`
-}
-
-// Share is a number of things, and how many of them some run has reached.
-type Share struct {
-	Reached int `json:"reached"`
-	Of      int `json:"of"`
-}
-
-func (s Share) String() string {
-	return humanize.Thousands(s.Reached) + " of " + humanize.Thousands(s.Of)
-}
-
-func (s *Share) add(reached bool) {
-	s.Of++
-	if reached {
-		s.Reached++
-	}
-}
-
-// Missed is a function that no run has called, or that has handlers of errors that no run has entered.
-type Missed struct {
-	Place    string `json:"place"` // import path, file and line
-	Function string `json:"function"`
-	Handlers []int  `json:"handlers,omitempty"` // their lines; empty if no run has called the function
-
+// rankedMiss has the size zero if the runs have missed nothing.
+type rankedMiss struct {
+	summary.Missed
 	rank, size int
 }
 
@@ -64,7 +33,8 @@ const (
 	unusedFunction
 )
 
-const coverageFile = "coverage.txt"
+// CoverageFile is in the directory of a run with --cover.
+const CoverageFile = "coverage.txt"
 
 // function is a function of the program, with the literals in it. Each block is the signal that a run has if it executes the block.
 type function struct {
@@ -89,7 +59,7 @@ type block struct {
 func readFunctions(run string, dirs map[string]string) (all []function, err error) {
 	files := readBlocks(run)
 	if len(files) == 0 {
-		return nil, fmt.Errorf("the first run has written no %s", coverageFile)
+		return nil, fmt.Errorf("the first run has written no %s", CoverageFile)
 	}
 
 	for _, name := range slices.Sorted(maps.Keys(files)) {
@@ -119,7 +89,7 @@ func readFunctions(run string, dirs map[string]string) (all []function, err erro
 // readBlocks returns the blocks in the coverage of a run, by their file.
 func readBlocks(run string) map[string][]block {
 	files := map[string][]block{}
-	eachLine(filepath.Join(run, coverageFile), func(line []byte) {
+	eachLine(filepath.Join(run, CoverageFile), func(line []byte) {
 		name, place, _ := strings.Cut(string(line), ":")
 		var b block
 		if _, err := fmt.Sscanf(place, "%d.%d,", &b.line, &b.column); err == nil {
@@ -195,37 +165,41 @@ func exits(s ast.Stmt) bool {
 }
 
 // codeOf returns what the runs with these signals have left out, or nil if there are no functions.
-func codeOf(functions []function, seen signals) *Code {
+func codeOf(functions []function, seen signals) *summary.Code {
 	if len(functions) == 0 {
 		return nil
 	}
 
-	c := &Code{}
+	c := &summary.Code{}
+	var missed []rankedMiss
 	for _, f := range functions {
 		if len(f.blocks) > 0 { // otherwise it has no counters, as a function with the name _
-			c.add(f, seen)
+			missed = append(missed, f.countIn(c, seen))
 		}
 	}
 
-	slices.SortStableFunc(c.Missed, func(a, b Missed) int { return cmp.Or(a.rank-b.rank, b.size-a.size) })
-	c.More = max(0, len(c.Missed)-missedMax)
-	c.Missed = c.Missed[:len(c.Missed)-c.More]
+	missed = slices.DeleteFunc(missed, func(m rankedMiss) bool { return m.size == 0 })
+	slices.SortStableFunc(missed, func(a, b rankedMiss) int { return cmp.Or(a.rank-b.rank, b.size-a.size) })
+	c.More = max(0, len(missed)-missedMax)
+	for _, m := range missed[:len(missed)-c.More] {
+		c.Missed = append(c.Missed, m.Missed)
+	}
 	return c
 }
 
-// add counts a function, and lists it if the runs have missed it or one of its handlers.
-func (c *Code) add(f function, seen signals) {
+// countIn counts a function, and returns what the runs have missed of it.
+func (f function) countIn(c *summary.Code, seen signals) rankedMiss {
 	ran := func(block signal) bool { return seen[block] }
 	called := slices.ContainsFunc(f.blocks, ran)
-	c.Functions.add(called)
+	c.Functions.Add(called)
 	for _, b := range f.blocks {
-		c.Blocks.add(ran(b))
+		c.Blocks.Add(ran(b))
 	}
 
-	m := Missed{Place: f.place, Function: f.name, rank: returningHandler}
+	m := rankedMiss{Missed: summary.Missed{Place: f.place, Function: f.name}, rank: returningHandler}
 	for _, h := range f.handlers {
 		entered := slices.ContainsFunc(h.blocks, ran)
-		c.Handlers.add(entered)
+		c.Handlers.Add(entered)
 		if entered || !called {
 			continue
 		}
@@ -244,43 +218,5 @@ func (c *Code) add(f function, seen signals) {
 			m.rank = unusedRecovery
 		}
 	}
-	if m.size > 0 {
-		c.Missed = append(c.Missed, m)
-	}
-}
-
-func (c *Code) counts() string {
-	return fmt.Sprintf("%s functions, %s blocks, and %s handlers of errors", c.Functions, c.Blocks, c.Handlers)
-}
-
-// section returns the part of the page about the code.
-func (c *Code) section() string {
-	var b strings.Builder
-	fmt.Fprintf(&b, "\n## Code that no run has reached\n\nThe runs reached %s. Generated files do not count. ", c.counts())
-	b.WriteString("A process that exits by itself loses its counters, so what only such processes have executed is listed too.\n")
-
-	if len(c.Missed) > 0 {
-		b.WriteString("\n| function | place | not reached |\n|---|---|---|\n")
-	}
-	for _, m := range c.Missed {
-		fmt.Fprintf(&b, "| %s | %s | %s |\n", humanize.Markdown(m.Function), humanize.Markdown(m.Place), m.what())
-	}
-
-	if c.More > 0 {
-		fmt.Fprintf(&b, "\nThe table begins with code for recovery and errors, and leaves out %s.\n",
-			humanize.Count(c.More, "further function"))
-	}
-	return b.String()
-}
-
-func (m Missed) what() string {
-	if len(m.Handlers) == 0 {
-		return "all of it"
-	}
-
-	var lines []string
-	for _, line := range m.Handlers {
-		lines = append(lines, strconv.Itoa(line))
-	}
-	return "the handling of errors at line " + humanize.List(lines)
+	return m
 }

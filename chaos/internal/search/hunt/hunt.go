@@ -4,9 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -15,12 +13,13 @@ import (
 	"raftlab/chaos/internal/application"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/search/known"
+	"raftlab/chaos/internal/search/summary"
 	"raftlab/chaos/internal/search/swarm"
 	"raftlab/chaos/schedule"
 	"raftlab/chaos/verdict"
 )
 
-// Hunt describes a search. All fields except ExecuteAs, Packages, Replay, Runs, CPU, UntilFail and Application are required.
+// Hunt describes a search. ExecuteAs, Packages, Replay, and the fields from Runs on are optional.
 type Hunt struct {
 	// Execute executes the schedule in a file, and makes the run directory below `out`. It returns an error if there is no verdict.
 	// After the end of ctx, it returns soon, with the verdict on the operations so far. No fault begins later than `within` after the
@@ -28,9 +27,9 @@ type Hunt struct {
 	Execute func(ctx context.Context, file, out string, within time.Duration) (verdict.Result, error)
 	// ExecuteAs is like Execute, but the run is judged by this model. It is nil if the user has named the model.
 	ExecuteAs func(ctx context.Context, model, file, out string, within time.Duration) (verdict.Result, error)
-	// Space returns the runs that fit the system. It gets the result of a run without faults. If `exclusive` is not empty,
+	// SpaceAfter returns the runs that fit the system. It gets the result of a run without faults. If `exclusive` is not empty,
 	// it says why runs cannot execute at the same time.
-	Space func(calm verdict.Result) (space *swarm.Space, exclusive string, err error)
+	SpaceAfter func(calm verdict.Result) (space *swarm.Space, exclusive string, err error)
 	// Command returns the command with which a user executes the schedule in a file.
 	Command func(file string) string
 	// Packages returns the directory of each Go package of the program, by its import path. It is nil unless the runs write their coverage.
@@ -49,6 +48,13 @@ type Hunt struct {
 	CPU       time.Duration // no run is drawn after CPU.spent has reached it; 0 means no limit
 	UntilFail bool          // end after the first finding
 
+	Until   summary.Until
+	Shard   summary.Shard
+	Known   []known.Finding
+	Earlier []string // the folders of earlier hunts
+	// Status shows the line of progress in a terminal. Without it, the hunt says this line after a silence.
+	Status func(line string)
+
 	Application
 }
 
@@ -62,54 +68,41 @@ type Application struct {
 	Room func() (copies int, why string)
 	// Busy returns the share of the cores that has been busy of late. With Room, a further copy starts only while cores are idle.
 	Busy func(span time.Duration) float64
-	// Status shows the line of progress in a terminal. Without it, the hunt says this line after a silence.
-	Status func(line string)
 
-	Folder  string // the value of --system
-	Until   Until
-	Shard   Shard
-	Known   []known.Finding
-	Earlier []string // the folders of earlier hunts
+	Folder string // the value of --system
 }
 
-// state is a hunt in progress.
-type state struct {
+// State is a hunt in progress.
+type State struct {
 	Hunt
-	space    *swarm.Space
-	drawing  *drawing // of a cluster, after the first run
-	listing  *listing // of an application, after the first run
+	Space    *swarm.Space
 	progress *progress
 	code     []function
-	began    time.Time
-	end      context.CancelFunc
+	Began    time.Time
+	End      context.CancelFunc
 	real     chan struct{} // has an element while a worker uses Replay
-	oneCopy  bool          // a second copy of the system cannot run on this machine
+	OneCopy  bool          // a second copy of the system cannot run on this machine
 	// machine has Parallel shares. A run takes one, or all of them if it must be alone.
 	machine *semaphore.Weighted
 
-	mu      sync.Mutex
-	summary Summary
-	found   findingSet // from which publish makes the findings of the summary
-	reached signals    // by any run
+	sync.Mutex // guards the fields below, and those of the search that embeds the state
 
-	drawn   int // number of runs that the search has begun
+	Summary summary.Summary
+	reached signals // by any run
+
+	Drawn   int // number of runs that the search has begun
 	named   int // number of directories of runs
-	broken  int // number of the latest runs that had no verdict
-	workers int // number of runs that may execute at a time
-	working int // number of workers that have not ended
+	Broken  int // number of the latest runs that had no verdict
+	Workers int // number of runs that may execute at a time
 
-	longestSearch time.Duration // of the drawn runs, in real time
-
-	examining []*Variant // by a worker, now
+	LongestSearch time.Duration // of the drawn runs, in real time
 }
 
-// calmSchedule is the first run. It builds what the other runs need, and shows whether the system and its client work at all.
-var calmSchedule = schedule.Schedule{End: time.Second}
-
-// Run searches until the deadline or the end of ctx, and writes the summary. It returns an error if the search could not begin.
-func (h Hunt) Run(ctx context.Context) (Summary, error) {
-	s := &state{Hunt: h, began: time.Now(), reached: signals{}, real: make(chan struct{}, 1)}
-	s.summary.Seed = h.Seed
+// Conduct calls `search` with a context that ends in time for the deadline, and writes the summary. An error of `search` means that it
+// could not begin.
+func (h Hunt) Conduct(ctx context.Context, search func(context.Context, *State) error) (summary.Summary, error) {
+	s := &State{Hunt: h, Began: time.Now(), reached: signals{}, real: make(chan struct{}, 1)}
+	s.Summary.Seed = h.Seed
 	s.setWorkers(h.Parallel)
 	s.progress = startProgress(h)
 	defer s.progress.stop()
@@ -117,71 +110,46 @@ func (h Hunt) Run(ctx context.Context) (Summary, error) {
 
 	searching, end := context.WithDeadline(ctx, h.Deadline.Add(-closingTime(time.Until(h.Deadline))))
 	defer end()
-	s.end = end
-	err := s.begin(searching)
-	if err != nil && len(s.summary.Findings) == 0 {
-		return s.summary, err
+	s.End = end
+	err := search(searching, s)
+	if err != nil && len(s.Summary.Findings) == 0 {
+		return s.Summary, err
 	}
 
-	switch {
-	case err != nil:
-	case s.listing != nil:
-		s.listing.search(searching)
-	default:
-		s.search(searching)
-		s.merge()
-	}
-
-	summary := s.concluded(ctx.Err() != nil)
-	return summary, errors.Join(err, summary.Write(h.Dir))
-}
-
-// search returns when all workers have ended.
-func (s *state) search(ctx context.Context) {
-	var workers sync.WaitGroup
-	s.working = s.Parallel
-	for range s.Parallel {
-		workers.Go(func() {
-			for ctx.Err() == nil && s.work(ctx) {
-			}
-		})
-	}
-	workers.Wait()
+	result := s.concluded(ctx.Err() != nil)
+	return result, errors.Join(err, result.Write(h.Dir))
 }
 
 // setWorkers sets the number of runs at a time. No run may execute now.
-func (s *state) setWorkers(n int) {
+func (s *State) setWorkers(n int) {
 	s.Parallel = n
-	s.workers = n
-	s.summary.Parallel = n
+	s.Workers = n
+	s.Summary.Parallel = n
 	s.machine = semaphore.NewWeighted(int64(n))
 }
 
 // concluded returns the summary of the hunt so far.
-func (s *state) concluded(interrupted bool) Summary {
-	summary := s.summary
-	summary.Findings = slices.Clone(s.summary.Findings)
-	if summary.Table == nil {
-		summary.Findings = findingsOf(&s.found)
-	}
-	summary.Interrupted = interrupted
-	summary.Took = time.Since(s.began)
+func (s *State) concluded(interrupted bool) summary.Summary {
+	result := s.Summary
+	result.Findings = slices.Clone(s.Summary.Findings)
+	result.Interrupted = interrupted
+	result.Took = time.Since(s.Began)
 
-	summary.Signals = len(s.reached)
-	summary.Unreached = s.reached.unreached()
-	summary.Code = codeOf(s.code, s.reached)
+	result.Signals = len(s.reached)
+	result.Unreached = s.reached.unreached()
+	result.Code = codeOf(s.code, s.reached)
 
-	hadRunsLeft := s.Runs == 0 || summary.ended() <= s.Runs
-	summary.Pace.OutOfTime = hadRunsLeft && !interrupted && !summary.GaveUp
+	hadRunsLeft := s.Runs == 0 || result.Ended() <= s.Runs
+	result.Pace.OutOfTime = hadRunsLeft && !interrupted && !result.GaveUp
 
-	summary.conclude()
-	return summary
+	result.Conclude()
+	return result
 }
 
-// save writes the summary so far, so that the findings outlive a hunt that is killed.
-func (s *state) save() {
-	summary := s.concluded(true)
-	if err := summary.Write(s.Dir); err != nil {
+// Save writes the summary so far, so that the findings outlive a hunt that is killed.
+func (s *State) Save() {
+	result := s.concluded(true)
+	if err := result.Write(s.Dir); err != nil {
 		s.Say("the summary is not saved yet: " + humanize.OneLine(err))
 	}
 }
@@ -189,111 +157,66 @@ func (s *state) save() {
 // closingTime is the time that interrupted runs need to heal their faults and to judge their histories.
 func closingTime(total time.Duration) time.Duration { return min(10*time.Second, total/8) }
 
-// begin executes the run without faults, and finds out which runs fit the system.
-func (s *state) begin(ctx context.Context) error {
+// ErrNoFirstRun says that the first run had no time to end.
+var ErrNoFirstRun = errors.New("the hunt ended during its first run, which has no faults; " +
+	"if the system needs so long to build and start, give more time with --for")
+
+// RunFirst executes the run without faults. It builds what the other runs need, and shows whether the system and its client work at all.
+func (s *State) RunFirst(ctx context.Context, load schedule.Load, guide application.Guide) (*Outcome, error) {
 	s.Say("first a run without faults, to see whether the system and its clients work; it also builds them, which can take minutes")
-	run := calmSchedule
-	run.Seed = s.Seed
-	first := outcome{run: run, about: "no faults"}
-	if s.Unseen != nil {
-		first.run.Load = s.Unseen.Load() // its baseline must fit the load of the list
-		first.guide = s.passOnAdvice
-	}
-	o := s.execute(ctx, first)
+	o := s.Run(ctx, Outcome{Run: schedule.Schedule{Seed: s.Seed, Load: load, End: time.Second}, Label: "no faults", Guide: guide})
 
-	wrong := len(o.failure.Of(verdict.Safety)) > 0
-	cut := o.Interrupted && len(o.failure) == 0
 	switch {
-	case wrong: // a finding, and the search may show others
-	case o.err != nil:
-		return o.err
-	case cut && s.Unseen != nil:
-		return s.endUnseen(o)
-	case cut:
-		return errors.New("the hunt ended during its first run, which has no faults; " +
-			"if the system needs so long to build and start, give more time with --for")
+	case o.IsWrong(): // a finding, and the search may show others
+	case o.Err != nil:
+		return o, o.Err
+	case o.Interrupted && len(o.Symptoms) == 0:
+		return o, ErrNoFirstRun
 	case o.Verdict != verdict.Pass:
-		return fmt.Errorf("the system does not work without faults: %s; see %s", o.Reason, o.Dir)
+		return o, fmt.Errorf("the system does not work without faults: %s; see %s", o.Reason, o.Dir)
 	}
+	return o, nil
+}
 
-	space, exclusive, err := s.Space(o.Result)
-	if err != nil && wrong && s.Unseen != nil {
-		return errors.Join(err, s.endUnseen(o))
-	}
+// Fit finds out from the first run which runs fit the system, and says how many execute at a time.
+func (s *State) Fit(first *Outcome) (atATime string, err error) {
+	space, exclusive, err := s.SpaceAfter(first.Result)
 	if err != nil {
-		if wrong {
-			s.space = &swarm.Space{}
-			s.summary.describe(s.space, o.Result)
-			s.count(o)
-		}
-		return err
+		return "", err
 	}
-	s.space = space
-	s.weigh(o)
+	s.Space = space
+	s.weigh(first)
 
-	atATime := s.fitWorkers(exclusive)
-	s.summary.describe(s.space, o.Result)
-	uncovered := s.readCode(ctx, o.Dir)
-	if space.List != nil {
-		s.listing, err = newListing(s, o)
-		s.tell("at most " + atATime)
-		return err
-	}
-
-	if uncovered != nil {
-		s.summary.Gaps = append(s.summary.Gaps, swarm.Gap{What: codeGap, Why: humanize.OneLine(uncovered)})
-	}
-	s.drawing = newDrawing(s, o)
-	s.drawing.add(o)
-	s.count(o)
-	s.Say(fmt.Sprintf("drawing from %s of faults; %s", humanize.Count(len(s.summary.Faults), "type"), atATime))
-	return nil
+	atATime = s.fitWorkers(exclusive)
+	s.Summary.Describe(s.Space, first.Result)
+	return atATime, nil
 }
 
-// passOnAdvice is the guide of an application's first run.
-func (s *state) passOnAdvice(r application.Report) application.Order {
-	if r.Advice != "" {
-		s.event(r.Advice)
-	}
-	return application.Order{}
-}
-
-// endUnseen ends the hunt of an application whose first run has given it no list.
-func (s *state) endUnseen(first *outcome) (err error) {
-	s.space = &swarm.Space{List: s.Unseen}
-	s.summary.describe(s.space, verdict.Result{Summary: first.Summary})
-	s.listing, err = newListing(s, first)
-	s.end()
-	return err
-}
-
-// fitWorkers decides how many runs execute at a time, and says so. See Hunt.Space for `exclusive`.
-func (s *state) fitWorkers(exclusive string) string {
+// fitWorkers decides how many runs execute at a time, and says so. See Hunt.SpaceAfter for `exclusive`.
+func (s *State) fitWorkers(exclusive string) string {
 	why := ""
 	if s.Room != nil {
 		var runs int
 		runs, why = s.Room()
 		s.setWorkers(runs)
 	}
-	if exclusive != "" && s.workers > 1 {
+	if exclusive != "" && s.Workers > 1 {
 		s.setWorkers(1)
-		s.space.Gaps = append(s.space.Gaps, swarm.Gap{What: "several runs at a time", Why: exclusive})
+		s.Space.Gaps = append(s.Space.Gaps, swarm.Gap{What: "several runs at a time", Why: exclusive})
 		why = exclusive
 	}
 
-	s.oneCopy = exclusive != "" || why != "" && s.workers == 1
+	s.OneCopy = exclusive != "" || why != "" && s.Workers == 1
 
-	text := humanize.Count(s.workers, "run") + " at a time"
+	text := humanize.Count(s.Workers, "run") + " at a time"
 	if why != "" {
 		text += ", because " + why
 	}
 	return text
 }
 
-const codeGap = "a list of unreached code"
-
-// readCode reads the source at the start of the hunt, because the user may edit it later.
-func (s *state) readCode(ctx context.Context, run string) error {
+// ReadCode reads the source at the start of the hunt, because the user may edit it later.
+func (s *State) ReadCode(ctx context.Context, run string) error {
 	if s.Packages == nil {
 		return errors.New("needs a program in Go, and --backend virtual --cover")
 	}
@@ -306,108 +229,24 @@ func (s *state) readCode(ctx context.Context, run string) error {
 	return err
 }
 
-// work does one stage of the examination of a variant, or executes a new run. It returns false if this worker has nothing more to do.
-func (s *state) work(ctx context.Context) bool {
-	variant, run, ok := s.next(ctx)
-	switch {
-	case variant != nil:
-		s.examine(ctx, variant)
-	case ok:
-		o := s.execute(ctx, outcome{run: run.Schedule, about: run.About, model: s.modelFor(run.Schedule)})
-		s.count(o)
-		s.retryExcused(ctx, o)
-	}
-	return ok
-}
+// CountReached reports whether the search has begun Hunt.Runs runs.
+func (s *State) CountReached() bool { return s.Runs > 0 && s.Drawn >= s.Runs }
 
-// next returns the next work of a worker: a variant, or else a new run.
-func (s *state) next(ctx context.Context) (*Variant, swarm.Run, bool) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-
-	searchEnded := s.countReached() || s.cpuSpent()
-	variant := s.nextToExamine(searchEnded)
-
-	// The machine may have turned out to be too small. A surplus worker still examines, because the others may be in long runs.
-	isSurplus := s.working > s.workers
-	if variant == nil && !searchEnded && !isSurplus {
-		if run, fits := s.drawing.next(timeLeft(ctx)); fits {
-			s.drawn++
-			return nil, run, true
-		}
-		variant = s.nextToExamine(true)
-	}
-
-	if variant == nil {
-		s.working--
-		return nil, swarm.Run{}, false
-	}
-	s.examining = append(s.examining, variant)
-	return variant, swarm.Run{}, true
-}
-
-func (s *state) countReached() bool { return s.Runs > 0 && s.drawn >= s.Runs }
-
-func (s *state) cpuSpent() bool { return s.CPU > 0 && s.summary.CPU.spent() >= s.CPU }
-
-func timeLeft(ctx context.Context) time.Duration {
+// TimeLeft returns the time until the search must end.
+func TimeLeft(ctx context.Context) time.Duration {
 	deadline, _ := ctx.Deadline()
 	return time.Until(deadline)
 }
 
-// brokenMax is the number of runs in a row without a verdict after which a hunt gives up.
-const brokenMax = 6
-
-// indent begins a line that belongs to the line of a run.
-const indent = "        "
-
-// count adds a run of the search to the summary, and prints it.
-func (s *state) count(o *outcome) {
-	signals := readSignals(o.Result)
-
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	maps.Copy(s.reached, signals)
-	undecided := len(s.summary.Undecided)
-	word := s.summary.add(o)
-
-	at := time.Since(s.began).Round(time.Second)
-	lines := []string{fmt.Sprintf("%6s  %-11s %-52s %8s operations", at, word, o.about, humanize.Thousands(o.Counts.Operations))}
-	if len(s.summary.Undecided) > undecided && len(o.failure) == 0 { // the first run that had no verdict for this reason
-		lines = append(lines, humanize.Shorten(s.summary.Undecided[len(s.summary.Undecided)-1].Reason, lineMax))
-	}
-	lines = append(lines, s.file(o, o.failure, nil)...)
-	s.Say(strings.Join(lines, "\n"+indent))
-	s.release(o)
-
-	if word != stopped {
-		s.adaptToMachine(o)
-	}
-}
-
-// adaptToMachine lowers the number of workers, or ends the hunt, if the machine cannot execute the runs. The caller holds s.mu.
-func (s *state) adaptToMachine(o *outcome) {
-	if o.err != nil || o.Verdict == verdict.Environment {
-		s.noteBroken()
-		return
-	}
-
-	s.broken = 0
-	if o.busy && s.workers > (s.Parallel+1)/2 {
-		s.workers--
-		s.Say("the machine is overloaded; from now on, " + humanize.Count(s.workers, "run") + " at a time")
-	}
-}
-
-// noteBroken counts a run that could not be executed. The caller holds s.mu.
-func (s *state) noteBroken() {
-	s.broken++
+// NoteBroken counts a run that could not be executed. The caller holds s.
+func (s *State) NoteBroken() {
+	s.Broken++
 	switch {
-	case s.broken >= brokenMax:
-		s.summary.GaveUp = true
-		s.end()
-	case s.broken == brokenMax/2 && s.workers > 1:
-		s.workers = 1
+	case s.Broken >= summary.BrokenMax:
+		s.Summary.GaveUp = true
+		s.End()
+	case s.Broken == summary.BrokenMax/2 && s.Workers > 1:
+		s.Workers = 1
 		s.Say("several runs could not be executed; from now on, one run at a time")
 	}
 }

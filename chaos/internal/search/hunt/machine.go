@@ -7,10 +7,6 @@ import (
 	"runtime"
 	"strconv"
 	"strings"
-	"time"
-
-	"raftlab/chaos/fault"
-	"raftlab/chaos/verdict"
 )
 
 // waitersMax is the number of threads for each core above which a machine is overloaded. A node then waits for a core about as long as
@@ -54,22 +50,3 @@ func yielding(proc fs.FS) (threads int) {
 	}
 	return threads
 }
-
-// restartTimes measures how long the backend needs to end and start nodes. A process needs milliseconds, and a container seconds.
-type restartTimes struct {
-	total time.Duration
-	count int
-}
-
-func (r *restartTimes) add(run verdict.Result) {
-	for _, f := range run.Faults {
-		if f.Fault.Kind.Type().Impact.Nodes == fault.Ended && f.Evidence.Outcome == fault.Verified {
-			ending := f.InForce - f.From
-			starting := f.HealedAt - f.To
-			r.total += ending + starting
-			r.count++
-		}
-	}
-}
-
-func (r restartTimes) mean() time.Duration { return r.total / time.Duration(r.count) }

@@ -14,204 +14,208 @@ import (
 	"raftlab/chaos/internal/child"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/search/failure"
+	"raftlab/chaos/internal/search/summary"
 	"raftlab/chaos/internal/search/swarm"
 	"raftlab/chaos/schedule"
 	"raftlab/chaos/verdict"
 	"raftlab/linearizability"
 )
 
-// outcome is the result of one run.
-type outcome struct {
+// Outcome is the result of one run.
+type Outcome struct {
 	verdict.Result
-	run      schedule.Schedule
-	about    string // empty if it examines a finding
-	model    string // by which the hunt judges the run; see weaker.go
-	replayed string // directory of the run in virtual time that this one repeats with ordinary builds; otherwise empty
-	alone    bool   // no other run of the hunt can have slowed it down
-	examines bool   // it repeats or shrinks another run
+	Run      schedule.Schedule
+	Label    string // empty if it examines a finding
+	Model    string // by which the hunt judges the run; see weaker.go
+	Replayed string // directory of the run in virtual time that this one repeats with ordinary builds; otherwise empty
+	Alone    bool   // no other run of the hunt can have slowed it down
+	Examines bool   // it repeats or shrinks another run
 
-	within time.Duration     // in which its faults must begin; zero means no limit
-	guide  application.Guide // only for an application
+	Within time.Duration     // in which its faults must begin; zero means no limit
+	Guide  application.Guide // only for an application
+	// Prepare may change the run just before its start, when the hunt has so much time left. It is called with the lock.
+	Prepare func(o *Outcome, left time.Duration)
 
-	parent  string          // contains the schedule and the run directory
-	err     error           // why there is no verdict
-	elapsed time.Duration   // in real time
-	cpu     time.Duration   // of its processes
-	busy    bool            // clients waited too long, but the machine was overloaded
-	failure failure.Failure // the symptoms that count for this system
-	excuse  excuse          // of the long waits among them
-	kept    bool            // the summary names the run, so its files stay
+	parent   string          // contains the schedule and the run directory
+	Err      error           // why there is no verdict
+	Elapsed  time.Duration   // in real time
+	cpu      time.Duration   // of its processes
+	Busy     bool            // clients waited too long, but the machine was overloaded
+	Symptoms failure.Failure // the symptoms that count for this system
+	Excuse   summary.Excuse  // of the long waits among them
+	Kept     bool            // the summary names the run, so its files stay
 }
 
-// excuse is why a long wait does not count against the system.
-type excuse string
+// ScheduleFile is beside the directory of a run.
+const ScheduleFile = "schedule.txt"
 
-const (
-	overloaded excuse = "overloaded"
-	unpromised excuse = "not-promised"
-	labsDoubt  excuse = "lab" // see verdict.Check.Excused
-)
+// ScheduleFile returns the path of its schedule.
+func (o *Outcome) ScheduleFile() string { return filepath.Join(o.parent, ScheduleFile) }
 
-const scheduleFile = "schedule.txt"
+// Searches reports whether the hunt has drawn the run, or whether it is the first.
+func (o *Outcome) Searches() bool { return o.Label != "" }
 
-func (o *outcome) scheduleFile() string { return filepath.Join(o.parent, scheduleFile) }
-
-// searches reports whether the hunt has drawn the run, or whether it is the first.
-func (o *outcome) searches() bool { return o.about != "" }
-
-// execute executes the run that the first paragraph of the fields of o describes. If o.alone is true, it first waits for the end of all
+// Run executes the run that the first paragraph of the fields of o describes. If o.alone is true, it first waits for the end of all
 // other runs.
-func (s *state) execute(ctx context.Context, o outcome) *outcome {
-	s.mu.Lock()
+func (s *State) Run(ctx context.Context, o Outcome) *Outcome {
+	if o.Replayed != "" { // one at a time, because the containers of a project may have fixed names or ports
+		select {
+		case s.real <- struct{}{}:
+			defer func() { <-s.real }()
+		case <-ctx.Done():
+		}
+	}
+
+	s.Lock()
 	s.named++
 	o.parent = filepath.Join(s.Dir, "runs", fmt.Sprintf("%04d", s.named))
-	exact := s.space != nil && s.space.Virtual && o.replayed == "" // no other run can change its time
-	s.mu.Unlock()
+	exact := s.Space != nil && s.Space.Virtual && o.Replayed == "" // no other run can change its time
+	s.Unlock()
 
 	share := int64(1)
-	if o.alone && !exact {
+	if o.Alone && !exact {
 		share = int64(s.Parallel)
 	}
-	if o.guide != nil { // a listing counts its copies itself
+	if o.Guide != nil { // a listing counts its copies itself
 		share = 0
 	}
-	o.err = s.machine.Acquire(ctx, share)
-	if o.err == nil {
+	o.Err = s.machine.Acquire(ctx, share)
+	if o.Err == nil {
 		began := time.Now()
-		o.Result, o.err = s.launch(ctx, &o)
-		o.elapsed = time.Since(began)
+		o.Result, o.Err = s.launch(ctx, &o)
+		o.Elapsed = time.Since(began)
 
 		waited := len(failure.Of(o.Result).Of(verdict.Waiting, verdict.Recovery)) > 0
-		o.busy = waited && !exact && s.Overloaded()
+		o.Busy = waited && !exact && s.Overloaded()
 		s.machine.Release(share)
 	}
 
 	switch {
 	case o.Verdict == verdict.Fail: // even if a file of the run cannot be read
-		o.err = nil
+		o.Err = nil
 	case ctx.Err() != nil && o.Verdict != verdict.Pass:
 		o.Interrupted = true
-		o.err = nil
+		o.Err = nil
 	}
 	s.weigh(&o)
 
-	s.mu.Lock()
-	defer s.mu.Unlock()
+	s.Lock()
+	defer s.Unlock()
 	s.charge(&o)
-	if s.drawing != nil && o.replayed == "" {
-		s.drawing.add(&o)
-	}
 	return &o
 }
 
-func (s *state) launch(ctx context.Context, o *outcome) (verdict.Result, error) {
+func (s *State) launch(ctx context.Context, o *Outcome) (verdict.Result, error) {
 	if err := os.MkdirAll(o.parent, 0o755); err != nil {
 		return verdict.Result{}, err
 	}
 
-	output, ended := s.progress.follow(o, timeLeft(ctx))
+	output, ended := s.progress.follow(o, TimeLeft(ctx))
 	defer ended()
 	ctx = child.Followed(child.Metered(ctx, &o.cpu), output)
-	if o.replayed != "" {
-		return s.Replay(ctx, o.replayed, o.parent)
+	if o.Replayed != "" {
+		return s.Replay(ctx, o.Replayed, o.parent)
 	}
 
-	if s.drawing != nil {
-		s.mu.Lock()
-		s.drawing.bound(o, timeLeft(ctx))
-		s.mu.Unlock()
+	if o.Prepare != nil {
+		s.Lock()
+		o.Prepare(o, TimeLeft(ctx))
+		s.Unlock()
 	}
-	if err := os.WriteFile(o.scheduleFile(), []byte(o.run.String()), 0o644); err != nil {
+	if err := os.WriteFile(o.ScheduleFile(), []byte(o.Run.String()), 0o644); err != nil {
 		return verdict.Result{}, err
 	}
-	if o.guide != nil {
-		return s.Guided(ctx, o.scheduleFile(), o.parent, o.guide)
+	if o.Guide != nil {
+		return s.Guided(ctx, o.ScheduleFile(), o.parent, o.Guide)
 	}
-	if o.model != "" {
-		return s.ExecuteAs(ctx, o.model, o.scheduleFile(), o.parent, o.within)
+	if o.Model != "" {
+		return s.ExecuteAs(ctx, o.Model, o.ScheduleFile(), o.parent, o.Within)
 	}
-	return s.Execute(ctx, o.scheduleFile(), o.parent, o.within)
+	return s.Execute(ctx, o.ScheduleFile(), o.parent, o.Within)
 }
 
 // weigh sets the failure of a run, and the excuse of its long waits.
-func (s *state) weigh(o *outcome) {
-	o.failure = failure.Of(o.Result)
-	o.excuse = ""
+func (s *State) weigh(o *Outcome) {
+	o.Symptoms = failure.Of(o.Result)
+	o.Excuse = ""
 
-	promised := s.space == nil || !slices.Contains(s.space.NotPromised, swarm.Availability)
+	promised := s.Space == nil || !slices.Contains(s.Space.NotPromised, swarm.Availability)
 	if !promised {
-		o.failure = o.failure.Without(o.failure.Of(verdict.Waiting).Names())
+		o.Symptoms = o.Symptoms.Without(o.Symptoms.Of(verdict.Waiting).Names())
 	}
 
-	waited := len(o.failure.Of(verdict.Waiting, verdict.Recovery)) > 0
+	waited := len(o.Symptoms.Of(verdict.Waiting, verdict.Recovery)) > 0
 	excusedRecovery := failure.Excused(o.Result).Of(verdict.Recovery)
 	switch {
 	case !waited && len(excusedRecovery) > 0:
-		o.failure = append(o.failure, excusedRecovery...)
-		o.excuse = labsDoubt
+		o.Symptoms = append(o.Symptoms, excusedRecovery...)
+		o.Excuse = summary.LabsDoubt
 	case waited && !promised:
-		o.excuse = unpromised
-	case waited && o.busy:
-		o.excuse = overloaded
+		o.Excuse = summary.Unpromised
+	case waited && o.Busy:
+		o.Excuse = summary.Overloaded
 	}
 }
 
 // executedFaults returns the faults that the lab has not skipped.
-func (o *outcome) executedFaults() []fault.Record {
+func (o *Outcome) executedFaults() []fault.Record {
 	return slices.DeleteFunc(slices.Clone(o.Faults), func(r fault.Record) bool { return r.Evidence.Outcome == fault.Skipped })
 }
 
-// begun returns the schedule without the lines that the lab has skipped, or that its limit has kept from beginning.
-func (o *outcome) begun() schedule.Schedule {
+// Begun returns the schedule without the lines that the lab has skipped, or that its limit has kept from beginning.
+func (o *Outcome) Begun() schedule.Schedule {
 	executed := o.executedFaults()
 	if o.LimitReached == 0 && len(executed) == len(o.Faults) {
-		return o.run
+		return o.Run
 	}
-	return o.run.Cut(executed, o.ScheduleFrom, math.MaxInt64/2)
+	return o.Run.Cut(executed, o.ScheduleFrom, math.MaxInt64/2)
 }
 
-// until is like begun, but also leaves out the faults that follow these symptoms. It leaves at least one, because only a run without faults
+// Until is like begun, but also leaves out the faults that follow these symptoms. It leaves at least one, because only a run without faults
 // can show that none is needed.
-func (o *outcome) until(symptoms failure.Failure) schedule.Schedule {
+func (o *Outcome) Until(symptoms failure.Failure) schedule.Schedule {
 	at := symptoms.CutAt(o.Faults)
-	cut := o.run.Cut(o.executedFaults(), o.ScheduleFrom, at)
-	if at == 0 || len(kindsOf(cut)) == 0 {
-		return o.begun()
+	cut := o.Run.Cut(o.executedFaults(), o.ScheduleFrom, at)
+	if at == 0 || len(KindsOf(cut)) == 0 {
+		return o.Begun()
 	}
 	return cut
 }
 
-// repeats reports whether both runs had the same input.
-func (o *outcome) repeats(first *outcome) bool {
-	return o.run.String() == first.run.String() && o.replayed == first.replayed && o.model == first.model
+// Repeats reports whether both runs had the same input.
+func (o *Outcome) Repeats(first *Outcome) bool {
+	return o.Run.String() == first.Run.String() && o.Replayed == first.Replayed && o.Model == first.Model
 }
 
-// overwritten reports whether the run misses acknowledged writes that never come back. Its final reads need not prove the loss, because
+// Overwritten reports whether the run misses acknowledged writes that never come back. Its final reads need not prove the loss, because
 // clients may have replaced the values.
-func (o *outcome) overwritten() bool {
+func (o *Outcome) Overwritten() bool {
 	missed := func(k linearizability.KeyReport) bool {
 		return k.Explanation != nil && k.Explanation.Pattern == linearizability.LostWrite
 	}
 	return len(o.Missed.Old) == 0 && slices.ContainsFunc(o.Linearizable.Failing(), missed)
 }
 
-// shows reports whether the run has failed in the same way as the finding, and has no excuse for that.
-func (o *outcome) shows(f *Finding) bool {
-	return f.failure.Recurs(o.failure) && (f.Safety || o.excuse == "")
+// IsWrong reports whether the run has violated safety.
+func (o *Outcome) IsWrong() bool { return len(o.Symptoms.Of(verdict.Safety)) > 0 }
+
+// Shows reports whether the run has failed with the symptoms of a finding, and has no excuse for that.
+func (o *Outcome) Shows(f *summary.Finding, symptoms failure.Failure) bool {
+	return symptoms.Recurs(o.Symptoms) && (f.Safety || o.Excuse == "")
 }
 
-// tests reports whether the run could have shown the finding: it has run to its end, some strike has had an effect, and each check of the
-// finding has a result.
-func (o *outcome) tests(f *Finding) bool {
-	open := func(c verdict.Check) bool { return undecided(c) && slices.Contains(f.Checks, c.Name) }
+// Tests reports whether the run could have failed these checks: it has run to its end, some strike has had an effect, and each of them
+// has a result.
+func (o *Outcome) Tests(checks []string) bool {
+	open := func(c verdict.Check) bool { return undecided(c) && slices.Contains(checks, c.Name) }
 	effect := func(r fault.Record) bool { return r.Evidence.Outcome == fault.Verified }
 	strikes := slices.DeleteFunc(slices.Clone(o.Faults), func(r fault.Record) bool {
-		isPlanned := r.Number > 0 && r.Number <= len(o.run.Events)
-		return swarm.IsClosingRestart(r.Fault) || isPlanned && swarm.Background(o.run.Events[r.Number-1])
+		isPlanned := r.Number > 0 && r.Number <= len(o.Run.Events)
+		return swarm.IsClosingRestart(r.Fault) || isPlanned && swarm.Background(o.Run.Events[r.Number-1])
 	})
 
 	switch {
-	case o.err != nil || o.Interrupted || slices.ContainsFunc(o.Checks, open):
+	case o.Err != nil || o.Interrupted || slices.ContainsFunc(o.Checks, open):
 		return false
 	case swarm.Partly(o.Result):
 		return len(strikes) == 0 || slices.ContainsFunc(strikes, effect)
@@ -219,8 +223,8 @@ func (o *outcome) tests(f *Finding) bool {
 	return o.Verdict == verdict.Pass || o.Verdict == verdict.Fail
 }
 
-// recovered reports whether the run has had its final reads. Without them, a fault may have lost writes that no client has missed.
-func (o *outcome) recovered() bool {
+// Recovered reports whether the run has had its final reads. Without them, a fault may have lost writes that no client has missed.
+func (o *Outcome) Recovered() bool {
 	missed := func(c verdict.Check) bool {
 		return c.Is(verdict.Recovery) && (c.Verdict == verdict.Fail || undecided(c))
 	}
@@ -232,12 +236,29 @@ func undecided(c verdict.Check) bool {
 	return (c.Verdict == verdict.Unknown || c.Verdict == verdict.Environment) && !c.Is(verdict.Testing)
 }
 
-// release removes the files of a run, unless the summary names them. A run leaves some MB, and a long hunt has thousands.
-func (s *state) release(o *outcome) {
-	if o.kept {
+// Release removes the files of a run, unless the summary names them. A run leaves some MB, and a long hunt has thousands.
+func (s *State) Release(o *Outcome) {
+	if o.Kept {
 		return
 	}
 	if err := os.RemoveAll(o.parent); err != nil {
 		s.Say("not removed: " + humanize.OneLine(err))
+	}
+}
+
+// charge counts what a run has cost. The caller holds s.
+func (s *State) charge(o *Outcome) {
+	cpu := &s.Summary.CPU
+	switch {
+	case s.Space == nil:
+		cpu.First += o.cpu
+	case o.Replayed != "":
+		cpu.Ordinary += o.cpu
+	case o.Examines:
+		cpu.Examining += o.cpu
+		s.Summary.ExaminingTook += o.Elapsed
+	default:
+		cpu.Search += o.cpu
+		s.LongestSearch = max(s.LongestSearch, o.Elapsed)
 	}
 }

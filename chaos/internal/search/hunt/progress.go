@@ -11,6 +11,7 @@ import (
 
 	"raftlab/chaos/internal/child"
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/search/summary"
 )
 
 // The longest times in which the hunt of a cluster, and that of an application, print nothing into a log.
@@ -71,15 +72,16 @@ func (p *progress) say(line string) {
 	p.timer.Reset(p.silence)
 }
 
-func (p *progress) setStatus(status string) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.status = status
+// SetStatus sets the line of progress.
+func (s *State) SetStatus(status string) {
+	s.progress.mu.Lock()
+	defer s.progress.mu.Unlock()
+	s.progress.status = status
 }
 
 // follow returns the writer for the output of a run, which the hunt interrupts after `left`.
-func (p *progress) follow(o *outcome, left time.Duration) (output io.Writer, ended func()) {
-	about := cmp.Or(humanize.Shorten(o.about, lineMax/2), "examines a violation")
+func (p *progress) follow(o *Outcome, left time.Duration) (output io.Writer, ended func()) {
+	about := cmp.Or(humanize.Shorten(o.Label, summary.LineMax/2), "examines a violation")
 	run := &followed{name: fmt.Sprintf("run %s (%s)", filepath.Base(o.parent), about), until: time.Since(p.began) + left}
 
 	p.mu.Lock()
@@ -104,7 +106,7 @@ func (p *progress) remind() {
 		return
 	}
 	if p.show != nil {
-		said := "first run: " + cmp.Or(humanize.Shorten(p.runs[0].output.String(), lineMax), "it prepares its start")
+		said := "first run: " + cmp.Or(humanize.Shorten(p.runs[0].output.String(), summary.LineMax), "it prepares its start")
 		p.show(fmt.Sprintf("%6s  %s", time.Since(p.began).Round(time.Second), cmp.Or(p.status, said)))
 		return
 	}
@@ -113,6 +115,18 @@ func (p *progress) remind() {
 		humanize.Count(len(p.runs), "run"), p.runs[0].until.Round(time.Second)))
 	for _, run := range p.runs {
 		said := cmp.Or(run.output.String(), "it prepares its start")
-		p.print(indent + run.name + ": " + humanize.Shorten(said, lineMax))
+		p.print(summary.Indent + run.name + ": " + humanize.Shorten(said, summary.LineMax))
 	}
+}
+
+// Tell prints lines that belong to a finding.
+func (s *State) Tell(lines ...string) {
+	for _, line := range lines {
+		s.Say(summary.Indent + line)
+	}
+}
+
+// Event prints a line with the time.
+func (s *State) Event(line string) {
+	s.Say(fmt.Sprintf("%6s  %s", time.Since(s.Began).Round(time.Second), humanize.Printable(line)))
 }

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"bytes"
 	"encoding/json"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -40,7 +41,7 @@ func readSignals(run verdict.Result) signals {
 		eachLine(filepath.Join(node, harness.AssertionsFile), s.addAssertion)
 	}
 
-	eachLine(filepath.Join(run.Dir, coverageFile), func(line []byte) {
+	eachLine(filepath.Join(run.Dir, CoverageFile), func(line []byte) {
 		if block, ran := bytes.CutSuffix(line, []byte(" 1")); ran {
 			s[signal{executedBlock, string(block)}] = true
 		}
@@ -93,3 +94,6 @@ func (s signals) unreached() (messages []string) {
 	slices.Sort(messages)
 	return messages
 }
+
+// AddSignals takes note of the assertions and the code that a run has reached. The caller holds the lock.
+func (s *State) AddSignals(o *Outcome) { maps.Copy(s.reached, readSignals(o.Result)) }

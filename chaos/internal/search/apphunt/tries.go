@@ -1,0 +1,158 @@
+package apphunt
+
+import (
+	"cmp"
+	"slices"
+
+	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/application"
+	"raftlab/chaos/internal/search/hunt"
+	"raftlab/chaos/internal/search/ledger"
+	"raftlab/chaos/internal/steps"
+	"raftlab/chaos/verdict"
+	"raftlab/internal/sets"
+)
+
+// This file turns the record of a copy into a try for the ledger. The faults of a run have the order of the entries of its plan.
+
+// begunEntry is an entry with the records of its faults.
+type begunEntry struct {
+	ledger.Entry
+	faults   []fault.Record
+	roundEnd int // the number of the last fault of its round
+}
+
+func (b begunEntry) has(number int) bool {
+	return slices.ContainsFunc(b.faults, func(f fault.Record) bool { return f.Number == number })
+}
+
+func begunEntries(plan *ledger.Plan, faults []fault.Record) (all []begunEntry) {
+	last := 0
+	for _, round := range plan.Rounds {
+		roundEnd := last
+		for _, e := range round {
+			roundEnd += len(e.Events)
+		}
+
+		for _, e := range round {
+			first := last + 1
+			last += len(e.Events)
+			own := sets.Filter(faults, func(f fault.Record) bool { return first <= f.Number && f.Number <= last })
+			if len(own) == 0 {
+				return all
+			}
+			all = append(all, begunEntry{e, own, roundEnd})
+		}
+	}
+	return all
+}
+
+func tryOf(c *copyRun, o *hunt.Outcome) *ledger.Try {
+	try := &ledger.Try{Plan: c.plan}
+	seen := o.Application
+	if seen == nil {
+		return try
+	}
+	begun := begunEntries(c.plan, o.Faults)
+
+	var blamed []string
+	for _, check := range failedChecks(o) {
+		f := ledger.Failure{Check: check.Name, Blamed: blame(check.Name, begun, o)}
+		f.Proven = check.Verdict == verdict.Fail && check.Is(verdict.Safety)
+		f.Doubtful = check.Verdict != verdict.Fail || !c.controlled || !f.Proven && o.Excuse != ""
+		try.Failures = append(try.Failures, f)
+		blamed = append(blamed, f.Blamed...)
+	}
+
+	hadLastWatch := seen.Finished() && !o.Interrupted && o.Verdict != verdict.Environment
+	try.Complete = hadLastWatch && len(seen.Troubles())+len(try.Failures) == 0 && len(begun) == len(c.plan.Entries())
+	try.Lasted = seen.Ended - o.ScheduleFrom
+
+	for _, e := range begun {
+		result := resultOf(e, o, try.Complete)
+		if slices.Contains(blamed, e.Name()) {
+			result.Outcome = ledger.Unjudged
+		}
+		try.Results = append(try.Results, result)
+	}
+	return try
+}
+
+// failedChecks also has those that the verdict of the run has left open, for lack of a control or with an excuse.
+func failedChecks(o *hunt.Outcome) []verdict.Check {
+	names := o.Application.FailedChecks()
+	return sets.Filter(o.Checks, func(c verdict.Check) bool {
+		isFurther := c.Verdict == verdict.Fail && o.Application.Title(c.Name) == "" // such as an assertion in a service
+		return slices.Contains(names, c.Name) || isFurther
+	})
+}
+
+// blame returns the entries that may have caused a failure, the likeliest first. A service that breaks sends no more steps, so that is the
+// last one that has reached it.
+func blame(check string, begun []begunEntry, o *hunt.Outcome) (names []string) {
+	faults := o.Application.Blamed(o.Faults)[check]
+	blamed := sets.Filter(begun, func(e begunEntry) bool {
+		return slices.ContainsFunc(faults, func(f fault.Record) bool { return e.has(f.Number) })
+	})
+	if len(blamed) == 0 && len(begun) > 0 { // the probes look further back
+		return []string{begun[len(begun)-1].Name()}
+	}
+	slices.Reverse(blamed)
+
+	reached := sets.Filter(blamed, func(e begunEntry) bool {
+		isHit := func(t application.Trouble) bool {
+			return t.Check() == check && slices.Contains(e.faults[0].Nodes, t.Container)
+		}
+		return slices.ContainsFunc(o.Application.Troubles(), isHit)
+	})
+	for _, e := range slices.Concat(reached, blamed) {
+		names = fault.Union(names, []string{e.Name()})
+	}
+	return names
+}
+
+func resultOf(e begunEntry, o *hunt.Outcome, complete bool) ledger.Result {
+	seen := o.Application
+	healed := slices.MaxFunc(e.faults, func(a, b fault.Record) int { return cmp.Compare(a.HealedAt, b.HealedAt) }).HealedAt
+	recovery, recovered := recoveryAfter(e, seen)
+	result := ledger.Result{Took: recovery.Took, Watched: seen.Ended - healed}
+
+	lacksEvidence := func(f fault.Record) bool { return f.Evidence.Outcome != fault.Verified }
+	isBlurred := func(t steps.Trial) bool { return e.has(t.Number) && (t.Overtaken || t.Cut) }
+	// A service may fail long after it seemed to work, and only a wait for a recovery would notice.
+	worksLater := func(r application.Recovery) bool { return len(r.Troubles) == 0 && r.From+r.Took >= healed+seen.Bound }
+	isRipe := complete || slices.ContainsFunc(seen.Recoveries, worksLater)
+
+	switch {
+	case o.Verdict == verdict.Environment || o.Interrupted && !recovered:
+		result.Outcome = ledger.Cut
+	case seen.Excused():
+		result.Outcome = ledger.Excused
+	case !recovered && e.faults[0].Done() || len(e.faults) < len(e.Events) || slices.ContainsFunc(seen.Trials, isBlurred):
+		result.Outcome = ledger.Unjudged
+	case slices.ContainsFunc(e.faults, lacksEvidence):
+		result.Outcome = ledger.Missed
+	case !isRipe:
+		result.Outcome = ledger.Cut
+	case !seen.Observed(e.faults[0].Nodes) && e.Target != steps.Load: // the load shows its own recovery
+		result.Outcome = ledger.Unobserved
+	default:
+		result.Outcome = ledger.Recovered
+	}
+	return result
+}
+
+// recoveryAfter returns the wait after the round of an entry, and reports whether the services and the invariants were in order then.
+func recoveryAfter(e begunEntry, seen *application.Record) (application.Recovery, bool) {
+	waits := sets.Filter(seen.Recoveries, func(r application.Recovery) bool { return e.faults[0].Number <= r.Fault && r.Fault <= e.roundEnd })
+	if len(waits) == 0 {
+		return application.Recovery{}, false
+	}
+
+	recovery := waits[len(waits)-1]
+	unchecked := func(i application.Invariant) bool {
+		heldInTheEnd := i.Final && i.Output == ""
+		return !heldInTheEnd && (i.HeldAt == 0 || i.HeldAt < recovery.From)
+	}
+	return recovery, len(recovery.Troubles) == 0 && !slices.ContainsFunc(seen.Invariants, unchecked)
+}

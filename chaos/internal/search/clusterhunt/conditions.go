@@ -1,0 +1,66 @@
+package clusterhunt
+
+import (
+	"slices"
+
+	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/search/hunt"
+	"raftlab/chaos/internal/search/swarm"
+	"raftlab/chaos/schedule"
+)
+
+// This file reads from a schedule under which conditions its run has failed.
+
+// countOf returns the number of faults of one type.
+func countOf(run schedule.Schedule, kind string) (count int) {
+	for _, e := range run.Events {
+		if string(e.Fault.Kind) == kind && !swarm.Background(e) {
+			count++
+		}
+	}
+	return count
+}
+
+// commandsOf returns the commands that a schedule names, in the words of a title.
+func commandsOf(run schedule.Schedule) (words []string) {
+	for _, e := range run.Events {
+		name := e.Fault.Params["name"]
+		if e.Fault.Kind == fault.Command && name != "" && name != "all" {
+			words = fault.Union(words, []string{"the command " + name})
+		}
+	}
+	return words
+}
+
+// settingsOf returns the settings of a schedule, in the words of a title.
+func settingsOf(run schedule.Schedule) (words []string) {
+	for _, setting := range run.Settings {
+		words = append(words, "the setting "+setting)
+	}
+	return words
+}
+
+// unusual returns the workload of a run, unless it is the usual one.
+func unusual(run schedule.Schedule, workloads []string) string {
+	if slices.Index(workloads, run.Workload) <= 0 {
+		return ""
+	}
+	return run.Workload
+}
+
+// withoutLastRestart returns the schedule without the restart of all nodes that follows its other faults, if it has one.
+func withoutLastRestart(run schedule.Schedule) schedule.Schedule {
+	if len(run.Events) == 0 {
+		return run
+	}
+
+	last := run.Events[len(run.Events)-1].Fault
+	shorter := run
+	shorter.Events = run.Events[:len(run.Events)-1]
+
+	restartsAll := (last.Kind == fault.Crash || last.Kind == fault.Rolling) && last.Target == fault.All
+	if !restartsAll || len(hunt.KindsOf(shorter)) == 0 {
+		return run
+	}
+	return shorter
+}

@@ -1,0 +1,33 @@
+package clusterhunt
+
+import "time"
+
+// Long shrinking stops when examining has used one part in examiningParts of the time that all workers have. The cheap tries, which no
+// finding is refused, count for that part, but can go beyond it.
+const examiningParts = 7
+
+// affords reports whether the hunt has time for a further run that examines a finding and takes so long.
+func (s *searcher) affords(run time.Duration) bool {
+	s.Lock()
+	defer s.Unlock()
+	return s.UntilFail || s.fitsShare(run, s.CPU, s.Deadline) // no search follows the finding of UntilFail
+}
+
+// affordsVariant is like affords for a variant that is not the example. It gets only a part of the time that has passed, so that the rest
+// stays for the findings that come later. The caller holds s.
+func (s *searcher) affordsVariant(run time.Duration, searchEnded bool) bool {
+	if searchEnded {
+		return s.fitsShare(run, s.CPU, s.Deadline)
+	}
+	return s.fitsShare(run, min(s.CPU, s.Summary.CPU.Spent()), time.Now())
+}
+
+// fitsShare reports whether examining stays within its part of a hunt with these limits after a further run. Zero CPU time means no limit.
+func (s *searcher) fitsShare(run, cpu time.Duration, end time.Time) bool {
+	if cpu > 0 && s.Summary.CPU.Examining+run > cpu/examiningParts {
+		return false
+	}
+
+	all := (end.Sub(s.Began) - s.Summary.Pace.First) * time.Duration(s.Workers)
+	return s.Summary.ExaminingTook+run <= all/examiningParts
+}

@@ -1,0 +1,42 @@
+package clusterhunt
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"raftlab/chaos/internal/search/hunt"
+)
+
+// searchFirstMax limits the time for which awaitsSearch puts off the tries, so that a long hunt that is interrupted has had them.
+const searchFirstMax = 10 * time.Minute
+
+// awaitsSearch reports whether the tries of a variant wait, because they would take the only worker from the search for minutes. They do
+// not wait if the end of the hunt depends on them. The caller holds s.
+func (s *searcher) awaitsSearch(v *Variant, searchEnded bool) bool {
+	due := v.stage == lastTries && v.Ordinary != nil
+	searchFirst := min(s.Deadline.Sub(s.Began)*2/3, searchFirstMax)
+	fitsRun := time.Since(s.Began)+s.LongestSearch < searchFirst
+	return due && !s.UntilFail && s.Workers == 1 && !searchEnded && fitsRun
+}
+
+// tryOrdinary repeats the smallest run of a confirmed finding with ordinary builds, until the finding appears.
+func (s *searcher) tryOrdinary(ctx context.Context, f *Variant) {
+	s.Lock()
+	due := f.Ordinary != nil && f.Confirmed() && !f.merged
+	s.Unlock()
+	if !due {
+		return
+	}
+
+	r := f.Ordinary
+	for r.WantsTry() && ctx.Err() == nil {
+		o := s.execute(ctx, hunt.Outcome{Run: f.shown.Run, Replayed: f.Dir})
+
+		s.Lock()
+		o.CountAsOrdinary(&f.Finding, f.failure)
+		s.examined(o, f)
+		s.Unlock()
+	}
+	s.Tell(fmt.Sprintf("violation %d %s", f.Number, r))
+}

@@ -1,0 +1,54 @@
+package clusterhunt
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"testing"
+
+	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/search/hunt"
+	"raftlab/chaos/internal/search/summary"
+	"raftlab/chaos/internal/search/swarm"
+	"raftlab/chaos/verdict"
+)
+
+func TestTheSummarySaysWhetherAFindingAppearedWithOrdinaryBuilds(t *testing.T) {
+	failing := func(check string) verdict.Result {
+		return verdict.Result{Summary: verdict.Summary{Verdict: verdict.Fail, Reason: "it broke", Failure: safety}, Checks: []verdict.Check{{Name: check, Verdict: verdict.Fail}}}
+	}
+	passing := verdict.Result{Summary: verdict.Summary{Verdict: verdict.Pass}}
+	for _, c := range []struct {
+		tries []verdict.Result
+		then  error // nil: the next try lasts until the end of the hunt
+		want  string
+	}{
+		{[]verdict.Result{passing, failing("linearizable")}, nil, "also appeared with ordinary builds (backend process), in try 2."},
+		{[]verdict.Result{passing, passing, passing, failing("linearizable")}, nil, "did not appear in 3 tries with ordinary builds"},
+		{[]verdict.Result{failing("converged")}, nil, "differs each time; a try had the verdict FAIL: it broke."},
+		{nil, errors.New("no Docker"), "could not be tried with ordinary builds: no Docker."},
+		{nil, nil, "was not tried with ordinary builds, because the hunt ended"},
+	} {
+		s, dir, _ := hunted(t, failsUnder(fault.Pause, "linearizable"), func(h *hunt.Hunt, _ *swarm.Subject, _ context.CancelFunc) {
+			h.Parallel, h.UntilFail = 1, true
+			h.Replay = func(ctx context.Context, _, _ string) (r verdict.Result, err error) {
+				if len(c.tries) > 0 {
+					r, c.tries = c.tries[0], c.tries[1:]
+					r.Backend = "process"
+					return r, nil
+				} else if c.then != nil {
+					return r, c.then
+				}
+				<-ctx.Done()
+				return r, ctx.Err()
+			}
+		})
+		var terminal strings.Builder
+		s.Print(&terminal, dir)
+		for _, text := range []string{read(t, dir, summary.PageFile), strings.Join(strings.Fields(terminal.String()), " ")} {
+			if s.Verdict != verdict.Fail || !strings.Contains(strings.ReplaceAll(text, `\`, ""), c.want) {
+				t.Errorf("want FAIL and %q, got:\n%s", c.want, text)
+			}
+		}
+	}
+}

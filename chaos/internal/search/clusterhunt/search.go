@@ -1,0 +1,179 @@
+package clusterhunt
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"sync"
+	"time"
+
+	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/search/hunt"
+	"raftlab/chaos/internal/search/summary"
+	"raftlab/chaos/internal/search/swarm"
+	"raftlab/chaos/schedule"
+	"raftlab/chaos/verdict"
+)
+
+// searcher is the hunt of a cluster in progress.
+type searcher struct {
+	*hunt.State
+	drawing *drawing // nil during the first run
+
+	found     findingSet // from which publish makes the findings of the summary
+	examining []*Variant // by a worker, now
+	working   int        // number of workers that have not ended
+}
+
+// Run searches until the deadline or the end of ctx, and writes the summary. It returns an error if the search could not begin.
+func Run(ctx context.Context, h hunt.Hunt) (summary.Summary, error) {
+	return h.Conduct(ctx, func(ctx context.Context, shared *hunt.State) error {
+		s := &searcher{State: shared}
+		if err := s.begin(ctx); err != nil {
+			return err
+		}
+
+		s.search(ctx)
+		s.merge()
+		return nil
+	})
+}
+
+// begin executes the run without faults, and finds out which runs fit the system.
+func (s *searcher) begin(ctx context.Context) error {
+	o, err := s.RunFirst(ctx, schedule.Load{}, nil)
+	if err != nil {
+		return err
+	}
+
+	atATime, err := s.Fit(o)
+	if err != nil {
+		if o.IsWrong() {
+			s.Space = &swarm.Space{}
+			s.Summary.Describe(s.Space, o.Result)
+			s.count(o)
+		}
+		return err
+	}
+
+	if err := s.ReadCode(ctx, o.Dir); err != nil {
+		s.Summary.Gaps = append(s.Summary.Gaps, swarm.Gap{What: summary.CodeGap, Why: humanize.OneLine(err)})
+	}
+	s.drawing = newDrawing(s.State, o)
+	s.drawing.add(o)
+	s.count(o)
+	s.Say(fmt.Sprintf("drawing from %s of faults; %s", humanize.Count(len(s.Summary.Faults), "type"), atATime))
+	return nil
+}
+
+// execute is like State.Run, but limits the length of the run, and learns from it.
+func (s *searcher) execute(ctx context.Context, planned hunt.Outcome) *hunt.Outcome {
+	if s.drawing == nil || planned.Replayed != "" {
+		return s.State.Run(ctx, planned)
+	}
+
+	planned.Prepare = s.drawing.bound
+	o := s.State.Run(ctx, planned)
+
+	s.Lock()
+	defer s.Unlock()
+	s.drawing.add(o)
+	return o
+}
+
+// save writes the summary with the variants as they are now. The caller holds the lock.
+func (s *searcher) save() {
+	s.publish()
+	s.State.Save()
+}
+
+// search returns when all workers have ended.
+func (s *searcher) search(ctx context.Context) {
+	var workers sync.WaitGroup
+	s.working = s.Parallel
+	for range s.Parallel {
+		workers.Go(func() {
+			for ctx.Err() == nil && s.work(ctx) {
+			}
+		})
+	}
+	workers.Wait()
+}
+
+// work does one stage of the examination of a variant, or executes a new run. It returns false if this worker has nothing more to do.
+func (s *searcher) work(ctx context.Context) bool {
+	variant, run, ok := s.next(ctx)
+	switch {
+	case variant != nil:
+		s.examine(ctx, variant)
+	case ok:
+		o := s.execute(ctx, hunt.Outcome{Run: run.Schedule, Label: run.About, Model: s.modelFor(run.Schedule)})
+		s.count(o)
+		s.retryExcused(ctx, o)
+	}
+	return ok
+}
+
+// next returns the next work of a worker: a variant, or else a new run.
+func (s *searcher) next(ctx context.Context) (*Variant, swarm.Run, bool) {
+	s.Lock()
+	defer s.Unlock()
+
+	searchEnded := s.CountReached() || s.cpuSpent()
+	variant := s.nextToExamine(searchEnded)
+
+	// The machine may have turned out to be too small. A surplus worker still examines, because the others may be in long runs.
+	isSurplus := s.working > s.Workers
+	if variant == nil && !searchEnded && !isSurplus {
+		if run, fits := s.drawing.next(hunt.TimeLeft(ctx)); fits {
+			s.Drawn++
+			return nil, run, true
+		}
+		variant = s.nextToExamine(true)
+	}
+
+	if variant == nil {
+		s.working--
+		return nil, swarm.Run{}, false
+	}
+	s.examining = append(s.examining, variant)
+	return variant, swarm.Run{}, true
+}
+
+func (s *searcher) cpuSpent() bool { return s.CPU > 0 && s.Summary.CPU.Spent() >= s.CPU }
+
+// count adds a run of the search to the summary, and prints it.
+func (s *searcher) count(o *hunt.Outcome) {
+	s.Lock()
+	defer s.Unlock()
+	s.AddSignals(o)
+	undecided := len(s.Summary.Undecided)
+	word := s.AddRun(o)
+
+	at := time.Since(s.Began).Round(time.Second)
+	lines := []string{fmt.Sprintf("%6s  %-11s %-52s %8s operations", at, word, o.Label, humanize.Thousands(o.Counts.Operations))}
+	if len(s.Summary.Undecided) > undecided && len(o.Symptoms) == 0 { // the first run that had no verdict for this reason
+		lines = append(lines, humanize.Shorten(s.Summary.Undecided[len(s.Summary.Undecided)-1].Reason, summary.LineMax))
+	}
+	lines = append(lines, s.file(o, o.Symptoms, nil)...)
+	s.Say(strings.Join(lines, "\n"+summary.Indent))
+	s.Release(o)
+
+	if word != summary.Stopped {
+		s.adaptToMachine(o)
+	}
+}
+
+// adaptToMachine lowers the number of workers, or ends the hunt, if the machine cannot execute the runs. The caller holds s.
+func (s *searcher) adaptToMachine(o *hunt.Outcome) {
+	if o.Err != nil || o.Verdict == verdict.Environment {
+		s.NoteBroken()
+		return
+	}
+
+	s.Broken = 0
+	if o.Busy && s.Workers > (s.Parallel+1)/2 {
+		s.Workers--
+		s.Say("the machine is overloaded; from now on, " + humanize.Count(s.Workers, "run") + " at a time")
+	}
+}

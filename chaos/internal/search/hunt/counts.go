@@ -1,0 +1,123 @@
+package hunt
+
+import (
+	"cmp"
+	"slices"
+
+	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/search/failure"
+	"raftlab/chaos/internal/search/summary"
+	"raftlab/chaos/internal/search/swarm"
+	"raftlab/chaos/verdict"
+)
+
+// This file counts runs in the summary. The caller of each method of State holds the lock.
+
+// word returns the outcome of a run.
+func (o *Outcome) word() string {
+	open := func(c verdict.Check) bool { return undecided(c) && !c.Is(verdict.Waiting) }
+	unexcused := len(o.Symptoms) > 0 && o.Excuse == ""
+
+	switch {
+	case o.IsWrong() || unexcused:
+		return string(verdict.Fail)
+	case len(o.Symptoms) > 0:
+		return string(verdict.Unknown)
+	case o.Interrupted:
+		return summary.Stopped
+	case o.Err != nil:
+		return string(verdict.Environment)
+	case o.Verdict == verdict.Fail && slices.ContainsFunc(o.Checks, open):
+		return string(verdict.Unknown)
+	case o.Verdict == verdict.Fail:
+		return summary.Slow
+	case swarm.Partly(o.Result):
+		return summary.Partly
+	}
+	return string(o.Verdict)
+}
+
+// Judged reports whether the run has a verdict about the system.
+func (o *Outcome) Judged() bool {
+	return !slices.Contains([]string{string(verdict.Unknown), string(verdict.Environment), summary.Stopped}, o.word())
+}
+
+// AddRun counts a run of the search, and returns its outcome.
+func (s *State) AddRun(o *Outcome) (word string) {
+	word = o.word()
+	s.Summary.Runs[word]++
+	s.addPace(o)
+	s.Summary.Limits = fault.Union(s.Summary.Limits, o.Limits)
+
+	excused := func(c verdict.Check) bool { return c.Excused }
+	uncompared := func(c verdict.Check) bool { return c.Name == verdict.CopiesCheck && c.Verdict == verdict.Nothing }
+
+	switch {
+	case word == summary.Stopped && !slices.ContainsFunc(o.Checks, excused):
+	case o.Judged():
+		s.countKinds(o, summary.Injections{Judged: 1})
+		s.Summary.Operations += o.Counts.Operations
+		if slices.ContainsFunc(o.Checks, uncompared) {
+			s.Summary.UncomparedRuns++
+		}
+	case len(o.Symptoms) > 0: // a finding has the run
+		s.AddUndecided(word, o)
+	default:
+		s.AddUndecided(word, o)
+		s.countKinds(o, summary.Injections{Unjudged: 1})
+		if slices.ContainsFunc(o.Checks, excused) {
+			s.Summary.Excused++
+		}
+	}
+	return word
+}
+
+// countKinds adds `run` once to each type of fault that the run has injected.
+func (s *State) countKinds(o *Outcome, run summary.Injections) {
+	for kind, n := range s.Summary.Faults {
+		injected := func(f fault.Record) bool { return string(f.Fault.Kind) == kind && f.Evidence.Outcome != fault.Skipped }
+		if slices.ContainsFunc(o.Faults, injected) {
+			s.Summary.Faults[kind] = n.Plus(run)
+		}
+	}
+}
+
+// AddUndecided groups a run by its cause, and keeps the first run of each group.
+func (s *State) AddUndecided(word string, o *Outcome) {
+	u := summary.Undecided{Outcome: word, Runs: 1, Reason: o.Reason, Dir: cmp.Or(o.Dir, o.parent), Check: word}
+	wrong := failure.Excused(o.Result).Of(verdict.Safety)
+	open := slices.IndexFunc(o.Checks, undecided)
+
+	switch {
+	case len(wrong) > 0:
+		u.Check = "excused: " + wrong[0].Name()
+		u.Reason = wrong[0].Reason
+	case o.Err != nil:
+		u.Reason = humanize.OneLine(o.Err)
+	case o.Excuse != "":
+		u.Check = string(o.Excuse)
+		u.Reason = summary.Excuses[o.Excuse]
+	case o.Obstacle != "":
+		u.Check = string(o.Obstacle)
+	case open >= 0:
+		u.Check = o.Checks[open].Name
+		u.Reason = o.Checks[open].Name + ": " + o.Checks[open].Reason
+	}
+
+	if !s.Summary.JoinUndecided(u) {
+		o.Kept = true
+	}
+}
+
+// addPace counts a run, even one that the end of the hunt has stopped: it may be the only one with faults.
+func (s *State) addPace(o *Outcome) {
+	run := summary.Pace{Longest: o.Elapsed}
+	if s.Summary.Pace.First == 0 {
+		run = summary.Pace{First: o.Elapsed}
+	}
+	if o.Speed != nil {
+		run.Virtual = *o.Speed
+	}
+	s.Summary.Pace.Join(run)
+}

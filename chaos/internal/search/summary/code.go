@@ -1,0 +1,83 @@
+package summary
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+
+	"raftlab/chaos/internal/humanize"
+)
+
+// Code says how much of a program's own module the runs have executed. It leaves out generated files.
+type Code struct {
+	Blocks    Share `json:"blocks"`
+	Functions Share `json:"functions"`
+	Handlers  Share `json:"error_handlers"` // without those that end the process, which then loses its counters
+	// Missed lists some functions with code that no run has reached, the most telling first. More is the number of the others.
+	Missed []Missed `json:"missed,omitempty"`
+	More   int      `json:"more,omitempty"`
+}
+
+// Share is a number of things, and how many of them some run has reached.
+type Share struct {
+	Reached int `json:"reached"`
+	Of      int `json:"of"`
+}
+
+func (s Share) String() string {
+	return humanize.Thousands(s.Reached) + " of " + humanize.Thousands(s.Of)
+}
+
+// Add counts one more thing.
+func (s *Share) Add(reached bool) {
+	s.Of++
+	if reached {
+		s.Reached++
+	}
+}
+
+// Missed is a function that no run has called, or that has handlers of errors that no run has entered.
+type Missed struct {
+	Place    string `json:"place"` // import path, file and line
+	Function string `json:"function"`
+	Handlers []int  `json:"handlers,omitempty"` // their lines; empty if no run has called the function
+}
+
+func (c *Code) counts() string {
+	return fmt.Sprintf("%s functions, %s blocks, and %s handlers of errors", c.Functions, c.Blocks, c.Handlers)
+}
+
+// section returns the part of the page about the code.
+func (c *Code) section() string {
+	var b strings.Builder
+	fmt.Fprintf(&b, "\n## Code that no run has reached\n\nThe runs reached %s. Generated files do not count. ", c.counts())
+	b.WriteString("A process that exits by itself loses its counters, so what only such processes have executed is listed too.\n")
+
+	if len(c.Missed) > 0 {
+		b.WriteString("\n| function | place | not reached |\n|---|---|---|\n")
+	}
+	for _, m := range c.Missed {
+		fmt.Fprintf(&b, "| %s | %s | %s |\n", humanize.Markdown(m.Function), humanize.Markdown(m.Place), m.what())
+	}
+
+	if c.More > 0 {
+		fmt.Fprintf(&b, "\nThe table begins with code for recovery and errors, and leaves out %s.\n",
+			humanize.Count(c.More, "further function"))
+	}
+	return b.String()
+}
+
+func (m Missed) what() string {
+	if len(m.Handlers) == 0 {
+		return "all of it"
+	}
+
+	var lines []string
+	for _, line := range m.Handlers {
+		lines = append(lines, strconv.Itoa(line))
+	}
+	return "the handling of errors at line " + humanize.List(lines)
+}
+
+// CodeGap names the gap of a hunt without coverage.
+const CodeGap = "a list of unreached code"

@@ -1,0 +1,185 @@
+package summary
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/search/findings"
+	"raftlab/chaos/verdict"
+)
+
+// Conclude sets the verdict, and its reason, which is the last line of the hunt. PASS needs faults with evidence, more runs that were
+// judged than runs that were not, no type of fault that defeats the checks, and no finding that is still open.
+func (s *Summary) Conclude() {
+	s.Proven = 0
+	for _, n := range s.Faults {
+		s.Proven += n.Proven
+	}
+	slices.SortStableFunc(s.Findings, func(a, b *Finding) int { return cmp.Compare(b.weight(), a.weight()) })
+
+	if s.Table != nil {
+		s.Verdict, s.Reason = s.decideApplication()
+		s.Table = new(*s.Table)
+		s.Table.Data = s.dataChecked()
+		return
+	}
+
+	s.Verdict, s.Reason = s.decide()
+	s.Reason = strings.Join(append([]string{s.Reason}, s.excused()...), "; ")
+
+	few := s.Pace.OutOfTime && s.judgedRuns() < fewRuns
+	if pace := s.Pace.String(); few && s.Verdict != verdict.Fail && pace != "" {
+		s.Reason += "; the hunt judged few runs: " + pace
+	}
+}
+
+func (s *Summary) judgedRuns() int {
+	return s.Runs[string(verdict.Pass)] + s.Runs[Partly] + s.Runs[Slow] + s.Runs[string(verdict.Fail)]
+}
+
+func (s *Summary) decide() (verdict.Verdict, string) {
+	judged := s.judgedRuns()
+	unjudged := s.Runs[string(verdict.Unknown)] + s.Runs[string(verdict.Environment)]
+	confirmed := len(slices.DeleteFunc(slices.Clone(s.Findings), func(f *Finding) bool { return !f.Confirmed() }))
+
+	tried := fmt.Sprintf("%s with %s and %s", humanize.Count(judged, "run"), humanize.Count(s.Proven, "proven fault"),
+		humanize.Count(s.Operations, "operation"))
+
+	switch {
+	case confirmed > 0 && s.Proven == 0: // the faults of a run that never recovers are not counted
+		return verdict.Fail, humanize.Count(confirmed, "finding") + " in " + humanize.Count(judged, "run")
+	case confirmed > 0:
+		return verdict.Fail, humanize.Count(confirmed, "finding") + " in " + tried
+	case s.GaveUp:
+		return verdict.Environment, gaveUp
+	}
+
+	if doubt := s.doubt(tried, unjudged); doubt != "" {
+		return verdict.Unknown, doubt
+	}
+	return verdict.Pass, s.passed(tried, unjudged)
+}
+
+var gaveUp = fmt.Sprintf("the hunt ended early, because %d runs in a row could not be executed", BrokenMax)
+
+// doubt says why a hunt without a confirmed finding cannot pass. It is empty if it can.
+func (s *Summary) doubt(tried string, unjudged int) string {
+	open := len(s.Findings) > 0 && !s.Findings[0].IsDismissed()
+	defeating := s.kinds(Injections.defeats)
+
+	switch {
+	case s.Lost > 0:
+		return fmt.Sprintf("%s of the hunt left no result; the others found nothing in %s", humanize.Count(s.Lost, "part"), tried)
+	case slices.ContainsFunc(s.Findings, (*Finding).ofCopies):
+		return "the replicas differed at the end of a run, and the hunt could not tell whether one was wrong or only behind"
+	case open && s.Findings[0].isPersistent():
+		return "a run failed again alone: " + Excuses[cmp.Or(s.Findings[0].Excuse, Overloaded)]
+	case open:
+		return "clients waited too long in a run, and the hunt could not repeat this run often enough"
+	case s.Proven == 0:
+		return "no run with a proven fault was judged; give the hunt more time with --for"
+	case unjudged >= s.judgedRuns():
+		return fmt.Sprintf("%s had no verdict, and only %d were judged", humanize.Count(unjudged, "run"), s.judgedRuns())
+	case len(defeating) > 0:
+		return fmt.Sprintf("most runs with %s had no verdict, and the summary says why; the others found nothing in %s",
+			humanize.List(defeating), tried)
+	case s.Unrepeated > 0:
+		return "a run has excused a failed check or a slow start, and the hunt could not repeat this run alone"
+	}
+	return ""
+}
+
+// Ended returns the number of runs that had the time to end, with the run without faults.
+func (s *Summary) Ended() (runs int) {
+	for _, n := range s.Runs {
+		runs += n
+	}
+	return runs - s.Runs[Stopped]
+}
+
+// passed returns the reason of a PASS.
+func (s *Summary) passed(tried string, unjudged int) string {
+	reason := "no finding in " + tried
+	types := len(s.kinds(func(n Injections) bool { return n.Proven > 0 }))
+	share := fmt.Sprintf("%d of %d possible types of faults proven", types, len(s.Faults))
+	switch {
+	case 2*types < len(s.Faults):
+		reason = "weak evidence, with only " + share + ": " + reason
+	case types < len(s.Faults):
+		reason += "; " + share
+	}
+
+	if untried := s.Untried(); len(untried) > 0 {
+		reason += "; not proven yet: " + strings.Join(untried, ", ")
+	}
+	if s.Uncompared {
+		reason += "; replicas were not compared"
+	} else if s.UncomparedRuns > 0 {
+		reason += "; replicas were not compared in " + humanize.Count(s.UncomparedRuns, "run")
+	}
+	if len(s.Limits) > 0 {
+		reason += "; the summary names " + humanize.Count(len(s.Limits), "limit") + " of the runs"
+	}
+	if unjudged > 0 {
+		reason += "; " + humanize.Count(unjudged, "further run") + " had no verdict"
+	}
+	return reason
+}
+
+// excused returns a part of the last line for each kind of failed run that is in no confirmed finding.
+func (s *Summary) excused() (parts []string) {
+	dismissed, open := 0, 0
+	for _, f := range s.Findings {
+		if f.Status() >= findings.Repeated {
+			continue
+		}
+		for _, v := range f.AllVariants() {
+			if v.IsDismissed() {
+				dismissed += v.Runs
+			} else {
+				open += v.Runs
+			}
+		}
+	}
+
+	for _, group := range []struct {
+		runs int
+		rest string
+	}{
+		{open, "failed with a long wait that is not confirmed"},
+		{dismissed, "failed with a long wait, excused because it did not appear again alone"},
+		{s.Runs[Slow], "failed with a long wait, excused because availability is not promised"},
+		{s.Excused, "failed a check, excused because the system may not be to blame"},
+	} {
+		if group.runs > 0 {
+			parts = append(parts, humanize.Count(group.runs, "run")+" "+group.rest)
+		}
+	}
+
+	if len(s.LeftOut) > 0 {
+		parts = append(parts, "further violations of "+humanize.List(s.LeftOut)+" did not fit into the results of the parts")
+	}
+	return parts
+}
+
+// weight puts first the finding that decides the verdict. Pack keeps that one.
+func (f *Finding) weight() findings.Status {
+	if f.ofVirtualTime() || f.AwaitsContainers() {
+		return findings.Open
+	}
+	return f.Status()
+}
+
+// ExitCode returns the exit code of raftlab.
+func (s *Summary) ExitCode() int {
+	if s.Interrupted && s.Verdict != verdict.Fail {
+		return verdict.ExitInterrupted
+	}
+	return verdict.ExitCode(s.Verdict)
+}
+
+// BrokenMax is the number of runs in a row without a verdict after which a hunt gives up.
+const BrokenMax = 6

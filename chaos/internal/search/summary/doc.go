@@ -1,0 +1,6 @@
+// Package summary is the result of a hunt: the format of hunt.json, the verdict, and the pages. It executes no run, so a saved hunt gets
+// its verdict and its pages from the code that a live one uses.
+//
+// The verdict of a cluster follows from its findings and the counts of its runs (conclude.go), and that of an application from the statuses
+// of its entries (extent.go). Shards are joined in merge.go, and the pods of a hunt on Kubernetes in parts.go.
+package summary

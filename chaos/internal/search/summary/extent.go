@@ -1,0 +1,161 @@
+package summary
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/application"
+	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/search/ledger"
+	"raftlab/chaos/verdict"
+	"raftlab/internal/sets"
+)
+
+// This file makes the verdict of an application from its findings and the statuses of its entries: for the last line, and for CI.
+
+// WithStatus returns the cells that have it.
+func WithStatus(cells []Cell, status ledger.Status) []Cell {
+	return sets.Filter(cells, func(c Cell) bool { return c.Status == status })
+}
+
+func (s *Summary) decideApplication() (verdict.Verdict, string) {
+	t := s.Table
+	found := len(sets.Filter(s.Findings, (*Finding).Confirmed))
+
+	findings := humanize.Count(found, "new finding")
+	if found == 0 {
+		findings = "no new finding"
+	}
+	if known := len(t.knownChecks()); known > 0 {
+		findings += fmt.Sprintf(", %d known", known)
+	}
+	if suspicions := len(t.Suspicions) + len(sets.Filter(s.Findings, (*Finding).IsDismissed)); suspicions > 0 && found == 0 {
+		findings += ", " + humanize.Count(suspicions, "suspicion")
+	}
+
+	entries := humanize.Count(len(t.Listed()), "entry")
+	if t.Shard != "" {
+		entries += " of shard " + t.Shard
+	}
+	extent := fmt.Sprintf("; %d of %s passed in %v", len(WithStatus(t.Listed(), ledger.Passed)), entries, s.Took.Round(time.Second))
+
+	switch {
+	case found > 0:
+		return verdict.Fail, findings + extent
+	case slices.ContainsFunc(s.Findings, (*Finding).ofVirtualTime):
+		return verdict.Environment, useContainers
+	case s.GaveUp:
+		return verdict.Environment, gaveUp
+	case s.applicationDoubt() != "":
+		return verdict.Unknown, s.applicationDoubt() + extent
+	}
+	return verdict.Pass, findings + extent
+}
+
+const useContainers = "the application fails in virtual time without any fault, but not in containers; hunt without --backend virtual"
+
+// applicationDoubt says why a hunt without a confirmed finding cannot pass. It is empty if it can.
+func (s *Summary) applicationDoubt() string {
+	t := s.Table
+	undecided := sets.Filter(s.Findings, func(f *Finding) bool { return !f.IsDismissed() })
+	firstPass := sets.Filter(t.Cells, func(c Cell) bool { return c.FirstPass })
+	untried := WithStatus(firstPass, ledger.Untried)
+	noResult := WithStatus(firstPass, ledger.NoResult)
+
+	// A small shard may have only entries that show nothing. The verdict of all shards decides then.
+	shardIsDone := t.Shard != "" && (t.Until == UntilFirstPass || len(WithStatus(t.Listed(), ledger.Untried)) == 0)
+	showsNothing := len(WithStatus(t.Cells, ledger.Passed))+len(WithStatus(t.Cells, ledger.Known)) == 0 && !shardIsDone
+
+	switch {
+	case len(t.Missing) > 0:
+		return "missing: shard " + humanize.Shorten(humanize.List(t.Missing), LineMax)
+	case len(undecided) > 0 && undecided[0].AwaitsContainers():
+		return "the application fails in virtual time without any fault, and this " + undecided[0].Ordinary.String()
+	case len(undecided) > 0:
+		return cmp.Or(Excuses[undecided[0].Excuse], "a failure is not confirmed yet, so give the hunt more time with --for")
+	case len(untried) > 0:
+		return fmt.Sprintf("the first pass lacks %s, and needs %s", humanize.Count(len(untried), "entry"), t.Needs)
+	case len(noResult) > 0 && noResult[0].Link:
+		return "the first pass has no result for " + noResult[0].Name() + ", which needs a load that uses the connection"
+	case len(noResult) > 0:
+		return "the first pass has no result for " + noResult[0].Name() + ", and the summary says why"
+	case showsNothing && len(WithStatus(t.Cells, ledger.NotObserved)) > 0:
+		return "no service shows a sign of work, so add a health check, a probe or a load"
+	case showsNothing:
+		return "no entry has a result, so give the hunt more time"
+	}
+	return ""
+}
+
+// dataChecked returns Table.Data, whose first part says that the invariants have held, without what the hunt has shown to be wrong.
+func (s *Summary) dataChecked() string {
+	t := s.Table
+	switch {
+	case s.Verdict == verdict.Fail || s.Verdict == verdict.Environment:
+		return ""
+	case len(sets.Intersect(t.knownChecks(), t.Invariants)) > 0:
+		_, reservations, _ := strings.Cut(t.Data, "; ")
+		return strings.TrimSuffix("the invariants held except in known findings; "+reservations, "; ")
+	}
+	return t.Data
+}
+
+// Coverage returns sentences about what the passed entries do not show.
+func (t *Table) Coverage() []string {
+	var rest []string
+	for _, status := range []ledger.Status{ledger.Failed, ledger.Suspected, ledger.Known, ledger.NotObserved, ledger.NoResult, ledger.Untried} {
+		if n := len(WithStatus(t.Listed(), status)); n > 0 {
+			rest = append(rest, fmt.Sprintf("%s %d", status, n))
+		}
+	}
+
+	var lines []string
+	if len(rest) > 0 {
+		lines = append(lines, "entries that have not passed: "+humanize.List(rest))
+	}
+	if t.Alike > 0 {
+		lines = append(lines, "after the list, and untried: "+humanize.Count(t.Alike, "fault")+" like those in the list")
+	}
+
+	data := t.Data
+	if t.NoInvariant && data != "" {
+		_, data, _ = strings.Cut(data, "; ")
+		advice := application.Advice
+		if t.Steps.HasEffects() {
+			advice = application.AdviceWithWork
+		}
+		lines = append(lines, advice)
+	}
+	return fault.Except(append(lines, t.unlisted(), data), []string{""})
+}
+
+// tests returns a check for each entry of the list, and for each finding that none of these shows.
+func (t *Table) tests(findings []*Finding) (checks []verdict.Check) {
+	for _, c := range t.Listed() {
+		checks = append(checks, c.test(findings))
+	}
+
+	for _, f := range findings {
+		shows := func(c Cell) bool { return c.Status == ledger.Failed && c.finding(findings) == f }
+		if !slices.ContainsFunc(t.Listed(), shows) {
+			checks = append(checks, f.test(f.Symptom))
+		}
+	}
+	return checks
+}
+
+func (c Cell) test(findings []*Finding) verdict.Check {
+	if f := c.finding(findings); f != nil && c.Status == ledger.Failed {
+		check := f.test(c.Name())
+		check.Reason = f.Subject() + ": " + f.Reason
+		return check
+	}
+	if c.Status == ledger.Passed {
+		return verdict.Check{Name: c.Name(), Verdict: verdict.Pass, Looked: fmt.Sprintf("all worked again after %.1f s", c.Took.Seconds())}
+	}
+	return verdict.Check{Name: c.Name(), Verdict: verdict.Nothing, Reason: signOf(c.Status).means}
+}

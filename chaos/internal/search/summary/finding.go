@@ -1,0 +1,110 @@
+package summary
+
+import (
+	"time"
+
+	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/search/findings"
+)
+
+// Finding is a group of runs with one symptom. Its fields describe its example, which is the best of its variants. Only Checks, After, CPU,
+// Runs, Unlisted and Below are those of all variants together.
+type Finding struct {
+	Symptom  string   `json:"symptom,omitempty"` // see findings.Part
+	Checks   []string `json:"checks"`
+	Safety   bool     `json:"safety"`                // a wrong answer, a wrong state or a crash; otherwise clients only waited too long
+	Symptoms []string `json:"symptoms,omitempty"`    // those of its run that belong to it: see failure.Symptom.Name
+	Also     []string `json:"also_failed,omitempty"` // the other symptoms of its run, which other findings have
+	// Consequences are the further symptoms that it has explained in other runs.
+	Consequences []string `json:"sequels,omitempty"`
+
+	Number     int           `json:"number"`
+	Reason     string        `json:"reason"`
+	After      time.Duration `json:"after_ns"`                 // from the start of the hunt to the end of its first run
+	CPU        time.Duration `json:"cpu_ns,omitempty"`         // of the hunt until then: see CPU.spent
+	ExampleCPU time.Duration `json:"example_cpu_ns,omitempty"` // until the first run of the example, if another variant came earlier
+	Runs       int           `json:"runs"`                     // that showed it, without its own repetitions and shrinking
+	Unlisted   int           `json:"unlisted_runs,omitempty"`  // those of them for which no variant stands: see findings.Surplus
+
+	Tries    int    `json:"tries"`              // judged repetitions of the first run
+	Repeated int    `json:"repeated"`           // those that failed in the same way, without an excuse
+	Persists int    `json:"persists,omitempty"` // those that failed in the same way, alone, but with an excuse
+	Excuse   Excuse `json:"excuse,omitempty"`   // of the first run
+	Exact    bool   `json:"exact,omitempty"`    // a repetition in virtual time was the same up to the violation
+
+	Faults     []string `json:"faults"` // of the smallest schedule, until the violation: see faultsOf
+	Settings   []string `json:"settings,omitempty"`
+	Workload   string   `json:"workload,omitempty"`   // empty for the usual one
+	With       []string `json:"with,omitempty"`       // the commands and the settings that the schedule names
+	Background bool     `json:"background,omitempty"` // its schedule has only latency or idle clients
+	// Unproven has those of Faults and With that shrinking has not shown to be needed. The title leaves them out.
+	Unproven []string `json:"unproven,omitempty"`
+
+	Promise  string     `json:"promise,omitempty"`
+	Model    string     `json:"model,omitempty"`     // the value of --model that accepts the finding
+	JudgedBy string     `json:"judged_by,omitempty"` // the model that the hunt has chosen for its run
+	Schedule string     `json:"schedule"`            // the smallest that failed
+	Shrunk   string     `json:"shrunk,omitempty"`
+	Dir      string     `json:"run,omitempty"` // of the run with this schedule
+	Repeat   string     `json:"repeat,omitempty"`
+	FirstDir string     `json:"first_run,omitempty"` // of the run before shrinking
+	Below    []OtherRun `json:"below,omitempty"`     // a run of each further variant and of each consequence
+	Ordinary *Ordinary  `json:"ordinary,omitempty"`  // only in virtual time
+
+	// The next fields tell the earliest violation of the run as its report does: see report.Story.
+	Title    string   `json:"title,omitempty"`
+	Facts    []string `json:"facts,omitempty"`
+	Commands []string `json:"commands,omitempty"`
+	Log      []string `json:"log,omitempty"`
+
+	// The next fields are only for an application.
+	Standing  Standing   `json:"standing,omitempty"`  // see ledger.Standing; empty in the hunts up to 7b0146f0
+	Alone     bool       `json:"alone,omitempty"`     // the first of the entries has shown it alone in a fresh copy
+	Folder    string     `json:"folder,omitempty"`    // of the project, as a value of --system
+	Entries   []string   `json:"entries,omitempty"`   // under which it fails, such as "kill at db"
+	Struck    []string   `json:"struck,omitempty"`    // the services at which these have hit
+	Troubles  []string   `json:"troubles,omitempty"`  // how its services have failed: see application.Symptom
+	Faultless bool       `json:"faultless,omitempty"` // it fails without any fault
+	Step      *StepStory `json:"step,omitempty"`      // only after its fault has shown the finding alone in a fresh copy
+
+	OnlyOrdinary bool `json:"only_ordinary,omitempty"` // a try with ordinary builds has shown it, and no run in virtual time
+	ShrinkingCut bool `json:"shrinking_cut,omitempty"` // the time ended before the search for a smaller run
+
+	Variants []*Finding `json:"variants,omitempty"` // without the example
+}
+
+// OtherRun is a kept run that stands below a finding.
+type OtherRun struct {
+	Reason string `json:"reason"`
+	Dir    string `json:"run"`
+}
+
+// LineMax limits a reason in the progress. The file hunt.json has all of it.
+const LineMax = 200
+
+// Traits implements findings.Variant.
+func (f *Finding) Traits() findings.Traits {
+	return findings.Traits{
+		Conditions: f.Conditions(),
+		Status:     f.Status(),
+		Excused:    f.Excuse != "",
+		Inexact:    f.OnlyOrdinary,
+		Shrunk:     f.faultsProven(),
+	}
+}
+
+// Conditions returns what its run had when it failed.
+func (f *Finding) Conditions() findings.Conditions {
+	return findings.Conditions{Faults: f.Faults, Settings: f.Settings, Workload: f.Workload}
+}
+
+// AllSymptoms returns the names of the symptoms in any run of a variant.
+func (f *Finding) AllSymptoms() []string { return fault.Union(f.Symptoms, f.Consequences) }
+
+// ModelFlag returns the end of the command that repeats the finding.
+func (f *Finding) ModelFlag() string {
+	if f.JudgedBy == "" {
+		return ""
+	}
+	return " --model " + f.JudgedBy
+}

@@ -1,0 +1,114 @@
+package summary
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/search/known"
+	"raftlab/chaos/report"
+)
+
+// This file has the words for the findings of an application, and the end of its hunt in a terminal.
+
+func (f *Finding) ofLedger() bool { return f.Standing != "" }
+
+// namesStep reports whether the title has the step of the diagram. It has not if a more ordinary fault shows the finding too.
+func (f *Finding) namesStep() bool {
+	return f.Step != nil && slices.Contains(f.Faults, string(fault.AtStep))
+}
+
+// cause continues the title.
+func (f *Finding) cause() string {
+	switch {
+	case f.namesStep():
+		return " if " + f.Step.Condition
+	case f.Alone:
+		return " after " + f.Entries[0]
+	}
+	return " " + AfterEntries(f.Entries)
+}
+
+// entriesShown limits the further entries in a sentence. The table and known.yml have all.
+const entriesShown = 4
+
+func (f *Finding) listedEvidence() string {
+	var sentences []string
+	switch {
+	case f.ofVirtualTime() || f.AwaitsContainers():
+		sentences = append(sentences, f.standing())
+	case f.Faultless && f.Confirmed():
+		sentences = append(sentences, "Each copy would fail in this way, so the hunt has ended.")
+	case f.Alone:
+		sentences = append(sentences, "This fault alone shows it in a fresh copy, and a copy without faults does not.")
+	case f.Confirmed():
+		sentences = append(sentences, "No single fault has shown it in a fresh copy, so it may need luck, or the earlier faults of its run.")
+	case f.IsDismissed():
+		sentences = append(sentences, "It did not come again in "+humanize.Count(f.Tries, "fresh copy")+", so this is no finding.")
+	default:
+		why := cmp.Or(Excuses[f.Excuse], "no fresh copy has confirmed or dismissed it")
+		sentences = append(sentences, "It is no finding yet, but it prevents a PASS: "+why+".")
+	}
+
+	if f.Alone && len(f.Entries) > 1 {
+		others := f.Entries[1:]
+		text := strings.Join(others[:min(len(others), entriesShown)], "; ")
+		if len(others) > entriesShown {
+			text += fmt.Sprintf("; and %d more", len(others)-entriesShown)
+		}
+		sentences = append(sentences, "It also fails after "+text+".")
+	}
+	if f.Step != nil && !f.namesStep() {
+		sentences = append(sentences, "In the diagram, "+f.Step.Condition+".")
+	}
+	return strings.Join(append(sentences, f.advice()...), " ")
+}
+
+// printApplication is the part of Print before the names of the pages.
+func (s *Summary) printApplication(stdout io.Writer, dir string) {
+	fmt.Fprint(stdout, "\n", s.Table.Text())
+
+	for _, f := range s.Findings {
+		fmt.Fprintf(stdout, "%s\n", humanize.Printable(f.Heading()))
+		fmt.Fprint(stdout, f.Step.diagram(Indent))
+		paragraph(stdout, "", humanize.Shorten(f.Reason, 3*LineMax))
+		paragraph(stdout, "", f.Evidence())
+		fmt.Fprintf(stdout, "report  %s\n", filepath.Join(f.Dir, report.FileName))
+		fmt.Fprintf(stdout, "try fix %s\n\n", f.fixCommand(f.Dir))
+	}
+
+	for _, suspicion := range s.Table.Suspicions {
+		paragraph(stdout, "suspect", suspicion.String())
+		if suspicion.Dir != "" {
+			fmt.Fprintf(stdout, "report  %s\n", filepath.Join(suspicion.Dir, report.FileName))
+		}
+	}
+	for _, line := range s.Table.KnownLines() {
+		paragraph(stdout, "known", line)
+	}
+	if slices.ContainsFunc(s.Findings, (*Finding).isAcceptable) {
+		fmt.Fprintf(stdout, "accept  commit %s, and name it with --known\n", filepath.Join(dir, known.FileName))
+		if slices.ContainsFunc(s.Table.Listed(), func(c Cell) bool { return !IsDone(c.Status) }) {
+			paragraph(stdout, "", "It has only the entries that have failed so far. A hunt with --until list completes it.")
+		}
+	}
+	for _, line := range s.Table.Coverage() {
+		paragraph(stdout, "note", line)
+	}
+}
+
+// AfterEntries ends a sentence about a failure.
+func AfterEntries(blamed []string) string {
+	switch len(blamed) {
+	case 0:
+		return "without any fault"
+	case 1:
+		return "after " + blamed[0]
+	}
+	return fmt.Sprintf("after one of %d entries", len(blamed))
+}

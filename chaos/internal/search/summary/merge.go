@@ -1,0 +1,202 @@
+package summary
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/search/ledger"
+)
+
+// Merge makes one hunt from the shards of an application, and writes it into the folder `out`. The runs stay in their shards. It returns a
+// summary without a verdict if the hunts do not belong together.
+func Merge(dirs []string, out string) (Summary, error) {
+	shards, err := readShards(dirs)
+	if err != nil {
+		return Summary{}, err
+	}
+
+	sum := Summary{Runs: map[string]int{}, Faults: map[string]Injections{}, Workloads: map[string]int{}, Table: &Table{}}
+	sum.Merged = true
+	sum.mergedIn = out
+
+	var elsewhere []Cell
+	for i, shard := range shards {
+		if shard == nil {
+			sum.Table.Missing = append(sum.Table.Missing, Shard{i + 1, len(shards)}.String())
+			continue
+		}
+
+		sum.join(*shard)
+		sum.Seed = cmp.Or(sum.Seed, shard.Seed)
+		sum.Took = max(sum.Took, shard.Took)
+		sum.Table.join(shard.Table)
+		elsewhere = append(elsewhere, shard.Table.Elsewhere...)
+	}
+	sum.Table.addCells(elsewhere) // each shard has its own baseline, so one may lack an entry that another has left to it
+	slices.SortStableFunc(sum.Table.Cells, func(a, b Cell) int { return a.Position - b.Position })
+	sum.Findings = sum.Table.oneForEachCheck(sum.Findings)
+
+	sum.Conclude()
+	if err := os.MkdirAll(out, 0o755); err != nil {
+		return sum, err
+	}
+	return sum, sum.Write(out)
+}
+
+// readShards returns the shards by their numbers. A missing one is nil.
+func readShards(dirs []string) (shards []*Summary, _ error) {
+	var first *Summary
+	places := map[Shard]string{}
+
+	for _, dir := range dirs {
+		s, shard, err := readShard(dir)
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", dir, err)
+		}
+		if first == nil {
+			first = s
+			shards = make([]*Summary, shard.Count)
+		}
+
+		switch {
+		case s.project() != first.project():
+			return nil, fmt.Errorf("%s is a hunt of another project than %s: %s, and not %s", dir, dirs[0], s.project(), first.project())
+		case shard.Count != len(shards):
+			return nil, fmt.Errorf("%s is the shard %s, but %s is one of %d", dir, shard, dirs[0], len(shards))
+		case places[shard] != "":
+			return nil, fmt.Errorf("%s and %s are both the shard %s; give each shard once", places[shard], dir, shard)
+		}
+		places[shard] = dir
+		shards[shard.Number-1] = s
+	}
+	return shards, nil
+}
+
+func readShard(dir string) (*Summary, Shard, error) {
+	var shard Shard
+	s, err := Read(dir)
+	switch {
+	case err != nil:
+		return nil, shard, err
+	case s.Table == nil || s.Table.beforeLedger:
+		return nil, shard, fmt.Errorf("a hunt of a cluster, or of an earlier release, cannot be merged; its summary is %s", filepath.Join(dir, PageFile))
+	}
+
+	for _, run := range s.RunDirs() { // the shard may come from another machine
+		if match := ownRun.FindStringSubmatch(filepath.Clean(*run)); match != nil {
+			*run = filepath.Join(dir, match[1])
+		}
+	}
+	err = shard.Set(cmp.Or(s.Table.Shard, "1/1"))
+	return &s, shard, err
+}
+
+// project is equal for the shards of one hunt.
+func (s *Summary) project() string {
+	parts := slices.Concat(slices.Sorted(slices.Values(s.Table.Services)), s.Table.Invariants)
+	return fmt.Sprintf("%s with %s (backend %s)", s.System, humanize.List(parts), s.Backend)
+}
+
+func (t *Table) join(shard *Table) {
+	t.Services = shard.Services
+	t.Invariants = shard.Invariants
+	t.NoInvariant = shard.NoInvariant
+	t.Needs = "more time with --for"
+	t.Links = fault.Union(t.Links, shard.Links)
+	t.Missing = fault.Union(t.Missing, shard.Missing)
+	t.OpenSigns = append(t.OpenSigns, shard.OpenSigns...)
+	t.Alike += shard.Alike
+	t.Data = strings.Trim(strings.Join(fault.Union(strings.Split(t.Data, "; "), strings.Split(shard.Data, "; ")), "; "), "; ")
+	if len(shard.Steps.All()) > len(t.Steps.All()) {
+		t.Steps = shard.Steps
+	}
+
+	t.addCells(shard.Cells)
+	for _, s := range shard.Suspicions {
+		t.AddSuspicion(s)
+	}
+	for _, f := range shard.Known {
+		same := func(other KnownFinding) bool { return other.Check == f.Check && slices.Equal(other.Entries, f.Entries) }
+		if !slices.ContainsFunc(t.Known, same) {
+			t.Known = append(t.Known, f)
+		}
+	}
+}
+
+// addCells adds those that the table lacks.
+func (t *Table) addCells(cells []Cell) {
+	has := map[string]bool{}
+	for _, c := range t.Cells {
+		has[c.Name()] = true
+	}
+	for _, c := range cells {
+		if !has[c.Name()] {
+			has[c.Name()] = true
+			t.Cells = append(t.Cells, c)
+		}
+	}
+}
+
+// oneForEachCheck joins the findings of shards. It chooses the example as a ledger does.
+func (t *Table) oneForEachCheck(all []*Finding) (joined []*Finding) {
+	ranks := map[string][]int{}
+	for _, c := range t.Cells {
+		ranks[c.Name()] = ledger.Rarity(c.FirstPass, c.place(), c.Position)
+	}
+	rank := func(f *Finding) []int {
+		switch {
+		case f.Alone:
+			return append([]int{1}, ranks[f.Entries[0]]...)
+		case f.Faultless && f.Standing == Confirmed:
+			return []int{0}
+		}
+		return []int{2, -int(f.weight())}
+	}
+	slices.SortStableFunc(all, func(a, b *Finding) int { return slices.Compare(rank(a), rank(b)) })
+
+	for _, f := range all {
+		i := slices.IndexFunc(joined, func(other *Finding) bool { return other.Symptom == f.Symptom })
+		if i < 0 {
+			f.Number = len(joined) + 1
+			joined = append(joined, f)
+			continue
+		}
+
+		example := joined[i]
+		example.count(f)
+		if f.Standing == example.Standing && !example.Faultless {
+			example.Step = cmp.Or(example.Step, f.Step)
+			example.Entries = fault.Union(example.Entries, f.Entries)
+			slices.SortStableFunc(example.Entries[min(1, len(example.Entries)):], func(a, b string) int { return slices.Compare(ranks[a], ranks[b]) })
+		}
+	}
+	return joined
+}
+
+// RunDirs returns the fields that name the directory of a run.
+func (s *Summary) RunDirs() (dirs []*string) {
+	for _, f := range s.Findings {
+		dirs = append(dirs, &f.Dir, &f.FirstDir)
+		for i := range f.Below {
+			dirs = append(dirs, &f.Below[i].Dir)
+		}
+		if f.Ordinary != nil {
+			dirs = append(dirs, &f.Ordinary.Dir)
+		}
+	}
+	for i := range s.Undecided {
+		dirs = append(dirs, &s.Undecided[i].Dir)
+	}
+	if s.Table != nil {
+		for i := range s.Table.Suspicions {
+			dirs = append(dirs, &s.Table.Suspicions[i].Dir)
+		}
+	}
+	return dirs
+}

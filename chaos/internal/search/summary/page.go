@@ -1,0 +1,400 @@
+package summary
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/report"
+	"raftlab/chaos/verdict"
+	"raftlab/harness"
+)
+
+// The summary for people, and for programs.
+const (
+	PageFile = "summary.md"
+	DataFile = "hunt.json"
+)
+
+// Write writes the summary into dir: for people, for CI, and for programs.
+func (s *Summary) Write(dir string) error {
+	var junit bytes.Buffer
+	data, err := json.MarshalIndent(s, "", "  ")
+	err = errors.Join(err, s.asRun(filepath.Base(dir)).JUnit(&junit))
+
+	if s.Table != nil {
+		err = errors.Join(err, s.writeKnown(dir), s.writeSaved(dir))
+	}
+
+	index, unrendered := s.HTML()
+	if unrendered == nil {
+		err = errors.Join(err, harness.ReplaceFile(dir, IndexFile, index))
+	}
+	return errors.Join(err, unrendered, harness.ReplaceFile(dir, PageFile, []byte(s.Page())),
+		harness.ReplaceFile(dir, "junit.xml", junit.Bytes()), harness.ReplaceFile(dir, DataFile, append(data, '\n')))
+}
+
+// asRun returns the hunt in the form of a run, with a check for each finding and for each gap.
+func (s *Summary) asRun(name string) (r report.Run) {
+	r.Name = name
+	r.Scenario = "hunt"
+	r.Verdict = s.Verdict
+	r.Reason = s.Reason
+	r.System = s.System
+	r.Backend = s.Backend
+	r.Seed = s.Seed
+	r.Took = s.Took
+
+	for _, f := range s.Findings {
+		r.Again = cmp.Or(r.Again, f.Repeat)
+		r.Checks = append(r.Checks, f.test(f.Heading()))
+	}
+	if s.Table != nil { // CI compares the tests of two hunts by their names, so these have neither a time nor a number
+		r.Name = "hunt"
+		r.Checks = s.Table.tests(s.Findings)
+	}
+
+	if s.Verdict != verdict.Fail || len(s.LeftOut) > 0 {
+		r.Checks = append(r.Checks, verdict.Check{Name: "hunt", Verdict: s.Verdict, Looked: s.Reason, Reason: s.Reason})
+	}
+	for _, gap := range s.Gaps {
+		r.Checks = append(r.Checks, verdict.Check{Name: gap.What, Verdict: verdict.Nothing, Reason: gap.Why})
+	}
+	return r
+}
+
+// test returns the finding as a check with this name.
+func (f *Finding) test(name string) verdict.Check {
+	c := verdict.Check{Name: name, Verdict: verdict.Fail, Reason: f.Reason}
+	c.Looked = "checks: " + humanize.List(f.Checks) + "\nrepeat: " + f.Repeat + "\n" + f.Schedule
+
+	if f.IsDismissed() {
+		c.Verdict = verdict.Nothing
+	} else if !f.Confirmed() {
+		c.Verdict = verdict.Unknown
+	}
+	return c
+}
+
+// Annotations returns the findings as commands of GitHub workflows.
+func (s *Summary) Annotations() []string { return s.asRun("hunt").Annotations() }
+
+// outcomes explains the keys of Summary.Runs, in the order of the page.
+var outcomes = []struct{ word, means string }{
+	{string(verdict.Pass), "every check passed"},
+	{Partly, "no violation, but some fault has no evidence or met no client; the run alone would be UNKNOWN"},
+	{Slow, "no wrong answer, but clients waited too long, which the system does not promise to avoid"},
+	{string(verdict.Fail), "a violation"},
+	{string(verdict.Unknown), "a check could not decide, or a long wait has an excuse"},
+	{string(verdict.Environment), "could not be executed"},
+	{Stopped, "the hunt ended it before its verdict"},
+}
+
+// codeSpan matches code in backticks. It has no character of a tag or a link, because the text may come from the tested system.
+var codeSpan = regexp.MustCompile("`[^`<>\\[\\]]+`")
+
+// markdown is like humanize.Markdown, but code in backticks stays code.
+func markdown(text string) string {
+	var b strings.Builder
+	end := 0
+	for _, span := range codeSpan.FindAllStringIndex(text, -1) {
+		b.WriteString(humanize.Markdown(text[end:span[0]]) + humanize.Printable(text[span[0]:span[1]]))
+		end = span[1]
+	}
+	return b.String() + humanize.Markdown(text[end:])
+}
+
+// pageBytesMax is the size at which the page gets briefer. The files hunt.json and index.html have all details.
+const pageBytesMax = 15_000
+
+// detail is how much the page says about a finding.
+type detail int
+
+const (
+	brief        detail = iota // its title, its reason, its evidence, the command that repeats it, and its report
+	withVariants               // and a line for each run below it
+	full                       // and the moment of the violation, further commands, and the schedule
+)
+
+// Page returns summary.md. Each finding gets a brief section. The room that is left goes to the details of the first finding, then to the
+// variants of the others, and then to their details.
+func (s *Summary) Page() string {
+	head := s.head()
+	tail := s.tail()
+	room := pageBytesMax - len(head) - len(tail)
+
+	sections := make([]string, len(s.Findings))
+	for i, f := range s.Findings {
+		sections[i] = f.section(brief)
+		room -= len(sections[i])
+	}
+
+	extend := func(count int, level detail) {
+		for i, f := range s.Findings[:min(count, len(s.Findings))] {
+			longer := f.section(level)
+			if growth := len(longer) - len(sections[i]); growth > 0 && growth <= room {
+				sections[i] = longer
+				room -= growth
+			}
+		}
+	}
+	extend(1, full)
+	extend(len(s.Findings), withVariants)
+	extend(len(s.Findings), full)
+
+	return head + strings.Join(sections, "") + tail
+}
+
+func (s *Summary) head() string {
+	text := fmt.Sprintf("# %s: hunt in %s\n\n%s. The hunt took %v, with the backend %s, %s at a time, and the seed %d.\n",
+		s.Verdict, markdown(s.System), markdown(s.Reason), s.Took.Round(time.Second), s.Backend, humanize.Count(s.Parallel, "run"), s.Seed)
+	if s.Interrupted {
+		text += "It was interrupted.\n"
+	}
+	return text
+}
+
+// section returns the part of the page about a finding.
+func (f *Finding) section(level detail) string {
+	var b strings.Builder
+	reasonMax := LineMax
+	commands := []string{f.Repeat}
+	if f.Dir != "" {
+		commands = append(commands, filepath.Join(f.Dir, report.FileName))
+	}
+	if level == full {
+		reasonMax = 4 * LineMax
+		commands = f.commands()
+	}
+
+	fmt.Fprintf(&b, "\n## %s\n\n%s\n\n", markdown(f.Heading()), markdown(humanize.Shorten(f.Reason, reasonMax)))
+	if f.Step != nil {
+		b.WriteString(f.Step.diagram("    ") + "\n")
+	}
+	if level == full {
+		b.WriteString(f.moment())
+	}
+
+	b.WriteString(markdown(f.Evidence()) + "\n\n")
+	for _, line := range commands {
+		fmt.Fprintf(&b, "    %s\n", humanize.Printable(line))
+	}
+
+	if level >= withVariants && len(f.Below) > 0 {
+		b.WriteString("\nIts other runs:\n\n")
+		for _, run := range f.Below {
+			fmt.Fprintf(&b, "- %s\n", markdown(run.line()))
+		}
+	}
+	return b.String()
+}
+
+// line has no directory for a run on another machine.
+func (r OtherRun) line() string {
+	return strings.TrimSuffix(humanize.Shorten(r.Reason, LineMax)+" · "+r.Dir, " · ")
+}
+
+// tail returns the part of the page that follows the findings.
+func (s *Summary) tail() string {
+	var b strings.Builder
+	if s.Table != nil {
+		b.WriteString(s.Table.section())
+	}
+	b.WriteString(s.triedSection())
+	b.WriteString(s.pairsSection())
+
+	b.WriteString("\n## What was not tried\n\n")
+	for _, line := range s.notTried() {
+		fmt.Fprintf(&b, "- %s\n", markdown(line))
+	}
+
+	if s.Code != nil {
+		b.WriteString(s.Code.section())
+	}
+	return b.String()
+}
+
+func (s *Summary) triedSection() string {
+	var b strings.Builder
+	b.WriteString("\n## What was tried\n\n| outcome | runs | meaning |\n|---|--:|---|\n")
+	for _, o := range outcomes {
+		if s.Runs[o.word] > 0 {
+			fmt.Fprintf(&b, "| %s | %d | %s |\n", o.word, s.Runs[o.word], o.means)
+		}
+	}
+
+	fmt.Fprintf(&b, "\n- Faults with evidence: %s.\n", s.faultCounts())
+	if len(s.Workloads) > 0 {
+		fmt.Fprintf(&b, "- Runs of each workload: %s.\n", counted(s.Workloads))
+	}
+	if pace := s.Pace.String(); pace != "" {
+		fmt.Fprintf(&b, "- Speed: %s.\n", markdown(pace))
+	}
+	if s.Examining > 0 {
+		fmt.Fprintf(&b, "- %s\n", s.examiningText())
+	}
+
+	for _, u := range s.Undecided {
+		reason := strings.TrimSuffix(humanize.Shorten(u.Reason, 2*LineMax), ".")
+		if u.Dir != "" {
+			reason += "; see " + u.Dir
+		}
+		fmt.Fprintf(&b, "- %s, %s: %s\n", u.Outcome, humanize.Count(u.Runs, "run"), markdown(reason))
+	}
+	return b.String()
+}
+
+// commands returns the lines of code below a finding.
+func (f *Finding) commands() []string {
+	if f.ofLedger() {
+		return []string{"# see whether a fix helps", f.fixCommand(f.Dir)}
+	}
+
+	code := []string{"# repeat it", f.Repeat}
+	if f.Dir != "" {
+		code = append(code, "# read the report", filepath.Join(f.Dir, report.FileName))
+	}
+	if !f.Confirmed() {
+		return code
+	}
+
+	if f.Dir != "" {
+		code = append(code, "# see whether a fix helps; FIXED is its folder, which may be the same one", f.fixCommand(f.Dir))
+	}
+	if f.Ordinary != nil && f.Ordinary.Dir != "" {
+		code = append(code, "# read the report of the try with ordinary builds", filepath.Join(f.Ordinary.Dir, report.FileName))
+	}
+	if f.Ordinary != nil && !f.Ordinary.Appeared && f.Dir != "" {
+		code = append(code, "# try it with ordinary builds", "raftlab replay "+humanize.Quoted(f.Dir)+" --ordinary --count 10 --until-fail")
+	}
+	if f.FirstDir != f.Dir {
+		code = append(code, "# try the fix with the run before shrinking too: it may have failed the same check because of another bug",
+			f.fixCommand(f.FirstDir))
+	}
+
+	return slices.Concat(code, []string{"# the schedule"}, strings.Split(strings.TrimSpace(f.Schedule), "\n"))
+}
+
+// fixCommand returns the command that tries a fix with the faults of a run.
+func (f *Finding) fixCommand(run string) string {
+	return "raftlab replay " + humanize.Quoted(run) + " --system " + humanize.Quoted(cmp.Or(f.Folder, "FIXED"))
+}
+
+func (s *Summary) faultCounts() string {
+	var parts []string
+	for _, kind := range slices.Sorted(maps.Keys(s.Faults)) {
+		if n := s.Faults[kind]; n.Unproven > 0 {
+			parts = append(parts, fmt.Sprintf("%s %d of %d", kind, n.Proven, n.Proven+n.Unproven))
+		} else if n.Proven > 0 {
+			parts = append(parts, fmt.Sprintf("%s %d", kind, n.Proven))
+		}
+	}
+	return cmp.Or(strings.Join(parts, ", "), "none")
+}
+
+func counted(counts map[string]int) string {
+	var parts []string
+	for _, name := range slices.Sorted(maps.Keys(counts)) {
+		if counts[name] > 0 {
+			parts = append(parts, fmt.Sprintf("%s %d", name, counts[name]))
+		}
+	}
+	return cmp.Or(strings.Join(parts, ", "), "none")
+}
+
+// notTried returns a sentence for each thing that a PASS of this hunt does not cover.
+func (s *Summary) notTried() (lines []string) {
+	list := func(title string, items []string, rest string) {
+		if len(items) > 0 {
+			lines = append(lines, title+": "+strings.Join(items, ", ")+rest)
+		}
+	}
+
+	list("The system does not promise", s.NotPromised, "")
+	list("Possible, but not reached, without evidence or not judged", s.Untried(), "; a longer hunt tries more")
+	list("Only as the background of whole runs, and not as an aimed fault",
+		s.kinds(func(n Injections) bool { return n.Proven == 0 && n.Background > 0 }), "")
+	list("No record shows a fault in these states", s.Pairs.unstruck(), "; some states show only if status reports indexes and snapshots")
+
+	for _, gap := range s.Gaps {
+		lines = append(lines, gap.What+": "+gap.Why)
+	}
+	for _, check := range s.NotChecked {
+		lines = append(lines, "Not checked: "+check)
+	}
+	for _, limit := range s.Limits {
+		lines = append(lines, "A limit of the runs: "+limit)
+	}
+
+	list("Assertions that no run has reached", s.Unreached, "")
+	return append(lines, "A hunt tries a sample. It can miss bugs that need more time, more data, or requests that no client sends.")
+}
+
+// Print prints the end of a hunt.
+func (s *Summary) Print(stdout io.Writer, dir string) {
+	if s.Table != nil {
+		s.printApplication(stdout, dir)
+	} else {
+		s.printCluster(stdout)
+	}
+
+	for _, limit := range s.Limits {
+		paragraph(stdout, "limit", limit)
+	}
+	fmt.Fprintf(stdout, "summary %s\npage    %s\n", filepath.Join(dir, PageFile), filepath.Join(dir, IndexFile))
+	fmt.Fprintf(stdout, "%-7s %s\n", s.Verdict, humanize.Printable(s.Reason)) // one line, because CI may show only the last
+}
+
+func paragraph(stdout io.Writer, label, text string) {
+	fmt.Fprintf(stdout, "%-8s%s\n", label, strings.Join(humanize.Wrap(humanize.Printable(text), humanize.LineMax-len(Indent)), "\n"+Indent))
+}
+
+func (s *Summary) printCluster(stdout io.Writer) {
+	for _, f := range s.Findings {
+		fmt.Fprintf(stdout, "\n%s\n", humanize.Printable(f.Heading()))
+		paragraph(stdout, "", humanize.Shorten(f.Reason, 3*LineMax))
+		if len(f.Commands) > 0 {
+			paragraph(stdout, "", f.Commands[len(f.Commands)-1])
+		}
+		paragraph(stdout, "", f.Evidence())
+		for _, v := range f.Variants {
+			paragraph(stdout, "", v.circumstances()+".")
+		}
+
+		if f.Dir != "" {
+			fmt.Fprintf(stdout, "report  %s\n", filepath.Join(f.Dir, report.FileName))
+		}
+		fmt.Fprintf(stdout, "repeat  %s\n", f.Repeat)
+		if f.Dir != "" && f.Confirmed() {
+			fmt.Fprintf(stdout, "try fix %s\n", f.fixCommand(f.Dir))
+		}
+	}
+
+	fmt.Fprintln(stdout)
+	paragraph(stdout, "runs", counted(s.Runs))
+	paragraph(stdout, "faults", s.faultCounts())
+	if s.Code != nil {
+		paragraph(stdout, "code", "reached "+s.Code.counts())
+	}
+
+	var gaps []string
+	for _, gap := range s.Gaps {
+		gaps = append(gaps, gap.What)
+	}
+	if len(gaps) > 0 {
+		paragraph(stdout, "untried", strings.Join(gaps, ", ")+"; the summary says what each would take")
+	}
+}
+
+// Indent begins a line that belongs to the line of a run.
+const Indent = "        "

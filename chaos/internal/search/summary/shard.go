@@ -1,0 +1,52 @@
+package summary
+
+import (
+	"crypto/sha256"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+
+	"raftlab/chaos/internal/search/ledger"
+)
+
+// Shard is one of several hunts that divide the list of an application. The zero value has the whole list. It is the value of a flag.
+type Shard struct {
+	Number int // from 1
+	Count  int
+}
+
+const shardsMax = 1000
+
+// Has reports whether an entry belongs to the shard. Only its name decides, so the shards agree even if their lists differ.
+func (s Shard) Has(e ledger.Entry) bool {
+	sum := sha256.Sum256([]byte(e.Name()))
+	return s.Count == 0 || binary.BigEndian.Uint32(sum[:])%uint32(s.Count) == uint32(s.Number-1)
+}
+
+// FirstSeed keeps shards with the same seed from drawing the same runs after their lists.
+func (s Shard) FirstSeed() uint64 { return uint64(s.Number) << 24 }
+
+func (s Shard) String() string {
+	if s.Count == 0 {
+		return ""
+	}
+	return fmt.Sprintf("%d/%d", s.Number, s.Count)
+}
+
+// Set implements pflag.Value.
+func (s *Shard) Set(text string) error {
+	before, after, _ := strings.Cut(text, "/")
+	number, badNumber := strconv.Atoi(before)
+	count, badCount := strconv.Atoi(after)
+	if errors.Join(badNumber, badCount) != nil || number < 1 || number > count || count > shardsMax {
+		return fmt.Errorf("use a form such as 2/4, for the second of four shards; there can be up to %d", shardsMax)
+	}
+
+	*s = Shard{Number: number, Count: count}
+	return nil
+}
+
+// Type implements pflag.Value.
+func (*Shard) Type() string { return "N/M" }

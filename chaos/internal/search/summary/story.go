@@ -1,0 +1,219 @@
+package summary
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/humanize"
+	"raftlab/internal/sets"
+)
+
+// withMax is the number of commands and settings that a title names. More remain mostly by chance, because a run without one of them has
+// other timing, and can miss a race.
+const withMax = 2
+
+// Heading is the whole title, with its number.
+func (f *Finding) Heading() string {
+	word := "Finding"
+	if f.ofVirtualTime() {
+		word = "Failure of virtual time"
+	} else if !f.Confirmed() {
+		word = "Unconfirmed violation"
+	}
+	return fmt.Sprintf("%s %d: %s", word, f.Number, f.Subject())
+}
+
+// faultsProven reports whether shrinking has shown that the finding needs each of its faults.
+func (f *Finding) faultsProven() bool { return len(sets.Intersect(f.Faults, f.Unproven)) == 0 }
+
+// Subject is the title without its number. It names only what shrinking has shown to be needed.
+func (f *Finding) Subject() string {
+	what := cmp.Or(strings.TrimSuffix(f.Title, "."), "FAIL of "+humanize.List(f.Checks))
+	if f.ofLedger() {
+		return what + f.cause()
+	}
+	if f.Step != nil {
+		return what + " if " + f.Step.Condition
+	}
+
+	parts := []string{what}
+	if f.faultsProven() || slices.Contains(f.Faults, string(fault.AtStep)) {
+		parts = append(parts, f.faultsText())
+	}
+
+	switch with := fault.Except(f.With, f.Unproven); {
+	case len(with) > withMax:
+		parts = append(parts, fmt.Sprintf("with %d settings or commands", len(with)))
+	case len(with) > 0:
+		parts = append(parts, "with "+humanize.List(with))
+	}
+	return strings.Join(parts, ", ")
+}
+
+func (f *Finding) faultsText() string {
+	switch {
+	case f.Step != nil:
+		return "if " + f.Step.Condition
+	case slices.Contains(f.Faults, string(fault.AtStep)):
+		return "after faults at steps, of which none has failed alone yet"
+	case len(f.Entries) == 1:
+		return "after " + f.Entries[0]
+	case len(f.Faults) > 0:
+		return "under " + humanize.List(f.Faults)
+	case f.Background:
+		return "with only latency or idle clients"
+	}
+	return "even without faults"
+}
+
+// circumstances says what tells a variant from the others.
+func (f *Finding) circumstances() string {
+	text := "A variant " + f.faultsText()
+	if len(f.Settings) > withMax {
+		text += ", with " + humanize.Count(len(f.Settings), "setting")
+	} else if len(f.Settings) > 0 {
+		text += ", with " + humanize.List(f.Settings)
+	}
+	if f.Workload != "" {
+		text += ", in the workload " + f.Workload
+	}
+
+	switch {
+	case !f.Confirmed():
+		text += " (not confirmed)"
+	case !f.faultsProven() && f.Step == nil:
+		text += " (not shrunk)"
+	}
+	return text
+}
+
+// Evidence says how often the finding has appeared, what that proves, and what the user can do about it.
+func (f *Finding) Evidence() string {
+	if f.ofLedger() {
+		return f.listedEvidence()
+	}
+
+	seen := fmt.Sprintf("First seen after %v, and in %s.", f.After.Round(time.Second), humanize.Count(f.Runs, "run"))
+	sentences := slices.Concat([]string{seen, "It " + f.Repetitions() + ".", f.standing()}, f.otherRuns(), f.tries(), f.advice())
+	return strings.Join(fault.Except(sentences, []string{""}), " ")
+}
+
+// standing says why a finding counts or does not count. It is empty if the repetitions say it all.
+func (f *Finding) standing() string {
+	switch {
+	case f.ofVirtualTime():
+		return "It needs no fault, and containers do not show it, so this is no finding. The limits of its run may name the cause."
+	case f.AwaitsContainers():
+		return "It needs no fault, and was not tried in containers, so virtual time may be to blame. It is no finding yet, but it prevents a PASS."
+	case f.Repeated > 0:
+		return ""
+	case f.Safety && f.Tries == 0:
+		return "The record of the run proves the violation."
+	case f.Safety:
+		return "The record of the run proves the violation; it depends on timing."
+	case f.isPersistent():
+		return "It is no finding, but it prevents a PASS: " + Excuses[cmp.Or(f.Excuse, Overloaded)] + "."
+	case f.IsDismissed():
+		return "A busy machine can make clients wait, so this is no finding."
+	}
+	return "A long wait must repeat, so this is no finding yet, but it prevents a PASS."
+}
+
+// otherRuns returns the sentences about further symptoms and variants.
+func (f *Finding) otherRuns() (sentences []string) {
+	if f.OnlyOrdinary {
+		sentences = append(sentences, "It comes from a try with ordinary builds.")
+	}
+	if also := fault.Except(f.Also, f.Consequences); len(also) > 0 {
+		sentences = append(sentences, "Its run also failed "+listSymptoms(also)+"; another finding has that, and both may have one cause.")
+	}
+
+	further := f.Consequences
+	for _, v := range f.Variants {
+		further = fault.Union(further, v.AllSymptoms())
+	}
+	if further = fault.Except(further, f.Symptoms); len(further) > 0 {
+		sentences = append(sentences, "Its other runs also failed "+listSymptoms(further)+", which may be a consequence.")
+	}
+
+	if len(f.Variants) > 0 {
+		sentences = append(sentences, "It has "+humanize.Count(len(f.Variants), "further variant")+", which may have other causes.")
+	}
+	if f.Unlisted > 0 {
+		sentences = append(sentences, "There was no room for the variants of "+humanize.Count(f.Unlisted, "run")+".")
+	}
+	return sentences
+}
+
+// symptomsMax limits a list of symptoms in a sentence. Damaged data can fail a dozen kinds of checks.
+const symptomsMax = 6
+
+func listSymptoms(names []string) string {
+	if len(names) <= symptomsMax {
+		return humanize.List(names)
+	}
+	return fmt.Sprintf("%s and %d more", humanize.List(names[:symptomsMax-1]), len(names)-symptomsMax+1)
+}
+
+// tries returns the sentences about shrinking and about ordinary builds.
+func (f *Finding) tries() (sentences []string) {
+	if f.Shrunk != "" {
+		sentences = append(sentences, "Shrunk "+f.Shrunk+".")
+	}
+	if len(f.Unproven) > 0 && f.Step == nil {
+		sentences = append(sentences, "Its run has "+humanize.List(f.Unproven)+", but shrinking has not shown what it needs.")
+	}
+	if f.ShrinkingCut {
+		sentences = append(sentences, "The time for shrinking ran out; you can go on with raftlab shrink.")
+	}
+	if f.Ordinary != nil && f.Confirmed() {
+		sentences = append(sentences, "It "+strings.TrimSuffix(f.Ordinary.String(), ".")+".")
+	}
+	return sentences
+}
+
+// advice returns the sentences for a user whose system promises less than the hunt has asked.
+func (f *Finding) advice() (sentences []string) {
+	if f.Model != "" {
+		sentences = append(sentences, "If the system promises less, set model: "+f.Model+".",
+			"Unless you name a model, the hunt goes on with this one.")
+	}
+
+	switch {
+	case f.Promise == "" || !f.Confirmed():
+	case len(f.Faults) > 1 && !f.faultsProven():
+		sentences = append(sentences, fmt.Sprintf(
+			"One fault needs the promise %s; hunt with --not-promised %[1]s to see whether the others suffice.", f.Promise))
+	default:
+		sentences = append(sentences, "If the system does not promise this, set not-promised: "+f.Promise+".")
+	}
+	return sentences
+}
+
+// moment returns the part of the page that shows the operations, the faults, the roles, the commands and the logs at the violation.
+func (f *Finding) moment() string {
+	var b strings.Builder
+	for _, fact := range f.Facts {
+		fmt.Fprintf(&b, "- %s\n", markdown(fact))
+	}
+	if len(f.Facts) > 0 {
+		b.WriteString("\n")
+	}
+
+	if len(f.Commands) > 0 {
+		fmt.Fprintf(&b, "%s\n\n", markdown(strings.Join(f.Commands, " ")))
+	}
+
+	if len(f.Log) > 0 {
+		b.WriteString("The nodes logged until the violation:\n\n")
+		for _, line := range f.Log {
+			fmt.Fprintf(&b, "    %s\n", humanize.Printable(humanize.Shorten(line, LineMax)))
+		}
+		b.WriteString("\n")
+	}
+	return b.String()
+}
