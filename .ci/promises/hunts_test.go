@@ -48,7 +48,11 @@ var jsonName = regexp.MustCompile("`json:\"(\\w+)")
 
 func huntFields(t *testing.T, release string) map[string]bool {
 	t.Helper()
-	files, err := filepath.Glob(path(release, "source", "chaos", "internal", "search", "hunt", "*.go"))
+	dir := path(release, "source", "chaos", "internal", "search", "summary")
+	if _, err := os.Stat(dir); err != nil { // the releases up to de35cb05
+		dir = filepath.Join(filepath.Dir(dir), "hunt")
+	}
+	files, err := filepath.Glob(filepath.Join(dir, "*.go"))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -67,7 +67,7 @@ func (l *listing) awaitControl(ctx context.Context, age application.Age) bool {
 	return c.reached.Covers(age)
 }
 
-// startControl starts one if it is wanted. The caller holds l.
+// startControl starts one if it is wanted. The caller holds the lock.
 func (l *listing) startControl(ctx context.Context) {
 	if ctx.Err() == nil && !l.control.lives && l.wantsControl() {
 		l.control.lives = true

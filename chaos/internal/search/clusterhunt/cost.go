@@ -14,7 +14,7 @@ func (s *searcher) affords(run time.Duration) bool {
 }
 
 // affordsVariant is like affords for a variant that is not the example. It gets only a part of the time that has passed, so that the rest
-// stays for the findings that come later. The caller holds s.
+// stays for the findings that come later. The caller holds the lock.
 func (s *searcher) affordsVariant(run time.Duration, searchEnded bool) bool {
 	if searchEnded {
 		return s.fitsShare(run, s.CPU, s.Deadline)

@@ -28,7 +28,7 @@ func (s *searcher) variants() (all []*Variant) {
 }
 
 // nextToExamine returns the most urgent variant, or nil. While the search goes on, the cheap tries and the other stages each get at most
-// half of the workers. The caller holds s.
+// half of the workers. The caller holds the lock.
 func (s *searcher) nextToExamine(searchEnded bool) *Variant {
 	idle := slices.DeleteFunc(s.variants(), func(v *Variant) bool { return slices.Contains(s.examining, v) })
 	trying := slices.DeleteFunc(slices.Clone(s.examining), func(v *Variant) bool { return v.stage != cheapTries })
@@ -133,7 +133,7 @@ func (s *searcher) tryLast(ctx context.Context, v *Variant) {
 	s.tryOrdinary(ctx, v)
 }
 
-// examined files a run that has examined the variant, which may be nil. The caller holds s.
+// examined files a run that has examined the variant, which may be nil. The caller holds the lock.
 func (s *searcher) examined(o *hunt.Outcome, v *Variant) {
 	s.Summary.Examining++
 	if v != nil && len(failure.Excused(o.Result).Of(verdict.Safety)) > 0 {

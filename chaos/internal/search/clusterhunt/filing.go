@@ -14,7 +14,7 @@ import (
 )
 
 // This file hands the failed runs to package findings, keeps the files of those that it wants, and makes the findings of the summary from
-// its variants. The caller of each method of searcher holds s.
+// its variants. The caller of each method of searcher holds the lock.
 
 type (
 	findingSet   = findings.Set[*Variant]

@@ -12,7 +12,7 @@ import (
 const searchFirstMax = 10 * time.Minute
 
 // awaitsSearch reports whether the tries of a variant wait, because they would take the only worker from the search for minutes. They do
-// not wait if the end of the hunt depends on them. The caller holds s.
+// not wait if the end of the hunt depends on them. The caller holds the lock.
 func (s *searcher) awaitsSearch(v *Variant, searchEnded bool) bool {
 	due := v.stage == lastTries && v.Ordinary != nil
 	searchFirst := min(s.Deadline.Sub(s.Began)*2/3, searchFirstMax)

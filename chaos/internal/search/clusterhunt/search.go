@@ -164,7 +164,7 @@ func (s *searcher) count(o *hunt.Outcome) {
 	}
 }
 
-// adaptToMachine lowers the number of workers, or ends the hunt, if the machine cannot execute the runs. The caller holds s.
+// adaptToMachine lowers the number of workers, or ends the hunt, if the machine cannot execute the runs. The caller holds the lock.
 func (s *searcher) adaptToMachine(o *hunt.Outcome) {
 	if o.Err != nil || o.Verdict == verdict.Environment {
 		s.NoteBroken()

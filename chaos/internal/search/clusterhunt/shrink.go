@@ -98,7 +98,7 @@ func (s *shrinking) shrink(ctx context.Context) {
 	s.conclude(ctx, err)
 }
 
-// conclude ends the search, which has stopped with this error. The caller holds s.
+// conclude ends the search, which has stopped with this error. The caller holds the lock.
 func (s *shrinking) conclude(ctx context.Context, err error) {
 	finished := err == nil || errors.Is(err, errCovered)
 	outOfTime := !finished && (ctx.Err() != nil || errors.Is(err, errSpent))
@@ -340,7 +340,7 @@ func (s *shrinking) lostWrites() failure.Failure {
 }
 
 // ownSymptoms returns the symptoms of a run that the variant has, in its order, except those that have got a finding of their own. The
-// caller holds s.
+// caller holds the lock.
 func (s *shrinking) ownSymptoms(o *hunt.Outcome) (own failure.Failure) {
 	v := s.variant
 	names := v.AllSymptoms()
@@ -378,7 +378,7 @@ func (s *shrinking) isCovered() bool {
 	return found
 }
 
-// commit lets the variant show the smallest run, and files the runs that have led to it. The caller holds s.
+// commit lets the variant show the smallest run, and files the runs that have led to it. The caller holds the lock.
 func (s *shrinking) commit() {
 	v := s.variant
 	if len(s.accepted) > 0 && !v.merged {

@@ -238,7 +238,7 @@ func TimeLeft(ctx context.Context) time.Duration {
 	return time.Until(deadline)
 }
 
-// NoteBroken counts a run that could not be executed. The caller holds s.
+// NoteBroken counts a run that could not be executed. The caller holds the lock.
 func (s *State) NoteBroken() {
 	s.Broken++
 	switch {

@@ -246,7 +246,7 @@ func (s *State) Release(o *Outcome) {
 	}
 }
 
-// charge counts what a run has cost. The caller holds s.
+// charge counts what a run has cost. The caller holds the lock.
 func (s *State) charge(o *Outcome) {
 	cpu := &s.Summary.CPU
 	switch {
