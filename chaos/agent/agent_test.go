@@ -67,6 +67,12 @@ func TestNftablesRulesDropPacketsInARealKernel(t *testing.T) {
 // inOwnNamespace runs the test again in a new network namespace, so that its rules cannot affect other programs.
 func inOwnNamespace(t *testing.T) {
 	t.Helper()
+	inNamespaces(t, os.Getuid() != 0)
+}
+
+// inNamespaces is inOwnNamespace with or without a user namespace.
+func inNamespaces(t *testing.T, user bool) {
+	t.Helper()
 	self, err := os.Executable()
 	if err != nil {
 		t.Fatal(err)
@@ -74,16 +80,20 @@ func inOwnNamespace(t *testing.T) {
 	cmd := exec.Command(self, "-test.run", "^"+t.Name()+"$", "-test.v")
 	cmd.Env = append(os.Environ(), inNamespace+"=1")
 	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET}
-	if os.Getuid() != 0 {
+	if user {
 		cmd.SysProcAttr.Cloneflags |= syscall.CLONE_NEWUSER
 		cmd.SysProcAttr.UidMappings = []syscall.SysProcIDMap{{ContainerID: 0, HostID: os.Getuid(), Size: 1}}
 	}
 	out, err := cmd.CombinedOutput()
-	if errors.Is(err, os.ErrPermission) {
+	// clone(2) gives ENOSPC if user.max_user_namespaces is 0, and EINVAL on a kernel without such namespaces.
+	if errors.Is(err, os.ErrPermission) || errors.Is(err, unix.ENOSPC) || errors.Is(err, unix.EINVAL) {
 		t.Skipf("this user cannot create a network namespace (%v); the container tests cover the same code", err)
 	}
 	if err != nil {
 		t.Fatalf("the test failed in its own network namespace: %v\n%s", err, out)
+	}
+	if reason, _, skipped := strings.Cut(string(out), "--- SKIP"); skipped {
+		t.Skipf("in its own network namespace: %q", reason)
 	}
 }
 
@@ -203,7 +213,11 @@ func loopbackUp(t *testing.T) {
 		t.Fatal(err)
 	}
 	lo.SetUint16(unix.IFF_UP)
-	if err := unix.IoctlIfreq(fd, unix.SIOCSIFFLAGS, lo); err != nil {
+	err = unix.IoctlIfreq(fd, unix.SIOCSIFFLAGS, lo)
+	if errors.Is(err, os.ErrPermission) {
+		t.Skip("this machine grants a user namespace without capabilities, as Ubuntu 24.04 does: ", err)
+	}
+	if err != nil {
 		t.Fatal(err)
 	}
 }

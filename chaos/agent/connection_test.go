@@ -17,7 +17,8 @@ import (
 // connect returns both ends of a new TCP connection.
 func connect(t *testing.T, address string) (client, server *net.TCPConn) {
 	t.Helper()
-	listener, err := net.Listen("tcp", net.JoinHostPort(address, "0"))
+	off := net.ListenConfig{KeepAlive: -1} // the answer to a keep-alive would hide a reset that was lost
+	listener, err := off.Listen(t.Context(), "tcp", net.JoinHostPort(address, "0"))
 	if err != nil {
 		t.Fatal(err)
 	}

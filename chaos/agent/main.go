@@ -16,6 +16,7 @@
 //	agent kept                          print the counters of the kept commands, as JSON
 //	agent restore                       end all kept commands, and remove all rules
 //	agent check                         check whether this kernel supports the rules of `agent cut`
+//	agent greet PORT TEXT               send the text to each TCP connection, so that the lab can check its way to a container
 //	agent hold CONTAINER                stop the processes of a container until stdin ends; see runHold
 //	agent trace CONTAINER               make disk calls of the processes of a container fail or wait until stdin ends; see runTrace
 //	agent clock CONTAINER OFFSET        change the wall clock of the processes of a container until stdin ends; see runClock
@@ -127,6 +128,11 @@ func run(args []string, stdin io.Reader, stdout io.Writer) error {
 			return fmt.Errorf("tap needs the names of bridges: %w", errUsage)
 		}
 		return runTap(args, untilSIGTERM(stdin), stdout)
+	case "greet":
+		if len(args) != 2 {
+			return fmt.Errorf("greet needs a port and a text: %w", errUsage)
+		}
+		return runGreet(args[0], args[1])
 	case "memory":
 		return runMemory("/proc", stdout)
 	case "ports":

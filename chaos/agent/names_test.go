@@ -6,9 +6,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"net/netip"
 	"os"
+	"strings"
 	"testing"
 	"time"
 
@@ -48,12 +50,42 @@ func serveNames(t *testing.T, address string) {
 	}()
 }
 
-func TestTheAnswersOfNameServersCanBeLostLateOrWrong(t *testing.T) {
+func TestTheAnswersOfNameServersCanBeLostOrLate(t *testing.T) {
 	if os.Getenv(inNamespace) == "" {
 		inOwnNamespace(t)
 		return
 	}
 	loopbackUp(t)
+	testAnswers(t, answerCase{[]string{"--loss", "1"}, "timeout", "lost"}, answerCase{[]string{"--delay", "300ms"}, "10.0.0.1", "held"})
+}
+
+func TestTheAnswersOfNameServersCanBeWrong(t *testing.T) {
+	if os.Getenv(inNamespace) == "" {
+		inOwnNamespace(t)
+		return
+	}
+	loopbackUp(t)
+	if refusesAnswers() {
+		t.Skip(errChangesDropped)
+	}
+	testAnswers(t,
+		answerCase{[]string{"--answer", "other"}, "10.0.0.2", "changed"},
+		answerCase{[]string{"--answer", "10.9.9.9"}, "10.9.9.9", "changed"},
+		answerCase{[]string{"--answer", "2001:db8::1"}, "not found", "changed"},
+		answerCase{[]string{"--answer", "nxdomain"}, "not found", "changed"})
+}
+
+func refusesAnswers() bool {
+	err := run(strings.Fields("shape --peer 0.0.0.0/in --names db --answer nxdomain"), strings.NewReader(""), io.Discard)
+	return errors.Is(err, errChangesDropped)
+}
+
+type answerCase struct {
+	args         []string
+	want, passed string // the answer about db1, and the counter that grows
+}
+
+func testAnswers(t *testing.T, cases ...answerCase) {
 	for _, server := range []string{"127.0.0.2", "::1"} {
 		serveNames(t, server)
 		resolver := net.Resolver{PreferGo: true, Dial: func(ctx context.Context, _, _ string) (net.Conn, error) {
@@ -75,17 +107,7 @@ func TestTheAnswersOfNameServersCanBeLostLateOrWrong(t *testing.T) {
 			}
 			return fmt.Sprint(found, err)
 		}
-		for _, c := range []struct {
-			args         []string
-			want, passed string // the answer about db1, and the counter that grows
-		}{
-			{[]string{"--loss", "1"}, "timeout", "lost"},
-			{[]string{"--delay", "300ms"}, "10.0.0.1", "held"},
-			{[]string{"--answer", "other"}, "10.0.0.2", "changed"},
-			{[]string{"--answer", "10.9.9.9"}, "10.9.9.9", "changed"},
-			{[]string{"--answer", "2001:db8::1"}, "not found", "changed"},
-			{[]string{"--answer", "nxdomain"}, "not found", "changed"},
-		} {
+		for _, c := range cases {
 			s := shape(t, append(c.args, "--peer", "0.0.0.0/in", "--peer", "::/in", "--names", "db*,x", "--node", "10.0.0.1,::7", "--node", "10.0.0.2")...)
 			began := time.Now()
 			timeout := time.Minute

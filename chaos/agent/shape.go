@@ -78,6 +78,9 @@ type shaper struct {
 	lanes  []lane
 	lastID uint32 // number of the previous packet in the queue of the kernel
 	over   bool   // true after the end of stdin: packets pass without delay
+
+	probed  bool // takeProbe has changed a datagram
+	resends bool // the kernel drops changed packets, so the shaper sends new ones in their place
 }
 
 // lane contains the waiting packets of one peer and direction, in the order of their arrival.
@@ -109,7 +112,8 @@ const (
 func runShape(s Shape, stdin io.Reader, stdout io.Writer) (err error) {
 	sh := &shaper{Shape: s, raw: map[byte]int{}, began: time.Now().Add(-s.Age), ended: make(chan struct{}),
 		passed: make([]Passed, len(s.Drops)), lanes: make([]lane, len(s.Drops))}
-	sh.broken = breaker{reset: s.Reset, endAfter: s.EndAfter, answer: sh.inject, streams: map[[2]netip.AddrPort]*stream{}}
+	answer := func(packet []byte) { sh.inject(packet) } // after a lost reset, the sender repeats its data and gets another one
+	sh.broken = breaker{reset: s.Reset, endAfter: s.EndAfter, answer: answer, streams: map[[2]netip.AddrPort]*stream{}}
 
 	if s.Duplicate > 0 || s.Reset > 0 || s.EndAfter > 0 {
 		for version, family := range map[byte]int{4: unix.AF_INET, 6: unix.AF_INET6} {
@@ -158,6 +162,9 @@ func runShape(s Shape, stdin io.Reader, stdout io.Writer) (err error) {
 	if err := rules.Remove(conn, name); err != nil {
 		return err
 	}
+	if err := sh.probeChanges(conn, name); err != nil {
+		return errors.Join(err, rules.Remove(conn, name))
+	}
 	if err := addQueues(conn, name, s); err != nil {
 		return errors.Join(err, rules.Remove(conn, name))
 	}
@@ -194,6 +201,11 @@ func (s *shaper) take(a nfqueue.Attribute) int {
 	}
 	missed := uint64(*a.PacketID - s.lastID - 1) // the kernel also numbers the packets that it dropped because the buffer was full
 	s.lastID = *a.PacketID
+
+	if a.Mark != nil && *a.Mark == s.probeMark() && a.Payload != nil {
+		s.takeProbe(*a.PacketID, *a.Payload)
+		return 0
+	}
 
 	i := -1
 	if a.Payload != nil && a.Hook != nil {
@@ -246,13 +258,12 @@ func (s *shaper) take(a nfqueue.Attribute) int {
 	}
 
 	if s.Duplicate > 0 && p.Direction == rules.Out && p.Peer.Is4() && rand.Float64() < s.Duplicate {
-		p.Duplicated++
 		h.copied = slices.Clone(*a.Payload)
 	}
 	if s.Reorder > 0 && l.held > 0 && rand.Float64() < s.Reorder {
 		p.Reordered++
 		p.Released++
-		s.send(h)
+		s.send(h, p)
 		return 0
 	}
 
@@ -329,7 +340,7 @@ func (s *shaper) release(i int) {
 		case <-s.ended:
 		}
 		s.mu.Lock()
-		s.send(h)
+		s.send(h, &s.passed[i])
 		s.lanes[i].held--
 		s.passed[i].Released++
 		if s.Delay > 0 || s.Rate > 0 { // otherwise the packet waited only for the shaper itself
@@ -341,25 +352,31 @@ func (s *shaper) release(i int) {
 }
 
 // send tells the kernel to accept a packet. The caller must hold s.mu, because all packets share one socket.
-func (s *shaper) send(h held) {
-	if h.sent != nil {
-		s.queue.SetVerdictWithOption(h.id, nfqueue.NfAccept, nfqueue.WithAlteredPacket(h.sent))
-	} else {
+func (s *shaper) send(h held, p *Passed) {
+	switch {
+	case h.sent == nil:
 		s.queue.SetVerdict(h.id, nfqueue.NfAccept)
+	case s.resends:
+		s.queue.SetVerdict(h.id, nfqueue.NfDrop)
+		s.inject(h.sent)
+	default:
+		s.queue.SetVerdictWithOption(h.id, nfqueue.NfAccept, nfqueue.WithAlteredPacket(h.sent))
 	}
-	if h.copied != nil {
-		s.inject(h.copied)
+
+	if h.copied != nil && s.inject(h.copied) {
+		p.Duplicated++
 	}
 }
 
-// inject sends an IP packet of the lab. After an error, the packet is not sent, like a lost packet.
-func (s *shaper) inject(packet []byte) {
+// inject sends an IP packet of the lab, and reports whether the kernel has taken it.
+func (s *shaper) inject(packet []byte) bool {
 	_, to := addresses(packet)
-	if fd, ok := s.raw[packet[0]>>4]; ok && to.Is4() {
-		unix.Sendto(fd, packet, 0, &unix.SockaddrInet4{Addr: to.As4()})
-	} else if ok {
-		unix.Sendto(fd, packet, 0, &unix.SockaddrInet6{Addr: to.As16()})
+	var address unix.Sockaddr = &unix.SockaddrInet6{Addr: to.As16()}
+	if to.Is4() {
+		address = &unix.SockaddrInet4{Addr: to.As4()}
 	}
+	fd, ok := s.raw[packet[0]>>4]
+	return ok && unix.Sendto(fd, packet, 0, address) == nil
 }
 
 // rawSocket returns a socket for complete IP packets.
@@ -396,12 +413,19 @@ func addQueues(conn *nftables.Conn, name string, s Shape) error {
 		selections = [][]expr.Any{rules.Port(uint16(s.Port), rules.In), rules.Port(uint16(s.Port), rules.Out)}
 	}
 	for _, port := range selections {
-		// The rules of `agent cut` have a higher priority, so the packets that they drop do not enter the queue.
-		err := rules.Add(conn, name, *nftables.ChainPriorityFilter+1, s.Drops, nil, match(port), rules.Queue(uint16(s.Number), true))
-		if err != nil {
-			return fmt.Errorf("%w: this kernel cannot send packets to user space (nft_queue, or xt_NFQUEUE with nft_compat): %w",
-				errUnsupported, rules.Explain(err))
+		if err := addQueue(conn, name, s.Number, s.Drops, match(port)); err != nil {
+			return err
 		}
+	}
+	return nil
+}
+
+func addQueue(conn *nftables.Conn, table string, number int, drops []rules.Drop, match func(rules.Drop) []expr.Any) error {
+	// The rules of `agent cut` have a higher priority, so the packets that they drop do not enter the queue.
+	err := rules.Add(conn, table, *nftables.ChainPriorityFilter+1, drops, nil, match, rules.Queue(uint16(number), true))
+	if err != nil {
+		return fmt.Errorf("%w: this kernel cannot send packets to user space (nft_queue, or xt_NFQUEUE with nft_compat): %w",
+			errUnsupported, rules.Explain(err))
 	}
 	return nil
 }

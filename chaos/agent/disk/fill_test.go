@@ -4,6 +4,7 @@ package disk
 
 import (
 	"bytes"
+	"os"
 	"strings"
 	"syscall"
 	"testing"
@@ -16,7 +17,7 @@ import (
 
 func TestATmpfsIsFilledToTheLastByteAndEmptiedAgain(t *testing.T) {
 	back := t.TempDir()
-	testenv.Require(t, unix.Mount("tmpfs", back, "tmpfs", 0, "size=1m"))
+	testenv.Require(t, os.NewSyscallError("mount a tmpfs", unix.Mount("tmpfs", back, "tmpfs", 0, "size=1m")))
 	t.Cleanup(func() { must(t, unix.Unmount(back, unix.MNT_DETACH)) })
 	d, err := Open(back)
 	must(t, err)
