@@ -74,7 +74,7 @@ func TestAKnownFindingIsAcceptedUntilTheEndOfItsLastDay(t *testing.T) {
 			h.Known[0].Until = time.Now().AddDate(0, 0, days).Format(time.DateOnly)
 		})
 
-		said := s.Table.KnownLines()[0]
+		said := s.KnownLines()[0]
 		if s.Verdict != want || strings.Contains(said, "last day") != (want == verdict.Fail) {
 			t.Errorf("with %d days left: %s, and %s", days, s.Verdict, said)
 		}
@@ -84,7 +84,7 @@ func TestAKnownFindingIsAcceptedUntilTheEndOfItsLastDay(t *testing.T) {
 func TestAKnownFindingIsGoneOnlyIfAllItsEntriesHavePassed(t *testing.T) {
 	for pattern, isGone := range map[string]bool{"kill at db": true, "* at db": false, "kill at cache": false} {
 		s, _ := newApp().hunt(t, untilFirstPass, accepting(known.Finding{Check: workerWorks, Entries: []string{pattern}}))
-		if said := s.Table.KnownLines()[0]; strings.Contains(said, "no longer occurs") != isGone {
+		if said := s.KnownLines()[0]; strings.Contains(said, "no longer occurs") != isGone {
 			t.Errorf("with %s: %s", pattern, said)
 		}
 	}

@@ -89,7 +89,7 @@ func endUnseen(s *hunt.State, first *hunt.Outcome) error {
 // newListing takes in the first run.
 func newListing(s *hunt.State, first *hunt.Outcome) (*listing, error) {
 	l := &listing{
-		State: s, list: s.Space.List, table: newTable(s.Space.List, s.Shard),
+		State: s, list: s.Space.List, table: newTable(s.Space.List, s.NewList()),
 		changed: make(chan struct{}, 1), failed: map[*ledger.Try]*failedRun{}, told: map[string]bool{},
 	}
 	l.record = l.list.Known
@@ -99,7 +99,6 @@ func newListing(s *hunt.State, first *hunt.Outcome) (*listing, error) {
 	l.costs = l.firstCosts(first)
 	l.Workers = l.copiesAtOnce()
 	l.control.changed = make(chan struct{})
-	l.table.Until = s.Until
 	s.Summary.Table = l.table
 	if s.Replay != nil {
 		l.ordinary = &summary.Ordinary{}
@@ -255,40 +254,8 @@ func (l *listing) countRun(try *ledger.Try, o *hunt.Outcome) {
 func (l *listing) update() {
 	t := l.table
 	t.Links = l.list.Known.Links
-	t.Cells = nil
-	t.Alike = 0
-	t.Elsewhere = nil
-
-	positions := map[string]int{}
-	for i, e := range l.list.Entries {
-		positions[e.Name()] = i + 1
-		if e.Part != ledger.Alike && !l.Shard.Has(e) {
-			t.Elsewhere = append(t.Elsewhere, summary.CellOf(e, i+1, ledger.Tally{}))
-		}
-	}
-
-	for e, tally := range l.ledger.All {
-		c := summary.CellOf(e, cmp.Or(positions[e.Name()], len(positions)+1), tally)
-		past := l.ledger.Earlier[e.Name()]
-		c.LastTried = l.Began.UTC().Truncate(time.Second)
-		c.FailedBefore = past.Failed && c.Status == ledger.Untried
-		if c.Status == ledger.Untried && tally.Missed == 0 { // one that misses each time must not stay at the head of the queue
-			c.LastTried = past.Tried
-		}
-
-		if !c.Listed && c.Status == ledger.Untried {
-			t.Alike++
-		}
-		if c.Listed || !c.LastTried.IsZero() {
-			t.Cells = append(t.Cells, c)
-		}
-	}
-
+	t.Alike = l.Tabulate(&t.List, &l.ledger, l.list.Entries)
 	t.Needs = l.needs()
-	t.Known = nil
-	for _, f := range l.Known {
-		t.Known = append(t.Known, summary.KnownFinding{Finding: f, Expired: f.Expired(l.Began)})
-	}
 	l.updateFindings()
 }
 
@@ -312,8 +279,8 @@ func (l *listing) announce() {
 
 // acceptedUnder implements ledger.Ledger.Known.
 func (l *listing) acceptedUnder(entry string) (checks []string) {
-	for _, f := range l.Known {
-		if f.Lists(entry) && !f.Expired(l.Began) {
+	for _, f := range l.table.Known {
+		if f.Accepts(entry) {
 			checks = append(checks, f.Check)
 		}
 	}

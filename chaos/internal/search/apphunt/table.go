@@ -35,9 +35,9 @@ func stepStory(o *hunt.Outcome, check string) *summary.StepStory {
 	return storyOf(trial, o.Application)
 }
 
-func newTable(list *swarm.List, shard summary.Shard) *summary.Table {
+func newTable(list *swarm.List, stored summary.List) *summary.Table {
 	known := &list.Known
-	t := &summary.Table{Services: known.Services(), Links: known.Links, Steps: list.Steps(), Shard: shard.String()}
+	t := &summary.Table{Services: known.Services(), Links: known.Links, Steps: list.Steps(), List: stored}
 	t.Data = known.DataChecked()
 	t.NoInvariant = len(known.Invariants) == 0
 	for _, invariant := range known.Invariants {

@@ -30,6 +30,8 @@ func (o *Outcome) word() string {
 		return string(verdict.Environment)
 	case o.Verdict == verdict.Fail && slices.ContainsFunc(o.Checks, open):
 		return string(verdict.Unknown)
+	case o.Verdict == verdict.Fail && len(o.Accepted) > 0:
+		return summary.Accepted
 	case o.Verdict == verdict.Fail:
 		return summary.Slow
 	case swarm.Partly(o.Result):

@@ -39,9 +39,10 @@ type Outcome struct {
 	parent   string          // contains the schedule and the run directory
 	Err      error           // why there is no verdict
 	Elapsed  time.Duration   // in real time
-	cpu      time.Duration   // of its processes
+	CPU      time.Duration   // of its processes
 	Busy     bool            // clients waited too long, but the machine was overloaded
 	Symptoms failure.Failure // the symptoms that count for this system
+	Accepted failure.Failure // the symptoms that known findings of a cluster have taken from these
 	Excuse   summary.Excuse  // of the long waits among them
 	Kept     bool            // the summary names the run, so its files stay
 }
@@ -112,7 +113,7 @@ func (s *State) launch(ctx context.Context, o *Outcome) (verdict.Result, error) 
 
 	output, ended := s.progress.follow(o, TimeLeft(ctx))
 	defer ended()
-	ctx = child.Followed(child.Metered(ctx, &o.cpu), output)
+	ctx = child.Followed(child.Metered(ctx, &o.CPU), output)
 	if o.Replayed != "" {
 		return s.Replay(ctx, o.Replayed, o.parent)
 	}
@@ -251,14 +252,14 @@ func (s *State) charge(o *Outcome) {
 	cpu := &s.Summary.CPU
 	switch {
 	case s.Space == nil:
-		cpu.First += o.cpu
+		cpu.First += o.CPU
 	case o.Replayed != "":
-		cpu.Ordinary += o.cpu
+		cpu.Ordinary += o.CPU
 	case o.Examines:
-		cpu.Examining += o.cpu
+		cpu.Examining += o.CPU
 		s.Summary.ExaminingTook += o.Elapsed
 	default:
-		cpu.Search += o.cpu
+		cpu.Search += o.CPU
 		s.LongestSearch = max(s.LongestSearch, o.Elapsed)
 	}
 }

@@ -113,6 +113,9 @@ func (p *progress) remind() {
 
 	p.print(fmt.Sprintf("%6s  waiting for %s, at most until %v", time.Since(p.began).Round(time.Second),
 		humanize.Count(len(p.runs), "run"), p.runs[0].until.Round(time.Second)))
+	if p.status != "" {
+		p.print(summary.Indent + p.status)
+	}
 	for _, run := range p.runs {
 		said := cmp.Or(run.output.String(), "it prepares its start")
 		p.print(summary.Indent + run.name + ": " + humanize.Shorten(said, summary.LineMax))

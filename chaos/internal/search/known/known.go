@@ -22,7 +22,10 @@ import (
 // FileName is the name under which a hunt writes its findings.
 const FileName = "known.yml"
 
-// Finding accepts that one check fails under some entries.
+// Random is the entry of all runs of a cluster that are no scenario.
+const Random = "random"
+
+// Finding accepts that one check fails under some entries. In a cluster, the check is a symptom, and the entries are scenarios.
 type Finding struct {
 	Check   string   `yaml:"check" json:"check"`
 	Reason  string   `yaml:"reason" json:"reason,omitempty"`
@@ -71,7 +74,7 @@ const head = `# Findings that the team has accepted for now. Name this file with
 # A finding accepts one check under the listed entries. Any other failure still fails the hunt.
 #   reason   why it is accepted
 #   until    its last day, such as 2027-03-31
-#   entries  a star stands for any text, as in "* at worker → db*"
+#   entries  a star stands for any text, as in "* at worker → db*"; in a cluster, they are scenarios, or random
 `
 
 // Text returns the content of a file.

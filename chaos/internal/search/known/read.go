@@ -176,9 +176,10 @@ func findingOf(n *yaml.Node) (f Finding, _ error) {
 		if err != nil {
 			return f, err
 		}
-		isWhole := strings.Contains(entry, "*") || slices.Contains(strings.Fields(entry), "at")
+		isWhole := entry == Random || strings.Contains(entry, "*") || slices.Contains(strings.Fields(entry), "at")
 		if !isWhole || strings.HasPrefix(entry, "“") || strings.HasPrefix(entry, "‘") {
-			return f, refuse(item, "%q is no entry; write FAULT at TARGET, such as kill at db, in straight quotes or none", entry)
+			return f, refuse(item, "%q is no entry; write FAULT at TARGET, such as kill at db, in straight quotes or none; "+
+				`for a cluster, write a scenario, or "*"`, entry)
 		}
 		f.Entries = append(f.Entries, entry)
 	}

@@ -1,4 +1,4 @@
-// Package ledger keeps the books of the hunt of an application: which entries there are, which comes next, and what each has shown. It has
+// Package ledger keeps the books of the list of a hunt: which entries there are, which comes next, and what each has shown. It has
 // no lock, no clock and no files.
 //
 //	plan := l.Begin(queue) // for a fresh copy; or l.Probe
@@ -15,4 +15,6 @@
 //     fails the same check without faults. Wrong data needs no repetition, but a slow recovery does (cases.go).
 //  4. A finding is one check, with all entries under which it fails. A known finding accepts only the pairs of check and entry that it lists.
 //  5. Status is the only place that says what an entry has shown (ledger.go).
+//
+// The entries of a cluster are scenarios, each with a run of its own. Its hunt shrinks failures by itself, and tells the result to Blame.
 package ledger

@@ -7,10 +7,10 @@ import (
 	"raftlab/chaos/schedule"
 )
 
-// Entry is one fault at one service, connection or step.
+// Entry is one fault at one service, connection or step, or a scenario of a cluster.
 type Entry struct {
-	Fault  string // such as "long-cut"
-	Target string // such as "api → db"
+	Fault  string // such as "long-cut", or the name of the scenario
+	Target string // such as "api → db"; empty for a scenario
 	Place  Place
 	Part   Part
 
@@ -26,7 +26,12 @@ type Entry struct {
 }
 
 // Name is the same in each hunt, such as "kill at db".
-func (e Entry) Name() string { return e.Fault + " at " + e.Target }
+func (e Entry) Name() string {
+	if e.Target == "" {
+		return e.Fault
+	}
+	return e.Fault + " at " + e.Target
+}
 
 // Place is the kind of a target, from the most ordinary one.
 type Place int

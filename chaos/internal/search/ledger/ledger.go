@@ -89,7 +89,8 @@ type Status string
 
 const (
 	Untried     Status = "untried"
-	NoResult    Status = "no result" // none of its tries had evidence and a verdict
+	NoResult    Status = "no result"   // none of its tries had evidence and a verdict
+	NotReached  Status = "not reached" // in place of these two, for a scenario whose situation did not arise
 	NotObserved Status = "not observed"
 	Passed      Status = "passed"
 	Known       Status = "known" // it has failed only checks that the team has accepted
@@ -199,13 +200,17 @@ func (l *Ledger) review() {
 			l.cases = append(l.cases, l.examine(t, f))
 		}
 	}
+	l.Blame(l.cases)
+}
 
+// Blame replaces the failures that count against the entries, until the next Add.
+func (l *Ledger) Blame(cases []Case) {
 	for _, a := range l.accounts {
 		a.Failed = nil
 		a.Suspected = nil
 		a.Known = nil
 	}
-	for _, c := range l.cases {
+	for _, c := range cases {
 		for _, name := range c.Blamed {
 			l.byName[name].blame(c)
 		}

@@ -3,6 +3,7 @@ package summary
 import (
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -23,11 +24,15 @@ import (
 type KnownFinding struct {
 	known.Finding
 	Expired bool `json:"expired,omitempty"` // it accepts nothing any more
+	Runs    int  `json:"runs,omitempty"`    // of the search in a cluster, whose failure it has accepted
 }
 
+// Accepts reports whether its check may fail under an entry.
+func (f KnownFinding) Accepts(entry string) bool { return !f.Expired && f.Lists(entry) }
+
 // fate counts the entries of a known finding: all that the list has, those under which it has failed, and those that have passed.
-func (t *Table) fate(f KnownFinding) (listed, failed, passed int) {
-	for _, c := range slices.Concat(t.Cells, t.Elsewhere) {
+func (l *List) fate(f KnownFinding) (listed, failed, passed int) {
+	for _, c := range slices.Concat(l.Cells, l.Elsewhere) {
 		if !f.Lists(c.Name()) || !c.Listed && c.Status == ledger.Untried {
 			continue
 		}
@@ -42,11 +47,6 @@ func (t *Table) fate(f KnownFinding) (listed, failed, passed int) {
 	return listed, failed, passed
 }
 
-func (t *Table) isGone(f KnownFinding) bool {
-	listed, _, passed := t.fate(f)
-	return listed > 0 && passed == listed
-}
-
 // knownChecks returns those that have failed as known.
 func (t *Table) knownChecks() (checks []string) {
 	for _, c := range t.Cells {
@@ -56,16 +56,26 @@ func (t *Table) knownChecks() (checks []string) {
 }
 
 // KnownLines returns a sentence for each known finding.
-func (t *Table) KnownLines() (lines []string) {
-	for _, f := range t.Known {
-		listed, failed, passed := t.fate(f)
+func (s *Summary) KnownLines() (lines []string) {
+	l := s.list()
+	if l == nil {
+		return nil
+	}
+
+	for _, f := range l.Known {
+		listed, failed, passed := l.fate(f)
+		ofCluster := s.Table == nil // whose runs differ with each seed, so that no hunt shows a bug to be gone
 
 		var text string
 		switch {
-		case t.isGone(f):
+		case listed > 0 && passed == listed && !ofCluster:
 			text = "no longer occurs: its " + humanize.Count(passed, "entry") + " in this list passed, so you can remove it"
 		case f.Expired:
 			text = "has passed its last day, " + f.Until + ", and is no longer accepted"
+		case f.Runs > 0:
+			text = "still fails, in " + humanize.Count(f.Runs, "run")
+		case ofCluster:
+			text = "has not occurred in this hunt"
 		case failed > 0:
 			text = "still fails under " + humanize.Count(failed, "entry")
 		case listed == 0:
@@ -83,30 +93,76 @@ func (t *Table) KnownLines() (lines []string) {
 	return lines
 }
 
-// isAcceptable is false for a failure without faults, after which no entry could be judged, and for one that has only suspects.
-func (f *Finding) isAcceptable() bool { return f.Standing == Confirmed && len(f.Entries) > 0 }
+// isAcceptable is false for an application that fails without faults, after which no entry could be judged, or that has only suspects.
+func (f *Finding) isAcceptable() bool {
+	if !f.ofLedger() {
+		return f.Confirmed()
+	}
+	return f.Standing == Confirmed && len(f.Entries) > 0
+}
+
+// accepting returns the known findings that would accept it, beside the listed ones. If one of these has it already, its last day is over,
+// which only the team may change.
+func (f *Finding) accepting(listed []known.Finding) (added []known.Finding) {
+	isListed := func(check, entry string) bool {
+		return slices.ContainsFunc(listed, func(other known.Finding) bool { return other.Check == check && other.Lists(entry) })
+	}
+
+	if !f.ofLedger() { // any random run may show the bug of a cluster
+		for _, symptom := range f.confirmedSymptoms() {
+			if !isListed(symptom, known.Random) {
+				added = append(added, known.Finding{Check: symptom, Entries: []string{"*"}})
+			}
+		}
+		return added
+	}
+
+	var patterns []string
+	for _, entry := range slices.Sorted(slices.Values(f.Entries)) {
+		if !isListed(f.Symptom, entry) {
+			patterns = append(patterns, known.Pattern(entry))
+		}
+	}
+	if len(patterns) == 0 {
+		return nil
+	}
+	return []known.Finding{{Check: f.Symptom, Entries: patterns}}
+}
+
+func (f *Finding) confirmedSymptoms() (names []string) {
+	for _, v := range sets.Filter(f.AllVariants(), (*Finding).Confirmed) {
+		names = fault.Union(names, v.AllSymptoms())
+	}
+	return names
+}
+
+// printKnown says what became of the known findings, and how to accept the new ones.
+func (s *Summary) printKnown(stdout io.Writer, dir string) {
+	for _, line := range s.KnownLines() {
+		paragraph(stdout, "known", line)
+	}
+	if s.list() == nil || !slices.ContainsFunc(s.Findings, (*Finding).isAcceptable) {
+		return
+	}
+
+	fmt.Fprintf(stdout, "accept  commit %s, and name it with --known\n", filepath.Join(dir, known.FileName))
+	if s.Table != nil && slices.ContainsFunc(s.Table.Listed(), func(c Cell) bool { return !IsDone(c.Status) }) {
+		paragraph(stdout, "", "It has only the entries that have failed so far. A hunt with --until list completes it.")
+	}
+}
 
 // writeKnown writes the known findings as the team has written them, and the new ones. A hunt with other flags may still meet one that this
 // hunt has not, so it drops none.
 func (s *Summary) writeKnown(dir string) error {
 	var all []known.Finding
-	for _, f := range s.Table.Known {
+	for _, f := range s.list().Known {
 		all = append(all, f.Finding)
 	}
 
 	for _, f := range sets.Filter(s.Findings, (*Finding).isAcceptable) {
-		added := known.Finding{Check: f.Symptom}
-		for _, entry := range slices.Sorted(slices.Values(f.Entries)) {
-			lists := func(other known.Finding) bool { return other.Check == f.Symptom && other.Lists(entry) }
-			if !slices.ContainsFunc(all, lists) { // otherwise its last day is over, which only the team may change
-				added.Entries = append(added.Entries, known.Pattern(entry))
-			}
-		}
-		if len(added.Entries) > 0 {
-			all = append(all, added)
-		}
+		all = append(all, f.accepting(all)...)
 	}
-	slices.SortStableFunc(all[len(s.Table.Known):], func(a, b known.Finding) int { return strings.Compare(a.Check, b.Check) })
+	slices.SortStableFunc(all[len(s.list().Known):], func(a, b known.Finding) int { return strings.Compare(a.Check, b.Check) })
 
 	text, err := known.Text(all)
 	if err != nil {

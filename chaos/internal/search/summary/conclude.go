@@ -37,7 +37,7 @@ func (s *Summary) Conclude() {
 }
 
 func (s *Summary) judgedRuns() int {
-	return s.Runs[string(verdict.Pass)] + s.Runs[Partly] + s.Runs[Slow] + s.Runs[string(verdict.Fail)]
+	return s.Runs[string(verdict.Pass)] + s.Runs[Partly] + s.Runs[Slow] + s.Runs[Accepted] + s.Runs[string(verdict.Fail)]
 }
 
 func (s *Summary) decide() (verdict.Verdict, string) {
@@ -71,6 +71,8 @@ func (s *Summary) doubt(tried string, unjudged int) string {
 	defeating := s.kinds(Injections.defeats)
 
 	switch {
+	case s.Scenarios != nil && len(s.Scenarios.Missing) > 0:
+		return s.Scenarios.missingText()
 	case s.Lost > 0:
 		return fmt.Sprintf("%s of the hunt left no result; the others found nothing in %s", humanize.Count(s.Lost, "part"), tried)
 	case slices.ContainsFunc(s.Findings, (*Finding).ofCopies):
@@ -103,16 +105,24 @@ func (s *Summary) Ended() (runs int) {
 // passed returns the reason of a PASS.
 func (s *Summary) passed(tried string, unjudged int) string {
 	reason := "no finding in " + tried
+	if known := s.Scenarios.occurred(); known > 0 {
+		reason = fmt.Sprintf("no new finding, %d known, in %s", known, tried)
+	}
+	extent := s.Scenarios.Extent()
+	if extent != "" {
+		reason += "; " + extent
+	}
+
 	types := len(s.kinds(func(n Injections) bool { return n.Proven > 0 }))
 	share := fmt.Sprintf("%d of %d possible types of faults proven", types, len(s.Faults))
 	switch {
-	case 2*types < len(s.Faults):
+	case 2*types < len(s.Faults) && !s.Scenarios.mostlyReached():
 		reason = "weak evidence, with only " + share + ": " + reason
 	case types < len(s.Faults):
 		reason += "; " + share
 	}
 
-	if untried := s.Untried(); len(untried) > 0 {
+	if untried := s.Untried(); len(untried) > 0 && extent == "" { // otherwise the table says more
 		reason += "; not proven yet: " + strings.Join(untried, ", ")
 	}
 	if s.Uncompared {

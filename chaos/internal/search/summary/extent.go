@@ -17,11 +17,6 @@ import (
 
 // This file makes the verdict of an application from its findings and the statuses of its entries: for the last line, and for CI.
 
-// WithStatus returns the cells that have it.
-func WithStatus(cells []Cell, status ledger.Status) []Cell {
-	return sets.Filter(cells, func(c Cell) bool { return c.Status == status })
-}
-
 func (s *Summary) decideApplication() (verdict.Verdict, string) {
 	t := s.Table
 	found := len(sets.Filter(s.Findings, (*Finding).Confirmed))
@@ -37,10 +32,7 @@ func (s *Summary) decideApplication() (verdict.Verdict, string) {
 		findings += ", " + humanize.Count(suspicions, "suspicion")
 	}
 
-	entries := humanize.Count(len(t.Listed()), "entry")
-	if t.Shard != "" {
-		entries += " of shard " + t.Shard
-	}
+	entries := t.size("entry")
 	extent := fmt.Sprintf("; %d of %s passed in %v", len(WithStatus(t.Listed(), ledger.Passed)), entries, s.Took.Round(time.Second))
 
 	switch {
@@ -72,7 +64,7 @@ func (s *Summary) applicationDoubt() string {
 
 	switch {
 	case len(t.Missing) > 0:
-		return "missing: shard " + humanize.Shorten(humanize.List(t.Missing), LineMax)
+		return t.missingText()
 	case len(undecided) > 0 && undecided[0].AwaitsContainers():
 		return "the application fails in virtual time without any fault, and this " + undecided[0].Ordinary.String()
 	case len(undecided) > 0:
@@ -131,31 +123,4 @@ func (t *Table) Coverage() []string {
 		lines = append(lines, advice)
 	}
 	return fault.Except(append(lines, t.unlisted(), data), []string{""})
-}
-
-// tests returns a check for each entry of the list, and for each finding that none of these shows.
-func (t *Table) tests(findings []*Finding) (checks []verdict.Check) {
-	for _, c := range t.Listed() {
-		checks = append(checks, c.test(findings))
-	}
-
-	for _, f := range findings {
-		shows := func(c Cell) bool { return c.Status == ledger.Failed && c.finding(findings) == f }
-		if !slices.ContainsFunc(t.Listed(), shows) {
-			checks = append(checks, f.test(f.Symptom))
-		}
-	}
-	return checks
-}
-
-func (c Cell) test(findings []*Finding) verdict.Check {
-	if f := c.finding(findings); f != nil && c.Status == ledger.Failed {
-		check := f.test(c.Name())
-		check.Reason = f.Subject() + ": " + f.Reason
-		return check
-	}
-	if c.Status == ledger.Passed {
-		return verdict.Check{Name: c.Name(), Verdict: verdict.Pass, Looked: fmt.Sprintf("all worked again after %.1f s", c.Took.Seconds())}
-	}
-	return verdict.Check{Name: c.Name(), Verdict: verdict.Nothing, Reason: signOf(c.Status).means}
 }

@@ -47,6 +47,9 @@ type index struct {
 	Grids      []grid
 	Known      []string
 
+	ScenarioRows []scenarioRow
+	Unfit        []string
+
 	Outcomes []shownOutcome
 	Counts   []report.Fact
 	States   []report.Fact
@@ -76,6 +79,9 @@ type shownOutcome struct {
 // HTML returns the content of IndexFile. It needs only what hunt.json has.
 func (s *Summary) HTML() ([]byte, error) {
 	page := index{Summary: s, CSS: report.Style(), Policy: indexPolicy, Lasted: s.Took.Round(time.Second), NotTried: s.notTried()}
+	page.Known = s.KnownLines()
+	page.ScenarioRows = s.scenarioRows()
+	page.Unfit = s.Scenarios.unfitLines()
 	page.addRuns()
 	err := errors.Join(page.addFindings(), page.addApplication())
 
@@ -132,7 +138,6 @@ func (page *index) addApplication() error {
 
 	page.Services = newServiceMap(t.Services, t.Links)
 	page.Grids = t.grids(page.Findings)
-	page.Known = t.KnownLines()
 	page.NotTried = append(t.Coverage(), page.NotTried...)
 
 	for _, suspicion := range t.Suspicions {

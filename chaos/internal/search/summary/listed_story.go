@@ -10,7 +10,6 @@ import (
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/humanize"
-	"raftlab/chaos/internal/search/known"
 	"raftlab/chaos/report"
 )
 
@@ -88,15 +87,7 @@ func (s *Summary) printApplication(stdout io.Writer, dir string) {
 			fmt.Fprintf(stdout, "report  %s\n", filepath.Join(suspicion.Dir, report.FileName))
 		}
 	}
-	for _, line := range s.Table.KnownLines() {
-		paragraph(stdout, "known", line)
-	}
-	if slices.ContainsFunc(s.Findings, (*Finding).isAcceptable) {
-		fmt.Fprintf(stdout, "accept  commit %s, and name it with --known\n", filepath.Join(dir, known.FileName))
-		if slices.ContainsFunc(s.Table.Listed(), func(c Cell) bool { return !IsDone(c.Status) }) {
-			paragraph(stdout, "", "It has only the entries that have failed so far. A hunt with --until list completes it.")
-		}
-	}
+	s.printKnown(stdout, dir)
 	for _, line := range s.Table.Coverage() {
 		paragraph(stdout, "note", line)
 	}

@@ -13,7 +13,7 @@ import (
 	"raftlab/chaos/internal/search/ledger"
 )
 
-// Merge makes one hunt from the shards of an application, and writes it into the folder `out`. The runs stay in their shards. It returns a
+// Merge makes one hunt from its shards, and writes it into the folder `out`. The runs stay in their shards. It returns a
 // summary without a verdict if the hunts do not belong together.
 func Merge(dirs []string, out string) (Summary, error) {
 	shards, err := readShards(dirs)
@@ -21,32 +21,42 @@ func Merge(dirs []string, out string) (Summary, error) {
 		return Summary{}, err
 	}
 
-	sum := Summary{Runs: map[string]int{}, Faults: map[string]Injections{}, Workloads: map[string]int{}, Table: &Table{}}
+	sum := Summary{Runs: map[string]int{}, Faults: map[string]Injections{}, Workloads: map[string]int{}, Pairs: Pairs{}}
 	sum.Merged = true
 	sum.mergedIn = out
 
-	var elsewhere []Cell
+	var missing []string
 	for i, shard := range shards {
 		if shard == nil {
-			sum.Table.Missing = append(sum.Table.Missing, Shard{i + 1, len(shards)}.String())
+			missing = append(missing, Shard{i + 1, len(shards)}.String())
 			continue
 		}
 
 		sum.join(*shard)
 		sum.Seed = cmp.Or(sum.Seed, shard.Seed)
 		sum.Took = max(sum.Took, shard.Took)
-		sum.Table.join(shard.Table)
-		elsewhere = append(elsewhere, shard.Table.Elsewhere...)
 	}
-	sum.Table.addCells(elsewhere) // each shard has its own baseline, so one may lack an entry that another has left to it
-	slices.SortStableFunc(sum.Table.Cells, func(a, b Cell) int { return a.Position - b.Position })
-	sum.Findings = sum.Table.oneForEachCheck(sum.Findings)
+	sum.list().Missing = fault.Union(sum.list().Missing, missing)
+	sum.complete()
 
 	sum.Conclude()
 	if err := os.MkdirAll(out, 0o755); err != nil {
 		return sum, err
 	}
 	return sum, sum.Write(out)
+}
+
+// complete follows the last join. It makes one finding of those that several shards or parts have.
+func (s *Summary) complete() {
+	if l := s.list(); l != nil {
+		l.complete()
+	}
+
+	if s.Table != nil {
+		s.Findings = s.Table.oneForEachCheck(s.Findings)
+	} else {
+		s.Findings = regroup(s.Findings)
+	}
 }
 
 // readShards returns the shards by their numbers. A missing one is nil.
@@ -84,8 +94,8 @@ func readShard(dir string) (*Summary, Shard, error) {
 	switch {
 	case err != nil:
 		return nil, shard, err
-	case s.Table == nil || s.Table.beforeLedger:
-		return nil, shard, fmt.Errorf("a hunt of a cluster, or of an earlier release, cannot be merged; its summary is %s", filepath.Join(dir, PageFile))
+	case s.list() == nil || s.Table != nil && s.Table.beforeLedger:
+		return nil, shard, fmt.Errorf("a hunt of an earlier release, or one without a list, cannot be merged; its summary is %s", filepath.Join(dir, PageFile))
 	}
 
 	for _, run := range s.RunDirs() { // the shard may come from another machine
@@ -93,12 +103,16 @@ func readShard(dir string) (*Summary, Shard, error) {
 			*run = filepath.Join(dir, match[1])
 		}
 	}
-	err = shard.Set(cmp.Or(s.Table.Shard, "1/1"))
+	err = shard.Set(cmp.Or(s.list().Shard, "1/1"))
 	return &s, shard, err
 }
 
 // project is equal for the shards of one hunt.
 func (s *Summary) project() string {
+	if s.Table == nil {
+		return fmt.Sprintf("the cluster %s (backend %s)", s.System, s.Backend)
+	}
+
 	parts := slices.Concat(slices.Sorted(slices.Values(s.Table.Services)), s.Table.Invariants)
 	return fmt.Sprintf("%s with %s (backend %s)", s.System, humanize.List(parts), s.Backend)
 }
@@ -109,7 +123,6 @@ func (t *Table) join(shard *Table) {
 	t.NoInvariant = shard.NoInvariant
 	t.Needs = "more time with --for"
 	t.Links = fault.Union(t.Links, shard.Links)
-	t.Missing = fault.Union(t.Missing, shard.Missing)
 	t.OpenSigns = append(t.OpenSigns, shard.OpenSigns...)
 	t.Alike += shard.Alike
 	t.Data = strings.Trim(strings.Join(fault.Union(strings.Split(t.Data, "; "), strings.Split(shard.Data, "; ")), "; "), "; ")
@@ -117,29 +130,9 @@ func (t *Table) join(shard *Table) {
 		t.Steps = shard.Steps
 	}
 
-	t.addCells(shard.Cells)
+	t.List.join(shard.List)
 	for _, s := range shard.Suspicions {
 		t.AddSuspicion(s)
-	}
-	for _, f := range shard.Known {
-		same := func(other KnownFinding) bool { return other.Check == f.Check && slices.Equal(other.Entries, f.Entries) }
-		if !slices.ContainsFunc(t.Known, same) {
-			t.Known = append(t.Known, f)
-		}
-	}
-}
-
-// addCells adds those that the table lacks.
-func (t *Table) addCells(cells []Cell) {
-	has := map[string]bool{}
-	for _, c := range t.Cells {
-		has[c.Name()] = true
-	}
-	for _, c := range cells {
-		if !has[c.Name()] {
-			has[c.Name()] = true
-			t.Cells = append(t.Cells, c)
-		}
 	}
 }
 
@@ -181,7 +174,12 @@ func (t *Table) oneForEachCheck(all []*Finding) (joined []*Finding) {
 
 // RunDirs returns the fields that name the directory of a run.
 func (s *Summary) RunDirs() (dirs []*string) {
+	all := slices.Clone(s.Findings)
 	for _, f := range s.Findings {
+		all = append(all, f.Variants...)
+	}
+
+	for _, f := range all {
 		dirs = append(dirs, &f.Dir, &f.FirstDir)
 		for i := range f.Below {
 			dirs = append(dirs, &f.Below[i].Dir)

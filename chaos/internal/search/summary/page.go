@@ -32,7 +32,7 @@ func (s *Summary) Write(dir string) error {
 	data, err := json.MarshalIndent(s, "", "  ")
 	err = errors.Join(err, s.asRun(filepath.Base(dir)).JUnit(&junit))
 
-	if s.Table != nil {
+	if s.list() != nil {
 		err = errors.Join(err, s.writeKnown(dir), s.writeSaved(dir))
 	}
 
@@ -59,9 +59,9 @@ func (s *Summary) asRun(name string) (r report.Run) {
 		r.Again = cmp.Or(r.Again, f.Repeat)
 		r.Checks = append(r.Checks, f.test(f.Heading()))
 	}
-	if s.Table != nil { // CI compares the tests of two hunts by their names, so these have neither a time nor a number
+	if s.Table != nil || s.Scenarios.Extent() != "" { // CI compares the tests of two hunts by their names, so these have neither a time nor a number
 		r.Name = "hunt"
-		r.Checks = s.Table.tests(s.Findings)
+		r.Checks = s.list().tests(s.Findings)
 	}
 
 	if s.Verdict != verdict.Fail || len(s.LeftOut) > 0 {
@@ -94,6 +94,7 @@ var outcomes = []struct{ word, means string }{
 	{string(verdict.Pass), "every check passed"},
 	{Partly, "no violation, but some fault has no evidence or met no client; the run alone would be UNKNOWN"},
 	{Slow, "no wrong answer, but clients waited too long, which the system does not promise to avoid"},
+	{Accepted, "only violations that a known finding accepts"},
 	{string(verdict.Fail), "a violation"},
 	{string(verdict.Unknown), "a check could not decide, or a long wait has an excuse"},
 	{string(verdict.Environment), "could not be executed"},
@@ -207,9 +208,11 @@ func (r OtherRun) line() string {
 // tail returns the part of the page that follows the findings.
 func (s *Summary) tail() string {
 	var b strings.Builder
+	b.WriteString(markdownList("Known findings", s.KnownLines()))
 	if s.Table != nil {
 		b.WriteString(s.Table.section())
 	}
+	b.WriteString(s.scenariosSection())
 	b.WriteString(s.triedSection())
 	b.WriteString(s.pairsSection())
 
@@ -346,6 +349,7 @@ func (s *Summary) Print(stdout io.Writer, dir string) {
 		s.printApplication(stdout, dir)
 	} else {
 		s.printCluster(stdout)
+		s.printKnown(stdout, dir)
 	}
 
 	for _, limit := range s.Limits {
@@ -381,18 +385,11 @@ func (s *Summary) printCluster(stdout io.Writer) {
 	}
 
 	fmt.Fprintln(stdout)
+	s.printScenarios(stdout)
 	paragraph(stdout, "runs", counted(s.Runs))
 	paragraph(stdout, "faults", s.faultCounts())
 	if s.Code != nil {
 		paragraph(stdout, "code", "reached "+s.Code.counts())
-	}
-
-	var gaps []string
-	for _, gap := range s.Gaps {
-		gaps = append(gaps, gap.What)
-	}
-	if len(gaps) > 0 {
-		paragraph(stdout, "untried", strings.Join(gaps, ", ")+"; the summary says what each would take")
 	}
 }
 

@@ -2,6 +2,7 @@ package summary
 
 import (
 	"bytes"
+	"cmp"
 	"compress/flate"
 	"encoding/json"
 	"errors"
@@ -19,7 +20,7 @@ import (
 	"raftlab/internal/sets"
 )
 
-// A hunt on several machines consists of parts. Each is a hunt with seeds of its own, and returns its summary in few bytes.
+// A hunt on several machines consists of parts. Each is a shard with seeds of its own, and returns its summary in few bytes.
 
 // Pack returns the summary in at most `most` bytes. The files of a part are lost, so it leaves out their paths. If the rest does not fit,
 // it shortens texts, then leaves out what other parts say too, then variants, and at last the lightest findings. The verdict and their
@@ -42,6 +43,14 @@ func (s Summary) withoutFiles() Summary {
 	if s.Code != nil {
 		s.Code = nil
 		s.Gaps = append(slices.Clone(s.Gaps), swarm.Gap{What: CodeGap, Why: "the parts of a hunt cannot send it; hunt on one machine"})
+	}
+
+	if s.Scenarios != nil {
+		s.Scenarios = new(*s.Scenarios)
+		s.Scenarios.Cells = slices.Clone(s.Scenarios.Cells)
+		for i, c := range s.Scenarios.Cells {
+			s.Scenarios.Cells[i].Evidence = humanize.Shorten(c.Evidence, LineMax/3)
+		}
 	}
 
 	s.Findings = withoutFiles(s.Findings)
@@ -92,6 +101,8 @@ func (s *Summary) leaveOut() bool {
 		s.Undecided = s.Undecided[:len(s.Undecided)-1]
 	case len(s.Gaps)+len(s.NotChecked)+len(s.Limits)+len(s.Unreached) > 0:
 		s.Gaps, s.NotChecked, s.Limits, s.Unreached = nil, nil, nil, nil
+	case s.Scenarios != nil: // the other parts list its scenarios as untried
+		s.Scenarios = nil
 	case len(withVariants) > 0:
 		withVariants[len(withVariants)-1].leaveOutVariant()
 	case len(s.Findings) > 1:
@@ -127,7 +138,7 @@ func Join(sum Summary, packed [][]byte, dir string, command func(file string) st
 		}
 		sum.join(part)
 	}
-	sum.Findings = regroup(sum.Findings)
+	sum.complete()
 
 	sum.Conclude()
 	if sum.Lost > 0 && sum.Verdict != verdict.Unknown { // the reason for UNKNOWN says it already
@@ -175,6 +186,16 @@ func (s *Summary) join(part Summary) {
 	s.LeftOut = fault.Union(s.LeftOut, part.LeftOut)
 	s.Unreached = sets.Intersect(s.Unreached, part.Unreached)
 	s.Findings = append(s.Findings, part.Findings...)
+
+	if part.Table != nil {
+		s.Table = cmp.Or(s.Table, &Table{})
+		s.Table.join(part.Table)
+	}
+	if part.Scenarios != nil {
+		s.Scenarios = cmp.Or(s.Scenarios, &Scenarios{})
+		s.Scenarios.join(part.Scenarios.List)
+		s.Scenarios.Unfit = fault.Union(s.Scenarios.Unfit, part.Scenarios.Unfit)
+	}
 
 	for word, n := range part.Runs {
 		s.Runs[word] += n

@@ -29,7 +29,9 @@ func Read(dir string) (Summary, error) {
 // Parse reads the content of DataFile.
 func Parse(data []byte) (s Summary, err error) {
 	err = json.Unmarshal(data, &s)
-	isBroken := func(f *Finding) bool { return f == nil || f.Alone && len(f.Entries) == 0 }
+	isBroken := func(f *Finding) bool {
+		return f == nil || slices.Contains(f.Variants, nil) || f.Alone && len(f.Entries) == 0
+	}
 	if err == nil && (s.Verdict == "" || slices.ContainsFunc(s.Findings, isBroken)) {
 		err = errors.New("it lacks the verdict or a finding")
 	}

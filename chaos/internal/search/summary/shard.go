@@ -11,7 +11,7 @@ import (
 	"raftlab/chaos/internal/search/ledger"
 )
 
-// Shard is one of several hunts that divide the list of an application. The zero value has the whole list. It is the value of a flag.
+// Shard is one of several hunts that divide a list. The zero value has the whole list. It is the value of a flag.
 type Shard struct {
 	Number int // from 1
 	Count  int

@@ -48,6 +48,7 @@ type Summary struct {
 	Unreached   []string    `json:"unreached,omitempty"` // assertions
 	Code        *Code       `json:"code,omitempty"`
 	Table       *Table      `json:"application,omitempty"`
+	Scenarios   *Scenarios  `json:"scenarios,omitempty"`
 
 	UncomparedRuns int `json:"uncompared_runs,omitempty"` // judged runs in which nothing has compared the replicas
 
@@ -88,9 +89,10 @@ type Undecided struct {
 
 // The outcomes of runs, beside the verdicts PASS, FAIL, UNKNOWN and ENVIRONMENT.
 const (
-	Partly  = "PARTLY" // see swarm.Partly; the summary counts only the faults with evidence
-	Slow    = "SLOW"   // the verdict FAIL for availability, which the system does not promise
-	Stopped = "STOPPED"
+	Partly   = "PARTLY" // see swarm.Partly; the summary counts only the faults with evidence
+	Slow     = "SLOW"   // the verdict FAIL for availability, which the system does not promise
+	Accepted = "KNOWN"  // the verdict FAIL, but known findings accept all its symptoms
+	Stopped  = "STOPPED"
 )
 
 // Describe takes in the run without faults, and what fits the system.

@@ -27,6 +27,7 @@ var signs = []sign{
 	{ledger.Suspected, "fail?", "a check has failed, and no fresh copy has decided whether this fault is the cause", "doubtful"},
 	{ledger.Known, "known", "a known finding", "doubtful"},
 	{ledger.NotObserved, "not observed", "no check has failed, but the service shows no sign of work", "doubtful"},
+	{ledger.NotReached, "not reached", "the situation of the scenario did not arise", "doubtful"},
 	{ledger.NoResult, "?", "no evidence or no verdict, for example because the connection was not used, or the message did not come", "doubtful"},
 }
 
@@ -72,13 +73,30 @@ func rowsOf(cells []Cell) [][]string {
 	return rows
 }
 
+func markdownRow(texts []string) string {
+	var b strings.Builder
+	for _, text := range texts {
+		b.WriteString("| " + humanize.Markdown(text) + " ")
+	}
+	return b.String() + "|\n"
+}
+
+// markdownList returns a section, or nothing without lines.
+func markdownList(title string, lines []string) string {
+	var b strings.Builder
+	if len(lines) > 0 {
+		b.WriteString("\n## " + title + "\n\n")
+	}
+	for _, line := range lines {
+		b.WriteString("- " + markdown(line) + "\n")
+	}
+	return b.String()
+}
+
 func markdownTable(rows [][]string) string {
 	var b strings.Builder
 	for i, row := range rows {
-		for _, text := range row {
-			b.WriteString("| " + humanize.Markdown(text) + " ")
-		}
-		b.WriteString("|\n")
+		b.WriteString(markdownRow(row))
 		if i == 0 {
 			b.WriteString("|---|" + strings.Repeat("--:|", len(row)-1) + "\n")
 		}
@@ -94,15 +112,6 @@ func (t *Table) byClock() [][]Cell {
 // section returns the part of the page about an application.
 func (t *Table) section() string {
 	var b strings.Builder
-	list := func(title string, lines []string) {
-		if len(lines) > 0 {
-			b.WriteString("\n## " + title + "\n\n")
-		}
-		for _, line := range lines {
-			b.WriteString("- " + markdown(line) + "\n")
-		}
-	}
-	list("Known findings", t.KnownLines())
 
 	if tables := t.byClock(); len(tables) > 0 {
 		b.WriteString("\n## Recovery\n\n")
@@ -117,8 +126,8 @@ func (t *Table) section() string {
 	for _, suspicion := range t.Suspicions {
 		suspicions = append(suspicions, suspicion.String())
 	}
-	list("Suspicions, which do not change the verdict", suspicions)
-	list("Notes", t.Coverage())
+	b.WriteString(markdownList("Suspicions, which do not change the verdict", suspicions))
+	b.WriteString(markdownList("Notes", t.Coverage()))
 	return b.String()
 }
 
