@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"raftlab/harness/workload"
+	"raftlab/internal/errands"
 	"raftlab/linearizability"
 )
 
@@ -85,6 +86,7 @@ type Load struct {
 	homes   clientAssignment
 	read    atomic.Pointer[readKeys] // nil before the first call of ReadFirst
 	idle    idleness
+	desk    atomic.Pointer[errands.Desk] // nil before the first call of Direct
 
 	attention attention
 
@@ -166,6 +168,7 @@ type worker struct {
 	failed  int                       // number of the latest operations that did not succeed
 	failing time.Time                 // end of the first of them
 	outage  *outage                   // nil unless the load is calm, and the client keeps failing
+	desk    *errands.Desk             // the last one at which the client has waited
 }
 
 // FailsOver reports whether a client fails over to the next node. The parameter `clients` is the number of clients of the load.
@@ -261,6 +264,10 @@ func (w *worker) run(ctx context.Context) error {
 	case <-timer.C:
 	}
 	for due := w.load.stopping.Err() == nil; due; {
+		if err := w.runErrands(ctx); err != nil {
+			return err
+		}
+
 		began := time.Now()
 		if err := w.once(ctx); err != nil {
 			return err
@@ -314,13 +321,18 @@ func (w *worker) once(ctx context.Context) error {
 }
 
 func (w *worker) execute(ctx context.Context, op linearizability.Operation, node string) (linearizability.Operation, error) {
+	return w.executeWithin(ctx, op, node, w.load.config.Timeout)
+}
+
+func (w *worker) executeWithin(ctx context.Context, op linearizability.Operation, node string,
+	timeout time.Duration) (linearizability.Operation, error) {
 	client, err := w.client(node)
 	if err != nil {
 		w.load.config.Generator.Observe(op)
 		return op, err
 	}
 	op.Client, op.Node, op.Phase = w.id, node, w.load.tally.phase()
-	send := within(w.load.config.Timeout, client)
+	send := within(timeout, client)
 	if op.Once != "" {
 		send = w.repeat
 	}
