@@ -17,7 +17,7 @@ func (p *run) backOff() time.Duration {
 
 // resentAt returns fault.Record.ResentAt for a fault that has just been healed.
 func (p *run) resentAt(f fault.Fault) time.Duration {
-	dropsPackets := f.Kind.Type().Impact.Cut != nil || f.Kind == fault.PowerCut || f.Kind == fault.BitFlip
+	dropsPackets := f.Kind.Type().Impact.Cut != nil || f.Kind == fault.PowerCut || f.Kind == fault.BitFlip || f.Kind == fault.Chain
 	if left := p.backOff(); left > 0 && dropsPackets {
 		return p.recorder.Now() + left
 	}

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"raftlab/chaos/internal/chain"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/harness"
 	"raftlab/internal/sleep"
@@ -103,7 +104,9 @@ const diskTimeout = 30 * time.Second
 const FilledSize = 64 << 20
 
 // BreaksDisk reports whether the fault needs nodes that run on simulated disks.
-func (f Fault) BreaksDisk() bool { return slices.Contains(diskKinds, f.Kind) || f.atCall() }
+func (f Fault) BreaksDisk() bool {
+	return slices.Contains(diskKinds, f.Kind) || f.atCall() || f.plan().Needs(chain.PowerCuts|chain.CallStops)
+}
 
 // background reports whether the fault only sets the time of an fsync. It may last a whole run, so its heal must not hide that a node has
 // ended by itself.

@@ -17,7 +17,7 @@ const (
 	Skipped       Outcome = "skipped"       // the fault did not take effect
 	Indeterminate Outcome = "indeterminate" // the lab cannot tell whether the fault took effect
 	// Unmet means that the fault was in place and was healed, but met no packet or call. Only a brief fault can have this outcome, or one
-	// during which other faults stopped nodes, links or clients.
+	// during which other faults stopped nodes, links or clients, or a chain of leaders whose situation did not arise.
 	Unmet Outcome = "unmet"
 )
 

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"raftlab/chaos/internal/chain"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/harness"
 	"raftlab/harness/cluster/proxy"
@@ -43,6 +44,8 @@ type Record struct {
 	Refusals []Refusal `json:"refusals,omitempty"`
 	// Executions lists what the fault `command` has executed, in the order of the answers.
 	Executions []Execution `json:"executions,omitempty"`
+	// Chain lists the leaders of the fault `chain`, and what happened under each.
+	Chain *chain.Record `json:"chain,omitempty"`
 	// Effect is the effect of this fault alone. The field With is the combined effect of all faults in force when this fault
 	// began.
 	Effect    Effect   `json:"effect"`
@@ -210,6 +213,9 @@ func (i *Injection) Verify() Evidence {
 // the lab can always reset a wall clock that it changed from outside the node.
 func (i *Injection) HealsAlone() bool {
 	if i.Fault.Kind == Leave { // the heal is a command of the user, so its failure proves nothing against the system
+		return true
+	}
+	if i.Fault.Kind == Chain { // it heals links, and may run the same command
 		return true
 	}
 	if skewed, ok := i.action.(*skewedClock); ok {

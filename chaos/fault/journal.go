@@ -89,6 +89,7 @@ func ReadJournal(path string) (entries []JournalEntry, err error) {
 	}
 	defer file.Close()
 	lines := bufio.NewScanner(file)
+	lines.Buffer(nil, 16<<20) // the record of a long chain has about a megabyte
 	for lines.Scan() {
 		var e JournalEntry
 		if json.Unmarshal(lines.Bytes(), &e) == nil {

@@ -38,8 +38,7 @@ func (p *powerCut) Apply(ctx context.Context, i *Injection) (err error) {
 	case "journal":
 		cut.Journal = true
 	case "auto":
-		c, virtual := i.Cluster.(interface{ FromCompose() bool })
-		cut.Journal = i.Cluster.Backend() == "compose" || virtual && c.FromCompose()
+		cut.Journal = fromCompose(i.Cluster)
 	}
 
 	if i.Fault.atCall() {
@@ -56,6 +55,11 @@ func (p *powerCut) Apply(ctx context.Context, i *Injection) (err error) {
 		cut.Gather = gatherFor
 	}
 	return i.Cluster.(harness.Disker).CutPower(ctx, i.Nodes, cut)
+}
+
+func fromCompose(cluster harness.Cluster) bool {
+	c, virtual := cluster.(interface{ FromCompose() bool })
+	return cluster.Backend() == "compose" || virtual && c.FromCompose()
 }
 
 func (p *powerCut) Heal(ctx context.Context, i *Injection) error {

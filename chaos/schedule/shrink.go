@@ -79,7 +79,7 @@ type reduction struct {
 func (s *Shrinker) steps() []reduction {
 	first := []reduction{{smaller: withoutGaps}, {smaller: latestFaults, removes: true, single: true}, {smaller: earlierHalf},
 		{smaller: withoutTypes, removes: true}}
-	simpler := []reduction{{smaller: s.withOneCommand}, {smaller: withoutSettings}}
+	simpler := []reduction{{smaller: simplerChains}, {smaller: s.withOneCommand}, {smaller: withoutSettings}}
 	if s.Quick {
 		few := []reduction{{smaller: withoutOneOfFew, removes: true}}
 		return slices.Concat(first, few, simpler, []reduction{{smaller: withFewClients, single: true}})

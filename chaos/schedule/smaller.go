@@ -1,7 +1,6 @@
 package schedule
 
 import (
-	"maps"
 	"slices"
 	"time"
 
@@ -174,10 +173,7 @@ func (s *Shrinker) withOneCommand(c Candidate) (smaller []Candidate) {
 		next.Schedule.Events = slices.Clone(c.Schedule.Events)
 		for i, e := range next.Schedule.Events {
 			if e.Fault.Kind == fault.Command && e.Fault.Word("name") == "all" {
-				params := map[string]string{}
-				maps.Copy(params, e.Fault.Params)
-				params["name"] = name
-				next.Schedule.Events[i].Fault.Params = params
+				next.Schedule.Events[i].Fault = withParam(e.Fault, "name", name)
 			}
 		}
 		smaller = append(smaller, next) // without such a fault it is c, which is not tried again
@@ -258,6 +254,9 @@ func (s Schedule) Cut(faults []fault.Record, start, at time.Duration) Schedule {
 		}
 
 		e := s.Events[f.Number-1]
+		if f.Chain != nil {
+			e.Fault = withRoundsUntil(e.Fault, f.Chain, at)
+		}
 		if f.To > at {
 			e.For = min(e.For, max(since(f.InForce), time.Second)) // the lab treats a shorter fault otherwise
 		}

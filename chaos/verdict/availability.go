@@ -325,7 +325,7 @@ func (j *judge) withoutFailover() (faults []harness.Interval) {
 	}
 	for _, f := range outages(j.Faults) {
 		began := max(f.From, f.InForce)
-		if f.To-began < j.Bounds.Leader {
+		if f.To-began < j.Bounds.Leader || f.Fault.Kind == fault.Chain { // a chain may leave no majority connected
 			continue
 		}
 

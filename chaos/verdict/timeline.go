@@ -120,9 +120,18 @@ func lasting(faults []fault.Record, p phase) (all []fault.Record) {
 }
 
 // outages replaces each fault that lists killed nodes by one record for each of them. This record begins with the kill, because the node
-// works until then, and ends when the node runs again.
+// works until then, and ends when the node runs again. It also leaves out the time in which a chain of leaders only waited for a
+// connected majority.
 func outages(faults []fault.Record) (all []fault.Record) {
 	for _, f := range faults {
+		if f.Chain != nil && f.Chain.Stall != nil {
+			before := f
+			before.To = f.Chain.Stall.From
+			before.HealedAt = 0
+			before.ResentAt = 0
+			all = append(all, before)
+			f.From = f.Chain.Stall.To
+		}
 		if !f.Fault.Kind.Type().Impact.Later {
 			all = append(all, f)
 		}
@@ -203,6 +212,9 @@ func timesWithoutLeader(faults []fault.Record, seen harness.Observed) []harness.
 	gaps := slices.Clone(seen.Leaderless)
 	spans := timeline(faults, inForce)
 	for _, f := range faults {
+		if f.Chain != nil && f.Chain.Stall != nil {
+			gaps = append(gaps, *f.Chain.Stall)
+		}
 		if f.Fault.Kind.Type().Impact.Later || !expectsElection(f, spans) || f.Evidence.Outcome != fault.Verified {
 			continue
 		}

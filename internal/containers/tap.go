@@ -21,11 +21,18 @@ type Listener interface {
 	See(p Piece) (hold bool)
 }
 
+// Tappable is a cluster whose Tap takes further listeners while it runs. They see the pieces from then on, until the call of stop.
+type Tappable interface {
+	Listen(l Listener) (stop func())
+}
+
 // Piece is what one end of a connection has sent at once: one write in virtual time, and one packet in containers.
 type Piece struct {
 	Conn           uint64 // the same for both directions, and never used again
 	Client, Server netip.AddrPort
 	FromClient     bool
+	// Sender and Receiver are the names of the two hosts. Only virtual time sets them.
+	Sender, Receiver string
 
 	Data []byte
 	// Gap means that the Tap has missed bytes of this direction before Data, because it could not keep up or did not see the start.

@@ -11,8 +11,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/chain"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/launch"
+	"raftlab/chaos/internal/scenarios"
 	"raftlab/chaos/mutants"
 	"raftlab/chaos/schedule"
 	"raftlab/harness/suggest"
@@ -32,9 +34,14 @@ type catalog struct {
 }
 
 func catalogs() ([]catalog, error) {
-	scenarios := [][]string{{"SCENARIO", "WHAT IT DOES"}}
+	timed := [][]string{{"SCENARIO", "WHAT IT DOES"}}
 	for _, s := range schedule.Scenarios {
-		scenarios = append(scenarios, []string{s.Name, s.Shows})
+		timed = append(timed, []string{s.Name, s.Shows})
+	}
+
+	listed := [][]string{{"SCENARIO", "SUBJECT", "WHAT IT DOES", "SOURCE"}}
+	for _, s := range scenarios.All() {
+		listed = append(listed, []string{s.Name, s.Subject, s.Does, s.Source})
 	}
 
 	faults := [][]string{{"FAULT", "WHAT IT DOES", "PARAMETERS"}}
@@ -60,7 +67,8 @@ func catalogs() ([]catalog, error) {
 	}
 
 	return []catalog{
-		{"scenarios", "raftlab run NAME", scenarios},
+		{"scenarios", "raftlab run NAME", timed},
+		{"raft", "the scenarios with which the hunt of a cluster begins: raftlab run NAME", listed},
 		{"faults", "raftlab run --faults NAME,NAME", faults},
 		{"workloads", "raftlab run --workload NAME", workloads},
 		{"systems", "raftlab run --system NAME, or your own system: raftlab init", systems},
@@ -142,6 +150,9 @@ func describe(stdout io.Writer, lists []catalog, names []string) error {
 		if kind := fault.Kind(name); slices.Contains(fault.Kinds(), kind) && len(kind.Type().Params) > 0 {
 			tables = append(tables, explained(kind.Type()))
 		}
+		if s, ok := scenarios.Named(name); ok && len(s.Plan()) > 0 {
+			tables = append(tables, explainedPlan(s.Plan()))
+		}
 	}
 
 	for i, table := range tables {
@@ -177,6 +188,21 @@ func explained(f fault.Type) [][]string {
 			allowed = p.Min + " to " + p.Max
 		}
 		rows = append(rows, []string{p.Name, cmp.Or(p.Default, "-"), allowed, p.Means})
+	}
+	return rows
+}
+
+// explainedPlan returns a table of what happens under each leader of a chain.
+func explainedPlan(plan chain.Plan) [][]string {
+	rows := [][]string{{"LEADER", "PLAN", "MEANING"}}
+	for n, item := range plan {
+		number := fmt.Sprint(n + 1)
+		for _, m := range slices.Concat(chain.Lengths, chain.Additions) {
+			if item.Has(m.Word) {
+				rows = append(rows, []string{number, string(m.Word), m.Text})
+				number = ""
+			}
+		}
 	}
 	return rows
 }
@@ -219,8 +245,8 @@ func words(all ...string) cobra.CompletionFunc {
 }
 
 func scenarioWords(*cobra.Command, []string, string) (known []string, _ cobra.ShellCompDirective) {
-	for _, s := range schedule.Scenarios {
-		known = append(known, s.Name+"\t"+s.Shows)
+	for _, s := range scenarios.Runnable() {
+		known = append(known, s.Name+"\t"+s.Does)
 	}
 	return known, cobra.ShellCompDirectiveNoFileComp
 }

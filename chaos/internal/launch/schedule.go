@@ -10,8 +10,10 @@ import (
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/application"
+	"raftlab/chaos/internal/scenarios"
 	"raftlab/chaos/schedule"
 	"raftlab/harness"
+	"raftlab/harness/suggest"
 )
 
 // readSchedule reads the file that --schedule names, if any.
@@ -75,6 +77,10 @@ func (p *Plan) standardLoad() schedule.Load {
 	if p.ScheduleFile != "" || p.Faults != "" {
 		return p.Schedule.Load.Or(schedule.DefaultLoad)
 	}
+	if listed, ok := scenarios.Named(p.Scenario); ok {
+		return listed.Load()
+	}
+
 	scenario, _ := schedule.FindScenario(p.Scenario) // makeSchedule reports an unknown scenario
 	load := scenario.Load.Or(schedule.DefaultLoad)
 	if p.Client != "" {
@@ -110,11 +116,9 @@ func (p *Plan) makeSchedule(seed uint64) error {
 		p.Schedule = applicationSchedule(seed)
 		return p.fitsAs("scenario " + p.Scenario)
 	case p.ScheduleFile == "":
-		scenario, err := schedule.FindScenario(p.Scenario)
-		if err != nil {
-			return usage("%w", err)
+		if err := p.drawScenario(seed); err != nil {
+			return err
 		}
-		p.Schedule, p.Unsupported = scenario.ScheduleOn(context.Background(), p.able, p.open("", ""), seed)
 		return p.fitsAs("scenario " + p.Scenario)
 	}
 	if p.Seed != "" {
@@ -122,6 +126,28 @@ func (p *Plan) makeSchedule(seed uint64) error {
 	}
 	p.Scenario = "schedule"
 	return p.fitsAs("--schedule " + p.ScheduleFile)
+}
+
+func (p *Plan) drawScenario(seed uint64) error {
+	if listed, ok := scenarios.Named(p.Scenario); ok {
+		if listed.OnlyVirtual() && !p.Virtual() {
+			return usage("the scenario %s delivers single messages, so it needs --backend virtual", listed.Name)
+		}
+		p.Schedule = listed.Schedule(seed, scenarios.Cluster{Virtual: p.Virtual()})
+		return nil
+	}
+
+	scenario, err := schedule.FindScenario(p.Scenario)
+	if err != nil {
+		var names []string
+		for _, s := range scenarios.Runnable() {
+			names = append(names, s.Name)
+		}
+		hint := suggest.Hint(p.Scenario, names, "`raftlab list` prints all scenarios")
+		return usage("%w %q is not known; %s", schedule.ErrScenario, p.Scenario, hint)
+	}
+	p.Schedule, p.Unsupported = scenario.ScheduleOn(context.Background(), p.able, p.open("", ""), seed)
+	return nil
 }
 
 func (p *Plan) composeFaults(seed uint64) error {

@@ -137,7 +137,7 @@ func (b Programs) Start(ctx context.Context, system harness.System, nodes int, r
 	c.options.Lab.Spawn = c.startClient
 	if listener, ok := harness.Capability[containers.Listener](system); ok { // only an application has one
 		c.network.EndHostsAsContainers()
-		listener.Tapped(c.network.Tap(listener), nil)
+		c.Listen(listener)
 	}
 
 	if c.addMachines() {
@@ -371,4 +371,11 @@ func (c *programs) writeCoverage() error {
 		return c.conductor.unread
 	}
 	return os.WriteFile(c.run.Path("coverage.txt"), profile, 0o644)
+}
+
+// Listen implements containers.Tappable.
+func (c *programs) Listen(listener containers.Listener) (stop func()) {
+	tap := c.network.Tap(listener)
+	listener.Tapped(tap, nil)
+	return func() { tap.Remove(listener) }
 }

@@ -87,6 +87,7 @@ var table = []row{
 
 	// A compose project has fixed members and no machines, and the witnesses have no leader.
 	{fault: "transfer", only: "leader", inContainers: "no way to transfer", inVirtualTime: "no way to transfer"},
+	{fault: "chain", only: "all", inContainers: "needs a status", inVirtualTime: "needs a status"},
 	{fault: "add", only: "all", inContainers: cannot, inVirtualTime: "the compose file determines the nodes"},
 	{fault: "remove", inContainers: cannot, inVirtualTime: "the compose file determines the nodes"},
 	{fault: "replace", inContainers: cannot, inVirtualTime: "the compose file determines the nodes"},

@@ -74,6 +74,7 @@ var types = map[fault.Kind]typeRule{
 	fault.Burst:      {optional: "is only for an application"},
 	fault.SecondCopy: {optional: "is only for an application"},
 	fault.AtStep:     {optional: "is only for an application"},
+	fault.Chain:      {optional: "is what the scenarios of the list consist of", templates: []string{"chain all"}},
 	fault.CutTail:    {optional: forgets},
 	fault.OldCopy:    {optional: forgets},
 }

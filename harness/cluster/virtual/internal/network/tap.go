@@ -15,18 +15,27 @@ import (
 // Tap implements containers.Tap. Network.mu guards its fields.
 type Tap struct {
 	net        *Network
-	listener   containers.Listener
+	listeners  []containers.Listener
 	intercepts bool
 	holding    []*Conn // the ends whose chunks it holds
 }
 
-// Tap shows the connections between the hosts to a listener.
+// Tap shows the connections between the hosts to one more listener.
 func (n *Network) Tap(listener containers.Listener) *Tap {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 
-	n.tap = &Tap{net: n, listener: listener}
+	if n.tap == nil {
+		n.tap = &Tap{net: n}
+	}
+	n.tap.listeners = append(n.tap.listeners, listener)
 	return n.tap
+}
+
+// Remove shows nothing more to a listener.
+func (t *Tap) Remove(listener containers.Listener) {
+	defer t.lock()()
+	t.listeners = slices.DeleteFunc(t.listeners, func(l containers.Listener) bool { return l == listener })
 }
 
 // client returns the end that has opened the connection.
@@ -41,7 +50,7 @@ func addrPort(a *net.TCPAddr) netip.AddrPort {
 	return netip.AddrPortFrom(a.AddrPort().Addr().Unmap(), uint16(a.Port))
 }
 
-// show shows a chunk to the listener, and reports whether that wants it held.
+// show shows a chunk to the listeners, and reports whether one wants it held.
 func (t *Tap) show(c *Conn, k chunk) bool {
 	sender, receiver := c.host.Name, c.peer.host.Name
 	betweenContainers := sender != receiver && sender != harness.ClientSide && receiver != harness.ClientSide
@@ -53,7 +62,14 @@ func (t *Tap) show(c *Conn, k chunk) bool {
 	piece := containers.Piece{Conn: client.number, Client: addrPort(client.local), Server: addrPort(client.remote), FromClient: c == client}
 	piece.Data = k.bytes
 	piece.End = k.over != nil
-	return t.listener.See(piece)
+	piece.Sender = sender
+	piece.Receiver = receiver
+
+	hold := false
+	for _, listener := range t.listeners {
+		hold = listener.See(piece) || hold
+	}
+	return hold
 }
 
 // holds reports whether the Tap keeps a chunk.

@@ -1,0 +1,215 @@
+package chain
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"raftlab/harness"
+	"raftlab/internal/sets"
+	"raftlab/internal/sleep"
+)
+
+const (
+	// unmeasured stands for the time of an election until the chain has seen one. It only limits waits that usually end earlier.
+	unmeasured = 3 * time.Second
+	// stallMin is the time that the lab gives any store for its first election.
+	stallMin = 30 * time.Second
+)
+
+// elections returns the time of n elections.
+func (c *Chain) elections(n int) time.Duration {
+	return time.Duration(n) * cmp.Or(c.record.Election, c.declared().Election, unmeasured)
+}
+
+func (c *Chain) declared() harness.Pace {
+	if pacer, ok := harness.Capability[harness.Pacer](c.System); ok {
+		return pacer.Pace()
+	}
+	return harness.Pace{}
+}
+
+// electionMax is the time after which the chain gives up.
+func (c *Chain) electionMax() time.Duration {
+	return max(stallMin, c.elections(5)) + c.declared().Recovery
+}
+
+// election is what the lab knows about the election of one reign.
+type election struct {
+	before uint64 // the term of the previous leader
+	seen   statuses
+	// told says who has sent a node the latest message with a higher term. A node that reaches a term untold is its candidate.
+	told map[string]campaign
+}
+
+type campaign struct {
+	node string
+	term uint64
+}
+
+// candidates returns the nodes that have begun the highest term themselves. Not each store reports the role "candidate".
+func (e *election) candidates(group []string) []string {
+	term := e.seen.term()
+	return sets.Filter(group, func(node string) bool {
+		return term > e.before && e.seen[node].Term == term && e.told[node].term < term
+	})
+}
+
+// elect sets the leader and the term of the reign, and reports whether there is one. With a gate, no message of a new leader has arrived.
+func (c *Chain) elect(ctx context.Context) bool {
+	r := c.reign()
+	e := &election{before: c.previous().Term, told: map[string]campaign{}}
+
+	// After a removal, the group may be no majority any more.
+	mayFail := len(c.removals) > 0
+	limit := c.electionMax() / 2
+	if mayFail {
+		limit = min(limit, c.elections(4))
+	}
+
+	if c.gate != nil {
+		c.electStepwise(ctx, e, limit)
+	} else {
+		c.awaitLeader(ctx, e, limit)
+	}
+	if r.Leader == "" && !mayFail {
+		c.electUndisturbed(ctx, e)
+	}
+	if r.Leader == "" {
+		return false
+	}
+
+	r.Term = e.seen[r.Leader].Term
+	r.Elected = c.now()
+	c.measureElection()
+	return true
+}
+
+// measureElection uses only the first election of a round, or a longer one. In the others, a node has often begun its campaign before.
+func (c *Chain) measureElection() {
+	r := c.reign()
+	first := len(c.round().Reigns) == 2 && r.Term > c.previous().Term
+	if first || c.record.Election > 0 {
+		c.record.Election = max(c.record.Election, r.Elected-r.From, sampling)
+	}
+}
+
+func (c *Chain) awaitLeader(ctx context.Context, e *election, limit time.Duration) {
+	poll(ctx, limit, func() bool { return c.findLeader(ctx, e) })
+}
+
+func (c *Chain) findLeader(ctx context.Context, e *election) bool {
+	r := c.reign()
+	e.seen = c.statuses(ctx, r.Majority)
+	if len(e.seen) < len(r.Majority) {
+		c.requireRunning(ctx, r.Majority)
+	}
+
+	r.Leader = e.seen.leader(r.Majority)
+	return r.Leader != ""
+}
+
+// electStepwise asks the nodes for their status before each round of messages, and stops before the first message of a leader.
+func (c *Chain) electStepwise(ctx context.Context, e *election, limit time.Duration) {
+	r := c.reign()
+	wantsSplit := r.Item.Has(Split)
+	if wantsSplit {
+		// Nodes with pre-vote begin no term alone. They do so together when they get each other's requests at once.
+		poll(ctx, c.elections(2), func() bool { return c.findLeader(ctx, e) || len(e.candidates(r.Majority)) > 1 })
+	}
+
+	var asked time.Time
+	await(ctx, limit, func() bool {
+		messages := c.gate.waiting(within(r.Majority))
+		if len(messages) == 0 && time.Since(asked) < statusMax {
+			return false
+		}
+
+		asked = time.Now()
+		if c.findLeader(ctx, e) {
+			if r.Item.Has(Vote) {
+				c.miss("%s led before the lab saw its campaign", r.Leader)
+				r.Item = append(Item{Elected}, r.Item[1:]...)
+			}
+			return true
+		}
+
+		candidates := e.candidates(r.Majority)
+		if wantsSplit && len(candidates) > 1 {
+			wantsSplit = false
+			c.note(Event{What: Split, Node: candidates[0], Peer: candidates[1]})
+		}
+		if r.Item.Has(Vote) && len(candidates) == 1 {
+			messages = c.holdVotes(ctx, e, candidates[0], messages)
+		}
+
+		for _, m := range messages {
+			term := e.seen[m.From].Term
+			if term > max(e.seen[m.To].Term, e.told[m.To].term) {
+				e.told[m.To] = campaign{m.From, term}
+			}
+		}
+		c.fail(c.gate.deliver(ctx, messages...))
+		return r.Leader != ""
+	})
+
+	if wantsSplit {
+		c.miss("no two nodes were candidates in one term")
+	}
+}
+
+// holdVotes returns the messages that may pass. When each voter has replied, the replies become late, and the candidate gets the reign.
+func (c *Chain) holdVotes(ctx context.Context, e *election, candidate string, messages []message) []message {
+	r := c.reign()
+	asked := sets.Filter(without(r.Majority, candidate), func(node string) bool { return e.seen[node].Term == e.seen.term() })
+	isReply := between(asked, []string{candidate})
+
+	silent := without(r.Majority, candidate)
+	for _, m := range c.gate.waiting(isReply) {
+		silent = without(silent, m.From)
+	}
+	if len(silent) > 0 {
+		return slices.DeleteFunc(messages, func(m message) bool { return isReply(m.Link) })
+	}
+
+	sleep.For(ctx, reaction) // a vote follows its fsync
+	c.delay(Vote, c.gate.waiting(isReply))
+	r.Leader = candidate
+	return nil
+}
+
+// electUndisturbed gives a slow election all that it may need: open links, and clients. If it still fails, the chain ends.
+func (c *Chain) electUndisturbed(ctx context.Context, e *election) {
+	r := c.reign()
+	if ctx.Err() != nil {
+		return
+	}
+
+	c.releaseLate(ctx, func(lateMessage) bool { return true })
+	c.connect(ctx, r.Majority)
+	c.clients.dismiss()
+
+	stall := harness.Interval{From: c.now()}
+	allAnswered := len(e.seen) == len(r.Majority)
+	c.awaitLeader(ctx, e, c.electionMax())
+	if r.Leader != "" {
+		if c.plan.Needs(Messages) {
+			c.miss("%s was elected only when the lab no longer delivered single messages", r.Leader)
+		}
+		c.directClients(ctx)
+		return
+	}
+
+	// After a real partition, TCP may wait longer than this. A store with other services may leave its elections to them.
+	connected := c.gate != nil && allAnswered && len(e.seen) == len(r.Majority) && len(harness.Services(c.Cluster)) == 0
+	holdsElections := c.record.Election > 0 || len(e.candidates(r.Majority)) > 0
+	if connected && holdsElections && ctx.Err() == nil {
+		stall.To = c.now()
+		c.record.Stall = &stall
+	}
+
+	c.miss("%s elected no leader in %v", strings.Join(r.Majority, " and "), (c.now() - r.From).Round(time.Second))
+	c.stop()
+}

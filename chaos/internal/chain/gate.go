@@ -1,0 +1,129 @@
+package chain
+
+import (
+	"context"
+	"slices"
+	"sync"
+
+	"raftlab/harness"
+	"raftlab/internal/containers"
+)
+
+// gate holds what nodes send over closed links, with the tap of the network. It loses and changes nothing, and each connection keeps its
+// order, so the nodes see only delays.
+type gate struct {
+	tap   containers.Tap
+	nodes []string
+
+	mu     sync.Mutex // never held during a call of the tap
+	open   func(harness.Link) bool
+	queues []*queue // the oldest first
+}
+
+// queue is what waits in one direction of one connection.
+type queue struct {
+	harness.Link
+	conn       uint64
+	fromClient bool
+	data       []byte
+	late       bool // it waits although its link opens
+}
+
+// message is the part of a queue that waited at one moment. What the sender has added since then may belong to another role or term.
+type message struct {
+	*queue
+	size int
+}
+
+func anyLink(harness.Link) bool { return true }
+
+// Tapped implements containers.Listener.
+func (g *gate) Tapped(tap containers.Tap, _ error) { g.tap = tap }
+
+// See implements containers.Listener. The tap itself keeps the end of a connection behind its data.
+func (g *gate) See(p containers.Piece) bool {
+	link := harness.Link{From: p.Sender, To: p.Receiver}
+	if len(p.Data) == 0 || !within(g.nodes)(link) {
+		return false
+	}
+
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	for _, q := range g.queues {
+		if q.conn == p.Conn && q.fromClient == p.FromClient {
+			q.data = append(q.data, p.Data...)
+			return true
+		}
+	}
+
+	if g.open(link) {
+		return false
+	}
+	g.queues = append(g.queues, &queue{Link: link, conn: p.Conn, fromClient: p.FromClient, data: slices.Clone(p.Data)})
+	return true
+}
+
+// openOnly opens these links, delivers what waits on them, and closes all others.
+func (g *gate) openOnly(ctx context.Context, links func(harness.Link) bool) error {
+	g.mu.Lock()
+	g.open = links
+	g.mu.Unlock()
+
+	for {
+		waiting := g.waiting(links)
+		if len(waiting) == 0 {
+			return nil
+		}
+		if err := g.deliver(ctx, waiting...); err != nil {
+			return err
+		}
+	}
+}
+
+// waiting returns the messages on some links, except the late ones.
+func (g *gate) waiting(on func(harness.Link) bool) (messages []message) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	for _, q := range g.queues {
+		if on(q.Link) && !q.late {
+			messages = append(messages, message{q, len(q.data)})
+		}
+	}
+	return messages
+}
+
+func (g *gate) deliver(ctx context.Context, messages ...message) error {
+	for _, m := range messages {
+		g.mu.Lock()
+		data := m.data[:m.size]
+		g.mu.Unlock()
+
+		// Release would also deliver the other direction, and all that has followed.
+		if err := g.tap.Replace(ctx, m.conn, m.fromClient, m.size, data); err != nil {
+			return err
+		}
+
+		g.mu.Lock()
+		m.data = m.data[m.size:]
+		g.queues = slices.DeleteFunc(g.queues, func(q *queue) bool { return len(q.data) == 0 })
+		g.mu.Unlock()
+	}
+	return nil
+}
+
+// release delivers all of a late queue, whether its link is open or not.
+func (g *gate) release(ctx context.Context, q *queue) error {
+	q.late = false
+	for {
+		g.mu.Lock()
+		size := len(q.data)
+		g.mu.Unlock()
+
+		if size == 0 {
+			return nil
+		}
+		if err := g.deliver(ctx, message{q, size}); err != nil {
+			return err
+		}
+	}
+}

@@ -1,0 +1,212 @@
+package chain
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"raftlab/harness/suggest"
+)
+
+// Word is a part of an item of a plan.
+type Word string
+
+// An item begins with one of these words, which says when the leader is cut off.
+const (
+	Vote     Word = "vote"
+	Elected  Word = "elected"
+	Append   Word = "append"
+	Commit   Word = "commit"
+	Write    Word = "write"
+	Serve    Word = "serve"
+	Snapshot Word = "snapshot"
+)
+
+// These words may follow.
+const (
+	Split  Word = "split"
+	Back   Word = "back"
+	Stay   Word = "stay"
+	Narrow Word = "narrow"
+
+	Pile  Word = "pile"
+	Kill  Word = "kill"
+	Pause Word = "pause"
+
+	Restart   Word = "restart"
+	Power     Word = "power"
+	Tear      Word = "tear"
+	Rename    Word = "rename"
+	Interrupt Word = "interrupt"
+
+	LateRequest  Word = "late-request"
+	LateSnapshot Word = "late-snapshot"
+	LateReply    Word = "late-reply"
+	StaleReply   Word = "stale-reply"
+
+	Remove      Word = "remove"
+	RemoveTwo   Word = "remove-two"
+	RemoveEarly Word = "remove-early"
+	Shrink      Word = "shrink"
+)
+
+// Need is a set of things that a plan needs from the backend and the system.
+type Need uint
+
+const (
+	Messages  Need = 1 << iota // the delivery of single messages, which only virtual time has
+	Kills                      // nodes can be killed and started
+	Pauses                     // nodes can be paused
+	PowerCuts                  // disks can lose what is not synced
+	CallStops                  // a node can be stopped at a file system call
+	Commands                   // the system has the commands add, remove and member
+)
+
+// Meaning explains a word.
+type Meaning struct {
+	Word  Word
+	Needs Need
+	Text  string
+}
+
+// Lengths are the words with which an item begins.
+var Lengths = []Meaning{
+	{Vote, Messages, "the candidate is cut off before the replies of its voters arrive; they arrive when the next leader has served"},
+	{Elected, 0, "the leader is cut off at once; in virtual time, before its first message"},
+	{Append, Messages, "the leader gets a write, and is cut off after one to four rounds of messages"},
+	{Commit, Messages, "the leader is cut off as soon as it commits or acknowledges something"},
+	{Write, 0, "clients read the latest writes, and the leader is cut off when it acknowledges a new one"},
+	{Serve, 0, "like write, but the leader first serves 12 to 23 operations"},
+	{Snapshot, 0, "like write, but the leader first takes writes until its status shows a new snapshot"},
+}
+
+// Additions are the words that may follow.
+var Additions = []Meaning{
+	{Split, Messages, "the election begins with two candidates in one term"},
+	{Back, 0, "the round counts only if this leader was cut off during the last item"},
+	{Stay, 0, "the next item has the same majority"},
+	{Narrow, Messages, "one voter hears nothing from the new leader, and joins the other nodes"},
+	{Pile, 0, "clients write to the leader after it is cut off, and wait long for the answers"},
+	{Kill, Kills, "the nodes that are cut off are also killed, and start when a majority needs them"},
+	{Pause, Pauses, "the nodes that are cut off are also paused, and continue when the next leader has served"},
+	{Restart, Kills, "the shared node is killed and restarts"},
+	{Power, Kills | PowerCuts, "the shared node loses power while clients write"},
+	{Tear, Kills | PowerCuts | CallStops, "the shared node loses power before an fsync, and keeps some sectors of the write"},
+	{Rename, Kills | CallStops, "the shared node is killed after it renames a file during a snapshot"},
+	{Interrupt, Messages | Kills | CallStops, "the shared node is behind the leader's snapshot, and is killed at one of its next fsyncs"},
+	{LateRequest, Messages, "a request to the shared node arrives after newer ones, or else in the next term"},
+	{LateSnapshot, Messages, "the shared node is behind the leader's snapshot, and the first large request to it arrives late"},
+	{LateReply, Messages, "the last replies of the shared node arrive when the next leader has served"},
+	{StaleReply, Messages, "the last replies of the shared node arrive when the leader is elected again"},
+	{Remove, Commands, "the leader is asked to remove a node after it is cut off"},
+	{RemoveTwo, Commands, "the leader is asked to remove two nodes after it is cut off"},
+	{RemoveEarly, Messages | Commands, "the leader is asked to remove a node before its first message"},
+	{Shrink, Commands, "the leader removes a node that is cut off, and commits this change"},
+}
+
+// Item is what happens under one leader: a length, and any additions.
+type Item []Word
+
+// Has reports whether the item has one of the words.
+func (i Item) Has(words ...Word) bool {
+	return slices.ContainsFunc(i, func(w Word) bool { return slices.Contains(words, w) })
+}
+
+// Plan is one round of a chain. Before and after each round, all nodes are connected and catch up.
+type Plan []Item
+
+const itemsMax = 12
+
+// Parse reads a plan such as write+kill,elected+restart,serve.
+func Parse(text string) (Plan, error) {
+	var plan Plan
+	for part := range strings.SplitSeq(text, ",") {
+		var item Item
+		allowed := Lengths
+		for word := range strings.SplitSeq(part, "+") {
+			if err := checkWord(word, allowed); err != nil {
+				return nil, fmt.Errorf("the item %q of the plan: %w", part, err)
+			}
+			item = append(item, Word(word))
+			allowed = Additions
+		}
+
+		if err := item.check(); err != nil {
+			return nil, fmt.Errorf("the item %q of the plan: %w", part, err)
+		}
+		plan = append(plan, item)
+	}
+
+	if len(plan) > itemsMax {
+		return nil, fmt.Errorf("the plan has %d items, and the limit is %d; repeat a shorter one with rounds=N", len(plan), itemsMax)
+	}
+	if plan[0].Has(Vote, Split, Back) {
+		return nil, fmt.Errorf("the first item of a plan is for the node that leads already, so it cannot have %s, %s or %s", Vote, Split, Back)
+	}
+	return plan, nil
+}
+
+func checkWord(word string, allowed []Meaning) error {
+	var names []string
+	for _, m := range allowed {
+		names = append(names, string(m.Word))
+	}
+	if slices.Contains(names, word) {
+		return nil
+	}
+	return fmt.Errorf("%q is not possible at this place; %s", word, suggest.Hint(word, names, "use "+strings.Join(names, ", ")))
+}
+
+// rivals are sets of words of which an item can have only one.
+var rivals = [][]Word{{Kill, Pause, Stay}, {Restart, Power, Tear, Rename, Interrupt}, {LateReply, StaleReply}, {Remove, RemoveTwo}}
+
+func (i Item) check() error {
+	for _, set := range rivals {
+		found := slices.DeleteFunc(slices.Clone(i), func(w Word) bool { return !slices.Contains(set, w) })
+		if len(found) > 1 {
+			return fmt.Errorf("%s and %s exclude each other", found[0], found[1])
+		}
+	}
+	return nil
+}
+
+func (p Plan) String() string {
+	var text strings.Builder
+	for _, item := range p {
+		separator := ","
+		for _, word := range item {
+			text.WriteString(separator + string(word))
+			separator = "+"
+		}
+	}
+	return strings.TrimPrefix(text.String(), ",")
+}
+
+// Needs reports whether the plan needs one of these things.
+func (p Plan) Needs(some Need) bool {
+	for _, m := range slices.Concat(Lengths, Additions) {
+		if m.Needs&some != 0 && slices.ContainsFunc(p, func(i Item) bool { return i.Has(m.Word) }) {
+			return true
+		}
+	}
+	return false
+}
+
+// Smaller returns the plans that lack the last item, or one addition. Back stays, because it changes nothing that the nodes see.
+func (p Plan) Smaller() (smaller []Plan) {
+	if len(p) > 2 {
+		smaller = append(smaller, p[:len(p)-1])
+	}
+
+	for n, item := range p {
+		for w := 1; w < len(item); w++ {
+			if item[w] == Back {
+				continue
+			}
+			without := slices.Clone(p)
+			without[n] = slices.Delete(slices.Clone(item), w, w+1)
+			smaller = append(smaller, without)
+		}
+	}
+	return smaller
+}

@@ -1,0 +1,89 @@
+package chain
+
+import (
+	"context"
+	"fmt"
+
+	"raftlab/harness"
+	"raftlab/internal/sets"
+)
+
+// requireRunning ends the chain if a node has ended by itself. A restart would hide this from the checks.
+func (c *Chain) requireRunning(ctx context.Context, nodes []string) bool {
+	for _, node := range without(without(nodes, c.killed...), c.removed()...) {
+		if c.ended(ctx, node) {
+			c.fail(fmt.Errorf("%s has ended by itself", node))
+		}
+	}
+	return ctx.Err() == nil
+}
+
+func (c *Chain) ended(ctx context.Context, node string) bool {
+	probe, err := c.Cluster.Probe(ctx, node)
+	return err == nil && probe.State == harness.Exited
+}
+
+func (c *Chain) kill(ctx context.Context, word Word, nodes []string) {
+	if !c.requireRunning(ctx, nodes) {
+		return
+	}
+
+	ctx, cancel := uninterrupted(ctx)
+	defer cancel()
+	for _, node := range nodes {
+		if c.ended(ctx, node) { // some stores end a node that was removed
+			continue
+		}
+		c.killed = append(c.killed, node)
+		c.fail(c.Kill(ctx, node))
+		c.note(Event{What: word, Node: node})
+	}
+}
+
+// start starts those of the nodes that the chain has killed.
+func (c *Chain) start(ctx context.Context, nodes []string) {
+	ctx, cancel := uninterrupted(ctx)
+	defer cancel()
+
+	for _, node := range sets.Intersect(nodes, c.killed) {
+		var err error
+		if c.ended(ctx, node) {
+			err = c.Cluster.Start(ctx, node)
+		}
+		if err != nil {
+			c.fail(fmt.Errorf("start %s: %w", node, err))
+			continue
+		}
+		c.killed = without(c.killed, node)
+	}
+}
+
+func (c *Chain) pause(ctx context.Context, nodes []string) {
+	if !c.requireRunning(ctx, nodes) {
+		return
+	}
+
+	ctx, cancel := uninterrupted(ctx)
+	defer cancel()
+	for _, node := range nodes {
+		c.paused = append(c.paused, node)
+		c.fail(c.Cluster.(harness.Pauser).Pause(ctx, node))
+		c.note(Event{What: Pause, Node: node})
+	}
+}
+
+// resume reports whether a node was paused.
+func (c *Chain) resume(ctx context.Context) bool {
+	ctx, cancel := uninterrupted(ctx)
+	defer cancel()
+
+	paused := c.paused
+	for _, node := range paused {
+		if err := c.Cluster.(harness.Pauser).Resume(ctx, node); err != nil {
+			c.fail(fmt.Errorf("resume %s: %w", node, err))
+			continue
+		}
+		c.paused = without(c.paused, node)
+	}
+	return len(paused) > 0
+}

@@ -1,0 +1,273 @@
+package chain
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"raftlab/internal/sets"
+	"raftlab/internal/sleep"
+)
+
+// runReign executes one item, and returns the next majority. It returns nil if this one has elected nobody.
+func (c *Chain) runReign(ctx context.Context, item Item, majority []string) (next []string) {
+	majority = sets.Intersect(c.Nodes, majority)
+	c.control(ctx, majority)
+	c.start(ctx, majority)
+	c.round().Reigns = append(c.round().Reigns, Reign{Item: item, Majority: majority, From: c.now()})
+
+	if !c.elect(ctx) {
+		// The last item only checks what the others have done. After a removal, it may be right that nobody wins.
+		if len(c.round().Reigns) < len(c.plan) {
+			c.miss("%s elected no leader", strings.Join(majority, " and "))
+		}
+		return nil
+	}
+
+	r := c.reign()
+	r.Shared = c.chooseShared()
+	next = append(without(c.Nodes, majority...), r.Shared...)
+	if item.Has(Stay) {
+		next = majority
+	}
+
+	c.begin(ctx)
+	wrote := c.lead(ctx)
+	c.stopAtDisk(ctx)
+	c.delayReplies(ctx)
+
+	// While no majority can talk, the former leader does not learn that it is deposed.
+	if c.gate != nil {
+		c.control(ctx, c.Nodes)
+	}
+	r.To = c.now()
+	c.testFormerLeader(ctx, wrote)
+	c.control(ctx, next)
+	c.cutOff(ctx, without(majority, next...))
+	return next
+}
+
+// chooseShared prefers the nodes that were shared before. They are the only ones that have heard from each leader.
+func (c *Chain) chooseShared() []string {
+	r := c.reign()
+	followers := c.shuffled(without(r.Majority, r.Leader))
+	again := sets.Intersect(followers, c.previous().Shared)
+	return append(again, without(followers, again...)...)[:2*len(r.Majority)-len(c.Nodes)]
+}
+
+// begin does what belongs between the election and the leader's first message.
+func (c *Chain) begin(ctx context.Context) {
+	r := c.reign()
+	if r.Item.Has(Back) && slices.Contains(c.previous().Majority, r.Leader) {
+		c.miss("%s was elected in term %d, and not a node that returned", r.Leader, r.Term)
+	}
+	c.releaseLate(ctx, func(m lateMessage) bool { return m.word == StaleReply && m.To == r.Leader })
+
+	if r.Item.Has(Narrow) {
+		c.narrow(ctx)
+	}
+	if r.Item.Has(RemoveEarly) {
+		c.remove(ctx, RemoveEarly, c.previous().Leader)
+	}
+	if r.Item.Has(LateSnapshot, Interrupt) {
+		c.awaitSnapshotRequest(ctx)
+	}
+}
+
+// narrow takes one voter away from the leader. It is a member in each configuration that the chain has asked for.
+func (c *Chain) narrow(ctx context.Context) {
+	r := c.reign()
+	voters := without(r.Shared, c.removed()...)
+	if len(voters) == 0 {
+		c.miss("%s had no voter that is a member of both configurations", r.Leader)
+		return
+	}
+
+	r.Majority = without(r.Majority, voters[0])
+	c.control(ctx, r.Majority)
+	c.note(Event{What: Narrow, Node: voters[0]})
+}
+
+// lead lets the leader work for the length of the item, and reports whether it has acknowledged a write.
+func (c *Chain) lead(ctx context.Context) (wrote bool) {
+	r := c.reign()
+	switch r.Item[0] {
+	case Vote, Elected:
+		return false
+	case Append:
+		c.leadForMessages(ctx, 1+c.Random.IntN(4))
+		return false
+	case Commit:
+		c.leadUntilCommit(ctx)
+		return false
+	}
+
+	early := c.readLatest(ctx, r.Leader, readsEarly)
+	sleep.For(ctx, reaction)
+	c.connect(ctx, r.Majority)
+	c.awaitAnswers(ctx, early)
+
+	blocked := r.Item.Has(Narrow, LateRequest, LateSnapshot) // a correct store may commit nothing
+	if r.Item.Has(Narrow, LateSnapshot) {
+		wrote = c.writeAll(ctx, r.Leader, 1)
+	} else {
+		wrote = poll(ctx, c.elections(2), func() bool { return c.serves(ctx, r.Leader) })
+	}
+	if wrote {
+		wrote = c.serve(ctx)
+	}
+
+	if !wrote && !blocked {
+		c.miss("%s acknowledged no write in term %d", r.Leader, r.Term)
+	}
+	return wrote
+}
+
+// serve is the part of lead after the first acknowledged write.
+func (c *Chain) serve(ctx context.Context) bool {
+	r := c.reign()
+	if r.Item.Has(Shrink) {
+		c.shrink(ctx)
+	}
+
+	switch r.Item[0] {
+	case Serve:
+		c.useAll(ctx, r.Leader, 2)
+		c.writeAll(ctx, r.Leader, 10+c.Random.IntN(12))
+	case Snapshot:
+		c.writeUntilSnapshot(ctx)
+	}
+
+	if r.Item.Has(LateRequest) {
+		c.delayRequests(ctx)
+	}
+	return c.writeLast(ctx)
+}
+
+// writeLast stops the messages when the first of several writes is acknowledged. The followers then have this entry, but do not know that
+// it is committed, and the leader has entries that they lack.
+func (c *Chain) writeLast(ctx context.Context) bool {
+	r := c.reign()
+	c.control(ctx, r.Majority)
+
+	writes := c.write(ctx, r.Leader, 1)
+	sleep.For(ctx, reaction)
+	writes = append(writes, c.write(ctx, r.Leader, c.Random.IntN(3))...)
+
+	await(ctx, answerMax, func() bool {
+		if writes.anySucceeded() || writes.ended() {
+			return true
+		}
+		c.pass(ctx, within(r.Majority))
+		return false
+	})
+	return writes.anySucceeded()
+}
+
+func (c *Chain) leadForMessages(ctx context.Context, rounds int) {
+	r := c.reign()
+	c.write(ctx, r.Leader, 1+c.Random.IntN(2))
+	sleep.For(ctx, reaction)
+	for range rounds {
+		await(ctx, c.elections(1), func() bool { return c.pass(ctx, within(r.Majority)) })
+	}
+}
+
+// roundsForOldEntries is enough to find where two logs differ and to send one batch, unless a store goes back entry by entry.
+const roundsForOldEntries = 16
+
+// leadUntilCommit gives the leader no write at first, because the dangerous commit is one without an entry of its own term. A correct
+// store that appends no such entry by itself needs the write.
+func (c *Chain) leadUntilCommit(ctx context.Context) {
+	r := c.reign()
+	index := progress(c.status(ctx, r.Leader))
+	acknowledged := c.clients.collect()
+
+	rounds := 0
+	committed := await(ctx, c.electionMax(), func() bool {
+		if len(c.gate.waiting(within(r.Majority))) == 0 {
+			return c.clients.collect() > acknowledged
+		}
+
+		status := c.status(ctx, r.Leader)
+		if status.Term > r.Term {
+			c.miss("%s lost term %d before it committed anything", r.Leader, r.Term)
+			return true
+		}
+		if progress(status) > index || c.clients.collect() > acknowledged {
+			return true
+		}
+
+		c.pass(ctx, within(r.Majority))
+		rounds++
+		if rounds%roundsForOldEntries == 0 {
+			c.write(ctx, r.Leader, 1)
+		}
+		return false
+	})
+
+	if !committed {
+		c.miss("%s committed nothing in term %d", r.Leader, r.Term)
+	}
+}
+
+// testFormerLeader reads at the leader of the previous reign, before and after it continues or gets its late messages.
+func (c *Chain) testFormerLeader(ctx context.Context, wrote bool) {
+	r := c.reign()
+	former := c.previous()
+	deposed := former.Leader != "" && !slices.Contains(r.Majority, former.Leader) && !former.Item.Has(Vote, Kill)
+	if r.Item.Has(Narrow) && wrote {
+		c.awaitRival(ctx)
+	}
+
+	var reads batch
+	if deposed && wrote {
+		reads = c.readLatest(ctx, former.Leader, 1)
+		sleep.For(ctx, reaction)
+	}
+	if reads.sent() {
+		c.note(Event{What: Read, Node: former.Leader})
+	}
+
+	resumed := c.resume(ctx)
+	arrived := c.releaseDue(ctx, wrote)
+	if reads.sent() && (resumed || arrived) {
+		c.readLatest(ctx, former.Leader, 1)
+		sleep.For(ctx, reaction)
+	}
+}
+
+// awaitRival gives the other nodes the time to elect a leader too, after less than a majority has committed a write.
+func (c *Chain) awaitRival(ctx context.Context) {
+	r := c.reign()
+	others := without(c.Nodes, r.Majority...)
+	c.control(ctx, r.Majority)
+	poll(ctx, c.elections(6), func() bool {
+		rival := c.statuses(ctx, others).leader(others)
+		return rival != "" && c.serves(ctx, rival)
+	})
+}
+
+// cutOff does what belongs to the time in which the leader has lost its majority, and does not know it yet.
+func (c *Chain) cutOff(ctx context.Context, leaving []string) {
+	r := c.reign()
+	if r.Item.Has(Pile) {
+		c.pile(ctx)
+	}
+	if r.Item.Has(Remove, RemoveTwo) {
+		c.remove(ctx, Remove, r.Shared[0])
+	}
+	if r.Item.Has(RemoveTwo) {
+		c.remove(ctx, Remove, "")
+	}
+
+	if r.Item.Has(Kill) {
+		c.kill(ctx, Kill, leaving)
+	}
+	if r.Item.Has(Pause) {
+		c.pause(ctx, leaving)
+	}
+	if r.Item.Has(Restart) {
+		c.kill(ctx, Restart, r.Shared)
+	}
+}

@@ -1,0 +1,172 @@
+package chain
+
+import (
+	"context"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"raftlab/harness"
+	"raftlab/harness/diskfault"
+	"raftlab/internal/sleep"
+	"raftlab/internal/virtual/bubble"
+)
+
+const (
+	// fsyncsHeld is the time before a power cut in which no fsync returns. It is shorter than the usual election timeouts.
+	fsyncsHeld = 100 * time.Millisecond
+	// callMax is how long a disk waits for the call at which it stops its node.
+	callMax = 4 * time.Second
+)
+
+// stopAtDisk ends the shared nodes in the middle of their work, if the item says so.
+func (c *Chain) stopAtDisk(ctx context.Context) {
+	r := c.reign()
+	cut := harness.PowerCut{Journal: c.Journal, Seed: c.Random.Uint64()}
+
+	switch {
+	case r.Item.Has(Power):
+		cut.Keep = "none"
+		cut.Hold = fsyncsHeld
+		cutPower := func(ctx context.Context, nodes []string) error {
+			return c.Cluster.(harness.Disker).CutPower(ctx, nodes, cut)
+		}
+		c.stopShared(ctx, Power, cutPower, c.writer(ctx, 2, 12))
+
+	case r.Item.Has(Tear):
+		cut.Keep = "some"
+		c.stopShared(ctx, Tear, c.atCall(diskfault.Call{Name: "fsync", Nth: 2}, cut), c.writer(ctx, 4, 40))
+
+	case r.Item.Has(Rename):
+		c.stopInSnapshot(ctx)
+	}
+}
+
+// stopInSnapshot stops at the first rename. A store replaces its snapshot and then its log, and the second must not come first.
+func (c *Chain) stopInSnapshot(ctx context.Context) {
+	r := c.reign()
+	before := c.status(ctx, r.Leader).Snapshot
+	stop := c.atCall(diskfault.Call{Name: "rename", After: true, Nth: 1}, harness.PowerCut{Keep: "all"})
+	write := c.writer(ctx, writesAtOnce, writesForSnapshot)
+	request := sync.OnceFunc(func() { c.requestSnapshots(ctx, r.Shared) })
+
+	file := c.stopShared(ctx, Rename, stop, func() {
+		request()
+		write()
+	})
+
+	inSnapshot := strings.Contains(strings.ToLower(file), "snap") || c.status(ctx, r.Leader).Snapshot > before
+	if !inSnapshot {
+		c.round().Missed = noSnapshot
+		c.stop()
+	}
+}
+
+// writer returns a function that keeps some writes on their way to the leader, up to a limit.
+func (c *Chain) writer(ctx context.Context, atOnce, limit int) func() {
+	var writes batch
+	return func() {
+		if writes.ended() && limit > 0 {
+			writes = c.write(ctx, c.reign().Leader, min(atOnce, c.clients.desk.Waiting()))
+			limit -= len(writes)
+		}
+	}
+}
+
+type stopper func(ctx context.Context, nodes []string) error
+
+func (c *Chain) atCall(call diskfault.Call, cut harness.PowerCut) stopper {
+	call.Within = callMax
+	return func(ctx context.Context, nodes []string) error {
+		return c.Cluster.(harness.CallStopper).StopAtCall(ctx, nodes, call, cut)
+	}
+}
+
+// stopShared connects the majority, and calls `work` again and again until the disks have stopped the shared nodes. It returns the file
+// at which one of them was stopped.
+func (c *Chain) stopShared(ctx context.Context, word Word, stop stopper, work func()) (file string) {
+	r := c.reign()
+	if !c.requireRunning(ctx, r.Shared) {
+		return ""
+	}
+	before := c.disks(ctx, r.Shared)
+	c.killed = append(c.killed, r.Shared...)
+
+	calm, cancel := uninterrupted(ctx)
+	defer cancel()
+	var result atomic.Pointer[error]
+	var stopping sync.WaitGroup
+	stopping.Go(func() {
+		bubble.Apart(c.Cluster, "chain")
+		err := stop(calm, r.Shared)
+		result.Store(&err)
+	})
+
+	sleep.For(ctx, tick)
+	c.connect(ctx, r.Majority)
+	repeat(ctx, answerMax, c.writeInterval(), func() bool {
+		if result.Load() != nil {
+			return true
+		}
+		work()
+		return false
+	})
+	stopping.Wait()
+	c.fail(*result.Load())
+
+	for _, node := range r.Shared {
+		await(calm, callMax, func() bool { return c.ended(calm, node) })
+	}
+	after := c.disks(ctx, r.Shared)
+	for _, node := range r.Shared {
+		file = max(file, c.noteStop(word, node, before[node], after[node]))
+	}
+	return file
+}
+
+// writeInterval spreads few writes over the time that a backend needs to arm a disk.
+func (c *Chain) writeInterval() time.Duration {
+	if c.gate == nil {
+		return asking
+	}
+	return tick
+}
+
+func (c *Chain) disks(ctx context.Context, nodes []string) map[string]harness.DiskCounters {
+	all := map[string]harness.DiskCounters{}
+	for _, node := range nodes {
+		var err error
+		poll(ctx, answerMax, func() bool { // the agent of a container may still be starting
+			all[node], err = c.Cluster.(harness.Disker).DiskCounters(ctx, node)
+			return err == nil
+		})
+		c.fail(err)
+	}
+	return all
+}
+
+// noteStop records what the disk of a node has counted, and returns the file at which it has stopped the node.
+func (c *Chain) noteStop(word Word, node string, before, after harness.DiskCounters) (file string) {
+	if len(after.Stops) > len(before.Stops) {
+		file = after.Stops[len(after.Stops)-1].File
+	}
+
+	switch {
+	case word == Power && after.Cuts == before.Cuts:
+		c.miss("the disk of %s counted no power cut", node)
+		word = Restart
+	case word == Tear && file == "":
+		c.miss("%s called no fsync", node)
+		word = Power
+	case word == Tear && (after.KeptSec == before.KeptSec || after.LostSec == before.LostSec):
+		c.miss("the power cut tore no write of %s", node)
+		word = Power
+	case word != Power && file == "":
+		c.miss("%s did not make the file system call in %v", node, callMax)
+		word = Restart
+	}
+
+	c.note(Event{What: word, Node: node, File: file})
+	return file
+}

@@ -1,0 +1,109 @@
+package scenarios
+
+import "raftlab/chaos/schedule"
+
+// The sources are "In Search of an Understandable Consensus Algorithm (Extended Version)" by Ongaro and Ousterhout, and Ongaro's thesis
+// "Consensus: Bridging Theory and Practice".
+const (
+	paper  = "Raft paper, "
+	thesis = "Raft thesis, "
+)
+
+var (
+	// A pile must be longer than the batch in which a leader sends its entries.
+	manyClients = schedule.Load{Clients: 18}
+	// A write must have several sectors to be torn.
+	largeValues = schedule.Load{ValueSize: 600}
+	// A snapshot must be larger than a request without entries.
+	largeState = schedule.Load{ValueSize: 100}
+)
+
+// list begins with the simple and cheap scenarios, so that a frequent bug gets the simplest example.
+var list = []Scenario{
+	{Name: "deposed-leader", Subject: "reads", Source: paper + "§8",
+		Does: "clients read at a leader that is cut off, after the next leader has acknowledged a write",
+		plan: "write,write,write", rounds: 2},
+	{Name: "new-leader-read", Subject: "reads", Source: thesis + "§6.4",
+		Does: "clients read at a new leader before its first commit, while its follower is far behind",
+		plan: "serve,serve,write", rounds: 2, exact: true},
+	{Name: "paused-leader", Subject: "reads", Source: thesis + "§6.4.1",
+		Does: "a paused leader continues with reads waiting, after the next leader has acknowledged a write",
+		plan: "write+pause,write", rounds: 2},
+
+	{Name: "reused-index", Subject: "replication", Source: paper + "§5.3, Figure 7",
+		Does: "clients wait for entries at a leader that is cut off, and the next leaders use the same indexes",
+		plan: "serve+pile,serve,write,write", rounds: 2},
+	{Name: "long-old-log", Subject: "elections", Source: paper + "§5.4.1",
+		Does: "a former leader with a long but old log meets the only voter that has the newer entries",
+		plan: "write+pile,write,write", rounds: 2, load: manyClients},
+	{Name: "figure-8", Subject: "replication", Source: paper + "§5.4.2, Figure 8",
+		Does: "a leader returns and replicates entries of its old term, and then a node with a newer entry can win",
+		plan: "elected+pile,elected+pile,commit+back,write", rounds: 3, load: manyClients},
+	{Name: "voter-restart", Subject: "elections", Source: paper + "§5.2, Figure 2",
+		Does: "a node restarts after its vote, and meets a node that can begin the same term",
+		plan: "elected+kill,elected+pile+restart,write+back", rounds: 8, exact: true},
+	{Name: "late-votes", Subject: "elections", Source: paper + "§5.1, §5.2",
+		Does: "votes reach their candidate after another node has led in a later term",
+		plan: "elected,vote,write,write", rounds: 4},
+	{Name: "late-requests", Subject: "replication", Source: paper + "§5.3, Figure 2",
+		Does: "an AppendEntries request arrives after newer ones, at the only follower that has them",
+		plan: "write+late-request,write+late-request,write", rounds: 2},
+	{Name: "late-replies", Subject: "replication", Source: thesis + "§6.4",
+		Does: "replies reach a deposed leader after the next one has acknowledged a write, and clients read there",
+		plan: "write+late-reply,write+late-reply,write", rounds: 2},
+
+	{Name: "power-loss", Subject: "storage", Source: thesis + "§3.8",
+		Does: "the one node that two majorities share loses power while it stores entries",
+		plan: "write+power,write+power,write", rounds: 2},
+	{Name: "torn-tail", Subject: "storage", Source: thesis + "§3.8",
+		Does: "a power cut tears a write of the shared node, which then stores more entries and restarts again",
+		plan: "write+tear+stay,write+restart,write", rounds: 5, load: largeValues},
+	{Name: "compaction-crash", Subject: "storage", Source: thesis + "§5.1",
+		Does: "the shared node is killed between its snapshot and its log",
+		plan: "write+rename,write", rounds: 1},
+
+	{Name: "overlapping-changes", Subject: "membership", Source: thesis + "§4.1",
+		Does: "a leader that is cut off is asked for a second change before the first is committed",
+		plan: "write+remove-two,write", rounds: 2},
+	{Name: "early-change", Subject: "membership", Source: "Ongaro, \"bug in single-server membership changes\", raft-dev, 2015",
+		Does: "a new leader is asked for a change before its first commit, while the last one has another; harmful only with four nodes",
+		plan: "elected+remove,write+remove-early+narrow", rounds: 3},
+	{Name: "overwritten-change", Subject: "membership", Source: thesis + "§4.1",
+		Does: "an uncommitted change is overwritten, and its node takes part in the next majorities",
+		plan: "write+remove,write,write,write+remove,write", rounds: 1},
+	{Name: "change-restart", Subject: "membership", Source: thesis + "§4.1",
+		Does: "the shared node restarts after a change, and meets the node that was removed",
+		plan: "write+shrink+remove+restart,write", rounds: 1},
+
+	{Name: "split-vote", Subject: "elections", Source: paper + "§5.2",
+		Does: "two candidates of one term get each other's requests at the same time",
+		plan: "elected,write+split,write", rounds: 3},
+	{Name: "reelected-leader", Subject: "replication", Source: paper + "§5.1",
+		Does: "replies from a leader's earlier term reach it when it is elected again",
+		plan: "write+stale-reply+pile,elected,commit+back,write", rounds: 3},
+	{Name: "late-snapshot", Subject: "snapshots", Source: paper + "§7, Figure 13",
+		Does: "a snapshot reaches a follower after newer entries, or in the next term",
+		plan: "snapshot,write+late-snapshot,write", rounds: 1, load: largeState},
+	{Name: "interrupted-snapshot", Subject: "snapshots", Source: paper + "§7, Figure 13",
+		Does: "a follower is killed while it installs a snapshot, and must then carry the next majority",
+		plan: "snapshot,elected+interrupt+stay,write+restart,write", rounds: 1, load: largeState},
+
+	{Name: "leader-chain", Subject: "churn", Source: paper + "§5.4",
+		Does: "a new leader follows as fast as elections allow, each with a bare majority",
+		plan: "write+pile,elected,write+kill,write,write", rounds: 1},
+	{Name: "short-terms", Subject: "churn", Source: paper + "§5.3, Figure 7",
+		Does: "each leader is cut off after a few messages, so that the logs differ in many terms",
+		plan: "append,append,append+restart,append,commit,append,append+restart,write", rounds: 2},
+	{Name: "lossy-restarts", Subject: "churn", Source: paper + "§5.5",
+		Does: "all links lose a quarter of their packets, and one node after the other restarts quickly",
+		lines: `
+			at 100ms loss all loss=25% for 7s
+			at 500ms crash one for 100ms
+			at 1400ms crash one for 100ms
+			at 2300ms crash one for 100ms
+			at 3200ms crash one for 100ms
+			at 4100ms crash one for 100ms
+			at 5000ms crash one for 100ms
+			at 5900ms crash one for 100ms
+			end 8s`},
+}
