@@ -6,18 +6,32 @@ SEED    ?=
 MUTANT  ?= local-read
 S       ?= default pause-leader member-churn partition-minority kill-all
 GOTEST  ?= go run ./harness/testenv/internal/gotest
+TESTFLAGS ?=
 GOBUILD := go build -ldflags=-s
 QUIET   := > bin/docker.log 2>&1 || { cat bin/docker.log; exit 1; }
+# COPY keeps the modes that the umask has left, and the containers do not run as the owner of the files.
+FOR_ALL := chmod -R a+rX
 KUBERNETES_IMAGES := $(IMAGE):dev $(IMAGE):lab $(IMAGE):local-read raftlab/lab:dev
 
 # The programs and the tests share compiled packages only if their build flags are equal.
 export CGO_ENABLED = 0
-export GOFLAGS := $(shell go env GOFLAGS) -trimpath
+export GOFLAGS := $(shell go env GOFLAGS 2>/dev/null) -trimpath
 
-.PHONY: help build writable-prefix carried install package image image-mutant image-if-docker image-campaign image-lab load-images lint test test-all test-race test-kubernetes chaos upgrade up down clean etcd bench soak
+.PHONY: help recent-go build writable-prefix carried install package image image-mutant image-if-docker image-campaign image-lab load-images lint test test-all test-race test-kubernetes chaos upgrade up down clean etcd bench soak
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "make %-15s %s\n", $$1, $$2}' Makefile
+
+# Go before 1.21 takes the version in go.mod for a syntax error. A later Go fetches that version, unless GOTOOLCHAIN is local.
+recent-go:
+	@need=$$(sed -n 's/^go 1\.\([0-9]*\).*/\1/p' go.mod); \
+	have=$$({ go version || (cd / && go version); } 2>/dev/null | sed -n 's/.* go1\.\([0-9]*\).*/\1/p'); \
+	[ "$${have:-0}" -ge "$$need" ] || { \
+	  found=$${have:+Go 1.$$have}; \
+	  echo "raftlab needs Go 1.$$need or later, but PATH has $${found:-no Go}. Install it from https://go.dev/dl/" >&2; \
+	  exit 1; }
+
+build carried image image-campaign lint test test-race etcd: recent-go
 
 build: ## compile bin/raftd (the node), bin/raftlab (the lab) and bin/raftd-lab (the node with hooks for the lab)
 	@mkdir -p bin
@@ -28,12 +42,14 @@ build: ## compile bin/raftd (the node), bin/raftlab (the lab) and bin/raftd-lab 
 # An installed raftlab carries the programs of the nodes for Linux, so that it needs neither Go nor this source.
 PREFIX  ?= /usr/local
 DESTDIR ?=
+# The recipes quote this path, so no shell expands the ~ that zsh and dash leave in PREFIX=~/.local.
+TARGET  := $(patsubst ~/%,$(HOME)/%,$(DESTDIR)$(PREFIX))
 CARRIED := harness/carried/linux
 
 # Compiling takes minutes, so this comes first. For a folder that does not exist yet, its nearest parent decides.
 writable-prefix:
 	@for folder in bin share/man share/doc; do \
-	  dir=$(DESTDIR)$(PREFIX)/$$folder; \
+	  dir="$(TARGET)/$$folder"; \
 	  while [ ! -e "$$dir" ]; do dir=$$(dirname "$$dir"); done; \
 	  [ -d "$$dir" ] && [ -w "$$dir" ] || { \
 	    echo "make install cannot write to $$dir."; \
@@ -43,23 +59,24 @@ writable-prefix:
 	done
 
 carried: $(if $(filter install,$(MAKECMDGOALS)),writable-prefix)
-	@rm -rf $(CARRIED) && mkdir -p $(CARRIED) bin
-	@sed -n '/^FROM scratch/,$$p' Dockerfile | sed 's,--from=build ,,; s, /out/, out/,g' > $(CARRIED)/Dockerfile
+	@rm -rf "$(CARRIED)" && mkdir -p "$(CARRIED)" bin
+	@sed -n '/^FROM scratch/,$$p' Dockerfile | sed 's,--from=build ,,; s, /out/, out/,g' > "$(CARRIED)/Dockerfile"
 	@set -e; small=$$(harness/carried/inlining); for arch in amd64 arm64; do \
-	  mkdir $(CARRIED)/$$arch; \
-	  GOOS=linux GOARCH=$$arch $(GOBUILD) $$small -tags lab -o $(CARRIED)/$$arch/raftd-lab ./node/cmd/raftd; \
-	  GOOS=linux GOARCH=$$arch $(GOBUILD) $$small -o $(CARRIED)/$$arch/raftlab-agent ./chaos/agent; \
-	  [ $$arch != amd64 ] || go run ./internal/virtual/overlay/build $(CARRIED)/$$arch/raftd-virtual ./node/cmd/raftd $$small -tags lab || \
+	  mkdir "$(CARRIED)/$$arch"; \
+	  GOOS=linux GOARCH=$$arch $(GOBUILD) $$small -tags lab -o "$(CARRIED)/$$arch/raftd-lab" ./node/cmd/raftd; \
+	  GOOS=linux GOARCH=$$arch $(GOBUILD) $$small -o "$(CARRIED)/$$arch/raftlab-agent" ./chaos/agent; \
+	  [ $$arch != amd64 ] || go run ./internal/virtual/overlay/build "$(CARRIED)/$$arch/raftd-virtual" ./node/cmd/raftd $$small -tags lab || \
 	    echo "this raftlab will run raftd in virtual time only in a clone"; \
 	done
-	@go run ./harness/carried/internal/pack $(CARRIED) amd64 arm64
+	@go run ./harness/carried/internal/pack "$(CARRIED)" amd64 arm64
 
+# With a strict umask, only root could use what `sudo make install` has written.
 install: carried ## install raftlab and raftd, with the manual, man pages and shell completion, in PREFIX=/usr/local
-	@mkdir -p $(DESTDIR)$(PREFIX)/bin
-	harness/carried/build $(DESTDIR)$(PREFIX)/bin/raftlab
-	$(GOBUILD) -o $(DESTDIR)$(PREFIX)/bin/raftd ./node/cmd/raftd
-	@$(DESTDIR)$(PREFIX)/bin/raftlab man $(DESTDIR)$(PREFIX)/share $(DESTDIR)$(PREFIX)/bin/raftd
-	@go run ./harness/carried/internal/manual $(DESTDIR)$(PREFIX)/share/doc/raftlab
+	@umask 022; mkdir -p "$(TARGET)/bin"
+	umask 022; harness/carried/build "$(TARGET)/bin/raftlab"
+	umask 022; $(GOBUILD) -o "$(TARGET)/bin/raftd" ./node/cmd/raftd
+	@umask 022; "$(TARGET)/bin/raftlab" man "$(TARGET)/share" "$(TARGET)/bin/raftd"
+	@umask 022; go run ./harness/carried/internal/manual "$(TARGET)/share/doc/raftlab"
 
 PLATFORMS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 package: carried ## make archives, .deb and .rpm packages and checksums in bin/package: PLATFORMS="linux/amd64 ..." VERSION=0.1.0
@@ -75,11 +92,13 @@ image: ## build the images raftlab/node:dev and raftlab/node:lab with the local 
 	$(GOBUILD) -o bin/image/out/raftlab-agent ./chaos/agent; \
 	for tag in dev lab; do \
 	  $(GOBUILD) -tags $$tag -o bin/image/out/raftd ./node/cmd/raftd; \
+	  $(FOR_ALL) bin/image/out; \
 	  docker build -q -t $(IMAGE):$$tag bin/image $(QUIET); \
 	done
 
 image-mutant: image build ## build the image raftlab/node:MUTANT, whose raftd has a planted bug: MUTANT=local-read
 	@GOOS=linux GOARCH=$$(docker version --format '{{.Server.Arch}}') bin/raftlab bugs $(MUTANT) --build bin/image/out/raftd
+	@$(FOR_ALL) bin/image/out
 	@docker build -q -t $(IMAGE):$(MUTANT) bin/image $(QUIET)
 
 image-if-docker:
@@ -94,11 +113,11 @@ lint: ## check the format, and run go vet and staticcheck
 	go run honnef.co/go/tools/cmd/staticcheck@v0.8.2 ./...
 
 # Many tests wait for elections, so more of them run at a time than there are cores, and the slowest packages start first. GOGC saves
-# a third of the CPU time of tests with much garbage. GOTEST is `go test` with a cache that also sees the programs that tests compile.
+# a third of the CPU time of tests with much garbage. GOTEST is `go test` with a cache that goes by the contents of files.
 test: ## run the short tests that a change can reach; after `go clean -testcache`, all of them
 	@echo "The short tests take about 4 minutes on two cores. Later runs repeat only those that a change can reach."
 	@echo "Left out: most tests with real clusters, containers, etcd, pages in a browser, the race detector. Run them with: make test-all"
-	GOGC=400 $(GOTEST) -short -vet=off -timeout 20m -p 6 -parallel 8 -- ./chaos/cmd/raftlab ./harness/cluster/kubernetes ./node/cmd/raftd ./node/server ./...
+	GOGC=400 $(GOTEST) -short -vet=off -timeout 20m -p 6 -parallel 8 $(TESTFLAGS) -- ./chaos/cmd/raftlab ./harness/cluster/kubernetes ./node/cmd/raftd ./node/server ./...
 
 test-all: lint build image-if-docker ## run every test, then the short ones with the race detector
 	go test -count=1 -vet=off -timeout 30m ./...
@@ -140,6 +159,7 @@ image-campaign: $(if $(filter file,$(origin MUTANT)),,build) ## build the image 
 	$(GOBUILD) -o bin/campaign/raftlab ./chaos/cmd/raftlab; \
 	$(if $(filter file,$(origin MUTANT)),,bin/raftlab bugs $(MUTANT) --build bin/campaign/raftd-$(MUTANT);) \
 	printf 'FROM scratch\nCOPY raftlab raftd-* /usr/local/bin/\nENTRYPOINT ["raftlab"]\n' > bin/campaign/Dockerfile; \
+	$(FOR_ALL) bin/campaign; \
 	docker build -q -t raftlab/campaign:dev bin/campaign $(QUIET)
 
 image-lab: image-campaign ## build the image raftlab/lab:dev, for `raftlab run --in-cluster`; compiles kubectl
@@ -147,6 +167,7 @@ image-lab: image-campaign ## build the image raftlab/lab:dev, for `raftlab run -
 	@cd harness/cluster/kubernetes/testcluster && GOOS=linux GOARCH=$$(docker version --format '{{.Server.Arch}}') \
 	  $(GOBUILD) -o ../../../../bin/lab/kubectl k8s.io/kubernetes/cmd/kubectl
 	@printf 'FROM raftlab/campaign:dev\nCOPY kubectl /usr/local/bin/\n' > bin/lab/Dockerfile
+	@$(FOR_ALL) bin/lab
 	@docker build -q -t raftlab/lab:dev bin/lab $(QUIET)
 
 chaos: build $(if $(filter process,$(BACKEND)),,image-if-docker) ## run a cluster under faults and check it: S=scenario SEED=n BACKEND=auto|docker|process

@@ -31,12 +31,12 @@ func TestMakeInstallWritesTheManualAndWhatTheTagCarryNeeds(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(dir, "go"), []byte(quickGo), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	install := exec.CommandContext(t.Context(), "make", "-C", "../..", "install", "DESTDIR=", "PREFIX="+dir, "CARRIED="+packed)
+	install := exec.CommandContext(t.Context(), "make", "-C", "../..", "install", "DESTDIR=", "PREFIX="+dir+"/my programs", "CARRIED="+packed)
 	install.Env = append(os.Environ(), "PATH="+dir+":"+os.Getenv("PATH"))
 	if said, err := install.CombinedOutput(); err != nil {
 		t.Fatalf("make install: %v:\n%s", err, said)
 	}
-	for _, name := range []string{"bin/raftlab", "share/doc/raftlab/README.md", "linux/programs.tar.zst"} {
+	for _, name := range []string{"my programs/bin/raftlab", "my programs/share/doc/raftlab/README.md", "linux/programs.tar.zst"} {
 		if _, err := os.Stat(filepath.Join(dir, name)); err != nil {
 			t.Error(err)
 		}
@@ -72,5 +72,26 @@ func TestMakeInstallRefusesAPrefixThatItCannotWriteBeforeItCompiles(t *testing.T
 	_, err = os.Stat(packed)
 	if err == nil {
 		t.Error("make install has begun to compile")
+	}
+}
+
+func TestMakeSaysThatGoIsTooOld(t *testing.T) {
+	_, err := exec.LookPath("make")
+	testenv.Require(t, err)
+
+	dir := t.TempDir()
+	const oldGo = "#!/bin/sh\n[ $1 = version ] && echo go version go1.19.8 linux/amd64\n"
+	err = os.WriteFile(filepath.Join(dir, "go"), []byte(oldGo), 0o700)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	for _, target := range []string{"chaos", "test"} {
+		command := exec.CommandContext(t.Context(), "make", "-C", "../..", target)
+		command.Env = append(os.Environ(), "PATH="+dir+":"+os.Getenv("PATH"))
+		said, err := command.CombinedOutput()
+		if err == nil || !strings.Contains(string(said), "or later, but PATH has Go 1.19") {
+			t.Errorf("make %s ends with the error %v, and says:\n%s", target, err, said)
+		}
 	}
 }
