@@ -4,6 +4,7 @@ package testenv
 
 import (
 	"os"
+	"runtime"
 	"testing"
 )
 
@@ -22,6 +23,14 @@ func Slow(t testing.TB) {
 	t.Helper()
 	if testing.Short() && os.Getenv("RAFTLAB_SLOW_TESTS") == "" {
 		t.Skip("skipped by -short; RAFTLAB_SLOW_TESTS=1 runs it")
+	}
+}
+
+// Linux skips the test on other systems, which cannot run nodes as local processes.
+func Linux(t testing.TB) {
+	t.Helper()
+	if runtime.GOOS != "linux" {
+		t.Skip("this test needs Linux, and this is " + runtime.GOOS)
 	}
 }
 

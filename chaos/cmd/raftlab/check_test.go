@@ -91,14 +91,19 @@ func TestAHistoryIsExportedForOtherCheckers(t *testing.T) {
 		t.Errorf("raftlab export: exit code %d, want 0; the first line is\n%s\n%s", got.code, first, got.stderr)
 	}
 	for args, want := range map[string]string{
-		"check /nonexistent": "/nonexistent does not exist; give a run directory",
-		"export":             "export needs a format: --edn",
-		"export --edn":       "runs/latest does not exist",
-		"check a b":          "check needs one history: a run directory, such as runs/latest, or a history.jsonl",
-		"check":              "check needs one history",
-		"export --edn --key x " + planted(t, "stale-read"): `--key "x": the history has no operation on this key`,
+		"check /nonexistent":           "/nonexistent does not exist; give a run directory",
+		"export":                       "export needs a format: --edn",
+		"export --edn":                 "runs/latest does not exist",
+		"check a b":                    "check needs one history: a run directory, such as runs/latest, or a history.jsonl",
+		"check":                        "check needs one history",
+		"export --edn --key x HISTORY": `--key "x": the history has no operation on this key`,
 	} {
-		got := invoke(t, nil, strings.Fields(args)...)
+		words := strings.Fields(args)
+		if last := len(words) - 1; words[last] == "HISTORY" { // its path may have a space
+			words[last] = planted(t, "stale-read")
+		}
+
+		got := invoke(t, nil, words...)
 		if got.code != chaos.ExitUsage || !strings.Contains(got.stderr, want) || strings.Count(got.stderr, "\n") != 1 {
 			t.Errorf("raftlab %s: exit code %d, %q; want %d and one line with %q", args, got.code, got.stderr, chaos.ExitUsage, want)
 		}

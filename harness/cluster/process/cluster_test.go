@@ -49,7 +49,7 @@ func TestSeparateNetworkNamespacesCutLinksWithoutAProxy(t *testing.T) {
 		if !errors.Is(err, harness.ErrUnsupported) || !strings.Contains(err.Error(), "root") {
 			t.Errorf("without root, Start returned %v, want ErrUnsupported and the word root", err)
 		}
-		return
+		t.Skip("only root can create network namespaces")
 	}
 	c, _ := startWith(t, Options{Nodes: 3, Separate: true})
 	put := func(node string) int {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"raftlab/harness/cluster/virtual/internal/supervisor/protocol"
+	"raftlab/harness/scratch"
 	"raftlab/harness/testenv"
 	"raftlab/internal/virtual/overlay"
 	"raftlab/internal/virtual/wire"
@@ -49,8 +50,18 @@ func probe(t *testing.T, args ...string) protocol.Spec {
 	if err := buildProbe(); err != nil {
 		t.Fatal(err)
 	}
-	layer := t.TempDir()
-	t.Cleanup(func() { _ = os.Chmod(filepath.Join(layer, "work", "work"), 0o700) }) // overlayfs has made it
+
+	dir, err := scratch.Make() // without root, t.TempDir cannot remove the folders that overlayfs makes
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		if err := dir.Close(); err != nil {
+			t.Error(err)
+		}
+	})
+
+	layer := dir.Path()
 	made, err := os.Stat(layer)
 	if err != nil {
 		t.Fatal(err)
