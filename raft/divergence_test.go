@@ -49,7 +49,7 @@ func missing(dir, name string) string {
 		return ""
 	}
 	if dir == "node" || strings.HasPrefix(dir, "node/") {
-		dir = "../" + dir
+		dir = "../node" + strings.TrimPrefix(dir, "node")
 	}
 	files, _ := filepath.Glob(filepath.Join(dir, "*_test.go"))
 	for _, file := range files {

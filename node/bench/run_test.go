@@ -41,8 +41,8 @@ func onDisk(t *testing.T) string {
 func buildRaftd(t *testing.T) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "raftd")
-	build := exec.Command("go", "build", "-o", path, "./node/cmd/raftd")
-	build.Dir = filepath.Join("..", "..") // the package path belongs to the module of raftd
+	build := exec.Command("go", "build", "-o", path, ".")
+	build.Dir = "../cmd/raftd" // the package belongs to the module of raftd
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("cannot build raftd: %v\n%s", err, out)
 	}

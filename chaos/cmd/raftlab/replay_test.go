@@ -14,6 +14,7 @@ import (
 	"raftlab/chaos"
 	"raftlab/chaos/internal/launch"
 	"raftlab/chaos/internal/search/failure"
+	"raftlab/chaos/mutants"
 	"raftlab/chaos/schedule"
 	"raftlab/harness/testenv"
 	"raftlab/internal/virtual/overlay"
@@ -24,7 +25,7 @@ import (
 func TestAFailedRunCanBeReplayedAndShrunk(t *testing.T) {
 	testenv.Long(t)
 	testenv.Require(t, overlay.Supported())
-	root, err := filepath.Abs("../../..") // raftlab builds the mutant from the source in this directory
+	root, err := mutants.ModuleRoot(".") // raftlab builds the mutant from the source in this directory
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -111,7 +111,7 @@ func TestEveryMutantNamesAValidScenario(t *testing.T) {
 	checked := map[string]bool{}
 	for _, m := range all {
 		if slices.Contains(m.Packages(), "./node/client") { // --mutant builds only the nodes
-			planned(t, strings.Replace(m.Scenario, "--schedule ", "default --schedule ../../../", 1)+" --backend docker")
+			planned(t, strings.Replace(m.Scenario, "--schedule chaos/mutants/", "default --schedule ../../mutants/", 1)+" --backend docker")
 			continue
 		}
 		if !checked[m.Scenario] {

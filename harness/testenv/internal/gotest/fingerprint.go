@@ -4,83 +4,64 @@ import (
 	"context"
 	"crypto/sha256"
 	"fmt"
-	"io"
-	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strings"
 	"time"
 )
 
-// outputFolders are the top folders that hold no source, and that change while tests run.
-var outputFolders = []string{".git", "bin", "runs", "raftd-data"}
+// settings matches the environment variables that steer the tests and Docker.
+var settings = regexp.MustCompile(`^(RAFT|DOCKER_|COMPOSE_|GODEBUG=)`)
 
-// settings matches the variables that steer the tests, the go command and Docker.
-var settings = regexp.MustCompile(`^(RAFT|GO|CGO_|DOCKER_|COMPOSE_)`)
+// tools are the programs without which some tests skip.
+var tools = []string{"cc", "chromium", "curl", "docker-compose", "haproxy", "make", "nginx", "openssl", "podman", "python3", "redis-server"}
 
-const dockerTimeout = 20 * time.Second
+const answerTimeout = time.Minute
 
-// fingerprint returns a hash of what tests can read through other processes. An error is a part of this state, as in Go's own cache.
-func fingerprint(root string, withLab bool) string {
+// fingerprint returns a hash of the contents of the files, and of the circumstances.
+func fingerprint(source *tree, files []string, circumstances ...string) string {
 	hash := sha256.New()
-	describeMachine(hash)
-
-	if withLab {
-		describeFiles(hash, root, outputFolders)
-		describeImages(hash)
-	} else {
-		describeFiles(hash, root, slices.Concat(outputFolders, labFolders))
+	fmt.Fprintf(hash, "%q\n", circumstances)
+	for _, name := range files {
+		fmt.Fprintln(hash, name, source.files[name].digest)
 	}
 	return fmt.Sprintf("%x", hash.Sum(nil))
 }
 
-func describeFiles(w io.Writer, root string, leftOut []string) {
-	_ = fs.WalkDir(os.DirFS(root), ".", func(name string, entry fs.DirEntry, err error) error { // the function returns no failure
-		switch {
-		case err != nil:
-			fmt.Fprintln(w, err)
-		case !entry.IsDir():
-			describeFile(w, filepath.Join(root, name))
-		case slices.Contains(leftOut, name):
-			return fs.SkipDir
-		}
-		return nil
-	})
-}
+// describeMachine returns what can change a result besides the files. The text is the same in each clone.
+func describeMachine(root string) string {
+	var text strings.Builder
+	fmt.Fprintln(&text, os.Geteuid())
+	fmt.Fprintln(&text, answerOf("go", "env", "GOVERSION", "GOOS", "GOARCH", "GOFLAGS", "GOEXPERIMENT", "CGO_ENABLED"))
+	fmt.Fprintln(&text, answerOf("docker", "version", "--format", "{{.Server.Version}}"))
 
-// describeFile writes the time of the last change, and not the content. If a file is mended while the tests run, their PASS is kept under
-// the fingerprint of the broken file. That content can come back, but its time does not.
-func describeFile(w io.Writer, path string) {
-	info, err := os.Stat(path)
-	if err != nil {
-		fmt.Fprintln(w, err)
-		return
-	}
-	fmt.Fprintln(w, path, info.Size(), info.Mode(), info.ModTime().UnixNano())
-}
-
-// describeMachine writes the user, the settings, and the folders of PATH. Such a folder changes when a program is added or replaced.
-func describeMachine(w io.Writer) {
-	fmt.Fprintln(w, os.Geteuid())
+	// `go clean -testcache` writes its time to this file (src/cmd/go/internal/clean/clean.go). Until then, the file is missing.
+	cleaned, _ := os.ReadFile(filepath.Join(answerOf("go", "env", "GOCACHE"), "testexpire.txt"))
+	fmt.Fprintln(&text, string(cleaned))
 
 	for _, variable := range slices.Sorted(slices.Values(os.Environ())) {
 		if settings.MatchString(variable) {
-			fmt.Fprintln(w, variable)
+			fmt.Fprintln(&text, strings.ReplaceAll(variable, "="+root+"/", "=./"))
 		}
 	}
-	for _, folder := range filepath.SplitList(os.Getenv("PATH")) {
-		describeFile(w, folder)
+	for _, tool := range tools {
+		_, err := exec.LookPath(tool)
+		fmt.Fprintln(&text, tool, err == nil)
 	}
+	return text.String()
 }
 
-// describeImages writes the ids of the images of `make image`, or why Docker has none. Tests build their other images from the clone.
-func describeImages(w io.Writer) {
-	ctx, cancel := context.WithTimeout(context.Background(), dockerTimeout)
+// answerOf returns the output of a command, or "none" if it fails.
+func answerOf(program string, args ...string) string {
+	ctx, cancel := context.WithTimeout(context.Background(), answerTimeout)
 	defer cancel()
 
-	inspect := exec.CommandContext(ctx, "docker", "image", "inspect", "--format", "{{.Id}}", "raftlab/node:dev", "raftlab/node:lab")
-	said, err := inspect.CombinedOutput()
-	fmt.Fprintln(w, string(said), err)
+	said, err := exec.CommandContext(ctx, program, args...).Output()
+	if err != nil {
+		return "none"
+	}
+	return strings.TrimSpace(string(said))
 }

@@ -1,14 +1,18 @@
-// Gotest runs `go test` so that its cache also notices the inputs of other processes. Call it in the root of the module:
+// Gotest is `go test` with a cache that goes by the contents of files. It leaves out each package that has passed on this machine with
+// the same inputs, also in another clone. Call it in the root of the module:
 //
-//	go run ./harness/testenv/internal/gotest -short -- ./...
+//	gotest [-events=FILE] [-only=FILE] [FLAGS OF GO TEST] -- PACKAGES
+//	gotest -inputs -- NAMES
+//	gotest -fingerprint -- NAMES
 //
-// Go repeats a test if its binary has changed, or a file that the test itself has opened (`go help test`). It sees neither what TestMain
-// reads before m.Run, nor what a child process reads: the source of a compiled program, a script, or an image. So gotest assumes that a
-// test reads each file of the clone. It makes a fingerprint of them, and passes it as -skip. That matches no test, but Go keeps a result
-// only for the same flags. A new test needs no list of its inputs.
+// Go's own cache goes by the paths and times of files, and does not see what a child process reads, such as the source of a program
+// that a test compiles. Gotest derives the inputs from the source of the tests, so a new test needs no list: see inputs.go.
 //
-// One exception saves time. Raft, raftd and the checkers import nothing from the lab, as the tests of the package internal check. Their
-// fingerprint leaves out the folders of the lab.
+// -events writes the events of `go test -json`, also those of the packages that were left out. -only names a file with a package and a
+// test on each line, and runs only these tests. With -count, or after `go clean -testcache`, nothing is left out.
+//
+// -inputs prints the files that the names reach, and -fingerprint a hash of them and of the machine, for checks that are no Go tests.
+// A name is a file, an import path, which may end in /..., or a folder, which stands for all its files and tests.
 package main
 
 import (
@@ -16,7 +20,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"os/exec"
 	"slices"
 	"strings"
 )
@@ -29,40 +32,54 @@ func main() {
 	}
 }
 
-// run tests all packages, even if the first ones fail.
 func run(root string, args []string, stdout, stderr io.Writer) error {
 	dashes := slices.Index(args, "--")
 	if dashes < 0 || dashes == len(args)-1 {
 		return errors.New("no package is named; the arguments are FLAGS -- PACKAGES")
 	}
-	flags, patterns := args[:dashes], args[dashes+1:]
-	if slices.ContainsFunc(flags, isSkip) {
-		return errors.New("the flag -skip carries the fingerprint; to skip tests, use go test -count=1")
-	}
+	names := args[dashes+1:]
 
-	groups, err := groupPackages(root, patterns, stderr)
+	source, err := readTree(root)
 	if err != nil {
 		return err
 	}
 
-	var failures []error
-	for _, g := range groups {
-		skip := "-skip=^inputs-" + fingerprint(root, g.usesLab)
-		test := exec.Command("go", slices.Concat([]string{"test", skip}, flags, g.packages)...)
-		test.Dir = root
-		test.Stdout = stdout
-		test.Stderr = stderr
-		failures = append(failures, test.Run())
+	r := runner{tree: source, stdout: stdout, stderr: stderr, events: io.Discard}
+	for _, flag := range args[:dashes] {
+		name, value, _ := strings.Cut(flag, "=")
+		switch name {
+		case "-inputs", "-fingerprint":
+			return printInputs(stdout, source, names, name == "-fingerprint")
+		case "-only":
+			r.only, err = readSelection(value)
+			if err != nil {
+				return err
+			}
+		case "-events":
+			file, err := os.Create(value)
+			if err != nil {
+				return err
+			}
+			defer file.Close()
+			r.events = file
+		default:
+			r.uncached = r.uncached || name == "-count"
+			r.flags = append(r.flags, flag)
+		}
 	}
-
-	err = errors.Join(failures...)
-	if err != nil {
-		return fmt.Errorf("go test has failed above: %w", err)
-	}
-	return nil
+	return r.test(names)
 }
 
-func isSkip(flag string) bool {
-	name, _, _ := strings.Cut(strings.TrimLeft(flag, "-"), "=")
-	return name == "skip" || name == "test.skip"
+func printInputs(w io.Writer, source *tree, names []string, hashed bool) error {
+	files, err := source.inputsOfNames(names)
+	if err != nil {
+		return err
+	}
+
+	text := strings.Join(files, "\n")
+	if hashed {
+		text = fingerprint(source, files, describeMachine(source.root))
+	}
+	_, err = fmt.Fprintln(w, text)
+	return err
 }

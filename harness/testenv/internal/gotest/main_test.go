@@ -3,8 +3,8 @@ package main
 import (
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"testing"
 )
@@ -24,9 +24,11 @@ func TestCommand(t *testing.T) {
 		t.Fatal(failure)
 	}
 }
+
+func TestSkipped(t *testing.T) { t.Skip("needs a unicorn") }
 `
 
-// module is a small module with a docker command of its own, which prints the file bin/image.
+// module is a small module on a machine on which nothing has passed yet.
 type module struct {
 	t    *testing.T
 	root string
@@ -35,21 +37,17 @@ type module struct {
 func newModule(t *testing.T) module {
 	m := module{t, t.TempDir()}
 	m.write("go.mod", "module example\n\ngo 1.26\n")
-	m.write("bin/image", "good")
-	m.write("bin/path/docker", "#!/bin/sh\ncat \"${0%/*}/../image\"\n")
 
-	// A folder of the machine's PATH could change during the test, and with it the fingerprint.
-	path := filepath.Join(m.root, "bin", "path")
-	for _, name := range []string{"go", "sh", "cat", "grep"} {
-		program, err := exec.LookPath(name)
-		if err == nil {
-			err = os.Symlink(program, filepath.Join(path, name))
-		}
-		if err != nil {
-			t.Fatal(err)
-		}
+	for _, name := range []string{"GOCACHE", "GOPATH", "GOENV"} { // these stay in the real home
+		t.Setenv(name, answerOf("go", "env", name))
 	}
-	t.Setenv("PATH", path)
+	t.Setenv("DOCKER_HOST", "unix://"+filepath.Join(m.root, "none")) // a real engine could stop during the test
+
+	place := "XDG_CACHE_HOME"
+	if runtime.GOOS == "darwin" { // see os.UserCacheDir
+		place = "HOME"
+	}
+	t.Setenv(place, t.TempDir())
 	return m
 }
 
@@ -70,15 +68,15 @@ func (m module) addTest(folder, command string) {
 	m.write(folder+"/p_test.go", fmt.Sprintf(commandTest, command))
 }
 
-func (m module) test() (string, error) {
+func (m module) test(flags ...string) (string, error) {
 	var said strings.Builder
-	err := run(m.root, []string{"-vet=off", "--", "./..."}, &said, &said)
+	err := run(m.root, append(flags, "-vet=off", "--", "example/..."), &said, &said)
 	return said.String(), err
 }
 
-func (m module) wantPass() string {
+func (m module) wantPass(flags ...string) string {
 	m.t.Helper()
-	said, err := m.test()
+	said, err := m.test(flags...)
 	if err != nil {
 		m.t.Fatalf("%v:\n%s", err, said)
 	}
@@ -94,12 +92,12 @@ func (m module) wantFailure() string {
 	return said
 }
 
-func TestAPlantedMistakeFailsATestThatHasPassed(t *testing.T) {
+func TestAPlantedBugFailsATestThatHasPassed(t *testing.T) {
 	for _, c := range []struct{ name, folder, command, file, good, bad string }{
 		{"compiled program", "node", "go run ./cmd", "node/cmd/main.go", "package main\nfunc main() {}", "package main\nfunc main() { panic(1) }"},
-		{"script of the lab", "chaos", "sh script", "chaos/script", "true", "false"},
+		{"script of the lab", "chaos", "sh ./script", "chaos/script", "true", "false"},
 		{"script of the lab for the node", "node", "sh ../harness/script", "harness/script", "true", "false"},
-		{"image", "chaos", "docker | grep good", "bin/image", "good", "bad"},
+		{"data", "chaos", "grep -r good testdata", "chaos/testdata/a/b.md", "good", "bad"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			m := newModule(t)
@@ -148,14 +146,94 @@ func TestTheLabIsTestedAfterAFailureOfTheNode(t *testing.T) {
 func TestArgumentsThatWouldHideTestsAreRefused(t *testing.T) {
 	m := newModule(t)
 	for args, want := range map[string]string{
-		"-short --":        "no package is named",
-		"-- ./...":         "no package matches",
-		"-skip=A -- ./...": "-skip carries the fingerprint",
+		"-short --":                    "no package is named",
+		"-- example/...":               "no package matches",
+		"-fingerprint -- example/gone": "is no file, folder or package",
 	} {
 		var said strings.Builder
 		err := run(m.root, strings.Fields(args), &said, &said)
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: the error is %v, want %q", args, err, want)
 		}
+	}
+}
+
+func TestAPassAndItsSkipsHoldInAnotherClone(t *testing.T) {
+	m := newModule(t)
+	m.addTest("node", "true")
+	wantText(t, m.wantPass(), "needs a unicorn")
+
+	clone := module{t, t.TempDir()}
+	err := os.CopyFS(clone.root, os.DirFS(m.root))
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	path := filepath.Join(t.TempDir(), "events")
+	wantText(t, clone.wantPass("-events="+path), "example/node\t(cached)")
+	events, _ := os.ReadFile(path)
+	wantText(t, string(events), `"Action":"skip","Package":"example/node","Test":"TestSkipped"`)
+}
+
+func TestOnlyTheFailedPackageRunsAgain(t *testing.T) {
+	m := newModule(t)
+	m.addTest("node", "false")
+	m.addTest("chaos", "true")
+
+	m.wantFailure()
+	wantText(t, m.wantFailure(), "example/chaos\t(cached)")
+}
+
+func TestCountLeavesNothingOut(t *testing.T) {
+	m := newModule(t)
+	m.addTest("node", "true")
+
+	m.wantPass("-count=1")
+	wantText(t, m.wantPass("-count=1"), "0 of 1 packages were left out")
+}
+
+func TestAPassIsNotKeptIfAnInputWasWrittenMeanwhile(t *testing.T) {
+	m := newModule(t)
+	m.addTest("node", "echo good >data; touch -t 200001010000 data")
+
+	for range 2 {
+		m.write("node/data", "bad")
+		wantText(t, m.wantPass(), "0 of 1 packages were left out")
+	}
+}
+
+func TestThePassOfSomeTestsIsNoPassOfTheOthers(t *testing.T) {
+	m := newModule(t)
+	m.addTest("node", "false")
+	m.write("bin/only", "example/node TestSkipped\n")
+
+	m.wantPass("-only=" + filepath.Join(m.root, "bin", "only"))
+	m.wantFailure()
+}
+
+func TestASelectedTestThatDoesNotRunIsAnError(t *testing.T) {
+	m := newModule(t)
+	m.addTest("node", "true")
+	m.write("bin/only", "example/node TestGone\n")
+
+	_, err := m.test("-only=" + filepath.Join(m.root, "bin", "only"))
+	wantText(t, fmt.Sprint(err), "TestGone was selected, but has not run")
+}
+
+func TestACompileErrorAndACrashAreShown(t *testing.T) {
+	m := newModule(t)
+	m.write("broken/p.go", "package p\nvar _ = missing")
+	m.write("crash/p_test.go", `package p; import "testing"; func TestCrash(*testing.T) { go panic("boom"); select {} }`)
+
+	said, err := m.test()
+	wantText(t, fmt.Sprint(err), "go test has failed")
+	wantText(t, said, "undefined: missing")
+	wantText(t, said, "panic: boom")
+}
+
+func wantText(t *testing.T, said, want string) {
+	t.Helper()
+	if !strings.Contains(said, want) {
+		t.Errorf("want %q in:\n%s", want, said)
 	}
 }
