@@ -16,7 +16,7 @@ const fail = 1
 // Today's rules for an application may be others. A saved run must keep its verdict.
 func TestTheRunsOfHuntsOfEarlierReleasesOpenAndKeepTheirVerdict(t *testing.T) {
 	t.Parallel()
-	for _, release := range []string{previous, level5} { // one at a time, because a hunt also tries its finding in containers
+	for _, release := range []string{previous, steps, level5} { // one at a time, because a hunt also tries its finding in containers
 		t.Run(release, func(t *testing.T) {
 			orders := copyOrders(t, release)
 			said := orders.wantFail(release, "hunt", "--system", ".:dead-connection", "--backend", "virtual", "--seed", "1", "--count", "1",
@@ -47,14 +47,20 @@ at 1s step all fault=kill-receiver sender=store receiver=worker message=empty+re
 end 2.1s
 `
 
-func TestARunOfThePreviousReleaseWithAFaultAtAStepOpensAndFailsAgain(t *testing.T) {
+func TestARunOfAnEarlierReleaseWithAFaultAtAStepOpensAndFailsAgain(t *testing.T) {
 	t.Parallel()
-	orders := copyOrders(t, previous)
+	for _, release := range []string{previous, steps} {
+		t.Run(release, func(t *testing.T) { repeatLostJob(t, release) })
+	}
+}
+
+func repeatLostJob(t *testing.T, release string) {
+	orders := copyOrders(t, release)
 	err := os.WriteFile(filepath.Join(orders.dir, "schedule.txt"), []byte(lostJob), 0o644)
 	if err != nil {
 		t.Fatal(err)
 	}
-	orders.wantFail(previous, "run", "--system", ".:lost-job", "--backend", "virtual", "--schedule", "schedule.txt")
+	orders.wantFail(release, "run", "--system", ".:lost-job", "--backend", "virtual", "--schedule", "schedule.txt")
 
 	run := filepath.Join("runs", "latest-fail")
 	output(t, orders.dir, path(today, "raftlab"), "report", run)
@@ -65,6 +71,26 @@ func TestARunOfThePreviousReleaseWithAFaultAtAStepOpensAndFailsAgain(t *testing.
 		if !violated.MatchString(said) {
 			t.Errorf("today's raftlab %s does not name the violated invariant:\n%s", command, said)
 		}
+	}
+}
+
+// A team commits the known.yml and the schedules of a hunt. A new release must not turn its CI red, nor its regression tests green.
+func TestTheFindingsOfThePreviousReleaseStayKnownAndFailAgain(t *testing.T) {
+	t.Parallel()
+	for variant, faults := range map[string]string{"dead-connection": "kill store", "ships-twice": "step-kill-sender worker"} {
+		t.Run(variant, func(t *testing.T) {
+			orders := copyOrders(t, previous)
+			system := []string{"--system", ".:" + variant, "--backend", "virtual", "--converge-within", "10s"}
+			hunt := append([]string{"hunt", "--faults", faults, "--until", "list", "--for", "20m", "--parallel", "1", "--seed", "1", "--rate", "2"}, system...)
+			orders.wantFail(previous, append(hunt, "--out", "old")...)
+
+			code, said := orders.raftlab(today, append(hunt, "--known", "old/latest-hunt/known.yml")...)
+			if code != 0 || !strings.Contains(said, "no new finding") || strings.Contains(said, "no longer occurs") {
+				t.Errorf("seed 1: with the old known.yml, today's hunt has the exit code %d, want 0 and only known findings:\n%s", code, said)
+			}
+
+			orders.wantFail(today, append([]string{"run", "--schedule", "old/latest-hunt/findings"}, system...)...)
+		})
 	}
 }
 
