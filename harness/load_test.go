@@ -20,6 +20,7 @@ import (
 	"raftlab/harness/systems/etcd"
 	"raftlab/harness/systems/httpkv"
 	"raftlab/harness/systems/program"
+	"raftlab/harness/testenv"
 	"raftlab/harness/workload"
 	"raftlab/linearizability"
 )
@@ -48,6 +49,7 @@ func TestMain(m *testing.M) {
 
 func startKVD(t *testing.T, nodes int) (*process.Cluster, *kvdtest.System) {
 	t.Helper()
+	testenv.Linux(t)
 	system := kvdtest.New("", kvd)
 	c, err := process.Start(withDeadline(t, 20*time.Second), system, process.Options{Nodes: nodes, Dir: t.TempDir()})
 	if err != nil {

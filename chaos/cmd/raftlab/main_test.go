@@ -129,7 +129,7 @@ func TestEachErrorIsOneLineWithTheRightExitCode(t *testing.T) {
 		{"run default --for 20s --dry-run", nil, chaos.ExitUsage, "--for needs --faults"},
 		{"run default kill-leader --schedule x", nil, chaos.ExitUsage, "give only one of these"},
 		{"run --system raftkv,etdc", nil, chaos.ExitUsage, `--system "etdc" is not known; did you mean etcd?`},
-		{"run --system raftkv,etcd --binary /bin/true", nil, chaos.ExitUsage, "--system raftkv,etcd lists several systems"},
+		{"run --system raftkv,etcd --binary /usr/bin/true", nil, chaos.ExitUsage, "--system raftkv,etcd lists several systems"},
 		{"run --seed x", nil, chaos.ExitUsage, `--seed "x" is not a whole number`},
 		{"run --seed -1", nil, chaos.ExitUsage, `--seed "-1" is not a whole number`},
 		{"run --seed 99999999999999999999", nil, chaos.ExitUsage, "is not a whole number from 0 to 2^63-1"},
@@ -141,7 +141,7 @@ func TestEachErrorIsOneLineWithTheRightExitCode(t *testing.T) {
 		{"run --rate NaN", nil, chaos.ExitUsage, "--rate NaN must be from 0.01"},
 		{"run --backend podman", nil, chaos.ExitUsage, "none of auto, docker, process"},
 		{"run --mutant locl-read", nil, chaos.ExitUsage, `raftlab: mutant "locl-read" does not exist; did you mean local-read?`},
-		{"run --mutant local-read --binary /bin/true --backend process", nil, chaos.ExitUsage, "only one of --mutant and --binary"},
+		{"run --mutant local-read --binary /usr/bin/true --backend process", nil, chaos.ExitUsage, "only one of --mutant and --binary"},
 		{"run --faults crsh", nil, chaos.ExitUsage, `--faults: fault "crsh" is not known; did you mean crash?`},
 		{"run --faults crash,pauze", nil, chaos.ExitUsage, `fault "pauze" is not known; did you mean pause?`},
 		{"run --faults crash --for 1s", nil, chaos.ExitUsage, "--for 1s must be from 5s"},
@@ -165,9 +165,9 @@ func TestEachErrorIsOneLineWithTheRightExitCode(t *testing.T) {
 		{"clean --out=", nil, chaos.ExitUsage, "--out is empty"},
 		{"run --selector app=db", nil, chaos.ExitUsage, "--selector needs a client for your system: --client PROGRAM"},
 		{"run --selector app=db --client ./nothing.py", nil, chaos.ExitUsage, "--client: ./nothing.py does not exist"},
-		{"run --selector app=db --client /bin/true --nodes 3", nil, chaos.ExitUsage, "--nodes is not possible with Kubernetes"},
+		{"run --selector app=db --client /usr/bin/true --nodes 3", nil, chaos.ExitUsage, "--nodes is not possible with Kubernetes"},
 		{"run --selector app=db --backend docker", nil, chaos.ExitUsage, "needs --backend kubernetes"},
-		{"run --namespace shop --client /bin/true", nil, chaos.ExitUsage, "--client needs --selector, which selects the pods of the nodes, such as --selector app=mydb"},
+		{"run --namespace shop --client /usr/bin/true", nil, chaos.ExitUsage, "--client needs --selector, which selects the pods of the nodes, such as --selector app=mydb"},
 		{"run --namespace shop --port 70000", nil, chaos.ExitUsage, "--port 70000 must be from 0 to 65535"},
 		{"run --backend kubernetes --mutant local-read", nil, chaos.ExitUsage, "--mutant is not possible with Kubernetes, because the StatefulSet determines what the nodes run"},
 		{"run --delete-volumes --backend process", nil, chaos.ExitUsage, "needs --backend kubernetes"},
@@ -181,15 +181,15 @@ func TestEachErrorIsOneLineWithTheRightExitCode(t *testing.T) {
 		{"campaign run default --count 2 --repeat 3", nil, chaos.ExitUsage, "give only one of --count and --repeat"},
 		{"clean --namespace shop", nil, chaos.ExitUsage, "--namespace and --power-on need --backend kubernetes"},
 		{"bugs --build raftd", nil, chaos.ExitUsage, "--build compiles one bug, not 0; name it"},
-		{"run --backend docker --binary /bin/true", nil, chaos.ExitUsage, "--binary needs --backend process"},
+		{"run --backend docker --binary /usr/bin/true", nil, chaos.ExitUsage, "--binary needs --backend process"},
 		{"run --backend process --image x", nil, chaos.ExitUsage, "--image needs --backend docker"},
-		{"run --image x --binary /bin/true", nil, chaos.ExitUsage, "--binary needs --backend process; with --backend docker, use --image"},
+		{"run --image x --binary /usr/bin/true", nil, chaos.ExitUsage, "--binary needs --backend process; with --backend docker, use --image"},
 		{"run --image x", noDocker, chaos.ExitEnvironment, "no Docker engine answered"}, // --image needs Docker, so raftlab must not fall back to local processes
 		{"run default --schedule " + bad, nil, chaos.ExitUsage, "give only one of these"},
 		{"run --backend process --binary /nonexistent", nil, chaos.ExitUsage, "does not exist; give the path"},
 		{"run --backend process --binary /etc/passwd", nil, chaos.ExitUsage, "is not a program"},
 		{"run --backend process --out /proc/runs", nil, chaos.ExitEnvironment, "run directory"},
-		{"run --backend process --binary /bin/false", nil, chaos.ExitEnvironment, "n1 ended with code 1"},
+		{"run --backend process --binary /usr/bin/false", nil, chaos.ExitEnvironment, "n1 ended with code 1"},
 		{"run --mutant local-read --backend process", nil, chaos.ExitEnvironment, "is not in the source of raftlab"},
 		{"run --leader-within soon", nil, chaos.ExitUsage, `--leader-within "soon" is not a time such as 10s`},
 		{"run --served-within -1s", nil, chaos.ExitUsage, "--served-within -1s must be from 1ms to 1h0m0s"},
@@ -250,7 +250,7 @@ func TestEachErrorIsOneLineWithTheRightExitCode(t *testing.T) {
 		{"serve --addr 127.0.0.1:99999", nil, chaos.ExitUsage, `port "99999" must be from 0 to 65535`},
 		{"serve --addr 192.0.2.1:0", nil, chaos.ExitEnvironment, "--addr 192.0.2.1:0: listen tcp 192.0.2.1:0: bind: cannot assign requested address; give an address of this machine and a free port, or 127.0.0.1:0 for any free port"},
 		{"serve --cluster 2", nil, chaos.ExitUsage, "--cluster 2 must be from 3 to 9"},
-		{"serve --binary /bin/true", nil, chaos.ExitUsage, "--binary needs --cluster"},
+		{"serve --binary /usr/bin/true", nil, chaos.ExitUsage, "--binary needs --cluster"},
 		{"serve --addr 127.0.0.1:0 --cluster 3 --binary /no/such", nil, chaos.ExitEnvironment, "no program raftd at /no/such: run `make build`, or give --binary"},
 		{"report a b", nil, chaos.ExitUsage, "one run directory, such as runs/latest, not 2"},
 		{"fault explode n1", nil, chaos.ExitUsage, `fault "explode" is not known; use partition, kill, pause, heal or status`},
@@ -266,6 +266,10 @@ func TestEachErrorIsOneLineWithTheRightExitCode(t *testing.T) {
 		{"fault", nil, chaos.ExitUsage, "fault needs one of partition, kill, pause, heal, status"},
 	} {
 		t.Run(c.args, func(t *testing.T) {
+			if c.code == chaos.ExitEnvironment && strings.Contains(c.args, "--backend process") {
+				testenv.Linux(t)
+			}
+
 			var got invoked
 			if c.code == chaos.ExitUsage && c.env == nil {
 				got = call(t, strings.Fields(c.args)...)

@@ -32,7 +32,7 @@ func TestTheManPageAndTheCompletionOfTheNodeHaveEachFlagOfEachCommand(t *testing
 }
 
 func TestAManPageNeedsTheHelpTextOfTheNode(t *testing.T) {
-	if got := invoke(t, nil, "man", t.TempDir(), "/bin/true"); got.code == 0 || !strings.Contains(got.stderr, "has no flags") {
-		t.Errorf("/bin/true has no help text, but raftlab man ended with exit code %d: %s", got.code, got.stderr)
+	if got := invoke(t, nil, "man", t.TempDir(), "/usr/bin/true"); got.code == 0 || !strings.Contains(got.stderr, "has no flags") {
+		t.Errorf("/usr/bin/true has no help text, but raftlab man ended with exit code %d: %s", got.code, got.stderr)
 	}
 }

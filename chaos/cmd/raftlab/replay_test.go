@@ -100,7 +100,7 @@ func TestReplayNeedsAVerdictAndShrinkNeedsAFailure(t *testing.T) {
 }
 
 func TestAReplayHasTheTimeLimitsOfTheOriginalRun(t *testing.T) {
-	first := parsed(t, "default", "--leader-within", "1m", "--backend", "process", "--binary", "/bin/false")
+	first := parsed(t, "default", "--leader-within", "1m", "--backend", "process", "--binary", "/usr/bin/false")
 	about, err := json.Marshal(map[string]any{"options": first.Settings})
 	if err != nil {
 		t.Fatal(err)

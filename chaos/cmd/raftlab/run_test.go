@@ -45,6 +45,7 @@ func wantEffects(t *testing.T, got invoked) {
 }
 
 func TestWithoutDockerTheBackendAutoUsesLocalProcesses(t *testing.T) {
+	testenv.Linux(t)
 	t.Parallel()
 	got := invoke(t, []string{"DOCKER_HOST=unix:///nonexistent/docker.sock"}, "run", "--schedule", briefSchedule(t), "--nodes", "3")
 	first, rest, _ := strings.Cut(got.stdout, "\n")
@@ -85,6 +86,7 @@ func TestAShortScheduleRunsInContainers(t *testing.T) {
 }
 
 func TestIfTheClusterDoesNotStartTheRunStillHasAReportAndLogs(t *testing.T) {
+	testenv.Linux(t)
 	dir := t.TempDir()
 	broken, out := filepath.Join(dir, "raftd"), filepath.Join(dir, "runs")
 	if err := os.WriteFile(broken, []byte("#!/bin/sh\necho the disk is on fire >&2\nexit 7\n"), 0o700); err != nil {
@@ -145,7 +147,7 @@ func TestARunWithoutNodesPrintsOnlyTheError(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(dir, "kubectl"), []byte(kubectlWithoutPods), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	got := invoke(t, []string{"PATH=" + dir + ":" + os.Getenv("PATH")}, "run", "partition-leader", "--selector", "app=db", "--client", "/bin/true")
+	got := invoke(t, []string{"PATH=" + dir + ":" + os.Getenv("PATH")}, "run", "partition-leader", "--selector", "app=db", "--client", "/usr/bin/true")
 	if !strings.Contains(got.stderr, "no pod in namespace shop has the labels app=db") || strings.Contains(got.stdout, "report  ") || strings.Contains(got.stdout, "repeat  ") {
 		t.Errorf("stdout %q, stderr %q; want an error about the labels, and no report", got.stdout, got.stderr)
 	}

@@ -22,7 +22,7 @@ func TestEachTryOfAScheduleWithoutASeedHasANewSeed(t *testing.T) {
 		t.Fatal(err)
 	}
 	var said strings.Builder
-	o := parsed(t, "", "--schedule", file, "--backend", "process", "--nodes", "3", "--binary", "/bin/false", "--out", out)
+	o := parsed(t, "", "--schedule", file, "--backend", "process", "--nodes", "3", "--binary", "/usr/bin/false", "--out", out)
 	repeat(t.Context(), &said, &said, o, 3, false)
 	seeds := map[string]bool{}
 	for _, found := range regexp.MustCompile(`seed=\d+`).FindAllString(said.String(), -1) {
@@ -54,7 +54,7 @@ func (w writer) Write(text []byte) (int, error) { w(); return len(text), nil }
 
 func TestNoFurtherRunStartsAfterAnInterrupt(t *testing.T) {
 	ctx, interrupt := context.WithCancel(t.Context())
-	o := parsed(t, "default", "--backend", "process", "--binary", "/bin/false", "--out", t.TempDir())
+	o := parsed(t, "default", "--backend", "process", "--binary", "/usr/bin/false", "--out", t.TempDir())
 	var said strings.Builder
 	err := repeat(ctx, &said, writer(interrupt), o, 2, false) // the first line of output interrupts the first run
 	if exitFor(err).code != chaos.ExitInterrupted || strings.Count(said.String(), "try 1 of 2") != 1 || strings.Contains(said.String(), "try 2 of 2") {
@@ -62,11 +62,12 @@ func TestNoFurtherRunStartsAfterAnInterrupt(t *testing.T) {
 	}
 }
 
-// The program of the nodes is /bin/false, so neither run can start its cluster. The table must still have a row for each run, and
+// The program of the nodes is /usr/bin/false, so neither run can start its cluster. The table must still have a row for each run, and
 // the worst verdict sets the exit code.
 func TestSeveralRunsEndWithATableAndTheWorstVerdict(t *testing.T) {
+	testenv.Linux(t)
 	out := filepath.Join(t.TempDir(), "runs")
-	got := invoke(t, nil, "run", "default", "kill-leader", "--seed", "4", "--backend", "process", "--nodes", "3", "--binary", "/bin/false", "--out", out)
+	got := invoke(t, nil, "run", "default", "kill-leader", "--seed", "4", "--backend", "process", "--nodes", "3", "--binary", "/usr/bin/false", "--out", out)
 	if got.code != chaos.ExitEnvironment {
 		t.Fatalf("exit code %d, want %d:\n%s%s", got.code, chaos.ExitEnvironment, got.stdout, got.stderr)
 	}
@@ -93,7 +94,7 @@ func TestARunThatCannotStartIsARowOfTheTable(t *testing.T) {
 	out := filepath.Join(t.TempDir(), "runs")
 	runs := []*launch.Plan{
 		parsed(t, "default", "--image", "raftlab/no-such-image", "--out", out),
-		parsed(t, "kill-leader", "--nodes", "3", "--binary", "/bin/false", "--out", out),
+		parsed(t, "kill-leader", "--nodes", "3", "--binary", "/usr/bin/false", "--out", out),
 	}
 	var said strings.Builder
 	err := runMatrix(t.Context(), &said, runs, 1)

@@ -57,7 +57,7 @@ func TestMain(m *testing.M) {
 
 func TestTheCommandThatRepeatsARunHasTheSameSettings(t *testing.T) {
 	for _, flags := range []string{
-		"--backend kubernetes --delete-volumes", "--backend kubernetes --selector app=raftd --client /bin/true", "--selector app=db --client /bin/true --port 5432",
+		"--backend kubernetes --delete-volumes", "--backend kubernetes --selector app=raftd --client /usr/bin/true", "--selector app=db --client /usr/bin/true --port 5432",
 		"--selector app=db --system raftkv", "--selector app=db --system etcd --namespace shop", "--in-cluster raftlab/lab:dev",
 		"--backend process --nodes 3 --at-leader 2 --leader-within 1m", "--image mine:1 --system etcd --keys 3",
 	} {
@@ -127,8 +127,8 @@ func TestFlagsOverrideTheLoadOfAScenario(t *testing.T) {
 		"pause-leader":                      "load clients=24 keys=8 rate=240 at-leader=14\n",
 		"pause-leader --clients 5 --keys 3": "load clients=5 keys=3 rate=240 at-leader=2\n",
 		"pause-leader --at-leader 0":        "load clients=24 keys=8 rate=240\n",
-		"partition-leader --selector app=db --client /bin/true": "load clients=10 keys=10 rate=100 at-leader=6\n",
-		"default --at-leader 4":                                 "load clients=10 keys=10 rate=100 at-leader=4\n",
+		"partition-leader --selector app=db --client /usr/bin/true": "load clients=10 keys=10 rate=100 at-leader=6\n",
+		"default --at-leader 4": "load clients=10 keys=10 rate=100 at-leader=4\n",
 	} {
 		if got := printed(planned(t, line)); !strings.Contains(got, want) {
 			t.Errorf("%s: want %q in\n%s", line, want, got)
@@ -153,7 +153,7 @@ func TestTheFunctionStatusAloneAddsToTheFunctionsOfTheWorkload(t *testing.T) {
 		t.Fatal(err)
 	}
 	p := Plan{workload: queue}
-	p.Client, p.Functions = "/bin/true", "status"
+	p.Client, p.Functions = "/usr/bin/true", "status"
 	system, err := p.withClient(program.Server{}, program.Options{})
 	if err != nil {
 		t.Fatal(err)

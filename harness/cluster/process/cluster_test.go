@@ -15,6 +15,7 @@ import (
 
 	"raftlab/harness"
 	"raftlab/harness/internal/kvdtest"
+	"raftlab/harness/testenv"
 	"raftlab/internal/ports"
 )
 
@@ -44,6 +45,7 @@ func TestMain(m *testing.M) {
 }
 
 func TestSeparateNetworkNamespacesCutLinksWithoutAProxy(t *testing.T) {
+	testenv.Linux(t)
 	if os.Geteuid() != 0 {
 		_, err := Start(t.Context(), kvdtest.New("", kvd), Options{Nodes: 2, Dir: t.TempDir(), Separate: true})
 		if !errors.Is(err, harness.ErrUnsupported) || !strings.Contains(err.Error(), "root") {
@@ -103,6 +105,7 @@ func startKVD(t *testing.T, nodes int) (*Cluster, *kvdtest.System) {
 
 func startWith(t *testing.T, o Options) (*Cluster, *kvdtest.System) {
 	t.Helper()
+	testenv.Linux(t)
 	system := kvdtest.New("", kvd)
 	o.Dir = t.TempDir()
 	c, err := Start(kvdtest.Deadline(t, 20*time.Second), system, o)
@@ -175,6 +178,7 @@ func TestLeftoversReturnsTheNodesThatStillRun(t *testing.T) {
 }
 
 func TestAnErrorAtTheStartContainsTheEndOfTheLog(t *testing.T) {
+	testenv.Linux(t)
 	system := kvdtest.New("", kvd)
 	_, err := Start(kvdtest.Deadline(t, 20*time.Second), badFlag{system}, Options{Nodes: 2, Dir: t.TempDir()})
 	if err == nil || !strings.Contains(err.Error(), "n1 ended with code 2") || !strings.Contains(err.Error(), "flag provided but not defined") {
@@ -191,6 +195,7 @@ func (s badFlag) Spec(self harness.Node, all []harness.Node) harness.Spec {
 }
 
 func TestTheErrorNamesAMissingBinary(t *testing.T) {
+	testenv.Linux(t)
 	_, err := Start(t.Context(), kvdtest.New("", "/no/such/kvd"), Options{Nodes: 1, Dir: t.TempDir()})
 	if !errors.Is(err, os.ErrNotExist) || !strings.Contains(err.Error(), "start n1") {
 		t.Fatalf("with a missing binary, Start returned %v, want ErrNotExist and the name n1", err)

@@ -22,6 +22,7 @@ func TestDisksOfProcessesPassTheConformanceTest(t *testing.T) {
 }
 
 func TestABrokenDiskAgentIsNotReportedAsUnsupported(t *testing.T) {
+	testenv.Linux(t)
 	if err := CheckDisks(t.Context(), []string{"/bin/sh", "-c", "exit 7"}); err == nil || errors.Is(err, harness.ErrUnsupported) || !strings.Contains(err.Error(), "exit status 7") {
 		t.Errorf("with an agent that exits with code 7, CheckDisks returned %v; want an error with this code that does not wrap ErrUnsupported", err)
 	}

@@ -15,11 +15,13 @@ import (
 	"raftlab/harness/internal/kvdtest"
 	"raftlab/harness/systems/httpkv"
 	"raftlab/harness/systems/pyraft"
+	"raftlab/harness/testenv"
 	"raftlab/linearizability"
 )
 
 // The test uses the adapter pyraft, because raftd also supports the API of the key-value store PyRaft.
 func TestEveryFunctionWorksOnEachNodeOfRaftd(t *testing.T) {
+	testenv.Linux(t)
 	binary, err := kvdtest.Build(t.TempDir(), "raftlab/node/cmd/raftd")
 	if err != nil {
 		t.Fatal(err)
@@ -231,6 +233,7 @@ func TestArgumentsContainTheValuesOfTheirPlaceholders(t *testing.T) {
 }
 
 func TestAWrongPlaceholderIsAnErrorBeforeAnyNodeStarts(t *testing.T) {
+	testenv.Linux(t)
 	for want, s := range map[string]*httpkv.System{
 		`"--peers={peer}" has the placeholder {peer}, which does not exist; did you mean {peers}?`: {Args: []string{"--data={data}", "--peers={peer}"}},
 		`the placeholder {url}`:         {Peer: "{url}"},
@@ -240,7 +243,7 @@ func TestAWrongPlaceholderIsAnErrorBeforeAnyNodeStarts(t *testing.T) {
 		`no argument contains {listen}`: {Args: []string{"--listen=127.0.0.1:0", "--data={data}"}},
 		``:                              {Args: []string{`--json={"a":{"b":1}}`, "{}", "{name}{port}"}, KeyPath: "/v1/{key}"},
 	} {
-		s.Binary = "/bin/true"
+		s.Binary = "/usr/bin/true"
 		if err := s.Validate(); want == "" && err != nil || want != "" && (err == nil || !strings.Contains(err.Error(), want)) {
 			t.Errorf("Validate returned %v, want %q", err, want)
 		}

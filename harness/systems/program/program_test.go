@@ -253,7 +253,7 @@ func TestBrokenIsCalledOnceIfAProgramNeverAnswers(t *testing.T) {
 }
 
 func TestAnAnswerAfterTheCallOfBrokenDoesNotHideWhyTheRunHasEnded(t *testing.T) {
-	s, err := New(Server{"test"}, Options{Command: []string{"/bin/true"}, Broken: func(error) {}})
+	s, err := New(Server{"test"}, Options{Command: []string{"/usr/bin/true"}, Broken: func(error) {}})
 	if err != nil {
 		t.Fatal(err)
 	}

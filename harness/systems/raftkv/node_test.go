@@ -9,12 +9,14 @@ import (
 	"raftlab/harness"
 	"raftlab/harness/cluster/process"
 	"raftlab/harness/internal/kvdtest"
+	"raftlab/harness/testenv"
 	"raftlab/linearizability"
 )
 
 // The test runs the adapter with three real nodes. A follower must execute operations of all types. While this follower is
 // isolated, it must acknowledge no operation. Afterwards, all nodes must reach the same state.
 func TestAdapterAgainstTheRealNode(t *testing.T) {
+	testenv.Linux(t)
 	binary, err := kvdtest.Build(t.TempDir(), "raftlab/node/cmd/raftd")
 	if err != nil {
 		t.Fatal(err)

@@ -12,12 +12,14 @@ import (
 	"raftlab/harness"
 	"raftlab/harness/cluster/process"
 	"raftlab/harness/internal/kvdtest"
+	"raftlab/harness/testenv"
 )
 
 // Every link carries 256 KiB/s, so a value of 512 KiB needs two seconds, or four election timeouts, to reach a follower.
 // The leader must not lose its leadership while it sends a large value. A machine that stalls for half a second can cause an election too,
 // so the test fails only if each of three puts causes one.
 func TestALargeValueOnSlowLinksDoesNotCauseAnElection(t *testing.T) {
+	testenv.Linux(t)
 	binary, err := kvdtest.Build(t.TempDir(), "raftlab/node/cmd/raftd")
 	if err != nil {
 		t.Fatal(err)

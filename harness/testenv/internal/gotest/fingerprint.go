@@ -37,6 +37,7 @@ func describeMachine(root string) string {
 	fmt.Fprintln(&text, os.Geteuid())
 	fmt.Fprintln(&text, answerOf("go", "env", "GOVERSION", "GOOS", "GOARCH", "GOFLAGS", "GOEXPERIMENT", "CGO_ENABLED"))
 	fmt.Fprintln(&text, answerOf("docker", "version", "--format", "{{.Server.Version}}"))
+	fmt.Fprintln(&text, answerOf("docker", "image", "inspect", "--format", "exists", "raftlab/node:lab")) // its ID differs between clones
 
 	// `go clean -testcache` writes its time to this file (src/cmd/go/internal/clean/clean.go). Until then, the file is missing.
 	cleaned, _ := os.ReadFile(filepath.Join(answerOf("go", "env", "GOCACHE"), "testexpire.txt"))
