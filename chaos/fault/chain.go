@@ -67,13 +67,17 @@ func usesForChain(f Fault, s harness.System) (all []harness.Ability, lacking err
 			lacking = err
 		}
 	}
+	return all, lacking
+}
 
+// lacksStatus is no part of Uses, because a system gets its client program, and with it a status, only when a run starts.
+func (f Fault) lacksStatus(s harness.System) error {
 	_, inspects := harness.Capability[harness.Inspector](s)
 	_, mayInspect := harness.Capability[harness.LeaderFinder](s)
-	if s != nil && !inspects && !mayInspect {
-		lacking = fmt.Errorf("a chain of leaders needs a status, and %s has none: %w", s.Name(), harness.ErrUnsupported)
+	if f.Kind != Chain || s == nil || inspects || mayInspect {
+		return nil
 	}
-	return all, lacking
+	return fmt.Errorf("a chain of leaders needs a status, and %s has none: %w", s.Name(), harness.ErrUnsupported)
 }
 
 type chained struct {

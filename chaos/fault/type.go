@@ -132,7 +132,7 @@ func (f Fault) Supports(c harness.Cluster, s harness.System) error {
 			return err
 		}
 	}
-	return f.PossibleOn(context.Background(), harness.AbleOf(c), s)
+	return cmp.Or(f.PossibleOn(context.Background(), harness.AbleOf(c), s), f.lacksStatus(s))
 }
 
 // uses is for faults that any system supports.
