@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 
 	"raftlab/chaos/internal/child"
@@ -71,7 +72,7 @@ func (r *Recorded) write(result Result) error {
 // drawnKeysMax limits the number of keys for which draw writes a page.
 const drawnKeysMax = 5
 
-// For each failing key, draw writes a page that shows the operations on the key and the faults on a time axis. If a page
+// For each failing key, or else for one that passed, draw writes porcupine's page with the operations and the faults. If a page
 // cannot be written, the verdict stays the same.
 func (r *Recorded) draw(ctx context.Context, result *Result) {
 	failing := result.Linearizable.Failing()
@@ -89,11 +90,26 @@ func (r *Recorded) draw(ctx context.Context, result *Result) {
 
 	ops := r.record.History.Operations
 	result.Undrawn = max(len(failing)-drawnKeysMax, 0)
-	for _, key := range failing[:len(failing)-result.Undrawn] {
+	drawn := failing[:len(failing)-result.Undrawn]
+	if len(failing) == 0 && !child.InHunt() {
+		drawn = mostDisturbed(result.Linearizable)
+	}
+
+	for _, key := range drawn {
 		path, err := linearizability.DrawFile(ctx, r.test.Dir.Dir(), ops, key.Key, windows, linearizability.Options{})
 		if err != nil {
 			path = humanize.Error(err)
 		}
 		result.Drawings = append(result.Drawings, path)
 	}
+}
+
+// mostDisturbed returns at most one key: of those whose order porcupine has found alone, the one with the most operations without success.
+func mostDisturbed(r linearizability.Report) []linearizability.KeyReport {
+	keys := slices.DeleteFunc(slices.Clone(r.Keys), func(k linearizability.KeyReport) bool {
+		return k.Porcupine != linearizability.Pass || k.Guided || k.Judged == 0
+	})
+	disturbed := func(k linearizability.KeyReport) int { return k.Counts.Failed + k.Counts.Unknown }
+	slices.SortStableFunc(keys, func(a, b linearizability.KeyReport) int { return cmp.Or(disturbed(b)-disturbed(a), b.Judged-a.Judged) })
+	return keys[:min(1, len(keys))]
 }

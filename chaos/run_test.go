@@ -38,6 +38,15 @@ end 10s`)
 			t.Errorf("the file %s is missing or empty: %v", name, err)
 		}
 	}
+	allKeys := fmt.Sprintf("%d of %[1]d keys checked by porcupine", len(result.Linearizable.Keys))
+	for _, name := range []string{"summary.md", "check.json", "report.html"} {
+		if text, err := os.ReadFile(x.Dir.Path(name)); err != nil || !strings.Contains(string(text), allKeys) {
+			t.Errorf("%s does not say %q: %v", name, allKeys, err)
+		}
+	}
+	if drawn, err := filepath.Glob(x.Dir.Path("linear-*.html")); err != nil || len(drawn) != 1 {
+		t.Errorf("want porcupine's drawing of one key: %v, %v", result.Drawings, err)
+	}
 	// The files of the run must contain the same faults and samples as the result in memory.
 	r, err := report.Read(x.Dir.Dir())
 	if err != nil || len(r.Missing) > 0 || r.Verdict != "PASS" || len(r.Faults) != len(result.Faults) || len(r.Gaps) == 0 || len(r.Addresses) != len(r.Nodes) {
@@ -69,9 +78,8 @@ func TestTheLabFindsTheMutantLocalRead(t *testing.T) {
 	if result.Verdict != chaos.Fail || result.ExitCode != 1 || c.Verdict != chaos.Fail {
 		t.Fatalf("the verdict is %s (%s), want FAIL", result.Verdict, result.Reason)
 	}
-	// Message equals Explanation.Sentence only if Porcupine has found the violation.
 	byPorcupine := slices.ContainsFunc(result.Linearizable.Failing(), func(k linearizability.KeyReport) bool {
-		return k.Explanation != nil && k.Message == k.Explanation.Sentence
+		return k.Explanation != nil && k.Porcupine == linearizability.Fail
 	})
 	if !byPorcupine {
 		t.Errorf("want a violation that Porcupine found; the keys that failed are %v", result.Linearizable.Failing())

@@ -40,13 +40,14 @@ type Options struct {
 	Timeout     time.Duration // longest time for the whole check; default 60 s
 	MemoryBytes int64         // largest heap of all searches together, including garbage; default 1 GiB
 	Parallel    int           // largest number of keys that are checked at the same time; default 4
+	Steps       int64         // most calls of the model in one search for a key that only porcupine can decide; by default unlimited
 	// Initial is the value that each register has before its first write. If Initial is nil, the keys are absent at first.
 	Initial *string
 }
 
 // Validate returns an error if a limit is negative.
 func (o Options) Validate() error {
-	if min(int64(o.KeyTimeout), int64(o.Timeout), o.MemoryBytes, int64(o.Parallel)) < 0 {
+	if min(int64(o.KeyTimeout), int64(o.Timeout), o.MemoryBytes, int64(o.Parallel), o.Steps) < 0 {
 		return fmt.Errorf("linearizability: a limit is negative: %+v", o)
 	}
 	return nil
@@ -113,6 +114,10 @@ type KeyReport struct {
 	Explanation *Explanation  `json:"explanation,omitempty"`
 	// Lost means that the key also lost an acknowledged write, although Explanation shows another violation, such as an earlier stale read.
 	Lost bool `json:"lost,omitempty"`
+	// Porcupine is the verdict of porcupine. If it is Undecided, porcupine has reached its budget, and the own checker has decided alone.
+	Porcupine Verdict `json:"porcupine,omitempty"`
+	// Guided means that porcupine's search was too long, so it has checked the key with the order of writes that the own checker proposed.
+	Guided bool `json:"guided,omitempty"`
 }
 
 // Check decides for each key whether its operations have an order that respects real time and explains every result. If ctx
@@ -121,9 +126,11 @@ func Check(ctx context.Context, ops []Operation, options Options) Report {
 	return checker{newRegister: newRegister}.check(ctx, ops, options)
 }
 
-// checker checks histories with the model from newRegister. Tests replace this model with a wrong one.
+// checker checks histories with the model from newRegister. Tests replace this model, or the own checker, with a wrong one.
 type checker struct {
 	newRegister func(absent *content) register
+	own         func(part, context.Context) opinion // default part.opinion
+	spareSteps  int64                               // the share of each key in stepsPerHistory
 }
 
 func (c checker) check(ctx context.Context, ops []Operation, options Options) (report Report) {
@@ -145,6 +152,7 @@ func (c checker) check(ctx context.Context, ops []Operation, options Options) (r
 
 	keys := positionsByKey(ops)
 	options.Parallel = min(options.Parallel, max(1, len(keys))) // a single key gets the whole memory
+	c.spareSteps = stepsPerHistory / int64(max(1, len(keys)))
 	report.Keys = make([]KeyReport, len(keys))
 	buffers := sync.Pool{New: func() any { return new([]Operation) }}
 	inParallel(options.Parallel, len(keys), func(i int) {
@@ -173,11 +181,11 @@ func inParallel(parallel, n int, do func(i int)) {
 // checkKey decides whether the operations on one key have a correct order. If it finds none, a direct search looks for a few operations
 // that contradict each other. The direct search identifies a write by its value, so it needs unique values.
 //
-// If the search for an order reaches a limit, a violation from the direct search is enough for the verdict FAIL. If porcupine finds a
-// correct order despite a violation, the checker has a bug, and the verdict is UNKNOWN.
+// If the search for an order reaches a limit, a violation from the direct search is enough for the verdict FAIL. If porcupine and
+// the own checker disagree, the verdict is UNKNOWN.
 func (c checker) checkKey(ctx context.Context, ops []Operation, options Options) (k KeyReport) {
 	start := time.Now()
-	k = KeyReport{Key: ops[0].Key, Verdict: Undecided, Counts: Count(ops)}
+	k = KeyReport{Key: ops[0].Key, Verdict: Undecided, Porcupine: Undecided, Counts: Count(ops)}
 	defer func() {
 		if p := recover(); p != nil {
 			k.Verdict, k.Message = Undecided, fmt.Sprintf("the checker panicked: %v", p)
@@ -195,33 +203,47 @@ func (c checker) checkKey(ctx context.Context, ops []Operation, options Options)
 		h = newKeyHistory(k.Key, ops)
 	}
 	p := h.part(c.newRegister)
-	versions, numbered := h.revisions()
-	byVersions := Undecided
-	if numbered {
-		if byVersions, k.Steps = versions.construct(ctx, versions.ops); byVersions == Pass {
-			k.Verdict = Pass // an order that explains the values and the versions also explains the values
-			return k
-		}
+	if c.own == nil {
+		c.own = part.opinion
 	}
-	verdict, steps := p.construct(ctx, p.ops)
+
+	versions, numbered := h.revisions()
+	byVersions := opinion{verdict: Undecided}
+	if numbered {
+		byVersions = c.own(versions, ctx)
+		k.Steps = byVersions.steps
+	}
+	if byVersions.verdict == Pass { // an order that explains the values and the versions also explains the values
+		if k.confirm(ctx, versions, byVersions, c.spareSteps, options) {
+			k.Verdict = Pass
+		}
+		return k
+	}
+
+	own := c.own(p, ctx)
+	verdict, steps := own.verdict, own.steps
+	if verdict != Undecided && !k.confirm(ctx, p, own, c.spareSteps, options) {
+		return k
+	}
+
 	var found *Explanation
 	if verdict != Pass && uniqueValues(ops) == nil {
 		if found = contradiction(ctx, ops); found != nil && found.Pattern != LostWrite {
 			k.Lost = newValueIndex(ops).lost(ctx)
 		}
 	}
+
 	var why error
-	switch {
-	case verdict == Fail:
-		if p.refutes(ctx, options) {
-			verdict, found = Pass, cmp.Or(found, &Explanation{Pattern: Unordered, Sentence: "the writes have no order"})
+	if verdict == Undecided {
+		limits := options
+		if byVersions.verdict == Fail { // the search can only improve the explanation
+			limits = options.brief()
 		}
-	case verdict == Undecided && byVersions == Fail: // the search can only improve the explanation
-		verdict, steps, why = p.search(ctx, p.ops, options.brief())
-	case verdict == Undecided:
-		verdict, steps, why = p.search(ctx, p.ops, options)
+		verdict, steps, why = p.search(ctx, p.ops, limits)
+		k.Porcupine = verdict
 	}
 	k.Steps += steps
+
 	switch {
 	case verdict == Fail && found == nil:
 		e := p.explain(ctx, options)
@@ -231,15 +253,18 @@ func (c checker) checkKey(ctx context.Context, ops []Operation, options Options)
 	case verdict == Undecided && found != nil:
 		k.Verdict, k.Explanation = Fail, found
 		k.Message = fmt.Sprintf("%s (the search for an order did not finish: %v)", found.Sentence, why)
-	case verdict == Undecided && byVersions != Fail:
+	case verdict == Undecided && byVersions.verdict != Fail:
 		k.Message = fmt.Sprintf("not decided: %v; the key has %d operations, and up to %d were open at the same time",
 			why, k.Judged, k.InFlight)
 	case found != nil:
 		k.Explanation = found
-		k.Message = "the checker has a bug: porcupine found a correct order, but the direct search found this violation: " + found.Sentence
+		k.Message = disagreement(Pass, Fail) + ": " + found.Sentence
 	case !numbered:
 		k.Verdict = Pass
-	default:
+	case byVersions.verdict == Undecided:
+		k.byVersions(versions.judge(ctx, options), verdict)
+		k.Porcupine, k.Guided = k.Verdict, false
+	case k.confirm(ctx, versions, byVersions, c.spareSteps, options):
 		k.byVersions(versions.judge(ctx, options), verdict)
 	}
 	return k
@@ -323,6 +348,8 @@ type Finding struct {
 	Verdict Verdict `json:"verdict"`
 	// Examined says how much the checker has checked, such as "2,068 operations on 10 keys".
 	Examined string `json:"examined,omitempty"`
+	// CheckedBy says who has decided, such as "10 of 10 keys checked by porcupine". If it is set, Examined ends with it.
+	CheckedBy string `json:"checked_by,omitempty"`
 	// If the verdict is not Pass, Reason says why in one sentence, and names the operations that prove it.
 	Reason string `json:"reason,omitempty"`
 	// Operations are the ids of the operations that prove it; the first one shows the violation.
@@ -336,6 +363,10 @@ type Finding struct {
 // Finding converts the report to a Finding. If keys failed, its Reason describes the key with the most serious violation.
 func (r Report) Finding() Finding {
 	f := Finding{Verdict: r.Verdict, Examined: fmt.Sprintf("%s on %s", plural(r.Counts.Operations, "operation"), plural(len(r.Keys), "key")), Report: &r}
+	if len(r.Keys) > 0 {
+		f.CheckedBy = r.checkedBy()
+		f.Examined += "; " + f.CheckedBy
+	}
 	if r.Verdict != Pass {
 		f.Reason = r.Message
 	}

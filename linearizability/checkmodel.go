@@ -84,7 +84,10 @@ func worst(findings []Finding, examined string) Finding {
 			result = f
 		}
 	}
-	result.Examined = examined
+
+	decided := slices.DeleteFunc(slices.Clone(findings), func(f Finding) bool { return f.Verdict == Undecided })
+	result.CheckedBy = fmt.Sprintf("%d of %s checked by porcupine", len(decided), plural(len(findings), "object"))
+	result.Examined = examined + "; " + result.CheckedBy
 	return result
 }
 

@@ -8,15 +8,18 @@
 //	Check              checks registers, one per key
 //	CheckModel         checks any object that has a porcupine model
 //	CheckLogOrder      checks the log positions that the servers report
-//	Draw               draws the operations on a key that failed
+//	Draw               draws the operations on a key
 //	ReadAny            reads histories of other tools too; the package judge finds the right checker for them
 //
 // An operation with an unknown outcome may have happened, or may still happen. The checker treats it as open until the end of the
 // history, and its client continues under a new process id. A read with an unknown outcome is ignored.
 //
-// If each value is written once, one sweep through time orders the writes (Gibbons and Korach, 1997), also with cas, deletes and
-// unknown outcomes. If replies carry versions, these give the order. A key passes only after the model has replayed this order.
-// Porcupine decides all other keys.
+// Porcupine checks each key, within a budget of steps. The package's own checker gives a second opinion, and decides the keys past this
+// budget. If the two disagree, the verdict is UNKNOWN.
+//
+// The own checker needs no search. If each value is written once, one sweep through time orders the writes
+// (Gibbons and Korach, 1997), also with cas, deletes and unknown outcomes. If replies carry versions, these give the order.
+// A key passes only after the model has replayed this order. Porcupine decides all other keys alone.
 //
 // To explain a FAIL, a direct search looks for two or three operations that contradict each other. It requires unique values;
 // explain.go lists the violations. README.md has the formats, the speed and the limits.

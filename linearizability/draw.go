@@ -32,8 +32,8 @@ type Window struct {
 }
 
 // Draw writes an HTML page with the operations on one key. Each process has a row, and the faults are below the rows. The page
-// shows the longest orders that porcupine found, and the first operation that does not fit. Use Draw for keys with the verdict
-// Fail.
+// shows the longest orders that porcupine found, and the first operation that does not fit. For a key with the verdict
+// Pass, it shows a complete order.
 func Draw(ctx context.Context, w io.Writer, ops []Operation, key string, windows []Window, options Options) (err error) {
 	defer func() {
 		if p := recover(); p != nil {

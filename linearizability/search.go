@@ -18,6 +18,8 @@ import (
 // errMemory means that a search reached its memory limit.
 var errMemory = errors.New("memory limit reached")
 
+var errSteps = errors.New("limit of steps reached")
+
 // search is one run of porcupine that ends when a limit is reached.
 //
 // Porcupine 1.3.1 has no memory limit. It caches each configuration that it has tried: the set of operations in the order so far,
@@ -32,6 +34,7 @@ type search struct {
 	entries    int64                 // number of entries in porcupine's cache; only porcupine's goroutine uses this field
 	entriesMax int64
 	steps      int64
+	stepsMax   int64 // zero means no limit
 	spoilt     error // why the result is invalid
 }
 
@@ -109,6 +112,10 @@ func (s *search) limited() porcupine.Model {
 			s.spoilt = *cause
 			return false, state
 		}
+		if s.stepsMax > 0 && s.steps == s.stepsMax {
+			s.spoilt = errSteps
+			return false, state
+		}
 		s.steps++
 		if ok, next = step(state, input, output); ok {
 			if s.entries++; s.entries > s.entriesMax {
@@ -141,7 +148,7 @@ type part struct {
 
 // search asks porcupine whether an order of ops exists.
 func (p part) search(ctx context.Context, ops []porcupine.Operation, options Options) (Verdict, int64, error) {
-	s := search{model: p.model, entriesMax: entryBudget(options.shareBytes(), len(p.ops))}
+	s := search{model: p.model, entriesMax: entryBudget(options.shareBytes(), len(p.ops)), stepsMax: options.Steps}
 	verdict, _, err := s.run(ctx, ops, false)
 	return verdict, s.steps, err
 }

@@ -36,7 +36,7 @@ func TestUniqueValuesGetTheVerdictOfBothSearchesWithoutASearch(t *testing.T) {
 			t.Fatalf("seed %d: porcupine returned %s, %v, and brute force does not agree:\n%s", seed, want, err, transcript(ops))
 		}
 		p := newKeyHistory("k", ops).part(newRegister)
-		if got, _ := p.construct(t.Context(), p.ops); got != want {
+		if got := p.opinion(t.Context()).verdict; got != want {
 			t.Fatalf("seed %d: the construction returned %s, want %s:\n%s", seed, got, want, transcript(ops))
 		}
 		verdicts[want]++
@@ -94,7 +94,7 @@ func TestVersionsGetTheVerdictOfTheSearch(t *testing.T) {
 			continue
 		}
 		want, _, err := p.search(t.Context(), p.ops, Options{}.withDefaults())
-		got, _ := p.construct(t.Context(), p.ops)
+		got := p.opinion(t.Context()).verdict
 		if err != nil || got != want && got != Undecided {
 			t.Fatalf("seed %d: the construction returned %s, want %s (%v):\n%s", seed, got, want, err, transcript(ops))
 		}

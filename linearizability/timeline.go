@@ -15,32 +15,26 @@ type placed struct {
 
 // decide reports whether an order of ops exists. It searches only if it cannot construct the answer.
 func (p part) decide(ctx context.Context, ops []porcupine.Operation, options Options) (Verdict, int64, error) {
-	if verdict, steps := p.construct(ctx, ops); verdict != Undecided {
-		return verdict, steps, nil
+	prefix := p
+	prefix.ops = ops
+	own := prefix.opinion(ctx)
+	if own.verdict != Undecided {
+		return own.verdict, own.steps, nil
 	}
 	return p.search(ctx, ops, options)
 }
 
-// construct decides without a search, if it can. It returns Pass only after the model has accepted the order, so a bug in the
+// opinion decides without a search, if it can. It returns Pass only after the model has accepted the order, so a bug in the
 // construction cannot cause a wrong PASS.
-func (p part) construct(ctx context.Context, ops []porcupine.Operation) (verdict Verdict, steps int64) {
+func (p part) opinion(ctx context.Context) (own opinion) {
 	if p.order == nil || ctx.Err() != nil {
-		return Undecided, 0
+		return opinion{verdict: Undecided}
 	}
-	verdict, line := p.order(ctx, ops)
-	if verdict == Pass {
-		return replay(p.model, ops, line)
+	own.verdict, own.line = p.order(ctx, p.ops)
+	if own.verdict == Pass {
+		own.verdict, own.steps = replay(p.model, p.ops, own.line)
 	}
-	return verdict, 0
-}
-
-// refutes reports whether a brief search finds an order although construct has returned Fail.
-func (p part) refutes(ctx context.Context, options Options) bool {
-	if entryBudget(options.brief().shareBytes(), len(p.ops)) < int64(len(p.ops)) {
-		return false // the search would reach its limit before the end of any order
-	}
-	verdict, _, _ := p.search(ctx, p.ops, options.brief())
-	return verdict == Pass
+	return own
 }
 
 // replay checks a timeline of writes against the model. Each write must take effect between its call and its return. Each other

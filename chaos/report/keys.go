@@ -48,6 +48,17 @@ func (r Run) Keys() []Key {
 	return keys
 }
 
+// passedDrawing returns the file with porcupine's drawing of a key that is linearizable, or an empty string.
+func (r Run) passedDrawing() string {
+	for _, k := range r.Linearizable.Keys {
+		page := linearizability.DrawingName(k.Key)
+		if k.Verdict == Pass && slices.ContainsFunc(r.Files, func(f File) bool { return f.Name == page }) {
+			return page
+		}
+	}
+	return ""
+}
+
 // violatedObject returns the object, such as a lock or a feed, in which a checker other than that of registers has found the first
 // violation.
 func (r Run) violatedObject() []linearizability.KeyReport {

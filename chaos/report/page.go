@@ -54,6 +54,7 @@ type page struct {
 	Figures        []Figure
 	Parts          []Part
 	Keys           []Key
+	PassedDrawing  string
 	Contradictions []Contradiction
 	Timeline       template.HTML
 	Available      []Availability
@@ -92,7 +93,7 @@ func (r Run) HTML(w io.Writer) error {
 	ops := r.History.Operations
 	p := page{
 		Run: r, Logs: r.logs, Story: r.Story(), Where: r.cluster(),
-		Figures: r.figures(), Keys: r.Keys(), Contradictions: r.Contradictions(),
+		Figures: r.figures(), Keys: r.Keys(), Contradictions: r.Contradictions(), PassedDrawing: r.passedDrawing(),
 		Timeline: r.Timeline(), Available: r.Availability(), Details: r.details(),
 		First: ops[:min(len(ops), firstMax)], Total: len(ops),
 		CSS: template.CSS(pageCSS), JS: template.JS(pageJS), Policy: policy,

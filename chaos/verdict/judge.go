@@ -162,7 +162,7 @@ func (j *judge) checkHistory(ctx context.Context, checker workload.Checker) Chec
 		j.result.Weaker = j.weakerModel(ctx)
 		f.Reason += weakerAdvice(j.result.Weaker)
 	}
-	return Check{Verdict: f.Verdict, Looked: f.Examined, Reason: f.Reason}
+	return Check{Verdict: f.Verdict, Looked: f.Examined, Reason: f.Reason, CheckedBy: f.CheckedBy}
 }
 
 // checkBroken names the violations of a run that the lab could not finish. They are excused, because what has broken the run, such as a

@@ -29,7 +29,7 @@ type Result struct {
 	Bugs         map[string]string // the first line of the logs with each kind of panic, data race or other report of a bug
 	ServerErrors map[string]string // the first reply with each kind of internal error
 	Moments      []Moment          // the earliest first
-	Drawings     []string          // for each failing key: the path of its drawing, or why the drawing failed
+	Drawings     []string          // for each failing key, or else for one that passed: the path of its drawing, or why the drawing failed
 	Undrawn      int               // number of failing keys without a drawing
 }
 

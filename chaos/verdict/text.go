@@ -148,8 +148,19 @@ func (r Result) Lines() []string {
 			humanize.Thousands(c.OK), humanize.Thousands(c.Failed), humanize.Thousands(c.Unknown),
 			humanize.Duration(r.Served.Median), humanize.Duration(r.Served.P99)),
 		"leaders " + leaders,
-		checked,
 	}
+	for _, check := range r.Checks {
+		if check.CheckedBy == "" {
+			continue
+		}
+		name := check.Name
+		if check.Verdict != Pass {
+			name = fmt.Sprintf("%q is %s", name, check.Verdict)
+		}
+		lines = append(lines, fmt.Sprintf("history %s: %s", name, check.CheckedBy))
+	}
+
+	lines = append(lines, checked)
 	if r.Speed != nil && r.Speed.Slow() {
 		lines = append(lines, "speed   "+r.Speed.String())
 	}

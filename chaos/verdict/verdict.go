@@ -34,6 +34,8 @@ type Check struct {
 	Looked  string  `json:"looked_at"`        // what the check examined, with counts
 	Reason  string  `json:"reason,omitempty"` // why the verdict is not PASS
 	Class   Class   `json:"class,omitempty"`  // empty in the runs of earlier releases, so ask Is
+	// CheckedBy says who has decided a check of linearizability, such as "21 of 21 keys checked by porcupine".
+	CheckedBy string `json:"checked_by,omitempty"`
 	// Excused is true if the check has failed, but has another verdict, because the system may not be to blame.
 	Excused bool `json:"excused,omitempty"`
 }

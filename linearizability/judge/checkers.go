@@ -40,9 +40,9 @@ func Checkers(workload string, o Options) ([]Checker, error) {
 	case "sessions":
 		return []Checker{first, {"writes were repeated", repeated}}, nil
 	case "lists":
-		return []Checker{perKey("lists are linearizable", listKey, "read")}, nil
+		return []Checker{collections("lists are linearizable", listKey, listModel)}, nil
 	case "sets":
-		return []Checker{perKey("sets are linearizable", setKey, "read")}, nil
+		return []Checker{collections("sets are linearizable", setKey, setModel)}, nil
 	case "queue":
 		return []Checker{perKey("first in, first out, each element at most once", queueKey, "dequeue")}, nil
 	case "lock":
@@ -121,7 +121,7 @@ func (r *Result) Found(ops []linearizability.Operation, name string, f lineariza
 			r.Violation = proved(ops, "", f.Reason, f.Operations)
 		}
 	}
-	r.Include(Check{Name: name, Verdict: f.Verdict, Reason: cmp.Or(f.Reason, f.Examined)})
+	r.Include(Check{Name: name, Verdict: f.Verdict, Reason: cmp.Or(f.Reason, f.Examined), CheckedBy: f.CheckedBy})
 }
 
 // failingKeys enters the registers that are not linearizable, and counts their patterns.

@@ -66,9 +66,10 @@ type Result struct {
 
 // Check is the result of one checker.
 type Check struct {
-	Name    string                  `json:"name"`
-	Verdict linearizability.Verdict `json:"verdict"`
-	Reason  string                  `json:"reason,omitempty"` // if the verdict is PASS, what was checked
+	Name      string                  `json:"name"`
+	Verdict   linearizability.Verdict `json:"verdict"`
+	Reason    string                  `json:"reason,omitempty"`     // if the verdict is PASS, what was checked
+	CheckedBy string                  `json:"checked_by,omitempty"` // see linearizability.Finding
 }
 
 // Include adds the result of a checker. The worst verdict counts. A verdict other than PASS, FAIL and UNKNOWN means that the checker had
@@ -135,7 +136,7 @@ func History(ctx context.Context, h linearizability.History, o Options) (Result,
 	if observed(h.Operations) {
 		r = m.judge(ctx, h.Operations, o)
 	} else {
-		r.Include(Check{"reads", linearizability.Undecided, "no operation returned a result, so the checks could not find a violation"})
+		r.Include(Check{Name: "reads", Verdict: linearizability.Undecided, Reason: "no operation returned a result, so the checks could not find a violation"})
 	}
 	if r.Violation != nil && r.Keys == nil {
 		r.Keys = []linearizability.KeyReport{r.Violation.Report(h.Operations)}
@@ -145,10 +146,10 @@ func History(ctx context.Context, h linearizability.History, o Options) (Result,
 		r.tryWeaker(ctx, h, o)
 	}
 	if r.Verdict == linearizability.Pass && !effective(h.Operations, m, r.Initial) {
-		r.Include(Check{"changes", linearizability.Undecided, unchanged})
+		r.Include(Check{Name: "changes", Verdict: linearizability.Undecided, Reason: unchanged})
 	}
 	if h.Torn != "" {
-		r.Include(Check{"complete", linearizability.Undecided, "the history is cut off, and the missing part could contain a violation: " + h.Torn})
+		r.Include(Check{Name: "complete", Verdict: linearizability.Undecided, Reason: "the history is cut off, and the missing part could contain a violation: " + h.Torn})
 	}
 	return r, nil
 }

@@ -55,7 +55,7 @@ func registers(ctx context.Context, ops []linearizability.Operation, o Options) 
 	if r.InitialGuessed {
 		about += fmt.Sprintf("; the first reads show the initial value %s", *r.Initial)
 	}
-	r.Checks = []Check{{Name: "linearizable", Verdict: r.Verdict, Reason: about}}
+	r.Checks = []Check{{Name: "linearizable", Verdict: r.Verdict, Reason: about, CheckedBy: f.CheckedBy}}
 	r.doubtGuess(ops, "nil")
 	if r.Initial == nil {
 		r.doubtEmptyStart(ctx, certain, seen, limits)

@@ -143,7 +143,7 @@ func recordedTransactions(ctx context.Context, recorded linearizability.History,
 // cutOff adds the verdict UNKNOWN if the history is torn.
 func (r Result) cutOff(torn string) Result {
 	if torn != "" {
-		r.Include(Check{"complete", linearizability.Undecided, "the history is cut off, and the missing part could contain a violation: " + torn})
+		r.Include(Check{Name: "complete", Verdict: linearizability.Undecided, Reason: "the history is cut off, and the missing part could contain a violation: " + torn})
 	}
 	return r
 }

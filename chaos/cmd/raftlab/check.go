@@ -259,7 +259,7 @@ func judgedRun(ctx context.Context, record verdict.Record, dir string, o judge.O
 	}
 
 	for _, c := range run.Checks {
-		r.Checks = append(r.Checks, judge.Check{Name: c.Name, Verdict: c.Verdict, Reason: cmp.Or(c.Reason, c.Looked)})
+		r.Checks = append(r.Checks, judge.Check{Name: c.Name, Verdict: c.Verdict, Reason: cmp.Or(c.Reason, c.Looked), CheckedBy: c.CheckedBy})
 	}
 	return r, nil
 }
@@ -304,6 +304,9 @@ func (f *checkFlags) print(stdout io.Writer, result judge.Result) error {
 	}
 
 	for _, check := range result.Checks {
+		if check.Verdict != chaos.Pass && check.CheckedBy != "" { // the reason of a PASS has it already
+			check.Reason += "; " + check.CheckedBy
+		}
 		fmt.Fprintf(stdout, "check %-26s  %-7s  %s\n", check.Name, check.Verdict, humanize.Printable(check.Reason))
 	}
 	if result.Isolation != nil {
