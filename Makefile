@@ -171,7 +171,7 @@ image-lab: image-campaign ## build the image raftlab/lab:dev, for `raftlab run -
 	@docker build -q -t raftlab/lab:dev bin/lab $(QUIET)
 
 chaos: build $(if $(filter process,$(BACKEND)),,image-if-docker) ## run a cluster under faults and check it: S=scenario SEED=n BACKEND=auto|docker|process
-	@bin/raftlab run $(S) $(if $(SEED),--seed $(SEED)) --backend $(BACKEND) --parallel 3
+	@bin/raftlab run $(S) $(if $(SEED),--seed $(SEED)) --backend $(BACKEND) --parallel 0
 
 upgrade: build ## upgrade a cluster from the previous release to this source and back, under load
 	@.ci/upgrade

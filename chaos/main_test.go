@@ -13,6 +13,7 @@ import (
 
 	"raftlab/chaos"
 	"raftlab/chaos/agent/disk"
+	"raftlab/chaos/internal/overload"
 	"raftlab/chaos/schedule"
 	"raftlab/harness/testenv"
 )
@@ -22,6 +23,7 @@ var programDir string
 
 func TestMain(m *testing.M) {
 	disk.RunCommand()
+	os.Setenv(overload.Variable, overload.Ignore) // the load of the machine must not decide a test that wants a FAIL
 
 	var err error
 	programDir, err = os.MkdirTemp("", "chaos-test-")

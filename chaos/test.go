@@ -17,6 +17,7 @@ import (
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/application"
+	"raftlab/chaos/internal/overload"
 	"raftlab/chaos/schedule"
 	"raftlab/chaos/verdict"
 	"raftlab/harness"
@@ -137,10 +138,21 @@ func (t Test) execute(ctx context.Context, baseline *application.Baseline) (*run
 		err = p.startLoad(ctx)
 	}
 	if err == nil {
+		stopWatch := overload.Watch()
 		p.runSchedule(ctx)
 		p.settle(ctx)
+		p.noteOverload(stopWatch())
 	}
 	return p, p.finish(ctx, err)
+}
+
+// overloadLingers is the time for which an overload excuses an application. Its run can last for an hour, but ends with its first trouble.
+const overloadLingers = time.Minute
+
+func (p *run) noteOverload(sign overload.Sign) {
+	if !isApplication(p.System) || time.Since(sign.At) < overloadLingers {
+		p.record.Overload = sign
+	}
 }
 
 // refused reports whether the schedule or an option is wrong.

@@ -68,6 +68,7 @@ func Judge(ctx context.Context, r Record) Result {
 		} else {
 			j.checkAll(ctx)
 		}
+		j.excuseOverload()
 		s.Verdict = j.worst()
 	}
 

@@ -8,6 +8,7 @@ import (
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/application"
+	"raftlab/chaos/internal/overload"
 	"raftlab/harness"
 	"raftlab/linearizability"
 	judging "raftlab/linearizability/judge"
@@ -72,6 +73,8 @@ type Summary struct {
 	LimitReached time.Duration `json:"limit_reached_ns,omitempty"`
 	// Obstacle is empty unless the lab knows what kept the run from a verdict.
 	Obstacle Obstacle `json:"obstacle,omitempty"`
+	// Overload is the last sign that the machine was overloaded during the run.
+	Overload overload.Sign `json:"overload,omitzero"`
 	// Application is nil for a cluster.
 	Application *application.Record `json:"application,omitempty"`
 	// BesideCluster is Record.Beside.

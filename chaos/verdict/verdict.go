@@ -38,6 +38,8 @@ type Check struct {
 	CheckedBy string `json:"checked_by,omitempty"`
 	// Excused is true if the check has failed, but has another verdict, because the system may not be to blame.
 	Excused bool `json:"excused,omitempty"`
+	// Late says what has taken too long, if an overload of the machine is the excuse.
+	Late string `json:"late,omitempty"`
 }
 
 // with returns the check with another verdict.

@@ -210,7 +210,7 @@ func TestTheTotalOfABankIsNotGuessedFromAReadAfterATransfer(t *testing.T) {
 	start, late := history("1|read|nil|ok|{0 10, 1 85}"), history("0|transfer|{:from 1, :to 0, :amount 5}|ok|nil", "1|read|nil|ok|{0 15, 1 80}")
 	ask(t, map[string]question{
 		"guessed":           {late, Options{}, "UNKNOWN", "PASS with --initial 95"},
-		"right":             {late, Options{Initial: linearizability.Value("95")}, "PASS", "95 in 1 read}"},
+		"right":             {late, Options{Initial: linearizability.Value("95")}, "PASS", "95 in 1 read }"},
 		"wrong":             {late, Options{Initial: linearizability.Value("100")}, "FAIL", "must be 100"},
 		"read at the start": {start + late, Options{}, "PASS", ""},
 		"two totals":        {late + history("1|read|nil|ok|{0 15, 1 85}"), Options{}, "FAIL", ""},

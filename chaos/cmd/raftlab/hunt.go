@@ -24,6 +24,7 @@ import (
 	"raftlab/chaos/internal/child"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/launch"
+	"raftlab/chaos/internal/overload"
 	"raftlab/chaos/internal/search/apphunt"
 	"raftlab/chaos/internal/search/clusterhunt"
 	"raftlab/chaos/internal/search/hunt"
@@ -282,7 +283,7 @@ func (h *huntOptions) here(ctx context.Context, stdout io.Writer, p *launch.Plan
 	}
 	h.Parallel = cmp.Or(h.Parallel, usualParallel(p))
 
-	h.Overloaded = hunt.Overloaded
+	h.Overloaded = overload.Now
 	if p.Cover {
 		h.Packages = p.GoPackages
 	}

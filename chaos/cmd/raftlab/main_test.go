@@ -14,6 +14,7 @@ import (
 	"raftlab/chaos"
 	"raftlab/chaos/agent/disk"
 	"raftlab/chaos/internal/launch"
+	"raftlab/chaos/internal/overload"
 	"raftlab/chaos/mutants"
 	"raftlab/chaos/schedule"
 	"raftlab/harness/testenv"
@@ -29,6 +30,7 @@ func TestMain(m *testing.M) {
 		main()
 	}
 	disk.RunCommand()
+	os.Setenv(overload.Variable, overload.Ignore) // the load of the machine must not decide a test that wants a FAIL
 	code, err := build(m)
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)

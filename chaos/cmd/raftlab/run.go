@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -17,6 +18,7 @@ import (
 	"raftlab/chaos"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/launch"
+	"raftlab/chaos/internal/overload"
 	"raftlab/chaos/report"
 	"raftlab/harness"
 )
@@ -92,7 +94,7 @@ func runScenarios(stdout io.Writer, f *launch.Flags, scenarios []string) error {
 	defer stop()
 	switch {
 	case len(plans) > 1:
-		return runMatrix(ctx, stdout, plans, f.Parallel)
+		return runMatrix(ctx, stdout, plans, cmp.Or(f.Parallel, min(overload.Bears(), usualParallel(plans[0]))))
 	case f.Count > 1:
 		return repeat(ctx, stdout, stdout, plans[0], f.Count, f.UntilFail)
 	}

@@ -117,7 +117,7 @@ func (f *Flags) registerClients(s *pflag.FlagSet) {
 func (f *Flags) registerRepeats(s *pflag.FlagSet) {
 	s.BoolVar(&f.UntilFail, "until-fail", false, "with --count: stop at the first run that fails")
 	s.IntVar(&f.Parallel, "parallel", 1,
-		"number of runs at the same time, if there are several scenarios or systems; each run starts its own nodes")
+		"number of runs at the same time, if there are several scenarios or systems; 0 means as many as the cores and the load allow")
 }
 
 func (f *Flags) registerNodes(s *pflag.FlagSet) {
@@ -209,7 +209,7 @@ func (f *Flags) checkValues() error {
 			}
 		}
 	}
-	return cmp.Or(f.checkLoad(f.given), Within("count", f.Count, 1, CountMax), Within("parallel", f.Parallel, 1, CountMax))
+	return cmp.Or(f.checkLoad(f.given), Within("count", f.Count, 1, CountMax), Within("parallel", f.Parallel, 0, CountMax))
 }
 
 func (f *Flags) checkParallel(b backend) error {

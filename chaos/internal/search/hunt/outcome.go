@@ -86,8 +86,9 @@ func (s *State) Run(ctx context.Context, o Outcome) *Outcome {
 		o.Result, o.Err = s.launch(ctx, &o)
 		o.Elapsed = time.Since(began)
 
+		o.Result = o.DespiteOverload()
 		waited := len(failure.Of(o.Result).Of(verdict.Waiting, verdict.Recovery)) > 0
-		o.Busy = waited && !exact && s.Overloaded()
+		o.Busy = waited && !exact && (!o.Overload.IsZero() || s.Overloaded())
 		s.machine.Release(share)
 	}
 
