@@ -4,12 +4,9 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
-	"unicode"
 
 	"raftlab/chaos/fault"
-	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/records"
 	"raftlab/chaos/verdict"
 	"raftlab/linearizability"
@@ -19,34 +16,39 @@ import (
 const (
 	lookBack         = 5 * time.Second
 	commandsShownMax = 3
-	linesShownMax    = 5 // of each node
-	lineShownMax     = 300
-	shapeWordsMax    = 16 // by which lines differ; later words are mostly keys and units
 )
 
 // StoryOf explains one failed check. If the check tells kinds of violations apart, `kind` may name one, as verdict.Moment does.
 func (r Run) StoryOf(check, kind string) Story {
 	m, known := r.moment(check, kind)
 	first, _ := r.moment(check, "")
+	i := slices.IndexFunc(r.Checks, func(c Check) bool { return c.Name == check })
+
 	var s Story
-	switch i := slices.IndexFunc(r.Checks, func(c Check) bool { return c.Name == check }); {
-	case known && m.Kind != first.Kind:
+	switch {
+	case check == linearizableCheck && len(r.Linearizable.Failing()) > 0:
+		m = r.wrongReply(kind)
+		s = r.violation(m)
+	case known && (m.Kind != first.Kind || i < 0):
 		s = Story{Headline: momentHeadline(m), Lead: sentenced(m.Sentence), Facts: r.facts(m.Key, m.Explanation)}
-	case i < 0 || check == r.explained():
-		s = r.violation()
+	case i < 0:
+		return Story{Headline: "A check failed.", Lead: sentenced(r.Reason)}
+	case !known:
+		m = verdict.Moment{Check: check, Kind: kind}
+		fallthrough
 	default:
 		s = r.failed(r.Checks[i])
 	}
 
-	if failing := r.Linearizable.Failing(); check == linearizableCheck && len(failing) > 0 && failing[0].Explanation != nil {
-		m.At = 0 // the story is about the gravest violation, which need not be the earliest
-		for _, op := range r.shown(*failing[0].Explanation) {
-			m.At = max(m.At, op.Call, op.Return)
-		}
-	}
 	if m.At > 0 {
 		s.Commands = r.commandsBefore(m.At)
-		s.Log = r.linesBefore(m.At)
+	}
+	if r.Application == nil {
+		s.Diagnosis = r.diagnose(m)
+		s.Log = s.Diagnosis.LogLines()
+	}
+	if s.Diagnosis.Title != "" {
+		s.Headline = s.Diagnosis.Title + "."
 	}
 	return s
 }
@@ -72,7 +74,8 @@ func (r Run) earlier() []Fact {
 		return nil
 	}
 	m := r.moments[0]
-	return []Fact{{Label: "first violation", Text: fmt.Sprintf("At %s: %s %s", clock(m.At), momentHeadline(m), sentenced(m.Sentence))}}
+	headline := r.StoryOf(m.Check, m.Kind).Headline
+	return []Fact{{Label: "first violation", Text: fmt.Sprintf("At %s: %s %s", clock(m.At), headline, sentenced(m.Sentence))}}
 }
 
 // executions returns those of all commands that overlap with a time, in the order of their starts.
@@ -146,48 +149,10 @@ func (r *Run) readTimedLogs(dir string) {
 	r.timedLogs = map[string][]records.LogLine{}
 	for _, log := range r.logs {
 		r.timedLogs[log.Owner] = records.TimedLog(dir, log.Owner, r.History.Header.Started)
-	}
-}
-
-// linesBefore returns the last lines of each log until a time. A log ends with its first report of a bug, because a stack would fill it.
-func (r Run) linesBefore(at time.Duration) (shown []string) {
-	var all []records.LogLine
-	for _, log := range r.logs {
-		var lines []records.LogLine
-		for _, line := range r.timedLogs[log.Owner] {
-			if line.At < at-lookBack || line.At > at || line.Text == "" {
-				continue
-			}
-			lines = append(lines, records.LogLine{At: line.At, Text: fmt.Sprintf("%s  %.*s", log.Owner, lineShownMax, line.Text)})
-			if fault.ReportsBug.MatchString(line.Text) {
-				break
-			}
-		}
-		all = append(all, lastDifferent(lines)...)
-	}
-	slices.SortStableFunc(all, func(a, b records.LogLine) int { return cmp.Compare(a.At, b.At) })
-	for _, line := range all {
-		shown = append(shown, clock(line.At)+"  "+humanize.Printable(strings.ToValidUTF8(line.Text, "\uFFFD")))
-	}
-	return shown
-}
-
-// lastDifferent returns the last lines that differ in more than their numbers, so that a frequent message leaves room for others.
-func lastDifferent(lines []records.LogLine) (kept []records.LogLine) {
-	seen := map[string]bool{}
-	for _, line := range slices.Backward(lines) {
-		words := strings.FieldsFunc(line.Text, func(r rune) bool { return !unicode.IsLetter(r) })
-		shape := strings.Join(words[:min(len(words), shapeWordsMax)], " ")
-		if !seen[shape] {
-			kept = append(kept, line)
-		}
-		seen[shape] = true
-		if len(kept) == linesShownMax {
-			break
+		if len(r.timedLogs[log.Owner]) == 0 {
+			r.timedLogs[log.Owner] = records.UntimedLog(dir, log.Owner)
 		}
 	}
-	slices.Reverse(kept)
-	return kept
 }
 
 func last[T any](all []T, most int) []T { return all[max(0, len(all)-most):] }

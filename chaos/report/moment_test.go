@@ -1,8 +1,6 @@
 package report
 
 import (
-	"fmt"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -40,15 +38,4 @@ func TestThePageNamesAnEarlierViolationOfAnotherCheck(t *testing.T) {
 	fell := linearizability.Explanation{Sentence: "n2 went from term 2 to 1"}
 	r.moments = []verdict.Moment{{Check: string(harness.TermMonotonic), At: second, Explanation: fell}}
 	contains(t, rendered(t, r), "At 1.000 s: The term of a node went back. n2 went from term 2 to 1.")
-}
-
-func TestAFrequentLogMessageLeavesRoomForOthers(t *testing.T) {
-	lines := []records.LogLine{{Text: "became follower"}}
-	for i := range 2 * linesShownMax {
-		lines = append(lines, records.LogLine{Text: fmt.Sprintf("request %d was slow", i)})
-	}
-	want := []records.LogLine{lines[0], lines[len(lines)-1]}
-	if got := lastDifferent(lines); !slices.Equal(got, want) {
-		t.Errorf("got %v, want %v", got, want)
-	}
 }

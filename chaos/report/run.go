@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/diagnosis"
 	"raftlab/chaos/internal/records"
 	"raftlab/chaos/verdict"
 	"raftlab/harness"
@@ -37,6 +38,8 @@ type Run struct {
 	cause      *judge.Cause
 	logs       []logEnd
 	moments    []verdict.Moment
+	exits      []diagnosis.Exit
+	exceptions []diagnosis.Exception
 	timedLogs  map[string][]records.LogLine // only of a failed run
 }
 

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/diagnosis"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/verdict"
 	"raftlab/internal/calls"
@@ -19,8 +20,10 @@ type Story struct {
 	Headline string
 	Lead     string
 	Facts    []Fact
-	// Commands has a sentence for each of the last commands before the violation, and Log the last lines of the nodes until then.
+	// Commands has a sentence for each of the last commands before the violation, and Log the lines of the nodes that matter most.
 	Commands, Log []string
+	// Diagnosis is zero unless a cluster has failed.
+	Diagnosis diagnosis.Diagnosis
 }
 
 // Fact is a line below the headline, such as "fault: #1 partition leader".
@@ -81,7 +84,7 @@ func (r Run) Story() Story {
 		s.Headline = sentenced(r.Reason)
 	case Fail:
 		s = r.StoryOf(r.explained(), "")
-		s.Facts = append(s.Facts, r.earlier()...)
+		s.Facts = slices.Concat(s.Facts, r.furtherSymptoms(), r.earlier())
 	case Environment:
 		s.Headline = "The run could not be judged."
 		s.Lead = sentenced(r.Reason)
@@ -146,35 +149,21 @@ func (r Run) NotJudged() string {
 	return ""
 }
 
-// violation explains a FAIL. If clients received wrong replies, the headline is about these replies, even if other checks failed
-// too.
-func (r Run) violation() Story {
+// violation returns the story of a wrong reply that the check "linearizable" has found.
+func (r Run) violation(m verdict.Moment) Story {
 	failing := r.Linearizable.Failing()
-	if len(failing) == 0 {
-		for _, c := range r.Checks {
-			if c.Verdict == Fail {
-				return r.failed(c)
-			}
-		}
-		return Story{Headline: "A check failed.", Lead: sentenced(r.Reason)}
-	}
-
-	first := failing[0]
 	missed := verdict.MissedWrites(r.Linearizable, r.History.Operations)
-	s := Story{Headline: headlines[linearizability.Unordered], Lead: sentenced(first.Message)}
-	if e := first.Explanation; e != nil {
-		s.Headline = r.headline(*e)
-		s.Lead = sentenced("Key " + first.Key + ": " + e.Sentence)
-		if e.Pattern == linearizability.LostWrite && slices.Contains(missed.Lost, first.Key) {
-			s.Headline = lostWrite
-		}
-		s.Facts = r.facts(first.Key, *e)
-		if s.Headline != lostWrite && BlamesFailure(r.Linearizable) {
-			s.Facts = append(s.Facts, Fact{Label: "client", Text: FailureHint})
-		}
+	s := Story{Headline: r.headline(m.Explanation), Lead: sentenced("Key " + m.Key + ": " + m.Sentence), Facts: r.facts(m.Key, m.Explanation)}
+
+	loses := func(m verdict.Moment) bool { return diagnosis.Symptom(m.Kind).Loses() }
+	if loses(m) || m.Pattern == linearizability.LostWrite && slices.Contains(missed.Lost, m.Key) {
+		s.Headline = lostWrite
+	}
+	if s.Headline != lostWrite && BlamesFailure(r.Linearizable) {
+		s.Facts = append(s.Facts, Fact{Label: "client", Text: FailureHint})
 	}
 
-	s.Facts = slices.Insert(s.Facts, 0, r.lostRegisters(missed, s.Headline == lostWrite))
+	s.Facts = slices.Insert(s.Facts, 0, r.lostRegisters(missed, s.Headline == lostWrite || slices.ContainsFunc(r.symptoms(), loses)))
 	if more := len(failing) - 1; more > 0 {
 		s.Facts = append(s.Facts, Fact{Label: "more",
 			Text: fmt.Sprintf("%s failed too. The report has a drawing of each key.", humanize.Count(more, "other key"))})

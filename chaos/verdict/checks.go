@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/diagnosis"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/records"
 	"raftlab/harness"
@@ -15,7 +16,7 @@ import (
 
 // checkHealed checks after the last heal that every node runs and that every heal succeeded. If a process ended by itself, the
 // verdict is Fail. If a signal ended the process, or a heal failed, the store may not be to blame, so the verdict is Unknown.
-func checkHealed(h Healed) Check {
+func checkHealed(h Healed, exits ...diagnosis.Exit) Check {
 	c := Check{Verdict: Pass, Looked: "processes of " + humanize.Count(len(h.Nodes), "node") + ", and the result of each heal"}
 	if len(h.Nodes) == 0 { // an application has a check for each service
 		c.Looked = "the result of each heal"
@@ -28,6 +29,11 @@ func checkHealed(h Healed) Check {
 	for _, n := range h.Nodes {
 		verdict, reason := n.Survived()
 		c.Verdict = Worst(c.Verdict, verdict)
+		for _, exit := range exits {
+			if exit.Node == n.Node && exit.Line != "" {
+				reason += ", after it logged: " + exit.Line
+			}
+		}
 		if reason != "" {
 			reasons = append(reasons, reason)
 		}
@@ -57,7 +63,7 @@ func (s Survivor) Survived() (Verdict, string) {
 		return Unknown, fmt.Sprintf("%s does not run: a signal (%v) ended it. Either the lab failed to start it again, "+
 			"or another program sent the signal: the kernel sends SIGKILL if memory runs out", node, signal)
 	}
-	return Fail, fmt.Sprintf("%s ended by itself, with exit code %d; its log says why", node, found.Exit)
+	return Fail, fmt.Sprintf("%s ended by itself, with exit code %d", node, found.Exit)
 }
 
 func checkConverged(c Converged) Check {

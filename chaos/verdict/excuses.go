@@ -135,7 +135,7 @@ func (j *judge) reign(from, to time.Duration, term uint64) harness.Interval {
 // leaderless returns the times in which no store could serve clients: no majority of the nodes could reach each other, or the leader was
 // down and the store has no failover.
 func (j *judge) leaderless() []harness.Interval {
-	return merged(slices.Concat(withoutMajority(j.Faults, possible), j.withoutFailover()))
+	return merged(slices.Concat(withoutMajority(j.withExits(), possible), j.withoutFailover()))
 }
 
 // excused changes the verdict of a failed check if a cause was present during the failure.

@@ -32,6 +32,7 @@ type NodeLog struct {
 	Bug   string // the first line that reports a bug, such as a panic; empty if there is none
 	Error string // why the log cannot be read
 
+	text    string
 	reports bugReports
 	bugAt   time.Duration // when the node wrote the line Bug; zero if unknown
 }
@@ -43,7 +44,7 @@ func readNodeLogs(dir string, nodes []string, before map[string]int, faults []fa
 			text[at] = '\n' // the offsets of refusals stay right
 		}
 
-		log := NodeLog{Node: node, Bytes: len(text), Error: humanize.Error(err)}
+		log := NodeLog{Node: node, Bytes: len(text), Error: humanize.Error(err), text: string(text)}
 		searched := suspectLines(withoutRefusals(text, node, faults))
 		if line := fault.ReportsBug.Find(searched); line != nil {
 			log.Bug = mask.Plain(string(line[:min(len(line), fault.QuotedMax)]))

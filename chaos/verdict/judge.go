@@ -7,6 +7,7 @@ import (
 	"math"
 	"slices"
 
+	"raftlab/chaos/internal/diagnosis"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/records"
 	"raftlab/harness"
@@ -17,7 +18,6 @@ import (
 
 // The names of checks that other code looks up.
 const (
-	healedCheck       = "everything healed"
 	convergedCheck    = "converged"
 	finalReadsCheck   = "final reads"
 	logOrderCheck     = "log order"
@@ -27,6 +27,9 @@ const (
 
 // AssertionsCheck is the name of the check whose failure Result.Violated describes.
 const AssertionsCheck = "assertions"
+
+// HealedCheck is the name of the check whose failure Result.Exits describes.
+const HealedCheck = "everything healed"
 
 // PanicsCheck is the name of the check whose failure Result.Bugs describes.
 const PanicsCheck = "no panic in any log"
@@ -49,6 +52,7 @@ func Judge(ctx context.Context, r Record) Result {
 	s := &j.result
 	s.BesideCluster = r.Beside
 	s.Bugs = bugsOf(r.NodeLogs)
+	s.Exits = j.exits()
 	s.Gaps = timesWithoutLeader(r.Faults, r.Observed)
 	s.Leaderless = total(s.Gaps)
 	s.Elections = len(r.Observed.Elections)
@@ -70,6 +74,10 @@ func Judge(ctx context.Context, r Record) Result {
 		}
 		j.excuseOverload()
 		s.Verdict = j.worst()
+	}
+
+	if s.Verdict != Pass && r.Application == nil {
+		s.Exceptions = diagnosis.Exceptions(j.logTexts())
 	}
 
 	s.Failure = failure(s.Checks)
@@ -111,7 +119,7 @@ func (j *judge) checkAll(ctx context.Context) {
 	j.History.Operations = ops
 
 	if j.Healed != nil { // the excuses of the other checks depend on this verdict
-		j.healed = guarded(healedCheck, func() Check { return j.excused(remains, always, checkHealed(*j.Healed)) }).Verdict
+		j.healed = guarded(HealedCheck, func() Check { return j.excused(remains, always, checkHealed(*j.Healed)) }).Verdict
 	}
 
 	for _, checker := range j.Workload.Checkers {
@@ -147,7 +155,7 @@ func (j *judge) checkHistory(ctx context.Context, checker workload.Checker) Chec
 	ops := j.History.Operations
 	f := checker.Check(judging.WithHeader(ctx, j.History.Header), ops)
 	j.result.Evidence.Found(ops, checker.Name, f)
-	j.noteFinding(checker.Name, f)
+	j.noteFinding(ctx, checker.Name, f)
 	j.result.Cause = j.result.Evidence.Cause()
 
 	if f.Report != nil {
@@ -244,7 +252,7 @@ func (j *judge) settled() {
 	}
 
 	if j.Healed != nil {
-		j.add(healedCheck, func() Check { return j.excused(remains, always, checkHealed(*j.Healed)) })
+		j.add(HealedCheck, func() Check { return j.excused(remains, always, checkHealed(*j.Healed, j.result.Exits...)) })
 	}
 	if c := j.Converged; c != nil {
 		j.add(convergedCheck, func() Check { return j.excused(converges, c.Interval, j.unlessUnreadable(checkConverged(*c))) })

@@ -2,9 +2,11 @@ package verdict
 
 import (
 	"cmp"
+	"context"
 	"slices"
 	"time"
 
+	"raftlab/chaos/internal/diagnosis"
 	"raftlab/linearizability"
 	judging "raftlab/linearizability/judge"
 )
@@ -21,7 +23,7 @@ type Moment struct {
 }
 
 // noteFinding adds the moments of a checker of the history.
-func (j *judge) noteFinding(check string, f linearizability.Finding) {
+func (j *judge) noteFinding(ctx context.Context, check string, f linearizability.Finding) {
 	evidence, _ := f.Evidence.(judging.Result)
 	switch {
 	case f.Verdict != Fail:
@@ -30,6 +32,9 @@ func (j *judge) noteFinding(check string, f linearizability.Finding) {
 			if k.Explanation != nil {
 				j.noteShown(Moment{Check: check, Key: k.Key, Explanation: *k.Explanation})
 			}
+		}
+		for _, v := range diagnosis.Separate(ctx, j.diagnosed(), *f.Report) {
+			j.noteShown(Moment{Check: check, Kind: string(v.Symptom), Key: v.Key, Explanation: v.Explanation})
 		}
 	case len(evidence.Firsts) > 0:
 		for _, v := range evidence.Firsts {

@@ -66,6 +66,8 @@ type Record struct {
 
 	Written linearizability.Counts `json:"written"` // operations that the recorder has counted
 	Failed  Failures               `json:"failed"`  // what went wrong in the lab
+
+	samples map[string][]harness.Sample // of each node
 }
 
 // Failures describes what went wrong in the lab. An empty text means that nothing did.
@@ -188,5 +190,6 @@ func (r *Record) ReadFiles(dir string) {
 	}
 
 	r.NodeLogs = readNodeLogs(dir, r.Logged, r.LoggedBefore, r.Faults)
+	r.samples, _ = harness.ReadSamples(dir) // they only tell violations apart, and the report names a damaged file
 	r.Asserted = readAssertions(filepath.Clean(dir))
 }

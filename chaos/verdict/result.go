@@ -8,6 +8,7 @@ import (
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/application"
+	"raftlab/chaos/internal/diagnosis"
 	"raftlab/chaos/internal/overload"
 	"raftlab/harness"
 	"raftlab/linearizability"
@@ -32,6 +33,9 @@ type Result struct {
 	Moments      []Moment          // the earliest first
 	Drawings     []string          // for each failing key, or else for one that passed: the path of its drawing, or why the drawing failed
 	Undrawn      int               // number of failing keys without a drawing
+
+	Exits      []diagnosis.Exit      // the nodes that have ended by themselves
+	Exceptions []diagnosis.Exception // in the logs of a cluster, unless the run has passed
 }
 
 // Summary is the content of run.json.
@@ -135,13 +139,16 @@ type checks struct {
 	Bugs       map[string]string                  `json:"bugs_in_logs,omitempty"`
 	Errors     map[string]string                  `json:"server_errors,omitempty"`
 	Moments    []Moment                           `json:"moments,omitempty"`
+	Exits      []diagnosis.Exit                   `json:"exits,omitempty"`
+	Exceptions []diagnosis.Exception              `json:"exceptions,omitempty"`
 }
 
 // Write writes run.json and check.json.
 func (r Result) Write(dir *harness.RunDir) error {
 	return errors.Join(dir.WriteJSON(summaryFile, r.Summary),
 		dir.WriteJSON(checksFile, checks{r.Verdict, r.Checks, r.Linearizable, r.LogOrder, r.Observed, r.Missed,
-			r.Evidence.Violation, r.Evidence.Violations, r.Evidence.Sentences, r.Cause, r.Violated, r.Bugs, r.ServerErrors, r.Moments}))
+			r.Evidence.Violation, r.Evidence.Violations, r.Evidence.Sentences, r.Cause, r.Violated, r.Bugs, r.ServerErrors, r.Moments,
+			r.Exits, r.Exceptions}))
 }
 
 // FileError is an error of ReadResult: the file cannot be read.
@@ -181,6 +188,8 @@ func ReadResult(dir string) (r Result, err error) {
 	r.Bugs = c.Bugs
 	r.ServerErrors = c.Errors
 	r.Moments = c.Moments
+	r.Exits = c.Exits
+	r.Exceptions = c.Exceptions
 	return r, err
 }
 

@@ -161,6 +161,9 @@ func (r Result) Lines() []string {
 	}
 
 	lines = append(lines, checked)
+	for _, e := range r.Exceptions {
+		lines = append(lines, "logged  "+e.String())
+	}
 	if r.Speed != nil && r.Speed.Slow() {
 		lines = append(lines, "speed   "+r.Speed.String())
 	}

@@ -63,6 +63,15 @@ func TimedLog(run, node string, zero time.Time) (lines []LogLine) {
 	return lines
 }
 
+// UntimedLog returns all lines of a log, each with the time zero.
+func UntimedLog(run, node string) (lines []LogLine) {
+	log, _ := harness.ReadFile(run, filepath.Join("nodes", node, "log")) // the check of the logs reports an error
+	for line := range bytes.Lines(log) {
+		lines = append(lines, LogLine{Text: strings.TrimSpace(mask.Plain(string(line)))})
+	}
+	return lines
+}
+
 // stamp matches a time of RFC 3339, and the usual variants of it in logs. A time in whole seconds is too coarse.
 var stamp = regexp.MustCompile(`(\d{4})[-/](\d\d)[-/](\d\d)[T ](\d\d:\d\d:\d\d)[.,](\d+)(?:Z|([+-]\d\d):?(\d\d))?`)
 

@@ -64,3 +64,14 @@ func withoutLastRestart(run schedule.Schedule) schedule.Schedule {
 	}
 	return shorter
 }
+
+// withCrashes returns the schedule with a crash in place of each power cut.
+func withCrashes(run schedule.Schedule) schedule.Schedule {
+	run.Events = slices.Clone(run.Events)
+	for i, e := range run.Events {
+		if e.Fault.Kind == fault.PowerCut {
+			run.Events[i].Fault = fault.Fault{Kind: fault.Crash, Target: e.Fault.Target}
+		}
+	}
+	return run
+}

@@ -43,12 +43,9 @@ func TestTheSummarySaysWhetherAFindingAppearedWithOrdinaryBuilds(t *testing.T) {
 				return r, ctx.Err()
 			}
 		})
-		var terminal strings.Builder
-		s.Print(&terminal, dir)
-		for _, text := range []string{read(t, dir, summary.PageFile), strings.Join(strings.Fields(terminal.String()), " ")} {
-			if s.Verdict != verdict.Fail || !strings.Contains(strings.ReplaceAll(text, `\`, ""), c.want) {
-				t.Errorf("want FAIL and %q, got:\n%s", c.want, text)
-			}
+		text := read(t, dir, summary.PageFile)
+		if s.Verdict != verdict.Fail || !strings.Contains(strings.ReplaceAll(text, `\`, ""), c.want) {
+			t.Errorf("want FAIL and %q, got:\n%s", c.want, text)
 		}
 	}
 }

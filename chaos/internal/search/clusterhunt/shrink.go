@@ -85,7 +85,10 @@ func (s *shrinking) begin(ctx context.Context, repeats bool) stage {
 
 // shrink searches for a smaller run as long as the hunt can afford it. `raftlab shrink` can continue from the result.
 func (s *shrinking) shrink(ctx context.Context) {
-	err := s.reduce(ctx)
+	err := s.keepPower(ctx)
+	if err == nil {
+		err = s.reduce(ctx)
+	}
 	if len(s.accepted) > 0 && (err == nil || errors.Is(err, errSpent)) {
 		err = errors.Join(err, s.cutAgain(ctx))
 	}
@@ -177,6 +180,22 @@ func (s *shrinking) dropAllFaults(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// keepPower tries a crash in place of each power cut. If that suffices, the variant has nothing to do with durability.
+func (s *shrinking) keepPower(ctx context.Context) error {
+	c := s.smallest
+	c.Schedule = withCrashes(c.Schedule)
+
+	s.Lock()
+	_, mayCrash := s.Summary.Faults[string(fault.Crash)]
+	s.Unlock()
+	if !mayCrash || c.Schedule.Validate() != nil {
+		return nil
+	}
+
+	_, err := s.try(ctx, c)
+	return err
 }
 
 // reduce tries the candidates of a Shrinker. The last restart goes first, because the Shrinker would try to keep only the latest faults.
@@ -300,7 +319,7 @@ func (s *shrinking) test(ctx context.Context, c schedule.Candidate) (bool, error
 	if !shown && !v.merged && s.hasSameViolation(o) {
 		s.transfer(v, o)
 	}
-	if o.Tests(v.Checks) && !v.failure.Recurs(o.Symptoms) {
+	if o.Tests(v.Checks) && !v.failure.Recurs(o.Symptoms) && !slices.ContainsFunc(o.Symptoms, isVague) {
 		s.passed = append(s.passed, c.Schedule)
 	}
 
@@ -312,6 +331,9 @@ func (s *shrinking) test(ctx context.Context, c schedule.Candidate) (bool, error
 	}
 	return shown, nil
 }
+
+// isVague reports whether a symptom may be that of the variant, although the record does not prove it.
+func isVague(s failure.Symptom) bool { return s.Diagnosed().Vague() }
 
 // isSame reports whether a run can be the example of the variant.
 func (s *shrinking) isSame(o *hunt.Outcome) bool {

@@ -14,9 +14,11 @@ import (
 	"maps"
 	"math"
 	"slices"
+	"strings"
 	"time"
 
 	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/diagnosis"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/verdict"
 	"raftlab/linearizability"
@@ -37,6 +39,30 @@ func (s Symptom) Name() string {
 		return s.Check.Name
 	}
 	return s.Check.Name + ": " + s.Kind
+}
+
+// ofRegisters begins the names of the symptoms that package diagnosis tells apart.
+const ofRegisters = "linearizable: "
+
+// Diagnosed returns the kind in the name of such a symptom, and nothing for any other name.
+func Diagnosed(name string) diagnosis.Symptom {
+	kind, found := strings.CutPrefix(name, ofRegisters)
+	if !found {
+		return ""
+	}
+	return diagnosis.Symptom(kind)
+}
+
+// Diagnosed returns the kind of a violation in a history of registers, or nothing.
+func (s Symptom) Diagnosed() diagnosis.Symptom { return Diagnosed(s.Name()) }
+
+// Accepts reports whether a team that knows one symptom has accepted another. "linearizable: stale-read" stands for each kind of stale
+// read. Any known bug of a history may be behind a vague symptom.
+func Accepts(known, name string) bool {
+	kind := Diagnosed(name)
+	isStaleRead := Diagnosed(known) == diagnosis.Symptom(linearizability.StaleRead) && kind.Independent() && !kind.Loses()
+
+	return known == name || isStaleRead || kind.Vague() && Diagnosed(known) != ""
 }
 
 // Coincides reports whether two runs have shown their symptoms at the same moment, and with the same operations.
@@ -92,6 +118,7 @@ func symptomsOf(c verdict.Check, r verdict.Result, hasEvidence bool) Failure {
 		return Symptom{Check: c, Kind: string(pattern), Reason: whole.Reason}
 	}
 	title := cmp.Or(r.Application, r.BesideCluster).Title(c.Name)
+	separated := separatedOf(c, r)
 
 	switch {
 	case title != "":
@@ -102,6 +129,10 @@ func symptomsOf(c verdict.Check, r verdict.Result, hasEvidence bool) Failure {
 		return withMessages(whole, r.Bugs)
 	case c.Name == verdict.ServerErrorsCheck:
 		return withMessages(whole, r.ServerErrors)
+	case c.Name == verdict.HealedCheck:
+		return append(exitsOf(c, r.Exits), whole)
+	case len(separated) > 0:
+		return separated
 	case hasEvidence && len(r.Evidence.Sentences) > 0:
 		kinds := kindsOf(c, r.Evidence.Sentences)
 		slices.SortStableFunc(kinds, func(a, b Symptom) int { return firstMoment(a, r.Moments) - firstMoment(b, r.Moments) })
@@ -114,6 +145,38 @@ func symptomsOf(c verdict.Check, r verdict.Result, hasEvidence bool) Failure {
 		return Failure{kind(linearizability.LostWrite), whole}
 	}
 	return Failure{whole}
+}
+
+// separatedOf returns the symptoms that package diagnosis has told apart in a history of registers, those with lost writes first.
+func separatedOf(c verdict.Check, r verdict.Result) Failure {
+	var losses, others Failure
+	for _, m := range r.Moments {
+		s := Symptom{Check: c, Kind: m.Kind, Reason: humanize.Printable(c.Name + ": " + m.Key + ": " + m.Sentence)}
+		switch {
+		case m.Check != c.Name || s.Diagnosed() == "":
+		case s.Diagnosed().Loses():
+			losses = append(losses, s)
+		default:
+			others = append(others, s)
+		}
+	}
+
+	onlyFinalReadsShowLoss := len(others) > 0 && len(losses) == 0 && len(r.Missed.Lost) > 0
+	if onlyFinalReadsShowLoss {
+		losses = Failure{{Check: c, Kind: string(diagnosis.LostWrite), Reason: c.Name + ": " + c.Reason}}
+	}
+	return append(losses, others...)
+}
+
+// exitsOf returns a kind for each last line of dead nodes. A panic has a check of its own.
+func exitsOf(c verdict.Check, exits []diagnosis.Exit) Failure {
+	reasons := map[string]string{}
+	for _, exit := range slices.Backward(exits) {
+		if exit.Kind() != "" && !fault.ReportsBug.MatchString(exit.Line) {
+			reasons[exit.Kind()] = c.Name + ": " + exit.Node + " ended by itself, after it logged: " + exit.Line
+		}
+	}
+	return kindsOf(c, reasons)
 }
 
 // withMessages adds a kind for each message. The whole check comes first, because a message may differ in a repetition.
@@ -182,7 +245,7 @@ func (s Symptom) recursAs(other Symptom) bool {
 	// The runs of db393ea3 and earlier have no classes, and count an old gap as a repeated event.
 	renamed := s.Check.Class == "" && s.Kind == "repeated-event" && other.Kind == "old-gap"
 
-	return s.Check.Name == other.Check.Name && (s.Kind == "" || s.Kind == other.Kind || renamed)
+	return s.Check.Name == other.Check.Name && (s.Kind == "" || s.Kind == other.Kind || renamed || s.Diagnosed().Vague())
 }
 
 // Excused returns the checks of a run that have failed, but whose verdict is not FAIL because the lab or a fault may be to blame.

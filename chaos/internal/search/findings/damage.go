@@ -18,7 +18,7 @@ const ReplicasDiffer = "replicas differ"
 const (
 	converged  = "converged"
 	finalReads = "final reads"
-	healed     = "everything healed" // fails if a node has ended by itself, or does not start again
+	healed     = verdict.HealedCheck // fails if a node has ended by itself, or does not start again
 )
 
 var replicaChecks = []string{string(harness.EqualStateHash), verdict.CopiesCheck, converged}
@@ -58,19 +58,24 @@ func replicaSigns(symptoms failure.Failure) failure.Failure {
 	return signs
 }
 
-// isWrongAnswer reports whether operations of clients contradict each other. An error that a server returns is no such answer.
+// isWrongAnswer reports whether operations of clients contradict each other, as they may after any damage. An error that a server
+// returns is no such answer.
 func isWrongAnswer(s failure.Symptom) bool {
-	return s.Check.Is(verdict.Safety) && len(s.Moment.Operations) > 0 && s.Check.Name != verdict.ServerErrorsCheck
+	contradicts := s.Check.Is(verdict.Safety) && len(s.Moment.Operations) > 0 && s.Check.Name != verdict.ServerErrorsCheck
+	return contradicts && !s.Diagnosed().Independent()
 }
 
 func isPanic(s failure.Symptom) bool { return s.Check.Name == verdict.PanicsCheck }
 
-// fatalPanic returns the panic that explains a symptom: it has left a node down, so that clients have waited.
-func fatalPanic(symptom failure.Symptom, all failure.Failure) (cause failure.Symptom, found bool) {
+// isExit reports whether the symptom is the last line of a dead node.
+func isExit(s failure.Symptom) bool { return s.Check.Name == healed && s.Kind != "" }
+
+// fatalCause returns the panic or the exit that explains a symptom: it has left a node down, so that clients have waited.
+func fatalCause(symptom failure.Symptom, all failure.Failure) (cause failure.Symptom, found bool) {
 	isDowntime := symptom.Name() == healed || symptom.Check.Is(verdict.Waiting, verdict.Recovery)
 	nodeIsDown := slices.Contains(all.Names(), healed)
 
-	i := slices.IndexFunc(all, isPanic)
+	i := slices.IndexFunc(all, func(s failure.Symptom) bool { return isPanic(s) || isExit(s) })
 	if !isDowntime || !nodeIsDown || i < 0 {
 		return cause, false
 	}

@@ -6,6 +6,8 @@
 //  2. A symptom without a finding is a consequence if damaged data or a panic in its run explains it, or if the first run of another
 //     finding had both.
 //  3. The other symptoms of a run begin one new finding together, but a panic never shares one with another violation of safety.
+//  4. A symptom that names its bug, such as a read at a deposed leader or the last line of a dead node, is never a consequence.
+//  5. A vague symptom of a history counts for a finding with a precise one, if there is any.
 //
 // A symptom is a failed check, or a kind of violation within a check: see package failure. A consequence is only a guess about one run.
 // As soon as a run shows it without its cause, it gets a finding of its own. A finding that needs no fault can appear in any run, so it
@@ -20,7 +22,7 @@
 //	}
 //
 // A variant stands for each run that has at least its conditions, so such a run is only counted. Shrinking takes conditions away, and
-// Set.Merge then removes the variants for which another one stands. The best variant is the example, which the user sees first.
+// Set.Merge then removes the variants for which another one stands. The mildest variant is the example, which the user sees first.
 //
 // Whether a variant counts against the system is another question. Package clusterhunt answers it, and this package only reads the Status.
 package findings

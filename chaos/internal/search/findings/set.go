@@ -60,6 +60,21 @@ func (s *Set[V]) Find(symptom string) *Finding[V] {
 	return nil
 }
 
+// explaining returns the finding for which the runs with a vague symptom count, or nil.
+func (s *Set[V]) explaining(symptom string) *Finding[V] {
+	if !failure.Diagnosed(symptom).Vague() {
+		return nil
+	}
+
+	for _, f := range s.Findings {
+		kind := failure.Diagnosed(f.Symptom)
+		if kind != "" && !kind.Vague() || f.Symptom == ReplicasDiffer {
+			return f
+		}
+	}
+	return nil
+}
+
 // Placement says what has become of a run.
 type Placement int
 
@@ -72,11 +87,13 @@ const (
 
 // Add adds a part of a run, and returns the variant for which it counts. This is the run itself if it is a new finding or a new variant.
 func (s *Set[V]) Add(part Part, run V) (V, Placement) {
+	if precise := s.explaining(part.Symptom); precise != nil {
+		return precise.Example(), Covered
+	}
+
 	f := s.Find(part.Symptom)
 	if f == nil {
-		s.numbered++
-		f = &Finding[V]{Number: s.numbered, Symptom: part.Symptom, Variants: []V{run}, consequences: part.consequences}
-		s.Findings = append(s.Findings, f)
+		s.begin(part, run)
 		return run, NewFinding
 	}
 
@@ -91,14 +108,25 @@ func (s *Set[V]) Add(part Part, run V) (V, Placement) {
 	return run, NewVariant
 }
 
+func (s *Set[V]) begin(part Part, run V) *Finding[V] {
+	s.numbered++
+	f := &Finding[V]{Number: s.numbered, Symptom: part.Symptom, Variants: []V{run}, consequences: part.consequences}
+	s.Findings = append(s.Findings, f)
+	return f
+}
+
 // Merged is a variant that was removed, and the one that stands for it.
 type Merged[V Variant] struct{ Removed, Into V }
 
 // Merge removes each variant for which another one stands. Of two that stand for each other, the better example stays.
 func (s *Set[V]) Merge() (merged []Merged[V]) {
-	for _, f := range s.Findings {
+	for _, f := range slices.Clone(s.Findings) {
+		precise := s.explaining(f.Symptom)
 		for _, variant := range slices.Backward(f.Ranked()) {
-			if covering, found := f.Covering(variant, variant.Traits()); found {
+			if precise != nil {
+				s.remove(f, variant)
+				merged = append(merged, Merged[V]{Removed: variant, Into: precise.Example()})
+			} else if covering, found := f.Covering(variant, variant.Traits()); found {
 				f.remove(variant)
 				merged = append(merged, Merged[V]{Removed: variant, Into: covering})
 			}
@@ -154,6 +182,5 @@ func (s *Set[V]) Narrow(f *Finding[V], variant V, symptoms failure.Failure) *Fin
 		other.Variants = append(other.Variants, variant)
 		return other
 	}
-	s.Add(part, variant)
-	return s.Find(part.Symptom)
+	return s.begin(part, variant)
 }

@@ -20,6 +20,11 @@ func (p Part) isSafety() bool { return len(p.Symptoms.Of(verdict.Safety)) > 0 }
 
 func (p Part) isPanic() bool { return isPanic(p.Symptoms[0]) }
 
+// standsAlone reports whether the symptom names its bug so well that it shares no finding with another violation.
+func (p Part) standsAlone() bool {
+	return failure.Diagnosed(p.Symptom).Independent() || isExit(p.Symptoms[0])
+}
+
 // Split divides the symptoms of a run among the findings. The parts for new findings come last. Of equally grave new symptoms, the first
 // one names such a finding.
 func (s *Set[V]) Split(symptoms failure.Failure) []Part {
@@ -34,17 +39,19 @@ func (s *Set[V]) Split(symptoms failure.Failure) []Part {
 		}
 	}
 
-	var unexplained []Part
+	var alone, unexplained []Part
 	for _, part := range unknown {
 		cause := slices.IndexFunc(known, func(cause Part) bool { return s.causes(cause, part) })
 		if cause >= 0 {
 			known[cause].Symptoms = append(known[cause].Symptoms, part.Symptoms...)
+		} else if part.standsAlone() {
+			alone = append(alone, part)
 		} else {
 			unexplained = append(unexplained, part)
 		}
 	}
 
-	return append(known, newFindings(unexplained, damage)...)
+	return slices.Concat(known, alone, newFindings(unexplained, damage))
 }
 
 // newFindings joins the parts that no finding explains. A panic names its place in the code, so no other violation may take its title.
@@ -143,7 +150,7 @@ func (s *Set[V]) nameOf(symptom failure.Symptom, all failure.Failure, damage dam
 		return damage.name, true
 	}
 
-	if cause, found := fatalPanic(symptom, all); found {
+	if cause, found := fatalCause(symptom, all); found {
 		if name, named := s.nameOf(cause, all, damage); named {
 			return name, true
 		}

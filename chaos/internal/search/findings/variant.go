@@ -19,6 +19,7 @@ type Traits struct {
 	Excused bool // it has a long wait for which the system may not be to blame
 	Inexact bool // it comes from real time, although the hunt is in virtual time, whose runs repeat exactly
 	Shrunk  bool // shrinking has shown that it needs its faults
+	Harsh   bool // it has a fault that only some systems promise to survive
 }
 
 // Status says how sure a hunt is that the system is to blame. A larger one is surer.
@@ -58,8 +59,9 @@ func (c Conditions) Within(other Conditions) bool {
 // standsFor reports whether the other variant of the same finding tells nothing new.
 func (t Traits) standsFor(other Traits) bool {
 	lessExact := t.Inexact && !other.Inexact
+	harsher := t.Harsh && !other.Harsh
 
-	return t.decides(other) && t.Within(other.Conditions) && !lessExact
+	return t.decides(other) && t.Within(other.Conditions) && !lessExact && !harsher
 }
 
 // decides reports whether the other variant cannot change the verdict any more. Until then, each long wait needs repetitions of its own.
@@ -90,6 +92,8 @@ func compare(a, b Traits) int {
 	return cmp.Or(
 		cmp.Compare(b.Status, a.Status),
 		prefer(!a.Inexact, !b.Inexact),
+		prefer(!a.Harsh, !b.Harsh),
 		prefer(a.Shrunk, b.Shrunk),
+		prefer(a.Shrunk && len(a.Faults) < len(b.Faults), b.Shrunk && len(b.Faults) < len(a.Faults)),
 	)
 }

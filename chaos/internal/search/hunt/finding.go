@@ -97,6 +97,9 @@ func (o *Outcome) CountAsOrdinary(f *summary.Finding, symptoms failure.Failure) 
 func Narrate(f *summary.Finding, symptoms failure.Failure) {
 	otherCheck := func(s failure.Symptom) bool { return s.Check.Name != symptoms[0].Check.Name }
 	first := slices.DeleteFunc(symptoms.ByTime(), otherCheck)[0]
+	if named := symptoms.Only([]string{f.Symptom}); len(named) > 0 && named[0].Diagnosed().Loses() {
+		first = named[0]
+	}
 
 	var story report.Story
 	if run, err := report.Read(f.Dir); err == nil { // otherwise the title has only the checks
@@ -106,6 +109,7 @@ func Narrate(f *summary.Finding, symptoms failure.Failure) {
 	f.Title = cmp.Or(first.Title, story.Headline)
 	f.Commands = story.Commands
 	f.Log = story.Log
+	f.Diagnosis = story.Diagnosis
 	f.Facts = nil
 	for _, fact := range story.Facts {
 		f.Facts = append(f.Facts, fact.Label+": "+fact.Text)

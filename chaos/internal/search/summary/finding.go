@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/diagnosis"
 	"raftlab/chaos/internal/search/findings"
 )
 
@@ -57,6 +58,8 @@ type Finding struct {
 	Commands []string `json:"commands,omitempty"`
 	Log      []string `json:"log,omitempty"`
 
+	Diagnosis diagnosis.Diagnosis `json:"diagnosis,omitzero"` // only for a cluster
+
 	// The next fields are only for an application.
 	Standing  Standing   `json:"standing,omitempty"`  // see ledger.Standing; empty in the hunts up to 7b0146f0
 	Alone     bool       `json:"alone,omitempty"`     // the first of the entries has shown it alone in a fresh copy
@@ -90,6 +93,7 @@ func (f *Finding) Traits() findings.Traits {
 		Excused:    f.Excuse != "",
 		Inexact:    f.OnlyOrdinary,
 		Shrunk:     f.faultsProven(),
+		Harsh:      f.Promise != "",
 	}
 }
 

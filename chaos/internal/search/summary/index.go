@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"raftlab/chaos/internal/diagnosis"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/search/swarm"
 	"raftlab/chaos/internal/sequence"
@@ -60,6 +61,7 @@ type shownFinding struct {
 	Anchor, Title, Reason, Evidence string
 	Confirmed                       bool
 	Diagrams                        template.HTML
+	Diagnosis                       diagnosis.Diagnosis
 	Facts, Log, Commands            []string
 	Run                             string // its directory
 	Others                          []OtherRun
@@ -102,7 +104,7 @@ func (page *index) addFindings() error {
 
 		shown := shownFinding{
 			Anchor: findingAnchor(i), Title: humanize.Printable(f.Heading()), Reason: humanize.Shorten(f.Reason, 12*LineMax),
-			Evidence: f.Evidence(), Confirmed: f.Confirmed(), Diagrams: diagrams,
+			Evidence: f.Evidence(), Confirmed: f.Confirmed(), Diagrams: diagrams, Diagnosis: f.Diagnosis,
 			Facts: slices.Concat(f.Facts, f.Commands), Log: f.Log, Commands: f.commands(), Run: f.Dir, Others: slices.Clone(f.Below),
 		}
 		if f.FirstDir != f.Dir {

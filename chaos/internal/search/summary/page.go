@@ -123,7 +123,7 @@ type detail int
 
 const (
 	brief        detail = iota // its title, its reason, its evidence, the command that repeats it, and its report
-	withVariants               // and a line for each run below it
+	withVariants               // and its story, its likely causes, and a line for each run below it
 	full                       // and the moment of the violation, further commands, and the schedule
 )
 
@@ -181,6 +181,9 @@ func (f *Finding) section(level detail) string {
 	fmt.Fprintf(&b, "\n## %s\n\n%s\n\n", markdown(f.Heading()), markdown(humanize.Shorten(f.Reason, reasonMax)))
 	if f.Step != nil {
 		b.WriteString(f.Step.diagram("    ") + "\n")
+	}
+	if level >= withVariants {
+		b.WriteString(f.explanation())
 	}
 	if level == full {
 		b.WriteString(f.moment())
@@ -365,23 +368,7 @@ func paragraph(stdout io.Writer, label, text string) {
 
 func (s *Summary) printCluster(stdout io.Writer) {
 	for _, f := range s.Findings {
-		fmt.Fprintf(stdout, "\n%s\n", humanize.Printable(f.Heading()))
-		paragraph(stdout, "", humanize.Shorten(f.Reason, 3*LineMax))
-		if len(f.Commands) > 0 {
-			paragraph(stdout, "", f.Commands[len(f.Commands)-1])
-		}
-		paragraph(stdout, "", f.Evidence())
-		for _, v := range f.Variants {
-			paragraph(stdout, "", v.circumstances()+".")
-		}
-
-		if f.Dir != "" {
-			fmt.Fprintf(stdout, "report  %s\n", filepath.Join(f.Dir, report.FileName))
-		}
-		fmt.Fprintf(stdout, "repeat  %s\n", f.Repeat)
-		if f.Dir != "" && f.Confirmed() {
-			fmt.Fprintf(stdout, "try fix %s\n", f.fixCommand(f.Dir))
-		}
+		fmt.Fprintf(stdout, "\n%s\n", strings.Join(f.consoleLines(), "\n"))
 	}
 
 	fmt.Fprintln(stdout)

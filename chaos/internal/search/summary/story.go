@@ -9,6 +9,7 @@ import (
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/search/failure"
 	"raftlab/internal/sets"
 )
 
@@ -184,7 +185,7 @@ func (f *Finding) advice() (sentences []string) {
 	}
 
 	switch {
-	case f.Promise == "" || !f.Confirmed():
+	case !f.needsPromise() || !f.Confirmed():
 	case len(f.Faults) > 1 && !f.faultsProven():
 		sentences = append(sentences, fmt.Sprintf(
 			"One fault needs the promise %s; hunt with --not-promised %[1]s to see whether the others suffice.", f.Promise))
@@ -192,6 +193,33 @@ func (f *Finding) advice() (sentences []string) {
 		sentences = append(sentences, "If the system does not promise this, set not-promised: "+f.Promise+".")
 	}
 	return sentences
+}
+
+// needsPromise reports whether each variant has a fault that needs the promise of the example. Lost data explains no symptom that has a bug
+// of its own, such as a read at a new leader: the fault has only caused an election.
+func (f *Finding) needsPromise() bool {
+	showsWithout := func(v *Finding) bool { return v.Confirmed() && v.Promise != f.Promise }
+	onlyElection := failure.Diagnosed(f.Symptom).Independent() && f.Promise != "clocks"
+
+	return f.Promise != "" && !onlyElection && !slices.ContainsFunc(f.Variants, showsWithout)
+}
+
+// explanation returns the part of the page with the story and the likely causes.
+func (f *Finding) explanation() string {
+	var b strings.Builder
+	for _, line := range f.Diagnosis.StoryLines() {
+		fmt.Fprintf(&b, "    %s\n", humanize.Printable(humanize.Shorten(line, LineMax)))
+	}
+	if b.Len() > 0 {
+		b.WriteString("\n")
+	}
+
+	label := "Likely cause"
+	for _, cause := range f.Diagnosis.Causes {
+		fmt.Fprintf(&b, "**%s:** %s\n\n", label, markdown(cause.String()+" "+cause.Fix))
+		label = "Or"
+	}
+	return b.String()
 }
 
 // moment returns the part of the page that shows the operations, the faults, the roles, the commands and the logs at the violation.
@@ -209,7 +237,7 @@ func (f *Finding) moment() string {
 	}
 
 	if len(f.Log) > 0 {
-		b.WriteString("The nodes logged until the violation:\n\n")
+		b.WriteString("The rarest log lines of that time:\n\n")
 		for _, line := range f.Log {
 			fmt.Fprintf(&b, "    %s\n", humanize.Printable(humanize.Shorten(line, LineMax)))
 		}

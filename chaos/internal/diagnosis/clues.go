@@ -1,0 +1,210 @@
+package diagnosis
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"raftlab/harness"
+)
+
+// clue is a set of things that the record shows in the time of a story.
+type clue uint64
+
+// What the faults did.
+const (
+	restarted clue = 1 << iota
+	lostPower
+	tornWrite
+	betweenFiles // a node was killed at a rename
+	damagedFile
+	diskFailed
+	cutOff
+	paused
+	lateRequest
+	lateReply
+	wrongClock
+	changedMembers
+	overlappingChanges // a leader was asked for a second change before it could commit the first
+	earlyChange        // a leader was asked for a change before its first commit
+
+	// What the nodes did.
+	tornBefore       // a node restarted that had recovered from a torn write before
+	leaderChanged    // the story has several leaders
+	sharedTerm       // two of them led one term
+	oldLeaderWon     // a deposed leader was elected again, although another had led in between
+	alternation      // two nodes led in turn, each of them twice
+	splitBrain       // a deposed leader went on acknowledging writes
+	ackedAlone       // the node that acknowledged the write was cut off from all others
+	rejoinedWrong    // a deposed leader applied nothing on its own, but differs as a follower
+	tookSnapshot     // a node's snapshot jumped past its applied index, so it came from the leader
+	stateWentBack    // the applied index of a node fell without a restart
+	readsExpired     // the deposed leader later refused reads, although it still took itself for the leader
+	failedToStart    // the dead node never answered after a restart
+	endlessException // see incident.stuckAt
+)
+
+func (c clue) has(all clue) bool { return c&all == all }
+
+func (c clue) given(shown bool) clue {
+	if !shown {
+		return 0
+	}
+	return c
+}
+
+var raftWords = regexp.MustCompile(`(?i)\braft\b|append_?entries|request_?vote|\bterm[ =:"]+\d`)
+
+// usesRaft reports whether the name of the system, its status or its logs have words of Raft. A role and a term alone do not count, because
+// the client of any database with a primary reports them.
+func (r Run) usesRaft() bool {
+	ofRaft := func(s harness.Sample) bool { return s.Status != nil && strings.Contains(s.Status.Role, "candidate") }
+	for _, samples := range r.Samples {
+		if slices.ContainsFunc(samples, ofRaft) {
+			return true
+		}
+	}
+
+	for _, log := range r.Logs {
+		for _, line := range log[:min(len(log), tailLines)] {
+			if raftWords.MatchString(line.Text) {
+				return true
+			}
+		}
+	}
+	return strings.Contains(strings.ReplaceAll(strings.ToLower(r.System), "raftlab", ""), "raft")
+}
+
+func (c *incident) clues() clue {
+	_, stuck := c.stuckAt()
+	all := c.cluesOfFaults() | c.cluesOfLeaders() | c.cluesOfStates() | endlessException.given(stuck)
+
+	if c.Exit != nil {
+		_, failed := c.failedRestart()
+		all |= failedToStart.given(failed)
+	}
+	if m := c.missed; m != nil {
+		all |= readsExpired.given(c.refusedReadsAfter(m.wrong)) | ackedAlone.given(c.acknowledgedAlone(m.write))
+	}
+	return all
+}
+
+func (c *incident) cluesOfFaults() (all clue) {
+	for _, e := range c.events {
+		if !e.overlaps(c.window.From, c.window.To) {
+			continue
+		}
+
+		wasTorn := func(node string) bool { return c.happened(tornWrite, node, 0, e.From-1) }
+		all |= e.clues | tornBefore.given(e.clues.has(restarted) && slices.ContainsFunc(e.nodes, wasTorn))
+	}
+	return all
+}
+
+// sampleLag is the time in which the lab sees a new role.
+const sampleLag = 150 * time.Millisecond
+
+// leaders returns the leader at the start of the story, and the later ones.
+func (c *incident) leaders() []harness.Election {
+	first := c.leaderAt(c.window.From)
+	return slices.DeleteFunc(slices.Clone(c.elections), func(e harness.Election) bool {
+		return e.At < first.At || e.At > c.window.To+sampleLag
+	})
+}
+
+func (c *incident) cluesOfLeaders() (all clue) {
+	leaders := c.leaders()
+	for i, e := range leaders {
+		_, wroteOn := c.writeAfterDeposal(e.Term)
+		all |= splitBrain.given(wroteOn) | sharedTerm.given(c.leaderOf(e.Term) != e)
+		if i == 0 {
+			continue
+		}
+
+		cameBack := c.isComeback(e)
+		all |= leaderChanged | oldLeaderWon.given(cameBack) | alternation.given(cameBack && i > 1 && c.isComeback(leaders[i-1]))
+	}
+	return all
+}
+
+// isComeback reports whether the leader before the last one was elected again, without having followed the last one.
+func (t *timeline) isComeback(e harness.Election) bool {
+	i := slices.Index(t.elections, e)
+	if i < 2 || t.elections[i-2].Node != e.Node || t.elections[i-1].Node == e.Node {
+		return false
+	}
+
+	between := t.elections[i-1]
+	var own uint64
+	for _, s := range t.Samples[e.Node] {
+		switch {
+		case s.Status == nil || s.At >= e.At:
+		case s.Status.Term < between.Term:
+			own = max(own, s.Status.Applied)
+		case s.Status.Applied > own:
+			return false
+		}
+	}
+	return true
+}
+
+func (c *incident) cluesOfStates() (all clue) {
+	last := map[string]harness.Sample{}
+	for _, s := range c.reports {
+		before, known := last[s.Node]
+		last[s.Node] = s
+		if !known || s.At < c.window.From || s.At > c.window.To || !slices.Contains(c.nodes, s.Node) {
+			continue
+		}
+
+		sameProcess := s.At-before.At <= sampleLag && !c.happened(restarted, s.Node, before.At-sampleLag, s.At)
+		all |= stateWentBack.given(sameProcess && s.Status.Applied < before.Status.Applied)
+		all |= tookSnapshot.given(c.installed(before, s))
+	}
+
+	if c.states != nil {
+		all |= rejoinedWrong.given(c.rejoined(c.states[0]) || c.rejoined(c.states[1]))
+	}
+	return all
+}
+
+// installed reports whether a follower got a snapshot that another node had long had, and that was ahead of its state.
+func (t *timeline) installed(before, now harness.Sample) bool {
+	ahead := now.Status.Snapshot > max(before.Status.Applied, before.Status.Snapshot) && before.Status.Applied > 0
+	return ahead && slices.ContainsFunc(t.reports, func(s harness.Sample) bool {
+		return s.At < before.At-sampleLag && s.Status.Snapshot == now.Status.Snapshot
+	})
+}
+
+// rejoined reports whether the sample is of a deposed leader of the story that has reached its index as a follower.
+func (c *incident) rejoined(s harness.Sample) bool {
+	deposed := func(e harness.Election) bool { return e.Node == s.Node && e.Term < s.Status.Term }
+	return s.Status.Role != leaderRole && slices.ContainsFunc(c.leaders(), deposed) && !c.LostWrites
+}
+
+// refusedReadsAfter reports whether the server of a read later failed its reads while it still led the same term.
+func (t *timeline) refusedReadsAfter(read operation) (refused bool) {
+	for _, op := range t.Operations {
+		later := isRead(op) && op.Call > read.Call && t.server(op) == t.server(read)
+		if later && t.before(op).Term == t.before(read).Term && t.calledLeader(op) && t.lastedOut(op) {
+			refused = !succeeded(op)
+		}
+	}
+	return refused
+}
+
+// lastedOut reports whether the server ran from the call to the reply.
+func (t *timeline) lastedOut(op operation) bool {
+	return !t.happened(restarted, t.server(op), op.Call, end(op)) && !t.happened(paused, t.server(op), op.Call, end(op))
+}
+
+func (t *timeline) acknowledgedAlone(write operation) bool {
+	for _, f := range t.Faults {
+		during := max(f.From, f.InForce) < write.Call && write.Return < f.To
+		if wrote(write) && during && len(f.Effect.Cut) > 0 && f.Effect.Loses(t.server(write), f.Members) && t.ledThroughout(write) {
+			return true
+		}
+	}
+	return false
+}

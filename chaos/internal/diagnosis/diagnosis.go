@@ -1,0 +1,129 @@
+// Package diagnosis explains the failed run of a cluster in the words of Raft. It reads no file and no clock, and changes no verdict.
+//
+//	for _, v := range diagnosis.Separate(ctx, run, report) {
+//		d := diagnosis.Explain(run, v)
+//	}
+//
+// Separate tells the violations of one history apart, so that a stale read hides no lost write. Explain returns a title, a story, the log
+// lines that matter, and the likely causes. The title and the story say only what the record shows. The causes are guesses: they come from
+// one table, which knows the usual bugs of Raft, and nothing about any store.
+package diagnosis
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/records"
+	"raftlab/harness"
+	"raftlab/linearizability"
+)
+
+type operation = linearizability.Operation
+
+// Run is what a run has recorded. All times are on the clock of its history.
+type Run struct {
+	System     string
+	Operations []operation // ServedBy counts only if it is the name of a node
+	Samples    map[string][]harness.Sample
+	Faults     []fault.Record
+	Logs       map[string][]records.LogLine // a line has the time zero if its time is not known
+	Exceptions []Exception
+	LostWrites bool // replies have missed writes, and no stale read explains that
+}
+
+// Symptom is a kind of violation. Those of a history appear in users' known.yml, so their names must not change.
+type Symptom string
+
+// The symptoms of a history. Separate also returns the patterns of values that no successful write explains.
+const (
+	DeposedRead   Symptom = "stale-read-at-deposed-leader"
+	NewLeaderRead Symptom = "stale-read-at-new-leader"
+	LeaderRead    Symptom = "stale-read-at-leader"
+	FollowerRead  Symptom = "stale-read-at-follower"
+	DeposedWrite  Symptom = "lost-write-at-deposed-leader"
+	LostWrite     Symptom = Symptom(linearizability.LostWrite)
+	MissedWrite   Symptom = "missed-write" // the record does not show whether the read was stale or the write is lost
+	Unordered     Symptom = Symptom(linearizability.Unordered)
+)
+
+// The symptoms of other checks.
+const (
+	TwoLeaders Symptom = "two-leaders"
+	TwoVotes   Symptom = "two-votes"
+	Diverged   Symptom = "diverged-replicas"
+	LostEntry  Symptom = "lost-entry"
+	CommitFell Symptom = "commit-fell"
+	TermFell   Symptom = "term-fell"
+	Crashed    Symptom = "crashed"
+	Stalled    Symptom = "stalled"
+)
+
+// Independent reports whether the symptom has a bug of its own, whatever else its run shows.
+func (s Symptom) Independent() bool {
+	return s == DeposedRead || s == NewLeaderRead || s == LeaderRead || s == FollowerRead || s == DeposedWrite
+}
+
+// Loses reports whether a write is gone for good.
+func (s Symptom) Loses() bool { return s == LostWrite || s == DeposedWrite }
+
+// Vague reports whether the bug behind any other symptom of a history can cause this one too.
+func (s Symptom) Vague() bool { return s == MissedWrite || s == Unordered }
+
+// Violation is one thing that went wrong.
+type Violation struct {
+	Symptom Symptom       // may be empty
+	At      time.Duration // from when on the record proves it; zero if unknown
+	Key     string
+	linearizability.Explanation
+	Exit *Exit // of the node, if the violation is that it ended by itself
+}
+
+// Diagnosis explains a violation.
+type Diagnosis struct {
+	Title  string           `json:"title,omitempty"` // empty if the record shows no more than the check says
+	Window harness.Interval `json:"window"`          // the time of the story
+	Story  []Line           `json:"story,omitempty"`
+	Log    []Line           `json:"log,omitempty"`    // the most telling line first
+	Causes []Cause          `json:"causes,omitempty"` // the likeliest first
+}
+
+// StoryLines returns the story as text.
+func (d Diagnosis) StoryLines() []string { return texts(d.Story) }
+
+// LogLines returns the log lines as text, in the order of their times.
+func (d Diagnosis) LogLines() []string {
+	return texts(slices.SortedStableFunc(slices.Values(d.Log), func(a, b Line) int { return cmp.Compare(a.At, b.At) }))
+}
+
+func texts(lines []Line) (all []string) {
+	for _, line := range lines {
+		all = append(all, line.String())
+	}
+	return all
+}
+
+// Line is a line of a story or of a log.
+type Line struct {
+	At   time.Duration `json:"at_ns,omitempty"` // zero if unknown
+	Text string        `json:"text"`
+}
+
+func (l Line) String() string {
+	if l.At == 0 {
+		return l.Text
+	}
+	return fmt.Sprintf("%.3f s  %s", l.At.Seconds(), l.Text)
+}
+
+// Explain returns the diagnosis of a violation.
+func Explain(run Run, v Violation) Diagnosis {
+	c := newIncident(newTimeline(run), v)
+	d := Diagnosis{Title: c.title, Window: c.window, Story: c.story(), Log: c.logLines()}
+	if run.usesRaft() {
+		d.Causes = likelyCauses(v.Symptom, c.clues())
+	}
+	return d
+}

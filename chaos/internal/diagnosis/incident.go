@@ -1,0 +1,311 @@
+package diagnosis
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"raftlab/chaos/internal/humanize"
+	"raftlab/harness"
+	"raftlab/linearizability"
+)
+
+const (
+	lookBack      = 5 * time.Second // the length of a story whose beginning the record does not show
+	endlessMin    = 100             // so many exceptions of one kind belong into the title of a stall
+	titleQuoteMax = 120
+	valueMax      = 16
+)
+
+// incident is a violation with what the record shows around it.
+type incident struct {
+	*timeline
+	Violation
+
+	title  string
+	window harness.Interval
+	nodes  []string // that the violation names
+	proofs []Line   // the lines of the story that show the violation
+
+	missed *miss              // nil unless a reply has missed a write
+	states *[2]harness.Sample // nil unless replicas differ; the earlier sample comes first
+}
+
+func newIncident(t *timeline, v Violation) *incident {
+	c := &incident{timeline: t, Violation: v}
+	m, isMiss := t.missOf(v)
+
+	switch {
+	case isMiss:
+		c.describeMiss(m)
+	case v.Symptom == TwoLeaders:
+		c.describeRivals()
+	case v.Symptom == Diverged:
+		c.describeStates()
+	case v.Exit != nil:
+		c.describeExit()
+	case v.Symptom == Stalled:
+		c.describeStall()
+	}
+
+	if len(c.proofs) == 0 && v.At > 0 {
+		c.prove(v.At, "", "%s", v.Sentence)
+		c.beginAt(v.At - lookBack)
+	}
+	return c
+}
+
+// prove adds a line that the story must have.
+func (c *incident) prove(at time.Duration, node, format string, args ...any) {
+	if len(c.proofs) == 0 {
+		c.window.From = at
+	}
+	c.beginAt(at)
+	c.window.To = max(c.window.To, at)
+
+	c.proofs = append(c.proofs, Line{At: at, Text: fmt.Sprintf(format, args...)})
+	if node != "" {
+		c.nodes = append(c.nodes, node)
+	}
+}
+
+func (c *incident) beginAt(at time.Duration) { c.window.From = max(0, min(c.window.From, at)) }
+
+func (c *incident) describeMiss(m miss) {
+	c.missed = &m
+	c.title = c.titleOfMiss(m)
+
+	c.proveOperation(m.write, "")
+	if m.proof.ID != m.write.ID {
+		c.proveOperation(m.proof, "")
+	}
+	c.proveOperation(m.wrong, ": wrong")
+
+	if back, cameBack := c.comeback(m); cameBack && c.Symptom.Independent() {
+		c.proveOperation(back, "")
+	}
+}
+
+func (c *incident) titleOfMiss(m miss) string {
+	switch c.Symptom {
+	case DeposedRead:
+		return "A deposed leader answered a read with stale data"
+	case DeposedWrite:
+		return "A deposed leader acknowledged a write that never took effect"
+	case LeaderRead:
+		return "The leader acknowledged a write before its own reads showed it"
+	case FollowerRead:
+		return "A read at a follower returned stale data"
+	case NewLeaderRead:
+		if c.after(m.wrong).Role == leaderRole {
+			return "A new leader answered a read with stale data"
+		}
+		return "A read returned stale data right after an election"
+	case LostWrite:
+		if wrote(m.write) {
+			return "An acknowledged write was lost"
+		}
+		return "A write that a client had already read was lost"
+	}
+
+	laterLeader := c.after(m.wrong).Role == leaderRole && c.after(m.wrong).Term > c.after(m.proof).Term
+	if c.Symptom == MissedWrite && laterLeader && wrote(m.write) && c.Pattern != linearizability.PhantomFailure {
+		return "A later leader missed an acknowledged write"
+	}
+	return ""
+}
+
+// proveOperation gives the call a line of its own if it has no reply, or if the term of its server changed before the reply.
+func (c *incident) proveOperation(op operation, remark string) {
+	node := c.server(op)
+	before, after := c.before(op), c.after(op)
+	_, sampled := c.lastReport(node, end(op))
+
+	switch {
+	case !succeeded(op):
+		c.prove(op.Call, node, "%s gets %s, whose outcome is unknown", withRole(node, before), request(op))
+	case before.Term == after.Term && before.Role == after.Role || c.calledLeader(op) && isRead(op):
+		c.prove(op.Return, node, "%s %s%s", withRole(node, before), answer(op), remark)
+	case sampled > op.Call || c.calledLeader(op):
+		c.prove(op.Call, node, "%s gets %s", withRole(node, before), request(op))
+		fallthrough
+	default: // the samples do not show the role at the reply
+		c.prove(op.Return, node, "%s %s%s", node, answer(op), remark)
+	}
+	c.beginAt(op.Call)
+}
+
+func withRole(node string, status harness.Status) string {
+	switch {
+	case status.Role == "":
+		return node
+	case status.Term == 0:
+		return fmt.Sprintf("%s (%s)", node, status.Role)
+	}
+	return fmt.Sprintf("%s (%s, term %d)", node, status.Role, status.Term)
+}
+
+func request(op operation) string {
+	value := humanize.Shorten(op.Value, valueMax)
+	switch op.Kind {
+	case linearizability.Put:
+		return fmt.Sprintf("put %s = %s", op.Key, value)
+	case linearizability.CAS:
+		return fmt.Sprintf("cas %s from %s to %s", op.Key, humanize.Shorten(op.Expect, valueMax), value)
+	}
+	return fmt.Sprintf("%s %s", op.Kind, op.Key)
+}
+
+func answer(op operation) string {
+	switch {
+	case isRead(op) && op.Got == nil:
+		return "answers " + request(op) + " with nothing"
+	case isRead(op):
+		return "answers " + request(op) + " with " + humanize.Shorten(*op.Got, valueMax)
+	case op.Kind == linearizability.CAS && !op.Swapped:
+		return "refuses " + request(op)
+	}
+	return "acknowledges " + request(op)
+}
+
+func (c *incident) describeRivals() {
+	first, second, found := c.rivals(c.At)
+	if !found {
+		return
+	}
+
+	c.title = fmt.Sprintf("Two leaders in term %d", first.Term)
+	c.prove(second.At, second.Node, "%s leads in term %d too", second.Node, second.Term)
+	c.nodes = append(c.nodes, first.Node)
+	c.beginAt(first.At - time.Second) // with its election
+}
+
+// describeStates finds the first two samples with one applied index and different hashes.
+func (c *incident) describeStates() {
+	firsts := map[uint64]harness.Sample{}
+	for _, s := range c.reports {
+		first, known := firsts[s.Status.Applied]
+		switch {
+		case s.Status.Hash == "" || s.Status.Applied == 0:
+		case !known:
+			firsts[s.Status.Applied] = s
+		case first.Status.Hash != s.Status.Hash && c.states == nil:
+			c.states = &[2]harness.Sample{first, s}
+		}
+	}
+	if c.states == nil {
+		return
+	}
+
+	if c.states[0].Node == c.states[1].Node {
+		c.title = "A replica has other data than before at one position"
+	}
+	for _, s := range c.states {
+		c.prove(s.At, s.Node, "%s has the hash %.16s at index %d", withRole(s.Node, *s.Status), s.Status.Hash, s.Status.Applied)
+	}
+	c.beginAt(c.lastAgreement())
+}
+
+// lastAgreement returns when the first of the two replicas reached the last state that both have had. A restarted node passes through its
+// states again, so only the first report of each counts.
+func (c *incident) lastAgreement() (agreed time.Duration) {
+	firsts := map[uint64]harness.Sample{}
+	for _, s := range c.reports {
+		if s.At >= c.states[1].At || s.Status.Applied >= c.states[1].Status.Applied || !slices.Contains(c.nodes, s.Node) {
+			continue
+		}
+
+		first, known := firsts[s.Status.Applied]
+		if !known {
+			firsts[s.Status.Applied] = s
+		} else if first.Node != s.Node || c.nodes[0] == c.nodes[1] {
+			agreed = max(agreed, first.At)
+		}
+	}
+	return agreed
+}
+
+// LastAnswer returns when a node answered for the last time. It prefers the samples, because a client may have used another node than the
+// lab has named.
+func (r Run) LastAnswer(node string) (at time.Duration) {
+	for _, s := range slices.Backward(r.Samples[node]) {
+		if s.Status != nil {
+			return s.At
+		}
+	}
+
+	for _, op := range r.Operations {
+		if succeeded(op) && cmp.Or(op.ServedBy, op.Node) == node {
+			at = max(at, op.Return)
+		}
+	}
+	return at
+}
+
+// failedRestart returns the restart before which the dead node has answered for the last time.
+func (c *incident) failedRestart() (event, bool) {
+	answered := c.LastAnswer(c.Exit.Node)
+	for _, e := range c.events {
+		ranUntilThen := e.overlaps(answered, answered+time.Second)
+		if e.clues.has(restarted) && slices.Contains(e.nodes, c.Exit.Node) && ranUntilThen {
+			return e, true
+		}
+	}
+	return event{}, false
+}
+
+func (c *incident) describeExit() {
+	node := c.Exit.Node
+	if restart, failed := c.failedRestart(); failed {
+		c.title = node + " does not restart"
+		c.prove(restart.To, node, "%s never answers again, and ends by itself", node)
+		c.beginAt(restart.From)
+	} else {
+		c.title = node + " ended by itself"
+		c.prove(c.LastAnswer(node), node, "%s answers for the last time", node)
+		c.beginAt(c.window.To - lookBack)
+	}
+	c.window.To += time.Second // for its last lines
+
+	if c.Exit.Line != "" {
+		c.title += ": " + humanize.Shorten(c.Exit.Line, titleQuoteMax)
+	}
+}
+
+// describeStall tells the beginning of the longest time in which clients tried to write in vain.
+func (c *incident) describeStall() {
+	if e, stuck := c.stuckAt(); stuck {
+		c.title = fmt.Sprintf("The cluster stalled, and %s logged %s", e.Node, humanize.Shorten(e.Line, titleQuoteMax))
+	}
+
+	var longest, current harness.Interval
+	for _, op := range harness.LoadByReturn(c.Run.Operations) {
+		switch {
+		case isRead(op):
+		case succeeded(op):
+			current = harness.Interval{}
+		default:
+			current = harness.Interval{From: cmp.Or(current.From, end(op)), To: end(op)}
+		}
+		if current.To-current.From > longest.To-longest.From {
+			longest = current
+		}
+	}
+
+	if lasted := longest.To - longest.From; lasted >= lookBack/2 {
+		c.prove(longest.From, "", "no write succeeds for the next %v", humanize.Duration(lasted))
+		c.beginAt(longest.From - lookBack/2)
+		c.window.To = longest.To
+	}
+}
+
+// stuckAt returns an exception that nodes logged again and again, or as their last line.
+func (c *incident) stuckAt() (Exception, bool) {
+	for _, e := range c.Exceptions {
+		if !e.expected() && (e.Last || e.Count >= endlessMin) {
+			return e, true
+		}
+	}
+	return Exception{}, false
+}

@@ -1,0 +1,172 @@
+package diagnosis
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"raftlab/harness"
+	"raftlab/linearizability"
+)
+
+// The verdict does not depend on the further checks of a history, so they have small limits.
+const (
+	roundsMax    = 12
+	roundsWithin = 20 * time.Second
+	roundBytes   = 64 << 20
+)
+
+// signature recognizes a symptom.
+type signature struct {
+	symptom  Symptom
+	shows    func(*timeline, miss) bool
+	explains func(*timeline, operation) bool // whether the bug behind it may have spoiled a reply
+}
+
+// signatures begins with the symptoms that explain the fewest replies. After a lost write, any reply may be wrong.
+var signatures = []signature{
+	{DeposedRead, (*timeline).readAtDeposedLeader, func(t *timeline, op operation) bool { return isRead(op) && t.outdated(op) }},
+	{DeposedWrite, (*timeline).writeAtDeposedLeader, func(t *timeline, op operation) bool { return !isRead(op) && t.outdated(op) }},
+	{NewLeaderRead, (*timeline).readAtNewLeader, func(t *timeline, op operation) bool { return isRead(op) && t.precedesWrites(op) }},
+	{LostWrite, (*timeline).lost, func(*timeline, operation) bool { return false }},
+	{LeaderRead, (*timeline).readAtLeader, func(_ *timeline, op operation) bool { return isRead(op) }},
+	{FollowerRead, (*timeline).readAtFollower, func(t *timeline, op operation) bool { return isRead(op) && !t.ledThroughout(op) }},
+}
+
+// Separate returns a violation for each symptom in a history of registers whose check has this report. It returns nothing if no node has
+// reported that it leads a term.
+//
+// The checker names one violation for each key. Separate sets aside the replies that its symptom explains, and checks the rest again. A reply
+// that is set aside has an unknown outcome. This only allows more orders, so each further violation is one of the whole history too.
+func Separate(ctx context.Context, run Run, report linearizability.Report) []Violation {
+	if len(report.Failing()) == 0 {
+		return nil
+	}
+	t := newTimeline(run)
+	if !slices.ContainsFunc(t.elections, func(e harness.Election) bool { return e.Term > 0 }) {
+		return nil
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, roundsWithin)
+	defer cancel()
+
+	s := separation{timeline: t, aside: map[int64]bool{}}
+	open := t.violationsOf(report)
+	for round := 0; round < roundsMax && len(open) > 0; round++ {
+		if !s.recognize(open) {
+			s.skip(open)
+		}
+		open = t.violationsOf(linearizability.Check(ctx, s.rest(open), linearizability.Options{MemoryBytes: roundBytes}))
+	}
+	return s.result()
+}
+
+// violationsOf returns those of all failed keys, the earliest first, and without symptoms.
+func (t *timeline) violationsOf(report linearizability.Report) (all []Violation) {
+	for _, k := range report.Failing() {
+		if k.Explanation == nil || len(k.Explanation.Operations) == 0 {
+			continue
+		}
+
+		v := Violation{Key: k.Key, Explanation: *k.Explanation}
+		for _, id := range v.Operations {
+			v.At = max(v.At, end(t.byID[id]))
+		}
+		all = append(all, v)
+	}
+
+	slices.SortStableFunc(all, func(a, b Violation) int { return cmp.Compare(a.At, b.At) })
+	return all
+}
+
+// separation is the state of one call of Separate.
+type separation struct {
+	*timeline
+	aside map[int64]bool
+	named []Violation
+}
+
+func (s *separation) has(symptom Symptom) bool {
+	return slices.ContainsFunc(s.named, func(v Violation) bool { return v.Symptom == symptom })
+}
+
+func (s *separation) name(v Violation, symptom Symptom) {
+	if !s.has(symptom) {
+		v.Symptom = symptom
+		s.named = append(s.named, v)
+	}
+}
+
+// recognize names one new symptom, and sets aside what that explains. It reports whether there was one.
+func (s *separation) recognize(open []Violation) bool {
+	for _, sign := range signatures {
+		for _, v := range open {
+			m, isMiss := s.missOf(v)
+			if !isMiss || s.has(sign.symptom) || !sign.shows(s.timeline, m) {
+				continue
+			}
+
+			s.name(v, sign.symptom)
+			s.setAside(open, sign)
+			return true
+		}
+	}
+	return false
+}
+
+// setAside keeps the final reads, because they show what is lost.
+func (s *separation) setAside(open []Violation, sign signature) {
+	for _, op := range s.rest(open) {
+		if succeeded(op) && op.Phase != harness.FinalReads && sign.explains(s.timeline, op) {
+			s.aside[op.ID] = true
+		}
+	}
+}
+
+// skip sets aside only the wrong replies of violations that fit no new signature.
+func (s *separation) skip(open []Violation) {
+	for _, v := range open {
+		s.aside[v.Operations[0]] = true
+
+		_, isMiss := s.missOf(v)
+		if isMiss {
+			s.name(v, MissedWrite)
+		} else {
+			s.name(v, Symptom(v.Pattern))
+		}
+	}
+}
+
+// rest returns the history of the keys that still fail.
+func (s *separation) rest(open []Violation) (ops []operation) {
+	for _, v := range open {
+		for _, op := range s.byKey[v.Key] {
+			if s.aside[op.ID] {
+				op.Result = linearizability.Result{Outcome: linearizability.Unknown}
+			}
+			op.Process = len(ops) // a process must not go on after an unknown outcome
+			ops = append(ops, op)
+		}
+	}
+
+	slices.SortFunc(ops, func(a, b operation) int { return cmp.Compare(a.ID, b.ID) })
+	return ops
+}
+
+// result leaves out the symptoms that others imply.
+func (s *separation) result() []Violation {
+	precise := slices.ContainsFunc(s.named, func(v Violation) bool { return !v.Symptom.Vague() })
+
+	return slices.DeleteFunc(slices.Clone(s.named), func(v Violation) bool {
+		switch v.Symptom {
+		case DeposedRead, NewLeaderRead: // a store that reads at any node also reads at these
+			return s.has(FollowerRead)
+		case FollowerRead: // the follower may have asked the leader
+			return s.has(LeaderRead)
+		case Unordered:
+			return len(s.named) > 1
+		}
+		return v.Symptom.Vague() && precise
+	})
+}

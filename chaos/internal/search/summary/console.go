@@ -1,0 +1,98 @@
+package summary
+
+import (
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/report"
+)
+
+// The room of a cluster's finding on the console, in lines. The pages have the rest.
+const (
+	findingLinesMax = 25
+	reasonLinesMax  = 6
+	logLinesMax     = 3
+	noteLinesMax    = 3
+
+	textWidth = humanize.LineMax - len(Indent)
+)
+
+// consoleLines returns the finding of a cluster. The reason of its check and its log lines get the room that the other parts leave.
+func (f *Finding) consoleLines() []string {
+	heading := []string{humanize.Printable(f.Heading())}
+	story := labelled("story", f.Diagnosis.StoryLines())
+	rest := slices.Concat(labelled("likely", f.causeLines()), labelled("note", wrapped(f.note(), noteLinesMax)), f.commandLines())
+	room := max(0, findingLinesMax-len(heading)-len(story)-len(rest))
+
+	var log []string
+	for _, line := range f.Diagnosis.Log[:min(len(f.Diagnosis.Log), logLinesMax, room)] {
+		log = append(log, line.String())
+	}
+
+	reason := f.Reason
+	if len(f.Commands) > 0 {
+		reason += ". " + f.Commands[len(f.Commands)-1]
+	}
+	reasonLines := wrapped(reason, min(reasonLinesMax, room-len(log)))
+
+	return slices.Concat(heading, labelled("", reasonLines), story, labelled("logs", log), rest)
+}
+
+// causeLines has the fix only for the likeliest cause.
+func (f *Finding) causeLines() (lines []string) {
+	for i, cause := range f.Diagnosis.Causes {
+		if i == 0 {
+			lines = append(lines, cause.String(), cause.Fix)
+		} else {
+			lines = append(lines, "Or: "+cause.String())
+		}
+	}
+	return lines
+}
+
+// note returns what the user must know to weigh the finding.
+func (f *Finding) note() string {
+	sentences := f.advice()
+	if !f.Confirmed() {
+		sentences = append(sentences, "It "+f.Repetitions()+".", f.standing())
+	}
+	if len(f.Variants) > 0 {
+		sentences = append(sentences, "The page has "+humanize.Count(len(f.Variants), "further variant")+".")
+	}
+	return strings.Join(sentences, " ")
+}
+
+func (f *Finding) commandLines() (lines []string) {
+	if f.Dir != "" {
+		lines = append(lines, "report  "+filepath.Join(f.Dir, report.FileName))
+	}
+	lines = append(lines, "repeat  "+f.Repeat)
+	if f.Dir != "" && f.Confirmed() {
+		lines = append(lines, "try fix "+f.fixCommand(f.Dir))
+	}
+	return lines
+}
+
+// wrapped leaves the rest of a long text in its last line, which labelled shortens.
+func wrapped(text string, linesMax int) []string {
+	if text == "" || linesMax == 0 {
+		return nil
+	}
+
+	lines := humanize.Wrap(humanize.Printable(text), textWidth)
+	if len(lines) > linesMax {
+		lines = append(lines[:linesMax-1], strings.Join(lines[linesMax-1:], " "))
+	}
+	return lines
+}
+
+func labelled(label string, texts []string) (lines []string) {
+	for _, text := range texts {
+		lines = append(lines, fmt.Sprintf("%-*s%s", len(Indent), label, humanize.Shorten(humanize.Printable(text), textWidth)))
+		label = ""
+	}
+	return lines
+}

@@ -1,0 +1,110 @@
+package report
+
+import (
+	"slices"
+	"strings"
+
+	"raftlab/chaos/internal/diagnosis"
+	"raftlab/chaos/verdict"
+	"raftlab/harness"
+)
+
+// checkSymptoms has the checks whose failure is one symptom.
+var checkSymptoms = map[string]diagnosis.Symptom{
+	string(harness.OneLeaderPerTerm): diagnosis.TwoLeaders,
+	string(harness.VotePersistent):   diagnosis.TwoVotes,
+	string(harness.CommitMonotonic):  diagnosis.CommitFell,
+	string(harness.TermMonotonic):    diagnosis.TermFell,
+	string(harness.CommittedKept):    diagnosis.LostEntry,
+	string(harness.EqualStateHash):   diagnosis.Diverged,
+	verdict.CopiesCheck:              diagnosis.Diverged,
+	verdict.PanicsCheck:              diagnosis.Crashed,
+	verdict.HealedCheck:              diagnosis.Crashed,
+
+	"availability": diagnosis.Stalled,
+	"converged":    diagnosis.Stalled,
+	"final reads":  diagnosis.Stalled,
+}
+
+// diagnose explains the violation of a cluster.
+func (r Run) diagnose(m verdict.Moment) diagnosis.Diagnosis {
+	v := diagnosis.Violation{Symptom: checkSymptoms[m.Check], At: m.At, Key: m.Key, Explanation: m.Explanation, Exit: r.exitOf(m)}
+	if m.Check == linearizableCheck {
+		v.Symptom = diagnosis.Symptom(m.Kind)
+	}
+
+	run := diagnosis.Run{System: r.System, Samples: r.Samples, Faults: r.Faults, Logs: r.timedLogs, Exceptions: r.exceptions}
+	for _, op := range r.History.Operations {
+		op.ServedBy = r.node(op.ServedBy)
+		run.Operations = append(run.Operations, op)
+	}
+	for _, other := range r.symptoms() {
+		run.LostWrites = run.LostWrites || !diagnosis.Symptom(other.Kind).Independent()
+	}
+	return diagnosis.Explain(run, v)
+}
+
+// exitOf returns the exit of the node that a violation is about, or nil.
+func (r Run) exitOf(m verdict.Moment) *diagnosis.Exit {
+	for _, exit := range r.exits {
+		ofKind := m.Check == verdict.HealedCheck && (m.Kind == "" || m.Kind == exit.Kind())
+		ofPanic := m.Check == verdict.PanicsCheck && exit.Line != "" && strings.Contains(m.Sentence, exit.Line)
+		if ofKind || ofPanic {
+			return &exit
+		}
+	}
+	return nil
+}
+
+// symptoms returns the violations that the check "linearizable" has told apart, those with lost writes first.
+func (r Run) symptoms() []verdict.Moment {
+	var losses, others []verdict.Moment
+	for _, m := range r.moments {
+		switch {
+		case m.Check != linearizableCheck || m.Kind == "":
+		case diagnosis.Symptom(m.Kind).Loses():
+			losses = append(losses, m)
+		default:
+			others = append(others, m)
+		}
+	}
+	return append(losses, others...)
+}
+
+// wrongReply returns the violation of the check "linearizable" that has a kind, or else the gravest, which need not be the earliest.
+func (r Run) wrongReply(kind string) verdict.Moment {
+	for _, m := range r.symptoms() {
+		if kind == "" || m.Kind == kind {
+			return m
+		}
+	}
+
+	failing := r.Linearizable.Failing()
+	first := failing[0]
+	lost := verdict.MissedWrites(r.Linearizable, r.History.Operations).Lost
+	for _, k := range slices.Backward(failing) {
+		if diagnosis.Symptom(kind).Loses() && slices.Contains(lost, k.Key) {
+			first = k
+		}
+	}
+
+	m := verdict.Moment{Check: linearizableCheck, Kind: kind, Key: first.Key}
+	m.Sentence = first.Message
+	if first.Explanation != nil {
+		m.Explanation = *first.Explanation
+	}
+	for _, op := range r.shown(m.Explanation) {
+		m.At = max(m.At, op.Call, op.Return)
+	}
+	return m
+}
+
+// furtherSymptoms returns a fact for each symptom of the history that the headline is not about.
+func (r Run) furtherSymptoms() (facts []Fact) {
+	all := r.symptoms()
+	for _, m := range all[min(1, len(all)):] {
+		s := r.StoryOf(m.Check, m.Kind)
+		facts = append(facts, Fact{Label: "also", Text: s.Headline + " " + s.Lead})
+	}
+	return facts
+}
