@@ -39,7 +39,9 @@ func (r Run) diagnose(m verdict.Moment) diagnosis.Diagnosis {
 		run.Operations = append(run.Operations, op)
 	}
 	for _, other := range r.symptoms() {
-		run.LostWrites = run.LostWrites || !diagnosis.Symptom(other.Kind).Independent()
+		if run.FirstLoss == 0 && !diagnosis.Symptom(other.Kind).Independent() {
+			run.FirstLoss = other.At
+		}
 	}
 	return diagnosis.Explain(run, v)
 }

@@ -36,6 +36,7 @@ var (
 // rules is the table of causes. The rarer a situation is, the more it says, and the earlier its row comes.
 var rules = []rule{
 	{of(DeposedRead), readsExpired, 0, unsafeLease},
+	{of(DeposedRead), lateReply, lateRequest, unsafeLease},
 	{of(DeposedRead), wrongClock, 0, unsafeLease},
 	{of(DeposedRead), 0, 0, localRead},
 	{of(DeposedRead), 0, 0, unsafeLease},
@@ -45,6 +46,7 @@ var rules = []rule{
 	{of(DeposedWrite), 0, 0, ackByIndex},
 
 	{of(TwoVotes), restarted, 0, volatileVote},
+	{election, lateVote, 0, oldVotes},
 	{election, sharedTerm | lateReply, 0, oldVotes},
 	{election, sharedTerm | restarted, 0, volatileVote},
 	{election, overlappingChanges, 0, twoChanges},
@@ -54,6 +56,7 @@ var rules = []rule{
 
 	{damage, ackedAlone, changedMembers | sharedTerm, ackBeforeCommit},
 	{damage, stateWentBack, 0, oldSnapshot},
+	{storage, lateSnapshot, 0, oldSnapshot},
 	{storage, betweenFiles, 0, logBeforeSnapshot},
 	{damage, damagedFile, 0, noChecksum},
 	{damage, diskFailed, 0, ignoredDiskError},
@@ -65,11 +68,12 @@ var rules = []rule{
 	{damage, lateReply, sharedTerm, wrongMatchIndex},
 
 	{damage, alternation, sharedTerm, oldTermCommit},
-	{damage, oldLeaderWon, sharedTerm, longestLog},
+	{damage, longerLog, sharedTerm, longestLog},
 	{damage, rejoinedWrong, sharedTerm, commitPastMatch},
 	{election, changedMembers, 0, wrongMajority},
 	{damage, splitBrain, sharedTerm, ackBeforeCommit},
 	{damage, leaderChanged, sharedTerm, wrongMatchIndex},
+	{damage, oldLeaderWon, sharedTerm, longestLog},
 	{of(Diverged), tookSnapshot, 0, partialSnapshot},
 	{damage, lostPower, 0, noFsync},
 	{damage, restarted, lostPower | sharedTerm, volatileLog},

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"raftlab/harness"
+	"raftlab/linearizability"
 )
 
 // clue is a set of things that the record shows in the time of a story.
@@ -24,6 +25,8 @@ const (
 	paused
 	lateRequest
 	lateReply
+	lateVote
+	lateSnapshot
 	wrongClock
 	changedMembers
 	overlappingChanges // a leader was asked for a second change before it could commit the first
@@ -34,6 +37,7 @@ const (
 	leaderChanged    // the story has several leaders
 	sharedTerm       // two of them led one term
 	oldLeaderWon     // a deposed leader was elected again, although another had led in between
+	longerLog        // it had taken at least as many writes in vain as the other had acknowledged
 	alternation      // two nodes led in turn, each of them twice
 	splitBrain       // a deposed leader went on acknowledging writes
 	ackedAlone       // the node that acknowledged the write was cut off from all others
@@ -109,7 +113,7 @@ const sampleLag = 150 * time.Millisecond
 func (c *incident) leaders() []harness.Election {
 	first := c.leaderAt(c.window.From)
 	return slices.DeleteFunc(slices.Clone(c.elections), func(e harness.Election) bool {
-		return e.At < first.At || e.At > c.window.To+sampleLag
+		return e.At < first.At || e.At > c.window.To+sampleLag || len(c.proofs) == 0
 	})
 }
 
@@ -117,13 +121,14 @@ func (c *incident) cluesOfLeaders() (all clue) {
 	leaders := c.leaders()
 	for i, e := range leaders {
 		_, wroteOn := c.writeAfterDeposal(e.Term)
-		all |= splitBrain.given(wroteOn) | sharedTerm.given(c.leaderOf(e.Term) != e)
+		all |= splitBrain.given(wroteOn) | sharedTerm.given(e.Term > 0 && c.leaderOf(e.Term) != e)
 		if i == 0 {
 			continue
 		}
 
 		cameBack := c.isComeback(e)
 		all |= leaderChanged | oldLeaderWon.given(cameBack) | alternation.given(cameBack && i > 1 && c.isComeback(leaders[i-1]))
+		all |= longerLog.given(cameBack && c.outgrew(e.Node, leaders[i-1]))
 	}
 	return all
 }
@@ -147,6 +152,23 @@ func (t *timeline) isComeback(e harness.Election) bool {
 		}
 	}
 	return true
+}
+
+// outgrew reports whether the log of a deposed leader is probably as long as that of its successor.
+func (t *timeline) outgrew(node string, successor harness.Election) bool {
+	term := t.leaderAt(successor.At - 1).Term
+	pending, acknowledged := 0, 0
+	for _, op := range t.Operations {
+		unanswered := op.Outcome == linearizability.Unknown || end(op) > successor.At
+		switch {
+		case isRead(op):
+		case unanswered && t.server(op) == node && t.before(op).Term == term:
+			pending++
+		case succeeded(op) && t.before(op).Term == successor.Term:
+			acknowledged++
+		}
+	}
+	return pending > 0 && pending >= acknowledged
 }
 
 func (c *incident) cluesOfStates() (all clue) {
@@ -180,7 +202,9 @@ func (t *timeline) installed(before, now harness.Sample) bool {
 // rejoined reports whether the sample is of a deposed leader of the story that has reached its index as a follower.
 func (c *incident) rejoined(s harness.Sample) bool {
 	deposed := func(e harness.Election) bool { return e.Node == s.Node && e.Term < s.Status.Term }
-	return s.Status.Role != leaderRole && slices.ContainsFunc(c.leaders(), deposed) && !c.LostWrites
+	leaderIsWrong := c.FirstLoss > 0 && c.FirstLoss < c.At
+
+	return s.Status.Role != leaderRole && slices.ContainsFunc(c.leaders(), deposed) && !leaderIsWrong
 }
 
 // refusedReadsAfter reports whether the server of a read later failed its reads while it still led the same term.
@@ -200,11 +224,5 @@ func (t *timeline) lastedOut(op operation) bool {
 }
 
 func (t *timeline) acknowledgedAlone(write operation) bool {
-	for _, f := range t.Faults {
-		during := max(f.From, f.InForce) < write.Call && write.Return < f.To
-		if wrote(write) && during && len(f.Effect.Cut) > 0 && f.Effect.Loses(t.server(write), f.Members) && t.ledThroughout(write) {
-			return true
-		}
-	}
-	return false
+	return wrote(write) && write.Return < t.isolatedUntil(write) && t.ledThroughout(write)
 }

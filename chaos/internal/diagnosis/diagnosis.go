@@ -31,7 +31,7 @@ type Run struct {
 	Faults     []fault.Record
 	Logs       map[string][]records.LogLine // a line has the time zero if its time is not known
 	Exceptions []Exception
-	LostWrites bool // replies have missed writes, and no stale read explains that
+	FirstLoss  time.Duration // of the first wrong reply that no stale read explains; zero if there is none
 }
 
 // Symptom is a kind of violation. Those of a history appear in users' known.yml, so their names must not change.
@@ -121,9 +121,15 @@ func (l Line) String() string {
 // Explain returns the diagnosis of a violation.
 func Explain(run Run, v Violation) Diagnosis {
 	c := newIncident(newTimeline(run), v)
+	origin := c.origin()
+	if origin != c {
+		text := fmt.Sprintf("replicas already differ, at index %d", origin.states[1].Status.Applied)
+		c.proofs = append(c.proofs, Line{At: origin.At, Text: text})
+	}
+
 	d := Diagnosis{Title: c.title, Window: c.window, Story: c.story(), Log: c.logLines()}
 	if run.usesRaft() {
-		d.Causes = likelyCauses(v.Symptom, c.clues())
+		d.Causes = likelyCauses(origin.Symptom, origin.clues())
 	}
 	return d
 }

@@ -31,7 +31,9 @@ func (t *timeline) happened(what clue, node string, from, to time.Duration) bool
 
 func eventsOf(faults []fault.Record) (all []event) {
 	for _, f := range faults {
-		if f.Evidence.Outcome != fault.Skipped && f.Done() {
+		if f.Chain != nil {
+			all = append(all, eventsOfChain(f)...)
+		} else if f.Evidence.Outcome != fault.Skipped && f.Done() {
 			all = append(all, eventOf(f))
 		}
 	}

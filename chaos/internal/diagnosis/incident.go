@@ -53,6 +53,9 @@ func newIncident(t *timeline, v Violation) *incident {
 		c.prove(v.At, "", "%s", v.Sentence)
 		c.beginAt(v.At - lookBack)
 	}
+	if leaders := c.leaders(); len(leaders) > 0 && leaders[0].Term > 0 && t.leaderOf(leaders[0].Term) != leaders[0] {
+		c.beginAt(t.leaderOf(leaders[0].Term).At) // the other leader of that term
+	}
 	return c
 }
 
@@ -84,6 +87,9 @@ func (c *incident) describeMiss(m miss) {
 
 	if back, cameBack := c.comeback(m); cameBack && c.Symptom.Independent() {
 		c.proveOperation(back, "")
+	}
+	if c.Symptom == DeposedRead || c.Symptom == DeposedWrite {
+		c.beginAt(c.leaderAt(c.At).At - 1) // while the deposed leader was the latest
 	}
 }
 
@@ -127,7 +133,7 @@ func (c *incident) proveOperation(op operation, remark string) {
 		c.prove(op.Call, node, "%s gets %s, whose outcome is unknown", withRole(node, before), request(op))
 	case before.Term == after.Term && before.Role == after.Role || c.calledLeader(op) && isRead(op):
 		c.prove(op.Return, node, "%s %s%s", withRole(node, before), answer(op), remark)
-	case sampled > op.Call || c.calledLeader(op):
+	case sampled > op.Call+sampleLag || c.calledLeader(op):
 		c.prove(op.Call, node, "%s gets %s", withRole(node, before), request(op))
 		fallthrough
 	default: // the samples do not show the role at the reply
@@ -181,19 +187,33 @@ func (c *incident) describeRivals() {
 	c.beginAt(first.At - time.Second) // with its election
 }
 
-// describeStates finds the first two samples with one applied index and different hashes.
-func (c *incident) describeStates() {
+// divergence returns the first two samples with one applied index and different hashes, or nil.
+func (t *timeline) divergence() *[2]harness.Sample {
 	firsts := map[uint64]harness.Sample{}
-	for _, s := range c.reports {
+	for _, s := range t.reports {
 		first, known := firsts[s.Status.Applied]
 		switch {
 		case s.Status.Hash == "" || s.Status.Applied == 0:
 		case !known:
 			firsts[s.Status.Applied] = s
-		case first.Status.Hash != s.Status.Hash && c.states == nil:
-			c.states = &[2]harness.Sample{first, s}
+		case first.Status.Hash != s.Status.Hash:
+			return &[2]harness.Sample{first, s}
 		}
 	}
+	return nil
+}
+
+// origin returns the first damage of the run. Once replicas differ, later leaders lose writes without any further bug.
+func (c *incident) origin() *incident {
+	states := c.divergence()
+	if c.missed == nil || !slices.Contains(damage, c.Symptom) || states == nil || states[1].At > c.At {
+		return c
+	}
+	return newIncident(c.timeline, Violation{Symptom: Diverged, At: states[1].At})
+}
+
+func (c *incident) describeStates() {
+	c.states = c.divergence()
 	if c.states == nil {
 		return
 	}

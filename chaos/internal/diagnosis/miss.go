@@ -124,7 +124,7 @@ func (t *timeline) readAtNewLeader(m miss) bool {
 // inherited reports whether the leader of the wrong read had the missed write in its log, although clients have replaced the value since.
 // This is so if it has a later entry of the same term: see the Log Matching Property in Figure 3 of the paper.
 func (t *timeline) inherited(m miss) bool {
-	return slices.ContainsFunc(t.Operations, func(read operation) bool {
+	return t.divergence() == nil && slices.ContainsFunc(t.Operations, func(read operation) bool {
 		if !isRead(read) || read.Got == nil || !m.wrong.Before(&read) || t.after(read).Term != t.after(m.wrong).Term {
 			return false
 		}

@@ -3,9 +3,11 @@ package diagnosis
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 	"time"
 
+	"raftlab/chaos/internal/humanize"
 	"raftlab/harness"
 	"raftlab/linearizability"
 )
@@ -57,9 +59,48 @@ func Separate(ctx context.Context, run Run, report linearizability.Report) []Vio
 		if !s.recognize(open) {
 			s.skip(open)
 		}
-		open = t.violationsOf(linearizability.Check(ctx, s.rest(open), linearizability.Options{MemoryBytes: roundBytes}))
+		open = t.check(ctx, s.rest(open))
 	}
+
+	s.findVoidWrite(ctx)
 	return s.result()
+}
+
+// findVoidWrite looks for a write that a deposed leader has lost, although the replies alone have an order. Its client has waited so long
+// that the write may seem to have been replaced at once. But a leader without a majority commits nothing, so the call counts from the heal.
+func (s *separation) findVoidWrite(ctx context.Context) {
+	// After other damage, a write may be lost although it was committed.
+	damaged := !slices.ContainsFunc(s.named, func(v Violation) bool { return v.Symptom.Independent() }) || s.has(LostWrite)
+	if damaged || s.has(DeposedWrite) {
+		return
+	}
+
+	for _, write := range s.Operations {
+		if !wrote(write) || !s.voidWrite(write) || ctx.Err() != nil {
+			continue
+		}
+		healed := s.isolatedUntil(write)
+		if healed == 0 || healed > write.Return {
+			continue
+		}
+
+		ops := s.rest([]Violation{{Key: write.Key}})
+		ops[slices.IndexFunc(ops, func(op operation) bool { return op.ID == write.ID })].Call = healed
+		slices.SortStableFunc(ops, func(a, b operation) int { return cmp.Compare(a.Call, b.Call) })
+
+		for _, v := range s.check(ctx, ops) {
+			m, isMiss := s.missOf(v)
+			if isMiss && m.write.ID == write.ID && s.writeAtDeposedLeader(m) {
+				v.Sentence += fmt.Sprintf("; %s could not commit it before the heal at %v", s.server(write), humanize.Duration(healed))
+				s.name(v, DeposedWrite)
+				return
+			}
+		}
+	}
+}
+
+func (t *timeline) check(ctx context.Context, ops []operation) []Violation {
+	return t.violationsOf(linearizability.Check(ctx, ops, linearizability.Options{MemoryBytes: roundBytes}))
 }
 
 // violationsOf returns those of all failed keys, the earliest first, and without symptoms.
@@ -160,8 +201,12 @@ func (s *separation) result() []Violation {
 
 	return slices.DeleteFunc(slices.Clone(s.named), func(v Violation) bool {
 		switch v.Symptom {
-		case DeposedRead, NewLeaderRead: // a store that reads at any node also reads at these
+		case DeposedRead: // a store that reads at any node also reads at this one
 			return s.has(FollowerRead)
+		case NewLeaderRead: // in damaged data, a later entry proves no earlier one
+			m, _ := s.missOf(v)
+			_, cameBack := s.comeback(m)
+			return s.has(FollowerRead) || s.has(LostWrite) && !cameBack
 		case FollowerRead: // the follower may have asked the leader
 			return s.has(LeaderRead)
 		case Unordered:

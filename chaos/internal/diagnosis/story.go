@@ -78,7 +78,7 @@ func (c *incident) electionLines() (lines []weighedLine) {
 	for _, e := range c.leaders() {
 		isProof := c.Symptom == TwoLeaders && e.At == c.window.To
 		if e.Term > 0 && !isProof {
-			lines = append(lines, weighedLine{Line{e.At, fmt.Sprintf("%s leads in term %d", e.Node, e.Term)}, turning})
+			lines = append(lines, weighedLine{Line{e.At, c.electionText(e)}, turning})
 		}
 	}
 	return lines

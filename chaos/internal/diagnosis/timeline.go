@@ -7,6 +7,8 @@ import (
 	"sort"
 	"time"
 
+	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/chain"
 	"raftlab/harness"
 	"raftlab/linearizability"
 )
@@ -19,6 +21,7 @@ type timeline struct {
 	reports   []harness.Sample   // the samples of all nodes that have a status, by time
 	elections []harness.Election // by time; a term has two if it had two leaders
 	events    []event            // by time
+	reigns    []chain.Reign
 	byID      map[int64]operation
 	byKey     map[string][]operation
 
@@ -43,6 +46,7 @@ func newTimeline(run Run) *timeline {
 			t.noteLeader(harness.Election{At: s.At, Term: s.Status.Term, Node: s.Node})
 		}
 	}
+	t.addReigns()
 	for _, op := range run.Operations { // a leader may acknowledge a write before its first sample
 		if status := t.after(op); wrote(op) && status.Role == leaderRole {
 			t.noteLeader(harness.Election{At: op.Return, Term: status.Term, Node: t.server(op)})
@@ -124,10 +128,11 @@ func (t *timeline) before(op operation) harness.Status {
 	return status
 }
 
-// after returns the status of the server right after the reply, or else the last one before it.
+// after returns the status of the server right after the reply, or else the last one before it. The next sample of an isolated node may
+// be from after the heal.
 func (t *timeline) after(op operation) harness.Status {
 	_, later := t.samplesAround(t.server(op), end(op))
-	if len(later) > 0 && later[0].Status != nil {
+	if len(later) > 0 && later[0].Status != nil && t.isolatedUntil(op) < end(op) {
 		return *later[0].Status
 	}
 	status, _ := t.lastReport(t.server(op), end(op))
@@ -135,7 +140,7 @@ func (t *timeline) after(op operation) harness.Status {
 }
 
 // calledLeader reports whether the server took itself for the leader at the call. The lab only samples the role, so the next sample must
-// agree, unless the node was paused and could learn nothing.
+// agree, unless the node was paused or isolated, and could learn nothing.
 func (t *timeline) calledLeader(op operation) bool {
 	node := t.server(op)
 	status, at := t.lastReport(node, op.Call)
@@ -145,7 +150,7 @@ func (t *timeline) calledLeader(op operation) bool {
 
 	_, later := t.samplesAround(node, op.Call)
 	stays := len(later) > 0 && later[0].Status != nil && later[0].Status.Role == leaderRole && later[0].Status.Term == status.Term
-	return stays || t.happened(paused, node, op.Call, op.Call)
+	return stays || t.isolatedUntil(op) > 0 || t.happened(paused, node, op.Call, op.Call)
 }
 
 // ledThroughout reports whether the server led one term from the call to the reply.
@@ -167,6 +172,23 @@ func (t *timeline) writeAfterDeposal(term uint64) (operation, bool) {
 		}
 	}
 	return operation{}, false
+}
+
+// isolatedUntil returns the end of the proven partition that kept the server from a majority at the call, or zero.
+func (t *timeline) isolatedUntil(op operation) time.Duration {
+	for _, f := range t.Faults {
+		during := f.Evidence.Outcome == fault.Verified && max(f.From, f.InForce) < op.Call && op.Call < f.To
+		if during && f.Fault.Kind == fault.Partition && f.Effect.Loses(t.server(op), f.Members) {
+			return f.To
+		}
+	}
+
+	for _, r := range t.reigns {
+		if r.From < op.Call && op.Call < r.To && !slices.Contains(r.Majority, t.server(op)) {
+			return r.To
+		}
+	}
+	return 0
 }
 
 func end(op operation) time.Duration { return max(op.Call, op.Return) }
