@@ -137,11 +137,18 @@ func (c *Chain) read(ctx context.Context, node string, writes []*linearizability
 // serves reads the latest writes at a node, and then reports whether it acknowledges a new one.
 func (c *Chain) serves(ctx context.Context, node string) bool {
 	reads := c.readLatest(ctx, node, readsBack)
+	known := len(c.clients.acknowledged)
 	reads = append(reads, c.read(ctx, node, c.clients.doubted, readsDoubted)...)
 	c.awaitAnswers(ctx, reads)
 
 	// Refused reads do not prevent the write: some leaders read only after a commit of their own, and append no entry by themselves.
-	return c.writeAll(ctx, node, 1)
+	wrote := c.writeAll(ctx, node, 1)
+
+	// A former leader may have answered its waiting clients in the meantime.
+	if fresh := c.clients.collect() - known; fresh > 1 {
+		c.awaitAnswers(ctx, c.readLatest(ctx, node, fresh))
+	}
+	return wrote
 }
 
 // pile gives a leader without a majority as many entries as the clients allow.

@@ -40,27 +40,22 @@ func (c *Chain) electionMax() time.Duration {
 type election struct {
 	before uint64 // the term of the previous leader
 	seen   statuses
-	// told says who has sent a node the latest message with a higher term. A node that reaches a term untold is its candidate.
-	told map[string]campaign
-}
-
-type campaign struct {
-	node string
-	term uint64
+	// told is the latest term that a message has brought to each node. A node that reaches a term untold is its candidate.
+	told map[string]uint64
 }
 
 // candidates returns the nodes that have begun the highest term themselves. Not each store reports the role "candidate".
 func (e *election) candidates(group []string) []string {
 	term := e.seen.term()
 	return sets.Filter(group, func(node string) bool {
-		return term > e.before && e.seen[node].Term == term && e.told[node].term < term
+		return term > e.before && e.seen[node].Term == term && e.told[node] < term
 	})
 }
 
 // elect sets the leader and the term of the reign, and reports whether there is one. With a gate, no message of a new leader has arrived.
 func (c *Chain) elect(ctx context.Context) bool {
 	r := c.reign()
-	e := &election{before: c.previous().Term, told: map[string]campaign{}}
+	e := &election{before: c.previous().Term, told: map[string]uint64{}}
 
 	// After a removal, the group may be no majority any more.
 	mayFail := len(c.removals) > 0
@@ -120,6 +115,7 @@ func (c *Chain) electStepwise(ctx context.Context, e *election, limit time.Durat
 		poll(ctx, c.elections(2), func() bool { return c.findLeader(ctx, e) || len(e.candidates(r.Majority)) > 1 })
 	}
 
+	wantsRival := r.Item.Has(Rival)
 	var asked time.Time
 	await(ctx, limit, func() bool {
 		messages := c.gate.waiting(within(r.Majority))
@@ -141,14 +137,17 @@ func (c *Chain) electStepwise(ctx context.Context, e *election, limit time.Durat
 			wantsSplit = false
 			c.note(Event{What: Split, Node: candidates[0], Peer: candidates[1]})
 		}
+		if wantsRival {
+			wantsRival = !c.noteRival(e, messages)
+		}
 		if r.Item.Has(Vote) && len(candidates) == 1 {
 			messages = c.holdVotes(ctx, e, candidates[0], messages)
 		}
 
 		for _, m := range messages {
 			term := e.seen[m.From].Term
-			if term > max(e.seen[m.To].Term, e.told[m.To].term) {
-				e.told[m.To] = campaign{m.From, term}
+			if term > max(e.seen[m.To].Term, e.told[m.To]) {
+				e.told[m.To] = term
 			}
 		}
 		c.fail(c.gate.deliver(ctx, messages...))
@@ -158,6 +157,23 @@ func (c *Chain) electStepwise(ctx context.Context, e *election, limit time.Durat
 	if wantsSplit {
 		c.miss("no two nodes were candidates in one term")
 	}
+	if wantsRival {
+		c.miss("no second candidate asked for votes in term %d", e.before)
+	}
+}
+
+// noteRival reports whether one of the messages goes from a second candidate of the last leader's term to a voter of that leader.
+func (c *Chain) noteRival(e *election, messages []message) bool {
+	former := c.previous()
+	for _, m := range messages {
+		began := !slices.Contains(former.Majority, m.From) && e.told[m.From] < former.Term
+		sameTerm := e.seen[m.From].Term == former.Term && e.seen[m.To].Term == former.Term
+		if began && sameTerm && slices.Contains(former.Shared, m.To) {
+			c.note(Event{What: Rival, Node: m.From, Peer: m.To})
+			return true
+		}
+	}
+	return false
 }
 
 // holdVotes returns the messages that may pass. When each voter has replied, the replies become late, and the candidate gets the reign.

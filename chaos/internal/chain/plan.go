@@ -1,6 +1,7 @@
 package chain
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -26,6 +27,7 @@ const (
 const (
 	Split  Word = "split"
 	Back   Word = "back"
+	Rival  Word = "rival"
 	Stay   Word = "stay"
 	Narrow Word = "narrow"
 
@@ -84,6 +86,7 @@ var Lengths = []Meaning{
 var Additions = []Meaning{
 	{Split, Messages, "the election begins with two candidates in one term"},
 	{Back, 0, "the round counts only if this leader was cut off during the last item"},
+	{Rival, Messages, "the round counts only if a node that returns asks for votes in the term of the last leader"},
 	{Stay, 0, "the next item has the same majority"},
 	{Narrow, Messages, "one voter hears nothing from the new leader, and joins the other nodes"},
 	{Pile, 0, "clients write to the leader after it is cut off, and wait long for the answers"},
@@ -140,8 +143,8 @@ func Parse(text string) (Plan, error) {
 	if len(plan) > itemsMax {
 		return nil, fmt.Errorf("the plan has %d items, and the limit is %d; repeat a shorter one with rounds=N", len(plan), itemsMax)
 	}
-	if plan[0].Has(Vote, Split, Back) {
-		return nil, fmt.Errorf("the first item of a plan is for the node that leads already, so it cannot have %s, %s or %s", Vote, Split, Back)
+	if plan[0].Has(Vote, Split, Back, Rival) {
+		return nil, errors.New("the first item of a plan is for the node that leads already, so it cannot have vote, split, back or rival")
 	}
 	return plan, nil
 }
@@ -157,11 +160,11 @@ func checkWord(word string, allowed []Meaning) error {
 	return fmt.Errorf("%q is not possible at this place; %s", word, suggest.Hint(word, names, "use "+strings.Join(names, ", ")))
 }
 
-// rivals are sets of words of which an item can have only one.
-var rivals = [][]Word{{Kill, Pause, Stay}, {Restart, Power, Tear, Rename, Interrupt}, {LateReply, StaleReply}, {Remove, RemoveTwo}}
+// alternatives are sets of words of which an item can have only one.
+var alternatives = [][]Word{{Kill, Pause, Stay}, {Restart, Power, Tear, Rename, Interrupt}, {LateReply, StaleReply}, {Remove, RemoveTwo}}
 
 func (i Item) check() error {
-	for _, set := range rivals {
+	for _, set := range alternatives {
 		found := slices.DeleteFunc(slices.Clone(i), func(w Word) bool { return !slices.Contains(set, w) })
 		if len(found) > 1 {
 			return fmt.Errorf("%s and %s exclude each other", found[0], found[1])
@@ -192,7 +195,7 @@ func (p Plan) Needs(some Need) bool {
 	return false
 }
 
-// Smaller returns the plans that lack the last item, or one addition. Back stays, because it changes nothing that the nodes see.
+// Smaller returns the plans that lack the last item, or one addition. Back and Rival stay, because they change nothing that the nodes see.
 func (p Plan) Smaller() (smaller []Plan) {
 	if len(p) > 2 {
 		smaller = append(smaller, p[:len(p)-1])
@@ -200,7 +203,7 @@ func (p Plan) Smaller() (smaller []Plan) {
 
 	for n, item := range p {
 		for w := 1; w < len(item); w++ {
-			if item[w] == Back {
+			if item[w] == Back || item[w] == Rival {
 				continue
 			}
 			without := slices.Clone(p)

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"raftlab/chaos/internal/humanize"
 	"raftlab/harness"
 )
 
@@ -55,8 +56,9 @@ const Read Word = "read"
 var sentences = map[Word]string{
 	Vote:         "{peer}'s reply to a vote request reached {node} late",
 	Split:        "{node} and {peer} were candidates in one term",
+	Rival:        "{node} asked {peer} for a second vote in one term",
 	Narrow:       "{node} heard nothing from the leader",
-	Pile:         "{node} got {count} writes while it was cut off",
+	Pile:         "{node} got {writes} while it was cut off",
 	Kill:         "{node} was killed",
 	Pause:        "{node} was paused",
 	Restart:      "{node} restarted",
@@ -75,7 +77,8 @@ var sentences = map[Word]string{
 }
 
 func (e Event) String() string {
-	return strings.NewReplacer("{node}", e.Node, "{peer}", e.Peer, "{file}", e.File, "{count}", fmt.Sprint(e.Count)).Replace(sentences[e.What])
+	parts := strings.NewReplacer("{node}", e.Node, "{peer}", e.Peer, "{file}", e.File, "{writes}", humanize.Count(e.Count, "write"))
+	return parts.Replace(sentences[e.What])
 }
 
 // Leaders lists the leaders and their terms in order, such as "n1 (term 2) → n3 (3)".
@@ -119,5 +122,5 @@ func (r *Record) Evidence() (text string, reached bool) {
 	if last.What != "" {
 		text += "; " + last.String()
 	}
-	return fmt.Sprintf("%s; %d of %d rounds", text, len(complete), len(r.Rounds)), true
+	return fmt.Sprintf("%s; %d of %s", text, len(complete), humanize.Count(len(r.Rounds), "round")), true
 }

@@ -181,7 +181,11 @@ func (s *System) command(ctx context.Context, c harness.Cluster, name, node, oth
 		}
 	}
 
-	w := s.worker(name+" at "+node, nil)
+	purpose := name + " at " + node
+	if name == string(harness.RemoveTask) { // two removals at one leader must be able to overlap
+		purpose += " of " + other
+	}
+	w := s.worker(purpose, nil)
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if ctx.Err() != nil {
