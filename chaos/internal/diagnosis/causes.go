@@ -35,10 +35,13 @@ var (
 
 // rules is the table of causes. The rarer a situation is, the more it says, and the earlier its row comes.
 var rules = []rule{
+	{of(DeposedRead), overlappingChanges, 0, twoChanges},
+	{of(DeposedRead), earlyChange, 0, changeBeforeCommit},
 	{of(DeposedRead), readsExpired, 0, unsafeLease},
 	{of(DeposedRead), lateReply, lateRequest, unsafeLease},
 	{of(DeposedRead), wrongClock, 0, unsafeLease},
 	{of(DeposedRead), 0, 0, localRead},
+	{of(DeposedRead), changedMembers, 0, wrongMajority},
 	{of(DeposedRead), 0, 0, unsafeLease},
 	{of(NewLeaderRead), 0, 0, earlyRead},
 	{of(FollowerRead), 0, 0, followerRead},

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/chain"
@@ -50,6 +51,16 @@ func reignsOf(faults ...fault.Record) (all []chain.Reign) {
 }
 
 func hasLeader(r chain.Reign) bool { return r.Leader != "" && !r.Item.Has(chain.Vote) }
+
+// endOf includes the reads at the deposed leader, which a chain sends before it connects the next majority.
+func endOf(r chain.Reign) time.Duration {
+	for _, e := range r.Events {
+		if e.What == chain.Read {
+			return max(r.To, e.At)
+		}
+	}
+	return r.To
+}
 
 // addReigns adds the leaders that chains have seen. Many of them lead for less than the time between two samples.
 func (t *timeline) addReigns() {

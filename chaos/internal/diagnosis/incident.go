@@ -53,10 +53,28 @@ func newIncident(t *timeline, v Violation) *incident {
 		c.prove(v.At, "", "%s", v.Sentence)
 		c.beginAt(v.At - lookBack)
 	}
-	if leaders := c.leaders(); len(leaders) > 0 && leaders[0].Term > 0 && t.leaderOf(leaders[0].Term) != leaders[0] {
-		c.beginAt(t.leaderOf(leaders[0].Term).At) // the other leader of that term
+	if slices.Contains(election, v.Symptom) {
+		c.includeFirstLeader()
 	}
 	return c
+}
+
+// includeFirstLeader begins the story earlier if the majority of its first leader is in doubt: its term had another leader, or it has changed
+// the members.
+func (c *incident) includeFirstLeader() {
+	leader := c.leaderAt(c.window.From)
+	if leader.Term == 0 {
+		return
+	}
+
+	if first := c.leaderOf(leader.Term); first != leader {
+		c.beginAt(first.At)
+	}
+	for _, e := range c.events {
+		if e.clues.has(changedMembers) && e.From >= leader.At {
+			c.beginAt(e.From)
+		}
+	}
 }
 
 // prove adds a line that the story must have.

@@ -184,8 +184,8 @@ func (t *timeline) isolatedUntil(op operation) time.Duration {
 	}
 
 	for _, r := range t.reigns {
-		if r.From < op.Call && op.Call < r.To && !slices.Contains(r.Majority, t.server(op)) {
-			return r.To
+		if r.From < op.Call && op.Call < endOf(r) && !slices.Contains(r.Majority, t.server(op)) {
+			return endOf(r)
 		}
 	}
 	return 0

@@ -58,3 +58,18 @@ func TestAnOldGapInARunOfAnEarlierReleaseRecurs(t *testing.T) {
 		t.Errorf("%q does not recur as %q, so `raftlab shrink` cannot use the run", Of(earlier).Names(), Of(now).Names())
 	}
 }
+
+func TestAcceptedStaleReadsLeaveEachLossOfTheSameRun(t *testing.T) {
+	r := failing("linearizable")
+	r.Moments = []verdict.Moment{{Check: "linearizable"}, {Check: "linearizable", Kind: "stale-read-at-follower"}}
+	inFinalReads, atDeposedLeader := r, r
+	inFinalReads.Missed.Lost = []string{"k1"}
+	atDeposedLeader.Moments = append(r.Moments, verdict.Moment{Check: "linearizable", Kind: "lost-write-at-deposed-leader"})
+
+	for i, run := range []verdict.Result{r, inFinalReads, atDeposedLeader} {
+		left := slices.DeleteFunc(Of(run).Names(), func(name string) bool { return Accepts("linearizable: stale-read", name) })
+		if len(left) != min(i, 1) {
+			t.Errorf("of %q, %q are not accepted, want only the losses", Of(run).Names(), left)
+		}
+	}
+}

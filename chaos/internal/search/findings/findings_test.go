@@ -25,6 +25,11 @@ const (
 	panicA = panics + ": a"
 	panicB = panics + ": b"
 	lost   = "linearizable: lost-write"
+	stale  = "linearizable: stale-read-at-deposed-leader"
+	reused = "linearizable: lost-write-at-deposed-leader"
+	vague  = "linearizable: missed-write"
+	exitA  = healed + ": a"
+	exitB  = healed + ": b"
 	missed = "streams: missed-event"
 	early  = "streams: early-progress"
 )
@@ -74,6 +79,10 @@ func TestEachSymptomIsAFindingUnlessItIsAConsequence(t *testing.T) {
 		"a lost write explains the rest":    {runs{{missed, lost, "linearizable", hash}, {lost, early}}, []string{lost}},
 		"different replicas hide no loss":   {runs{{hash}, {lost, "linearizable", hash}}, []string{ReplicasDiffer, lost}},
 		"frequent stale reads hide no loss": {runs{{"linearizable"}, {lost, "linearizable"}}, []string{"linearizable", lost}},
+
+		"three bugs in one run": {runs{{stale, reused, hash}}, []string{stale, reused, ReplicasDiffer}},
+		"a vague symptom":       {runs{{stale}, {vague}}, []string{stale}},
+		"two reasons to exit":   {runs{{exitA, exitB, healed, finalReads}, {exitB, healed, converged}}, []string{exitA, exitB}},
 
 		"a panic beside damage":        {runs{{hash, panics, panicA}}, []string{ReplicasDiffer, panicA}},
 		"a second panic":               {runs{{panics, panicA}, {panics, panicA, panicB}}, []string{panicA, panicB}},
@@ -197,5 +206,27 @@ func TestAVariantIsTransferredOnlyToDamageThatExplainsIt(t *testing.T) {
 		if got := names(&set); !slices.Equal(got, c.want) {
 			t.Errorf("%s: the findings are %q, want %q", name, got, c.want)
 		}
+	}
+}
+
+func TestAVagueFindingEndsWhenAPreciseOneBegins(t *testing.T) {
+	var set Set[*run]
+	add(&set, symptoms(vague))
+	add(&set, symptoms(lost))
+
+	merged := set.Merge()
+	if len(merged) != 1 || !slices.Equal(names(&set), []string{lost}) {
+		t.Errorf("got the findings %q after %d merges, want only the loss", names(&set), len(merged))
+	}
+}
+
+func TestTheExampleIsTheMildestVariant(t *testing.T) {
+	harsh, mild := under(Proven, "power-cut"), under(Proven, "partition")
+	harsh.traits.Harsh = true
+	harsh.traits.Shrunk = true
+
+	f := Finding[*run]{Variants: []*run{harsh, mild}}
+	if f.Example() != mild {
+		t.Errorf("the example is %+v", f.Example())
 	}
 }

@@ -63,6 +63,8 @@ func (f *Finding) faultsText() string {
 		return "after faults at steps, of which none has failed alone yet"
 	case len(f.Entries) == 1:
 		return "after " + f.Entries[0]
+	case slices.Equal(f.Faults, []string{string(fault.Chain)}):
+		return "under a chain of leaders"
 	case len(f.Faults) > 0:
 		return "under " + humanize.List(f.Faults)
 	case f.Background:

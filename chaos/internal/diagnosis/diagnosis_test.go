@@ -1,0 +1,230 @@
+package diagnosis
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/chain"
+	"raftlab/harness"
+	"raftlab/linearizability"
+)
+
+const ms = time.Millisecond
+
+var members = []string{"n1", "n2", "n3"}
+
+func put(node, value string, call time.Duration) operation {
+	op := operation{Node: node, Kind: linearizability.Put, Key: "k", Value: value, Call: call * ms, Return: (call + 5) * ms}
+	op.Outcome = linearizability.OK
+	return op
+}
+
+func get(node, value string, call time.Duration) operation {
+	op := put(node, "", call)
+	op.Kind = linearizability.Get
+	op.Got = &value
+	return op
+}
+
+func final(value string) operation {
+	op := get("n2", value, 5500)
+	op.Phase = harness.FinalReads
+	return op
+}
+
+func until(reply time.Duration, op operation) operation {
+	op.Return = reply * ms
+	return op
+}
+
+func elsewhere(op operation) operation {
+	op.Key = "other"
+	return op
+}
+
+// failover returns a run in which n1 leads term 1, writes "a", and is cut off from 1 s to 4 s. From 2 s on, n2 leads term 2.
+func failover(ops ...operation) Run {
+	run := Run{System: "a raft store", Samples: map[string][]harness.Sample{}, Operations: append(ops, put("n1", "a", 200))}
+	slices.SortFunc(run.Operations, func(a, b operation) int { return cmp.Compare(a.Call, b.Call) })
+	for i := range run.Operations {
+		run.Operations[i].ID = int64(i + 1)
+		run.Operations[i].Process = i
+	}
+
+	for _, node := range members {
+		for at := 100 * ms; at < 6000*ms; at += 100 * ms {
+			status := harness.Status{Role: "follower", Term: 1}
+			if at > 4000*ms || at >= 2000*ms && node != "n1" {
+				status.Term = 2
+			}
+			if node == members[status.Term-1] {
+				status.Role = leaderRole
+			}
+			run.Samples[node] = append(run.Samples[node], harness.Sample{At: at, Node: node, Status: &status})
+		}
+	}
+
+	cut := injected(fault.Partition, "n1", 1000, 4000)
+	cut.Effect.Cut = fault.Partition.Type().Impact.Cut(cut.Fault, cut.Nodes, members)
+	run.Faults = []fault.Record{cut}
+	return run
+}
+
+func injected(kind fault.Kind, node string, from, to time.Duration) fault.Record {
+	return fault.Record{
+		Fault: fault.Fault{Kind: kind}, Nodes: []string{node}, Members: members, From: from * ms, To: to * ms,
+		Evidence: fault.Evidence{Outcome: fault.Verified},
+	}
+}
+
+func separated(t *testing.T, run Run) []Violation {
+	return Separate(t.Context(), run, linearizability.Check(t.Context(), run.Operations, linearizability.Options{}))
+}
+
+func explained(t *testing.T, run Run) Diagnosis {
+	t.Helper()
+	all := separated(t, run)
+	if len(all) != 1 {
+		t.Fatalf("got the violations %+v, want one", all)
+	}
+	return Explain(run, all[0])
+}
+
+func TestEachBugOfAHistoryHasItsOwnSymptom(t *testing.T) {
+	besideStaleRead := func(ops ...operation) Run {
+		return failover(append(ops, put("n2", "b", 2500), get("n1", "a", 2600))...)
+	}
+	besideEarlyRead := func(ops ...operation) Run { return failover(append(ops, put("n1", "b", 500), get("n2", "a", 2010))...) }
+
+	for name, c := range map[string]struct {
+		run  Run
+		want []Symptom
+	}{
+		"an honest history":      {failover(put("n2", "b", 2500), get("n2", "b", 2600), final("b")), nil},
+		"a follower that lags":   {failover(put("n1", "b", 500), get("n3", "a", 510), get("n3", "b", 600)), of(FollowerRead)},
+		"a leader applies late":  {failover(put("n1", "b", 500), get("n1", "a", 510), get("n1", "b", 600)), of(LeaderRead)},
+		"a deposed leader reads": {besideStaleRead(get("n1", "a", 2700), final("b")), of(DeposedRead)},
+
+		"and reuses an index":          {besideStaleRead(until(4050, put("n1", "c", 3500)), final("b")), of(DeposedRead, DeposedWrite)},
+		"and a long wait hides that":   {besideStaleRead(until(4050, put("n1", "c", 2400)), final("b")), of(DeposedRead, DeposedWrite)},
+		"and forwards a write":         {besideStaleRead(until(4050, put("n1", "c", 2400)), final("c")), of(DeposedRead)},
+		"and a later write is lost":    {besideStaleRead(put("n2", "c", 4500), final("b")), of(DeposedRead, LostWrite)},
+		"and a value is invented":      {besideStaleRead(get("n2", "x", 4500)), of(Symptom(linearizability.NeverWritten), DeposedRead)},
+		"and goes on to write as well": {besideStaleRead(put("n1", "c", 3000), final("b")), of(LostWrite)},
+
+		"a new leader shows the write later":  {besideEarlyRead(get("n2", "b", 2100)), of(NewLeaderRead)},
+		"it shows a later entry":              {besideEarlyRead(elsewhere(put("n1", "x", 600)), elsewhere(get("n2", "x", 2100))), of(NewLeaderRead)},
+		"it never shows the write":            {besideEarlyRead(final("a")), of(LostWrite)},
+		"a client replaces the value at once": {besideEarlyRead(put("n2", "c", 2100), final("c")), of(MissedWrite)},
+		"it still misses it after its own write": {
+			besideEarlyRead(elsewhere(put("n2", "x", 2100)), elsewhere(get("n2", "x", 2200)), get("n2", "a", 2300), put("n2", "c", 2400)),
+			of(LostWrite),
+		},
+	} {
+		var got []Symptom
+		for _, v := range separated(t, c.run) {
+			got = append(got, v.Symptom)
+		}
+		if !slices.Equal(got, c.want) {
+			t.Errorf("%s: got %q, want %q", name, got, c.want)
+		}
+	}
+}
+
+func TestAStoryLeadsFromTheOldLeaderToTheWrongRead(t *testing.T) {
+	d := explained(t, failover(put("n2", "b", 2500), get("n1", "a", 2600)))
+	want := []string{
+		"0.100 s  n1 leads in term 1",
+		"1.000 s  a partition cuts off n1",
+		"2.000 s  n2 leads in term 2",
+		"2.505 s  n2 (leader, term 2) acknowledges put k = b",
+		"2.605 s  n1 (leader, term 1) answers get k with a: wrong",
+	}
+	if !slices.Equal(d.StoryLines(), want) || d.Title != "A deposed leader answered a read with stale data" {
+		t.Errorf("got %s:\n%s", d.Title, strings.Join(d.StoryLines(), "\n"))
+	}
+}
+
+func TestALongStoryKeepsItsProofsAndSaysWhatItLeavesOut(t *testing.T) {
+	run := failover(put("n1", "b", 500), final("a"))
+	for i := range time.Duration(20) {
+		run.Faults = append(run.Faults, injected(fault.Crash, "n3", 600+100*i, 650+100*i))
+	}
+
+	lines := explained(t, run).StoryLines()
+	for _, want := range []string{"acknowledges put k = b", "with a: wrong", "further events"} {
+		if len(lines) != storyLinesMax || !strings.Contains(strings.Join(lines, "\n"), want) {
+			t.Errorf("want %d lines with %q, got %q", storyLinesMax, want, lines)
+		}
+	}
+}
+
+func TestTheLikeliestCauseOfALossFollowsFromWhatTheChainDid(t *testing.T) {
+	reign := func(node string, term uint64, at time.Duration, words ...chain.Word) chain.Reign {
+		r := chain.Reign{Majority: []string{node, "n3"}, Leader: node, Term: term, From: at * ms, Elected: at * ms, To: (at + 800) * ms}
+		for i, word := range words {
+			r.Events = append(r.Events, chain.Event{At: r.To + time.Duration(i)*ms, What: word, Node: "n3"})
+		}
+		return r
+	}
+
+	for want, reigns := range map[Cause][]chain.Reign{
+		wrongMatchIndex:    {reign("n1", 1, 100)},
+		noFsync:            {reign("n1", 1, 100, chain.Power)},
+		tornTail:           {reign("n1", 1, 100, chain.Tear, chain.Restart)},
+		logBeforeSnapshot:  {reign("n1", 1, 100, chain.Rename)},
+		blindTruncation:    {reign("n1", 1, 100, chain.LateRequest)},
+		oldVotes:           {reign("n1", 1, 100, chain.Vote)},
+		twoChanges:         {reign("n1", 1, 100, chain.Remove, chain.Remove)},
+		changeBeforeCommit: {reign("n1", 1, 100, chain.RemoveEarly)},
+		volatileVote:       {reign("n1", 1, 100, chain.Restart), reign("n2", 1, 1000)},
+		oldTermCommit:      {reign("n1", 1, 100), reign("n2", 2, 2000), reign("n1", 3, 3000), reign("n2", 4, 4000)},
+	} {
+		run := failover(put("n1", "b", 500), final("a"))
+		run.Faults = []fault.Record{{Chain: &chain.Record{Rounds: []chain.Round{{Reigns: reigns}}}}}
+
+		got := explained(t, run).Causes
+		if len(got) == 0 || len(got) > causesMax || got[0] != want {
+			t.Errorf("got %v, want first %s", got, want.Name)
+		}
+	}
+}
+
+func TestNoCauseIsNamedWithoutCluesOrWithoutRaft(t *testing.T) {
+	other := failover(put("n1", "b", 500), final("a"))
+	other.System = "redis"
+	calm := failover(put("n2", "b", 4500), final("a"))
+
+	for _, run := range []Run{other, calm} {
+		d := explained(t, run)
+		if d.Title != "An acknowledged write was lost" || len(d.Causes) > 0 {
+			t.Errorf("%s: got %q with %v, want a loss without causes", run.System, d.Title, d.Causes)
+		}
+	}
+}
+
+func TestATitleBlamesARestartOnlyIfTheNodeNeverAnsweredAfterIt(t *testing.T) {
+	for samples, want := range map[int]string{20: "n3 does not restart: bad log", 40: "n3 ended by itself: bad log"} {
+		run := failover()
+		run.Samples["n3"] = run.Samples["n3"][:samples]
+		run.Faults = []fault.Record{injected(fault.Crash, "n3", 2050, 2500)}
+
+		d := Explain(run, Violation{Symptom: Crashed, Exit: &Exit{Node: "n3", Line: "bad log"}})
+		if d.Title != want {
+			t.Errorf("got %q, want %q", d.Title, want)
+		}
+	}
+}
+
+func TestEachCauseFitsIntoTheLinesOfAConsole(t *testing.T) {
+	const width = 92
+	for _, r := range rules {
+		if len([]rune("Or: "+r.cause.String())) > width || len(r.cause.Fix) > width {
+			t.Errorf("%s has a line of more than %d characters", r.cause.Name, width)
+		}
+	}
+}

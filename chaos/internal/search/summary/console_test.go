@@ -1,0 +1,39 @@
+package summary
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"raftlab/chaos/internal/diagnosis"
+)
+
+func TestTheLongestFindingFitsIntoItsLinesWithAllItsParts(t *testing.T) {
+	long := strings.Repeat("word\n", 200)
+	lines := slices.Repeat([]diagnosis.Line{{Text: long}}, 11)
+	f := Finding{Safety: true, Reason: long, Dir: "runs/1", Model: "eventual", Promise: "durability"}
+	f.Diagnosis = diagnosis.Diagnosis{Story: lines, Log: lines, Causes: make([]diagnosis.Cause, 3)}
+
+	text := strings.Join(f.consoleLines(), "\n")
+	for _, label := range []string{"story", "logs", "likely", "note", "report", "repeat", "try fix"} {
+		if strings.Count(text, "\n") >= findingLinesMax || !strings.Contains(text, "\n"+label) {
+			t.Fatalf("want at most %d lines, with %q:\n%s", findingLinesMax, label, text)
+		}
+	}
+}
+
+func TestAdviceToDropAPromiseNeedsEachVariant(t *testing.T) {
+	for name, c := range map[string]struct {
+		symptom, variantNeeds string
+		advised               bool
+	}{
+		"only power cuts lose writes": {"linearizable: lost-write", "durability", true},
+		"a partition loses them too":  {"linearizable: lost-write", "", false},
+		"nothing is lost":             {"linearizable: stale-read-at-new-leader", "durability", false},
+	} {
+		f := Finding{Symptom: c.symptom, Safety: true, Promise: "durability", Variants: []*Finding{{Safety: true, Promise: c.variantNeeds}}}
+		if strings.Contains(f.Evidence(), "not-promised") != c.advised {
+			t.Errorf("%s: %s", name, f.Evidence())
+		}
+	}
+}
