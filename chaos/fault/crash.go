@@ -126,12 +126,14 @@ func (*crash) Heal(ctx context.Context, i *Injection) error { return startEnded(
 
 // startEnded starts all targets that have no running process, at the same time.
 func startEnded(ctx context.Context, i *Injection) error {
-	return atOnce(i.Nodes, "start", func(node string) error {
-		if p, err := i.Cluster.Probe(ctx, node); err == nil && p.State != harness.Exited {
-			return nil
-		}
-		return i.Cluster.Start(ctx, node)
-	})
+	return atOnce(i.Nodes, "start", func(node string) error { return startIfEnded(ctx, i.Cluster, node) })
+}
+
+func startIfEnded(ctx context.Context, c harness.Cluster, node string) error {
+	if p, err := c.Probe(ctx, node); err == nil && p.State != harness.Exited {
+		return nil
+	}
+	return c.Start(ctx, node)
 }
 
 func (c *crash) Verify(i *Injection, f *Findings) {

@@ -81,7 +81,9 @@ func (b *anyBitFlip) Observe(ctx context.Context, i *Injection) error {
 }
 
 func (b *anyBitFlip) Prepare(ctx context.Context, i *Injection) error {
-	if _, resizes := i.Cluster.(harness.ResizableCluster); resizes && i.Fault.files() == "" && hasMembership(i.System) {
+	_, resizes := i.Cluster.(harness.ResizableCluster)
+	wipes := resizes && i.Cluster.Backend() != "compose"
+	if wipes && i.Fault.files() == "" && hasMembership(i.System) {
 		rejoining := &bitFlip{}
 		b.Action = rejoining
 		return rejoining.Prepare(ctx, i)

@@ -117,7 +117,7 @@ func (i *Injection) timeout() time.Duration {
 func (i *Injection) Prepare(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, ProbeTimeout)
 	defer cancel()
-	i.action = i.Fault.Kind.Type().New()
+	i.action = i.newAction()
 	i.Seen.Relayed = harness.Relayed(i.Cluster)
 	var err, unread error
 	i.Seen.Before, err = Probe(ctx, i.Cluster, i.Nodes)
@@ -212,7 +212,8 @@ func (i *Injection) Verify() Evidence {
 // HealsAlone reports whether the lab can heal the fault without the help of a node. This depends on the fault type, except that
 // the lab can always reset a wall clock that it changed from outside the node.
 func (i *Injection) HealsAlone() bool {
-	if i.Fault.Kind == Leave { // the heal is a command of the user, so its failure proves nothing against the system
+	_, churns := i.action.(*churn)
+	if churns || i.Fault.Kind == Leave { // the heal is a command of the user, so its failure proves nothing against the system
 		return true
 	}
 	if i.Fault.Kind == Chain { // it heals links, and may run the same command

@@ -1,18 +1,16 @@
 package fault
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"raftlab/harness"
 	"raftlab/internal/sleep"
 )
 
-// Leave changes the members of a cluster whose nodes the lab cannot create, such as a compose project. Unlike with Remove, the same node
+// Leave changes the members of a cluster with the user's commands, and needs no spare node. Unlike with Remove, the same node
 // returns, with its data.
 const Leave Kind = "leave"
 
@@ -29,23 +27,26 @@ func init() {
 			return nil, nil
 		},
 		Draws: []string{"leave follower", "leave leader"},
-		New:   func() Action { return &leave{removedAt: map[string]string{}, addedAt: map[string]string{}} },
+		New:   func() Action { return &leave{} },
 	})
 }
 
-// leave records, for each target, the node that has confirmed a change.
-type leave struct {
-	removedAt, addedAt map[string]string
-	tried              []string // the targets for which the command remove has run
+// leave has the two changes of each target.
+type leave struct{ removals, additions map[string]*memberChange }
+
+func (l *leave) Prepare(_ context.Context, i *Injection) error {
+	l.removals, l.additions = map[string]*memberChange{}, map[string]*memberChange{}
+	for _, node := range i.Nodes {
+		l.removals[node] = &memberChange{task: harness.RemoveTask, node: node}
+		l.additions[node] = &memberChange{task: harness.AddTask, node: node}
+	}
+	return nil
 }
 
 func (l *leave) Apply(ctx context.Context, i *Injection) error {
 	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
 	defer cancel()
-	return each(i.Nodes, "remove", func(node string) (err error) {
-		l.removedAt[node], err = l.change(ctx, i, harness.RemoveTask, node)
-		return err
-	})
+	return each(i.Nodes, "remove", func(node string) error { return l.removals[node].complete(ctx, i, Except(i.Members, i.Nodes)) })
 }
 
 // Heal starts the targets before and after their addition, because some systems end a removed node, and some add only a node that runs.
@@ -55,67 +56,32 @@ func (l *leave) Heal(ctx context.Context, i *Injection) error {
 	if err := startEnded(ctx, i); err != nil {
 		return err
 	}
-	return each(l.tried, "add", func(node string) (err error) {
-		if l.addedAt[node], err = l.change(ctx, i, harness.AddTask, node); err != nil {
+
+	return each(i.Nodes, "add", func(node string) error {
+		if !l.removals[node].tried {
+			return nil
+		}
+		if err := l.additions[node].complete(ctx, i, Except(i.Members, i.Nodes)); err != nil {
 			return err
 		}
-		if l.removedAt[node] == "" { // the removal may still take effect, or the command member may be wrong
+		if l.removals[node].witness == "" { // the removal may still take effect, or the command member may be wrong
 			return errors.New("the removal was not confirmed, so the lab cannot tell whether the node is a member")
 		}
-		return repeat(ctx, func(ctx context.Context, _ int) error {
-			if err := startEnded(ctx, i); err != nil {
-				return err
-			}
-			ctx, cancel := context.WithTimeout(ctx, time.Second)
-			defer cancel()
-			return harness.AwaitReady(ctx, i.Cluster, i.System, node)
-		})
+		return awaitAdded(ctx, i, node)
 	})
 }
 
 func (l *leave) Verify(i *Injection, f *Findings) {
 	for _, node := range i.Nodes {
-		f.At(node, l.removedAt[node] != "" && l.addedAt[node] != "", "%s was not removed and added again", node)
-		if l.removedAt[node] != "" && l.addedAt[node] != "" {
-			f.Say("%s was no member according to %s, and is one again according to %s", node, l.removedAt[node], l.addedAt[node])
+		removal, addition := l.removals[node], l.additions[node]
+		confirmed := removal != nil && removal.witness != "" && addition.witness != ""
+		f.At(node, confirmed, "%s was not removed and added again", node)
+		if confirmed {
+			f.Say("%s was no member according to %s, and is one again according to %s", node, removal.witness, addition.witness)
+			removal.sayDissent(f)
+			addition.sayDissent(f)
 		}
 	}
-}
-
-// change removes or adds a node, and returns the node that confirms it. It tries all nodes in turn, because some systems accept a change
-// only at the leader, and another fault may hold a node. It asks before each try, because a command that failed may have taken effect.
-func (l *leave) change(ctx context.Context, i *Injection, t harness.Task, other string) (witness string, err error) {
-	system, _ := harness.Capability[harness.Administrator](i.System)
-	witnesses := Except(i.Members, i.Nodes)
-	nodes := witnesses
-	if t == harness.RemoveTask && other == i.Leader {
-		nodes = append([]string{other}, witnesses...)
-	}
-
-	var failed error // of the last try; it explains more than a witness that is down
-	err = repeat(ctx, func(ctx context.Context, try int) error {
-		witness = witnesses[try%len(witnesses)]
-		member, err := isMember(ctx, i, witness, other)
-		if err != nil || member == (t == harness.AddTask) {
-			return err
-		}
-
-		l.tried = Union(l.tried, []string{other})
-		executor := nodes[try/len(witnesses)%len(nodes)]
-		failed = cmp.Or(system.Perform(ctx, i.Cluster, t, executor, other), fmt.Errorf("the command %s had no effect", t))
-		if member, err = isMember(ctx, i, witness, other); err == nil && member == (t == harness.AddTask) {
-			return nil
-		}
-		return failed
-	})
-
-	switch {
-	case err != nil:
-		return "", cmp.Or(failed, err)
-	case !slices.Contains(l.tried, other):
-		return "", fmt.Errorf("the command member at %s failed for %s before the fault", witness, other)
-	}
-	return witness, nil
 }
 
 // isMember asks the node `at`. A failure means "no member" only if the command works at this node before and after it.

@@ -28,11 +28,9 @@ const changeTimeout = time.Minute
 const changesMembers = "way to add and remove members"
 
 func init() {
-	uses := usesSystem[harness.Membership](changesMembers, harness.Kill, harness.Resize)
-
 	Register(Type{
 		Kind: Add, Does: "adds new nodes to the cluster, and removes them again",
-		Impact: Impact{Members: Joins}, Uses: uses, Timeout: changeTimeout, Target: All, Draws: []string{"add all"},
+		Impact: Impact{Members: Joins}, Uses: usesMembers, Timeout: changeTimeout, Target: All, Draws: []string{"add all"},
 		Params: []Param{{Name: "count", Unit: Number, Default: "1", Min: "1", Max: "10",
 			Means: "number of new nodes, added one after the other"}},
 		Check: func(f Fault) error {
@@ -46,24 +44,32 @@ func init() {
 
 	Register(Type{
 		Kind: Remove, Does: "removes nodes from the cluster while they run; new nodes take their place",
-		Impact: Impact{Nodes: Removed, Members: Leaves}, Uses: uses, Timeout: changeTimeout, Target: Follower,
+		Impact: Impact{Nodes: Removed, Members: Leaves}, Uses: usesMembers, Timeout: changeTimeout, Target: Follower,
 		Draws: []string{"remove follower", "remove leader"},
 		New:   func() Action { return &removing{} },
 	})
 
 	Register(Type{
 		Kind: Replace, Does: "adds a new node for each target, and then removes the target",
-		Impact: Impact{Nodes: Ended, Members: Leaves}, Uses: uses, Timeout: changeTimeout, Target: Follower,
+		Impact: Impact{Nodes: Ended, Members: Leaves}, Uses: usesMembers, Timeout: changeTimeout, Target: Follower,
 		Draws: []string{"replace follower", "replace leader"},
 		New:   func() Action { return &replacing{} },
 	})
 
 	Register(Type{
 		Kind: Wipe, Does: "kills the node and deletes its data; it joins again as a new node",
-		Impact: Impact{Nodes: Ended, Members: Rejoins}, Uses: uses, Timeout: changeTimeout, Target: Follower,
+		Impact: Impact{Nodes: Ended, Members: Rejoins}, Uses: usesWipe, Timeout: changeTimeout, Target: Follower,
 		Draws: []string{"wipe follower"},
 		New:   func() Action { return &wiping{} },
 	})
+}
+
+// usesWipe names no ability if the system is the obstacle, since a compose project would ask for spare nodes that do not help.
+func usesWipe(f Fault, s harness.System) ([]harness.Ability, error) {
+	if s != nil && !hasMembership(s) {
+		return nil, fmt.Errorf("%s has no %s under the same name (harness.Membership): %w", s.Name(), changesMembers, harness.ErrUnsupported)
+	}
+	return usesMembers(f, s)
 }
 
 type adding struct {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"raftlab/chaos/internal/search/swarm"
 	"raftlab/harness"
 	"raftlab/harness/cluster/compose"
 	"raftlab/harness/cluster/docker"
@@ -77,6 +78,7 @@ func (composeBackend) resolve(p *Plan) (harness.Able, error) {
 	backend := compose.Backend{Options: p.composeOptions()}
 	backend.AgentImage = p.agentImage()
 	backend.Disks = true
+	backend.Spares = p.spares().services
 	return backend, nil
 }
 
@@ -109,11 +111,19 @@ func (composeBackend) build(ctx context.Context, p *Plan, s *setup) error {
 	}
 
 	ready := max(ReadyTimeout, 4*p.Pace.Recovery, p.StartWithin)
-	backend := compose.Backend{Options: p.composeOptions()}
+	var spare spares
+	if swarm.NewNodes(p.Schedule.Events...) > 0 { // each container costs time
+		spare = p.spares()
+	}
+	whole := *p
+	whole.Settings = spare.asNodes(p.Settings)
+
+	backend := compose.Backend{Options: whole.composeOptions()}
+	backend.Spares = spare.services
 	backend.AgentImage = p.agentImage()
 	backend.ReadyTimeout = ready
 	backend.Disks = p.Schedule.BreaksDisks()
-	if err := p.addSettings(&backend.Options, s.temp.Path()); err != nil {
+	if err := whole.addSettings(&backend.Options, s.temp.Path()); err != nil {
 		return err
 	}
 
@@ -247,7 +257,9 @@ func (composeBackend) fits(p *Plan) error {
 func (p *Plan) Exclusive(ctx context.Context) (why string, err error) {
 	switch _, composed := p.backend.(composeBackend); {
 	case composed:
-		return compose.Exclusive(ctx, p.composeOptions())
+		whole := *p
+		whole.Settings = p.spares().asNodes(p.Settings)
+		return compose.Exclusive(ctx, whole.composeOptions())
 	case p.Adopted():
 		return "the nodes run already", nil
 	}

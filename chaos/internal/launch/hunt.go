@@ -96,6 +96,7 @@ func (p *Plan) Space(calm *verdict.Result, only string) (*swarm.Space, error) {
 		s.Only = humanize.SplitList(only, fault.NodeName)
 	}
 
+	s.Spares = p.spares().nodes
 	s.Commands = harness.Commands(system)
 	_, s.Leader = harness.Capability[harness.Inspector](system)
 	s.Leader = s.Leader || p.Client != "" // only a run shows whether the client program has the function status

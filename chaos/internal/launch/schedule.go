@@ -181,6 +181,7 @@ func (p *Plan) fitsAs(origin string) error {
 		return usage("--binary-old and --image-old need a schedule with the fault upgrade, but %s has none; "+
 			"use the scenario rolling-upgrade", p.Scenario)
 	}
+	p.fitSpares()
 	return p.backend.fits(p)
 }
 

@@ -209,7 +209,7 @@ func (b virtualBackend) fits(p *Plan) error {
 // machineNames returns the nodes of a folder in virtual time.
 func (p *Plan) machineNames() (nodes []string) {
 	for _, m := range p.lab.Machines {
-		if !m.Beside {
+		if !m.Beside && !m.Spare {
 			nodes = append(nodes, m.Name)
 		}
 	}

@@ -78,7 +78,7 @@ func (p *Plan) learnImages() error {
 
 func (p *Plan) writeImages(ctx context.Context, to string) error {
 	f := p.adapter.folder
-	project, err := readFolder(f, p.Profile)
+	project, err := readFolder(f, p.spares().asNodes(p.Settings).Profile)
 	if err != nil {
 		return err
 	}

@@ -98,6 +98,14 @@ func readMachines(f *folder.Folder, s Settings, built map[string]images.Image) (
 		return machines.Result{}, err
 	}
 
+	spare := sparesIn(f, project)
+	if len(spare.services) > 0 {
+		s = spare.asNodes(s)
+		if project, err = readFolder(f, s.Profile); err != nil {
+			return machines.Result{}, err
+		}
+	}
+
 	var tools []projectcopy.Omission
 	rest, leftOut, refused := projectcopy.WithoutTools(project)
 	if f.Application() && refused == nil { // otherwise, the obstacles name the service
@@ -114,6 +122,9 @@ func readMachines(f *folder.Folder, s Settings, built map[string]images.Image) (
 	o.OnlyNodes = s.Go != "" && !strings.Contains(s.Go, "=")
 	o.Images = built
 	result := machines.Read(project, o)
+	for i, m := range result.Machines {
+		result.Machines[i].Spare = slices.Contains(spare.services, m.Service)
+	}
 	result.Tools = tools
 	result.Limits = append(result.Limits, projectcopy.Replaced(project)...)
 	if f.Prepare != "" && s.Go != "" && !buildsUsualProgram(f) {

@@ -18,6 +18,7 @@ func (b Backend) Abilities() harness.Abilities { return b.abilities(b.probeDisks
 // Abilities is the table of the backend. The disks of a cluster need no probe, because its nodes have started on them.
 func (c *Cluster) Abilities() harness.Abilities {
 	table := Backend{c.options}.abilities(nil)
+	table.Offers[harness.Resize] = harness.Offer{Unset: table.Offers[harness.Resize].Unset} // Start has refused a running project
 	table.Cluster = c
 	return table
 }
@@ -33,6 +34,7 @@ func (b Backend) abilities(probeDisks func(context.Context) error) harness.Abili
 		disks.Unset = errNoDisks
 	}
 	table := docker.ContainerAbilities("compose")
+	table.Offers[harness.Resize] = b.offerSpares()
 	table.Offers[harness.ChangeAddresses] = harness.Offer{}
 	if !b.Application {
 		table.Offers[harness.ChangeAddresses] = harness.Offer{Unset: errFixedAddresses}

@@ -41,6 +41,8 @@ type Options struct {
 	// Nodes selects the services that can get faults. Each element is the name of a service, or a pattern such as db*. If a
 	// service has several containers, each container is a node, such as db-1 and db-2. By default, all services can get faults.
 	Nodes []string
+	// Spares are those services among Nodes that Start creates, but does not start. Each call of Add starts one of their containers.
+	Spares []string
 	// Port is the port inside the container to which clients connect. By default, Port is the only port that the container
 	// publishes or exposes.
 	Port int
@@ -92,6 +94,7 @@ type Cluster struct {
 	ready   bool // Start has succeeded, so faults may be in force
 	copied  bool // a simulated disk began with a copy of the user's data
 	command command
+	spares  spares
 	private *scratch.Dir // has the compose file of the copy of an application
 	limits  []string     // how this copy differs from the project
 	moved   atomic.Bool  // a node has got another address
@@ -139,6 +142,8 @@ func Start(ctx context.Context, system harness.System, o Options) (*Cluster, err
 	var err error
 	if c.started {
 		err = c.startProject(ctx, o, nodes, tell)
+	} else if len(o.Spares) > 0 {
+		return nil, errSparesOfCopy
 	} else if o.Disks {
 		return nil, errRuns(c.project)
 	} else {
@@ -160,6 +165,7 @@ func Start(ctx context.Context, system harness.System, o Options) (*Cluster, err
 		c.PrepareChecks(ctx)
 	}
 	if err == nil && !o.Application {
+		c.setSparesAside()
 		err = c.awaitReady(ctx, system, o, cmp.Or(o.ReadyTimeout, 2*time.Minute))
 	}
 	if err == nil && !c.started {
@@ -285,7 +291,11 @@ func (c *Cluster) startProject(ctx context.Context, o Options, nodes docker.Adop
 
 	c.ran = true
 	tell(fixed("docker compose starts the containers, and waits for the conditions in depends_on"))
-	_, err = c.command.run(ctx, append(up, "--detach")...)
+	up = append(up, "--detach")
+	if len(o.Spares) > 0 {
+		up = append(up, slices.DeleteFunc(config.names(), o.isSpare)...)
+	}
+	_, err = c.command.run(ctx, up...)
 	return err
 }
 

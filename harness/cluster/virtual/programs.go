@@ -14,6 +14,7 @@ import (
 	"syscall"
 
 	"raftlab/harness"
+	"raftlab/internal/composefile"
 	"raftlab/internal/containers"
 	"raftlab/internal/virtual/machine"
 	"raftlab/internal/virtual/overlay"
@@ -72,8 +73,8 @@ func (b Programs) Abilities() harness.Abilities {
 	if b.OldBinary == "" {
 		table.Offers[harness.ChangeBuild] = harness.Offer{Unset: fmt.Errorf("the cluster has no old build: %w", harness.ErrUnsupported)}
 	}
-	if b.Lab != nil && len(b.Lab.Machines) > 0 {
-		table.Offers[harness.Resize] = harness.Offer{Never: fmt.Errorf("the compose file determines the nodes: %w", harness.ErrUnsupported)}
+	if b.Lab != nil && len(b.Lab.Machines) > 0 && !slices.ContainsFunc(b.Lab.Machines, isSpare) {
+		table.Offers[harness.Resize] = harness.Offer{Unset: fmt.Errorf("%w: %w", composefile.ErrNoSpares, harness.ErrUnsupported)}
 	}
 	if b.Lab != nil && b.Lab.Application {
 		table.Offers[harness.ChangeAddresses] = harness.Offer{}
@@ -185,7 +186,7 @@ func (c *programs) addMachines() bool {
 	}
 
 	for _, m := range lab.Machines {
-		c.addAt(m.Name, m.Port, m.Beside)
+		c.addAt(m.Name, m.Port, m.Beside || m.Spare)
 		c.keepers[m.Name] = newKeeper(m)
 	}
 	return len(lab.Machines) > 0
@@ -259,7 +260,9 @@ func (c *programs) Kill(ctx context.Context, node string, signal syscall.Signal)
 
 // Drop kills the process and removes the node from the list.
 func (c *programs) Drop(ctx context.Context, node string) error {
-	if _, p, err := c.running(node); err == nil {
+	m, p, err := c.running(node)
+	c.keepers[node].stop(m.proc)
+	if err == nil {
 		p.end(killedExit)
 	}
 	return c.Cluster.Drop(ctx, node)

@@ -29,7 +29,7 @@ func (c *programs) startAll(ctx context.Context) error {
 
 	starting, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	_ = harness.Parallel(slices.Sorted(maps.Keys(c.keepers)), func(name string) error {
+	_ = harness.Parallel(c.firstMachines(), func(name string) error {
 		if err := c.startAfterOthers(starting, c.keepers[name]); err != nil {
 			cancel(err)
 		}
@@ -104,7 +104,8 @@ func (c *programs) awaitPorts(ctx context.Context) error {
 // this test may not need the service.
 func (c *programs) awaitHealth(ctx context.Context) error {
 	nodes := harness.Names(c)
-	for _, k := range sorted(c.keepers) {
+	for _, name := range c.firstMachines() {
+		k := c.keepers[name]
 		why := k.healthy.await(ctx)
 		for errors.Is(why, errUnhealthy) && slices.Contains(nodes, k.machine.Name) && sleep.For(ctx, time.Second) { // it may still pass
 			m, _ := c.member(k.machine.Name)
@@ -124,7 +125,7 @@ func (c *programs) awaitHealth(ctx context.Context) error {
 func (c *programs) sortServices() {
 	nodes := harness.Names(c)
 	c.services = nil
-	for _, name := range slices.Sorted(maps.Keys(c.keepers)) {
+	for _, name := range c.firstMachines() {
 		switch _, _, err := c.running(name); {
 		case slices.Contains(nodes, name):
 		case err == nil:

@@ -57,9 +57,9 @@ func (d *Commands) Check() error {
 		}
 	}
 
-	removes := d.Performs(harness.RemoveTask)
-	if removes != d.Performs(harness.AddTask) || removes != d.Performs(harness.MemberTask) {
-		return errors.New("the commands remove, add and member need each other: the lab adds a removed node again, and proves both changes")
+	adds := d.Performs(harness.AddTask)
+	if adds != d.Performs(harness.MemberTask) || d.Performs(harness.RemoveTask) && !adds {
+		return errors.New("the commands add and member need each other, and remove needs both: the lab proves each change, and adds a node after a removal")
 	}
 	return nil
 }

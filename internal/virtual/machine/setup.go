@@ -85,6 +85,7 @@ type Machine struct {
 
 	Service   string     // in the compose file
 	Beside    bool       // it is no node, so it has no clients, and gets faults only by its name
+	Spare     bool       // it starts only when a fault adds it as a new node
 	IP        netip.Addr // zero if the lab chooses it
 	Published []int      // TCP ports
 	Exposed   []int      // TCP ports of `expose`, and of EXPOSE in its image

@@ -159,7 +159,8 @@ func (d *draft) awaitsHeal(e schedule.Event) bool {
 // adopt makes a schedule the plan, if it is valid and the system promises to survive it.
 func (d *draft) adopt(plan schedule.Schedule) bool {
 	valid := plan.Validate() == nil && plan.Fits(d.nodes, d.Services...) == nil
-	if !valid || !d.promisesToSurvive(plan, d.cluster) {
+	lacksSpares := d.Spares > 0 && NewNodes(plan.Events...) > d.Spares
+	if !valid || lacksSpares || !d.promisesToSurvive(plan, d.cluster) {
 		return false
 	}
 	d.plan = plan

@@ -19,6 +19,8 @@ type Subject struct {
 	Clusters [][]string
 	// Resizes is true if a schedule can set the number of nodes.
 	Resizes bool
+	// Spares limits the new nodes of one run. Zero means that only Possible decides.
+	Spares int
 	// Nameless is true if the names in Clusters are not those of the real nodes, which are not known before a run.
 	Nameless bool
 	Services []string // that are not nodes

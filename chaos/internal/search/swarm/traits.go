@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"raftlab/chaos/fault"
+	"raftlab/chaos/schedule"
 )
 
 // This file says what a fault does to its nodes, as far as the search must know it.
@@ -28,6 +29,19 @@ func damages(kind fault.Kind) bool {
 
 func changesMembers(kind fault.Kind) bool {
 	return kind.Type().Impact.Members != fault.Unchanged && !damages(kind)
+}
+
+// NewNodes returns how many new nodes the events need at least.
+func NewNodes(events ...schedule.Event) (nodes int) {
+	for _, e := range events {
+		switch e.Fault.Kind {
+		case fault.Add:
+			nodes += int(e.Fault.Value("count"))
+		case fault.Remove, fault.Replace:
+			nodes += max(1, len(e.Fault.Target.Names()))
+		}
+	}
+	return nodes
 }
 
 // keepsAway reports whether a fault takes one node out of the cluster.

@@ -1,0 +1,84 @@
+package launch
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/compose-spec/compose-go/v2/types"
+
+	"raftlab/chaos/internal/launch/machines"
+	"raftlab/chaos/internal/search/swarm"
+	"raftlab/chaos/schedule"
+	"raftlab/harness/systems/folder"
+	"raftlab/internal/composefile"
+)
+
+// spares are the services of a folder that can join its cluster as new nodes.
+type spares struct {
+	services []string
+	nodes    int      // a service may have replicas
+	profiles []string // that enable them, and the other services
+}
+
+func sparesIn(f *folder.Folder, project *types.Project) (s spares) {
+	if f.Application() {
+		return s
+	}
+
+	s.services = composefile.Spares(project)
+	s.profiles = append(slices.Clone(project.Profiles), composefile.SpareProfile)
+	for _, name := range s.services {
+		s.nodes += len(machines.Containers(project.DisabledServices[name]))
+	}
+	return s
+}
+
+func (p *Plan) spares() spares {
+	f := p.adapter.folder
+	if f == nil || f.Application() {
+		return spares{}
+	}
+
+	project, err := readFolder(f, p.Profile)
+	if err != nil { // the backend reports it
+		return spares{}
+	}
+	return sparesIn(f, project)
+}
+
+// asNodes returns the settings in which the spare services are nodes.
+func (s spares) asNodes(settings Settings) Settings {
+	if len(s.services) == 0 {
+		return settings
+	}
+
+	settings.Profile = strings.Trim(strings.Join(s.profiles, ","), ",")
+	if settings.Services != "" {
+		nodes := slices.Concat(composefile.Names(settings.Services), s.services)
+		settings.Services = strings.Join(slices.Compact(slices.Sorted(slices.Values(nodes))), ",")
+	}
+	return settings
+}
+
+// fitSpares leaves out the faults for which no spare node remains, and names them.
+func (p *Plan) fitSpares() {
+	if swarm.NewNodes(p.Schedule.Events...) == 0 {
+		return
+	}
+	left := p.spares().nodes
+	if left == 0 { // the backend makes its own nodes, or refuses these faults
+		return
+	}
+
+	var kept []schedule.Event
+	for _, e := range p.Schedule.Events {
+		if swarm.NewNodes(e) > left {
+			p.Unsupported = append(p.Unsupported, fmt.Sprintf("%s: %v", e, composefile.ErrNoSpares))
+			continue
+		}
+		left -= swarm.NewNodes(e)
+		kept = append(kept, e)
+	}
+	p.Schedule.Events = kept
+}
