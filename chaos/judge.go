@@ -8,9 +8,11 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"time"
 
 	"raftlab/chaos/internal/child"
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/traffic"
 	"raftlab/chaos/report"
 	"raftlab/chaos/verdict"
 	"raftlab/harness/scratch"
@@ -23,6 +25,9 @@ type Recorded struct {
 	record verdict.Record
 	lock   *scratch.Dir // other processes see that the run is not finished
 	own    bool         // the run has started the cluster
+
+	traffic *traffic.Recorder
+	zero    time.Time // of the clock of the history; not set if the load never began
 }
 
 // LeftBehind adds to the record what has remained of nodes that ended after Test.Record had returned, or why this is not known. Call
@@ -50,6 +55,9 @@ func (r *Recorded) Judge(ctx context.Context) (Result, error) {
 	result.Dir = dir
 	result.Served = report.WholeRun(r.record.History.Operations)
 	r.draw(ctx, &result)
+	if result.Verdict == Fail && !r.zero.IsZero() {
+		unwritten = errors.Join(unwritten, r.traffic.Record(r.zero).Write(dir))
+	}
 
 	err := errors.Join(unwritten, r.write(result))
 	if r.own && result.Verdict == Pass {

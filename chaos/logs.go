@@ -36,10 +36,9 @@ func (p *run) writeLogTimes() (err error) {
 		return nil
 	}
 
-	zero := time.Now().Add(-p.recorder.Now())
 	for _, node := range harness.Logged(p.Cluster) {
 		offsets, times := c.LogTimes(node)
-		err = errors.Join(err, records.WriteLogTimes(p.Dir, node, offsets, times, zero))
+		err = errors.Join(err, records.WriteLogTimes(p.Dir, node, offsets, times, p.zero))
 	}
 	return err
 }

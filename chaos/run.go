@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/traffic"
 	"raftlab/chaos/schedule"
 	"raftlab/chaos/verdict"
 	"raftlab/harness"
@@ -38,6 +39,8 @@ type run struct {
 	peeked      int64     // number of reads of the nodes' own copies
 	peekedValue bool      // one of them has returned a value
 	recorder    *linearizability.Recorder
+	zero        time.Time // of the clock of the history
+	traffic     traffic.Recorder
 	journal     *fault.Journal
 	load        *harness.Load
 	calmLoad    atomic.Pointer[harness.Load] // the value of `load` if it has a calm rate, for the goroutines of the monitor
@@ -59,6 +62,9 @@ type run struct {
 // startSystem starts the cluster if the test has none, and waits until the system works.
 func (p *run) startSystem(ctx context.Context) (err error) {
 	system := &startingSystem{System: p.System}
+	if !isApplication(p.System) {
+		system.witness = &p.traffic
+	}
 	if p.Cluster == nil {
 		if err := p.startBackend(ctx, system); err != nil {
 			return err
@@ -102,6 +108,7 @@ func (p *run) startLoad(ctx context.Context) (err error) {
 	if p.recorder, err = linearizability.Create(p.Dir.Path(harness.HistoryFile), p.header()); err != nil {
 		return err
 	}
+	p.zero = time.Now().Add(-p.recorder.Now())
 	if p.journal, err = fault.CreateJournal(p.Dir.Path(fault.JournalName)); err != nil {
 		return err
 	}

@@ -118,7 +118,7 @@ func (t Test) Record(ctx context.Context) (*Recorded, error) {
 		lock.Release()
 		return nil, errors.Join(err, os.RemoveAll(p.Dir.Dir()))
 	}
-	return &Recorded{test: t, record: p.record, lock: lock, own: t.Cluster == nil}, err
+	return &Recorded{test: t, record: p.record, traffic: &p.traffic, zero: p.zero, lock: lock, own: t.Cluster == nil}, err
 }
 
 // execute takes one copy of the system through the schedule. If `baseline` is not nil, it replaces that of an application.

@@ -12,6 +12,7 @@ import (
 
 	"raftlab/chaos/internal/humanize"
 	"raftlab/harness"
+	"raftlab/internal/containers"
 )
 
 // The run reports a wait after silenceFirst, and then again after each silenceMax.
@@ -88,6 +89,8 @@ func byNode(texts map[string]string) string {
 // startingSystem keeps the last error of Ready for each node, so that the run can print them while it waits.
 type startingSystem struct {
 	harness.System
+	witness containers.Witness
+
 	mu   sync.Mutex
 	last map[string]string // by endpoint, because a backend calls Ready before the run knows the names of the nodes
 	told func(context.Context) string
@@ -99,6 +102,9 @@ func (s *startingSystem) WaitsFor(describe func(context.Context) string) {
 	defer s.mu.Unlock()
 	s.told = describe
 }
+
+// Witness implements containers.Witnessed.
+func (s *startingSystem) Witness() containers.Witness { return s.witness }
 
 // Unwrap gives access to the optional interfaces of the system: see harness.Capability.
 func (s *startingSystem) Unwrap() harness.System { return s.System }

@@ -26,6 +26,19 @@ type Tappable interface {
 	Listen(l Listener) (stop func())
 }
 
+// Witness is a Listener that also learns what arrives. Only virtual time tells that.
+type Witness interface {
+	Listener
+	// Arrived says how many bytes of one direction have reached the receiver's socket since the start of the connection. The rules of See
+	// apply.
+	Arrived(conn uint64, fromClient bool, total uint64)
+}
+
+// Witnessed is a system whose nodes are listened to from their start, unless Witness returns nil.
+type Witnessed interface {
+	Witness() Witness
+}
+
 // Piece is what one end of a connection has sent at once: one write in virtual time, and one packet in containers.
 type Piece struct {
 	Conn           uint64 // the same for both directions, and never used again

@@ -18,6 +18,7 @@ import (
 	"raftlab/harness/cluster/virtual/internal/disk"
 	"raftlab/harness/cluster/virtual/internal/limit"
 	"raftlab/harness/cluster/virtual/internal/network"
+	"raftlab/internal/containers"
 	"raftlab/internal/mask"
 	"raftlab/internal/virtual/bubble"
 )
@@ -141,6 +142,10 @@ func (c *Cluster) connect(system harness.System, run *harness.RunDir) error {
 	s, ok := harness.Capability[harness.Connectable](system)
 	if !ok {
 		return fmt.Errorf("%w: %s opens its connections itself, so it cannot reach nodes in virtual time; embed harness.Connector in the System, and connect with its DialContext", harness.ErrOption, system.Name())
+	}
+
+	if watched, ok := harness.Capability[containers.Witnessed](system); ok && watched.Witness() != nil {
+		c.network.Tap(watched.Witness())
 	}
 
 	c.run = run

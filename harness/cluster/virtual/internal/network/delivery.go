@@ -121,6 +121,9 @@ func (c *Conn) receive() {
 		c.reset = c.reset || k.over == errReset
 		c.heard = time.Now()
 		c.received += uint64(len(k.bytes))
+		if c.host.net.tap != nil && len(k.bytes) > 0 {
+			c.host.net.tap.showArrival(c)
+		}
 		if !c.dropping() {
 			c.peer.acknowledged = c.received
 			c.unacknowledged = time.Time{}

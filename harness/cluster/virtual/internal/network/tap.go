@@ -50,11 +50,23 @@ func addrPort(a *net.TCPAddr) netip.AddrPort {
 	return netip.AddrPortFrom(a.AddrPort().Addr().Unmap(), uint16(a.Port))
 }
 
+func (c *Conn) betweenContainers() bool {
+	own, other := c.host.Name, c.peer.host.Name
+	return own != other && own != harness.ClientSide && other != harness.ClientSide
+}
+
+// showArrival tells the witnesses how much an end has received.
+func (t *Tap) showArrival(c *Conn) {
+	for _, listener := range t.listeners {
+		if witness, ok := listener.(containers.Witness); ok && c.betweenContainers() {
+			witness.Arrived(c.client().number, c.accepted, c.received)
+		}
+	}
+}
+
 // show shows a chunk to the listeners, and reports whether one wants it held.
 func (t *Tap) show(c *Conn, k chunk) bool {
-	sender, receiver := c.host.Name, c.peer.host.Name
-	betweenContainers := sender != receiver && sender != harness.ClientSide && receiver != harness.ClientSide
-	if !betweenContainers || (c.severed && k.over == nil) {
+	if !c.betweenContainers() || (c.severed && k.over == nil) {
 		return false
 	}
 
@@ -62,8 +74,8 @@ func (t *Tap) show(c *Conn, k chunk) bool {
 	piece := containers.Piece{Conn: client.number, Client: addrPort(client.local), Server: addrPort(client.remote), FromClient: c == client}
 	piece.Data = k.bytes
 	piece.End = k.over != nil
-	piece.Sender = sender
-	piece.Receiver = receiver
+	piece.Sender = c.host.Name
+	piece.Receiver = c.peer.host.Name
 
 	hold := false
 	for _, listener := range t.listeners {
