@@ -34,6 +34,7 @@ func (r Run) diagnose(m verdict.Moment) diagnosis.Diagnosis {
 	}
 
 	run := diagnosis.Run{System: r.System, Samples: r.Samples, Faults: r.Faults, Logs: r.timedLogs, Exceptions: r.exceptions}
+	run.Traffic = r.traffic
 	for _, op := range r.History.Operations {
 		op.ServedBy = r.node(op.ServedBy)
 		run.Operations = append(run.Operations, op)

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/traffic"
 	"raftlab/chaos/verdict"
 	"raftlab/harness"
 	"raftlab/harness/scratch"
@@ -71,6 +72,9 @@ func Read(dir string) (Run, error) {
 
 	if r.Samples, err = harness.ReadSamples(dir); err != nil {
 		r.missing("node samples", err)
+	}
+	if r.traffic, err = traffic.Read(dir); err != nil {
+		r.missing(traffic.FileName, err)
 	}
 	r.Files = list(dir)
 	r.logs = readLogs(dir)

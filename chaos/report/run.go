@@ -15,6 +15,7 @@ import (
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/diagnosis"
 	"raftlab/chaos/internal/records"
+	"raftlab/chaos/internal/traffic"
 	"raftlab/chaos/verdict"
 	"raftlab/harness"
 	"raftlab/linearizability"
@@ -41,6 +42,7 @@ type Run struct {
 	exits      []diagnosis.Exit
 	exceptions []diagnosis.Exception
 	timedLogs  map[string][]records.LogLine // only of a failed run
+	traffic    traffic.Record
 }
 
 // These types and constants are defined in package verdict.

@@ -17,6 +17,8 @@ import (
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/records"
+	"raftlab/chaos/internal/sequence"
+	"raftlab/chaos/internal/traffic"
 	"raftlab/harness"
 	"raftlab/linearizability"
 )
@@ -31,6 +33,7 @@ type Run struct {
 	Faults     []fault.Record
 	Logs       map[string][]records.LogLine // a line has the time zero if its time is not known
 	Exceptions []Exception
+	Traffic    traffic.Record
 	FirstLoss  time.Duration // of the first wrong reply that no stale read explains; zero if there is none
 }
 
@@ -88,6 +91,8 @@ type Diagnosis struct {
 	Story  []Line           `json:"story,omitempty"`
 	Log    []Line           `json:"log,omitempty"`    // the most telling line first
 	Causes []Cause          `json:"causes,omitempty"` // the likeliest first
+
+	Diagram *sequence.Cluster `json:"diagram,omitempty"` // only in virtual time
 }
 
 // StoryLines returns the story as text.
@@ -127,7 +132,7 @@ func Explain(run Run, v Violation) Diagnosis {
 		c.proofs = append(c.proofs, Line{At: origin.At, Text: text})
 	}
 
-	d := Diagnosis{Title: c.title, Window: c.window, Story: c.story(), Log: c.logLines()}
+	d := Diagnosis{Title: c.title, Window: c.window, Story: c.story(), Log: c.logLines(), Diagram: c.diagram()}
 	if run.usesRaft() {
 		d.Causes = likelyCauses(origin.Symptom, origin.clues())
 	}

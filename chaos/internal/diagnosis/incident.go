@@ -28,12 +28,14 @@ type incident struct {
 	nodes  []string // that the violation names
 	proofs []Line   // the lines of the story that show the violation
 
+	places map[Line]string // the node of a proof
+
 	missed *miss              // nil unless a reply has missed a write
 	states *[2]harness.Sample // nil unless replicas differ; the earlier sample comes first
 }
 
 func newIncident(t *timeline, v Violation) *incident {
-	c := &incident{timeline: t, Violation: v}
+	c := &incident{timeline: t, Violation: v, places: map[Line]string{}}
 	m, isMiss := t.missOf(v)
 
 	switch {
@@ -85,7 +87,9 @@ func (c *incident) prove(at time.Duration, node, format string, args ...any) {
 	c.beginAt(at)
 	c.window.To = max(c.window.To, at)
 
-	c.proofs = append(c.proofs, Line{At: at, Text: fmt.Sprintf(format, args...)})
+	line := Line{At: at, Text: fmt.Sprintf(format, args...)}
+	c.proofs = append(c.proofs, line)
+	c.places[line] = node
 	if node != "" {
 		c.nodes = append(c.nodes, node)
 	}

@@ -76,11 +76,9 @@ func draw(rows []row, containers []string, level int, fault steps.Fault) diagram
 	d := diagram{Width: max(widthMin, timesWidth+laneMin*len(containers))}
 	lane := (d.Width - timesWidth) / max(1, len(containers))
 	xOf := map[string]int{}
-	for i, name := range containers {
-		x := timesWidth + lane*i + lane/2
-		xOf[name] = x
-		width := min(lane-4, 150)
-		d.Lifelines = append(d.Lifelines, lifeline{Name: name, Short: fit(name, width/letter), X: x, Left: x - width/2, Width: width})
+	d.Lifelines = placeLifelines(containers, lane)
+	for _, l := range d.Lifelines {
+		xOf[l.Name] = l.X
 	}
 
 	y := headHeight + level - heightBefore(rows)
@@ -104,6 +102,15 @@ func draw(rows []row, containers []string, level int, fault steps.Fault) diagram
 	return d
 }
 
+func placeLifelines(names []string, lane int) (lifelines []lifeline) {
+	for i, name := range names {
+		x := timesWidth + lane*i + lane/2
+		width := min(lane-4, 150)
+		lifelines = append(lifelines, lifeline{Name: name, Short: fit(name, width/letter), X: x, Left: x - width/2, Width: width})
+	}
+	return lifelines
+}
+
 // message adds the arrow and its label. A label may be longer than its arrow, but stays within the diagram.
 func (p *placed) message(r row, from, to, width int, fault steps.Fault) {
 	p.Title = humanize.Printable(r.Sender + " → " + r.Receiver + ": " + r.Message)
@@ -118,7 +125,7 @@ func (p *placed) message(r row, from, to, width int, fault steps.Fault) {
 	case from == to:
 		p.Arrow = fmt.Sprintf("M%d %dh22v6", from, y-2) + arrow(from+22, from, y+4)
 	case isLost:
-		p.Arrow = fmt.Sprintf("M%d %dH%dm-5 -5l10 10m0 -10l-10 10", from, y+2, from+(to-from)*3/4)
+		p.Arrow = lostArrow(from, from+(to-from)*3/4, y+2)
 	default:
 		p.Arrow = arrow(from, to, y)
 	}
@@ -133,6 +140,11 @@ func arrow(from, to, y int) string {
 		back = 6
 	}
 	return fmt.Sprintf("M%d %dH%dm%d -3L%[3]d %[2]dl%[4]d 3", from, y, to, back)
+}
+
+// lostArrow ends in a cross.
+func lostArrow(from, to, y int) string {
+	return fmt.Sprintf("M%d %dH%dm-5 -5l10 10m0 -10l-10 10", from, y, to)
 }
 
 func (r row) class() string {

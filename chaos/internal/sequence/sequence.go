@@ -1,7 +1,10 @@
-// Package sequence draws the messages of a request that got a fault, beside those of the same request without it.
+// Package sequence draws messages. A [Pair] has those of a request that got a fault, beside those of the same request without it. A
+// [Cluster] has those between the nodes of a store, with their terms, roles and faults.
 //
 // A request has up to hundreds of messages, and few of them explain a failure. So a diagram shows those around the fault, the notes of the
 // lab, and those in which the two requests differ. It folds the others, and a list below has all. The classes are those of report.Style.
+//
+// A cluster sends thousands of messages. Its diagram has a phase for each leader, and one row for all similar messages between two events.
 package sequence
 
 import (

@@ -54,6 +54,9 @@ func (b Body) Value(names ...string) string {
 // Accepts reports whether a reply says so, with `success` as in Figure 2 of the Raft paper, or with `ok`.
 func (b Body) Accepts() bool { return b.Value("success", "ok") == "true" }
 
+// Refuses reports whether a reply says the opposite. Many replies say neither.
+func (b Body) Refuses() bool { return b.Value("success", "ok") == "false" }
+
 // bodyOf reads a message that is a JSON object, or has one after a head of HTTP/1. It returns nothing unless the object is complete.
 func bodyOf(message []byte) (b Body) {
 	if !bytes.HasPrefix(message, []byte("{")) {
