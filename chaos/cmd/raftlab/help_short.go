@@ -29,8 +29,8 @@ var shortHelps = map[string]shortHelp{
 	},
 
 	"raftlab hunt": {
-		about: `Searches for bugs in the compose project in FOLDER: executes many runs with different faults, and repeats and shrinks
-each run that fails. summary.md then says what it found, what it tried, and what it could not try. The exit code is 1 if there is a finding.
+		about: `Searches for bugs in the compose project in FOLDER: goes through a list of faults or of Raft's scenarios, and narrows down
+each failure. summary.md then says what it found, what it tried, and what it could not try. The exit code is 1 if there is a finding.
 Without a project, it tests raftd, the store of the lab.`,
 		flags: []shortFlag{
 			{"for", "length of the hunt"},

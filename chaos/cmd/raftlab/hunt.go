@@ -71,16 +71,19 @@ func huntCommand(stdout io.Writer) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "hunt [FOLDER]",
 		Short: "Search for bugs with many different runs, for a given time",
-		Long: `Draws runs from all faults, workloads and loads that fit the system, and executes several at a time. It repeats and shrinks each
-run that fails. In the end, or after an interrupt, it writes summary.md and junit.xml: what it found and how to repeat it, what it tried, and
-what it could not try. The exit code is 1 if there is a finding. A flag such as --clients or --workload fixes this value for all runs.
+		Long: `The hunt of a cluster begins with a list of scenarios, such as Figure 8 of the Raft paper. A scenario passes only with evidence that its
+situation arose. After the list, half of the time repeats the scenarios with new seeds, and half draws runs from all faults, workloads and
+loads that fit. The hunt repeats and shrinks each run that fails. A flag such as --clients or --workload fixes this value for all runs.
 
-The hunt of an application goes through a list of faults instead, and tries what fails alone in a fresh copy. It ends when the list is done,
-or after ten minutes. It continues after the earlier hunts in --out, and writes its findings to known.yml.
+The hunt of an application goes through a list of faults, and tries what fails alone in a fresh copy. A PASS needs the first pass: a kill of
+each service and a reset of each connection. It ends when the list is done, or after ten minutes, and continues after the hunts in --out.
+
+In the end, or after an interrupt, a hunt writes summary.md, junit.xml and known.yml: what it found and how to repeat it, what it tried, and
+what it could not try. The exit code is 1 if there is a finding.
 
 FOLDER has a compose project, and means --system FOLDER; FOLDER:NAME selects a variant. Without a project, the hunt tests raftd.`,
 		Example: `  raftlab hunt .                                  # the application here
-  raftlab hunt . --not-promised durability        # a cluster, after init
+  raftlab hunt . --until list                     # a cluster, after init
   raftlab hunt --mutant local-read --until-fail   # raftd with a planted bug`,
 		ValidArgsFunction: cobra.FixedCompletions(nil, cobra.ShellCompDirectiveFilterDirs),
 		PreRunE:           func(c *cobra.Command, args []string) error { return chooseSystem(stdout, c.Flags(), args) },
@@ -130,18 +133,18 @@ func (h *huntOptions) register() *pflag.FlagSet {
 	s.SortFlags = false
 	s.DurationVar(&h.lasts, "for", 10*time.Minute, "length of the hunt, with all builds and repetitions")
 	s.StringVar(&h.until, "until", "",
-		"end the hunt of an application after its first-pass, or after its list; only a --for that you give ends it earlier "+
-			"(default: list, unless --for is given)")
-	s.StringVar(&h.knownFile, "known", "", "`file` with the findings of an application that do not fail the hunt, such as the known.yml of a hunt")
+		"end the hunt after its list, or after the first-pass of an application; only a --for that you give ends it earlier "+
+			"(default for an application: list, unless --for is given)")
+	s.StringVar(&h.knownFile, "known", "", "`file` with the findings that do not fail the hunt, such as the known.yml of a hunt")
 	s.StringVar(&h.faults, "faults", "",
 		"draw only these types of faults, or these faults, for example 'crash,partition,pause leader' (default: all that fit)")
 	s.BoolVar(&h.UntilFail, "until-fail", false, "end when the first finding is confirmed and shrunk")
-	s.IntVar(&h.Runs, "count", 0, "end after this number of drawn runs (default: no limit)")
+	s.IntVar(&h.Runs, "count", 0, "end after this number of runs with faults (default: no limit)")
 	s.DurationVar(&h.CPU, "cpu", 0,
 		"in virtual time: draw no run after the runs have used this CPU time, without the first one, which builds")
 	s.IntVar(&h.Parallel, "parallel", 0,
 		"number of runs at a time, or of pods with --kubernetes (default: depends on the cores and the memory)")
-	s.Var(&h.Shard, "shard", "try only this part of the list of an application, such as 2/4 in the second of four CI jobs")
+	s.Var(&h.Shard, "shard", "try only this part of the list, such as 2/4 in the second of four CI jobs")
 	s.StringVar(&h.seedText, "seed", "", "seed of the first run (default: a random number, which is printed)")
 	s.StringVar(&h.out, "out", "runs", "directory in which the directory of the hunt is made")
 	s.BoolVar(&h.dryRun, "dry-run", false,
@@ -187,7 +190,7 @@ func (h *huntOptions) plan(run launch.Flags, own *pflag.FlagSet) (*launch.Plan, 
 	if own.Changed("parallel") {
 		err = cmp.Or(err, within("parallel", h.Parallel, 1, launch.CountMax))
 	}
-	return p, p.NameHuntField(cmp.Or(err, h.planApplication(p, own)))
+	return p, p.NameHuntField(cmp.Or(err, h.planList(p, own)))
 }
 
 func (h *huntOptions) do(stdout io.Writer, p *launch.Plan) error {
@@ -272,6 +275,7 @@ func (h *huntOptions) here(ctx context.Context, stdout io.Writer, p *launch.Plan
 	if p.Application() {
 		gauge := apphunt.StartGauge(os.DirFS("/"))
 		defer gauge.Stop()
+		h.Folder = strings.Replace(p.System, "./.:", ".:", 1)
 		h.Busy = gauge.Busy
 		h.Earlier = h.earlierHunts()
 		if h.Parallel == 0 {

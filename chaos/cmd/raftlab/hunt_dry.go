@@ -52,6 +52,18 @@ func (h *huntOptions) previewCluster(_ context.Context, _ *launch.Plan, space *s
 		head = append(head, "This assumes "+nodes+". A hunt learns the real ones from its first run.")
 	}
 	head = append(head, "faults: "+humanize.List(space.Kinds()), "workloads: "+humanize.List(space.Workloads))
+
+	fitting, unfit := space.Scenarios()
+	var names []string
+	for _, scenario := range fitting {
+		if h.Shard.Has(ledger.Entry{Fault: scenario.Name}) {
+			names = append(names, scenario.Name)
+		}
+	}
+	head = append(head, "scenarios, before the random runs below: "+cmp.Or(humanize.List(names), "none"))
+	for _, gap := range unfit {
+		head = append(head, "not tried: "+gap.What+": "+gap.Why)
+	}
 	return head, h.drawn(space.Draw)
 }
 
@@ -86,7 +98,7 @@ func (h *huntOptions) previewApplication(ctx context.Context, p *launch.Plan, sp
 
 func (h *huntOptions) drawn(draw func(seed uint64) swarm.Run) (runs []swarm.Run) {
 	for n := range uint64(cmp.Or(h.Runs, drawnShown)) {
-		runs = append(runs, draw(h.Seed+n))
+		runs = append(runs, draw(h.Seed+h.Shard.FirstSeed()+n))
 	}
 	return runs
 }

@@ -41,7 +41,6 @@ func (h *huntParts) register(s *pflag.FlagSet) {
 }
 
 const (
-	partSeeds = 1 << 24 // distance between the first seeds of two parts
 	// partShortest is the time that a part gets even after the deadline. A pod that replaces a lost one then still has a result.
 	partShortest = 45 * time.Second
 	// partLatest is the time after the deadline at which a part counts as lost. Kubernetes never replaces a pod on a machine that does not
@@ -93,7 +92,7 @@ func (h *huntOptions) inParts(ctx context.Context, stdout io.Writer, p *launch.P
 // partArguments implements campaign.Campaign.Arguments.
 func (h *huntOptions) partArguments(only []int, part, result string) []string {
 	words := []string{"hunt", "--seed", fmt.Sprint(h.Seed), "--part", part, "--result", result, "--until", fmt.Sprint(h.Deadline.Unix()),
-		fmt.Sprintf("--until-fail=%t", h.UntilFail)}
+		fmt.Sprintf("--until-fail=%t", h.UntilFail), "--parallel", fmt.Sprint(h.Parallel)}
 	if only != nil {
 		words = append(words, "--only", strings.Trim(strings.ReplaceAll(fmt.Sprint(only), " ", ","), "[]"))
 	}
@@ -101,7 +100,7 @@ func (h *huntOptions) partArguments(only []int, part, result string) []string {
 		words = append(words, "--faults", h.faults)
 	}
 	if h.Runs > 0 {
-		words = append(words, "--count", fmt.Sprint(h.Runs), "--parallel", fmt.Sprint(h.Parallel))
+		words = append(words, "--count", fmt.Sprint(h.Runs))
 	}
 	return slices.Concat(words, h.givenWords())
 }
@@ -140,7 +139,7 @@ func (h *huntOptions) runPart(ctx context.Context) error {
 	defer dir.Close()
 
 	h.Dir = dir.Path()
-	h.Seed += uint64(h.part) * partSeeds
+	h.Shard = summary.Shard{Number: h.part + 1, Count: h.Parallel}
 	h.Deadline = time.Now().Add(max(partShortest, time.Until(time.Unix(until, 0))))
 	h.Parallel = 2 // a pod sees all cores of its machine, but shares them with other pods
 	hunted, err := h.here(ctx, standardError, p)

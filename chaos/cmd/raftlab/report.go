@@ -35,7 +35,7 @@ func reportCommand(stdout io.Writer) *cobra.Command {
 For any other history that raftlab check reads, such as Jepsen's history.edn, report judges and draws the history. The page has the name
 of the file with .html at its end, unless --out gives another one. The other flags are those of raftlab check.
 
-For the shards of a hunt of an application, report makes one verdict, and writes one summary with its page, junit.xml and known.yml into
+For the shards of a hunt, report makes one verdict, and writes one summary with its page, junit.xml and known.yml into
 the folder --out (default: runs/merged). It exits like a hunt. If a shard is missing, the verdict is UNKNOWN.`,
 		RunE: func(c *cobra.Command, args []string) error {
 			o, err := flags.options(c.Flags().Changed("initial"))

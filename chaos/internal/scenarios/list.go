@@ -12,6 +12,8 @@ const (
 var (
 	// A pile must be longer than the batch in which a leader sends its entries.
 	manyClients = schedule.Load{Clients: 18}
+	// Writes must be on their way, and later ones must not replace them before a read.
+	manyWrites = schedule.Load{Clients: 18, Keys: 48, Rate: 200, Calm: 20}
 	// A write must have several sectors to be torn.
 	largeValues = schedule.Load{ValueSize: 600}
 	// A snapshot must be larger than a request without entries.
@@ -20,6 +22,19 @@ var (
 
 // list begins with the simple and cheap scenarios, so that a frequent bug gets the simplest example.
 var list = []Scenario{
+	{Name: "power-outage", Subject: "storage", Source: thesis + "§3.8",
+		Does: "all nodes lose power at once while clients write",
+		load: manyWrites, lines: `
+			at 400ms power-cut all names=journal for 200ms
+			at 1200ms power-cut all older=kept for 200ms
+			end 2s`},
+	{Name: "full-restart", Subject: "storage", Source: thesis + "§3.8",
+		Does: "all nodes are killed at once while clients write",
+		load: manyWrites, lines: `
+			at 400ms crash all for 200ms
+			at 1200ms crash all for 200ms
+			end 2s`},
+
 	{Name: "deposed-leader", Subject: "reads", Source: paper + "§8",
 		Does: "clients read at a leader that is cut off, after the next leader has acknowledged a write",
 		plan: "write,write,write", rounds: 2},
@@ -94,6 +109,12 @@ var list = []Scenario{
 	{Name: "short-terms", Subject: "churn", Source: paper + "§5.3, Figure 7",
 		Does: "each leader is cut off after a few messages, so that the logs differ in many terms",
 		plan: "append,append,append+restart,append,commit,append,append+restart,write", rounds: 2},
+	{Name: "isolated-node", Subject: "elections", Source: paper + "§5.2",
+		Does: "the leader is cut off until the others can elect a new one; without a status, random nodes are",
+		load: schedule.Load{Clients: 20, Keys: 4, Rate: 100, AtLeader: 8}, lines: `
+			at 400ms partition leader for 2s
+			at 3s partition leader for 2s
+			end 6s`},
 	{Name: "lossy-restarts", Subject: "churn", Source: paper + "§5.5",
 		Does: "all links lose a quarter of their packets, and one node after the other restarts quickly",
 		lines: `

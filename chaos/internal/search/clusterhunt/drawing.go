@@ -13,7 +13,7 @@ import (
 	"raftlab/harness"
 )
 
-// drawing draws the runs of a cluster. It begins with the runs that even a short hunt must not miss, and then draws one for each seed.
+// drawing draws the random runs of a cluster, one for each seed, and learns from all runs of the search.
 // The caller of each method holds the lock.
 type drawing struct {
 	*hunt.State
@@ -23,7 +23,7 @@ type drawing struct {
 
 	fresh     int         // number of seeds that it has used or skipped
 	heavy     int         // number of runs with a heavy load that execute now
-	deferred  []swarm.Run // the opening, and runs with a heavy load for which there was no room
+	deferred  []swarm.Run // runs with a heavy load for which there was no room
 	recurring int         // number of drawn runs that would probably show a finding again
 }
 
@@ -33,8 +33,7 @@ func newDrawing(s *hunt.State, calm *hunt.Outcome) *drawing {
 		s.Summary.Faults[string(kind)] = summary.Injections{}
 	}
 
-	opening := s.Space.Opening(s.Seed)
-	return &drawing{State: s, calm: calm.Took, aimed: map[swarm.Pair]int{}, fresh: len(opening), deferred: opening}
+	return &drawing{State: s, calm: calm.Took, aimed: map[swarm.Pair]int{}}
 }
 
 // shortest is the shortest planned time of a run that is worth starting a cluster.
@@ -59,11 +58,15 @@ func (s *drawing) next(left time.Duration) (run swarm.Run, ok bool) {
 		}
 	}
 
+	return run, true
+}
+
+// begin takes note of a run that the search starts.
+func (s *drawing) begin(run swarm.Run) {
 	s.aimed[run.Aim]++
 	if heavy(run.Schedule) {
 		s.heavy++
 	}
-	return run, true
 }
 
 func heavy(run schedule.Schedule) bool { return run.Load.Rate >= 1000 }
@@ -72,7 +75,7 @@ func heavy(run schedule.Schedule) bool { return run.Load.Rate >= 1000 }
 func (s *drawing) draw(space swarm.Space) swarm.Run {
 	space.Done = s.done
 	for skipped := 0; ; skipped++ {
-		run := space.Draw(s.Seed + uint64(s.fresh))
+		run := space.Draw(s.Seed + s.Shard.FirstSeed() + uint64(s.fresh))
 		s.fresh++
 		recurs := func(f *summary.Finding) bool { return wouldRecurIn(f, run.WithoutClosingRestart(), space.Workloads) }
 		if skipped == space.Round() || !slices.ContainsFunc(s.Summary.Findings, recurs) {

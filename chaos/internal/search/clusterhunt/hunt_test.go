@@ -46,7 +46,8 @@ func failsUnder(kind fault.Kind, check string) system {
 	}
 }
 
-// hunted runs a hunt of ten minutes in virtual time, in which each run takes as long as its schedule.
+// hunted runs a hunt of ten minutes in virtual time, in which each run takes as long as its schedule. All runs are random,
+// unless a change such as withList adds the scenarios.
 func hunted(t *testing.T, s system, changes ...func(*hunt.Hunt, *swarm.Subject, context.CancelFunc)) (result summary.Summary, dir string, err error) {
 	dir = t.TempDir()
 	synctest.Test(t, func(t *testing.T) {
@@ -59,6 +60,7 @@ func hunted(t *testing.T, s system, changes ...func(*hunt.Hunt, *swarm.Subject, 
 				space, err := swarm.New(subject)
 				return space, "", err
 			}}
+		h.Shard = summary.Shard{Count: 1} // no scenario belongs to the number 0
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
 		for _, change := range changes {
@@ -124,7 +126,7 @@ func TestAHuntOfOneRunCutsThePowerOfAllNodes(t *testing.T) {
 		return c
 	}
 	for seed := range uint64(10) {
-		if s, _, err := hunted(t, neverSyncs, func(h *hunt.Hunt, _ *swarm.Subject, _ context.CancelFunc) { h.Seed, h.Runs = 100*seed, 1 }); s.Verdict != verdict.Fail {
+		if s, _, err := hunted(t, neverSyncs, withList, func(h *hunt.Hunt, _ *swarm.Subject, _ context.CancelFunc) { h.Seed, h.Runs = 100*seed, 1 }); s.Verdict != verdict.Fail {
 			t.Errorf("seed %d: %v: %s: %s", 100*seed, err, s.Verdict, s.Reason)
 		}
 	}
@@ -132,14 +134,13 @@ func TestAHuntOfOneRunCutsThePowerOfAllNodes(t *testing.T) {
 
 func TestAHuntOfOneRunOnlyIsolatesTheLeaderIfElectionsAreSlow(t *testing.T) {
 	splitBrain := func(run schedule.Schedule) (c verdict.Check) {
-		run.Events = run.Events[:max(0, len(run.Events)-1)] // the closing restart
 		if strings.Contains(run.String(), " partition leader for ") && len(hunt.FaultsOf(run)) == 1 {
 			c = verdict.Check{Name: "linearizable", Verdict: verdict.Fail}
 		}
 		return c
 	}
 	for seed := range uint64(10) {
-		s, _, err := hunted(t, splitBrain, func(h *hunt.Hunt, _ *swarm.Subject, _ context.CancelFunc) {
+		s, _, err := hunted(t, splitBrain, withList, func(h *hunt.Hunt, _ *swarm.Subject, _ context.CancelFunc) {
 			usual := h.SpaceAfter
 			h.Seed, h.Runs, h.SpaceAfter = 100*seed, 1, func(calm verdict.Result) (*swarm.Space, string, error) {
 				space, exclusive, err := usual(calm)

@@ -81,6 +81,9 @@ func newWorld(seed uint64) *world {
 // configure lets a hunt search in the world, and lets it end in one of four ways.
 func (w *world) configure(h *hunt.Hunt, subject *swarm.Subject, interrupt context.CancelFunc) {
 	h.Seed, h.Parallel, h.Runs, subject.Virtual = w.r.Uint64N(1000), 1+w.r.IntN(3), 6, w.virtual
+	if h.Seed%2 == 0 { // these runs are scenarios
+		h.Shard = summary.Shard{}
+	}
 	if w.notAvailable {
 		subject.NotPromised = swarm.Exceptions{swarm.Availability}
 	}

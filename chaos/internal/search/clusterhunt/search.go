@@ -18,7 +18,12 @@ import (
 // searcher is the hunt of a cluster in progress.
 type searcher struct {
 	*hunt.State
-	drawing *drawing // nil during the first run
+	list    *list    // nil during the first run
+	drawing *drawing // the same
+
+	listDone    bool
+	randomLead  time.Duration // how much more the random runs have cost since then than the repeated scenarios
+	knownModels []string      // like Finding.Model, for the known findings that have occurred
 
 	found     findingSet // from which publish makes the findings of the summary
 	examining []*Variant // by a worker, now
@@ -35,6 +40,7 @@ func Run(ctx context.Context, h hunt.Hunt) (summary.Summary, error) {
 
 		s.search(ctx)
 		s.merge()
+		s.list.update(s.variants())
 		return nil
 	})
 }
@@ -59,16 +65,22 @@ func (s *searcher) begin(ctx context.Context) error {
 	if err := s.ReadCode(ctx, o.Dir); err != nil {
 		s.Summary.Gaps = append(s.Summary.Gaps, swarm.Gap{What: summary.CodeGap, Why: humanize.OneLine(err)})
 	}
+	s.list = newList(s.State)
+	s.setAsideKnown(o)
 	s.drawing = newDrawing(s.State, o)
 	s.drawing.add(o)
 	s.count(o)
+
+	if len(s.list.rows) > 0 {
+		s.Say("the hunt begins with a list of " + humanize.Count(len(s.list.rows), "scenario") + "; raftlab list NAME explains one")
+	}
 	s.Say(fmt.Sprintf("drawing from %s of faults; %s", humanize.Count(len(s.Summary.Faults), "type"), atATime))
 	return nil
 }
 
 // execute is like State.Run, but limits the length of the run, and learns from it.
 func (s *searcher) execute(ctx context.Context, planned hunt.Outcome) *hunt.Outcome {
-	if s.drawing == nil || planned.Replayed != "" {
+	if s.drawing == nil {
 		return s.State.Run(ctx, planned)
 	}
 
@@ -77,6 +89,7 @@ func (s *searcher) execute(ctx context.Context, planned hunt.Outcome) *hunt.Outc
 
 	s.Lock()
 	defer s.Unlock()
+	s.setAsideKnown(o)
 	s.drawing.add(o)
 	return o
 }
@@ -84,6 +97,9 @@ func (s *searcher) execute(ctx context.Context, planned hunt.Outcome) *hunt.Outc
 // save writes the summary with the variants as they are now. The caller holds the lock.
 func (s *searcher) save() {
 	s.publish()
+	if s.list != nil {
+		s.list.update(s.variants())
+	}
 	s.State.Save()
 }
 
@@ -125,8 +141,9 @@ func (s *searcher) next(ctx context.Context) (*Variant, swarm.Run, bool) {
 	// The machine may have turned out to be too small. A surplus worker still examines, because the others may be in long runs.
 	isSurplus := s.working > s.Workers
 	if variant == nil && !searchEnded && !isSurplus {
-		if run, fits := s.drawing.next(hunt.TimeLeft(ctx)); fits {
+		if run, fits := s.nextRun(hunt.TimeLeft(ctx)); fits {
 			s.Drawn++
+			s.drawing.begin(run)
 			return nil, run, true
 		}
 		variant = s.nextToExamine(true)
@@ -154,6 +171,10 @@ func (s *searcher) count(o *hunt.Outcome) {
 	lines := []string{fmt.Sprintf("%6s  %-11s %-52s %8s operations", at, word, o.Label, humanize.Thousands(o.Counts.Operations))}
 	if len(s.Summary.Undecided) > undecided && len(o.Symptoms) == 0 { // the first run that had no verdict for this reason
 		lines = append(lines, humanize.Shorten(s.Summary.Undecided[len(s.Summary.Undecided)-1].Reason, summary.LineMax))
+	}
+	if s.list != nil {
+		lines = append(lines, s.list.add(o)...)
+		defer s.advance(o)
 	}
 	lines = append(lines, s.file(o, o.Symptoms, nil)...)
 	s.Say(strings.Join(lines, "\n"+summary.Indent))

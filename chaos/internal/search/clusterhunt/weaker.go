@@ -42,8 +42,13 @@ func (s *searcher) modelFor(run schedule.Schedule) string {
 		return ""
 	}
 
+	lists := slices.Clone(s.knownModels)
 	for _, v := range s.variants() {
-		for model := range strings.SplitSeq(v.Model, ",") {
+		lists = append(lists, v.Model)
+	}
+
+	for _, list := range lists {
+		for model := range strings.SplitSeq(list, ",") {
 			fits := run.Workload == "" || models.Fits(model, run.Workload)
 			if model != "" && fits {
 				return model

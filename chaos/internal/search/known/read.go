@@ -11,6 +11,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"raftlab/chaos/internal/scenarios"
 	"raftlab/harness/suggest"
 	"raftlab/internal/plaintext"
 )
@@ -176,7 +177,8 @@ func findingOf(n *yaml.Node) (f Finding, _ error) {
 		if err != nil {
 			return f, err
 		}
-		isWhole := entry == Random || strings.Contains(entry, "*") || slices.Contains(strings.Fields(entry), "at")
+		_, isScenario := scenarios.Named(entry)
+		isWhole := isScenario || entry == Random || strings.Contains(entry, "*") || slices.Contains(strings.Fields(entry), "at")
 		if !isWhole || strings.HasPrefix(entry, "“") || strings.HasPrefix(entry, "‘") {
 			return f, refuse(item, "%q is no entry; write FAULT at TARGET, such as kill at db, in straight quotes or none; "+
 				`for a cluster, write a scenario, or "*"`, entry)

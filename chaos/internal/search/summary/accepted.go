@@ -129,11 +129,12 @@ func (f *Finding) accepting(listed []known.Finding) (added []known.Finding) {
 	return []known.Finding{{Check: f.Symptom, Entries: patterns}}
 }
 
+// confirmedSymptoms leaves out the whole check if the finding is one kind of its violations.
 func (f *Finding) confirmedSymptoms() (names []string) {
 	for _, v := range sets.Filter(f.AllVariants(), (*Finding).Confirmed) {
 		names = fault.Union(names, v.AllSymptoms())
 	}
-	return names
+	return slices.DeleteFunc(names, func(name string) bool { return strings.HasPrefix(f.Symptom, name+": ") })
 }
 
 // printKnown says what became of the known findings, and how to accept the new ones.

@@ -216,7 +216,7 @@ func TestAllNamesOfAnApplicationStayTextInTheIndex(t *testing.T) {
 			Title: evil, Reason: evil, Checks: texts, Safety: true, Facts: texts, Commands: texts, Log: texts, Schedule: evil, Repeat: evil,
 			Dir: `runs/0002/"><img>`, Below: []OtherRun{{Reason: evil, Dir: evil}}, Step: story,
 		}},
-		Scenarios: &Scenarios{List{Cells: []Cell{{Fault: evil, Subject: evil, Evidence: evil}}, Shard: evil}, []swarm.Gap{{What: evil, Why: evil}}},
+		Scenarios: &Scenarios{List{Cells: []Cell{{Fault: evil, Evidence: evil}}, Shard: evil}, []swarm.Gap{{What: evil, Why: evil}}},
 		Table: &Table{
 			Services: []string{evil, short}, Links: []application.Link{{Client: evil, Server: short}}, Data: evil,
 			List: List{

@@ -68,9 +68,7 @@ type Cell struct {
 	Failed     []string      `json:"failed,omitempty"`     // names of checks; for a scenario, of symptoms
 	Suspect    bool          `json:"suspect,omitempty"`    // a check has failed, and this or another fault of the run is to blame
 
-	// The next fields are only for a scenario.
-	Subject  string `json:"subject,omitempty"`
-	Evidence string `json:"evidence,omitempty"` // that its situation arose, or why it has no result
+	Evidence string `json:"evidence,omitempty"` // that the situation of a scenario arose, or why it has no result
 }
 
 // CellOf returns the stored form of an entry.

@@ -9,6 +9,7 @@ import (
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/scenarios"
 	"raftlab/chaos/internal/search/ledger"
 	"raftlab/chaos/internal/search/swarm"
 	"raftlab/chaos/verdict"
@@ -63,7 +64,7 @@ func (l *Scenarios) mostlyReached() bool {
 		return false
 	}
 	reached := sets.Filter(l.Cells, func(c Cell) bool { return c.Proven > 0 })
-	return 2*len(reached) >= max(1, len(l.Cells))
+	return 2*len(reached) >= len(scenarios.All())
 }
 
 // occurred returns the number of known findings that have accepted a run.
@@ -105,8 +106,9 @@ func (s *Summary) scenarioRows() (rows []scenarioRow) {
 	for _, c := range s.Scenarios.Cells {
 		result := c.inGrid(s.Findings)
 		result.Text = string(c.Status)
-		rows = append(rows, scenarioRow{Subject: c.Subject, Name: c.Name(), Note: c.note(), Result: result})
-		subjects = fault.Union(subjects, []string{c.Subject})
+		scenario, _ := scenarios.Named(c.Name()) // one of another release has no subject
+		rows = append(rows, scenarioRow{Subject: scenario.Subject, Name: c.Name(), Note: c.note(), Result: result})
+		subjects = fault.Union(subjects, []string{scenario.Subject})
 	}
 	slices.SortStableFunc(rows, func(a, b scenarioRow) int {
 		return slices.Index(subjects, a.Subject) - slices.Index(subjects, b.Subject)

@@ -15,7 +15,7 @@
 //   - A strike is a fault that is planned to meet a state. Its target is that of its template, the node in the state, or other nodes.
 //   - An attempt is one setup with its strikes (attempt.go).
 //   - A weight says how often a state or a type of faults has its turn.
-//   - The opening is the few fixed runs with which a hunt begins (opening.go).
+//   - A scenario is a named run, which is fitted to the subject and not drawn (scenarios.go).
 //
 // # How a run is drawn
 //

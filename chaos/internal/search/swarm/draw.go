@@ -37,7 +37,6 @@ type draft struct {
 	length      time.Duration // planned time of the faults
 	fixedNode   string        // is in the state in all attempts, so that harm adds up at one node; empty if each attempt has its own
 	flood       bool          // see attempt.receiving
-	longCuts    bool          // each cut is long enough for an election
 	waitsLong   bool          // before the closing restart
 	stopsWrites bool          // before the strikes
 	hasReaders  bool          // some clients only read or watch

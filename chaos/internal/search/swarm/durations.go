@@ -16,7 +16,7 @@ func (d *draft) newEvent(f fault.Fault, at time.Duration) schedule.Event {
 	impact := f.Kind.Type().Impact
 	stopsCluster := f.Target == fault.All || f.Target == fault.Majority
 	quickRestart := kills(f.Kind) && !changesMembers(f.Kind) && (stopsCluster || quarter > 0)
-	shortCut := hard(f.Kind) && !kills(f.Kind) && quarter == 0 && !d.longCuts
+	shortCut := hard(f.Kind) && !kills(f.Kind) && quarter == 0
 	switch {
 	case growing(f):
 		e.For = f.Duration("grow") + f.Duration("delay") + between(d.r, 0, 1500) // until late answers have caused late requests

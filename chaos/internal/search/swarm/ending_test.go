@@ -11,8 +11,7 @@ import (
 	"raftlab/chaos/schedule"
 )
 
-func openingAndDrawn(s *Space, count uint64) []Run {
-	runs := s.Opening(1)
+func firstRuns(s *Space, count uint64) (runs []Run) {
 	for seed := range count {
 		runs = append(runs, s.Draw(seed))
 	}
@@ -30,7 +29,7 @@ func TestEachRunEndsWithARestartOfAllNodes(t *testing.T) {
 		"no durability":        {NotPromised: Exceptions{"durability"}},
 		"no majority-restarts": {NotPromised: Exceptions{majorityRestarts}},
 	} {
-		for _, run := range openingAndDrawn(briefSpace(t, subject), 60) {
+		for _, run := range firstRuns(briefSpace(t, subject), 60) {
 			faults := faultsIn(run.Schedule)
 			last := faults[len(faults)-1]
 			outlasts := func(e schedule.Event) bool { return ends(e) > ends(last) }
@@ -54,7 +53,7 @@ func TestNoRunEndsWithARestartThatIsNotPromisedPossibleOrWanted(t *testing.T) {
 		"not possible":  {Possible: cannotRestart},
 		"not wanted":    {Only: []string{"pause", "partition"}},
 	} {
-		for _, run := range openingAndDrawn(briefSpace(t, subject), 30) {
+		for _, run := range firstRuns(briefSpace(t, subject), 30) {
 			if slices.ContainsFunc(run.Schedule.Events, func(e schedule.Event) bool { return restarts(e.Fault) }) {
 				t.Errorf("%s: a node restarts in\n%s", name, run.Schedule)
 			}

@@ -7,6 +7,7 @@ import (
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/scenarios"
 	"raftlab/harness/suggest"
 )
 
@@ -67,15 +68,28 @@ func ParseExceptions(list string) (e Exceptions, err error) {
 	return e, nil
 }
 
+// partsOf returns the types of which faults consist, with their targets. Only a chain has several.
+func partsOf(faults ...fault.Fault) (parts []fault.Fault) {
+	for _, f := range faults {
+		for _, kind := range scenarios.KindsOf(f) {
+			parts = append(parts, fault.Fault{Kind: kind, Target: f.Target})
+		}
+	}
+	return parts
+}
+
 // excludes returns the word because of which the system cannot be blamed for a failure under the fault, or an empty string.
 func (e Exceptions) excludes(f fault.Fault, nodes int) string {
 	for _, p := range promises {
-		if slices.Contains(e, p.name) && p.needs(f, nodes) {
+		needs := func(part fault.Fault) bool { return p.needs(part, nodes) }
+		if slices.Contains(e, p.name) && slices.ContainsFunc(partsOf(f), needs) {
 			return p.name
 		}
 	}
-	if slices.Contains(e, string(f.Kind)) {
-		return "to survive " + string(f.Kind)
+	for _, kind := range append(scenarios.KindsOf(f), f.Kind) {
+		if slices.Contains(e, string(kind)) {
+			return "to survive " + string(kind)
+		}
 	}
 	return ""
 }
@@ -83,7 +97,8 @@ func (e Exceptions) excludes(f fault.Fault, nodes int) string {
 // PromiseOf returns the promise that only some systems make, and that the faults of a finding rely on, or an empty string.
 func PromiseOf(faults []fault.Fault, nodes int) string {
 	for _, p := range promises {
-		if p.name != "restarts" && p.name != majorityRestarts && slices.ContainsFunc(faults, func(f fault.Fault) bool { return p.needs(f, nodes) }) {
+		needs := func(part fault.Fault) bool { return p.needs(part, nodes) }
+		if p.name != "restarts" && p.name != majorityRestarts && slices.ContainsFunc(partsOf(faults...), needs) {
 			return p.name
 		}
 	}

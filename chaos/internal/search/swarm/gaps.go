@@ -123,7 +123,7 @@ func paramsBeyond(f fault.Fault, others []fault.Fault) (text string) {
 func (s *Space) unwanted(kind fault.Kind) string {
 	rule := types[kind]
 	switch {
-	case kind == fault.Idle:
+	case kind == fault.Idle, kind == fault.Chain: // the scenarios have chains
 		return ""
 	case len(s.Only) > 0:
 		return "not in --faults"

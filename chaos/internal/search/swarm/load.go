@@ -62,21 +62,25 @@ func (d *draft) drawLoad() schedule.Load {
 		load.ValueSize = size
 	}
 
-	if d.SmallValues {
-		load.ValueSize = 0
-	}
-	if !d.Leader {
-		load.AtLeader = 0
-	}
 	if d.Virtual && d.rule.state != Receiving {
 		load.Rate = min(load.Rate, virtualRateMax)
 	}
-	if d.Virtual && load.AtLeader == 0 {
+	if d.Virtual && (load.AtLeader == 0 || !d.Leader) {
 		load.Clients = min(load.Clients, virtualClientsMax)
 	}
 	load.Calm = d.calmRate(load.Rate)
+	return d.bearable(load)
+}
 
-	if d.SlowClients && load.Clients > FewClients {
+// bearable returns the load without what the system or its clients cannot do.
+func (s *Subject) bearable(load schedule.Load) schedule.Load {
+	if s.SmallValues {
+		load.ValueSize = 0
+	}
+	if !s.Leader {
+		load.AtLeader = 0
+	}
+	if s.SlowClients && load.Clients > FewClients {
 		load.AtLeader = load.AtLeaderOf(FewClients)
 		load.Clients = FewClients
 	}

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"raftlab/chaos/fault"
 	"raftlab/chaos/schedule"
 	"raftlab/chaos/verdict"
 )
@@ -25,5 +26,13 @@ func Partly(r verdict.Result) bool {
 // LimitOf returns the limit of a run in virtual time. It leaves room for elections and recoveries, and for a wait above the bound.
 // Otherwise the limit would heal the faults of a store that never elects a leader before its run could fail.
 func LimitOf(run schedule.Schedule, bound time.Duration) time.Duration {
-	return (2*run.End + max(20*time.Second, bound)).Round(time.Second)
+	const chainRound = 2 * time.Minute // it has no planned time, and gives up by itself if no leader comes
+
+	limit := 2*run.End + max(20*time.Second, bound)
+	for _, e := range run.Events {
+		if e.Fault.Kind == fault.Chain {
+			limit += time.Duration(e.Fault.Value("rounds")) * chainRound
+		}
+	}
+	return limit.Round(time.Second)
 }

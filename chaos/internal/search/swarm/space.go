@@ -22,11 +22,12 @@ type Subject struct {
 	// Spares limits the new nodes of one run. Zero means that only Possible decides.
 	Spares int
 	// Nameless is true if the names in Clusters are not those of the real nodes, which are not known before a run.
-	Nameless bool
-	Services []string // that are not nodes
-	Leader   bool     // the system reports its leader
-	Peeks    bool     // only the reads of their own copies after the last fault compare the replicas
-	Commands []string // see harness.Commands
+	Nameless   bool
+	Services   []string // that are not nodes
+	Leader     bool     // the system reports its leader
+	NoFailover bool     // see harness.Pace
+	Peeks      bool     // only the reads of their own copies after the last fault compare the replicas
+	Commands   []string // see harness.Commands
 	// Possible returns an error if the backend or the system does not support a fault.
 	Possible func(fault.Fault) error
 	// Only restricts the search to these types of faults, or to single faults such as "crash leader". Empty means all types.

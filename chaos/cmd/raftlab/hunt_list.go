@@ -1,0 +1,60 @@
+package main
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/spf13/pflag"
+
+	"raftlab/chaos/internal/launch"
+	"raftlab/chaos/internal/search/known"
+	"raftlab/chaos/internal/search/summary"
+)
+
+// longest is the length of a hunt with --until and without --for.
+const longest = 24 * time.Hour
+
+// planList checks the flags about the list, and reads the known findings.
+func (h *huntOptions) planList(p *launch.Plan, own *pflag.FlagSet) (err error) {
+	if h.part >= 0 { // its --until is a time
+		return nil
+	}
+	for _, flag := range []string{"shard", "until", "known"} {
+		if h.image != "" && own.Changed(flag) {
+			return usage("--%s is not possible with --kubernetes, whose pods divide the list and search until --for or --count", flag)
+		}
+	}
+
+	h.Until = summary.Until(h.until)
+	switch {
+	case own.Changed("until") && h.Until != summary.UntilFirstPass && h.Until != summary.UntilList:
+		return usage("--until %q is neither %s nor %s; for a time, use --for", h.until, summary.UntilFirstPass, summary.UntilList)
+	case h.Until == summary.UntilFirstPass && !p.Application():
+		return usage("--until first-pass is for an application; for a cluster, use --until list")
+	case own.Changed("for"):
+	case own.Changed("until"):
+		h.lasts = longest
+	case p.Application():
+		h.Until = summary.UntilList
+	}
+
+	if h.knownFile != "" {
+		h.Known, err = known.Read(h.knownFile)
+	}
+	if err != nil {
+		return usage("--known: %w", err)
+	}
+	return nil
+}
+
+// length says when the hunt ends.
+func (h *huntOptions) length() string {
+	text := "for " + h.lasts.String()
+	if h.CPU > 0 {
+		text += fmt.Sprintf(" or %v of CPU time", h.CPU)
+	}
+	if h.Until != summary.UntilDeadline {
+		text = fmt.Sprintf("until %s, at most %s", h.Until, text)
+	}
+	return text
+}

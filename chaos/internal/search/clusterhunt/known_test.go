@@ -1,0 +1,82 @@
+package clusterhunt
+
+import (
+	"context"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/search/hunt"
+	"raftlab/chaos/internal/search/known"
+	"raftlab/chaos/internal/search/ledger"
+	"raftlab/chaos/internal/search/swarm"
+	"raftlab/chaos/schedule"
+	"raftlab/chaos/verdict"
+)
+
+func knowing(findings ...known.Finding) change {
+	return func(h *hunt.Hunt, _ *swarm.Subject, _ context.CancelFunc) { h.Known = findings }
+}
+
+func knownOf(t *testing.T, dir string) change {
+	t.Helper()
+	findings, err := known.Read(filepath.Join(dir, known.FileName))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return knowing(findings...)
+}
+
+func staleReads(schedule.Schedule) verdict.Check {
+	return verdict.Check{Name: "linearizable", Verdict: verdict.Fail}
+}
+
+// losingWrites lets each power cut lose an acknowledged write.
+func losingWrites(h *hunt.Hunt, _ *swarm.Subject, _ context.CancelFunc) {
+	execute := h.Execute
+	h.Execute = func(ctx context.Context, file, out string, within time.Duration) (verdict.Result, error) {
+		r, err := execute(ctx, file, out, within)
+		if slices.ContainsFunc(r.Faults, func(f fault.Record) bool { return f.Fault.Kind == fault.PowerCut }) {
+			r.Missed.Lost = []string{"k1"}
+		}
+		return r, err
+	}
+}
+
+func TestTheFileOfARedHuntMakesTheNextOneGreen(t *testing.T) {
+	_, dir, _ := hunted(t, staleReads, withList)
+	s, _, _ := hunted(t, staleReads, withList, knownOf(t, dir))
+
+	if s.Verdict != verdict.Pass || !strings.Contains(s.Reason, "1 known") || statusesOf(s)[figure8] != ledger.Known || s.Examining > 0 {
+		t.Errorf("seed 1:\n%s", s.Page())
+	}
+}
+
+func TestKnownStaleReadsHideNoLostWrite(t *testing.T) {
+	_, dir, _ := hunted(t, staleReads, withList)
+	s, _, _ := hunted(t, staleReads, withList, knownOf(t, dir), losingWrites)
+
+	if s.Verdict != verdict.Fail || len(s.Findings) != 1 || s.Findings[0].Symptom != "linearizable: lost-write" {
+		t.Errorf("seed 1:\n%s", s.Page())
+	}
+}
+
+func TestAKnownFindingAcceptsOnlyItsScenariosUntilItsLastDay(t *testing.T) {
+	for _, c := range []struct {
+		entry, until string
+		want         verdict.Verdict
+	}{
+		{figure8, "", verdict.Pass},
+		{figure8, "1999-01-01", verdict.Fail},
+		{known.Random, "", verdict.Fail},
+	} {
+		broken := inFigure8(1, verdict.Check{Name: "linearizable", Verdict: verdict.Fail})
+		s, _, _ := hunted(t, broken, withList, knowing(known.Finding{Check: "linearizable", Entries: []string{c.entry}, Until: c.until}))
+		if s.Verdict != c.want {
+			t.Errorf("seed 1, with %+v: %s %s", c, s.Verdict, s.Reason)
+		}
+	}
+}

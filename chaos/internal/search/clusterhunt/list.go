@@ -1,0 +1,250 @@
+package clusterhunt
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/chain"
+	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/scenarios"
+	"raftlab/chaos/internal/search/hunt"
+	"raftlab/chaos/internal/search/known"
+	"raftlab/chaos/internal/search/ledger"
+	"raftlab/chaos/internal/search/summary"
+	"raftlab/chaos/internal/search/swarm"
+	"raftlab/chaos/verdict"
+	"raftlab/internal/sets"
+)
+
+// list has the scenarios that fit the cluster and belong to this shard. The caller of each method holds the lock.
+type list struct {
+	*hunt.State
+	ledger  ledger.Ledger
+	entries []ledger.Entry // of all shards
+	rows    []*row
+
+	running map[uint64]*ledger.Plan // by the seed of their run
+	rowOf   map[uint64]*row         // by the seed of a run, which the runs that examine it have too
+
+	elects bool // a chain has seen an election
+}
+
+// row is what the hunt knows about a scenario beside its tally.
+type row struct {
+	scenarios.Scenario
+	runs     int
+	reached  bool
+	skipped  bool // see skipHopeless
+	evidence string
+
+	failures []failedCheck
+	accepted []string // the names of symptoms
+}
+
+// failedCheck is a symptom in the run with this seed.
+type failedCheck struct {
+	symptom string
+	safety  bool
+	seed    uint64
+}
+
+func newList(s *hunt.State) *list {
+	l := &list{State: s, running: map[uint64]*ledger.Plan{}, rowOf: map[uint64]*row{}}
+	fitting, unfit := s.Space.Scenarios()
+	s.Summary.Scenarios = &summary.Scenarios{List: s.NewList(), Unfit: unfit}
+
+	for _, scenario := range fitting {
+		entry := ledger.Entry{Fault: scenario.Name, Part: ledger.Main}
+		l.entries = append(l.entries, entry)
+		if s.Shard.Has(entry) {
+			l.enlist(entry, scenario)
+		}
+	}
+	return l
+}
+
+func (l *list) enlist(entry ledger.Entry, scenario scenarios.Scenario) {
+	l.ledger.List(entry)
+	l.rows = append(l.rows, &row{Scenario: scenario})
+	if len(scenario.Plan()) > 0 { // no random run has this type
+		l.Summary.Faults[string(fault.Chain)] = summary.Injections{}
+	}
+}
+
+func (l *list) named(name string) *row {
+	return l.rows[slices.IndexFunc(l.rows, func(r *row) bool { return r.Name == name })]
+}
+
+// isDone reports whether no scenario waits or runs.
+func (l *list) isDone() bool { return len(l.running)+len(l.ledger.Queue(ledger.ThroughList)) == 0 }
+
+// next returns a run of the first scenario that waits, and that is not planned for longer than `longest`.
+func (l *list) next(longest time.Duration) (run swarm.Run, ok bool) {
+	for _, waiting := range l.ledger.Queue(ledger.ThroughList) {
+		if run, ok = l.begin(l.named(waiting.Name()), longest); ok {
+			return run, true
+		}
+	}
+	return run, false
+}
+
+// repeat is like next, but takes the reached scenario with the fewest runs. One that has failed gets fewer: see recurringShare.
+func (l *list) repeat(longest time.Duration) (run swarm.Run, ok bool) {
+	turns := func(r *row) int {
+		if l.ledger.Status(r.Name) == ledger.Failed {
+			return r.runs * recurringShare
+		}
+		return r.runs
+	}
+
+	reached := sets.Filter(l.rows, func(r *row) bool { return r.reached })
+	if len(reached) == 0 {
+		return run, false
+	}
+	return l.begin(slices.MinFunc(reached, func(a, b *row) int { return turns(a) - turns(b) }), longest)
+}
+
+func (l *list) begin(r *row, longest time.Duration) (run swarm.Run, ok bool) {
+	seed := swarm.ScenarioSeed(l.Seed+l.Shard.FirstSeed(), len(l.rowOf))
+	run = l.Space.ScenarioRun(r.Scenario, seed, r.runs > 0)
+	if run.Schedule.End > longest {
+		return run, false
+	}
+
+	r.runs++
+	l.rowOf[seed] = r
+	l.running[seed] = l.ledger.Begin([]ledger.Waiting{{Entry: ledger.Entry{Fault: r.Name}}})
+	return run, true
+}
+
+// entryOf returns the name under which a known finding lists a run.
+func (l *list) entryOf(o *hunt.Outcome) string {
+	if r := l.rowOf[o.Run.Seed]; r != nil {
+		return r.Name
+	}
+	return known.Random
+}
+
+// add takes in a run of the search, and returns lines for the user.
+func (l *list) add(o *hunt.Outcome) (lines []string) {
+	seed := o.Run.Seed
+	r := l.rowOf[seed]
+	if r == nil {
+		return nil
+	}
+
+	evidence, reached := scenarios.Reached(o.Faults)
+	outcome := outcomeOf(o, reached)
+	l.ledger.Add(&ledger.Try{Plan: l.running[seed], Results: []ledger.Result{{Outcome: outcome}}})
+	delete(l.running, seed)
+
+	r.accepted = fault.Union(r.accepted, o.Accepted.Names())
+	for _, symptom := range o.Symptoms {
+		r.failures = append(r.failures, failedCheck{symptom.Name(), symptom.Check.Is(verdict.Safety), seed})
+	}
+
+	switch {
+	case outcome == ledger.Cut:
+	case reached && o.Judged():
+		r.reached = true
+		r.evidence = evidence
+	case r.reached:
+	case outcome == ledger.Missed:
+		r.evidence = evidence
+		lines = append(lines, "not reached: "+humanize.Printable(humanize.Shorten(evidence, summary.LineMax)))
+	default:
+		r.evidence = humanize.Shorten(cmp.Or(humanize.Error(o.Err), o.Reason), summary.LineMax)
+	}
+	l.skipHopeless(r, o)
+	return lines
+}
+
+// skipHopeless takes the chains out of the queue if the first ones have waited in vain for any election. Each would wait as long.
+func (l *list) skipHopeless(tried *row, o *hunt.Outcome) {
+	if len(o.Faults) == 0 || o.Faults[0].Chain == nil || o.Interrupted {
+		return
+	}
+
+	record := o.Faults[0].Chain
+	l.elects = l.elects || record.Election > 0 || tried.reached
+	lacksLeader := func(round chain.Round) bool {
+		return slices.ContainsFunc(round.Reigns, func(reign chain.Reign) bool { return reign.Leader == "" })
+	}
+	if l.elects || !slices.ContainsFunc(record.Rounds, lacksLeader) {
+		return
+	}
+
+	for _, waiting := range l.ledger.Queue(ledger.ThroughList) {
+		r := l.named(waiting.Name())
+		if len(r.Plan()) == 0 {
+			continue
+		}
+		r.skipped = true
+		r.evidence = cmp.Or(r.evidence, "not run, because a bare majority elected no leader in "+tried.Name)
+		l.ledger.Add(&ledger.Try{Plan: l.ledger.Begin([]ledger.Waiting{waiting}), Results: []ledger.Result{{Outcome: ledger.Excused}}})
+	}
+}
+
+// outcomeOf lets a scenario pass only if its situation arose in a run that was judged, with its final reads.
+func outcomeOf(o *hunt.Outcome, reached bool) ledger.Outcome {
+	switch {
+	case o.Interrupted:
+		return ledger.Cut
+	case len(o.Symptoms) > 0 || !o.Judged() || !o.Recovered():
+		return ledger.Unjudged
+	case !reached:
+		return ledger.Missed
+	}
+	return ledger.Recovered
+}
+
+// update tells the ledger what has become of the failures, and makes the table of the summary.
+func (l *list) update(variants []*Variant) {
+	var cases []ledger.Case
+	for _, r := range l.rows {
+		blame := func(symptom string, standing ledger.Standing) {
+			cases = append(cases, ledger.Case{Failure: ledger.Failure{Check: symptom, Blamed: []string{r.Name}}, Standing: standing})
+		}
+		for _, f := range r.failures {
+			blame(f.symptom, f.standing(variants))
+		}
+		for _, symptom := range r.accepted {
+			blame(symptom, ledger.Accepted)
+		}
+	}
+	l.ledger.Blame(cases)
+
+	table := l.Summary.Scenarios
+	l.Tabulate(&table.List, &l.ledger, l.entries)
+	for i, r := range l.rows {
+		c := &table.Cells[i]
+		c.Evidence = r.evidence
+		lacksResult := c.Status == ledger.Untried || c.Status == ledger.NoResult
+		if lacksResult && (c.Unproven > 0 || r.skipped) {
+			c.Status = ledger.NotReached
+		}
+	}
+	l.SetStatus(table.Extent())
+}
+
+// standing is that of the variant that the run has begun, or else of the surest one with the symptom.
+func (f failedCheck) standing(variants []*Variant) ledger.Standing {
+	if f.safety {
+		return ledger.Confirmed
+	}
+
+	holders := sets.Filter(variants, func(v *Variant) bool { return slices.Contains(v.AllSymptoms(), f.symptom) })
+	if own := sets.Filter(holders, func(v *Variant) bool { return v.first.Run.Seed == f.seed }); len(own) > 0 {
+		holders = own
+	}
+
+	switch {
+	case slices.ContainsFunc(holders, (*Variant).Confirmed):
+		return ledger.Confirmed
+	case len(holders) > 0 && len(sets.Filter(holders, (*Variant).IsDismissed)) == len(holders):
+		return ledger.Dismissed
+	}
+	return ledger.Open
+}

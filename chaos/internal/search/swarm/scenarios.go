@@ -1,0 +1,133 @@
+package swarm
+
+import (
+	"cmp"
+	"slices"
+
+	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/scenarios"
+	"raftlab/chaos/schedule"
+)
+
+// This file fits the named scenarios to a subject. A hunt begins with them.
+
+// Scenarios returns those that fit the subject, in their order. It groups the others by the reason.
+func (s *Space) Scenarios() (fitting []scenarios.Scenario, unfit []Gap) {
+	for _, scenario := range scenarios.All() {
+		if len(s.clustersFor(scenario)) > 0 {
+			fitting = append(fitting, scenario)
+			continue
+		}
+
+		why := s.unfit(scenario, s.Clusters[0])
+		if i := slices.IndexFunc(unfit, func(gap Gap) bool { return gap.Why == why }); i >= 0 {
+			unfit[i].What += ", " + scenario.Name
+		} else {
+			unfit = append(unfit, Gap{What: scenario.Name, Why: why})
+		}
+	}
+
+	if s.Extension > 0 { // a system that elects slowly also starts slowly, so restarts or chains of leaders could take the whole hunt
+		isQuick := func(scenario scenarios.Scenario) bool {
+			return len(scenario.Plan()) == 0 && !slices.ContainsFunc(scenario.Kinds(), kills)
+		}
+		fitting = append(where(fitting, isQuick), slices.DeleteFunc(fitting, isQuick)...)
+	}
+	return fitting, unfit
+}
+
+func (s *Space) clustersFor(scenario scenarios.Scenario) [][]string {
+	return where(s.Clusters, func(nodes []string) bool { return s.unfit(scenario, nodes) == "" })
+}
+
+// unfit returns why a cluster with these nodes cannot have the scenario, or an empty string.
+func (s *Space) unfit(scenario scenarios.Scenario, nodes []string) string {
+	events := s.scheduleOf(scenario, 0, nodes).Events
+
+	// A scenario restarts nodes while others lag or are cut off, so it needs the promises of a fault at all nodes.
+	for _, e := range events {
+		e.Fault.Target = fault.All
+		if word := s.NotPromised.excludes(e.Fault, len(nodes)); word != "" {
+			return notPromised + word
+		}
+		if !s.selects(e.Fault) {
+			return unnamed
+		}
+	}
+
+	why := scenario.Unfit(s.describe(nodes))
+	if len(scenario.Plan()) > 0 {
+		why = cmp.Or(s.lacksElections(), why)
+	}
+	for _, e := range events {
+		why = cmp.Or(why, s.refuses(e.Fault, nodes))
+	}
+	return why
+}
+
+// lacksElections returns why a majority of the nodes may be unable to elect a leader, or an empty string.
+func (s *Space) lacksElections() string {
+	switch {
+	case s.NoFailover:
+		return "needs elections, and the settings say no-failover"
+	case len(s.Services) > 0 && !slices.Contains(s.Only, string(fault.Chain)):
+		return "a service beside the nodes may choose the leader; if the nodes elect it among themselves, hunt with --faults chain"
+	}
+	return ""
+}
+
+// scheduleOf hits random nodes if the system does not tell its leader.
+func (s *Space) scheduleOf(scenario scenarios.Scenario, seed uint64, nodes []string) schedule.Schedule {
+	plan := scenario.Schedule(seed, s.describe(nodes))
+	if !s.Leader {
+		for i, e := range plan.Events {
+			plan.Events[i].Fault, _ = withoutLeader(e.Fault)
+		}
+	}
+	return plan
+}
+
+// selects reports whether Only allows any fault of this type, or of each type of which it consists.
+func (s *Space) selects(f fault.Fault) bool {
+	return !s.speltOut(f.Kind) || !slices.ContainsFunc(scenarios.KindsOf(f), s.speltOut)
+}
+
+func (s *Space) describe(nodes []string) scenarios.Cluster {
+	has := func(kind fault.Kind) bool {
+		return slices.ContainsFunc(s.templatesOf(kind), func(f fault.Fault) bool { return s.refuses(f, nodes) == "" })
+	}
+	return scenarios.Cluster{Nodes: len(nodes), Status: s.Leader, Virtual: s.Virtual, Has: has}
+}
+
+// ScenarioSeed returns the seed for the nth run of a scenario in a hunt. The random runs count from `first`, and never get so far.
+func ScenarioSeed(first uint64, nth int) uint64 { return first + 8_000_000 + uint64(nth) }
+
+// ScenarioRun returns a run of a scenario that fits. Only a `varied` one draws its cluster and its settings.
+func (s *Space) ScenarioRun(scenario scenarios.Scenario, seed uint64, varied bool) Run {
+	r := schedule.Random(seed, varietyStream)
+	clusters := s.clustersFor(scenario)
+	nodes := clusters[0]
+	if varied {
+		nodes = pick(r, clusters)
+	}
+
+	run := Run{Schedule: s.scheduleOf(scenario, seed, nodes), About: scenario.Name}
+	plan := &run.Schedule
+	plan.Load = s.withFixedValues(s.bearable(plan.Load))
+	if s.Load.Rate != 0 {
+		plan.Load.Calm = 0
+	}
+	if s.Resizes {
+		plan.Nodes = len(nodes)
+	}
+	if len(s.Workloads) > 0 {
+		plan.Workload = s.Workloads[0]
+	}
+	if len(scenario.Plan()) > 0 && slices.Contains(s.Workloads, "registers") { // a chain asks for single reads and writes
+		plan.Workload = "registers"
+	}
+	if varied {
+		plan.Settings = s.drawSettings(seed)
+	}
+	return run
+}

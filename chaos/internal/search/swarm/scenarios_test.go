@@ -1,0 +1,59 @@
+package swarm
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/scenarios"
+	"raftlab/chaos/schedule"
+)
+
+func spaceOfThree(t *testing.T, subject Subject) *Space {
+	t.Helper()
+	subject.Clusters = [][]string{Names(3)}
+	subject.Virtual = true
+	subject.Possible = func(fault.Fault) error { return nil }
+
+	s, err := New(subject)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return s
+}
+
+func TestAScenarioThatDoesNotFitIsNamedWithTheReason(t *testing.T) {
+	for _, c := range []struct {
+		subject          Subject
+		fits, unfit, why string
+	}{
+		{Subject{Leader: true, NoFailover: true}, "full-restart", "figure-8", "no-failover"},
+		{Subject{Leader: true, Services: []string{"etcd"}}, "isolated-node", "figure-8", "--faults chain"},
+		{Subject{}, "isolated-node", "figure-8", "status"},
+		{Subject{Leader: true, NotPromised: Exceptions{"durability"}}, "voter-restart", "power-loss", "promise durability"},
+		{Subject{Leader: true, NotPromised: Exceptions{"restarts"}}, "deposed-leader", "voter-restart", "promise restarts"},
+		{Subject{Leader: true, NotPromised: Exceptions{majorityRestarts}}, "deposed-leader", "lossy-restarts", majorityRestarts},
+		{Subject{Leader: true, NotPromised: Exceptions{"partition"}}, "full-restart", "figure-8", "survive partition"},
+		{Subject{Leader: true, NotPromised: Exceptions{"chain"}}, "isolated-node", "figure-8", "survive chain"},
+		{Subject{Leader: true, Only: []string{"partition", "crash one"}}, "deposed-leader", "voter-restart", "--faults"},
+		{Subject{Leader: true, Only: []string{"chain"}}, "power-loss", "full-restart", "--faults"},
+	} {
+		fitting, unfit := spaceOfThree(t, c.subject).Scenarios()
+		fits := slices.ContainsFunc(fitting, func(s scenarios.Scenario) bool { return s.Name == c.fits })
+		named := slices.ContainsFunc(unfit, func(g Gap) bool { return strings.Contains(g.What, c.unfit) && strings.Contains(g.Why, c.why) })
+		if !fits || !named {
+			t.Errorf("want %s to fit, and %q for %s; got %v", c.fits, c.why, c.unfit, unfit)
+		}
+	}
+}
+
+func TestEachScenarioHasTheLoadThatTheUserHasFixed(t *testing.T) {
+	s := spaceOfThree(t, Subject{Leader: true, SmallValues: true, Load: schedule.Load{Clients: 3, Rate: 10}})
+	for _, scenario := range scenarios.All() {
+		run := s.ScenarioRun(scenario, 1, true).Schedule
+		if err := run.Validate(); err != nil || run.Load.Clients != 3 || run.Load.Rate != 10 || run.Load.ValueSize > 0 {
+			t.Errorf("%s, seed 1: %v:\n%s", scenario.Name, err, run)
+		}
+	}
+}
