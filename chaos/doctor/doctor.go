@@ -21,6 +21,7 @@ import (
 	"raftlab/harness/cluster/process"
 	_ "raftlab/harness/cluster/virtual" // sets machine.CheckSupervisor
 	"raftlab/harness/scratch"
+	"raftlab/internal/projectcopy"
 	"raftlab/internal/virtual/machine"
 	"raftlab/internal/virtual/overlay"
 )
@@ -41,9 +42,8 @@ type Finding struct {
 
 // Examine runs all checks. The directory `out` contains the run directories, and `image` names the container image of the nodes.
 func Examine(ctx context.Context, image, out string) []Finding {
-	inside := inContainer() // before engine(), which sets TESTCONTAINERS_HOST_OVERRIDE
-	return append(engine(ctx, image), netem(), nfqueue(), bridges(), processDisks(ctx), virtualTime(ctx), supervisor(),
-		inside, resources(), freeDisk(out), leftovers(ctx, out))
+	return append(engine(ctx, image), nfqueue(), bridges(), processDisks(ctx), virtualTime(ctx), supervisor(),
+		resources(), freeDisk(out), leftovers(ctx, out))
 }
 
 // tried turns the error of a check into a finding. The effect of the finding is `works` if err is nil, and otherwise `fails`.
@@ -57,14 +57,19 @@ func tried(check string, err error, works, fails, mend string) Finding {
 func engine(ctx context.Context, name string) []Finding {
 	found, err := docker.Describe(ctx)
 	if err != nil {
+		fix := "see the cause"
+		if errors.Is(err, unix.ECONNREFUSED) {
+			fix = "start Docker 20.10 or newer, or set DOCKER_HOST"
+		}
 		return []Finding{{Check: "Docker", Found: humanize.Error(err), Effect: "runs can start nodes only as local processes", Fatal: true,
-			Mend: "start Docker 20.10 or newer, set DOCKER_HOST, or join the group docker"}}
+			Mend: fix}}
 	}
 	cgroup := Finding{Check: "cgroup", Found: fmt.Sprintf("v%s, driver %s", found.CgroupVersion, found.CgroupDriver), Effect: "containers can be paused"}
 	if found.CgroupDriver == "none" {
 		cgroup.Effect, cgroup.Mend = "pause faults are skipped, so runs with pause faults are UNKNOWN", "if Docker is rootless, use cgroup v2 and systemd"
 	}
-	findings := []Finding{{Check: "Docker", Found: fmt.Sprintf("%s, API %s", found.Version, found.API), Effect: "nodes can run in containers"}, cgroup}
+	findings := []Finding{{Check: "Docker", Found: fmt.Sprintf("%s, API %s", found.Version, found.API), Effect: "the engine answers"}, cgroup}
+	findings = append(findings, snap(found.Root, os.TempDir())...)
 	image, err := launch.FindOwnImage(ctx, name) // as in a run, an installed raftlab builds its own
 	if err != nil {
 		mend := "see the cause"
@@ -78,9 +83,27 @@ func engine(ctx context.Context, name string) []Finding {
 	network := tried("nftables", docker.CheckNetwork(ctx, options), "links between containers can be cut", "links between containers cannot be cut",
 		"use a kernel with nf_tables, and an engine that grants NET_ADMIN")
 	network.Fatal = network.Mend != ""
-	return append(findings, Finding{Check: "image", Found: name + " " + id[:min(len(id), 12)], Effect: "nodes run this image"}, network,
+	return append(findings, Finding{Check: "image", Found: name + " " + id[:min(len(id), 12)], Effect: "nodes run this image"},
+		reach(ctx, options), network,
 		tried("disks of containers", docker.CheckDisks(ctx, options), "disk faults work in containers", "with nodes in containers, a run with disk faults ends with exit code 3",
 			"run modprobe fuse on the machine of the engine; the engine must grant /dev/fuse and SYS_ADMIN to containers"))
+}
+
+// reach connects to a container, as clients connect to a node.
+func reach(ctx context.Context, options docker.Options) Finding {
+	err := docker.CheckReach(ctx, options)
+	f := tried("way to containers", err, "a container has answered the lab", "no container has answered the lab", "see the cause")
+	f.Fatal = err != nil
+	return f
+}
+
+// snap warns if the engine keeps its data where snaps do, and the lab writes compose files to /tmp.
+func snap(engineRoot, temp string) []Finding {
+	if !projectcopy.Within(engineRoot, "/var/snap") || !projectcopy.Within(temp, "/tmp") {
+		return nil
+	}
+	return []Finding{{Check: "snap", Found: "Docker has a /tmp of its own", Effect: "the copy of an application cannot start",
+		Mend: projectcopy.SnapAdvice}}
 }
 
 func virtualTime(ctx context.Context) Finding {
@@ -98,17 +121,9 @@ func supervisor() Finding {
 		"--backend virtual runs only Go programs from their source", "see the cause, or use containers")
 }
 
-// netem looks for the kernel module that delays and reorders packets.
-func netem() Finding {
-	if found := module("sch_netem"); found != "" {
-		return Finding{Check: "netem", Found: found + ", kernel " + release(), Effect: "the kernel can delay packets"}
-	}
-	return Finding{Check: "netem", Found: "not found, kernel " + release(), Effect: "faults that delay packets use NFQUEUE or a proxy"}
-}
-
 // nfqueue looks for the kernel module that lets a program delay packets.
 func nfqueue() Finding {
-	f := Finding{Check: "NFQUEUE", Found: module("nfnetlink_queue"), Effect: "packets can be delayed, reordered and duplicated without netem"}
+	f := Finding{Check: "NFQUEUE", Found: module("nfnetlink_queue"), Effect: "packets can be delayed, reordered and duplicated"}
 	if _, err := os.Stat("/proc/net/netfilter/nfnetlink_queue"); err == nil {
 		f.Found = "loaded"
 	}
@@ -117,6 +132,7 @@ func nfqueue() Finding {
 			"and the lab sees no messages of an application"
 		f.Mend = "modprobe nfnetlink_queue, or use a kernel with CONFIG_NETFILTER_NETLINK_QUEUE"
 	}
+	f.Found += ", kernel " + release()
 	return f
 }
 
@@ -150,19 +166,6 @@ func processDisks(ctx context.Context) Finding {
 	}
 	return tried("disks of processes", err, "disk faults work on local processes", "with nodes as local processes, a run with disk faults ends with exit code 3",
 		"modprobe fuse, and run as root or allow user namespaces")
-}
-
-// inContainer reports whether the file /.dockerenv exists. If it does, testcontainers, the library with which raftlab starts
-// containers, looks for published ports at the wrong address. raftlab sets TESTCONTAINERS_HOST_OVERRIDE to correct the address.
-func inContainer() Finding {
-	if _, err := os.Stat("/.dockerenv"); err != nil {
-		return Finding{Check: "/.dockerenv", Found: "absent", Effect: "testcontainers finds published ports"}
-	}
-	f := Finding{Check: "/.dockerenv", Found: "present", Effect: "raftlab works, but other programs that use testcontainers may not find published ports", Mend: "set TESTCONTAINERS_HOST_OVERRIDE=localhost for them"}
-	if host := os.Getenv("TESTCONTAINERS_HOST_OVERRIDE"); host != "" {
-		f.Effect, f.Mend = "TESTCONTAINERS_HOST_OVERRIDE="+host+" is set", ""
-	}
-	return f
 }
 
 // resources reports the CPUs and the available memory. With too few CPUs or too little memory, elections can happen without a

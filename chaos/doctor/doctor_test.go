@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"raftlab/chaos/fault"
+	"raftlab/harness/cluster/docker"
 	"raftlab/harness/scratch"
 )
 
@@ -68,5 +69,19 @@ func TestDoctorAsksForBrNetfilterOnlyIfTheKernelHasNoOtherWayToABridge(t *testin
 		if f := bridgesWith(c.callsIP, c.config); strings.Contains(f.Mend, "modprobe br_netfilter") != c.asks {
 			t.Errorf("%+v gives %+v", c, f)
 		}
+	}
+}
+
+func TestDoctorDoesNotSayWorksWithoutTheAnswerOfAContainer(t *testing.T) {
+	t.Setenv("DOCKER_HOST", "unix:///nonexistent/docker.sock")
+	if f := reach(t.Context(), docker.Options{RunID: "doctor"}); !f.Fatal || f.Found == "works" {
+		t.Errorf("got %+v", f)
+	}
+}
+
+func TestDoctorWarnsOfSnapUntilTMPDIRIsSet(t *testing.T) {
+	const root = "/var/snap/docker/common/var-lib-docker"
+	if snap(root, "/tmp") == nil || snap(root, "/home/me/tmp") != nil || snap("/var/lib/docker", "/tmp") != nil {
+		t.Error("want a warning only for an engine from snap with temporary files in /tmp")
 	}
 }

@@ -78,7 +78,11 @@ func (b *Builder) follow(ctx context.Context, r *Recipe, image string) error {
 	}
 
 	command := []string{"build", "--quiet", "--tag=" + image, "--file=" + cmp.Or(file, dockerfilePath(build))}
-	return b.Docker(ctx, build.DockerfileInline, slices.Concat(command, options, []string{"--", build.Context})...)
+	err = b.Docker(ctx, build.DockerfileInline, slices.Concat(command, options, []string{"--", build.Context})...)
+	if err != nil {
+		return ExplainUnseen(err, err.Error(), dir)
+	}
+	return nil
 }
 
 // options follows https://docs.docker.com/reference/compose-file/build/.

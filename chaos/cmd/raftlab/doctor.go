@@ -24,7 +24,7 @@ func doctorCommand(stdout io.Writer) *cobra.Command {
 			"An installed raftlab first builds the image that it carries. The exit code is 3 if nodes cannot run in containers.",
 		Args: noWords,
 		RunE: func(*cobra.Command, []string) error {
-			ctx, cancel := context.WithTimeout(context.Background(), time.Minute) // with the build of an image
+			ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute) // with the build of an image
 			defer cancel()
 
 			rows := [][]string{{"CHECK", "FOUND", "EFFECT ON RUNS", "HOW TO FIX"}}

@@ -9,6 +9,7 @@ import (
 	"os"
 	"runtime"
 	"runtime/debug"
+	"syscall"
 	"time"
 
 	"raftlab/chaos"
@@ -57,7 +58,7 @@ func (p *Plan) Build(ctx context.Context, stdout io.Writer, broken context.Cance
 	}
 
 	if p.Backend == auto && p.backend == (processBackend{}) {
-		fmt.Fprintln(stdout, "Docker is not running; using local processes. `raftlab doctor` says why.")
+		fmt.Fprintln(stdout, whyNoDocker(p.noDocker)+"; using local processes. `raftlab doctor` says why.")
 	}
 	p.Backend = p.backend.name()
 	if err := p.checkSettings(ctx); err != nil {
@@ -111,6 +112,16 @@ func (p *Plan) Build(ctx context.Context, stdout io.Writer, broken context.Cance
 		s.close()
 	}
 	return test, cleanup, nil
+}
+
+func whyNoDocker(err error) string {
+	switch {
+	case errors.Is(err, syscall.ECONNREFUSED):
+		return "Docker is not running"
+	case errors.Is(err, os.ErrPermission):
+		return "You have no permission to use Docker"
+	}
+	return "The lab cannot use Docker"
 }
 
 // probed is a backend with the answers that it has given already, so that the test does not repeat a probe of several seconds.

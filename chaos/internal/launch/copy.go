@@ -96,8 +96,7 @@ func (p *Plan) planMachines(leftOut []projectcopy.Omission) error {
 			targets = append(targets, mount.Target)
 		}
 		for i, mount := range m.Container.Mounts {
-			ofUser := mount.Kind == machine.Volume && mount.Source == mount.Name // other volumes begin with files of an image
-			if ofUser {
+			if copiesUserFiles(mount) {
 				views[mount.Source] = append(views[mount.Source], projectcopy.View{Target: mount.Target, Mounts: targets})
 				copies = append(copies, &m.Container.Mounts[i])
 			}

@@ -37,6 +37,7 @@ type Plan struct {
 
 	origin   string // where the schedule comes from, for errors
 	backend  backend
+	noDocker error        // why the backend `auto` stands for local processes
 	able     harness.Able // says which faults are possible, and remembers the answers
 	adapter  adapter
 	workload workload.Workload
@@ -162,7 +163,10 @@ func (p *Plan) resolveBackend() (err error) {
 		}
 	}
 
-	if p.Backend == auto && docker.Available(context.Background()) != nil {
+	if p.Backend == auto {
+		p.noDocker = docker.Available(context.Background())
+	}
+	if p.noDocker != nil {
 		p.backend = processBackend{}
 	}
 	able, err := p.backend.resolve(p)

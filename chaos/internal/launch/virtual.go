@@ -231,6 +231,9 @@ func (virtualBackend) build(ctx context.Context, p *Plan, s *setup) error {
 	if err != nil {
 		return err
 	}
+	if err := p.openMounts(ctx, s.temp.Path(), all); err != nil {
+		return err
+	}
 	for service, image := range all {
 		s.tested["image_"+service] = image.ID
 	}

@@ -2,9 +2,7 @@ package compose
 
 import (
 	"context"
-	"fmt"
 	"net/netip"
-	"os"
 	"slices"
 
 	"github.com/compose-spec/compose-go/v2/types"
@@ -35,12 +33,9 @@ func (c *Cluster) Start(ctx context.Context, name string) error {
 
 // settle gives the created containers of a copy lasting addresses, and the names that they have in the user's project.
 func (c *Cluster) settle(ctx context.Context, original *types.Project) error {
-	copied, err := c.command.source.LoadOr(ctx, func() (string, error) { // its subnets may have moved
-		text, err := os.ReadFile(c.command.source.Files[0])
-		return string(text), err
-	})
+	copied, err := c.loadCopy(ctx) // its subnets may have moved
 	if err != nil {
-		return fmt.Errorf("compose: read the file of the copy: %w", err)
+		return err
 	}
 
 	var networks []containers.Network

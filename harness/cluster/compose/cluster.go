@@ -19,6 +19,7 @@ import (
 	"raftlab/harness/cluster/docker"
 	"raftlab/harness/scratch"
 	"raftlab/internal/containers"
+	"raftlab/internal/projectcopy"
 )
 
 // Options select the project and its nodes. Either File, Files or Project is required.
@@ -95,9 +96,10 @@ type Cluster struct {
 	copied  bool // a simulated disk began with a copy of the user's data
 	command command
 	spares  spares
-	private *scratch.Dir // has the compose file of the copy of an application
-	limits  []string     // how this copy differs from the project
-	moved   atomic.Bool  // a node has got another address
+	private *scratch.Dir // has the compose files that the lab writes
+	paths   projectcopy.Paths
+	limits  []string    // how this copy differs from the project
+	moved   atomic.Bool // a node has got another address
 
 	listener containers.Listener         // the system, if it wants to see the connections of the copy of an application
 	closeTap func(context.Context) error // nil without a tap
@@ -240,9 +242,15 @@ func (c *Cluster) startProject(ctx context.Context, o Options, nodes docker.Adop
 		}
 	}
 
+	if err := c.useEnginePaths(ctx, config.Project); err != nil { // after the build, which reads its secrets here
+		return err
+	}
+
 	tell(fixed("docker compose pulls the images and creates the containers"))
 	up := []string{"--project-name", c.project, "up"}
-	if err := c.create(ctx, config); err != nil && o.Application { // only a subnet of the user's project can be in the way
+	if err := c.create(ctx, config); poolsExhausted(err) {
+		return errNoSubnet
+	} else if err != nil && o.Application { // only a subnet of the user's project can be in the way
 		if err := c.createElsewhere(ctx, config, err); err != nil {
 			return errors.Join(err, c.awaitCreations(ctx, config, nodes))
 		}
@@ -300,7 +308,12 @@ func (c *Cluster) startProject(ctx context.Context, o Options, nodes docker.Adop
 }
 
 // read returns the project to start, and for an application also its copy.
-func (c *Cluster) read(ctx context.Context, o Options) (resolved, *privateCopy, error) {
+func (c *Cluster) read(ctx context.Context, o Options) (_ resolved, _ *privateCopy, err error) {
+	c.paths, err = docker.Paths(ctx)
+	if err != nil && !errors.Is(err, docker.ErrUnavailable) { // an error in the project comes first
+		return resolved{}, nil, err
+	}
+
 	if o.Application {
 		private, err := c.makePrivate(ctx, o)
 		if err != nil {
@@ -312,6 +325,7 @@ func (c *Cluster) read(ctx context.Context, o Options) (resolved, *privateCopy, 
 	if err != nil {
 		return config, nil, err
 	}
+	useLabPaths(config.Project, c.paths)
 	return config, nil, config.checkMounts(ctx)
 }
 

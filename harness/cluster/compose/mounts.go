@@ -1,16 +1,15 @@
 package compose
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
 	"maps"
 	"os"
 	"path"
-	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
 
 	"github.com/compose-spec/compose-go/v2/types"
 
@@ -101,10 +100,10 @@ func (p *privateCopy) replaceMounts() {
 			switch {
 			case m.ReadOnly && !missing && !(isDir && p.inWritable(m.Source)):
 			case m.ReadOnly && projectcopy.IsSocket(m.Source):
+			case err == nil && info.Mode().IsRegular(), err != nil && !missing && p.isFile != nil && p.isFile(m.Source):
+				p.files[m.Source] = fmt.Sprintf("file-%d", len(p.files)+1)
 			case err != nil || info.IsDir():
 				p.volumes[m.Source] = fmt.Sprintf("raftlab-copy-%d", len(p.volumes)+1)
-			case info.Mode().IsRegular():
-				p.files[m.Source] = fmt.Sprintf("file-%d", len(p.files)+1)
 			}
 		}
 	}
@@ -195,30 +194,10 @@ func tmpfsTargets(config types.ServiceConfig) (targets []string) {
 	return targets
 }
 
-// copyFile copies a file with its owner and its permissions.
-func copyFile(to, from string) error {
-	info, err := os.Stat(from)
-	if err != nil {
-		return err
-	}
-	data, err := os.ReadFile(from)
-	if err != nil {
-		return err
-	}
-	if err := os.WriteFile(to, data, 0o600); err != nil {
-		return err
-	}
-
-	if owner, ok := info.Sys().(*syscall.Stat_t); ok {
-		_ = os.Chown(to, int(owner.Uid), int(owner.Gid)) // only root can, and most files are the user's anyway
-	}
-	return os.Chmod(to, info.Mode().Perm())
-}
-
 // mount returns an element of the field `volumes` of a service.
 func (p *privateCopy) mount(m types.ServiceVolumeConfig) any {
 	if m.Type == types.VolumeTypeBind && p.volumes[m.Source] == "" {
-		return p.bind(m)
+		return bind(m, cmp.Or(p.copiedTo[m.Source], m.Source)) // it is read-only, or the copy of a file
 	}
 
 	long := object{"type": m.Type, "target": literal(m.Target), "read_only": m.ReadOnly}
@@ -248,13 +227,9 @@ func (p *privateCopy) mount(m types.ServiceVolumeConfig) any {
 	return long
 }
 
-// bind returns a mount that stays one of the machine: it is read-only, or its source is the copy of a file.
-func (p *privateCopy) bind(m types.ServiceVolumeConfig) any {
+// bind returns a bind mount with another source.
+func bind(m types.ServiceVolumeConfig, source string) any {
 	readOnly := m.ReadOnly || ofMachine(m.Source)
-	source := m.Source
-	if p.files[source] != "" {
-		source = filepath.Join(p.dir, p.files[source])
-	}
 	if m.Bind == nil || m.Bind.SELinux == "" {
 		return object{"type": m.Type, "source": literal(source), "target": literal(m.Target), "read_only": readOnly}
 	}

@@ -28,6 +28,8 @@ type privateCopy struct {
 	run     string // the directory of the run, or empty
 	local   bool   // the engine runs on this machine
 	sizeMax int64  // of all copied folders
+	paths   projectcopy.Paths
+	isFile  func(path string) bool // asks the engine about a path that the user cannot see; nil in a mere plan
 
 	// The method `decide` sets these.
 	projectcopy.Plan
@@ -35,7 +37,8 @@ type privateCopy struct {
 	files   map[string]string // the names of copies in dir, by their originals
 	copies  []containers.Copy
 
-	bases []types.ServiceConfig // with whose images other builds begin; the method `rewrite` finds them
+	copiedTo map[string]string     // where the engine finds the copies of files, by their originals; see copyFiles
+	bases    []types.ServiceConfig // with whose images other builds begin; the method `rewrite` finds them
 }
 
 // PlanCopy returns what Start would decide about the copy of an application, or its refusal. It changes nothing, and needs no Docker. The
@@ -99,7 +102,10 @@ func (c *Cluster) makePrivate(ctx context.Context, o Options) (*privateCopy, err
 		return nil, err
 	}
 
-	p := &privateCopy{project: project, name: c.project, local: docker.Local(ctx), sizeMax: o.CopyMax}
+	useLabPaths(project, c.paths)
+	run := docker.Adoption{RunID: o.RunID, AgentImage: o.AgentImage}
+	p := &privateCopy{project: project, name: c.project, local: c.paths != nil || docker.Local(ctx), sizeMax: o.CopyMax, paths: c.paths}
+	p.isFile = func(path string) bool { return docker.IsFile(ctx, run, path) }
 	if o.Run != nil {
 		p.run, _ = filepath.Abs(o.Run.Dir()) // without it, the copy is only larger
 	}
@@ -116,6 +122,9 @@ func (c *Cluster) makePrivate(ctx context.Context, o Options) (*privateCopy, err
 		return nil, err
 	}
 	p.dir = c.private.Path()
+	if err := p.copyFiles(ctx, run); err != nil {
+		return nil, err
+	}
 	rewritten, err := p.rewrite(text)
 	if err != nil {
 		return nil, fmt.Errorf("compose: %w", err)
@@ -123,6 +132,18 @@ func (c *Cluster) makePrivate(ctx context.Context, o Options) (*privateCopy, err
 	file := filepath.Join(p.dir, "project.yaml")
 	c.command.source = composefile.Source{Files: []string{file}, Env: project.Environment.Values()}
 	return p, os.WriteFile(file, rewritten, 0o600)
+}
+
+// loadCopy reads the compose file that makePrivate has written.
+func (c *Cluster) loadCopy(ctx context.Context) (*types.Project, error) {
+	copied, err := c.command.source.LoadOr(ctx, func() (string, error) {
+		text, err := os.ReadFile(c.command.source.Files[0])
+		return string(text), err
+	})
+	if err != nil {
+		return nil, fmt.Errorf("compose: read the file of the copy: %w", err)
+	}
+	return copied, nil
 }
 
 // engineReader returns a service that stays in the copy although it has the socket of the engine, or an empty string. Such a service, as

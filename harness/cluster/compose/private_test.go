@@ -1,6 +1,7 @@
 package compose
 
 import (
+	"context"
 	"net/netip"
 	"os"
 	"path/filepath"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/compose-spec/compose-go/v2/types"
 
+	"raftlab/harness/cluster/docker"
 	"raftlab/internal/composefile"
 	"raftlab/internal/containers"
 	"raftlab/internal/projectcopy"
@@ -83,6 +85,9 @@ func TestAPrivateCopySharesNothingThatItCanChange(t *testing.T) {
 // fileFor returns the compose file of the copy, as makePrivate writes it.
 func (p *privateCopy) fileFor(config string) ([]byte, error) {
 	if err := p.decide(); err != nil {
+		return nil, err
+	}
+	if err := p.copyFiles(context.Background(), docker.Adoption{}); err != nil {
 		return nil, err
 	}
 	return p.rewrite(config)

@@ -21,6 +21,7 @@ import (
 	"raftlab/harness/cluster"
 	"raftlab/harness/cluster/docker"
 	"raftlab/internal/composefile"
+	"raftlab/internal/projectcopy"
 )
 
 // command runs docker compose on the files of the user. It names each file, so that compose runs the project that package
@@ -82,13 +83,14 @@ const patience = "COMPOSE_HTTP_TIMEOUT=86400"
 // run returns the standard output of a compose command. The error of run contains the end of the command's standard error
 // output.
 func (c command) run(ctx context.Context, args ...string) (string, error) {
-	var selected []string
+	var selected, files []string
 	for _, file := range c.source.Files {
 		whole, err := filepath.Abs(file)
 		if err != nil {
 			return "", err
 		}
 		selected = append(selected, "--file", whole)
+		files = append(files, whole)
 	}
 	args = slices.Concat(c.words[1:], selected, args)
 
@@ -111,7 +113,8 @@ func (c command) run(ctx context.Context, args ...string) (string, error) {
 	if said := cluster.LastLines(stderr.String()); said != "" {
 		err = fmt.Errorf("%w: %s", err, said)
 	}
-	return "", fmt.Errorf("compose: %s %s: %w", c.words[0], strings.Join(args, " "), err)
+	err = fmt.Errorf("%s %s: %w", c.words[0], strings.Join(args, " "), err)
+	return "", fmt.Errorf("compose: %w", projectcopy.ExplainUnseen(err, stderr.String(), files...))
 }
 
 // resolveTimeout limits Config and Services. docker-compose 1 needs a second on an idle machine, and more than 30 on a very busy one.

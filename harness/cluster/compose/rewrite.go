@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
-	"path/filepath"
 	"slices"
 	"strings"
 
@@ -19,7 +18,7 @@ import (
 // object is a mapping of a compose file.
 type object = map[string]any
 
-// rewrite returns the compose file of the copy, and writes the other files that it names.
+// rewrite returns the compose file of the copy, and writes the Dockerfiles that it names.
 func (p *privateCopy) rewrite(config string) ([]byte, error) {
 	var file object
 	if err := yaml.Unmarshal([]byte(config), &file); err != nil {
@@ -46,11 +45,6 @@ func (p *privateCopy) rewrite(config string) ([]byte, error) {
 	}
 	for _, name := range p.volumes {
 		volumes[name] = object{}
-	}
-	for original, name := range p.files {
-		if err := copyFile(filepath.Join(p.dir, name), original); err != nil {
-			return nil, fmt.Errorf("copy %s for the test: %w", original, err)
-		}
 	}
 
 	services := inner(file, "services")

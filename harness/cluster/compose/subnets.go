@@ -2,6 +2,7 @@ package compose
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"net/netip"
@@ -29,9 +30,19 @@ func fixedSubnets(p *types.Project) (subnets []netip.Prefix) {
 	return subnets
 }
 
+var errNoSubnet = errors.New("compose: the engine has no free subnet for another network; run fewer copies at once (--parallel), " +
+	"remove unused networks, or enlarge default-address-pools in its daemon.json")
+
+// poolsExhausted reports whether the engine has given away all subnets of its pools, which are about 30 by default. The texts are those of
+// getPredefinedPool in libnetwork, and of its successor ErrNoMoreSubnets.
+func poolsExhausted(err error) bool {
+	return err != nil && (strings.Contains(err.Error(), "could not find an available, non-overlapping") ||
+		strings.Contains(err.Error(), "address pools have been fully subnetted"))
+}
+
 // subnetTaken reports whether the engine has refused a subnet: see ErrPoolOverlap and the bridge driver in libnetwork of Moby.
 func subnetTaken(err error) bool {
-	return err != nil && (strings.Contains(err.Error(), "Pool overlaps") || strings.Contains(err.Error(), "overlapping IPv4"))
+	return err != nil && (strings.Contains(err.Error(), "Pool overlaps") || strings.Contains(err.Error(), "have overlapping IPv4"))
 }
 
 // createElsewhere creates the copy of an application with other subnets, if its own ones were the reason why create has `failed`.

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net"
 	"net/netip"
 	"path"
 	"slices"
@@ -73,13 +74,15 @@ func Adopt(ctx context.Context, a Adoption) (*Containers, error) {
 	}
 	c := &Containers{}
 	c.init(e, a.RunID, a.AgentImage, cmp.Or(a.AgentPath, defaultAgentPath))
-	c.addressable = e.addressable(ctx)
 	c.recordKills = !a.Lasting && a.Project != ProjectName(a.RunID)
 	if a.Lasting {
 		c.owner = ""
 		c.Keep()
 	}
 	if _, err = e.findImage(ctx, a.AgentImage); err == nil {
+		err = c.findWay(ctx, a)
+	}
+	if err == nil {
 		err = c.adoptAll(ctx, a)
 	}
 	if err == nil {
@@ -89,6 +92,23 @@ func Adopt(ctx context.Context, a Adoption) (*Containers, error) {
 		return nil, errors.Join(err, c.Detach())
 	}
 	return c, nil
+}
+
+// findWay decides how clients reach the containers of the project.
+func (c *Containers) findWay(ctx context.Context, a Adoption) (err error) {
+	c.self, err = c.engine.findSelf(ctx)
+	if err != nil || a.partial {
+		return err
+	}
+	c.addressable = c.self.container != "" || c.engine.addressable(ctx)
+
+	// A firewall may admit only the ports of a project that the user runs.
+	if a.Project == ProjectName(a.RunID) && !a.Lasting {
+		if err := c.checkDistant(ctx); err != nil {
+			return err
+		}
+	}
+	return c.joinProject(ctx, a.Project)
 }
 
 // Select returns the services that match an element of a.Services. If an element matches no service, Select returns an error.
@@ -117,6 +137,8 @@ func (c *Containers) adoptAll(ctx context.Context, a Adoption) error {
 	if err != nil {
 		return fmt.Errorf("docker: list containers: %w", err)
 	}
+	// A dev container may be a service of the project, and no fault must hit the lab.
+	list.Items = slices.DeleteFunc(list.Items, func(found container.Summary) bool { return found.ID == c.self.container })
 
 	count := map[string]int{} // number of containers of each service
 	for _, found := range list.Items {
@@ -204,7 +226,7 @@ func (c *Containers) adopt(ctx context.Context, id, name string, a Adoption, isN
 
 	if !a.partial {
 		if n.port, err = clientPort(found, a.portOf(name, found.Config.Labels[composeService])); err == nil && !c.addressable {
-			err = checkPublished(found, n.port)
+			err = c.engine.checkPublished(found, n.port)
 		}
 		if err != nil && !a.Lasting && !a.Portless {
 			return fmt.Errorf("docker: %s: %w: %w", name, harness.ErrOption, err)
@@ -297,11 +319,18 @@ func clientPort(found container.InspectResponse, selected int) (int, error) {
 }
 
 // checkPublished returns an error if the container does not publish the port.
-func checkPublished(found container.InspectResponse, selected int) error {
+func (e *engine) checkPublished(found container.InspectResponse, selected int) error {
 	for port, bindings := range found.HostConfig.PortBindings {
-		if int(port.Num()) == selected && port.Proto() == "tcp" && len(bindings) > 0 {
-			return nil
+		if int(port.Num()) != selected || port.Proto() != "tcp" || len(bindings) == 0 {
+			continue
 		}
+		host := e.publishedHost()
+		isRemote := host != "localhost" && !net.ParseIP(host).IsLoopback()
+		if isRemote && len(bindings) == 1 && bindings[0].HostIP.IsLoopback() {
+			return fmt.Errorf("port %d is published only on the loopback of %s, the machine of the engine; remove %v from `ports`",
+				selected, host, bindings[0].HostIP)
+		}
+		return nil
 	}
 	return fmt.Errorf("port %d is not published, and this machine cannot reach the addresses of containers, "+
 		"as with Docker Desktop, rootless Docker or a remote engine; "+
@@ -342,7 +371,7 @@ func (c *Containers) findAgents(ctx context.Context) error {
 	return nil
 }
 
-// Detach closes the connection to the engine. Detach changes neither containers nor network rules.
+// Detach closes the connection to the engine. Detach changes neither nodes nor network rules.
 func (c *Containers) Detach() error {
 	c.mu.RLock()
 	for _, n := range c.known {
@@ -350,5 +379,5 @@ func (c *Containers) Detach() error {
 	}
 	c.mu.RUnlock()
 
-	return c.engine.close()
+	return errors.Join(c.leaveNetworks(), c.engine.close())
 }

@@ -1,6 +1,7 @@
 package docker
 
 import (
+	"net/netip"
 	"strings"
 	"testing"
 
@@ -11,10 +12,20 @@ import (
 func TestTheErrorForAPortThatMustBePublishedSaysWhatToWrite(t *testing.T) {
 	found := container.InspectResponse{HostConfig: &container.HostConfig{PortBindings: network.PortMap{
 		network.MustParsePort("8008/tcp"): {{}}, network.MustParsePort("6379/udp"): {{}}}}}
-	if err := checkPublished(found, 8008); err != nil {
+	if err := new(engine).checkPublished(found, 8008); err != nil {
 		t.Errorf("port 8008 is published, but the error is %v", err)
 	}
-	if err := checkPublished(found, 6379); err == nil || !strings.Contains(err.Error(), `ports: ["6379"]`) {
+	if err := new(engine).checkPublished(found, 6379); err == nil || !strings.Contains(err.Error(), `ports: ["6379"]`) {
 		t.Errorf("the error is %v, want one that names the field ports", err)
+	}
+}
+
+func TestAPortOnTheLoopbackOfARemoteEngineIsRefused(t *testing.T) {
+	ports := network.PortMap{network.MustParsePort("80"): {{HostIP: netip.MustParseAddr("127.0.0.1")}}}
+	found := container.InspectResponse{HostConfig: &container.HostConfig{PortBindings: ports}}
+	for host, refused := range map[string]bool{"ssh://me@far.invalid": true, "tcp://localhost:2375": false} {
+		if err := (&engine{host: host}).checkPublished(found, 80); (err != nil) != refused {
+			t.Errorf("with %s, the error is %v", host, err)
+		}
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/containerd/errdefs"
 	"github.com/moby/moby/api/pkg/stdcopy"
 	"github.com/moby/moby/api/types/container"
+	"github.com/moby/moby/api/types/network"
 	"github.com/moby/moby/client"
 
 	"raftlab/harness"
@@ -78,6 +79,11 @@ func (c *Containers) startAgentAs(
 ) (id string, err error) {
 	o.Config = &container.Config{Image: c.agentImage, Entrypoint: []string{c.agentPath}, Cmd: args, User: "0:0", Labels: labels,
 		StopSignal: "SIGKILL", Healthcheck: &container.HealthConfig{Test: []string{"NONE"}}}
+	o.Config.ExposedPorts = network.PortSet{}
+	for port := range o.HostConfig.PortBindings {
+		o.Config.ExposedPorts[port] = struct{}{}
+	}
+
 	created, err := c.engine.api.ContainerCreate(ctx, o)
 	if err != nil {
 		return "", late(err)

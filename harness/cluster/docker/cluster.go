@@ -158,10 +158,16 @@ func (c *Cluster) create(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	if c.provider, err = c.engine.provider(); err != nil {
+	if c.self, err = c.engine.findSelf(ctx); err != nil {
 		return err
 	}
-	if c.subnet, err = c.engine.createNetwork(ctx, c.objectName("net"), c.labels("network", "")); err != nil {
+	if err := c.checkDistant(ctx); err != nil {
+		return err
+	}
+	if c.provider, err = c.engine.provider(ctx); err != nil {
+		return err
+	}
+	if c.subnet, err = c.createOwnNetwork(ctx); err != nil {
 		return err
 	}
 
@@ -250,23 +256,24 @@ func (c *Cluster) createContainer(ctx context.Context, m *node) error {
 	if err != nil {
 		return fmt.Errorf("docker: %w", err)
 	}
-	binding := network.PortBinding{} // the engine chooses the port
-	if c.engine.local {
-		binding.HostIP = netip.MustParseAddr("127.0.0.1")
+	image, err := c.engine.findImage(ctx, spec.Image)
+	if err != nil {
+		return err
 	}
 
 	request := testcontainers.ContainerRequest{
-		Image: spec.Image, Name: c.objectName(m.name), Cmd: spec.Args, Env: env,
+		Image: image.ID, Name: c.objectName(m.name), Cmd: spec.Args, Env: env,
 		Labels:       c.labels("member", m.name),
 		Networks:     []string{c.objectName("net")},
 		ExposedPorts: []string{port.String()},
 		Mounts:       testcontainers.Mounts(testcontainers.VolumeMount(volume, testcontainers.ContainerMountTarget(c.options.Data))),
 		ConfigModifier: func(config *container.Config) {
+			config.Image = spec.Image // see localImages
 			config.Hostname = m.name
 			config.Healthcheck = &container.HealthConfig{Test: []string{"NONE"}} // the lab checks readiness itself
 		},
 		HostConfigModifier: func(hc *container.HostConfig) {
-			hc.PortBindings = network.PortMap{port: {binding}}
+			hc.PortBindings = network.PortMap{port: {c.engine.binding()}}
 			// A killed node stays down until the lab starts it.
 			hc.RestartPolicy = container.RestartPolicy{Name: container.RestartPolicyDisabled}
 		},

@@ -38,6 +38,8 @@ type Containers struct {
 	*links.Network
 	// addressable means that this machine can connect to the IP addresses of containers.
 	addressable bool
+	self        self
+	joined      []client.VolumeCreateOptions // see joinNetwork
 	// recordKills means that the user has started the containers, so Kill must call recordKill.
 	recordKills bool
 	services    []string // adopted containers that are not nodes
@@ -132,8 +134,8 @@ func (n *node) forget() {
 // downFor is how long Endpoint remembers that a node does not run. All clients ask before each operation, and would keep the engine busy.
 const downFor = 200 * time.Millisecond
 
-// Endpoint returns the published port of the node, or the node's own address if the node publishes no port. Endpoint asks
-// the engine again after each start of the node, because a start can change the port and the address.
+// Endpoint returns the published port of the node, or the node's own address if it publishes no port or the lab runs in a container.
+// Endpoint asks the engine again after each start of the node, because a start can change the port and the address.
 func (c *Containers) Endpoint(ctx context.Context, name string) (string, error) {
 	n, err := c.node(name)
 	if err != nil {
@@ -172,6 +174,10 @@ func (c *Containers) lookUp(ctx context.Context, n *node, wanted int) (string, e
 	if !inspected.Container.State.Running || inspected.Container.NetworkSettings == nil {
 		n.down = time.Now()
 		return "", fmt.Errorf("docker: %s does not run", name)
+	}
+
+	if addresses := addressesOf(inspected.Container); c.self.network != "" && len(addresses) > 0 {
+		return netip.AddrPortFrom(addresses[0], uint16(wanted)).String(), nil
 	}
 
 	for port, bindings := range inspected.Container.NetworkSettings.Ports {

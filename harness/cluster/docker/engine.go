@@ -6,8 +6,10 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"net/netip"
 	"net/url"
 	"os"
+	"path"
 	"path/filepath"
 	"runtime"
 	"slices"
@@ -19,6 +21,7 @@ import (
 	"github.com/docker/cli/cli/config"
 	dockercontext "github.com/docker/cli/cli/context/docker"
 	"github.com/docker/cli/cli/context/store"
+	"github.com/moby/moby/api/types/network"
 	"github.com/moby/moby/client"
 	"github.com/testcontainers/testcontainers-go"
 	tclog "github.com/testcontainers/testcontainers-go/log"
@@ -58,6 +61,7 @@ func Local(ctx context.Context) bool {
 type Description struct {
 	Version, API                string // API is the newest version that the engine supports
 	CgroupVersion, CgroupDriver string
+	Root                        string // the directory with the data of the engine
 }
 
 // Describe returns the versions and settings of the engine. The error is ErrUnavailable if the engine's API is too old for the
@@ -69,7 +73,8 @@ func Describe(ctx context.Context) (Description, error) {
 		if err := errors.Join(err1, err2); err != nil {
 			return Description{}, fmt.Errorf("docker: describe the engine: %w", err)
 		}
-		return Description{version.Version, version.APIVersion, machine.Info.CgroupVersion, machine.Info.CgroupDriver}, nil
+		return Description{version.Version, version.APIVersion, machine.Info.CgroupVersion, machine.Info.CgroupDriver,
+			machine.Info.DockerRootDir}, nil
 	})
 }
 
@@ -101,6 +106,14 @@ func (e *engine) publishedHost() string {
 		return u.Hostname()
 	}
 	return "127.0.0.1"
+}
+
+// binding lets the engine choose a port at publishedHost.
+func (e *engine) binding() network.PortBinding {
+	if e.local {
+		return network.PortBinding{HostIP: netip.MustParseAddr("127.0.0.1")}
+	}
+	return network.PortBinding{}
 }
 
 func (e *engine) close() error {
@@ -139,29 +152,34 @@ func connect(ctx context.Context) (*engine, error) {
 	if err != nil {
 		return nil, err
 	}
-	var tried []string
-	var slow error
+	failed := &unavailable{}
 	for _, at := range all {
 		e, err := ping(ctx, at)
 		if err == nil {
 			e.prepareEnvironment()
 			return e, nil
 		}
-		if errors.Is(err, context.DeadlineExceeded) {
-			slow = harness.ErrEnvironment
-		}
-		tried = append(tried, fmt.Sprintf("%s: %s", at.name, reason(err)))
+		failed.add(at, err)
 	}
-	err = fmt.Errorf("docker: %w (tried %s); start Docker, or run the nodes as local processes", ErrUnavailable, strings.Join(tried, "; "))
-	if slow != nil {
-		err = fmt.Errorf("%w: %w", err, slow)
+	if failed.slow {
+		return nil, fmt.Errorf("%w: %w", failed, harness.ErrEnvironment)
 	}
-	return nil, err
+	return nil, failed
 }
 
 func endpoints() ([]endpoint, error) {
 	if host := os.Getenv("DOCKER_HOST"); host != "" && host != ownHost.Load() {
-		return []endpoint{{host, host, []client.Opt{client.FromEnv}}}, nil
+		if !strings.HasPrefix(host, sshScheme) {
+			return []endpoint{{host, host, []client.Opt{client.FromEnv}}}, nil
+		}
+
+		var remote dockercontext.Endpoint // it calls ssh, which client.FromEnv does not
+		remote.Host = host
+		options, err := remote.ClientOpts()
+		if err != nil {
+			return nil, fmt.Errorf("docker: DOCKER_HOST: %w", err)
+		}
+		return []endpoint{{host, host, options}}, nil
 	}
 
 	name := os.Getenv("DOCKER_CONTEXT")
@@ -273,32 +291,57 @@ var ownHost atomic.Value
 // prepareEnvironment configures testcontainers, which reads only environment variables. prepareEnvironment does not change
 // variables that the user has set.
 func (e *engine) prepareEnvironment() {
-	set := func(name, value string) {
-		if _, ok := os.LookupEnv(name); !ok {
-			os.Setenv(name, value)
-		}
-	}
 	if _, ok := os.LookupEnv("DOCKER_HOST"); !ok {
 		ownHost.Store(e.host)
 		os.Setenv("DOCKER_HOST", e.host)
 	}
 	// Disable Ryuk, the container with which testcontainers removes leftovers, because its image would have to be pulled.
 	// Sweep removes the leftovers of the lab instead.
-	set("TESTCONTAINERS_RYUK_DISABLED", "true")
-	if _, err := os.Stat("/.dockerenv"); err == nil && e.local {
-		// In a container, testcontainers connects to published ports through the gateway. With an engine in the same container,
-		// the ports are on localhost instead.
-		set("TESTCONTAINERS_HOST_OVERRIDE", "localhost")
+	setDefault("TESTCONTAINERS_RYUK_DISABLED", "true")
+}
+
+func setDefault(name, value string) {
+	if _, ok := os.LookupEnv(name); !ok {
+		os.Setenv(name, value)
 	}
 }
 
-func (e *engine) provider() (*testcontainers.DockerProvider, error) {
+const sshScheme = "ssh://"
+
+func (e *engine) overSSH() bool { return strings.HasPrefix(e.host, sshScheme) }
+
+// NewDockerProvider would send plain HTTP to the port of ssh.
+var errSSH = fmt.Errorf("docker: testcontainers cannot create nodes through ssh; run the lab on the machine of the engine, "+
+	"or test a compose project: %w", harness.ErrUnsupported)
+
+// localImages keeps testcontainers from pulling the image of a node. CreateContainer puts the user's hub.image.name.prefix before each
+// name, also before an id, and pulls what ImageInspect does not find. No option turns that off.
+type localImages struct{ *client.Client }
+
+func (l localImages) ImageInspect(ctx context.Context, name string, o ...client.ImageInspectOption) (client.ImageInspectResult, error) {
+	if id := path.Base(name); strings.HasPrefix(id, "sha256:") {
+		name = id
+	}
+	return l.Client.ImageInspect(ctx, name, o...)
+}
+
+func (e *engine) provider(ctx context.Context) (*testcontainers.DockerProvider, error) {
+	if e.overSSH() {
+		return nil, errSSH
+	}
+
+	// In a container, testcontainers connects to Ryuk, which a user may turn on, through the gateway. With an engine in the same container,
+	// its port is on localhost instead.
+	if _, err := os.Stat("/.dockerenv"); err == nil && !e.distant(ctx) {
+		setDefault("TESTCONTAINERS_HOST_OVERRIDE", "localhost")
+	}
+
 	tclog.SetDefault(tclog.NewNoopLogger())
 	p, err := testcontainers.NewDockerProvider(testcontainers.WithLogger(tclog.NewNoopLogger()))
 	if err != nil {
 		return nil, fmt.Errorf("docker: %w", err)
 	}
 	p.Close() // closes the provider's own client, which the next line replaces
-	p.SetClient(e.api)
+	p.SetClient(localImages{e.api})
 	return p, nil
 }

@@ -1,11 +1,19 @@
 package docker
 
 import (
+	"context"
+	"errors"
+	"io/fs"
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"os"
+	"strings"
+	"syscall"
 	"testing"
 	"time"
+
+	"github.com/moby/moby/client"
 
 	"raftlab/harness/internal/kvdtest"
 )
@@ -37,6 +45,46 @@ func TestARequestAfterCloseLeavesNoConnection(t *testing.T) {
 		case <-closed:
 		case <-ctx.Done():
 			t.Fatalf("the connection of %s is still open", request)
+		}
+	}
+}
+
+func TestAnEngineBehindSSHIsAskedThroughSSH(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { t.Error("the port of ssh got plain HTTP") }))
+	defer server.Close()
+	dir := t.TempDir()
+	if err := os.WriteFile(dir+"/ssh", []byte("#!/bin/sh\nread request; : >\"$0.called\"; exit 255\n"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv("PATH", dir)
+	t.Setenv("DOCKER_HOST", "ssh://"+server.Listener.Addr().String())
+
+	err := Available(t.Context())
+
+	if !errors.Is(err, ErrUnavailable) || strings.Contains(err.Error(), "start Docker") {
+		t.Fatalf("Available returned %v, want an error about the remote engine", err)
+	}
+	if _, missing := os.Stat(dir + "/ssh.called"); missing != nil && !strings.Contains(err.Error(), "in time") {
+		t.Errorf("ssh was not called: %v", err)
+	}
+}
+
+func TestASocketWithoutPermissionIsNotAnEngineThatIsDown(t *testing.T) {
+	for errno, want := range map[syscall.Errno]error{
+		syscall.EACCES: fs.ErrPermission, syscall.ENOENT: syscall.ECONNREFUSED, syscall.ECONNREFUSED: syscall.ECONNREFUSED,
+	} {
+		dial := func(context.Context, string, string) (net.Conn, error) {
+			return nil, &net.OpError{Op: "dial", Net: "unix", Err: os.NewSyscallError("connect", errno)}
+		}
+		at := endpoint{host: "unix:///no/such/docker.sock"}
+		at.options = []client.Opt{client.WithHost(at.host), client.WithDialContext(dial)}
+		_, err := ping(t.Context(), at)
+
+		failed := &unavailable{}
+		failed.add(at, err)
+
+		if !errors.Is(failed, want) || strings.Contains(failed.Error(), "start Docker") == (errno == syscall.EACCES) {
+			t.Errorf("after %q, the error is %q, want one that is %q", errno, failed, want)
 		}
 	}
 }

@@ -14,6 +14,15 @@ import (
 	"github.com/moby/moby/client"
 )
 
+// createOwnNetwork creates the network for the containers of the run, in which the lab can reach them.
+func (c *Containers) createOwnNetwork(ctx context.Context) (netip.Prefix, error) {
+	subnet, err := c.engine.createNetwork(ctx, c.objectName("net"), c.labels("network", ""))
+	if err != nil {
+		return subnet, err
+	}
+	return subnet, c.joinNetwork(ctx, c.objectName("net"), nil)
+}
+
 // createNetwork creates a bridge network with an unused subnet. The lab gives each node a fixed address in this subnet,
 // because the rules that cut links contain the addresses of nodes.
 func (e *engine) createNetwork(ctx context.Context, name string, labels map[string]string) (netip.Prefix, error) {

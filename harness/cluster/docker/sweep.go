@@ -19,7 +19,7 @@ import (
 
 const (
 	labelRun  = "raftlab.run"
-	labelRole = "raftlab.role" // member (a node), agent, data, network, project or killed
+	labelRole = "raftlab.role" // member (a node), agent, data, network, project, killed or joined
 	labelNode = "raftlab.node"
 	// labelNamespace identifies the network namespace of an agent; see Containers.Namespace.
 	labelNamespace = "raftlab.namespace"
@@ -137,9 +137,12 @@ func removeAll(all []object) (removed []string, err error) {
 		if o.kind == "container" && o.labels[labelRole] == "agent" {
 			stage = "agent"
 		}
+		if o.labels[labelJoiner] != "" {
+			stage = "joined"
+		}
 		stages[stage] = append(stages[stage], o)
 	}
-	for _, stage := range []string{"agent", "container", "network", "volume", "image"} {
+	for _, stage := range []string{"agent", "container", "joined", "network", "volume", "image"} {
 		for todo := stages[stage]; len(todo) > 0; {
 			done, left, failed := removeAtOnce(todo)
 			removed = append(removed, done...)
@@ -206,10 +209,7 @@ func (e *engine) objects(ctx context.Context, label string) (all []object, err e
 		}})
 	}
 	for _, v := range volumes.Items {
-		all = append(all, object{"volume", v.Name, v.Labels, func() error {
-			_, err := e.api.VolumeRemove(ctx, v.Name, client.VolumeRemoveOptions{Force: true})
-			return err
-		}})
+		all = append(all, object{"volume", v.Name, v.Labels, func() error { return e.removeVolume(ctx, v.Name, v.Labels) }})
 	}
 
 	// Images of ReplaceFile, also if the build was interrupted, and images of services without the field `image`.

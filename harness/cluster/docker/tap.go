@@ -46,6 +46,9 @@ func (c *Containers) startTap(ctx context.Context, project string, l containers.
 	if err != nil {
 		return nil, err
 	}
+	if l, err = c.hideLab(ctx, project, l); err != nil {
+		return nil, err
+	}
 
 	// An engine with userns-remap refuses the network of the host to a container with a user namespace.
 	id, err := c.startAgent(ctx, c.objectName("tap"), c.labels("agent", ""), []string{"wait"}, &container.HostConfig{NetworkMode: "host",

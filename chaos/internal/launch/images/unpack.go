@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"math"
 	"os"
 	"path"
 	"path/filepath"
@@ -41,9 +42,16 @@ func (i Image) Hold(ctx context.Context) error {
 	return err
 }
 
-// export lets Docker join the layers of an image, in a container that never starts.
-func (d docker) export(ctx context.Context, id, to string) (err error) {
-	container, err := d.run(ctx, "", "create", "--network=none", "--entrypoint=never", id)
+// export lets Docker join the layers of an image.
+func (d docker) export(ctx context.Context, id, to string) error {
+	return d.withContainer(ctx, []string{id}, func(container string) error {
+		return d.unpackOutput(ctx, to, math.MaxInt64, "export", container)
+	})
+}
+
+// withContainer calls `use` with a container that never starts. `create` has the last arguments of docker create.
+func (d docker) withContainer(ctx context.Context, create []string, use func(container string) error) (err error) {
+	container, err := d.run(ctx, "", append([]string{"create", "--network=none", "--entrypoint=never"}, create...)...)
 	if err != nil {
 		return err
 	}
@@ -52,9 +60,16 @@ func (d docker) export(ctx context.Context, id, to string) (err error) {
 		_, left := d.run(context.WithoutCancel(ctx), "", "rm", "--volumes", container)
 		err = errors.Join(err, left)
 	}()
+	return use(container)
+}
 
+// ErrTooLarge means that an archive has exceeded its limit.
+var ErrTooLarge = errors.New("the archive is too large")
+
+// unpackOutput unpacks the archive that a command of Docker prints.
+func (d docker) unpackOutput(ctx context.Context, to string, sizeMax int64, args ...string) error {
 	var stderr bytes.Buffer
-	cmd := d.command(ctx, "export", container)
+	cmd := d.command(ctx, args...)
 	cmd.Stderr = &stderr
 	archive, err := cmd.StdoutPipe()
 	if err == nil {
@@ -64,10 +79,17 @@ func (d docker) export(ctx context.Context, id, to string) (err error) {
 		return err
 	}
 
-	err = unpack(archive, to)
+	limited := &io.LimitedReader{R: archive, N: sizeMax}
+	err = unpack(limited, to)
+	if limited.N == 0 {
+		archive.Close() // the command ends at its next write
+		_ = cmd.Wait()
+		return ErrTooLarge
+	}
+
 	_, _ = io.Copy(io.Discard, archive) // Wait reports a failure
 	if failed := cmd.Wait(); failed != nil {
-		return fmt.Errorf("docker export: %w: %s", failed, cluster.LastLines(stderr.String()))
+		return fmt.Errorf("docker %s: %w: %s", args[0], failed, cluster.LastLines(stderr.String()))
 	}
 	return err
 }

@@ -26,7 +26,7 @@ func (n *node) mounts(m machine.Machine) (all []machine.Mount) {
 		}
 		if err != nil {
 			n.refuse("%v", err)
-		} else if _, missing := os.Stat(mount.Source); missing != nil && mount.Kind == machine.Bound && n.Images != nil {
+		} else if _, missing := os.Stat(mount.Source); os.IsNotExist(missing) && mount.Kind == machine.Bound && n.Images != nil {
 			n.refuse("%v", missing) // before the images are built, the command `prepare` may still write it
 		} else if !slices.ContainsFunc(all, func(other machine.Mount) bool { return other.Target == mount.Target }) {
 			all = append(all, mount)
@@ -99,6 +99,8 @@ func (n *node) volume(container string, v types.ServiceVolumeConfig) (machine.Mo
 		info, err := os.Stat(v.Source)
 		switch {
 		case errors.Is(err, fs.ErrNotExist): // Docker makes a directory
+		case errors.Is(err, fs.ErrPermission) && !kernelFiles(v.Source): // the engine copies it before the run
+			m.Source = v.Source
 		case err != nil:
 			return m, err
 		case !info.IsDir() && !info.Mode().IsRegular():
