@@ -85,10 +85,12 @@ func (p *run) readAll(ctx context.Context) *verdict.FinalReads {
 	first, end := context.WithCancelCause(limited)
 	defer end(nil)
 
-	final := &finalOperations{Generator: p.clients.Generator, load: p.load, bound: f.Bound, end: end}
+	final := &finalOperations{Generator: p.clients.Generator, load: p.load, nodes: f.Nodes, bound: f.Bound, end: end}
 	final.executed = map[string]linearizability.Kind{}
+	final.refusals = map[string][]string{}
+	recorder := refusalRecorder{Recorder: p.recorder, final: final, timeout: p.OperationTimeout}
 	defer p.waiting("the final reads on every node", nil)()
-	counts, err := harness.ReadAll(first, p.Cluster, p.clients.System, p.recorder, final, p.Clients, p.OperationTimeout, f.Bound)
+	counts, err := harness.ReadAll(first, p.Cluster, p.clients.System, recorder, final, p.Clients, p.OperationTimeout, f.Bound)
 
 	f.To = p.recorder.Now()
 	f.OK = counts.Total.OK

@@ -7,11 +7,13 @@ import (
 	"sync"
 	"time"
 
+	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/verdict"
 	"raftlab/harness"
 	"raftlab/harness/workload"
 	"raftlab/internal/models"
+	"raftlab/internal/refusal"
 	"raftlab/internal/sleep"
 	"raftlab/linearizability"
 )
@@ -22,9 +24,12 @@ var errOneNodeSuffices = errors.New("another node has executed all final operati
 // refused such operations during the warm-up, finalOperations therefore does not wait for all nodes. It waits for as many nodes as
 // executed such operations during the warm-up, but for at least one. After the first node has executed all final operations, the other
 // nodes have firstSuccessMax for their first success.
+//
+// The warm-up of a hunt is too short to show such refusals. So the rest of the run and the errors count too: see onlyLeaderServes.
 type finalOperations struct {
 	workload.Generator
 	load  *harness.Load
+	nodes []string
 	bound time.Duration // longest wait for the success of one operation
 	end   context.CancelCauseFunc
 
@@ -35,6 +40,8 @@ type finalOperations struct {
 	before   int                             // number of nodes that executed such operations during the warm-up; set when the first node is complete
 	always   int                             // like `before`, but without the nodes that also refused several operations
 	refused  bool                            // a node refused such operations during the warm-up; set when the first node is complete
+	alone    bool                            // the whole load shows that one node at a time executes them; set when the first node is complete
+	refusals map[string][]string             // by node: the errors of the latest attempts that it has refused in a row
 	late     bool                            // firstSuccessMax has passed since the first node was complete
 }
 
@@ -66,6 +73,7 @@ func (f *finalOperations) Final(node string) (linearizability.Operation, bool) {
 		f.before = before
 		f.always = before - both
 		f.refused = refused > 0
+		f.alone = f.load.OneNodeServes(kind)
 
 		time.AfterFunc(min(firstSuccessMax, f.bound/2), func() {
 			f.mu.Lock()
@@ -78,11 +86,55 @@ func (f *finalOperations) Final(node string) (linearizability.Operation, bool) {
 	return op, more
 }
 
-// suffices reports whether the lab need not wait for further nodes. A node must have refused such operations during the warm-up. No node
-// may have executed only some of the final operations. The number of complete nodes must be at least the number of nodes that
-// executed such operations during the warm-up.
+// suffices reports whether the lab need not wait for further nodes. Unless only the leader serves, a node must have refused such
+// operations during the warm-up. No node may have executed only some of the final operations. The number of complete nodes must be at
+// least the number of nodes that executed such operations during the warm-up.
 func (f *finalOperations) suffices() bool {
-	return f.refused && len(f.complete) == len(f.executed) && len(f.complete) >= f.before
+	asInWarmUp := f.refused && len(f.complete) == len(f.executed) && len(f.complete) >= f.before
+	return asInWarmUp || f.onlyLeaderServes()
+}
+
+// onlyLeaderServes reports whether each node that is not complete refuses as a follower does. Either the load has shown that one node
+// serves at a time, or the node says that it is not the leader, and the warm-up has not shown that followers serve.
+func (f *finalOperations) onlyLeaderServes() bool {
+	for _, node := range fault.Except(f.nodes, f.complete) {
+		errs := f.refusals[node]
+		if len(errs) < 2 { // a single fast failure may be an attempt that the bound has cut short
+			return false
+		}
+
+		saysSo := refusal.ByFollower(errs[len(errs)-1])
+		shownByLoad := f.alone && (saysSo || f.oneAtATime())
+		shownByError := saysSo && f.oneAtATime()
+		if !shownByLoad && !shownByError {
+			return false
+		}
+	}
+	return len(f.complete) > 0
+}
+
+// refusalRecorder tells finalOperations of each attempt. A generator observes only the last attempt of an operation.
+type refusalRecorder struct {
+	harness.Recorder
+	final   *finalOperations
+	timeout time.Duration // of an attempt
+}
+
+func (r refusalRecorder) Return(id int64, result linearizability.Result) (linearizability.Operation, error) {
+	op, err := r.Recorder.Return(id, result)
+
+	f := r.final
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	earlier := f.refusals[op.Node]
+	delete(f.refusals, op.Node)
+
+	// A read without an answer fails too, and a client program gives up before the timeout.
+	if op.Outcome == linearizability.Failed && !op.Starting && op.Return-op.Call < r.timeout/2 {
+		f.refusals[op.Node] = append(earlier, op.Error)
+		f.endIfComplete()
+	}
+	return op, err
 }
 
 // oneAtATime reports whether the store might let only one node execute the final operations, for example the primary. The warm-up cannot

@@ -170,8 +170,8 @@ func TestAPrimaryThatMovesDuringTheWarmUpIsNoFailure(t *testing.T) {
 		c := readAllAfter(t, 100, func(node string, since time.Duration) bool {
 			return node == "n1" == (since < -2*time.Second) && node != "n3"
 		})
-		if c.Verdict != Unknown {
-			t.Errorf("only the primary answers reads, so want UNKNOWN, got %+v", c)
+		if c.Verdict != Pass {
+			t.Errorf("only the primary answers reads, and it has read all keys, so want PASS, got %+v", c)
 		}
 	})
 }
@@ -184,8 +184,8 @@ func TestAPrimaryThatMovesDuringTheFinalReadsIsNoFailure(t *testing.T) {
 			}
 			return node == "n1" && (since < 0 || since >= 25*time.Millisecond) || node == "n2" && since >= 0 && since < 25*time.Millisecond
 		})
-		if c.Verdict != Unknown {
-			t.Errorf("only the primary answers reads, so want UNKNOWN, got %+v", c)
+		if c.Verdict != Pass {
+			t.Errorf("only the primary answers reads, and it has read all keys, so want PASS, got %+v", c)
 		}
 	})
 }

@@ -44,6 +44,25 @@ type answers struct {
 	before            int // number of successes on all nodes before the last counted refusal
 }
 
+// servers observes, over all phases, whether several nodes execute one kind of operation at the same time.
+type servers struct {
+	last    string          // the node of the latest success
+	serving map[string]bool // nodes whose latest operation succeeded
+	// together counts how often a node has succeeded before and after another node, without a failure in between.
+	together int
+}
+
+func (s *servers) add(op linearizability.Operation) {
+	succeeded := op.Outcome == linearizability.OK
+	if succeeded && s.serving[op.Node] && s.last != op.Node {
+		s.together++
+	}
+	if succeeded {
+		s.last = op.Node
+	}
+	s.serving[op.Node] = succeeded
+}
+
 // tally counts operations by phase. tally is safe for concurrent use.
 type tally struct {
 	timeout time.Duration // of each operation
@@ -51,6 +70,7 @@ type tally struct {
 	current string
 	phases  []*PhaseCounts
 	nodes   map[request]answers
+	servers map[linearizability.Kind]*servers
 	started map[int]bool // clients that have completed an operation after their client program had started
 
 	lastError  string            // see Load.LastError
@@ -92,7 +112,12 @@ func (t *tally) add(op linearizability.Operation) {
 	}
 	if t.nodes == nil {
 		t.nodes, t.lastErrors = map[request]answers{}, map[string]string{}
+		t.servers = map[linearizability.Kind]*servers{}
 	}
+	if t.servers[op.Kind] == nil {
+		t.servers[op.Kind] = &servers{serving: map[string]bool{}}
+	}
+	t.servers[op.Kind].add(op)
 	if op.Error != "" {
 		t.lastError, t.lastErrors[op.Node] = op.Node+": "+op.Error, op.Error
 	}
@@ -132,6 +157,22 @@ func (t *tally) answers(phase string, kind linearizability.Kind) (executed, refu
 		}
 	}
 	return executed, refused, both
+}
+
+// togetherMin is the value of servers.together that shows that several nodes serve. Quick changes of the leader can cause a lower one.
+const togetherMin = 3
+
+func (t *tally) oneNodeServes(kind linearizability.Kind) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+
+	refusals := 0
+	for sent, node := range t.nodes {
+		if sent.kind == kind {
+			refusals += node.refused
+		}
+	}
+	return refusals >= refusalsMin && t.servers[kind].together < togetherMin
 }
 
 func (t *tally) counts() (c Counts) {

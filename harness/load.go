@@ -140,6 +140,9 @@ func (l *Load) Answers(phase string, kind linearizability.Kind) (executed, refus
 	return l.tally.answers(phase, kind)
 }
 
+// OneNodeServes reports whether, in the whole load, one node at a time has executed a kind of operation while other nodes refused it.
+func (l *Load) OneNodeServes(kind linearizability.Kind) bool { return l.tally.oneNodeServes(kind) }
+
 // Started reports whether every client has completed an operation.
 func (l *Load) Started() bool {
 	l.tally.mu.Lock()

@@ -101,7 +101,7 @@ func checkFinalReads(f FinalReads) Check {
 	unread := fault.Except(f.Nodes, f.Complete)
 	switch {
 	case f.Enough && len(unread) > 0:
-		c.Looked = fmt.Sprintf("%s ok on %s; not checked on %s, because some nodes refused such operations before the first fault",
+		c.Looked = fmt.Sprintf("%s ok on %s; not checked on %s, because some nodes of this system refuse such operations",
 			humanize.Thousands(f.OK), humanize.List(f.Complete), humanize.List(unread))
 	case f.Late:
 		c = c.with(Fail, fmt.Sprintf("a final operation did not succeed within %v after all faults were healed: %s", f.Bound, f.Error))

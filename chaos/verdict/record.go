@@ -116,7 +116,8 @@ type FinalReads struct {
 	Bound    time.Duration `json:"bound_ns"` // for one operation
 	Error    string        `json:"error,omitempty"`
 	Late     bool          `json:"late,omitempty"` // an operation did not succeed within Bound
-	// Enough is true if the nodes in Complete are as many as executed such operations before the first fault.
+	// Enough is true if the nodes in Complete are as many as executed such operations before the first fault, or if only
+	// the leader executes them.
 	Enough bool `json:"enough,omitempty"`
 	// OneAtATime is true if at most one node at a time executed such operations before the first fault, for example the primary.
 	OneAtATime bool `json:"one_at_a_time,omitempty"`
