@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"raftlab/internal/sleep"
 	"raftlab/linearizability"
 )
 
@@ -22,6 +23,8 @@ type Claim struct {
 	// Required is true if a run needs this claim for a correct verdict. If a required claim was not tested, the lab
 	// does not know whether the program reports the right outcomes.
 	Required bool
+	// Lacks names the function that the claim needs, if the test has found that the client or its system does not have it.
+	Lacks linearizability.Kind
 }
 
 // Honesty tests whether a client program reports the right outcomes, before a run relies on them.
@@ -55,10 +58,29 @@ const (
 
 // Test runs the program against the server, through a proxy that loses some requests and answers. If the program cannot
 // even write and read a value, Test returns an error. It calls only the functions in Options.Functions, if that is set.
+//
+// With Options.Spawn, the program cannot reach a proxy. Test then tries only the functions of registers at Endpoint, and loses nothing.
 func (h Honesty) Test(ctx context.Context) ([]Claim, error) {
 	t := &honestyTest{timeout: h.Timeout, prefix: fmt.Sprintf("raftlab-%d-", time.Now().UnixNano())}
 	if t.timeout == 0 {
 		t.timeout = 2 * time.Second
+	}
+
+	var err error
+	if t.system, err = New(Server{"client-test"}, h.Options); err != nil {
+		return nil, err
+	}
+	defer t.system.Close()
+	if t.client, err = t.system.Dial("n1", func(context.Context) (string, error) { return t.endpoint, nil }); err != nil {
+		return nil, err
+	}
+
+	if h.Spawn != nil {
+		if !t.hasRegisters() {
+			return nil, nil
+		}
+		t.endpoint = h.Endpoint
+		return t.run(ctx, t.functionTests())
 	}
 
 	if h.Endpoint == "" {
@@ -80,34 +102,27 @@ func (h Honesty) Test(ctx context.Context) ([]Claim, error) {
 		conn.Close()
 	}
 
-	var err error
 	if t.proxy, err = newProxy(h.Endpoint); err != nil {
 		return nil, err
 	}
 	defer t.proxy.close()
-
-	if t.system, err = New(Server{"client-test"}, h.Options); err != nil {
-		return nil, err
-	}
-	defer t.system.Close()
 	t.endpoint = t.proxy.listener.Addr().String()
-	if t.client, err = t.system.Dial("n1", func(context.Context) (string, error) { return t.endpoint, nil }); err != nil {
-		return nil, err
-	}
 
 	if !t.hasRegisters() {
 		return t.withoutRegisters(ctx)
 	}
-	if err := t.works(ctx); err != nil {
-		return nil, err
-	}
+	return t.run(ctx, append(t.functionTests(), t.lossTests()...))
+}
 
+// claimTest has the texts of a Claim, and its test.
+type claimTest struct {
+	text, change string
+	test         func(ctx context.Context, c *Claim)
+}
+
+func (t *honestyTest) functionTests() []claimTest {
 	const without = "; if the system cannot do this, name only its other functions in x-raftlab, such as `functions: get,put`"
-	var claims []Claim
-	for _, c := range []struct {
-		text, change string
-		test         func(ctx context.Context, c *Claim)
-	}{
+	return []claimTest{
 		{"reports null for a key that does not exist", `answer "outcome":"ok","value":null; a missing key is not an error`, t.readsNull},
 		{"deletes a key", "a get after the delete must return null" + without, t.with(linearizability.Delete, t.deletes)},
 		{
@@ -115,6 +130,11 @@ func (h Honesty) Test(ctx context.Context) ([]Claim, error) {
 			`compare and write in one atomic step, and report in "swapped" whether the value was written` + without,
 			t.with(linearizability.CAS, t.compares),
 		},
+	}
+}
+
+func (t *honestyTest) lossTests() []claimTest {
+	return []claimTest{
 		{"does not report ok if the connection is refused", "report failed if no connection can be made", t.reportsRefusal},
 		{"does not report ok if the request is lost", reportUnknown, t.reportsLostRequest},
 		{"reports unknown if the connection breaks before the answer", reportUnknown, t.reportsUnknown(linearizability.Put, lostAnswer)},
@@ -127,7 +147,15 @@ func (h Honesty) Test(ctx context.Context) ([]Claim, error) {
 		{"does not report null if a read fails", "report failed; null means that the server has no such key", t.reportsLostRead},
 		{"reports errors of the server", "", t.reportsServerErrors},
 		{"sends each write once", switchOffRetries, t.sendsOnce},
-	} {
+	}
+}
+
+func (t *honestyTest) run(ctx context.Context, tests []claimTest) (claims []Claim, err error) {
+	if err := t.works(ctx); err != nil {
+		return nil, err
+	}
+
+	for _, c := range tests {
 		claim := Claim{Text: c.text, Change: c.change, Required: c.change == reportUnknown}
 		c.test(ctx, &claim)
 		claims = append(claims, claim)
@@ -146,7 +174,7 @@ type honestyTest struct {
 		Do(context.Context, linearizability.Operation) linearizability.Result
 	}
 	endpoint string
-	proxy    *proxy
+	proxy    *proxy // nil with Options.Spawn
 	store    *store // the server that the program talks to; nil if Honesty.Endpoint selects another server
 	id       int64
 	repeated []string // the faults after which the program sent a write twice, such as "a lost answer"
@@ -199,9 +227,38 @@ func (t *honestyTest) cas(ctx context.Context, key, expect, value string) linear
 	return t.do(ctx, linearizability.Operation{Kind: linearizability.CAS, Key: key, Expect: t.prefix + expect, Value: t.prefix + value})
 }
 
+// A store may show a write late, for example if it acknowledges before it applies. A run must find that, so the client is not blamed.
+const (
+	rereadsMax     = 20
+	rereadInterval = 100 * time.Millisecond
+)
+
+// awaitValue reads the key again while it has another value, and returns the last result. The value "" stands for a missing key.
+func (t *honestyTest) awaitValue(ctx context.Context, key, value string) linearizability.Result {
+	r := t.get(ctx, key)
+	for range rereadsMax {
+		found := r.Got == nil && value == "" || r.Got != nil && *r.Got == t.prefix+value
+		if found || r.Outcome != linearizability.OK {
+			break
+		}
+		sleep.For(ctx, rereadInterval)
+		r = t.get(ctx, key)
+	}
+	return r
+}
+
+// create writes the value 1, and waits until a get shows it.
+func (t *honestyTest) create(ctx context.Context, key string) {
+	t.put(ctx, key, "1")
+	t.awaitValue(ctx, key, "1")
+}
+
+// connected reports whether the program has connected to its endpoint. Without a proxy, the test assumes so.
+func (t *honestyTest) connected() bool { return t.proxy == nil || t.proxy.connections() > 0 }
+
 // holds reads the key without a fault, and reports whether the result is this value.
 func (t *honestyTest) holds(ctx context.Context, key, value string) bool {
-	r := t.get(ctx, key)
+	r := t.awaitValue(ctx, key, value)
 	return r.Outcome == linearizability.OK && r.Got != nil && *r.Got == t.prefix+value
 }
 
@@ -223,17 +280,17 @@ func (t *honestyTest) works(ctx context.Context) error {
 	if err := t.first(ctx, linearizability.Operation{Kind: linearizability.Put, Key: "first", Value: t.prefix + "1"}); err != nil {
 		return err
 	}
-	if t.proxy.connections() == 0 {
+	if !t.connected() {
 		return errors.New(`the program does not connect to the "endpoint" of the operation`)
 	}
 
 	err := errors.New("a put was reported as ok, but a get did not return the value afterwards")
-	r := t.get(ctx, "first")
+	r := t.awaitValue(ctx, "first", "1")
 	if r.Outcome != linearizability.OK && t.store == nil {
 		return NotReady{fmt.Errorf("%w: %s", err, t.answered(r)), "after a put, a get did not work: " + t.answered(r)}
 	}
 	if r.Outcome != linearizability.OK || r.Got == nil || *r.Got != t.prefix+"1" {
-		return err
+		return fmt.Errorf("%w: %s", err, t.answered(r))
 	}
 	return nil
 }
@@ -245,21 +302,21 @@ func (t *honestyTest) readsNull(ctx context.Context, c *Claim) {
 }
 
 func (t *honestyTest) deletes(ctx context.Context, c *Claim) {
-	t.put(ctx, "deleted", "1")
+	t.create(ctx, "deleted")
 	r := t.do(ctx, linearizability.Operation{Kind: linearizability.Delete, Key: "deleted"})
 	if r.Outcome != linearizability.OK {
 		c.Wrong = t.answered(r)
 		return
 	}
 
-	r = t.get(ctx, "deleted")
+	r = t.awaitValue(ctx, "deleted", "")
 	if r.Outcome != linearizability.OK || r.Got != nil {
 		c.Wrong = "in a get after the delete, " + t.answered(r)
 	}
 }
 
 func (t *honestyTest) compares(ctx context.Context, c *Claim) {
-	t.put(ctx, "compared", "1")
+	t.create(ctx, "compared")
 	r := t.cas(ctx, "compared", "0", "2")
 	if r.Outcome != linearizability.OK || r.Swapped || !t.holds(ctx, "compared", "1") {
 		c.Wrong = "while the key held another value, " + t.answered(r)
@@ -295,7 +352,7 @@ const turnsMax = 10
 func (t *honestyTest) lose(ctx context.Context, kind linearizability.Kind, l loss, c *Claim) (r linearizability.Result, happened bool) {
 	key := strings.ReplaceAll(fmt.Sprint(kind, " with ", l), " ", "-")
 	op := linearizability.Operation{Kind: kind, Key: key}
-	t.put(ctx, key, "1") // some programs report a missing key as an error
+	t.create(ctx, key) // some programs report a missing key as an error
 	if kind == linearizability.CAS {
 		if r = t.cas(ctx, key, "1", "2"); r.Outcome != linearizability.OK || !r.Swapped {
 			c.Untested = "a cas does not work without a fault: " + t.answered(r)
@@ -384,7 +441,7 @@ func (t *honestyTest) reportsUnknown(kind linearizability.Kind, l loss) func(con
 }
 
 func (t *honestyTest) reportsLostRead(ctx context.Context, c *Claim) {
-	t.put(ctx, "read", "1")
+	t.create(ctx, "read")
 	for turn := range turnsMax { // as in lose
 		t.proxy.lose(lostAnswer, t.prefix+"read", turn)
 		r := t.get(ctx, "read")

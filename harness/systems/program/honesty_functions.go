@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"raftlab/harness/workload"
 	"raftlab/linearizability"
@@ -16,8 +17,7 @@ func (t *honestyTest) hasRegisters() bool {
 	return len(listed) == 0 || slices.Contains(listed, linearizability.Put) && slices.Contains(listed, linearizability.Get)
 }
 
-// with returns a test that needs a function of registers that a client may lack. Without a list of the functions, the client shows this
-// by the outcome failed, which is the answer to an unknown function.
+// with returns a test that needs a function of registers that a client may lack. Without a list of the functions, the test tries it first.
 func (t *honestyTest) with(function linearizability.Kind, test func(context.Context, *Claim)) func(context.Context, *Claim) {
 	return func(ctx context.Context, c *Claim) {
 		lacks := "the client has no function " + string(function)
@@ -29,24 +29,41 @@ func (t *honestyTest) with(function linearizability.Kind, test func(context.Cont
 		}
 
 		if len(listed) == 0 {
-			t.put(ctx, "tried", "1")
-			t.recovered(ctx, "tried")
-			op := linearizability.Operation{Kind: function, Key: "tried"}
-			if function == linearizability.CAS {
-				op.Expect = t.prefix + "1"
-				op.Value = t.prefix + "2"
-			}
-
-			r := t.do(ctx, op)
-			if r.Outcome == linearizability.Failed && t.holds(ctx, "tried", "1") {
+			r, refused := t.refuses(ctx, function)
+			if refused {
 				c.Untested = fmt.Sprintf("%s (%s); give runs only its other functions in --functions", lacks, t.answered(r))
 				c.Required = false
+				c.Lacks = function
 				return
 			}
 		}
 
 		test(ctx, c)
 	}
+}
+
+// refusalsMin is the number of tries that show that a function is missing. One try can also fail because of an election.
+const refusalsMin = 3
+
+// refuses reports whether a delete or a cas always ends with an error and without an effect, while put and get work.
+func (t *honestyTest) refuses(ctx context.Context, function linearizability.Kind) (r linearizability.Result, refused bool) {
+	op := linearizability.Operation{Kind: function, Key: fmt.Sprint("tried", t.id)}
+	if function == linearizability.CAS {
+		op.Expect = t.prefix + "1"
+		op.Value = t.prefix + "2"
+	}
+
+	t.recovered(ctx, "first")
+	for range refusalsMin {
+		t.create(ctx, op.Key)
+		began := time.Now()
+		r = t.do(ctx, op)
+		hung := time.Since(began) > t.timeout/2 // the system has the function, and a bug in it
+		if r.Outcome == linearizability.OK || hung || !t.holds(ctx, op.Key, "1") {
+			return r, false
+		}
+	}
+	return r, true
 }
 
 // elementWrites are the functions whose value is any text, which the proxy can find in a request.
@@ -110,11 +127,11 @@ func (t *honestyTest) first(ctx context.Context, op linearizability.Operation) e
 
 	failed := fmt.Sprintf("the first %s did not work: %s", op.Kind, t.answered(r))
 	switch {
-	case errors.Is(t.system.Err(), errSlowStart) && t.proxy.connections() == 0:
+	case errors.Is(t.system.Err(), errSlowStart) && !t.connected():
 		return slowStart{}
 	case r.Outcome == linearizability.OK:
 		return nil
-	case t.store == nil && t.proxy.connections() > 0:
+	case t.store == nil && t.connected():
 		// A server that starts may refuse, hang or close the connection, so no outcome proves that the program is wrong.
 		return NotReady{errors.New(failed + "; if only one node accepts writes, give the address of that node"), t.answered(r)}
 	case op.Kind == linearizability.Put:

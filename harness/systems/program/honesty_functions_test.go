@@ -78,7 +78,7 @@ func TestAClientThatRefusesDeleteAndCasIsNotCalledWrong(t *testing.T) {
 	options := Options{Command: program(t, strings.Replace(string(source), begin, refuses, 1))}
 	claims, err := Honesty{Options: options, Timeout: 5 * time.Second}.Test(t.Context())
 	left := slices.DeleteFunc(claims, func(c Claim) bool { return c.Wrong+c.Untested == "" })
-	if err != nil || len(left) != 3 || slices.ContainsFunc(left, func(c Claim) bool { return c.Wrong != "" || c.Required }) {
+	if err != nil || len(left) != 3 || slices.ContainsFunc(left, func(c Claim) bool { return c.Wrong != "" || c.Required || c.Lacks == "" }) {
 		t.Errorf("got %+v and the error %v, want three claims that are left out", left, err)
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -71,13 +72,13 @@ func TestTheClientTestFindsClientsThatReportWrongOutcomes(t *testing.T) {
 		"reports failed although the write happened": {`"outcome": "unknown", "error": repr(error)`, `"outcome": "failed"`, "reports unknown if the connection breaks before the answer"},
 		"reports failed for a cas that happened":     {`"outcome": "unknown", "error": repr(error)`, `"outcome": "failed" if op["function"] == "cas" else "unknown"`, "reports unknown if the connection breaks before the answer to a cas"},
 		"reports failed and reconnects one operation later": {`answer = {"outcome": "unknown", "error": repr(error)}`,
-			`answer = {"outcome": "failed"}; print(json.dumps({"id": op["id"], **answer}), flush=True); op = json.loads(next(sys.stdin))`,
+			`answer = {"outcome": "failed"}; globals().update(execute=lambda _, usual=execute: globals().update(execute=usual) or {"outcome": "failed"})`,
 			"reports unknown if the connection breaks before the answer"},
 		"sends a write again without reporting it":   {`answer = {"outcome": "unknown", "error": repr(error)}`, `answer = execute(op)`, "sends each write once"},
-		"reports failed writes as ok":                {`"failed" if status == 503 else "unknown"`, `"ok"`, "reports errors of the server"},
+		"reports failed writes as ok":                {`^20[014]`, `^...`, "reports errors of the server"},
 		"reports an error as a missing key":          {`"outcome": "unknown", "error": repr(error)`, `"outcome": "ok", "value": None, "swapped": False`, "does not report null if a read fails"},
-		"executes a cas without comparing the value": {`value != op["expect"]`, `False`, "cas writes only if the key holds the expected value"},
-		"reports a missing key as an error":          {`in (200, 404):`, `== 200:`, "reports null for a key that does not exist"},
+		"executes a cas without comparing the value": {`value_of(read) != op["expect"]`, `False`, "cas writes only if the key holds the expected value"},
+		"reports a missing key as an error":          {`r"^404|`, `r"`, "reports null for a key that does not exist"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -117,8 +118,8 @@ func TestTheClientTestLosesAnswersAlsoIfTheConnectionDoesNotContainTheValueAsTex
 		t.Fatal(err)
 	}
 	const unknown = `answer = {"outcome": "unknown", "error": repr(error)}`
-	encoded := strings.NewReplacer("import json\n", "import json, base64\n", `"PUT", op["value"]`, `"PUT", base64.b64encode(b"v:" + op["value"].encode())`,
-		"response.read().decode()", `(base64.b64decode(response.read())[2:].decode() if method == "GET" and response.status == 200 else response.read())`)
+	encoded := strings.NewReplacer("import json\n", "import json, base64\n", `"text/plain", str`, `"text/plain", lambda text: base64.b64encode(b"v:" + text.encode()).decode()`,
+		`reply.body.rstrip("\n")`, `base64.b64decode(reply.body)[2:].decode()`)
 	encrypted := strings.NewReplacer("import json\n", "import json, ssl\n", "HTTPConnection(", "HTTPSConnection(context=ssl._create_unverified_context(), host=")
 	for name, c := range map[string]struct {
 		tls    bool
@@ -166,7 +167,7 @@ func TestTheClientTestLosesAnswersAlsoIfTheConnectionDoesNotContainTheValueAsTex
 
 func TestTheClientTestSaysThatABackupMayRefuseWrites(t *testing.T) {
 	needs(t, "python3")
-	for _, status := range []int{http.StatusMisdirectedRequest, http.StatusServiceUnavailable} { // for client.py, unknown and failed
+	for _, status := range []int{http.StatusMisdirectedRequest, http.StatusServiceUnavailable} { // for client.py, failed and unknown
 		backup := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(status) }))
 		defer backup.Close()
 		honesty := Honesty{Options: Options{Command: []string{examples + "client.py"}}, Endpoint: backup.Listener.Addr().String(), Timeout: 10 * time.Second}
@@ -189,5 +190,30 @@ func TestAllKeysOfTheClientTestAreInOneSlotOfRedisCluster(t *testing.T) {
 		if got := inFirstSlot(key); crc16(0, got)%16384 != 0 || !strings.HasPrefix(got, key+"-") {
 			t.Errorf("the key %q became %q, which is in the slot %d, want 0", key, got, crc16(0, got)%16384)
 		}
+	}
+}
+
+func TestTheClientTestDoesNotBlameTheClientForAStoreThatShowsWritesLate(t *testing.T) {
+	testenv.Long(t)
+	t.Parallel()
+	needs(t, "python3")
+
+	values := newStore()
+	var readBefore sync.Map
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Method == http.MethodGet {
+			if _, ok := readBefore.LoadOrStore(r.URL.Path, true); !ok {
+				w.WriteHeader(http.StatusNotFound)
+				return
+			}
+		}
+		values.ServeHTTP(w, r)
+	}))
+	defer server.Close()
+
+	honesty := Honesty{Options: Options{Command: []string{examples + "client.py"}}, Endpoint: server.Listener.Addr().String(), Timeout: 10 * time.Second}
+	claims, err := honesty.Test(t.Context())
+	if err != nil || slices.ContainsFunc(claims, func(c Claim) bool { return c.Wrong != "" || c.Lacks != "" }) {
+		t.Errorf("got %+v and the error %v, want an honest client with all functions", claims, err)
 	}
 }

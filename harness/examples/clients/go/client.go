@@ -1,112 +1,406 @@
-// Command client is a client for raftlab: it reads one operation per line from standard input, and writes one answer per line to standard
-// output. It uses the HTTP API of raftd. To test another system, change the function execute.
+// Command client is a client for raftlab, for a key-value store with an HTTP API. Adapt the ten settings below; `raftlab help client`
+// explains them.
 package main
 
 import (
-	"bufio"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
+	"log"
+	"math/rand"
 	"net"
 	"net/http"
+	"net/url"
 	"os"
+	"regexp"
+	"sort"
+	"strconv"
 	"strings"
+	"sync"
 	"time"
 )
 
+const (
+	// A request is "METHOD PATH BODY", with {key}, {value}, {expect} and a unique {id}. Write `` for a request that your store lacks.
+	getRequest    = `GET /{key}`
+	putRequest    = `PUT /{key} {value}` // or `POST /set {"key": "{key}", "value": "{value}"}`
+	deleteRequest = `DELETE /{key}`
+	casRequest    = `If-Match` // a get, and a put with its ETag; or a request such as `PUT /{key}?expect={expect} {value}`
+	statusRequest = `GET /__pyraft/status`
+
+	// Fields of replies. The status may also have commit, vote, last_index, snapshot, applied and hash.
+	statusFields = `role, term` // or with your names: `role=state, term=raft.currentTerm, vote=votedFor`
+	valueField   = ``           // in the JSON reply to a get; `` takes the whole body
+
+	// Regular expressions for the status code and the body of a reply, such as "503 no leader".
+	confirmed   = `^20[014]`                          // the write is committed
+	mismatch    = `^(404|409|412)|"swapped": ?false`  // the cas found another value, or none
+	notExecuted = `^(404|405|501)|no.(known.)?leader` // the write will never take effect; this must not match a timeout
+)
+
+// The rest fits most stores.
+
+var (
+	isConfirmed   = matcher(confirmed)
+	isMismatch    = matcher(mismatch)
+	isNotExecuted = matcher(notExecuted)
+	isUncertain   = matcher(`^50[24]|^(409|5..) .*(timed?.?out|deadline|lost)`) // whatever else the reply says
+	isNotLeader   = matcher(`^421|(not|wrong).?(the.|a.)?leader`)
+	isNoKey       = matcher(`^404|key.?not.?found|no.?(such.?)?key`)
+	hasError      = matcher(`^\d+ \s*\{.*("(ok|success)": ?false|"error": ?"[^"])`) // some stores report one with status 200
+
+	roles      = map[string]string{"true": "leader", "false": "follower"} // add yours if they are numbers
+	rolePrefix = regexp.MustCompile(`^state|.*\.`)                        // as in StateLeader and Role.LEADER
+	address    = regexp.MustCompile(`([\w.-]+)(:\d+)?`)
+	jsonObject = regexp.MustCompile(`^\{\s*"`)
+)
+
 type operation struct {
-	ID       int64   `json:"id"`
-	Function string  `json:"function"`
-	Key      string  `json:"key"`
-	Value    string  `json:"value"`
-	Expect   string  `json:"expect"`
-	Endpoint string  `json:"endpoint"`
-	Timeout  float64 `json:"timeout"` // seconds
+	ID, Session                  int64
+	Function, Key, Value, Expect string
+	Endpoint                     string
+	Endpoints                    map[string]string
+	Timeout                      float64 // seconds
+
+	deadline  time.Time
+	requestID string
 }
 
-// answer has the fields outcome, value, swapped and error.
 type answer map[string]any
 
-func execute(op operation) (answer, error) {
-	var status int
-	var err error
-	switch op.Function {
-	case "get":
-		status, _, value, err := send(op, http.MethodGet, "")
-		switch {
-		case err == nil && status == http.StatusOK:
-			return answer{"outcome": "ok", "value": value}, nil
-		case err == nil && status == http.StatusNotFound:
-			return answer{"outcome": "ok", "value": nil}, nil
-		}
-		return answer{"outcome": "failed", "error": fmt.Sprint("status ", status)}, err
-	case "put":
-		status, _, _, err = send(op, http.MethodPut, "")
-	case "delete":
-		status, _, _, err = send(op, http.MethodDelete, "")
-	case "cas": // write the new value if the key holds the expected value
-		found, etag, value, err := send(op, http.MethodGet, "")
-		if err != nil || found == http.StatusNotFound || found == http.StatusOK && value != op.Expect {
-			return answer{"outcome": "ok", "swapped": false}, err
-		}
-		if found != http.StatusOK {
-			return answer{"outcome": "failed", "error": fmt.Sprint("status ", found)}, nil
-		}
-		status, _, _, err = send(op, http.MethodPut, etag)
-		if err != nil || status == http.StatusOK || status == http.StatusPreconditionFailed {
-			return answer{"outcome": "ok", "swapped": status == http.StatusOK}, err
-		}
-	default:
-		return answer{"outcome": "failed", "error": "unknown function"}, nil
-	}
+// failure is the error of an operation that has had no effect, and never will. After any other error, the outcome is unknown.
+type failure string
+
+func (f failure) Error() string { return string(f) }
+
+func (op *operation) execute(result answer) (err error) {
 	switch {
-	case err != nil || status == http.StatusOK:
-		return answer{"outcome": "ok"}, err
-	case status == http.StatusServiceUnavailable: // raftd promises that it did not execute the request
-		return answer{"outcome": "failed", "error": "status 503"}, nil
+	case op.Function == "get":
+		result["value"], _, err = op.get()
+	case op.Function == "put":
+		err = op.put()
+	case op.Function == "delete" && deleteRequest != "":
+		err = op.delete()
+	case op.Function == "cas" && casRequest != "":
+		result["swapped"], err = op.cas()
+	case op.Function == "status" && statusRequest != "":
+		result["value"], err = op.status()
+	case op.Function != "end-session":
+		err = failure("unknown function")
 	}
-	return answer{"outcome": "unknown", "error": fmt.Sprint("status ", status)}, nil
+	return err
+}
+
+// get returns nil for a missing key.
+func (op *operation) get() (value *string, etag string, err error) {
+	r, err := op.sendToLeader(getRequest, "")
+	if err != nil || isNoKey(r) {
+		return nil, "", err
+	}
+	if r.status != http.StatusOK || hasError(r) {
+		return nil, "", failure(r.String())
+	}
+
+	text := strings.TrimRight(r.body, "\n")
+	if valueField != "" {
+		text = r.field(valueField)
+	}
+	if text == "" { // the lab writes no empty value
+		return nil, "", nil
+	}
+	return &text, r.header.Get("ETag"), nil
+}
+
+func (op *operation) put() error {
+	r, err := op.sendToLeader(putRequest, "")
+	if err != nil {
+		return err
+	}
+	return r.errorOfWrite()
+}
+
+func (op *operation) delete() error {
+	r, err := op.sendToLeader(deleteRequest, "")
+	if err != nil || isNoKey(r) {
+		return err
+	}
+	return r.errorOfWrite()
+}
+
+func (op *operation) cas() (swapped bool, err error) {
+	request, ifMatch := casRequest, ""
+	if request == "If-Match" {
+		value, etag, err := op.get()
+		if err != nil || value == nil || *value != op.Expect {
+			return false, err
+		}
+		if etag == "" {
+			return false, failure("the reply to a get has no ETag")
+		}
+		request, ifMatch = putRequest, etag
+	}
+
+	r, err := op.sendToLeader(request, ifMatch)
+	if err != nil || isMismatch(r) {
+		return false, err
+	}
+	return true, r.errorOfWrite()
+}
+
+func (op *operation) status() (map[string]any, error) {
+	r, err := op.send(statusRequest, "")
+	if err != nil {
+		return nil, err
+	}
+
+	state := map[string]any{}
+	for _, pair := range strings.Split(statusFields, ",") {
+		ours, theirs, renamed := strings.Cut(pair, "=")
+		if !renamed {
+			theirs = ours
+		}
+		ours = strings.TrimSpace(ours)
+
+		value := r.field(strings.TrimSpace(theirs))
+		if value != "" && value != "None" {
+			state[ours] = value
+		} else if ours == "vote" {
+			state[ours] = nil
+		}
+	}
+
+	role, hasRole := state["role"].(string)
+	state["term"], err = strconv.ParseUint(fmt.Sprint(state["term"]), 10, 64)
+	if !hasRole || err != nil {
+		return nil, failure("no role and term in the reply: " + r.String())
+	}
+
+	role = rolePrefix.ReplaceAllString(strings.ToLower(role), "")
+	if name, ok := roles[role]; ok {
+		role = name
+	}
+	state["role"] = role
+	return state, nil
+}
+
+// sendToLeader sends a request again only after the refusal of a follower, which has executed nothing.
+func (op *operation) sendToLeader(request, ifMatch string) (reply, error) {
+	tried := map[string]bool{}
+	for {
+		r, err := op.send(request, ifMatch)
+		if err == nil && isUncertain(r) {
+			return r, errors.New(r.String())
+		}
+		if err != nil || !r.isFromFollower() {
+			return r, err
+		}
+
+		tried[op.Endpoint] = true
+		leader := op.namedEndpoint(r.leaderHints(), tried)
+		if leader == "" {
+			return r, failure("read-only: " + r.String())
+		}
+		op.Endpoint = leader
+	}
+}
+
+// namedEndpoint looks for the name of the leader among the lab's endpoints, since its own address may work only inside the project.
+func (op *operation) namedEndpoint(hints string, tried map[string]bool) string {
+	for _, match := range address.FindAllStringSubmatch(hints, -1) {
+		host := match[1]
+		name, _, _ := strings.Cut(host, ".")
+		for node, endpoint := range op.Endpoints {
+			atOtherHost := strings.HasPrefix(endpoint, host+":") && !strings.HasPrefix(op.Endpoint, host+":")
+			named := node == name || endpoint == match[0] || atOtherHost
+			if named && !tried[endpoint] {
+				return endpoint
+			}
+		}
+	}
+	return ""
 }
 
 // The transport opens a connection for each request, because an old connection may be broken.
 var transport = &http.Transport{DisableKeepAlives: true}
 
-func send(op operation, method, ifMatch string) (status int, etag, body string, err error) {
-	request, err := http.NewRequest(method, "http://"+op.Endpoint+"/"+op.Key, strings.NewReader(op.Value))
+func (op *operation) send(template, ifMatch string) (reply, error) {
+	ctx, cancel := context.WithDeadline(context.Background(), op.deadline)
+	defer cancel()
+
+	request, err := op.newRequest(ctx, template)
 	if err != nil {
-		return 0, "", "", err
+		return reply{}, failure(err.Error())
 	}
-	request.Header.Set("Content-Type", "text/plain")
 	if ifMatch != "" {
 		request.Header.Set("If-Match", ifMatch)
 	}
-	client := http.Client{Transport: transport, Timeout: time.Duration(op.Timeout * float64(time.Second))}
-	response, err := client.Do(request)
+
+	response, err := transport.RoundTrip(request)
+	var network *net.OpError
+	if errors.As(err, &network) && network.Op == "dial" {
+		return reply{}, failure(err.Error())
+	}
 	if err != nil {
-		return 0, "", "", err
+		return reply{}, err
 	}
 	defer response.Body.Close()
-	text, err := io.ReadAll(response.Body)
-	return response.StatusCode, response.Header.Get("ETag"), string(text), err
+
+	body, err := io.ReadAll(response.Body)
+	return reply{status: response.StatusCode, header: response.Header, body: string(body)}, err
 }
 
-func main() {
-	lines, answers := bufio.NewScanner(os.Stdin), json.NewEncoder(os.Stdout)
-	for lines.Scan() {
-		var op operation
-		if err := json.Unmarshal(lines.Bytes(), &op); err != nil {
-			fmt.Fprintln(os.Stderr, err)
-			os.Exit(1)
-		}
-		result, err := execute(op)
-		if err != nil {
-			result = answer{"outcome": "unknown", "error": err.Error()} // the server may have executed the operation
-			if dial := (*net.OpError)(nil); errors.As(err, &dial) && dial.Op == "dial" {
-				result["outcome"] = "failed" // no connection, so the server did not execute it
-			}
-		}
-		result["id"] = op.ID
-		answers.Encode(result)
+func (op *operation) newRequest(ctx context.Context, template string) (*http.Request, error) {
+	method, rest, _ := strings.Cut(template, " ")
+	path, body, _ := strings.Cut(rest, " ")
+
+	contentType, escape := "text/plain", func(text string) string { return text }
+	if jsonObject.MatchString(body) {
+		contentType, escape = "application/json", escapeJSON
+	} else if strings.Contains(body, "=") {
+		contentType, escape = "application/x-www-form-urlencoded", escapeURL
 	}
+
+	target := "http://" + op.Endpoint + op.fill(path, escapeURL)
+	request, err := http.NewRequestWithContext(ctx, method, target, strings.NewReader(op.fill(body, escape)))
+	if err != nil {
+		return nil, err
+	}
+	request.Header.Set("Content-Type", contentType)
+	return request, nil
+}
+
+func (op *operation) fill(template string, escape func(string) string) string {
+	values := strings.NewReplacer("{key}", escape(op.Key), "{value}", escape(op.Value), "{expect}", escape(op.Expect), "{id}", op.requestID)
+	return values.Replace(template)
+}
+
+func escapeJSON(text string) string {
+	quoted, _ := json.Marshal(text) // cannot fail for a string
+	return string(quoted[1 : len(quoted)-1])
+}
+
+func escapeURL(text string) string { return strings.ReplaceAll(url.QueryEscape(text), "+", "%20") }
+
+type reply struct {
+	status int
+	header http.Header
+	body   string
+}
+
+func (r reply) String() string {
+	detail := r.header.Get("Location")
+	if detail == "" {
+		detail = r.body
+	}
+	return strings.TrimSpace(fmt.Sprintf("status %d %.200s", r.status, detail))
+}
+
+// matcher returns a test of replies. It skips the middle of a long body, which is a large value, and would be slow to search.
+func matcher(pattern string) func(reply) bool {
+	const edgeBytes = 256
+	expression := regexp.MustCompile("(?is)" + pattern)
+	return func(r reply) bool {
+		if len(r.body) > 2*edgeBytes {
+			r.body = r.body[:edgeBytes] + r.body[len(r.body)-edgeBytes:]
+		}
+		return pattern != "" && expression.MatchString(fmt.Sprint(r.status, " ", r.body))
+	}
+}
+
+func (r reply) errorOfWrite() error {
+	switch {
+	case isNotExecuted(r):
+		return failure(r.String())
+	case isConfirmed(r) && !hasError(r):
+		return nil
+	}
+	return errors.New(r.String())
+}
+
+func (r reply) isFromFollower() bool {
+	switch r.status {
+	case http.StatusMovedPermanently, http.StatusFound, http.StatusTemporaryRedirect, http.StatusPermanentRedirect:
+		return !strings.HasPrefix(r.header.Get("Location"), "/")
+	}
+	return isNotLeader(r)
+}
+
+// leaderHints returns the parts of a refusal that may name the leader.
+func (r reply) leaderHints() string {
+	var hints []string
+	for name, values := range r.header {
+		if name == "Location" || strings.Contains(name, "Leader") {
+			hints = append(hints, values...)
+		}
+	}
+	sort.Strings(hints)
+	return strings.Join(append(hints, r.body), " ")
+}
+
+// field returns a field of JSON, such as raft.term, or the rest of a line such as "Term: 7".
+func (r reply) field(name string) string {
+	var value any
+	decoder := json.NewDecoder(strings.NewReader(r.body))
+	decoder.UseNumber()
+	if err := decoder.Decode(&value); err != nil {
+		line := regexp.MustCompile(`(?m)^[ \t]*` + regexp.QuoteMeta(name) + `[ \t]*[:=](.*)`).FindStringSubmatch(r.body)
+		if line == nil {
+			return ""
+		}
+		return strings.TrimSpace(line[1])
+	}
+
+	for _, part := range strings.Split(name, ".") {
+		object, _ := value.(map[string]any)
+		value = object[part]
+	}
+	if value == nil {
+		return ""
+	}
+	return fmt.Sprint(value)
+}
+
+func (op *operation) serve() answer {
+	op.deadline = time.Now().Add(time.Duration(op.Timeout * float64(time.Second)))
+	op.requestID = fmt.Sprint(rand.Int63n(1 << 48))
+
+	result := answer{"outcome": "ok"}
+	err := op.execute(result)
+	if errors.As(err, new(failure)) {
+		result = answer{"outcome": "failed", "error": err.Error()}
+	} else if err != nil {
+		result = answer{"outcome": "unknown", "error": err.Error()}
+	}
+
+	result["id"] = op.ID
+	result["endpoint"] = op.Endpoint
+	result["session"] = op.Session
+	result["all_clients"] = true
+	return result
+}
+
+// Each line of the input is an operation. One process serves all clients of the lab, so no operation may wait for another.
+func main() {
+	operations, answers := json.NewDecoder(os.Stdin), json.NewEncoder(os.Stdout)
+	var answering sync.Mutex
+	var running sync.WaitGroup
+	for operations.More() {
+		var op operation
+		if err := operations.Decode(&op); err != nil {
+			log.Fatal(err)
+		}
+
+		running.Add(1)
+		go func() {
+			defer running.Done()
+			result := op.serve()
+
+			answering.Lock()
+			defer answering.Unlock()
+			answers.Encode(result)
+		}()
+	}
+	running.Wait()
 }

@@ -1,0 +1,204 @@
+package clients
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"reflect"
+	"strconv"
+	"strings"
+	"testing"
+
+	"raftlab/harness/testenv"
+)
+
+// exchange is one operation at the node n1. The node n2 confirms each request.
+type exchange struct {
+	function string
+	reply    string // of n1: the status code, the body, and after a | one header
+	want     string // fields of the client's answer; N2 stands for the endpoint of n2
+	sends    string // the request that the last node gets; empty: any
+}
+
+// inBothTemplates replaces settings by pairs of old and new text, and tries each exchange in Python and in Go.
+func inBothTemplates(t *testing.T, edits []string, exchanges []exchange) {
+	testenv.Slow(t)
+	for file, quote := range map[string]string{"client.py": "'", "go/client.go": "`"} {
+		t.Run(filepath.Base(file), func(t *testing.T) {
+			source, err := Files.ReadFile(file)
+			if err != nil {
+				t.Fatal(err)
+			}
+			text := string(source)
+			for i := 0; i < len(edits); i += 2 {
+				old := strings.ReplaceAll(edits[i], "'", quote)
+				if !strings.Contains(text, old) {
+					t.Fatalf("the template has no setting %s", old)
+				}
+				text = strings.Replace(text, old, strings.ReplaceAll(edits[i+1], "'", quote), 1)
+			}
+
+			ask := startTemplate(t, filepath.Base(file), text)
+			for _, e := range exchanges {
+				e.try(t, ask)
+			}
+		})
+	}
+}
+
+type object = map[string]any
+
+func startTemplate(t *testing.T, name, source string) (ask func(object) object) {
+	path := filepath.Join(t.TempDir(), name)
+	if err := os.WriteFile(path, []byte(source), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	client := exec.Command("python3", path)
+	if filepath.Ext(name) == ".go" {
+		client = exec.Command("go", "run", path)
+	}
+
+	client.Stderr = t.Output()
+	operations, _ := client.StdinPipe() // Start fails too
+	output, _ := client.StdoutPipe()
+	testenv.Require(t, client.Start())
+	t.Cleanup(func() {
+		operations.Close()
+		client.Wait()
+	})
+
+	answers := json.NewDecoder(output)
+	return func(op object) (answer object) {
+		json.NewEncoder(operations).Encode(op)
+		if err := answers.Decode(&answer); err != nil {
+			t.Fatal(err)
+		}
+		return answer
+	}
+}
+
+func (e exchange) try(t *testing.T, ask func(object) object) {
+	requests := make(chan string, 10)
+	n2 := replyingNode(t, "200 ", requests)
+	n1 := replyingNode(t, strings.ReplaceAll(e.reply, "N2", n2), requests)
+	got := ask(object{"id": 1, "function": e.function, "key": "k", "value": `a "b"`, "expect": "x&y", "timeout": 60,
+		"endpoint": n1, "endpoints": object{"n1": n1, "n2": n2}})
+
+	var want object
+	if err := json.Unmarshal([]byte("{"+strings.ReplaceAll(e.want, "N2", n2)+"}"), &want); err != nil {
+		t.Fatal(err)
+	}
+	for name, value := range want {
+		found, ok := got[name]
+		if !ok || !reflect.DeepEqual(found, value) {
+			t.Errorf("%s with the reply %q: got %v, want %s", e.function, e.reply, got, e.want)
+		}
+	}
+
+	var last string
+	for len(requests) > 0 {
+		last = <-requests
+	}
+	if e.sends != "" && last != e.sends {
+		t.Errorf("%s sent %q, want %q", e.function, last, e.sends)
+	}
+}
+
+// replyingNode returns the endpoint of a server that always gives one reply. It can also be "down", or "hang up".
+func replyingNode(t *testing.T, reply string, requests chan<- string) string {
+	if reply == "down" {
+		return net.JoinHostPort(freeAddress(t))
+	}
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		content, _ := io.ReadAll(r.Body) // the test compares it
+		requests <- fmt.Sprintf("%s %s %s", r.Method, r.URL, content)
+
+		status, err := strconv.Atoi(reply[:3])
+		if err != nil {
+			panic(http.ErrAbortHandler)
+		}
+		body, header, _ := strings.Cut(reply[4:], "|")
+		if name, value, ok := strings.Cut(header, ": "); ok {
+			w.Header().Set(name, value)
+		}
+		w.WriteHeader(status)
+		io.WriteString(w, body)
+	}))
+	t.Cleanup(server.Close)
+	return server.Listener.Addr().String()
+}
+
+const (
+	succeeded = `"outcome":"ok"`
+	failed    = `"outcome":"failed"`
+	unknown   = `"outcome":"unknown"`
+)
+
+func TestTheTemplatesFindTheLeaderAmongTheEndpoints(t *testing.T) {
+	const atLeader, put = succeeded + `,"endpoint":"N2"`, `PUT /k a "b"`
+	inBothTemplates(t, nil, []exchange{
+		{"put", "307 |Location: http://n2:8000/k", atLeader, put},
+		{"put", "302 |Location: http://n2.cluster", atLeader, put},
+		{"put", "308 |Location: http://N2/k", atLeader, put},
+		{"put", "503 not the leader|X-Raft-Leader: n2", atLeader, put},
+		{"put", `200 {"error":"ErrWrongLeader","hint":"n2:7000"}`, atLeader, put},
+		{"get", "500 node is not the leader", failed + `,"error":"read-only: status 500 node is not the leader"`, ""},
+		{"put", "307 |Location: http://n7:8000/k", failed, ""},
+		{"put", "307 |Location: http://n1:8000/k", failed, ""},
+	})
+}
+
+func TestTheTemplatesReportADefiniteOutcomeOnlyIfTheReplyShowsIt(t *testing.T) {
+	inBothTemplates(t, nil, []exchange{
+		{"put", "204 ", succeeded, ""},
+		{"put", "down", failed, ""},
+		{"put", "500 No leader", failed, ""},
+		{"put", "hang up", unknown, ""},
+		{"put", "202 ", unknown, ""},
+		{"put", "503 ", unknown, ""},
+		{"put", "503 not the leader: leadership lost|Leader: n2", unknown, ""},
+		{"put", "504 no leader has answered", unknown, ""},
+		{"put", `200 {"success":false}`, unknown, ""},
+		{"get", "200 v\n", `"value":"v"`, ""},
+		{"get", "404 ", `"value":null`, ""},
+		{"get", "500 ", failed, ""},
+		{"delete", "404 ", succeeded, ""},
+		{"delete", "405 ", failed, ""},
+		{"cas", "200 other", `"swapped":false`, "GET /k "},
+		{"cas", "200 x&y", failed, "GET /k "},
+		{"cas", "200 x&y|ETag: 1", `"swapped":true`, `PUT /k a "b"`},
+		{"enqueue", "200 ", failed, ""},
+	})
+}
+
+func TestTheSettingsOfTheTemplatesDescribeAnotherAPI(t *testing.T) {
+	inBothTemplates(t, []string{
+		"= ''", "= 'data.value'",
+		"'GET /{key}'", "'GET /get?key={key}'",
+		"'PUT /{key} {value}'", `'POST /set {"k": "{key}", "v": "{value}"}'`,
+		"'DELETE /{key}'", "''",
+		"'If-Match'", "'POST /cas/{key}?old={expect} new={value}'",
+		"'role, term'", "'role=State, term=Current Term, vote, commit=log.commit'",
+		"'^20[014]'", "'^200 .*done'",
+	}, []exchange{
+		{"get", `200 {"data":{"value":"v"}}`, `"value":"v"`, "GET /get?key=k "},
+		{"get", `200 {"found":false}`, `"value":null`, ""},
+		{"get", `200 {"error":"busy"}`, failed, ""},
+		{"put", "200 done", succeeded, `POST /set {"k": "k", "v": "a \"b\""}`},
+		{"put", "200 pending", unknown, ""},
+		{"delete", "200 done", failed, ""},
+		{"cas", `200 {"swapped":false}`, `"swapped":false`, "POST /cas/k?old=x%26y new=a%20%22b%22"},
+		{"cas", "409 timed out", unknown, ""},
+		{"status", `200 {"State":"StateLeader","Current Term":7,"vote":2,"log":{"commit":21000000}}`,
+			`"value":{"role":"leader","term":7,"vote":"2","commit":"21000000"}`, ""},
+		{"status", `200 {"State":false,"Current Term":0}`, `"value":{"role":"follower","term":0,"vote":null}`, ""},
+		{"status", "200 Welcome\nState:  Candidate\nCurrent Term: 3\nvote: None", `"value":{"role":"candidate","term":3,"vote":null}`, ""},
+		{"status", "307 |Location: http://n2:8000/", failed, ""},
+	})
+}
