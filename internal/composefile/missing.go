@@ -41,3 +41,30 @@ func otherFiles(dir string) (paths []string) {
 	}
 	return paths
 }
+
+// subfolderDepth is enough for deploy/docker/compose.yaml.
+const subfolderDepth = 2
+
+// InSubfolders returns the compose files in the folders below dir, the nearest first. It skips hidden folders and foreign code.
+func InSubfolders(dir string) (paths []string) {
+	parents := []string{dir}
+	for range subfolderDepth {
+		var folders []string
+		for _, parent := range parents {
+			entries, _ := os.ReadDir(parent) // the result is only a hint
+			for _, entry := range entries {
+				name := entry.Name()
+				skipped := name[0] == '.' || name == "vendor" || name == "node_modules" || name == "runs"
+				if entry.IsDir() && !skipped {
+					folders = append(folders, filepath.Join(parent, name))
+				}
+			}
+		}
+
+		for _, folder := range folders {
+			paths = append(paths, otherFiles(folder)...)
+		}
+		parents = folders
+	}
+	return paths
+}

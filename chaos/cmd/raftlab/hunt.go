@@ -117,6 +117,7 @@ FOLDER has a compose project, and means --system FOLDER; FOLDER:NAME selects a v
 		if err != nil {
 			return err
 		}
+		sayThatClusterIsUntested(stdout, p)
 		return h.do(stdout, p)
 	}
 

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -15,6 +16,7 @@ import (
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/launch"
 	"raftlab/chaos/mutants"
+	"raftlab/harness/starter"
 	"raftlab/internal/composefile"
 )
 
@@ -84,4 +86,26 @@ func sayThatRaftdIsTested(stdout io.Writer, command, folderWords string) {
 	} else if len(none.Others) > 0 {
 		fmt.Fprintf(stdout, line, command, "-f FILE")
 	}
+}
+
+// sayThatClusterIsUntested warns if a project of equal nodes is about to be tested as an application, with nothing that checks its data.
+func sayThatClusterIsUntested(stdout io.Writer, p *launch.Plan) {
+	f := p.Folder()
+	if !p.Application() || len(f.Load)+len(f.Requests)+len(f.Always)+len(f.Eventually) > 0 {
+		return
+	}
+
+	project, err := starter.Read(context.Background(), f.Values()["compose"], composefile.Names(p.Profile), f.Env())
+	if err != nil { // the run reports it
+		return
+	}
+	guess, err := starter.Propose(project.Services, nil)
+	if err != nil || guess.Application || len(guess.Nodes) < 2 {
+		return
+	}
+
+	dir, _, _ := strings.Cut(p.System, ":")
+	fmt.Fprintf(stdout, "# %s look like the nodes of a cluster. Without a client, the lab tests them as an application, and checks no data.\n",
+		strings.Join(guess.Nodes, ", "))
+	fmt.Fprintf(stdout, "# To find stale reads and lost writes, first run: raftlab init %s\n", humanize.Quoted(dir))
 }

@@ -19,10 +19,12 @@ import (
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/launch"
 	"raftlab/chaos/internal/launch/survey"
+	"raftlab/harness/cluster/docker"
 	"raftlab/harness/examples/clients"
 	"raftlab/harness/starter"
 	"raftlab/harness/systems/folder"
 	"raftlab/internal/composefile"
+	"raftlab/internal/virtual/overlay"
 )
 
 // initOptions are the flags that decide what init writes.
@@ -42,12 +44,13 @@ func initCommand(stdout io.Writer) *cobra.Command {
 application, unless its files show replication, or it has only databases: see raftlab help applications.
 
 For a cluster, or with --nodes, the section names the services that are nodes, and init writes a client program. The client works with PostgreSQL, MySQL, MariaDB, CockroachDB, Redis, Valkey, etcd and
-raftd. For other systems, it uses an HTTP API that you adapt. A line that begins with "unsure" names what the files do not show.
+raftd. For other systems, you write the routes of your HTTP API at its top. A line that begins with "unsure" names what the files do not show.
 If the nodes are built from a Go module, the section also names their package for --backend virtual, or init says what to add. A client
 in Go is cheapest there: --language go.
 
 Then init starts a copy of the project, asks its containers for their ports and roles, and corrects its own guesses. It tests the client, and
 runs it for 15 seconds without faults. If the project already runs, init uses it as it is, and writes only keys of its own.
+If the system lacks cas or delete, init adds the field functions. Without Docker, it runs Go source in virtual time instead.
 
 All else stays as it is. After a change, run init again: it then only tests. The last lines say what to run next.`,
 		Args: func(_ *cobra.Command, args []string) error {
@@ -116,7 +119,7 @@ func prepareFolder(stdout io.Writer, dir string, o initOptions) (adapt bool, err
 	case errors.As(err, &none) && len(none.Others) > 0:
 		return false, usage("%w; give -f FILE for each file of the project", none)
 	case errors.Is(err, fs.ErrNotExist):
-		return false, usage("%s has no compose file, such as %s; run init in the folder of your project", dir, folder.ComposeFile)
+		return false, explainMissingFile(stdout, dir)
 	case !errors.Is(err, folder.ErrNoSection):
 		return false, usage("%w", err)
 	}
@@ -163,7 +166,7 @@ func prepareFolder(stdout io.Writer, dir string, o initOptions) (adapt bool, err
 		fmt.Fprintf(stdout, "unsure  %s\n", doubt)
 	}
 
-	proposeGo(stdout, f.Dir, services, &p)
+	proposeGo(stdout, f, services, &p)
 	return writeProposal(stdout, f.Dir, path, text, p)
 }
 
@@ -204,7 +207,11 @@ func writeProposal(stdout io.Writer, dir, path string, text []byte, p starter.Pr
 	}
 
 	if !p.Known {
-		fmt.Fprintf(stdout, "adapt   %s: it uses the HTTP API of raftd; replace its requests by those of your system\n", program)
+		advice := "write the routes of your HTTP API into the settings at its top; for another protocol, replace its function execute"
+		if filepath.Ext(program) == ".sh" {
+			advice = "it uses the HTTP API of raftd; replace its requests by those of your system"
+		}
+		fmt.Fprintf(stdout, "adapt   %s: %s\n", program, advice)
 		return true, nil
 	}
 	if len(p.Missing) > 0 {
@@ -265,10 +272,20 @@ func writeClient(stdout io.Writer, dir, example string) (name string, err error)
 // tryFolder checks the section against the running project, tests the client, and runs the scenario no-faults. `named` means that the
 // user has given --nodes.
 func tryFolder(stdout io.Writer, dir string, named bool) error {
+	system := humanize.Quoted(dir)
+	withoutDocker := needsVirtualTime(dir)
+	if withoutDocker {
+		fmt.Fprintln(stdout, "found   no Docker, so init runs the Go source in virtual time")
+		system += " --backend virtual"
+	}
+
 	plan := func() (*launch.Plan, error) {
 		flags := launch.NewFlags()
 		flags.Scenario = "no-faults"
 		flags.System = dir
+		if withoutDocker {
+			_ = flags.Set.Set("backend", "virtual") // the flag takes any text
+		}
 		return flags.Plan()
 	}
 	p, err := plan()
@@ -282,7 +299,7 @@ func tryFolder(stdout io.Writer, dir string, named bool) error {
 	ctx, stop := interruptible()
 	defer stop()
 	result, err := execute(ctx, stdout, p, withSurvey(p, named), withTrial(p))
-	if errors.Is(err, errCorrected) && ctx.Err() == nil {
+	for errors.Is(err, errCorrected) && ctx.Err() == nil { // the survey and the trial each correct the section at most once
 		_ = os.RemoveAll(result.Dir) // nothing was tested, and the next run removes containers that are left
 		if p, err = plan(); err == nil {
 			result, err = execute(ctx, stdout, p, withTrial(p))
@@ -294,16 +311,27 @@ func tryFolder(stdout io.Writer, dir string, named bool) error {
 
 	switch result.Verdict {
 	case chaos.Pass:
-		fmt.Fprintf(stdout, "next    raftlab run %s --system %s\n", firstFaults(p.Services), humanize.Quoted(dir))
-		fmt.Fprintf(stdout, "        raftlab hunt %s --for 10m    # tries every fault that fits\n", humanize.Quoted(dir))
-		if f := p.Folder(); f.Flags["go"] != "" && f.Flags["go-client"] != "" {
+		fmt.Fprintf(stdout, "next    raftlab run %s --system %s\n", firstFaults(p.Services), system)
+		fmt.Fprintf(stdout, "        raftlab hunt %s --for 10m    # tries every fault that fits\n", system)
+		fields := p.Folder().Flags
+		if fields["go"] != "" && fields["go-client"] != "" && !p.Virtual() {
 			fmt.Fprintf(stdout, "        raftlab hunt %s --for 10m --backend virtual    # the same in virtual time\n", humanize.Quoted(dir))
 		}
 	case chaos.Fail:
 		fmt.Fprintf(stdout, "check   the violation occurred without a fault. Do the nodes %s replicate the same data? "+
 			"If not, correct the nodes in x-raftlab. Does the client read from replicas that may be behind?\n", p.Services)
+		fmt.Fprintf(stdout, "next    raftlab hunt %s --for 10m    # if the section and the client are right, this explains the bug\n", system)
 	}
 	return exit{code: result.ExitCode}
+}
+
+// needsVirtualTime reports whether the section names Go source and no backend, and there is no Docker.
+func needsVirtualTime(dir string) bool {
+	f, err := launch.OpenFolder(dir)
+	if err != nil || f.Flags["go"] == "" || f.Flags["backend"] != "" { // the run reports a wrong section
+		return false
+	}
+	return overlay.Supported() == nil && docker.Available(context.Background()) != nil
 }
 
 // firstFaults returns the scenario to run after the one without faults.

@@ -22,8 +22,8 @@ import (
 const anyGo = "example.com/mydb@v1.2.3 or ../mydb/cmd/mydb"
 
 // proposeGo adds the settings for virtual time to p, as far as the files show them, and says what is missing.
-func proposeGo(stdout io.Writer, dir string, services []starter.Service, p *starter.Proposal) {
-	mains, sure := goPackages(dir, services, p.Nodes[0])
+func proposeGo(stdout io.Writer, f *folder.Folder, services []starter.Service, p *starter.Proposal) {
+	mains, sure := goPackages(f, p.Profile, services, p.Nodes[0])
 	switch {
 	case sure:
 		p.Go = mains[0]
@@ -55,7 +55,7 @@ func sayMissingGo(stdout io.Writer, f *folder.Folder) {
 		services, _ := servicesOf(f) // without services, there is no guess
 		guess, err := starter.Propose(services, composefile.Names(cmp.Or(f.Flags["nodes"], "*")))
 		if err == nil {
-			mains, _ = goPackages(f.Dir, services, guess.Nodes[0])
+			mains, _ = goPackages(f, f.Flags["profile"], services, guess.Nodes[0])
 		}
 		missing = append(missing, "go: "+cmp.Or(someOf(mains), anyGo))
 	}
@@ -84,11 +84,11 @@ func sayObstacles(stdout io.Writer, dir string) {
 
 func someOf(mains []string) string { return strings.Join(mains[:min(3, len(mains))], " or ") }
 
-// goPackages returns the main packages that a service may run, relative to dir. It looks in the context of its Dockerfile, then in dir, and
-// then in the module around dir. `sure` means that there is one package, and that the files show that the service runs it.
-func goPackages(dir string, services []starter.Service, name string) (mains []string, sure bool) {
+// goPackages returns the main packages that a service may run, relative to f. It looks in the context of its Dockerfile, then in f, and
+// then in the module around f. `sure` means that there is one package, and that the files show that the service runs it.
+func goPackages(f *folder.Folder, profiles string, services []starter.Service, name string) (mains []string, sure bool) {
 	node := services[slices.IndexFunc(services, func(s starter.Service) bool { return s.Name == name })]
-	dir, _ = filepath.Abs(dir) // the compose file was read, so the working directory exists
+	dir, _ := filepath.Abs(f.Dir) // the compose file was read, so the working directory exists
 	built := node.Build
 	if !filepath.IsAbs(built) {
 		built = filepath.Join(dir, built)
@@ -102,7 +102,11 @@ func goPackages(dir string, services []starter.Service, name string) (mains []st
 
 	named := slices.DeleteFunc(slices.Clone(mains), func(main string) bool { return !startsProgram(node, filepath.Base(main)) })
 	own := slices.DeleteFunc(slices.Clone(mains), func(main string) bool { return moduleOf(main) != built })
-	if len(named) == 1 {
+	inDockerfile := launch.GoPackage(f, profiles, name, mains)
+	if inDockerfile != "" {
+		mains = []string{inDockerfile}
+		sure = true
+	} else if len(named) == 1 {
 		mains = named
 		sure = node.Build != ""
 	} else if len(own) == 1 && node.Build != "" {

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"raftlab/harness/starter"
+	"raftlab/harness/systems/folder"
 )
 
 func TestInitNamesTheGoPackageOfTheNodesOnlyIfTheFilesShowIt(t *testing.T) {
@@ -39,7 +40,7 @@ func TestInitNamesTheGoPackageOfTheNodesOnlyIfTheFilesShowIt(t *testing.T) {
 			t.Fatal(err)
 		}
 		var said, section strings.Builder
-		proposeGo(&said, dir, services, &p)
+		proposeGo(&said, &folder.Folder{Dir: dir}, services, &p)
 		for line := range strings.Lines(p.Section("client")) {
 			if strings.HasPrefix(line, "  go") {
 				section.WriteString(line)
@@ -53,7 +54,7 @@ func TestInitNamesTheGoPackageOfTheNodesOnlyIfTheFilesShowIt(t *testing.T) {
 
 func TestInitSaysNothingOfVirtualTimeForAKnownSystemWithoutGoSource(t *testing.T) {
 	var said strings.Builder
-	proposeGo(&said, t.TempDir(), []starter.Service{{Name: "n1", Image: "postgres"}}, &starter.Proposal{Nodes: []string{"n1"}, Known: true})
+	proposeGo(&said, &folder.Folder{Dir: t.TempDir()}, []starter.Service{{Name: "n1", Image: "postgres"}}, &starter.Proposal{Nodes: []string{"n1"}, Known: true})
 	if said.Len() > 0 {
 		t.Errorf("init said %q", &said)
 	}

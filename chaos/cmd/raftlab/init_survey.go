@@ -73,6 +73,10 @@ func (s surveyed) SurveyProject(ctx context.Context, all *docker.Containers, cop
 // withSurvey adds the survey to a run, for `raftlab init`. `named` means that the user has given --nodes.
 func withSurvey(p *launch.Plan, named bool) func(*chaos.Test) error {
 	return func(t *chaos.Test) error {
+		if p.Virtual() { // there are no containers to ask
+			return nil
+		}
+
 		file := p.Folder().File()
 		text, err := os.ReadFile(file)
 		if err != nil {

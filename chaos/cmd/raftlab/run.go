@@ -80,6 +80,7 @@ func runScenarios(stdout io.Writer, f *launch.Flags, scenarios []string) error {
 	if err != nil {
 		return err
 	}
+	sayThatClusterIsUntested(stdout, plans[0])
 	if f.DryRun {
 		for _, p := range plans {
 			if err := printCopy(context.Background(), stdout, "# ", p); err != nil {

@@ -5,20 +5,24 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
 	"raftlab/chaos"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/launch"
+	"raftlab/chaos/internal/launch/survey"
 	"raftlab/harness"
 	"raftlab/harness/systems/program"
+	"raftlab/harness/workload"
 )
 
 // trial is a backend that tests the client program as soon as the nodes are ready. If the client is not honest, the run does not begin.
 type trial struct {
 	harness.Backend
 	client program.Options
+	file   string // the compose file with the section
 	say    func(string)
 }
 
@@ -86,6 +90,9 @@ func (t trial) test(ctx context.Context, c harness.Cluster) error {
 		} else if ctx.Err() != nil {
 			return context.Cause(ctx)
 		} else if err == nil {
+			if err := t.dropMissingFunctions(claims); err != nil {
+				return err
+			}
 			return t.report(node, claims)
 		}
 
@@ -114,6 +121,29 @@ func (t trial) test(ctx context.Context, c harness.Cluster) error {
 	return fmt.Errorf("the client program %s works with no node; change it, and run the command again: %s", client, answer)
 }
 
+// dropMissingFunctions writes the field functions if the client or its system lacks one, and then returns errCorrected.
+func (t trial) dropMissingFunctions(claims []program.Claim) error {
+	var has, lacks []string
+	for _, function := range workload.Registers.Functions {
+		if slices.ContainsFunc(claims, func(c program.Claim) bool { return c.Lacks == function }) {
+			lacks = append(lacks, string(function))
+		} else {
+			has = append(has, string(function))
+		}
+	}
+	if len(lacks) == 0 {
+		return nil
+	}
+
+	field := "functions: " + strings.Join(has, ",")
+	why := fmt.Sprintf("each %s ended with an error and had no effect", strings.Join(lacks, " and "))
+	if err := survey.AddField(t.file, field); err != nil {
+		return fmt.Errorf("%s, so add `%s` to x-raftlab; init cannot do this: %w", why, field, err)
+	}
+	t.say(fmt.Sprintf("changed %s, because %s; if your system can do more, correct the client, and delete this field", field, why))
+	return errCorrected
+}
+
 // report prints the claims that do not hold, and returns an error if a run with this client would prove nothing.
 func (t trial) report(node string, claims []program.Claim) error {
 	var failed []program.Claim
@@ -127,9 +157,13 @@ func (t trial) report(node string, claims []program.Claim) error {
 		}
 	}
 
-	if passed > 0 {
+	switch {
+	case t.client.Spawn != nil:
+		t.say(fmt.Sprintf("client  %s passed with %s; the tests with lost answers need containers, or raftlab client-test",
+			humanize.Count(passed, "test"), node))
+	case passed > 0:
 		t.say(fmt.Sprintf("client  %s passed with %s, while requests and answers were lost", humanize.Count(passed, "test"), node))
-	} else {
+	default:
 		t.say("client  no test with lost answers has passed with " + node)
 	}
 
@@ -150,7 +184,11 @@ func withTrial(p *launch.Plan) func(*chaos.Test) error {
 	return func(t *chaos.Test) error {
 		client, err := p.ClientProgram()
 		client.Functions = harness.Kinds(t.System)
-		t.Backend = trial{Backend: t.Backend, client: client, say: t.Say}
+		_, hasField := p.Folder().Flags["functions"]
+		if !hasField && slices.Equal(client.Functions, workload.Registers.Functions) {
+			client.Functions = nil // the test finds them
+		}
+		t.Backend = trial{Backend: t.Backend, client: client, file: p.Folder().File(), say: t.Say}
 		return err
 	}
 }

@@ -19,6 +19,9 @@ func (p *Plan) ClientProgram() (client program.Options, err error) {
 	}
 	variables, _ := setting.Split(p.Schedule.Settings...) // a client may create the table or the bucket that a setting concerns
 	client.Env = setting.Replace(client.Env, variables...)
+	if p.Virtual() {
+		client.Spawn = p.spawn
+	}
 	if p.Client == "" || p.AsJob() || p.unprepared || p.GoClient != "" {
 		client.Command = strings.Fields(p.Client)
 		return client, nil
@@ -46,9 +49,7 @@ func (p *Plan) withClient(system harness.System, options program.Options) (harne
 
 	options.Command = client.Command
 	options.Env = client.Env
-	if p.Virtual() {
-		options.Spawn = p.spawn
-	}
+	options.Spawn = client.Spawn
 
 	options.Functions = p.workload.Functions
 	reportsLeader := false

@@ -187,7 +187,8 @@ func findAdapter(name string) (adapter, error) {
 	case errors.As(err, &none) && IsPath(name) && len(none.Others) > 0:
 		return adapter{}, usage("%w; instead of the folder, give -f FILE for each file of the project", err)
 	case errors.As(err, &none) && IsPath(name):
-		return adapter{}, usage("%w; give the folder of your project, or its file with -f FILE", err)
+		return adapter{}, usage("%w; give the folder of your project, or its file with -f FILE; "+
+			"raftlab init searches the subfolders, and shows an example", err)
 	case errors.Is(err, fs.ErrNotExist) && IsPath(name):
 		return adapter{}, usage("--system %s: %w; --system needs a compose file, or a folder with one", name, err)
 	case errors.Is(err, fs.ErrNotExist) && isLocal(name):

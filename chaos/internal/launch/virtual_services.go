@@ -279,6 +279,15 @@ func InVirtualTime(f *folder.Folder) (obstacles, limits []string) {
 	return result.Obstacles, result.Limits
 }
 
+// GoPackage returns the one of these directories of main packages that a service runs according to its Dockerfile, or "".
+func GoPackage(f *folder.Folder, profiles, service string, mains []string) string {
+	project, err := readFolder(f, profiles)
+	if err != nil { // a run reports it
+		return ""
+	}
+	return machines.GoPackage(project, service, mains)
+}
+
 // checkLeftOut refuses a fault that is aimed at a service that virtual time does not run.
 func (p *Plan) checkLeftOut() error {
 	absent := map[string]harness.Bystander{}

@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"path"
 	"slices"
 	"strings"
 
@@ -36,6 +35,7 @@ type Image struct {
 	User            string
 	StopSignal      string
 	Health          *oci.HealthcheckConfig
+	GoBuilds        []GoBuild // of this stage and all earlier ones
 
 	shell   []string
 	args    map[string]string
@@ -78,6 +78,7 @@ func Read(b Build) (*Image, error) {
 		lastByDefault := b.Target == "" && i == len(stages)-1
 		isTarget := b.Target != "" && strings.EqualFold(b.Target, stage.Name)
 		if lastByDefault || isTarget {
+			image.GoBuilds = r.goBuilds
 			return image, nil
 		}
 	}
@@ -95,6 +96,8 @@ type reader struct {
 	global  map[string]string // the arguments before the first FROM
 	named   map[string]*Image // earlier stages, by name and by number
 	cmdSet  bool              // the current stage has had a CMD
+
+	goBuilds []GoBuild
 }
 
 func (r *reader) expander(i *Image) instructions.SingleWordExpander {
@@ -136,7 +139,8 @@ func (r *reader) stage(stage instructions.Stage, global *Image) (*Image, error) 
 }
 
 func (r *reader) apply(i *Image, command instructions.Command) error {
-	if _, runs := command.(*instructions.RunCommand); runs {
+	if run, ok := command.(*instructions.RunCommand); ok {
+		r.noteGoBuilds(i, run)
 		return nil
 	}
 
@@ -212,8 +216,5 @@ func (i *Image) words(line instructions.ShellDependantCmdLine) []string {
 
 // Path returns the absolute form of a path in the image.
 func (i *Image) Path(name string) string {
-	if path.IsAbs(name) {
-		return path.Clean(name)
-	}
-	return path.Join(cmp.Or(i.WorkDir, "/"), name)
+	return resolve(cmp.Or(i.WorkDir, "/"), name)
 }

@@ -14,6 +14,7 @@ import (
 	"raftlab/chaos/internal/humanize"
 	"raftlab/harness"
 	"raftlab/harness/systems/program"
+	"raftlab/internal/refusal"
 	"raftlab/linearizability"
 )
 
@@ -36,12 +37,9 @@ type answer struct {
 	failsOver        string // why the client says that another node can take over
 }
 
-// The clients in harness/examples/clients say "this node is a replica", or pass on READONLY of Redis. They refuse `status` with
-// the advice if the server shows a Sentinel, Redis Cluster, Galera or Group Replication.
-var (
-	readOnly       = regexp.MustCompile(`(?i)is a replica|read.?only`)
-	failoverAdvice = regexp.MustCompile(`, so delete no-failover.*`)
-)
+// The clients in harness/examples/clients refuse `status` with this advice if the server shows a Sentinel, Redis Cluster, Galera or
+// Group Replication.
+var failoverAdvice = regexp.MustCompile(`, so delete no-failover.*`)
 
 const operationTimeout = 2 * time.Second
 
@@ -106,7 +104,7 @@ func (s *Survey) ask(ctx context.Context, p Project, c *container) error {
 		switch r := do(ctx, client, linearizability.Put, s.key+c.name, "1"); {
 		case r.Outcome == linearizability.OK:
 			c.answer = answer{role: writer, port: port, client: client}
-		case r.Outcome == linearizability.Failed && readOnly.MatchString(r.Error):
+		case refusal.ByFollower(r.Error):
 			c.answer = answer{role: replica, port: port, client: client}
 		case strings.HasPrefix(r.Error, linearizability.NothingSent) && c.hasPort(), r.Error == "unknown function":
 			return errors.New("the client program does not execute a put: " + r.Error)

@@ -63,13 +63,35 @@ func (r Result) Correct(path string) error {
 		}
 	}
 
+	return replaceFrom(path, at[0], append([]byte(strings.Join(lines, "")), text[at[1]:]...))
+}
+
+// replaceFrom replaces the end of a file. An error cannot damage the bytes before the offset.
+func replaceFrom(path string, offset int, rest []byte) error {
 	file, err := os.OpenFile(path, os.O_WRONLY, 0)
 	if err != nil {
 		return err
 	}
-	rest := append([]byte(strings.Join(lines, "")), text[at[1]:]...)
-	if _, err = file.WriteAt(rest, int64(at[0])); err == nil {
-		err = file.Truncate(int64(at[0] + len(rest)))
+	if _, err = file.WriteAt(rest, int64(offset)); err == nil {
+		err = file.Truncate(int64(offset + len(rest)))
 	}
 	return errors.Join(err, file.Close())
+}
+
+// firstField matches the head of a section that has one field in each line. It captures the end of a line, and the indentation.
+var firstField = regexp.MustCompile(`(?m)^x-raftlab:[ \t]*(?:#[^\r\n]*)?(\r?\n)(?:[ \t]*(?:#.*)?\r?\n)*( +)[a-z]`)
+
+// AddField inserts a line such as "functions: get,put" before the first field of the section, which must not have this field yet.
+func AddField(path, line string) error {
+	text, err := os.ReadFile(path)
+	if err != nil {
+		return err
+	}
+	at := firstField.FindSubmatchIndex(text)
+	if at == nil {
+		return errors.New(path + " has no section with one field in each line")
+	}
+
+	end, indent := text[at[2]:at[3]], text[at[4]:at[5]]
+	return replaceFrom(path, at[4], slices.Concat(indent, []byte(line), end, text[at[4]:]))
 }

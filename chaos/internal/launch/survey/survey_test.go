@@ -154,6 +154,7 @@ func TestTheRunningProjectCorrectsTheGuessesOrInitSaysWhatItDoesNotKnow(t *testi
 		"a faster database":       {servers{"a": {port: 6379, other: 1, from: time.Minute}, "cache": another}, "", "is a separate database"},
 		"a replica of either":     {servers{"a": primary, "cache": another, "copy": standby}, "", "does not know of which database"},
 		"a separate node":         {servers{"a": primary, "b": another}, "", "lacks a key that was written to a; if it is a separate database"},
+		"a follower":              {servers{"a": primary, "b": {port: 6379, refuses: "not the leader"}}, "", "b is a read-only replica"},
 		"a node that refuses":     {servers{"a": primary, "b": {port: 6379, refuses: "NOAUTH"}}, "", "(NOAUTH); init cannot tell"},
 		"a slow replica":          {servers{"a": primary, "b": {port: 6379, other: 8008, refuses: standby.refuses, from: 100 * time.Second}}, "", "b is a read-only replica"},
 		"another protocol":        {servers{"a": primary, "b": {other: 26379}}, "nodes: a", "b listens on [26379], but takes no write (another protocol) even after 2m0s"},

@@ -1,0 +1,38 @@
+package main
+
+import (
+	"fmt"
+	"io"
+
+	"raftlab/chaos/internal/humanize"
+	"raftlab/harness/systems/folder"
+	"raftlab/internal/composefile"
+)
+
+// exampleCluster is a compose file for three equal nodes.
+const exampleCluster = `x-node: &node
+  build: .          # the folder of your Dockerfile; a Go program needs none in virtual time
+  expose: [8000]    # the port for clients; listen on 0.0.0.0
+  volumes: [/data]  # where a node keeps its files
+services:
+  n1: {<<: *node, command: [--id, n1, --peers, "n2:8000,n3:8000", --data, /data]}
+  n2: {<<: *node, command: [--id, n2, --peers, "n1:8000,n3:8000", --data, /data]}
+  n3: {<<: *node, command: [--id, n3, --peers, "n1:8000,n2:8000", --data, /data]}
+`
+
+// explainMissingFile says how to go on in a folder without a compose file, and returns the error. It chooses no file of a subfolder,
+// because that may start something else, such as a dashboard.
+func explainMissingFile(stdout io.Writer, dir string) error {
+	fmt.Fprintf(stdout, "example a %s for a cluster; change the arguments to those of your program:\n\n%s\n",
+		folder.ComposeFile, exampleCluster)
+
+	below := composefile.InSubfolders(dir)
+	if len(below) == 0 {
+		return usage("%s has no compose file, such as %s; write one, or run init in the folder of your project", dir, folder.ComposeFile)
+	}
+
+	for _, file := range below {
+		fmt.Fprintf(stdout, "found   %s; if it starts your system: raftlab init -f %s\n", humanize.Printable(file), humanize.Quoted(file))
+	}
+	return usage("%s has no compose file, but its subfolders have %d; choose one with -f FILE", dir, len(below))
+}

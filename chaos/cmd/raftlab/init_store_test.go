@@ -1,0 +1,86 @@
+package main
+
+import (
+	"errors"
+	"os"
+	"strings"
+	"testing"
+
+	"raftlab/chaos"
+	"raftlab/harness/systems/program"
+	"raftlab/linearizability"
+)
+
+func TestInitTakesTheGoPackageFromTheDockerfile(t *testing.T) {
+	for steps, want := range map[string]string{
+		"COPY . .\nRUN go build -o /kv ./cmd/server\nFROM scratch\nENTRYPOINT [\"/renamed\"]":                 "./cmd/server",
+		"WORKDIR /src\nCOPY . .\nRUN A=b go build -ldflags \"-X v=$(date)\" \\\n -o /kv cmd/server/main.go":   "./cmd/server",
+		"COPY . /src\nRUN cd /src/cmd/server && go build":                                                     "./cmd/server",
+		"ARG APP=server\nRUN go install example.com/kv/cmd/${APP}":                                            "./cmd/server",
+		"COPY . .\nRUN go build -o /b ./cmd/bench; go build -o /kv ./cmd/server\nENTRYPOINT exec /kv --debug": "./cmd/server",
+		"COPY . .\nRUN make\nENTRYPOINT [\"/bin/server\"]":                                                    "./cmd/server",
+		"WORKDIR /src\nCOPY *.go ./\nRUN [\"go\", \"build\", \"-o\", \"kv\", \".\"]":                          ".",
+		"COPY . .\nRUN go build -o /bin/ ./cmd/bench ./cmd/server\nENTRYPOINT [\"/start\"]":                   "",
+		"COPY . .\n# RUN go build ./cmd/server\nRUN echo go build ./cmd/server":                               "",
+	} {
+		const main = "package main\n"
+		enterFiles(t, map[string]string{
+			"compose.yaml": exampleCluster, "Dockerfile": "FROM golang\n" + steps, "go.mod": "module example.com/kv\n",
+			"main.go": main, "cmd/bench/main.go": main, "cmd/server/main.go": main,
+		})
+		got := typed("init --write-only")
+
+		text, _ := os.ReadFile("compose.yaml")
+		_, rest, _ := strings.Cut(string(text), "\n  go: ")
+		pkg, _, _ := strings.Cut(rest, "\n")
+		if got.code != chaos.ExitPass || pkg != want {
+			t.Errorf("%s\ninit wrote the package %q, want %q: %+v", steps, pkg, want, got)
+		}
+	}
+}
+
+func TestWithoutAComposeFileInitShowsAnExampleAndTheFilesOfSubfolders(t *testing.T) {
+	enterFiles(t, map[string]string{
+		"deploy/three.yml": twoServices, "ops/docker/compose.yaml": twoServices, "vendor/x/compose.yaml": twoServices,
+		"deploy/prometheus.yml": "global: {}",
+	})
+	got := typed("init")
+	for _, want := range []string{exampleCluster, "raftlab init -f deploy/three.yml\n", "raftlab init -f ops/docker/compose.yaml\n"} {
+		if got.code != chaos.ExitUsage || !strings.Contains(got.stdout, want) || strings.Count(got.stdout, " -f ") != 2 {
+			t.Errorf("got %+v, want two files, and %q", got, want)
+		}
+	}
+}
+
+func TestATestOfEqualNodesAsAnApplicationPointsToInit(t *testing.T) {
+	for project, points := range map[string]bool{
+		exampleCluster: true,
+		exampleCluster + "x-raftlab: {load: {n1: [/buy]}}": false,
+		twoServices: false,
+	} {
+		enterFiles(t, map[string]string{"compose.yaml": project, "Dockerfile": "FROM scratch"})
+		for _, line := range []string{"hunt .", "hunt -f compose.yaml", "run no-faults --system ."} {
+			got := typed(line + " --dry-run")
+			if got.code != chaos.ExitPass || strings.Contains(got.stdout, "first run: raftlab init .") != points {
+				t.Errorf("%s in\n%s\ngot %+v, want a pointer to init: %t", line, project, got, points)
+			}
+		}
+	}
+}
+
+func TestInitWritesTheFunctionsOfAStoreWithoutCas(t *testing.T) {
+	for before, after := range map[string]string{
+		"x-raftlab:\n  # mine\n  client: c\n":            "x-raftlab:\n  # mine\n  functions: get,put,delete\n  client: c\n",
+		"x-raftlab: # a\r\n    client: c\r\nname: a\r\n": "x-raftlab: # a\r\n    functions: get,put,delete\r\n    client: c\r\nname: a\r\n",
+		"x-raftlab: {client: c}\n":                       "x-raftlab: {client: c}\n",
+	} {
+		enterFiles(t, map[string]string{"compose.yaml": before})
+		tried := trial{file: "compose.yaml", say: func(string) {}}
+		err := tried.dropMissingFunctions([]program.Claim{{}, {Lacks: linearizability.CAS}})
+
+		text, _ := os.ReadFile("compose.yaml")
+		if string(text) != after || err == nil || errors.Is(err, errCorrected) != (before != after) {
+			t.Errorf("got %q and the error %v, want %q", text, err, after)
+		}
+	}
+}
