@@ -37,7 +37,7 @@ var signatures = []signature{
 }
 
 // Separate returns a violation for each symptom in a history of registers whose check has this report. It returns nothing if no node has
-// reported that it leads a term.
+// reported that it leads.
 //
 // The checker names one violation for each key. Separate sets aside the replies that its symptom explains, and checks the rest again. A reply
 // that is set aside has an unknown outcome. This only allows more orders, so each further violation is one of the whole history too.
@@ -46,7 +46,7 @@ func Separate(ctx context.Context, run Run, report linearizability.Report) []Vio
 		return nil
 	}
 	t := newTimeline(run)
-	if !slices.ContainsFunc(t.elections, func(e harness.Election) bool { return e.Term > 0 }) {
+	if len(t.elections) == 0 {
 		return nil
 	}
 
