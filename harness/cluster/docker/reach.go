@@ -54,7 +54,15 @@ func (e *engine) distant(ctx context.Context) bool {
 	}
 	machine, err := e.api.Info(ctx, client.InfoOptions{})
 	name, _ := os.Hostname()
-	return err == nil && machine.Info.Name != name
+	if err == nil && machine.Info.Name != name {
+		return true
+	}
+
+	// A sandbox may keep the name of its machine, but not its network devices.
+	bridge, _ := e.api.NetworkInspect(ctx, network.NetworkBridge, client.NetworkInspectOptions{})
+	device := bridge.Network.Options["com.docker.network.bridge.name"]
+	_, missing := net.InterfaceByName(device)
+	return device != "" && missing != nil && e.addressable(ctx)
 }
 
 var errOutOfReach = errors.New("the lab cannot reach the containers of this engine")
