@@ -196,6 +196,25 @@ secrets: {key: {file: ./key}}`)
 	}
 }
 
+func TestComposeAcceptsAProjectWithoutMountsFromALabInAContainer(t *testing.T) {
+	testenv.Long(t)
+	t.Parallel()
+	command, err := open(t.Context(), Options{File: write(t, "compose.yaml: "+kvdService("db"))})
+	testenv.Require(t, err)
+	original, err := command.resolve(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	c := &Cluster{command: command, paths: projectcopy.Paths{}}
+	err = c.useEnginePaths(t.Context(), original.Project)
+	_, refused := c.command.accepted(t.Context())
+
+	if err := errors.Join(err, refused, c.private.Close()); err != nil {
+		t.Error(err)
+	}
+}
+
 // failing returns a compose that prints a text, in which $1 is its file.
 func failing(t *testing.T, text string) command {
 	c := command{words: []string{"sh", "-c", `echo "` + text + `" >&2; exit 1`}}

@@ -69,8 +69,9 @@ func overridePaths(project *types.Project, paths projectcopy.Paths) ([]byte, err
 		return found
 	}
 
-	file := object{"services": object{}}
+	file := object{}
 	for name, s := range project.Services {
+		service := inner(inner(file, "services"), name) // docker-compose 1 takes a file without services for the oldest format
 		var mounts []any
 		for _, m := range s.Volumes {
 			if m.Type == types.VolumeTypeBind && !ofMachine(m.Source) {
@@ -78,7 +79,7 @@ func overridePaths(project *types.Project, paths projectcopy.Paths) ([]byte, err
 			}
 		}
 		if len(mounts) > 0 {
-			inner(file, "services")[name] = object{"volumes": mounts}
+			service["volumes"] = mounts
 		}
 
 		for _, use := range s.Secrets {
