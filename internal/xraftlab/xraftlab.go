@@ -34,7 +34,7 @@ var Own = []Field{
 }
 
 // Known is the only field that just a hunt reads.
-var Known = Field{"known", "For an application: the file of known findings, relative to the folder of the project.", "known.yml"}
+var Known = Field{"known", "The file of known findings, relative to the folder of the project.", "known.yml"}
 
 // OwnNames returns the names in Own.
 func OwnNames() (names []string) {

@@ -163,7 +163,7 @@ func TestAfterTheListHalfOfTheTimeRepeatsTheReachedScenarios(t *testing.T) {
 
 func TestAHuntUntilAnEmptyListGetsItsVerdictFromARandomRun(t *testing.T) {
 	s, _, _ := hunted(t, healthy, withList, func(_ *hunt.Hunt, subject *swarm.Subject, _ context.CancelFunc) { subject.Only = []string{"pause"} })
-	if s.Verdict != verdict.Pass || s.Ended() != 2 {
+	if s.Verdict != verdict.Pass || s.Ended() != 2 || s.Pace.OutOfTime {
 		t.Errorf("seed 1:\n%s", s.Page())
 	}
 }

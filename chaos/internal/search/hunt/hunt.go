@@ -13,6 +13,7 @@ import (
 	"raftlab/chaos/internal/application"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/search/known"
+	"raftlab/chaos/internal/search/ledger"
 	"raftlab/chaos/internal/search/summary"
 	"raftlab/chaos/internal/search/swarm"
 	"raftlab/chaos/schedule"
@@ -139,7 +140,9 @@ func (s *State) concluded(interrupted bool) summary.Summary {
 	result.Unreached = s.reached.unreached()
 	result.Code = codeOf(s.code, s.reached)
 
-	hadRunsLeft := s.Runs == 0 || result.Ended() <= s.Runs
+	isUntried := func(c summary.Cell) bool { return c.Status == ledger.Untried }
+	endedWithList := s.Until == summary.UntilList && result.Scenarios != nil && !slices.ContainsFunc(result.Scenarios.Cells, isUntried)
+	hadRunsLeft := !endedWithList && (s.Runs == 0 || result.Ended() <= s.Runs)
 	result.Pace.OutOfTime = hadRunsLeft && !interrupted && !result.GaveUp
 
 	result.Conclude()
