@@ -34,7 +34,7 @@ func (c *incident) diagram() *sequence.Cluster {
 	}
 	for _, r := range c.reigns {
 		if hasLeader(r) && !r.Item.Has(chain.Stay) && r.To > 0 {
-			note(sequence.Fault, r.To, r.Leader+" is cut off", r.Leader)
+			note(sequence.Fault, r.To, r.Leader+" is cut off from the majority", r.Leader)
 		}
 	}
 	for _, op := range c.Run.Operations {

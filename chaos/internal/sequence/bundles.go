@@ -14,6 +14,9 @@ import (
 
 // This file folds the messages of a phase into few rows. A message has its arrow at the time of its arrival, and never before.
 
+// broadcastMax is the longest time between the arrivals in a row with several receivers.
+const broadcastMax = 5 * time.Millisecond
+
 // likeness is what the messages of a bundle share.
 type likeness struct {
 	kind           Kind
@@ -91,8 +94,7 @@ func (b *bundler) addDelivered(own map[likeness]*bundle, m traffic.Message, repl
 		}
 	}
 
-	isRoutine := b.shown[like] != nil && len(m.Entries) == 0 && !isLate(m)
-	if isRoutine && own[like] == nil {
+	if own[like] == nil && b.shown[like] != nil && b.shown[like].isRepeatedBy(m) {
 		b.folded += 1 + len(reply)
 		return
 	}
@@ -100,6 +102,12 @@ func (b *bundler) addDelivered(own map[likeness]*bundle, m traffic.Message, repl
 	b.extend(own, like, m.Arrived, m)
 	own[like].replies = append(own[like].replies, reply...)
 	b.shown[like] = own[like]
+}
+
+// isRepeatedBy reports whether a message says nothing new, as a heartbeat does.
+func (u *bundle) isRepeatedBy(m traffic.Message) bool {
+	last := u.messages[len(u.messages)-1]
+	return len(m.Entries) == 0 && !isLate(m) && m.Bytes == last.Bytes && slices.Equal(m.Fields, last.Fields)
 }
 
 func (b *bundler) extend(open map[likeness]*bundle, like likeness, at time.Duration, m traffic.Message) {
@@ -124,11 +132,32 @@ func flagsOf(m traffic.Message) (flags string) {
 	return flags
 }
 
-func (b *bundler) rows() (rows []Row) {
+// rows only counts the refused and undelivered messages if it must be terse.
+func (b *bundler) rows(terse bool) (rows []Row, inVain int) {
 	for _, u := range b.bundles {
-		rows = append(rows, u.row())
+		if terse && u.kind != delivered {
+			inVain += len(u.messages)
+		} else {
+			rows = append(rows, u.row())
+		}
 	}
-	return rows
+	return rows, inVain
+}
+
+// joinBroadcasts makes one row of neighbours that differ only in their receivers.
+func joinBroadcasts(rows []Row) (joined []Row) {
+	words := func(r Row) [6]string { return [...]string{string(r.Kind), r.From, r.Text, r.Fate, r.Detail, r.Answer} }
+	for i, r := range rows {
+		if i > 0 && r.From != "" {
+			last := &joined[len(joined)-1]
+			if words(*last) == words(r) && slices.Equal(last.Entries, r.Entries) && r.At-last.At < broadcastMax {
+				last.To = append(last.To, r.To...)
+				continue
+			}
+		}
+		joined = append(joined, r)
+	}
+	return joined
 }
 
 func (u *bundle) row() Row {
@@ -201,7 +230,11 @@ func fieldsOf(messages []traffic.Message) string {
 				word += "…" + last.Value
 			}
 		}
-		words = append(words, word)
+		if first.IsBoolean() && messages[0].Answers > 0 { // the outcome must survive a cut of the line
+			words = slices.Insert(words, 0, word)
+		} else {
+			words = append(words, word)
+		}
 	}
 	return strings.Join(words, " ")
 }

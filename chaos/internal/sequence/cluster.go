@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sort"
 	"strconv"
+	"strings"
 	"time"
 
 	"raftlab/chaos/internal/humanize"
@@ -98,10 +99,10 @@ func (s Scene) Diagram() *Cluster {
 
 	c := &Cluster{Nodes: s.nodes()}
 	phases := s.phases()
-	for _, p := range phases {
-		c.Rows = append(c.Rows, s.rowsOf(p)...)
+	c.Rows = s.rows(phases, false)
+	if len(c.Rows) > clusterRowsMax {
+		c.Rows = shorten(s.rows(phases, true))
 	}
-	c.Rows = shorten(c.Rows)
 	c.Logs = s.logs(c.Nodes, phases)
 
 	for i := range c.Rows {
@@ -149,7 +150,14 @@ func (s Scene) stateOf(node string, at time.Duration) State {
 	}
 
 	status := samples[count-1].Status
-	return State{Role: status.Role, Term: status.Term, Commit: max(status.Commit, status.Applied)}
+	state := State{Role: status.Role, Term: status.Term, Commit: max(status.Commit, status.Applied)}
+
+	// A chain notes only the role and the term of the leader that it sees.
+	before := samples[max(0, count-2)].Status
+	if state.Role == "leader" && state.Commit == 0 && before != nil {
+		state.Commit = max(before.Commit, before.Applied)
+	}
+	return state
 }
 
 // phases have letters, as the figures of the Raft paper do.
@@ -196,8 +204,15 @@ func (s Scene) campaignOf(e harness.Election) time.Duration {
 	return e.At
 }
 
+func (s Scene) rows(phases []phase, terse bool) (rows []Row) {
+	for _, p := range phases {
+		rows = append(rows, s.rowsOf(p, terse)...)
+	}
+	return joinBroadcasts(rows)
+}
+
 // rowsOf divides a phase at its notes, so that no bundle has arrivals from both sides of one.
-func (s Scene) rowsOf(p phase) []Row {
+func (s Scene) rowsOf(p phase, terse bool) []Row {
 	notes := slices.DeleteFunc(slices.Clone(s.Notes), func(n Note) bool { return n.Kind == Acknowledged || !during(p.Interval, n.At) })
 	slices.SortStableFunc(notes, func(a, b Note) int { return cmp.Compare(a.At, b.At) })
 
@@ -214,14 +229,18 @@ func (s Scene) rowsOf(p phase) []Row {
 	}
 	b.add(harness.Interval{From: from, To: p.To})
 
-	rows = slices.Concat(rows, b.rows(), s.acknowledgements(p))
+	bundles, inVain := b.rows(terse)
+	rows = slices.Concat(rows, bundles, s.acknowledgements(p))
 	slices.SortStableFunc(rows, func(a, b Row) int { return cmp.Compare(a.At, b.At) })
 
-	last := Row{Kind: closing, At: p.To - 1}
+	var hidden []string
 	if b.folded > 0 {
-		last.Text = humanize.Count(b.folded, "more message") + " like those above, such as heartbeats"
+		hidden = append(hidden, humanize.Count(b.folded, "more message")+" like those above, such as heartbeats")
 	}
-	return append(rows, last)
+	if inVain > 0 {
+		hidden = append(hidden, humanize.Count(inVain, "refused or undelivered message")+" not drawn")
+	}
+	return append(rows, Row{Kind: closing, At: p.To - 1, Text: strings.Join(hidden, "; ")})
 }
 
 // acknowledgements has one row for each node, at the last write of the phase that it has acknowledged.

@@ -18,10 +18,11 @@ const (
 	rowHeight  = 21
 	lanesWidth = 330 // unless there are many nodes
 	wordsWidth = 770
-	wordsMax   = 122 // characters that fit into wordsWidth
+	wordsMax   = 110 // characters that fit into wordsWidth
 	stateWidth = 84  // behind the last lifeline
-	boxesMax   = 3   // on one arrow
-	termColors = 6   // the classes t0 to t5, as in the timeline of the report
+	answerMax  = 30
+	boxesMax   = 3 // on one arrow
+	termColors = 6 // the classes t0 to t5, as in the timeline of the report
 )
 
 var (
@@ -148,10 +149,10 @@ func (d clusterDiagram) connect(p *placedRow) {
 		case p.Kind == undelivered:
 			p.Arrow += lostArrow(from, to-side*18, y)
 		default:
-			p.Arrow = arrow(from, to-side*5, y)
+			p.Arrow += arrow(from, to-side*5, y)
 		}
 		if p.Answer != "" {
-			p.Reply = arrow(to, from+side*5, y+8)
+			p.Reply += arrow(to, from+side*5, y+8)
 		}
 	}
 
@@ -172,7 +173,7 @@ func (p *placedRow) fitWords() {
 		}
 	}
 	if len(indexes) > 0 {
-		p.Text += " [" + fit(strings.Join(indexes, ", "), labelMax/2) + "]"
+		p.Text += " [" + fitList(strings.Join(indexes, ", "), labelMax/2) + "]"
 	}
 	if p.Answer != "" {
 		p.Answer = "↩ " + p.Answer
@@ -182,7 +183,19 @@ func (p *placedRow) fitWords() {
 	}
 	p.Title = humanize.Printable(p.Title + strings.Join([]string{p.Text, p.Fate, p.Detail, p.Answer}, " "))
 
-	p.Answer = fit(p.Answer, labelMax)
+	p.Answer = fitList(p.Answer, answerMax)
 	p.Text = fit(p.Text, max(labelMax, wordsMax-utf8.RuneCountInString(p.Fate+p.Answer)))
-	p.Detail = fit(p.Detail, max(1, wordsMax-utf8.RuneCountInString(p.Text+p.Fate+p.Answer)))
+	p.Detail = fitList(p.Detail, wordsMax-utf8.RuneCountInString(p.Text+p.Fate+p.Answer))
+}
+
+// fitList drops whole words, because the beginning of a number is another number.
+func fitList(text string, most int) string {
+	kept := ""
+	for _, word := range strings.Fields(humanize.Printable(text)) {
+		if utf8.RuneCountInString(kept+word) > most {
+			return kept + "⋯"
+		}
+		kept += word + " "
+	}
+	return strings.TrimSpace(kept)
 }

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+	"strings"
 
 	"raftlab/chaos/internal/traffic"
 )
@@ -62,10 +63,11 @@ func (s Scene) logs(nodes []string, phases []phase) (logs *Logs) {
 		for ; next < len(record) && record[next].Sent < p.To; next++ {
 			m := record[next]
 			sender := &replicas[slices.Index(nodes, m.From)]
-			if 0 < m.Answers && m.Answers <= next && m.Accepts() {
-				m = record[m.Answers-1]
+			if 0 < m.Answers && m.Answers <= next {
+				sender.answer(record[m.Answers-1], m)
+			} else {
+				sender.learn(m)
 			}
-			sender.learn(m)
 		}
 
 		v := view{title: p.title}
@@ -86,6 +88,21 @@ func (s Scene) logs(nodes []string, phases []phase) (logs *Logs) {
 		}
 	}
 	return logs
+}
+
+// answer forgets the log after a request that may have changed it in an unknown way.
+func (r *replica) answer(request, reply traffic.Message) {
+	isSnapshot := strings.Contains(strings.ToLower(request.Name), "snap")
+	isUnread := request.Bytes > traffic.BodyMax
+	switch {
+	case reply.Refuses():
+	case isSnapshot || isUnread:
+		clear(r.terms)
+	case reply.Accepts():
+		r.learn(request)
+	case len(request.Entries) > 0:
+		clear(r.terms)
+	}
 }
 
 // learn ignores a request of an earlier term, which may have waited in its sender while the log changed.

@@ -1,6 +1,7 @@
 package traffic
 
 import (
+	"regexp"
 	"slices"
 	"sync"
 	"time"
@@ -15,12 +16,15 @@ const (
 	eventBytes = 100 // about the size of an event without its data
 
 	messagesMax = 100_000
-	bodyMax     = 256 << 10
+	// BodyMax is the size of the largest message whose Body is read.
+	BodyMax = 256 << 10
 
-	// writesApart is the longest time between the first and the last write of one message. A response that stays open, such as a stream
-	// of etcd's rafthttp, has many messages.
+	// writesApart is the longest time between the first and the last write of a message without a length. A response that stays open
+	// has many messages.
 	writesApart = time.Millisecond
 )
+
+var contentLength = regexp.MustCompile(`\n(?i:content-length):`)
 
 // Recorder implements containers.Witness. The zero value is ready for use.
 type Recorder struct {
@@ -56,6 +60,7 @@ type direction struct {
 
 	latest     int    // the index of its latest message
 	unfinished bool   // that message may go on
+	sized      bool   // it has announced its length
 	text       []byte // of that message
 }
 
@@ -173,8 +178,9 @@ func (r *Recorder) noteSent(c *conn, d *direction, e event) {
 		return
 	}
 
-	continues := said.Name == "" && d.unfinished && e.at-r.record.Messages[d.latest].Sent <= writesApart
+	continues := said.Name == "" && d.unfinished && (d.sized || e.at-r.record.Messages[d.latest].Sent <= writesApart)
 	if !continues {
+		d.sized = said.Name != "" && said.Rest == protocol.RestFollows && contentLength.Match(e.data)
 		d.latest = len(r.record.Messages)
 		d.text = nil
 		r.record.Messages = append(r.record.Messages, Message{From: e.sender, To: e.receiver, Sent: e.at})
@@ -193,14 +199,16 @@ func (r *Recorder) noteSent(c *conn, d *direction, e event) {
 	if n := len(d.flying); n > 0 && d.flying[n-1].message == d.latest {
 		d.flying = d.flying[:n-1]
 	}
-	d.flying = append(d.flying, flight{message: d.latest, end: d.sent})
+	d.unfinished = said.Rest == protocol.RestFollows || said.Rest == protocol.RestUnknown && said.Opaque
+	if !d.unfinished || !d.sized {
+		d.flying = append(d.flying, flight{message: d.latest, end: d.sent})
+	}
 
-	if m.Bytes <= bodyMax {
+	if m.Bytes <= BodyMax {
 		d.text = append(d.text, e.data...)
 		m.Body = bodyOf(d.text)
 	}
-	d.unfinished = said.Rest == protocol.RestFollows || said.Rest == protocol.RestUnknown && said.Opaque
-	if !d.unfinished || m.Bytes > bodyMax {
+	if !d.unfinished || m.Bytes > BodyMax {
 		d.text = nil
 	}
 }
