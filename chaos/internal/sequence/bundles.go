@@ -3,6 +3,7 @@ package sequence
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -99,6 +100,9 @@ func (b *bundler) addDelivered(own map[likeness]*bundle, m traffic.Message, repl
 		return
 	}
 
+	if own[like] == nil { // what the sender loses from now on belongs below this row
+		maps.DeleteFunc(b.shown, func(l likeness, _ *bundle) bool { return l.kind == undelivered && l.from == m.From })
+	}
 	b.extend(own, like, m.Arrived, m)
 	own[like].replies = append(own[like].replies, reply...)
 	b.shown[like] = own[like]
