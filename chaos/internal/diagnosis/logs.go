@@ -80,7 +80,7 @@ var (
 	thrownWords = []string{"Error", "Exception", "panicked at", "terminate called", "Assertion "}
 
 	// afterword matches the lines that runtimes print after the reason of an exit, beside indented ones.
-	afterword = regexp.MustCompile(`^(exit status \d|note: |stack backtrace:|Node\.js v|Aborted|\}$)`)
+	afterword = regexp.MustCompile(`^(exit status \d|note: |stack backtrace:|Node\.js v|Aborted|NoneType: None|\}$)`)
 )
 
 func indented(line string) bool { return strings.HasPrefix(line, " ") || strings.HasPrefix(line, "\t") }

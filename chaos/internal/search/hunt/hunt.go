@@ -175,6 +175,8 @@ func (s *State) RunFirst(ctx context.Context, load schedule.Load, guide applicat
 		return o, o.Err
 	case o.Interrupted && len(o.Symptoms) == 0:
 		return o, ErrNoFirstRun
+	case o.Verdict != verdict.Pass && len(o.Exceptions) > 0:
+		return o, fmt.Errorf("the system does not work without faults: it logged an exception at %s; %s; see %s", o.Exceptions[0], o.Reason, o.Dir)
 	case o.Verdict != verdict.Pass:
 		return o, fmt.Errorf("the system does not work without faults: %s; see %s", o.Reason, o.Dir)
 	}
