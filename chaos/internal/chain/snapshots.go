@@ -17,18 +17,22 @@ const (
 	snapshotBytesMin = 1024
 )
 
-// requestSnapshots does nothing if the system takes none on request.
+// requestSnapshots does nothing if the system takes none on request. Errors do not matter: the status or the disk shows each snapshot.
 func (c *Chain) requestSnapshots(ctx context.Context, nodes []string) {
-	system, ok := harness.Capability[harness.Snapshotter](c.System)
-	if !ok {
-		return
-	}
+	const command = "snapshot"
+	snapshotter, hasMethod := harness.Capability[harness.Snapshotter](c.System)
+	commander, _ := harness.Capability[harness.Commander](c.System)
 
 	ctx, cancel := context.WithTimeout(ctx, callMax)
 	defer cancel()
 	for _, node := range nodes {
-		if endpoint, err := c.Cluster.Endpoint(ctx, node); err == nil {
-			_ = system.Snapshot(ctx, endpoint) // the status or the disk tells whether there was one
+		endpoint, err := c.Cluster.Endpoint(ctx, node)
+		switch {
+		case err != nil:
+		case hasMethod:
+			_ = snapshotter.Snapshot(ctx, endpoint)
+		case slices.Contains(harness.Commands(c.System), command):
+			_ = commander.RunCommand(ctx, c.Cluster, node, command)
 		}
 	}
 }
