@@ -40,22 +40,33 @@ func (c *Chain) electionMax() time.Duration {
 type election struct {
 	before uint64 // the term of the previous leader
 	seen   statuses
-	// told is the latest term that a message has brought to each node. A node that reaches a term untold is its candidate.
-	told map[string]uint64
+
+	// The latest term that each node has reported, that a message may have brought to it, and that it has begun itself.
+	reported, told, begun map[string]uint64
 }
 
-// candidates returns the nodes that have begun the highest term themselves. Not each store reports the role "candidate".
+// see notes who has begun a term. Not each store reports the role "candidate", but a node that reaches a term untold must be one.
+func (e *election) see(now statuses) {
+	e.seen = now
+	for node, status := range now {
+		campaigns := status.Role == "candidate" || e.told[node] < status.Term
+		if status.Term > e.reported[node] && campaigns {
+			e.begun[node] = status.Term
+		}
+		e.reported[node] = status.Term
+	}
+}
+
+// candidates returns the nodes that have begun the highest term, if it is a new one.
 func (e *election) candidates(group []string) []string {
 	term := e.seen.term()
-	return sets.Filter(group, func(node string) bool {
-		return term > e.before && e.seen[node].Term == term && e.told[node] < term
-	})
+	return sets.Filter(group, func(node string) bool { return term > e.before && e.begun[node] == term })
 }
 
 // elect sets the leader and the term of the reign, and reports whether there is one. With a gate, no message of a new leader has arrived.
 func (c *Chain) elect(ctx context.Context) bool {
 	r := c.reign()
-	e := &election{before: c.previous().Term, told: map[string]uint64{}}
+	e := &election{before: c.previous().Term, reported: map[string]uint64{}, told: map[string]uint64{}, begun: map[string]uint64{}}
 
 	// After a removal, the group may be no majority any more.
 	mayFail := len(c.removals) > 0
@@ -97,7 +108,7 @@ func (c *Chain) awaitLeader(ctx context.Context, e *election, limit time.Duratio
 
 func (c *Chain) findLeader(ctx context.Context, e *election) bool {
 	r := c.reign()
-	e.seen = c.statuses(ctx, r.Majority)
+	e.see(c.statuses(ctx, r.Majority))
 	if len(e.seen) < len(r.Majority) {
 		c.requireRunning(ctx, r.Majority)
 	}
@@ -145,10 +156,7 @@ func (c *Chain) electStepwise(ctx context.Context, e *election, limit time.Durat
 		}
 
 		for _, m := range messages {
-			term := e.seen[m.From].Term
-			if term > max(e.seen[m.To].Term, e.told[m.To]) {
-				e.told[m.To] = term
-			}
+			e.told[m.To] = max(e.told[m.To], e.seen[m.From].Term)
 		}
 		c.fail(c.gate.deliver(ctx, messages...))
 		return r.Leader != ""
@@ -158,7 +166,7 @@ func (c *Chain) electStepwise(ctx context.Context, e *election, limit time.Durat
 		c.miss("no two nodes were candidates in one term")
 	}
 	if wantsRival {
-		c.miss("no second candidate asked for votes in term %d", e.before)
+		c.miss("no second candidate asked for votes in term %d; pre-vote can prevent that", e.before)
 	}
 }
 
@@ -166,7 +174,7 @@ func (c *Chain) electStepwise(ctx context.Context, e *election, limit time.Durat
 func (c *Chain) noteRival(e *election, messages []message) bool {
 	former := c.previous()
 	for _, m := range messages {
-		began := !slices.Contains(former.Majority, m.From) && e.told[m.From] < former.Term
+		began := !slices.Contains(former.Majority, m.From) && e.begun[m.From] == former.Term
 		sameTerm := e.seen[m.From].Term == former.Term && e.seen[m.To].Term == former.Term
 		if began && sameTerm && slices.Contains(former.Shared, m.To) {
 			c.note(Event{What: Rival, Node: m.From, Peer: m.To})

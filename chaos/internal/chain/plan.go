@@ -93,7 +93,7 @@ var Additions = []Meaning{
 	{Kill, Kills, "the nodes that are cut off are also killed, and start when a majority needs them"},
 	{Pause, Pauses, "the nodes that are cut off are also paused, and continue when the next leader has served"},
 	{Restart, Kills, "the shared node is killed and restarts"},
-	{Power, Kills | PowerCuts, "the shared node loses power while clients write"},
+	{Power, Kills | PowerCuts, "the shared node loses power, while clients write if the leader has served"},
 	{Tear, Kills | PowerCuts | CallStops, "the shared node loses power before an fsync, and keeps some sectors of the write"},
 	{Rename, Kills | CallStops, "the shared node is killed after it renames a file during a snapshot"},
 	{Interrupt, Messages | Kills | CallStops, "the shared node is behind the leader's snapshot, and is killed at one of its next fsyncs"},

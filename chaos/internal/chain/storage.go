@@ -28,11 +28,15 @@ func (c *Chain) stopAtDisk(ctx context.Context) {
 	switch {
 	case r.Item.Has(Power):
 		cut.Keep = "none"
-		cut.Hold = fsyncsHeld
+		var work func() // a voter that has heard nothing from its leader loses power at once
+		if !r.Item.Has(Vote, Elected) {
+			cut.Hold = fsyncsHeld
+			work = c.writer(ctx, 2, 12)
+		}
 		cutPower := func(ctx context.Context, nodes []string) error {
 			return c.Cluster.(harness.Disker).CutPower(ctx, nodes, cut)
 		}
-		c.stopShared(ctx, Power, cutPower, c.writer(ctx, 2, 12))
+		c.stopShared(ctx, Power, cutPower, work)
 
 	case r.Item.Has(Tear):
 		cut.Keep = "some"
@@ -84,7 +88,7 @@ func (c *Chain) atCall(call diskfault.Call, cut harness.PowerCut) stopper {
 }
 
 // stopShared connects the majority, and calls `work` again and again until the disks have stopped the shared nodes. It returns the file
-// at which one of them was stopped.
+// at which one of them was stopped. Without `work`, the links stay as they are.
 func (c *Chain) stopShared(ctx context.Context, word Word, stop stopper, work func()) (file string) {
 	r := c.reign()
 	if !c.requireRunning(ctx, r.Shared) {
@@ -104,13 +108,15 @@ func (c *Chain) stopShared(ctx context.Context, word Word, stop stopper, work fu
 	})
 
 	sleep.For(ctx, tick)
-	c.connect(ctx, r.Majority)
+	if work != nil {
+		c.connect(ctx, r.Majority)
+	}
 	repeat(ctx, answerMax, c.writeInterval(), func() bool {
-		if result.Load() != nil {
-			return true
+		stopped := result.Load() != nil
+		if !stopped && work != nil {
+			work()
 		}
-		work()
-		return false
+		return stopped
 	})
 	stopping.Wait()
 	c.fail(*result.Load())

@@ -90,6 +90,9 @@ var list = []Scenario{
 		Does: "the shared node restarts after a change, and meets the node that was removed",
 		plan: "write+shrink+remove+restart,write", rounds: 1},
 
+	{Name: "voter-power-loss", Subject: "elections", Source: thesis + "§3.8",
+		Does: "a node loses power after its vote, and then meets the leader of the term before",
+		plan: "elected,elected+pile+power,write,write", rounds: 3, exact: true},
 	{Name: "split-vote", Subject: "elections", Source: paper + "§5.2",
 		Does: "two candidates of one term get each other's requests at the same time",
 		plan: "elected,write+split,write", rounds: 3},
