@@ -4,7 +4,7 @@ IMAGE   := raftlab/node
 BACKEND ?= auto
 SEED    ?=
 MUTANT  ?= local-read
-S       ?= default pause-leader member-churn partition-minority kill-all
+S       ?= default pause-leader member-churn partition-minority kill-all leader-chain
 GOTEST  ?= go run ./harness/testenv/internal/gotest
 TESTFLAGS ?=
 GOBUILD := go build -ldflags=-s

@@ -21,10 +21,7 @@ import (
 	"raftlab/harness/workload"
 )
 
-const (
-	shownMax = 75 // longer descriptions of scenarios are cut at a comma or semicolon
-	namesMax = 50 // of a longer list, only the number of names is printed
-)
+const namesMax = 50 // of a longer list, only the number of names is printed
 
 // catalog is one table of `raftlab list`. The first row is the header, and the first cell of each other row is a name.
 type catalog struct {
@@ -98,18 +95,9 @@ names: raftlab list partition-leader delay. To read the descriptions of a whole 
 	return c
 }
 
-// printNames prints the name and the description of each scenario. For each other list, printNames prints only the names, or their
-// number if there are many.
+// printNames prints the names of each list, or their number if there are many.
 func printNames(stdout io.Writer, lists []catalog) error {
-	scenarios := lists[0].rows
-	for _, row := range scenarios {
-		for len(row[1]) > shownMax && strings.ContainsAny(row[1], ",;") {
-			row[1] = row[1][:strings.LastIndexAny(row[1], ",;")]
-		}
-	}
-	fmt.Fprint(stdout, humanize.Table(scenarios))
-
-	for _, l := range lists[1:] {
+	for _, l := range lists {
 		var names []string
 		for _, row := range l.rows[1:] {
 			names = append(names, row[0])
@@ -117,10 +105,10 @@ func printNames(stdout io.Writer, lists []catalog) error {
 		if len(names) > namesMax {
 			names = []string{fmt.Sprintf("%d names; to print them, use raftlab list %s", len(names), l.name)}
 		}
-		fmt.Fprintf(stdout, "\n%s (%s)\n%s", strings.ToUpper(l.name), l.use, paragraph(strings.Join(names, " ")))
+		fmt.Fprintf(stdout, "%s (%s)\n%s\n", strings.ToUpper(l.name), l.use, paragraph(strings.Join(names, " ")))
 	}
 
-	_, err := fmt.Fprintln(stdout, "\nraftlab list NAME describes a name or a whole list, and raftlab list --all describes everything.")
+	_, err := fmt.Fprintln(stdout, "raftlab list NAME describes a name or a whole list, and raftlab list --all describes everything.")
 	return err
 }
 

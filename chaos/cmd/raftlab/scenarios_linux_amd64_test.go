@@ -1,0 +1,114 @@
+package main
+
+import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"strconv"
+	"strings"
+	"testing"
+
+	"raftlab/chaos"
+	"raftlab/harness/testenv"
+)
+
+const storeWithClassicBugs = "../../../harness/examples/raft"
+
+// withSeedOne executes raftlab in virtual time, and returns its exit code and its output in one line.
+func withSeedOne(t *testing.T, args ...string) (int, string) {
+	t.Helper()
+	var said strings.Builder
+	code := run(append(args, "--backend", "virtual", "--seed", "1", "--out", t.TempDir()), &said, &said)
+	return code, strings.Join(strings.Fields(said.String()), " ")
+}
+
+func TestEachClassicBugFailsItsScenario(t *testing.T) {
+	testenv.Long(t)
+	for _, c := range []struct{ bug, scenario, variant string }{
+		{"local-read", "deposed-leader", ""},
+		{"early-read", "new-leader-read", ""},
+		{"lease-read", "late-replies", ""},
+		{"ack-by-index", "reused-index", ""},
+		{"match-from-log", "reused-index", ""},
+		{"commit-past-new", "reused-index", ""},
+		{"reply-before-fsync", "power-loss", ""},
+		{"figure-8", "figure-8", ""},
+		{"longest-log", "long-old-log", ":five"},
+		{"vote-not-saved", "voter-restart", ""},
+		{"old-votes", "late-votes", ""},
+		{"always-truncate", "late-requests", ""},
+		{"torn-tail", "torn-tail", ""},
+		{"log-before-snapshot", "compaction-crash", ""},
+		{"two-changes", "overlapping-changes", ""},
+		{"early-change", "early-change", ":four"},
+	} {
+		t.Run(c.bug, func(t *testing.T) {
+			code, said := withSeedOne(t, "run", c.scenario, "--system", storeWithClassicBugs+c.variant, "--node-env", "MISTAKE="+c.bug)
+			if code != chaos.ExitFail {
+				t.Errorf("seed 1: got the exit code %d, want FAIL: %s", code, said)
+			}
+		})
+	}
+}
+
+func TestCorrectStoresPassTheListAndReachFourInFiveScenarios(t *testing.T) {
+	testenv.Long(t)
+	for name, system := range map[string]string{"raftd": "raftkv", "example": storeWithClassicBugs} {
+		t.Run(name, func(t *testing.T) {
+			code, said := withSeedOne(t, "hunt", "--system", system, "--until", "list", "--for", "1h", "--parallel", "1")
+			counts := regexp.MustCompile(`list (\d+) of (\d+) scenarios passed`).FindStringSubmatch(said)
+			if code != chaos.ExitPass || counts == nil {
+				t.Fatalf("seed 1: got the exit code %d, want PASS and the list: %s", code, said)
+			}
+
+			passed, _ := strconv.Atoi(counts[1])
+			fit, _ := strconv.Atoi(counts[2])
+			if fit < 20 || 5*passed < 4*fit {
+				t.Errorf("seed 1: %s: %s", counts[0], said)
+			}
+		})
+	}
+}
+
+// changedStore returns a copy of the store in which one text is replaced.
+func changedStore(t *testing.T, old, changed string) string {
+	t.Helper()
+	dir := t.TempDir()
+	if err := os.CopyFS(dir, os.DirFS(storeWithClassicBugs)); err != nil {
+		t.Fatal(err)
+	}
+
+	files, _ := filepath.Glob(filepath.Join(dir, "server", "*.go"))
+	for _, file := range files {
+		text, _ := os.ReadFile(file)
+		if !strings.Contains(string(text), old) {
+			continue
+		}
+		if err := os.WriteFile(file, []byte(strings.Replace(string(text), old, changed, 1)), 0o644); err != nil {
+			t.Fatal(err)
+		}
+		return dir
+	}
+	t.Fatalf("the store does not contain %q", old)
+	return ""
+}
+
+func TestAScenarioWhoseSituationDoesNotAriseDoesNotPass(t *testing.T) {
+	testenv.Long(t)
+	store := changedStore(t, `"snapshot-every", 200`, `"snapshot-every", 100000`)
+
+	code, said := withSeedOne(t, "run", "late-snapshot", "--system", store)
+	if code != chaos.ExitUnknown || !strings.Contains(said, "no snapshot was seen") {
+		t.Errorf("seed 1: got the exit code %d, want UNKNOWN and the cause: %s", code, said)
+	}
+}
+
+func TestABareMajorityThatElectsNobodyFails(t *testing.T) {
+	testenv.Long(t)
+	store := changedStore(t, "n.votes[id] = true", "n.votes[id] = true\nif len(n.votes) < len(n.members) { return }")
+
+	code, said := withSeedOne(t, "run", "deposed-leader", "--system", store)
+	if code != chaos.ExitFail || !strings.Contains(said, "although a majority of the nodes could reach each other") {
+		t.Errorf("seed 1: got the exit code %d, want FAIL for availability: %s", code, said)
+	}
+}

@@ -1,0 +1,32 @@
+package chain
+
+import (
+	"slices"
+	"testing"
+)
+
+func TestALeaderCountsOnlyIfItsWholeGroupKnowsNoLaterTerm(t *testing.T) {
+	for name, c := range map[string]struct {
+		seen statuses
+		want string
+	}{
+		"current":       {statuses{"n1": {Role: "leader", Term: 3}, "n2": {Term: 3}}, "n1"},
+		"deposed":       {statuses{"n1": {Role: "leader", Term: 3}, "n2": {Term: 4}}, ""},
+		"one is silent": {statuses{"n1": {Role: "leader", Term: 3}}, ""},
+		"without terms": {statuses{"n1": {Role: "leader"}, "n2": {}}, ""},
+	} {
+		if got := c.seen.leader([]string{"n1", "n2"}); got != c.want {
+			t.Errorf("%s: the leader is %q, want %q", name, got, c.want)
+		}
+	}
+}
+
+func TestANodeThatHasOnlyLearntATermIsNoCandidateOfIt(t *testing.T) {
+	e := election{before: 1, told: map[string]uint64{"n2": 2}, reported: map[string]uint64{}, begun: map[string]uint64{}}
+	e.see(statuses{"n1": {Role: "follower", Term: 2}, "n2": {Role: "follower", Term: 2}})
+	e.see(statuses{"n1": {Role: "follower", Term: 2}, "n2": {Role: "candidate", Term: 2}}) // its pre-vote for term 3
+
+	if got := e.candidates([]string{"n1", "n2"}); !slices.Equal(got, []string{"n1"}) {
+		t.Errorf("the candidates are %v, want n1", got)
+	}
+}

@@ -1,0 +1,102 @@
+package chain
+
+import (
+	"context"
+	"math/rand/v2"
+	"testing"
+
+	"raftlab/harness"
+	"raftlab/internal/containers"
+)
+
+// wire is a tap between n1 and n2 that keeps what has arrived on each connection.
+type wire struct {
+	containers.Tap
+	gate          *gate
+	sent, arrived [3]string
+}
+
+func noLink(harness.Link) bool { return false }
+
+func closedWire() *wire {
+	w := &wire{gate: &gate{nodes: []string{"n1", "n2"}, open: noLink}}
+	w.gate.Tapped(w, nil)
+	return w
+}
+
+func (w *wire) send(conn uint64, text string) {
+	w.sent[conn] += text
+	if !w.gate.See(containers.Piece{Conn: conn, Sender: "n1", Receiver: "n2", Data: []byte(text)}) {
+		w.arrived[conn] += text
+	}
+}
+
+func (w *wire) Replace(_ context.Context, conn uint64, _ bool, _ int, data []byte) error {
+	w.arrived[conn] += string(data)
+	return nil
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestTheGateKeepsAllBytesOfAConnectionInOrder(t *testing.T) {
+	for seed := range uint64(100) {
+		random := rand.New(rand.NewPCG(seed, 0))
+		w := closedWire()
+		var late []*queue
+
+		for letter := 'A'; letter <= 'z'; letter++ {
+			waiting := w.gate.waiting(anyLink)
+			w.send(random.Uint64N(3), string(letter))
+
+			switch choice := random.IntN(8); {
+			case choice == 0:
+				must(t, w.gate.openOnly(t.Context(), anyLink))
+			case choice == 1:
+				must(t, w.gate.openOnly(t.Context(), noLink))
+			case choice == 2:
+				must(t, w.gate.deliver(t.Context(), waiting...))
+			case choice == 3 && len(waiting) > 0:
+				waiting[0].late = true
+				late = append(late, waiting[0].queue)
+			}
+		}
+
+		must(t, w.gate.openOnly(t.Context(), anyLink))
+		for _, q := range late {
+			must(t, w.gate.release(t.Context(), q))
+		}
+		if w.arrived != w.sent {
+			t.Fatalf("seed %d: %q was sent, and %q arrived", seed, w.sent, w.arrived)
+		}
+	}
+}
+
+func TestAMessageLacksWhatItsSenderAddedLater(t *testing.T) {
+	w := closedWire()
+	w.send(0, "vote")
+	waiting := w.gate.waiting(anyLink)
+	w.send(0, "append")
+
+	must(t, w.gate.deliver(t.Context(), waiting...))
+	if w.arrived[0] != "vote" {
+		t.Errorf("%q arrived, want only the vote", w.arrived[0])
+	}
+}
+
+func TestOnlyAnotherConnectionOvertakesALateMessage(t *testing.T) {
+	w := closedWire()
+	w.send(0, "old")
+	w.gate.waiting(anyLink)[0].late = true
+	must(t, w.gate.openOnly(t.Context(), anyLink))
+
+	w.send(0, "behind")
+	w.send(1, "beside")
+	if w.arrived != [3]string{1: "beside"} {
+		t.Errorf("%q arrived", w.arrived)
+	}
+}

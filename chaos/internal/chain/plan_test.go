@@ -1,0 +1,34 @@
+package chain
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+)
+
+func TestAWrongPlanIsRefusedWithItsCause(t *testing.T) {
+	for text, cause := range map[string]string{
+		"write,":                               `the item ""`,
+		"write+restrat":                        "restart",
+		"pile+write":                           `"pile" is not possible at this place`,
+		"write+kill+pause":                     "kill and pause exclude each other",
+		"vote,write":                           "the node that leads already",
+		strings.Repeat("write,", 12) + "write": "the limit is 12",
+	} {
+		if _, err := Parse(text); err == nil || !strings.Contains(err.Error(), cause) {
+			t.Errorf("%s: got the error %v, want %q", text, err, cause)
+		}
+	}
+}
+
+func TestSmallerPlansLackTheLastItemOrOneWordThatActs(t *testing.T) {
+	plan, err := Parse("write+pile+kill,elected,commit+back")
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	const want = "[write+pile+kill,elected write+kill,elected,commit+back write+pile,elected,commit+back]"
+	if got := fmt.Sprint(plan.Smaller()); got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}

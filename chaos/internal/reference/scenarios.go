@@ -1,0 +1,83 @@
+package reference
+
+import (
+	"slices"
+	"strings"
+
+	"raftlab/chaos/internal/chain"
+	"raftlab/chaos/internal/scenarios"
+)
+
+const scenariosIntroduction = `# The scenarios of Raft
+
+    raftlab list figure-8                                # explains one
+    raftlab run figure-8 --system . --backend virtual    # runs it
+    raftlab hunt . --backend virtual --until list        # runs all that fit
+
+The [hunt of a cluster](../guides/clusters.md) begins with these scenarios. A scenario counts only with evidence that its situation arose,
+such as the leaders and their terms. Otherwise it is *not reached*, and the result says why. A single run is then UNKNOWN.
+
+A scenario with a plan needs three or more nodes, and a [status](client.md) with the role and the term.
+The sources are the extended Raft paper and Ongaro's thesis, both on <https://raft.github.io>.
+`
+
+const chainsIntroduction = `
+## If a scenario is not reached
+
+| scenario | what helps |
+|---|---|
+| snapshots, compaction-crash | Take a snapshot at least every 600 entries, or offer a command named snapshot. Keep few entries behind it, and report its index in the status |
+| torn-tail | The store must call fsync for its log |
+| voter-restart | Pre-vote can keep a second candidate out of a term. Report the vote in the status: the lab then checks it at each restart |
+| split-vote, figure-8, reelected-leader | They depend on who wins an election. Try another seed |
+
+A scenario that is reached can still miss its bug. In figure-8, the old leader gets at most 13 writes. If it sends all of them in one message
+with an entry of its new term, a wrong commit does no harm. Test with a smaller batch. A late request is overtaken only in a store with several
+connections to a peer, and a late reply does nothing if its receiver has given up the call.
+
+## Write your own plan
+
+    at 1s chain all plan=write+pile,elected,commit+back,write rounds=3 for 100ms
+
+In a [schedule](schedules.md), the fault chain lets one leader follow the other. Each has a bare majority, which shares one node with the
+majority before it; in a cluster of four, two. No other node can hide what this **shared node** forgets. All nodes catch up after each round.
+The fault lasts until its last round has ended.
+
+The lab reads no message, and does not choose the leader. In virtual time, it delays what nodes send over TCP, in the order of each connection.
+Elsewhere it uses network partitions. It also directs the clients: they read the latest writes at each leader that serves, and at the deposed one.
+
+The waits follow the measured time of an election. If a majority elects nobody in 45 s, or longer in a slow store, the chain ends.
+In virtual time, this fails the check *availability*, provided that the nodes answer and have begun elections, and that no member was removed.
+
+A plan has one item for each leader. The first item is for the node that leads already. An item begins with one of these words:
+`
+
+func scenariosPage() string {
+	all := scenarios.All()
+	slices.SortStableFunc(all, func(a, b scenarios.Scenario) int { return strings.Compare(a.Subject, b.Subject) })
+
+	var page strings.Builder
+	page.WriteString(notice + scenariosIntroduction + head("subject", "scenario", "what happens", "source", "in containers", "plan"))
+	for _, s := range all {
+		page.WriteString(row(s.Subject, code(s.Name), s.Does, s.Source, inContainers(s.OnlyVirtual()), code(s.Plan().String())))
+	}
+
+	page.WriteString(chainsIntroduction + wordTable(chain.Lengths))
+	page.WriteString("\nThese words may follow, each after a plus sign:\n" + wordTable(chain.Additions))
+	return page.String()
+}
+
+func wordTable(words []chain.Meaning) string {
+	table := head("word", "meaning", "in containers")
+	for _, m := range words {
+		table += row(code(string(m.Word)), m.Text, inContainers(m.Needs&chain.Messages != 0))
+	}
+	return table
+}
+
+func inContainers(onlyVirtual bool) string {
+	if onlyVirtual {
+		return "no"
+	}
+	return "yes"
+}

@@ -1,0 +1,46 @@
+package scenarios
+
+import (
+	"strings"
+	"testing"
+
+	"raftlab/chaos/fault"
+)
+
+func TestEachScenarioHasAValidSchedule(t *testing.T) {
+	for _, s := range All() {
+		if err := s.Schedule(1, Cluster{Virtual: true}).Validate(); err != nil {
+			t.Errorf("%s: %v", s.Name, err)
+		}
+	}
+}
+
+func TestNoTwoScenariosHaveOneName(t *testing.T) {
+	seen := map[string]bool{}
+	for _, s := range Runnable() {
+		if seen[s.Name] {
+			t.Errorf("%s occurs twice", s.Name)
+		}
+		seen[s.Name] = true
+	}
+}
+
+func TestAScenarioThatDoesNotFitSaysWhatItNeeds(t *testing.T) {
+	notDurable := func(kind fault.Kind) bool { return kind != fault.PowerCut }
+	for name, c := range map[string]struct {
+		cluster Cluster
+		needs   string
+	}{
+		"leader-chain":   {Cluster{Nodes: 2, Status: true}, "three nodes"},
+		"deposed-leader": {Cluster{Nodes: 3}, "status"},
+		"figure-8":       {Cluster{Nodes: 3, Status: true}, "--backend virtual"},
+		"torn-tail":      {Cluster{Nodes: 3, Status: true}, "power-cut"},
+		"lossy-restarts": {Cluster{Nodes: 3}, ""},
+	} {
+		s, _ := Named(name)
+		c.cluster.Has = notDurable
+		if got := s.Unfit(c.cluster); !strings.Contains(got, c.needs) || (got == "") != (c.needs == "") {
+			t.Errorf("%s: got %q, want %q", name, got, c.needs)
+		}
+	}
+}
