@@ -32,9 +32,12 @@ func (c *incident) diagram() *sequence.Cluster {
 			note(sequence.Fault, e.To, e.heal, e.nodes...)
 		}
 	}
-	for _, r := range c.reigns {
-		if hasLeader(r) && !r.Item.Has(chain.Stay) && r.To > 0 {
-			note(sequence.Fault, r.To, r.Leader+" is cut off from the majority", r.Leader)
+	for _, round := range c.rounds() {
+		for i, r := range round.Reigns {
+			isLast := i == len(round.Reigns)-1 // the chain then connects all nodes
+			if hasLeader(r) && !r.Item.Has(chain.Stay) && !isLast {
+				note(sequence.Fault, r.To, r.Leader+" is cut off from the majority", r.Leader)
+			}
 		}
 	}
 	for _, op := range c.Run.Operations {
@@ -48,17 +51,22 @@ func (c *incident) diagram() *sequence.Cluster {
 	return scene.Diagram()
 }
 
+// rounds returns those of all chains.
+func (t *timeline) rounds() (all []chain.Round) {
+	for _, f := range t.Faults {
+		if f.Chain != nil {
+			all = append(all, f.Chain.Rounds...)
+		}
+	}
+	return all
+}
+
 // prelude returns when the situation at the start of the story arose: with the round of a chain, or with a recent election and its fault.
 func (c *incident) prelude() time.Duration {
 	from := c.window.From
-	for _, f := range c.Faults {
-		if f.Chain == nil {
-			continue
-		}
-		for _, round := range f.Chain.Rounds {
-			if n := len(round.Reigns); n > 0 && round.From <= from && from <= round.Reigns[n-1].To+sampleLag {
-				return round.From
-			}
+	for _, round := range c.rounds() {
+		if n := len(round.Reigns); n > 0 && round.From <= from && from <= round.Reigns[n-1].To+sampleLag {
+			return round.From
 		}
 	}
 
