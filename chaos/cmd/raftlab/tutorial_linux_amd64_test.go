@@ -61,33 +61,90 @@ func typeCommand(t *testing.T, dir, line string) (output string, code int) {
 	return string(said), shell.ProcessState.ExitCode()
 }
 
-func TestTheFirstTutorialFindsRepeatsAndMendsItsBug(t *testing.T) {
-	testenv.Long(t)
-	t.Parallel()
-
-	page, err := os.ReadFile("../../../harness/docs/tutorials/first-bug.md")
+// followTutorial types each command of a page after the prefix, and returns the exit codes. The output must have the parts of the page
+// that `lasting` matches.
+func followTutorial(t *testing.T, path, dir, prefix string, lasting *regexp.Regexp) (codes []int) {
+	t.Helper()
+	page, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)
 	}
-	dir := tutorialFolder(t)
 
-	var codes []int
 	for _, block := range consoleBlock.FindAllStringSubmatch(string(page), -1) {
 		for _, part := range strings.Split(block[1], "\n$ ")[1:] {
 			line, shown, _ := strings.Cut(part, "\n")
-			output, code := typeCommand(t, dir, line)
+			output, code := typeCommand(t, dir, prefix+line)
 			t.Logf("$ %s\n%s", line, output)
 			codes = append(codes, code)
 
-			for _, want := range lastingLine.FindAllString(shown, -1) {
+			for _, want := range lasting.FindAllString(shown, -1) {
 				if !strings.Contains(withoutFigures(output), withoutFigures(want)) {
 					t.Fatalf("the output lacks this line of the page:\n%s", want)
 				}
 			}
 		}
 	}
+	return codes
+}
 
+func TestTheFirstTutorialFindsRepeatsAndMendsItsBug(t *testing.T) {
+	testenv.Long(t)
+	t.Parallel()
+
+	codes := followTutorial(t, "../../../harness/docs/tutorials/first-bug.md", tutorialFolder(t), "", lastingLine)
 	if want := []int{chaos.ExitFail, 0, chaos.ExitFail, 0, chaos.ExitPass}; !slices.Equal(codes, want) {
 		t.Errorf("the hunt, the copy, the run, the fix and the second run exit with %v, want %v", codes, want)
+	}
+}
+
+// withoutEngine is the prefix of a command that finds no Docker.
+const withoutEngine = "env DOCKER_HOST=unix://no-engine "
+
+func copyOfRaftExample(t *testing.T) string {
+	t.Helper()
+	dir := filepath.Join(t.TempDir(), "store")
+	if err := os.CopyFS(dir, os.DirFS("../../../harness/examples/raft")); err != nil {
+		t.Fatal(err)
+	}
+	return dir
+}
+
+func TestTheRaftTutorialFindsAndFixesBothBugsWithoutDocker(t *testing.T) {
+	testenv.Long(t)
+	t.Parallel()
+
+	// The titles, the first causes and the verdicts do not depend on which node wins an election.
+	lasting := regexp.MustCompile(`(?m)^(Finding[^,\n]*|(likely|found|wrote) .*|PASS +no violation|FAIL )`)
+	codes := followTutorial(t, "../../../harness/docs/tutorials/raft.md", copyOfRaftExample(t), withoutEngine, lasting)
+
+	failures := slices.DeleteFunc(slices.Clone(codes), func(code int) bool { return code == 0 })
+	if !slices.Equal(failures, []int{chaos.ExitFail, chaos.ExitFail}) {
+		t.Errorf("the commands exit with %v, want that only the two hunts fail", codes)
+	}
+}
+
+func TestWithoutDockerInitFindsTheFunctionsOfAGoStoreInVirtualTime(t *testing.T) {
+	testenv.Long(t)
+	t.Parallel()
+
+	dir := copyOfRaftExample(t)
+	var output string
+	for _, line := range []string{
+		`sed -i '/^x-raftlab:/,$d' docker-compose.yml`,
+		`raftlab init --language go`,
+		`sed -i 's| /{key}| /kv/{key}|' raftlab-client.go`, // the default cas needs an ETag, which this store lacks
+		`echo '  rate: 20' >> docker-compose.yml`,
+		`raftlab init`,
+		`cat docker-compose.yml`,
+	} {
+		var code int
+		output, code = typeCommand(t, dir, withoutEngine+line)
+		if code != 0 {
+			t.Fatalf("%s: exit code %d:\n%s", line, code, output)
+		}
+	}
+
+	if !strings.Contains(output, "\n  functions: get,put,delete\n") {
+		t.Errorf("want all functions but cas in\n%s", output)
 	}
 }
