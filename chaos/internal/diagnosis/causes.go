@@ -46,6 +46,8 @@ var rules = []rule{
 	{of(NewLeaderRead), 0, 0, earlyRead},
 	{of(FollowerRead), 0, 0, followerRead},
 	{of(LeaderRead, FollowerRead), 0, 0, ackBeforeApply},
+	{of("", MissedWrite), missedOwnWrite, 0, ackBeforeApply},
+	{of("", MissedWrite), missedOwnWrite, 0, followerRead},
 	{of(DeposedWrite), 0, 0, ackByIndex},
 
 	{of(TwoVotes), restarted, 0, volatileVote},
@@ -68,9 +70,9 @@ var rules = []rule{
 	{of(Crashed), failedToStart, damagedFile, unsafeReplace},
 	{damage, lostPower, rejoinedWrong, noFsync},
 	{damage, lateRequest, 0, blindTruncation},
-	{damage, lateReply, sharedTerm, wrongMatchIndex},
 
 	{damage, alternation, sharedTerm, oldTermCommit},
+	{damage, lateReply, sharedTerm, wrongMatchIndex},
 	{damage, longerLog, sharedTerm, longestLog},
 	{damage, rejoinedWrong, sharedTerm, commitPastMatch},
 	{election, changedMembers, 0, wrongMajority},

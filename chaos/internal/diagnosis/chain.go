@@ -123,6 +123,12 @@ func (t *timeline) electionText(e harness.Election) string {
 		}
 
 		followers := humanize.List(fault.Except(r.Majority, []string{e.Node}))
+		endsRound := func(round chain.Round) bool {
+			return len(round.Reigns) > 0 && round.Reigns[len(round.Reigns)-1].To == r.To
+		}
+		if slices.ContainsFunc(t.rounds(), endsRound) {
+			return fmt.Sprintf("%s with %s; all are connected after %.3f s", text, followers, r.To.Seconds())
+		}
 		return fmt.Sprintf("%s with %s, and is cut off at %.3f s", text, followers, r.To.Seconds())
 	}
 	return text

@@ -44,6 +44,7 @@ const (
 	rejoinedWrong    // a deposed leader applied nothing on its own, but differs as a follower
 	tookSnapshot     // a node's snapshot jumped past its applied index, so it came from the leader
 	stateWentBack    // the applied index of a node fell without a restart
+	missedOwnWrite   // see timeline.missesOwnWrite
 	readsExpired     // the deposed leader later refused reads, although it still took itself for the leader
 	failedToStart    // the dead node never answered after a restart
 	endlessException // see incident.stuckAt
@@ -90,6 +91,7 @@ func (c *incident) clues() clue {
 	}
 	if m := c.missed; m != nil {
 		all |= readsExpired.given(c.refusedReadsAfter(m.wrong)) | ackedAlone.given(c.acknowledgedAlone(m.write))
+		all |= missedOwnWrite.given(c.missesOwnWrite(*m))
 	}
 	return all
 }

@@ -228,3 +228,15 @@ func TestEachCauseFitsIntoTheLinesOfAConsole(t *testing.T) {
 		}
 	}
 }
+
+func TestAnEarlyAcknowledgementIsNamedWithoutAStatus(t *testing.T) {
+	for reader, want := range map[string]bool{"n1": true, "n3": false} {
+		run := failover(put("n1", "b", 500), get(reader, "a", 510), get(reader, "b", 600))
+		run.Samples = nil
+
+		d := Explain(run, newTimeline(run).check(t.Context(), run.Operations)[0])
+		if slices.Contains(d.Causes, ackBeforeApply) != want {
+			t.Errorf("after reads at %s, got %q with %v", reader, d.Title, d.Causes)
+		}
+	}
+}

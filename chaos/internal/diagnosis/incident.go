@@ -112,6 +112,7 @@ func (c *incident) describeMiss(m miss) {
 	}
 	if c.Symptom == DeposedRead || c.Symptom == DeposedWrite {
 		c.beginAt(c.leaderAt(c.At).At - 1) // while the deposed leader was the latest
+		c.includeFirstLeader()
 	}
 }
 
@@ -342,10 +343,10 @@ func (c *incident) describeStall() {
 	}
 }
 
-// stuckAt returns an exception that nodes logged again and again, or as their last line.
+// stuckAt returns an exception that may have stalled the cluster.
 func (c *incident) stuckAt() (Exception, bool) {
 	for _, e := range c.Exceptions {
-		if !e.expected() && (e.Last || e.Count >= endlessMin) {
+		if e.MayStall() {
 			return e, true
 		}
 	}

@@ -65,6 +65,9 @@ var ofNetwork = regexp.MustCompile(`(?i)time(d )?out|connect|socket|broken ?pipe
 
 func (e Exception) expected() bool { return ofNetwork.MatchString(e.Line) }
 
+// MayStall reports whether nodes logged the exception again and again, or as their last line, and no network error explains it.
+func (e Exception) MayStall() bool { return !e.expected() && (e.Last || e.Count >= endlessMin) }
+
 var (
 	// thrown matches the name of an exception where a runtime prints it.
 	thrown = regexp.MustCompile(strings.Join([]string{

@@ -164,6 +164,15 @@ func (t *timeline) readAtLeader(m miss) bool {
 	return cameBack && ownWrite && t.ledThroughout(m.wrong) && !t.outdated(m.wrong) && !t.contested(m.wrong)
 }
 
+// missesOwnWrite reports whether a node missed a write that it had acknowledged, before any fault or change of the leader. Unlike
+// readAtLeader, it needs no roles, and no later read.
+func (t *timeline) missesOwnWrite(m miss) bool {
+	calm := len(t.events) == 0 || t.events[0].From > m.wrong.Return
+	oneTerm := t.before(m.proof).Term == t.after(m.wrong).Term
+
+	return wrote(m.proof) && isRead(m.wrong) && t.server(m.proof) == t.server(m.wrong) && calm && oneTerm
+}
+
 func (t *timeline) readAtFollower(m miss) bool {
 	back, cameBack := t.comeback(m)
 	follows := t.before(m.wrong).Role == "follower" && t.after(m.wrong).Role == "follower"

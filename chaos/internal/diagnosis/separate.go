@@ -201,12 +201,8 @@ func (s *separation) result() []Violation {
 
 	return slices.DeleteFunc(slices.Clone(s.named), func(v Violation) bool {
 		switch v.Symptom {
-		case DeposedRead: // a store that reads at any node also reads at this one
-			return s.has(FollowerRead)
-		case NewLeaderRead: // in damaged data, a later entry proves no earlier one
-			m, _ := s.missOf(v)
-			_, cameBack := s.comeback(m)
-			return s.has(FollowerRead) || s.has(LostWrite) && !cameBack
+		case DeposedRead, NewLeaderRead: // a store that reads at any node also reads at these
+			return s.has(FollowerRead) || s.has(LostWrite) && s.followsFromDamage(v)
 		case FollowerRead: // the follower may have asked the leader
 			return s.has(LeaderRead)
 		case Unordered:
@@ -214,4 +210,17 @@ func (s *separation) result() []Violation {
 		}
 		return v.Symptom.Vague() && precise
 	})
+}
+
+// followsFromDamage reports whether the bug that has lost a write can explain a stale read too. A deposed leader that has changed the members
+// may have a majority of its own. A new leader may lack the write for good, unless it has returned it later.
+func (t *timeline) followsFromDamage(v Violation) bool {
+	m, _ := t.missOf(v)
+	node := t.server(m.wrong)
+	if v.Symptom == DeposedRead {
+		return t.happened(changedMembers, node, t.leaderOf(t.before(m.wrong).Term).At, v.At)
+	}
+
+	back, cameBack := t.comeback(m)
+	return !cameBack || t.server(back) != node
 }

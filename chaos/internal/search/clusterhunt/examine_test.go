@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -132,6 +133,28 @@ func TestShrinkingFirstTriesToDropTheLastRestart(t *testing.T) {
 		if smaller < 0 || has(executed[smaller], fault.Crash) || !strings.HasSuffix(s.Summary.Findings[0].Heading(), want) {
 			t.Errorf("want a first try without the restart, and a title with %q; got %q after %v",
 				want, s.Summary.Findings[0].Heading(), executed)
+		}
+	}
+}
+
+func TestShrinkingReplacesAPowerCutIfACrashSuffices(t *testing.T) {
+	for crashSuffices, want := range map[bool]string{true: "", false: "durability"} {
+		var seen atomic.Bool
+		s, _, _ := hunted(t, func(run schedule.Schedule) (c verdict.Check) {
+			if has(run, fault.PowerCut) || crashSuffices && seen.Load() && has(run, fault.Crash) {
+				seen.Store(true)
+				c = verdict.Check{Name: "linearizable", Verdict: verdict.Fail}
+			}
+			return c
+		}, func(h *hunt.Hunt, subject *swarm.Subject, _ context.CancelFunc) {
+			subject.Virtual = true
+			subject.Only = []string{"power-cut", "crash"}
+			h.UntilFail = true
+			h.Parallel = 1
+		})
+
+		if len(s.Findings) != 1 || s.Findings[0].Promise != want {
+			t.Errorf("seed 1: want one finding that needs the promise %q:\n%s", want, s.Page())
 		}
 	}
 }

@@ -230,3 +230,20 @@ func TestTheExampleIsTheMildestVariant(t *testing.T) {
 		t.Errorf("the example is %+v", f.Example())
 	}
 }
+
+func TestDifferentReplicasCountForALossOnlyWithACommonCause(t *testing.T) {
+	for cause, want := range map[string][]string{"old-term-commit": {lost}, "wrong-snapshot": {ReplicasDiffer, lost}} {
+		var set Set[*run]
+		add(&set, symptoms(hash))
+		add(&set, symptoms(lost, hash))
+		set.Find(ReplicasDiffer).Example().traits.Causes = []string{cause}
+		loss := &set.Find(lost).Example().traits
+		loss.Causes = []string{"old-term-commit"}
+		loss.Symptoms = []string{lost, hash}
+
+		set.Merge()
+		if !slices.Equal(names(&set), want) {
+			t.Errorf("%s: the findings are %q, want %q", cause, names(&set), want)
+		}
+	}
+}

@@ -3,6 +3,7 @@ package findings
 import (
 	"slices"
 
+	"raftlab/chaos/internal/diagnosis"
 	"raftlab/chaos/internal/search/failure"
 	"raftlab/internal/sets"
 )
@@ -121,18 +122,33 @@ type Merged[V Variant] struct{ Removed, Into V }
 // Merge removes each variant for which another one stands. Of two that stand for each other, the better example stays.
 func (s *Set[V]) Merge() (merged []Merged[V]) {
 	for _, f := range slices.Clone(s.Findings) {
-		precise := s.explaining(f.Symptom)
 		for _, variant := range slices.Backward(f.Ranked()) {
-			if precise != nil {
+			if heir, found := s.heirOf(f, variant); found {
 				s.remove(f, variant)
-				merged = append(merged, Merged[V]{Removed: variant, Into: precise.Example()})
-			} else if covering, found := f.Covering(variant, variant.Traits()); found {
-				f.remove(variant)
-				merged = append(merged, Merged[V]{Removed: variant, Into: covering})
+				merged = append(merged, Merged[V]{Removed: variant, Into: heir})
 			}
 		}
 	}
 	return merged
+}
+
+// heirOf returns the variant that stands for one of f, in any finding.
+func (s *Set[V]) heirOf(f *Finding[V], variant V) (heir V, found bool) {
+	if precise := s.explaining(f.Symptom); precise != nil {
+		return precise.Example(), true
+	}
+
+	for _, loss := range s.Findings {
+		if f.Symptom != ReplicasDiffer || failure.Diagnosed(loss.Symptom) != diagnosis.LostWrite {
+			continue
+		}
+		for _, other := range loss.Ranked() {
+			if other.Traits().hasSameDamage(variant.Traits()) {
+				return other, true
+			}
+		}
+	}
+	return f.Covering(variant, variant.Traits())
 }
 
 func (f *Finding[V]) remove(variant V) {

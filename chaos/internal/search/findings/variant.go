@@ -3,6 +3,8 @@ package findings
 import (
 	"cmp"
 	"slices"
+
+	"raftlab/internal/sets"
 )
 
 // Variant is a failed run as the caller keeps it. Its traits may change between two calls of a Set.
@@ -20,6 +22,9 @@ type Traits struct {
 	Inexact bool // it comes from real time, although the hunt is in virtual time, whose runs repeat exactly
 	Shrunk  bool // shrinking has shown that it needs its faults
 	Harsh   bool // it has a fault that only some systems promise to survive
+
+	Symptoms []string // of its run
+	Causes   []string // the names of its likely causes, the likeliest first
 }
 
 // Status says how sure a hunt is that the system is to blame. A larger one is surer.
@@ -62,6 +67,15 @@ func (t Traits) standsFor(other Traits) bool {
 	harsher := t.Harsh && !other.Harsh
 
 	return t.decides(other) && t.Within(other.Conditions) && !lessExact && !harsher
+}
+
+// hasSameDamage reports whether a variant with a lost write stands for one in which only the replicas differ. It is chance whether a client
+// reads the damaged key.
+func (t Traits) hasSameDamage(other Traits) bool {
+	differsToo := len(sets.Intersect(t.Symptoms, replicaChecks)) > 0
+	sameCause := len(other.Causes) > 0 && slices.Contains(t.Causes, other.Causes[0])
+
+	return differsToo && sameCause && t.standsFor(other)
 }
 
 // decides reports whether the other variant cannot change the verdict any more. Until then, each long wait needs repetitions of its own.

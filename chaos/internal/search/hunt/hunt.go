@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"raftlab/chaos/internal/application"
+	"raftlab/chaos/internal/diagnosis"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/search/known"
 	"raftlab/chaos/internal/search/ledger"
@@ -175,6 +176,7 @@ func (s *State) RunFirst(ctx context.Context, load schedule.Load, guide applicat
 		return o, o.Err
 	case o.Interrupted && len(o.Symptoms) == 0:
 		return o, ErrNoFirstRun
+	case len(o.Symptoms) > 0 && o.Counts.OK > 0 && slices.ContainsFunc(o.Exceptions, diagnosis.Exception.MayStall): // a bug, and no wrong setup
 	case o.Verdict != verdict.Pass && len(o.Exceptions) > 0:
 		return o, fmt.Errorf("the system does not work without faults: it logged an exception at %s; %s; see %s", o.Exceptions[0], o.Reason, o.Dir)
 	case o.Verdict != verdict.Pass:

@@ -87,7 +87,14 @@ const LineMax = 200
 
 // Traits implements findings.Variant.
 func (f *Finding) Traits() findings.Traits {
+	var causes []string
+	for _, cause := range f.Diagnosis.Causes {
+		causes = append(causes, cause.Name)
+	}
+
 	return findings.Traits{
+		Symptoms:   f.Symptoms,
+		Causes:     causes,
 		Conditions: f.Conditions(),
 		Status:     f.Status(),
 		Excused:    f.Excuse != "",
