@@ -77,7 +77,7 @@ func repeatLostJob(t *testing.T, release string) {
 // A team commits the known.yml and the schedules of a hunt. A new release must not turn its CI red, nor its regression tests green.
 func TestTheFindingsOfThePreviousReleaseStayKnownAndFailAgain(t *testing.T) {
 	t.Parallel()
-	for variant, faults := range map[string]string{"dead-connection": "kill store", "ships-twice": "step-kill-sender worker"} {
+	for variant, faults := range map[string]string{"dead-connection": "kill store", "lost-job": "step-close worker"} {
 		t.Run(variant, func(t *testing.T) {
 			orders := copyOrders(t, previous)
 			system := []string{"--system", ".:" + variant, "--backend", "virtual", "--converge-within", "10s"}
