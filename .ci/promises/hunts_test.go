@@ -48,14 +48,15 @@ var jsonName = regexp.MustCompile("`json:\"(\\w+)")
 
 func huntFields(t *testing.T, release string) map[string]bool {
 	t.Helper()
-	dir := path(release, "source", "chaos", "internal", "search", "summary")
-	if _, err := os.Stat(dir); err != nil { // the releases up to de35cb05
-		dir = filepath.Join(filepath.Dir(dir), "hunt")
+	var files []string
+	for _, pkg := range []string{"hunt", "summary"} { // up to de35cb05, they were one package
+		found, err := filepath.Glob(path(release, "source", "chaos", "internal", "search", pkg, "*.go"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		files = append(files, found...)
 	}
-	files, err := filepath.Glob(filepath.Join(dir, "*.go"))
-	if err != nil {
-		t.Fatal(err)
-	}
+
 	names := map[string]bool{}
 	for _, file := range files {
 		if strings.HasSuffix(file, "_test.go") {
