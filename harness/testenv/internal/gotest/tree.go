@@ -5,10 +5,12 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"os/exec"
 	"path"
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -20,6 +22,7 @@ var moduleLine = regexp.MustCompile(`(?m)^module\s+(\S+)`)
 // A tree has the files of a clone. All names are relative to its root.
 type tree struct {
 	root, module string
+	outputs      []string
 	files        map[string]*file
 	below        map[string][]string // the files of each folder and of its subfolders
 }
@@ -43,11 +46,22 @@ func readTree(root string) (*tree, error) {
 	}
 
 	t := &tree{root: root, module: string(module[1]), files: map[string]*file{}, below: map[string][]string{}}
+	t.outputs = slices.Concat(outputs, ignoredByGit(root))
 	return t, fs.WalkDir(os.DirFS(root), ".", t.visit)
 }
 
+// ignoredByGit returns the files and folders that another clone would not have, such as the compiled programs of examples.
+func ignoredByGit(root string) []string {
+	list := exec.Command("git", "ls-files", "-z", "--others", "--ignored", "--exclude-standard", "--directory")
+	list.Dir = root
+	list.Env = append(list.Environ(), "GIT_DIR=.git") // a repository further up may ignore all of this source
+	listed, _ := list.Output()                        // without Git, all files count
+
+	return strings.Split(strings.ReplaceAll(string(listed), "/\x00", "\x00"), "\x00")
+}
+
 func (t *tree) visit(name string, entry fs.DirEntry, err error) error {
-	isOutput := slices.Contains(outputs, name) || path.Base(name) == "__pycache__"
+	isOutput := slices.Contains(t.outputs, name) || path.Base(name) == "__pycache__"
 	switch {
 	case err != nil: // no test can read this folder either
 		return nil
