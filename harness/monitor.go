@@ -121,7 +121,7 @@ type Monitor struct {
 	open    bool              // the last Leaderless interval has no end yet
 
 	reigns      map[uint64][]*reign // of each term, in the order of their first answers
-	led         map[string]bool     // nodes that led in their last status, even if requests have failed since
+	before      map[string]Status   // last status of each node, even if requests have failed since
 	ballots     map[string]ballot
 	termsMayLag bool      // see termLag
 	unlessLag   []Finding // violations if the terms turn out not to lag
@@ -155,7 +155,7 @@ func Watch(ctx context.Context, c Cluster, s System, config MonitorConfig) (*Mon
 		seen:  Observed{Last: map[string]Sample{}, Leaderless: []Interval{{From: config.Now()}}},
 		terms: map[string]uint64{}, hashes: map[uint64]hashAt{}, applied: map[uint64]bool{},
 		states: map[string]bool{}, claims: map[string]claim{}, hidden: map[string]bool{}, lives: map[string]life{},
-		series: map[string]series{}, reigns: map[uint64][]*reign{}, led: map[string]bool{}, ballots: map[string]ballot{},
+		series: map[string]series{}, reigns: map[uint64][]*reign{}, before: map[string]Status{}, ballots: map[string]ballot{},
 		inherited: map[uint64]uint64{}}
 	_, m.readApart = Capability[LeaderReporter](s)
 	m.termsMayLag = m.readApart
@@ -322,7 +322,7 @@ func (m *Monitor) take(node string, started time.Time, status Status, err error)
 		sample.Status = &status
 		m.noteTerm(now, node, status.Term)
 		m.distinguish(status)
-		m.noteCurrentTerms(status)
+		m.noteCurrentTerms(node, status)
 		m.noteCommitted(status)
 
 		m.judgeLeader(now, node, status)

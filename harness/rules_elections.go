@@ -23,6 +23,7 @@ type reign struct {
 	// carriedOver means that the node led another term in its answer before. A deposed leader may show its old role with the new
 	// term for as long as it persists this term.
 	carriedOver bool
+	newRole     bool // the answer before shows that the role cannot be that of an earlier term
 	certain     bool // the role and the term belong together
 }
 
@@ -34,11 +35,11 @@ func (m *Monitor) reignOf(node string, term uint64) *reign {
 	return m.reigns[term][i]
 }
 
-// noteCurrentTerms looks for proof that the nodes report Raft's currentTerm, which does not lag: a vote, or a candidate in a term that has
-// had no leader. Two leaders that a lag could have explained are then a violation.
-func (m *Monitor) noteCurrentTerms(status Status) {
-	hasHadLeader := func(e Election) bool { return e.Term >= status.Term }
-	campaigns := status.Role == "candidate" && len(m.seen.Elections) > 0 && !slices.ContainsFunc(m.seen.Elections, hasHadLeader)
+// noteCurrentTerms looks for proof that the nodes report Raft's currentTerm, which does not lag: a vote, or a candidate that has raised
+// its term. Two leaders that a lag could have explained are then a violation.
+func (m *Monitor) noteCurrentTerms(node string, status Status) {
+	before := m.seen.Last[node].Status
+	campaigns := status.Role == "candidate" && before != nil && before.Term < status.Term
 	if !campaigns && status.Vote == nil {
 		return
 	}
@@ -52,14 +53,20 @@ func (m *Monitor) noteCurrentTerms(status Status) {
 
 // judgeLeader checks Election Safety (§5.2).
 func (m *Monitor) judgeLeader(now time.Duration, node string, status Status) {
-	led := m.led[node]
-	m.led[node] = status.Role == "leader"
-	if !m.led[node] {
+	before := m.before[node]
+	m.before[node] = status
+	c, claimed := m.claims[node]
+
+	if status.Role != "leader" {
 		delete(m.claims, node)
+		if claimed && c.term == status.Term { // so the role in the answer before was not that of a later term
+			own := m.reignOf(node, c.term)
+			own.certain = own.certain || own.newRole
+			m.compareReigns(now, c.term, nil)
+		}
 		return
 	}
 
-	c, claimed := m.claims[node]
 	if !claimed || c.term != status.Term {
 		c = claim{status.Term, now}
 	}
@@ -71,7 +78,9 @@ func (m *Monitor) judgeLeader(now time.Duration, node string, status Status) {
 	}
 	own := m.reignOf(node, status.Term)
 	if own == nil {
-		own = &reign{node: node, carriedOver: led}
+		own = &reign{node: node, carriedOver: before.Role == "leader"}
+		termBeforeWasTaken := before.Term+1 == status.Term && len(m.reigns[before.Term]) > 0
+		own.newRole = !own.carriedOver && (before.Term == status.Term || termBeforeWasTaken)
 		m.reigns[status.Term] = append(m.reigns[status.Term], own)
 	}
 	own.answers++
@@ -80,10 +89,19 @@ func (m *Monitor) judgeLeader(now time.Duration, node string, status Status) {
 		own.vote = *status.Vote
 	}
 
-	certain := slices.DeleteFunc(slices.Clone(m.reigns[status.Term]), func(r *reign) bool { return !r.certain })
+	var lasting *reign
+	if outlastsLag {
+		lasting = own
+	}
+	m.compareReigns(now, status.Term, lasting)
+}
+
+// compareReigns reports a second leader of a term. The reign `lasting` is too long for a term that lags, or nil.
+func (m *Monitor) compareReigns(now time.Duration, term uint64, lasting *reign) {
+	certain := slices.DeleteFunc(slices.Clone(m.reigns[term]), func(r *reign) bool { return !r.certain })
 	for _, second := range certain[min(1, len(certain)):] {
-		f := Finding{At: now, Rule: OneLeaderPerTerm}.saying("%s and %s both lead in term %d", certain[0].node, second.node, status.Term)
-		if !m.termsMayLag || second == own && outlastsLag {
+		f := Finding{At: now, Rule: OneLeaderPerTerm}.saying("%s and %s both lead in term %d", certain[0].node, second.node, term)
+		if !m.termsMayLag || second == lasting {
 			m.find(f)
 		} else {
 			m.unlessLag = withFinding(m.unlessLag, f)

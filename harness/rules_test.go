@@ -115,12 +115,14 @@ func TestTwoBriefLeadersOfATermAreAViolationUnlessTheStatusCanExplainThem(t *tes
 	const both = "n1 and n2 both lead in term 2"
 	first, second, candidate := says("n1", 2, "leader", 2), says("n2", 2, "leader", 2), says("n3", 1, "candidate", 3)
 	scripts{
-		"a candidate before":          {[]answers{first, candidate, second}, both},
-		"a candidate afterwards":      {[]answers{first, second, candidate}, both},
-		"votes":                       {[]answers{first.voting("n1"), second.voting("n2")}, both},
-		"a term that lags":            {[]answers{first, says("n2", 3, "candidate", 2), says("n2", 20, "leader", 2), says("n1", 40, "leader", 2)}, ""},
-		"an old term with a new role": {[]answers{first, candidate, says("n2", 1, "leader", 2), says("n2", 9, "leader", 3)}, ""},
-		"an old role with a new term": {[]answers{first, candidate, says("n1", 5, "leader", 3), says("n2", 40, "leader", 3)}, ""},
+		"a candidate before":            {[]answers{first, candidate, second}, both},
+		"a candidate afterwards":        {[]answers{first, second, candidate}, both},
+		"one answer between two others": {[]answers{first, candidate, says("n2", 1, "candidate", 2), says("n2", 1, "leader", 2), says("n2", 1, "follower", 2)}, both},
+		"deposed at once":               {[]answers{first, candidate, says("n2", 1, "candidate", 1), says("n2", 1, "leader", 2), says("n2", 1, "follower", 2)}, ""},
+		"votes":                         {[]answers{first.voting("n1"), second.voting("n2")}, both},
+		"a term that lags":              {[]answers{first, says("n2", 1, "follower", 2), says("n2", 3, "candidate", 2), says("n2", 20, "leader", 2), says("n1", 40, "leader", 2)}, ""},
+		"an old term with a new role":   {[]answers{first, candidate, says("n2", 1, "leader", 2), says("n2", 9, "leader", 3)}, ""},
+		"an old role with a new term":   {[]answers{first, candidate, says("n1", 5, "leader", 3), says("n2", 40, "leader", 3)}, ""},
 	}.check(t)
 }
 
