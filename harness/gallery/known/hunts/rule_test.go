@@ -85,7 +85,8 @@ func TestEachVariantCanBeAHitAndHasItsOwnTime(t *testing.T) {
 func TestTheTableTellsAMissFromARowThatWasNotHunted(t *testing.T) {
 	r := results{Hunts: []hunt{{System: "a", Seed: fixedSeeds[0], Hits: map[string]int{"x": 3}}, {System: "a", Seed: fixedSeeds[1]}}}
 	table := r.table([]bug{{name: "x", system: "a"}, {name: "y", system: "a"}, {name: "z", system: "b"}})
-	for _, want := range []string{"1 of the 2 bugs", "Missed: y.", "Not hunted: z.", "| a | **3 s** | missed | not hunted |"} {
+	for _, want := range []string{"1 of the 2 bugs", "[y]() | a | missed | missed |", "[z]() | b | not hunted |",
+		"| a | **3 s** | missed | not hunted |"} {
 		if !strings.Contains(table, want) {
 			t.Errorf("the table lacks %q:\n%s", want, table)
 		}

@@ -53,29 +53,23 @@ func (h hunt) found(b bug) bool {
 }
 
 func (r results) table(all []bug) string {
-	var rows, missed, unhunted []string
+	var found, missed, unhunted []string
 	for _, b := range all {
 		hunted := slices.ContainsFunc(r.Hunts, func(h hunt) bool { return h.System == b.system })
 		switch {
 		case r.found(b):
-			rows = append(rows, r.row(b))
+			found = append(found, r.row(b))
 		case hunted:
-			missed = append(missed, b.name)
+			missed = append(missed, r.row(b))
 		default:
-			unhunted = append(unhunted, b.name)
+			unhunted = append(unhunted, r.row(b))
 		}
 	}
 
-	text := fmt.Sprintf("At the commit %s, with %s of CPU time each, hunts found **%d of the %d bugs** whose releases were hunted.\n\n",
-		r.Commit, r.CPU, len(rows), len(rows)+len(missed))
-	text += "| bug | release | seed 1 | seed 2 | seed 3 |\n|---|---|---|---|---|\n" + strings.Join(rows, "")
-	if len(missed) > 0 {
-		text += "\nMissed: " + strings.Join(missed, ", ") + ".\n"
-	}
-	if len(unhunted) > 0 {
-		text += "\nNot hunted: " + strings.Join(unhunted, ", ") + ".\n"
-	}
-	return text
+	text := fmt.Sprintf("With %s of CPU time each, hunts found **%d of the %d bugs** whose releases were hunted.\n\n",
+		r.CPU, len(found), len(found)+len(missed))
+	text += "| bug | release | seed 1 | seed 2 | seed 3 |\n|---|---|---|---|---|\n"
+	return text + strings.Join(slices.Concat(found, missed, unhunted), "")
 }
 
 func (r results) row(b bug) string {
@@ -97,19 +91,22 @@ func (h *hunt) cell(b bug) string {
 	return fmt.Sprintf("**%d s**", seconds)
 }
 
-// heading begins the last section of README.md.
-const heading = "\n## Results\n\n"
+// The table is the last section of a page of the manual.
+const (
+	manualPage = "../../docs/background/trials.md"
+	heading    = "\n### CPU time until the first run that shows the bug\n\n"
+)
 
 func (r results) write(all []bug) error {
 	text, err := json.MarshalIndent(r, "", "\t")
 	if err != nil {
 		return err
 	}
-	page, err := os.ReadFile("README.md")
+	page, err := os.ReadFile(manualPage)
 	if err != nil {
 		return err
 	}
 	before, _, _ := strings.Cut(string(page), heading)
 	return errors.Join(os.WriteFile("results.json", append(text, '\n'), 0o644),
-		os.WriteFile("README.md", []byte(before+heading+r.table(all)), 0o644))
+		os.WriteFile(manualPage, []byte(before+heading+r.table(all)), 0o644))
 }

@@ -1,3 +1,0 @@
-FROM scratch
-COPY bin/app /
-ENTRYPOINT ["/app"]
