@@ -58,7 +58,7 @@ jobs:
       - run: sh -e "$RUNNER_TEMP/lab/install.sh"
       - name: Kill each service, and reset each connection
         run: raftlab hunt "$PROJECT" --backend "$BACKEND" --until first-pass --for 20m
-      - name: Check that mended bugs stay mended
+      - name: Check that fixed bugs stay fixed
         if: ${{ !cancelled() }}
         run: |
           if [ -d "$PROJECT/findings" ]; then

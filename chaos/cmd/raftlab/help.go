@@ -28,8 +28,8 @@ var commandGroups = []struct{ title, names string }{
 
 const toolsTitle = "Tools"
 
-const rootAbout = `raftlab starts a private copy of your compose project, kills and pauses its services, cuts their connections, and checks
-that everything works again. In a replicated system, it also checks each answer against the consistency guarantee.`
+const rootAbout = `Chaos testing for your compose project: raftlab starts a private copy, injects kills, pauses and network partitions, and checks
+that everything works again. In a replicated system, it also checks the answers for linearizability, or for a weaker guarantee.`
 
 const rootExamples = `  raftlab hunt .                  # search for bugs in the compose project here
   raftlab init                    # for a cluster: write its client first

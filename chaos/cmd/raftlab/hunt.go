@@ -76,7 +76,8 @@ situation arose. After the list, half of the time repeats the scenarios with new
 loads that fit. The hunt repeats and shrinks each run that fails. A flag such as --clients or --workload fixes this value for all runs.
 
 The hunt of an application goes through a list of faults, and tries what fails alone in a fresh copy. A PASS needs the first pass: a kill of
-each service and a reset of each connection. It ends when the list is done, or after ten minutes, and continues after the hunts in --out.
+each service and a reset of each connection, unless you exclude them.
+It ends when the list is done, or after ten minutes, and continues after the hunts in --out.
 
 In the end, or after an interrupt, a hunt writes summary.md, junit.xml and known.yml: what it found and how to repeat it, what it tried, and
 what it could not try. The exit code is 1 if there is a finding.

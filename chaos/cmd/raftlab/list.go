@@ -15,6 +15,7 @@ import (
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/launch"
 	"raftlab/chaos/internal/scenarios"
+	"raftlab/chaos/internal/search/swarm"
 	"raftlab/chaos/mutants"
 	"raftlab/chaos/schedule"
 	"raftlab/harness/suggest"
@@ -46,6 +47,11 @@ func catalogs() ([]catalog, error) {
 		faults = append(faults, []string{string(f.Kind), f.Does, parameters(f)})
 	}
 
+	hunted := [][]string{{"FAULT", "WHERE", "WHAT HAPPENS IN THE HUNT OF AN APPLICATION"}}
+	for _, f := range swarm.ListedFaults {
+		hunted = append(hunted, []string{f.Name, f.Where, f.What})
+	}
+
 	workloads := [][]string{{"WORKLOAD", "WHAT CLIENTS DO", "FUNCTIONS"}}
 	for _, name := range launch.WorkloadNames() {
 		w, _ := workload.Find(name) // the name is known
@@ -67,6 +73,7 @@ func catalogs() ([]catalog, error) {
 		{"scenarios", "raftlab run NAME", timed},
 		{"raft", "the scenarios with which the hunt of a cluster begins: raftlab run NAME", listed},
 		{"faults", "raftlab run --faults NAME,NAME", faults},
+		{"application", "the faults in the hunt of an application: raftlab hunt --faults NAME,NAME", hunted},
 		{"workloads", "raftlab run --workload NAME", workloads},
 		{"systems", "raftlab run --system NAME, or your own system: raftlab init", systems},
 		{"mutants", "planted bugs of raftd: raftlab run --mutant NAME", planted},

@@ -416,6 +416,7 @@ func TestListDescribesTheNamesThatAreGiven(t *testing.T) {
 		"partition-leader":  {"isolate the leader from the other nodes", "kill-leader"},
 		"delay":             {"largest random change of each delay", "loses some packets"},
 		"scenarios queue":   {"enqueue and dequeue", "loses some packets"},
+		"mute long-cut":     {"all packets are dropped", "SIGKILL"},
 		"--all":             {"stale reads", "no such text"},
 		"workloads":         {"add to counters", "loses some packets"},
 		"faults local-read": {"loses some packets", "enqueue"},

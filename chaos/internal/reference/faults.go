@@ -2,6 +2,7 @@ package reference
 
 import (
 	"cmp"
+	_ "embed"
 	"fmt"
 	"strings"
 
@@ -20,6 +21,11 @@ A hunt uses these names in its results, in known findings, and in these two flag
 A *server* is a service to which another service connects.
 `
 
+// details describes the faults of an application that need more than a row.
+//
+//go:embed details.md
+var details string
+
 const typesIntroduction = `
 ## Types of faults
 
@@ -36,7 +42,7 @@ func faultsPage() string {
 		page.WriteString(row(code(f.Name), f.Where, f.What))
 	}
 
-	page.WriteString(typesIntroduction)
+	page.WriteString("\n" + details + typesIntroduction)
 	for _, f := range fault.Types() {
 		fmt.Fprintf(&page, "\n### %s\n\n`%[1]s` %s.\n", f.Kind, escapes.Replace(f.Does))
 		if len(f.Params) > 0 {
