@@ -89,8 +89,10 @@ func (m *Monitor) judgeLeader(now time.Duration, node string, status Status) {
 		own.vote = *status.Vote
 	}
 
+	// A leader that is cut off before its first commit keeps a lagging term for as long as it leads.
+	mayHaveCommitted := len(m.applied) == 0 || status.Applied > before.Applied && before.Applied > 0
 	var lasting *reign
-	if outlastsLag {
+	if outlastsLag && mayHaveCommitted {
 		lasting = own
 	}
 	m.compareReigns(now, status.Term, lasting)

@@ -119,6 +119,8 @@ func TestTwoBriefLeadersOfATermAreAViolationUnlessTheStatusCanExplainThem(t *tes
 		"a candidate afterwards":        {[]answers{first, second, candidate}, both},
 		"one answer between two others": {[]answers{first, candidate, says("n2", 1, "candidate", 2), says("n2", 1, "leader", 2), says("n2", 1, "follower", 2)}, both},
 		"deposed at once":               {[]answers{first, candidate, says("n2", 1, "candidate", 1), says("n2", 1, "leader", 2), says("n2", 1, "follower", 2)}, ""},
+		"cut off before a commit":       {[]answers{first, says("n2", 50, "leader", 2).at(5, 0, 0)}, ""},
+		"commits in the old term":       {[]answers{first, says("n2", 50, "leader", 2).at(5, 0, 0), second.at(6, 0, 0)}, both},
 		"votes":                         {[]answers{first.voting("n1"), second.voting("n2")}, both},
 		"a term that lags":              {[]answers{first, says("n2", 1, "follower", 2), says("n2", 3, "candidate", 2), says("n2", 20, "leader", 2), says("n1", 40, "leader", 2)}, ""},
 		"an old term with a new role":   {[]answers{first, candidate, says("n2", 1, "leader", 2), says("n2", 9, "leader", 3)}, ""},

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/chain"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/harness"
 	"raftlab/internal/models"
@@ -99,7 +100,7 @@ func explains(f fault.Record, found harness.Finding) bool {
 	impact := kind.Type().Impact
 
 	// The process of a node that has left may drop its state, and join as a new member.
-	leaves := kind == fault.Leave || impact.Members == fault.Leaves
+	leaves := kind == fault.Leave || impact.Members == fault.Leaves || removes(f.Chain, found.Node)
 	if found.Rule != harness.VotePersistent {
 		return leaves && lastedUntil(found.At-rejoinWithin)
 	}
@@ -108,4 +109,23 @@ func explains(f fault.Record, found harness.Finding) bool {
 	delaysWrites := slices.Contains([]fault.Kind{fault.DiskHang, fault.DiskSlow, fault.DiskError, fault.DiskFull, fault.DiskFilled, fault.Failpoint}, kind)
 	mayRestoreBackup := kind == fault.Command
 	return (leaves || losesFiles || delaysWrites || mayRestoreBackup) && lastedUntil(found.Since)
+}
+
+// removes reports whether a leader of a chain was asked to remove the node.
+func removes(c *chain.Record, node string) bool {
+	if c == nil {
+		return false
+	}
+
+	isRemoval := func(e chain.Event) bool {
+		return e.Peer == node && slices.Contains([]chain.Word{chain.Remove, chain.RemoveEarly, chain.Shrink}, e.What)
+	}
+	for _, round := range c.Rounds {
+		for _, reign := range round.Reigns {
+			if slices.ContainsFunc(reign.Events, isRemoval) {
+				return true
+			}
+		}
+	}
+	return false
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/chain"
 	"raftlab/harness"
 )
 
@@ -64,6 +65,17 @@ func TestAForgottenVoteFailsUnlessAFaultHasKeptItFromTheDisk(t *testing.T) {
 		r.Faults = []fault.Record{{Fault: fault.Fault{Kind: kind}, Nodes: []string{"n1"}, From: time.Second, HealedAt: 2 * time.Second}}
 		if c := verdictOf(Judge(t.Context(), r), string(harness.VotePersistent)); c.Verdict != want {
 			t.Errorf("after %s: got %+v, want %s", kind, c, want)
+		}
+	}
+}
+
+func TestAChainExplainsALowerTermOnlyAtANodeThatItHasRemoved(t *testing.T) {
+	reign := chain.Reign{Events: []chain.Event{{What: chain.Shrink, Node: "n1", Peer: "n2"}}}
+	f := fault.Record{Fault: fault.Fault{Kind: fault.Chain}, Nodes: []string{"n1", "n2"}}
+	f.Chain = &chain.Record{Rounds: []chain.Round{{Reigns: []chain.Reign{reign}}}}
+	for node, want := range map[string]bool{"n1": false, "n2": true} {
+		if got := explains(f, harness.Finding{Rule: harness.TermMonotonic, Node: node}); got != want {
+			t.Errorf("%s: got %v, want %v", node, got, want)
 		}
 	}
 }
