@@ -170,7 +170,7 @@ func (l *list) skipHopeless(tried *row, o *hunt.Outcome) {
 	record := o.Faults[0].Chain
 	l.elects = l.elects || record.Election > 0 || tried.reached
 	lacksLeader := func(round chain.Round) bool {
-		return slices.ContainsFunc(round.Reigns, func(reign chain.Reign) bool { return reign.Leader == "" })
+		return len(round.Reigns) == 0 || slices.ContainsFunc(round.Reigns, func(reign chain.Reign) bool { return reign.Leader == "" })
 	}
 	if l.elects || !slices.ContainsFunc(record.Rounds, lacksLeader) {
 		return
@@ -182,7 +182,7 @@ func (l *list) skipHopeless(tried *row, o *hunt.Outcome) {
 			continue
 		}
 		r.skipped = true
-		r.evidence = cmp.Or(r.evidence, "not run, because a bare majority elected no leader in "+tried.Name)
+		r.evidence = cmp.Or(r.evidence, "not run, because the lab saw no election in "+tried.Name)
 		l.ledger.Add(&ledger.Try{Plan: l.ledger.Begin([]ledger.Waiting{waiting}), Results: []ledger.Result{{Outcome: ledger.Excused}}})
 	}
 }

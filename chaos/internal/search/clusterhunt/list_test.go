@@ -196,19 +196,21 @@ func TestAMissingShardIsUnknown(t *testing.T) {
 }
 
 func TestASystemWithoutElectionsWaitsForThemOnlyOnce(t *testing.T) {
-	chains := 0
-	s, _, _ := hunted(t, healthy, withList, func(h *hunt.Hunt, _ *swarm.Subject, _ context.CancelFunc) {
-		h.Execute = func(ctx context.Context, file, out string, within time.Duration) (verdict.Result, error) {
-			r, err := system(healthy).execute(ctx, file, out, within)
-			if has(scheduleIn(t, out), fault.Chain) {
-				chains++
-				r.Faults[0].Evidence.Outcome = fault.Unmet
-				r.Faults[0].Chain = &chain.Record{Rounds: []chain.Round{{Reigns: []chain.Reign{{Leader: "n1"}, {}}}}}
+	for _, reigns := range [][]chain.Reign{{{Leader: "n1"}, {}}, nil} { // no second leader, or not even a first
+		chains := 0
+		s, _, _ := hunted(t, healthy, withList, func(h *hunt.Hunt, _ *swarm.Subject, _ context.CancelFunc) {
+			h.Execute = func(ctx context.Context, file, out string, within time.Duration) (verdict.Result, error) {
+				r, err := system(healthy).execute(ctx, file, out, within)
+				if has(scheduleIn(t, out), fault.Chain) {
+					chains++
+					r.Faults[0].Evidence.Outcome = fault.Unmet
+					r.Faults[0].Chain = &chain.Record{Rounds: []chain.Round{{Reigns: reigns}}}
+				}
+				return r, err
 			}
-			return r, err
+		})
+		if s.Verdict != verdict.Pass || chains != 1 || statusesOf(s)[figure8] != ledger.NotReached {
+			t.Errorf("seed 1, after %d chains:\n%s", chains, s.Page())
 		}
-	})
-	if s.Verdict != verdict.Pass || chains != 1 || statusesOf(s)[figure8] != ledger.NotReached {
-		t.Errorf("seed 1, after %d chains:\n%s", chains, s.Page())
 	}
 }
