@@ -48,6 +48,7 @@ type Chain struct {
 	clients        clients
 	killed, paused []string
 	removals       []*removal
+	readmitted     []string // they may still apply their removal, and end
 
 	// The state of one round.
 	late     []lateMessage
@@ -129,7 +130,10 @@ func (c *Chain) catchUp(ctx context.Context) (leader string) {
 		c.awaitService(ctx) // a new commit decides the fate of all older changes
 		c.readmit(ctx)
 	}
-	return c.awaitService(ctx)
+
+	leader = c.awaitService(ctx)
+	c.readmitted = nil
+	return leader
 }
 
 // reunite undoes all that separates the nodes.

@@ -93,6 +93,23 @@ func (c *Chain) elect(ctx context.Context) bool {
 	return true
 }
 
+// requireNewTerm is for a status that shows a new term only after a commit. A leader that returns can then look as if it was elected.
+func (c *Chain) requireNewTerm(ctx context.Context) {
+	r := c.reign()
+	former := c.previous()
+	if r.Term > former.Term || former.Item.Has(Stay) {
+		return
+	}
+
+	if status := c.status(ctx, r.Leader); status.Role == "leader" {
+		r.Term = status.Term
+	}
+	if r.Term <= former.Term {
+		c.miss("%s reported term %d, after %s had reported term %d", r.Leader, r.Term, former.Leader, former.Term)
+	}
+	c.measureElection()
+}
+
 // measureElection uses only the first election of a round, or a longer one. In the others, a node has often begun its campaign before.
 func (c *Chain) measureElection() {
 	r := c.reign()
@@ -229,7 +246,7 @@ func (c *Chain) electUndisturbed(ctx context.Context, e *election) {
 	// After a real partition, TCP may wait longer than this. A store with other services may leave its elections to them.
 	connected := c.gate != nil && allAnswered && len(e.seen) == len(r.Majority) && len(harness.Services(c.Cluster)) == 0
 	holdsElections := c.record.Election > 0 || len(e.candidates(r.Majority)) > 0
-	if connected && holdsElections && ctx.Err() == nil {
+	if connected && holdsElections && e.seen.allVote() && ctx.Err() == nil {
 		stall.To = c.now()
 		c.record.Stall = &stall
 	}

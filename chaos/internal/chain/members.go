@@ -2,7 +2,6 @@ package chain
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"sync/atomic"
@@ -71,8 +70,13 @@ func (c *Chain) remove(ctx context.Context, word Word, node string) {
 	if c.gate == nil { // the command may start a program in a container
 		arrival = statusMax
 	}
-	if await(ctx, arrival, r.ended) && errors.Is(*r.result.Load(), harness.ErrUnsupported) {
-		c.fail(*r.result.Load())
+	if !await(ctx, arrival, r.ended) {
+		return
+	}
+
+	// The leader has no reason to refuse the first change of a round, so the command itself may be wrong.
+	if err := *r.result.Load(); err != nil && word == Remove && len(c.removals) == 1 {
+		c.miss("%s refused to remove %s: %v", c.reign().Leader, r.node, err)
 	}
 }
 
@@ -108,6 +112,7 @@ func (c *Chain) readmit(ctx context.Context) {
 			c.fail(fmt.Errorf("add %s again: %w", r.node, err))
 			return
 		}
+		c.readmitted = append(c.readmitted, r.node)
 	}
 	c.removals = nil
 }

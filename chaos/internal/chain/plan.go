@@ -28,6 +28,7 @@ const (
 	Split  Word = "split"
 	Back   Word = "back"
 	Rival  Word = "rival"
+	Read   Word = "read"
 	Stay   Word = "stay"
 	Narrow Word = "narrow"
 
@@ -87,6 +88,7 @@ var Additions = []Meaning{
 	{Split, Messages, "the election begins with two candidates in one term"},
 	{Back, 0, "the round counts only if this leader was cut off during the last item"},
 	{Rival, Messages, "the round counts only if a node that returns asks for votes in the term of the last leader"},
+	{Read, 0, "the round counts only if a client reads at the deposed leader, after this one has acknowledged a write"},
 	{Stay, 0, "the next item has the same majority"},
 	{Narrow, Messages, "one voter hears nothing from the new leader, and joins the other nodes"},
 	{Pile, 0, "clients write to the leader after it is cut off, and wait long for the answers"},
@@ -195,7 +197,7 @@ func (p Plan) Needs(some Need) bool {
 	return false
 }
 
-// Smaller returns the plans that lack the last item, or one addition. Back and Rival stay, because they change nothing that the nodes see.
+// Smaller returns the plans that lack the last item, or one addition. Back, Rival and Read stay, because they change nothing that the nodes see.
 func (p Plan) Smaller() (smaller []Plan) {
 	if len(p) > 2 {
 		smaller = append(smaller, p[:len(p)-1])
@@ -203,7 +205,7 @@ func (p Plan) Smaller() (smaller []Plan) {
 
 	for n, item := range p {
 		for w := 1; w < len(item); w++ {
-			if item[w] == Back || item[w] == Rival {
+			if item[w:w+1].Has(Back, Rival, Read) {
 				continue
 			}
 			without := slices.Clone(p)

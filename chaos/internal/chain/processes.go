@@ -3,6 +3,7 @@ package chain
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"raftlab/harness"
 	"raftlab/internal/sets"
@@ -11,7 +12,12 @@ import (
 // requireRunning ends the chain if a node has ended by itself. A restart would hide this from the checks.
 func (c *Chain) requireRunning(ctx context.Context, nodes []string) bool {
 	for _, node := range without(without(nodes, c.killed...), c.removed()...) {
-		if c.ended(ctx, node) {
+		switch {
+		case !c.ended(ctx, node):
+		case slices.Contains(c.readmitted, node):
+			c.killed = append(c.killed, node)
+			c.start(ctx, []string{node})
+		default:
 			c.fail(fmt.Errorf("%s has ended by itself", node))
 		}
 	}

@@ -50,9 +50,6 @@ type Event struct {
 	Count int           `json:"count,omitempty"` // of the writes of Pile
 }
 
-// Read is no word of a plan. Its Event says that a client has read at a deposed leader, after the next one had acknowledged a write.
-const Read Word = "read"
-
 var sentences = map[Word]string{
 	Vote:         "{peer}'s reply to a vote request reached {node} late",
 	Split:        "{node} and {peer} were candidates in one term",

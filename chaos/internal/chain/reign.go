@@ -33,6 +33,7 @@ func (c *Chain) runReign(ctx context.Context, item Item, majority []string) (nex
 
 	c.begin(ctx)
 	wrote := c.lead(ctx)
+	c.requireNewTerm(ctx)
 	c.stopAtDisk(ctx)
 	c.delayReplies(ctx)
 
@@ -107,14 +108,15 @@ func (c *Chain) lead(ctx context.Context) (wrote bool) {
 	c.connect(ctx, r.Majority)
 	c.awaitAnswers(ctx, early)
 
-	blocked := r.Item.Has(Narrow, LateRequest, LateSnapshot) // a correct store may commit nothing
-	if r.Item.Has(Narrow, LateSnapshot) {
+	blocked := r.Item.Has(Narrow, LateSnapshot) // a correct store may commit nothing
+	if blocked {
 		wrote = c.writeAll(ctx, r.Leader, 1)
 	} else {
 		wrote = poll(ctx, c.elections(2), func() bool { return c.serves(ctx, r.Leader) })
 	}
 	if wrote {
 		wrote = c.serve(ctx)
+		blocked = blocked || r.Item.Has(LateRequest)
 	}
 
 	if !wrote && !blocked {
@@ -227,6 +229,8 @@ func (c *Chain) testFormerLeader(ctx context.Context, wrote bool) {
 	}
 	if reads.sent() {
 		c.note(Event{What: Read, Node: former.Leader})
+	} else if r.Item.Has(Read) {
+		c.miss("no client read at a deposed leader; the workload must be able to read what it has written")
 	}
 
 	resumed := c.resume(ctx)

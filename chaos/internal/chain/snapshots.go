@@ -96,11 +96,12 @@ func (c *Chain) awaitSnapshotRequest(ctx context.Context) {
 	c.start(ctx, r.Shared)
 }
 
-// requireInstalls checks that the large message was a snapshot. Many leaders keep old entries, and send these instead.
+// requireInstalls takes the large message for a snapshot if its receiver now has the one of the leader.
+// Many leaders keep old entries, and send these instead.
 func (c *Chain) requireInstalls(ctx context.Context) {
 	for _, node := range c.Nodes {
-		if c.installs[node] > 0 && c.status(ctx, node).Snapshot < c.installs[node] {
-			c.miss("%s caught up without a snapshot; let the store keep fewer entries behind its snapshot", node)
+		if c.installs[node] > 0 && c.status(ctx, node).Snapshot != c.installs[node] {
+			c.miss("%s caught up without the snapshot of the leader; let the store keep fewer entries behind its snapshot", node)
 		}
 	}
 }

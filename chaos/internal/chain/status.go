@@ -4,6 +4,7 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"raftlab/harness"
@@ -66,6 +67,16 @@ func (s statuses) leader(group []string) string {
 		return ""
 	}
 	return leader
+}
+
+// allVote is false if a node has a role such as learner or witness, with which a majority of the nodes may be unable to elect.
+func (s statuses) allVote() bool {
+	for _, status := range s {
+		if status.Role != "leader" && status.Role != "follower" && !strings.Contains(status.Role, "candidate") {
+			return false
+		}
+	}
+	return true
 }
 
 // agree reports whether all nodes have applied the same entries, as far as they tell.

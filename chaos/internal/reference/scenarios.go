@@ -34,6 +34,7 @@ const chainsIntroduction = `
 A scenario that is reached can still miss its bug. In figure-8, the old leader gets at most 13 writes. If it sends all of them in one message
 with an entry of its new term, a wrong commit does no harm. Test with a smaller batch. A late request is overtaken only in a store with several
 connections to a peer, and a late reply does nothing if its receiver has given up the call.
+The lab infers that a snapshot was installed from a large message and from the index in the status, so a batch of entries can deceive it.
 
 ## Write your own plan
 

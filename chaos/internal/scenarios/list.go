@@ -37,13 +37,13 @@ var list = []Scenario{
 
 	{Name: "deposed-leader", Subject: "reads", Source: paper + "§8",
 		Does: "clients read at a leader that is cut off, after the next leader has acknowledged a write",
-		plan: "write,write,write", rounds: 2},
+		plan: "write,write+read,write", rounds: 2},
 	{Name: "new-leader-read", Subject: "reads", Source: thesis + "§6.4",
 		Does: "clients read at a new leader before its first commit, while its follower is far behind",
-		plan: "serve,serve,write", rounds: 2, exact: true},
+		plan: "serve,serve+read,write", rounds: 2, exact: true},
 	{Name: "paused-leader", Subject: "reads", Source: thesis + "§6.4.1",
 		Does: "a paused leader continues with reads waiting, after the next leader has acknowledged a write",
-		plan: "write+pause,write", rounds: 2},
+		plan: "write+pause,write+read", rounds: 2},
 
 	{Name: "reused-index", Subject: "replication", Source: paper + "§5.3, Figure 7",
 		Does: "clients wait for entries at a leader that is cut off, and the next leaders use the same indexes",
@@ -65,7 +65,7 @@ var list = []Scenario{
 		plan: "write+late-request,write+late-request,write", rounds: 2},
 	{Name: "late-replies", Subject: "replication", Source: thesis + "§6.4",
 		Does: "replies reach a deposed leader after the next one has acknowledged a write, and clients read there",
-		plan: "write+late-reply,write+late-reply,write", rounds: 2},
+		plan: "write+late-reply,write+late-reply,write+read", rounds: 2},
 
 	{Name: "power-loss", Subject: "storage", Source: thesis + "§3.8",
 		Does: "the one node that two majorities share loses power while it stores entries",
