@@ -128,10 +128,9 @@ func (c *chained) Verify(i *Injection, f *Findings) {
 // readmit adds a node unless the leader lists it. Other nodes may have a configuration that was overwritten, or may be no members.
 func readmit(ctx context.Context, i *Injection, node string) error {
 	system, _ := harness.Capability[harness.Administrator](i.System)
-	removed := &Injection{Record: Record{Nodes: []string{node}}, Cluster: i.Cluster}
 
 	return repeat(ctx, func(ctx context.Context, _ int) error {
-		if err := startEnded(ctx, removed); err != nil { // some stores end a node that was removed
+		if err := startIfEnded(ctx, i.Cluster, node); err != nil { // some stores end a node that was removed
 			return err
 		}
 

@@ -71,7 +71,7 @@ func (c *Chain) elect(ctx context.Context) bool {
 	// After a removal, the group may be no majority any more.
 	mayFail := len(c.removals) > 0
 	limit := c.electionMax() / 2
-	if mayFail {
+	if mayFail || len(c.late) > 0 { // a late message may block the only connection between two nodes
 		limit = min(limit, c.elections(4))
 	}
 
@@ -140,7 +140,7 @@ func (c *Chain) electStepwise(ctx context.Context, e *election, limit time.Durat
 	wantsSplit := r.Item.Has(Split)
 	if wantsSplit {
 		// Nodes with pre-vote begin no term alone. They do so together when they get each other's requests at once.
-		poll(ctx, c.elections(2), func() bool { return c.findLeader(ctx, e) || len(e.candidates(r.Majority)) > 1 })
+		poll(ctx, c.elections(1), func() bool { return c.findLeader(ctx, e) || len(e.candidates(r.Majority)) > 1 })
 	}
 
 	wantsRival := r.Item.Has(Rival)

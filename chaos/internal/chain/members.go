@@ -34,13 +34,13 @@ func (c *Chain) removed() (nodes []string) {
 	return nodes
 }
 
-// askToRemove starts the command at the leader. If the node does not suit, it takes one that is cut off. The result is nil if none is left.
-func (c *Chain) askToRemove(ctx context.Context, node string) *removal {
+// askToRemove starts the command at the leader. It prefers a node that is cut off, and still a member. The result is nil if no node leads.
+func (c *Chain) askToRemove(ctx context.Context) *removal {
 	leader := c.reign().Leader
-	choices := append([]string{node}, without(c.Nodes, c.reign().Majority...)...)
-	choices = without(choices, "", leader)
+	shared := c.reign().Shared
+	choices := append(without(without(c.Nodes, c.reign().Majority...), shared...), shared...)
 	choices = slices.Concat(without(choices, c.removed()...), choices)
-	if len(choices) == 0 || c.status(ctx, leader).Role != "leader" {
+	if c.status(ctx, leader).Role != "leader" {
 		c.miss("%s no longer led when it was to remove a node", leader)
 		return nil
 	}
@@ -59,8 +59,8 @@ func (c *Chain) askToRemove(ctx context.Context, node string) *removal {
 }
 
 // remove waits only until the command has reached the leader. A correct one may refuse it.
-func (c *Chain) remove(ctx context.Context, word Word, node string) {
-	r := c.askToRemove(ctx, node)
+func (c *Chain) remove(ctx context.Context, word Word) {
+	r := c.askToRemove(ctx)
 	if r == nil {
 		return
 	}
@@ -82,7 +82,7 @@ func (c *Chain) remove(ctx context.Context, word Word, node string) {
 
 // shrink waits until the change is committed.
 func (c *Chain) shrink(ctx context.Context) {
-	r := c.askToRemove(ctx, "")
+	r := c.askToRemove(ctx)
 	if r == nil || !await(ctx, answerMax, r.ended) {
 		return
 	}

@@ -68,7 +68,7 @@ func (c *Chain) begin(ctx context.Context) {
 		c.narrow(ctx)
 	}
 	if r.Item.Has(RemoveEarly) {
-		c.remove(ctx, RemoveEarly, c.previous().Leader)
+		c.remove(ctx, RemoveEarly)
 	}
 	if r.Item.Has(LateSnapshot, Interrupt) {
 		c.awaitSnapshotRequest(ctx)
@@ -95,7 +95,11 @@ func (c *Chain) lead(ctx context.Context) (wrote bool) {
 	switch r.Item[0] {
 	case Vote, Elected:
 		return false
+	case Probe:
+		c.leadForMessages(ctx, 2)
+		return false
 	case Append:
+		c.write(ctx, r.Leader, 1+c.Random.IntN(2))
 		c.leadForMessages(ctx, 1+c.Random.IntN(4))
 		return false
 	case Commit:
@@ -168,7 +172,6 @@ func (c *Chain) writeLast(ctx context.Context) bool {
 
 func (c *Chain) leadForMessages(ctx context.Context, rounds int) {
 	r := c.reign()
-	c.write(ctx, r.Leader, 1+c.Random.IntN(2))
 	sleep.For(ctx, reaction)
 	for range rounds {
 		await(ctx, c.elections(1), func() bool { return c.pass(ctx, within(r.Majority)) })
@@ -259,10 +262,10 @@ func (c *Chain) cutOff(ctx context.Context, leaving []string) {
 		c.pile(ctx)
 	}
 	if r.Item.Has(Remove, RemoveTwo) {
-		c.remove(ctx, Remove, r.Shared[0])
+		c.remove(ctx, Remove)
 	}
 	if r.Item.Has(RemoveTwo) {
-		c.remove(ctx, Remove, "")
+		c.remove(ctx, Remove)
 	}
 
 	if r.Item.Has(Kill) {

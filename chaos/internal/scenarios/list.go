@@ -98,7 +98,12 @@ var list = []Scenario{
 		plan: "elected,write+split,write", rounds: 3},
 	{Name: "reelected-leader", Subject: "replication", Source: paper + "§5.1",
 		Does: "replies from a leader's earlier term reach it when it is elected again",
-		plan: "write+stale-reply+pile,elected,commit+back,write", rounds: 3},
+		plan: "write+stale-reply+pile,elected,commit+back,write", rounds: 2, load: manyClients,
+		// The replies are for entries that the leader has lost in the meantime.
+		sequel: "elected+pile,elected,probe+back+stale-reply,commit,commit,elected+pile,write"},
+	{Name: "truncation-restart", Subject: "storage", Source: paper + "§5.3",
+		Does: "a former leader replaces its conflicting entries, restarts, and must then carry the next majority",
+		plan: "write+pile,write,write+restart,write", rounds: 2},
 	{Name: "late-snapshot", Subject: "snapshots", Source: paper + "§7, Figure 13",
 		Does: "a snapshot reaches a follower after newer entries, or in the next term",
 		plan: "snapshot,write+late-snapshot,write", rounds: 1, load: largeState},

@@ -21,6 +21,7 @@ type Scenario struct {
 
 	plan   string
 	rounds int    // more if the situation depends on who wins an election
+	sequel string // a second plan, which not each store can follow; it needs nothing that the first does not
 	exact  bool   // the plan runs anywhere, but its situation needs the moment before a leader's first message
 	lines  string // a schedule of other faults, in place of a plan
 	load   schedule.Load
@@ -130,7 +131,11 @@ func (s Scenario) Schedule(seed uint64, c Cluster) schedule.Schedule {
 		if !c.Virtual {
 			rounds = min(rounds, roundsInRealTime)
 		}
-		lines = fmt.Sprintf("at 100ms chain all plan=%s rounds=%d for 100ms\nend 500ms", s.plan, rounds)
+		lines = fmt.Sprintf("at 100ms chain all plan=%s rounds=%d for 100ms\n", s.plan, rounds)
+		if s.sequel != "" {
+			lines += fmt.Sprintf("at 200ms chain all plan=%s rounds=%d for 100ms\n", s.sequel, rounds)
+		}
+		lines += "end 500ms"
 	}
 
 	run, err := schedule.ParseSchedule(strings.NewReader(lines))
@@ -148,6 +153,9 @@ func Reached(faults []fault.Record) (evidence string, reached bool) {
 		return "no fault was injected", false
 	}
 
+	if faults[0].Fault.Kind == fault.Chain { // without its sequel
+		faults = faults[:1]
+	}
 	for _, f := range faults {
 		if f.Evidence.Outcome != fault.Verified {
 			return f.Evidence.Says, false
