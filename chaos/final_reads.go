@@ -40,9 +40,10 @@ type finalOperations struct {
 	before   int                             // number of nodes that executed such operations during the warm-up; set when the first node is complete
 	always   int                             // like `before`, but without the nodes that also refused several operations
 	refused  bool                            // a node refused such operations during the warm-up; set when the first node is complete
-	alone    bool                            // the whole load shows that one node at a time executes them; set when the first node is complete
 	refusals map[string][]string             // by node: the errors of the latest attempts that it has refused in a row
 	late     bool                            // firstSuccessMax has passed since the first node was complete
+
+	servedTogether, refusedInLoad bool // see harness.Load.Serving; set when the first node is complete
 }
 
 const firstSuccessMax = 5 * time.Second
@@ -73,7 +74,7 @@ func (f *finalOperations) Final(node string) (linearizability.Operation, bool) {
 		f.before = before
 		f.always = before - both
 		f.refused = refused > 0
-		f.alone = f.load.OneNodeServes(kind)
+		f.servedTogether, f.refusedInLoad = f.load.Serving(kind)
 
 		time.AfterFunc(min(firstSuccessMax, f.bound/2), func() {
 			f.mu.Lock()
@@ -94,8 +95,8 @@ func (f *finalOperations) suffices() bool {
 	return asInWarmUp || f.onlyLeaderServes()
 }
 
-// onlyLeaderServes reports whether each node that is not complete refuses as a follower does. Either the load has shown that one node
-// serves at a time, or the node says that it is not the leader, and the warm-up has not shown that followers serve.
+// onlyLeaderServes reports whether each node that is not complete refuses as a follower does. Either nodes have refused during the load
+// too, or the node says that it is not the leader. If several nodes have served at the same time, a follower that refuses may be stuck.
 func (f *finalOperations) onlyLeaderServes() bool {
 	for _, node := range fault.Except(f.nodes, f.complete) {
 		errs := f.refusals[node]
@@ -104,13 +105,13 @@ func (f *finalOperations) onlyLeaderServes() bool {
 		}
 
 		saysSo := refusal.ByFollower(errs[len(errs)-1])
-		shownByLoad := f.alone && (saysSo || f.oneAtATime())
+		shownByLoad := f.refusedInLoad && (saysSo || f.oneAtATime())
 		shownByError := saysSo && f.oneAtATime()
 		if !shownByLoad && !shownByError {
 			return false
 		}
 	}
-	return len(f.complete) > 0
+	return len(f.complete) > 0 && !f.servedTogether
 }
 
 // refusalRecorder tells finalOperations of each attempt. A generator observes only the last attempt of an operation.

@@ -47,6 +47,7 @@ func TestAfterAShortWarmUpOnlyFollowersThatNeverServeNeedNoFinalReads(t *testing
 		{"nothing shows it", nil, "n1", "status 503", 0, Unknown},
 		{"their disks are broken", nil, "n1", "open log: read-only file system", 0, Unknown},
 		{"they have served before", []string{"n1 n2 n3", "n1"}, "n1", "status 503", 0, Unknown},
+		{"they have served before, and now say that they do not lead", []string{"n1 n2 n3"}, "n1", "not the leader", 0, Unknown},
 		{"they hang", []string{"n1", "n2"}, "n1", "timeout", operationMax * 4 / 5, Unknown},
 		{"only one of them refuses", []string{"n1 n2 n3"}, "n1 n2", "read-only", 0, Fail},
 		{"there is no leader", []string{"n1"}, "", "read-only", 0, Fail},

@@ -46,21 +46,28 @@ type answers struct {
 
 // servers observes, over all phases, whether several nodes execute one kind of operation at the same time.
 type servers struct {
-	last    string          // the node of the latest success
-	serving map[string]bool // nodes whose latest operation succeeded
-	// together counts how often a node has succeeded before and after another node, without a failure in between.
+	last     string                   // the node of the latest success
+	servedAt map[string]time.Duration // by node: when its latest operation returned, if that succeeded
+	// together counts how often a node has succeeded just before and after another node, without a failure in between.
 	together int
 }
 
+// togetherWithin is too short for a node to lose the lead and win it back, with the usual election timeouts of 150 ms or more. Clients that
+// follow the leader see no failure in between.
+const togetherWithin = 300 * time.Millisecond
+
 func (s *servers) add(op linearizability.Operation) {
-	succeeded := op.Outcome == linearizability.OK
-	if succeeded && s.serving[op.Node] && s.last != op.Node {
+	if op.Outcome != linearizability.OK {
+		delete(s.servedAt, op.Node)
+		return
+	}
+
+	before, served := s.servedAt[op.Node]
+	if served && s.last != op.Node && op.Return-before < togetherWithin {
 		s.together++
 	}
-	if succeeded {
-		s.last = op.Node
-	}
-	s.serving[op.Node] = succeeded
+	s.last = op.Node
+	s.servedAt[op.Node] = op.Return
 }
 
 // tally counts operations by phase. tally is safe for concurrent use.
@@ -115,7 +122,7 @@ func (t *tally) add(op linearizability.Operation) {
 		t.servers = map[linearizability.Kind]*servers{}
 	}
 	if t.servers[op.Kind] == nil {
-		t.servers[op.Kind] = &servers{serving: map[string]bool{}}
+		t.servers[op.Kind] = &servers{servedAt: map[string]time.Duration{}}
 	}
 	t.servers[op.Kind].add(op)
 	if op.Error != "" {
@@ -162,7 +169,7 @@ func (t *tally) answers(phase string, kind linearizability.Kind) (executed, refu
 // togetherMin is the value of servers.together that shows that several nodes serve. Quick changes of the leader can cause a lower one.
 const togetherMin = 3
 
-func (t *tally) oneNodeServes(kind linearizability.Kind) bool {
+func (t *tally) serving(kind linearizability.Kind) (together, refused bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 
@@ -172,7 +179,8 @@ func (t *tally) oneNodeServes(kind linearizability.Kind) bool {
 			refusals += node.refused
 		}
 	}
-	return refusals >= refusalsMin && t.servers[kind].together < togetherMin
+	s := t.servers[kind]
+	return s != nil && s.together >= togetherMin, refusals >= refusalsMin
 }
 
 func (t *tally) counts() (c Counts) {

@@ -39,3 +39,18 @@ func TestOnlySeveralRefusalsWithoutASuccessShowThatANodeRefusesReads(t *testing.
 		}
 	}
 }
+
+func TestLeadersThatTakeTurnsDoNotServeTogether(t *testing.T) {
+	for turn, want := range map[time.Duration]bool{10 * time.Millisecond: true, 400 * time.Millisecond: false} {
+		counts := tally{timeout: time.Second}
+		for i := range 20 {
+			counts.add(linearizability.Operation{Kind: linearizability.Get, Node: []string{"n1", "n2"}[i%2], Return: time.Duration(i) * turn,
+				Result: linearizability.Result{Outcome: linearizability.OK}})
+		}
+
+		together, _ := counts.serving(linearizability.Get)
+		if together != want {
+			t.Errorf("two nodes serve in turns of %v: together is %t, want %t", turn, together, want)
+		}
+	}
+}

@@ -140,8 +140,11 @@ func (l *Load) Answers(phase string, kind linearizability.Kind) (executed, refus
 	return l.tally.answers(phase, kind)
 }
 
-// OneNodeServes reports whether, in the whole load, one node at a time has executed a kind of operation while other nodes refused it.
-func (l *Load) OneNodeServes(kind linearizability.Kind) bool { return l.tally.oneNodeServes(kind) }
+// Serving reports for the whole load whether several nodes have executed a kind of operation at the same time, and whether nodes have
+// refused it several times while another node executed it.
+func (l *Load) Serving(kind linearizability.Kind) (together, refused bool) {
+	return l.tally.serving(kind)
+}
 
 // Started reports whether every client has completed an operation.
 func (l *Load) Started() bool {
