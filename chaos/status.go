@@ -26,7 +26,11 @@ func (p *run) awaitStatus(ctx context.Context) error {
 
 	statuses := map[string]harness.Status{}
 	why := ""
+	served, servedAt := 0, time.Now()
 	p.awaitCondition(limited, func() bool {
+		if now := p.load.Counts().Total.OK; now > served {
+			served, servedAt = now, time.Now()
+		}
 		for node, s := range p.monitor.Observed().Last {
 			if s.Status != nil {
 				statuses[node] = *s.Status
@@ -36,7 +40,10 @@ func (p *run) awaitStatus(ctx context.Context) error {
 		return why == ""
 	})
 
-	if why == "" || ctx.Err() != nil {
+	// If nodes have stopped answering both the lab and their clients, the adapter is not to blame, and the checks judge the stall.
+	seen := p.monitor.Observed()
+	hangs := served > 0 && time.Since(servedAt) > limit/2 && seen.Samples > seen.Failed && len(statuses) < len(p.Cluster.Nodes())
+	if why == "" || hangs || ctx.Err() != nil {
 		return nil
 	}
 	return fmt.Errorf("%s (%s)", why, p.lastStatuses())

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -87,4 +88,35 @@ func TestAFaultIsNotNamedAfterALeaderThatIsNotKnown(t *testing.T) {
 	if err := active.activate(fault.View{Members: five, LeaderHidden: true}, &f.Injection); err != nil || f.Name() != "crash "+f.Nodes[0] {
 		t.Errorf("the fault at %v is called %q, with the error %v", f.Nodes, f.Name(), err)
 	}
+}
+
+// hangingStore reports its status only once.
+type hangingStore struct {
+	store
+	first *atomic.Bool
+}
+
+func (s hangingStore) Inspect(context.Context, string) (harness.Status, error) {
+	if s.first.CompareAndSwap(false, true) {
+		return harness.Status{Role: "leader", Term: 1}, nil
+	}
+	return harness.Status{}, context.DeadlineExceeded
+}
+
+func TestAStoreThatHangsDuringTheWarmUpIsJudged(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		hangsAt := time.Now().Add(3 * time.Second)
+		answer := func() linearizability.Outcome {
+			if time.Now().After(hangsAt) {
+				return linearizability.Failed
+			}
+			return linearizability.OK
+		}
+
+		system := hangingStore{store{answer: answer}, new(atomic.Bool)}
+		result, _ := Test{System: system, Cluster: newSlowCluster(0, 0), Schedule: crashOfN1(t), Out: t.TempDir()}.Run(t.Context())
+		if result.Verdict == Environment || result.Verdict == Pass {
+			t.Errorf("got %s: %s", result.Verdict, result.Reason)
+		}
+	})
 }

@@ -26,7 +26,7 @@ func of(symptoms ...Symptom) []Symptom { return symptoms }
 
 var (
 	// damage is how a committed entry that is gone or replaced can show.
-	damage = of(LostWrite, MissedWrite, Diverged, LostEntry)
+	damage = of(LostWrite, MissedWrite, Conflict, Diverged, LostEntry)
 	// election adds the symptoms of a term with two leaders.
 	election = slices.Concat(damage, of(TwoLeaders, TwoVotes))
 	// storage adds a node that cannot use its files.

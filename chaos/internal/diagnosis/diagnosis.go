@@ -48,7 +48,8 @@ const (
 	FollowerRead  Symptom = "stale-read-at-follower"
 	DeposedWrite  Symptom = "lost-write-at-deposed-leader"
 	LostWrite     Symptom = Symptom(linearizability.LostWrite)
-	MissedWrite   Symptom = "missed-write" // the record does not show whether the read was stale or the write is lost
+	MissedWrite   Symptom = "missed-write"       // the record does not show whether the read was stale or the write is lost
+	Conflict      Symptom = "conflicting-writes" // no stale read explains it, but the record shows no single lost write
 	Unordered     Symptom = Symptom(linearizability.Unordered)
 )
 
@@ -72,8 +73,13 @@ func (s Symptom) Independent() bool {
 // Loses reports whether a write is gone for good.
 func (s Symptom) Loses() bool { return s == LostWrite || s == DeposedWrite }
 
-// Vague reports whether the bug behind any other symptom of a history can cause this one too.
-func (s Symptom) Vague() bool { return s == MissedWrite || s == Unordered }
+// Vague reports whether the symptom says too little to tell bugs apart.
+func (s Symptom) Vague() bool { return s == MissedWrite || s == Unordered || s == Conflict }
+
+// Explains reports whether the bug behind a precise symptom of a history can cause a vague one too.
+func (s Symptom) Explains(vague Symptom) bool {
+	return s != "" && !s.Vague() && vague.Vague() && (vague != Conflict || s.Loses())
+}
 
 // Violation is one thing that went wrong.
 type Violation struct {

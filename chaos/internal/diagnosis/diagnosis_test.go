@@ -36,6 +36,12 @@ func final(value string) operation {
 	return op
 }
 
+func refused(expect string, op operation) operation {
+	op.Kind = linearizability.CAS
+	op.Expect = expect
+	return op
+}
+
 func until(reply time.Duration, op operation) operation {
 	op.Return = reply * ms
 	return op
@@ -111,6 +117,8 @@ func TestEachBugOfAHistoryHasItsOwnSymptom(t *testing.T) {
 
 		"and reuses an index":          {besideStaleRead(until(4050, put("n1", "c", 3500)), final("b")), of(DeposedRead, DeposedWrite)},
 		"and a long wait hides that":   {besideStaleRead(until(4050, put("n1", "c", 2400)), final("b")), of(DeposedRead, DeposedWrite)},
+		"and a cas misses a write":     {besideStaleRead(refused("b", put("n2", "c", 4500))), of(DeposedRead, Conflict)},
+		"and a follower may only lag":  {besideStaleRead(until(4050, put("n1", "c", 3500)), get("n3", "b", 4060)), of(DeposedRead)},
 		"and forwards a write":         {besideStaleRead(until(4050, put("n1", "c", 2400)), final("c")), of(DeposedRead)},
 		"and a later write is lost":    {besideStaleRead(put("n2", "c", 4500), final("b")), of(DeposedRead, LostWrite)},
 		"and a value is invented":      {besideStaleRead(get("n2", "x", 4500)), of(Symptom(linearizability.NeverWritten), DeposedRead)},

@@ -289,8 +289,10 @@ func (r Run) LastAnswer(node string) (at time.Duration) {
 // failedRestart returns the restart before which the dead node has answered for the last time.
 func (c *incident) failedRestart() (event, bool) {
 	answered := c.LastAnswer(c.Exit.Node)
+	_, unanswered := c.samplesAround(c.Exit.Node, answered)
+
 	for _, e := range c.events {
-		ranUntilThen := e.overlaps(answered, answered+time.Second)
+		ranUntilThen := e.overlaps(answered, answered+time.Second) && (len(unanswered) == 0 || unanswered[0].At+sampleLag >= e.From)
 		if e.clues.has(restarted) && slices.Contains(e.nodes, c.Exit.Node) && ranUntilThen {
 			return e, true
 		}

@@ -100,8 +100,15 @@ func (t *timeline) readAtDeposedLeader(m miss) bool {
 	return !splitBrain
 }
 
+// writeAtDeposedLeader needs a reply that cannot be stale, because the successor may have committed the write.
 func (t *timeline) writeAtDeposedLeader(m miss) bool {
-	return t.voidWrite(m.wrong) || t.voidWrite(m.write) && !t.outdated(m.wrong) && t.before(m.wrong).Term <= t.after(m.write).Term
+	if t.voidWrite(m.wrong) {
+		return true
+	}
+
+	inSuccessorsTerm := !t.outdated(m.wrong) && t.before(m.wrong).Term <= t.after(m.write).Term
+	current := !isRead(m.wrong) || t.ledThroughout(m.wrong) && !t.precedesWrites(m.wrong)
+	return t.voidWrite(m.write) && inSuccessorsTerm && (current || t.lost(m))
 }
 
 // voidWrite reports whether a leader took a write, and acknowledged it as it learned of its successor, and no client ever saw the value.

@@ -32,7 +32,7 @@ var signatures = []signature{
 	{DeposedWrite, (*timeline).writeAtDeposedLeader, func(t *timeline, op operation) bool { return !isRead(op) && t.outdated(op) }},
 	{NewLeaderRead, (*timeline).readAtNewLeader, func(t *timeline, op operation) bool { return isRead(op) && t.precedesWrites(op) }},
 	{LostWrite, (*timeline).lost, func(*timeline, operation) bool { return false }},
-	{LeaderRead, (*timeline).readAtLeader, func(_ *timeline, op operation) bool { return isRead(op) }},
+	{LeaderRead, (*timeline).readAtLeader, anyRead},
 	{FollowerRead, (*timeline).readAtFollower, func(t *timeline, op operation) bool { return isRead(op) && !t.ledThroughout(op) }},
 }
 
@@ -63,6 +63,7 @@ func Separate(ctx context.Context, run Run, report linearizability.Report) []Vio
 	}
 
 	s.findVoidWrite(ctx)
+	s.findConflict(ctx, t.violationsOf(report))
 	return s.result()
 }
 
@@ -98,6 +99,22 @@ func (s *separation) findVoidWrite(ctx context.Context) {
 		}
 	}
 }
+
+// findConflict checks the failed keys without any read that may be stale, so that a store which allows such reads hides nothing behind them.
+func (s *separation) findConflict(ctx context.Context, failed []Violation) {
+	beyondReads := func(v Violation) bool { return v.Symptom.Loses() || !v.Symptom.Independent() && !v.Symptom.Vague() }
+	if slices.ContainsFunc(s.named, beyondReads) {
+		return
+	}
+
+	clear(s.aside)
+	s.setAside(failed, anyRead)
+	for _, v := range s.check(ctx, s.rest(failed)) {
+		s.name(v, Conflict)
+	}
+}
+
+func anyRead(_ *timeline, op operation) bool { return isRead(op) }
 
 func (t *timeline) check(ctx context.Context, ops []operation) []Violation {
 	return t.violationsOf(linearizability.Check(ctx, ops, linearizability.Options{MemoryBytes: roundBytes}))
@@ -149,7 +166,7 @@ func (s *separation) recognize(open []Violation) bool {
 			}
 
 			s.name(v, sign.symptom)
-			s.setAside(open, sign)
+			s.setAside(open, sign.explains)
 			return true
 		}
 	}
@@ -157,9 +174,9 @@ func (s *separation) recognize(open []Violation) bool {
 }
 
 // setAside keeps the final reads, because they show what is lost.
-func (s *separation) setAside(open []Violation, sign signature) {
+func (s *separation) setAside(open []Violation, explains func(*timeline, operation) bool) {
 	for _, op := range s.rest(open) {
-		if succeeded(op) && op.Phase != harness.FinalReads && sign.explains(s.timeline, op) {
+		if succeeded(op) && op.Phase != harness.FinalReads && explains(s.timeline, op) {
 			s.aside[op.ID] = true
 		}
 	}
@@ -208,7 +225,7 @@ func (s *separation) result() []Violation {
 		case Unordered:
 			return len(s.named) > 1
 		}
-		return v.Symptom.Vague() && precise
+		return v.Symptom == MissedWrite && (precise || s.has(Conflict))
 	})
 }
 

@@ -57,12 +57,12 @@ func Diagnosed(name string) diagnosis.Symptom {
 func (s Symptom) Diagnosed() diagnosis.Symptom { return Diagnosed(s.Name()) }
 
 // Accepts reports whether a team that knows one symptom has accepted another. "linearizable: stale-read" stands for each kind of stale
-// read. Any known bug of a history may be behind a vague symptom.
+// read. A known bug also stands for the vague symptoms that it explains.
 func Accepts(known, name string) bool {
 	kind := Diagnosed(name)
 	isStaleRead := Diagnosed(known) == diagnosis.Symptom(linearizability.StaleRead) && kind.Independent() && !kind.Loses()
 
-	return known == name || isStaleRead || kind.Vague() && Diagnosed(known) != ""
+	return known == name || isStaleRead || Diagnosed(known).Explains(kind)
 }
 
 // Coincides reports whether two runs have shown their symptoms at the same moment, and with the same operations.

@@ -68,8 +68,7 @@ func (s *Set[V]) explaining(symptom string) *Finding[V] {
 	}
 
 	for _, f := range s.Findings {
-		kind := failure.Diagnosed(f.Symptom)
-		if kind != "" && !kind.Vague() || f.Symptom == ReplicasDiffer {
+		if failure.Diagnosed(f.Symptom).Explains(failure.Diagnosed(symptom)) || f.Symptom == ReplicasDiffer {
 			return f
 		}
 	}
