@@ -83,13 +83,14 @@ type Catalog struct {
 
 // Request is what one execution of a load does without faults.
 type Request struct {
-	Name    string        `json:"name,omitempty"`    // as in Step
-	Steps   []Listed      `json:"steps"`             // empty if it has not succeeded twice by itself
-	Varying int           `json:"varying,omitempty"` // messages that are no steps, because only one execution has sent them
-	Took    time.Duration `json:"took_ns"`           // the longest execution
-	Pause   time.Duration `json:"pause_ns"`          // the longest time between two of its messages
-	Stored  []Stored      `json:"stored,omitempty"`
-	Lines   []Line        `json:"lines,omitempty"` // of one execution
+	Name     string        `json:"name,omitempty"`    // as in Step
+	Steps    []Listed      `json:"steps"`             // empty if it has not succeeded twice by itself
+	Varying  int           `json:"varying,omitempty"` // messages that are no steps, because only one execution has sent them
+	Took     time.Duration `json:"took_ns"`           // the longest execution
+	Pause    time.Duration `json:"pause_ns"`          // the longest time between two of its messages
+	Stored   []Stored      `json:"stored,omitempty"`
+	Untraced []Kind        `json:"untraced,omitempty"` // the writes among its steps that never have its id
+	Lines    []Line        `json:"lines,omitempty"`    // of one execution
 }
 
 // Stored counts a write that a server confirms in each execution of a request.

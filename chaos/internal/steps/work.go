@@ -1,6 +1,7 @@
 package steps
 
 import (
+	"fmt"
 	"regexp"
 	"slices"
 	"strings"
@@ -30,8 +31,10 @@ var (
 	removalVerbs = strings.Fields(`LPOP RPOP LMPOP BLPOP BRPOP BLMPOP SPOP ZPOPMIN ZPOPMAX ZMPOP BZPOPMIN BZPOPMAX BZMPOP LREM ZREM XACK XDEL
 		basic.deliver basic.get basic.ack pop dequeue remove ack`)
 
-	// bookkeeping matches the tables, keys and routes that applications commonly write with best effort, or once for each attempt.
-	bookkeeping = regexp.MustCompile(`(?i)audit|cache|session|statistic|metric|analytic|telemetry|attempt|heartbeat|ratelimit|` +
+	// bookkeeping matches the tables, keys and routes that applications commonly write with best effort, or once for each attempt. ORMs join
+	// words without a gap, so those count anywhere that are no part of other words, as audit is of auditorium.
+	bookkeeping = regexp.MustCompile(`(?i)cache|statistic|analytic|telemetry|attempt|heartbeat|ratelimit|` +
+		`audit(s|ing|log|trail|entr|event|record|$|[^a-z])|(^|[^a-z]|user)(session|metric)|(?-i:Session|Metric|Audit[A-Z])|` +
 		`(^|[^a-z])(logs?|logging|stats?|history|traces?|tracking|(page)?views?|visits?|hits|tries|retries|locks?|rate|progress)($|[^a-z])`)
 )
 
@@ -73,6 +76,12 @@ func (r Request) IsWorker(service string) bool {
 
 // PurposeOf returns the purpose of a write in this request.
 func (r Request) PurposeOf(write Kind) Purpose {
+	purpose, _ := r.classify(write)
+	return purpose
+}
+
+// classify also says why a write is no effect.
+func (r Request) classify(write Kind) (_ Purpose, why string) {
 	verb := write.Verb()
 	byWorker := r.IsWorker(write.Sender)
 
@@ -86,17 +95,19 @@ func (r Request) PurposeOf(write Kind) Purpose {
 
 	switch {
 	case !byWorker && slices.ContainsFunc(r.Steps, goesOn) && !slices.Contains(queueVerbs, verb):
-		return Aside
+		return Aside, "its receiver passes it on"
+	case verb == "SELECT":
+		return Aside, "its function may only read"
 	case slices.Contains(removalVerbs, verb) || isQueueTable && write.Deletes():
-		return Removes
+		return Removes, "a queue"
 	case slices.Contains(queueVerbs, verb) || isQueueTable:
-		return Queues
+		return Queues, "a queue"
 	case bookkeeping.MatchString(write.Message):
-		return Aside
+		return Aside, "bookkeeping, by its name"
 	case IsCacheVerb(verb) && (write.Deletes() || strings.Contains(verb, "EXPIRE") || slices.ContainsFunc(r.Steps, usesOtherStore)):
-		return Aside
+		return Aside, "a cache"
 	}
-	return Effect
+	return Effect, ""
 }
 
 // Writes returns the usual writes of the request that have a purpose.
@@ -147,4 +158,45 @@ func (c Catalog) Without(write Kind) Catalog {
 		}
 	}
 	return c
+}
+
+// WithoutVarying is Without for each write that varies in another catalog.
+func (c Catalog) WithoutVarying(other Catalog) Catalog {
+	for _, r := range other.Requests {
+		for _, s := range r.Stored {
+			if !other.Expects(s.Kind) {
+				c = c.Without(s.Kind)
+			}
+		}
+	}
+	return c
+}
+
+// UncheckedText names each write of a service that the checks of the work leave out, and says why. It is empty if there is none.
+func (c Catalog) UncheckedText() string {
+	var texts []string
+	note := func(write Kind, why string) {
+		text := fmt.Sprintf("%s (%s)", Step{Kind: write, Nth: 1}, why)
+		if why != "" && write.Sender != Load && !slices.Contains(texts, text) {
+			texts = append(texts, text)
+		}
+	}
+
+	for _, r := range c.Requests {
+		for _, s := range r.Stored {
+			purpose, why := r.classify(s.Kind)
+			if purpose == Effect && s.Varies() {
+				why = "even without faults, some accepted requests lack or repeat it"
+			}
+			note(s.Kind, why)
+		}
+		for _, write := range r.Untraced {
+			note(write, "it lacks the id of its request")
+		}
+	}
+
+	if len(texts) == 0 {
+		return ""
+	}
+	return "writes that only an invariant can check: " + strings.Join(texts, "; ")
 }

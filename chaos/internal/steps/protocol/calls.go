@@ -16,6 +16,8 @@ type command struct {
 	adds   bool // see Write
 	polls  bool // an empty reply means that it has done nothing
 	blocks bool // the server answers when it has work
+
+	selects bool // it is named like a read, even if its function may write
 }
 
 // login stands for each message that may have a password.

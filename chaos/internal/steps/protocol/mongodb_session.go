@@ -147,15 +147,20 @@ func mongoAdds(verb string, message *mongoMessage) bool {
 }
 
 // onlyIncrements is onlyCounts for MongoDB. Mongoose counts the versions of a document in __v.
-func onlyIncrements(update bson) bool {
+func onlyIncrements(update bson) (adds bool) {
 	for operator, operands := range update.members() {
-		for field := range operands.members() {
-			if operator != "$inc" || field == "__v" || countsTries.MatchString(field) {
+		for field, value := range operands.members() {
+			grows := operator == "$inc" || operator == "$push" && !value.field("$slice").exists()
+			switch {
+			case field == "__v" || operator == "$setOnInsert" || stampsChange.MatchString(field):
+			case grows && !countsTries.MatchString(field):
+				adds = true
+			default:
 				return false
 			}
 		}
 	}
-	return update.field("$inc").hasMembers()
+	return adds
 }
 
 // recent is a map that keeps at least its latest recentKeysMin keys, and at most twice as many.

@@ -71,6 +71,8 @@ func TestMongoDBCountsWhatTheServerExecutesOverAllConnections(t *testing.T) {
 		"the server has aborted":      {[]doc{begin, mongoDone, commit, aborted}, 0, 0},
 
 		"a sum":               {[]doc{update("$inc", doc{"paid", 1}), mongoDone}, 1, 0},
+		"a push":              {[]doc{update("$push", doc{"items", 1}), mongoDone}, 1, 0},
+		"a sum with its time": {[]doc{update("$inc", doc{"n", 1}, "$set", doc{"updatedAt", 1}), mongoDone}, 1, 0},
 		"a count of tries":    {[]doc{update("$inc", doc{"attempts", 1}), mongoDone}, 0, 0},
 		"a count of versions": {[]doc{update("$inc", doc{"n", 1}, "$set", doc{"paid", 1}), mongoDone}, 0, 0},
 	} {

@@ -32,7 +32,7 @@ const (
 
 func (cmd command) weight() rank {
 	switch {
-	case cmd.writes:
+	case cmd.writes && !cmd.selects:
 		return writing
 	case cmd.control == commit:
 		return committing

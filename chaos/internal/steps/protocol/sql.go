@@ -257,10 +257,21 @@ func (c *Conn) selection(tokens []token) command {
 		if tokens[i+1].keyword == "(" {
 			depth++
 		} else if table := c.table(tokens[i+1:]); table != "" {
-			return command{name: nameOf("SELECT FROM", table)}
+			return selecting(nameOf("SELECT FROM", table), callsRoutine(tokens[i+1:]))
 		}
 	}
-	return command{name: "SELECT"}
+
+	for i := range tokens {
+		isAlias := i > 0 && (tokens[i-1].keyword == "AS" || tokens[i-1].keyword == ":") // or a type
+		if !isAlias && callsRoutine(tokens[i:]) {
+			return selecting("SELECT", true)
+		}
+	}
+	return selecting("SELECT", false)
+}
+
+func selecting(name string, mayWrite bool) command {
+	return command{name: name, writes: mayWrite, polls: mayWrite, selects: true}
 }
 
 func (c *Conn) change(tokens []token) command {
@@ -277,22 +288,6 @@ func (c *Conn) change(tokens []token) command {
 	}
 	cmd.name = nameOf(verb, c.table(tokens[1:]))
 	return cmd
-}
-
-// countsTries matches a column that rightly grows with each repetition.
-var countsTries = regexp.MustCompile(`(?i)attempt|tries|retry|version|deliver`)
-
-// onlyCounts reports whether the single assignment of an UPDATE is like `n = n + 1`. Beside other ones, such a column may count versions.
-func onlyCounts(tokens []token) bool {
-	at := slices.IndexFunc(tokens, func(t token) bool { return t.keyword == "SET" })
-	if at < 0 || at+4 >= len(tokens) {
-		return false
-	}
-
-	column, operand, operator := tokens[at+1], tokens[at+3], tokens[at+4].keyword
-	counts := column.isName && column.text == operand.text && (operator == "+" || operator == "-")
-	hasComma := slices.ContainsFunc(tokens[at:], func(t token) bool { return t.keyword == "," && t.depth == column.depth })
-	return counts && !hasComma && !countsTries.MatchString(column.text)
 }
 
 var threeDigits = regexp.MustCompile(`\d.*\d.*\d`)

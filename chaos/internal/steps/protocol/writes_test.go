@@ -61,15 +61,34 @@ func TestTheWritesOfAMQPHaveTheIDOfTheirBody(t *testing.T) {
 	}
 }
 
-func TestOnlyAnUpdateThatCountsAddsSomething(t *testing.T) {
+// writesOf returns what a statement may store in PostgreSQL.
+func writesOf(statement string) []protocol.Write {
 	const login, ready = ">\x00\x00\x00\x10\x00\x03\x00\x00user\x00u\x00\x00", "<R\x00\x00\x00\x08\x00\x00\x00\x00Z\x00\x00\x00\x05I"
 
+	c, _ := storedBy(login, ready, string(binary.BigEndian.AppendUint32([]byte(">Q"), uint32(len(statement)+5)))+statement+"\x00")
+	return c.InDoubt()
+}
+
+func TestAFunctionOfTheUserMayWriteAndKeepsItsName(t *testing.T) {
+	for statement, name := range map[string]string{
+		"SELECT add_credit(7)": "SELECT", `SELECT * FROM shop."book"($1)`: "SELECT FROM book", "SELECT to_json(shop.book(7))": "SELECT",
+		"SELECT 1": "", "SELECT pg_catalog.version(), now()": "", "SELECT lower(a) FROM t": "", "SELECT $1::numeric(9, 2)": "",
+		"SELECT EXISTS (SELECT 1 FROM t WHERE (a IN (1)))": "", "SELECT CAST('a' AS VARCHAR(60))": "",
+	} {
+		if got := writesOf(statement); (len(got) > 0) != (name != "") || len(got) > 0 && got[0].Name != name {
+			t.Errorf("%s writes %+v", statement, got)
+		}
+	}
+}
+
+func TestOnlyAnUpdateThatCountsAddsSomething(t *testing.T) {
 	for assignments, adds := range map[string]bool{
 		"balance = balance - 5": true, "balance = 5": false, "n = n + 1, state = 'paid'": false, "attempts = attempts + 1": false,
+		`"n" = ("accounts"."n" + 1)`: true, `"n" = ("public"."accounts"."n" + $1), "updatedAt" = $2`: true,
+		`n = COALESCE("accounts"."n", 0) + 1, updated_at = now()`: true, "a = a + 1, b = b - 1 RETURNING a, b": true,
+		"n = COALESCE(n, 0 + 1)": false, "n = (m + 1)": false, "updated_at = now()": false, "n = GREATEST(n + 1, 5)": false,
 	} {
-		text := "UPDATE accounts SET " + assignments + " WHERE id = 123456701\x00"
-		c, _ := storedBy(login, ready, string(binary.BigEndian.AppendUint32([]byte(">Q"), uint32(len(text)+4)))+text)
-		if got := c.InDoubt(); len(got) != 1 || got[0].Adds != adds {
+		if got := writesOf("UPDATE accounts SET " + assignments + " WHERE id = 123456701"); len(got) != 1 || got[0].Adds != adds {
 			t.Errorf("%s is %+v", assignments, got)
 		}
 	}

@@ -178,5 +178,6 @@ func (p *Project) list(ctx context.Context, name string, limit time.Duration) st
 	})
 	request.Varying = len(messages) - len(request.Steps)
 	request.Stored = p.Listener.storedBy(succeeded)
+	request.Untraced = p.Listener.untraced(request)
 	return request
 }

@@ -181,6 +181,21 @@ func (l *Listener) storedBy(ids []int64) (all []steps.Stored) {
 	return all
 }
 
+// untraced returns the steps of a request that a server has confirmed as writes, but only without an id.
+func (l *Listener) untraced(request steps.Request) (writes []steps.Kind) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+
+	for _, step := range request.Steps {
+		_, isWrite := l.withoutID[step.Kind]
+		isTraced := slices.ContainsFunc(request.Stored, func(s steps.Stored) bool { return s.Kind == step.Kind })
+		if isWrite && !isTraced && step.Nth == 1 {
+			writes = append(writes, step.Kind)
+		}
+	}
+	return writes
+}
+
 // forgetTrails drops those of the first requests, which may have created what later ones only use.
 func (l *Listener) forgetTrails() {
 	l.mu.Lock()
