@@ -169,7 +169,12 @@ func fchmodat(t *thread, a args) outcome {
 func (t *thread) changeMode(file location, mode uint32) outcome {
 	c := t.named(protocol.Chmod, file, true)
 	c.Mode = mode
-	return t.change(c)
+	result := t.change(c)
+
+	if s, err := t.k.lstat(c.Path); result == 0 && err == nil {
+		t.k.touchStatus(&s)
+	}
+	return result
 }
 
 func fchmod(t *thread, a args) outcome {
@@ -178,7 +183,11 @@ func fchmod(t *thread, a args) outcome {
 
 	f := t.file(fd)
 	defer f.close()
-	return t.change(t.k.callOn(&f, protocol.FileCall{Kind: protocol.Chmod, Mode: mode}))
+	result := t.change(t.k.callOn(&f, protocol.FileCall{Kind: protocol.Chmod, Mode: mode}))
+	if result == 0 {
+		t.k.touchStatus(&f.Stat_t)
+	}
+	return result
 }
 
 // Users are pretended, so a change of the owner only looks for the file.

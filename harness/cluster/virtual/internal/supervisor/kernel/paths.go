@@ -203,7 +203,7 @@ func (t *thread) change(c protocol.FileCall) outcome {
 	}
 
 	if lost.Nlink > 0 && inodeOf(&lost) != inodeOf(&moved) {
-		k.files.forget(&lost)
+		k.files.forget(&lost, k.wall())
 	}
 	k.changed(c)
 	return result

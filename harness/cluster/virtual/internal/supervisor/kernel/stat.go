@@ -30,6 +30,8 @@ type files struct {
 	removed  map[inode]uint64 // the same for files without a name, whose real numbers the kernel will use again
 	count    uint64
 	modified map[inode]int64
+	// The ctime, where chmod or unlink has moved it without the mtime (inode(7)). The workers of gunicorn 20 show by it that they live.
+	changed, changedRemoved map[inode]int64
 
 	bound      map[inode]bool // Unix sockets
 	writers    map[inode]int  // how often a named pipe was opened for writing
@@ -45,6 +47,7 @@ func (k *kernel) openFiles() {
 	k.files = files{
 		started: wire.FileTime(k.wall()), numbers: map[inode]uint64{}, removed: map[inode]uint64{}, modified: map[inode]int64{},
 		bound: map[inode]bool{}, writers: map[inode]int{}, otherNames: map[uint64]string{},
+		changed: map[inode]int64{}, changedRemoved: map[inode]int64{},
 	}
 
 	var s unix.Stat_t
@@ -70,16 +73,31 @@ func (f *files) numberIn(known map[inode]uint64, key inode) uint64 {
 }
 
 // forget follows the removal of a name, before which the file was as in s.
-func (f *files) forget(s *unix.Stat_t) {
+func (f *files) forget(s *unix.Stat_t, now int64) {
 	if key := inodeOf(s); s.Nlink == 1 || s.Mode&unix.S_IFMT == unix.S_IFDIR {
 		f.removed[key] = f.numbers[key]
 		delete(f.numbers, key)
+		f.changedRemoved[key] = wire.FileTime(now)
+		delete(f.changed, key)
 		delete(f.modified, key)
 		delete(f.bound, key)
 	}
 }
 
 func (k *kernel) touch(s *unix.Stat_t) { k.files.modified[inodeOf(s)] = wire.FileTime(k.wall()) }
+
+// changeTimes returns the map that has the ctime of a file.
+func (f *files) changeTimes(s *unix.Stat_t) map[inode]int64 {
+	if s.Nlink == 0 {
+		return f.changedRemoved
+	}
+	return f.changed
+}
+
+// touchStatus moves only the ctime.
+func (k *kernel) touchStatus(s *unix.Stat_t) {
+	k.files.changeTimes(s)[inodeOf(s)] = wire.FileTime(k.wall())
+}
 
 // hasRealTime reports whether the real kernel has given a file its time during this run. The virtual date may be the real one, so the hour
 // does not tell. But the kernel sets the ctime with it (inode(7)), and its nanoseconds are not round, as ours and those of an image are.
@@ -138,7 +156,7 @@ func (t *thread) putStat(statusAt pointer, s *unix.Stat_t) outcome {
 func (t *thread) clean(s *unix.Stat_t) {
 	s.Mtim = t.k.timeOf(s)
 	s.Atim = s.Mtim
-	s.Ctim = s.Mtim
+	s.Ctim = unix.NsecToTimespec(max(s.Mtim.Nano(), t.k.files.changeTimes(s)[inodeOf(s)]))
 
 	s.Uid = t.ids[ofUser].effective
 	s.Gid = t.ids[ofGroup].effective

@@ -255,6 +255,9 @@ static void files(void) {
 	SHOW(chown, "a", geteuid(), -1), SHOW(lchown, "missing", -1, -1), SHOW(fchown, fd, -1, -1), SHOW(fchownat, AT_FDCWD, "a", -1, -1);
 	SHOW(getdents64, open("d", O_RDONLY), buffer, 999), SHOW(rmdir, "d"), SHOW(unlink, "d/b"), SHOW(unlinkat, AT_FDCWD, "d", AT_REMOVEDIR);
 	SHOW(statfs, ".", buffer), SHOW(fstatfs, fd, buffer), HOLDS(CALL(creat, "g", 0600) > 0), SHOW(ioctl, fd, TCGETS, buffer);
+	int beat = open("beat", O_RDWR | O_CREAT, 0600);
+	unlink("beat"), fstat(beat, &s), nanosleep(&moment, 0), fchmod(beat, 0), fstat(beat, &other), close(beat);
+	HOLDS(other.st_ctime > s.st_ctime || other.st_ctim.tv_nsec > s.st_ctim.tv_nsec), HOLDS(other.st_mtim.tv_nsec == s.st_mtim.tv_nsec);
 	SHOW(inotify_add_watch, CALL(inotify_init1, 0), "a", 2);
 	SHOW(flock, fd, LOCK_EX), SHOW(flock, again, LOCK_EX | LOCK_NB), SHOW(fcntl, fd, F_OFD_SETLKW, &all);
 	LATER((flock(fd, LOCK_UN), nanosleep(&moment, 0), fcntl(fd, F_OFD_SETLK, &(struct flock){F_UNLCK})));
