@@ -32,6 +32,11 @@ type services struct {
 
 // newServices makes the run show its backend and its faults a system that listens to the messages of the project, and strikes at them.
 func newServices(p *run, system application.System) *services {
+	system.Regression.Check = p.Schedule.Check
+	if p.Schedule.Check != "" { // its baseline must have all that the hunt has seen
+		system.IdleMin = max(system.IdleMin, application.Long)
+	}
+
 	atStep := func(e schedule.Event) bool { return e.Fault.Kind == fault.AtStep || e.Fault.Kind == fault.SecondCopy }
 	comparesWork := system.FormerSteps != nil && system.FormerSteps.HasEffects() // a replay must have the checks of its original
 	system.ListsSteps = system.IdleMin > 0 || comparesWork || slices.ContainsFunc(p.Schedule.Events, atStep)

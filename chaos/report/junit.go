@@ -55,7 +55,11 @@ func (r Run) JUnit(w io.Writer) error {
 
 	for _, c := range r.checksOrReason() {
 		test := testCase{Name: c.Name, Class: "raftlab." + r.Name, Out: c.Looked}
-		p := &problem{Message: c.Reason, Text: "run again: " + r.Again}
+		p := &problem{Message: c.Reason, Text: strings.TrimSpace(c.Reason + "\n" + c.Looked)} // some CI systems show only the text
+		if r.Again != "" {
+			p.Text += "\nrun again: " + r.Again
+		}
+
 		switch {
 		case c.Verdict == Pass:
 		case c.Verdict == Fail:

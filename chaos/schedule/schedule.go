@@ -48,6 +48,10 @@ type Schedule struct {
 	// Limit ends faults that take much longer than planned: at this time all are healed, and no further one begins. A run that reaches its
 	// limit has final reads and can fail, but it cannot pass. Zero means no limit.
 	Limit time.Duration
+	// Check makes the schedule the regression test of a finding in an application: the run cannot pass unless it has judged this check.
+	// Entries has the names that the hunt has given to its faults, by which known findings excuse other checks.
+	Check   string
+	Entries []string
 
 	composed bool // the faults were drawn at random, so FittedTo may leave some out
 }
@@ -77,6 +81,12 @@ func (s Schedule) Commented(comments []string) string {
 	}
 	if s.Load != (Load{}) {
 		fmt.Fprintln(&b, s.Load)
+	}
+	if s.Check != "" {
+		fmt.Fprintln(&b, "check", quoteName(s.Check))
+	}
+	for _, name := range s.Entries {
+		fmt.Fprintln(&b, "entry", quoteName(name))
 	}
 	for _, words := range s.Settings {
 		fmt.Fprintln(&b, "setting", words)
@@ -241,7 +251,7 @@ func ParseSchedule(r io.Reader) (Schedule, error) {
 		}
 
 		words[0] = strings.ToLower(words[0])
-		repeatable := words[0] == "at" || words[0] == "when" || words[0] == "setting"
+		repeatable := words[0] == "at" || words[0] == "when" || words[0] == "setting" || words[0] == "entry"
 		if !repeatable && seen[words[0]] > 0 {
 			return s, fmt.Errorf("%w: line %d: line %d already sets the %s", ErrSchedule, number, seen[words[0]], words[0])
 		}
@@ -290,6 +300,12 @@ func (s *Schedule) parseLine(words []string) (err error) {
 		var text string
 		text, err = setting.Parse(strings.Join(words[1:], " "))
 		s.Settings = append(s.Settings, text)
+	case words[0] == "check":
+		s.Check, err = parseName(words)
+	case words[0] == "entry":
+		var name string
+		name, err = parseName(words)
+		s.Entries = append(s.Entries, name)
 	case words[0] == "limit" && len(words) == 2:
 		s.Limit, err = offset(words[1])
 		if err == nil && s.Limit == 0 {
@@ -307,6 +323,19 @@ func (s *Schedule) parseLine(words []string) (err error) {
 			strings.Join(words, " "))
 	}
 	return err
+}
+
+// quoteName also escapes what a line would lose: the sign of a comment, and a second space.
+func quoteName(name string) string {
+	return strings.NewReplacer("#", `\x23`, "  ", ` \x20`).Replace(strconv.Quote(name))
+}
+
+func parseName(line []string) (string, error) {
+	name, err := strconv.Unquote(strings.Join(line[1:], " "))
+	if err != nil || name == "" {
+		return "", fmt.Errorf("%s needs a name in double quotes", line[0])
+	}
+	return name, nil
 }
 
 func parseEvent(line []string) (e Event, err error) {

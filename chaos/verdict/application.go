@@ -37,24 +37,35 @@ func (j *judge) checkApplication() {
 	}
 	j.checkServices(a)
 	for _, service := range application.LoadServices(a.Load) {
-		name := application.Trouble{Service: service, Symptom: application.LoadFails}.Check()
-		j.add(name, func() Check {
-			ok := 0
-			for _, op := range j.History.Operations {
-				if op.Node == service && op.Error == "" && op.Return > 0 {
-					ok++
-				}
-			}
-			return j.checkRecovery(a, name, humanize.Count(ok, "successful execution"))
-		})
+		j.checkLoad(a, service)
 	}
 	j.checkCatchingUp(a)
 	j.checkSecondCopies(a)
 	j.settled()
 	j.add("records", func() Check { return checkRecords(j.History, j.Written, j.Failed.Files, j.Changed) })
 	j.checkAssertionsAndFaults()
+	j.checkRegression(a)
 	j.add("coverage", j.checkInjected)
 	j.checkEnvironment()
+}
+
+// checkLoad adds a check for each request that runs beside a service.
+func (j *judge) checkLoad(a *application.Record, service string) {
+	ok := 0
+	for _, op := range j.History.Operations {
+		if op.Node == service && op.Error == "" && op.Return > 0 {
+			ok++
+		}
+	}
+
+	names := a.LoadChecks(service)
+	looked := humanize.Count(ok, "successful execution")
+	if len(names) > 1 {
+		looked += " of all requests together"
+	}
+	for _, name := range names {
+		j.add(name, func() Check { return j.checkRecovery(a, name, looked) })
+	}
 }
 
 // checkCatchingUp adds the check of the fault `burst`, if the run has one.
@@ -214,6 +225,8 @@ func (j *judge) checkRule(i application.Invariant) Check {
 		c.Verdict, c.Reason = Unknown, "it never gave a result: "+cmp.Or(i.Problem, "the run ended early")
 	case !i.Final:
 		c.Verdict, c.Reason = Unknown, "it did not run at the end: "+cmp.Or(i.Problem, "the run ended early")
+	case i.IgnoredFrom > 0:
+		c.Verdict, c.Looked = Nothing, notChecked(application.WhyIgnored)
 	}
 	c.Reason = humanize.Printable(c.Reason)
 	switch {
@@ -257,6 +270,8 @@ func (r Result) applicationPassed() string {
 	switch {
 	case a.Excused():
 		text = "checks have failed, but only with a second copy that is not promised"
+	case a.Regression.Check != "" && len(a.FailedChecks()) > 0:
+		text = humanize.Printable(fmt.Sprintf("the check %q held; failed as known: %s", a.Regression.Check, humanize.List(a.FailedChecks())))
 	case len(a.NotObserved()) == len(a.Services()):
 		text = "no service ended or logged a lasting error after " + humanize.Count(len(proven), "fault")
 	case len(r.Faults) == 0:

@@ -255,11 +255,20 @@ func (h *huntOptions) makeDir(began time.Time) (string, error) {
 	if err != nil {
 		return "", usage("--out: %w", err)
 	}
+
+	latest := filepath.Join(h.out, "latest-hunt")
+	info, err := os.Lstat(latest)
+	if err == nil && info.IsDir() { // an archive has turned the link into a copy, which may be the only one
+		if err := os.Rename(latest, dir.Dir()+"-before"); err != nil {
+			return "", err
+		}
+	}
+
 	fresh := dir.Dir() + ".link"
 	if err := os.Symlink(filepath.Base(dir.Dir()), fresh); err != nil {
 		return "", err
 	}
-	return dir.Dir(), os.Rename(fresh, filepath.Join(h.out, "latest-hunt"))
+	return dir.Dir(), os.Rename(fresh, latest)
 }
 
 // here executes the hunt on this machine.

@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"raftlab/chaos"
 )
@@ -168,5 +169,20 @@ func TestEachWrongBackendOfAnApplicationGetsTheSameAdvice(t *testing.T) {
 				t.Errorf("%s --backend %s: got %+v, want %q", command, backend, got, advice)
 			}
 		}
+	}
+}
+
+func TestAHuntGoesOnIfAnArchiveHasMadeAFolderOfItsLink(t *testing.T) {
+	h := huntOptions{out: t.TempDir()}
+	latest := filepath.Join(h.out, "latest-hunt")
+	if err := os.Mkdir(latest, 0o755); err != nil {
+		t.Fatal(err)
+	}
+	writeFiles(t, latest, map[string]string{"hunt.json": "{}"})
+
+	dir, err := h.makeDir(time.Now())
+	target, _ := os.Readlink(latest)
+	if err != nil || target != filepath.Base(dir) || len(h.earlierHunts()) != 1 {
+		t.Errorf("the error is %v, the link leads to %q, and the earlier hunts are %q", err, target, h.earlierHunts())
 	}
 }

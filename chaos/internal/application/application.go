@@ -46,6 +46,7 @@ type System struct {
 	// with which the run is compared, or nil.
 	ListsSteps  bool
 	FormerSteps *steps.Catalog
+	Regression  Regression // zero unless the schedule names a check
 
 	Guide  Guide             // nil outside of a hunt
 	Advise func(text string) // tells the user something while the run goes on; may be nil

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"raftlab/chaos/internal/humanize"
+	"raftlab/internal/sets"
 )
 
 // This file says what a PASS covers. The lab says only what it saw.
@@ -53,7 +54,14 @@ func (r *Record) Observed(names []string) bool {
 
 // DataChecked says what a PASS shows about the data, and names the services for which "works as before" means little.
 func (r *Record) DataChecked() string {
-	parts := []string{r.invariantsHeld()}
+	return strings.Join(append([]string{r.invariantsHeld()}, r.Reservations()...), "; ")
+}
+
+// Reservations returns what the lab could not see, or what did not work even without faults.
+func (r *Record) Reservations() (parts []string) {
+	if len(r.Invariants) > 0 && len(r.Load) == 0 {
+		parts = append(parts, "there was no load")
+	}
 	if unobserved := r.NotObserved(); len(unobserved) > 0 {
 		parts = append(parts, "not observed, for lack of a sign of work: "+humanize.List(unobserved))
 	}
@@ -69,7 +77,7 @@ func (r *Record) DataChecked() string {
 	for _, c := range r.Containers {
 		parts = append(parts, c.reservations()...)
 	}
-	return strings.Join(parts, "; ")
+	return parts
 }
 
 // reservations returns what did not work even without faults.
@@ -114,12 +122,16 @@ func (r *Record) invariantsHeld() string {
 	switch {
 	case r.Excused():
 		return "the data has no verdict"
-	case len(r.Invariants) == 0 && r.Compared > 0:
-		return "data was checked only for lost writes, and for doubled inserts and increments"
 	case len(r.Invariants) == 0:
-		return "no data was checked"
-	case len(r.Load) == 0:
-		return humanize.Count(len(r.Invariants), "invariant") + " held, but there was no load"
+		return WithoutInvariants(r.Compared > 0 && len(r.Troubles()) == 0)
 	}
-	return humanize.Count(len(r.Invariants), "invariant") + " held"
+	return HeldText(len(sets.Filter(r.Invariants, Invariant.Held)), len(r.Invariants))
+}
+
+// WithoutInvariants takes the place of HeldText.
+func WithoutInvariants(comparesWork bool) string {
+	if comparesWork {
+		return "data was checked only for lost writes, and for doubled inserts and increments"
+	}
+	return "no data was checked"
 }

@@ -39,6 +39,8 @@ type Record struct {
 
 	SecondCopies []steps.SecondCopy `json:"second_copies,omitempty"`
 
+	Regression Regression `json:"regression,omitzero"`
+
 	Suspicions []Suspicion `json:"suspicions,omitempty"`
 	// Baseline has all that this run, its control and the runs before it have seen without faults. It is nil in the records of 5f4722a8.
 	Baseline *Baseline `json:"baseline,omitempty"`
@@ -134,6 +136,7 @@ const (
 type Trouble struct {
 	Service   string        `json:"service"`
 	Container string        `json:"container"`
+	Request   string        `json:"request,omitempty"` // see LoadCheck
 	Symptom   Symptom       `json:"symptom"`
 	Detail    string        `json:"detail"`
 	Since     time.Duration `json:"since_ns"`
@@ -158,7 +161,7 @@ func (t Trouble) Check() string {
 	case DoublesWork:
 		return WorkIsDoneOnce
 	case LoadFails:
-		return "the load of " + t.Service + " succeeds"
+		return "the load of " + t.Service + " succeeds" + t.ofRequest()
 	}
 	return t.Service + " works again"
 }
@@ -170,6 +173,8 @@ type Invariant struct {
 	Final   bool          `json:"final,omitempty"`   // it had a result at the end of the run
 	Problem string        `json:"problem,omitempty"` // why its last try had no result
 	HeldAt  time.Duration `json:"held_ns,omitempty"` // when it last held
+	// IgnoredFrom is the number of the fault `twice` since which its output has not counted.
+	IgnoredFrom int `json:"ignored_from,omitempty"`
 
 	Output string        `json:"output,omitempty"` // the violation
 	In     string        `json:"in,omitempty"`     // the replica that has printed it, if the service has several
@@ -238,7 +243,7 @@ func (r *Record) Title(check string) string {
 		case trouble.Symptom == DoublesWork:
 			return "work is done twice"
 		case trouble.Symptom == LoadFails:
-			return "the load of " + trouble.Service + " does not succeed again"
+			return "the load of " + trouble.Service + " does not succeed again" + trouble.ofRequest()
 		default:
 			return trouble.Service + " does not work again"
 		}

@@ -15,7 +15,7 @@ func (t Trouble) OfWork() bool { return IsWorkCheck(t.Check()) }
 
 // Advice says what a run without invariants has not checked.
 func (r *Record) Advice() string {
-	if r.Compared > 0 {
+	if r.Compared > 0 && len(r.Troubles()) == 0 {
 		return AdviceWithWork
 	}
 	return Advice

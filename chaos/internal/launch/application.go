@@ -10,6 +10,7 @@ import (
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/application"
+	"raftlab/chaos/internal/search/known"
 	"raftlab/chaos/schedule"
 	"raftlab/chaos/verdict"
 	"raftlab/harness"
@@ -80,7 +81,27 @@ func (p *Plan) watchSettings(system *application.System) (err error) {
 	if err != nil {
 		return usage("--baseline: %w", err)
 	}
-	return nil
+
+	system.Regression.Known, err = p.knownChecks(system.Load)
+	return err
+}
+
+// knownChecks returns those that the field `known` accepts under the entries of a saved schedule, without the schedule's own.
+func (p *Plan) knownChecks(load []application.Command) (checks []string, _ error) {
+	if p.Schedule.Check == "" || p.knownFile() == "" {
+		return nil, nil
+	}
+	findings, err := known.Read(p.knownFile())
+	if err != nil {
+		return nil, usage("the field known of x-raftlab: %w", err)
+	}
+
+	for _, f := range findings {
+		if !f.Expired(time.Now()) && slices.ContainsFunc(p.Schedule.Entries, f.Lists) {
+			checks = fault.Union(checks, application.CoveredBy(f.Check, load))
+		}
+	}
+	return fault.Except(checks, []string{p.Schedule.Check}), nil
 }
 
 func (p *Plan) outside() []string { return strings.Fields(strings.ReplaceAll(p.Outside, ",", " ")) }

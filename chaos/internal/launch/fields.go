@@ -112,11 +112,20 @@ func (p *Plan) SetHuntFields(flags *pflag.FlagSet) error {
 	}
 	values := p.adapter.folder.Values()
 	maps.DeleteFunc(values, func(name, _ string) bool { return !slices.Contains(huntFields, name) || flags.Changed(name) })
-	if file := values[knownField]; file != "" && !filepath.IsAbs(file) {
-		values[knownField] = filepath.Join(p.adapter.folder.Dir, file)
+	if values[knownField] != "" {
+		values[knownField] = p.knownFile()
 	}
 	p.huntValues = values
 	return p.NameHuntField(setFields(flags, values, p.System))
+}
+
+// knownFile returns the path that the field `known` of the folder names, or an empty string.
+func (p *Plan) knownFile() string {
+	file := p.adapter.folder.Values()[knownField]
+	if file == "" || filepath.IsAbs(file) {
+		return file
+	}
+	return filepath.Join(p.adapter.folder.Dir, file)
 }
 
 // NameHuntField adds the place of the field to an error about a flag that SetHuntFields has set.

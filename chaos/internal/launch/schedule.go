@@ -121,6 +121,9 @@ func (p *Plan) makeSchedule(seed uint64) error {
 		}
 		return p.fitsAs("scenario " + p.Scenario)
 	}
+	if p.Schedule.Check != "" && !p.Application() {
+		return usage("--schedule %s: the line check is for an application, but %s is tested as a cluster", p.ScheduleFile, p.System)
+	}
 	if p.Seed != "" {
 		p.Schedule.Seed = seed
 	}

@@ -94,9 +94,9 @@ func (w *Watch) exerciseLoad(ctx context.Context) (works bool) {
 	w.until(ctx, func() bool {
 		works = true
 		for _, l := range w.loads {
-			found := w.judgeLoad(l, a)
+			found, troubles := w.judgeLoad(l, a)
 			works = works && found.missing == ""
-			if found.trouble.Symptom != "" {
+			if len(troubles) > 0 {
 				return true
 			}
 		}

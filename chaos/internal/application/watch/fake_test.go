@@ -30,6 +30,8 @@ type project struct {
 	extra  string // the name of a fourth container
 	victim string // of the fault, instead of db
 
+	brokenRequest string // the program of the load that fails after the heal
+
 	state  func(name string, since time.Duration, s *containers.State)
 	health func(since time.Duration) containers.Output  // of api
 	answer func(since time.Duration) application.Answer // of api
@@ -163,6 +165,9 @@ func (s shell) Run(ctx context.Context, r containers.Request) (containers.Output
 	sleep.For(ctx, 50*time.Millisecond)
 	if s.serves != nil {
 		s.serves(s.listener, strings.TrimPrefix(r.Env[0], IDVariable+"="), s.since())
+	}
+	if r.Args[0] == s.brokenRequest && s.since() > 0 {
+		return containers.Output{Exit: 1}, nil
 	}
 	if s.load == nil {
 		return containers.Output{}, nil

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -23,7 +24,6 @@ type invariant struct {
 	held, at time.Time
 	before   string // its output before the load began
 	pending  string // what the lab still waits for
-	excused  bool   // its output counts no more: see twice.go
 }
 
 func (i *invariant) record(zero time.Time) application.Invariant {
@@ -156,11 +156,11 @@ func (w *Watch) try(ctx context.Context, i *invariant) result {
 	}
 	i.Problem = ""
 	i.Runs++
-	if i.excused || i.Eventually && w.listsOnlyHungWork(found.output) {
+	if i.IgnoredFrom > 0 || i.Eventually && w.listsOnlyHungWork(found.output) {
 		found.output = ""
 	}
 	if found.output == "" && i.Output == "" {
-		i.held = began
+		i.held = later(i.held, began)
 	}
 	return found
 }
@@ -260,6 +260,26 @@ func (w *Watch) checkAlways(ctx context.Context) {
 	w.eachInvariant(false, func(i *invariant) { w.tryAlways(ctx, i, false) })
 }
 
+// awaitAlways executes each invariant in `always` until it has a result, and reports whether all have had one in time.
+func (w *Watch) awaitAlways(ctx context.Context) bool {
+	began := time.Now()
+	isOpen := func(i *invariant) bool { return !i.Eventually && i.Output == "" && i.held.Before(began) }
+
+	for {
+		w.checkAlways(ctx)
+
+		w.mu.Lock()
+		hasResults := !slices.ContainsFunc(w.invariants, isOpen)
+		w.mu.Unlock()
+		if hasResults || w.Broken() || w.listener.Mutes() { // the end of a silence has a wait of its own
+			return true
+		}
+		if time.Since(began) > w.bound || !sleep.For(ctx, eventuallyEvery) {
+			return false
+		}
+	}
+}
+
 func (w *Watch) finishAlways(ctx context.Context) {
 	began := time.Now()
 	w.eachInvariant(false, func(i *invariant) {
@@ -285,5 +305,8 @@ func (w *Watch) checkDespiteTrouble(ctx context.Context, start Starter) {
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		i.Final = i.Output != "" || (found.ran && found.output == "")
+		if found.output != "" && !i.Final {
+			i.Problem = "it printed " + application.Invariant{Output: found.output}.Brief()
+		}
 	})
 }

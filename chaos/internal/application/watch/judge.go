@@ -52,13 +52,12 @@ func (w *Watch) judge(a wait, asked time.Time) (r recovery, decided bool) {
 		if a.isQuiet() {
 			break
 		}
-		found := w.judgeLoad(l, a)
+		found, troubles := w.judgeLoad(l, a)
 		works = works && found.missing == ""
 		worksSince = later(worksSince, found.since)
 		grace = max(grace, l.grace())
-		if found.trouble.Symptom != "" {
-			r.troubles = append(r.troubles, found.trouble)
-		} else if found.missing != "" {
+		r.troubles = append(r.troubles, troubles...)
+		if len(troubles) == 0 && found.missing != "" {
 			undecided = append(undecided, steps.Load)
 		}
 	}
@@ -85,21 +84,21 @@ func (w *Watch) explain(troubles []trouble, services []string) bool {
 	})
 }
 
-func (w *Watch) judgeLoad(l *load, a wait) condition {
+func (w *Watch) judgeLoad(l *load, a wait) (condition, []trouble) {
 	l.abandonRuns(a.since, w.bound/3)
 	if l.worksSince(a.since) {
-		return condition{since: l.succeededAfter(a.since)}
+		return condition{since: l.succeededAfter(a.since)}, nil
 	}
 
 	found := condition{missing: "its load"}
 	overdue := time.Since(a.limit) - l.grace()
 	if overdue > 0 && (l.failed.After(a.limit) || overdue > w.bound/2) {
 		if w.excusesRefusal(l, a) {
-			return condition{since: a.since}
+			return condition{since: a.since}, nil
 		}
-		found.trouble = trouble{l.trouble(), a.since}
+		return found, l.troubles(a)
 	}
-	return found
+	return found, nil
 }
 
 // judgeContainer returns the first sign of a container that is not back. It prefers one that is overdue.
@@ -352,11 +351,14 @@ func (w *Watch) judgeTraffic(c *container, a wait) condition {
 	return found
 }
 
-// judgeConnections waits until the container uses each connection again that it used again and again without faults.
+// judgeConnections waits until the container uses each connection again that it used again and again without faults. One that only the
+// load uses is rightly idle while the load pauses, or fails before it gets there. The load has a check of its own.
 func (w *Watch) judgeConnections(c *container, a wait) (found condition) {
+	loadFails := slices.ContainsFunc(w.loads, func(l *load) bool { return !l.worksSince(a.since) })
+
 	for _, habit := range c.usual.Habits {
 		l := c.link(habit.Server, habit.Port)
-		if habit.Every == 0 || habit.Loaded == a.isQuiet() || l.excused {
+		if habit.Every == 0 || habit.Loaded == a.isQuiet() || l.excused || habit.Loaded && loadFails {
 			continue
 		}
 
@@ -383,6 +385,7 @@ func (w *Watch) judgeConnections(c *container, a wait) (found condition) {
 		found.missing = "has not used " + habit.String() + " again"
 		switch {
 		case c.looked.Before(w.signLimit(c, a).Add(2 * habit.Every)):
+		case habit.Loaded && c.looked.Sub(w.asked) < min(w.bound, boundMin)+2*habit.Every: // the load may have paused until this wait
 		case w.isServer(c) && w.takenOver(c, habit, lately, true):
 			w.excuse(c, l, a.fault, "no longer uses its connection to "+habit.String()+", but another replica does; "+
 				"either its clients prefer that replica, or its consumer is dead; an invariant in this service would decide")

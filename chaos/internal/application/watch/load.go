@@ -16,6 +16,7 @@ import (
 	"raftlab/chaos/internal/humanize"
 	"raftlab/harness"
 	"raftlab/internal/containers"
+	"raftlab/internal/sets"
 	"raftlab/linearizability"
 )
 
@@ -29,12 +30,13 @@ type load struct {
 	twin     containers.Twin
 	enough   time.Duration // successes in a row for so long show that it works, however often it has relapsed
 
-	begun     int                  // number of executions
-	proven    map[string]time.Time // when the latest success of each request began
-	round     time.Duration        // until all of several requests had succeeded for the first time
-	running   map[int64]execution  // by the id of the operation
-	successes []time.Time          // when the successes since the latest failure began
-	failed    time.Time            // when the latest failure ended
+	begun     int                    // number of executions
+	proven    map[string]time.Time   // when the latest success of each request began
+	refuted   map[string]loadFailure // the latest failure of each request
+	round     time.Duration          // until all of several requests had succeeded for the first time
+	running   map[int64]execution    // by the id of the operation
+	successes []time.Time            // when the successes since the latest failure began
+	failed    time.Time              // when the latest failure ended
 	failures  int
 	relapses  []time.Time   // when each row of successes began that a failure has ended
 	problem   string        // of the latest failure
@@ -42,6 +44,11 @@ type load struct {
 	needed    int           // number of successes in a row that show that the load works; 0 before the first one
 	longest   time.Duration // of a success before the first fault
 	flaky     bool          // it has failed between successes before the first fault
+}
+
+type loadFailure struct {
+	ended   time.Time
+	problem string
 }
 
 type execution struct {
@@ -106,11 +113,33 @@ func (l *load) succeededAfter(t time.Time) time.Time {
 }
 
 func (l *load) trouble() application.Trouble {
-	t := application.Trouble{Service: l.Service, Container: l.Service, Symptom: application.LoadFails, Detail: "does not end"}
-	if l.problem != "" {
-		t.Detail = "fails with " + l.problem
+	return application.Trouble{Service: l.Service, Container: l.Service, Symptom: application.LoadFails, Detail: loadDetail(l.problem)}
+}
+
+// troubles returns one for each request that keeps an overdue load from working. If none stands out, all have one.
+func (l *load) troubles(a wait) (all []trouble) {
+	failing := sets.Filter(l.commands, func(c application.Command) bool {
+		succeeded := l.proven[c.Request]
+		failed := l.refuted[c.Request].ended
+		return succeeded.Before(a.since) || failed.After(succeeded) || failed.After(a.limit)
+	})
+	if len(failing) == 0 {
+		failing = l.commands
 	}
-	return t
+
+	for _, c := range failing {
+		t := application.LoadCheck(c, l.commands)
+		t.Detail = loadDetail(l.refuted[c.Request].problem)
+		all = append(all, trouble{t, a.since})
+	}
+	return all
+}
+
+func loadDetail(problem string) string {
+	if problem == "" {
+		return "does not end"
+	}
+	return "fails with " + problem
 }
 
 // grace is the time that a load gets beyond the limit: a copy that hangs gets twice its usual time, and then the next one runs. Each of
@@ -174,7 +203,7 @@ func (w *Watch) StartLoad(ctx context.Context, c harness.Cluster, config harness
 
 // addLoad starts the twin of a service for its commands.
 func (w *Watch) addLoad(ctx context.Context, service string) error {
-	l := &load{Service: service, running: map[int64]execution{}, proven: map[string]time.Time{}}
+	l := &load{Service: service, running: map[int64]execution{}, proven: map[string]time.Time{}, refuted: map[string]loadFailure{}}
 	var files []string
 	for _, command := range w.system.Load {
 		if command.Service == service {
@@ -277,6 +306,7 @@ func (c *client) Do(ctx context.Context, op linearizability.Operation) lineariza
 	c.load.exit = exit
 	c.load.note(began, problem, !w.warm)
 	if problem != "" {
+		c.load.refuted[command.Request] = loadFailure{time.Now(), problem}
 		return linearizability.Result{Outcome: linearizability.Unknown, Error: problem}
 	}
 	isFirst := c.load.proven[command.Request].IsZero()

@@ -75,10 +75,12 @@ type logBook struct {
 	// Before the first fault.
 	phrases  map[application.Phrase]*rhythm
 	lastNews time.Time // of the latest line of a new kind
+	latest   string    // the latest line with words
 
 	// Since the first fault.
 	fixed      time.Time
 	usual      application.Phrases
+	early      application.Phrases // all before the first fault, also those of the start
 	complaints map[application.Phrase]*complaint
 	recent     []containers.Line // new errors
 }
@@ -120,6 +122,10 @@ func (l *logBook) learn(line containers.Line) {
 	}
 
 	phrases := phrasesOf(line.Text)
+	if len(phrases) > 0 {
+		l.latest = line.Text
+	}
+
 	fresh := 0
 	for _, phrase := range phrases {
 		if l.phrases[phrase] == nil {
@@ -178,6 +184,7 @@ func (l *logBook) usualPhrases(since, now time.Time, known application.Phrases) 
 func (l *logBook) fix(at time.Time, usual application.Phrases) {
 	l.fixed = at
 	l.usual = usual
+	l.early = slices.Sorted(maps.Keys(l.phrases))
 	l.phrases = nil
 	l.complaints = map[application.Phrase]*complaint{}
 }
@@ -272,9 +279,11 @@ func (l *logBook) allSeries(from, measured time.Time) (all []series) {
 	return all
 }
 
-func (l *logBook) lastErrorBetween(from, to time.Time) (containers.Line, bool) {
+// lastErrorBetween skips the lines that have only `familiar` phrases.
+func (l *logBook) lastErrorBetween(from, to time.Time, familiar application.Phrases) (containers.Line, bool) {
 	for _, line := range slices.Backward(l.recent) {
-		if !line.At.After(to) {
+		isNew := len(slices.DeleteFunc(phrasesOf(line.Text), familiar.Has)) > 0
+		if isNew && !line.At.After(to) {
 			return line, !line.At.Before(from)
 		}
 	}

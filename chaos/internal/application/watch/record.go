@@ -20,6 +20,7 @@ func (w *Watch) Stop(ctx context.Context, zero time.Time) *application.Record {
 	r := &application.Record{Jobs: w.Jobs(), Links: w.links(), Bound: w.currentBound(), Age: w.Age(), Ended: time.Since(zero)}
 	if w.system != nil {
 		r.Load = w.system.Load
+		r.Regression = w.system.Regression
 		r.Baseline = w.baseline
 		r.Untapped = humanize.Error(w.listener.Err())
 		r.Blind = w.listener.Blind()

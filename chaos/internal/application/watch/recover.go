@@ -122,7 +122,11 @@ func (w *Watch) judgeGroup(ctx context.Context, a wait, final bool) (recovery, b
 		r, decided = w.awaitQuiet(ctx, a, r)
 	}
 	if w.calm > 0 && decided && !r.failed() && !final {
-		w.checkAlways(ctx)
+		hasResults = w.awaitAlways(ctx)
+		if !hasResults && ctx.Err() == nil {
+			w.breakOff()
+			return r, false
+		}
 	}
 	if decided && !r.failed() && !w.Broken() {
 		return w.awaitWork(ctx, r)

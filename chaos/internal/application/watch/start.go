@@ -8,6 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"raftlab/chaos/internal/application"
+	"raftlab/chaos/internal/humanize"
 	"raftlab/harness"
 	"raftlab/internal/sleep"
 )
@@ -174,6 +176,10 @@ func (w *Watch) brokenAtStart(timedOut bool) error {
 	for _, c := range w.running() {
 		if c.symptom != "" {
 			symptoms = append(symptoms, c.name+" "+c.detail)
+		}
+		hasEnded := c.symptom == application.Down || c.symptom == application.Restarts
+		if hasEnded && c.log.latest != "" {
+			symptoms = append(symptoms, "its last line is: "+humanize.Printable(application.Shorten(c.log.latest)))
 		}
 	}
 	advice := "see nodes/*/log in the directory of the run"

@@ -247,10 +247,11 @@ func (w *Watch) strikesFor(strike steps.Strike, catalog steps.Catalog) (strikes 
 	former := w.system.FormerSteps
 	_, isKnown := catalog.Find(strike.Step)
 	hasChanged := w.listed && former != nil && !(isKnown && steps.Same(former.Beside(strike.Step), all))
+	isGone := !isKnown && w.system.Regression.Check != "" // a hunt has written the name, so it is no typing error
 
 	switch {
 	case strike.Sweeps():
-	case hasChanged:
+	case hasChanged || isGone:
 		remark = "the steps have changed, so the fault goes to all " + humanize.Count(len(all), "step") + " of this version"
 		w.mu.Lock()
 		w.stepsChanged = true

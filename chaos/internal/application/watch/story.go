@@ -32,7 +32,11 @@ func (w *Watch) errorBehind(t trouble, r recovery, zero time.Time) *application.
 
 	var found *application.LogLine
 	for _, c := range w.containers {
-		line, logged := c.log.lastErrorBetween(from, r.since.Add(r.took))
+		var familiar application.Phrases
+		if c.name != t.Container { // its warnings at each start say nothing about another service
+			familiar = c.log.early
+		}
+		line, logged := c.log.lastErrorBetween(from, r.since.Add(r.took), familiar)
 		if !logged {
 			continue
 		}

@@ -104,7 +104,7 @@ func (w *Watch) excusesRepetition(i *invariant, output string) bool {
 			"then ignores; if your clients repeat requests, let the load send each one twice; otherwise add twice to not-promised", i.Name)
 		s := application.Suspicion{Fault: trial.Number, Container: trial.Strike.Receiver, Text: text}
 		w.suspicions = append(w.suspicions, suspicion{Suspicion: s})
-		i.excused = true
+		i.IgnoredFrom = trial.Number
 		return true
 	}
 	return false

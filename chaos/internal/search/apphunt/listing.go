@@ -41,7 +41,7 @@ type listing struct {
 
 	record  application.Record // of the first run, but a container is observed once any run has seen it work
 	doubted []string           // the containers that have had errors under load in a later run
-	doubts  string             // the end of Table.Data, which tells these errors
+	doubts  []string           // these errors
 }
 
 // Run goes through the list, and writes the summary. It returns an error if the search could not begin.
@@ -94,7 +94,7 @@ func newListing(s *hunt.State, first *hunt.Outcome) (*listing, error) {
 	}
 	l.record = l.list.Known
 	l.record.Containers = slices.Clone(l.record.Containers)
-	l.ledger.Known = l.acceptedUnder
+	l.ledger.Known = l.table.AcceptedUnder
 	l.ledger.Earlier = summary.ReadEarlier(s.Earlier, s.Summary.System)
 	l.costs = l.firstCosts(first)
 	l.Workers = l.copiesAtOnce()
@@ -275,14 +275,4 @@ func (l *listing) announce() {
 	if !slices.ContainsFunc(l.table.Cells, isOpen) {
 		l.eventOnce("the hunt has been through its whole list")
 	}
-}
-
-// acceptedUnder implements ledger.Ledger.Known.
-func (l *listing) acceptedUnder(entry string) (checks []string) {
-	for _, f := range l.table.Known {
-		if f.Accepts(entry) {
-			checks = append(checks, f.Check)
-		}
-	}
-	return checks
 }

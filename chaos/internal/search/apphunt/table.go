@@ -38,7 +38,8 @@ func stepStory(o *hunt.Outcome, check string) *summary.StepStory {
 func newTable(list *swarm.List, stored summary.List) *summary.Table {
 	known := &list.Known
 	t := &summary.Table{Services: known.Services(), Links: known.Links, Steps: list.Steps(), List: stored}
-	t.Data = known.DataChecked()
+	t.Reservations = known.Reservations()
+	t.Load = known.Load
 	t.NoInvariant = len(known.Invariants) == 0
 	for _, invariant := range known.Invariants {
 		t.Invariants = append(t.Invariants, invariant.Name)
@@ -74,7 +75,7 @@ func (l *listing) updateData(seen *application.Record) {
 	for _, c := range seen.Containers {
 		if c.UnderLoad != "" && !slices.Contains(l.doubted, c.Name) {
 			l.doubted = append(l.doubted, c.Name)
-			l.doubts += "; in a run, " + c.Doubt()
+			l.doubts = append(l.doubts, "in a run, "+c.Doubt())
 		}
 
 		i := slices.IndexFunc(l.record.Containers, func(known application.Container) bool { return known.Name == c.Name })
@@ -83,5 +84,8 @@ func (l *listing) updateData(seen *application.Record) {
 		}
 	}
 	l.record.Blind = fault.Union(l.record.Blind, seen.Blind)
-	l.table.Data = l.record.DataChecked() + l.doubts
+	l.table.Reservations = append(l.record.Reservations(), l.doubts...)
+	if seen.Baseline != nil {
+		l.table.Steps = l.table.Steps.WithoutVarying(seen.Baseline.Steps)
+	}
 }

@@ -73,9 +73,53 @@ func tryOf(c *copyRun, o *hunt.Outcome) *ledger.Try {
 		if slices.Contains(blamed, e.Name()) {
 			result.Outcome = ledger.Unjudged
 		}
+		result.NotJudged = ignoredChecks(e, seen)
+
+		hasEndedCopy := slices.Contains(blamed, e.Name()) || len(blamed) == 0 && e.roundEnd == begun[len(begun)-1].roundEnd
+		if hasEndedCopy && !o.Interrupted && o.Verdict != verdict.Environment {
+			result.NotJudged = append(result.NotJudged, openChecks(o)...)
+		}
 		try.Results = append(try.Results, result)
 	}
 	return try
+}
+
+// ignoredChecks returns the invariants whose violation under an entry does not count.
+func ignoredChecks(e begunEntry, seen *application.Record) (all []ledger.OpenCheck) {
+	for _, i := range seen.Invariants {
+		switch {
+		case i.IgnoredFrom > 0 && i.IgnoredFrom <= e.faults[0].Number:
+			all = append(all, ledger.OpenCheck{Check: i.Name, Cause: ledger.Ignored, Why: application.WhyIgnored})
+		case seen.Excused() && !i.Held():
+			all = append(all, ledger.OpenCheck{Check: i.Name, Cause: ledger.Ignored, Why: "the service may be meant to run alone"})
+		}
+	}
+	return all
+}
+
+// openChecks returns those that had no result when a copy ended.
+func openChecks(o *hunt.Outcome) (all []ledger.OpenCheck) {
+	seen := o.Application
+	if seen.Excused() {
+		return nil
+	}
+
+	for _, i := range seen.Invariants {
+		switch {
+		case i.Final || i.Output != "" || i.Problem == "":
+		case len(seen.Troubles()) > 0:
+			all = append(all, ledger.OpenCheck{Check: i.Name, Cause: ledger.Shadowed, Why: "another check had failed, and then: " + i.Problem})
+		case i.IgnoredFrom == 0:
+			all = append(all, ledger.OpenCheck{Check: i.Name, Cause: ledger.NoAnswer, Why: i.Problem})
+		}
+	}
+
+	for _, c := range o.Checks {
+		if application.IsWorkCheck(c.Name) && c.Verdict == verdict.Nothing || seen.IsShadowed(c.Name) {
+			all = append(all, ledger.OpenCheck{Check: c.Name, Cause: ledger.Shadowed, Why: "another check had failed"})
+		}
+	}
+	return all
 }
 
 // failedChecks also has those that the verdict of the run has left open, for lack of a control or with an excuse.

@@ -115,11 +115,27 @@ func (h Hunt) Conduct(ctx context.Context, search func(context.Context, *State) 
 	s.End = end
 	err := search(searching, s)
 	if err != nil && len(s.Summary.Findings) == 0 {
-		return s.Summary, err
+		return s.Summary, errors.Join(err, s.writeUnstarted(err, ctx.Err() != nil))
 	}
 
 	result := s.concluded(ctx.Err() != nil)
 	return result, errors.Join(err, result.Write(h.Dir))
+}
+
+// writeUnstarted leaves CI the results of a hunt whose search could not begin.
+func (s *State) writeUnstarted(cause error, interrupted bool) error {
+	result := s.Summary
+	result.Unstarted = humanize.OneLine(cause)
+	result.Interrupted = interrupted
+	result.Took = time.Since(s.Began)
+	if s.Unseen != nil {
+		result.Table = &summary.Table{List: s.NewList()}
+	} else {
+		result.Scenarios = &summary.Scenarios{List: s.NewList()}
+	}
+
+	result.Conclude()
+	return result.Write(s.Dir)
 }
 
 // setWorkers sets the number of runs at a time. No run may execute now.
@@ -169,6 +185,8 @@ var ErrNoFirstRun = errors.New("the hunt ended during its first run, which has n
 func (s *State) RunFirst(ctx context.Context, load schedule.Load, guide application.Guide) (*Outcome, error) {
 	s.Say("first a run without faults, to see whether the system and its clients work; it also builds them, which can take minutes")
 	o := s.Run(ctx, Outcome{Run: schedule.Schedule{Seed: s.Seed, Load: load, End: time.Second}, Label: "no faults", Guide: guide})
+	s.Summary.System = o.System
+	s.Summary.Backend = o.Backend
 
 	switch {
 	case o.IsWrong(): // a finding, and the search may show others

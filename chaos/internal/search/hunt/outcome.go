@@ -48,7 +48,7 @@ type Outcome struct {
 }
 
 // ScheduleFile is beside the directory of a run.
-const ScheduleFile = "schedule.txt"
+const ScheduleFile = summary.ScheduleFile
 
 // ScheduleFile returns the path of its schedule.
 func (o *Outcome) ScheduleFile() string { return filepath.Join(o.parent, ScheduleFile) }

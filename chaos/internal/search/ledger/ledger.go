@@ -32,7 +32,8 @@ type account struct {
 	Entry
 	Tally
 	position int
-	accepted []string // see Ledger.Known
+	accepted []string    // see Ledger.Known
+	everOpen []OpenCheck // in any try
 }
 
 // Tally sums up the tries of an entry.
@@ -45,6 +46,8 @@ type Tally struct {
 
 	// The checks for whose failure it is blamed, by the standing of that failure.
 	Failed, Suspected, Known []string
+
+	NotJudged []OpenCheck
 }
 
 // Try is what one copy has shown.
@@ -59,9 +62,10 @@ type Try struct {
 
 // Result is what one try has shown about one entry.
 type Result struct {
-	Outcome Outcome
-	Took    time.Duration // of the recovery
-	Watched time.Duration // from its heal to the end of the copy
+	Outcome   Outcome
+	Took      time.Duration // of the recovery
+	Watched   time.Duration // from its heal to the end of the copy
+	NotJudged []OpenCheck
 }
 
 // Outcome is the kind of a Result.
@@ -171,6 +175,7 @@ func (l *Ledger) Add(t *Try) {
 	l.List(entries...)
 	for i, result := range t.Results {
 		l.byName[entries[i].Name()].count(result)
+		l.byName[entries[i].Name()].noteOpen(result.NotJudged)
 	}
 	l.review()
 }
@@ -201,6 +206,7 @@ func (l *Ledger) review() {
 		}
 	}
 	l.Blame(l.cases)
+	l.reviewOpen()
 }
 
 // Blame replaces the failures that count against the entries, until the next Add.

@@ -11,9 +11,11 @@ import (
 	"strings"
 
 	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/application"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/search/known"
 	"raftlab/chaos/internal/search/ledger"
+	"raftlab/chaos/schedule"
 	"raftlab/harness"
 	"raftlab/internal/sets"
 )
@@ -31,14 +33,14 @@ type KnownFinding struct {
 func (f KnownFinding) Accepts(entry string) bool { return !f.Expired && f.Lists(entry) }
 
 // fate counts the entries of a known finding: all that the list has, those under which it has failed, and those that have passed.
-func (l *List) fate(f KnownFinding) (listed, failed, passed int) {
+func (l *List) fate(f KnownFinding, load []application.Command) (listed, failed, passed int) {
 	for _, c := range slices.Concat(l.Cells, l.Elsewhere) {
 		if !f.Lists(c.Name()) || !c.Listed && c.Status == ledger.Untried {
 			continue
 		}
 
 		listed++
-		if slices.Contains(c.Known, f.Check) {
+		if len(sets.Intersect(c.Known, application.CoveredBy(f.Check, load))) > 0 {
 			failed++
 		} else if c.Status == ledger.Passed {
 			passed++
@@ -62,8 +64,13 @@ func (s *Summary) KnownLines() (lines []string) {
 		return nil
 	}
 
+	var load []application.Command
+	if s.Table != nil {
+		load = s.Table.Load
+	}
+
 	for _, f := range l.Known {
-		listed, failed, passed := l.fate(f)
+		listed, failed, passed := l.fate(f, load)
 		ofCluster := s.Table == nil // whose runs differ with each seed, so that no hunt shows a bug to be gone
 
 		var text string
@@ -163,6 +170,9 @@ func (s *Summary) writeKnown(dir string) error {
 	for _, f := range sets.Filter(s.Findings, (*Finding).isAcceptable) {
 		all = append(all, f.accepting(all)...)
 	}
+	if s.Table != nil {
+		all = append(all, s.Table.acceptingShadowed(all)...)
+	}
 	slices.SortStableFunc(all[len(s.list().Known):], func(a, b known.Finding) int { return strings.Compare(a.Check, b.Check) })
 
 	text, err := known.Text(all)
@@ -190,8 +200,23 @@ func (s *Summary) writeSaved(dir string) (err error) {
 		}
 		taken[name] = true
 
-		text := "# " + humanize.Printable(f.Subject()) + "\n" + f.Schedule
+		text := "# " + humanize.Printable(f.Subject()) + "\n" + f.regression()
 		err = errors.Join(err, os.MkdirAll(dir, 0o755), harness.ReplaceFile(dir, name+".txt", []byte(text)))
 	}
 	return err
+}
+
+// regression returns the schedule of a finding. That of an application names its check and its entries.
+func (f *Finding) regression() string {
+	saved, err := schedule.ParseSchedule(strings.NewReader(f.Schedule))
+	if err != nil || !f.ofLedger() {
+		return f.Schedule
+	}
+
+	saved.Check = f.Symptom
+	saved.Entries = f.Entries
+	if f.Alone {
+		saved.Entries = f.Entries[:1]
+	}
+	return saved.String()
 }

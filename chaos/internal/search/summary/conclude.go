@@ -53,6 +53,8 @@ func (s *Summary) decide() (verdict.Verdict, string) {
 		return verdict.Fail, humanize.Count(confirmed, "finding") + " in " + humanize.Count(judged, "run")
 	case confirmed > 0:
 		return verdict.Fail, humanize.Count(confirmed, "finding") + " in " + tried
+	case s.Unstarted != "":
+		return verdict.Environment, s.Unstarted
 	case s.GaveUp:
 		return verdict.Environment, gaveUp
 	}
@@ -73,6 +75,8 @@ func (s *Summary) doubt(tried string, unjudged int) string {
 	switch {
 	case s.Scenarios != nil && len(s.Scenarios.Missing) > 0:
 		return s.Scenarios.missingText()
+	case s.Scenarios != nil && len(s.Scenarios.Stopped) > 0:
+		return s.Scenarios.stoppedText()
 	case s.Lost > 0:
 		return fmt.Sprintf("%s of the hunt left no result; the others found nothing in %s", humanize.Count(s.Lost, "part"), tried)
 	case slices.ContainsFunc(s.Findings, (*Finding).ofCopies):

@@ -40,6 +40,8 @@ func (s *Summary) decideApplication() (verdict.Verdict, string) {
 		return verdict.Fail, findings + extent
 	case slices.ContainsFunc(s.Findings, (*Finding).ofVirtualTime):
 		return verdict.Environment, useContainers
+	case s.Unstarted != "":
+		return verdict.Environment, s.Unstarted
 	case s.GaveUp:
 		return verdict.Environment, gaveUp
 	case s.applicationDoubt() != "":
@@ -65,10 +67,14 @@ func (s *Summary) applicationDoubt() string {
 	switch {
 	case len(t.Missing) > 0:
 		return t.missingText()
+	case len(t.Stopped) > 0:
+		return t.stoppedText()
 	case len(undecided) > 0 && undecided[0].AwaitsContainers():
 		return "the application fails in virtual time without any fault, and this " + undecided[0].Ordinary.String()
 	case len(undecided) > 0:
 		return cmp.Or(Excuses[undecided[0].Excuse], "a failure is not confirmed yet, so give the hunt more time with --for")
+	case len(t.unanswered()) > 0:
+		return "the invariant " + notJudgedLines(t.unanswered())[0]
 	case len(untried) > 0:
 		return fmt.Sprintf("the first pass lacks %s, and needs %s", humanize.Count(len(untried), "entry"), t.Needs)
 	case len(noResult) > 0 && noResult[0].Link:
@@ -79,21 +85,10 @@ func (s *Summary) applicationDoubt() string {
 		return "no service shows a sign of work, so add a health check, a probe or a load"
 	case showsNothing:
 		return "no entry has a result, so give the hunt more time"
+	case s.Interrupted:
+		return "no new finding so far, but the hunt has not come to its end"
 	}
 	return ""
-}
-
-// dataChecked returns Table.Data, whose first part says that the invariants have held, without what the hunt has shown to be wrong.
-func (s *Summary) dataChecked() string {
-	t := s.Table
-	switch {
-	case s.Verdict == verdict.Fail || s.Verdict == verdict.Environment:
-		return ""
-	case len(sets.Intersect(t.knownChecks(), t.Invariants)) > 0:
-		_, reservations, _ := strings.Cut(t.Data, "; ")
-		return strings.TrimSuffix("the invariants held except in known findings; "+reservations, "; ")
-	}
-	return t.Data
 }
 
 // Coverage returns sentences about what the passed entries do not show.
@@ -114,8 +109,11 @@ func (t *Table) Coverage() []string {
 	}
 
 	data := t.Data
+	if data != "" {
+		lines = slices.Concat(lines, notJudgedLines(t.Cells), []string{t.Steps.UncheckedText()})
+	}
 	if t.NoInvariant && data != "" {
-		_, data, _ = strings.Cut(data, "; ")
+		data = strings.Join(t.Reservations, "; ")
 		advice := application.Advice
 		if t.Steps.HasEffects() {
 			advice = application.AdviceWithWork

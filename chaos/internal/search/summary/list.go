@@ -3,6 +3,7 @@ package summary
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"raftlab/chaos/fault"
@@ -21,6 +22,7 @@ type List struct {
 	Shard     string   `json:"shard,omitempty"`
 	Elsewhere []Cell   `json:"other_shards,omitempty"`   // the entries that this shard leaves to the others
 	Missing   []string `json:"missing_shards,omitempty"` // of a merged hunt
+	Stopped   []string `json:"stopped_shards,omitempty"` // those that were interrupted
 }
 
 // list is nil in the hunts of a cluster up to de35cb05.
@@ -56,6 +58,8 @@ type Cell struct {
 	Status ledger.Status `json:"status"`
 	Known  []string      `json:"known,omitempty"` // the checks that have failed as the team has accepted
 
+	NotJudged []ledger.OpenCheck `json:"not_judged,omitempty"`
+
 	// LastTried is the start of the latest hunt that has tried it. FailedBefore is the result of that hunt, unless it is this one.
 	LastTried    time.Time `json:"last_tried,omitzero"`
 	FailedBefore bool      `json:"failed_before,omitempty"`
@@ -78,7 +82,7 @@ func CellOf(e ledger.Entry, position int, tally ledger.Tally) Cell {
 		Listed: e.Part != ledger.Alike, FirstPass: e.Part == ledger.FirstPass, Position: position,
 		Status: tally.Status(), Known: tally.Known, Failed: tally.Failed, Suspect: len(tally.Failed)+len(tally.Suspected) > 0,
 		Proven: tally.Recovered, Unobserved: tally.Unobserved, Unproven: tally.Missed, Took: tally.Took,
-		GivenUp: tally.Status() == ledger.NoResult,
+		GivenUp: tally.Status() == ledger.NoResult, NotJudged: tally.NotJudged,
 	}
 }
 
@@ -137,6 +141,9 @@ func (c Cell) test(findings []*Finding) verdict.Check {
 	if c.isScenario() {
 		return c.scenarioTest()
 	}
+	if len(c.NotJudged) > 0 {
+		return verdict.Check{Name: c.Name(), Verdict: verdict.Nothing, Reason: string(c.Status) + "; " + strings.Join(notJudgedLines([]Cell{c}), "; ")}
+	}
 	if c.Status == ledger.Passed {
 		return verdict.Check{Name: c.Name(), Verdict: verdict.Pass, Looked: fmt.Sprintf("all worked again after %.1f s", c.Took.Seconds())}
 	}
@@ -162,6 +169,7 @@ func (l *List) join(shard List) {
 	l.addCells(shard.Cells)
 	l.Elsewhere = append(l.Elsewhere, shard.Elsewhere...)
 	l.Missing = fault.Union(l.Missing, shard.Missing)
+	l.Stopped = fault.Union(l.Stopped, shard.Stopped)
 
 	for _, f := range shard.Known {
 		same := func(other KnownFinding) bool { return other.Check == f.Check && slices.Equal(other.Entries, f.Entries) }
@@ -182,6 +190,10 @@ func (l *List) complete() {
 
 func (l *List) missingText() string {
 	return "missing: shard " + humanize.Shorten(humanize.List(l.Missing), LineMax)
+}
+
+func (l *List) stoppedText() string {
+	return "interrupted: shard " + humanize.Shorten(humanize.List(l.Stopped), LineMax)
 }
 
 // size counts the entries, as in "5 scenarios of shard 1/4".

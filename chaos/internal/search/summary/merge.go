@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/application"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/search/ledger"
 )
@@ -33,6 +34,9 @@ func Merge(dirs []string, out string) (Summary, error) {
 		}
 
 		sum.join(*shard)
+		if shard.Interrupted && !shard.Merged {
+			sum.list().Stopped = append(sum.list().Stopped, fmt.Sprintf("%d/%d", i+1, len(shards)))
+		}
 		sum.Seed = cmp.Or(sum.Seed, shard.Seed)
 		sum.Took = max(sum.Took, shard.Took)
 	}
@@ -70,12 +74,14 @@ func readShards(dirs []string) (shards []*Summary, _ error) {
 			return nil, fmt.Errorf("%s: %w", dir, err)
 		}
 		if first == nil {
-			first = s
 			shards = make([]*Summary, shard.Count)
+		}
+		if first == nil || first.Unstarted != "" { // such a hunt has not seen its project
+			first = s
 		}
 
 		switch {
-		case s.project() != first.project():
+		case s.Unstarted == "" && s.project() != first.project():
 			return nil, fmt.Errorf("%s is a hunt of another project than %s: %s, and not %s", dir, dirs[0], s.project(), first.project())
 		case shard.Count != len(shards):
 			return nil, fmt.Errorf("%s is the shard %s, but %s is one of %d", dir, shard, dirs[0], len(shards))
@@ -98,6 +104,11 @@ func readShard(dir string) (*Summary, Shard, error) {
 		return nil, shard, fmt.Errorf("a hunt of an earlier release, or one without a list, cannot be merged; its summary is %s", filepath.Join(dir, PageFile))
 	}
 
+	for _, f := range s.Findings {
+		for _, v := range append([]*Finding{f}, f.Variants...) {
+			v.moveRepeat(dir)
+		}
+	}
 	for _, run := range s.RunDirs() { // the shard may come from another machine
 		if match := ownRun.FindStringSubmatch(filepath.Clean(*run)); match != nil {
 			*run = filepath.Join(dir, match[1])
@@ -105,6 +116,24 @@ func readShard(dir string) (*Summary, Shard, error) {
 	}
 	err = shard.Set(cmp.Or(s.list().Shard, "1/1"))
 	return &s, shard, err
+}
+
+// ScheduleFile is beside the directory of a run.
+const ScheduleFile = "schedule.txt"
+
+// moveRepeat lets the command of a finding name the files of a hunt that is now in dir.
+func (f *Finding) moveRepeat(dir string) {
+	run := filepath.Clean(f.Dir)
+	match := ownRun.FindStringSubmatch(run)
+	if match == nil {
+		return
+	}
+
+	former := strings.TrimSuffix(run, match[1])
+	for _, file := range []string{filepath.Join(filepath.Dir(match[1]), ScheduleFile), application.BaselineFile} {
+		word := func(hunt string) string { return " " + humanize.Quoted(filepath.Join(hunt, file)) }
+		f.Repeat = strings.Replace(f.Repeat, word(former), word(dir), 1)
+	}
 }
 
 // project is equal for the shards of one hunt.
@@ -118,17 +147,21 @@ func (s *Summary) project() string {
 }
 
 func (t *Table) join(shard *Table) {
-	t.Services = shard.Services
-	t.Invariants = shard.Invariants
-	t.NoInvariant = shard.NoInvariant
+	if len(shard.Services) > 0 { // otherwise it has not started
+		t.Services = shard.Services
+		t.Invariants = shard.Invariants
+		t.NoInvariant = shard.NoInvariant
+		t.Load = shard.Load
+	}
 	t.Needs = "more time with --for"
 	t.Links = fault.Union(t.Links, shard.Links)
 	t.OpenSigns = append(t.OpenSigns, shard.OpenSigns...)
 	t.Alike += shard.Alike
-	t.Data = strings.Trim(strings.Join(fault.Union(strings.Split(t.Data, "; "), strings.Split(shard.Data, "; ")), "; "), "; ")
+	t.Reservations = fault.Union(t.Reservations, shard.Reservations)
 	if len(shard.Steps.All()) > len(t.Steps.All()) {
-		t.Steps = shard.Steps
+		t.Steps = shard.Steps.WithoutVarying(t.Steps)
 	}
+	t.Steps = t.Steps.WithoutVarying(shard.Steps)
 
 	t.List.join(shard.List)
 	for _, s := range shard.Suspicions {

@@ -55,8 +55,10 @@ func (s *Summary) asRun(name string) (r report.Run) {
 	r.Seed = s.Seed
 	r.Took = s.Took
 
+	if len(s.Findings) == 1 { // otherwise each test has only its own command
+		r.Again = s.Findings[0].Repeat
+	}
 	for _, f := range s.Findings {
-		r.Again = cmp.Or(r.Again, f.Repeat)
 		r.Checks = append(r.Checks, f.test(f.Heading()))
 	}
 	if s.Table != nil || s.Scenarios.Extent() != "" { // CI compares the tests of two hunts by their names, so these have neither a time nor a number
@@ -363,7 +365,13 @@ func (s *Summary) Print(stdout io.Writer, dir string) {
 }
 
 func paragraph(stdout io.Writer, label, text string) {
-	fmt.Fprintf(stdout, "%-8s%s\n", label, strings.Join(humanize.Wrap(humanize.Printable(text), humanize.LineMax-len(Indent)), "\n"+Indent))
+	lines := humanize.Wrap(humanize.Printable(text), humanize.LineMax-len(Indent))
+	for i, line := range lines {
+		if strings.HasPrefix(line, "::") { // it must not look like a command of a GitHub workflow
+			lines[i] = `\` + line
+		}
+	}
+	fmt.Fprintf(stdout, "%-8s%s\n", label, strings.Join(lines, "\n"+Indent))
 }
 
 func (s *Summary) printCluster(stdout io.Writer) {

@@ -176,6 +176,7 @@ func (s *Summary) join(part Summary) {
 	s.Pace.Join(part.Pace)
 	s.Pairs.join(part.Pairs)
 
+	s.Unstarted = cmp.Or(s.Unstarted, part.Unstarted)
 	s.GaveUp = s.GaveUp || part.GaveUp
 	s.Interrupted = s.Interrupted || part.Interrupted
 	s.Uncompared = s.Uncompared || part.Uncompared

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 
 	"raftlab/chaos/internal/search/ledger"
 	"raftlab/harness"
@@ -41,8 +42,16 @@ func Parse(data []byte) (s Summary, err error) {
 
 	if s.Table != nil {
 		s.Table.addStatuses(s.Findings)
+		s.Table.addReservations()
 	}
 	return s, nil
+}
+
+// addReservations completes the hunts up to de35cb05, which have them only in a sentence.
+func (t *Table) addReservations() {
+	if t.Reservations == nil && strings.Contains(t.Data, "; ") {
+		t.Reservations = strings.Split(t.Data, "; ")[1:]
+	}
 }
 
 // addStatuses completes the cells of the hunts up to 7b0146f0, which have only counts.

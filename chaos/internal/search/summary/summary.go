@@ -20,8 +20,9 @@ type Summary struct {
 	Parallel    int             `json:"parallel"`
 	Took        time.Duration   `json:"took_ns"`
 	Interrupted bool            `json:"interrupted,omitempty"`
-	Merged      bool            `json:"merged,omitempty"`  // from shards
-	GaveUp      bool            `json:"gave_up,omitempty"` // too many runs in a row could not be executed
+	Merged      bool            `json:"merged,omitempty"`      // from shards
+	GaveUp      bool            `json:"gave_up,omitempty"`     // too many runs in a row could not be executed
+	Unstarted   string          `json:"not_started,omitempty"` // why the search could not begin
 	Lost        int             `json:"parts_lost,omitempty"`
 	LostPods    int             `json:"pods_lost,omitempty"` // whose parts began again
 	Findings    []*Finding      `json:"findings"`

@@ -27,6 +27,9 @@ type Table struct {
 	Invariants []string `json:"invariants,omitempty"`
 	Alike      int      `json:"alike,omitempty"` // number of the untried entries after the list
 
+	Load         []application.Command `json:"load,omitempty"`
+	Reservations []string              `json:"reservations,omitempty"` // the end of Data
+
 	beforeLedger bool // see addStatuses
 }
 

@@ -1,0 +1,88 @@
+package application
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/steps"
+)
+
+// This file names the checks of the load, and says which checks a run has judged.
+
+// LoadCheck returns the check of a command, as a trouble without details. Each named request has its own.
+func LoadCheck(c Command, load []Command) Trouble {
+	t := Trouble{Service: c.Service, Container: c.Service, Symptom: LoadFails}
+	isNamed := func(other Command) bool { return other.Service == c.Service && other.Request != other.Service }
+	if slices.ContainsFunc(load, isNamed) {
+		t.Request = c.Request
+	}
+	return t
+}
+
+// LoadChecks returns the names of the checks of the load beside a service. A record of de35cb05 has one trouble for all its requests.
+func (r *Record) LoadChecks(service string) (names []string) {
+	for _, t := range r.Troubles() {
+		if t.Symptom == LoadFails && t.Service == service && t.Request == "" {
+			return []string{t.Check()}
+		}
+	}
+
+	for _, c := range r.Load {
+		if c.Service == service {
+			names = append(names, LoadCheck(c, r.Load).Check())
+		}
+	}
+	return names
+}
+
+// CoveredBy returns the checks that a name in a file of known findings stands for. That of the load of a service covers all its requests.
+func CoveredBy(name string, load []Command) []string {
+	checks := []string{name}
+	for _, c := range load {
+		if name == (Trouble{Service: c.Service, Symptom: LoadFails}).Check() {
+			checks = fault.Union(checks, []string{LoadCheck(c, load).Check()})
+		}
+	}
+	return checks
+}
+
+// Held reports whether the invariant was judged until the end of the run, and never violated.
+func (i Invariant) Held() bool { return i.Final && i.Output == "" && i.IgnoredFrom == 0 }
+
+// WhyIgnored explains Invariant.IgnoredFrom.
+const WhyIgnored = "a request that came twice has broken it, which is only a suspicion"
+
+// HeldText says how many of the invariants have held.
+func HeldText(held, all int) string {
+	switch held {
+	case all:
+		return humanize.Count(all, "invariant") + " held"
+	case 0:
+		return "no invariant is shown to hold"
+	}
+	return fmt.Sprintf("only %d of %d invariants held", held, all)
+}
+
+// IsShadowed reports whether a check is that of a service or a load which needs a service that has failed. The lab does not wait for it.
+func (r *Record) IsShadowed(check string) bool {
+	links := slices.Concat(r.Links, r.Baseline.LoadLinks())
+	needsFailed := func(service string) bool {
+		return slices.ContainsFunc(r.Troubles(), func(t Trouble) bool { return t.Explains(service, links) })
+	}
+
+	ofService := func(service string) bool { return check == Trouble{Service: service}.Check() && needsFailed(service) }
+	ofLoad := func(c Command) bool { return check == LoadCheck(c, r.Load).Check() && needsFailed(steps.Load) }
+	return slices.ContainsFunc(r.Services(), ofService) || slices.ContainsFunc(r.Load, ofLoad)
+}
+
+// Regression is what the saved schedule of a finding asks of its run.
+type Regression struct {
+	Check string   `json:"check"`           // it must be judged
+	Known []string `json:"known,omitempty"` // the other checks whose failure the team has accepted under its entries
+}
+
+// ofRequest ends the name of the check of a named request.
+func (t Trouble) ofRequest() string { return strings.TrimSuffix(" for "+t.Request, " for ") }
