@@ -154,7 +154,10 @@ func (j *judge) checkRecovery(a *application.Record, name, looked string) Check 
 		} else if t.OfWork() {
 			c.Reason += fmt.Sprintf("; this was still so %v after the heal (--converge-within)", r.Took.Round(time.Second))
 		} else if t.Symptom != application.Behind { // a trend has no deadline
-			c.Reason += fmt.Sprintf("; it had at least %v to recover (--converge-within)", a.Bound)
+			c.Reason += lateness(t, a.Bound)
+		}
+		if origin, follows := a.Origin(t); follows {
+			c.Reason += "; this follows from the failure of " + origin.Service
 		}
 		if t.Symptom == application.Unseen || t.Symptom == application.Paused {
 			c.Verdict = Unknown
@@ -175,6 +178,17 @@ func (j *judge) checkRecovery(a *application.Record, name, looked string) Check 
 		c.Verdict, c.Reason = Unknown, "the run ended before the last look at the services"
 	}
 	return c
+}
+
+// lateness ends the reason of a trouble that has missed its time limit.
+func lateness(t application.Trouble, bound time.Duration) string {
+	switch {
+	case t.BackAfter > 0:
+		return fmt.Sprintf("; back after %.0f s; the limit is %.0f s (--converge-within)", t.BackAfter.Seconds(), bound.Seconds())
+	case t.BrokenAfter > 0:
+		return fmt.Sprintf("; still broken after %.0f s; the limit is %.0f s (--converge-within)", t.BrokenAfter.Seconds(), bound.Seconds())
+	}
+	return fmt.Sprintf("; it had at least %v to recover (--converge-within)", bound)
 }
 
 // ifStruck begins the reason of a failed check if one fault at a step is the suspect, and is empty otherwise. The step is the cause only

@@ -54,7 +54,7 @@ func compare(ctx context.Context, stdout, report io.Writer, original *launch.Pla
 	return comparePlans(ctx, stdout, original, other, name[1:], count, untilFail, do)
 }
 
-// withStepsOf lets a run see whether a fix has changed the steps of an application.
+// withStepsOf lets a run see whether a fix has changed the steps of an application, and watch a failure for as long as the former run.
 func withStepsOf(former *application.Record) func(*chaos.Test) error {
 	return func(t *chaos.Test) error {
 		system, ok := harness.Capability[*application.System](t.System)
@@ -64,6 +64,10 @@ func withStepsOf(former *application.Record) func(*chaos.Test) error {
 			system.FormerSteps = &steps.Catalog{}
 		case former.Baseline != nil:
 			system.FormerSteps = &former.Baseline.Steps
+		}
+
+		if ok && former != nil { // otherwise a run in virtual time would not be the same
+			system.Overtime = former.Overtime
 		}
 
 		atStep := func(e schedule.Event) bool { return e.Fault.Kind == fault.AtStep }

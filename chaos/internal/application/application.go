@@ -47,6 +47,8 @@ type System struct {
 	ListsSteps  bool
 	FormerSteps *steps.Catalog
 	Regression  Regression // zero unless the schedule names a check
+	// Overtime is that of a replayed run: see Record. In a hunt, the Guide decides it.
+	Overtime time.Duration
 
 	Guide  Guide             // nil outside of a hunt
 	Advise func(text string) // tells the user something while the run goes on; may be nil

@@ -7,7 +7,6 @@ import (
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/humanize"
-	"raftlab/chaos/internal/steps"
 )
 
 // This file names the checks of the load, and says which checks a run has judged.
@@ -64,18 +63,6 @@ func HeldText(held, all int) string {
 		return "no invariant is shown to hold"
 	}
 	return fmt.Sprintf("only %d of %d invariants held", held, all)
-}
-
-// IsShadowed reports whether a check is that of a service or a load which needs a service that has failed. The lab does not wait for it.
-func (r *Record) IsShadowed(check string) bool {
-	links := slices.Concat(r.Links, r.Baseline.LoadLinks())
-	needsFailed := func(service string) bool {
-		return slices.ContainsFunc(r.Troubles(), func(t Trouble) bool { return t.Explains(service, links) })
-	}
-
-	ofService := func(service string) bool { return check == Trouble{Service: service}.Check() && needsFailed(service) }
-	ofLoad := func(c Command) bool { return check == LoadCheck(c, r.Load).Check() && needsFailed(steps.Load) }
-	return slices.ContainsFunc(r.Services(), ofService) || slices.ContainsFunc(r.Load, ofLoad)
 }
 
 // Regression is what the saved schedule of a finding asks of its run.

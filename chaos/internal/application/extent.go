@@ -88,6 +88,9 @@ func (c Container) reservations() (texts []string) {
 	if c.Life > 0 {
 		texts = append(texts, fmt.Sprintf("even without faults, %s restarts after %v", c.Name, humanize.Duration(c.Life)))
 	}
+	if c.UsualError.Count > 0 {
+		texts = append(texts, c.UsualErrorText())
+	}
 	if c.UnderLoad != "" {
 		texts = append(texts, c.Doubt())
 	}
@@ -111,6 +114,12 @@ func (c Container) reservations() (texts []string) {
 func (c Container) Unserved(port Port) string {
 	return fmt.Sprintf("%s did not serve even before the faults: port %d %s (--start-within waits longer; --probe %s:%d=%s leaves it out)",
 		c.Name, port.Number, port.Says(), c.Service, port.Number, Unasked)
+}
+
+// UsualErrorText describes the field UsualError.
+func (c Container) UsualErrorText() string {
+	return fmt.Sprintf("even without faults, %s keeps logging an error, which the lab takes for usual (%s: %s)",
+		c.Name, humanize.Count(c.UsualError.Count, "time"), humanize.Printable(c.UsualError.Example))
 }
 
 // Doubt describes the field UnderLoad.

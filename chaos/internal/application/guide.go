@@ -6,14 +6,15 @@ import "time"
 // for more.
 type Guide func(Report) Order
 
-// Report is what a copy tells its hunt. Without Advice and Failed, it says that all works, and asks for an order.
+// Report is what a copy tells its hunt. Without Advice, Overdue and Failed, it says that all works, and asks for an order.
 type Report struct {
 	Age      Age
 	CPU      time.Duration // of its processes, without containers
 	Baseline *Baseline     // only after Order.Reach
 
-	Advice string   // for the user
-	Failed []string // the checks at which the copy has ended; it asks for Order.Baseline
+	Advice  string   // for the user
+	Overdue []string // the checks that have missed their time limit, and may still recover; it asks for Order.Overtime
+	Failed  []string // the checks at which the copy has ended; it asks for Order.Baseline
 }
 
 // Order is the answer to a Report. The zero value ends the copy.
@@ -21,6 +22,7 @@ type Order struct {
 	Schedule string // the schedule of the copy, with further faults at its end
 	Reach    Age    // for the control: become so old without faults
 	Baseline *Baseline
+	Overtime time.Duration // see Record
 }
 
 // Age is what a copy has been through, apart from its faults. A failure needs a fault only if the control lacks it at the same age.

@@ -7,6 +7,7 @@ import (
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/steps"
+	"raftlab/internal/sets"
 )
 
 // This file says which service needs which, and so which trouble only follows from another.
@@ -41,7 +42,107 @@ func (t Trouble) Explains(service string, links []Link) bool {
 	if t.OfWork() || slices.Contains([]Symptom{Complains, Disconnected, Stalls, LoadFails}, t.Symptom) {
 		return false
 	}
-	return slices.Contains(Dependants(links, t.Service), service) && !slices.Contains(Dependants(links, service), t.Service)
+	return Needs(links, service, t.Service)
+}
+
+// Needs reports whether a client connects to a server, directly or through others, and that server not to the client.
+func Needs(links []Link, client, server string) bool {
+	return slices.Contains(Dependants(links, server), client) && !slices.Contains(Dependants(links, client), server)
+}
+
+// Sufferer returns the service of a trouble as the links name it.
+func (t Trouble) Sufferer() string {
+	if t.Symptom == LoadFails {
+		return steps.Load
+	}
+	return t.Service
+}
+
+// allLinks has those of the load too.
+func (r *Record) allLinks() []Link { return slices.Concat(r.Links, r.Baseline.LoadLinks()) }
+
+// Origin returns the trouble that makes another one unavoidable. That is one of a server that it needs, or of a client that has stopped
+// calling it.
+func (r *Record) Origin(t Trouble) (Trouble, bool) {
+	links := r.allLinks()
+	for _, other := range r.Troubles() {
+		starves := other.ofService() && other.Symptom != Unseen && slices.Contains(t.LostClients, other.Service) && Needs(links, other.Service, t.Service)
+		if !r.Usual(other) && (starves || other.Explains(t.Sufferer(), links)) {
+			return other, true
+		}
+	}
+	return Trouble{}, false
+}
+
+// ofService reports whether the trouble fails the check that its service works again.
+func (t Trouble) ofService() bool { return t.Check() == Trouble{Service: t.Service}.Check() }
+
+// Consequences returns the checks that have failed, or had not recovered yet, only because this one has failed.
+func (r *Record) Consequences(check string) (checks []string) {
+	links := r.allLinks()
+	for _, recovery := range r.Recoveries {
+		for _, t := range recovery.Troubles {
+			if r.root(t).Check() == check {
+				checks = fault.Union(checks, append(r.needing(t, recovery.Stranded, links), t.Check()))
+			}
+		}
+	}
+	return fault.Except(checks, r.FailedChecks())
+}
+
+// root follows the origins of a trouble to the one that has none.
+func (r *Record) root(t Trouble) Trouble {
+	for range r.Troubles() {
+		origin, found := r.Origin(t)
+		if !found {
+			break
+		}
+		t = origin
+	}
+	return t
+}
+
+// needing returns those of the checks whose service or load cannot work during a trouble.
+func (r *Record) needing(t Trouble, checks []string, links []Link) []string {
+	return sets.Filter(checks, func(check string) bool {
+		ofService := func(service string) bool {
+			return check == Trouble{Service: service}.Check() && t.Explains(service, links)
+		}
+		ofLoad := func(c Command) bool { return check == LoadCheck(c, r.Load).Check() && t.Explains(steps.Load, links) }
+		return slices.ContainsFunc(r.Services(), ofService) || slices.ContainsFunc(r.Load, ofLoad)
+	})
+}
+
+// IsShadowed reports whether a check is that of a service or a load which has no result of its own, because another service has failed.
+// The lab does not wait for it.
+func (r *Record) IsShadowed(check string) bool {
+	links := r.allLinks()
+	return slices.ContainsFunc(r.Troubles(), func(t Trouble) bool {
+		_, follows := r.Origin(t)
+		return follows && t.Check() == check || len(r.needing(t, []string{check}, links)) > 0
+	})
+}
+
+// Follows returns the failed check that probably has the same cause as this one: that of the last service behind it that has failed too.
+// That service only logs errors or has lost a connection, and might still serve. So each of the two checks needs a known finding of its own.
+func (r *Record) Follows(check string) (origin string) {
+	links := r.allLinks()
+	failed := r.FailedChecks()
+	troubles := sets.Filter(r.Troubles(), func(t Trouble) bool { return slices.Contains(failed, t.Check()) })
+
+	i := slices.IndexFunc(troubles, func(t Trouble) bool { return t.Check() == check })
+	if i < 0 || !slices.Contains([]Symptom{LoadFails, Refuses, Unhealthy, Complains}, troubles[i].Symptom) {
+		return ""
+	}
+
+	client := troubles[i].Sufferer()
+	for _, t := range troubles {
+		if t.ofService() && Needs(links, client, t.Service) {
+			client = t.Service
+			origin = t.Check()
+		}
+	}
+	return origin
 }
 
 // FailedChecks returns the names of the checks that the run has failed, without those that only follow from the trouble of another service.
@@ -64,15 +165,10 @@ func (r *Record) violatedChecks() (checks []string) {
 		}
 	}
 
-	links := slices.Concat(r.Links, r.Baseline.LoadLinks())
 	for _, t := range r.Troubles() {
-		sufferer := t.Service
-		if t.Symptom == LoadFails {
-			sufferer = steps.Load
-		}
-		explains := func(other Trouble) bool { return !r.Usual(other) && other.Explains(sufferer, links) }
+		_, follows := r.Origin(t)
 		isSeen := t.Symptom != Unseen && t.Symptom != Paused
-		if isSeen && !r.Usual(t) && !slices.ContainsFunc(r.Troubles(), explains) {
+		if isSeen && !r.Usual(t) && !follows {
 			checks = fault.Union(checks, []string{t.Check()})
 		}
 	}

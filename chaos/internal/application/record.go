@@ -40,6 +40,8 @@ type Record struct {
 	SecondCopies []steps.SecondCopy `json:"second_copies,omitempty"`
 
 	Regression Regression `json:"regression,omitzero"`
+	// Overtime is how long after the heal the lab was ready to watch a failed service, to tell a slow recovery from none.
+	Overtime time.Duration `json:"overtime_ns,omitempty"`
 
 	Suspicions []Suspicion `json:"suspicions,omitempty"`
 	// Baseline has all that this run, its control and the runs before it have seen without faults. It is nil in the records of 5f4722a8.
@@ -59,6 +61,7 @@ type Container struct {
 
 	NeverHealthy string `json:"never_healthy,omitempty"`    // how its health check has failed from the start, so that it does not count
 	UnderLoad    string `json:"error_under_load,omitempty"` // a new error that it logged until the load ended
+	UsualError   Error  `json:"usual_error,omitzero"`       // the one that it has repeated most often before the first fault
 
 	Uses        []string      `json:"uses,omitempty"`         // the ports of other services that it uses again and again
 	Asks        []string      `json:"asks,omitempty"`         // the requests by which it asks for work
@@ -108,6 +111,8 @@ type Recovery struct {
 	From     time.Duration `json:"from_ns"`
 	Took     time.Duration `json:"took_ns"`
 	Troubles []Trouble     `json:"troubles,omitempty"` // what still did not work in the end
+	// Stranded has the checks that still failed when a trouble ended the wait, before their own time was over.
+	Stranded []string `json:"stranded,omitempty"`
 }
 
 // Symptom says how something does not work.
@@ -142,6 +147,13 @@ type Trouble struct {
 	Since     time.Duration `json:"since_ns"`
 	Logged    *LogLine      `json:"logged,omitempty"`    // the error that probably names the cause
 	Sign      *Sign         `json:"weak_sign,omitempty"` // nil for a strong sign
+
+	// LostClients are the services that call it again and again without faults, and have stopped. Its own traffic may only be their echo.
+	LostClients []string `json:"lost_clients,omitempty"`
+
+	// After an overtime, one of these has the time since the heal.
+	BackAfter   time.Duration `json:"back_after_ns,omitempty"`
+	BrokenAfter time.Duration `json:"still_broken_after_ns,omitempty"`
 }
 
 func (t Trouble) String() string {
@@ -242,6 +254,10 @@ func (r *Record) Title(check string) string {
 			return "accepted work is lost"
 		case trouble.Symptom == DoublesWork:
 			return "work is done twice"
+		case trouble.BackAfter > 0 && trouble.Symptom == LoadFails:
+			return "the load of " + trouble.Service + " succeeds again too late" + trouble.ofRequest()
+		case trouble.BackAfter > 0:
+			return trouble.Service + " works again too late"
 		case trouble.Symptom == LoadFails:
 			return "the load of " + trouble.Service + " does not succeed again" + trouble.ofRequest()
 		default:

@@ -143,7 +143,7 @@ func (c *crowd) Request(ctx context.Context) string {
 
 // take needs Watch.mu.
 func (c *crowd) take(service string) *client {
-	l := c.w.loads[slices.IndexFunc(c.w.loads, func(l *load) bool { return l.Service == service })]
+	l := c.w.loadOf(service)
 	free := c.free[l]
 	if len(free) == 0 {
 		return &client{w: c.w, load: l}

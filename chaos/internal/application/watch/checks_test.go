@@ -3,6 +3,7 @@ package watch
 import (
 	"context"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -57,13 +58,64 @@ func TestNoFaultFollowsOneAfterWhichAnInvariantGivesNoAnswer(t *testing.T) {
 	}
 }
 
-func TestAWarningOfEachStartDoesNotExplainTheTroubleOfAnotherService(t *testing.T) {
-	for later, isQuoted := range map[string]bool{"WARNING overcommit is off": false, "ERROR the disk is full": true} {
-		p := &project{health: during(never, failed, fine), log: func(since time.Duration) string {
-			return map[time.Duration]string{-healAt: "WARNING overcommit is off", time.Second: later}[since]
+// apiNeedsWorker lets api poll worker.
+func apiNeedsWorker(name string, since time.Duration) []containers.Connection {
+	polls := toDB(time.Second, since)
+	polls.Peer = addressOf("worker")
+	return map[string][]containers.Connection{"api": {polls}}[name]
+}
+
+func TestATroubleQuotesAnotherServiceOnlyIfItNeedsItAndTheErrorIsNewAndLasts(t *testing.T) {
+	const warning, full = "WARNING overcommit is off", "ERROR the disk is full"
+
+	for name, c := range map[string]struct {
+		sockets  sockets
+		line     string
+		at       time.Duration
+		isQuoted bool
+	}{
+		"it explains the trouble":    {apiNeedsWorker, full, 25 * time.Second, true},
+		"it comes at each start":     {apiNeedsWorker, warning, 25 * time.Second, false},
+		"it has ended with the heal": {apiNeedsWorker, full, time.Second, false},
+		"its service is not needed":  {nil, full, 25 * time.Second, false},
+	} {
+		p := &project{health: during(never, failed, fine), sockets: c.sockets, log: func(since time.Duration) string {
+			return map[time.Duration]string{-healAt: warning, c.at: c.line}[since]
 		}}
-		if got := expect(t, p, "api: unhealthy").Troubles()[0].Logged; (got != nil) != isQuoted {
-			t.Errorf("after %q, the trouble quotes %v", later, got)
+		if got := expect(t, p, "api: unhealthy").Troubles()[0].Logged; (got != nil) != c.isQuoted {
+			t.Errorf("%s: the trouble quotes %v", name, got)
+		}
+	}
+}
+
+func TestATroubleQuotesNoErrorAfterWhichItsServiceWasConnectedAgain(t *testing.T) {
+	for next, isQuoted := range map[string]bool{"Connected to redis://db:6379": false, "Trying again": true} {
+		p := &project{sockets: polling(time.Second, struck, never), log: func(since time.Duration) string {
+			return map[time.Duration]string{-time.Second: "ERROR Name or service not known", time.Second: next}[since]
+		}}
+		if got := expect(t, p, "worker: connection missing").Troubles()[0].Logged; (got != nil) != isQuoted {
+			t.Errorf("before %q, the trouble quotes %v", next, got)
+		}
+	}
+}
+
+func TestAServerIsNotBlamedForTheEchoOfAClientThatHasStoppedCallingIt(t *testing.T) {
+	for lost, want := range map[time.Duration]int{struck: 1, never: 2} {
+		p := &project{answer: during[application.Answer](never, 502, 200), sockets: func(name string, since time.Duration) []containers.Connection {
+			return append(apiNeedsWorker(name, min(since, lost)), polling(time.Second, struck, never)(name, since)...)
+		}}
+		r := expect(t, p, "api: wrong answer", "worker: connection missing")
+		if len(r.FailedChecks()) != want {
+			t.Errorf("with calls until %v, %q have failed", lost, r.FailedChecks())
+		}
+	}
+}
+
+func TestAPassNamesAnErrorThatTheBaselineRepeatsButNoneOfTheStart(t *testing.T) {
+	for until, isNamed := range map[time.Duration]bool{never: true, 5*time.Second - healAt: false} {
+		r := expect(t, &project{log: every(time.Second, -healAt, until, "[CRITICAL] WORKER TIMEOUT")})
+		if strings.Contains(r.DataChecked(), "WORKER TIMEOUT") != isNamed {
+			t.Errorf("with the error until %v, the PASS says %q", until, r.DataChecked())
 		}
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/application"
 	"raftlab/internal/containers"
 )
@@ -222,6 +223,29 @@ func (w *Watch) takenOver(c *container, habit application.Habit, since time.Time
 		}
 	}
 	return false
+}
+
+// lostClients returns the field of a trouble. A subscription or a blocking read is no echo of any call. It needs w.mu.
+func (w *Watch) lostClients(c *container, t application.Trouble) (services []string) {
+	isSilent := t.Sign != nil && (t.Symptom == application.Disconnected || t.Symptom == application.Stalls)
+	if !isSilent {
+		return nil
+	}
+	ask, _ := c.usual.Ask(t.Sign.Server, t.Sign.Ask, t.Sign.Shape)
+	if ask.Waits {
+		return nil
+	}
+
+	for _, client := range w.running() {
+		for _, habit := range client.usual.Habits {
+			callsByItself := habit.Server == c.state.Service && habit.Every > 0 && !habit.Loaded
+			last := client.link(habit.Server, habit.Port).usage(habit).last
+			if callsByItself && c.looked.Sub(last) > silenceMax(habit.Every) {
+				services = fault.Union(services, []string{client.state.Service})
+			}
+		}
+	}
+	return services
 }
 
 // links returns which service connects to which. It needs w.mu.

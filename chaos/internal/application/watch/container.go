@@ -112,7 +112,7 @@ func (w *Watch) urgent() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 
-	if w.waiting == nil {
+	if w.waiting == nil || w.waiting.overtime {
 		return false
 	}
 	hasSymptom := func(c *container) bool { return c.symptom != "" }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/application"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/steps"
@@ -25,6 +26,7 @@ func (w *Watch) judge(a wait, asked time.Time) (r recovery, decided bool) {
 	works := time.Now().After(a.until) && len(a.found) == 0
 	worksSince := a.since
 	var undecided []string // services that neither work nor have failed yet
+	var failing []string   // the checks of those among them that fail now
 
 	for _, c := range w.running() {
 		hasFailed := func(t trouble) bool { return t.Container == c.name && t.Symptom != application.LoadFails }
@@ -41,9 +43,13 @@ func (w *Watch) judge(a wait, asked time.Time) (r recovery, decided bool) {
 		works = works && isBack
 		worksSince = later(worksSince, found.since)
 		if found.trouble.Symptom != "" {
+			found.trouble.LostClients = w.lostClients(c, found.trouble.Trouble)
 			r.troubles = append(r.troubles, found.trouble)
 		} else if !isBack {
 			undecided = append(undecided, c.state.Service)
+		}
+		if c.symptom != "" && found.trouble.Symptom == "" {
+			failing = append(failing, application.Trouble{Service: c.state.Service}.Check())
 		}
 	}
 
@@ -59,12 +65,14 @@ func (w *Watch) judge(a wait, asked time.Time) (r recovery, decided bool) {
 		r.troubles = append(r.troubles, troubles...)
 		if len(troubles) == 0 && found.missing != "" {
 			undecided = append(undecided, steps.Load)
+			failing = append(failing, l.failingChecks(a)...)
 		}
 	}
 
 	if works {
 		return recovery{wait: a, took: worksSince.Sub(a.since)}, true
 	}
+	r.stranded = fault.Union(a.stranded, failing)
 	hopeless := time.Since(w.weakLimit(a)) > 4*max(w.bound, w.baseline.Idle)+grace
 	if hopeless && len(r.troubles) == 0 {
 		unseen := application.Trouble{
@@ -170,6 +178,10 @@ func (w *Watch) weakLimit(a wait) time.Time {
 // signLimit is weakLimit for a connection or an ask of one container. The default bound leaves the slowest service the time for its start.
 // Once the container and its servers work, only its own start counts, and the pause that it may have reached until then.
 func (w *Watch) signLimit(c *container, a wait) time.Time {
+	if a.overtime {
+		return a.limit
+	}
+
 	ready := later(a.since, c.since)
 	start := c.usual.Start // without its wait for the servers
 	for _, server := range w.running() {

@@ -116,13 +116,25 @@ func (l *load) trouble() application.Trouble {
 	return application.Trouble{Service: l.Service, Container: l.Service, Symptom: application.LoadFails, Detail: loadDetail(l.problem)}
 }
 
-// troubles returns one for each request that keeps an overdue load from working. If none stands out, all have one.
-func (l *load) troubles(a wait) (all []trouble) {
-	failing := sets.Filter(l.commands, func(c application.Command) bool {
+// failing returns the requests that keep the load from working.
+func (l *load) failing(a wait) []application.Command {
+	return sets.Filter(l.commands, func(c application.Command) bool {
 		succeeded := l.proven[c.Request]
 		failed := l.refuted[c.Request].ended
 		return succeeded.Before(a.since) || failed.After(succeeded) || failed.After(a.limit)
 	})
+}
+
+func (l *load) failingChecks(a wait) (checks []string) {
+	for _, c := range l.failing(a) {
+		checks = append(checks, application.LoadCheck(c, l.commands).Check())
+	}
+	return checks
+}
+
+// troubles returns one for each request that keeps an overdue load from working. If none stands out, all have one.
+func (l *load) troubles(a wait) (all []trouble) {
+	failing := l.failing(a)
 	if len(failing) == 0 {
 		failing = l.commands
 	}

@@ -27,6 +27,9 @@ var (
 	harmless = regexp.MustCompile(`(?i)\b(err|errors?|fail(ed|ures?))"?\s*[=:]\s*(0\b|null|nil|<nil>|none|false|""|\[\])|` +
 		`\b(0|no) (errors?|fail(ed|ures?))`)
 
+	// connected matches the words with which a client says that it has a connection again, such as "Connected to redis://…" of Celery.
+	connected = regexp.MustCompile(`(?i)\breconnected\b|\bconnected (to|again)\b|\bconnection\b.*\b(re-?established|restored|recovered)\b`)
+
 	// level matches the level of a line. Its groups are for the levels that report no error.
 	level = regexp.MustCompile(strings.Join([]string{
 		`\b(?:(TRACE|TRC|DEBUG|DBG|INFO?|NOTICE)|WARN(?:ING)?|WRN|ERR(?:OR)?|FATAL|FTL|CRITICAL|SEVERE|PANIC)\b`,
@@ -74,15 +77,27 @@ type logBook struct {
 
 	// Before the first fault.
 	phrases  map[application.Phrase]*rhythm
-	lastNews time.Time // of the latest line of a new kind
-	latest   string    // the latest line with words
+	lastNews time.Time                             // of the latest line of a new kind
+	latest   string                                // the latest line with words
+	errors   map[application.Phrase]*repeatedError // by all their words
 
 	// Since the first fault.
 	fixed      time.Time
 	usual      application.Phrases
 	early      application.Phrases // all before the first fault, also those of the start
 	complaints map[application.Phrase]*complaint
-	recent     []containers.Line // new errors
+	usualError application.Error // see application.Container
+
+	// For the line that a trouble quotes.
+	recent      []containers.Line // new errors
+	reconnected []time.Time       // when it has said that a connection is back
+	quotedUntil time.Time         // zero before an overtime, whose lines must not displace those of the failure
+}
+
+// repeatedError is the errors before the first fault that have the same words.
+type repeatedError struct {
+	rhythm
+	application.Error
 }
 
 // complaint is the errors that have one new phrase.
@@ -116,6 +131,7 @@ func (w *Watch) readLog(ctx context.Context, c *container) error {
 func (l *logBook) learn(line containers.Line) {
 	if l.phrases == nil {
 		l.phrases = map[application.Phrase]*rhythm{}
+		l.errors = map[application.Phrase]*repeatedError{}
 	}
 	if len(l.phrases) > 4*phrasesMax {
 		maps.DeleteFunc(l.phrases, func(_ application.Phrase, r *rhythm) bool { return r.count == 1 })
@@ -124,6 +140,7 @@ func (l *logBook) learn(line containers.Line) {
 	phrases := phrasesOf(line.Text)
 	if len(phrases) > 0 {
 		l.latest = line.Text
+		l.learnError(line, phrases)
 	}
 
 	fresh := 0
@@ -137,6 +154,38 @@ func (l *logBook) learn(line containers.Line) {
 	if 2*fresh > len(phrases) {
 		l.lastNews = line.At
 	}
+}
+
+func (l *logBook) learnError(line containers.Line, phrases []application.Phrase) {
+	var kind application.Phrase
+	for _, phrase := range phrases {
+		kind += phrase
+	}
+
+	if l.errors[kind] == nil {
+		if len(l.errors) >= recentMax || !isError(line.Text) {
+			return
+		}
+		l.errors[kind] = &repeatedError{}
+	}
+	e := l.errors[kind]
+	e.add(line.At)
+	e.Example = line.Text
+	e.Count++
+}
+
+// lastingError returns the most frequent error that goes on. Those of the start have ended.
+func (l *logBook) lastingError(now time.Time) application.Error {
+	var lasting []application.Error
+	for _, e := range l.errors {
+		if e.count >= repeatsMin && e.goesOn(now) {
+			lasting = append(lasting, e.Error)
+		}
+	}
+	if len(lasting) == 0 {
+		return application.Error{}
+	}
+	return application.Frequent(lasting)[0]
 }
 
 // period returns the longest period of the lines that the container logs again and again. The work behind them can fail only so often.
@@ -185,18 +234,30 @@ func (l *logBook) fix(at time.Time, usual application.Phrases) {
 	l.fixed = at
 	l.usual = usual
 	l.early = slices.Sorted(maps.Keys(l.phrases))
+	l.usualError = l.lastingError(at)
 	l.phrases = nil
+	l.errors = nil
 	l.complaints = map[application.Phrase]*complaint{}
 }
 
 // compare notes a line if it is a new error.
 func (l *logBook) compare(line containers.Line) {
 	fresh := slices.DeleteFunc(phrasesOf(line.Text), l.usual.Has)
-	if line.At.Before(l.fixed) || len(fresh) == 0 || !isError(line.Text) {
+	if line.At.Before(l.fixed) || len(fresh) == 0 {
 		return
 	}
 
-	l.recent = append(l.recent[max(0, len(l.recent)-recentMax):], line)
+	mayBeQuoted := l.quotedUntil.IsZero() || line.At.Before(l.quotedUntil)
+	if !isError(line.Text) {
+		if mayBeQuoted && connected.MatchString(line.Text) {
+			l.reconnected = append(l.reconnected[max(0, len(l.reconnected)-recentMax):], line.At)
+		}
+		return
+	}
+
+	if mayBeQuoted {
+		l.recent = append(l.recent[max(0, len(l.recent)-recentMax):], line)
+	}
 	if len(l.complaints) > phrasesMax {
 		maps.DeleteFunc(l.complaints, func(_ application.Phrase, c *complaint) bool { return len(c.times) == 1 })
 	}
@@ -279,15 +340,22 @@ func (l *logBook) allSeries(from, measured time.Time) (all []series) {
 	return all
 }
 
-// lastErrorBetween skips the lines that have only `familiar` phrases.
-func (l *logBook) lastErrorBetween(from, to time.Time, familiar application.Phrases) (containers.Line, bool) {
+// lastErrorBetween skips the lines for which `isNoise` is true. An error is over if the container has then said that it is connected.
+func (l *logBook) lastErrorBetween(from, to time.Time, isNoise func(containers.Line) bool) (containers.Line, bool) {
 	for _, line := range slices.Backward(l.recent) {
-		isNew := len(slices.DeleteFunc(phrasesOf(line.Text), familiar.Has)) > 0
-		if isNew && !line.At.After(to) {
-			return line, !line.At.Before(from)
+		if line.At.After(to) || isNoise(line) {
+			continue
 		}
+
+		isOver := slices.ContainsFunc(l.reconnected, func(at time.Time) bool { return at.After(line.At) && !at.After(to) })
+		return line, !line.At.Before(from) && !isOver
 	}
 	return containers.Line{}, false
+}
+
+// isFamiliar reports whether the container has logged such a line before the first fault, if only at its start.
+func (l *logBook) isFamiliar(line containers.Line) bool {
+	return len(slices.DeleteFunc(phrasesOf(line.Text), l.early.Has)) == 0
 }
 
 // frequent returns the most frequent new errors.

@@ -18,6 +18,7 @@ func (w *Watch) Stop(ctx context.Context, zero time.Time) *application.Record {
 	defer cancel()
 
 	r := &application.Record{Jobs: w.Jobs(), Links: w.links(), Bound: w.currentBound(), Age: w.Age(), Ended: time.Since(zero)}
+	w.overtime.record(r)
 	if w.system != nil {
 		r.Load = w.system.Load
 		r.Regression = w.system.Regression
@@ -74,6 +75,7 @@ func (w *Watch) recordOf(c *container, zero time.Time) application.Container {
 		Life:         c.usual.Life,
 		Errors:       c.log.frequent(),
 		UnderLoad:    c.underLoad,
+		UsualError:   c.log.usualError,
 		NotObserved:  !w.observed(c) && !w.isOutside(c),
 		Outside:      w.isOutside(c),
 	}
@@ -117,7 +119,7 @@ func (w *Watch) observed(c *container) bool {
 }
 
 func (r recovery) record(zero time.Time) application.Recovery {
-	found := application.Recovery{Fault: r.fault, From: r.since.Sub(zero), Took: r.took}
+	found := application.Recovery{Fault: r.fault, From: r.since.Sub(zero), Took: r.took, Stranded: r.stranded}
 	for _, t := range r.troubles {
 		t.Since = t.since.Sub(zero)
 		found.Troubles = append(found.Troubles, t.Trouble)

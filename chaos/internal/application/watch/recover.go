@@ -21,6 +21,9 @@ type wait struct {
 	quiet time.Time // no load has run since then; zero while it runs
 	until time.Time // the wait does not end earlier
 	found []trouble // by the wait under the load
+
+	stranded []string // see application.Recovery
+	overtime bool     // its limit is over, and the lab only measures how late the recovery is
 }
 
 func (a wait) isQuiet() bool { return !a.quiet.IsZero() }
@@ -138,6 +141,7 @@ func (w *Watch) judgeGroup(ctx context.Context, a wait, final bool) (recovery, b
 func (w *Watch) awaitQuiet(ctx context.Context, a wait, loaded recovery) (recovery, bool) {
 	a.limit = later(a.quiet.Add(w.bound), time.Now().Add(steady))
 	a.found = loaded.troubles
+	a.stranded = loaded.stranded
 
 	quiet, decided := w.await(ctx, a)
 	w.noteErrorsUnderLoad(a)
@@ -244,6 +248,7 @@ func (w *Watch) Settle(ctx context.Context, stopLoad func(), start Starter) {
 		}
 	}
 
+	w.watchOvertime(ctx)
 	w.pauseLoad(ctx)
 	w.KillLoad(stopLoad)
 	if w.troubled() {

@@ -15,28 +15,21 @@ import (
 
 // This file finds the log lines that explain a failure.
 
-// errorBehind returns the last new error that the container of a trouble has logged during it, or otherwise that of another container.
-// The last line of a traceback has the cause.
+// errorBehind returns the last new error that the container of a trouble has logged during it. Otherwise it returns one with which a
+// service that it needs has gone on until the end of the wait. The last line of a traceback has the cause.
 func (w *Watch) errorBehind(t trouble, r recovery, zero time.Time) *application.LogLine {
 	if t.Symptom == application.Complains || t.OfWork() { // its detail has the line, or the cause
 		return nil
 	}
-
-	from := r.since
-	switch t.Symptom {
-	case application.Down:
-		from = t.since.Add(-steady)
-	case application.Disconnected, application.Stalls: // a client often logs the loss only once, during the fault
-		from = t.since
-	}
+	end := r.since.Add(r.took)
 
 	var found *application.LogLine
 	for _, c := range w.containers {
-		var familiar application.Phrases
-		if c.name != t.Container { // its warnings at each start say nothing about another service
-			familiar = c.log.early
+		line, logged := c.ownError(t, r.since, end)
+		if c.name != t.Container {
+			line, logged = c.log.lastErrorBetween(r.since.Add(r.took/2), end, c.log.isFamiliar)
+			logged = logged && t.Symptom != application.Down && w.isBehind(c, t)
 		}
-		line, logged := c.log.lastErrorBetween(from, r.since.Add(r.took), familiar)
 		if !logged {
 			continue
 		}
@@ -45,11 +38,37 @@ func (w *Watch) errorBehind(t trouble, r recovery, zero time.Time) *application.
 		if c.name == t.Container {
 			return candidate
 		}
-		if t.Symptom != application.Down && (found == nil || candidate.At > found.At) {
+		if found == nil || candidate.At > found.At {
 			found = candidate
 		}
 	}
 	return found
+}
+
+// ownError returns the last error of a container during its trouble. A warning of each start says nothing about a process that still runs.
+func (c *container) ownError(t trouble, healed, end time.Time) (containers.Line, bool) {
+	from := healed
+	switch t.Symptom {
+	case application.Down:
+		from = t.since.Add(-steady)
+	case application.Disconnected, application.Stalls: // a client often logs the loss only once, during the fault
+		from = t.since
+	}
+
+	hasEnded := t.Symptom == application.Down || t.Symptom == application.Restarts
+	started := c.state.Started.Add(c.usual.Start + steady)
+	return c.log.lastErrorBetween(from, end, func(line containers.Line) bool {
+		return !hasEnded && line.At.Before(started) && c.log.isFamiliar(line)
+	})
+}
+
+// isBehind reports whether the service or the load of a trouble needs a container. Without its steps, a load may need any.
+func (w *Watch) isBehind(c *container, t trouble) bool {
+	loadLinks := w.baseline.LoadLinks()
+	if t.Symptom == application.LoadFails && len(loadLinks) == 0 {
+		return true
+	}
+	return slices.Contains(application.Dependants(slices.Concat(w.links(), loadLinks), c.state.Service), t.Sufferer())
 }
 
 // cluesOf returns a pattern for the log lines that concern the first lines of an output. It has these lines, and those of their fields that

@@ -70,6 +70,7 @@ type Watch struct {
 	recoveries []recovery
 	suspicions []suspicion
 	openWork   string // what awaitWork waits for
+	overtime   overtime
 
 	// What the user has written.
 	loads      []*load

@@ -1,6 +1,7 @@
 package apphunt
 
 import (
+	"cmp"
 	"context"
 	"encoding/xml"
 	"fmt"
@@ -33,12 +34,16 @@ type app struct {
 	fails func(c *fakeCopy) []string
 	// unused reports whether a fault has no evidence.
 	unused func(schedule.Event) bool
+	// symptoms has the services that fail in another way than by their health check.
+	symptoms map[string]application.Symptom
 	// later changes the record of a copy with faults.
 	later func(*application.Record)
 
 	mu     sync.Mutex
 	copies [][]string // the faults of each copy that has had any
 	said   []string
+
+	overtimes []string // the folders of the runs that have got one
 
 	running, mostRunning int // copies
 }
@@ -124,12 +129,16 @@ func (a *app) guided(ctx context.Context, file, out string, guide application.Gu
 	a.countRunning(-1)
 
 	c.Application.Ended = c.now()
+	hasOvertime := len(c.Application.Troubles()) > 0 && guide(application.Report{Overdue: c.Application.FailedChecks()}).Overtime > 0
 	if c.Verdict == verdict.Fail {
 		guide(application.Report{Age: application.Age{Lived: c.now()}, Failed: c.Application.FailedChecks()})
 	}
 
 	a.mu.Lock()
 	defer a.mu.Unlock()
+	if hasOvertime {
+		a.overtimes = append(a.overtimes, c.Dir)
+	}
 	if len(c.had) > 0 {
 		a.copies = append(a.copies, c.had)
 	}
@@ -221,6 +230,7 @@ func (c *fakeCopy) judge(ctx context.Context, wait time.Duration, number int) {
 		if service, ofService := strings.CutSuffix(name, " works again"); ofService {
 			check.Class = verdict.Recovery
 			trouble := application.Trouble{Service: service, Container: service, Symptom: application.Unhealthy, Since: c.now()}
+			trouble.Symptom = cmp.Or(c.symptoms[service], trouble.Symptom)
 			recovery.Troubles = append(recovery.Troubles, trouble)
 			recovery.Took = c.Bound
 		} else {

@@ -80,7 +80,7 @@ func (l *listing) runControl(ctx context.Context) {
 	defer dismiss()
 
 	guide := func(r application.Report) application.Order {
-		if r.Advice != "" || len(r.Failed) > 0 {
+		if r.Advice != "" || len(r.Overdue)+len(r.Failed) > 0 {
 			return application.Order{}
 		}
 		order := l.controlOrder(r)

@@ -199,6 +199,8 @@ func (l *listing) runCopy(ctx context.Context, c *copyRun) {
 		switch {
 		case r.Advice != "": // the first run has given it
 			return application.Order{}
+		case len(r.Overdue) > 0:
+			return l.orderOvertime(ctx, c.plan, r.Overdue)
 		case len(r.Failed) > 0:
 			return l.orderAfterFailure(ctx, c, r)
 		}

@@ -80,6 +80,8 @@ func (l *listing) describe(failed ledger.Failure, o *hunt.Outcome) summary.Findi
 		Faults: hunt.FaultsOf(o.Run), Promise: hunt.PromiseOf(o.Run, len(o.Nodes)),
 		Schedule: o.Run.String(), Dir: o.Dir, Folder: l.Folder, Repeat: l.Command(o.ScheduleFile()),
 		Struck: o.Application.Struck(checks, o.Faults), Faultless: len(failed.Blamed) == 0, Step: stepStory(o, failed.Check),
+		Consequences: o.Application.Consequences(failed.Check), Follows: o.Application.Follows(failed.Check),
+		Fix: o.Application.FixFor(failed.Check, o.Faults),
 	}
 	if application.IsWorkCheck(failed.Check) && f.Step == nil && !l.Space.Virtual { // that run would not list the usual writes by itself
 		f.Repeat += " --baseline " + humanize.Quoted(filepath.Join(l.Dir, application.BaselineFile))
@@ -116,6 +118,7 @@ func (l *listing) updateFindings() {
 			}
 		}
 	}
+	l.Summary.Findings = summary.OneForEachBug(l.Summary.Findings)
 }
 
 func (l *listing) exampleOf(found ledger.Finding) *failedRun { return l.failed[found.Cases[0].Try] }
@@ -163,7 +166,8 @@ func (l *listing) tryInContainers(ctx context.Context) {
 	}
 
 	f := l.Summary.Findings[i]
-	example := l.exampleOf(l.ledger.Findings()[i])
+	found := l.ledger.Findings()
+	example := l.exampleOf(found[slices.IndexFunc(found, func(other ledger.Finding) bool { return other.Cases[0].Check == f.Symptom })])
 	l.Event("virtual time may be the cause, so the same run follows in containers")
 	for l.ordinary.WantsTry() && ctx.Err() == nil {
 		o := l.Run(ctx, hunt.Outcome{Run: example.Run, Replayed: f.Dir})

@@ -38,6 +38,7 @@ type listing struct {
 	failed   map[*ledger.Try]*failedRun
 	ordinary *summary.Ordinary // of a failure without faults in virtual time
 	told     map[string]bool   // the lines that the user gets only once
+	timed    map[string][]int  // for each check, the ledger.Rarity of the most ordinary entry that has had an overtime
 
 	record  application.Record // of the first run, but a container is observed once any run has seen it work
 	doubted []string           // the containers that have had errors under load in a later run
@@ -90,7 +91,7 @@ func endUnseen(s *hunt.State, first *hunt.Outcome) error {
 func newListing(s *hunt.State, first *hunt.Outcome) (*listing, error) {
 	l := &listing{
 		State: s, list: s.Space.List, table: newTable(s.Space.List, s.NewList()),
-		changed: make(chan struct{}, 1), failed: map[*ledger.Try]*failedRun{}, told: map[string]bool{},
+		changed: make(chan struct{}, 1), failed: map[*ledger.Try]*failedRun{}, told: map[string]bool{}, timed: map[string][]int{},
 	}
 	l.record = l.list.Known
 	l.record.Containers = slices.Clone(l.record.Containers)
@@ -103,6 +104,9 @@ func newListing(s *hunt.State, first *hunt.Outcome) (*listing, error) {
 	if s.Replay != nil {
 		l.ordinary = &summary.Ordinary{}
 	}
+
+	first.Kept = true // its logs show what the baseline takes for usual
+	l.table.FirstRun = first.Dir
 
 	l.enlist(l.list.Entries)
 	if !first.Interrupted && len(first.Symptoms) == 0 {
@@ -125,6 +129,11 @@ func (l *listing) introduce() {
 	l.Event(fmt.Sprintf("an application of %s; connections: %s", humanize.List(known.Services()), known.LinksText()))
 	if listed := l.table.StepsText(); listed != "" {
 		l.Tell(listed)
+	}
+	for _, c := range known.Containers {
+		if c.UsualError.Count > 0 {
+			l.Tell(c.UsualErrorText() + "; see its log in " + l.table.FirstRun)
+		}
 	}
 	if len(l.ledger.Earlier) > 0 {
 		l.Tell("this hunt continues after an earlier one, with the entries that have waited longest")

@@ -72,6 +72,7 @@ func (s *Summary) KnownLines() (lines []string) {
 	for _, f := range l.Known {
 		listed, failed, passed := l.fate(f, load)
 		ofCluster := s.Table == nil // whose runs differ with each seed, so that no hunt shows a bug to be gone
+		failsElsewhere := func(found *Finding) bool { return found.Confirmed() && slices.Contains(found.Checks, f.Check) }
 
 		var text string
 		switch {
@@ -85,6 +86,8 @@ func (s *Summary) KnownLines() (lines []string) {
 			text = "has not occurred in this hunt"
 		case failed > 0:
 			text = "still fails under " + humanize.Count(failed, "entry")
+		case slices.ContainsFunc(s.Findings, failsElsewhere):
+			text = "is known only under other entries than those of the new finding"
 		case listed == 0:
 			text = "names no entry of this list"
 		case passed == 0:
@@ -167,7 +170,7 @@ func (s *Summary) writeKnown(dir string) error {
 		all = append(all, f.Finding)
 	}
 
-	for _, f := range sets.Filter(s.Findings, (*Finding).isAcceptable) {
+	for _, f := range sets.Filter(withFollowers(s.Findings), (*Finding).isAcceptable) {
 		all = append(all, f.accepting(all)...)
 	}
 	if s.Table != nil {

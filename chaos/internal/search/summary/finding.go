@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/application"
 	"raftlab/chaos/internal/diagnosis"
 	"raftlab/chaos/internal/search/findings"
 )
@@ -16,7 +17,7 @@ type Finding struct {
 	Safety   bool     `json:"safety"`                // a wrong answer, a wrong state or a crash; otherwise clients only waited too long
 	Symptoms []string `json:"symptoms,omitempty"`    // those of its run that belong to it: see failure.Symptom.Name
 	Also     []string `json:"also_failed,omitempty"` // the other symptoms of its run, which other findings have
-	// Consequences are the further symptoms that it has explained in other runs.
+	// Consequences are the further symptoms that it has explained in other runs. For an application, see application.Record.Consequences.
 	Consequences []string `json:"sequels,omitempty"`
 
 	Number     int           `json:"number"`
@@ -69,6 +70,10 @@ type Finding struct {
 	Troubles  []string   `json:"troubles,omitempty"`  // how its services have failed: see application.Symptom
 	Faultless bool       `json:"faultless,omitempty"` // it fails without any fault
 	Step      *StepStory `json:"step,omitempty"`      // only after its fault has shown the finding alone in a fresh copy
+
+	Fix       application.Fix `json:"fix,omitzero"`
+	Follows   string          `json:"follows,omitempty"`   // see application.Record.Follows
+	Followers []*Finding      `json:"followers,omitempty"` // see OneForEachBug
 
 	OnlyOrdinary bool `json:"only_ordinary,omitempty"` // a try with ordinary builds has shown it, and no run in virtual time
 	ShrinkingCut bool `json:"shrinking_cut,omitempty"` // the time ended before the search for a smaller run

@@ -59,6 +59,7 @@ type index struct {
 
 type shownFinding struct {
 	Anchor, Title, Reason, Evidence string
+	Hint                            string
 	Confirmed                       bool
 	Diagrams                        template.HTML
 	Diagnosis                       diagnosis.Diagnosis
@@ -97,14 +98,14 @@ func (s *Summary) HTML() ([]byte, error) {
 // addFindings is the only part of the page that looks into a Finding.
 func (page *index) addFindings() error {
 	for i, f := range page.Findings {
-		diagrams, err := page.diagrams(f.Step)
+		diagrams, err := page.diagrams(f.ownStep())
 		if err != nil {
 			return err
 		}
 
 		shown := shownFinding{
 			Anchor: findingAnchor(i), Title: humanize.Printable(f.Heading()), Reason: humanize.Shorten(f.Reason, 12*LineMax),
-			Evidence: f.Evidence(), Confirmed: f.Confirmed(), Diagrams: diagrams, Diagnosis: f.Diagnosis,
+			Evidence: f.Evidence(), Hint: f.hint(), Confirmed: f.Confirmed(), Diagrams: diagrams, Diagnosis: f.Diagnosis,
 			Facts: slices.Concat(f.Facts, f.Commands), Log: f.Log, Commands: f.commands(), Run: f.Dir, Others: slices.Clone(f.Below),
 		}
 		if f.FirstDir != f.Dir {

@@ -22,6 +22,38 @@ func (f *Finding) namesStep() bool {
 	return f.Step != nil && slices.Contains(f.Faults, string(fault.AtStep))
 }
 
+// ownStep returns the story of the run that the title and the reason describe, or nil. The step of another run may be another bug.
+func (f *Finding) ownStep() *StepStory {
+	if !f.ofLedger() || f.namesStep() || slices.Contains(f.Faults, string(fault.SecondCopy)) {
+		return f.Step
+	}
+	return nil
+}
+
+// hint returns the usual fix with the place that explains it, or an empty string.
+func (f *Finding) hint() string {
+	if f.Fix.Name == "" {
+		return ""
+	}
+	return f.Fix.Advice + " See " + f.Fix.Link()
+}
+
+// followersText names what has failed behind the finding. It is empty if nothing has.
+func (f *Finding) followersText() string {
+	var sentences []string
+	if len(f.Consequences) > 0 {
+		var quoted []string
+		for _, check := range f.Consequences {
+			quoted = append(quoted, `"`+check+`"`)
+		}
+		sentences = append(sentences, "These checks fail only as a consequence: "+humanize.List(quoted)+".")
+	}
+	for _, follower := range f.Followers {
+		sentences = append(sentences, "Probably for the same cause, "+follower.Title+".")
+	}
+	return strings.Join(sentences, " ")
+}
+
 // cause continues the title.
 func (f *Finding) cause() string {
 	switch {
@@ -62,10 +94,14 @@ func (f *Finding) listedEvidence() string {
 		}
 		sentences = append(sentences, "It also fails after "+text+".")
 	}
-	if f.Step != nil && !f.namesStep() {
+	if f.ownStep() != nil && !f.namesStep() {
 		sentences = append(sentences, "In the diagram, "+f.Step.Condition+".")
+	} else if f.Step != nil && !f.namesStep() {
+		sentences = append(sentences, "Another run fails if "+f.Step.Condition+", which may be another bug.")
 	}
-	return strings.Join(append(sentences, f.advice()...), " ")
+
+	sentences = slices.Concat(sentences, []string{f.followersText()}, f.advice())
+	return strings.Join(fault.Except(sentences, []string{""}), " ")
 }
 
 // printApplication is the part of Print before the names of the pages.
@@ -74,9 +110,12 @@ func (s *Summary) printApplication(stdout io.Writer, dir string) {
 
 	for _, f := range s.Findings {
 		fmt.Fprintf(stdout, "%s\n", humanize.Printable(f.Heading()))
-		fmt.Fprint(stdout, f.Step.diagram(Indent))
+		fmt.Fprint(stdout, f.ownStep().diagram(Indent))
 		paragraph(stdout, "", humanize.Shorten(f.Reason, 3*LineMax))
 		paragraph(stdout, "", f.Evidence())
+		if f.hint() != "" {
+			paragraph(stdout, "hint", f.hint())
+		}
 		fmt.Fprintf(stdout, "report  %s\n", filepath.Join(f.Dir, report.FileName))
 		fmt.Fprintf(stdout, "try fix %s\n\n", f.fixCommand(f.Dir))
 	}

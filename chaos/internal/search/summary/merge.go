@@ -57,7 +57,7 @@ func (s *Summary) complete() {
 	}
 
 	if s.Table != nil {
-		s.Findings = s.Table.oneForEachCheck(s.Findings)
+		s.Findings = OneForEachBug(s.Table.oneForEachCheck(separated(s.Findings)))
 	} else {
 		s.Findings = regroup(s.Findings)
 	}
@@ -104,7 +104,7 @@ func readShard(dir string) (*Summary, Shard, error) {
 		return nil, shard, fmt.Errorf("a hunt of an earlier release, or one without a list, cannot be merged; its summary is %s", filepath.Join(dir, PageFile))
 	}
 
-	for _, f := range s.Findings {
+	for _, f := range withFollowers(s.Findings) {
 		for _, v := range append([]*Finding{f}, f.Variants...) {
 			v.moveRepeat(dir)
 		}
@@ -153,6 +153,7 @@ func (t *Table) join(shard *Table) {
 		t.NoInvariant = shard.NoInvariant
 		t.Load = shard.Load
 	}
+	t.FirstRun = cmp.Or(t.FirstRun, shard.FirstRun)
 	t.Needs = "more time with --for"
 	t.Links = fault.Union(t.Links, shard.Links)
 	t.OpenSigns = append(t.OpenSigns, shard.OpenSigns...)
@@ -189,7 +190,6 @@ func (t *Table) oneForEachCheck(all []*Finding) (joined []*Finding) {
 	for _, f := range all {
 		i := slices.IndexFunc(joined, func(other *Finding) bool { return other.Symptom == f.Symptom })
 		if i < 0 {
-			f.Number = len(joined) + 1
 			joined = append(joined, f)
 			continue
 		}
@@ -207,7 +207,7 @@ func (t *Table) oneForEachCheck(all []*Finding) (joined []*Finding) {
 
 // RunDirs returns the fields that name the directory of a run.
 func (s *Summary) RunDirs() (dirs []*string) {
-	all := slices.Clone(s.Findings)
+	all := withFollowers(s.Findings)
 	for _, f := range s.Findings {
 		all = append(all, f.Variants...)
 	}
@@ -225,6 +225,7 @@ func (s *Summary) RunDirs() (dirs []*string) {
 		dirs = append(dirs, &s.Undecided[i].Dir)
 	}
 	if s.Table != nil {
+		dirs = append(dirs, &s.Table.FirstRun)
 		for i := range s.Table.Suspicions {
 			dirs = append(dirs, &s.Table.Suspicions[i].Dir)
 		}

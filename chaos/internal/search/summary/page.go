@@ -79,6 +79,9 @@ func (s *Summary) asRun(name string) (r report.Run) {
 func (f *Finding) test(name string) verdict.Check {
 	c := verdict.Check{Name: name, Verdict: verdict.Fail, Reason: f.Reason}
 	c.Looked = "checks: " + humanize.List(f.Checks) + "\nrepeat: " + f.Repeat + "\n" + f.Schedule
+	if f.hint() != "" {
+		c.Looked = "hint: " + f.hint() + "\n" + c.Looked
+	}
 
 	if f.IsDismissed() {
 		c.Verdict = verdict.Nothing
@@ -181,7 +184,7 @@ func (f *Finding) section(level detail) string {
 	}
 
 	fmt.Fprintf(&b, "\n## %s\n\n%s\n\n", markdown(f.Heading()), markdown(humanize.Shorten(f.Reason, reasonMax)))
-	if f.Step != nil {
+	if f.ownStep() != nil {
 		b.WriteString(f.Step.diagram("    ") + "\n")
 	}
 	if level >= withVariants {
@@ -192,6 +195,9 @@ func (f *Finding) section(level detail) string {
 	}
 
 	b.WriteString(markdown(f.Evidence()) + "\n\n")
+	if f.hint() != "" {
+		b.WriteString("**Hint:** " + markdown(f.Fix.Advice+" See `"+f.Fix.Link()+"`.") + "\n\n")
+	}
 	for _, line := range commands {
 		fmt.Fprintf(&b, "    %s\n", humanize.Printable(line))
 	}
@@ -247,6 +253,9 @@ func (s *Summary) triedSection() string {
 	}
 	if pace := s.Pace.String(); pace != "" {
 		fmt.Fprintf(&b, "- Speed: %s.\n", markdown(pace))
+	}
+	if s.Table != nil && s.Table.FirstRun != "" {
+		fmt.Fprintf(&b, "- The first run, without faults: %s\n", markdown(s.Table.FirstRun))
 	}
 	if s.Examining > 0 {
 		fmt.Fprintf(&b, "- %s\n", s.examiningText())

@@ -31,7 +31,8 @@ func Read(dir string) (Summary, error) {
 func Parse(data []byte) (s Summary, err error) {
 	err = json.Unmarshal(data, &s)
 	isBroken := func(f *Finding) bool {
-		return f == nil || slices.Contains(f.Variants, nil) || f.Alone && len(f.Entries) == 0
+		return f == nil || slices.Contains(f.Variants, nil) || slices.Contains(f.Followers, nil) ||
+			f.Alone && len(f.Entries) == 0
 	}
 	if err == nil && (s.Verdict == "" || slices.ContainsFunc(s.Findings, isBroken)) {
 		err = errors.New("it lacks the verdict or a finding")

@@ -27,6 +27,8 @@ type Table struct {
 	Invariants []string `json:"invariants,omitempty"`
 	Alike      int      `json:"alike,omitempty"` // number of the untried entries after the list
 
+	FirstRun string `json:"first_run,omitempty"` // its directory; it has no faults
+
 	Load         []application.Command `json:"load,omitempty"`
 	Reservations []string              `json:"reservations,omitempty"` // the end of Data
 

@@ -1,0 +1,53 @@
+package watch
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"raftlab/chaos/internal/application"
+	"raftlab/internal/containers"
+)
+
+func TestAnOvertimeTellsASlowRecoveryFromNone(t *testing.T) {
+	const late, overtime = 56 * time.Second, 3 * time.Minute
+
+	for name, failing := range map[string]func(until time.Duration) *project{
+		"health": func(until time.Duration) *project { return &project{health: during(until, failed, fine)} },
+		"log": func(until time.Duration) *project {
+			return &project{log: every(time.Second, struck, until, "error: refused")}
+		},
+		"link": func(until time.Duration) *project { return &project{sockets: polling(time.Second, struck, until)} },
+		"load": func(until time.Duration) *project {
+			return &project{load: func(_ context.Context, since time.Duration) containers.Output {
+				return during(until, failed, fine)(since)
+			}}
+		},
+	} {
+		for _, until := range []time.Duration{late, never} {
+			p := failing(until)
+			p.calm = 2
+			r, err := p.run(t, application.System{Load: loaded.Load, Overtime: overtime})
+			if err != nil || len(r.Troubles()) != 1 {
+				t.Fatalf("%s: the troubles are %v, and the error is %v", name, r.Troubles(), err)
+			}
+
+			got := r.Troubles()[0]
+			isSlow := (got.BackAfter-late).Abs() <= steady && got.BrokenAfter == 0
+			isBroken := got.BackAfter == 0 && got.BrokenAfter >= overtime
+			if until == late && !isSlow || until == never && !isBroken {
+				t.Errorf("%s for %v: back after %v, still broken after %v", name, until, got.BackAfter, got.BrokenAfter)
+			}
+		}
+	}
+}
+
+func TestTheControlNeedNotBecomeOlderForAnOvertime(t *testing.T) {
+	age := func(overtime time.Duration) time.Duration {
+		r, _ := (&project{health: during(never, failed, fine)}).run(t, application.System{Overtime: overtime})
+		return r.Age.Lived
+	}
+	if with, without := age(3*time.Minute), age(0); (with - without).Abs() > time.Second {
+		t.Errorf("the age is %v with an overtime, and %v without", with, without)
+	}
+}

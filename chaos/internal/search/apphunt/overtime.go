@@ -1,0 +1,44 @@
+package apphunt
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"raftlab/chaos/internal/application"
+	"raftlab/chaos/internal/search/hunt"
+	"raftlab/chaos/internal/search/ledger"
+)
+
+// overtimeMin outlasts the usual lockouts and pauses between retries, of one and two minutes.
+const overtimeMin = 3 * time.Minute
+
+// orderOvertime lets a copy go on watching its failure if it may become the example of a finding: it has one entry, and no more ordinary
+// one has had an overtime for the check.
+func (l *listing) orderOvertime(ctx context.Context, plan *ledger.Plan, overdue []string) (order application.Order) {
+	l.Lock()
+	defer l.Unlock()
+
+	entries := plan.Entries()
+	if len(entries) != 1 {
+		return order
+	}
+	e := entries[0]
+	rarity := ledger.Rarity(e.Part == ledger.FirstPass, e.Place, slices.Index(ledger.Names(l.list.Entries), e.Name()))
+
+	isKnown := func(check string) bool { return l.ledger.Accepts(check, []string{e.Name()}) }
+	if slices.ContainsFunc(overdue, isKnown) { // the others may only follow from it
+		return order
+	}
+
+	for _, check := range overdue {
+		if l.timed[check] == nil || slices.Compare(rarity, l.timed[check]) < 0 {
+			l.timed[check] = rarity
+			order.Overtime = max(overtimeMin, 2*l.list.Known.Bound)
+		}
+	}
+	if !l.Space.Virtual { // the finding must still be confirmed in time
+		order.Overtime = min(order.Overtime, hunt.TimeLeft(ctx)/2)
+	}
+	return order
+}
