@@ -41,8 +41,6 @@ func (w *Watch) startOf(c *container, now time.Time) time.Duration {
 	return start
 }
 
-func (w *Watch) half(now time.Time) time.Time { return w.began.Add(now.Sub(w.began) / 2) }
-
 // adopt makes a baseline the measure of all further looks.
 func (w *Watch) adopt(b *application.Baseline) {
 	w.baseline = b
@@ -113,14 +111,6 @@ func (w *Watch) excuseUnused(c *container) {
 				"it did so in another copy, so it may lose a race at its start")
 		}
 	}
-}
-
-// loadedFor returns the time since the load began.
-func (w *Watch) loadedFor(now time.Time) time.Duration {
-	if w.loadBegan.IsZero() {
-		return 0
-	}
-	return now.Sub(w.loadBegan)
 }
 
 // extended returns a copy of a baseline with all that this run has seen up to now.

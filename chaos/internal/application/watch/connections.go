@@ -3,6 +3,7 @@ package watch
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"net/netip"
 	"slices"
 	"time"
@@ -185,24 +186,8 @@ func (w *Watch) add(u *usage, after time.Time) {
 	}
 }
 
-func (w *Watch) containerAt(address netip.Addr) *container {
-	for _, c := range w.containers {
-		if !c.job && slices.Contains(c.state.Addresses, address) {
-			return c
-		}
-	}
-	return nil
-}
-
 // silenceMax returns for how long a container may leave out what it does with this period.
 func silenceMax(every time.Duration) time.Duration { return 2*every + steady }
-
-// isServer reports whether another service connects to the container. It needs w.mu.
-func (w *Watch) isServer(c *container) bool {
-	return slices.ContainsFunc(w.running(), func(client *container) bool {
-		return slices.ContainsFunc(client.links, func(l *link) bool { return l.server == c.state.Service })
-	})
-}
 
 // takenOver reports whether the work of a habit has gone elsewhere since a time. That is correct after a failover. If `byAnyReplica` is
 // false, a replica counts only if it was a standby. It needs w.mu.
@@ -248,15 +233,62 @@ func (w *Watch) lostClients(c *container, t application.Trouble) (services []str
 	return services
 }
 
-// links returns which service connects to which. It needs w.mu.
-func (w *Watch) links() (all []application.Link) {
-	for _, c := range w.running() {
-		for _, l := range c.links {
-			all = append(all, application.Link{Client: c.state.Service, Server: l.server})
+// judgeConnections waits until the container uses each connection again that it used again and again without faults. One that only the
+// load uses is rightly idle while the load pauses, or fails before it gets there. The load has a check of its own.
+func (w *Watch) judgeConnections(c *container, m moment) (found condition) {
+	for _, habit := range c.usual.Habits {
+		l := c.link(habit.Server, habit.Port)
+		if habit.Every == 0 || habit.Loaded == m.isQuiet() || l.excused || habit.Loaded && m.loadFails {
+			continue
+		}
+
+		uses := l.usage(habit)
+		from := later(m.since, m.quiet)
+		isStruck := c.hit || w.hasHitServer(l)
+		isQuick := habit.Every <= w.bound/3 // a slow timer on another link is missed when it is overdue
+		awaited := isStruck || w.concerns(c) && isQuick || m.fault == 0
+		servesLoad := habit.Loaded && w.onDemand() && !uses.after.Before(from) // the wait without the load follows
+		inTime := c.looked.Sub(uses.last) <= silenceMax(habit.Every)
+		if inTime && (!awaited || uses.since(from) || servesLoad) {
+			if habit.Held && isStruck { // a slow timer on another link is no time of recovery
+				found.since = later(found.since, l.back)
+			}
+			continue
+		}
+
+		// The requests of the load may all go to another replica.
+		lately := later(from, c.looked.Add(-silenceMax(habit.Every)-steady))
+		if w.takenOver(c, habit, lately, habit.Loaded) {
+			continue
+		}
+
+		found.missing = "has not used " + habit.String() + " again"
+		switch {
+		case c.looked.Before(m.signLimit(c).Add(2 * habit.Every)):
+		case habit.Loaded && c.looked.Sub(w.asked) < min(w.bound, boundMin)+2*habit.Every: // the load may have paused until this wait
+		case w.isServer(c) && w.takenOver(c, habit, lately, true):
+			w.excuse(c, l, m.fault, "no longer uses its connection to "+habit.String()+", but another replica does; "+
+				"either its clients prefer that replica, or its consumer is dead; an invariant in this service would decide")
+		default:
+			found.trouble = c.disconnected(m, habit)
+			return found
 		}
 	}
-	slices.SortFunc(all, func(a, b application.Link) int {
-		return cmp.Or(cmp.Compare(a.Server, b.Server), cmp.Compare(a.Client, b.Client))
-	})
-	return slices.Compact(all)
+	return found
+}
+
+func (c *container) disconnected(m moment, habit application.Habit) trouble {
+	if c.unlinked != nil {
+		blind := unseen(c.unlinked)
+		return c.trouble(blind.symptom, blind.detail, m.groupBegan)
+	}
+
+	when := "without faults"
+	if habit.Loaded {
+		when = "under the load and without faults"
+	}
+	detail := fmt.Sprintf("no longer uses its connection to %s; %s, it does so at least every %v",
+		habit, when, max(habit.Every.Round(time.Second), time.Second))
+	sign := application.Sign{Server: habit.Server, Port: habit.Port}
+	return m.weakTrouble(application.Disconnected, detail, m.groupBegan, sign)
 }

@@ -45,9 +45,8 @@ type container struct {
 	listening []int
 	unopened  []int // exposed ports for which the lab has waited in vain
 	traffic
-	messages  map[exchange]*exchanged // on the connections that it opens
-	log       logBook
-	underLoad string // see application.Container
+	messages map[exchange]*exchanged // on the connections that it opens
+	log      logBook
 }
 
 func newContainer(name string) *container {

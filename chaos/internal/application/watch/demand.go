@@ -20,12 +20,6 @@ const restEvery = 10 * time.Second
 // onDemand is false before the first fault, because that time must show the same as the baseline.
 func (w *Watch) onDemand() bool { return w.calm > 0 && !w.firstFault.IsZero() }
 
-// hasRested reports whether something that decides nothing is due again. Its pauses double from the latest strike or heal.
-func (w *Watch) hasRested(last time.Time, pause time.Duration) bool {
-	event := later(w.groupBegan, w.healed)
-	return time.Since(last) >= max(pause, last.Sub(event))
-}
-
 // wantsRequest reports whether the load executes its command now. The clients ask at the full rate.
 func (w *Watch) wantsRequest() bool {
 	if w.calm == 0 {

@@ -1,7 +1,9 @@
 package watch
 
 import (
+	"cmp"
 	"context"
+	"fmt"
 	"hash/crc32"
 	"maps"
 	"regexp"
@@ -10,6 +12,7 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/application"
+	"raftlab/chaos/internal/humanize"
 	"raftlab/internal/containers"
 )
 
@@ -86,6 +89,7 @@ type logBook struct {
 	usual      application.Phrases
 	early      application.Phrases // all before the first fault, also those of the start
 	complaints map[application.Phrase]*complaint
+	underLoad  string            // see application.Container
 	usualError application.Error // see application.Container
 
 	// For the line that a trouble quotes.
@@ -373,4 +377,53 @@ func (l *logBook) frequent() []application.Error {
 		}
 	}
 	return application.Frequent(all)
+}
+
+// repeatsMin is the number of lines from which an error counts as lasting.
+const repeatsMin = 3
+
+// judge waits until no new error is due any more. The latest look began at `looked`; see moment.quietTime for the next argument.
+func (l *logBook) judge(m moment, looked time.Time, quietTime time.Duration, serves bool) (found condition) {
+	if !m.isQuiet() {
+		return found
+	}
+
+	// Many services log one line for each fault, so the gaps between groups, or between the trials of a batch, say nothing. The last wait
+	// has the time for them.
+	measured := cmp.Or(m.lastTrial, m.groupBegan)
+	if m.fault == 0 {
+		measured = m.firstFault
+	}
+
+	for _, s := range l.allSeries(m.quiet, measured) {
+		if s.count > 0 {
+			found.since = later(found.since, s.last)
+		}
+		if m.fault != 0 && m.onDemand && serves { // its gaps are those between the lab's own requests
+			s.gap = min(s.gap, steady)
+		}
+		due := max(quietTime, min(2*s.gap, m.bound), 2*s.quietGap)
+		if found.missing != "" || looked.Sub(s.last) >= due {
+			continue
+		}
+
+		found.missing = "has logged: " + application.Shorten(s.example)
+		if s.count >= repeatsMin && s.last.After(m.weakLimit()) {
+			detail := fmt.Sprintf("keeps logging a new error, %s in %v: %s", humanize.Count(s.lines, "time"),
+				s.last.Sub(s.first).Round(time.Second), application.Shorten(s.example))
+			found.trouble = m.weakTrouble(application.Complains, detail, s.first, application.Sign{Phrase: s.phrase})
+		}
+	}
+	return found
+}
+
+// noteUnderLoad remembers a new error that the container has repeated from the heal to the end of the load. It may be a correct one, such
+// as "sold out", or come from a worker that fails each job.
+func (l *logBook) noteUnderLoad(a wait) {
+	for _, s := range l.allSeries(a.since, a.since) {
+		if s.count >= repeatsMin && a.quiet.Sub(s.last) <= 2*s.gap {
+			l.underLoad = application.Shorten(s.example)
+			return
+		}
+	}
 }

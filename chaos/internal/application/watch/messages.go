@@ -77,14 +77,6 @@ func (c *container) sortedExchanges() []exchange {
 	})
 }
 
-func (w *Watch) containerNamed(name string) *container {
-	i := slices.IndexFunc(w.containers, func(c *container) bool { return c.name == name })
-	if i < 0 {
-		return nil
-	}
-	return w.containers[i]
-}
-
 // lookAtMessages takes what the listener has seen on the connections of a container.
 func (w *Watch) lookAtMessages(c *container) {
 	if c.job {
@@ -241,31 +233,31 @@ func (w *Watch) asksForWork(c *container) []application.Ask {
 }
 
 // judgeAsks waits until a container asks for work again. Under the load, it may be too busy for that.
-func (w *Watch) judgeAsks(c *container, a wait) (missing string, overdue trouble) {
-	if !a.isQuiet() {
+func (w *Watch) judgeAsks(c *container, m moment) (missing string, overdue trouble) {
+	if !m.isQuiet() {
 		return "", trouble{}
 	}
 
 	for _, ask := range w.asksForWork(c) {
-		// A slow timer is not worth a wait after each fault. It is missed when it is overdue, or at the end of the run.
-		awaited := a.fault == 0 || (w.concerns(c) && ask.Every <= w.bound/3)
+		// A slow timer is not worth m moment after each fault. It is missed when it is overdue, or at the end of the run.
+		awaited := m.fault == 0 || (w.concerns(c) && ask.Every <= w.bound/3)
 		since := c.looked.Add(-silenceMax(ask.Every))
 		if awaited {
-			since = later(since, a.since.Add(steady))
+			since = later(since, m.since.Add(steady))
 		}
 		if w.hasAsked(c, ask, since) {
 			continue
 		}
 
 		missing = "has not sent " + ask.Message + " again"
-		if c.looked.After(w.signLimit(c, a).Add(2 * ask.Every)) {
+		if c.looked.After(m.signLimit(c).Add(2 * ask.Every)) {
 			detail := fmt.Sprintf("no longer asks %s for work; without faults, it always waits in %s, or sends it at least every %v",
 				ask.Server, ask.Message, max(ask.Every.Round(time.Second), time.Second))
 			if ask.Shape != 0 {
 				detail += "; it has several requests with this name, and one of them has ceased"
 			}
 			sign := application.Sign{Server: ask.Server, Ask: ask.Message, Shape: ask.Shape}
-			return missing, w.weakTrouble(c, application.Stalls, detail, w.groupBegan, sign)
+			return missing, m.weakTrouble(application.Stalls, detail, w.groupBegan, sign)
 		}
 	}
 	return missing, trouble{}

@@ -134,7 +134,7 @@ func (w *Watch) conditionOf(t trouble, a wait) condition {
 	if !c.looked.After(w.asked) {
 		return condition{missing: "a look"}
 	}
-	return w.judgeContainer(c, a)
+	return w.judgeContainer(c, w.momentOf(a))
 }
 
 // stillFails is false for a request that succeeds, while another one keeps its load from working. It needs w.mu.

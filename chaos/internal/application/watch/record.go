@@ -39,7 +39,7 @@ func (w *Watch) Stop(ctx context.Context, zero time.Time) *application.Record {
 
 	for _, done := range w.recoveries {
 		for i, t := range done.troubles {
-			done.troubles[i].Logged = w.errorBehind(t, done, zero)
+			done.troubles[i].Logged = w.errorBehind(t, done, w.baseline.LoadLinks(), zero)
 		}
 		r.Recoveries = append(r.Recoveries, done.record(zero))
 	}
@@ -74,7 +74,7 @@ func (w *Watch) recordOf(c *container, zero time.Time) application.Container {
 		Restarts:     len(c.restarts),
 		Life:         c.usual.Life,
 		Errors:       c.log.frequent(),
-		UnderLoad:    c.underLoad,
+		UnderLoad:    c.log.underLoad,
 		UsualError:   c.log.usualError,
 		NotObserved:  !w.observed(c) && !w.isOutside(c),
 		Outside:      w.isOutside(c),

@@ -209,19 +209,12 @@ func (w *Watch) extendedLimit(a wait) time.Time {
 	return limit
 }
 
-// noteErrorsUnderLoad remembers a new error that a container has repeated from the heal to the end of the load. It may be a correct one,
-// such as "sold out", or come from a worker that fails each job.
 func (w *Watch) noteErrorsUnderLoad(a wait) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 
 	for _, c := range w.running() {
-		for _, s := range c.log.allSeries(a.since, a.since) {
-			if s.count >= repeatsMin && a.quiet.Sub(s.last) <= 2*s.gap {
-				c.underLoad = application.Shorten(s.example)
-				break
-			}
-		}
+		c.log.noteUnderLoad(a)
 	}
 }
 

@@ -17,18 +17,18 @@ import (
 
 // errorBehind returns the last new error that the container of a trouble has logged during it. Otherwise it returns one with which a
 // service that it needs has gone on until the end of the wait. The last line of a traceback has the cause.
-func (w *Watch) errorBehind(t trouble, r recovery, zero time.Time) *application.LogLine {
+func (f fleet) errorBehind(t trouble, r recovery, loadLinks []application.Link, zero time.Time) *application.LogLine {
 	if t.Symptom == application.Complains || t.OfWork() { // its detail has the line, or the cause
 		return nil
 	}
 	end := r.since.Add(r.took)
 
 	var found *application.LogLine
-	for _, c := range w.containers {
+	for _, c := range f.containers {
 		line, logged := c.ownError(t, r.since, end)
 		if c.name != t.Container {
 			line, logged = c.log.lastErrorBetween(r.since.Add(r.took/2), end, c.log.isFamiliar)
-			logged = logged && t.Symptom != application.Down && w.isBehind(c, t)
+			logged = logged && t.Symptom != application.Down && f.isBehind(c, t, loadLinks)
 		}
 		if !logged {
 			continue
@@ -63,12 +63,11 @@ func (c *container) ownError(t trouble, healed, end time.Time) (containers.Line,
 }
 
 // isBehind reports whether the service or the load of a trouble needs a container. Without its steps, a load may need any.
-func (w *Watch) isBehind(c *container, t trouble) bool {
-	loadLinks := w.baseline.LoadLinks()
+func (f fleet) isBehind(c *container, t trouble, loadLinks []application.Link) bool {
 	if t.Symptom == application.LoadFails && len(loadLinks) == 0 {
 		return true
 	}
-	return slices.Contains(application.Dependants(slices.Concat(w.links(), loadLinks), c.state.Service), t.Sufferer())
+	return slices.Contains(application.Dependants(slices.Concat(f.links(), loadLinks), c.state.Service), t.Sufferer())
 }
 
 // cluesOf returns a pattern for the log lines that concern the first lines of an output. It has these lines, and those of their fields that

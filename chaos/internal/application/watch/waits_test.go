@@ -12,7 +12,7 @@ func TestTheProgressNamesALoadOrAnInvariantThatHasNeverWorked(t *testing.T) {
 	const refused = "Failed to connect to localhost"
 	const missing = "can't open file"
 	w := &Watch{
-		ready:      time.Now(),
+		timeline:   timeline{ready: time.Now()},
 		baseline:   &application.Baseline{},
 		loadPaused: true,
 		loads:      []*load{{Service: "api", commands: []application.Command{{}}, problem: refused}},

@@ -12,7 +12,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -20,7 +19,6 @@ import (
 	"raftlab/chaos/internal/application"
 	"raftlab/chaos/internal/steps"
 	"raftlab/chaos/internal/steps/tap"
-	"raftlab/harness"
 	"raftlab/internal/containers"
 	"raftlab/internal/sets"
 	"raftlab/internal/sleep"
@@ -30,42 +28,24 @@ const steady = application.Steady
 
 // Watch follows the containers of a project through a run.
 type Watch struct {
-	inside     containers.Containers
-	system     *application.System // nil if the Watch looks only at the health checks of the services beside a cluster
-	ask        asker
-	listener   *tap.Listener
-	containers []*container
-	began      time.Time
-	ctx        context.Context // ends with Stop
-	stop       context.CancelFunc
-	followers  sync.WaitGroup
-	broken     context.Context // ends when a service has not recovered, or an invariant is violated
-	breakOff   context.CancelFunc
+	inside    containers.Containers
+	system    *application.System // nil if the Watch looks only at the health checks of the services beside a cluster
+	ask       asker
+	listener  *tap.Listener
+	ctx       context.Context // ends with Stop
+	stop      context.CancelFunc
+	followers sync.WaitGroup
+	broken    context.Context // ends when a service has not recovered, or an invariant is violated
+	breakOff  context.CancelFunc
 
 	mu sync.Mutex
 
-	// The time before the first fault.
-	ownBound bool                  // the user has set the next field
-	bound    time.Duration         // for a recovery; zero until the baseline says it, unless the user has set it
+	fleet
+	timeline
 	baseline *application.Baseline // nil while the Watch learns it
-	novelty  time.Time             // when the project last showed something new
-	ready    time.Time             // all services worked
-	warm     bool                  // each load has succeeded
-	fixed    time.Time             // the baseline has stopped growing
-
-	// The faults.
-	firstFault time.Time
-	resent     time.Time // see HealedCut
-	groupBegan time.Time // the first fault since the latest recovery
-	backsOff   time.Time // groupBegan, but later by the time of a `mute` that goes on: nothing has healed that a retry could find
-	striking   int       // number of faults in force
-	strikes    int       // number of faults that have begun
-	recovered  int       // value of `strikes` at the latest recovery
-	healed     time.Time // end of the latest fault
 
 	// The waits for recoveries.
-	asked      time.Time // start of the latest wait
-	waiting    *wait     // nil between two waits
+	waiting    *wait // nil between two waits
 	abandon    context.CancelFunc
 	recoveries []recovery
 	suspicions []suspicion
@@ -74,7 +54,6 @@ type Watch struct {
 
 	// What the user has written.
 	loads      []*load
-	loadBegan  time.Time
 	loadPaused bool
 	requests   int   // executions of the loads that have not ended
 	lastID     int64 // of a request
@@ -112,8 +91,11 @@ func New(inside containers.Containers, listener *tap.Listener, system *applicati
 func newWatch(inside containers.Containers, listener *tap.Listener, system *application.System, names []string, bound time.Duration,
 	ask asker) *Watch {
 	now := time.Now()
-	w := &Watch{inside: inside, listener: listener, system: system, ask: ask, bound: bound, began: now, novelty: now, abandon: func() {}}
-	w.ownBound = bound > 0
+	w := &Watch{inside: inside, listener: listener, system: system, ask: ask, abandon: func() {}}
+	w.timeline = timeline{ownBound: bound > 0, bound: bound, began: now, novelty: now}
+	if system != nil {
+		w.outside = system.Outside
+	}
 	w.ctx, w.stop = context.WithCancel(context.Background())
 	w.broken, w.breakOff = context.WithCancel(context.Background())
 
@@ -172,16 +154,6 @@ func (w *Watch) until(ctx context.Context, done func() bool) bool {
 	return false
 }
 
-// running returns the containers that are no jobs. It needs w.mu.
-func (w *Watch) running() []*container {
-	return slices.DeleteFunc(slices.Clone(w.containers), func(c *container) bool { return c.job })
-}
-
-// isOutside reports whether a container only stands for the service of another company. It needs w.mu.
-func (w *Watch) isOutside(c *container) bool {
-	return w.system != nil && slices.Contains(w.system.Outside, c.state.Service)
-}
-
 // Outside returns the containers of the services that are outside.
 func (w *Watch) Outside() (names []string) {
 	w.mu.Lock()
@@ -204,20 +176,6 @@ func (w *Watch) Jobs() (names []string) {
 		}
 	}
 	return names
-}
-
-// containersOf returns the containers in which a command can run. It needs w.mu.
-func (w *Watch) containersOf(command application.Command) ([]*container, error) {
-	var found []*container
-	for _, c := range w.containers {
-		if c.state.Service == command.Service {
-			found = append(found, c)
-		}
-	}
-	if len(found) == 0 {
-		return nil, fmt.Errorf("%w: x-raftlab has a command for the service %q, which has no container", harness.ErrOption, command.Service)
-	}
-	return found, nil
 }
 
 // Waits says what the Watch waits for now, and for how long.
@@ -280,7 +238,7 @@ func (w *Watch) missing(c *container) string {
 	case c.symptom != "":
 		return c.detail
 	case w.waiting != nil:
-		return w.judgeContainer(c, *w.waiting).missing
+		return w.judgeContainer(c, w.momentOf(*w.waiting)).missing
 	case w.ready.IsZero() && w.baseline != nil:
 		return w.awaitedAtStart(c)
 	}
@@ -310,16 +268,6 @@ func (w *Watch) beginFault() {
 	w.bursts.lockedOut = false
 	w.striking++
 	w.strikes++
-}
-
-// hit needs w.mu.
-func (w *Watch) hit(targets []string, stops bool) {
-	for _, c := range w.containers {
-		if slices.Contains(targets, c.name) {
-			c.hit = true
-			c.struck = c.struck || stops
-		}
-	}
 }
 
 // beginGroup prepares for the faults up to the next recovery. It needs w.mu.
@@ -353,11 +301,4 @@ func (w *Watch) UntilBroken(ctx context.Context) (context.Context, context.Cance
 	ctx, cancel := context.WithCancel(ctx)
 	context.AfterFunc(w.broken, cancel)
 	return ctx, cancel
-}
-
-func later(a, b time.Time) time.Time {
-	if a.After(b) {
-		return a
-	}
-	return b
 }

@@ -107,7 +107,7 @@ func (w *Watch) workTrouble(d tap.Difference) trouble {
 	if d.Doubled {
 		t.Symptom = application.DoublesWork
 	}
-	t.Sign = w.dated(application.Sign{Server: d.Write.Receiver, Ask: d.Write.Message})
+	t.Sign = w.dated(application.Sign{Server: d.Write.Receiver, Ask: d.Write.Message}, time.Now())
 	return trouble{t, later(d.Latest, w.firstFault)}
 }
 

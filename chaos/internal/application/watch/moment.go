@@ -1,0 +1,93 @@
+package watch
+
+import (
+	"slices"
+	"time"
+
+	"raftlab/chaos/internal/application"
+)
+
+// moment is all that a check may know beside its own observations. A check is a function of these two, and reads neither the clock nor
+// the Watch.
+type moment struct {
+	wait
+	timeline
+	fleet
+	now time.Time
+
+	onDemand  bool      // see Watch.onDemand
+	loadFails bool      // a load has not worked for long enough since the heal
+	lastTrial time.Time // when the last trial of a batch began; zero without a batch
+}
+
+// momentOf needs w.mu.
+func (w *Watch) momentOf(a wait) moment {
+	m := moment{wait: a, timeline: w.timeline, fleet: w.fleet, now: time.Now(), onDemand: w.onDemand()}
+	m.loadFails = slices.ContainsFunc(w.loads, func(l *load) bool { return !l.worksSince(a.since) })
+	if len(w.unjudged) > 1 {
+		m.lastTrial = w.unjudged[len(w.unjudged)-2]
+	}
+	return m
+}
+
+// condition is how far a container has recovered, by one of its signs or by all.
+type condition struct {
+	since   time.Time // the sign has been as usual since then
+	missing string    // what the lab still waits for; empty if it has recovered
+	trouble trouble   // has a symptom if the lab has waited for long enough
+}
+
+// weakTrouble is a trouble that counts only if the project does not show it without faults. The caller of the check names the container.
+func (m moment) weakTrouble(symptom application.Symptom, detail string, since time.Time, sign application.Sign) trouble {
+	t := trouble{application.Trouble{Symptom: symptom, Detail: detail}, since}
+	if !m.firstFault.IsZero() {
+		t.Sign = m.dated(sign, m.now)
+	}
+	return t
+}
+
+// weakLimit is the limit for connections and logs. A client that doubles its pauses may wait as long again as the fault has lasted.
+func (m moment) weakLimit() time.Time {
+	if m.groupBegan.IsZero() {
+		return m.limit
+	}
+	return m.limit.Add(m.healed.Sub(m.backsOff))
+}
+
+// signLimit is weakLimit for a connection or an ask of one container. The default bound leaves the slowest service the time for its start.
+// Once the container and its servers work, only its own start counts, and the pause that it may have reached until then.
+func (m moment) signLimit(c *container) time.Time {
+	if m.overtime {
+		return m.limit
+	}
+
+	ready := later(m.since, c.since)
+	start := c.usual.Start // without its wait for the servers
+	for _, server := range m.running() {
+		if !slices.ContainsFunc(c.links, func(l *link) bool { return l.server == server.state.Service }) {
+			continue
+		}
+		if server.symptom != "" {
+			return m.weakLimit()
+		}
+		ready = later(ready, server.since)
+		start = min(start, c.usual.Start-server.usual.Start)
+	}
+
+	patience := max(boundMin, c.usual.Start+2*start)
+	own := later(ready, m.quiet).Add(patience + ready.Sub(m.backsOff))
+	if m.ownBound || own.After(m.weakLimit()) {
+		return m.weakLimit()
+	}
+	return own
+}
+
+// quietTime returns how long a container needs to log an error, if its periodic work fails. A slow timer is worth a whole wait only at the
+// end of the run.
+func (m moment) quietTime(c *container) time.Duration {
+	period := c.usual.LogEvery + lookEvery
+	if m.fault != 0 {
+		period = min(period, m.bound)
+	}
+	return max(steady, period)
+}
