@@ -173,15 +173,6 @@ func (w *Watch) look(ctx context.Context, c *container, began time.Time) sight {
 	return w.lookAtListeners(c)
 }
 
-// showsSign notes that a container has shown a sign of work for the first time. Unless an earlier look has missed this sign, it may be much
-// older. It needs w.mu.
-func (w *Watch) showsSign(c *container, missedBefore bool) {
-	w.novelty = time.Now()
-	if missedBefore {
-		c.start = time.Since(c.state.Started)
-	}
-}
-
 // jobName matches the names of services that usually end by themselves.
 var jobName = regexp.MustCompile(`(?i)migrat|(^|[-_.])(init|setup|seed(er)?|bootstrap|create\w*|import|fixtures|configurator|` +
 	`collectstatic|install|prepare|prestart|provision|flyway|liquibase|alembic)($|[-_.\d])`)

@@ -21,8 +21,53 @@ type health struct {
 	fastest  time.Duration // of the checks that have passed, with the time that the engine needs to start one
 }
 
-func (h *health) seemsLate(took, timeout time.Duration) bool {
-	return !h.passed.IsZero() && took > h.fastest+timeout
+// healthResult is that of one execution.
+type healthResult struct {
+	failure      sight
+	lacksProgram bool
+	took         time.Duration
+}
+
+// passes is false for a check that has failed, or that seems late.
+func (h *health) passes(r healthResult, state containers.State) bool {
+	seemsLate := !h.passed.IsZero() && r.took > h.fastest+state.HealthTimeout
+	return r.failure.symptom == "" && !seemsLate
+}
+
+func (h *health) notePass(at time.Time, took time.Duration) {
+	fastest := min(took, h.fastest)
+	if h.passed.IsZero() {
+		fastest = took
+	}
+	*h = health{checked: at, passed: at, fastest: fastest}
+}
+
+// noteFailure follows Docker's rule: a check that outlasts its timeout has failed, and a healthy container stays so until `retries` checks
+// in a row have failed (https://docs.docker.com/reference/dockerfile/#healthcheck). `hopeless` says that it will never pass.
+func (h *health) noteFailure(failure sight, at time.Time, state containers.State, healed time.Time, hopeless bool) {
+	h.checked = at
+	h.failures++
+	h.sick = failure // empty if it only seems late: no recovery is complete until a check is in time, or the engine has decided
+
+	wasHealthy := h.passed.After(later(state.Started, healed))
+	if wasHealthy && h.failures < state.HealthRetries {
+		h.sick = sight{}
+	}
+	if h.passed.IsZero() && failure.symptom == application.Unhealthy && (h.useless != "" || hopeless) {
+		h.useless = failure.detail
+		h.sick = sight{}
+	}
+}
+
+// missing says what a recovery still needs from the check of a container that shows no symptom.
+func (h *health) missing(m moment) string {
+	switch {
+	case h.failures > 0:
+		return "must pass its health check in time"
+	case m.onDemand && m.isQuiet() && h.passed.Before(m.decisive()):
+		return "must pass its health check"
+	}
+	return ""
 }
 
 // checkEvery is longer than a look, because a health check starts a process in the container.
@@ -33,43 +78,30 @@ func (c *container) hasHealthCheck() bool {
 }
 
 // lookAtHealth executes the health check itself, because the engine needs three intervals of 30 s by default until it calls a container
-// unhealthy. It follows Docker's rule: a check that outlasts its timeout has failed, and a healthy container stays so until `retries`
-// checks in a row have failed (https://docs.docker.com/reference/dockerfile/#healthcheck).
+// unhealthy.
 func (w *Watch) lookAtHealth(ctx context.Context, c *container, began time.Time) sight {
 	if !w.checkIsDue(c, began) {
 		return c.health.sick
 	}
-	asked := time.Now()
-	failure, lacksProgram := w.check(ctx, c)
-	took := time.Since(asked)
+	result := checkHealth(ctx, w.inside, c.name, c.state)
 
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	h := &c.health
-	h.checked = began
-
-	if failure.symptom == "" && !h.seemsLate(took, c.state.HealthTimeout) {
-		w.notePass(c, began, took)
-		return sight{}
-	}
-
-	h.failures++
-	if failure.symptom == "" { // no recovery is complete until a check is in time, or the engine has decided
-		h.sick = sight{}
+	if !h.passes(result, c.state) {
+		hopeless := w.baseline == nil && (result.lacksProgram || (c.state.Unhealthy && !w.patient()))
+		h.noteFailure(result.failure, began, c.state, w.healed, hopeless)
 		return h.sick
 	}
-	h.sick = failure
-	wasHealthy := h.passed.After(later(c.state.Started, w.healed))
-	if wasHealthy && h.failures < c.state.HealthRetries {
-		h.sick = sight{}
-	}
 
-	hopeless := w.baseline == nil && (lacksProgram || (c.state.Unhealthy && !w.patient()))
-	if h.passed.IsZero() && failure.symptom == application.Unhealthy && (h.useless != "" || hopeless) {
-		h.useless = failure.detail
-		h.sick = sight{}
+	if h.passed.IsZero() {
+		w.showsSign(c, h.failures > 0)
 	}
-	return h.sick
+	if c.looked.IsZero() {
+		c.awaitedByCompose = w.began.Sub(c.state.Started)
+	}
+	h.notePass(began, result.took)
+	return sight{}
 }
 
 func (w *Watch) checkIsDue(c *container, now time.Time) bool {
@@ -90,42 +122,31 @@ func (w *Watch) checkIsDue(c *container, now time.Time) bool {
 	return stale || awaited || (now.Sub(h.checked) >= checkEvery && !resting)
 }
 
-// notePass needs w.mu.
-func (w *Watch) notePass(c *container, at time.Time, took time.Duration) {
-	fastest := min(took, c.health.fastest)
-	if c.health.passed.IsZero() {
-		fastest = took
-		w.showsSign(c, c.health.failures > 0)
-	}
-	if c.looked.IsZero() {
-		c.awaitedByCompose = w.began.Sub(c.state.Started)
-	}
-	c.health = health{checked: at, passed: at, fastest: fastest}
-}
-
-// check executes the health check once.
-func (w *Watch) check(ctx context.Context, c *container) (failure sight, lacksProgram bool) {
-	timeout := c.state.HealthTimeout
+// checkHealth executes the health check once.
+func checkHealth(ctx context.Context, inside containers.Containers, name string, state containers.State) healthResult {
+	timeout := state.HealthTimeout
 	limited, cancel := context.WithTimeout(ctx, timeout+answerTimeout)
 	defer cancel()
 
 	began := time.Now()
-	out, err := w.inside.Run(limited, c.name, c.state.HealthCheck)
+	out, err := inside.Run(limited, name, state.HealthCheck)
+	r := healthResult{took: time.Since(began)}
 	cutOff := err != nil && limited.Err() != nil
 	// Docker does not count the time that it needs to start a check (daemon/health.go in Moby), and on a busy machine that is seconds. So a
 	// check that seems late is no failure as long as the engine goes on to call the container healthy.
-	engineVouches := c.state.Healthy && !c.state.HealthEnded
-	lateForEngine := time.Since(began) > timeout && !engineVouches
+	engineVouches := state.Healthy && !state.HealthEnded
+	lateForEngine := r.took > timeout && !engineVouches
 
 	switch {
 	case cutOff || lateForEngine:
-		return sight{application.Unhealthy, fmt.Sprintf("does not finish its health check within %v", timeout)}, false
+		r.failure = sight{application.Unhealthy, fmt.Sprintf("does not finish its health check within %v", timeout)}
 	case err != nil:
-		return unseen(err), false
+		r.failure = unseen(err)
 	case out.Exit != 0:
-		return sight{application.Unhealthy, "fails its health check with " + exitText(out)}, notFound.MatchString(out.Stderr + out.Stdout)
+		r.failure = sight{application.Unhealthy, "fails its health check with " + exitText(out)}
+		r.lacksProgram = notFound.MatchString(out.Stderr + out.Stdout)
 	}
-	return sight{}, false
+	return r
 }
 
 // notFound matches what dash, BusyBox, bash and runc say about a program that the image lacks, such as curl.

@@ -16,10 +16,8 @@ func (c *container) judgeSymptom(m moment) condition {
 		found := condition{since: later(m.since, c.since)}
 		stay := c.stay(m)
 		switch {
-		case c.hasHealthCheck() && c.health.failures > 0:
-			found.missing = "must pass its health check in time"
-		case c.hasHealthCheck() && m.onDemand && m.isQuiet() && c.health.passed.Before(m.decisive()):
-			found.missing = "must pass its health check"
+		case c.hasHealthCheck() && c.health.missing(m) != "":
+			found.missing = c.health.missing(m)
 		case c.looked.Sub(found.since) < stay:
 			found.missing = fmt.Sprintf("must keep working for %v", humanize.Duration(stay))
 		}

@@ -48,6 +48,15 @@ func (t *timeline) hasRested(last time.Time, pause time.Duration) bool {
 	return time.Since(last) >= max(pause, last.Sub(event))
 }
 
+// showsSign notes that a container has shown a sign of work for the first time. Unless an earlier look has missed this sign, it may be much
+// older.
+func (t *timeline) showsSign(c *container, missedBefore bool) {
+	t.novelty = time.Now()
+	if missedBefore {
+		c.start = time.Since(c.state.Started)
+	}
+}
+
 // dated adds the age of the copy to a weak sign.
 func (t *timeline) dated(sign application.Sign, now time.Time) *application.Sign {
 	sign.Age = now.Sub(t.began)
