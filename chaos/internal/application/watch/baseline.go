@@ -2,7 +2,6 @@ package watch
 
 import (
 	"cmp"
-	"maps"
 	"slices"
 	"time"
 
@@ -193,13 +192,6 @@ func (c *container) shortestLife(since, now time.Time, known time.Duration) time
 		}
 	}
 	return known
-}
-
-func (c *container) answers() (ports []application.Port) {
-	for _, number := range slices.Sorted(maps.Keys(c.ports)) {
-		ports = append(ports, c.ports[number])
-	}
-	return ports
 }
 
 // showsWork reports whether a container has a sign of its own by which the lab can tell that it has started.

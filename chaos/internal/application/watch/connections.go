@@ -18,7 +18,6 @@ type traffic struct {
 	links    []*link                          // to other services, sorted
 	sockets  map[socket]containers.Connection // at the latest poll
 	polled   time.Time
-	listened []int // all ports at which it has ever listened
 	unlinked error // of the latest poll
 }
 
@@ -97,18 +96,10 @@ func (w *Watch) lookAtConnections(ctx context.Context, c *container) {
 	defer w.mu.Unlock()
 	c.unlinked = err
 	if err == nil {
-		w.noteListeners(c, listening)
-		w.noteConnections(c, connections)
-	}
-}
-
-func (w *Watch) noteListeners(c *container, listening []int) {
-	c.listening = listening
-	for _, port := range c.unpublished() {
-		if !slices.Contains(c.listened, port) {
-			c.listened = append(c.listened, port)
+		if c.noteListeners(listening) {
 			w.showsSign(c, !c.polled.IsZero())
 		}
+		w.noteConnections(c, connections)
 	}
 }
 

@@ -39,18 +39,15 @@ type container struct {
 	troubleSince time.Time // of the first of the symptoms that have followed each other
 	outages      []outage
 
-	health    health
-	ports     map[int]application.Port // the usual answers of its published ports
-	plain     map[int]bool             // ports that speak neither HTTP nor TLS
-	listening []int
-	unopened  []int // exposed ports for which the lab has waited in vain
+	health health
+	portBook
 	traffic
 	messages map[exchange]*exchanged // on the connections that it opens
 	log      logBook
 }
 
 func newContainer(name string) *container {
-	return &container{name: name, ports: map[int]application.Port{}, plain: map[int]bool{}, messages: map[exchange]*exchanged{}}
+	return &container{name: name, portBook: newPortBook(), messages: map[exchange]*exchanged{}}
 }
 
 type restart struct {
@@ -170,7 +167,13 @@ func (w *Watch) look(ctx context.Context, c *container, began time.Time) sight {
 
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.lookAtListeners(c)
+	switch {
+	case c.unlinked != nil:
+		return sight{}
+	case w.baseline == nil:
+		return c.awaitExposed(w.patient())
+	}
+	return c.judgeListeners(w.timeline, w.fleet)
 }
 
 // jobName matches the names of services that usually end by themselves.
