@@ -21,23 +21,9 @@ func (w *Watch) currentBound() time.Duration { return cmp.Or(w.bound, w.defaultB
 func (w *Watch) defaultBound(now time.Time) time.Duration {
 	var slowest time.Duration
 	for _, c := range w.running() {
-		slowest = max(slowest, w.startOf(c, now), c.awaitedByCompose)
+		slowest = max(slowest, c.startTime(w.half(now), now), c.awaitedByCompose)
 	}
 	return max(boundMin, 3*slowest.Round(time.Second))
-}
-
-// startOf returns how long a container has needed until it showed all its signs of work.
-func (w *Watch) startOf(c *container, now time.Time) time.Duration {
-	start := c.start
-	for _, l := range c.links {
-		switch {
-		case l.uses.regular(now): // a timer may wait for one period before its first use
-			start = max(start, l.firstAge-l.uses.gap)
-		case l.heldSince(w.half(now)):
-			start = max(start, l.firstAge)
-		}
-	}
-	return start
 }
 
 // adopt makes a baseline the measure of all further looks.
@@ -58,7 +44,7 @@ func (w *Watch) adopt(b *application.Baseline) {
 func (w *Watch) learnt(now time.Time) *application.Baseline {
 	b := &application.Baseline{Idle: now.Sub(w.began), Bound: w.defaultBound(now)}
 	for _, c := range w.running() {
-		usual := application.Usual{Name: c.name, Start: w.startOf(c, now), LogEvery: c.log.period(now), Unopened: c.unopened}
+		usual := application.Usual{Name: c.name, Start: c.startTime(w.half(now), now), LogEvery: c.log.period(now), Unopened: c.unopened}
 		usual.Listens = c.unpublished()
 		for _, l := range c.links {
 			habit := application.Habit{Server: l.server, Port: l.port, Held: l.heldSince(w.half(now))}
@@ -90,25 +76,8 @@ func (w *Watch) fixBaseline() {
 	for _, c := range w.containers {
 		c.restarts = nil
 		c.log.fix(w.fixed, c.usual.Phrases)
-		w.excuseUnused(c)
+		w.suspicions.addExcuses(c.excuseUnused(w.fleet, w.began))
 		c.excuseUnsent()
-	}
-}
-
-// excuseUnused deals with the connections of the baseline that a container has never used in this copy. They stay in the baseline, because
-// the next copy may start better.
-func (w *Watch) excuseUnused(c *container) {
-	for _, habit := range c.usual.Habits {
-		l := c.link(habit.Server, habit.Port)
-		if habit.Every == 0 || l.usage(habit).count > 0 {
-			continue
-		}
-
-		l.excused = true
-		if !habit.Loaded && !w.takenOver(c, habit, w.began, true) { // the few requests so far may have needed no such connection
-			w.excuse(c, l, 0, "has not used its connection to "+habit.String()+" since its start, although no fault had begun; "+
-				"it did so in another copy, so it may lose a race at its start")
-		}
 	}
 }
 
@@ -128,7 +97,7 @@ func (w *Watch) extended(b *application.Baseline, now time.Time) *application.Ba
 		usual, _ := b.Of(c.name)
 		usual.NeverHealthy = c.health.useless
 		usual.Ports = c.answers()
-		usual.Habits = w.extendedHabits(c, usual, now, w.loadedFor(now) > b.Loaded)
+		usual.Habits = c.extendedHabits(usual, now, w.loadedFor(now) > b.Loaded)
 		usual.Asks = w.extendedAsks(c, usual.Asks, now)
 		usual.Listens = slices.DeleteFunc(slices.Clone(usual.Listens), func(port int) bool { return !slices.Contains(c.listening, port) })
 
@@ -141,9 +110,27 @@ func (w *Watch) extended(b *application.Baseline, now time.Time) *application.Ba
 	return longer
 }
 
+// excuseUnused deals with the connections of the baseline that a container has never used in this copy. They stay in the baseline, because
+// the next copy may start better.
+func (c *container) excuseUnused(f fleet, began time.Time) (suspected []suspicion) {
+	for _, habit := range c.usual.Habits {
+		l := c.link(habit.Server, habit.Port)
+		if habit.Every == 0 || l.usage(habit).count > 0 {
+			continue
+		}
+
+		l.excused = true
+		if !habit.Loaded && !f.takenOver(c, habit, began, true) { // the few requests so far may have needed no such connection
+			suspected = append(suspected, c.excuse(l, 0, "has not used its connection to "+habit.String()+" since its start, although no fault had begun; "+
+				"it did so in another copy, so it may lose a race at its start"))
+		}
+	}
+	return suspected
+}
+
 // extendedHabits corrects the habits of a container by what it has done in this run, and adds its other connections. Only the run that has
 // had the load for longest may call a connection busy, because a cache may make it idle after the first requests.
-func (w *Watch) extendedHabits(c *container, usual application.Usual, now time.Time, longestLoad bool) (habits []application.Habit) {
+func (c *container) extendedHabits(usual application.Usual, now time.Time, longestLoad bool) (habits []application.Habit) {
 	for _, known := range usual.Habits {
 		c.link(known.Server, known.Port)
 	}
@@ -172,6 +159,20 @@ func (w *Watch) extendedHabits(c *container, usual application.Usual, now time.T
 		habits = append(habits, habit)
 	}
 	return habits
+}
+
+// startTime returns how long a container has needed until it showed all its signs of work.
+func (c *container) startTime(half, now time.Time) time.Duration {
+	start := c.start
+	for _, l := range c.links {
+		switch {
+		case l.uses.regular(now): // a timer may wait for one period before its first use
+			start = max(start, l.firstAge-l.uses.gap)
+		case l.heldSince(half):
+			start = max(start, l.firstAge)
+		}
+	}
+	return start
 }
 
 // shortestLife returns the shortest life of the processes that have ended since a time, or `known` if that is shorter. Restarts that have

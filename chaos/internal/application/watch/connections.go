@@ -95,24 +95,26 @@ func (w *Watch) lookAtConnections(ctx context.Context, c *container) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	c.unlinked = err
-	if err == nil {
-		if c.noteListeners(listening) {
-			w.showsSign(c, !c.polled.IsZero())
-		}
-		w.noteConnections(c, connections)
+	if err != nil {
+		return
 	}
+
+	if c.noteListeners(listening) {
+		w.showsSign(c, !c.polled.IsZero())
+	}
+	c.noteConnections(connections, w.fleet, &w.timeline, time.Now())
+	w.suspicions = slices.DeleteFunc(w.suspicions, suspicion.cleared)
 }
 
 // noteConnections compares the connections of a container with those of the last poll. A short connection stays in the table of the end
 // that has closed it first, so the table of a server also shows what its clients did.
-func (w *Watch) noteConnections(c *container, connections []containers.Connection) {
-	now := time.Now()
+func (c *container) noteConnections(connections []containers.Connection, f fleet, t *timeline, now time.Time) {
 	sockets := make(map[socket]containers.Connection, len(connections))
 	open := map[*link]bool{}
 	kept := map[*link]bool{}
 
 	for _, connection := range connections {
-		peer := w.containerAt(connection.Peer)
+		peer := f.containerAt(connection.Peer)
 		if peer == nil || peer.state.Service == c.state.Service {
 			continue
 		}
@@ -122,7 +124,7 @@ func (w *Watch) noteConnections(c *container, connections []containers.Connectio
 
 		if connection.Accepted {
 			if !known && !connection.Open {
-				w.noteUse(peer, peer.link(c.state.Service, connection.Port), c.polled)
+				peer.noteUse(peer.link(c.state.Service, connection.Port), t, c.polled, now)
 			}
 			continue
 		}
@@ -131,10 +133,10 @@ func (w *Watch) noteConnections(c *container, connections []containers.Connectio
 		kept[l] = kept[l] || (before.Open && connection.Open)
 		hasGrown := connection.Bytes > before.Bytes
 		if !known || hasGrown {
-			w.noteUse(c, l, c.polled)
+			c.noteUse(l, t, c.polled, now)
 		}
 		if hasGrown && before.Open && connection.Open {
-			w.add(&l.standing, c.polled)
+			l.standing.note(t, c.polled, now)
 		}
 	}
 
@@ -149,30 +151,27 @@ func (w *Watch) noteConnections(c *container, connections []containers.Connectio
 	}
 	c.sockets = sockets
 	c.polled = now
-	w.clearSuspicions()
 }
 
-// noteUse notes that a client has used a link since the poll at `after`.
-func (w *Watch) noteUse(client *container, l *link, after time.Time) {
-	now := time.Now()
+// noteUse notes that the container has used a link since the poll at `after`.
+func (c *container) noteUse(l *link, t *timeline, after, now time.Time) {
 	if l.uses.count == 0 {
-		w.novelty = now
+		t.novelty = now
 		if !after.IsZero() { // otherwise the connection may be much older
-			l.firstAge = now.Sub(client.state.Started)
+			l.firstAge = now.Sub(c.state.Started)
 		}
 	}
 
-	w.add(&l.uses, after)
-	if l.back.Before(w.healed) && !after.Before(w.healed) {
+	l.uses.note(t, after, now)
+	if l.back.Before(t.healed) && !after.Before(t.healed) {
 		l.back = now
 	}
 }
 
-func (w *Watch) add(u *usage, after time.Time) {
-	now := time.Now()
+func (u *usage) note(t *timeline, after, now time.Time) {
 	u.add(now)
 	u.after = later(u.after, after)
-	if !w.loadBegan.IsZero() {
+	if !t.loadBegan.IsZero() {
 		u.loaded.add(now)
 	}
 }
@@ -180,10 +179,71 @@ func (w *Watch) add(u *usage, after time.Time) {
 // silenceMax returns for how long a container may leave out what it does with this period.
 func silenceMax(every time.Duration) time.Duration { return 2*every + steady }
 
+// judgeConnections waits until the container uses each connection again that it used again and again without faults. One that only the
+// load uses is rightly idle while the load pauses, or fails before it gets there. The load has a check of its own.
+// The second result has the links for which the run should wait no more.
+func (c *container) judgeConnections(m moment) (found condition, excused []suspicion) {
+	for _, habit := range c.usual.Habits {
+		l := c.link(habit.Server, habit.Port)
+		if habit.Every == 0 || habit.Loaded == m.isQuiet() || l.excused || habit.Loaded && m.loadFails {
+			continue
+		}
+
+		uses := l.usage(habit)
+		from := later(m.since, m.quiet)
+		isStruck := c.hit || m.hasHitServer(l)
+		isQuick := habit.Every <= m.bound/3 // a slow timer on another link is missed when it is overdue
+		awaited := isStruck || m.concerns(c) && isQuick || m.fault == 0
+		servesLoad := habit.Loaded && m.onDemand && !uses.after.Before(from) // the wait without the load follows
+		inTime := c.looked.Sub(uses.last) <= silenceMax(habit.Every)
+		if inTime && (!awaited || uses.since(from) || servesLoad) {
+			if habit.Held && isStruck { // a slow timer on another link is no time of recovery
+				found.since = later(found.since, l.back)
+			}
+			continue
+		}
+
+		// The requests of the load may all go to another replica.
+		lately := later(from, c.looked.Add(-silenceMax(habit.Every)-steady))
+		if m.takenOver(c, habit, lately, habit.Loaded) {
+			continue
+		}
+
+		found.missing = "has not used " + habit.String() + " again"
+		switch {
+		case c.looked.Before(m.signLimit(c).Add(2 * habit.Every)):
+		case habit.Loaded && c.looked.Sub(m.asked) < min(m.bound, boundMin)+2*habit.Every: // the load may have paused until this wait
+		case m.isServer(c) && m.takenOver(c, habit, lately, true):
+			excused = append(excused, c.excuse(l, m.fault, "no longer uses its connection to "+habit.String()+", but another replica does; "+
+				"either its clients prefer that replica, or its consumer is dead; an invariant in this service would decide"))
+		default:
+			found.trouble = c.disconnected(m, habit)
+			return found, excused
+		}
+	}
+	return found, excused
+}
+
+func (c *container) disconnected(m moment, habit application.Habit) trouble {
+	if c.unlinked != nil {
+		blind := unseen(c.unlinked)
+		return c.trouble(blind.symptom, blind.detail, m.groupBegan)
+	}
+
+	when := "without faults"
+	if habit.Loaded {
+		when = "under the load and without faults"
+	}
+	detail := fmt.Sprintf("no longer uses its connection to %s; %s, it does so at least every %v",
+		habit, when, max(habit.Every.Round(time.Second), time.Second))
+	sign := application.Sign{Server: habit.Server, Port: habit.Port}
+	return m.weakTrouble(application.Disconnected, detail, m.groupBegan, sign)
+}
+
 // takenOver reports whether the work of a habit has gone elsewhere since a time. That is correct after a failover. If `byAnyReplica` is
-// false, a replica counts only if it was a standby. It needs w.mu.
-func (w *Watch) takenOver(c *container, habit application.Habit, since time.Time, byAnyReplica bool) bool {
-	for _, client := range w.running() {
+// false, a replica counts only if it was a standby.
+func (f fleet) takenOver(c *container, habit application.Habit, since time.Time, byAnyReplica bool) bool {
+	for _, client := range f.running() {
 		for _, l := range client.links {
 			if l.port != habit.Port || !l.usage(habit).since(since) {
 				continue
@@ -201,8 +261,8 @@ func (w *Watch) takenOver(c *container, habit application.Habit, since time.Time
 	return false
 }
 
-// lostClients returns the field of a trouble. A subscription or a blocking read is no echo of any call. It needs w.mu.
-func (w *Watch) lostClients(c *container, t application.Trouble) (services []string) {
+// lostClients returns the field of a trouble. A subscription or a blocking read is no echo of any call.
+func (f fleet) lostClients(c *container, t application.Trouble) (services []string) {
 	isSilent := t.Sign != nil && (t.Symptom == application.Disconnected || t.Symptom == application.Stalls)
 	if !isSilent {
 		return nil
@@ -212,7 +272,7 @@ func (w *Watch) lostClients(c *container, t application.Trouble) (services []str
 		return nil
 	}
 
-	for _, client := range w.running() {
+	for _, client := range f.running() {
 		for _, habit := range client.usual.Habits {
 			callsByItself := habit.Server == c.state.Service && habit.Every > 0 && !habit.Loaded
 			last := client.link(habit.Server, habit.Port).usage(habit).last
@@ -222,64 +282,4 @@ func (w *Watch) lostClients(c *container, t application.Trouble) (services []str
 		}
 	}
 	return services
-}
-
-// judgeConnections waits until the container uses each connection again that it used again and again without faults. One that only the
-// load uses is rightly idle while the load pauses, or fails before it gets there. The load has a check of its own.
-func (w *Watch) judgeConnections(c *container, m moment) (found condition) {
-	for _, habit := range c.usual.Habits {
-		l := c.link(habit.Server, habit.Port)
-		if habit.Every == 0 || habit.Loaded == m.isQuiet() || l.excused || habit.Loaded && m.loadFails {
-			continue
-		}
-
-		uses := l.usage(habit)
-		from := later(m.since, m.quiet)
-		isStruck := c.hit || w.hasHitServer(l)
-		isQuick := habit.Every <= w.bound/3 // a slow timer on another link is missed when it is overdue
-		awaited := isStruck || w.concerns(c) && isQuick || m.fault == 0
-		servesLoad := habit.Loaded && w.onDemand() && !uses.after.Before(from) // the wait without the load follows
-		inTime := c.looked.Sub(uses.last) <= silenceMax(habit.Every)
-		if inTime && (!awaited || uses.since(from) || servesLoad) {
-			if habit.Held && isStruck { // a slow timer on another link is no time of recovery
-				found.since = later(found.since, l.back)
-			}
-			continue
-		}
-
-		// The requests of the load may all go to another replica.
-		lately := later(from, c.looked.Add(-silenceMax(habit.Every)-steady))
-		if w.takenOver(c, habit, lately, habit.Loaded) {
-			continue
-		}
-
-		found.missing = "has not used " + habit.String() + " again"
-		switch {
-		case c.looked.Before(m.signLimit(c).Add(2 * habit.Every)):
-		case habit.Loaded && c.looked.Sub(w.asked) < min(w.bound, boundMin)+2*habit.Every: // the load may have paused until this wait
-		case w.isServer(c) && w.takenOver(c, habit, lately, true):
-			w.excuse(c, l, m.fault, "no longer uses its connection to "+habit.String()+", but another replica does; "+
-				"either its clients prefer that replica, or its consumer is dead; an invariant in this service would decide")
-		default:
-			found.trouble = c.disconnected(m, habit)
-			return found
-		}
-	}
-	return found
-}
-
-func (c *container) disconnected(m moment, habit application.Habit) trouble {
-	if c.unlinked != nil {
-		blind := unseen(c.unlinked)
-		return c.trouble(blind.symptom, blind.detail, m.groupBegan)
-	}
-
-	when := "without faults"
-	if habit.Loaded {
-		when = "under the load and without faults"
-	}
-	detail := fmt.Sprintf("no longer uses its connection to %s; %s, it does so at least every %v",
-		habit, when, max(habit.Every.Round(time.Second), time.Second))
-	sign := application.Sign{Server: habit.Server, Port: habit.Port}
-	return m.weakTrouble(application.Disconnected, detail, m.groupBegan, sign)
 }

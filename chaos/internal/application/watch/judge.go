@@ -131,7 +131,8 @@ func (w *Watch) judgeContainer(c *container, m moment) (all condition) {
 
 // judgeTraffic looks at the messages only when the connections are back, because a missing connection is the plainer cause.
 func (w *Watch) judgeTraffic(c *container, m moment) condition {
-	found := w.judgeConnections(c, m)
+	found, excused := c.judgeConnections(m)
+	w.suspicions.addExcuses(excused)
 	if found.missing == "" {
 		found.missing, found.trouble = w.judgeAsks(c, m)
 	}

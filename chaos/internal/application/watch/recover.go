@@ -77,7 +77,7 @@ func (w *Watch) Recover(ctx context.Context, fault int) Outcome {
 
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.suspect(fault)
+	w.suspicions.addIdle(w.fleet, fault)
 	w.suspectHung()
 	w.noteOvertaken()
 	unobserved := func(c *container) bool { return c.hit && !w.observed(c) }

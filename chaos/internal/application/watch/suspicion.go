@@ -2,7 +2,6 @@ package watch
 
 import (
 	"fmt"
-	"slices"
 	"time"
 
 	"raftlab/chaos/internal/application"
@@ -22,15 +21,24 @@ func (s suspicion) cleared() bool {
 	return s.link != nil && !s.link.excused && s.link.open && s.client.state.Started.Equal(s.process)
 }
 
-// excuse reports a suspicion about a link for which this run waits no more. It needs w.mu.
-func (w *Watch) excuse(c *container, l *link, fault int, text string) {
-	l.excused = true
-	w.suspicions = append(w.suspicions, suspicion{Suspicion: application.Suspicion{Fault: fault, Container: c.name, Text: text}, link: l})
+// suspicions are those of a run. Watch.mu guards them.
+type suspicions []suspicion
+
+// excuse returns a suspicion about a link for which the run should wait no more.
+func (c *container) excuse(l *link, fault int, text string) suspicion {
+	return suspicion{Suspicion: application.Suspicion{Fault: fault, Container: c.name, Text: text}, link: l}
 }
 
-// suspect adds the suspicions of a group. It needs w.mu.
-func (w *Watch) suspect(fault int) {
-	for _, c := range w.running() {
+func (all *suspicions) addExcuses(excused []suspicion) {
+	for _, s := range excused {
+		s.link.excused = true
+		*all = append(*all, s)
+	}
+}
+
+// addIdle adds the suspicions about the connections that a group of faults has ended.
+func (all *suspicions) addIdle(f fleet, fault int) {
+	for _, c := range f.running() {
 		for _, habit := range c.usual.Habits {
 			l := c.link(habit.Server, habit.Port)
 			isIdle := habit.Held && !habit.Standing
@@ -41,12 +49,7 @@ func (w *Watch) suspect(fault int) {
 			text := fmt.Sprintf("has not opened its idle connection to %s again; a pool may wait for the next request, but a consumer "+
 				"would be dead; a load that makes %s use %s would decide", habit, c.state.Service, habit.Server)
 			s := suspicion{application.Suspicion{Fault: fault, Container: c.name, Text: text}, c, l, c.state.Started}
-			w.suspicions = append(w.suspicions, s)
+			*all = append(*all, s)
 		}
 	}
-}
-
-// clearSuspicions forgets those whose connections have come again. It needs w.mu.
-func (w *Watch) clearSuspicions() {
-	w.suspicions = slices.DeleteFunc(w.suspicions, suspicion.cleared)
 }

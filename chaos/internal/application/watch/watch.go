@@ -48,7 +48,7 @@ type Watch struct {
 	waiting    *wait // nil between two waits
 	abandon    context.CancelFunc
 	recoveries []recovery
-	suspicions []suspicion
+	suspicions suspicions
 	openWork   string // what awaitWork waits for
 	overtime   overtime
 
