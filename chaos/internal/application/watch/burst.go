@@ -54,37 +54,47 @@ func (w *Watch) Burst(ctx context.Context, number int, limits burst.Limits) (bur
 	if !beganAlone || w.strikes != strikes { // the other fault may have kept the application behind
 		result.Outcome = burst.Undecided
 	}
-	w.noteBurst(number, result)
+
+	verdict := judgeBurst(number, result, w.loads[0].Service, time.Now())
+	w.bursts.note(number, result.Outcome)
+	w.suspicions = append(w.suspicions, verdict.suspicions...)
+	if verdict.failed() {
+		w.recoveries = append(w.recoveries, verdict.recovery)
+		w.breakOff()
+	}
 	return result, nil
 }
 
 // whole stands in the place of a container.
 const whole = "the application"
 
-// noteBurst needs w.mu.
-func (w *Watch) noteBurst(number int, result burst.Result) {
-	now := time.Now()
-
-	switch result.Outcome {
-	case burst.CaughtUp:
-		w.bursts.caughtUp = append(w.bursts.caughtUp, number)
-
-	case burst.StaysBehind:
-		behind := application.Trouble{Service: w.loads[0].Service, Container: whole, Symptom: application.Behind, Detail: result.Lag()}
-		w.recoveries = append(w.recoveries, recovery{wait: wait{fault: number, since: now}, troubles: []trouble{{behind, now}}})
-		w.breakOff()
-
-	case burst.LockedOut:
-		const text = "still refuses the load as too frequent, minutes after a burst; a quota may do so, but so does a limiter " +
-			"that has lost its slots; raise the quota, or set --not-promised burst"
-		w.lockOut(number, text)
-	}
+// burstVerdict is a failed recovery, a suspicion, or neither.
+type burstVerdict struct {
+	recovery
+	suspicions suspicions
 }
 
-// lockOut ends the load with a suspicion. It needs w.mu.
-func (w *Watch) lockOut(fault int, text string) {
-	w.bursts.lockedOut = true
-	w.suspicions = append(w.suspicions, suspicion{Suspicion: application.Suspicion{Fault: fault, Container: whole, Text: text}})
+// judgeBurst blames a lag on the service of the load.
+func judgeBurst(number int, result burst.Result, service string, now time.Time) (v burstVerdict) {
+	switch result.Outcome {
+	case burst.StaysBehind:
+		behind := application.Trouble{Service: service, Container: whole, Symptom: application.Behind, Detail: result.Lag()}
+		v.recovery = recovery{wait: wait{fault: number, since: now}, troubles: []trouble{{behind, now}}}
+
+	case burst.LockedOut:
+		v.suspicions.add(number, whole, "still refuses the load as too frequent, minutes after a burst; a quota may do so, but so does a "+
+			"limiter that has lost its slots; raise the quota, or set --not-promised burst")
+	}
+	return v
+}
+
+func (b *bursts) note(number int, outcome burst.Outcome) {
+	switch outcome {
+	case burst.CaughtUp:
+		b.caughtUp = append(b.caughtUp, number)
+	case burst.LockedOut:
+		b.lockedOut = true
+	}
 }
 
 // breakdown matches the problem of a request that has got a status of the class 5xx, or no answer. For the latter, curl exits with 7, 28,
@@ -92,15 +102,16 @@ func (w *Watch) lockOut(fault int, text string) {
 var breakdown = regexp.MustCompile(`(?i)(status|error|code|http|http/[\d.]+)\W+5\d\d\b|\b5\d\d (internal|server|service|bad|gateway)|` +
 	`timed? ?out|deadline|did not end|connection (refused|reset)|exit code (7|28|52|56|124)\b`)
 
-// excusesRefusal locks a load out that still fails after a burst, unless the application has broken down. The burst may have used up a
-// stock, which no control shows, because that gets fewer requests. It needs w.mu.
-func (w *Watch) excusesRefusal(l *load, a wait) bool {
-	isRefused := l.failed.After(a.limit) && !breakdown.MatchString(l.problem) && !w.listener.ServerErredSince(a.limit)
-	if w.bursts.requests > 0 && isRefused && !w.bursts.lockedOut {
-		w.lockOut(a.fault, "still refuses the load after a burst, but with no server error; the burst may have used up a stock or a quota; "+
-			"raise that, or set --not-promised burst")
+// excuseRefusal locks a load out that still fails after a burst, unless the application has broken down. The burst may have used up a
+// stock, which no control shows, because that gets fewer requests.
+func (b *bursts) excuseRefusal(l *load, a wait, serverErred bool) (found suspicions) {
+	isRefused := l.failed.After(a.limit) && !breakdown.MatchString(l.problem) && !serverErred
+	if b.requests > 0 && isRefused && !b.lockedOut {
+		b.lockedOut = true
+		found.add(a.fault, whole, "still refuses the load after a burst, but with no server error; the burst may have used up a stock or a "+
+			"quota; raise that, or set --not-promised burst")
 	}
-	return w.bursts.lockedOut
+	return found
 }
 
 // crowd implements burst.Application.

@@ -93,7 +93,8 @@ func (w *Watch) judgeLoad(l *load, a wait) (condition, []trouble) {
 	found := condition{missing: "its load"}
 	overdue := time.Since(a.limit) - l.grace()
 	if overdue > 0 && (l.failed.After(a.limit) || overdue > w.bound/2) {
-		if w.excusesRefusal(l, a) {
+		w.suspicions = append(w.suspicions, w.bursts.excuseRefusal(l, a, w.listener.ServerErredSince(a.limit))...)
+		if w.bursts.lockedOut {
 			return condition{since: a.since}, nil
 		}
 		return found, l.troubles(a)

@@ -6,7 +6,6 @@ import (
 	"strings"
 	"time"
 
-	"raftlab/chaos/internal/application"
 	"raftlab/chaos/internal/steps"
 )
 
@@ -55,8 +54,7 @@ func (w *Watch) suspectHung() {
 
 		const text = "has not given up a silent connection, which may thus block a request or a thread for good; " +
 			"give it a timeout or a heartbeat, or with libpq a tcp_user_timeout"
-		s := application.Suspicion{Fault: trial.Number, Container: c.state.Service, Text: text}
-		w.suspicions = append(w.suspicions, suspicion{Suspicion: s})
+		w.suspicions.add(trial.Number, c.state.Service, text)
 	}
 }
 

@@ -226,7 +226,7 @@ func (w *Watch) tryOne(ctx context.Context, project *tap.Project, number int, st
 	}
 
 	if strike.Fault == steps.Twice {
-		trial, err = w.tryTwice(ctx, project, number, strike, p)
+		trial, err = twice{w, project, number, p}.try(ctx, strike)
 	} else {
 		trial, err = project.Try(ctx, strike, p)
 	}

@@ -24,6 +24,10 @@ func (s suspicion) cleared() bool {
 // suspicions are those of a run. Watch.mu guards them.
 type suspicions []suspicion
 
+func (all *suspicions) add(fault int, container, text string) {
+	*all = append(*all, suspicion{Suspicion: application.Suspicion{Fault: fault, Container: container, Text: text}})
+}
+
 // excuse returns a suspicion about a link for which the run should wait no more.
 func (c *container) excuse(l *link, fault int, text string) suspicion {
 	return suspicion{Suspicion: application.Suspicion{Fault: fault, Container: c.name, Text: text}, link: l}

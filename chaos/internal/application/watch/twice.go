@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"raftlab/chaos/internal/application"
 	"raftlab/chaos/internal/steps"
 	"raftlab/chaos/internal/steps/tap"
 	"raftlab/internal/sleep"
@@ -22,55 +21,80 @@ type repetitions struct {
 	checked int // how many of them the invariants have seen
 }
 
-// tryTwice is Project.Try for the fault `twice`.
-func (w *Watch) tryTwice(ctx context.Context, project *tap.Project, number int, strike steps.Strike, p steps.Processes) (steps.Trial, error) {
+// has reports whether a request was repeated after its end.
+func (r *repetitions) has(request string) bool {
+	return slices.ContainsFunc(r.trials, func(t steps.Trial) bool { return t.Strike.Request == request })
+}
+
+// explain returns the repetition that may have caused the output of an invariant.
+func (r *repetitions) explain(output string) (steps.Trial, bool) {
+	for n, trial := range r.trials {
+		if n >= r.checked || trial.NamedIn(output) { // a slow job shows only later
+			return trial, true
+		}
+	}
+	return steps.Trial{}, false
+}
+
+// twice is the fault in progress.
+type twice struct {
+	w         *Watch
+	project   *tap.Project
+	number    int
+	processes steps.Processes
+}
+
+// try is Project.Try for this fault.
+func (t twice) try(ctx context.Context, strike steps.Strike) (steps.Trial, error) {
+	w := t.w
 	if strike.RepeatsAfterwards() {
-		return w.repeatAfterwards(ctx, project, number, strike, p)
+		return t.repeatAfterwards(ctx, strike)
 	}
 
 	w.mu.Lock()
-	isTested := slices.ContainsFunc(w.repeated.trials, func(t steps.Trial) bool { return t.Strike.Request == strike.Request })
+	isTested := w.repeated.has(strike.Request)
 	w.mu.Unlock()
 	if isTested || len(w.invariants) == 0 {
-		return project.Try(ctx, strike, p)
+		return t.project.Try(ctx, strike, t.processes)
 	}
 
-	all := project.Catalog.Beside(strike.Step)
+	all := t.project.Catalog.Beside(strike.Step)
 	first := slices.IndexFunc(all, func(s steps.Listed) bool { return s.Sender == steps.Load })
 	if first < 0 {
 		return steps.Trial{Strike: strike, Evidence: "the load itself has no step, so the lab cannot first repeat the request after its end"}, nil
 	}
 
-	trial, err := w.repeatAfterwards(ctx, project, number, steps.NewStrike(all[first].Step, steps.Twice), p)
+	trial, err := t.repeatAfterwards(ctx, steps.NewStrike(all[first].Step, steps.Twice))
 	if err != nil || trial.Struck == 0 {
 		return trial, err
 	}
-	return project.Try(ctx, strike, p)
+	return t.project.Try(ctx, strike, t.processes)
 }
 
-func (w *Watch) repeatAfterwards(ctx context.Context, project *tap.Project, number int, strike steps.Strike, p steps.Processes) (steps.Trial, error) {
+func (t twice) repeatAfterwards(ctx context.Context, strike steps.Strike) (steps.Trial, error) {
+	w := t.w
 	w.mu.Lock()
 	followsOthers := len(w.unjudged) > 0
 	w.mu.Unlock()
 	if followsOthers { // the repetition must not excuse their damage
-		w.checkInvariants(ctx)
+		t.checkInvariants(ctx)
 	}
 
-	trial, err := project.Try(ctx, strike, p)
+	trial, err := t.project.Try(ctx, strike, t.processes)
 	if err != nil || trial.Struck == 0 {
 		return trial, err
 	}
-	trial.Number = number
+	trial.Number = t.number
 
 	w.mu.Lock()
 	w.repeated.trials = append(w.repeated.trials, trial)
 	w.mu.Unlock()
 
 	if len(w.invariants) > 0 {
-		sleep.For(ctx, slowestTimer(project.Catalog))
+		sleep.For(ctx, slowestTimer(t.project.Catalog))
 	}
 	asked := time.Now()
-	w.checkInvariants(ctx)
+	t.checkInvariants(ctx)
 
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -88,24 +112,21 @@ func slowestTimer(catalog steps.Catalog) (longest time.Duration) {
 	return longest
 }
 
-func (w *Watch) checkInvariants(ctx context.Context) {
-	w.awaitEventually(ctx, false)
-	w.checkAlways(ctx)
+func (t twice) checkInvariants(ctx context.Context) {
+	t.w.awaitEventually(ctx, false)
+	t.w.checkAlways(ctx)
 }
 
 // excusesRepetition reports a suspicion if a repetition explains the output of an invariant. It needs w.mu.
 func (w *Watch) excusesRepetition(i *invariant, output string) bool {
-	for n, trial := range w.repeated.trials {
-		if n < w.repeated.checked && !trial.NamedIn(output) { // a slow job shows only later
-			continue
-		}
-
-		text := fmt.Sprintf("does not know a request that comes again after its end: that breaks the invariant %q, which this copy "+
-			"then ignores; if your clients repeat requests, let the load send each one twice; otherwise add twice to not-promised", i.Name)
-		s := application.Suspicion{Fault: trial.Number, Container: trial.Strike.Receiver, Text: text}
-		w.suspicions = append(w.suspicions, suspicion{Suspicion: s})
-		i.IgnoredFrom = trial.Number
-		return true
+	trial, isExplained := w.repeated.explain(output)
+	if !isExplained {
+		return false
 	}
-	return false
+
+	text := fmt.Sprintf("does not know a request that comes again after its end: that breaks the invariant %q, which this copy "+
+		"then ignores; if your clients repeat requests, let the load send each one twice; otherwise add twice to not-promised", i.Name)
+	w.suspicions.add(trial.Number, trial.Strike.Receiver, text)
+	i.IgnoredFrom = trial.Number
+	return true
 }
