@@ -50,19 +50,6 @@ func (w *Watch) wantsRequest() bool {
 	return time.Since(w.requested) >= pause
 }
 
-// pilesUp reports whether the application is slower than the load. With the clients of a crowd, the lab itself would then overload it.
-// If the newest request has ended, the older ones only hang.
-func (w *Watch) pilesUp(l *load) bool {
-	const runningMax = 4
-
-	for _, e := range l.running {
-		if !e.began.Before(w.requested) {
-			return len(l.running) >= runningMax
-		}
-	}
-	return false
-}
-
 // calmPause returns the time between two requests that decide nothing. A heavy load must not fill the machine with them.
 func (w *Watch) calmPause() time.Duration {
 	var took time.Duration

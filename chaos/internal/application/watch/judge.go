@@ -84,22 +84,19 @@ func (w *Watch) explain(troubles []trouble, services []string) bool {
 	})
 }
 
+// judgeLoad also kills the executions that hang, and lets a burst excuse a refusal.
 func (w *Watch) judgeLoad(l *load, a wait) (condition, []trouble) {
 	l.abandonRuns(a.since, w.bound/3)
-	if l.worksSince(a.since) {
-		return condition{since: l.succeededAfter(a.since)}, nil
+	found, troubles := l.judge(a, w.bound, time.Now())
+	if len(troubles) == 0 {
+		return found, nil
 	}
 
-	found := condition{missing: "its load"}
-	overdue := time.Since(a.limit) - l.grace()
-	if overdue > 0 && (l.failed.After(a.limit) || overdue > w.bound/2) {
-		w.suspicions = append(w.suspicions, w.bursts.excuseRefusal(l, a, w.listener.ServerErredSince(a.limit))...)
-		if w.bursts.lockedOut {
-			return condition{since: a.since}, nil
-		}
-		return found, l.troubles(a)
+	w.suspicions = append(w.suspicions, w.bursts.excuseRefusal(l, a, w.listener.ServerErredSince(a.limit))...)
+	if w.bursts.lockedOut {
+		return condition{since: a.since}, nil
 	}
-	return found, nil
+	return found, troubles
 }
 
 // judgeContainer returns the first sign of a container that is not back. It prefers one that is overdue.

@@ -80,9 +80,23 @@ func (l *load) note(began time.Time, problem string, learning bool) {
 	}
 }
 
+// noteRequest keeps the result of each request apart.
+func (l *load) noteRequest(name string, began time.Time, problem string, loadBegan time.Time) {
+	if problem != "" {
+		l.refuted[name] = loadFailure{time.Now(), problem}
+		return
+	}
+
+	isFirst := l.proven[name].IsZero()
+	l.proven[name] = later(l.proven[name], began)
+	if isFirst && len(l.commands) > 1 {
+		l.round = time.Since(loadBegan)
+	}
+}
+
 // worksSince reports whether the load has succeeded for long enough since a time. If one replica stays broken, a row of successes comes by
 // luck sooner or later, so each relapse demands a longer one.
-func (l *load) worksSince(t time.Time) bool {
+func (l *load) worksSince(t, now time.Time) bool {
 	for _, command := range l.commands {
 		if l.proven[command.Request].Before(t) {
 			return false
@@ -95,7 +109,7 @@ func (l *load) worksSince(t time.Time) bool {
 	}
 
 	needed := max(l.needed, 1)
-	outlastsLuck := row >= needed*(1+countSince(l.relapses, t)) || time.Since(l.succeededAfter(t)) >= l.enough
+	outlastsLuck := row >= needed*(1+countSince(l.relapses, t)) || now.Sub(l.succeededAfter(t)) >= l.enough
 	return row >= needed && outlastsLuck
 }
 
@@ -114,6 +128,20 @@ func (l *load) succeededAfter(t time.Time) time.Time {
 
 func (l *load) trouble() application.Trouble {
 	return application.Trouble{Service: l.Service, Container: l.Service, Symptom: application.LoadFails, Detail: loadDetail(l.problem)}
+}
+
+// judge says whether the load works again, and returns its troubles if that is overdue.
+func (l *load) judge(a wait, bound time.Duration, now time.Time) (condition, []trouble) {
+	if l.worksSince(a.since, now) {
+		return condition{since: l.succeededAfter(a.since)}, nil
+	}
+
+	found := condition{missing: "its load"}
+	overdue := now.Sub(a.limit) - l.grace()
+	if overdue > 0 && (l.failed.After(a.limit) || overdue > bound/2) {
+		return found, l.troubles(a)
+	}
+	return found, nil
 }
 
 // failing returns the requests that keep the load from working.
@@ -317,14 +345,9 @@ func (c *client) Do(ctx context.Context, op linearizability.Operation) lineariza
 	delete(c.load.running, op.ID)
 	c.load.exit = exit
 	c.load.note(began, problem, !w.warm)
+	c.load.noteRequest(command.Request, began, problem, w.loadBegan)
 	if problem != "" {
-		c.load.refuted[command.Request] = loadFailure{time.Now(), problem}
 		return linearizability.Result{Outcome: linearizability.Unknown, Error: problem}
-	}
-	isFirst := c.load.proven[command.Request].IsZero()
-	c.load.proven[command.Request] = later(c.load.proven[command.Request], began)
-	if isFirst && len(c.load.commands) > 1 {
-		c.load.round = time.Since(w.loadBegan)
 	}
 	return linearizability.Result{Outcome: linearizability.OK}
 }

@@ -23,7 +23,7 @@ type moment struct {
 // momentOf needs w.mu.
 func (w *Watch) momentOf(a wait) moment {
 	m := moment{wait: a, timeline: w.timeline, fleet: w.fleet, now: time.Now(), onDemand: w.onDemand()}
-	m.loadFails = slices.ContainsFunc(w.loads, func(l *load) bool { return !l.worksSince(a.since) })
+	m.loadFails = w.failsSince(a.since, m.now)
 	if len(w.unjudged) > 1 {
 		m.lastTrial = w.unjudged[len(w.unjudged)-2]
 	}

@@ -137,15 +137,6 @@ func (w *Watch) conditionOf(t trouble, a wait) condition {
 	return w.judgeContainer(c, w.momentOf(a))
 }
 
-// stillFails is false for a request that succeeds, while another one keeps its load from working. It needs w.mu.
-func (w *Watch) stillFails(t trouble, a wait) bool {
-	return t.Request == "" || slices.Contains(w.loadOf(t.Service).failingChecks(a), t.Check())
-}
-
-func (w *Watch) loadOf(service string) *load {
-	return w.loads[slices.IndexFunc(w.loads, func(l *load) bool { return l.Service == service })]
-}
-
 // comeback follows one trouble through the overtime.
 type comeback struct {
 	seen  time.Time // since then, each judgement has found it gone; zero while it is there

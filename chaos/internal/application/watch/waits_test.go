@@ -14,8 +14,7 @@ func TestTheProgressNamesALoadOrAnInvariantThatHasNeverWorked(t *testing.T) {
 	w := &Watch{
 		timeline:   timeline{ready: time.Now()},
 		baseline:   &application.Baseline{},
-		loadPaused: true,
-		loads:      []*load{{Service: "api", commands: []application.Command{{}}, problem: refused}},
+		workload:   workload{loadPaused: true, loads: []*load{{Service: "api", commands: []application.Command{{}}, problem: refused}}},
 		invariants: []*invariant{{Invariant: application.Invariant{Problem: missing}}},
 	}
 

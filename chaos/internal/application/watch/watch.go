@@ -53,22 +53,10 @@ type Watch struct {
 	overtime   overtime
 
 	// What the user has written.
-	loads      []*load
-	loadPaused bool
-	requests   int   // executions of the loads that have not ended
-	lastID     int64 // of a request
+	workload
 	invariants []*invariant
 	checks     int // executions of invariants in `always` that have not ended
 	bursts     bursts
-
-	// A calm load: see demand.go.
-	calm       time.Duration // between two requests that decide nothing; zero for a steady load
-	clients    int
-	requested  time.Time // when the latest request began
-	idAtStrike int64     // lastID at groupBegan
-	resting    bool      // the control only grows older
-	restsUntil application.Age
-	advised    sync.Once
 
 	// The faults at steps.
 	single    bool // only single requests run, and no invariant
@@ -191,7 +179,7 @@ func (w *Watch) Waits() string {
 	}
 	for _, l := range w.loads {
 		neverWorked := l.problem != "" && len(l.proven) < len(l.commands) // it may be paused between the single requests that list the steps
-		if neverWorked || !w.loadPaused && !l.worksSince(w.healed) {
+		if neverWorked || !w.loadPaused && !l.worksSince(w.healed, time.Now()) {
 			parts = append(parts, l.trouble().String())
 		}
 	}
