@@ -186,7 +186,12 @@ func (p *services) recover(ctx context.Context, t *scheduledFault, healed error)
 	outcome := p.watch.Recover(ctx, t.Number)
 	done()
 
+	for _, d := range outcome.Damage {
+		p.say("%s", humanize.Printable(fmt.Sprintf("the check %q has failed, but later requests are right, so the run goes on: %s", d.Check, d.Brief())))
+	}
+
 	switch {
+	case len(outcome.Damage) > 0:
 	case outcome.Recovered && outcome.Observed:
 		p.say("the baseline was back %v after the heal of #%d", humanize.Duration(outcome.Took), t.Number)
 	case outcome.Recovered:
@@ -203,7 +208,7 @@ func (p *services) extend(ctx context.Context) bool {
 		return false
 	}
 
-	order := p.system.Guide(application.Report{Age: p.watch.Age()})
+	order := p.system.Guide(application.Report{Age: p.watch.Age(), Damaged: p.watch.NewlyDamaged()})
 	for order.Reach.Lived > 0 {
 		baseline, age := p.watch.Reach(ctx, order.Reach)
 		p.Schedule.End = max(p.Schedule.End, time.Since(p.run.start).Truncate(time.Second)) // so that a replay lasts as long

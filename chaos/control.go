@@ -70,7 +70,7 @@ func (p *services) consultControl() {
 		return
 	}
 
-	order := p.system.Guide(application.Report{Age: seen.Age, Failed: seen.FailedChecks()})
+	order := p.system.Guide(application.Report{Age: seen.Age, Failed: seen.FailedChecks(), Damaged: seen.OnlyDamaged()})
 	seen.Baseline = cmp.Or(order.Baseline, seen.Baseline)
 }
 

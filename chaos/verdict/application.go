@@ -79,7 +79,7 @@ func (j *judge) checkCatchingUp(a *application.Record) {
 	evidence := j.Faults[i].Evidence
 	j.add(name, func() Check {
 		c := j.checkRecovery(a, name, evidence.Says)
-		if c.Verdict == Pass && (len(a.FailedChecks()) > 0 || evidence.Outcome != fault.Verified) {
+		if c.Verdict == Pass && (len(a.WithoutDamage().FailedChecks()) > 0 || evidence.Outcome != fault.Verified) {
 			return Check{Verdict: Nothing, Looked: notChecked("another check has failed, or the burst is not proven")}
 		}
 		if c.Verdict == Pass && !slices.Contains(a.CaughtUp, j.Faults[i].Number) {
@@ -93,10 +93,11 @@ func (j *judge) checkCatchingUp(a *application.Record) {
 func (j *judge) checkWork(a *application.Record, name string) Check {
 	c := j.checkRecovery(a, name, "the writes of "+humanize.Count(a.Compared, "request"))
 	isSuspected := func(s application.Suspicion) bool { return s.Check == name }
+	ending := a.WithoutDamage()
 
 	switch {
 	case c.Verdict != Pass:
-	case len(a.Troubles())+len(a.FailedChecks()) > 0:
+	case len(ending.Troubles())+len(ending.FailedChecks()) > 0:
 		return Check{Verdict: Nothing, Looked: notChecked("another check has ended the run")}
 	case slices.ContainsFunc(a.Suspicions, isSuspected):
 		c.Looked += ", with a suspicion"
@@ -152,7 +153,7 @@ func (j *judge) checkRecovery(a *application.Record, name, looked string) Check 
 		if t.Symptom == application.Down { // no time would have helped
 			c.Class = Safety
 		} else if t.OfWork() {
-			c.Reason += fmt.Sprintf("; this was still so %v after the heal (--converge-within)", r.Took.Round(time.Second))
+			c.Reason += fmt.Sprintf("; this was still so %v after the heal (--converge-within)", r.Took.Round(time.Second)) + t.Scope.Remark()
 		} else if t.Symptom != application.Behind { // a trend has no deadline
 			c.Reason += lateness(t, a.Bound)
 		}
@@ -174,7 +175,7 @@ func (j *judge) checkRecovery(a *application.Record, name, looked string) Check 
 		return j.excused(converges, afterward(r.From+r.Took), c)
 	}
 	c := Check{Verdict: Pass, Class: Recovery, Looked: looked}
-	if len(a.Troubles()) == 0 && (!a.Finished() || j.Interrupted) {
+	if len(a.WithoutDamage().Troubles()) == 0 && (!a.Finished() || j.Interrupted) {
 		c.Verdict, c.Reason = Unknown, "the run ended before the last look at the services"
 	}
 	return c
@@ -233,7 +234,8 @@ func (j *judge) checkRule(i application.Invariant) Check {
 		if i.In != "" {
 			c.Reason += " in " + i.In
 		}
-	case !i.Final && len(j.Application.Troubles()) > 0:
+		c.Reason += i.Scope.Remark()
+	case !i.Final && len(j.Application.WithoutDamage().Troubles()) > 0:
 		c.Verdict, c.Looked = Nothing, notChecked("a service did not work again")
 	case i.Runs == 0:
 		c.Verdict, c.Reason = Unknown, "it never gave a result: "+cmp.Or(i.Problem, "the run ended early")
@@ -334,6 +336,12 @@ func (r Result) applicationLines() (lines []string) {
 		lines = append(lines, fmt.Sprintf("broken  %s: %s", i.Name, i.Brief()))
 		for _, line := range i.Story(r.Faults) {
 			lines = append(lines, fmt.Sprintf("%6.1fs  %s: %s", line.At.Seconds(), line.Container, line.Text))
+		}
+	}
+	for _, d := range a.Damage {
+		isShown := a.ScopeOf(d.Check) == application.HitRequests && d == a.DamageOf(d.Check)[0]
+		if !isShown {
+			lines = append(lines, fmt.Sprintf("broken  %s: %s%s", d.Check, afterFaults(a.CausesOf(d, r.Faults)), d.Brief()))
 		}
 	}
 	lines = append(lines, r.diagram()...)

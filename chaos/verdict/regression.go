@@ -5,6 +5,7 @@ import (
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/application"
+	"raftlab/internal/sets"
 )
 
 // checkRegression applies the rules of a hunt to the run of a schedule that it has saved. A known finding excuses only its own check, and
@@ -15,6 +16,7 @@ func (j *judge) checkRegression(a *application.Record) {
 		return
 	}
 
+	saved.Known = fault.Union(saved.Known, sets.Intersect(saved.KnownDamage, a.OnlyDamaged()))
 	failed := a.FailedChecks()
 	onlyKnown := len(failed) > 0 && len(fault.Except(failed, saved.Known)) == 0
 

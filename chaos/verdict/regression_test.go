@@ -32,3 +32,15 @@ func TestASavedSchedulePassesOnlyIfItsCheckHasHeld(t *testing.T) {
 		}
 	}
 }
+
+func TestKnownDamageExcusesNoOtherViolationBesideASavedSchedule(t *testing.T) {
+	for scope, want := range map[application.Scope]Verdict{application.HitRequests: Pass, application.LaterRequests: Fail} {
+		r := recovered()
+		r.Application.Invariants = []application.Invariant{{Rule: application.Rule{Name: "shipped"}, Runs: 1, Final: true, Output: "17", Scope: scope}}
+		r.Application.Regression = application.Regression{Check: "api works again", KnownDamage: []string{"shipped"}}
+
+		if got := Judge(t.Context(), r); got.Verdict != want {
+			t.Errorf("with %s requests: %s %s", scope, got.Verdict, got.Reason)
+		}
+	}
+}

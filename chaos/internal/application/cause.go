@@ -62,12 +62,16 @@ func LastBefore(at time.Duration, faults []fault.Record) (last fault.Record, fou
 
 // Suspects returns the faults that may have caused a violation: those since the invariant last held, and one whose effect was not over
 // then. An invariant in `eventually` counts only after a recovery. If it has printed the id of a request of some trials, these are the
-// suspects.
+// suspects, unless the request was done before the fault.
 func (r *Record) Suspects(i Invariant, faults []fault.Record) []fault.Record {
 	if i.Output == "" || i.Faultless {
 		return nil
 	}
-	if named := r.namedIn(i.Output, faults); len(named) > 0 {
+	if damage := r.DamageOf(i.Name); i.Scope == HitRequests && len(damage) > 0 {
+		return r.CausesOf(damage[0], faults)
+	}
+	wasDone := i.Eventually && i.Scope == EarlierRequests
+	if named := r.namedIn(i.Output, faults); len(named) > 0 && !wasDone {
 		return named
 	}
 

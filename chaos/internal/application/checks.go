@@ -69,6 +69,8 @@ func HeldText(held, all int) string {
 type Regression struct {
 	Check string   `json:"check"`           // it must be judged
 	Known []string `json:"known,omitempty"` // the other checks whose failure the team has accepted under its entries
+	// KnownDamage has those of which the team has accepted only the Damage.
+	KnownDamage []string `json:"known_damage,omitempty"`
 }
 
 // ofRequest ends the name of the check of a named request.

@@ -14,7 +14,9 @@ type Report struct {
 
 	Advice  string   // for the user
 	Overdue []string // the checks that have missed their time limit, and may still recover; it asks for Order.Overtime
-	Failed  []string // the checks at which the copy has ended; it asks for Order.Baseline
+	Failed  []string // the checks that the copy has failed when it ends; it asks for Order.Baseline
+	// Damaged has the checks that have found Damage since the last report. With Failed, it has those that have failed in no other way.
+	Damaged []string
 }
 
 // Order is the answer to a Report. The zero value ends the copy.

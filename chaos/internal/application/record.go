@@ -21,6 +21,7 @@ type Record struct {
 	Recoveries []Recovery    `json:"recoveries,omitempty"`
 	Load       []Command     `json:"load,omitempty"`
 	Invariants []Invariant   `json:"invariants,omitempty"`
+	Damage     []Damage      `json:"damage,omitempty"`
 
 	Age   Age           `json:"age,omitzero"` // at its end
 	Ended time.Duration `json:"ended_ns,omitempty"`
@@ -76,7 +77,8 @@ type Suspicion struct {
 	Fault     int    `json:"fault"` // after whose heal the lab has seen it; 0 for none
 	Container string `json:"container"`
 	Text      string `json:"text"`
-	Check     string `json:"check,omitempty"` // that it would fail; a hunt reports only the first suspicion about one check
+	Check     string `json:"check,omitempty"`   // that it would fail; a hunt reports only the first suspicion about one check
+	Excuses   bool   `json:"excuses,omitempty"` // it only stands for Record.ExcusedChecks
 }
 
 func (s Suspicion) String() string {
@@ -147,6 +149,7 @@ type Trouble struct {
 	Since     time.Duration `json:"since_ns"`
 	Logged    *LogLine      `json:"logged,omitempty"`    // the error that probably names the cause
 	Sign      *Sign         `json:"weak_sign,omitempty"` // nil for a strong sign
+	Scope     Scope         `json:"scope,omitempty"`     // of lost or doubled work
 
 	// LostClients are the services that call it again and again without faults, and have stopped. Its own traffic may only be their echo.
 	LostClients []string `json:"lost_clients,omitempty"`
@@ -189,7 +192,8 @@ type Invariant struct {
 	IgnoredFrom int `json:"ignored_from,omitempty"`
 
 	Output string        `json:"output,omitempty"` // the violation
-	In     string        `json:"in,omitempty"`     // the replica that has printed it, if the service has several
+	Scope  Scope         `json:"scope,omitempty"`
+	In     string        `json:"in,omitempty"` // the replica that has printed it, if the service has several
 	At     time.Duration `json:"at_ns,omitempty"`
 	// Faultless means that it had this output before any fault. Changing means that lines still left the output when the lab gave up, and
 	// Growing that the output only grew.

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/steps"
 )
 
@@ -52,6 +53,9 @@ func (r *Record) Excused() bool {
 	return unpromised && len(r.violatedChecks()) > 0
 }
 
+// ExcusedChecks returns those checks.
+func (r *Record) ExcusedChecks() []string { return fault.Except(r.violatedChecks(), r.FailedChecks()) }
+
 // SuspectSecondCopies adds the suspicions of these faults to a record that has all else.
 func (r *Record) SuspectSecondCopies() {
 	for _, c := range r.SecondCopies {
@@ -65,6 +69,6 @@ func (r *Record) SuspectSecondCopies() {
 	if c, _ := r.Unpromised(); r.Excused() {
 		text := fmt.Sprintf("does not bear a second copy: %s; it may be meant to run alone; if not, give it replicas in the compose file, "+
 			"or hunt with --faults 'second-copy %s'", r.Title(r.violatedChecks()[0]), c.Service)
-		r.Suspicions = append(r.Suspicions, Suspicion{Fault: c.Number, Container: c.Service, Text: text})
+		r.Suspicions = append(r.Suspicions, Suspicion{Fault: c.Number, Container: c.Service, Text: text, Excuses: true})
 	}
 }

@@ -82,26 +82,31 @@ func (p *Plan) watchSettings(system *application.System) (err error) {
 		return usage("--baseline: %w", err)
 	}
 
-	system.Regression.Known, err = p.knownChecks(system.Load)
+	system.Regression, err = p.knownChecks(system.Load)
 	return err
 }
 
 // knownChecks returns those that the field `known` accepts under the entries of a saved schedule, without the schedule's own.
-func (p *Plan) knownChecks(load []application.Command) (checks []string, _ error) {
+func (p *Plan) knownChecks(load []application.Command) (r application.Regression, _ error) {
 	if p.Schedule.Check == "" || p.knownFile() == "" {
-		return nil, nil
+		return r, nil
 	}
 	findings, err := known.Read(p.knownFile())
 	if err != nil {
-		return nil, usage("the field known of x-raftlab: %w", err)
+		return r, usage("the field known of x-raftlab: %w", err)
 	}
 
 	for _, f := range findings {
-		if !f.Expired(time.Now()) && slices.ContainsFunc(p.Schedule.Entries, f.Lists) {
-			checks = fault.Union(checks, application.CoveredBy(f.Check, load))
+		checks := fault.Except(application.CoveredBy(f.Check, load), []string{p.Schedule.Check})
+		switch {
+		case f.Expired(time.Now()) || !slices.ContainsFunc(p.Schedule.Entries, f.Lists):
+		case f.OnlyHit():
+			r.KnownDamage = fault.Union(r.KnownDamage, checks)
+		default:
+			r.Known = fault.Union(r.Known, checks)
 		}
 	}
-	return fault.Except(checks, []string{p.Schedule.Check}), nil
+	return r, nil
 }
 
 func (p *Plan) outside() []string { return strings.Fields(strings.ReplaceAll(p.Outside, ",", " ")) }

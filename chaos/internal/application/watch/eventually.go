@@ -18,7 +18,7 @@ import (
 func (w *Watch) awaitEventually(ctx context.Context, final bool) bool {
 	var open atomic.Bool
 	w.eachInvariant(true, func(i *invariant) {
-		if i.Output == "" && !w.awaitInvariant(ctx, i, final) {
+		if !i.isViolated() && !w.awaitInvariant(ctx, i, final) {
 			open.Store(true)
 		}
 	})
@@ -34,9 +34,10 @@ func (w *Watch) awaitInvariant(ctx context.Context, i *invariant, final bool) bo
 	w.mu.Lock()
 	longest := backlogBounds*w.bound + time.Duration(w.bursts.requests)*time.Second // an invariant may list the jobs of a burst only late
 	resent := w.resent
+	limit := w.bound
 	w.mu.Unlock()
 
-	for ; ctx.Err() == nil; sleep.For(ctx, eventuallyEvery) {
+	for ; ctx.Err() == nil; sleep.For(ctx, work.pause(limit)) {
 		tried := time.Now()
 		found := w.try(ctx, i)
 		if found.ran {
@@ -86,6 +87,12 @@ type backlog struct {
 	lines        []string
 	progressed   time.Time // when a line last left
 	grew, shrank bool
+}
+
+// pause returns the time until the next look. Each one starts a program, and lost work would get dozens of them until the limit.
+func (b *backlog) pause(limit time.Duration) time.Duration {
+	stuckFor := time.Since(b.progressed)
+	return max(eventuallyEvery, min(stuckFor/4, limit-stuckFor))
 }
 
 func (b *backlog) note(output string, at time.Time) {

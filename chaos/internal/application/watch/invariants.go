@@ -22,17 +22,20 @@ type invariant struct {
 	hosts    []*container
 	twin     containers.Twin // instead of the hosts, if they are jobs
 	held, at time.Time
-	before   string // its output before the load began
-	pending  string // what the lab still waits for
+	intact   time.Time // `held` when its output began; after damage, only the other requests have held
+	before   string    // its output before the load began
+	pending  string    // what the lab still waits for
 }
 
 func (i *invariant) record(zero time.Time) application.Invariant {
 	r := i.Invariant
-	if !i.held.IsZero() {
-		r.HeldAt = i.held.Sub(zero)
-	}
+	held := i.held
 	if r.Output != "" {
 		r.At = i.at.Sub(zero)
+		held = i.intact
+	}
+	if !held.IsZero() {
+		r.HeldAt = held.Sub(zero)
 	}
 	return r
 }
@@ -159,7 +162,7 @@ func (w *Watch) try(ctx context.Context, i *invariant) result {
 	if i.IgnoredFrom > 0 || i.Eventually && w.listsOnlyHungWork(found.output) {
 		found.output = ""
 	}
-	if found.output == "" && i.Output == "" {
+	if found.output == "" && !i.isViolated() {
 		i.held = later(i.held, began)
 	}
 	return found
@@ -167,7 +170,7 @@ func (w *Watch) try(ctx context.Context, i *invariant) result {
 
 var errDisturbed = errors.New("its service did not run")
 
-// tryIn returns what an invariant prints in one container, or why it has no result.
+// tryIn returns what an invariant newly prints in one container, or why it has no result.
 func (w *Watch) tryIn(ctx context.Context, i *invariant, host *container) (string, error) {
 	w.mu.Lock()
 	// A server that has just started may answer with a notice, such as LOADING of Redis, for which its client exits with 0.
@@ -196,7 +199,7 @@ func (w *Watch) tryIn(ctx context.Context, i *invariant, host *container) (strin
 	if problem != "" {
 		return "", errors.New(problem)
 	}
-	return violation, nil
+	return w.withoutRemembered(i.Name, violation), nil
 }
 
 // read returns the violation that a command has printed, or why it has no result. Like diff, a script may also report a violation with the
@@ -223,13 +226,13 @@ func (w *Watch) tryAlways(ctx context.Context, i *invariant, final bool) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	i.Final = i.Final || (final && found.ran)
-	if found.output != "" && i.Output == "" {
+	if found.output != "" && !i.isViolated() {
 		w.violate(i, found, time.Now())
 	}
-	return i.Output != "" || i.Final
+	return i.isViolated() || i.Final
 }
 
-// violate needs w.mu.
+// violate ends the run, unless the output may be only damage. It needs w.mu.
 func (w *Watch) violate(i *invariant, found result, at time.Time) {
 	if w.excusesRepetition(i, found.output) {
 		i.held = at
@@ -238,9 +241,25 @@ func (w *Watch) violate(i *invariant, found result, at time.Time) {
 		return
 	}
 
-	i.Output = found.output
-	i.In = found.in
-	i.at = at
+	if i.Output == "" {
+		i.In = found.in
+		i.at = at
+		i.intact = i.held
+	}
+	i.Output = strings.TrimSpace(i.Output + "\n" + found.output)
+	i.Scope = ""
+	if !i.Changing {
+		i.Scope = w.scopeOf(found.output)
+	}
+
+	if i.Scope == application.HitRequests {
+		w.damages.remember(i.Name, w.idsIn(found.output))
+		i.Scope = application.UnknownRequests
+		i.Final = false
+		i.Growing = false
+		i.held = at
+		return
+	}
 	i.Faultless = w.firstFault.IsZero() || (i.Eventually && sameLines(found.output, i.before))
 	w.breakOff()
 }
@@ -263,7 +282,7 @@ func (w *Watch) checkAlways(ctx context.Context) {
 // awaitAlways executes each invariant in `always` until it has a result, and reports whether all have had one in time.
 func (w *Watch) awaitAlways(ctx context.Context) bool {
 	began := time.Now()
-	isOpen := func(i *invariant) bool { return !i.Eventually && i.Output == "" && i.held.Before(began) }
+	isOpen := func(i *invariant) bool { return !i.Eventually && !i.isViolated() && i.held.Before(began) }
 
 	for {
 		w.checkAlways(ctx)

@@ -214,6 +214,7 @@ func (w *Watch) StartLoad(ctx context.Context, c harness.Cluster, config harness
 	}
 	// Nine digits fit into any integer column, and no log has them by chance.
 	w.lastID = 1e8 + rand.New(rand.NewPCG(config.Seed, 0)).Int64N(800)*idsMax
+	w.damages.firstID = w.lastID + 1
 	w.listener.ExpectIDs(w.lastID, w.lastID+idsMax-1)
 	w.mu.Unlock()
 
@@ -294,6 +295,7 @@ func (d *driver) Next(*rand.Rand, int) (linearizability.Operation, bool) {
 	d.w.requested = time.Now()
 	d.w.lastID++
 	d.w.requests++
+	d.w.noteRequest(d.w.lastID)
 	return linearizability.Operation{Kind: "load", Key: strconv.FormatInt(d.w.lastID, 10)}, true
 }
 

@@ -51,6 +51,7 @@ func (w *Watch) Stop(ctx context.Context, zero time.Time) *application.Record {
 		found.Lines = w.linesAbout(ctx, found.Output, zero)
 		r.Invariants = append(r.Invariants, found)
 	}
+	w.recordDamage(ctx, r, zero)
 	if r.Baseline != nil {
 		r.Compared = w.listener.Compared(r.Baseline.Steps)
 		r.Suspicions = append(r.Suspicions, w.suspectWork(r)...)

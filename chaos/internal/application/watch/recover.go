@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/application"
+	"raftlab/chaos/internal/steps/tap"
 	"raftlab/harness"
 )
 
@@ -32,6 +33,7 @@ type recovery struct {
 	wait
 	took     time.Duration
 	troubles []trouble
+	work     []tap.Difference // behind the troubles of lost or doubled work
 }
 
 func (r recovery) failed() bool { return len(r.troubles) > 0 }
@@ -43,10 +45,11 @@ type trouble struct {
 
 // Outcome is the result of the wait after a fault.
 type Outcome struct {
-	Recovered bool // all works, and all invariants hold
+	Recovered bool // all works, and all invariants hold but for Damage
 	Observed  bool // the targets show signs of work, so that Took means something
 	Took      time.Duration
 	Troubles  []application.Trouble
+	Damage    []application.Damage // without their times
 }
 
 // Recover waits after the heal of a fault until the baseline is back, and the invariants hold. If ctx ends or another fault begins, the
@@ -64,11 +67,15 @@ func (w *Watch) Recover(ctx context.Context, fault int) Outcome {
 		w.endSingle()
 	}
 	after := wait{fault: fault, since: w.healed, limit: w.healed.Add(w.bound)}
+	earlier := len(w.damages.found)
 	w.mu.Unlock()
 
 	r, decided := w.judgeGroup(ctx, after, false)
 	if decided && !r.failed() && !w.Broken() && w.listener.Mutes() {
 		r, decided = w.endSilence(ctx, after)
+	}
+	if decided {
+		r, decided = w.passDamage(ctx, r)
 	}
 	if !decided {
 		return Outcome{}
@@ -81,12 +88,16 @@ func (w *Watch) Recover(ctx context.Context, fault int) Outcome {
 	w.suspectHung()
 	w.noteOvertaken()
 	unobserved := func(c *container) bool { return c.hit && !w.observed(c) }
-	return Outcome{
+	outcome := Outcome{
 		Recovered: w.broken.Err() == nil,
 		Observed:  !slices.ContainsFunc(w.running(), unobserved),
 		Took:      r.took,
 		Troubles:  r.record(after.since).Troubles,
 	}
+	for _, d := range w.damages.found[earlier:] {
+		outcome.Damage = append(outcome.Damage, application.Damage{Check: d.check, Output: d.output})
+	}
+	return outcome
 }
 
 // judgeGroup executes the three parts. `final` says that the run ends afterwards.
@@ -107,7 +118,7 @@ func (w *Watch) judgeGroup(ctx context.Context, a wait, final bool) (recovery, b
 		return r, false
 	}
 
-	w.pauseLoad(ctx)
+	w.pauseForCheck(ctx)
 	if !final {
 		defer w.resumeLoad()
 	}
@@ -124,7 +135,10 @@ func (w *Watch) judgeGroup(ctx context.Context, a wait, final bool) (recovery, b
 	if hasLoad && !isJudged {
 		r, decided = w.awaitQuiet(ctx, a, r)
 	}
-	if w.calm > 0 && decided && !r.failed() && !final {
+	w.mu.Lock()
+	needsAlways := w.calm > 0 || slices.ContainsFunc(w.invariants, (*invariant).isDamaged) // each id must be known before fresh requests
+	w.mu.Unlock()
+	if needsAlways && decided && !r.failed() && !final {
 		hasResults = w.awaitAlways(ctx)
 		if !hasResults && ctx.Err() == nil {
 			w.breakOff()
@@ -132,7 +146,7 @@ func (w *Watch) judgeGroup(ctx context.Context, a wait, final bool) (recovery, b
 		}
 	}
 	if decided && !r.failed() && !w.Broken() {
-		return w.awaitWork(ctx, r)
+		return w.awaitWork(ctx, r, nil)
 	}
 	return r, decided
 }
@@ -227,6 +241,9 @@ func (w *Watch) Settle(ctx context.Context, stopLoad func(), start Starter) {
 	w.mu.Lock()
 	w.fixBaseline()
 	w.endSingle()
+	if ctx.Err() == nil {
+		w.closeDamage()
+	}
 	last := wait{since: later(w.healed, w.ready), limit: time.Now().Add(w.bound)}
 	if !w.firstFault.IsZero() && w.broken.Err() == nil {
 		last.until = w.healed.Add(w.bound)

@@ -295,7 +295,7 @@ func (w *Watch) recordTrials(r *application.Record) {
 			lastRecovered = max(lastRecovered, recovery.Fault)
 		}
 	}
-	failed := w.broken.Err() != nil
+	failed := w.broken.Err() != nil || len(r.Damage) > 0
 
 	for _, trial := range w.trials {
 		// A long run has hundreds of diagrams that nobody needs.

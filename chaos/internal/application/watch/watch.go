@@ -57,6 +57,7 @@ type Watch struct {
 	invariants []*invariant
 	checks     int // executions of invariants in `always` that have not ended
 	bursts     bursts
+	damages    damages
 
 	// The faults at steps.
 	single    bool // only single requests run, and no invariant

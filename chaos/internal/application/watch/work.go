@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"raftlab/chaos/internal/application"
@@ -18,13 +19,13 @@ import (
 // baseline has seen only a few requests, so the control must confirm that all have the same writes. Each other one is a suspicion, for which
 // no recovery waits.
 
-// differences needs w.mu.
+// differences leaves out the requests that a check has found wrong before. It needs w.mu.
 func (w *Watch) differences(catalog steps.Catalog) []tap.Difference {
 	if !catalog.HasEffects() {
 		return nil
 	}
 
-	all := w.listener.Differences(catalog)
+	all := slices.DeleteFunc(w.listener.Differences(catalog), func(d tap.Difference) bool { return w.damages.has(d.ID) })
 	for i, d := range all {
 		// A store may confirm a write before it is durable. After its restart, the second write may be the only one.
 		mayHaveForgotten := func(c *container) bool { return c.state.Service == d.Write.Receiver && c.state.Started.After(d.Began) }
@@ -35,20 +36,23 @@ func (w *Watch) differences(catalog steps.Catalog) []tap.Difference {
 	return all
 }
 
-func (w *Watch) sureDifferences() []tap.Difference {
+func (w *Watch) sureDifferences(except ...tap.Difference) []tap.Difference {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return sets.Filter(w.differences(w.baseline.Steps), func(d tap.Difference) bool { return d.Sure })
+	return sets.Filter(w.differences(w.baseline.Steps), func(d tap.Difference) bool {
+		return d.Sure && !slices.ContainsFunc(except, func(other tap.Difference) bool { return other.ID == d.ID })
+	})
 }
 
 // awaitWork is the last part of a recovery, in which the load pauses. It gives up when no request has been put right for a long time.
-func (w *Watch) awaitWork(ctx context.Context, r recovery) (_ recovery, decided bool) {
+// It does not wait again for the requests that were found before.
+func (w *Watch) awaitWork(ctx context.Context, r recovery, found []tap.Difference) (_ recovery, decided bool) {
 	w.mu.Lock()
 	hadFault := !w.firstFault.IsZero()
 	patience := w.workPatience()
 	w.mu.Unlock()
 
-	open := w.sureDifferences()
+	open := w.sureDifferences(found...)
 	if len(open) == 0 || !hadFault || w.listener.Mutes() { // a job that hangs on a silent connection is not lost yet
 		return r, true
 	}
@@ -62,7 +66,7 @@ func (w *Watch) awaitWork(ctx context.Context, r recovery) (_ recovery, decided 
 		}
 
 		before := len(open)
-		open = w.sureDifferences()
+		open = w.sureDifferences(found...)
 		if len(open) < before {
 			progressed = time.Now()
 		}
@@ -73,11 +77,24 @@ func (w *Watch) awaitWork(ctx context.Context, r recovery) (_ recovery, decided 
 	for _, d := range open {
 		t := w.workTrouble(d)
 		if !slices.ContainsFunc(r.troubles, func(other trouble) bool { return other.Symptom == t.Symptom }) {
+			t.Scope = w.scopeOf(describeAll(open, t))
 			r.troubles = append(r.troubles, t)
 			r.took = time.Since(r.since)
 		}
 	}
+	r.work = open
 	return r, true
+}
+
+// describeAll returns a line for each difference of the kind of a trouble.
+func describeAll(work []tap.Difference, t trouble) string {
+	var lines []string
+	for _, d := range work {
+		if d.Doubled == (t.Symptom == application.DoublesWork) {
+			lines = append(lines, describeWork(d))
+		}
+	}
+	return strings.Join(lines, "\n")
 }
 
 func (w *Watch) setOpenWork(text string) {

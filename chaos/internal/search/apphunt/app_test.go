@@ -32,6 +32,8 @@ type app struct {
 	application.Record
 	// fails returns the checks that fail in a copy: the invariant, or that of a service.
 	fails func(c *fakeCopy) []string
+	// loses has the faults that lose the requests which they hit. The copy goes on.
+	loses []string
 	// unused reports whether a fault has no evidence.
 	unused func(schedule.Event) bool
 	// symptoms has the services that fail in another way than by their health check.
@@ -130,8 +132,9 @@ func (a *app) guided(ctx context.Context, file, out string, guide application.Gu
 
 	c.Application.Ended = c.now()
 	hasOvertime := len(c.Application.Troubles()) > 0 && guide(application.Report{Overdue: c.Application.FailedChecks()}).Overtime > 0
-	if c.Verdict == verdict.Fail {
-		guide(application.Report{Age: application.Age{Lived: c.now()}, Failed: c.Application.FailedChecks()})
+	c.showDamage()
+	if seen := c.Application; c.Verdict == verdict.Fail {
+		guide(application.Report{Age: application.Age{Lived: c.now()}, Failed: seen.FailedChecks(), Damaged: seen.OnlyDamaged()})
 	}
 
 	a.mu.Lock()
@@ -146,6 +149,16 @@ func (a *app) guided(ctx context.Context, file, out string, guide application.Gu
 		a.later(c.Application)
 	}
 	return c.Result, err
+}
+
+func (c *fakeCopy) showDamage() {
+	rule := &c.Application.Invariants[0]
+	if len(c.Application.Damage) > 0 && rule.Output == "" {
+		rule.Output = c.Application.Damage[0].Output
+		rule.Scope = application.HitRequests
+		c.Verdict = verdict.Fail
+		c.Checks = append(c.Checks, verdict.Check{Name: rule.Name, Verdict: verdict.Fail, Class: verdict.Safety, Reason: rule.Output})
+	}
 }
 
 func (a *app) countRunning(change int) {
@@ -166,7 +179,11 @@ func (c *fakeCopy) follow(ctx context.Context, order application.Order, guide ap
 			report.Baseline = c.Baseline
 		} else {
 			run, err = schedule.ParseSchedule(strings.NewReader(order.Schedule))
+			before := len(c.Application.Damage)
 			c.strike(ctx, run.Events)
+			if len(c.Application.Damage) > before {
+				report.Damaged = []string{invariant}
+			}
 		}
 		if err != nil || c.Verdict != verdict.Pass {
 			return err
@@ -209,6 +226,11 @@ func (c *fakeCopy) inject(ctx context.Context, e schedule.Event) {
 		c.Application.Trials = append(c.Application.Trials, steps.Trial{Number: f.Number, Strike: strike, Struck: 1})
 	}
 	c.had = append(c.had, name)
+
+	if slices.Contains(c.loses, name) {
+		lost := application.Damage{Check: invariant, Output: "lost by " + name, Trial: f.Number}
+		c.Application.Damage = append(c.Application.Damage, lost)
+	}
 }
 
 // judge looks at the copy after a wait. `number` is that of the fault before, or zero at the end.

@@ -92,6 +92,12 @@ func (l *listing) nextPlan(ctx context.Context) *ledger.Plan {
 	}
 
 	queue := l.queue(ctx, l.costs.start)
+	if l.firstPassNeedsMachine() {
+		queue = sets.Filter(queue, func(w ledger.Waiting) bool { return w.Urgency <= ledger.ThroughFirstPass })
+		if len(queue) == 0 {
+			return nil
+		}
+	}
 	if l.CountReached() { // a known finding does not use up --count
 		queue = sets.Filter(ledger.InLane(queue, ledger.KnownLane), func(w ledger.Waiting) bool { return w.Part == ledger.FirstPass })
 	} else if len(queue) == 0 || queue[0].Urgency >= ledger.ThroughList {
@@ -108,6 +114,23 @@ func (l *listing) nextPlan(ctx context.Context) *ledger.Plan {
 		l.Drawn++
 	}
 	return l.ledger.Begin(ledger.InLane(queue, lane))
+}
+
+// firstPassNeedsMachine reports whether a copy with other entries would slow down the first pass. In virtual time, each copy has a core.
+func (l *listing) firstPassNeedsMachine() bool {
+	inFirstPass := func(w ledger.Waiting) bool { return w.Part == ledger.FirstPass }
+	return !l.Space.Virtual && slices.ContainsFunc(l.left(), inFirstPass)
+}
+
+// left returns the entries that wait, and those whose recovery a copy has not reported yet.
+func (l *listing) left() []ledger.Waiting {
+	left := l.ledger.Queue(l.through())
+	for _, c := range l.copies {
+		for _, e := range slices.Concat(c.plan.Rounds[c.recovered:]...) {
+			left = append(left, ledger.Waiting{Entry: e})
+		}
+	}
+	return left
 }
 
 func (l *listing) hasRoom() bool {
@@ -231,13 +254,25 @@ func (l *listing) nextOrder(ctx context.Context, c *copyRun, r application.Repor
 	goingOn := sets.Filter(l.copies, func(other *copyRun) bool { return other.plan.Lane != "" })
 
 	var queue []ledger.Waiting
-	if ctx.Err() == nil && !l.cpuUsedUp() && len(goingOn) <= l.Workers {
+	if ctx.Err() == nil && !l.cpuUsedUp() && len(goingOn) <= l.Workers && !l.hasNews(c, r) {
 		queue = l.queue(ctx, 0)
 	}
 	if !l.ledger.Extend(c.plan, queue) {
 		return application.Order{}
 	}
 	return application.Order{Schedule: c.plan.Schedule(l.Seed).String()}
+}
+
+// hasNews reports whether the last round of a copy has done the first damage of its kind. The copy then ends, because the ledger learns of
+// a failure only at that time, and a short hunt must still confirm it.
+func (l *listing) hasNews(c *copyRun, r application.Report) bool {
+	return slices.ContainsFunc(r.Damaged, func(check string) bool {
+		isAccepted := func(e ledger.Entry) bool {
+			return l.ledger.Accepts(ledger.Failure{Check: check, Hit: true, Blamed: []string{e.Name()}})
+		}
+		lastRound := c.plan.Rounds[len(c.plan.Rounds)-1]
+		return !l.ledger.HasSeen(ledger.Failure{Check: check, Hit: true}) && !slices.ContainsFunc(lastRound, isAccepted)
+	})
 }
 
 // overloadMax outlasts the start of a copy, or a burst. To end a copy for such a peak would only add the start of its successor.
@@ -268,7 +303,9 @@ func (l *listing) orderAfterFailure(ctx context.Context, c *copyRun, r applicati
 	defer l.Unlock()
 
 	entries := ledger.Names(c.plan.Entries())
-	isNew := func(check string) bool { return !l.ledger.Accepts(check, entries) }
+	isNew := func(check string) bool {
+		return !l.ledger.Accepts(ledger.Failure{Check: check, Hit: slices.Contains(r.Damaged, check), Blamed: entries})
+	}
 	switch {
 	case len(entries) == 0:
 		c.controlled = true

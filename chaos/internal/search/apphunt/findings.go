@@ -26,7 +26,7 @@ var standings = map[ledger.Standing]summary.Standing{ledger.Confirmed: summary.C
 // failedRun is a run with a failure that no known finding accepts.
 type failedRun struct {
 	*hunt.Outcome
-	shows map[string]summary.Finding // what it says about each check
+	shows map[string]summary.Finding // what it says about each failure, by keyOf
 }
 
 // noteFailures keeps a run if it has a new failure, and tells the user the first ones of each check.
@@ -50,17 +50,18 @@ func (l *listing) noteFailures(try *ledger.Try, o *hunt.Outcome) {
 	}
 
 	run := &failedRun{Outcome: o, shows: map[string]summary.Finding{}}
+	told := map[string]bool{}
 	for _, f := range try.Failures {
-		if l.ledger.Accepts(f.Check, f.Blamed) {
+		if l.ledger.Accepts(f) {
 			continue
 		}
-		shown := l.describe(f, o)
-		run.shows[f.Check] = shown
+		run.shows[keyOf(f)] = l.describe(f, try, o)
 
 		isConfirmed := func(other *summary.Finding) bool {
 			return other.Symptom == f.Check && other.Standing == summary.Confirmed
 		}
-		if !try.IsProbe() && !slices.ContainsFunc(l.Summary.Findings, isConfirmed) {
+		if !try.IsProbe() && !slices.ContainsFunc(l.Summary.Findings, isConfirmed) && !told[f.Check] {
+			told[f.Check] = true
 			l.Event(humanize.Shorten(fmt.Sprintf("the check %q has failed %s", f.Check, summary.AfterEntries(f.Blamed)), summary.LineMax))
 		}
 	}
@@ -72,7 +73,7 @@ func (l *listing) noteFailures(try *ledger.Try, o *hunt.Outcome) {
 }
 
 // describe returns what one run says about a failure.
-func (l *listing) describe(failed ledger.Failure, o *hunt.Outcome) summary.Finding {
+func (l *listing) describe(failed ledger.Failure, try *ledger.Try, o *hunt.Outcome) summary.Finding {
 	checks := []string{failed.Check}
 	f := summary.Finding{
 		Symptom: failed.Check, Checks: checks, Symptoms: checks, Also: o.Symptoms.Without(checks).Names(), Safety: failed.Proven,
@@ -99,6 +100,16 @@ func (l *listing) describe(failed ledger.Failure, o *hunt.Outcome) summary.Findi
 		}
 	}
 	hunt.Narrate(&f, symptoms)
+
+	// The reason and the diagram of a run are about one failure of each check.
+	begun := begunEntries(try.Plan, o.Faults)
+	for n, d := range o.Application.DamageOf(failed.Check) {
+		isShown := n == 0 && o.Application.ScopeOf(failed.Check) == application.HitRequests
+		if failed.Hit && !isShown && slices.Equal(blameDamage(d, begun, o), failed.Blamed) {
+			f.Reason = humanize.Printable(d.Brief())
+			f.Step = nil
+		}
+	}
 	return f
 }
 
@@ -125,12 +136,15 @@ func (l *listing) exampleOf(found ledger.Finding) *failedRun { return l.failed[f
 
 func (l *listing) findingOf(found ledger.Finding) *summary.Finding {
 	example := found.Cases[0]
-	shownBy := func(t *ledger.Try) summary.Finding { return l.failed[t].shows[example.Check] }
+	shownBy := func(c ledger.Case) summary.Finding { return l.failed[c.Try].shows[keyOf(c.Failure)] }
 
-	f := shownBy(example.Try)
+	f := shownBy(example)
 	f.Standing = standings[example.Standing]
 	f.Alone = example.Standing == ledger.Confirmed && len(example.Try.Results) == 1
 	f.Entries = found.Entries()
+	if l.record.FindsLosses(example.Check) {
+		f.Losing = found.HitEntries()
+	}
 	f.Runs = found.Tries
 	f.Tries = max(example.Probes, found.Tries-1)
 	if example.Standing == ledger.Confirmed {
@@ -146,10 +160,10 @@ func (l *listing) findingOf(found ledger.Finding) *summary.Finding {
 	f.CPU = first.CPU
 	f.FirstDir = first.Dir
 
-	for _, c := range found.Cases[1:] {
-		other := shownBy(c.Try)
+	for _, c := range found.Peers()[1:] {
+		other := shownBy(c)
 		hasNewWay := len(fault.Except(other.Troubles, f.Troubles)) > 0
-		if c.Standing == example.Standing && (hasNewWay || f.Step == nil && other.Step != nil) {
+		if hasNewWay || f.Step == nil && other.Step != nil {
 			f.Step = cmp.Or(f.Step, other.Step)
 			f.Troubles = fault.Union(f.Troubles, other.Troubles)
 			f.Below = append(f.Below, summary.OtherRun{Reason: summary.AfterEntries(c.Blamed) + ": " + other.Reason, Dir: other.Dir})

@@ -15,7 +15,7 @@ import (
 )
 
 // This file says how long the list of an application takes. Each entry has an estimate on the clock of a copy, and the first run shows
-// what that time costs. The forecast assumes that nothing fails.
+// what that time costs. The first forecast assumes that nothing fails; later ones follow the measured pace.
 
 // costs is what a hunt knows about the price of a copy.
 type costs struct {
@@ -23,7 +23,8 @@ type costs struct {
 	virtual    bool
 	cores      float64 // that it keeps busy; zero if nothing has measured them
 
-	from time.Time // the end of the first run
+	from  time.Time     // the end of the first run
+	whole time.Duration // the forecast at that time, for all that the hunt means to try
 }
 
 // guessed holds before the first run.
@@ -160,42 +161,61 @@ func (l *listing) needs() string {
 	case l.cpuUsedUp():
 		return "a larger --cpu, or none"
 	}
-	need := time.Since(l.Began) + l.costs.firstPass(&l.ledger, l.Workers)
+	rest := l.costs.firstPass(&l.ledger, l.Workers)
+	need := time.Since(l.Began) + max(rest, l.paced(rest))
 	return fmt.Sprintf("about --for %dm", minutes(need*4/3))
 }
 
-// status returns the line of progress. An entry that has recovered counts as done, although its copy may yet fail.
-func (l *listing) status() string {
+// pace returns how much longer than forecast the entries have taken so far. The forecast counts like a quarter of the list that was on
+// time, so that the first starts do not decide it.
+func (l *listing) pace() float64 {
+	var behind time.Duration
+	for e := range l.ledger.All {
+		if l.done[e.Name()] {
+			behind += e.Takes
+		}
+	}
+	all := behind + planned(l.left())
+	if l.costs.whole == 0 || all == 0 {
+		return 1
+	}
+
+	expected := l.costs.whole.Seconds() * behind.Seconds() / all.Seconds()
+	trust := l.costs.whole.Seconds() / 4
+	return (time.Since(l.costs.from).Seconds() + trust) / (expected + trust)
+}
+
+// paced corrects a forecast by the measured pace.
+func (l *listing) paced(forecast time.Duration) time.Duration {
+	return time.Duration(float64(forecast) * l.pace())
+}
+
+// noteProgress counts an entry from its first recovery or result on, although a failure of its copy may call for another try.
+func (l *listing) noteProgress() {
 	recovered := map[string]bool{}
-	left := l.ledger.Queue(l.through())
 	for _, c := range l.copies {
 		for _, e := range slices.Concat(c.plan.Rounds[:c.recovered]...) {
 			recovered[e.Name()] = true
 		}
-		for _, e := range slices.Concat(c.plan.Rounds[c.recovered:]...) {
-			left = append(left, ledger.Waiting{Entry: e})
-		}
 	}
 
-	var done int
-	var behind time.Duration
 	for e, tally := range l.ledger.All {
 		if e.Part != ledger.Alike && (summary.IsDone(tally.Status()) || recovered[e.Name()]) {
-			done++
-			behind += e.Takes
+			l.done[e.Name()] = true
 		}
 	}
+}
 
-	rest := l.costs.duration(left, l.Workers)
-	if behind > planned(left) { // in the second half, the pace so far is the better measure
-		rest = time.Duration(float64(time.Since(l.costs.from)) * float64(planned(left)+l.costs.end) / float64(behind))
-	}
+// status returns the line of progress.
+func (l *listing) status() string {
+	l.noteProgress()
+	rest := l.paced(l.costs.duration(l.left(), l.Workers))
 	if l.Until == summary.UntilDeadline || rest > time.Until(l.Deadline) {
 		rest = time.Until(l.Deadline)
 	}
 
 	findings := len(sets.Filter(l.Summary.Findings, (*summary.Finding).Confirmed))
-	return fmt.Sprintf("%d of %s done, %s, %s at work, %s left", done, humanize.Count(len(l.table.Listed()), "entry"),
+	return fmt.Sprintf("%d of %s done, %s, %s at work, %s left", len(l.done), humanize.Count(len(l.table.Listed()), "entry"),
 		humanize.Count(findings, "finding"), humanize.Count(len(l.copies), "copy"), roughly(rest))
 }
 

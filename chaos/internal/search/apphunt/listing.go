@@ -32,6 +32,7 @@ type listing struct {
 	lastChange time.Time     // of the number of copies, by a start or because of an overload
 	lastCalm   time.Time     // when the machine last had no overload, or was relieved of a copy
 	draws      uint64
+	done       map[string]bool // the entries that the line of progress has counted
 	endSearch  context.CancelFunc
 	control    controlCopy
 
@@ -92,6 +93,7 @@ func newListing(s *hunt.State, first *hunt.Outcome) (*listing, error) {
 	l := &listing{
 		State: s, list: s.Space.List, table: newTable(s.Space.List, s.NewList()),
 		changed: make(chan struct{}, 1), failed: map[*ledger.Try]*failedRun{}, told: map[string]bool{}, timed: map[string][]int{},
+		done: map[string]bool{},
 	}
 	l.record = l.list.Known
 	l.record.Containers = slices.Clone(l.record.Containers)
@@ -109,6 +111,7 @@ func newListing(s *hunt.State, first *hunt.Outcome) (*listing, error) {
 	l.table.FirstRun = first.Dir
 
 	l.enlist(l.list.Entries)
+	l.costs.whole = l.costs.duration(l.ledger.Queue(min(l.through(), ledger.ThroughList)), l.Workers)
 	if !first.Interrupted && len(first.Symptoms) == 0 {
 		l.introduce()
 	}
@@ -200,7 +203,7 @@ func (l *listing) hasBestEntry(f ledger.Finding) bool {
 
 // add takes in a copy that has ended.
 func (l *listing) add(c *copyRun, o *hunt.Outcome) {
-	try := tryOf(c, o)
+	try := l.tryOf(c, o)
 	l.ledger.Add(try)
 	l.noteFailures(try, o)
 	l.countRun(try, o)

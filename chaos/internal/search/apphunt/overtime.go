@@ -26,7 +26,9 @@ func (l *listing) orderOvertime(ctx context.Context, plan *ledger.Plan, overdue 
 	e := entries[0]
 	rarity := ledger.Rarity(e.Part == ledger.FirstPass, e.Place, slices.Index(ledger.Names(l.list.Entries), e.Name()))
 
-	isKnown := func(check string) bool { return l.ledger.Accepts(check, []string{e.Name()}) }
+	isKnown := func(check string) bool {
+		return l.ledger.Accepts(ledger.Failure{Check: check, Blamed: []string{e.Name()}})
+	}
 	if slices.ContainsFunc(overdue, isKnown) { // the others may only follow from it
 		return order
 	}

@@ -49,12 +49,19 @@ func newTable(list *swarm.List, stored summary.List) *summary.Table {
 
 // observe takes in what a run has seen beside its entries, and returns the suspicions that are new.
 func (l *listing) observe(plan *ledger.Plan, o *hunt.Outcome) (added []summary.Suspicion) {
-	if len(o.Symptoms) == 0 {
+	if len(fault.Except(o.Symptoms.Names(), o.Application.OnlyDamaged())) == 0 {
 		l.updateData(o.Application)
 	}
 
 	begun := begunEntries(plan, o.Faults)
+	isNew := func(check string) bool {
+		return !l.table.AcceptsAnywhere(check, o.Application.ScopeOf(check) == application.HitRequests)
+	}
 	for _, seen := range o.Application.Suspicions {
+		if seen.Excuses && !slices.ContainsFunc(o.Application.ExcusedChecks(), isNew) {
+			continue
+		}
+
 		suspicion := summary.Suspicion{Container: seen.Container, Text: seen.Text, Check: seen.Check, Dir: o.Dir}
 		if i := slices.IndexFunc(begun, func(e begunEntry) bool { return e.has(seen.Fault) }); i >= 0 {
 			suspicion.After = begun[i].Name()

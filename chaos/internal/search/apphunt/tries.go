@@ -2,6 +2,7 @@ package apphunt
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 
 	"raftlab/chaos/fault"
@@ -47,41 +48,116 @@ func begunEntries(plan *ledger.Plan, faults []fault.Record) (all []begunEntry) {
 	return all
 }
 
-func tryOf(c *copyRun, o *hunt.Outcome) *ledger.Try {
+func (l *listing) tryOf(c *copyRun, whole *hunt.Outcome) *ledger.Try {
 	try := &ledger.Try{Plan: c.plan}
-	seen := o.Application
-	if seen == nil {
+	if whole.Application == nil {
 		return try
 	}
-	begun := begunEntries(c.plan, o.Faults)
+	begun := begunEntries(c.plan, whole.Faults)
+	try.Failures = l.failuresOf(c, begun, whole)
 
-	var blamed []string
-	for _, check := range failedChecks(o) {
-		f := ledger.Failure{Check: check.Name, Blamed: blame(check.Name, begun, o)}
-		f.Proven = check.Verdict == verdict.Fail && check.Is(verdict.Safety)
-		f.Doubtful = check.Verdict != verdict.Fail || !c.controlled || !f.Proven && o.Excuse != ""
-		try.Failures = append(try.Failures, f)
-		blamed = append(blamed, f.Blamed...)
-	}
+	ending := sets.Filter(try.Failures, func(f ledger.Failure) bool { return !f.Hit })
+	o := withoutDamage(whole)
+	seen := o.Application
 
 	hadLastWatch := seen.Finished() && !o.Interrupted && o.Verdict != verdict.Environment
-	try.Complete = hadLastWatch && len(seen.Troubles())+len(try.Failures) == 0 && len(begun) == len(c.plan.Entries())
+	try.Complete = hadLastWatch && len(seen.Troubles())+len(ending) == 0 && len(begun) == len(c.plan.Entries())
 	try.Lasted = seen.Ended - o.ScheduleFrom
 
 	for _, e := range begun {
+		blames := func(f ledger.Failure) bool { return slices.Contains(f.Blamed, e.Name()) }
 		result := resultOf(e, o, try.Complete)
-		if slices.Contains(blamed, e.Name()) {
+		if slices.ContainsFunc(try.Failures, blames) {
 			result.Outcome = ledger.Unjudged
 		}
-		result.NotJudged = ignoredChecks(e, seen)
+		if whole.Application.Excused() && !o.Interrupted && o.Verdict != verdict.Environment {
+			result.Outcome = ledger.Excused
+		}
+		result.NotJudged = ignoredChecks(e, whole.Application)
 
-		hasEndedCopy := slices.Contains(blamed, e.Name()) || len(blamed) == 0 && e.roundEnd == begun[len(begun)-1].roundEnd
+		hasEndedCopy := slices.ContainsFunc(ending, blames) || len(ending) == 0 && e.roundEnd == begun[len(begun)-1].roundEnd
 		if hasEndedCopy && !o.Interrupted && o.Verdict != verdict.Environment {
 			result.NotJudged = append(result.NotJudged, openChecks(o)...)
 		}
 		try.Results = append(try.Results, result)
 	}
 	return try
+}
+
+// withoutDamage returns an outcome whose record has only the failures at which the copy has ended.
+func withoutDamage(o *hunt.Outcome) *hunt.Outcome {
+	rest := *o
+	rest.Application = o.Application.WithoutDamage()
+	return &rest
+}
+
+// failuresOf returns for each check one failure for each cause of its damage, and then the one that has ended the copy.
+func (l *listing) failuresOf(c *copyRun, begun []begunEntry, o *hunt.Outcome) (all []ledger.Failure) {
+	seen := o.Application
+	for _, check := range failedChecks(o) {
+		f := ledger.Failure{Check: check.Name, Hit: true}
+		f.Proven = check.Verdict == verdict.Fail && check.Is(verdict.Safety)
+		hasExcuse := !f.Proven && o.Excuse != ""
+		f.Doubtful = check.Verdict != verdict.Fail || !c.controlled || hasExcuse
+		f.Prompt = !hasExcuse
+
+		for _, d := range seen.DamageOf(check.Name) {
+			f.Blamed = blameDamage(d, begun, o)
+			if !slices.ContainsFunc(all, func(other ledger.Failure) bool { return keyOf(other) == keyOf(f) }) {
+				all = append(all, f)
+			}
+		}
+
+		// A known loss must not fail a hunt because its time has ended before the fresh requests. The entry stays untried.
+		f.Blamed = blame(check.Name, begun, withoutDamage(o))
+		scope := seen.ScopeOf(check.Name)
+		if scope == application.HitRequests || scope == application.UnknownRequests && l.ledger.Accepts(f) {
+			continue
+		}
+
+		f.Hit = false
+		f.Prompt = f.Prompt && isPrompt(check.Name, f.Blamed, begun, seen)
+		all = append(all, f)
+	}
+	return all
+}
+
+// keyOf tells the failures of one try apart.
+func keyOf(f ledger.Failure) string { return fmt.Sprintf("%q %t %q", f.Check, f.Hit, f.Blamed) }
+
+// isPrompt reports whether a check has failed in the wait after the last round, and only that round is to blame.
+func isPrompt(check string, blamed []string, begun []begunEntry, seen *application.Record) bool {
+	isEarlier := func(e begunEntry) bool {
+		return slices.Contains(blamed, e.Name()) && e.roundEnd != begun[len(begun)-1].roundEnd
+	}
+	if len(blamed) == 0 || slices.ContainsFunc(begun, isEarlier) {
+		return false
+	}
+
+	recovery, recovered := recoveryAfter(begun[len(begun)-1], seen.WithoutDamage())
+	hasFailed := func(t application.Trouble) bool { return t.Check() == check }
+	isViolated := func(i application.Invariant) bool { return i.Name == check }
+	return slices.ContainsFunc(recovery.Troubles, hasFailed) || !recovered && slices.ContainsFunc(seen.Invariants, isViolated)
+}
+
+// blameDamage returns the entries that may have done a damage, the last one first.
+func blameDamage(d application.Damage, begun []begunEntry, o *hunt.Outcome) (names []string) {
+	for _, e := range entriesOf(o.Application.CausesOf(d, o.Faults), begun) {
+		names = fault.Union(names, []string{e.Name()})
+	}
+	return names
+}
+
+// entriesOf returns the entries that have some of the faults, the last one first.
+func entriesOf(faults []fault.Record, begun []begunEntry) []begunEntry {
+	entries := sets.Filter(begun, func(e begunEntry) bool {
+		return slices.ContainsFunc(faults, func(f fault.Record) bool { return e.has(f.Number) })
+	})
+	if len(entries) == 0 && len(begun) > 0 { // the probes look further back
+		return begun[len(begun)-1:]
+	}
+	slices.Reverse(entries)
+	return entries
 }
 
 // ignoredChecks returns the invariants whose violation under an entry does not count.
@@ -134,15 +210,7 @@ func failedChecks(o *hunt.Outcome) []verdict.Check {
 // blame returns the entries that may have caused a failure, the likeliest first. A service that breaks sends no more steps, so that is the
 // last one that has reached it.
 func blame(check string, begun []begunEntry, o *hunt.Outcome) (names []string) {
-	faults := o.Application.Blamed(o.Faults)[check]
-	blamed := sets.Filter(begun, func(e begunEntry) bool {
-		return slices.ContainsFunc(faults, func(f fault.Record) bool { return e.has(f.Number) })
-	})
-	if len(blamed) == 0 && len(begun) > 0 { // the probes look further back
-		return []string{begun[len(begun)-1].Name()}
-	}
-	slices.Reverse(blamed)
-
+	blamed := entriesOf(o.Application.Blamed(o.Faults)[check], begun)
 	reached := sets.Filter(blamed, func(e begunEntry) bool {
 		isHit := func(t application.Trouble) bool {
 			return t.Check() == check && slices.Contains(e.faults[0].Nodes, t.Container)
@@ -170,8 +238,6 @@ func resultOf(e begunEntry, o *hunt.Outcome, complete bool) ledger.Result {
 	switch {
 	case o.Verdict == verdict.Environment || o.Interrupted && !recovered:
 		result.Outcome = ledger.Cut
-	case seen.Excused():
-		result.Outcome = ledger.Excused
 	case !recovered && e.faults[0].Done() || len(e.faults) < len(e.Events) || slices.ContainsFunc(seen.Trials, isBlurred):
 		result.Outcome = ledger.Unjudged
 	case slices.ContainsFunc(e.faults, lacksEvidence):

@@ -17,7 +17,7 @@ func (s *searcher) setAsideKnown(o *hunt.Outcome) {
 	known := s.Summary.Scenarios.Known
 	for i, f := range known {
 		accepted := sets.Filter(o.Symptoms.Names(), func(name string) bool { return failure.Accepts(f.Check, name) })
-		if len(accepted) == 0 || !f.Accepts(s.list.entryOf(o)) {
+		if len(accepted) == 0 || f.OnlyHit() || !f.Accepts(s.list.entryOf(o)) {
 			continue
 		}
 

@@ -35,7 +35,7 @@ func (s *State) Tabulate(t *summary.List, books *ledger.Ledger, all []ledger.Ent
 		c := summary.CellOf(e, cmp.Or(positions[e.Name()], len(positions)+1), tally)
 		past := books.Earlier[e.Name()]
 		c.LastTried = s.Began.UTC().Truncate(time.Second)
-		c.FailedBefore = past.Failed && c.Status == ledger.Untried
+		c.FailedBefore = books.FailedBefore(e.Name()) && c.Status == ledger.Untried
 		if c.Status == ledger.Untried && tally.Missed == 0 { // one that misses each time must not stay at the head of the queue
 			c.LastTried = past.Tried
 		}

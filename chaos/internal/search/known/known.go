@@ -7,6 +7,9 @@
 //	    entries:
 //	      - kill at db
 //	      - "* at mailer → db*"
+//	  - check: all orders ship
+//	    requests: hit
+//	    entries: ["*"]
 package known
 
 import (
@@ -25,13 +28,23 @@ const FileName = "known.yml"
 // Random is the entry of all runs of a cluster that are no scenario.
 const Random = "random"
 
+// All is the pattern for each entry.
+const All = "*"
+
 // Finding accepts that one check fails under some entries. In a cluster, the check is a symptom, and the entries are scenarios.
 type Finding struct {
-	Check   string   `yaml:"check" json:"check"`
-	Reason  string   `yaml:"reason" json:"reason,omitempty"`
-	Until   string   `yaml:"until" json:"until,omitempty"` // its last day, such as 2027-03-31
-	Entries []string `yaml:"entries" json:"entries"`       // patterns: see Lists
+	Check    string   `yaml:"check" json:"check"`
+	Reason   string   `yaml:"reason" json:"reason,omitempty"`
+	Until    string   `yaml:"until" json:"until,omitempty"`                 // its last day, such as 2027-03-31
+	Requests string   `yaml:"requests,omitempty" json:"requests,omitempty"` // Hit, or empty for any failure of the check
+	Entries  []string `yaml:"entries" json:"entries"`                       // patterns: see Lists
 }
+
+// Hit limits a finding to the requests that a fault has hit.
+const Hit = "hit"
+
+// OnlyHit reports whether the finding accepts nothing but application.Damage.
+func (f Finding) OnlyHit() bool { return f.Requests == Hit }
 
 // Expired reports whether the last day is over.
 func (f Finding) Expired(now time.Time) bool {
@@ -74,6 +87,7 @@ const head = `# Findings that the team has accepted for now. Name this file with
 # A finding accepts one check under the listed entries. Any other failure still fails the hunt.
 #   reason   why it is accepted
 #   until    its last day, such as 2027-03-31
+#   requests with the value hit, only the requests that a fault hits may be wrong; earlier and later ones must be right
 #   entries  a star stands for any text, as in "* at worker → db*"; in a cluster, they are scenarios, or random
 `
 

@@ -35,6 +35,7 @@ func TestAWrongFileGetsOneErrorWithItsLine(t *testing.T) {
 	for _, c := range []struct{ right, wrong, want string }{
 		{"until", "untill", `line 3: unknown field "untill"`},
 		{"2027-03-31", "31.3.2027", "line 3: until is"},
+		{"until: 2027-03-31", "requests: all", "line 3: requests is"},
 		{"until: 2027-03-31", "check: other", "line 3: the field check is there twice"},
 		{"mailer works again", "", "line 2: the finding names no check"},
 		{"- reset at mailer → db", "", "line 2: the finding \"mailer works again\" lists no entries"},

@@ -160,13 +160,13 @@ func findingsOf(root *yaml.Node) (findings []Finding, _ error) {
 }
 
 func findingOf(n *yaml.Node) (f Finding, _ error) {
-	keys := []string{"check", "reason", "until", "entries"}
+	keys := []string{"check", "reason", "until", "requests", "entries"}
 	fields, err := fieldsOf(n, keys...)
 	if err != nil {
 		return f, err
 	}
 
-	for i, text := range []*string{&f.Check, &f.Reason, &f.Until} {
+	for i, text := range []*string{&f.Check, &f.Reason, &f.Until, &f.Requests} {
 		*text, err = textOf(fields[keys[i]], keys[i])
 		if err != nil {
 			return f, err
@@ -192,6 +192,8 @@ func findingOf(n *yaml.Node) (f Finding, _ error) {
 		return f, refuse(n, "the finding names no check, such as check: worker works again")
 	case len(f.Entries) == 0:
 		return f, refuse(n, "the finding %q lists no entries, such as kill at db", f.Check)
+	case f.Requests != "" && !f.OnlyHit():
+		return f, refuse(fields["requests"], "requests is %q; write %s, or leave the field out to accept any failure of the check", f.Requests, Hit)
 	case f.Until != "" && badDay != nil:
 		return f, refuse(fields["until"], "until is %q; write a day as YEAR-MONTH-DAY, such as 2027-03-31", f.Until)
 	}

@@ -28,6 +28,7 @@ const (
 	Accepted                  // by a known finding
 	Dismissed                 // a slow recovery that has not come again
 	Open
+	Joined // to the finding of its check, without a probe
 	Confirmed
 )
 
@@ -36,97 +37,112 @@ func (c Case) Counts() bool { return c.Standing == Confirmed || c.Standing == Op
 
 // probe says what a plan examines.
 type probe struct {
-	of     *Try
-	check  string
-	number int // among the probes of this failure
+	of      *Try
+	failure int // its index in that try
+	number  int // among the probes of this failure
 }
 
 // attemptsMax limits the copies for one probe that has no result.
 const attemptsMax = 3
 
-func (t *Try) failure(check string) (Failure, bool) {
-	i := slices.IndexFunc(t.Failures, func(f Failure) bool { return f.Check == check })
-	if i < 0 {
+// like returns the failures of the try that may be the same bug.
+func (t *Try) like(f Failure) []Failure { return sets.Filter(t.Failures, f.isLike) }
+
+// original returns the failure that a probe has shown again with this one.
+func (t *Try) original(f Failure) (_ Failure, repeats bool) {
+	if !t.IsProbe() {
 		return Failure{}, false
 	}
-	return t.Failures[i], true
+
+	examined := t.probe.of.Failures[t.probe.failure]
+	if examined.isLike(f) {
+		return examined, true
+	}
+	others := t.probe.of.like(f)
+	if len(others) == 0 {
+		return Failure{}, false
+	}
+	return others[0], true
 }
 
-// repeats reports whether the try is a probe of one that has failed this check.
-func (t *Try) repeats(check string) bool {
-	if !t.IsProbe() {
-		return false
-	}
-	_, failed := t.probe.of.failure(check)
-	return failed
+// repeats reports whether the try is a probe of one that has had such a failure.
+func (t *Try) repeats(f Failure) bool {
+	_, repeats := t.original(f)
+	return repeats
 }
 
 // narrows reports whether a probe has shown the failure that it examines with fewer entries, or with fewer to blame.
-func (t *Try) narrows(check string) bool {
-	own, _ := t.failure(check)
-	first, _ := t.probe.of.failure(check)
+func (t *Try) narrows(own Failure) bool {
+	first, _ := t.original(own)
 	fewer := cmp.Or(cmp.Compare(len(t.Results), len(t.probe.of.Results)), cmp.Compare(len(own.Blamed), len(first.Blamed))) < 0
 	return fewer && (own.Proven || !first.Proven)
 }
 
-// failsAlone reports whether a fresh copy with at most one entry has failed a check, and that is no accident.
-func (l *Ledger) failsAlone(t *Try, check string) bool {
-	f, failed := t.failure(check)
+// failsAlone reports whether a failure is that of a fresh copy with at most one entry, and no accident.
+func (l *Ledger) failsAlone(t *Try, f Failure) bool {
 	failsToo := func(other *Try) bool {
-		theirs, failed := other.failure(check)
-		isSameFault := t.probe.of == other || len(sets.Intersect(f.Blamed, theirs.Blamed)) > 0
-		isFinding := len(other.Results) == 1 && !theirs.Doubtful && (theirs.Proven || other.repeats(check))
-		isLike := len(f.Blamed)+len(theirs.Blamed) == 0 || len(f.Blamed) > 0 && (isSameFault || isFinding)
-		return other != t && failed && isLike && !l.Accepts(check, theirs.Blamed)
+		return other != t && slices.ContainsFunc(other.like(f), func(theirs Failure) bool {
+			isSameFault := t.probe.of == other || len(sets.Intersect(f.Blamed, theirs.Blamed)) > 0
+			isFinding := len(other.Results) == 1 && !theirs.Doubtful && (theirs.Proven || other.repeats(theirs))
+			isLike := len(f.Blamed)+len(theirs.Blamed) == 0 || len(f.Blamed) > 0 && (isSameFault || isFinding)
+			return isLike && !l.Accepts(theirs)
+		})
 	}
-	return failed && len(t.Results) <= 1 && !f.Doubtful && (f.Proven || slices.ContainsFunc(l.tries, failsToo))
+	return len(t.Results) <= 1 && !f.Doubtful && (f.Proven || slices.ContainsFunc(l.tries, failsToo))
 }
 
-func (l *Ledger) examine(t *Try, f Failure) Case {
-	needsNoFault := func(other *Try) bool { return len(other.Results) == 0 && l.failsAlone(other, f.Check) }
-	namesEntry := func(other *Try) bool {
-		theirs, _ := other.failure(f.Check)
-		return len(sets.Intersect(theirs.Blamed, f.Blamed)) > 0 && l.failsAlone(other, f.Check)
+// examine decides one failure of a try.
+func (l *Ledger) examine(t *Try, number int) Case {
+	f := t.Failures[number]
+	needsNoFault := func(other *Try) bool {
+		isConfirmed := func(theirs Failure) bool { return theirs.Check == f.Check && l.failsAlone(other, theirs) }
+		return len(other.Results) == 0 && slices.ContainsFunc(other.Failures, isConfirmed)
 	}
-	onlyRepeats := t.repeats(f.Check) && !t.narrows(f.Check)
+	namesEntry := func(other *Try) bool {
+		return slices.ContainsFunc(other.like(f), func(theirs Failure) bool {
+			return len(sets.Intersect(theirs.Blamed, f.Blamed)) > 0 && l.failsAlone(other, theirs)
+		})
+	}
+	onlyRepeats := t.repeats(f) && !t.narrows(f)
 
 	c := Case{Failure: f, Try: t}
 	switch {
-	case l.Accepts(f.Check, f.Blamed):
+	case l.Accepts(f):
 		c.Standing = Accepted
 	case !needsNoFault(t) && slices.ContainsFunc(l.tries, needsNoFault):
 		c.Standing = Explained
-	case l.failsAlone(t, f.Check):
+	case l.failsAlone(t, f):
 		c.Standing = Confirmed
 	case onlyRepeats || slices.ContainsFunc(l.tries, namesEntry):
 		c.Standing = Explained
 	default:
-		c.Standing = l.followProbes(&c)
+		c.Standing = l.followProbes(&c, number)
 	}
 	return c
 }
 
 // followProbes goes through the probes of a case, until one explains it or has yet to run.
-func (l *Ledger) followProbes(c *Case) Standing {
+func (l *Ledger) followProbes(c *Case, failure int) Standing {
 	plans, halves := c.Try.probes(c.Failure)
-	repeated := c.Try.repeats(c.Check) && !c.Doubtful
+	repeated := c.Try.repeats(c.Failure) && !c.Doubtful
 	undecided := false
 
 	for number, plan := range slices.Concat(plans, halves) {
 		if number == len(plans) && !repeated {
 			break
 		}
-		plan.probe = probe{c.Try, c.Check, number}
+		plan.probe = probe{c.Try, failure, number}
 		attempts := sets.Filter(l.tries, func(t *Try) bool { return t.probe == plan.probe })
 
 		hasResult := false
 		for _, t := range attempts {
-			f, failed := t.failure(c.Check)
-			if failed && t.narrows(c.Check) {
+			shown := t.like(c.Failure)
+			if slices.ContainsFunc(shown, t.narrows) {
 				return Explained
 			}
-			repeated = repeated || failed && !f.Doubtful
-			hasResult = hasResult || failed && !f.Doubtful || !failed && t.couldShow(c.Failure)
+			isSure := slices.ContainsFunc(shown, func(f Failure) bool { return !f.Doubtful })
+			repeated = repeated || isSure
+			hasResult = hasResult || isSure || len(shown) == 0 && t.couldShow(c.Failure)
 		}
 
 		switch {
@@ -149,6 +165,29 @@ func (l *Ledger) followProbes(c *Case) Standing {
 	return Dismissed
 }
 
+// joinFindings spares the probes of the failures whose check has its finding. The entries of a batch get a round each instead. If a check
+// can fail late, the last entry need not be the cause, so only a probe can tell.
+func (l *Ledger) joinFindings() {
+	for i, c := range l.cases {
+		isFinding := func(other Case) bool { return other.Standing == Confirmed && other.Prompt && l.standsFor(other, c) }
+		if c.Standing != Open || !c.Prompt || !slices.ContainsFunc(l.cases, isFinding) {
+			continue
+		}
+
+		l.cases[i].next = nil
+		l.cases[i].Standing = Explained
+		if len(c.Blamed) == 1 {
+			l.cases[i].Standing = Joined
+		}
+	}
+}
+
+// standsFor reports whether a case is as good an example as another one. A title should name the most ordinary fault, and only a step
+// gives a diagram.
+func (l *Ledger) standsFor(example, c Case) bool {
+	return example.isLike(c.Failure) && l.atStep(example) == l.atStep(c) && (l.inFirstPass(example) || !l.inFirstPass(c))
+}
+
 // couldShow reports whether a probe has run to its end, and has struck with the likeliest cause of a failure, if it has that entry.
 func (t *Try) couldShow(f Failure) bool {
 	entries := t.Entries()
@@ -157,7 +196,8 @@ func (t *Try) couldShow(f Failure) bool {
 			return false
 		}
 	}
-	return t.Complete || len(t.Failures) > 0 && len(t.Results) == len(entries)
+	hasEnded := slices.ContainsFunc(t.Failures, func(other Failure) bool { return !other.Hit })
+	return t.Complete || hasEnded && len(t.Results) == len(entries)
 }
 
 // lateRounds is the number of rounds before a failure that are tried by themselves, because their effect may have shown late.
@@ -175,6 +215,9 @@ func (t *Try) probes(f Failure) (plans, halves []*Plan) {
 		oneByOne.Rounds = append(oneByOne.Rounds, Round{entries[slices.Index(Names(entries), name)]})
 	}
 	plans = append(plans, oneByOne)
+	if f.Hit && f.Proven { // the ids have told the cause, so the probe only makes the example short
+		return plans, nil
+	}
 
 	all := len(t.Results)
 	whole := t.part(0, all)
@@ -224,10 +267,14 @@ func (l *Ledger) Probe(all bool) *Plan {
 func (l *Ledger) decides(c Case) bool {
 	standsFor := func(other Case) bool {
 		isProbed := slices.ContainsFunc(l.running, func(p *Plan) bool { return p.probe.of == other.Try })
-		return other.Check == c.Check && (other.Standing == Confirmed || isProbed) && l.atStep(other) == l.atStep(c)
+		mayBeJoined := c.Prompt && other.Prompt
+		return l.standsFor(other, c) && (other.Standing == Confirmed || isProbed) && (mayBeJoined || !l.inFirstPass(c))
 	}
-	inFirstPass := slices.ContainsFunc(c.Blamed, func(name string) bool { return l.byName[name].Part == FirstPass })
-	return inFirstPass || !slices.ContainsFunc(l.cases, standsFor)
+	return !slices.ContainsFunc(l.cases, standsFor)
+}
+
+func (l *Ledger) inFirstPass(c Case) bool {
+	return slices.ContainsFunc(c.Blamed, func(name string) bool { return l.byName[name].Part == FirstPass })
 }
 
 func (l *Ledger) atStep(c Case) bool {

@@ -1,17 +1,17 @@
 package ledger
 
 import (
-	"cmp"
 	"slices"
 
 	"raftlab/chaos/fault"
+	"raftlab/internal/sets"
 )
 
 // Finding is one check with the cases in which it has failed. The first case is its example: the surest one, and of those the one with the
 // most ordinary fault.
 type Finding struct {
 	Cases []Case
-	First *Try // in which the check has failed first
+	First Case // the earliest one, which may be explained by another
 	Tries int  // in which it has failed
 }
 
@@ -25,12 +25,18 @@ func (l *Ledger) Findings() (all []Finding) {
 
 	for _, check := range checks {
 		var f Finding
+		var last *Try
 		for _, c := range l.cases {
 			if c.Check != check || c.Standing == Accepted {
 				continue
 			}
-			f.First = cmp.Or(f.First, c.Try)
-			f.Tries++
+			if last == nil {
+				f.First = c
+			}
+			if c.Try != last {
+				f.Tries++
+			}
+			last = c.Try
 			if c.Standing != Explained {
 				f.Cases = append(f.Cases, c)
 			}
@@ -68,10 +74,24 @@ func unless(good bool) int {
 
 // Entries returns those under which the check fails, the most ordinary one first. Before a case is confirmed, they are the suspects.
 func (f Finding) Entries() (names []string) {
-	for _, c := range f.Cases {
-		if c.Standing == f.Cases[0].Standing {
-			names = fault.Union(names, c.Blamed)
+	for _, c := range f.Peers() {
+		names = fault.Union(names, c.Blamed)
+	}
+	return names
+}
+
+// HitEntries returns those of the entries under which only the requests that they have hit are wrong.
+func (f Finding) HitEntries() []string {
+	names := f.Entries()
+	for _, c := range f.Peers() {
+		if !c.Hit {
+			names = fault.Except(names, c.Blamed)
 		}
 	}
 	return names
+}
+
+// Peers returns the example, and the cases that count as much.
+func (f Finding) Peers() []Case {
+	return sets.Filter(f.Cases, func(c Case) bool { return c.Standing == f.Cases[0].Standing || c.Standing == Joined })
 }

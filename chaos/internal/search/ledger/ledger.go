@@ -9,8 +9,8 @@ import (
 
 // Ledger has the entries of a hunt, and all tries. Set its fields before the first call.
 type Ledger struct {
-	// Known returns the checks whose failure under an entry the team has accepted. It may be nil.
-	Known func(entry string) (checks []string)
+	// Known returns the failures that the team has accepted under an entry. It may be nil.
+	Known func(entry string) []Acceptance
 	// Earlier has what the last hunt knew about each entry. It changes only the order.
 	Earlier map[string]Past
 
@@ -21,10 +21,19 @@ type Ledger struct {
 	cases    []Case
 }
 
+// Acceptance lets one check fail under an entry.
+type Acceptance struct {
+	Check   string
+	OnlyHit bool // see Failure.Hit
+	// Common means that the check is about data, and is accepted under all entries. So it does not tell which of them will end a copy.
+	Common bool
+}
+
 // Past is what an earlier hunt knew about an entry.
 type Past struct {
 	Tried  time.Time // zero if never
 	Failed bool
+	Checks []string // that it has failed, as far as they are stored
 }
 
 // account is an entry with all that the ledger knows about it.
@@ -32,8 +41,8 @@ type account struct {
 	Entry
 	Tally
 	position int
-	accepted []string    // see Ledger.Known
-	everOpen []OpenCheck // in any try
+	accepted []Acceptance // see Ledger.Known
+	everOpen []OpenCheck  // in any try
 }
 
 // Tally sums up the tries of an entry.
@@ -80,13 +89,21 @@ const (
 	Excused // a check has failed, but the entry can give only a suspicion, which a further try would repeat
 )
 
-// Failure is a check that has failed in a try.
+// Failure is a check that has failed in a try. Only with Hit can a try have several of one check.
 type Failure struct {
 	Check    string
 	Blamed   []string // the entries that may have caused it, the likeliest first; none if no fault had begun
 	Proven   bool     // by the record of the run, as wrong data is
 	Doubtful bool     // the machine may be to blame, or the control has not become as old
+
+	// Hit means that only requests which the blamed entries have hit are wrong. The copy has gone on.
+	Hit bool
+	// Prompt means that it has shown in the wait that followed the blamed entries, and that the machine gives it no excuse.
+	Prompt bool
 }
+
+// isLike reports whether both may be the same bug. The loss of some requests is no proof of a worker that stops, nor the other way round.
+func (f Failure) isLike(other Failure) bool { return f.Check == other.Check && f.Hit == other.Hit }
 
 // Status is what a hunt has shown about an entry. The values are those of hunt.json.
 type Status string
@@ -158,10 +175,16 @@ func (l *Ledger) All(yield func(Entry, Tally) bool) {
 // Status returns that of an entry of the ledger.
 func (l *Ledger) Status(entry string) Status { return l.byName[entry].Status() }
 
-// Accepts reports whether the team has accepted that a check fails under each of these entries.
-func (l *Ledger) Accepts(check string, entries []string) bool {
-	isNew := func(entry string) bool { return !slices.Contains(l.byName[entry].accepted, check) }
-	return len(entries) > 0 && !slices.ContainsFunc(entries, isNew)
+// Accepts reports whether the team has accepted a failure under each entry that it blames.
+func (l *Ledger) Accepts(f Failure) bool {
+	covers := func(a Acceptance) bool { return a.Check == f.Check && (f.Hit || !a.OnlyHit) }
+	isNew := func(entry string) bool { return !slices.ContainsFunc(l.byName[entry].accepted, covers) }
+	return len(f.Blamed) > 0 && !slices.ContainsFunc(f.Blamed, isNew)
+}
+
+// HasSeen reports whether a copy has had a failure like this one, which the hunt still pursues or has confirmed.
+func (l *Ledger) HasSeen(f Failure) bool {
+	return slices.ContainsFunc(l.cases, func(c Case) bool { return c.isLike(f) && c.Standing >= Open })
 }
 
 // Add takes in a copy that has ended. Its entries without a result wait for another copy.
@@ -201,10 +224,11 @@ func (t *Tally) count(r Result) {
 func (l *Ledger) review() {
 	l.cases = nil
 	for _, t := range l.tries {
-		for _, f := range t.Failures {
-			l.cases = append(l.cases, l.examine(t, f))
+		for number := range t.Failures {
+			l.cases = append(l.cases, l.examine(t, number))
 		}
 	}
+	l.joinFindings()
 	l.Blame(l.cases)
 	l.reviewOpen()
 }
@@ -226,7 +250,7 @@ func (l *Ledger) Blame(cases []Case) {
 func (t *Tally) blame(c Case) {
 	check := []string{c.Check}
 	switch c.Standing {
-	case Confirmed:
+	case Confirmed, Joined:
 		t.Failed = fault.Union(t.Failed, check)
 	case Open:
 		t.Suspected = fault.Union(t.Suspected, check)

@@ -34,16 +34,31 @@ const (
 	ThroughAll       = alike
 )
 
+// mayEndCopy reports whether a known finding says so of the entry.
+func (a *account) mayEndCopy() bool {
+	return slices.ContainsFunc(a.accepted, func(known Acceptance) bool { return !known.OnlyHit && !known.Common })
+}
+
+// FailedBefore reports whether an earlier hunt has seen an entry fail by more than the damage that the team has accepted since.
+func (l *Ledger) FailedBefore(entry string) bool {
+	a := l.byName[entry]
+	past := l.Earlier[entry]
+	isNew := func(check string) bool { return !l.Accepts(Failure{Check: check, Hit: true, Blamed: []string{entry}}) }
+
+	isSettled := len(past.Checks) > 0 && !slices.ContainsFunc(past.Checks, isNew) && !a.mayEndCopy()
+	return past.Failed && !isSettled
+}
+
 func (l *Ledger) urgency(a *account) Urgency {
 	past, wasListed := l.Earlier[a.Name()]
-	isKnown := len(a.accepted) > 0
+	isKnown := a.mayEndCopy()
 
 	switch {
 	case a.Part == FirstPass && isKnown:
 		return knownInFirstPass
 	case a.Part == FirstPass:
 		return inFirstPass
-	case past.Failed && !isKnown:
+	case l.FailedBefore(a.Name()) && !isKnown:
 		return failedBefore
 	case a.Part == Alike:
 		return alike
@@ -104,7 +119,7 @@ func (l *Ledger) waiting(a *account) Waiting {
 	}
 
 	switch {
-	case len(a.accepted) > 0:
+	case a.mayEndCopy():
 		w.Lane = KnownLane + w.Lane
 	case w.Urgency > inFirstPass:
 		w.Lane = cmp.Or(w.Lane, mainLane)
@@ -112,7 +127,7 @@ func (l *Ledger) waiting(a *account) Waiting {
 		w.Lane = cmp.Or(w.Lane, FirstLane)
 	}
 
-	mayFail := a.Missed+a.Unjudged > 0 || len(a.accepted) > 0 || w.Urgency == failedBefore
+	mayFail := a.Missed+a.Unjudged > 0 || a.mayEndCopy() || w.Urgency == failedBefore
 	if mayFail {
 		w.Batch = ""
 	}

@@ -98,6 +98,9 @@ func (s *Summary) KnownLines() (lines []string) {
 		if f.Reason != "" {
 			text += " (" + strings.Join(strings.Fields(f.Reason), " ") + ")"
 		}
+		if f.OnlyHit() {
+			text = "for the requests that a fault hits " + text
+		}
 		lines = append(lines, fmt.Sprintf("%q %s", f.Check, text))
 	}
 	return lines
@@ -115,29 +118,41 @@ func (f *Finding) isAcceptable() bool {
 // which only the team may change.
 func (f *Finding) accepting(listed []known.Finding) (added []known.Finding) {
 	isListed := func(check, entry string) bool {
-		return slices.ContainsFunc(listed, func(other known.Finding) bool { return other.Check == check && other.Lists(entry) })
+		return slices.ContainsFunc(listed, func(other known.Finding) bool {
+			return other.Check == check && other.Lists(entry) && (!other.OnlyHit() || slices.Contains(f.Losing, entry))
+		})
 	}
 
 	if !f.ofLedger() { // any random run may show the bug of a cluster
 		for _, symptom := range f.confirmedSymptoms() {
 			if !isListed(symptom, known.Random) {
-				added = append(added, known.Finding{Check: symptom, Entries: []string{"*"}})
+				added = append(added, known.Finding{Check: symptom, Entries: []string{known.All}})
 			}
 		}
 		return added
 	}
 
-	var patterns []string
+	losses := known.Finding{Check: f.Symptom, Reason: lossReason, Requests: known.Hit}
+	others := known.Finding{Check: f.Symptom}
 	for _, entry := range slices.Sorted(slices.Values(f.Entries)) {
-		if !isListed(f.Symptom, entry) {
-			patterns = append(patterns, known.Pattern(entry))
+		switch {
+		case isListed(f.Symptom, entry):
+		case slices.Contains(f.Losing, entry):
+			losses.Entries = append(losses.Entries, known.Pattern(entry))
+		default:
+			others.Entries = append(others.Entries, known.Pattern(entry))
 		}
 	}
-	if len(patterns) == 0 {
-		return nil
+
+	// Which faults lose a request is a matter of timing, so the next hunt would find others. But the team may have chosen its entries.
+	isNarrowed := slices.ContainsFunc(listed, func(other known.Finding) bool { return other.Check == f.Symptom && other.OnlyHit() })
+	if len(losses.Entries) > 0 && !isNarrowed {
+		losses.Entries = []string{known.All}
 	}
-	return []known.Finding{{Check: f.Symptom, Entries: patterns}}
+	return sets.Filter([]known.Finding{losses, others}, func(k known.Finding) bool { return len(k.Entries) > 0 })
 }
+
+const lossReason = "a fault may lose the requests that it hits"
 
 // confirmedSymptoms leaves out the whole check if the finding is one kind of its violations.
 func (f *Finding) confirmedSymptoms() (names []string) {
@@ -157,7 +172,9 @@ func (s *Summary) printKnown(stdout io.Writer, dir string) {
 	}
 
 	fmt.Fprintf(stdout, "accept  commit %s, and name it with --known\n", filepath.Join(dir, known.FileName))
-	if s.Table != nil && slices.ContainsFunc(s.Table.Listed(), func(c Cell) bool { return !IsDone(c.Status) }) {
+	listsEntries := func(f *Finding) bool { return f.isAcceptable() && len(f.Losing) < len(f.Entries) }
+	isOpen := func(c Cell) bool { return !IsDone(c.Status) }
+	if s.Table != nil && slices.ContainsFunc(s.Findings, listsEntries) && slices.ContainsFunc(s.Table.Listed(), isOpen) {
 		paragraph(stdout, "", "It has only the entries that have failed so far. A hunt with --until list completes it.")
 	}
 }

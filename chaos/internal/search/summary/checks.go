@@ -16,13 +16,24 @@ import (
 // This file reads the table of an application by its checks: which have held, and which were not judged.
 
 // AcceptedUnder implements ledger.Ledger.Known.
-func (t *Table) AcceptedUnder(entry string) (checks []string) {
+func (t *Table) AcceptedUnder(entry string) (all []ledger.Acceptance) {
 	for _, f := range t.Known {
-		if f.Accepts(entry) {
-			checks = append(checks, application.CoveredBy(f.Check, t.Load)...)
+		if !f.Accepts(entry) {
+			continue
+		}
+
+		isOfData := application.IsWorkCheck(f.Check) || slices.Contains(t.Invariants, f.Check)
+		isCommon := isOfData && slices.Contains(f.Entries, known.All)
+		for _, check := range application.CoveredBy(f.Check, t.Load) {
+			all = append(all, ledger.Acceptance{Check: check, OnlyHit: f.OnlyHit(), Common: isCommon})
 		}
 	}
-	return checks
+	return all
+}
+
+// AcceptsAnywhere reports whether the team knows that a check fails, under whichever entry. `isHit` is ledger.Failure.Hit.
+func (t *Table) AcceptsAnywhere(check string, isHit bool) bool {
+	return slices.ContainsFunc(t.Known, func(f KnownFinding) bool { return !f.Expired && f.Check == check && (isHit || !f.OnlyHit()) })
 }
 
 // unanswered returns the cells that keep a hunt from passing, each with only those invariants that lack both a result and an excuse.
@@ -30,7 +41,8 @@ func (t *Table) unanswered() (cells []Cell) {
 	for _, c := range t.Cells {
 		c.NotJudged = sets.Filter(c.NotJudged, func(open ledger.OpenCheck) bool {
 			needsResult := open.Cause != ledger.Ignored && slices.Contains(t.Invariants, open.Check)
-			return needsResult && !slices.Contains(t.AcceptedUnder(c.Name()), open.Check)
+			excuses := func(a ledger.Acceptance) bool { return a.Check == open.Check && !a.OnlyHit }
+			return needsResult && !slices.ContainsFunc(t.AcceptedUnder(c.Name()), excuses)
 		})
 		if len(c.NotJudged) > 0 {
 			cells = append(cells, c)
@@ -47,7 +59,9 @@ func (t *Table) acceptingShadowed(listed []known.Finding) (added []known.Finding
 		f := known.Finding{Check: name, Reason: "it cannot be judged while another check fails"}
 		isShadowed := func(open ledger.OpenCheck) bool { return open.Check == name && open.Cause == ledger.Shadowed }
 		for _, c := range cells {
-			lists := func(other known.Finding) bool { return other.Check == name && other.Lists(c.Name()) }
+			lists := func(other known.Finding) bool {
+				return other.Check == name && !other.OnlyHit() && other.Lists(c.Name())
+			}
 			if slices.ContainsFunc(c.NotJudged, isShadowed) && !slices.ContainsFunc(listed, lists) {
 				f.Entries = append(f.Entries, known.Pattern(c.Name()))
 			}

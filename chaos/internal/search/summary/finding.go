@@ -66,6 +66,7 @@ type Finding struct {
 	Alone     bool       `json:"alone,omitempty"`     // the first of the entries has shown it alone in a fresh copy
 	Folder    string     `json:"folder,omitempty"`    // of the project, as a value of --system
 	Entries   []string   `json:"entries,omitempty"`   // under which it fails, such as "kill at db"
+	Losing    []string   `json:"losing,omitempty"`    // those of them that lose only the requests which they hit
 	Struck    []string   `json:"struck,omitempty"`    // the services at which these have hit
 	Troubles  []string   `json:"troubles,omitempty"`  // how its services have failed: see application.Symptom
 	Faultless bool       `json:"faultless,omitempty"` // it fails without any fault

@@ -172,7 +172,9 @@ func (l *List) join(shard List) {
 	l.Stopped = fault.Union(l.Stopped, shard.Stopped)
 
 	for _, f := range shard.Known {
-		same := func(other KnownFinding) bool { return other.Check == f.Check && slices.Equal(other.Entries, f.Entries) }
+		same := func(other KnownFinding) bool {
+			return other.Check == f.Check && other.Requests == f.Requests && slices.Equal(other.Entries, f.Entries)
+		}
 		if i := slices.IndexFunc(l.Known, same); i >= 0 {
 			l.Known[i].Runs += f.Runs
 		} else {

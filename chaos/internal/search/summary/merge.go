@@ -199,6 +199,7 @@ func (t *Table) oneForEachCheck(all []*Finding) (joined []*Finding) {
 		if f.Standing == example.Standing && !example.Faultless {
 			example.Step = cmp.Or(example.Step, f.Step)
 			example.Entries = fault.Union(example.Entries, f.Entries)
+			example.Losing = fault.Union(example.Losing, f.Losing)
 			slices.SortStableFunc(example.Entries[min(1, len(example.Entries)):], func(a, b string) int { return slices.Compare(ranks[a], ranks[b]) })
 		}
 	}

@@ -83,7 +83,7 @@ func ReadEarlier(dirs []string, system string) map[string]ledger.Past {
 		for _, c := range s.Table.Cells {
 			if past, listed := earlier[c.Name()]; !listed || c.LastTried.After(past.Tried) {
 				hasFailed := c.FailedBefore || c.Suspect || c.Status == ledger.Known
-				earlier[c.Name()] = ledger.Past{Tried: c.LastTried, Failed: hasFailed}
+				earlier[c.Name()] = ledger.Past{Tried: c.LastTried, Failed: hasFailed, Checks: slices.Concat(c.Failed, c.Known)}
 			}
 		}
 	}

@@ -183,11 +183,12 @@ func markFirstPass(entries []ledger.Entry) {
 // stronger has the fault that begins like another one, and then goes further.
 var stronger = map[string]string{"pause": "long-pause", "cut": "long-cut", "stop": "busy-stop"}
 
-// markWeaker puts an entry after the list if the list has a stronger one.
+// markWeaker puts an entry after the list if the list has a stronger one, or if it can give only a suspicion.
 func markWeaker(entries []ledger.Entry) {
 	for i, e := range entries {
 		includes := func(other ledger.Entry) bool { return other.Fault == stronger[e.Fault] && other.Target == e.Target }
-		if e.Part == ledger.Main && stronger[e.Fault] != "" && slices.ContainsFunc(entries, includes) {
+		hasStronger := stronger[e.Fault] != "" && slices.ContainsFunc(entries, includes)
+		if e.Part == ledger.Main && (hasStronger || isUnpromised(e)) {
 			entries[i].Part = ledger.Alike
 		}
 	}
@@ -223,7 +224,7 @@ func (l *List) rank(e ledger.Entry) int {
 		return 4
 	case isLong(e):
 		return 5
-	case e.Lane == crowdLane || e.Lane == BurstLane || isUnpromised(e):
+	case e.Lane == crowdLane || e.Lane == BurstLane:
 		return 3
 	case e.Fault == secondCopy: // no other entry shows its bugs
 		return -1

@@ -6,6 +6,7 @@ import (
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/application"
+	"raftlab/chaos/internal/search/ledger"
 	"raftlab/chaos/internal/steps"
 	"raftlab/internal/containers"
 )
@@ -46,6 +47,9 @@ func TestASecondCopyIsPromisedOnlyByTheFileOrByName(t *testing.T) {
 		for _, e := range space.List.Entries {
 			if e.Fault == secondCopy {
 				got = append(got, e.Events[0].Fault.String())
+			}
+			if isUnpromised(e) && (e.Part == ledger.Alike) != (len(c.Only) == 0) {
+				t.Errorf("with only %q, what can give only a suspicion is in the part %d", c.Only, e.Part)
 			}
 		}
 		if strings.Join(got, ", ") != c.want {
