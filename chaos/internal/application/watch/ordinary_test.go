@@ -220,7 +220,7 @@ func TestAFailureAtTheStartDoesNotLetOneSuccessCountAsARecovery(t *testing.T) {
 	healed := time.Now()
 	l.note(healed, "refused", false)
 	l.note(healed, "", false)
-	if l.worksSince(healed) {
+	if l.worksSince(healed, time.Now()) {
 		t.Errorf("the load works after one success, want %d in a row", streak)
 	}
 }
