@@ -21,7 +21,8 @@ func init() {
 		Params: []Param{
 			{Name: "fault", Unit: Word, Default: string(steps.Reset), Words: humanize.Strings(steps.Faults()),
 				Means: "what happens at the message; it still arrives if an end is killed or paused"},
-			{Name: "request", Unit: Text, Default: steps.Unset, Means: "the name of a request of the load; any: the first that has the step"},
+			{Name: "request", Unit: Text, Default: steps.Unset,
+				Means: "the name of a request of the load, or " + steps.Start + " for a restart of the sender; any: the first that has the step"},
 			{Name: "sender", Unit: Text, Default: steps.Unset, Means: "the service that sends the message, or " + steps.Load},
 			{Name: "receiver", Unit: Text, Default: steps.Unset, Means: "the service that gets it; sender, receiver and message come together"},
 			{Name: "message", Unit: Text, Default: steps.Unset, Means: "its name with + for each space, such as reply+to+COMMIT; any: all steps in turn"},

@@ -44,6 +44,7 @@ func (s *System) FitsStep(f fault.Fault, services []string) error {
 		requests = append(requests, command.Request)
 	}
 	switch {
+	case strike.AtStart():
 	case strike.Request != "" && !slices.Contains(requests, strike.Request):
 		return fmt.Errorf("the load has no request %q; %s", strike.Request, suggest.Hint(strike.Request, requests, "x-raftlab names them"))
 	case len(s.Load) == 0 && !strike.Sweeps() && !strike.InBackground():
@@ -70,9 +71,12 @@ func AtAllSteps(events []schedule.Event) []schedule.Event {
 	return events
 }
 
-// withoutMisses leaves out the faults whose steps have not come. They have done nothing.
+// withoutMisses leaves out the faults at steps that have done nothing.
 func (r *Record) withoutMisses(faults []fault.Record) []fault.Record {
-	return slices.DeleteFunc(faults, func(f fault.Record) bool { return f.Fault.Kind == fault.AtStep && len(r.StruckBy(f.Number)) == 0 })
+	return slices.DeleteFunc(faults, func(f fault.Record) bool {
+		hasActed := func(t steps.Trial) bool { return t.Number == f.Number && t.HasActed() }
+		return f.Fault.Kind == fault.AtStep && !slices.ContainsFunc(r.Trials, hasActed)
+	})
 }
 
 // namedIn returns the faults that have struck a request whose id is in the output of an invariant.

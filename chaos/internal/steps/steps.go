@@ -17,6 +17,9 @@ import (
 // Load stands for the load as a sender or a receiver. No service can have this name.
 const Load = "(load)"
 
+// Start stands for the start of a service as the name of a request.
+const Start = "(start)"
+
 // Kind is what the equal messages between two services have in common.
 type Kind struct {
 	Sender   string `json:"sender"`
@@ -24,7 +27,7 @@ type Kind struct {
 	Message  string `json:"message"` // see protocol.Message.Name
 }
 
-// Step is one message of a request, or a message that the project sends again and again by itself.
+// Step is one message of a request, a durable write of a start, or a message that the project sends again and again by itself.
 type Step struct {
 	Request string `json:"request,omitempty"` // empty if the load has only one, and in the background
 	Kind
@@ -33,6 +36,9 @@ type Step struct {
 
 // InBackground reports whether the step needs no request.
 func (s Step) InBackground() bool { return s.Nth == 0 }
+
+// AtStart reports whether its sender sends it while it starts.
+func (s Step) AtStart() bool { return s.Request == Start }
 
 // String returns a name that is the same in each hunt, such as "api → db: COMMIT (2nd)".
 func (s Step) String() string {
@@ -44,7 +50,10 @@ func (s Step) String() string {
 		text += " (" + ordinal(s.Nth) + ")"
 	}
 
-	if s.Request != "" {
+	switch {
+	case s.AtStart():
+		return text + " " + Start
+	case s.Request != "":
 		return s.Request + ", " + text
 	}
 	return text
@@ -66,6 +75,7 @@ type Listed struct {
 	Durable bool          `json:"durable,omitempty"`  // see protocol.Message
 	Opaque  bool          `json:"opaque,omitempty"`   // its name is only a size
 	Every   time.Duration `json:"every_ns,omitempty"` // in the background: its longest period
+	After   time.Duration `json:"after_ns,omitempty"` // at a start: the age of the process
 
 	InTransaction bool   `json:"in_transaction,omitempty"`
 	Errors        string `json:"errors,omitempty"` // see protocol.Message
@@ -75,6 +85,8 @@ type Listed struct {
 type Catalog struct {
 	Requests   []Request `json:"requests,omitempty"`
 	Background []Listed  `json:"background,omitempty"`
+	// Starts has the durable writes of the first start of each service.
+	Starts []Listed `json:"starts,omitempty"`
 	// Idle has all kinds of messages that the project has sent while no request ran, also the rare ones.
 	Idle []Kind `json:"idle,omitempty"`
 	// Work is the longest time after which a request has sent a further message, as after a slow job.
@@ -111,7 +123,7 @@ func (c Catalog) Request(name string) (Request, bool) {
 	return c.Requests[i], true
 }
 
-// All returns the steps of all requests, and then those of the background.
+// All returns the steps of all requests, and then those of the background. It lacks those of the starts.
 func (c Catalog) All() (all []Listed) {
 	for _, r := range c.Requests {
 		all = append(all, r.Steps...)
@@ -119,9 +131,12 @@ func (c Catalog) All() (all []Listed) {
 	return append(all, c.Background...)
 }
 
-// Beside returns all steps of the request to which a step belongs, or those of the background. For a step without a name, it returns all.
+// Beside returns all steps of the request to which a step belongs, those of the starts, or those of the background. For a step
+// without a name, it returns All.
 func (c Catalog) Beside(step Step) []Listed {
 	switch {
+	case step.AtStart():
+		return c.Starts
 	case step.InBackground():
 		return c.Background
 	case step.Request == "" && step.Message == "":

@@ -48,9 +48,12 @@ func (s Strike) RepeatsAfterwards() bool { return s.Fault == Twice && s.Sender =
 func (s Strike) IsProlonged() bool { return s.Within > NewStrike(s.Step, s.Fault).Within }
 
 // Batch is equal for the strikes that may share a wait for the recovery. A kill must not follow a fault at another service, because it
-// would repair what that one has broken.
+// would repair what that one has broken. And a start that still suffers from the last trial would not reach its step.
 func (s Strike) Batch() string {
-	if s.Fault.Type().Kills {
+	switch {
+	case s.AtStart():
+		return s.Step.String()
+	case s.Fault.Type().Kills:
 		return "kills of " + s.Victim()
 	}
 	return "messages"
@@ -87,7 +90,10 @@ func (s Strike) Condition() string {
 	if s.Times > 1 {
 		text += fmt.Sprintf(", up to %d times in a row", s.Times)
 	}
-	if s.Request != "" {
+	switch {
+	case s.AtStart():
+		text += ", during its start"
+	case s.Request != "":
 		text += ", in the request " + s.Request
 	}
 	return text
@@ -171,6 +177,8 @@ func ParseStrike(params map[string]string) (Strike, error) {
 		return s, errors.New("only fault=refuse has an error")
 	case s.Fault == Twice && s.InBackground():
 		return s, errors.New("fault=twice repeats a request of the load, and nth=0 is a step without a request; leave nth out")
+	case s.AtStart() && (s.Fault != KillSender || s.Times > 1 || s.InBackground()):
+		return s, fmt.Errorf("request=%s takes only fault=%s, once, and an nth from 1", Start, KillSender)
 	case s.Victim() == Load:
 		return s, fmt.Errorf("fault=%s would hit the load, which no fault hits", s.Fault)
 	}

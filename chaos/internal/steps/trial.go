@@ -40,6 +40,9 @@ type Trial struct {
 	Lines    []Line      `json:"lines,omitempty"` // of the first strike; a run keeps them only if it may have done harm
 }
 
+// HasActed reports whether the trial may have done harm. One at a start kills its sender before it knows whether the step will come.
+func (t Trial) HasActed() bool { return t.Struck > 0 || t.Strike.AtStart() && len(t.Ends) > 0 }
+
 // Execution is one request of a trial.
 type Execution struct {
 	ID      int64  `json:"id"`

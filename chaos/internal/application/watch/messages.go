@@ -176,7 +176,7 @@ func (c *container) sharesName(e exchange, since time.Time) bool {
 	return false
 }
 
-// background returns a catalog with the messages of the idle project.
+// background returns a catalog with the messages of the idle project, and those of its start.
 func (w *Watch) background(now time.Time) (catalog steps.Catalog) {
 	for _, c := range w.running() {
 		for _, e := range c.sortedExchanges() {
@@ -197,7 +197,18 @@ func (w *Watch) background(now time.Time) (catalog steps.Catalog) {
 			}
 		}
 	}
+	catalog.Starts = w.stepsOfStarts(catalog, now)
 	return catalog
+}
+
+// stepsOfStarts leaves out what the idle project goes on sending. But the name of a commit does not tell what it has stored.
+func (w *Watch) stepsOfStarts(catalog steps.Catalog, now time.Time) (all []steps.Listed) {
+	for _, c := range w.running() {
+		if c == w.firstOf(c.state.Service) {
+			all = append(all, w.listener.StepsOfStart(c.state.Addresses, c.state.Started, w.half(now))...)
+		}
+	}
+	return slices.DeleteFunc(all, func(step steps.Listed) bool { return slices.Contains(catalog.Idle, step.Kind) && !step.InTransaction })
 }
 
 // extendedAsks corrects the asks of a container by what it has done in this run without faults.

@@ -76,6 +76,27 @@ func (s single) clientOf(l *load) *client {
 	return &client{w: s.w, load: l}
 }
 
+func (s single) ContainerOf(service string) (name string, runs bool) {
+	s.w.mu.Lock()
+	defer s.w.mu.Unlock()
+
+	c := s.w.firstOf(service)
+	if c == nil {
+		return "", false
+	}
+	return c.name, true
+}
+
+// firstOf returns the first container of a service that is no job, or nil. It needs w.mu.
+func (w *Watch) firstOf(service string) *container {
+	for _, c := range w.running() {
+		if c.state.Service == service {
+			return c
+		}
+	}
+	return nil
+}
+
 func (s single) Hit(containers []string, stops bool) {
 	s.w.mu.Lock()
 	defer s.w.mu.Unlock()
@@ -260,7 +281,7 @@ func (w *Watch) strikesFor(strike steps.Strike, catalog steps.Catalog) (strikes 
 		return []steps.Strike{strike}, ""
 	default:
 		var names []string
-		for _, listed := range catalog.All() {
+		for _, listed := range slices.Concat(catalog.All(), catalog.Starts) {
 			names = append(names, listed.Words())
 		}
 		return []steps.Strike{strike}, "the lab has not listed this step; " + suggest.Hint(strike.Words(), names, "see baseline in record.json")

@@ -49,7 +49,7 @@ func (t *Table) grids(findings []*Finding) []grid {
 	atSteps := gridOf(t.at(ledger.AtStep), order, findings)
 	atSteps.Anchor = "at-steps"
 	atSteps.Title = "Faults at steps"
-	atSteps.Extent = "The steps of a request are in its order, and those of the background follow. " +
+	atSteps.Extent = "The steps of a request are in its order, and those of the background and of the start follow. " +
 		"The list has one of the faults that an application cannot tell apart, so some cells are empty."
 
 	return sets.Filter([]grid{services, links, atSteps}, func(g grid) bool { return len(g.Faults) > 0 })

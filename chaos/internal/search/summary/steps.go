@@ -37,24 +37,29 @@ func (s *StepStory) diagram(indent string) string {
 // StepsText counts the steps, as in "one request has 11 steps, and the background 2". It is empty if there are none.
 func (t *Table) StepsText() string {
 	inRequests := len(t.Steps.All()) - len(t.Steps.Background)
-	background := len(t.Steps.Background)
-
-	var text string
-	switch {
-	case inRequests+background == 0:
-		return ""
-	case inRequests == 0:
-		return "the background has " + humanize.Count(background, "step")
-	case len(t.Steps.Requests) == 1:
-		text = "one request has " + humanize.Count(inRequests, "step")
-	default:
-		text = fmt.Sprintf("%d requests have %s", len(t.Steps.Requests), humanize.Count(inRequests, "step"))
+	requests := fmt.Sprintf("%d requests have", len(t.Steps.Requests))
+	if len(t.Steps.Requests) == 1 {
+		requests = "one request has"
 	}
 
-	if background > 0 {
-		text += fmt.Sprintf(", and the background %d", background)
+	var parts []string
+	add := func(count int, asFirst, asLater string) {
+		switch {
+		case count == 0:
+		case len(parts) == 0:
+			parts = append(parts, asFirst+" "+humanize.Count(count, "step"))
+		default:
+			parts = append(parts, fmt.Sprint(asLater, " ", count))
+		}
 	}
-	return text
+	add(inRequests, requests, "")
+	add(len(t.Steps.Background), "the background has", "the background")
+	add(len(t.Steps.Starts), "the start has", "the start")
+
+	if len(parts) > 1 {
+		parts[len(parts)-1] = "and " + parts[len(parts)-1]
+	}
+	return strings.Join(parts, ", ")
 }
 
 // unlisted names the requests that have no steps. It is empty if all have.

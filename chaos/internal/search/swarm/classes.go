@@ -18,6 +18,7 @@ const (
 	cache             // a write to a cache
 	read              // also a step of a transaction before its commit, whose loss ends in a rollback
 	idle              // it needs no request and changes nothing, as an empty poll or the lab's own probe
+	start             // a write of a service that starts
 	edge              // between the load and a service that passes the request on
 )
 
@@ -34,7 +35,7 @@ type placed struct {
 	bringsWork bool
 	// polls means that its reply is empty in the background.
 	polls bool
-	// halfDone means that it stands between two writes of a transaction.
+	// halfDone means that it stands between two writes of a transaction, or of a start.
 	halfDone bool
 }
 
@@ -52,7 +53,7 @@ func (l *List) placedSteps() (all []placed) {
 	for _, request := range l.Steps().Requests {
 		all = append(all, place(request.Steps, request.Steps)...)
 	}
-	return append(all, place(l.Steps().Background, l.Steps().All())...)
+	return slices.Concat(all, place(l.Steps().Background, l.Steps().All()), placeStarts(l.Steps().Starts))
 }
 
 // place takes the steps of a request or of the background. A store is a cache only if one of the steps `beside` writes to another.
@@ -153,6 +154,9 @@ func (l *List) classOf(strike steps.Strike, p placed) (_ class, isOwn bool) {
 	}
 
 	switch p.role {
+	case start:
+		return classOfStart(p)
+
 	case edge: // the application never learns of a lost request
 		return class{strike.Label(), edge, p.Step}, isReset && p.Durable && p.Reply
 

@@ -43,6 +43,8 @@ func (l *List) trialTakes(strike steps.Strike) time.Duration {
 	shared := l.recoveryOf(strike.Sender, strike.Receiver) / (steps.BatchMax / 2)
 
 	switch {
+	case strike.AtStart():
+		return step.After + 2*l.startOf(strike.Sender) + l.recoveryOf(strike.Sender)
 	case strike.Fault.Type().Kills:
 		return once + 2*l.startOf(strike.Victim()) + 2*shared
 	case strike.Fault.Type().Repeats:

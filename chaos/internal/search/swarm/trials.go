@@ -60,6 +60,8 @@ func strikesAt(step steps.Step) (strikes []steps.Strike) {
 // formsOf returns the forms in which a hunt tries a fault at a step, if any.
 func (l *List) formsOf(strike steps.Strike, step steps.Listed) []steps.Strike {
 	switch {
+	case step.AtStart() && strike.Fault != steps.KillSender:
+		return nil
 	case strike.Fault == steps.Refuse:
 		return l.refusalsAt(step)
 	case !l.fits(strike, step):
@@ -150,7 +152,8 @@ func (l *List) stepGaps() (gaps []Gap) {
 		varying += request.Varying
 	}
 	why := "steps are the messages that each execution of a request sends, so they lack its other paths, the setup of pooled connections, " +
-		"messages inside one container or after a job of over 10 s, and faults during a recovery; give each path a named request in the load"
+		"messages inside one container or after a job of over 10 s, and faults during a recovery; a start gets kills only after the writes " +
+		"that a restart repeats, and a container that ends by itself gets none; give each path a named request in the load"
 	if varying > 0 {
 		why += "; " + humanize.Count(varying, "message") + " came only once"
 	}

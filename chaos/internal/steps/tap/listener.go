@@ -7,7 +7,7 @@
 // While a single request runs, the Listener also keeps a trace (trace.go). A message belongs to the request if the idle project does not send
 // it, if it has the id of the request, or if it answers such a message or is in its transaction. An opaque one may also belong to it
 // by its time (opaque.go). A Project lists the steps from some traces without faults (list.go). For a trial, it holds back the message of one
-// step (trial.go), and then decides its fate (moment.go).
+// step (trial.go), and then decides its fate (moment.go). The durable writes of a start are steps too (start.go).
 //
 // For all requests, also those of the steady load, the Listener keeps the writes that carry their ids (writes.go). It compares them with
 // those without faults (differences.go).
@@ -39,6 +39,7 @@ type Listener struct {
 	places map[netip.Addr]place
 	ids    idRange
 	sent   map[netip.Addr]map[sentKey]Sent // by client
+	early  map[netip.Addr][]earlyWrite     // by client
 
 	sessions protocol.Sessions
 
@@ -95,6 +96,7 @@ func NewListener() *Listener {
 		gone:      map[uint64]bool{},
 		places:    map[netip.Addr]place{},
 		sent:      map[netip.Addr]map[sentKey]Sent{},
+		early:     map[netip.Addr][]earlyWrite{},
 		trails:    map[int64]*trail{},
 		withoutID: map[steps.Kind]period{},
 		hidden:    map[steps.Kind]time.Time{},
@@ -190,6 +192,7 @@ func (l *Listener) decode(c *conn, p containers.Piece) (hold bool) {
 	l.noteUnread(c, m)
 	l.noteSent(c, p.FromClient, m)
 	l.noteWrites(c, p.FromClient, m)
+	l.noteEarly(c, p.FromClient, m)
 
 	if l.trace == nil {
 		return false

@@ -17,6 +17,8 @@ type Application interface {
 	NewID() int64
 	// Request executes the load with this name once. The result is empty after a success.
 	Request(ctx context.Context, name string, id int64) (problem string)
+	// ContainerOf returns the first container of a service, unless that is a job.
+	ContainerOf(service string) (name string, runs bool)
 	// Hit says that a fault has reached some containers, and whether it stops their processes.
 	Hit(containers []string, stops bool)
 	// AwaitWork waits until a container that the lab has started works again, but not for long.

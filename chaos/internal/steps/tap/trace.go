@@ -27,6 +27,8 @@ type trace struct {
 	idle  map[steps.Kind]bool // see steps.Catalog
 	anyID bool                // it follows all requests
 	ids   []int64             // of the request, and of a second one
+	// starting is the container whose start it follows in place of a request.
+	starting string
 
 	lines   []steps.Line
 	lineOn  map[*conn]int  // the latest one of each connection
@@ -103,7 +105,7 @@ func (t *trace) follow(p passing) (hold bool) {
 	}
 
 	nth := 0
-	if own {
+	if own && (t.starting == "" || isStepOfStart(p.fromClient, p.Message)) {
 		nth = t.count(p)
 	}
 	if t.awaits(p.kind(), nth) && t.strike.IsPossibleWith(p.Errors) {
@@ -126,6 +128,10 @@ func (t *trace) completeLine(p passing) {
 
 // owns reports whether a message belongs to the request, and not to the background.
 func (t *trace) owns(p passing) bool {
+	if t.starting != "" {
+		return t.ofStart(p)
+	}
+
 	c := p.conn
 	hasID := slices.Contains(t.ids, p.ID)
 	// The job of an earlier request may come again. If each trial struck it, a correct queue would give it up.
@@ -167,11 +173,13 @@ func (t *trace) count(p passing) (nth int) {
 	}
 
 	if isEarly && len(t.own) < linesMax || isEarlyWrite && len(t.own) < 2*linesMax {
-		t.own = append(t.own, steps.Listed{Step: steps.Step{Kind: kind, Nth: nth}, Reply: p.Reply, Durable: p.Durable, Opaque: p.Opaque})
-		t.own[len(t.own)-1].InTransaction = p.Transaction != 0
-		t.own[len(t.own)-1].Errors = p.Errors
+		t.own = append(t.own, listed(steps.Step{Kind: kind, Nth: nth}, p.Message))
 	}
 	return nth
+}
+
+func listed(step steps.Step, m protocol.Message) steps.Listed {
+	return steps.Listed{Step: step, Reply: m.Reply, Durable: m.Durable, Opaque: m.Opaque, InTransaction: m.Transaction != 0, Errors: m.Errors}
 }
 
 func (t *trace) awaits(kind steps.Kind, nth int) bool {

@@ -50,7 +50,11 @@ func (p *Project) Try(ctx context.Context, strike steps.Strike, processes steps.
 	if err := t.tap.Intercept(ctx, true); err != nil {
 		return t.Trial, err
 	}
-	err = t.repeat(ctx)
+	if strike.AtStart() {
+		err = t.tryAtStart(ctx)
+	} else {
+		err = t.repeat(ctx)
+	}
 	ended := t.tap.Intercept(context.WithoutCancel(ctx), p.Listener.Mutes())
 	return t.Trial, cmp.Or(ended, p.Listener.Err(), err)
 }
@@ -126,9 +130,12 @@ func (t *trial) finishRequest(ctx context.Context, trace *trace, e *execution) {
 // awaitStep returns nil if the step does not come. It will then not be struck any more.
 func (t *trial) awaitStep(ctx context.Context, trace *trace, request *execution) (h *hit) {
 	limit := t.requestLimit() + t.window()
-	if request == nil {
-		listed, _ := t.Catalog.Find(t.Strike.Step)
-		limit = listed.Every + t.window()
+	step, _ := t.Catalog.Find(t.Strike.Step)
+	switch {
+	case step.AtStart():
+		limit = 2*step.After + steps.Brief
+	case request == nil:
+		limit = step.Every + t.window()
 	}
 
 	t.await(ctx, limit, func() bool {
@@ -172,7 +179,7 @@ func (t *trial) record(trace *trace) {
 	t.Evidence = fmt.Sprintf("%s from %s to %s: %s", line.Message, line.Sender, line.Receiver, line.Note)
 	t.Lines = trace.diagram()
 	for _, end := range []string{line.Sender, line.Receiver} {
-		if end != steps.Load {
+		if end != steps.Load && !slices.Contains(t.Ends, end) {
 			t.Ends = append(t.Ends, end)
 		}
 	}

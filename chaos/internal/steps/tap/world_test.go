@@ -176,6 +176,7 @@ func (w *world) decide(conn uint64, fate error) error {
 }
 
 func (*world) HasDropped(string, int, time.Time) bool            { return false }
+func (*world) ContainerOf(service string) (string, bool)         { return service, true }
 func (*world) Hit([]string, bool)                                {}
 func (*world) AwaitWork(context.Context, string)                 {}
 func (w *world) Release(_ context.Context, conn uint64) error    { return w.decide(conn, nil) }

@@ -1,0 +1,29 @@
+package swarm
+
+import (
+	"slices"
+	"testing"
+
+	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/application"
+	"raftlab/chaos/internal/steps"
+)
+
+func TestAStartIsKilledAfterEachWriteButTheLast(t *testing.T) {
+	known := *shop
+	known.Baseline = &application.Baseline{}
+	for _, message := range []string{"SET lock", "SET schema", "DEL lock"} {
+		step := stepOf("api", "db", message, true)
+		step.Request = steps.Start
+		known.Baseline.Steps.Starts = append(known.Baseline.Steps.Starts, step)
+	}
+	space, err := New(Subject{Application: &known, Possible: func(fault.Fault) error { return nil }})
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	want := []string{"step-kill-sender at api → db: SET lock (start)", "step-kill-sender at api → db: SET schema (start)"}
+	if got := listedWith(space.List, steps.Start); !slices.Equal(got, want) {
+		t.Errorf("the list has %q, want %q", got, want)
+	}
+}
