@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/steps"
+	"raftlab/chaos/internal/steps/protocol"
 )
 
 // BaselineFile is the file in the directory of a run that has the baseline with which the run began.
@@ -57,7 +58,18 @@ type Ask struct {
 	ForWork bool `json:"for_work,omitempty"`
 	Waits   bool `json:"waits,omitempty"` // it is a subscription or a blocking read
 	// Shape selects one of several requests with this name: see protocol.Ask. Zero stands for all of them.
-	Shape uint32 `json:"shape,omitempty"`
+	Shape   uint32           `json:"shape,omitempty"`
+	Command protocol.Command `json:"command,omitzero"`
+}
+
+// UnmarshalJSON also reads the baselines of releases that stored only the name.
+func (a *Ask) UnmarshalJSON(data []byte) error {
+	type plain Ask
+	err := json.Unmarshal(data, (*plain)(a))
+	if a.Command.Verb == "" {
+		a.Command = protocol.CommandOfName(a.Message)
+	}
+	return err
 }
 
 // Ask returns how the container sends a request to a service.

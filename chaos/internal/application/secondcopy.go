@@ -33,9 +33,9 @@ func (r *Record) IsRace(t steps.Trial) bool {
 // Condition is that of the strike of a trial, with its second copy if it has had one.
 func (r *Record) Condition(t steps.Trial) string {
 	if r.IsRace(t) {
-		return t.Strike.Sender + " runs twice, and " + t.Strike.Condition()
+		return t.Strike.Sender + " runs twice, and " + t.Condition()
 	}
-	return t.Strike.Condition()
+	return t.Condition()
 }
 
 // Unpromised returns the fault that has doubled a service that may be meant to run alone. Its damage stays, so no check fails after it.

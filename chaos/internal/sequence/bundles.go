@@ -183,8 +183,7 @@ func (u *bundle) row() Row {
 	}
 
 	if len(u.replies) > 0 {
-		status := strings.TrimSuffix(u.replies[0].Name, " to "+u.name)
-		r.Answer = strings.TrimPrefix(strings.TrimSpace(status+" "+fieldsOf(u.replies)), "200 ")
+		r.Answer = strings.TrimPrefix(strings.TrimSpace(u.replies[0].Status+" "+fieldsOf(u.replies)), "200 ")
 	}
 	return r
 }

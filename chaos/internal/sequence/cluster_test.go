@@ -48,6 +48,7 @@ func (p *play) reply(arrived int, success bool) {
 	request := p.latest()
 	m := traffic.Message{From: request.To, To: request.From, Sent: request.Arrived, Arrived: millis(arrived), Name: "200 to " + request.Name}
 	m.Answers = len(p.Traffic.Messages)
+	m.Status = "200"
 	m.Fields = []traffic.Field{{Name: "success", Value: fmt.Sprint(success)}}
 	p.Traffic.Messages = append(p.Traffic.Messages, m)
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/steps"
+	"raftlab/chaos/internal/steps/protocol"
 )
 
 // This file chooses the lines that a diagram shows.
@@ -61,7 +62,8 @@ func plainRows(lines []steps.Line, pivot int) (rows []row) {
 	for i, l := range lines {
 		if i > 0 && i != pivot && l.Note == "" {
 			call := &rows[len(rows)-1]
-			answers := l.Message == "reply to "+call.Message && l.Sender == call.Receiver && l.Receiver == call.Sender
+			isPlain := l.Answer == protocol.Answer{To: call.Message, Outcome: protocol.Done}
+			answers := isPlain && l.Sender == call.Receiver && l.Receiver == call.Sender
 			if answers && !call.answered && !call.Fault && l.At-call.At < pause {
 				call.answered = true
 				continue

@@ -12,6 +12,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"raftlab/chaos/internal/steps/protocol"
 )
 
 // Load stands for the load as a sender or a receiver. No service can have this name.
@@ -71,6 +73,7 @@ func ordinal(n int) string {
 // Listed is a step with what the lab knows about it.
 type Listed struct {
 	Step
+	protocol.Meaning
 	Reply   bool          `json:"reply,omitempty"`
 	Durable bool          `json:"durable,omitempty"`  // see protocol.Message
 	Opaque  bool          `json:"opaque,omitempty"`   // its name is only a size
@@ -88,7 +91,7 @@ type Catalog struct {
 	// Starts has the durable writes of the first start of each service.
 	Starts []Listed `json:"starts,omitempty"`
 	// Idle has all kinds of messages that the project has sent while no request ran, also the rare ones.
-	Idle []Kind `json:"idle,omitempty"`
+	Idle []Listed `json:"idle,omitempty"`
 	// Work is the longest time after which a request has sent a further message, as after a slow job.
 	Work time.Duration `json:"work_ns,omitempty"`
 }
@@ -108,6 +111,7 @@ type Request struct {
 // Stored counts a write that a server confirms in each execution of a request.
 type Stored struct {
 	Kind
+	protocol.Command
 	Times int `json:"times"` // 0 if it varies
 }
 
@@ -129,6 +133,11 @@ func (c Catalog) All() (all []Listed) {
 		all = append(all, r.Steps...)
 	}
 	return append(all, c.Background...)
+}
+
+// IsIdle reports whether the project sends such a message by itself.
+func (c Catalog) IsIdle(kind Kind) bool {
+	return slices.ContainsFunc(c.Idle, func(idle Listed) bool { return idle.Kind == kind })
 }
 
 // Beside returns all steps of the request to which a step belongs, those of the starts, or those of the background. For a step

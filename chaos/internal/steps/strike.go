@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -72,11 +73,14 @@ func (s Strike) Label() string {
 }
 
 // Condition completes a sentence that ends with "if", as in "COMMIT from api to db comes late".
-func (s Strike) Condition() string {
+func (t Trial) Condition() string {
+	s := t.Strike
+	isReply := slices.ContainsFunc(t.Lines, func(l Line) bool { return l.Fault && l.Reply && l.Answer.Status == 0 })
+
 	message := s.Message
 	if s.Nth > 1 {
 		message = "the " + ordinal(s.Nth) + " " + message
-	} else if strings.Contains(message, "reply ") {
+	} else if isReply {
 		message = "the " + message
 	}
 	sender := strings.Replace(s.Sender, Load, "the load", 1)

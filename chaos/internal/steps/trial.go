@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/steps/protocol"
 )
 
 // Processes ends and continues the processes of containers. Each method returns when the backend has confirmed the effect.
@@ -56,13 +57,14 @@ func (t Trial) NamedIn(text string) bool {
 
 // Line is a line of a sequence diagram: a message between two containers, or only a note.
 type Line struct {
-	At       time.Duration `json:"at_ns"` // since the request began
-	Sender   string        `json:"sender,omitempty"`
-	Receiver string        `json:"receiver,omitempty"`
-	Message  string        `json:"message,omitempty"`
-	Reply    bool          `json:"reply,omitempty"`
-	Setup    bool          `json:"setup,omitempty"` // a login or a handshake
-	ID       int64         `json:"id,omitempty"`    // of the request, if the message has it
+	At       time.Duration   `json:"at_ns"` // since the request began
+	Sender   string          `json:"sender,omitempty"`
+	Receiver string          `json:"receiver,omitempty"`
+	Message  string          `json:"message,omitempty"`
+	Reply    bool            `json:"reply,omitempty"`
+	Answer   protocol.Answer `json:"answer,omitzero"`
+	Setup    bool            `json:"setup,omitempty"` // a login or a handshake
+	ID       int64           `json:"id,omitempty"`    // of the request, if the message has it
 
 	Note  string `json:"note,omitempty"`  // such as "held back for 2s", or "api-1 starts again"
 	Fault bool   `json:"fault,omitempty"` // the note says what the lab has broken

@@ -5,12 +5,14 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"raftlab/chaos/internal/steps/protocol"
 )
 
 // This file says what the writes of a request are for. Only its effects must be stored, and only once. A queue may rightly get a job
 // twice, or not at all if a sweeper does the work, and a cache may miss any write.
 
-// Purpose is what a write is for, as far as the names of the messages tell.
+// Purpose is what a write is for, as far as the verbs and subjects of the messages tell.
 type Purpose int
 
 const (
@@ -20,53 +22,15 @@ const (
 	Aside                  // a cache, bookkeeping, or a call of a service whose own writes follow
 )
 
-var (
-	// cacheVerbs are the commands of Redis and memcached that only replace or drop a value.
-	cacheVerbs = strings.Fields("SET SETEX PSETEX MSET DEL UNLINK EXPIRE PEXPIRE EXPIREAT PEXPIREAT set add replace cas delete touch")
-	// A script of Redis may do anything, and most queues for it are made of scripts. A tailing cursor of MongoDB removes nothing.
-	queueVerbs = strings.Fields(`LPUSH RPUSH LPUSHX RPUSHX ZADD XADD PUBLISH SPUBLISH RPOPLPUSH BRPOPLPUSH LMOVE BLMOVE SMOVE XREADGROUP
-		XCLAIM XAUTOCLAIM EVAL EVALSHA FCALL NOTIFY PUB basic.publish put push enqueue next reserve reserve-with-timeout claim lease tailing`)
-	// AMQP has no lease: a broker hands out a delivery again as soon as its channel closes ("Automatic Requeueing" in RabbitMQ's guide
-	// to acknowledgements). So a delivery is the removal if the consumer sends no acknowledgements, and a part of it otherwise.
-	removalVerbs = strings.Fields(`LPOP RPOP LMPOP BLPOP BRPOP BLMPOP SPOP ZPOPMIN ZPOPMAX ZMPOP BZPOPMIN BZPOPMAX BZMPOP LREM ZREM XACK XDEL
-		basic.deliver basic.get basic.ack pop dequeue remove ack`)
-
-	// bookkeeping matches the tables, keys and routes that applications commonly write with best effort, or once for each attempt. ORMs join
-	// words without a gap, so those count anywhere that are no part of other words, as audit is of auditorium.
-	bookkeeping = regexp.MustCompile(`(?i)cache|statistic|analytic|telemetry|attempt|heartbeat|ratelimit|` +
-		`audit(s|ing|log|trail|entr|event|record|$|[^a-z])|(^|[^a-z]|user)(session|metric)|(?-i:Session|Metric|Audit[A-Z])|` +
-		`(^|[^a-z])(logs?|logging|stats?|history|traces?|tracking|(page)?views?|visits?|hits|tries|retries|locks?|rate|progress)($|[^a-z])`)
-)
-
-// IsCacheVerb reports whether a command only replaces or drops a value.
-func IsCacheVerb(verb string) bool { return slices.Contains(cacheVerbs, verb) }
-
-// Verb returns the first word of a write.
-func (k Kind) Verb() string {
-	verb, _, _ := strings.Cut(k.Message, " ")
-	return verb
-}
-
-// subject returns the table, key or route of a write. It is empty if the name has none.
-func (k Kind) subject() string {
-	last := k.Message[strings.LastIndex(k.Message, " ")+1:]
-	if last == k.Message || last == "ID" || last == "*" {
-		return ""
-	}
-	return last
-}
+// bookkeeping matches the tables, keys and routes that applications commonly write with best effort, or once for each attempt. ORMs join
+// words without a gap, so those count anywhere that are no part of other words, as audit is of auditorium.
+var bookkeeping = regexp.MustCompile(`(?i)cache|statistic|analytic|telemetry|attempt|heartbeat|ratelimit|` +
+	`audit(s|ing|log|trail|entr|event|record|$|[^a-z])|(^|[^a-z]|user)(session|metric)|(?-i:Session|Metric|Audit[A-Z])|` +
+	`(^|[^a-z])(logs?|logging|stats?|history|traces?|tracking|(page)?views?|visits?|hits|tries|retries|locks?|rate|progress)($|[^a-z])`)
 
 // SharesSubject reports whether two writes go to the same table, key or route.
-func (k Kind) SharesSubject(other Kind) bool {
-	return k.Receiver == other.Receiver && k.subject() != "" && k.subject() == other.subject()
-}
-
-// Inserts reports whether a write makes a row or a document.
-func (k Kind) Inserts() bool { return strings.EqualFold(k.Verb(), "INSERT") }
-
-// Deletes reports whether a write drops rows, documents or keys.
-func (k Kind) Deletes() bool {
-	return strings.EqualFold(k.Verb(), "DELETE") || k.Verb() == "DEL" || k.Verb() == "findOneAndDelete"
+func (s Stored) SharesSubject(other Stored) bool {
+	return s.Receiver == other.Receiver && s.Command.SharesSubject(other.Command)
 }
 
 // IsWorker reports whether a service answers no call of the request, so that no caller learns what has become of its work.
@@ -75,36 +39,36 @@ func (r Request) IsWorker(service string) bool {
 }
 
 // PurposeOf returns the purpose of a write in this request.
-func (r Request) PurposeOf(write Kind) Purpose {
+func (r Request) PurposeOf(write Stored) Purpose {
 	purpose, _ := r.classify(write)
 	return purpose
 }
 
 // classify also says why a write is no effect.
-func (r Request) classify(write Kind) (_ Purpose, why string) {
-	verb := write.Verb()
+func (r Request) classify(write Stored) (_ Purpose, why string) {
+	action := write.Action
 	byWorker := r.IsWorker(write.Sender)
 
 	// A table is a queue if a worker deletes what the request has inserted, as with an outbox.
-	fills := func(s Stored) bool { return s.SharesSubject(write) && s.Inserts() }
-	drains := func(s Stored) bool { return s.SharesSubject(write) && s.Deletes() && r.IsWorker(s.Sender) }
+	fills := func(s Stored) bool { return s.SharesSubject(write) && s.Action == protocol.Inserts }
+	drains := func(s Stored) bool { return s.SharesSubject(write) && s.Action.Drops() && r.IsWorker(s.Sender) }
 	isQueueTable := slices.ContainsFunc(r.Stored, fills) && slices.ContainsFunc(r.Stored, drains)
 
 	goesOn := func(s Listed) bool { return s.Sender == write.Receiver && !s.Reply && !r.IsWorker(s.Receiver) }
 	usesOtherStore := func(s Listed) bool { return s.Sender == write.Sender && !s.Reply && s.Receiver != write.Receiver }
 
 	switch {
-	case !byWorker && slices.ContainsFunc(r.Steps, goesOn) && !slices.Contains(queueVerbs, verb):
+	case !byWorker && slices.ContainsFunc(r.Steps, goesOn) && action != protocol.Queues:
 		return Aside, "its receiver passes it on"
-	case verb == "SELECT":
+	case action == protocol.Fetches:
 		return Aside, "its function may only read"
-	case slices.Contains(removalVerbs, verb) || isQueueTable && write.Deletes():
+	case action == protocol.Takes || isQueueTable && action.Drops():
 		return Removes, "a queue"
-	case slices.Contains(queueVerbs, verb) || isQueueTable:
+	case action == protocol.Queues || isQueueTable:
 		return Queues, "a queue"
-	case bookkeeping.MatchString(write.Message):
+	case bookkeeping.MatchString(write.Verb) || bookkeeping.MatchString(write.Subject):
 		return Aside, "bookkeeping, by its name"
-	case IsCacheVerb(verb) && (write.Deletes() || strings.Contains(verb, "EXPIRE") || slices.ContainsFunc(r.Steps, usesOtherStore)):
+	case action.FitsCache() && (action != protocol.Sets || slices.ContainsFunc(r.Steps, usesOtherStore)):
 		return Aside, "a cache"
 	}
 	return Effect, ""
@@ -112,27 +76,26 @@ func (r Request) classify(write Kind) (_ Purpose, why string) {
 
 // Writes returns the usual writes of the request that have a purpose.
 func (r Request) Writes(purpose Purpose) []Stored {
-	return slices.DeleteFunc(slices.Clone(r.Stored), func(s Stored) bool { return s.Varies() || s.Sender == Load || r.PurposeOf(s.Kind) != purpose })
+	return slices.DeleteFunc(slices.Clone(r.Stored), func(s Stored) bool { return s.Varies() || s.Sender == Load || r.PurposeOf(s) != purpose })
 }
 
 // MayLease reports whether the request uses a queue from which the lab sees no removal. Such a queue may hand out a job again after hours.
 func (r Request) MayLease() bool {
 	removals := r.Writes(Removes)
-	keeps := func(k Kind) bool {
-		removes := func(s Stored) bool { return s.Receiver == k.Receiver }
-		return slices.Contains(queueVerbs, k.Verb()) && !slices.ContainsFunc(removals, removes)
+	keeps := func(store string, command protocol.Command) bool {
+		removes := func(s Stored) bool { return s.Receiver == store }
+		return command.Action == protocol.Queues && !slices.ContainsFunc(removals, removes)
 	}
 
-	return slices.ContainsFunc(r.Steps, func(s Listed) bool { return keeps(s.Kind) }) ||
-		slices.ContainsFunc(r.Stored, func(s Stored) bool { return keeps(s.Kind) })
+	return slices.ContainsFunc(r.Steps, func(s Listed) bool { return !s.Reply && keeps(s.Receiver, s.First()) }) ||
+		slices.ContainsFunc(r.Stored, func(s Stored) bool { return keeps(s.Receiver, s.Command) })
 }
 
 // Polls reports whether the idle project searches the table of a write in vain, as a sweeper does.
-func (c Catalog) Polls(write Kind) bool {
-	return slices.ContainsFunc(c.Idle, func(idle Kind) bool {
-		calls, isEmpty := strings.CutPrefix(idle.Message, "empty reply to ")
-		searches := func(call string) bool { return write.SharesSubject(Kind{Receiver: idle.Sender, Message: call}) }
-		return isEmpty && slices.ContainsFunc(strings.Split(calls, "; "), searches)
+func (c Catalog) Polls(write Stored) bool {
+	return slices.ContainsFunc(c.Idle, func(idle Listed) bool {
+		findsNothing := idle.Answer.Outcome == protocol.Nothing && idle.Sender == write.Receiver
+		return findsNothing && slices.ContainsFunc(idle.Commands, write.Command.SharesSubject)
 	})
 }
 
@@ -184,7 +147,7 @@ func (c Catalog) UncheckedText() string {
 
 	for _, r := range c.Requests {
 		for _, s := range r.Stored {
-			purpose, why := r.classify(s.Kind)
+			purpose, why := r.classify(s)
 			if purpose == Effect && s.Varies() {
 				why = "even without faults, some accepted requests lack or repeat it"
 			}

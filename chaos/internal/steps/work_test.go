@@ -3,7 +3,13 @@ package steps
 import (
 	"strings"
 	"testing"
+
+	"raftlab/chaos/internal/steps/protocol"
 )
+
+func storedOf(sender, message string, times int) Stored {
+	return Stored{Kind{sender, "db", message}, protocol.CommandOfName(message), times}
+}
 
 func TestEachWriteThatIsNotCheckedIsNamedWithItsReason(t *testing.T) {
 	for _, c := range []struct {
@@ -15,7 +21,7 @@ func TestEachWriteThatIsNotCheckedIsNamedWithItsReason(t *testing.T) {
 		{"INSERT INTO django_session", 1, "bookkeeping"}, {"INSERT INTO shop_auditlog", 1, "bookkeeping"},
 		{"LPUSH jobs", 1, "a queue"}, {"SELECT", 1, "its function"}, {"SADD shipped", 0, "even without faults"},
 	} {
-		write := Stored{Kind{"api", "db", c.message}, c.times}
+		write := storedOf("api", c.message, c.times)
 		got := Catalog{Requests: []Request{{Stored: []Stored{write}}}}.UncheckedText()
 		if (got == "") != (c.why == "") || got != "" && !strings.Contains(got, c.message+" ("+c.why) {
 			t.Errorf("%s: %q", c.message, got)

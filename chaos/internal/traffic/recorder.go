@@ -194,6 +194,7 @@ func (r *Recorder) noteSent(c *conn, d *direction, e event) {
 	}
 	if said.Name != "" && !said.Opaque {
 		m.Name = said.Name
+		m.Status = said.Answer.Head()
 	}
 
 	if n := len(d.flying); n > 0 && d.flying[n-1].message == d.latest {

@@ -34,8 +34,9 @@ type Message struct {
 	// Arrived is when its last byte reached the socket of the receiver, or zero if that never happened.
 	Arrived time.Duration `json:"arrived_ns,omitempty"`
 
-	Name  string `json:"name,omitempty"` // empty if only its size is known
-	Bytes int    `json:"bytes"`
+	Name   string `json:"name,omitempty"`   // empty if only its size is known
+	Status string `json:"status,omitempty"` // of a reply: see protocol.Answer.Head
+	Bytes  int    `json:"bytes"`
 	// Answers is the position of its request in the record, from 1. It is zero unless that was the only open request of the connection.
 	Answers int `json:"answers,omitempty"`
 	Body

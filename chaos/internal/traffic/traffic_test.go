@@ -60,7 +60,7 @@ func call(w *wire) {
 func TestACallHasItsNameItsFieldsAndItsArrival(t *testing.T) {
 	want := []Message{
 		{Sent: time.Second, Arrived: 2 * time.Second, Name: "POST /vote", Bytes: len(head + body), Body: Body{Fields: []Field{{"term", "7"}}}},
-		{Sent: 2 * time.Second, Name: "200 to POST /vote", Bytes: len(reply), Answers: 1, Body: Body{Fields: []Field{{"ok", "true"}}}},
+		{Sent: 2 * time.Second, Name: "200 to POST /vote", Status: "200", Bytes: len(reply), Answers: 1, Body: Body{Fields: []Field{{"ok", "true"}}}},
 	}
 	if got := recorded(t, call).Messages; !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v, want %+v", got, want)

@@ -10,6 +10,7 @@ import (
 
 	"raftlab/chaos/internal/application"
 	"raftlab/chaos/internal/steps"
+	"raftlab/chaos/internal/steps/protocol"
 )
 
 // This file adds the messages of the idle project to the baseline. A connection can be alive although its consumer is dead: after the loss
@@ -27,10 +28,12 @@ type exchange struct {
 // exchanged says when such a message has come.
 type exchanged struct {
 	sent                   rhythm
+	meaning                protocol.Meaning
 	reply, durable, opaque bool
 	errors                 string
 
 	// Only for a request with a name.
+	command protocol.Command
 	asked   rhythm    // it was sent, or it still waited for work
 	idleAt  time.Time // when it last waited for work, or found none
 	waits   bool      // it is a subscription or a blocking read
@@ -107,12 +110,14 @@ func (w *Watch) lookAtMessages(c *container) {
 		m := c.exchanged(exchange{server.state.Service, s.Name, s.Shape, s.FromClient})
 		if s.Whole {
 			m.sent.add(now)
+			m.meaning = s.Meaning
 			m.reply = s.Reply
 			m.opaque = s.Opaque
 			m.durable = m.durable || s.Durable
 			m.errors = cmp.Or(s.Errors, m.errors)
 		}
 		if s.Asked {
+			m.command = s.Command
 			m.asked.add(now)
 		}
 		if s.FoundNothing {
@@ -158,6 +163,7 @@ func (w *Watch) usualAsks(c *container, now time.Time) (asks []application.Ask) 
 
 		if m.asked.regular(now) && m.asked.first.Before(w.half(now)) && e.server != c.state.Service {
 			ask := application.Ask{Server: e.server, Message: e.message, Shape: e.shape, Every: m.asked.gap, Waits: m.waits}
+			ask.Command = m.command
 			ask.ForWork = m.idleAt.After(w.half(now))
 			asks = append(asks, ask)
 		}
@@ -186,12 +192,12 @@ func (w *Watch) background(now time.Time) (catalog steps.Catalog) {
 				kind.Sender, kind.Receiver = kind.Receiver, kind.Sender
 			}
 
-			if m.sent.last.After(w.half(now)) && !slices.Contains(catalog.Idle, kind) {
-				catalog.Idle = append(catalog.Idle, kind)
-			}
 			step := steps.Step{Kind: kind}
+			if m.sent.last.After(w.half(now)) && !catalog.IsIdle(kind) {
+				catalog.Idle = append(catalog.Idle, steps.Listed{Step: step, Meaning: m.meaning})
+			}
 			if _, listed := catalog.Find(step); m.sent.regular(now) && !listed {
-				periodic := steps.Listed{Step: step, Reply: m.reply, Durable: m.durable, Opaque: m.opaque, Every: m.sent.gap}
+				periodic := steps.Listed{Step: step, Meaning: m.meaning, Reply: m.reply, Durable: m.durable, Opaque: m.opaque, Every: m.sent.gap}
 				periodic.Errors = m.errors
 				catalog.Background = append(catalog.Background, periodic)
 			}
@@ -208,7 +214,7 @@ func (w *Watch) stepsOfStarts(catalog steps.Catalog, now time.Time) (all []steps
 			all = append(all, w.listener.StepsOfStart(c.state.Addresses, c.state.Started, w.half(now))...)
 		}
 	}
-	return slices.DeleteFunc(all, func(step steps.Listed) bool { return slices.Contains(catalog.Idle, step.Kind) && !step.InTransaction })
+	return slices.DeleteFunc(all, func(step steps.Listed) bool { return catalog.IsIdle(step.Kind) && !step.InTransaction })
 }
 
 // extendedAsks corrects the asks of a container by what it has done in this run without faults.

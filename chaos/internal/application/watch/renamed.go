@@ -7,6 +7,7 @@ import (
 	"unicode"
 
 	"raftlab/chaos/internal/application"
+	"raftlab/chaos/internal/steps/protocol"
 )
 
 // The name or the shape of an ask may change although the work goes on. A consumer subscribes to replies:kqzvwm in place of replies:xbkdpq,
@@ -27,7 +28,7 @@ func (c *container) spare(ask application.Ask, since time.Time, isOwn bool) (cou
 	for e, m := range c.messages {
 		isCurrent := !m.asked.last.Before(since) && !(ask.ForWork && ask.Shape == 0 && m.idleAt.IsZero())
 		switch {
-		case !isCurrent || !resembles(ask, e):
+		case !isCurrent || !resembles(ask, e, m.command):
 		case !c.isUsual(e) || m.excused:
 			count += max(1, m.standing)
 		case strings.Contains(e.message, "*"): // the decoder has recognised the new token, so two channels now have one name
@@ -41,7 +42,7 @@ func (c *container) spare(ask application.Ask, since time.Time, isOwn bool) (cou
 	for _, other := range c.usual.Asks {
 		request := c.request(other)
 		isLost := other.Waits && !request.excused && c.looked.Sub(request.asked.last) > silenceMax(other.Every)
-		isRival := !(isOwn && other == ask) && resembles(ask, exchange{other.Server, other.Message, other.Shape, true})
+		isRival := !(isOwn && other == ask) && resembles(ask, exchange{other.Server, other.Message, other.Shape, true}, other.Command)
 		if isLost && isRival {
 			count--
 		}
@@ -63,7 +64,7 @@ func (c *container) latestLike(ask application.Ask, counts func(*exchanged) bool
 	latest := c.request(ask).asked
 	for e, m := range c.messages {
 		isLater := m.asked.last.After(latest.last) || (m.asked.last.Equal(latest.last) && m.asked.gap > latest.gap)
-		if isLater && counts(m) && resembles(ask, e) && !c.isUsual(e) {
+		if isLater && counts(m) && resembles(ask, e, m.command) && !c.isUsual(e) {
 			latest = m.asked
 		}
 	}
@@ -71,7 +72,7 @@ func (c *container) latestLike(ask application.Ask, counts func(*exchanged) bool
 }
 
 // resembles reports whether a request may be an ask with another token or another shape.
-func resembles(ask application.Ask, e exchange) bool {
+func resembles(ask application.Ask, e exchange, is protocol.Command) bool {
 	switch {
 	case e.server != ask.Server || (e.shape == 0) != (ask.Shape == 0):
 		return false
@@ -80,16 +81,15 @@ func resembles(ask application.Ask, e exchange) bool {
 	}
 
 	// Only a verb with a key, a channel or a route has tokens. SELECT FROM orders has none.
-	was := strings.Fields(ask.Message)
-	is := strings.Fields(e.message)
-	if len(was) != 2 || len(is) != 2 || was[0] != is[0] {
+	was := ask.Command
+	if was.Verb != is.Verb || was.Subject == "" || is.Subject == "" || was.OnTable {
 		return false
 	}
 
 	// Other separators than these two are also in the alphabets of base64.
-	mayBeOnlyTokens := !strings.ContainsAny(was[1]+is[1], ":.")
-	isShared := func(word string) bool { return slices.Contains(wordsOfKey(is[1]), word) }
-	return mayBeOnlyTokens || slices.ContainsFunc(wordsOfKey(was[1]), isShared)
+	mayBeOnlyTokens := !strings.ContainsAny(was.Subject+is.Subject, ":.")
+	isShared := func(word string) bool { return slices.Contains(wordsOfKey(is.Subject), word) }
+	return mayBeOnlyTokens || slices.ContainsFunc(wordsOfKey(was.Subject), isShared)
 }
 
 func wordsOfKey(key string) []string {

@@ -100,7 +100,7 @@ func doubleCharge() *StepStory {
 	s.ship("api-1")
 
 	strike := steps.NewStrike(steps.Step{Kind: steps.Kind{Sender: "api", Receiver: "db", Message: "COMMIT"}, Nth: 2}, steps.Late)
-	return &StepStory{Strike: strike, Condition: strike.Condition(), Lines: s.lines, Usual: usual.lines}
+	return &StepStory{Strike: strike, Condition: steps.Trial{Strike: strike, Lines: s.lines}.Condition(), Lines: s.lines, Usual: usual.lines}
 }
 
 // shopHunt has tried the cheap faults at all steps, and has found the double charge.

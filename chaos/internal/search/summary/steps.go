@@ -16,7 +16,7 @@ import (
 // StepStory has the messages of a request that got a fault, and those of the same request without it.
 type StepStory struct {
 	Strike    steps.Strike `json:"strike"`
-	Condition string       `json:"condition"` // see steps.Strike.Condition
+	Condition string       `json:"condition"` // see steps.Trial.Condition
 	Lines     []steps.Line `json:"lines"`
 	Usual     []steps.Line `json:"without_fault,omitempty"` // empty for a step in the background
 }

@@ -2,9 +2,9 @@ package swarm
 
 import (
 	"slices"
-	"strings"
 
 	"raftlab/chaos/internal/steps"
+	"raftlab/chaos/internal/steps/protocol"
 )
 
 // This file divides the faults at steps into classes that an application cannot tell apart: they leave the same data, and give the same
@@ -81,7 +81,7 @@ func place(request, beside []steps.Listed) (all []placed) {
 
 func answers(reply, call steps.Listed) bool {
 	isOpposite := reply.Sender == call.Receiver && reply.Receiver == call.Sender
-	return reply.Reply && !call.Reply && isOpposite && strings.HasSuffix(reply.Message, " to "+call.Message)
+	return reply.Reply && !call.Reply && isOpposite && reply.Answer.To == call.Message
 }
 
 func roleOf(step steps.Listed, request, beside []steps.Listed) role {
@@ -97,33 +97,18 @@ func roleOf(step steps.Listed, request, beside []steps.Listed) role {
 		return idle
 	case !step.Durable && !step.Opaque: // under TLS, each step may be a write
 		return read
-	case steps.IsCacheVerb(verbOf(step)) && slices.ContainsFunc(beside, storesElsewhere):
+	case step.First().Action.FitsCache() && slices.ContainsFunc(beside, storesElsewhere):
 		return cache
 	}
 	return write
 }
 
-func isEmpty(reply steps.Listed) bool { return strings.HasPrefix(reply.Message, "empty ") }
+func isEmpty(reply steps.Listed) bool { return reply.Answer.Outcome == protocol.Nothing }
 
 // isFull reports whether a step is a reply that is neither empty nor an error.
-func isFull(step steps.Listed) bool { return strings.HasPrefix(step.Message, "reply ") }
+func isFull(step steps.Listed) bool { return step.Answer.Outcome == protocol.Done }
 
 func ofLoad(s steps.Listed) bool { return s.Sender == steps.Load || s.Receiver == steps.Load }
-
-// commandsOf returns those of a call, or of the call that a reply answers. A client may send several at once.
-func commandsOf(step steps.Listed) []string {
-	call := step.Message
-	if step.Reply {
-		_, call, _ = strings.Cut(call, " to ")
-	}
-	return strings.Split(call, "; ")
-}
-
-// verbOf returns the first word of these commands.
-func verbOf(step steps.Listed) string {
-	verb, _, _ := strings.Cut(commandsOf(step)[0], " ")
-	return verb
-}
 
 // class is equal for the faults that stand for each other.
 type class struct {
@@ -162,7 +147,7 @@ func (l *List) classOf(strike steps.Strike, p placed) (_ class, isOwn bool) {
 
 	case cache:
 		ofVerb := ofLink
-		ofVerb.Message = verbOf(p.Listed)
+		ofVerb.Message = p.First().Verb
 		return ofVerb, isReset || !p.Reply && (isLate || strike.Fault == steps.KillSender) // with its reply, because it may take a lock
 
 	case read:
@@ -179,7 +164,7 @@ func (l *List) classOf(strike steps.Strike, p placed) (_ class, isOwn bool) {
 
 	case idle: // a poll may have a connection and a timeout of its own
 		if isEmpty(p.Listed) {
-			ofLink.Message = verbOf(p.Listed)
+			ofLink.Message = p.First().Verb
 		}
 
 	case write:
@@ -226,7 +211,7 @@ func classOfMute(strike steps.Strike, p placed) (_ class, isOwn bool) {
 		c.role = idle
 	}
 	if p.polls {
-		c.Message = verbOf(p.Listed)
+		c.Message = p.First().Verb
 	}
 	return c, !p.ends || p.Opaque
 }

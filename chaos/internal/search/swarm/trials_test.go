@@ -10,6 +10,7 @@ import (
 	"raftlab/chaos/internal/application"
 	"raftlab/chaos/internal/search/ledger"
 	"raftlab/chaos/internal/steps"
+	"raftlab/chaos/internal/steps/protocol"
 	"raftlab/internal/sets"
 )
 
@@ -27,6 +28,9 @@ func listWithSteps(t *testing.T, subject Subject, further ...steps.Listed) *List
 	request := &known.Baseline.Steps.Requests[0]
 	request.Steps[2].Errors = "57014"
 	request.Steps = append(request.Steps, further...)
+	for i, step := range request.Steps {
+		request.Steps[i].Meaning = protocol.MeaningOfName(step.Message, step.Reply)
+	}
 	subject.Application = &known
 	subject.Possible = func(fault.Fault) error { return nil }
 

@@ -2,9 +2,9 @@ package swarm
 
 import (
 	"slices"
-	"strings"
 
 	"raftlab/chaos/internal/steps"
+	"raftlab/chaos/internal/steps/protocol"
 )
 
 // This file chooses the replies that a hunt cuts off. A client may take the first rows for all, or put the broken connection into its pool.
@@ -15,13 +15,10 @@ const cutsInRow = 5
 // classOfTruncation gives a link one for each request, at a read that returns data of a table or a key.
 func classOfTruncation(p placed, ofLink class) (_ class, isOwn bool) {
 	ofLink.Request = p.Request
-	return ofLink, p.role == read && isFull(p.Listed) && slices.ContainsFunc(commandsOf(p.Listed), fetches)
+	return ofLink, p.role == read && isFull(p.Listed) && slices.ContainsFunc(p.Commands, fetches)
 }
 
-func fetches(command string) bool {
-	verb, _, hasSubject := strings.Cut(command, " ")
-	return hasSubject && (verb == "SELECT" || verb == "SMEMBERS" || strings.Contains(verb, "GET") || strings.Contains(verb, "RANGE"))
-}
+func fetches(c protocol.Command) bool { return c.Action == protocol.Fetches && c.Subject != "" }
 
 func truncationAt(step steps.Step) steps.Strike {
 	strike := steps.NewStrike(step, steps.Truncate)

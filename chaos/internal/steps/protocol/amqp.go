@@ -55,6 +55,10 @@ func amqpProtocol() *protocol {
 	}
 }
 
+// AMQP has no lease: a broker hands out a delivery again as soon as its channel closes ("Automatic Requeueing" in RabbitMQ's guide to
+// acknowledgements). So a delivery is the removal if the consumer sends no acknowledgements, and a part of it otherwise.
+var amqpActions = actionsOf(map[Action]string{Queues: "basic.publish", Takes: "basic.deliver basic.get basic.ack"})
+
 type amqp struct {
 	*Conn
 	opened      bool
@@ -194,20 +198,20 @@ func (a *amqp) method(channel *amqpChannel, fromClient bool, arguments fields, i
 func shortString(f *fields) string { return string(f.bytes(int(f.byte()))) }
 
 func (a *amqp) request(channel *amqpChannel, method string, arguments fields, id int64) {
-	cmd := command{name: method, polls: method == "basic.get"}
+	cmd := amqpActions.named(command{polls: method == "basic.get"}, method)
 	cmd.writes = slices.Contains([]string{"basic.get", "basic.publish", "queue.purge", "queue.delete", "tx.commit"}, method)
 
 	// These begin with a reserved number, and a queue or an exchange.
 	hasTarget := strings.HasPrefix(method, "queue.") || strings.HasPrefix(method, "exchange.") || cmd.polls || method == "basic.consume"
 	if hasTarget {
 		arguments.bytes(2)
-		cmd.name = nameOf(method, a.generalise(shortString(&arguments)))
+		cmd = amqpActions.named(cmd, method, a.generalise(shortString(&arguments)))
 	}
 
 	switch method {
 	case "basic.publish":
 		arguments.bytes(2)
-		cmd.name = nameOf(method, a.destination(arguments))
+		cmd = amqpActions.named(cmd, method, a.destination(arguments))
 		channel.outgoing = a.say(cmd, id)
 		if channel.confirms {
 			channel.published++
@@ -279,7 +283,7 @@ func (a *amqp) notice(channel *amqpChannel, method string, arguments fields, id 
 			queue = a.destination(arguments)
 		}
 
-		channel.incoming = a.push(command{name: nameOf(method, strings.TrimSpace(queue)), writes: true}, id)
+		channel.incoming = a.push(amqpActions.named(command{writes: true}, method, strings.TrimSpace(queue)), id)
 		a.unacked = appendRecent(a.unacked, amqpTagged{channel, tag, channel.incoming})
 		return
 	case "basic.ack", "basic.nack":
@@ -290,7 +294,7 @@ func (a *amqp) notice(channel *amqpChannel, method string, arguments fields, id 
 
 		settled := settle(&a.unconfirmed, channel, method, arguments)
 		if len(settled) == 0 {
-			settled = []*call{{command: command{name: "basic.publish"}, durable: true}}
+			settled = []*call{{command: amqpActions.named(command{}, "basic.publish"), durable: true}}
 		}
 		for _, publication := range settled {
 			a.sayReply(publication, o.replyTo(publication.name), o)
@@ -325,7 +329,7 @@ func (a *amqp) reply(channel *amqpChannel, method int, arguments fields, id int6
 	case method == getOK:
 		channel.incoming = &call{command: request.command, id: id, durable: true}
 		a.unacked = appendRecent(a.unacked, amqpTagged{channel, arguments.bigEndian(8), channel.incoming})
-	case strings.HasPrefix(request.name, "basic.consume"):
+	case request.verb() == "basic.consume":
 		// The server has chosen the tag if the client has sent none.
 		if _, unnamed := a.subscriptions[channel.consumer("")]; unnamed {
 			delete(a.subscriptions, channel.consumer(""))

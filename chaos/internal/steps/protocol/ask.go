@@ -12,11 +12,14 @@ type Ask struct {
 	// Shape tells requests with one name apart, such as a poll and a count of the same table. It is a hash of their plain words, so numbers,
 	// times and ids do not change it. Zero means that the lab knows only the name.
 	Shape uint32
+	Command
 }
+
+func (cmd command) asAsk() Ask { return Ask{cmd.name, cmd.shape, cmd.meaning()} }
 
 // withAsk adds a command to a list, unless it only accompanies others.
 func withAsk(asks []Ask, cmd command) []Ask {
-	ask := Ask{cmd.name, cmd.shape}
+	ask := cmd.asAsk()
 	if cmd.name == "" || cmd.rank < ordinary || slices.Contains(asks, ask) {
 		return asks
 	}

@@ -5,7 +5,8 @@ import "cmp"
 // A command is what a request means, whatever its values are.
 type command struct {
 	name  string
-	shape uint32 // see Ask
+	says  Command // see meaning
+	shape uint32  // see Ask
 	rank  rank
 
 	control   control
@@ -49,14 +50,14 @@ const (
 	failed
 )
 
-func (o outcome) replyTo(name string) string {
+func (o outcome) replyTo(name string) Answer {
 	switch o {
 	case empty:
-		return "empty reply to " + name
+		return Answer{To: name, Outcome: Nothing}
 	case failed:
-		return "error reply to " + name
+		return Answer{To: name, Outcome: Failed}
 	}
-	return "reply to " + name
+	return Answer{To: name, Outcome: Done}
 }
 
 // A batch is the calls that a client sends in one go. They share a name, and their replies share one too, which comes with the last of
@@ -66,8 +67,9 @@ type batch struct {
 	unfinished bool // the decoder knows that more belongs to it
 	unanswered int
 
-	request call // the sum of its calls
-	reply   struct {
+	request  call      // the sum of its calls
+	commands []Command // those that its name stands for
+	reply    struct {
 		outcome outcome
 		id      int64
 		durable bool
@@ -86,6 +88,7 @@ func (p *piece) message(containedID int64) Message {
 	m := p.Message
 	m.ID = cmp.Or(p.batchID, containedID, m.ID)
 	m.Name = p.names.join()
+	m.Meaning = p.names.meaning()
 	m.Setup = p.names.highest() == setup
 	m.Empty = p.outcome == empty && !m.Setup
 	m.Opaque = m.Opaque && !m.Setup
@@ -117,7 +120,7 @@ func (c *Conn) say(cmd command, id int64) *call {
 }
 
 func (c *Conn) sayCall(call *call) *call {
-	c.piece.names.add(call.name, call.weight())
+	c.piece.names.add(call.name, call.weight(), Answer{}, call.meaning())
 	c.piece.Asks = withAsk(c.piece.Asks, call.command)
 	c.continueRequest(call)
 	return call
@@ -141,11 +144,11 @@ func (c *Conn) continueReply(call *call) {
 	c.piece.Reply = true
 }
 
-// sayReply names the reply to a call that `say` has returned.
-func (c *Conn) sayReply(call *call, name string, o outcome) {
+// sayReply names the reply to a call that `say` has returned. Without an answer, the piece only continues that reply.
+func (c *Conn) sayReply(call *call, answer Answer, o outcome) {
 	c.continueReply(call)
 	c.noteOutcome(call, o)
-	c.piece.names.add(name, call.weight())
+	c.piece.names.add(answer.name(), call.weight(), answer, call.meaning())
 	c.piece.outcome = max(c.piece.outcome, o)
 	c.piece.Durable = c.piece.Durable || call.hasDurableReply(o)
 }
@@ -167,7 +170,7 @@ func (c *Conn) send(cmd command, id int64) *call {
 	c.enterTransaction(call)
 	c.continueRequest(call)
 
-	c.batch.names.add(cmd.name, cmd.weight())
+	c.batch.names.add(cmd.name, cmd.weight(), Answer{}, cmd.meaning())
 	sum := &c.batch.request
 	sum.id = cmp.Or(sum.id, id)
 	sum.transaction = cmp.Or(call.transaction, sum.transaction)
@@ -199,8 +202,9 @@ func (c *Conn) endRequests() {
 	c.batch = nil
 	b.request.name = b.names.join()
 	b.request.rank = b.names.highest()
+	b.commands = b.names.meaning().Commands
 	b.names = names{}
-	c.piece.names.add(b.request.name, b.request.rank)
+	c.piece.names.add(b.request.name, b.request.rank, Answer{}, b.commands...)
 	c.piece.batchID = b.request.id
 	c.continueRequest(&b.request)
 }
@@ -235,7 +239,8 @@ func (c *Conn) answer(o outcome) {
 	if b.unanswered == 0 && b != c.batch {
 		c.piece.batchID = cmp.Or(c.piece.batchID, b.reply.id)
 		c.piece.ID = cmp.Or(b.request.requestID(), c.piece.ID)
-		c.piece.names.add(b.reply.outcome.replyTo(b.request.name), b.request.rank)
+		answer := b.reply.outcome.replyTo(b.request.name)
+		c.piece.names.add(answer.name(), b.request.rank, answer, b.commands...)
 		c.piece.outcome = max(c.piece.outcome, b.reply.outcome)
 		c.touch(&b.request)
 	}

@@ -162,7 +162,7 @@ func (f *fastcgi) fromServer(r *reader) bool {
 	kind, number, content, ok := f.nextRecord(r)
 	if !ok {
 		if f.answering != nil {
-			f.sayReply(f.answering.call, "", neutral)
+			f.sayReply(f.answering.call, Answer{}, neutral)
 		}
 		return false
 	}
@@ -184,7 +184,7 @@ func (f *fastcgi) fromServer(r *reader) bool {
 		f.responseHead(request, content)
 	default:
 		request.start = appendUpTo(request.start, content, bodyStartMax)
-		f.sayReply(request.call, "", neutral)
+		f.sayReply(request.call, Answer{}, neutral)
 	}
 
 	if kind == fastcgiEnd {
@@ -211,7 +211,7 @@ func (f *fastcgi) responseHead(request *fastcgiRequest, content []byte) {
 	request.start = appendUpTo(nil, request.head[end[1]:], bodyStartMax)
 	request.head = nil
 
-	f.sayReply(request.call, strconv.Itoa(request.status)+" to "+request.call.name, neutral)
+	f.sayReply(request.call, Answer{To: request.call.name, Status: request.status}, neutral)
 	f.store(request.call, outcomeOfStatus(strconv.Itoa(request.status)))
 	f.piece.batchID = cmp.Or(f.piece.batchID, f.server.claimID())
 	f.answering = request
@@ -249,8 +249,8 @@ func (f *fastcgi) end(request *fastcgiRequest) {
 		return
 	}
 
-	isOK := request.status/100 == 2 && !strings.HasPrefix(call.name, http.MethodHead)
-	f.sayReply(call, "", neutral)
+	isOK := request.status/100 == 2 && call.verb() != http.MethodHead
+	f.sayReply(call, Answer{}, neutral)
 	f.endBody(call, isOK, request.start)
 }
 

@@ -50,7 +50,10 @@ const (
 	inTrailer
 )
 
-var safeMethods = set("GET HEAD OPTIONS TRACE CONNECT")
+var (
+	safeMethods = set("GET HEAD OPTIONS TRACE CONNECT")
+	httpActions = actions{http.MethodDelete: Deletes}
+)
 
 func (c *Conn) httpCommand(method, target string) command {
 	if !isVerb(method) {
@@ -64,7 +67,7 @@ func (c *Conn) httpCommand(method, target string) command {
 
 	_, query, _ := strings.Cut(target, "?")
 	words := strings.FieldsFunc(query, func(r rune) bool { return r == '&' || r == '=' })
-	return command{name: nameOf(method, route), shape: shapeOf(append(words, method)), writes: !safeMethods[method]}
+	return httpActions.named(command{shape: shapeOf(append(words, method)), writes: !safeMethods[method]}, method, route)
 }
 
 // bodyStartMax is enough to tell an empty body.
@@ -128,7 +131,7 @@ func (h *http1) fromServer(r *reader) bool {
 			return false
 		}
 
-		h.sayReply(m.call, "", neutral)
+		h.sayReply(m.call, Answer{}, neutral)
 		more, ended := h.body(m, r)
 		if ended {
 			h.endBody(m.call, m.isOK, m.start)
@@ -146,7 +149,7 @@ func (h *http1) fromServer(r *reader) bool {
 		call = h.unanswered[0]
 	}
 
-	method, _, _ := strings.Cut(call.name, " ")
+	method := call.verb()
 	response, err := http.ReadResponse(head, &http.Request{Method: method})
 	if err != nil {
 		h.giveUp()
@@ -160,7 +163,7 @@ func (h *http1) fromServer(r *reader) bool {
 	}
 
 	h.unanswered = h.unanswered[min(len(h.unanswered), 1):]
-	h.sayReply(call, strconv.Itoa(status)+" to "+call.name, neutral)
+	h.sayReply(call, Answer{To: call.name, Status: status}, neutral)
 	h.store(call, outcomeOfStatus(strconv.Itoa(status)))
 	m.isOK = status/100 == 2 && method != http.MethodHead
 

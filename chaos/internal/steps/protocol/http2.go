@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"regexp"
+	"strconv"
 	"strings"
 
 	h2 "golang.org/x/net/http2"
@@ -217,23 +218,24 @@ func (h *http2) response(s *stream, headers map[string]string) {
 
 	switch {
 	case s.answered:
-		h.sayReply(s.call, "", neutral)
+		h.sayReply(s.call, Answer{}, neutral)
 	case s.isGRPC && code == "0":
 		h.answerStream(s, empty.replyTo(s.call.name), empty)
 	case s.isGRPC && hasCode:
 		h.answerStream(s, failed.replyTo(s.call.name), failed)
 	case finalStatus.MatchString(status) && (!s.isGRPC || status != "200"):
-		s.isOK = status[0] == '2' && !strings.HasPrefix(s.call.name, "HEAD ")
-		h.answerStream(s, status+" to "+s.call.name, neutral)
+		s.isOK = status[0] == '2' && s.call.verb() != "HEAD"
+		number, _ := strconv.Atoi(status) // it has three digits
+		h.answerStream(s, Answer{To: s.call.name, Status: number}, neutral)
 		h.store(s.call, outcomeOfStatus(status))
 	default:
 		h.continueReply(s.call)
 	}
 }
 
-func (h *http2) answerStream(s *stream, name string, o outcome) {
+func (h *http2) answerStream(s *stream, answer Answer, o outcome) {
 	s.answered = true
-	h.sayReply(s.call, name, o)
+	h.sayReply(s.call, answer, o)
 	if o != neutral { // a status of HTTP has no outcome yet
 		h.store(s.call, o)
 	}
@@ -276,18 +278,18 @@ func (h *http2) data(r *reader, fromClient bool, header h2.FrameHeader, raw fram
 	switch {
 	case fromClient:
 		if s.isGRPC && s.requests.read(r, body, size) && s.requests.count > 1 {
-			h.say(command{name: nameOf("message to", s.call.name), writes: s.call.writes}, r.id)
+			h.say(httpActions.named(command{writes: s.call.writes}, "message", "to", s.call.name), r.id)
 		}
 		s.call.id = cmp.Or(r.id, s.call.id)
 		h.continueRequest(s.call)
 		return
 	case !s.isGRPC:
 		s.bodyStart = append(s.bodyStart, body.bytes(bodyStartMax-len(s.bodyStart))...)
-		h.sayReply(s.call, "", neutral)
+		h.sayReply(s.call, Answer{}, neutral)
 	case !s.responses.read(r, body, size):
 		h.continueReply(s.call)
 	case s.answered:
-		h.push(command{name: nameOf("message of", s.call.name), writes: s.call.writes}, r.id)
+		h.push(httpActions.named(command{writes: s.call.writes}, "message", "of", s.call.name), r.id)
 	case size <= grpcPrefixSize:
 		h.answerStream(s, full.replyTo(s.call.name), empty)
 	default:

@@ -42,6 +42,24 @@ var (
 	prompt     = regexp.MustCompile(`(?i)^334\b|(password|username|login)\W*[:?]\s*$`)
 )
 
+// lineActions has the verbs of memcached and beanstalkd, and those that home-made queues have in common.
+var lineActions = actionsOf(map[Action]string{
+	Sets:    "set add replace cas",
+	Expires: "touch",
+	Evicts:  "delete",
+	Queues:  "put push enqueue next reserve reserve-with-timeout claim lease",
+	Takes:   "pop dequeue remove ack",
+})
+
+// lineAction also knows the inline commands of Redis, and the verbs that a protocol of lines may borrow from SQL or NATS.
+func lineAction(verb string) Action {
+	ofSQL := sqlActions[strings.ToUpper(verb)]
+	if !ofSQL.ChangesRows() { // a word such as notify means something else there
+		ofSQL = sqlActions[verb]
+	}
+	return cmp.Or(lineActions[verb], redisActions[verb], natsActions[verb], ofSQL)
+}
+
 const alwaysAnswered byte = 1
 
 type lines struct {
@@ -122,7 +140,8 @@ func (l *lines) request(words []string, id int64) {
 		shown = append(shown, "*")
 	}
 
-	cmd.name = nameOf(shown...)
+	cmd = lineActions.named(cmd, shown[0], shown[1:]...)
+	cmd.says.Action = lineAction(shown[0])
 	cmd.shape = shapeOf(words)
 	if loginVerbs[verb] {
 		cmd = login

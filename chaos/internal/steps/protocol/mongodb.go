@@ -24,6 +24,14 @@ func mongoProtocol() *protocol {
 	}
 }
 
+// mongoActions has the spellings that the server accepts. A tailing cursor removes nothing.
+var mongoActions = actionsOf(map[Action]string{
+	Inserts: "insert",
+	Updates: "update findAndModify findandmodify",
+	Deletes: "delete findOneAndDelete",
+	Queues:  "tailing",
+})
+
 type mongo struct {
 	*Conn
 	requests []*mongoRequest // one for each of Conn.pending
@@ -126,7 +134,7 @@ func (m *mongo) commandOf(request *mongoRequest, message *mongoMessage) command 
 		written = "findOneAndDelete" // as drivers call it; the name must tell that a job is gone
 	}
 	onCollection := func() command {
-		return command{name: nameOf(written, m.collection(request.verb, message)), shape: mongoShape(message)}
+		return mongoActions.onTable(command{shape: mongoShape(message)}, written, m.collection(request.verb, message))
 	}
 
 	switch verb := request.verb; {
@@ -144,7 +152,7 @@ func (m *mongo) commandOf(request *mongoRequest, message *mongoMessage) command 
 
 	case verb == "getmore" && request.tails:
 		// Its own name keeps the pages of a long result from hiding a dead consumer.
-		return command{name: nameOf("tailing getMore", m.collection(verb, message)), writes: true, polls: true, blocks: true}
+		return mongoActions.onTable(command{writes: true, polls: true, blocks: true}, "tailing", "getMore", m.collection(verb, message))
 	case mongoChanges[verb] || mongoSchemas[verb] || hasStage(message, "$out") || hasStage(message, "$merge"):
 		cmd := onCollection()
 		cmd.writes = true

@@ -44,11 +44,13 @@ func (cmd command) weight() rank {
 type names struct{ parts []part }
 
 type part struct {
-	name string
-	rank rank
+	name     string
+	rank     rank
+	answer   Answer
+	commands []Command
 }
 
-func (n *names) add(name string, r rank) {
+func (n *names) add(name string, r rank, answer Answer, commands ...Command) {
 	peers := 0
 	for _, p := range n.parts {
 		if p.name == name {
@@ -61,7 +63,7 @@ func (n *names) add(name string, r rank) {
 
 	// One part more than a name can show leaves its mark as an ellipsis.
 	if name != "" && peers <= partsMax {
-		n.parts = append(n.parts, part{name, r})
+		n.parts = append(n.parts, part{name, r, answer, commands})
 	}
 }
 
@@ -73,23 +75,37 @@ func (n *names) highest() rank {
 	return highest
 }
 
-func (n *names) join() string {
+// shown returns the parts that do not only accompany others.
+func (n *names) shown() []part {
 	lowest := min(n.highest(), ordinary)
-	parts := slices.DeleteFunc(slices.Clone(n.parts), func(p part) bool { return p.rank < lowest })
+	return slices.DeleteFunc(slices.Clone(n.parts), func(p part) bool { return p.rank < lowest })
+}
+
+// meaning has the answer of the last reply.
+func (n *names) meaning() (m Meaning) {
+	for _, p := range n.shown() {
+		m.Commands = append(m.Commands, p.commands...)
+		m.Answer = cmp.Or(p.answer, m.Answer)
+	}
+	return m
+}
+
+func (n *names) join() string {
+	parts := n.shown()
 	if len(parts) == 0 {
 		return ""
 	}
 
 	byRank := slices.Clone(parts)
 	slices.SortStableFunc(byRank, func(a, b part) int { return cmp.Compare(b.rank, a.rank) })
-	if lowest <= setup {
+	if n.highest() <= setup {
 		return byRank[0].name
 	}
 
 	for count := min(len(parts), partsMax); ; count-- {
 		var words []string
 		for _, p := range parts {
-			if slices.Contains(byRank[:count], p) {
+			if slices.ContainsFunc(byRank[:count], func(high part) bool { return high.name == p.name }) {
 				words = append(words, p.name)
 			} else {
 				words = append(words, "…")

@@ -29,6 +29,8 @@ func natsProtocol() *protocol {
 	return p
 }
 
+var natsActions = actions{"PUB": Queues}
+
 type nats struct {
 	*Conn
 	loggedIn           bool
@@ -130,7 +132,7 @@ func (n *nats) payload(words []string) *natsPayload {
 func (n *nats) publication(subject string) command {
 	isPull := strings.HasPrefix(subject, natsPull)
 	isQuestion := strings.HasPrefix(subject, "$JS.API.") && (strings.Contains(subject, ".INFO") || strings.HasSuffix(subject, ".NAMES"))
-	return command{name: nameOf("PUB", n.generalise(subject)), writes: !isQuestion, polls: isPull}
+	return natsActions.named(command{writes: !isQuestion, polls: isPull}, "PUB", n.generalise(subject))
 }
 
 func (n *nats) published(p *natsPayload, payload []byte, id int64) {
@@ -175,7 +177,7 @@ func (n *nats) subscribe(subject, sid string, id int64) {
 		return
 	}
 
-	call := n.say(command{name: nameOf("SUB", n.generalise(subject))}, id)
+	call := n.say(natsActions.named(command{}, "SUB", n.generalise(subject)), id)
 	put(n.subscriptions, "SUB "+sid, call.name)
 }
 
@@ -259,7 +261,7 @@ func (n *nats) received(words []string, payload []byte, id int64) {
 		n.piece.ID = cmp.Or(id, n.piece.ID)
 		n.sayReply(request.call, o.replyTo(request.name), o)
 	} else {
-		n.push(command{name: nameOf("MSG", n.generalise(subject)), writes: true}, id)
+		n.push(natsActions.named(command{writes: true}, "MSG", n.generalise(subject)), id)
 	}
 
 	if at >= 0 {

@@ -37,14 +37,16 @@ func (c *Conn) sayOpaque(fromClient bool, size int) {
 		return
 	}
 
+	var answer Answer
 	if fromClient {
 		c.turns.request = name
 	} else if last.request != "" {
 		name = "reply of " + name + " to " + last.request
+		answer.To = last.request
 		c.turns.request = ""
 		c.piece.Reply = true
 	}
-	c.piece.names.add(name, ordinary)
+	c.piece.names.add(name, ordinary, answer, Command{Verb: "opaque"})
 }
 
 // The types of the records of TLS (RFC 8446, section 5.1).

@@ -209,7 +209,9 @@ func (p *postgres) execute(cmd command, id int64) {
 	p.expect(cmd, id, endsWithTag)
 	p.noteIsolation(cmd)
 
-	switch verb, channel, _ := strings.Cut(cmd.name, " "); {
+	verb := cmd.verb()
+	channel := cmd.says.Subject
+	switch {
 	case verb == "LISTEN":
 		put(p.subscriptions, channel, cmd.name)
 	case verb == "UNLISTEN":
@@ -256,7 +258,7 @@ func (p *postgres) fromServer(r *reader) bool {
 		p.copyIn()
 	case 'A':
 		body.bytes(4) // the process that sent it
-		p.push(command{name: nameOf("notification", p.generalise(body.zeroTerminated())), writes: true}, r.claimID())
+		p.push(sqlActions.named(command{writes: true}, "notification", p.generalise(body.zeroTerminated())), r.claimID())
 	case 'W': // replication, which has no requests
 		p.switchTo(nil)
 	}

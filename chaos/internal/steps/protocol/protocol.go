@@ -8,7 +8,8 @@
 // else is opaque, and is named by its size. Decoding is synchronous and deterministic, its memory is bounded, and no input ends it.
 //
 // A reader cuts each direction into the units of the protocol. A decoder, one in each file, turns these into calls and their outcomes.
-// calls.go pairs them, transaction.go follows what they store, and name.go keeps the values out of their names.
+// calls.go pairs them, transaction.go follows what they store, name.go keeps the values out of their names, and meaning.go
+// passes on their verbs, subjects and outcomes.
 package protocol
 
 import (
@@ -67,6 +68,7 @@ type Message struct {
 	// "empty reply to BRPOP jobs", "POST /orders/ID/pay" or "201 to POST /orders". It has commands, tables, keys and routes, but no values.
 	// It is empty if the piece only continues a message that has its name already, or is too short to have one.
 	Name string
+	Meaning
 	// Reply means that it answers a request. A message that a server sends by itself, such as basic.deliver, is none.
 	Reply bool
 	// Empty means that the reply says that there is nothing: no rows, nil, 204, an empty list or line.
@@ -121,7 +123,8 @@ func restIf(follows bool) Rest {
 // Write is a statement or a call that can change data, or take a job.
 type Write struct {
 	Name string // as Message.Name of the statement alone
-	ID   int64  // as Message.ID
+	Command
+	ID int64 // as Message.ID
 
 	// Adds means that it adds something each time that it takes effect, as an INSERT or an INCR does. An upsert does not, and neither does
 	// a push into a queue, which may rightly get a job twice.

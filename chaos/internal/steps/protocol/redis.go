@@ -45,6 +45,18 @@ var (
 		PUNSUBSCRIBE SUNSUBSCRIBE`)
 )
 
+// A script may do anything, and most queues for Redis are made of scripts.
+var redisActions = actionsOf(map[Action]string{
+	Fetches: `GET MGET GETRANGE GETBIT HGET HMGET HGETALL JSON.GET LRANGE SMEMBERS ZRANGE ZRANGEBYSCORE ZRANGEBYLEX ZREVRANGE
+		ZREVRANGEBYSCORE XRANGE XREVRANGE`,
+	Sets:    "SET SETEX PSETEX MSET",
+	Expires: "EXPIRE PEXPIRE EXPIREAT PEXPIREAT",
+	Evicts:  "DEL UNLINK",
+	Queues: `LPUSH RPUSH LPUSHX RPUSHX ZADD XADD PUBLISH SPUBLISH RPOPLPUSH BRPOPLPUSH LMOVE BLMOVE SMOVE XREADGROUP XCLAIM XAUTOCLAIM
+		EVAL EVALSHA FCALL`,
+	Takes: "LPOP RPOP LMPOP BLPOP BRPOP BLMPOP SPOP ZPOPMIN ZPOPMAX ZMPOP BZPOPMIN BZPOPMAX BZMPOP LREM ZREM XACK XDEL",
+})
+
 // The kinds of calls.
 const (
 	zeroIsEmpty byte = iota + 1
@@ -191,7 +203,6 @@ func (d *redis) command(words []string, id int64) {
 
 	isStreamRead := verb == "XREAD" || verb == "XREADGROUP"
 	cmd := command{
-		name:   nameOf(verb),
 		writes: !redisReads[verb] && !redisKeylessReads[verb],
 		adds:   redisAdds[verb],
 		polls:  redisTakes[verb] || redisBlocks[verb],
@@ -208,8 +219,10 @@ func (d *redis) command(words []string, id int64) {
 	case verb == "DISCARD":
 		cmd = command{name: verb, control: rollback}
 	case redisReads[verb] || redisWrites[verb] || cmd.polls || cmd.adds:
-		cmd.name = nameOf(verb, d.smallest(redisKeys(verb, arguments)))
+		cmd = redisActions.named(cmd, verb, d.smallest(redisKeys(verb, arguments)))
 		cmd.shape = redisShape(cmd, words)
+	default:
+		cmd = redisActions.named(cmd, verb)
 	}
 
 	call := d.ask(cmd, id)
@@ -226,7 +239,7 @@ func redisShape(cmd command, words []string) uint32 {
 	switch {
 	case cmd.blocks: // it need not come again while it waits, and Waiting has only names
 		return 0
-	case strings.HasPrefix(cmd.name, "EVAL") && len(words) > 1: // the script, or its hash
+	case strings.HasPrefix(cmd.verb(), "EVAL") && len(words) > 1: // the script, or its hash
 		return crc32.ChecksumIEEE([]byte(words[1]))
 	}
 	return shapeOf(words)
@@ -325,7 +338,7 @@ func (d *redis) pushed(v respValue) bool {
 
 	switch kind := v.words[0]; {
 	case kind == "message" || kind == "smessage" || kind == "pmessage":
-		d.push(command{name: nameOf("message", d.generalise(v.words[1])), writes: true}, d.server.claimID())
+		d.push(redisActions.named(command{writes: true}, "message", d.generalise(v.words[1])), d.server.claimID())
 	case strings.HasSuffix(kind, "subscribe"):
 		d.subscribed = v.words[2] != "0"
 		call.replies--

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"net/http"
 	"strconv"
-	"strings"
 )
 
 // The files refuse*.go make the errors with which a server refuses a request. They have only errors that pass by themselves, and each only
@@ -48,11 +47,6 @@ func (c *Conn) errorsOf(request []byte) string {
 		return ""
 	}
 	return d.errorsFor(request)
-}
-
-func (cmd command) verb() string {
-	verb, _, _ := strings.Cut(cmd.name, " ")
-	return verb
 }
 
 func (h *http1) errorsFor([]byte) string {

@@ -3,7 +3,6 @@ package protocol
 import (
 	"encoding/binary"
 	"strconv"
-	"strings"
 )
 
 // mysqlErrors has the SQLSTATE and the text of each code, from "Server Error Message Reference". A timeout undoes only its statement, and a
@@ -26,7 +25,7 @@ func (m *mysql) errorsFor(request []byte) string {
 	switch {
 	case changingVerbs[statement.verb()]:
 		return "1205 1213"
-	case statement.control == commit && statement.durable, strings.HasPrefix(statement.name, "SELECT FROM"):
+	case statement.control == commit && statement.durable, statement.verb() == "SELECT" && statement.says.Subject != "":
 		return "1205"
 	}
 	return ""

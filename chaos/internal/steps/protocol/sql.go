@@ -201,7 +201,7 @@ func (c *Conn) meaning(tokens []token) command {
 		cmd.adds = cmd.adds && !inWith // the server counts the rows of the outer statement only
 		return cmd
 	case verb == "COPY":
-		return command{name: nameOf(verb, c.table(tokens[1:])), writes: follows(tokens, "FROM", "STDIN"), polls: true}
+		return sqlActions.onTable(command{writes: follows(tokens, "FROM", "STDIN"), polls: true}, verb, c.table(tokens[1:]))
 
 	case verb == "BEGIN" || verb == "START" && follows(tokens, "START", "TRANSACTION"):
 		return command{name: "BEGIN", control: begin}
@@ -219,7 +219,7 @@ func (c *Conn) meaning(tokens []token) command {
 		if len(tokens) > 1 {
 			channel = c.generalise(tokens[1].text)
 		}
-		return command{name: nameOf(verb, channel), writes: verb == "NOTIFY"}
+		return sqlActions.named(command{writes: verb == "NOTIFY"}, verb, channel)
 	case writingVerbs[verb] || otherVerbs[verb]:
 		return command{name: nameOf(verb), writes: writingVerbs[verb]}
 	}
@@ -248,6 +248,14 @@ func mainStatement(tokens []token) (main []token, inWith bool) {
 	return change, true
 }
 
+var sqlActions = actionsOf(map[Action]string{
+	Fetches: "SELECT",
+	Inserts: "INSERT",
+	Updates: "UPDATE REPLACE MERGE",
+	Deletes: "DELETE",
+	Queues:  "NOTIFY",
+})
+
 func (c *Conn) selection(tokens []token) command {
 	depth := tokens[0].depth
 	for i := 1; i+1 < len(tokens); i++ {
@@ -257,21 +265,21 @@ func (c *Conn) selection(tokens []token) command {
 		if tokens[i+1].keyword == "(" {
 			depth++
 		} else if table := c.table(tokens[i+1:]); table != "" {
-			return selecting(nameOf("SELECT FROM", table), callsRoutine(tokens[i+1:]))
+			return selecting(callsRoutine(tokens[i+1:]), "FROM", table)
 		}
 	}
 
 	for i := range tokens {
 		isAlias := i > 0 && (tokens[i-1].keyword == "AS" || tokens[i-1].keyword == ":") // or a type
 		if !isAlias && callsRoutine(tokens[i:]) {
-			return selecting("SELECT", true)
+			return selecting(true)
 		}
 	}
-	return selecting("SELECT", false)
+	return selecting(false)
 }
 
-func selecting(name string, mayWrite bool) command {
-	return command{name: name, writes: mayWrite, polls: mayWrite, selects: true}
+func selecting(mayWrite bool, source ...string) command {
+	return sqlActions.onTable(command{writes: mayWrite, polls: mayWrite, selects: true}, "SELECT", source...)
 }
 
 func (c *Conn) change(tokens []token) command {
@@ -280,14 +288,14 @@ func (c *Conn) change(tokens []token) command {
 		follows(tokens, "INSERT", "IGNORE")
 	cmd := command{writes: true, polls: true, adds: verb == "INSERT" && !upsert || verb == "UPDATE" && onlyCounts(tokens)}
 
+	table := c.table(tokens[1:])
 	switch verb {
 	case "DELETE":
-		verb += " FROM"
+		return sqlActions.onTable(cmd, verb, "FROM", table)
 	case "INSERT", "REPLACE", "MERGE":
-		verb += " INTO"
+		return sqlActions.onTable(cmd, verb, "INTO", table)
 	}
-	cmd.name = nameOf(verb, c.table(tokens[1:]))
-	return cmd
+	return sqlActions.onTable(cmd, verb, table)
 }
 
 var threeDigits = regexp.MustCompile(`\d.*\d.*\d`)

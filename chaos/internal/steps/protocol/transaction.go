@@ -93,7 +93,7 @@ func (c *Conn) store(call *call, o outcome) {
 
 func (call *call) write(o outcome) Write {
 	inVain := o == empty && (call.polls || call.adds) // for other commands, an empty reply may be the usual one
-	return Write{Name: call.name, ID: call.requestID(), Adds: call.adds && !inVain, InVain: inVain, Borrowed: call.id == 0}
+	return Write{Name: call.name, Command: call.meaning(), ID: call.requestID(), Adds: call.adds && !inVain, InVain: inVain, Borrowed: call.id == 0}
 }
 
 // A ledger has the writes that the server has executed and not yet committed.

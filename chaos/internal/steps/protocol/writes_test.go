@@ -34,6 +34,9 @@ func TestAWriteCountsWhenItsServerHasDealtWithIt(t *testing.T) {
 		{post, "<HTTP/1.1 204 No Content\r\n\r\n", []protocol.Write{{Name: "POST /mail/ID", ID: id}}},
 		{post, "<HTTP/1.1 429 Too Many Requests\r\n\r\n", nil},
 	} {
+		for i, write := range c.want {
+			c.want[i].Command = protocol.CommandOfName(write.Name)
+		}
 		if _, got := storedBy(c.request, c.reply); !slices.Equal(got, c.want) {
 			t.Errorf("%q and %q store %+v", c.request, c.reply, got)
 		}

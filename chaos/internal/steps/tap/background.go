@@ -16,11 +16,13 @@ type Sent struct {
 	FromClient bool
 
 	Whole                  bool // it was a message by itself, and not only one request of several in a write
+	Meaning                protocol.Meaning
 	Reply, Durable, Opaque bool
 	Errors                 string // see protocol.Message
 
 	// A single request is reported twice: with its shape, and with zero for all of its name. See protocol.Ask.
 	Asked        bool
+	Command      protocol.Command
 	Shape        uint32
 	FoundNothing bool // it has got an empty reply
 }
@@ -51,6 +53,7 @@ func (l *Listener) noteSent(c *conn, fromClient bool, m protocol.Message) {
 		key := sentKey{server: c.server, name: m.Name, fromClient: fromClient}
 		s := sent[key]
 		s.Whole = true
+		s.Meaning = m.Meaning
 		s.Reply = m.Reply
 		s.Durable = m.Durable
 		s.Opaque = m.Opaque
@@ -63,6 +66,7 @@ func (l *Listener) noteSent(c *conn, fromClient bool, m protocol.Message) {
 			key := sentKey{server: c.server, name: ask.Name, shape: shape, fromClient: true}
 			s := sent[key]
 			s.Asked = true
+			s.Command = ask.Command
 			s.FoundNothing = s.FoundNothing || !fromClient
 			sent[key] = s
 		}

@@ -2,11 +2,12 @@ package tap
 
 import (
 	"maps"
-	"regexp"
+	"net/http"
 	"slices"
 	"time"
 
 	"raftlab/chaos/internal/steps"
+	"raftlab/chaos/internal/steps/protocol"
 	"raftlab/internal/sets"
 )
 
@@ -101,7 +102,7 @@ func usualsOf(catalog steps.Catalog) map[string]*usual {
 
 func usualOf(request steps.Request, catalog steps.Catalog) *usual {
 	u := &usual{Request: request, effects: request.Writes(steps.Effect), removals: request.Writes(steps.Removes), mayLease: request.MayLease()}
-	u.polled = sets.Filter(u.effects, func(s steps.Stored) bool { return catalog.Polls(s.Kind) })
+	u.polled = sets.Filter(u.effects, func(s steps.Stored) bool { return catalog.Polls(s) })
 	u.loadWrites = len(sets.Filter(request.Steps, func(s steps.Listed) bool { return s.Receiver == steps.Load && s.Reply && s.Durable }))
 	return u
 }
@@ -175,7 +176,7 @@ func (c comparison) isAccepted() bool {
 		return c.succeeded && !slices.ContainsFunc(sentBy(steps.Load, c.Stored), isUnconfirmed)
 	}
 
-	isUsual := func(s steps.Listed) bool { return s.Receiver == steps.Load && s.Message == c.answers[len(c.answers)-1] }
+	isUsual := func(s steps.Listed) bool { return s.Receiver == steps.Load && s.Answer == c.answers[len(c.answers)-1] }
 	return c.succeeded && slices.ContainsFunc(c.Steps, isUsual)
 }
 
@@ -197,7 +198,7 @@ func (c comparison) dropOf(worker string) steps.Kind {
 	}
 
 	// A relay commits the removal from its outbox at about the time at which the consumer takes the job.
-	takes := sets.Filter(own, func(removal steps.Stored) bool { return !removal.Deletes() })
+	takes := sets.Filter(own, func(removal steps.Stored) bool { return !removal.Action.Drops() })
 	if len(takes) > 0 {
 		own = takes
 	}
@@ -209,8 +210,8 @@ func (c comparison) dropOf(worker string) steps.Kind {
 func (c comparison) mayBeWithdrawn(worker string) bool {
 	hasWritten := map[string]bool{}
 	for _, s := range c.Stored {
-		mayCancel := s.Deletes() || hasWritten[worker] && hasWritten[s.Sender]
-		if mayCancel && c.has(s) && !c.IsWorker(s.Sender) && c.PurposeOf(s.Kind) == steps.Effect {
+		mayCancel := s.Action.Drops() || hasWritten[worker] && hasWritten[s.Sender]
+		if mayCancel && c.has(s) && !c.IsWorker(s.Sender) && c.PurposeOf(s) == steps.Effect {
 			return true
 		}
 		hasWritten[s.Sender] = true
@@ -222,7 +223,7 @@ func (c comparison) mayBeWithdrawn(worker string) bool {
 func (c comparison) hasClosed(effect steps.Stored) bool {
 	following := sentBy(effect.Sender, c.Stored[slices.Index(c.Stored, effect)+1:])
 	return slices.ContainsFunc(following, func(s steps.Stored) bool {
-		return c.writes[s.Kind].possible() >= max(s.Times, 1) && c.PurposeOf(s.Kind) != steps.Removes
+		return c.writes[s.Kind].possible() >= max(s.Times, 1) && c.PurposeOf(s) != steps.Removes
 	})
 }
 
@@ -231,25 +232,27 @@ func (c comparison) hasClosed(effect steps.Stored) bool {
 func (c comparison) hasClaimed(effect steps.Stored) bool {
 	preceding := sentBy(effect.Sender, c.Stored[:slices.Index(c.Stored, effect)])
 	return slices.ContainsFunc(preceding, func(claim steps.Stored) bool {
-		releases := func(s steps.Stored) bool { return s.Deletes() && s.SharesSubject(claim.Kind) }
-		sets := claim.Verb() == "SET" || claim.Verb() == "SETNX"
+		releases := func(s steps.Stored) bool { return s.Action.Drops() && s.SharesSubject(claim) }
+		sets := claim.Verb == "SET" || claim.Verb == "SETNX"
 		return sets && c.has(claim) && !slices.ContainsFunc(c.Stored, releases)
 	})
 }
 
-// promise matches the statuses of HTTP that leave no room for an error in the body. GraphQL, for one, reports errors with 200.
-var promise = regexp.MustCompile(`^20[124] `)
+// promises reports whether a status of HTTP leaves no room for an error in the body. GraphQL, for one, reports errors with 200.
+func promises(a protocol.Answer) bool {
+	return a.Status == http.StatusCreated || a.Status == http.StatusAccepted || a.Status == http.StatusNoContent
+}
 
 // hasStoredNothing reports whether a service has accepted a write of the load, although no store has a trace of the row that it stands for.
 func (c comparison) hasStoredNothing(effect steps.Stored) bool {
-	isTrace := func(kind steps.Kind, _ tally) bool { return c.PurposeOf(kind) != steps.Aside }
-	isPromised := slices.ContainsFunc(c.answers, promise.MatchString)
-	return isPromised && effect.Inserts() && !c.IsWorker(effect.Sender) && !anyEntry(c.writes, isTrace)
+	isTrace := func(_ steps.Kind, count tally) bool { return c.PurposeOf(count.write) != steps.Aside }
+	isPromised := slices.ContainsFunc(c.answers, promises)
+	return isPromised && effect.Action == protocol.Inserts && !c.IsWorker(effect.Sender) && !anyEntry(c.writes, isTrace)
 }
 
 func (c comparison) isDoubled(effect steps.Stored) bool {
-	undoes := func(kind steps.Kind, count tally) bool {
-		return kind.Deletes() && kind.SharesSubject(effect.Kind) && count.possible() > 0
+	undoes := func(_ steps.Kind, count tally) bool {
+		return count.write.Action.Drops() && count.write.SharesSubject(effect) && count.possible() > 0
 	}
 	return c.writes[effect.Kind].adding > effect.Times && c.surplus(effect) > 0 && !anyEntry(c.writes, undoes)
 }
@@ -274,8 +277,8 @@ func (c comparison) mayMiscount(effect steps.Stored) bool {
 	hides := func(link steps.Kind, at time.Time) bool {
 		return link.Receiver == effect.Receiver && !at.Before(c.began)
 	}
-	isBatch := func(kind steps.Kind, p period) bool {
-		return kind.SharesSubject(effect.Kind) && !p.last.Before(c.began)
+	isBatch := func(_ steps.Kind, p period) bool {
+		return p.write.SharesSubject(effect) && !p.last.Before(c.began)
 	}
 	return c.mixed[effect.Receiver] || anyEntry(c.listener.hidden, hides) || anyEntry(c.listener.withoutID, isBatch)
 }
@@ -284,12 +287,12 @@ func (c comparison) mayMiscount(effect steps.Stored) bool {
 // for its next try, or a dead letter.
 func (c comparison) mayHaveRepaired(d Difference) bool {
 	hides := func(link steps.Kind, at time.Time) bool { return link.Sender == d.Write.Sender && !at.Before(c.began) }
-	isNew := func(kind steps.Kind, p period) bool {
-		return p.first.After(c.began) && c.PurposeOf(kind) != steps.Aside
+	isNew := func(_ steps.Kind, p period) bool {
+		return p.first.After(c.began) && c.PurposeOf(p.write) != steps.Aside
 	}
 
 	explains := func(s steps.Stored) bool {
-		purpose := c.PurposeOf(s.Kind)
+		purpose := c.PurposeOf(s)
 		queuesAgain := purpose == steps.Queues && !d.Doubled
 		mayBeTheWork := purpose == steps.Effect && s.Varies() && (s.Sender == d.Write.Sender || c.IsWorker(s.Sender))
 		return c.writes[s.Kind].possible() > s.Times && (queuesAgain || mayBeTheWork)

@@ -150,7 +150,7 @@ func TestADifferenceIsSureOnlyIfNoCorrectApplicationExplainsIt(t *testing.T) {
 		"caches and bookkeeping are done anew": {order + aside, order + aside + aside, ""},
 	} {
 		inWorld(t, playing(c.usual), func(t *testing.T, w *world) {
-			w.Catalog.Idle = append(w.Catalog.Idle, steps.Kind{Sender: "db", Receiver: "worker", Message: "empty reply to SELECT FROM swept"})
+			w.Catalog.Idle = append(w.Catalog.Idle, idle("db", "worker", "empty reply to SELECT FROM swept"))
 			playing(c.struck)(t, w)
 			w.execute(t.Context(), "", time.Minute)
 

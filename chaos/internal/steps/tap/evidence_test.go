@@ -22,8 +22,8 @@ func (c *wire) exchange(ctx context.Context, requests ...string) {
 }
 
 func smallIsIdle(w *world) {
-	w.Catalog.Idle = append(w.Catalog.Idle, steps.Kind{Sender: "api", Receiver: "store", Message: "about 32 bytes"},
-		steps.Kind{Sender: "store", Receiver: "api", Message: "reply of about 32 bytes to about 32 bytes"})
+	w.Catalog.Idle = append(w.Catalog.Idle, idle("api", "store", "about 32 bytes"),
+		idle("store", "api", "reply of about 32 bytes to about 32 bytes"))
 }
 
 func smallSteps(w *world) int {

@@ -137,7 +137,7 @@ func (p *Project) listenAfterRequests(ctx context.Context) (late map[steps.Kind]
 		case !keepsComing:
 			late[message.Kind] = window + latest
 		case message.Nth == 1:
-			p.Catalog.Idle = append(p.Catalog.Idle, message.Kind)
+			p.Catalog.Idle = append(p.Catalog.Idle, steps.Listed{Step: steps.Step{Kind: message.Kind}, Meaning: message.Meaning})
 		}
 	}
 	return late, slices.ContainsFunc(t.lines, func(line steps.Line) bool { return line.ID != 0 })
@@ -173,7 +173,7 @@ func (p *Project) list(ctx context.Context, name string, limit time.Duration) st
 	}
 
 	request.Steps = slices.DeleteFunc(slices.Clone(messages), func(m steps.Listed) bool {
-		isGuess := m.Opaque && slices.Contains(p.Catalog.Idle, m.Kind)
+		isGuess := m.Opaque && p.Catalog.IsIdle(m.Kind)
 		return times[m.Step] < 2 || (isGuess && times[m.Step] < len(succeeded))
 	})
 	request.Varying = len(messages) - len(request.Steps)

@@ -61,8 +61,8 @@ func (p *Project) locked(do func()) {
 // follow makes a new trace that of the Listener, until the call of `end`.
 func (p *Project) follow(strike *steps.Strike) (t *trace, end func()) {
 	idle := map[steps.Kind]bool{}
-	for _, kind := range p.Catalog.Idle {
-		idle[kind] = true
+	for _, message := range p.Catalog.Idle {
+		idle[message.Kind] = true
 	}
 
 	t = newTrace(idle, strike)

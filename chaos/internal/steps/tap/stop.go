@@ -3,7 +3,6 @@ package tap
 import (
 	"cmp"
 	"context"
-	"regexp"
 	"slices"
 	"time"
 
@@ -179,11 +178,8 @@ func (s *Stopper) caller(trace *trace) (caller place, waited time.Duration) {
 	return caller, waited
 }
 
-// serverError matches the names of the replies with which a server gives up: see protocol.Message.
-var serverError = regexp.MustCompile(`^(5\d\d|error reply) to `)
-
 // answers reports whether the next message of the replica to its caller is no error. Later calls of the request may fail for other reasons.
 func (s *Stopper) answers(caller place, lines []steps.Line) bool {
 	next := slices.IndexFunc(lines, func(l steps.Line) bool { return l.Sender == s.replica && l.Receiver == caller.container })
-	return next >= 0 && !serverError.MatchString(lines[next].Message)
+	return next >= 0 && !lines[next].Answer.IsServerError()
 }

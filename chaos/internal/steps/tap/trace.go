@@ -179,7 +179,9 @@ func (t *trace) count(p passing) (nth int) {
 }
 
 func listed(step steps.Step, m protocol.Message) steps.Listed {
-	return steps.Listed{Step: step, Reply: m.Reply, Durable: m.Durable, Opaque: m.Opaque, InTransaction: m.Transaction != 0, Errors: m.Errors}
+	return steps.Listed{
+		Step: step, Meaning: m.Meaning, Reply: m.Reply, Durable: m.Durable, Opaque: m.Opaque, InTransaction: m.Transaction != 0, Errors: m.Errors,
+	}
 }
 
 func (t *trace) awaits(kind steps.Kind, nth int) bool {
@@ -230,6 +232,7 @@ func (t *trace) noteEnd(c *conn, byClient bool) {
 func (t *trace) lineOf(p passing) steps.Line {
 	line := steps.Line{At: time.Since(t.began), Sender: p.sender.container, Receiver: p.receiver.container, Message: p.Name}
 	line.Reply = p.Reply
+	line.Answer = p.Answer
 	line.Setup = p.Setup
 	line.ID = p.ID
 	return line

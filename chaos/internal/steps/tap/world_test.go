@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/steps"
+	"raftlab/chaos/internal/steps/protocol"
 	"raftlab/internal/containers"
 	"raftlab/internal/sleep"
 )
@@ -53,7 +54,7 @@ func inWorld(t *testing.T, change, test func(*testing.T, *world)) {
 		w := &world{lastID: 1e8, charges: map[int64]int{}}
 		w.charge = w.incr
 		w.Project = &Project{Listener: NewListener(), Application: w, Patience: 10 * time.Second}
-		w.Catalog.Idle = []steps.Kind{{Sender: "api", Receiver: "store", Message: "PING"}, {Sender: "store", Receiver: "api", Message: "reply to PING"}}
+		w.Catalog.Idle = []steps.Listed{idle("api", "store", "PING"), idle("store", "api", "reply to PING")}
 		w.Listener.Tapped(w, nil)
 		w.Listener.ExpectIDs(1e8, 1e8+1e6)
 		for _, name := range []string{"api", "store", "worker", "db"} {
@@ -76,6 +77,11 @@ func inWorld(t *testing.T, change, test func(*testing.T, *world)) {
 		w.List(ctx, []string{""}, time.Minute)
 		test(t, w)
 	})
+}
+
+func idle(sender, receiver, message string) steps.Listed {
+	kind := steps.Kind{Sender: sender, Receiver: receiver, Message: message}
+	return steps.Listed{Step: steps.Step{Kind: kind}, Meaning: protocol.MeaningOfName(message, true)}
 }
 
 // wire is a connection.

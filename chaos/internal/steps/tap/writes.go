@@ -7,7 +7,6 @@ import (
 
 	"raftlab/chaos/internal/steps"
 	"raftlab/chaos/internal/steps/protocol"
-	"raftlab/internal/sets"
 )
 
 // This file keeps the trail of each request: the writes that carry its id, also those of workers.
@@ -17,8 +16,8 @@ type trail struct {
 	request       string // see steps.Request.Name
 	began, latest time.Time
 	executions    int
-	succeeded     bool     // at least one of them
-	answers       []string // the names of the replies to the writes of the load itself
+	succeeded     bool              // at least one of them
+	answers       []protocol.Answer // the replies to the writes of the load itself
 
 	writes map[steps.Kind]tally
 	order  []steps.Kind    // by the latest effect of each
@@ -27,6 +26,7 @@ type trail struct {
 
 // tally counts one kind of write.
 type tally struct {
+	write   steps.Stored // without Times
 	stored  int
 	adding  int // those of them that have added something
 	own     int // those of these that had the id themselves
@@ -42,8 +42,11 @@ func (t tally) possible() int {
 	return t.stored + t.inVain
 }
 
-// period is when something has happened first and last.
-type period struct{ first, last time.Time }
+// period is when a write has come first and last.
+type period struct {
+	write       steps.Stored // without Times
+	first, last time.Time
+}
 
 // trailsMax limits the memory of a long run. Ids rise, so the oldest trail goes.
 const trailsMax = 20000
@@ -71,8 +74,9 @@ func (l *Listener) EndRequest(id int64, succeeded bool) {
 	}
 }
 
-func (l *Listener) kindOf(c *conn, w protocol.Write) steps.Kind {
-	return steps.Kind{Sender: l.placeOf(c.client).service, Receiver: l.placeOf(c.server).service, Message: w.Name}
+func (l *Listener) writeOf(c *conn, w protocol.Write) steps.Stored {
+	kind := steps.Kind{Sender: l.placeOf(c.client).service, Receiver: l.placeOf(c.server).service, Message: w.Name}
+	return steps.Stored{Kind: kind, Command: w.Command}
 }
 
 // noteWrites adds a message to the trails.
@@ -81,7 +85,7 @@ func (l *Listener) noteWrites(c *conn, fromClient bool, m protocol.Message) {
 		l.noteHidden(c)
 	}
 	for _, w := range m.Stored {
-		l.noteStored(l.kindOf(c, w), w)
+		l.noteStored(l.writeOf(c, w), w)
 	}
 
 	mayWrite := fromClient || m.Durable || len(m.Stored) > 0 // unlike the rows for a page that lists all orders
@@ -93,9 +97,9 @@ func (l *Listener) noteWrites(c *conn, fromClient bool, m protocol.Message) {
 
 	answersLoad := m.Reply && m.Name != "" && l.placeOf(c.client).service == steps.Load
 	if t := l.trails[m.ID]; t != nil && answersLoad && m.Durable {
-		t.answers = append(t.answers, m.Name)
+		t.answers = append(t.answers, m.Answer)
 	}
-	if answersLoad && serverError.MatchString(m.Name) && m.Name[0] == '5' { // the error reply of a store may be a constraint
+	if answersLoad && m.Answer.Status/100 == 5 { // the error reply of a store may be a constraint
 		l.serverErred = time.Now()
 	}
 }
@@ -113,10 +117,11 @@ func (l *Listener) noteHidden(c *conn) {
 	l.hidden[link] = time.Now()
 }
 
-func (l *Listener) noteStored(kind steps.Kind, w protocol.Write) {
+func (l *Listener) noteStored(write steps.Stored, w protocol.Write) {
+	kind := write.Kind
 	now := time.Now()
 	if seen, isKnown := l.withoutID[kind]; w.ID == 0 && !w.InVain && (isKnown || len(l.withoutID) < kindsMax) {
-		l.withoutID[kind] = period{cmp.Or(seen.first, now), now}
+		l.withoutID[kind] = period{write, cmp.Or(seen.first, now), now}
 	}
 
 	t := l.trails[w.ID]
@@ -126,6 +131,7 @@ func (l *Listener) noteStored(kind steps.Kind, w protocol.Write) {
 	t.latest = now
 
 	count := t.writes[kind]
+	count.write = write
 	if w.InVain {
 		count.inVain++
 	} else {
@@ -149,9 +155,11 @@ func (l *Listener) noteInDoubt(c *conn) {
 
 	for _, w := range unanswered {
 		if t := l.trails[w.ID]; t != nil {
-			count := t.writes[l.kindOf(c, w)]
+			write := l.writeOf(c, w)
+			count := t.writes[write.Kind]
+			count.write = write
 			count.inDoubt = true
-			t.writes[l.kindOf(c, w)] = count
+			t.writes[write.Kind] = count
 		}
 	}
 }
@@ -164,19 +172,20 @@ func (l *Listener) storedBy(ids []int64) (all []steps.Stored) {
 		return nil
 	}
 
-	var kinds []steps.Kind
 	for _, id := range ids {
-		isNew := func(kind steps.Kind) bool { return !slices.Contains(kinds, kind) }
-		kinds = append(kinds, sets.Filter(l.trails[id].order, isNew)...)
+		for _, kind := range l.trails[id].order {
+			if !slices.ContainsFunc(all, func(s steps.Stored) bool { return s.Kind == kind }) {
+				all = append(all, l.trails[id].writes[kind].write)
+			}
+		}
 	}
 
-	for _, kind := range kinds {
-		times := l.trails[ids[0]].writes[kind].stored
-		differs := func(id int64) bool { return l.trails[id].writes[kind].stored != times }
-		if slices.ContainsFunc(ids, differs) {
-			times = 0
+	for i, write := range all {
+		times := l.trails[ids[0]].writes[write.Kind].stored
+		differs := func(id int64) bool { return l.trails[id].writes[write.Kind].stored != times }
+		if !slices.ContainsFunc(ids, differs) {
+			all[i].Times = times
 		}
-		all = append(all, steps.Stored{Kind: kind, Times: times})
 	}
 	return all
 }
