@@ -155,7 +155,7 @@ func (j *judge) checkRecovery(a *application.Record, name, looked string) Check 
 		} else if t.OfWork() {
 			c.Reason += fmt.Sprintf("; this was still so %v after the heal (--converge-within)", r.Took.Round(time.Second)) + t.Scope.Remark()
 		} else if t.Symptom != application.Behind { // a trend has no deadline
-			c.Reason += lateness(t, a.Bound)
+			c.Reason += lateness(t.Lateness, a.Bound)
 		}
 		if origin, follows := a.Origin(t); follows {
 			c.Reason += "; this follows from the failure of " + origin.Service
@@ -181,8 +181,8 @@ func (j *judge) checkRecovery(a *application.Record, name, looked string) Check 
 	return c
 }
 
-// lateness ends the reason of a trouble that has missed its time limit.
-func lateness(t application.Trouble, bound time.Duration) string {
+// lateness ends the reason of a check that has missed its time limit.
+func lateness(t application.Lateness, bound time.Duration) string {
 	switch {
 	case t.BackAfter > 0:
 		return fmt.Sprintf("; back after %.0f s; the limit is %.0f s (--converge-within)", t.BackAfter.Seconds(), bound.Seconds())
@@ -251,11 +251,16 @@ func (j *judge) checkRule(i application.Invariant) Check {
 	case i.Faultless:
 		c.Reason += "; it was violated without any fault, so check the application and this command"
 		return c
+	case i.BackAfter+i.BrokenAfter > 0 && !i.Changing:
+		c.Reason += lateness(i.Lateness, j.Application.Bound)
 	case i.Growing:
 		c.Reason += fmt.Sprintf("; this backlog only grew, for %v or more without faults and load (--converge-within)", j.Application.Bound)
 	case i.Changing:
 		c.Class = Recovery
 		c.Reason += "; the output still changed when the lab gave up, so the application may only be slow"
+		if i.BackAfter > 0 {
+			c.Reason += lateness(i.Lateness, j.Application.Bound)
+		}
 	case i.Eventually:
 		c.Reason += fmt.Sprintf("; this stayed so for %v without faults and load (--converge-within)", j.Application.Bound)
 	default:

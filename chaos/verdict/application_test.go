@@ -115,14 +115,12 @@ func TestOnlyABurstWithAClearTrendShowsThatTheApplicationCatchesUp(t *testing.T)
 }
 
 func TestASlowRecoveryIsToldFromNone(t *testing.T) {
-	for want, late := range map[string]application.Trouble{
+	for want, late := range map[string]application.Lateness{
 		"api works again too late: after fault #1 (crash db), api fails; back after 56 s; the limit is 30 s":         {BackAfter: 56 * time.Second},
 		"api does not work again: after fault #1 (crash db), api fails; still broken after 180 s; the limit is 30 s": {BrokenAfter: 3 * time.Minute},
 	} {
 		r := recovered()
-		sick := application.Trouble{Service: "api", Container: "api", Symptom: application.Unhealthy, Detail: "fails"}
-		sick.BackAfter = late.BackAfter
-		sick.BrokenAfter = late.BrokenAfter
+		sick := application.Trouble{Service: "api", Container: "api", Symptom: application.Unhealthy, Detail: "fails", Lateness: late}
 		r.Application.Recoveries[0].Troubles = []application.Trouble{sick}
 
 		if got := Judge(t.Context(), r); got.Verdict != Fail || !strings.HasPrefix(got.Reason, want) {

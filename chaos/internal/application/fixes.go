@@ -30,7 +30,7 @@ type fixRule struct {
 
 // fixRules is the table. The first row that fits counts, so the more telling ones come first.
 var fixRules = []fixRule{
-	{recoversLate, 0, Fix{"slow-recovery", "Cap the backoff or the lockout that delays the recovery, or raise converge-within."}},
+	{recoversLate, 0, Fix{"slow-recovery", "Shorten the backoff, lockout or redelivery that delays the recovery, or raise converge-within."}},
 	{dropsAtStop, 0, Fix{"graceful-shutdown", "At SIGTERM, stop accepting requests, and finish the open ones before the exit."}},
 	{staysBehind | unavailable, overload, Fix{"load-shedding", "Refuse work early when the queue is full, and limit retries."}},
 
@@ -79,8 +79,7 @@ const (
 )
 
 // FixFor returns the fix that fits a failed check. It is zero if none does, or if no fault is to blame.
-func (r *Record) FixFor(check string, faults []fault.Record) Fix {
-	blamed := r.Blamed(faults)[check]
+func (r *Record) FixFor(check string, blamed []fault.Record) Fix {
 	if len(blamed) == 0 {
 		return Fix{}
 	}
@@ -118,6 +117,8 @@ func (r *Record) cluesOfCheck(check string) clue {
 	switch {
 	case i < 0:
 		return 0
+	case r.Invariants[i].BackAfter > 0:
+		return recoversLate
 	case r.Invariants[i].Eventually:
 		return undoneWork
 	}

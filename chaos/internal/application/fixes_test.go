@@ -57,7 +57,7 @@ func TestAFailurePointsToTheFixThatFitsItsCheckAndItsFault(t *testing.T) {
 		{Trouble{Symptom: Stalls}, at(fault.Crash, "db"), "health-check"},
 		{Trouble{Symptom: Down}, at(fault.Crash, "db"), "restart-policy"},
 		{Trouble{Symptom: Restarts}, at(fault.Crash, "api"), "leftover-state"},
-		{Trouble{Symptom: Refuses, BackAfter: time.Minute}, at(fault.NewAddress, "db"), "slow-recovery"},
+		{Trouble{Symptom: Refuses, Lateness: Lateness{BackAfter: time.Minute}}, at(fault.NewAddress, "db"), "slow-recovery"},
 	} {
 		c.failed.Service = "api"
 		r := &Record{
@@ -74,7 +74,7 @@ func TestAFailurePointsToTheFixThatFitsItsCheckAndItsFault(t *testing.T) {
 		faults := []fault.Record{{Number: 1, Fault: c.after, Nodes: c.after.Target.Names(), Evidence: fault.Evidence{Outcome: fault.Verified}}}
 		faults[0].To = time.Second
 		faults[0].HealedAt = time.Second
-		if got := r.FixFor(check, faults).Name; got != c.want {
+		if got := r.FixFor(check, r.Blamed(faults)[check]).Name; got != c.want {
 			t.Errorf("%q (%s) after %s points to %q, want %q", check, c.failed.Symptom, c.after, got, c.want)
 		}
 	}

@@ -41,7 +41,7 @@ type Record struct {
 	SecondCopies []steps.SecondCopy `json:"second_copies,omitempty"`
 
 	Regression Regression `json:"regression,omitzero"`
-	// Overtime is how long after the heal the lab was ready to watch a failed service, to tell a slow recovery from none.
+	// Overtime is how long after the heal the lab was ready to watch a failure, to tell a slow recovery from none.
 	Overtime time.Duration `json:"overtime_ns,omitempty"`
 
 	Suspicions []Suspicion `json:"suspicions,omitempty"`
@@ -154,7 +154,11 @@ type Trouble struct {
 	// LostClients are the services that call it again and again without faults, and have stopped. Its own traffic may only be their echo.
 	LostClients []string `json:"lost_clients,omitempty"`
 
-	// After an overtime, one of these has the time since the heal.
+	Lateness
+}
+
+// Lateness tells a slow recovery from none. After an overtime, one of its fields has the time since the heal.
+type Lateness struct {
 	BackAfter   time.Duration `json:"back_after_ns,omitempty"`
 	BrokenAfter time.Duration `json:"still_broken_after_ns,omitempty"`
 }
@@ -201,6 +205,8 @@ type Invariant struct {
 	Changing  bool      `json:"changing,omitempty"`
 	Growing   bool      `json:"growing,omitempty"`
 	Lines     []LogLine `json:"lines,omitempty"` // that contain a part of the output
+
+	Lateness // only in `eventually`
 }
 
 // LogLine is a line that a container has logged.

@@ -7,6 +7,8 @@ import (
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/application"
+	"raftlab/internal/sets"
+	"raftlab/internal/sleep"
 )
 
 // This file tells a slow recovery from none. The verdict is decided by then: a service that is back after its limit has still failed.
@@ -48,35 +50,96 @@ func (r recovery) overdue(links []application.Link) (all []*trouble, underLoad b
 	return all, underLoad
 }
 
-// watchOvertime goes on watching what has failed, if the hunt or the replayed run says so.
+// watchOvertime goes on watching what has failed, if the hunt or the replayed run says so. While a service does not work, work that is
+// not done says nothing.
 func (w *Watch) watchOvertime(ctx context.Context) {
 	w.mu.Lock()
 	var failed recovery
 	for _, r := range w.recoveries {
-		if r.failed() && !w.firstFault.IsZero() {
+		if r.failed() {
 			failed = r
 		}
 	}
 	troubles, underLoad := failed.overdue(slices.Concat(w.links(), w.baseline.LoadLinks()))
+	undone := sets.Filter(w.invariants, func(i *invariant) bool {
+		hasFailed := i.Output != "" || len(w.damages.wrong[i.Name]) > 0
+		return i.Eventually && hasFailed && !i.Faultless && !failed.failed()
+	})
+	hadFault := !w.firstFault.IsZero()
+	healed := w.healed
 	w.mu.Unlock()
-
-	a := failed.wait
-	length := overtimeFor(w.system, troubles)
-	end := a.since.Add(length)
-	if !end.After(time.Now()) || ctx.Err() != nil {
+	if !hadFault || ctx.Err() != nil {
 		return
 	}
 
+	length := overtimeFor(w.system, troubles, undone)
+	end := healed.Add(length)
+	if !end.After(time.Now()) {
+		return
+	}
+	w.overtime = overtime{length, w.Age()}
+
 	w.pauseLoad(ctx)
+	if len(undone) > 0 {
+		w.watchUndone(ctx, undone, healed, end)
+	} else {
+		w.watchTroubles(ctx, troubles, failed.wait, underLoad, end)
+	}
+}
+
+// watchUndone executes invariants until they print nothing at all. Their results change no verdict.
+func (w *Watch) watchUndone(ctx context.Context, undone []*invariant, healed, end time.Time) {
+	const pause = 4 * time.Second
+
+	for len(undone) > 0 && ctx.Err() == nil {
+		now := time.Now()
+		undone = slices.DeleteFunc(undone, func(i *invariant) bool {
+			found := w.tryUnfiltered(ctx, i)
+
+			w.mu.Lock()
+			defer w.mu.Unlock()
+			switch {
+			case found.ran && found.output == "":
+				i.BackAfter = now.Sub(healed)
+			case found.ran && !now.Before(end):
+				i.BrokenAfter = now.Sub(healed)
+			}
+			return i.BackAfter > 0 || !now.Before(end)
+		})
+		if len(undone) > 0 {
+			sleep.For(ctx, min(pause, time.Until(end)))
+		}
+	}
+}
+
+// tryUnfiltered is like try, but its output also has the requests that were wrong before, and it records nothing.
+func (w *Watch) tryUnfiltered(ctx context.Context, i *invariant) result {
+	ctx, cancel := context.WithTimeout(ctx, 2*w.bound)
+	defer cancel()
+
+	for _, host := range i.hosts {
+		out, err := w.execute(ctx, i, host)
+		violation, problem := read(out, true)
+		if err != nil || problem != "" {
+			return result{}
+		}
+		if violation != "" {
+			return result{output: violation, ran: true}
+		}
+	}
+	return result{ran: true}
+}
+
+// watchTroubles repeats the wait that has found them, until each has been gone for a while.
+func (w *Watch) watchTroubles(ctx context.Context, troubles []*trouble, a wait, underLoad bool, end time.Time) {
 	if underLoad {
 		a.quiet = time.Time{}
 		w.resumeLoad()
 	}
 	a.overtime = true
-	a.limit = end.Add(length) // no further trouble is due
+	a.limit = end.Add(end.Sub(a.since)) // no further trouble is due
 
 	w.mu.Lock()
-	w.overtime = overtime{length, w.age()}
 	w.asked = time.Now()
 	w.waiting = &a
 	for _, c := range w.containers {
@@ -108,10 +171,13 @@ func (w *Watch) watchOvertime(ctx context.Context) {
 	}
 }
 
-func overtimeFor(system *application.System, troubles []*trouble) time.Duration {
+func overtimeFor(system *application.System, troubles []*trouble, undone []*invariant) time.Duration {
 	var checks []string
 	for _, t := range troubles {
 		checks = fault.Union(checks, []string{t.Check()})
+	}
+	for _, i := range undone {
+		checks = append(checks, i.Name)
 	}
 
 	switch {

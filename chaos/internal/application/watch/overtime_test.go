@@ -51,3 +51,17 @@ func TestTheControlNeedNotBecomeOlderForAnOvertime(t *testing.T) {
 		t.Errorf("the age is %v with an overtime, and %v without", with, without)
 	}
 }
+
+func TestAnOvertimeTellsLateWorkFromLostWork(t *testing.T) {
+	const overtime = 3 * time.Minute
+
+	for until, want := range map[time.Duration]application.Lateness{time.Minute: {BackAfter: time.Minute}, never: {BrokenAfter: overtime}} {
+		p := &project{check: during(until, containers.Output{Stdout: "order-4711"}, fine)}
+		r, _ := p.run(t, application.System{Rules: rules[1:], Overtime: overtime})
+
+		got := r.Invariants[0]
+		if got.Output == "" || (got.BackAfter-want.BackAfter).Abs() > 5*time.Second || got.BrokenAfter != want.BrokenAfter {
+			t.Errorf("with an output for %v, the invariant is %+v", until, got)
+		}
+	}
+}

@@ -82,7 +82,7 @@ func (l *listing) describe(failed ledger.Failure, try *ledger.Try, o *hunt.Outco
 		Schedule: o.Run.String(), Dir: o.Dir, Folder: l.Folder, Repeat: l.Command(o.ScheduleFile()),
 		Struck: o.Application.Struck(checks, o.Faults), Faultless: len(failed.Blamed) == 0, Step: stepStory(o, failed.Check),
 		Consequences: o.Application.Consequences(failed.Check), Follows: o.Application.Follows(failed.Check),
-		Fix: o.Application.FixFor(failed.Check, o.Faults),
+		Fix: o.Application.FixFor(failed.Check, o.Application.Blamed(o.Faults)[failed.Check]),
 	}
 	if application.IsWorkCheck(failed.Check) && f.Step == nil && !l.Space.Virtual { // that run would not list the usual writes by itself
 		f.Repeat += " --baseline " + humanize.Quoted(filepath.Join(l.Dir, application.BaselineFile))
@@ -108,6 +108,7 @@ func (l *listing) describe(failed ledger.Failure, try *ledger.Try, o *hunt.Outco
 		if failed.Hit && !isShown && slices.Equal(blameDamage(d, begun, o), failed.Blamed) {
 			f.Reason = humanize.Printable(d.Brief())
 			f.Step = nil
+			f.Fix = o.Application.FixFor(failed.Check, o.Application.CausesOf(d, o.Faults))
 		}
 	}
 	return f

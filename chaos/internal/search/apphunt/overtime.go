@@ -10,8 +10,10 @@ import (
 	"raftlab/chaos/internal/search/ledger"
 )
 
-// overtimeMin outlasts the usual lockouts and pauses between retries, of one and two minutes.
-const overtimeMin = 3 * time.Minute
+// overtimeAfter returns three minutes for the default time limit. That outlasts the usual lockouts and pauses between retries.
+func overtimeAfter(bound time.Duration) time.Duration {
+	return min(6*bound, max(3*time.Minute, 2*bound))
+}
 
 // orderOvertime lets a copy go on watching its failure if it may become the example of a finding: it has one entry, and no more ordinary
 // one has had an overtime for the check.
@@ -27,7 +29,7 @@ func (l *listing) orderOvertime(ctx context.Context, plan *ledger.Plan, overdue 
 	rarity := ledger.Rarity(e.Part == ledger.FirstPass, e.Place, slices.Index(ledger.Names(l.list.Entries), e.Name()))
 
 	isKnown := func(check string) bool {
-		return l.ledger.Accepts(ledger.Failure{Check: check, Blamed: []string{e.Name()}})
+		return l.ledger.Accepts(ledger.Failure{Check: check, Blamed: []string{e.Name()}, Hit: true})
 	}
 	if slices.ContainsFunc(overdue, isKnown) { // the others may only follow from it
 		return order
@@ -36,7 +38,7 @@ func (l *listing) orderOvertime(ctx context.Context, plan *ledger.Plan, overdue 
 	for _, check := range overdue {
 		if l.timed[check] == nil || slices.Compare(rarity, l.timed[check]) < 0 {
 			l.timed[check] = rarity
-			order.Overtime = max(overtimeMin, 2*l.list.Known.Bound)
+			order.Overtime = overtimeAfter(l.list.Known.Bound)
 		}
 	}
 	if !l.Space.Virtual { // the finding must still be confirmed in time
