@@ -13,6 +13,7 @@ import (
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/steps"
 	"raftlab/harness"
+	"raftlab/internal/sets"
 )
 
 // checkApplication adds the checks that take the place of those of a cluster. It has none for panics, because a service may end when it
@@ -64,7 +65,13 @@ func (j *judge) checkLoad(a *application.Record, service string) {
 		looked += " of all requests together"
 	}
 	for _, name := range names {
-		j.add(name, func() Check { return j.checkRecovery(a, name, looked) })
+		j.add(name, func() Check {
+			c := j.checkRecovery(a, name, looked)
+			if c.Verdict == Pass && a.LockedOut {
+				return Check{Verdict: Nothing, Looked: notChecked(application.WhyLockedOut)}
+			}
+			return c
+		})
 	}
 }
 
@@ -175,8 +182,14 @@ func (j *judge) checkRecovery(a *application.Record, name, looked string) Check 
 		return j.excused(converges, afterward(r.From+r.Took), c)
 	}
 	c := Check{Verdict: Pass, Class: Recovery, Looked: looked}
-	if len(a.WithoutDamage().Troubles()) == 0 && (!a.Finished() || j.Interrupted) {
+	hasTroubles := len(a.WithoutDamage().Troubles()) > 0
+	switch {
+	case !hasTroubles && (!a.Finished() || j.Interrupted):
 		c.Verdict, c.Reason = Unknown, "the run ended before the last look at the services"
+	case j.Interrupted:
+		c.Verdict, c.Looked = Nothing, notChecked("the run was interrupted after another check had failed")
+	case a.IsShadowed(name):
+		c.Verdict, c.Looked = Nothing, notChecked("it needs what another check has found broken")
 	}
 	return c
 }
@@ -285,15 +298,20 @@ func (j *judge) checkInjected() Check {
 func (r Result) applicationPassed() string {
 	a := r.Application
 	proven := slices.DeleteFunc(slices.Clone(r.Faults), func(f fault.Record) bool { return f.Evidence.Outcome != fault.Verified })
-	observed := humanize.Count(len(a.Services())-len(a.NotObserved()), "service")
+	judged := sets.Filter(fault.Except(a.Services(), a.NotObserved()), func(service string) bool { return !a.Of(service)[0].Outside })
+	observed := humanize.Count(len(judged), "service")
 
 	var text string
 	switch {
 	case a.Excused():
 		text = "checks have failed, but only with a second copy that is not promised"
 	case a.Regression.Check != "" && len(a.FailedChecks()) > 0:
-		text = humanize.Printable(fmt.Sprintf("the check %q held; failed as known: %s", a.Regression.Check, humanize.List(a.FailedChecks())))
-	case len(a.NotObserved()) == len(a.Services()):
+		result := "has not failed, but its service shows no sign of work"
+		if slices.ContainsFunc(r.Checks, func(c Check) bool { return c.Name == a.Regression.Check && c.Verdict == Pass }) {
+			result = "held"
+		}
+		text = humanize.Printable(fmt.Sprintf("the check %q %s; failed as known: %s", a.Regression.Check, result, humanize.List(a.FailedChecks())))
+	case len(judged) == 0:
 		text = "no service ended or logged a lasting error after " + humanize.Count(len(proven), "fault")
 	case len(r.Faults) == 0:
 		text = observed + " worked, but no fault was injected"

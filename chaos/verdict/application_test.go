@@ -128,3 +128,43 @@ func TestASlowRecoveryIsToldFromNone(t *testing.T) {
 		}
 	}
 }
+
+func TestACheckThatTheRunHasSkippedDoesNotPass(t *testing.T) {
+	sickDB := func(r *Record) {
+		r.Application.Recoveries[0].Troubles = []application.Trouble{{Service: "db", Container: "db", Symptom: application.Unhealthy}}
+	}
+
+	for name, c := range map[string]struct {
+		check  string
+		change func(*Record)
+	}{
+		"its server has failed": {"api works again", func(r *Record) {
+			sickDB(r)
+			r.Application.Links = []application.Link{{Client: "api", Server: "db"}}
+		}},
+		"the wait was interrupted": {"api works again", func(r *Record) {
+			sickDB(r)
+			r.Interrupted = true
+		}},
+		"a burst has locked it out": {"the load of api succeeds", func(r *Record) {
+			r.Application.Load = []application.Command{{Service: "api"}}
+			r.Application.LockedOut = true
+		}},
+	} {
+		r := recovered()
+		c.change(&r)
+
+		checks := Judge(t.Context(), r).Checks
+		if got := checks[slices.IndexFunc(checks, func(other Check) bool { return other.Name == c.check })]; got.Verdict != Nothing {
+			t.Errorf("%s: %+v", name, got)
+		}
+	}
+}
+
+func TestAPassDoesNotSayThatAnOutsideServiceWorkedAgain(t *testing.T) {
+	r := recovered()
+	r.Application.Containers[1].Outside = true
+	if got := Judge(t.Context(), r); !strings.HasPrefix(got.Reason, "1 service worked again") {
+		t.Errorf("the verdict is %s (%s)", got.Verdict, got.Reason)
+	}
+}

@@ -31,7 +31,7 @@ func (j *judge) checkRegression(a *application.Record) {
 		case isKnown && slices.Contains(failed, c.Name):
 			c = Check{Name: c.Name, Class: c.Class, Verdict: Nothing, Looked: "a known finding: " + c.Reason}
 		case onlyKnown && a.IsShadowed(c.Name):
-			c = Check{Name: c.Name, Class: c.Class, Verdict: Nothing, Looked: notChecked("it needs a service with a known finding")}
+			c = Check{Name: c.Name, Class: c.Class, Verdict: Nothing, Looked: notChecked("it needs what has failed as known")}
 			isUnobserved = false
 		}
 

@@ -54,6 +54,9 @@ func (i Invariant) Held() bool { return i.Final && i.Output == "" && i.IgnoredFr
 // WhyIgnored explains Invariant.IgnoredFrom.
 const WhyIgnored = "a request that came twice has broken it, which is only a suspicion"
 
+// WhyLockedOut explains Record.LockedOut.
+const WhyLockedOut = "the application refuses it since a burst, which is only a suspicion"
+
 // HeldText says how many of the invariants have held.
 func HeldText(held, all int) string {
 	switch held {

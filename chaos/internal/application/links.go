@@ -113,9 +113,13 @@ func (r *Record) needing(t Trouble, checks []string, links []Link) []string {
 	})
 }
 
-// IsShadowed reports whether a check is that of a service or a load which has no result of its own, because another service has failed.
+// IsShadowed reports whether a check is that of a service or a load which has no result of its own, because another check has failed.
 // The lab does not wait for it.
 func (r *Record) IsShadowed(check string) bool {
+	if slices.ContainsFunc(r.Recoveries, func(recovery Recovery) bool { return slices.Contains(recovery.Stranded, check) }) {
+		return true
+	}
+
 	links := r.allLinks()
 	return slices.ContainsFunc(r.Troubles(), func(t Trouble) bool {
 		_, follows := r.Origin(t)

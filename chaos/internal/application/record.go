@@ -37,6 +37,8 @@ type Record struct {
 	Compared int `json:"compared_requests,omitempty"`
 	// CaughtUp has the numbers of the bursts after which the application has caught up under the load.
 	CaughtUp []int `json:"caught_up,omitempty"`
+	// LockedOut means that the application has refused the load from a burst until the end of the run.
+	LockedOut bool `json:"locked_out,omitempty"`
 
 	SecondCopies []steps.SecondCopy `json:"second_copies,omitempty"`
 
@@ -113,7 +115,8 @@ type Recovery struct {
 	From     time.Duration `json:"from_ns"`
 	Took     time.Duration `json:"took_ns"`
 	Troubles []Trouble     `json:"troubles,omitempty"` // what still did not work in the end
-	// Stranded has the checks that still failed when a trouble ended the wait, before their own time was over.
+	// Stranded has the checks that a trouble has left without a result: they still failed before their own time was over, or the failing
+	// load did not use their connections.
 	Stranded []string `json:"stranded,omitempty"`
 }
 

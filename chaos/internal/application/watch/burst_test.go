@@ -69,7 +69,7 @@ func TestAnOverloadMustEndWithItsBurst(t *testing.T) {
 
 func TestABanByARateLimiterIsOnlyASuspicion(t *testing.T) {
 	r := afterOverload(t, "status 429", time.Hour)
-	if len(r.Troubles()) > 0 || len(r.Suspicions) != 1 {
+	if len(r.Troubles()) > 0 || len(r.Suspicions) != 1 || !r.LockedOut {
 		t.Errorf("the troubles are %v, and the suspicions %v", r.Troubles(), r.Suspicions)
 	}
 }

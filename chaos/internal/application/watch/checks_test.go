@@ -28,7 +28,7 @@ func TestEachNamedLoadIsACheckThatTheNameOfItsServiceCovers(t *testing.T) {
 	}
 }
 
-func TestAServiceThatTheLoadCannotReachIsNotBlamedForItsIdleConnection(t *testing.T) {
+func TestAServiceThatTheLoadCannotReachIsNeitherBlamedNorClearedForItsIdleConnection(t *testing.T) {
 	for exit, want := range []string{"api: connection missing", "api: load fails"} {
 		var bytes atomic.Uint64
 		p := new(project)
@@ -44,17 +44,34 @@ func TestAServiceThatTheLoadCannotReachIsNotBlamedForItsIdleConnection(t *testin
 			return map[string][]containers.Connection{"api": {used}}[name]
 		}
 
-		if r, _ := p.run(t, buying); !slices.Equal(symptoms(r), []string{want}) {
-			t.Errorf("the troubles are %q, want %s", symptoms(r), want)
+		r, _ := p.run(t, buying)
+		isUnjudged := r.IsShadowed("api works again")
+		if !slices.Equal(symptoms(r), []string{want}) || isUnjudged != (exit != 0) {
+			t.Errorf("the troubles are %q, want %s; the waits are %+v", symptoms(r), want, r.Recoveries)
 		}
 	}
 }
 
 func TestNoFaultFollowsOneAfterWhichAnInvariantGivesNoAnswer(t *testing.T) {
-	p := &project{calm: 2, second: time.Second, check: during(never, containers.Output{Exit: 1, Stderr: "AssertionError"}, fine)}
-	r, _ := p.run(t, application.System{Rules: rules[:1]})
-	if i := r.Invariants[0]; p.repaired.Load() || i.Held() || i.Problem == "" {
-		t.Errorf("the invariant is %+v, after the waits %+v", i, r.Recoveries)
+	for _, calm := range []float64{2, 0} {
+		p := &project{calm: calm, second: time.Second, check: during(never, containers.Output{Exit: 1, Stderr: "AssertionError"}, fine)}
+		r, _ := p.run(t, application.System{Rules: rules[:1]})
+		if i := r.Invariants[0]; p.repaired.Load() || i.Held() || i.Problem == "" {
+			t.Errorf("with the calm rate %v, the invariant is %+v, after the waits %+v", calm, i, r.Recoveries)
+		}
+	}
+}
+
+func TestAViolationInTheMiddleOfSomeFaultsHidesNoTroubleOfAService(t *testing.T) {
+	p := &project{check: during(never, containers.Output{Stdout: "order-4711"}, fine), sockets: polling(time.Second, struck, never)}
+	r, _ := p.through(t, application.System{Load: buying.Load, Rules: rules[:1]}, func(_ context.Context, w *Watch) {
+		time.Sleep(faultAt - time.Since(p.began) - time.Millisecond)
+		w.Strike([]string{"worker"}, false)
+		time.Sleep(healAt - time.Since(p.began))
+		w.Healed() // no wait follows, because a further fault is due
+	})
+	if len(r.FailedChecks()) != 2 {
+		t.Errorf("%q have failed", r.FailedChecks())
 	}
 }
 

@@ -185,11 +185,15 @@ func silenceMax(every time.Duration) time.Duration { return 2*every + steady }
 func (c *container) judgeConnections(m moment) (found condition, excused []suspicion) {
 	for _, habit := range c.usual.Habits {
 		l := c.link(habit.Server, habit.Port)
-		if habit.Every == 0 || habit.Loaded == m.isQuiet() || l.excused || habit.Loaded && m.loadFails {
+		if habit.Every == 0 || habit.Loaded == m.isQuiet() || l.excused {
 			continue
 		}
 
 		uses := l.usage(habit)
+		if habit.Loaded && m.loadFails {
+			found.skipped = found.skipped || c.looked.Sub(uses.last) > silenceMax(habit.Every)
+			continue
+		}
 		from := later(m.since, m.quiet)
 		isStruck := c.hit || m.hasHitServer(l)
 		isQuick := habit.Every <= m.bound/3 // a slow timer on another link is missed when it is overdue

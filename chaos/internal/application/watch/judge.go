@@ -18,7 +18,7 @@ func (w *Watch) judge(a wait, asked time.Time) (r recovery, decided bool) {
 	works := time.Now().After(a.until) && len(a.found) == 0
 	worksSince := a.since
 	var undecided []string // services that neither work nor have failed yet
-	var failing []string   // the checks of those among them that fail now
+	var stranded []string  // see application.Recovery
 
 	for _, c := range w.running() {
 		hasFailed := func(t trouble) bool { return t.Container == c.name && t.Symptom != application.LoadFails }
@@ -40,8 +40,8 @@ func (w *Watch) judge(a wait, asked time.Time) (r recovery, decided bool) {
 		} else if !isBack {
 			undecided = append(undecided, c.state.Service)
 		}
-		if c.symptom != "" && found.trouble.Symptom == "" {
-			failing = append(failing, application.Trouble{Service: c.state.Service}.Check())
+		if found.trouble.Symptom == "" && (c.symptom != "" || found.skipped) {
+			stranded = append(stranded, application.Trouble{Service: c.state.Service}.Check())
 		}
 	}
 
@@ -57,14 +57,14 @@ func (w *Watch) judge(a wait, asked time.Time) (r recovery, decided bool) {
 		r.troubles = append(r.troubles, troubles...)
 		if len(troubles) == 0 && found.missing != "" {
 			undecided = append(undecided, steps.Load)
-			failing = append(failing, l.failingChecks(a)...)
+			stranded = append(stranded, l.failingChecks(a)...)
 		}
 	}
 
 	if works {
 		return recovery{wait: a, took: worksSince.Sub(a.since)}, true
 	}
-	r.stranded = fault.Union(a.stranded, failing)
+	r.stranded = fault.Union(a.stranded, stranded)
 	hopeless := time.Since(m.weakLimit()) > 4*max(w.bound, w.baseline.Idle)+grace
 	if hopeless && len(r.troubles) == 0 {
 		unseen := application.Trouble{
@@ -115,6 +115,7 @@ func (w *Watch) judgeContainer(c *container, m moment) (all condition) {
 
 	for _, sign := range signs {
 		all.since = later(all.since, sign.since)
+		all.skipped = all.skipped || sign.skipped
 		if all.missing == "" {
 			all.missing = sign.missing
 		}

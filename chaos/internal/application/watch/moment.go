@@ -35,6 +35,7 @@ type condition struct {
 	since   time.Time // the sign has been as usual since then
 	missing string    // what the lab still waits for; empty if it has recovered
 	trouble trouble   // has a symptom if the lab has waited for long enough
+	skipped bool      // a sign cannot be judged while the load fails
 }
 
 // weakTrouble is a trouble that counts only if the project does not show it without faults. The caller of the check names the container.

@@ -58,6 +58,7 @@ func (w *Watch) Stop(ctx context.Context, zero time.Time) *application.Record {
 	}
 	w.recordTrials(r)
 	r.CaughtUp = w.bursts.caughtUp
+	r.LockedOut = w.bursts.lockedOut
 	r.SecondCopies = w.secondCopies
 	r.SuspectSecondCopies()
 	return r

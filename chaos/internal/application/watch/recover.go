@@ -102,8 +102,9 @@ func (w *Watch) Recover(ctx context.Context, fault int) Outcome {
 
 // judgeGroup executes the three parts. `final` says that the run ends afterwards.
 func (w *Watch) judgeGroup(ctx context.Context, a wait, final bool) (recovery, bool) {
-	isJudged := final && w.Broken() // the wait that has ended the run has looked at all services
 	w.mu.Lock()
+	hadWait := len(w.recoveries) > 0 && w.recoveries[len(w.recoveries)-1].since.Equal(w.healed)
+	isJudged := final && w.Broken() && (hadWait || w.firstFault.IsZero()) // the wait that has ended the run has looked at all services
 	hasLoad := len(w.loads) > 0 && !w.bursts.lockedOut
 	w.mu.Unlock()
 
@@ -136,7 +137,9 @@ func (w *Watch) judgeGroup(ctx context.Context, a wait, final bool) (recovery, b
 		r, decided = w.awaitQuiet(ctx, a, r)
 	}
 	w.mu.Lock()
-	needsAlways := w.calm > 0 || slices.ContainsFunc(w.invariants, (*invariant).isDamaged) // each id must be known before fresh requests
+	// Each id must be known before fresh requests. And the next fault may repair what keeps an invariant from answering.
+	isOpen := func(i *invariant) bool { return i.isDamaged() || i.Problem != "" }
+	needsAlways := w.calm > 0 || slices.ContainsFunc(w.invariants, isOpen)
 	w.mu.Unlock()
 	if needsAlways && decided && !r.failed() && !final {
 		hasResults = w.awaitAlways(ctx)

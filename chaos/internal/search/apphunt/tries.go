@@ -160,7 +160,7 @@ func entriesOf(faults []fault.Record, begun []begunEntry) []begunEntry {
 	return entries
 }
 
-// ignoredChecks returns the invariants whose violation under an entry does not count.
+// ignoredChecks returns those whose failure under an entry does not count.
 func ignoredChecks(e begunEntry, seen *application.Record) (all []ledger.OpenCheck) {
 	for _, i := range seen.Invariants {
 		switch {
@@ -168,6 +168,13 @@ func ignoredChecks(e begunEntry, seen *application.Record) (all []ledger.OpenChe
 			all = append(all, ledger.OpenCheck{Check: i.Name, Cause: ledger.Ignored, Why: application.WhyIgnored})
 		case seen.Excused() && !i.Held():
 			all = append(all, ledger.OpenCheck{Check: i.Name, Cause: ledger.Ignored, Why: "the service may be meant to run alone"})
+		}
+	}
+
+	if seen.LockedOut && e.faults[0].Fault.Kind == fault.Burst {
+		for _, c := range seen.Load {
+			check := application.LoadCheck(c, seen.Load).Check()
+			all = append(all, ledger.OpenCheck{Check: check, Cause: ledger.Ignored, Why: application.WhyLockedOut})
 		}
 	}
 	return all
