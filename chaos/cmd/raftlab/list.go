@@ -73,7 +73,7 @@ func catalogs() ([]catalog, error) {
 		{"scenarios", "raftlab run NAME", timed},
 		{"raft", "the scenarios with which the hunt of a cluster begins: raftlab run NAME", listed},
 		{"faults", "raftlab run --faults NAME,NAME", faults},
-		{"application", "the faults in the hunt of an application: raftlab hunt --faults NAME,NAME", hunted},
+		{"application", "the faults in the hunt of an application: --faults NAME,NAME of hunt or run", hunted},
 		{"workloads", "raftlab run --workload NAME", workloads},
 		{"systems", "raftlab run --system NAME, or your own system: raftlab init", systems},
 		{"mutants", "planted bugs of raftd: raftlab run --mutant NAME", planted},

@@ -6,11 +6,14 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"time"
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/application"
+	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/scenarios"
+	"raftlab/chaos/internal/search/swarm"
 	"raftlab/chaos/schedule"
 	"raftlab/harness"
 	"raftlab/harness/suggest"
@@ -155,15 +158,23 @@ func (p *Plan) drawScenario(seed uint64) error {
 
 func (p *Plan) composeFaults(seed uint64) error {
 	system := p.open("", "")
-	faults, err := schedule.ParseSupportedFaults(p.Faults, func(f fault.Fault) error { return p.possible(f, system) })
-	if err != nil {
-		return usage("--faults: %w", err)
+	parse := func(list string) ([]fault.Fault, error) {
+		return schedule.ParseSupportedFaults(list, func(f fault.Fault) error { return p.possible(f, system) })
 	}
-
 	if err := Within("for", p.For, 5*time.Second, 24*time.Hour); err != nil {
 		return err
 	}
 	p.Scenario = "composed"
+
+	items := humanize.SplitList(p.Faults, fault.NodeName)
+	if slices.ContainsFunc(items, swarm.IsListed) {
+		return p.scheduleInTurn(items, parse, seed)
+	}
+
+	faults, err := parse(p.Faults)
+	if err != nil {
+		return usage("--faults: %w", err)
+	}
 	p.Schedule = schedule.Compose(faults, p.For, seed)
 	if err := p.fitsAs("--faults"); err != nil {
 		return err
@@ -174,6 +185,23 @@ func (p *Plan) composeFaults(seed uint64) error {
 		}
 	}
 	return nil
+}
+
+// scheduleInTurn is for a list with a name from the hunt of an application, which also says how long its fault lasts.
+func (p *Plan) scheduleInTurn(items []string, parse func(string) ([]fault.Fault, error), seed uint64) (err error) {
+	var known *application.Record
+	if p.Application() {
+		known = p.shownBy(nil)
+	}
+
+	p.Schedule, err = swarm.InTurn(items, known, parse, p.For, seed)
+	if err != nil {
+		return usage("--faults: %w", err)
+	}
+	if err := p.fitsAs("--faults"); err != nil {
+		return err
+	}
+	return p.refuseImpossible()
 }
 
 // fitsAs checks the new schedule. Errors call it `origin`.

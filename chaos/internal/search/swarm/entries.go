@@ -88,6 +88,10 @@ func entry(name, target string, events ...schedule.Event) ledger.Entry {
 	return ledger.Entry{Fault: name, Target: target, Part: ledger.Main, Events: events}
 }
 
+func atTarget(name, service string, target fault.Target) ledger.Entry {
+	return entry(name, service, listedEvents(name, target, "")...)
+}
+
 // ofReplica stands between a service and the number of a further replica.
 const ofReplica = ", replica "
 
@@ -97,51 +101,35 @@ func (l *List) atService(service string) []ledger.Entry {
 	serves := l.clientsOf(service) > 0
 
 	entries := []ledger.Entry{
-		entry("kill", service, event(0, down, fault.Crash, all)),
-		entry("pause", service, event(0, stalled, fault.Pause, replicas[0])),
-		entry("stop", service, event(0, time.Second, fault.Crash, all, "signal=TERM")),
+		atTarget("kill", service, all),
+		atTarget("pause", service, replicas[0]),
+		atTarget("stop", service, all),
 	}
 	for i, replica := range replicas[1:] {
-		entries = append(entries, entry("pause", fmt.Sprint(service, ofReplica, i+2), event(0, stalled, fault.Pause, replica)))
+		entries = append(entries, atTarget("pause", fmt.Sprint(service, ofReplica, i+2), replica))
 	}
 
 	mayServe := serves || len(l.Known.Links) == 0
 	if mayServe && l.Known.Of(service)[0].Movable {
-		entries = append(entries, entry("new-address", service, event(0, time.Second, fault.NewAddress, all)))
+		entries = append(entries, atTarget("new-address", service, all))
 	}
 	if serves { // its clients may give up
-		entries = append(entries, entry("long-kill", service, event(0, application.Long, fault.Crash, all)))
+		entries = append(entries, atTarget("long-kill", service, all))
 	}
 	if !serves || l.loaded() { // its work goes to another replica, or its clients repeat requests that it still executes
-		entries = append(entries, entry("long-pause", service, event(0, application.Long, fault.Pause, replicas[0])))
+		entries = append(entries, atTarget("long-pause", service, replicas[0]))
 	}
 	return entries
 }
 
-func (l *List) atLink(link application.Link) []ledger.Entry {
-	server := l.all(link.Server)
-	client := l.all(link.Client)
-	from := "from=" + string(client)
-	target := link.String()
-
-	// A reset has evidence only if the link is used during it, so its second try outlasts the timer of the client.
-	reset := entry("reset", target, event(0, stalled, fault.Reset, server, from))
-	reset.Patient = max(application.Long, l.periodOf(link).Round(time.Second)+stalled)
-
-	entries := []ledger.Entry{
-		reset,
-		// After a restart of the machine, the engine ignores depends_on.
-		entry("early-start", target,
-			event(0, stalled+time.Second, fault.Crash, server), event(400*time.Millisecond, time.Second, fault.Crash, client)),
-		// TCP mends a connection after a cut. If the server has restarted behind it, a client that only waits is never told. The pause
-		// makes clients wait whose requests have arrived, so that they have nothing to send again.
-		entry("hidden-restart", target, event(0, down, fault.Pause, server), event(down/2, 2*stalled, fault.Partition, server, from),
-			event(stalled, time.Second, fault.Crash, server)),
-		entry("cut", target, event(0, stalled, fault.Partition, server, from)),
-		entry("long-cut", target, event(0, application.Long, fault.Partition, server, from)),
-	}
-	for i := range entries {
-		entries[i].Place = ledger.AtLink
+func (l *List) atLink(link application.Link) (entries []ledger.Entry) {
+	for _, name := range []string{"reset", "early-start", "hidden-restart", "cut", "long-cut"} {
+		e := entry(name, link.String(), listedEvents(name, l.all(link.Server), l.all(link.Client))...)
+		e.Place = ledger.AtLink
+		if name == "reset" { // it has evidence only if the link is used during it, so its second try outlasts the timer of the client
+			e.Patient = max(application.Long, l.periodOf(link).Round(time.Second)+stalled)
+		}
+		entries = append(entries, e)
 	}
 	return entries
 }
@@ -154,9 +142,9 @@ func (l *List) inCrowd(service string) []ledger.Entry {
 	}
 
 	all := l.all(service)
-	entries := []ledger.Entry{entry("busy-stop", service, event(0, time.Second, fault.Crash, all, "signal=TERM"))}
+	entries := []ledger.Entry{atTarget("busy-stop", service, all)}
 	if l.clientsOf(service) > 0 {
-		entries = append(entries, entry("busy-kill", service, event(0, stalled, fault.Pause, all), event(stalled, time.Second, fault.Crash, all)))
+		entries = append(entries, atTarget("busy-kill", service, all))
 	}
 	for i := range entries {
 		entries[i].Lane = crowdLane

@@ -12,6 +12,8 @@ type ListedFault struct {
 	Name, Where, What string
 }
 
+const eachConnection = "each connection"
+
 // ListedFaults has all of them.
 var ListedFaults = append([]ListedFault{
 	{"kill", "each service", "SIGKILL to all replicas, and a start after 3 s"},
@@ -25,11 +27,11 @@ var ListedFaults = append([]ListedFault{
 	{"burst", "the load, unless it has one client", "a short overload; the load then goes on, and the backlog must fall"},
 	{secondCopy, "each service with replicas, or without data of its own", "two containers race at each write; then one gets SIGTERM during a request"},
 
-	{"reset", "each connection", "the connection gets a TCP reset"},
-	{"cut", "each connection", "all packets are dropped for 5 s"},
-	{"long-cut", "each connection", "all packets are dropped for 65 s"},
-	{"early-start", "each connection", "both ends are killed, and the client starts before its server"},
-	{"hidden-restart", "each connection", "the server restarts during a cut, so that the client is not told"},
+	{"reset", eachConnection, "the connection gets a TCP reset"},
+	{"cut", eachConnection, "all packets are dropped for 5 s"},
+	{"long-cut", eachConnection, "all packets are dropped for 65 s"},
+	{"early-start", eachConnection, "both ends are killed, and the client starts before its server"},
+	{"hidden-restart", eachConnection, "the server restarts during a cut, so that the client is not told"},
 }, faultsAtSteps()...)
 
 // faultsAtSteps describes the result of strikesAt.

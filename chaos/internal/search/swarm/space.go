@@ -100,6 +100,11 @@ func New(subject Subject) (*Space, error) {
 	if names := sets.Intersect(s.NotPromised, listedNames()); len(names) > 0 {
 		return nil, fmt.Errorf("%s in --not-promised is a fault of applications; for a cluster, name a type of faults", names[0])
 	}
+	only, err := forCluster(s.Only)
+	if err != nil {
+		return nil, err
+	}
+	s.Only = only
 	wanted, err := s.wanted()
 	if err != nil {
 		return nil, err
