@@ -243,7 +243,7 @@ func (h *huntOptions) do(stdout io.Writer, p *launch.Plan) error {
 // concludeHunt prints the end of a hunt, and returns its exit code. `err` says what is missing in its folder.
 func concludeHunt(stdout io.Writer, hunted summary.Summary, dir string, err error) error {
 	if os.Getenv("GITHUB_ACTIONS") == "true" {
-		fmt.Fprintln(stdout, strings.Join(hunted.Annotations(), "\n"))
+		humanize.Annotate(stdout, hunted.Annotations())
 	}
 	hunted.Print(stdout, dir)
 	return exit{hunted.ExitCode(), err}

@@ -239,7 +239,5 @@ func conclude(stdout io.Writer, p *launch.Plan, dir *harness.RunDir, reported er
 		fmt.Fprintf(stdout, "        cannot print annotations for GitHub: %s\n", oneLine(err))
 		return
 	}
-	for _, line := range r.Annotations() {
-		fmt.Fprintln(stdout, line)
-	}
+	humanize.Annotate(stdout, r.Annotations())
 }

@@ -34,3 +34,16 @@ func TestJSONKeepsItsValueOnAScreen(t *testing.T) {
 		t.Errorf("%s has the value %q with the error %v, want %q", b.String(), got, err, value)
 	}
 }
+
+func TestOnlyTheProgramItselfGivesCommandsToAWorkflow(t *testing.T) {
+	var shown strings.Builder
+	screen := Screen(&shown)
+	for _, b := range []byte("  ::warning::a\nb ##[error] std::vector\n") {
+		screen.Write([]byte{b})
+	}
+	Annotate(screen, []string{"::error::c"})
+
+	if want := "  :\\u003awarning::a\nb ##\\u005berror] std::vector\n::error::c\n"; shown.String() != want {
+		t.Errorf("got %q, want %q", shown.String(), want)
+	}
+}

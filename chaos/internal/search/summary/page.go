@@ -375,11 +375,6 @@ func (s *Summary) Print(stdout io.Writer, dir string) {
 
 func paragraph(stdout io.Writer, label, text string) {
 	lines := humanize.Wrap(humanize.Printable(text), humanize.LineMax-len(Indent))
-	for i, line := range lines {
-		if strings.HasPrefix(line, "::") { // it must not look like a command of a GitHub workflow
-			lines[i] = `\` + line
-		}
-	}
 	fmt.Fprintf(stdout, "%-8s%s\n", label, strings.Join(lines, "\n"+Indent))
 }
 
