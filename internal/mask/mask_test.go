@@ -20,7 +20,10 @@ func TestTheValuesOfSecretVariablesBecomeStars(t *testing.T) {
 		{"SENTRY_DSN", "https://9f86d081@sentry/1", "key 9f86d081", "key ********"},
 		{"NATS_URL", "nats://bus-word@a,nats://other-word@b", "bus-word other-word", "******** **********"},
 		{"PAY_URL", "grpc://sk_4eC39:@pay", "sk_4eC39", "********"},
+		{"SLACK_WEBHOOK_URL", "https://chat/T1/b2", "POST https://chat/T1/b2", "POST ******************"},
+		{"ALERTS", "https://hooks.chat/services/madeUp0123456789", "url: /services/madeUp0123456789", "url: /services/****************"},
 
+		{"PAID_WEBHOOK", "http://api/hooks/payment-succeeded", "http://api/hooks/payment-succeeded", "http://api/hooks/payment-succeeded"},
 		{"DATABASE_URL", "postgres://shop_admin@db/shop", "shop_admin", "shop_admin"},
 		{"PAGE", "https://web-site?to=a@b", "web-site?to=a", "web-site?to=a"},
 		{"POSTGRES_PASSWORD", "postgres", "postgres is ready", "postgres is ready"},

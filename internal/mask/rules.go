@@ -31,6 +31,12 @@ var (
 
 	// tokenInURL matches a user without a password, as in https://TOKEN@host. Sentry, NATS and GitHub take a token in this place.
 	tokenInURL = regexp.MustCompile(`(\w+)://([^\s:/?#,@]+)(?::|:x-oauth-basic)?@`)
+	// webhook matches the names and the addresses of URLs whose path is the credential, as with Slack, Discord and Teams.
+	webhook = regexp.MustCompile(`(?i)hook`)
+	// partOfPath matches a part of a path or a query that is long enough for a token, and wordsOfRoute one that is none.
+	partOfPath   = regexp.MustCompile(`[^/?&=]{16,}`)
+	wordsOfRoute = regexp.MustCompile(`^[A-Za-z][a-z]{0,13}([_.-][a-z]{1,13})*$`)
+
 	// userName matches what is more likely a name, such as shop_admin or worker2. Logs need those.
 	userName = regexp.MustCompile(`^[A-Za-z][a-z]{0,13}([_.-][a-z]{1,13}){0,2}\d{0,2}$`)
 	// takesToken matches the schemes in which a user without a password is unusual.
@@ -42,7 +48,28 @@ func AddVariable(name, value string) {
 	if secretName.MatchString(name) && !aboutSecret.MatchString(name) {
 		Add(value)
 	}
+	if webhook.MatchString(name) || webhook.MatchString(value) {
+		addWebhook(value)
+	}
 	AddPasswordsIn(value)
+}
+
+// addWebhook adds the tokens of a URL by themselves, because a client may log only the path. A URL without TLS is mostly that of another
+// service of the project, and stays readable otherwise.
+func addWebhook(text string) {
+	address, err := url.Parse(text)
+	if err != nil || address.Host == "" || address.RequestURI() == "/" {
+		return
+	}
+
+	if address.Scheme == "https" {
+		Add(text)
+	}
+	for _, part := range partOfPath.FindAllString(address.RequestURI(), -1) {
+		if !wordsOfRoute.MatchString(part) {
+			Add(part)
+		}
+	}
 }
 
 // AddPasswordsIn adds the passwords in a text such as postgres://app:PASSWORD@db or --password=PASSWORD.
