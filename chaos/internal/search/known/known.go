@@ -53,7 +53,8 @@ func (f Finding) Expired(now time.Time) bool {
 
 // Lists reports whether one of the patterns has an entry. A star stands for any text, and \* for a star. An arrow may be typed as ->.
 func (f Finding) Lists(entry string) bool {
-	return slices.ContainsFunc(f.Entries, func(pattern string) bool { return matches(pattern, entry) })
+	name := plain(entry)
+	return slices.ContainsFunc(f.Entries, func(pattern string) bool { return matches(plain(pattern), name) })
 }
 
 // Pattern returns the pattern that has only this entry. The names of steps have stars of their own.
@@ -67,13 +68,26 @@ var (
 	unescapes = strings.NewReplacer(`\\`, `\`, `\*`, `*`, `*`, anyText)
 )
 
-func matches(pattern, name string) bool {
-	plain := func(text string) string {
-		return strings.Join(strings.Fields(strings.ReplaceAll(text, "->", " → ")), " ")
+// plain spells arrows and spaces as a hunt does. A merge compares each pattern with each entry, so the usual text is not copied.
+func plain(text string) string {
+	isPlain := !strings.Contains(text, "->") && !strings.Contains(text, "  ") && strings.TrimSpace(text) == text &&
+		!strings.Contains(text, "\t") && !strings.Contains(text, "\n")
+	if isPlain {
+		return text
 	}
-	parts := strings.Split(unescapes.Replace(plain(pattern)), anyText)
+	return strings.Join(strings.Fields(strings.ReplaceAll(text, "->", " → ")), " ")
+}
 
-	rest, found := strings.CutPrefix(plain(name), parts[0])
+// matches takes plain texts.
+func matches(pattern, name string) bool {
+	literal, _, _ := strings.Cut(pattern, "*")
+	literal, _, _ = strings.Cut(literal, `\`)
+	if !strings.HasPrefix(name, literal) {
+		return false
+	}
+	parts := strings.Split(unescapes.Replace(pattern), anyText)
+
+	rest, found := strings.CutPrefix(name, parts[0])
 	if len(parts) == 1 {
 		return found && rest == ""
 	}

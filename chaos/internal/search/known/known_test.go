@@ -72,3 +72,10 @@ func TestAnyNameSurvivesItsFile(t *testing.T) {
 		t.Errorf("%+v, with the errors %v and %v, from\n%s", got, err, unread, text)
 	}
 }
+
+func TestAPatternOfAnotherEntryCostsNoAllocation(t *testing.T) {
+	f := Finding{Entries: []string{"kill at db", Pattern("step-reset at api → db: GET user:*")}}
+	if allocations := testing.AllocsPerRun(10, func() { f.Lists("step-reset at api → db: COMMIT") }); allocations > 0 {
+		t.Errorf("got %v allocations", allocations)
+	}
+}
