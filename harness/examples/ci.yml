@@ -71,7 +71,7 @@ jobs:
           cat runs/latest-hunt/summary.md >> "$GITHUB_STEP_SUMMARY"
       - if: ${{ !cancelled() }}
         uses: actions/upload-artifact@v4
-        with: {name: results, path: results.tgz}
+        with: {name: results, path: results.tgz, overwrite: true}
 
   shard:
     if: github.event_name != 'pull_request'
@@ -91,21 +91,26 @@ jobs:
         with: {name: lab, path: "${{ runner.temp }}/lab"}
       - run: sh -e "$RUNNER_TEMP/lab/install.sh"
       - name: Continue after the hunt of last night
-        uses: actions/cache@v4
+        id: earlier
+        uses: actions/cache/restore@v4
         with:
           path: runs/earlier
           key: raftlab-${{ env.SHARD }}-of-${{ env.SHARDS }}-${{ github.run_id }}-${{ github.run_attempt }}
           restore-keys: raftlab-${{ env.SHARD }}-of-${{ env.SHARDS }}-
-      - name: Try this part of the list
-        continue-on-error: true # the job `verdict` decides, and a job that fails would not save its cache
-        run: raftlab hunt "$PROJECT" --backend "$BACKEND" --until list --for 30m --shard "$SHARD/$SHARDS"
+      - name: Try this part of the list # the job `verdict` reports a FAIL; without a verdict, "Re-run failed jobs" repeats this shard
+        run: raftlab hunt "$PROJECT" --backend "$BACKEND" --until list --for 30m --shard "$SHARD/$SHARDS" || [ $? = 1 ]
       - name: Pack the results
+        if: ${{ !cancelled() }}
         run: |
           mkdir -p runs/earlier
           cp runs/latest-hunt/hunt.json runs/earlier
           tar -czf "shard-$SHARD.tgz" -C runs/latest-hunt .
-      - uses: actions/upload-artifact@v4
-        with: {name: "shard-${{ env.SHARD }}", path: "shard-${{ env.SHARD }}.tgz"}
+      - if: ${{ !cancelled() }}
+        uses: actions/cache/save@v4
+        with: {path: runs/earlier, key: "${{ steps.earlier.outputs.cache-primary-key }}"}
+      - if: ${{ !cancelled() }}
+        uses: actions/upload-artifact@v4
+        with: {name: "shard-${{ env.SHARD }}", path: "shard-${{ env.SHARD }}.tgz", overwrite: true}
 
   verdict:
     if: ${{ !cancelled() && needs.shard.result != 'skipped' }}
@@ -132,4 +137,4 @@ jobs:
           cat runs/merged/summary.md >> "$GITHUB_STEP_SUMMARY"
       - if: ${{ !cancelled() }}
         uses: actions/upload-artifact@v4
-        with: {name: results, path: results.tgz}
+        with: {name: results, path: results.tgz, overwrite: true}
