@@ -49,6 +49,8 @@ var (
 	WordLists = []string{"nodes", "port", "profile", "functions", "client-commands", "not-promised", "outside"}
 	// CommandOnly lists the flags that say how often a command executes its runs, and not what a run tests. They are no fields.
 	CommandOnly = []string{"count", "until-fail", "parallel", "dry-run"}
+	// HuntOnly lists flags of a hunt that users take for fields.
+	HuntOnly = []string{"until", "shard", "cpu"}
 	// Fixed has the flags that the folder itself determines, with the advice for each. They are no fields either.
 	Fixed = map[string]string{
 		"system":  "the folder is the system",

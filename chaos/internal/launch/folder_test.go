@@ -140,6 +140,8 @@ func TestAMistakeInAFolderIsNamed(t *testing.T) {
 		"  nodes: db1":                                            "does not name a client",
 		"  client: client\n  ports: 5432":                         `unknown field "ports"; did you mean port?`,
 		"  client: client\n  enviroment: {A: b}":                  `docker-compose.yml, line 4: x-raftlab has the unknown field "enviroment"; did you mean environment?`,
+		"  client: client\n  until: list":                         "give --until on the command line",
+		"  client: client\n  paralel: 2":                          `unknown field "paralel"; as a field name`,
 		"  client: client\n  varaints: {a: {keys: 4}}":            `unknown field "varaints"; did you mean variants?`,
 		"  client: client\n  settings: {}":                        "use about, prepare, environment, commands, setup, load, always, eventually, alternatives, variants, or the name of a flag of `raftlab run`, such as client or nodes",
 		"  client: client\n  variants: {a: {enviroment: {A: b}}}": `unknown field "enviroment"; did you mean environment?`,

@@ -69,15 +69,25 @@ func (r *fieldReader) description(found composefile.Field, variant bool) Descrip
 			r.refuse(f, "the field %s has no effect in x-raftlab; %s", f.Name, xraftlab.Fixed[f.Name])
 		case slices.Contains(r.flags, f.Name):
 			d.Flags[f.Name] = r.flag(f)
+		case slices.Contains(xraftlab.HuntOnly, f.Name):
+			r.refuse(f, "%s is no field of x-raftlab; give --%[1]s on the command line of `raftlab hunt`", f.Name)
 		case forInvariants.MatchString(f.Name):
 			r.refuse(f, "x-raftlab has the unknown field %q; write invariants below always or eventually", f.Name)
 		default:
 			advice := "as a field name, use " + strings.Join(xraftlab.OwnNames(), ", ") +
 				", or the name of a flag of `raftlab run`, such as client or nodes"
-			r.refuse(f, "x-raftlab has the unknown field %q; %s", f.Name, suggest.Hint(f.Name, slices.Concat(xraftlab.OwnNames(), r.flags), advice))
+			r.refuse(f, "x-raftlab has the unknown field %q; %s", f.Name, suggest.Hint(f.Name, r.fieldNames(), advice))
 		}
 	}
 	return d
+}
+
+// fieldNames leaves out the flags that would be refused as fields.
+func (r *fieldReader) fieldNames() []string {
+	isNoField := func(name string) bool {
+		return slices.Contains(xraftlab.CommandOnly, name) || xraftlab.Fixed[name] != ""
+	}
+	return slices.DeleteFunc(slices.Concat(xraftlab.OwnNames(), r.flags), isNoField)
 }
 
 func isNull(f composefile.Field) bool { return f.Value.ShortTag() == "!!null" }
