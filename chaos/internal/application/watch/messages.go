@@ -130,8 +130,12 @@ func (w *Watch) lookAtMessages(c *container) {
 	}
 	for _, wait := range waiting {
 		server := w.containerNamed(wait.Server)
-		if server != nil && c.hasRunSince(wait.Opened) && server.hasRunSince(wait.Opened) {
-			m := c.exchanged(exchange{server.state.Service, wait.Name, 0, true})
+		if server == nil || !c.hasRunSince(wait.Opened) || !server.hasRunSince(wait.Opened) {
+			continue
+		}
+
+		for _, shape := range slices.Compact([]uint32{0, wait.Shape}) {
+			m := c.exchanged(exchange{server.state.Service, wait.Name, shape, true})
 			m.asked.add(now)
 			m.idleAt = now
 			m.waits = true

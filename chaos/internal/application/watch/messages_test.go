@@ -154,12 +154,15 @@ func TestEachPollMustComeAgainInSomeForm(t *testing.T) {
 		before, after []string
 		troubles      int
 	}{
-		"a write is split":       {[]string{"LPOP mails; LPOP reports"}, []string{"LPOP mails", "LPOP reports"}, 0},
-		"two writes are joined":  {[]string{"LPOP mails", "LPOP reports"}, []string{"LPOP reports; LPOP mails"}, 0},
-		"a key has a new token":  {[]string{"LPOP inbox:xbkdpq"}, []string{"LPOP inbox:kqzvwm"}, 0},
-		"a shape changes":        {[]string{"HGET jobs first", "HGET jobs count"}, []string{"HGET jobs next", "HGET jobs count"}, 0},
-		"a part of a write ends": {[]string{"LPOP mails; LPOP reports"}, []string{"LPOP mails"}, 1},
-		"its name is still sent": {[]string{"HGET jobs first", "HGET jobs count"}, []string{"HGET jobs count"}, 1},
+		"a write is split":         {[]string{"LPOP mails; LPOP reports"}, []string{"LPOP mails", "LPOP reports"}, 0},
+		"two writes are joined":    {[]string{"LPOP mails", "LPOP reports"}, []string{"LPOP reports; LPOP mails"}, 0},
+		"a key has a new token":    {[]string{"LPOP inbox:xbkdpq"}, []string{"LPOP inbox:kqzvwm"}, 0},
+		"a queue has a new number": {[]string{"LPOP inbox:7", "LPOP inbox:8"}, []string{"LPOP inbox:21", "LPOP inbox:22"}, 0},
+		"a shape changes":          {[]string{"HGET jobs first", "HGET jobs count"}, []string{"HGET jobs next", "HGET jobs count"}, 0},
+		"a part of a write ends":   {[]string{"LPOP mails; LPOP reports"}, []string{"LPOP mails"}, 1},
+		"a numbered queue ends":    {[]string{"LPOP jobs1", "LPOP jobs2"}, []string{"LPOP jobs1"}, 1},
+		"a blocking one ends":      {[]string{"BRPOP jobs:1 1", "BRPOP jobs:2 1"}, []string{"BRPOP jobs:2 1"}, 1},
+		"its name is still sent":   {[]string{"HGET jobs first", "HGET jobs count"}, []string{"HGET jobs count"}, 1},
 	} {
 		if r := ran(t, pollingWith(c.before, c.after)); len(r.Troubles()) != c.troubles || len(r.Suspicions) > 0 {
 			t.Errorf("%s: the troubles are %+v, and the suspicions %+v", name, r.Troubles(), r.Suspicions)
@@ -232,7 +235,7 @@ func TestAPassNamesEachConnectionThatTheLabCannotRead(t *testing.T) {
 		"TLS":        {[]containers.Piece{request("\x16\x03\x01\x00\x01a"), request("\x17\x03\x03\x00\x01a")}, "on worker → db (TLS)"},
 		"MQTT":       {[]containers.Piece{request("\x10\x0d\x00\x04MQTT")}, "on worker → db (unknown protocol)"},
 		"WebSocket":  {[]containers.Piece{get, response("101 OK\r\nUpgrade: websocket\r\n\r\n")}, "on worker → db (unknown protocol)"},
-		"events":     {[]containers.Piece{get, response("200 OK\r\n\r\n")}, "on worker → db (open stream)"},
+		"events":     {[]containers.Piece{get, response("200 OK\r\n\r\n")}, "on worker → db (open stream GET /)"},
 		"a gap":      {[]containers.Piece{get, {Gap: true, Data: []byte("\x01")}}, "on worker → db (missed bytes)"},
 		"a last gap": {[]containers.Piece{get, {Gap: true, End: true}}, "on worker → db (missed bytes)"},
 	} {

@@ -4,13 +4,14 @@ import (
 	"hash/crc32"
 	"slices"
 	"strings"
+	"unicode"
 )
 
 // Ask is one request, whatever else its client has put into the same write.
 type Ask struct {
 	Name string // as Message.Name of the request alone
 	// Shape tells requests with one name apart, such as a poll and a count of the same table. It is a hash of their plain words, so numbers,
-	// times and ids do not change it. Zero means that the lab knows only the name.
+	// times and ids do not change it. A small number in a word does, as in queue-2. Zero means that the lab knows only the name.
 	Shape uint32
 	Command
 }
@@ -39,7 +40,7 @@ func shapeOf[Text string | []byte](words []Text) (shape uint32) {
 
 	var hashes []uint32
 	for _, word := range words {
-		if len(word) <= wordMax && !strings.ContainsFunc(string(word), isNotPlain) {
+		if len(word) <= wordMax && isPlain(string(word)) {
 			hashes = append(hashes, crc32.ChecksumIEEE([]byte(word)))
 		}
 	}
@@ -51,6 +52,18 @@ func shapeOf[Text string | []byte](words []Text) (shape uint32) {
 	return shape
 }
 
+// isPlain reports whether a word has only letters and separators, and after a letter at most one number of up to two digits.
+func isPlain(word string) bool {
+	at := strings.IndexFunc(word, isNotPlain)
+	if at < 0 {
+		return true
+	}
+
+	rest := strings.TrimLeft(word[at:], "0123456789")
+	isSmallNumber := len(word)-at-len(rest) <= 2
+	return isSmallNumber && strings.ContainsFunc(word[:at], unicode.IsLetter) && !strings.ContainsFunc(rest, isNotPlain)
+}
+
 func isNotPlain(r rune) bool {
-	return r > 'z' || !isLetter(byte(r)) && !strings.ContainsRune("_-.:", r)
+	return r > 'z' || !isLetter(byte(r)) && !strings.ContainsRune("_-.:/", r)
 }

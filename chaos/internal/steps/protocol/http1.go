@@ -65,9 +65,9 @@ func (c *Conn) httpCommand(method, target string) command {
 		route = c.generalise(parsed.Path)
 	}
 
-	_, query, _ := strings.Cut(target, "?")
+	path, query, _ := strings.Cut(target, "?")
 	words := strings.FieldsFunc(query, func(r rune) bool { return r == '&' || r == '=' })
-	return httpActions.named(command{shape: shapeOf(append(words, method)), writes: !safeMethods[method]}, method, route)
+	return httpActions.named(command{shape: shapeOf(append(words, method, path)), writes: !safeMethods[method]}, method, route)
 }
 
 // bodyStartMax is enough to tell an empty body.

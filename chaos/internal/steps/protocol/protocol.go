@@ -13,6 +13,7 @@
 package protocol
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 )
@@ -232,17 +233,25 @@ func (c *Conn) IsPostgres() bool { return c.isPostgres }
 // Unknown reports whether the connection has a protocol without a decoder, such as MQTT or WebSocket.
 func (c *Conn) Unknown() bool { return c.protocol != nil && c.protocol.start == nil }
 
-// Streams reports whether a response of HTTP or a call of gRPC is open. One that stays so may be a subscription, which Waiting lacks.
-func (c *Conn) Streams() bool {
+// Stream returns the name of a request of HTTP or gRPC whose response is open, or an empty string. One that stays so may be a
+// subscription, which Waiting lacks.
+func (c *Conn) Stream() string {
 	switch d := c.decoder.(type) {
 	case *http1:
-		return d.response.phase != inHead
+		if d.response.phase != inHead {
+			return d.response.call.name
+		}
 	case *http2:
-		return len(d.streams) > 0
+		if len(d.streams) > 0 {
+			oldest := slices.Min(slices.Collect(maps.Keys(d.streams)))
+			return d.streams[oldest].call.name
+		}
 	case *fastcgi:
-		return d.answering != nil
+		if d.answering != nil {
+			return d.answering.call.name
+		}
 	}
-	return false
+	return ""
 }
 
 // giveUp makes the connection opaque, until a piece begins a message of its protocol.
@@ -268,19 +277,20 @@ func (c *Conn) switchTo(next *protocol) {
 	c.decoder = next.start(c, false)
 }
 
-// Waiting returns the names of the requests by which the client waits for work now: its subscriptions, such as basic.consume, SUBSCRIBE and
-// LISTEN, and its blocking reads that have no answer yet, such as BRPOP. The name of a request alone is as in Message. It comes
-// once for each channel or read.
-func (c *Conn) Waiting() []string {
-	names := slices.Collect(maps.Values(c.subscriptions))
+// Waiting returns the requests by which the client waits for work now: its subscriptions, such as basic.consume, SUBSCRIBE and LISTEN,
+// and its blocking reads that have no answer yet, such as BRPOP. Each comes once for each channel or read. A subscription has only its name.
+func (c *Conn) Waiting() (asks []Ask) {
+	for _, name := range c.subscriptions {
+		asks = append(asks, Ask{Name: name})
+	}
 	for _, call := range c.pending {
 		if call.blocks {
-			names = append(names, call.name)
+			asks = append(asks, call.asAsk())
 		}
 	}
 
-	slices.Sort(names)
-	return names
+	slices.SortStableFunc(asks, func(a, b Ask) int { return cmp.Compare(a.Name, b.Name) })
+	return asks
 }
 
 // InDoubt returns the writes that may have taken effect if the connection ends now: the client has sent them, with their COMMIT if they

@@ -295,7 +295,8 @@ func FuzzFeed(f *testing.F) {
 
 		for i, data := range [][]byte{first, second, third} {
 			m := protocol.FeedWithoutRecovery(c, sides>>(2*i)&1 != 0, data, sides>>(2*i)&2 != 0)
-			for _, name := range append(c.Waiting(), m.Name) {
+			for _, ask := range append(c.Waiting(), protocol.Ask{Name: m.Name}) {
+				name := ask.Name
 				if err := transcript.CheckName(name); err != nil {
 					t.Fatal(err)
 				}
@@ -353,9 +354,12 @@ func TestTheShapeOfARequestDependsOnlyOnItsPlainWords(t *testing.T) {
 		{mysqlQuery("SELECT 1 FROM a WHERE b = 'new'"), mysqlQuery("SELECT 1 FROM a WHERE b = 'paid'")}: false,
 		{get("/jobs?state=new"), get("/jobs")}:                                                          false,
 		{resp("EVALSHA", "f00d", "0"), resp("EVALSHA", "0ff1ce", "0")}:                                  false,
+		{resp("BRPOP", "jobs:1", "5"), resp("BRPOP", "jobs:2", "5")}:                                    false,
+		{get("/queues/1/next"), get("/queues/2/next")}:                                                  false,
 		{"take mails\n", "take reports\n"}:                                                              false,
 
 		{query("SELECT a FROM b WHERE c IN (1, '10:15') /* x */"), query("SELECT a FROM b WHERE c IN (2)")}: true,
+		{resp("LPOP", "jobs:1700"), resp("LPOP", "jobs:1701")}:                                              true,
 		{get("/jobs?after=1"), get("/jobs?after=2")}:                                                        true,
 		{resp("LMPOP", "2", "a", "b", "LEFT"), resp("LMPOP", "2", "b", "a", "LEFT")}:                        true,
 	} {

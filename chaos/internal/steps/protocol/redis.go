@@ -236,10 +236,7 @@ func (d *redis) command(words []string, id int64) {
 }
 
 func redisShape(cmd command, words []string) uint32 {
-	switch {
-	case cmd.blocks: // it need not come again while it waits, and Waiting has only names
-		return 0
-	case strings.HasPrefix(cmd.verb(), "EVAL") && len(words) > 1: // the script, or its hash
+	if strings.HasPrefix(cmd.verb(), "EVAL") && len(words) > 1 { // the script, or its hash
 		return crc32.ChecksumIEEE([]byte(words[1]))
 	}
 	return shapeOf(words)

@@ -101,7 +101,7 @@ func (l *Listener) TakeSent(client string) (all []Sent) {
 // Waiting is a subscription or a blocking read by which a client waits for work.
 type Waiting struct {
 	Server string // the container
-	Name   string // as in Sent
+	protocol.Ask
 	Opened time.Time
 }
 
@@ -117,8 +117,8 @@ func (l *Listener) Waiting(client string) (all []Waiting) {
 		}
 
 		server := l.places[c.server].container
-		for _, name := range c.decoder.Waiting() {
-			all = append(all, Waiting{Server: server, Name: name, Opened: c.opened})
+		for _, ask := range c.decoder.Waiting() {
+			all = append(all, Waiting{Server: server, Ask: ask, Opened: c.opened})
 		}
 	}
 	return all

@@ -46,7 +46,7 @@ func (l *Listener) noteUnread(c *conn, m protocol.Message) {
 		l.noteBlind(c, unknownProtocol)
 	}
 
-	if !c.decoder.Streams() {
+	if c.decoder.Stream() == "" {
 		c.streamsSince = time.Time{}
 	} else if c.streamsSince.IsZero() {
 		c.streamsSince = time.Now()
@@ -63,7 +63,7 @@ func (l *Listener) NoteStreams() {
 
 	for _, c := range l.conns {
 		if c.ended.IsZero() && !c.streamsSince.IsZero() && time.Since(c.streamsSince) >= streamMin {
-			l.noteBlind(c, openStream)
+			l.noteBlind(c, openStream+blindness(" "+c.decoder.Stream()))
 		}
 	}
 }

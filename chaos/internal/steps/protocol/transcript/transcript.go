@@ -53,8 +53,8 @@ func Describe(m protocol.Message, c *protocol.Conn) string {
 	for _, w := range c.InDoubt() {
 		add(w.Adds, fmt.Sprintf("doubt(%s %d)", w.Name, w.ID%100))
 	}
-	for _, name := range slices.Compact(c.Waiting()) {
-		add(true, "waits("+name+")")
+	for _, ask := range slices.CompactFunc(c.Waiting(), func(a, b protocol.Ask) bool { return a.Name == b.Name }) {
+		add(true, "waits("+ask.Name+")")
 	}
 
 	if len(words) == 0 {
