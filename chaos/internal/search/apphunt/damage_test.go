@@ -100,6 +100,15 @@ func TestAProbeThatLosesOnlyKnownRequestsExplainsNoWorseFailure(t *testing.T) {
 	wantResult(t, s, verdict.Fail, violated+" after kill at db")
 }
 
+func TestALossIsNewIfItsFaultHasNotHappened(t *testing.T) {
+	a := losing(lostUpdate)
+	a.later = func(r *application.Record) { r.Trials = nil }
+	s, _ := a.hunt(t, untilFirstPass, accepting(hitMayBeLost))
+	if s.Verdict != verdict.Fail {
+		t.Errorf("%s %s", s.Verdict, s.Reason)
+	}
+}
+
 func TestKnownLossesExcuseNoInvariantWithoutAnAnswer(t *testing.T) {
 	a := losing()
 	a.later = func(r *application.Record) { r.Invariants[0].Problem = "AssertionError" }

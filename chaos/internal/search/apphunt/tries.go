@@ -95,13 +95,14 @@ func withoutDamage(o *hunt.Outcome) *hunt.Outcome {
 func (l *listing) failuresOf(c *copyRun, begun []begunEntry, o *hunt.Outcome) (all []ledger.Failure) {
 	seen := o.Application
 	for _, check := range failedChecks(o) {
-		f := ledger.Failure{Check: check.Name, Hit: true}
+		f := ledger.Failure{Check: check.Name}
 		f.Proven = check.Verdict == verdict.Fail && check.Is(verdict.Safety)
 		hasExcuse := !f.Proven && o.Excuse != ""
 		f.Doubtful = check.Verdict != verdict.Fail || !c.controlled || hasExcuse
 		f.Prompt = !hasExcuse
 
 		for _, d := range seen.DamageOf(check.Name) {
+			f.Hit = len(seen.CausesOf(d, o.Faults)) > 0 // a fault whose step has not come has hit nothing
 			f.Blamed = blameDamage(d, begun, o)
 			if !slices.ContainsFunc(all, func(other ledger.Failure) bool { return keyOf(other) == keyOf(f) }) {
 				all = append(all, f)
@@ -109,6 +110,7 @@ func (l *listing) failuresOf(c *copyRun, begun []begunEntry, o *hunt.Outcome) (a
 		}
 
 		// A known loss must not fail a hunt because its time has ended before the fresh requests. The entry stays untried.
+		f.Hit = true
 		f.Blamed = blame(check.Name, begun, withoutDamage(o))
 		scope := seen.ScopeOf(check.Name)
 		if scope == application.HitRequests || scope == application.UnknownRequests && l.ledger.Accepts(f) {
