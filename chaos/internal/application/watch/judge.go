@@ -9,7 +9,7 @@ import (
 	"raftlab/chaos/internal/steps"
 )
 
-// This file decides whether the baseline is back. All functions need w.mu.
+// This file asks all checks, and decides whether the baseline is back. All functions need w.mu.
 
 // judge decides a wait if all has worked for long enough, or if something is overdue. Only looks that have begun after `asked` count.
 func (w *Watch) judge(a wait, asked time.Time) (r recovery, decided bool) {

@@ -382,7 +382,8 @@ func (l *logBook) frequent() []application.Error {
 // repeatsMin is the number of lines from which an error counts as lasting.
 const repeatsMin = 3
 
-// judge waits until no new error is due any more. The latest look began at `looked`; see moment.quietTime for the next argument.
+// judge waits until no new error is due any more. It gets when the latest look began, the container's moment.quietTime, and whether it
+// serves requests.
 func (l *logBook) judge(m moment, looked time.Time, quietTime time.Duration, serves bool) (found condition) {
 	if !m.isQuiet() {
 		return found

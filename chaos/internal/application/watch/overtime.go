@@ -11,9 +11,10 @@ import (
 	"raftlab/internal/sleep"
 )
 
-// This file tells a slow recovery from none. The verdict is decided by then: a service that is back after its limit has still failed.
+// This file tells a slow recovery from none, and late work from lost work. The verdict is decided by then:
+// a service that is back after its limit has still failed.
 
-// overtime is the watch after a failed recovery.
+// overtime is the watch after a failure.
 type overtime struct {
 	length time.Duration   // from the heal; zero if the run has had none
 	age    application.Age // of the copy before it, which is all that the control must reach

@@ -5,6 +5,9 @@
 // back (recover.go, judge.go). The messages of the services are a part of it (messages.go). The package also executes the user's load and
 // invariants, and single requests for the faults at steps (steps.go).
 //
+// Each check keeps its own observations, and judges them as a function of a moment (moment.go): the logBook, the health, the portBook, the
+// traffic and the restarts of a container, and each load. The Watch has the lock, reads the clock, and applies what they return.
+//
 // Call AwaitStart, Learn, StartLoad and WarmUp; then Strike, Healed and Recover for each fault; then Settle; and in any case Stop.
 package watch
 
