@@ -74,11 +74,12 @@ func (s Settings) checkLoad(set func(flag string) bool) error {
 // standardLoad returns the load of the schedule file or of the scenario. With --client, each client is a process, so a scenario
 // gets the smaller default load. The same share of the clients then queries only the leader.
 func (p *Plan) standardLoad() schedule.Load {
+	planned := p.Schedule.Load.Or(swarm.LoadFor(humanize.SplitList(p.Faults, fault.NodeName)))
 	if a, _ := findAdapter(p.System); a.isApplication() { // findSystem reports an error
-		return p.Schedule.Load.Or(application.Load)
+		return planned.Or(application.Load)
 	}
 	if p.ScheduleFile != "" || p.Faults != "" {
-		return p.Schedule.Load.Or(schedule.DefaultLoad)
+		return planned.Or(schedule.DefaultLoad)
 	}
 	if listed, ok := scenarios.Named(p.Scenario); ok {
 		return listed.Load()

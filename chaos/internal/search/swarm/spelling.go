@@ -58,6 +58,17 @@ func listedEvents(name string, server, client fault.Target) []schedule.Event {
 // needsCrowd reports whether a listed fault comes under many requests at once.
 func needsCrowd(name string) bool { return name == "busy-stop" || name == "busy-kill" }
 
+// LoadFor returns what the elements of --faults ask of the load.
+func LoadFor(items []string) (load schedule.Load) {
+	for _, item := range items {
+		name, _, _ := listedItem(item)
+		if needsCrowd(name) {
+			load.Clients = crowdClients
+		}
+	}
+	return load
+}
+
 // IsListed reports whether an element of --faults begins with a name that is no type of faults, such as "kill db".
 func IsListed(item string) bool {
 	name, _, _ := strings.Cut(item, " ")
@@ -65,13 +76,15 @@ func IsListed(item string) bool {
 }
 
 // spell returns the events of such an element: "kill", "kill db", "long-cut at api → db" or "step-close". It finds the replicas of a
-// service in `known`.
+// service in `known`, which is nil for a cluster.
 func spell(item string, known *application.Record) ([]schedule.Event, error) {
 	name, where, _ := listedItem(item)
 	for _, strike := range strikesAt(steps.Step{Nth: 1}) {
 		switch {
 		case strike.Label() != name:
 			continue
+		case known == nil:
+			return nil, fmt.Errorf("%s is a fault at a step, and only an application has steps", name)
 		case where != "":
 			return nil, fmt.Errorf("here, %s goes to all steps in turn; to name one, use the type step: see `raftlab list step`", name)
 		case strike.Fault == steps.Truncate:
@@ -124,7 +137,7 @@ func InTurn(items []string, known *application.Record, parse func(string) ([]fau
 		return []schedule.Event{{For: stalled, Fault: pick(r, faults)}}, nil
 	}
 
-	var plan ledger.Plan
+	plan := ledger.Plan{Load: LoadFor(items)}
 	var run schedule.Schedule
 	for n := 0; ; n++ {
 		item := items[n%len(items)]
@@ -135,9 +148,6 @@ func InTurn(items []string, known *application.Record, parse func(string) ([]fau
 		isRepeat := n >= len(items)
 		if isRepeat && events[0].Fault.Kind == fault.AtStep { // it takes as long as its requests need
 			return run, nil
-		}
-		if name, _, _ := listedItem(item); needsCrowd(name) {
-			plan.Load.Clients = crowdClients
 		}
 
 		plan.Rounds = append(plan.Rounds, ledger.Round{{Events: events}})
@@ -165,8 +175,6 @@ func forCluster(items []string) (spelt []string, _ error) {
 		name, where, _ := listedItem(item)
 		first := events[0]
 		switch {
-		case first.Fault.Kind == fault.AtStep:
-			return nil, fmt.Errorf("%s is a fault at a step, and only an application has steps", name)
 		case len(events) > 1 || first.For >= application.Long || needsCrowd(name):
 			return nil, fmt.Errorf("the hunt of a cluster draws lengths, overlaps and loads by itself; in place of %s, write %s, "+
 				"or use `raftlab run --faults %[1]s`", name, first.Fault.Kind)
