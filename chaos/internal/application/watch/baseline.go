@@ -121,8 +121,9 @@ func (c *container) excuseUnused(f fleet, began time.Time) (suspected []suspicio
 
 		l.excused = true
 		if !habit.Loaded && !f.takenOver(c, habit, began, true) { // the few requests so far may have needed no such connection
-			suspected = append(suspected, c.excuse(l, 0, "has not used its connection to "+habit.String()+" since its start, although no fault had begun; "+
-				"it did so in another copy, so it may lose a race at its start"))
+			text := "has not used its connection to " + habit.String() + " since its start, although no fault had begun; " +
+				"it did so in another copy, so it may lose a race at its start"
+			suspected = append(suspected, c.excuse(l, 0, text))
 		}
 	}
 	return suspected

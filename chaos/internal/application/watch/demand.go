@@ -17,6 +17,9 @@ import (
 // restEvery is the time between two checks during the last watch.
 const restEvery = 10 * time.Second
 
+// overtimeEvery is the time between two requests or health checks in an overtime, which lasts minutes and changes no verdict.
+const overtimeEvery = 2500 * time.Millisecond
+
 // onDemand is false before the first fault, because that time must show the same as the baseline.
 func (w *Watch) onDemand() bool { return w.calm > 0 && !w.firstFault.IsZero() }
 
@@ -59,6 +62,9 @@ func (w *Watch) calmPause() time.Duration {
 	if w.onDemand() {
 		took *= 3
 	}
+	if w.waiting != nil && w.waiting.overtime {
+		took = max(took, overtimeEvery)
+	}
 	return max(w.calm, min(took, steady))
 }
 
@@ -97,6 +103,8 @@ func (w *Watch) wantsHealthCheck(c *container, now time.Time) bool {
 	switch {
 	case h.checked.Before(c.state.Started):
 		return true
+	case a != nil && a.overtime:
+		return age >= overtimeEvery
 	case a != nil && h.failures > 0:
 		return age >= lookEvery
 	case a != nil && a.isQuiet() && now.After(a.decisive()): // a connection that only this check uses must not seem silent

@@ -214,7 +214,7 @@ type comeback struct {
 func (c *comeback) note(found condition, now time.Time, enough time.Duration) {
 	switch {
 	case c.lasts:
-	case found.missing != "":
+	case found.missing != "" || found.skipped:
 		*c = comeback{}
 	case c.seen.IsZero():
 		*c = comeback{seen: now, since: found.since}

@@ -34,8 +34,10 @@ func (c *container) judgeSymptom(m moment) condition {
 	lasts := c.troubleSince.Before(m.limit) || m.now.Sub(c.troubleSince) > m.bound || relapses > 0
 
 	found := condition{missing: c.detail}
-	isCurrent := c.looked.After(m.since)                                                 // on a full machine, the first look after the heal can outlast the limit
-	if m.now.After(m.limit) && isCurrent && lasts && c.symptom != application.Restarts { // judgeRestarts counts those
+
+	isCurrent := c.looked.After(m.since) // on a full machine, the first look after the heal can outlast the limit
+	isOverdue := m.now.After(m.limit) && isCurrent && lasts
+	if isOverdue && c.symptom != application.Restarts { // judgeRestarts counts those
 		found.trouble = c.troubleNow(m)
 	}
 	return found
