@@ -11,9 +11,14 @@ import (
 	"raftlab/linearizability"
 )
 
+type (
+	errand     = errands.Errand[linearizability.Operation]
+	errandDesk = errands.Desk[linearizability.Operation]
+)
+
 // Direct makes the clients execute only the errands of a desk, until it closes. Direct returns the number of clients. It is for the
 // lab's own faults.
-func (l *Load) Direct(desk *errands.Desk) int {
+func (l *Load) Direct(desk *errandDesk) int {
 	l.desk.Store(desk)
 	return l.config.Clients
 }
@@ -42,7 +47,7 @@ func (w *worker) runErrands(ctx context.Context) error {
 	return nil
 }
 
-func (w *worker) runErrand(ctx context.Context, e *errands.Errand) (linearizability.Operation, error) {
+func (w *worker) runErrand(ctx context.Context, e *errand) (linearizability.Operation, error) {
 	op, ok := w.operationFor(e)
 	if !ok {
 		return linearizability.Operation{}, nil
@@ -62,7 +67,7 @@ var mayChangeNothing = []linearizability.Kind{linearizability.Get, linearizabili
 // drawsMax limits the search for a write. In the workload registers, one search of 40,000 ends without one.
 const drawsMax = 30
 
-func (w *worker) operationFor(e *errands.Errand) (linearizability.Operation, bool) {
+func (w *worker) operationFor(e *errand) (linearizability.Operation, bool) {
 	generator := w.load.config.Generator
 	if e.ReadOf != nil {
 		rereader, ok := generator.(workload.Rereader)

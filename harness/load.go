@@ -14,7 +14,6 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"raftlab/harness/workload"
-	"raftlab/internal/errands"
 	"raftlab/linearizability"
 )
 
@@ -86,7 +85,7 @@ type Load struct {
 	homes   clientAssignment
 	read    atomic.Pointer[readKeys] // nil before the first call of ReadFirst
 	idle    idleness
-	desk    atomic.Pointer[errands.Desk] // nil before the first call of Direct
+	desk    atomic.Pointer[errandDesk] // nil before the first call of Direct
 
 	attention attention
 
@@ -174,7 +173,7 @@ type worker struct {
 	failed  int                       // number of the latest operations that did not succeed
 	failing time.Time                 // end of the first of them
 	outage  *outage                   // nil unless the load is calm, and the client keeps failing
-	desk    *errands.Desk             // the last one at which the client has waited
+	desk    *errandDesk               // the last one at which the client has waited
 }
 
 // FailsOver reports whether a client fails over to the next node. The parameter `clients` is the number of clients of the load.

@@ -8,42 +8,38 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
-
-	"raftlab/linearizability"
 )
 
 // Errand is one operation at one node. The workload chooses the operation, and the history records it like any other.
-type Errand struct {
+// Op is the operation of a history, which the shared packages must not import.
+type Errand[Op any] struct {
 	Node string
 	// Write asks for an operation that changes its object, whatever the object contains.
 	Write bool
 	// ReadOf asks for a read of the object of this write. A workload without such reads executes nothing.
-	ReadOf *linearizability.Operation
+	ReadOf *Op
 	// Patient lets the client wait for Patience times as long as usual, so that it gets an answer that takes several elections.
 	Patient bool
 
 	// Result is nil until the errand has ended. If the client has sent nothing, the operation has no Kind.
-	Result atomic.Pointer[linearizability.Operation]
+	Result atomic.Pointer[Op]
 }
 
 // Patience is a factor: see Errand.Patient.
 const Patience = 4
 
 // Ended reports whether the errand has a result.
-func (e *Errand) Ended() bool { return e.Result.Load() != nil }
-
-// Succeeded reports whether the store has executed the operation.
-func (e *Errand) Succeeded() bool { return e.Ended() && e.Result.Load().Outcome == linearizability.OK }
+func (e *Errand[Op]) Ended() bool { return e.Result.Load() != nil }
 
 // Desk is where clients wait for errands. Its zero value is open. It is safe for concurrent use.
-type Desk struct {
+type Desk[Op any] struct {
 	mu      sync.Mutex
-	waiting map[int]chan *Errand // by client
+	waiting map[int]chan *Errand[Op] // by client
 	closed  bool
 }
 
 // Await returns the next errand of a client, or nil when the desk closes or ctx ends.
-func (d *Desk) Await(ctx context.Context, client int) *Errand {
+func (d *Desk[Op]) Await(ctx context.Context, client int) *Errand[Op] {
 	select {
 	case e := <-d.enter(client):
 		return e
@@ -52,32 +48,32 @@ func (d *Desk) Await(ctx context.Context, client int) *Errand {
 	}
 }
 
-func (d *Desk) enter(client int) <-chan *Errand {
+func (d *Desk[Op]) enter(client int) <-chan *Errand[Op] {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 
-	next := make(chan *Errand, 1)
+	next := make(chan *Errand[Op], 1)
 	if d.closed {
 		close(next)
 		return next
 	}
 
 	if d.waiting == nil {
-		d.waiting = map[int]chan *Errand{}
+		d.waiting = map[int]chan *Errand[Op]{}
 	}
 	d.waiting[client] = next
 	return next
 }
 
 // Waiting returns the number of clients without an errand.
-func (d *Desk) Waiting() int {
+func (d *Desk[Op]) Waiting() int {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return len(d.waiting)
 }
 
 // Send reports whether a client has taken the errand. It is the one with the lowest number, so that a run in virtual time repeats.
-func (d *Desk) Send(e *Errand) bool {
+func (d *Desk[Op]) Send(e *Errand[Op]) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if len(d.waiting) == 0 {
@@ -91,7 +87,7 @@ func (d *Desk) Send(e *Errand) bool {
 }
 
 // Close lets the clients choose their operations again.
-func (d *Desk) Close() {
+func (d *Desk[Op]) Close() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 

@@ -24,7 +24,7 @@ const (
 
 // clients remembers the writes of the chain.
 type clients struct {
-	desk  *errands.Desk
+	desk  *errands.Desk[linearizability.Operation]
 	count int
 
 	pending               batch
@@ -33,7 +33,7 @@ type clients struct {
 
 // directClients returns when the clients have ended their own operations.
 func (c *Chain) directClients(ctx context.Context) {
-	c.clients.desk = &errands.Desk{}
+	c.clients.desk = &errands.Desk[linearizability.Operation]{}
 	c.clients.count = c.Load.Direct(c.clients.desk)
 	await(ctx, answerMax, func() bool { return c.clients.desk.Waiting() == c.clients.count })
 }
@@ -51,7 +51,7 @@ func (c *clients) collect() int {
 		switch {
 		case !e.Ended():
 			pending = append(pending, e)
-		case e.Succeeded():
+		case succeeded(e):
 			c.acknowledged = append(c.acknowledged, e.Result.Load())
 		default:
 			c.doubted = append(c.doubted, e.Result.Load())
@@ -61,22 +61,27 @@ func (c *clients) collect() int {
 	return len(c.acknowledged)
 }
 
+type errand = errands.Errand[linearizability.Operation]
+
+// succeeded reports whether the store has executed the operation.
+func succeeded(e *errand) bool { return e.Ended() && e.Result.Load().Outcome == linearizability.OK }
+
 // batch is a list of errands that clients have taken.
-type batch []*errands.Errand
+type batch []*errand
 
 func (b batch) ended() bool {
-	return !slices.ContainsFunc(b, func(e *errands.Errand) bool { return !e.Ended() })
+	return !slices.ContainsFunc(b, func(e *errand) bool { return !e.Ended() })
 }
 
-func (b batch) anySucceeded() bool { return slices.ContainsFunc(b, (*errands.Errand).Succeeded) }
+func (b batch) anySucceeded() bool { return slices.ContainsFunc(b, succeeded) }
 
 // sent is false if the workload had no operation for any of the errands.
 func (b batch) sent() bool {
-	return slices.ContainsFunc(b, func(e *errands.Errand) bool { return !e.Ended() || e.Result.Load().Kind != "" })
+	return slices.ContainsFunc(b, func(e *errand) bool { return !e.Ended() || e.Result.Load().Kind != "" })
 }
 
 // send waits for a free client, and returns the batch with the errand.
-func (c *Chain) send(ctx context.Context, b batch, e *errands.Errand) batch {
+func (c *Chain) send(ctx context.Context, b batch, e *errand) batch {
 	if !await(ctx, answerMax, func() bool { return c.clients.desk.Send(e) }) {
 		return b
 	}
@@ -96,7 +101,7 @@ func (c *Chain) awaitAnswers(ctx context.Context, b batch) bool {
 // write does not wait for the answers.
 func (c *Chain) write(ctx context.Context, node string, count int) (writes batch) {
 	for range count {
-		writes = c.send(ctx, writes, &errands.Errand{Node: node, Write: true})
+		writes = c.send(ctx, writes, &errand{Node: node, Write: true})
 	}
 	return writes
 }
@@ -109,7 +114,7 @@ func (c *Chain) writeAll(ctx context.Context, node string, count int) bool {
 func (c *Chain) useAll(ctx context.Context, node string, count int) {
 	var operations batch
 	for range count {
-		operations = c.send(ctx, operations, &errands.Errand{Node: node})
+		operations = c.send(ctx, operations, &errand{Node: node})
 	}
 	c.awaitAnswers(ctx, operations)
 }
@@ -128,7 +133,7 @@ func (c *Chain) read(ctx context.Context, node string, writes []*linearizability
 		}
 		if !seen[write.Key] {
 			seen[write.Key] = true
-			reads = c.send(ctx, reads, &errands.Errand{Node: node, ReadOf: write})
+			reads = c.send(ctx, reads, &errand{Node: node, ReadOf: write})
 		}
 	}
 	return reads
@@ -156,11 +161,11 @@ func (c *Chain) pile(ctx context.Context) {
 	leader := c.reign().Leader
 	var writes batch
 	for range max(1, c.clients.desk.Waiting()-spareClients) {
-		writes = c.send(ctx, writes, &errands.Errand{Node: leader, Write: true, Patient: true})
+		writes = c.send(ctx, writes, &errand{Node: leader, Write: true, Patient: true})
 	}
 	sleep.For(ctx, 2*reaction)
 
-	taken := slices.DeleteFunc(writes, func(e *errands.Errand) bool { return e.Ended() && !e.Succeeded() })
+	taken := slices.DeleteFunc(writes, func(e *errand) bool { return e.Ended() && !succeeded(e) })
 	if len(taken) == 0 {
 		c.miss("%s refused all writes after it was cut off", leader)
 		return
