@@ -93,6 +93,24 @@ func changedStore(t *testing.T, old, changed string) string {
 	return ""
 }
 
+func TestTheScenariosFindBugsForWhichTheExampleHasNoSwitch(t *testing.T) {
+	testenv.Long(t)
+	for _, c := range []struct{ bug, scenario, old, changed string }{
+		{"a leader does not sync", "leader-power-loss", "must(n.disk.log.Sync())", "if n.role != leader { must(n.disk.log.Sync()) }"},
+		{"a heartbeat clears the vote", "voter-restart", "n.heardLeader = time.Now()", `n.heardLeader, n.votedFor = time.Now(), ""`},
+		{"a candidate votes for its rival", "split-vote", "n.term+1, n.id", `n.term+1, ""`},
+		{"a snapshot has the first members", "change-restart", "members, _ := n.membersAt(n.applied)", "members := n.snapshot.Members"},
+		{"a rename is not synced", "voter-power-loss", "dir.Sync()", "nil"},
+	} {
+		t.Run(c.bug, func(t *testing.T) {
+			code, said := withSeedOne(t, "run", c.scenario, "--system", changedStore(t, c.old, c.changed))
+			if code != chaos.ExitFail {
+				t.Errorf("seed 1: got the exit code %d, want FAIL: %s", code, said)
+			}
+		})
+	}
+}
+
 func TestAScenarioWhoseSituationDoesNotAriseDoesNotPass(t *testing.T) {
 	testenv.Long(t)
 	store := changedStore(t, `"snapshot-every", 200`, `"snapshot-every", 100000`)

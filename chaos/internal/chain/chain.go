@@ -212,6 +212,15 @@ func (c *Chain) previous() Reign {
 	return reigns[len(reigns)-2]
 }
 
+// nextItem is empty at the end of a round.
+func (c *Chain) nextItem() Item {
+	done := len(c.round().Reigns)
+	if done == len(c.plan) {
+		return nil
+	}
+	return c.plan[done]
+}
+
 // miss notes that the round does not count. It goes on all the same, because it can still show a bug.
 func (c *Chain) miss(format string, args ...any) {
 	c.round().Missed = cmp.Or(c.round().Missed, fmt.Sprintf(format, args...))

@@ -90,6 +90,11 @@ func (c *Chain) elect(ctx context.Context) bool {
 	r.Term = e.seen[r.Leader].Term
 	r.Elected = c.now()
 	c.measureElection()
+
+	// The first message of one leader would depose the other before the monitor, which judges, has seen both.
+	if e.seen.twoLead(r.Term) {
+		sleep.For(ctx, 2*sampling)
+	}
 	return true
 }
 
@@ -176,6 +181,9 @@ func (c *Chain) electStepwise(ctx context.Context, e *election, limit time.Durat
 			e.told[m.To] = max(e.told[m.To], e.seen[m.From].Term)
 		}
 		c.fail(c.gate.deliver(ctx, messages...))
+		if r.Item.Has(Split) && len(messages) > 0 {
+			sleep.For(ctx, 2*reaction) // both candidates persist their votes, so their replies cross
+		}
 		return r.Leader != ""
 	})
 

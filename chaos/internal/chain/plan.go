@@ -31,6 +31,7 @@ const (
 	Rival  Word = "rival"
 	Read   Word = "read"
 	Stay   Word = "stay"
+	Self   Word = "self"
 	Narrow Word = "narrow"
 
 	Pile  Word = "pile"
@@ -92,6 +93,7 @@ var Additions = []Meaning{
 	{Rival, Messages, "the round counts only if a node that returns asks for votes in the term of the last leader"},
 	{Read, 0, "the round counts only if a client reads at the deposed leader, after this one has acknowledged a write"},
 	{Stay, 0, "the next item has the same majority"},
+	{Self, 0, "the leader itself is the shared node, and its followers are cut off"},
 	{Narrow, Messages, "one voter hears nothing from the new leader, and joins the other nodes"},
 	{Pile, 0, "clients write to the leader after it is cut off, and wait long for the answers"},
 	{Kill, Kills, "the nodes that are cut off are also killed, and start when a majority needs them"},
@@ -118,6 +120,9 @@ type Item []Word
 func (i Item) Has(words ...Word) bool {
 	return slices.ContainsFunc(i, func(w Word) bool { return slices.Contains(words, w) })
 }
+
+// CutsOffLeader is false if the leader belongs to the next majority.
+func (i Item) CutsOffLeader() bool { return !i.Has(Stay, Self) }
 
 // Plan is one round of a chain. Before and after each round, all nodes are connected and catch up.
 type Plan []Item
@@ -165,13 +170,27 @@ func checkWord(word string, allowed []Meaning) error {
 }
 
 // alternatives are sets of words of which an item can have only one.
-var alternatives = [][]Word{{Kill, Pause, Stay}, {Restart, Power, Tear, Rename, Interrupt}, {LateReply, StaleReply}, {Remove, RemoveTwo}}
+var alternatives = [][]Word{
+	{Kill, Pause, Stay},
+	{Restart, Power, Tear, Rename, Interrupt},
+	{LateReply, StaleReply},
+	{Remove, RemoveTwo},
+}
+
+// atFollower are the words for which the shared node must be a follower, or the leader must be cut off.
+var atFollower = []Word{Stay, Narrow, Pile, Interrupt, LateRequest, LateSnapshot, LateReply, StaleReply, Remove, RemoveTwo, RemoveEarly}
 
 func (i Item) check() error {
 	for _, set := range alternatives {
 		found := slices.DeleteFunc(slices.Clone(i), func(w Word) bool { return !slices.Contains(set, w) })
 		if len(found) > 1 {
 			return fmt.Errorf("%s and %s exclude each other", found[0], found[1])
+		}
+	}
+
+	for _, word := range atFollower {
+		if i.Has(Self) && i.Has(word) {
+			return fmt.Errorf("%s and %s exclude each other", Self, word)
 		}
 	}
 	return nil

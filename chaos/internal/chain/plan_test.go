@@ -12,6 +12,7 @@ func TestAWrongPlanIsRefusedWithItsCause(t *testing.T) {
 		"write+restrat":                        "restart",
 		"pile+write":                           `"pile" is not possible at this place`,
 		"write+kill+pause":                     "kill and pause exclude each other",
+		"write+self+pile":                      "self and pile exclude each other",
 		"vote,write":                           "the node that leads already",
 		strings.Repeat("write,", 12) + "write": "the limit is 12",
 	} {

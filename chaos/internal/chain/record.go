@@ -32,7 +32,7 @@ type Reign struct {
 	Majority []string `json:"majority"`         // the nodes that could hear each other
 	Leader   string   `json:"leader,omitempty"` // only a candidate if the item has Vote; empty if nobody was elected
 	Term     uint64   `json:"term,omitempty"`
-	Shared   []string `json:"shared,omitempty"` // the followers that belong to the next majority too
+	Shared   []string `json:"shared,omitempty"` // the nodes that belong to the next majority too
 
 	From    time.Duration `json:"from_ns"`              // the majority is connected
 	Elected time.Duration `json:"elected_ns,omitempty"` // the lab sees the leader

@@ -53,7 +53,11 @@ func (c *Chain) chooseShared() []string {
 	r := c.reign()
 	followers := c.shuffled(without(r.Majority, r.Leader))
 	again := sets.Intersect(followers, c.previous().Shared)
-	return append(again, without(followers, again...)...)[:2*len(r.Majority)-len(c.Nodes)]
+	choices := append(again, without(followers, again...)...)
+	if r.Item.Has(Self) {
+		choices = slices.Insert(choices, 0, r.Leader)
+	}
+	return choices[:2*len(r.Majority)-len(c.Nodes)]
 }
 
 // begin does what belongs between the election and the leader's first message.
@@ -73,6 +77,16 @@ func (c *Chain) begin(ctx context.Context) {
 	if r.Item.Has(LateSnapshot, Interrupt) {
 		c.awaitSnapshotRequest(ctx)
 	}
+	if c.nextItem().Has(Rival) {
+		c.startRival(ctx)
+	}
+}
+
+// startRival lets the election timers of the killed nodes run ahead of the shared node's, which a restart or a message will reset.
+// The lead is shorter than an election timeout, so the shared node stays in its term.
+func (c *Chain) startRival(ctx context.Context) {
+	c.start(ctx, c.killed)
+	sleep.For(ctx, c.elections(1)/4)
 }
 
 // narrow takes one voter away from the leader. It is a member in each configuration that the chain has asked for.

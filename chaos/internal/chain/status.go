@@ -69,6 +69,17 @@ func (s statuses) leader(group []string) string {
 	return leader
 }
 
+// twoLead reports whether several nodes claim to lead a term.
+func (s statuses) twoLead(term uint64) bool {
+	leaders := 0
+	for _, status := range s {
+		if status.Role == "leader" && status.Term == term {
+			leaders++
+		}
+	}
+	return leaders > 1
+}
+
 // allVote is false if a node has a role such as learner or witness, with which a majority of the nodes may be unable to elect.
 func (s statuses) allVote() bool {
 	for _, status := range s {

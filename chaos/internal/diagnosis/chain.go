@@ -118,7 +118,7 @@ func eventsOfChain(f fault.Record) (all []event) {
 func (t *timeline) electionText(e harness.Election) string {
 	text := fmt.Sprintf("%s leads in term %d", e.Node, e.Term)
 	for _, r := range t.reigns {
-		if !hasLeader(r) || r.Leader != e.Node || r.Term != e.Term || r.Item.Has(chain.Stay) || r.To == 0 {
+		if !hasLeader(r) || r.Leader != e.Node || r.Term != e.Term || !r.Item.CutsOffLeader() || r.To == 0 {
 			continue
 		}
 

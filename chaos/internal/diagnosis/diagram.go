@@ -35,7 +35,7 @@ func (c *incident) diagram() *sequence.Cluster {
 	for _, round := range c.rounds() {
 		for i, r := range round.Reigns {
 			isLast := i == len(round.Reigns)-1 // the chain then connects all nodes
-			if hasLeader(r) && !r.Item.Has(chain.Stay) && !isLast {
+			if hasLeader(r) && r.Item.CutsOffLeader() && !isLast {
 				note(sequence.Fault, r.To, r.Leader+" is cut off from the majority", r.Leader)
 			}
 		}

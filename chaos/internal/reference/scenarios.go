@@ -18,6 +18,7 @@ The [hunt of a cluster](../guides/clusters.md) begins with these scenarios. A sc
 such as the leaders and their terms. Otherwise it is *not reached*, and the result says why. A single run is then UNKNOWN.
 
 A scenario with a plan needs three or more nodes, and a [status](client.md) with the role and the term.
+If it has several plans, only the first must be reached, because not each store can follow the others.
 The sources are the extended Raft paper and Ongaro's thesis, both on <https://raft.github.io>.
 `
 
@@ -60,7 +61,11 @@ func scenariosPage() string {
 	var page strings.Builder
 	page.WriteString(notice + scenariosIntroduction + head("subject", "scenario", "what happens", "source", "in containers", "plan"))
 	for _, s := range all {
-		page.WriteString(row(s.Subject, code(s.Name), s.Does, s.Source, inContainers(s.OnlyVirtual()), code(s.Plan().String())))
+		var plans []string
+		for _, plan := range s.Plans() {
+			plans = append(plans, code(plan))
+		}
+		page.WriteString(row(s.Subject, code(s.Name), s.Does, s.Source, inContainers(s.OnlyVirtual()), strings.Join(plans, ", then ")))
 	}
 
 	page.WriteString(chainsIntroduction + wordTable(chain.Lengths))

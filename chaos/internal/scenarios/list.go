@@ -56,7 +56,9 @@ var list = []Scenario{
 		plan: "elected+pile,elected+pile,commit+back,write", rounds: 3, load: manyClients},
 	{Name: "voter-restart", Subject: "elections", Source: paper + "§5.2, Figure 2",
 		Does: "a node restarts after its vote, and another candidate of the same term asks for its vote",
-		plan: "elected+kill,elected+pile+restart,write+rival", rounds: 8},
+		plan: "elected+kill,elected+pile+restart,write+rival", rounds: 6,
+		// The voter has not restarted, but has heard from its leader.
+		sequels: []string{"write+kill,probe+pile,write+rival"}},
 	{Name: "late-votes", Subject: "elections", Source: paper + "§5.1, §5.2",
 		Does: "votes reach their candidate after another node has led in a later term",
 		plan: "elected,vote,write,write", rounds: 4},
@@ -70,6 +72,9 @@ var list = []Scenario{
 	{Name: "power-loss", Subject: "storage", Source: thesis + "§3.8",
 		Does: "the one node that two majorities share loses power while it stores entries",
 		plan: "write+power,write+power,write", rounds: 2},
+	{Name: "leader-power-loss", Subject: "storage", Source: thesis + "§10.2.1",
+		Does: "a leader loses power while it counts its own copy, and is then the only node that two majorities share",
+		plan: "write+self+power,write", rounds: 2},
 	{Name: "torn-tail", Subject: "storage", Source: thesis + "§3.8",
 		Does: "a power cut tears a write of the shared node, which then stores more entries and restarts again",
 		plan: "write+tear+stay,write+restart,write", rounds: 5, load: largeValues},
@@ -88,11 +93,15 @@ var list = []Scenario{
 		plan: "write+remove,write,write,write+remove,write", rounds: 1},
 	{Name: "change-restart", Subject: "membership", Source: thesis + "§4.1",
 		Does: "the shared node restarts after a change, and meets the node that was removed",
-		plan: "write+shrink+remove+restart,write", rounds: 1},
+		plan: "write+shrink+remove+restart,write", rounds: 1,
+		// Only the snapshot has the change.
+		sequels: []string{"snapshot+shrink+remove+restart,write"}},
 
 	{Name: "voter-power-loss", Subject: "elections", Source: thesis + "§3.8",
 		Does: "a node loses power after its vote, and then meets the leader of the term before",
-		plan: "elected,elected+pile+power,write,write", rounds: 3, exact: true},
+		plan: "elected,elected+pile+power,write,write", rounds: 3, exact: true,
+		// The term is durable, but the vote may not be.
+		sequels: []string{"elected+kill,elected+pile+power,write+rival"}},
 	{Name: "split-vote", Subject: "elections", Source: paper + "§5.2",
 		Does: "two candidates of one term get each other's requests at the same time",
 		plan: "elected,write+split,write", rounds: 3},
@@ -100,7 +109,7 @@ var list = []Scenario{
 		Does: "replies from a leader's earlier term reach it when it is elected again",
 		plan: "write+stale-reply+pile,elected,commit+back,write", rounds: 2, load: manyClients,
 		// The replies are for entries that the leader has lost in the meantime.
-		sequel: "elected+pile,elected,probe+back+stale-reply,commit,commit,elected+pile,write"},
+		sequels: []string{"elected+pile,elected,probe+back+stale-reply,commit,commit,elected+pile,write"}},
 	{Name: "truncation-restart", Subject: "storage", Source: paper + "§5.3",
 		Does: "a former leader replaces its conflicting entries, restarts, and must then carry the next majority",
 		plan: "write+pile,write,write+restart,write", rounds: 2},

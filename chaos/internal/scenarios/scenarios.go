@@ -19,12 +19,12 @@ type Scenario struct {
 	Does          string
 	Source        string // where the rule stands that the scenario tests
 
-	plan   string
-	rounds int    // more if the situation depends on who wins an election
-	sequel string // a second plan, which not each store can follow; it needs nothing that the first does not
-	exact  bool   // the plan runs anywhere, but its situation needs the moment before a leader's first message
-	lines  string // a schedule of other faults, in place of a plan
-	load   schedule.Load
+	plan    string
+	rounds  int      // more if the situation depends on who wins an election
+	sequels []string // further plans, which not each store can follow; they need nothing that the first does not
+	exact   bool     // the plan runs anywhere, but its situation needs the moment before a leader's first message
+	lines   string   // a schedule of other faults, in place of a plan
+	load    schedule.Load
 }
 
 // All returns the scenarios in the order in which a hunt runs them.
@@ -59,6 +59,14 @@ type Cluster struct {
 func (s Scenario) Plan() chain.Plan {
 	plan, _ := chain.Parse(s.plan)
 	return plan
+}
+
+// Plans returns the plan that must be reached, and then those that the run tries after it.
+func (s Scenario) Plans() []string {
+	if s.plan == "" {
+		return nil
+	}
+	return append([]string{s.plan}, s.sequels...)
 }
 
 // OnlyVirtual reports whether the scenario needs virtual time.
@@ -131,9 +139,8 @@ func (s Scenario) Schedule(seed uint64, c Cluster) schedule.Schedule {
 		if !c.Virtual {
 			rounds = min(rounds, roundsInRealTime)
 		}
-		lines = fmt.Sprintf("at 100ms chain all plan=%s rounds=%d for 100ms\n", s.plan, rounds)
-		if s.sequel != "" {
-			lines += fmt.Sprintf("at 200ms chain all plan=%s rounds=%d for 100ms\n", s.sequel, rounds)
+		for n, plan := range s.Plans() {
+			lines += fmt.Sprintf("at %dms chain all plan=%s rounds=%d for 100ms\n", 100*(n+1), plan, rounds)
 		}
 		lines += "end 500ms"
 	}
@@ -153,7 +160,7 @@ func Reached(faults []fault.Record) (evidence string, reached bool) {
 		return "no fault was injected", false
 	}
 
-	if faults[0].Fault.Kind == fault.Chain { // without its sequel
+	if faults[0].Fault.Kind == fault.Chain { // without its sequels
 		faults = faults[:1]
 	}
 	for _, f := range faults {
