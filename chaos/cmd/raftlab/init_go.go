@@ -35,13 +35,13 @@ func proposeGo(stdout io.Writer, f *folder.Folder, services []starter.Service, p
 	case p.Known && p.Prepare == "":
 		return
 	default:
-		fmt.Fprintf(stdout, "unsure  if the nodes run a Go program, name its main package in x-raftlab for --backend virtual, "+
-			"such as go: %s\n", anyGo)
+		fmt.Fprintln(stdout, "found   no Go source: --backend virtual runs the nodes from their images, in any language")
+		fmt.Fprintf(stdout, "        a Go program is cheaper there if x-raftlab names its main package, such as go: %s\n", anyGo)
 	}
 
 	if p.Prepare != "" {
 		p.GoClient = "./" + starter.Program + ".go"
-	} else {
+	} else if len(mains) > 0 {
 		fmt.Fprintln(stdout, "        a client in Go, named in go-client, is cheaper there; "+
 			"init --language go writes one if the file has no x-raftlab")
 	}

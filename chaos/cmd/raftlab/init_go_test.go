@@ -21,6 +21,7 @@ func TestInitNamesTheGoPackageOfTheNodesOnlyIfTheFilesShowIt(t *testing.T) {
 		{"image: postgres", "go.mod main.go", "python", "", "such as go: ."},
 		{"build: .", "main.go", "go", "  go-client: ./raftlab-client.go\n", "such as go: example.com/mydb@v1.2.3"},
 		{"image: mydb", "", "python", "", "--backend virtual"},
+		{"build: .", "server.py", "python", "", "--backend virtual runs the nodes from their images, in any language"},
 		{"build: ., command: [db]", "go.mod tool/main.go server/go.mod server/db/main.go", "python", "  go: ./server/db\n", "found"},
 		{"build: .", "go.mod db/main.go tools/go.mod tools/main.go", "python", "  go: ./db\n", "found"},
 		{"build: .", "server/go.mod server/main.go", "python", "", "such as go: ./server"},
