@@ -3,9 +3,13 @@ package clusterhunt
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
+	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/chain"
 	"raftlab/chaos/internal/search/hunt"
+	"raftlab/chaos/schedule"
 )
 
 // searchFirstMax limits the time for which awaitsSearch puts off the tries, so that a long hunt that is interrupted has had them.
@@ -30,6 +34,12 @@ func (s *searcher) tryOrdinary(ctx context.Context, f *Variant) {
 	}
 
 	r := f.Ordinary
+	if slices.ContainsFunc(f.shown.Run.Events, deliversMessages) {
+		s.Lock()
+		r.Problem = "its chain of leaders delivers single messages, which needs virtual time"
+		s.Unlock()
+	}
+
 	for r.WantsTry() && ctx.Err() == nil {
 		o := s.execute(ctx, hunt.Outcome{Run: f.shown.Run, Replayed: f.Dir})
 
@@ -39,4 +49,13 @@ func (s *searcher) tryOrdinary(ctx context.Context, f *Variant) {
 		s.Unlock()
 	}
 	s.Tell(fmt.Sprintf("violation %d %s", f.Number, r))
+}
+
+// deliversMessages reports whether an event is a chain that a run with ordinary builds would skip.
+func deliversMessages(e schedule.Event) bool {
+	if e.Fault.Kind != fault.Chain {
+		return false
+	}
+	plan, _ := chain.Parse(e.Fault.Word("plan")) // ParseFault has checked it
+	return plan.Needs(chain.Messages)
 }

@@ -3,6 +3,7 @@ package clusterhunt
 import (
 	"context"
 	"errors"
+	"slices"
 	"strings"
 	"testing"
 
@@ -10,6 +11,7 @@ import (
 	"raftlab/chaos/internal/search/hunt"
 	"raftlab/chaos/internal/search/summary"
 	"raftlab/chaos/internal/search/swarm"
+	"raftlab/chaos/schedule"
 	"raftlab/chaos/verdict"
 )
 
@@ -47,5 +49,28 @@ func TestTheSummarySaysWhetherAFindingAppearedWithOrdinaryBuilds(t *testing.T) {
 		if s.Verdict != verdict.Fail || !strings.Contains(strings.ReplaceAll(text, `\`, ""), c.want) {
 			t.Errorf("want FAIL and %q, got:\n%s", c.want, text)
 		}
+	}
+}
+
+func TestAChainThatDeliversSingleMessagesIsNotTriedWithOrdinaryBuilds(t *testing.T) {
+	broken := func(run schedule.Schedule) verdict.Check {
+		if slices.ContainsFunc(run.Events, deliversMessages) {
+			return verdict.Check{Name: "linearizable", Verdict: verdict.Fail, Reason: "it broke"}
+		}
+		return verdict.Check{}
+	}
+
+	tries := 0
+	s, _, _ := hunted(t, broken, withList, func(h *hunt.Hunt, _ *swarm.Subject, _ context.CancelFunc) {
+		h.UntilFail = true
+		h.Replay = func(context.Context, string, string) (verdict.Result, error) {
+			tries++
+			return verdict.Result{Summary: verdict.Summary{Verdict: verdict.Pass}}, nil
+		}
+	})
+
+	const want = "could not be tried with ordinary builds: its chain of leaders delivers single messages"
+	if tries > 0 || !strings.Contains(s.Page(), want) {
+		t.Errorf("after %d tries, want none and %q, got:\n%s", tries, want, s.Page())
 	}
 }
