@@ -84,8 +84,10 @@ func (l *listing) bearsOneMore() bool {
 
 // nextPlan returns nil if no further copy should start now.
 func (l *listing) nextPlan(ctx context.Context) *ledger.Plan {
-	if plan := l.ledger.Probe(false); plan != nil {
-		return plan
+	if !l.neglectsFirstPass() {
+		if plan := l.ledger.Probe(false); plan != nil {
+			return plan
+		}
 	}
 	if l.cpuUsedUp() || !l.hasRoom() {
 		return nil
@@ -114,6 +116,14 @@ func (l *listing) nextPlan(ctx context.Context) *ledger.Plan {
 		l.Drawn++
 	}
 	return l.ledger.Begin(ledger.InLane(queue, lane))
+}
+
+// neglectsFirstPass reports whether the first pass could go on, but all copies do something else. A further probe must then wait.
+func (l *listing) neglectsFirstPass() bool {
+	waiting := sets.Filter(l.ledger.Queue(ledger.ThroughFirstPass), func(w ledger.Waiting) bool { return w.Part == ledger.FirstPass })
+	isServed := func(w ledger.Waiting) bool { return l.ledger.Copies(w.Lane) > 0 }
+	mayGoOn := len(waiting) > 0 && !l.cpuUsedUp() && !l.CountReached()
+	return mayGoOn && len(l.copies) > 0 && !slices.ContainsFunc(waiting, isServed)
 }
 
 // firstPassNeedsMachine reports whether a copy with other entries would slow down the first pass. In virtual time, each copy has a core.

@@ -199,6 +199,23 @@ func TestNoOtherCopyStartsWhileTheFirstPassHasFaultsLeft(t *testing.T) {
 	}
 }
 
+func TestProbesLeaveACopyToTheFirstPass(t *testing.T) {
+	books := ledger.Ledger{}
+	books.List(ledger.Entry{Fault: "kill", Target: "db", Part: ledger.FirstPass}, ledger.Entry{Fault: "pause", Target: "db", Part: ledger.Main})
+	paused := books.Begin(books.Queue(ledger.ThroughList)[1:])
+	failure := ledger.Failure{Check: workerWorks, Blamed: []string{"pause at db"}, Doubtful: true}
+	books.Add(&ledger.Try{Plan: paused, Results: []ledger.Result{{Outcome: ledger.Unjudged}}, Failures: []ledger.Failure{failure}})
+
+	for _, running := range []int{0, 1} {
+		l := &listing{State: &hunt.State{Space: &swarm.Space{}}, ledger: books, table: &summary.Table{}}
+		l.copies = slices.Repeat([]*copyRun{{plan: &ledger.Plan{}}}, running)
+		l.Space.Virtual = true
+		if plan := l.nextPlan(t.Context()); plan.IsProbe() != (running == 0) {
+			t.Errorf("beside %d copies, the next one has %q", running, ledger.Names(plan.Entries()))
+		}
+	}
+}
+
 var progressLine = regexp.MustCompile(`(\d+) of \d+ entries done.*about (\d+) (s|min) left`)
 
 // progressOf returns what each line of progress says.
