@@ -156,21 +156,17 @@ func mayEndProcess(call uint64) bool {
 }
 
 // The watchdog uses real time, but only to look: what it finds does not depend on when it looks.
-const usualTick, usualFirstLook = 10 * time.Millisecond, 20 * time.Millisecond
-
 var (
-	tick = usualTick
+	tick = 10 * time.Millisecond
 	// firstLook is the CPU time after which it looks whether a thread spins.
-	firstLook = usualFirstLook
-	// quickTicksLeft ends the pace of LookOften. On a busy machine, the looks would leave the thread no time to finish.
-	quickTicksLeft int
+	firstLook = 20 * time.Millisecond
 )
 
 // LookOften makes the watchdog interrupt a thread thousands of times in a second, for a test.
 func LookOften() {
 	tick = 300 * time.Microsecond
 	firstLook = 0
-	quickTicksLeft = 10_000
+	tracee.StepsMax = 1 // on a busy machine, each step waits for the scheduler twice
 }
 
 // signOfLife is how long the lab hears nothing. It would take a supervisor on a busy machine for stuck.
@@ -199,12 +195,6 @@ type watchdog struct {
 
 func (d *watchdog) tick() {
 	t := d.t
-	quickTicksLeft--
-	if quickTicksLeft == 0 {
-		tick, firstLook, d.look = usualTick, usualFirstLook, usualFirstLook
-		t.k.setTicking(false) // the caller starts the ticks again
-	}
-
 	d.ticks++
 	if d.ticks == 1 { // most ticks hit a thread that has just begun
 		d.began = tracee.UserTime(t.p.pid)

@@ -25,6 +25,9 @@ const FromKernel = 0x80
 // state is all on which the effect of an instruction depends.
 type state struct{ address, hash uint64 }
 
+// StepsMax limits the instructions that Park executes. A test lowers it.
+var StepsMax = 3*roundMax + 1
+
 // Park steps through the code of a thread that has stopped outside of a call, and reports whether it is in a loop that cannot end. The
 // thread then is at the lowest address of that loop. If a step leads to another stop, Park returns that stop.
 func (t *Thread) Park() (parked bool, other unix.WaitStatus) {
@@ -34,7 +37,7 @@ func (t *Thread) Park() (parked bool, other unix.WaitStatus) {
 	}
 
 	var seen []state
-	for range 3*roundMax + 1 {
+	for range StepsMax {
 		now, plain := t.state()
 		if !plain {
 			return false, 0
