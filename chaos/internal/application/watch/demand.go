@@ -42,6 +42,8 @@ func (w *Watch) wantsRequest() bool {
 	case w.striking > 0 && !w.buildsBacklog(): // later requests would meet the same as the first ones
 		return w.hasRested(w.requested, pause)
 
+	case w.waiting != nil && w.waiting.overtime:
+		return time.Since(w.requested) >= max(pause, overtimeEvery)
 	case w.waiting != nil && slices.ContainsFunc(w.loads, w.lacksSuccesses):
 		return true
 	case w.waiting == nil && w.striking == 0 && w.warm && isCrowd: // the next fault must meet many requests
@@ -61,9 +63,6 @@ func (w *Watch) calmPause() time.Duration {
 	}
 	if w.onDemand() {
 		took *= 3
-	}
-	if w.waiting != nil && w.waiting.overtime {
-		took = max(took, overtimeEvery)
 	}
 	return max(w.calm, min(took, steady))
 }

@@ -65,3 +65,17 @@ func TestAnOvertimeTellsLateWorkFromLostWork(t *testing.T) {
 		}
 	}
 }
+
+func TestAnOvertimeStaysCalmIfOnlyOneOfTwoRequestsFails(t *testing.T) {
+	const overtime = 3 * time.Minute
+	load := []application.Command{{Service: "api", Request: "buy", Args: []string{"buy"}}, {Service: "api", Request: "report", Args: []string{"report"}}}
+	requests := func(overtime time.Duration) int {
+		p := &project{brokenRequest: "report", calm: 2}
+		p.run(t, application.System{Load: load, Overtime: overtime})
+		return len(p.ids)
+	}
+
+	if further := requests(overtime) - requests(0); further > int(overtime/overtimeEvery) {
+		t.Errorf("the overtime has had %d requests", further)
+	}
+}

@@ -42,9 +42,9 @@ func (all *workload) pilesUp(l *load) bool {
 	return false
 }
 
-// stillFails is false for a request that succeeds, while another one keeps its load from working.
+// stillFails is false for a request that succeeds, although its load does not count as working yet.
 func (all *workload) stillFails(t trouble, a wait) bool {
-	return t.Request == "" || slices.Contains(all.loadOf(t.Service).failingChecks(a), t.Check())
+	return t.Symptom != application.LoadFails || slices.Contains(all.loadOf(t.Service).failingChecks(a), t.Check())
 }
 
 // failsSince reports whether a load has not worked for long enough since a time.
