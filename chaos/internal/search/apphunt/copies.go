@@ -233,7 +233,7 @@ func (l *listing) runCopy(ctx context.Context, c *copyRun) {
 		case r.Advice != "": // the first run has given it
 			return application.Order{}
 		case len(r.Overdue) > 0:
-			return l.orderOvertime(ctx, c.plan, r.Overdue)
+			return l.orderOvertime(ctx, c, r.Overdue)
 		case len(r.Failed) > 0:
 			return l.orderAfterFailure(ctx, c, r)
 		}

@@ -6,10 +6,13 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"raftlab/chaos/internal/application"
+	"raftlab/chaos/internal/search/hunt"
 	"raftlab/chaos/internal/search/known"
 	"raftlab/chaos/internal/search/summary"
+	"raftlab/chaos/internal/search/swarm"
 	"raftlab/chaos/internal/steps"
 	"raftlab/chaos/verdict"
 )
@@ -108,5 +111,20 @@ func TestAHuntNamesTheErrorOfItsBaselineAndKeepsItsFirstRun(t *testing.T) {
 	_, err := os.Stat(filepath.Join(filepath.Dir(s.Table.FirstRun), summary.ScheduleFile))
 	if err != nil || !a.hasSaid("WORKER TIMEOUT") || !strings.Contains(printed(s), "WORKER TIMEOUT") {
 		t.Errorf("the error is %v, and the hunt says %q\n%s", err, a.said, printed(s))
+	}
+}
+
+func TestAHuntInVirtualTimeOrdersNoOvertimeShortlyBeforeItsDeadline(t *testing.T) {
+	for deadline, want := range map[time.Duration]int{3 * time.Minute: 0, time.Hour: 1} {
+		a := newApp().failing(after(killOfDB), workerWorks)
+		a.hunt(t, untilFirstPass, lasting(deadline), func(_ *hunt.Hunt, subject *swarm.Subject) { subject.Virtual = true })
+
+		isProbe := func(had []string) bool { return slices.Equal(had, []string{killOfDB}) }
+		if !slices.ContainsFunc(a.copies, isProbe) {
+			t.Fatalf("the copies had %q", a.copies)
+		}
+		if len(a.overtimes) != want {
+			t.Errorf("a hunt of %v has had %d overtimes", deadline, len(a.overtimes))
+		}
 	}
 }

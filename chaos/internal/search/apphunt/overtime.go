@@ -17,11 +17,11 @@ func overtimeAfter(bound time.Duration) time.Duration {
 
 // orderOvertime lets a copy go on watching its failure if it may become the example of a finding: it has one entry, and no more ordinary
 // one has had an overtime for the check.
-func (l *listing) orderOvertime(ctx context.Context, plan *ledger.Plan, overdue []string) (order application.Order) {
+func (l *listing) orderOvertime(ctx context.Context, c *copyRun, overdue []string) (order application.Order) {
 	l.Lock()
 	defer l.Unlock()
 
-	entries := plan.Entries()
+	entries := c.plan.Entries()
 	if len(entries) != 1 {
 		return order
 	}
@@ -41,8 +41,12 @@ func (l *listing) orderOvertime(ctx context.Context, plan *ledger.Plan, overdue 
 			order.Overtime = overtimeAfter(l.list.Known.Bound)
 		}
 	}
-	if !l.Space.Virtual { // the finding must still be confirmed in time
+
+	// The finding must still be confirmed in time. In virtual time, an overtime costs about as much as the copy so far, and so does the control.
+	if !l.Space.Virtual {
 		order.Overtime = min(order.Overtime, hunt.TimeLeft(ctx)/2)
+	} else if hunt.TimeLeft(ctx) < 4*time.Since(c.began) {
+		order.Overtime = 0
 	}
 	return order
 }
