@@ -113,6 +113,19 @@ func exceptionAt(lines []string) (name, text string) {
 	return name, line
 }
 
+// wasAnswered reports whether the program has caught the exception at the first line, and only its reply has failed. Python then prints
+// both exceptions ("Exception context" in the manual of its built-in exceptions).
+func wasAnswered(lines []string) bool {
+	handled := len(lines) > 3 && strings.HasPrefix(lines[1], "During handling of the above exception")
+	if !handled {
+		return false
+	}
+
+	frames := lines[3:] // after the line "Traceback"
+	next := slices.IndexFunc(frames, func(line string) bool { return !indented(line) })
+	return next >= 0 && ofNetwork.MatchString(frames[next])
+}
+
 func linesOf(log string) []string {
 	return strings.FieldsFunc(log, func(r rune) bool { return r == '\n' || r == '\r' })
 }
@@ -126,7 +139,7 @@ func Exceptions(logs map[string]string) (all []Exception) {
 
 		for i := range lines {
 			name, text := exceptionAt(lines[i:])
-			if name == "" {
+			if name == "" || wasAnswered(lines[i:]) {
 				continue
 			}
 			if _, known := positions[name]; !known {

@@ -49,6 +49,20 @@ func TestAStallNamesAnEndlessExceptionAndNoTimeout(t *testing.T) {
 	}
 }
 
+func TestAStallNamesNoHandledExceptionWhoseReplyWasLost(t *testing.T) {
+	const handled = traceback + "NotLeaderError: n2\n\nDuring handling of the above exception, another exception occurred:\n\n" + traceback
+	for next, want := range map[string]string{
+		"BrokenPipeError: [Errno 32] Broken pipe\n": "",
+		"KeyError: 'k'\n": "The cluster stalled, and n1 logged NotLeaderError: n2",
+	} {
+		exceptions := Exceptions(map[string]string{"n1": strings.Repeat(handled+next, endlessMin)})
+		d := Explain(Run{Exceptions: exceptions}, Violation{Symptom: Stalled})
+		if d.Title != want {
+			t.Errorf("got %q, want %q", d.Title, want)
+		}
+	}
+}
+
 func TestTheLastMessageOfAGoProgramIsItsPanic(t *testing.T) {
 	const log = "started\npanic: gone\n\ngoroutine 1 [running]:\nmain.load()\n\t/app/disk.go:7 +0x1d\nexit status 2\n"
 	if got := ExitOf("n1", log).Line; got != "panic: gone" {
