@@ -187,7 +187,7 @@ func (p *services) recover(ctx context.Context, t *scheduledFault, healed error)
 	done()
 
 	for _, d := range outcome.Damage {
-		p.say("%s", humanize.Printable(fmt.Sprintf("the check %q has failed, but later requests are right, so the run goes on: %s", d.Check, d.Brief())))
+		p.say("the check %q has failed, but later requests are right, so the run goes on: %s", d.Check, humanize.Printable(d.Brief()))
 	}
 
 	switch {

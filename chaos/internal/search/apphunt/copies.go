@@ -85,7 +85,8 @@ func (l *listing) bearsOneMore() bool {
 // nextPlan returns nil if no further copy should start now.
 func (l *listing) nextPlan(ctx context.Context) *ledger.Plan {
 	if !l.neglectsFirstPass() {
-		if plan := l.ledger.Probe(false); plan != nil {
+		plan := l.ledger.Probe(false)
+		if plan != nil {
 			return plan
 		}
 	}

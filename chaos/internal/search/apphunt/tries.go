@@ -110,10 +110,10 @@ func (l *listing) failuresOf(c *copyRun, begun []begunEntry, o *hunt.Outcome) (a
 		}
 
 		// A known loss must not fail a hunt because its time has ended before the fresh requests. The entry stays untried.
-		f.Hit = true
 		f.Blamed = blame(check.Name, begun, withoutDamage(o))
 		scope := seen.ScopeOf(check.Name)
-		if scope == application.HitRequests || scope == application.UnknownRequests && l.ledger.Accepts(f) {
+		mayBeKnown := scope == application.UnknownRequests && l.ledger.Accepts(ledger.Failure{Check: f.Check, Blamed: f.Blamed, Hit: true})
+		if scope == application.HitRequests || mayBeKnown {
 			continue
 		}
 
