@@ -143,6 +143,25 @@ func TestEachBugOfAHistoryHasItsOwnSymptom(t *testing.T) {
 	}
 }
 
+func TestStaleReadsHideNoValueThatNoWriteHasLeft(t *testing.T) {
+	failed := put("n1", "x", 300)
+	failed.Outcome = linearizability.Failed
+
+	for want, ops := range map[linearizability.Pattern][]operation{
+		linearizability.NeverWritten:   {elsewhere(get("n3", "x", 700))},
+		linearizability.PhantomFailure: {elsewhere(failed), elsewhere(get("n3", "x", 700))},
+		linearizability.FutureRead:     {elsewhere(get("n3", "x", 700)), elsewhere(put("n1", "x", 800))},
+	} {
+		var got []Symptom
+		for _, v := range separated(t, failover(append(ops, put("n1", "b", 500), get("n3", "a", 510), get("n3", "b", 600))...)) {
+			got = append(got, v.Symptom)
+		}
+		if !slices.Equal(got, of(FollowerRead, Symptom(want))) {
+			t.Errorf("got %q, want a stale read and %s", got, want)
+		}
+	}
+}
+
 func TestAStoryLeadsFromTheOldLeaderToTheWrongRead(t *testing.T) {
 	d := explained(t, failover(put("n2", "b", 2500), get("n1", "a", 2600)))
 	want := []string{

@@ -173,13 +173,35 @@ func (s *separation) recognize(open []Violation) bool {
 	return false
 }
 
-// setAside keeps the final reads, because they show what is lost.
+// setAside keeps the final reads, because they show what is lost. It also keeps each read of a value that no write can have left by then,
+// because no lag explains that.
 func (s *separation) setAside(open []Violation, explains func(*timeline, operation) bool) {
-	for _, op := range s.rest(open) {
-		if succeeded(op) && op.Phase != harness.FinalReads && explains(s.timeline, op) {
+	ops := s.rest(open)
+	offered := firstOffers(ops)
+
+	for _, op := range ops {
+		since, written := offered[keyValue{op.Key, left(op).value}]
+		invented := isRead(op) && op.Got != nil && (!written || op.Return < since)
+		if succeeded(op) && op.Phase != harness.FinalReads && !invented && explains(s.timeline, op) {
 			s.aside[op.ID] = true
 		}
 	}
+}
+
+type keyValue struct{ key, value string }
+
+// firstOffers returns for each value the earliest call of a write that may have left it.
+func firstOffers(ops []operation) map[keyValue]time.Duration {
+	offered := map[keyValue]time.Duration{}
+	for _, op := range ops {
+		mayWrite := wrote(op) || !isRead(op) && !succeeded(op) && op.Outcome != linearizability.Failed
+		value := keyValue{op.Key, op.Value}
+		since, known := offered[value]
+		if mayWrite && (!known || op.Call < since) {
+			offered[value] = op.Call
+		}
+	}
+	return offered
 }
 
 // skip sets aside only the wrong replies of violations that fit no new signature.
