@@ -66,7 +66,7 @@ func (s *searcher) belongsTo(v *Variant, o *hunt.Outcome, part findings.Part) bo
 		return showsVariant
 	case s.found.Find(part.Symptom) != nil:
 		return false
-	case v.Symptom == findings.ReplicasDiffer && part.OnlyWrongAnswers():
+	case v.Symptom == findings.ReplicasDiffer && v.Confirmed() && part.OnlyWrongAnswers():
 		return true
 	}
 

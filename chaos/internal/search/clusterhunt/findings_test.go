@@ -232,6 +232,25 @@ func TestReplicasThatDifferedOnceKeepAHuntFromPassing(t *testing.T) {
 	}
 }
 
+func TestAWrongAnswerInTheRepetitionOfDifferentReplicasFailsTheHunt(t *testing.T) {
+	copies := verdict.Check{Name: verdict.CopiesCheck, Verdict: verdict.Fail, Class: verdict.Recovery}
+	answer := verdict.Check{Name: "linearizable", Verdict: verdict.Fail}
+	seenByClients := func(h *hunt.Hunt, _ *swarm.Subject, _ context.CancelFunc) {
+		execute := h.Execute
+		h.Execute = func(ctx context.Context, file, out string, within time.Duration) (verdict.Result, error) {
+			r, err := execute(ctx, file, out, within)
+			r.Moments = []verdict.Moment{{Check: answer.Name, At: time.Second}}
+			r.Moments[0].Operations = []int64{1}
+			return r, err
+		}
+	}
+
+	s, _, _ := hunted(t, inTurn(copies, answer), oneWorker, seenByClients)
+	if s.Verdict != verdict.Fail {
+		t.Errorf("seed 1: got %s (%s), want FAIL", s.Verdict, s.Reason)
+	}
+}
+
 // inTurn gives the runs with faults these checks, one each. The later runs pass.
 func inTurn(checks ...verdict.Check) system {
 	return func(run schedule.Schedule) (c verdict.Check) {

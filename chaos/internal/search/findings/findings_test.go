@@ -82,6 +82,7 @@ func TestEachSymptomIsAFindingUnlessItIsAConsequence(t *testing.T) {
 
 		"three bugs in one run": {runs{{stale, reused, hash}}, []string{stale, reused, ReplicasDiffer}},
 		"a vague symptom":       {runs{{stale}, {vague}}, []string{stale}},
+		"and another bug":       {runs{{stale}, {vague, "assertions: sorted"}}, []string{stale, "assertions: sorted"}},
 		"two reasons to exit":   {runs{{exitA, exitB, healed, finalReads}, {exitB, healed, converged}}, []string{exitA, exitB}},
 
 		"a panic beside damage":        {runs{{hash, panics, panicA}}, []string{ReplicasDiffer, panicA}},
@@ -217,6 +218,17 @@ func TestAVagueFindingEndsWhenAPreciseOneBegins(t *testing.T) {
 	merged := set.Merge()
 	if len(merged) != 1 || !slices.Equal(names(&set), []string{lost}) {
 		t.Errorf("got the findings %q after %d merges, want only the loss", names(&set), len(merged))
+	}
+}
+
+func TestReplicasThatMayOnlyBeBehindHideNoWrongAnswer(t *testing.T) {
+	var set Set[*run]
+	set.Add(set.Split(symptoms(verdict.CopiesCheck))[0], under(Open, "crash"))
+	add(&set, symptoms(vague))
+
+	set.Merge()
+	if want := []string{ReplicasDiffer, vague}; !slices.Equal(names(&set), want) {
+		t.Errorf("got the findings %q, want %q", names(&set), want)
 	}
 }
 

@@ -61,14 +61,16 @@ func (s *Set[V]) Find(symptom string) *Finding[V] {
 	return nil
 }
 
-// explaining returns the finding for which the runs with a vague symptom count, or nil.
+// explaining returns the finding for which the runs with a vague symptom count, or nil. Replicas that may only be behind explain nothing,
+// because the hunt would not fail for them.
 func (s *Set[V]) explaining(symptom string) *Finding[V] {
 	if !failure.Diagnosed(symptom).Vague() {
 		return nil
 	}
 
 	for _, f := range s.Findings {
-		if failure.Diagnosed(f.Symptom).Explains(failure.Diagnosed(symptom)) || f.Symptom == ReplicasDiffer {
+		damaged := f.Symptom == ReplicasDiffer && f.Example().Traits().Status >= Repeated
+		if damaged || failure.Diagnosed(f.Symptom).Explains(failure.Diagnosed(symptom)) {
 			return f
 		}
 	}

@@ -20,9 +20,13 @@ func (p Part) isSafety() bool { return len(p.Symptoms.Of(verdict.Safety)) > 0 }
 
 func (p Part) isPanic() bool { return isPanic(p.Symptoms[0]) }
 
-// standsAlone reports whether the symptom names its bug so well that it shares no finding with another violation.
-func (p Part) standsAlone() bool {
-	return failure.Diagnosed(p.Symptom).Independent() || isExit(p.Symptoms[0])
+// standsAlone reports whether the part counts for a symptom that names its bug so well that it shares no finding with another violation.
+func (s *Set[V]) standsAlone(p Part) bool {
+	symptom := p.Symptom
+	if precise := s.explaining(symptom); precise != nil {
+		symptom = precise.Symptom
+	}
+	return failure.Diagnosed(symptom).Independent() || isExit(p.Symptoms[0])
 }
 
 // Split divides the symptoms of a run among the findings. The parts for new findings come last. Of equally grave new symptoms, the first
@@ -44,7 +48,7 @@ func (s *Set[V]) Split(symptoms failure.Failure) []Part {
 		cause := slices.IndexFunc(known, func(cause Part) bool { return s.causes(cause, part) })
 		if cause >= 0 {
 			known[cause].Symptoms = append(known[cause].Symptoms, part.Symptoms...)
-		} else if part.standsAlone() {
+		} else if s.standsAlone(part) {
 			alone = append(alone, part)
 		} else {
 			unexplained = append(unexplained, part)
