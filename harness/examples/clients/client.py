@@ -14,7 +14,7 @@ VALUE_FIELD = ''  # in the JSON reply to a get; '' takes the whole body
 
 # Regular expressions for the status code and the body of a reply, such as "503 no leader".
 CONFIRMED = r'^20[014]'  # the write is committed
-MISMATCH = r'^(404|409|412)|"swapped": ?false'  # the cas found another value, or none
+MISMATCH = r'^(404|409|412)|^200 .*"swapped": ?false'  # the cas found another value, or none
 NOT_EXECUTED = r'^(404|405|501)|no.(known.)?leader'  # the write will never take effect; this must not match a timeout
 
 # The rest fits most stores.
@@ -28,8 +28,9 @@ import threading
 import time
 import urllib.parse
 
-UNCERTAIN = r"^50[24]|^(409|5..) .*(timed?.?out|deadline|lost)"  # whatever else the reply says
+UNCERTAIN = r'^50[24]|(^[45].. .*|"error": ?"[^"]*)(timed?.?out|deadline|lost)'  # whatever else the reply says
 NOT_LEADER = r"^421|(not|wrong).?(the.|a.)?leader"
+AT_LEADER = r'(not|wrong).?leader": ?false'  # a field that each reply has
 NO_KEY = r"^404|key.?not.?found|no.?(such.?)?key"
 ROLES = {"true": "leader", "false": "follower"}  # add yours if they are numbers
 
@@ -70,7 +71,8 @@ class Reply:
 
     def is_from_follower(self):
         to_other_host = not self.headers.get("Location", "").startswith("/")
-        return self.status in (301, 302, 307, 308) and to_other_host or self.matches(NOT_LEADER)
+        refuses = self.matches(NOT_LEADER) and not self.matches(AT_LEADER)
+        return self.status in (301, 302, 307, 308) and to_other_host or refuses
 
     def named_endpoints(self, op):
         """The leader's own address may work only inside the project, so the client looks for its name among the lab's endpoints."""
@@ -124,7 +126,8 @@ def cas(op):
     else:
         reply = send_to_leader(op, CAS)
 
-    if reply.matches(MISMATCH):
+    compared = reply.matches(NO_KEY) or not reply.matches(NOT_EXECUTED)
+    if compared and reply.matches(MISMATCH):
         return {"swapped": False}
     return {"swapped": True, **outcome_of_write(reply)}
 

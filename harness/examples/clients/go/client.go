@@ -35,9 +35,9 @@ const (
 	valueField   = ``           // in the JSON reply to a get; `` takes the whole body
 
 	// Regular expressions for the status code and the body of a reply, such as "503 no leader".
-	confirmed   = `^20[014]`                          // the write is committed
-	mismatch    = `^(404|409|412)|"swapped": ?false`  // the cas found another value, or none
-	notExecuted = `^(404|405|501)|no.(known.)?leader` // the write will never take effect; this must not match a timeout
+	confirmed   = `^20[014]`                                // the write is committed
+	mismatch    = `^(404|409|412)|^200 .*"swapped": ?false` // the cas found another value, or none
+	notExecuted = `^(404|405|501)|no.(known.)?leader`       // the write will never take effect; this must not match a timeout
 )
 
 // The rest fits most stores.
@@ -46,8 +46,9 @@ var (
 	isConfirmed   = matcher(confirmed)
 	isMismatch    = matcher(mismatch)
 	isNotExecuted = matcher(notExecuted)
-	isUncertain   = matcher(`^50[24]|^(409|5..) .*(timed?.?out|deadline|lost)`) // whatever else the reply says
+	isUncertain   = matcher(`^50[24]|(^[45].. .*|"error": ?"[^"]*)(timed?.?out|deadline|lost)`) // whatever else the reply says
 	isNotLeader   = matcher(`^421|(not|wrong).?(the.|a.)?leader`)
+	isAtLeader    = matcher(`(not|wrong).?leader": ?false`) // a field that each reply has
 	isNoKey       = matcher(`^404|key.?not.?found|no.?(such.?)?key`)
 	hasError      = matcher(`^\d+ \s*\{.*("(ok|success)": ?false|"error": ?"[^"])`) // some stores report one with status 200
 
@@ -143,7 +144,8 @@ func (op *operation) cas() (swapped bool, err error) {
 	}
 
 	r, err := op.sendToLeader(request, ifMatch)
-	if err != nil || isMismatch(r) {
+	compared := isNoKey(r) || !isNotExecuted(r)
+	if err != nil || compared && isMismatch(r) {
 		return false, err
 	}
 	return true, r.errorOfWrite()
@@ -324,7 +326,7 @@ func (r reply) isFromFollower() bool {
 	case http.StatusMovedPermanently, http.StatusFound, http.StatusTemporaryRedirect, http.StatusPermanentRedirect:
 		return !strings.HasPrefix(r.header.Get("Location"), "/")
 	}
-	return isNotLeader(r)
+	return isNotLeader(r) && !isAtLeader(r)
 }
 
 // leaderHints returns the parts of a refusal that may name the leader.
