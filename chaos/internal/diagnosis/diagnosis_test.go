@@ -267,3 +267,18 @@ func TestAnEarlyAcknowledgementIsNamedWithoutAStatus(t *testing.T) {
 		}
 	}
 }
+
+func TestAnEarlyAcknowledgementIsNamedBehindRedirectsAndWithoutAStatus(t *testing.T) {
+	run := failover(put("n2", "b", 500), get("n3", "a", 600))
+	run.Samples = nil
+	run.Faults = nil
+	for i := range run.Operations {
+		run.Operations[i].ServedBy = "n1"
+	}
+
+	failed := linearizability.Check(t.Context(), run.Operations, linearizability.Options{}).Keys[0]
+	d := Explain(run, Violation{Key: failed.Key, Explanation: *failed.Explanation})
+	if len(d.Causes) == 0 || d.Causes[0] != ackBeforeApply {
+		t.Errorf("got the causes %v, want %v first", d.Causes, ackBeforeApply)
+	}
+}

@@ -24,13 +24,16 @@ type timeline struct {
 	reigns    []chain.Reign
 	byID      map[int64]operation
 	byKey     map[string][]operation
+	asked     map[string]bool // the nodes to which clients have sent operations
 
 	firstWrites map[uint64]operation // of each term; nil until precedesWrites needs them
 }
 
 func newTimeline(run Run) *timeline {
 	t := &timeline{Run: run, events: eventsOf(run.Faults), byID: map[int64]operation{}, byKey: map[string][]operation{}}
+	t.asked = map[string]bool{}
 	for _, op := range run.Operations {
+		t.asked[op.Node] = true
 		t.byID[op.ID] = op
 		t.byKey[op.Key] = append(t.byKey[op.Key], op)
 	}
@@ -98,7 +101,7 @@ func (t *timeline) rivals(until time.Duration) (first, second harness.Election, 
 
 // server returns the node that answered, as far as the client has said. That node may have asked another one.
 func (t *timeline) server(op operation) string {
-	if t.Samples[op.ServedBy] != nil {
+	if t.Samples[op.ServedBy] != nil || t.asked[op.ServedBy] {
 		return op.ServedBy
 	}
 	return op.Node
