@@ -94,6 +94,13 @@ func TestKnownLossesHideNoLossOfOtherRequests(t *testing.T) {
 	wantResult(t, s, verdict.Pass)
 }
 
+func TestKnownLossesUnderAllEntriesAreNotCalledKnownUnderOthers(t *testing.T) {
+	s, _ := losing().failing(after(killOfDB), invariant).hunt(t, untilFirstPass, accepting(hitMayBeLost))
+	if said := s.KnownLines()[0]; !strings.Contains(said, "does not cover the new finding") {
+		t.Error(said)
+	}
+}
+
 func TestAProbeThatLosesOnlyKnownRequestsExplainsNoWorseFailure(t *testing.T) {
 	a := losing(killOfDB).failing(onlyOnce(after(killOfDB)), invariant)
 	s, _ := a.hunt(t, untilFirstPass, accepting(hitMayBeLost))

@@ -86,6 +86,8 @@ func (s *Summary) KnownLines() (lines []string) {
 			text = "has not occurred in this hunt"
 		case failed > 0:
 			text = "still fails under " + humanize.Count(failed, "entry")
+		case f.OnlyHit() && slices.ContainsFunc(s.Findings, failsElsewhere):
+			text = "does not cover the new finding"
 		case slices.ContainsFunc(s.Findings, failsElsewhere):
 			text = "is known only under other entries than those of the new finding"
 		case listed == 0:
