@@ -230,11 +230,16 @@ func (w *Watch) tryFreshRequests(ctx context.Context, r recovery) (fresh recover
 	fresh.wait = r.wait
 	began := time.Now()
 
+	w.mu.Lock()
+	requests := streak*len(w.loads) + len(w.system.Load)
+	limit := began.Add(w.bound + time.Duration(requests)*w.calmPause()) // the lab's own pauses are no delay of the application
+	w.mu.Unlock()
+
 	w.resumeLoad()
 	w.until(ctx, func() bool {
 		works := true
 		for _, l := range w.loads {
-			found, troubles := w.judgeLoad(l, wait{since: began, limit: began.Add(w.bound)})
+			found, troubles := w.judgeLoad(l, wait{since: began, limit: limit})
 			works = works && found.missing == ""
 			fresh.troubles = append(fresh.troubles, troubles...)
 		}

@@ -170,3 +170,22 @@ func TestARunGoesOnAfterLostWorkOnlyIfLaterWorkIsDone(t *testing.T) {
 		}
 	}
 }
+
+func TestALoadIsNotBlamedForTheCalmPaceOfFreshRequests(t *testing.T) {
+	p := losing(duringFault)
+	r, err := p.through(t, systemWith(true), func(ctx context.Context, w *Watch) {
+		time.Sleep(faultAt - time.Since(p.began)) // in the bubble
+		w.Strike([]string{"db"}, false)
+		time.Sleep(healAt - faultAt)
+
+		w.mu.Lock()
+		w.calm = w.bound / 2 // as for slow requests with a short limit
+		w.mu.Unlock()
+		w.Healed()
+		w.Recover(ctx, 1)
+	})
+
+	if err != nil || len(r.Troubles()) > 0 || r.ScopeOf("shipped") != application.HitRequests {
+		t.Errorf("%v; the troubles are %v, and the invariant is %+v", err, r.Troubles(), r.Invariants)
+	}
+}
