@@ -37,7 +37,8 @@ var mayRecover = []application.Symptom{
 // One that follows from another needs no watch of its own.
 func (r recovery) overdue(links []application.Link) (all []*trouble, underLoad bool) {
 	watched := r.troubles
-	underLoad = !r.isQuiet() || len(r.found) > 0
+	ofLoad := func(t trouble) bool { return t.Symptom == application.LoadFails } // fresh requests may fail after a quiet wait
+	underLoad = !r.isQuiet() || len(r.found) > 0 || slices.ContainsFunc(r.troubles, ofLoad)
 	if len(r.found) > 0 {
 		watched = r.troubles[:len(r.found)]
 	}

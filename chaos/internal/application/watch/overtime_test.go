@@ -79,3 +79,23 @@ func TestAnOvertimeStaysCalmIfOnlyOneOfTwoRequestsFails(t *testing.T) {
 		t.Errorf("the overtime has had %d requests", further)
 	}
 }
+
+func TestAnOvertimeRunsTheLoadWhoseFreshRequestsHaveFailed(t *testing.T) {
+	const from, until = 20 * time.Second, 2 * time.Minute
+
+	p := losing(duringFault)
+	p.load = func(_ context.Context, since time.Duration) containers.Output {
+		if from < since && since < until {
+			return failed
+		}
+		return fine
+	}
+	system := systemWith(true)
+	system.Overtime = 3 * time.Minute
+
+	r, _ := p.run(t, system)
+	got := r.Troubles()
+	if len(got) != 1 || got[0].BrokenAfter > 0 || (got[0].BackAfter-until).Abs() > 2*overtimeEvery {
+		t.Errorf("the troubles are %#v", got)
+	}
+}
