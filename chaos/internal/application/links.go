@@ -64,6 +64,10 @@ func (r *Record) allLinks() []Link { return slices.Concat(r.Links, r.Baseline.Lo
 // Origin returns the trouble that makes another one unavoidable. That is one of a server that it needs, or of a client that has stopped
 // calling it.
 func (r *Record) Origin(t Trouble) (Trouble, bool) {
+	if t.Scope == HitRequests { // all services have worked again after it
+		return Trouble{}, false
+	}
+
 	links := r.allLinks()
 	for _, other := range r.Troubles() {
 		starves := other.ofService() && other.Symptom != Unseen && slices.Contains(t.LostClients, other.Service) && Needs(links, other.Service, t.Service)

@@ -42,3 +42,12 @@ func TestAServerThatIsStillCalledIsTheCauseOfItsClientsFailures(t *testing.T) {
 		t.Errorf("%q have failed, and follow %q", r.FailedChecks(), got)
 	}
 }
+
+func TestDamageDoesNotFollowFromTheFailureOfAServerAfterALaterFault(t *testing.T) {
+	r := chain(Trouble{Service: "api", Symptom: LosesWork, Scope: HitRequests})
+	r.Recoveries = append(r.Recoveries, Recovery{Troubles: []Trouble{{Service: "db", Symptom: Down}}})
+
+	if !slices.Contains(r.FailedChecks(), WorkIsDone) {
+		t.Errorf("only %q have failed", r.FailedChecks())
+	}
+}
