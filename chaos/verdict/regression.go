@@ -28,6 +28,8 @@ func (j *judge) checkRegression(a *application.Record) {
 		isUnobserved := slices.ContainsFunc(a.NotObserved(), func(s string) bool { return application.Trouble{Service: s}.Check() == c.Name })
 
 		switch {
+		case isKnown && isOpenRule && !slices.Contains(a.Regression.Known, c.Name): // only its damage is known
+			c = Check{Name: c.Name, Class: c.Class, Verdict: Unknown, Reason: "it has failed as known, and then gave no result at the end"}
 		case isKnown && slices.Contains(failed, c.Name):
 			c = Check{Name: c.Name, Class: c.Class, Verdict: Nothing, Looked: "a known finding: " + c.Reason}
 		case onlyKnown && a.IsShadowed(c.Name):

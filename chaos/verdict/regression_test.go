@@ -44,3 +44,15 @@ func TestKnownDamageExcusesNoOtherViolationBesideASavedSchedule(t *testing.T) {
 		}
 	}
 }
+
+func TestKnownDamageDoesNotExcuseAnInvariantThatThenGivesNoResult(t *testing.T) {
+	r := recovered()
+	r.Application.Invariants = []application.Invariant{
+		{Rule: application.Rule{Name: "shipped"}, Runs: 1, Output: "17", Scope: application.HitRequests, Problem: "exit code 2"},
+	}
+	r.Application.Regression = application.Regression{Check: "api works again", KnownDamage: []string{"shipped"}}
+
+	if got := Judge(t.Context(), r); got.Verdict != Unknown {
+		t.Errorf("%s %s", got.Verdict, got.Reason)
+	}
+}
