@@ -259,7 +259,13 @@ func killMidFault(t *testing.T, backend, temp, out string) (journal string) {
 	if backend == "docker" {
 		cmd.Args = append(cmd.Args, "--image", slowImage())
 	}
-	cmd.Stdout, cmd.Stderr = io.Discard, io.Discard
+	said, err := os.Create(filepath.Join(t.TempDir(), "said"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer said.Close()
+
+	cmd.Stdout, cmd.Stderr = said, said
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
@@ -272,7 +278,8 @@ func killMidFault(t *testing.T, backend, temp, out string) (journal string) {
 			}
 		}
 		if time.Now().After(deadline) {
-			t.Fatal("timed out while waiting for a fault to begin")
+			text, _ := os.ReadFile(said.Name())
+			t.Fatalf("timed out while waiting for a fault to begin:\n%s", text)
 		}
 	}
 }
