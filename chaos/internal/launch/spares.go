@@ -12,6 +12,7 @@ import (
 	"raftlab/chaos/schedule"
 	"raftlab/harness/systems/folder"
 	"raftlab/internal/composefile"
+	"raftlab/internal/containers"
 )
 
 // spares are the services of a folder that can join its cluster as new nodes.
@@ -27,7 +28,7 @@ func sparesIn(f *folder.Folder, project *types.Project) (s spares) {
 	}
 
 	s.services = composefile.Spares(project)
-	s.profiles = append(slices.Clone(project.Profiles), composefile.SpareProfile)
+	s.profiles = append(slices.Clone(project.Profiles), containers.SpareProfile)
 	for _, name := range s.services {
 		s.nodes += len(machines.Containers(project.DisabledServices[name]))
 	}
@@ -74,7 +75,7 @@ func (p *Plan) fitSpares() {
 	var kept []schedule.Event
 	for _, e := range p.Schedule.Events {
 		if swarm.NewNodes(e) > left {
-			p.Unsupported = append(p.Unsupported, fmt.Sprintf("%s: %v", e, composefile.ErrNoSpares))
+			p.Unsupported = append(p.Unsupported, fmt.Sprintf("%s: %v", e, containers.ErrNoSpares))
 			continue
 		}
 		left -= swarm.NewNodes(e)

@@ -10,7 +10,7 @@ import (
 	"syscall"
 
 	"raftlab/harness"
-	"raftlab/internal/composefile"
+	"raftlab/internal/containers"
 )
 
 var _ harness.ResizableCluster = (*Cluster)(nil)
@@ -27,7 +27,7 @@ type spares struct {
 
 func (b Backend) offerSpares() harness.Offer {
 	if len(b.Spares) == 0 {
-		return harness.Offer{Unset: fmt.Errorf("%w: %w", composefile.ErrNoSpares, harness.ErrUnsupported)}
+		return harness.Offer{Unset: fmt.Errorf("%w: %w", containers.ErrNoSpares, harness.ErrUnsupported)}
 	}
 	return harness.Offer{Probe: func(ctx context.Context) error {
 		if project, _ := Running(ctx, b.Options); project != "" { // Start reports an error
@@ -59,7 +59,7 @@ func (c *Cluster) Add(ctx context.Context) (harness.Node, error) {
 	c.spares.mu.Lock()
 	defer c.spares.mu.Unlock()
 	if len(c.spares.unused) == 0 {
-		return harness.Node{}, composefile.ErrNoSpares
+		return harness.Node{}, containers.ErrNoSpares
 	}
 
 	node := c.spares.unused[0]

@@ -14,7 +14,6 @@ import (
 	"syscall"
 
 	"raftlab/harness"
-	"raftlab/internal/composefile"
 	"raftlab/internal/containers"
 	"raftlab/internal/virtual/machine"
 	"raftlab/internal/virtual/overlay"
@@ -74,7 +73,7 @@ func (b Programs) Abilities() harness.Abilities {
 		table.Offers[harness.ChangeBuild] = harness.Offer{Unset: fmt.Errorf("the cluster has no old build: %w", harness.ErrUnsupported)}
 	}
 	if b.Lab != nil && len(b.Lab.Machines) > 0 && !slices.ContainsFunc(b.Lab.Machines, isSpare) {
-		table.Offers[harness.Resize] = harness.Offer{Unset: fmt.Errorf("%w: %w", composefile.ErrNoSpares, harness.ErrUnsupported)}
+		table.Offers[harness.Resize] = harness.Offer{Unset: fmt.Errorf("%w: %w", containers.ErrNoSpares, harness.ErrUnsupported)}
 	}
 	if b.Lab != nil && b.Lab.Application {
 		table.Offers[harness.ChangeAddresses] = harness.Offer{}

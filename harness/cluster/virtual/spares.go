@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"raftlab/harness"
-	"raftlab/internal/composefile"
+	"raftlab/internal/containers"
 	"raftlab/internal/virtual/machine"
 )
 
@@ -28,7 +28,7 @@ func (c *programs) Add(ctx context.Context) (harness.Node, error) {
 
 	node, found := c.takeSpare()
 	if !found {
-		return node, composefile.ErrNoSpares
+		return node, containers.ErrNoSpares
 	}
 	c.Put(node)
 	return node, c.Start(ctx, node.Name)
