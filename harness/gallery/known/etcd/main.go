@@ -27,6 +27,7 @@ type session struct {
 // node is the connection to one member.
 type node struct {
 	*session
+	endpoint    string
 	conn        *grpc.ClientConn
 	kv          pb.KVClient
 	leases      pb.LeaseClient
@@ -34,7 +35,6 @@ type node struct {
 
 	revision int64     // in the last status
 	hashed   time.Time // when a status last had a hash
-	office   office
 }
 
 func open(endpoint string) *node {
@@ -48,7 +48,8 @@ func open(endpoint string) *node {
 	if err != nil {
 		panic(err) // the endpoint is not a valid address
 	}
-	return &node{conn: conn, kv: pb.NewKVClient(conn), leases: pb.NewLeaseClient(conn), maintenance: pb.NewMaintenanceClient(conn)}
+	return &node{endpoint: endpoint, conn: conn,
+		kv: pb.NewKVClient(conn), leases: pb.NewLeaseClient(conn), maintenance: pb.NewMaintenanceClient(conn)}
 }
 
 // connect returns nil when the connection is open. Before that, the client certainly sends nothing.

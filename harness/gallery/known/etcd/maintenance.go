@@ -20,10 +20,12 @@ func (n *node) status(ctx context.Context, _ client.Operation) client.Answer {
 	if err != nil {
 		return client.Failed(err)
 	}
-	status := map[string]any{"role": "follower", "term": s.RaftTerm, "applied": s.Header.Revision}
-	if n.office.leads(s) {
-		status["role"] = "leader"
+	role, term, err := n.roleAndTerm(ctx)
+	if err != nil {
+		return client.Failed(err)
 	}
+
+	status := map[string]any{"role": role, "term": term, "applied": s.Header.Revision}
 	changes := s.Header.Revision != n.revision
 	if n.revision = s.Header.Revision; changes && time.Since(n.hashed) < time.Second {
 		return client.Value(status)
