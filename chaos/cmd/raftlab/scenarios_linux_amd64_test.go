@@ -56,7 +56,7 @@ func TestCorrectStoresPassTheListAndReachFourInFiveScenarios(t *testing.T) {
 	for name, system := range map[string]string{"raftd": "raftkv", "example": storeWithClassicBugs} {
 		t.Run(name, func(t *testing.T) {
 			code, said := withSeedOne(t, "hunt", "--system", system, "--until", "list", "--for", "1h", "--parallel", "1")
-			counts := regexp.MustCompile(`list (\d+) of (\d+) scenarios passed`).FindStringSubmatch(said)
+			counts := regexp.MustCompile(`(\d+) of (\d+) scenarios passed`).FindStringSubmatch(said)
 			if code != chaos.ExitPass || counts == nil {
 				t.Fatalf("seed 1: got the exit code %d, want PASS and the list: %s", code, said)
 			}
